@@ -50,6 +50,12 @@ def until(fn, seconds=20):
         time.sleep(0.01)
 
 
+def asleep(pid):
+    """stat() of a sleeper. One that was just made or restored is runnable until it has had its turn."""
+    until(lambda: stat(pid)[0] == "S")
+    return stat(pid)
+
+
 def unchanged(fn, change=None):
     """What fn() tells stays as it is."""
     was = fn()
@@ -87,7 +93,7 @@ def children():
 def session():
     child = sleeper(os.setsid)
     until(lambda: stat(child)[3] == child)
-    yield from unchanged(lambda: stat(child))
+    yield from unchanged(lambda: asleep(child))
 
 
 def orphan(*before):
@@ -109,8 +115,8 @@ def orphan(*before):
 def daemon():
     """Forks twice, with a session of its own whose leader has ended."""
     pid = orphan(os.setsid)
-    until(lambda: stat(pid)[1] != os.getpid() and stat(pid)[0] == "S")
-    yield from unchanged(lambda: stat(pid))
+    until(lambda: stat(pid)[1] != os.getpid())
+    yield from unchanged(lambda: asleep(pid))
 
 
 def late_daemon():
@@ -580,7 +586,7 @@ def no_descriptors():
     r, w = os.pipe()
     child = sleeper(lambda: os.closerange(0, 1000))
     until(lambda: not os.listdir("/proc/%d/fd" % child))
-    yield from unchanged(lambda: (stat(child), os.listdir("/proc/%d/fd" % child)))
+    yield from unchanged(lambda: (asleep(child), os.listdir("/proc/%d/fd" % child)))
 
 
 def tcp(state):
@@ -736,8 +742,7 @@ def sandbox_user():
 def sandbox_ipc():
     """Of a child."""
     child = sleeper(lambda: libc.unshare(0x08000000))
-    until(lambda: stat(child)[0] == "S")
-    yield from unchanged(lambda: stat(child))
+    yield from unchanged(lambda: asleep(child))
 
 
 def many():

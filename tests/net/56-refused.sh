@@ -63,10 +63,11 @@ start()
 	# Who is asked next is the other node.
 	wait_get n2 apps '.[] | select(.app == "'"$name"'").state' running
 }
+asleep() { [ "$(on n1 sh -c 'ps -o stat= -p '"$1"' | cut -c1')" = S ]; }
 untouched()
 {
 	assert_eq "$(get n2 apps '.[] | select(.app == "'"$1"'") | "\(.node) \(.state) \(.pid)"')" "n1 running $2"
-	assert_eq "$(on n1 sh -c 'ps -o stat= -p '"$2"' | cut -c1')" S "state of the process"
+	wait_for "the process sleeps" 5 asleep "$2"
 	assert_eq "$(get n1 moves length)" 0
 	assert_eq "$(on n1 sh -c 'ls /run/netssi/images 2>/dev/null | wc -l')" 0 "images"
 }

@@ -676,29 +676,6 @@ TEST_F(Pinned, TablesOfAnotherVersionGiveWayToFreshOnes)
 	dip_bpf_close(ro);
 }
 
-// The release that began with this ABI had no groups: its tables stay, and get what they lack.
-TEST_F(Pinned, TablesFromBeforeThereWereGroupsAreCompleted)
-{
-	const std::string groups = dir + "/dip_groups";
-	bool reused = false;
-
-	ASSERT_EQ(load(), 0) << dip_bpf_error();
-	dip_slot_own(dip_bpf_mem(d), 0, false, 80, 3, 9, false);
-	dip_bpf_close(d);
-	d = nullptr;
-	ASSERT_EQ(unlink(groups.c_str()), 0);
-	for (int again = 0; again < 2; again++) {
-		ASSERT_EQ(load(&reused), 0) << dip_bpf_error();
-		EXPECT_TRUE(reused);
-		EXPECT_EQ(access(groups.c_str(), F_OK), 0);
-		EXPECT_EQ(dip_slot_get(dip_bpf_mem(d), 0, false, 80).owner, 3);
-		EXPECT_EQ(dip_bpf_mem(d)->groups[7].seed, again ? 4711u : 0u);
-		dip_bpf_mem(d)->groups[7].seed = 4711;
-		dip_bpf_close(d);
-		d = nullptr;
-	}
-}
-
 TEST_F(Pinned, LeftoversOfACrashAreMadeAnew)
 {
 	bool reused = true;

@@ -69,7 +69,6 @@
  * own place in it or 0, `owner` this node when it has one.  The client (its address, without DIP_SLOT_CLIENT its
  * port, too) falls into a share of the group, which says who takes new clients, and who may have connections of
  * earlier ones.  One may have them: no look-up.  Else each that may looks for the socket (dip_group.h).
- * A release that does not know groups lacks the table; it is made when the next one finds the others.
  *
  * Flow exceptions.  A bucket is one cache line with four ways of 16 bytes.
  * Both families use the same way: IPv4 puts the remote address into `addr`
@@ -100,7 +99,7 @@
  * rendezvous hashing over the live nodes, so that all nodes compute the same.
  */
 
-#define DIP_ABI 3
+#define DIP_ABI 4
 
 #define DIP_NODES_MAX  1024
 #define DIP_NOBODY     0
@@ -278,7 +277,7 @@ enum dip_dir {
 	DIP_OUT = 1,
 };
 
-#define DIP_REASONS_MAX 64
+#define DIP_REASONS_MAX 128
 
 #define DIP_STATS_NO_VIP DIP_VIPS_MAX
 #define DIP_STATS	 (DIP_VIPS_MAX + 1)

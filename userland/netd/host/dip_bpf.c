@@ -159,7 +159,7 @@ static int load_over(struct dip_bpf *d, const struct dip_bpf_opts *opts, uint16_
 		return err;
 	if (d->foreign)
 		dip_pins_remove(d->dir);
-	err = again ? dip_pins_complete(d) : dip_pins_write(d);
+	err = again ? 0 : dip_pins_write(d);
 	return err ? err : dip_clock_pin(d);
 }
 

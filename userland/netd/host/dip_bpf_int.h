@@ -44,8 +44,6 @@ int dip_pin_path(const struct dip_bpf *d, const char *name, char out[PATH_MAX]);
  * another version's and stay where they are for now. */
 int dip_pins_reuse(struct dip_bpf *d);
 int dip_pins_write(struct dip_bpf *d); /* afterwards, when there were none */
-/* ... when they stood: adds what the release that made them did not have. */
-int dip_pins_complete(struct dip_bpf *d);
 void dip_pins_undo(struct dip_bpf *d); /* of these maps */
 int dip_pins_remove(const char *dir);  /* all maps and programs */
 

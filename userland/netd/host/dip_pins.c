@@ -37,12 +37,6 @@ static bool map_is_pinned(const struct bpf_map *map)
 	       strcmp(bpf_map__name(map), "dip_embryos") != 0 && strcmp(bpf_map__name(map), "dip_asked") != 0;
 }
 
-/* Tables of this ABI may lack it: the release that began with that did not know groups. */
-static bool map_is_added(const struct bpf_map *map)
-{
-	return !strcmp(bpf_map__name(map), TABLE_SECTION "groups");
-}
-
 static int map_pin_path(const struct dip_bpf *d, const struct bpf_map *map, char out[PATH_MAX])
 {
 	const char *name = bpf_map__name(map);
@@ -147,30 +141,11 @@ int dip_pins_reuse(struct dip_bpf *d)
 		if (!map_is_pinned(map))
 			continue;
 		err = map_pin_path(d, map, path);
-		if (!err && map_is_added(map) && access(path, F_OK))
-			continue;
 		err = err ? err : map_reuse(map, path);
 		if (err)
 			return err;
 	}
 	return 1;
-}
-
-int dip_pins_complete(struct dip_bpf *d)
-{
-	struct bpf_map *map;
-	char path[PATH_MAX];
-	int err = 0;
-
-	bpf_object__for_each_map(map, d->skel->obj)
-	{
-		if (err || !map_is_added(map))
-			continue;
-		err = map_pin_path(d, map, path);
-		if (!err && access(path, F_OK))
-			err = bpf_obj_pin(bpf_map__fd(map), path);
-	}
-	return err ? dip_bpf_fail(err, path) : 0;
 }
 
 /* All maps and programs; first the one that says that the rest is whole. */

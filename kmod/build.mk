@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0
 # The kernel modules, built against $(KDIR) below $(O)/kmod: the kernel's build writes beside its sources,
 # so there they are links.
-KMODS := ssi_core dynstream
+KMODS := $(basename $(shell sed -n 's/^obj-m += //p' kmod/Kbuild))
 KMOD_SRC := kmod/Kbuild $(wildcard kmod/*/*.[ch])
 KMOD_DIR := $(abspath $(O))/kmod
 KMOD_KO := $(KMODS:%=$(O)/kmod/%.ko)
@@ -12,7 +12,7 @@ LINT += kmod-lint
 kmod_make = env -u MAKEFLAGS -u MFLAGS -u MAKELEVEL -u O -u V -u W make -j$(JOBS) -C $1 M=$2 SSI_TOP=$(CURDIR) W=1 $(if $(filter 1,$(V)),V=1,-s) \
 	$(if $(filter error,$(W)),KCFLAGS=-Werror)
 KMOD_MAKE = $(call kmod_make,$(KDIR),$(KMOD_DIR))
-kmod_links = for f in $(KMOD_SRC); do mkdir -p $1/$$(dirname $${f\#kmod/}) && ln -sfn $(CURDIR)/$$f $1/$${f\#kmod/}; done
+kmod_links = find $1 -xtype l -delete 2>/dev/null; for f in $(KMOD_SRC); do mkdir -p $1/$$(dirname $${f\#kmod/}) && ln -sfn $(CURDIR)/$$f $1/$${f\#kmod/}; done
 KMOD_HEADERS := $(wildcard include/uapi/ssi/*.h include/ssi/*.h)
 
 $(KMOD_KO) &: $(KMOD_SRC) $(KMOD_HEADERS) $(O)/flags

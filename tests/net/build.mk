@@ -20,9 +20,10 @@ $(call net_full,14-unit)
 # The address and its interfaces
 $(call net,20-vip 21-repair 22-refusal 23-bridge 24-taken 27-mtu 29-only-ipv6 29-firewall)
 $(call net_full,25-ipv6 28-turns)
-# Ports: who has them, one that several nodes serve, those that programs call from
-$(call net,26-source-ports 30-redis 31-shared-port 33-local 34-pin 35-left 35-race 36-many 36-open 37-pins 39-late)
-$(call net_full,26-given-ports 26-moved-ports 31-shared-given 32-calls)
+# Ports: who has them, those that programs call from
+$(call net,26-source-ports 30-redis 33-local 34-pin 35-left 35-race 36-many 36-open 37-pins 39-late)
+$(call net_full,26-given-ports 26-moved-ports 32-calls)
+include tests/net/groups.mk
 # Nodes that end, leave and come back
 $(call net,40-netd-restart 41-node-death 42-fence 43-leave 43-leave-dead 44-cleanup)
 include tests/net/member.mk tests/net/operate.mk

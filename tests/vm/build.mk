@@ -8,7 +8,7 @@ $(call prog_static,moved-memory,tests/vm/moved_memory.c)
 $(call prog_static,tipc_attack,tests/vm/tipc_attack.c,)
 $(call prog_static,listen-try,tests/net/listen_try.c,)
 VM_TESTS += $(addprefix tests/vm/,guests.sh member.sh steps.sh)
-FULL_VM_TESTS += $(addprefix tests/vm/,secure.sh web.sh failure.sh precopy.sh increments.sh service.sh moved.sh postgres.sh cpu.sh kernels.sh local-tcp.sh localhost.sh others.sh bare.sh)
+FULL_VM_TESTS += $(addprefix tests/vm/,secure.sh web.sh failure.sh precopy.sh increments.sh service.sh moved.sh postgres.sh cpu.sh kernels.sh localhost.sh others.sh bare.sh)
 
 # The tests of the modules, run by scripts in a guest.
 define guest_test
@@ -22,9 +22,8 @@ endef
 $(eval $(call guest_test,hold_test,tests/vm/hold_test.cc))
 $(eval $(call guest_test,conn_test,$(wildcard tests/vm/conn_*test.cc)))
 $(eval $(call guest_test,core_stress_test,tests/vm/core_stress_test.cc))
-VM_TESTS += tests/vm/conn.sh tests/vm/same.sh
+VM_TESTS += tests/vm/conn.sh
 FULL_VM_TESTS += $(addprefix tests/vm/,listen.sh calls.sh module.sh hold.sh)
-DEBUG_TESTS += $(addprefix tests/vm/,planted.sh stress.sh hold.sh listen.sh conn.sh same.sh)
+DEBUG_TESTS += $(addprefix tests/vm/,planted.sh stress.sh hold.sh listen.sh conn.sh)
 
-# TCP past the network stack: the same answers as from TCP.
-$(call prog_static,same,$(sort $(wildcard tests/vm/same/*.c)),$(addprefix $(O)/obj/userland/lib/,genl.o nl.o) -lmnl -lpthread)
+include $(filter-out tests/vm/build.mk,$(sort $(wildcard tests/vm/*.mk)))

@@ -1,0 +1,4 @@
+# SPDX-License-Identifier: GPL-2.0
+# A port that several nodes serve
+$(call net,31-shared-port)
+$(call net_full,31-shared-given)

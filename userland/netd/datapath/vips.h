@@ -6,6 +6,7 @@
 #include "userland/netd/host/ipaddr.h"
 #include "userland/netd/host/rtnl.h"
 #include "userland/netd/sets/objects.h"
+#include "vips_hooks.h"
 
 struct datapath;
 
@@ -19,6 +20,7 @@ struct vip {
 	struct vip_value value;
 	struct rtnl_link link; /* where it is exposed */
 	struct ipaddr own;     /* of that interface, in the address's network */
+	enum vip_hooks hooks;  /* of that interface, while exposed */
 	const char *xdp;       /* "native", "none" */
 	bool xdp_waits;	       /* for this node's turn */
 	char state[256];       /* "up", or what stands against it */

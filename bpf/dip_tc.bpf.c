@@ -382,7 +382,8 @@ int dip_tc_in(struct __sk_buff *skb)
 	return act(skb, t.conf, &f, dip_steer(&t, &f, bpf_jiffies64()));
 }
 
-static __noinline int give_back(struct __sk_buff *skb)
+/* queued: 0, netd has made it for a socket of this node. */
+static __noinline int give_back(struct __sk_buff *skb, int queued)
 {
 	const struct dip_vip *vip;
 	struct dip_flow f = {0};
@@ -395,10 +396,12 @@ static __noinline int give_back(struct __sk_buff *skb)
 	vip = dip_vip_find(&t, f.family, &f.laddr);
 	if (!vip || !vip->ifindex)
 		return TC_ACT_SHOT;
-	/* The port moved on while this waited: its new node has it, too, and no socket here would know it. */
+	f.flags |= DIP_F_QUEUED;
 	r = dip_steer(&t, &f, bpf_jiffies64());
-	if (r.verdict == DIP_DROP && r.reason == DIP_R_REMOTE) {
-		dip_count(DIP_IN, DIP_R_REMOTE, vip->index);
+	if (r.verdict == DIP_LOOK && queued)
+		r = group_look_own(skb, &f, r);
+	if (dip_moved_on(r)) {
+		dip_count(DIP_IN, r.reason == DIP_R_REMOTE ? r.reason : DIP_R_GROUP_ELSEWHERE, vip->index);
 		return TC_ACT_SHOT;
 	}
 	if (trace_on(t.conf)) {
@@ -412,7 +415,7 @@ static __noinline int give_back(struct __sk_buff *skb)
 SEC("tc")
 int dip_tc_tap(struct __sk_buff *skb)
 {
-	return give_back(skb);
+	return give_back(skb, 1);
 }
 
 /* What netd sends itself on the hold device never waits; all else does, and has no mark. */
@@ -421,7 +424,7 @@ int dip_tc_back(struct __sk_buff *skb)
 {
 	struct dip_tables t = dip_tables();
 
-	return skb->mark && skb->mark == t.conf->mark ? give_back(skb) : TC_ACT_UNSPEC;
+	return skb->mark && skb->mark == t.conf->mark ? give_back(skb, 0) : TC_ACT_UNSPEC;
 }
 
 /*

@@ -109,11 +109,32 @@ __noinline int group_find(struct __sk_buff *skb, const struct dip_flow *f)
 	return begins | found;
 }
 
+/* A handshake that moved here has no socket until it is confirmed (embryo.h). 1: this packet does that. */
+__noinline int group_expects(struct __sk_buff *skb, const struct dip_flow *f)
+{
+	struct dip_embryo_key k = {};
+	const struct embryo_tcp *th;
+	const struct dip_embryo *e;
+
+	if (!f)
+		return 0;
+	k.raddr = f->raddr;
+	k.laddr = f->laddr;
+	k.rport = f->rport;
+	k.lport = f->lport;
+	k.family = f->family;
+	e = bpf_map_lookup_elem(&dip_embryos, &k);
+	th = group_tcp(skb, f);
+	return e && th && th->flags & TCP_ACK && bpf_ntohl(th->ack) == e->snt_isn + 1;
+}
+
 static __always_inline struct dip_result group_look_own(struct __sk_buff *skb, const struct dip_flow *f,
 							struct dip_result r)
 {
 	int found = group_find(skb, f);
 
+	if (found == DIP_FOUND_NONE && dip_embryos_any && group_expects(skb, f))
+		found = DIP_FOUND_CONN;
 	return dip_group_found(r, found & GROUP_BEGINS, found & (GROUP_BEGINS - 1));
 }
 

@@ -37,6 +37,12 @@ DIP_INLINE __u16 dip_group_node(const struct dip_group *g, __u32 set)
 	return set ? DIP_LOAD(g->node[dip_group_lowest(set) & (DIP_GROUP_MEMBERS - 1)]) : DIP_NOBODY;
 }
 
+/* May another node have connections in this one's shares that the table does not tell of? */
+DIP_INLINE int dip_group_doubts(const struct dip_ctx *x, const struct dip_group *g)
+{
+	return x->now > DIP_LOAD(g->doubt_at) - 1; /* 0 wraps round: never */
+}
+
 /*
  * Several members may have the connection.  Who takes new clients and has no socket for it asks the others: it passes
  * the packet to the lowest, and each to the next above it, also where they disagree for a moment on who is `first`.
@@ -48,9 +54,6 @@ DIP_INLINE struct dip_result dip_group_look(const struct dip_ctx *x, const struc
 	__u32 own = 1U << (me & 31);
 	__u16 from;
 
-#ifdef DIP_DROPS_ONLY /* XDP leaves the rest to tc, and has little stack */
-	return dip_say(x, DIP_LOOK, DIP_R_GROUP_FIRST, DIP_NOBODY);
-#endif
 	if (f->flags & DIP_F_ERROR) /* of the stack, which answers no error */
 		return dip_say(x, DIP_ACCEPT, DIP_R_GROUP_HERE, x->self);
 	if (DIP_UNLIKELY(dip_unicast(x->vip, f))) {
@@ -64,9 +67,30 @@ DIP_INLINE struct dip_result dip_group_look(const struct dip_ctx *x, const struc
 		if (me != s.first) /* nobody else heard it */
 			return dip_say(x, DIP_LOOK, DIP_R_GROUP_ASKED, dip_group_node(g, s.may & ~own));
 	}
+	if (me == s.first && dip_group_doubts(x, g) && !dip_unicast(x->vip, f))
+		return dip_say(x, DIP_LOOK, DIP_R_GROUP_DOUBT, DIP_NOBODY);
 	if (me == s.first)
 		return dip_say(x, DIP_LOOK, DIP_R_GROUP_FIRST, dip_group_node(g, s.may & ~own));
 	return dip_say(x, DIP_LOOK, me == s.also ? DIP_R_GROUP_ALSO : DIP_R_GROUP_EARLIER, DIP_NOBODY);
+}
+
+/* This node's member, `me`, is not alone in the share, or it moves. */
+DIP_INLINE struct dip_result dip_group_member(const struct dip_ctx *x, const struct dip_flow *f,
+					      const struct dip_group *g, struct dip_share s, struct dip_slot slot)
+{
+	__u32 me = slot.next - 1U;
+
+#ifdef DIP_DROPS_ONLY /* XDP leaves the rest to tc, and has little stack */
+	if (f->proto == DIP_PROTO_TCP || me == s.first)
+		return dip_say(x, DIP_LOOK, DIP_R_GROUP_FIRST, DIP_NOBODY);
+#endif
+	if (f->proto != DIP_PROTO_TCP && me != s.first)
+		return dip_elsewhere(x, f, DIP_R_GROUP_FORMER, DIP_LOAD(g->node[s.first & (DIP_GROUP_MEMBERS - 1)]));
+	if (slot.flags & DIP_SLOT_HELD && !(f->flags & DIP_F_QUEUED))
+		return dip_say(x, DIP_HOLD, DIP_R_GROUP_HOLD, DIP_LOAD(g->node[me & (DIP_GROUP_MEMBERS - 1)]));
+	if (f->proto != DIP_PROTO_TCP)
+		return dip_say(x, DIP_ACCEPT, DIP_R_GROUP_HERE, x->self);
+	return dip_group_look(x, f, g, s, me);
 }
 
 DIP_INLINE struct dip_result dip_steer_group(const struct dip_ctx *x, const struct dip_flow *f,
@@ -77,16 +101,18 @@ DIP_INLINE struct dip_result dip_steer_group(const struct dip_ctx *x, const stru
 		.word = DIP_LOAD(g->share[dip_group_hash(g->seed, f, slot.flags & DIP_SLOT_CLIENT)].word)};
 	__u16 node = DIP_LOAD(g->node[s.first & (DIP_GROUP_MEMBERS - 1)]);
 
-	if (DIP_UNLIKELY(s.may & (s.may - 1)) && f->proto == DIP_PROTO_TCP && slot.next &&
+	if (DIP_UNLIKELY((s.may & (s.may - 1)) | (slot.flags & DIP_SLOT_HELD)) && slot.next &&
 	    s.may & 1U << ((slot.next - 1) & 31))
-		return dip_group_look(x, f, g, s, slot.next - 1U);
-	if (node == x->self)
-		return dip_say(x, DIP_ACCEPT, DIP_R_GROUP_HERE, node);
+		return dip_group_member(x, f, g, s, slot);
 #ifndef DIP_DROPS_ONLY
+	if (node == x->self && DIP_UNLIKELY(dip_group_doubts(x, g)) && f->proto == DIP_PROTO_TCP)
+		return dip_group_look(x, f, g, s, s.first);
 	/* Nobody else heard it: all that may have the connection are asked, from the lowest on. */
 	if (DIP_UNLIKELY(s.may & (s.may - 1)) && f->proto == DIP_PROTO_TCP && dip_unicast(x->vip, f))
 		node = dip_group_node(g, s.may);
 #endif
+	if (node == x->self)
+		return dip_say(x, DIP_ACCEPT, DIP_R_GROUP_HERE, node);
 	return dip_elsewhere(x, f, DIP_R_GROUP_ELSEWHERE, node);
 }
 
@@ -104,7 +130,7 @@ DIP_INLINE struct dip_result dip_group_found(struct dip_result r, int begins, en
 	int asked = first || r.reason == DIP_R_GROUP_ASKED;
 
 	if (found == DIP_FOUND_CONN || (found == DIP_FOUND_OVER && !begins) ||
-	    (begins && (first || r.reason == DIP_R_GROUP_ALSO))) {
+	    (begins && (first || r.reason == DIP_R_GROUP_ALSO || r.reason == DIP_R_GROUP_DOUBT))) {
 		r.verdict = DIP_ACCEPT;
 		r.reason = DIP_R_GROUP_HERE;
 	} else if (asked && r.node) {

@@ -85,7 +85,10 @@
 	R(GROUP_ASKED_FIRST, LOOK, "the same, and this node takes new clients")                  \
 	R(GROUP_ASKS, FORWARD, "the connection is not here: the next node that may have it")     \
 	R(GROUP_NOBODY, ACCEPT, "no node has the connection: this one resets it")                \
-	R(GROUP_LEFT, DROP, "the server here is ending: the client is to ask again, for another")
+	R(GROUP_LEFT, DROP, "the server here is ending: the client is to ask again, for another") \
+	R(GROUP_HOLD, HOLD, "one of several servers is moving from or to this node") \
+	R(GROUP_DOUBT, LOOK, "another node may take this one for dead, and its new clients") \
+	R(GROUP_FORMER, DROP, "another node gets these datagrams now, this one may still answer")
 
 enum dip_verdict {
 #define DIP_V_ENUM(name, text) DIP_##name,

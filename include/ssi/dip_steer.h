@@ -49,6 +49,7 @@ struct dip_tables {
 #define DIP_F_ICMP  0x08 /* ICMP that quotes nothing */
 #define DIP_F_ND    0x10 /* neighbour discovery */
 #define DIP_F_ERROR 0x20 /* ICMP error: fields are those of the quoted packet */
+#define DIP_F_QUEUED 0x40 /* set by who takes it out of the hold queue, see dip_moved_on() */
 
 /*
  * A packet seen from the cluster: local is the VIP's side, remote the client's,
@@ -264,6 +265,7 @@ struct dip_ctx {
 	const struct dip_vip *vip;
 	__u32 index; /* of the VIP */
 	__u16 self;
+	__u64 now; /* jiffies64 */
 };
 
 DIP_INLINE struct dip_result dip_say(const struct dip_ctx *x, __u8 verdict, __u8 reason, __u16 node)
@@ -418,9 +420,9 @@ DIP_INLINE struct dip_result dip_steer_port(const struct dip_ctx *x, const struc
 }
 
 /* What a packet between a VIP and its remote side means to this node. */
-DIP_INLINE struct dip_result dip_decide(const struct dip_ctx *x, const struct dip_flow *f, __u64 now)
+DIP_INLINE struct dip_result dip_decide(const struct dip_ctx *x, const struct dip_flow *f)
 {
-	if (DIP_UNLIKELY(!dip_lease_valid(x->c, now)))
+	if (DIP_UNLIKELY(!dip_lease_valid(x->c, x->now)))
 		return dip_say(x, DIP_DROP, DIP_R_LEASE_EXPIRED, 0);
 	if (DIP_UNLIKELY(f->malformed))
 		return dip_say(x, DIP_DROP, f->malformed, 0);
@@ -439,7 +441,7 @@ DIP_INLINE struct dip_result dip_decide(const struct dip_ctx *x, const struct di
 /* A packet that came in for a VIP.  now is jiffies64. */
 DIP_INLINE struct dip_result dip_steer(const struct dip_tables *t, const struct dip_flow *f, __u64 now)
 {
-	struct dip_ctx x = {t, t->conf, (const struct dip_vip *)0, 0, (__u16)t->conf->self};
+	struct dip_ctx x = {t, t->conf, (const struct dip_vip *)0, 0, (__u16)t->conf->self, now};
 
 	if (DIP_UNLIKELY(!(f->flags & DIP_F_ADDR)))
 		return dip_say(&x, DIP_PASS, f->malformed, 0);
@@ -447,7 +449,7 @@ DIP_INLINE struct dip_result dip_steer(const struct dip_tables *t, const struct 
 	if (!x.vip)
 		return dip_say(&x, DIP_PASS, DIP_R_NOT_VIP, 0);
 	x.index = x.vip->index & (DIP_VIPS_MAX - 1);
-	return dip_decide(&x, f, now);
+	return dip_decide(&x, f);
 }
 
 /*
@@ -459,11 +461,20 @@ DIP_INLINE struct dip_result dip_egress(const struct dip_tables *t, const struct
 {
 	struct dip_result r = dip_steer(t, f, now);
 
-	if (r.verdict == DIP_HOLD || r.verdict == DIP_LOOK)
+	if (r.verdict == DIP_HOLD || r.verdict == DIP_LOOK || r.reason == DIP_R_GROUP_FORMER)
 		r.verdict = DIP_ACCEPT;
 	else if (r.verdict == DIP_FORWARD)
 		r.verdict = DIP_DROP;
 	return r;
+}
+
+/*
+ * A packet out of the hold queue is decided again, with DIP_F_QUEUED and to the end of DIP_LOOK.  1: it is dropped, for
+ * another node has it, too, and no socket here would know it.
+ */
+DIP_INLINE int dip_moved_on(struct dip_result r)
+{
+	return r.reason == DIP_R_REMOTE || r.reason == DIP_R_GROUP_ELSEWHERE || r.reason == DIP_R_GROUP_ASKS;
 }
 
 /*

@@ -86,7 +86,7 @@ struct Node : steer::World {
 			g.share[i].also = r.also[i];
 		}
 		dip_group_set(&mem, 5, &g);
-		dip_slot_group(&mem, 0, false, PORT, 5, place, place < 0 ? NODES + 1 : number, false);
+		dip_slot_group(&mem, 0, false, PORT, 5, place, place < 0 ? NODES + 1 : number, 0);
 	}
 	dip_result decide(const dip_flow &f, bool begins, dip_found found)
 	{

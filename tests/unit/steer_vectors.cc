@@ -83,7 +83,7 @@ int reason_by_name(const std::string &s)
 
 bool adapter_reason(int r)
 {
-	return (r >= DIP_R_NO_QUEUE && r <= DIP_R_FLOW_OVER) || r >= DIP_R_GROUP_ASKS;
+	return (r >= DIP_R_NO_QUEUE && r <= DIP_R_FLOW_OVER) || (r >= DIP_R_GROUP_ASKS && r <= DIP_R_GROUP_LEFT);
 }
 
 // ---- addresses ----
@@ -490,9 +490,10 @@ static void set_group(dip_mem *m, const Words &w)
 	unsigned port = number(w.at(3)), id = port % DIP_GROUPS;
 	dip_group g{};
 	dip_share s{};
+	bool held = w.back() == "held", doubts = w.back() == "doubts";
 	int place = -1;
 
-	for (size_t i = 6; i < w.size(); i++) {
+	for (size_t i = 6; i < w.size() - (held || doubts); i++) {
 		uint16_t node = number(w[i]);
 		unsigned at = i - 6;
 
@@ -504,8 +505,9 @@ static void set_group(dip_mem *m, const Words &w)
 	}
 	std::fill_n(g.share, DIP_GROUP_SHARES, s);
 	dip_group_set(m, id, &g);
+	dip_group_doubt(m, id, doubts);
 	dip_slot_group(m, vip_index(m, w[1]), w[2] == "udp", port, id, place,
-		       place < 0 ? g.node[0] : (uint16_t)m->conf->self, false);
+		       place < 0 ? g.node[0] : (uint16_t)m->conf->self, held ? DIP_SLOT_HELD : 0);
 }
 
 static void apply(dip_mem *m, const std::string &line)

@@ -69,6 +69,10 @@
  * own place in it or 0, `owner` this node when it has one.  The client (its address, without DIP_SLOT_CLIENT its
  * port, too) falls into a share of the group, which says who takes new clients, and who may have connections of
  * earlier ones.  One may have them: no look-up.  Else each that may looks for the socket (dip_group.h).
+ * A member moves by one store into `node`; meanwhile the slot says HELD on the node that it leaves and on the one that
+ * it comes to, and both queue the packets of all shares in which it may have connections.
+ * From `doubt_at` on another node may have taken this one for dead, and its new clients: it looks for the socket in
+ * every share, and resets nobody.
  *
  * Flow exceptions.  A bucket is one cache line with four ways of 16 bytes.
  * Both families use the same way: IPv4 puts the remote address into `addr`
@@ -131,6 +135,7 @@ enum dip_slot_state {
 #define DIP_SLOT_LEASED	    0x04 /* a source port: for what a program called from there, not for listeners */
 #define DIP_SLOT_SPARE	    0x08 /* ... and anybody may bind to it: the claim that follows decides */
 #define DIP_SLOT_CLIENT	    0x10 /* of a group: all connections of one client go to one member */
+#define DIP_SLOT_HELD	    0x20 /* of a group: this node's member moves, or its queue is being written back */
 
 /* One port.  Changed only as a whole, by one store of `word`. */
 struct dip_slot {
@@ -169,6 +174,9 @@ struct dip_share {
 
 struct dip_group {
 	__u64 seed;
+	__u64 doubt_at; /* jiffies64; 0: never */
+	__u32 stood_in; /* netd's note for the next netd; bit i: this node took new clients of member i */
+	__u32 pad;
 	__u16 node[DIP_GROUP_MEMBERS]; /* where the member is */
 	struct dip_share share[DIP_GROUP_SHARES];
 };
@@ -408,7 +416,7 @@ struct dip_event {
 #endif
 DIP_ABI_ASSERT(sizeof(struct dip_slot) == 8);
 DIP_ABI_ASSERT(sizeof(struct dip_share) == 8);
-DIP_ABI_ASSERT(sizeof(struct dip_group) == 8 + 64 + 8192);
+DIP_ABI_ASSERT(sizeof(struct dip_group) == 24 + 64 + 8192);
 DIP_ABI_ASSERT(sizeof(struct dip_way) == 16);
 DIP_ABI_ASSERT(sizeof(struct dip_bucket) == 64);
 DIP_ABI_ASSERT(sizeof(struct dip_vip) == 32);

@@ -68,7 +68,7 @@ static void ring_apply(struct datapath *dp, const struct vip *v, const struct kd
 	dip_group_set(mem, (unsigned int)group, &g);
 	place = ring_place(&r, datapath_self(dp));
 	dip_slot_group(mem, v->slot, port_is_udp(k), k->port, (unsigned int)group, place,
-		       place < 0 ? r.port.node : (uint16_t)datapath_self(dp), r.port.flags & PORT_CLIENT);
+		       place < 0 ? r.port.node : (uint16_t)datapath_self(dp), r.port.flags & PORT_CLIENT ? DIP_SLOT_CLIENT : 0);
 }
 
 bool datapath_group_apply(struct datapath *dp, const struct kddm_object *obj)

@@ -12,6 +12,7 @@ void dip_group_set(struct dip_mem *m, unsigned int group, const struct dip_group
 	struct dip_group *g = &m->groups[group % DIP_GROUPS];
 
 	__atomic_store_n(&g->seed, want->seed, __ATOMIC_RELEASE);
+	g->stood_in = want->stood_in;
 	for (int i = 0; i < DIP_GROUP_MEMBERS; i++)
 		if (want->node[i])
 			put16(&g->node[i], want->node[i]);
@@ -22,13 +23,17 @@ void dip_group_set(struct dip_mem *m, unsigned int group, const struct dip_group
 		put16(&g->node[i], want->node[i]);
 }
 
+void dip_group_doubt(struct dip_mem *m, unsigned int group, uint64_t jiffies)
+{
+	__atomic_store_n(&m->groups[group % DIP_GROUPS].doubt_at, jiffies, __ATOMIC_RELEASE);
+}
+
 void dip_slot_group(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port, unsigned int group,
-		    int place, uint16_t node, bool by_client)
+		    int place, uint16_t node, uint8_t flags)
 {
 	struct dip_slot s = {.state = DIP_SLOT_GROUP, .owner = node, .next = (__u16)(place + 1)};
 
 	s.epoch = (__u16)group;
-	s.flags = by_client ? DIP_SLOT_CLIENT : 0;
-	s.flags |= dip_slot_get(m, vip, udp, port).flags & DIP_SLOT_EXCEPTIONS;
+	s.flags = flags | (dip_slot_get(m, vip, udp, port).flags & DIP_SLOT_EXCEPTIONS);
 	dip_slot_set(m, vip, udp, port, s);
 }

@@ -16,6 +16,7 @@
  *   half_open.c         handshakes under way when their port moves
  *   outports.h          the set `blocks` -> which source ports programs get
  *   vips.c              the set `vips`  -> addresses, routes, programs on interfaces
+ *   vips_hooks.h        BPF programs on their interfaces, or the module dip
  *   vips_xdp.c          native XDP on their interfaces, one node after the other
  *   vips_cmd.c          vip-add, vip-del, vips
  *   vips_probe.c        is an address free? it is ours
@@ -65,6 +66,8 @@ struct datapath {
 	struct claim_lsm *lsm;		/* NULL: programs do not wait in listen() */
 	char lsm_error[DATAPATH_ERROR]; /* why not */
 	struct hold *hold;		/* NULL: no queue, moves lose packets */
+	enum vip_hooks queue_hooks;	/* on its device */
+	struct dip_loading module;
 	struct rtnl *rtnl, *watch;
 	struct sockdiag *diag;
 	bool synced;
@@ -208,6 +211,8 @@ int vips_check(struct datapath *dp, const struct ipaddr *addr, unsigned int pref
 void vips_xdp_start(struct datapath *dp);
 /* Drops in the driver what others take, at once or when it is this node's turn; fills v->xdp. */
 void vips_xdp_attach(struct datapath *dp, struct vip *v);
+/* The other way round, for an interface that the module has. */
+void vips_xdp_detach(struct datapath *dp, struct vip *v);
 /* Is that still to come, or the link to come back? */
 bool vips_xdp_waits(const struct datapath *dp, const struct vip *v);
 /* May the program be taken out of the interface at once? Else that is done in turn, followed by vips_apply(). */

@@ -537,16 +537,26 @@ static bool has_flag(json_t *flags, const char *flag)
 	return false;
 }
 
+/* Of an application that runs already: NAME, or NAME@NODE when it shares its ports. */
+static bool full_name_ok(const char *name)
+{
+	char own[OPTS_NAME_MAX + 1];
+	const char *at = strchr(name, '@'), *why;
+
+	snprintf(own, sizeof(own), "%.*s", (int)strcspn(name, "@"), name);
+	return strlen(name) <= OPTS_NAME_MAX && opts_name_ok(own, &why) && (!at || opts_name_ok(at + 1, &why));
+}
+
 int opts_from_json(struct run_opts *o, json_t *desc)
 {
-	const char *name = NULL, *cwd = "/", *data_node = "", *why;
+	const char *name = NULL, *cwd = "/", *data_node = "";
 	json_t *cmd = NULL, *data = NULL, *flags = NULL;
 	int uid = 0, gid = 0;
 
 	if (json_unpack(desc, "{s:s s?s s:o s?o s?s s?o s?i s?i}", "name", &name, "cwd", &cwd, "cmd", &cmd,
 			"data", &data, "data_node", &data_node, "flags", &flags, "uid", &uid, "gid",
 			&gid) < 0 ||
-	    !opts_name_ok(name, &why) || !json_is_array(cmd))
+	    !full_name_ok(name) || !json_is_array(cmd))
 		return -EPROTO;
 	memcpy(o->name, name, strlen(name) + 1);
 	snprintf(o->cwd, sizeof(o->cwd), "%s", cwd);
@@ -559,6 +569,9 @@ int opts_from_json(struct run_opts *o, json_t *desc)
 	o->local_tcp = has_flag(flags, "local-tcp") ? LOCAL_TCP_AUTO : LOCAL_TCP_PLAIN;
 	o->calls_all = has_flag(flags, "calls-all");
 	o->follows = has_flag(flags, "follows");
+	o->share = strchr(name, '@');
+	o->by_client = has_flag(flags, "by-client");
+	o->weight = (int)json_integer_value(json_object_get(desc, "weight"));
 	snprintf(o->data_node, sizeof(o->data_node), "%s", data_node);
 	o->cmd = strings(cmd, NULL);
 	o->data = strings(data, &o->n_data);

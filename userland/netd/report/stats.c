@@ -80,7 +80,7 @@ static json_t *port_row(struct netd *n, struct dip_bpf *bpf, const struct kddm_o
 
 	/* This node counts what came for its own server, not for the others of a shared port. */
 	if (!v || !v->exposed || port_is_ring(obj) ||
-	    (port_is_member(obj) && k->node != datapath_self(n->datapath)) ||
+	    (port_is_member(obj) && obj->owner != datapath_self(n->datapath)) ||
 	    dip_bpf_port_stats(bpf, (unsigned int)v->slot, k->proto == IPPROTO_UDP, k->port, &s))
 		return NULL;
 	object_read(obj, &pv, sizeof(pv));

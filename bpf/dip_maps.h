@@ -66,6 +66,22 @@ static __always_inline struct dip_tables dip_tables(void)
 	return t;
 }
 
+/* A decision as one number, which is what functions that are not inlined take and return. */
+union dip_result_word {
+	struct dip_result r;
+	__u64 word;
+};
+
+static __always_inline __u64 word_of(struct dip_result r)
+{
+	return (union dip_result_word){.r = r}.word;
+}
+
+static __always_inline struct dip_result result_of(__u64 word)
+{
+	return (union dip_result_word){.word = word}.r;
+}
+
 /* vip: its index, or DIP_STATS_NO_VIP */
 static __always_inline void dip_count(enum dip_dir dir, __u32 reason, __u32 vip)
 {

@@ -6,11 +6,15 @@
  *               where the VIP is, marked so that it is not steered again
  *   dip_tc_back hold device, egress: the same for what netd gives back that was
  *               never in the queue
+ *   dip_tc_tunnel  tunnel, ingress: what a node sent on comes in by the interface
+ *               of its VIP
  *   dip_tc_out  interface, egress: only who may answer answers; what a program
  *               of this node sends to a VIP comes back in when it is this node's;
- *               ARP and neighbour discovery of a VIP name the VIP's MAC
+ *               ARP and neighbour discovery of a VIP name the VIP's MAC, or the front's
  * What is not the cluster's is left to the next program (TC_ACT_UNSPEC).
  */
+#define DIP_ETH(f) 0
+
 #include "vmlinux.h"
 #include <linux/pkt_cls.h>
 #include <linux/if_packet.h>
@@ -18,10 +22,11 @@
 #include "dip_trace.h"
 #include "embryo.h"
 #include "group_look.h"
+#include "mss.h"
+#include "neighbours.h"
+#include "send_on.h"
 #include <ssi/dip_parse.h>
 
-#define ETHER_ARP   0x0806
-#define ARP_LEN	    28
 #define HEADERS	    128		  /* enough for all but the oddest packets */
 #define FRAG_AGE_NS 1000000000ULL /* ids come back after 65536 packets */
 
@@ -55,6 +60,19 @@ struct {
 	__type(key, __u32);
 	__type(value, struct dip_port_stats);
 } dip_port_stats SEC(".maps");
+
+/* The decision, and what follows from it, are global functions: the verifier looks at each once, not once for each way there. */
+__noinline __u64 steer_word(const struct dip_flow *f)
+{
+	struct dip_tables t = dip_tables();
+
+	return f ? word_of(dip_steer(&t, f, bpf_jiffies64())) : 0;
+}
+
+static __always_inline struct dip_result steer(const struct dip_flow *f)
+{
+	return result_of(steer_word(f));
+}
 
 static __always_inline void count_port(const struct __sk_buff *skb, enum dip_dir dir,
 				       const struct dip_flow *f, __u32 vip)
@@ -119,7 +137,7 @@ static __noinline void frag_remember(const struct dip_flow *f, const struct dip_
 	struct frag_value v = {
 		.born = bpf_ktime_get_ns(),
 		.verdict = r->verdict,
-		.node = r->node,
+		.node = dip_frag_node(r),
 	};
 
 	bpf_map_update_elem(&dip_frags, &k, &v, BPF_ANY);
@@ -148,12 +166,6 @@ __noinline int parse_skb(struct __sk_buff *skb, struct dip_flow *f, __u32 dir)
 	return f->malformed;
 }
 
-static __always_inline void read_skb(struct __sk_buff *skb, struct dip_flow *f, __u32 dir)
-{
-	parse_skb(skb, f, dir);
-	f->eth = NULL; /* as it is; now the verifier knows, too */
-}
-
 /*
  * What the common packet has in its headers is linear: read where it lies. A pull on the way out would copy
  * the headers, which TCP shares with what it keeps to send again.
@@ -166,22 +178,10 @@ static __always_inline int read_common(struct __sk_buff *skb, struct dip_flow *f
 
 	if (!dip_parse_common4(f, data, end, len, dir) && !dip_parse_common6(f, data, end, len, dir))
 		return 0;
-	f->dmac = dir == DIP_IN ? dip_dmac(f) : 0;
-	f->smac = dir == DIP_IN ? dip_smac(f) : 0;
+	f->dmac = dir == DIP_IN ? dip_mac_at(data) : 0;
+	f->smac = dir == DIP_IN ? dip_mac_at(data + 6) : 0;
 	f->eth = NULL;
 	return 1;
-}
-
-/* Rewrite the MACs: from this node (to whose MAC it came) to a peer, and out. */
-static __always_inline int send_on(struct __sk_buff *skb, const struct dip_conf *c, const struct dip_flow *f,
-				   __u16 node)
-{
-	struct dip_peer to = c->peers[node & (DIP_NODES_MAX - 1)];
-	__u64 from = f->dmac;
-
-	if (bpf_skb_store_bytes(skb, 0, to.mac, 6, 0) || bpf_skb_store_bytes(skb, 6, &from, 6, 0))
-		return TC_ACT_SHOT;
-	return bpf_redirect(skb->ifindex, 0);
 }
 
 static __always_inline int take(struct __sk_buff *skb)
@@ -199,11 +199,14 @@ static __always_inline int take_in(struct __sk_buff *skb)
 	return take(skb);
 }
 
-static __always_inline int act(struct __sk_buff *skb, const struct dip_conf *c, const struct dip_flow *f,
-			       struct dip_result r)
+__noinline int act(struct __sk_buff *skb, const struct dip_flow *f, __u64 result)
 {
+	struct dip_result r = result_of(result);
+	const struct dip_conf *c = &dip_conf;
 	__u32 tap = c->hold_ifindex;
 
+	if (!f)
+		return TC_ACT_SHOT;
 	if (r.verdict == DIP_LOOK)
 		r = group_look(skb, f, r);
 	if (r.verdict == DIP_HOLD && !tap) {
@@ -215,6 +218,8 @@ static __always_inline int act(struct __sk_buff *skb, const struct dip_conf *c, 
 		r.reason = r.reason == DIP_R_FLOW_HERE ? DIP_R_FLOW_OVER : DIP_R_GROUP_LEFT;
 	}
 	account(skb, c, f, &r, DIP_WHERE_TC_IN);
+	if (r.also)
+		send_copy(skb, r.vip, r.also);
 	switch (r.verdict) {
 	case DIP_ACCEPT:
 		return take_in(skb);
@@ -224,7 +229,7 @@ static __always_inline int act(struct __sk_buff *skb, const struct dip_conf *c, 
 		take(skb);
 		return bpf_redirect(tap, 0);
 	case DIP_FORWARD:
-		return r.reason == DIP_R_GROUP_ASKS ? group_ask(skb, c, r.node) : send_on(skb, c, f, r.node);
+		return send_on(skb, r.vip, r.node);
 	}
 	return TC_ACT_UNSPEC;
 }
@@ -241,110 +246,6 @@ static __always_inline int released(struct __sk_buff *skb, const struct dip_conf
 	return take_in(skb);
 }
 
-/*
- * What a neighbour answers to the ARP request of a VIP comes to the MAC that all
- * share, and the stack would not listen.
- */
-static __always_inline void arp_in(struct __sk_buff *skb, const struct dip_tables *t)
-{
-	const __u8 *data = (const __u8 *)(long)skb->data;
-	const __u8 *end = (const __u8 *)(long)skb->data_end;
-	union dip_addr tpa = {.a64 = {0}};
-	const struct dip_vip *vip;
-
-	if (data + ETH_HLEN_ + ARP_LEN > end)
-		return;
-	tpa.a4 = load_be32(data + ETH_HLEN_ + 24);
-	vip = dip_vip_find(t, DIP_INET, &tpa);
-	if (vip && dip_mac_at(data) == dip_mac(vip->word))
-		take(skb);
-}
-
-/* ---- neighbour discovery ----------------------------------------------------- */
-/* As the kernel writes it: no extension headers, one target, options. */
-#define ND_AT	   (ETH_HLEN_ + 40)
-#define ND_OPTIONS (ND_AT + 24)
-#define ND_OPTS	   4 /* that are looked at */
-#define ND_ASKS	   135
-#define ND_TELLS   136
-
-/* Its type, and the address that it is about: a solicitation's source, an advertisement's target. */
-static __always_inline __u8 nd_about(struct __sk_buff *skb, union dip_addr *a)
-{
-	const __u8 *ip = (const __u8 *)(long)skb->data + ETH_HLEN_;
-	const __u8 *end = (const __u8 *)(long)skb->data_end;
-
-	if (ip + 64 > end || ip[6] != DIP_PROTO_ICMP6)
-		return 0;
-	load_addr6(a, ip[40] == ND_ASKS ? ip + 8 : ip + 48);
-	return ip[40];
-}
-
-/* Every node tells where a VIP is; the kernel would warn of a stranger that has its address. */
-static __always_inline int nd_other(struct __sk_buff *skb, const struct dip_tables *t)
-{
-	struct dip_peer told = {.word = 0};
-	const struct dip_vip *vip;
-	union dip_addr about;
-	__u8 opt[8];
-
-	if (nd_about(skb, &about) != ND_TELLS)
-		return 0;
-	vip = dip_vip_find(t, DIP_INET6, &about);
-	if (!vip || bpf_skb_load_bytes(skb, ND_OPTIONS, opt, sizeof(opt)) || opt[0] != 2)
-		return 0;
-	__builtin_memcpy(told.mac, opt + 2, 6);
-	return told.word == dip_mac(vip->word);
-}
-
-/* The MAC in the option of this type becomes the VIP's; 0 or an error. */
-static __always_inline int nd_set_mac(struct __sk_buff *skb, __u8 type, const struct dip_vip *vip)
-{
-	__u32 at = ND_OPTIONS;
-	__be32 was[2], is[2];
-	__s64 diff;
-	int i;
-
-	for (i = 0; i < ND_OPTS; i++) {
-		if (bpf_skb_load_bytes(skb, at, was, sizeof(was)))
-			return 0; /* no more options */
-		if (((__u8 *)was)[0] != type) {
-			at += ((__u8 *)was)[1] * 8;
-			continue;
-		}
-		__builtin_memcpy(is, was, 2);
-		__builtin_memcpy((__u8 *)is + 2, vip->mac, 6);
-		diff = bpf_csum_diff(was, sizeof(was), is, sizeof(is), 0);
-		return bpf_skb_store_bytes(skb, at, is, sizeof(is), 0) ||
-		       bpf_l4_csum_replace(skb, ND_AT + 2, 0, diff, 0);
-	}
-	return 0;
-}
-
-/* 1: *act says what becomes of it; 0: it is not about a VIP. */
-static __always_inline int nd_out(struct __sk_buff *skb, const struct dip_tables *t, int *act)
-{
-	const struct dip_vip *vip;
-	union dip_addr about;
-	__u8 type = nd_about(skb, &about);
-
-	if (type != ND_ASKS && type != ND_TELLS)
-		return 0;
-	vip = dip_vip_find(t, DIP_INET6, &about);
-	if (!vip)
-		return 0;
-	*act = TC_ACT_SHOT;
-	if (!dip_lease_valid(t->conf, bpf_jiffies64())) {
-		dip_count(DIP_OUT, DIP_R_ND_LEASE, vip->index);
-		return 1;
-	}
-	if (nd_set_mac(skb, type == ND_ASKS ? 1 : 2, vip))
-		return 1;
-	dip_count(DIP_OUT, DIP_R_ND_VIP, vip->index);
-	*act = TC_ACT_UNSPEC;
-	return 1;
-}
-
 /* What is not a common packet. */
 static __noinline int tc_in_any(struct __sk_buff *skb)
 {
@@ -352,19 +253,19 @@ static __noinline int tc_in_any(struct __sk_buff *skb)
 	struct dip_tables t = dip_tables();
 	struct dip_result r;
 
-	read_skb(skb, &f, DIP_IN);
+	parse_skb(skb, &f, DIP_IN);
 	if (f.flags & DIP_F_ND && nd_other(skb, &t)) {
 		dip_count(DIP_IN, DIP_R_ND_OTHER, DIP_STATS_NO_VIP);
 		return TC_ACT_SHOT;
 	}
 	if (f.flags & DIP_F_LATER)
 		frag_recall(&f);
-	r = dip_steer(&t, &f, bpf_jiffies64());
+	r = steer(&f);
 	if (r.verdict == DIP_LOOK)
 		r = group_look(skb, &f, r);
 	if ((f.flags & (DIP_F_FRAG | DIP_F_LATER)) == DIP_F_FRAG && r.verdict != DIP_PASS)
 		frag_remember(&f, &r);
-	return act(skb, t.conf, &f, r);
+	return act(skb, &f, word_of(r));
 }
 
 SEC("tc")
@@ -373,13 +274,13 @@ int dip_tc_in(struct __sk_buff *skb)
 	struct dip_flow f = {0};
 	struct dip_tables t = dip_tables();
 
-	if (skb->protocol == bpf_htons(ETHER_ARP))
-		arp_in(skb, &t);
+	if (skb->protocol == bpf_htons(ETHER_ARP) && arp_for_all(skb, &t))
+		take(skb);
 	if (skb->mark && skb->mark == t.conf->mark)
 		return released(skb, t.conf);
 	if (!read_common(skb, &f, DIP_IN))
 		return tc_in_any(skb);
-	return act(skb, t.conf, &f, dip_steer(&t, &f, bpf_jiffies64()));
+	return act(skb, &f, steer_word(&f));
 }
 
 /* queued: 0, netd has made it for a socket of this node. */
@@ -390,14 +291,15 @@ static __noinline int give_back(struct __sk_buff *skb, int queued)
 	struct dip_tables t = dip_tables();
 	struct dip_result r;
 
-	read_skb(skb, &f, DIP_IN);
+	parse_skb(skb, &f, DIP_IN);
 	if (!(f.flags & DIP_F_ADDR))
 		return TC_ACT_SHOT;
 	vip = dip_vip_find(&t, f.family, &f.laddr);
 	if (!vip || !vip->ifindex)
 		return TC_ACT_SHOT;
 	f.flags |= DIP_F_QUEUED;
-	r = dip_steer(&t, &f, bpf_jiffies64());
+	f.dmac = 0; /* whoever else was to get it has it */
+	r = steer(&f);
 	if (r.verdict == DIP_LOOK && queued)
 		r = group_look_own(skb, &f, r);
 	if (dip_moved_on(r)) {
@@ -427,129 +329,81 @@ int dip_tc_back(struct __sk_buff *skb)
 	return skb->mark && skb->mark == t.conf->mark ? give_back(skb, 0) : TC_ACT_UNSPEC;
 }
 
-/*
- * ARP whose sender is a VIP.  Requests too: whoever is asked learns from them.
- * The Ethernet source stays this node's own, or switches would learn the shared
- * MAC at one port.
- */
-static __always_inline int arp_out(struct __sk_buff *skb, const struct dip_tables *t)
+/* Nothing but frames of nodes for a VIP, whoever reaches the tunnel's port. */
+SEC("tc")
+int dip_tc_tunnel(struct __sk_buff *skb)
 {
-	const __u8 *p = (const __u8 *)(long)skb->data + ETH_HLEN_;
-	const __u8 *end = (const __u8 *)(long)skb->data_end;
-	union dip_addr spa = {.a64 = {0}};
+	struct dip_tables t = dip_tables();
 	const struct dip_vip *vip;
+	struct dip_flow f = {0};
 
-	if (p + ARP_LEN > end)
-		return TC_ACT_UNSPEC;
-	if (load_u16(p) != 1 || load_u16(p + 2) != ETHER_IPV4 || p[4] != 6 || p[5] != 4)
-		return TC_ACT_UNSPEC;
-	spa.a4 = load_be32(p + 14);
-	vip = dip_vip_find(t, DIP_INET, &spa);
-	if (!vip)
-		return TC_ACT_UNSPEC;
-	if (!dip_lease_valid(t->conf, bpf_jiffies64())) {
-		dip_count(DIP_OUT, DIP_R_ARP_LEASE, vip->index);
+	parse_skb(skb, &f, DIP_IN);
+	vip = f.flags & DIP_F_ADDR && !(f.flags & DIP_F_ND) ? dip_vip_find(&t, f.family, &f.laddr) : NULL;
+	if (!vip || !dip_peer_find(dip_net_of(t.conf, vip->index), f.smac)) {
+		dip_count(DIP_IN, DIP_R_TUNNEL_STRANGER, DIP_STATS_NO_VIP);
 		return TC_ACT_SHOT;
 	}
-	if (bpf_skb_store_bytes(skb, ETH_HLEN_ + 8, vip->mac, 6, 0))
-		return TC_ACT_SHOT;
-	dip_count(DIP_OUT, DIP_R_ARP_VIP, vip->index);
-	return TC_ACT_UNSPEC;
+	skb->mark = 0;
+	return bpf_redirect(vip->ifindex, BPF_F_INGRESS);
 }
 
 /*
  * A program of this node calls a VIP.  Where this node is the one that answers,
  * the packet turns round here, for the wire never brings it back; marked, so
  * that it is not steered again.  In a move both sides must queue it.  Otherwise
- * it goes out and the nodes hear it like a client's.
+ * it goes out and the nodes hear it like a client's; with a front, the one that answers.
  */
-static __always_inline int to_vip(struct __sk_buff *skb, const struct dip_tables *t, const struct dip_flow *f,
-				  struct dip_result *r)
+__noinline int to_vip(struct __sk_buff *skb, struct dip_flow *f)
 {
-	__u32 tap = t->conf->hold_ifindex;
+	struct dip_tables t = dip_tables();
+	__u32 tap = t.conf->hold_ifindex;
+	struct dip_result r;
 
-	if (skb->mark && skb->mark == t->conf->mark) { /* group_ask() passes it on */
-		skb->mark = 0;
-		return TC_ACT_UNSPEC;
-	}
-	if (r->verdict == DIP_LOOK)
-		*r = group_look_own(skb, f, *r);
-
-	if (of_port(f, r->verdict))
-		count_port(skb, DIP_IN, f, r->vip);
-	if (trace_on(t->conf))
-		trace_skb(skb, f, TRACE_WHAT(r, DIP_WHERE_TO_VIP));
-	if (r->verdict == DIP_HOLD && tap)
-		bpf_clone_redirect(skb, tap, 0);
-	if (r->reason == DIP_R_GROUP_ASKS)
-		return group_tell(skb, t->conf, r->node);
-	if (r->verdict != DIP_ACCEPT || r->reason == DIP_R_FRAG_UNKNOWN)
-		return TC_ACT_UNSPEC;
-	if ((r->reason == DIP_R_FLOW_HERE || r->reason == DIP_R_GROUP_HERE) && begins_anew(skb))
+	if (!f)
 		return TC_ACT_SHOT;
-	skb->mark = t->conf->mark;
+	*f = (struct dip_flow){0}; /* now from the side of the VIP that is called */
+	if (!read_common(skb, f, DIP_IN))
+		parse_skb(skb, f, DIP_IN);
+	/* What the VIP asked of this node: whoever asked hears the answer, as all do. */
+	if (f->flags & DIP_F_ND)
+		return TC_ACT_UNSPEC;
+	dip_call(&t, f);
+	if (f->flags & DIP_F_LATER)
+		frag_recall(f);
+	r = steer(f);
+	if (r.verdict == DIP_LOOK)
+		r = group_look_own(skb, f, r);
+	if ((f->flags & (DIP_F_FRAG | DIP_F_LATER)) == DIP_F_FRAG)
+		frag_remember(f, &r);
+	if (of_port(f, r.verdict))
+		count_port(skb, DIP_IN, f, r.vip);
+	if (trace_on(t.conf))
+		trace_skb(skb, f, TRACE_WHAT(&r, DIP_WHERE_TO_VIP));
+	if (r.verdict == DIP_HOLD && tap)
+		bpf_clone_redirect(skb, tap, 0);
+	if (r.verdict == DIP_FORWARD || (r.verdict == DIP_HOLD && r.also))
+		return send_on(skb, r.vip, r.also ?: r.node);
+	if (r.verdict != DIP_ACCEPT || r.reason == DIP_R_FRAG_UNKNOWN)
+		return TC_ACT_UNSPEC;
+	if ((r.reason == DIP_R_FLOW_HERE || r.reason == DIP_R_GROUP_HERE) && begins_anew(skb))
+		return TC_ACT_SHOT;
+	skb->mark = t.conf->mark;
 	return bpf_redirect(skb->ifindex, BPF_F_INGRESS);
 }
 
-static __noinline int to_vip_any(struct __sk_buff *skb)
-{
-	struct dip_tables t = dip_tables();
-	struct dip_flow f = {0};
-	struct dip_result r;
-
-	read_skb(skb, &f, DIP_IN);
-	/* What the VIP asked of this node: whoever asked hears the answer, as all do. */
-	if (f.flags & DIP_F_ND)
-		return TC_ACT_UNSPEC;
-	if (f.flags & DIP_F_LATER)
-		frag_recall(&f);
-	r = dip_steer(&t, &f, bpf_jiffies64());
-	if ((f.flags & (DIP_F_FRAG | DIP_F_LATER)) == DIP_F_FRAG)
-		frag_remember(&f, &r);
-	return to_vip(skb, &t, &f, &r);
-}
-
-static __noinline int to_vip_common(struct __sk_buff *skb)
-{
-	struct dip_tables t = dip_tables();
-	struct dip_flow f = {0};
-	struct dip_result r;
-
-	if (!read_common(skb, &f, DIP_IN))
-		return TC_ACT_UNSPEC; /* as it was read a moment ago */
-	r = dip_steer(&t, &f, bpf_jiffies64());
-	return to_vip(skb, &t, &f, &r);
-}
-
 /* 1: what a program of this node sends may leave. */
-static __always_inline int leaves(struct __sk_buff *skb, const struct dip_tables *t, const struct dip_flow *f)
+__noinline int leaves(struct __sk_buff *skb, const struct dip_flow *f)
 {
-	struct dip_result r = dip_egress(t, f, bpf_jiffies64());
+	struct dip_result r = dip_outward(steer(f));
+	__u16 mss;
 
-	if (r.verdict == DIP_PASS)
+	if (!f || r.verdict == DIP_PASS)
 		return 1;
-	if (r.verdict != DIP_ACCEPT && skb->mark && skb->mark == t->conf->mark) /* group_ask() passes it on */
-		return 1;
-	account(skb, t->conf, f, &r, DIP_WHERE_TC_OUT);
+	account(skb, &dip_conf, f, &r, DIP_WHERE_TC_OUT);
+	mss = dip_net_of(&dip_conf, r.vip)->mss;
+	if (mss && f->proto == DIP_PROTO_TCP)
+		mss_lower(skb, mss);
 	return r.verdict == DIP_ACCEPT;
-}
-
-#define TO_VIP 1000 /* of tc_out_any(): its caller asks, or the stack would be too deep */
-
-/* What is not a common packet. */
-static __noinline int tc_out_any(struct __sk_buff *skb)
-{
-	struct dip_flow f = {0};
-	struct dip_tables t = dip_tables();
-	int act;
-
-	read_skb(skb, &f, DIP_OUT);
-	/* To a VIP, too: all nodes must hear it. */
-	if (f.flags & DIP_F_ND && nd_out(skb, &t, &act))
-		return act;
-	if (!leaves(skb, &t, &f))
-		return TC_ACT_SHOT;
-	return f.flags & DIP_F_ADDR && dip_vip_find(&t, f.family, &f.raddr) ? TO_VIP : TC_ACT_UNSPEC;
 }
 
 SEC("tc")
@@ -557,17 +411,24 @@ int dip_tc_out(struct __sk_buff *skb)
 {
 	struct dip_flow f = {0};
 	struct dip_tables t = dip_tables();
-	int act;
+	int said;
 
+	if (skb->mark && skb->mark == t.conf->mark) { /* sent on */
+		skb->mark = 0;
+		return TC_ACT_UNSPEC;
+	}
 	if (skb->protocol == bpf_htons(ETHER_ARP))
 		return arp_out(skb, &t);
 	if (!read_common(skb, &f, DIP_OUT)) {
-		act = tc_out_any(skb);
-		return act == TO_VIP ? to_vip_any(skb) : act;
+		parse_skb(skb, &f, DIP_OUT);
+		/* To a VIP, too: all nodes must hear it. */
+		said = f.flags & DIP_F_ND ? nd_out(skb, &t) : ND_NOT_OURS;
+		if (said != ND_NOT_OURS)
+			return said;
 	}
-	if (!leaves(skb, &t, &f))
+	if (!leaves(skb, &f))
 		return TC_ACT_SHOT;
-	return dip_vip_find(&t, f.family, &f.raddr) ? to_vip_common(skb) : TC_ACT_UNSPEC;
+	return f.flags & DIP_F_ADDR && dip_vip_find(&t, f.family, &f.raddr) ? to_vip(skb, &f) : TC_ACT_UNSPEC;
 }
 
 char _license[] SEC("license") = "GPL";

@@ -149,61 +149,28 @@ static __noinline int group_asks_now(__u64 flow)
 	return 1;
 }
 
-union group_result {
-	struct dip_result r;
-	__u64 word;
-};
-
 /* A packet that came in. On its own, for the sake of its callers' stacks. */
 static __noinline __u64 group_came(struct __sk_buff *skb, const struct dip_flow *f, __u64 result)
 {
-	union group_result g = {.word = result};
+	struct dip_result r = result_of(result);
 	/* Else only this node has it. */
-	int flooded = f->dmac != dip_mac(dip_conf.peers[dip_conf.self & (DIP_NODES_MAX - 1)].word);
-	__u8 was = g.r.reason;
+	int flooded = f->dmac != dip_mac(dip_peer_of(dip_net_of(&dip_conf, r.vip), dip_conf.self).word);
+	__u8 was = r.reason;
 
-	g.r = group_look_own(skb, f, g.r);
-	if (g.r.verdict == DIP_FORWARD && was == DIP_R_GROUP_FIRST && flooded &&
+	r = group_look_own(skb, f, r);
+	if (r.verdict == DIP_FORWARD && was == DIP_R_GROUP_FIRST && flooded &&
 	    !group_asks_now(dip_flow_addr(f->family, &f->raddr, 0) * 0x9e3779b97f4a7c15ULL ^
-			    dip_flow_word(f->rport, f->lport, (__u8)g.r.vip))) {
-		g.r.verdict = DIP_DROP;
-		g.r.reason = DIP_R_GROUP_ELSEWHERE;
+			    dip_flow_word(f->rport, f->lport, (__u8)r.vip))) {
+		r.verdict = DIP_DROP;
+		r.reason = DIP_R_GROUP_ELSEWHERE;
 	}
-	return g.word;
+	return word_of(r);
 }
 
 static __always_inline struct dip_result group_look(struct __sk_buff *skb, const struct dip_flow *f,
 						    struct dip_result r)
 {
-	union group_result g = {.r = r};
-
-	g.word = group_came(skb, f, g.word);
-	return g.r;
-}
-
-/* From this node to that one alone. 0 or an error. */
-static __always_inline int group_address(struct __sk_buff *skb, const struct dip_conf *c, __u16 node)
-{
-	struct dip_peer to = c->peers[node & (DIP_NODES_MAX - 1)];
-	struct dip_peer from = c->peers[c->self & (DIP_NODES_MAX - 1)];
-
-	return !to.word || !from.word || bpf_skb_store_bytes(skb, 0, to.mac, 6, 0) ||
-	       bpf_skb_store_bytes(skb, 6, from.mac, 6, 0);
-}
-
-static __always_inline int group_ask(struct __sk_buff *skb, const struct dip_conf *c, __u16 node)
-{
-	if (group_address(skb, c, node))
-		return TC_ACT_SHOT;
-	/* Lets it out also where its source is a cluster address, of a program of another node. */
-	skb->mark = c->mark;
-	return bpf_redirect(skb->ifindex, 0);
-}
-
-/* The same for what a program of this node sends: it is on its way out. */
-static __always_inline int group_tell(struct __sk_buff *skb, const struct dip_conf *c, __u16 node)
-{
-	return group_address(skb, c, node) ? TC_ACT_SHOT : TC_ACT_UNSPEC;
+	return result_of(group_came(skb, f, word_of(r)));
 }
 
 #endif

@@ -57,7 +57,7 @@ DIP_INLINE struct dip_result dip_group_look(const struct dip_ctx *x, const struc
 	if (f->flags & DIP_F_ERROR) /* of the stack, which answers no error */
 		return dip_say(x, DIP_ACCEPT, DIP_R_GROUP_HERE, x->self);
 	if (DIP_UNLIKELY(dip_unicast(x->vip, f))) {
-		from = dip_peer_find(x->c, dip_smac(f));
+		from = dip_sender(x, f);
 		if (from == x->self) /* on its way to who is asked */
 			return dip_say(x, DIP_DROP, DIP_R_GROUP_ELSEWHERE, DIP_NOBODY);
 		if (from)

@@ -75,6 +75,12 @@
 	R(ND_LEASE, DROP, "no neighbour discovery for the VIP without a lease")                  \
 	R(ND_OTHER, DROP, "another node of the cluster tells where the VIP is")                  \
 	R(FLOW_OVER, DROP, "the client's last connection ended here: it is to ask again")        \
+	/* a front */                                                                            \
+	R(OVERHEARD, DROP, "sent to the MAC of another node")                                    \
+	R(TELLS_FRONT, ACCEPT, "this node is the front, and tells neighbours its own MAC")       \
+	R(TELLS_NOT, DROP, "another node is the front, and answers for the VIP")                 \
+	R(ASKS_AS_NODE, ACCEPT, "another node is the front: neighbours are asked as this node")  \
+	R(TUNNEL_STRANGER, DROP, "came through the tunnel, but from no node or not for a VIP")   \
 	/* a port that several nodes serve */                                                    \
 	R(GROUP_HERE, ACCEPT, "several nodes serve the port, this one has the client")           \
 	R(GROUP_ELSEWHERE, DROP, "several nodes serve the port, another one has the client")     \

@@ -43,12 +43,12 @@ struct dip_tables {
 	const struct dip_group *groups; /* DIP_GROUPS of them */
 };
 
-#define DIP_F_ADDR  0x01 /* addresses are known (malformed only later) */
-#define DIP_F_FRAG  0x02 /* a fragment, frag_id names the packet */
-#define DIP_F_LATER 0x04 /* not the first one: no ports */
-#define DIP_F_ICMP  0x08 /* ICMP that quotes nothing */
-#define DIP_F_ND    0x10 /* neighbour discovery */
-#define DIP_F_ERROR 0x20 /* ICMP error: fields are those of the quoted packet */
+#define DIP_F_ADDR   0x01 /* addresses are known (malformed only later) */
+#define DIP_F_FRAG   0x02 /* a fragment, frag_id names the packet */
+#define DIP_F_LATER  0x04 /* not the first one: no ports */
+#define DIP_F_ICMP   0x08 /* ICMP that quotes nothing */
+#define DIP_F_ND     0x10 /* neighbour discovery */
+#define DIP_F_ERROR  0x20 /* ICMP error: fields are those of the quoted packet */
 #define DIP_F_QUEUED 0x40 /* set by who takes it out of the hold queue, see dip_moved_on() */
 
 /*
@@ -73,7 +73,8 @@ struct dip_result {
 	__u8 verdict; /* enum dip_verdict */
 	__u8 reason;  /* enum dip_reason */
 	__u16 node;   /* who takes it, as far as known */
-	__u32 vip;    /* index, when it is a VIP's */
+	__u16 vip;    /* index, when it is a VIP's */
+	__u16 also;   /* this node is sent a copy, for it did not hear the frame; 0: none */
 };
 
 /* ---- hashes: equal on all nodes, so never change one alone ---- */
@@ -166,6 +167,16 @@ DIP_INLINE __u32 dip_peer_hash(__u64 mac, __u32 seed, __u32 which)
 
 /* ---- lookups ---- */
 
+/* An index into a table of `size`, a power of two. */
+DIP_INLINE __u32 dip_below(__u32 index, __u32 size)
+{
+#ifdef __bpf__
+	/* The verifier forgets bounds that clang knows: mask where clang cannot see that it is idle. */
+	__asm__ volatile("" : "+r"(index));
+#endif
+	return index & (size - 1);
+}
+
 DIP_INLINE const struct dip_vip *dip_vip_find(const struct dip_tables *t, __u8 family,
 					      const union dip_addr *a)
 {
@@ -183,31 +194,42 @@ DIP_INLINE const struct dip_vip *dip_vip_find(const struct dip_tables *t, __u8 f
 DIP_INLINE struct dip_slot dip_slot_find(const struct dip_tables *t, __u32 vip, __u32 udp, __u16 port)
 {
 	struct dip_slot s;
-	__u32 number = port;
 
-#ifdef __bpf__
-	/* The verifier of 6.12 forgets a byte swap's bounds: mask again, where clang cannot see that it is idle. */
-	__asm__ volatile("" : "+r"(number));
-	number &= 0xffff;
-#endif
-	s.word = DIP_LOAD(t->ports[DIP_SLOT_INDEX(vip, udp, number)].word);
+	s.word = DIP_LOAD(t->ports[DIP_SLOT_INDEX(vip, udp, dip_below(port, 1 << 16))].word);
 	return s;
 }
 
-/* The node that has this MAC, 0 when it is no node's. */
-DIP_INLINE __u16 dip_peer_find(const struct dip_conf *c, __u64 mac)
+/* The MAC in the first six bytes of a word. */
+DIP_INLINE __u64 dip_mac(__u64 word)
 {
-	struct dip_peer want = {.word = mac};
-	__u16 a, b;
+	struct dip_peer m = {.word = word};
 
-	want.flags = DIP_PEER_PRESENT;
-	a = DIP_LOAD(c->peer_slots[dip_peer_hash(mac, c->peer_seed, 0)]) & (DIP_NODES_MAX - 1);
-	if (a && DIP_LOAD(c->peers[a].word) == want.word)
-		return a;
-	b = DIP_LOAD(c->peer_slots[dip_peer_hash(mac, c->peer_seed, 1)]) & (DIP_NODES_MAX - 1);
-	if (b && DIP_LOAD(c->peers[b].word) == want.word)
-		return b;
-	return DIP_NOBODY;
+	m.flags = 0;
+	m.pad = 0;
+	return m.word;
+}
+
+DIP_INLINE const struct dip_net *dip_net_of(const struct dip_conf *c, __u32 vip)
+{
+	return &c->nets[dip_below(vip, DIP_VIPS_MAX)];
+}
+
+DIP_INLINE struct dip_peer dip_peer_of(const struct dip_net *net, __u32 node)
+{
+	struct dip_peer p = {.word = DIP_LOAD(net->peers[dip_below(node, DIP_NODES_MAX)].word)};
+
+	return p;
+}
+
+/* The node that has this MAC, 0 when it is no node's. */
+DIP_INLINE __u16 dip_peer_find(const struct dip_net *net, __u64 mac)
+{
+	__u16 node = DIP_LOAD(net->peer_slots[dip_peer_hash(mac, net->peer_seed, 0)]);
+
+	if (node && dip_mac(dip_peer_of(net, node).word) == mac)
+		return node;
+	node = DIP_LOAD(net->peer_slots[dip_peer_hash(mac, net->peer_seed, 1)]);
+	return node && dip_mac(dip_peer_of(net, node).word) == mac ? node : DIP_NOBODY;
 }
 
 /*
@@ -270,7 +292,7 @@ struct dip_ctx {
 
 DIP_INLINE struct dip_result dip_say(const struct dip_ctx *x, __u8 verdict, __u8 reason, __u16 node)
 {
-	struct dip_result r = {verdict, reason, node, x->index};
+	struct dip_result r = {verdict, reason, node, (__u16)x->index, DIP_NOBODY};
 
 	return r;
 }
@@ -278,16 +300,6 @@ DIP_INLINE struct dip_result dip_say(const struct dip_ctx *x, __u8 verdict, __u8
 DIP_INLINE int dip_lease_valid(const struct dip_conf *c, __u64 now)
 {
 	return now < DIP_LOAD(c->lease_expiry);
-}
-
-/* The MAC in the first six bytes of a word. */
-DIP_INLINE __u64 dip_mac(__u64 word)
-{
-	struct dip_peer m = {.word = word};
-
-	m.flags = 0;
-	m.pad = 0;
-	return m.word;
 }
 
 /* Two bytes more are read: in an Ethernet header something always follows. */
@@ -303,14 +315,18 @@ DIP_INLINE __u64 dip_mac_at(const __u8 *p)
 #endif
 }
 
+#ifndef DIP_ETH /* 0 where an adapter has always read the MACs before */
+#define DIP_ETH(f) ((f)->eth)
+#endif
+
 DIP_INLINE __u64 dip_dmac(const struct dip_flow *f)
 {
-	return f->eth ? dip_mac_at(f->eth) : f->dmac;
+	return DIP_ETH(f) ? dip_mac_at(f->eth) : f->dmac;
 }
 
 DIP_INLINE __u64 dip_smac(const struct dip_flow *f)
 {
-	return f->eth ? dip_mac_at(f->eth + 6) : f->smac;
+	return DIP_ETH(f) ? dip_mac_at(f->eth + 6) : f->smac;
 }
 
 /* Did the frame come to one node's own MAC (and not to the one all share)? */
@@ -321,29 +337,60 @@ DIP_INLINE int dip_unicast(const struct dip_vip *v, const struct dip_flow *f)
 	return mac.word && !(mac.mac[0] & 1) && mac.word != dip_mac(v->word);
 }
 
+/* The node that sent the frame, 0: a client did. */
+DIP_INLINE __u16 dip_sender(const struct dip_ctx *x, const struct dip_flow *f)
+{
+	return dip_peer_find(dip_net_of(x->c, x->index), dip_smac(f));
+}
+
+/* Is it for another node's MAC?  A switch floods that while it does not know where the node is. */
+DIP_INLINE int dip_overheard(const struct dip_ctx *x, const struct dip_flow *f)
+{
+	return dip_unicast(x->vip, f) &&
+	       dip_dmac(f) != dip_mac(dip_peer_of(dip_net_of(x->c, x->index), x->self).word);
+}
+
 /*
- * Another node has it.  Everyone received a frame to the shared MAC, so silence
- * is right; one that came by unicast would be lost, so it is sent on - unless a
- * node of the cluster sent it: then the two disagree for a moment, and nobody
- * passes it round in circles.
+ * Another node has it.  Everyone received a frame to the shared MAC, so silence is right; one that came by unicast
+ * would be lost, so it is sent on.  Not so what a node of the cluster sent: then the two disagree for a moment, and
+ * nobody passes it round in circles.  But the node that the port has `left` knows more than who sends it there.
  */
-DIP_INLINE struct dip_result dip_elsewhere(const struct dip_ctx *x, const struct dip_flow *f, __u8 reason,
-					   __u16 node)
+DIP_INLINE struct dip_result dip_pass_on(const struct dip_ctx *x, const struct dip_flow *f, __u8 reason,
+					 __u16 node, int left)
 {
 	__u16 from;
 
 	if (DIP_LIKELY(!dip_unicast(x->vip, f)) || !node)
 		return dip_say(x, DIP_DROP, reason, node);
-	from = dip_peer_find(x->c, dip_smac(f));
-	if (from && from != x->self)
+	from = dip_sender(x, f);
+	if (from && from != x->self && (!left || from == node))
 		return dip_say(x, DIP_DROP, DIP_R_FORWARD_AGAIN, node);
-	if (!(DIP_LOAD(x->c->peers[node & (DIP_NODES_MAX - 1)].word)))
+	if (!dip_peer_of(dip_net_of(x->c, x->index), node).word)
 		return dip_say(x, DIP_DROP, DIP_R_NO_PEER, node);
 	return dip_say(x, DIP_FORWARD, DIP_R_FORWARD, node);
 }
 
+DIP_INLINE struct dip_result dip_elsewhere(const struct dip_ctx *x, const struct dip_flow *f, __u8 reason,
+					   __u16 node)
+{
+	return dip_pass_on(x, f, reason, node, 0);
+}
+
+/* Both nodes of a move queue it: the `other` one gets a copy of what came here alone, unless it came from there. */
+DIP_INLINE struct dip_result dip_hold(const struct dip_ctx *x, const struct dip_flow *f, __u8 reason,
+				      __u16 node, __u16 other)
+{
+	struct dip_result r = dip_say(x, DIP_HOLD, reason, node);
+
+#ifndef DIP_DROPS_ONLY
+	if (other != x->self && dip_unicast(x->vip, f) && dip_sender(x, f) != other)
+		r.also = other;
+#endif
+	return r;
+}
+
 DIP_INLINE struct dip_result dip_steer_home(const struct dip_ctx *x, const struct dip_flow *f, __u32 home,
-					    __u8 mine, __u8 other)
+					    __u8 mine, __u8 other, int left)
 {
 	__u16 node = DIP_LOAD(x->c->homes[home & (DIP_HOMES - 1)]);
 
@@ -351,7 +398,13 @@ DIP_INLINE struct dip_result dip_steer_home(const struct dip_ctx *x, const struc
 		return dip_say(x, DIP_DROP, DIP_R_NO_HOME, 0);
 	if (node == x->self)
 		return dip_say(x, DIP_ACCEPT, mine, node);
-	return dip_elsewhere(x, f, other, node);
+	return dip_pass_on(x, f, other, node, left);
+}
+
+/* What is to be remembered of a first fragment as dip_flow.frag_node. */
+DIP_INLINE __u16 dip_frag_node(const struct dip_result *r)
+{
+	return r->verdict == DIP_HOLD && r->also ? r->also : r->node;
 }
 
 /* A later fragment goes where the first one went. */
@@ -365,7 +418,7 @@ DIP_INLINE struct dip_result dip_steer_later(const struct dip_ctx *x, const stru
 	case 1 + DIP_FORWARD:
 		return dip_say(x, DIP_FORWARD, DIP_R_FRAG_FORWARD, f->frag_node);
 	case 1 + DIP_HOLD:
-		return dip_say(x, DIP_HOLD, DIP_R_FRAG_HOLD, f->frag_node);
+		return dip_hold(x, f, DIP_R_FRAG_HOLD, f->frag_node, f->frag_node);
 	}
 	return dip_say(x, DIP_ACCEPT, DIP_R_FRAG_UNKNOWN, 0);
 }
@@ -391,20 +444,20 @@ DIP_INLINE struct dip_result dip_steer_slot(const struct dip_ctx *x, const struc
 {
 	if (DIP_LIKELY(s.state == DIP_SLOT_OWNED)) {
 		if (s.owner != x->self)
-			return dip_elsewhere(x, f, DIP_R_REMOTE, s.owner);
+			return dip_pass_on(x, f, DIP_R_REMOTE, s.owner, s.flags & DIP_SLOT_LEFT);
 		if (DIP_UNLIKELY(s.flags & DIP_SLOT_RELEASING))
 			return dip_say(x, DIP_HOLD, DIP_R_RELEASING, s.owner);
 		return dip_say(x, DIP_ACCEPT, DIP_R_OWNED, s.owner);
 	}
 	if (s.state == DIP_SLOT_HOLD) {
 		if (s.owner == x->self || s.next == x->self)
-			return dip_say(x, DIP_HOLD, DIP_R_HOLD, s.owner);
+			return dip_hold(x, f, DIP_R_HOLD, s.owner, s.owner == x->self ? s.next : s.owner);
 		return dip_elsewhere(x, f, DIP_R_HOLD_OTHER, s.owner);
 	}
 	if (s.state == DIP_SLOT_GROUP)
 		return dip_steer_group(x, f, s);
-	return dip_steer_home(x, f, dip_home_hash(f->proto, DIP_NTOH16(f->lport)), DIP_R_HOME,
-			      DIP_R_NOT_HOME);
+	return dip_steer_home(x, f, dip_home_hash(f->proto, DIP_NTOH16(f->lport)), DIP_R_HOME, DIP_R_NOT_HOME,
+			      s.flags & DIP_SLOT_LEFT);
 }
 
 /* TCP and UDP: exact flow, then port, then home. */
@@ -426,6 +479,8 @@ DIP_INLINE struct dip_result dip_decide(const struct dip_ctx *x, const struct di
 		return dip_say(x, DIP_DROP, DIP_R_LEASE_EXPIRED, 0);
 	if (DIP_UNLIKELY(f->malformed))
 		return dip_say(x, DIP_DROP, f->malformed, 0);
+	if (DIP_UNLIKELY(x->vip->flags & DIP_VIP_FRONT) && dip_overheard(x, f))
+		return dip_say(x, DIP_DROP, DIP_R_OVERHEARD, 0);
 	if (DIP_UNLIKELY(f->flags & DIP_F_LATER))
 		return dip_steer_later(x, f);
 	if (DIP_LIKELY(f->proto == DIP_PROTO_TCP || f->proto == DIP_PROTO_UDP))
@@ -434,8 +489,8 @@ DIP_INLINE struct dip_result dip_decide(const struct dip_ctx *x, const struct di
 		return dip_say(x, DIP_ACCEPT, DIP_R_NEIGHBOUR, x->self);
 	if (f->flags & DIP_F_ICMP)
 		return dip_steer_home(x, f, dip_home_hash_addr(f->family, &f->raddr), DIP_R_ICMP_HOME,
-				      DIP_R_ICMP_NOT_HOME);
-	return dip_steer_home(x, f, dip_home_hash(f->proto, 0), DIP_R_PROTO_HOME, DIP_R_PROTO_NOT_HOME);
+				      DIP_R_ICMP_NOT_HOME, 0);
+	return dip_steer_home(x, f, dip_home_hash(f->proto, 0), DIP_R_PROTO_HOME, DIP_R_PROTO_NOT_HOME, 0);
 }
 
 /* A packet that came in for a VIP.  now is jiffies64. */
@@ -457,15 +512,18 @@ DIP_INLINE struct dip_result dip_steer(const struct dip_tables *t, const struct 
  * comes back would be this node's: accepted here, or queued here (the owner
  * finishes a sentence while its port moves).
  */
-DIP_INLINE struct dip_result dip_egress(const struct dip_tables *t, const struct dip_flow *f, __u64 now)
+DIP_INLINE struct dip_result dip_outward(struct dip_result r)
 {
-	struct dip_result r = dip_steer(t, f, now);
-
 	if (r.verdict == DIP_HOLD || r.verdict == DIP_LOOK || r.reason == DIP_R_GROUP_FORMER)
 		r.verdict = DIP_ACCEPT;
 	else if (r.verdict == DIP_FORWARD)
 		r.verdict = DIP_DROP;
 	return r;
+}
+
+DIP_INLINE struct dip_result dip_egress(const struct dip_tables *t, const struct dip_flow *f, __u64 now)
+{
+	return dip_outward(dip_steer(t, f, now));
 }
 
 /*

@@ -71,13 +71,13 @@ fi
 step "tables of another ABI are replaced, traffic goes on"
 foreign()
 {
-	on "$1" bash -euc '
-		map=/sys/fs/bpf/netssi/dip_conf
-		# the whole value with another number in its first four bytes
-		value=($(bpftool -j map dump pinned $map | jq -r ".[0].value[]"))
-		[ ${#value[@]} -gt 30000 ]
-		value[0]=0xfe
-		bpftool map update pinned $map key 0 0 0 0 value "${value[@]}"'
+	# The tables are mapped by their pin; another number goes into their first byte.
+	on "$1" python3 -c '
+import ctypes, mmap
+path = ctypes.create_string_buffer(b"/sys/fs/bpf/netssi/dip_conf")
+attr = (ctypes.c_uint64 * 2)(ctypes.addressof(path), 0)
+SYS_bpf, BPF_OBJ_GET = 321, 7
+mmap.mmap(ctypes.CDLL(None).syscall(SYS_bpf, BPF_OBJ_GET, attr, 16), 4096)[0] = 0xfe'
 }
 for n in n2 n1; do
 	cluster netd $n stop

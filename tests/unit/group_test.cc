@@ -71,7 +71,7 @@ struct Node : steer::World {
 		dip_vip_add(&mem, &vip);
 		dip_lease_set(&mem, NOW + 1);
 		for (uint16_t i = 1; i <= NODES; i++)
-			dip_peer_set(&mem, i, Mac(i).b);
+			dip_peer_set(&mem, 0, i, Mac(i).b, false);
 	}
 	void learn(const port_ring &r)
 	{

@@ -175,11 +175,7 @@ static void expect_tc(Loaded &l, dip_dir dir, const Bytes &frame, int verdict, i
 		EXPECT_EQ(t.mark, 0u) << "the mark ends here";
 	}
 	if (dir == DIP_IN && verdict == DIP_FORWARD) {
-		if (reason == DIP_R_GROUP_ASKS) { // the frame came to the MAC that all share
-			EXPECT_EQ(t.frame[11], 2) << "from this node";
-		} else {
-			EXPECT_EQ(memcmp(t.frame.data() + 6, frame.data(), 6), 0) << "from this node";
-		}
+		EXPECT_EQ(t.frame[11], 2) << "from this node";
 		EXPECT_EQ(t.frame[5], 3) << "to node 3";
 	}
 }
@@ -245,6 +241,7 @@ TEST(Bpf, VectorsAndEveryReasonIsReached)
 			}
 		}
 	}
+	seen.insert(DIP_R_TUNNEL_STRANGER); // by a program of its own, see below
 	for (int r = 1; r < DIP_REASON_COUNT; r++)
 		EXPECT_TRUE(seen.count(r)) << "no vector reaches " << reason_name(r);
 }
@@ -305,6 +302,54 @@ TEST(Bpf, NeighbourDiscoveryOfAVipNamesItsMacAndNothingElseChanges)
 		EXPECT_EQ(r.retval, (uint32_t)TC_ACT_UNSPEC) << text << ": and out, for all to hear";
 		EXPECT_EQ(r.frame, build_frame(text + own)) << text;
 	}
+}
+
+struct Behind : testing::Test {
+	Loaded l;
+
+	void SetUp() override
+	{
+		for (auto &v : load_all())
+			if (v.name.rfind("the others do not answer", 0) == 0)
+				setup(l.mem(), v);
+		dip_lease_set(l.mem(), FOREVER);
+	}
+};
+
+// The frame is as if the kernel had asked from the node's address, checksum included.
+TEST_F(Behind, NeighboursAreAskedAsTheNode)
+{
+	const std::string nd = " > [ff02::1:ff00:250] target=fd77::250 ll=02:00:00:00:00:02";
+
+	EXPECT_EQ(run_skb(l, DIP_PROG_TC_OUT, build_frame("arp 10.77.0.100 > 10.77.0.250")).frame,
+		  build_frame("arp 10.77.0.2 > 10.77.0.250"));
+	EXPECT_EQ(run_skb(l, DIP_PROG_TC_OUT, build_frame("nd [fd77::100]" + nd)).frame,
+		  build_frame("nd [fd77::2]" + nd));
+}
+
+TEST_F(Behind, ANodeIsTheFrontOfItsOwnPrograms)
+{
+	Ran r = run_skb(l, DIP_PROG_TC_OUT,
+			build_frame("tcp 10.77.0.2:40000 > 10.77.0.100:80 smac=02:00:00:00:00:02"));
+
+	EXPECT_EQ(r.retval, (uint32_t)TC_ACT_REDIRECT);
+	EXPECT_EQ(r.frame, build_frame("tcp 10.77.0.2:40000 > 10.77.0.100:80 smac=02:00:00:00:00:02 "
+				       "dmac=02:00:00:00:00:03"));
+}
+
+TEST_F(Behind, TheTunnelLetsInWhatNodesSendToAVipAndNothingElse)
+{
+	const std::string node = " smac=02:00:00:00:00:01";
+
+	EXPECT_EQ(run_skb(l, DIP_PROG_TC_TUNNEL, build_frame("tcp 10.77.0.250:1 > 10.77.0.100:80" + node))
+			  .retval,
+		  (uint32_t)TC_ACT_REDIRECT);
+	for (std::string text :
+	     {std::string("tcp 10.77.0.250:1 > 10.77.0.100:80"), "tcp 10.77.0.250:1 > 10.77.0.2:22" + node,
+	      "arp 10.77.0.250 > 10.77.0.100" + node, "nd [fd77::250] > [fd77::100] target=fd77::100" + node})
+		EXPECT_EQ(run_skb(l, DIP_PROG_TC_TUNNEL, build_frame(text)).retval, (uint32_t)TC_ACT_SHOT)
+			<< text;
+	EXPECT_EQ(stats(l).reason[DIP_IN][DIP_R_TUNNEL_STRANGER], 4u);
 }
 
 TEST(Bpf, AForeignMarkIsNoKey)

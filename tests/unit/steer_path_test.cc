@@ -396,8 +396,8 @@ TEST_F(Path, StaleUnicastIsSentOnOnce)
 {
 	const uint8_t own[6] = {2, 0, 0, 0, 0, 2}, three[6] = {2, 0, 0, 0, 0, 3};
 
-	dip_peer_set(mem(), 2, own);
-	dip_peer_set(mem(), 3, three);
+	dip_peer_set(mem(), 0, 2, own, false);
+	dip_peer_set(mem(), 0, 3, three, false);
 	dip_slot_own(mem(), 0, true, 53, 3, 1, false);
 	send_frame(datagram("x", 53, "dmac=02:00:00:00:00:02"));
 	Bytes f = seen(ETH_P_IP, SOON);

@@ -236,24 +236,24 @@ TEST(Tables, PeersAreFoundByTheirMac)
 			x = rnd();
 		m[0] &= 0xfe;
 		macs[n] = m;
-		ASSERT_EQ(dip_peer_set(&w.mem, n, m.data()), 0);
+		ASSERT_EQ(dip_peer_set(&w.mem, 3, n, m.data(), false), 0);
 	}
 	auto find = [&](const std::array<uint8_t, 6> &m) {
 		uint64_t x = 0;
 
 		memcpy(&x, m.data(), 6);
-		return dip_peer_find(w.mem.conf, x);
+		return dip_peer_find(&w.mem.conf->nets[3], x);
 	};
 	for (auto &[n, m] : macs)
 		EXPECT_EQ(find(m), n);
 	EXPECT_EQ(find({2, 0, 0, 0, 0, 0}), DIP_NOBODY);
 
 	auto [gone, mac] = *macs.begin();
-	EXPECT_EQ(dip_peer_set(&w.mem, gone, nullptr), 0);
+	EXPECT_EQ(dip_peer_set(&w.mem, 3, gone, nullptr, false), 0);
 	EXPECT_EQ(find(mac), DIP_NOBODY);
-	EXPECT_EQ(dip_peer_get(&w.mem, gone, out), -ENOENT);
-	EXPECT_EQ(dip_peer_set(&w.mem, 0, mac.data()), -EINVAL);
-	EXPECT_EQ(dip_peer_set(&w.mem, DIP_NODES_MAX, mac.data()), -EINVAL);
+	EXPECT_EQ(dip_peer_get(&w.mem, 3, gone, out), -ENOENT);
+	EXPECT_EQ(dip_peer_set(&w.mem, 3, 0, mac.data(), false), -EINVAL);
+	EXPECT_EQ(dip_peer_set(&w.mem, 3, DIP_NODES_MAX, mac.data(), false), -EINVAL);
 }
 
 TEST(Tables, ATableFullOfPeers)
@@ -264,16 +264,16 @@ TEST(Tables, ATableFullOfPeers)
 		uint8_t mac[6] = {2, 0, 0, 0, (uint8_t)(n >> 8), (uint8_t)n};
 
 		// only the last one pays for the whole index
-		memcpy(w.mem.conf->peers[n].mac, mac, 6);
-		w.mem.conf->peers[n].flags = DIP_PEER_PRESENT;
+		memcpy(w.mem.conf->nets[3].peers[n].mac, mac, 6);
+		w.mem.conf->nets[3].peers[n].flags = DIP_PEER_PRESENT;
 	}
 	uint8_t last[6] = {2, 1, 1, 1, 1, 1};
-	ASSERT_EQ(dip_peer_set(&w.mem, 1023, last), 0);
+	ASSERT_EQ(dip_peer_set(&w.mem, 3, 1023, last, false), 0);
 	for (uint16_t n = 1; n < DIP_NODES_MAX; n++) {
-		dip_peer p = w.mem.conf->peers[n];
+		dip_peer p = w.mem.conf->nets[3].peers[n];
 
 		p.flags = 0;
-		EXPECT_EQ(dip_peer_find(w.mem.conf, p.word), n);
+		EXPECT_EQ(dip_peer_find(&w.mem.conf->nets[3], p.word), n);
 	}
 }
 

@@ -37,6 +37,7 @@ static std::set<int> run(const Vector &v)
 		SCOPED_TRACE(v.file + ":" + std::to_string(s.line) + ": " + v.name + ":" + s.text);
 		EXPECT_STREQ(verdict_name(r.verdict), verdict_name(s.verdict));
 		EXPECT_STREQ(reason_name(r.reason), reason_name(s.reason));
+		EXPECT_EQ(r.also, s.also);
 		if (s.node >= 0) {
 			EXPECT_EQ(r.node, s.node);
 		}

@@ -83,7 +83,7 @@ int reason_by_name(const std::string &s)
 
 bool adapter_reason(int r)
 {
-	return (r >= DIP_R_NO_QUEUE && r <= DIP_R_FLOW_OVER) || (r >= DIP_R_GROUP_ASKS && r <= DIP_R_GROUP_LEFT);
+	return (r >= DIP_R_NO_QUEUE && r <= DIP_R_FLOW_OVER) || (r >= DIP_R_TELLS_FRONT && r <= DIP_R_TUNNEL_STRANGER) || (r >= DIP_R_GROUP_ASKS && r <= DIP_R_GROUP_LEFT);
 }
 
 // ---- addresses ----
@@ -510,6 +510,22 @@ static void set_group(dip_mem *m, const Words &w)
 		       place < 0 ? g.node[0] : (uint16_t)m->conf->self, held ? DIP_SLOT_HELD : 0);
 }
 
+static void set_front(dip_mem *m, const Words &w)
+{
+	Addr own = address(w.at(2));
+	dip_vip_spec s{};
+	dip_vip v;
+
+	dip_vip_at(m, vip_index(m, w.at(1)), &v);
+	s.family = v.family;
+	s.addr = v.addr;
+	s.ifindex = v.ifindex;
+	s.flags = DIP_VIP_FRONT | (w.back() == "speaks" ? DIP_VIP_SPEAKS : 0);
+	std::copy_n(v.mac, 6, s.mac);
+	dip_vip_add(m, &s);
+	dip_net_set(m, v.index, &own.a, 0, 0);
+}
+
 static void apply(dip_mem *m, const std::string &line)
 {
 	Words w = split(line);
@@ -534,8 +550,11 @@ static void apply(dip_mem *m, const std::string &line)
 	} else if (cmd == "home") {
 		set_home(m, w);
 	} else if (cmd == "peer") {
-		if (dip_peer_set(m, number(arg(1)), mac(arg(2)).data()))
-			bad("peer does not fit");
+		for (unsigned vip = 0; vip < DIP_VIPS_MAX; vip++)
+			if (dip_peer_set(m, vip, number(arg(1)), mac(arg(2)).data(), false))
+				bad("peer does not fit");
+	} else if (cmd == "front") {
+		set_front(m, w);
 	} else if (cmd == "own") {
 		dip_slot_own(m, vip_index(m, arg(1)), arg(2) == "udp", number(arg(3)), number(arg(4)), 1,
 			     w.size() > 5 && w[5] == "releasing");
@@ -568,6 +587,7 @@ static void expect(Step &s, const Words &w)
 	s.verdict = by_name(verdicts, DIP_VERDICT_COUNT, w.at(1));
 	s.reason = reason_by_name(w.at(2));
 	s.node = w.size() > 3 ? (int)number(w[3]) : -1;
+	s.also = w.size() > 5 && w[4] == "also" ? (int)number(w[5]) : 0;
 }
 
 static Step step_of(const std::string &line, const Words &w, int no)
@@ -626,7 +646,7 @@ std::vector<Vector> load_all()
 	const char *top = getenv("TEST_TOP");
 	Reader r;
 
-	for (const char *name : {"ipv4", "ipv6", "malformed", "arp", "nd", "groups"}) {
+	for (const char *name : {"ipv4", "ipv6", "malformed", "arp", "nd", "groups", "front"}) {
 		std::string file = std::string(top ? top : ".") + "/tests/unit/vectors/" + name + ".txt";
 		std::ifstream in(file);
 		std::string text;
@@ -669,7 +689,7 @@ dip_result Adapter::decide(const struct dip_tables &t, dip_dir dir, const uint8_
 
 		if (known != frags_.end()) {
 			f.frag_known = 1 + known->second.verdict;
-			f.frag_node = known->second.node;
+			f.frag_node = dip_frag_node(&known->second);
 		}
 	}
 	r = dir == DIP_IN ? dip_steer(&t, &f, now) : dip_egress(&t, &f, now);

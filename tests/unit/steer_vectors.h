@@ -11,6 +11,7 @@
 
 #include <ssi/dip_steer.h>
 
+#include "userland/netd/host/dip_nets.h"
 #include "userland/netd/host/dip_tables.h"
 
 namespace steer {
@@ -36,6 +37,7 @@ struct Step {
 	bool released = false; // carries the mark of the hold queue
 	Bytes frame;
 	int verdict = 0, reason = 0, node = -1; // -1: not said
+	int also = 0;
 };
 
 struct Vector {

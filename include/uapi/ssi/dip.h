@@ -99,6 +99,11 @@
  * written into the other side and published by vip_pick (seed and side in one
  * word); the side left behind is written again only after a grace period.
  *
+ * Fronts.  DIP_VIP_FRONT: the segment is not relied on to flood the shared MAC.  One node, whose entry says
+ * DIP_VIP_SPEAKS, tells neighbours its own MAC and sends frames on by nets[index].peers (dip_front.h).  What a node has
+ * sent is not sent on again, but by the node that has just given the port away (DIP_SLOT_LEFT): so no node has to wait
+ * until the front knows of a change.  For the same reason the two nodes of a HOLD send each other what they alone got.
+ *
  * Homes.  homes[hash & 1023] is the node that answers for what nobody owns, by
  * rendezvous hashing over the live nodes, so that all nodes compute the same.
  */
@@ -136,6 +141,7 @@ enum dip_slot_state {
 #define DIP_SLOT_SPARE	    0x08 /* ... and anybody may bind to it: the claim that follows decides */
 #define DIP_SLOT_CLIENT	    0x10 /* of a group: all connections of one client go to one member */
 #define DIP_SLOT_HELD	    0x20 /* of a group: this node's member moves, or its queue is being written back */
+#define DIP_SLOT_LEFT	    0x80 /* this node answered for the port before the present one did */
 
 /* One port.  Changed only as a whole, by one store of `word`. */
 struct dip_slot {
@@ -228,6 +234,9 @@ union dip_addr {
 #define DIP_INET  4
 #define DIP_INET6 6
 
+#define DIP_VIP_FRONT  0x01 /* one node takes the frames of clients and sends them on */
+#define DIP_VIP_SPEAKS 0x02 /* ... and this one is it */
+
 struct dip_vip {
 	union dip_addr addr;
 	union {
@@ -239,12 +248,13 @@ struct dip_vip {
 		};
 	};
 	__u32 ifindex; /* where it is exposed on this node */
-	__u32 flags;   /* must be 0 */
+	__u32 flags;   /* DIP_VIP_* */
 };
 
 #define DIP_PEER_PRESENT 0x01
+#define DIP_PEER_TUNNEL	 0x02 /* it is reached by dip_net.tunnel_ifindex */
 
-/* A node's MAC on the segment of the VIPs.  Changed as a whole. */
+/* A node's MAC on the interface of a VIP.  Changed as a whole. */
 struct dip_peer {
 	union {
 		__u64 word;
@@ -254,6 +264,18 @@ struct dip_peer {
 			__u8 pad;
 		};
 	};
+};
+
+/* The network of one VIP: how this node reaches the others there. */
+struct dip_net {
+	union dip_addr own;   /* this node's address on the interface */
+	__u32 tunnel_ifindex; /* takes Ethernet frames to peers behind a router; 0: none */
+	__u32 peer_seed;
+	__u16 mss; /* the most that SYNs from the VIP name, for answers come through the tunnel; 0: any */
+	__u16 pad[3];
+	struct dip_peer peers[DIP_NODES_MAX];
+	/* which node has this MAC: node numbers at two hashes of the MAC */
+	__u16 peer_slots[DIP_PEER_SLOTS];
 };
 
 #define DIP_PICK_TRACE (1ULL << 33)
@@ -270,13 +292,11 @@ struct dip_conf {
 	__u32 mark;	    /* of released packets, random, not 0 */
 	__u64 netns_cookie; /* only sockets of this namespace count */
 	__u32 vip_used;	    /* bit i: index i is a VIP; bit 16 + i: of IPv6 */
-	__u32 peer_seed;
+	__u32 pad;
 
 	struct dip_vip vips[2][DIP_VIP_SLOTS];
 	__u16 homes[DIP_HOMES];
-	struct dip_peer peers[DIP_NODES_MAX];
-	/* which node has this MAC: node numbers at two hashes of the MAC */
-	__u16 peer_slots[DIP_PEER_SLOTS];
+	struct dip_net nets[DIP_VIPS_MAX]; /* by the index of the VIP */
 };
 
 /* Which way a packet goes; index into dip_stats.reason. */
@@ -421,7 +441,8 @@ DIP_ABI_ASSERT(sizeof(struct dip_way) == 16);
 DIP_ABI_ASSERT(sizeof(struct dip_bucket) == 64);
 DIP_ABI_ASSERT(sizeof(struct dip_vip) == 32);
 DIP_ABI_ASSERT(sizeof(struct dip_peer) == 8);
-DIP_ABI_ASSERT(sizeof(struct dip_conf) == 64 + 16384 + 2048 + 8192 + 8192);
+DIP_ABI_ASSERT(sizeof(struct dip_net) == 32 + 8192 + 8192);
+DIP_ABI_ASSERT(sizeof(struct dip_conf) == 64 + 16384 + 2048 + 16 * sizeof(struct dip_net));
 DIP_ABI_ASSERT(sizeof(struct dip_event) == 72);
 DIP_ABI_ASSERT(sizeof(struct dip_want) == 48);
 DIP_ABI_ASSERT(sizeof(struct dip_trace) == 40);

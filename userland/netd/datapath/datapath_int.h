@@ -85,9 +85,10 @@ struct datapath {
 	bool comers;	/* ports are about to come to this node */
 	bool postponed; /* the kernel could not be asked about an address */
 	struct outports *outports;
-	uint16_t lessee[BLOCKS]; /* who has a block of source ports, 0: nobody */
-	bool gives[BLOCKS];	 /* ... and gives a port of it to who asks */
-	uint8_t pushed_mac[6];	 /* told to the peers */
+	uint16_t lessee[BLOCKS];	    /* who has a block of source ports, 0: nobody */
+	bool gives[BLOCKS];		    /* ... and gives a port of it to who asks */
+	uint8_t pushed_mac[6];		    /* told to the peers */
+	uint8_t told_mac[NODES_MAX + 1][6]; /* by them */
 	bool push_pending;
 	uv_poll_t watch_poll;
 	uv_timer_t settle; /* netlink said something: look soon */
@@ -134,6 +135,8 @@ void datapath_keep_hold(struct datapath *dp);
 /* datapath_nodes.c */
 void datapath_nodes_start(struct datapath *dp);
 void datapath_nodes_apply(struct datapath *dp);
+/* The MAC that a node has told for all its addresses, else that of its cluster interface; zeros: none is known. */
+const uint8_t *datapath_nodes_mac(const struct datapath *dp, const struct node_info *info);
 /* Our MAC on the VIPs' segment may have changed: tell the peers. */
 void datapath_nodes_push(struct datapath *dp);
 

@@ -33,19 +33,24 @@ static bool any_mac(const uint8_t mac[6])
 	return memcmp(mac, none, sizeof(none));
 }
 
-/* What the peer has told stays; before that the MAC of its cluster interface. */
+const uint8_t *datapath_nodes_mac(const struct datapath *dp, const struct node_info *info)
+{
+	const uint8_t *told = dp->told_mac[info->number <= NODES_MAX ? info->number : 0];
+
+	return any_mac(told) ? told : info->mac;
+}
+
 static void peer_apply(struct datapath *dp, const struct node_info *info)
 {
-	struct dip_mem *mem = dip_bpf_mem(dp->bpf);
-	uint8_t mac[6];
-	int err = 0;
+	for (int i = 0; i < DATAPATH_VIPS; i++) {
+		const struct vip *v = &dp->vips[i];
+		const uint8_t *mac = info->number == datapath_self(dp) ? v->link.mac
+								       : datapath_nodes_mac(dp, info);
 
-	if (info->state != NODE_UP)
-		err = dip_peer_set(mem, info->number, NULL);
-	else if (any_mac(info->mac) && dip_peer_get(mem, info->number, mac))
-		err = dip_peer_set(mem, info->number, info->mac);
-	if (err)
-		log_err("no room for the MAC of node %s: %s", info->name, strerror(-err));
+		if (v->exposed && dip_peer_set(dip_bpf_mem(dp->bpf), v->slot, info->number,
+					       info->state == NODE_UP && any_mac(mac) ? mac : NULL, false))
+			log_err("no room for the MAC of node %s", info->name);
+	}
 }
 
 void datapath_nodes_apply(struct datapath *dp)
@@ -114,7 +119,6 @@ void datapath_nodes_push(struct datapath *dp)
 
 	if (!dp->bpf || !own_mac(dp, mac))
 		return;
-	dip_peer_set(dip_bpf_mem(dp->bpf), datapath_self(dp), mac);
 	dp->push_pending = false;
 	memcpy(dp->pushed_mac, mac, sizeof(mac));
 	snprintf(text, sizeof(text), "%02x:%02x:%02x:%02x:%02x:%02x", mac[0], mac[1], mac[2], mac[3], mac[4],
@@ -135,10 +139,10 @@ static void on_mac(void *arg, uint32_t from, json_t *request, struct peer_call *
 		peer_call_answer(call, json_pack("{ss,si}", "error", "no MAC address", "code", CTL_USAGE));
 		return;
 	}
-	/* Not loaded: no cluster address here yet. The peer asks again until it is. */
-	if (!dp->bpf || dip_peer_set(dip_bpf_mem(dp->bpf), from, mac)) {
-		peer_call_answer(call, json_pack("{ss,si}", "error", "not now", "code", CTL_FAILED));
-		return;
+	if (from <= NODES_MAX && nodes_get(nodes_set(dp), from)) {
+		memcpy(dp->told_mac[from], mac, sizeof(mac));
+		if (dp->synced && dp->bpf)
+			peer_apply(dp, nodes_get(nodes_set(dp), from));
 	}
 	peer_call_answer(call, json_object());
 }
@@ -163,9 +167,10 @@ static void changed_remove(void *arg, const struct kddm_object *old)
 {
 	const struct node_info *was = old->value;
 	struct datapath *dp = arg;
+	struct node_info gone = {.number = was->number, .state = NODE_LEFT};
 
 	if (dp->synced && dp->bpf)
-		dip_peer_set(dip_bpf_mem(dp->bpf), was->number, NULL);
+		peer_apply(dp, &gone);
 	datapath_nodes_apply(dp);
 }
 

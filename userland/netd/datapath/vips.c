@@ -355,13 +355,13 @@ static void expose(struct datapath *dp, struct vip *v)
 		snprintf(v->state, sizeof(v->state), "%s", err == -EINPROGRESS ? VIP_STARTING : dp->error);
 		return;
 	}
-	if (fresh)
-		datapath_nodes_apply(dp);
 	if (set_table(dp, v))
 		return;
 	v->exposed = true;
-	if (fresh)
+	if (fresh) {
+		datapath_nodes_apply(dp);
 		datapath_ports_apply(dp, v);
+	}
 	err = datapath_attach(dp) ?: fresh ? attach_link(dp, v) : 0;
 	err = err ?: set_network(dp, v);
 	if (!fresh && is_passing(err)) {

@@ -429,9 +429,8 @@ static const char *node_of_mac(struct datapath *dp, const uint8_t mac[6])
 	kddm_for_each(kddm_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
 	{
 		const struct node_info *info = obj->value;
-		uint8_t its[6];
 
-		if (dp->bpf && !dip_peer_get(dip_bpf_mem(dp->bpf), info->number, its) && !memcmp(its, mac, 6))
+		if (!memcmp(datapath_nodes_mac(dp, info), mac, 6))
 			return info->name;
 	}
 	return NULL;

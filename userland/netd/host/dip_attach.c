@@ -33,6 +33,7 @@ static const struct prog_info {
 	[DIP_PROG_TC_OUT] = {"dip_tc_out", BPF_TCX_EGRESS, TO_DEVICE},
 	[DIP_PROG_TC_TAP] = {"dip_tc_tap", BPF_TCX_INGRESS, TO_DEVICE},
 	[DIP_PROG_TC_BACK] = {"dip_tc_back", BPF_TCX_EGRESS, TO_DEVICE},
+	[DIP_PROG_TC_TUNNEL] = {"dip_tc_tunnel", BPF_TCX_INGRESS, TO_DEVICE},
 	[DIP_PROG_SK_LOOKUP] = {"dip_sk_lookup", BPF_SK_LOOKUP, TO_NETNS},
 	[DIP_PROG_SOCK_CREATE] = {"dip_sock_create", BPF_CGROUP_INET_SOCK_CREATE, TO_CGROUP},
 	[DIP_PROG_SOCK_RELEASE] = {"dip_sock_release", BPF_CGROUP_INET_SOCK_RELEASE, TO_CGROUP},

@@ -13,6 +13,7 @@
 
 #include <ssi/dip.h>
 
+#include "dip_nets.h"
 #include "dip_tables.h"
 
 #ifdef __cplusplus
@@ -28,6 +29,7 @@ enum dip_prog {
 	DIP_PROG_TC_OUT,      /* BPF_TCX_EGRESS (or clsact), same interface */
 	DIP_PROG_TC_TAP,      /* BPF_TCX_INGRESS (or clsact), the hold device */
 	DIP_PROG_TC_BACK,     /* BPF_TCX_EGRESS (or clsact), the hold device */
+	DIP_PROG_TC_TUNNEL,   /* BPF_TCX_INGRESS (or clsact), the tunnel between nodes */
 	DIP_PROG_SK_LOOKUP,   /* BPF_SK_LOOKUP, netd's network namespace */
 	DIP_PROG_SOCK_CREATE, /* the rest: cgroup ssi.slice */
 	DIP_PROG_SOCK_RELEASE,

@@ -14,7 +14,6 @@
 #include "dip_tables.h"
 
 #define SEEDS	   100000
-#define KICKS	   200
 #define KICK_DEPTH 3
 
 static void put64(__u64 *p, __u64 v)
@@ -52,7 +51,7 @@ int dip_tables_init(struct dip_mem *m, uint16_t self)
 	struct dip_conf *c = m->conf;
 	struct {
 		__u64 flow_key;
-		__u32 mark, peer_seed;
+		__u32 mark;
 	} secret;
 
 	if (!self || self >= DIP_NODES_MAX)
@@ -65,7 +64,6 @@ int dip_tables_init(struct dip_mem *m, uint16_t self)
 	c->self = self;
 	c->flow_key = secret.flow_key;
 	c->mark = secret.mark ? secret.mark : 1;
-	c->peer_seed = secret.peer_seed;
 	__atomic_store_n(&c->abi, DIP_ABI, __ATOMIC_RELEASE);
 	return 0;
 }
@@ -195,6 +193,7 @@ static void vip_fill(struct dip_vip *v, const struct dip_vip_spec *s, unsigned i
 	v->index = (__u8)index;
 	memcpy(v->mac, s->mac, sizeof(v->mac));
 	v->ifindex = s->ifindex;
+	v->flags = s->flags;
 }
 
 /* Of dip_conf.vip_used. */
@@ -224,6 +223,7 @@ int dip_vip_add(struct dip_mem *m, const struct dip_vip_spec *spec)
 		;
 	ports_clear(m, index);
 	flows_clear_vip(m, index);
+	memset(&m->conf->nets[index], 0, sizeof(struct dip_net));
 	vip_fill(&list[n], spec, index);
 	err = vips_publish(m, list, n + 1);
 	if (err)
@@ -292,9 +292,24 @@ void dip_slot_set(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port, 
 	put64(&m->ports[DIP_SLOT_INDEX(vip, udp, port)].word, slot.word);
 }
 
+/* Did this node answer for the port until it became what `is` says? */
+static bool has_left(const struct dip_mem *m, bool udp, uint16_t port, struct dip_slot was,
+		     struct dip_slot is)
+{
+	uint16_t self = (uint16_t)m->conf->self;
+
+	if (is.state == DIP_SLOT_HOLD || is.owner == self)
+		return false;
+	if (was.state == is.state && was.owner == is.owner)
+		return was.flags & DIP_SLOT_LEFT;
+	return (was.state == DIP_SLOT_FREE ? dip_home_port(m, udp, port) : was.owner) == self;
+}
+
 static void slot_change(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port, struct dip_slot s)
 {
-	s.flags |= dip_slot_get(m, vip, udp, port).flags & DIP_SLOT_EXCEPTIONS;
+	struct dip_slot was = dip_slot_get(m, vip, udp, port);
+
+	s.flags |= (was.flags & DIP_SLOT_EXCEPTIONS) | (has_left(m, udp, port, was, s) ? DIP_SLOT_LEFT : 0);
 	dip_slot_set(m, vip, udp, port, s);
 }
 
@@ -383,104 +398,6 @@ uint16_t dip_home_port(const struct dip_mem *m, bool udp, uint16_t port)
 uint16_t dip_home_icmp(const struct dip_mem *m, uint8_t family, const union dip_addr *raddr)
 {
 	return m->conf->homes[dip_home_hash_addr(family, raddr)];
-}
-
-/* ---- peers ---- */
-
-static __u64 peer_mac(const struct dip_conf *c, __u16 node)
-{
-	struct dip_peer p = c->peers[node];
-
-	p.flags = 0;
-	return p.word;
-}
-
-/* Cuckoo: each MAC at one of its two places; who is in the way moves on. */
-static int peer_place(const struct dip_conf *c, __u16 *slots, __u16 node, __u32 seed)
-{
-	__u32 which = 0;
-
-	for (int i = 0; i < KICKS; i++) {
-		__u64 mac = peer_mac(c, node);
-		__u32 at[2] = {dip_peer_hash(mac, seed, 0), dip_peer_hash(mac, seed, 1)};
-		__u16 out;
-
-		for (int j = 0; j < 2; j++) {
-			if (slots[at[j]] && peer_mac(c, slots[at[j]]) != mac)
-				continue;
-			slots[at[j]] = node;
-			return 0;
-		}
-		out = slots[at[which]];
-		slots[at[which]] = node;
-		which = dip_peer_hash(peer_mac(c, out), seed, 0) == at[which];
-		node = out;
-	}
-	return -ENOSPC;
-}
-
-static int peers_place(const struct dip_conf *c, __u16 *slots, __u32 seed)
-{
-	memset(slots, 0, sizeof(c->peer_slots));
-	for (__u16 node = 1; node < DIP_NODES_MAX; node++)
-		if (c->peers[node].word && peer_place(c, slots, node, seed))
-			return -ENOSPC;
-	return 0;
-}
-
-/*
- * While the places change a peer may be missed for a moment; it is only asked
- * for by the guard against forwarding twice.
- */
-static int peers_index(struct dip_conf *c)
-{
-	__u16 slots[DIP_PEER_SLOTS];
-	__u32 seed = c->peer_seed;
-
-	for (int i = 0; peers_place(c, slots, seed); i++, seed++)
-		if (i == 100)
-			return -ENOSPC;
-	c->peer_seed = seed;
-	for (int i = 0; i < DIP_PEER_SLOTS; i++)
-		__atomic_store_n(&c->peer_slots[i], slots[i], __ATOMIC_RELEASE);
-	return 0;
-}
-
-int dip_peer_set(struct dip_mem *m, uint16_t node, const uint8_t mac[6])
-{
-	struct dip_peer p = {.word = 0}, was;
-	int err;
-
-	if (!node || node >= DIP_NODES_MAX)
-		return -EINVAL;
-	if (mac) {
-		memcpy(p.mac, mac, sizeof(p.mac));
-		p.flags = DIP_PEER_PRESENT;
-	}
-	was = m->conf->peers[node];
-	if (was.word == p.word)
-		return 0;
-	put64(&m->conf->peers[node].word, p.word);
-	err = peers_index(m->conf);
-	if (err) {
-		put64(&m->conf->peers[node].word, was.word);
-		return err;
-	}
-	changed(m);
-	return 0;
-}
-
-int dip_peer_get(const struct dip_mem *m, uint16_t node, uint8_t mac[6])
-{
-	struct dip_peer p;
-
-	if (!node || node >= DIP_NODES_MAX)
-		return -EINVAL;
-	p.word = get64(&m->conf->peers[node].word);
-	if (!p.word)
-		return -ENOENT;
-	memcpy(mac, p.mac, sizeof(p.mac));
-	return 0;
 }
 
 /* ---- flows ---- */

@@ -35,6 +35,7 @@ struct dip_vip_spec {
 	union dip_addr addr;
 	uint8_t mac[6];
 	uint32_t ifindex;
+	uint32_t flags; /* DIP_VIP_* */
 };
 
 /* An exact flow; ports in host order. */
@@ -60,7 +61,7 @@ uint64_t dip_lease_get(const struct dip_mem *m);
 
 /*
  * Expose a VIP.  Returns its index (0..15); the same index when it stood
- * already (mac and ifindex are brought up to date).  -ENOSPC, -EINVAL.
+ * already (mac, ifindex and flags are brought up to date).  -ENOSPC, -EINVAL.
  * All ports of a new VIP are FREE.
  */
 int dip_vip_add(struct dip_mem *m, const struct dip_vip_spec *spec);
@@ -73,7 +74,7 @@ int dip_vip_at(const struct dip_mem *m, unsigned int index, struct dip_vip *out)
 /* Port slots: one 64-bit load, one 64-bit store. */
 struct dip_slot dip_slot_get(const struct dip_mem *m, unsigned int vip, bool udp, uint16_t port);
 void dip_slot_set(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port, struct dip_slot slot);
-/* Sets what names; EXCEPTIONS is kept as it stands, epoch is the caller's. */
+/* Sets what names; EXCEPTIONS is kept as it stands, LEFT follows from what stood, epoch is the caller's. */
 void dip_slot_free(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port);
 void dip_slot_own(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port, uint16_t owner,
 		  uint16_t epoch, bool releasing);
@@ -91,10 +92,6 @@ void dip_homes_set(struct dip_mem *m, const uint16_t *live, size_t n);
 /* The home of a port (host order) and of echo requests from addr; 0: nobody. */
 uint16_t dip_home_port(const struct dip_mem *m, bool udp, uint16_t port);
 uint16_t dip_home_icmp(const struct dip_mem *m, uint8_t family, const union dip_addr *raddr);
-
-/* MAC of a peer, this node too (NULL: forget).  -ENOSPC: cannot be indexed. */
-int dip_peer_set(struct dip_mem *m, uint16_t node, const uint8_t mac[6]);
-int dip_peer_get(const struct dip_mem *m, uint16_t node, uint8_t mac[6]);
 
 /*
  * Exact-flow exceptions.  put adds or changes; the EXCEPTIONS flag of the port

@@ -1,0 +1,175 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* ARP and neighbour discovery of a VIP: what this node says as the address, by dip_voice(), and what it hears of it. */
+#ifndef SSI_BPF_NEIGHBOURS_H
+#define SSI_BPF_NEIGHBOURS_H
+
+#include <linux/pkt_cls.h>
+
+#include "dip_maps.h"
+#include <ssi/dip_front.h>
+#include <ssi/dip_parse.h>
+
+#define ETHER_ARP 0x0806
+#define ARP_LEN	  28
+#define ARP_ASKS  1
+
+static __always_inline int spoke(const struct dip_vip *vip, enum dip_reason reason, int act)
+{
+	dip_count(DIP_OUT, reason, vip->index);
+	return act;
+}
+
+/* ---- ARP ---------------------------------------------------------------------- */
+/*
+ * What a neighbour answers to the ARP request of a VIP comes to the MAC that all
+ * share, and the stack would not listen. 1: this is such a frame.
+ */
+static __always_inline int arp_for_all(struct __sk_buff *skb, const struct dip_tables *t)
+{
+	const __u8 *data = (const __u8 *)(long)skb->data;
+	const __u8 *end = (const __u8 *)(long)skb->data_end;
+	union dip_addr tpa = {.a64 = {0}};
+	const struct dip_vip *vip;
+
+	if (data + ETH_HLEN_ + ARP_LEN > end)
+		return 0;
+	tpa.a4 = load_be32(data + ETH_HLEN_ + 24);
+	vip = dip_vip_find(t, DIP_INET, &tpa);
+	return vip && dip_mac_at(data) == dip_mac(vip->word);
+}
+
+/*
+ * ARP whose sender is a VIP.  Requests too: whoever is asked learns from them.
+ * The Ethernet source stays this node's own, or switches would learn the shared
+ * MAC at one port.
+ */
+static __always_inline int arp_out(struct __sk_buff *skb, const struct dip_tables *t)
+{
+	const __u8 *p = (const __u8 *)(long)skb->data + ETH_HLEN_;
+	const __u8 *end = (const __u8 *)(long)skb->data_end;
+	union dip_addr spa = {.a64 = {0}};
+	const struct dip_vip *vip;
+
+	if (p + ARP_LEN > end)
+		return TC_ACT_UNSPEC;
+	if (load_u16(p) != 1 || load_u16(p + 2) != ETHER_IPV4 || p[4] != 6 || p[5] != 4)
+		return TC_ACT_UNSPEC;
+	spa.a4 = load_be32(p + 14);
+	vip = dip_vip_find(t, DIP_INET, &spa);
+	if (!vip)
+		return TC_ACT_UNSPEC;
+	if (dip_voice(vip) == DIP_VOICE_NONE) {
+		if (load_u16(p + 6) != ARP_ASKS || spa.a4 == load_be32(p + 24))
+			return spoke(vip, DIP_R_TELLS_NOT, TC_ACT_SHOT);
+		if (bpf_skb_store_bytes(skb, ETH_HLEN_ + 14, &dip_net_of(t->conf, vip->index)->own, 4, 0))
+			return TC_ACT_SHOT;
+		return spoke(vip, DIP_R_ASKS_AS_NODE, TC_ACT_UNSPEC);
+	}
+	if (!dip_lease_valid(t->conf, bpf_jiffies64()))
+		return spoke(vip, DIP_R_ARP_LEASE, TC_ACT_SHOT);
+	if (dip_voice(vip) == DIP_VOICE_FRONT)
+		return spoke(vip, DIP_R_TELLS_FRONT, TC_ACT_UNSPEC);
+	if (bpf_skb_store_bytes(skb, ETH_HLEN_ + 8, vip->mac, 6, 0))
+		return TC_ACT_SHOT;
+	return spoke(vip, DIP_R_ARP_VIP, TC_ACT_UNSPEC);
+}
+
+/* ---- neighbour discovery ----------------------------------------------------- */
+/* As the kernel writes it: no extension headers, one target, options. */
+#define ND_AT	   (ETH_HLEN_ + 40)
+#define ND_OPTIONS (ND_AT + 24)
+#define ND_OPTS	   4 /* that are looked at */
+#define ND_ASKS	   135
+#define ND_TELLS   136
+
+/* Its type, and the address that it is about: a solicitation's source, an advertisement's target. */
+static __always_inline __u8 nd_about(struct __sk_buff *skb, union dip_addr *a)
+{
+	const __u8 *ip = (const __u8 *)(long)skb->data + ETH_HLEN_;
+	const __u8 *end = (const __u8 *)(long)skb->data_end;
+
+	if (ip + 64 > end || ip[6] != DIP_PROTO_ICMP6)
+		return 0;
+	load_addr6(a, ip[40] == ND_ASKS ? ip + 8 : ip + 48);
+	return ip[40];
+}
+
+/* Other nodes tell where a VIP is; the kernel would warn of a stranger that has its address. */
+static __always_inline int nd_other(struct __sk_buff *skb, const struct dip_tables *t)
+{
+	struct dip_peer told = {.word = 0};
+	const struct dip_vip *vip;
+	union dip_addr about;
+	__u8 opt[8];
+
+	if (nd_about(skb, &about) != ND_TELLS)
+		return 0;
+	vip = dip_vip_find(t, DIP_INET6, &about);
+	if (!vip || bpf_skb_load_bytes(skb, ND_OPTIONS, opt, sizeof(opt)) || opt[0] != 2)
+		return 0;
+	__builtin_memcpy(told.mac, opt + 2, 6);
+	return dip_told_by_node(t->conf, vip, told.word);
+}
+
+/* The MAC in the option of this type becomes the VIP's; 0 or an error. */
+static __always_inline int nd_set_mac(struct __sk_buff *skb, __u8 type, const struct dip_vip *vip)
+{
+	__u32 at = ND_OPTIONS;
+	__be32 was[2], is[2];
+	__s64 diff;
+	int i;
+
+	for (i = 0; i < ND_OPTS; i++) {
+		if (bpf_skb_load_bytes(skb, at, was, sizeof(was)))
+			return 0; /* no more options */
+		if (((__u8 *)was)[0] != type) {
+			at += ((__u8 *)was)[1] * 8;
+			continue;
+		}
+		__builtin_memcpy(is, was, 2);
+		__builtin_memcpy((__u8 *)is + 2, vip->mac, 6);
+		diff = bpf_csum_diff(was, sizeof(was), is, sizeof(is), 0);
+		return bpf_skb_store_bytes(skb, at, is, sizeof(is), 0) ||
+		       bpf_l4_csum_replace(skb, ND_AT + 2, 0, diff, 0);
+	}
+	return 0;
+}
+
+/* The source of a solicitation becomes this node's own address; 0 or an error. */
+static __always_inline int nd_set_source(struct __sk_buff *skb, union dip_addr *was, const union dip_addr *is)
+{
+	__s64 diff = bpf_csum_diff(was->a32, sizeof(*was), (__be32 *)is->a32, sizeof(*is), 0);
+
+	return bpf_skb_store_bytes(skb, ETH_HLEN_ + 8, is, sizeof(*is), 0) ||
+	       bpf_l4_csum_replace(skb, ND_AT + 2, 0, diff, BPF_F_PSEUDO_HDR);
+}
+
+#define ND_NOT_OURS 1000
+
+/* What becomes of it; ND_NOT_OURS: it is not about a VIP. */
+static __always_inline int nd_out(struct __sk_buff *skb, const struct dip_tables *t)
+{
+	const struct dip_vip *vip;
+	union dip_addr about;
+	__u8 type = nd_about(skb, &about);
+
+	vip = type == ND_ASKS || type == ND_TELLS ? dip_vip_find(t, DIP_INET6, &about) : NULL;
+	if (!vip)
+		return ND_NOT_OURS;
+	if (dip_voice(vip) == DIP_VOICE_NONE) {
+		if (type == ND_TELLS)
+			return spoke(vip, DIP_R_TELLS_NOT, TC_ACT_SHOT);
+		if (nd_set_source(skb, &about, &dip_net_of(t->conf, vip->index)->own))
+			return TC_ACT_SHOT;
+		return spoke(vip, DIP_R_ASKS_AS_NODE, TC_ACT_UNSPEC);
+	}
+	if (!dip_lease_valid(t->conf, bpf_jiffies64()))
+		return spoke(vip, DIP_R_ND_LEASE, TC_ACT_SHOT);
+	if (dip_voice(vip) == DIP_VOICE_FRONT)
+		return spoke(vip, DIP_R_TELLS_FRONT, TC_ACT_UNSPEC);
+	if (nd_set_mac(skb, type == ND_ASKS ? 1 : 2, vip))
+		return TC_ACT_SHOT;
+	return spoke(vip, DIP_R_ND_VIP, TC_ACT_UNSPEC);
+}
+
+#endif

@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* A frame goes on to another node. See <ssi/dip_front.h>. */
+#ifndef SSI_BPF_SEND_ON_H
+#define SSI_BPF_SEND_ON_H
+
+#include <linux/pkt_cls.h>
+
+#include "dip_maps.h"
+#include <ssi/dip_front.h>
+
+/*
+ * Gives it the MACs of the hop, and says by which device it leaves; 0: by none. Its mark lets it pass dip_tc_out; in
+ * a tunnel a mark would choose the route. A global function: the verifier looks at it once.
+ */
+__noinline int address_to(struct __sk_buff *skb, __u32 vip, __u32 node)
+{
+	struct dip_hop hop;
+
+	if (!dip_hop(&dip_conf, vip, node, &hop))
+		return 0;
+	/* The two MACs one behind the other, for one store. */
+	hop.to.word = dip_mac(hop.to.word) | hop.from.word << 48;
+	hop.from.word >>= 16;
+	if (bpf_skb_store_bytes(skb, 0, &hop, 12, 0))
+		return 0;
+	skb->mark = hop.tunnel ? 0 : dip_conf.mark;
+	return hop.tunnel ?: skb->ifindex;
+}
+
+static __always_inline int send_on(struct __sk_buff *skb, __u32 vip, __u16 node)
+{
+	int ifindex = address_to(skb, vip, node);
+
+	return ifindex ? bpf_redirect(ifindex, 0) : TC_ACT_SHOT;
+}
+
+static __always_inline void send_copy(struct __sk_buff *skb, __u32 vip, __u16 node)
+{
+	int ifindex = address_to(skb, vip, node);
+
+	if (ifindex)
+		bpf_clone_redirect(skb, ifindex, 0);
+	skb->mark = 0;
+}
+
+#endif

@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "dip_nets.h"
+
+#include <errno.h>
+#include <string.h>
+
+#include <ssi/dip_steer.h>
+
+#define KICKS 200
+
+static __u64 peer_mac(const struct dip_net *net, __u16 node)
+{
+	return dip_mac(net->peers[node].word);
+}
+
+/* Cuckoo: each MAC at one of its two places; who is in the way moves on. */
+static int peer_place(const struct dip_net *net, __u16 *slots, __u16 node, __u32 seed)
+{
+	__u32 which = 0;
+
+	for (int i = 0; i < KICKS; i++) {
+		__u64 mac = peer_mac(net, node);
+		__u32 at[2] = {dip_peer_hash(mac, seed, 0), dip_peer_hash(mac, seed, 1)};
+		__u16 out;
+
+		for (int j = 0; j < 2; j++) {
+			if (slots[at[j]] && peer_mac(net, slots[at[j]]) != mac)
+				continue;
+			slots[at[j]] = node;
+			return 0;
+		}
+		out = slots[at[which]];
+		slots[at[which]] = node;
+		which = dip_peer_hash(peer_mac(net, out), seed, 0) == at[which];
+		node = out;
+	}
+	return -ENOSPC;
+}
+
+static int peers_place(const struct dip_net *net, __u16 *slots, __u32 seed)
+{
+	memset(slots, 0, sizeof(net->peer_slots));
+	for (__u16 node = 1; node < DIP_NODES_MAX; node++)
+		if (net->peers[node].word && peer_place(net, slots, node, seed))
+			return -ENOSPC;
+	return 0;
+}
+
+/*
+ * While the places change a peer may be missed for a moment; it is only asked
+ * for by the guard against forwarding twice.
+ */
+static int peers_index(struct dip_net *net)
+{
+	__u16 slots[DIP_PEER_SLOTS];
+	__u32 seed = net->peer_seed;
+
+	for (int i = 0; peers_place(net, slots, seed); i++, seed++)
+		if (i == 100)
+			return -ENOSPC;
+	net->peer_seed = seed;
+	for (int i = 0; i < DIP_PEER_SLOTS; i++)
+		__atomic_store_n(&net->peer_slots[i], slots[i], __ATOMIC_RELEASE);
+	return 0;
+}
+
+int dip_peer_set(struct dip_mem *m, unsigned int vip, uint16_t node, const uint8_t mac[6], bool tunnel)
+{
+	struct dip_peer p = {.word = 0}, was;
+	struct dip_net *net;
+	int err = 0;
+
+	if (vip >= DIP_VIPS_MAX || !node || node >= DIP_NODES_MAX)
+		return -EINVAL;
+	if (mac) {
+		memcpy(p.mac, mac, sizeof(p.mac));
+		p.flags = DIP_PEER_PRESENT | (tunnel ? DIP_PEER_TUNNEL : 0);
+	}
+	net = &m->conf->nets[vip];
+	was = net->peers[node];
+	__atomic_store_n(&net->peers[node].word, p.word, __ATOMIC_RELEASE);
+	if (dip_mac(was.word) != dip_mac(p.word))
+		err = peers_index(net);
+	if (err)
+		__atomic_store_n(&net->peers[node].word, was.word, __ATOMIC_RELEASE);
+	return err;
+}
+
+int dip_peer_get(const struct dip_mem *m, unsigned int vip, uint16_t node, uint8_t mac[6])
+{
+	struct dip_peer p;
+
+	if (vip >= DIP_VIPS_MAX || !node || node >= DIP_NODES_MAX)
+		return -EINVAL;
+	p = dip_peer_of(&m->conf->nets[vip], node);
+	if (!p.word)
+		return -ENOENT;
+	memcpy(mac, p.mac, sizeof(p.mac));
+	return 0;
+}
+
+void dip_net_set(struct dip_mem *m, unsigned int vip, const union dip_addr *own, uint32_t tunnel_ifindex,
+		 uint16_t mss)
+{
+	struct dip_net *net = &m->conf->nets[vip & (DIP_VIPS_MAX - 1)];
+
+	/* A torn address costs one question to a neighbour, which is asked again. */
+	net->own = *own;
+	__atomic_store_n(&net->tunnel_ifindex, tunnel_ifindex, __ATOMIC_RELEASE);
+	__atomic_store_n(&net->mss, mss, __ATOMIC_RELEASE);
+}

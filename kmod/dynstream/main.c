@@ -1,8 +1,12 @@
 // SPDX-License-Identifier: GPL-2.0
-/* dynstream: TCP between two programs of one machine, past the network stack. See ssi/dynstream.h. */
+/*
+ * dynstream: TCP between two programs of one machine, past the network stack (ssi/dynstream.h), and carriers of streams
+ * between two machines (ssi/carrier.h).
+ */
 #include <linux/module.h>
 #include <linux/stringify.h>
 
+#include "carrier_device.h"
 #include "groups.h"
 #include "netlink.h"
 #include "sockets.h"
@@ -20,8 +24,13 @@ static int __init dynstream_init(void)
 	err = dynstream_netlink_init();
 	if (err)
 		goto undo_sockets;
+	err = carrier_device_init();
+	if (err)
+		goto undo_netlink;
 	return 0;
 
+undo_netlink:
+	dynstream_netlink_exit();
 undo_sockets:
 	sockets_exit();
 undo_groups:
@@ -31,6 +40,7 @@ undo_groups:
 
 static void __exit dynstream_exit(void)
 {
+	carrier_device_exit();
 	dynstream_netlink_exit();
 	sockets_exit();
 	groups_exit();
@@ -39,6 +49,6 @@ static void __exit dynstream_exit(void)
 module_init(dynstream_init);
 module_exit(dynstream_exit);
 
-MODULE_DESCRIPTION("netssi: TCP between two programs of one machine, past the network stack");
+MODULE_DESCRIPTION("netssi: local TCP past the network stack, and carriers of streams between nodes");
 MODULE_LICENSE("GPL");
 MODULE_VERSION(__stringify(SSI_DYNSTREAM_VERSION)); /* of its protocol */

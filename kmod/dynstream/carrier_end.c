@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: GPL-2.0
+/* See carrier_end.h. */
+#include <linux/fs.h>
+#include <linux/net.h>
+#include <net/sock.h>
+#include <net/tcp_states.h>
+
+#include "carrier_end.h"
+#include "carrier_ring.h"
+
+int end_kind_of(struct file *end, unsigned int flags)
+{
+	struct socket *sock = sock_from_file(end);
+
+	if ((flags & SSI_CARRIER_READS && !(end->f_mode & FMODE_READ)) ||
+	    (flags & SSI_CARRIER_WRITES && !(end->f_mode & FMODE_WRITE)))
+		return -EBADF;
+	if (S_ISFIFO(file_inode(end)->i_mode))
+		return END_PIPE;
+	if (!sock || sock->sk->sk_family != AF_UNIX || READ_ONCE(sock->sk->sk_state) != TCP_ESTABLISHED)
+		return -EOPNOTSUPP;
+	if (sock->type == SOCK_STREAM)
+		return END_BYTES;
+	return sock->type == SOCK_SEQPACKET ? END_MESSAGES : -EOPNOTSUPP;
+}
+
+/* MSG_PEEK would move SO_PEEK_OFF, and could not tell an empty message from the end of file. */
+ssize_t end_next_message(struct file *end)
+{
+	struct sk_buff_head *queue = &sock_from_file(end)->sk->sk_receive_queue;
+	struct sk_buff *skb;
+	ssize_t len;
+
+	spin_lock(&queue->lock);
+	skb = skb_peek(queue);
+	len = skb ? (ssize_t)skb->len : -EAGAIN;
+	spin_unlock(&queue->lock);
+	return len;
+}
+
+static ssize_t pipe_io(struct file *end, unsigned int direction, struct span *span)
+{
+	struct iov_iter iter;
+	struct kiocb iocb;
+
+	init_sync_kiocb(&iocb, end);
+	iocb.ki_flags |= IOCB_NOWAIT;
+	iov_iter_kvec(&iter, direction, span->part, ARRAY_SIZE(span->part), span->len);
+	return direction == ITER_DEST ? vfs_iocb_iter_read(end, &iocb, &iter)
+				      : vfs_iocb_iter_write(end, &iocb, &iter);
+}
+
+ssize_t end_read(struct file *end, struct span *to)
+{
+	struct socket *sock = sock_from_file(end);
+	struct msghdr msg = {};
+	int n;
+
+	if (!sock)
+		return pipe_io(end, ITER_DEST, to);
+	n = kernel_recvmsg(sock, &msg, to->part, ARRAY_SIZE(to->part), to->len, MSG_DONTWAIT);
+	return n >= 0 && msg.msg_flags & MSG_CTRUNC ? -EXDEV : n;
+}
+
+/* Without credentials of its own a message would be from the worker, who is root. */
+ssize_t end_write(struct file *end, struct span *from, pid_t sender)
+{
+	struct socket *sock = sock_from_file(end);
+	struct {
+		struct cmsghdr head;
+		struct ucred who;
+	} control = {
+		{CMSG_LEN(sizeof(struct ucred)), SOL_SOCKET, SCM_CREDENTIALS},
+		{sender, from_kuid(&init_user_ns, file_inode(end)->i_uid),
+		 from_kgid(&init_user_ns, file_inode(end)->i_gid)},
+	};
+	struct msghdr msg = {.msg_control = &control,
+			     .msg_controllen = sizeof(control),
+			     .msg_flags = MSG_DONTWAIT | MSG_NOSIGNAL};
+
+	if (!sock)
+		return pipe_io(end, ITER_SOURCE, from);
+	return kernel_sendmsg(sock, &msg, from->part, ARRAY_SIZE(from->part), from->len);
+}

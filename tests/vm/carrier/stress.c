@@ -1,0 +1,253 @@
+// SPDX-License-Identifier: GPL-2.0
+/* What is hard for the module. Its faults are for the kernel's log to tell, and wrong bytes for these checks. */
+#include <endian.h>
+#include <fcntl.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "rig.h"
+
+#define COUNT(a) (sizeof(a) / sizeof((a)[0]))
+
+/* ---- mutated calls and frames ----------------------------------------------------------------------- */
+
+static void mutate(void *data, size_t len, unsigned int *seed)
+{
+	static const uint8_t edges[] = {0, 1, 2, 3, 4, 0x7f, 0x80, 0xff};
+
+	for (int n = rand_r(seed) % 3; n > 0; n--)
+		((uint8_t *)data)[(size_t)rand_r(seed) % len] =
+			rand_r(seed) % 2 ? edges[(size_t)rand_r(seed) % COUNT(edges)] : (uint8_t)rand_r(seed);
+}
+
+/* Returns whether it was taken. The kernel writes only to `h`, and mirrors only to `mirror`. */
+static bool mutated_call(const struct rig *r, struct held *h, int mirror, unsigned int *seed)
+{
+	static const unsigned long calls[] = {SSI_CARRIER_ATTACH, SSI_CARRIER_ATTACH, SSI_CARRIER_UNATTACH,
+					      SSI_CARRIER_QUERY, SSI_CARRIER_WAIT};
+	static struct ssi_carrier_handle last;
+	struct ssi_carrier_filter filter = {"test0", h->is.number, SSI_CARRIER_CHECKSUM};
+	struct ssi_carrier_create how = creation(r->wire[1]);
+	struct ssi_carrier_stream s = h->is;
+	int which = rand_r(seed) % 9, fd, err;
+
+	if (which < (int)COUNT(calls)) {
+		mutate(&s, sizeof(s), seed);
+		s.out.data = h->is.out.data;
+		s.in.data = rand_r(seed) % 16 ? h->is.in.data : 0;
+		s.end = s.end == h->is.end ? s.end : mirror;
+		return !ioctl(r->carrier[0], calls[which], &s);
+	}
+	if (which < 7) {
+		last.number = h->is.number;
+		last.reserved = 0;
+		mutate(&last, sizeof(last), seed);
+		last.end = h->is.end;
+		return !ioctl(r->carrier[0], which == 5 ? SSI_CARRIER_SUSPEND : SSI_CARRIER_WAKE, &last);
+	}
+	how.begun = h->is.out.data;
+	mutate(&how, sizeof(how), seed);
+	how.wire = how.wire == r->wire[1] ? how.wire : mirror;
+	mutate(&filter, sizeof(filter), seed);
+	filter.mirror_in = filter.mirror_out = mirror;
+	fd = device();
+	err = which == 7 ? ioctl(fd, SSI_CARRIER_CREATE, &how) : ioctl(fd, SSI_CARRIER_FILTER, &filter);
+	close(fd);
+	return !err;
+}
+
+/* The length of a frame is seldom wrong: that ends the carrier. */
+static void mutated_frame(const struct rig *r, const struct held *h, unsigned int *seed)
+{
+	uint64_t payload[8] = {htobe64((uint64_t)(rand_r(seed) % 8))};
+	bool taken = rand_r(seed) % 2;
+	char text[HEAD + sizeof(payload)];
+	size_t len = frame(text, taken ? SSI_CARRIER_TAKEN : SSI_CARRIER_DATA, h->is.number, payload,
+			   taken ? sizeof(payload[0]) : (size_t)rand_r(seed) % sizeof(payload));
+	size_t kept = rand_r(seed) % 64 ? sizeof(uint32_t) : 0;
+
+	mutate(text + kept, len - kept, seed);
+	if (rand_r(seed) % 4)
+		send(r->wire[1], text, len, MSG_DONTWAIT);
+	else
+		write(r->carrier[0], text, len);
+	if (rand_r(seed) % 2)
+		write(h->program, text, len);
+	else
+		read(rand_r(seed) % 2 ? h->program : r->carrier[0], text, sizeof(text));
+}
+
+void mutated(unsigned int seed, int seconds)
+{
+	int64_t end = now_ms() + seconds * 1000LL;
+	int mirror = memfd_create("mirror", 0), taken = 0, all = 0;
+
+	do {
+		struct rig r = rig_up(1);
+		struct held *h[] = {held_new(0, SOCK_STREAM, BOTH), held_new(1, SOCK_SEQPACKET, BOTH),
+				    held_new(2, 0, SSI_CARRIER_READS), held_new(3, 0, SSI_CARRIER_WRITES)};
+
+		for (size_t i = 0; i < COUNT(h); i++)
+			fcntl(h[i]->program, F_SETFL, O_NONBLOCK);
+		for (int i = 0; i < 200; i++, all++) {
+			taken += mutated_call(&r, h[(size_t)rand_r(&seed) % COUNT(h)], mirror, &seed);
+			mutated_frame(&r, h[(size_t)rand_r(&seed) % COUNT(h)], &seed);
+		}
+		rig_down(&r);
+		for (size_t i = 0; i < COUNT(h); i++)
+			held_free(h[i]);
+	} while (now_ms() < end);
+	printf("%d calls and as many frames; %d calls were taken\n", all, taken);
+	CHECK(taken && taken < all);
+}
+
+/* ---- allocations that fail -------------------------------------------------------------------------- */
+
+static int fail_nth, failures;
+
+static void fail_at(int nth)
+{
+	CHECK(dprintf(fail_nth, "%d", nth) > 0);
+}
+
+/* Each allocation of the call fails in turn, until it gets through: so one that has failed has changed nothing. */
+#define IN_THE_END(call)                                               \
+	for (int nth = 1;; nth++, failures++) {                        \
+		long result;                                           \
+		int err;                                               \
+                                                                       \
+		fail_at(nth);                                          \
+		result = (call);                                       \
+		err = errno;                                           \
+		fail_at(0);                                            \
+		if (result >= 0)                                       \
+			break;                                         \
+		CHECK(nth < 1000 && (err == ENOMEM || err == EFAULT)); \
+	}
+
+void no_memory(void)
+{
+	struct ssi_carrier_filter filter = {.name = "test", .number = 1, .mirror_out = -1, .mirror_in = -1};
+	struct held *h = held_new(1, SOCK_STREAM, BOTH);
+	struct ssi_carrier_status status = {0};
+	struct ssi_carrier_create how;
+	char text[HEAD + 1];
+	int wire[2], c, f = device();
+
+	fail_nth = open("/proc/thread-self/fail-nth", O_WRONLY);
+	wire_pair(wire);
+	how = creation(wire[0]);
+	IN_THE_END(c = open("/dev/" SSI_CARRIER_DEVICE, O_RDWR));
+	IN_THE_END(ioctl(c, SSI_CARRIER_CREATE, &how));
+	IN_THE_END(ioctl(f, SSI_CARRIER_FILTER, &filter));
+	IN_THE_END(ioctl(c, SSI_CARRIER_ATTACH, &h->is));
+	IN_THE_END(write(c, text, frame(text, SSI_CARRIER_DATA, 1, "x", 1)));
+	expect(wire[1], text, sizeof(text));
+	put(wire[1], text, sizeof(text));
+	expect(h->program, "x", 1);
+	IN_THE_END(ioctl(c, SSI_CARRIER_UNATTACH, &h->is));
+	put(wire[1], text, 1);
+	while (status.received <= sizeof(text))
+		CHECK(!ioctl(c, SSI_CARRIER_STATUS, &status));
+	IN_THE_END(ioctl(c, SSI_CARRIER_STOP));
+	expect(c, text, 1);
+	printf("%d calls failed for want of memory\n", failures);
+	CHECK(failures >= 6); /* one of each call that allocates */
+}
+
+/* ---- all at once ------------------------------------------------------------------------------------ */
+
+struct side {
+	int carrier;
+	struct held *held;
+	unsigned int seed;
+	pthread_barrier_t *closing;
+	uint64_t came;
+};
+
+static void *writes(void *arg)
+{
+	const struct side *s = arg;
+	char text[9000];
+	ssize_t n = 0;
+
+	for (uint64_t at = 0; n >= 0; at += (uint64_t)n) {
+		numbered(text, at, sizeof(text));
+		n = write(s->held->program, text, 1 + at * 7 % sizeof(text));
+	}
+	return NULL;
+}
+
+static void *reads(void *arg)
+{
+	struct side *s = arg;
+	char text[20000], right[sizeof(text)];
+
+	for (ssize_t n; (n = read(s->held->program, text, sizeof(text))) > 0; s->came += (uint64_t)n) {
+		numbered(right, s->came, (size_t)n);
+		CHECK(!memcmp(text, right, (size_t)n));
+	}
+	return NULL;
+}
+
+/* The stream changes hands while it flows. Then its program and its holder go, at the same time as those of the other side. */
+static void *holds(void *arg)
+{
+	struct side *s = arg;
+	struct ssi_carrier_handle handle = {.number = 1, .end = s->held->is.end};
+
+	for (int i = 0; i < 20; i++) {
+		usleep((useconds_t)rand_r(&s->seed) % 5000);
+		CHECK(!ioctl(s->carrier, SSI_CARRIER_SUSPEND, &handle) &&
+		      !ioctl(s->carrier, SSI_CARRIER_WAKE, &handle));
+		usleep((useconds_t)rand_r(&s->seed) % 5000);
+		unattach(s->carrier, s->held);
+		CHECK(s->held->is.state == SSI_CARRIER_FLOWS &&
+		      !ioctl(s->carrier, SSI_CARRIER_ATTACH, &s->held->is));
+	}
+	pthread_barrier_wait(s->closing);
+	if (rand_r(&s->seed) % 2)
+		shutdown(s->held->program, SHUT_RDWR);
+	close(s->carrier);
+	shutdown(s->held->program, SHUT_RDWR);
+	return NULL;
+}
+
+static uint64_t one_round(unsigned int *seed)
+{
+	static void *(*const roles[])(void *) = {writes, reads, holds};
+	pthread_t threads[2 * COUNT(roles)];
+	pthread_barrier_t closing;
+	struct rig r = rig_up(2);
+	struct side sides[2];
+
+	pthread_barrier_init(&closing, NULL, 2);
+	for (int i = 0; i < 2; i++) {
+		sides[i] = (struct side){r.carrier[i], attached(r.carrier[i], 1, SOCK_STREAM, BOTH),
+					 (unsigned int)rand_r(seed), &closing};
+		close(r.wire[i]); /* the carrier has the last reference */
+	}
+	for (size_t i = 0; i < COUNT(threads); i++)
+		CHECK(!pthread_create(&threads[i], NULL, roles[i / 2], &sides[i % 2]));
+	for (size_t i = 0; i < COUNT(threads); i++)
+		pthread_join(threads[i], NULL);
+	for (int i = 0; i < 2; i++)
+		held_free(sides[i].held);
+	return sides[0].came + sides[1].came;
+}
+
+void at_once(unsigned int seed, int seconds)
+{
+	int64_t end = now_ms() + seconds * 1000LL;
+	unsigned long long came = 0, rounds = 0;
+
+	for (; !rounds || now_ms() < end; rounds++)
+		came += one_round(&seed);
+	printf("%llu rounds, %llu bytes\n", rounds, came);
+	CHECK(came);
+}

@@ -76,7 +76,8 @@ DIP_INLINE struct dip_result dip_group_look(const struct dip_ctx *x, const struc
 
 /* This node's member, `me`, is not alone in the share, or it moves. */
 DIP_INLINE struct dip_result dip_group_member(const struct dip_ctx *x, const struct dip_flow *f,
-					      const struct dip_group *g, struct dip_share s, struct dip_slot slot)
+					      const struct dip_group *g, struct dip_share s,
+					      struct dip_slot slot)
 {
 	__u32 me = slot.next - 1U;
 
@@ -85,9 +86,11 @@ DIP_INLINE struct dip_result dip_group_member(const struct dip_ctx *x, const str
 		return dip_say(x, DIP_LOOK, DIP_R_GROUP_FIRST, DIP_NOBODY);
 #endif
 	if (f->proto != DIP_PROTO_TCP && me != s.first)
-		return dip_elsewhere(x, f, DIP_R_GROUP_FORMER, DIP_LOAD(g->node[s.first & (DIP_GROUP_MEMBERS - 1)]));
+		return dip_elsewhere(x, f, DIP_R_GROUP_FORMER,
+				     DIP_LOAD(g->node[s.first & (DIP_GROUP_MEMBERS - 1)]));
 	if (slot.flags & DIP_SLOT_HELD && !(f->flags & DIP_F_QUEUED))
-		return dip_say(x, DIP_HOLD, DIP_R_GROUP_HOLD, DIP_LOAD(g->node[me & (DIP_GROUP_MEMBERS - 1)]));
+		return dip_say(x, DIP_HOLD, DIP_R_GROUP_HOLD,
+			       DIP_LOAD(g->node[me & (DIP_GROUP_MEMBERS - 1)]));
 	if (f->proto != DIP_PROTO_TCP)
 		return dip_say(x, DIP_ACCEPT, DIP_R_GROUP_HERE, x->self);
 	return dip_group_look(x, f, g, s, me);

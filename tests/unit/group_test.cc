@@ -58,6 +58,8 @@ dip_flow client(uint32_t i)
 // A node and its tables.
 struct Node : steer::World {
 	uint16_t number;
+	uint16_t silent = 0; // it stands in for this node
+	port_ring known{};
 
 	explicit Node(uint16_t n) : number(n)
 	{
@@ -73,20 +75,24 @@ struct Node : steer::World {
 		for (uint16_t i = 1; i <= NODES; i++)
 			dip_peer_set(&mem, 0, i, Mac(i).b, false);
 	}
+	// Members stay where they began.
 	void learn(const port_ring &r)
 	{
-		dip_group g{};
-		int place = ring_place(&r, number);
+		ring_view view{};
+		dip_group g;
+		int place;
 
-		g.seed = r.seed;
-		memcpy(g.node, r.node, sizeof(g.node));
-		for (int i = 0; i < RING_SHARES; i++) {
-			g.share[i].may = r.may[i];
-			g.share[i].first = r.first[i];
-			g.share[i].also = r.also[i];
-		}
+		memcpy(view.node, r.node, sizeof(view.node));
+		view.place = ring_place(&r, number);
+		view.silent = view.stood_in = misses(r);
+		place = ring_table(&r, &view, &g);
 		dip_group_set(&mem, 5, &g);
 		dip_slot_group(&mem, 0, false, PORT, 5, place, place < 0 ? NODES + 1 : number, 0);
+		known = r;
+	}
+	uint32_t misses(const port_ring &r) const
+	{
+		return ring_place(&r, silent) < 0 ? 0 : 1u << ring_place(&r, silent);
 	}
 	dip_result decide(const dip_flow &f, bool begins, dip_found found)
 	{
@@ -244,9 +250,9 @@ struct Cluster {
 				      [=](const ring_member &x) { return x.node == n; });
 
 		if (m == members.end()) {
-			members.push_back({n, weight, false});
+			members.push_back({n, n, weight, false});
 		} else if (m->ends) {
-			*m = {n, weight, false};
+			*m = {n, n, weight, false};
 		} else if (serving() > 1 && rnd() % 3 == 0) {
 			lose(n);
 			if (rnd() % 2) {
@@ -260,6 +266,25 @@ struct Cluster {
 			m->weight = rnd() % 4 ? weight : 0;
 		}
 		ring_balance(&ring, members.data(), members.size());
+	}
+	// This node misses that one, and says so to nobody: the others lack its promise.
+	void alarm(uint16_t at, uint16_t silent)
+	{
+		for (auto &n : node)
+			dip_group_doubt(&n->mem, 5, n->number == at ? 0 : NOW);
+		node[at - 1]->silent = silent;
+		node[at - 1]->learn(node[at - 1]->known);
+	}
+	// It tells what it took, and promises again.
+	void alarm_ends(uint16_t at)
+	{
+		spread();
+		if (ring_place(&ring, at) >= 0)
+			ring_stood_in(&ring, ring_place(&ring, at), node[at - 1]->misses(ring));
+		node[at - 1]->silent = 0;
+		spread();
+		for (auto &n : node)
+			dip_group_doubt(&n->mem, 5, 0);
 	}
 	void forget()
 	{
@@ -284,7 +309,7 @@ TEST(Group, NoConnectionIsLostWhateverChanges)
 	for (unsigned seed = 1; seed <= 4; seed++) {
 		Cluster c(seed);
 
-		c.members.push_back({1, 100, false});
+		c.members.push_back({1, 1, 100, false});
 		ring_balance(&c.ring, c.members.data(), 1);
 		for (auto &n : c.node)
 			n->learn(c.ring);
@@ -305,16 +330,79 @@ TEST(Group, NoConnectionIsLostWhateverChanges)
 	}
 }
 
+TEST(Group, AFalseAlarmBreaksNoConnection)
+{
+	for (unsigned seed = 1; seed <= 12 && !HasFatalFailure(); seed++) {
+		Cluster c(seed);
+
+		c.members = {{1, 1, 100, false}, {2, 2, 100, false}, {3, 3, 100, false}};
+		ring_balance(&c.ring, c.members.data(), 3);
+		c.settle();
+		c.alarm(1, 2);
+		c.traffic(2000, 2000);
+		for (unsigned changes = seed % 4; changes; changes--) {
+			c.change();
+			c.settle();
+		}
+		c.alarm_ends(1);
+		c.traffic(100, 4000);
+	}
+}
+
+TEST(Group, StandInsTakeAllNewClientsOfASilentMemberByWeight)
+{
+	Cluster c(1);
+	unsigned has[NODES + 1] = {};
+
+	c.members = {{1, 1, 100, false}, {2, 2, 300, false}, {3, 3, 0, false}, {4, 4, 1000, false}};
+	ring_balance(&c.ring, c.members.data(), 4);
+	c.settle();
+	for (int i = 0; i < RING_SHARES; i++)
+		if (c.ring.node[c.ring.first[i]] == 4)
+			has[c.ring.node[ring_stand_in(&c.ring, i)]]++;
+	EXPECT_NEAR(1.0 * has[2] / (has[1] + has[2]), 0.75, 0.06);
+	EXPECT_EQ(has[3] + has[4], 0u);
+
+	c.end_of(4); // the ring does not know
+	for (uint16_t n = 1; n <= 3; n++)
+		c.alarm(n, 4);
+	c.unheard = 0;
+	c.traffic(5000, 0);
+	EXPECT_EQ(c.unheard, 0u);
+	ring_balance(&c.ring, c.members.data(), 3); // declared dead before anybody told of them
+	for (auto &n : c.node) {
+		n->silent = 0;
+		n->learn(c.ring);
+		dip_group_doubt(&n->mem, 5, 0);
+	}
+	for (uint32_t i = c.server.size() - 5000; i < c.server.size(); i++)
+		ASSERT_TRUE(c.goes_on(i)) << c.why(i);
+}
+
+TEST(Group, AMemberThatMovesToWhereAnotherEndedStandsForBoth)
+{
+	ring_member members[] = {{1, 1, 100, false}, {2, 2, 100, false}};
+	ring_view view = {.node = {1, 1}, .claimed = 2, .place = 0, .silent = 0, .stood_in = 0};
+	port_ring ring{};
+	dip_group g;
+
+	ring_begin(&ring);
+	ring_balance(&ring, members, 2);
+	EXPECT_EQ(ring_table(&ring, &view, &g), 1);
+	for (const dip_share &s : g.share)
+		ASSERT_TRUE(s.may == 2 && s.first == 1 && s.also == 1);
+}
+
 TEST(Group, ConnectionsOfADeadMemberAreReset)
 {
 	Cluster c(1);
 	uint32_t n = 5000;
 
-	c.members = {{1, 100, false}, {2, 100, false}, {3, 100, false}};
+	c.members = {{1, 1, 100, false}, {2, 2, 100, false}, {3, 3, 100, false}};
 	ring_balance(&c.ring, c.members.data(), 3);
 	c.settle();
 	c.traffic(n, 0);
-	c.members.push_back({4, 300, false}); // many shares have two members that may have connections
+	c.members.push_back({4, 4, 300, false}); // many shares have two members that may have connections
 	ring_balance(&c.ring, c.members.data(), 4);
 	c.settle();
 	c.end_of(2);
@@ -327,39 +415,59 @@ TEST(Group, ConnectionsOfADeadMemberAreReset)
 		}
 }
 
-TEST(Group, AMillionClientsByWeight)
+// The server of each of a million new clients, by the decision of a node that is no member.
+std::vector<uint16_t> servers(Node &watcher, const port_ring &ring)
 {
-	std::mt19937 rnd(7);
+	std::vector<uint16_t> of(1000000);
+	struct dip_tables t = watcher.view();
 
-	for (int round = 0; round < 5; round++) {
-		std::vector<ring_member> members;
-		std::vector<unsigned> has(NODES + 1);
-		port_ring ring{};
-		unsigned all = 0;
+	watcher.learn(ring);
+	for (uint32_t i = 0; i < of.size(); i++) {
+		dip_flow f = client(i);
 
-		ring.seed = rnd();
-		ring_begin(&ring);
-		for (uint16_t i = 1; i <= NODES; i++) {
-			members.push_back({i, (uint16_t)(100 + rnd() % 200), false});
-			all += members.back().weight;
-			ring_balance(&ring, members.data(), members.size());
-			while (ring_settle(&ring))
-				;
+		of[i] = dip_steer(&t, &f, NOW).node;
+	}
+	return of;
+}
+
+TEST(Group, AMillionClientsByWeightAndFewGetAnotherServer)
+{
+	Node watcher(NODES + 2);
+	std::vector<uint16_t> was;
+	double part_was[NODES + 1] = {};
+	Cluster c(7);
+
+	for (int round = 0; round < 12; round++) {
+		double has[NODES + 1] = {}, part[NODES + 1] = {}, all = 0, moved = 0, least = 0;
+
+		c.change();
+		while (ring_settle(&c.ring) || ring_balance(&c.ring, c.members.data(), c.members.size()))
+			;
+		for (auto &m : c.members)
+			all += part[m.node] = m.ends ? 0 : m.weight;
+		if (!all) // all are equal then
+			continue;
+		std::vector<uint16_t> is = servers(watcher, c.ring);
+
+		for (size_t i = 0; i < is.size(); i++) {
+			has[is[i]] += 1e-6;
+			moved += was.empty() || was[i] != is[i] ? 1e-6 : 0;
 		}
-		for (uint32_t i = 0; i < 1000000; i++) {
-			dip_flow f = client(i);
-
-			has[ring.node[ring.first[dip_group_hash(ring.seed, &f, false)]]]++;
+		for (int n = 0; n <= NODES; n++) {
+			part[n] /= all;
+			EXPECT_NEAR(has[n], part[n], 0.02 * part[n]) << "node " << n << ", round " << round;
+			least += std::max(0.0, part[n] - part_was[n]);
+			part_was[n] = part[n];
 		}
-		for (auto &m : members)
-			EXPECT_NEAR(has[m.node] * 1e-6, m.weight * 1.0 / all, 0.02 * m.weight / all)
-				<< m.node;
+		EXPECT_NEAR(moved, least, 0.005) << "round " << round;
+		was = is;
 	}
 }
 
 TEST(Group, AChangeMovesNoMoreThanItMust)
 {
-	ring_member members[] = {{1, 100, false}, {2, 100, false}, {3, 100, false}, {4, 100, false}};
+	ring_member members[] = {
+		{1, 1, 100, false}, {2, 2, 100, false}, {3, 3, 100, false}, {4, 4, 100, false}};
 	port_ring ring{}, was;
 	auto moved = [&] {
 		unsigned n = 0;
@@ -395,7 +503,7 @@ TEST(Group, MoreThanThirtyTwoServersAndNone)
 
 	ring_begin(&ring);
 	for (uint16_t i = 1; i <= 40; i++)
-		members.push_back({i, 1000, false});
+		members.push_back({i, i, 1000, false});
 	ring_balance(&ring, members.data(), members.size());
 	for (int i = 0; i < RING_MEMBERS; i++)
 		EXPECT_EQ(ring_has(&ring, i), RING_SHARES / 32u);

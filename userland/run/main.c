@@ -102,6 +102,8 @@ json_t *run_flags(void)
 		json_array_append_new(flags, json_string("local-tcp"));
 	if (run.opts.calls_all)
 		json_array_append_new(flags, json_string("calls-all"));
+	if (run.opts.by_client)
+		json_array_append_new(flags, json_string("by-client"));
 	if (run.opts.follows)
 		json_array_append_new(flags, json_string("follows"));
 	return flags;
@@ -125,7 +127,7 @@ json_t *run_hello(const char *name)
 	if (run.space.init > 0 && !run.main_pid && run.state == RUN_RUNNING)
 		app_find_pids();
 	return json_pack("{s{ss ss si si sI ss si si so so ss ss so so ss sI so* sb sb sb sb sb sb sb sb sb "
-			 "sb sb sb}}",
+			 "sb sb sb si}}",
 			 "hello", "name", name, "state", run_state_name(run.state), "pid", run.pid, "main",
 			 run.main_pid, "cgroup_id", (json_int_t)run.space.cgroup_id, "cgroup",
 			 run.space.cgroup, "uid", (int)run.opts.uid, "gid", (int)run.opts.gid, "cmd",
@@ -134,7 +136,8 @@ json_t *run_hello(const char *name)
 			 strings_json(run.opts.data), "data_node", run.opts.data_node, "since",
 			 (json_int_t)run.since_ms, "health", health_json(), "rounds", 1, "conns", 1, "early",
 			 1, "awaits", 1, "share", 1, "still", 1, "alone", 1, "groups", 1, "permits", 1,
-			 "program", 1, "streams", 1, "undecided", run.state == RUN_KILLED);
+			 "program", 1, "streams", 1, "undecided", run.state == RUN_KILLED, "weight",
+			 run.opts.weight);
 }
 
 /* ---- signals ------------------------------------------------------------------------------ */

@@ -31,6 +31,9 @@ static int print_drained(json_t *o)
 	const char *node = text_of(o, "node");
 	size_t i;
 
+	json_array_foreach(json_object_get(o, "idle"), i, a)
+		printf("%s is idle: it stays, the other servers of its ports have all clients\n",
+		       json_string_value(a));
 	json_array_foreach(stayed, i, a)
 		printf("%s stays: %s; %s\n", text_of(a, "app"), text_of(a, "reason"), text_of(a, "remedy"));
 	if (json_array_size(stayed))

@@ -90,7 +90,7 @@ bool claims_sock_covers(const struct claims *c, const struct claims_sock *s, con
 	struct ipaddr addr;
 
 	/* One of several servers has a claim of its own. */
-	if (k->vip != PORT_VIP_LOCAL && k->node != (claims_group_share(c, s->app) ? self_of(c) : 0))
+	if (k->vip != PORT_VIP_LOCAL && k->node != claims_group_member(c, s->app))
 		return false;
 	if (v)
 		addr = vips_addr(v);
@@ -107,7 +107,7 @@ void claims_sock_changed(struct claims *c, const struct claims_sock *s)
 		mark(c, &k);
 		return;
 	}
-	k.node = claims_group_share(c, s->app) ? (uint16_t)self_of(c) : 0;
+	k.node = claims_group_member(c, s->app);
 	for (k.vip = 0; k.vip < DATAPATH_VIPS; k.vip++)
 		if (claims_sock_covers(c, s, &k))
 			mark(c, &k);
@@ -208,7 +208,7 @@ int claims_key_verdict(struct claims *c, const struct port_key *k, const struct 
 	struct claims_port p = port_of(c, k, obj, s);
 	int rc;
 
-	if (claims_group_taken(c, k))
+	if (claims_group_taken(c, k) || claims_group_full(c, k))
 		return EADDRINUSE;
 	rc = claims_rule_answer(&p, claims_lent_used(c, k));
 	return rc || !k->node || claims_group_open(c, k) ? rc : EINPROGRESS;
@@ -238,6 +238,18 @@ static void lost_race(struct claims *c, const struct port_key *k, const struct k
 			 k->proto == IPPROTO_TCP ? "TCP" : "UDP", k->port, holder(&v, obj),
 			 datapath_node_name(c->netd->datapath, v.node), s->app, s->pid);
 		sockdiag_destroy_cookie(datapath_diag(c->netd->datapath), k->proto, s->cookie);
+	}
+}
+
+static void no_room(struct claims *c, const struct port_key *k)
+{
+	for (struct claims_sock *s = c->by_port[k->port % CLAIMS_CHAINS]; s; s = s->next_port) {
+		if (!claims_sock_covers(c, s, k) || lives_elsewhere(c, s->app))
+			continue;
+		log_warn("port %u cannot be shared: %s; the socket of %s (pid %u) is ended", k->port,
+			 claims_group_full(c, k), s->app, s->pid);
+		if (!s->expected_ms)
+			sockdiag_destroy_cookie(datapath_diag(c->netd->datapath), k->proto, s->cookie);
 	}
 }
 
@@ -334,6 +346,10 @@ static int judge(struct claims *c, struct kddm_batch *b, const struct port_key *
 	if (s && claims_group_taken(c, k)) {
 		lost_race(c, k, claims_group_taken(c, k));
 		return obj ? kddm_remove(b, c->netd->sets.ports, k, sizeof(*k), obj->version) : 1;
+	}
+	if (s && claims_group_full(c, k)) {
+		no_room(c, k);
+		return 1;
 	}
 	p = port_of(c, k, obj, s);
 	verdict = claims_rule_port(&p);

@@ -77,4 +77,14 @@ void claims_answer(struct claims *c);
 /* Called by the data path: (re)read the kernel's sockets and set claims right. */
 void claims_resync(struct claims *c);
 
+/* A node has one server of a port that several serve. */
+struct claims_rival {
+	uint16_t port;
+	char name[APP_NAME_MAX];
+};
+/* Does another server of a port that this application shares run on that node, or move to it? */
+bool claims_group_rival(const struct claims *c, const char *app, uint32_t node, struct claims_rival *out);
+/* How many clients such an application of this node has on its shared ports; -EBUSY: it gets new ones; or -errno. */
+int claims_group_connections(const struct claims *c, const char *app);
+
 #endif

@@ -94,7 +94,7 @@ static int verdict(struct claims *c, const struct claims_sock *s)
 	struct port_key k = {.proto = s->proto, .port = s->port};
 	int rc = 0;
 
-	k.node = claims_group_share(c, s->app) ? (uint16_t)datapath_self(c->netd->datapath) : 0;
+	k.node = claims_group_member(c, s->app);
 	for (k.vip = 0; k.vip < DATAPATH_VIPS; k.vip++) {
 		int one = claims_sock_covers(c, s, &k) ? claims_key_verdict(c, &k, s) : 0;
 

@@ -257,8 +257,7 @@ static void add_members(struct pin *p, const struct port_key *k, size_t max)
 	{
 		const struct port_key *m = obj->key;
 
-		if (port_is_member(obj) && m->vip == k->vip && m->proto == k->proto && m->port == k->port &&
-		    (!p->node || m->node == p->node) && p->n < max)
+		if (port_is_member(obj) && port_same(m, k) && (!p->node || m->node == p->node) && p->n < max)
 			p->key[p->n++] = *m;
 	}
 }
@@ -457,18 +456,11 @@ static void pin_add(struct pin *p)
 /* Each port that several nodes serve takes a group of the tables, on each address. */
 static bool groups_lack(const struct pin *p)
 {
-	struct kddm_set *ports = p->c->netd->sets.ports;
-	const struct kddm_object *obj;
-	size_t used = 0, more = 0;
+	size_t more = 0;
 
-	kddm_for_each(ports, obj) used += port_is_ring(obj);
-	for (size_t i = 0; i < p->n; i++) {
-		struct port_key whole = p->key[i];
-
-		whole.node = 0;
-		more += !kddm_find(ports, &whole, sizeof(whole));
-	}
-	return more && used + more > DIP_GROUPS;
+	for (size_t i = 0; i < p->n; i++)
+		more += !claims_group_any(p->c, &p->key[i]);
+	return more && claims_group_count(p->c) + more > DIP_GROUPS;
 }
 
 static void pin_share_known(void *arg, const char *without)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Ports that several nodes serve. Each server claims its part like any port (claims.c), under a key that names its
- * node. How clients are spread over them (sets/port_ring.h) follows from these claims, and one node writes it for
+ * Ports that several nodes serve. Each server claims its part like any port (claims.c), under a key that names the node
+ * where it began. How clients are spread over them (sets/port_ring.h) follows from these claims, and one node writes it for
  * all: the first that lives. When it is late or dead, the next one finds out what is still to be written.
  */
 #include "claims_int.h"
@@ -14,6 +14,7 @@
 
 #include <ssi/dip_steer.h>
 
+#include "userland/netd/datapath/datapath_groups.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
 #include "userland/netd/sets/kddm_write.h"
@@ -54,66 +55,6 @@ static struct netd *netd_of(const struct claims_groups *g)
 
 /* ---- who is a member ------------------------------------------------------------------- */
 
-uint16_t claims_group_share(const struct claims *c, const char *app)
-{
-	struct app_value a;
-
-	return objects_app(&c->netd->sets, app, &a, NULL) ? a.share : 0;
-}
-
-void claims_group_value(const struct claims *c, struct port_value *v)
-{
-	struct app_value a;
-
-	v->flags &= (uint8_t)~(PORT_QUIET | PORT_CLIENT);
-	if (!objects_app(&c->netd->sets, v->app, &a, NULL))
-		return;
-	v->share = a.share;
-	v->flags |= a.flags & APP_CLIENT ? PORT_CLIENT : 0;
-}
-
-const struct kddm_object *claims_group_taken(const struct claims *c, const struct port_key *k)
-{
-	struct port_key whole = *k;
-	const struct kddm_object *obj;
-
-	if (k->vip == PORT_VIP_LOCAL || !k->node)
-		return NULL;
-	whole.node = 0;
-	obj = kddm_find(c->netd->sets.ports, &whole, sizeof(whole));
-	return obj && !port_is_ring(obj) ? obj : NULL;
-}
-
-bool claims_group_any(const struct claims *c, const struct port_key *k)
-{
-	const struct kddm_object *obj;
-
-	if (k->vip == PORT_VIP_LOCAL || !k->node)
-		return false;
-	kddm_for_each(c->netd->sets.ports, obj)
-	{
-		const struct port_key *m = obj->key;
-
-		if (port_is_member(obj) && m->vip == k->vip && m->proto == k->proto && m->port == k->port)
-			return true;
-	}
-	return false;
-}
-
-int claims_group_percent(struct netd *n, const struct kddm_object *port)
-{
-	struct port_key k = *(const struct port_key *)port->key;
-	const struct kddm_object *ring = NULL;
-	int place = -1;
-
-	k.node = 0;
-	if (port_is_member(port))
-		ring = kddm_find(n->sets.ports, &k, sizeof(k));
-	if (ring && port_is_ring(ring))
-		place = ring_place(ring->value, port->owner);
-	return place < 0 ? 0 : (int)(100 * ring_has(ring->value, place) + RING_SHARES / 2) / RING_SHARES;
-}
-
 /* New clients are for those that can answer at once, and stay. */
 static uint16_t weight_of(struct netd *n, const struct port_value *v)
 {
@@ -133,11 +74,6 @@ struct members {
 	uint8_t flags; /* of one of them */
 };
 
-static bool same_port(const struct port_key *a, const struct port_key *b)
-{
-	return a->vip == b->vip && a->proto == b->proto && a->port == b->port;
-}
-
 static void members_of(struct netd *n, const struct port_key *k, struct members *m)
 {
 	const struct kddm_object *obj;
@@ -146,10 +82,12 @@ static void members_of(struct netd *n, const struct port_key *k, struct members 
 	m->n = 0;
 	kddm_for_each(n->sets.ports, obj)
 	{
-		if (!port_is_member(obj) || !same_port(obj->key, k) || !obj->owner || m->n == RING_MEMBERS)
+		if (!port_is_member(obj) || !port_same(obj->key, k) || !obj->owner || m->n == RING_MEMBERS)
 			continue;
 		object_read(obj, &v, sizeof(v));
-		m->of[m->n++] = (struct ring_member){.node = v.node, .weight = weight_of(n, &v)};
+		m->of[m->n++] = (struct ring_member){.member = ((const struct port_key *)obj->key)->node,
+						     .node = v.node,
+						     .weight = weight_of(n, &v)};
 		m->flags = v.flags;
 	}
 }
@@ -162,9 +100,10 @@ static void add_ended(struct netd *n, const struct port_ring *r, struct members 
 		bool serves = false;
 
 		for (size_t j = 0; j < m->n; j++)
-			serves |= m->of[j].node == r->node[i];
-		if (r->node[i] && !serves && info && nodes_in_datapath(info))
-			m->of[m->n++] = (struct ring_member){.node = r->node[i], .ends = true};
+			serves |= m->of[j].member == r->member[i];
+		if (r->member[i] && !serves && info && nodes_in_datapath(info))
+			m->of[m->n++] = (struct ring_member){
+				.member = r->member[i], .node = r->node[i], .ends = true};
 	}
 }
 
@@ -204,25 +143,11 @@ static int ring_write(struct claims_groups *g, struct kddm_batch *b, const struc
 	first = m.of[0].node;
 	add_ended(netd_of(g), &r, &m);
 	changed = ring_balance(&r, m.of, m.n);
-	if (changed)
-		r.changed_ms = datapath_unix_ms();
-	else if (!obj || obj->version > g->applied || !ring_settle(&r))
+	if (!changed && (!obj || obj->version > g->applied || !ring_settle(&r)))
 		return KDDM_STANDS;
+	r.changed_ms = datapath_unix_ms();
 	r.port.node = first;
 	return kddm_put(b, ports, k, sizeof(*k), &r, sizeof(r), obj ? obj->version : KDDM_ABSENT);
-}
-
-/* The first claim of a port that has no ring yet. */
-static bool is_first(struct netd *n, const struct kddm_object *member)
-{
-	const struct kddm_object *obj;
-
-	kddm_for_each(n->sets.ports, obj)
-	{
-		if (port_is_member(obj) && same_port(obj->key, member->key))
-			return obj == member;
-	}
-	return false;
 }
 
 static int fill(void *arg, struct kddm_batch *b)
@@ -239,8 +164,7 @@ static int fill(void *arg, struct kddm_batch *b)
 		struct port_key k = *(const struct port_key *)obj->key;
 
 		k.node = 0;
-		if (port_is_member(obj) ? kddm_find(ports, &k, sizeof(k)) || !is_first(netd_of(g), obj)
-					: !port_is_ring(obj))
+		if (!port_is_ring(obj) && !claims_group_lacks_ring(g->claims, obj))
 			continue;
 		rc = ring_write(g, b, &k);
 		if (rc == -E2BIG && !all) /* the entry is full: the rest goes into the next one */
@@ -361,10 +285,15 @@ static void settle(struct claims_groups *g)
 
 /* ---- connections that are over --------------------------------------------------------------- */
 
+static uint64_t forget_ms(const struct netd *n)
+{
+	return member_conf_uint(n->member, "share_forget_ms", FORGET_MS);
+}
+
 /* Where this node still has some, when it takes no new ones there. */
 struct holds {
 	struct netd *netd;
-	uint32_t self;
+	int place;
 	struct port_key port;
 	uint64_t version; /* of the ring that this was found out for */
 	struct port_ring ring;
@@ -390,20 +319,23 @@ static int forget_fill(void *arg, struct kddm_batch *b)
 	struct holds *h = arg;
 	struct netd *n = h->netd;
 	const struct kddm_object *obj = kddm_find(n->sets.ports, &h->port, sizeof(h->port));
-	int place = ring_place(&h->ring, h->self);
 
 	/* Another ring by now: the next look is for that. */
-	if (!obj || obj->version != h->version || place < 0 || !ring_forget(&h->ring, place, h->has))
+	if (!obj || obj->version != h->version || !ring_forget(&h->ring, h->place, h->has))
 		return KDDM_STANDS;
 	return kddm_put(b, n->sets.ports, &h->port, sizeof(h->port), &h->ring, sizeof(h->ring), h->version);
 }
 
 static void forgot(void *arg, int status, uint64_t index)
 {
-	free(arg);
+	struct holds *h = arg;
+
+	if (h->netd->datapath)
+		datapath_group_forget_end(h->netd->datapath);
+	free(h);
 }
 
-static void forget(struct claims *c, const struct kddm_object *obj)
+static void forget(struct claims *c, const struct kddm_object *obj, int place)
 {
 	static const struct kddm_write write = {.fill = forget_fill, .done = forgot, .limit_ms = WRITE_MS};
 	struct holds *h = calloc(1, sizeof(*h));
@@ -411,16 +343,36 @@ static void forget(struct claims *c, const struct kddm_object *obj)
 	if (!h)
 		return;
 	*h = (struct holds){.netd = c->netd,
-			    .self = datapath_self(c->netd->datapath),
+			    .place = place,
 			    .port = *(const struct port_key *)obj->key,
 			    .version = obj->version};
 	object_read(obj, &h->ring, sizeof(h->ring));
-	if (h->port.proto == IPPROTO_TCP && sockdiag_dump(datapath_diag(c->netd->datapath), IPPROTO_TCP,
-							  SOCKDIAG_ALL & ~SOCKDIAG_LISTEN, holds_fn, h)) {
+	if ((h->port.proto == IPPROTO_TCP && sockdiag_dump(datapath_diag(c->netd->datapath), IPPROTO_TCP,
+							   SOCKDIAG_ALL & ~SOCKDIAG_LISTEN, holds_fn, h)) ||
+	    !datapath_group_forget_begin(c->netd->datapath, forget_ms(c->netd))) {
 		free(h);
 		return;
 	}
 	kddm_write_begin(c->netd->kddm, &write, h);
+}
+
+/* While a member moves, its sockets are on neither node for a moment. */
+static bool rests_here(struct netd *n, const struct kddm_object *ring, int place)
+{
+	const struct port_ring *r = ring->value;
+	struct port_key k = *(const struct port_key *)ring->key;
+	uint32_t self = datapath_self(n->datapath);
+	const struct kddm_object *claim;
+	struct port_value v;
+
+	if (r->node[place] != self)
+		return false;
+	k.node = r->member[place];
+	claim = kddm_find(n->sets.ports, &k, sizeof(k));
+	if (claim)
+		object_read(claim, &v, sizeof(v));
+	return !claim ||
+	       (v.node == self && v.state == PORT_OWNED && !objects_move(&n->sets, v.app, NULL, NULL));
 }
 
 static void forget_all(struct claims_groups *g)
@@ -428,16 +380,18 @@ static void forget_all(struct claims_groups *g)
 	struct netd *n = netd_of(g);
 	const struct kddm_object *obj;
 
-	if (uv_now(n->loop) < g->forgot + FORGET_MS)
+	if (uv_now(n->loop) < g->forgot + forget_ms(n))
 		return;
 	g->forgot = uv_now(n->loop);
 	kddm_for_each(n->sets.ports, obj)
 	{
 		const struct port_ring *r = obj->value;
-		int place = port_is_ring(obj) ? ring_place(r, datapath_self(n->datapath)) : -1;
 
-		if (place >= 0 && ring_lingers(r, place) && datapath_unix_ms() > r->changed_ms + FORGET_MS)
-			forget(g->claims, obj);
+		if (!port_is_ring(obj) || datapath_unix_ms() <= r->changed_ms + forget_ms(n))
+			continue;
+		for (int place = 0; place < RING_MEMBERS; place++)
+			if (rests_here(n, obj, place) && ring_lingers(r, place))
+				forget(g->claims, obj, place);
 	}
 }
 
@@ -509,7 +463,7 @@ void claims_group_look(struct claims *c)
 		uv_timer_start(&c->groups->look, on_look, 0, 0);
 }
 
-/* ---- what is followed: claims, and the weights of applications --------------------------------- */
+/* ---- what is followed: claims, the weights of applications, drains ----------------------------- */
 
 static void port_changed(void *arg, const struct kddm_object *obj)
 {
@@ -567,6 +521,19 @@ static void app_updated(void *arg, const struct kddm_object *old, const struct k
 
 static const struct kddm_linker app_linker = {.update = app_updated};
 
+/* A node may be drained now, or no more. */
+static void conf_inserted(void *arg, const struct kddm_object *obj)
+{
+	any_reset(arg);
+}
+
+static void conf_updated(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
+{
+	any_reset(arg);
+}
+
+static const struct kddm_linker conf_linker = {.insert = conf_inserted, .update = conf_updated};
+
 int claims_group_start(struct claims *c)
 {
 	struct claims_groups *g = calloc(1, sizeof(*g));
@@ -579,7 +546,8 @@ int claims_group_start(struct claims *c)
 	uv_timer_init(c->netd->loop, &g->look);
 	g->look.data = g;
 	return kddm_link(c->netd->sets.ports, &port_linker, g)
-		       ?: kddm_link(c->netd->sets.apps, &app_linker, g);
+		       ?: kddm_link(c->netd->sets.apps, &app_linker, g)
+ ?: kddm_link(kddm_set_by_id(c->netd->kddm, OBJECT_CONF), &conf_linker, g);
 }
 
 static void on_closed(uv_handle_t *handle)

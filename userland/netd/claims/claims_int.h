@@ -149,8 +149,14 @@ void claims_group_stop(struct claims *c);
 void claims_group_look(struct claims *c);
 /* One of several servers: do the homes of ports know that there are such? Its program may listen then. */
 bool claims_group_open(const struct claims *c, const struct port_key *k);
-/* app_value.share of an application: not 0, it shares its ports with other nodes. */
-uint16_t claims_group_share(const struct claims *c, const char *app);
+/* Is this the first claim of a port that has no ring yet? */
+bool claims_group_lacks_ring(const struct claims *c, const struct kddm_object *member);
+/* Ports that several nodes serve, on each address. */
+size_t claims_group_count(const struct claims *c);
+/* Why there is no room for this claim of one of several servers, which does not stand yet; NULL: there is. */
+const char *claims_group_full(const struct claims *c, const struct port_key *k);
+/* What the keys of an application's claims have as their node; 0: it does not share its ports with other nodes. */
+uint16_t claims_group_member(const struct claims *c, const char *app);
 /* What the claim of one of several servers says of its part; v->app is filled. */
 void claims_group_value(const struct claims *c, struct port_value *v);
 /* Which part of the clients one of several servers gets; 0 of a port with one owner. */

@@ -16,6 +16,7 @@
 
 #include "userland/lib/grow.h"
 #include "userland/lib/log.h"
+#include "userland/netd/datapath/datapath_groups.h"
 #include "userland/netd/datapath/outports.h"
 
 #define LOOK_MS	   1000
@@ -60,7 +61,7 @@ static bool has_key(const struct calls *s, const struct port_key *k)
 /* A claim of the application, for a listener or for an earlier move. */
 static bool is_claimed(const struct calls *s, const struct port_key *k, uint8_t flags)
 {
-	const struct kddm_object *obj = kddm_find(s->c->netd->sets.ports, k, sizeof(*k));
+	const struct kddm_object *obj = datapath_claim_of(s->c->netd->datapath, k, s->app);
 	struct port_value v;
 
 	if (!obj)

@@ -4,6 +4,8 @@
 
 #include <stdlib.h>
 
+#include "userland/netd/datapath/datapath_groups.h"
+
 #define ASK_MS 2000
 
 struct share_ask {
@@ -52,8 +54,8 @@ static void on_ask(void *arg, uint32_t from, json_t *request, struct peer_call *
 {
 	const struct claims *c = arg;
 
-	peer_call_answer(call,
-			 json_pack("{sb sb}", "shares", 1, "synced", datapath_synced(c->netd->datapath)));
+	peer_call_answer(call, json_pack("{sb sb}", "shares", 1, "synced",
+					 datapath_groups_current(c->netd->datapath)));
 }
 
 int claims_share_start(struct claims *c)

@@ -194,7 +194,7 @@ static bool has_claim(const struct claims *c, const struct claims_sock *s)
 	const struct kddm_object *obj;
 	struct port_value v;
 
-	k.node = claims_group_share(c, s->app) ? (uint16_t)datapath_self(c->netd->datapath) : 0;
+	k.node = claims_group_member(c, s->app);
 	for (k.vip = 0; k.vip < DATAPATH_VIPS; k.vip++) {
 		obj = kddm_find(c->netd->sets.ports, &k, sizeof(k));
 		if (!obj)

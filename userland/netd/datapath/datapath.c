@@ -12,6 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "group_pulse.h"
 #include "outports.h"
 #include "userland/lib/cleanup.h"
 #include "userland/lib/log.h"
@@ -281,6 +282,8 @@ int datapath_start(struct netd *n, const struct datapath_events *events)
 	datapath_ports_start(dp);
 	if (outports_start(dp))
 		datapath_set_error(dp, "cannot follow the source ports of the cluster");
+	if (group_pulse_start(dp))
+		datapath_set_error(dp, "cannot hear the nodes that this one shares ports with");
 	vips_cmd_start(dp);
 	vips_xdp_start(dp);
 	return 0;
@@ -302,6 +305,7 @@ void datapath_stop(struct netd *n)
 	datapath_step(dp, DATAPATH_STOP);
 	datapath_opening_stop(dp);
 	datapath_flows_stop(dp);
+	group_pulse_stop(dp);
 	outports_stop(dp);
 	hold_close(dp->hold, false);
 	if (dp->bpf)

@@ -269,7 +269,7 @@ bool datapath_flows_stays(void *arg, const struct sockdiag_sock *s)
 
 bool datapath_moves_with(const struct datapath *dp, const struct port_key *k, const char *app)
 {
-	const struct kddm_object *obj = kddm_find(dp->netd->sets.ports, k, sizeof(*k));
+	const struct kddm_object *obj = datapath_claim_of(dp, k, app);
 	struct port_value v;
 
 	if (!obj || obj->owner != datapath_self(dp))

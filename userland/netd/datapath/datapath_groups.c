@@ -1,12 +1,88 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Ports that several nodes serve, in the tables: the ring of one (sets/port_ring.h) is a group of dip.h there. */
+/*
+ * Ports that several nodes serve, in the tables: the ring of one (sets/port_ring.h) is a group of dip.h there. The ring
+ * says which member has which clients, the claims of the members say where they are, and whether one moves.
+ */
+#include "datapath_groups.h"
+
 #include "datapath_int.h"
-
-#include <string.h>
-
+#include "group_pulse.h"
 #include "userland/lib/log.h"
 #include "userland/netd/host/dip_groups.h"
+#include "userland/netd/sets/kddm_write.h"
 #include "userland/netd/sets/port_ring.h"
+
+/* ---- members --------------------------------------------------------------------------- */
+
+/* Of member 0: the ring. */
+static const struct kddm_object *claim_at(const struct datapath *dp, const struct port_key *k,
+					  uint16_t member)
+{
+	struct port_key key = *k;
+
+	key.node = member;
+	return kddm_find(dp->netd->sets.ports, &key, sizeof(key));
+}
+
+const struct kddm_object *datapath_claim_of(const struct datapath *dp, const struct port_key *k,
+					    const char *app)
+{
+	struct app_value a;
+	bool shares = objects_app(&dp->netd->sets, app, &a, NULL) && a.share;
+
+	return (shares ? claim_at(dp, k, a.origin) : NULL) ?: claim_at(dp, k, 0);
+}
+
+static bool is_on(const struct kddm_object *claim, uint32_t node)
+{
+	const struct port_value *v = claim->value;
+
+	return claim->owner == node || (v->state == PORT_HOLD && v->next == node);
+}
+
+const struct kddm_object *datapath_group_member_on(const struct datapath *dp, const struct port_key *k,
+						   uint32_t node, uint32_t but)
+{
+	const struct kddm_object *obj;
+
+	kddm_for_each(dp->netd->sets.ports, obj)
+	{
+		const struct port_key *m = obj->key;
+
+		if (port_is_member(obj) && port_same(m, k) && m->node != but && is_on(obj, node))
+			return obj;
+	}
+	return NULL;
+}
+
+/* Where the members are. Returns the claim of the one that is here or comes here, NULL: none has one. */
+static const struct kddm_object *view_members(const struct datapath *dp, const struct port_key *k,
+					      const struct port_ring *r, struct ring_view *view)
+{
+	const struct kddm_object *own = NULL;
+
+	*view = (struct ring_view){.place = -1};
+	for (int i = 0; i < RING_MEMBERS; i++) {
+		const struct kddm_object *claim = r->member[i] ? claim_at(dp, k, r->member[i]) : NULL;
+
+		if (claim && !claim->owner) /* pinned to a node that is dead */
+			claim = NULL;
+		view->node[i] = claim ? (uint16_t)claim->owner : r->node[i];
+		view->claimed |= claim ? 1u << i : 0;
+		if (!own && (claim ? is_on(claim, datapath_self(dp)) : r->node[i] == datapath_self(dp))) {
+			own = claim;
+			view->place = i;
+		}
+	}
+	return own;
+}
+
+/* ---- the table ------------------------------------------------------------------------- */
+
+bool datapath_groups_current(const struct datapath *dp)
+{
+	return dp->state != DATAPATH_LOADS && !datapath_exposing(dp);
+}
 
 /* The group that the slot of a port names, -1: none. So a netd that was started again finds the groups as they are. */
 static int group_at(struct datapath *dp, const struct port_key *k)
@@ -36,51 +112,170 @@ static int group_free(struct datapath *dp)
 	return ~used ? __builtin_ctzll(~used) : -1;
 }
 
-static void group_fill(struct dip_group *g, const struct port_ring *r)
+/* One port while its table is written. */
+struct group {
+	const struct vip *vip;
+	const struct port_key *key; /* of the ring */
+	int number;		    /* in the table */
+	struct port_ring ring;
+	struct ring_view view;
+	struct port_value own; /* the claim of the member here; state 0: there is none */
+};
+
+/* False: it has no place in this node's tables. */
+static bool group_read(struct datapath *dp, const struct kddm_object *ring, struct group *g)
 {
-	memset(g, 0, sizeof(*g));
-	g->seed = r->seed;
-	memcpy(g->node, r->node, sizeof(g->node));
-	for (int i = 0; i < RING_SHARES; i++) {
-		g->share[i].may = r->may[i];
-		g->share[i].first = r->first[i];
-		g->share[i].also = r->also[i];
-	}
-}
+	const struct kddm_object *own;
 
-static void ring_apply(struct datapath *dp, const struct vip *v, const struct kddm_object *obj)
-{
-	const struct port_key *k = obj->key;
-	struct dip_mem *mem = dip_bpf_mem(dp->bpf);
-	int group = group_at(dp, k), place;
-	struct port_ring r;
-	struct dip_group g;
-
-	object_read(obj, &r, sizeof(r));
-	if (group < 0)
-		group = group_free(dp);
-	if (group < 0) {
-		log_err("port %u: more than %d ports that several nodes serve are too many", k->port,
-			DIP_GROUPS);
-		return;
-	}
-	group_fill(&g, &r);
-	dip_group_set(mem, (unsigned int)group, &g);
-	place = ring_place(&r, datapath_self(dp));
-	dip_slot_group(mem, v->slot, port_is_udp(k), k->port, (unsigned int)group, place,
-		       place < 0 ? r.port.node : (uint16_t)datapath_self(dp), r.port.flags & PORT_CLIENT ? DIP_SLOT_CLIENT : 0);
-}
-
-bool datapath_group_apply(struct datapath *dp, const struct kddm_object *obj)
-{
-	const struct port_key *k = obj->key;
-	const struct vip *v = datapath_ports_vip(dp, k);
-
-	if (!port_is_shared(obj))
+	*g = (struct group){.vip = datapath_ports_vip(dp, ring->key), .key = ring->key};
+	if (!g->vip)
 		return false;
-	if (v && port_is_ring(obj))
-		ring_apply(dp, v, obj);
-	else if (v && obj->owner == datapath_self(dp))
-		dip_bpf_port_count(dp->bpf, v->slot, port_is_udp(k), k->port, true);
+	object_read(ring, &g->ring, sizeof(g->ring));
+	own = view_members(dp, g->key, &g->ring, &g->view);
+	if (own)
+		object_read(own, &g->own, sizeof(g->own));
+	g->number = group_at(dp, g->key);
+	if (g->number >= 0)
+		g->view.stood_in = dip_bpf_mem(dp->bpf)->groups[g->number].stood_in;
+	else
+		g->number = group_free(dp);
+	if (g->number < 0)
+		log_err("port %u: more than %d ports that several nodes serve are too many", g->key->port,
+			DIP_GROUPS);
+	return g->number >= 0;
+}
+
+/* For whom this node stands in, or did; true: the ring does not tell yet where that gave it connections. */
+static bool group_stand_in(const struct datapath *dp, struct group *g)
+{
+	struct port_ring told = g->ring;
+	bool untold;
+
+	if (g->view.place < 0 || port_is_udp(g->key)) /* two that took a datagram would both answer it */
+		return false;
+	for (int i = 0; i < RING_MEMBERS && g->own.state == PORT_OWNED; i++)
+		g->view.silent |= group_pulse_silent(dp, g->view.node[i]) ? 1u << i : 0;
+	g->view.stood_in |= g->view.silent;
+	untold = ring_stood_in(&told, g->view.place, g->view.stood_in) ||
+		 (g->view.stood_in && dp->groups.forgets);
+	if (!untold)
+		g->view.stood_in = g->view.silent;
+	return untold;
+}
+
+/* Is what may be for the member here to be queued? The queue is ready then. */
+static bool group_holds(struct datapath *dp, const struct group *g)
+{
+	struct hold_key key = datapath_hold_key(g->vip, g->key);
+	bool here = g->own.node == datapath_self(dp);
+
+	if (g->own.state != PORT_HOLD)
+		return g->own.state && dp->hold && hold_is_held(dp->hold, key);
+	if (here && datapath_hold_is_late(dp, g->own.app))
+		return false;
+	dp->comers |= !here;
+	if (dp->hold && hold_begin(dp->hold, key, g->own.app))
+		log_err("cannot hold port %u: what comes for it is lost, and sent again", g->key->port);
 	return true;
+}
+
+static void group_write(struct datapath *dp, struct group *g, bool held)
+{
+	struct dip_mem *mem = dip_bpf_mem(dp->bpf);
+	uint64_t bit = 1ull << g->number;
+	bool untold = group_stand_in(dp, g);
+	struct dip_group table;
+	int place = ring_table(&g->ring, &g->view, &table);
+
+	dp->groups.untold = (dp->groups.untold & ~bit) | (untold ? bit : 0);
+	dp->groups.pulsed = (dp->groups.pulsed & ~bit) | (place >= 0 && !port_is_udp(g->key) ? bit : 0);
+	dip_group_set(mem, (unsigned int)g->number, &table);
+	group_pulse_follow(dp);
+	dip_slot_group(mem, g->vip->slot, port_is_udp(g->key), g->key->port, (unsigned int)g->number, place,
+		       place < 0 ? g->ring.port.node : (uint16_t)datapath_self(dp),
+		       (g->ring.port.flags & PORT_CLIENT ? DIP_SLOT_CLIENT : 0) | (held ? DIP_SLOT_HELD : 0));
+}
+
+/* The queue is empty. */
+static void opened(void *arg, struct hold_key key)
+{
+	struct datapath *dp = arg;
+	const struct vip *v = vips_find(dp, &key.addr);
+
+	if (v)
+		datapath_group_look(
+			dp, &(struct port_key){.vip = v->value.index, .proto = key.proto, .port = key.port});
+}
+
+void datapath_group_look(struct datapath *dp, const struct port_key *k)
+{
+	const struct kddm_object *ring = claim_at(dp, k, 0);
+	struct hold_key key;
+	struct group g;
+	bool held;
+
+	if (!ring || !port_is_ring(ring) || !group_read(dp, ring, &g))
+		return;
+	held = group_holds(dp, &g);
+	group_write(dp, &g, held);
+	key = datapath_hold_key(g.vip, g.key);
+	if (!g.own.state && dp->hold && hold_is_held(dp->hold, key))
+		datapath_ports_hold_over(dp, g.vip, g.key);
+	else if (held && g.own.state == PORT_OWNED && !datapath_hold_is_deferred(dp, g.own.app))
+		hold_release(dp->hold, key, opened, dp);
+}
+
+void datapath_groups_look(struct datapath *dp)
+{
+	const struct kddm_object *obj;
+
+	kddm_for_each(dp->netd->sets.ports, obj)
+	{
+		if (port_is_ring(obj))
+			datapath_group_look(dp, obj->key);
+	}
+}
+
+void datapath_group_ended(struct datapath *dp, const struct port_key *k)
+{
+	int number = group_at(dp, k);
+
+	if (number < 0)
+		return;
+	dp->groups.pulsed &= ~(1ull << number);
+	dp->groups.untold &= ~(1ull << number);
+	group_pulse_follow(dp);
+}
+
+/* ---- what this node took as a stand-in ------------------------------------------------------ */
+
+int datapath_groups_tell(struct datapath *dp, struct kddm_batch *b)
+{
+	const struct kddm_object *obj;
+	struct group g;
+
+	kddm_for_each(dp->netd->sets.ports, obj)
+	{
+		if (!port_is_ring(obj) || !group_read(dp, obj, &g) || g.view.place < 0 ||
+		    !ring_stood_in(&g.ring, g.view.place, g.view.stood_in))
+			continue;
+		g.ring.changed_ms = datapath_unix_ms();
+		return kddm_put(b, dp->netd->sets.ports, g.key, sizeof(*g.key), &g.ring, sizeof(g.ring),
+				obj->version);
+	}
+	return KDDM_STANDS;
+}
+
+bool datapath_group_forget_begin(struct datapath *dp, uint64_t ms)
+{
+	if (dp->groups.untold || group_pulse_missed(dp, ms))
+		return false;
+	dp->groups.forgets++;
+	return true;
+}
+
+void datapath_group_forget_end(struct datapath *dp)
+{
+	dp->groups.forgets--;
+	datapath_groups_look(dp);
 }

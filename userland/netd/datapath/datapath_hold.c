@@ -98,7 +98,7 @@ void datapath_hold_before(struct datapath *dp, const char *app, uint8_t *queued,
 	d->n_queued = size;
 }
 
-/* Its ports find their sockets again, and what still comes waits. */
+/* Its ports find their sockets again, and what still comes waits. Those that it shares are so already. */
 static void open_before(struct datapath *dp, const char *app)
 {
 	const struct kddm_object *obj;
@@ -110,7 +110,8 @@ static void open_before(struct datapath *dp, const char *app)
 		const struct vip *v = datapath_ports_vip(dp, k);
 
 		object_read(obj, &pv, sizeof(pv));
-		if (v && !strcmp(pv.app, app) && pv.state == PORT_OWNED && pv.node == datapath_self(dp))
+		if (v && !k->node && !strcmp(pv.app, app) && pv.state == PORT_OWNED &&
+		    pv.node == datapath_self(dp))
 			datapath_ports_own(dp, v, k, &pv, obj->epoch,
 					   hold_is_held(dp->hold, datapath_hold_key(v, k)));
 	}

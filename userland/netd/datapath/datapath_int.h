@@ -10,6 +10,7 @@
  *   datapath_nodes.c    the set `nodes` -> homes and MACs of peers
  *   datapath_ports.c    the sets `ports` and `blocks` -> slots
  *   datapath_groups.c   ... of ports that several nodes serve
+ *   group_pulse.c       ... and whether the others of them are heard
  *   datapath_opening.c  new claims of this node, until their home knows of them
  *   datapath_hold.c     held ports of applications that move
  *   datapath_flows.c    the set `flows` -> connections that stay where their port has been
@@ -32,6 +33,7 @@
 #include "datapath.h"
 #include "datapath_ask.h"
 #include "datapath_flows.h"
+#include "datapath_groups.h"
 #include "datapath_state.h"
 #include "vips.h"
 #include "userland/netd/ctl/ctl.h"
@@ -82,6 +84,12 @@ struct datapath {
 	struct deferred *deferred; /* datapath_hold.c */
 	struct opening *openings;  /* datapath_opening.c */
 	struct flow_port *flow_ports;
+	struct {		      /* sets have a bit for each group of the tables */
+		uint64_t pulsed;      /* of TCP, with a member on this node */
+		uint64_t untold;      /* ... which has stood in where the ring does not say so */
+		unsigned int forgets; /* see datapath_group_forget_begin() */
+		struct group_pulse *pulse;
+	} groups;
 	bool comers;	/* ports are about to come to this node */
 	bool postponed; /* the kernel could not be asked about an address */
 	struct outports *outports;
@@ -150,9 +158,17 @@ void datapath_ports_look(struct datapath *dp, const struct port_key *k);
 /* The port is that of pv->node; releasing: what was held for it is still on its way to the sockets. */
 void datapath_ports_own(struct datapath *dp, const struct vip *v, const struct port_key *k,
 			const struct port_value *pv, uint16_t epoch, bool releasing);
+/* The port is another's now: what was held goes. */
+void datapath_ports_hold_over(struct datapath *dp, const struct vip *v, const struct port_key *k);
 
-/* datapath_groups.c: false: the object is that of a port with one owner, and nothing was done. */
-bool datapath_group_apply(struct datapath *dp, const struct kddm_object *obj);
+/* datapath_groups.c */
+/* The table of one such port, or of all, as the sets and the pulse say. */
+void datapath_group_look(struct datapath *dp, const struct port_key *k);
+void datapath_groups_look(struct datapath *dp);
+/* Before its slot is another's. */
+void datapath_group_ended(struct datapath *dp, const struct port_key *k);
+/* A fill of kddm_write.h: where this node has stood in. */
+int datapath_groups_tell(struct datapath *dp, struct kddm_batch *b);
 
 static inline bool port_is_udp(const struct port_key *k)
 {

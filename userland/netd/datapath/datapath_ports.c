@@ -79,6 +79,8 @@ static bool comes_here(void *arg, uint8_t proto, uint16_t port)
 	const struct kddm_object *obj = kddm_find(c->dp->netd->sets.ports, &k, sizeof(k));
 	struct port_value pv;
 
+	if (obj && port_is_ring(obj))
+		obj = datapath_group_member_on(c->dp, &k, datapath_self(c->dp), 0);
 	if (!obj)
 		return false;
 	object_read(obj, &pv, sizeof(pv));
@@ -137,16 +139,27 @@ static void slot_rest(struct datapath *dp, const struct vip *v, bool udp, uint16
 		dip_slot_free(dip_bpf_mem(dp->bpf), v->slot, udp, port);
 }
 
+/* Of a port that several nodes serve: a claim or the ring came, changed or went. */
+static void shared_changed(struct datapath *dp, const struct vip *v, const struct port_key *k)
+{
+	dip_bpf_port_count(dp->bpf, v->slot, port_is_udp(k), k->port,
+			   datapath_group_member_on(dp, k, datapath_self(dp), 0));
+	datapath_group_look(dp, k);
+}
+
 static void port_freed(struct datapath *dp, const struct port_key *k)
 {
 	const struct vip *v = datapath_ports_vip(dp, k);
 
 	if (!v)
 		return;
-	if (!k->node) /* else it is one of several servers */
-		slot_rest(dp, v, port_is_udp(k), k->port);
-	if (!k->node || k->node == datapath_self(dp))
-		dip_bpf_port_count(dp->bpf, v->slot, port_is_udp(k), k->port, false);
+	if (k->node) {
+		shared_changed(dp, v, k);
+		return;
+	}
+	datapath_group_ended(dp, k);
+	slot_rest(dp, v, port_is_udp(k), k->port);
+	dip_bpf_port_count(dp->bpf, v->slot, port_is_udp(k), k->port, false);
 	if (dp->hold)
 		hold_discard(dp->hold, datapath_hold_key(v, k));
 }
@@ -156,10 +169,10 @@ static void passed_on(void *arg, struct hold_key key)
 }
 
 /*
- * The port is another's. What came for connections that stay here is among what was held: all is passed on, and what the
+ * What came for connections that stay here is among what was held: all is passed on, and what the
  * stack says to the rest does not leave this node.
  */
-static void hold_over(struct datapath *dp, const struct vip *v, const struct port_key *k)
+void datapath_ports_hold_over(struct datapath *dp, const struct vip *v, const struct port_key *k)
 {
 	if (dp->hold && datapath_flows_here(dp, k))
 		hold_release(dp->hold, datapath_hold_key(v, k), passed_on, dp);
@@ -173,8 +186,12 @@ static void apply(struct datapath *dp, const struct kddm_object *obj)
 	const struct vip *v = datapath_ports_vip(dp, k);
 	struct port_value pv;
 
-	if (!v || datapath_group_apply(dp, obj))
+	if (!v)
 		return;
+	if (port_is_shared(obj)) {
+		shared_changed(dp, v, k);
+		return;
+	}
 	if (!obj->owner) { /* pinned to a node that is dead */
 		port_freed(dp, k);
 		return;
@@ -188,7 +205,7 @@ static void apply(struct datapath *dp, const struct kddm_object *obj)
 		apply_own(dp, v, k, &pv, obj->epoch);
 	} else {
 		datapath_ports_own(dp, v, k, &pv, obj->epoch, false);
-		hold_over(dp, v, k);
+		datapath_ports_hold_over(dp, v, k);
 	}
 }
 
@@ -259,6 +276,8 @@ void datapath_ports_apply(struct datapath *dp, const struct vip *only)
 	if (!dp->synced || !dp->bpf)
 		return;
 	datapath_flows_apply(dp, only);
+	if (!only)
+		dp->groups.pulsed = dp->groups.untold = 0;
 	kddm_for_each(dp->netd->sets.ports, obj)
 	{
 		const struct port_key *k = obj->key;
@@ -376,7 +395,8 @@ void datapath_sweep(struct datapath *dp, const char *app)
 		int n;
 
 		object_read(obj, &pv, sizeof(pv));
-		if (!v || strcmp(pv.app, app) || pv.node == datapath_self(dp))
+		if (!v || strcmp(pv.app, app) || pv.node == datapath_self(dp) ||
+		    (k->node && datapath_group_member_on(dp, k, datapath_self(dp), k->node)))
 			continue;
 		addr = vips_addr(v);
 		n = sockdiag_destroy_addr(dp->diag, &addr, k->port, datapath_flows_stays, dp);

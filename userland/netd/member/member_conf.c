@@ -63,6 +63,8 @@ static const struct member_setting settings[] = {
 	 "how long a move or a checkpoint waits for programs that want to get ready for it"},
 	{"pause_ms", 1000, 3600000, 30000, false,
 	 "how long a program stands still for a move, a checkpoint or a restart without progress"},
+	{"share_forget_ms", 1000, 3600000, 120000, false,
+	 "how soon a server of a shared port stops looking for connections where it has none any more"},
 	{"tolerance_ms", 50, 30000, 500, false, "silence after which TIPC gives up a link"},
 };
 

@@ -441,6 +441,7 @@ const struct step source_await = {.begin = await, .failed = not_awaited};
 static json_t *refuse_start(struct netd *n, const char *app, uint32_t dst)
 {
 	uint32_t self = member_self(n->member);
+	struct claims_rival rival;
 	struct app_value v;
 	json_t *busy;
 
@@ -458,9 +459,10 @@ static json_t *refuse_start(struct netd *n, const char *app, uint32_t dst)
 		json_object_set_new(busy, "busy", json_true());
 		return busy;
 	}
-	if (v.share)
-		return answer_error("start another with ssi-run --share there, and end this one",
-				    "it shares its ports with other nodes");
+	if (claims_group_rival(n->claims, app, dst, &rival))
+		return answer_error("name a node that does not serve the port, or end one of the two",
+				    "%s serves port %u on %s already", rival.name, rival.port,
+				    member_name(n->member, dst));
 	if (v.state != APP_RUNNING)
 		return answer_error("try again when it runs", "it is still starting");
 	if (v.flags & APP_FROZEN)

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /* The steps of a move while its clients wait: hold, dump, send. See move_steps.c. */
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "move_images.h"
@@ -38,7 +39,13 @@ static bool hold(void *arg)
 	struct netd *n = s->netd;
 	struct kddm_batch *b = kddm_batch_new(n->kddm, true);
 	int err = b ? 0 : -ENOMEM;
+	struct claims_rival rival;
 
+	if (claims_group_rival(n->claims, s->app, s->dst, &rival)) {
+		snprintf(s->why, sizeof(s->why), "%s has begun to serve port %u there", rival.name,
+			 rival.port);
+		err = -EADDRINUSE;
+	}
 	pause_becomes(s->pause, PAUSE_MOVE);
 	pause_until(s->pause, 0, "its ports are held");
 	/* Whoever ends the hold by an abort: nothing is released to a frozen program. And what comes between the two

@@ -15,6 +15,7 @@
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
+#include "userland/netd/sets/port_ring.h"
 
 /* ---- changes of the set --------------------------------------------------------- */
 
@@ -221,7 +222,7 @@ static int vip_index(struct netd *n, const char *addr)
 	return v.index;
 }
 
-/* vip NULL: any */
+/* vip NULL: any. False also where several serve the port. */
 static bool app_by_port(struct netd *n, const char *vip, uint8_t proto, uint16_t port, char *app)
 {
 	const struct kddm_object *obj;
@@ -238,10 +239,15 @@ static bool app_by_port(struct netd *n, const char *vip, uint8_t proto, uint16_t
 		if (k->port != port || k->proto != proto || !*v.app ||
 		    (vip ? k->vip != index : k->vip == PORT_VIP_LOCAL))
 			continue;
+		if (*app && strcmp(app, v.app)) {
+			*app = '\0';
+			return false;
+		}
 		snprintf(app, APP_NAME_MAX, "%s", v.app);
-		return true;
+		if (!port_is_member(obj))
+			return true;
 	}
-	return false;
+	return *app;
 }
 
 /* By name, by a port it listens on, or by the pid of a process. */
@@ -309,7 +315,7 @@ static void ctl_migrate(void *arg, struct ctl_request *r, json_t *args)
 			ctl_fail(r, CTL_FAILED, "`netctl apps` lists them", "%s: no such application", app);
 		else
 			ctl_fail(r, CTL_FAILED, "`netctl apps` and `netctl ports` show what can",
-				 "no application has this port or pid");
+				 "no application has this port or pid, or several share the port");
 		return;
 	}
 	if (!member_find(n->member, node)) {

@@ -12,12 +12,14 @@
 
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/keepers.h"
+#include "userland/netd/claims/claims.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
 #include "userland/netd/moves/move.h"
 
 #define BUSY_RETRY_MS 100 /* while it is being moved by somebody else, or written to a checkpoint */
+#define SHARE_TRIES   30  /* ... or one of several servers still gets new clients */
 
 /* ---- one drain ---------------------------------------------------------------------------- */
 
@@ -33,6 +35,8 @@ struct drain {
 	json_t *moved;		/* what `migrate` returned */
 	json_t *stayed;		/* {APP: {"reason","remedy"}} */
 	json_t *tried;		/* {"APP NODE": true}: refused it */
+	json_t *idle;		/* {APP: true}: one of several servers, which stays without any client */
+	unsigned int share_tries;
 	uv_timer_t retry;
 };
 
@@ -48,6 +52,7 @@ static void drain_free(struct drain *d)
 	json_decref(d->moved);
 	json_decref(d->stayed);
 	json_decref(d->tried);
+	json_decref(d->idle);
 	json_decref(d->busy);
 	json_decref(d->told);
 	uv_close((uv_handle_t *)&d->retry, drain_freed);
@@ -64,6 +69,15 @@ static json_t *stayed_json(struct drain *d)
 	return list;
 }
 
+static json_t *idle_json(struct drain *d)
+{
+	json_t *list = json_array(), *is;
+	const char *app;
+
+	json_object_foreach(d->idle, app, is) json_array_append_new(list, json_string(app));
+	return list;
+}
+
 /* Supervisors whose applications are elsewhere now: nobody here is to end them by ending these. */
 static void drain_hand_over(struct drain *d)
 {
@@ -76,9 +90,9 @@ static void drain_hand_over(struct drain *d)
 static void drain_end(struct drain *d)
 {
 	drain_hand_over(d);
-	ctl_ok(d->request, json_pack("[{s:s s:b s:O s:o}]", "node", member_name(d->netd->member, d->node),
+	ctl_ok(d->request, json_pack("[{s:s s:b s:O s:o s:o}]", "node", member_name(d->netd->member, d->node),
 				     "changed", d->changed || json_array_size(d->moved), "moved", d->moved,
-				     "stayed", stayed_json(d)));
+				     "stayed", stayed_json(d), "idle", idle_json(d)));
 	drain_free(d);
 }
 
@@ -106,7 +120,7 @@ static bool drain_find(struct drain *d, struct app_value *v)
 		object_read(obj, v, sizeof(*v));
 		objects_name(obj, d->app);
 		if (v->node == d->node && !json_object_get(d->stayed, d->app) &&
-		    !json_is_true(json_object_get(d->busy, d->app)))
+		    !json_object_get(d->idle, d->app) && !json_is_true(json_object_get(d->busy, d->app)))
 			return true;
 	}
 	return false;
@@ -125,6 +139,7 @@ static uint32_t drain_choose(struct drain *d)
 {
 	struct netd *n = d->netd;
 	const struct kddm_object *obj;
+	struct claims_rival rival;
 	unsigned int fewest = 0;
 	uint32_t best = 0;
 
@@ -135,6 +150,7 @@ static uint32_t drain_choose(struct drain *d)
 
 		if (info->number == d->node || !nodes_in_datapath(info) || (info->flags & NODE_AWAY) ||
 		    member_drained(n->member, info->number) ||
+		    claims_group_rival(n->claims, d->app, info->number, &rival) ||
 		    json_object_get(d->tried, drain_try(d, info->name)))
 			continue;
 		count = apps_on(n, info->number);
@@ -260,6 +276,41 @@ static void drain_leave(struct drain *d, const char *reason, const char *remedy)
 	uv_timer_start(&d->retry, drain_retry, 0, 0);
 }
 
+static void drain_counted(void *arg, int status, json_t *answer)
+{
+	struct drain *d = arg;
+	json_t *count = json_object_get(answer, "connections");
+	json_int_t n = json_is_integer(count) ? json_integer_value(count) : -EPROTO;
+	char reason[128];
+
+	if (n == -EBUSY && d->share_tries++ < SHARE_TRIES) {
+		drain_postpone(d);
+	} else if (n == -EBUSY) {
+		drain_leave(d, "no other node can take it, and no other server its clients",
+			    "start another with ssi-run --share, or give one a weight");
+	} else if (n < 0) {
+		drain_leave(d, "no other node can take it, and its own does not tell of its connections",
+			    "`netctl status` there tells more");
+	} else if (n) {
+		snprintf(reason, sizeof(reason),
+			 "no other node can take it; it gets no new clients, and has %d %s", (int)n,
+			 n == 1 ? "connection" : "connections");
+		drain_leave(d, reason, "wait until its clients are done, or end it");
+	} else {
+		json_object_set_new(d->idle, d->app, json_true());
+		drain_next(d);
+	}
+}
+
+/* One of several servers need not move: the others get its new clients. */
+static void drain_count(struct drain *d)
+{
+	json_t *request = json_pack("{ss}", "app", d->app);
+
+	peer_call(d->netd->peers, d->node, "drain-count", request, MOVE_PEER_MS, drain_counted, d);
+	json_decref(request);
+}
+
 static void drain_next(struct drain *d)
 {
 	struct app_value v = {0};
@@ -283,11 +334,12 @@ static void drain_next(struct drain *d)
 		return;
 	}
 	d->target = drain_choose(d);
-	if (d->target) {
+	if (d->target)
 		drain_move(d);
-		return;
-	}
-	drain_leave(d, "no other node can take it", "start another node, or add one");
+	else if (v.share)
+		drain_count(d);
+	else
+		drain_leave(d, "no other node can take it", "start another node, or add one");
 }
 
 static void drain_closed(void *arg)
@@ -349,6 +401,7 @@ static void ctl_drain(void *arg, struct ctl_request *r, json_t *args)
 			    .moved = json_array(),
 			    .stayed = json_object(),
 			    .tried = json_object(),
+			    .idle = json_object(),
 			    .busy = json_object(),
 			    .told = json_object()};
 	uv_timer_init(n->loop, &d->retry);
@@ -437,9 +490,21 @@ static void peer_handover_one(void *arg, uint32_t from, json_t *request, struct 
 	peer_call_answer(call, json_object());
 }
 
+static void peer_count(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	struct netd *n = arg;
+	const char *app = json_string_value(json_object_get(request, "app"));
+
+	(void)from;
+	peer_call_answer(call,
+			 json_pack("{si}", "connections",
+				   app && n->claims ? claims_group_connections(n->claims, app) : -EINVAL));
+}
+
 int drain_start(struct netd *n)
 {
-	int err = peer_handle(n->peers, "handover", peer_handover_one, n);
+	int err = peer_handle(n->peers, "handover", peer_handover_one, n)
+			  ?: peer_handle(n->peers, "drain-count", peer_count, n);
 
 	ctl_register(n->ctl, "drain", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_drain, n);
 	ctl_register(n->ctl, "resume", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_resume, n);

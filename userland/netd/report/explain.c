@@ -21,6 +21,7 @@
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/datapath/datapath_ask.h"
+#include "userland/netd/datapath/datapath_groups.h"
 #include "userland/netd/datapath/outports.h"
 #include "userland/netd/datapath/vips.h"
 #include "userland/netd/host/dip_bpf.h"
@@ -66,6 +67,7 @@ static struct dip_result steer(struct datapath *dp, const struct flow_arg *q)
 static struct dip_result look(struct datapath *dp, const struct flow_arg *q, struct dip_result r)
 {
 	struct sockdiag_sock s = {.proto = IPPROTO_TCP,
+				  .family = q->vip.family == DIP_INET6 ? AF_INET6 : AF_INET,
 				  .addr = q->vip,
 				  .raddr = q->client,
 				  .port = q->port,
@@ -73,7 +75,7 @@ static struct dip_result look(struct datapath *dp, const struct flow_arg *q, str
 	uint64_t bytes;
 	bool has = q->client_port && !sockdiag_received(datapath_diag(dp), &s, &bytes);
 
-	if (r.reason == DIP_R_GROUP_FIRST && !has)
+	if ((r.reason == DIP_R_GROUP_FIRST || r.reason == DIP_R_GROUP_DOUBT) && !has)
 		return r; /* unless another node has it */
 	return dip_group_found(r, true, has ? DIP_FOUND_CONN : DIP_FOUND_NONE);
 }
@@ -141,10 +143,9 @@ static const struct kddm_object *claim_of(struct netd *n, const struct flow_arg 
 	struct port_key k = {.vip = v ? v->value.index : PORT_VIP_LOCAL, .proto = q->proto, .port = q->port};
 	const struct kddm_object *obj = v ? kddm_find(n->sets.ports, &k, sizeof(k)) : NULL;
 
-	if (obj && port_is_ring(obj)) { /* that of the server that gets the client */
-		k.node = (uint16_t)member_find(n->member, node);
-		return kddm_find(n->sets.ports, &k, sizeof(k));
-	}
+	if (obj && port_is_ring(obj)) /* that of the server that gets the client */
+		return *node ? datapath_group_member_on(n->datapath, &k, member_find(n->member, node), 0)
+			     : NULL;
 	if (obj)
 		return obj;
 	kddm_for_each(n->sets.ports, obj)

@@ -54,7 +54,7 @@ struct vip_value {
 
 /*
  * ports: one claim; owner = the node that answers. A port that several nodes serve has a claim of each, whose key names the
- * node, and one without owner that says how clients are spread over them (port_ring.h).
+ * node where the server began, and one without owner that says how clients are spread over them (port_ring.h).
  */
 #define PORT_VIP_LOCAL 0xff /* not on a VIP: a loopback listener, for display */
 
@@ -62,7 +62,7 @@ struct port_key {
 	uint8_t vip;   /* vip_value.index or PORT_VIP_LOCAL */
 	uint8_t proto; /* IPPROTO_TCP or IPPROTO_UDP */
 	uint16_t port; /* host order */
-	uint16_t node; /* PORT_VIP_LOCAL: whose loopback; of several servers: whose; else 0 */
+	uint16_t node; /* PORT_VIP_LOCAL: whose loopback; of several servers: where it began; else 0 */
 	uint16_t pad;
 };
 

@@ -52,10 +52,15 @@ static struct place find(struct netd *n, const char *home, uint8_t proto, uint16
 		if (is_of(n, home, &k, &p))
 			return p;
 	}
-	k.node = 0;
-	for (k.vip = 0; k.vip < DATAPATH_VIPS; k.vip++)
+	for (k.vip = 0; k.vip < DATAPATH_VIPS; k.vip++) {
+		k.node = 0;
 		if (is_of(n, home, &k, &p))
 			return p;
+		k.node = (uint16_t)member_find(n->member,
+					       home); /* one of several servers, which began there */
+		if (k.node && is_of(n, home, &k, &p))
+			return p;
+	}
 	return p;
 }
 

@@ -1,0 +1,192 @@
+# SPDX-License-Identifier: GPL-2.0
+"""Clients of shared_server.py. Reads a command a line, a function of COMMANDS and its arguments, and answers with a line."""
+import collections
+import select
+import socket
+import sys
+import threading
+import time
+
+PORT = 8000
+PATIENCE = 30
+held = []  # (connection, its server)
+jobs = []  # threads that run until `over`
+over = threading.Event()
+faults = []
+served = []
+
+
+def names(servers):
+    return " ".join(sorted(set(servers)))
+
+
+def ask(c):
+    c.sendall(b"?")
+    answer = c.recv(100)
+    if not answer:
+        raise ConnectionError("closed")
+    return answer.decode()
+
+
+def call(address, source=None):
+    return socket.create_connection((address, PORT), PATIENCE, source and (source, 0))
+
+
+def datagram_socket(address):
+    s = socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, socket.SOCK_DGRAM)
+    s.settimeout(PATIENCE)
+    s.connect((address, PORT))
+    return s
+
+
+def who(address, source=None):
+    """The servers of a hundred new connections."""
+    def one():
+        with call(address, source) as c:
+            return ask(c)
+    return names(one() for _ in range(100))
+
+
+def who_udp(address):
+    def one():
+        with datagram_socket(address) as s:
+            return ask(s).split()[0]
+    return names(one() for _ in range(100))
+
+
+def hold(address):
+    """A hundred more connections that stay, and are idle: their servers."""
+    new = [call(address) for _ in range(100)]
+    held.extend((c, ask(c)) for c in new)
+    return names(server for _, server in held[-100:])
+
+
+def port_of(server):
+    return next(c.getsockname()[1] for c, its in held if its == server)
+
+
+def check():
+    """Each of them asks: whose go on, and whose were reset. These are forgotten."""
+    fate = collections.defaultdict(list)
+    for c, server in list(held):
+        try:
+            fate["on" if ask(c) == server else "confused"].append(server)
+        except OSError as e:
+            fate["reset" if isinstance(e, ConnectionResetError) else "lost"].append(server)
+            held.remove((c, server))
+    return ", ".join(f"{what}: {names(servers)}" for what, servers in sorted(fate.items()))
+
+
+def release():
+    while held:
+        held.pop()[0].close()
+
+
+def begin(job, *args):
+    jobs.append(threading.Thread(target=job, args=args, daemon=True))
+    jobs[-1].start()
+
+
+def load(address):
+    """Until `end`: connections that ask five times."""
+    def client():
+        while not over.is_set():
+            server = "refused"
+            try:
+                with call(address) as c:
+                    server = "unanswered"
+                    server = ask(c)
+                    for _ in range(4):
+                        time.sleep(0.02)
+                        if ask(c) != server:
+                            faults.append("confused")
+                served.append(server)
+            except OSError:
+                faults.append(server)
+    for _ in range(10):
+        begin(client)
+
+
+def load_udp(address):
+    """Until `end`: twenty clients send without waiting. Each datagram is to be answered, always by the same server."""
+    def clients():
+        socks, sent, got = [datagram_socket(address) for _ in range(20)], 0, collections.defaultdict(list)
+        def read(seconds):
+            ready = select.select(socks, [], [], seconds)[0]
+            for s in ready:
+                got[s].append(s.recv(100).decode().split())
+            return ready
+        def answered():
+            return len({n for answers in got.values() for _, n in answers})
+        while not over.wait(0.01):
+            socks[sent % 20].send(b"%d" % sent)
+            sent += 1
+            read(0)
+        while answered() < sent and read(PATIENCE):
+            pass
+        print("datagrams:", sent, "sent,", answered(), "answered", file=sys.stderr)
+        if answered() < sent:
+            faults.append("datagrams")
+        faults.extend("strayed" for answers in got.values() if len({name for name, _ in answers}) > 1)
+    begin(clients)
+
+
+def attempts(address):
+    """Until `end`: a new attempt every 2 ms, for `unheard`. One that has no answer before its SYN is repeated is given up."""
+    def client():
+        waiting = collections.deque()
+        while not over.wait(0.002):
+            s = socket.socket()
+            s.setblocking(False)
+            s.connect_ex((address, PORT))
+            waiting.append((time.time(), s))
+            while waiting and waiting[0][0] < time.time() - 0.5:
+                at, s = waiting.popleft()
+                state = s.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 8)
+                tried.append((at, state[0] == 1 and not retransmitted(s)))
+                s.close()
+    def retransmitted(s):
+        return int.from_bytes(s.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 104)[100:], sys.byteorder)
+    tried.clear()
+    begin(client)
+
+
+tried = []  # (when, was it answered)
+
+
+def unheard(since):
+    """Milliseconds from the Unix time `since` to the last attempt without an answer; when a second has passed without any."""
+    while True:
+        last = max((at for at, answered in tried if not answered), default=float(since))
+        if tried and tried[-1][0] > last + 1:
+            return round((last - float(since)) * 1000)
+        if time.time() > float(since) + PATIENCE:
+            return PATIENCE * 1000
+        time.sleep(0.1)
+
+
+def flows():
+    """Waits until the load has had a hundred more connections."""
+    want = len(served) + 100
+    while len(served) < want and not faults:
+        time.sleep(0.02)
+
+
+def end():
+    """The servers whose connections of the load broke, and what else went wrong."""
+    over.set()
+    while jobs:
+        jobs.pop().join()
+    over.clear()
+    print("served", dict(collections.Counter(served)), "faults", dict(collections.Counter(faults)), file=sys.stderr)
+    answer = names(faults)
+    faults.clear()
+    served.clear()
+    return answer
+
+
+COMMANDS = {f.__name__: f for f in (who, who_udp, hold, port_of, check, release, load, load_udp, attempts, unheard, flows, end)}
+for line in sys.stdin:
+    command, *arguments = line.split()
+    result = COMMANDS[command](*arguments)
+    print("" if result is None else result, flush=True)

@@ -1,0 +1,196 @@
+// SPDX-License-Identifier: GPL-2.0
+/* The claim of one of several servers of a port: whether it may be made, and what it has. claims_group.c spreads the clients. */
+#include "claims_int.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "userland/netd/datapath/datapath_groups.h"
+#include "userland/netd/sets/port_ring.h"
+
+uint16_t claims_group_member(const struct claims *c, const char *app)
+{
+	struct app_value a;
+
+	return objects_app(&c->netd->sets, app, &a, NULL) && a.share ? a.origin : 0;
+}
+
+void claims_group_value(const struct claims *c, struct port_value *v)
+{
+	struct app_value a;
+
+	v->flags &= (uint8_t)~(PORT_QUIET | PORT_CLIENT);
+	if (!objects_app(&c->netd->sets, v->app, &a, NULL))
+		return;
+	v->share = a.share;
+	v->flags |= a.flags & APP_CLIENT ? PORT_CLIENT : 0;
+}
+
+const struct kddm_object *claims_group_taken(const struct claims *c, const struct port_key *k)
+{
+	struct port_key whole = *k;
+	const struct kddm_object *obj;
+
+	if (k->vip == PORT_VIP_LOCAL || !k->node)
+		return NULL;
+	whole.node = 0;
+	obj = kddm_find(c->netd->sets.ports, &whole, sizeof(whole));
+	if (obj && !port_is_ring(obj))
+		return obj;
+	if (kddm_find(c->netd->sets.ports, k, sizeof(*k)))
+		return NULL;
+	/* A node has one server of a port: another one may have moved to where this one begins. */
+	return datapath_group_member_on(c->netd->datapath, k, k->node, k->node);
+}
+
+bool claims_group_lacks_ring(const struct claims *c, const struct kddm_object *member)
+{
+	struct netd *n = c->netd;
+	struct port_key whole = *(const struct port_key *)member->key;
+	const struct kddm_object *obj;
+
+	whole.node = 0;
+	if (!port_is_member(member) || kddm_find(n->sets.ports, &whole, sizeof(whole)))
+		return false;
+	kddm_for_each(n->sets.ports, obj)
+	{
+		if (port_is_member(obj) && port_same(obj->key, &whole))
+			return obj == member;
+	}
+	return false;
+}
+
+size_t claims_group_count(const struct claims *c)
+{
+	const struct kddm_object *obj;
+	size_t n = 0;
+
+	kddm_for_each(c->netd->sets.ports, obj) n += port_is_ring(obj) || claims_group_lacks_ring(c, obj);
+	return n;
+}
+
+/* Claims of new ports in the batch that is being made: those before `k`. */
+static size_t begun_before(const struct claims *c, const struct port_key *k)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < c->busy.n && memcmp(&c->busy.key[i], k, sizeof(*k)); i++)
+		n += c->busy.key[i].vip != PORT_VIP_LOCAL && c->busy.key[i].node &&
+		     !claims_group_any(c, &c->busy.key[i]);
+	return n;
+}
+
+const char *claims_group_full(const struct claims *c, const struct port_key *k)
+{
+	const struct kddm_object *obj;
+	size_t members = 0;
+
+	if (k->vip == PORT_VIP_LOCAL || !k->node || kddm_find(c->netd->sets.ports, k, sizeof(*k)))
+		return NULL;
+	kddm_for_each(c->netd->sets.ports, obj) members += port_is_member(obj) && port_same(obj->key, k);
+	static_assert(RING_MEMBERS == 32 && DIP_GROUPS == 64, "as it is told");
+	if (members >= RING_MEMBERS)
+		return "32 servers share it already";
+	if (!members && claims_group_count(c) + begun_before(c, k) >= DIP_GROUPS)
+		return "64 ports are shared already, counted on each address";
+	return NULL;
+}
+
+bool claims_group_any(const struct claims *c, const struct port_key *k)
+{
+	const struct kddm_object *obj;
+
+	if (k->vip == PORT_VIP_LOCAL || !k->node)
+		return false;
+	kddm_for_each(c->netd->sets.ports, obj)
+	{
+		if (port_is_member(obj) && port_same(obj->key, k))
+			return true;
+	}
+	return false;
+}
+
+bool claims_group_rival(const struct claims *c, const char *app, uint32_t node, struct claims_rival *out)
+{
+	const struct kddm_object *obj, *rival;
+	struct port_value v;
+
+	kddm_for_each(c->netd->sets.ports, obj)
+	{
+		const struct port_key *k = obj->key;
+
+		if (!port_is_member(obj) || strcmp(((const struct port_value *)obj->value)->app, app))
+			continue;
+		rival = datapath_group_member_on(c->netd->datapath, k, node, k->node);
+		if (!rival)
+			continue;
+		object_read(rival, &v, sizeof(v));
+		out->port = k->port;
+		snprintf(out->name, sizeof(out->name), "%s", *v.app ? v.app : "a server of the host");
+		return true;
+	}
+	return false;
+}
+
+int claims_group_percent(struct netd *n, const struct kddm_object *port)
+{
+	struct port_key k = *(const struct port_key *)port->key;
+	const struct kddm_object *ring = NULL;
+	uint16_t member = k.node;
+	int place = -1;
+
+	k.node = 0;
+	if (port_is_member(port))
+		ring = kddm_find(n->sets.ports, &k, sizeof(k));
+	if (ring && port_is_ring(ring))
+		place = ring_place(ring->value, member);
+	return place < 0 ? 0 : (int)(100 * ring_has(ring->value, place) + RING_SHARES / 2) / RING_SHARES;
+}
+
+static bool takes_clients(const struct claims *c, const struct kddm_object *member)
+{
+	struct port_key whole = *(const struct port_key *)member->key;
+	uint16_t name = whole.node;
+	const struct kddm_object *ring;
+
+	whole.node = 0;
+	ring = kddm_find(c->netd->sets.ports, &whole, sizeof(whole));
+	return !ring || !port_is_ring(ring) || ring_takes(ring->value, ring_place(ring->value, name));
+}
+
+struct served {
+	const struct claims *claims;
+	const char *app;
+	int connections;
+};
+
+static void count_served(void *arg, const struct sockdiag_sock *d)
+{
+	struct served *s = arg;
+	struct datapath *dp = s->claims->netd->datapath;
+	const struct kddm_object *claim;
+	struct flow_key k;
+
+	if (!datapath_flow_key(dp, d, &k) || (!d->inode && !d->unsent)) /* over, but for its last words */
+		return;
+	claim = datapath_claim_of(dp, &(struct port_key){.vip = k.vip, .proto = IPPROTO_TCP, .port = k.lport},
+				  s->app);
+	s->connections += claim && port_is_member(claim);
+}
+
+int claims_group_connections(const struct claims *c, const char *app)
+{
+	struct served s = {c, app, 0};
+	const struct kddm_object *obj;
+
+	kddm_for_each(c->netd->sets.ports, obj)
+	{
+		if (port_is_member(obj) && !strcmp(((const struct port_value *)obj->value)->app, app) &&
+		    takes_clients(c, obj))
+			return -EBUSY;
+	}
+	return sockdiag_dump(datapath_diag(c->netd->datapath), IPPROTO_TCP, SOCKDIAG_ALL & ~SOCKDIAG_LISTEN,
+			     count_served, &s)
+		       ?: s.connections;
+}

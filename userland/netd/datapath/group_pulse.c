@@ -1,0 +1,312 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * The pulse of nodes that serve a TCP port together: new clients of a dead one are not to wait until its lease is over.
+ *
+ * Each calls the others, its partners, every PULSE_MS. Who has not heard a partner for SILENT_MS takes its new clients where it is
+ * the stand-in (sets/port_ring.h), and writes into the ring that it may have connections there. The partner may live, and must
+ * not reset these. So the answer to a call is a promise: "I do not stand in for you for SILENT_MS, and rings as new as mine
+ * tell of all that I took." A node that lacks the promise of any partner doubts (dip_group.doubt_at), by its kernel's clock and
+ * so also when its netd hangs. Then both take new clients, and each keeps those that confirm its answer.
+ *
+ * A node without partners has no pulse.
+ */
+#include "group_pulse.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "datapath_int.h"
+#include "userland/lib/log.h"
+#include "userland/netd/host/dip_groups.h"
+#include "userland/netd/sets/kddm_write.h"
+#include "userland/netd/sets/port_ring.h"
+
+#define PULSE_MS   50
+#define SILENT_MS  200
+#define PROMISE_MS 180 /* less: the kernel's clock is coarse */
+#define CALLS_MAX  4   /* that wait for one partner's answer */
+#define CALL_MS	   1000
+#define TELL_MS	   5000
+#define MS	   1000000ull
+
+enum partner_state {
+	PARTNER_NONE,
+	PARTNER_UNHEARD, /* it may not know of this node yet, and so not doubt */
+	PARTNER_HEARD,
+	PARTNER_SILENT,
+};
+
+/* Times: uv_hrtime(). */
+struct partner {
+	enum partner_state state;
+	unsigned int calls;  /* without an answer yet */
+	unsigned int missed; /* pulses since it was heard: while this node stood still it heard nobody */
+	uint64_t heard_ns;
+	uint64_t promise_ns; /* until when */
+};
+
+struct group_pulse {
+	struct datapath *dp; /* NULL: stopped */
+	uv_timer_t timer;
+	int refs;	    /* the timer, what is under way */
+	bool tells;	    /* a write is under way */
+	uint64_t silent_ns; /* when a partner was so last; 0: never */
+	size_t n;
+	uint16_t node[NODES_MAX]; /* the n partners */
+	struct partner of[NODES_MAX + 1];
+};
+
+static void put(struct group_pulse *p)
+{
+	if (!--p->refs)
+		free(p);
+}
+
+bool group_pulse_silent(const struct datapath *dp, uint32_t node)
+{
+	return dp->groups.pulse && node <= NODES_MAX && dp->groups.pulse->of[node].state == PARTNER_SILENT;
+}
+
+bool group_pulse_missed(const struct datapath *dp, uint64_t ms)
+{
+	const struct group_pulse *p = dp->groups.pulse;
+
+	return p && p->silent_ns && uv_hrtime() - p->silent_ns < ms * MS;
+}
+
+/* ---- promises ---------------------------------------------------------------------------- */
+
+static uint64_t newest_ring(const struct datapath *dp)
+{
+	const struct kddm_object *obj;
+	uint64_t newest = 0;
+
+	kddm_for_each(dp->netd->sets.ports, obj)
+	{
+		if (port_is_ring(obj) && obj->version > newest)
+			newest = obj->version;
+	}
+	return newest;
+}
+
+static void write_doubt(const struct group_pulse *p)
+{
+	uint64_t until_ns = UINT64_MAX, jiffies = 0;
+
+	for (size_t i = 0; i < p->n; i++)
+		if (p->of[p->node[i]].promise_ns < until_ns)
+			until_ns = p->of[p->node[i]].promise_ns;
+	if (p->n && (until_ns <= uv_hrtime() || dip_bpf_jiffies(p->dp->bpf, until_ns, &jiffies)))
+		jiffies = 1; /* long since */
+	for (uint64_t left = p->dp->groups.pulsed; left; left &= left - 1)
+		dip_group_doubt(dip_bpf_mem(p->dp->bpf), (unsigned int)__builtin_ctzll(left), jiffies);
+}
+
+struct call {
+	struct group_pulse *pulse;
+	uint16_t node;
+	uint64_t sent_ns;
+};
+
+static void answered(void *arg, int status, json_t *answer)
+{
+	struct call *c = arg;
+	struct group_pulse *p = c->pulse;
+	struct partner *partner = &p->of[c->node];
+	json_t *rings = json_object_get(answer, "promise");
+
+	partner->calls--;
+	if (p->dp && p->dp->synced && partner->state != PARTNER_NONE && json_is_integer(rings) &&
+	    (uint64_t)json_integer_value(rings) <= newest_ring(p->dp))
+		partner->promise_ns = c->sent_ns + PROMISE_MS * MS;
+	free(c);
+	put(p);
+}
+
+static void call(struct group_pulse *p, uint16_t node)
+{
+	struct call *c = p->of[node].calls < CALLS_MAX ? malloc(sizeof(*c)) : NULL;
+	json_t *request;
+
+	if (!c)
+		return;
+	*c = (struct call){p, node, uv_hrtime()};
+	p->of[node].calls++;
+	p->refs++;
+	request = json_object();
+	peer_call(p->dp->netd->peers, node, "group-pulse", request, CALL_MS, answered, c);
+	json_decref(request);
+}
+
+static void hear(struct group_pulse *p, uint32_t node)
+{
+	struct partner *partner = &p->of[node];
+	enum partner_state was = partner->state;
+
+	if (was == PARTNER_NONE)
+		return;
+	partner->state = PARTNER_HEARD;
+	partner->heard_ns = uv_hrtime();
+	partner->missed = 0;
+	if (was != PARTNER_SILENT)
+		return;
+	log_info("%s is heard again", datapath_node_name(p->dp, node));
+	datapath_groups_look(p->dp);
+}
+
+static void on_call(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	struct datapath *dp = ((struct netd *)arg)->datapath;
+	json_t *answer = json_object();
+
+	/* Before its tables are read, this node does not know what an earlier netd took. */
+	if (dp && dp->bpf && datapath_groups_current(dp) && from <= NODES_MAX) {
+		hear(dp->groups.pulse, from);
+		if (!dp->groups.untold)
+			json_object_set_new(answer, "promise", json_integer((json_int_t)newest_ring(dp)));
+	}
+	peer_call_answer(call, answer);
+}
+
+/* ---- standing in ------------------------------------------------------------------------- */
+
+static int tell_fill(void *arg, struct kddm_batch *b)
+{
+	struct group_pulse *p = arg;
+
+	return p->dp ? datapath_groups_tell(p->dp, b) : KDDM_STANDS;
+}
+
+/* What was not written, the next pulse finds again. */
+static void told(void *arg, int status, uint64_t index)
+{
+	struct group_pulse *p = arg;
+
+	p->tells = false;
+	put(p);
+}
+
+static void tell(struct group_pulse *p)
+{
+	static const struct kddm_write write = {.fill = tell_fill, .done = told, .limit_ms = TELL_MS};
+
+	if (p->tells || !p->dp->groups.untold)
+		return;
+	p->tells = true;
+	p->refs++;
+	kddm_write_begin(p->dp->netd->kddm, &write, p);
+}
+
+/* A netd that was stopped on purpose leaves a node that serves. */
+static bool is_overdue(const struct group_pulse *p, uint16_t node, uint64_t now)
+{
+	const struct node_info *info = nodes_get(kddm_set_by_id(p->dp->netd->kddm, NODES_TYPE_ID), node);
+	const struct partner *partner = &p->of[node];
+
+	return partner->state >= PARTNER_HEARD && partner->missed > SILENT_MS / PULSE_MS &&
+	       now - partner->heard_ns >= SILENT_MS * MS && info && !(info->flags & NODE_AWAY);
+}
+
+/* True: another one is silent now. Who misses all of several partners is more likely cut off than they are dead. */
+static bool find_silent(struct group_pulse *p)
+{
+	uint64_t now = uv_hrtime();
+	size_t quiet = 0;
+	bool news = false;
+
+	for (size_t i = 0; i < p->n; i++)
+		quiet += ++p->of[p->node[i]].missed > SILENT_MS / PULSE_MS / 2;
+	for (size_t i = 0; i < p->n; i++) {
+		struct partner *partner = &p->of[p->node[i]];
+
+		if (partner->state == PARTNER_HEARD && (quiet < p->n || p->n == 1) &&
+		    is_overdue(p, p->node[i], now)) {
+			log_notice("%s is silent: this node takes new clients of the ports that they share",
+				   datapath_node_name(p->dp, p->node[i]));
+			partner->state = PARTNER_SILENT;
+			news = true;
+		}
+		if (partner->state == PARTNER_SILENT)
+			p->silent_ns = now;
+	}
+	return news;
+}
+
+static void on_pulse(uv_timer_t *t)
+{
+	struct group_pulse *p = t->data;
+
+	if (!p->dp->synced || !p->dp->bpf) { /* it has left the cluster */
+		p->dp->groups.pulsed = p->dp->groups.untold = 0;
+		group_pulse_follow(p->dp);
+		return;
+	}
+	if (find_silent(p))
+		datapath_groups_look(p->dp);
+	write_doubt(p);
+	tell(p);
+	for (size_t i = 0; i < p->n; i++)
+		call(p, p->node[i]);
+}
+
+/* ---- who the partners are ---------------------------------------------------------------- */
+
+void group_pulse_follow(struct datapath *dp)
+{
+	struct group_pulse *p = dp->groups.pulse;
+	bool shares[NODES_MAX + 1] = {};
+
+	if (!p)
+		return;
+	for (uint64_t left = dp->groups.pulsed; left; left &= left - 1)
+		for (int i = 0; i < DIP_GROUP_MEMBERS; i++)
+			shares[dip_bpf_mem(dp->bpf)->groups[__builtin_ctzll(left)].node[i] & NODES_MAX] =
+				true;
+	p->n = 0;
+	for (uint16_t node = 1; node <= NODES_MAX; node++) {
+		struct partner *partner = &p->of[node];
+
+		if (!shares[node] || node == datapath_self(dp)) {
+			*partner = (struct partner){.calls = partner->calls};
+			continue;
+		}
+		if (partner->state == PARTNER_NONE)
+			partner->state = PARTNER_UNHEARD;
+		p->node[p->n++] = node;
+	}
+	write_doubt(p);
+	if (!p->n)
+		uv_timer_stop(&p->timer);
+	else if (!uv_is_active((uv_handle_t *)&p->timer))
+		uv_timer_start(&p->timer, on_pulse, 0, PULSE_MS);
+}
+
+int group_pulse_start(struct datapath *dp)
+{
+	struct group_pulse *p = calloc(1, sizeof(*p));
+
+	if (!p)
+		return -ENOMEM;
+	p->dp = dp;
+	p->refs = 1;
+	uv_timer_init(dp->netd->loop, &p->timer);
+	p->timer.data = p;
+	dp->groups.pulse = p;
+	return peer_handle(dp->netd->peers, "group-pulse", on_call, dp->netd);
+}
+
+static void on_closed(uv_handle_t *handle)
+{
+	put(handle->data);
+}
+
+void group_pulse_stop(struct datapath *dp)
+{
+	struct group_pulse *p = dp->groups.pulse;
+
+	if (!p)
+		return;
+	dp->groups.pulse = NULL;
+	p->dp = NULL;
+	uv_close((uv_handle_t *)&p->timer, on_closed);
+}

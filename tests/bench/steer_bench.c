@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * steer-bench decide		ns of a decision, net of a floor, a line each
+ * steer-bench groups		the same of a settled share of a group: NAME NS, and NS of a port with one owner
  * steer-bench send IF SECONDS [6]	frames to IF, as fast as one CPU makes them; IF -: they are only made
  * steer-bench receive IF [6]	decide on IF by XDP until stdin ends
  *
@@ -24,6 +25,7 @@
 
 #include <ssi/dip_reasons.h>
 
+#include "userland/netd/host/dip_groups.h"
 #include "userland/netd/host/dip_tables.h"
 
 #include "steer.skel.h"
@@ -149,6 +151,7 @@ static struct bench bench_new(unsigned int flows, unsigned int first, unsigned i
 	b.mem.conf = map_value(b.skel->maps.bss_conf);
 	b.mem.ports = map_value(b.skel->maps.bss_ports);
 	b.mem.flows = map_value(b.skel->maps.bss_flows);
+	b.mem.groups = map_value(b.skel->maps.bss_groups);
 	b.mem.flow_mask = buckets - 1;
 	vip.addr.a4 = htonl(VIP);
 	if (dip_tables_init(&b.mem, 2) || dip_vip_add(&b.mem, &vip) < 0)
@@ -163,6 +166,7 @@ static void bench_free(struct bench *b)
 	munmap(b->mem.conf, sizeof(*b->mem.conf));
 	munmap(b->mem.ports, DIP_SLOTS * sizeof(*b->mem.ports));
 	munmap(b->mem.flows, (b->mem.flow_mask + 1ULL) * sizeof(*b->mem.flows));
+	munmap(b->mem.groups, sizeof(struct dip_groups));
 	steer__destroy(b->skel);
 }
 
@@ -267,6 +271,50 @@ static void decide_ports(void)
 	set_exceptions(&b, 5);
 	measure(&b, "exception-miss-hot", 0, 5, XDP_PASS);
 	bench_free(&b);
+}
+
+/* A port of two servers, this node and another, of which one has all shares. */
+static void share_port(struct bench *b, unsigned short port, int place)
+{
+	struct dip_group g = {.seed = 4711, .node = {2, 3}};
+
+	for (int i = 0; i < DIP_GROUP_SHARES; i++)
+		g.share[i] =
+			(struct dip_share){.may = 1u << place, .first = (__u8)place, .also = (__u8)place};
+	dip_group_set(&b->mem, port, &g);
+	dip_slot_group(&b->mem, 0, false, port, port, 0, 2, 0);
+}
+
+/* The port `shared` against the port `owned`, in turn like program and floor. */
+static void compare(struct bench *b, const char *name, unsigned short shared, unsigned short owned,
+		    unsigned int want)
+{
+	double floor = 1e9, ns[2] = {1e9, 1e9};
+	unsigned char f[2][64];
+	size_t size = frame(f[0], 0, shared);
+
+	frame(f[1], 0, owned);
+	for (int i = 0; i < 2 * ROUNDS; i++) {
+		floor = least(floor,
+			      run(b->skel->progs.steer_floor_same, f[0], size, SAME_RUNS / 2, XDP_DROP));
+		for (int j = 0; j < 2; j++)
+			ns[j] = least(ns[j], run(b->skel->progs.steer_same, f[j], size, SAME_RUNS / 2, want));
+	}
+	printf("%s %.1f %.1f\n", name, ns[0] - floor, ns[1] - floor);
+}
+
+static int groups(void)
+{
+	struct bench b = bench_new(1, 0, 0, 0);
+
+	dip_slot_own(&b.mem, 0, false, 1, 2, 1, false);
+	dip_slot_own(&b.mem, 0, false, 2, 3, 1, false);
+	share_port(&b, 3, 0);
+	share_port(&b, 4, 1);
+	compare(&b, "share-here", 3, 1, XDP_PASS);
+	compare(&b, "share-remote", 4, 2, XDP_DROP);
+	bench_free(&b);
+	return 0;
 }
 
 /* The IPv6 VIP beside the other; its number. */
@@ -401,10 +449,12 @@ int main(int argc, char **argv)
 	alone();
 	if (argc == 2 && !strcmp(argv[1], "decide"))
 		return decide();
+	if (argc == 2 && !strcmp(argv[1], "groups"))
+		return groups();
 	if (argc == 4 && !strcmp(argv[1], "send"))
 		return send_frames(argv[2], atof(argv[3]), six);
 	if (argc == 3 && !strcmp(argv[1], "receive"))
 		return receive(argv[2], six);
-	fprintf(stderr, "usage: steer-bench decide | send IF SECONDS [6] | receive IF [6]\n");
+	fprintf(stderr, "usage: steer-bench decide | groups | send IF SECONDS [6] | receive IF [6]\n");
 	return 2;
 }

@@ -74,7 +74,7 @@ wait_for "n1 to have clients again" 10 clients_say "n1 n2 n3" hold $VIP
 on n1 netctl signal web@n3 KILL
 shares "n1:50 n2:50"
 on n1 netctl migrate web@n2 n3
-assert_match "$(clients check)" '^on: n1 n2, (lost|reset): n3$'
+assert_eq "$(clients check)" "closed: n3, on: n1 n2"
 clients release
 on n3 touch /tmp/ill
 shares n1:100

@@ -24,7 +24,7 @@ def ask(c):
     c.sendall(b"?")
     answer = c.recv(100)
     if not answer:
-        raise ConnectionError("closed")
+        raise BrokenPipeError()
     return answer.decode()
 
 
@@ -66,13 +66,13 @@ def port_of(server):
 
 
 def check():
-    """Each of them asks: whose go on, and whose were reset. These are forgotten."""
+    """Each of them asks: whose go on, and whose do not. These are forgotten."""
     fate = collections.defaultdict(list)
     for c, server in list(held):
         try:
             fate["on" if ask(c) == server else "confused"].append(server)
         except OSError as e:
-            fate["reset" if isinstance(e, ConnectionResetError) else "lost"].append(server)
+            fate[{ConnectionResetError: "reset", BrokenPipeError: "closed"}.get(type(e), "lost")].append(server)
             held.remove((c, server))
     return ", ".join(f"{what}: {names(servers)}" for what, servers in sorted(fate.items()))
 

@@ -59,4 +59,17 @@ static inline void ssi_tcp_send_ack(struct sock *sk)
 #endif
 }
 
+/* Of CLOCK_MONOTONIC. */
+static inline void ssi_hrtimer_setup(struct hrtimer *timer,
+				     enum hrtimer_restart (*function)(struct hrtimer *),
+				     enum hrtimer_mode mode)
+{
+#ifdef SSI_HAS_HRTIMER_SETUP
+	hrtimer_setup(timer, function, CLOCK_MONOTONIC, mode);
+#else
+	hrtimer_init(timer, CLOCK_MONOTONIC, mode);
+	timer->function = function;
+#endif
+}
+
 #endif

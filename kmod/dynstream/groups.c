@@ -15,9 +15,8 @@ struct counts {
 
 struct groups {
 	struct mutex lock;    /* of who changes them */
-	struct xarray named;  /* id: the control group, a reference is held */
+	struct xarray named;  /* id: struct group */
 	unsigned long depths; /* a bit for each level that one is at */
-	unsigned int version;
 	struct counts __percpu *counts;
 };
 
@@ -34,49 +33,62 @@ static bool is_gone(const struct cgroup *cgrp)
 	return !(cgrp->self.flags & CSS_ONLINE);
 }
 
-static void forget(struct groups *g, u64 id)
+static void free_group(struct group *group)
 {
-	struct cgroup *cgrp = xa_erase(&g->named, id);
-
-	if (cgrp)
-		cgroup_put(cgrp);
+	if (!group)
+		return;
+	cgroup_put(group->cgrp);
+	kfree_rcu(group, rcu);
 }
 
 static void forget_gone(struct groups *g)
 {
 	unsigned long id, depths = 0;
-	struct cgroup *cgrp;
+	struct group *group;
 
-	xa_for_each(&g->named, id, cgrp)
+	lockdep_assert_held(&g->lock);
+	xa_for_each(&g->named, id, group)
 	{
-		if (is_gone(cgrp))
-			forget(g, id);
+		if (is_gone(group->cgrp))
+			free_group(xa_erase(&g->named, id));
 		else
-			depths |= BIT(cgrp->level);
+			depths |= BIT(group->cgrp->level);
 	}
 	WRITE_ONCE(g->depths, depths);
-	WRITE_ONCE(g->version, g->version + 1);
 }
 
-int groups_add(struct net *net, u64 id)
+static struct group *new_group(u64 id, unsigned int spin_us)
 {
-	struct groups *g = groups_of(net);
-	struct cgroup *cgrp = cgroup_get_from_id(id), *before;
-	int err;
+	struct cgroup *cgrp = cgroup_get_from_id(id);
+	struct group *group;
 
 	if (IS_ERR(cgrp))
-		return -ENOENT;
+		return ERR_PTR(-ENOENT);
 	if (cgrp->level >= BITS_PER_LONG) {
 		cgroup_put(cgrp);
-		return -ENOENT;
+		return ERR_PTR(-ENOENT);
 	}
-	mutex_lock(&g->lock);
-	before = xa_store(&g->named, id, cgrp, GFP_KERNEL);
-	err = xa_err(before);
-	if (err)
+	group = kmalloc(sizeof(*group), GFP_KERNEL);
+	if (!group) {
 		cgroup_put(cgrp);
-	else if (before)
-		cgroup_put(before);
+		return ERR_PTR(-ENOMEM);
+	}
+	*group = (struct group){.cgrp = cgrp, .spin_us = spin_us};
+	return group;
+}
+
+int groups_add(struct net *net, u64 id, unsigned int spin_us)
+{
+	struct group *group = new_group(id, spin_us), *before;
+	struct groups *g = groups_of(net);
+	int err;
+
+	if (IS_ERR(group))
+		return PTR_ERR(group);
+	mutex_lock(&g->lock);
+	before = xa_store(&g->named, id, group, GFP_KERNEL);
+	err = xa_err(before);
+	free_group(err ? group : before);
 	forget_gone(g);
 	mutex_unlock(&g->lock);
 	return err;
@@ -87,29 +99,29 @@ void groups_remove(struct net *net, u64 id)
 	struct groups *g = groups_of(net);
 
 	mutex_lock(&g->lock);
-	forget(g, id);
+	free_group(xa_erase(&g->named, id));
 	forget_gone(g);
 	mutex_unlock(&g->lock);
-	synchronize_rcu_expedited();
 }
 
-bool groups_have(const struct sock *sk)
+const struct group *groups_find(struct sock *sk)
 {
-	const struct groups *g = groups_of(sock_net(sk));
-	unsigned long depths = READ_ONCE(g->depths);
-	struct cgroup *cgrp = sock_cgroup_ptr((struct sock_cgroup_data *)&sk->sk_cgrp_data);
+	struct groups *g = groups_of(sock_net(sk));
+	struct cgroup *cgrp = sock_cgroup_ptr(&sk->sk_cgrp_data);
+	const unsigned long depths = READ_ONCE(g->depths);
 	int level;
 
-	for_each_set_bit(level, &depths,
-			 min(cgrp->level + 1, BITS_PER_LONG)) if (xa_load((struct xarray *)&g->named,
-									  cgroup_id(cgroup_ancestor(
-										  cgrp, level)))) return true;
-	return false;
-}
+	for_each_set_bit(level, &depths, BITS_PER_LONG)
+	{
+		const struct group *group;
 
-unsigned int groups_version(const struct net *net)
-{
-	return READ_ONCE(groups_of(net)->version);
+		if (level > cgrp->level)
+			break;
+		group = xa_load(&g->named, cgroup_id(cgroup_ancestor(cgrp, level)));
+		if (group)
+			return group;
+	}
+	return NULL;
 }
 
 void groups_count(struct net *net, enum ssi_dynstream_way way)
@@ -140,10 +152,10 @@ static int __net_init groups_net_init(struct net *net)
 static void __net_exit groups_net_exit(struct net *net)
 {
 	struct groups *g = groups_of(net);
-	struct cgroup *cgrp;
+	struct group *group;
 	unsigned long id;
 
-	xa_for_each(&g->named, id, cgrp) cgroup_put(cgrp);
+	xa_for_each(&g->named, id, group) free_group(group);
 	xa_destroy(&g->named);
 	free_percpu(g->counts);
 }

@@ -6,17 +6,22 @@
 #include <linux/types.h>
 #include <ssi/dynstream.h>
 
+struct cgroup;
 struct net;
 struct sock;
 
+struct group {
+	struct cgroup *cgrp;  /* a reference is held */
+	unsigned int spin_us; /* see spin.h */
+	struct rcu_head rcu;
+};
+
 /* May sleep. -ENOENT: there is no such control group; -ENOMEM. */
-int groups_add(struct net *net, u64 id);
-/* May sleep: until nobody who has seen it named is still in his RCU read section. */
+int groups_add(struct net *net, u64 id, unsigned int spin_us);
+/* May sleep. */
 void groups_remove(struct net *net, u64 id);
-/* Was the socket made in a named one, or below? Under RCU. */
-bool groups_have(const struct sock *sk);
-/* Another number after each change of what is named. */
-unsigned int groups_version(const struct net *net);
+/* The topmost named one that the socket was made in, or below; or NULL. Under RCU. */
+const struct group *groups_find(struct sock *sk);
 
 void groups_count(struct net *net, enum ssi_dynstream_way way);
 void groups_counts(struct net *net, u64 counts[SSI_DYNSTREAM_WAYS]);

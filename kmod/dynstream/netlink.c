@@ -4,30 +4,53 @@
 
 #include "groups.h"
 #include "netlink.h"
+#include "recent.h"
 
-static const struct nla_policy group_policy[SSI_DYNSTREAM_A_GROUP + 1] = {
+static const struct nla_policy add_policy[SSI_DYNSTREAM_A_SPIN + 1] = {
+	[SSI_DYNSTREAM_A_GROUP] = NLA_POLICY_MIN(NLA_U64, 1),
+	[SSI_DYNSTREAM_A_SPIN] = NLA_POLICY_MAX(NLA_U32, SSI_DYNSTREAM_SPIN_MAX),
+};
+static const struct nla_policy remove_policy[SSI_DYNSTREAM_A_GROUP + 1] = {
 	[SSI_DYNSTREAM_A_GROUP] = NLA_POLICY_MIN(NLA_U64, 1),
 };
 static const struct nla_policy empty_policy[SSI_DYNSTREAM_A_PAD + 1];
 
 static struct genl_family dynstream_family;
 
-static int cmd_group(struct sk_buff *skb, struct genl_info *info)
+/* 0: it is missing. */
+static u64 group_of(struct genl_info *info)
 {
+	if (!GENL_REQ_ATTR_CHECK(info, SSI_DYNSTREAM_A_GROUP))
+		return nla_get_u64(info->attrs[SSI_DYNSTREAM_A_GROUP]);
+	GENL_SET_ERR_MSG(info, "GROUP is missing: the id of a control group");
+	return 0;
+}
+
+static int cmd_add(struct sk_buff *skb, struct genl_info *info)
+{
+	const struct nlattr *spin = info->attrs[SSI_DYNSTREAM_A_SPIN];
+	const u64 id = group_of(info);
 	int err;
 
-	if (GENL_REQ_ATTR_CHECK(info, SSI_DYNSTREAM_A_GROUP)) {
-		GENL_SET_ERR_MSG(info, "GROUP is missing: the id of a control group");
+	if (!id)
 		return -EINVAL;
-	}
-	if (info->genlhdr->cmd == SSI_DYNSTREAM_CMD_REMOVE) {
-		groups_remove(genl_info_net(info), nla_get_u64(info->attrs[SSI_DYNSTREAM_A_GROUP]));
-		return 0;
-	}
-	err = groups_add(genl_info_net(info), nla_get_u64(info->attrs[SSI_DYNSTREAM_A_GROUP]));
+	err = groups_add(genl_info_net(info), id, spin ? nla_get_u32(spin) : 0);
 	if (err == -ENOENT)
 		GENL_SET_ERR_MSG(info, "there is no such control group");
+	if (!err)
+		recent_forget();
 	return err;
+}
+
+static int cmd_remove(struct sk_buff *skb, struct genl_info *info)
+{
+	const u64 id = group_of(info);
+
+	if (!id)
+		return -EINVAL;
+	groups_remove(genl_info_net(info), id);
+	recent_forget();
+	return 0;
 }
 
 static int put_counts(struct sk_buff *msg, const u64 *counts)
@@ -67,8 +90,8 @@ static int cmd_get(struct sk_buff *skb, struct genl_info *info)
 	 .maxattr = ARRAY_SIZE(takes) - 1}
 
 static const struct genl_split_ops dynstream_ops[] = {
-	DYNSTREAM_OP(ADD, cmd_group, group_policy),
-	DYNSTREAM_OP(REMOVE, cmd_group, group_policy),
+	DYNSTREAM_OP(ADD, cmd_add, add_policy),
+	DYNSTREAM_OP(REMOVE, cmd_remove, remove_policy),
 	DYNSTREAM_OP(GET, cmd_get, empty_policy),
 };
 
@@ -93,3 +116,5 @@ void dynstream_netlink_exit(void)
 {
 	genl_unregister_family(&dynstream_family);
 }
+
+MODULE_ALIAS_GENL_FAMILY(SSI_DYNSTREAM_FAMILY);

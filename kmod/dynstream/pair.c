@@ -1,23 +1,14 @@
 // SPDX-License-Identifier: GPL-2.0
-/*
- * Whoever would see, change or refuse the segments of a connection keeps it with TCP: each of them is looked for here, at every
- * call, for they come and go.
- */
 #include <linux/bpf-cgroup.h>
-#include <linux/netdevice.h>
-#include <linux/netfilter.h>
-#include <linux/netfilter_ipv4.h>
-#include <linux/rtnetlink.h>
-#include <net/sch_generic.h>
 #include <net/tcp.h>
-#include <net/transp_v6.h>
-#include <net/xfrm.h>
 
 #include "../compat/tcp.h"
+#include "ends.h"
 #include "groups.h"
 #include "pair.h"
+#include "route.h"
 
-/* ---- the sockets --------------------------------------------------------------------- */
+/* ---- what a socket may have ------------------------------------------------------------- */
 static bool has_keys(const struct tcp_sock *tp)
 {
 #ifdef CONFIG_TCP_MD5SIG
@@ -45,134 +36,42 @@ static bool has_programs(struct sock *sk)
 
 static bool has_options(const struct sock *sk)
 {
-	if (rcu_access_pointer(inet_sk(sk)->inet_opt))
+	if (rcu_access_pointer(inet_sk(sk)->inet_opt) || READ_ONCE(inet_sk(sk)->min_ttl))
 		return true;
 #if IS_ENABLED(CONFIG_IPV6)
 	if (sk->sk_family == AF_INET6)
-		return inet6_sk(sk)->rxopt.all || rcu_access_pointer(inet6_sk(sk)->opt);
+		return inet6_sk(sk)->rxopt.all || READ_ONCE(inet6_sk(sk)->min_hopcount) ||
+		       rcu_access_pointer(inet6_sk(sk)->opt);
 #endif
 	return false;
+}
+
+static bool has_policy(const struct sock *sk)
+{
+#ifdef CONFIG_XFRM
+	return rcu_access_pointer(sk->sk_policy[0]) || rcu_access_pointer(sk->sk_policy[1]);
+#else
+	return false;
+#endif
 }
 
 /* Nothing that TCP does with segments of this socket is left undone when there are none. */
 static bool is_simple(struct sock *sk)
 {
-	const struct proto *prot = READ_ONCE(sk->sk_prot);
-
-	return (prot == &tcp_prot || (IS_ENABLED(CONFIG_IPV6) && prot == &tcpv6_prot)) &&
-	       !inet_csk(sk)->icsk_ulp_ops && !rcu_access_pointer(sk->sk_filter) &&
-	       !READ_ONCE(sk->sk_tsflags) && !sock_flag(sk, SOCK_RCVTSTAMP) && !sk->sk_bound_dev_if &&
+	return end_is_bare(sk) && !READ_ONCE(sk->sk_bound_dev_if) &&
 	       READ_ONCE(sk->sk_max_pacing_rate) == ~0UL && !has_keys(tcp_sk(sk)) && !has_options(sk) &&
-	       !has_programs(sk);
-}
-
-/* All that it has sent has arrived, and nothing waits to be; nothing urgent, nothing out of order. */
-static bool is_quiet(const struct sock *sk)
-{
-	const struct tcp_sock *tp = tcp_sk(sk);
-
-	return sk->sk_state == TCP_ESTABLISHED && !tp->packets_out && tcp_write_queue_empty(sk) &&
-	       tp->snd_una == tp->write_seq && tp->snd_nxt == tp->write_seq && tp->snd_up == tp->snd_una &&
-	       RB_EMPTY_ROOT(&tp->out_of_order_queue) && !tp->urg_data && !tp->repair && !sk->sk_err &&
-	       !sk->sk_shutdown && inet_csk(sk)->icsk_ca_state == TCP_CA_Open;
-}
-
-/* ---- what is between them ----------------------------------------------------------------- */
-#ifdef CONFIG_NETFILTER
-/* Hooks of security modules look at marks only, which other hooks would have set. */
-static bool has_rules(const struct nf_hook_entries *e)
-{
-	int i;
-
-	for (i = 0; e && i < e->num_hook_entries; i++) {
-		const struct nf_hook_ops *ops = nf_hook_entries_get_hook_ops(e)[i];
-
-		/* Chains of nftables and BPF programs may have any priority, these too. */
-		if (ops->hook_ops_type != NF_HOOK_OP_UNDEFINED ||
-		    (ops->priority != NF_IP_PRI_SELINUX_FIRST && ops->priority != NF_IP_PRI_SELINUX_LAST))
-			return true;
-	}
-	return false;
-}
-
-static bool is_filtered(const struct net *net, bool ipv4)
-{
-	static const u8 on_the_way[] = {NF_INET_LOCAL_OUT, NF_INET_POST_ROUTING, NF_INET_PRE_ROUTING,
-					NF_INET_LOCAL_IN};
-	struct nf_hook_entries __rcu *const *hooks = ipv4 ? net->nf.hooks_ipv4 : net->nf.hooks_ipv6;
-	int i;
-
-	for (i = 0; i < ARRAY_SIZE(on_the_way); i++)
-		if (has_rules(rcu_dereference(hooks[on_the_way[i]])))
-			return true;
-	return false;
-}
-#else
-static bool is_filtered(const struct net *net, bool ipv4)
-{
-	return false;
-}
-#endif
-
-static bool has_classifiers(const struct net_device *dev)
-{
-	if (rcu_access_pointer(dev->xdp_prog))
-		return true;
-#ifdef CONFIG_NET_XGRESS
-	if (rcu_access_pointer(dev->tcx_ingress) || rcu_access_pointer(dev->tcx_egress))
-		return true;
-#endif
-#ifdef CONFIG_NETFILTER_INGRESS
-	if (rcu_access_pointer(dev->nf_hooks_ingress))
-		return true;
-#endif
-#ifdef CONFIG_NETFILTER_EGRESS
-	if (rcu_access_pointer(dev->nf_hooks_egress))
-		return true;
-#endif
-	/* A queue: netem's delays, a rate. Without one nothing is put in. */
-	return rcu_dereference(netdev_get_tx_queue(dev, 0)->qdisc)->enqueue;
-}
-
-/* The device that its segments would take is the loopback, and nobody looks at them there. NULL: not so. */
-static struct net_device *bare_loopback(struct sock *sk, bool ipv4)
-{
-	u32 cookie = 0;
-	struct dst_entry *dst;
-	struct net_device *dev;
-
-#if IS_ENABLED(CONFIG_IPV6)
-	if (sk->sk_family == AF_INET6)
-		cookie = inet6_sk(sk)->dst_cookie;
-#endif
-	dst = __sk_dst_check(sk, cookie);
-	if (!dst || dst_xfrm(dst) || dst->lwtstate)
-		return NULL;
-	dev = dst->dev;
-	if (!(dev->flags & IFF_LOOPBACK) || !(dev->flags & IFF_UP) || dev_nit_active(dev) ||
-	    !list_empty(&dev->ptype_specific) || has_classifiers(dev) || is_filtered(sock_net(sk), ipv4))
-		return NULL;
-	return dev;
+	       !has_policy(sk) && !has_programs(sk);
 }
 
 /* ---- the pair ---------------------------------------------------------------------------- */
-static bool is_ipv4(const struct sock *sk)
-{
-#if IS_ENABLED(CONFIG_IPV6)
-	return sk->sk_family == AF_INET || ipv6_addr_v4mapped(&sk->sk_v6_daddr);
-#else
-	return true;
-#endif
-}
-
 /* Who would get its segments; a reference is held. */
-static struct sock *other_end(const struct sock *sk, bool ipv4, int ifindex)
+static struct sock *other_end(const struct sock *sk, int ifindex)
 {
 	const struct inet_sock *inet = inet_sk(sk);
 	struct net *net = sock_net(sk);
 
 #if IS_ENABLED(CONFIG_IPV6)
-	if (!ipv4)
+	if (!route_is_ipv4(sk))
 		return ssi_tcp_lookup6(net, &sk->sk_v6_rcv_saddr, inet->inet_sport, &sk->sk_v6_daddr,
 				       ntohs(inet->inet_dport), ifindex, 0);
 #endif
@@ -180,52 +79,68 @@ static struct sock *other_end(const struct sock *sk, bool ipv4, int ifindex)
 			      ntohs(inet->inet_dport), ifindex, 0);
 }
 
-static bool may_pair(struct sock *sk, struct sock *peer, enum ssi_dynstream_way *way)
+static enum ssi_dynstream_way way_to(struct pair *p, struct sock *peer, const struct net_device *dev)
 {
-	if (!sk_fullsock(peer) || peer == sk || !groups_have(sk) || !groups_have(peer))
-		*way = SSI_DYNSTREAM_PEER;
-	else if (!is_simple(peer))
-		*way = SSI_DYNSTREAM_SOCKET;
-	else
-		return true;
-	return false;
+	const struct group *group = groups_find(p->sk);
+
+	if (!sk_fullsock(peer) || peer == p->sk || !group || !groups_find(peer))
+		return SSI_DYNSTREAM_PEER;
+	if (!is_simple(p->sk) || !is_simple(peer))
+		return SSI_DYNSTREAM_SOCKET;
+	p->spin_us = group->spin_us;
+	return route_way(p->sk, dev, &p->ports);
 }
 
-static struct sock *find(struct sock *sk, enum ssi_dynstream_way *way)
+static enum ssi_dynstream_way find(struct pair *p)
 {
-	const bool ipv4 = is_ipv4(sk);
-	struct net_device *dev;
+	const struct net_device *dev = route_device(p->sk);
+	enum ssi_dynstream_way way;
 	struct sock *peer;
 
-	*way = SSI_DYNSTREAM_ROUTE;
-	dev = bare_loopback(sk, ipv4);
 	if (!dev)
-		return NULL;
-	*way = SSI_DYNSTREAM_PEER;
-	peer = other_end(sk, ipv4, dev->ifindex);
-	if (!peer || may_pair(sk, peer, way))
-		return peer;
-	sock_gen_put(peer);
-	return NULL;
+		return SSI_DYNSTREAM_ROUTE;
+	peer = other_end(p->sk, dev->ifindex);
+	if (!peer)
+		return SSI_DYNSTREAM_PEER;
+	way = way_to(p, peer, dev);
+	if (way == SSI_DYNSTREAM_SHORT)
+		p->peer = peer;
+	else
+		sock_gen_put(peer);
+	return way;
 }
 
-bool pair_find(struct pair *p, struct sock *sk, enum ssi_dynstream_way *way)
+void pair_find(struct pair *p, struct sock *sk)
 {
-	*way = SSI_DYNSTREAM_BUSY;
-	if (!is_quiet(sk))
-		return false;
-	*way = SSI_DYNSTREAM_SOCKET;
-	*p = (struct pair){.sk = sk, .groups = groups_version(sock_net(sk))};
+	*p = (struct pair){.sk = sk, .tick = tcp_jiffies32};
+	sock_hold(sk);
 	rcu_read_lock();
-	if (is_simple(sk))
-		p->peer = find(sk, way);
+	p->way = find(p);
 	rcu_read_unlock();
-	return p->peer;
 }
 
-bool pair_open(const struct pair *p)
+/* A reader leaves memory charged for the next message. Who owns the socket just now is in TCP, which leaves none. */
+static void uncharge(struct sock *sk)
 {
-	return is_quiet(p->sk) && is_quiet(p->peer) && tcp_sk(p->sk)->write_seq == tcp_sk(p->peer)->rcv_nxt &&
-	       tcp_sk(p->peer)->write_seq == tcp_sk(p->sk)->rcv_nxt &&
-	       p->groups == groups_version(sock_net(p->sk));
+	if (READ_ONCE(sk->sk_forward_alloc) < (int)PAGE_SIZE)
+		return;
+	bh_lock_sock(sk);
+	if (!sock_owned_by_user_nocheck(sk))
+		sk_mem_reclaim(sk);
+	bh_unlock_sock(sk);
+}
+
+void pair_idle(struct pair *p)
+{
+	if (p->peer)
+		uncharge(p->sk);
+}
+
+void pair_put(struct pair *p)
+{
+	vip_ports_put(&p->ports);
+	if (p->peer)
+		sock_put(p->peer);
+	sock_put(p->sk);
+	p->sk = NULL;
 }

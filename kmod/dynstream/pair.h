@@ -1,28 +1,35 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The two ends of a connection, and whether the short way between them is open. */
+/*
+ * The other end of a connection, and whether anything stands between the two that would see, change or refuse their segments.  Such
+ * things come and go without notice, so what was found holds for one tick of the clock.
+ */
 #ifndef DYNSTREAM_PAIR_H
 #define DYNSTREAM_PAIR_H
 
 #include <linux/types.h>
 #include <ssi/dynstream.h>
 
+#include "vip.h"
+
 struct sock;
 
+/* As `sk` sees it. References to both sockets are held. */
 struct pair {
-	struct sock *sk, *peer;
-	unsigned int groups; /* their version when both were found in named ones */
+	struct sock *sk;
+	struct sock *peer; /* NULL unless `way` is the short one */
+	u32 tick;	   /* jiffies when it was found */
+	u32 heard;	   /* what had come from the peer when `sk` sent last: a sequence number */
+	u16 spin_us;
+	u8 way;	       /* enum ssi_dynstream_way */
+	u8 unanswered; /* writes in a row, up to a few */
+	struct vip_ports ports;
 };
 
-/*
- * The other end, a reference held (sock_put()), or false and in `way` what stands against it.  The caller
- * owns the socket, which is one of plain TCP.
- */
-bool pair_find(struct pair *p, struct sock *sk, enum ssi_dynstream_way *way);
-
-/*
- * Is it open still?  Both ends are in named groups, nothing is on its way between them, and what one sends is
- * what the other expects next.  Under RCU; the caller owns the socket and holds the peer's spinlock.
- */
-bool pair_open(const struct pair *p);
+/* In a call on `sk`, which is established; no spinlock is held. */
+void pair_find(struct pair *p, struct sock *sk);
+/* Gives back the memory that the socket keeps charged while it is busy. Bottom halves are off. */
+void pair_idle(struct pair *p);
+/* Bottom halves are off. `sk` is NULL afterwards. */
+void pair_put(struct pair *p);
 
 #endif

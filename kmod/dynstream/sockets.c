@@ -1,149 +1,180 @@
 // SPDX-License-Identifier: GPL-2.0
-#include <linux/delay.h>
 #include <linux/module.h>
 #include <linux/net.h>
-#include <linux/netdevice.h>
-#include <linux/rcupdate.h>
 #include <linux/tracepoint.h>
+#include <linux/workqueue.h>
 #include <net/inet_common.h>
 #include <net/tcp.h>
 
-#include "../compat/tcp.h"
 #include "groups.h"
-#include "pair.h"
-#include "pass.h"
+#include "receive.h"
+#include "recent.h"
+#include "route.h"
+#include "send.h"
 #include "sockets.h"
+#include "spin.h"
 
-#define PATIENCE 2L   /* jiffies that a writer waits before its data is queued */
-#define FEW	 4096 /* bytes of a write that TCP would rather gather with the next ones */
+/* The operations of one family. All but `plain` are copies of it that are ours. */
+struct family {
+	const struct proto_ops *plain; /* NULL: the kernel does not have the family */
+	struct proto_ops fresh;	       /* until it is known where the other end is */
+	struct proto_ops near;	       /* its address is one of this machine */
+	struct proto_ops afar;	       /* it is not: data goes straight to TCP */
+};
 
-/* As TCP's, but for who sends and who changes what a socket is. */
-static struct proto_ops short4 __ro_after_init;
-static struct proto_ops short6 __ro_after_init;
-static const struct proto_ops *plain6 __ro_after_init; /* not exported by name; NULL: no IPv6 */
+static struct family family4 __ro_after_init;
+static struct family family6 __ro_after_init;
 
-/* Calls that are in here. A socket that was given back to TCP under them holds no reference any more. */
-static DEFINE_PER_CPU(long, inside);
-
-static const struct proto_ops *plain_ops(const struct sock *sk)
+static const struct family *family_of(const struct sock *sk)
 {
-	return sk->sk_family == AF_INET6 ? plain6 : &inet_stream_ops;
+	return sk->sk_family == AF_INET6 ? &family6 : &family4;
 }
 
-/* ---- sending ------------------------------------------------------------------------------ */
-/*
- * Nagle's rule: small writes that nothing has answered are gathered, and the reader is woken for many at once.  Where TCP counts
- * acknowledgements that it holds back it keeps a place up to which data had come: for us, when we sent last.
- */
-static bool is_gathered(struct sock *sk, size_t size)
+static bool are_ours(const struct proto_ops *ops)
 {
-	struct tcp_sock *tp = tcp_sk(sk);
-	bool answered = tp->compressed_ack_rcv_nxt != tp->rcv_nxt;
-
-	tp->compressed_ack_rcv_nxt = tp->rcv_nxt;
-	return !answered && size < FEW && !(tp->nonagle & TCP_NAGLE_OFF);
+	return ops->owner == THIS_MODULE;
 }
 
-/* What the other end has taken. The socket is owned. */
-static size_t send_short(struct sock *sk, struct msghdr *msg)
+static bool is_established(const struct sock *sk)
 {
-	enum ssi_dynstream_way way;
-	struct pair pair;
-	size_t done = 0;
-
-	if (tcp_sk(sk)->nonagle & TCP_NAGLE_CORK)
-		way = SSI_DYNSTREAM_CALL;
-	else if (is_gathered(sk, msg_data_left(msg)))
-		way = SSI_DYNSTREAM_MANY;
-	else if (pair_find(&pair, sk, &way)) {
-		/* Else segments of the other end count as on their way until a timer ends. */
-		if (inet_csk_ack_scheduled(sk))
-			ssi_tcp_send_ack(sk);
-		done = pass(&pair, &msg->msg_iter,
-			    min(sock_sndtimeo(sk, msg->msg_flags & MSG_DONTWAIT), PATIENCE));
-		way = done ? SSI_DYNSTREAM_SHORT : SSI_DYNSTREAM_BUSY;
-		sock_put(pair.peer);
-	}
-	groups_count(sock_net(sk), way);
-	return done;
+	return READ_ONCE(sk->sk_state) == TCP_ESTABLISHED;
 }
 
-/* As one call: nobody else's bytes come between what is passed and what TCP sends. */
-static int send_both(struct sock *sk, struct msghdr *msg)
+/* ---- data ----------------------------------------------------------------------------------- */
+/* An error after some data is told at the next call, and so is the signal that goes with it. */
+static int send_rest(struct socket *sock, struct msghdr *msg, size_t done)
 {
-	size_t done = send_short(sk, msg);
 	int rest;
 
-	/* An error after some data is told at the next call: here TCP would take it off the socket, and nobody heard of it. */
-	if (!msg_data_left(msg) || (done && (sk->sk_err || sk->sk_shutdown & SEND_SHUTDOWN)))
-		return done;
-	/* So is the signal that goes with it. */
-	if (done)
-		msg->msg_flags |= MSG_NOSIGNAL;
-	rest = tcp_sendmsg_locked(sk, msg, msg_data_left(msg));
-	return rest < 0 && done ? done : done + rest;
+	msg->msg_flags |= MSG_NOSIGNAL;
+	rest = family_of(sock->sk)->plain->sendmsg(sock, msg, msg_data_left(msg));
+	if (rest == -ECONNRESET || rest == -ETIMEDOUT || rest == -ECONNABORTED)
+		cmpxchg(&sock->sk->sk_err, 0, -rest);
+	return done + max(rest, 0);
 }
 
-/* With another machine nothing is looked for, and no segment is sent that TCP would not have. */
-static bool may_be_short(const struct sock *sk)
-{
-	const struct dst_entry *dst = __sk_dst_get(sk);
-
-	return READ_ONCE(sk->sk_prot)->sendmsg == tcp_sendmsg && sk->sk_state == TCP_ESTABLISHED && dst &&
-	       dst->dev->flags & IFF_LOOPBACK;
-}
-
-static int send(struct socket *sock, struct msghdr *msg, size_t size)
+static int near_sendmsg(struct socket *sock, struct msghdr *msg, size_t size)
 {
 	struct sock *sk = sock->sk;
-	int ret;
+	const size_t done = likely(is_established(sk)) ? send_short(sk, msg) : 0;
 
-	if (!size || msg->msg_flags & ~(MSG_DONTWAIT | MSG_NOSIGNAL) || msg->msg_controllen ||
-	    msg->msg_ubuf) {
-		groups_count(sock_net(sk), SSI_DYNSTREAM_CALL);
-		return plain_ops(sk)->sendmsg(sock, msg, size);
-	}
-	lock_sock(sk);
-	if (may_be_short(sk)) {
-		ret = send_both(sk, msg);
-		release_sock(sk);
-		return ret;
-	}
-	release_sock(sk);
-	groups_count(sock_net(sk), SSI_DYNSTREAM_ROUTE);
-	return plain_ops(sk)->sendmsg(sock, msg, size);
+	if (unlikely(!done))
+		return family_of(sk)->plain->sendmsg(sock, msg, size);
+	return likely(!msg_data_left(msg)) ? done : send_rest(sock, msg, done);
 }
 
-static int short_sendmsg(struct socket *sock, struct msghdr *msg, size_t size)
+static int near_recvmsg(struct socket *sock, struct msghdr *msg, size_t len, int flags)
 {
-	int ret;
+	struct sock *sk = sock->sk;
+	const int ret = likely(is_established(sk)) ? receive_short(sk, msg, len, flags) : 0;
 
-	this_cpu_inc(inside);
-	ret = send(sock, msg, size);
-	this_cpu_dec(inside);
-	return ret;
+	return ret ?: family_of(sk)->plain->recvmsg(sock, msg, len, flags);
+}
+
+static __poll_t near_poll(struct file *file, struct socket *sock, struct poll_table_struct *wait)
+{
+	if (!(poll_requested_events(wait) & EPOLLOUT))
+		spin_if_expected(sock->sk);
+	return tcp_poll(file, sock, wait);
+}
+
+/* The operations for this call, and for all that follow once it is connected. */
+static const struct proto_ops *placed(struct socket *sock)
+{
+	const struct family *f = family_of(sock->sk);
+	const struct proto_ops *ops;
+
+	if (!is_established(sock->sk))
+		return f->plain;
+	ops = route_may_be_here(sock->sk) ? &f->near : &f->afar;
+	cmpxchg(&sock->ops, &f->fresh, ops);
+	return ops;
+}
+
+static int fresh_sendmsg(struct socket *sock, struct msghdr *msg, size_t size)
+{
+	return placed(sock)->sendmsg(sock, msg, size);
+}
+
+static int fresh_recvmsg(struct socket *sock, struct msghdr *msg, size_t len, int flags)
+{
+	return placed(sock)->recvmsg(sock, msg, len, flags);
+}
+
+/* ---- sockets that were given back -------------------------------------------------------------- */
+/* Other threads may be in a call of ours still, for any time: so the module stays until the socket is closed, as for all others. */
+struct given_back {
+	struct list_head link;
+	struct sock *sk; /* references to it and to the module are held */
+};
+
+static LIST_HEAD(given_back);
+static DEFINE_MUTEX(given_back_lock);
+static void forget_closed(struct work_struct *work);
+static DECLARE_DELAYED_WORK(forgetter, forget_closed);
+
+static void forget_closed(struct work_struct *work)
+{
+	struct given_back *g, *next;
+
+	mutex_lock(&given_back_lock);
+	list_for_each_entry_safe(g, next, &given_back, link)
+	{
+		if (!sock_flag(g->sk, SOCK_DEAD))
+			continue;
+		list_del(&g->link);
+		sock_put(g->sk);
+		kfree(g);
+		module_put(THIS_MODULE);
+	}
+	if (!list_empty(&given_back))
+		schedule_delayed_work(&forgetter, HZ);
+	mutex_unlock(&given_back_lock);
+}
+
+static int give_back(struct socket *sock)
+{
+	struct given_back *g = kmalloc(sizeof(*g), GFP_KERNEL_ACCOUNT);
+	const struct proto_ops *ops = READ_ONCE(sock->ops);
+
+	if (!g)
+		return -ENOMEM;
+	do {
+		if (!are_ours(ops)) {
+			kfree(g);
+			return 0;
+		}
+	} while (!try_cmpxchg(&sock->ops, &ops, family_of(sock->sk)->plain));
+	g->sk = sock->sk;
+	sock_hold(g->sk);
+	mutex_lock(&given_back_lock);
+	list_add(&g->link, &given_back);
+	schedule_delayed_work(&forgetter, HZ);
+	mutex_unlock(&given_back_lock);
+	return 0;
+}
+
+/* TLS and its like take the operations that they find for those of TCP, and keep copies of them. */
+static int own_setsockopt(struct socket *sock, int level, int name, sockptr_t value, unsigned int len)
+{
+	if ((level == SOL_TCP && name == TCP_ULP) || (level == SOL_IPV6 && name == IPV6_ADDRFORM)) {
+		const int err = give_back(sock);
+
+		if (err)
+			return err;
+	}
+	return sock_common_setsockopt(sock, level, name, value, len);
 }
 
 /* ---- whose sockets are ours ------------------------------------------------------------------- */
-/* TLS and its like take the operations that they find for those of TCP, and keep copies of them. */
-static void give_back(struct socket *sock)
+static bool is_named(struct sock *sk)
 {
-	const struct proto_ops *ops = READ_ONCE(sock->ops);
+	bool named;
 
-	if ((ops == &short4 || ops == &short6) && cmpxchg(&sock->ops, ops, plain_ops(sock->sk)) == ops)
-		module_put(THIS_MODULE);
-}
-
-static int short_setsockopt(struct socket *sock, int level, int name, sockptr_t value, unsigned int len)
-{
-	int ret;
-
-	this_cpu_inc(inside);
-	if ((level == SOL_TCP && name == TCP_ULP) || (level == SOL_IPV6 && name == IPV6_ADDRFORM))
-		give_back(sock);
-	ret = sock_common_setsockopt(sock, level, name, value, len);
-	this_cpu_dec(inside);
-	return ret;
+	rcu_read_lock();
+	named = groups_find(sk);
+	rcu_read_unlock();
+	return named;
 }
 
 /*
@@ -154,14 +185,18 @@ static void state_changes(void *unused, const struct sock *sk, int old, int stat
 {
 	struct socket *sock = sk->sk_socket;
 	const struct proto_ops *ops;
+	const struct family *f;
 
 	if ((state != TCP_SYN_SENT && state != TCP_LISTEN) || sk->sk_protocol != IPPROTO_TCP || !sock ||
 	    !sock->file)
 		return;
+	f = family_of(sk);
 	ops = READ_ONCE(sock->ops);
-	if (ops != plain_ops(sk) || !groups_have(sk) || !try_module_get(THIS_MODULE))
+	if (ops == &f->near || ops == &f->afar) /* it had another connection */
+		cmpxchg(&sock->ops, ops, &f->fresh);
+	if (ops != f->plain || !is_named(sock->sk) || !try_module_get(THIS_MODULE))
 		return;
-	if (cmpxchg(&sock->ops, ops, ops == &inet_stream_ops ? &short4 : &short6) != ops)
+	if (cmpxchg(&sock->ops, ops, &f->fresh) != ops)
 		module_put(THIS_MODULE);
 }
 
@@ -175,50 +210,53 @@ static void look(struct tracepoint *tp, void *unused)
 		states = tp;
 }
 
-static void __init make_ops(struct proto_ops *ops, const struct proto_ops *plain)
+static void __init make_family(struct family *f, const struct proto_ops *plain)
 {
-	*ops = *plain;
-	ops->owner = THIS_MODULE;
-	ops->sendmsg = short_sendmsg;
-	ops->setsockopt = short_setsockopt;
+	f->plain = plain;
+	f->afar = *plain;
+	f->afar.owner = THIS_MODULE;
+	f->afar.setsockopt = own_setsockopt;
+	f->fresh = f->near = f->afar;
+	f->fresh.sendmsg = fresh_sendmsg;
+	f->fresh.recvmsg = fresh_recvmsg;
+	f->near.sendmsg = near_sendmsg;
+	f->near.recvmsg = near_recvmsg;
+	f->near.poll = near_poll;
 }
 
-/* Those that any socket of IPv6 has. */
-static void __init make_ops6(void)
+/* Those of IPv6 are not exported by name: any socket has them. */
+static void __init make_family6(void)
 {
 	struct socket *sock;
 
 	if (sock_create_kern(&init_net, AF_INET6, SOCK_STREAM, IPPROTO_TCP, &sock))
 		return;
-	plain6 = sock->ops;
-	make_ops(&short6, plain6);
+	make_family(&family6, sock->ops);
 	sock_release(sock);
 }
 
 int __init sockets_init(void)
 {
-	make_ops(&short4, &inet_stream_ops);
-	make_ops6();
+	int err;
+
+	make_family(&family4, &inet_stream_ops);
+	make_family6();
 	for_each_kernel_tracepoint(look, NULL);
-	return states ? tracepoint_probe_register(states, state_changes, NULL) : -ENOENT;
+	if (!states)
+		return -ENOENT;
+	err = recent_init();
+	if (err)
+		return err;
+	err = tracepoint_probe_register(states, state_changes, NULL);
+	if (err)
+		recent_exit();
+	return err;
 }
 
-static long calls_inside(void)
-{
-	long sum = 0;
-	int cpu;
-
-	for_each_possible_cpu(cpu) sum += READ_ONCE(per_cpu(inside, cpu));
-	return sum;
-}
-
-/* Those that are on their way in have been counted after the first grace period, and are out of here after the last. */
 void sockets_exit(void)
 {
 	tracepoint_probe_unregister(states, state_changes, NULL);
 	tracepoint_synchronize_unregister();
-	synchronize_rcu_tasks();
-	while (calls_inside())
-		msleep(20);
-	synchronize_rcu_tasks();
+	cancel_delayed_work_sync(&forgetter);
+	recent_exit();
 }

@@ -10,23 +10,25 @@
  * connection takes the short way when the sockets of both ends were made in named ones, or below them;
  * a socket that was there before its group was named, and connected or listening, never sends by it.
  *
- * ADD     names a control group.  Those that are gone are forgotten.
+ * ADD     names a control group, or changes its SPIN.  Those that are gone are forgotten.
  * REMOVE  when it returns, no data of its sockets takes the short way any more, and none is on it.
  *         Their connections go on, and take it again after the next ADD.  0 for one that is not named.
  * GET     how often it was taken and why not, since the namespace began.
  *
  * Requests need CAP_NET_ADMIN, as root of the machine.  The module is in use, and stays, as long as a
- * program has a socket that sends by it.
+ * program has a socket that connected or listened while its control group was named.
  */
 #ifndef _UAPI_SSI_DYNSTREAM_H
 #define _UAPI_SSI_DYNSTREAM_H
 
 #define SSI_DYNSTREAM_FAMILY  "dynstream"
-#define SSI_DYNSTREAM_VERSION 1 /* raised when a meaning changes; additions leave it */
+#define SSI_DYNSTREAM_VERSION 2 /* raised when a meaning changes; additions leave it */
+
+#define SSI_DYNSTREAM_SPIN_MAX 2000 /* microseconds */
 
 enum ssi_dynstream_cmd {
 	SSI_DYNSTREAM_CMD_UNSPEC,
-	SSI_DYNSTREAM_CMD_ADD,	  /* GROUP */
+	SSI_DYNSTREAM_CMD_ADD,	  /* GROUP [SPIN] */
 	SSI_DYNSTREAM_CMD_REMOVE, /* GROUP */
 	SSI_DYNSTREAM_CMD_GET,	  /* answers COUNTS */
 };
@@ -36,20 +38,27 @@ enum ssi_dynstream_attr {
 	SSI_DYNSTREAM_A_PAD,
 	SSI_DYNSTREAM_A_GROUP,	/* u64: the id of a control group, the inode of its directory */
 	SSI_DYNSTREAM_A_COUNTS, /* nest of u64: attribute = enum ssi_dynstream_way + 1 */
+	SSI_DYNSTREAM_A_SPIN,	/* u32: microseconds that who has sent looks for an answer before it sleeps */
 	__SSI_DYNSTREAM_A_MAX,
 };
 #define SSI_DYNSTREAM_A_MAX (__SSI_DYNSTREAM_A_MAX - 1)
 
-/* Which way a call that sends has taken: the short one, or TCP's because of ... */
+/* Which way a call that sends has taken: the short one, or TCP's and why. Calls to other machines are not counted. */
+#define SSI_DYNSTREAM_WAY_LIST(W)                                                                   \
+	W(SHORT, "short", "past the network stack")                                                 \
+	W(CALL, "call", "the call asks for more: urgent data, zero copy, more to come")             \
+	W(SOCKET, "socket", "a socket has TLS, a filter, timestamps, a rate or a BPF program")      \
+	W(ROUTE, "route", "the route does not end on this node, or the port is moving")             \
+	W(WATCHED, "watched", "a firewall, a capture, a tc program or a trace looks at packets")    \
+	W(PEER, "peer", "the other end is not here, or in no application that takes the short way") \
+	W(BUSY, "busy", "segments are on their way, a half is closed, or an end is at work")        \
+	W(FULL, "full", "the other end has no room")
+
 enum ssi_dynstream_way {
-	SSI_DYNSTREAM_SHORT,
-	SSI_DYNSTREAM_CALL,   /* what the call asks for: urgent data, zero copy, more to come, ... */
-	SSI_DYNSTREAM_SOCKET, /* what one of the sockets has: TLS, a filter, timestamps, a rate, ... */
-	SSI_DYNSTREAM_ROUTE,  /* it does not lead over the loopback, or somebody looks at packets there */
-	SSI_DYNSTREAM_PEER,   /* the other end is in no named control group, or not on this machine */
-	SSI_DYNSTREAM_BUSY,   /* segments are on their way, or the other end is at work or full */
-	SSI_DYNSTREAM_MANY,   /* small ones in a row, which TCP gathers */
-	SSI_DYNSTREAM_WAYS,
+#define SSI_DYNSTREAM_WAY_ENUM(name, word, help) SSI_DYNSTREAM_##name,
+	SSI_DYNSTREAM_WAY_LIST(SSI_DYNSTREAM_WAY_ENUM)
+#undef SSI_DYNSTREAM_WAY_ENUM
+		SSI_DYNSTREAM_WAYS,
 };
 
 #endif

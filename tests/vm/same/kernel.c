@@ -2,6 +2,7 @@
 /* What others do with a connection: the kernel's TLS, filters, zero copy, and who reads the state of a socket to carry it elsewhere. */
 #include <errno.h>
 #include <linux/filter.h>
+#include <linux/if_ether.h>
 #include <linux/tcp.h>
 #include <linux/tls.h>
 #include <netinet/in.h>
@@ -84,6 +85,27 @@ static void filtered(struct pair *p)
 	say_events(p->callee, POLLIN, true);
 }
 
+/* One that begins while the connection runs. */
+static void captured(struct pair *p)
+{
+	static const char word[] = "for the capture";
+	char frame[256], got[sizeof(word)];
+	bool seen = false;
+	ssize_t n;
+	int fd;
+
+	exchange(p);
+	fd = socket(AF_PACKET, SOCK_RAW, htons(ETH_P_ALL));
+	usleep(20000); /* more than a tick */
+	write_all(p->caller, word, sizeof(word));
+	read_all(p->callee, got, sizeof(word));
+	while (!seen && (n = recv(fd, frame, sizeof(frame), MSG_DONTWAIT)) > 0)
+		seen = memmem(frame, (size_t)n, word, sizeof(word));
+	say(seen ? "seen" : "not seen");
+	close(fd);
+	exchange(p);
+}
+
 static void without_copy(struct pair *p)
 {
 	char room[256], got[4] = "";
@@ -141,6 +163,11 @@ static void repaired(struct pair *p)
 }
 
 const struct question about_kernel[] = {
-	{"TCP_INFO", told},	     {"TLS in the kernel", encrypted}, {"a socket filter", filtered},
-	{"zero copy", without_copy}, {"TCP_REPAIR", repaired},	       {NULL, NULL},
+	{"TCP_INFO", told},
+	{"TLS in the kernel", encrypted},
+	{"a socket filter", filtered},
+	{"a capture", captured},
+	{"zero copy", without_copy},
+	{"TCP_REPAIR", repaired},
+	{NULL, NULL},
 };

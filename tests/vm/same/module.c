@@ -17,11 +17,11 @@ void module_open(void)
 		fprintf(stderr, "same: no module dynstream\n"), exit(2);
 }
 
-static uint64_t own_group(void)
+const char *own_group(void)
 {
-	char line[512] = "", path[600];
+	static char path[600];
+	char line[512] = "";
 	FILE *f = fopen("/proc/self/cgroup", "re");
-	struct stat st;
 
 	while (f && fgets(line, sizeof(line), f) && strncmp(line, "0::", 3))
 		;
@@ -29,18 +29,33 @@ static uint64_t own_group(void)
 		fclose(f);
 	line[strcspn(line, "\n")] = '\0';
 	snprintf(path, sizeof(path), "/sys/fs/cgroup%s", line + 3);
-	if (stat(path, &st))
-		perror(path), exit(2);
-	return st.st_ino;
+	return path;
+}
+
+unsigned int spin_us;
+
+struct nlmsghdr *group_message(enum ssi_dynstream_cmd cmd)
+{
+	struct nlmsghdr *nlh = genl_message(module, cmd, 0);
+	struct stat st;
+
+	if (stat(own_group(), &st))
+		perror(own_group()), exit(2);
+	mnl_attr_put_u64(nlh, SSI_DYNSTREAM_A_GROUP, st.st_ino);
+	if (cmd == SSI_DYNSTREAM_CMD_ADD)
+		mnl_attr_put_u32(nlh, SSI_DYNSTREAM_A_SPIN, spin_us);
+	return nlh;
+}
+
+int module_talk(struct nlmsghdr *nlh)
+{
+	return genl_talk(module, nlh, NULL, NULL);
 }
 
 void name_group(bool on)
 {
-	struct nlmsghdr *nlh = genl_message(module, on ? SSI_DYNSTREAM_CMD_ADD : SSI_DYNSTREAM_CMD_REMOVE, 0);
-	int err;
+	int err = module_talk(group_message(on ? SSI_DYNSTREAM_CMD_ADD : SSI_DYNSTREAM_CMD_REMOVE));
 
-	mnl_attr_put_u64(nlh, SSI_DYNSTREAM_A_GROUP, own_group());
-	err = genl_talk(module, nlh, NULL, NULL);
 	if (err)
 		fprintf(stderr, "same: the module refuses: %s %s\n", strerror(-err), genl_why(module)),
 			exit(2);
@@ -48,8 +63,10 @@ void name_group(bool on)
 
 static int take_count(const struct nlattr *a, void *arg)
 {
-	if (mnl_attr_get_type(a) == SSI_DYNSTREAM_SHORT + 1)
-		*(uint64_t *)arg = mnl_attr_get_u64(a);
+	const unsigned int way = mnl_attr_get_type(a) - 1u;
+
+	if (way < SSI_DYNSTREAM_WAYS)
+		((uint64_t *)arg)[way] = mnl_attr_get_u64(a);
 	return MNL_CB_OK;
 }
 
@@ -64,10 +81,16 @@ static int take_message(const struct nlmsghdr *nlh, void *arg)
 	return mnl_attr_parse(nlh, 4 /* struct genlmsghdr */, take_counts, arg);
 }
 
-uint64_t short_calls(void)
+uint64_t calls_by(enum ssi_dynstream_way way)
 {
-	uint64_t n = 0;
+	uint64_t counts[SSI_DYNSTREAM_WAYS] = {0};
 
-	genl_talk(module, genl_message(module, SSI_DYNSTREAM_CMD_GET, 0), take_message, &n);
-	return n;
+	genl_talk(module, genl_message(module, SSI_DYNSTREAM_CMD_GET, 0), take_message, counts);
+	return counts[way];
+}
+
+void print_ways(void)
+{
+#define PRINT(name, word, help) printf("%s %llu\n", word, (unsigned long long)calls_by(SSI_DYNSTREAM_##name));
+	SSI_DYNSTREAM_WAY_LIST(PRINT)
 }

@@ -9,6 +9,9 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/socket.h>
+
+#include "ssi/dynstream.h"
 
 struct pair {
 	int caller, callee; /* -1: closed */
@@ -41,16 +44,42 @@ void fill(unsigned char *data, size_t len, size_t from);
 /* Reads and compares `len` bytes. */
 bool read_checked(int fd, size_t len, size_t from);
 void close_end(int *fd);
+void close_pair(struct pair *p);
 
-/* Both ends write, read and check at random for a while, and close together: 0, or 1 with a message. */
+/* Who listens on a free port of that address. Ends the program on errors, and so does connect_pair(). */
+struct server {
+	int fd;
+	struct sockaddr_storage at;
+	socklen_t len;
+};
+void server_open(struct server *s, const char *address);
+/* The caller writes before the other end is accepted. */
+void connect_pair(const struct server *s, struct pair *p);
+/* Three bytes there, three back; false: they did not come. */
+bool exchange_once(struct pair *p);
+
+/* What main.c offers: 0, or 1 with a message. */
+int compare_answers(const char *address);
+int answer_later(const char *address, const char *file);
 int stress(int pairs, int seconds);
-
-/* Prints a line for each way to use a connection, WHAT|PLAIN|SHORT: microseconds a time. */
+int memory(int connections);
+int mutated_messages(int count, unsigned int seed);
+int starved(void);
+int blocked(const char *file);
 void speed(void);
 
 /* The module: connections of this program that are made while its control group is named are short-circuited. Ends the program on errors. */
 void module_open(void);
 void name_group(bool on);
-uint64_t short_calls(void); /* that sent so, of all programs since the start */
+/* A request about that group, to be changed and sent; -errno of the module. */
+struct nlmsghdr *group_message(enum ssi_dynstream_cmd cmd);
+int module_talk(struct nlmsghdr *nlh);
+/* The directory of that group. */
+const char *own_group(void);
+extern unsigned int spin_us; /* of the next name_group() */
+/* Calls that sent so, of all programs since the start. */
+uint64_t calls_by(enum ssi_dynstream_way way);
+#define short_calls() calls_by(SSI_DYNSTREAM_SHORT)
+void print_ways(void);
 
 #endif

@@ -3,6 +3,7 @@
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <netinet/tcp.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -79,14 +80,14 @@ static const struct speed {
 	size_t size;
 	int times;
 } speeds[] = {
-	{"request and answer, 1 B", answer_each, ask_each, 1, 3000},
-	{"request and answer, 64 B", answer_each, ask_each, 64, 3000},
-	{"request and answer, 1 KiB", answer_each, ask_each, 1024, 3000},
-	{"the same, 64 B, with epoll", answer_events, ask_each, 64, 3000},
-	{"stream, writes of 64 B", take_all, send_all, 64, 20000},
-	{"stream, writes of 1 KiB", take_all, send_all, 1024, 20000},
-	{"stream, writes of 64 KiB", take_all, send_all, 65536, 1000},
-	{"connect, one exchange, close", answer_each, NULL, 64, 1000},
+	{"request and answer, 1 B", answer_each, ask_each, 1, 1500},
+	{"request and answer, 64 B", answer_each, ask_each, 64, 1500},
+	{"request and answer, 1 KiB", answer_each, ask_each, 1024, 1500},
+	{"the same, 64 B, with epoll", answer_events, ask_each, 64, 1500},
+	{"stream, writes of 64 B", take_all, send_all, 64, 10000},
+	{"stream, writes of 1 KiB", take_all, send_all, 1024, 10000},
+	{"stream, writes of 64 KiB", take_all, send_all, 65536, 500},
+	{"connect, one exchange, close", answer_each, NULL, 64, 400},
 };
 
 static int connect_to(const struct sockaddr_in *at)
@@ -98,8 +99,19 @@ static int connect_to(const struct sockaddr_in *at)
 	return fd;
 }
 
+/* With two processors each end has its own. */
+static void stay_on(int cpu)
+{
+	cpu_set_t set;
+
+	CPU_ZERO(&set);
+	CPU_SET(cpu % sysconf(_SC_NPROCESSORS_ONLN), &set);
+	sched_setaffinity(0, sizeof(set), &set);
+}
+
 static void serve(int server, const struct speed *s)
 {
+	stay_on(1);
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
 	for (;;) {
 		int fd = accept(server, NULL, NULL);
@@ -151,9 +163,13 @@ static double measured(const struct speed *s)
 
 void speed(void)
 {
+	stay_on(0);
 	for (size_t i = 0; i < sizeof(speeds) / sizeof(*speeds); i++) {
-		double plain = measured(&speeds[i]), passed;
+		double plain, passed;
 
+		if (spin_us && speeds[i].client != ask_each)
+			continue;
+		plain = measured(&speeds[i]);
 		name_group(true);
 		passed = measured(&speeds[i]);
 		name_group(false);

@@ -1,0 +1,231 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "recent.h"
+
+#include <linux/hash.h>
+#include <linux/hrtimer.h>
+#include <linux/percpu.h>
+#include <linux/timer.h>
+#include <net/tcp.h>
+
+#include "../compat/tcp.h"
+#include "spares.h"
+
+#define SET_BITS 6
+#define WAYS	 4
+#define LINGER	 (HZ / 25)	       /* jiffies until a pair that nobody uses is dropped, at least */
+#define MOMENT	 (100 * NSEC_PER_USEC) /* that a reader is left asleep */
+
+struct recent {
+	spinlock_t lock;
+	struct pair *late; /* its peer is still to be woken */
+	struct hrtimer waker;
+	struct timer_list sweeper; /* pending while there are pairs */
+	struct pair sets[1 << SET_BITS][WAYS];
+};
+
+static struct recent __percpu *recents;
+static atomic_t forgotten; /* calls of recent_forget() */
+
+#define for_each_pair(p, r) for (p = (r)->sets[0]; p < (r)->sets[0] + (WAYS << SET_BITS); p++)
+
+/* ---- readers that are woken later ------------------------------------------------------------ */
+static void wake_late(struct recent *r)
+{
+	struct sock *peer = r->late ? r->late->peer : NULL;
+
+	lockdep_assert_held(&r->lock);
+	if (!peer)
+		return;
+	WRITE_ONCE(r->late, NULL);
+	bh_lock_sock(peer);
+	if (!sock_flag(peer, SOCK_DEAD) && tcp_epollin_ready(peer, READ_ONCE(peer->sk_rcvlowat)))
+		READ_ONCE(peer->sk_data_ready)(peer);
+	bh_unlock_sock(peer);
+}
+
+static enum hrtimer_restart moment_is_over(struct hrtimer *timer)
+{
+	struct recent *r = container_of(timer, struct recent, waker);
+
+	spin_lock(&r->lock);
+	wake_late(r);
+	spin_unlock(&r->lock);
+	return HRTIMER_NORESTART;
+}
+
+void recent_wake_later(struct pair *p)
+{
+	struct recent *r = this_cpu_ptr(recents);
+
+	if (r->late == p)
+		return;
+	wake_late(r);
+	WRITE_ONCE(r->late, p);
+	if (!hrtimer_is_queued(&r->waker))
+		hrtimer_start(&r->waker, MOMENT, HRTIMER_MODE_REL_PINNED_SOFT);
+}
+
+void recent_wake(void)
+{
+	struct recent *r = raw_cpu_ptr(recents);
+
+	if (likely(!READ_ONCE(r->late)))
+		return;
+	spin_lock_bh(&r->lock);
+	wake_late(r);
+	spin_unlock_bh(&r->lock);
+}
+
+/* ---- pairs go ---------------------------------------------------------------------------------- */
+/* `next`: the socket whose pair takes the place, or NULL. */
+static void drop(struct recent *r, struct pair *p, const struct sock *next)
+{
+	if (!p->sk)
+		return;
+	if (r->late == p)
+		wake_late(r);
+	if (p->sk != next)
+		pair_idle(p);
+	pair_put(p);
+}
+
+static void sweep(struct timer_list *timer)
+{
+	struct recent *r = container_of(timer, struct recent, sweeper);
+	bool some = false;
+	struct pair *p;
+
+	spin_lock(&r->lock);
+	for_each_pair(p, r)
+	{
+		if (tcp_jiffies32 - p->tick >= LINGER)
+			drop(r, p, NULL);
+		some |= !!p->sk;
+	}
+	if (some)
+		mod_timer(&r->sweeper, jiffies + LINGER);
+	else
+		spares_free();
+	spin_unlock(&r->lock);
+}
+
+void recent_forget(void)
+{
+	struct pair *p;
+	int cpu;
+
+	/* Ordered: who reads the new number sees what the caller has changed. */
+	atomic_inc_return(&forgotten);
+	for_each_possible_cpu(cpu)
+	{
+		struct recent *r = per_cpu_ptr(recents, cpu);
+
+		spin_lock_bh(&r->lock);
+		for_each_pair(p, r) drop(r, p, NULL);
+		spin_unlock_bh(&r->lock);
+	}
+}
+
+/* ---- pairs come ---------------------------------------------------------------------------------- */
+static struct recent *lock_here(void)
+{
+	struct recent *r;
+
+	local_bh_disable();
+	r = this_cpu_ptr(recents);
+	spin_lock(&r->lock);
+	return r;
+}
+
+void recent_put(void)
+{
+	spin_unlock(&this_cpu_ptr(recents)->lock);
+	local_bh_enable();
+}
+
+static struct pair *set_of(struct recent *r, const struct sock *sk)
+{
+	return r->sets[hash_ptr(sk, SET_BITS)];
+}
+
+/* The place that the socket has, or a free one, or that of the oldest. */
+static struct pair *place_of(struct recent *r, const struct sock *sk)
+{
+	struct pair *set = set_of(r, sk), *best = set;
+
+	for (struct pair *p = set; p < set + WAYS; p++) {
+		if (p->sk == sk)
+			return p;
+		if (best->sk && (!p->sk || before(p->tick, best->tick)))
+			best = p;
+	}
+	return best;
+}
+
+static noinline struct pair *find_anew(struct sock *sk)
+{
+	struct pair found, *p;
+	struct recent *r;
+
+	for (;;) {
+		const int before = atomic_read_acquire(&forgotten);
+
+		pair_find(&found, sk);
+		r = lock_here();
+		if (atomic_read(&forgotten) == before)
+			break;
+		pair_put(&found);
+		recent_put();
+	}
+	p = place_of(r, sk);
+	drop(r, p, found.peer ? sk : NULL);
+	*p = found;
+	if (!timer_pending(&r->sweeper))
+		mod_timer(&r->sweeper, jiffies + LINGER);
+	return p;
+}
+
+struct pair *recent_get(struct sock *sk)
+{
+	struct pair *set = set_of(lock_here(), sk);
+
+	for (struct pair *p = set; p < set + WAYS; p++)
+		if (p->sk == sk && p->tick == tcp_jiffies32)
+			return p;
+	recent_put();
+	return find_anew(sk);
+}
+
+/* ---- life ------------------------------------------------------------------------------------------ */
+int __init recent_init(void)
+{
+	int cpu;
+
+	recents = alloc_percpu(struct recent);
+	if (!recents)
+		return -ENOMEM;
+	for_each_possible_cpu(cpu)
+	{
+		struct recent *r = per_cpu_ptr(recents, cpu);
+
+		spin_lock_init(&r->lock);
+		timer_setup(&r->sweeper, sweep, TIMER_PINNED);
+		ssi_hrtimer_setup(&r->waker, moment_is_over, HRTIMER_MODE_REL_PINNED_SOFT);
+	}
+	spares_init();
+	return 0;
+}
+
+void recent_exit(void)
+{
+	int cpu;
+
+	for_each_possible_cpu(cpu)
+	{
+		timer_shutdown_sync(&per_cpu_ptr(recents, cpu)->sweeper);
+		hrtimer_cancel(&per_cpu_ptr(recents, cpu)->waker);
+	}
+	recent_forget();
+	spares_exit();
+	free_percpu(recents);
+}

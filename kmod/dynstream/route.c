@@ -1,0 +1,171 @@
+// SPDX-License-Identifier: GPL-2.0
+#include <linux/netdevice.h>
+#include <linux/netfilter.h>
+#include <linux/netfilter_ipv4.h>
+#include <net/addrconf.h>
+#include <net/netfilter/nf_tables.h>
+#include <net/route.h>
+#include <net/tcx.h>
+#include <net/xfrm.h>
+
+#include "route.h"
+#include "vip.h"
+
+/*
+ * What netssi itself has on the way does nothing to a connection whose ends are both here and running, but for what vip_way() asks.
+ * It is known by its names, which only root gives.
+ */
+#define OWN_TABLE      "netssi"	      /* of nftables: keeps plain TIPC out */
+#define OWN_LOOPBACK   "loopback_out" /* on lo: takes segments for ends that have left */
+#define OWN_STEERS_IN  "dip_tc_in"
+#define OWN_STEERS_OUT "dip_tc_out"
+
+/* ---- netfilter ---------------------------------------------------------------------------- */
+#ifdef CONFIG_NETFILTER
+static bool is_harmless(const struct nf_hook_ops *ops)
+{
+	if (ops->hook_ops_type == NF_HOOK_OP_NF_TABLES) {
+		const struct nft_table *table = ((const struct nft_chain *)ops->priv)->table;
+
+		return table->family == NFPROTO_NETDEV && !strcmp(table->name, OWN_TABLE);
+	}
+	/* Hooks of security modules look at marks only, which other hooks would have set. */
+	return ops->hook_ops_type == NF_HOOK_OP_UNDEFINED &&
+	       (ops->priority == NF_IP_PRI_SELINUX_FIRST || ops->priority == NF_IP_PRI_SELINUX_LAST);
+}
+
+static bool has_rules(const struct nf_hook_entries *e)
+{
+	for (int i = 0; e && i < e->num_hook_entries; i++)
+		if (!is_harmless(nf_hook_entries_get_hook_ops(e)[i]))
+			return true;
+	return false;
+}
+
+static bool is_filtered(const struct net_device *dev, bool ipv4)
+{
+	static const u8 on_the_way[] = {NF_INET_LOCAL_OUT, NF_INET_POST_ROUTING, NF_INET_PRE_ROUTING,
+					NF_INET_LOCAL_IN};
+	const struct net *net = dev_net(dev);
+	struct nf_hook_entries __rcu *const *hooks = ipv4 ? net->nf.hooks_ipv4 : net->nf.hooks_ipv6;
+
+	for (int i = 0; i < ARRAY_SIZE(on_the_way); i++)
+		if (has_rules(rcu_dereference(hooks[on_the_way[i]])))
+			return true;
+#ifdef CONFIG_NETFILTER_INGRESS
+	if (has_rules(rcu_dereference(dev->nf_hooks_ingress)))
+		return true;
+#endif
+#ifdef CONFIG_NETFILTER_EGRESS
+	if (has_rules(rcu_dereference(dev->nf_hooks_egress)))
+		return true;
+#endif
+	return false;
+}
+#else
+static bool is_filtered(const struct net_device *dev, bool ipv4)
+{
+	return false;
+}
+#endif
+
+/* ---- tc ------------------------------------------------------------------------------------- */
+struct programs {
+	const struct bpf_prog *own; /* or NULL */
+	bool foreign;
+};
+
+#ifdef CONFIG_NET_XGRESS
+static struct programs programs_of(const struct net_device *dev, bool ingress, const char *own)
+{
+	struct bpf_mprog_entry *entry = rcu_dereference(*(ingress ? &dev->tcx_ingress : &dev->tcx_egress));
+	struct programs found = {};
+	const struct bpf_mprog_fp *fp;
+	const struct bpf_prog *prog;
+
+	if (!entry)
+		return found;
+	found.foreign = rcu_access_pointer(tcx_entry(entry)->miniq);
+	bpf_mprog_foreach_prog(entry, fp, prog)
+	{
+		if (own && !strcmp(prog->aux->name, own))
+			found.own = prog;
+		else
+			found.foreign = true;
+	}
+	return found;
+}
+#else
+static struct programs programs_of(const struct net_device *dev, bool ingress, const char *own)
+{
+	return (struct programs){};
+}
+#endif
+
+/* ---- the device ------------------------------------------------------------------------------ */
+static bool is_captured(const struct net_device *dev, bool ipv4)
+{
+	const struct packet_type *pt;
+
+	list_for_each_entry_rcu(pt, &dev->ptype_specific,
+				list) if (pt->type == htons(ipv4 ? ETH_P_IP : ETH_P_IPV6)) return true;
+	return dev_nit_active((struct net_device *)dev);
+}
+
+static enum ssi_dynstream_way loopback_way(const struct net_device *dev)
+{
+	/* A queue: netem's delays, a rate. Without one nothing is put in. */
+	if (rcu_dereference(netdev_get_tx_queue(dev, 0)->qdisc)->enqueue ||
+	    rcu_access_pointer(dev->xdp_prog) || programs_of(dev, true, NULL).foreign ||
+	    programs_of(dev, false, OWN_LOOPBACK).foreign)
+		return SSI_DYNSTREAM_WATCHED;
+	return SSI_DYNSTREAM_SHORT;
+}
+
+/* What is for the address of a cluster turns round at tc, before the queue; XDP does not see it come in. */
+static enum ssi_dynstream_way interface_way(const struct sock *sk, const struct net_device *dev,
+					    struct vip_ports *ports)
+{
+	const struct programs out = programs_of(dev, false, OWN_STEERS_OUT);
+
+	if (!out.own)
+		return SSI_DYNSTREAM_ROUTE;
+	if (out.foreign || programs_of(dev, true, OWN_STEERS_IN).foreign)
+		return SSI_DYNSTREAM_WATCHED;
+	return vip_way(sk, out.own, ports);
+}
+
+enum ssi_dynstream_way route_way(const struct sock *sk, const struct net_device *dev, struct vip_ports *ports)
+{
+	const bool ipv4 = route_is_ipv4(sk);
+
+	if (is_captured(dev, ipv4) || is_filtered(dev, ipv4))
+		return SSI_DYNSTREAM_WATCHED;
+	return dev->flags & IFF_LOOPBACK ? loopback_way(dev) : interface_way(sk, dev, ports);
+}
+
+/* The socket is not ours to change: TCP takes a route away that is out of date, with its next segment. */
+const struct net_device *route_device(struct sock *sk)
+{
+	struct dst_entry *dst = rcu_dereference(sk->sk_dst_cache);
+	const struct net_device *dev;
+	u32 cookie = 0;
+
+#if IS_ENABLED(CONFIG_IPV6)
+	if (!route_is_ipv4(sk))
+		cookie = READ_ONCE(inet6_sk(sk)->dst_cookie);
+#endif
+	if (!dst || !dst_check(dst, cookie) || dst_xfrm(dst) || dst->lwtstate)
+		return NULL;
+	dev = READ_ONCE(dst->dev);
+	return dev->flags & IFF_UP ? dev : NULL;
+}
+
+bool route_may_be_here(const struct sock *sk)
+{
+#if IS_ENABLED(CONFIG_IPV6)
+	if (!route_is_ipv4(sk))
+		return ipv6_chk_addr(sock_net(sk), &sk->sk_v6_daddr, NULL, 0);
+#endif
+	return ipv4_is_loopback(sk->sk_daddr) || inet_addr_type(sock_net(sk), sk->sk_daddr) == RTN_LOCAL;
+}

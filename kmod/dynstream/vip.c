@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: GPL-2.0
+#include <linux/bpf.h>
+#include <net/tcp.h>
+#include <ssi/dip_steer.h>
+
+#include "route.h"
+#include "vip.h"
+
+#define NO_SLOT U32_MAX
+
+/* ---- the tables ------------------------------------------------------------------------------ */
+static struct bpf_map *map_of(const struct bpf_prog *prog, const char *name, enum bpf_map_type type,
+			      size_t least)
+{
+	lockdep_assert_held(&prog->aux->used_maps_mutex);
+	for (u32 i = 0; i < prog->aux->used_map_cnt; i++) {
+		struct bpf_map *map = prog->aux->used_maps[i];
+
+		if (map->map_type == type && map->value_size >= least && map->key_size == sizeof(u32) &&
+		    !strcmp(map->name, name))
+			return map;
+	}
+	return NULL;
+}
+
+static const void *value_of(struct bpf_map *array)
+{
+	return array ? container_of(array, struct bpf_array, map)->value : NULL;
+}
+
+#define TABLE(prog, name, type) map_of(prog, name, BPF_MAP_TYPE_ARRAY, sizeof(type))
+
+/* They live as long as the program. false: they are of another release, or somebody changes which it has. */
+static bool tables_of(const struct bpf_prog *prog, struct dip_tables *t, struct bpf_map **stats)
+{
+	struct bpf_map *flows;
+
+	if (!mutex_trylock(&prog->aux->used_maps_mutex))
+		return false;
+	flows = TABLE(prog, ".bss.flows", struct dip_bucket);
+	*t = (struct dip_tables){
+		.conf = value_of(TABLE(prog, ".bss.conf", struct dip_conf)),
+		.ports = value_of(TABLE(prog, ".bss.ports", struct dip_ports)),
+		.groups = value_of(TABLE(prog, ".bss.groups", struct dip_groups)),
+		.flows = value_of(flows),
+		.flow_mask = flows ? flows->value_size / sizeof(struct dip_bucket) - 1 : 0,
+	};
+	*stats = map_of(prog, "dip_port_stats", BPF_MAP_TYPE_PERCPU_HASH, sizeof(struct dip_port_stats));
+	mutex_unlock(&prog->aux->used_maps_mutex);
+	return t->conf && t->ports && t->groups && t->flows && *stats && t->conf->abi == DIP_ABI;
+}
+
+/* ---- the decision ------------------------------------------------------------------------------ */
+/* The connection as the cluster sees it when its side is that of the other end (DIP_IN), or that of this one. */
+static struct dip_flow flow_of(const struct sock *sk, enum dip_dir dir)
+{
+	const struct inet_sock *inet = inet_sk(sk);
+	struct dip_flow f = {.proto = DIP_PROTO_TCP, .flags = DIP_F_ADDR, .family = DIP_INET};
+
+	if (route_is_ipv4(sk)) {
+		f.laddr.a4 = inet->inet_daddr;
+		f.raddr.a4 = inet->inet_saddr;
+#if IS_ENABLED(CONFIG_IPV6)
+	} else {
+		f.family = DIP_INET6;
+		memcpy(&f.laddr, &sk->sk_v6_daddr, sizeof(f.laddr));
+		memcpy(&f.raddr, &sk->sk_v6_rcv_saddr, sizeof(f.raddr));
+#endif
+	}
+	f.lport = inet->inet_dport;
+	f.rport = inet->inet_sport;
+	if (dir == DIP_OUT) {
+		swap(f.laddr, f.raddr);
+		swap(f.lport, f.rport);
+	}
+	return f;
+}
+
+/* Is that side this node's, and which port is it? A member of a group that looks for the socket would find it. */
+static bool is_here(const struct dip_tables *t, const struct sock *sk, enum dip_dir dir, u32 *slot)
+{
+	const struct dip_flow f = flow_of(sk, dir);
+	const struct dip_result r = dip_steer(t, &f, get_jiffies_64());
+
+	if (r.verdict == DIP_PASS) {
+		*slot = NO_SLOT;
+		return dir == DIP_OUT;
+	}
+	*slot = DIP_SLOT_INDEX(r.vip, false, ntohs(f.lport));
+	return r.verdict == DIP_ACCEPT || r.verdict == DIP_LOOK;
+}
+
+enum ssi_dynstream_way vip_way(const struct sock *sk, const struct bpf_prog *steers, struct vip_ports *ports)
+{
+	struct bpf_map *stats;
+	struct dip_tables t;
+
+	if (!tables_of(steers, &t, &stats) || !is_here(&t, sk, DIP_IN, &ports->slot[DIP_IN]) ||
+	    !is_here(&t, sk, DIP_OUT, &ports->slot[DIP_OUT]))
+		return SSI_DYNSTREAM_ROUTE;
+	if (READ_ONCE(t.conf->vip_pick) & DIP_PICK_TRACE)
+		return SSI_DYNSTREAM_WATCHED;
+	bpf_map_inc(stats);
+	ports->stats = stats;
+	return SSI_DYNSTREAM_SHORT;
+}
+
+/* ---- counters ------------------------------------------------------------------------------------ */
+static void count(struct vip_ports *ports, enum dip_dir dir)
+{
+	struct dip_port_stats *s;
+
+	if (ports->slot[dir] == NO_SLOT)
+		return;
+	rcu_read_lock();
+	s = ports->stats->ops->map_lookup_elem(ports->stats, &ports->slot[dir]);
+	if (s) {
+		s->packets[dir] += ports->writes;
+		s->bytes[dir] += ports->bytes;
+	}
+	rcu_read_unlock();
+}
+
+void vip_ports_put(struct vip_ports *ports)
+{
+	if (!ports->stats)
+		return;
+	count(ports, DIP_IN);
+	count(ports, DIP_OUT);
+	bpf_map_put(ports->stats);
+	ports->stats = NULL;
+}

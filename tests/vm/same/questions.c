@@ -1,0 +1,176 @@
+// SPDX-License-Identifier: GPL-2.0
+/* All questions are asked, and their answers compared. */
+#include <errno.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "tests/vm/same/same.h"
+
+#define PATIENCE  120 /* seconds for a question: one that hangs is a wrong answer */
+#define QUESTIONS 100 /* at most */
+
+static char answer[4096];
+
+/* ---- answers ------------------------------------------------------------------------ */
+void say(const char *fmt, ...)
+{
+	size_t len = strlen(answer);
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(answer + len, sizeof(answer) - len, fmt, ap);
+	va_end(ap);
+	len = strlen(answer);
+	snprintf(answer + len, sizeof(answer) - len, "; ");
+}
+
+void say_result(const char *what, long result)
+{
+	if (result < 0)
+		say("%s %s", what, strerrorname_np((int)-result));
+	else
+		say("%s %ld", what, result);
+}
+
+void say_events(int fd, short events, bool wait)
+{
+	struct pollfd p = {.fd = fd, .events = events};
+	int n = poll(&p, 1, wait ? 5000 : 0);
+
+	say("poll %d %x", n, n > 0 ? p.revents : 0);
+}
+
+/* ---- questions ------------------------------------------------------------------------------------ */
+static const struct question *now;
+
+/* The n-th of all, or NULL. */
+static const struct question *question(int n)
+{
+	static const struct question *const matters[] = {about_data, about_reading, about_ends, about_kernel};
+
+	for (size_t i = 0; i < sizeof(matters) / sizeof(*matters); i++)
+		for (const struct question *q = matters[i]; q->text; q++)
+			if (!n--)
+				return q;
+	return NULL;
+}
+
+static void too_long(int sig)
+{
+	dprintf(2, "FAIL %s: no answer in %d s; so far: %s\n", now->text, PATIENCE, answer);
+	_exit(1);
+}
+
+/* The connection is closed afterwards. */
+static const char *ask(const struct question *q, struct pair *p)
+{
+	now = q;
+	answer[0] = '\0';
+	signal(SIGALRM, too_long);
+	alarm(PATIENCE);
+	q->ask(p);
+	close_pair(p);
+	alarm(0);
+	return answer;
+}
+
+static bool differs(const struct server *plain, const struct server *named, const struct question *q)
+{
+	static char wanted[sizeof(answer)];
+	uint64_t calls = short_calls();
+	struct pair p;
+	bool wrong;
+
+	connect_pair(plain, &p);
+	strcpy(wanted, ask(q, &p));
+	name_group(true);
+	connect_pair(named, &p);
+	wrong = strcmp(wanted, ask(q, &p));
+	name_group(false);
+	calls = short_calls() - calls;
+	printf("%s %s: %s (%d calls the short way)\n", wrong || !calls ? "FAIL" : "same", q->text, wanted,
+	       (int)calls);
+	if (wrong)
+		printf("     but: %s\n", answer);
+	fflush(stdout);
+	return wrong || !calls;
+}
+
+/* How many calls of 20 on a connection take the short way. */
+static int short_of_20(struct pair *p)
+{
+	uint64_t before = short_calls();
+
+	for (int i = 0; i < 10; i++)
+		if (!exchange_once(p))
+			return -1;
+	return (int)(short_calls() - before);
+}
+
+/* A connection goes back to plain TCP when its control group is taken back, as before a dump, and returns. */
+static bool stays_short(const struct server *named)
+{
+	struct pair p;
+	int on, off, again;
+
+	name_group(true);
+	connect_pair(named, &p);
+	on = short_of_20(&p);
+	name_group(false);
+	off = short_of_20(&p);
+	name_group(true);
+	again = short_of_20(&p);
+	name_group(false);
+	close_pair(&p);
+	printf("%s on request: %d calls of 20 the short way, then %d, then %d\n",
+	       on < 18 || off || again < 15 ? "FAIL" : "same", on, off, again);
+	return on < 18 || off || again < 15;
+}
+
+int compare_answers(const char *address)
+{
+	struct server plain, named;
+	int failed = 0;
+
+	name_group(false);
+	server_open(&plain, address);
+	name_group(true);
+	server_open(&named, address);
+	name_group(false);
+	for (int n = 0; question(n); n++)
+		failed += differs(&plain, &named, question(n));
+	failed += stays_short(&named);
+	printf("%d answers differ\n", failed);
+	return !!failed;
+}
+
+int answer_later(const char *address, const char *file)
+{
+	static struct pair pairs[QUESTIONS];
+	struct server server;
+	char got[6] = "";
+
+	server_open(&server, address);
+	for (int n = 0; question(n); n++) {
+		connect_pair(&server, &pairs[n]);
+		exchange_once(&pairs[n]);
+		write_all(pairs[n].caller, "waits", 5);
+	}
+	printf("connected\n");
+	fflush(stdout);
+	while (access(file, F_OK))
+		usleep(200000);
+	for (int n = 0; question(n); n++) {
+		read_all(pairs[n].callee, got, 5);
+		exchange_once(&pairs[n]);
+		printf("answer %s: %s; %s\n", question(n)->text, got, ask(question(n), &pairs[n]));
+		fflush(stdout);
+	}
+	printf("done\n");
+	return 0;
+}

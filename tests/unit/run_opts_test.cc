@@ -123,6 +123,8 @@ TEST(RunOpts, DataAndUser)
 	EXPECT_EQ(LOCAL_TCP_DEFAULT, o.local_tcp);
 	ASSERT_EQ(OPTS_RUN, parse(&o, {"--local-tcp", "auto", "sh"}));
 	EXPECT_EQ(LOCAL_TCP_AUTO, o.local_tcp);
+	ASSERT_EQ(OPTS_RUN, parse(&o, {"--local-tcp", "spin", "sh"}));
+	EXPECT_EQ(LOCAL_TCP_SPIN, o.local_tcp);
 	ASSERT_EQ(OPTS_RUN, parse(&o, {"--local-tcp", "plain", "sh"}));
 	EXPECT_EQ(LOCAL_TCP_PLAIN, o.local_tcp);
 }

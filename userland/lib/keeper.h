@@ -13,7 +13,7 @@
  *
  * First line, from the keeper:
  *   {"hello":{"name","state","pid","main","cgroup_id","cgroup","uid","gid","cmd":[…],
- *             "cwd","origin","home","flags":["detached","standby","ipc-host","source-node","local-tcp"],"data":[…],"data_node","since","rounds","conns",
+ *             "cwd","origin","home","flags":["detached","standby","ipc-host","source-node","local-tcp","local-tcp-spin"],"data":[…],"data_node","since","rounds","conns",
  *             "early","awaits","share","still","alone","groups","permits","program","streams",
  *             "undecided"}}
  *   name: that of the socket. pid: the root process, main: CMD itself; on this

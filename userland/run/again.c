@@ -111,7 +111,6 @@ static void add_name(struct words *w, const struct run_opts *o)
 
 static struct words options(const struct run_opts *o)
 {
-	static const char *const local_tcp[] = {NULL, "plain", "auto"}; /* by enum local_tcp */
 	const struct passwd *pw = o->uid ? getpwuid(o->uid) : NULL;
 	struct words w = {0};
 
@@ -128,7 +127,7 @@ static struct words options(const struct run_opts *o)
 	add_pair(&w, "--source", o->source_node ? "node" : "vip");
 	add_pair(&w, "--calls", o->calls_all ? "all" : "movable");
 	add_pair(&w, "--home", o->keeper && o->follows ? run.home : o->localhost);
-	add_pair(&w, "--local-tcp", local_tcp[o->local_tcp]);
+	add_pair(&w, "--local-tcp", local_tcp_word(o->local_tcp));
 	if (o->standby)
 		add(&w, "--standby");
 	for (int i = 0; i < o->n_data; i++)

@@ -41,7 +41,7 @@ static const char usage[] =
 	"  --ipc own|host  shared memory, semaphores and message queues: its own (default) or the node's\n"
 	"  --home NAME     whose localhost it knows: a node's, or that of all with this name (default: this "
 	"node's)\n"
-	"  --local-tcp plain|auto  TCP within the node as ever, or by the module dynstream\n"
+	"  --local-tcp plain|auto|spin  TCP within the node: as ever, past the stack, and with busy polling\n"
 	"  --calls movable|all  no io_uring, MPTCP, namespaces, which cannot move (default), or all\n"
 	"  --detach        print name and log file, go on in the background\n"
 	"  --health CMD|tcp:PORT|http:PORT/PATH  ask whether it serves; end it when it does not\n"
@@ -312,6 +312,23 @@ static int bad_option(const char *fmt, const char *what)
 	return -1;
 }
 
+const char *local_tcp_word(enum local_tcp way)
+{
+	static const char *const words[] = {
+		[LOCAL_TCP_PLAIN] = "plain", [LOCAL_TCP_AUTO] = "auto", [LOCAL_TCP_SPIN] = "spin"};
+
+	return words[way];
+}
+
+static int set_local_tcp(struct run_opts *o, const char *word)
+{
+	for (o->local_tcp = LOCAL_TCP_PLAIN; o->local_tcp <= LOCAL_TCP_SPIN; o->local_tcp++)
+		if (strcmp(word, local_tcp_word(o->local_tcp)) == 0)
+			return 1;
+	o->local_tcp = LOCAL_TCP_DEFAULT;
+	return bad_option("--local-tcp %s: use plain, auto or spin", word);
+}
+
 static int set_localhost(struct run_opts *o, const char *name)
 {
 	const char *why;
@@ -424,10 +441,7 @@ static int one_option(struct run_opts *o, int c, const char **name, char *arg)
 	case 'H':
 		return set_localhost(o, optarg);
 	case 'l':
-		if (strcmp(optarg, "plain") && strcmp(optarg, "auto"))
-			return bad_option("--local-tcp %s: use plain or auto", optarg);
-		o->local_tcp = strcmp(optarg, "auto") ? LOCAL_TCP_PLAIN : LOCAL_TCP_AUTO;
-		return 1;
+		return set_local_tcp(o, optarg);
 	case 'q':
 	case 'I':
 	case 'T':
@@ -544,7 +558,8 @@ static bool full_name_ok(const char *name)
 	const char *at = strchr(name, '@'), *why;
 
 	snprintf(own, sizeof(own), "%.*s", (int)strcspn(name, "@"), name);
-	return strlen(name) <= OPTS_NAME_MAX && opts_name_ok(own, &why) && (!at || opts_name_ok(at + 1, &why));
+	return strlen(name) <= OPTS_NAME_MAX && opts_name_ok(own, &why) &&
+	       (!at || opts_name_ok(at + 1, &why));
 }
 
 int opts_from_json(struct run_opts *o, json_t *desc)
@@ -567,6 +582,8 @@ int opts_from_json(struct run_opts *o, json_t *desc)
 	o->ipc_host = has_flag(flags, "ipc-host");
 	o->source_node = has_flag(flags, "source-node");
 	o->local_tcp = has_flag(flags, "local-tcp") ? LOCAL_TCP_AUTO : LOCAL_TCP_PLAIN;
+	if (has_flag(flags, "local-tcp-spin"))
+		o->local_tcp = LOCAL_TCP_SPIN;
 	o->calls_all = has_flag(flags, "calls-all");
 	o->follows = has_flag(flags, "follows");
 	o->share = strchr(name, '@');

@@ -13,7 +13,10 @@
 #define OPTS_NAME_MAX 63
 
 /* Past the network stack, with the module dynstream. By default as netd's configuration has it. */
-enum local_tcp { LOCAL_TCP_DEFAULT, LOCAL_TCP_PLAIN, LOCAL_TCP_AUTO };
+enum local_tcp { LOCAL_TCP_DEFAULT, LOCAL_TCP_PLAIN, LOCAL_TCP_AUTO, LOCAL_TCP_SPIN };
+
+/* The word of --local-tcp; NULL for the default. */
+const char *local_tcp_word(enum local_tcp way);
 
 struct run_opts {
 	char name[OPTS_NAME_MAX + 1];

@@ -9,7 +9,7 @@ complete -c ssi-run -l data -x -a '(__fish_complete_directories)' -d 'a director
 complete -c ssi-run -l source -x -a 'vip node' -d 'where its connections come from'
 complete -c ssi-run -l ipc -x -a 'own host' -d 'shared memory, semaphores and message queues'
 complete -c ssi-run -l home -x -d 'whose localhost it knows'
-complete -c ssi-run -l local-tcp -x -a 'plain auto' -d 'TCP within the node'
+complete -c ssi-run -l local-tcp -x -a 'plain auto spin' -d 'TCP within the node'
 complete -c ssi-run -l calls -x -a 'movable all' -d 'system calls that it may use'
 complete -c ssi-run -l share -d 'serve its ports together with other nodes'
 complete -c ssi-run -l weight -x -d 'for so many parts of the clients'

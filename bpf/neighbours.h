@@ -48,6 +48,7 @@ static __always_inline int arp_out(struct __sk_buff *skb, const struct dip_table
 	const __u8 *p = (const __u8 *)(long)skb->data + ETH_HLEN_;
 	const __u8 *end = (const __u8 *)(long)skb->data_end;
 	union dip_addr spa = {.a64 = {0}};
+	enum dip_voice voice;
 	const struct dip_vip *vip;
 
 	if (p + ARP_LEN > end)
@@ -58,16 +59,17 @@ static __always_inline int arp_out(struct __sk_buff *skb, const struct dip_table
 	vip = dip_vip_find(t, DIP_INET, &spa);
 	if (!vip)
 		return TC_ACT_UNSPEC;
-	if (dip_voice(vip) == DIP_VOICE_NONE) {
-		if (load_u16(p + 6) != ARP_ASKS || spa.a4 == load_be32(p + 24))
-			return spoke(vip, DIP_R_TELLS_NOT, TC_ACT_SHOT);
+	voice = dip_voice(vip, load_u16(p + 6) == ARP_ASKS && spa.a4 != load_be32(p + 24));
+	if (voice == DIP_VOICE_NONE)
+		return spoke(vip, DIP_R_TELLS_NOT, TC_ACT_SHOT);
+	if (voice == DIP_VOICE_NODE) {
 		if (bpf_skb_store_bytes(skb, ETH_HLEN_ + 14, &dip_net_of(t->conf, vip->index)->own, 4, 0))
 			return TC_ACT_SHOT;
 		return spoke(vip, DIP_R_ASKS_AS_NODE, TC_ACT_UNSPEC);
 	}
 	if (!dip_lease_valid(t->conf, bpf_jiffies64()))
 		return spoke(vip, DIP_R_ARP_LEASE, TC_ACT_SHOT);
-	if (dip_voice(vip) == DIP_VOICE_FRONT)
+	if (voice == DIP_VOICE_FRONT)
 		return spoke(vip, DIP_R_TELLS_FRONT, TC_ACT_UNSPEC);
 	if (bpf_skb_store_bytes(skb, ETH_HLEN_ + 8, vip->mac, 6, 0))
 		return TC_ACT_SHOT;
@@ -152,20 +154,22 @@ static __always_inline int nd_out(struct __sk_buff *skb, const struct dip_tables
 	const struct dip_vip *vip;
 	union dip_addr about;
 	__u8 type = nd_about(skb, &about);
+	enum dip_voice voice;
 
 	vip = type == ND_ASKS || type == ND_TELLS ? dip_vip_find(t, DIP_INET6, &about) : NULL;
 	if (!vip)
 		return ND_NOT_OURS;
-	if (dip_voice(vip) == DIP_VOICE_NONE) {
-		if (type == ND_TELLS)
-			return spoke(vip, DIP_R_TELLS_NOT, TC_ACT_SHOT);
+	voice = dip_voice(vip, type == ND_ASKS);
+	if (voice == DIP_VOICE_NONE)
+		return spoke(vip, DIP_R_TELLS_NOT, TC_ACT_SHOT);
+	if (voice == DIP_VOICE_NODE) {
 		if (nd_set_source(skb, &about, &dip_net_of(t->conf, vip->index)->own))
 			return TC_ACT_SHOT;
 		return spoke(vip, DIP_R_ASKS_AS_NODE, TC_ACT_UNSPEC);
 	}
 	if (!dip_lease_valid(t->conf, bpf_jiffies64()))
 		return spoke(vip, DIP_R_ND_LEASE, TC_ACT_SHOT);
-	if (dip_voice(vip) == DIP_VOICE_FRONT)
+	if (voice == DIP_VOICE_FRONT)
 		return spoke(vip, DIP_R_TELLS_FRONT, TC_ACT_UNSPEC);
 	if (nd_set_mac(skb, type == ND_ASKS ? 1 : 2, vip))
 		return TC_ACT_SHOT;

@@ -54,13 +54,17 @@ DIP_INLINE void dip_call(const struct dip_tables *t, struct dip_flow *f)
 enum dip_voice {
 	DIP_VOICE_SHARED, /* it names the shared MAC */
 	DIP_VOICE_FRONT,  /* it names its own: the kernel's frame stays as it is */
-	DIP_VOICE_NONE,	  /* not at all: answers are dropped, questions are asked as dip_net.own */
+	DIP_VOICE_NODE,	  /* it asks as dip_net.own, for the answer must come back to this node */
+	DIP_VOICE_NONE,	  /* another node is the front: the frame is dropped */
 };
 
-DIP_INLINE enum dip_voice dip_voice(const struct dip_vip *vip)
+/* asks: an ARP request for another address, or a solicitation; else the frame tells where the VIP is. */
+DIP_INLINE enum dip_voice dip_voice(const struct dip_vip *vip, int asks)
 {
 	if (!(vip->flags & DIP_VIP_FRONT))
 		return DIP_VOICE_SHARED;
+	if (asks)
+		return DIP_VOICE_NODE;
 	return vip->flags & DIP_VIP_SPEAKS ? DIP_VOICE_FRONT : DIP_VOICE_NONE;
 }
 

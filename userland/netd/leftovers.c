@@ -34,6 +34,7 @@
 #include "userland/netd/host/hold.h"
 #include "userland/netd/host/source_reserved.h"
 #include "userland/netd/host/source_route.h"
+#include "userland/netd/host/tunnel.h"
 #include "userland/netd/host/undo.h"
 #include "userland/netd/peers/transport_bearer.h"
 
@@ -99,6 +100,9 @@ static void remove_network(void)
 		return;
 	}
 	remove_filters(r);
+	n = tunnel_remove(r);
+	if (n)
+		report(n, "interface " TUNNEL_DEVICE);
 	undo_all(r);
 	n = source_route_clear(r);
 	if (n)

@@ -63,8 +63,8 @@ static void add_vips(json_t *list, json_t *vips)
 		words = json_pack("[s s s]", "vip", "add", addr);
 		if (*text_of(v, "dev"))
 			add_pair(words, "dev", text_of(v, "dev"));
-		if (!strcmp(text_of(v, "mode"), "shared"))
-			add_pair(words, "--mode", "shared");
+		if (strcmp(text_of(v, "mode"), "auto"))
+			add_pair(words, "--mode", text_of(v, "mode"));
 		add_pair(words, "--mac", text_of(v, "mac"));
 		add_command(list, words);
 	}

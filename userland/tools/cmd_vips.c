@@ -5,6 +5,11 @@
 
 #include "userland/tools/netctl.h"
 
+static const char *text_of(json_t *o, const char *field)
+{
+	return json_string_value(json_object_get(o, field)) ?: "";
+}
+
 /* Where it is not up, and why. */
 static char *vip_trouble(json_t *o)
 {
@@ -42,16 +47,45 @@ static char *vip_addr(json_t *o)
 		       : text;
 }
 
+static bool is_auto_front(json_t *o)
+{
+	return !strcmp(text_of(o, "mode"), "auto") && !strcmp(text_of(o, "way"), "front");
+}
+
+/* With what `auto` has chosen. */
+static char *vip_mode(json_t *o)
+{
+	char *text;
+
+	if (strcmp(text_of(o, "mode"), "auto") || !*text_of(o, "way"))
+		return strdup(text_of(o, "mode"));
+	return asprintf(&text, "auto:%s", text_of(o, "way")) < 0 ? NULL : text;
+}
+
+static char *vip_front(json_t *o)
+{
+	return strdup(*text_of(o, "front")		   ? text_of(o, "front")
+		      : strcmp(text_of(o, "way"), "front") ? "-"
+							   : "none");
+}
+
+static char *vip_why(json_t *o)
+{
+	return strdup(is_auto_front(o) ? text_of(o, "why") : "-");
+}
+
 static int run_vips(struct netctl *c)
 {
 	static const struct table_column columns[] = {
 		{"ADDRESS", NULL, TABLE_BOLD, vip_addr},
 		{"DEVICE", "dev", 0, NULL},
-		{"MODE", "mode", 0, NULL},
+		{"MODE", NULL, 0, vip_mode},
+		{"FRONT", NULL, TABLE_HIDE, vip_front},
 		{"DATAPATH", "datapath", 0, NULL},
 		{"MAC", "mac", 0, NULL},
 		{"STATE", "state", TABLE_STATE, NULL},
 		{"SINCE", "since", TABLE_AGE, NULL},
+		{"WHY", NULL, TABLE_HIDE | TABLE_CUT, vip_why},
 		{"TROUBLE", NULL, TABLE_HIDE | TABLE_CUT, vip_trouble},
 	};
 
@@ -65,9 +99,23 @@ const struct netctl_command cmd_vips = {
 	.run = run_vips,
 };
 
+static void print_added(json_t *o)
+{
+	if (json_is_false(json_object_get(o, "changed"))) {
+		printf("unchanged\n");
+		return;
+	}
+	printf("exposed on all nodes: %s\n", text_of(o, "addr"));
+	if (is_auto_front(o))
+		printf("the network does not flood: %s\n", text_of(o, "why"));
+	if (*text_of(o, "front"))
+		printf("its front is %s\n", text_of(o, "front"));
+}
+
 static int run_vip_add(struct netctl *c)
 {
-	json_t *args = json_object();
+	json_t *args = json_object(), *result = NULL;
+	int status;
 	const char *mode = netctl_option(c, "mode"), *mac = netctl_option(c, "mac");
 
 	if (!netctl_put_addr_len(args, c->arg[0])) {
@@ -83,7 +131,11 @@ static int run_vip_add(struct netctl *c)
 	if (netctl_option(c, "force"))
 		json_object_set_new(args, "force", json_true());
 	netctl_slow(c, "netctl: all nodes look whether they can expose %s ...", c->arg[0]);
-	return netctl_change(c, "vip-add", args, "exposed on all nodes:", "addr");
+	status = netctl_request(c, "vip-add", args, NULL, &result);
+	if (status == EXIT_OK && !netctl_json(c, result))
+		print_added(json_array_get(result, 0));
+	json_decref(result);
+	return status;
 }
 
 const struct netctl_command cmd_vip_add = {
@@ -91,7 +143,7 @@ const struct netctl_command cmd_vip_add = {
 	.summary = "expose a cluster address on all nodes",
 	.args = {{.value = "ADDR/LEN", .kind = VALUE_ADDR_LEN},
 		 {.value = "[NODE:]IF", .kind = VALUE_IF, .optional = true, .keyword = "dev"}},
-	.options = {{"mode", "MODE", VALUE_CHOICE, "auto|shared",
+	.options = {{"mode", "MODE", VALUE_CHOICE, "auto|shared|front|tunnel",
 		     "how frames reach the nodes, default: auto"},
 		    {"mac", "MAC", VALUE_MAC, NULL, "the address's MAC, default: made of the address"},
 		    {"force", NULL, VALUE_NONE, NULL,

@@ -12,6 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "front.h"
 #include "group_pulse.h"
 #include "outports.h"
 #include "userland/lib/cleanup.h"
@@ -129,7 +130,7 @@ void datapath_settle(struct datapath *dp)
 static void on_retry(uv_timer_t *t)
 {
 	struct datapath *dp = t->data;
-	bool broken = dp->error[0] || dp->postponed;
+	bool broken = dp->error[0] || dp->postponed || dp->tunnel_error;
 
 	for (int i = 0; i < DATAPATH_VIPS; i++)
 		broken |= dp->vips[i].used && !dp->vips[i].exposed;
@@ -188,6 +189,7 @@ void datapath_leave(struct datapath *dp)
 	outports_withdraw(dp);
 	vips_withdraw(dp);
 	datapath_detach(dp);
+	front_look_soon(dp);
 	datapath_set_error(dp, "%s", "");
 }
 
@@ -286,6 +288,8 @@ int datapath_start(struct netd *n, const struct datapath_events *events)
 		datapath_set_error(dp, "cannot hear the nodes that this one shares ports with");
 	vips_cmd_start(dp);
 	vips_xdp_start(dp);
+	if (front_start(dp))
+		datapath_set_error(dp, "cannot follow the fronts of the cluster");
 	return 0;
 }
 
@@ -306,6 +310,7 @@ void datapath_stop(struct netd *n)
 	datapath_opening_stop(dp);
 	datapath_flows_stop(dp);
 	group_pulse_stop(dp);
+	front_stop(dp);
 	outports_stop(dp);
 	hold_close(dp->hold, false);
 	if (dp->bpf)
@@ -335,7 +340,7 @@ bool datapath_exposing(const struct datapath *dp)
 json_t *datapath_status(struct datapath *dp)
 {
 	const char *problem = dp->error[0] ? dp->error : NULL, *xdp = "none";
-	json_t *sources = outports_problem(dp), *o;
+	json_t *problems = json_array(), *o;
 	int used = 0, exposed = 0;
 
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
@@ -352,7 +357,8 @@ json_t *datapath_status(struct datapath *dp)
 		      dp->hold ? hold_name(dp->hold) : "none", "listen",
 		      dp->state == DATAPATH_ATTACHED && dp->lsm ? "synchronous" : "asynchronous", "vips",
 		      used, "exposed", exposed, "problem", problem);
-	if (sources)
-		json_object_set_new(o, "problems", json_pack("[o]", sources));
+	json_array_append_new(problems, outports_problem(dp));
+	front_problems(dp, problems);
+	json_object_set_new(o, "problems", problems);
 	return o;
 }

@@ -132,4 +132,10 @@ void datapath_sweep(struct datapath *dp, const char *app);
 /* For `status`: {"xdp","vips","datapath","hold",…,"problem"}; a new reference. */
 json_t *datapath_status(struct datapath *dp);
 
+/* How far the addresses that a drained node is the front of have left it; a later state outweighs an earlier one. */
+enum datapath_handover { HANDOVER_DONE, HANDOVER_NOBODY, HANDOVER_FAILED, HANDOVER_UNDER_WAY };
+struct ipaddr;
+/* *addr: one that is in that state. */
+enum datapath_handover datapath_front_handover(struct datapath *dp, uint32_t node, struct ipaddr *addr);
+
 #endif

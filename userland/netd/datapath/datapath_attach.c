@@ -14,6 +14,7 @@
 #include "userland/lib/cleanup.h"
 #include "userland/lib/log.h"
 #include "userland/lib/cgroup_root.h"
+#include "userland/netd/host/tunnel.h"
 
 void datapath_open_hold(struct datapath *dp)
 {
@@ -151,5 +152,6 @@ void datapath_detach(struct datapath *dp)
 		datapath_unload(dp);
 	hold_close(dp->hold, true);
 	dp->hold = NULL;
+	tunnel_remove(dp->rtnl);
 	datapath_set_error(dp, "%s", "");
 }

@@ -19,6 +19,7 @@
  *   vips.c              the set `vips`  -> addresses, routes, programs on interfaces
  *   vips_hooks.h        BPF programs on their interfaces, or the module dip
  *   vips_xdp.c          native XDP on their interfaces, one node after the other
+ *   front.h             addresses whose frames come to one node, which sends them on
  *   vips_cmd.c          vip-add, vip-del, vips
  *   vips_probe.c        is an address free? it is ours
  *   datapath_kept.c     connections that are kept for a checkpoint
@@ -93,6 +94,9 @@ struct datapath {
 	bool comers;	/* ports are about to come to this node */
 	bool postponed; /* the kernel could not be asked about an address */
 	struct outports *outports;
+	struct front *front;
+	struct flood *flood;
+	int tunnel_error;		    /* why nodes behind a router are not reached: -errno, or 0 */
 	uint16_t lessee[BLOCKS];	    /* who has a block of source ports, 0: nobody */
 	bool gives[BLOCKS];		    /* ... and gives a port of it to who asks */
 	uint8_t pushed_mac[6];		    /* told to the peers */
@@ -143,6 +147,7 @@ void datapath_keep_hold(struct datapath *dp);
 /* datapath_nodes.c */
 void datapath_nodes_start(struct datapath *dp);
 void datapath_nodes_apply(struct datapath *dp);
+void datapath_nodes_peers(struct datapath *dp); /* their MACs only */
 /* The MAC that a node has told for all its addresses, else that of its cluster interface; zeros: none is known. */
 const uint8_t *datapath_nodes_mac(const struct datapath *dp, const struct node_info *info);
 /* Our MAC on the VIPs' segment may have changed: tell the peers. */
@@ -214,6 +219,8 @@ void datapath_half_open_stop(void);
 void vips_start(struct datapath *dp);
 void vips_apply(struct datapath *dp);
 void vips_withdraw(struct datapath *dp); /* all, the set notwithstanding */
+/* The entry of an address in the tables, as it is to be now. 0 or -errno, and v->state. */
+int vips_set_table(struct datapath *dp, struct vip *v);
 /* The interface that `devs` (of a vip_value) names for this node, "" for none. */
 void vips_dev_of(const char *devs, const char *node, char out[IFNAMSIZ]);
 
@@ -222,9 +229,8 @@ struct vips_why {
 	char text[DATAPATH_ERROR];
 	char remedy[DATAPATH_ERROR];
 };
-/* Can this node expose the address? Fills `link`. 0 or -errno. */
-int vips_check(struct datapath *dp, const struct ipaddr *addr, unsigned int prefix, const char *devs,
-	       const uint8_t mac[6], struct rtnl_link *link, struct vips_why *why);
+/* Can this node expose the address? Fills v->link and v->far from v->key and v->value. 0 or -errno. */
+int vips_check(struct datapath *dp, struct vip *v, struct vips_why *why);
 
 /* vips_xdp.c */
 void vips_xdp_start(struct datapath *dp);
@@ -242,12 +248,11 @@ bool vips_xdp_stays(struct datapath *dp);
 bool vips_use_link(const struct datapath *dp, const char *ifname);
 
 /* vips_probe.c */
-/* Tells the segment that the address is here. */
+/* Tells the segment where the address is, unless that is for its front to do. */
 void vips_announce(const struct vip *v);
 /* Does a machine on this segment, other than our nodes, have the address? Its MAC, or NULL. */
 typedef void vips_probe_fn(void *arg, const uint8_t *holder);
-int vips_probe(struct datapath *dp, const struct rtnl_link *link, const struct ipaddr *addr,
-	       const uint8_t mac[6], vips_probe_fn *done, void *arg);
+int vips_probe(struct datapath *dp, const struct vip *v, vips_probe_fn *done, void *arg);
 
 /* vips_cmd.c: commands */
 void vips_cmd_start(struct datapath *dp);

@@ -2,7 +2,8 @@
 /*
  * The set `nodes` in the tables: homes are spread over the nodes that serve
  * (up, and their programs loaded), and each node's MAC on the segment of the cluster addresses is known, so that
- * a packet can be sent on to it. A node pushes its own MAC to the others.
+ * a packet can be sent on to it. A node pushes its own MAC to the others; each address has it as an entry, too
+ * (front_entries.h).
  */
 #include "datapath_int.h"
 
@@ -10,6 +11,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "front_tunnel.h"
 #include "userland/lib/log.h"
 
 #define PUSH_MS 2000
@@ -40,17 +42,35 @@ const uint8_t *datapath_nodes_mac(const struct datapath *dp, const struct node_i
 	return any_mac(told) ? told : info->mac;
 }
 
-static void peer_apply(struct datapath *dp, const struct node_info *info)
+/* A node of a release without fronts has no entry for each interface. */
+static void peer_apply(struct datapath *dp, const struct vip *v, const struct node_info *info)
 {
-	for (int i = 0; i < DATAPATH_VIPS; i++) {
-		const struct vip *v = &dp->vips[i];
-		const uint8_t *mac = info->number == datapath_self(dp) ? v->link.mac
-								       : datapath_nodes_mac(dp, info);
+	struct link_entry link = {};
+	bool tunnel = false;
 
-		if (v->exposed && dip_peer_set(dip_bpf_mem(dp->bpf), v->slot, info->number,
-					       info->state == NODE_UP && any_mac(mac) ? mac : NULL, false))
-			log_err("no room for the MAC of node %s", info->name);
-	}
+	if (info->number == datapath_self(dp))
+		memcpy(link.mac, v->link.mac, 6);
+	else if (link_entry_get(dp, v, info->number, &link))
+		tunnel = front_tunnel_reaches(v, &link);
+	else if (info->state == NODE_UP)
+		memcpy(link.mac, datapath_nodes_mac(dp, info), 6);
+	if (dip_peer_set(dip_bpf_mem(dp->bpf), v->slot, info->number, any_mac(link.mac) ? link.mac : NULL,
+			 tunnel) == -ENOSPC)
+		log_err("no room for the MAC of node %s", info->name);
+}
+
+static void peer_apply_all(struct datapath *dp, const struct node_info *info)
+{
+	for (int i = 0; i < DATAPATH_VIPS && dp->synced && dp->bpf; i++)
+		if (dp->vips[i].exposed)
+			peer_apply(dp, &dp->vips[i], info);
+}
+
+void datapath_nodes_peers(struct datapath *dp)
+{
+	const struct kddm_object *obj;
+
+	kddm_for_each(nodes_set(dp), obj) peer_apply_all(dp, obj->value);
 }
 
 void datapath_nodes_apply(struct datapath *dp)
@@ -68,7 +88,7 @@ void datapath_nodes_apply(struct datapath *dp)
 
 		if (!info || !info->number || info->number > NODES_MAX)
 			continue;
-		peer_apply(dp, info);
+		peer_apply_all(dp, info);
 		if (!nodes_in_datapath(info) || (dp->behind && info->number == datapath_self(dp)))
 			continue;
 		live[n++] = info->number;
@@ -141,8 +161,7 @@ static void on_mac(void *arg, uint32_t from, json_t *request, struct peer_call *
 	}
 	if (from <= NODES_MAX && nodes_get(nodes_set(dp), from)) {
 		memcpy(dp->told_mac[from], mac, sizeof(mac));
-		if (dp->synced && dp->bpf)
-			peer_apply(dp, nodes_get(nodes_set(dp), from));
+		peer_apply_all(dp, nodes_get(nodes_set(dp), from));
 	}
 	peer_call_answer(call, json_object());
 }
@@ -169,8 +188,7 @@ static void changed_remove(void *arg, const struct kddm_object *old)
 	struct datapath *dp = arg;
 	struct node_info gone = {.number = was->number, .state = NODE_LEFT};
 
-	if (dp->synced && dp->bpf)
-		peer_apply(dp, &gone);
+	peer_apply_all(dp, &gone);
 	datapath_nodes_apply(dp);
 }
 

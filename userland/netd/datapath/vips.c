@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "front.h"
 #include "outports.h"
 #include "userland/lib/cleanup.h"
 #include "userland/lib/log.h"
@@ -104,7 +105,9 @@ static int check_link(struct datapath *dp, const struct ipaddr *addr, unsigned i
 		return refuse(why, "choose an address of the interface's network, or another interface",
 			      "%s is not on a network of interface %s", text, dev);
 	if (err == -ENODEV)
-		return refuse(why, "choose an address of one of this node's networks, or name an interface",
+		return refuse(why,
+			      "choose an address of one of this node's networks, or name an interface; nodes "
+			      "behind a router need --mode front",
 			      "no interface is on the network of %s", text);
 	if (err || (err = rtnl_link_get(dp->rtnl, index, NULL, link))) {
 		*link = (struct rtnl_link){};
@@ -125,16 +128,55 @@ static int check_link(struct datapath *dp, const struct ipaddr *addr, unsigned i
 	return guess;
 }
 
-int vips_check(struct datapath *dp, const struct ipaddr *addr, unsigned int prefix, const char *devs,
-	       const uint8_t mac[6], struct rtnl_link *link, struct vips_why *why)
+static bool has_front(const struct vip *v)
 {
-	char dev[IFNAMSIZ], remedy[64];
-	struct rtnl_link found = {};
-	struct ipaddr own = {};
+	return v->value.mode >= VIP_FRONT;
+}
+
+/* The interface `dev`, or else that of this node's address in the cluster, where the tunnel ends. */
+static int far_link(struct datapath *dp, uint8_t family, const char *dev, struct rtnl_link *link,
+		    struct ipaddr *own)
+{
+	const struct node_info *self =
+		nodes_get(kddm_set_by_id(dp->netd->kddm, NODES_TYPE_ID), datapath_self(dp));
+	struct ipaddr addr = self ? ipaddr_of(DIP_INET, &self->ipv4) : (struct ipaddr){.family = DIP_INET};
+	int index = rtnl_addr_exists(dp->rtnl, &addr);
+
+	if (index <= 0)
+		return index ?: -ENODEV;
+	return rtnl_link_get(dp->rtnl, dev[0] ? 0 : index, dev, link)
+		       ?: rtnl_addr_first(dp->rtnl, link->index, family, own);
+}
+
+/* Where this node has the address: as check_link(); with a front also where a router lies between. */
+static int find_link(struct datapath *dp, const struct vip *v, unsigned int prefix, struct rtnl_link *link,
+		     struct ipaddr *own, bool *far, struct vips_why *why)
+{
+	struct ipaddr addr = vips_addr(v);
+	char dev[IFNAMSIZ];
 	int err;
 
-	vips_dev_of(devs, datapath_node_name(dp, datapath_self(dp)), dev);
-	err = check_link(dp, addr, prefix, dev, &found, &own, why);
+	vips_dev_of(v->value.devs, datapath_node_name(dp, datapath_self(dp)), dev);
+	*far = false;
+	err = check_link(dp, &addr, prefix, dev, link, own, why);
+	if (err != -EINVAL || own->family || !has_front(v))
+		return err;
+	err = far_link(dp, addr.family, dev, link, own);
+	*far = true;
+	if (err)
+		*link = (struct rtnl_link){};
+	return err == -ENODEV ? -EINVAL : err;
+}
+
+int vips_check(struct datapath *dp, struct vip *v, struct vips_why *why)
+{
+	struct ipaddr wanted = vips_addr(v), *addr = &wanted, own = {};
+	const uint8_t *mac = v->value.mac;
+	struct rtnl_link found = {};
+	char remedy[64];
+	int err;
+
+	err = find_link(dp, v, v->value.prefix, &found, &own, &v->far, why);
 	if (err && !(err == -EINTR && found.index))
 		return err;
 	snprintf(remedy, sizeof(remedy), "ip link set %s up", found.name);
@@ -145,7 +187,7 @@ int vips_check(struct datapath *dp, const struct ipaddr *addr, unsigned int pref
 	if (!memcmp(found.mac, mac, 6))
 		return refuse(why, "give another --mac", "the MAC is that of interface %s itself",
 			      found.name);
-	if (found.shares && !(mac[0] & 1))
+	if (found.shares && !(mac[0] & 1) && !has_front(v))
 		return refuse(why, "give a multicast MAC, such as --mac 03:00:5e:00:00:01",
 			      "interface %s is a macvlan or ipvlan, which hears no unicast MAC but its own",
 			      found.name);
@@ -155,7 +197,7 @@ int vips_check(struct datapath *dp, const struct ipaddr *addr, unsigned int pref
 	if (rtnl_addr_exists(dp->rtnl, addr) > 0)
 		return refuse(why, "choose a free address, or `ip addr del` it there",
 			      "%s is an address of that node itself", ipaddr_text(addr));
-	*link = found;
+	v->link = found;
 	return 0;
 }
 
@@ -260,9 +302,10 @@ static int set_network(struct datapath *dp, struct vip *v)
 	return err;
 }
 
-static int set_table(struct datapath *dp, struct vip *v)
+int vips_set_table(struct datapath *dp, struct vip *v)
 {
-	struct dip_vip_spec spec = {.family = v->key.family, .ifindex = v->link.index};
+	struct dip_vip_spec spec = {
+		.family = v->key.family, .ifindex = v->link.index, .flags = front_flags(dp, v)};
 	struct ipaddr addr = vips_addr(v);
 	int slot;
 
@@ -273,6 +316,7 @@ static int set_table(struct datapath *dp, struct vip *v)
 		snprintf(v->state, sizeof(v->state), "no room in the table of cluster addresses: %s",
 			 strerror(-slot));
 	v->slot = slot;
+	v->flags = spec.flags;
 	return slot < 0 ? slot : 0;
 }
 
@@ -321,16 +365,13 @@ static bool is_passing(int err)
 /* Brings one VIP up, or keeps it so. */
 static void expose(struct datapath *dp, struct vip *v)
 {
-	const char *self = datapath_node_name(dp, datapath_self(dp));
 	struct ipaddr addr = vips_addr(v), own = {};
 	struct rtnl_link link = {};
 	struct vips_why why = {};
-	bool fresh;
-	char dev[IFNAMSIZ];
+	bool fresh, far;
 	int err;
 
-	vips_dev_of(v->value.devs, self, dev);
-	err = check_link(dp, &addr, ipaddr_bits(&addr), dev, &link, &own, &why);
+	err = find_link(dp, v, ipaddr_bits(&addr), &link, &own, &far, &why);
 	if (is_passing(err) && (!link.index || (v->exposed && link.up))) {
 		dp->postponed = true; /* what stands is kept */
 		if (!v->exposed)
@@ -350,12 +391,13 @@ static void expose(struct datapath *dp, struct vip *v)
 	fresh = !v->exposed;
 	v->link = link;
 	v->own = own;
+	v->far = far;
 	err = datapath_load(dp);
 	if (err) {
 		snprintf(v->state, sizeof(v->state), "%s", err == -EINPROGRESS ? VIP_STARTING : dp->error);
 		return;
 	}
-	if (set_table(dp, v))
+	if (vips_set_table(dp, v))
 		return;
 	v->exposed = true;
 	if (fresh) {
@@ -446,6 +488,7 @@ void vips_apply(struct datapath *dp)
 	if (!dp->synced || member_witness(dp->netd->member, datapath_self(dp)))
 		return;
 	dp->postponed = false;
+	front_look_soon(dp);
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
 		was |= dp->vips[i].exposed;
 		if (!dp->vips[i].used)

@@ -20,10 +20,12 @@ struct vip {
 	struct vip_value value;
 	struct rtnl_link link; /* where it is exposed */
 	struct ipaddr own;     /* of that interface, in the address's network */
-	enum vip_hooks hooks;  /* of that interface, while exposed */
-	const char *xdp;       /* "native", "none" */
-	bool xdp_waits;	       /* for this node's turn */
-	char state[256];       /* "up", or what stands against it */
+	bool far;	/* ... or of this node in the cluster: a router lies between it and that network */
+	uint32_t flags; /* DIP_VIP_* in the tables */
+	enum vip_hooks hooks; /* of that interface, while exposed */
+	const char *xdp;      /* "native", "none" */
+	bool xdp_waits;	      /* for this node's turn */
+	char state[256];      /* "up", or what stands against it */
 };
 
 /* That of a vip_value.index, or of a port_key.vip; NULL: there is none. */

@@ -13,6 +13,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "front.h"
 #include "userland/lib/cleanup.h"
 #include "userland/lib/log.h"
 #include "userland/netd/member/member.h"
@@ -24,8 +25,21 @@
 #define APPLIED_MS 5000
 #define TURNS_MS   300000 /* one node after the other attaches XDP programs, see vips_xdp.c */
 #define TURN_MS	   500
+#define WAY_MS	   3000	 /* `auto` finds out whether the segment floods */
+#define HOOKS_MS   70000 /* a front runs its takeover hooks */
+#define LOOK_MS	   10
 
-static const char *const mode_names[] = {"auto", "shared", "front"};
+static const char *const mode_names[] = {"auto", "shared", "front", "tunnel"};
+
+/* An enum vip_mode, or -1. */
+static int mode_of(const char *name)
+{
+	int mode = VIP_TUNNEL;
+
+	while (mode >= 0 && strcmp(name, mode_names[mode]))
+		mode--;
+	return mode;
+}
 
 struct request {
 	struct datapath *dp;
@@ -116,6 +130,7 @@ static json_t *vip_json(struct datapath *dp, const struct vip_key *key, const st
 {
 	json_t *nodes = json_array(), *answer, *one, *o;
 	const char *name, *state = "up", *dev = v->devs;
+	const struct vip *here = vips_at(dp, v->index);
 	char mac[18];
 
 	json_object_foreach(answers, name, answer)
@@ -125,12 +140,16 @@ static json_t *vip_json(struct datapath *dp, const struct vip_key *key, const st
 			state = "degraded";
 		json_array_append_new(nodes, one);
 	}
+	if (here && front_trouble(dp, here))
+		state = "degraded";
 	if (!dev[0] && v->index < DATAPATH_VIPS)
 		dev = dp->vips[v->index].link.name;
 	mac_text(v->mac, mac);
 	o = json_pack("{ss,si,ss,ss,ss,ss,ss,si}", "addr", addr_text(key), "prefix", v->prefix, "dev", dev,
-		      "mode", mode_names[v->mode <= VIP_FRONT ? v->mode : 0], "datapath",
+		      "mode", mode_names[v->mode <= VIP_TUNNEL ? v->mode : 0], "datapath",
 		      v->datapath ? "netfilter" : "ebpf", "mac", mac, "state", state, "index", v->index);
+	if (here)
+		front_describe(dp, here, o);
 	json_object_set_new(o, "nodes", nodes);
 	ctl_time_set(o, "since", v->since_ms);
 	return o;
@@ -250,16 +269,29 @@ static void done_answered(void *arg, json_t *answers)
 	uv_close((uv_handle_t *)&r->again, request_closed);
 }
 
+/* Is it about to be known which way clients take? */
+static bool way_waits(const struct request *r)
+{
+	const struct vip *v = vips_at(r->dp, r->value.index);
+	uint64_t waited_ms = uv_now(r->dp->netd->loop) - (r->until_ms - TURNS_MS);
+
+	return v && front_settles(r->dp, v) && waited_ms < (front_wanted(r->dp, v) ? HOOKS_MS : WAY_MS);
+}
+
 static void answer_added(struct request *r)
 {
-	json_t *req = json_object();
+	json_t *req;
 
 	if (!r->until_ms) {
 		r->until_ms = uv_now(r->dp->netd->loop) + TURNS_MS;
 		uv_timer_init(r->dp->netd->loop, &r->again);
 		r->again.data = r;
 	}
-
+	if (way_waits(r)) {
+		uv_timer_start(&r->again, on_again, LOOK_MS, 0);
+		return;
+	}
+	req = json_object();
 	datapath_ask(r->dp, 0, "vip-state", req, STATE_MS, done_answered, r);
 	json_decref(req);
 }
@@ -373,6 +405,30 @@ static void add_submit(struct request *r)
 	kddm_submit(b, committed, r);
 }
 
+/* Can these nodes have the address with a front? If not the request has failed. */
+static bool fronts_can(struct request *r, json_t *answers)
+{
+	const char *node;
+	bool near = r->value.mode == VIP_TUNNEL;
+	json_t *answer;
+
+	json_object_foreach(answers, node, answer)
+	{
+		if (!json_object_get(answer, "far")) {
+			ctl_fail(r->ctl, CTL_FAILED, "upgrade it first",
+				 "node %s: its release knows no fronts", node);
+			return false;
+		}
+		near |= json_is_false(json_object_get(answer, "far"));
+	}
+	if (!near)
+		ctl_fail(r->ctl, CTL_FAILED,
+			 "choose an address of a node's network; one that is routed to the nodes needs "
+			 "--mode tunnel",
+			 "no node has an interface on the network of %s", addr_text(&r->key));
+	return near;
+}
+
 static void add_checked(void *arg, json_t *answers)
 {
 	struct request *r = arg;
@@ -389,14 +445,17 @@ static void add_checked(void *arg, json_t *answers)
 		free(r);
 		return;
 	}
-	add_submit(r);
+	if (r->value.mode < VIP_FRONT || fronts_can(r, answers))
+		add_submit(r);
+	else
+		free(r);
 }
 
 /* The last questions of a check: is the address free here, and do the programs load? */
 struct check {
 	struct datapath *dp;
 	struct peer_call *call;
-	struct rtnl_link link;
+	struct vip vip;
 };
 
 static void check_fail(struct peer_call *call, const char *remedy, const char *text)
@@ -410,7 +469,7 @@ static void check_loaded(void *arg)
 	struct datapath *dp = c->dp;
 
 	if (dp->bpf)
-		peer_call_answer(c->call, json_object());
+		peer_call_answer(c->call, json_pack("{sb}", "far", c->vip.far));
 	else
 		check_fail(c->call, "see `netctl status` and the log of netd there", dp->error);
 	free(c);
@@ -448,21 +507,38 @@ static void check_probed(void *arg, const uint8_t *holder)
 	}
 	mac_text(holder, mac);
 	snprintf(text, sizeof(text), "%s%.64s has this address already: %s answers on %s",
-		 node ? "node " : "", node ? node : "a machine outside the cluster", mac, c->link.name);
+		 node ? "node " : "", node ? node : "a machine outside the cluster", mac, c->vip.link.name);
 	check_fail(c->call, "choose a free address, or take it away there; --force adds it all the same",
 		   text);
 	free(c);
 }
 
+/* The address that a check is about. */
+static bool check_parse(json_t *request, struct vip *v, bool *force)
+{
+	const char *text, *devs, *mac;
+	int prefix, mode = VIP_AUTO, forced = 0;
+	struct ipaddr addr;
+
+	if (json_unpack(request, "{ss,si,ss,ss,s?b,s?i}", "addr", &text, "prefix", &prefix, "dev", &devs,
+			"mac", &mac, "force", &forced, "mode", &mode) ||
+	    !ipaddr_parse(text, &addr) || !mac_parse(mac, v->value.mac))
+		return false;
+	v->key.family = addr.family;
+	memcpy(v->key.addr, addr.addr, sizeof(v->key.addr));
+	v->value.prefix = (uint8_t)prefix;
+	v->value.mode = (uint8_t)mode;
+	snprintf(v->value.devs, sizeof(v->value.devs), "%s", devs);
+	*force = forced;
+	return true;
+}
+
 static void on_check(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	const char *addr_s, *dev, *mac_s;
 	struct check *c = calloc(1, sizeof(*c));
 	struct datapath *dp = arg;
 	struct vips_why why = {};
-	struct ipaddr addr;
-	int prefix, force = 0;
-	uint8_t mac[6];
+	bool force;
 
 	if (!c) {
 		check_fail(call, "free some memory", "out of memory");
@@ -470,14 +546,12 @@ static void on_check(void *arg, uint32_t from, json_t *request, struct peer_call
 	}
 	c->dp = dp;
 	c->call = call;
-	if (json_unpack(request, "{ss,si,ss,ss,s?b}", "addr", &addr_s, "prefix", &prefix, "dev", &dev, "mac",
-			&mac_s, "force", &force) ||
-	    !ipaddr_parse(addr_s, &addr) || !mac_parse(mac_s, mac))
+	if (!check_parse(request, &c->vip, &force))
 		check_fail(call, "run the same version of netd on all nodes",
 			   "the request was not understood");
-	else if (vips_check(dp, &addr, prefix, dev, mac, &c->link, &why))
+	else if (vips_check(dp, &c->vip, &why))
 		check_fail(call, why.remedy, why.text);
-	else if (!force && !vips_probe(dp, &c->link, &addr, mac, check_probed, c))
+	else if (!force && !c->vip.far && !vips_probe(dp, &c->vip, check_probed, c))
 		return;
 	else {
 		check_load(c);
@@ -588,8 +662,9 @@ static bool parse_add(struct request *r, json_t *args, bool *mac_given)
 		ctl_fail(r->ctl, CTL_USAGE, "say dev [NODE:]IF", "no such interface can be: %s", dev);
 	else if (!dev_nodes_known(r->dp, dev, unknown))
 		ctl_fail(r->ctl, CTL_FAILED, "`netctl nodes` lists them", "there is no node %s", unknown);
-	else if (strcmp(mode, "auto") && strcmp(mode, "shared"))
-		ctl_fail(r->ctl, CTL_USAGE, "use --mode shared (or auto)", "mode %s is not known", mode);
+	else if (mode_of(mode) < 0)
+		ctl_fail(r->ctl, CTL_USAGE, "use --mode auto, shared, front or tunnel",
+			 "mode %s is not known", mode);
 	else if (strcmp(datapath, "ebpf"))
 		ctl_fail(r->ctl, CTL_USAGE, "use --datapath ebpf", "datapath %s is not known", datapath);
 	else if (mac[0] && (!mac_parse(mac, r->value.mac) || !memcmp(r->value.mac, "\0\0\0\0\0\0", 6) ||
@@ -601,7 +676,7 @@ static bool parse_add(struct request *r, json_t *args, bool *mac_given)
 	return false;
 good:
 	r->value.prefix = prefix;
-	r->value.mode = strcmp(mode, "auto") ? VIP_SHARED : VIP_AUTO;
+	r->value.mode = (uint8_t)mode_of(mode);
 	strcpy(r->value.devs, dev);
 	*mac_given = mac[0];
 	if (!mac[0])
@@ -635,8 +710,8 @@ static void cmd_add(void *arg, struct ctl_request *ctl, json_t *args)
 		return;
 	}
 	mac_text(r->value.mac, mac);
-	req = json_pack("{ss,si,ss,ss,sb}", "addr", addr_text(&r->key), "prefix", r->value.prefix, "dev",
-			r->value.devs, "mac", mac, "force", r->force);
+	req = json_pack("{ss,si,ss,ss,sb,si}", "addr", addr_text(&r->key), "prefix", r->value.prefix, "dev",
+			r->value.devs, "mac", mac, "force", r->force, "mode", r->value.mode);
 	datapath_ask(r->dp, 0, "vip-check", req, CHECK_MS, add_checked, r);
 	json_decref(req);
 }

@@ -23,10 +23,14 @@
 void vips_announce(const struct vip *v)
 {
 	struct ipaddr addr = vips_addr(v);
-	_close_ int fd = vips_frame_socket(addr.family, v->link.index);
+	const uint8_t *mac = v->flags & DIP_VIP_FRONT ? v->link.mac : v->value.mac;
+	_close_ int fd = -1;
 
+	if (v->flags == DIP_VIP_FRONT || v->far)
+		return;
+	fd = vips_frame_socket(addr.family, v->link.index);
 	for (int i = 0; i < 2 && fd >= 0; i++) {
-		struct vips_frame f = vips_frame_tell(&addr, v->value.mac, v->link.mac, i);
+		struct vips_frame f = vips_frame_tell(&addr, mac, v->link.mac, i);
 
 		if (send(fd, f.data, f.len, MSG_DONTWAIT) < 0)
 			log_debug("cannot announce %s: %m", ipaddr_text(&addr));
@@ -92,10 +96,9 @@ static void probe_tick(uv_timer_t *t)
 	uv_timer_start(t, probe_tick, ++p->sent == PROBES ? WAIT_MS : GAP_MS, 0);
 }
 
-int vips_probe(struct datapath *dp, const struct rtnl_link *link, const struct ipaddr *addr,
-	       const uint8_t mac[6], vips_probe_fn *done, void *arg)
+int vips_probe(struct datapath *dp, const struct vip *v, vips_probe_fn *done, void *arg)
 {
-	int fd = vips_frame_socket(addr->family, link->index);
+	int fd = vips_frame_socket(v->key.family, v->link.index);
 	struct probe *p;
 
 	if (fd < 0)
@@ -108,9 +111,9 @@ int vips_probe(struct datapath *dp, const struct rtnl_link *link, const struct i
 	p->fd = fd;
 	p->done = done;
 	p->arg = arg;
-	memcpy(p->own, mac, sizeof(p->own));
-	p->addr = *addr;
-	p->frame = vips_frame_ask(addr, link->mac);
+	memcpy(p->own, v->value.mac, sizeof(p->own));
+	p->addr = vips_addr(v);
+	p->frame = vips_frame_ask(&p->addr, v->link.mac);
 	uv_poll_init(dp->netd->loop, &p->poll, fd);
 	uv_timer_init(dp->netd->loop, &p->timer);
 	p->poll.data = p->timer.data = p;

@@ -180,11 +180,12 @@ int rtnl_promisc(struct rtnl *r, bool on, int index)
 
 struct addr_search {
 	struct ipaddr addr;
-	int index; /* 0: any */
+	int index;	     /* 0: any */
+	struct ipaddr first; /* global, in whatever network */
 	int found_index;
 	int found_prefix;
 	struct ipaddr found_addr;
-	bool exact; /* the address itself was met, and is not of our making */
+	int exact; /* the interface that has it */ /* the address itself was met, and is not of our making */
 };
 
 struct addr_seen {
@@ -233,15 +234,17 @@ static int addr_cb(const struct nlmsghdr *nlh, void *arg)
 	if (seen.proto == RTNL_PROTO)
 		return MNL_CB_OK;
 	if (ipaddr_equal(&seen.own, &s->addr))
-		s->exact = true;
+		s->exact = (int)ifa->ifa_index;
 	if (s->index && (int)ifa->ifa_index != s->index)
-		return MNL_CB_OK;
-	/* A /32 has no neighbours; loopback's 127/8 is no network to be met on. */
-	if (ifa->ifa_prefixlen > ipaddr_bits(&s->addr) - 2 || ifa->ifa_scope >= RT_SCOPE_HOST)
 		return MNL_CB_OK;
 	/* Not yet, or no longer, an address to send from. */
 	if (ifa->ifa_family == AF_INET6 &&
 	    seen.flags & (IFA_F_TENTATIVE | IFA_F_DADFAILED | IFA_F_DEPRECATED))
+		return MNL_CB_OK;
+	if (ifa->ifa_scope == RT_SCOPE_UNIVERSE && !s->first.family)
+		s->first = seen.own;
+	/* A /32 has no neighbours; loopback's 127/8 is no network to be met on. */
+	if (ifa->ifa_prefixlen > ipaddr_bits(&s->addr) - 2 || ifa->ifa_scope >= RT_SCOPE_HOST)
 		return MNL_CB_OK;
 	net = ipaddr_network(&seen.own, ifa->ifa_prefixlen);
 	want = ipaddr_network(&s->addr, ifa->ifa_prefixlen);
@@ -285,7 +288,16 @@ int rtnl_addr_exists(struct rtnl *r, const struct ipaddr *addr)
 	struct addr_search s = {.addr = *addr};
 	int err = addr_search(r, &s);
 
-	return s.exact ? 1 : err;
+	return s.exact ?: err;
+}
+
+int rtnl_addr_first(struct rtnl *r, int index, uint8_t family, struct ipaddr *own)
+{
+	struct addr_search s = {.addr.family = family, .index = index};
+	int err = addr_search(r, &s);
+
+	*own = s.first;
+	return own->family ? 0 : err ?: -ENODEV;
 }
 
 int rtnl_talk(struct rtnl *r, struct nlmsghdr *nlh, mnl_cb_t cb, void *arg)

@@ -52,8 +52,10 @@ int rtnl_link_del(struct rtnl *r, int index);
  */
 int rtnl_addr_network(struct rtnl *r, int index, const struct ipaddr *addr, int *out_index,
 		      uint8_t *out_prefix, struct ipaddr *own);
-/* Is `addr` configured on an interface, by others than us? 1, 0, -errno. */
+/* Is `addr` configured on an interface, by others than us? Its index, 0, -errno. */
 int rtnl_addr_exists(struct rtnl *r, const struct ipaddr *addr);
+/* The first global address of a family on an interface; -ENODEV: it has none. */
+int rtnl_addr_first(struct rtnl *r, int index, uint8_t family, struct ipaddr *own);
 /* Is `addr` the next hop of a route? 1, 0, -errno. */
 int rtnl_is_gateway(struct rtnl *r, const struct ipaddr *addr);
 

@@ -5,9 +5,12 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/ethtool.h>
+#include <linux/sockios.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -19,6 +22,7 @@
 
 #define ACCEPT_LOCAL "accept_local"
 #define PROMISC	     "promisc"
+#define LRO	     "lro"
 
 struct mark {
 	char path[sizeof(UNDO_DIR) + 32];
@@ -82,13 +86,39 @@ int undo_promisc(struct rtnl *r, const struct rtnl_link *link)
 	return err || link->promisc ? err : rtnl_promisc(r, true, link->index);
 }
 
+static int ethtool_flags(const char *ifname, struct ethtool_value *flags)
+{
+	_close_ int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	struct ifreq rq = {.ifr_data = (void *)flags};
+
+	snprintf(rq.ifr_name, sizeof(rq.ifr_name), "%s", ifname);
+	return fd < 0 || ioctl(fd, SIOCETHTOOL, &rq) ? -errno : 0;
+}
+
+static int set_lro(const struct rtnl_link *link, bool on)
+{
+	struct ethtool_value is = {.cmd = ETHTOOL_GFLAGS};
+
+	if (ethtool_flags(link->name, &is) || !!(is.data & ETH_FLAG_LRO) == on)
+		return 0;
+	is = (struct ethtool_value){.cmd = ETHTOOL_SFLAGS, .data = is.data ^ ETH_FLAG_LRO};
+	return (on ? 0 : note(LRO, link->index)) ?: ethtool_flags(link->name, &is);
+}
+
+int undo_no_lro(const struct rtnl_link *link)
+{
+	return set_lro(link, false);
+}
+
 void undo_link(struct rtnl *r, int index)
 {
-	bool accept_local = take(ACCEPT_LOCAL, index), promisc = take(PROMISC, index);
+	bool accept_local = take(ACCEPT_LOCAL, index), promisc = take(PROMISC, index), lro = take(LRO, index);
 	struct rtnl_link link;
 
-	if (!(accept_local || promisc) || rtnl_link_get(r, index, NULL, &link))
+	if (!(accept_local || promisc || lro) || rtnl_link_get(r, index, NULL, &link))
 		return;
+	if (lro)
+		set_lro(&link, true);
 	if (promisc)
 		rtnl_promisc(r, false, index);
 	if (accept_local) {

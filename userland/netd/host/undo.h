@@ -14,6 +14,8 @@
 int undo_accept_local(const struct rtnl_link *link);
 /* Everything that passes comes up. */
 int undo_promisc(struct rtnl *r, const struct rtnl_link *link);
+/* No large receive offload. */
+int undo_no_lro(const struct rtnl_link *link);
 /* As it was. */
 void undo_link(struct rtnl *r, int index);
 void undo_all(struct rtnl *r);

@@ -14,6 +14,8 @@
 #include "userland/netd/apps/keepers.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/ctl/ctl.h"
+#include "userland/netd/datapath/datapath.h"
+#include "userland/netd/host/ipaddr.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
 #include "userland/netd/moves/move.h"
@@ -253,6 +255,24 @@ static void drain_move(struct drain *d)
 	json_decref(request);
 }
 
+/* True: an address that the node is the front of is still on its way to another. One that cannot leave stays. */
+static bool drain_fronts(struct drain *d)
+{
+	struct ipaddr addr;
+	enum datapath_handover is = datapath_front_handover(d->netd->datapath, d->node, &addr);
+
+	if (is == HANDOVER_FAILED)
+		json_object_set_new(d->stayed, ipaddr_text(&addr),
+				    json_pack("{s:s s:s}", "reason",
+					      "a takeover hook fails on its next front", "remedy",
+					      "see `netctl status`"));
+	else if (is == HANDOVER_NOBODY)
+		json_object_set_new(d->stayed, ipaddr_text(&addr),
+				    json_pack("{s:s s:s}", "reason", "no other node can be its front",
+					      "remedy", "resume or start one on its network"));
+	return is == HANDOVER_UNDER_WAY;
+}
+
 /* What was on its way to the node when the drain began is there in a moment. */
 static bool drain_awaits(struct drain *d)
 {
@@ -265,7 +285,7 @@ static bool drain_awaits(struct drain *d)
 		if (m.dst == d->node && m.step != MOVE_ABORTED)
 			return true;
 	}
-	return false;
+	return drain_fronts(d);
 }
 
 /* Without a try; the others follow. */

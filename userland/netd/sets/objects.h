@@ -39,7 +39,12 @@ struct vip_key {
 	uint8_t addr[16]; /* IPv4 in the first four bytes */
 };
 
-enum vip_mode { VIP_AUTO, VIP_SHARED, VIP_FRONT };
+enum vip_mode {
+	VIP_AUTO,
+	VIP_SHARED,
+	VIP_FRONT,
+	VIP_TUNNEL /* a front that reaches every node by the tunnel */
+};
 
 struct vip_value {
 	uint8_t index; /* row of the port table, 0..15 */

@@ -1,0 +1,53 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# timeout: 600
+# `auto` follows the switch under a client: a port that floods no more, storm control, and back. A cut between nodes is no reason.
+. "${TEST_TOP:?}/tests/net/networks.sh"
+cluster_up
+cluster_vip
+tmpdir
+way_is() { wait_get n1 vips '.[0].way' "$1" "$2"; }
+assert_eq "$(get n1 vips '.[0] | "\(.way), \(.why), \(.front)"')" "shared, all nodes hear frames to the shared MAC, "
+mac=$(get n1 vips '.[0].mac')
+redis n2
+wait_for "an answer" 5 answers
+count_begin -i 100
+
+for deaf in n2 n1; do
+	step "$deaf hears nothing"
+	flooding off $deaf
+	way_is front 5
+	assert_match "$(get n1 vips '.[0].why')" "^$deaf heard 0 of 20 frames"
+	wait_for "an answer" 5 answers
+	flooding on $deaf
+	way_is shared 15
+	wait_for "the client knows the shared MAC" 2 client_knows "$mac"
+	wait_get n1 vips '.[0].front' ''
+done
+
+step "two nodes do not reach each other"
+changes() { cluster log n1 | grep -c 'gets a front'; }
+before=$(changes)
+cluster cut n2 n3
+on n3 timeout 60 tcpdump -qni eth0 -c 80 ether proto 0x88b5 and ether src "$(mac_of n1)" >/dev/null # four rounds
+cluster heal n2 n3
+assert_eq "$(changes)" "$before" "changes to a front"
+
+step "storm control lets a few frames through, and not the clients'"
+storm_control "$mac" 300
+on n2 ssi-run --detach --name echo count-udp -l $VIP 5354
+on client count-udp -i 1 $VIP 5354 >/dev/null &
+datagrams=$!
+way_is front 10
+assert_match "$(get n1 vips '.[0].why')" 'heard [1-9][0-9]* of [0-9]* frames a second'
+on client pkill -TERM -x count-udp
+wait $datagrams || : # it has lost some
+
+step "with the front none are lost"
+wait_for "the client knows the front" 2 client_knows "$(mac_of "$(front)")"
+on client timeout --preserve-status 2 count-udp -i 1 $VIP 5354 | tail -n 1
+
+step "storm control is taken away"
+storm_control "$mac"
+way_is shared 45
+count_end

@@ -1,0 +1,78 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# A switch that does not flood: one node takes the address and sends packets on. Servers move, the front is drained and dies.
+. "${TEST_TOP:?}/tests/net/networks.sh"
+cluster_up
+tmpdir
+flooding off
+cluster_form
+
+step "auto finds that out, and says why"
+on n1 netctl vip add $VIP/24 | has 'front'
+assert_match "$(get n1 vips '.[0] | "\(.mode) \(.way) \(.state) \(.why)"')" '^auto front up n. heard 0 of 20 frames'
+on n1 netctl vip add $VIP6/64 --mode front
+[ "$(front)" != "$(front $VIP6)" ] || fail "one node is the front of both addresses"
+
+step "only the front answers neighbours, and one node each client"
+assert_eq "$(on client arping -c 2 -W 0.1 -r -I eth0 $VIP | sort | uniq -c | xargs)" "2 $(mac_of "$(front)")"
+for address in $VIP $VIP6; do
+	on client ping -c 2 -i 0.1 -w 20 "$address" | tee "$TMP/ping" | has ' 2 received, 0%'
+	client_knows "$(mac_of "$(front "$address")")" "$address"
+done
+for port in 1 22 80 65535; do
+	assert refused $port
+done
+
+step "a server on each node in turn, for clients and for nodes; a move loses no datagram"
+redis n1
+on n1 ssi-run --detach --name echo count-udp -l $VIP 5354
+wait_for "an answer" 5 answers
+wait_get n3 "ports :5354/udp" '.[0].node' n1
+count_begin -i 5 -c 10
+datagrams=()
+for from in client n3; do
+	on $from count-udp -i 2 -s 3000 $VIP 5354 >"$TMP/udp.$from" &
+	datagrams+=($!)
+	wait_for "datagrams of $from" 10 grep -q , "$TMP/udp.$from"
+done
+for to in n2 n3 n1; do
+	on n1 netctl migrate echo $to
+	on n1 netctl migrate redis-server $to
+	on $to ip neigh flush all nud reachable nud stale nud delay
+	for from in client n1 n2 n3; do
+		for address in $VIP $VIP6; do
+			assert_eq "$(on $from timeout 20 redis-cli -h "$address" PING)" PONG "$from calls $address on $to"
+		done
+	done
+done
+for address in $VIP $VIP6; do
+	client_knows "$(mac_of "$(front "$address")")" "$address" || fail "an owner has told the client its own MAC"
+done
+
+step "a front that is drained hands over without a lost packet"
+was=$(front)
+on n1 netctl drain "$was"
+[ "$(front)" != "$was" ] && [ "$(front $VIP6)" != "$was" ] || fail "$was is still a front"
+wait_for "the client knows the next one" 2 client_knows "$(mac_of "$(front)")"
+on n1 netctl resume "$was"
+for from in client n3; do
+	on $from pkill -TERM -xf "count-udp -i.*"
+done
+for pid in "${datagrams[@]}"; do
+	wait "$pid" || fail "$(tail -qn 1 "$TMP"/udp.*)"
+done
+tail -qn 1 "$TMP"/udp.*
+
+step "a front without power: its deputy takes over before its death is declared"
+on n1 netctl set lease_ms 20000
+dead=$(front)
+ASK=$(printf 'n%s\n' 1 2 3 | grep -vx "$dead" | head -n 1)
+on "$ASK" netctl migrate redis-server "$ASK"
+cluster kill "$dead"
+taken() { [ -n "$(front)" ] && [ "$(front)" != "$dead" ] && client_knows "$(mac_of "$(front)")"; }
+wait_for "another front" 3 taken
+assert_eq "$(get "$ASK" nodes ".[] | select(.node == \"$dead\").state")" up
+lines=$(wc -l <"$TMP/count")
+counts_on() { [ "$(wc -l <"$TMP/count")" -gt $((lines + 20)) ]; }
+wait_for "the client counts on" 5 counts_on
+count_end

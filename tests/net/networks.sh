@@ -1,0 +1,63 @@
+# shellcheck shell=bash
+# SPDX-License-Identifier: GPL-2.0
+#
+# Networks that are no plain segment, for the cluster in namespaces; after cluster_up.
+#
+#	flooding on|off [NODE]		the switch sends frames to an unknown unicast MAC to the nodes, or to one; or not
+#	storm_control MAC [RATE]	it lets RATE frames a second to MAC in by each port; without RATE any number
+#	behind_router NODE [MTU]	that node nN is 10.78.0.N and fd78::N, and the way there has this MTU
+#	front [ADDRESS]			the front of $VIP, or of ADDRESS, as $ASK (n1) knows it
+#	mac_of NODE
+#	client_knows MAC [ADDRESS]	... as that of $VIP
+#	sent_again			segments that the client's connections with $VIP have sent again
+. "${TEST_TOP:?}/tests/net/lib.sh"
+
+VIP6=fd77::100
+
+flooding()
+{
+	local node
+	for node in ${2:-n1 n2 n3}; do
+		cluster segment bridge link set dev "v${node#n}" flood "$1"
+	done
+}
+
+storm_control()
+{
+	local port
+	cluster segment nft destroy table bridge storm
+	[ $# = 1 ] || cluster segment nft -f - <<-EOT
+		table bridge storm {
+			chain in {
+				type filter hook prerouting priority 0;
+				$(for port in v1 v2 v3 vc; do echo "iifname $port ether daddr $1 limit rate over $2/second burst 50 packets drop"; done)
+			}
+		}
+	EOT
+}
+
+# The router is the switch's own stack.
+behind_router()
+{
+	local number=${1#n} node
+	cluster segment bash -euc "
+		sysctl -qw net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1 net.ipv4.conf.{all,br0,v$number}.rp_filter=0
+		sysctl -qw net.ipv6.conf.{br0,v$number}.{accept_dad,disable_ipv6}=0
+		ip link set v$number nomaster
+		ip addr add 10.77.0.254/24 dev br0
+		ip addr add fd77::254/64 dev br0
+		ip addr add 10.78.0.254/24 dev v$number
+		ip addr add fd78::254/64 dev v$number
+		ip route replace 10.78.0.0/24 dev v$number mtu lock ${2:-1500}"
+	on "$1" sh -ec "ip addr flush dev eth0 scope global
+		ip addr add 10.78.0.$number/24 dev eth0; ip addr add fd78::$number/64 dev eth0 nodad
+		ip route add default via 10.78.0.254; ip route add default via fd78::254"
+	for node in n1 n2 n3 client; do
+		[ "$node" = "$1" ] || on $node sh -ec 'ip route add default via 10.77.0.254; ip route add default via fd77::254'
+	done
+}
+
+front() { get "${ASK:-n1}" vips ".[] | select(.addr == \"${1:-$VIP}\").front"; }
+mac_of() { printf '52:54:00:77:00:%02x\n' "${1#n}"; }
+client_knows() { on client ip neigh show "${2:-$VIP}" | has "lladdr $1 "; }
+sent_again() { on client ss -Htin state established dst $VIP | sed -n 's|.* retrans:[0-9]*/\([0-9]*\).*|\1|p' | awk '{n += $1} END {print n + 0}'; }

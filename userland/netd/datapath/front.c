@@ -1,0 +1,426 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Everything follows from the sets, in look(): this node tells of its interfaces, takes the addresses that the plan gives it,
+ * and makes its tables say who speaks. A takeover needs no order between the two nodes: both send on what comes to them.
+ */
+#include "front.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "datapath_int.h"
+#include "flood.h"
+#include "front_deputy.h"
+#include "front_entries.h"
+#include "front_hooks.h"
+#include "front_plan.h"
+#include "front_tunnel.h"
+#include "userland/lib/log.h"
+#include "userland/netd/host/undo.h"
+#include "userland/netd/member/member.h"
+#include "userland/netd/member/member_drain.h"
+
+#define AGAIN_MS 200 /* after a write that failed */
+#define TELLS	 3   /* how often neighbours are told of a change: one frame may be lost */
+#define TELL_MS	 500
+
+static_assert(FRONT_NODES == NODES_MAX + 1, "a place for each node");
+
+/* What this node has done about one address. */
+struct acted {
+	uint32_t flags; /* DIP_VIP_* */
+	uint32_t front;
+	size_t nodes; /* that expose it */
+	int tells;    /* announcements that are still due */
+};
+
+struct front {
+	struct datapath *dp; /* NULL: stopped */
+	uv_timer_t look, tell;
+	int refs; /* the timers, a write */
+	bool writes;
+	struct front_deputy *deputy;
+	struct front_hooks *hooks;
+	struct acted acted[DATAPATH_VIPS];
+	struct front_seat seats[DATAPATH_VIPS];
+};
+
+static void put(struct front *f)
+{
+	if (!--f->refs)
+		free(f);
+}
+
+static const char *text_of(const struct vip *v)
+{
+	struct ipaddr addr = vips_addr(v);
+
+	return ipaddr_text(&addr);
+}
+
+bool front_wanted(const struct datapath *dp, const struct vip *v)
+{
+	if (v->value.mode == VIP_AUTO)
+		return way_entry_get(dp, v).way == WAY_FRONT;
+	return v->value.mode != VIP_SHARED;
+}
+
+uint32_t front_flags(const struct datapath *dp, const struct vip *v)
+{
+	if (!front_wanted(dp, v))
+		return 0;
+	return DIP_VIP_FRONT | (front_entry_get(dp, v).node == datapath_self(dp) ? DIP_VIP_SPEAKS : 0);
+}
+
+/* ---- the plan -------------------------------------------------------------------------------- */
+
+static enum front_fit fit_of(const struct datapath *dp, const struct vip *v, const struct node_info *info)
+{
+	struct link_entry link;
+
+	/* An address that is routed comes to whichever node the hooks name. */
+	if (!link_entry_get(dp, v, info->number, &link) || (link.far && v->value.mode != VIP_TUNNEL))
+		return FIT_NONE;
+	if (member_drained(dp->netd->member, info->number))
+		return FIT_DRAINED;
+	return info->flags & NODE_AWAY ? FIT_AWAY : FIT_GOOD;
+}
+
+static void plan(const struct datapath *dp, struct front_seat seats[DATAPATH_VIPS])
+{
+	const struct kddm_object *obj;
+
+	memset(seats, 0, DATAPATH_VIPS * sizeof(*seats));
+	for (int i = 0; i < DATAPATH_VIPS; i++) {
+		const struct vip *v = &dp->vips[i];
+
+		if (!v->used || !front_wanted(dp, v))
+			continue;
+		seats[i].seed = (uint64_t)i << 32;
+		seats[i].holder = (uint16_t)front_entry_get(dp, v).node;
+		kddm_for_each(kddm_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
+		{
+			const struct node_info *info = obj->value;
+
+			seats[i].fit[info->number % FRONT_NODES] = fit_of(dp, v, info);
+		}
+	}
+	front_plan(seats, DATAPATH_VIPS);
+}
+
+/* ---- what this node writes ------------------------------------------------------------------- */
+
+static int fill_link(struct datapath *dp, struct kddm_batch *b, const struct vip *v)
+{
+	struct link_entry link = {.far = v->far};
+
+	if (!v->exposed && datapath_state_changes(dp->state)) /* an earlier netd's programs go on */
+		return 0;
+	memcpy(link.mac, v->link.mac, sizeof(link.mac));
+	return link_entry_put(dp, b, v, v->exposed ? &link : NULL);
+}
+
+static int fill_front(struct front *f, struct kddm_batch *b, const struct vip *v)
+{
+	const struct front_seat *seat = &f->seats[v->value.index];
+	struct front_entry e = front_entry_get(f->dp, v);
+	uint32_t self = datapath_self(f->dp);
+
+	if (e.node == self && seat->fit[self] == FIT_NONE)
+		return front_entry_put(f->dp, b, v, NULL);
+	if (e.node == self) {
+		e.step = front_hooks_step(f->hooks, v, &e);
+		return front_entry_put(f->dp, b, v, &e);
+	}
+	if (seat->next != self && !(seat->deputy == self && front_deputy_takes(f->deputy, v)))
+		return 0;
+	e = (struct front_entry){.node = self, .former = e.node ?: f->acted[v->value.index].front};
+	return front_entry_put(f->dp, b, v, &e);
+}
+
+static void on_look(uv_timer_t *t);
+
+static void written(void *arg, const struct kddm_result *res)
+{
+	struct front *f = arg;
+
+	f->writes = false;
+	if (f->dp)
+		uv_timer_start(&f->look, on_look, kddm_result_error(res) ? AGAIN_MS : 0, 0);
+	put(f);
+}
+
+static void write_entries(struct front *f)
+{
+	struct datapath *dp = f->dp;
+	struct kddm_batch *b = f->writes ? NULL : kddm_batch_new(dp->netd->kddm, false);
+	bool any;
+
+	if (!b)
+		return;
+	any = front_entries_sweep(dp, b) > 0;
+	for (int i = 0; i < DATAPATH_VIPS; i++) {
+		if (!dp->vips[i].used)
+			continue;
+		any |= fill_link(dp, b, &dp->vips[i]) > 0;
+		any |= fill_front(f, b, &dp->vips[i]) > 0;
+	}
+	if (!any) {
+		kddm_batch_free(b);
+		return;
+	}
+	f->writes = true;
+	f->refs++;
+	kddm_submit(b, written, f);
+}
+
+/* ---- what this node does --------------------------------------------------------------------- */
+
+static void on_tell(uv_timer_t *t)
+{
+	struct front *f = t->data;
+	bool more = false;
+
+	for (int i = 0; i < DATAPATH_VIPS; i++) {
+		if (!f->acted[i].tells)
+			continue;
+		if (f->dp->vips[i].exposed)
+			vips_announce(&f->dp->vips[i]);
+		more |= --f->acted[i].tells;
+	}
+	if (more)
+		uv_timer_start(t, on_tell, TELL_MS, 0);
+}
+
+static size_t count_fit(const struct front_seat *seat)
+{
+	size_t n = 0;
+
+	for (int node = 1; node < FRONT_NODES; node++)
+		n += seat->fit[node] != FIT_NONE;
+	return n;
+}
+
+static void say_front(struct datapath *dp, const struct vip *v, uint32_t node)
+{
+	log_notice("%s is the front of %s", datapath_node_name(dp, node), text_of(v));
+	ctl_publish(dp->netd->ctl, "vip",
+		    json_pack("{ss,ss,ss}", "change", "front", "addr", text_of(v), "node",
+			      datapath_node_name(dp, node)));
+}
+
+static void act(struct front *f, struct vip *v)
+{
+	const struct front_seat *seat = &f->seats[v->value.index];
+	struct acted *was = &f->acted[v->value.index];
+	uint32_t flags = front_flags(f->dp, v);
+	size_t nodes = count_fit(seat);
+
+	if (flags != v->flags)
+		vips_set_table(f->dp, v);
+	/* The card would join packets into what cannot be sent on. */
+	if (flags && undo_no_lro(&v->link))
+		log_warn("large receive offload of %s stays on: large packets are lost", v->link.name);
+	if (seat->holder && seat->holder != was->front)
+		say_front(f->dp, v, seat->holder);
+	/* After a death, too: a neighbour that missed a takeover may have gone on with the front before. */
+	if (flags != was->flags || nodes < was->nodes) {
+		was->tells = TELLS;
+		on_tell(&f->tell);
+	}
+	was->flags = flags;
+	was->nodes = nodes;
+	if (seat->holder || !flags)
+		was->front = seat->holder;
+}
+
+static void on_look(uv_timer_t *t)
+{
+	struct front *f = t->data;
+	struct datapath *dp = f->dp;
+	uint32_t self = datapath_self(dp);
+
+	if (dp->synced && member_witness(dp->netd->member, self))
+		return;
+	plan(dp, f->seats);
+	if (dp->synced && dp->bpf) {
+		front_tunnel_apply(dp);
+		datapath_nodes_peers(dp);
+	}
+	for (int i = 0; i < DATAPATH_VIPS; i++) {
+		struct vip *v = &dp->vips[i];
+		bool exposed = dp->synced && dp->bpf && v->exposed;
+
+		if (exposed)
+			act(f, v);
+		else
+			f->acted[i] = (struct acted){};
+		if (!exposed || f->seats[i].holder != self)
+			front_hooks_end(f->hooks, i);
+		front_deputy_watch(f->deputy, i,
+				   exposed && f->seats[i].deputy == self ? f->seats[i].holder : 0);
+	}
+	flood_look(dp);
+	if (dp->synced)
+		write_entries(f);
+}
+
+void front_look_soon(struct datapath *dp)
+{
+	if (dp->front)
+		uv_timer_start(&dp->front->look, on_look, 0, 0);
+}
+
+/* ---- what is told ---------------------------------------------------------------------------- */
+
+bool front_settles(const struct datapath *dp, const struct vip *v)
+{
+	struct front_entry e = front_entry_get(dp, v);
+
+	return front_wanted(dp, v) ? !e.node || e.step == FRONT_TAKING : flood_undecided(dp, v);
+}
+
+bool front_trouble(const struct datapath *dp, const struct vip *v)
+{
+	struct front_entry e = front_entry_get(dp, v);
+
+	return front_wanted(dp, v) && (!e.node || e.step == FRONT_FAILED);
+}
+
+static void add_problem(json_t *list, json_t *text, const char *remedy)
+{
+	json_array_append_new(list, json_pack("{ss,so,ss}", "severity", "error", "problem", text, "remedy",
+					      remedy));
+}
+
+void front_problems(const struct datapath *dp, json_t *list)
+{
+	for (int i = 0; i < DATAPATH_VIPS; i++) {
+		const struct vip *v = &dp->vips[i];
+		uint32_t node = v->used ? front_entry_get(dp, v).node : 0;
+
+		if (!v->used || !front_trouble(dp, v))
+			continue;
+		if (node)
+			add_problem(list,
+				    json_sprintf("a takeover hook for %s fails on %s", text_of(v),
+						 datapath_node_name(dp, node)),
+				    "`journalctl -u netd` there has its output");
+		else
+			add_problem(list, json_sprintf("%s has no front", text_of(v)),
+				    "start a node on its network");
+	}
+	if (dp->tunnel_error)
+		add_problem(list,
+			    json_sprintf("no tunnel to nodes behind a router: %s",
+					 strerror(-dp->tunnel_error)),
+			    "it needs the module vxlan, UDP port 7948, and IPv4 between the nodes");
+}
+
+void front_describe(const struct datapath *dp, const struct vip *v, json_t *o)
+{
+	struct way_entry found = way_entry_get(dp, v);
+	uint32_t node = front_wanted(dp, v) ? front_entry_get(dp, v).node : 0;
+	const char *why = found.way ? found.why
+				    : "not tried yet: that takes two nodes, and all of this release";
+
+	json_object_set_new(o, "way", json_string(front_wanted(dp, v) ? "front" : "shared"));
+	json_object_set_new(o, "why", json_string(v->value.mode == VIP_AUTO ? why : "its mode says so"));
+	json_object_set_new(o, "front", json_string(node ? datapath_node_name(dp, node) : ""));
+}
+
+enum datapath_handover datapath_front_handover(struct datapath *dp, uint32_t node, struct ipaddr *addr)
+{
+	enum datapath_handover worst = HANDOVER_DONE;
+
+	plan(dp, dp->front->seats);
+	for (int i = 0; i < DATAPATH_VIPS; i++) {
+		const struct front_seat *seat = &dp->front->seats[i];
+		enum datapath_handover is = HANDOVER_DONE;
+		struct front_entry e;
+
+		if (!seat->holder)
+			continue;
+		e = front_entry_get(dp, &dp->vips[i]);
+		if (e.node == node)
+			is = seat->next == node ? HANDOVER_NOBODY : HANDOVER_UNDER_WAY;
+		else if (e.former == node && e.step != FRONT_HAS)
+			is = e.step == FRONT_TAKING ? HANDOVER_UNDER_WAY : HANDOVER_FAILED;
+		if (is > worst) {
+			worst = is;
+			*addr = vips_addr(&dp->vips[i]);
+		}
+	}
+	return worst;
+}
+
+/* ---- life ------------------------------------------------------------------------------------ */
+
+static void entry_changed(void *arg, const struct kddm_object *obj)
+{
+	if (front_entry_matters(obj))
+		front_look_soon(arg);
+}
+
+static void entry_updated(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
+{
+	entry_changed(arg, obj);
+}
+
+static void node_updated(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
+{
+	front_look_soon(arg);
+}
+
+static void reset(void *arg)
+{
+	front_look_soon(arg);
+}
+
+static const struct kddm_linker entry_linker = {
+	.insert = entry_changed, .update = entry_updated, .remove = entry_changed, .reset = reset};
+static const struct kddm_linker node_linker = {.update = node_updated};
+
+int front_start(struct datapath *dp)
+{
+	struct front *f = calloc(1, sizeof(*f));
+
+	if (!f)
+		return -ENOMEM;
+	f->dp = dp;
+	f->refs = 2;
+	uv_timer_init(dp->netd->loop, &f->look);
+	uv_timer_init(dp->netd->loop, &f->tell);
+	f->look.data = f->tell.data = f;
+	dp->front = f;
+	f->deputy = front_deputy_new(dp);
+	f->hooks = front_hooks_new(dp);
+	if (!f->deputy || !f->hooks || flood_start(dp)) {
+		front_stop(dp);
+		return -ENOMEM;
+	}
+	return kddm_link(front_entries(dp), &entry_linker, dp)
+		       ?: kddm_link(kddm_set_by_id(dp->netd->kddm, NODES_TYPE_ID), &node_linker, dp);
+}
+
+static void on_closed(uv_handle_t *timer)
+{
+	put(timer->data);
+}
+
+void front_stop(struct datapath *dp)
+{
+	struct front *f = dp->front;
+
+	if (!f)
+		return;
+	dp->front = NULL;
+	f->dp = NULL;
+	flood_stop(dp);
+	front_deputy_free(f->deputy);
+	front_hooks_free(f->hooks);
+	uv_close((uv_handle_t *)&f->look, on_closed);
+	uv_close((uv_handle_t *)&f->tell, on_closed);
+}

@@ -1,0 +1,167 @@
+// SPDX-License-Identifier: GPL-2.0
+/* run-parts(8) runs them, so they follow the rules of every such directory; timeout(1) ends all that they started. */
+#include "front_hooks.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "datapath_int.h"
+#include "front.h"
+#include "userland/lib/log.h"
+#include "userland/netd/paths.h"
+
+#define HOOKS_DIR NETD_ETC_DIR "/takeover.d"
+#define LIMIT_S	  "60"
+#define AGAIN_MS  5000
+
+enum run_state { RUN_NONE, RUN_UNDER_WAY, RUN_GOOD, RUN_FAILED };
+
+/* Those of one address. */
+struct run {
+	struct front_hooks *hooks;
+	enum run_state state;
+	uv_process_t *process; /* RUN_UNDER_WAY; its data is this, NULL once it is not waited for */
+	struct beat again;     /* RUN_FAILED */
+};
+
+struct front_hooks {
+	struct datapath *dp;
+	struct run run[DATAPATH_VIPS];
+};
+
+static void closed(uv_handle_t *process)
+{
+	free(process);
+}
+
+static void run_ended(struct run *r, bool good)
+{
+	r->process = NULL;
+	r->state = good ? RUN_GOOD : RUN_FAILED;
+	if (!good) {
+		beat_start(&r->again);
+		r->again.last_ms = uv_now(r->hooks->dp->netd->loop); /* not at once */
+	}
+	front_look_soon(r->hooks->dp);
+}
+
+static void exited(uv_process_t *p, int64_t status, int sig)
+{
+	if (p->data && (status || sig))
+		log_err("a hook in " HOOKS_DIR " %s; they are run again in %d s",
+			status == 124 ? "took more than " LIMIT_S " s" : "failed", AGAIN_MS / 1000);
+	if (p->data)
+		run_ended(p->data, !status && !sig);
+	uv_close((uv_handle_t *)p, closed);
+}
+
+static void on_again(void *arg)
+{
+	struct run *r = arg;
+
+	beat_stop(&r->again);
+	r->state = RUN_NONE;
+	front_look_soon(r->hooks->dp);
+}
+
+static int spawn(struct run *r, const struct vip *v, uint32_t former)
+{
+	struct datapath *dp = r->hooks->dp;
+	struct ipaddr addr = vips_addr(v);
+	char address[80], device[48], mac[48], node[96], from[96];
+	char *args[] = {"timeout",	   "--kill-after=5", LIMIT_S, "run-parts",
+			"--exit-on-error", HOOKS_DIR,	     NULL};
+	char *env[] = {"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin",
+		       "HOME=/root",
+		       address,
+		       device,
+		       mac,
+		       node,
+		       from,
+		       NULL};
+	uv_stdio_container_t io[] = {{.flags = UV_IGNORE},
+				     {.flags = UV_INHERIT_FD, .data.fd = 2},
+				     {.flags = UV_INHERIT_FD, .data.fd = 2}};
+	uv_process_options_t o = {.file = args[0],
+				  .args = args,
+				  .env = env,
+				  .cwd = "/",
+				  .stdio = io,
+				  .stdio_count = 3,
+				  .exit_cb = exited};
+	uv_process_t *p = calloc(1, sizeof(*p));
+	const uint8_t *m = v->link.mac;
+	int err;
+
+	if (!p)
+		return UV_ENOMEM;
+	snprintf(address, sizeof(address), "NETSSI_ADDRESS=%s", ipaddr_text(&addr));
+	snprintf(device, sizeof(device), "NETSSI_DEVICE=%s", v->link.name);
+	snprintf(mac, sizeof(mac), "NETSSI_MAC=%02x:%02x:%02x:%02x:%02x:%02x", m[0], m[1], m[2], m[3], m[4],
+		 m[5]);
+	snprintf(node, sizeof(node), "NETSSI_NODE=%s", datapath_node_name(dp, datapath_self(dp)));
+	snprintf(from, sizeof(from), "NETSSI_FORMER=%s", former ? datapath_node_name(dp, former) : "");
+	err = uv_spawn(dp->netd->loop, p, &o);
+	if (err) {
+		uv_close((uv_handle_t *)p, closed);
+		return err;
+	}
+	uv_unref((uv_handle_t *)p);
+	p->data = r;
+	r->process = p;
+	r->state = RUN_UNDER_WAY;
+	return 0;
+}
+
+enum front_step front_hooks_step(struct front_hooks *h, const struct vip *v, const struct front_entry *e)
+{
+	struct run *r = &h->run[v->value.index];
+	int err;
+
+	if (!v->exposed)
+		return e->step;
+	if (r->state == RUN_NONE && (e->step == FRONT_HAS || access(HOOKS_DIR, F_OK)))
+		r->state = RUN_GOOD;
+	if (r->state == RUN_NONE && (err = spawn(r, v, e->former))) {
+		log_err("cannot run the hooks in " HOOKS_DIR ": %s", uv_strerror(err));
+		run_ended(r, false);
+	}
+	if (r->state == RUN_UNDER_WAY)
+		return e->step;
+	return r->state == RUN_GOOD ? FRONT_HAS : FRONT_FAILED;
+}
+
+void front_hooks_end(struct front_hooks *h, int index)
+{
+	struct run *r = &h->run[index];
+
+	if (r->process) {
+		r->process->data = NULL;
+		uv_process_kill(r->process, SIGTERM);
+	}
+	beat_stop(&r->again);
+	r->process = NULL;
+	r->state = RUN_NONE;
+}
+
+struct front_hooks *front_hooks_new(struct datapath *dp)
+{
+	struct front_hooks *h = calloc(1, sizeof(*h));
+
+	if (!h)
+		return NULL;
+	h->dp = dp;
+	for (int i = 0; i < DATAPATH_VIPS; i++)
+		h->run[i] = (struct run){.hooks = h,
+					 .again = {.every_ms = AGAIN_MS, .due = on_again, .arg = &h->run[i]}};
+	return h;
+}
+
+void front_hooks_free(struct front_hooks *h)
+{
+	for (int i = 0; h && i < DATAPATH_VIPS; i++)
+		front_hooks_end(h, i);
+	free(h);
+}

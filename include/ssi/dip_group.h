@@ -13,14 +13,16 @@
 #error "include ssi/dip_steer.h"
 #endif
 
-/* Into which share of a group a client falls. */
+DIP_ABI_ASSERT(DIP_GROUP_SHARES == 1 << (64 - 54));
+
+/* Into which share of a group a client falls: the highest bits of one product, for every packet pays for it. */
 DIP_INLINE __u32 dip_group_hash(__u64 seed, const struct dip_flow *f, int by_client)
 {
 	__u64 x = f->family == DIP_INET ? f->raddr.a4 : dip_hash64(f->raddr.a64[0]) ^ f->raddr.a64[1];
 
 	if (!by_client)
 		x += (__u64)(__force __u16)f->rport << 32;
-	return (__u32)dip_hash64(x ^ seed) & (DIP_GROUP_SHARES - 1);
+	return (__u32)((x ^ seed) * 0x9e3779b97f4a7c15ULL >> 54);
 }
 
 /* The lowest member of a set that is not empty. */
@@ -32,9 +34,16 @@ DIP_INLINE __u32 dip_group_lowest(__u32 set)
 	       (bit & 0xcccccccc ? 2 : 0) + (bit & 0xaaaaaaaa ? 1 : 0);
 }
 
+/* The node of a member. */
+DIP_INLINE __u16 dip_group_at(const struct dip_group *g, __u32 place)
+{
+	return DIP_LOAD(g->node[place & (DIP_GROUP_MEMBERS - 1)]);
+}
+
+/* ... of the lowest of a set. */
 DIP_INLINE __u16 dip_group_node(const struct dip_group *g, __u32 set)
 {
-	return set ? DIP_LOAD(g->node[dip_group_lowest(set) & (DIP_GROUP_MEMBERS - 1)]) : DIP_NOBODY;
+	return set ? dip_group_at(g, dip_group_lowest(set)) : DIP_NOBODY;
 }
 
 /* May another node have connections in this one's shares that the table does not tell of? */
@@ -74,49 +83,39 @@ DIP_INLINE struct dip_result dip_group_look(const struct dip_ctx *x, const struc
 	return dip_say(x, DIP_LOOK, me == s.also ? DIP_R_GROUP_ALSO : DIP_R_GROUP_EARLIER, DIP_NOBODY);
 }
 
-/* This node's member, `me`, is not alone in the share, or it moves. */
+/* This node's member may have connections in the share. */
 DIP_INLINE struct dip_result dip_group_member(const struct dip_ctx *x, const struct dip_flow *f,
 					      const struct dip_group *g, struct dip_share s,
 					      struct dip_slot slot)
 {
 	__u32 me = slot.next - 1U;
 
-#ifdef DIP_DROPS_ONLY /* XDP leaves the rest to tc, and has little stack */
-	if (f->proto == DIP_PROTO_TCP || me == s.first)
-		return dip_say(x, DIP_LOOK, DIP_R_GROUP_FIRST, DIP_NOBODY);
+	if (DIP_UNLIKELY(f->proto != DIP_PROTO_TCP && me != s.first))
+		return dip_elsewhere(x, f, DIP_R_GROUP_FORMER, dip_group_at(g, s.first));
+#ifndef DIP_DROPS_ONLY /* XDP leaves the rest to tc, and has little stack */
+	if (DIP_UNLIKELY(slot.flags & DIP_SLOT_HELD) && !(f->flags & DIP_F_QUEUED))
+		return dip_say(x, DIP_HOLD, DIP_R_GROUP_HOLD, dip_group_at(g, me));
+	if (DIP_UNLIKELY(s.may & (s.may - 1) || dip_group_doubts(x, g)) && f->proto == DIP_PROTO_TCP)
+		return dip_group_look(x, f, g, s, me);
 #endif
-	if (f->proto != DIP_PROTO_TCP && me != s.first)
-		return dip_elsewhere(x, f, DIP_R_GROUP_FORMER,
-				     DIP_LOAD(g->node[s.first & (DIP_GROUP_MEMBERS - 1)]));
-	if (slot.flags & DIP_SLOT_HELD && !(f->flags & DIP_F_QUEUED))
-		return dip_say(x, DIP_HOLD, DIP_R_GROUP_HOLD,
-			       DIP_LOAD(g->node[me & (DIP_GROUP_MEMBERS - 1)]));
-	if (f->proto != DIP_PROTO_TCP)
-		return dip_say(x, DIP_ACCEPT, DIP_R_GROUP_HERE, x->self);
-	return dip_group_look(x, f, g, s, me);
+	return dip_say(x, DIP_ACCEPT, DIP_R_GROUP_HERE, x->self);
 }
 
 DIP_INLINE struct dip_result dip_steer_group(const struct dip_ctx *x, const struct dip_flow *f,
 					     struct dip_slot slot)
 {
 	const struct dip_group *g = &x->t->groups[slot.epoch & (DIP_GROUPS - 1)];
-	struct dip_share s = {
-		.word = DIP_LOAD(g->share[dip_group_hash(g->seed, f, slot.flags & DIP_SLOT_CLIENT)].word)};
-	__u16 node = DIP_LOAD(g->node[s.first & (DIP_GROUP_MEMBERS - 1)]);
+	__u32 share = dip_group_hash(g->seed, f, slot.flags & DIP_SLOT_CLIENT);
+	struct dip_share s = {.word = DIP_LOAD(g->share[share].word)};
 
-	if (DIP_UNLIKELY((s.may & (s.may - 1)) | (slot.flags & DIP_SLOT_HELD)) && slot.next &&
-	    s.may & 1U << ((slot.next - 1) & 31))
+	if ((__u64)s.may << 1 >> (slot.next & 63) & 1) /* without a place: the bit that was shifted in */
 		return dip_group_member(x, f, g, s, slot);
 #ifndef DIP_DROPS_ONLY
-	if (node == x->self && DIP_UNLIKELY(dip_group_doubts(x, g)) && f->proto == DIP_PROTO_TCP)
-		return dip_group_look(x, f, g, s, s.first);
 	/* Nobody else heard it: all that may have the connection are asked, from the lowest on. */
 	if (DIP_UNLIKELY(s.may & (s.may - 1)) && f->proto == DIP_PROTO_TCP && dip_unicast(x->vip, f))
-		node = dip_group_node(g, s.may);
+		s.first = (__u8)dip_group_lowest(s.may);
 #endif
-	if (node == x->self)
-		return dip_say(x, DIP_ACCEPT, DIP_R_GROUP_HERE, node);
-	return dip_elsewhere(x, f, DIP_R_GROUP_ELSEWHERE, node);
+	return dip_elsewhere(x, f, DIP_R_GROUP_ELSEWHERE, dip_group_at(g, s.first));
 }
 
 /* What a member found for a packet. */

@@ -202,13 +202,24 @@ static struct claims_port port_of(const struct claims *c, const struct port_key 
 	return p;
 }
 
+/* Of one of several servers; the log says why. */
+static bool lacks_room(const struct claims *c, const struct port_key *k, const struct claims_sock *s)
+{
+	const char *why = claims_group_full(c, k);
+
+	if (why)
+		log_warn("port %u cannot be shared: %s; %s (pid %u) does not get it", k->port, why, s->app,
+			 s->pid);
+	return why;
+}
+
 int claims_key_verdict(struct claims *c, const struct port_key *k, const struct claims_sock *s)
 {
 	const struct kddm_object *obj = kddm_find(c->netd->sets.ports, k, sizeof(*k));
 	struct claims_port p = port_of(c, k, obj, s);
 	int rc;
 
-	if (claims_group_taken(c, k) || claims_group_full(c, k))
+	if (claims_group_taken(c, k) || lacks_room(c, k, s))
 		return EADDRINUSE;
 	rc = claims_rule_answer(&p, claims_lent_used(c, k));
 	return rc || !k->node || claims_group_open(c, k) ? rc : EINPROGRESS;
@@ -241,16 +252,12 @@ static void lost_race(struct claims *c, const struct port_key *k, const struct k
 	}
 }
 
-static void no_room(struct claims *c, const struct port_key *k)
+/* Those that wait for an answer get one. */
+static void end_sockets(struct claims *c, const struct port_key *k)
 {
-	for (struct claims_sock *s = c->by_port[k->port % CLAIMS_CHAINS]; s; s = s->next_port) {
-		if (!claims_sock_covers(c, s, k) || lives_elsewhere(c, s->app))
-			continue;
-		log_warn("port %u cannot be shared: %s; the socket of %s (pid %u) is ended", k->port,
-			 claims_group_full(c, k), s->app, s->pid);
-		if (!s->expected_ms)
+	for (struct claims_sock *s = c->by_port[k->port % CLAIMS_CHAINS]; s; s = s->next_port)
+		if (claims_sock_covers(c, s, k) && !lives_elsewhere(c, s->app) && !s->expected_ms)
 			sockdiag_destroy_cookie(datapath_diag(c->netd->datapath), k->proto, s->cookie);
-	}
 }
 
 void claims_answer(struct claims *c)
@@ -347,8 +354,8 @@ static int judge(struct claims *c, struct kddm_batch *b, const struct port_key *
 		lost_race(c, k, claims_group_taken(c, k));
 		return obj ? kddm_remove(b, c->netd->sets.ports, k, sizeof(*k), obj->version) : 1;
 	}
-	if (s && claims_group_full(c, k)) {
-		no_room(c, k);
+	if (s && lacks_room(c, k, s)) {
+		end_sockets(c, k);
 		return 1;
 	}
 	p = port_of(c, k, obj, s);

@@ -302,10 +302,14 @@ static int pin_conflict(struct pin *p, const struct port_key *k)
 {
 	const struct kddm_object *obj = claims_group_taken(p->c, k)
 						?: kddm_find(p->c->netd->sets.ports, k, sizeof(*k));
+	const char *full = obj ? NULL : claims_group_full(p->c, k);
 	struct port_value v;
 
+	if (full)
+		ctl_fail(p->ctl, CTL_FAILED, "end one of them: `netctl ports` shows them",
+			 "port %u cannot be shared: %s", k->port, full);
 	if (!obj)
-		return 0;
+		return full ? -1 : 0;
 	object_read(obj, &v, sizeof(v));
 	if (v.flags & PORT_PINNED && v.node == p->node && v.share == p->share)
 		return 1;

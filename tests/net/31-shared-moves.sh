@@ -25,6 +25,7 @@ shares "n1:50 n2:50"
 wait_for "datagrams for both" 10 clients_say "n1 n2" who_udp $VIP
 clients load $VIP
 clients load_udp $VIP
+clients murmur
 for move in "web@n1 n3" "web@n2 n1" "web@n1 n2" "web@n2 n3" "web@n1 n1"; do
 	# shellcheck disable=SC2086
 	on n1 netctl migrate $move

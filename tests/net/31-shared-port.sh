@@ -22,6 +22,7 @@ assert_eq "$(clients hold $VIP)" "n1 n2"
 step "one moves with its connections, but not to where the other is"
 assert_fails 1 on n1 netctl migrate web@n2 n1 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" 'web@n1 serves port 8000 on n1 already'
+clients murmur
 on n1 netctl migrate web@n2 n3
 shares "n1:50 n3:50"
 assert_eq "$(clients check)" "on: n1 n2"

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0
 """Clients of shared_server.py. Reads a command a line, a function of COMMANDS and its arguments, and answers with a line."""
 import collections
+import random
 import select
 import socket
 import sys
@@ -107,6 +108,17 @@ def load(address):
         begin(client)
 
 
+def murmur():
+    """Until `end`: connections that stay send what gets no answer. So a reset of it counts, however late."""
+    def client():
+        while not over.wait(0.003):
+            try:
+                random.choice(held)[0].send(b".")
+            except OSError:
+                faults.append("murmur")
+    begin(client)
+
+
 def load_udp(address):
     """Until `end`: twenty clients send without waiting. Each datagram is to be answered, always by the same server."""
     def clients():
@@ -185,7 +197,7 @@ def end():
     return answer
 
 
-COMMANDS = {f.__name__: f for f in (who, who_udp, hold, port_of, check, release, load, load_udp, attempts, unheard, flows, end)}
+COMMANDS = {f.__name__: f for f in (who, who_udp, hold, port_of, check, release, load, murmur, load_udp, attempts, unheard, flows, end)}
 for line in sys.stdin:
     command, *arguments = line.split()
     result = COMMANDS[command](*arguments)

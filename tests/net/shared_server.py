@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0
-"""shared_server.py NAME [ADDRESS...]: says NAME to whatever comes to TCP port 8000, and to the UDP port 8000 of each ADDRESS."""
+"""shared_server.py NAME [ADDRESS...]: says NAME to "?" on TCP port 8000, and to all on the UDP port 8000 of each ADDRESS."""
 import socket
 import sys
 import threading
@@ -9,8 +9,9 @@ NAME = sys.argv[1].encode()
 
 def serve(c):
     with c:
-        while c.recv(100):
-            c.sendall(NAME)
+        while what := c.recv(100):
+            if b"?" in what:
+                c.sendall(NAME)
 
 
 def serve_datagrams(s):

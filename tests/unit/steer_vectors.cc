@@ -83,7 +83,9 @@ int reason_by_name(const std::string &s)
 
 bool adapter_reason(int r)
 {
-	return (r >= DIP_R_NO_QUEUE && r <= DIP_R_FLOW_OVER) || (r >= DIP_R_TELLS_FRONT && r <= DIP_R_TUNNEL_STRANGER) || (r >= DIP_R_GROUP_ASKS && r <= DIP_R_GROUP_LEFT);
+	return (r >= DIP_R_NO_QUEUE && r <= DIP_R_FLOW_OVER) ||
+	       (r >= DIP_R_TELLS_FRONT && r <= DIP_R_TUNNEL_STRANGER) ||
+	       (r >= DIP_R_GROUP_ASKS && r <= DIP_R_GROUP_LEFT);
 }
 
 // ---- addresses ----

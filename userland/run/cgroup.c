@@ -14,6 +14,7 @@
 #include <systemd/sd-daemon.h>
 #include <unistd.h>
 
+#include "userland/lib/app_scope.h"
 #include "userland/lib/cleanup.h"
 #include "userland/lib/keeper.h"
 #include "userland/lib/log.h"
@@ -215,7 +216,7 @@ int cgroup_scope(const char *name, pid_t pid, char *path, size_t size, uint64_t 
 		log_err("there is no cgroup2 hierarchy; mount it: mount -t cgroup2 cgroup2 /sys/fs/cgroup");
 		return -ENOENT;
 	}
-	snprintf(unit, sizeof(unit), "ssi-%s.scope", name);
+	snprintf(unit, sizeof(unit), "%s", app_scope(name).name);
 	snprintf(path, size, SLICE "/%s", unit);
 	if (sd_booted() > 0) {
 		err = systemd_scope(unit, SLICE, pid);
@@ -253,8 +254,8 @@ int cgroup_leave(const char *name)
 
 	if (sd_booted() > 0) {
 		/* One before us may still be there: it removes large directories in the background. */
-		snprintf(unit, sizeof(unit), "ssi-keeper-%s-%d.scope", name, getpid());
-		return systemd_scope(unit, "system.slice", getpid());
+		snprintf(unit, sizeof(unit), "keeper-%s-%d", name, getpid());
+		return systemd_scope(app_scope(unit).name, "system.slice", getpid());
 	}
 	return cgroup_mount() ? join(".", getpid()) : -ENOENT;
 }

@@ -16,6 +16,7 @@
 
 #include "apps.h"
 #include "keepers.h"
+#include "userland/lib/app_scope.h"
 #include "userland/lib/cleanup.h"
 #include "userland/lib/keeper.h"
 #include "userland/lib/log.h"
@@ -33,7 +34,7 @@ struct drop {
 
 void app_cgroup_path(const char *name, char out[PATH_MAX])
 {
-	snprintf(out, PATH_MAX, "%.3000s/" NETD_CGROUP "/ssi-%s.scope", cgroup_root() ?: "", name);
+	snprintf(out, PATH_MAX, "%.3000s/" NETD_CGROUP "/%s", cgroup_root() ?: "", app_scope(name).name);
 }
 
 static void drop_free(uv_handle_t *h)
@@ -48,10 +49,10 @@ static void drop_again(uv_timer_t *t)
 	char dir[PATH_MAX + 128];
 
 	if (d->netd->apps && root && !keepers_find(apps_keepers(d->netd->apps), d->name)) {
-		snprintf(dir, sizeof(dir), "%s/" NETD_CGROUP "/ssi-%s.scope/" KEEPER_FROZEN_GROUP, root,
-			 d->name);
+		snprintf(dir, sizeof(dir), "%s/" NETD_CGROUP "/%s/" KEEPER_FROZEN_GROUP, root,
+			 app_scope(d->name).name);
 		rmdir(dir);
-		snprintf(dir, sizeof(dir), "%s/" NETD_CGROUP "/ssi-%s.scope", root, d->name);
+		app_cgroup_path(d->name, dir);
 		if (rmdir(dir) < 0 && errno == EBUSY && ++d->tries < TRIES)
 			return;
 	}
@@ -64,7 +65,7 @@ static int write_to(const char *name, const char *file, const char *text)
 	char path[PATH_MAX + 128];
 	_close_ int fd = -1;
 
-	snprintf(path, sizeof(path), "%s/" NETD_CGROUP "/ssi-%s.scope/%s", root ?: "", name, file);
+	snprintf(path, sizeof(path), "%s/" NETD_CGROUP "/%s/%s", root ?: "", app_scope(name).name, file);
 	fd = open(path, O_WRONLY | O_CLOEXEC);
 	return fd < 0 || write(fd, text, 1) != 1 ? -errno : 0;
 }

@@ -369,10 +369,10 @@ static bool rests_here(struct netd *n, const struct kddm_object *ring, int place
 		return false;
 	k.node = r->member[place];
 	claim = kddm_find(n->sets.ports, &k, sizeof(k));
-	if (claim)
-		object_read(claim, &v, sizeof(v));
-	return !claim ||
-	       (v.node == self && v.state == PORT_OWNED && !objects_move(&n->sets, v.app, NULL, NULL));
+	if (!claim)
+		return true;
+	object_read(claim, &v, sizeof(v));
+	return v.node == self && v.state == PORT_OWNED && !objects_move(&n->sets, v.app, NULL, NULL);
 }
 
 static void forget_all(struct claims_groups *g)

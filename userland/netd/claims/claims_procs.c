@@ -14,12 +14,11 @@
 #include <sys/stat.h>
 #include <time.h>
 
+#include "userland/lib/app_scope.h"
 #include "userland/lib/cleanup.h"
 #include "userland/lib/cgroup_root.h"
 
 #define LIST_MS	     2 /* a socket that listens is listed soon after it was told */
-#define SCOPE_PREFIX "ssi-"
-#define SCOPE_SUFFIX ".scope"
 #define DEPTH_MAX    8
 #define GROUPS_KNOWN 64
 #define FIRST_PID_NS 0xEFFFFFFC /* inode of the first pid namespace */
@@ -54,12 +53,14 @@ static bool group_below(const char *path, uint64_t id, int depth)
 
 static bool scope_name(const char *dir, char app[APP_NAME_MAX])
 {
-	size_t len = strlen(dir), fix = strlen(SCOPE_PREFIX) + strlen(SCOPE_SUFFIX);
+	size_t len = strlen(dir), fix = strlen(APP_SCOPE_PREFIX) + strlen(APP_SCOPE_SUFFIX);
 
-	if (len <= fix || len - fix >= APP_NAME_MAX || strncmp(dir, SCOPE_PREFIX, strlen(SCOPE_PREFIX)) ||
-	    strcmp(dir + len - strlen(SCOPE_SUFFIX), SCOPE_SUFFIX))
+	if (len <= fix || len - fix >= APP_NAME_MAX ||
+	    strncmp(dir, APP_SCOPE_PREFIX, strlen(APP_SCOPE_PREFIX)) ||
+	    strcmp(dir + len - strlen(APP_SCOPE_SUFFIX), APP_SCOPE_SUFFIX))
 		return false;
-	snprintf(app, APP_NAME_MAX, "%.*s", (int)(len - fix), dir + strlen(SCOPE_PREFIX));
+	snprintf(app, APP_NAME_MAX, "%.*s", (int)(len - fix), dir + strlen(APP_SCOPE_PREFIX));
+	app_scope_undo(app);
 	return true;
 }
 
@@ -181,8 +182,8 @@ static void find_holders(struct claims *c)
 		if (o.sock[i]->pid || !strcmp(o.sock[i]->app, app))
 			continue;
 		app = o.sock[i]->app;
-		snprintf(path, sizeof(path), "%.3000s/" NETD_CGROUP "/" SCOPE_PREFIX "%s" SCOPE_SUFFIX, root,
-			 app);
+		snprintf(path, sizeof(path),
+			 "%.3000s/" NETD_CGROUP "/" APP_SCOPE_PREFIX "%s" APP_SCOPE_SUFFIX, root, app);
 		sockdiag_holders(path, holder_fn, &o);
 	}
 	free(o.sock);

@@ -17,6 +17,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "userland/lib/app_scope.h"
 #include "userland/lib/cleanup.h"
 #include "userland/lib/grow.h"
 #include "userland/lib/log.h"
@@ -92,7 +93,7 @@ static void take_references(struct list *l, const char *app)
 	char path[PATH_MAX];
 
 	l->pid = 0;
-	snprintf(path, sizeof(path), "%.3000s/" NETD_CGROUP "/ssi-%s.scope", root ?: "", app);
+	snprintf(path, sizeof(path), "%.3000s/" NETD_CGROUP "/%s", root ?: "", app_scope(app).name);
 	sockdiag_holders(path, holder_fn, l);
 }
 

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "held.h"
+#include "userland/lib/app_scope.h"
 #include "userland/lib/cleanup.h"
 #include "userland/lib/jsonline.h"
 #include "userland/lib/nl.h"
@@ -15,7 +16,7 @@
 #include "userland/netd/netd.h"
 
 #define ADDRESS (INET6_ADDRSTRLEN + 9)
-#define SCOPE	"/ssi-" /* of an application; ".scope" is behind its name */
+#define SCOPE	"/" APP_SCOPE_PREFIX
 
 static json_t *end_of(json_t *entry, size_t i)
 {
@@ -179,10 +180,11 @@ static void name_end(json_t *end)
 	json_object_set_new(end, "program", jsonline_string(comm, sizeof(comm)));
 	read_line(pid, "cgroup", "0::", cgroup, sizeof(cgroup));
 	app = strstr(cgroup, SCOPE);
-	scope = app ? strstr(app, ".scope") : NULL;
+	scope = app ? strstr(app, APP_SCOPE_SUFFIX) : NULL;
 	if (!*held_text(end, "app") && scope) {
-		json_object_set_new(end, "app",
-				    json_stringn(app + strlen(SCOPE), (size_t)(scope - app) - strlen(SCOPE)));
+		*scope = '\0';
+		app_scope_undo(app);
+		json_object_set_new(end, "app", json_string(app + strlen(SCOPE)));
 		json_object_set_new(end, "stayed", json_true());
 	}
 }

@@ -15,6 +15,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "userland/lib/app_scope.h"
 #include "userland/lib/cgroup_root.h"
 #include "userland/lib/cleanup.h"
 #include "userland/lib/unix_peer.h"
@@ -35,8 +36,8 @@ static FILE *processes_of(const char *app)
 {
 	char procs[PATH_MAX];
 
-	snprintf(procs, sizeof(procs), "%.3000s/ssi.slice/ssi-%s.scope/cgroup.procs", cgroup_root() ?: "",
-		 app);
+	snprintf(procs, sizeof(procs), "%.3000s/ssi.slice/%s/cgroup.procs", cgroup_root() ?: "",
+		 app_scope(app).name);
 	return fopen(procs, "re");
 }
 

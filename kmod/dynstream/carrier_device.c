@@ -14,9 +14,9 @@
 #include "carrier_filter.h"
 #include "carrier_stream.h"
 
-static bool carry = true;
+static bool carry;
 module_param(carry, bool, 0644);
-MODULE_PARM_DESC(carry, "Carry streams to other nodes; N: their holders take them back (default Y)");
+MODULE_PARM_DESC(carry, "Carry streams to other nodes; N: their holders take them back (default N)");
 
 /* An open file becomes one of the two, once: set under `lock` with a release, read with an acquire. */
 struct device_file {

@@ -50,7 +50,7 @@ static void frames(const char *at, size_t len)
 		fuzz_check((size_t)n <= len && f.len <= FRAME_DATA);
 		act(&in, &out, &f);
 		flow_out_next(&out, &data, FRAME_DATA);
-		fuzz_check(in.waits.len <= FLOW_WINDOW && out.kept.len <= 10 && out.sent <= out.kept.len);
+		fuzz_check(in.waits.len <= FLOW_WAITS_MAX && out.kept.len <= 10 && out.sent <= out.kept.len);
 		fuzz_check(out.base + out.kept.len == 10);
 		at += n;
 		len -= (size_t)n;

@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0
-# Carriers in the kernel: the module by itself.
+# Carriers in the kernel: the module by itself, and under ssi-streams.
 $(call prog_static,carrier-try,$(sort $(wildcard tests/vm/carrier/*.c)),-lpthread -lz)
 VM_TESTS += tests/vm/carrier.sh
 DEBUG_TESTS += tests/vm/carrier.sh
+$(call prog_static,carried-talk,tests/vm/carried_talk.c tests/vm/carried_played.c,$(O)/obj/userland/lib/handed.o -lpthread)
+FULL_VM_TESTS += tests/vm/carried.sh

@@ -2,16 +2,17 @@
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 900
 # nodes: 1
-# Carriers of the module dynstream by themselves: each operation, filters, mutated calls and frames, memory that runs out, and both
-# sides that close at once. The module stays while it carries, and says for whom. STRESS_SEED=N STRESS_SECONDS=N repeat and prolong it.
+# Carriers of the module dynstream in one guest: each operation, filters, mutated calls and frames, memory that runs out, moves that are
+# played, and both sides that close at once.
+# The module stays while it carries, and says for whom. STRESS_SEED=N STRESS_SECONDS=N repeat and prolong it.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 1
 share=$TEST_O/vm/share
-cp "$TEST_O/bin/carrier-try" "$share/"
-at_exit "rm -f '$share/carrier-try'"
+cp "$TEST_O"/bin/{carrier-try,carried-talk} "$share/"
+at_exit "rm -f '$share'/{carrier-try,carried-talk}"
 seed=${STRESS_SEED:-1} seconds=${STRESS_SECONDS:-$((2 * ${SLOW:-1}))}
-on client modprobe dynstream
+on client modprobe dynstream carry=Y
 
 step "the operations"
 on client /share/carrier-try cases
@@ -25,6 +26,9 @@ if on client test -e /proc/self/fail-nth; then
 		cd /sys/kernel/debug; for f in failslab fail_page_alloc; do echo 0 >$f/verbose; echo N >$f/ignore-gfp-wait; done'
 	on client /share/carrier-try no-memory
 fi
+
+step "under two ssi-streams: an application moves, wires break, the module is turned off and on"
+on client /share/carried-talk played "${MOVES:-3}"
 
 step "all at once; the module stays meanwhile, and says who keeps it"
 on client /share/carrier-try at-once "$seed" 1000000 &

@@ -92,13 +92,24 @@ int streams_here(const char *node, bool away)
 	return say_node(STREAMS_HERE, "", node, away, -1);
 }
 
-int streams_guest(const char *app, const char *home, int cgroup)
+/* Returns the connection, or -errno. */
+static int ask_and_stay(enum streams_op op, const char *app, const char *node, int fd)
 {
-	const struct streams_request rq = request(STREAMS_GUEST, app, 0, home);
+	const struct streams_request rq = request(op, app, 0, node);
 	_close_ int to = open_socket(0);
-	int err = to < 0 ? to : say(to, &rq, &cgroup, 1) ?: hear(to, NULL);
+	int err = to < 0 ? to : say(to, &rq, &fd, fd >= 0) ?: hear(to, NULL);
 
 	return err < 0 ? err : take_fd(to);
+}
+
+int streams_guest(const char *app, const char *home, int cgroup)
+{
+	return ask_and_stay(STREAMS_GUEST, app, home, cgroup);
+}
+
+int streams_filtered(const char *app)
+{
+	return ask_and_stay(STREAMS_FILTERED, app, "", -1);
 }
 
 static int tell(const struct streams_request *rq, int fd)

@@ -81,6 +81,7 @@ enum streams_op {
 	 * name, which is held for it, when it runs.
 	 */
 	STREAMS_UNREAD,
+	STREAMS_FILTERED, /* filters look at its connections: the kernel is to carry silent ones, too. -ESRCH */
 };
 
 /* Of a listening socket: a path without links, or an abstract name, which begins with a zero. */
@@ -112,6 +113,8 @@ void streams_leaves(const char *app, const char *node);
 int streams_here(const char *node, bool away);
 /* STREAMS_GUEST, for as long as the descriptor is open that it returns: it hangs up when ssi-streams ends. Or -errno; -EALREADY: it is at home. */
 int streams_guest(const char *app, const char *home, int cgroup);
+/* STREAMS_FILTERED, for as long as the descriptor is open that it returns, as above. Or -errno. */
+int streams_filtered(const char *app);
 /* STREAMS_LISTENS. 0, or -errno as above. */
 int streams_listens(const char *app, const char *home, const struct streams_name *name, int sock);
 /* STREAMS_STANDS_IN. sock: -1: it is only a question, and so is the name. 0, or -errno as above. */

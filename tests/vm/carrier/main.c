@@ -6,6 +6,7 @@
  *	carrier-try mutated SEED SECONDS	calls and frames with wrong bytes
  *	carrier-try at-once SEED SECONDS	streams change hands under traffic, and both sides close at once
  *	carrier-try no-memory			each allocation fails in turn; the kernel has fault injection
+ *	carrier-try speed			against a connection with the same encryption
  */
 #include <signal.h>
 #include <stdio.h>
@@ -20,6 +21,8 @@ int main(int argc, char **argv)
 	setlinebuf(stdout);
 	if (argc == 2 && !strcmp(argv[1], "cases"))
 		cases();
+	else if (argc == 2 && !strcmp(argv[1], "speed"))
+		speed();
 	else if (argc == 2 && !strcmp(argv[1], "no-memory"))
 		no_memory();
 	else if (argc == 4 && !strcmp(argv[1], "mutated"))

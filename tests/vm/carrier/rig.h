@@ -61,6 +61,7 @@ void expect_numbered(int fd, uint64_t first, size_t len);
 int64_t now_ms(void);
 
 void cases(void);
+void speed(void);
 void mutated(unsigned int seed, int seconds);
 void no_memory(void);
 void at_once(unsigned int seed, int seconds);

@@ -5,6 +5,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <jansson.h>
 #include <stddef.h>
 #include <stdio.h>
@@ -59,6 +60,16 @@ static const char *half_says(const struct half *h)
 	return half_undecided(h->state) ? "moves" : h->by && h->heard ? "flows" : "waits";
 }
 
+/* What sockets and pipes have alike. */
+static void put_held(struct listing *l, const struct half *h, json_t *entry)
+{
+	json_object_update_new(
+		entry, json_pack("{ss ss so}", "way",
+				 h->offload.state == OFFLOAD_ATTACHED ? "kernel" : "ssi-streams", "held_for",
+				 h->app->name, "number", json_sprintf("%" PRIx64, h->number)));
+	put(l, entry);
+}
+
 /* Both ends get the name. */
 static void put_half(struct listing *l, const struct half *h)
 {
@@ -67,14 +78,17 @@ static void put_half(struct listing *l, const struct half *h)
 	struct ucred peer = {0};
 	socklen_t len = sizeof(peer);
 	struct stat st = {0};
+	uint64_t in, out;
 
+	offload_count(h, &in, &out);
 	getsockopt(h->watch.fd, SOL_SOCKET, SO_PEERCRED, &peer, &len);
 	fstat(h->watch.fd, &st);
-	put(l, json_pack("{ss ss sI s[{ss ss sO sI sI} {ss ss so sI si}]}", "kind", "unix", "state",
-			 half_says(h), "since", (json_int_t)h->since, "ends", "node", node, "app",
-			 h->app->name, "address", address, "sent", (json_int_t)flow_in_have(&h->in), "inode",
-			 (json_int_t)st.st_ino, "node", requests_node, "app", "", "address", address, "sent",
-			 (json_int_t)(h->out.base + h->out.kept.len), "pid", (int)peer.pid));
+	put_held(l, h,
+		 json_pack("{ss ss sI s[{ss ss sO sI sI} {ss ss so sI si}]}", "kind", "unix", "state",
+			   half_says(h), "since", (json_int_t)h->since, "ends", "node", node, "app",
+			   h->app->name, "address", address, "sent", (json_int_t)in, "inode",
+			   (json_int_t)st.st_ino, "node", requests_node, "app", "", "address", address,
+			   "sent", (json_int_t)out, "pid", (int)peer.pid));
 }
 
 static json_t *pipe_end(const struct half *h, bool is_app, uint64_t sent)
@@ -87,15 +101,18 @@ static json_t *pipe_end(const struct half *h, bool is_app, uint64_t sent)
 static void put_pipe(struct listing *l, const struct half *h)
 {
 	bool writes = h->pipe == PIPE_WRITTEN;
-	uint64_t sent = writes ? flow_in_have(&h->in) : h->out.base + h->out.kept.len;
 	struct stat st = {0};
+	uint64_t in, out;
 
+	offload_count(h, &in, &out);
 	fstat(h->watch.fd, &st);
-	put(l,
-	    json_pack("{ss ss sI s[oo] so sI sI si}", "kind", "pipe", "state", half_says(h), "since",
-		      (json_int_t)h->since, "ends", pipe_end(h, writes, sent), pipe_end(h, !writes, 0), "key",
-		      json_sprintf("pipe %s %llu", requests_node, (unsigned long long)st.st_ino), "inode",
-		      (json_int_t)st.st_ino, "device", (json_int_t)st.st_dev, "holder", (int)getpid()));
+	put_held(l, h,
+		 json_pack("{ss ss sI s[oo] so sI sI si}", "kind", "pipe", "state", half_says(h), "since",
+			   (json_int_t)h->since, "ends", pipe_end(h, writes, writes ? in : out),
+			   pipe_end(h, !writes, 0), "key",
+			   json_sprintf("pipe %s %llu", requests_node, (unsigned long long)st.st_ino),
+			   "inode", (json_int_t)st.st_ino, "device", (json_int_t)st.st_dev, "holder",
+			   (int)getpid()));
 }
 
 static void put_halves(struct listing *l)

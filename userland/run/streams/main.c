@@ -21,6 +21,7 @@
 
 #include "userland/lib/log.h"
 #include "userland/lib/loopback.h"
+#include "userland/run/streams/filter.h"
 #include "userland/run/streams/halves/call.h"
 #include "userland/run/streams/halves/carrier.h"
 #include "userland/run/streams/packets/datagrams.h"
@@ -141,14 +142,17 @@ static int64_t halves_turn(int64_t now_ms)
 {
 	struct half *h;
 
-	(void)now_ms;
 	while ((h = next_due())) {
+		if (h->offload.state == OFFLOAD_ATTACHED)
+			continue;
 		half_push(h);
 		if (h->by)
 			carrier_fill(h);
 		else if (half_flows(h->state) && !search_other(h))
 			continue;
 		half_watch(h);
+		if (h->by)
+			offload_note(h, now_ms);
 	}
 	return INT64_MAX;
 }
@@ -157,11 +161,11 @@ static int64_t halves_turn(int64_t now_ms)
  * What each part does before the loop waits; it returns when it wants to be called again at the latest. Packets come last: the others send
  * some, and end what they are needed for.
  */
-static int64_t (*const turns[])(int64_t now_ms) = {requests_turn,  parting_turn, unix_datagrams_turn,
-						   halves_turn,	   upkeep_turn,	 port_ask_turn,
-						   datagrams_turn, search_turn,	 call_turn,
-						   names_turn,	   letters_turn, tunnel_turn,
-						   packets_turn};
+static int64_t (*const turns[])(int64_t now_ms) = {requests_turn, parting_turn,	  unix_datagrams_turn,
+						   halves_turn,	  offload_turn,	  upkeep_turn,
+						   port_ask_turn, datagrams_turn, search_turn,
+						   call_turn,	  names_turn,	  letters_turn,
+						   tunnel_turn,	  packets_turn};
 
 static bool is_needed(void)
 {
@@ -204,13 +208,15 @@ static int loop(void)
 	return err;
 }
 
-/* ssi-streams NODE [away]: the name of this node, and whether applications of it run elsewhere. */
+/* ssi-streams NODE [away]: the name of this node, and whether applications of it run elsewhere. With options: filter.h. */
 int main(int argc, char **argv)
 {
 	const char *node = argc > 1 ? argv[1] : "";
 	bool away = argc > 2;
 	int err;
 
+	if (*node == '-')
+		return filter_main(argc, argv);
 	signal(SIGPIPE, SIG_IGN);
 	/* One that is there is needed again, and stays when it hears that; or it is just about to end. */
 	while ((err = begin()) == -EEXIST) {

@@ -351,6 +351,8 @@ static int carry_out(const struct streams_request *rq, int from, int fds[FDS], i
 	case STREAMS_HERE:
 		requests_here(rq->node, rq->inode);
 		return 0;
+	case STREAMS_FILTERED:
+		return offload_filtered(rq->app, from);
 	case STREAMS_LIST:
 		return listing_write(fds[0]);
 	default:

@@ -7,8 +7,14 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <openssl/crypto.h>
+#include <ssi/carrier.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
+
+#include "userland/lib/cleanup.h"
 
 #define FRESH_MS 2000 /* netd says so once a second */
 #define SILENT_S 3    /* then the other node is asked whether it lives */
@@ -71,6 +77,7 @@ static int begin_tls(struct wire *w, bool client)
 	if (!w->tls.ssl || !SSL_set_fd(w->tls.ssl, w->watch.fd))
 		return -ENOMEM;
 	SSL_set_app_data(w->tls.ssl, w);
+	ktls_note(&w->ktls, w->tls.ssl);
 	if (!client) {
 		SSL_set_accept_state(w->tls.ssl);
 		return 0;
@@ -107,8 +114,11 @@ int wire_begin(struct wire *w, int fd, void (*ready)(void *of, uint32_t events),
 		fd = handed_open(&is, fd);
 	if (fd < 0)
 		return fd;
-	*w = (struct wire){
-		.watch = {.fd = fd, .ready = ready, .of = of}, .up = !handed, .made_ms = loop_now()};
+	*w = (struct wire){.watch = {.fd = fd, .ready = ready, .of = of},
+			   .sock = fd,
+			   .way = handed ? WIRE_OPENSSL : WIRE_LOCAL,
+			   .up = !handed,
+			   .made_ms = loop_now()};
 	memcpy(w->secret, is.secret, sizeof(w->secret));
 	OPENSSL_cleanse(is.secret, sizeof(is.secret));
 	fcntl(fd, F_SETFL, O_NONBLOCK);
@@ -131,8 +141,10 @@ void wire_end(struct wire *w)
 		LIST_REMOVE(w, entry);
 	SSL_free(w->tls.ssl);
 	loop_unwatch(&w->watch);
-	close(w->watch.fd);
-	OPENSSL_cleanse(w->secret, sizeof(w->secret));
+	if (w->watch.fd != w->sock)
+		close(w->watch.fd);
+	close(w->sock);
+	OPENSSL_cleanse(w, sizeof(*w));
 	*w = WIRE_NONE;
 }
 
@@ -148,7 +160,91 @@ void wires_renew(uint32_t mark)
 	known = mark;
 	LIST_FOREACH(w, &wires, entry)
 		if (w->made_ms < since)
-			shutdown(w->watch.fd, SHUT_RDWR);
+			shutdown(w->sock, SHUT_RDWR);
+}
+
+/* ---- the module ------------------------------------------------------------------------------------- */
+
+/* The kernel takes no next key, so the wire breaks, and who needs it makes another. */
+static void note_sent(struct wire *w, uint64_t sent)
+{
+	w->sent = sent;
+	if (sent / SSL3_RT_MAX_PLAIN_LENGTH >= tls_records_per_key)
+		shutdown(w->sock, SHUT_RDWR);
+}
+
+static int leave_openssl(struct wire *w)
+{
+	int err = ktls_begin(&w->ktls, &w->tls);
+
+	if (err < 0)
+		return err;
+	w->way = WIRE_KTLS;
+	w->sent = w->tls.records * SSL3_RT_MAX_PLAIN_LENGTH;
+	SSL_free(w->tls.ssl);
+	w->tls = (struct tls){0};
+	OPENSSL_cleanse(&w->ktls, sizeof(w->ktls));
+	return 0;
+}
+
+/* fd: owned, unless it is the socket. */
+static int watch_instead(struct wire *w, int fd, enum wire_way way)
+{
+	loop_unwatch(&w->watch);
+	if (w->watch.fd != w->sock)
+		close(w->watch.fd);
+	w->watch.fd = fd;
+	w->way = way;
+	return wire_watch(w) < 0 ? -EPIPE : 0;
+}
+
+static int create(int module, const struct ssi_carrier_create *how)
+{
+	return ioctl(module, SSI_CARRIER_CREATE, how) < 0 ? -errno : 0;
+}
+
+int wire_lend(struct wire *w, const char *name, const void *begun, size_t len)
+{
+	struct ssi_carrier_create how = {SSI_CARRIER_VERSION, w->sock, (uintptr_t)begun, (uint32_t)len};
+	_close_ int module = -1;
+	int err;
+
+	if (w->way == WIRE_RETURNS)
+		return -EAGAIN;
+	module = open("/dev/" SSI_CARRIER_DEVICE, O_RDWR | O_NONBLOCK | O_CLOEXEC);
+	if (module < 0)
+		return -errno;
+	snprintf(how.name, sizeof(how.name), "%s", name);
+	err = create(module, &how);
+	if (err == -ENOKEY &&
+	    w->way == WIRE_OPENSSL) /* there is no way back: so only when nothing else is wrong */
+		err = leave_openssl(w) ?: create(module, &how);
+	w->lent_at = w->sent;
+	return err ?: watch_instead(w, take_fd(module), WIRE_LENT);
+}
+
+int wire_module(const struct wire *w)
+{
+	return w->way == WIRE_LENT ? w->watch.fd : -1;
+}
+
+bool wire_is_wanted(struct wire *w)
+{
+	struct ssi_carrier_status is;
+
+	if (ioctl(w->watch.fd, SSI_CARRIER_STATUS, &is) < 0)
+		return false;
+	note_sent(w, w->lent_at + is.sent);
+	return !(is.flags & SSI_CARRIER_UNWANTED);
+}
+
+int wire_recall(struct wire *w)
+{
+	if (ioctl(w->watch.fd, SSI_CARRIER_STOP) < 0)
+		return -errno;
+	wire_is_wanted(w); /* for the last bytes */
+	w->way = WIRE_RETURNS;
+	return 0;
 }
 
 /* ---- bytes ------------------------------------------------------------------------------------------ */
@@ -163,7 +259,9 @@ ssize_t wire_read(struct wire *w, void *buf, size_t len)
 	w->up = true;
 	if (w->tls.ssl)
 		return tls_read(&w->tls, buf, len);
-	n = recv(w->watch.fd, buf, len, 0);
+	n = read(w->watch.fd, buf, len);
+	if (!n && w->way == WIRE_RETURNS)
+		return watch_instead(w, w->sock, WIRE_KTLS) ?: -EAGAIN;
 	return n < 0 ? -errno : n;
 }
 
@@ -175,9 +273,13 @@ ssize_t wire_write(struct wire *w, const void *buf, size_t len)
 		return -EAGAIN;
 	if (w->tls.ssl)
 		return tls_write(&w->tls, buf, len);
-	n = send(w->watch.fd, buf, len, MSG_NOSIGNAL);
+	n = w->way == WIRE_LENT ? write(w->watch.fd, buf, len) : send(w->sock, buf, len, MSG_NOSIGNAL);
 	w->tls.want_write = n < 0 && errno == EAGAIN;
-	return n < 0 ? -errno : n;
+	if (n < 0)
+		return -errno;
+	if (w->way == WIRE_KTLS || w->way == WIRE_RETURNS)
+		note_sent(w, w->sent + (uint64_t)n);
+	return n;
 }
 
 int wire_secret(const struct wire *w, void *out, size_t len)
@@ -203,5 +305,11 @@ bool wire_is_full(const struct wire *w)
 
 int wire_watch(struct wire *w)
 {
-	return loop_watch(&w->watch, EPOLLIN | (w->tls.want_write ? EPOLLOUT : 0U));
+	return loop_watch(&w->watch, EPOLLIN | (w->tls.want_write ? EPOLLOUT : 0U) |
+					     (w->way == WIRE_LENT ? EPOLLPRI : 0U));
+}
+
+bool wire_is_local(const struct wire *w)
+{
+	return w->way == WIRE_LOCAL;
 }

@@ -14,13 +14,27 @@
 
 #include "userland/lib/handed.h"
 #include "userland/lib/tls.h"
+#include "userland/run/streams/ktls.h"
 #include "userland/run/streams/loop.h"
+
+enum wire_way {
+	WIRE_LOCAL,   /* both ends are ours */
+	WIRE_OPENSSL, /* it encrypts */
+	WIRE_KTLS,    /* the kernel does */
+	WIRE_LENT, /* ... and the module dynstream has the socket: whole frames go through that (ssi/carrier.h) */
+	WIRE_RETURNS, /* ... has had it, and still has something to be read */
+};
 
 struct wire {
 	LIST_ENTRY(wire) entry;
-	struct watch watch; /* fd -1: there is none */
-	struct tls tls;	    /* without an `ssl`: within this process */
-	bool up;	    /* the other end has shown that it is who netd spoke with */
+	struct watch watch; /* of `sock`, or of the module's file; fd -1: there is none */
+	int sock;
+	enum wire_way way;
+	struct tls tls; /* OPENSSL: has an `ssl` */
+	struct ktls ktls;
+	uint64_t sent;	  /* from KTLS on: bytes with the present key, which is its last */
+	uint64_t lent_at; /* LENT: so many of them before that */
+	bool up;	  /* the other end has shown that it is who netd spoke with */
 	uint8_t secret[HANDED_SECRET];
 	int64_t made_ms; /* by the clock of the loop */
 };
@@ -49,5 +63,20 @@ bool wire_has_more(const struct wire *w);
 bool wire_is_full(const struct wire *w);
 /* After writing: the loop tells what comes, and when there is room again. 0 or -errno. */
 int wire_watch(struct wire *w);
+bool wire_is_local(const struct wire *w);
+
+/* ---- the module dynstream ---- */
+
+/*
+ * All that was to be written has been; begun: what was read of the next frame, which the module then has. 0; -EAGAIN: not just now; -EPIPE: it
+ * is to be ended; -errno: it is as it was, for its user.
+ */
+int wire_lend(struct wire *w, const char *name, const void *begun, size_t len);
+/* The module's file while it is LENT, else -1. */
+int wire_module(const struct wire *w);
+/* LENT: false when the module is to go. To be asked each second: it also breaks a wire whose key is used up. */
+bool wire_is_wanted(struct wire *w);
+/* LENT, with no stream attached. 0; -EAGAIN: the module has not sent all; -errno. */
+int wire_recall(struct wire *w);
 
 #endif

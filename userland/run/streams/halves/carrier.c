@@ -64,6 +64,7 @@ static void put_have(struct carrier *c, const struct half *h)
 
 static void bind_half(struct carrier *c, struct half *h)
 {
+	offload_take_back(h);
 	h->by = c;
 	h->heard = h->hush = h->hushed = false;
 	flow_anew(&h->out, &h->in);
@@ -120,6 +121,7 @@ void carrier_end(struct carrier *c)
 {
 	struct half *h;
 
+	offload_end(c);
 	LIST_REMOVE(c, of_app);
 	if (c->speaks)
 		TAILQ_REMOVE(&speaking, c, in_speaking);
@@ -155,6 +157,7 @@ bool carriers_hush(const struct app *app, const char *node)
 
 	LIST_FOREACH(h, &app->halves, of_app)
 		if (h->state == HALF_APP && h->by && (h->inode || h->letters) && may_be(node, h->node)) {
+			offload_take_back(h);
 			put_plain(h->by, FRAME_HUSH, h->number);
 			any = h->hush = true;
 		}
@@ -185,7 +188,7 @@ struct carrier *carrier_to_home(const struct app *app, const char *node)
 
 static bool has_room(const struct carrier *c)
 {
-	return c->out.len + FRAME_HEAD + FRAME_DATA <= CARRIER_ROOM;
+	return !c->offload.drains && c->out.len + FRAME_HEAD + FRAME_DATA <= CARRIER_ROOM;
 }
 
 static void put_data(struct carrier *c, struct half *h)
@@ -233,6 +236,12 @@ void carrier_fill(struct half *h)
 		half_wait(h, &h->by->no_room);
 }
 
+void carrier_resume(struct carrier *c)
+{
+	if (has_room(c))
+		halves_due(&c->no_room);
+}
+
 static void carrier_send(struct carrier *c)
 {
 	ssize_t n = 1;
@@ -241,8 +250,8 @@ static void carrier_send(struct carrier *c)
 		bytes_drop(&c->out, (size_t)n);
 	if ((n < 0 && n != -EAGAIN) || wire_watch(&c->wire) < 0)
 		carrier_end(c);
-	else if (has_room(c))
-		halves_due(&c->no_room);
+	else
+		carrier_resume(c);
 }
 
 void carriers_send(void)
@@ -367,6 +376,8 @@ static int take(struct carrier *c, const struct frame *f)
 	if (f->kind == FRAME_NAMES)
 		return names_take(c, f);
 	h = find(c, f->number);
+	if (h && h->offload.state == OFFLOAD_ATTACHED)
+		offload_take_back(h);
 	if (f->kind == FRAME_CALL)
 		return take_call(c, h, f);
 	if (f->kind == FRAME_GONE || !h) {
@@ -405,7 +416,8 @@ static void ready(void *of, uint32_t events)
 	struct carrier *c = of;
 	ssize_t n;
 
-	(void)events;
+	if (events & EPOLLPRI)
+		offload_halted(c);
 	speak(c); /* it may take more now */
 	do {
 		n = wire_read(&c->wire, c->in + c->in_len, sizeof(c->in) - c->in_len);

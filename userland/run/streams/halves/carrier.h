@@ -21,6 +21,7 @@ struct carrier {
 	bool at_home;		     /* those are ours */
 	char node[STREAMS_NODE_MAX]; /* of the other end; "": not known */
 	struct wire wire;
+	struct carrier_offload offload;
 	struct half_queue no_room; /* halves that have more to say than `out` takes now */
 	char in[FRAME_HEAD + FRAME_DATA];
 	size_t in_len;
@@ -51,6 +52,8 @@ void carrier_called(struct carrier *c, uint64_t number, struct half *h);
 void carrier_put(struct carrier *c, const struct frame *f);
 /* What a half with a carrier has to say becomes frames; what there is no room for comes when it is due again. */
 void carrier_fill(struct half *h);
+/* Halves that wait for room are due, if there is some. */
+void carrier_resume(struct carrier *c);
 /* They are sent, as far as the streams take them. Halves may be due by that. */
 void carriers_send(void);
 

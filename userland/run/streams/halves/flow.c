@@ -133,7 +133,7 @@ uint64_t flow_in_have(const struct flow_in *i)
 
 int flow_in_add(struct flow_in *i, const void *data, size_t len)
 {
-	size_t most = i->messages ? MESSAGE_HEAD + MESSAGE_MAX : FLOW_WINDOW;
+	size_t most = i->messages ? MESSAGE_HEAD + MESSAGE_MAX : FLOW_WAITS_MAX;
 
 	if (i->end || len > most || i->waits.len > most - len)
 		return -EPROTO;

@@ -11,7 +11,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define FLOW_WINDOW (64 << 10) /* so much is on its way, at most */
+#define FLOW_WINDOW    (64 << 10)  /* so much is on its way, at most */
+#define FLOW_WAITS_MAX (256 << 10) /* ... from the kernel of the other node: offload.h */
 
 struct bytes {
 	char *data;

@@ -136,6 +136,7 @@ void half_become(struct half *h, enum half_state state)
 	struct half *all;
 	size_t was = h->app->undecided;
 
+	offload_take_back(h);
 	h->app->undecided += half_undecided(state);
 	h->app->undecided -= half_undecided(h->state);
 	h->state = state;
@@ -164,6 +165,11 @@ void halves_due(struct half_queue *queue)
 {
 	while (!TAILQ_EMPTY(queue))
 		half_due(TAILQ_FIRST(queue));
+}
+
+bool halves_any_due(void)
+{
+	return !TAILQ_EMPTY(&due);
 }
 
 struct half *half_next_due(void)

@@ -14,6 +14,7 @@
 #include "userland/run/streams/halves/half_rules.h"
 #include "userland/run/streams/loop.h"
 #include "userland/run/streams/halves/map.h"
+#include "userland/run/streams/halves/offload.h"
 #include "userland/run/streams/halves/passport.h"
 
 struct carrier;
@@ -35,6 +36,7 @@ struct half {
 	uint32_t inode; /* of the application's end; 0: that is what we have, or it was not accepted yet (call.h) */
 	struct flow_in in;
 	struct flow_out out;
+	struct half_offload offload;
 	int64_t pushed_ms; /* when its program was given something last */
 	/*
 	 * HOME: who has connected while the application was elsewhere. APP: who of it has called a name of its home. As long as the other side may
@@ -85,6 +87,7 @@ void half_due(struct half *h);
 /* It waits in `queue` instead, whose owner gives all back by halves_due(). */
 void half_wait(struct half *h, struct half_queue *queue);
 void halves_due(struct half_queue *queue);
+bool halves_any_due(void);
 /* The next one, which is not due any more; NULL: none. */
 struct half *half_next_due(void);
 

@@ -83,6 +83,40 @@ DIP_INLINE struct dip_result dip_group_look(const struct dip_ctx *x, const struc
 	return dip_say(x, DIP_LOOK, me == s.also ? DIP_R_GROUP_ALSO : DIP_R_GROUP_EARLIER, DIP_NOBODY);
 }
 
+/*
+ * With a front nobody hears a packet but those that it is passed to, one after the other as in dip_group_look().  So a member
+ * that moves holds only what it finds to be its own, and sends that to the node that it moves to; an error goes on to all.
+ */
+DIP_INLINE struct dip_result dip_group_fronted(const struct dip_ctx *x, const struct dip_flow *f,
+					       const struct dip_group *g, struct dip_share s,
+					       struct dip_slot slot)
+{
+	__u32 me = slot.next - 1U, own = 1U << (me & 31);
+	__u32 rest = f->proto != DIP_PROTO_TCP ? 0 : s.may & ~(dip_sender(x, f) ? own | (own - 1) : own);
+	struct dip_result r = dip_say(x, DIP_HOLD, DIP_R_GROUP_HOLD, dip_group_at(g, me));
+
+	if (r.node != x->self) { /* it is about to come here */
+		if (dip_sender(x, f))
+			return r;
+		return dip_elsewhere(x, f, DIP_R_GROUP_ELSEWHERE, rest ? dip_group_node(g, s.may) : r.node);
+	}
+	if (f->flags & DIP_F_ERROR) {
+		r = dip_say(x, DIP_ACCEPT, DIP_R_GROUP_HERE, x->self);
+		r.also = dip_group_node(g, rest);
+		return r;
+	}
+	if (rest)
+		r = dip_say(x, DIP_LOOK, me == s.first ? DIP_R_GROUP_HELD_FIRST : DIP_R_GROUP_HELD,
+			    dip_group_node(g, rest));
+	r.also = DIP_LOAD(g->moves_to);
+	return r;
+}
+
+DIP_INLINE int dip_fronted(const struct dip_ctx *x, const struct dip_flow *f)
+{
+	return x->vip->flags & DIP_VIP_FRONT && dip_unicast(x->vip, f);
+}
+
 /* This node's member may have connections in the share. */
 DIP_INLINE struct dip_result dip_group_member(const struct dip_ctx *x, const struct dip_flow *f,
 					      const struct dip_group *g, struct dip_share s,
@@ -93,6 +127,8 @@ DIP_INLINE struct dip_result dip_group_member(const struct dip_ctx *x, const str
 	if (DIP_UNLIKELY(f->proto != DIP_PROTO_TCP && me != s.first))
 		return dip_elsewhere(x, f, DIP_R_GROUP_FORMER, dip_group_at(g, s.first));
 #ifndef DIP_DROPS_ONLY /* XDP leaves the rest to tc, and has little stack */
+	if (DIP_UNLIKELY(slot.flags & DIP_SLOT_HELD || f->flags & DIP_F_ERROR) && dip_fronted(x, f))
+		return dip_group_fronted(x, f, g, s, slot);
 	if (DIP_UNLIKELY(slot.flags & DIP_SLOT_HELD) && !(f->flags & DIP_F_QUEUED))
 		return dip_say(x, DIP_HOLD, DIP_R_GROUP_HOLD, dip_group_at(g, me));
 	if (DIP_UNLIKELY(s.may & (s.may - 1) || dip_group_doubts(x, g)) && f->proto == DIP_PROTO_TCP)
@@ -110,6 +146,9 @@ DIP_INLINE struct dip_result dip_steer_group(const struct dip_ctx *x, const stru
 
 	if ((__u64)s.may << 1 >> (slot.next & 63) & 1) /* without a place: the bit that was shifted in */
 		return dip_group_member(x, f, g, s, slot);
+	/* From a front that does not know yet that the member has left. */
+	if (DIP_UNLIKELY(dip_fronted(x, f)) && !slot.next && DIP_LOAD(g->moves_to) && dip_sender(x, f))
+		return dip_say(x, DIP_FORWARD, DIP_R_FORWARD, DIP_LOAD(g->moves_to));
 #ifndef DIP_DROPS_ONLY
 	/* Nobody else heard it: all that may have the connection are asked, from the lowest on. */
 	if (DIP_UNLIKELY(s.may & (s.may - 1)) && f->proto == DIP_PROTO_TCP && dip_unicast(x->vip, f))
@@ -125,12 +164,26 @@ enum dip_found {
 	DIP_FOUND_CONN,
 };
 
+/* The end of the decision for a member that moves: what it would take waits, the rest goes on. */
+DIP_INLINE struct dip_result dip_group_found_held(struct dip_result r, int begins, enum dip_found found)
+{
+	int own = begins ? found == DIP_FOUND_CONN || r.reason == DIP_R_GROUP_HELD_FIRST
+			 : found != DIP_FOUND_NONE;
+
+	r.verdict = own ? DIP_HOLD : DIP_FORWARD;
+	r.reason = own ? DIP_R_GROUP_HOLD : DIP_R_GROUP_ASKS;
+	r.also = own ? r.also : DIP_NOBODY;
+	return r;
+}
+
 /* The end of the decision DIP_LOOK.  begins: the packet asks for a new connection. */
 DIP_INLINE struct dip_result dip_group_found(struct dip_result r, int begins, enum dip_found found)
 {
 	int first = r.reason == DIP_R_GROUP_FIRST || r.reason == DIP_R_GROUP_ASKED_FIRST;
 	int asked = first || r.reason == DIP_R_GROUP_ASKED;
 
+	if (r.reason == DIP_R_GROUP_HELD || r.reason == DIP_R_GROUP_HELD_FIRST)
+		return dip_group_found_held(r, begins, found);
 	if (found == DIP_FOUND_CONN || (found == DIP_FOUND_OVER && !begins) ||
 	    (begins && (first || r.reason == DIP_R_GROUP_ALSO || r.reason == DIP_R_GROUP_DOUBT))) {
 		r.verdict = DIP_ACCEPT;

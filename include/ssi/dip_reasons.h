@@ -94,7 +94,9 @@
 	R(GROUP_LEFT, DROP, "the server here is ending: the client is to ask again, for another") \
 	R(GROUP_HOLD, HOLD, "one of several servers is moving from or to this node")              \
 	R(GROUP_DOUBT, LOOK, "another node may take this one for dead, and its new clients")      \
-	R(GROUP_FORMER, DROP, "another node gets these datagrams now, this one may still answer")
+	R(GROUP_FORMER, DROP, "another node gets these datagrams now, this one may still answer") \
+	R(GROUP_HELD, LOOK, "the server here is moving, and another may have this connection")    \
+	R(GROUP_HELD_FIRST, LOOK, "the same, and this one takes new clients")
 
 enum dip_verdict {
 #define DIP_V_ENUM(name, text) DIP_##name,

@@ -567,6 +567,8 @@ static void apply(dip_mem *m, const std::string &line)
 			      number(arg(5)), 1);
 	} else if (cmd == "group") {
 		set_group(m, w);
+	} else if (cmd == "goes") {
+		m->groups[number(arg(1)) % DIP_GROUPS].moves_to = number(arg(2));
 	} else if (cmd == "flow") {
 		set_flow(m, w);
 	} else if (cmd == "queue") {

@@ -182,7 +182,8 @@ struct dip_group {
 	__u64 seed;
 	__u64 doubt_at; /* jiffies64; 0: never */
 	__u32 stood_in; /* netd's note for the next netd; bit i: this node took new clients of member i */
-	__u32 pad;
+	__u16 moves_to; /* where this node's member moves, or went last; 0: it stays */
+	__u16 pad;
 	__u16 node[DIP_GROUP_MEMBERS]; /* where the member is */
 	struct dip_share share[DIP_GROUP_SHARES];
 };

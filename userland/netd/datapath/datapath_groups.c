@@ -179,6 +179,19 @@ static bool group_holds(struct datapath *dp, const struct group *g)
 	return true;
 }
 
+/* For a front, see dip_group_fronted(). A member that has left is followed for as long as it is there. */
+static uint16_t group_moves_to(struct datapath *dp, const struct group *g)
+{
+	uint16_t went = dip_bpf_mem(dp->bpf)->groups[g->number].moves_to;
+
+	if (g->own.state)
+		return g->own.state == PORT_HOLD && g->own.node == datapath_self(dp) ? g->own.next : 0;
+	for (int i = 0; i < RING_MEMBERS && group_at(dp, g->key) >= 0; i++)
+		if (g->view.node[i] == went)
+			return went;
+	return 0;
+}
+
 static void group_write(struct datapath *dp, struct group *g, bool held)
 {
 	struct dip_mem *mem = dip_bpf_mem(dp->bpf);
@@ -189,6 +202,7 @@ static void group_write(struct datapath *dp, struct group *g, bool held)
 
 	dp->groups.untold = (dp->groups.untold & ~bit) | (untold ? bit : 0);
 	dp->groups.pulsed = (dp->groups.pulsed & ~bit) | (place >= 0 && !port_is_udp(g->key) ? bit : 0);
+	table.moves_to = group_moves_to(dp, g);
 	dip_group_set(mem, (unsigned int)g->number, &table);
 	group_pulse_follow(dp);
 	dip_slot_group(mem, g->vip->slot, port_is_udp(g->key), g->key->port, (unsigned int)g->number, place,

@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: GPL-2.0
+#include <net/tcp.h>
+#include <net/transp_v6.h>
+
+#include "embryo.h"
+#include "sockets.h"
+
+#if DIP_EMBRYOS_BEGIN
+
+/* What the option of timestamps says; false: there is none. */
+static bool read_times(struct dip_packet *p, u32 *value, u32 *echo)
+{
+	u32 at = p->transport + sizeof(struct tcphdr), end = p->transport + dip_tcp(p)->doff * 4;
+	const u8 *frame;
+
+	if (!dip_frame_pull(p, end))
+		return false;
+	frame = dip_frame(p);
+	while (at + TCPOLEN_TIMESTAMP <= end && frame[at] != TCPOPT_EOL) {
+		if (frame[at] == TCPOPT_TIMESTAMP) {
+			*value = ntohl(load_be32(frame + at + 2));
+			*echo = ntohl(load_be32(frame + at + 6));
+			return true;
+		}
+		if (frame[at] != TCPOPT_NOP && frame[at + 1] < 2)
+			return false;
+		at += frame[at] == TCPOPT_NOP ? 1 : frame[at + 1];
+	}
+	return false;
+}
+
+/* Does this machine's TCP do all that was agreed upon? */
+static bool may_agree(const struct sock *listener, const struct dip_embryo *e)
+{
+	const struct netns_ipv4 *tcp = &sock_net(listener)->ipv4;
+
+	if (sk_is_mptcp(listener) || e->mss < TCP_MIN_MSS ||
+	    max(e->snd_wscale, e->rcv_wscale) > TCP_MAX_WSCALE)
+		return false;
+	return (!(e->flags & DIP_EMBRYO_WSCALE) || READ_ONCE(tcp->sysctl_tcp_window_scaling)) &&
+	       (!(e->flags & DIP_EMBRYO_SACK) || READ_ONCE(tcp->sysctl_tcp_sack)) &&
+	       (!(e->flags & DIP_EMBRYO_TIMES) || READ_ONCE(tcp->sysctl_tcp_timestamps));
+}
+
+static void agree(struct request_sock *req, const struct dip_embryo *e, u32 ts_value, u32 ts_echo)
+{
+	struct inet_request_sock *inet = inet_rsk(req);
+	bool usec = e->flags & DIP_EMBRYO_USEC;
+
+	req->mss = e->mss;
+	req->ts_recent = ts_value;
+	inet->snd_wscale = e->snd_wscale;
+	inet->rcv_wscale = e->rcv_wscale;
+	inet->wscale_ok = !!(e->flags & DIP_EMBRYO_WSCALE);
+	inet->sack_ok = !!(e->flags & DIP_EMBRYO_SACK);
+	inet->ecn_ok = !!(e->flags & DIP_EMBRYO_ECN);
+	inet->tstamp_ok = !!(e->flags & DIP_EMBRYO_TIMES);
+	tcp_rsk(req)->req_usec_ts = usec;
+	tcp_rsk(req)->ts_off = inet->tstamp_ok ? ts_echo - tcp_ns_to_ts(usec, tcp_clock_ns()) : 0;
+}
+
+/* The request holds no reference to its listener, which outlives the RCU section in which TCP takes the segment. */
+static unsigned int begin(struct dip_packet *p, struct sock *listener, const struct dip_embryo *e)
+{
+	const struct proto *tcp = p->flow.family == DIP_INET ? &tcp_prot : &tcpv6_prot;
+	u32 ts_value = 0, ts_echo = 0;
+	struct request_sock *req;
+
+	if (!may_agree(listener, e) || (e->flags & DIP_EMBRYO_TIMES && !read_times(p, &ts_value, &ts_echo)))
+		return NF_DROP;
+	req = inet_reqsk_alloc(tcp->rsk_prot, listener, false);
+	if (!req)
+		return NF_DROP;
+	req->rsk_listener = listener;
+	req->syncookie = 1;
+	agree(req, e, ts_value, ts_echo);
+	skb_orphan(p->skb);
+	p->skb->sk = req_to_sk(req);
+	p->skb->destructor = sock_pfree;
+	return NF_ACCEPT;
+}
+
+static const struct dip_embryo *embryo_of(const struct dip_packet *p, struct dip_embryo_key *key)
+{
+	const struct dip_flow *f = &p->flow;
+
+	*key = (struct dip_embryo_key){f->raddr, f->laddr, f->rport, f->lport, f->family};
+	return dip_tcp(p) ? dip_map_lookup(p->maps, SSI_DIP_A_EMBRYOS, key) : NULL;
+}
+
+static bool confirms(const struct tcphdr *th, const struct dip_embryo *e)
+{
+	return th->ack && ntohl(th->ack_seq) == e->snt_isn + 1;
+}
+
+bool dip_embryo_is_confirmed(const struct dip_packet *p)
+{
+	struct dip_embryo_key key;
+	const struct dip_embryo *e = READ_ONCE(*p->maps->expects) ? embryo_of(p, &key) : NULL;
+
+	return e && confirms(dip_tcp(p), e);
+}
+
+unsigned int dip_embryo(struct dip_packet *p)
+{
+	const struct tcphdr *th = dip_tcp(p);
+	struct dip_embryo_key key;
+	const struct dip_embryo *found = embryo_of(p, &key);
+	unsigned int verdict = NF_DROP;
+	struct dip_embryo e;
+	struct sock *sk;
+	bool counted;
+
+	if (!found)
+		return NF_ACCEPT;
+	e = *found;
+	if (th->syn && ntohl(th->seq) == e.rcv_isn)
+		return NF_DROP; /* sent again; so is the answer to it */
+	sk = dip_socket_get(p, &counted);
+	if (th->syn || th->rst || (sk && READ_ONCE(sk->sk_state) != TCP_LISTEN)) {
+		dip_map_delete(p->maps, SSI_DIP_A_EMBRYOS, &key); /* given up, or born */
+		verdict = NF_ACCEPT;
+	} else if (sk && !counted && confirms(th, &e) && ntohl(th->seq) == e.rcv_isn + 1) {
+		verdict = begin(p, sk, &e);
+	}
+	dip_socket_put(sk, counted);
+	return verdict;
+}
+
+#endif

@@ -1,0 +1,301 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Verdicts of dip_steer() become what netfilter does with a packet: the twin of bpf/dip_tc.bpf.c. While the data path of an
+ * interface is changed a packet meets both, so whatever one lets pass the other decides the same way again.
+ */
+#include <linux/netdevice.h>
+
+#include "account.h"
+#include "embryo.h"
+#include "fragments.h"
+#include "hooks.h"
+#include "links.h"
+#include "neighbours.h"
+#include "sockets.h"
+
+static __always_inline const struct dip_maps *maps_of(const struct dip_link *link)
+{
+	return rcu_dereference(link->maps);
+}
+
+static struct dip_packet packet_in(const struct dip_link *link, struct sk_buff *skb)
+{
+	return (struct dip_packet){
+		.skb = skb, .maps = maps_of(link), .head = skb->data - skb_mac_header(skb)};
+}
+
+static struct dip_packet packet_out(const struct dip_link *link, struct sk_buff *skb)
+{
+	return (struct dip_packet){.skb = skb, .maps = maps_of(link)};
+}
+
+static noinline struct dip_result steer(const struct dip_packet *p)
+{
+	return dip_steer(&p->maps->tables, &p->flow, get_jiffies_64());
+}
+
+static const struct dip_vip *vip_of(const struct dip_packet *p, const union dip_addr *addr)
+{
+	return p->flow.flags & DIP_F_ADDR ? dip_vip_find(&p->maps->tables, p->flow.family, addr) : NULL;
+}
+
+/* Without a lease nothing is kept. */
+static bool is_to_be_reassembled(const struct dip_packet *p)
+{
+	return unlikely(p->flow.flags & DIP_F_FRAG) && vip_of(p, &p->flow.laddr) &&
+	       dip_lease_valid(dip_conf_of(p), get_jiffies_64());
+}
+
+static bool is_ending_here(const struct dip_packet *p, struct dip_result r)
+{
+	return (r.reason == DIP_R_FLOW_HERE || r.reason == DIP_R_GROUP_HERE) && dip_begins_anew(p);
+}
+
+/* ---- an interface, in ---- */
+
+/* For the stack of this node. */
+static unsigned int take(struct dip_packet *p)
+{
+	p->skb->pkt_type = PACKET_HOST;
+	return unlikely(READ_ONCE(*p->maps->expects)) ? dip_embryo(p) : NF_ACCEPT;
+}
+
+/* Decided when it was queued, or sent; the lease must still hold. */
+static unsigned int released(struct dip_packet *p)
+{
+	p->skb->mark = 0;
+	if (!dip_lease_valid(dip_conf_of(p), get_jiffies_64())) {
+		dip_count(p->maps, DIP_IN, DIP_R_LEASE_EXPIRED, DIP_STATS_NO_VIP);
+		return NF_DROP;
+	}
+	dip_count(p->maps, DIP_IN, DIP_R_RELEASED, DIP_STATS_NO_VIP);
+	dip_read(p, DIP_IN);
+	return take(p);
+}
+
+/* What the tables do not know: sockets, and whether there is a queue. */
+static struct dip_result last_word(const struct dip_packet *p, struct dip_result r)
+{
+	if (r.verdict == DIP_LOOK)
+		r = dip_look(p, r);
+	if (r.verdict == DIP_HOLD && !READ_ONCE(dip_conf_of(p)->hold_ifindex)) {
+		r.verdict = DIP_DROP;
+		r.reason = DIP_R_NO_QUEUE;
+	}
+	if (is_ending_here(p, r)) {
+		r.verdict = DIP_DROP;
+		r.reason = r.reason == DIP_R_FLOW_HERE ? DIP_R_FLOW_OVER : DIP_R_GROUP_LEFT;
+	}
+	return r;
+}
+
+static unsigned int act(struct dip_packet *p, struct dip_result r)
+{
+	r = last_word(p, r);
+	dip_account(p, r, DIP_WHERE_TC_IN);
+	if (r.also)
+		dip_send_copy(p, r.vip, r.also);
+	switch (r.verdict) {
+	case DIP_ACCEPT:
+		return take(p);
+	case DIP_DROP:
+		return NF_DROP;
+	case DIP_HOLD:
+		return dip_hold(p);
+	case DIP_FORWARD:
+		return dip_send_on(p, r.vip, r.node);
+	}
+	return NF_ACCEPT;
+}
+
+static noinline unsigned int in_any(const struct dip_link *link, struct sk_buff *skb)
+{
+	struct dip_packet p = packet_in(link, skb);
+	unsigned int verdict;
+
+	if (skb->protocol == htons(ETH_P_ARP))
+		dip_arp_in(&p);
+	if (dip_is_marked(&p))
+		return released(&p);
+	dip_read(&p, DIP_IN);
+	if (is_to_be_reassembled(&p) && (verdict = dip_reassemble(&p)) != NF_ACCEPT)
+		return verdict;
+	if (p.flow.flags & DIP_F_ND && dip_nd_of_other(&p)) {
+		dip_count(p.maps, DIP_IN, DIP_R_ND_OTHER, DIP_STATS_NO_VIP);
+		return NF_DROP;
+	}
+	return act(&p, steer(&p));
+}
+
+static noinline unsigned int in_decided(const struct dip_maps *maps, struct sk_buff *skb, struct dip_result r)
+{
+	struct dip_packet p = {.skb = skb, .maps = maps, .head = skb->data - skb_mac_header(skb)};
+
+	if (r.verdict == DIP_FORWARD && !dip_is_watching(maps->tables.conf)) { /* most packets of a front */
+		dip_count(maps, DIP_IN, r.reason, r.vip);
+		return dip_send_on(&p, r.vip, r.node);
+	}
+	dip_read(&p, DIP_IN);
+	return act(&p, r);
+}
+
+/* Most packets of a node are another's, or not the cluster's: their flow stays in registers, and they are only counted. */
+static __always_inline unsigned int in_common(const struct dip_maps *maps, struct sk_buff *skb,
+					      const struct dip_flow *f)
+{
+	struct dip_result r = dip_steer(&maps->tables, f, get_jiffies_64());
+
+	if (r.verdict == DIP_PASS) {
+		dip_count(maps, DIP_IN, r.reason, DIP_STATS_NO_VIP);
+		return NF_ACCEPT;
+	}
+	if (r.verdict != DIP_DROP || dip_is_watching(maps->tables.conf))
+		return in_decided(maps, skb, r);
+	dip_count(maps, DIP_IN, r.reason, r.vip);
+	return NF_DROP;
+}
+
+unsigned int dip_hook_in(void *link, struct sk_buff *skb, const struct nf_hook_state *state)
+{
+	const u8 *frame = skb_mac_header(skb), *end = skb_tail_pointer(skb);
+	u32 len = skb_is_gso(skb) ? 0 : skb->len + (skb->data - frame);
+	struct dip_flow f4 = {}, f6 = {};
+
+	if (unlikely(skb->mark))
+		return in_any(link, skb);
+	if (dip_parse_common4(&f4, frame, end, len, DIP_IN))
+		return in_common(maps_of(link), skb, &f4);
+	if (dip_parse_common6(&f6, frame, end, len, DIP_IN))
+		return in_common(maps_of(link), skb, &f6);
+	return in_any(link, skb);
+}
+
+/* ---- an interface, out ---- */
+
+/* May what a program of this node sends leave? */
+static bool leaves(struct dip_packet *p)
+{
+	struct dip_result r = dip_outward(steer(p));
+	u16 mss;
+
+	if (r.verdict == DIP_PASS)
+		return true;
+	dip_account(p, r, DIP_WHERE_TC_OUT);
+	mss = READ_ONCE(dip_net_of(dip_conf_of(p), r.vip)->mss);
+	if (unlikely(mss))
+		dip_lower_mss(p, mss);
+	return r.verdict == DIP_ACCEPT;
+}
+
+static unsigned int goes_out(struct dip_packet *p)
+{
+	return p->fragment_size ? dip_transmit(p, p->skb->dev) : NF_ACCEPT;
+}
+
+/*
+ * A program of this node calls a cluster address. Where this node is the one that answers, the packet turns round, for the
+ * wire never brings it back. In a move both sides queue it. Otherwise the nodes hear it like a client's; with a front,
+ * the one that answers.
+ */
+static unsigned int own_call(struct dip_packet *p)
+{
+	unsigned int verdict;
+	struct dip_result r;
+
+	dip_read(p, DIP_IN);
+	if (is_to_be_reassembled(p) && (verdict = dip_reassemble(p)) != NF_ACCEPT)
+		return verdict;
+	dip_call(&p->maps->tables, &p->flow);
+	r = steer(p);
+	if (r.verdict == DIP_LOOK)
+		r = dip_look_own(p, r);
+	dip_count_port(p, r, DIP_IN);
+	dip_tell(p, r, DIP_WHERE_TO_VIP);
+	if (r.verdict == DIP_HOLD)
+		dip_hold_copy(p);
+	if (r.verdict == DIP_FORWARD || (r.verdict == DIP_HOLD && r.also))
+		return dip_send_on(p, r.vip, r.also ?: r.node);
+	if (r.verdict != DIP_ACCEPT || r.reason == DIP_R_FRAG_UNKNOWN)
+		return goes_out(p);
+	return is_ending_here(p, r) ? NF_DROP : dip_turn_in(p, p->skb->dev, dip_conf_of(p)->mark);
+}
+
+unsigned int dip_hook_out(void *link, struct sk_buff *skb, const struct nf_hook_state *state)
+{
+	struct dip_packet p = packet_out(link, skb);
+	unsigned int verdict;
+
+	if (skb->protocol == htons(ETH_P_ARP))
+		return dip_arp_out(&p);
+	dip_read(&p, DIP_OUT);
+	if (p.flow.flags & DIP_F_ND && dip_nd_out(&p, &verdict))
+		return verdict;
+	if (!leaves(&p))
+		return NF_DROP;
+	/* What a cluster address asked of this node: whoever asked hears the answer, as all do. */
+	if (p.flow.flags & DIP_F_ND || !vip_of(&p, &p.flow.raddr))
+		return NF_ACCEPT;
+	return own_call(&p);
+}
+
+/* ---- the hold queue ---- */
+
+/* Not queued: netd has made it, for a socket of this node. */
+static unsigned int give_back(struct dip_packet *p, bool queued)
+{
+	const struct dip_vip *vip;
+	struct net_device *dev;
+	struct dip_result r;
+
+	dip_read(p, DIP_IN);
+	vip = vip_of(p, &p->flow.laddr);
+	dev = vip ? dip_other_device(p, READ_ONCE(vip->ifindex)) : NULL;
+	if (!dev)
+		return NF_DROP;
+	p->flow.flags |= DIP_F_QUEUED;
+	p->flow.dmac = 0; /* whoever else was to get it has it */
+	r = steer(p);
+	if (r.verdict == DIP_LOOK && queued)
+		r = dip_look_own(p, r);
+	if (dip_moved_on(r)) {
+		dip_count(p->maps, DIP_IN, r.reason == DIP_R_REMOTE ? r.reason : DIP_R_GROUP_ELSEWHERE,
+			  r.vip);
+		return NF_DROP;
+	}
+	dip_tell(p, (struct dip_result){DIP_ACCEPT, DIP_R_RELEASED, dip_conf_of(p)->self}, DIP_WHERE_TC_TAP);
+	return dip_turn_in(p, dev, dip_conf_of(p)->mark);
+}
+
+unsigned int dip_hook_queue_in(void *link, struct sk_buff *skb, const struct nf_hook_state *state)
+{
+	struct dip_packet p = packet_in(link, skb);
+
+	return give_back(&p, true);
+}
+
+/* What netd sends itself on this device never waits; all else does, and has no mark. */
+unsigned int dip_hook_queue_out(void *link, struct sk_buff *skb, const struct nf_hook_state *state)
+{
+	struct dip_packet p = packet_out(link, skb);
+
+	return dip_is_marked(&p) ? give_back(&p, false) : NF_ACCEPT;
+}
+
+/* ---- the tunnel between nodes ---- */
+
+/* Nothing but frames of nodes for a cluster address, whoever reaches the tunnel's port. */
+unsigned int dip_hook_tunnel_in(void *link, struct sk_buff *skb, const struct nf_hook_state *state)
+{
+	struct dip_packet p = packet_in(link, skb);
+	const struct dip_vip *vip;
+	struct net_device *dev;
+
+	dip_read(&p, DIP_IN);
+	vip = p.flow.flags & DIP_F_ND ? NULL : vip_of(&p, &p.flow.laddr);
+	if (!vip || !dip_peer_find(dip_net_of(dip_conf_of(&p), vip->index), p.flow.smac)) {
+		dip_count(p.maps, DIP_IN, DIP_R_TUNNEL_STRANGER, DIP_STATS_NO_VIP);
+		return NF_DROP;
+	}
+	dev = dip_other_device(&p, READ_ONCE(vip->ifindex));
+	return dev ? dip_turn_in(&p, dev, 0) : NF_DROP;
+}

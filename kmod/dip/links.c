@@ -1,0 +1,187 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Hooks come onto a device and leave it. Each link holds the module, which so cannot go from under the traffic. */
+#include <linux/if_arp.h>
+#include <linux/module.h>
+#include <linux/netdevice.h>
+#include <linux/rtnetlink.h>
+#include <net/netns/generic.h>
+
+#include "hooks.h"
+#include "links.h"
+
+static unsigned int dip_net_id __read_mostly;
+
+/* By interface index. */
+static struct list_head *links_of(struct net *net)
+{
+	ASSERT_RTNL();
+	return net_generic(net, dip_net_id);
+}
+
+struct dip_link *dip_link_after(struct net *net, int ifindex)
+{
+	struct dip_link *link;
+
+	list_for_each_entry(link, links_of(net), list)
+	{
+		if (dip_link_dev(link)->ifindex > ifindex)
+			return link;
+	}
+	return NULL;
+}
+
+static struct dip_link *link_of(const struct net_device *dev)
+{
+	struct dip_link *link = dip_link_after(dev_net(dev), dev->ifindex - 1);
+
+	return link && dip_link_dev(link) == dev ? link : NULL;
+}
+
+static nf_hookfn *const hooks_of[][2] = {
+	[SSI_DIP_INTERFACE] = {dip_hook_in, dip_hook_out},
+	[SSI_DIP_QUEUE] = {dip_hook_queue_in, dip_hook_queue_out},
+	[SSI_DIP_TUNNEL] = {dip_hook_tunnel_in},
+};
+
+static unsigned int hooks_in(const struct dip_link *link)
+{
+	return link->hooks[DIP_OUT].hook ? 2 : 1;
+}
+
+/* Nearest to the wire, as tc is: a firewall's chains of the device see what they would see beside the BPF programs. */
+static void set_hooks(struct dip_link *link, struct net_device *dev)
+{
+	link->hooks[DIP_IN] = (struct nf_hook_ops){
+		.hook = hooks_of[link->role][DIP_IN],
+		.dev = dev,
+		.priv = link,
+		.pf = NFPROTO_NETDEV,
+		.hooknum = NF_NETDEV_INGRESS,
+		.priority = INT_MIN,
+	};
+	link->hooks[DIP_OUT] = (struct nf_hook_ops){
+		.hook = hooks_of[link->role][DIP_OUT],
+		.dev = dev,
+		.priv = link,
+		.pf = NFPROTO_NETDEV,
+		.hooknum = NF_NETDEV_EGRESS,
+		.priority = INT_MAX,
+	};
+}
+
+static int link_begin(struct net_device *dev, enum ssi_dip_role role, struct dip_maps *maps)
+{
+	struct dip_link *link = kzalloc(sizeof(*link), GFP_KERNEL), *next;
+	int err = -ENODEV;
+
+	if (!link)
+		return -ENOMEM;
+	if (!try_module_get(THIS_MODULE))
+		goto free;
+	link->role = role;
+	RCU_INIT_POINTER(link->maps, maps);
+	set_hooks(link, dev);
+	err = nf_register_net_hooks(dev_net(dev), link->hooks, hooks_in(link));
+	if (err) {
+		synchronize_net(); /* packets may have met the first of the two */
+		module_put(THIS_MODULE);
+		goto free;
+	}
+	next = dip_link_after(dev_net(dev), dev->ifindex);
+	list_add_tail(&link->list, next ? &next->list : links_of(dev_net(dev)));
+	return 0;
+free:
+	kfree(link);
+	return err;
+}
+
+static void link_end(struct dip_link *link)
+{
+	list_del(&link->list);
+	nf_unregister_net_hooks(dev_net(dip_link_dev(link)), link->hooks, hooks_in(link));
+	synchronize_net();
+	dip_maps_put(rtnl_dereference(link->maps));
+	kfree(link);
+	module_put(THIS_MODULE); /* dip_links_exit() waits for RTNL */
+}
+
+int dip_link_attach(struct net_device *dev, enum ssi_dip_role role, struct dip_maps *maps,
+		    struct netlink_ext_ack *extack)
+{
+	struct dip_link *link = link_of(dev);
+	int err;
+
+	if (dev->type != ARPHRD_ETHER) {
+		NL_SET_ERR_MSG(extack, "the device is not Ethernet");
+		return -EINVAL;
+	}
+	if (link && link->role != role) {
+		NL_SET_ERR_MSG(extack, "the device is hooked in another role; detach it first");
+		return -EBUSY;
+	}
+	if (link) {
+		maps = rcu_replace_pointer(link->maps, maps, lockdep_rtnl_is_held());
+		synchronize_net();
+		dip_maps_put(maps);
+		return 0;
+	}
+	err = link_begin(dev, role, maps);
+	if (err == -EOPNOTSUPP)
+		NL_SET_ERR_MSG(extack,
+			       "the kernel lacks CONFIG_NETFILTER_INGRESS or CONFIG_NETFILTER_EGRESS");
+	return err;
+}
+
+void dip_link_detach(struct net *net, int ifindex)
+{
+	struct dip_link *link, *next;
+
+	list_for_each_entry_safe(link, next, links_of(net), list)
+	{
+		if (!ifindex || dip_link_dev(link)->ifindex == ifindex)
+			link_end(link);
+	}
+}
+
+/* UNREGISTER is also told of a device that goes into another namespace, while it is still in this one. */
+static int on_device(struct notifier_block *nb, unsigned long event, void *info)
+{
+	struct net_device *dev = netdev_notifier_info_to_dev(info);
+
+	if (event == NETDEV_UNREGISTER || event == NETDEV_POST_TYPE_CHANGE)
+		dip_link_detach(dev_net(dev), dev->ifindex);
+	return NOTIFY_DONE;
+}
+
+static struct notifier_block dip_notifier = {.notifier_call = on_device};
+
+static int __net_init dip_net_init(struct net *net)
+{
+	INIT_LIST_HEAD((struct list_head *)net_generic(net, dip_net_id));
+	return 0;
+}
+
+/* Nothing is left to end with a namespace: its devices go first. */
+static struct pernet_operations dip_net_ops = {
+	.init = dip_net_init,
+	.id = &dip_net_id,
+	.size = sizeof(struct list_head),
+};
+
+int __init dip_links_init(void)
+{
+	int err = register_pernet_subsys(&dip_net_ops);
+
+	if (err)
+		return err;
+	err = register_netdevice_notifier(&dip_notifier);
+	if (err)
+		unregister_pernet_subsys(&dip_net_ops);
+	return err;
+}
+
+void dip_links_exit(void)
+{
+	unregister_netdevice_notifier(&dip_notifier);
+	unregister_pernet_subsys(&dip_net_ops);
+}

@@ -29,6 +29,7 @@ enum conf_kind { CONF_TEXT, CONF_WORD /* one of some, in small letters */, CONF_
 	KEY(CONF_WORD, streams)     \
 	KEY(CONF_WORD, local_tcp)   \
 	KEY(CONF_TEXT, metrics)     \
+	KEY(CONF_WORD, datapath)    \
 	KEY(CONF_WORD, xdp)
 
 static const struct conf_entry {
@@ -116,6 +117,10 @@ static int conf_check(const struct netd_conf *c, const char *path)
 		log_err("%s: local_tcp \"%s\" is not plain or auto", path, c->local_tcp);
 		return -EINVAL;
 	}
+	if (strcmp(c->datapath, "auto") && strcmp(c->datapath, "ebpf") && strcmp(c->datapath, "netfilter")) {
+		log_err("%s: datapath \"%s\" is not auto, ebpf or netfilter", path, c->datapath);
+		return -EINVAL;
+	}
 	if (strcmp(c->xdp, "auto") && strcmp(c->xdp, "turns") && strcmp(c->xdp, "off")) {
 		log_err("%s: xdp \"%s\" is not auto, turns or off", path, c->xdp);
 		return -EINVAL;
@@ -144,6 +149,7 @@ int conf_read(struct netd_conf *c, const char *path)
 	strcpy(c->connections, "auto");
 	strcpy(c->streams, "stay");
 	strcpy(c->local_tcp, "plain");
+	strcpy(c->datapath, "auto");
 	strcpy(c->xdp, "auto");
 	c->port = DEFAULT_PORT;
 

@@ -20,6 +20,7 @@ struct netd_conf {
 	char streams[8];     /* "stay": what is connected with programs of its node does not move; "follow" */
 	char local_tcp[8];   /* "plain"; "auto": of applications goes by the module dynstream */
 	char metrics[64];    /* "" = off */
+	char datapath[16];   /* "auto": what an address asks for; "ebpf"; "netfilter" */
 	char xdp[8];	     /* "auto"; "turns": always one node after the other; "off" */
 	bool insecure;	     /* command line only */
 };

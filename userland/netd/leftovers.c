@@ -31,6 +31,7 @@
 #include "userland/lib/loopback.h"
 #include "userland/lib/streams.h"
 #include "userland/netd/host/dip_bpf.h"
+#include "userland/netd/host/dip_module.h"
 #include "userland/netd/host/hold.h"
 #include "userland/netd/host/source_reserved.h"
 #include "userland/netd/host/source_route.h"
@@ -123,8 +124,10 @@ static void remove_network(void)
 
 static void remove_tables(void)
 {
-	int err;
+	int err = dip_module_detach(0);
 
+	if (err)
+		report(err, "the hooks of the module dip");
 	if (access(NETD_BPF_DIR, F_OK))
 		return;
 	err = dip_bpf_unpin(NULL);

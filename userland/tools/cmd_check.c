@@ -24,6 +24,7 @@
 #include "userland/lib/nl.h"
 #include "userland/lib/print.h"
 #include "userland/lib/soft_dirty.h"
+#include "userland/tools/conf_value.h"
 #include "userland/tools/core_module.h"
 #include "userland/tools/criu_program.h"
 #include "userland/tools/log_disk.h"
@@ -223,7 +224,24 @@ static void check_modules(json_t *list, const struct core_module *core)
 	add(list, "tun", verdict(tun, "fail"),
 	    tun ? "packets can be held during a move" : "no TUN/TAP device",
 	    "modprobe tun, or use a kernel that has it");
-	add(list, "ssi_core", verdict(core->queue && core->claims, "warn"), core->text, core->remedy);
+	add(list, "ssi_core", verdict(core->queue && core->claims, "warn"), core->module.text,
+	    core->module.remedy);
+}
+
+/* Only a machine that has chosen the netfilter data path lacks something without it. */
+static void check_dip(json_t *list)
+{
+	char datapath[16] = "", text[600];
+	struct module_look dip;
+	bool works = dip_module_look(&dip);
+
+	conf_value("datapath", datapath, sizeof(datapath));
+	if (works || !strcasecmp(datapath, "netfilter")) {
+		add(list, "dip", verdict(works, "fail"), dip.text, dip.remedy);
+		return;
+	}
+	snprintf(text, sizeof(text), "no netfilter data path: %s; to have it, %s", dip.text, dip.remedy);
+	add(list, "dip", "ok", text, "");
 }
 
 /* Where the list of LSMs cannot be read, netd finds out (`netctl status -j`, listen). */
@@ -325,6 +343,7 @@ static int run_check(struct netctl *c)
 	core_module_look(&core);
 	check_modules(list, &core);
 	check_listen(list, &core);
+	check_dip(list);
 	check_log(list);
 	check_firewalld(list);
 	check_netd(list);

@@ -65,6 +65,8 @@ static void add_vips(json_t *list, json_t *vips)
 			add_pair(words, "dev", text_of(v, "dev"));
 		if (strcmp(text_of(v, "mode"), "auto"))
 			add_pair(words, "--mode", text_of(v, "mode"));
+		if (!strcmp(text_of(v, "datapath"), "netfilter"))
+			add_pair(words, "--datapath", "netfilter");
 		add_pair(words, "--mac", text_of(v, "mac"));
 		add_command(list, words);
 	}

@@ -37,6 +37,34 @@ static char *vip_trouble(json_t *o)
 	return text;
 }
 
+/* What the address asks for, and the nodes that have the other one. */
+static char *vip_datapath(json_t *o)
+{
+	const char *asked = json_string_value(json_object_get(o, "datapath")) ?: "?";
+	json_t *node, *nodes = json_object_get(o, "nodes");
+	char *text = NULL;
+	size_t size, i;
+	FILE *f = open_memstream(&text, &size);
+	bool any = false;
+
+	if (!f)
+		return NULL;
+	fputs(asked, f);
+	json_array_foreach(nodes, i, node)
+	{
+		const char *has = json_string_value(json_object_get(node, "datapath"));
+
+		if (!has || !strcmp(has, asked) || !strcmp(has, "none"))
+			continue;
+		if (!any)
+			fprintf(f, "; %s on", has);
+		fprintf(f, " %s", json_string_value(json_object_get(node, "node")) ?: "?");
+		any = true;
+	}
+	fclose(f);
+	return text;
+}
+
 static char *vip_addr(json_t *o)
 {
 	char *text;
@@ -81,7 +109,7 @@ static int run_vips(struct netctl *c)
 		{"DEVICE", "dev", 0, NULL},
 		{"MODE", NULL, 0, vip_mode},
 		{"FRONT", NULL, TABLE_HIDE, vip_front},
-		{"DATAPATH", "datapath", 0, NULL},
+		{"DATAPATH", NULL, 0, vip_datapath},
 		{"MAC", "mac", 0, NULL},
 		{"STATE", "state", TABLE_STATE, NULL},
 		{"SINCE", "since", TABLE_AGE, NULL},
@@ -128,6 +156,8 @@ static int run_vip_add(struct netctl *c)
 		json_object_set_new(args, "mode", json_string(mode));
 	if (mac)
 		json_object_set_new(args, "mac", json_string(mac));
+	if (netctl_option(c, "datapath"))
+		json_object_set_new(args, "datapath", json_string(netctl_option(c, "datapath")));
 	if (netctl_option(c, "force"))
 		json_object_set_new(args, "force", json_true());
 	netctl_slow(c, "netctl: all nodes look whether they can expose %s ...", c->arg[0]);
@@ -145,6 +175,8 @@ const struct netctl_command cmd_vip_add = {
 		 {.value = "[NODE:]IF", .kind = VALUE_IF, .optional = true, .keyword = "dev"}},
 	.options = {{"mode", "MODE", VALUE_CHOICE, "auto|shared|front|tunnel",
 		     "how frames reach the nodes, default: auto"},
+		    {"datapath", "WHICH", VALUE_CHOICE, "ebpf|netfilter",
+		     "what decides on the interface, default: ebpf; changes under traffic"},
 		    {"mac", "MAC", VALUE_MAC, NULL, "the address's MAC, default: made of the address"},
 		    {"force", NULL, VALUE_NONE, NULL,
 		     "do not ask first whether a machine outside has the address"}},

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* What stands between this kernel and ssi_core: release, signature, types, orders of the administrator. */
+/* What stands between this kernel and a module of ours: release, signature, types, orders of the administrator. */
 #include "core_module.h"
 
 #include <elf.h>
@@ -15,13 +15,14 @@
 #include <unistd.h>
 
 #include <ssi/core.h>
+#include <ssi/dip.h>
 
 #include "userland/lib/cleanup.h"
 
 #define NAME	   "ssi_core"
 #define LOADED	   "/sys/module/" NAME
 #define LOADED_BTF "/sys/kernel/btf/" NAME
-#define INSTALLED  "/lib/modules/*/updates/{,dkms/}" NAME ".ko*"
+#define INSTALLED  "/lib/modules/*/updates/{,dkms/}%s.ko*"
 
 /* What netssi-dkms leaves behind: the words of a build that failed, and the key that it signs with. */
 #define DKMS_LOG "/var/lib/dkms/netssi/*/build/make.log"
@@ -65,7 +66,7 @@ static void ask(const char *command, char *out, size_t size)
 }
 
 /* False, with why and what to do. */
-__attribute__((format(printf, 3, 4))) static bool refuse(struct core_module *m, const char *remedy,
+__attribute__((format(printf, 3, 4))) static bool refuse(struct module_look *m, const char *remedy,
 							 const char *fmt, ...)
 {
 	va_list ap;
@@ -73,72 +74,79 @@ __attribute__((format(printf, 3, 4))) static bool refuse(struct core_module *m, 
 	va_start(ap, fmt);
 	vsnprintf(m->text, sizeof(m->text), fmt, ap);
 	va_end(ap);
-	snprintf(m->remedy, sizeof(m->remedy), "%s", remedy);
+	snprintf(m->remedy, sizeof(m->remedy), "%s%s", m->without, remedy);
 	return false;
 }
 
+/* The first line that this program says of the module. */
+static void ask_of(const struct module_look *m, const char *program, char *out, size_t size)
+{
+	char command[128];
+
+	snprintf(command, sizeof(command), "%s %s 2>/dev/null", program, m->name);
+	ask(command, out, size);
+}
+
 /* ---- the file -------------------------------------------------------------------------------- */
-static bool was_built(struct core_module *m)
+static bool was_built(struct module_look *m)
 {
 	char remedy[256];
 	glob_t found;
 	bool built = glob(DKMS_LOG, 0, NULL, &found) != 0;
 
 	if (!built) {
-		snprintf(remedy, sizeof(remedy), WITHOUT "see %.100s", found.gl_pathv[0]);
+		snprintf(remedy, sizeof(remedy), "see %.100s", found.gl_pathv[0]);
 		refuse(m, remedy, "the module could not be built for this kernel");
 	}
 	globfree(&found);
 	return built;
 }
 
-static bool is_installed(struct core_module *m, const char *release)
+static bool is_installed(struct module_look *m, const char *release)
 {
 	char file[256], other[64] = "";
 	glob_t found;
 
-	ask("modinfo -F filename " NAME " 2>/dev/null", file, sizeof(file));
+	ask_of(m, "modinfo -F filename", file, sizeof(file));
 	if (file[0] && !access(file, F_OK))
 		return true;
 	if (!was_built(m))
 		return false;
-	if (!glob(INSTALLED, GLOB_BRACE, NULL, &found))
+	snprintf(file, sizeof(file), INSTALLED, m->name);
+	if (!glob(file, GLOB_BRACE, NULL, &found))
 		sscanf(found.gl_pathv[0], "/lib/modules/%63[^/]", other);
 	globfree(&found);
 	if (!other[0] || !strcmp(other, release))
-		return refuse(m, WITHOUT "install netssi-dkms and this kernel's headers",
+		return refuse(m, "install netssi-dkms and this kernel's headers",
 			      "the module is not installed for this kernel");
-	return refuse(m, WITHOUT "boot that kernel, or run make and make install on this one",
+	return refuse(m, "boot that kernel, or run make and make install on this one",
 		      "the module is installed for kernel %s only, and %s runs", other, release);
 }
 
 /* Whoever gave such an order wants it so. */
-static bool may_be_loaded(struct core_module *m)
+static bool may_be_loaded(struct module_look *m)
 {
 	char line[256];
 
 	read_line("/proc/sys/kernel/modules_disabled", line, sizeof(line));
 	if (!strcmp(line, "1"))
-		return refuse(m,
-			      WITHOUT
-			      "load ssi_core before kernel.modules_disabled is set (/etc/modules-load.d)",
+		return refuse(m, "load it before kernel.modules_disabled is set (/etc/modules-load.d)",
 			      "this kernel loads no modules any more (kernel.modules_disabled)");
-	ask("modprobe -n -v " NAME " 2>/dev/null", line, sizeof(line));
+	ask_of(m, "modprobe -n -v", line, sizeof(line));
 	if (!strncmp(line, "install ", 8))
-		return refuse(m, WITHOUT "take that line out of /etc/modprobe.d",
+		return refuse(m, "take that line out of /etc/modprobe.d",
 			      "modprobe is told not to load the module: %.150s", line);
 	return true;
 }
 
 /* The kernel's own is nowhere to be read, but each of its modules has it. */
-static bool fits_kernel(struct core_module *m, const char *release)
+static bool fits_kernel(struct module_look *m, const char *release)
 {
-	static const char rebuild[] = WITHOUT
-		"install this kernel's headers, then make clean, make and make install";
+	static const char rebuild[] = "install this kernel's headers, then make clean, make and make install";
 	char magic[256], other[256];
 	size_t n = strlen(release);
 
-	ask("modinfo -F vermagic " NAME " 2>/dev/null", magic, sizeof(magic));
+	ask_of(m, "modinfo -F vermagic", magic, sizeof(magic));
 	if (strncmp(magic, release, n) || (magic[n] && magic[n] != ' '))
 		return refuse(m, rebuild, "the module was built for kernel %.*s, and %s runs",
 			      (int)strcspn(magic, " "), magic, release);
@@ -181,28 +189,37 @@ static bool key_is_known(const char *signer)
 	return !any;
 }
 
-static bool signature_fits(struct core_module *m)
+static bool signature_fits(struct module_look *m)
 {
-	static const char sign[] = WITHOUT
+	static const char sign[] =
 		"sign it with a key that the machine trusts (see the docs, The kernel module)";
-	static const char enrol[] = WITHOUT "run `mokutil --import " DKMS_KEY
-					    "`, reboot, and confirm the key before the system starts";
+	static const char enrol[] = "run `mokutil --import " DKMS_KEY
+				    "`, reboot, and confirm the key before the system starts";
 	const char *who = who_wants_signatures();
 	char id[64], signer[128];
 
 	if (!who)
 		return true;
-	ask("modinfo -F sig_id " NAME " 2>/dev/null", id, sizeof(id));
+	ask_of(m, "modinfo -F sig_id", id, sizeof(id));
 	if (!id[0])
 		return refuse(m, sign,
 			      "this kernel takes signed modules only (%s), and this one is not signed", who);
-	ask("modinfo -F signer " NAME " 2>/dev/null", signer, sizeof(signer));
+	ask_of(m, "modinfo -F signer", signer, sizeof(signer));
 	if (signer[0] && !key_is_known(signer))
 		return refuse(
 			m, access(DKMS_KEY, F_OK) ? sign : enrol,
 			"this kernel takes signed modules only (%s), and does not know the key of \"%.80s\"",
 			who, signer);
 	return true;
+}
+
+static bool would_load(struct module_look *m)
+{
+	struct utsname u;
+
+	uname(&u);
+	return is_installed(m, u.release) && may_be_loaded(m) && fits_kernel(m, u.release) &&
+	       signature_fits(m);
 }
 
 /* ---- types ----------------------------------------------------------------------------------- */
@@ -255,7 +272,7 @@ static void look_at_types(struct core_module *m, bool loaded)
 	char file[256];
 
 	if (access("/sys/kernel/btf/vmlinux", F_OK)) {
-		refuse(m, "use a kernel with CONFIG_DEBUG_INFO_BTF, as Debian's are",
+		refuse(&m->module, "use a kernel with CONFIG_DEBUG_INFO_BTF, as Debian's are",
 		       "packets of a move wait in the kernel; it does not describe its types (BTF), so no "
 		       "program waits in listen()");
 		return;
@@ -263,7 +280,7 @@ static void look_at_types(struct core_module *m, bool loaded)
 	ask("modinfo -F filename " NAME " 2>/dev/null", file, sizeof(file));
 	m->claims = loaded ? !access(LOADED_BTF, F_OK) : file_has_types(file);
 	if (!m->claims)
-		refuse(m,
+		refuse(&m->module,
 		       "build it with pahole and the kernel's headers (make deps), then rmmod ssi_core; "
 		       "systemctl restart netd",
 		       "packets of a move wait in the kernel; the module has no types (BTF), so no program "
@@ -279,7 +296,7 @@ static bool loaded_fits(struct core_module *m)
 	read_line(LOADED "/version", version, sizeof(version));
 	if (atoi(version) == SSI_CORE_VERSION)
 		return true;
-	return refuse(m,
+	return refuse(&m->module,
 		      "until the next boot packets of a move wait in netd; to have it now: rmmod ssi_core; "
 		      "systemctl restart netd",
 		      "the module that is loaded is of another release");
@@ -288,13 +305,23 @@ static bool loaded_fits(struct core_module *m)
 void core_module_look(struct core_module *m)
 {
 	bool loaded = access(LOADED, F_OK) == 0;
-	struct utsname u;
 
-	*m = (struct core_module){.text = "packets of a move wait in the kernel"};
-	uname(&u);
-	m->queue = loaded ? loaded_fits(m)
-			  : is_installed(m, u.release) && may_be_loaded(m) && fits_kernel(m, u.release) &&
-				    signature_fits(m);
+	*m = (struct core_module){
+		.module = {NAME, loaded ? "" : WITHOUT, .text = "packets of a move wait in the kernel"}};
+	m->queue = loaded ? loaded_fits(m) : would_load(&m->module);
+	m->module.without = "";
 	if (m->queue)
 		look_at_types(m, loaded);
+}
+
+bool dip_module_look(struct module_look *m)
+{
+	char version[16];
+
+	*m = (struct module_look){"dip", "", .text = "the netfilter data path can be chosen"};
+	if (access("/sys/module/dip", F_OK))
+		return would_load(m);
+	read_line("/sys/module/dip/version", version, sizeof(version));
+	return atoi(version) == DIP_ABI || refuse(m, "rmmod dip: netd loads the one that is installed",
+						  "the module that is loaded is of another release");
 }

@@ -5,41 +5,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 #include <sys/utsname.h>
 
+#include "conf_value.h"
 #include "userland/lib/cleanup.h"
-#include "userland/lib/typed.h"
-
-static void close_file(FILE **f)
-{
-	if (*f)
-		fclose(*f);
-}
 
 static void close_pipe(FILE **f)
 {
 	if (*f)
 		pclose(*f);
-}
-
-/* What netd.conf says, or the first on the path. Whoever may not read that file is told of the latter. */
-static void find_path(char *path, size_t size)
-{
-	_cleanup_(close_file) FILE *f = fopen("/etc/netssi/netd.conf", "re");
-	char line[1024], *eq, *value;
-	const char *why;
-
-	snprintf(path, size, "criu");
-	while (f && fgets(line, sizeof(line), f)) {
-		eq = strchr(line, '=');
-		if (!eq)
-			continue;
-		*eq = '\0';
-		value = strcasecmp(typed_trim(line), "criu") ? NULL : typed_value(eq + 1, &why);
-		if (value)
-			snprintf(path, size, "%s", value);
-	}
 }
 
 static void ask_version(struct criu_program *criu)
@@ -63,7 +37,8 @@ void criu_program_look(struct criu_program *criu)
 {
 	struct utsname u;
 
-	find_path(criu->path, sizeof(criu->path));
+	strcpy(criu->path, "criu"); /* the first on the path */
+	conf_value("criu", criu->path, sizeof(criu->path));
 	ask_version(criu);
 	uname(&u);
 	/* Linux 6.16 has SO_PASSCRED for UNIX sockets only. */

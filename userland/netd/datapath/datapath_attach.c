@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * What is attached once, whatever the cluster addresses: to the control group of all applications, to the network namespace
- * and to the device behind which held packets wait. It is looked after: others may take it away.
+ * What is attached once, whatever the cluster addresses: to the control group of all applications and to the network
+ * namespace; and the device behind which held packets wait. It is looked after: others may take it away.
  */
 #include "datapath_int.h"
 
@@ -24,6 +24,7 @@ void datapath_open_hold(struct datapath *dp)
 		dp->hold = NULL;
 		log_warn("no hold queue, a move will lose packets: %s: %s", HOLD_DEVICE, strerror(-err));
 	}
+	dp->queue_hooks = HOOKS_NONE;
 	dip_tables_set_hold(dip_bpf_mem(dp->bpf), dp->hold ? hold_ifindex(dp->hold) : 0);
 }
 
@@ -81,14 +82,6 @@ static void attach_lsm(struct datapath *dp)
 	}
 }
 
-static int attach_hold(struct datapath *dp)
-{
-	int ifindex = hold_ifindex(dp->hold), err;
-
-	err = attach(dp, DIP_PROG_TC_TAP, ifindex, dip_bpf_prog_name(DIP_PROG_TC_TAP));
-	return err ?: attach(dp, DIP_PROG_TC_BACK, ifindex, dip_bpf_prog_name(DIP_PROG_TC_BACK));
-}
-
 int datapath_attach(struct datapath *dp)
 {
 	_close_ int slice = -1, netns = -1;
@@ -106,8 +99,6 @@ int datapath_attach(struct datapath *dp)
 		err = attach(dp, prog, slice, dip_bpf_prog_name(prog));
 	if (!err)
 		err = attach(dp, DIP_PROG_SK_LOOKUP, netns, dip_bpf_prog_name(DIP_PROG_SK_LOOKUP));
-	if (!err && dp->hold)
-		err = attach_hold(dp);
 	if (!err)
 		attach_lsm(dp);
 	if (!err)
@@ -134,8 +125,7 @@ void datapath_keep_hold(struct datapath *dp)
 	log_warn("%s was taken away; making it again", HOLD_DEVICE);
 	hold_close(dp->hold, true);
 	datapath_open_hold(dp);
-	if (dp->hold)
-		attach_hold(dp);
+	vips_hooks_attach_queue(dp);
 	datapath_ports_apply(dp, NULL);
 }
 

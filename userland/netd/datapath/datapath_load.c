@@ -20,6 +20,7 @@
 #include "outports.h"
 #include "userland/lib/cleanup.h"
 #include "userland/lib/log.h"
+#include "userland/netd/host/dip_module.h"
 
 /* Told when loading has ended, in dp->bpf or dp->error. */
 struct load_waiter {
@@ -227,6 +228,7 @@ static void unload_work(uv_work_t *work)
 
 	if (job->bpf)
 		dip_bpf_close(job->bpf);
+	dip_module_detach(0);
 	dip_bpf_unpin(NULL);
 }
 

@@ -202,25 +202,6 @@ int vips_check(struct datapath *dp, struct vip *v, struct vips_why *why)
 }
 
 /* ---- programs on an interface ----------------------------------------------------- */
-static int attach_link(struct datapath *dp, struct vip *v)
-{
-	char name[IFNAMSIZ + 8];
-	int err;
-
-	snprintf(name, sizeof(name), "out-%s", v->link.name);
-	err = dip_bpf_attach(dp->bpf, DIP_PROG_TC_OUT, v->link.index, 0, name);
-	if (!err) {
-		snprintf(name, sizeof(name), "in-%s", v->link.name);
-		err = dip_bpf_attach(dp->bpf, DIP_PROG_TC_IN, v->link.index, 0, name);
-	}
-	if (err)
-		snprintf(v->state, sizeof(v->state), "cannot attach to %s: %s", v->link.name,
-			 dip_bpf_error());
-	else
-		vips_xdp_attach(dp, v);
-	return err;
-}
-
 bool vips_use_link(const struct datapath *dp, const char *ifname)
 {
 	for (int i = 0; i < DATAPATH_VIPS; i++)
@@ -251,6 +232,7 @@ static void detach_unused(struct datapath *dp)
 				dip_bpf_detach(dp->bpf, e->d_name);
 		}
 	}
+	vips_hooks_detach_unused(dp);
 }
 
 /* ---- expose and withdraw --------------------------------------------------------------- */
@@ -335,6 +317,7 @@ static void withdraw(struct datapath *dp, struct vip *v)
 	if (!v->exposed)
 		return;
 	v->exposed = false;
+	v->hooks = HOOKS_NONE;
 	rtnl_local(dp->rtnl, false, &addr, v->link.index);
 	if (!v->link.bridge)
 		rtnl_filter(dp->rtnl, false, v->link.index, v->value.mac);
@@ -404,7 +387,7 @@ static void expose(struct datapath *dp, struct vip *v)
 		datapath_nodes_apply(dp);
 		datapath_ports_apply(dp, v);
 	}
-	err = datapath_attach(dp) ?: fresh ? attach_link(dp, v) : 0;
+	err = datapath_attach(dp) ?: vips_hooks_attach(dp, v);
 	err = err ?: set_network(dp, v);
 	if (!fresh && is_passing(err)) {
 		dp->postponed = true;
@@ -422,7 +405,8 @@ static void expose(struct datapath *dp, struct vip *v)
 		datapath_nodes_push(dp);
 	if (!fresh)
 		return;
-	log_notice("%s exposed on %s, XDP %s", vip_text(v), v->link.name, v->xdp);
+	log_notice("%s exposed on %s, %sXDP %s", vip_text(v), v->link.name,
+		   v->hooks == HOOKS_NETFILTER ? "netfilter, " : "", v->xdp);
 	if (dp->lease_ns)
 		vips_announce(v);
 }
@@ -491,11 +475,13 @@ void vips_apply(struct datapath *dp)
 	front_look_soon(dp);
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
 		was |= dp->vips[i].exposed;
-		if (!dp->vips[i].used)
-			continue;
-		any = true;
-		expose(dp, &dp->vips[i]);
+		any |= dp->vips[i].used;
 	}
+	/* First those that ask for netfilter: their interface is to get no BPF programs for the others. */
+	for (int netfilter = 1; netfilter >= 0; netfilter--)
+		for (int i = 0; i < DATAPATH_VIPS; i++)
+			if (dp->vips[i].used && !!dp->vips[i].value.datapath == netfilter)
+				expose(dp, &dp->vips[i]);
 	tell_serving(dp);
 	rtnl_purge(dp->rtnl, stands, dp);
 	outports_apply(dp);
@@ -573,8 +559,13 @@ static void changed_insert(void *arg, const struct kddm_object *obj)
 static void changed_update(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
 {
 	struct datapath *dp = arg;
+	struct vip_value was, is;
 
-	drop(dp, old->key);
+	object_read(old, &was, sizeof(was));
+	object_read(obj, &is, sizeof(is));
+	was.datapath = is.datapath; /* changes under traffic */
+	if (memcmp(&was, &is, sizeof(is)))
+		drop(dp, old->key);
 	take(dp, obj);
 	vips_apply(dp);
 	publish(dp, "changed", obj);
@@ -611,6 +602,7 @@ static const struct kddm_linker linker = {
 
 void vips_start(struct datapath *dp)
 {
+	vips_hooks_start(dp);
 	if (kddm_link(dp->netd->sets.vips, &linker, dp))
 		datapath_set_error(dp, "cannot follow the cluster addresses");
 }

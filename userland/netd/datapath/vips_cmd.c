@@ -50,6 +50,7 @@ struct request {
 	bool force; /* the address is not asked for on the network */
 	bool given; /* who lists them wants interfaces as they were given, "": by address */
 	bool changed;
+	uint64_t version;  /* of the address whose data path is changed; 0: it is new */
 	bool turns;	   /* nodes take turns: one that is not reached is about to come back */
 	uint64_t until_ms; /* uv_now(): who adds waits for the nodes' turns no longer */
 	uv_timer_t again;
@@ -118,11 +119,13 @@ static json_t *node_state(const char *node, json_t *answer, unsigned int index)
 		json_object_set_new(out, "node", json_string(node));
 		json_object_del(out, "index");
 		json_object_del(out, "waits");
+		if (!json_object_get(out, "datapath")) /* an older release has one */
+			json_object_set_new(out, "datapath", json_string("ebpf"));
 		return out;
 	}
 	item = json_object_get(answer, "error");
-	return json_pack("{ss,ss,ss,ss}", "node", node, "dev", "", "xdp", "none", "state",
-			 item ? json_string_value(item) : "not exposed yet");
+	return json_pack("{ss,ss,ss,ss,ss}", "node", node, "dev", "", "datapath", "none", "xdp", "none",
+			 "state", item ? json_string_value(item) : "not exposed yet");
 }
 
 static json_t *vip_json(struct datapath *dp, const struct vip_key *key, const struct vip_value *v,
@@ -211,10 +214,11 @@ static void on_state(void *arg, uint32_t from, json_t *request, struct peer_call
 		if (!v->used)
 			continue;
 		mac_text(v->link.mac, mac);
-		json_array_append_new(list, json_pack("{si,ss,ss,ss,ss,sb}", "index", i, "dev", v->link.name,
-						      "mac", mac, "xdp", v->xdp, "state",
-						      v->state[0] ? v->state : "not exposed yet", "waits",
-						      vips_xdp_waits(dp, v)));
+		json_array_append_new(list,
+				      json_pack("{si,ss,ss,ss,ss,ss,sb}", "index", i, "dev", v->link.name,
+						"datapath", vips_hooks_name(v->hooks), "mac", mac, "xdp",
+						v->xdp, "state", v->state[0] ? v->state : "not exposed yet",
+						"waits", vips_xdp_waits(dp, v)));
 	}
 	peer_call_answer(call, json_pack("{so}", "vips", list));
 }
@@ -382,7 +386,7 @@ static int free_index(struct datapath *dp)
 static void add_submit(struct request *r)
 {
 	struct kddm_batch *b = kddm_batch_new(r->dp->netd->kddm, true);
-	int index = free_index(r->dp), err;
+	int index = r->version ? r->value.index : free_index(r->dp), err;
 
 	if (index < 0) {
 		ctl_fail(r->ctl, CTL_FAILED, "remove one with `netctl vip del`",
@@ -392,9 +396,10 @@ static void add_submit(struct request *r)
 		return;
 	}
 	r->value.index = index;
-	r->value.since_ms = now_ms();
+	if (!r->version)
+		r->value.since_ms = now_ms();
 	err = b ? kddm_put(b, r->dp->netd->sets.vips, &r->key, sizeof(r->key), &r->value, sizeof(r->value),
-			   KDDM_ABSENT)
+			   r->version ?: KDDM_ABSENT)
 		: -ENOMEM;
 	if (err) {
 		ctl_fail_status(r->ctl, err, "the address was not added");
@@ -560,8 +565,8 @@ static void on_check(void *arg, uint32_t from, json_t *request, struct peer_call
 	free(c);
 }
 
-/* 0: no such; 1: equal; 2: with other parameters. */
-static int compare_existing(struct request *r, bool mac_given)
+/* 0: no such, or with another data path (r->version); 1: equal; 2: with other parameters. */
+static int compare_existing(struct request *r, bool mac_given, bool datapath_given)
 {
 	const struct kddm_object *obj = kddm_find(r->dp->netd->sets.vips, &r->key, sizeof(r->key));
 	struct vip_value v;
@@ -569,11 +574,15 @@ static int compare_existing(struct request *r, bool mac_given)
 	if (!obj)
 		return 0;
 	object_read(obj, &v, sizeof(v));
-	if (v.prefix != r->value.prefix || v.mode != r->value.mode || v.datapath != r->value.datapath ||
-	    strcmp(v.devs, r->value.devs) || (mac_given && memcmp(v.mac, r->value.mac, 6)))
+	if (v.prefix != r->value.prefix || v.mode != r->value.mode || strcmp(v.devs, r->value.devs) ||
+	    (mac_given && memcmp(v.mac, r->value.mac, 6)))
 		return 2;
+	if (datapath_given && v.datapath != r->value.datapath) {
+		v.datapath = r->value.datapath;
+		r->version = obj->version;
+	}
 	r->value = v;
-	return 1;
+	return !r->version;
 }
 
 static bool dev_wellformed(const char *devs)
@@ -665,8 +674,9 @@ static bool parse_add(struct request *r, json_t *args, bool *mac_given)
 	else if (mode_of(mode) < 0)
 		ctl_fail(r->ctl, CTL_USAGE, "use --mode auto, shared, front or tunnel",
 			 "mode %s is not known", mode);
-	else if (strcmp(datapath, "ebpf"))
-		ctl_fail(r->ctl, CTL_USAGE, "use --datapath ebpf", "datapath %s is not known", datapath);
+	else if (strcmp(datapath, "ebpf") && strcmp(datapath, "netfilter"))
+		ctl_fail(r->ctl, CTL_USAGE, "use --datapath ebpf or netfilter", "datapath %s is not known",
+			 datapath);
 	else if (mac[0] && (!mac_parse(mac, r->value.mac) || !memcmp(r->value.mac, "\0\0\0\0\0\0", 6) ||
 			    !memcmp(r->value.mac, "\xff\xff\xff\xff\xff\xff", 6)))
 		ctl_fail(r->ctl, CTL_USAGE, "say it like 02:00:5e:00:00:01", "%s is no usable MAC address",
@@ -677,6 +687,7 @@ static bool parse_add(struct request *r, json_t *args, bool *mac_given)
 good:
 	r->value.prefix = prefix;
 	r->value.mode = (uint8_t)mode_of(mode);
+	r->value.datapath = !strcmp(datapath, "netfilter");
 	strcpy(r->value.devs, dev);
 	*mac_given = mac[0];
 	if (!mac[0])
@@ -684,11 +695,50 @@ good:
 	return true;
 }
 
+static void ask_nodes(struct request *r)
+{
+	char mac[18];
+	json_t *req;
+
+	mac_text(r->value.mac, mac);
+	req = json_pack("{ss,si,ss,ss,sb,si}", "addr", addr_text(&r->key), "prefix", r->value.prefix, "dev",
+			r->value.devs, "mac", mac, "force", r->force, "mode", r->value.mode);
+	datapath_ask(r->dp, 0, "vip-check", req, CHECK_MS, add_checked, r);
+	json_decref(req);
+}
+
+/* An older release does not know the question. It does for a new address that asks for nothing. */
+static void datapath_checked(void *arg, json_t *answers)
+{
+	struct request *r = arg;
+	const char *node;
+	json_t *answer;
+
+	json_object_foreach(answers, node, answer)
+	{
+		const char *error = json_string_value(json_object_get(answer, "error"));
+		bool refused = json_is_true(json_object_get(answer, "refused"));
+
+		if (!error || (!refused && !r->version && !r->value.datapath))
+			continue;
+		ctl_fail(r->ctl, CTL_FAILED,
+			 refused ? json_string_value(json_object_get(answer, "remedy"))
+				 : "all nodes must answer and run this release; `datapath` in netd.conf "
+				   "chooses for one",
+			 "node %s: %s", node, error);
+		free(r);
+		return;
+	}
+	if (r->version)
+		add_submit(r);
+	else
+		ask_nodes(r);
+}
+
 static void cmd_add(void *arg, struct ctl_request *ctl, json_t *args)
 {
 	struct request *r = request_new(arg, ctl);
 	bool mac_given = false;
-	char mac[18];
 	json_t *req;
 
 	if (!r)
@@ -698,7 +748,7 @@ static void cmd_add(void *arg, struct ctl_request *ctl, json_t *args)
 		free(r);
 		return;
 	}
-	switch (compare_existing(r, mac_given)) {
+	switch (compare_existing(r, mac_given, json_object_get(args, "datapath"))) {
 	case 1:
 		answer_added(r);
 		return;
@@ -709,10 +759,8 @@ static void cmd_add(void *arg, struct ctl_request *ctl, json_t *args)
 		free(r);
 		return;
 	}
-	mac_text(r->value.mac, mac);
-	req = json_pack("{ss,si,ss,ss,sb,si}", "addr", addr_text(&r->key), "prefix", r->value.prefix, "dev",
-			r->value.devs, "mac", mac, "force", r->force, "mode", r->value.mode);
-	datapath_ask(r->dp, 0, "vip-check", req, CHECK_MS, add_checked, r);
+	req = json_pack("{sb}", "netfilter", r->value.datapath);
+	datapath_ask(r->dp, 0, "vip-datapath", req, CHECK_MS, datapath_checked, r);
 	json_decref(req);
 }
 

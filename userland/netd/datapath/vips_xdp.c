@@ -134,20 +134,35 @@ bool vips_xdp_may_end(struct datapath *dp, const char *ifname)
 	return !dp->synced || !takes_turns(dp, ifname);
 }
 
+void vips_xdp_detach(struct datapath *dp, struct vip *v)
+{
+	struct pin pin = pin_of(v->link.name);
+	enum dip_link is = dip_bpf_link(dp->bpf, DIP_PROG_XDP, v->link.index, pin.name);
+
+	v->xdp_waits = false;
+	v->xdp = "none";
+	if (is == DIP_LINK_NONE)
+		return;
+	if (vips_xdp_may_end(dp, v->link.name) || (is == DIP_LINK_OTHER && dip_bpf_foreign(dp->bpf)))
+		dip_bpf_detach(dp->bpf, pin.name);
+	else /* until then it drops what the module would */
+		v->xdp = mode_of(v->link.index);
+}
+
 static void close_dir(DIR **d)
 {
 	if (*d)
 		closedir(*d);
 }
 
-/* An interface without cluster address whose program waits for its end. */
+/* An interface without cluster address, or with the module, whose program waits for its end. */
 static bool next_to_end(struct datapath *dp, char ifname[IFNAMSIZ])
 {
 	_cleanup_(close_dir) DIR *dir = opendir(NETD_BPF_DIR "/links");
 	struct dirent *e;
 
 	while (dir && (e = readdir(dir))) {
-		if (strncmp(e->d_name, "xdp-", 4) || vips_use_link(dp, e->d_name + 4) ||
+		if (strncmp(e->d_name, "xdp-", 4) || vips_hooks_are_bpf(dp, e->d_name + 4) ||
 		    vips_xdp_may_end(dp, e->d_name + 4))
 			continue;
 		snprintf(ifname, IFNAMSIZ, "%s", e->d_name + 4);
@@ -289,7 +304,8 @@ bool vips_xdp_waits(const struct datapath *dp, const struct vip *v)
 	if (!v->exposed)
 		return false;
 	return dp->xdp_turn.step == TURN_LINK ||
-	       (v->xdp_waits && uv_now(dp->netd->loop) >= dp->xdp_turn.later_ms);
+	       ((v->xdp_waits || (v->hooks == HOOKS_NETFILTER && strcmp(v->xdp, "none"))) &&
+		uv_now(dp->netd->loop) >= dp->xdp_turn.later_ms);
 }
 
 /* The link is up, and who grants leases has been reached since. */

@@ -1,0 +1,199 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * What a frame costs that comes in through a TAP, in nanoseconds, which are instructions in a guest that counts them:
+ *
+ *   dip-hook TAP WHAT [tc|netfilter|ipvs]
+ *
+ * WHAT: nothing	a frame of a protocol that nobody has: the cost of making one, and of dropping it
+ *       remote		UDP to the MAC that all share, for a port of another node
+ *       front		the same to this node's own MAC, to be sent on
+ * ipvs: gives IPVS that port, for node 3 by direct routing.
+ * Without a data path of ours whatever the caller has set up decides. Prints the median of many rounds, and how many frames were
+ * sent and came out again. Node 2 is 10.77.0.2, the cluster address 10.77.0.100, MACs end with the node's number.
+ */
+#include <arpa/inet.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/if_ether.h>
+#include <linux/if_tun.h>
+#include <linux/ip_vs.h>
+#include <net/if.h>
+#include <netinet/ip.h>
+#include <netinet/udp.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <time.h>
+#include <unistd.h>
+
+#include <bpf/bpf.h>
+
+#include <ssi/dip_reasons.h>
+
+#include "userland/netd/host/dip_module.h"
+#include "userland/netd/host/dip_nets.h"
+
+#define FLOWS  256
+#define ROUNDS 41
+#define PORT   7000
+#define VIP    0x0a4d0064
+#define CLIENT 0x0a4d00fa
+
+struct frame {
+	struct ethhdr eth;
+	struct iphdr ip;
+	struct udphdr udp;
+	uint8_t data[22];
+} __attribute__((packed));
+
+static const uint8_t vip_mac[6] = {3, 0x53, 0x53, 0x49, 0, 0x64}, own_mac[6] = {2, 0, 0, 0, 0, 2};
+
+static void need(bool so, const char *what)
+{
+	if (so)
+		return;
+	fprintf(stderr, "dip-hook: %s: %s; %s\n", what, strerror(errno), dip_bpf_error());
+	exit(1);
+}
+
+static uint16_t checksum(const void *header, size_t len)
+{
+	uint32_t sum = 0;
+
+	for (const uint8_t *p = header; len; p += 2, len -= 2)
+		sum += p[0] << 8 | p[1];
+	sum = (sum & 0xffff) + (sum >> 16);
+	return htons((uint16_t)~(sum + (sum >> 16)));
+}
+
+static struct frame frame_of(const char *what, unsigned int flow)
+{
+	struct frame f = {
+		.eth = {.h_source = {2, 0, 0, 0, 0, 0xfa},
+			.h_proto = htons(strcmp(what, "nothing") ? ETH_P_IP : ETH_P_802_EX1)},
+		.ip = {.version = 4,
+		       .ihl = 5,
+		       .tot_len = htons(sizeof(f) - ETH_HLEN),
+		       .ttl = 64,
+		       .protocol = IPPROTO_UDP,
+		       .saddr = htonl(CLIENT),
+		       .daddr = htonl(VIP)},
+		.udp = {.source = htons(10000 + flow), .dest = htons(PORT), .len = htons(8 + sizeof(f.data))},
+	};
+
+	memcpy(f.eth.h_dest, strcmp(what, "front") ? vip_mac : own_mac, 6);
+	f.ip.check = checksum((uint8_t *)&f + ETH_HLEN, sizeof(f.ip));
+	return f;
+}
+
+static struct dip_bpf *tables(int ifindex, bool front)
+{
+	struct dip_vip_spec vip = {.family = DIP_INET, .addr.a4 = htonl(VIP), .ifindex = ifindex};
+	struct dip_bpf_opts opts = {.no_pin = true};
+	struct dip_bpf *d;
+	struct dip_mem *m;
+
+	need(!dip_bpf_load(&d, &opts, 2, NULL), "the programs");
+	m = dip_bpf_mem(d);
+	vip.flags = front ? DIP_VIP_FRONT | DIP_VIP_SPEAKS : 0;
+	memcpy(vip.mac, vip_mac, 6);
+	need(dip_vip_add(m, &vip) == 0, "the address");
+	for (uint8_t node = 1; node <= 3; node++)
+		dip_peer_set(m, 0, node, (uint8_t[]){2, 0, 0, 0, 0, node}, false);
+	dip_slot_own(m, 0, true, PORT, 3, 1, false);
+	dip_lease_set(m, ~0ull);
+	return d;
+}
+
+static void attach(struct dip_bpf *d, int ifindex, const char *path)
+{
+	if (!strcmp(path, "netfilter")) {
+		need(!dip_module_attach(d, ifindex, SSI_DIP_INTERFACE), "the module");
+		return;
+	}
+	need(bpf_link_create(dip_bpf_prog_fd(d, DIP_PROG_TC_IN), ifindex, BPF_TCX_INGRESS, NULL) >= 0 &&
+		     bpf_link_create(dip_bpf_prog_fd(d, DIP_PROG_TC_OUT), ifindex, BPF_TCX_EGRESS, NULL) >= 0,
+	     "tc");
+}
+
+static void ipvs(void)
+{
+	struct {
+		struct ip_vs_service_user service;
+		struct ip_vs_dest_user server;
+	} set = {
+		{.protocol = IPPROTO_UDP, .addr = htonl(VIP), .port = htons(PORT), .sched_name = "rr"},
+		{.addr = htonl(0x0a4d0003),
+		 .port = htons(PORT),
+		 .conn_flags = IP_VS_CONN_F_DROUTE,
+		 .weight = 1},
+	};
+	int fd = socket(AF_INET, SOCK_DGRAM, 0);
+
+	need(!setsockopt(fd, IPPROTO_IP, IP_VS_SO_SET_ADD, &set.service, sizeof(set.service)) &&
+		     !setsockopt(fd, IPPROTO_IP, IP_VS_SO_SET_ADDDEST, &set, sizeof(set)),
+	     "IPVS");
+	close(fd);
+}
+
+static double now_ns(void)
+{
+	struct timespec t;
+
+	clock_gettime(CLOCK_MONOTONIC, &t);
+	return t.tv_sec * 1e9 + t.tv_nsec;
+}
+
+static int by_value(const void *a, const void *b)
+{
+	return (*(const double *)a > *(const double *)b) - (*(const double *)a < *(const double *)b);
+}
+
+/* *out: frames of the client that came out of the interface. */
+static double measure(int tap, const char *what, unsigned int *out)
+{
+	struct frame frames[FLOWS], got;
+	double each[ROUNDS];
+
+	for (unsigned int i = 0; i < FLOWS; i++)
+		frames[i] = frame_of(what, i);
+	for (int round = 0; round < ROUNDS; round++) {
+		double began = now_ns();
+
+		for (int i = 0; i < FLOWS; i++)
+			need(write(tap, &frames[i], sizeof(frames[i])) > 0, "a frame");
+		each[round] = (now_ns() - began) / FLOWS;
+		while (read(tap, &got, sizeof(got)) > 0)
+			*out += got.ip.saddr == htonl(CLIENT) && got.eth.h_dest[5] == 3;
+	}
+	qsort(each, ROUNDS, sizeof(*each), by_value);
+	return each[ROUNDS / 2];
+}
+
+int main(int argc, char **argv)
+{
+	struct ifreq rq = {.ifr_flags = IFF_TAP | IFF_NO_PI};
+	int tap = open("/dev/net/tun", O_RDWR | O_NONBLOCK);
+	struct dip_bpf *d = NULL;
+	struct dip_stats stats;
+	unsigned int out = 0;
+	double each;
+
+	need(argc == 3 || argc == 4, "usage: dip-hook TAP nothing|remote|front [tc|netfilter|ipvs]");
+	snprintf(rq.ifr_name, sizeof(rq.ifr_name), "%s", argv[1]);
+	need(!ioctl(tap, TUNSETIFF, &rq), argv[1]);
+	if (argc == 4 && !strcmp(argv[3], "ipvs")) {
+		ipvs();
+	} else if (argc == 4) {
+		d = tables((int)if_nametoindex(argv[1]), !strcmp(argv[2], "front"));
+		attach(d, (int)if_nametoindex(argv[1]), argv[3]);
+	}
+	each = measure(tap, argv[2], &out);
+	dip_module_detach(0);
+	if (d && !out)
+		need(!dip_bpf_stats(d, &stats) && stats.reason[DIP_IN][DIP_R_REMOTE] == FLOWS * ROUNDS,
+		     "not all frames were left to another node");
+	printf("%.1f %u %u\n", each, FLOWS * ROUNDS, out);
+	return 0;
+}

@@ -1,0 +1,128 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# timeout: 1500
+# Nodes of both data paths in one cluster, under clients that notice everything: servers move between them, the data path of a node
+# changes by the address and by netd.conf, the module comes, goes and is missing. n1 has netfilter by its netd.conf, n2 what the address
+# asks for, and n3, where there is one, BPF programs.
+CLUSTER=$TEST_TOP/tests/vm/cluster
+. "${TEST_TOP:?}/tests/net/lib.sh"
+tmpdir
+share=${VMDIR:-$TEST_O/vm}/share
+last=n${NODES:-3}
+cp "$TEST_O"/bin/count-{client,udp} "$share/"
+at_exit "tail -n 2 '$TMP'/*; rm -f '$share'/count-{client,udp}"
+cluster_up
+on client ln -sf /share/count-client /usr/local/bin/
+
+choose() { on "$1" sh -c "echo 'datapath = $2' >/etc/netssi/netd.conf; systemctl restart netd"; }
+has_path() { wait_get "$1" vips ".[0].nodes[] | select(.node == \"$1\") | \"\(.datapath) \(.state)\"" "$2 up" 30; }
+programs() { on "$1" bpftool -j net show | jq '[.[0].xdp[], .[0].tc[]] | length'; }
+check_dip() { on "$1" sh -c 'netctl check -j || :' | jq -r '.[] | select(.what == "dip") | "\(.ok): \(.text)"'; }
+rows() { grep -c '^[0-9]' "$1" || :; }
+rows_past() { [ "$(rows "$1")" -gt "$2" ]; }
+# goes_on [CLIENT...]
+goes_on()
+{
+	local client
+	for client in ${*:-count large inside}; do
+		wait_for "$client goes on" 30 rows_past "$TMP/$client" $(($(rows "$TMP/$client") + 3))
+	done
+}
+move() { on n1 netctl migrate redis-server "$1" -j | jq -e '.[0].held_packets > 0' >/dev/null && goes_on; }
+
+step "a node that has chosen netfilter has no BPF program on any interface"
+choose n1 netfilter
+[ "$last" = n2 ] || choose n3 ebpf
+cluster_vip
+on n1 netctl set lease_ms 60000 # netd is stopped below, and the data path is to go on
+has_path n1 netfilter
+has_path n2 ebpf
+assert_eq "$(programs n1)" 0
+assert_eq "$(get n1 status '.[0].datapath | "\(.datapath) \(.xdp)"')" "netfilter none"
+on n2 netctl vips | has 'ebpf; netfilter on n1'
+assert_match "$(check_dip n1)" '^ok: the netfilter data path can be chosen'
+assert_fails 1 on n1 rmmod dip
+
+step "it serves, and is looked at"
+redis n1
+on n1 ssi-run --detach --name large /share/count-udp -l $VIP 5354
+wait_for "redis answers" 30 answers
+wait_get n2 "ports :5354/udp" '.[0].node' n1 30
+assert_eq "$(on client ip neigh show $VIP | grep -o 'lladdr [0-9a-f:]*')" "lladdr $(get n1 vips '.[0].mac')"
+count_begin -i 50
+on client /share/count-udp -i 200 -s 4000 $VIP 5354 >"$TMP/large" &
+large=$!
+on n2 /share/count-client -k inside -i 100 $VIP >"$TMP/inside" &
+inside=$!
+goes_on
+assert_eq "$(on n1 redis-cli -h $VIP PING)" PONG "a call of the node itself"
+on n2 netctl trace 10.77.0.250 $VIP:6379 --seconds 5 -j >"$TMP/trace"
+for where in in out; do
+	jq -se "any(.[]; .node == \"n1\" and .where == \"$where\" and .reason == \"OWNED\")" "$TMP/trace" >/dev/null
+done
+on n1 netctl stats | has OWNED
+on n1 netctl explain 10.77.0.250:4000 $VIP:6379 | has OWNED
+
+step "servers move from one data path to the other, and back"
+move "$last"
+on n1 netctl migrate large "$last"
+move n1
+on n1 netctl migrate large n1
+
+step "the address asks for netfilter: the module is loaded under traffic"
+move n2
+assert_fails 1 on n2 test -e /sys/module/dip
+on n1 netctl vip add $VIP/24 --datapath netfilter
+has_path n2 netfilter
+[ "$last" = n2 ] || has_path n3 ebpf
+assert_eq "$(programs n2)" 0
+assert_eq "$(on n1 netctl vip add $VIP/24 -j | jq -r '.[0] | "\(.datapath) \(.changed)"')" "netfilter false" "when none is named"
+on n1 netctl state | has -e '--datapath netfilter'
+goes_on
+move n1
+move n2
+
+step "it goes on without netd"
+on n2 systemctl stop netd
+goes_on
+on n2 systemctl start netd
+has_path n2 netfilter
+assert_eq "$(programs n2)" 0
+
+step "and back: the module is unloaded under traffic"
+on n1 netctl vip add $VIP/24 --datapath ebpf
+has_path n2 ebpf
+on n2 rmmod dip
+goes_on
+
+step "without the module the address is refused, and a node that chooses it keeps what it has until the module is there"
+on n2 sh -c 'mkdir -p /etc/modprobe.d; echo "install dip /bin/false" >/etc/modprobe.d/none.conf'
+assert_fails 1 on n1 netctl vip add $VIP/24 --datapath netfilter 2>"$TMP/err"
+assert_match "$(cat "$TMP/err")" 'node n2: .* needs the module dip.*netctl check'
+assert_eq "$(get n1 vips '.[0].datapath')" ebpf
+choose n2 netfilter
+wait_get n2 status 'any(.[0].problems[]; .problem | test("eth0 keeps its BPF programs"))' true 30
+assert_match "$(check_dip n2)" '^fail: modprobe is told not to load'
+goes_on
+on n2 rm /etc/modprobe.d/none.conf
+has_path n2 netfilter
+goes_on
+
+step "nobody noticed"
+count_end
+on n2 pkill -TERM -x count-client
+wait $inside || fail "the node's own connection broke"
+on client pkill -TERM -x count-udp
+wait $large || fail "datagrams were lost"
+
+step "with the address, or with netd --cleanup, the hooks go"
+on n2 systemctl stop netd
+on n2 sh -c 'netd --cleanup || :' | has 'removed: module dip'
+on n2 systemctl start netd
+has_path n2 netfilter
+on n1 netctl vip del $VIP
+unloaded() { on "$1" rmmod dip 2>/dev/null; }
+for node in n1 n2; do
+	wait_for "the module goes on $node" 30 unloaded $node
+	on $node rm /etc/netssi/netd.conf
+done

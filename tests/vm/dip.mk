@@ -1,0 +1,16 @@
+# SPDX-License-Identifier: GPL-2.0
+# The netfilter data path. The verdicts of XDP and tc need no module, and are compared on any kernel.
+define dip_test
+ALL += $(O)/tests/$1
+DEPFILES += $(patsubst %.o,%.d,$(call objs,asan,$2))
+$(O)/tests/$1: $(call objs,asan,$2 tests/unit/steer_vectors.cc) $(O)/asan/dip.a $(O)/asan/ssi.a
+	$$(call say,LD,$$@)
+	@mkdir -p $$(@D)
+	$$(Q)$$(CXX) $$(LDFLAGS) $$(SANITIZE) -o $$@ $$^ -lgtest -lgtest_main -lpthread -lbpf -lelf -lz -lmnl
+endef
+$(eval $(call dip_test,dip_verdicts_test,$(addprefix tests/vm/dip/,rig.cc verdicts_test.cc)))
+$(eval $(call dip_test,dip_module_test,$(addprefix tests/vm/dip/,rig.cc module_test.cc)))
+NET_TESTS += $(O)/tests/dip_verdicts_test
+VM_TESTS += tests/vm/dip.sh
+FULL_VM_TESTS += $(addprefix tests/vm/,datapaths.sh netfilter-suites.sh)
+DEBUG_TESTS += $(addprefix tests/vm/,dip.sh datapaths.sh)

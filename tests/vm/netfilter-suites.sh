@@ -1,0 +1,22 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# timeout: 3600
+# Tests of the data path from tests/net, with the module dip on n1 and n2 and BPF programs on n3. SUITES="20-vip ..." for others.
+CLUSTER=$TEST_TOP/tests/vm/cluster
+. "${TEST_TOP:?}/tests/net/lib.sh"
+NETDIR=${VMDIR:-$TEST_O/vm}
+cp "$TEST_O"/bin/count-{client,udp} "$NETDIR/share/"
+at_exit "rm -f '$NETDIR'/share/count-{client,udp}"
+on client ln -sf /share/count-client /share/count-udp /usr/local/bin/
+
+for node in n1 n2; do
+	on $node sh -c 'echo "datapath = netfilter" >/etc/netssi/netd.conf; sync; systemctl restart netd'
+	at_exit "cluster start $node; on $node rm /etc/netssi/netd.conf"
+done
+for test in ${SUITES:-20-vip 30-redis 31-shared-port 50-move 59-queued}; do
+	step "$test"
+	FULL='' CLUSTER=$CLUSTER NETDIR=$NETDIR "$TEST_TOP/tests/net/$test.sh"
+	for node in n1 n2; do
+		on $node journalctl -u netd | has 'exposed on eth0, netfilter' || fail "$test: $node did without the module"
+	done
+done

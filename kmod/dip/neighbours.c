@@ -80,6 +80,7 @@ unsigned int dip_arp_out(struct dip_packet *p)
 {
 	const struct arp_frame *a = arp_of(p);
 	const struct dip_vip *vip;
+	enum dip_voice voice;
 
 	if (!a || a->arp.ar_hrd != htons(ARPHRD_ETHER) || a->arp.ar_pro != htons(ETH_P_IP) ||
 	    a->arp.ar_hln != ETH_ALEN || a->arp.ar_pln != sizeof(a->sender))
@@ -87,16 +88,17 @@ unsigned int dip_arp_out(struct dip_packet *p)
 	vip = vip_of4(p, a->sender);
 	if (!vip)
 		return NF_ACCEPT;
-	if (dip_voice(vip) == DIP_VOICE_NONE) {
-		if (a->arp.ar_op != htons(ARPOP_REQUEST) || a->sender == a->target)
-			return spoke(p, vip, DIP_R_TELLS_NOT, NF_DROP);
+	voice = dip_voice(vip, a->arp.ar_op == htons(ARPOP_REQUEST) && a->sender != a->target);
+	if (voice == DIP_VOICE_NONE)
+		return spoke(p, vip, DIP_R_TELLS_NOT, NF_DROP);
+	if (voice == DIP_VOICE_NODE) {
 		if (store(p, offsetof(struct arp_frame, sender), &own_of(p, vip)->a4, sizeof(a->sender)))
 			return NF_DROP;
 		return spoke(p, vip, DIP_R_ASKS_AS_NODE, NF_ACCEPT);
 	}
 	if (!has_lease(p))
 		return spoke(p, vip, DIP_R_ARP_LEASE, NF_DROP);
-	if (dip_voice(vip) == DIP_VOICE_FRONT)
+	if (voice == DIP_VOICE_FRONT)
 		return spoke(p, vip, DIP_R_TELLS_FRONT, NF_ACCEPT);
 	if (store(p, offsetof(struct arp_frame, sender_mac), vip->mac, ETH_ALEN))
 		return NF_DROP;
@@ -166,11 +168,12 @@ static int nd_store(struct dip_packet *p, u32 at, const u8 *what, u32 len, bool 
 
 static unsigned int nd_speak(struct dip_packet *p, const struct dip_vip *vip, bool asks)
 {
+	enum dip_voice voice = dip_voice(vip, asks);
 	u32 at;
 
-	if (dip_voice(vip) == DIP_VOICE_NONE) {
-		if (!asks)
-			return spoke(p, vip, DIP_R_TELLS_NOT, NF_DROP);
+	if (voice == DIP_VOICE_NONE)
+		return spoke(p, vip, DIP_R_TELLS_NOT, NF_DROP);
+	if (voice == DIP_VOICE_NODE) {
 		if (nd_store(p, offsetof(struct nd_frame, ip.saddr), own_of(p, vip)->a8,
 			     sizeof(struct in6_addr), true))
 			return NF_DROP;
@@ -178,7 +181,7 @@ static unsigned int nd_speak(struct dip_packet *p, const struct dip_vip *vip, bo
 	}
 	if (!has_lease(p))
 		return spoke(p, vip, DIP_R_ND_LEASE, NF_DROP);
-	if (dip_voice(vip) == DIP_VOICE_FRONT)
+	if (voice == DIP_VOICE_FRONT)
 		return spoke(p, vip, DIP_R_TELLS_FRONT, NF_ACCEPT);
 	at = nd_option(p, asks ? ND_OPT_SOURCE_LL_ADDR : ND_OPT_TARGET_LL_ADDR);
 	if (at && nd_store(p, at + offsetof(struct nd_mac_option, mac), vip->mac, ETH_ALEN, false))

@@ -9,7 +9,7 @@ $(O)/tests/$1: $(call objs,asan,$2 tests/unit/steer_vectors.cc) $(O)/asan/dip.a 
 	$$(Q)$$(CXX) $$(LDFLAGS) $$(SANITIZE) -o $$@ $$^ -lgtest -lgtest_main -lpthread -lbpf -lelf -lz -lmnl
 endef
 $(eval $(call dip_test,dip_verdicts_test,$(addprefix tests/vm/dip/,rig.cc verdicts_test.cc)))
-$(eval $(call dip_test,dip_module_test,$(addprefix tests/vm/dip/,rig.cc module_test.cc)))
+$(eval $(call dip_test,dip_module_test,$(addprefix tests/vm/dip/,rig.cc verdicts_test.cc module_test.cc)))
 NET_TESTS += $(O)/tests/dip_verdicts_test
 VM_TESTS += tests/vm/dip.sh
 FULL_VM_TESTS += $(addprefix tests/vm/,datapaths.sh netfilter-suites.sh)

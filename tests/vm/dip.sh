@@ -10,26 +10,21 @@ CLUSTER=$TEST_TOP/tests/vm/cluster
 share=${VMDIR:-$TEST_O/vm}/share/dip
 mkdir -p "$share/tests/unit"
 at_exit "rm -rf '$share'"
-cp "$TEST_O"/tests/dip_{verdicts,module}_test "$share/"
+cp "$TEST_O/tests/dip_module_test" "$share/"
 cp -r "$TEST_TOP/tests/unit/vectors" "$share/tests/unit/"
-run() { on client env TEST_TOP=/share/dip DIP_MODULE=1 "$@"; }
 on client modprobe -a tun veth
 
-step "the same verdicts"
-packets=5000
-! full || [ "${SLOW:-1}" != 1 ] || packets=1000000
-run PACKETS="${PACKETS:-$packets}" SEED="${SEED:-2026}" /share/dip/dip_verdicts_test
-
-if full || [ "${SLOW:-1}" != 1 ]; then
-	step "what only the module has"
-	run /share/dip/dip_module_test --gtest_filter=-*.NoMemory
-fi
+# In one call: the kernel takes its time to check the BPF programs.
+packets=5000 tests='Verdicts.*'
 if [ "${SLOW:-1}" != 1 ]; then
-	step "no memory"
+	tests='*'
 	on client sh -c 'mountpoint -q /sys/kernel/debug || mount -t debugfs debugfs /sys/kernel/debug
 		cd /sys/kernel/debug; for f in failslab fail_page_alloc; do echo 0 >$f/verbose; echo N >$f/ignore-gfp-wait; done'
-	run /share/dip/dip_module_test --gtest_filter=*.NoMemory
+elif full; then
+	packets=1000000 tests='-*.NoMemory'
 fi
+step "the same verdicts, and what only the module has"
+on client env TEST_TOP=/share/dip DIP_MODULE=1 PACKETS="${PACKETS:-$packets}" SEED="${SEED:-2026}" /share/dip/dip_module_test --gtest_filter="$tests"
 
 step "nothing holds it"
 on client rmmod dip

@@ -125,7 +125,34 @@ void vips_hooks_start(struct datapath *dp)
 		log_err("cannot answer the peers about data paths");
 }
 
-/* ---- the device of the hold queue: BPF programs, unless no interface has any ---- */
+/* ---- netd's own devices: BPF programs, unless no interface has any ---- */
+static enum vip_hooks for_own_devices(const struct datapath *dp)
+{
+	enum vip_hooks hooks = HOOKS_NONE;
+
+	for (int i = 0; i < DATAPATH_VIPS; i++)
+		if (dp->vips[i].hooks != HOOKS_NONE && hooks != HOOKS_EBPF)
+			hooks = dp->vips[i].hooks;
+	return hooks;
+}
+
+int vips_hooks_attach_tunnel(struct datapath *dp, int ifindex, const char *pin)
+{
+	int hooked = 0, err = 0;
+
+	dip_module_devices(SSI_DIP_TUNNEL, &hooked, 1);
+	if (for_own_devices(dp) == HOOKS_NETFILTER) {
+		if (hooked != ifindex || dip_bpf_foreign(dp->bpf))
+			err = dip_module_attach(dp->bpf, ifindex, SSI_DIP_TUNNEL);
+		if (!err)
+			dip_bpf_detach(dp->bpf, pin);
+		return err;
+	}
+	if (dip_bpf_link(dp->bpf, DIP_PROG_TC_TUNNEL, ifindex, pin) != DIP_LINK_OURS)
+		err = dip_bpf_attach(dp->bpf, DIP_PROG_TC_TUNNEL, ifindex, 0, pin);
+	return err || !hooked ? err : dip_module_detach(hooked);
+}
+
 static int queue_by(struct datapath *dp, enum vip_hooks hooks, int ifindex)
 {
 	const char *in = dip_bpf_prog_name(DIP_PROG_TC_TAP), *out = dip_bpf_prog_name(DIP_PROG_TC_BACK);
@@ -148,12 +175,9 @@ static int queue_by(struct datapath *dp, enum vip_hooks hooks, int ifindex)
 
 int vips_hooks_attach_queue(struct datapath *dp)
 {
-	enum vip_hooks hooks = HOOKS_NONE;
+	enum vip_hooks hooks = for_own_devices(dp);
 	int err;
 
-	for (int i = 0; i < DATAPATH_VIPS; i++)
-		if (dp->vips[i].hooks != HOOKS_NONE && hooks != HOOKS_EBPF)
-			hooks = dp->vips[i].hooks;
 	if (!dp->hold || hooks == HOOKS_NONE || hooks == dp->queue_hooks)
 		return 0;
 	err = queue_by(dp, hooks, hold_ifindex(dp->hold));

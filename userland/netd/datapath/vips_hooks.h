@@ -27,6 +27,8 @@ bool vips_hooks_by_module(const struct datapath *dp, bool asked);
 int vips_hooks_attach(struct datapath *dp, struct vip *v);
 /* ... and the device of the hold queue. */
 int vips_hooks_attach_queue(struct datapath *dp);
+/* ... and the tunnel between nodes, whose program is pinned by this name. */
+int vips_hooks_attach_tunnel(struct datapath *dp, int ifindex, const char *pin);
 /* The module leaves interfaces that no address is on. */
 void vips_hooks_detach_unused(struct datapath *dp);
 /* Is an address on this interface, and are BPF programs its hooks? */

@@ -101,7 +101,7 @@ static unsigned int act(struct dip_packet *p, struct dip_result r)
 	case DIP_DROP:
 		return NF_DROP;
 	case DIP_HOLD:
-		return dip_hold(p);
+		return dip_enqueue(p);
 	case DIP_FORWARD:
 		return dip_send_on(p, r.vip, r.node);
 	}
@@ -212,7 +212,7 @@ static unsigned int own_call(struct dip_packet *p)
 	dip_count_port(p, r, DIP_IN);
 	dip_tell(p, r, DIP_WHERE_TO_VIP);
 	if (r.verdict == DIP_HOLD)
-		dip_hold_copy(p);
+		dip_enqueue_copy(p);
 	if (r.verdict == DIP_FORWARD || (r.verdict == DIP_HOLD && r.also))
 		return dip_send_on(p, r.vip, r.also ?: r.node);
 	if (r.verdict != DIP_ACCEPT || r.reason == DIP_R_FRAG_UNKNOWN)

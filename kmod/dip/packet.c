@@ -121,7 +121,7 @@ void dip_send_copy(const struct dip_packet *p, u32 vip, u16 node)
 }
 
 /* The queue takes a datagram of any size: it waits whole. */
-unsigned int dip_hold(struct dip_packet *p)
+unsigned int dip_enqueue(struct dip_packet *p)
 {
 	struct net_device *queue = dip_other_device(p, READ_ONCE(dip_conf_of(p)->hold_ifindex));
 
@@ -131,12 +131,12 @@ unsigned int dip_hold(struct dip_packet *p)
 	return NF_STOLEN;
 }
 
-void dip_hold_copy(const struct dip_packet *p)
+void dip_enqueue_copy(const struct dip_packet *p)
 {
 	struct dip_packet copy = *p;
 
 	copy.skb = skb_clone(p->skb, GFP_ATOMIC);
-	if (copy.skb && dip_hold(&copy) != NF_STOLEN)
+	if (copy.skb && dip_enqueue(&copy) != NF_STOLEN)
 		kfree_skb(copy.skb);
 }
 

@@ -76,8 +76,8 @@ void dip_send_copy(const struct dip_packet *p, u32 vip, u16 node);
 /* Out of a device, past its netfilter hooks; as fragments when it came so. */
 unsigned int dip_transmit(struct dip_packet *p, struct net_device *dev);
 /* Into the hold queue: the packet, or a copy. */
-unsigned int dip_hold(struct dip_packet *p);
-void dip_hold_copy(const struct dip_packet *p);
+unsigned int dip_enqueue(struct dip_packet *p);
+void dip_enqueue_copy(const struct dip_packet *p);
 /* As if the device had received it, with this mark. */
 unsigned int dip_turn_in(struct dip_packet *p, struct net_device *dev, u32 mark);
 

@@ -341,6 +341,7 @@ json_t *datapath_status(struct datapath *dp)
 {
 	const char *problem = dp->error[0] ? dp->error : NULL, *xdp = "none";
 	json_t *problems = json_array(), *o;
+	enum vip_hooks hooks = vips_hooks_by_module(dp, false) ? HOOKS_NETFILTER : HOOKS_EBPF;
 	int used = 0, exposed = 0;
 
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
@@ -348,16 +349,18 @@ json_t *datapath_status(struct datapath *dp)
 
 		used += v->used;
 		exposed += v->exposed;
+		hooks = v->exposed ? v->hooks : hooks;
 		if (v->exposed)
 			xdp = v->xdp;
 		else if (v->used && !problem && !datapath_state_changes(dp->state))
 			problem = v->state;
 	}
-	o = json_pack("{ss,ss,ss,ss,si,si,ss*}", "datapath", "ebpf", "xdp", xdp, "hold",
+	o = json_pack("{ss,ss,ss,ss,si,si,ss*}", "datapath", vips_hooks_name(hooks), "xdp", xdp, "hold",
 		      dp->hold ? hold_name(dp->hold) : "none", "listen",
 		      dp->state == DATAPATH_ATTACHED && dp->lsm ? "synchronous" : "asynchronous", "vips",
 		      used, "exposed", exposed, "problem", problem);
 	json_array_append_new(problems, outports_problem(dp));
+	json_array_append_new(problems, vips_hooks_problem(dp));
 	front_problems(dp, problems);
 	json_object_set_new(o, "problems", problems);
 	return o;

@@ -27,8 +27,7 @@ static int open_device(struct datapath *dp)
 
 	if (index < 0)
 		return index;
-	if (dip_bpf_link(dp->bpf, DIP_PROG_TC_TUNNEL, index, PIN) != DIP_LINK_OURS &&
-	    dip_bpf_attach(dp->bpf, DIP_PROG_TC_TUNNEL, index, 0, PIN))
+	if (vips_hooks_attach_tunnel(dp, index, PIN))
 		return -EIO;
 	return rtnl_link_up(dp->rtnl, index) ?: index;
 }

@@ -16,9 +16,11 @@
 
 #include <ssi/dip_steer.h>
 
+#include "userland/lib/nl.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/host/dip_bpf.h"
+#include "userland/netd/host/dip_module.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
@@ -37,6 +39,7 @@ struct watched {
 struct trace {
 	struct netd *netd;
 	struct ring_buffer *ring;
+	struct nl *module; /* what the module dip tells; NULL: it is not loaded */
 	struct watched *watched[DIP_WANTS_MAX];
 	uv_poll_t poll;
 	uv_timer_t timer;
@@ -102,6 +105,7 @@ void trace_stop(struct netd *n)
 	}
 	uv_poll_stop(&t->poll);
 	ring_buffer__free(t->ring);
+	nl_close(t->module);
 	uv_close((uv_handle_t *)&t->poll, on_closed);
 	uv_close((uv_handle_t *)&t->timer, on_closed);
 }
@@ -243,6 +247,7 @@ static void on_trace(void *arg, uint32_t from, json_t *request, struct peer_call
 	}
 	w->asked_ms = uv_now(n->loop);
 	ring_buffer__consume(n->trace->ring);
+	dip_module_traces(&n->trace->module, on_sample, n->trace);
 	peer_call_answer(call, answer(n, w, since > 0 ? (uint64_t)since : 0));
 }
 

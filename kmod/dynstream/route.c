@@ -103,6 +103,7 @@ static struct programs programs_of(const struct net_device *dev, bool ingress, c
 #endif
 
 /* ---- the device ------------------------------------------------------------------------------ */
+/* Others listen for types of their own: TIPC does on lo, netd for ARP. */
 static bool is_captured(const struct net_device *dev, bool ipv4)
 {
 	const struct packet_type *pt;

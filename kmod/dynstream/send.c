@@ -149,6 +149,7 @@ static void enqueue(struct sock *sk, struct sk_buff_head *buffers)
 		seq += skb->len;
 		TCP_SKB_CB(skb)->end_seq = seq;
 		TCP_SKB_CB(skb)->tcp_flags = TCPHDR_ACK;
+		TCP_SKB_CB(skb)->has_rxtstamp = false; /* of a segment that TCP once joined to it */
 		skb_set_owner_r(skb, sk);
 		__skb_queue_tail(&sk->sk_receive_queue, skb);
 	}

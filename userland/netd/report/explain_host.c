@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "explain_firewall.h"
+#include "explain_local.h"
 #include "userland/lib/cleanup.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/claims/claims.h"
@@ -223,6 +224,16 @@ static void check_firewall(uint8_t family, uint8_t proto, uint16_t port, json_t 
 		    "");
 }
 
+/* Applications call from the cluster's address. */
+static void check_local(const struct vip *v, const struct ipaddr *client, uint8_t proto, json_t *list)
+{
+	const struct ipaddr vip = vips_addr(v);
+	json_t *check = proto == IPPROTO_TCP && ipaddr_equal(client, &vip) ? explain_local() : NULL;
+
+	if (check)
+		json_array_append_new(list, check);
+}
+
 json_t *explain_host(struct netd *n, const struct vip *v, const struct ipaddr *client, uint8_t proto,
 		     uint16_t port, bool home)
 {
@@ -237,5 +248,6 @@ json_t *explain_host(struct netd *n, const struct vip *v, const struct ipaddr *c
 	}
 	check_way_back(dp, v, client, list);
 	check_firewall(v->key.family, proto, port, list);
+	check_local(v, client, proto, list);
 	return list;
 }

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "explain_local.h"
+
+#include <linux/genetlink.h>
+#include <ssi/dynstream.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "userland/lib/genl.h"
+
+static const struct {
+	const char *word, *help;
+} ways[SSI_DYNSTREAM_WAYS] = {
+#define WAY(name, word, help) {word, help},
+	SSI_DYNSTREAM_WAY_LIST(WAY)
+#undef WAY
+};
+
+static int take_count(const struct nlattr *a, void *counts)
+{
+	const unsigned int way = mnl_attr_get_type(a) - 1u;
+
+	if (way < SSI_DYNSTREAM_WAYS && mnl_attr_validate(a, MNL_TYPE_U64) == 0)
+		((uint64_t *)counts)[way] = mnl_attr_get_u64(a);
+	return MNL_CB_OK;
+}
+
+static int take_counts(const struct nlattr *a, void *counts)
+{
+	return mnl_attr_get_type(a) == SSI_DYNSTREAM_A_COUNTS ? mnl_attr_parse_nested(a, take_count, counts)
+							      : MNL_CB_OK;
+}
+
+static int take_message(const struct nlmsghdr *nlh, void *counts)
+{
+	return mnl_attr_parse(nlh, GENL_HDRLEN, take_counts, counts);
+}
+
+/* To ask for it would load it. */
+static bool read_counts(uint64_t counts[SSI_DYNSTREAM_WAYS])
+{
+	struct genl *g;
+	int err;
+
+	if (access("/sys/module/" SSI_DYNSTREAM_FAMILY, F_OK) ||
+	    genl_open(SSI_DYNSTREAM_FAMILY, SSI_DYNSTREAM_VERSION, &g) < 0)
+		return false;
+	err = genl_talk(g, genl_message(g, SSI_DYNSTREAM_CMD_GET, 0), take_message, counts);
+	genl_close(g);
+	return err >= 0;
+}
+
+json_t *explain_local(void)
+{
+	uint64_t counts[SSI_DYNSTREAM_WAYS] = {0}, plain = 0;
+	int most = SSI_DYNSTREAM_SHORT + 1;
+	char why[160] = "";
+	json_t *writes;
+
+	if (!read_counts(counts))
+		return NULL;
+	for (int way = most; way < SSI_DYNSTREAM_WAYS; way++) {
+		plain += counts[way];
+		if (counts[way] > counts[most])
+			most = way;
+	}
+	if (!plain && !counts[SSI_DYNSTREAM_SHORT])
+		return NULL;
+	if (plain)
+		snprintf(why, sizeof(why), ", mostly because %s", ways[most].help);
+	writes = json_object();
+	for (int way = 0; way < SSI_DYNSTREAM_WAYS; way++)
+		json_object_set_new(writes, ways[way].word, json_integer((json_int_t)counts[way]));
+	return json_pack(
+		"{ss,sb,so,ss,so}", "what", "local-tcp", "ok", true, "text",
+		json_sprintf("of all writes of applications within this node %llu went %s and %llu by TCP%s",
+			     (unsigned long long)counts[SSI_DYNSTREAM_SHORT], ways[SSI_DYNSTREAM_SHORT].help,
+			     (unsigned long long)plain, why),
+		"remedy", "", "writes", writes);
+}

@@ -1,58 +1,101 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# timeout: 900
+# timeout: 2400
 # nodes: 2
-# An application whose programs talk TCP to each other past the network stack: plain before a checkpoint and a move, short-circuited
-# again after each, here and there, and no answer is lost.
-CLUSTER=$TEST_TOP/tests/vm/cluster
-. "${TEST_TOP:?}/tests/net/lib.sh"
+# Applications of a node talk TCP past the network stack, by its setting, over the loopback and the cluster's address: not while somebody
+# looks at packets or the node has no lease, plain before a checkpoint and a move, short-circuited again when they meet. No answer is lost.
+. "${TEST_TOP:?}/tests/vm/same/lib.sh"
 tmpdir
 cluster_up 2
+for node in n1 n2; do
+	on $node sh -c 'printf "%s\n" "streams = follow" "local_tcp = auto" >>/etc/netssi/netd.conf; systemctl restart netd'
+done
 cluster_vip 2
-share=$TEST_O/vm/share
-cp "$TEST_O"/bin/{same,count-client,count-server} "$share/"
-at_exit "rm -f '$share'/{same,count-client,count-server}"
+on n1 netctl set lease_ms 60000 # an emulated node may stand still for longer than a lease
+same_share count-client count-server
 
-calls() { on "$1" /share/same count; }
-# goes_on NODE: calls take the short way there, from now on
-goes_on()
+# caller NAME ADDRESS PORT [OPTION...]: an application that counts there
+caller()
+{
+	on n1 ssi-run --detach --name "$1" "${@:4}" sh -c \
+		"until /share/count-client -n 1 $2 $3 >/dev/null 2>&1; do sleep 0.5; done; exec /share/count-client -i 50 $2 $3"
+	counts() { on n1 netctl logs "$1" | has '^[0-9]*, [0-9.]*$'; }
+	wait_for "$1 counts" 30 counts "$1"
+}
+# ends NAME: every answer was right, on one connection
+ends()
+{
+	on n1 pkill -TERM -x count-client
+	summary() { on n1 netctl logs "$1" | grep summary >"$TMP/summary"; }
+	wait_for "the summary of $1" 20 summary "$1"
+	assert_match "$(cat "$TMP/summary")" 'resets=0 reconnects=0 wrong=0'
+}
+# only NODE WAY: calls go that way, and none the short one
+only()
 {
 	local before
+	goes "$1" "$2"
 	before=$(calls "$1")
-	grown() { [ "$(calls "$1")" -gt $((before + 20)) ]; }
-	wait_for "calls take the short way on $1" 30 grown "$1"
+	goes "$1" "$2"
+	assert_eq "$(calls "$1")" "$before" "calls the short way"
 }
 
-for node in n1 n2; do
-	on $node modprobe dynstream
-done
+step "the module is loaded for the first application; one that does not want it"
+on n1 ssi-run --detach --name server /share/count-server 7100
+on n1 test -e /sys/module/dynstream
+caller plain 127.0.0.1 7100 --local-tcp plain
+only n1 peer
+ends plain
 
-step "an application that does not want it"
-# talk PORT: a server and a client that counts on it
-talk() { echo "/share/count-server $1 & until /share/count-client -n 1 127.0.0.1 $1 >/dev/null 2>&1; do sleep 0.1; done; exec /share/count-client -i 10 127.0.0.1 $1"; }
-on n1 ssi-run --detach --name plain --local-tcp plain sh -c "$(talk 7101)"
-counts() { on n1 netctl logs plain | has '^[0-9]*, [0-9.]*$'; }
-wait_for "it counts" 30 counts
-assert_eq "$(calls n1)" 0 "calls the short way"
-
-step "one that does"
-on n1 ssi-run --detach --name talk --local-tcp auto sh -c "$(talk 7100)"
-goes_on n1
+step "over the loopback, but not past a firewall"
+caller near 127.0.0.1 7100
+goes n1
+on n1 nft 'add table ip seen; add chain ip seen in { type filter hook input priority 0; }'
+only n1 watched
+on n1 nft delete table ip seen
+goes n1
 
 step "a checkpoint that leaves it running"
-on n1 netctl checkpoint talk /var/tmp/talk --leave-running
-goes_on n1
+on n1 netctl checkpoint near /var/tmp/near --leave-running
+goes n1
 
-step "a move, and back"
-on n1 netctl migrate talk n2
-goes_on n2
-on n1 netctl migrate talk n1
-goes_on n1
+step "the client leaves, and comes back"
+on n1 netctl migrate near n2
+only n1 peer
+on n1 netctl migrate near n1
+goes n1
+ends near
 
-step "every answer was right, on one connection"
-on n1 pkill -TERM -x count-client
-for app in plain talk; do
-	summary() { on n1 netctl logs $app | grep summary >"$TMP/summary"; }
-	wait_for "the summary of $app" 20 summary
-	assert_match "$(cat "$TMP/summary")" 'resets=0 reconnects=0 wrong=0'
-done
+step "over the cluster's address: counted, explained and traced"
+caller far $VIP 7100
+goes n1
+packets() { get n1 "stats --ports --node n1" '.[] | select(.port == 7100 and .vip == "'$VIP'") | .packets_in'; }
+before=$(packets)
+goes n1
+goes n1
+assert test "$(packets)" -ge $((before + 10))
+assert_match "$(get n1 "explain $VIP $VIP:7100" '.[0].checks[] | select(.what == "local-tcp").text')" 'past the network stack'
+on n1 netctl trace $VIP $VIP:7100 --seconds 5 -j >"$TMP/trace"
+assert test "$(wc -l <"$TMP/trace")" -ge 10
+goes n1
+
+step "the server leaves, and its client follows"
+on n1 netctl migrate server n2
+only n1 peer
+on n1 netctl migrate far n2
+goes n2
+on n1 netctl migrate far n1
+on n1 netctl migrate server n1
+goes n1
+
+step "a node without a lease does not answer on that address, to its own programs either"
+on n1 netctl set lease_ms 10000
+cluster stop n2
+on n1 pkill -STOP -x netd
+wait_for "a call that is kept with TCP" 120 more_calls n1 route "$(calls n1 route)"
+before=$(calls n1)
+unanswered() { on n1 ss -Htni state established "( sport = :7100 or dport = :7100 )" | has 'backoff:\|unacked:'; }
+wait_for "it is not answered" 30 unanswered
+assert_eq "$(calls n1)" "$before" "calls the short way"
+cluster cont n2
+on n1 pkill -CONT -x netd

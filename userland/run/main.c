@@ -100,6 +100,8 @@ json_t *run_flags(void)
 		json_array_append_new(flags, json_string("source-node"));
 	if (run.opts.local_tcp == LOCAL_TCP_AUTO)
 		json_array_append_new(flags, json_string("local-tcp"));
+	if (run.opts.local_tcp == LOCAL_TCP_SPIN)
+		json_array_append_new(flags, json_string("local-tcp-spin"));
 	if (run.opts.calls_all)
 		json_array_append_new(flags, json_string("calls-all"));
 	if (run.opts.by_client)

@@ -2,14 +2,14 @@
 /*
  * What a frame costs that comes in through a TAP, in nanoseconds, which are instructions in a guest that counts them:
  *
- *   dip-hook TAP WHAT [tc|netfilter|ipvs]
+ *   dip-hook TAP WHAT[:PATH]...
  *
  * WHAT: nothing	a frame of a protocol that nobody has: the cost of making one, and of dropping it
  *       remote		UDP to the MAC that all share, for a port of another node
  *       front		the same to this node's own MAC, to be sent on
- * ipvs: gives IPVS that port, for node 3 by direct routing.
- * Without a data path of ours whatever the caller has set up decides. Prints the median of many rounds, and how many frames were
- * sent and came out again. Node 2 is 10.77.0.2, the cluster address 10.77.0.100, MACs end with the node's number.
+ * PATH: tc, netfilter, or ipvs, which gets that port for node 3 by direct routing. Without one whatever the caller
+ * has set up decides. A line each: the median of many rounds, and how many frames were sent and came out again.
+ * Node 2 is 10.77.0.2, the cluster address 10.77.0.100, MACs end with the node's number.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -87,14 +87,15 @@ static struct frame frame_of(const char *what, unsigned int flow)
 	return f;
 }
 
+/* Loaded once: the kernel takes its time to check the programs. */
 static struct dip_bpf *tables(int ifindex, bool front)
 {
 	struct dip_vip_spec vip = {.family = DIP_INET, .addr.a4 = htonl(VIP), .ifindex = ifindex};
 	struct dip_bpf_opts opts = {.no_pin = true};
-	struct dip_bpf *d;
+	static struct dip_bpf *d;
 	struct dip_mem *m;
 
-	need(!dip_bpf_load(&d, &opts, 2, NULL), "the programs");
+	need(d || !dip_bpf_load(&d, &opts, 2, NULL), "the programs");
 	m = dip_bpf_mem(d);
 	vip.flags = front ? DIP_VIP_FRONT | DIP_VIP_SPEAKS : 0;
 	memcpy(vip.mac, vip_mac, 6);
@@ -106,15 +107,23 @@ static struct dip_bpf *tables(int ifindex, bool front)
 	return d;
 }
 
-static void attach(struct dip_bpf *d, int ifindex, const char *path)
+static void attach(struct dip_bpf *d, int ifindex, const char *path, int links[2])
 {
 	if (!strcmp(path, "netfilter")) {
 		need(!dip_module_attach(d, ifindex, SSI_DIP_INTERFACE), "the module");
 		return;
 	}
-	need(bpf_link_create(dip_bpf_prog_fd(d, DIP_PROG_TC_IN), ifindex, BPF_TCX_INGRESS, NULL) >= 0 &&
-		     bpf_link_create(dip_bpf_prog_fd(d, DIP_PROG_TC_OUT), ifindex, BPF_TCX_EGRESS, NULL) >= 0,
-	     "tc");
+	links[0] = bpf_link_create(dip_bpf_prog_fd(d, DIP_PROG_TC_IN), ifindex, BPF_TCX_INGRESS, NULL);
+	links[1] = bpf_link_create(dip_bpf_prog_fd(d, DIP_PROG_TC_OUT), ifindex, BPF_TCX_EGRESS, NULL);
+	need(links[0] >= 0 && links[1] >= 0, "tc");
+}
+
+static uint64_t left_to_others(const struct dip_bpf *d)
+{
+	struct dip_stats stats;
+
+	need(!dip_bpf_stats(d, &stats), "the counters");
+	return stats.reason[DIP_IN][DIP_R_REMOTE] + stats.reason[DIP_IN][DIP_R_FORWARD];
 }
 
 static void ipvs(void)
@@ -171,29 +180,41 @@ static double measure(int tap, const char *what, unsigned int *out)
 	return each[ROUNDS / 2];
 }
 
+static void run(int tap, int ifindex, const char *what, const char *path)
+{
+	struct dip_bpf *d = path && strcmp(path, "ipvs") ? tables(ifindex, !strcmp(what, "front")) : NULL;
+	uint64_t before = d ? left_to_others(d) : 0;
+	int links[2] = {-1, -1};
+	unsigned int out = 0;
+	double each;
+
+	if (d)
+		attach(d, ifindex, path, links);
+	else if (path)
+		ipvs();
+	each = measure(tap, what, &out);
+	need(!d || left_to_others(d) - before == FLOWS * ROUNDS, "not all frames were left to another node");
+	printf("%.1f %u %u\n", each, FLOWS * ROUNDS, out);
+	if (path && !d)
+		need(!setsockopt(socket(AF_INET, SOCK_DGRAM, 0), IPPROTO_IP, IP_VS_SO_SET_FLUSH, NULL, 0),
+		     "IPVS");
+	dip_module_detach(0);
+	for (int i = 0; i < 2 && links[i] >= 0; i++)
+		close(links[i]);
+}
+
 int main(int argc, char **argv)
 {
 	struct ifreq rq = {.ifr_flags = IFF_TAP | IFF_NO_PI};
 	int tap = open("/dev/net/tun", O_RDWR | O_NONBLOCK);
-	struct dip_bpf *d = NULL;
-	struct dip_stats stats;
-	unsigned int out = 0;
-	double each;
 
-	need(argc == 3 || argc == 4, "usage: dip-hook TAP nothing|remote|front [tc|netfilter|ipvs]");
+	need(argc > 2, "usage: dip-hook TAP nothing|remote|front[:tc|:netfilter|:ipvs]...");
 	snprintf(rq.ifr_name, sizeof(rq.ifr_name), "%s", argv[1]);
 	need(!ioctl(tap, TUNSETIFF, &rq), argv[1]);
-	if (argc == 4 && !strcmp(argv[3], "ipvs")) {
-		ipvs();
-	} else if (argc == 4) {
-		d = tables((int)if_nametoindex(argv[1]), !strcmp(argv[2], "front"));
-		attach(d, (int)if_nametoindex(argv[1]), argv[3]);
+	for (int i = 2; i < argc; i++) {
+		char *path = argv[i], *what = strsep(&path, ":");
+
+		run(tap, (int)if_nametoindex(argv[1]), what, path);
 	}
-	each = measure(tap, argv[2], &out);
-	dip_module_detach(0);
-	if (d && !out)
-		need(!dip_bpf_stats(d, &stats) && stats.reason[DIP_IN][DIP_R_REMOTE] == FLOWS * ROUNDS,
-		     "not all frames were left to another node");
-	printf("%.1f %u %u\n", each, FLOWS * ROUNDS, out);
 	return 0;
 }

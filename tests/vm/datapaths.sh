@@ -20,11 +20,10 @@ programs() { on "$1" bpftool -j net show | jq '[.[0].xdp[], .[0].tc[]] | length'
 check_dip() { on "$1" sh -c 'netctl check -j || :' | jq -r '.[] | select(.what == "dip") | "\(.ok): \(.text)"'; }
 rows() { grep -c '^[0-9]' "$1" || :; }
 rows_past() { [ "$(rows "$1")" -gt "$2" ]; }
-# goes_on [CLIENT...]
 goes_on()
 {
 	local client
-	for client in ${*:-count large inside}; do
+	for client in count large inside; do
 		wait_for "$client goes on" 30 rows_past "$TMP/$client" $(($(rows "$TMP/$client") + 3))
 	done
 }

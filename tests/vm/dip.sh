@@ -24,7 +24,8 @@ elif full; then
 	packets=1000000 tests='-*.NoMemory'
 fi
 step "the same verdicts, and what only the module has"
-on client env TEST_TOP=/share/dip DIP_MODULE=1 PACKETS="${PACKETS:-$packets}" SEED="${SEED:-2026}" /share/dip/dip_module_test --gtest_filter="$tests"
+# The sanitizer keeps freed memory, and the guest has little.
+on client env ASAN_OPTIONS=quarantine_size_mb=4 TEST_TOP=/share/dip DIP_MODULE=1 PACKETS="${PACKETS:-$packets}" SEED="${SEED:-2026}" /share/dip/dip_module_test --gtest_filter="$tests"
 
 step "nothing holds it"
 on client rmmod dip

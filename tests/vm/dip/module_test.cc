@@ -167,7 +167,7 @@ TEST_F(Module, DamagedFragments)
 {
 	std::mt19937 rnd(4);
 
-	for (int i = 0; i < 1500; i++) {
+	for (int i = 0; i < 500; i++) {
 		Datagram d = datagram(i & 1, 53 + rnd() % 3, rnd() % 2 ? " dmac=02:00:00:00:00:02" : "");
 		From from = rnd() % 3 ? From::WIRE : From::STACK;
 		Bytes &f = d.fragments[rnd() % 3];

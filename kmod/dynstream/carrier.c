@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: GPL-2.0
 /* See carrier.h. */
+#include <linux/bvec.h>
 #include <linux/file.h>
+#include <linux/highmem.h>
 #include <linux/seq_file.h>
 #include <linux/slab.h>
+#include <linux/vmalloc.h>
 #include <net/tcp.h>
 #include <net/tls.h>
 
@@ -87,6 +90,36 @@ static void queue_purge(struct frame_queue *q)
 		queue_drop(q, f);
 }
 
+/* ---- buffers ---------------------------------------------------------------------------------------- */
+
+static bool buffer_alloc(struct wire_buffer *b, size_t size)
+{
+	size_t i;
+
+	b->size = PAGE_ALIGN(size);
+	b->data = __vmalloc(b->size, GFP_KERNEL_ACCOUNT);
+	b->pages = kcalloc(b->size / PAGE_SIZE, sizeof(*b->pages), GFP_KERNEL_ACCOUNT);
+	if (!b->data || !b->pages)
+		return false;
+	for (i = 0; i < b->size / PAGE_SIZE; i++)
+		bvec_set_page(&b->pages[i], vmalloc_to_page(b->data + i * PAGE_SIZE), PAGE_SIZE, 0);
+	return true;
+}
+
+static void buffer_free(struct wire_buffer *b)
+{
+	vfree(b->data);
+	kfree(b->pages);
+}
+
+static void buffer_iter(const struct wire_buffer *b, struct iov_iter *iter, unsigned int direction,
+			size_t from, size_t to)
+{
+	flush_kernel_vmap_range(b->data, b->size);
+	iov_iter_bvec(iter, direction, b->pages, b->size / PAGE_SIZE, to);
+	iov_iter_advance(iter, from);
+}
+
 /* ---- a turn ----------------------------------------------------------------------------------------- */
 
 static int pass_up(struct carrier *c, const u8 *data, size_t len)
@@ -129,15 +162,16 @@ static int sort_frames(struct carrier *c)
 /* -ESHUTDOWN: the other node has closed it. */
 static int read_wire(struct carrier *c)
 {
-	struct kvec to = {c->rx.data + c->rx.len, RX_SIZE - c->rx.len};
 	struct msghdr msg = {};
 	int n;
 
 	if (!queue_has_room(&c->up) || !(watch_poll(&c->wire) & (EPOLLIN | EPOLLERR | EPOLLHUP)))
 		return 0;
-	n = kernel_recvmsg(sock_from_file(c->wire.file), &msg, &to, 1, to.iov_len, MSG_DONTWAIT);
+	buffer_iter(&c->rx, &msg.msg_iter, ITER_DEST, c->rx.len, c->rx.size);
+	n = sock_recvmsg(sock_from_file(c->wire.file), &msg, MSG_DONTWAIT);
 	if (n <= 0)
 		return n == -EAGAIN ? 0 : n ?: -ESHUTDOWN;
+	invalidate_kernel_vmap_range(c->rx.data + c->rx.len, n);
 	c->received += n;
 	c->rx.len += n;
 	return sort_frames(c);
@@ -188,15 +222,14 @@ static bool has_unsent(const struct carrier *c)
 static int write_wire(struct carrier *c)
 {
 	struct msghdr msg = {.msg_flags = MSG_DONTWAIT | MSG_NOSIGNAL};
-	struct kvec from;
 	int n;
 
 	if (c->tx.at == c->tx.len)
 		fill_tx(c);
-	from = (struct kvec){c->tx.data + c->tx.at, c->tx.len - c->tx.at};
-	if (!from.iov_len)
+	if (!c->tx.len)
 		return 0;
-	n = kernel_sendmsg(sock_from_file(c->wire.file), &msg, &from, 1, from.iov_len);
+	buffer_iter(&c->tx, &msg.msg_iter, ITER_SOURCE, c->tx.at, c->tx.len);
+	n = sock_sendmsg(sock_from_file(c->wire.file), &msg);
 	if (n < 0)
 		return n == -EAGAIN ? 0 : n;
 	c->sent += n;
@@ -386,8 +419,8 @@ static void carrier_free(struct carrier *c)
 {
 	queue_purge(&c->up);
 	queue_purge(&c->down);
-	kvfree(c->rx.data);
-	kvfree(c->tx.data);
+	buffer_free(&c->rx);
+	buffer_free(&c->tx);
 	mutex_destroy(&c->lock);
 	kfree(c);
 }
@@ -407,9 +440,7 @@ static struct carrier *carrier_alloc(void)
 	INIT_LIST_HEAD(&c->down.frames);
 	INIT_LIST_HEAD(&c->speaking);
 	INIT_LIST_HEAD(&c->halted);
-	c->rx.data = kvmalloc(RX_SIZE, GFP_KERNEL_ACCOUNT);
-	c->tx.data = kvmalloc(TX_SIZE, GFP_KERNEL_ACCOUNT);
-	if (c->rx.data && c->tx.data)
+	if (buffer_alloc(&c->rx, RX_SIZE) && buffer_alloc(&c->tx, TX_SIZE))
 		return c;
 	carrier_free(c);
 	return NULL;

@@ -29,7 +29,8 @@ struct frame_queue {
 /* Bytes from or for the wire: those from `at` to `len` are still to be dealt with. */
 struct wire_buffer {
 	u8 *data;
-	size_t at, len;
+	struct bio_vec *pages; /* of `data`: kTLS encrypts from and to pages, and copies what has none */
+	size_t size, at, len;
 };
 
 struct carrier {

@@ -25,9 +25,12 @@ static bool has_halted(const struct stream *s)
 
 static void make_due(struct stream *s)
 {
-	guard(spinlock_irqsave)(&s->carrier->due_lock);
+	unsigned long flags;
+
+	spin_lock_irqsave(&s->carrier->due_lock, flags);
 	if (list_empty(&s->due))
 		list_add_tail(&s->due, &s->carrier->due);
+	spin_unlock_irqrestore(&s->carrier->due_lock, flags);
 }
 
 static void end_ready(struct watch *w)
@@ -59,8 +62,9 @@ static int take_end(struct stream *s, int fd, int kind)
 static void drop_end(struct stream *s)
 {
 	watch_end(&s->end);
-	guard(spinlock_irqsave)(&s->carrier->due_lock);
+	spin_lock_irq(&s->carrier->due_lock);
 	list_del_init(&s->due);
+	spin_unlock_irq(&s->carrier->due_lock);
 }
 
 static void stream_halt(struct stream *s, enum ssi_carrier_state why)

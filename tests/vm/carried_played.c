@@ -147,7 +147,8 @@ static int attached(enum node at)
 	FILE *f = fopen("/proc/net/" SSI_CARRIER_PROC, "r");
 	int found = -1, pid, streams;
 
-	MUST(f);
+	if (!f)
+		err(1, SSI_CARRIER_PROC);
 	for (char line[256]; fgets(line, sizeof(line), f);)
 		if (sscanf(line, "carrier name=talk pid=%d command=ssi-streams streams=%d", &pid, &streams) ==
 			    2 &&

@@ -72,6 +72,7 @@ void wire_pair(int fds[2])
 	for (int i = 0; i < 2; i++) {
 		give_key(fds[i], TLS_TX, i);
 		give_key(fds[i], TLS_RX, !i);
+		CHECK(!setsockopt(fds[i], SOL_TLS, TLS_RX_EXPECT_NO_PAD, &(int){1}, sizeof(int)));
 	}
 }
 

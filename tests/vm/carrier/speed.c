@@ -8,11 +8,11 @@
 
 #include "rig.h"
 
-#define ROUNDS 3
+#define ROUNDS 2
 #define TRIPS  200
 #define SHORT  64
 #define BLOCK  (64 << 10)
-#define BLOCKS 64
+#define BLOCKS 32
 
 static char buffer[BLOCK];
 

@@ -162,8 +162,9 @@ static int begin(struct filter *f, json_t *stream, const struct options *o)
 static void await_end(int holder, int signals, long seconds)
 {
 	struct pollfd fds[] = {{.fd = holder}, {.fd = signals, .events = POLLIN}};
+	const struct timespec limit = {.tv_sec = seconds};
 
-	ppoll(fds, 2, seconds ? &(struct timespec){.tv_sec = seconds} : NULL, NULL);
+	ppoll(fds, 2, seconds ? &limit : NULL, NULL);
 }
 
 static int ending_signals(void)

@@ -98,5 +98,9 @@ int ktls_begin(const struct ktls *k, const struct tls *t)
 		return -EAGAIN;
 	if (setsockopt(sock, IPPROTO_TCP, TCP_ULP, "tls", sizeof("tls")) < 0)
 		return -EOPNOTSUPP;
-	return !k->renewed && give_key(sock, TLS_RX, &k->rx) && give_key(sock, TLS_TX, &k->tx) ? 0 : -EPIPE;
+	if (k->renewed || !give_key(sock, TLS_RX, &k->rx) || !give_key(sock, TLS_TX, &k->tx))
+		return -EPIPE;
+	/* Neither end pads its records, so the kernel may decrypt right into the reader's memory. */
+	setsockopt(sock, SOL_TLS, TLS_RX_EXPECT_NO_PAD, &(int){1}, sizeof(int));
+	return 0;
 }

@@ -28,7 +28,7 @@ for way in plain auto; do
 	on n1 netctl migrate $way n2
 	before=$(calls n2)
 	touch "$share/go"
-	wait_for "the answers of $way" 200 says $way done
+	wait_for "the answers of $way" 200 says $way "done"
 	on n2 netctl logs $way | grep ^answer >"$TMP/$way"
 	echo "$way: $(wc -l <"$TMP/$way") answers, $(($(calls n2) - before)) calls the short way"
 done

@@ -127,7 +127,7 @@ void recent_forget(void)
 }
 
 /* ---- pairs come ---------------------------------------------------------------------------------- */
-static struct recent *lock_here(void)
+static struct recent *lock_here(void) __acquires(recents)
 {
 	struct recent *r;
 
@@ -137,7 +137,7 @@ static struct recent *lock_here(void)
 	return r;
 }
 
-void recent_put(void)
+void recent_put(void) __releases(recents)
 {
 	spin_unlock(&this_cpu_ptr(recents)->lock);
 	local_bh_enable();
@@ -162,7 +162,7 @@ static struct pair *place_of(struct recent *r, const struct sock *sk)
 	return best;
 }
 
-static noinline struct pair *find_anew(struct sock *sk)
+static noinline struct pair *find_anew(struct sock *sk) __acquires(recents)
 {
 	struct pair found, *p;
 	struct recent *r;
@@ -185,7 +185,7 @@ static noinline struct pair *find_anew(struct sock *sk)
 	return p;
 }
 
-struct pair *recent_get(struct sock *sk)
+struct pair *recent_get(struct sock *sk) __acquires(recents)
 {
 	struct pair *set = set_of(lock_here(), sk);
 

@@ -81,10 +81,11 @@ static void write_first(struct pair *p)
 	say("%d", read_checked(p->callee, sizeof(data), 0));
 }
 
-/* What fits before EAGAIN, in calls of `size`. */
+/* What fits until EAGAIN stays, in calls of `size`: an acknowledgement that was held back makes room once more. */
 static size_t write_full(int fd, size_t size)
 {
 	static unsigned char data[60000];
+	struct pollfd room = {.fd = fd, .events = POLLOUT};
 	size_t at = 0;
 	ssize_t n;
 
@@ -92,7 +93,7 @@ static size_t write_full(int fd, size_t size)
 		fill(data, size, at);
 		n = send(fd, data, size, MSG_DONTWAIT);
 		at += n > 0 ? (size_t)n : 0;
-	} while (n > 0);
+	} while (n > 0 || (errno == EAGAIN && poll(&room, 1, 100) > 0));
 	say_result("full", n < 0 ? -errno : n);
 	return at;
 }

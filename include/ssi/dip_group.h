@@ -18,7 +18,8 @@ DIP_ABI_ASSERT(DIP_GROUP_SHARES == 1 << (64 - 54));
 /* Into which share of a group a client falls: the highest bits of one product, for every packet pays for it. */
 DIP_INLINE __u32 dip_group_hash(__u64 seed, const struct dip_flow *f, int by_client)
 {
-	__u64 x = f->family == DIP_INET ? f->raddr.a4 : dip_hash64(f->raddr.a64[0]) ^ f->raddr.a64[1];
+	__u64 x = f->family == DIP_INET ? (__force __u32)f->raddr.a4
+					: dip_hash64(f->raddr.a64[0]) ^ f->raddr.a64[1];
 
 	if (!by_client)
 		x += (__u64)(__force __u16)f->rport << 32;

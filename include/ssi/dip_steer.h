@@ -103,7 +103,7 @@ DIP_INLINE __u32 dip_vip_hash(__u8 family, const union dip_addr *a, __u32 seed)
 	__u64 x;
 
 	if (family == DIP_INET)
-		return ((a->a4 ^ seed) * 0x9e3779b1U) >> 24;
+		return (((__force __u32)a->a4 ^ seed) * 0x9e3779b1U) >> 24;
 	x = (a->a64[0] ^ seed) * 0x9e3779b97f4a7c15ULL;
 	x ^= x >> 29;
 	x = (x ^ a->a64[1]) * 0xd6e8feb86659fd93ULL;
@@ -118,7 +118,7 @@ DIP_INLINE __u32 dip_home_hash(__u8 proto, __u16 port)
 DIP_INLINE __u32 dip_home_hash_addr(__u8 family, const union dip_addr *a)
 {
 	if (family == DIP_INET)
-		return dip_hash32(a->a4) & (DIP_HOMES - 1);
+		return dip_hash32((__force __u32)a->a4) & (DIP_HOMES - 1);
 	return dip_hash64(a->a64[0] ^ dip_hash64(a->a64[1])) & (DIP_HOMES - 1);
 }
 
@@ -126,7 +126,7 @@ DIP_INLINE __u32 dip_home_hash_addr(__u8 family, const union dip_addr *a)
 DIP_INLINE __u64 dip_flow_addr(__u8 family, const union dip_addr *a, __u64 key)
 {
 	if (family == DIP_INET)
-		return a->a4;
+		return (__force __u32)a->a4;
 	return dip_hash64(dip_hash64(a->a64[0] ^ key) ^ a->a64[1]) ^ (key << 7 | key >> 57);
 }
 
@@ -143,7 +143,7 @@ DIP_INLINE __u64 dip_flow_word(__be16 rport, __be16 lport, __u8 key)
 
 DIP_INLINE __u64 dip_flow_word_mask(void)
 {
-	return dip_flow_word(0xffff, 0xffff, 0xff);
+	return dip_flow_word((__force __be16)0xffff, (__force __be16)0xffff, 0xff);
 }
 
 /* Low half chooses the first bucket, high half the second. */

@@ -451,8 +451,8 @@ DIP_INLINE int dip_parse_common4(struct dip_flow *f, const void *data, const voi
 
 	if (p + ETH_HLEN_ + 40 > (const __u8 *)end)
 		return 0;
-	if (load_be16(p + 12) != DIP_NTOH16(ETHER_IPV4) || ip[0] != 0x45 ||
-	    load_be16(ip + 6) & DIP_NTOH16(0x3fff))
+	if (load_be16(p + 12) != (__force __be16)DIP_NTOH16(ETHER_IPV4) || ip[0] != 0x45 ||
+	    load_be16(ip + 6) & (__force __be16)DIP_NTOH16(0x3fff))
 		return 0;
 	f->proto = ip[9];
 	if (!parse_common_l4(f, ip + 20, load_u16(ip + 2) - 20, len ? len - ETH_HLEN_ - 20 : 0, dir))
@@ -472,7 +472,7 @@ DIP_INLINE int dip_parse_common6(struct dip_flow *f, const void *data, const voi
 
 	if (p + ETH_HLEN_ + 60 > (const __u8 *)end)
 		return 0;
-	if (load_be16(p + 12) != DIP_NTOH16(ETHER_IPV6) || ip[0] >> 4 != 6)
+	if (load_be16(p + 12) != (__force __be16)DIP_NTOH16(ETHER_IPV6) || ip[0] >> 4 != 6)
 		return 0;
 	f->proto = ip[6];
 	if (!parse_common_l4(f, ip + 40, load_u16(ip + 4), len ? len - ETH_HLEN_ - 40 : 0, dir))

@@ -5,7 +5,7 @@
  *	carrier-try cases			what ssi/carrier.h promises
  *	carrier-try mutated SEED SECONDS	calls and frames with wrong bytes
  *	carrier-try at-once SEED SECONDS	streams change hands under traffic, and both sides close at once
- *	carrier-try no-memory			each allocation fails in turn; the kernel has fault injection
+ *	carrier-try no-memory			an allocation fails in each call; the kernel has fault injection
  *	carrier-try speed			against a connection with the same encryption
  */
 #include <signal.h>

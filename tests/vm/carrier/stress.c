@@ -115,7 +115,10 @@ static void fail_at(int nth)
 	CHECK(dprintf(fail_nth, "%d", nth) > 0);
 }
 
-/* Each allocation of the call fails in turn, until it gets through: so one that has failed has changed nothing. */
+/*
+ * The first allocation of the call fails, then the second, until it gets through: so one that has failed has changed nothing. A failure
+ * that the kernel makes up for, as kvmalloc() does, ends that early.
+ */
 #define IN_THE_END(call)                                               \
 	for (int nth = 1;; nth++, failures++) {                        \
 		long result;                                           \

@@ -10,6 +10,7 @@ way_is() { wait_get n1 vips '.[0].way' "$1" "$2"; }
 assert_eq "$(get n1 vips '.[0] | "\(.way), \(.why), \(.front)"')" "shared, all nodes hear frames to the shared MAC, "
 mac=$(get n1 vips '.[0].mac')
 redis n2
+on n2 ssi-run --detach --name echo count-udp -l $VIP 5354
 wait_for "an answer" 5 answers
 count_begin -i 100
 
@@ -25,6 +26,17 @@ for deaf in n2 n1; do
 	wait_get n1 vips '.[0].front' ''
 done
 
+step "the operator chooses, under traffic"
+on client count-udp -i 5 $VIP 5354 >"$TMP/udp" &
+datagrams=$!
+wait_for "answers" 10 grep -q , "$TMP/udp"
+for mode in front:front tunnel:front shared:shared auto:shared; do
+	assert_eq "$(get n2 "vip add $VIP/24 --mode ${mode%:*}" '.[0] | "\(.mode):\(.way) \(.changed)"')" "$mode true"
+	assert answers
+done
+on client pkill -TERM -x count-udp
+wait $datagrams || fail "$(tail -n 1 "$TMP/udp")"
+
 step "two nodes do not reach each other"
 changes() { cluster log n1 | grep -c 'gets a front'; }
 before=$(changes)
@@ -35,7 +47,6 @@ assert_eq "$(changes)" "$before" "changes to a front"
 
 step "storm control lets a few frames through, and not the clients'"
 storm_control "$mac" 300
-on n2 ssi-run --detach --name echo count-udp -l $VIP 5354
 on client count-udp -i 1 $VIP 5354 >/dev/null &
 datagrams=$!
 way_is front 10

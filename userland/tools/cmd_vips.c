@@ -174,7 +174,7 @@ const struct netctl_command cmd_vip_add = {
 	.args = {{.value = "ADDR/LEN", .kind = VALUE_ADDR_LEN},
 		 {.value = "[NODE:]IF", .kind = VALUE_IF, .optional = true, .keyword = "dev"}},
 	.options = {{"mode", "MODE", VALUE_CHOICE, "auto|shared|front|tunnel",
-		     "how frames reach the nodes, default: auto"},
+		     "how frames reach the nodes, default: auto; changes under traffic"},
 		    {"datapath", "WHICH", VALUE_CHOICE, "ebpf|netfilter",
 		     "what decides on the interface, default: ebpf; changes under traffic"},
 		    {"mac", "MAC", VALUE_MAC, NULL, "the address's MAC, default: made of the address"},

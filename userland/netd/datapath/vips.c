@@ -563,7 +563,8 @@ static void changed_update(void *arg, const struct kddm_object *old, const struc
 
 	object_read(old, &was, sizeof(was));
 	object_read(obj, &is, sizeof(is));
-	was.datapath = is.datapath; /* changes under traffic */
+	was.mode = is.mode; /* these two change under traffic */
+	was.datapath = is.datapath;
 	if (memcmp(&was, &is, sizeof(is)))
 		drop(dp, old->key);
 	take(dp, obj);

@@ -50,7 +50,7 @@ struct request {
 	bool force; /* the address is not asked for on the network */
 	bool given; /* who lists them wants interfaces as they were given, "": by address */
 	bool changed;
-	uint64_t version;  /* of the address whose data path is changed; 0: it is new */
+	uint64_t version;  /* of the address whose mode or data path is changed; 0: it is new */
 	bool turns;	   /* nodes take turns: one that is not reached is about to come back */
 	uint64_t until_ms; /* uv_now(): who adds waits for the nodes' turns no longer */
 	uv_timer_t again;
@@ -565,24 +565,29 @@ static void on_check(void *arg, uint32_t from, json_t *request, struct peer_call
 	free(c);
 }
 
-/* 0: no such, or with another data path (r->version); 1: equal; 2: with other parameters. */
-static int compare_existing(struct request *r, bool mac_given, bool datapath_given)
+/* 0: no such, or with another mode or data path (r->version); 1: equal; 2: with other parameters. What `args` leave out stays. */
+static int compare_existing(struct request *r, json_t *args, bool mac_given)
 {
 	const struct kddm_object *obj = kddm_find(r->dp->netd->sets.vips, &r->key, sizeof(r->key));
-	struct vip_value v;
+	struct vip_value was, is;
 
 	if (!obj)
 		return 0;
-	object_read(obj, &v, sizeof(v));
-	if (v.prefix != r->value.prefix || v.mode != r->value.mode || strcmp(v.devs, r->value.devs) ||
-	    (mac_given && memcmp(v.mac, r->value.mac, 6)))
+	object_read(obj, &was, sizeof(was));
+	if (was.prefix != r->value.prefix || strcmp(was.devs, r->value.devs) ||
+	    (mac_given && memcmp(was.mac, r->value.mac, 6)))
 		return 2;
-	if (datapath_given && v.datapath != r->value.datapath) {
-		v.datapath = r->value.datapath;
-		r->version = obj->version;
-	}
-	r->value = v;
-	return !r->version;
+	is = was;
+	if (json_object_get(args, "mode"))
+		is.mode = r->value.mode;
+	if (json_object_get(args, "datapath"))
+		is.datapath = r->value.datapath;
+	r->value = is;
+	if (is.mode == was.mode && is.datapath == was.datapath)
+		return 1;
+	r->version = obj->version;
+	r->force = true; /* who has the address is known */
+	return 0;
 }
 
 static bool dev_wellformed(const char *devs)
@@ -729,10 +734,7 @@ static void datapath_checked(void *arg, json_t *answers)
 		free(r);
 		return;
 	}
-	if (r->version)
-		add_submit(r);
-	else
-		ask_nodes(r);
+	ask_nodes(r);
 }
 
 static void cmd_add(void *arg, struct ctl_request *ctl, json_t *args)
@@ -748,7 +750,7 @@ static void cmd_add(void *arg, struct ctl_request *ctl, json_t *args)
 		free(r);
 		return;
 	}
-	switch (compare_existing(r, mac_given, json_object_get(args, "datapath"))) {
+	switch (compare_existing(r, args, mac_given)) {
 	case 1:
 		answer_added(r);
 		return;

@@ -80,3 +80,18 @@ done
 step "one address goes, the others stay"
 on n2 netctl vip del fd78::100
 answered_all $VIP "[fd77::100]" $OTHER
+
+step "a front on the second network, where the nodes have other MACs; its cable is pulled"
+for node in n1 n2 n3; do
+	cluster segment bridge link set dev w$node flood off
+done
+on n1 netctl vip add $OTHER/24 --mode front
+front() { get n1 vips ".[] | select(.addr == \"$OTHER\").front"; }
+was=$(front)
+answered_all $OTHER
+[ "$was" != n1 ] || on n1 netctl migrate tcp n2
+cluster segment ip link set "w$was" down
+another() { [ -n "$(front)" ] && [ "$(front)" != "$was" ]; }
+wait_for "another front" 5 another
+wait_for "an answer" 5 on client nc -z -w 1 $OTHER 8001
+{ on n1 netctl status || :; } | has "node $was does not work with the front of $OTHER"

@@ -119,7 +119,7 @@ static int fill_link(struct datapath *dp, struct kddm_batch *b, const struct vip
 	if (!v->exposed && datapath_state_changes(dp->state)) /* an earlier netd's programs go on */
 		return 0;
 	memcpy(link.mac, v->link.mac, sizeof(link.mac));
-	return link_entry_put(dp, b, v, v->exposed ? &link : NULL);
+	return link_entry_put(dp, b, v, v->exposed && v->link.carrier ? &link : NULL);
 }
 
 static int fill_front(struct front *f, struct kddm_batch *b, const struct vip *v)
@@ -228,7 +228,7 @@ static void act(struct front *f, struct vip *v)
 	/* After a death, too: a neighbour that missed a takeover may have gone on with the front before. */
 	if (flags != was->flags || nodes < was->nodes) {
 		was->tells = TELLS;
-		on_tell(&f->tell);
+		uv_timer_start(&f->tell, on_tell, 0, 0);
 	}
 	was->flags = flags;
 	was->nodes = nodes;
@@ -245,6 +245,7 @@ static void on_look(uv_timer_t *t)
 	if (dp->synced && member_witness(dp->netd->member, self))
 		return;
 	plan(dp, f->seats);
+	dp->tunnel_error = 0;
 	if (dp->synced && dp->bpf) {
 		front_tunnel_apply(dp);
 		datapath_nodes_peers(dp);
@@ -295,12 +296,33 @@ static void add_problem(json_t *list, json_t *text, const char *remedy)
 					      remedy));
 }
 
+/* One of an older release answers neighbours with the shared MAC, which leads nowhere. */
+static void add_outsiders(const struct datapath *dp, const struct vip *v, json_t *list)
+{
+	const struct kddm_object *obj;
+	struct link_entry link;
+
+	kddm_for_each(kddm_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
+	{
+		const struct node_info *info = obj->value;
+
+		if (nodes_in_datapath(info) && info->flags & NODE_SERVES &&
+		    !link_entry_get(dp, v, info->number, &link))
+			add_problem(list,
+				    json_sprintf("node %s does not work with the front of %s", info->name,
+						 text_of(v)),
+				    "its interface has no carrier, or it needs an upgrade");
+	}
+}
+
 void front_problems(const struct datapath *dp, json_t *list)
 {
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
 		const struct vip *v = &dp->vips[i];
 		uint32_t node = v->used ? front_entry_get(dp, v).node : 0;
 
+		if (node)
+			add_outsiders(dp, v, list);
 		if (!v->used || !front_trouble(dp, v))
 			continue;
 		if (node)

@@ -76,6 +76,14 @@ static bool is_called_before(const struct front_deputy *d, int index)
 	return false;
 }
 
+/* A netd that was stopped on purpose leaves a node that serves. */
+static bool is_away(const struct front_deputy *d, uint32_t node)
+{
+	const struct node_info *info = nodes_get(kddm_set_by_id(d->dp->netd->kddm, NODES_TYPE_ID), node);
+
+	return info && info->flags & NODE_AWAY;
+}
+
 static void on_beat(void *arg)
 {
 	struct front_deputy *d = arg;
@@ -85,7 +93,9 @@ static void on_beat(void *arg)
 
 		if (!w->front)
 			continue;
-		if (++w->missed > SILENT)
+		if (is_away(d, w->front))
+			w->missed = 0;
+		else if (++w->missed > SILENT)
 			front_look_soon(d->dp);
 		if (!is_called_before(d, i))
 			call(d, w->front);
@@ -110,10 +120,8 @@ void front_deputy_watch(struct front_deputy *d, int index, uint32_t front)
 bool front_deputy_takes(const struct front_deputy *d, const struct vip *v)
 {
 	const struct watch *w = &d->watch[v->value.index];
-	const struct node_info *info = nodes_get(kddm_set_by_id(d->dp->netd->kddm, NODES_TYPE_ID), w->front);
 
-	/* A netd that was stopped on purpose leaves a node that serves. */
-	if (w->missed <= SILENT || !info || info->flags & NODE_AWAY)
+	if (w->missed <= SILENT)
 		return false;
 	return front_entry_get(d->dp, v).former != datapath_self(d->dp) ||
 	       uv_now(d->dp->netd->loop) - w->since_ms >= YIELD_MS;

@@ -45,7 +45,7 @@ struct kddm_set *front_entries(const struct datapath *dp);
 /* Is a change of this object of that set one that fronts follow? */
 bool front_entry_matters(const struct kddm_object *obj);
 
-/* False: the node does not expose the address, or is of a release without fronts. */
+/* False: the node does not expose the address, has no carrier there, or is of a release without fronts. */
 bool link_entry_get(const struct datapath *dp, const struct vip *v, uint32_t node, struct link_entry *out);
 struct way_entry way_entry_get(const struct datapath *dp, const struct vip *v);
 struct front_entry front_entry_get(const struct datapath *dp, const struct vip *v);

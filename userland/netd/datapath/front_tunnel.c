@@ -70,7 +70,6 @@ void front_tunnel_apply(struct datapath *dp)
 {
 	int index = 0;
 
-	dp->tunnel_error = 0;
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
 		const struct vip *v = &dp->vips[i];
 		union dip_addr own = ipaddr_dip(&v->own);

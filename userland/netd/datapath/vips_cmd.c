@@ -228,12 +228,22 @@ static void answer_added(struct request *r);
 
 static void request_closed(uv_handle_t *timer)
 {
-	free(timer->data);
+	struct request *r = timer->data;
+
+	datapath_put(r->dp);
+	free(r);
 }
 
 static void on_again(uv_timer_t *timer)
 {
-	answer_added(timer->data);
+	struct request *r = timer->data;
+
+	if (!datapath_state_stopped(r->dp->state)) {
+		answer_added(r);
+		return;
+	}
+	ctl_fail(r->ctl, CTL_FAILED, NULL, "netd stops");
+	uv_close((uv_handle_t *)timer, request_closed);
 }
 
 /* Does a node still wait for its turn to take its link down for a moment? */
@@ -290,6 +300,7 @@ static void answer_added(struct request *r)
 		r->until_ms = uv_now(r->dp->netd->loop) + TURNS_MS;
 		uv_timer_init(r->dp->netd->loop, &r->again);
 		r->again.data = r;
+		r->dp->handles++;
 	}
 	if (way_waits(r)) {
 		uv_timer_start(&r->again, on_again, LOOK_MS, 0);

@@ -334,8 +334,14 @@ static void drain_count(struct drain *d)
 static void drain_next(struct drain *d)
 {
 	struct app_value v = {0};
-	bool found = drain_find(d, &v);
+	bool found;
 
+	if (!d->netd->datapath) {
+		ctl_fail(d->request, CTL_FAILED, NULL, "netd stops");
+		drain_free(d);
+		return;
+	}
+	found = drain_find(d, &v);
 	if (d->closed || !member_drained(d->netd->member, d->node) ||
 	    (!found && !drain_take_postponed(d) && !drain_awaits(d))) {
 		drain_end(d);

@@ -86,7 +86,7 @@ DIP_INLINE struct dip_result dip_group_look(const struct dip_ctx *x, const struc
 
 /*
  * With a front nobody hears a packet but those that it is passed to, one after the other as in dip_group_look().  So a member
- * that moves holds only what it finds to be its own, and sends that to the node that it moves to; an error goes on to all.
+ * that moves passes on the new clients of others, and sends what it holds to the node that it moves to; an error goes on to all.
  */
 DIP_INLINE struct dip_result dip_group_fronted(const struct dip_ctx *x, const struct dip_flow *f,
 					       const struct dip_group *g, struct dip_share s,
@@ -168,8 +168,8 @@ enum dip_found {
 /* The end of the decision for a member that moves: what it would take waits, the rest goes on. */
 DIP_INLINE struct dip_result dip_group_found_held(struct dip_result r, int begins, enum dip_found found)
 {
-	int own = begins ? found == DIP_FOUND_CONN || r.reason == DIP_R_GROUP_HELD_FIRST
-			 : found != DIP_FOUND_NONE;
+	/* Also without a socket: what waited for accept() has none until the move is over. */
+	int own = !begins || found == DIP_FOUND_CONN || r.reason == DIP_R_GROUP_HELD_FIRST;
 
 	r.verdict = own ? DIP_HOLD : DIP_FORWARD;
 	r.reason = own ? DIP_R_GROUP_HOLD : DIP_R_GROUP_ASKS;

@@ -219,7 +219,7 @@ int claims_key_verdict(struct claims *c, const struct port_key *k, const struct 
 	struct claims_port p = port_of(c, k, obj, s);
 	int rc;
 
-	if (claims_group_taken(c, k) || lacks_room(c, k, s))
+	if (claims_group_taken(c, k, self_of(c)) || lacks_room(c, k, s))
 		return EADDRINUSE;
 	rc = claims_rule_answer(&p, claims_lent_used(c, k));
 	return rc || !k->node || claims_group_open(c, k) ? rc : EINPROGRESS;
@@ -350,8 +350,8 @@ static int judge(struct claims *c, struct kddm_batch *b, const struct port_key *
 	if (obj)
 		object_read(obj, &v, sizeof(v));
 	s = sock_for(c, k, v.pid);
-	if (s && claims_group_taken(c, k)) {
-		lost_race(c, k, claims_group_taken(c, k));
+	if (s && claims_group_taken(c, k, self_of(c))) {
+		lost_race(c, k, claims_group_taken(c, k, self_of(c)));
 		return obj ? kddm_remove(b, c->netd->sets.ports, k, sizeof(*k), obj->version) : 1;
 	}
 	if (s && lacks_room(c, k, s)) {

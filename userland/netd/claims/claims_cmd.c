@@ -300,7 +300,7 @@ static bool pin_keys(struct pin *p, const char *vip, uint8_t proto)
 /* 0: to be added; 1: stands already; -1: refused, and told. */
 static int pin_conflict(struct pin *p, const struct port_key *k)
 {
-	const struct kddm_object *obj = claims_group_taken(p->c, k)
+	const struct kddm_object *obj = claims_group_taken(p->c, k, p->node)
 						?: kddm_find(p->c->netd->sets.ports, k, sizeof(*k));
 	const char *full = obj ? NULL : claims_group_full(p->c, k);
 	struct port_value v;

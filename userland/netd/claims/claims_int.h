@@ -162,7 +162,7 @@ void claims_group_value(const struct claims *c, struct port_value *v);
 /* Which part of the clients one of several servers gets; 0 of a port with one owner. */
 int claims_group_percent(struct netd *n, const struct kddm_object *port);
 /* The claim of a program that has this port for itself, so that nobody can share it; NULL: there is none. */
-const struct kddm_object *claims_group_taken(const struct claims *c, const struct port_key *k);
+const struct kddm_object *claims_group_taken(const struct claims *c, const struct port_key *k, uint32_t node);
 /* The key of one of several servers: does another one serve the port already? */
 bool claims_group_any(const struct claims *c, const struct port_key *k);
 

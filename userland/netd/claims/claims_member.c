@@ -27,7 +27,7 @@ void claims_group_value(const struct claims *c, struct port_value *v)
 	v->flags |= a.flags & APP_CLIENT ? PORT_CLIENT : 0;
 }
 
-const struct kddm_object *claims_group_taken(const struct claims *c, const struct port_key *k)
+const struct kddm_object *claims_group_taken(const struct claims *c, const struct port_key *k, uint32_t node)
 {
 	struct port_key whole = *k;
 	const struct kddm_object *obj;
@@ -41,7 +41,7 @@ const struct kddm_object *claims_group_taken(const struct claims *c, const struc
 	if (kddm_find(c->netd->sets.ports, k, sizeof(*k)))
 		return NULL;
 	/* A node has one server of a port: another one may have moved to where this one begins. */
-	return datapath_group_member_on(c->netd->datapath, k, k->node, k->node);
+	return datapath_group_member_on(c->netd->datapath, k, node, k->node);
 }
 
 bool claims_group_lacks_ring(const struct claims *c, const struct kddm_object *member)

@@ -182,8 +182,7 @@ static void find_holders(struct claims *c)
 		if (o.sock[i]->pid || !strcmp(o.sock[i]->app, app))
 			continue;
 		app = o.sock[i]->app;
-		snprintf(path, sizeof(path),
-			 "%.3000s/" NETD_CGROUP "/" APP_SCOPE_PREFIX "%s" APP_SCOPE_SUFFIX, root, app);
+		snprintf(path, sizeof(path), "%.3000s/" NETD_CGROUP "/%s", root, app_scope(app).name);
 		sockdiag_holders(path, holder_fn, &o);
 	}
 	free(o.sock);

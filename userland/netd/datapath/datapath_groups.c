@@ -95,19 +95,26 @@ static int group_at(struct datapath *dp, const struct port_key *k)
 	return s.state == DIP_SLOT_GROUP ? s.epoch % DIP_GROUPS : -1;
 }
 
-/* One that no port has; -1: all are in use. */
+/* One that no port has; -1: all are in use. By the tables: an address of an earlier netd may not be exposed yet. */
 static int group_free(struct datapath *dp)
 {
+	struct dip_mem *mem = dip_bpf_mem(dp->bpf);
 	const struct kddm_object *obj;
 	uint64_t used = 0;
-	int group;
 
 	static_assert(DIP_GROUPS == 64, "a bit for each");
 	kddm_for_each(dp->netd->sets.ports, obj)
 	{
-		group = port_is_ring(obj) ? group_at(dp, obj->key) : -1;
-		if (group >= 0)
-			used |= 1ull << group;
+		const struct port_key *k = obj->key;
+		const struct vip *v = port_is_ring(obj) ? vips_at(dp, k->vip) : NULL;
+		struct ipaddr addr = v ? vips_addr(v) : (struct ipaddr){};
+		union dip_addr key = ipaddr_dip(&addr);
+		int slot = v ? dip_vip_get(mem, addr.family, &key, NULL) : -1;
+		struct dip_slot s = slot < 0 ? (struct dip_slot){}
+					     : dip_slot_get(mem, slot, port_is_udp(k), k->port);
+
+		if (s.state == DIP_SLOT_GROUP)
+			used |= 1ull << s.epoch % DIP_GROUPS;
 	}
 	return ~used ? __builtin_ctzll(~used) : -1;
 }
@@ -167,9 +174,14 @@ static bool group_stand_in(const struct datapath *dp, struct group *g)
 static bool group_holds(struct datapath *dp, const struct group *g)
 {
 	struct hold_key key = datapath_hold_key(g->vip, g->key);
+	struct dip_slot s =
+		dip_slot_get(dip_bpf_mem(dp->bpf), g->vip->slot, port_is_udp(g->key), g->key->port);
 	bool here = g->own.node == datapath_self(dp);
+	/* What is shut stays so until the move lets it open. */
+	bool waits = g->own.state && s.state == DIP_SLOT_GROUP && (s.flags & DIP_SLOT_HELD || !s.next) &&
+		     datapath_hold_is_deferred(dp, g->own.app);
 
-	if (g->own.state != PORT_HOLD)
+	if (g->own.state != PORT_HOLD && !waits)
 		return g->own.state && dp->hold && hold_is_held(dp->hold, key);
 	if (here && datapath_hold_is_late(dp, g->own.app))
 		return false;

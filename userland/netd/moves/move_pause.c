@@ -99,7 +99,20 @@ static bool held(void *arg)
 	return steps_applied(&s->steps, nodes, 2, MOVE_APPLIED_MS);
 }
 
-const struct step source_held = {.begin = held, .what = "its ports could not be held"};
+/* Two servers of a port may have set out for one node at the same moment. */
+static bool held_alone(void *arg, json_t *answer)
+{
+	struct move_source *s = arg;
+	struct claims_rival rival;
+
+	(void)answer;
+	if (!claims_group_rival(s->netd->claims, s->app, s->dst, &rival))
+		return true;
+	move_source_fail(s, "%s has begun to serve port %u there", rival.name, rival.port);
+	return false;
+}
+
+const struct step source_held = {.begin = held, .done = held_alone, .what = "its ports could not be held"};
 
 /* ---- it is frozen and written ------------------------------------------------------------------------- */
 

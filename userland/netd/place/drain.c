@@ -20,8 +20,8 @@
 #include "userland/netd/member/member_drain.h"
 #include "userland/netd/moves/move.h"
 
-#define BUSY_RETRY_MS 100 /* while it is being moved by somebody else, or written to a checkpoint */
-#define SHARE_TRIES   30  /* ... or one of several servers still gets new clients */
+#define BUSY_RETRY_MS 100  /* while it is being moved by somebody else, or written to a checkpoint */
+#define SHARE_MS      3000 /* for which one of several servers may still get new clients */
 
 /* ---- one drain ---------------------------------------------------------------------------- */
 
@@ -29,16 +29,16 @@ struct drain {
 	struct netd *netd;
 	struct ctl_request *request;
 	uint32_t node, target;
-	char app[APP_NAME_MAX]; /* that is being moved */
-	json_t *busy;		/* {APP: is it to wait until the others are through} */
-	json_t *told;		/* {APP: NODE}: the client knows that it goes there */
-	bool changed;		/* the mark is new */
-	bool closed;		/* the client went away */
-	json_t *moved;		/* what `migrate` returned */
-	json_t *stayed;		/* {APP: {"reason","remedy"}} */
-	json_t *tried;		/* {"APP NODE": true}: refused it */
-	json_t *idle;		/* {APP: true}: one of several servers, which stays without any client */
-	unsigned int share_tries;
+	char app[APP_NAME_MAX];	 /* that is being moved */
+	json_t *busy;		 /* {APP: is it to wait until the others are through} */
+	json_t *told;		 /* {APP: NODE}: the client knows that it goes there */
+	bool changed;		 /* the mark is new */
+	bool closed;		 /* the client went away */
+	json_t *moved;		 /* what `migrate` returned */
+	json_t *stayed;		 /* {APP: {"reason","remedy"}} */
+	json_t *tried;		 /* {"APP NODE": true}: refused it */
+	json_t *idle;		 /* {APP: true}: one of several servers, which stays without any client */
+	uint64_t share_until_ms; /* uv_now(); 0: none has been waited for */
 	uv_timer_t retry;
 };
 
@@ -303,7 +303,9 @@ static void drain_counted(void *arg, int status, json_t *answer)
 	json_int_t n = json_is_integer(count) ? json_integer_value(count) : -EPROTO;
 	char reason[128];
 
-	if (n == -EBUSY && d->share_tries++ < SHARE_TRIES) {
+	if (!d->share_until_ms)
+		d->share_until_ms = uv_now(d->netd->loop) + SHARE_MS;
+	if (n == -EBUSY && uv_now(d->netd->loop) < d->share_until_ms) {
 		drain_postpone(d);
 	} else if (n == -EBUSY) {
 		drain_leave(d, "no other node can take it, and no other server its clients",

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /* See carrier_end.h. */
 #include <linux/fs.h>
+#include <linux/fsnotify.h>
 #include <linux/net.h>
 #include <net/sock.h>
 #include <net/tcp_states.h>
@@ -42,12 +43,18 @@ static ssize_t pipe_io(struct file *end, unsigned int direction, struct span *sp
 {
 	struct iov_iter iter;
 	struct kiocb iocb;
+	ssize_t n;
 
 	init_sync_kiocb(&iocb, end);
 	iocb.ki_flags |= IOCB_NOWAIT;
 	iov_iter_kvec(&iter, direction, span->part, ARRAY_SIZE(span->part), span->len);
-	return direction == ITER_DEST ? vfs_iocb_iter_read(end, &iocb, &iter)
-				      : vfs_iocb_iter_write(end, &iocb, &iter);
+	if (direction == ITER_DEST)
+		return vfs_iocb_iter_read(end, &iocb, &iter);
+	/* vfs_iocb_iter_write() would wait for a frozen file system, which write() to a named pipe does not. */
+	n = end->f_op->write_iter(&iocb, &iter);
+	if (n > 0)
+		fsnotify_modify(end);
+	return n;
 }
 
 ssize_t end_read(struct file *end, struct span *to)

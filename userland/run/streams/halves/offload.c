@@ -90,7 +90,7 @@ static bool is_steady(const struct half *h)
 /* At home the socket is as the application has set it. The module cannot tell what comes then from descriptors. */
 static bool gets_control_data(const struct half *h)
 {
-	static const int options[] = {SO_PASSCRED, SO_PASSPIDFD, SO_PASSSEC};
+	static const int options[] = {SO_PASSCRED, SO_PASSPIDFD, SO_PASSSEC, SO_TIMESTAMP, SO_TIMESTAMPNS};
 	socklen_t len = sizeof(int);
 	int on = 0;
 

@@ -220,7 +220,7 @@ static unsigned int own_call(struct dip_packet *p)
 	return is_ending_here(p, r) ? NF_DROP : dip_turn_in(p, p->skb->dev, dip_conf_of(p)->mark);
 }
 
-unsigned int dip_hook_out(void *link, struct sk_buff *skb, const struct nf_hook_state *state)
+static unsigned int out(const struct dip_link *link, struct sk_buff *skb)
 {
 	struct dip_packet p = packet_out(link, skb);
 	unsigned int verdict;
@@ -236,6 +236,17 @@ unsigned int dip_hook_out(void *link, struct sk_buff *skb, const struct nf_hook_
 	if (p.flow.flags & DIP_F_ND || !vip_of(&p, &p.flow.raddr))
 		return NF_ACCEPT;
 	return own_call(&p);
+}
+
+/* What a packet socket sends past the queueing discipline comes with bottom halves on. */
+unsigned int dip_hook_out(void *link, struct sk_buff *skb, const struct nf_hook_state *state)
+{
+	unsigned int verdict;
+
+	local_bh_disable();
+	verdict = out(link, skb);
+	local_bh_enable();
+	return verdict;
 }
 
 /* ---- the hold queue ---- */
@@ -277,8 +288,14 @@ unsigned int dip_hook_queue_in(void *link, struct sk_buff *skb, const struct nf_
 unsigned int dip_hook_queue_out(void *link, struct sk_buff *skb, const struct nf_hook_state *state)
 {
 	struct dip_packet p = packet_out(link, skb);
+	unsigned int verdict;
 
-	return dip_is_marked(&p) ? give_back(&p, false) : NF_ACCEPT;
+	if (!dip_is_marked(&p))
+		return NF_ACCEPT;
+	local_bh_disable(); /* as in dip_hook_out() */
+	verdict = give_back(&p, false);
+	local_bh_enable();
+	return verdict;
 }
 
 /* ---- the tunnel between nodes ---- */

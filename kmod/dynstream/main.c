@@ -21,16 +21,17 @@ static int __init dynstream_init(void)
 	err = sockets_init();
 	if (err)
 		goto undo_groups;
-	err = dynstream_netlink_init();
-	if (err)
-		goto undo_sockets;
 	err = carrier_device_init();
 	if (err)
-		goto undo_netlink;
+		goto undo_sockets;
+	/* Last: from here on sockets get our operations. */
+	err = dynstream_netlink_init();
+	if (err)
+		goto undo_carriers;
 	return 0;
 
-undo_netlink:
-	dynstream_netlink_exit();
+undo_carriers:
+	carrier_device_exit();
 undo_sockets:
 	sockets_exit();
 undo_groups:
@@ -40,8 +41,8 @@ undo_groups:
 
 static void __exit dynstream_exit(void)
 {
-	carrier_device_exit();
 	dynstream_netlink_exit();
+	carrier_device_exit();
 	sockets_exit();
 	groups_exit();
 }

@@ -22,9 +22,10 @@
 
 /* ---- netfilter ---------------------------------------------------------------------------- */
 #ifdef CONFIG_NETFILTER
-static bool is_harmless(const struct nf_hook_ops *ops)
+/* RCU does not cover the operations of NAT, so none is followed but those of a device. */
+static bool is_harmless(const struct nf_hook_ops *ops, bool of_device)
 {
-	if (ops->hook_ops_type == NF_HOOK_OP_NF_TABLES) {
+	if (of_device && ops->hook_ops_type == NF_HOOK_OP_NF_TABLES) {
 		const struct nft_table *table = ((const struct nft_chain *)ops->priv)->table;
 
 		return table->family == NFPROTO_NETDEV && !strcmp(table->name, OWN_TABLE);
@@ -34,10 +35,10 @@ static bool is_harmless(const struct nf_hook_ops *ops)
 	       (ops->priority == NF_IP_PRI_SELINUX_FIRST || ops->priority == NF_IP_PRI_SELINUX_LAST);
 }
 
-static bool has_rules(const struct nf_hook_entries *e)
+static bool has_rules(const struct nf_hook_entries *e, bool of_device)
 {
 	for (int i = 0; e && i < e->num_hook_entries; i++)
-		if (!is_harmless(nf_hook_entries_get_hook_ops(e)[i]))
+		if (!is_harmless(nf_hook_entries_get_hook_ops(e)[i], of_device))
 			return true;
 	return false;
 }
@@ -50,14 +51,14 @@ static bool is_filtered(const struct net_device *dev, bool ipv4)
 	struct nf_hook_entries __rcu *const *hooks = ipv4 ? net->nf.hooks_ipv4 : net->nf.hooks_ipv6;
 
 	for (int i = 0; i < ARRAY_SIZE(on_the_way); i++)
-		if (has_rules(rcu_dereference(hooks[on_the_way[i]])))
+		if (has_rules(rcu_dereference(hooks[on_the_way[i]]), false))
 			return true;
 #ifdef CONFIG_NETFILTER_INGRESS
-	if (has_rules(rcu_dereference(dev->nf_hooks_ingress)))
+	if (has_rules(rcu_dereference(dev->nf_hooks_ingress), true))
 		return true;
 #endif
 #ifdef CONFIG_NETFILTER_EGRESS
-	if (has_rules(rcu_dereference(dev->nf_hooks_egress)))
+	if (has_rules(rcu_dereference(dev->nf_hooks_egress), true))
 		return true;
 #endif
 	return false;

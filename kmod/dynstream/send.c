@@ -406,6 +406,8 @@ size_t send_short(struct sock *sk, struct msghdr *msg)
 			way = attempt(sk, &msg->msg_iter, len);
 			if (unlikely(way >= SSI_DYNSTREAM_WAYS))
 				way = attempt_again(sk, msg, len, way);
+			if (unlikely(msg_data_left(msg)))
+				cond_resched();
 		} while (way == SSI_DYNSTREAM_SHORT && msg_data_left(msg));
 	}
 	groups_count(sock_net(sk), way);

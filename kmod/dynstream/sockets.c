@@ -120,6 +120,7 @@ static void forget_closed(struct work_struct *work)
 	mutex_lock(&given_back_lock);
 	list_for_each_entry_safe(g, next, &given_back, link)
 	{
+		cond_resched();
 		if (!sock_flag(g->sk, SOCK_DEAD))
 			continue;
 		list_del(&g->link);
@@ -224,23 +225,39 @@ static void __init make_family(struct family *f, const struct proto_ops *plain)
 	f->near.poll = near_poll;
 }
 
+/*
+ * TLS copies the operations of the first socket that asks for it, even in vain, for all its sockets of that family.  That must never be one
+ * with ours, and a thread that is in setsockopt() already while another connects gets past own_setsockopt().  So a plain one asks first.
+ */
+static void __init show_to_tls(struct socket *sock)
+{
+	static char name[] __initdata = "tls";
+
+	sock->ops->setsockopt(sock, SOL_TCP, TCP_ULP, KERNEL_SOCKPTR(name), sizeof(name));
+}
+
 /* Those of IPv6 are not exported by name: any socket has them. */
-static void __init make_family6(void)
+static int __init find_family(struct family *f, int af)
 {
 	struct socket *sock;
+	int err = sock_create_kern(&init_net, af, SOCK_STREAM, IPPROTO_TCP, &sock);
 
-	if (sock_create_kern(&init_net, AF_INET6, SOCK_STREAM, IPPROTO_TCP, &sock))
-		return;
-	make_family(&family6, sock->ops);
+	if (err)
+		return err;
+	make_family(f, sock->ops);
+	show_to_tls(sock);
 	sock_release(sock);
+	return 0;
 }
 
 int __init sockets_init(void)
 {
 	int err;
 
-	make_family(&family4, &inet_stream_ops);
-	make_family6();
+	err = find_family(&family4, AF_INET);
+	if (err)
+		return err;
+	find_family(&family6, AF_INET6); /* a kernel may lack it */
 	for_each_kernel_tracepoint(look, NULL);
 	if (!states)
 		return -ENOENT;

@@ -153,7 +153,8 @@ struct ssi_carrier_handle {
  * of a stream (out) and writes to it (in), under whichever carrier of that name in the caller's network namespace, also
  * one that comes later.  It counts in any case, and changes nothing.
  *
- * A mirror is a regular file that is open for writing; it gets the bytes from its present position on.  The whole carrier waits for it, and each call of its holder.  It ends at the first error, or at `mirror_max` with EFBIG.  -EBADF, -EOPNOTSUPP as above.
+ * A mirror is a regular file that is open for writing; it gets the bytes from its present position on.  The whole carrier waits for it, and each call of its holder.
+ * It ends at the first error, or at `mirror_max` with EFBIG.  -EBADF, -EOPNOTSUPP as above.
  */
 struct ssi_carrier_filter {
 	char name[SSI_CARRIER_NAME];

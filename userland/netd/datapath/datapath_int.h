@@ -21,6 +21,7 @@
  *   vips_xdp.c          native XDP on their interfaces, one node after the other
  *   front.h             addresses whose frames come to one node, which sends them on
  *   vips_cmd.c          vip-add, vip-del, vips
+ *   vips_check.c        can this node expose an address?
  *   vips_probe.c        is an address free? it is ours
  *   datapath_kept.c     connections that are kept for a checkpoint
  *   datapath_ask.c      one question to all nodes
@@ -253,6 +254,9 @@ void vips_announce(const struct vip *v);
 /* Does a machine on this segment, other than our nodes, have the address? Its MAC, or NULL. */
 typedef void vips_probe_fn(void *arg, const uint8_t *holder);
 int vips_probe(struct datapath *dp, const struct vip *v, vips_probe_fn *done, void *arg);
+
+/* vips_check.c: a peer_handler_fn, whose `arg` is the data path */
+void vips_check_asked(void *arg, uint32_t from, json_t *request, struct peer_call *call);
 
 /* vips_cmd.c: commands */
 void vips_cmd_start(struct datapath *dp);

@@ -13,6 +13,7 @@
 
 #include "front_tunnel.h"
 #include "userland/lib/log.h"
+#include "userland/netd/host/mac.h"
 
 #define PUSH_MS 2000
 
@@ -134,16 +135,14 @@ static void pushed(void *arg, json_t *answers)
 void datapath_nodes_push(struct datapath *dp)
 {
 	uint8_t mac[6];
-	char text[18];
+	char text[MAC_TEXT];
 	json_t *req;
 
 	if (!dp->bpf || !own_mac(dp, mac))
 		return;
 	dp->push_pending = false;
 	memcpy(dp->pushed_mac, mac, sizeof(mac));
-	snprintf(text, sizeof(text), "%02x:%02x:%02x:%02x:%02x:%02x", mac[0], mac[1], mac[2], mac[3], mac[4],
-		 mac[5]);
-	req = json_pack("{ss}", "mac", text);
+	req = json_pack("{ss}", "mac", mac_text(mac, text));
 	datapath_ask(dp, 0, "vip-mac", req, PUSH_MS, pushed, dp);
 	json_decref(req);
 }
@@ -154,8 +153,7 @@ static void on_mac(void *arg, uint32_t from, json_t *request, struct peer_call *
 	struct datapath *dp = arg;
 	uint8_t mac[6];
 
-	if (!text || sscanf(text, "%hhx:%hhx:%hhx:%hhx:%hhx:%hhx", &mac[0], &mac[1], &mac[2], &mac[3],
-			    &mac[4], &mac[5]) != 6) {
+	if (!text || !mac_parse(text, mac)) {
 		peer_call_answer(call, json_pack("{ss,si}", "error", "no MAC address", "code", CTL_USAGE));
 		return;
 	}

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "datapath_int.h"
+#include "userland/netd/host/mac.h"
 
 #define CONF_TYPE 2
 #define PREFIX	  "vip/"
@@ -83,12 +84,10 @@ static int word_of(const char *const names[3], const char *word)
 
 bool link_entry_get(const struct datapath *dp, const struct vip *v, uint32_t node, struct link_entry *out)
 {
-	char text[TEXT_SIZE], place[8];
-	uint8_t *m = out->mac;
+	char text[TEXT_SIZE], mac[MAC_TEXT], place[8];
 
 	get(dp, link_key(v, node), text);
-	if (sscanf(text, "%hhx:%hhx:%hhx:%hhx:%hhx:%hhx %7s", m, m + 1, m + 2, m + 3, m + 4, m + 5, place) !=
-	    7)
+	if (sscanf(text, "%17s %7s", mac, place) != 2 || !mac_parse(mac, out->mac))
 		return false;
 	out->far = !strcmp(place, "far");
 	return true;
@@ -96,11 +95,10 @@ bool link_entry_get(const struct datapath *dp, const struct vip *v, uint32_t nod
 
 int link_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip *v, const struct link_entry *e)
 {
-	char text[TEXT_SIZE];
+	char text[TEXT_SIZE], mac[MAC_TEXT];
 
 	if (e)
-		snprintf(text, sizeof(text), "%02x:%02x:%02x:%02x:%02x:%02x %s", e->mac[0], e->mac[1],
-			 e->mac[2], e->mac[3], e->mac[4], e->mac[5], e->far ? "far" : "near");
+		snprintf(text, sizeof(text), "%s %s", mac_text(e->mac, mac), e->far ? "far" : "near");
 	return put(dp, b, link_key(v, datapath_self(dp)), e ? text : NULL, datapath_self(dp));
 }
 

@@ -10,6 +10,7 @@
 #include "datapath_int.h"
 #include "front.h"
 #include "userland/lib/log.h"
+#include "userland/netd/host/mac.h"
 #include "userland/netd/paths.h"
 
 #define HOOKS_DIR NETD_ETC_DIR "/takeover.d"
@@ -92,15 +93,14 @@ static int spawn(struct run *r, const struct vip *v, uint32_t former)
 				  .stdio_count = 3,
 				  .exit_cb = exited};
 	uv_process_t *p = calloc(1, sizeof(*p));
-	const uint8_t *m = v->link.mac;
+	char text[MAC_TEXT];
 	int err;
 
 	if (!p)
 		return UV_ENOMEM;
 	snprintf(address, sizeof(address), "NETSSI_ADDRESS=%s", ipaddr_text(&addr));
 	snprintf(device, sizeof(device), "NETSSI_DEVICE=%s", v->link.name);
-	snprintf(mac, sizeof(mac), "NETSSI_MAC=%02x:%02x:%02x:%02x:%02x:%02x", m[0], m[1], m[2], m[3], m[4],
-		 m[5]);
+	snprintf(mac, sizeof(mac), "NETSSI_MAC=%s", mac_text(v->link.mac, text));
 	snprintf(node, sizeof(node), "NETSSI_NODE=%s", datapath_node_name(dp, datapath_self(dp)));
 	snprintf(from, sizeof(from), "NETSSI_FORMER=%s", former ? datapath_node_name(dp, former) : "");
 	err = uv_spawn(dp->netd->loop, p, &o);

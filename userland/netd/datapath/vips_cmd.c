@@ -16,6 +16,7 @@
 #include "front.h"
 #include "userland/lib/cleanup.h"
 #include "userland/lib/log.h"
+#include "userland/netd/host/mac.h"
 #include "userland/netd/member/member.h"
 
 #include <ssi/dip_steer.h>
@@ -66,19 +67,6 @@ static const char *addr_text(const struct vip_key *key)
 	struct ipaddr addr = key_addr(key);
 
 	return ipaddr_text(&addr);
-}
-
-static void mac_text(const uint8_t m[6], char out[18])
-{
-	snprintf(out, 18, "%02x:%02x:%02x:%02x:%02x:%02x", m[0], m[1], m[2], m[3], m[4], m[5]);
-}
-
-static bool mac_parse(const char *text, uint8_t m[6])
-{
-	char end;
-
-	return sscanf(text, "%2hhx:%2hhx:%2hhx:%2hhx:%2hhx:%2hhx%c", &m[0], &m[1], &m[2], &m[3], &m[4], &m[5],
-		      &end) == 6;
 }
 
 static uint64_t now_ms(void)
@@ -467,115 +455,6 @@ static void add_checked(void *arg, json_t *answers)
 		free(r);
 }
 
-/* The last questions of a check: is the address free here, and do the programs load? */
-struct check {
-	struct datapath *dp;
-	struct peer_call *call;
-	struct vip vip;
-};
-
-static void check_fail(struct peer_call *call, const char *remedy, const char *text)
-{
-	peer_call_answer(call, json_pack("{ss,si,ss}", "error", text, "code", CTL_FAILED, "remedy", remedy));
-}
-
-static void check_loaded(void *arg)
-{
-	struct check *c = arg;
-	struct datapath *dp = c->dp;
-
-	if (dp->bpf)
-		peer_call_answer(c->call, json_pack("{sb}", "far", c->vip.far));
-	else
-		check_fail(c->call, "see `netctl status` and the log of netd there", dp->error);
-	free(c);
-}
-
-static void check_load(struct check *c)
-{
-	if (datapath_load(c->dp) != -EINPROGRESS || datapath_load_wait(c->dp, check_loaded, c))
-		check_loaded(c);
-}
-
-static const char *node_of_mac(struct datapath *dp, const uint8_t mac[6])
-{
-	const struct kddm_object *obj;
-
-	kddm_for_each(kddm_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
-	{
-		const struct node_info *info = obj->value;
-
-		if (!memcmp(datapath_nodes_mac(dp, info), mac, 6))
-			return info->name;
-	}
-	return NULL;
-}
-
-static void check_probed(void *arg, const uint8_t *holder)
-{
-	const char *node = holder ? node_of_mac(((struct check *)arg)->dp, holder) : NULL;
-	struct check *c = arg;
-	char text[160], mac[18];
-
-	if (!holder) {
-		check_load(c);
-		return;
-	}
-	mac_text(holder, mac);
-	snprintf(text, sizeof(text), "%s%.64s has this address already: %s answers on %s",
-		 node ? "node " : "", node ? node : "a machine outside the cluster", mac, c->vip.link.name);
-	check_fail(c->call, "choose a free address, or take it away there; --force adds it all the same",
-		   text);
-	free(c);
-}
-
-/* The address that a check is about. */
-static bool check_parse(json_t *request, struct vip *v, bool *force)
-{
-	const char *text, *devs, *mac;
-	int prefix, mode = VIP_AUTO, forced = 0;
-	struct ipaddr addr;
-
-	if (json_unpack(request, "{ss,si,ss,ss,s?b,s?i}", "addr", &text, "prefix", &prefix, "dev", &devs,
-			"mac", &mac, "force", &forced, "mode", &mode) ||
-	    !ipaddr_parse(text, &addr) || !mac_parse(mac, v->value.mac))
-		return false;
-	v->key.family = addr.family;
-	memcpy(v->key.addr, addr.addr, sizeof(v->key.addr));
-	v->value.prefix = (uint8_t)prefix;
-	v->value.mode = (uint8_t)mode;
-	snprintf(v->value.devs, sizeof(v->value.devs), "%s", devs);
-	*force = forced;
-	return true;
-}
-
-static void on_check(void *arg, uint32_t from, json_t *request, struct peer_call *call)
-{
-	struct check *c = calloc(1, sizeof(*c));
-	struct datapath *dp = arg;
-	struct vips_why why = {};
-	bool force;
-
-	if (!c) {
-		check_fail(call, "free some memory", "out of memory");
-		return;
-	}
-	c->dp = dp;
-	c->call = call;
-	if (!check_parse(request, &c->vip, &force))
-		check_fail(call, "run the same version of netd on all nodes",
-			   "the request was not understood");
-	else if (vips_check(dp, &c->vip, &why))
-		check_fail(call, why.remedy, why.text);
-	else if (!force && !c->vip.far && !vips_probe(dp, &c->vip, check_probed, c))
-		return;
-	else {
-		check_load(c);
-		return;
-	}
-	free(c);
-}
-
 /* 0: no such, or with another mode or data path (r->version); 1: equal; 2: with other parameters. What `args` leave out stays. */
 static int compare_existing(struct request *r, json_t *args, bool mac_given)
 {
@@ -848,7 +727,7 @@ void vips_cmd_start(struct datapath *dp)
 	ctl_register(n->ctl, "vips", CTL_MEMBER, cmd_vips, dp);
 	ctl_register(n->ctl, "vip-add", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, cmd_add, dp);
 	ctl_register(n->ctl, "vip-del", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, cmd_del, dp);
-	if (peer_handle(n->peers, "vip-check", on_check, dp) ||
+	if (peer_handle(n->peers, "vip-check", vips_check_asked, dp) ||
 	    peer_handle(n->peers, "vip-state", on_state, dp))
 		log_err("cannot answer the peers about cluster addresses");
 }

@@ -45,6 +45,7 @@ tail -n 1 "$TMP/count"
 assert_match "$(tail -n 1 "$TMP/count")" ' wrong=0 '
 
 step "n2 works as before"
+wait_get n2 status '.[0].state' up # the others know of its new life before it does
 on n2 ssi-run --detach --name again nc -lk 0.0.0.0 7003
 wait_get n1 "ports :7003" '.[0].node' n2
 wait_for "its new server answers" 5 on client timeout 3 nc -z -w 2 $VIP 7003

@@ -116,6 +116,7 @@ on n1 netctl signal slow KILL
 wait_get n1 apps length 0
 
 step "a move has begun to look at it: it is neither written nor frozen"
+wait_get n1 vips '.[0].state' up 20 # a move begins only when the new netd has loaded its programs
 on n1 ssi-run --detach --name seen sleep 1000
 wait_get n1 apps '.[0].state' running
 on n1 pkill -STOP -x ssi-run

@@ -34,13 +34,21 @@ static __always_inline int send_on(struct __sk_buff *skb, __u32 vip, __u16 node)
 	return ifindex ? bpf_redirect(ifindex, 0) : TC_ACT_SHOT;
 }
 
+/* The frame stays as it was: the hooks of the other data path may see it next. */
 static __always_inline void send_copy(struct __sk_buff *skb, __u32 vip, __u16 node)
 {
-	int ifindex = address_to(skb, vip, node);
+	__u32 mark = skb->mark;
+	__u8 macs[12];
+	int ifindex;
 
-	if (ifindex)
-		bpf_clone_redirect(skb, ifindex, 0);
-	skb->mark = 0;
+	if (bpf_skb_load_bytes(skb, 0, macs, sizeof(macs)))
+		return;
+	ifindex = address_to(skb, vip, node);
+	if (!ifindex)
+		return;
+	bpf_clone_redirect(skb, ifindex, 0);
+	bpf_skb_store_bytes(skb, 0, macs, sizeof(macs), 0);
+	skb->mark = mark;
 }
 
 #endif

@@ -4,7 +4,6 @@
 #ifndef DIP_RIG_H
 #define DIP_RIG_H
 
-#include <algorithm>
 #include <map>
 #include <ostream>
 #include <string>
@@ -29,13 +28,7 @@ struct Fate {
 
 	bool operator==(const Fate &o) const
 	{
-		// Nobody looks at the MACs of what waits: tc leaves there those of the copy for another node.
-		auto alike = [](const Bytes &a, const Bytes &b) {
-			return std::equal(a.begin() + 12, a.end(), b.begin() + 12, b.end());
-		};
-
-		return counted == o.counted && taken == o.taken && sent == o.sent &&
-		       std::equal(held.begin(), held.end(), o.held.begin(), o.held.end(), alike);
+		return counted == o.counted && taken == o.taken && sent == o.sent && held == o.held;
 	}
 };
 std::ostream &operator<<(std::ostream &s, const Fate &f);

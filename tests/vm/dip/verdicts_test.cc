@@ -129,10 +129,15 @@ TEST(Verdicts, Vectors)
 	printf("%zu frames of vectors\n", first.size());
 	if (!with_module())
 		return;
-	// While the data path is changed a packet meets both. It is counted twice, and nothing else.
+	// While the data path is changed a packet meets both. It is counted twice, and an ICMP error that goes
+	// on to other servers of a port does so twice; nothing else.
 	other = run_vectors(rig, TC | MODULE);
 	for (size_t i = 0; i < first.size(); i++) {
+		Frames &sent = other[i].fate.sent;
+
 		other[i].fate.counted = first[i].fate.counted;
+		if (first[i].where.find("icmp-error") != std::string::npos)
+			sent.erase(std::unique(sent.begin(), sent.end()), sent.end());
 		if (first[i].where.find("released") == std::string::npos) {
 			EXPECT_EQ(first[i].fate, other[i].fate) << "both at once, " << first[i].where;
 		}

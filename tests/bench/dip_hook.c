@@ -194,7 +194,7 @@ static void run(int tap, int ifindex, const char *what, const char *path)
 		ipvs();
 	each = measure(tap, what, &out);
 	need(!d || left_to_others(d) - before == FLOWS * ROUNDS, "not all frames were left to another node");
-	printf("%.1f %u %u\n", each, FLOWS * ROUNDS, out);
+	printf("%.1f %d %u\n", each, FLOWS * ROUNDS, out);
 	if (path && !d)
 		need(!setsockopt(socket(AF_INET, SOCK_DGRAM, 0), IPPROTO_IP, IP_VS_SO_SET_FLUSH, NULL, 0),
 		     "IPVS");

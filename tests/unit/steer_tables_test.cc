@@ -189,10 +189,10 @@ TEST(Tables, SlotsKeepTheExceptionsFlag)
 	dip_slot_free(&w.mem, 0, false, 80);
 	s = dip_slot_get(&w.mem, 0, false, 80);
 	EXPECT_EQ(s.state, DIP_SLOT_FREE);
-	EXPECT_EQ(s.flags, DIP_SLOT_EXCEPTIONS);
+	EXPECT_EQ(s.flags, DIP_SLOT_EXCEPTIONS | DIP_SLOT_LEFT);
 	EXPECT_EQ(s.epoch, 6);
 	EXPECT_EQ(dip_flow_flush(&w.mem, 0, false, 80), 1u);
-	EXPECT_EQ(dip_slot_get(&w.mem, 0, false, 80).flags, 0);
+	EXPECT_EQ(dip_slot_get(&w.mem, 0, false, 80).flags, DIP_SLOT_LEFT);
 }
 
 TEST(Tables, HomesAreEvenStableAndTheSameEverywhere)

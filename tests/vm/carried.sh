@@ -19,7 +19,7 @@ done
 cluster_form 2
 [ "${SLOW:-1}" = 1 ] || on n1 netctl set lease_ms 60000
 
-state() { [ ! -s "$TMP/talk" ] || fail "$(cat "$TMP/talk")"; [ -e "$dir/state" ] && read -r -a came <"$dir/state"; }
+state() { [ ! -s "$dir/errors" ] || fail "$(cat "$dir/errors")"; [ -e "$dir/state" ] && read -r -a came <"$dir/state"; }
 # More than all buffers hold.
 is_beyond() { state && ((came[0] > was[0] + 1000000 && came[1] > was[1] + 1000000 && came[2] > was[2] + 1000000)); }
 goes_on()
@@ -37,7 +37,8 @@ wire() { on n1 ss -Htnp state established dst 10.77.0.2 | awk '/ssi-streams/ { p
 unloaded() { on "$1" rmmod dynstream 2>/dev/null; }
 
 step "without the module ssi-streams carries"
-on n1 nice -n 19 /share/carried/talk run /share/carried >"$TMP/talk" 2>&1 &
+# Its errors go to a file: a pipe would be one more stream.
+on n1 sh -c 'exec nice -n 19 /share/carried/talk run /share/carried >/share/carried/errors 2>&1' &
 talk=$!
 goes_on
 on n1 netctl migrate talk n2
@@ -123,7 +124,7 @@ done
 
 step "the end comes behind the last byte, and nothing stays"
 touch "$dir/stop"
-wait $talk || fail "$(cat "$TMP/talk")"
+wait $talk || fail "$(cat "$dir/errors")"
 for n in n1 n2; do
 	wait_for "the module of $n goes" 20 unloaded $n
 done

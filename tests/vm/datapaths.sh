@@ -76,7 +76,7 @@ has_path n2 netfilter
 [ "$last" = n2 ] || has_path n3 ebpf
 assert_eq "$(programs n2)" 0
 assert_eq "$(on n1 netctl vip add $VIP/24 -j | jq -r '.[0] | "\(.datapath) \(.changed)"')" "netfilter false" "when none is named"
-on n1 netctl state | has -e '--datapath netfilter'
+on n1 netctl export | has -e '--datapath netfilter'
 goes_on
 move n1
 move n2

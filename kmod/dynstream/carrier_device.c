@@ -14,7 +14,7 @@
 #include "carrier_filter.h"
 #include "carrier_stream.h"
 
-static bool carry;
+static bool carry = true;
 module_param(carry, bool, 0644);
 MODULE_PARM_DESC(carry, "Carry streams to other nodes; N: their holders take them back (default N)");
 

@@ -14,7 +14,7 @@ mkdir -p "$dir/mirror"
 at_exit "rm -rf '$dir'"
 cp "$TEST_O/bin/carried-talk" "$dir/talk"
 for n in n1 n2; do
-	on $n sh -c 'mkdir -p /etc/netssi; echo "streams = follow" >>/etc/netssi/netd.conf; systemctl restart netd'
+	on $n sh -c 'mkdir -p /etc/netssi; printf "%s\n" "streams = follow" "local_tcp = plain" >>/etc/netssi/netd.conf; systemctl restart netd'
 done
 cluster_form 2
 [ "${SLOW:-1}" = 1 ] || on n1 netctl set lease_ms 60000
@@ -47,10 +47,10 @@ ways ssi-streams
 first_wire=$(wire)
 
 step "the module comes, on one node and then on the other; they need no netd for that"
-on n2 modprobe dynstream carry=Y
+on n2 modprobe dynstream
 by_kernel n2
 on n1 systemctl stop netd
-on n1 modprobe dynstream carry=Y
+on n1 modprobe dynstream
 by_kernel n1 n2
 on n1 systemctl start netd
 ways kernel
@@ -64,7 +64,7 @@ for n in n1 n2; do
 done
 ways ssi-streams
 for n in n1 n2; do
-	on $n modprobe dynstream carry=Y
+	on $n modprobe dynstream
 done
 by_kernel n1 n2
 

@@ -12,7 +12,7 @@ share=$TEST_O/vm/share
 cp "$TEST_O"/bin/{carrier-try,carried-talk} "$share/"
 at_exit "rm -f '$share'/{carrier-try,carried-talk}"
 seed=${STRESS_SEED:-1} seconds=${STRESS_SECONDS:-$((2 * ${SLOW:-1}))}
-on client modprobe dynstream carry=Y
+on client modprobe dynstream
 
 step "the operations"
 on client /share/carrier-try cases

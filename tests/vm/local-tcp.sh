@@ -2,13 +2,13 @@
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 2400
 # nodes: 2
-# Applications of a node talk TCP past the network stack, by its setting, over the loopback and the cluster's address: not while somebody
+# Applications of a node talk TCP past the network stack, by themselves, over the loopback and the cluster's address: not while somebody
 # looks at packets or the node has no lease, plain before a checkpoint and a move, short-circuited again when they meet. No answer is lost.
 . "${TEST_TOP:?}/tests/vm/same/lib.sh"
 tmpdir
 cluster_up 2
 for node in n1 n2; do
-	on $node sh -c 'printf "%s\n" "streams = follow" "local_tcp = auto" >>/etc/netssi/netd.conf; systemctl restart netd'
+	on $node sh -c 'echo "streams = follow" >>/etc/netssi/netd.conf; systemctl restart netd'
 done
 cluster_vip 2
 on n1 netctl set lease_ms 60000 # an emulated node may stand still for longer than a lease
@@ -55,10 +55,6 @@ only n1 watched
 on n1 nft delete table ip seen
 goes n1
 
-step "a checkpoint that leaves it running"
-on n1 netctl checkpoint near /var/tmp/near --leave-running
-goes n1
-
 step "the client leaves, and comes back"
 on n1 netctl migrate near n2
 only n1 peer
@@ -77,6 +73,10 @@ assert test "$(packets)" -ge $((before + 10))
 assert_match "$(get n1 "explain $VIP $VIP:7100" '.[0].checks[] | select(.what == "local-tcp").text')" 'past the network stack'
 on n1 netctl trace $VIP $VIP:7100 --seconds 5 -j >"$TMP/trace"
 assert test "$(wc -l <"$TMP/trace")" -ge 10
+goes n1
+
+step "a checkpoint that leaves it running"
+on n1 netctl checkpoint server /var/tmp/server --leave-running
 goes n1
 
 step "the server leaves, and its client follows"

@@ -16,7 +16,7 @@
 
 static bool carry = true;
 module_param(carry, bool, 0644);
-MODULE_PARM_DESC(carry, "Carry streams to other nodes; N: their holders take them back (default N)");
+MODULE_PARM_DESC(carry, "Carry streams to other nodes; N: their holders take them back (default Y)");
 
 /* An open file becomes one of the two, once: set under `lock` with a release, read with an acquire. */
 struct device_file {

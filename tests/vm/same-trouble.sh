@@ -53,7 +53,7 @@ wait_for "the client" 30 connected
 for ((i = 0; i < 3; i++)); do
 	on client modprobe dynstream
 	# At once: timers are running, and sockets that were closed are still known.
-	on client sh -ec '/share/same stress 1 2; rmmod dynstream'
+	on client sh -ec "/share/same stress 1 $((2 * ${SLOW:-1})); rmmod dynstream"
 done
 on client pkill -TERM -x count-client
 wait $COUNT

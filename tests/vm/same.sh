@@ -18,7 +18,7 @@ if full; then
 fi
 
 step "both ends write, check and close at once; the module is in use"
-on client /share/same stress 3 "${STRESS_SECONDS:-5}" &
+on client /share/same stress 3 "${STRESS_SECONDS:-$((5 * ${SLOW:-1}))}" &
 STRESS=$!
 wait_for "connections use it" 20 in_use client
 assert_fails 1 on client rmmod dynstream

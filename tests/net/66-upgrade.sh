@@ -25,6 +25,7 @@ upgrade()
 	cluster netd "$1" stop
 	cluster netd "$1" start
 	wait_get "$1" status '.[0].state' up 20
+	wait_get "$1" vips '.[0].state' up 20
 }
 
 # ---- programs --------------------------------------------------------------------------------------

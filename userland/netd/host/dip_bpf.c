@@ -113,14 +113,16 @@ static int flows_size(struct dip_bpf *d, unsigned int bits, int reused)
 /* Fresh tables belong to self; those of an earlier netd must be of this ABI. */
 static int tables_begin(struct dip_bpf *d, uint16_t self, bool again)
 {
-	int err = again ? dip_tables_check(&d->mem) : dip_tables_init(&d->mem, self);
+	/* Another version's tables are replaced before netd is back in its cluster and knows its number. */
+	bool unnamed = d->foreign && !self;
+	int err = again ? dip_tables_check(&d->mem) : dip_tables_init(&d->mem, unnamed ? 1 : self);
 
 	if (err && again)
 		return dip_fail(err, "%s holds tables of another netssi version; stop netd and remove it",
 				d->dir);
 	if (err)
 		return dip_fail(err, "node number %u is out of range", self);
-	if (again && self)
+	if (unnamed || (again && self))
 		dip_tables_set_self(&d->mem, self);
 	return 0;
 }

@@ -14,7 +14,7 @@ mkdir -p "$dir/mirror"
 at_exit "rm -rf '$dir'"
 cp "$TEST_O/bin/carried-talk" "$dir/talk"
 for n in n1 n2; do
-	on $n sh -c 'mkdir -p /etc/netssi; printf "%s\n" "streams = follow" "local_tcp = plain" >>/etc/netssi/netd.conf; systemctl restart netd'
+	on $n sh -c 'mkdir -p /etc/netssi; echo "streams = follow" >>/etc/netssi/netd.conf; systemctl restart netd'
 done
 cluster_form 2
 [ "${SLOW:-1}" = 1 ] || on n1 netctl set lease_ms 60000

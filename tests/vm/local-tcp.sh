@@ -2,13 +2,13 @@
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 2400
 # nodes: 2
-# Applications of a node talk TCP past the network stack, by themselves, over the loopback and the cluster's address: not while somebody
+# Applications of a node talk TCP past the network stack, by its setting, over the loopback and the cluster's address: not while somebody
 # looks at packets or the node has no lease, plain before a checkpoint and a move, short-circuited again when they meet. No answer is lost.
 . "${TEST_TOP:?}/tests/vm/same/lib.sh"
 tmpdir
 cluster_up 2
 for node in n1 n2; do
-	on $node sh -c 'echo "streams = follow" >>/etc/netssi/netd.conf; systemctl restart netd'
+	on $node sh -c 'printf "%s\n" "streams = follow" "local_tcp = auto" >>/etc/netssi/netd.conf; systemctl restart netd'
 done
 cluster_vip 2
 on n1 netctl set lease_ms 60000 # an emulated node may stand still for longer than a lease

@@ -45,6 +45,10 @@ shares :8080 tcp "n1:0 n2:50 n3:50"
 wait_for "n1 to have no new clients" 20 all_answer tcp $VIP "n2 n3"
 assert_fails 1 on n2 netctl port add :8080 node n2 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" 'already|several nodes'
+assert_fails 2 on n2 netctl port add :8081 node n2 --weight 5 2>"$TMP/err"
+assert_match "$(cat "$TMP/err")" 'is for --share'
+assert_fails 2 on n2 netctl port add :8081 node n2 --share --weight 1001 2>"$TMP/err"
+assert_match "$(cat "$TMP/err")" '0 to 1000'
 
 step "taken back: from one, from all"
 on n1 netctl port del :8080 node n2

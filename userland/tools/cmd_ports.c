@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/print.h"
 #include "userland/tools/netctl.h"
 
 static char *service(json_t *o)
@@ -156,8 +157,11 @@ const struct netctl_command cmd_weight = {
 static int change_port(struct netctl *c, const char *cmd, const char *done)
 {
 	const char *weight = netctl_option(c, "weight");
-	json_t *args = json_object();
+	json_t *args;
 
+	if (weight && !netctl_option(c, "share"))
+		return print_error(EXIT_USAGE, "add that", "--weight is for --share");
+	args = json_object();
 	if (!netctl_put_ports(args, c->arg[0])) {
 		json_decref(args);
 		return EXIT_USAGE;

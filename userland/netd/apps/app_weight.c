@@ -60,8 +60,8 @@ static void ctl_weight(void *arg, struct ctl_request *r, json_t *args)
 	struct weigh *w;
 
 	if (bad || weight < 0 || !*app || strlen(app) >= APP_NAME_MAX) {
-		ctl_fail(r, CTL_USAGE, "usage: netctl weight APP 0..1000",
-			 "which part of the clients is for whom?");
+		ctl_fail(r, CTL_USAGE, "usage: netctl weight APP N",
+			 "it takes an application and a weight of 0 to %d", PORT_WEIGHT_MAX);
 		return;
 	}
 	if (!objects_app(&n->sets, app, &v, NULL)) {

@@ -506,13 +506,13 @@ static bool all_pinned(struct pin *p)
 
 static bool pin_parse(struct pin *p, json_t *args)
 {
-	bool bad = false;
+	bool bad = false, bad_weight = false;
 	const char *vip = ctl_arg_string(args, "vip", NULL, &bad);
 	const char *proto = ctl_arg_string(args, "proto", "tcp", &bad);
 	const char *node = ctl_arg_string(args, "node", "", &bad);
 	int64_t port = ctl_arg_int(args, "port", 0, 1, 65535, &bad);
 	int64_t last = ctl_arg_int(args, "last", port, 1, 65535, &bad);
-	int64_t weight = ctl_arg_int(args, "weight", PORT_WEIGHT, 0, PORT_WEIGHT_MAX, &bad);
+	int64_t weight = ctl_arg_int(args, "weight", PORT_WEIGHT, 0, PORT_WEIGHT_MAX, &bad_weight);
 	bool share = ctl_arg_bool(args, "share", &bad);
 	struct member *m = p->c->netd->member;
 
@@ -524,6 +524,8 @@ static bool pin_parse(struct pin *p, json_t *args)
 	    (p->add && !node[0]))
 		ctl_fail(p->ctl, CTL_USAGE, "usage: netctl port add [VIP]:PORT[-LAST][/udp] node NODE",
 			 "an argument was not understood");
+	else if (bad_weight)
+		ctl_fail(p->ctl, CTL_USAGE, "give another", "a weight is 0 to %d", PORT_WEIGHT_MAX);
 	else if (!p->add && node[0] && !p->node)
 		ctl_fail(p->ctl, CTL_FAILED, "`netctl nodes` lists them", "there is no node %s", node);
 	else if (p->add && (!p->node || !member_alive(m, p->node)))

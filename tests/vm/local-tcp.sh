@@ -94,7 +94,8 @@ cluster stop n2
 on n1 pkill -STOP -x netd
 wait_for "a call that is kept with TCP" 120 more_calls n1 route "$(calls n1 route)"
 before=$(calls n1)
-unanswered() { on n1 ss -Htni state established "( sport = :7100 or dport = :7100 )" | has 'backoff:\|unacked:'; }
+# A segment that is dropped on its way out counts as not sent.
+unanswered() { on n1 ss -Htni state established "( sport = :7100 or dport = :7100 )" | has 'backoff:\|unacked:\|notsent:'; }
 wait_for "it is not answered" 30 unanswered
 assert_eq "$(calls n1)" "$before" "calls the short way"
 cluster cont n2

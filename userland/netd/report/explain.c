@@ -11,6 +11,7 @@
 #include <string.h>
 #include <time.h>
 
+#include <ssi/dip_front.h>
 #include <ssi/dip_steer.h>
 
 #include "explain.h"
@@ -59,8 +60,14 @@ static struct dip_result steer(struct datapath *dp, const struct flow_arg *q)
 		.proto = q->proto,
 		.flags = DIP_F_ADDR,
 	};
+	const struct dip_vip *vip = dip_vip_find(&t, f.family, &f.laddr);
+	uint64_t now = now_jiffies(dp);
+	struct dip_result r = dip_steer(&t, &f, now);
 
-	return dip_steer(&t, &f, now_jiffies(dp));
+	if (r.verdict != DIP_DROP || !vip || !(vip->flags & DIP_VIP_SPEAKS))
+		return r;
+	dip_call(&t, &f); /* a front gets the packet at its own MAC, and sends on what is another node's */
+	return dip_steer(&t, &f, now);
 }
 
 /* Of a port that several nodes serve: does this node have the connection? */

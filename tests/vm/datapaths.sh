@@ -44,6 +44,10 @@ assert_fails 1 on n1 rmmod dip
 
 step "it serves, and is looked at"
 redis n1
+# What a move holds comes at once, and an emulated one holds for seconds: more than a socket takes by default.
+for node in n1 "$last"; do
+	on "$node" sysctl -qw net.core.rmem_default=4194304 net.core.rmem_max=4194304
+done
 on n1 ssi-run --detach --name large /share/count-udp -l $VIP 5354
 wait_for "redis answers" 30 answers
 wait_get n2 "ports :5354/udp" '.[0].node' n1 30

@@ -92,11 +92,12 @@ step "a node without a lease does not answer on that address, to its own program
 on n1 netctl set lease_ms 10000
 cluster stop n2
 on n1 pkill -STOP -x netd
-wait_for "a call that is kept with TCP" 120 more_calls n1 route "$(calls n1 route)"
-before=$(calls n1)
 # A segment that is dropped on its way out counts as not sent.
-unanswered() { on n1 ss -Htni state established "( sport = :7100 or dport = :7100 )" | has 'backoff:\|unacked:\|notsent:'; }
-wait_for "it is not answered" 30 unanswered
+unanswered() { on n1 ss -Htni state established "( sport = :7100 or dport = :7100 )" | has 'notsent:'; }
+wait_for "the lease ends, and it is not answered" 120 unanswered
+before=$(calls n1)
+assert_fails 124 on n1 timeout 5 nc -z $VIP 7100
+assert unanswered
 assert_eq "$(calls n1)" "$before" "calls the short way"
 cluster cont n2
 on n1 pkill -CONT -x netd

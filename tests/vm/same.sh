@@ -18,17 +18,13 @@ if full; then
 fi
 
 step "both ends write, check and close at once; the module is in use"
-on client /share/same stress 3 "${STRESS_SECONDS:-$((5 * ${SLOW:-1}))}" &
-STRESS=$!
-wait_for "connections use it" 20 in_use client
-assert_fails 1 on client rmmod dynstream
-wait $STRESS
+on client /share/same stress 3 "${STRESS_SECONDS:-$((5 * ${SLOW:-1}))}" sh -c 'rmmod dynstream 2>&1 | grep "is in use"'
 
 if full; then
 	step "the same answers under load, which another network namespace has and counts"
-	apart client 'touch /tmp/load; while [ -e /tmp/load ]; do /share/same stress 2 10; done' &
+	apart client '/share/same stress 2 10 touch /tmp/load; while [ -e /tmp/load ]; do /share/same stress 2 10; done' &
 	LOAD=$!
-	wait_for "the load" 20 in_use client
+	wait_for "the load" 20 on client test -e /tmp/load
 	on client /share/same ask 127.0.0.1
 	on client rm /tmp/load
 	wait $LOAD

@@ -19,8 +19,9 @@
 
 #include "tests/vm/same/same.h"
 
-#define MANY   (3u << 20)
-#define RECORD 1000
+#define MANY	    (3u << 20)
+#define SOME_WRITES 65536 /* bytes */
+#define RECORD	    1000
 
 static void exchange(struct pair *p)
 {
@@ -93,6 +94,8 @@ static size_t write_full(int fd, size_t size)
 		fill(data, size, at);
 		n = send(fd, data, size, MSG_DONTWAIT);
 		at += n > 0 ? (size_t)n : 0;
+		if (n > 0 && at % SOME_WRITES < size)
+			goes_on();
 	} while (n > 0 || (errno == EAGAIN && poll(&room, 1, 100) > 0));
 	say_result("full", n < 0 ? -errno : n);
 	return at;

@@ -7,7 +7,7 @@
 #	calls NODE [WAY]		how many calls have taken the short way, or that one
 #	goes NODE [WAY]			waits until more and more do
 #	apart NODE COMMANDS		in a network namespace of their own; the first that fails ends them
-#	in_use NODE, unloaded NODE	of the module; the second tries it
+#	unloaded NODE			tries to unload the module
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
 share=$TEST_O/vm/share
@@ -25,5 +25,4 @@ calls() { on "$1" /share/same ways | sed -n "s/^${2:-short} //p"; }
 more_calls() { [ "$(calls "$1" "$2")" -gt "$3" ]; }
 goes() { wait_for "calls go '${2:-short}' on $1" 30 more_calls "$1" "${2:-short}" $(($(calls "$@") + 20)); }
 apart() { on "$1" unshare -n sh -ec "ip link set lo up; $2"; }
-in_use() { [ "$(on "$1" cat /sys/module/dynstream/refcnt)" -gt 0 ]; }
 unloaded() { on "$1" rmmod dynstream 2>/dev/null; }

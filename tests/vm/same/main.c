@@ -13,7 +13,8 @@ static const char usage[] =
 	"the same\n"
 	"       same later ADDRESS FILE   connects, and answers them when FILE is there; asks nothing of the "
 	"module\n"
-	"       same stress PAIRS SECONDS both ends write and check, and close together\n"
+	"       same stress PAIRS SECONDS [CMD...]\n"
+	"                                 both ends write and check, and close together; CMD runs meanwhile\n"
 	"       same memory CONNECTIONS   what idle ones cost, and who pays for unread data\n"
 	"       same messages COUNT SEED  requests to the module that are mutated\n"
 	"       same starved              each allocation fails in turn\n"
@@ -23,28 +24,37 @@ static const char usage[] =
 	"       same named CMD...         runs a command while its control group is named\n"
 	"       same ways                 how many calls have taken which way in this network namespace\n";
 
-static int run_named(char **cmd)
+int run_command(char **cmd)
 {
+	const pid_t pid = fork();
 	int status = 1;
 
-	name_group(true);
-	if (!fork()) {
+	if (!pid) {
 		execvp(cmd[0], cmd);
 		perror(cmd[0]);
 		_exit(127);
 	}
-	wait(&status);
-	name_group(false);
+	waitpid(pid, &status, 0);
 	return !!status;
 }
 
-static int run_stress(int pairs, int seconds)
+static int run_named(char **cmd)
+{
+	int failed;
+
+	name_group(true);
+	failed = run_command(cmd);
+	name_group(false);
+	return failed;
+}
+
+static int run_stress(int pairs, int seconds, char **cmd)
 {
 	const uint64_t before = short_calls();
 	int failed;
 
 	name_group(true);
-	failed = stress(pairs, seconds);
+	failed = stress(pairs, seconds, cmd);
 	name_group(false);
 	printf("%d calls the short way\n", (int)(short_calls() - before));
 	return failed || short_calls() == before;
@@ -61,8 +71,8 @@ int main(int argc, char **argv)
 		spin_us = argc > 3 ? (unsigned int)atoi(argv[3]) : 0;
 		return compare_answers(argv[2]);
 	}
-	if (IS("stress", 2, 2))
-		return run_stress(atoi(argv[2]), atoi(argv[3]));
+	if (IS("stress", 2, argc))
+		return run_stress(atoi(argv[2]), atoi(argv[3]), argv + 4);
 	if (IS("memory", 1, 1))
 		return memory(atoi(argv[2]));
 	if (IS("messages", 2, 2))

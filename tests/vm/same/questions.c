@@ -11,7 +11,7 @@
 
 #include "tests/vm/same/same.h"
 
-#define PATIENCE  120 /* seconds for a question: one that hangs is a wrong answer */
+#define PATIENCE  120 /* seconds without progress: a question that hangs is a wrong answer */
 #define QUESTIONS 100 /* at most */
 
 static char answer[4096];
@@ -64,6 +64,11 @@ static void too_long(int sig)
 {
 	dprintf(2, "FAIL %s: no answer in %d s; so far: %s\n", now->text, PATIENCE, answer);
 	_exit(1);
+}
+
+void goes_on(void)
+{
+	alarm(PATIENCE);
 }
 
 /* The connection is closed afterwards. */

@@ -35,6 +35,9 @@ void say_result(const char *what, long result);
 /* What poll() says of these events within 5 s, or at once. */
 void say_events(int fd, short events, bool wait);
 
+/* The question does not hang: it has all its time again. */
+void goes_on(void);
+
 /* All of it, in as many calls as that takes; false: an error or the end. */
 bool write_all(int fd, const void *data, size_t len);
 bool read_all(int fd, void *data, size_t len);
@@ -58,10 +61,13 @@ void connect_pair(const struct server *s, struct pair *p);
 /* Three bytes there, three back; false: they did not come. */
 bool exchange_once(struct pair *p);
 
+/* 0 when it has ended with 0. */
+int run_command(char **cmd);
+
 /* What main.c offers: 0, or 1 with a message. */
 int compare_answers(const char *address);
 int answer_later(const char *address, const char *file);
-int stress(int pairs, int seconds);
+int stress(int pairs, int seconds, char **cmd); /* `cmd` runs meanwhile, unless it is empty */
 int memory(int connections);
 int mutated_messages(int count, unsigned int seed);
 int starved(void);

@@ -146,7 +146,19 @@ static void many_ends(unsigned int seed, time_t end)
 	}
 }
 
-int stress(int pairs, int seconds)
+/* A connection of this process is open for as long as the command runs, however soon the others end. */
+static int beside(char **cmd)
+{
+	int fd[2], failed;
+
+	connect_ends(fd);
+	failed = run_command(cmd);
+	close(fd[0]);
+	close(fd[1]);
+	return failed;
+}
+
+int stress(int pairs, int seconds, char **cmd)
 {
 	time_t end = time(NULL) + seconds;
 	int status, failed = 0;
@@ -158,6 +170,8 @@ int stress(int pairs, int seconds)
 				many_ends((unsigned int)i, end);
 			_exit(i < pairs && !one_pair((unsigned int)i, end) ? (fflush(stdout), 1) : 0);
 		}
+	if (*cmd)
+		failed = beside(cmd);
 	while (wait(&status) > 0)
 		failed |= status;
 	return !!failed;

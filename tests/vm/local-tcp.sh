@@ -2,13 +2,13 @@
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 2400
 # nodes: 2
-# Applications of a node talk TCP past the network stack, by its setting, over the loopback and the cluster's address: not while somebody
+# Applications of a node talk TCP past the network stack, by themselves, over the loopback and the cluster's address: not while somebody
 # looks at packets or the node has no lease, plain before a checkpoint and a move, short-circuited again when they meet. No answer is lost.
 . "${TEST_TOP:?}/tests/vm/same/lib.sh"
 tmpdir
 cluster_up 2
 for node in n1 n2; do
-	on $node sh -c 'printf "%s\n" "streams = follow" "local_tcp = auto" >>/etc/netssi/netd.conf; systemctl restart netd'
+	on $node sh -c 'echo "streams = follow" >>/etc/netssi/netd.conf; systemctl restart netd'
 done
 cluster_vip 2
 on n1 netctl set lease_ms 60000 # an emulated node may stand still for longer than a lease
@@ -46,6 +46,11 @@ on n1 test -e /sys/module/dynstream
 caller plain 127.0.0.1 7100 --local-tcp plain
 only n1 peer
 ends plain
+
+step "... and one of a node whose setting says so"
+on n2 sh -c 'echo "local_tcp = plain" >>/etc/netssi/netd.conf; systemctl restart netd'
+wait_for "an application on n2" 60 on n2 ssi-run true
+assert_fails 1 on n2 test -e /sys/module/dynstream
 
 step "over the loopback, but not past a firewall"
 caller near 127.0.0.1 7100

@@ -148,7 +148,7 @@ int conf_read(struct netd_conf *c, const char *path)
 	strcpy(c->criu, "criu");
 	strcpy(c->connections, "auto");
 	strcpy(c->streams, "stay");
-	strcpy(c->local_tcp, "plain");
+	strcpy(c->local_tcp, "auto");
 	strcpy(c->datapath, "auto");
 	strcpy(c->xdp, "auto");
 	c->port = DEFAULT_PORT;

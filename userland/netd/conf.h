@@ -18,7 +18,7 @@ struct netd_conf {
 	char criu[256];	     /* CRIU program, default "criu" by PATH */
 	char connections[8]; /* "auto": of a move by ssi_core where it can, "criu": never */
 	char streams[8];     /* "stay": what is connected with programs of its node does not move; "follow" */
-	char local_tcp[8];   /* "plain"; "auto": of applications goes by the module dynstream */
+	char local_tcp[8];   /* "auto": of applications goes by the module dynstream; "plain" */
 	char metrics[64];    /* "" = off */
 	char datapath[16];   /* "auto": what an address asks for; "ebpf"; "netfilter" */
 	char xdp[8];	     /* "auto"; "turns": always one node after the other; "off" */

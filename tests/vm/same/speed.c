@@ -54,6 +54,14 @@ static void take_all(int fd, size_t size)
 			write_all(fd, data, 1);
 }
 
+/* Such reads are TCP's own, also of what came the short way. */
+static void take_whole(int fd, size_t size)
+{
+	while (recv(fd, data, size, MSG_WAITALL) > 0)
+		if (data[size - 1] == 'e')
+			write_all(fd, data, 1);
+}
+
 /* ---- this end ----------------------------------------------------------------------------- */
 static void ask_each(int fd, size_t size, int times)
 {
@@ -87,6 +95,7 @@ static const struct speed {
 	{"stream, writes of 64 B", take_all, send_all, 64, 10000},
 	{"stream, writes of 1 KiB", take_all, send_all, 1024, 10000},
 	{"stream, writes of 64 KiB", take_all, send_all, 65536, 500},
+	{"stream, 64 KiB, read by MSG_WAITALL", take_whole, send_all, 65536, 500},
 	{"connect, one exchange, close", answer_each, NULL, 64, 400},
 };
 

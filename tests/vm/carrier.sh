@@ -1,13 +1,13 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 900
-# nodes: 1
+# nodes: client
+# guests: left as they came
 # Carriers of the module dynstream in one guest: each operation, filters, mutated calls and frames, memory that runs out, moves that are
 # played, and both sides that close at once.
 # The module stays while it carries, and says for whom. STRESS_SEED=N STRESS_SECONDS=N repeat and prolong it.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
-cluster_up 1
 share=$TEST_O/vm/share
 cp "$TEST_O"/bin/{carrier-try,carried-talk} "$share/"
 at_exit "rm -f '$share'/{carrier-try,carried-talk}"

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 1800
-# nodes: 1
+# nodes: client
 # guests: left as they came
 # The module dip by itself: its verdicts beside those of the C function, XDP and tc, on all vectors and on random packets (PACKETS;
 # a million in full size); fragments, wrong requests, namespaces, and how it comes and goes under traffic.

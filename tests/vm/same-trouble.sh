@@ -1,12 +1,11 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 1800
-# nodes: 1
+# nodes: client
 # The short circuit in trouble: mutated messages, memory that runs out, unloading under traffic and under a writer that waits; and what
 # it costs in memory. On the kernel that finds its faults the log decides (tests/run); IDLE=N connections on a stock one.
 . "${TEST_TOP:?}/tests/vm/same/lib.sh"
 tmpdir
-cluster_up 1
 same_share count-client count-server
 on client modprobe dynstream
 

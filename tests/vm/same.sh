@@ -1,10 +1,10 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 1800
-# nodes: 1
+# nodes: client
+# guests: left as they came
 # TCP between two programs of one machine, past the network stack: a program cannot tell it from TCP, and no byte is lost.
 . "${TEST_TOP:?}/tests/vm/same/lib.sh"
-cluster_up 1
 same_share
 on client modprobe dynstream
 

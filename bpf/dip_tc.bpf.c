@@ -381,8 +381,10 @@ __noinline int to_vip(struct __sk_buff *skb, struct dip_flow *f)
 		trace_skb(skb, f, TRACE_WHAT(&r, DIP_WHERE_TO_VIP));
 	if (r.verdict == DIP_HOLD && tap)
 		bpf_clone_redirect(skb, tap, 0);
+	if (r.verdict == DIP_FORWARD && r.also)
+		send_copy(skb, r.vip, r.also);
 	if (r.verdict == DIP_FORWARD || (r.verdict == DIP_HOLD && r.also))
-		return send_on(skb, r.vip, r.also ?: r.node);
+		return send_on(skb, r.vip, r.verdict == DIP_HOLD ? r.also : r.node);
 	if (r.verdict != DIP_ACCEPT || r.reason == DIP_R_FRAG_UNKNOWN)
 		return TC_ACT_UNSPEC;
 	if ((r.reason == DIP_R_FLOW_HERE || r.reason == DIP_R_GROUP_HERE) && begins_anew(skb))

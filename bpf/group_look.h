@@ -163,6 +163,7 @@ static __noinline __u64 group_came(struct __sk_buff *skb, const struct dip_flow 
 			    dip_flow_word(f->rport, f->lport, (__u8)r.vip))) {
 		r.verdict = DIP_DROP;
 		r.reason = DIP_R_GROUP_ELSEWHERE;
+		r.also = DIP_NOBODY;
 	}
 	return word_of(r);
 }

@@ -53,6 +53,42 @@ DIP_INLINE int dip_group_doubts(const struct dip_ctx *x, const struct dip_group 
 	return x->now > DIP_LOAD(g->doubt_at) - 1; /* 0 wraps round: never */
 }
 
+/* Of a set, the lowest member that is heard is sent the packet.  One that is silent may live, and is sent a copy. */
+DIP_INLINE struct dip_result dip_group_to(const struct dip_group *g, __u32 set, struct dip_result r)
+{
+	__u32 heard = set & ~DIP_LOAD(g->silent);
+
+	r.node = dip_group_node(g, heard ? heard : set);
+	r.also = heard ? dip_group_node(g, set & ~heard) : DIP_NOBODY;
+	return r;
+}
+
+/* It is for one of a set that does not have this node. */
+DIP_INLINE struct dip_result dip_group_pass_on(const struct dip_ctx *x, const struct dip_flow *f,
+					       const struct dip_group *g, __u32 set, __u8 reason)
+{
+	struct dip_result to = dip_group_to(g, set, dip_say(x, DIP_DROP, reason, DIP_NOBODY));
+	struct dip_result r = dip_elsewhere(x, f, reason, to.node);
+
+	r.also = r.verdict == DIP_FORWARD ? to.also : DIP_NOBODY;
+	return r;
+}
+
+/* Who takes the datagrams of a share: its first member, and the stand-in while that is silent. */
+DIP_INLINE __u32 dip_group_takers(const struct dip_group *g, struct dip_share s)
+{
+	return 1U << (s.first & 31) | (DIP_LOAD(g->silent) >> (s.first & 31) & 1) << (s.also & 31);
+}
+
+/* What is not here goes to the `rest`.  The last one resets it, unless it doubts: then not all may have been asked. */
+DIP_INLINE struct dip_result dip_group_ask(const struct dip_ctx *x, const struct dip_group *g, __u8 reason,
+					   __u32 rest)
+{
+	if (!rest && dip_group_doubts(x, g))
+		reason = reason == DIP_R_GROUP_ASKED ? DIP_R_GROUP_EARLIER : DIP_R_GROUP_DOUBT;
+	return dip_group_to(g, rest, dip_say(x, DIP_LOOK, reason, DIP_NOBODY));
+}
+
 /*
  * Several members may have the connection.  Who takes new clients and has no socket for it asks the others: it passes
  * the packet to the lowest, and each to the next above it, also where they disagree for a moment on who is `first`.
@@ -61,27 +97,27 @@ DIP_INLINE int dip_group_doubts(const struct dip_ctx *x, const struct dip_group 
 DIP_INLINE struct dip_result dip_group_look(const struct dip_ctx *x, const struct dip_flow *f,
 					    const struct dip_group *g, struct dip_share s, __u32 me)
 {
-	__u32 own = 1U << (me & 31);
+	__u32 own = 1U << (me & 31), rest = s.may & ~own;
+	__u8 reason = DIP_R_GROUP_FIRST;
 	__u16 from;
 
 	if (f->flags & DIP_F_ERROR) /* of the stack, which answers no error */
 		return dip_say(x, DIP_ACCEPT, DIP_R_GROUP_HERE, x->self);
-	if (DIP_UNLIKELY(dip_unicast(x->vip, f))) {
+	if (DIP_UNLIKELY(dip_unicast(x->vip, f))) { /* nobody else heard it */
 		from = dip_sender(x, f);
 		if (from == x->self) /* on its way to who is asked */
 			return dip_say(x, DIP_DROP, DIP_R_GROUP_ELSEWHERE, DIP_NOBODY);
 		if (from)
-			return dip_say(x, DIP_LOOK,
-				       me == s.first ? DIP_R_GROUP_ASKED_FIRST : DIP_R_GROUP_ASKED,
-				       dip_group_node(g, s.may & ~(own | (own - 1))));
-		if (me != s.first) /* nobody else heard it */
-			return dip_say(x, DIP_LOOK, DIP_R_GROUP_ASKED, dip_group_node(g, s.may & ~own));
+			rest &= ~(own - 1);
+		if (from || me != s.first)
+			reason = dip_group_takers(g, s) & own ? DIP_R_GROUP_ASKED_FIRST : DIP_R_GROUP_ASKED;
+	} else if (me != s.first) {
+		return dip_say(x, DIP_LOOK, me == s.also ? DIP_R_GROUP_ALSO : DIP_R_GROUP_EARLIER,
+			       DIP_NOBODY);
+	} else if (dip_group_doubts(x, g)) {
+		rest = 0; /* all have heard it, and to ask them is only to know whether to reset */
 	}
-	if (me == s.first && dip_group_doubts(x, g) && !dip_unicast(x->vip, f))
-		return dip_say(x, DIP_LOOK, DIP_R_GROUP_DOUBT, DIP_NOBODY);
-	if (me == s.first)
-		return dip_say(x, DIP_LOOK, DIP_R_GROUP_FIRST, dip_group_node(g, s.may & ~own));
-	return dip_say(x, DIP_LOOK, me == s.also ? DIP_R_GROUP_ALSO : DIP_R_GROUP_EARLIER, DIP_NOBODY);
+	return dip_group_ask(x, g, reason, rest);
 }
 
 /*
@@ -118,6 +154,19 @@ DIP_INLINE int dip_fronted(const struct dip_ctx *x, const struct dip_flow *f)
 	return x->vip->flags & DIP_VIP_FRONT && dip_unicast(x->vip, f);
 }
 
+/* The share's packet is not for this node. */
+DIP_INLINE struct dip_result dip_group_other(const struct dip_ctx *x, const struct dip_flow *f,
+					     const struct dip_group *g, struct dip_share s, __u8 reason)
+{
+#ifndef DIP_DROPS_ONLY
+	/* Nobody else heard it: all that may have the connection are asked, from the lowest on. */
+	if (DIP_UNLIKELY(s.may & (s.may - 1)) && dip_unicast(x->vip, f))
+		return dip_group_pass_on(x, f, g, f->proto == DIP_PROTO_TCP ? s.may : dip_group_takers(g, s),
+					 reason);
+#endif
+	return dip_elsewhere(x, f, reason, dip_group_at(g, s.first));
+}
+
 /* This node's member may have connections in the share. */
 DIP_INLINE struct dip_result dip_group_member(const struct dip_ctx *x, const struct dip_flow *f,
 					      const struct dip_group *g, struct dip_share s,
@@ -125,8 +174,9 @@ DIP_INLINE struct dip_result dip_group_member(const struct dip_ctx *x, const str
 {
 	__u32 me = slot.next - 1U;
 
-	if (DIP_UNLIKELY(f->proto != DIP_PROTO_TCP && me != s.first))
-		return dip_elsewhere(x, f, DIP_R_GROUP_FORMER, dip_group_at(g, s.first));
+	if (DIP_UNLIKELY(f->proto != DIP_PROTO_TCP && me != s.first) &&
+	    !(dip_group_takers(g, s) >> (me & 31) & 1))
+		return dip_group_other(x, f, g, s, DIP_R_GROUP_FORMER);
 #ifndef DIP_DROPS_ONLY /* XDP leaves the rest to tc, and has little stack */
 	if (DIP_UNLIKELY(slot.flags & DIP_SLOT_HELD || f->flags & DIP_F_ERROR) && dip_fronted(x, f))
 		return dip_group_fronted(x, f, g, s, slot);
@@ -150,12 +200,7 @@ DIP_INLINE struct dip_result dip_steer_group(const struct dip_ctx *x, const stru
 	/* From a front that does not know yet that the member has left. */
 	if (DIP_UNLIKELY(dip_fronted(x, f)) && !slot.next && DIP_LOAD(g->moves_to) && dip_sender(x, f))
 		return dip_say(x, DIP_FORWARD, DIP_R_FORWARD, DIP_LOAD(g->moves_to));
-#ifndef DIP_DROPS_ONLY
-	/* Nobody else heard it: all that may have the connection are asked, from the lowest on. */
-	if (DIP_UNLIKELY(s.may & (s.may - 1)) && f->proto == DIP_PROTO_TCP && dip_unicast(x->vip, f))
-		s.first = (__u8)dip_group_lowest(s.may);
-#endif
-	return dip_elsewhere(x, f, DIP_R_GROUP_ELSEWHERE, dip_group_at(g, s.first));
+	return dip_group_other(x, f, g, s, DIP_R_GROUP_ELSEWHERE);
 }
 
 /* What a member found for a packet. */
@@ -197,6 +242,7 @@ DIP_INLINE struct dip_result dip_group_found(struct dip_result r, int begins, en
 		r.verdict = asked && !begins ? DIP_ACCEPT : DIP_DROP;
 		r.reason = asked && !begins ? DIP_R_GROUP_NOBODY : DIP_R_GROUP_ELSEWHERE;
 	}
+	r.also = r.verdict == DIP_FORWARD ? r.also : DIP_NOBODY;
 	return r;
 }
 

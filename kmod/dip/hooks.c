@@ -131,7 +131,8 @@ static noinline unsigned int in_decided(const struct dip_maps *maps, struct sk_b
 {
 	struct dip_packet p = {.skb = skb, .maps = maps, .head = skb->data - skb_mac_header(skb)};
 
-	if (r.verdict == DIP_FORWARD && !dip_is_watching(maps->tables.conf)) { /* most packets of a front */
+	/* Most packets of a front. */
+	if (r.verdict == DIP_FORWARD && !r.also && !dip_is_watching(maps->tables.conf)) {
 		dip_count(maps, DIP_IN, r.reason, r.vip);
 		return dip_send_on(&p, r.vip, r.node);
 	}
@@ -213,8 +214,10 @@ static unsigned int own_call(struct dip_packet *p)
 	dip_tell(p, r, DIP_WHERE_TO_VIP);
 	if (r.verdict == DIP_HOLD)
 		dip_enqueue_copy(p);
+	if (r.verdict == DIP_FORWARD && r.also)
+		dip_send_copy(p, r.vip, r.also);
 	if (r.verdict == DIP_FORWARD || (r.verdict == DIP_HOLD && r.also))
-		return dip_send_on(p, r.vip, r.also ?: r.node);
+		return dip_send_on(p, r.vip, r.verdict == DIP_HOLD ? r.also : r.node);
 	if (r.verdict != DIP_ACCEPT || r.reason == DIP_R_FRAG_UNKNOWN)
 		return goes_out(p);
 	return is_ending_here(p, r) ? NF_DROP : dip_turn_in(p, p->skb->dev, dip_conf_of(p)->mark);

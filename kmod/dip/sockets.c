@@ -115,6 +115,7 @@ struct dip_result dip_look(const struct dip_packet *p, struct dip_result r)
 	if (r.verdict == DIP_FORWARD && first && flooded && !asks_now(p, r.vip)) {
 		r.verdict = DIP_DROP;
 		r.reason = DIP_R_GROUP_ELSEWHERE;
+		r.also = DIP_NOBODY;
 	}
 	return r;
 }

@@ -6,6 +6,7 @@
 cluster_up
 cluster_vip
 tmpdir
+UDP=$VIP
 . "$TEST_TOP/tests/net/shared.sh"
 on n1 netctl set lease_ms 10000 # only the pulse can be so fast
 alarms() { cluster log "$1" | grep -c "$2 is silent" || :; }
@@ -60,10 +61,4 @@ assert_eq "$(clients end)" "" "whose connections broke"
 clients release
 
 step "a power cut of the leader: new clients are served within 300 ms"
-leader=$(get n1 status '.[0].leader')
-clients attempts $VIP
-ms=$(clients unheard "$(power_cut "$leader")")
-echo "the last attempt without an answer began $ms ms after the power cut"
-assert [ "$ms" -gt 0 ]
-assert [ "$ms" -le 300 ]
-clients end
+served_soon_after_cut "$(get n1 status '.[0].leader')"

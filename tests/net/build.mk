@@ -22,7 +22,7 @@ $(call net,20-vip 21-repair 22-refusal 23-bridge 24-taken 27-mtu 29-only-ipv6 29
 $(call net_full,25-ipv6 28-turns)
 # ... on networks that do not flood
 $(call net,38-front 38-front-routed)
-$(call net_full,38-front-auto 38-front-cloud 38-front-suites)
+$(call net_full,38-front-auto 38-front-cloud 38-front-silent 38-front-suites)
 # Ports: who has them, those that programs call from
 $(call net,26-source-ports 30-redis 33-local 34-pin 35-left 35-race 36-many 36-open 37-pins 39-late)
 $(call net_full,26-given-ports 26-moved-ports 32-calls)

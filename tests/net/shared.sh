@@ -8,6 +8,7 @@
 #	clients COMMAND...		what shared_client.py answers
 #	clients_say ANSWER COMMAND...	succeeds if that is its answer
 #	power_cut NODE			prints the Unix time just before
+#	served_soon_after_cut NODE	new clients of TCP and UDP are answered 300 ms after its power cut
 cp "$TEST_TOP"/tests/net/shared_{server,client}.py "$NETDIR/share"
 coproc CLIENTS { on client python3 /share/shared_client.py; }
 exec {to_clients}>&"${CLIENTS[1]}" {from_clients}<&"${CLIENTS[0]}" # for pipelines, too
@@ -36,4 +37,16 @@ power_cut()
 	# shellcheck disable=SC2016
 	cluster segment bash -c 'echo $EPOCHREALTIME; exec ip link set "$0" down' "v${1#n}"
 	cluster kill "$1"
+}
+
+served_soon_after_cut()
+{
+	local ms
+	clients attempts $VIP
+	clients attempts_udp $VIP
+	ms=$(clients unheard "$(power_cut "$1")")
+	echo "the last attempt without an answer began $ms ms after the power cut"
+	assert [ "$ms" -gt 0 ]
+	assert [ "$ms" -le 300 ]
+	clients end
 }

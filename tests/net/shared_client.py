@@ -159,7 +159,27 @@ def attempts(address):
                 s.close()
     def retransmitted(s):
         return int.from_bytes(s.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 104)[100:], sys.byteorder)
-    tried.clear()
+    begin(client)
+
+
+def attempts_udp(address):
+    """The same with datagrams, each from a new client."""
+    def client():
+        waiting = collections.deque()
+        while not over.wait(0.002):
+            s = datagram_socket(address)
+            s.send(b"?")
+            waiting.append((time.time(), s))
+            while waiting[0][0] < time.time() - 0.5:
+                at, s = waiting.popleft()
+                with s:
+                    tried.append((at, answered(s)))
+    def answered(s):
+        s.setblocking(False)
+        try:
+            return bool(s.recv(100))
+        except OSError:
+            return False
     begin(client)
 
 
@@ -194,10 +214,11 @@ def end():
     answer = names(faults)
     faults.clear()
     served.clear()
+    tried.clear()
     return answer
 
 
-COMMANDS = {f.__name__: f for f in (who, who_udp, hold, port_of, check, release, load, murmur, load_udp, attempts, unheard, flows, end)}
+COMMANDS = {f.__name__: f for f in (who, who_udp, hold, port_of, check, release, load, murmur, load_udp, attempts, attempts_udp, unheard, flows, end)}
 for line in sys.stdin:
     command, *arguments = line.split()
     result = COMMANDS[command](*arguments)

@@ -8,6 +8,7 @@
 #include <cstring>
 #include <memory>
 #include <random>
+#include <set>
 #include <sstream>
 
 #include "tests/unit/steer_vectors.h"
@@ -85,6 +86,7 @@ struct Node : steer::World {
 		memcpy(view.node, r.node, sizeof(view.node));
 		view.place = ring_place(&r, number);
 		view.silent = view.stood_in = misses(r);
+		view.stands_in = true;
 		place = ring_table(&r, &view, &g);
 		dip_group_set(&mem, 5, &g);
 		dip_slot_group(&mem, 0, false, PORT, 5, place, place < 0 ? NODES + 1 : number, 0);
@@ -109,6 +111,8 @@ struct Cluster {
 	std::vector<uint16_t> server; // of the i-th client, 0: nobody any more
 	port_ring ring{};
 	std::mt19937 rnd;
+	uint16_t front = 0;   // 0: all hear the clients
+	uint16_t dead = 0;    // the ring does not know yet
 	unsigned unheard = 0; // new clients that have to ask again
 
 	explicit Cluster(unsigned seed) : rnd(seed)
@@ -140,21 +144,58 @@ struct Cluster {
 		}
 		return r.verdict == DIP_ACCEPT ? at : 0;
 	}
+	// Behind a front: all that take a frame which `at` is sent, or a copy of it.
+	void sent_to(uint16_t at, dip_flow f, bool begins, uint16_t server, std::set<uint16_t> &takers,
+		     int hops = 0)
+	{
+		ASSERT_LE(hops, NODES + 1) << "it goes round";
+		if (!at || at == dead)
+			return;
+		f.dmac = mac_word(Mac(at).b);
+		dip_result r =
+			node[at - 1]->decide(f, begins, at == server ? DIP_FOUND_CONN : DIP_FOUND_NONE);
+
+		f.smac = f.dmac;
+		if (r.verdict == DIP_ACCEPT)
+			takers.insert(at);
+		if (r.verdict == DIP_FORWARD)
+			sent_to(r.node, f, begins, server, takers, hops + 1);
+		sent_to(r.also, f, begins, server, takers, hops + 1);
+	}
+	std::set<uint16_t> takers_of_new(uint32_t i)
+	{
+		std::set<uint16_t> takers;
+
+		if (front)
+			sent_to(front, client(i), true, 0, takers);
+		for (auto &m : members)
+			if (m.ends) // nobody listens there: silence
+				takers.erase(m.node);
+			else if (!front &&
+				 node[m.node - 1]->decide(client(i), true, DIP_FOUND_NONE).verdict ==
+					 DIP_ACCEPT)
+				takers.insert(m.node);
+		return takers;
+	}
 	void connects(uint32_t i)
 	{
 		uint16_t taken = 0, n = 0;
 
-		for (auto &m : members)
-			if (!m.ends && // else nobody listens there: silence
-			    node[m.node - 1]->decide(client(i), true, DIP_FOUND_NONE).verdict == DIP_ACCEPT &&
-			    rnd() % ++n == 0)
-				taken = m.node; // whoever the client hears first
+		for (uint16_t taker : takers_of_new(i))
+			if (rnd() % ++n == 0)
+				taken = taker; // whoever the client hears first
 		unheard += !taken;
 		server.push_back(taken);
 	}
 	// A packet of a connection: its server takes it, and nobody else, who would reset it.
 	bool goes_on(uint32_t i)
 	{
+		if (front) {
+			std::set<uint16_t> takers;
+
+			sent_to(front, client(i), false, server[i], takers);
+			return takers == std::set<uint16_t>{server[i]};
+		}
 		if (taken_by(i, server[i], server[i]) != server[i])
 			return false;
 		for (auto &m : members) {
@@ -379,10 +420,65 @@ TEST(Group, StandInsTakeAllNewClientsOfASilentMemberByWeight)
 		ASSERT_TRUE(c.goes_on(i)) << c.why(i);
 }
 
+// Four members, of which each may have connections in shares of others. Node 5 is none.
+void grow_behind(Cluster &c, uint16_t front)
+{
+	c.front = front;
+	for (uint16_t n = 1; n <= 4; n++) {
+		c.members.push_back({n, n, 100, false});
+		ring_balance(&c.ring, c.members.data(), n);
+		for (auto &node : c.node)
+			if (n == 1)
+				node->learn(c.ring);
+		c.settle();
+	}
+}
+
+TEST(Group, BehindAFrontPacketsGoPastADeadMember)
+{
+	for (uint16_t front = 1; front <= 5; front++) {
+		for (uint16_t dead = 1; dead <= 4; dead++) {
+			if (dead == front)
+				continue;
+			Cluster c(front * 10u + dead);
+
+			grow_behind(c, front);
+			c.dead = dead;
+			c.lose(dead);
+			for (uint16_t n = 1; n <= 5; n++)
+				if (n != dead)
+					c.alarm(n, dead);
+			c.unheard = 0;
+			c.traffic(1000, 4000);
+			ASSERT_EQ(c.unheard, 0u) << "front " << front << ", dead " << dead;
+		}
+	}
+}
+
+TEST(Group, BehindAFrontAFalseAlarmOfAnyNodesBreaksNoConnection)
+{
+	for (unsigned seed = 1; seed <= 40 && !HasFatalFailure(); seed++) {
+		Cluster c(seed);
+		uint16_t missed = 1 + c.rnd() % 4;
+
+		grow_behind(c, 1 + c.rnd() % 5);
+		for (uint16_t n = 1; n <= 5; n++) {
+			if (n == missed || c.rnd() % 2)
+				continue;
+			c.alarm(n, missed);
+			dip_group_doubt(&c.node[n - 1]->mem, 5, NOW); // it lacks the promise of who is missed
+		}
+		c.unheard = 0;
+		c.traffic(1000, 4000);
+		EXPECT_EQ(c.unheard, 0u) << seed;
+	}
+}
+
 TEST(Group, AMemberThatMovesToWhereAnotherEndedStandsForBoth)
 {
 	ring_member members[] = {{1, 1, 100, false}, {2, 2, 100, false}};
-	ring_view view = {.node = {1, 1}, .claimed = 2, .place = 0, .silent = 0, .stood_in = 0};
+	ring_view view = {
+		.node = {1, 1}, .claimed = 2, .place = 0, .silent = 0, .stands_in = false, .stood_in = 0};
 	port_ring ring{};
 	dip_group g;
 

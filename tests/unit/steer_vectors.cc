@@ -492,7 +492,8 @@ static void set_group(dip_mem *m, const Words &w)
 	unsigned port = number(w.at(3)), id = port % DIP_GROUPS;
 	dip_group g{};
 	dip_share s{};
-	bool held = w.back() == "held", doubts = w.back() == "doubts";
+	bool held = w.back() == "held", silent = w.back() == "silent",
+	     doubts = silent || w.back() == "doubts";
 	int place = -1;
 
 	for (size_t i = 6; i < w.size() - (held || doubts); i++) {
@@ -505,6 +506,7 @@ static void set_group(dip_mem *m, const Words &w)
 		s.also = w[5] == w[i] ? at : s.also;
 		place = node == m->conf->self ? (int)at : place;
 	}
+	g.silent = silent ? 1u << s.first : 0;
 	std::fill_n(g.share, DIP_GROUP_SHARES, s);
 	dip_group_set(m, id, &g);
 	dip_group_doubt(m, id, doubts);

@@ -181,9 +181,10 @@ struct dip_share {
 struct dip_group {
 	__u64 seed;
 	__u64 doubt_at; /* jiffies64; 0: never */
+	__u32 silent;	/* bit i: this node does not hear member i; `also` of its shares is their stand-in */
 	__u32 stood_in; /* netd's note for the next netd; bit i: this node took new clients of member i */
 	__u16 moves_to; /* where this node's member moves, or went last; 0: it stays */
-	__u16 pad;
+	__u16 pad[3];
 	__u16 node[DIP_GROUP_MEMBERS]; /* where the member is */
 	struct dip_share share[DIP_GROUP_SHARES];
 };
@@ -437,7 +438,7 @@ struct dip_event {
 #endif
 DIP_ABI_ASSERT(sizeof(struct dip_slot) == 8);
 DIP_ABI_ASSERT(sizeof(struct dip_share) == 8);
-DIP_ABI_ASSERT(sizeof(struct dip_group) == 24 + 64 + 8192);
+DIP_ABI_ASSERT(sizeof(struct dip_group) == 32 + 64 + 8192);
 DIP_ABI_ASSERT(sizeof(struct dip_way) == 16);
 DIP_ABI_ASSERT(sizeof(struct dip_bucket) == 64);
 DIP_ABI_ASSERT(sizeof(struct dip_vip) == 32);

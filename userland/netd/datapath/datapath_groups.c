@@ -6,6 +6,7 @@
 #include "datapath_groups.h"
 
 #include "datapath_int.h"
+#include "front.h"
 #include "group_pulse.h"
 #include "userland/lib/log.h"
 #include "userland/netd/host/dip_groups.h"
@@ -152,21 +153,32 @@ static bool group_read(struct datapath *dp, const struct kddm_object *ring, stru
 	return g->number >= 0;
 }
 
+/* Is this node one of those that hear each other for the port? Its members do, and a front that has a choice among them. */
+static bool group_pulses(struct datapath *dp, const struct group *g)
+{
+	struct front_pair *fronts = &dp->groups.fronts[g->number];
+	uint32_t self = datapath_self(dp);
+
+	*fronts = g->view.claimed & (g->view.claimed - 1) ? front_pair_of(dp, g->vip) : (struct front_pair){};
+	return g->view.place >= 0 || fronts->front == self || fronts->deputy == self;
+}
+
 /* For whom this node stands in, or did; true: the ring does not tell yet where that gave it connections. */
 static bool group_stand_in(const struct datapath *dp, struct group *g)
 {
 	struct port_ring told = g->ring;
+	uint32_t now;
 	bool untold;
 
-	if (g->view.place < 0 || port_is_udp(g->key)) /* two that took a datagram would both answer it */
+	g->view.stands_in = g->view.place >= 0 && g->own.state == PORT_OWNED;
+	if (g->view.place < 0 || port_is_udp(g->key)) /* datagrams leave nothing behind */
 		return false;
-	for (int i = 0; i < RING_MEMBERS && g->own.state == PORT_OWNED; i++)
-		g->view.silent |= group_pulse_silent(dp, g->view.node[i]) ? 1u << i : 0;
-	g->view.stood_in |= g->view.silent;
+	now = g->view.stands_in ? g->view.silent : 0;
+	g->view.stood_in |= now;
 	untold = ring_stood_in(&told, g->view.place, g->view.stood_in) ||
 		 (g->view.stood_in && dp->groups.forgets);
 	if (!untold)
-		g->view.stood_in = g->view.silent;
+		g->view.stood_in = now;
 	return untold;
 }
 
@@ -208,12 +220,16 @@ static void group_write(struct datapath *dp, struct group *g, bool held)
 {
 	struct dip_mem *mem = dip_bpf_mem(dp->bpf);
 	uint64_t bit = 1ull << g->number;
-	bool untold = group_stand_in(dp, g);
+	bool pulses = group_pulses(dp, g), untold;
 	struct dip_group table;
-	int place = ring_table(&g->ring, &g->view, &table);
+	int place;
 
+	for (int i = 0; i < RING_MEMBERS && pulses; i++)
+		g->view.silent |= group_pulse_silent(dp, g->view.node[i]) ? 1u << i : 0;
+	untold = group_stand_in(dp, g);
+	place = ring_table(&g->ring, &g->view, &table);
 	dp->groups.untold = (dp->groups.untold & ~bit) | (untold ? bit : 0);
-	dp->groups.pulsed = (dp->groups.pulsed & ~bit) | (place >= 0 && !port_is_udp(g->key) ? bit : 0);
+	dp->groups.pulsed = (dp->groups.pulsed & ~bit) | (pulses ? bit : 0);
 	table.moves_to = group_moves_to(dp, g);
 	dip_group_set(mem, (unsigned int)g->number, &table);
 	group_pulse_follow(dp);

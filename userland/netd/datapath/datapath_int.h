@@ -37,6 +37,7 @@
 #include "datapath_flows.h"
 #include "datapath_groups.h"
 #include "datapath_state.h"
+#include "front.h"
 #include "vips.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/host/beat.h"
@@ -87,9 +88,10 @@ struct datapath {
 	struct opening *openings;  /* datapath_opening.c */
 	struct flow_port *flow_ports;
 	struct {		      /* sets have a bit for each group of the tables */
-		uint64_t pulsed;      /* of TCP, with a member on this node */
-		uint64_t untold;      /* ... which has stood in where the ring does not say so */
+		uint64_t pulsed;      /* this node has a member, or is the front or its deputy */
+		uint64_t untold;      /* its member has stood in where the ring does not say so */
 		unsigned int forgets; /* see datapath_group_forget_begin() */
+		struct front_pair fronts[DIP_GROUPS];
 		struct group_pulse *pulse;
 	} groups;
 	bool comers;	/* ports are about to come to this node */

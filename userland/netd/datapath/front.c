@@ -32,8 +32,9 @@ static_assert(FRONT_NODES == NODES_MAX + 1, "a place for each node");
 struct acted {
 	uint32_t flags; /* DIP_VIP_* */
 	uint32_t front;
-	size_t nodes; /* that expose it */
-	int tells;    /* announcements that are still due */
+	struct front_pair pair; /* as the groups know it */
+	size_t nodes;		/* that expose it */
+	int tells;		/* announcements that are still due */
 };
 
 struct front {
@@ -71,7 +72,15 @@ uint32_t front_flags(const struct datapath *dp, const struct vip *v)
 {
 	if (!front_wanted(dp, v))
 		return 0;
-	return DIP_VIP_FRONT | (front_entry_get(dp, v).node == datapath_self(dp) ? DIP_VIP_SPEAKS : 0);
+	if (front_entry_get(dp, v).node == datapath_self(dp) ||
+	    (dp->front && front_deputy_speaks(dp->front->deputy, v)))
+		return DIP_VIP_FRONT | DIP_VIP_SPEAKS;
+	return DIP_VIP_FRONT;
+}
+
+struct front_pair front_pair_of(const struct datapath *dp, const struct vip *v)
+{
+	return dp->front ? dp->front->acted[v->value.index].pair : (struct front_pair){};
 }
 
 /* ---- the plan -------------------------------------------------------------------------------- */
@@ -230,6 +239,10 @@ static void act(struct front *f, struct vip *v)
 		was->tells = TELLS;
 		uv_timer_start(&f->tell, on_tell, 0, 0);
 	}
+	if (seat->holder != was->pair.front || seat->deputy != was->pair.deputy) {
+		was->pair = (struct front_pair){seat->holder, seat->deputy};
+		datapath_groups_look(f->dp);
+	}
 	was->flags = flags;
 	was->nodes = nodes;
 	if (seat->holder || !flags)
@@ -254,14 +267,14 @@ static void on_look(uv_timer_t *t)
 		struct vip *v = &dp->vips[i];
 		bool exposed = dp->synced && dp->bpf && v->exposed;
 
+		front_deputy_watch(f->deputy, i,
+				   exposed && f->seats[i].deputy == self ? f->seats[i].holder : 0);
 		if (exposed)
 			act(f, v);
 		else
 			f->acted[i] = (struct acted){};
 		if (!exposed || f->seats[i].holder != self)
 			front_hooks_end(f->hooks, i);
-		front_deputy_watch(f->deputy, i,
-				   exposed && f->seats[i].deputy == self ? f->seats[i].holder : 0);
 	}
 	flood_look(dp);
 	if (dp->synced)

@@ -20,6 +20,11 @@
 struct datapath;
 struct vip;
 
+/* Nodes by number; 0: none. */
+struct front_pair {
+	uint16_t front, deputy;
+};
+
 /* 0 or -errno. */
 int front_start(struct datapath *dp);
 void front_stop(struct datapath *dp);
@@ -30,6 +35,8 @@ void front_look_soon(struct datapath *dp);
 bool front_wanted(const struct datapath *dp, const struct vip *v);
 /* DIP_VIP_* of this node's table. */
 uint32_t front_flags(const struct datapath *dp, const struct vip *v);
+/* datapath_groups_look() is called when they change. */
+struct front_pair front_pair_of(const struct datapath *dp, const struct vip *v);
 /* Is it about to be known how frames come? Who adds the address waits for that. */
 bool front_settles(const struct datapath *dp, const struct vip *v);
 /* Adds "way", "why" and "front" to what `vips` tells of the address. */

@@ -6,6 +6,7 @@
 #include "datapath_int.h"
 #include "front.h"
 #include "front_entries.h"
+#include "group_pulse.h"
 #include "userland/lib/log.h"
 
 #define CALL_MS 100
@@ -18,6 +19,7 @@ struct watch {
 	uint32_t front; /* 0: none */
 	unsigned int missed;
 	uint64_t since_ms;
+	bool speaks; /* until the cluster has agreed on another front: neighbours know this node now */
 };
 
 struct front_deputy {
@@ -102,12 +104,21 @@ static void on_beat(void *arg)
 	}
 }
 
+/* This node has lost the address to the front only just now. */
+static bool yields(const struct front_deputy *d, int index)
+{
+	return front_entry_get(d->dp, &d->dp->vips[index]).former == datapath_self(d->dp) &&
+	       uv_now(d->dp->netd->loop) - d->watch[index].since_ms < YIELD_MS;
+}
+
 void front_deputy_watch(struct front_deputy *d, int index, uint32_t front)
 {
 	bool any = false;
 
 	if (d->watch[index].front != front)
 		d->watch[index] = (struct watch){.front = front, .since_ms = uv_now(d->dp->netd->loop)};
+	if (front && group_pulse_silent(d->dp, front) && !yields(d, index))
+		d->watch[index].speaks = true;
 	for (int i = 0; i < DATAPATH_VIPS; i++)
 		any |= d->watch[i].front != 0;
 	if (any && !d->beats)
@@ -121,10 +132,12 @@ bool front_deputy_takes(const struct front_deputy *d, const struct vip *v)
 {
 	const struct watch *w = &d->watch[v->value.index];
 
-	if (w->missed <= SILENT)
-		return false;
-	return front_entry_get(d->dp, v).former != datapath_self(d->dp) ||
-	       uv_now(d->dp->netd->loop) - w->since_ms >= YIELD_MS;
+	return w->speaks || (w->missed > SILENT && !yields(d, v->value.index));
+}
+
+bool front_deputy_speaks(const struct front_deputy *d, const struct vip *v)
+{
+	return d->watch[v->value.index].speaks;
 }
 
 struct front_deputy *front_deputy_new(struct datapath *dp)

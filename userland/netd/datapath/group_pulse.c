@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The pulse of nodes that serve a TCP port together: new clients of a dead one are not to wait until its lease is over.
+ * The pulse of nodes that serve a port together: new clients of a dead one are not to wait until its lease is over.
  *
- * Each calls the others, its partners, every PULSE_MS. Who has not heard a partner for SILENT_MS takes its new clients where it is
- * the stand-in (sets/port_ring.h), and writes into the ring that it may have connections there. The partner may live, and must
- * not reset these. So the answer to a call is a promise: "I do not stand in for you for SILENT_MS, and rings as new as mine
- * tell of all that I took." A node that lacks the promise of any partner doubts (dip_group.doubt_at), by its kernel's clock and
- * so also when its netd hangs. Then both take new clients, and each keeps those that confirm its answer.
+ * Each calls the others, its partners, every PULSE_MS; the front of the address and its deputy are partners, too. Who has not heard
+ * one for SILENT_MS takes its new clients where it is the stand-in (sets/port_ring.h), and writes into the ring that it may have
+ * connections there; who sends packets on does so past it. The partner may live, and then nobody must reset a connection that it
+ * does not know. So the answer to a call is a promise: "For so long I take nobody for silent, and my rings tell of all that I
+ * took." A node that lacks the promise of any partner, for the rings that it has itself, doubts (dip_group.doubt_at): by its
+ * kernel's clock, and so also when its netd hangs. Then it resets nothing. Two may take one new client, and that one keeps it
+ * whose answer is confirmed.
  *
  * A node without partners has no pulse.
  */
@@ -14,6 +16,7 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "datapath_int.h"
 #include "userland/lib/log.h"
@@ -21,13 +24,13 @@
 #include "userland/netd/sets/kddm_write.h"
 #include "userland/netd/sets/port_ring.h"
 
-#define PULSE_MS   50
-#define SILENT_MS  200
-#define PROMISE_MS 180 /* less: the kernel's clock is coarse */
-#define CALLS_MAX  4   /* that wait for one partner's answer */
-#define CALL_MS	   1000
-#define TELL_MS	   5000
-#define MS	   1000000ull
+#define PULSE_MS  50
+#define SILENT_MS 200
+#define MARGIN_MS 20 /* by which a promise ends earlier for who got it: the kernel's clock is coarse */
+#define CALLS_MAX 4  /* that wait for one partner's answer */
+#define CALL_MS	  1000
+#define TELL_MS	  5000
+#define MS	  1000000ull
 
 enum partner_state {
 	PARTNER_NONE,
@@ -43,14 +46,17 @@ struct partner {
 	unsigned int missed; /* pulses since it was heard: while this node stood still it heard nobody */
 	uint64_t heard_ns;
 	uint64_t promise_ns; /* until when */
+	uint64_t rings;	     /* ... and for which: newest_ring() */
 };
 
 struct group_pulse {
 	struct datapath *dp; /* NULL: stopped */
 	uv_timer_t timer;
-	int refs;	    /* the timer, what is under way */
-	bool tells;	    /* a write is under way */
-	uint64_t silent_ns; /* when a partner was so last; 0: never */
+	int refs;	      /* the timer, what is under way */
+	bool tells;	      /* a write is under way */
+	uint64_t silent_ns;   /* when a partner was so last; 0: never */
+	uint64_t promised_ns; /* until when this node takes nobody for silent */
+	uint64_t rings;	      /* newest_ring() */
 	size_t n;
 	uint16_t node[NODES_MAX]; /* the n partners */
 	struct partner of[NODES_MAX + 1];
@@ -93,9 +99,11 @@ static void write_doubt(const struct group_pulse *p)
 {
 	uint64_t until_ns = UINT64_MAX, jiffies = 0;
 
-	for (size_t i = 0; i < p->n; i++)
-		if (p->of[p->node[i]].promise_ns < until_ns)
-			until_ns = p->of[p->node[i]].promise_ns;
+	for (size_t i = 0; i < p->n; i++) {
+		const struct partner *partner = &p->of[p->node[i]];
+
+		until_ns = MIN(until_ns, partner->rings == p->rings ? partner->promise_ns : 0);
+	}
 	if (p->n && (until_ns <= uv_hrtime() || dip_bpf_jiffies(p->dp->bpf, until_ns, &jiffies)))
 		jiffies = 1; /* long since */
 	for (uint64_t left = p->dp->groups.pulsed; left; left &= left - 1)
@@ -113,12 +121,16 @@ static void answered(void *arg, int status, json_t *answer)
 	struct call *c = arg;
 	struct group_pulse *p = c->pulse;
 	struct partner *partner = &p->of[c->node];
-	json_t *rings = json_object_get(answer, "promise");
+	json_int_t rings, ms;
 
 	partner->calls--;
-	if (p->dp && p->dp->synced && partner->state != PARTNER_NONE && json_is_integer(rings) &&
-	    (uint64_t)json_integer_value(rings) <= newest_ring(p->dp))
-		partner->promise_ns = c->sent_ns + PROMISE_MS * MS;
+	if (p->dp && p->dp->synced && p->dp->bpf && partner->state != PARTNER_NONE &&
+	    !json_unpack(answer, "{sI,sI}", "rings", &rings, "promise_ms", &ms) && ms > MARGIN_MS &&
+	    ms <= SILENT_MS) {
+		partner->rings = (uint64_t)rings;
+		partner->promise_ns = c->sent_ns + (uint64_t)(ms - MARGIN_MS) * MS;
+		write_doubt(p);
+	}
 	free(c);
 	put(p);
 }
@@ -154,16 +166,38 @@ static void hear(struct group_pulse *p, uint32_t node)
 	datapath_groups_look(p->dp);
 }
 
+/* Is it taken for silent when it is not heard? A netd that was stopped on purpose leaves a node that serves. */
+static bool is_watched(const struct group_pulse *p, uint16_t node)
+{
+	const struct node_info *info = nodes_get(kddm_set_by_id(p->dp->netd->kddm, NODES_TYPE_ID), node);
+
+	return p->of[node].state >= PARTNER_HEARD && info && !(info->flags & NODE_AWAY);
+}
+
+/* No longer than until one is overdue, so that it delays nothing. */
+static void promise(struct group_pulse *p, json_t *answer)
+{
+	uint64_t now = uv_hrtime(), until = now + SILENT_MS * MS;
+
+	for (size_t i = 0; i < p->n; i++)
+		if (p->of[p->node[i]].state == PARTNER_SILENT || is_watched(p, p->node[i]))
+			until = MIN(until, p->of[p->node[i]].heard_ns + SILENT_MS * MS);
+	if (until <= now || p->dp->groups.untold)
+		return;
+	p->promised_ns = MAX(p->promised_ns, until);
+	json_object_set_new(answer, "rings", json_integer((json_int_t)p->rings));
+	json_object_set_new(answer, "promise_ms", json_integer((json_int_t)((until - now) / MS)));
+}
+
 static void on_call(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct datapath *dp = ((struct netd *)arg)->datapath;
 	json_t *answer = json_object();
 
 	/* Before its tables are read, this node does not know what an earlier netd took. */
-	if (dp && dp->bpf && datapath_groups_current(dp) && from <= NODES_MAX) {
+	if (dp && dp->bpf && dp->groups.pulse && datapath_groups_current(dp) && from <= NODES_MAX) {
 		hear(dp->groups.pulse, from);
-		if (!dp->groups.untold)
-			json_object_set_new(answer, "promise", json_integer((json_int_t)newest_ring(dp)));
+		promise(dp->groups.pulse, answer);
 	}
 	peer_call_answer(call, answer);
 }
@@ -197,14 +231,12 @@ static void tell(struct group_pulse *p)
 	kddm_write_begin(p->dp->netd->kddm, &write, p);
 }
 
-/* A netd that was stopped on purpose leaves a node that serves. */
 static bool is_overdue(const struct group_pulse *p, uint16_t node, uint64_t now)
 {
-	const struct node_info *info = nodes_get(kddm_set_by_id(p->dp->netd->kddm, NODES_TYPE_ID), node);
 	const struct partner *partner = &p->of[node];
 
-	return partner->state >= PARTNER_HEARD && partner->missed > SILENT_MS / PULSE_MS &&
-	       now - partner->heard_ns >= SILENT_MS * MS && info && !(info->flags & NODE_AWAY);
+	return partner->missed > SILENT_MS / PULSE_MS && now - partner->heard_ns >= SILENT_MS * MS &&
+	       now >= p->promised_ns && is_watched(p, node);
 }
 
 /* True: another one is silent now. Who misses all of several partners is more likely cut off than they are dead. */
@@ -221,8 +253,9 @@ static bool find_silent(struct group_pulse *p)
 
 		if (partner->state == PARTNER_HEARD && (quiet < p->n || p->n == 1) &&
 		    is_overdue(p, p->node[i], now)) {
-			log_notice("%s is silent: this node takes new clients of the ports that they share",
-				   datapath_node_name(p->dp, p->node[i]));
+			log_notice(
+				"%s is silent: others take its new clients on ports that several nodes serve",
+				datapath_node_name(p->dp, p->node[i]));
 			partner->state = PARTNER_SILENT;
 			news = true;
 		}
@@ -241,8 +274,10 @@ static void on_pulse(uv_timer_t *t)
 		group_pulse_follow(p->dp);
 		return;
 	}
-	if (find_silent(p))
+	if (find_silent(p)) {
 		datapath_groups_look(p->dp);
+		front_look_soon(p->dp);
+	}
 	write_doubt(p);
 	tell(p);
 	for (size_t i = 0; i < p->n; i++)
@@ -258,10 +293,14 @@ void group_pulse_follow(struct datapath *dp)
 
 	if (!p)
 		return;
-	for (uint64_t left = dp->groups.pulsed; left; left &= left - 1)
+	for (uint64_t left = dp->groups.pulsed; left; left &= left - 1) {
+		int group = __builtin_ctzll(left);
+
 		for (int i = 0; i < DIP_GROUP_MEMBERS; i++)
-			shares[dip_bpf_mem(dp->bpf)->groups[__builtin_ctzll(left)].node[i] & NODES_MAX] =
-				true;
+			shares[dip_bpf_mem(dp->bpf)->groups[group].node[i] & NODES_MAX] = true;
+		shares[dp->groups.fronts[group].front] = shares[dp->groups.fronts[group].deputy] = true;
+	}
+	p->rings = dp->synced ? newest_ring(dp) : 0;
 	p->n = 0;
 	for (uint16_t node = 1; node <= NODES_MAX; node++) {
 		struct partner *partner = &p->of[node];

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Nodes that serve a TCP port together hear each other, see group_pulse.c. Private to the data path. */
+/* Nodes that serve a port together hear each other, see group_pulse.c. Private to the data path. */
 #ifndef SSI_GROUP_PULSE_H
 #define SSI_GROUP_PULSE_H
 

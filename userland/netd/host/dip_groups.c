@@ -12,6 +12,7 @@ void dip_group_set(struct dip_mem *m, unsigned int group, const struct dip_group
 	struct dip_group *g = &m->groups[group % DIP_GROUPS];
 
 	__atomic_store_n(&g->seed, want->seed, __ATOMIC_RELEASE);
+	__atomic_store_n(&g->silent, want->silent, __ATOMIC_RELEASE);
 	g->stood_in = want->stood_in;
 	put16(&g->moves_to, want->moves_to);
 	for (int i = 0; i < DIP_GROUP_MEMBERS; i++)

@@ -312,12 +312,23 @@ static uint8_t one_for_node(const struct ring_view *view, int place)
 	return (uint8_t)best;
 }
 
+/* Others, too, know who stands in: behind a front they pass the packets on to it. */
+static void show_stand_in(struct port_ring *r, const struct ring_view *view, int share)
+{
+	uint8_t stand_in = ring_stand_in(r, share);
+
+	if (stand_in == RING_NOBODY || (stand_in == view->place && !view->stands_in))
+		return;
+	r->also[share] = stand_in;
+	r->may[share] |= 1u << stand_in;
+}
+
 int ring_table(const struct port_ring *ring, const struct ring_view *view, struct dip_group *out)
 {
 	struct port_ring r = *ring;
 	uint8_t one[RING_MEMBERS];
 
-	*out = (struct dip_group){.seed = r.seed, .stood_in = view->stood_in};
+	*out = (struct dip_group){.seed = r.seed, .silent = view->silent, .stood_in = view->stood_in};
 	memcpy(out->node, view->node, sizeof(out->node));
 	for (int i = 0; i < RING_MEMBERS; i++)
 		one[i] = one_for_node(view, i);
@@ -328,8 +339,8 @@ int ring_table(const struct port_ring *ring, const struct ring_view *view, struc
 
 		if (r.first[i] == RING_NOBODY)
 			continue;
-		if (view->silent & 1u << r.first[i] && ring_stand_in(&r, i) == view->place)
-			r.also[i] = (uint8_t)view->place;
+		if (view->silent & 1u << r.first[i])
+			show_stand_in(&r, view, i);
 		s->first = one[r.first[i] % RING_MEMBERS];
 		s->also = one[r.also[i] % RING_MEMBERS];
 		for (uint32_t may = r.may[i]; may; may &= may - 1)

@@ -104,8 +104,9 @@ struct ring_view {
 	uint16_t node[RING_MEMBERS]; /* where the members are */
 	uint32_t claimed;	     /* those that have not ended */
 	int place;		     /* of the one that is here, or about to be; -1: none */
-	uint32_t silent;	     /* it stands in for these */
-	uint32_t stood_in;	     /* ... or did so */
+	uint32_t silent;	     /* it does not hear these */
+	bool stands_in;		     /* ... and takes their new clients where it is the stand-in */
+	uint32_t stood_in;	     /* it may have connections of their shares since */
 };
 
 /* The ring as the table of that node has it. Returns its place there, for members on one node count as one; or -1. */

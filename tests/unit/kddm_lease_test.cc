@@ -205,6 +205,34 @@ TEST(Lease, NewLeaderWaitsAWholeLease)
 	EXPECT_TRUE(lease_keeper_overdue(keeper.k.get(), &n, LEASE, (1001 + LEASE + 50) * MS));
 }
 
+TEST(Lease, TheLeaderBeforeIsCountedFromItsLastRound)
+{
+	// When it is overdue, in ms after an election at 5000.
+	auto overdue_after = [](uint64_t since_ms, uint32_t own_lease_ms, bool heard) {
+		Keeper keeper(5000 * MS);
+		node_info n = up(2);
+		lease_renew r = {};
+		uint64_t ms = 0;
+
+		n.lease_ms = own_lease_ms;
+		r.incarnation = n.incarnation;
+		r.sent_ns = 1;
+		if (heard)
+			lease_keeper_renew(keeper.k.get(), &n, &r, 5000 * MS);
+		lease_keeper_backdate(keeper.k.get(), &n, since_ms * MS, LEASE, 5000 * MS);
+		while (!lease_keeper_overdue(keeper.k.get(), &n, LEASE, (5000 + ms) * MS))
+			ms++;
+		return ms;
+	};
+	const uint64_t margin = 17;
+
+	EXPECT_EQ(overdue_after(4900, 0, false), LEASE - 100 + margin);
+	EXPECT_EQ(overdue_after(4000, 0, false), LEASE_GRACE_MS + margin) << "it may live";
+	EXPECT_EQ(overdue_after(2000, 0, false), LEASE + margin) << "all may have been cut off";
+	EXPECT_EQ(overdue_after(4900, 0, true), LEASE + margin);
+	EXPECT_GT(overdue_after(4000, 15000, false), 15000u) << "its netd is away on purpose";
+}
+
 TEST(Lease, NodeThatComesUpLateIsNotOverdueAtOnce)
 {
 	Keeper keeper(0);

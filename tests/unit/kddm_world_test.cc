@@ -403,6 +403,27 @@ TEST_F(World_, WhoEntersAgainAndDiesIsDead)
 	EXPECT_EQ(state(), NODE_DEAD);
 }
 
+TEST_F(World_, ADeadLeaderIsWaitedForNoLongerThanAnotherNode)
+{
+	if (&world_mutant)
+		GTEST_SKIP();
+	for (unsigned seed = 1; seed <= 5; seed++) {
+		World w(seed, 3, Bugs());
+		Node *leader = leader_of(w, nullptr), *n = nullptr;
+		const uint32_t number = leader->p->m->self, lease_ms = member_lease_ms(leader->p->m);
+		uint32_t ms = 0;
+
+		for (Node &each : w.nodes)
+			n = &each != leader ? &each : n;
+		w.run(3000);
+		w.power_off(*leader);
+		for (; ms < 10000 && nodes_get(n->p->m->nodes, number)->state == NODE_UP; ms += 10)
+			w.run(10);
+		EXPECT_GT(ms, lease_ms - lease_ms / RENEWALS_PER_LEASE) << seed;
+		EXPECT_LT(ms, lease_ms + 300) << seed;
+	}
+}
+
 // Each netd that begins anew finds a disk that fails its first write, until it works again within the lease.
 TEST_F(World_, ALogThatFailsAgainAndAgainForAMomentCostsNoLife)
 {

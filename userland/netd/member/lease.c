@@ -204,6 +204,20 @@ static uint64_t runs_until(const struct lease_node *n, const struct node_info *i
 	return until + margin_ns(longest * MS);
 }
 
+void lease_keeper_backdate(struct lease_keeper *k, const struct node_info *info, uint64_t since_ns,
+			   uint32_t lease_ms, uint64_t now_ns)
+{
+	struct lease_node *n = node_of(k, info, now_ns);
+	uint64_t spared_ns = now_ns + LEASE_GRACE_MS * MS;
+
+	if (n->sent_ns || since_ns + LEASE_ELECTION_MS * MS < now_ns)
+		return;
+	if (since_ns + lease_ms * MS < spared_ns)
+		since_ns = spared_ns - lease_ms * MS;
+	if (since_ns < n->basis_ns)
+		n->basis_ns = since_ns;
+}
+
 bool lease_keeper_overdue(struct lease_keeper *k, const struct node_info *info, uint32_t lease_ms,
 			  uint64_t now_ns)
 {

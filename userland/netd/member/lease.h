@@ -11,7 +11,7 @@
  * ours: then nobody else led when it arrived. A node is overdue when the last
  * arrival (or our election, or its coming up) is longer ago than the longest
  * lease it can hold. As a renewal arrives after it was sent, the node's own
- * count ends first. A keeper that was itself stopped counts anew.
+ * count ends first. (For the leader before: lease_keeper_backdate().) A keeper that was itself stopped counts anew.
  */
 #ifndef SSI_LEASE_H
 #define SSI_LEASE_H
@@ -27,7 +27,9 @@
 #define LEASE_MS_MAX	   60000
 #define LEASE_VOTERS_MAX   16
 #define RENEWALS_PER_LEASE 6
-#define LEASE_STALL_MS	   200 /* ticks are 100 ms apart */
+#define LEASE_ELECTION_MS  2000 /* one that takes longer had other causes than a dead leader */
+#define LEASE_GRACE_MS	   100	/* for a leader that was deposed, and lives, to renew with the next */
+#define LEASE_STALL_MS	   200	/* ticks are 100 ms apart */
 
 /* On the wire. */
 struct lease_renew {
@@ -118,6 +120,9 @@ bool lease_keeper_ack(struct lease_keeper *k, uint32_t voter, uint64_t round, ui
 bool lease_keeper_grant(struct lease_keeper *k, const struct node_info *info, uint32_t lease_ms,
 			struct lease_grant *out);
 
+/* No lease of an earlier term is counted from later than `since_ns`: that counts against this node, unless it was heard. */
+void lease_keeper_backdate(struct lease_keeper *k, const struct node_info *info, uint64_t since_ns,
+			   uint32_t lease_ms, uint64_t now_ns);
 /* Must every lease of this life have run out? */
 bool lease_keeper_overdue(struct lease_keeper *k, const struct node_info *info, uint32_t lease_ms,
 			  uint64_t now_ns);

@@ -73,6 +73,7 @@ int member_new(const struct member_params *p, struct member **out)
 		return r;
 	member_self_new(m);
 	member_lead_new(m);
+	member_succession_new(m);
 	member_voters_new(m);
 	member_suspect_new(m);
 	member_join_new(m);
@@ -100,6 +101,7 @@ void member_free(struct member *m)
 	free(m->wires);
 	free(m->own);
 	free(m->lead);
+	free(m->succession);
 	free(m->voters);
 	free(m->suspicion);
 	free(m->departure);

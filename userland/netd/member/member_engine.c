@@ -201,6 +201,7 @@ static int start_raft(struct member *m, bool bootstrap)
 	};
 
 	snprintf(dir, sizeof(dir), "%s/raft", m->state_dir);
+	member_succession_start(m);
 	return kddm_raft_start(&c, bootstrap, &m->raft);
 }
 

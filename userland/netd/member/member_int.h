@@ -18,6 +18,7 @@
  *   member_recover.c     rebuilding from survivors
  * The leader
  *   member_lead.c        leases of all, deaths
+ *   member_succession.c  when the lease of the one before must be over
  *   member_voters.c      the raft configuration
  *   member_change.h      which one the members need, pure
  *   member_suspect.c     who is not heard, before its death is declared
@@ -109,6 +110,7 @@ struct member {
 	struct member_loop *loop;		  /* member_loop.c */
 	struct member_own_life *own;		  /* member_self.c */
 	struct member_leadership *lead;		  /* member_lead.c */
+	struct member_succession *succession;	  /* member_succession.c */
 	struct member_voters *voters;		  /* member_voters.c */
 	struct member_suspicion *suspicion;	  /* member_suspect.c */
 	struct member_links *links;		  /* member_link.c */
@@ -218,6 +220,14 @@ uint64_t member_lead_applied(const struct member *m, uint32_t node);
 bool member_lead_hears(const struct member *m, uint32_t node); /* in this term */
 uint64_t member_lead_left_ms(struct member *m, const struct node_info *info);
 bool member_lead_misses(struct member *m, const struct node_info *info);
+
+/* member_succession.c */
+void member_succession_new(struct member *m);
+void member_succession_start(struct member *m);
+void member_succession_confirms(struct member *m); /* this node confirms a round of leases */
+void member_succession_ask(struct member *m, const uint32_t *voters, size_t n); /* it was elected by these */
+/* Leader: no lease of an earlier term is counted from later than this (member_now_ns()). 0: not known yet. */
+uint64_t member_succession_since(const struct member *m);
 
 /* member_voters.c */
 void member_voters_new(struct member *m);

@@ -33,6 +33,10 @@ struct member_leadership {
 	uint64_t raft_id;
 	uint32_t number; /* 0: nobody that the sets know */
 	bool ours;
+	struct {		 /* the last other node that led */
+		uint32_t number; /* 0: none, or its lease has been looked at */
+		uint64_t incarnation;
+	} former;
 	/* Of the leader only */
 	uint64_t elected_index; /* end of the log at our election */
 	uint64_t elected_ms;
@@ -91,36 +95,13 @@ static void note_leader(struct member *m)
 	m->lead->number = number;
 	if (number)
 		log_info("%s leads", info->name);
+	if (number && number != m->self) {
+		m->lead->former.number = number;
+		m->lead->former.incarnation = info->incarnation;
+	}
 	kddm_resend(m->kddm);
 	member_lease_renew(m); /* with the new leader at once */
 }
-
-static void note_leadership(struct member *m)
-{
-	bool leads = m->raft && kddm_raft_leads(m->raft);
-
-	struct member_leadership *l = m->lead;
-
-	if (leads && l->keeper.leading && l->keeper.term != kddm_raft_term(m->raft))
-		l->ours = false; /* lost and won again between two looks */
-	if (leads == l->ours)
-		return;
-	l->ours = leads;
-	kddm_resigned(m->kddm);
-	if (!leads) {
-		lease_keeper_resigned(&l->keeper);
-		return;
-	}
-	lease_keeper_elected(&l->keeper, kddm_raft_term(m->raft), member_now_ns());
-	memset(l->charge, 0, sizeof(l->charge));
-	l->elected_index = kddm_raft_last_index(m->raft);
-	l->elected_ms = member_now_ms();
-	kddm_resend(m->kddm);
-	/* What former terms left behind is committed by an entry of ours. */
-	kddm_raft_kick(m->raft);
-}
-
-/* ---- leases ---- */
 
 static size_t list_voters(struct member *m, uint32_t *out)
 {
@@ -137,6 +118,35 @@ static size_t list_voters(struct member *m, uint32_t *out)
 	}
 	return n;
 }
+
+static void note_leadership(struct member *m)
+{
+	bool leads = m->raft && kddm_raft_leads(m->raft);
+	struct member_leadership *l = m->lead;
+	uint32_t voters[LEASE_VOTERS_MAX];
+
+	if (leads && l->keeper.leading && l->keeper.term != kddm_raft_term(m->raft))
+		l->ours = false; /* lost and won again between two looks */
+	if (leads == l->ours)
+		return;
+	l->ours = leads;
+	kddm_resigned(m->kddm);
+	if (!leads) {
+		lease_keeper_resigned(&l->keeper);
+		return;
+	}
+	lease_keeper_elected(&l->keeper, kddm_raft_term(m->raft), member_now_ns());
+	memset(l->charge, 0, sizeof(l->charge));
+	l->elected_index = kddm_raft_last_index(m->raft);
+	l->elected_ms = member_now_ms();
+	if (l->former.number)
+		member_succession_ask(m, voters, list_voters(m, voters));
+	kddm_resend(m->kddm);
+	/* What former terms left behind is committed by an entry of ours. */
+	kddm_raft_kick(m->raft);
+}
+
+/* ---- leases ---- */
 
 static void give_grant(struct member *m, const struct node_info *info)
 {
@@ -182,6 +192,7 @@ static void run_round(struct member *m)
 	for (size_t i = 0; i < n; i++)
 		if (voters[i] != m->self && voters[i] != UINT32_MAX)
 			peers_send(m->peers, voters[i], PEER_ROUND, round, &term, sizeof(term));
+	member_succession_confirms(m);
 	member_lead_ack(m, m->self, round, kddm_raft_term(m->raft));
 }
 
@@ -314,6 +325,20 @@ static void expire_join(struct member *m, const struct node_info *info, uint64_t
 	kddm_submit_node_op(m->kddm, KDDM_OP_NODE_LEAVE, &left, NULL, NULL);
 }
 
+/* Only of who led before: the others were silent since because nobody led. */
+static void count_former(struct member *m, uint64_t now_ns)
+{
+	struct member_leadership *l = m->lead;
+	const struct node_info *info = nodes_get(m->nodes, l->former.number);
+	uint64_t since_ns = member_succession_since(m);
+
+	if (!info || !since_ns)
+		return;
+	if (info->state == NODE_UP && info->incarnation == l->former.incarnation)
+		lease_keeper_backdate(&l->keeper, info, since_ns, member_lease_held_ms(m), now_ns);
+	l->former.number = 0;
+}
+
 static void look_after_nodes(struct member *m)
 {
 	uint64_t now = member_now_ns();
@@ -322,6 +347,7 @@ static void look_after_nodes(struct member *m)
 	lease_keeper_tick(&m->lead->keeper, now);
 	if (!member_lead_caught_up(m)) /* what former terms left may still lengthen a lease */
 		return;
+	count_former(m, now);
 	kddm_for_each(m->nodes, obj)
 	{
 		const struct node_info *info = obj->value;

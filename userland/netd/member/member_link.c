@@ -200,6 +200,7 @@ static void answer_round(struct member *m, uint32_t from, uint64_t round)
 {
 	uint64_t term = kddm_raft_term(m->raft);
 
+	member_succession_confirms(m);
 	peers_send(m->peers, from, PEER_ROUND_ACK, round, &term, sizeof(term));
 }
 

@@ -272,6 +272,11 @@ static void on_recv(struct raft_io *io, struct raft_message *m)
 	kddm_raft_watch(kr);
 }
 
+uint64_t kddm_raft_unled_ms(struct kddm_raft *kr)
+{
+	return kr->log.io.time(&kr->log.io) - kr->led.heard_ms;
+}
+
 static void on_tick(struct raft_io *io)
 {
 	struct kddm_raft *kr = raft_of(io);

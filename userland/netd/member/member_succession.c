@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * When the lease of the leader before this one must be over. To count from the election is safe, but a dead leader's ports would wait
+ * for an election and a lease, one after the other.
+ *
+ * Each grant follows a round that a majority confirmed, and is counted from before that round (lease.h). One of any majority of
+ * today has confirmed it, and confirms no earlier term again. So the new leader asks its voters when they last did, and counts from
+ * the latest answer of a majority. Majorities of voters that differ by two changes need not meet; but a round of such voters began
+ * before this node last heard of an earlier leader, so that counts as well. Nodes of an older release do not answer.
+ */
+#include <sys/param.h>
+
+#include "member_int.h"
+
+#define ASK_MS 1000
+#define MS     1000000ull
+
+/* When this node last confirmed a round, or may have: what was before its start it does not know. */
+struct confirmed {
+	uint64_t term;
+	uint64_t latest_ns;  /* in that term or before */
+	uint64_t earlier_ns; /* before */
+};
+
+struct member_succession {
+	struct confirmed confirmed;
+	/* Of a leader */
+	uint64_t term;
+	size_t missing;	    /* answers until a majority */
+	uint64_t latest_ns; /* of those so far */
+};
+
+/* `term` is this node's. */
+static uint64_t confirmed_before(const struct confirmed *c, uint64_t term)
+{
+	return c->term < term ? c->latest_ns : c->earlier_ns;
+}
+
+void member_succession_confirms(struct member *m)
+{
+	struct confirmed *c = &m->succession->confirmed;
+	uint64_t term = kddm_raft_term(m->raft);
+
+	*c = (struct confirmed){term, member_now_ns(), confirmed_before(c, term)};
+}
+
+static void handle_question(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	struct member *m = arg;
+	uint64_t term = m->raft ? kddm_raft_term(m->raft) : 0;
+	uint64_t ago_ms = (member_now_ns() - confirmed_before(&m->succession->confirmed, term)) / MS;
+
+	(void)from;
+	if (term != (uint64_t)json_integer_value(json_object_get(request, "term")))
+		peer_call_answer(call, json_object());
+	else
+		peer_call_answer(call, json_pack("{sI sI}", "term", (json_int_t)term, "ago_ms",
+						 (json_int_t)ago_ms));
+}
+
+/* The answer took its time: so this is later than the truth. */
+static void note_ago(struct member_succession *s, uint64_t ago_ms)
+{
+	uint64_t now = member_now_ns();
+
+	if (ago_ms < now / MS)
+		s->latest_ns = MAX(s->latest_ns, now - ago_ms * MS);
+}
+
+static void on_answer(void *arg, int status, json_t *answer)
+{
+	struct member *m = arg;
+	struct member_succession *s = m->succession;
+	json_int_t term, ago_ms;
+
+	if (status || json_unpack(answer, "{sI sI}", "term", &term, "ago_ms", &ago_ms) || ago_ms < 0 ||
+	    (uint64_t)term != s->term || !s->missing)
+		return;
+	note_ago(s, (uint64_t)ago_ms);
+	s->missing--;
+}
+
+void member_succession_ask(struct member *m, const uint32_t *voters, size_t n)
+{
+	struct member_succession *s = m->succession;
+	json_t *request = json_pack("{sI}", "term", (json_int_t)kddm_raft_term(m->raft));
+
+	s->term = kddm_raft_term(m->raft);
+	s->missing = n / 2 + 1;
+	s->latest_ns = confirmed_before(&s->confirmed, s->term);
+	note_ago(s, kddm_raft_unled_ms(m->raft));
+	for (size_t i = 0; i < n; i++)
+		if (voters[i] != UINT32_MAX)
+			peer_call(m->peers, voters[i], "member.confirmed", request, ASK_MS, on_answer, m);
+	json_decref(request);
+}
+
+uint64_t member_succession_since(const struct member *m)
+{
+	const struct member_succession *s = m->succession;
+
+	return s->term == kddm_raft_term(m->raft) && !s->missing ? s->latest_ns : 0;
+}
+
+void member_succession_start(struct member *m)
+{
+	uint64_t now = member_now_ns();
+
+	*m->succession = (struct member_succession){.confirmed = {.latest_ns = now, .earlier_ns = now}};
+}
+
+void member_succession_new(struct member *m)
+{
+	m->succession = member_part(sizeof(*m->succession));
+	peer_handle(m->peers, "member.confirmed", handle_question, m);
+}

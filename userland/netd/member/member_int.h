@@ -61,7 +61,7 @@
 #define MEMBER_PORT	    7946
 #define MEMBER_TICK_MS	    50	/* while there is no engine, and with short leases */
 #define MEMBER_HEARTBEAT_MS 100 /* also of the engine's ticks; commits do not wait for it, see kddm_tell.h */
-#define MEMBER_ELECTION_MS  500
+#define MEMBER_ELECTION_MS  500 /* less with a short lease, see member_loop.c */
 
 /* Of a cluster that was rebuilt from survivors (member_generation.c). */
 #define GENERATION_BYTES 16

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /* The loop's hooks of membership: what its parts do in each iteration, and by time. */
+#include <sys/param.h>
+
 #include "member_int.h"
 #include "userland/lib/log.h"
 #include "userland/netd/host/beat.h"
@@ -60,6 +62,13 @@ static void note_stall(struct member *m)
 	m->loop->ticked_ms = now;
 }
 
+/* Nobody gets a lease without a leader: an election, which takes up to twice this, is to be over before leases are. */
+static unsigned int election_ms(struct member *m)
+{
+	return m->params.election_ms
+		       ?: MIN(MEMBER_ELECTION_MS, MAX(member_lease_ms(m) / 3, 3 * MEMBER_HEARTBEAT_MS));
+}
+
 static void on_tick(uv_timer_t *t)
 {
 	struct member *m = t->data;
@@ -70,6 +79,7 @@ static void on_tick(uv_timer_t *t)
 	peers_tick(m->peers);
 	member_raft_tick(m);
 	if (m->raft) {
+		kddm_raft_set_election_ms(m->raft, election_ms(m));
 		kddm_tick(m->kddm);
 		member_self_tick(m);
 	}

@@ -69,6 +69,7 @@ const char *kddm_raft_failure(struct kddm_raft *kr);
 bool kddm_raft_writes(const struct kddm_raft *kr, uint64_t *done);
 /* The engine took the last write not even into its log: too few voters have said that they have room. */
 bool kddm_raft_refused(const struct kddm_raft *kr);
+void kddm_raft_set_election_ms(struct kddm_raft *kr, unsigned int ms);
 /* How long ago another server was last heard to lead. */
 uint64_t kddm_raft_unled_ms(struct kddm_raft *kr);
 /* A write failed. The engine hears and says nothing any more, and is to be stopped within the second. */

@@ -272,6 +272,12 @@ static void on_recv(struct raft_io *io, struct raft_message *m)
 	kddm_raft_watch(kr);
 }
 
+void kddm_raft_set_election_ms(struct kddm_raft *kr, unsigned int ms)
+{
+	if (kr->raft.election_timeout != ms)
+		raft_set_election_timeout(&kr->raft, ms);
+}
+
 uint64_t kddm_raft_unled_ms(struct kddm_raft *kr)
 {
 	return kr->log.io.time(&kr->log.io) - kr->led.heard_ms;

@@ -278,7 +278,6 @@ static void on_pulse(uv_timer_t *t)
 		datapath_groups_look(p->dp);
 		front_look_soon(p->dp);
 	}
-	write_doubt(p);
 	tell(p);
 	for (size_t i = 0; i < p->n; i++)
 		call(p, p->node[i]);

@@ -268,8 +268,8 @@ static __noinline int tc_in_any(struct __sk_buff *skb)
 	return act(skb, &f, word_of(r));
 }
 
-SEC("tc")
-int dip_tc_in(struct __sk_buff *skb)
+/* What is not a common packet of IPv4. */
+static __noinline int tc_in_other(struct __sk_buff *skb)
 {
 	struct dip_flow f = {0};
 	struct dip_tables t = dip_tables();
@@ -281,6 +281,40 @@ int dip_tc_in(struct __sk_buff *skb)
 	if (!read_common(skb, &f, DIP_IN))
 		return tc_in_any(skb);
 	return act(skb, &f, steer_word(&f));
+}
+
+#define TC_UNCOMMON -2 /* of tc_in4(): its caller goes on, or the stack would be too deep */
+
+/* Most packets are another node's: their flow stays in registers, and they are only counted, and sent on by a front. */
+static __noinline int tc_in4(struct __sk_buff *skb)
+{
+	__u64 now = bpf_jiffies64();
+	const void *data = (const void *)(long)skb->data;
+	const void *end = (const void *)(long)skb->data_end;
+	struct dip_tables t = dip_tables();
+	struct dip_flow f = {0}, stored;
+	struct dip_result r;
+
+	if (!dip_parse_common4(&f, data, end, skb->gso_size ? 0 : skb->len, DIP_IN))
+		return TC_UNCOMMON;
+	f.dmac = dip_mac_at(data);
+	f.smac = dip_mac_at(data + 6);
+	f.eth = NULL;
+	r = dip_steer(&t, &f, now);
+	if (r.also || (r.verdict != DIP_FORWARD && r.verdict != DIP_DROP) || trace_on(t.conf)) {
+		stored = f;
+		return act(skb, &stored, word_of(r));
+	}
+	dip_count(DIP_IN, r.reason, r.vip);
+	return r.verdict == DIP_FORWARD ? send_on(skb, r.vip, r.node) : TC_ACT_SHOT;
+}
+
+SEC("tc")
+int dip_tc_in(struct __sk_buff *skb)
+{
+	int verdict = skb->mark ? TC_UNCOMMON : tc_in4(skb);
+
+	return verdict == TC_UNCOMMON ? tc_in_other(skb) : verdict;
 }
 
 /* queued: 0, netd has made it for a socket of this node. */
@@ -408,17 +442,12 @@ __noinline int leaves(struct __sk_buff *skb, const struct dip_flow *f)
 	return r.verdict == DIP_ACCEPT;
 }
 
-SEC("tc")
-int dip_tc_out(struct __sk_buff *skb)
+static __always_inline int tc_out(struct __sk_buff *skb)
 {
 	struct dip_flow f = {0};
 	struct dip_tables t = dip_tables();
 	int said;
 
-	if (skb->mark && skb->mark == t.conf->mark) { /* sent on */
-		skb->mark = 0;
-		return TC_ACT_UNSPEC;
-	}
 	if (skb->protocol == bpf_htons(ETHER_ARP))
 		return arp_out(skb, &t);
 	if (!read_common(skb, &f, DIP_OUT)) {
@@ -431,6 +460,15 @@ int dip_tc_out(struct __sk_buff *skb)
 	if (!leaves(skb, &f))
 		return TC_ACT_SHOT;
 	return f.flags & DIP_F_ADDR && dip_vip_find(&t, f.family, &f.raddr) ? to_vip(skb, &f) : TC_ACT_UNSPEC;
+}
+
+SEC("tc")
+int dip_tc_out(struct __sk_buff *skb)
+{
+	if (!skb->mark || skb->mark != dip_conf.mark)
+		return tc_out(skb);
+	skb->mark = 0; /* sent on */
+	return TC_ACT_UNSPEC;
 }
 
 char _license[] SEC("license") = "GPL";

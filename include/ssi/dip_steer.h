@@ -224,11 +224,12 @@ DIP_INLINE struct dip_peer dip_peer_of(const struct dip_net *net, __u32 node)
 /* The node that has this MAC, 0 when it is no node's. */
 DIP_INLINE __u16 dip_peer_find(const struct dip_net *net, __u64 mac)
 {
-	__u16 node = DIP_LOAD(net->peer_slots[dip_peer_hash(mac, net->peer_seed, 0)]);
+	__u32 seed = net->peer_seed;
+	__u16 node = DIP_LOAD(net->peer_slots[dip_peer_hash(mac, seed, 0)]);
 
 	if (node && dip_mac(dip_peer_of(net, node).word) == mac)
 		return node;
-	node = DIP_LOAD(net->peer_slots[dip_peer_hash(mac, net->peer_seed, 1)]);
+	node = DIP_LOAD(net->peer_slots[dip_peer_hash(mac, seed, 1)]);
 	return node && dip_mac(dip_peer_of(net, node).word) == mac ? node : DIP_NOBODY;
 }
 

@@ -191,6 +191,8 @@ def unheard(since):
     while True:
         last = max((at for at, answered in tried if not answered), default=float(since))
         if tried and tried[-1][0] > last + 1:
+            missed = collections.Counter(round(at - float(since), 1) for at, answered in tried if not answered)
+            print("without an answer, by seconds since:", dict(missed), file=sys.stderr)
             return round((last - float(since)) * 1000)
         if time.time() > float(since) + PATIENCE:
             return PATIENCE * 1000

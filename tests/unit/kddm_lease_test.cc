@@ -227,10 +227,10 @@ TEST(Lease, TheLeaderBeforeIsCountedFromItsLastRound)
 	const uint64_t margin = 17;
 
 	EXPECT_EQ(overdue_after(4900, 0, false), LEASE - 100 + margin);
-	EXPECT_EQ(overdue_after(4000, 0, false), LEASE_GRACE_MS + margin) << "it may live";
-	EXPECT_EQ(overdue_after(2000, 0, false), LEASE + margin) << "all may have been cut off";
+	EXPECT_EQ(overdue_after(4650, 0, false), LEASE_GRACE_MS + margin) << "it may live";
+	EXPECT_EQ(overdue_after(4500, 0, false), LEASE + margin) << "all may have been cut off";
 	EXPECT_EQ(overdue_after(4900, 0, true), LEASE + margin);
-	EXPECT_GT(overdue_after(4000, 15000, false), 15000u) << "its netd is away on purpose";
+	EXPECT_GT(overdue_after(4900, 15000, false), 15000u) << "its netd is away on purpose";
 }
 
 TEST(Lease, NodeThatComesUpLateIsNotOverdueAtOnce)

@@ -289,6 +289,17 @@ void datapath_group_ended(struct datapath *dp, const struct port_key *k)
 	group_pulse_follow(dp);
 }
 
+void datapath_groups_withdraw(struct datapath *dp, const struct vip *v)
+{
+	const struct kddm_object *obj;
+
+	kddm_for_each(dp->netd->sets.ports, obj)
+	{
+		if (port_is_ring(obj) && ((const struct port_key *)obj->key)->vip == v->value.index)
+			datapath_group_ended(dp, obj->key);
+	}
+}
+
 /* ---- what this node took as a stand-in ------------------------------------------------------ */
 
 int datapath_groups_tell(struct datapath *dp, struct kddm_batch *b)

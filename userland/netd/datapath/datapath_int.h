@@ -175,6 +175,8 @@ void datapath_group_look(struct datapath *dp, const struct port_key *k);
 void datapath_groups_look(struct datapath *dp);
 /* Before its slot is another's. */
 void datapath_group_ended(struct datapath *dp, const struct port_key *k);
+/* ... of all of an address, before it is exposed no more. */
+void datapath_groups_withdraw(struct datapath *dp, const struct vip *v);
 /* A fill of kddm_write.h: where this node has stood in. */
 int datapath_groups_tell(struct datapath *dp, struct kddm_batch *b);
 

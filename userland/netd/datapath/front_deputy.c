@@ -95,6 +95,8 @@ static void on_beat(void *arg)
 
 		if (!w->front)
 			continue;
+		if (w->speaks)
+			front_look_soon(d->dp);
 		if (is_away(d, w->front))
 			w->missed = 0;
 		else if (++w->missed > SILENT)
@@ -119,6 +121,8 @@ void front_deputy_watch(struct front_deputy *d, int index, uint32_t front)
 		d->watch[index] = (struct watch){.front = front, .since_ms = uv_now(d->dp->netd->loop)};
 	if (front && group_pulse_silent(d->dp, front) && !yields(d, index))
 		d->watch[index].speaks = true;
+	if (d->dp->behind) /* it would never hear that it has the address, and steer by the past */
+		d->watch[index].speaks = false;
 	for (int i = 0; i < DATAPATH_VIPS; i++)
 		any |= d->watch[i].front != 0;
 	if (any && !d->beats)

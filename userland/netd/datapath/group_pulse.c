@@ -34,6 +34,7 @@
 
 enum partner_state {
 	PARTNER_NONE,
+	PARTNER_FORMER, /* until it says that it knows: a front that is cut off goes on to send packets past others */
 	PARTNER_UNHEARD, /* it may not know of this node yet, and so not doubt */
 	PARTNER_HEARD,
 	PARTNER_SILENT,
@@ -58,7 +59,7 @@ struct group_pulse {
 	uint64_t promised_ns; /* until when this node takes nobody for silent */
 	uint64_t rings;	      /* newest_ring() */
 	size_t n;
-	uint16_t node[NODES_MAX]; /* the n partners */
+	uint16_t node[NODES_MAX]; /* the n partners, former ones too */
 	struct partner of[NODES_MAX + 1];
 };
 
@@ -124,6 +125,11 @@ static void answered(void *arg, int status, json_t *answer)
 	json_int_t rings, ms;
 
 	partner->calls--;
+	if (p->dp && p->dp->bpf && partner->state == PARTNER_FORMER &&
+	    json_is_true(json_object_get(answer, "former"))) {
+		partner->state = PARTNER_NONE;
+		group_pulse_follow(p->dp);
+	}
 	if (p->dp && p->dp->synced && p->dp->bpf && partner->state != PARTNER_NONE &&
 	    !json_unpack(answer, "{sI,sI}", "rings", &rings, "promise_ms", &ms) && ms > MARGIN_MS &&
 	    ms <= SILENT_MS) {
@@ -145,7 +151,7 @@ static void call(struct group_pulse *p, uint16_t node)
 	*c = (struct call){p, node, uv_hrtime()};
 	p->of[node].calls++;
 	p->refs++;
-	request = json_object();
+	request = json_pack("{sb}", "former", p->of[node].state == PARTNER_FORMER);
 	peer_call(p->dp->netd->peers, node, "group-pulse", request, CALL_MS, answered, c);
 	json_decref(request);
 }
@@ -155,7 +161,7 @@ static void hear(struct group_pulse *p, uint32_t node)
 	struct partner *partner = &p->of[node];
 	enum partner_state was = partner->state;
 
-	if (was == PARTNER_NONE)
+	if (was < PARTNER_UNHEARD)
 		return;
 	partner->state = PARTNER_HEARD;
 	partner->heard_ns = uv_hrtime();
@@ -174,7 +180,7 @@ static bool is_watched(const struct group_pulse *p, uint16_t node)
 	return p->of[node].state >= PARTNER_HEARD && info && !(info->flags & NODE_AWAY);
 }
 
-/* No longer than until one is overdue, so that it delays nothing. */
+/* No longer than until one is overdue, so that it delays nothing. None while packets that went past one may be on their way. */
 static void promise(struct group_pulse *p, json_t *answer)
 {
 	uint64_t now = uv_hrtime(), until = now + SILENT_MS * MS;
@@ -182,7 +188,7 @@ static void promise(struct group_pulse *p, json_t *answer)
 	for (size_t i = 0; i < p->n; i++)
 		if (p->of[p->node[i]].state == PARTNER_SILENT || is_watched(p, p->node[i]))
 			until = MIN(until, p->of[p->node[i]].heard_ns + SILENT_MS * MS);
-	if (until <= now || p->dp->groups.untold)
+	if (until <= now || p->dp->groups.untold || group_pulse_missed(p->dp, SILENT_MS))
 		return;
 	p->promised_ns = MAX(p->promised_ns, until);
 	json_object_set_new(answer, "rings", json_integer((json_int_t)p->rings));
@@ -196,7 +202,10 @@ static void on_call(void *arg, uint32_t from, json_t *request, struct peer_call 
 
 	/* Before its tables are read, this node does not know what an earlier netd took. */
 	if (dp && dp->bpf && dp->groups.pulse && datapath_groups_current(dp) && from <= NODES_MAX) {
-		hear(dp->groups.pulse, from);
+		if (!json_is_true(json_object_get(request, "former")))
+			hear(dp->groups.pulse, from);
+		if (dp->groups.pulse->of[from].state < PARTNER_UNHEARD)
+			json_object_set_new(answer, "former", json_true());
 		promise(dp->groups.pulse, answer);
 	}
 	peer_call_answer(call, answer);
@@ -239,20 +248,34 @@ static bool is_overdue(const struct group_pulse *p, uint16_t node, uint64_t now)
 	       now >= p->promised_ns && is_watched(p, node);
 }
 
-/* True: another one is silent now. Who misses all of several partners is more likely cut off than they are dead. */
+/* Who misses all of several partners is more likely cut off than they are dead. One that has never called may not doubt. */
+static bool may_judge(const struct group_pulse *p)
+{
+	size_t all = 0, quiet = 0;
+
+	for (size_t i = 0; i < p->n; i++) {
+		const struct partner *partner = &p->of[p->node[i]];
+
+		if (partner->state == PARTNER_UNHEARD)
+			return false;
+		all += partner->state != PARTNER_FORMER;
+		quiet += partner->state != PARTNER_FORMER && partner->missed > SILENT_MS / PULSE_MS / 2;
+	}
+	return quiet < all || all == 1;
+}
+
+/* True: another one is silent now. */
 static bool find_silent(struct group_pulse *p)
 {
 	uint64_t now = uv_hrtime();
-	size_t quiet = 0;
 	bool news = false;
 
 	for (size_t i = 0; i < p->n; i++)
-		quiet += ++p->of[p->node[i]].missed > SILENT_MS / PULSE_MS / 2;
+		p->of[p->node[i]].missed++;
 	for (size_t i = 0; i < p->n; i++) {
 		struct partner *partner = &p->of[p->node[i]];
 
-		if (partner->state == PARTNER_HEARD && (quiet < p->n || p->n == 1) &&
-		    is_overdue(p, p->node[i], now)) {
+		if (partner->state == PARTNER_HEARD && is_overdue(p, p->node[i], now) && may_judge(p)) {
 			log_notice(
 				"%s is silent: others take its new clients on ports that several nodes serve",
 				datapath_node_name(p->dp, p->node[i]));
@@ -263,6 +286,15 @@ static bool find_silent(struct group_pulse *p)
 			p->silent_ns = now;
 	}
 	return news;
+}
+
+/* Nothing tells of a ring of an address that is not exposed here, nor of the death of a former partner. */
+static bool is_outdated(const struct group_pulse *p)
+{
+	for (size_t i = 0; i < p->n; i++)
+		if (p->of[p->node[i]].state == PARTNER_FORMER)
+			return true;
+	return p->rings != newest_ring(p->dp);
 }
 
 static void on_pulse(uv_timer_t *t)
@@ -278,12 +310,27 @@ static void on_pulse(uv_timer_t *t)
 		datapath_groups_look(p->dp);
 		front_look_soon(p->dp);
 	}
+	if (is_outdated(p))
+		group_pulse_follow(p->dp);
 	tell(p);
 	for (size_t i = 0; i < p->n; i++)
 		call(p, p->node[i]);
 }
 
 /* ---- who the partners are ---------------------------------------------------------------- */
+
+static enum partner_state next_state(const struct datapath *dp, uint16_t node, bool shares)
+{
+	enum partner_state was = dp->groups.pulse->of[node].state;
+	const struct node_info *info;
+
+	if (shares)
+		return was < PARTNER_UNHEARD ? PARTNER_UNHEARD : was;
+	if (was == PARTNER_NONE || !dp->synced || !dp->bpf)
+		return PARTNER_NONE;
+	info = nodes_get(kddm_set_by_id(dp->netd->kddm, NODES_TYPE_ID), node);
+	return info && info->state == NODE_UP ? PARTNER_FORMER : PARTNER_NONE;
+}
 
 void group_pulse_follow(struct datapath *dp)
 {
@@ -304,13 +351,11 @@ void group_pulse_follow(struct datapath *dp)
 	for (uint16_t node = 1; node <= NODES_MAX; node++) {
 		struct partner *partner = &p->of[node];
 
-		if (!shares[node] || node == datapath_self(dp)) {
-			*partner = (struct partner){.calls = partner->calls};
-			continue;
-		}
+		partner->state = next_state(dp, node, shares[node] && node != datapath_self(dp));
 		if (partner->state == PARTNER_NONE)
-			partner->state = PARTNER_UNHEARD;
-		p->node[p->n++] = node;
+			*partner = (struct partner){.calls = partner->calls};
+		else
+			p->node[p->n++] = node;
 	}
 	write_doubt(p);
 	if (!p->n)

@@ -316,6 +316,8 @@ static void withdraw(struct datapath *dp, struct vip *v)
 
 	if (!v->exposed)
 		return;
+	if (dp->bpf)
+		datapath_groups_withdraw(dp, v);
 	v->exposed = false;
 	v->hooks = HOOKS_NONE;
 	rtnl_local(dp->rtnl, false, &addr, v->link.index);

@@ -3,6 +3,7 @@
  * Leases, as pure decisions; see lease.h.
  */
 #include <string.h>
+#include <sys/param.h>
 
 #include "lease.h"
 
@@ -210,7 +211,7 @@ void lease_keeper_backdate(struct lease_keeper *k, const struct node_info *info,
 	struct lease_node *n = node_of(k, info, now_ns);
 	uint64_t spared_ns = now_ns + LEASE_GRACE_MS * MS;
 
-	if (n->sent_ns || since_ns + LEASE_ELECTION_MS * MS < now_ns)
+	if (n->sent_ns || since_ns + MIN(lease_ms, LEASE_ELECTION_MS) * MS < now_ns)
 		return;
 	if (since_ns + lease_ms * MS < spared_ns)
 		since_ns = spared_ns - lease_ms * MS;

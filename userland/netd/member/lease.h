@@ -27,9 +27,10 @@
 #define LEASE_MS_MAX	   60000
 #define LEASE_VOTERS_MAX   16
 #define RENEWALS_PER_LEASE 6
-#define LEASE_ELECTION_MS  2000 /* one that takes longer had other causes than a dead leader */
-#define LEASE_GRACE_MS	   100	/* for a leader that was deposed, and lives, to renew with the next */
-#define LEASE_STALL_MS	   200	/* ticks are 100 ms apart */
+#define LEASE_ELECTION_MS \
+	1300		   /* after one that took longer, or longer than a lease, all may have been cut off */
+#define LEASE_GRACE_MS 100 /* for a leader that was deposed, and lives, to renew with the next */
+#define LEASE_STALL_MS 200 /* ticks are 100 ms apart */
 
 /* On the wire. */
 struct lease_renew {

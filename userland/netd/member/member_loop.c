@@ -62,7 +62,7 @@ static void note_stall(struct member *m)
 	m->loop->ticked_ms = now;
 }
 
-/* Nobody gets a lease without a leader: an election, which takes up to twice this, is to be over before leases are. */
+/* Nobody gets a lease without a leader: an election, which takes up to twice this, is to be over before a lease of a second is. */
 static unsigned int election_ms(struct member *m)
 {
 	return m->params.election_ms

@@ -18,6 +18,12 @@ shares "n1:50 n2:50"
 on n3 ssi-run --detach --name alone socat TCP-LISTEN:8000,reuseaddr - || :
 wait_get n1 apps '[.[].app] | sort | join(" ")' "web@n1 web@n2"
 assert_eq "$(clients hold $VIP)" "n1 n2"
+assert_eq "$(get n1 status '.[0].ports')" 1 "ports that status counts"
+assert_match "$(on n1 netctl ports)" 'WEIGHT.* 100 +50 %'
+assert_match "$(on n1 netctl explain 10.77.0.250 $VIP:8000)" 'say CLIENT:PORT'
+assert_fails 1 on n1 netctl weight web 10 2>"$TMP/err"
+assert_match "$(cat "$TMP/err")" 'like web@n[12]'
+assert_fails 2 on n1 netctl weight web@n1 4294967301
 
 step "one moves with its connections, but not to where the other is"
 assert_fails 1 on n1 netctl migrate web@n2 n1 2>"$TMP/err"

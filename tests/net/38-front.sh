@@ -53,7 +53,8 @@ done
 
 step "a front that is drained hands over without a lost packet"
 was=$(front)
-on n1 netctl drain "$was"
+on n1 netctl drain "$was" >"$TMP/drain"
+assert_match "$(cat "$TMP/drain")" "$(front) is the front of $VIP now"
 [ "$(front)" != "$was" ] && [ "$(front $VIP6)" != "$was" ] || fail "$was is still a front"
 wait_for "the client knows the next one" 2 client_knows "$(mac_of "$(front)")"
 on n1 netctl resume "$was"

@@ -36,7 +36,7 @@ ways() { wait_get n2 "streams talk" '[.[].way] | "\(length) \(unique | join(" ")
 wire() { on n1 ss -Htnp state established dst 10.77.0.2 | awk '/ssi-streams/ { print $3, $4 }' | sort; }
 unloaded() { on "$1" rmmod dynstream 2>/dev/null; }
 
-step "without the module ssi-streams carries"
+step "without the module, which --local-tcp plain does not load, ssi-streams carries"
 # Its errors go to a file: a pipe would be one more stream.
 on n1 sh -c 'exec nice -n 19 /share/carried/talk run /share/carried >/share/carried/errors 2>&1' &
 talk=$!

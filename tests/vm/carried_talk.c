@@ -177,7 +177,7 @@ static void start_application(const char *self)
 	if (!fork()) {
 		dup2(there[0], STDIN_FILENO);
 		dup2(back[1], STDOUT_FILENO);
-		execlp("ssi-run", "ssi-run", "--name", "talk", self, "echo", NULL);
+		execlp("ssi-run", "ssi-run", "--name", "talk", "--local-tcp", "plain", self, "echo", NULL);
 		err(1, "ssi-run");
 	}
 	close(there[0]);

@@ -65,6 +65,7 @@ static int run_apps(struct netctl *c)
 		{"HEALTH", "health", TABLE_STATE | TABLE_HIDE, NULL},
 		{"SINCE", "since", TABLE_AGE, NULL},
 		{"PORTS", "ports", 0, NULL},
+		{"WEIGHT", "weight", TABLE_RIGHT | TABLE_HIDE, NULL},
 		{"PID", "pid", TABLE_RIGHT, NULL},
 		{"OUTDATED", "outdated", TABLE_HIDE, outdated_text},
 		{"USER", "user", 0, NULL},

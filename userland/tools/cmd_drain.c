@@ -34,6 +34,8 @@ static int print_drained(json_t *o)
 	json_array_foreach(json_object_get(o, "idle"), i, a)
 		printf("%s is idle: it stays, the other servers of its ports have all clients\n",
 		       json_string_value(a));
+	json_array_foreach(json_object_get(o, "fronts"), i, a)
+		printf("%s is the front of %s now\n", text_of(a, "front"), text_of(a, "addr"));
 	json_array_foreach(stayed, i, a)
 		printf("%s stays: %s; %s\n", text_of(a, "app"), text_of(a, "reason"), text_of(a, "remedy"));
 	if (json_array_size(stayed))
@@ -72,22 +74,6 @@ static void print_hanging(struct netctl *c, json_t *list, const char *node)
 	hanging_print(list, node);
 }
 
-static int drain(struct netctl *c, json_t *before, const char *node);
-
-static int run_drain(struct netctl *c)
-{
-	json_t *hanging = NULL;
-	char node[64];
-	int r = find_node(c, node) ?: hanging_on(c, node, &hanging);
-
-	if (r != EXIT_OK)
-		return r;
-	print_hanging(c, hanging, node);
-	r = drain(c, hanging, node);
-	json_decref(hanging);
-	return r;
-}
-
 /* Those that leave it may have something there only now. */
 static void look_again(struct netctl *c, json_t *before, const char *node, json_t *result)
 {
@@ -100,7 +86,28 @@ static void look_again(struct netctl *c, json_t *before, const char *node, json_
 	json_object_set_new(json_array_get(result, 0), "hanging", now);
 }
 
-static int drain(struct netctl *c, json_t *before, const char *node)
+/* The addresses that had their front on the node and have another now. `before`: of `vips`. */
+static json_t *fronts_moved(struct netctl *c, json_t *before, const char *node)
+{
+	json_t *moved = json_array(), *now = NULL, *was, *is;
+	size_t i, j;
+
+	json_array_foreach(before, i, was)
+	{
+		if (strcmp(text_of(was, "front"), node) ||
+		    (!now && netctl_request(c, "vips", NULL, NULL, &now) != EXIT_OK))
+			continue;
+		json_array_foreach(now, j, is) if (!strcmp(text_of(is, "addr"), text_of(was, "addr")) &&
+						   *text_of(is, "front") &&
+						   strcmp(text_of(is, "front"), node))
+			json_array_append_new(moved, json_pack("{ss ss}", "addr", text_of(is, "addr"),
+							       "front", text_of(is, "front")));
+	}
+	json_decref(now);
+	return moved;
+}
+
+static int drain(struct netctl *c, json_t *vips, json_t *before, const char *node)
 {
 	json_t *args = json_object(), *result = NULL, *o;
 	int r;
@@ -117,11 +124,27 @@ static int drain(struct netctl *c, json_t *before, const char *node)
 		return r;
 	look_again(c, before, node, result);
 	o = json_array_get(result, 0);
+	json_object_set_new(o, "fronts", fronts_moved(c, vips, node));
 	if (netctl_json(c, result))
 		r = json_array_size(json_object_get(o, "stayed")) ? EXIT_FAILED : EXIT_OK;
 	else
 		r = print_drained(o);
 	json_decref(result);
+	return r;
+}
+
+static int run_drain(struct netctl *c)
+{
+	json_t *hanging = NULL, *vips = NULL;
+	char node[64];
+	int r = find_node(c, node) ?: hanging_on(c, node, &hanging) ?: netctl_request(c, "vips", NULL, NULL, &vips);
+
+	if (r == EXIT_OK) {
+		print_hanging(c, hanging, node);
+		r = drain(c, vips, hanging, node);
+	}
+	json_decref(vips);
+	json_decref(hanging);
 	return r;
 }
 

@@ -65,6 +65,8 @@ static void print_owner(json_t *o)
 	if (json_object_get(o, "share"))
 		printf(", which gets %d %% of the clients",
 		       (int)json_integer_value(json_object_get(o, "share")));
+	if (json_object_get(o, "share") && !json_integer_value(json_object_get(o, "client_port")))
+		printf("; without --affinity the client's port decides, too: say CLIENT:PORT");
 	if (!strcmp(state, "local"))
 		printf("; let it listen on the cluster address or the wildcard");
 	printf("\n");

@@ -84,6 +84,7 @@ static const struct table_column columns[] = {
 	{"APP", "app", 0, NULL},
 	{"PROCESS", NULL, 0, process},
 	{"STATE", "state", TABLE_STATE, NULL},
+	{"WEIGHT", "weight", TABLE_RIGHT | TABLE_HIDE, NULL},
 	{"CLIENTS", NULL, TABLE_HIDE, share},
 	{"SINCE", "since", TABLE_AGE, NULL},
 	{"EPOCH", "epoch", TABLE_RIGHT, NULL},
@@ -142,7 +143,7 @@ const struct netctl_command cmd_ports = {
 
 static int run_weight(struct netctl *c)
 {
-	json_t *args = json_pack("{ss si}", "app", c->arg[0], "weight", atoi(c->arg[1]));
+	json_t *args = json_pack("{ss sI}", "app", c->arg[0], "weight", atoll(c->arg[1]));
 
 	return netctl_change(c, "weight", args, "changed", NULL);
 }
@@ -171,7 +172,7 @@ static int change_port(struct netctl *c, const char *cmd, const char *done)
 	if (netctl_option(c, "share"))
 		json_object_set_new(args, "share", json_true());
 	if (weight)
-		json_object_set_new(args, "weight", json_integer(atoi(weight)));
+		json_object_set_new(args, "weight", json_integer(atoll(weight)));
 	return netctl_change(c, cmd, args, done, NULL);
 }
 

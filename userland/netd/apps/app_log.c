@@ -13,6 +13,7 @@
 
 #include "userland/lib/cleanup.h"
 #include "userland/lib/jsonline.h"
+#include "apps.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
@@ -150,7 +151,7 @@ void app_log_answer(struct netd *n, struct ctl_request *r, const char *app, int6
 	struct search *s = strlen(app) < APP_NAME_MAX ? calloc(1, sizeof(*s)) : NULL;
 
 	if (!s) {
-		ctl_fail(r, CTL_FAILED, "`netctl apps` lists them", "%s: no such application", app);
+		apps_fail_unknown(n, r, app);
 		return;
 	}
 	s->netd = n;

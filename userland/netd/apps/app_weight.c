@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "apps.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/sets/kddm_write.h"
@@ -65,7 +66,7 @@ static void ctl_weight(void *arg, struct ctl_request *r, json_t *args)
 		return;
 	}
 	if (!objects_app(&n->sets, app, &v, NULL)) {
-		ctl_fail(r, CTL_FAILED, "`netctl apps` lists them", "%s: no such application", app);
+		apps_fail_unknown(n, r, app);
 		return;
 	}
 	if (!v.share) {

@@ -16,6 +16,7 @@
 #include "userland/netd/sets/objects.h"
 
 struct apps;
+struct ctl_request;
 struct keeper;
 struct keepers;
 struct netd;
@@ -68,6 +69,9 @@ struct keepers *apps_keepers(struct apps *a);
  * another name. Good as long as `v`.
  */
 const char *app_home(const struct netd *n, const struct app_value *v);
+
+/* Ends a command about a name that no application has. One of several servers has its node in its name: that is said. */
+void apps_fail_unknown(struct netd *n, struct ctl_request *r, const char *name);
 
 /* Tell the user of an application something once (for instance: it listens on
  * the loopback only). */

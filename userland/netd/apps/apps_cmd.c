@@ -26,6 +26,21 @@
 
 /* ---- apps -------------------------------------------------------------------- */
 
+void apps_fail_unknown(struct netd *n, struct ctl_request *r, const char *name)
+{
+	char remedy[APP_NAME_MAX + 64] = "`netctl apps` lists them", other[APP_NAME_MAX];
+	const size_t len = strlen(name);
+	const struct kddm_object *obj;
+
+	kddm_for_each(n->sets.apps, obj)
+	{
+		objects_name(obj, other);
+		if (len && !strncmp(other, name, len) && other[len] == '@')
+			snprintf(remedy, sizeof(remedy), "name one of its servers, like %s", other);
+	}
+	ctl_fail(r, CTL_FAILED, remedy, "%s: no such application", name);
+}
+
 /* A port is claimed on each cluster address. */
 static void put_once(json_t *list, const char *text)
 {
@@ -141,8 +156,7 @@ static void ctl_app_op(struct netd *n, struct ctl_request *r, json_t *args, cons
 	json_t *request;
 
 	if (!name || !objects_app(&n->sets, name, &v, NULL)) {
-		ctl_fail(r, CTL_FAILED, "`netctl apps` lists them", "%s: no such application",
-			 name ? name : "");
+		apps_fail_unknown(n, r, name ?: "");
 		return;
 	}
 	request = json_copy(args);

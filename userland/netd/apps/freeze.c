@@ -175,7 +175,7 @@ static void freeze_or_thaw(struct netd *n, struct ctl_request *r, json_t *args, 
 		return;
 	}
 	if (strlen(app) >= APP_NAME_MAX || !objects_app(&n->sets, app, &v, NULL)) {
-		ctl_fail(r, CTL_FAILED, "`netctl apps` lists them", "%s: no such application", app);
+		apps_fail_unknown(n, r, app);
 		return;
 	}
 	ask_node(n, r, v.node, "app-freeze", json_pack("{ss sb}", "app", app, "frozen", frozen), ASK_MS);

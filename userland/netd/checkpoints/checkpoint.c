@@ -43,7 +43,7 @@ static void ctl_checkpoint(void *arg, struct ctl_request *r, json_t *args)
 		return;
 	}
 	if (strlen(app) >= APP_NAME_MAX || !objects_app(&n->sets, app, &v, NULL)) {
-		ctl_fail(r, CTL_FAILED, "`netctl apps` lists them", "%s: no such application", app);
+		apps_fail_unknown(n, r, app);
 		return;
 	}
 	request = json_pack("{ss ss sb si si}", "app", app, "dir", dir, "leave", leave, "keep_s", (int)keep_s,

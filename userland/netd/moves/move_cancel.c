@@ -69,7 +69,7 @@ static void ctl_cancel(void *arg, struct ctl_request *r, json_t *args)
 		return;
 	}
 	if (strlen(app) >= APP_NAME_MAX || !objects_app(&n->sets, app, &v, NULL)) {
-		ctl_fail(r, CTL_FAILED, "`netctl apps` lists them", "%s: no such application", app);
+		apps_fail_unknown(n, r, app);
 		return;
 	}
 	ask_node(n, r, objects_move(&n->sets, app, &m, NULL) ? m.src : v.node, "move-cancel",

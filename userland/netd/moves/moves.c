@@ -312,7 +312,7 @@ static void ctl_migrate(void *arg, struct ctl_request *r, json_t *args)
 	}
 	if (!found || !objects_app(&n->sets, app, &v, NULL)) {
 		if (*app)
-			ctl_fail(r, CTL_FAILED, "`netctl apps` lists them", "%s: no such application", app);
+			apps_fail_unknown(n, r, app);
 		else
 			ctl_fail(r, CTL_FAILED, "`netctl apps` and `netctl ports` show what can",
 				 "no application has this port or pid, or several share the port");

@@ -16,6 +16,7 @@
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
 #include "userland/netd/netd.h"
+#include "userland/netd/sets/port_ring.h"
 
 /* severity: "error", "warning"; "notice" of what is planned or by design, for which nobody has to get up. */
 __attribute__((format(printf, 4, 5))) static void problem(json_t *list, const char *severity,
@@ -166,10 +167,20 @@ static void check_datapath(struct netd *n, json_t *datapath, json_t *problems)
 	json_object_del(datapath, "problems");
 }
 
+/* One that several nodes serve is one. */
+static json_int_t count_ports(const struct netd *n)
+{
+	const struct kddm_object *obj;
+	json_int_t count = 0;
+
+	kddm_for_each(n->sets.ports, obj) count += !port_is_member(obj);
+	return count;
+}
+
 static void add_counts(struct netd *n, json_t *o)
 {
 	json_object_set_new(o, "vips", json_integer(kddm_count(n->sets.vips)));
-	json_object_set_new(o, "ports", json_integer(kddm_count(n->sets.ports)));
+	json_object_set_new(o, "ports", json_integer(count_ports(n)));
 	json_object_set_new(o, "apps", json_integer(kddm_count(n->sets.apps)));
 	json_object_set_new(o, "moves", json_integer(kddm_count(n->sets.moves)));
 }

@@ -105,7 +105,8 @@ DIP_INLINE struct dip_result dip_group_look(const struct dip_ctx *x, const struc
 		return dip_say(x, DIP_ACCEPT, DIP_R_GROUP_HERE, x->self);
 	if (DIP_UNLIKELY(dip_unicast(x->vip, f))) { /* nobody else heard it */
 		from = dip_sender(x, f);
-		if (from == x->self) /* on its way to who is asked */
+		/* On its way to who is asked. A switch floods that when the node is dead: from here it would go round. */
+		if (from == x->self || (from && dip_overheard(x, f)))
 			return dip_say(x, DIP_DROP, DIP_R_GROUP_ELSEWHERE, DIP_NOBODY);
 		if (from)
 			rest &= ~(own - 1);

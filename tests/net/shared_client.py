@@ -155,44 +155,47 @@ def attempts(address):
             while waiting and waiting[0][0] < time.time() - 0.5:
                 at, s = waiting.popleft()
                 state = s.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 8)
-                tried.append((at, state[0] == 1 and not retransmitted(s)))
+                tried["tcp"].append((at, state[0] == 1 and not retransmitted(s)))
                 s.close()
     def retransmitted(s):
         return int.from_bytes(s.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 104)[100:], sys.byteorder)
+    tried["tcp"] = []
     begin(client)
 
 
 def attempts_udp(address):
-    """The same with datagrams, each from a new client."""
+    """The same with datagrams, each from a new client. A program answers these, which may have to wait for a processor."""
     def client():
         waiting = collections.deque()
-        while not over.wait(0.002):
+        while not over.wait(0.005):
             s = datagram_socket(address)
             s.send(b"?")
             waiting.append((time.time(), s))
-            while waiting[0][0] < time.time() - 0.5:
+            while waiting[0][0] < time.time() - 3:
                 at, s = waiting.popleft()
                 with s:
-                    tried.append((at, answered(s)))
+                    tried["udp"].append((at, answered(s)))
     def answered(s):
         s.setblocking(False)
         try:
             return bool(s.recv(100))
         except OSError:
             return False
+    tried["udp"] = []
     begin(client)
 
 
-tried = []  # (when, was it answered)
+tried = {}  # by protocol: (when, was it answered)
 
 
 def unheard(since):
     """Milliseconds from the Unix time `since` to the last attempt without an answer; when a second has passed without any."""
     while True:
-        last = max((at for at, answered in tried if not answered), default=float(since))
-        if tried and tried[-1][0] > last + 1:
-            missed = collections.Counter(round(at - float(since), 1) for at, answered in tried if not answered)
-            print("without an answer, by seconds since:", dict(missed), file=sys.stderr)
+        missed = [(proto, at) for proto, all_of in tried.items() for at, answered in all_of if not answered]
+        last = max((at for _, at in missed), default=float(since))
+        if all(all_of and all_of[-1][0] > last + 1 for all_of in tried.values()):
+            by_time = collections.Counter((proto, round(at - float(since), 1)) for proto, at in missed)
+            print("without an answer, by seconds since:", dict(by_time), file=sys.stderr)
             return round((last - float(since)) * 1000)
         if time.time() > float(since) + PATIENCE:
             return PATIENCE * 1000

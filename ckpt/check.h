@@ -40,11 +40,6 @@ struct check {
 	json_t *follow; /* what of these is TCP over the loopback: see loopback.h. NULL: it is refused */
 };
 
-/* The remedy where the other end of something is outside, and need not be. */
-#define CHECK_FOLLOW                                                                                     \
-	"set streams = follow in netd.conf of all nodes: then it goes along; or start both ends as one " \
-	"application (ssi-run sh -c '...')"
-
 /* fd -1: none; path "": none. */
 void check_refuse(struct check *c, pid_t pid, int fd, const char *path, const char *reason,
 		  const char *remedy);

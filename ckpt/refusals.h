@@ -10,6 +10,10 @@
 
 #include "ckpt/error.h"
 
+/* The remedy where the other end of something is outside, and need not be. */
+#define CHECK_TOGETHER "start both ends as one application (ssi-run sh -c '...')"
+#define CHECK_FOLLOW   "set streams = follow in netd.conf of all nodes: then it goes along; or " CHECK_TOGETHER
+
 /*
  * An array of {"reason","fd","path","pid","remedy"}, empty when nothing stands against it; the caller frees. pipes: inodes of the three that
  * may lead outside. data: directories that go along. root: the first process that goes. ipc_host: their IPC namespace is the node's.

@@ -156,6 +156,8 @@ on n1 rm /run/shut
 wait $move && fail "that move worked?"
 assert_match "$(cat "$TMP/out")" '127.0.0.1:6399: .*redis-server \(pid [0-9]+\), outside the application.*ssi-run sh -c'
 assert_eq "$(ask call)" +PONG
+assert_fails 1 on n1 netctl checkpoint later /var/tmp/later >"$TMP/out" 2>&1
+assert_match "$(cat "$TMP/out")" 'have it close that first'
 
 step "who calls it for a moment, as health checks do, is waited for"
 cat >"$NETDIR/share/checked" <<'END'

@@ -45,6 +45,17 @@ static bool refused_in(json_t *refusals, json_t *r)
 	return false;
 }
 
+/* No setting puts the other end of a connection into a checkpoint. */
+static void remedy_for_saving(json_t *refusals)
+{
+	json_t *r;
+	size_t i;
+
+	json_array_foreach(refusals, i, r) if (!strcmp(json_string_value(json_object_get(r, "remedy")) ?: "",
+						       CHECK_FOLLOW))
+		json_object_set_new(r, "remedy", json_string("have it close that first; or " CHECK_TOGETHER));
+}
+
 json_t *carry_refusals(bool without_init, json_t *parted, bool saves)
 {
 	json_t *refusals = look(without_init, parted, saves);
@@ -59,6 +70,8 @@ json_t *carry_refusals(bool without_init, json_t *parted, bool saves)
 				json_array_remove(refusals, k);
 		json_decref(again);
 	}
+	if (saves)
+		remedy_for_saving(refusals);
 	return refusals;
 }
 

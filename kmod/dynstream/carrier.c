@@ -172,7 +172,7 @@ static int read_wire(struct carrier *c)
 	if (n <= 0)
 		return n == -EAGAIN ? 0 : n ?: -ESHUTDOWN;
 	invalidate_kernel_vmap_range(c->rx.data + c->rx.len, n);
-	c->received += n;
+	WRITE_ONCE(c->received, c->received + n);
 	c->rx.len += n;
 	return sort_frames(c);
 }
@@ -232,7 +232,7 @@ static int write_wire(struct carrier *c)
 	n = sock_sendmsg(sock_from_file(c->wire.file), &msg);
 	if (n < 0)
 		return n == -EAGAIN ? 0 : n;
-	c->sent += n;
+	WRITE_ONCE(c->sent, c->sent + n);
 	c->tx.at += n;
 	return 0;
 }
@@ -521,8 +521,8 @@ void carriers_show(struct seq_file *seq, const struct net *net)
 		if (!net_eq(c->owner.net, net))
 			continue;
 		owner_show(seq, "carrier", &c->owner);
-		scoped_guard(mutex, &c->lock) seq_printf(seq, " streams=%u sent=%llu received=%llu\n",
-							 c->n_streams, c->sent, c->received);
+		seq_printf(seq, " streams=%u sent=%llu received=%llu\n", READ_ONCE(c->n_streams),
+			   READ_ONCE(c->sent), READ_ONCE(c->received));
 	}
 }
 

@@ -3,7 +3,8 @@
  * A carrier: a wire, the streams that are attached to it, and the frames of its holder. See ssi/carrier.h.
  *
  * One work item does all reading and writing, a bounded turn at a time, with `lock` held. The order of locks:
- *	the list of carriers -> lock -> filters, sockets, pipes -> their wait queues -> due_lock
+ *	lock -> filters, sockets, pipes -> their wait queues -> due_lock
+ * sendfile() reads the list in /proc with a pipe locked. So that takes none of these, and reads the counters as they are.
  */
 #ifndef DYNSTREAM_CARRIER_H
 #define DYNSTREAM_CARRIER_H

@@ -27,8 +27,9 @@ struct carrier_filter {
 	struct filter_direction ways[FILTER_WAYS];
 };
 
-static LIST_HEAD(filters);
+static LIST_HEAD(filters);	    /* changed under both locks, read under either */
 static DECLARE_RWSEM(filters_lock); /* inside of a carrier's lock */
+static DEFINE_MUTEX(shown_lock);    /* innermost, for /proc: see carrier.h */
 
 static int mirror_open(struct filter_direction *d, int fd)
 {
@@ -78,7 +79,7 @@ struct carrier_filter *filter_create(const struct ssi_carrier_filter *arg)
 		return ERR_PTR(err);
 	}
 	down_write(&filters_lock);
-	list_add_tail(&f->entry, &filters);
+	scoped_guard(mutex, &shown_lock) list_add_tail(&f->entry, &filters);
 	up_write(&filters_lock);
 	return f;
 }
@@ -86,7 +87,7 @@ struct carrier_filter *filter_create(const struct ssi_carrier_filter *arg)
 void filter_destroy(struct carrier_filter *f)
 {
 	down_write(&filters_lock);
-	list_del(&f->entry);
+	scoped_guard(mutex, &shown_lock) list_del(&f->entry);
 	up_write(&filters_lock);
 	owner_release(&f->owner);
 	filter_free(f);
@@ -155,7 +156,7 @@ void filters_show(struct seq_file *seq, const struct net *net)
 {
 	const struct carrier_filter *f;
 
-	guard(rwsem_read)(&filters_lock);
+	guard(mutex)(&shown_lock);
 	list_for_each_entry(f, &filters, entry)
 	{
 		if (!net_eq(f->owner.net, net))

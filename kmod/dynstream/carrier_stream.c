@@ -146,7 +146,7 @@ struct stream *stream_attach(struct carrier *c, const struct ssi_carrier_stream 
 	}
 	s->kind = err;
 	hash_add(c->streams, &s->by_number, s->number);
-	c->n_streams++;
+	WRITE_ONCE(c->n_streams, c->n_streams + 1);
 	return s;
 }
 
@@ -165,7 +165,7 @@ void stream_free(struct stream *s)
 	drop_end(s);
 	list_del(&s->queue);
 	hash_del(&s->by_number);
-	s->carrier->n_streams--;
+	WRITE_ONCE(s->carrier->n_streams, s->carrier->n_streams - 1);
 	release(s);
 }
 

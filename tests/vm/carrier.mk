@@ -4,4 +4,4 @@ $(call prog_static,carrier-try,$(sort $(wildcard tests/vm/carrier/*.c)),-lpthrea
 VM_TESTS += tests/vm/carrier.sh
 DEBUG_TESTS += tests/vm/carrier.sh
 $(call prog_static,carried-talk,tests/vm/carried_talk.c tests/vm/carried_played.c,$(O)/obj/userland/lib/handed.o -lpthread)
-FULL_VM_TESTS += tests/vm/carried.sh
+FULL_VM_TESTS += tests/vm/carried.sh tests/vm/streams-suites.sh

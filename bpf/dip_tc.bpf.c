@@ -306,7 +306,7 @@ static __noinline int tc_in4(struct __sk_buff *skb)
 		return act(skb, &stored, word_of(r));
 	}
 	dip_count(DIP_IN, r.reason, r.vip);
-	return r.verdict == DIP_FORWARD ? send_on(skb, r.vip, r.node) : TC_ACT_SHOT;
+	return r.verdict == DIP_FORWARD ? leave_by(address_inline(skb, r.vip, r.node)) : TC_ACT_SHOT;
 }
 
 SEC("tc")

@@ -10,9 +10,9 @@
 
 /*
  * Gives it the MACs of the hop, and says by which device it leaves; 0: by none. Its mark lets it pass dip_tc_out; in
- * a tunnel a mark would choose the route. A global function: the verifier looks at it once.
+ * a tunnel a mark would choose the route.
  */
-__noinline int address_to(struct __sk_buff *skb, __u32 vip, __u32 node)
+static __always_inline int address_inline(struct __sk_buff *skb, __u32 vip, __u32 node)
 {
 	struct dip_hop hop;
 
@@ -27,11 +27,20 @@ __noinline int address_to(struct __sk_buff *skb, __u32 vip, __u32 node)
 	return hop.tunnel ?: skb->ifindex;
 }
 
+/* A global function: the verifier looks at it once. */
+__noinline int address_to(struct __sk_buff *skb, __u32 vip, __u32 node)
+{
+	return address_inline(skb, vip, node);
+}
+
+static __always_inline int leave_by(int ifindex)
+{
+	return ifindex ? bpf_redirect(ifindex, 0) : TC_ACT_SHOT;
+}
+
 static __always_inline int send_on(struct __sk_buff *skb, __u32 vip, __u16 node)
 {
-	int ifindex = address_to(skb, vip, node);
-
-	return ifindex ? bpf_redirect(ifindex, 0) : TC_ACT_SHOT;
+	return leave_by(address_to(skb, vip, node));
 }
 
 /* The frame stays as it was: the hooks of the other data path may see it next. */

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0
 """Clients of shared_server.py. Reads a command a line, a function of COMMANDS and its arguments, and answers with a line."""
 import collections
+import os
 import random
 import select
 import socket
@@ -10,6 +11,7 @@ import time
 
 PORT = 8000
 PATIENCE = 30
+CALLERS = int(os.environ.get("CALLERS", 10))  # fewer for nodes that are emulated
 held = []  # (connection, its server)
 jobs = []  # threads that run until `over`
 over = threading.Event()
@@ -89,7 +91,7 @@ def begin(job, *args):
 
 
 def load(address):
-    """Until `end`: connections that ask five times."""
+    """Until `end`: CALLERS threads make connections that ask five times."""
     def client():
         while not over.is_set():
             server = "refused"
@@ -104,14 +106,14 @@ def load(address):
                 served.append(server)
             except OSError:
                 faults.append(server)
-    for _ in range(10):
+    for _ in range(CALLERS):
         begin(client)
 
 
 def murmur():
     """Until `end`: connections that stay send what gets no answer. So a reset of it counts, however late."""
     def client():
-        while not over.wait(0.003):
+        while not over.wait(0.03 / CALLERS):
             try:
                 random.choice(held)[0].send(b".")
             except OSError:

@@ -105,8 +105,7 @@ DIP_INLINE struct dip_result dip_group_look(const struct dip_ctx *x, const struc
 		return dip_say(x, DIP_ACCEPT, DIP_R_GROUP_HERE, x->self);
 	if (DIP_UNLIKELY(dip_unicast(x->vip, f))) { /* nobody else heard it */
 		from = dip_sender(x, f);
-		/* On its way to who is asked. A switch floods that when the node is dead: from here it would go round. */
-		if (from == x->self || (from && dip_overheard(x, f)))
+		if (from == x->self) /* on its way to who is asked */
 			return dip_say(x, DIP_DROP, DIP_R_GROUP_ELSEWHERE, DIP_NOBODY);
 		if (from)
 			rest &= ~(own - 1);
@@ -178,6 +177,9 @@ DIP_INLINE struct dip_result dip_group_member(const struct dip_ctx *x, const str
 	if (DIP_UNLIKELY(f->proto != DIP_PROTO_TCP && me != s.first) &&
 	    !(dip_group_takers(g, s) >> (me & 31) & 1))
 		return dip_group_other(x, f, g, s, DIP_R_GROUP_FORMER);
+	/* A switch floods a question to a member that is dead: from here it would go round. */
+	if (DIP_UNLIKELY(s.may & (s.may - 1)) && dip_overheard(x, f) && dip_sender(x, f))
+		return dip_say(x, DIP_DROP, DIP_R_GROUP_ELSEWHERE, DIP_NOBODY);
 #ifndef DIP_DROPS_ONLY /* XDP leaves the rest to tc, and has little stack */
 	if (DIP_UNLIKELY(slot.flags & DIP_SLOT_HELD || f->flags & DIP_F_ERROR) && dip_fronted(x, f))
 		return dip_group_fronted(x, f, g, s, slot);

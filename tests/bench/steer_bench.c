@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * steer-bench decide		ns of a decision, net of a floor, a line each
- * steer-bench groups		the same of a settled share of a group: NAME NS, and NS of a port with one owner
+ * steer-bench groups [RUNS]	the same of a settled share of a group: NAME NS, and NS of a port with one owner
  * steer-bench send IF SECONDS [6]	frames to IF, as fast as one CPU makes them; IF -: they are only made
  * steer-bench receive IF [6]	decide on IF by XDP until stdin ends
  *
@@ -287,7 +287,7 @@ static void share_port(struct bench *b, unsigned short port, int place)
 
 /* The port `shared` against the port `owned`, in turn like program and floor. */
 static void compare(struct bench *b, const char *name, unsigned short shared, unsigned short owned,
-		    unsigned int want)
+		    unsigned int want, int runs)
 {
 	double floor = 1e9, ns[2] = {1e9, 1e9};
 	unsigned char f[2][64];
@@ -295,15 +295,14 @@ static void compare(struct bench *b, const char *name, unsigned short shared, un
 
 	frame(f[1], 0, owned);
 	for (int i = 0; i < 2 * ROUNDS; i++) {
-		floor = least(floor,
-			      run(b->skel->progs.steer_floor_same, f[0], size, SAME_RUNS / 2, XDP_DROP));
+		floor = least(floor, run(b->skel->progs.steer_floor_same, f[0], size, runs, XDP_DROP));
 		for (int j = 0; j < 2; j++)
-			ns[j] = least(ns[j], run(b->skel->progs.steer_same, f[j], size, SAME_RUNS / 2, want));
+			ns[j] = least(ns[j], run(b->skel->progs.steer_same, f[j], size, runs, want));
 	}
 	printf("%s %.1f %.1f\n", name, ns[0] - floor, ns[1] - floor);
 }
 
-static int groups(void)
+static int groups(int runs)
 {
 	struct bench b = bench_new(1, 0, 0, 0);
 
@@ -311,8 +310,8 @@ static int groups(void)
 	dip_slot_own(&b.mem, 0, false, 2, 3, 1, false);
 	share_port(&b, 3, 0);
 	share_port(&b, 4, 1);
-	compare(&b, "share-here", 3, 1, XDP_PASS);
-	compare(&b, "share-remote", 4, 2, XDP_DROP);
+	compare(&b, "share-here", 3, 1, XDP_PASS, runs);
+	compare(&b, "share-remote", 4, 2, XDP_DROP, runs);
 	bench_free(&b);
 	return 0;
 }
@@ -449,12 +448,12 @@ int main(int argc, char **argv)
 	alone();
 	if (argc == 2 && !strcmp(argv[1], "decide"))
 		return decide();
-	if (argc == 2 && !strcmp(argv[1], "groups"))
-		return groups();
+	if ((argc == 2 || argc == 3) && !strcmp(argv[1], "groups"))
+		return groups(argc == 3 ? atoi(argv[2]) : SAME_RUNS / 2);
 	if (argc == 4 && !strcmp(argv[1], "send"))
 		return send_frames(argv[2], atof(argv[3]), six);
 	if (argc == 3 && !strcmp(argv[1], "receive"))
 		return receive(argv[2], six);
-	fprintf(stderr, "usage: steer-bench decide | groups | send IF SECONDS [6] | receive IF [6]\n");
+	fprintf(stderr, "usage: steer-bench decide | groups [RUNS] | send IF SECONDS [6] | receive IF [6]\n");
 	return 2;
 }

@@ -16,6 +16,8 @@
 
 #include "tests/vm/same/same.h"
 
+#define ROUNDS 9
+
 static char data[65536];
 
 static double now_us(void)
@@ -170,19 +172,37 @@ static double measured(const struct speed *s)
 	return begin / s->times;
 }
 
+static int by_value(const void *a, const void *b)
+{
+	const double x = *(const double *)a, y = *(const double *)b;
+
+	return (x > y) - (x < y);
+}
+
+static double median(double *values, int n)
+{
+	qsort(values, (size_t)n, sizeof(*values), by_value);
+	return values[n / 2];
+}
+
 void speed(void)
 {
+	/* Busy polling is measured by a real clock, which is noisy. */
+	const int rounds = spin_us ? ROUNDS : 1;
+
 	stay_on(0);
 	for (size_t i = 0; i < sizeof(speeds) / sizeof(*speeds); i++) {
-		double plain, passed;
+		double plain[ROUNDS], passed[ROUNDS];
 
 		if (spin_us && speeds[i].client != ask_each)
 			continue;
-		plain = measured(&speeds[i]);
-		name_group(true);
-		passed = measured(&speeds[i]);
-		name_group(false);
-		printf("%s|%.2f|%.2f\n", speeds[i].text, plain, passed);
+		for (int r = 0; r < rounds; r++) {
+			plain[r] = measured(&speeds[i]);
+			name_group(true);
+			passed[r] = measured(&speeds[i]);
+			name_group(false);
+		}
+		printf("%s|%.2f|%.2f\n", speeds[i].text, median(plain, rounds), median(passed, rounds));
 		fflush(stdout);
 	}
 }

@@ -54,6 +54,24 @@ assert_match "$(cat "$TMP/err")" 'mv0.*--mac'
 on n1 netctl vip add 10.99.0.100/24 --mac 03:00:5e:00:00:65
 wait_get n2 vips '.[0].state' up
 on n1 netctl vip del 10.99.0.100
+
+step "... needs none behind a front"
+on client sh -c 'ip addr add 10.99.0.250/24 dev eth0'
+on n1 netctl vip add 10.99.0.100/24 --mode front | has 'exposed on all nodes'
+on client ping -q -c 2 -i 0.2 -W 2 10.99.0.100
+on n1 netctl vip del 10.99.0.100
+
+step "what fails only when it is done is told, and mends when its cause is gone"
+knob=/proc/sys/net/ipv4/conf/mv0/accept_local
+for n in n1 n2; do
+	on $n sh -c "echo 0 >/run/knob; mount --bind -o ro /run/knob $knob"
+done
+assert_match "$(on n1 timeout 30 netctl vip add 10.99.0.100/24 --mode front)" 'not exposed on all nodes.*n2: cannot set accept_local'
+for n in n1 n2; do
+	on $n umount $knob
+done
+wait_get n2 vips '.[0].state' up
+on n1 netctl vip del 10.99.0.100
 for n in n1 n2; do
 	on $n ip link del mv0
 done

@@ -129,11 +129,18 @@ const struct netctl_command cmd_vips = {
 
 static void print_added(json_t *o)
 {
+	char *trouble;
+
 	if (json_is_false(json_object_get(o, "changed"))) {
 		printf("unchanged\n");
 		return;
 	}
-	printf("exposed on all nodes: %s\n", text_of(o, "addr"));
+	trouble = vip_trouble(o);
+	if (trouble && strcmp(trouble, "-"))
+		printf("added, but not exposed on all nodes: %s; %s\n", text_of(o, "addr"), trouble);
+	else
+		printf("exposed on all nodes: %s\n", text_of(o, "addr"));
+	free(trouble);
 	if (is_auto_front(o))
 		printf("the network does not flood: %s\n", text_of(o, "why"));
 	if (*text_of(o, "front"))

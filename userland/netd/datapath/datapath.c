@@ -156,7 +156,7 @@ static void on_watch(uv_poll_t *poll, int status, int events)
 		seen = true;
 		gone |= what == 2;
 	}
-	if (gone && dp->synced && !uv_is_active((uv_handle_t *)&dp->settle))
+	if (gone && dp->synced && !vips_any_rests(dp) && !uv_is_active((uv_handle_t *)&dp->settle))
 		log_notice("routes, rules or neighbours of cluster addresses were taken away; putting them "
 			   "back");
 	if (seen && !uv_is_active((uv_handle_t *)&dp->settle))

@@ -223,6 +223,8 @@ void datapath_half_open_stop(void);
 /* vips.c */
 void vips_start(struct datapath *dp);
 void vips_apply(struct datapath *dp);
+/* Was one taken back a moment ago, for it could not be exposed? */
+bool vips_any_rests(const struct datapath *dp);
 void vips_withdraw(struct datapath *dp); /* all, the set notwithstanding */
 /* The entry of an address in the tables, as it is to be now. 0 or -errno, and v->state. */
 int vips_set_table(struct datapath *dp, struct vip *v);

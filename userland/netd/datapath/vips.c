@@ -20,6 +20,8 @@
 #include "userland/netd/host/undo.h"
 #include "userland/netd/member/member.h"
 
+#define REST_MS 1000
+
 struct ipaddr vips_addr(const struct vip *v)
 {
 	return ipaddr_of(v->key.family, v->key.addr);
@@ -245,6 +247,8 @@ static int set_filter(struct datapath *dp, struct vip *v)
 {
 	if (v->link.bridge)
 		return undo_promisc(dp->rtnl, &v->link);
+	if (v->link.shares && has_front(v)) /* it takes no other MAC, and with a front needs none */
+		return 0;
 	return rtnl_filter(dp->rtnl, true, v->link.index, v->value.mac);
 }
 
@@ -347,6 +351,28 @@ static bool is_passing(int err)
 	return err == -EINTR || err == -EAGAIN || err == -EBUSY || err == -ENOBUFS || err == -ENOMEM;
 }
 
+static bool rests(const struct datapath *dp, const struct vip *v)
+{
+	return uv_now(dp->netd->loop) < v->rests_until_ms;
+}
+
+bool vips_any_rests(const struct datapath *dp)
+{
+	for (int i = 0; i < DATAPATH_VIPS; i++)
+		if (rests(dp, &dp->vips[i]))
+			return true;
+	return false;
+}
+
+/* The kernel reports what is taken back as a change, which would begin the next attempt at once. */
+static void give_up(struct datapath *dp, struct vip *v)
+{
+	withdraw(dp, v);
+	v->rests_until_ms = uv_now(dp->netd->loop) + REST_MS;
+	if (dp->state != DATAPATH_ATTACHED)
+		snprintf(v->state, sizeof(v->state), "%s", dp->error);
+}
+
 /* Brings one VIP up, or keeps it so. */
 static void expose(struct datapath *dp, struct vip *v)
 {
@@ -396,9 +422,7 @@ static void expose(struct datapath *dp, struct vip *v)
 		return;
 	}
 	if (err) {
-		withdraw(dp, v);
-		if (dp->state != DATAPATH_ATTACHED)
-			snprintf(v->state, sizeof(v->state), "%s", dp->error);
+		give_up(dp, v);
 		return;
 	}
 	snprintf(v->state, sizeof(v->state), "up");
@@ -482,7 +506,8 @@ void vips_apply(struct datapath *dp)
 	/* First those that ask for netfilter: their interface is to get no BPF programs for the others. */
 	for (int netfilter = 1; netfilter >= 0; netfilter--)
 		for (int i = 0; i < DATAPATH_VIPS; i++)
-			if (dp->vips[i].used && !!dp->vips[i].value.datapath == netfilter)
+			if (dp->vips[i].used && !!dp->vips[i].value.datapath == netfilter &&
+			    !rests(dp, &dp->vips[i]))
 				expose(dp, &dp->vips[i]);
 	tell_serving(dp);
 	rtnl_purge(dp->rtnl, stands, dp);

@@ -25,6 +25,7 @@ struct vip {
 	enum vip_hooks hooks; /* of that interface, while exposed */
 	const char *xdp;      /* "native", "none" */
 	bool xdp_waits;	      /* for this node's turn */
+	uint64_t rests_until_ms; /* uv_now(): no attempt to expose it, for the last one failed */
 	char state[256];      /* "up", or what stands against it */
 };
 

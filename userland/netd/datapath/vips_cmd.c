@@ -277,7 +277,12 @@ static bool way_waits(const struct request *r)
 	const struct vip *v = vips_at(r->dp, r->value.index);
 	uint64_t waited_ms = uv_now(r->dp->netd->loop) - (r->until_ms - TURNS_MS);
 
-	return v && front_settles(r->dp, v) && waited_ms < (front_wanted(r->dp, v) ? HOOKS_MS : WAY_MS);
+	if (!v || !front_settles(r->dp, v))
+		return false;
+	/* What this node cannot expose may never get a front. */
+	if (!front_wanted(r->dp, v) || (!v->exposed && front_trouble(r->dp, v)))
+		return waited_ms < WAY_MS;
+	return waited_ms < HOOKS_MS;
 }
 
 static void answer_added(struct request *r)

@@ -11,6 +11,7 @@ import time
 
 PORT = 8000
 PATIENCE = 30
+TCP_REPAIR = 19
 CALLERS = int(os.environ.get("CALLERS", 10))  # fewer for nodes that are emulated
 held = []  # (connection, its server)
 jobs = []  # threads that run until `over`
@@ -55,6 +56,23 @@ def who_udp(address):
         with datagram_socket(address) as s:
             return ask(s).split()[0]
     return names(one() for _ in range(100))
+
+
+def strays(address):
+    """Of a hundred segments of connections that never were, "all", "some" or "none" are reset."""
+    def one():
+        s = socket.socket()
+        s.setsockopt(socket.IPPROTO_TCP, TCP_REPAIR, 1)
+        s.connect((address, PORT))
+        s.setsockopt(socket.IPPROTO_TCP, TCP_REPAIR, 0)  # sends a window probe
+        return s
+    socks = [one() for _ in range(100)]
+    who(address)  # what was sent before these has been decided
+    reset = sum(s.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) != 0 for s in socks)
+    for s in socks:
+        s.setsockopt(socket.IPPROTO_TCP, TCP_REPAIR, 1)  # it is closed without a word
+        s.close()
+    return {0: "none", 100: "all"}.get(reset, "some")
 
 
 def hold(address):
@@ -225,7 +243,8 @@ def end():
     return answer
 
 
-COMMANDS = {f.__name__: f for f in (who, who_udp, hold, port_of, check, release, load, murmur, load_udp, attempts, attempts_udp, unheard, flows, end)}
+COMMANDS = {f.__name__: f for f in (
+    who, who_udp, strays, hold, port_of, check, release, load, murmur, load_udp, attempts, attempts_udp, unheard, flows, end)}
 for line in sys.stdin:
     command, *arguments = line.split()
     result = COMMANDS[command](*arguments)

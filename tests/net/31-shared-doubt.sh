@@ -23,6 +23,7 @@ step "the front's netd stands still, and its deputy takes over"
 netd_signal "$former" STOP
 another_front() { [ "$(front)" != "$former" ]; }
 wait_for "another front" 30 another_front
+on "$ASK" netctl drain "$former" # else it is the deputy now
 wait_for "new clients for all" 20 clients_say "${servers[*]}" who $VIP
 for _ in 1 2 3 4 5; do
 	assert_eq "$(clients strays $VIP)" none "strangers that are reset"

@@ -31,7 +31,7 @@ done
 netd_signal "$former" CONT
 resets
 
-step "shares of an address change while one node has no link for it"
+step "a port of another address is shared while one node has no link for it"
 for number in 1 2 3 4; do
 	on n$number sh -ec "ip link add side link eth0 type macvlan mode bridge; ip addr add 10.78.0.$number/24 dev side; ip link set side up"
 done
@@ -41,5 +41,8 @@ wait_for "servers on the second address" 20 rings
 on "$ASK" ip link set side down
 withdrawn() { ! on "$ASK" ip route show table all | has 10.78.0.100; }
 wait_for "the address to be withdrawn" 20 withdrawn
-on "$ASK" netctl weight "web@${servers[1]}" 50
+resets
+on "${servers[1]}" ssi-run --detach --share --name other nc -lk 10.78.0.100 8001
+wait_get "$ASK" "ports :8001" '.[0].share' 100 20
+clients who $VIP # several pulses
 resets

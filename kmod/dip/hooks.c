@@ -39,11 +39,15 @@ static const struct dip_vip *vip_of(const struct dip_packet *p, const union dip_
 	return p->flow.flags & DIP_F_ADDR ? dip_vip_find(&p->maps->tables, p->flow.family, addr) : NULL;
 }
 
-/* Without a lease nothing is kept. */
+/* Without a lease nothing is kept. Nor is what was overheard: the copy that the front sends would be taken for a duplicate. */
 static bool is_to_be_reassembled(const struct dip_packet *p)
 {
-	return unlikely(p->flow.flags & DIP_F_FRAG) && vip_of(p, &p->flow.laddr) &&
-	       dip_lease_valid(dip_conf_of(p), get_jiffies_64());
+	u8 reason;
+
+	if (likely(!(p->flow.flags & DIP_F_FRAG)) || !vip_of(p, &p->flow.laddr))
+		return false;
+	reason = steer(p).reason;
+	return reason != DIP_R_LEASE_EXPIRED && reason != DIP_R_OVERHEARD;
 }
 
 static bool is_ending_here(const struct dip_packet *p, struct dip_result r)
@@ -228,6 +232,8 @@ static unsigned int out(const struct dip_link *link, struct sk_buff *skb)
 	struct dip_packet p = packet_out(link, skb);
 	unsigned int verdict;
 
+	if (dip_is_marked(&p)) /* dip_tc_in has sent it on */
+		return NF_ACCEPT;
 	if (skb->protocol == htons(ETH_P_ARP))
 		return dip_arp_out(&p);
 	dip_read(&p, DIP_OUT);

@@ -125,6 +125,10 @@ int dip_link_attach(struct net_device *dev, enum ssi_dip_role role, struct dip_m
 		dip_maps_put(maps);
 		return 0;
 	}
+	if (!IS_ENABLED(CONFIG_NETFILTER_SKIP_EGRESS)) { /* what a hook sends would come to it again */
+		NL_SET_ERR_MSG(extack, "the kernel lacks CONFIG_NETFILTER_SKIP_EGRESS");
+		return -EOPNOTSUPP;
+	}
 	err = link_begin(dev, role, maps);
 	if (err == -EOPNOTSUPP)
 		NL_SET_ERR_MSG(extack,

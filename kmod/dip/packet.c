@@ -108,6 +108,8 @@ unsigned int dip_send_on(struct dip_packet *p, u32 vip, u16 node)
 		return NF_DROP;
 	memcpy(dip_frame(p), hop.to.mac, ETH_ALEN);
 	memcpy(dip_frame(p) + ETH_ALEN, hop.from.mac, ETH_ALEN);
+	/* As in bpf/send_on.h: the mark lets it pass dip_tc_out; in a tunnel any would choose the route. */
+	p->skb->mark = hop.tunnel ? 0 : dip_conf_of(p)->mark;
 	return dip_transmit(p, dev);
 }
 

@@ -17,7 +17,7 @@ on client modprobe -a tun veth
 # In one call: the kernel takes its time to check the BPF programs.
 packets=5000 tests='Verdicts.*'
 if [ "${SLOW:-1}" != 1 ]; then
-	tests='*'
+	tests='-*.NoMarkGoesIntoATunnel' # that kernel has no classifiers of tc
 	on client sh -c 'mountpoint -q /sys/kernel/debug || mount -t debugfs debugfs /sys/kernel/debug
 		cd /sys/kernel/debug; for f in failslab fail_page_alloc; do echo 0 >$f/verbose; echo N >$f/ignore-gfp-wait; done'
 elif full; then

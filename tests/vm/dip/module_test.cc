@@ -217,6 +217,33 @@ TEST_F(Module, ThroughATunnel)
 	dip_net_set(rig.mem, 0, &none, 0, 0);
 }
 
+TEST_F(Module, NoMarkGoesIntoATunnel)
+{
+	const uint8_t mac[6] = {2, 0, 0, 0, 0, 3};
+	const Bytes frame =
+		summed(steer::build_frame("tcp 10.77.0.250:1 > 10.77.0.100:80 dmac=02:00:00:00:00:02"));
+	dip_addr none{};
+
+	dip_peer_set(rig.mem, 0, 3, mac, true);
+	dip_net_set(rig.mem, 0, &none, rig.queue, 0);
+	sh("tc qdisc add dev wire clsact && tc filter add dev wire ingress matchall action skbedit mark 7");
+	sh("tc qdisc add dev queue clsact && tc filter add dev queue egress handle 7 fw action drop");
+	EXPECT_EQ(rig.run(From::WIRE, {frame}).held.size(), 1u);
+	sh("tc qdisc del dev wire clsact && tc qdisc del dev queue clsact");
+	dip_peer_set(rig.mem, 0, 3, mac, false);
+	dip_net_set(rig.mem, 0, &none, 0, 0);
+}
+
+// Its source is a port of the cluster that is another node's: as this node's own it might not leave.
+TEST_F(Module, WhatTcSendsOnIsNotDecidedAgain)
+{
+	const Bytes frame =
+		summed(steer::build_frame("tcp 10.77.0.100:80 > 10.77.0.100:80 dmac=02:00:00:00:00:02"));
+
+	rig.use(TC | MODULE);
+	EXPECT_EQ(rig.run(From::WIRE, {frame}).sent.size(), 1u);
+}
+
 // ---- requests ----
 
 using Attrs = std::map<int, uint32_t>;

@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Nodes with two interfaces, cluster addresses of both families on each: reached from outside and inside, whoever has the port.
+# Nodes with two interfaces, one named like a VLAN, cluster addresses of both families on each: reached from outside and inside, whoever has the port.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 # shellcheck disable=SC2016
@@ -8,13 +8,13 @@ cluster segment bash -ec '
 	ip link add br1 type bridge mcast_snooping 0 forward_delay 0
 	ip link set br1 up
 	for node in n1 n2 n3 client; do
-		ip link add "w$node" type veth peer name eth1 netns "$(cat "/mnt/$node/init")"
+		ip link add "w$node" type veth peer name eth1.7 netns "$(cat "/mnt/$node/init")"
 		ip link set "w$node" master br1 up
 	done'
 i=0
 for node in n1 n2 n3 client; do
 	i=$((i + 1))
-	on $node sh -c "ip link set eth1 up; ip addr add 10.78.0.$i/24 dev eth1; ip addr add fd78::$i/64 dev eth1 nodad"
+	on $node sh -c "ip link set eth1.7 up; ip addr add 10.78.0.$i/24 dev eth1.7; ip addr add fd78::$i/64 dev eth1.7 nodad"
 done
 cluster_vip
 OTHER=10.78.0.100
@@ -23,7 +23,7 @@ on n1 netctl vip add $OTHER/24
 on n1 netctl vip add fd78::100/64
 all="$VIP [fd77::100] $OTHER [fd78::100]"
 assert_eq "$(get n2 vips '[.[] | "\(.addr) \(.dev) \(.state)"] | sort | join(", ")')" \
-	"$VIP eth0 up, $OTHER eth1 up, fd77::100 eth0 up, fd78::100 eth1 up"
+	"$VIP eth0 up, $OTHER eth1.7 up, fd77::100 eth0 up, fd78::100 eth1.7 up"
 
 # answer NODE ADDRESS: what the servers there say, by TCP and UDP
 answer()

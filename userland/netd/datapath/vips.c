@@ -193,6 +193,9 @@ int vips_check(struct datapath *dp, struct vip *v, struct vips_why *why)
 		return refuse(why, "give a multicast MAC, such as --mac 03:00:5e:00:00:01",
 			      "interface %s is a macvlan or ipvlan, which hears no unicast MAC but its own",
 			      found.name);
+	if (!strcmp(found.kind, "ipvlan") && addr->family == DIP_INET && has_front(v))
+		return refuse(why, "name the interface below it",
+			      "interface %s is an ipvlan, which hears only its own addresses", found.name);
 	if (rtnl_is_gateway(dp->rtnl, addr) > 0)
 		return refuse(why, "choose a free address", "%s is the gateway of a route of that node",
 			      ipaddr_text(addr));
@@ -226,6 +229,7 @@ static void detach_unused(struct datapath *dp)
 	struct dirent *e;
 
 	while (dir && (e = readdir(dir))) {
+		dip_link_name(e->d_name);
 		for (size_t i = 0; i < sizeof(prefix) / sizeof(prefix[0]); i++) {
 			size_t n = strlen(prefix[i]);
 
@@ -364,15 +368,6 @@ bool vips_any_rests(const struct datapath *dp)
 	return false;
 }
 
-/* The kernel reports what is taken back as a change, which would begin the next attempt at once. */
-static void give_up(struct datapath *dp, struct vip *v)
-{
-	withdraw(dp, v);
-	v->rests_until_ms = uv_now(dp->netd->loop) + REST_MS;
-	if (dp->state != DATAPATH_ATTACHED)
-		snprintf(v->state, sizeof(v->state), "%s", dp->error);
-}
-
 /* Brings one VIP up, or keeps it so. */
 static void expose(struct datapath *dp, struct vip *v)
 {
@@ -416,13 +411,17 @@ static void expose(struct datapath *dp, struct vip *v)
 		datapath_ports_apply(dp, v);
 	}
 	err = datapath_attach(dp) ?: vips_hooks_attach(dp, v);
-	err = err ?: set_network(dp, v);
+	/* The kernel reports what is taken back as a change, which would begin the next attempt at once. */
+	if (!err && (err = set_network(dp, v)) && !is_passing(err))
+		v->rests_until_ms = uv_now(dp->netd->loop) + REST_MS;
 	if (!fresh && is_passing(err)) {
 		dp->postponed = true;
 		return;
 	}
 	if (err) {
-		give_up(dp, v);
+		withdraw(dp, v);
+		if (dp->state != DATAPATH_ATTACHED)
+			snprintf(v->state, sizeof(v->state), "%s", dp->error);
 		return;
 	}
 	snprintf(v->state, sizeof(v->state), "up");

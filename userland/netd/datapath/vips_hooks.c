@@ -248,15 +248,17 @@ static bool has_bpf(const struct datapath *dp, const struct vip *v)
 	       dip_bpf_link(dp->bpf, DIP_PROG_TC_IN, v->link.index, pin_of("in", v).name) != DIP_LINK_NONE;
 }
 
-/* An interface that is served goes on with what it has until the module can be had. */
+/* An interface that is served goes on with what it has until the other can be had. */
 static int change(struct datapath *dp, struct vip *v, enum vip_hooks hooks)
 {
 	int err = hooks == HOOKS_EBPF ? by_bpf(dp, v) : by_module(dp, v);
 
-	if (!err || hooks == HOOKS_EBPF || !has_bpf(dp, v))
+	if (!err || !(hooks == HOOKS_EBPF ? v->hooks == HOOKS_NETFILTER : has_bpf(dp, v)))
 		return err;
 	dp->postponed = true;
-	return v->hooks == HOOKS_EBPF ? 0 : by_bpf(dp, v);
+	if (v->hooks == HOOKS_NETFILTER)
+		dip_bpf_detach(dp->bpf, pin_of("out", v).name);
+	return v->hooks == HOOKS_NONE ? by_bpf(dp, v) : 0;
 }
 
 int vips_hooks_attach(struct datapath *dp, struct vip *v)
@@ -303,6 +305,10 @@ json_t *vips_hooks_problem(const struct datapath *dp)
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
 		const struct vip *v = &dp->vips[i];
 
+		if (v->hooks == HOOKS_NETFILTER && wanted_on(dp, v->link.index) == HOOKS_EBPF)
+			return json_pack("{ss,ss++,ss}", "severity", "warning", "problem", v->link.name,
+					 " keeps netfilter: ", "the BPF programs cannot be attached",
+					 "remedy", "`netctl check` may say why; netd tries again by itself");
 		if (v->hooks == HOOKS_EBPF && wanted_on(dp, v->link.index) == HOOKS_NETFILTER &&
 		    (dp->module.failed_ms || !dp->module.under_way))
 			return json_pack("{ss,ss++,ss}", "severity", "warning", "problem", v->link.name,

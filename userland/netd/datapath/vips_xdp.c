@@ -162,6 +162,7 @@ static bool next_to_end(struct datapath *dp, char ifname[IFNAMSIZ])
 	struct dirent *e;
 
 	while (dir && (e = readdir(dir))) {
+		dip_link_name(e->d_name);
 		if (strncmp(e->d_name, "xdp-", 4) || vips_hooks_are_bpf(dp, e->d_name + 4) ||
 		    vips_xdp_may_end(dp, e->d_name + 4))
 			continue;

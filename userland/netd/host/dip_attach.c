@@ -17,6 +17,7 @@
 #include "userland/lib/cleanup.h"
 
 #define LINKS	    "links"
+#define DOT	    ' '	   /* in a pin, for bpffs takes none and no interface has a blank */
 #define TC_PRIORITY 0x5351 /* ours on a clsact shared with others */
 
 /* ---- programs ---- */
@@ -65,12 +66,24 @@ int dip_bpf_prog_fd(const struct dip_bpf *d, enum dip_prog prog)
 
 /* ---- attaching ---- */
 
+static void replace(char *text, char from, char to)
+{
+	while ((text = strchr(text, from)))
+		*text = to;
+}
+
+void dip_link_name(char *file)
+{
+	replace(file, DOT, '.');
+}
+
 static int link_path(const struct dip_bpf *d, const char *name, char out[PATH_MAX])
 {
 	int n = snprintf(out, PATH_MAX, "%s/" LINKS "/%s", d->dir, name);
 
 	if (n <= 0 || n >= PATH_MAX || strchr(name, '/'))
 		return dip_fail(-EINVAL, "%s: bad name of a link", name);
+	replace(out + n - strlen(name), '.', DOT);
 	return 0;
 }
 
@@ -236,9 +249,10 @@ int dip_links_end(const char *dir, const char *name)
 
 		if (e->d_name[0] == '.')
 			continue;
+		snprintf(path, sizeof(path), "%s/%s", links, e->d_name);
+		dip_link_name(e->d_name);
 		if (name && (strlen(name) != len || strncmp(name, e->d_name, len)))
 			continue;
-		snprintf(path, sizeof(path), "%s/%s", links, e->d_name);
 		err = err ? err : link_end(path, e->d_name);
 		n++;
 	}

@@ -82,6 +82,8 @@ int dip_bpf_events_fd(const struct dip_bpf *d); /* of the ring buffer map */
  */
 int dip_bpf_attach(struct dip_bpf *d, enum dip_prog prog, int target, uint32_t flags, const char *name);
 int dip_bpf_detach(struct dip_bpf *d, const char *name);
+/* Makes NAME of the name of a file in PIN_DIR/links, in place. */
+void dip_link_name(char *file);
 /* What runs in the pinned link NAME at `target`: nothing; an earlier netd's program, or one with other tables; this one. */
 enum dip_link { DIP_LINK_NONE, DIP_LINK_OTHER, DIP_LINK_OURS };
 enum dip_link dip_bpf_link(const struct dip_bpf *d, enum dip_prog prog, int target, const char *name);

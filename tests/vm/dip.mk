@@ -12,5 +12,5 @@ $(eval $(call dip_test,dip_verdicts_test,$(addprefix tests/vm/dip/,rig.cc verdic
 $(eval $(call dip_test,dip_module_test,$(addprefix tests/vm/dip/,rig.cc verdicts_test.cc module_test.cc)))
 NET_TESTS += $(O)/tests/dip_verdicts_test
 VM_TESTS += tests/vm/dip.sh
-FULL_VM_TESTS += $(addprefix tests/vm/,datapaths.sh netfilter-suites.sh)
+FULL_VM_TESTS += $(addprefix tests/vm/,dip.sh datapaths.sh netfilter-suites.sh)
 DEBUG_TESTS += tests/vm/dip.sh

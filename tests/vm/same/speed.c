@@ -98,6 +98,7 @@ static const struct speed {
 	{"stream, writes of 1 KiB", take_all, send_all, 1024, 10000},
 	{"stream, writes of 64 KiB", take_all, send_all, 65536, 500},
 	{"stream, 64 KiB, read by MSG_WAITALL", take_whole, send_all, 65536, 500},
+	{"stream, TLS records, read by MSG_WAITALL", take_whole, send_all, 16406, 2000},
 	{"connect, one exchange, close", answer_each, NULL, 64, 400},
 };
 

@@ -49,9 +49,11 @@ static inline void ssi_tcp_set_offered_end(struct tcp_sock *tp, u32 end)
 #define ssi_tcp_lookup6(net, ...) __inet6_lookup_established(net, __VA_ARGS__)
 #endif
 
-/* What has come is acknowledged now. */
+/* What has come is acknowledged now, and with this time: tcp_mstamp_refresh() is not exported. */
 static inline void ssi_tcp_send_ack(struct sock *sk)
 {
+	tcp_sk(sk)->tcp_clock_cache = tcp_clock_ns();
+	tcp_sk(sk)->tcp_mstamp = div_u64(tcp_sk(sk)->tcp_clock_cache, NSEC_PER_USEC);
 #ifdef SSI_TCP_ACK_HAS_FLAGS
 	__tcp_send_ack(sk, tcp_sk(sk)->rcv_nxt, 0);
 #else

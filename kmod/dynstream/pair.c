@@ -119,21 +119,20 @@ void pair_find(struct pair *p, struct sock *sk)
 	rcu_read_unlock();
 }
 
-/* A reader leaves memory charged for the next message. Who owns the socket just now is in TCP, which leaves none. */
-static void uncharge(struct sock *sk)
+/* A reader leaves memory charged for the next message. */
+bool pair_idle(struct pair *p)
 {
-	if (READ_ONCE(sk->sk_forward_alloc) < (int)PAGE_SIZE)
-		return;
+	struct sock *sk = p->sk;
+	bool owned;
+
+	if (!p->peer || READ_ONCE(sk->sk_forward_alloc) < (int)PAGE_SIZE)
+		return true;
 	bh_lock_sock(sk);
-	if (!sock_owned_by_user_nocheck(sk))
+	owned = sock_owned_by_user_nocheck(sk);
+	if (!owned)
 		sk_mem_reclaim(sk);
 	bh_unlock_sock(sk);
-}
-
-void pair_idle(struct pair *p)
-{
-	if (p->peer)
-		uncharge(p->sk);
+	return !owned;
 }
 
 void pair_put(struct pair *p)

@@ -27,8 +27,8 @@ struct pair {
 
 /* In a call on `sk`, which is established; no spinlock is held. */
 void pair_find(struct pair *p, struct sock *sk);
-/* Gives back the memory that the socket keeps charged while it is busy. Bottom halves are off. */
-void pair_idle(struct pair *p);
+/* Gives back the memory that the socket keeps charged while it is busy; false: not now, it is owned. Bottom halves are off. */
+bool pair_idle(struct pair *p);
 /* Bottom halves are off. `sk` is NULL afterwards. */
 void pair_put(struct pair *p);
 

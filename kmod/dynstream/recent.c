@@ -17,7 +17,8 @@
 
 struct recent {
 	spinlock_t lock;
-	struct pair *late; /* its peer is still to be woken */
+	struct pair *late;	       /* its peer is still to be woken */
+	void (*wake)(struct sock *sk); /* ... by this */
 	struct hrtimer waker;
 	struct timer_list sweeper; /* pending while there are pairs */
 	struct pair sets[1 << SET_BITS][WAYS];
@@ -39,7 +40,7 @@ static void wake_late(struct recent *r)
 	WRITE_ONCE(r->late, NULL);
 	bh_lock_sock(peer);
 	if (!sock_flag(peer, SOCK_DEAD) && tcp_epollin_ready(peer, READ_ONCE(peer->sk_rcvlowat)))
-		READ_ONCE(peer->sk_data_ready)(peer);
+		r->wake(peer);
 	bh_unlock_sock(peer);
 }
 
@@ -53,13 +54,14 @@ static enum hrtimer_restart moment_is_over(struct hrtimer *timer)
 	return HRTIMER_NORESTART;
 }
 
-void recent_wake_later(struct pair *p)
+void recent_wake_later(struct pair *p, void (*wake)(struct sock *sk))
 {
 	struct recent *r = this_cpu_ptr(recents);
 
 	if (r->late == p)
 		return;
 	wake_late(r);
+	r->wake = wake;
 	WRITE_ONCE(r->late, p);
 	if (!hrtimer_is_queued(&r->waker))
 		hrtimer_start(&r->waker, MOMENT, HRTIMER_MODE_REL_PINNED_SOFT);
@@ -98,7 +100,7 @@ static void sweep(struct timer_list *timer)
 	spin_lock(&r->lock);
 	for_each_pair(p, r)
 	{
-		if (tcp_jiffies32 - p->tick >= LINGER)
+		if (p->sk && tcp_jiffies32 - p->tick >= LINGER && pair_idle(p))
 			drop(r, p, NULL);
 		some |= !!p->sk;
 	}

@@ -16,8 +16,11 @@
 struct pair *recent_get(struct sock *sk);
 void recent_put(void);
 
-/* Its peer is woken in a moment, not now: more is about to come. Between recent_get() and recent_put(); no socket is locked. */
-void recent_wake_later(struct pair *p);
+/*
+ * Its peer is woken in a moment, not now: more is about to come.  wake: its sk_data_ready while it was bare; a later one may want to own
+ * the socket.  Between recent_get() and recent_put(); no socket is locked.
+ */
+void recent_wake_later(struct pair *p, void (*wake)(struct sock *sk));
 /* Whoever was to be woken so by this processor is woken now: the writer is going to wait. No lock is held. */
 void recent_wake(void);
 

@@ -22,7 +22,6 @@
 
 /* ---- netfilter ---------------------------------------------------------------------------- */
 #ifdef CONFIG_NETFILTER
-/* RCU does not cover the operations of NAT, so none is followed but those of a device. */
 static bool is_harmless(const struct nf_hook_ops *ops, bool of_device)
 {
 	if (of_device && ops->hook_ops_type == NF_HOOK_OP_NF_TABLES) {
@@ -38,7 +37,9 @@ static bool is_harmless(const struct nf_hook_ops *ops, bool of_device)
 static bool has_rules(const struct nf_hook_entries *e, bool of_device)
 {
 	for (int i = 0; e && i < e->num_hook_entries; i++)
-		if (!is_harmless(nf_hook_entries_get_hook_ops(e)[i], of_device))
+		/* RCU does not cover the operations of NAT, which have private data: those are not looked at. */
+		if ((!of_device && e->hooks[i].priv) ||
+		    !is_harmless(nf_hook_entries_get_hook_ops(e)[i], of_device))
 			return true;
 	return false;
 }

@@ -155,7 +155,11 @@ static void enqueue(struct sock *sk, struct sk_buff_head *buffers)
 	}
 }
 
-/* While little waits to be read the window moves along; else it is what there is room for, but never ends before what was offered. */
+/*
+ * While little waits to be read the window moves along; else it is what there is room for.  That may end before what was offered, for
+ * buffers that are half empty take more than their bytes, and segments that find no room are dropped.  To take it back is safe here alone:
+ * no data is on its way, the peer hears of it at once, and an acknowledgement that is on its way counts no more.
+ */
 static void received(struct sock *sk, u32 len)
 {
 	struct inet_connection_sock *icsk = inet_csk(sk);
@@ -168,7 +172,8 @@ static void received(struct sock *sk, u32 len)
 	if (unlikely(!icsk->icsk_ack.ato))
 		icsk->icsk_ack.ato = TCP_ATO_MIN;
 	WRITE_ONCE(tp->rcv_nxt, tp->rcv_nxt + len);
-	end_offer(sk, end_has_little(sk) ? tp->rcv_wnd : max(end_free_window(sk), tcp_receive_window(tp)));
+	end_offer(sk, likely(end_has_little(sk) && has_room(sk, tp->rcv_wnd)) ? tp->rcv_wnd
+									      : end_free_window(sk));
 }
 
 static void sent(struct sock *sk, u32 len)
@@ -317,7 +322,7 @@ static int pass(struct pair *p, struct portion *po)
 	if (way != SSI_DYNSTREAM_SHORT)
 		return way;
 	if (more_follows(p))
-		recent_wake_later(p);
+		recent_wake_later(p, wake);
 	else if (enough)
 		wake(peer);
 	if (p->spin_us)

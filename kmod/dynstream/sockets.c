@@ -146,6 +146,7 @@ static int give_back(struct socket *sock)
 			return 0;
 		}
 	} while (!try_cmpxchg(&sock->ops, &ops, family_of(sock->sk)->plain));
+	__module_get(family_of(sock->sk)->plain->owner); /* to close a socket puts that of its operations */
 	g->sk = sock->sk;
 	sock_hold(g->sk);
 	mutex_lock(&given_back_lock);
@@ -197,8 +198,7 @@ static void state_changes(void *unused, const struct sock *sk, int old, int stat
 		cmpxchg(&sock->ops, ops, &f->fresh);
 	if (ops != f->plain || !is_named(sock->sk) || !try_module_get(THIS_MODULE))
 		return;
-	if (cmpxchg(&sock->ops, ops, &f->fresh) != ops)
-		module_put(THIS_MODULE);
+	module_put(cmpxchg(&sock->ops, ops, &f->fresh) == ops ? ops->owner : THIS_MODULE);
 }
 
 /* ---- life --------------------------------------------------------------------------------------- */

@@ -3,10 +3,12 @@
 #include <errno.h>
 #include <linux/filter.h>
 #include <linux/if_ether.h>
+#include <linux/sock_diag.h>
 #include <linux/tcp.h>
 #include <linux/tls.h>
 #include <netinet/in.h>
 #include <poll.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -160,6 +162,28 @@ static void repaired(struct pair *p)
 	read_all(p->callee, got, 3);
 	say("%s", got);
 	exchange(p);
+}
+
+/* Large segments, which MSG_EOR asks for, make the window as large as the buffer. Records of TLS fill half of what holds them. */
+bool offers_too_much(struct pair *p)
+{
+	static unsigned char data[60000];
+	uint32_t memory[SK_MEMINFO_VARS], window;
+	socklen_t len = sizeof(memory);
+	uint64_t before;
+
+	for (int i = 0; i < 30; i++)
+		read_all(p->callee, data, (size_t)send(p->caller, data, sizeof(data), MSG_EOR));
+	exchange_once(p);
+	before = short_calls();
+	do {
+		write_all(p->caller, data, 16406);
+		getsockopt(p->callee, SOL_SOCKET, SO_MEMINFO, memory, &len);
+	} while (memory[SK_MEMINFO_RMEM_ALLOC] < memory[SK_MEMINFO_RCVBUF] / 2);
+	window = info_of(p->caller).tcpi_snd_wnd;
+	printf("a window of %u bytes, with %u of %u taken\n", window, memory[SK_MEMINFO_RMEM_ALLOC],
+	       memory[SK_MEMINFO_RCVBUF]);
+	return short_calls() == before || window + memory[SK_MEMINFO_RMEM_ALLOC] > memory[SK_MEMINFO_RCVBUF];
 }
 
 const struct question about_kernel[] = {

@@ -137,6 +137,20 @@ static bool stays_short(const struct server *named)
 	return on < 18 || off || again < 15;
 }
 
+static bool window_is_wrong(const struct server *named)
+{
+	struct pair p;
+	bool wrong;
+
+	name_group(true);
+	connect_pair(named, &p);
+	wrong = offers_too_much(&p);
+	name_group(false);
+	close_pair(&p);
+	printf("%s there is room for the window\n", wrong ? "FAIL" : "same");
+	return wrong;
+}
+
 int compare_answers(const char *address)
 {
 	struct server plain, named;
@@ -150,6 +164,7 @@ int compare_answers(const char *address)
 	for (int n = 0; question(n); n++)
 		failed += differs(&plain, &named, question(n));
 	failed += stays_short(&named);
+	failed += window_is_wrong(&named);
 	printf("%d answers differ\n", failed);
 	return !!failed;
 }

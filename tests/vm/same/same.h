@@ -27,6 +27,8 @@ extern const struct question about_data[];
 extern const struct question about_reading[];
 extern const struct question about_ends[];
 extern const struct question about_kernel[];
+/* Does the short way leave a window that there is no room for? No question, for TCP does at times. */
+bool offers_too_much(struct pair *p);
 
 /* Adds to the answer. */
 void say(const char *fmt, ...) __attribute__((format(printf, 1, 2)));

@@ -447,6 +447,7 @@ TEST_F(Module, NoMemory)
 	auto fail_each = [](const std::function<void()> &fn) {
 		int fd = open("/proc/thread-self/fail-nth", O_RDWR), n = 0;
 
+		fn(); // the sanitizer has its own memory now, without which it would end
 		for (char left[16] = "0"; left[0] == '0' && fd >= 0;) {
 			std::string text = std::to_string(++n);
 

@@ -66,8 +66,18 @@ for pid in "${datagrams[@]}"; do
 done
 tail -qn 1 "$TMP"/udp.*
 
-step "a front without power: its deputy takes over before its death is declared"
+step "a front whose netd is stopped stays it, also under a lease that is long enough by itself"
 on n1 netctl set lease_ms 20000
+was=$(front)
+ASK=$(printf 'n%s\n' 1 2 3 | grep -vx "$was" | head -n 1)
+wait_get "$was" nodes ".[] | select(.node == \"$was\").lease_left_ms > 15000" true 20
+cluster netd "$was" stop
+assert_eq "$(get "$ASK" nodes ".[] | select(.node == \"$was\").away")" true
+cluster netd "$was" start
+wait_get "$ASK" nodes 'any(.[]; .away)' false 20
+assert_eq "$(front)" "$was"
+
+step "a front without power: its deputy takes over before its death is declared"
 dead=$(front)
 ASK=$(printf 'n%s\n' 1 2 3 | grep -vx "$dead" | head -n 1)
 on "$ASK" netctl migrate redis-server "$ASK"

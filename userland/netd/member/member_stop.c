@@ -59,10 +59,14 @@ static bool is_alone(struct member *m, uint64_t now)
 static struct member_stop_facts look(struct member *m, uint64_t now)
 {
 	const struct member_ending *e = m->ending;
+	const struct node_info *self = nodes_get(m->nodes, m->self);
+	/* Also where the lease is long enough: else others take its silence for a failure. */
+	const bool announced = !e->hold_ms || !self || self->flags & NODE_AWAY;
 
 	return (struct member_stop_facts){
 		/* Whoever stops at the same time has had the time to get one, too. */
-		.held = member_lease(m)->lease_ms >= e->hold_ms && now - e->away_ms > TOGETHER_MS,
+		.held = announced && member_lease(m)->lease_ms >= e->hold_ms &&
+			now - e->away_ms > TOGETHER_MS,
 		.alone = is_alone(m, now),
 		.handed_on = !member_is_leader(m) || kddm_count(m->nodes) < 2,
 		.late = now >= e->deadline_ms,

@@ -43,6 +43,7 @@ only()
 step "the module is loaded for the first application; one that does not want it"
 on n1 ssi-run --detach --name server /share/count-server 7100
 on n1 test -e /sys/module/dynstream
+on n1 sh -c 'netctl check || :' | has 'dynstream.* talk past'
 caller plain 127.0.0.1 7100 --local-tcp plain
 only n1 peer
 ends plain

@@ -31,6 +31,9 @@ static void tell_module(uint8_t cmd)
 		return;
 	err = genl_open(SSI_DYNSTREAM_FAMILY, SSI_DYNSTREAM_VERSION, &g);
 	is_missing = err == -ENOENT || err == -EPROTONOSUPPORT;
+	if (err == -ENOENT && run.opts.local_tcp == LOCAL_TCP_SPIN)
+		log_err("--local-tcp spin has no effect without the module dynstream; `netctl check` says "
+			"why it is missing");
 	if (err == -ENOENT)
 		return;
 	if (err < 0) {

@@ -244,6 +244,21 @@ static void check_dip(json_t *list)
 	add(list, "dip", "ok", text, "");
 }
 
+/* Without it all works, and is slower. */
+static void check_dynstream(json_t *list)
+{
+	struct module_look m;
+	char text[600];
+
+	if (dynstream_module_look(&m))
+		snprintf(text, sizeof(text), "%s", m.text);
+	else
+		snprintf(text, sizeof(text),
+			 "no short circuit, no carriers in the kernel: %s; to have them, %s", m.text,
+			 m.remedy);
+	add(list, "dynstream", "ok", text, "");
+}
+
 /* Where the list of LSMs cannot be read, netd finds out (`netctl status -j`, listen). */
 static void check_listen(json_t *list, const struct core_module *core)
 {
@@ -344,6 +359,7 @@ static int run_check(struct netctl *c)
 	check_modules(list, &core);
 	check_listen(list, &core);
 	check_dip(list);
+	check_dynstream(list);
 	check_log(list);
 	check_firewalld(list);
 	check_netd(list);

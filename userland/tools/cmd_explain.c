@@ -113,8 +113,8 @@ static void print_local(json_t *o)
 {
 	const char *node = text_of(o, "node"), *app = text_of(o, "app");
 
-	printf("%s%s%s%s%s%s (%s)\n", print_on(PRINT_BOLD), node, print_off(PRINT_BOLD), *node ? ": " : "",
-	       *app ? app : "", *app ? ": " : "", text_of(o, "reason"));
+	printf("%s%s%s%s%s%s(%s)\n", print_on(PRINT_BOLD), node, print_off(PRINT_BOLD), *app ? ": " : "", app,
+	       *node || *app ? " " : "", text_of(o, "reason"));
 	printf("  %s\n  %s runs on %s; its home is %s\n", text_of(o, "text"), text_of(o, "from"),
 	       text_of(o, "on"), text_of(o, "home"));
 }

@@ -325,3 +325,10 @@ bool dip_module_look(struct module_look *m)
 	return atoi(version) == DIP_ABI || refuse(m, "rmmod dip: netd loads the one that is installed",
 						  "the module that is loaded is of another release");
 }
+
+bool dynstream_module_look(struct module_look *m)
+{
+	*m = (struct module_look){"dynstream", "",
+				  .text = "applications of this node talk past its network stack"};
+	return !access("/sys/module/dynstream", F_OK) || would_load(m);
+}

@@ -20,5 +20,6 @@ struct core_module {
 
 void core_module_look(struct core_module *m);
 bool dip_module_look(struct module_look *m);
+bool dynstream_module_look(struct module_look *m);
 
 #endif

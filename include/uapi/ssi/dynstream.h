@@ -44,14 +44,14 @@ enum ssi_dynstream_attr {
 #define SSI_DYNSTREAM_A_MAX (__SSI_DYNSTREAM_A_MAX - 1)
 
 /* Which way a call that sends has taken: the short one, or TCP's and why. Calls to other machines are not counted. */
-#define SSI_DYNSTREAM_WAY_LIST(W)                                                                   \
-	W(SHORT, "short", "past the network stack")                                                 \
-	W(CALL, "call", "the call asks for more: urgent data, zero copy, more to come")             \
-	W(SOCKET, "socket", "a socket has TLS, a filter, timestamps, a rate or a BPF program")      \
-	W(ROUTE, "route", "the route does not end on this node, or the port is moving")             \
-	W(WATCHED, "watched", "a firewall, a capture, a tc program or a trace looks at packets")    \
-	W(PEER, "peer", "the other end is not here, or in no application that takes the short way") \
-	W(BUSY, "busy", "segments are on their way, a half is closed, or an end is at work")        \
+#define SSI_DYNSTREAM_WAY_LIST(W)                                                                      \
+	W(SHORT, "short", "past the network stack")                                                    \
+	W(CALL, "call", "the call asks for more: urgent data, zero copy, more to come")                \
+	W(SOCKET, "socket", "a socket has TLS, a filter, timestamps, a rate or a BPF program")         \
+	W(ROUTE, "route", "the route does not end on this node, or the port is moving")                \
+	W(WATCHED, "watched", "a firewall, capture, trace, tc program or the module dip sees packets") \
+	W(PEER, "peer", "the other end is not here, or in no application that takes the short way")    \
+	W(BUSY, "busy", "segments are on their way, a half is closed, or an end is at work")           \
 	W(FULL, "full", "the other end has no room")
 
 enum ssi_dynstream_way {

@@ -108,6 +108,9 @@ static void on_explain(void *arg, uint32_t from, json_t *request, struct peer_ca
 		      dip_reason_name(r.reason), "text", dip_reason_text(r.reason), "for",
 		      r.node ? datapath_node_name(dp, r.node) : "");
 	v = vips_find(dp, &q.vip);
+	if (v && v->exposed && v->flags == DIP_VIP_FRONT && r.verdict == DIP_DROP && r.node)
+		json_object_set_new(o, "text",
+				    json_string("it is for another node, and the front sends none here"));
 	if (v && v->exposed && (r.verdict == DIP_ACCEPT || r.verdict == DIP_HOLD || r.verdict == DIP_LOOK))
 		json_object_set_new(o, "checks",
 				    explain_host(arg, v, &q.client, q.proto, q.port, r.reason == DIP_R_HOME));

@@ -225,10 +225,13 @@ static void check_firewall(uint8_t family, uint8_t proto, uint16_t port, json_t 
 }
 
 /* Applications call from the cluster's address. */
-static void check_local(const struct vip *v, const struct ipaddr *client, uint8_t proto, json_t *list)
+static void check_local(struct netd *n, const struct vip *v, const struct ipaddr *client, uint8_t proto,
+			json_t *list)
 {
 	const struct ipaddr vip = vips_addr(v);
-	json_t *check = proto == IPPROTO_TCP && ipaddr_equal(client, &vip) ? explain_local() : NULL;
+	json_t *check = proto == IPPROTO_TCP && ipaddr_equal(client, &vip)
+				? explain_local(datapath_node_name(n->datapath, datapath_self(n->datapath)))
+				: NULL;
 
 	if (check)
 		json_array_append_new(list, check);
@@ -248,6 +251,6 @@ json_t *explain_host(struct netd *n, const struct vip *v, const struct ipaddr *c
 	}
 	check_way_back(dp, v, client, list);
 	check_firewall(v->key.family, proto, port, list);
-	check_local(v, client, proto, list);
+	check_local(n, v, client, proto, list);
 	return list;
 }

@@ -51,7 +51,7 @@ static bool read_counts(uint64_t counts[SSI_DYNSTREAM_WAYS])
 	return err >= 0;
 }
 
-json_t *explain_local(void)
+json_t *explain_local(const char *node)
 {
 	uint64_t counts[SSI_DYNSTREAM_WAYS] = {0}, plain = 0;
 	int most = SSI_DYNSTREAM_SHORT + 1;
@@ -72,10 +72,10 @@ json_t *explain_local(void)
 	writes = json_object();
 	for (int way = 0; way < SSI_DYNSTREAM_WAYS; way++)
 		json_object_set_new(writes, ways[way].word, json_integer((json_int_t)counts[way]));
-	return json_pack(
-		"{ss,sb,so,ss,so}", "what", "local-tcp", "ok", true, "text",
-		json_sprintf("of all writes of applications within this node %llu went %s and %llu by TCP%s",
-			     (unsigned long long)counts[SSI_DYNSTREAM_SHORT], ways[SSI_DYNSTREAM_SHORT].help,
-			     (unsigned long long)plain, why),
-		"remedy", "", "writes", writes);
+	return json_pack("{ss,sb,so,ss,so}", "what", "local-tcp", "ok", true, "text",
+			 json_sprintf("since dynstream was loaded on %s, %llu writes of applications within "
+				      "it went %s and %llu by TCP%s",
+				      node, (unsigned long long)counts[SSI_DYNSTREAM_SHORT],
+				      ways[SSI_DYNSTREAM_SHORT].help, (unsigned long long)plain, why),
+			 "remedy", "", "writes", writes);
 }

@@ -5,7 +5,7 @@
 
 #include <jansson.h>
 
-/* A check for the list of explain_host(), or NULL: the module is not loaded, or has seen no call. */
-json_t *explain_local(void);
+/* A check for the list of explain_host(), or NULL: the module is not loaded, or has seen no call. node: this one's name. */
+json_t *explain_local(const char *node);
 
 #endif

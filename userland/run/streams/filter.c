@@ -129,7 +129,8 @@ static int open_mirror(const char *dir, uint64_t number, const char *direction)
 	if (asprintf(&path, "%s/%" PRIx64 ".%s", dir, number, direction) >= 0)
 		fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	if (fd < 0)
-		print_error(EXIT_FAILED, "name an empty directory", "%s: %s", path ?: dir, strerror(errno));
+		print_error(EXIT_FAILED, "make an empty directory, and name that", "%s: %s", path ?: dir,
+			    strerror(errno));
 	return fd;
 }
 
@@ -252,7 +253,8 @@ static int run(json_t *streams, const struct options *o)
 
 	if (!n)
 		return print_error(EXIT_FAILED,
-				   "`netctl streams` tells the node (ON); run this there, as root",
+				   "`netctl streams` lists those that are apart from their peers, and the "
+				   "node (ON): run this there, as root",
 				   "no UNIX socket or pipe of %s is held here", o->app);
 	if (n > FILTERS_MAX)
 		return print_error(EXIT_FAILED, "`netctl streams` counts the bytes of all",

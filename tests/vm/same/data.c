@@ -151,6 +151,8 @@ static void two_writers(struct pair *p)
 	char record[RECORD];
 	pthread_t t[2];
 
+	/* Room for all: TCP lets the other writer in while one waits for it. */
+	setsockopt(p->caller, SOL_SOCKET, SO_SNDBUFFORCE, &(int){4 << 20}, sizeof(int));
 	for (int i = 0; i < 2; i++)
 		pthread_create(&t[i], NULL, write_records, &w[i]);
 	for (int i = 0; i < 1000 && read_all(p->callee, record, sizeof(record)); i++) {

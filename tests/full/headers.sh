@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 900
 # The modules build without a warning against the newest kernel headers that Debian has for this release. They come
-# into a layer over the tree that ends with the build.
+# into a layer over the tree that ends with the build. With KEEP=DIR the modules are copied there.
 . "${TEST_TOP:?}/tests/lib.sh"
 
 build()
@@ -18,9 +18,10 @@ build()
 	cp -r "$TEST_TOP/kmod" "$TEST_TOP/include" "$work"
 	env -u MAKEFLAGS -u MFLAGS -u MAKELEVEL -u O -u V -u W make -s -C "$kdir" M="$work/kmod" SSI_TOP="$work" \
 		W=1 KCFLAGS=-Werror modules
+	[ -z "$1" ] || find "$work/kmod" -name '*.ko' -exec cp -t "$1" {} +
 }
 
 case ${1-} in
-.build) build ;;
-*) exec "$TEST_TOP/scripts/tree" run "$0" .build ;;
+.build) build "$2" ;;
+*) exec "$TEST_TOP/scripts/tree" run "$0" .build "${KEEP-}" ;;
 esac

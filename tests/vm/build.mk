@@ -8,7 +8,7 @@ $(call prog_static,moved-memory,tests/vm/moved_memory.c)
 $(call prog_static,tipc_attack,tests/vm/tipc_attack.c,)
 $(call prog_static,listen-try,tests/net/listen_try.c,)
 VM_TESTS += $(addprefix tests/vm/,guests.sh member.sh steps.sh)
-FULL_VM_TESTS += $(addprefix tests/vm/,secure.sh web.sh failure.sh precopy.sh increments.sh service.sh moved.sh postgres.sh cpu.sh kernels.sh localhost.sh others.sh bare.sh)
+FULL_VM_TESTS += $(addprefix tests/vm/,secure.sh web.sh failure.sh precopy.sh increments.sh service.sh moved.sh postgres.sh cpu.sh kernels.sh newest.sh localhost.sh others.sh bare.sh)
 
 # The tests of the modules, run by scripts in a guest.
 define guest_test

@@ -10,7 +10,7 @@
 #	power_cut NODE			prints the Unix time just before
 #	served_soon_after_cut NODE	new clients of TCP and UDP are answered 300 ms after its power cut
 cp "$TEST_TOP"/tests/net/shared_{server,client}.py "$NETDIR/share"
-coproc CLIENTS { on client env CALLERS="${CALLERS:-10}" python3 /share/shared_client.py; }
+coproc CLIENTS { on client env CALLERS="${CALLERS:-10}" SLOW="${SLOW:-1}" python3 /share/shared_client.py; }
 exec {to_clients}>&"${CLIENTS[1]}" {from_clients}<&"${CLIENTS[0]}" # for pipelines, too
 
 # shellcheck disable=SC2086

@@ -10,7 +10,7 @@ import threading
 import time
 
 PORT = 8000
-PATIENCE = 30
+PATIENCE = 30 * int(os.environ.get("SLOW", 1))  # an emulated move takes that long
 TCP_REPAIR = 19
 CALLERS = int(os.environ.get("CALLERS", 10))  # fewer for nodes that are emulated
 held = []  # (connection, its server)

@@ -15,7 +15,7 @@ for node in n1 n2; do
 done
 for test in ${SUITES:-20-vip 30-redis 31-shared-port 50-move 59-queued}; do
 	step "$test"
-	CALLERS=1 FULL='' CLUSTER=$CLUSTER NETDIR=$NETDIR "$TEST_TOP/tests/net/$test.sh"
+	SLOW=${SLOW:-3} CALLERS=1 FULL='' CLUSTER=$CLUSTER NETDIR=$NETDIR "$TEST_TOP/tests/net/$test.sh"
 	for node in n1 n2; do
 		on $node journalctl -u netd | has 'exposed on eth0, netfilter' || fail "$test: $node did without the module"
 	done

@@ -22,11 +22,11 @@ struct vip {
 	struct ipaddr own;     /* of that interface, in the address's network */
 	bool far;	/* ... or of this node in the cluster: a router lies between it and that network */
 	uint32_t flags; /* DIP_VIP_* in the tables */
-	enum vip_hooks hooks; /* of that interface, while exposed */
-	const char *xdp;      /* "native", "none" */
-	bool xdp_waits;	      /* for this node's turn */
+	enum vip_hooks hooks;	 /* of that interface, while exposed */
+	const char *xdp;	 /* "native", "none" */
+	bool xdp_waits;		 /* for this node's turn */
 	uint64_t rests_until_ms; /* uv_now(): no attempt to expose it, for the last one failed */
-	char state[256];      /* "up", or what stands against it */
+	char state[256];	 /* "up", or what stands against it */
 };
 
 /* That of a vip_value.index, or of a port_key.vip; NULL: there is none. */

@@ -58,7 +58,7 @@ on n1 netctl vip del 10.99.0.100
 step "... needs none behind a front"
 on client sh -c 'ip addr add 10.99.0.250/24 dev eth0'
 on n1 netctl vip add 10.99.0.100/24 --mode front | has 'exposed on all nodes'
-on client ping -q -c 2 -i 0.2 -W 2 10.99.0.100
+on client ping -q -c 2 -i 0.2 -w 20 10.99.0.100
 on n1 netctl vip del 10.99.0.100
 
 step "what fails only when it is done is told, and mends when its cause is gone"

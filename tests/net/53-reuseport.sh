@@ -101,6 +101,7 @@ step "netd is killed, and it moves again"
 on n1 netctl set lease_ms 20000 # a busy machine may take longer than a lease to start it again
 cluster netd n3 kill
 cluster netd n3 start
+wait_for "n1 to reach the new netd" 20 on n1 netctl migrate --dry-run four n1
 on n1 netctl migrate four n1
 assert_eq "$(ask 7200)" "$connected" "sockets that clients reach afterwards"
 

@@ -70,8 +70,8 @@ native()
 }
 runs() { same_value n1 apps ".[] | select(.app == \"$1\").state" running; }
 
-# What `netctl streams` has of pipes, a line for each.
-pipes() { get "$1" streams '.[] | select(.kind == "pipe") | "\(.app) \(.node) \(if .peer_app == "" then .peer_program else .peer_app end) \(.peer_node) \(.peer_address)"'; }
+# What `netctl streams` has of pipes, a line for each. In a guest the output of a command is a pipe, too.
+pipes() { get "$1" streams '.[] | select(.kind == "pipe" and .peer_program != "vm-agent") | "\(.app) \(.node) \(if .peer_app == "" then .peer_program else .peer_app end) \(.peer_node) \(.peer_address)"'; }
 
 step "two applications of a pipeline: each moves, both apart and together again"
 on n1 sh -c 'ssi-run --name writes python3 /share/write /share/written | ssi-run --name reads python3 /share/read /share/one; echo $?' >"$TMP/out" 2>&1 &

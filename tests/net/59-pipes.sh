@@ -6,6 +6,7 @@ cluster_up
 streams_follow
 cluster_vip
 tmpdir
+rm -f "$NETDIR"/share/{written,one,named,number,tried,came,go,late,end}{,.full,.look,.at} # guests keep /share from test to test
 
 # Numbers, until PATH is there; how many it was goes into PATH.
 cat >"$NETDIR/share/write" <<'END'

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * No TCP packet over the loopback reaches a socket of an application while `on`, nor leaves one while that is HUSH_BOTH: see userland/lib/hush.h. At the
- * receiver's end, so that it holds for what had left before, too. CRIU makes the half-closed ends of connections by packets of its own.
+ * Blocks an application's loopback TCP traffic; see userland/lib/hush.h. While `on` is non-zero, no
+ * loopback TCP packet reaches the application's sockets. With HUSH_BOTH, none leaves them either. Filtering
+ * on ingress also catches packets that were already in flight. Packets with CRIU's mark pass, because CRIU
+ * injects them to restore half-closed connections.
  */
 #include <linux/bpf.h>
 #include <linux/in.h>
@@ -10,12 +12,12 @@
 
 #include "hush_way.h"
 
-#define LOOPBACK  1	 /* lo, in each network namespace */
+#define LOOPBACK  1	 /* ifindex of lo in every network namespace */
 #define CRIU_MARK 0xC114 /* SOCCR_MARK */
 
 __u32 on;
 
-static __always_inline bool passes(struct __sk_buff *skb)
+static __always_inline bool is_exempt(struct __sk_buff *skb)
 {
 	struct bpf_sock *sk = skb->sk;
 
@@ -28,13 +30,13 @@ static __always_inline bool passes(struct __sk_buff *skb)
 SEC("cgroup_skb/ingress")
 int hush_in(struct __sk_buff *skb)
 {
-	return !on || passes(skb);
+	return !on || is_exempt(skb);
 }
 
 SEC("cgroup_skb/egress")
 int hush_out(struct __sk_buff *skb)
 {
-	return on != HUSH_BOTH || passes(skb);
+	return on != HUSH_BOTH || is_exempt(skb);
 }
 
 char _license[] SEC("license") = "GPL";

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Does the first process of the images take in orphans? See preload/adopt.c. */
+/* Detects whether the root process of the images is a child subreaper. See preload/adopt.c. */
 #include "ckpt/adopt.h"
 
 #include <errno.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* What queues.c has saved of sockets, and is done once more where their program goes on. */
+/* Helpers for replaying the socket queues saved by queues.c on the node where the program resumes. */
 #ifndef CKPT_AGAIN_H
 #define CKPT_AGAIN_H
 
@@ -7,13 +7,16 @@
 
 #include "userland/lib/queued.h"
 
-/* 0 or -errno: this one is lost. */
+/* Replays one record. Returns 0, or -errno if the record is lost. */
 typedef int (*again_fn)(void *arg, const struct queued *q, const uint8_t *data);
 
-/* Each record of dir/name in turn, whatever became of the one before. The first error, or 0, also when there is no such file. */
+/*
+ * Calls fn for every record in dir/name, continuing after errors. Returns the first error, or 0. A missing
+ * file is not an error.
+ */
 int again_each(const char *dir, const char *name, again_fn fn, void *arg);
 
-/* An address of a record, for the calls of sockets; its length. */
+/* Converts an address from a record to a sockaddr and returns its length. */
 socklen_t again_address(struct sockaddr_storage *out, uint8_t family, const uint8_t addr[16], __be16 port);
 
 #endif

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * What CRIU does to frozen processes it does inside of them, some hundred times: on a busy machine each time waits for
- * its turn. So their threads have the least real-time priority as long as they stand still, also in the images, and get
- * their own back when they run. Which ones is written nowhere but in the policy itself: no program asks for just that.
+ * Raises the scheduling priority of frozen tasks. CRIU runs its parasite code in them hundreds of times,
+ * and under load each run waits for a CPU. The threads therefore get the lowest real-time priority while
+ * frozen (also in the images) and return to SCHED_OTHER when they resume. No list of boosted threads is
+ * kept: they are recognised by a combination of policy and priority that no program requests.
  */
 #include <dirent.h>
 #include <sched.h>
@@ -13,24 +14,25 @@
 
 #define PAGE	   4096
 #define WARM_STACK (128 << 10)
-#define WARM_HEAP  (96 << 10) /* less than malloc() gives back to the kernel */
+#define WARM_HEAP  (96 << 10) /* below malloc()'s trim threshold */
 
-#define MARK (SCHED_RR | SCHED_RESET_ON_FORK) /* threads that are made before the freeze have the usual one */
+/* threads created before the freeze do not inherit the boost */
+#define BOOST_POLICY (SCHED_RR | SCHED_RESET_ON_FORK)
 
-static bool marked(pid_t tid)
+static bool is_boosted(pid_t tid)
 {
 	struct sched_param param;
 
-	return sched_getscheduler(tid) == MARK && sched_getparam(tid, &param) == 0 &&
+	return sched_getscheduler(tid) == BOOST_POLICY && sched_getparam(tid, &param) == 0 &&
 	       param.sched_priority == CKPT_AHEAD_STILL;
 }
 
-static void thread_ahead(pid_t tid, bool on)
+static void boost_thread(pid_t tid, bool on)
 {
 	const struct sched_param param = {.sched_priority = on ? CKPT_AHEAD_STILL : 0};
 
-	if (on ? sched_getscheduler(tid) == SCHED_OTHER : marked(tid))
-		sched_setscheduler(tid, on ? MARK : SCHED_OTHER, &param);
+	if (on ? sched_getscheduler(tid) == SCHED_OTHER : is_boosted(tid))
+		sched_setscheduler(tid, on ? BOOST_POLICY : SCHED_OTHER, &param);
 }
 
 void ckpt_ahead(const pid_t *pids, bool on)
@@ -44,24 +46,27 @@ void ckpt_ahead(const pid_t *pids, bool on)
 		d = opendir(path);
 		while (d && (e = readdir(d)))
 			if (*e->d_name != '.')
-				thread_ahead(atoi(e->d_name), on);
+				boost_thread(atoi(e->d_name), on);
 		if (d)
 			closedir(d);
 	}
 }
 
-static void touch(volatile char *room, size_t size)
+static void prefault_pages(volatile char *room, size_t size)
 {
 	for (size_t i = 0; room && i < size; i += PAGE)
 		room[i] = 0;
 }
 
-/* Often the first use of a page costs more than what is done with it, and who was forked for a pause has used none. */
+/*
+ * Prefaults stack and heap. The first touch of a page often costs more than the work done with it, and a
+ * freshly forked worker would pay that cost during the downtime.
+ */
 void ckpt_warm(void)
 {
 	char stack[WARM_STACK], *heap = malloc(WARM_HEAP);
 
-	touch(stack, sizeof(stack));
-	touch(heap, WARM_HEAP);
+	prefault_pages(stack, sizeof(stack));
+	prefault_pages(heap, WARM_HEAP);
 	free(heap);
 }

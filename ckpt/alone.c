@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * What a program made for itself goes along only when nobody else works with it: who has the same file open here, or mapped, would go
- * on with one that is nobody's.
+ * A runtime file is migrated only if no process outside the application uses it. Otherwise that process
+ * would be left with an open or mapped file that has been unlinked.
  */
 #include <dirent.h>
 #include <fcntl.h>
@@ -20,8 +20,8 @@ static bool is_one_of(const pid_t *pids, pid_t pid)
 	return pids && *pids;
 }
 
-/* All processes of this node but these. Ends with 0; the caller frees. */
-static pid_t *all_but(const pid_t *pids)
+/* Returns a 0-terminated list of all processes on this node except `pids`. The caller frees it. */
+static pid_t *list_other_pids(const pid_t *pids)
 {
 	DIR *d = opendir("/proc");
 	pid_t *all = NULL, pid;
@@ -40,8 +40,8 @@ static pid_t *all_but(const pid_t *pids)
 	return all;
 }
 
-/* Who only reads a file may look at it as it was. */
-static void look_at(void *arg, const struct ckpt_file *f)
+/* Read-only users do not block migration: they can keep reading the old copy. */
+static void check_outside_user(void *arg, const struct ckpt_file *f)
 {
 	json_t *file = belongings_place(f->name) ? json_object_get(arg, f->name) : NULL;
 	const struct ckpt_fd fd = {.pid = f->pid, .fd = f->fd};
@@ -53,9 +53,10 @@ static void look_at(void *arg, const struct ckpt_file *f)
 	json_object_del(file, "made");
 	json_object_set_new(
 		file, "remedy",
-		json_sprintf("process %d, outside the application, works with it, too: start both "
-			     "together under one ssi-run",
-			     (int)f->pid));
+		json_sprintf(
+			"process %d outside the application also uses this file: start both programs under "
+			"one ssi-run",
+			(int)f->pid));
 }
 
 void belongings_alone(json_t *files, const pid_t *pids)
@@ -68,6 +69,6 @@ void belongings_alone(json_t *files, const pid_t *pids)
 	json_object_foreach(files, path, file) any |= *path == '/' && json_object_get(file, "made");
 	if (!any)
 		return;
-	others = all_but(pids);
-	files_each(others, look_at, files);
+	others = list_other_pids(pids);
+	files_each(others, check_outside_user, files);
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See areas.h. */
+/* Parses the mappings in CRIU's mm image and intersects them with a pagemap. */
 #include "ckpt/areas.h"
 
 #include <errno.h>
@@ -20,9 +20,12 @@ enum mapping_field {
 };
 
 #define KINDS (MAP_PRIVATE | MAP_ANONYMOUS | MAP_LOCKED | MAP_HUGETLB)
-/* CRIU's marks of what the kernel made: vsyscall, vdso, vvar, a shadow stack */
+/* CRIU's status bits for kernel-created mappings: vsyscall, vdso, vvar and shadow stack. */
 #define SPECIAL (1U << 2 | 1U << 3 | 1U << 12 | 1U << 15)
-/* ... and of what is no mapping, but a part of one that must not be touched (MADV_GUARD_INSTALL): behind all others */
+/*
+ * CRIU's status bit for a guard region (MADV_GUARD_INSTALL). Such an entry is part of another mapping and
+ * is listed after all real mappings.
+ */
 #define GUARD (1U << 16)
 
 int areas_add(struct areas *a, struct area one)
@@ -41,9 +44,10 @@ int areas_add(struct areas *a, struct area one)
 }
 
 /*
- * CRIU lets the server bring what is private, anonymous and not locked; elsewhere, missing pages would stay empty. A child
- * must find nothing but zeros in MADV_WIPEONFORK (random number generators know by that that they are in one), and for
- * the server, all that is missing in the parent is missing in the child. 1: it is no mapping.
+ * CRIU uses the lazy-page server only for private, anonymous, unlocked mappings; elsewhere, missing pages
+ * would stay empty. MADV_WIPEONFORK mappings are not lazy either: a child must see zeros there (random
+ * number generators detect fork() that way), but the server would copy the parent's missing pages into the
+ * child. Returns 1 if the entry is not a mapping.
  */
 static int parse_area(struct rpc_reader message, struct area *a)
 {
@@ -107,8 +111,8 @@ int areas_read(struct areas *a, int dir, int pid)
 	return err ?: parse(mm, a);
 }
 
-/* Adds a run to `out`, cut where an area begins or ends. `at`: the first area that may be of interest. */
-static int cut(struct pagemap *out, const struct pagemap_run *r, const struct areas *a, size_t *at)
+/* Adds a run to `out`, split at area boundaries. `at` is the index of the first area that may overlap it. */
+static int split_run(struct pagemap *out, const struct pagemap_run *r, const struct areas *a, size_t *at)
 {
 	uint64_t start = r->start, end = r->start + r->pages * PAGEMAP_PAGE;
 	int err = 0;
@@ -145,7 +149,7 @@ int areas_apply(const struct areas *a, struct pagemap *m)
 	out.run = NULL;
 	out.n = out.room = 0;
 	for (size_t i = 0; !err && i < m->n; i++)
-		err = cut(&out, &m->run[i], a, &at);
+		err = split_run(&out, &m->run[i], a, &at);
 	free(err ? out.run : m->run);
 	if (!err)
 		*m = out;
@@ -162,7 +166,7 @@ static int add_empty(struct pagemap *m, uint64_t start, uint64_t end)
 int areas_heard(const struct areas *a, struct pagemap *m)
 {
 	struct pagemap out = *m;
-	uint64_t at = 0; /* so far */
+	uint64_t at = 0; /* end of the range handled so far */
 	size_t i = 0;
 	int err = 0;
 
@@ -180,7 +184,7 @@ int areas_heard(const struct areas *a, struct pagemap *m)
 			if (r->silent)
 				continue;
 			err = add_empty(&out, at, r->start) ?: pagemap_add(&out, r);
-			at = r->start + r->pages * PAGEMAP_PAGE; /* perhaps in the next one */
+			at = r->start + r->pages * PAGEMAP_PAGE; /* may extend into the next area */
 		}
 		err = err ?: add_empty(&out, at, area->end);
 		at = area->end > at ? area->end : at;

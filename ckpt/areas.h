@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Parts of the memory of processes, and what may be done with them; those of its mappings, by CRIU's last image. */
+/*
+ * Address ranges of a process and whether each may be restored lazily. The ranges of its mappings are read
+ * from CRIU's final image.
+ */
 #ifndef SSI_CKPT_AREAS_H
 #define SSI_CKPT_AREAS_H
 
@@ -11,25 +14,30 @@
 
 struct area {
 	uint64_t start, end;
-	bool lazy;   /* it may come later */
-	bool silent; /* the server hears nothing of it */
+	bool lazy;   /* may be restored on demand */
+	bool silent; /* generates no userfaultfd events */
 };
 
 struct areas {
-	struct area *list; /* by address */
+	struct area *list; /* sorted by address */
 	size_t n, room;
 };
 
-int areas_add(struct areas *a, struct area one); /* behind all others; 0 or -ENOMEM */
+int areas_add(struct areas *a, struct area one); /* appends; returns 0 or -ENOMEM */
 
-/* The mappings of a process. 0 or -errno; to be freed either way. */
+/* Reads the mappings of a process. Returns 0 or -errno. The caller frees the list in either case. */
 int areas_read(struct areas *a, int dir, int pid);
 
-/* Leaves `lazy` to what lies in areas that are, and makes silent what lies in such or in none. 0, or -ENOMEM: `m` is as it was. */
+/*
+ * Clears `lazy` on runs outside lazy areas. Sets `silent` on runs that are in a silent area or in no area.
+ * Returns 0, or -ENOMEM with `m` unchanged.
+ */
 int areas_apply(const struct areas *a, struct pagemap *m);
 
-/* Of a pagemap to which the mappings were applied: leaves what the server hears of, and adds the parts of those mappings that have no
- * page. 0, or -ENOMEM: `m` is as it was. */
+/*
+ * Call after areas_apply(). Drops the silent runs and adds empty runs for the unpopulated parts of the
+ * non-silent mappings. Returns 0, or -ENOMEM with `m` unchanged.
+ */
 int areas_heard(const struct areas *a, struct pagemap *m);
 
 #endif

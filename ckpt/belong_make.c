@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The other end of belongings.c, and of logs, PID files, locks and directories that needs.c found: made on the target before CRIU opens
- * them. Nothing that is there already is replaced, but for what a program of the same user left behind and nobody has open: a PID file or
- * lock. A file that has the number of its process for a name gets another one: on one machine there are no two, but each application counts
- * its own processes, and Java's /tmp/hsperfdata_USER/PID is the same in all of them.
+ * Creates files on the target node before CRIU opens them: the runtime files saved by belongings.c, and the
+ * logs, PID files, lock files and directories found by needs.c.
+ *
+ * An existing file is not replaced, except for a stale PID or lock file that has the same owner and that no
+ * process has open. A file named after its process's PID is renamed on conflict: each application has its
+ * own PID namespace, so names such as Java's /tmp/hsperfdata_USER/PID collide.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -28,23 +30,23 @@
 #define OTHER_NAMES 100
 #define SECOND	    1000000000
 
-/* How something is made. */
+/* Attributes of a file to create. */
 struct how {
 	int mode, uid, gid;
-	uid_t whose;	  /* whose the directory was that it lay in */
-	bool anywhere;	  /* whose the directory is makes no difference */
-	const char *text; /* of a PID or lock file; NULL: it is another */
+	uid_t whose;	  /* owner of the parent directory on the source */
+	bool anywhere;	  /* the parent directory may have any owner */
+	const char *text; /* content of a PID or lock file, otherwise NULL */
 	bool numbered;	  /* see belongings_numbered() */
 	json_int_t inode, born, at, size, written;
 };
 
 struct making {
-	FILE *renamed; /* BELONGINGS_NAMES, NULL: none yet */
+	FILE *renamed; /* BELONGINGS_NAMES; NULL until first used */
 	int images, contents;
 	char *error;
 };
 
-/* needs.c writes lists, which older nodes know, too. */
+/* Accepts a JSON object or an array. needs.c writes arrays because older nodes understand them. */
 static bool read_how(json_t *o, struct how *h)
 {
 	json_t *whose = json_is_array(o) ? json_array_get(o, 4) : json_object_get(o, "above");
@@ -69,11 +71,12 @@ static int refuse(struct making *m, const char *name, const char *why)
 	return -EEXIST;
 }
 
-/* ---- directories and pipes ------------------------------------------------------------------------ */
+/* ---- directories and named pipes ---- */
 
 /*
- * With its user's rights where these are enough: in a directory of his own he could put another one in its place before that is given to
- * him. In one of root's he cannot.
+ * Tries to create the entry with its owner's credentials. In a directory that the user owns, the user could
+ * swap the entry between creation by root and chown(). That race does not exist in a directory owned by
+ * root.
  */
 static int make_as(int above, const char *last, const struct how *h, mode_t mode)
 {
@@ -89,13 +92,16 @@ static int make_as(int above, const char *last, const struct how *h, mode_t mode
 	return err;
 }
 
-/* Can nobody else exchange what is in there? */
-static bool is_roots_alone(const struct stat *in)
+/* Returns true if only root can replace entries in the directory. */
+static bool is_root_only(const struct stat *in)
 {
 	return in->st_uid == 0 && !(in->st_mode & (S_IWGRP | S_IWOTH));
 }
 
-/* One that nobody has but to be covered for another application (home_place.c); -1: it is somebody's. */
+/*
+ * Opens a directory that exists only as a mount point for another application (home_place.c). Returns -1
+ * for any other directory.
+ */
 static int open_unused(int above, const char *last)
 {
 	_close_ int fd = openat(above, last, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
@@ -114,13 +120,13 @@ static void make_dir(int above, const struct stat *in, const char *last, const s
 
 	if (err == EEXIST)
 		fd = open_unused(above, last);
-	else if (err == EACCES && is_roots_alone(in) && mkdirat(above, last, 0700) == 0)
+	else if (err == EACCES && is_root_only(in) && mkdirat(above, last, 0700) == 0)
 		fd = openat(above, last, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 	if (fd >= 0 && fchown(fd, (uid_t)h->uid, (gid_t)h->gid) == 0)
 		fchmod(fd, mode);
 }
 
-/* Has somebody the other end, whichever that is? To open it for reading and to look at what it has takes nothing out. */
+/* Returns true if some process has either end of the FIFO open. Probing with tee() consumes no data. */
 static bool pipe_is_used(int above, const char *last)
 {
 	_close_ int out = openat(above, last, O_WRONLY | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC);
@@ -143,25 +149,25 @@ static int make_pipe(struct making *m, const char *name, int above, const struct
 	int err = make_as(above, last, h, mode);
 	struct stat st;
 
-	if (err == EACCES && is_roots_alone(in)) {
+	if (err == EACCES && is_root_only(in)) {
 		err = mkfifoat(above, last, 0600) < 0 ? errno : 0;
 		if (!err && (fchownat(above, last, (uid_t)h->uid, (gid_t)h->gid, AT_SYMLINK_NOFOLLOW) < 0 ||
 			     fchmodat(above, last, mode, 0) < 0))
 			err = errno;
 	}
 	if (!err && fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) == 0)
-		made_files_add(m->images, name, st.st_ino, false); /* one that is left behind is used again */
+		made_files_add(m->images, name, st.st_ino, false); /* a stale FIFO is reused */
 	if (err != EEXIST)
-		return 0; /* CRIU says what is missing when it cannot be */
+		return 0; /* CRIU reports the FIFO if it is missing */
 	if (fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) < 0 || !S_ISFIFO(st.st_mode) ||
 	    st.st_uid != (uid_t)h->uid || pipe_is_used(above, last))
-		return refuse(m, name, "another program uses what has this name there");
+		return refuse(m, name, "this path is in use by another program on the target node");
 	return 0;
 }
 
 /* ---- files ------------------------------------------------------------------------------------------ */
 
-static int fill(const struct making *m, int fd, const struct how *h)
+static int write_content(const struct making *m, int fd, const struct how *h)
 {
 	const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT},
 					  {.tv_sec = h->written / SECOND, .tv_nsec = h->written % SECOND}};
@@ -173,8 +179,8 @@ static int fill(const struct making *m, int fd, const struct how *h)
 	return err ?: h->written && futimens(fd, times) < 0 ? -errno : 0;
 }
 
-/* The same bytes? */
-static bool has_that(const struct making *m, int fd, const struct how *h)
+/* Returns true if the file's content equals the saved content. */
+static bool has_saved_content(const struct making *m, int fd, const struct how *h)
 {
 	char a[4096], b[4096];
 	struct stat st;
@@ -192,8 +198,10 @@ static bool has_that(const struct making *m, int fd, const struct how *h)
 	return true;
 }
 
-/* The very file that the program had when its images were written, or what a restart has made of it. */
-static bool is_its_own(int fd, const struct stat *st, const struct how *h)
+/*
+ * Returns true if this is the file that the program had at dump time, or a copy of it created by a restore.
+ */
+static bool is_original_file(int fd, const struct stat *st, const struct how *h)
 {
 	struct made_mark m;
 
@@ -201,11 +209,11 @@ static bool is_its_own(int fd, const struct stat *st, const struct how *h)
 	       (h->inode && made_mark_read_fd(fd, &m) && m.inode == (uint64_t)h->inode && m.born == h->born);
 }
 
-/* What has the name of a file already. */
+/* Classification of a file that already exists at the path. */
 enum found {
-	FOUND_OTHER, /* another program's */
-	FOUND_SAME,  /* it stays as it is */
-	FOUND_OURS,  /* it gets what was in the program's */
+	FOUND_OTHER, /* belongs to another program */
+	FOUND_SAME,  /* has the right content; keep it */
+	FOUND_OURS,  /* overwrite it with the saved content */
 };
 
 static int open_found(int above, const char *last, struct stat *st)
@@ -216,10 +224,11 @@ static int open_found(int above, const char *last, struct stat *st)
 }
 
 /*
- * A PID file or a lock that was left here by whom it belongs to, perhaps by the same program, gets what is in it now; so does the program's
- * own file, when a checkpoint of it starts again.
+ * Classifies an existing file. A stale PID or lock file, possibly left by the same program, may be
+ * overwritten. So may the program's own file when one of its checkpoints is restored.
  */
-static enum found look_at(const struct making *m, int fd, const struct stat *st, const struct how *h)
+static enum found classify_existing(const struct making *m, int fd, const struct stat *st,
+				    const struct how *h)
 {
 	char was[PID_MARK_MAX], is[PID_MARK_MAX] = "";
 	bool mark;
@@ -229,26 +238,27 @@ static enum found look_at(const struct making *m, int fd, const struct stat *st,
 	mark = (h->text ||
 		(h->size < PID_MARK_MAX && pread(m->contents, is, (size_t)h->size, h->at) == h->size)) &&
 	       pid_mark_is(is) && pid_mark_read(fd, was) == 0;
-	if (mark ? strcmp(was, is) == 0 : has_that(m, fd, h))
+	if (mark ? strcmp(was, is) == 0 : has_saved_content(m, fd, h))
 		return FOUND_SAME;
-	return mark || is_its_own(fd, st, h) ? FOUND_OURS : FOUND_OTHER;
+	return mark || is_original_file(fd, st, h) ? FOUND_OURS : FOUND_OTHER;
 }
 
 static bool write_over(const struct making *m, const char *name, int fd, const struct stat *st,
 		       const struct how *h)
 {
 	return st->st_nlink == 1 && st->st_uid == (uid_t)h->uid && pid_mark_unused(fd) &&
-	       made_files_keep(m->images, name, fd) == 0 && ftruncate(fd, 0) == 0 && fill(m, fd, h) == 0;
+	       made_files_keep(m->images, name, fd) == 0 && ftruncate(fd, 0) == 0 &&
+	       write_content(m, fd, h) == 0;
 }
 
-/* May what is there stay, or be ours? */
+/* Returns true if the existing file can be kept or has been overwritten. */
 static bool take_over(const struct making *m, const char *name, int above, const char *last,
 		      const struct how *h)
 {
 	struct stat st;
 	_close_ int fd = open_found(above, last, &st);
-	enum found found = fd < 0 ? FOUND_OTHER : look_at(m, fd, &st, h);
-	bool own = found != FOUND_OTHER && is_its_own(fd, &st, h);
+	enum found found = fd < 0 ? FOUND_OTHER : classify_existing(m, fd, &st, h);
+	bool own = found != FOUND_OTHER && is_original_file(fd, &st, h);
 
 	if (found == FOUND_OTHER || (found == FOUND_OURS && !write_over(m, name, fd, &st, h)))
 		return false;
@@ -257,7 +267,10 @@ static bool take_over(const struct making *m, const char *name, int above, const
 	return true;
 }
 
-/* It gets its name when all is in it; where the file system cannot do that it has it from the beginning. */
+/*
+ * Uses O_TMPFILE so that the file appears only when complete. Falls back to O_CREAT if the file system
+ * lacks O_TMPFILE.
+ */
 static int create(struct making *m, const char *name, int above, const char *last, const struct how *h)
 {
 	_close_ int fd = -1;
@@ -274,7 +287,8 @@ static int create(struct making *m, const char *name, int above, const char *las
 		fd = openat(above, last, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600);
 	if (fd < 0 || fstat(fd, &st) < 0)
 		return -errno;
-	err = made_files_add(m->images, name, st.st_ino, h->text ? !*h->text : !h->inode) ?: fill(m, fd, h);
+	err = made_files_add(m->images, name, st.st_ino, h->text ? !*h->text : !h->inode)
+		      ?: write_content(m, fd, h);
 	if (!err && fchown(fd, (uid_t)h->uid, (gid_t)h->gid) == 0)
 		fchmod(fd, (mode_t)h->mode & ACCESSPERMS);
 	if (h->inode)
@@ -285,8 +299,9 @@ static int create(struct making *m, const char *name, int above, const char *las
 	return linkat(AT_FDCWD, link, above, last, AT_SYMLINK_FOLLOW) < 0 ? -errno : 0;
 }
 
-/* NAME.1 and so on. */
-static int create_beside(struct making *m, const char *name, int above, const char *last, const struct how *h)
+/* Creates the file under the first free name of NAME.1, NAME.2, and so on. */
+static int create_renamed(struct making *m, const char *name, int above, const char *last,
+			  const struct how *h)
 {
 	char other[PATH_MAX], *last_of_it;
 	int err = -EEXIST;
@@ -305,7 +320,7 @@ static int create_beside(struct making *m, const char *name, int above, const ch
 	return err ?: m->renamed && fprintf(m->renamed, "%s%c%s%c", name, 0, other, 0) > 0 ? 0 : -EIO;
 }
 
-/* It goes on with whatever is there. */
+/* A log is simply appended to whatever file exists on the target. */
 static bool is_log(const struct how *h)
 {
 	return !h->text && !h->inode;
@@ -318,22 +333,29 @@ static int make_file(struct making *m, const char *name, int above, const char *
 	if (err == -EEXIST && (is_log(h) || take_over(m, name, above, last, h)))
 		return 0;
 	if (err == -EEXIST && h->numbered)
-		err = create_beside(m, name, above, last, h);
+		err = create_renamed(m, name, above, last, h);
 	if (err == -EEXIST)
-		return refuse(m, name, "another program's file has this name there");
+		return refuse(m, name,
+			      "another program's file already exists at this path on the target node");
 	if (err == -ENOENT || err == -EACCES || err == -EROFS)
-		return 0; /* CRIU says what is missing when it cannot be */
+		return 0; /* CRIU reports the file if it is missing */
 	return err ? refuse(m, name, strerror(-err)) : 0;
 }
 
-/* How it is made, and where; false: it is not. What a user has in his directory there is not for another's of that name. */
-static bool has_place(json_t *o, int above, struct how *h, struct stat *in)
+/*
+ * Reads the attributes and stats the parent directory. Returns false if the file must not be created: a
+ * file from one user's directory is not put into another user's directory of the same name.
+ */
+static bool read_attrs_and_parent(json_t *o, int above, struct how *h, struct stat *in)
 {
 	return above >= 0 && read_how(o, h) && fstat(above, in) == 0 &&
 	       (h->anywhere || in->st_uid == h->whose || (h->uid && in->st_uid == (uid_t)h->uid));
 }
 
-/* Programs there open a named pipe of it as ever: ssi-streams has its other end (pipes.c). */
+/*
+ * Returns true if the FIFO stays on the home node, where programs keep opening it and ssi-streams holds the
+ * other end (pipes.c).
+ */
 static bool stays_at_home(int images, json_t *o)
 {
 	char name[32];
@@ -351,7 +373,7 @@ static int make_one(struct making *m, const char *name, json_t *o)
 	struct stat in;
 	struct how h;
 
-	if (!has_place(o, above, &h, &in) || stays_at_home(m->images, o))
+	if (!read_attrs_and_parent(o, above, &h, &in) || stays_at_home(m->images, o))
 		return 0;
 	if (S_ISDIR(h.mode))
 		make_dir(above, &in, last, &h);
@@ -362,9 +384,9 @@ static int make_one(struct making *m, const char *name, json_t *o)
 	return 0;
 }
 
-/* ---- what is written over is kept in memory until the program runs: is that too much? ------------------- */
+/* ---- size limit: overwritten content is kept in memory until the program runs ---- */
 
-static off_t kept_of(const struct making *m, const char *name, json_t *o)
+static off_t overwritten_size(const struct making *m, const char *name, json_t *o)
 {
 	const char *last;
 	_close_ int above = safe_path_above(name, &last, false);
@@ -372,13 +394,13 @@ static off_t kept_of(const struct making *m, const char *name, json_t *o)
 	struct stat in, st;
 	struct how h;
 
-	if (!has_place(o, above, &h, &in) || !S_ISREG(h.mode) || is_log(&h))
+	if (!read_attrs_and_parent(o, above, &h, &in) || !S_ISREG(h.mode) || is_log(&h))
 		return 0;
 	fd = open_found(above, last, &st);
-	return fd >= 0 && look_at(m, fd, &st, &h) == FOUND_OURS ? st.st_size : 0;
+	return fd >= 0 && classify_existing(m, fd, &st, &h) == FOUND_OURS ? st.st_size : 0;
 }
 
-static int check_kept(struct making *m, json_t *all)
+static int check_overwritten_size(struct making *m, json_t *all)
 {
 	off_t kept = 0, size, largest = 0;
 	const char *name, *of = "";
@@ -386,7 +408,7 @@ static int check_kept(struct making *m, json_t *all)
 
 	json_object_foreach(all, name, how)
 	{
-		size = kept_of(m, name, how);
+		size = overwritten_size(m, name, how);
 		kept += size;
 		if (size <= largest)
 			continue;
@@ -396,7 +418,7 @@ static int check_kept(struct making *m, json_t *all)
 	return kept > MADE_FILES_KEPT_MAX ? refuse(m, of, CKPT_TOO_LARGE) : 0;
 }
 
-/* ---- all of them --------------------------------------------------------------------------------------- */
+/* ---- entry points ---- */
 
 static json_t *load(const char *images, const char *name)
 {
@@ -406,7 +428,7 @@ static json_t *load(const char *images, const char *name)
 	return json_load_file(path, 0, NULL) ?: json_object();
 }
 
-/* Both lists, of which the second was written when nothing changed any more. */
+/* Merges both lists. The second takes precedence because it was written during the freeze. */
 int ckpt_belongings_make(const char *images, char error[CKPT_ERROR_MAX])
 {
 	json_t *all = load(images, CKPT_LOGS_FILE), *late = load(images, BELONGINGS_FILE), *how;
@@ -417,7 +439,7 @@ int ckpt_belongings_make(const char *images, char error[CKPT_ERROR_MAX])
 	json_object_update(all, late);
 	m.images = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	m.contents = openat(m.images, BELONGINGS_CONTENTS, O_RDONLY | O_CLOEXEC);
-	err = check_kept(&m, all);
+	err = check_overwritten_size(&m, all);
 	json_object_foreach(all, name, how)
 	{
 		err = err ?: make_one(&m, name, how);
@@ -431,7 +453,10 @@ int ckpt_belongings_make(const char *images, char error[CKPT_ERROR_MAX])
 	return err;
 }
 
-/* Has another program opened it since the check (alone.c)? Of ours nobody is left here. */
+/*
+ * Returns true if another program has opened the file since the check in alone.c. The application's own
+ * processes have already exited.
+ */
 static bool is_used(const char *name)
 {
 	const char *last;

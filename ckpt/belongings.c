@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * What a program made for itself in /run, /tmp and /var/tmp, which are each node's own: small files with what is in them, and named
- * pipes. CRIU carries neither. They belong to the program when its user owns them and they are younger than its stay on this node. So
- * nobody gets anything by this that he had not: what is copied is his, and becomes his. The target makes them (belong_make.c); when
- * the program runs there they are removed here, as if they had moved.
+ * Saves a program's runtime files: the small files and named pipes that it created in the node-local
+ * directories /run, /tmp and /var/tmp. CRIU migrates neither.
+ *
+ * A file counts as the program's if the program's user owns it and it was created after the program arrived
+ * on this node. The copy keeps its owner, so no user gains access to anything new. The target creates the
+ * files (belong_make.c), and the source removes them once the program runs on the target.
  */
 #include "ckpt/belongings.h"
 
@@ -27,7 +29,7 @@
 #include "userland/lib/safe_path.h"
 
 #define SECOND	 1000000000LL /* ns */
-#define SLACK_NS 20000000     /* the clocks of processes and of files are coarse */
+#define SLACK_NS 20000000     /* process and file timestamps are coarse */
 
 const char *belongings_place(const char *path)
 {
@@ -64,7 +66,7 @@ void belongings_way(const char *path, belongings_dir_fn *fn, void *arg)
 	}
 }
 
-/* ---- since when ------------------------------------------------------------------------------- */
+/* ---- application start time ---- */
 
 static pid_t parent_of(pid_t pid)
 {
@@ -82,7 +84,10 @@ static pid_t parent_of(pid_t pid)
 	return parent;
 }
 
-/* That of PID 1 of their namespace, which is made on each node before anything of theirs is. */
+/*
+ * Uses the start time of PID 1 of the application's namespace, which on every node starts before the
+ * application creates any file.
+ */
 int64_t belongings_since(const pid_t *pids)
 {
 	pid_t first = pids ? *pids : 0;
@@ -94,7 +99,7 @@ int64_t belongings_since(const pid_t *pids)
 	return ns < 0 ? INT64_MAX : ns - SLACK_NS;
 }
 
-/* ---- whose ------------------------------------------------------------------------------------- */
+/* ---- ownership ---- */
 
 bool belongings_is_local(int fd)
 {
@@ -109,8 +114,8 @@ bool belongings_is_local(int fd)
 	return false;
 }
 
-/* A restart may have written over one that is older than the program's stay here. */
-static bool came_since(int fd, int64_t since_ns)
+/* A restore may have overwritten a file that predates the application, so its mark is checked as well. */
+static bool created_since(int fd, int64_t since_ns)
 {
 	struct made_mark m;
 
@@ -129,7 +134,7 @@ int belongings_find(const char *path, const struct stat *st, uid_t user, int64_t
 	above = safe_path_above(path, &last, false);
 	fd = above < 0 ? -1 : openat(above, last, O_PATH | O_NOFOLLOW | O_CLOEXEC);
 	if (fd < 0 || fstat(above, in) < 0 || fstat(fd, &there) < 0 || there.st_ino != st->st_ino ||
-	    there.st_dev != st->st_dev || !belongings_is_local(fd) || !came_since(fd, since_ns))
+	    there.st_dev != st->st_dev || !belongings_is_local(fd) || !created_since(fd, since_ns))
 		return -1;
 	return take_fd(fd);
 }
@@ -144,7 +149,7 @@ bool belongings_numbered(const char *path, pid_t pid)
 	       strtol(last, NULL, 10) == fds_inner_pid(pid);
 }
 
-/* ---- into the images ------------------------------------------------------------------------------- */
+/* ---- saving to the image directory ---- */
 
 static int open_contents(struct belongings *b)
 {
@@ -167,8 +172,8 @@ static void put_dir(void *arg, const char *dir, const struct stat *in, const str
 					      (int)in->st_uid));
 }
 
-/* All of a file, which nobody writes to any more. */
-static int copy(struct belongings *b, int from, off_t size)
+/* Copies a whole file. Its writers are frozen. */
+static int copy_contents(struct belongings *b, int from, off_t size)
 {
 	int err = open_contents(b);
 	char link[64];
@@ -198,14 +203,17 @@ static void put_found(struct belongings *b, const struct ckpt_file *f, int fd, c
 	belongings_way(f->name, put_dir, b);
 	json_object_set_new(b->list, f->name, o);
 	if (S_ISREG(f->st.st_mode))
-		err = f->st.st_size > BELONGINGS_MAX - b->bytes ? -EFBIG : copy(b, fd, f->st.st_size);
+		err = f->st.st_size > BELONGINGS_MAX - b->bytes ? -EFBIG
+								: copy_contents(b, fd, f->st.st_size);
 	if (err)
-		snprintf(b->wrong, sizeof(b->wrong), "%.160s cannot go along: %s", f->name, strerror(-err));
+		snprintf(b->wrong, sizeof(b->wrong), "cannot migrate runtime file %.160s: %s", f->name,
+			 strerror(-err));
 }
 
 /*
- * Nobody looks again for others who work with it (alone.c): that would be a walk over all processes of the node while ours stand still.
- * Who has opened it since the check keeps it as it is here, for such a one is not removed (ckpt_belongings_leave()).
+ * The search for outside users (alone.c) is not repeated here, because scanning every process on the node
+ * would add to downtime. A file that another process has opened since the check is left in place for that
+ * process (ckpt_belongings_leave()).
  */
 void belongings_put(struct belongings *b, const struct ckpt_file *f)
 {
@@ -220,7 +228,8 @@ void belongings_put(struct belongings *b, const struct ckpt_file *f)
 	b->since_ns = b->since_ns ?: belongings_since(b->pids);
 	fd = belongings_find(f->name, &f->st, f->user, b->since_ns, &in);
 	key = fd < 0 ? NULL : jsonline_string(f->name, PATH_MAX);
-	if (key && strcmp(json_string_value(key), f->name) == 0) /* CRIU says that another is missing */
+	/* skip names that JSON cannot hold; CRIU reports them as missing */
+	if (key && strcmp(json_string_value(key), f->name) == 0)
 		put_found(b, f, fd, &in);
 	json_decref(key);
 }
@@ -236,7 +245,7 @@ static int write_list(const struct belongings *b, char error[CKPT_ERROR_MAX])
 	snprintf(path, sizeof(path), "%s/" BELONGINGS_FILE, b->images);
 	if (!json_object_size(b->list) || json_dump_file(b->list, path, JSON_COMPACT) == 0)
 		return 0;
-	snprintf(error, CKPT_ERROR_MAX, "%.900s cannot be written", path);
+	snprintf(error, CKPT_ERROR_MAX, "cannot write %.900s", path);
 	return -EIO;
 }
 

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Small files and named pipes that a program made for itself, and goes with; see belongings.c. */
+/*
+ * Runtime files: small files and named pipes that a program created and that migrate with it. See
+ * belongings.c.
+ */
 #ifndef SSI_CKPT_BELONGINGS_H
 #define SSI_CKPT_BELONGINGS_H
 
@@ -12,29 +15,40 @@
 #include "ckpt/error.h"
 #include "ckpt/files.h"
 
-#define BELONGINGS_FILE	    "belongings"      /* beside the images: PATH: how it is made */
-#define BELONGINGS_CONTENTS "belongings.data" /* what is in the files, one behind the other */
-#define BELONGINGS_NAMES \
-	"belongings.names"	  /* on the target: those that have another name there, see names.c */
-#define BELONGINGS_MAX (16 << 20) /* bytes, of all together: they go while the program stands still */
+#define BELONGINGS_FILE	    "belongings"       /* in the image directory: {PATH: attributes} */
+#define BELONGINGS_CONTENTS "belongings.data"  /* concatenated file contents */
+#define BELONGINGS_NAMES    "belongings.names" /* files renamed on the target; see names.c */
+#define BELONGINGS_MAX	    (16 << 20)	       /* total bytes; limited because copying adds to downtime */
 
-/* What is behind /run/, /tmp/ and such, which are each node's own and nobody keeps; NULL: it is not in there. */
+/*
+ * If `path` is below a node-local temporary directory such as /run/ or /tmp/, returns the rest of the path.
+ * Otherwise returns NULL.
+ */
 const char *belongings_place(const char *path);
 
-/* Is the file system that this lies in the node's own? What nodes may share is there already, and is not ours to remove. */
+/*
+ * Returns true if the file is on a node-local file system. A file on shared storage already exists on the
+ * target and must not be removed.
+ */
 bool belongings_is_local(int fd);
 
-/* What has this name, and the directory that it is in. Not by a user's links, nor back out of there. */
+/* Stats `path` and its parent directory. Rejects user-owned symlinks and a final "..". */
 bool belongings_stat(const char *path, struct stat *in, struct stat *st);
 
-/* Calls fn for each directory in there on the way to `path`, from above: the directory that it lies in, and itself. */
+/*
+ * Calls fn, top down, for each directory between the temporary directory and `path`. `in` is the stat of
+ * its parent and `st` its own.
+ */
 typedef void belongings_dir_fn(void *arg, const char *dir, const struct stat *in, const struct stat *st);
 void belongings_way(const char *path, belongings_dir_fn *fn, void *arg);
 
-/* When the application of these processes began on this node: CLOCK_REALTIME in ns, a little before rather than after. */
+/*
+ * Returns when the application started on this node, as CLOCK_REALTIME in ns. The result errs on the early
+ * side.
+ */
 int64_t belongings_since(const pid_t *pids);
 
-/* When a file was made, ns; -1: its file system does not tell. */
+/* Returns the file's birth time in ns, or -1 if the file system does not report it. */
 static inline int64_t belongings_born(int fd)
 {
 	struct statx sx;
@@ -45,30 +59,38 @@ static inline int64_t belongings_born(int fd)
 }
 
 /*
- * Did the application, since then, make this file or named pipe there, for its process of the user `user`? `st`: what the process has,
- * `in`: the directory that it lies in. An fd to what has that name (O_PATH), or -1: it is none of them.
+ * Checks whether `path` is a runtime file: a file or named pipe in a temporary directory, owned by `user`
+ * and created after since_ns. `st` describes the file that the process has open, and `in` receives the
+ * parent directory. Returns an O_PATH fd, or -1 if it is not a runtime file.
  */
 int belongings_find(const char *path, const struct stat *st, uid_t user, int64_t since_ns, struct stat *in);
 
-/* alone.c: takes "made" away from those files of ckpt_files() with which others than these processes work, too. */
+/*
+ * In a ckpt_files() list, removes "made" from the files that processes other than `pids` also use
+ * (alone.c).
+ */
 void belongings_alone(json_t *files, const pid_t *pids);
 
-/* Is it called by the number that this process has for itself, or so and .1, .2 ...? */
+/*
+ * Returns true if the file is named after the process's PID in its own namespace, optionally followed by
+ * .1, .2, and so on.
+ */
 bool belongings_numbered(const char *path, pid_t pid);
 
 /*
- * The processes stand still: all of theirs into files of the images. Whoever has nothing pays nothing. All is borrowed but for `list`, which
- * _end() gives back; that is 0 or -errno with a line, and NULL for a line only tidies up.
+ * State for saving the runtime files of frozen processes to the image directory. It costs nothing if there
+ * are none. All pointers are borrowed except `list`, which belongings_end() releases. belongings_end()
+ * returns 0, or -errno with a message in `error`; if `error` is NULL, it only cleans up.
  */
 struct belongings {
 	const pid_t *pids;
-	char *const *data; /* directories that go along anyway */
+	char *const *data; /* data directories, which are migrated separately */
 	const char *images;
 	json_t *list;
-	int64_t since_ns; /* 0: not known yet */
-	int contents;	  /* fd, -1: none yet */
+	int64_t since_ns; /* application start time; 0 until looked up */
+	int contents;	  /* fd of BELONGINGS_CONTENTS, or -1 */
 	off_t bytes;
-	char wrong[256]; /* "": nothing */
+	char wrong[256]; /* error message, or "" */
 };
 void belongings_put(struct belongings *b, const struct ckpt_file *f);
 int belongings_end(struct belongings *b, char error[CKPT_ERROR_MAX]);

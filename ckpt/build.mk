@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0
 $(call lib,ckpt,$(sort $(wildcard ckpt/*.c)))
 
-# Goes into CRIU.
+# This library is preloaded into CRIU.
 ADOPT := $(O)/bin/ssi-adopt.so
 ADOPT_OBJS := $(patsubst %.c,$(O)/pic/%.o,$(sort $(wildcard ckpt/preload/*.c)) userland/lib/node_names.c userland/lib/streams.c)
 ALL += $(ADOPT)

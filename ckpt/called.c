@@ -23,18 +23,18 @@ struct inodes {
 };
 
 struct called {
-	struct inodes own, waiting; /* waiting: who has connected; of listening sockets that are not ours */
+	struct inodes own, waiting; /* waiting: own sockets queued on an outside listener */
 	bool own_known;
 	const pid_t *pids;
 };
 
-static void add(struct inodes *all, ino_t inode)
+static void inodes_add(struct inodes *all, ino_t inode)
 {
 	all->at = grow(all->at, &all->size, all->n * sizeof(inode), sizeof(inode));
 	all->at[all->n++] = inode;
 }
 
-static bool has(const struct inodes *all, ino_t inode)
+static bool inodes_contain(const struct inodes *all, ino_t inode)
 {
 	for (size_t i = 0; i < all->n; i++)
 		if (all->at[i] == inode)
@@ -45,19 +45,19 @@ static bool has(const struct inodes *all, ino_t inode)
 static void add_own(void *arg, const struct ckpt_fd *f)
 {
 	if (S_ISSOCK(f->st.st_mode))
-		add(arg, f->st.st_ino);
+		inodes_add(arg, f->st.st_ino);
 }
 
-/* Most of the time nobody waits anywhere, and their own sockets need not be known. */
+/* Lists the application's sockets on first use, because usually no connection is pending anywhere. */
 static bool is_own(struct called *c, ino_t inode)
 {
 	if (!c->own_known)
 		fds_each(c->pids, add_own, &c->own);
 	c->own_known = true;
-	return has(&c->own, inode);
+	return inodes_contain(&c->own, inode);
 }
 
-static int take(const struct nlmsghdr *nlh, void *arg)
+static int collect_pending(const struct nlmsghdr *nlh, void *arg)
 {
 	const struct unix_diag_msg *m = mnl_nlmsg_get_payload(nlh);
 	const struct nlattr *a;
@@ -69,12 +69,12 @@ static int take(const struct nlmsghdr *nlh, void *arg)
 
 		for (size_t i = 0; mnl_attr_get_type(a) == UNIX_DIAG_ICONS && i < n; i++)
 			if (is_own(arg, callers[i]) && !is_own(arg, m->udiag_ino))
-				add(&((struct called *)arg)->waiting, callers[i]);
+				inodes_add(&((struct called *)arg)->waiting, callers[i]);
 	}
 	return MNL_CB_OK;
 }
 
-static int look(struct nl *nl, struct called *c)
+static int find_pending(struct nl *nl, struct called *c)
 {
 	char buf[MNL_NLMSG_HDRLEN + 128] __attribute__((aligned(8)));
 	struct nlmsghdr *nlh = mnl_nlmsg_put_header(buf);
@@ -85,7 +85,7 @@ static int look(struct nl *nl, struct called *c)
 	*rq = (struct unix_diag_req){
 		.sdiag_family = AF_UNIX, .udiag_states = 1U << TCP_LISTEN, .udiag_show = UDIAG_SHOW_ICONS};
 	c->waiting.n = 0;
-	return nl_talk(nl, nlh, take, c);
+	return nl_talk(nl, nlh, collect_pending, c);
 }
 
 int called_accept(const pid_t *pids, char error[CKPT_ERROR_MAX])
@@ -94,19 +94,19 @@ int called_accept(const pid_t *pids, char error[CKPT_ERROR_MAX])
 	struct nl *nl = NULL;
 	int err = nl_open(NETLINK_SOCK_DIAG, 0, 0, &nl);
 
-	err = err ?: look(nl, &c);
+	err = err ?: find_pending(nl, &c);
 	for (int i = 0; !err && c.waiting.n && i < STEPS; i++) {
 		usleep(STEP_US);
-		err = look(nl, &c);
+		err = find_pending(nl, &c);
 	}
 	nl_close(nl);
 	if (!err && c.waiting.n) {
 		snprintf(error, CKPT_ERROR_MAX,
-			 "a program outside has not accepted its connection yet; try again when that is less "
-			 "busy");
+			 "a program outside the application has not yet accepted a connection from it; try "
+			 "again when that program is less busy");
 		err = -EAGAIN;
 	}
 	free(c.own.at);
 	free(c.waiting.at);
-	return err == -EAGAIN ? err : 0; /* else CRIU finds what stands against it */
+	return err == -EAGAIN ? err : 0; /* CRIU reports any other problem */
 }

@@ -7,8 +7,9 @@
 #include "ckpt/job.h"
 
 /*
- * Dump, all stand still: lets programs outside accept what these processes have connected to their UNIX sockets. Until then CRIU cannot say with
- * whom that is. Waits a moment only if there is any. 0; -EAGAIN with a line in `error`: one does not accept.
+ * Called during a dump, with the processes frozen. Waits briefly for outside programs to accept pending
+ * UNIX connections from these processes, because CRIU cannot identify the peer until then. Does not wait if
+ * none is pending. Returns 0, or -EAGAIN with a message in `error` if a connection is not accepted in time.
  */
 int called_accept(const pid_t *pids, char error[CKPT_ERROR_MAX]);
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See census.h. Nothing here asks the kernel. */
+/* Builds and compares process-tree snapshots. This file makes no kernel queries. */
 #include "ckpt/census.h"
 
 #include <errno.h>
@@ -35,21 +35,21 @@ static int by_pid(const void *a, const void *b)
 	return (x->pid > y->pid) - (x->pid < y->pid);
 }
 
-static int by_place(const void *a, const void *b)
+static int by_pid_and_fd(const void *a, const void *b)
 {
 	const struct census_file *x = a, *y = b;
 
 	return x->pid != y->pid ? (x->pid > y->pid) - (x->pid < y->pid) : (x->fd > y->fd) - (x->fd < y->fd);
 }
 
-/* Sorts both lists; grow() comes first, so that an empty one is not NULL. */
+/* Sorts both lists. grow() is called first so that qsort() never gets NULL. */
 static void sort(struct census *c)
 {
 	c->process =
 		grow(c->process, &c->process_size, c->processes * sizeof(*c->process), sizeof(*c->process));
 	c->file = grow(c->file, &c->file_size, c->files * sizeof(*c->file), sizeof(*c->file));
 	qsort(c->process, c->processes, sizeof(*c->process), by_pid);
-	qsort(c->file, c->files, sizeof(*c->file), by_place);
+	qsort(c->file, c->files, sizeof(*c->file), by_pid_and_fd);
 }
 
 /* ---- processes ------------------------------------------------------------------------------------ */
@@ -58,8 +58,8 @@ struct called {
 	char text[48];
 };
 
-/* name: the images do not say it. */
-static struct called called(pid_t pid, const char *name)
+/* Formats a process for messages. `name` is empty for processes read from the images. */
+static struct called describe_process(pid_t pid, const char *name)
 {
 	struct called c;
 
@@ -73,24 +73,28 @@ static int compare_process(const struct census_process *was, const struct census
 	const struct {
 		const char *what;
 		long was, is;
-	} all[] = {{"the parent", was->parent, is->parent},
-		   {"the session", was->session, is->session},
-		   {"the group", was->group, is->group},
+	} all[] = {{"parent PID", was->parent, is->parent},
+		   {"session ID", was->session, is->session},
+		   {"process group", was->group, is->group},
 		   {"threads:", was->threads, is->threads}};
 
 	for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
 		if (all[i].was == all[i].is)
 			continue;
-		snprintf(error, CKPT_ERROR_MAX, "%s had %s %ld, and would have %ld",
-			 called(was->pid, *was->name ? was->name : is->name).text, all[i].what, all[i].was,
-			 all[i].is);
+		snprintf(error, CKPT_ERROR_MAX, "%s had %s %ld but would be restored with %ld",
+			 describe_process(was->pid, *was->name ? was->name : is->name).text, all[i].what,
+			 all[i].was, all[i].is);
 		return -EXDEV;
 	}
 	return 0;
 }
 
-/* From here on, who is missed: not who has ended and has no parent among them. Nobody waits for it but ssi-init, when that need not go. */
-static const struct census_process *missed(const struct census_process *p, const struct census_process *end)
+/*
+ * Skips zombies whose parent is not in the snapshot. Only ssi-init would reap them, and it may be omitted
+ * from the images.
+ */
+static const struct census_process *skip_orphan_zombies(const struct census_process *p,
+							const struct census_process *end)
 {
 	while (p < end && !p->threads && !p->parent)
 		p++;
@@ -99,21 +103,23 @@ static const struct census_process *missed(const struct census_process *p, const
 
 static int compare_processes(const struct census *was, const struct census *is, char error[CKPT_ERROR_MAX])
 {
-	const struct census_process *a_end = was->process + was->processes, *a = missed(was->process, a_end);
-	const struct census_process *b_end = is->process + is->processes, *b = missed(is->process, b_end);
+	const struct census_process *a_end = was->process + was->processes,
+				    *a = skip_orphan_zombies(was->process, a_end);
+	const struct census_process *b_end = is->process + is->processes,
+				    *b = skip_orphan_zombies(is->process, b_end);
 	int err = 0;
 
 	for (; !err && a < a_end && b < b_end && a->pid == b->pid;
-	     a = missed(a + 1, a_end), b = missed(b + 1, b_end))
+	     a = skip_orphan_zombies(a + 1, a_end), b = skip_orphan_zombies(b + 1, b_end))
 		err = compare_process(a, b, error);
 	if (err || (a == a_end && b == b_end))
 		return err;
 	if (b == b_end || (a < a_end && a->pid < b->pid))
-		snprintf(error, CKPT_ERROR_MAX, "%s, the child of %d, would be missing",
-			 called(a->pid, a->name).text, a->parent);
+		snprintf(error, CKPT_ERROR_MAX, "%s, a child of %d, would be missing after the restore",
+			 describe_process(a->pid, a->name).text, a->parent);
 	else
-		snprintf(error, CKPT_ERROR_MAX, "there would be a process %d more, a child of %d", b->pid,
-			 b->parent);
+		snprintf(error, CKPT_ERROR_MAX, "the restore would add an extra process %d, a child of %d",
+			 b->pid, b->parent);
 	return -EXDEV;
 }
 
@@ -124,7 +130,7 @@ static const struct census_process *find(const struct census *c, pid_t pid)
 	return pid && c->processes ? bsearch(&key, c->process, c->processes, sizeof(key), by_pid) : NULL;
 }
 
-/* As CRIU looks for it: a parent that leads it or is in it, or one above that led it when they were born. */
+/* Mirrors CRIU's search: the session can be restored if the parent is in it or an ancestor leads it. */
 static bool has_session(const struct census *c, const struct census_process *p, pid_t root)
 {
 	const struct census_process *above = find(c, p->parent);
@@ -136,12 +142,12 @@ static bool has_session(const struct census *c, const struct census_process *p, 
 	return above;
 }
 
-static enum census_oddity odd(const struct census *c, const struct census_process *p,
-			      const struct census_process *root)
+static enum census_oddity classify_process(const struct census *c, const struct census_process *p,
+					   const struct census_process *root)
 {
 	if (p->headless)
 		return CENSUS_HEADLESS;
-	if (p == root || p->pid == root->parent) /* which is not in the image, then */
+	if (p == root || p->pid == root->parent) /* the root's parent is not in the images */
 		return CENSUS_EVEN;
 	if (!p->parent)
 		return CENSUS_LOST;
@@ -157,7 +163,7 @@ enum census_oddity census_odd(struct census *c, pid_t root, const struct census_
 	first = find(c, root);
 	for (size_t i = 0; first && !is && i < c->processes; i++) {
 		*who = &c->process[i];
-		is = odd(c, *who, first);
+		is = classify_process(c, *who, first);
 	}
 	return is;
 }
@@ -166,9 +172,9 @@ enum census_oddity census_odd(struct census *c, pid_t root, const struct census_
 
 static const char *const kinds[] = {"file", "pipe", "socket"};
 
-static int wrong_file(char error[CKPT_ERROR_MAX], const struct census_file *f, const char *what)
+static int report_file_mismatch(char error[CKPT_ERROR_MAX], const struct census_file *f, const char *what)
 {
-	snprintf(error, CKPT_ERROR_MAX, "fd %d of process %d, a %s, %s", f->fd, f->pid, kinds[f->kind], what);
+	snprintf(error, CKPT_ERROR_MAX, "fd %d of process %d (a %s) %s", f->fd, f->pid, kinds[f->kind], what);
 	return -EXDEV;
 }
 
@@ -176,50 +182,51 @@ static int compare_file(const struct census_file *was, const struct census_file 
 			char error[CKPT_ERROR_MAX])
 {
 	if (was->kind != is->kind)
-		return wrong_file(error, was, "would be something else");
+		return report_file_mismatch(error, was, "would be restored as a different file type");
 	if (was->state == CENSUS_OTHER)
 		return 0;
 	if (was->state != is->state)
-		return wrong_file(error, was,
-				  was->state == CENSUS_LISTENS ? "would not listen any more"
-							       : "would have lost its connection");
+		return report_file_mismatch(error, was,
+					    was->state == CENSUS_LISTENS ? "would no longer be listening"
+									 : "would lose its connection");
 	return was->port == is->port && was->peer == is->peer
 		       ? 0
-		       : wrong_file(error, was, "would have another port");
+		       : report_file_mismatch(error, was, "would be restored with a different port");
 }
 
 struct pair {
 	const struct census_file *was, *is;
 };
 
-static int by_what_was(const void *a, const void *b)
+static int by_old_identity(const void *a, const void *b)
 {
 	const struct pair *x = a, *y = b;
 
 	return (x->was->thing > y->was->thing) - (x->was->thing < y->was->thing);
 }
 
-static int by_what_is(const void *a, const void *b)
+static int by_new_identity(const void *a, const void *b)
 {
 	const struct pair *x = a, *y = b;
 
 	return (x->is->thing > y->is->thing) - (x->is->thing < y->is->thing);
 }
 
-/* Who had the same pipe or socket has the same one, and nobody else. */
-static int compare_things(struct pair *all, size_t n, char error[CKPT_ERROR_MAX])
+/* Checks that fds share a pipe or socket afterwards if and only if they shared it before. */
+static int compare_sharing(struct pair *all, size_t n, char error[CKPT_ERROR_MAX])
 {
 	if (n)
-		qsort(all, n, sizeof(*all), by_what_was);
+		qsort(all, n, sizeof(*all), by_old_identity);
 	for (size_t i = 1; i < n; i++)
 		if (all[i].was->thing == all[i - 1].was->thing && all[i].is->thing != all[i - 1].is->thing)
-			return wrong_file(error, all[i].was,
-					  "would be cut off from another process or fd that has it, too");
+			return report_file_mismatch(error, all[i].was,
+						    "would no longer be shared with another process or fd");
 	if (n)
-		qsort(all, n, sizeof(*all), by_what_is);
+		qsort(all, n, sizeof(*all), by_new_identity);
 	for (size_t i = 1; i < n; i++)
 		if (all[i].is->thing == all[i - 1].is->thing && all[i].was->thing != all[i - 1].was->thing)
-			return wrong_file(error, all[i].was, "would be the same as another one");
+			return report_file_mismatch(error, all[i].was,
+						    "would be shared with an unrelated fd");
 	return 0;
 }
 
@@ -231,15 +238,15 @@ static int compare_files(const struct census *was, const struct census *is, char
 	int err = things ? 0 : -ENOMEM;
 
 	for (const struct census_file *a = was->file; !err && a < was->file + was->files; a++) {
-		while (b < end && by_place(b, a) < 0)
+		while (b < end && by_pid_and_fd(b, a) < 0)
 			b++;
-		if (b == end || by_place(a, b))
-			return wrong_file(error, a, "would be missing");
+		if (b == end || by_pid_and_fd(a, b))
+			return report_file_mismatch(error, a, "would be missing after the restore");
 		err = compare_file(a, b, error);
 		if (!err && a->thing && b->thing)
 			things[n++] = (struct pair){a, b};
 	}
-	return err ?: compare_things(things, n, error);
+	return err ?: compare_sharing(things, n, error);
 }
 
 int census_compare(struct census *was, struct census *is, char error[CKPT_ERROR_MAX])

@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Who is there, whose child, and what each has open: as the kernel says it, or CRIU's images. What arrives must be what left, so two
- * of these are compared whenever one was made of the other. Pids are those that the processes have for themselves.
+ * Process-tree snapshots: the processes, their parents and their open files, read from the kernel or from
+ * CRIU's images. After each dump and each restore, the two snapshots are compared to verify that nothing
+ * was lost. PIDs are those of the application's PID namespace.
  *
- * What may be otherwise and is no loss is not in it, or not compared: numbers of inodes (only who has the same counts), the name that
- * exec gives, memory, which may come later, what epoll and inotify know (they are files). Threads do not come or go: CRIU seizes them until
- * it finds no more. Who is killed after that is a difference: the images would bring him back.
+ * Harmless differences are not recorded or not compared: inode numbers (only sharing matters), the command
+ * name set by exec, memory (which may be restored lazily), and epoll and inotify state (these count as
+ * plain files). The thread count is stable because CRIU keeps seizing threads until it finds no new ones. A
+ * process killed after that counts as a difference, because the images would resurrect it.
  */
 #ifndef SSI_CKPT_CENSUS_H
 #define SSI_CKPT_CENSUS_H
@@ -18,29 +20,30 @@
 #include "ckpt/sockets.h"
 
 struct census_process {
-	pid_t pid, parent, group, session; /* parent: 0: none of them */
-	unsigned int threads;		   /* 0: it has ended, and nobody waited for it */
-	bool headless;			   /* the first of them has ended */
-	char name[16];			   /* "": not known */
+	pid_t pid, parent, group, session; /* parent is 0 if it is not in the snapshot */
+	unsigned int threads;		   /* 0 for a zombie */
+	bool headless;			   /* the main thread has exited */
+	char name[16];			   /* "" if unknown */
 };
 
 enum census_kind { CENSUS_FILE, CENSUS_PIPE, CENSUS_SOCKET };
-enum census_state { CENSUS_OTHER, CENSUS_LISTENS, CENSUS_CONNECTED }; /* listens: or waits for datagrams */
+/* CENSUS_LISTENS includes bound datagram sockets */
+enum census_state { CENSUS_OTHER, CENSUS_LISTENS, CENSUS_CONNECTED };
 
 struct census_file {
 	pid_t pid;
 	int fd;
 	enum census_kind kind;
-	uint64_t thing; /* of pipes and sockets: who has the same number has the same one; 0: not known */
+	uint64_t thing; /* identity of a pipe or socket, equal for all fds that share it; 0 if unknown */
 	enum census_state state;
-	uint16_t port, peer; /* unless CENSUS_OTHER */
+	uint16_t port, peer; /* valid unless state is CENSUS_OTHER */
 };
 
 struct census {
 	struct census_process *process;
 	struct census_file *file;
 	size_t processes, files;
-	size_t process_size, file_size; /* bytes */
+	size_t process_size, file_size; /* allocated bytes */
 };
 
 void census_add_process(struct census *c, const struct census_process *p);
@@ -48,24 +51,27 @@ void census_add_file(struct census *c, const struct census_file *f);
 void census_free(struct census *c);
 
 /*
- * Is all that was there in `is`, related as it was, and no process more? There may be more files: CRIU's own, until the processes
- * run. 0, or -EXDEV with a line that names the first difference. Sorts both.
+ * Checks that `is` contains everything in `was`, with the same relationships and no additional process.
+ * Additional files are allowed, because CRIU keeps its own open until the processes resume. Returns 0, or
+ * -EXDEV with the first difference in `error`. Sorts both snapshots.
  */
 int census_compare(struct census *was, struct census *is, char error[CKPT_ERROR_MAX]);
 
 /*
- * What CRIU cannot restore below `root`, the first process of an image: who is nobody's child (LOST), who is in a session that no
- * process above it leads, and is no child of the root, for which CRIU mends that (STRAY), who has lost its first thread (HEADLESS).
- * Sorts c.
+ * Finds a process that CRIU cannot restore below `root`, the root process of the images. Sorts c.
+ *   CENSUS_LOST      its parent is not in the snapshot
+ *   CENSUS_STRAY     no ancestor leads its session (CRIU handles this only for children of root)
+ *   CENSUS_HEADLESS  its main thread has exited
  */
 enum census_oddity { CENSUS_EVEN, CENSUS_LOST, CENSUS_STRAY, CENSUS_HEADLESS };
 enum census_oddity census_odd(struct census *c, pid_t root, const struct census_process **who);
 
-/* Of processes, without what they have open. 0 or -errno. */
+/* Takes a snapshot of the processes without their open files. Returns 0 or -errno. */
 int census_of_processes(struct census *c, const pid_t *pids);
 /*
- * Of processes that stand still. connections: are those of TCP in the images? but (NULL: none): files that are left out, as in
- * `all`. 0 or -errno.
+ * Take a snapshot of frozen processes, from the kernel or from the images. `connections` says whether the
+ * images contain the TCP connections. `but` (may be NULL) lists fds to omit and must match those omitted
+ * from `all`. Both return 0 or -errno.
  */
 int census_of_kernel(struct census *c, const pid_t *pids, const struct ckpt_open *all, bool connections);
 int census_of_images(struct census *c, const char *images, const struct fds_set *but, bool connections);

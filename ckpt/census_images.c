@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* A census by CRIU's images, see census.h. */
+/* Takes a process-tree snapshot from CRIU's images. See census.h. */
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/in.h>
@@ -24,15 +24,15 @@ struct reading {
 	const struct fds_set *but;
 	int dir;
 	bool connections;
-	struct census_file *known; /* what is behind a file's number, in `fd`; sorted by it */
+	struct census_file *known; /* entries of files.img, sorted by file ID, which is stored in `fd` */
 	size_t n, size;
 	pid_t pid;
 	uint64_t files;
 };
 
-/* Calls fn for each message of an image. 0 or -errno. */
-static int each(struct reading *r, const char *image, uint32_t kind,
-		void (*fn)(struct reading *r, struct rpc_reader m))
+/* Calls fn for each message of an image. Returns 0 or -errno. */
+static int each_message(struct reading *r, const char *image, uint32_t kind,
+			void (*fn)(struct reading *r, struct rpc_reader m))
 {
 	_free_ unsigned char *data = NULL;
 	struct rpc_reader file, message;
@@ -80,7 +80,7 @@ static void take_process(struct reading *r, struct rpc_reader m)
 
 /* ---- files ---------------------------------------------------------------------------------------- */
 
-/* The kernel names nobody at the other end while the program still calls, and when the connection is over. */
+/* getpeername() fails while a socket is still connecting and after it has closed, so match that here. */
 static bool has_peer(uint64_t state)
 {
 	return state != TCP_SYN_SENT && state != TCP_CLOSE;
@@ -100,10 +100,10 @@ static void take_inet(struct census_file *f, struct rpc_reader sock, bool connec
 }
 
 /*
- * Pipes may have several numbers, for they can be opened again; sockets have one. Named pipes are opened by their names; the images
- * have only a part of their inodes' numbers, and those of two file systems may be the same.
+ * A pipe can be reopened and so may have several file IDs; a socket has exactly one. Named pipes get no
+ * identity: the images store only part of the inode number, which is also not unique across file systems.
  */
-static void take_known(struct reading *r, struct rpc_reader entry)
+static void add_file_entry(struct reading *r, struct rpc_reader entry)
 {
 	struct census_file f = {.fd = (int)criu_field(entry, ENTRY_ID).value};
 	struct rpc_reader inet = criu_field(entry, ENTRY_INET).bytes;
@@ -132,7 +132,7 @@ static int by_number(const void *a, const void *b)
 	return (x->fd > y->fd) - (x->fd < y->fd);
 }
 
-static void take_open(struct reading *r, struct rpc_reader m)
+static void add_open_fd(struct reading *r, struct rpc_reader m)
 {
 	struct census_file key = {.fd = (int)criu_field(m, FD_ID).value}, f = {0};
 	const struct census_file *known = r->n ? bsearch(&key, r->known, r->n, sizeof(key), by_number) : NULL;
@@ -157,23 +157,23 @@ static int read_fds(struct reading *r, struct census_process *p)
 
 	r->pid = p->pid;
 	snprintf(image, sizeof(image), "ids-%d.img", p->pid);
-	err = each(r, image, CRIU_IMAGE_IDS, take_ids);
-	if (err == -ENOENT) /* it had ended, and was not waited for */
+	err = each_message(r, image, CRIU_IMAGE_IDS, take_ids);
+	if (err == -ENOENT) /* a zombie */
 		p->threads = 0;
 	if (err)
 		return err == -ENOENT ? 0 : err;
 	snprintf(image, sizeof(image), "fdinfo-%llu.img", (unsigned long long)r->files);
-	err = each(r, image, CRIU_IMAGE_FDINFO, take_open);
-	return err == -ENOENT ? 0 : err; /* it has nothing open */
+	err = each_message(r, image, CRIU_IMAGE_FDINFO, add_open_fd);
+	return err == -ENOENT ? 0 : err; /* the process has no open files */
 }
 
 int census_of_images(struct census *c, const char *images, const struct fds_set *but, bool connections)
 {
 	_close_ int dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	struct reading r = {.census = c, .but = but, .dir = dir, .connections = connections};
-	int err = dir < 0 ? -errno : each(&r, "pstree.img", CRIU_IMAGE_TREE, take_process);
+	int err = dir < 0 ? -errno : each_message(&r, "pstree.img", CRIU_IMAGE_TREE, take_process);
 
-	err = err ?: each(&r, CRIU_FILES_NAME, CRIU_IMAGE_FILES, take_known);
+	err = err ?: each_message(&r, CRIU_FILES_NAME, CRIU_IMAGE_FILES, add_file_entry);
 	if (r.n)
 		qsort(r.known, r.n, sizeof(*r.known), by_number);
 	for (size_t i = 0; !err && i < c->processes; i++)

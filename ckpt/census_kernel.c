@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* A census by /proc, see census.h. What is open comes from a walk that is made anyway. */
+/*
+ * Takes a process-tree snapshot from /proc. See census.h. Open files come from the list that
+ * ckpt_open_read() builds anyway.
+ */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <netinet/in.h>
@@ -18,7 +21,7 @@
 
 /* ---- processes ------------------------------------------------------------------------------------ */
 
-/* The last number of a line of /proc/PID/status: as those inside of the innermost namespace know it. */
+/* Returns the last number in a line of /proc/PID/status, which is the value in the innermost namespace. */
 static long last_of(const char *line)
 {
 	const char *last = strrchr(line, '\t');
@@ -44,7 +47,10 @@ static void take_line(struct census_process *p, const char *line, bool *ended)
 		p->threads = (unsigned int)last_of(line);
 }
 
-/* pid and parent as /proc has them here. A user may be in thousands of groups, all in one line. 0, or -errno: it is gone. */
+/*
+ * `pid` and the resulting parent are PIDs as seen in our /proc. Uses getline() because the Groups line may
+ * hold thousands of entries. Returns 0, or -errno if the process has exited.
+ */
 static int read_process(pid_t pid, struct census_process *p)
 {
 	_free_ char *line = NULL;
@@ -66,7 +72,7 @@ static int read_process(pid_t pid, struct census_process *p)
 	return p->pid ? 0 : -ESRCH;
 }
 
-/* What a process is called by itself; 0: it is none of them. */
+/* Translates `pid` to the application's namespace. Returns 0 if it is not in the snapshot. */
 static pid_t inner(const struct census *c, const pid_t *pids, pid_t pid)
 {
 	for (size_t i = 0; i < c->processes; i++)
@@ -93,7 +99,7 @@ struct reading {
 	struct census *census;
 	const pid_t *pids;
 	bool connections;
-	pid_t pid, inner; /* of the file before */
+	pid_t pid, inner; /* cached PID translation for the previous file */
 };
 
 static int option(int fd, int name)
@@ -104,10 +110,10 @@ static int option(int fd, int name)
 	return getsockopt(fd, SOL_SOCKET, name, &value, &len) < 0 ? 0 : value;
 }
 
-/* 0: it has none, or is no socket of the network. */
+/* Returns 0 if the socket has no port or is not an IP socket. */
 static __be16 port(int fd, int (*name)(int, struct sockaddr *, socklen_t *))
 {
-	struct sockaddr_in6 a = {0}; /* of IPv4 it lies at the same place */
+	struct sockaddr_in6 a = {0}; /* sin_port has the same offset */
 	socklen_t len = sizeof(a);
 
 	return name(fd, (struct sockaddr *)&a, &len) == 0 &&
@@ -116,8 +122,8 @@ static __be16 port(int fd, int (*name)(int, struct sockaddr *, socklen_t *))
 		       : 0;
 }
 
-/* As bpf/open_sockets.bpf.c tells it. */
-static struct open_socket ask(const struct ckpt_fd *f)
+/* Queries the same data that bpf/open_sockets.bpf.c reports, using system calls. */
+static struct open_socket query_socket(const struct ckpt_fd *f)
 {
 	_close_ int fd = fds_get(f);
 	struct open_socket s = {0};
@@ -131,9 +137,9 @@ static struct open_socket ask(const struct ckpt_fd *f)
 	return s;
 }
 
-static void look_at_socket(struct census_file *c, const struct ckpt_fd *f, bool connections)
+static void describe_socket(struct census_file *c, const struct ckpt_fd *f, bool connections)
 {
-	const struct open_socket s = f->socket.family ? f->socket : ask(f);
+	const struct open_socket s = f->socket.family ? f->socket : query_socket(f);
 	bool stream = s.type == SOCK_STREAM;
 
 	c->port = ntohs(s.port);
@@ -144,7 +150,7 @@ static void look_at_socket(struct census_file *c, const struct ckpt_fd *f, bool 
 		c->state = CENSUS_LISTENS;
 }
 
-static void look_at_file(void *arg, const struct ckpt_fd *f)
+static void add_open_file(void *arg, const struct ckpt_fd *f)
 {
 	struct reading *r = arg;
 	struct census_file c = {.fd = f->fd};
@@ -160,7 +166,7 @@ static void look_at_file(void *arg, const struct ckpt_fd *f)
 	if (c.kind != CENSUS_FILE)
 		c.thing = (uint64_t)f->st.st_dev << 40 ^ f->st.st_ino;
 	if (c.kind == CENSUS_SOCKET)
-		look_at_socket(&c, f, r->connections);
+		describe_socket(&c, f, r->connections);
 	census_add_file(r->census, &c);
 }
 
@@ -170,6 +176,6 @@ int census_of_kernel(struct census *c, const pid_t *pids, const struct ckpt_open
 	int err = census_of_processes(c, pids);
 
 	if (!err)
-		open_each(all, look_at_file, &r);
+		open_each(all, add_open_file, &r);
 	return err;
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * What stands against a move, found before anything is frozen. Each refusal
- * names process, fd and kind, and what to do about it. pids of this node.
+ * Finds conditions that block migration, before anything is frozen. Each refusal names the process, the fd,
+ * the reason and a remedy. PIDs are those of the host.
  */
 #include <dirent.h>
 #include <errno.h>
@@ -35,7 +35,7 @@
 
 #define MAX_REFUSALS 64
 
-/* Processes that forked share what they opened before. */
+/* Forked processes share inherited files, so the same refusal can come up repeatedly. */
 static bool refused_already(const struct check *c, const char *path, const char *reason)
 {
 	json_t *r;
@@ -60,7 +60,7 @@ void check_refuse(struct check *c, pid_t pid, int fd, const char *path, const ch
 					jsonline_string(path, PATH_MAX), "pid", pid, "remedy", remedy));
 }
 
-/* One that was there already has its name. */
+/* If the refusal was a duplicate, the last entry already has its peer name. */
 void check_name_parted(struct check *c, const char *who)
 {
 	json_t *last = json_array_get(c->parted, json_array_size(c->parted) - 1);
@@ -83,27 +83,29 @@ static void check_anon(struct check *c, const struct ckpt_fd *f, const char *kin
 	char reason[128];
 
 	if (strcmp(kind, "inotify") == 0 && check_watches(f))
-		check_refuse_fd(c, f, "a watch (inotify) on an overlay file system cannot be moved",
-				"let the program poll, or watch files on another file system");
+		check_refuse_fd(c, f, "an inotify watch on an overlay file system cannot be migrated",
+				"configure the program to poll, or to watch files on another file system");
 	if (strcmp(kind, "[eventfd]") == 0 && fds_info(f, "eventfd-semaphore: %u") > 0) {
-		check_refuse_fd(c, f,
-				"an eventfd with EFD_SEMAPHORE cannot be moved: it would count otherwise",
-				"let the program use a pipe or a semaphore instead");
+		check_refuse_fd(
+			c, f,
+			"an eventfd with EFD_SEMAPHORE cannot be migrated: it would lose its semaphore mode",
+			"make the program use a pipe or a semaphore instead");
 		return;
 	}
 	for (size_t i = 0; i < sizeof(fine) / sizeof(fine[0]); i++)
 		if (strcmp(kind, fine[i]) == 0)
 			return;
 	if (strstr(kind, "io_uring"))
-		check_refuse_fd(c, f, "an io_uring cannot be moved", "start it anew, without --calls all");
+		check_refuse_fd(c, f, "an io_uring instance cannot be migrated",
+				"restart the application without --calls all");
 	else if (strstr(kind, "bpf"))
-		check_refuse_fd(c, f, "BPF maps, programs and links cannot be moved",
-				"do without them in this program");
+		check_refuse_fd(c, f, "BPF maps, programs and links cannot be migrated",
+				"run the program without BPF");
 	else if (strstr(kind, "perf_event"))
-		check_refuse_fd(c, f, "a perf event cannot be moved", "stop profiling the program");
+		check_refuse_fd(c, f, "a perf event cannot be migrated", "stop profiling the program");
 	else {
-		snprintf(reason, sizeof(reason), "an open file of the kind %.80s cannot be moved", kind);
-		check_refuse_fd(c, f, reason, "close it in the program");
+		snprintf(reason, sizeof(reason), "an open file of type %.80s cannot be migrated", kind);
+		check_refuse_fd(c, f, reason, "make the program close it");
 	}
 }
 
@@ -130,8 +132,8 @@ static void collect_pipe(void *arg, const struct ckpt_fd *f)
 	flags = fds_info(f, "flags: %o");
 	mode = flags < 0 ? O_RDWR : flags & O_ACCMODE;
 	if (flags >= 0 && (flags & O_DIRECT))
-		check_refuse_fd(c, f, "a pipe in packet mode (O_DIRECT) cannot be moved",
-				"let the program use a plain pipe, or a socket");
+		check_refuse_fd(c, f, "a pipe in packet mode (O_DIRECT) cannot be migrated",
+				"make the program use a plain pipe or a socket");
 	c->pipe_ends[c->n_pipe_ends++] = (struct check_pipe){.dev = f->st.st_dev,
 							     .inode = f->st.st_ino,
 							     .named = *f->link == '/',
@@ -139,7 +141,7 @@ static void collect_pipe(void *arg, const struct ckpt_fd *f)
 							     .writers = mode != O_RDONLY};
 }
 
-/* Of each pipe one, with both its ends. */
+/* Builds one entry per pipe, recording which ends the application holds. */
 static void collect_pipes(struct check *c)
 {
 	size_t n = 0;
@@ -158,7 +160,7 @@ static void collect_pipes(struct check *c)
 	c->n_pipe_ends = n;
 }
 
-/* Does anyone hold the other end? */
+/* Returns true if any process holds the other end. */
 static bool other_end_held(const struct ckpt_fd *f, int mode)
 {
 	_close_ int fd = fds_get(f);
@@ -169,15 +171,15 @@ static bool other_end_held(const struct ckpt_fd *f, int mode)
 	return !(p.revents & (mode == O_RDONLY ? POLLHUP : POLLERR));
 }
 
-/* It may be held for one of another node. */
+/* Names the holder of the other end. ssi-streams holds it on behalf of a program on another node. */
 static void name_other_end(struct check *c, const struct ckpt_fd *f)
 {
 	const struct holder *h = holders_besides(&c->outside, c->pids, f->st.st_ino);
-	char name[64] = "whoever opens it";
+	char name[64] = "any program that opens the pipe";
 
 	if (h)
 		check_name_process(h->pid, name, sizeof(name));
-	check_name_parted(c, strncmp(name, "ssi-streams ", 12) ? name : "a program of another node");
+	check_name_parted(c, strncmp(name, "ssi-streams ", 12) ? name : "a program on another node");
 }
 
 static void refuse_pipe(struct check *c, const struct ckpt_fd *f)
@@ -192,15 +194,15 @@ static void refuse_pipe(struct check *c, const struct ckpt_fd *f)
 	c->refusals = refusals;
 }
 
-/* Can nobody else open it? */
-static bool is_its_own(const struct check *c, const struct ckpt_fd *f)
+/* Returns true if no outside program can open the FIFO: it is unlinked or in a data directory. */
+static bool is_private_fifo(const struct check *c, const struct ckpt_fd *f)
 {
 	return !f->st.st_nlink || check_travels(c->data, f->link);
 }
 
 /*
- * The application has both ends: what it reads comes from outside, or what it writes goes there. When nobody else has one just now, it waits
- * for who will write.
+ * Handles a FIFO of which the application holds both ends, while outside programs may write to it or read
+ * from it. If no outside program has it open now, the application is assumed to be waiting for a writer.
  */
 static void check_both_ends(struct check *c, const struct ckpt_fd *f)
 {
@@ -208,19 +210,23 @@ static void check_both_ends(struct check *c, const struct ckpt_fd *f)
 
 	holders_pipe(&c->outside, c->pids, f->st.st_ino, &read, &write);
 	if (!read && !write)
-		write = !is_its_own(c, f);
+		write = !is_private_fifo(c, f);
 	if (read && write)
-		check_refuse_fd(c, f, "it reads and writes this named pipe, and so do programs outside",
-				"let it have one end only, or use a socket");
+		check_refuse_fd(c, f,
+				"both the application and outside programs read and write this named pipe",
+				"make the program open only one end, or use a socket");
 	else if (read || write)
 		refuse_pipe(c, f);
 	pipes_note(f->st.st_ino, read, write);
 }
 
-/* It reads a named pipe that nobody has open to write just now: who will is here. */
-static void check_waiting(struct check *c, const struct ckpt_fd *f)
+/*
+ * Handles a FIFO that the application reads and that has no writer yet. Future writers will be on this
+ * node.
+ */
+static void check_writerless_fifo(struct check *c, const struct ckpt_fd *f)
 {
-	if (!c->parted || *f->link != '/' || fds_mode(f) != O_RDONLY || is_its_own(c, f))
+	if (!c->parted || *f->link != '/' || fds_mode(f) != O_RDONLY || is_private_fifo(c, f))
 		return;
 	refuse_pipe(c, f);
 	pipes_note(f->st.st_ino, false, true);
@@ -240,7 +246,7 @@ static void check_pipe(struct check *c, const struct ckpt_fd *f)
 		return;
 	}
 	if (!other_end_held(f, fds_mode(f))) {
-		check_waiting(c, f);
+		check_writerless_fifo(c, f);
 		return;
 	}
 	if (!check_on_its_way(c, f->st.st_ino))
@@ -249,7 +255,7 @@ static void check_pipe(struct check *c, const struct ckpt_fd *f)
 
 /* ---- sockets ---------------------------------------------------------------------------------------- */
 
-static bool own_unix(const struct check *c, ino_t inode)
+static bool is_own_socket(const struct check *c, ino_t inode)
 {
 	for (size_t i = 0; i < c->n_unix; i++)
 		if (c->unix_sockets[i] == inode)
@@ -283,13 +289,13 @@ static int int_option(int fd, int option)
 	return getsockopt(fd, SOL_SOCKET, option, &value, &len) < 0 ? -1 : value;
 }
 
-/* Only what is written can be carried to another node. */
-static bool can_part(const struct ckpt_fd *f, int fd)
+/* Only data can be relayed to another node; credentials and passed fds cannot. */
+static bool can_relay(const struct ckpt_fd *f, int fd)
 {
 	return int_option(fd, SO_PASSCRED) == 0 && fds_info(f, "scm_fds: %u") <= 0;
 }
 
-/* Who it was when the connection began: that costs nothing, also with thousands. */
+/* Uses the peer recorded at connect time (SO_PEERCRED), which is cheap even with thousands of sockets. */
 static void name_unix_peer(struct check *c, int fd)
 {
 	struct ucred peer = {0};
@@ -298,11 +304,14 @@ static void name_unix_peer(struct check *c, int fd)
 
 	if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) == 0 && peer.pid > 0)
 		check_name_process(peer.pid, name, sizeof(name));
-	check_name_parted(c, strncmp(name, "ssi-streams ", 12) ? name : "a program of another node");
+	check_name_parted(c, strncmp(name, "ssi-streams ", 12) ? name : "a program on another node");
 }
 
-/* A datagram socket finds its peer by name again: that of a service in any case, others where none can follow. */
-static bool finds_peer(int fd, bool follow)
+/*
+ * Returns true if a datagram socket will be reconnected by name on the target. That is always done for
+ * per-node services, and for other named peers if the connection cannot be relayed.
+ */
+static bool reconnects_by_name(int fd, bool follow)
 {
 	struct sockaddr_un peer;
 	socklen_t len = sizeof(peer);
@@ -318,13 +327,14 @@ static void check_unix(struct check *c, const struct ckpt_fd *f, int fd)
 	json_t *refusals = c->refusals;
 	ino_t peer;
 
-	if (type == SOCK_DGRAM && finds_peer(fd, c->parted))
+	if (type == SOCK_DGRAM && reconnects_by_name(fd, c->parted))
 		return;
-	if (unix_peer(f->st.st_ino, &peer) < 0 || !peer || own_unix(c, peer) || check_on_its_way(c, peer))
+	if (unix_peer(f->st.st_ino, &peer) < 0 || !peer || is_own_socket(c, peer) ||
+	    check_on_its_way(c, peer))
 		return;
-	if (c->parted && can_part(f, fd))
+	if (c->parted && can_relay(f, fd))
 		c->refusals = c->parted;
-	check_refuse_fd(c, f, "this UNIX socket is connected with a process outside the application",
+	check_refuse_fd(c, f, "this UNIX socket is connected to a process outside the application",
 			CHECK_FOLLOW);
 	if (c->refusals == c->parted)
 		name_unix_peer(c, fd);
@@ -337,11 +347,11 @@ static void check_unread(struct check *c, const struct ckpt_fd *f, int fd, int d
 	int bytes = 0;
 
 	if (domain == AF_NETLINK && poll(&p, 1, 0) > 0)
-		check_refuse_fd(c, f, "this netlink socket has messages that were not read",
-				"try again when the program has read them");
+		check_refuse_fd(c, f, "this netlink socket has unread messages",
+				"try again after the program has read them");
 	if (domain == AF_UNIX && int_option(fd, SO_PASSCRED) > 0 && ioctl(fd, FIONREAD, &bytes) == 0 && bytes)
-		check_refuse_fd(c, f, "this UNIX socket has credentials (SO_PASSCRED) that were not read",
-				"try again when the program has read them");
+		check_refuse_fd(c, f, "this UNIX socket has unread messages with credentials (SO_PASSCRED)",
+				"try again after the program has read them");
 }
 
 static void check_socket(struct check *c, const struct ckpt_fd *f)
@@ -368,14 +378,14 @@ static void check_socket(struct check *c, const struct ckpt_fd *f)
 	case AF_PACKET:
 		return;
 	default:
-		snprintf(reason, sizeof(reason), "a socket of address family %d cannot be moved", domain);
-		check_refuse_fd(c, f, reason, "let the program use TCP, UDP or UNIX sockets");
+		snprintf(reason, sizeof(reason), "a socket of address family %d cannot be migrated", domain);
+		check_refuse_fd(c, f, reason, "make the program use TCP, UDP or UNIX sockets");
 	}
 }
 
-/* ---- devices, files ----------------------------------------------------------------------------------- */
+/* ---- devices and files ---- */
 
-/* /dev/tty, which leads to one that the program made */
+/* Returns true if this /dev/tty refers to a pseudoterminal that the program created. */
 static bool is_own_terminal(const struct ckpt_fd *f)
 {
 	_close_ int fd = fds_get(f);
@@ -390,33 +400,33 @@ static void check_char(struct check *c, const struct ckpt_fd *f)
 
 	if (major_nr == 1 &&
 	    (minor_nr == 3 || minor_nr == 5 || minor_nr == 7 || minor_nr == 8 || minor_nr == 9))
-		return; /* null zero full random urandom */
+		return; /* /dev/null, zero, full, random and urandom */
 	if (major_nr == 5 && minor_nr == 2)
-		return; /* ptmx: a terminal of its own */
+		return; /* /dev/ptmx: a pty master that the program created */
 	if (major_nr >= 136 && major_nr <= 143)
-		return; /* its other side */
+		return; /* a pty slave */
 	if (major_nr == 5 && minor_nr == 0 && is_own_terminal(f))
 		return;
 	if (major_nr == 4 || major_nr == 5)
-		check_refuse_fd(c, f, "a terminal of this node cannot be moved",
-				"redirect it; fds 0 to 2 move by themselves");
+		check_refuse_fd(c, f, "a terminal of this node cannot be migrated",
+				"redirect this fd; only fds 0 to 2 are migrated automatically");
 	else
-		check_refuse_fd(c, f, "a device of this node cannot be moved", "close it in the program");
+		check_refuse_fd(c, f, "an open device cannot be migrated", "make the program close it");
 }
 
-/* Of its own it goes along. */
+/* A private /dev/shm is migrated; the host's is not. */
 static void check_shm(struct check *c, pid_t pid, int fd, const char *path)
 {
 	if (c->ipc_host && strncmp(path, CKPT_SHM "/", strlen(CKPT_SHM "/")) == 0)
-		check_refuse(c, pid, fd, path, "POSIX shared memory of the node cannot be moved",
-			     "start it without --ipc host");
+		check_refuse(c, pid, fd, path, "POSIX shared memory shared with the host cannot be migrated",
+			     "restart the application without --ipc host");
 }
 
 static void check_secret(struct check *c, pid_t pid, int fd, const char *path)
 {
 	if (strncmp(path, "/secretmem", strlen("/secretmem")) == 0)
-		check_refuse(c, pid, fd, path, "secret memory (memfd_secret) cannot be moved",
-			     "configure the program to do without it");
+		check_refuse(c, pid, fd, path, "secret memory (memfd_secret) cannot be migrated",
+			     "configure the program not to use memfd_secret");
 }
 
 static void check_fd(void *arg, const struct ckpt_fd *f)
@@ -434,7 +444,7 @@ static void check_fd(void *arg, const struct ckpt_fd *f)
 	else if (S_ISCHR(f->st.st_mode))
 		check_char(c, f);
 	else if (S_ISBLK(f->st.st_mode))
-		check_refuse_fd(c, f, "a disk of this node cannot be moved", "close it in the program");
+		check_refuse_fd(c, f, "an open block device cannot be migrated", "make the program close it");
 	else if (S_ISREG(f->st.st_mode)) {
 		check_database(c, f);
 		check_lease(c, f);
@@ -469,7 +479,7 @@ bool ckpt_traced(const pid_t *pids)
 	return ckpt_tracer(pids) != 0;
 }
 
-/* Of each thread of each process. */
+/* Returns true if `is` holds for every thread of every process. */
 static bool all_threads(const pid_t *pids, bool (*is)(pid_t tid))
 {
 	bool all = true;
@@ -489,7 +499,7 @@ static bool all_threads(const pid_t *pids, bool (*is)(pid_t tid))
 	return all;
 }
 
-/* What has ended nobody can hold. */
+/* An exited thread cannot be traced, so it counts as traced. */
 static bool is_traced(pid_t tid)
 {
 	return tracer_of(tid) || check_ended(tid);
@@ -524,18 +534,20 @@ bool ckpt_all_stopped(const pid_t *pids)
 }
 
 /*
- * CRIU puts its first instructions where the lowest executable memory is, and the kernel lets nobody write into what is
- * shared and read-only.
+ * CRIU injects its first instructions into the lowest executable mapping. The kernel does not allow that
+ * write if the mapping is shared and read-only.
  */
 static void check_code(struct check *c, pid_t pid, const char *rights)
 {
 	if (rights[1] != 'w' && rights[3] == 's')
 		check_refuse(c, pid, -1, "",
-			     "its lowest executable memory is shared, where CRIU cannot begin",
-			     "let the program do without; of PHP: opcache.jit_buffer_size=0");
+			     "the lowest executable mapping of this process is shared, so CRIU cannot inject "
+			     "its code",
+			     "disable shared executable memory in the program; for PHP, set "
+			     "opcache.jit_buffer_size=0");
 }
 
-/* Memory that is shared with a device or with processes outside. */
+/* Checks for memory that is shared with a device or with outside processes. */
 static void check_maps(struct check *c, pid_t pid)
 {
 	char path[64], line[PATH_MAX + 128], file[PATH_MAX], rights[5];
@@ -557,14 +569,15 @@ static void check_maps(struct check *c, pid_t pid)
 		check_secret(c, pid, -1, file);
 		if (strncmp(file, "/dev/", 5) == 0 && strncmp(file, "/dev/zero", 9) != 0 &&
 		    strncmp(file, "/dev/shm/", 9) != 0)
-			check_refuse(c, pid, -1, file, "memory of a device is mapped",
-				     "close it in the program");
+			check_refuse(c, pid, -1, file, "mapped device memory cannot be migrated",
+				     "make the program unmap and close the device");
 		if (c->ipc_host && strncmp(file, "/SYSV", 5) == 0)
-			check_refuse(c, pid, -1, file, "System V shared memory of the node cannot be moved",
-				     "start it without --ipc host");
+			check_refuse(c, pid, -1, file,
+				     "System V shared memory shared with the host cannot be migrated",
+				     "restart the application without --ipc host");
 		if (strstr(file, "io_uring"))
-			check_refuse(c, pid, -1, file, "an io_uring cannot be moved",
-				     "start it anew, without --calls all");
+			check_refuse(c, pid, -1, file, "an io_uring instance cannot be migrated",
+				     "restart the application without --calls all");
 	}
 	if (f)
 		fclose(f);
@@ -599,7 +612,8 @@ json_t *ckpt_check(const pid_t *pids, const uint64_t pipes[3], char *const *data
 		check_spaces(&c, *p);
 		check_limits(&c, *p);
 		if (tracer_of(*p))
-			check_refuse(&c, *p, -1, "", "a debugger holds it", "end gdb or strace first");
+			check_refuse(&c, *p, -1, "", "a debugger is attached to this process",
+				     "detach gdb or strace first");
 		check_maps(&c, *p);
 	}
 	holders_free(&c.own);

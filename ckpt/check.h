@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* What the parts of ckpt_check() share: check.c, check_inet.c, check_files.c. */
+/* Internal interface between the parts of ckpt_check(), such as check.c, check_inet.c and check_files.c. */
 #ifndef SSI_CKPT_CHECK_H
 #define SSI_CKPT_CHECK_H
 
@@ -15,56 +15,74 @@
 struct check_pipe {
 	dev_t dev;
 	ino_t inode;
-	bool readers, writers; /* among the application's processes */
+	bool readers, writers; /* the application holds the read or write end */
 	bool named;
 };
 
 struct check {
 	json_t *refusals;
 	const pid_t *pids;
-	pid_t root; /* the first that is in an image; ssi-init, which is the first of all, may be in none */
+	pid_t root; /* root process of the images; ssi-init, its parent, may be omitted from them */
 	const uint64_t *pipes;
-	char *const *data;   /* directories that go along */
-	ino_t *unix_sockets; /* of the application */
+	char *const *data;   /* data directories to migrate */
+	ino_t *unix_sockets; /* inodes of the application's sockets */
 	size_t n_unix, room_unix;
-	struct check_pipe *pipe_ends;	    /* by inode */
-	size_t n_pipe_ends, room_pipe_ends; /* room: bytes */
-	ino_t *signers;			    /* of this node: TCP with MD5 signatures */
-	size_t n_signers, room_signers;	    /* room: bytes */
-	struct peers peers;		    /* sockets of this node */
-	struct holders own, outside;	    /* who has which sockets and pipes */
-	int sent; /* descriptors in messages that they have not read; 0: not counted, or none */
+	struct check_pipe *pipe_ends;	    /* sorted by inode */
+	size_t n_pipe_ends, room_pipe_ends; /* room is in bytes */
+	ino_t *signers;			    /* sockets on this node that use TCP MD5 signatures */
+	size_t n_signers, room_signers;	    /* room is in bytes */
+	struct peers peers;		    /* all TCP and UDP sockets on this node */
+	struct holders own, outside;	    /* processes that hold each socket and pipe */
+	int sent; /* number of fds in unread SCM_RIGHTS messages; valid if sent_known */
 	bool sent_known;
 	bool ipc_host;
-	json_t *parted; /* refusals that hold only where ssi-streams cannot stand in for the other end; NULL: they all do */
-	json_t *follow; /* what of these is TCP over the loopback: see loopback.h. NULL: it is refused */
+	/*
+	 * Refusals that do not apply if ssi-streams can proxy the other end. If NULL, they go to
+	 * `refusals`.
+	 */
+	json_t *parted;
+	/* Loopback TCP connections that will be relayed (loopback.h). If NULL, they are refused. */
+	json_t *follow;
 };
 
-/* fd -1: none; path "": none. */
+/* Records a refusal. Pass -1 for no fd and "" for no path. */
 void check_refuse(struct check *c, pid_t pid, int fd, const char *path, const char *reason,
 		  const char *remedy);
 void check_refuse_fd(struct check *c, const struct ckpt_fd *f, const char *reason, const char *remedy);
 
-/* check_inet.c; `fd`: ours. sockets: before the others; keys: also who signs. */
+/*
+ * check_inet.c. check_sockets() must be called first; with `keys` it also finds sockets that use MD5
+ * signatures. `fd` is our duplicate of the socket.
+ */
 int check_sockets(struct check *c, bool keys);
 void check_inet(struct check *c, const struct ckpt_fd *f, int fd);
 /*
- * sockets.c: both sides of a TCP connection have closed, and the program has not read all. CRIU restores an empty socket. (What
- * was reset is no loss: nobody answers for it.)
+ * sockets.c. Returns true if both sides have closed a TCP connection that still has unread data. CRIU would
+ * restore an empty socket. A connection that was reset does not count, because TCP does not guarantee
+ * delivery of its data.
  */
 bool check_unread_end(int fd);
-/* ... which connections ckpt_connections() looks for. node: its sockets, NULL: not known. 0 or -errno. */
+/*
+ * Caches the connection list for ckpt_connections(). `node` holds the node's sockets, or is NULL to query
+ * the kernel. Returns 0 or -errno.
+ */
 int check_connections(const struct peers *node);
 
-/* groups.c, after groups_read(); fd: ours, of a socket that is none of TCP. add: the interfaces that it needs, as ckpt_files() has them */
+/*
+ * groups.c; call groups_read() first. `fd` is our duplicate of a non-TCP socket. check_add_groups() adds
+ * the interfaces that the socket needs to a ckpt_files() list.
+ */
 void check_multicast(struct check *c, const struct ckpt_fd *f, int fd);
 void check_add_groups(json_t *files, int fd);
 
-/* locks.c; lease: is there one? add_locks: to a file of ckpt_files(), those that this fd has on it; NULL: it is not listed. */
+/*
+ * locks.c. check_lease() refuses an fd with a lease. check_add_locks() adds the fd's locks to `file`, an
+ * entry of ckpt_files(), or NULL if the file is not listed.
+ */
 void check_lease(struct check *c, const struct ckpt_fd *f);
 void check_add_locks(json_t *file, const struct ckpt_fd *f);
 
-/* watches.c; calls fn for each directory that this inotify fd watches, with a slash at its end */
+/* watches.c. Calls fn for each directory that the inotify fd watches. The path ends with a slash. */
 void check_watched(const struct ckpt_fd *f, void (*fn)(void *arg, const char *dir), void *arg);
 
 /* check_spaces.c */
@@ -73,16 +91,19 @@ void check_spaces(struct check *c, pid_t pid);
 /* mounts.c */
 void check_own_mounts(struct check *c);
 
-/* The last entry of `parted` gets its field "with": who is at the other end. */
+/* Sets the "with" field of the last entry in `parted` to the name of the peer. */
 void check_name_parted(struct check *c, const char *who);
 
-/* check_peers.c; after all of the application's sockets are known */
+/* check_peers.c. Call it after all the application's sockets have been collected. */
 void check_peers(struct check *c);
-/* As people know it: "redis-server (pid 12)". */
+/* Formats a process for messages, for example "redis-server (pid 12)". */
 void check_name_process(pid_t pid, char *out, size_t size);
-/* Is this end of a pipe or connection in a message (SCM_RIGHTS) that one of them has not read? It goes along. */
+/*
+ * Returns true if this pipe or connection end is in an SCM_RIGHTS message that the application has not
+ * read. It then migrates with the application.
+ */
 bool check_on_its_way(struct check *c, ino_t inode);
-/* What they send datagrams to on the loopback, for ckpt_files(). */
+/* Adds the loopback UDP services that the processes send to, for ckpt_files(). */
 void check_services(json_t *files, const pid_t *pids);
 
 /* check_family.c */
@@ -90,26 +111,35 @@ void check_family(struct check *c);
 
 /* check_limits.c */
 void check_limits(struct check *c, pid_t pid);
-void check_many_pipes(struct check *c); /* when pipe_ends is there */
+void check_many_pipes(struct check *c); /* needs pipe_ends */
 
-/* check_shared.c; ended: it is only not waited for yet, has nothing to share, and compares equal with others */
+/*
+ * check_shared.c. check_ended() returns true for a zombie, which shares nothing but compares equal to other
+ * zombies in kcmp().
+ */
 void check_shared(struct check *c);
 bool check_ended(pid_t pid);
 
-/* check_files.c; stat_inside: what this process calls so. watches: does an inotify fd have some that CRIU cannot find? */
+/*
+ * check_files.c. check_stat_inside() resolves `path` in the process's root. check_watches() returns true if
+ * an inotify fd has watches that CRIU cannot reopen.
+ */
 int check_stat_inside(pid_t pid, const char *path, struct stat *st);
 bool check_watches(const struct ckpt_fd *f);
-/* Is it a database of SQLite that is written? database: ... in a directory that goes along. */
+/*
+ * check_is_sqlite() returns true for an SQLite database that is open for writing. check_database() refuses
+ * one that is in a data directory.
+ */
 bool check_is_sqlite(const struct ckpt_fd *f);
 void check_database(struct check *c, const struct ckpt_fd *f);
-/* What is mounted below the directories that go along. */
+/* Refuses mounts below the data directories. */
 void check_mounts(struct check *c, pid_t pid, char *const *data);
-/* Is the name "PATH (deleted)", of a file and not of memory? Cuts the word off. */
+/* If `path` is an absolute path ending in " (deleted)", strips that suffix and returns true. */
 bool check_cut_deleted(char *path);
-/* Is it, or is it in, one of the directories that go along? */
+/* Returns true if `path` is one of `dirs` or is below one. */
 bool check_travels(char *const *dirs, const char *path);
 
-/* links.c; link: one of them, `arg` is the struct check */
+/* links.c. check_link() checks a single file; `arg` is the struct check. */
 void check_links(struct check *c);
 void check_link(void *arg, const struct ckpt_file *f);
 

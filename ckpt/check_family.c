@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Whose child a process is, and in which session: what CRIU finds no way to restore. */
+/* Checks for parent and session relationships that CRIU cannot restore. */
 #include <stdio.h>
 #include <sys/types.h>
 
@@ -10,14 +10,15 @@
 static const struct {
 	const char *reason, *remedy;
 } words[] = {
-	[CENSUS_LOST] =
-		{"an earlier move took it away from the others, and the next one would leave it behind",
-		 "start the application again"},
-	[CENSUS_STRAY] =
-		{"its session has lost its leader, and another process than the first has taken it in",
-		 "start it by setsid -f, so that it leads its session"},
-	[CENSUS_HEADLESS] = {"its first thread has ended, and others go on",
-			     "let the first thread wait for the others"},
+	[CENSUS_LOST] = {"an earlier migration detached this process from the process tree, so the next one "
+			 "would leave it behind",
+			 "restart the application"},
+	[CENSUS_STRAY] = {"the session leader of this process has exited, and a process other than the "
+			  "application's first one has adopted it",
+			  "start this process with setsid -f so that it leads its own session"},
+	[CENSUS_HEADLESS] =
+		{"the main thread of this process has exited while other threads are still running",
+		 "make the main thread wait for the other threads"},
 };
 
 static pid_t on_node(const pid_t *pids, pid_t inner)
@@ -34,7 +35,7 @@ void check_family(struct check *c)
 	enum census_oddity odd;
 
 	if (census_of_processes(&all, c->pids) < 0)
-		return; /* one has ended while we looked */
+		return; /* a process exited during the scan */
 	odd = census_odd(&all, fds_inner_pid(c->root), &who);
 	if (odd)
 		check_refuse(c, on_node(c->pids, who->pid), -1, who->name, words[odd].reason,

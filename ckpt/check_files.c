@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * What stands against a move in files: watches, databases and mounts in directories that go along. What
- * must be there on the target is in needs.c.
+ * Checks for files that block migration: inotify watches, and databases and mounts in data directories.
+ * needs.c lists the files that must exist on the target.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -37,8 +37,8 @@ bool check_cut_deleted(char *path)
 
 /* ---- watches ---------------------------------------------------------------------------------- */
 
-/* CRIU opens what is watched by its handle; an overlay has none, unless it was mounted to be exported. */
-static bool without_handles(pid_t pid, unsigned int device)
+/* CRIU reopens watched files by handle. Overlayfs supports handles only when mounted with nfs_export. */
+static bool lacks_file_handles(pid_t pid, unsigned int device)
 {
 	char path[64], line[PATH_MAX], mount[PATH_MAX], inside[PATH_MAX + 32];
 	struct file_handle none = {.handle_bytes = 0};
@@ -73,7 +73,7 @@ bool check_watches(const struct ckpt_fd *f)
 	while (info && !lost && fgets(line, sizeof(line), info)) {
 		if (sscanf(line, "inotify wd:%*x ino:%*x sdev:%x", &device) != 1 || device == last)
 			continue;
-		lost = without_handles(f->pid, device);
+		lost = lacks_file_handles(f->pid, device);
 		last = device;
 	}
 	if (info)
@@ -81,7 +81,7 @@ bool check_watches(const struct ckpt_fd *f)
 	return lost;
 }
 
-/* ---- directories that go along ----------------------------------------------------------------- */
+/* ---- data directories ---- */
 
 bool check_travels(char *const *dirs, const char *path)
 {
@@ -109,15 +109,18 @@ bool check_is_sqlite(const struct ckpt_fd *f)
 }
 
 /*
- * SQLite remembers the inode of a database, and the copy that goes along has another. Without WAL it refuses to write from then on;
- * with it, connections that the program opens later take no notice of the locks of those from before, and both write.
+ * SQLite remembers the inode of a database, and the migrated copy has a different one. Without WAL, SQLite
+ * then refuses to write. With WAL, connections opened later ignore the locks of earlier ones, and both
+ * write.
  */
 void check_database(struct check *c, const struct ckpt_fd *f)
 {
 	if (check_travels(c->data, f->link) && check_is_sqlite(f))
-		check_refuse_fd(c, f, "SQLite would not know this open database again, and could damage it",
-				"let the program close it, and try again; or end it, copy its directory, and "
-				"start it there");
+		check_refuse_fd(
+			c, f,
+			"SQLite would not recognise this open database after migration and could corrupt it",
+			"make the program close the database and try again; or stop the program, copy its "
+			"directory and start it on the target node");
 }
 
 void check_mounts(struct check *c, pid_t pid, char *const *data)
@@ -132,10 +135,10 @@ void check_mounts(struct check *c, pid_t pid, char *const *data)
 			continue;
 		files_unescape(mount);
 		if (check_travels(data, mount))
-			check_refuse(
-				c, pid, -1, mount,
-				"another file system in a directory that goes along would stay behind",
-				"unmount it, or name the directories beside it with --data, each for itself");
+			check_refuse(c, pid, -1, mount,
+				     "a file system mounted inside a data directory would not be migrated",
+				     "unmount it, or pass each of the neighbouring directories to --data "
+				     "separately");
 	}
 	if (f)
 		fclose(f);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* TCP and UDP sockets that hold something which a restored socket would not have. */
+/* Checks TCP and UDP sockets for state that a restore would lose. */
 #include <errno.h>
 #include <linux/inet_diag.h>
 #include <linux/tcp.h>
@@ -18,7 +18,7 @@
 #ifndef IPPROTO_MPTCP
 #define IPPROTO_MPTCP 262
 #endif
-#define TIME_WAIT 6 /* TCP_TIME_WAIT, which these headers lack */
+#define TIME_WAIT 6 /* TCP_TIME_WAIT, which these headers do not define */
 
 /* ---- options ---------------------------------------------------------------------------------- */
 
@@ -30,7 +30,7 @@ static int option(int fd, int level, int name)
 	return getsockopt(fd, level, name, &value, &len) < 0 ? -1 : value;
 }
 
-/* Notices of the kernel that the program has not fetched, or that are still to come. */
+/* Refuses sockets with error-queue notifications that are unread or still to come. */
 static void check_error_queue(struct check *c, const struct ckpt_fd *f, int fd)
 {
 	bool wanted = option(fd, IPPROTO_IP, IP_RECVERR) > 0 || option(fd, IPPROTO_IPV6, IPV6_RECVERR) > 0 ||
@@ -38,16 +38,18 @@ static void check_error_queue(struct check *c, const struct ckpt_fd *f, int fd)
 	struct pollfd p = {.fd = fd};
 
 	if (option(fd, SOL_SOCKET, SO_ZEROCOPY) > 0)
-		check_refuse_fd(c, f, "it sends with zero copy, whose completions cannot be moved",
-				"configure the program to do without MSG_ZEROCOPY");
+		check_refuse_fd(c, f,
+				"this socket uses zero-copy sends, whose completions cannot be migrated",
+				"configure the program not to use MSG_ZEROCOPY");
 	else if (wanted && poll(&p, 1, 0) > 0 && (p.revents & POLLERR))
-		check_refuse_fd(c, f, "its error queue holds messages, which cannot be moved",
-				"let the program read them (MSG_ERRQUEUE), then try again");
+		check_refuse_fd(
+			c, f, "this socket has unread messages in its error queue, which cannot be migrated",
+			"try again after the program has read them (MSG_ERRQUEUE)");
 }
 
 /* ---- TCP ------------------------------------------------------------------------------------------ */
 
-/* The keys of a socket are shown to administrators. */
+/* sock_diag reports a socket's MD5 keys to privileged callers. */
 static void take_keys(struct check *c, const struct nlmsghdr *nlh)
 {
 	const struct inet_diag_msg *m = mnl_nlmsg_get_payload(nlh);
@@ -80,7 +82,10 @@ static int take_udp(const struct nlmsghdr *nlh, void *arg)
 	return MNL_CB_OK;
 }
 
-/* All of the node at once: there may be thousands. No socket option tells of a key for MD5. */
+/*
+ * Dumps all sockets of the node at once, because there may be thousands. No socket option reveals an MD5
+ * key.
+ */
 int check_sockets(struct check *c, bool keys)
 {
 	int err = diag_each(IPPROTO_TCP, ~(1U << TIME_WAIT), keys, take_tcp, c);
@@ -112,22 +117,20 @@ static void check_tcp(struct check *c, const struct ckpt_fd *f, int fd)
 	socklen_t len = sizeof(ulp) - 1;
 
 	if (getsockopt(fd, IPPROTO_TCP, TCP_ULP, ulp, &len) == 0 && *ulp) {
-		snprintf(reason, sizeof(reason), "the kernel's part of this connection (%s) cannot be moved",
-			 ulp);
-		check_refuse_fd(c, f, reason,
-				"switch off TLS in the kernel (kTLS) in the program's configuration");
+		snprintf(reason, sizeof(reason), "a TCP upper-layer protocol (%s) cannot be migrated", ulp);
+		check_refuse_fd(c, f, reason, "disable kernel TLS (kTLS) in the program's configuration");
 	}
 	if (has_md5(c, f->st.st_ino))
-		check_refuse_fd(c, f, "keys of TCP MD5 signatures cannot be moved",
-				"run it without TCP MD5 signatures");
+		check_refuse_fd(c, f, "TCP MD5 signature keys cannot be migrated",
+				"run the program without TCP MD5 signatures");
 	if (has_ao(fd))
-		check_refuse_fd(c, f, "keys of TCP-AO cannot be moved", "run it without TCP-AO");
+		check_refuse_fd(c, f, "TCP-AO keys cannot be migrated", "run the program without TCP-AO");
 	if (poll(&urgent, 1, 0) > 0 && urgent.revents & POLLPRI)
-		check_refuse_fd(c, f, "urgent data that was not read cannot be moved",
-				"let the program read it, then try again");
+		check_refuse_fd(c, f, "unread TCP urgent data cannot be migrated",
+				"try again after the program has read the data");
 	if (check_unread_end(fd))
-		check_refuse_fd(c, f, "what a finished connection brought was not read, and cannot be moved",
-				"let the program read it, then try again");
+		check_refuse_fd(c, f, "unread data on a closed connection cannot be migrated",
+				"try again after the program has read the data");
 }
 
 void check_inet(struct check *c, const struct ckpt_fd *f, int fd)
@@ -135,12 +138,12 @@ void check_inet(struct check *c, const struct ckpt_fd *f, int fd)
 	int protocol = option(fd, SOL_SOCKET, SO_PROTOCOL);
 
 	if (protocol == IPPROTO_MPTCP) {
-		check_refuse_fd(c, f, "an MPTCP socket cannot be moved",
-				"start it anew, without --calls all: it uses TCP then");
+		check_refuse_fd(c, f, "an MPTCP socket cannot be migrated",
+				"restart the application without --calls all; it then falls back to TCP");
 		return;
 	}
 	if (protocol == IPPROTO_SCTP) {
-		check_refuse_fd(c, f, "an SCTP socket cannot be moved", "let the program use TCP");
+		check_refuse_fd(c, f, "an SCTP socket cannot be migrated", "make the program use TCP");
 		return;
 	}
 	if (protocol == IPPROTO_TCP)

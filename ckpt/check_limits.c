@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Limits of processes, and its own, that CRIU would run into when all stands still. */
+/*
+ * Checks for resource limits, of the processes and of CRIU itself, that the dump would hit after the
+ * freeze.
+ */
 #include <dirent.h>
 #include <errno.h>
 #include <stdio.h>
@@ -8,10 +11,10 @@
 
 #include "ckpt/check.h"
 
-#define CRIU_FDS   2	/* that it opens inside of a process */
-#define CRIU_PIPES 1024 /* of each kind whose content it takes */
+#define CRIU_FDS   2	/* fds that CRIU opens inside a process */
+#define CRIU_PIPES 1024 /* most pipes, and most FIFOs, whose data CRIU can save */
 
-static unsigned long fds_below(pid_t pid, unsigned long limit)
+static unsigned long count_fds_below(pid_t pid, unsigned long limit)
 {
 	unsigned long n = 0;
 	struct dirent *e;
@@ -35,14 +38,16 @@ void check_limits(struct check *c, pid_t pid)
 	if (prlimit(pid, RLIMIT_NOFILE, NULL, &files) < 0) {
 		if (errno == EPERM)
 			check_refuse(c, pid, -1, "",
-				     "it is another user's, and this root may not see its limits",
-				     "run netd with CAP_SYS_RESOURCE (a container takes it away), or the "
+				     "cannot read the resource limits of another user's process without "
+				     "CAP_SYS_RESOURCE",
+				     "run netd with CAP_SYS_RESOURCE (containers often drop it), or run the "
 				     "program as root");
 	} else if (files.rlim_cur != RLIM_INFINITY &&
-		   fds_below(pid, files.rlim_cur) + CRIU_FDS > files.rlim_cur) {
+		   count_fds_below(pid, files.rlim_cur) + CRIU_FDS > files.rlim_cur) {
 		check_refuse(c, pid, -1, "",
-			     "it has as many open files as it may have, and CRIU needs two more in it",
-			     "raise its limit of open files; of a process in a sandbox wait for the end");
+			     "this process has reached its open file limit, and CRIU needs to open two more "
+			     "files in it",
+			     "raise its open file limit; if it is a sandboxed process, wait for it to exit");
 	}
 }
 
@@ -56,9 +61,10 @@ void check_many_pipes(struct check *c)
 	for (int named = 0; named < 2; named++) {
 		if (n[named] <= CRIU_PIPES)
 			continue;
-		snprintf(reason, sizeof(reason), "it can read from %zu %spipes, and CRIU takes %d", n[named],
+		snprintf(reason, sizeof(reason),
+			 "the application reads from %zu %spipes, but CRIU supports at most %d", n[named],
 			 named ? "named " : "", CRIU_PIPES);
 		check_refuse(c, *c->pids, -1, "", reason,
-			     "wait until it has fewer, or let it use UNIX sockets");
+			     "wait until fewer pipes are open, or make the program use UNIX sockets");
 	}
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Who is at the other end of what cannot leave this node: connections over the loopback, and with the node's own address. Between two
- * sockets of the application they go along. With another program they would be cut off, and nobody would be told.
+ * Checks the peers of node-local connections, that is, those over loopback or the node's own address. A
+ * connection between two sockets of the application migrates with it. A connection to another program would
+ * break silently.
  */
 #include <arpa/inet.h>
 #include <ifaddrs.h>
@@ -15,9 +16,9 @@
 #include "userland/lib/cleanup.h"
 #include "userland/lib/grow.h"
 
-#define REMEDY                                                                                              \
-	"start both as one application (ssi-run sh -c '...'), or that one as an application, too, and let " \
-	"them be connected by the cluster's address"
+#define REMEDY                                                                            \
+	"start both programs as one application (ssi-run sh -c '...'), or run the other " \
+	"program as an application too and connect them through the VIP"
 
 static int by_inode(const void *a, const void *b)
 {
@@ -31,11 +32,11 @@ static bool is_own(const struct check *c, ino_t inode)
 	return inode && c->n_unix && bsearch(&inode, c->unix_sockets, c->n_unix, sizeof(inode), by_inode);
 }
 
-/* ---- does it stay on this node? ------------------------------------------------------------------- */
+/* ---- node-local addresses ---- */
 
-#define DEPRECATED 0x20 /* in /proc/net/if_inet6; so are the cluster's addresses, on each node */
+#define DEPRECATED 0x20 /* flag in /proc/net/if_inet6; set on VIPs on every node */
 
-static bool node_has_six(const struct in6_addr *addr)
+static bool node_has_ipv6(const struct in6_addr *addr)
 {
 	FILE *f = fopen("/proc/self/net/if_inet6", "re");
 	char line[256], hex[33];
@@ -52,8 +53,11 @@ static bool node_has_six(const struct in6_addr *addr)
 	return has;
 }
 
-/* ... an interface of its own? Those of the cluster are only routes. */
-static bool node_has_four(const struct in6_addr *addr)
+/*
+ * Returns true if an interface of this node has the IPv4 address. VIPs do not match, because they are only
+ * local routes.
+ */
+static bool node_has_ipv4(const struct in6_addr *addr)
 {
 	struct ifaddrs *all = NULL, *i;
 	bool has = false;
@@ -67,29 +71,29 @@ static bool node_has_four(const struct in6_addr *addr)
 	return has;
 }
 
-static bool stays(const struct peer *s)
+static bool is_node_local(const struct peer *s)
 {
 	if (peers_loopback(&s->laddr) || peers_loopback(&s->raddr))
 		return true;
 	if (!IN6_ARE_ADDR_EQUAL(&s->laddr, &s->raddr))
 		return false;
-	return IN6_IS_ADDR_V4MAPPED(&s->laddr) ? node_has_four(&s->laddr) : node_has_six(&s->laddr);
+	return IN6_IS_ADDR_V4MAPPED(&s->laddr) ? node_has_ipv4(&s->laddr) : node_has_ipv6(&s->laddr);
 }
 
-/* ---- whose it is ------------------------------------------------------------------------------------- */
+/* ---- socket ownership ---- */
 
 static bool has_ended(const struct peer *s)
 {
 	return !s->inode && s->state != TCP_ESTABLISHED && s->state != TCP_CLOSE_WAIT;
 }
 
-/* What waits for accept() is its listener's. */
+/* A connection that is waiting for accept() belongs to its listener. */
 static const struct peer *holder(const struct check *c, const struct peer *s)
 {
 	return s->inode ? s : peers_server(&c->peers, s->protocol, &s->laddr, s->lport);
 }
 
-/* Which process outside the application has it; 0: none. */
+/* Returns the process outside the application that holds the socket, or 0. */
 static pid_t holder_outside(struct check *c, ino_t inode)
 {
 	const struct holder *h = holders_besides(&c->outside, c->pids, inode);
@@ -138,7 +142,10 @@ static void name_address(const struct in6_addr *addr, uint16_t port, char *out, 
 	snprintf(out, size, four ? "%s:%d" : "[%s]:%d", text, ntohs(port));
 }
 
-/* `own` is one of the application's, held by a process or its listener. The port is that of who was called. */
+/*
+ * `own` is a socket of the application, held by a process or queued on its listener. The refusal shows the
+ * address of the server side.
+ */
 static void refuse(struct check *c, const struct peer *own, ino_t inode, const char *reason,
 		   const char *remedy)
 {
@@ -151,13 +158,16 @@ static void refuse(struct check *c, const struct peer *own, ino_t inode, const c
 	check_refuse(c, at ? at->pid : 0, at ? at->fd : -1, where, reason, remedy);
 }
 
-/* Between two addresses of the loopback: its packets can be carried. What waits for accept() is in no image. */
-static bool can_follow(const struct peer *own)
+/*
+ * Packets can be relayed if both addresses are loopback addresses. A connection that is waiting for
+ * accept() does not qualify, because it is in no image.
+ */
+static bool can_relay(const struct peer *own)
 {
 	return own->inode && peers_loopback(&own->laddr) && peers_loopback(&own->raddr);
 }
 
-/* A socket for datagrams is there with all others, see follow_datagrams(). */
+/* UDP sockets are skipped here; follow_datagrams() lists them all. */
 static void follow(json_t *list, const struct peer *own)
 {
 	char here[64], there[64];
@@ -169,23 +179,23 @@ static void follow(json_t *list, const struct peer *own)
 	json_array_append_new(list, json_pack("{ss ss}", "own", here, "other", there));
 }
 
-/* holder: of the other end; 0: it is on another node */
+/* `holder` is the process that holds the other end, or 0 if that end is on another node. */
 static void refuse_outside(struct check *c, const struct peer *own, ino_t inode, pid_t holder)
 {
 	json_t *refusals = c->refusals;
-	char reason[160], who[64] = "a program of another node";
+	char reason[160], who[64] = "a program on another node";
 
-	if (can_follow(own) && c->follow) {
+	if (can_relay(own) && c->follow) {
 		follow(c->follow, own);
 		return;
 	}
 	if (holder)
 		check_name_process(holder, who, sizeof(who));
 	snprintf(reason, sizeof(reason),
-		 "this connection is with %s, outside the application, and cannot leave the node", who);
-	if (can_follow(own) && c->parted)
+		 "this node-local connection to %s, outside the application, cannot be migrated", who);
+	if (can_relay(own) && c->parted)
 		c->refusals = c->parted;
-	refuse(c, own, inode, reason, can_follow(own) ? CHECK_FOLLOW : REMEDY);
+	refuse(c, own, inode, reason, can_relay(own) ? CHECK_FOLLOW : REMEDY);
 	if (c->refusals == c->parted)
 		check_name_parted(c, who);
 	c->refusals = refusals;
@@ -196,38 +206,40 @@ static void check_one(struct check *c, const struct peer *own, ino_t inode)
 	const struct peer *other = peers_other(&c->peers, own), *has;
 	pid_t pid;
 
-	/* One that was closed at the other end long ago has none either: that stands against no move. */
-	if (!other && own->protocol == IPPROTO_TCP && can_follow(own) &&
+	/*
+	 * A connection that its peer closed long ago has no other end either, but does not block migration.
+	 */
+	if (!other && own->protocol == IPPROTO_TCP && can_relay(own) &&
 	    (c->follow || own->state != TCP_CLOSE_WAIT))
 		refuse_outside(c, own, inode, 0);
-	if (!other || !stays(own))
+	if (!other || !is_node_local(own))
 		return;
 	if (own->protocol == IPPROTO_TCP && has_ended(other)) {
 		if (other->unsent)
 			refuse(c, own, inode,
-			       "its other end was closed, and not all that was sent on this connection has "
-			       "come",
-			       "let the program read it, then try again");
+			       "the peer has closed this connection, but some of its data has not been "
+			       "delivered yet",
+			       "try again after the program has read the data");
 		return;
 	}
 	has = holder(c, other);
-	/* A server of datagrams has no connections: the target's takes its place, see check_services() */
+	/* A UDP server has no connections, so the target's instance replaces it. See check_services(). */
 	if (!has || is_own(c, has->inode) || (own->protocol == IPPROTO_UDP && !other->rport))
 		return;
 	pid = holder_outside(c, has->inode);
-	if (!pid) /* it has just ended, or is on its way between two of them */
+	if (!pid) /* just closed, or in flight between two of the application's processes */
 		return;
 	refuse_outside(c, own, inode, pid);
 }
 
-/* Datagrams of another program's, which is connected with a socket that is not connected itself. */
-static void check_caller(struct check *c, const struct peer *s)
+/* Handles another program's UDP socket that is connected to an unconnected socket of the application. */
+static void check_udp_client(struct check *c, const struct peer *s)
 {
 	const struct peer *other = s->protocol == IPPROTO_UDP && s->rport ? peers_other(&c->peers, s) : NULL;
 	struct peer own;
 	pid_t pid;
 
-	if (!other || other->rport || !is_own(c, other->inode) || !stays(s))
+	if (!other || other->rport || !is_own(c, other->inode) || !is_node_local(s))
 		return;
 	pid = holder_outside(c, s->inode);
 	if (!pid)
@@ -252,13 +264,16 @@ void check_peers(struct check *c)
 		if (has && is_own(c, has->inode))
 			check_one(c, s, has->inode);
 		else
-			check_caller(c, s);
+			check_udp_client(c, s);
 	}
 }
 
-#define DATAGRAMS_MAX 2048 /* others find out where they are when they send something */
+#define DATAGRAMS_MAX 2048 /* any further sockets are located when they next send */
 
-/* What is sent to them on the loopback follows, whoever sends it. */
+/*
+ * Lists the application's loopback UDP sockets. Datagrams sent to them are relayed regardless of the
+ * sender.
+ */
 static void follow_datagrams(const struct check *c)
 {
 	struct in6_addr four = {.s6_addr = {[10] = 0xff, [11] = 0xff, [12] = IN_LOOPBACKNET, [15] = 1}};
@@ -280,7 +295,7 @@ static void follow_datagrams(const struct check *c)
 	}
 }
 
-/* ---- all that there is now -------------------------------------------------------------------------------- */
+/* ---- current connections ---- */
 
 static void collect(void *arg, const struct ckpt_fd *f)
 {
@@ -292,7 +307,7 @@ static void collect(void *arg, const struct ckpt_fd *f)
 	c->unix_sockets[c->n_unix++] = f->st.st_ino;
 }
 
-static int look(struct check *c)
+static int collect_sockets(struct check *c)
 {
 	int err = check_sockets(c, false);
 
@@ -300,7 +315,7 @@ static int look(struct check *c)
 	return err;
 }
 
-static void forget(struct check *c)
+static void free_check(struct check *c)
 {
 	holders_free(&c->own);
 	holders_free(&c->outside);
@@ -313,31 +328,34 @@ json_t *ckpt_peers(const pid_t *pids, json_t *follow)
 {
 	struct check c = {.refusals = json_array(), .pids = pids, .follow = follow};
 
-	if (look(&c) == 0) /* else ckpt_connections() asks again, and says so */
+	if (collect_sockets(&c) == 0) /* on failure, ckpt_connections() retries and reports the error */
 		check_connections(&c.peers);
 	check_peers(&c);
 	if (follow)
 		follow_datagrams(&c);
-	forget(&c);
+	free_check(&c);
 	return c.refusals;
 }
 
-/* ---- services of the node -------------------------------------------------------------------------------- */
+/* ---- per-node services ---- */
 
-/* Who answers for names, takes logs or counts events on the loopback is on each node another one, and all the same. */
+/*
+ * Lists the loopback UDP services in use, such as DNS, syslog or StatsD. Each node runs its own, equivalent
+ * instance.
+ */
 void check_services(json_t *files, const pid_t *pids)
 {
 	struct check c = {.pids = pids};
 	char where[64], key[80], name[64];
 
-	look(&c);
+	collect_sockets(&c);
 	peers_sort(&c.peers);
 	if (c.n_unix)
 		qsort(c.unix_sockets, c.n_unix, sizeof(*c.unix_sockets), by_inode);
 	for (size_t i = 0; i < c.peers.n; i++) {
 		const struct peer *s = &c.peers.sock[i], *other;
 
-		if (s->protocol != IPPROTO_UDP || !s->rport || !is_own(&c, s->inode) || !stays(s))
+		if (s->protocol != IPPROTO_UDP || !s->rport || !is_own(&c, s->inode) || !is_node_local(s))
 			continue;
 		other = peers_other(&c.peers, s);
 		if (!other || other->rport || is_own(&c, other->inode))
@@ -347,5 +365,5 @@ void check_services(json_t *files, const pid_t *pids)
 		snprintf(key, sizeof(key), ":%s", where);
 		json_object_set_new(files, key, json_pack("{ss}", "taker", name));
 	}
-	forget(&c);
+	free_check(&c);
 }

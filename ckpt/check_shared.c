@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* What processes share that are no threads of each other: CRIU gives each its own, and refuses. */
+/*
+ * Checks for separate processes that share an address space or fs_struct. CRIU cannot restore such sharing
+ * and refuses to dump it.
+ */
 #include <linux/kcmp.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,16 +13,16 @@
 #include "ckpt/check.h"
 #include "userland/lib/cleanup.h"
 
-#define LOOKS	50
-#define LOOK_US 10000
+#define RETRIES	 50
+#define RETRY_US 10000
 
 static int compare(pid_t a, pid_t b, int what)
 {
 	return (int)syscall(SYS_kcmp, a, b, what, 0, 0);
 }
 
-/* kcmp() has an order: 1 is less, 2 is greater. */
-static int in_order(const void *a, const void *b, void *what)
+/* kcmp() defines an ordering: it returns 1 for less and 2 for greater. */
+static int by_kcmp(const void *a, const void *b, void *what)
 {
 	int r = compare(*(const pid_t *)a, *(const pid_t *)b, *(const int *)what);
 
@@ -35,8 +38,8 @@ bool check_ended(pid_t pid)
 }
 
 /*
- * Who starts a program shares its memory with it until that is executed (vfork(), posix_spawn()). That passes by itself, and may take as
- * long as the disk does. looks: how often the whole check may still wait for it.
+ * After vfork() or posix_spawn(), parent and child share memory until the exec, which may have to wait for
+ * the disk. Polls until the sharing ends. `looks` is the number of retries left for the whole check.
  */
 static bool stays_shared(pid_t a, pid_t b, int what, int *looks)
 {
@@ -44,19 +47,19 @@ static bool stays_shared(pid_t a, pid_t b, int what, int *looks)
 		if (!*looks)
 			return true;
 		--*looks;
-		usleep(LOOK_US);
+		usleep(RETRY_US);
 	}
 	return false;
 }
 
-/* Both pids: the next program that the same process starts is another matter. */
+/* The reason names both PIDs, so that a later child of the same parent counts as a different refusal. */
 static void refuse_shared(struct check *c, pid_t a, pid_t b, const char *name)
 {
 	char reason[128];
 
-	snprintf(reason, sizeof(reason), "pids %d and %d share their %s, and are no threads of one process",
-		 a, b, name);
-	check_refuse(c, b, -1, "", reason, "let the program use threads, or plain processes");
+	snprintf(reason, sizeof(reason),
+		 "processes %d and %d share their %s but are not threads of one process", a, b, name);
+	check_refuse(c, b, -1, "", reason, "make the program use threads or ordinary processes");
 }
 
 void check_shared(struct check *c)
@@ -66,7 +69,7 @@ void check_shared(struct check *c)
 		const char *name;
 	} all[] = {{KCMP_VM, "memory (CLONE_VM)"}, {KCMP_FS, "working directory (CLONE_FS)"}};
 	_free_ pid_t *sorted = NULL;
-	int looks = LOOKS;
+	int looks = RETRIES;
 	size_t n = 0;
 
 	while (c->pids && c->pids[n])
@@ -76,7 +79,7 @@ void check_shared(struct check *c)
 		int what = all[k].what;
 
 		memcpy(sorted, c->pids, n * sizeof(*sorted));
-		qsort_r(sorted, n, sizeof(*sorted), in_order, &what);
+		qsort_r(sorted, n, sizeof(*sorted), by_kcmp, &what);
 		for (size_t i = 1; i < n; i++)
 			if (stays_shared(sorted[i - 1], sorted[i], what, &looks))
 				refuse_shared(c, sorted[i - 1], sorted[i], all[k].name);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The TCP connections of processes, all at once, by the module ssi_core. */
+/* Exports and imports all TCP connections of a set of processes at once, using the ssi_core module. */
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -22,12 +22,12 @@
 #include "userland/lib/genl.h"
 #include "userland/lib/grow.h"
 
-#define TASKS_MAX 480 /* of one request, GENL_MESSAGE_MAX */
+#define TASKS_MAX 480 /* per request, limited by GENL_MESSAGE_MAX */
 
-/* ---- what the module does not see -------------------------------------------------------- */
+/* ---- fds that the module cannot see ---- */
 
 struct sent {
-	unsigned long *sockets; /* inodes of the UNIX sockets of this node, sorted */
+	unsigned long *sockets; /* sorted inodes of this node's UNIX sockets */
 	size_t n;
 	unsigned int fds;
 };
@@ -58,7 +58,7 @@ static void list_unix(struct sent *s)
 		qsort(s->sockets, s->n, sizeof(*s->sockets), by_inode);
 }
 
-/* File descriptors that were sent to a UNIX socket of theirs and not taken: no process has them. */
+/* Counts fds that are queued on one of the application's UNIX sockets and so belong to no process. */
 static void count_sent(void *arg, const struct ckpt_fd *f)
 {
 	unsigned long inode = f->st.st_ino;
@@ -87,11 +87,12 @@ int ckpt_conns_whole(const struct ckpt_open *all, char error[CKPT_ERROR_MAX])
 	open_each(all, count_sent, &s);
 	free(s.sockets);
 	if (s.fds)
-		snprintf(error, CKPT_ERROR_MAX, "files are on their way between its processes");
+		snprintf(error, CKPT_ERROR_MAX,
+			 "file descriptors are in flight between the application's processes");
 	return s.fds ? -EBUSY : 0;
 }
 
-/* ---- what the file says ---------------------------------------------------------------------- */
+/* ---- parsing the connection file ---- */
 
 struct connection {
 	struct ssi_conn_ident id;
@@ -103,7 +104,7 @@ static size_t padded(size_t len)
 	return (len + 7) & ~(size_t)7;
 }
 
-/* The part at `at`; NULL: there is none that is whole. */
+/* Returns the part at `at`, or NULL if no complete part is left. */
 static const struct ssi_conn_part *part_at(const char *at, const char *end)
 {
 	const struct ssi_conn_part *p = (const void *)at;
@@ -181,7 +182,7 @@ static int take_count(const struct nlmsghdr *nlh, void *to)
 	return mnl_attr_parse(nlh, sizeof(struct genlmsghdr), count_attr, to);
 }
 
-/* By the names that they have wherever they are restored. */
+/* Identifies each task by its PID in the application's namespace, which is the same after a restore. */
 static int put_tasks(struct nlmsghdr *nlh, const pid_t *pids)
 {
 	struct ssi_conn_task tasks[TASKS_MAX];
@@ -199,7 +200,7 @@ static int put_tasks(struct nlmsghdr *nlh, const pid_t *pids)
 
 struct request {
 	uint8_t cmd;
-	int attr; /* besides the tasks; 0: none */
+	int attr; /* attribute sent in addition to the tasks, or 0 */
 	uint32_t value;
 };
 
@@ -214,8 +215,8 @@ static struct nlmsghdr *put_request(struct genl *g, const struct request *rq)
 	return nlh;
 }
 
-/* How many connections, or -errno with a line. */
-static int ask(struct request rq, const pid_t *pids, char error[CKPT_ERROR_MAX])
+/* Returns the number of connections, or -errno with a message in `error`. */
+static int send_request(struct request rq, const pid_t *pids, char error[CKPT_ERROR_MAX])
 {
 	struct nlmsghdr *nlh;
 	int count = 0, err;
@@ -223,7 +224,8 @@ static int ask(struct request rq, const pid_t *pids, char error[CKPT_ERROR_MAX])
 
 	err = genl_open(SSI_CORE_FAMILY, SSI_CORE_VERSION, &g);
 	if (err < 0) {
-		snprintf(error, CKPT_ERROR_MAX, "the module ssi_core is gone: %s", strerror(-err));
+		snprintf(error, CKPT_ERROR_MAX, "the ssi_core module is no longer available: %s",
+			 strerror(-err));
 		return err;
 	}
 	nlh = put_request(g, &rq);
@@ -243,11 +245,11 @@ static int open_file(const char *dir, int flags, char error[CKPT_ERROR_MAX])
 	snprintf(path, sizeof(path), "%s/" CKPT_CONNS_FILE, dir);
 	fd = open(path, flags | O_CLOEXEC | O_NOFOLLOW, 0600);
 	if (fd < 0)
-		snprintf(error, CKPT_ERROR_MAX, "the file of its connections: %s", strerror(errno));
+		snprintf(error, CKPT_ERROR_MAX, "cannot open the TCP connection file: %s", strerror(errno));
 	return fd < 0 ? -errno : fd;
 }
 
-/* ---- the operations -------------------------------------------------------------------------- */
+/* ---- operations ---- */
 
 int ckpt_conns_try(const pid_t *pids, char error[CKPT_ERROR_MAX])
 {
@@ -255,12 +257,12 @@ int ckpt_conns_try(const pid_t *pids, char error[CKPT_ERROR_MAX])
 	int format = conns_format(), err;
 
 	if (!format) {
-		snprintf(error, CKPT_ERROR_MAX, "no module ssi_core");
+		snprintf(error, CKPT_ERROR_MAX, "the ssi_core module is not loaded");
 		return 0;
 	}
 	all = ckpt_open_read(pids, NULL);
 	err = ckpt_conns_whole(all, error)
-		      ?: ask((struct request){SSI_CORE_CMD_EXPORT, SSI_CORE_A_TRY, 0}, pids, error);
+		      ?: send_request((struct request){SSI_CORE_CMD_EXPORT, SSI_CORE_A_TRY, 0}, pids, error);
 	ckpt_open_free(all);
 	return err < 0 ? 0 : format;
 }
@@ -270,7 +272,8 @@ int ckpt_conns_export(const pid_t *pids, const char *dir, char error[CKPT_ERROR_
 	_close_ int fd = open_file(dir, O_WRONLY | O_CREAT | O_EXCL, error);
 
 	return fd < 0 ? fd
-		      : ask((struct request){SSI_CORE_CMD_EXPORT, SSI_CORE_A_FD, (uint32_t)fd}, pids, error);
+		      : send_request((struct request){SSI_CORE_CMD_EXPORT, SSI_CORE_A_FD, (uint32_t)fd}, pids,
+				     error);
 }
 
 int ckpt_conns_import(const pid_t *pids, const char *dir, char error[CKPT_ERROR_MAX])
@@ -278,10 +281,11 @@ int ckpt_conns_import(const pid_t *pids, const char *dir, char error[CKPT_ERROR_
 	_close_ int fd = open_file(dir, O_RDONLY, error);
 
 	return fd < 0 ? fd
-		      : ask((struct request){SSI_CORE_CMD_IMPORT, SSI_CORE_A_FD, (uint32_t)fd}, pids, error);
+		      : send_request((struct request){SSI_CORE_CMD_IMPORT, SSI_CORE_A_FD, (uint32_t)fd}, pids,
+				     error);
 }
 
 int ckpt_conns_run(const pid_t *pids, uint32_t advance_ms, char error[CKPT_ERROR_MAX])
 {
-	return ask((struct request){SSI_CORE_CMD_RUN, SSI_CORE_A_ADVANCE, advance_ms}, pids, error);
+	return send_request((struct request){SSI_CORE_CMD_RUN, SSI_CORE_A_ADVANCE, advance_ms}, pids, error);
 }

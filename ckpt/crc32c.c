@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* CRC-32C (Castagnoli), by the processor, or eight bytes a step by tables made at first use. */
+/* CRC-32C (Castagnoli), computed in hardware or by slicing-by-8 with tables built on first use. */
 #include <string.h>
 
 #include "ckpt/crc32c.h"
@@ -28,14 +28,14 @@ static uint32_t step8(uint32_t crc, const unsigned char *p)
 
 	memcpy(&lo, p, 4);
 	memcpy(&hi, p + 4, 4);
-	lo ^= crc; /* little endian, as all of netssi */
+	lo ^= crc; /* netssi supports only little-endian CPUs */
 	return table[7][lo & 0xff] ^ table[6][lo >> 8 & 0xff] ^ table[5][lo >> 16 & 0xff] ^
 	       table[4][lo >> 24] ^ table[3][hi & 0xff] ^ table[2][hi >> 8 & 0xff] ^
 	       table[1][hi >> 16 & 0xff] ^ table[0][hi >> 24];
 }
 
 #ifdef __x86_64__
-/* The processor has an instruction for it: a tenth of the time. */
+/* The SSE4.2 instruction is about ten times faster than the tables. */
 __attribute__((target("sse4.2"))) static uint32_t by_instruction(uint32_t crc, const unsigned char *p,
 								 size_t len)
 {

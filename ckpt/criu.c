@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * One request to `criu swrk`, CRIU's RPC over a socket: the few protobuf fields
- * that are needed are written and read by hand (numbers from CRIU's rpc.proto).
- * CRIU says at each point how far it is ("notify"), and our answer decides.
+ * Runs one request against `criu swrk`, CRIU's RPC service on a socket. The few protobuf fields needed are
+ * encoded and decoded by hand, with field numbers from CRIU's rpc.proto. CRIU sends a notification at each
+ * point, and our reply tells it to continue or abort.
  */
 #include "ckpt/criu.h"
 
@@ -34,17 +34,17 @@
 #include "userland/lib/cleanup.h"
 #include "userland/lib/streams.h"
 
-#define GHOST_LIMIT   (1U << 30)
-#define FORK_TRIES    200
-#define LOG_LEVEL     2 /* errors and warnings */
-#define CRIU_FD	      3 /* in CRIU: the socket */
-#define PIPE_FD	      4 /* and the next two */
-#define FIRST_STEP_MS 1
-#define OPTIONS_ROOM  64 /* around a message */
+#define GHOST_LIMIT	 (1U << 30)
+#define FORK_TRIES	 200
+#define LOG_LEVEL	 2 /* errors and warnings */
+#define CRIU_FD		 3 /* the RPC socket's fd in CRIU */
+#define PIPE_FD		 4 /* first of the three stdio pipes */
+#define FIRST_STEP_MS	 1
+#define REQUEST_OVERHEAD 64 /* bytes reserved for the enclosing request */
 
-/* ---- the log: its last errors explain a failure --------------------------------------- */
+/* ---- error messages from CRIU's log ---- */
 
-/* The text of CRIU's line "(00.012345) Error (file.c:123): text". */
+/* Returns the text of a log line such as "(00.012345) Error (file.c:123): text", or NULL. */
 static const char *error_text(const char *line)
 {
 	const char *at = strstr(line, "Error (");
@@ -55,7 +55,7 @@ static const char *error_text(const char *line)
 	return at ? at + 3 : NULL;
 }
 
-static void explain(struct ckpt_job *j, const char *log, const char *what)
+static void error_from_log(struct ckpt_job *j, const char *log, const char *what)
 {
 	char path[4096], line[1024], last[2][384] = {"", ""};
 	FILE *f;
@@ -65,7 +65,10 @@ static void explain(struct ckpt_job *j, const char *log, const char *what)
 	while (f && fgets(line, sizeof(line), f)) {
 		const char *text = error_text(line);
 
-		/* the first error is the cause, the last ones its consequences; that of rlimit is none */
+		/*
+		 * Keep the first two errors, because later ones are consequences. rlimit errors are
+		 * harmless.
+		 */
 		if (!text || last[1][0] || strncmp(text, "rlimit", 6) == 0)
 			continue;
 		line[strcspn(line, "\n")] = '\0';
@@ -79,7 +82,10 @@ static void explain(struct ckpt_job *j, const char *log, const char *what)
 
 /* ---- request ---------------------------------------------------------------------------- */
 
-/* What does not fit CRIU writes into the images, as it does with all files without a name. */
+/*
+ * Keys that do not fit in the request are dropped. CRIU then saves those files in the images, as it does
+ * for all unlinked files.
+ */
 static void put_external(struct criu_rpc *m, json_t *keys)
 {
 	json_t *key;
@@ -89,12 +95,12 @@ static void put_external(struct criu_rpc *m, json_t *keys)
 	{
 		const char *text = json_string_value(key) ?: "";
 
-		if (*text && m->len + strlen(text) + OPTIONS_ROOM < sizeof(m->data))
+		if (*text && m->len + strlen(text) + REQUEST_OVERHEAD < sizeof(m->data))
 			rpc_put_text(m, CRIU_OPTS_EXTERNAL, text);
 	}
 }
 
-/* The directory is an fd of this process, by which CRIU finds it in /proc. */
+/* The image directory is passed as an fd number of this process, which CRIU opens through /proc. */
 static void put_options(struct criu_rpc *m, const struct criu *c)
 {
 	const struct ckpt_job *j = c->job;
@@ -152,8 +158,8 @@ static int send_request(const struct criu *c)
 	return send_message(c, &req);
 }
 
-/* The word to go on, or to undo. */
-static int answer(struct criu *c, bool go_on)
+/* Replies to a notification, telling CRIU to continue or to roll back. */
+static int reply_to_notify(struct criu *c, bool go_on)
 {
 	struct criu_rpc req = {0};
 
@@ -163,12 +169,15 @@ static int answer(struct criu *c, bool go_on)
 	return send_message(c, &req);
 }
 
-/* ---- the program --------------------------------------------------------------------------- */
+/* ---- starting CRIU ---- */
 
-/* Of one that is not our child nobody else would tell. */
+/* Shared flag that is set if exec fails. CRIU may not be our child, so its exit status cannot report that. */
 static int *no_criu;
 
-/* What an administrator has set for CRIU is for other uses of it: one line could lead its images elsewhere. */
+/*
+ * Ignores the administrator's CRIU configuration, which is meant for other uses and could redirect the
+ * images.
+ */
 static void set_environment(const struct ckpt_job *j, bool restore)
 {
 	char path[PATH_MAX];
@@ -180,7 +189,7 @@ static void set_environment(const struct ckpt_job *j, bool restore)
 	if (j->streams) {
 		snprintf(path, sizeof(path), "%.*s", (int)(strrchr(j->preload, '/') - j->preload),
 			 j->preload);
-		setenv("CRIU_LIBS_DIR", path, 1); /* it is a plugin, too */
+		setenv("CRIU_LIBS_DIR", path, 1); /* the library is also a CRIU plugin */
 		setenv(STREAMS_ENV, j->streams, 1);
 	}
 	if (!restore)
@@ -249,8 +258,11 @@ static int start_program(struct criu *c)
 	return c->pid < 0 ? c->pid : 0;
 }
 
-/* Who answers CRIU mostly waits, and what it starts gets nothing of this. */
-static void answer_ahead(void)
+/*
+ * Gives this process real-time priority so that it answers CRIU promptly. It mostly sleeps, and its
+ * children do not inherit the priority.
+ */
+static void boost_self(void)
 {
 	const struct sched_param param = {.sched_priority = CKPT_AHEAD};
 
@@ -267,8 +279,8 @@ void criu_ahead(const struct criu *c)
 /* ---- the first image --------------------------------------------------------------------------- */
 
 /*
- * The first image that CRIU opens to restore is a pipe at first, so that all it does before that is done long before
- * there are images. Returns the end to write into, or a negative errno: CRIU went away.
+ * The first image that a restore opens is initially a FIFO, so CRIU can finish its start-up long before the
+ * images arrive. Returns the write end, or -errno if CRIU has exited.
  */
 static int wait_at_first_image(const struct criu *c)
 {
@@ -280,7 +292,7 @@ static int wait_at_first_image(const struct criu *c)
 		if (fd < 0 && errno != ENXIO)
 			return -errno;
 	}
-	/* the name is free for the image itself */
+	/* Free the name for the real image. */
 	unlinkat(c->dir, CKPT_FIRST, 0);
 	return fd < 0 ? -ECONNRESET : fd;
 }
@@ -302,7 +314,10 @@ static int give_first_image(struct criu *c)
 	return n < 0 ? -errno : 0;
 }
 
-/* The images are mounted once more for CRIU: there it may follow links, whatever ckpt_nofollow() says. */
+/*
+ * For a restore, clones the mount of the image directory so that CRIU can follow symlinks there despite
+ * ckpt_nofollow().
+ */
 static int open_images(const char *dir, bool restore)
 {
 	int fd = restore ? open_tree(AT_FDCWD, dir, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC)
@@ -310,12 +325,12 @@ static int open_images(const char *dir, bool restore)
 
 	if (fd < 0 || !restore)
 		return fd;
-	/* in a restart all of them are here already */
+	/* When restoring a checkpoint, all images are already present. */
 	renameat(fd, CKPT_FIRST, fd, CKPT_FIRST_CAME);
 	return fd;
 }
 
-/* ---- from point to point ------------------------------------------------------------------------- */
+/* ---- stepping through the points ---- */
 
 int criu_start(struct criu *c, struct ckpt_job *j, enum criu_req_type type)
 {
@@ -330,7 +345,7 @@ int criu_start(struct criu *c, struct ckpt_job *j, enum criu_req_type type)
 		return err;
 	}
 	if (type != CRIU_SINGLE_PRE_DUMP)
-		answer_ahead();
+		boost_self();
 	err = start_program(c) ?: send_request(c);
 	if (err == 0 && restore) {
 		c->first_image = wait_at_first_image(c);
@@ -339,7 +354,7 @@ int criu_start(struct criu *c, struct ckpt_job *j, enum criu_req_type type)
 	return err;
 }
 
-static int hear(const struct criu *c, struct criu_response *r)
+static int recv_response(const struct criu *c, struct criu_response *r)
 {
 	char buf[16384];
 	ssize_t n;
@@ -352,7 +367,7 @@ static int hear(const struct criu *c, struct criu_response *r)
 	return rpc_parse(buf, (size_t)n, r) < 0 ? -EPROTO : 0;
 }
 
-/* point: NULL: to its end. */
+/* If `point` is NULL, runs CRIU to completion. */
 int criu_until(struct criu *c, const char *point)
 {
 	struct criu_response r = {0};
@@ -362,22 +377,22 @@ int criu_until(struct criu *c, const char *point)
 	if (c->first_image >= 0)
 		err = give_first_image(c);
 	else if (c->waits)
-		err = answer(c, true);
+		err = reply_to_notify(c, true);
 	while (err == 0) {
-		err = hear(c, &r);
+		err = recv_response(c, &r);
 		if (err == 0 && r.type != CRIU_NOTIFY)
 			return r.success && !point ? 0 : -EIO;
 		c->waits = err == 0 && point && strcmp(r.script, point) == 0;
 		if (c->waits)
 			return 0;
-		err = err ?: answer(c, true);
+		err = err ?: reply_to_notify(c, true);
 	}
 	return err;
 }
 
-/* ---- the end ---------------------------------------------------------------------------------------- */
+/* ---- finishing ---- */
 
-/* What it ended with. 0: nobody tells us, for it is not our child. */
+/* Returns CRIU's wait status, or 0 if CRIU is not our child. */
 static int wait_criu(pid_t pid)
 {
 	struct pollfd end = {.events = POLLIN};
@@ -397,7 +412,7 @@ static int wait_criu(pid_t pid)
 	return status;
 }
 
-static void explain_end(const struct criu *c, int status)
+static void explain_exit(const struct criu *c, int status)
 {
 	const char *name = c->type == CRIU_RESTORE ? "restore" : c->type == CRIU_DUMP ? "dump" : "pre-dump";
 	char what[128];
@@ -409,17 +424,17 @@ static void explain_end(const struct criu *c, int status)
 		snprintf(what, sizeof(what), "CRIU was killed by signal %d", WTERMSIG(status));
 	else
 		snprintf(what, sizeof(what), "CRIU %s failed", name);
-	explain(c->job, c->type == CRIU_RESTORE ? CKPT_LOG_RESTORE : CKPT_LOG_DUMP, what);
+	error_from_log(c->job, c->type == CRIU_RESTORE ? CKPT_LOG_RESTORE : CKPT_LOG_DUMP, what);
 }
 
 int criu_end(struct criu *c, int err)
 {
-	bool refused = err && (c->waits || c->first_image >= 0); /* a step of the caller's failed */
+	bool refused = err && (c->waits || c->first_image >= 0); /* one of the caller's steps failed */
 	int status;
 
 	if (c->pid > 0 && refused && !c->touched)
 		kill(c->pid, SIGKILL);
-	else if (refused && answer(c, false) == 0)
+	else if (refused && reply_to_notify(c, false) == 0)
 		criu_until(c, NULL);
 	else if (!err)
 		err = criu_until(c, NULL);
@@ -428,7 +443,7 @@ int criu_end(struct criu *c, int err)
 	close_fd(&c->dir);
 	if (c->pid <= 0) {
 		if (!*c->job->error)
-			snprintf(c->job->error, CKPT_ERROR_MAX, "CRIU cannot be started: %s", strerror(-err));
+			snprintf(c->job->error, CKPT_ERROR_MAX, "cannot start CRIU: %s", strerror(-err));
 		return err;
 	}
 	status = wait_criu(c->pid);
@@ -436,6 +451,6 @@ int criu_end(struct criu *c, int err)
 		return -ECANCELED;
 	if (err == 0 && status == 0)
 		return 0;
-	explain_end(c, status);
+	explain_exit(c, status);
 	return err < 0 ? err : -EIO;
 }

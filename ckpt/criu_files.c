@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See criu_files.h. A name may have another length, so messages are written anew, with all else as it was. */
+/*
+ * Patches files.img. A new name may differ in length, so messages are re-encoded with all other fields
+ * unchanged.
+ */
 #include "ckpt/criu_files.h"
 
 #include <errno.h>
@@ -40,7 +43,7 @@ char *criu_file_name(struct rpc_reader entry)
 		dir.end--;
 	if (!len || !dir.at ||
 	    asprintf(&name, "%.*s/%.*s", (int)(dir.end - dir.at), dir.at, (int)len, r.at) < 0)
-		return NULL; /* or of the abstract namespace: that begins with a zero */
+		return NULL; /* includes abstract names, which begin with NUL */
 	return name;
 }
 
@@ -51,8 +54,12 @@ static void put_varint(FILE *f, uint64_t v)
 	fputc((int)v, f);
 }
 
-/* The message with another value of one of its fields, or (NULL) without it. The caller frees it; NULL: no memory. */
-static char *with(struct rpc_reader m, unsigned int number, const void *value, size_t len, size_t *size)
+/*
+ * Returns a copy of the message with one field replaced, or removed if `value` is NULL. The caller frees
+ * it. Returns NULL if out of memory.
+ */
+static char *replace_field(struct rpc_reader m, unsigned int number, const void *value, size_t len,
+			   size_t *size)
 {
 	const unsigned char *at = m.at;
 	char *out = NULL;
@@ -75,33 +82,34 @@ static char *with(struct rpc_reader m, unsigned int number, const void *value, s
 	return out;
 }
 
-/* Frees the message. */
-static char *without(char *message, unsigned int number, size_t *len)
+/* Returns a copy without the field, and frees `message`. */
+static char *remove_field(char *message, unsigned int number, size_t *len)
 {
 	struct rpc_reader m = {(unsigned char *)message, (unsigned char *)message + *len};
-	char *out = message ? with(m, number, NULL, 0, len) : NULL;
+	char *out = message ? replace_field(m, number, NULL, 0, len) : NULL;
 
 	free(message);
 	return out;
 }
 
-/* The name ends with its zero, and is relative to no directory any more. */
+/* Stores the new name with its terminating NUL and drops the directory that the old name was relative to. */
 static char *renamed_socket(struct rpc_reader sock, const char *name, size_t *len)
 {
 	size_t size = 0;
-	_free_ char *out = with(sock, UNIX_NAME, name, strlen(name) + 1, &size);
+	_free_ char *out = replace_field(sock, UNIX_NAME, name, strlen(name) + 1, &size);
 
 	sock = (struct rpc_reader){(unsigned char *)out, (unsigned char *)out + size};
-	return out ? with(sock, UNIX_DIR, NULL, 0, len) : NULL;
+	return out ? replace_field(sock, UNIX_DIR, NULL, 0, len) : NULL;
 }
 
 static char *changed_file(struct rpc_reader file, const struct criu_file_change *c, size_t *len)
 {
-	char *out = without(with(file, FILE_NAME, c->name, strlen(c->name), len), FILE_EXTERNAL, len);
+	char *out = remove_field(replace_field(file, FILE_NAME, c->name, strlen(c->name), len), FILE_EXTERNAL,
+				 len);
 
 	if (c->any_mode)
-		out = without(out, FILE_MODE, len);
-	return c->any_size ? without(out, FILE_SIZE, len) : out;
+		out = remove_field(out, FILE_MODE, len);
+	return c->any_size ? remove_field(out, FILE_SIZE, len) : out;
 }
 
 static int put_changed(FILE *f, struct rpc_reader entry, const struct criu_file_change *c)
@@ -110,7 +118,8 @@ static int put_changed(FILE *f, struct rpc_reader entry, const struct criu_file_
 	struct rpc_reader sock = criu_field(entry, ENTRY_UNIX).bytes;
 	size_t len = 0, size = 0;
 	_free_ char *inner = file.at ? changed_file(file, c, &len) : renamed_socket(sock, c->name, &len);
-	_free_ char *whole = inner ? with(entry, file.at ? ENTRY_FILE : ENTRY_UNIX, inner, len, &size) : NULL;
+	_free_ char *whole =
+		inner ? replace_field(entry, file.at ? ENTRY_FILE : ENTRY_UNIX, inner, len, &size) : NULL;
 
 	return whole ? criu_image_put(f, whole, size) : -ENOMEM;
 }
@@ -150,15 +159,15 @@ int criu_files_change(int dir, struct criu_file_change (*to)(void *arg, uint64_t
 	return err ?: criu_image_replace(dir, CRIU_FILES_NAME, put_all, &c);
 }
 
-/* ---- more fields -------------------------------------------------------------------------------- */
+/* ---- appending fields ---- */
 
 struct additions {
 	struct rpc_reader entries;
 	const struct criu_more *more;
 };
 
-/* False: this one stays as it is. */
-static bool more_for(const struct additions *a, struct rpc_reader entry, struct criu_rpc *out)
+/* Returns false if the entry needs no change. */
+static bool get_extra_fields(const struct additions *a, struct rpc_reader entry, struct criu_rpc *out)
 {
 	struct rpc_reader file = criu_field(entry, a->more->of).bytes;
 
@@ -179,7 +188,7 @@ static int put_more(FILE *f, struct rpc_reader entry, unsigned int of, const str
 		return -ENOMEM;
 	memcpy(inner, file.at, had);
 	memcpy(inner + had, more->data, more->len);
-	whole = with(entry, of, inner, had + more->len, &size);
+	whole = replace_field(entry, of, inner, had + more->len, &size);
 	return whole ? criu_image_put(f, whole, size) : -ENOMEM;
 }
 
@@ -191,8 +200,9 @@ static int put_additions(FILE *f, const void *arg)
 	struct criu_rpc more;
 
 	while (!err && (err = criu_image_next(&all, &entry)) > 0)
-		err = more_for(a, entry, &more) ? put_more(f, entry, a->more->of, &more)
-						: criu_image_put(f, entry.at, (size_t)(entry.end - entry.at));
+		err = get_extra_fields(a, entry, &more)
+			      ? put_more(f, entry, a->more->of, &more)
+			      : criu_image_put(f, entry.at, (size_t)(entry.end - entry.at));
 	return err;
 }
 
@@ -211,13 +221,14 @@ int criu_files_add(const char *images, const struct criu_more *more)
 	err = err ?: criu_image_begin(&a.entries, CRIU_IMAGE_FILES);
 	rest = a.entries;
 	while (!err && !any && criu_image_next(&rest, &entry) > 0)
-		any = more_for(&a, entry, &first);
+		any = get_extra_fields(&a, entry, &first);
 	return any ? criu_image_replace(dir, CRIU_FILES_NAME, put_additions, &a) : err;
 }
 
 /* ---- timers ------------------------------------------------------------------------------------- */
 
-static void run_due(void *arg, struct rpc_reader all, struct rpc_reader timer, struct criu_rpc *more)
+static void rearm_expired_timer(void *arg, struct rpc_reader all, struct rpc_reader timer,
+				struct criu_rpc *more)
 {
 	(void)arg;
 	(void)all;
@@ -229,5 +240,5 @@ static void run_due(void *arg, struct rpc_reader all, struct rpc_reader timer, s
 
 int ckpt_timers_mark(const char *images)
 {
-	return criu_files_add(images, &(struct criu_more){.of = ENTRY_TIMER, .put = run_due});
+	return criu_files_add(images, &(struct criu_more){.of = ENTRY_TIMER, .put = rearm_expired_timer});
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See criu_image.h. */
+/* Reads and writes CRIU image files. */
 #include "ckpt/criu_image.h"
 
 #include <errno.h>
@@ -12,7 +12,7 @@
 
 #include "userland/lib/cleanup.h"
 
-/* As large as it is: a program with much memory in small pieces has a long list of them. */
+/* There is no size limit, because a program with much fragmented memory has a very long pagemap. */
 int criu_image_load(int dir, const char *name, unsigned char **data, size_t *size)
 {
 	_close_ int fd = openat(dir, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
@@ -25,7 +25,7 @@ int criu_image_load(int dir, const char *name, unsigned char **data, size_t *siz
 	*data = malloc(*size + 1);
 	if (!*data)
 		return -ENOMEM;
-	for (size_t at = 0; at < *size; at += (size_t)n) { /* one call reads 2 GB at most */
+	for (size_t at = 0; at < *size; at += (size_t)n) { /* read() returns at most 2 GB */
 		n = read(fd, *data + at, *size - at);
 		if (n <= 0)
 			return n < 0 ? -errno : -EIO;

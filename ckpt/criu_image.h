@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* CRIU's images: two numbers that say what it is, then messages with their length before them; see criu_rpc.h. */
+/* CRIU's image format: two magic numbers followed by length-prefixed protobuf messages. See criu_rpc.h. */
 #ifndef SSI_CKPT_CRIU_IMAGE_H
 #define SSI_CKPT_CRIU_IMAGE_H
 
@@ -20,25 +20,28 @@
 #define CRIU_IMAGE_TREE	   0x50273030U
 #define CRIU_IMAGE_STREAM  0x51465506U
 
-/* All of a file. The caller frees `data`, whatever becomes of it. 0 or -errno. */
+/* Reads a whole file. The caller frees `data`, even on failure. Returns 0 or -errno. */
 int criu_image_load(int dir, const char *name, unsigned char **data, size_t *size);
 
-/* The messages of an image of that kind; or -EPROTO. */
+/* Checks and skips the magic numbers. Returns -EPROTO if the image is not of this kind. */
 int criu_image_begin(struct rpc_reader *file, uint32_t kind);
-/* The next message. 1, 0 at the end, or -EPROTO. */
+/* Reads the next message. Returns 1, 0 at the end, or -EPROTO. */
 int criu_image_next(struct rpc_reader *file, struct rpc_reader *out);
 
-/* The message of an image that has one; it lies in `data`, which the caller frees, whatever becomes of it. 0 or -errno. */
+/*
+ * Loads a single-message image. The message points into `data`, which the caller frees even on failure.
+ * Returns 0 or -errno.
+ */
 int criu_image_only(int dir, const char *name, uint32_t kind, unsigned char **data,
 		    struct rpc_reader *message);
 
-/* For `put`, below. 0 or -EIO. */
+/* Helpers for the `put` callback below. They return 0 or -EIO. */
 int criu_image_put_head(FILE *f, uint32_t kind);
 int criu_image_put(FILE *f, const void *message, size_t len);
 
-/* Puts what `put` writes in place of the file of that name, whole or not at all. 0 or -errno. */
+/* Atomically replaces the named file with the output of `put`. Returns 0 or -errno. */
 int criu_image_replace(int dir, const char *name, int (*put)(FILE *f, const void *arg), const void *arg);
-/* ... an image with one message. */
+/* Like criu_image_replace(), for a single-message image. */
 int criu_image_replace_only(int dir, const char *name, uint32_t kind, const void *message, size_t len);
 
 #endif

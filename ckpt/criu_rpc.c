@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Protobuf by hand: varints and length-delimited fields. */
+/* Minimal protobuf encoder and decoder for varints and length-delimited fields. */
 #include "ckpt/criu_rpc.h"
 
 #include <errno.h>

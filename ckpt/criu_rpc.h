@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The part of CRIU's RPC (protobuf wire format) that is needed; see criu.c. Its images are written in the same format. */
+/* The subset of CRIU's RPC (protobuf wire format) that criu.c needs. CRIU's images use the same encoding. */
 #ifndef SSI_CKPT_CRIU_RPC_H
 #define SSI_CKPT_CRIU_RPC_H
 
@@ -39,31 +39,31 @@ enum criu_inherit_field { CRIU_INHERIT_KEY = 1, CRIU_INHERIT_FD = 2 };
 struct criu_rpc {
 	char data[32768];
 	size_t len;
-	bool failed; /* it did not fit */
+	bool failed; /* the buffer overflowed */
 };
 
 void rpc_put_int(struct criu_rpc *m, unsigned int field, uint64_t value);
 void rpc_put_text(struct criu_rpc *m, unsigned int field, const char *text);
 void rpc_put_message(struct criu_rpc *m, unsigned int field, const struct criu_rpc *inner);
 
-/* Any message: what is left of it, and one field. */
+/* The unread part of a message, and one decoded field. */
 struct rpc_reader {
 	const unsigned char *at, *end;
 };
 
 struct rpc_field {
 	unsigned int number;
-	uint64_t value;		 /* of a varint */
-	struct rpc_reader bytes; /* of the rest */
+	uint64_t value;		 /* for varint fields */
+	struct rpc_reader bytes; /* for all other wire types */
 };
 
-/* 1: a field, 0: the end, or -EPROTO. */
+/* Decodes the next field. Returns 1, 0 at the end, or -EPROTO. */
 int rpc_next(struct rpc_reader *r, struct rpc_field *f);
 
 struct criu_response {
 	uint64_t type;
 	bool success;
-	char script[32]; /* of a notify */
+	char script[32]; /* name of the notification point */
 	uint64_t pid;
 };
 

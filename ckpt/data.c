@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Whole directories that move with an application, which is frozen: packed beside its images (owners, times, links, holes,
- * attributes), and unpacked beside their places. data_rounds.c has those of an application that runs.
+ * Copies whole data directories of a frozen application. They are archived into the image directory (with
+ * owners, times, links, holes and xattrs) and extracted next to their destinations. data_rounds.c copies
+ * them while the application runs.
  */
 #include <dirent.h>
 #include <errno.h>
@@ -31,7 +32,7 @@ static int pack(const char *archive, const char *dir, const char *images, char e
 
 	if (fd >= 0 && data_tar_create(&t, archive, NULL) == 0)
 		return 0;
-	snprintf(error, CKPT_ERROR_MAX, "cannot pack %s: %s; is there room for it in %s?", dir,
+	snprintf(error, CKPT_ERROR_MAX, "cannot archive %s: %s; check the free space in %s", dir,
 		 fd < 0 ? strerror(-fd) : t.why, images);
 	return -EIO;
 }
@@ -48,14 +49,14 @@ int ckpt_data_pack(const char *images, char *const *dirs, char error[CKPT_ERROR_
 	return err;
 }
 
-/* into: -errno, when it cannot be opened. */
+/* `into` is -errno if the directory could not be opened. */
 static int unpack(const char *archive, int into, const char *dir, char error[CKPT_ERROR_MAX])
 {
 	struct data_tar t = {.dir = into, .frozen = true};
 
 	if (into >= 0 && data_tar_extract(&t, archive) == 0)
 		return 0;
-	snprintf(error, CKPT_ERROR_MAX, "cannot unpack %s: %s; is there room for it?", dir,
+	snprintf(error, CKPT_ERROR_MAX, "cannot extract %s: %s; check the free space", dir,
 		 into < 0 ? strerror(-into) : t.why);
 	return -EIO;
 }
@@ -74,7 +75,7 @@ int ckpt_data_unpack(const char *images, char *const *dirs, char error[CKPT_ERRO
 	return err;
 }
 
-/* ---- what processes call them ----------------------------------------------------------------- */
+/* ---- resolved paths ---- */
 
 char *data_real(const char *dir)
 {
@@ -114,7 +115,7 @@ int ckpt_data_name(const char *images, char *const *dirs, char error[CKPT_ERROR_
 		fprintf(f, "%s%c", *real, 0);
 	if (f && !(ferror(f) | (fclose(f) != 0)))
 		return 0;
-	snprintf(error, CKPT_ERROR_MAX, "%.900s cannot be written: %s", path, strerror(errno));
+	snprintf(error, CKPT_ERROR_MAX, "cannot write %.900s: %s", path, strerror(errno));
 	return -EIO;
 }
 

@@ -1,21 +1,21 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Directories that move with the processes (ssi-run --data): lists of absolute paths, ended by NULL. data_place.c shows what lies
- * beside DIR.
+ * Data directories (ssi-run --data), which migrate with the processes. They are passed as NULL-terminated
+ * lists of absolute paths. data_place.c describes the files created next to DIR.
  *
- *   source, frozen      pack     everything, beside the images
- *   target              unpack   into a copy beside DIR
- *                       swap     all copies take their places, or none does; their content is marked as unsettled
- *                       sync     to the disk, before the program runs
- *     told to run here  settle   takes the mark away
- *     runs here         arrived  drops what was in DIR, but keeps this node's own content as DIR.before
- *     move undone       undo     what was in DIR comes back
+ *   source, frozen      pack     archives everything into the image directory
+ *   target              unpack   extracts into a staging copy next to DIR
+ *                       swap     swaps in all copies or none, and marks them unsettled
+ *                       sync     flushes them to disk before the program runs
+ *     told to resume    settle   clears the mark
+ *     resumed           arrived  drops the old DIR, but keeps this node's own data as DIR.before
+ *     rolled back       undo     puts the old DIR back
  *     before swap       forget   drops the copy
- *   source, moved       leave    DIR becomes DIR.moved, a link to "NODE:DIR" that leads nowhere takes its place. Not where
- *                                DIR has another inode by now
- *                       forget   drops the DIR.moved of an earlier move
- *   moved on            point    such links name the new node
- *   afterwards          remove   deletes what the others only renamed (DIR.netssi-N): may take long
+ *   source, migrated    leave    renames DIR to DIR.moved and leaves a dangling symlink to
+ *                                "NODE:DIR"; skipped if the inode of DIR has changed
+ *                       forget   drops the DIR.moved of an earlier migration
+ *   migrated again      point    updates such symlinks to name the new node
+ *   afterwards          remove   deletes what the other steps renamed to DIR.netssi-N; may be slow
  *
  * Functions that return int return 0 or -errno.
  */
@@ -41,28 +41,32 @@ void ckpt_data_point(char *const *dirs, const char *node);
 void ckpt_data_remove(char *const *dirs);
 
 /*
- * pack and unpack in rounds. Source: what is new or changed since the round before goes to `images`, with a list of all there
- * is; what was seen is kept in `base` for the next. The processes run, but for the last (frozen). Target: each is put
- * upon what came before it, of which what is not listed is removed.
+ * Incremental pack and unpack for pre-copy. On the source, ckpt_data_round() writes the files that changed
+ * since the previous iteration to `images`, together with a full listing, and keeps its state in `base`.
+ * The processes are running except in the last iteration (`frozen`). On the target, ckpt_data_take()
+ * applies each iteration on top of the previous ones and removes files that are no longer listed.
  */
 int ckpt_data_round(const char *images, const char *base, char *const *dirs, bool first, bool frozen,
 		    char error[CKPT_ERROR_MAX]);
 int ckpt_data_take(const char *images, char *const *dirs, bool first, bool frozen,
 		   char error[CKPT_ERROR_MAX]);
 
-/* Was a move cut off between swap and settle? */
+/* Returns true if a migration was interrupted between swap and settle. */
 bool ckpt_data_unsettled(const char *dir);
-/* Is DIR a link that `leave` made, and to which node? */
+/* Returns true if DIR is a symlink made by ckpt_data_leave(), and stores the node that it names. */
 bool ckpt_data_went(const char *dir, char *node, size_t size);
-/* The same directories by the names that processes have for them: on this node a link of root's may be on the way. Good until the next call. */
+/*
+ * Returns the directories as the processes see them, with root-owned symlinks resolved. The result is valid
+ * until the next call.
+ */
 char *const *ckpt_data_real(char *const *dirs);
-/* Writes those names into a file of the images, for ckpt_names_check(). */
+/* Writes the resolved paths to the image directory, for ckpt_names_check(). */
 #define CKPT_DATA_NAMES "data.names"
 int ckpt_data_name(const char *images, char *const *dirs, char error[CKPT_ERROR_MAX]);
 
 /*
- * What processes have in a /dev/shm of their own, as the processes see it: frozen it is packed beside the images, and
- * unpacked into a fresh one. CRIU takes it for files that are there.
+ * Archives the application's private /dev/shm during the freeze, and extracts it into a fresh one on the
+ * target. CRIU treats its files as ordinary existing files.
  */
 #define CKPT_SHM "/dev/shm"
 int ckpt_shm_pack(const char *images, char error[CKPT_ERROR_MAX]);

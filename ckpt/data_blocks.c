@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Large files in rounds: a database that changed a page of a file of a gigabyte stands still for that page, not for the
- * file. The source keeps the checksum of every block that it sent, taken from the very bytes that went: so it knows what
- * the target has, whatever the program wrote while its file was read, and sends what differs in the next round. Holes
- * stay holes. What has more than bytes, an owner, a mode and a time is left to tar.
+ * Block-level pre-copy of large files, so that changing one page of a 1 GB database costs downtime for only
+ * that page. The source keeps a checksum of every block, computed from the bytes actually sent. It
+ * therefore knows what the target has even if the program wrote during the read, and sends the differing
+ * blocks in the next iteration. Holes are preserved. Files that have more than content, owner, mode and
+ * mtime (hard links, xattrs) are left to tar.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -20,49 +21,52 @@
 #include "userland/lib/cleanup.h"
 #include "userland/lib/safe_path.h"
 
-#define BLOCK	8192UL	     /* a page of most databases */
-#define AT_ONCE (32 * BLOCK) /* is read; no piece is longer */
-#define WORDS	(BLOCK / 8)
-#define NONE	UINT64_MAX
+#define BLOCK	   8192UL	/* the page size of most databases */
+#define CHUNK_SIZE (32 * BLOCK) /* read size, and maximum length of a piece */
+#define WORDS	   (BLOCK / 8)
+#define NONE	   UINT64_MAX
 
-/* In the images: of each file this, its path, and pieces within its size. */
+/* Header of each file in the stream. It is followed by the path and by pieces that lie within `size`. */
 struct file {
 	uint64_t size;
 	int64_t mtime_s;
 	uint32_t mtime_ns, uid, gid, mode;
-	uint32_t fresh; /* the target has nothing of it */
-	uint32_t path;	/* its length */
+	uint32_t fresh; /* the target has no earlier copy */
+	uint32_t path;	/* length of the path */
 };
 
 struct piece {
 	uint64_t at;
-	uint32_t len; /* 0: that was the last */
+	uint32_t len; /* 0 ends the file */
 	uint32_t hole;
 };
 
-/* For the next round: the key, then of each file its path, how many these are, and these. Holes have none. */
+/*
+ * Checksum of one block. The checksum file, kept for the next iteration, holds the key and then, for each
+ * file, its path, a count and that many checksums. Holes have no checksum.
+ */
 struct sum {
 	uint64_t block, low, high;
 };
 
-#define SUMS_AT_ONCE (AT_ONCE / sizeof(struct sum))
+#define SUMS_AT_ONCE (CHUNK_SIZE / sizeof(struct sum))
 
 struct data_blocks {
 	const char *images, *base;
 	int i, dir;
-	FILE *out, *before, *after; /* before, after: checksums */
-	char *next;		    /* whose come next in `before`, NULL: there are no more */
+	FILE *out, *before, *after; /* before, after: old and new checksum files */
+	char *next;		    /* path of the next file in `before`, or NULL at the end */
 	size_t room;
-	uint64_t left;	/* of them */
-	struct sum had; /* the next block of the file that the target has */
-	uint64_t size;	/* of the file that goes */
-	uint64_t n;	/* checksums of it in `after` */
-	uint64_t key[WORDS], buf[AT_ONCE / 8];
+	uint64_t left;	/* unread checksums of that file */
+	struct sum had; /* next block of the current file that the target has */
+	uint64_t size;	/* size of the current file */
+	uint64_t n;	/* checksums written to `after` for the current file */
+	uint64_t key[WORDS], buf[CHUNK_SIZE / 8];
 };
 
 /*
- * NH, the hash of UMAC, on words of 64 bits: whatever two blocks hold, they have the same with a probability of 2^-64, as
- * nobody knows the key.
+ * NH, the hash of UMAC, on 64-bit words. The key is secret, so any two different blocks collide with
+ * probability 2^-64.
  */
 static struct sum checksum(const uint64_t *key, const uint64_t *data, uint64_t block)
 {
@@ -79,8 +83,8 @@ static uint64_t round_up(uint64_t size)
 }
 
 /*
- * Below dir and nowhere else, through no link. O_CREAT: a new one in place of what is there; what is missing above it tar
- * finds and gives its owner and mode. -errno on failure.
+ * Opens `path` strictly below `dir`, following no symlinks. With O_CREAT, replaces any existing file and
+ * creates missing parents; tar sets their owner and mode later. Returns an fd or -errno.
  */
 static int open_below(int dir, const char *path, int flags)
 {
@@ -122,7 +126,7 @@ static void sums_path(char *out, size_t size, const char *base, int i, const cha
 	snprintf(out, size, "%s/.sums-%d%s", base, i, suffix);
 }
 
-/* ---- checksums, in the order of paths ------------------------------------------------------------ */
+/* ---- checksums, sorted by path ---- */
 
 static void next_sums(struct data_blocks *b)
 {
@@ -142,7 +146,7 @@ static bool find_sums(struct data_blocks *b, const char *path)
 	return b->next && strcmp(b->next, path) == 0;
 }
 
-static void next_had(struct data_blocks *b)
+static void next_target_sum(struct data_blocks *b)
 {
 	if (b->left && fread(&b->had, sizeof(b->had), 1, b->before) == 1)
 		b->left--;
@@ -183,10 +187,10 @@ static void put_piece(struct data_blocks *b, uint64_t at, const void *data, size
 		fwrite(data, len, 1, b->out);
 }
 
-/* What the target has before this block, and the file has not any more. */
+/* Emits holes for the blocks before `block` that the target has but the file no longer contains. */
 static void put_holes(struct data_blocks *b, uint64_t block)
 {
-	for (; b->had.block < block; next_had(b)) {
+	for (; b->had.block < block; next_target_sum(b)) {
 		uint64_t at = b->had.block * BLOCK;
 
 		put_piece(b, at, NULL, b->size - at < BLOCK ? b->size - at : BLOCK);
@@ -198,11 +202,11 @@ static bool target_has(struct data_blocks *b, const struct sum *s)
 	bool same = b->had.block == s->block && b->had.low == s->low && b->had.high == s->high;
 
 	if (b->had.block == s->block)
-		next_had(b);
+		next_target_sum(b);
 	return same;
 }
 
-/* What is in buf, whole blocks but for the end of the file: the stretches that the target has not. */
+/* Sends the parts of buf that the target lacks. buf holds whole blocks except at the end of the file. */
 static void put_data(struct data_blocks *b, uint64_t at, size_t len)
 {
 	char *data = (char *)b->buf;
@@ -224,7 +228,7 @@ static void put_data(struct data_blocks *b, uint64_t at, size_t len)
 		put_piece(b, at + from, data + from, len - from);
 }
 
-/* Less than that only where the file ends by now. */
+/* Returns less than `len` only at end of file. */
 static ssize_t read_at(int fd, char *buf, size_t len, uint64_t at)
 {
 	size_t done = 0;
@@ -238,11 +242,14 @@ static ssize_t read_at(int fd, char *buf, size_t len, uint64_t at)
 	return (ssize_t)done;
 }
 
-/* Where a file became shorter meanwhile there are zeros, until the next round: what the target had must not stay. */
+/*
+ * If the file shrinks during the read, the rest is sent as zeros until the next iteration, so that the
+ * target keeps no stale data.
+ */
 static int put_range(struct data_blocks *b, int fd, uint64_t at, uint64_t end)
 {
-	for (; at < end; at += AT_ONCE) {
-		size_t len = end - at < AT_ONCE ? end - at : AT_ONCE;
+	for (; at < end; at += CHUNK_SIZE) {
+		size_t len = end - at < CHUNK_SIZE ? end - at : CHUNK_SIZE;
 		ssize_t n = read_at(fd, (char *)b->buf, len, at);
 
 		if (n <= 0)
@@ -291,7 +298,7 @@ static int put_file(struct data_blocks *b, const char *path, int fd, const struc
 
 	b->had.block = NONE;
 	if (!f.fresh)
-		next_had(b);
+		next_target_sum(b);
 	b->size = f.size;
 	b->n = 0;
 	put_path(b, path, 0);
@@ -349,7 +356,7 @@ struct data_blocks *data_blocks_begin(const char *images, const char *base, int 
 	return NULL;
 }
 
-/* Without content it is not needed. */
+/* Closes the file and removes it if it has no content. */
 static int end_file(FILE *f, const char *path, off_t empty)
 {
 	bool has = f && ftello(f) > empty, whole = f && !ferror(f);
@@ -386,8 +393,8 @@ int data_blocks_end(struct data_blocks *b)
 
 /* ---- target ---------------------------------------------------------------------------------------- */
 
-/* 1: there is one more, 0: that was all, or -errno. */
-static int take_head(FILE *in, struct file *f, char path[PATH_MAX])
+/* Returns 1 if a header was read, 0 at the end of the stream, or -errno. */
+static int read_file_header(FILE *in, struct file *f, char path[PATH_MAX])
 {
 	size_t n = fread(f, 1, sizeof(*f), in);
 
@@ -400,8 +407,8 @@ static int take_head(FILE *in, struct file *f, char path[PATH_MAX])
 	return strlen(path) == f->path ? 1 : -EBADMSG;
 }
 
-/* A plain file with one name, as the source had it. */
-static int take_open(int dir, const char *path, bool fresh)
+/* Opens the copy, which must be a regular file with one link, as it was on the source. */
+static int open_copy(int dir, const char *path, bool fresh)
 {
 	int fd = open_below(dir, path, fresh ? O_WRONLY | O_CREAT | O_EXCL : O_WRONLY);
 	struct stat st;
@@ -420,11 +427,11 @@ static int take_open(int dir, const char *path, bool fresh)
 		return -EBADMSG;
 	}
 	if (fd >= 0 && fresh)
-		fremovexattr(fd, "system.posix_acl_access"); /* its directory gave it that */
+		fremovexattr(fd, "system.posix_acl_access"); /* drop the ACL inherited from the directory */
 	return fd;
 }
 
-static int take_piece(int fd, const struct piece *p, const char *data)
+static int write_piece(int fd, const struct piece *p, const char *data)
 {
 	size_t done = 0;
 
@@ -440,13 +447,14 @@ static int take_piece(int fd, const struct piece *p, const char *data)
 	return 0;
 }
 
-static int take_pieces(FILE *in, int fd, uint64_t size, void *buf)
+static int apply_pieces(FILE *in, int fd, uint64_t size, void *buf)
 {
 	struct piece p;
 	int err = 0;
 
 	while (!err) {
-		if (fread(&p, sizeof(p), 1, in) != 1 || p.len > AT_ONCE || p.at > size || p.len > size - p.at)
+		if (fread(&p, sizeof(p), 1, in) != 1 || p.len > CHUNK_SIZE || p.at > size ||
+		    p.len > size - p.at)
 			return -EBADMSG;
 		if (!p.len)
 			break;
@@ -454,13 +462,13 @@ static int take_pieces(FILE *in, int fd, uint64_t size, void *buf)
 			memset(buf, 0, p.len);
 		else if (fread(buf, p.len, 1, in) != 1)
 			return -EBADMSG;
-		err = take_piece(fd, &p, buf);
+		err = write_piece(fd, &p, buf);
 	}
 	return err;
 }
 
-/* Writing takes away set-user-ID, and so does a new owner: the mode comes last. */
-static int take_rest(int fd, const struct file *f)
+/* Sets the mode after writing and after fchown(), because both clear the set-user-ID bit. */
+static int apply_attributes(int fd, const struct file *f)
 {
 	const struct timespec times[] = {{.tv_nsec = UTIME_OMIT}, {f->mtime_s, f->mtime_ns}};
 
@@ -470,25 +478,25 @@ static int take_rest(int fd, const struct file *f)
 		       : 0;
 }
 
-/* As take_head(). */
-static int take_file(FILE *in, int dir, void *buf)
+/* Returns the same values as read_file_header(). */
+static int apply_file(FILE *in, int dir, void *buf)
 {
 	char path[PATH_MAX];
 	_close_ int fd = -1;
 	struct file f;
-	int r = take_head(in, &f, path);
+	int r = read_file_header(in, &f, path);
 
 	if (r <= 0)
 		return r;
-	fd = take_open(dir, path, f.fresh);
+	fd = open_copy(dir, path, f.fresh);
 	if (fd < 0)
 		return fd;
-	return take_pieces(in, fd, f.size, buf) ?: take_rest(fd, &f) ?: 1;
+	return apply_pieces(in, fd, f.size, buf) ?: apply_attributes(fd, &f) ?: 1;
 }
 
 int data_blocks_take(const char *images, int i, int into)
 {
-	_free_ void *buf = malloc(AT_ONCE);
+	_free_ void *buf = malloc(CHUNK_SIZE);
 	char path[PATH_MAX];
 	FILE *in;
 	int r = 1;
@@ -500,7 +508,7 @@ int data_blocks_take(const char *images, int i, int into)
 	if (!buf)
 		r = -ENOMEM;
 	while (r > 0)
-		r = take_file(in, into, buf);
+		r = apply_file(in, into, buf);
 	fclose(in);
 	unlink(path);
 	return r;

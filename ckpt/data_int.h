@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* What the parts of directories that move share: data.c, data_rounds.c, data_blocks.c, data_place.c, data_tar.c. */
+/*
+ * Internal interface of the data directory code: data.c, data_rounds.c, data_blocks.c, data_place.c and
+ * data_tar.c.
+ */
 #ifndef SSI_CKPT_DATA_INT_H
 #define SSI_CKPT_DATA_INT_H
 
@@ -7,41 +10,47 @@
 #include <stddef.h>
 #include <sys/stat.h>
 
-/* Where links of root's lead on the way to it, to be freed. */
+/* Returns `dir` with root-owned symlinks resolved. The caller frees the result. */
 char *data_real(const char *dir);
 
-/* The archive of directory number i in these images. */
+/* Builds the path of the archive for directory number i. */
 void data_archive(char *out, size_t size, const char *images, int i);
 
 /*
- * GNU tar, to which the directory `dir` is all there is. frozen: nobody works on it, and everything has to succeed. Else
- * what changed or went while it was read is no failure: `gone` (or NULL) hears the names that were not there any more, as
- * tar writes them: some characters as \NNN.
+ * A run of GNU tar, confined to the directory `dir`. If `frozen` is set, nothing is writing to the
+ * directory and every error is fatal. Otherwise files may change or vanish while they are read. `gone` (may
+ * be NULL) is called for each vanished name as tar prints it, with some characters escaped as \NNN.
  */
 struct data_tar {
 	int dir;
 	bool frozen;
 	void (*gone)(void *arg, const char *name);
 	void *arg;
-	char why[256]; /* it failed */
+	char why[256]; /* error message */
 };
-/* names: a file, each name followed by a zero; NULL: everything. 0 or -errno. */
+/* `names` is a file of NUL-terminated names, or NULL to archive everything. Returns 0 or -errno. */
 int data_tar_create(struct data_tar *t, const char *archive, const char *names);
-/* ... and removes it. */
+/* Extracts the archive and then removes it. */
 int data_tar_extract(struct data_tar *t, const char *archive);
 
 /*
- * The copy of a directory that is on its way: beside it, on the same file system, where nobody but root gets at it. After
- * the exchange it is what was there. Its fd, or -errno: -EPERM when it is not as we made it.
+ * Create or open the staging copy of a directory. The copy is next to the directory, on the same file
+ * system, and accessible only to root. After the swap it holds the old content. Both return an fd or
+ * -errno; -EPERM means that the owner or mode of the staging directory has changed.
  */
-int data_copy_make(const char *dir); /* an empty one */
+int data_copy_make(const char *dir); /* creates an empty copy */
 int data_copy_open(const char *dir);
 
 /*
- * Files from DATA_LARGE on go by their blocks that changed. Source, in a round, for directory number i: begin (NULL: no
- * memory, or no room), then in the order of strcmp() each of them that changed (send) or did not (keep), then end. send
- * gives 1: it went, 0: it is for tar, or -errno, and what the file was then; all 0: there is none. What the target has is
- * kept in `base`. Target: take, before the archive; into: the copy.
+ * Files of at least DATA_LARGE bytes are sent as changed blocks.
+ *
+ * In each iteration, the source calls data_blocks_begin() for directory number i (it returns NULL if out of
+ * memory or space). For each large file in strcmp() order, it then calls data_blocks_send() if the file
+ * changed or data_blocks_keep() if not, and finally data_blocks_end(). data_blocks_send() returns 1 if it
+ * sent the file, 0 if tar must handle it, or -errno. It fills in `st`, with zeros if the file is gone. The
+ * checksums of the target's copy are kept in `base`.
+ *
+ * The target calls data_blocks_take() before extracting the archive. `into` is the staging copy.
  */
 #define DATA_LARGE (1 << 20)
 struct data_blocks;

@@ -1,18 +1,22 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Where directories that move are put together, and how they get into their places. Beside DIR there may be
+ * Stages data directories and swaps them into place. These files may exist next to DIR:
  *
- *   DIR.netssi/copy       what comes; after the exchange with DIR what was there. DIR.netssi is root's and closed
- *   DIR.netssi/exchanged  is there since then
- *   DIR.netssi-N          what is being removed
- *   DIR.moved             what was in DIR when the application left, or came while there was a DIR.before
- *   DIR.before            what this node had there itself before that; nobody but its owner removes it
+ *   DIR.netssi            staging directory, accessible only to root
+ *   DIR.netssi/copy       incoming content; after the swap, the old content of DIR
+ *   DIR.netssi/exchanged  marks that the swap has happened
+ *   DIR.netssi-N          content that is being removed
+ *   DIR.moved             content of DIR when the application left, or when it arrived and
+ *                         DIR.before already existed
+ *   DIR.before            this node's own earlier content; only its owner removes it
  *
- * From the exchange until it is settled who has the application the new content has the attribute DATA_UNSETTLED.
+ * From the swap until it is decided which node runs the application, the new content has the xattr
+ * DATA_UNSETTLED.
  *
- * The directory above may be a user's, who can put anything there at any time: each step opens the way anew, through no
- * link but root's, and takes DIR.netssi only as it was made. Only remove and settle go by path: elsewhere they
- * reach no more than a DIR.netssi-N, or the mark.
+ * The parent directory may belong to a user, who can change it at any time. Each step therefore resolves
+ * the path again, follows only root-owned symlinks, and verifies the owner and mode of DIR.netssi. Only the
+ * remove and settle steps use plain paths; if redirected, they can affect nothing but a DIR.netssi-N or the
+ * xattr.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -30,16 +34,16 @@
 #include "userland/lib/keeper.h"
 #include "userland/lib/safe_path.h"
 
-#define HOLDER	  ".netssi"
-#define ASIDES	  8 /* DIR.netssi-N */
-#define MOVED	  ".moved"
-#define BEFORE	  ".before"
-#define COPY	  "copy"
-#define EXCHANGED "exchanged"
+#define STAGING_SUFFIX ".netssi"
+#define ASIDES	       8 /* number of DIR.netssi-N names */
+#define MOVED	       ".moved"
+#define BEFORE	       ".before"
+#define COPY	       "copy"
+#define EXCHANGED      "exchanged"
 
 struct place {
-	int above; /* the directory that DIR is in */
-	int own;   /* DIR.netssi, -1: there is none */
+	int above; /* parent directory of DIR */
+	int own;   /* DIR.netssi, or -1 */
 	const char *name;
 	char holder[NAME_MAX + 1], moved[NAME_MAX + 1], before[NAME_MAX + 1];
 };
@@ -54,7 +58,7 @@ static void place_close(struct place *p)
 
 #define _place_ _cleanup_(place_close) struct place
 
-/* -errno; -ENOENT: there is no DIR.netssi, the rest is usable. */
+/* Returns 0 or -errno. On -ENOENT, DIR.netssi does not exist but the other fields are usable. */
 static int place_open(struct place *p, const char *dir, bool make)
 {
 	char above[PATH_MAX];
@@ -62,7 +66,7 @@ static int place_open(struct place *p, const char *dir, bool make)
 
 	*p = (struct place){.above = -1, .own = -1, .name = strrchr(dir, '/') + 1};
 	snprintf(above, sizeof(above), "%.*s", (int)(p->name - dir), dir);
-	if (snprintf(p->holder, sizeof(p->holder), "%s" HOLDER, p->name) >= NAME_MAX - 2)
+	if (snprintf(p->holder, sizeof(p->holder), "%s" STAGING_SUFFIX, p->name) >= NAME_MAX - 2)
 		return -ENAMETOOLONG;
 	snprintf(p->moved, sizeof(p->moved), "%.*s" MOVED, NAME_MAX - 8, p->name);
 	snprintf(p->before, sizeof(p->before), "%.*s" BEFORE, NAME_MAX - 8, p->name);
@@ -77,9 +81,9 @@ static int place_open(struct place *p, const char *dir, bool make)
 	return fstat(p->own, &st) < 0 || st.st_uid != geteuid() || (st.st_mode & 077) ? -EPERM : 0;
 }
 
-/* ---- what goes --------------------------------------------------------------------------------------- */
+/* ---- old content ---- */
 
-/* Out of the way of what comes to its place: to remove it may take long. */
+/* Renames an entry out of the way, because removing it may be slow. */
 static void set_aside(const struct place *p, int from, const char *name)
 {
 	char aside[NAME_MAX + 16];
@@ -104,8 +108,9 @@ static bool is_exchanged(const struct place *p)
 }
 
 /*
- * What the exchange took out of DIR. This node's own content becomes DIR.before, or DIR.moved when there is a DIR.before
- * already. A link, an empty directory and what an interrupted move had put there are dropped.
+ * Disposes of the content that the swap took out of DIR. This node's own data becomes DIR.before, or
+ * DIR.moved if DIR.before exists. A symlink, an empty directory or the remains of an interrupted migration
+ * are dropped.
  */
 static void keep_old(const struct place *p)
 {
@@ -119,7 +124,7 @@ static void keep_old(const struct place *p)
 	renameat2(p->own, COPY, p->above, p->moved, RENAME_NOREPLACE);
 }
 
-/* An empty DIR.netssi. As place_open(). */
+/* Creates an empty DIR.netssi. Returns the same values as place_open(). */
 static int place_make(struct place *p, const char *dir)
 {
 	int err = place_open(p, dir, false);
@@ -163,14 +168,14 @@ void ckpt_data_remove(char *const *dirs)
 		for (int i = 0; i < ASIDES; i++) {
 			char aside[PATH_MAX];
 
-			snprintf(aside, sizeof(aside), "%s" HOLDER "-%d", *dirs, i);
+			snprintf(aside, sizeof(aside), "%s" STAGING_SUFFIX "-%d", *dirs, i);
 			if (faccessat(AT_FDCWD, aside, F_OK, AT_SYMLINK_NOFOLLOW) == 0)
 				remove_tree(aside);
 		}
 	}
 }
 
-/* ---- what comes -------------------------------------------------------------------------------------- */
+/* ---- incoming content ---- */
 
 int data_copy_open(const char *dir)
 {
@@ -189,13 +194,13 @@ int data_copy_make(const char *dir)
 	_place_ p;
 	int err = place_make(&p, dir);
 
-	ckpt_data_remove(dirs); /* what comes needs the room */
+	ckpt_data_remove(dirs); /* free disk space for the new copy */
 	if (err == 0 && mkdirat(p.own, COPY, 0700) < 0)
 		err = -errno;
 	return err ?: data_copy_open(dir);
 }
 
-/* The new one into its place; what was there goes beside it. */
+/* Exchanges the staging copy with DIR. */
 static int swap_one(const char *dir)
 {
 	_close_ int copy = data_copy_open(dir);
@@ -204,7 +209,7 @@ static int swap_one(const char *dir)
 
 	if (err < 0 || copy < 0)
 		return err ?: copy;
-	/* not on every file system: then a crash in this moment is not noticed */
+	/* Some file systems lack xattrs. On those, a crash at this point goes undetected. */
 	fsetxattr(copy, DATA_UNSETTLED, "", 0, 0);
 	if (mknodat(p.own, EXCHANGED, S_IFREG | 0600, 0) < 0)
 		return -errno;
@@ -216,7 +221,7 @@ static int swap_one(const char *dir)
 	return err;
 }
 
-/* Back out again: there may be nothing beside it, when there was nothing in its place. */
+/* Reverses swap_one(). The staging copy is absent if DIR did not exist before. */
 static void swap_back(const char *dir)
 {
 	_place_ p;
@@ -235,10 +240,11 @@ int ckpt_data_swap(char *const *dirs, char error[CKPT_ERROR_MAX])
 		err = swap_one(dirs[i]);
 	if (!err)
 		return 0;
-	snprintf(error, CKPT_ERROR_MAX, "%s cannot be replaced: %s%s", dirs[i - 1], strerror(-err),
-		 err == -EBUSY	 ? "; it is a mount point: name a directory below it"
-		 : err == -EXDEV ? "; it is in the lower layer of an overlay: put a copy of it in its place"
-				 : "");
+	snprintf(error, CKPT_ERROR_MAX, "cannot replace %s: %s%s", dirs[i - 1], strerror(-err),
+		 err == -EBUSY ? "; it is a mount point: use a subdirectory instead"
+		 : err == -EXDEV
+			 ? "; it is in the lower layer of an overlay: replace it with a copy of itself"
+			 : "");
 	for (i--; i-- > 0;)
 		swap_back(dirs[i]);
 	return err;
@@ -278,10 +284,10 @@ void ckpt_data_arrived(char *const *dirs)
 	ckpt_data_forget(dirs);
 }
 
-/* ---- the source, when all is over --------------------------------------------------------------- */
+/* ---- source node, after the migration ---- */
 
-/* On a file system that both nodes share it is the target's by now, and another one. */
-static bool is_ours(const char *dir, ino_t inode)
+/* On shared storage, the target has already replaced the directory, so its inode differs. */
+static bool is_same_dir(const char *dir, ino_t inode)
 {
 	struct stat st;
 
@@ -301,7 +307,7 @@ static int leave_one(const char *dir, const char *node)
 	if (symlinkat(link, p.own, COPY) < 0 || renameat2(p.own, COPY, p.above, p.name, RENAME_EXCHANGE) < 0)
 		return -errno;
 	if (renameat2(p.own, COPY, p.above, p.moved, RENAME_EXCHANGE) == 0)
-		return 0; /* one of before: that goes with ckpt_data_forget() */
+		return 0; /* ckpt_data_forget() removes the previous DIR.moved */
 	return renameat2(p.own, COPY, p.above, p.moved, RENAME_NOREPLACE) < 0 ? -errno : 0;
 }
 
@@ -319,8 +325,8 @@ bool ckpt_data_went(const char *dir, char *node, size_t size)
 	return true;
 }
 
-/* Not when DIR.netssi is there: then it is about to come home. */
-static void point_one(const char *dir, const char *node)
+/* Does nothing if DIR.netssi exists, because the application is then migrating back to this node. */
+static void update_link(const char *dir, const char *node)
 {
 	char link[PATH_MAX];
 	_place_ p;
@@ -339,7 +345,7 @@ void ckpt_data_point(char *const *dirs, const char *node)
 
 	for (int i = 0; dirs && dirs[i]; i++)
 		if (ckpt_data_went(dirs[i], last, sizeof(last)) && strcmp(last, node) != 0)
-			point_one(dirs[i], node);
+			update_link(dirs[i], node);
 }
 
 int ckpt_data_leave(char *const *dirs, const ino_t *inodes, const char *node)
@@ -347,7 +353,7 @@ int ckpt_data_leave(char *const *dirs, const ino_t *inodes, const char *node)
 	int err = 0;
 
 	for (int i = 0; dirs && dirs[i]; i++)
-		if (is_ours(dirs[i], inodes[i]))
+		if (is_same_dir(dirs[i], inodes[i]))
 			err = leave_one(dirs[i], node) ?: err;
 	return err;
 }

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Directories in rounds. A file went and is the same when its inode, kind, size and ctime are: whatever changes a file
- * changes its ctime, and nobody can set that. Two cases are not seen so, and such files always go again: those that
- * changed so shortly before they were looked at that a later change may have the same time, and those that somebody
- * has mapped for writing, which sets the time only at the first write.
+ * Incremental pre-copy of data directories. A file that was sent counts as unchanged if its inode, mode,
+ * size and ctime are the same: every change updates ctime, and user space cannot set it.
+ *
+ * This test misses two cases, so such files are always sent again. One is a file changed so shortly before
+ * the scan that a later change could get the same ctime. The other is a file with a shared writable
+ * mapping, which updates ctime only on the first write.
  */
 #include <dirent.h>
 #include <errno.h>
@@ -25,19 +27,19 @@
 #include "userland/lib/cleanup.h"
 #include "userland/lib/safe_path.h"
 
-#define DEPTH	  16	       /* directories that nftw() keeps open */
-#define SAME_TIME 1000000000LL /* ns: file systems have coarse clocks */
-#define LOOKS	  20	       /* a directory that goes ends a walk */
+#define DEPTH	      16	   /* directories that nftw() keeps open */
+#define SAME_TIME     1000000000LL /* ns; file timestamps are coarse */
+#define SCAN_ATTEMPTS 20	   /* scan attempts; a vanishing directory aborts nftw() */
 
 struct seen {
 	int64_t ctime_ns;
 	uint64_t size, ino;
 	uint32_t mode;
-	uint8_t again;	/* its time does not tell whether it changes */
-	uint8_t by_tar; /* source: goes by tar this time */
-	uint8_t there;	/* target: the copy has it from an earlier round */
-	uint8_t linked; /* it has other names */
-	char *path;	/* below the directory; "." itself */
+	uint8_t again;	/* ctime is unreliable, so send the file again */
+	uint8_t by_tar; /* source: tar sends it in this iteration */
+	uint8_t there;	/* target: already copied in an earlier iteration */
+	uint8_t linked; /* has other hard links */
+	char *path;	/* relative path; "." for the directory itself */
 };
 
 struct list {
@@ -45,12 +47,12 @@ struct list {
 	size_t n, room;
 };
 
-/* Of the walk: nftw() has no argument. */
+/* State of the current scan. It is global because nftw() passes no user argument. */
 static struct {
 	struct list *list;
 	size_t prefix;
 	int64_t began_ns;
-	bool silent; /* a file system that does not tell when a file is written through a mapping */
+	bool silent; /* the file system does not update ctime on writes through a mapping */
 	bool failed;
 } walk;
 
@@ -79,7 +81,7 @@ static struct seen *list_find(const struct list *l, const char *path)
 	return l->n ? bsearch(&key, l->v, l->n, sizeof(key), by_path) : NULL;
 }
 
-/* Takes over s->path. */
+/* Takes ownership of s->path. */
 static int list_add(struct list *l, struct seen *s)
 {
 	size_t room = l->room ? l->room * 2 : 256;
@@ -96,12 +98,12 @@ static int list_add(struct list *l, struct seen *s)
 	return 0;
 }
 
-static const char *below(const char *path)
+static const char *relative_path(const char *path)
 {
 	return path[walk.prefix] == '/' ? path + walk.prefix + 1 : ".";
 }
 
-static int see(const char *path, const struct stat *st, int type, struct FTW *at)
+static int record_entry(const char *path, const struct stat *st, int type, struct FTW *at)
 {
 	struct seen s = {.ctime_ns = ns(&st->st_ctim),
 			 .size = (uint64_t)st->st_size,
@@ -110,19 +112,19 @@ static int see(const char *path, const struct stat *st, int type, struct FTW *at
 			 .linked = !S_ISDIR(st->st_mode) && st->st_nlink > 1};
 
 	(void)at;
-	if (type == FTW_NS) /* gone since its name was read */
+	if (type == FTW_NS) /* removed since readdir() */
 		return 0;
 	s.again = s.ctime_ns + SAME_TIME > walk.began_ns || (walk.silent && S_ISREG(st->st_mode));
-	s.path = strdup(below(path));
+	s.path = strdup(relative_path(path));
 	walk.failed = list_add(walk.list, &s) < 0;
 	return walk.failed;
 }
 
 /*
- * What is replaced while its directory is read may be seen twice. Of a directory there may be files in the list, too: that
- * one stays.
+ * Removes duplicate paths, which occur when an entry is replaced during the scan. A directory wins, because
+ * the list may contain its children.
  */
-static void drop_twins(struct list *l)
+static void drop_duplicates(struct list *l)
 {
 	size_t n = 0;
 
@@ -141,7 +143,7 @@ static void drop_twins(struct list *l)
 	l->n = n;
 }
 
-static int look(const char *dir, struct list *l)
+static int scan_directory(const char *dir, struct list *l)
 {
 	_close_ int fd = safe_path_open(dir, false);
 	int err = fd < 0 ? fd : -ENOENT;
@@ -151,26 +153,26 @@ static int look(const char *dir, struct list *l)
 
 	snprintf(top, sizeof(top), "/proc/self/fd/%d/.", fd);
 
-	for (int i = 0; i < LOOKS && fd >= 0 && err == -ENOENT; i++) {
+	for (int i = 0; i < SCAN_ATTEMPTS && fd >= 0 && err == -ENOENT; i++) {
 		list_free(l);
 		clock_gettime(CLOCK_REALTIME, &now);
 		walk = (typeof(walk)){.list = l,
 				      .prefix = strlen(top),
 				      .began_ns = ns(&now),
 				      .silent = fstatfs(fd, &fs) == 0 && fs.f_type == TMPFS_MAGIC};
-		err = nftw(top, see, DEPTH, FTW_PHYS) < 0 ? -errno : walk.failed ? -ENOMEM : 0;
+		err = nftw(top, record_entry, DEPTH, FTW_PHYS) < 0 ? -errno : walk.failed ? -ENOMEM : 0;
 	}
 	if (err)
 		return err;
 	if (l->n)
 		qsort(l->v, l->n, sizeof(*l->v), by_path);
-	drop_twins(l);
+	drop_duplicates(l);
 	return 0;
 }
 
-/* ---- files that are mapped for writing ---------------------------------------------------- */
+/* ---- files mapped for writing ---- */
 
-/* The kernel writes a newline in a path as \012. */
+/* The kernel escapes a newline in a path as \012. */
 static void unescape(char *path)
 {
 	char *to = path;
@@ -184,7 +186,7 @@ static void unescape(char *path)
 	*to = '\0';
 }
 
-/* With all its names, of which the one that was mapped may be gone. */
+/* Marks all hard links of the file, because the name that was mapped may have been unlinked. */
 static void mark_mapping(struct list *l, const char *dir, char *path, uint64_t ino)
 {
 	size_t len = strlen(dir);
@@ -235,7 +237,7 @@ static void mark_mapped(struct list *l, const char *dir)
 		closedir(d);
 }
 
-/* ---- what was seen, from round to round ---------------------------------------------------- */
+/* ---- scan state kept between iterations ---- */
 
 static void base_path(char *out, size_t size, const char *base, int i)
 {
@@ -249,7 +251,7 @@ static int save(const char *base, int i, const struct list *l)
 	int err = 0;
 
 	base_path(path, sizeof(path), base, i);
-	unlink(path); /* that of a kept version before */
+	unlink(path); /* may be a hard link into an earlier checkpoint */
 	f = fopen(path, "we");
 	for (size_t k = 0; f && k < l->n; k++)
 		fprintf(f, "%lld %llu %llu %u %u %s%c", (long long)l->v[k].ctime_ns,
@@ -294,20 +296,23 @@ static int load(const char *base, int i, struct list *l)
 
 /* ---- source --------------------------------------------------------------------------------- */
 
-static bool same(const struct seen *a, const struct seen *b)
+static bool is_unchanged(const struct seen *a, const struct seen *b)
 {
 	return a && !a->again && a->ctime_ns == b->ctime_ns && a->size == b->size && a->ino == b->ino &&
 	       a->mode == b->mode;
 }
 
-/* A file that is replaced in the copy changes the time of its directory there: that goes, too. */
-static void choose(struct list *l, const struct list *before)
+/*
+ * Selects the changed files. Their parent directories are selected too, because replacing a file in the
+ * copy changes the directory's mtime.
+ */
+static void select_changed(struct list *l, const struct list *before)
 {
 	for (size_t i = 0; i < l->n; i++) {
 		struct seen *s = &l->v[i], *up;
 		char *slash;
 
-		if (same(list_find(before, s->path), s))
+		if (is_unchanged(list_find(before, s->path), s))
 			continue;
 		s->by_tar = 1;
 		slash = strrchr(s->path, '/');
@@ -328,8 +333,11 @@ static int by_inode(const void *a, const void *b)
 	return ((*s)->ino > (*t)->ino) - ((*s)->ino < (*t)->ino);
 }
 
-/* The names of a file go together, or the target would have two. That another directory has one by now changes no file. */
-static int choose_links(struct list *l)
+/*
+ * Hard links must be sent together, or the target would get separate files. A link can appear in a new
+ * place without the file changing, as when a directory is renamed.
+ */
+static int select_hard_links(struct list *l)
 {
 	_free_ struct seen **v = NULL;
 	size_t n = 0;
@@ -355,7 +363,7 @@ static int choose_links(struct list *l)
 	return 0;
 }
 
-/* What changes while it is read, or is another file by now, is looked at again. */
+/* A file that changed or was replaced since the scan is marked to be sent again. */
 static int send_large(struct data_blocks *b, struct seen *s)
 {
 	struct stat st;
@@ -364,7 +372,7 @@ static int send_large(struct data_blocks *b, struct seen *s)
 	if (!s->by_tar)
 		return data_blocks_keep(b, s->path);
 	r = data_blocks_send(b, s->path, &st);
-	s->by_tar = r == 0; /* by tar */
+	s->by_tar = r == 0;
 	s->again |= st.st_ino != s->ino || ns(&st.st_ctim) != s->ctime_ns;
 	return r < 0 ? r : 0;
 }
@@ -386,7 +394,7 @@ static void list_path(char *out, size_t size, const char *images, int i, const c
 	snprintf(out, size, "%s/data-%d.%s", images, i, what);
 }
 
-/* all: what there is, each with its kind before it; else the names of what goes, for tar. */
+/* With `all`, writes every entry preceded by its file type. Otherwise writes the names for tar to archive. */
 static int write_list(const char *path, const struct list *l, bool all)
 {
 	FILE *f = fopen(path, "we");
@@ -403,8 +411,10 @@ static int write_list(const char *path, const struct list *l, bool all)
 	return err;
 }
 
-/* What tar did not find goes again, if it is there then: a directory may have had another name for a moment. */
-static void missed(void *arg, const char *name)
+/*
+ * Marks a file that tar did not find to be sent again, because its directory may have been renamed briefly.
+ */
+static void mark_vanished(void *arg, const char *name)
 {
 	struct list *l = arg;
 	struct seen *s = strchr(name, '\\') ? NULL : list_find(l, name);
@@ -419,7 +429,7 @@ static int pack(const char *images, int i, const char *dir, bool frozen, struct 
 		char error[CKPT_ERROR_MAX])
 {
 	_close_ int fd = safe_path_open(dir, false);
-	struct data_tar t = {.dir = fd, .frozen = frozen, .gone = missed, .arg = l};
+	struct data_tar t = {.dir = fd, .frozen = frozen, .gone = mark_vanished, .arg = l};
 	char archive[PATH_MAX], names[PATH_MAX];
 	int err;
 
@@ -442,11 +452,11 @@ static int round_one(const char *images, const char *base, int i, const char *di
 
 	list_path(all, sizeof(all), images, i, "list");
 	err = first ? 0 : load(base, i, &before);
-	err = err ?: look(dir, &now);
+	err = err ?: scan_directory(dir, &now);
 	if (!err) {
 		mark_mapped(&now, dir);
-		choose(&now, &before);
-		err = choose_links(&now) ?: send_blocks(images, base, i, dir, first, &now);
+		select_changed(&now, &before);
+		err = select_hard_links(&now) ?: send_blocks(images, base, i, dir, first, &now);
 		err = err ?: write_list(all, &now, true) ?: pack(images, i, dir, frozen, &now, error);
 		err = err ?: save(base, i, &now);
 	}
@@ -465,7 +475,7 @@ int ckpt_data_round(const char *images, const char *base, char *const *dirs, boo
 
 		if (!err)
 			continue;
-		snprintf(error, CKPT_ERROR_MAX, "cannot pack %s: %.300s; is there room for it in %s?",
+		snprintf(error, CKPT_ERROR_MAX, "cannot archive %s: %.300s; check the free space in %s",
 			 dirs[i], *why ? why : strerror(-err), images);
 		return -EIO;
 	}
@@ -497,10 +507,10 @@ static int load_list(const char *path, struct list *l)
 	return err;
 }
 
-/* What is not there any more, or of another kind now. */
+/* Removes entries that no longer exist on the source or whose file type has changed. */
 static int prune(const char *path, const struct stat *st, int type, struct FTW *at)
 {
-	const char *name = below(path);
+	const char *name = relative_path(path);
 	struct seen *s = list_find(walk.list, name);
 
 	(void)type;
@@ -521,8 +531,11 @@ static int prune_all(int copy, struct list *l)
 	return nftw(top, prune, DEPTH, FTW_PHYS | FTW_DEPTH) < 0 ? -errno : 0;
 }
 
-/* What was not there before has come now; but sockets, which tar leaves out: CRIU binds them again. */
-static int complete(int copy, const struct list *l, char error[CKPT_ERROR_MAX])
+/*
+ * Verifies that every listed file has arrived. Sockets are exempt: tar skips them and CRIU binds them
+ * again.
+ */
+static int verify_complete(int copy, const struct list *l, char error[CKPT_ERROR_MAX])
 {
 	struct stat st;
 
@@ -530,14 +543,14 @@ static int complete(int copy, const struct list *l, char error[CKPT_ERROR_MAX])
 		if (l->v[i].there || S_ISSOCK(l->v[i].mode) ||
 		    fstatat(copy, l->v[i].path, &st, AT_SYMLINK_NOFOLLOW) == 0)
 			continue;
-		snprintf(error, CKPT_ERROR_MAX, "%.900s did not come", l->v[i].path);
+		snprintf(error, CKPT_ERROR_MAX, "%.900s is missing from the transferred data", l->v[i].path);
 		return -EIO;
 	}
 	return 0;
 }
 
-static int take_one(const char *images, int i, const char *dir, bool first, bool frozen,
-		    char error[CKPT_ERROR_MAX])
+static int apply_round(const char *images, int i, const char *dir, bool first, bool frozen,
+		       char error[CKPT_ERROR_MAX])
 {
 	_close_ int copy = first ? data_copy_make(dir) : data_copy_open(dir);
 	struct data_tar t = {.dir = copy, .frozen = frozen};
@@ -556,8 +569,8 @@ static int take_one(const char *images, int i, const char *dir, bool first, bool
 		snprintf(error, CKPT_ERROR_MAX, "%s", t.why);
 	}
 	if (!err && frozen)
-		err = complete(copy, &l, error);
-	/* The last round is not to wait for what came before. */
+		err = verify_complete(copy, &l, error);
+	/* Sync now so that the final iteration does not have to wait for this data. */
 	if (!err && !frozen && syncfs(copy) < 0)
 		err = -errno;
 	list_free(&l);
@@ -570,11 +583,11 @@ int ckpt_data_take(const char *images, char *const *dirs, bool first, bool froze
 	char why[CKPT_ERROR_MAX] = "";
 
 	for (int i = 0; dirs && dirs[i]; i++) {
-		int err = take_one(images, i, dirs[i], first, frozen, why);
+		int err = apply_round(images, i, dirs[i], first, frozen, why);
 
 		if (!err)
 			continue;
-		snprintf(error, CKPT_ERROR_MAX, "cannot unpack %s: %.300s; is there room for it?", dirs[i],
+		snprintf(error, CKPT_ERROR_MAX, "cannot extract %s: %.300s; check the free space", dirs[i],
 			 *why ? why : strerror(-err));
 		return -EIO;
 	}

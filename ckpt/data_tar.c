@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * GNU tar, for what an application has written. A link that takes a directory's place while tar works, or that came before
- * what lies "below" it, would lead tar, which is root, to any file of the node. So it gets a mount namespace in which there
- * is nothing but the one directory, and /usr for itself.
+ * Runs GNU tar on directories that an application controls. tar runs as root, so a symlink that replaces a
+ * directory while tar works, or that precedes its "children" in an archive, could redirect it to any file
+ * on the node. tar therefore runs in a mount namespace that contains only the one directory and /usr.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -19,16 +19,16 @@
 #include "ckpt/data_int.h"
 #include "userland/lib/cleanup.h"
 
-#define ROOM	"/run" /* is there everywhere; what is mounted on it only tar sees */
-#define CHANGED 1      /* tar's exit status: a file was another one when it had been read */
-#define ERRORS	2      /* ... it went on after some */
+#define SANDBOX "/run" /* exists on every node; the tmpfs mounted on it is private to tar */
+#define CHANGED 1      /* tar exit status: a file changed while being read */
+#define ERRORS	2      /* tar exit status: finished with errors */
 #define OWNERS	"--numeric-owner", "--acls", "--xattrs", "--xattrs-include=*"
-/* Sockets cannot be packed; whoever listens at one binds it again. */
+/* tar cannot archive sockets. They are bound again during the restore. */
 #define CREATE "tar", "--create", "--file=-", "--sparse", "--warning=no-file-ignored", OWNERS
 
-/* ---- its room ------------------------------------------------------------------------------------ */
+/* ---- sandbox ---- */
 
-/* Where /lib64 and such are links into /usr. */
+/* Recreates /bin, /lib and /lib64 where they are symlinks into /usr. */
 static void make_links(void)
 {
 	static const char *const names[] = {"bin", "lib", "lib64"};
@@ -40,25 +40,25 @@ static void make_links(void)
 		snprintf(at, sizeof(at), "/%s", names[i]);
 		n = readlink(at, to, sizeof(to) - 1);
 		to[n > 0 ? n : 0] = '\0';
-		snprintf(at, sizeof(at), ROOM "/%s", names[i]);
+		snprintf(at, sizeof(at), SANDBOX "/%s", names[i]);
 		if (n > 0 && symlink(to, at) < 0)
 			return;
 	}
 }
 
-static int put(int tree, const char *at)
+static int attach_mount(int tree, const char *at)
 {
 	return mkdir(at, 0700) < 0 || move_mount(tree, "", AT_FDCWD, at, MOVE_MOUNT_F_EMPTY_PATH) < 0 ? -errno
 												      : 0;
 }
 
-/* In a process of its own: the directory is its working directory, and all there is. 0 or -errno. */
-static int enter(int dir)
+/* Called in the child. Enters the sandbox, with `dir` as the working directory. Returns 0 or -errno. */
+static int enter_sandbox(int dir)
 {
 	struct mount_attr fixed = {.attr_set = MOUNT_ATTR_RDONLY};
 	int own, usr, err;
 
-	/* Into a new namespace the working directory goes along, a directory that is open does not. */
+	/* unshare() moves the working directory into the new namespace, but not open directory fds. */
 	if (fchdir(dir) < 0 || unshare(CLONE_NEWNS) < 0 ||
 	    mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) < 0)
 		return -errno;
@@ -66,14 +66,14 @@ static int enter(int dir)
 	usr = open_tree(AT_FDCWD, "/usr", OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_RECURSIVE);
 	if (own < 0 || usr < 0 ||
 	    mount_setattr(usr, "", AT_EMPTY_PATH | AT_RECURSIVE, &fixed, sizeof(fixed)) < 0 ||
-	    mount("tar", ROOM, "tmpfs", MS_NOSUID | MS_NODEV, "mode=0700") < 0)
+	    mount("tar", SANDBOX, "tmpfs", MS_NOSUID | MS_NODEV, "mode=0700") < 0)
 		return -errno;
 	make_links();
-	err = put(usr, ROOM "/usr") ?: put(own, ROOM "/dir");
-	return err ?: chroot(ROOM) < 0 || chdir("/dir") < 0 ? -errno : 0;
+	err = attach_mount(usr, SANDBOX "/usr") ?: attach_mount(own, SANDBOX "/dir");
+	return err ?: chroot(SANDBOX) < 0 || chdir("/dir") < 0 ? -errno : 0;
 }
 
-/* stdio: its three. Its exit status, 128 + the signal that ended it, or -errno. */
+/* `stdio` holds tar's fds 0 to 2. Returns the exit status, 128 plus the signal number, or -errno. */
 static int run_tar(char *const argv[], int dir, const int stdio[3])
 {
 	int status, err;
@@ -83,7 +83,7 @@ static int run_tar(char *const argv[], int dir, const int stdio[3])
 		for (int i = 0; i < 3; i++)
 			dup2(stdio[i], i);
 		setenv("LC_ALL", "C", 1);
-		err = enter(dir);
+		err = enter_sandbox(dir);
 		if (err == 0)
 			execvp(argv[0], argv);
 		dprintf(2, "tar: %s\n", strerror(err ? -err : errno));
@@ -95,9 +95,9 @@ static int run_tar(char *const argv[], int dir, const int stdio[3])
 	return pid < 0 ? -errno : WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 }
 
-/* ---- what it says ---------------------------------------------------------------------------------- */
+/* ---- parsing tar's errors ---- */
 
-/* So a file's name, or what was there, may end while others work on it. */
+/* Returns true for errors that concurrent removal or replacement of a file can cause. */
 static bool is_gone(const char *reason)
 {
 	static const int codes[] = {ENOENT, ENOTDIR, EISDIR, EEXIST, ENOTEMPTY, ELOOP};
@@ -108,7 +108,10 @@ static bool is_gone(const char *reason)
 	return false;
 }
 
-/* "tar: NAME: Cannot open: REASON", "tar: NAME: file changed as we read it", "tar: Exiting with failure status…" */
+/*
+ * Parses lines such as "tar: NAME: Cannot open: REASON", "tar: NAME: file changed as we read it" and "tar:
+ * Exiting with failure status…".
+ */
 static bool is_change(char *line, struct data_tar *t)
 {
 	char *name = strstr(line, ": "), *reason = strrchr(line, ':'), *what;
@@ -131,7 +134,7 @@ static bool is_change(char *line, struct data_tar *t)
 	return true;
 }
 
-/* true: nothing but that files changed. Else `why` is what went wrong. */
+/* Returns true if all errors were caused by files changing. Otherwise t->why holds the real error. */
 static bool only_changes(int errors, struct data_tar *t)
 {
 	FILE *f = fdopen(dup(errors), "r");
@@ -168,7 +171,7 @@ static int run(char *const argv[], struct data_tar *t, int in, int out)
 	return (r == CHANGED || r == ERRORS) && changes && !t->frozen ? 0 : -EIO;
 }
 
-/* ---- both ways -------------------------------------------------------------------------------------- */
+/* ---- creating and extracting ---- */
 
 int data_tar_create(struct data_tar *t, const char *archive, const char *names)
 {

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Datagrams that came over the loopback and were not read. netd cannot give them back as it does with those of others, for the
- * kernel takes no packet from outside that says it is from this node. So they are sent once more, from where they came.
+ * Replays unread loopback datagrams. netd cannot reinject them as it does other datagrams, because the
+ * kernel drops external packets with a local source address. They are sent again from their original source
+ * address instead.
  */
 #include <errno.h>
 #include <netinet/in.h>
@@ -17,12 +18,15 @@
 #include "ckpt/sockets.h"
 #include "userland/lib/cleanup.h"
 
-static void set(int fd, int level, int name, int value)
+static void set_option(int fd, int level, int name, int value)
 {
 	setsockopt(fd, level, name, &value, sizeof(value));
 }
 
-/* One whose packets have the headers that this one had. Without a checksum, but for IPv6, which wants one. */
+/*
+ * Opens a raw socket that reproduces the datagram's IP header. The UDP checksum is omitted except for IPv6,
+ * which requires it.
+ */
 static int open_raw(const struct queued *q)
 {
 	bool six = q->family == DIP_INET6;
@@ -33,14 +37,14 @@ static int open_raw(const struct queued *q)
 
 	if (fd < 0 || bind(fd, (struct sockaddr *)&from, len) < 0)
 		return -errno;
-	set(fd, SOL_SOCKET, SO_MARK, LOOPBACK_AGAIN);
+	set_option(fd, SOL_SOCKET, SO_MARK, LOOPBACK_AGAIN);
 	if (six) {
-		set(fd, IPPROTO_IPV6, IPV6_CHECKSUM, offsetof(struct udphdr, check));
-		set(fd, IPPROTO_IPV6, IPV6_TCLASS, q->tos);
-		set(fd, IPPROTO_IPV6, IPV6_UNICAST_HOPS, q->ttl);
+		set_option(fd, IPPROTO_IPV6, IPV6_CHECKSUM, offsetof(struct udphdr, check));
+		set_option(fd, IPPROTO_IPV6, IPV6_TCLASS, q->tos);
+		set_option(fd, IPPROTO_IPV6, IPV6_UNICAST_HOPS, q->ttl);
 	} else {
-		set(fd, IPPROTO_IP, IP_TOS, q->tos);
-		set(fd, IPPROTO_IP, IP_TTL, q->ttl);
+		set_option(fd, IPPROTO_IP, IP_TOS, q->tos);
+		set_option(fd, IPPROTO_IP, IP_TTL, q->ttl);
 	}
 	return take_fd(fd);
 }

@@ -20,13 +20,16 @@ static int each_of(struct nl *nl, int family, int protocol, uint32_t states, mnl
 	rq->sdiag_protocol = (uint8_t)protocol;
 	rq->idiag_states = states;
 	err = nl_talk(nl, nlh, cb, arg);
-	/* IPv4 comes first, and found what lists this protocol: the kernel has no IPv6. */
+	/*
+	 * The IPv4 query already found the protocol's diag handler, so ENOENT means that the kernel lacks
+	 * IPv6.
+	 */
 	return family == AF_INET6 && err == -ENOENT ? 0 : err;
 }
 
 /*
- * The kernel's table of connections is as large as its memory allows, and to walk through it takes a millisecond, also when it is
- * empty. The first form of the request knows no families: one walk instead of two.
+ * The kernel sizes its connection hash table by the amount of memory, and walking it takes about a
+ * millisecond even when it is empty. The legacy request covers both address families in a single walk.
  */
 static int each_tcp(struct nl *nl, uint32_t states, bool keys, mnl_cb_t cb, void *arg)
 {
@@ -36,7 +39,7 @@ static int each_tcp(struct nl *nl, uint32_t states, bool keys, mnl_cb_t cb, void
 
 	nlh->nlmsg_type = TCPDIAG_GETSOCK;
 	nlh->nlmsg_flags = NLM_F_DUMP;
-	rq->idiag_ext = keys ? 1 << (INET_DIAG_INFO - 1) : 0; /* they come with it */
+	rq->idiag_ext = keys ? 1 << (INET_DIAG_INFO - 1) : 0; /* includes the MD5 keys */
 	rq->idiag_states = states;
 	return nl_talk(nl, nlh, cb, arg);
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The TCP or UDP sockets of this network namespace, as the kernel lists them. */
+/* Lists the TCP or UDP sockets of this network namespace through sock_diag. */
 #ifndef SSI_CKPT_DIAG_H
 #define SSI_CKPT_DIAG_H
 
@@ -9,8 +9,9 @@
 #include "userland/lib/nl.h"
 
 /*
- * Calls cb for each of IPPROTO_TCP or IPPROTO_UDP, of both families, whose state is in `states` (a mask of 1 << TCP_...), with a
- * struct inet_diag_msg. keys: an attribute says which have TCP MD5 signatures; that costs some time for each. 0 or -errno.
+ * Calls cb with a struct inet_diag_msg for each IPv4 and IPv6 socket of `protocol` (IPPROTO_TCP or
+ * IPPROTO_UDP) whose state is in `states`, a mask of 1 << TCP_*. `keys` also requests the TCP MD5
+ * attribute, at some cost per socket. Returns 0 or -errno.
  */
 int diag_each(int protocol, uint32_t states, bool keys, mnl_cb_t cb, void *arg);
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* A dump, step by step, and the rounds of memory before it. The processes run until CRIU stops them. */
+/* The steps of a dump and of a pre-copy iteration. The processes run until CRIU freezes them. */
 #include <dirent.h>
 #include <errno.h>
 #include <stdio.h>
@@ -18,7 +18,7 @@
 #include "userland/lib/grow.h"
 #include "userland/lib/hush.h"
 
-static char *const *along(const struct ckpt_job *j)
+static char *const *migrated_dirs(const struct ckpt_job *j)
 {
 	return j->data_goes ? j->data : NULL;
 }
@@ -31,8 +31,11 @@ static int64_t unix_ms(void)
 	return (int64_t)ts.tv_sec * 1000 + ts.tv_nsec / 1000000;
 }
 
-/* The processes in this pid namespace that are in the images: all but PID 1, an init that stays, and our session, with CRIU. Ends with 0. */
-static pid_t *dumped(const struct ckpt_job *j)
+/*
+ * Returns a 0-terminated list of the dumped processes in this PID namespace. It excludes PID 1, an init
+ * that is not migrated, and our own session, which contains CRIU.
+ */
+static pid_t *list_dumped_pids(const struct ckpt_job *j)
 {
 	pid_t *pids = NULL, pid;
 	DIR *d = opendir("/proc");
@@ -52,14 +55,15 @@ static pid_t *dumped(const struct ckpt_job *j)
 	return pids;
 }
 
-/* Nobody opens anything any more: what was opened since the check counts, too. */
-static int look_again(struct ckpt_job *j)
+/* Repeats the checks now that the processes are frozen, to cover files opened since the first check. */
+static int recheck_frozen(struct ckpt_job *j)
 {
-	_free_ pid_t *pids = dumped(j);
+	_free_ pid_t *pids = list_dumped_pids(j);
 
 	if (j->root != j->init && !ckpt_goes_without_init(pids, j->init, j->root)) {
 		j->needs_init = true;
-		snprintf(j->error, sizeof(j->error), "it put a process into the background just then");
+		snprintf(j->error, sizeof(j->error),
+			 "the application started a background process just before the freeze");
 		return -EAGAIN;
 	}
 	return ckpt_still(pids, ckpt_data_real(j->data), j->dir, j->error)
@@ -68,19 +72,19 @@ static int look_again(struct ckpt_job *j)
 
 static int pack_directories(struct ckpt_job *j)
 {
-	int err = j->rounds ? ckpt_data_round(j->dir, j->dir, along(j), false, true, j->error)
-			    : ckpt_data_pack(j->dir, along(j), j->error);
+	int err = j->rounds ? ckpt_data_round(j->dir, j->dir, migrated_dirs(j), false, true, j->error)
+			    : ckpt_data_pack(j->dir, migrated_dirs(j), j->error);
 
-	err = err ?: ckpt_data_name(j->dir, along(j), j->error);
+	err = err ?: ckpt_data_name(j->dir, migrated_dirs(j), j->error);
 	return err || !j->own_ipc ? err : ckpt_shm_pack(j->dir, j->error);
 }
 
-static int still_empty(struct ckpt_job *j)
+static int check_ipc_still_empty(struct ckpt_job *j)
 {
 	if (spaces_ipc_empty())
 		return 0;
 	snprintf(j->error, sizeof(j->error),
-		 "it made shared memory, semaphores or a message queue meanwhile");
+		 "the application created shared memory, semaphores or a message queue during the dump");
 	return -EAGAIN;
 }
 
@@ -90,7 +94,7 @@ int ckpt_dump(struct ckpt_job *j)
 	struct criu criu;
 	int err;
 
-	/* CRIU gets ready while the application runs. */
+	/* CRIU initialises while the application is still running. */
 	err = criu_start(&criu, j, CRIU_DUMP) ?: criu_until(&criu, CRIU_SET_UP);
 	ckpt_warm();
 	err = err ?: j->reached(j, CKPT_READY);
@@ -98,13 +102,13 @@ int ckpt_dump(struct ckpt_job *j)
 		criu_ahead(&criu);
 		j->frozen_at_ms = unix_ms();
 	}
-	/* It stops all processes: the pause begins. */
+	/* CRIU freezes all processes. The downtime begins here. */
 	err = err ?: criu_until(&criu, CRIU_ALL_STOPPED);
-	err = err ?: look_again(j) ?: hush_set(j->hush, HUSH_BOTH);
-	/* It writes the processes, then we write what lies beside them. */
+	err = err ?: recheck_frozen(j) ?: hush_set(j->hush, HUSH_BOTH);
+	/* CRIU dumps the processes, and then we add the data directories. */
 	err = err ?: criu_until(&criu, CRIU_WRITTEN);
-	err = err ?: pack_directories(j) ?: (ipc_left_out ? still_empty(j) : 0);
-	/* They stand still until it is known where the application runs on. */
+	err = err ?: pack_directories(j) ?: (ipc_left_out ? check_ipc_still_empty(j) : 0);
+	/* The processes stay frozen until it is decided on which node the application resumes. */
 	err = err ?: j->reached(j, CKPT_HELD);
 	if (err)
 		hush_set(j->hush, HUSH_NOT);

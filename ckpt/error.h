@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * How the functions of ckpt fail: with a negative errno. Where there is `error`, it then has one line for a user: what failed, with the
- * program, file or address that it is about. On success `error` is not touched.
+ * Error convention of ckpt. Functions fail with a negative errno. If a function has an `error` parameter,
+ * it receives a one-line message for the user that names the failure and the program, file or address
+ * involved. On success, `error` is left untouched.
  */
 #ifndef SSI_CKPT_ERROR_H
 #define SSI_CKPT_ERROR_H
 
-#define CKPT_ERROR_MAX 1024 /* bytes, with the NUL */
+#define CKPT_ERROR_MAX 1024 /* bytes, including the NUL */
 
 #endif

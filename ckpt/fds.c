@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Open files of processes by /proc/PID/fd; references to them by pidfd_getfd(2). */
+/* Lists open files through /proc/PID/fd and duplicates them with pidfd_getfd(2). */
 #include "ckpt/fds.h"
 
 #include <dirent.h>
@@ -37,9 +37,9 @@ bool fds_in(const struct fds_set *set, pid_t inner, int fd)
 	return set && set->n && inner && bsearch(&key, set->names, set->n, sizeof(key), by_name);
 }
 
-/* leave_out: NULL: none, and with links */
-static void each_of(pid_t pid, bool (*leave_out)(void *arg, int fd),
-		    void (*fn)(void *arg, const struct ckpt_fd *f), void *arg)
+/* If `leave_out` is NULL, visits every fd and also reads its link. */
+static void each_fd_of(pid_t pid, bool (*leave_out)(void *arg, int fd),
+		       void (*fn)(void *arg, const struct ckpt_fd *f), void *arg)
 {
 	char path[64], link[PATH_MAX];
 	_close_ int pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
@@ -69,13 +69,13 @@ static void each_of(pid_t pid, bool (*leave_out)(void *arg, int fd),
 void fds_each_but(pid_t pid, bool (*leave_out)(void *arg, int fd),
 		  void (*fn)(void *arg, const struct ckpt_fd *f), void *arg)
 {
-	each_of(pid, leave_out, fn, arg);
+	each_fd_of(pid, leave_out, fn, arg);
 }
 
 void fds_each(const pid_t *pids, void (*fn)(void *arg, const struct ckpt_fd *f), void *arg)
 {
 	for (; pids && *pids; pids++)
-		each_of(*pids, NULL, fn, arg);
+		each_fd_of(*pids, NULL, fn, arg);
 }
 
 int fds_get(const struct ckpt_fd *f)
@@ -89,7 +89,7 @@ int fds_get(const struct ckpt_fd *f)
 	return fd < 0 ? -errno : fd;
 }
 
-/* The last of them: as those inside of the innermost namespace know it. */
+/* Returns the last number in the line, which is the ID in the innermost namespace. */
 static pid_t innermost(const char *line)
 {
 	const char *last = strrchr(line, '\t');
@@ -126,7 +126,7 @@ pid_t fds_inner_pid(pid_t pid)
 	return fds_inner_ids(pid, &group, &session);
 }
 
-/* Not by whose /proc/PID is: that of a program that lets nobody look is root's. */
+/* The owner of /proc/PID cannot be used, because it is root for a non-dumpable process. */
 uid_t fds_user(pid_t pid)
 {
 	char path[64], line[256];

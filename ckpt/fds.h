@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Walking the open files of processes; see fds.c. */
+/* Iterates over the open file descriptors of processes. See fds.c. */
 #ifndef SSI_CKPT_FDS_H
 #define SSI_CKPT_FDS_H
 
@@ -13,13 +13,14 @@
 struct ckpt_fd {
 	pid_t pid;
 	int fd;
-	const char *link;	   /* what /proc shows; "" in a struct ckpt_open */
-	const int *pidfd;	   /* of the process, while it is walked; NULL: none */
-	struct stat st;		   /* of what it refers to */
-	struct open_socket socket; /* family 0: not known, or it is none. Only in a struct ckpt_open */
+	const char *link; /* target of the /proc link; "" in a struct ckpt_open */
+	const int *pidfd; /* the process's pidfd during an iteration, or NULL */
+	struct stat st;	  /* stat of the open file */
+	/* set only in a struct ckpt_open; family is 0 if unknown or not a socket */
+	struct open_socket socket;
 };
 
-/* Some of the fds of processes, by the pids that they have for themselves; sorted. */
+/* A sorted set of fds. PIDs are those of the application's namespace. */
 struct fds_set {
 	struct fds_name {
 		pid_t inner;
@@ -29,25 +30,28 @@ struct fds_set {
 };
 
 void fds_set_sort(struct fds_set *set);
-/* set: NULL: none */
+/* A NULL set is empty. */
 bool fds_in(const struct fds_set *set, pid_t inner, int fd);
 
-/* Calls fn for each open file of each process; one that ends meanwhile is left out. */
+/* Calls fn for each open file of each process. Processes that exit in the meantime are skipped. */
 void fds_each(const pid_t *pids, void (*fn)(void *arg, const struct ckpt_fd *f), void *arg);
-/* The same for one process, without links, and without what leave_out() says, before it is looked at. */
+/*
+ * Like fds_each() for one process, but does not read the links. An fd for which leave_out() returns true is
+ * skipped before it is examined.
+ */
 void fds_each_but(pid_t pid, bool (*leave_out)(void *arg, int fd),
 		  void (*fn)(void *arg, const struct ckpt_fd *f), void *arg);
-/* A reference of our own to an open file, or -errno. Caller closes. */
+/* Duplicates the process's fd into this process. Returns the new fd, which the caller closes, or -errno. */
 int fds_get(const struct ckpt_fd *f);
-/* The pid that a process has for itself and its own, 0: it is gone. */
+/* Returns the PID of a process in its own namespace, or 0 if it has exited. */
 pid_t fds_inner_pid(pid_t pid);
-/* ... and the group and the session that it is in, 0: that is not one of theirs. */
+/* Also stores the process group and session, which are 0 if they lie outside that namespace. */
 pid_t fds_inner_ids(pid_t pid, pid_t *group, pid_t *session);
-/* Whose rights it has: root may open what it likes. Without an answer -1. */
+/* Returns the effective UID of the process, or -1 if it cannot be read. */
 uid_t fds_user(pid_t pid);
-/* What a line of its fdinfo says, one unsigned number by sscanf(); -1: there is no such line. */
+/* Scans the fd's fdinfo for one unsigned number with an sscanf() format. Returns -1 if no line matches. */
 int fds_info(const struct ckpt_fd *f, const char *format);
-/* O_RDONLY, O_WRONLY or O_RDWR. */
+/* Returns O_RDONLY, O_WRONLY or O_RDWR. */
 int fds_mode(const struct ckpt_fd *f);
 
 #endif

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Files of processes by the links in /proc. What else they have open, sockets most of all, costs one call. */
+/*
+ * Finds the files of processes through the links in /proc. Other fds, mostly sockets, cost only one system
+ * call each.
+ */
 #include "ckpt/files.h"
 
 #include <dirent.h>
@@ -30,7 +33,7 @@ static int open_in_proc(pid_t pid, const char *name)
 	return open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 }
 
-static void look_at(const struct walk *w, int dir, const char *link, int fd)
+static void visit_link(const struct walk *w, int dir, const char *link, int fd)
 {
 	char name[PATH_MAX];
 	struct ckpt_file f = {.pid = w->pid, .fd = fd, .name = name, .user = w->user};
@@ -43,7 +46,7 @@ static void look_at(const struct walk *w, int dir, const char *link, int fd)
 		w->fn(w->arg, &f);
 }
 
-static void look_at_fds(const struct walk *w)
+static void visit_fds(const struct walk *w)
 {
 	int dir = open_in_proc(w->pid, "fd");
 	DIR *d = dir < 0 ? NULL : fdopendir(dir);
@@ -51,13 +54,13 @@ static void look_at_fds(const struct walk *w)
 
 	while (d && (e = readdir(d)))
 		if (*e->d_name != '.')
-			look_at(w, dir, e->d_name, atoi(e->d_name));
+			visit_link(w, dir, e->d_name, atoi(e->d_name));
 	if (d)
 		closedir(d);
 }
 
-/* The pieces of a file follow each other. */
-static void look_at_maps(const struct walk *w)
+/* Consecutive mappings of the same file are reported once. */
+static void visit_maps(const struct walk *w)
 {
 	_close_ int dir = open_in_proc(w->pid, "map_files");
 	char path[64], line[PATH_MAX + 128], link[64], name[PATH_MAX], last[PATH_MAX] = "";
@@ -72,7 +75,7 @@ static void look_at_maps(const struct walk *w)
 			continue;
 		strcpy(last, name);
 		snprintf(link, sizeof(link), "%llx-%llx", start, end);
-		look_at(w, dir, link, -1);
+		visit_link(w, dir, link, -1);
 	}
 	if (f)
 		fclose(f);
@@ -84,10 +87,10 @@ void files_each(const pid_t *pids, void (*fn)(void *arg, const struct ckpt_file 
 		struct walk w = {fn, arg, *pids, fds_user(*pids)};
 		_close_ int dir = open_in_proc(*pids, "");
 
-		look_at(&w, dir, "cwd", -1);
-		look_at(&w, dir, "root", -1);
-		look_at_fds(&w);
-		look_at_maps(&w);
+		visit_link(&w, dir, "cwd", -1);
+		visit_link(&w, dir, "root", -1);
+		visit_fds(&w);
+		visit_maps(&w);
 	}
 }
 

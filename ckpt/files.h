@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Walking the files of processes; see files.c. */
+/* Iterates over the files that processes use. See files.c. */
 #ifndef SSI_CKPT_FILES_H
 #define SSI_CKPT_FILES_H
 
@@ -9,22 +9,24 @@
 
 struct ckpt_file {
 	pid_t pid;
-	int fd;		  /* -1: it is mapped, or a directory that the process is in */
-	const char *name; /* as /proc shows it */
-	uid_t user;	  /* of the process */
+	int fd;		  /* -1 for a mapping, the working directory or the root */
+	const char *name; /* path as shown in /proc */
+	uid_t user;	  /* effective UID of the process */
 	struct stat st;
 };
 
-/* Calls fn for each file, directory and named pipe that they have open, mapped, or are in; for one that is mapped in
- * several pieces more than once. */
+/*
+ * Calls fn for each file, directory and named pipe that the processes have open, have mapped, or use as
+ * working or root directory. A file with several mappings may be reported more than once.
+ */
 void files_each(const pid_t *pids, void (*fn)(void *arg, const struct ckpt_file *f), void *arg);
 
-/* Is that made anew on each node, by the kernel or by the supervisor? */
+/* Returns true for paths that the kernel or the supervisor provides on every node (/proc, /sys, /dev). */
 bool files_of_node(const char *path);
-/* Is it below /var/log, also when that is a link to another disk? */
+/* Returns true if the path is below /var/log, even if /var/log is a symlink to another disk. */
 bool files_is_log(const char *path);
 
-/* Of a mount point in mountinfo: blanks and such are \NNN in there. */
+/* Decodes the \NNN escapes in a mount point from mountinfo. */
 void files_unescape(char *path);
 
 #endif

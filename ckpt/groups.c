@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Multicast groups that sockets are in, which CRIU does not know. The kernel shows nowhere what one socket has joined; the node's groups
- * are few, and a socket can be asked for each. UDP sockets join again on the target, before they run: on the interface that
- * is in the same network, as those of the cluster's address are, else on that of the same name.
+ * Migrates multicast group memberships, which CRIU does not handle. The kernel cannot list the groups of
+ * one socket, but a node has few groups, so each socket is queried for each group. On the target, UDP
+ * sockets rejoin before the processes resume. They use the interface on the same network (as with the VIP's
+ * interface), or else the one with the same name.
  */
 #include "ckpt/groups.h"
 
@@ -23,9 +24,9 @@
 
 #define GROUPS_FILE "groups"
 #define GROUPS_MAX  256
-#define SOURCES_MAX 64 /* the kernel takes 10 for IPv4 and 64 for IPv6, unless somebody has changed that */
+#define SOURCES_MAX 64 /* the kernel's default limit is 10 for IPv4 and 64 for IPv6 */
 
-/* ---- of this node ------------------------------------------------------------------------------- */
+/* ---- groups of this node ---- */
 
 static struct group {
 	uint32_t ifindex;
@@ -33,8 +34,8 @@ static struct group {
 } groups[GROUPS_MAX];
 static size_t n_groups;
 
-/* That of all hosts, and those by which an IPv6 address is found, belong to the interface itself. */
-static bool is_usual(int family, const uint8_t *a)
+/* The all-hosts and IPv6 solicited-node groups are joined by the interface itself. */
+static bool is_interface_group(int family, const uint8_t *a)
 {
 	static const uint8_t all[] = {224, 0, 0, 1}, solicited[13] = {0xff, 2, [11] = 1, 0xff};
 
@@ -48,7 +49,7 @@ static void add_group(uint32_t ifindex, int family, const uint8_t *addr)
 {
 	struct group *g = &groups[n_groups];
 
-	if (n_groups == GROUPS_MAX || is_usual(family, addr))
+	if (n_groups == GROUPS_MAX || is_interface_group(family, addr))
 		return;
 	n_groups++;
 	*g = (struct group){.ifindex = ifindex, .addr.ss_family = (sa_family_t)family};
@@ -88,7 +89,7 @@ void groups_read(void)
 	read_groups("/proc/self/net/igmp6", AF_INET6);
 }
 
-/* ---- of a socket -------------------------------------------------------------------------------- */
+/* ---- groups of a socket ---- */
 
 struct filter {
 	struct group_filter head;
@@ -119,8 +120,8 @@ void check_multicast(struct check *c, const struct ckpt_fd *f, int fd)
 	for (size_t i = 0; protocol != IPPROTO_UDP && i < n_groups; i++) {
 		if (!is_member(fd, &groups[i], &filter))
 			continue;
-		check_refuse_fd(c, f, "membership of a raw socket in a multicast group cannot be moved",
-				"let the program leave the group, or run it without multicast");
+		check_refuse_fd(c, f, "the multicast group membership of a raw socket cannot be migrated",
+				"make the program leave the group, or run it without multicast");
 		return;
 	}
 }
@@ -218,7 +219,7 @@ static void join(int fd, json_t *g)
 			   &source, sizeof(source));
 }
 
-static pid_t outer(const pid_t *pids, json_int_t inner)
+static pid_t to_host_pid(const pid_t *pids, json_int_t inner)
 {
 	while (pids && *pids && fds_inner_pid(*pids) != inner)
 		pids++;
@@ -235,7 +236,7 @@ void groups_load(const pid_t *pids, const char *dir)
 	all = json_load_file(path, 0, NULL);
 	json_array_foreach(all, i, g)
 	{
-		struct ckpt_fd f = {.pid = outer(pids, json_integer_value(json_object_get(g, "pid"))),
+		struct ckpt_fd f = {.pid = to_host_pid(pids, json_integer_value(json_object_get(g, "pid"))),
 				    .fd = (int)json_integer_value(json_object_get(g, "fd"))};
 		_close_ int fd = f.pid ? fds_get(&f) : -1;
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See holders.h. */
+/* Index from socket and pipe inodes to the processes that hold them. */
 #include "ckpt/holders.h"
 
 #include <ctype.h>
@@ -11,7 +11,7 @@
 #include "ckpt/fds.h"
 #include "userland/lib/grow.h"
 
-static void take(void *arg, const struct ckpt_fd *f)
+static void add_holder(void *arg, const struct ckpt_fd *f)
 {
 	struct holders *h = arg;
 
@@ -35,7 +35,7 @@ static int in_order(const void *a, const void *b)
 	return by_inode(a, b) ?: x->pid != y->pid ? x->pid - y->pid : x->fd - y->fd;
 }
 
-static void known(struct holders *h)
+static void finish_index(struct holders *h)
 {
 	if (h->n)
 		qsort(h->at, h->n, sizeof(*h->at), in_order);
@@ -62,33 +62,33 @@ static bool is_among(const pid_t *pids, pid_t pid)
 const struct holder *holders_among(struct holders *h, const pid_t *pids, ino_t inode)
 {
 	if (!h->known) {
-		fds_each(pids, take, h);
-		known(h);
+		fds_each(pids, add_holder, h);
+		finish_index(h);
 	}
 	return find(h, inode);
 }
 
-static void take_others(struct holders *h, const pid_t *pids)
+static void scan_others(struct holders *h, const pid_t *pids)
 {
 	DIR *d = opendir("/proc");
 	struct dirent *e;
 
 	while (d && (e = readdir(d)))
 		if (isdigit(*e->d_name) && !is_among(pids, atoi(e->d_name)))
-			fds_each((pid_t[]){atoi(e->d_name), 0}, take, h);
+			fds_each((pid_t[]){atoi(e->d_name), 0}, add_holder, h);
 	if (d)
 		closedir(d);
-	known(h);
+	finish_index(h);
 }
 
 const struct holder *holders_besides(struct holders *h, const pid_t *pids, ino_t inode)
 {
 	if (!h->known)
-		take_others(h, pids);
+		scan_others(h, pids);
 	return find(h, inode);
 }
 
-/* A link to an open file has the rights that it was opened with. */
+/* The permission bits of a /proc/PID/fd link reflect the mode in which the file was opened. */
 void holders_pipe(struct holders *h, const pid_t *pids, ino_t inode, bool *read, bool *write)
 {
 	const struct holder *is = holders_besides(h, pids, inode);

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Which process has a socket or a pipe, by its inode: one walk over the descriptors for thousands of questions. */
+/*
+ * Maps socket and pipe inodes to the processes that hold them. One scan of the fds serves thousands of
+ * lookups.
+ */
 #ifndef SSI_CKPT_HOLDERS_H
 #define SSI_CKPT_HOLDERS_H
 
@@ -13,18 +16,21 @@ struct holder {
 	int fd;
 };
 
-/* Zeroed: nothing has been looked at. */
+/* Zero-initialise before use. The first lookup fills it in. */
 struct holders {
-	struct holder *at; /* by inode */
-	size_t n, size;	   /* size: bytes */
+	struct holder *at; /* sorted by inode */
+	size_t n, size;	   /* size is in bytes */
 	bool known;
 };
 
-/* The first of these processes that has it; NULL: none. pids end with 0. Looks at them when it is called first. */
+/*
+ * Returns the first process in the 0-terminated list `pids` that holds the inode, or NULL. The first call
+ * scans the processes.
+ */
 const struct holder *holders_among(struct holders *h, const pid_t *pids, ino_t inode);
-/* The same for all others of this node. */
+/* Like holders_among(), but searches all other processes on this node. */
 const struct holder *holders_besides(struct holders *h, const pid_t *pids, ino_t inode);
-/* What those others do with a pipe. */
+/* Reports whether processes other than `pids` have the pipe open for reading or writing. */
 void holders_pipe(struct holders *h, const pid_t *pids, ino_t inode, bool *read, bool *write);
 void holders_free(struct holders *h);
 

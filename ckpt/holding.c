@@ -9,7 +9,7 @@
 #include "ckpt/diag.h"
 #include "userland/lib/grow.h"
 
-#define UNCONNECTED 7 /* as inet_diag calls the states of UDP */
+#define UNCONNECTED 7 /* UDP states as reported by inet_diag */
 #define CONNECTED   1
 #define CONNECTIONS                                                                               \
 	(1u << TCP_ESTABLISHED | 1u << TCP_SYN_SENT | 1u << TCP_FIN_WAIT1 | 1u << TCP_FIN_WAIT2 | \
@@ -23,7 +23,7 @@ static void add(struct holding *h, ino_t inode, uint32_t waiting)
 	h->sock[h->n++] = (struct holding_sock){inode, waiting};
 }
 
-static int take(const struct nlmsghdr *nlh, void *arg)
+static int add_from_diag(const struct nlmsghdr *nlh, void *arg)
 {
 	const struct inet_diag_msg *m = mnl_nlmsg_get_payload(nlh);
 
@@ -35,7 +35,7 @@ int holding_find(struct holding *h, int protocol)
 {
 	uint32_t states = protocol == IPPROTO_TCP ? 1u << TCP_LISTEN : 1u << UNCONNECTED | 1u << CONNECTED;
 
-	return diag_each(protocol, states, false, take, h);
+	return diag_each(protocol, states, false, add_from_diag, h);
 }
 
 static int by_inode(const void *a, const void *b)
@@ -54,7 +54,7 @@ int holding_connections(struct holding *h, const struct peers *node)
 		if (node->sock[i].protocol == IPPROTO_TCP && 1u << node->sock[i].state & CONNECTIONS)
 			add(h, node->sock[i].inode, node->sock[i].unread);
 	if (!node)
-		err = diag_each(IPPROTO_TCP, CONNECTIONS, false, take, h);
+		err = diag_each(IPPROTO_TCP, CONNECTIONS, false, add_from_diag, h);
 	if (h->n)
 		qsort(h->sock, h->n, sizeof(*h->sock), by_inode);
 	return err;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Sockets that hold something for their program, whoever it is: UDP with datagrams, and TCP listeners with connections
- * that were not accepted. The kernel lists them; asking each of thousands would cost more than what they hold. So it is
- * for TCP connections.
+ * Finds sockets with queued input: UDP sockets with unread datagrams, TCP listeners with unaccepted
+ * connections, and TCP connections with unread data. One sock_diag dump is much cheaper than querying
+ * thousands of sockets individually.
  */
 #ifndef SSI_CKPT_HOLDING_H
 #define SSI_CKPT_HOLDING_H
@@ -17,23 +17,26 @@
 struct holding {
 	struct holding_sock {
 		ino_t inode;
-		uint32_t waiting; /* bytes, or connections */
-	} *sock;		  /* caller frees */
+		uint32_t waiting; /* bytes, or connections for a listener */
+	} *sock;		  /* freed by the caller */
 	size_t n, size;
-	bool all; /* those that hold nothing, too */
+	bool all; /* also include sockets with empty queues */
 };
 
-/* Adds those of IPPROTO_UDP or IPPROTO_TCP in this network namespace. 0 or -errno. */
+/*
+ * Adds the UDP sockets or TCP listeners of this network namespace, depending on `protocol`. Returns 0 or
+ * -errno.
+ */
 int holding_find(struct holding *h, int protocol);
-/* What this socket holds, once: several fds may lead to it. */
+/* Returns the socket's queue length and removes its entry, so that a socket with several fds counts once. */
 uint32_t holding_take(struct holding *h, ino_t inode);
 
 /*
- * Every TCP connection of this network namespace that a program has, by inode, with the bytes not read. node: the sockets of that
- * are known already; NULL: not. 0 or -errno.
+ * Lists every TCP connection in this network namespace that a process holds, sorted by inode, with its
+ * unread bytes. `node` is an existing socket list to use, or NULL. Returns 0 or -errno.
  */
 int holding_connections(struct holding *h, const struct peers *node);
-/* NULL: not among them. */
+/* Returns NULL if the inode is not in the list. */
 const struct holding_sock *holding_connection(const struct holding *h, ino_t inode);
 
 #endif

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The list of names of an application's home: {"home": node, "names": {path: [mode, user, group]}}, of directories and of sockets in them, which
- * have their type as well: SOCK_STREAM or SOCK_SEQPACKET.
+ * The list of UNIX socket paths on an application's home node: {"home": node, "names": {path: [mode, user,
+ * group]}}. It contains directories and the sockets in them. A socket has a fourth element, SOCK_STREAM or
+ * SOCK_SEQPACKET.
  */
 #ifndef SSI_CKPT_HOME_LIST_H
 #define SSI_CKPT_HOME_LIST_H
@@ -9,10 +10,10 @@
 #include <stdbool.h>
 #include <string.h>
 
-#define HOME_LIST	"home-names" /* beside the images */
+#define HOME_LIST	"home-names" /* in the image directory */
 #define HOME_LIST_BELOW "/run/"
 
-/* Does it lead to a place and not round about? */
+/* Returns true if the path is absolute and has no empty, "." or ".." component. */
 static inline bool home_list_is_path(const char *path)
 {
 	if (*path != '/')
@@ -26,7 +27,10 @@ static inline bool home_list_is_path(const char *path)
 	return true;
 }
 
-/* Where what leads to a name of /run begins: "/run/redis" of "/run/redis/x.sock", else all of it. Its length. */
+/*
+ * Returns the length of the top directory below /run, such as "/run/redis" in "/run/redis/x.sock". For
+ * other paths, returns the full length.
+ */
 static inline size_t home_list_top(const char *path)
 {
 	const size_t below = strlen(HOME_LIST_BELOW);
@@ -34,7 +38,10 @@ static inline size_t home_list_top(const char *path)
 	return strncmp(path, HOME_LIST_BELOW, below) ? strlen(path) : below + strcspn(path + below, "/");
 }
 
-/* Is it in a directory of /run, which can be the application's own elsewhere? */
+/*
+ * Returns true if the path is in a subdirectory of /run, which can be made private to the application on
+ * other nodes.
+ */
 static inline bool home_list_in_directory(const char *path)
 {
 	const size_t below = strlen(HOME_LIST_BELOW);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* On which UNIX sockets the programs of this node listen, as the kernel lists them; see home_names.h. */
+/* Lists the listening UNIX sockets of this node from /proc/net/unix. See home_names.h. */
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,7 +14,7 @@
 #include "userland/lib/node_names.h"
 #include "userland/lib/streams.h"
 
-/* {PATH: [mode, user, group, type]}, with the directories below /run that it is in. */
+/* Adds {PATH: [mode, user, group, type]}, preceded by its parent directories below /run. */
 static void add_path(json_t *all, char *path, int type)
 {
 	struct stat st;
@@ -31,7 +31,7 @@ static void add_path(json_t *all, char *path, int type)
 		json_object_set_new(all, path, json_pack("[iiii]", st.st_mode, st.st_uid, st.st_gid, type));
 }
 
-/* Without links: they are others elsewhere. */
+/* Resolves symlinks in the directory part, because they may differ on other nodes. */
 static bool real_path(const char *path, char real[PATH_MAX])
 {
 	const char *last = strrchr(path, '/');
@@ -74,7 +74,7 @@ static void read_line(const struct reading *r, char *line)
 	if (sscanf(line, "%*s %*s %*s %x %x %*s %lu %n", &flags, &type, &inode, &at) == 3 && at &&
 	    flags & HOME_LISTENS && type != SOCK_DGRAM && line[at] == '/' && !r->is_own(r->arg, inode) &&
 	    real_path(line + at, real) &&
-	    strlen(real) < STREAMS_NAME_MAX && /* else nobody could be told of it */
+	    strlen(real) < STREAMS_NAME_MAX && /* longer names do not fit the protocol */
 	    !node_names_has(real) && !home_names_goes_along(r->data, real))
 		add_path(r->all, real, (int)type);
 }

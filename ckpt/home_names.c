@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Which names an application knows from its home; see home_names.h. What becomes of them where it goes is in home_place.c. */
+/*
+ * Saves the list of UNIX sockets on an application's home node; see home_names.h. home_place.c recreates
+ * them on the target.
+ */
 #include "ckpt/home_names.h"
 
 #include <errno.h>
@@ -13,7 +16,7 @@
 #include "userland/lib/grow.h"
 #include "userland/lib/streams.h"
 
-/* ---- the application's own sockets: it takes them along ------------------------------------------------------ */
+/* ---- the application's own sockets, which migrate with it ---- */
 
 struct own {
 	ino_t *sockets;
@@ -40,7 +43,7 @@ static bool is_own(const void *arg, ino_t inode)
 	return false;
 }
 
-/* Those on which others listen. */
+/* Lists the sockets on which other programs listen. */
 static json_t *read_kernel(const pid_t *pids, char *const *data)
 {
 	struct own own = {0};
@@ -54,8 +57,8 @@ static json_t *read_kernel(const pid_t *pids, char *const *data)
 
 /* ---- the list ------------------------------------------------------------------------------------------------ */
 
-/* What it was given when it came here; NULL: nothing. */
-static json_t *read_given(pid_t pid)
+/* Returns the list that the application arrived with, or NULL. */
+static json_t *read_inherited_list(pid_t pid)
 {
 	char path[PATH_MAX];
 
@@ -75,7 +78,7 @@ int home_names_save(const pid_t *pids, const char *app, const char *home, char *
 	if (streams_stands_in(app, home, &(struct streams_name){0}, -1) == -EALREADY)
 		list = json_pack("{ss so}", "home", home, "names", read_kernel(pids, data));
 	else
-		list = read_given(*pids);
+		list = read_inherited_list(*pids);
 	snprintf(path, sizeof(path), "%s/" HOME_LIST, images);
 	if (list && json_dump_file(list, path, JSON_COMPACT) < 0)
 		err = -ENOSPC;

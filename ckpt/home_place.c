@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The names of an application's home, put where it is now; see home_names.h. Each step looks first whether that is done already: a program of the
- * node may remove what is covered, and the cover with it, and ssi-streams may end, and the sockets with it.
+ * Creates proxies for the home node's UNIX sockets on the node where the application runs; see
+ * home_names.h. Every step is idempotent so that it can be repeated: a local program may remove a mount
+ * point, which detaches the mount, and the sockets close if ssi-streams exits.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -24,20 +25,20 @@
 #include "userland/lib/streams.h"
 
 #define BACKLOG 4096
-#define SINGLE	HOME_NAMES_ROOM "/single" /* sockets that are not in a directory of /run */
+#define SINGLE	HOME_NAMES_ROOM "/single" /* sockets that are not in a subdirectory of /run */
 
 struct entry {
 	const char *path;
 	int mode, uid, gid;
-	int type; /* of a socket */
+	int type; /* socket type */
 };
 
 struct placing {
 	const char *app, *home;
 	dev_t room;
-	const char *at;	   /* what it is about */
-	bool runs;	   /* the application does, and may have files in directories that are not covered */
-	char *const *data; /* what it takes along; NULL: that is not in the list */
+	const char *at;	   /* current path, for error messages */
+	bool runs;	   /* the application is running and may use files in uncovered directories */
+	char *const *data; /* data directories to skip; NULL if the list already omits them */
 };
 
 static bool read_entry(const char *path, json_t *value, struct entry *e)
@@ -49,7 +50,7 @@ static bool read_entry(const char *path, json_t *value, struct entry *e)
 	return S_ISDIR(e->mode) || e->type == SOCK_STREAM || e->type == SOCK_SEQPACKET;
 }
 
-static int give(const char *path, const struct entry *e)
+static int set_owner_and_mode(const char *path, const struct entry *e)
 {
 	return lchown(path, (uid_t)e->uid, (gid_t)e->gid) < 0 || chmod(path, (mode_t)e->mode & 07777) < 0
 		       ? -errno
@@ -65,7 +66,7 @@ static bool is_covered(const struct placing *p, const char *path)
 
 /* ---- directories --------------------------------------------------------------------------------------------- */
 
-/* What the node has there is covered. If it has nothing, an empty one is made, which ssi-streams removes. */
+/* Bind-mounts `own` over `path`. A missing mount point is created, and ssi-streams removes it later. */
 static int cover(const char *path, const char *own)
 {
 	if (mkdir(path, 0) == 0)
@@ -75,7 +76,10 @@ static int cover(const char *path, const char *own)
 	return mount(own, path, NULL, MS_BIND, NULL) < 0 ? -errno : 0;
 }
 
-/* Once the application runs, whoever owns the directory above may put a link there, to anywhere. */
+/*
+ * Does not follow user symlinks: once the application runs, the owner of the parent directory could plant
+ * one.
+ */
 static int make_directory(const char *own, const struct entry *e)
 {
 	const char *last;
@@ -105,7 +109,7 @@ static int place_directory(const struct placing *p, const struct entry *e)
 	return cover(e->path, own);
 }
 
-/* Is the directory of /run that it is in one of ours? */
+/* Returns true if the path's top directory below /run is one of our bind mounts. */
 static bool is_in_cover(const struct placing *p, const char *path)
 {
 	char top[PATH_MAX];
@@ -116,7 +120,7 @@ static bool is_in_cover(const struct placing *p, const char *path)
 
 /* ---- sockets ------------------------------------------------------------------------------------------------- */
 
-/* Who listens is who owns it: that is what the kernel tells those who connect. */
+/* Calls listen() as the socket's owner, because clients see those credentials in SO_PEERCRED. */
 static int listen_as(int fd, const struct entry *e)
 {
 	int err = setegid((gid_t)e->gid) < 0 || seteuid((uid_t)e->uid) < 0 || listen(fd, BACKLOG) < 0 ? -errno
@@ -125,7 +129,10 @@ static int listen_as(int fd, const struct entry *e)
 	return seteuid(0) < 0 || setegid(0) < 0 ? -errno : err;
 }
 
-/* Has anybody this socket? To one of another kind nobody can be connected, but the kernel says whether it is there. */
+/*
+ * Returns true if a socket is bound at the address. Connecting with the wrong socket type fails with
+ * EPROTOTYPE and does not disturb the listener.
+ */
 static bool is_alive(const struct sockaddr_un *at)
 {
 	_close_ int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
@@ -133,7 +140,7 @@ static bool is_alive(const struct sockaddr_un *at)
 	return connect(fd, (const struct sockaddr *)at, sizeof(*at)) < 0 && errno == EPROTOTYPE;
 }
 
-/* path: where it is made; the application knows it by the name of the entry. 1: it was there. */
+/* Binds the proxy socket at `path`; the application sees it at e->path. Returns 1 if it already exists. */
 static int make_socket(const struct placing *p, const struct entry *e, const char *path)
 {
 	_close_ int fd = socket(AF_UNIX, e->type | SOCK_CLOEXEC, 0);
@@ -149,10 +156,10 @@ static int make_socket(const struct placing *p, const struct entry *e, const cha
 	unlink(path);
 	if (bind(fd, (const struct sockaddr *)&at, sizeof(at)) < 0)
 		return -errno;
-	return give(path, e) ?: listen_as(fd, e) ?: streams_stands_in(p->app, p->home, &name, fd);
+	return set_owner_and_mode(path, e) ?: listen_as(fd, e) ?: streams_stands_in(p->app, p->home, &name, fd);
 }
 
-/* Where it is made: its own place, whatever else the list has by now. */
+/* Derives the bind path from a hash of `path`, so that it stays the same when the list changes. */
 static void name_single(char to[64], const char *path)
 {
 	uint64_t h = 14695981039346656037ULL;
@@ -162,7 +169,10 @@ static void name_single(char to[64], const char *path)
 	snprintf(to, 64, SINGLE "/%016" PRIx64, h);
 }
 
-/* One in a directory of /run. Its user may put links there, so it is made where only root comes, and moved to its place. */
+/*
+ * Places a socket in a subdirectory of /run. The directory's owner could plant symlinks, so the socket is
+ * bound in a root-only directory and then renamed.
+ */
 static int place_socket(const struct placing *p, const struct entry *e)
 {
 	char made[64], own[PATH_MAX];
@@ -186,10 +196,11 @@ static int place_socket(const struct placing *p, const struct entry *e)
 }
 
 /*
- * The file that is covered, in `above`. If the node has none, one is made as a server leaves it that was killed: others know what to do with that.
- * It has its mode from the start: a moment later its name may be a link of the directory's user.
+ * Ensures that the mount point exists in `above`. If it is missing, creates a stale socket file like one
+ * left by a killed server, which other programs know how to handle. The mode is set at creation, because
+ * the directory's owner could replace the file with a symlink before a chmod().
  */
-static int find_file(int above, const char *last)
+static int ensure_mount_point(int above, const char *last)
 {
 	mode_t mask = umask(0);
 	int err = mknodat(above, last, S_IFSOCK | STREAMS_MADE, 0) < 0 ? errno : 0;
@@ -204,7 +215,10 @@ static int find_file(int above, const char *last)
 	return S_ISLNK(st.st_mode) || S_ISDIR(st.st_mode) ? -EEXIST : 0;
 }
 
-/* One by itself. A node that has not its directory has no program that would need it. */
+/*
+ * Places a socket with its own bind mount. Skips it if this node lacks the parent directory, because no
+ * program here can need it then.
+ */
 static int place_single(const struct placing *p, const struct entry *e)
 {
 	char own[64], place[NAME_MAX + 32];
@@ -221,15 +235,14 @@ static int place_single(const struct placing *p, const struct entry *e)
 	snprintf(place, sizeof(place), "/proc/self/fd/%d/%s", above, last);
 	while (is_covered(p, e->path) && umount2(place, MNT_DETACH) == 0)
 		;
-	if (find_file(above, last) <
-	    0) /* the node has something else there, or takes none: that stops no application */
+	if (ensure_mount_point(above, last) < 0) /* an unusable mount point must not stop the application */
 		return 0;
 	return mount(own, place, NULL, MS_BIND, NULL) < 0 ? -errno : 0;
 }
 
-/* ---- all ----------------------------------------------------------------------------------------------------- */
+/* ---- the whole list ---- */
 
-static int make_room(json_t *list)
+static int mount_tmpfs(json_t *list)
 {
 	mkdir(HOME_NAMES_ROOM, 0700);
 	if (mount("ssi-names", HOME_NAMES_ROOM, "tmpfs", MS_NOSUID | MS_NODEV | MS_NOEXEC, "mode=0700") < 0 ||
@@ -251,7 +264,7 @@ static int place_one(const struct placing *p, json_t *value)
 	return err < 0 ? err : 0;
 }
 
-/* A directory comes before what is in it: so the list was made. */
+/* The list is ordered so that each directory precedes its contents. */
 static int place(struct placing *p, json_t *names)
 {
 	int err = 0;
@@ -281,20 +294,21 @@ int home_names_place(const char *images, const char *app, char error[CKPT_ERROR_
 	p.home = json_string_value(json_object_get(list, "home"));
 	if (p.home && json_object_size(names))
 		err = streams_stands_in(app, p.home, &(struct streams_name){0}, -1)
-			      ?: make_room(list) ?: place(&p, names);
-	if (err == -EALREADY) /* it comes home */
+			      ?: mount_tmpfs(list) ?: place(&p, names);
+	if (err == -EALREADY) /* this node is the home node */
 		err = 0;
 	if (err < 0)
-		snprintf(error, CKPT_ERROR_MAX, "%.900s: what listens there on %.64s cannot be reached: %s",
-			 p.at, p.home, strerror(-err));
+		snprintf(error, CKPT_ERROR_MAX,
+			 "%.900s: cannot set up a proxy for this socket of home node %.64s: %s", p.at, p.home,
+			 strerror(-err));
 	json_decref(list);
 	return err;
 }
 
-/* ---- while it runs ------------------------------------------------------------------------------------------- */
+/* ---- while the application runs ---- */
 
-/* One at a time: programs of the node, and its home, may change something at once. */
-static int lock_room(void)
+/* Serialises updates, which local programs and the home node can trigger at the same time. */
+static int lock_tmpfs(void)
 {
 	int fd = open(HOME_NAMES_ROOM, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
@@ -305,7 +319,7 @@ static int lock_room(void)
 
 int home_names_again(const char *app)
 {
-	_close_ int lock = lock_room();
+	_close_ int lock = lock_tmpfs();
 	json_t *list = json_load_file(HOME_NAMES_ROOM "/" HOME_LIST, 0, NULL);
 	struct placing p = {
 		.app = app, .home = json_string_value(json_object_get(list, "home")), .runs = true};
@@ -315,8 +329,11 @@ int home_names_again(const char *app)
 	return err;
 }
 
-/* It has none if it was started away from its home, or nobody listened there when it left. */
-static bool has_room(void)
+/*
+ * The tmpfs is absent if the application was started away from its home node, or if nothing was listening
+ * there when it left.
+ */
+static bool has_tmpfs(void)
 {
 	return access(SINGLE, F_OK) == 0;
 }
@@ -329,11 +346,11 @@ static int renew(const struct placing *was, json_t *list)
 
 	if (!p.home || !json_is_object(names))
 		return -EPROTO;
-	if (!has_room() && !json_object_size(names))
+	if (!has_tmpfs() && !json_object_size(names))
 		return 0;
-	if (!has_room() && make_room(list) < 0)
+	if (!has_tmpfs() && mount_tmpfs(list) < 0)
 		return -errno;
-	lock = lock_room();
+	lock = lock_tmpfs();
 	if (json_dump_file(list, HOME_NAMES_ROOM "/" HOME_LIST, JSON_COMPACT) < 0)
 		return -ENOSPC;
 	return place(&p, names);

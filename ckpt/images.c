@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Images over a stream. The receiver trusts nothing: names are plain file names,
- * counts and sizes are bounded by the room there is, each file is checked.
- * Reads and writes wait at most IO_PATIENCE_MS for the other end, but for images that are still being made.
+ * Streams images between nodes. The receiver validates all input: names must be plain file names, counts
+ * are bounded, sizes must fit the free space, and each file has a checksum. I/O times out after
+ * IO_TIMEOUT_MS, except while the receiver waits for images that are still being written.
  */
 #include <dirent.h>
 #include <endian.h>
@@ -24,26 +24,26 @@
 #include "ckpt/pack.h"
 #include "userland/lib/cleanup.h"
 
-#define MAGIC	       "SSICKPT2"
-#define NAME_MAX_LEN   200
-#define FILES_MAX      100000
-#define IO_PATIENCE_MS 60000
-#define BUFFER	       PACK_BLOCK
-#define PACKED	       0x80000000U /* in the length before a block */
-#define SMALL	       (32 << 10)
-#define ALL_WELL       'k'
+#define MAGIC	      "SSICKPT2"
+#define NAME_MAX_LEN  200
+#define FILES_MAX     100000
+#define IO_TIMEOUT_MS 60000
+#define BUFFER	      PACK_BLOCK
+#define PACKED	      0x80000000U /* flag in a block's length field: compressed */
+#define SMALL	      (32 << 10)
+#define ACK_BYTE      'k'
 
 struct transfer {
 	int fd;
 	char *buf; /* BUFFER bytes */
 	struct pack pack;
-	char few[SMALL]; /* what is little goes and comes together: each piece wakes up five threads on its way */
-	size_t at, n; /* in it, not sent yet or not taken yet */
+	char few[SMALL]; /* coalesces small transfers, each of which wakes five threads */
+	size_t at, n;	 /* offset and length of the pending data in `few` */
 	uint64_t bytes, of;
 	ckpt_progress_fn *progress;
 	void *arg;
 	char *error;
-	bool patient; /* the images are still being made: who sends them may take long, and its end ends the stream */
+	bool patient; /* no read timeout: the dump may be slow, and the stream closes if the sender exits */
 };
 
 __attribute__((format(printf, 3, 4))) static int fail(struct transfer *t, int err, const char *fmt, ...)
@@ -62,9 +62,9 @@ static int wait_io(struct transfer *t, short events)
 	int r;
 
 	do
-		r = poll(&p, 1, t->patient && events == POLLIN ? -1 : IO_PATIENCE_MS);
+		r = poll(&p, 1, t->patient && events == POLLIN ? -1 : IO_TIMEOUT_MS);
 	while (r < 0 && errno == EINTR);
-	return r > 0 ? 0 : fail(t, -ETIMEDOUT, "the other node stopped taking part");
+	return r > 0 ? 0 : fail(t, -ETIMEDOUT, "the other node stopped responding");
 }
 
 static int write_now(struct transfer *t, const void *data, size_t len)
@@ -82,7 +82,8 @@ static int write_now(struct transfer *t, const void *data, size_t len)
 			continue;
 		}
 		if (n <= 0)
-			return fail(t, -EPIPE, "the connection to the other node broke: %s", strerror(errno));
+			return fail(t, -EPIPE, "the connection to the other node was lost: %s",
+				    strerror(errno));
 		at += n;
 		len -= (size_t)n;
 	}
@@ -108,7 +109,7 @@ static int write_all(struct transfer *t, const void *data, size_t len)
 	return 0;
 }
 
-/* At least one byte, at most len. */
+/* Reads between 1 and `len` bytes. */
 static ssize_t read_some(struct transfer *t, void *data, size_t len)
 {
 	for (;;) {
@@ -117,7 +118,7 @@ static ssize_t read_some(struct transfer *t, void *data, size_t len)
 		if (n > 0)
 			return n;
 		if (n == 0 || (errno != EAGAIN && errno != EINTR))
-			return fail(t, -EPIPE, "the connection to the other node broke");
+			return fail(t, -EPIPE, "the connection to the other node was lost");
 		if (errno == EAGAIN && wait_io(t, POLLIN) < 0)
 			return -ETIMEDOUT;
 	}
@@ -188,7 +189,7 @@ static int send_data(struct transfer *t, int file, uint64_t size, uint32_t *crc)
 		ssize_t n = read(file, t->buf, size < BUFFER ? (size_t)size : BUFFER);
 
 		if (n <= 0)
-			return fail(t, -EIO, "an image became shorter while it was sent");
+			return fail(t, -EIO, "an image file was truncated while it was being sent");
 		*crc = ckpt_crc32c(*crc, t->buf, (size_t)n);
 		if (send_block(t, (size_t)n) < 0)
 			return -EPIPE;
@@ -229,7 +230,7 @@ static bool is_image(const char *name)
 	return dot && strcmp(dot, ".img") == 0;
 }
 
-/* Sends CRIU's images (`images`), or all other files. */
+/* Sends CRIU's images if `images` is set, and all other files otherwise. */
 static int send_files(struct transfer *t, const char *path, bool images)
 {
 	DIR *d = opendir(path);
@@ -245,13 +246,13 @@ static int send_files(struct transfer *t, const char *path, bool images)
 	return err;
 }
 
-/* What was sent so far is on its way while we wait for the word. */
-static int ask(struct transfer *t, ckpt_may_fn *may, enum ckpt_pause before)
+/* Flushes first, so that buffered data is transmitted while we wait for permission. */
+static int ask_to_continue(struct transfer *t, ckpt_may_fn *may, enum ckpt_pause before)
 {
 	int err = may ? flush(t) : 0;
 
 	return err || !may || may(t->arg, before) ? err
-						  : fail(t, -ECANCELED, "the images shall not be complete");
+						  : fail(t, -ECANCELED, "the image transfer was cancelled");
 }
 
 int ckpt_send(int fd, const char *dir, ckpt_may_fn *may, ckpt_progress_fn *progress, void *arg,
@@ -273,15 +274,15 @@ int ckpt_send(int fd, const char *dir, ckpt_may_fn *may, ckpt_progress_fn *progr
 		return fail(&t, -ENOMEM, "out of memory");
 	err = write_all(&t, MAGIC, strlen(MAGIC)) ?: write_all(&t, &of, sizeof(of));
 	if (!err)
-		err = send_files(&t, dir, true) ?: ask(&t, may, CKPT_OTHERS);
+		err = send_files(&t, dir, true) ?: ask_to_continue(&t, may, CKPT_OTHERS);
 	if (!err)
-		err = send_files(&t, dir, false) ?: ask(&t, may, CKPT_END);
+		err = send_files(&t, dir, false) ?: ask_to_continue(&t, may, CKPT_END);
 	if (!err)
 		err = write_all(&t, &end, sizeof(end)) ?: flush(&t);
 	if (!err)
 		err = read_all(&t, &answer, 1);
-	if (!err && answer != ALL_WELL)
-		err = fail(&t, -EIO, "the other node did not take the images");
+	if (!err && answer != ACK_BYTE)
+		err = fail(&t, -EIO, "the other node rejected the images");
 	pack_free(&t.pack);
 	return err;
 }
@@ -296,14 +297,14 @@ static int write_file(struct transfer *t, int file, size_t len)
 		ssize_t n = write(file, t->buf + done, len - done);
 
 		if (n < 0)
-			return fail(t, -errno, "cannot write the images: %s; free memory or disk",
+			return fail(t, -errno, "cannot write the images: %s; free some memory or disk space",
 				    strerror(errno));
 		done += (size_t)n;
 	}
 	return 0;
 }
 
-/* The next block, into t->buf: how long it is, `most` at most, or -errno. */
+/* Reads the next block into t->buf. Returns its length, which is at most `most`, or -errno. */
 static ssize_t recv_block(struct transfer *t, uint64_t most)
 {
 	size_t len = most < BUFFER ? (size_t)most : BUFFER;
@@ -315,12 +316,12 @@ static ssize_t recv_block(struct transfer *t, uint64_t most)
 		return err;
 	if (!(be32toh(head) & PACKED))
 		return n && n <= len ? read_all(t, t->buf, n) ?: (ssize_t)n
-				     : fail(t, -EPROTO, "the other node does not send images");
+				     : fail(t, -EPROTO, "the other node sent an invalid image stream");
 	if (n > pack_room())
-		return fail(t, -EPROTO, "the other node does not send images");
+		return fail(t, -EPROTO, "the other node sent an invalid image stream");
 	err = read_all(t, t->pack.buf, n);
 	if (!err && !pack_open(t->pack.buf, n, t->buf, len))
-		err = fail(t, -EBADMSG, "an image was damaged on its way");
+		err = fail(t, -EBADMSG, "an image was corrupted in transit");
 	return err ?: (ssize_t)len;
 }
 
@@ -342,11 +343,11 @@ static int recv_data(struct transfer *t, int file, uint64_t size)
 	if (!err)
 		err = read_all(t, &be, sizeof(be));
 	if (!err && be32toh(be) != crc)
-		err = fail(t, -EBADMSG, "an image was damaged on its way");
+		err = fail(t, -EBADMSG, "an image was corrupted in transit");
 	return err;
 }
 
-/* 1: one more, 0: that was all, or a negative errno. */
+/* Returns 1 after receiving a file, 0 at the end of the stream, or -errno. */
 static int recv_file(struct transfer *t, int dir, uint64_t room)
 {
 	char name[NAME_MAX_LEN + 1] = "";
@@ -359,15 +360,16 @@ static int recv_file(struct transfer *t, int dir, uint64_t room)
 	if (err || len == 0)
 		return err;
 	if (len > NAME_MAX_LEN)
-		return fail(t, -EPROTO, "the other node does not send images");
+		return fail(t, -EPROTO, "the other node sent an invalid image stream");
 	err = read_all(t, name, len) ?: read_all(t, &size, sizeof(size));
 	if (err)
 		return err;
 	size = be64toh(size);
 	if (strlen(name) != len || !plain_name(name))
-		return fail(t, -EPROTO, "the other node sends images with bad names");
+		return fail(t, -EPROTO, "the other node sent an image with an invalid file name");
 	if (size > room)
-		return fail(t, -ENOSPC, "no room for the images: %llu bytes; free memory or disk",
+		return fail(t, -ENOSPC,
+			    "not enough space for the images (%llu bytes); free some memory or disk space",
 			    (unsigned long long)size);
 	file = openat(dir, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
 	if (file < 0 && errno == EEXIST && strcmp(name, CKPT_FIRST) == 0)
@@ -378,8 +380,8 @@ static int recv_file(struct transfer *t, int dir, uint64_t room)
 	return recv_data(t, file, size) ?: 1;
 }
 
-/* One in memory may have no limit: it says that it has no blocks. */
-static uint64_t room_in(int dir)
+/* Returns the free space in bytes. A tmpfs without a size limit reports zero blocks. */
+static uint64_t free_space(int dir)
 {
 	struct statvfs vfs;
 
@@ -394,7 +396,7 @@ int ckpt_recv(int fd, const char *dir, ckpt_progress_fn *progress, void *arg, ui
 	_free_ char *buf = malloc(BUFFER);
 	struct transfer t = {
 		.fd = fd, .buf = buf, .progress = progress, .arg = arg, .error = error, .patient = true};
-	char magic[sizeof(MAGIC) - 1], answer = ALL_WELL;
+	char magic[sizeof(MAGIC) - 1], answer = ACK_BYTE;
 	_close_ int d = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	uint64_t of = 0;
 	int err, files = 0;
@@ -405,24 +407,27 @@ int ckpt_recv(int fd, const char *dir, ckpt_progress_fn *progress, void *arg, ui
 	}
 	err = read_all(&t, magic, sizeof(magic)) ?: read_all(&t, &of, sizeof(of));
 	if (!err && memcmp(magic, MAGIC, sizeof(magic)) != 0)
-		err = fail(&t, -EPROTO, "the other node does not send images; use the same version on both");
+		err = fail(&t, -EPROTO,
+			   "the other node sent an invalid image stream; use the same netssi version on both "
+			   "nodes");
 	t.of = be64toh(of);
-	if (err == 0 && t.of > room_in(d))
-		err = fail(&t, -ENOSPC, "no room for the images: %llu bytes; free memory or disk",
+	if (err == 0 && t.of > free_space(d))
+		err = fail(&t, -ENOSPC,
+			   "not enough space for the images (%llu bytes); free some memory or disk space",
 			   (unsigned long long)t.of);
 	while (err == 0 || err == 1) {
-		err = recv_file(&t, d, room_in(d));
+		err = recv_file(&t, d, free_space(d));
 		if (err == 0)
 			break;
 		if (err == 1 && ++files > FILES_MAX)
-			err = fail(&t, -EPROTO, "too many images");
+			err = fail(&t, -EPROTO, "the other node sent too many image files");
 	}
 	*bytes = t.bytes;
 	pack_free(&t.pack);
 	return err ?: write_now(&t, &answer, 1);
 }
 
-/* ---- the directory ----------------------------------------------------------------------------- */
+/* ---- image directories ---- */
 
 typedef void entry_fn(int dir, const char *name, void *arg);
 
@@ -484,7 +489,7 @@ int ckpt_dir_make(const char *dir)
 void ckpt_dir_remove(const char *dir)
 {
 	int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
-	int depth = 1; /* rounds are directories below it */
+	int depth = 1; /* pre-copy iterations are subdirectories */
 
 	if (fd >= 0)
 		each_entry(fdopendir(fd), unlink_one, &depth);

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Directories of images: made and removed, sent over a stream, and put together from rounds. Paths are absolute. */
+/*
+ * Image directories: creating and removing them, streaming them, and chaining pre-copy iterations. All
+ * paths are absolute.
+ */
 #ifndef SSI_CKPT_IMAGES_H
 #define SSI_CKPT_IMAGES_H
 
@@ -11,49 +14,65 @@
 
 #define CKPT_LOG_DUMP	 "dump.log"
 #define CKPT_LOG_RESTORE "restore.log"
-#define CKPT_FIRST	 "inventory.img" /* the image that CRIU opens first to restore */
-#define CKPT_FIRST_CAME	 "first"	 /* its name as long as CRIU has not come so far */
+#define CKPT_FIRST	 "inventory.img" /* the first image that a restore opens */
+#define CKPT_FIRST_CAME	 "first"	 /* its temporary name until CRIU is ready to read it */
 
-/* Makes an empty directory, with those above it. 0 or -errno. */
+/* Creates an empty directory and any missing parents. Returns 0 or -errno. */
 int ckpt_dir_make(const char *dir);
-/* Removes a directory with its files and rounds; of a link only the link. */
+/*
+ * Removes a directory with its files and pre-copy iterations. If `dir` is a symlink, removes only the link.
+ */
 void ckpt_dir_remove(const char *dir);
-/* How many bytes ckpt_send() would send. */
+/* Returns the number of bytes that ckpt_send() would send. */
 uint64_t ckpt_dir_bytes(const char *dir);
 
-/* ---- a stream ---------------------------------------------------------------------------------------- */
+/* ---- streaming ---- */
 
-/* Called now and then with the bytes that went so far, and how many there are. */
+/* Called periodically with the bytes transferred so far and the total. */
 typedef void ckpt_progress_fn(void *arg, uint64_t bytes, uint64_t of);
-/* Where a sender asks whether it may go on: before the files that are not CRIU's, which may still be written, and before the end. */
+/*
+ * Points at which the sender asks for permission to continue: before the non-CRIU files, which may still be
+ * being written, and before the end marker.
+ */
 enum ckpt_pause { CKPT_OTHERS, CKPT_END };
 typedef bool ckpt_may_fn(void *arg, enum ckpt_pause before);
 /*
- * The files of a directory (flat; logs stay) as be32 name length | name | be64 size | data | be32 crc32c, with a zero length at the
- * end; the receiver answers with one byte when all is well. `fd` stays open. may, progress: NULL: nobody is asked, or told.
- * 0 or -errno with `error`; -ECANCELED: `may` said no.
+ * Send or receive the files of a directory, excluding subdirectories and logs. Each file is encoded as
+ *
+ *   be32 name length | name | be64 size | data | be32 crc32c
+ *
+ * A zero length ends the stream, and the receiver acknowledges success with one byte. `fd` stays open.
+ * `may` and `progress` may be NULL. Both functions return 0, or -errno with a message in `error`;
+ * -ECANCELED means that `may` refused.
  */
 int ckpt_send(int fd, const char *dir, ckpt_may_fn *may, ckpt_progress_fn *progress, void *arg,
 	      char error[CKPT_ERROR_MAX]);
 int ckpt_recv(int fd, const char *dir, ckpt_progress_fn *progress, void *arg, uint64_t *bytes,
 	      char error[CKPT_ERROR_MAX]);
 
-/* ---- rounds ------------------------------------------------------------------------------------------ */
+/* ---- pre-copy iterations ---- */
 
 /*
- * A round has images of processes that ran on. They lie in DIR/1, DIR/2 ..., each the parent of the next, the last that of the images
- * in DIR, which are complete only with them.
+ * A pre-copy iteration (round) holds images taken while the processes kept running. The iterations are
+ * stored in DIR/1, DIR/2, and so on. Each is the parent of the next, and the last is the parent of the
+ * final images in DIR, which are incomplete without them.
  */
-#define CKPT_PARENT "parent" /* a symbolic link beside the images, made by CRIU and by ckpt_round_link() */
-/* The directory of a round; 0: DIR itself. */
+#define CKPT_PARENT "parent" /* symlink created by CRIU or ckpt_round_link() */
+/* Builds the path of an iteration's directory. Iteration 0 is DIR itself. */
 void ckpt_round_path(char *out, size_t size, const char *dir, unsigned int round);
-/* The parent that CRIU is told for images in DIR, or (inner) in a round. */
+/*
+ * Builds the relative parent path that CRIU needs for images in DIR or, if `inner` is set, in an
+ * iteration's directory.
+ */
 void ckpt_round_parent(char *out, size_t size, unsigned int before, bool inner);
-/* Has a round images of memory, or only directories? */
+/* Returns true if the iteration has memory images and not just data directories. */
 bool ckpt_round_memory(const char *dir, unsigned int round);
-/* Makes the round `before` the parent of another. 0 or -errno. */
+/* Makes iteration `before` the parent of `round`. Returns 0 or -errno. */
 int ckpt_round_link(const char *dir, unsigned int round, unsigned int before);
-/* Gives back the memory of a round that was sent. It can still be the parent of a dump, not of a restore. */
+/*
+ * Truncates the bulk data of an iteration that has been sent. It can still be the parent of a dump, but not
+ * of a restore.
+ */
 void ckpt_round_blank(const char *dir, unsigned int round);
 
 #endif

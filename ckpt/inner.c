@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Connections of an application with itself, over the loopback, that wait for accept(). No packet can make them anew, as netd
- * does with those of others: it would have to come from the loopback. But their other ends are here. So these are connected
- * once more, from the same port, and send what had come: the server has not said anything yet, and neither end sees a difference.
- * They hang up before packets get through again: one that was repeated would meet no connection, and the answer end its sender.
+ * Recreates loopback connections from an application to itself that were waiting for accept(). netd
+ * recreates other pending connections by injecting packets, but cannot inject loopback packets. Here the
+ * client sockets are available, so each one reconnects from the same port and resends its data. The server
+ * has not sent anything yet, so neither end notices.
+ *
+ * The clients disconnect before loopback traffic is unblocked. Otherwise a retransmission would find no
+ * connection, and the resulting reset would kill the client socket.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -27,32 +30,32 @@
 #include "userland/lib/cleanup.h"
 #include "userland/lib/grow.h"
 
-#define CONNECT_MS 200 /* the listener is on this node, and had room */
+#define CONNECT_MS 200 /* the listener is local, and its backlog had space */
 
 #ifndef SO_BUF_LOCK
 #define SO_BUF_LOCK 72
 #endif
 
-/* The caller, as it was. */
+/* Saved state of the client side. */
 struct caller {
 	struct queued q;
 	struct sockaddr_storage own, peer;
-	int fd; /* -1: it was closed */
+	int fd; /* -1 if the client had closed its socket */
 	uint8_t *rest;
-	size_t rest_len; /* what had not come yet */
+	size_t rest_len; /* bytes that had not reached the server */
 	bool fin;
-	int flags, reuse; /* of its fd */
-	int err;	  /* it cannot be had again */
+	int flags, reuse; /* original file flags and SO_REUSEADDR */
+	int err;	  /* set if the connection cannot be recreated */
 };
 
 struct ckpt_inner {
 	char dir[PATH_MAX];
-	struct ckpt_open *open; /* fds of the processes */
-	struct caller *caller;	/* one for each record */
+	struct ckpt_open *open; /* open fds of the processes */
+	struct caller *caller;	/* one per record */
 	size_t n, room, next;
 };
 
-static int get(int fd, int level, int name)
+static int get_option(int fd, int level, int name)
 {
 	int value = 0;
 	socklen_t len = sizeof(value);
@@ -60,12 +63,12 @@ static int get(int fd, int level, int name)
 	return getsockopt(fd, level, name, &value, &len) < 0 ? 0 : value;
 }
 
-static bool set(int fd, int level, int name, int value)
+static bool set_option(int fd, int level, int name, int value)
 {
 	return setsockopt(fd, level, name, &value, sizeof(value)) == 0;
 }
 
-/* ---- which one it is ------------------------------------------------------------------------------ */
+/* ---- finding the client socket ---- */
 
 static bool is_at(const struct sockaddr_storage *a, uint8_t family, const uint8_t addr[16], __be16 port)
 {
@@ -81,16 +84,16 @@ static bool is_at(const struct sockaddr_storage *a, uint8_t family, const uint8_
 	return family == DIP_INET6 && !memcmp(&six->sin6_addr, addr, 16);
 }
 
-static bool may_be(const struct caller *c, const struct ckpt_fd *f)
+static bool may_match(const struct caller *c, const struct ckpt_fd *f)
 {
 	return c->fd < 0 && S_ISSOCK(f->st.st_mode) &&
 	       (!f->socket.family || (f->socket.port == c->q.rport && f->socket.peer == c->q.lport));
 }
 
-static void look_at(void *arg, const struct ckpt_fd *f)
+static void match_client(void *arg, const struct ckpt_fd *f)
 {
 	struct caller *c = arg;
-	_close_ int fd = may_be(c, f) ? fds_get(f) : -1;
+	_close_ int fd = may_match(c, f) ? fds_get(f) : -1;
 	socklen_t own = sizeof(c->own), peer = sizeof(c->peer);
 
 	if (fd >= 0 && getsockname(fd, (struct sockaddr *)&c->own, &own) == 0 &&
@@ -100,8 +103,8 @@ static void look_at(void *arg, const struct ckpt_fd *f)
 		c->fd = take_fd(fd);
 }
 
-/* Who called and closed is played by us. */
-static int play(struct caller *c)
+/* Creates a substitute socket for a client that has already closed its own. */
+static int create_substitute(struct caller *c)
 {
 	again_address(&c->own, c->q.family, c->q.raddr, c->q.rport);
 	again_address(&c->peer, c->q.family, c->q.laddr, c->q.lport);
@@ -110,9 +113,11 @@ static int play(struct caller *c)
 	return c->fd < 0 ? -errno : 0;
 }
 
-/* ---- what it has sent ------------------------------------------------------------------------------- */
+/* ---- the client's send queue ---- */
 
-/* Some of what it has not had confirmed has come all the same. */
+/*
+ * Reads the data that had not reached the server. Part of the unacknowledged data may have arrived already.
+ */
 static int read_rest(struct caller *c)
 {
 	uint32_t come = c->q.agreed.rcv_isn + 1 + c->q.len, end;
@@ -121,11 +126,11 @@ static int read_rest(struct caller *c)
 	int all = 0;
 
 	if (getsockopt(c->fd, IPPROTO_TCP, TCP_INFO, &info, &len) < 0 || ioctl(c->fd, SIOCOUTQ, &all) < 0 ||
-	    !set(c->fd, IPPROTO_TCP, TCP_REPAIR, TCP_REPAIR_ON) ||
-	    !set(c->fd, IPPROTO_TCP, TCP_REPAIR_QUEUE, TCP_SEND_QUEUE))
+	    !set_option(c->fd, IPPROTO_TCP, TCP_REPAIR, TCP_REPAIR_ON) ||
+	    !set_option(c->fd, IPPROTO_TCP, TCP_REPAIR_QUEUE, TCP_SEND_QUEUE))
 		return -errno;
 	c->fin = info.tcpi_state != TCP_ESTABLISHED;
-	end = (uint32_t)get(c->fd, IPPROTO_TCP, TCP_QUEUE_SEQ) - c->fin;
+	end = (uint32_t)get_option(c->fd, IPPROTO_TCP, TCP_QUEUE_SEQ) - c->fin;
 	if ((int32_t)(end - come) <= 0)
 		return 0;
 	if (info.tcpi_state == TCP_FIN_WAIT1)
@@ -140,14 +145,14 @@ static int read_rest(struct caller *c)
 	return 0;
 }
 
-/* ---- once more ------------------------------------------------------------------------------------------ */
+/* ---- reconnecting ---- */
 
 static socklen_t size_of(const struct sockaddr_storage *a)
 {
 	return a->ss_family == AF_INET6 ? sizeof(struct sockaddr_in6) : sizeof(struct sockaddr_in);
 }
 
-/* Whoever was bound has its port still. */
+/* An explicitly bound socket keeps its port after a disconnect. */
 static bool has_port(const struct caller *c)
 {
 	struct sockaddr_storage at = {0};
@@ -157,21 +162,21 @@ static bool has_port(const struct caller *c)
 	       is_at(&at, c->q.family, c->q.raddr, c->q.rport);
 }
 
-/* In repair mode it leaves without a word, and gets a port that is taken. */
-static int leave(const struct caller *c)
+/* In repair mode, the disconnect sends no packet and bind() accepts a port that is in use. */
+static int disconnect_silently(const struct caller *c)
 {
 	static const struct sockaddr none = {.sa_family = AF_UNSPEC};
 
-	if (!set(c->fd, IPPROTO_TCP, TCP_REPAIR, TCP_REPAIR_ON) ||
+	if (!set_option(c->fd, IPPROTO_TCP, TCP_REPAIR, TCP_REPAIR_ON) ||
 	    (connect(c->fd, &none, sizeof(none)) < 0 && errno != ENOTCONN) ||
 	    (!has_port(c) && bind(c->fd, (const struct sockaddr *)&c->own, size_of(&c->own)) < 0) ||
-	    !set(c->fd, IPPROTO_TCP, TCP_REPAIR, TCP_REPAIR_OFF_NO_WP))
+	    !set_option(c->fd, IPPROTO_TCP, TCP_REPAIR, TCP_REPAIR_OFF_NO_WP))
 		return -errno;
-	get(c->fd, SOL_SOCKET, SO_ERROR); /* it was left, as it thinks */
+	get_option(c->fd, SOL_SOCKET, SO_ERROR); /* clear the error left by the disconnect */
 	return 0;
 }
 
-static int call(const struct caller *c)
+static int connect_client(const struct caller *c)
 {
 	struct pollfd p = {.fd = c->fd, .events = POLLOUT};
 
@@ -181,10 +186,10 @@ static int call(const struct caller *c)
 		return -errno;
 	if (poll(&p, 1, CONNECT_MS) != 1)
 		return -ETIMEDOUT;
-	return -get(c->fd, SOL_SOCKET, SO_ERROR);
+	return -get_option(c->fd, SOL_SOCKET, SO_ERROR);
 }
 
-static int tell(int fd, const uint8_t *data, size_t len)
+static int send_all(int fd, const uint8_t *data, size_t len)
 {
 	while (len) {
 		ssize_t n = send(fd, data, len, MSG_DONTWAIT | MSG_NOSIGNAL);
@@ -197,59 +202,60 @@ static int tell(int fd, const uint8_t *data, size_t len)
 	return 0;
 }
 
-/* All of it has room at once, whatever its buffer is. */
-static int tell_all(const struct caller *c, const uint8_t *data)
+/* Enlarges the send buffer temporarily so that all data fits without blocking. */
+static int resend_data(const struct caller *c, const uint8_t *data)
 {
-	int size = get(c->fd, SOL_SOCKET, SO_SNDBUF), lock = get(c->fd, SOL_SOCKET, SO_BUF_LOCK), err;
+	int size = get_option(c->fd, SOL_SOCKET, SO_SNDBUF),
+	    lock = get_option(c->fd, SOL_SOCKET, SO_BUF_LOCK), err;
 
-	set(c->fd, SOL_SOCKET, SO_SNDBUFFORCE, INT_MAX / 4);
-	err = tell(c->fd, data, c->q.len) ?: tell(c->fd, c->rest, c->rest_len);
-	set(c->fd, SOL_SOCKET, SO_SNDBUFFORCE, size / 2);
-	set(c->fd, SOL_SOCKET, SO_BUF_LOCK, lock);
+	set_option(c->fd, SOL_SOCKET, SO_SNDBUFFORCE, INT_MAX / 4);
+	err = send_all(c->fd, data, c->q.len) ?: send_all(c->fd, c->rest, c->rest_len);
+	set_option(c->fd, SOL_SOCKET, SO_SNDBUFFORCE, size / 2);
+	set_option(c->fd, SOL_SOCKET, SO_BUF_LOCK, lock);
 	return err ?: (c->fin && shutdown(c->fd, SHUT_WR) < 0 ? -errno : 0);
 }
 
-static int hang_up(void *arg, const struct queued *q, const uint8_t *data)
+static int disconnect_record(void *arg, const struct queued *q, const uint8_t *data)
 {
 	struct caller c = {.q = *q, .fd = -1};
 	struct ckpt_inner *inner = arg;
 
 	(void)data;
-	open_each(inner->open, look_at, &c);
-	c.err = c.fd < 0 ? play(&c) : read_rest(&c);
+	open_each(inner->open, match_client, &c);
+	c.err = c.fd < 0 ? create_substitute(&c) : read_rest(&c);
 	if (!c.err) {
 		c.flags = fcntl(c.fd, F_GETFL);
-		c.reuse = get(c.fd, SOL_SOCKET, SO_REUSEADDR);
+		c.reuse = get_option(c.fd, SOL_SOCKET, SO_REUSEADDR);
 		fcntl(c.fd, F_SETFL, c.flags | O_NONBLOCK);
-		c.err = leave(&c);
+		c.err = disconnect_silently(&c);
 	}
 	inner->caller = grow(inner->caller, &inner->room, inner->n * sizeof(c), sizeof(c));
 	inner->caller[inner->n++] = c;
 	return c.err;
 }
 
-static int call_again(void *arg, const struct queued *q, const uint8_t *data)
+static int reconnect_record(void *arg, const struct queued *q, const uint8_t *data)
 {
 	struct ckpt_inner *inner = arg;
 	struct caller *c = &inner->caller[inner->next++];
 
 	(void)q;
-	return c->err ?: call(c) ?: tell_all(c, data);
+	return c->err ?: connect_client(c) ?: resend_data(c, data);
 }
 
-static void end_caller(struct caller *c)
+static void release_client(struct caller *c)
 {
 	free(c->rest);
 	if (c->fd < 0)
 		return;
 	if (c->flags) {
 		fcntl(c->fd, F_SETFL, c->flags);
-		set(c->fd, SOL_SOCKET, SO_REUSEADDR, c->reuse == 1);
+		set_option(c->fd, SOL_SOCKET, SO_REUSEADDR, c->reuse == 1);
 	}
 	close(c->fd);
 }
 
-/* ---- all --------------------------------------------------------------------------------------------------- */
+/* ---- entry points ---- */
 
 bool ckpt_inner_waits(const char *dir)
 {
@@ -267,16 +273,16 @@ struct ckpt_inner *ckpt_inner_leave(const pid_t *pids, const char *dir)
 		abort();
 	snprintf(inner->dir, sizeof(inner->dir), "%s", dir);
 	inner->open = ckpt_open_read(pids, NULL);
-	again_each(dir, CKPT_INNER_FILE, hang_up, inner);
+	again_each(dir, CKPT_INNER_FILE, disconnect_record, inner);
 	return inner;
 }
 
 int ckpt_inner_again(struct ckpt_inner *inner)
 {
-	int err = again_each(inner->dir, CKPT_INNER_FILE, call_again, inner);
+	int err = again_each(inner->dir, CKPT_INNER_FILE, reconnect_record, inner);
 
 	for (size_t i = 0; i < inner->n; i++)
-		end_caller(&inner->caller[i]);
+		release_client(&inner->caller[i]);
 	ckpt_open_free(inner->open);
 	free(inner->caller);
 	free(inner);

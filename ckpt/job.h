@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * A dump and a restore: dump.c and restore.c have the steps of each in the order in which they happen.
+ * Dump and restore jobs. dump.c and restore.c list the steps of each in order.
  *
- * They run in a process of their own, the worker, in the pid and mount namespace of the application (so neither is part of the
- * images), at a pid clear of its pids and outside of its IPC namespace (so that is part of them). They block, and tell by
- * `reached` how far they are. outside.h has what is done meanwhile by who keeps the application.
+ * A job runs in a separate worker process. The worker is inside the application's PID and mount namespaces,
+ * so those are not dumped, and has a PID well clear of the application's. It is outside the application's
+ * IPC namespace, so that one is dumped. Jobs block and report progress through `reached`. outside.h
+ * describes what the supervisor does in the meantime.
  */
 #ifndef SSI_CKPT_JOB_H
 #define SSI_CKPT_JOB_H
@@ -16,69 +17,90 @@
 
 #define CKPT_ERROR_MAX 1024
 
-/* Where the TCP connections are: in CRIU's images, in a file of the module ssi_core beside them, or nowhere. */
+/*
+ * Where TCP connections are saved: in CRIU's images, in a separate file written by ssi_core, or not at all.
+ */
 enum ckpt_tcp { CKPT_TCP_IMAGES, CKPT_TCP_APART, CKPT_TCP_CLOSED };
 
-/* Points at which a job waits for word, or says how far it is. */
+/* Points at which a job reports progress or waits for permission to continue. */
 enum ckpt_point {
-	CKPT_READY,	/* CRIU has been started and nothing is touched. Restore: it waits for images */
-	CKPT_WRITTEN,	/* round: the memory is there, and nobody's processes hold CRIU's code any more */
-	CKPT_UNPACKED,	/* restore: the directories lie beside their places, and go on in them */
-	CKPT_HELD,	/* dump: all is written; restore: all is there; the processes stand still */
-	CKPT_COULD_RUN, /* restore: what returns lets them run */
-	CKPT_RUNS,	/* restore: they do */
+	CKPT_READY,	/* CRIU has started and changed nothing yet; a restore is waiting for images */
+	CKPT_WRITTEN,	/* pre-copy: memory is written, and CRIU's parasite code has been removed */
+	CKPT_UNPACKED,	/* restore: the data directories are staged and must now be swapped in */
+	CKPT_HELD,	/* the dump or restore is complete, and the processes are frozen */
+	CKPT_COULD_RUN, /* restore: the processes resume when the callback returns */
+	CKPT_RUNS,	/* restore: the processes are running */
 };
 
 struct ckpt_pipe {
-	uint64_t inode; /* at the dump */
-	int fd;		/* takes its place */
+	uint64_t inode; /* inode at dump time */
+	int fd;		/* replacement pipe */
 };
 
-/* Borrows all that it points to. */
+/* All pointers are borrowed. */
 struct ckpt_job {
-	const char *criu;    /* program; by PATH without '/' */
-	const char *preload; /* into CRIU: ssi-adopt.so, see ckpt/preload; NULL: not */
-	const char *streams; /* its name for ssi-streams, see lib/streams.h; NULL: not */
-	const char *dir;     /* images, and CRIU's log */
-	const char *
-		parent; /* dump: images of before, relative to dir, which have what did not change since. NULL: none */
-	char *const *data;   /* directories of the application, NULL at the end */
-	bool data_goes;	     /* they go along; else they are where it goes */
-	unsigned int rounds; /* that came before */
+	const char *criu;    /* CRIU executable; searched in PATH if it has no '/' */
+	const char *preload; /* path of ssi-adopt.so (see ckpt/preload), or NULL */
+	const char *streams; /* the application's name in ssi-streams (lib/streams.h), or NULL */
+	const char *dir;     /* directory for the images and CRIU's log */
+	const char *parent;  /* dump: previous images, relative to dir, for an incremental dump; or NULL */
+	char *const *data;   /* NULL-terminated list of data directories */
+	bool data_goes;	     /* copy them; if false, the target already has them */
+	unsigned int rounds; /* number of preceding pre-copy iterations */
 	pid_t init,
-		root; /* first process of the application, and of the images: its child when the target has an init of its own */
+		/*
+		 * init is the application's first process. root is the root of the images: init, or its
+		 * child if the target starts its own init.
+		 */
+		root;
 	enum ckpt_tcp tcp;
-	bool own_ipc;	  /* the application has an IPC namespace and a /dev/shm of its own */
-	bool fresh_ipc;	  /* dump: who restores it does so in a fresh IPC namespace */
-	bool lazy;	  /* restore: memory comes later, see lazy.h */
-	int hush;	  /* dump: the switch of lib/hush.h */
-	json_t *external; /* dump: files that CRIU leaves to others, by its names (an array); NULL: none */
-	json_t *program;  /* restore: {name: path} of files that lie elsewhere here; NULL: none */
-	struct ckpt_pipe pipes[3]; /* restore */
-	/* 0: go on. Else it is undone: what was dumped runs on, what was restored is killed. */
+	bool own_ipc;		   /* the application has a private IPC namespace and /dev/shm */
+	bool fresh_ipc;		   /* dump: the restore will use a fresh IPC namespace */
+	bool lazy;		   /* restore: load memory on demand; see lazy.h */
+	int hush;		   /* dump: fd that controls the loopback block (lib/hush.h) */
+	json_t *external;	   /* dump: array of CRIU's keys for external files, or NULL */
+	json_t *program;	   /* restore: {name: path} of files that have another path here, or NULL */
+	struct ckpt_pipe pipes[3]; /* restore: replacements for the stdio pipes */
+	/*
+	 * Returns 0 to continue. Any other value aborts the job: dumped processes resume, and restored
+	 * processes are killed.
+	 */
 	int (*reached)(struct ckpt_job *j, enum ckpt_point at);
-	/* Out. */
-	int64_t frozen_at_ms;	    /* dump: CLOCK_REALTIME when the freeze began */
-	bool needs_init;	    /* dump: it failed for root is not init; from init on it can be done */
-	char error[CKPT_ERROR_MAX]; /* what failed, with CRIU's last error lines; "": undone by `reached` */
+	/* Results. */
+	int64_t frozen_at_ms; /* dump: CLOCK_REALTIME at the start of the freeze */
+	bool needs_init;      /* dump: failed because init was omitted; retry with root = init */
+	/* error message, including CRIU's errors; "" if `reached` aborted the job */
+	char error[CKPT_ERROR_MAX];
 };
 
-/* 0, or a negative errno with j->error: -ECANCELED when `reached` or a look at the processes stood against it. */
+/*
+ * Both return 0, or -errno with a message in j->error. -ECANCELED means that `reached` or a check of the
+ * processes aborted the job.
+ */
 int ckpt_dump(struct ckpt_job *j);
 int ckpt_restore(struct ckpt_job *j);
 /*
- * Writes the memory as it is while the processes run on (they stop for a moment) and marks it clean, if `memory`, which needs
- * ckpt_tracks(); and what changed in the directories since the round before, of which `base` has the list. 0 or a negative errno with j->error.
+ * Writes one pre-copy iteration. If `memory` is set, which requires ckpt_tracks(), dumps the memory and
+ * clears the soft-dirty bits; the processes pause only briefly. Also writes the changes to the data
+ * directories since the previous iteration, whose listing is in `base`. Returns 0, or -errno with a message
+ * in j->error.
  */
 int ckpt_write_round(struct ckpt_job *j, const char *base, bool memory);
-/* Target: puts the directories of the rounds behind j->rounds, up to `upto`, together beside their places. The same errors. */
+/*
+ * On the target, applies the data directory changes of iterations j->rounds + 1 to `upto` to the staging
+ * copies. Errors are as above.
+ */
 int ckpt_take_rounds(struct ckpt_job *j, unsigned int upto);
-/* Restore, from `reached`: waits until `fd` can be read. -ECHILD with j->error when CRIU or a restored process has ended before. */
+/*
+ * Called from `reached` during a restore. Waits until `fd` is readable. Returns -ECHILD with a message in
+ * j->error if CRIU or a restored process exits first.
+ */
 int ckpt_restored_wait(struct ckpt_job *j, int fd);
 
 /*
- * Can the application be restored without `init`, its first process, as what came from `cmd`? Not with an orphan that init took in.
- * Pids as /proc has them here.
+ * Returns true if the application can be restored as the process tree below `cmd`, without its first
+ * process `init`. That is impossible once init has adopted an orphan. PIDs are as seen in the caller's
+ * /proc.
  */
 bool ckpt_goes_without_init(const pid_t *pids, pid_t init, pid_t cmd);
 

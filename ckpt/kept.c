@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Images that are kept: DIR/1, DIR/2 ... each with a manifest that names every file with its size and checksum, those
- * of its rounds (kept_share.c) apart. A version appears under its number when it is whole and on disk; it is read with
- * the same suspicion as one from a stranger.
+ * Stores checkpoints as DIR/1, DIR/2, and so on. Each has a manifest with the size and checksum of every
+ * file; the files of its pre-copy iterations (kept_share.c) are listed separately. A version gets its
+ * number only when it is complete and on disk. It is treated as untrusted input when read back.
  */
 #include <ctype.h>
 #include <dirent.h>
@@ -38,43 +38,46 @@ __attribute__((format(printf, 3, 4))) static int fail(char *error, int err, cons
 	return err;
 }
 
-/* ---- the place ------------------------------------------------------------------------------- */
+/* ---- the checkpoint directory ---- */
 
-/* Made when it is missing. */
-static int make_place(const char *dir, char *error)
+/* Checks that only root can modify the path, and creates the directory if it is missing. */
+static int make_checkpoint_dir(const char *dir, char *error)
 {
 	char at[PATH_MAX];
 	int err = safe_path(dir, at);
 
-	if (err == -ENOENT) /* what is missing others may have made before we do */
+	if (err == -ENOENT) /* check again: another user could create it first */
 		err = mkdir(dir, 0700) < 0 ? -errno : safe_path(dir, at);
 	if (err == -EPERM)
-		return fail(error, err,
-			    "%s: others than root may write to %s; `chown root` and `chmod go-w` it, or "
-			    "choose another",
-			    dir, at);
+		return fail(
+			error, err,
+			"%s: %s is writable by users other than root; run `chown root` and `chmod go-w` on "
+			"it, or choose another directory",
+			dir, at);
 	if (err == -ENOENT)
-		return fail(error, err, "%s: there is no %s; `mkdir -p %.*s`", dir, at,
+		return fail(error, err, "%s: %s does not exist; run `mkdir -p %.*s`", dir, at,
 			    (int)(strrchr(dir, '/') - dir), dir);
 	return err ? fail(error, err, "%s: %s", dir, strerror(-err)) : 0;
 }
 
-static int check_place(const char *dir, char *error)
+static int check_checkpoint_dir(const char *dir, char *error)
 {
 	struct statvfs vfs;
 	struct stat st;
 	int err;
 
 	if (*dir != '/' || strlen(dir) > KEPT_PATH - 64)
-		return fail(error, -EINVAL, "%.200s: give an absolute path", dir);
-	err = make_place(dir, error);
+		return fail(error, -EINVAL, "%.200s: the path must be absolute", dir);
+	err = make_checkpoint_dir(dir, error);
 	if (err)
 		return err;
 	if (lstat(dir, &st) < 0 || !S_ISDIR(st.st_mode))
-		return fail(error, -ENOTDIR, "%s is no directory", dir);
+		return fail(error, -ENOTDIR, "%s is not a directory", dir);
 	if (st.st_uid != 0 || (st.st_mode & 022))
-		return fail(error, -EPERM,
-			    "%s: others than root may write to it; `chown root` and `chmod go-w` it", dir);
+		return fail(
+			error, -EPERM,
+			"%s is writable by users other than root; run `chown root` and `chmod go-w` on it",
+			dir);
 	if (statvfs(dir, &vfs) < 0 || (vfs.f_flag & ST_RDONLY))
 		return fail(error, -EROFS, "%s is read-only", dir);
 	return vfs.f_bavail || !vfs.f_blocks ? 0 : fail(error, -ENOSPC, "%s: the disk is full", dir);
@@ -89,7 +92,7 @@ static bool is_number(const char *name)
 
 int ckpt_place(const char *dir, unsigned int *number, char error[CKPT_ERROR_MAX])
 {
-	int err = check_place(dir, error);
+	int err = check_checkpoint_dir(dir, error);
 	DIR *d = err ? NULL : opendir(dir);
 	struct dirent *e;
 
@@ -100,8 +103,9 @@ int ckpt_place(const char *dir, unsigned int *number, char error[CKPT_ERROR_MAX]
 		if (e->d_name[0] == '.' || strcmp(e->d_name, "lost+found") == 0)
 			continue;
 		if (!n)
-			err = fail(error, -ENOTEMPTY, "%s is not empty: %s is no checkpoint; choose another",
-				   dir, e->d_name);
+			err = fail(error, -ENOTEMPTY,
+				   "%s is not empty: %s is not a checkpoint; choose another directory", dir,
+				   e->d_name);
 		else if (n >= *number)
 			*number = n + 1;
 	}
@@ -135,7 +139,7 @@ static bool is_log(const char *name)
 	return strcmp(name, CKPT_LOG_DUMP) == 0 || strcmp(name, CKPT_LOG_RESTORE) == 0;
 }
 
-/* {NAME: {"size","crc"}} of all files in it, or NULL. */
+/* Returns {NAME: {"size","crc"}} for all files in `dir`, or NULL on error. */
 static json_t *sum_files(const char *dir, uint64_t *bytes, char *error)
 {
 	_free_ char *buf = malloc(BUFFER);
@@ -167,7 +171,10 @@ static json_t *sum_files(const char *dir, uint64_t *bytes, char *error)
 	return NULL;
 }
 
-/* Those that are shared have their sums; the others were written for this version. */
+/*
+ * Iterations shared with an earlier version already have checksums. Computes them for the newly written
+ * ones.
+ */
 static int sum_rounds(const char *dir, json_t *manifest, uint64_t *bytes, char *error)
 {
 	char path[KEPT_PATH + 32];
@@ -214,8 +221,11 @@ static int write_manifest(const char *dir, json_t *manifest, uint32_t *crc)
 	return 0;
 }
 
-/* Another application's may have come to the directory meanwhile: the next number that is free. */
-static int give_number(const char *dir, const char *to, unsigned int *number)
+/*
+ * Renames `dir` to `to`, or to the next free number if another application has taken that one in the
+ * meantime.
+ */
+static int rename_to_version(const char *dir, const char *to, unsigned int *number)
 {
 	char path[KEPT_PATH + 16], up[KEPT_PATH];
 	_close_ int parent = -1;
@@ -248,14 +258,17 @@ int ckpt_seal(const char *dir, const char *to, json_t *about, struct ckpt_sealed
 	json_object_set_new(manifest, "images", images);
 	json_object_set_new(manifest, "netssi",
 			    json_integer(json_object_get(manifest, "rounds") ? CKPT_FORMAT : 1));
-	err = write_manifest(dir, manifest, &out->crc) ?: give_number(dir, to, &out->number);
+	err = write_manifest(dir, manifest, &out->crc) ?: rename_to_version(dir, to, &out->number);
 	json_decref(manifest);
-	return err ? fail(error, err, "%s: %s; free some of the disk", to, strerror(-err)) : 0;
+	return err ? fail(error, err, "%s: %s; free some disk space", to, strerror(-err)) : 0;
 }
 
 /* ---- removing -------------------------------------------------------------------------------------- */
 
-/* Under the name of images that are being written it is no checkpoint any more; the next one removes what this does not. */
+/*
+ * First renames the version to the application's temporary name, so that it stops being a checkpoint
+ * atomically. The next checkpoint removes any remains.
+ */
 static void remove_version(const char *dir, const char *app, unsigned int n)
 {
 	char path[KEPT_PATH + 16], aside[KEPT_PATH + 256];
@@ -266,8 +279,8 @@ static void remove_version(const char *dir, const char *app, unsigned int n)
 		ckpt_dir_remove(aside);
 }
 
-/* The directory may have those of several applications. */
-static bool is_of(const char *dir, unsigned int n, const char *app)
+/* The directory may hold checkpoints of several applications. */
+static bool belongs_to_app(const char *dir, unsigned int n, const char *app)
 {
 	char path[KEPT_PATH + 32];
 	json_t *manifest;
@@ -282,14 +295,15 @@ static bool is_of(const char *dir, unsigned int n, const char *app)
 
 void ckpt_prune(const char *dir, const char *app, unsigned int newest, unsigned int keep)
 {
-	unsigned int *kept = calloc(keep, sizeof(*kept)); /* the newest so far, the latest first */
+	/* newest versions seen so far, in descending order */
+	unsigned int *kept = calloc(keep, sizeof(*kept));
 	DIR *d = kept ? opendir(dir) : NULL;
 	struct dirent *e;
 
 	while (d && (e = readdir(d))) {
 		unsigned int n = is_number(e->d_name) ? (unsigned int)atoi(e->d_name) : 0;
 
-		if (!n || n > newest || !is_of(dir, n, app))
+		if (!n || n > newest || !belongs_to_app(dir, n, app))
 			continue;
 		for (unsigned int i = 0; i < keep; i++) {
 			unsigned int less = kept[i];
@@ -323,8 +337,11 @@ json_t *kept_manifest(const char *version, uint32_t crc)
 	return json_load_file(path, JSON_REJECT_DUPLICATES, NULL);
 }
 
-/* Memory, directories and files without a name stay where they are: /run has no room for as much as an application may have. */
-static bool stays(const char *name)
+/*
+ * Memory pages, data directories and unlinked files are symlinked instead of copied, because they may not
+ * fit in /run.
+ */
+static bool is_bulk_file(const char *name)
 {
 	static const char *const large[] = {"pages-", "data-", "shm.tar", "ghost-file-"};
 
@@ -363,19 +380,19 @@ static int copy_file(int from, int to, const char *name, char *buf, uint64_t *si
 	return n < 0 ? -errno : 0;
 }
 
-static int take_file(int from, int to, const char *name, char *buf, uint64_t *size, uint32_t *crc)
+static int load_file(int from, int to, const char *name, char *buf, uint64_t *size, uint32_t *crc)
 {
 	int err;
 
 	if (!plain_name(name))
 		return -EINVAL;
-	if (!stays(name))
+	if (!is_bulk_file(name))
 		return copy_file(from, to, name, buf, size, crc);
 	err = sum_file(from, name, buf, size, crc);
 	return err ?: link_file(from, to, name);
 }
 
-/* `of`: who wrote them, for the line that says what is wrong. */
+/* `of` names the version that wrote the images, for error messages. */
 static int load_images(json_t *images, int from, int to, const char *of, uint64_t *bytes, char *error)
 {
 	_free_ char *buf = malloc(BUFFER);
@@ -388,7 +405,7 @@ static int load_images(json_t *images, int from, int to, const char *of, uint64_
 	{
 		uint64_t size;
 		uint32_t crc;
-		int err = take_file(from, to, name, buf, &size, &crc);
+		int err = load_file(from, to, name, buf, &size, &crc);
 
 		if (err == -ENOENT)
 			return fail(error, err, "the checkpoint is incomplete: %.200s%s is missing", name,
@@ -397,14 +414,15 @@ static int load_images(json_t *images, int from, int to, const char *of, uint64_
 			return fail(error, err, "%.200s%s: %s", name, of, strerror(-err));
 		if ((json_int_t)size != json_integer_value(json_object_get(image, "size")) ||
 		    (json_int_t)crc != json_integer_value(json_object_get(image, "crc")))
-			return fail(error, -EBADMSG, "the checkpoint is damaged: %.200s%s is not what it was",
+			return fail(error, -EBADMSG,
+				    "the checkpoint is damaged: %.200s%s has the wrong size or checksum",
 				    name, of);
 		*bytes += size;
 	}
 	return 0;
 }
 
-/* Images number k of a version, 0: the last, with those before them as their parent. */
+/* Loads iteration k of a version (0 for the final images) and makes iteration `before` its parent. */
 static int load_round(const char *from, const char *dir, unsigned int k, unsigned int before, json_t *round,
 		      uint64_t *bytes, char *error)
 {
@@ -424,7 +442,7 @@ static int load_round(const char *from, const char *dir, unsigned int k, unsigne
 		return fail(error, -errno, "the checkpoint is incomplete: %s%s: %s", in < 0 ? there : here,
 			    of, strerror(errno));
 	if (ckpt_round_memory(dir, before) && ckpt_round_link(dir, k, before) < 0)
-		return fail(error, -EIO, "%s: no links can be made there", here);
+		return fail(error, -EIO, "%s: cannot create a symbolic link in this directory", here);
 	return load_images(json_object_get(round, "images"), in, out, of, bytes, error);
 }
 
@@ -443,7 +461,8 @@ int ckpt_load(const char *from, const char *dir, unsigned int *rounds, uint64_t 
 	list = json_object_get(manifest, "rounds");
 	format = json_integer_value(json_object_get(manifest, "netssi"));
 	if (format < 1 || format > CKPT_FORMAT || !json_object_size(json_object_get(manifest, "images")))
-		err = fail(error, -EBADMSG, "%s is no checkpoint of this version of netssi", from);
+		err = fail(error, -EBADMSG, "%s is not a checkpoint that this version of netssi can read",
+			   from);
 	for (; !err && *rounds < json_array_size(list); ++*rounds)
 		err = load_round(from, dir, *rounds + 1, *rounds, json_array_get(list, *rounds), bytes,
 				 error);

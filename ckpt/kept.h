@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* What kept.c and kept_share.c share. */
+/* Internal interface between kept.c and kept_share.c. */
 #ifndef SSI_CKPT_KEPT_H
 #define SSI_CKPT_KEPT_H
 
@@ -7,9 +7,9 @@
 #include <stdint.h>
 
 #define KEPT_PATH   4096
-#define KEPT_SHARED ".shared" /* beside images that are being written: {"rounds","since"} of their manifest */
+#define KEPT_SHARED ".shared" /* temporary file with the {"rounds","since"} part of the future manifest */
 
-/* The manifest of a version, when its checksum is this one; else NULL. */
+/* Returns the manifest of a version if its checksum is `crc`, and NULL otherwise. */
 json_t *kept_manifest(const char *version, uint32_t crc);
 
 #endif

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * What a kept version has in common with the one before it. The images of that one become rounds (rounds.c) of the new
- * one, by hard links: each version is whole by itself, whichever others are removed, and takes the room of what
- * changed. Now and then a version shares nothing, for what is damaged in one file is damaged for all that have it, and a
- * restart reads all of them.
+ * Incremental checkpoints. The images of the previous version are hard-linked into the new one as pre-copy
+ * iterations (rounds.c). Each version therefore stays complete when others are removed, yet uses disk space
+ * only for the changes. A full checkpoint is written from time to time, because a corrupt file affects
+ * every version that shares it and a restore must read the whole chain.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -16,10 +16,10 @@
 #include "ckpt/images.h"
 #include "ckpt/kept.h"
 
-#define ROUNDS_MAX 48 /* two for each version */
+#define ROUNDS_MAX 48 /* each version adds two iterations */
 
-/* What later images build upon; the rest of a dump is written each time. */
-static bool is_ground(const char *name)
+/* Returns true for images that later ones build on. The rest are rewritten by every dump. */
+static bool is_base_image(const char *name)
 {
 	return strncmp(name, "pages-", 6) == 0 || strncmp(name, "pagemap-", 8) == 0 ||
 	       strncmp(name, "data-", 5) == 0 || strcmp(name, "inventory.img") == 0;
@@ -35,7 +35,7 @@ static json_int_t bytes_of(json_t *images)
 	return bytes;
 }
 
-/* The rounds of a version that follows this one, each with the number of who wrote it. */
+/* Returns the iterations for the successor of this version, each tagged with the version that wrote it. */
 static json_t *rounds_after(json_t *manifest, int number)
 {
 	json_t *rounds = json_array(), *round, *images = json_object_get(manifest, "images"), *image, *ground;
@@ -50,13 +50,17 @@ static json_t *rounds_after(json_t *manifest, int number)
 		json_array_append_new(rounds, round);
 	}
 	ground = json_object();
-	json_object_foreach(images, name, image) if (is_ground(name)) json_object_set(ground, name, image);
+	json_object_foreach(images, name, image) if (is_base_image(name))
+		json_object_set(ground, name, image);
 	json_array_append_new(rounds, json_pack("{si so}", "version", number, "images", ground));
 	return rounds;
 }
 
-/* What came since the first is more than that was: a restart would read more old than new. */
-static bool enough(json_t *rounds)
+/*
+ * Returns true if a full checkpoint is due: the increments are larger than the base, or the chain is too
+ * long.
+ */
+static bool needs_full_checkpoint(json_t *rounds)
 {
 	json_t *round, *first = json_object_get(json_array_get(rounds, 0), "version");
 	json_int_t whole = 0, since = 0;
@@ -89,8 +93,8 @@ static int link_images(const char *from, const char *to, json_t *images)
 	return 0;
 }
 
-/* What was seen of a directory then (data_rounds.c), and the checksums of its large files, if it has any. */
-static int link_seen(const char *before, const char *dir, const char *what, int i)
+/* Links a data directory's scan state (data_rounds.c) or the block checksums of its large files. */
+static int link_scan_state(const char *before, const char *dir, const char *what, int i)
 {
 	char there[KEPT_PATH + 32], here[KEPT_PATH + 32];
 
@@ -99,14 +103,14 @@ static int link_seen(const char *before, const char *dir, const char *what, int 
 	return link(there, here) < 0 ? -errno : 0;
 }
 
-static int link_all_seen(const char *before, const char *dir)
+static int link_all_scan_state(const char *before, const char *dir)
 {
 	int err = 0;
 
 	for (int i = 0; !err; i++) {
-		err = link_seen(before, dir, "sums", i);
+		err = link_scan_state(before, dir, "sums", i);
 		if (!err || err == -ENOENT)
-			err = link_seen(before, dir, "data", i);
+			err = link_scan_state(before, dir, "data", i);
 	}
 	return err == -ENOENT ? 0 : err;
 }
@@ -115,7 +119,7 @@ static int link_rounds(const char *before, const char *dir, json_t *rounds)
 {
 	char from[KEPT_PATH + 16], to[KEPT_PATH + 16];
 	unsigned int n = (unsigned int)json_array_size(rounds);
-	int err = link_all_seen(before, dir);
+	int err = link_all_scan_state(before, dir);
 
 	for (unsigned int k = 1; k <= n && !err; k++) {
 		ckpt_round_path(from, sizeof(from), before, k < n ? k : 0);
@@ -132,7 +136,7 @@ static int share(const char *before, int number, const char *dir, json_t *manife
 	char path[KEPT_PATH + 32];
 	json_t *rounds = rounds_after(manifest, number), *shared;
 	int n = (int)json_array_size(rounds),
-	    err = enough(rounds) ? -E2BIG : link_rounds(before, dir, rounds);
+	    err = needs_full_checkpoint(rounds) ? -E2BIG : link_rounds(before, dir, rounds);
 
 	shared = json_pack("{so s{si sI}}", "rounds", rounds, "since", "version", number, "crc",
 			   (json_int_t)crc);

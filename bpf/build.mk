@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0
-# The BPF programs: several objects over the same maps, linked into one skeleton, dip.skel.h.
+# The data path programs: several objects that share their maps, linked into one skeleton, dip.skel.h.
 
 DIP_BPF := dip_xdp dip_tc dip_sk port_hooks source_ports dip_tables
 DIP_BPF_OBJS := $(DIP_BPF:%=$(O)/bpf/%.tmp.o)
@@ -18,29 +18,29 @@ $(O)/bpf/dip.skel.h: $(O)/bpf/dip.bpf.o
 	$(call say,SKEL,$@)
 	$(Q)$(BPFTOOL) gen skeleton $< name dip >$@.new && mv $@.new $@
 
-# The programs that need ssi_core and BPF LSM.
+# LSM programs for port claims. They need ssi_core and BPF LSM.
 $(call bpf_obj,bpf/claim_hooks.bpf.c)
 
-# Sockets that share a port.
+# Socket selection for SO_REUSEPORT groups.
 $(call bpf_obj,bpf/choose_sock.bpf.c)
 
-# Handshakes under way.
+# Iterator over TCP handshakes in progress.
 $(call bpf_obj,bpf/handshakes.bpf.c)
 
-# Memory that moves to other addresses.
+# Probe that detects memory moved by mremap().
 $(call bpf_obj,bpf/remapped.bpf.c)
 
-# An application whose connections with itself stand still.
+# Blocks the loopback connections of an application during a migration.
 $(call bpf_obj,bpf/hush.bpf.c)
 
-# Connections over the loopback whose ends are on two nodes.
+# Redirects loopback connections whose ends are on two nodes.
 $(call bpf_obj,bpf/loopback.bpf.c)
 
-# UNIX sockets of applications with another home.
+# Access control for UNIX sockets of applications away from their home node.
 $(call bpf_obj,bpf/visitors.bpf.c)
 
-# Empty messages that wait in a UNIX socket.
+# Iterator over zero-length messages queued in a UNIX socket.
 $(call bpf_obj,bpf/empty_messages.bpf.c)
 
-# The sockets that a process has open.
+# Iterator over the open sockets of a process.
 $(call bpf_obj,bpf/open_sockets.bpf.c)

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Which of the sockets that share a UDP port by SO_REUSEPORT gets a datagram. The kernel's own choice hangs on a secret of
- * each boot, so after a move a client would come to another socket than before. Here each socket has a random id that it
- * takes along, and a client goes to the one with the highest hash of both: whatever order the sockets are in, and
- * when one joins or leaves only its own clients change. Sockets that are gone or connected are passed over; where none is
- * left the kernel chooses. An object of its own, for a kernel without one of these.
+ * Select which socket of a UDP SO_REUSEPORT group receives a datagram. The kernel's default selection
+ * depends on a per-boot secret, so a client would reach a different socket after a migration. Here each
+ * socket has a random ID that migrates with it, and the socket with the highest hash of ID and client
+ * address wins (rendezvous hashing). The result is independent of socket order, and adding or removing a
+ * socket affects only that socket's clients. Closed and connected sockets are skipped; if none is left, the
+ * kernel selects. This is a separate BPF object because some kernels lack the required features.
  */
 #include "vmlinux.h"
 
@@ -42,7 +43,7 @@ struct {
 	__uint(pinning, LIBBPF_PIN_BY_NAME);
 } dip_reuse_ports SEC(".maps");
 
-/* The ids, at the sockets: who has a socket's fd reads and writes its own. */
+/* The random ID of each socket. User space reads and writes it with the socket's fd as the key. */
 struct {
 	__uint(type, BPF_MAP_TYPE_SK_STORAGE);
 	__uint(map_flags, BPF_F_NO_PREALLOC);
@@ -51,13 +52,13 @@ struct {
 	__uint(pinning, LIBBPF_PIN_BY_NAME);
 } dip_reuse_ids SEC(".maps");
 
-/* ---- the choice ---- */
+/* ---- socket selection ---- */
 
 struct search {
 	const struct reuseport_group *group;
 	__u64 client;
-	__u64 below, best; /* the highest hash below `below` */
-	__u32 found;	   /* whose that is, REUSEPORT_MEMBERS: nobody's */
+	__u64 below, best; /* best: the highest hash that is less than `below` */
+	__u32 found;	   /* index of that socket; REUSEPORT_MEMBERS if none */
 };
 
 static long search_one(__u64 i, void *arg)
@@ -86,8 +87,8 @@ static __always_inline int is_connected(const struct reuseport_member *m)
 	return state == TCP_ESTABLISHED_;
 }
 
-/* Both addresses and both ports. */
-static __always_inline __u64 client_of(struct sk_reuseport_md *ctx)
+/* Hash the packet's 4-tuple. */
+static __always_inline __u64 hash_client(struct sk_reuseport_md *ctx)
 {
 	__u64 addr[4] = {}, hash = 0;
 	__u32 ports = 0;
@@ -125,7 +126,7 @@ int dip_choose(struct sk_reuseport_md *ctx)
 	if (!g)
 		return SK_PASS;
 	s.group = g;
-	s.client = client_of(ctx);
+	s.client = hash_client(ctx);
 	for (int i = 0; i < TRIES; i++) {
 		__u32 slot;
 
@@ -143,7 +144,7 @@ int dip_choose(struct sk_reuseport_md *ctx)
 	return SK_PASS;
 }
 
-/* ---- which there are ---- */
+/* ---- iterators that list SO_REUSEPORT sockets ---- */
 
 #pragma clang attribute push(__attribute__((preserve_access_index)), apply_to = record)
 
@@ -215,7 +216,7 @@ static __always_inline __u8 chooser_of(struct bpf_prog *prog)
 	return __builtin_memcmp(name, OUR_NAME, sizeof(OUR_NAME)) ? REUSEPORT_OWN : REUSEPORT_OURS;
 }
 
-static __always_inline void tell(struct bpf_iter_meta *meta, void *sk)
+static __always_inline void emit_socket(struct bpf_iter_meta *meta, void *sk)
 {
 	struct sock___group *s = sk;
 	struct sock_reuseport *group = BPF_CORE_READ(s, sk_reuseport_cb);
@@ -246,7 +247,7 @@ int reuseport_udp(struct bpf_iter__udp *ctx)
 	struct udp_sock *sk = ctx->udp_sk;
 
 	if (sk)
-		tell(ctx->meta, sk);
+		emit_socket(ctx->meta, sk);
 	return 0;
 }
 
@@ -256,7 +257,7 @@ int reuseport_tcp(struct bpf_iter__tcp *ctx)
 	struct sock_common___group *skc = (void *)ctx->sk_common;
 
 	if (skc && BPF_CORE_READ(skc, skc_state) == TCP_LISTEN_)
-		tell(ctx->meta, skc);
+		emit_socket(ctx->meta, skc);
 	return 0;
 }
 

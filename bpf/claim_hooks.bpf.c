@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * listen() and bind() that wait until the cluster has answered: LSM programs, since
- * only these may sleep and may refuse. They choose whom it concerns; ssi_core waits
- * (kmod/ssi-core/claim.c). An object of its own, for kernels without either.
+ * Make listen() and bind() block until the cluster has granted or refused the port. These are LSM programs
+ * because no other program type may both sleep and fail the call. The programs only select the relevant
+ * sockets; ssi_core does the waiting (kmod/ssi-core/claim.c). This is a separate BPF object because a
+ * kernel may lack BPF LSM or ssi_core.
  */
 #include "vmlinux.h"
 
@@ -17,7 +18,7 @@
 
 #define MAX_ERRNO 4095
 
-/* The pinned dip_conf, taken by fd. */
+/* The loader replaces this map with the pinned dip_conf, by fd. */
 struct {
 	__uint(type, BPF_MAP_TYPE_ARRAY);
 	__uint(max_entries, 1);
@@ -30,7 +31,7 @@ extern int bpf_ssi_claim_listen(struct socket *sock, __u64 cookie, __u64 cgroup)
 extern int bpf_ssi_claim_bind(struct socket *sock, struct sockaddr *uaddr, int addrlen, __u64 cookie,
 			      __u64 cgroup) __ksym;
 
-/* The control group of an application whose sockets the cluster cares for; 0: of none. */
+/* Return the cgroup ID of the application that created the socket, or 0 if the socket needs no port claim. */
 static __always_inline __u64 cgroup_of(struct socket *sock)
 {
 	struct sock *sk = sock->sk;
@@ -47,7 +48,7 @@ static __always_inline __u64 cgroup_of(struct socket *sock)
 	return note ? note->cgroup : 0;
 }
 
-/* The verifier wants to see what an LSM program may return. */
+/* Limit the value to the range that the verifier accepts as the result of an LSM program. */
 static __always_inline int clamp(int ret)
 {
 	return ret > 0 ? 0 : ret < -MAX_ERRNO ? -MAX_ERRNO : ret;

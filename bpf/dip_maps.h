@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The maps of <ssi/dip.h> as the programs see them, shared by all objects that
- * are linked into one.
+ * BPF-side definitions of the maps in <ssi/dip.h>, shared by all objects that are linked into the data path
+ * skeleton.
  */
 #ifndef SSI_BPF_DIP_MAPS_H
 #define SSI_BPF_DIP_MAPS_H
@@ -14,17 +14,16 @@
 #include <ssi/dip_steer.h>
 
 /*
- * Global data: libbpf makes an ARRAY map of one value of each section, and the
- * programs reach it by address, without a lookup.  One object of those that are
- * linked together defines them (DIP_MAPS_DEFINE).
+ * The tables are global data: libbpf turns each section into a single-element ARRAY map, which the programs
+ * access directly, without a lookup. Exactly one of the linked objects defines them (DIP_MAPS_DEFINE).
  */
 #ifdef DIP_MAPS_DEFINE
 struct dip_conf dip_conf SEC(".bss.conf");
 struct dip_ports dip_ports SEC(".bss.ports");
-struct dip_bucket dip_flows[1] SEC(".bss.flows"); /* the loader chooses how many */
+struct dip_bucket dip_flows[1] SEC(".bss.flows"); /* the loader sets the real size */
 struct dip_wants dip_wants SEC(".bss.wants");
 struct dip_groups dip_groups SEC(".bss.groups");
-const volatile __u32 dip_flow_mask = 0; /* and tells it here */
+const volatile __u32 dip_flow_mask = 0; /* set by the loader to match dip_flows */
 #else
 extern struct dip_conf dip_conf SEC(".bss.conf");
 extern struct dip_ports dip_ports SEC(".bss.ports");
@@ -41,7 +40,10 @@ struct {
 	__type(value, struct dip_stats);
 } dip_stats __weak SEC(".maps");
 
-/* Ports from which programs of applications sent datagrams: the cookie of the socket. See source_ports.bpf.c */
+/*
+ * Maps each UDP port from which an application has sent datagrams to the cookie of the socket. See
+ * source_ports.bpf.c.
+ */
 struct {
 	__uint(type, BPF_MAP_TYPE_HASH);
 	__uint(map_flags, BPF_F_NO_PREALLOC);
@@ -60,13 +62,13 @@ static __always_inline struct dip_tables dip_tables(void)
 		.groups = dip_groups.group,
 	};
 
-	/* the compiler shall not believe in one bucket */
+	/* Keep the compiler from assuming that the array has only one bucket. */
 	asm volatile("" : "+r"(flows));
 	t.flows = flows;
 	return t;
 }
 
-/* A decision as one number, which is what functions that are not inlined take and return. */
+/* A steering result packed into a scalar, so that non-inlined functions can take and return it. */
 union dip_result_word {
 	struct dip_result r;
 	__u64 word;
@@ -82,7 +84,7 @@ static __always_inline struct dip_result result_of(__u64 word)
 	return (union dip_result_word){.word = word}.r;
 }
 
-/* vip: its index, or DIP_STATS_NO_VIP */
+/* vip is the index of the VIP, or DIP_STATS_NO_VIP. */
 static __always_inline void dip_count(enum dip_dir dir, __u32 reason, __u32 vip)
 {
 	struct dip_stats *s = bpf_map_lookup_elem(&dip_stats, &vip);
@@ -96,6 +98,6 @@ static __always_inline void dip_count_result(enum dip_dir dir, const struct dip_
 	dip_count(dir, r->reason, r->verdict == DIP_PASS ? DIP_STATS_NO_VIP : r->vip);
 }
 
-_Static_assert(DIP_REASON_COUNT <= DIP_REASONS_MAX, "counters are full");
+_Static_assert(DIP_REASON_COUNT <= DIP_REASONS_MAX, "more reasons than counters: increase DIP_REASONS_MAX");
 
 #endif /* SSI_BPF_DIP_MAPS_H */

@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * sk_lookup: which listeners may be found for a VIP.  Only ports that this node
- * owns are looked up; for the rest the stack finds nothing and answers RST or
- * unreachable, so a host's own wildcard listener is never reached through a VIP.
- * The same for a host's own UDP sockets at source ports of this node.
+ * sk_lookup program that restricts which sockets can be reached through a VIP. The lookup proceeds only for
+ * ports that this node owns. For other ports the stack finds no socket and replies with RST or ICMP
+ * unreachable, so a wildcard listener of the host is never exposed on a VIP. The host's UDP sockets on this
+ * node's ephemeral ports are protected in the same way.
  */
 #include "vmlinux.h"
 #include "dip_maps.h"
 
 #define AF_INET 2
 
-static __always_inline int called_from(__u16 port)
+static __always_inline int check_udp_source(__u16 port)
 {
 	return bpf_map_lookup_elem(&dip_udp_sources, &port) ? SK_PASS : SK_DROP;
 }
@@ -49,7 +49,7 @@ int dip_sk_lookup(struct bpf_sk_lookup *ctx)
 	case 1:
 		return SK_PASS;
 	}
-	return called_from((__u16)ctx->local_port);
+	return check_udp_source((__u16)ctx->local_port);
 }
 
 char _license[] SEC("license") = "GPL";

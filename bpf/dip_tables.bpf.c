@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The tables, which all programs share, and the kernel's own clocks, read at
- * once: netd converts lease times with them.
+ * Defines the tables that all data path programs share, and a program that samples jiffies and
+ * CLOCK_MONOTONIC together. netd uses the sample to convert lease times to jiffies.
  */
 #define DIP_MAPS_DEFINE
 #include "vmlinux.h"
@@ -9,7 +9,7 @@
 
 struct dip_clock {
 	__u64 jiffies;
-	__u64 monotonic; /* ns, read before */
+	__u64 monotonic; /* in ns; read just before jiffies */
 };
 
 SEC("syscall")

@@ -1,17 +1,18 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The tc side of the data path.
- *   dip_tc_in   interface, ingress: accept (pkt_type), drop, send on, hold
- *   dip_tc_tap  hold device, ingress: what is given back goes to the interface
- *               where the VIP is, marked so that it is not steered again
- *   dip_tc_back hold device, egress: the same for what netd gives back that was
- *               never in the queue
- *   dip_tc_tunnel  tunnel, ingress: what a node sent on comes in by the interface
- *               of its VIP
- *   dip_tc_out  interface, egress: only who may answer answers; what a program
- *               of this node sends to a VIP comes back in when it is this node's;
- *               ARP and neighbour discovery of a VIP name the VIP's MAC, or the front's
- * What is not the cluster's is left to the next program (TC_ACT_UNSPEC).
+ * The tc programs of the data path.
+ *   dip_tc_in      interface ingress: accept (set pkt_type), drop, forward or hold a packet
+ *   dip_tc_tap     hold device ingress: reinject released packets on the VIP's interface,
+ *                  marked so that they are not steered again
+ *   dip_tc_back    hold device egress: the same for packets that netd injects and that
+ *                  were never queued
+ *   dip_tc_tunnel  tunnel ingress: reinject packets forwarded by another node on the
+ *                  VIP's interface
+ *   dip_tc_out     interface egress: drop packets from a VIP that this node must not send;
+ *                  loop back local packets to a VIP port that this node serves; put the MAC
+ *                  of the VIP or of the director into ARP and neighbour discovery
+ *
+ * Non-cluster traffic is left to the next program (TC_ACT_UNSPEC).
  */
 #define DIP_ETH(f) 0
 
@@ -27,8 +28,8 @@
 #include "send_on.h"
 #include <ssi/dip_parse.h>
 
-#define HEADERS	    128		  /* enough for all but the oddest packets */
-#define FRAG_AGE_NS 1000000000ULL /* ids come back after 65536 packets */
+#define HEADERS	    128		  /* bytes to linearize; enough for all usual headers */
+#define FRAG_AGE_NS 1000000000ULL /* limited because IP IDs wrap after 65536 packets */
 
 struct frag_key {
 	union dip_addr raddr, laddr;
@@ -37,14 +38,14 @@ struct frag_key {
 };
 
 struct frag_value {
-	__u64 born; /* ktime */
+	__u64 born; /* creation time, from bpf_ktime_get_ns() */
 	__u8 verdict;
 	__u8 pad;
 	__u16 node;
 	__u32 pad2;
 };
 
-/* where the first fragment of a packet went */
+/* The verdict for the first fragment of a packet, to be applied to the later fragments. */
 struct {
 	__uint(type, BPF_MAP_TYPE_LRU_HASH);
 	__uint(max_entries, 4096);
@@ -52,7 +53,7 @@ struct {
 	__type(value, struct frag_value);
 } dip_frags SEC(".maps");
 
-/* of the ports that this node answers on */
+/* Traffic counters for the ports that this node serves. */
 struct {
 	__uint(type, BPF_MAP_TYPE_PERCPU_HASH);
 	__uint(map_flags, BPF_F_NO_PREALLOC);
@@ -61,7 +62,10 @@ struct {
 	__type(value, struct dip_port_stats);
 } dip_port_stats SEC(".maps");
 
-/* The decision, and what follows from it, are global functions: the verifier looks at each once, not once for each way there. */
+/*
+ * The steering decision and the action on it are global functions, so that the verifier checks each once
+ * instead of once per call path.
+ */
 __noinline __u64 steer_word(const struct dip_flow *f)
 {
 	struct dip_tables t = dip_tables();
@@ -86,8 +90,11 @@ static __always_inline void count_port(const struct __sk_buff *skb, enum dip_dir
 	s->bytes[dir] += skb->len;
 }
 
-/* Counted by port: what reaches a socket, now or out of the queue, and what it answers. */
-static __always_inline int of_port(const struct dip_flow *f, __u8 verdict)
+/*
+ * Per-port counters cover packets that reach a socket, directly or through the hold queue, and the socket's
+ * replies.
+ */
+static __always_inline int counts_for_port(const struct dip_flow *f, __u8 verdict)
 {
 	return (verdict == DIP_ACCEPT || verdict == DIP_HOLD) &&
 	       (f->proto == DIP_PROTO_TCP || f->proto == DIP_PROTO_UDP) &&
@@ -100,7 +107,7 @@ static __always_inline void account(struct __sk_buff *skb, const struct dip_conf
 	enum dip_dir dir = where == DIP_WHERE_TC_OUT ? DIP_OUT : DIP_IN;
 
 	dip_count_result(dir, r);
-	if (of_port(f, r->verdict))
+	if (counts_for_port(f, r->verdict))
 		count_port(skb, dir, f, r->vip);
 	if (trace_on(c))
 		trace_skb(skb, f, TRACE_WHAT(r, where));
@@ -112,14 +119,14 @@ static __always_inline struct frag_key frag_key(const struct dip_flow *f)
 		.raddr = f->raddr,
 		.laddr = f->laddr,
 		.id = f->frag_id,
-		/* IPv6: what follows is known to the first fragment only */
+		/* In IPv6, only the first fragment identifies the upper-layer protocol. */
 		.proto = f->family == DIP_INET ? f->proto : 0,
 	};
 
 	return k;
 }
 
-/* On their own, for the sake of the stack. */
+/* frag_recall() and frag_remember() are not inlined, to save BPF stack space. */
 static __noinline void frag_recall(struct dip_flow *f)
 {
 	struct frag_key k = frag_key(f);
@@ -144,8 +151,8 @@ static __noinline void frag_remember(const struct dip_flow *f, const struct dip_
 }
 
 /*
- * Parse, pulling the headers into the linear part when they are not there.  A
- * global function: the verifier looks at it once, not once for each way on.
+ * Parse the packet, pulling the headers into the linear area if necessary. This is a global function so
+ * that the verifier checks it only once.
  */
 __noinline int parse_skb(struct __sk_buff *skb, struct dip_flow *f, __u32 dir)
 {
@@ -167,10 +174,10 @@ __noinline int parse_skb(struct __sk_buff *skb, struct dip_flow *f, __u32 dir)
 }
 
 /*
- * What the common packet has in its headers is linear: read where it lies. A pull on the way out would copy
- * the headers, which TCP shares with what it keeps to send again.
+ * Fast path: parse the headers in place, since they are normally linear. On egress, bpf_skb_pull_data()
+ * would copy the headers, because TCP shares them with its retransmit queue.
  */
-static __always_inline int read_common(struct __sk_buff *skb, struct dip_flow *f, enum dip_dir dir)
+static __always_inline int parse_fast(struct __sk_buff *skb, struct dip_flow *f, enum dip_dir dir)
 {
 	const void *data = (const void *)(long)skb->data;
 	const void *end = (const void *)(long)skb->data_end;
@@ -184,19 +191,22 @@ static __always_inline int read_common(struct __sk_buff *skb, struct dip_flow *f
 	return 1;
 }
 
-static __always_inline int take(struct __sk_buff *skb)
+static __always_inline int set_packet_host(struct __sk_buff *skb)
 {
 	if (skb->pkt_type != PACKET_HOST)
 		bpf_skb_change_type(skb, PACKET_HOST);
 	return TC_ACT_UNSPEC;
 }
 
-/* For the stack of this node; what begins a connection that it does not know yet is prepared. */
-static __always_inline int take_in(struct __sk_buff *skb)
+/*
+ * Pass the packet to the local stack. If it belongs to a migrated pending connection, embryo() first
+ * creates the request socket.
+ */
+static __always_inline int deliver_local(struct __sk_buff *skb)
 {
 	if (dip_embryos_any && embryo(skb))
 		return TC_ACT_SHOT;
-	return take(skb);
+	return set_packet_host(skb);
 }
 
 __noinline int act(struct __sk_buff *skb, const struct dip_flow *f, __u64 result)
@@ -222,11 +232,11 @@ __noinline int act(struct __sk_buff *skb, const struct dip_flow *f, __u64 result
 		send_copy(skb, r.vip, r.also);
 	switch (r.verdict) {
 	case DIP_ACCEPT:
-		return take_in(skb);
+		return deliver_local(skb);
 	case DIP_DROP:
 		return TC_ACT_SHOT;
 	case DIP_HOLD:
-		take(skb);
+		set_packet_host(skb);
 		return bpf_redirect(tap, 0);
 	case DIP_FORWARD:
 		return send_on(skb, r.vip, r.node);
@@ -234,8 +244,11 @@ __noinline int act(struct __sk_buff *skb, const struct dip_flow *f, __u64 result
 	return TC_ACT_UNSPEC;
 }
 
-/* Out of the queue: decided when it was queued, but the lease must still hold. */
-static __always_inline int released(struct __sk_buff *skb, const struct dip_conf *c)
+/*
+ * Handle a packet released from the hold queue. It was steered when it was queued, but the node's lease
+ * must still be valid.
+ */
+static __always_inline int deliver_released(struct __sk_buff *skb, const struct dip_conf *c)
 {
 	skb->mark = 0;
 	if (!dip_lease_valid(c, bpf_jiffies64())) {
@@ -243,10 +256,10 @@ static __always_inline int released(struct __sk_buff *skb, const struct dip_conf
 		return TC_ACT_SHOT;
 	}
 	dip_count(DIP_IN, DIP_R_RELEASED, DIP_STATS_NO_VIP);
-	return take_in(skb);
+	return deliver_local(skb);
 }
 
-/* What is not a common packet. */
+/* Slow path for packets that the fast parsers reject. */
 static __noinline int tc_in_any(struct __sk_buff *skb)
 {
 	struct dip_flow f = {0};
@@ -268,24 +281,27 @@ static __noinline int tc_in_any(struct __sk_buff *skb)
 	return act(skb, &f, word_of(r));
 }
 
-/* What is not a common packet of IPv4. */
+/* Handle the packets that the IPv4 fast path does not. */
 static __noinline int tc_in_other(struct __sk_buff *skb)
 {
 	struct dip_flow f = {0};
 	struct dip_tables t = dip_tables();
 
 	if (skb->protocol == bpf_htons(ETHER_ARP) && arp_for_all(skb, &t))
-		take(skb);
+		set_packet_host(skb);
 	if (skb->mark && skb->mark == t.conf->mark)
-		return released(skb, t.conf);
-	if (!read_common(skb, &f, DIP_IN))
+		return deliver_released(skb, t.conf);
+	if (!parse_fast(skb, &f, DIP_IN))
 		return tc_in_any(skb);
 	return act(skb, &f, steer_word(&f));
 }
 
-#define TC_UNCOMMON -2 /* of tc_in4(): its caller goes on, or the stack would be too deep */
+#define TC_UNCOMMON -2 /* from tc_in4(): the caller runs the slow path, to limit stack depth */
 
-/* Most packets are another node's: their flow stays in registers, and they are only counted, and sent on by a front. */
+/*
+ * IPv4 fast path. Most packets belong to another node and are only counted and then dropped or, on a
+ * director, forwarded. For these, the flow stays in registers.
+ */
 static __noinline int tc_in4(struct __sk_buff *skb)
 {
 	__u64 now = bpf_jiffies64();
@@ -317,8 +333,8 @@ int dip_tc_in(struct __sk_buff *skb)
 	return verdict == TC_UNCOMMON ? tc_in_other(skb) : verdict;
 }
 
-/* queued: 0, netd has made it for a socket of this node. */
-static __noinline int give_back(struct __sk_buff *skb, int queued)
+/* Reinject a packet on its VIP's interface. queued is 0 if netd generated the packet for a local socket. */
+static __noinline int reinject(struct __sk_buff *skb, int queued)
 {
 	const struct dip_vip *vip;
 	struct dip_flow f = {0};
@@ -332,7 +348,7 @@ static __noinline int give_back(struct __sk_buff *skb, int queued)
 	if (!vip || !vip->ifindex)
 		return TC_ACT_SHOT;
 	f.flags |= DIP_F_QUEUED;
-	f.dmac = 0; /* whoever else was to get it has it */
+	f.dmac = 0; /* any other recipient already has its own copy */
 	r = steer(&f);
 	if (r.verdict == DIP_LOOK && queued)
 		r = group_look_own(skb, &f, r);
@@ -351,19 +367,24 @@ static __noinline int give_back(struct __sk_buff *skb, int queued)
 SEC("tc")
 int dip_tc_tap(struct __sk_buff *skb)
 {
-	return give_back(skb, 1);
+	return reinject(skb, 1);
 }
 
-/* What netd sends itself on the hold device never waits; all else does, and has no mark. */
+/*
+ * Packets that netd sends on the hold device carry the mark and bypass the queue. All other packets are
+ * unmarked and are queued.
+ */
 SEC("tc")
 int dip_tc_back(struct __sk_buff *skb)
 {
 	struct dip_tables t = dip_tables();
 
-	return skb->mark && skb->mark == t.conf->mark ? give_back(skb, 0) : TC_ACT_UNSPEC;
+	return skb->mark && skb->mark == t.conf->mark ? reinject(skb, 0) : TC_ACT_UNSPEC;
 }
 
-/* Nothing but frames of nodes for a VIP, whoever reaches the tunnel's port. */
+/*
+ * Accept only frames from a cluster node to a VIP, because any host may be able to reach the tunnel's port.
+ */
 SEC("tc")
 int dip_tc_tunnel(struct __sk_buff *skb)
 {
@@ -382,10 +403,10 @@ int dip_tc_tunnel(struct __sk_buff *skb)
 }
 
 /*
- * A program of this node calls a VIP.  Where this node is the one that answers,
- * the packet turns round here, for the wire never brings it back; marked, so
- * that it is not steered again.  In a move both sides must queue it.  Otherwise
- * it goes out and the nodes hear it like a client's; with a front, the one that answers.
+ * Handle a packet from a local program to a VIP. If this node serves the port, redirect the packet to
+ * ingress, since the network would never send it back, and mark it so that it is not steered again. During
+ * a migration, both source and target must queue it. Otherwise it is transmitted like a client's packet and
+ * reaches all nodes or, in director mode, only the serving node.
  */
 __noinline int to_vip(struct __sk_buff *skb, struct dip_flow *f)
 {
@@ -395,10 +416,13 @@ __noinline int to_vip(struct __sk_buff *skb, struct dip_flow *f)
 
 	if (!f)
 		return TC_ACT_SHOT;
-	*f = (struct dip_flow){0}; /* now from the side of the VIP that is called */
-	if (!read_common(skb, f, DIP_IN))
+	*f = (struct dip_flow){0}; /* parse again, with the destination VIP as the local address */
+	if (!parse_fast(skb, f, DIP_IN))
 		parse_skb(skb, f, DIP_IN);
-	/* What the VIP asked of this node: whoever asked hears the answer, as all do. */
+	/*
+	 * A reply to a neighbour solicitation from the VIP is transmitted, so that all nodes receive it,
+	 * including the one that asked.
+	 */
 	if (f->flags & DIP_F_ND)
 		return TC_ACT_UNSPEC;
 	dip_call(&t, f);
@@ -409,7 +433,7 @@ __noinline int to_vip(struct __sk_buff *skb, struct dip_flow *f)
 		r = group_look_own(skb, f, r);
 	if ((f->flags & (DIP_F_FRAG | DIP_F_LATER)) == DIP_F_FRAG)
 		frag_remember(f, &r);
-	if (of_port(f, r.verdict))
+	if (counts_for_port(f, r.verdict))
 		count_port(skb, DIP_IN, f, r.vip);
 	if (trace_on(t.conf))
 		trace_skb(skb, f, TRACE_WHAT(&r, DIP_WHERE_TO_VIP));
@@ -427,7 +451,7 @@ __noinline int to_vip(struct __sk_buff *skb, struct dip_flow *f)
 	return bpf_redirect(skb->ifindex, BPF_F_INGRESS);
 }
 
-/* 1: what a program of this node sends may leave. */
+/* Return 1 if a locally generated packet may be transmitted. */
 __noinline int leaves(struct __sk_buff *skb, const struct dip_flow *f)
 {
 	struct dip_result r = dip_outward(steer(f));
@@ -450,9 +474,9 @@ static __always_inline int tc_out(struct __sk_buff *skb)
 
 	if (skb->protocol == bpf_htons(ETHER_ARP))
 		return arp_out(skb, &t);
-	if (!read_common(skb, &f, DIP_OUT)) {
+	if (!parse_fast(skb, &f, DIP_OUT)) {
 		parse_skb(skb, &f, DIP_OUT);
-		/* To a VIP, too: all nodes must hear it. */
+		/* This includes messages addressed to a VIP, which all nodes must receive. */
 		said = f.flags & DIP_F_ND ? nd_out(skb, &t) : ND_NOT_OURS;
 		if (said != ND_NOT_OURS)
 			return said;
@@ -467,7 +491,7 @@ int dip_tc_out(struct __sk_buff *skb)
 {
 	if (!skb->mark || skb->mark != dip_conf.mark)
 		return tc_out(skb);
-	skb->mark = 0; /* sent on */
+	skb->mark = 0; /* the packet is being forwarded to another node */
 	return TC_ACT_UNSPEC;
 }
 

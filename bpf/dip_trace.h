@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * What becomes of watched flows, told to netd: the slow side of a decision, entered
- * only while DIP_PICK_TRACE is set. A packet that is not watched costs a comparison.
+ * Reports the verdicts for traced flows to netd. This code runs only while DIP_PICK_TRACE is set; a packet
+ * of an untraced flow then costs only a comparison with the trace filters.
  */
 #ifndef SSI_BPF_DIP_TRACE_H
 #define SSI_BPF_DIP_TRACE_H
@@ -43,7 +43,7 @@ static __always_inline __u32 wanted(const struct dip_flow *f)
 	return 0;
 }
 
-/* Sequence number and flags, where the headers are the common ones. */
+/* Record the TCP sequence number and flags, unless the packet has IP options or is an ICMP error. */
 static __always_inline void trace_tcp(struct dip_trace *t, const struct dip_flow *f, const __u8 *data,
 				      const __u8 *end)
 {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The first filter: what another node takes is dropped before it costs an skb.
- * Everything else - ours, to be held or sent on, fragments, what the linear
- * part is too short to judge - passes to tc, which decides again and counts it.
+ * XDP prefilter: drop packets that belong to another node before an skb is allocated. Everything else
+ * passes to tc, which steers it again and counts it: packets to accept, hold or forward, fragments, and
+ * packets whose linear area is too short to parse.
  */
 #define DIP_DROPS_ONLY
 #include "vmlinux.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The XDP decision on a frame; the program around it is dip_xdp.bpf.c. */
+/* XDP steering logic. The program's entry point is in dip_xdp.bpf.c. */
 #ifndef SSI_BPF_DIP_XDP_H
 #define SSI_BPF_DIP_XDP_H
 
@@ -20,7 +20,7 @@ static __always_inline int xdp_decide(struct xdp_md *ctx, const struct dip_table
 	return XDP_DROP;
 }
 
-/* A global function: the verifier looks at it once, not once for each way on. */
+/* This is a global function so that the verifier checks it only once. */
 __noinline int parse_xdp(struct xdp_md *ctx, struct dip_flow *f)
 {
 	const void *data = (const void *)(long)ctx->data;
@@ -32,22 +32,25 @@ __noinline int parse_xdp(struct xdp_md *ctx, struct dip_flow *f)
 	return f->malformed;
 }
 
-/* What is not a common packet; on its own, so that the common ones stay short. */
+/* Slow path for packets that the fast parsers reject. It is not inlined, to keep the fast path short. */
 static __noinline int xdp_steer_any(struct xdp_md *ctx)
 {
 	struct dip_tables t = dip_tables();
 	struct dip_flow f = {0};
 
 	parse_xdp(ctx, &f);
-	f.eth = NULL; /* as it is; now the verifier knows, too */
+	f.eth = NULL; /* already NULL, but the verifier cannot tell */
 	if (!(f.flags & DIP_F_ADDR))
 		return XDP_PASS;
 	return xdp_decide(ctx, &t, &f, bpf_jiffies64());
 }
 
-#define XDP_UNCOMMON -1 /* of xdp_steer6(): its caller goes on, or the stack would be too deep */
+#define XDP_UNCOMMON -1 /* from xdp_steer6(): the caller runs the slow path, to limit stack depth */
 
-/* On its own, so that the compiler, which knows the family, makes both of them short. */
+/*
+ * The IPv6 fast path is a separate function, so that the compiler specializes the code for each address
+ * family.
+ */
 static __noinline int xdp_steer6(struct xdp_md *ctx, __u64 now)
 {
 	const void *data = (const void *)(long)ctx->data;
@@ -60,7 +63,7 @@ static __noinline int xdp_steer6(struct xdp_md *ctx, __u64 now)
 	return XDP_UNCOMMON;
 }
 
-/* The clock first: what is read from the packet then stays in registers. */
+/* Read the clock first, so that no helper call forces the parsed fields out of registers. */
 static __always_inline int xdp_steer(struct xdp_md *ctx)
 {
 	__u64 now = bpf_jiffies64();

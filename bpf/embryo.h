@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Connections of a listener that came to this node before its program had accepted them, or before the peer had
- * confirmed them: no socket to restore them into. The kernel makes a connection out of one packet where that answers
- * a SYN cookie, and lets a program (Linux 6.8) vouch for it instead, and say what the two had agreed upon.
+ * Re-creates pending connections after a migration. These are connections that the application had not yet
+ * accepted, or whose handshake was incomplete, so there is no socket to restore. The kernel can create a
+ * connection from a single ACK that answers a SYN cookie. Since Linux 6.8, a BPF program can validate that
+ * ACK instead and supply the negotiated TCP options.
  */
 #ifndef SSI_BPF_EMBRYO_H
 #define SSI_BPF_EMBRYO_H
@@ -10,16 +11,16 @@
 #include "dip_maps.h"
 
 #define EMBRYO_TCP_LISTEN  10
-#define EMBRYO_TS	   8 /* option: timestamps */
+#define EMBRYO_TS	   8 /* kind of the TCP timestamps option */
 #define EMBRYO_OPTS	   40
-#define EMBRYO_OPTS_LOOKED 12 /* that are looked at */
+#define EMBRYO_OPTS_LOOKED 12 /* maximum number of options to scan */
 
 #define TCP_FIN 0x01
 #define TCP_SYN 0x02
 #define TCP_RST 0x04
 #define TCP_ACK 0x10
 
-/* As the kernel has it. */
+/* This must match the kernel's definition. */
 struct bpf_tcp_req_attrs {
 	__u32 rcv_tsval;
 	__u32 rcv_tsecr;
@@ -37,7 +38,7 @@ struct bpf_tcp_req_attrs {
 extern int bpf_sk_assign_tcp_reqsk(struct __sk_buff *skb, struct sock *sk, struct bpf_tcp_req_attrs *attrs,
 				   int attrs__sz) __ksym __weak;
 
-/* They live for seconds: of this program, not of the node. */
+/* Entries last only seconds, so the map is not pinned. */
 struct {
 	__uint(type, BPF_MAP_TYPE_HASH);
 	__uint(map_flags, BPF_F_NO_PREALLOC);
@@ -46,7 +47,7 @@ struct {
 	__type(value, struct dip_embryo);
 } dip_embryos SEC(".maps");
 
-volatile __u32 dip_embryos_any; /* else nobody looks */
+volatile __u32 dip_embryos_any; /* 0 if the map is empty, to skip the lookup */
 
 struct embryo_tcp {
 	__be16 sport, dport;
@@ -55,7 +56,10 @@ struct embryo_tcp {
 	__u16 window;
 };
 
-/* Where the TCP header is, and of which connection; 0: it is no segment that could begin one. */
+/*
+ * Fill in the addresses of the key and return the offset of the TCP header. Return 0 for a fragment or a
+ * non-TCP packet.
+ */
 static __always_inline __u32 embryo_key(struct __sk_buff *skb, struct dip_embryo_key *k)
 {
 	__u32 at = 14 + 40;
@@ -81,7 +85,10 @@ static __always_inline __u32 embryo_key(struct __sk_buff *skb, struct dip_embryo
 	return at;
 }
 
-/* The kernel's socket for it: 1 a listener, 0 a connection, -1 none. Assigns e to the packet when it is a listener. */
+/*
+ * Look up the socket for key k. Return 1 for a listener, 0 for a connection, and -1 for no socket or on
+ * failure. For a listener, if attrs is set, also assign a new request socket to the packet.
+ */
 static __always_inline int embryo_assign(struct __sk_buff *skb, const struct dip_embryo_key *k,
 					 struct bpf_tcp_req_attrs *attrs)
 {
@@ -117,9 +124,10 @@ static __always_inline int embryo_assign(struct __sk_buff *skb, const struct dip
 }
 
 /*
- * A SYN for which the kernel has nothing here.  Of a connection that stayed on this node: it is for the node that has the
- * server now, as soon as all know that the exception is over.  Of several servers of a port: the one here is ending, and
- * another is about to get its clients.  The client, met with silence, asks again in a second.
+ * Return true for a SYN that matches no local socket; the caller drops it instead of sending RST. If a flow
+ * exception steered it here, it belongs to the node that now runs the server, once all nodes have removed
+ * the exception. On a load-balanced port, the local backend is exiting and another one is about to take
+ * over its clients. The client retransmits the SYN after a second.
  */
 static __noinline int begins_anew(struct __sk_buff *skb)
 {
@@ -135,7 +143,7 @@ static __noinline int begins_anew(struct __sk_buff *skb)
 	return embryo_assign(skb, &k, NULL) < 0;
 }
 
-/* What its option of timestamps says; 0: it has one. */
+/* Copy the segment's TCP timestamps into attrs. Return 0, or -1 if it has no timestamps option. */
 static __always_inline int embryo_times(struct __sk_buff *skb, __u32 at, __u32 end,
 					struct bpf_tcp_req_attrs *attrs)
 {
@@ -165,7 +173,10 @@ static __always_inline int embryo_times(struct __sk_buff *skb, __u32 at, __u32 e
 	return -1;
 }
 
-/* The peer's first packet after the handshake: the connection begins. 1: the packet is none of the kernel's. */
+/*
+ * Create the connection from the peer's first segment after the SYN-ACK. Return 1 if the segment must be
+ * dropped.
+ */
 static __always_inline int embryo_begin(struct __sk_buff *skb, __u32 at, const struct embryo_tcp *th,
 					const struct dip_embryo_key *k, const struct dip_embryo *e)
 {
@@ -185,7 +196,7 @@ static __always_inline int embryo_begin(struct __sk_buff *skb, __u32 at, const s
 	return embryo_assign(skb, k, &attrs) < 0;
 }
 
-/* A segment that was accepted for this node. 1: it is to be dropped. */
+/* Match a segment accepted for this node against the pending connections. Return 1 if it must be dropped. */
 __noinline int embryo(struct __sk_buff *skb)
 {
 	struct dip_embryo_key k = {};
@@ -204,14 +215,14 @@ __noinline int embryo(struct __sk_buff *skb)
 	if (!e)
 		return 0;
 	if (th.flags & TCP_SYN && bpf_ntohl(th.seq) == e->rcv_isn)
-		return 1; /* sent again; so is the answer to it */
+		return 1; /* retransmitted SYN; the SYN-ACK is retransmitted separately */
 	if (th.flags & (TCP_SYN | TCP_RST) || !embryo_assign(skb, &k, NULL)) {
-		bpf_map_delete_elem(&dip_embryos, &k); /* given up, or born */
+		bpf_map_delete_elem(&dip_embryos, &k); /* aborted, or already established */
 		return 0;
 	}
 	if (!(th.flags & TCP_ACK) || bpf_ntohl(th.seq) != e->rcv_isn + 1 ||
 	    bpf_ntohl(th.ack) != e->snt_isn + 1)
-		return 1; /* comes again when the connection is there */
+		return 1; /* the peer retransmits it once the connection exists */
 	return embryo_begin(skb, at, &th, &k, e);
 }
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Where a UNIX socket has empty messages that were not read: the kernel shows such a one only once to who looks without taking it, and CRIU
- * looks first. See userland/lib/empty_messages.h.
+ * Iterator that finds the unread zero-length messages in a UNIX socket's receive queue. MSG_PEEK returns
+ * such a message only once, and CRIU peeks before ssi-streams does. See userland/lib/empty_messages.h.
  */
 #include "vmlinux.h"
 
@@ -46,7 +46,7 @@ struct bpf_iter__unix {
 
 #pragma clang attribute pop
 
-__u64 cookie; /* of the socket, SO_COOKIE */
+__u64 cookie; /* SO_COOKIE of the socket to examine */
 
 struct look {
 	struct seq_file *seq;
@@ -54,8 +54,8 @@ struct look {
 	__u32 n;
 };
 
-/* By bpf_loop(): bpf_for() is there from Linux 6.4 on. */
-static long look_at(__u32 i, struct look *l)
+/* Callback for bpf_loop(), which is used because bpf_for() needs Linux 6.4. */
+static long visit_skb(__u32 i, struct look *l)
 {
 	struct sk_buff *skb = l->skb;
 
@@ -68,7 +68,7 @@ static long look_at(__u32 i, struct look *l)
 	return 0;
 }
 
-/* Writes the place of each, and how many messages there are. */
+/* Write the queue index of each zero-length message, followed by the total number of messages. */
 SEC("iter/unix")
 int empty_each(struct bpf_iter__unix *ctx)
 {
@@ -80,7 +80,7 @@ int empty_each(struct bpf_iter__unix *ctx)
 	l.seq = ctx->meta->seq;
 	l.head = (void *)&sk->sk_receive_queue;
 	l.skb = BPF_CORE_READ(sk, sk_receive_queue.next);
-	bpf_loop(MESSAGES_MAX, look_at, &l, 0);
+	bpf_loop(MESSAGES_MAX, visit_skb, &l, 0);
 	bpf_seq_write(ctx->meta->seq, &l.n, sizeof(l.n));
 	return 0;
 }

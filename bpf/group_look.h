@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * A port that several nodes serve: does this one have the connection that a packet belongs to?  See <ssi/dip_group.h>.
+ * Socket lookup for load-balanced ports: determine whether this node has the connection that a packet
+ * belongs to. See <ssi/dip_group.h>.
  */
 #ifndef SSI_BPF_GROUP_LOOK_H
 #define SSI_BPF_GROUP_LOOK_H
@@ -13,7 +14,7 @@
 #define GROUP_TIME_WAIT	   6
 #define GROUP_NEW_SYN_RECV 12
 
-#define GROUP_BEGINS 0x10 /* with an enum dip_found */
+#define GROUP_BEGINS 0x10 /* the packet is a SYN; ORed with an enum dip_found */
 
 #define GROUP_ASK_NS 1000000000ULL
 
@@ -21,7 +22,10 @@ struct tcp_request_sock {
 	__u32 snt_isn;
 } __attribute__((preserve_access_index));
 
-/* When a packet of this flow was last passed on, for all that may have the connection heard it, too. */
+/*
+ * Per flow, the time when a flooded packet was last forwarded to the next backend. Forwarding is
+ * rate-limited because all candidate backends also received the flooded packet.
+ */
 struct {
 	__uint(type, BPF_MAP_TYPE_LRU_HASH);
 	__uint(max_entries, 4096);
@@ -30,7 +34,8 @@ struct {
 } dip_asked SEC(".maps");
 
 /*
- * The TCP header, NULL: it is behind something unusual.  Read where it lies, as all here: the stack is little.
+ * Return the TCP header, or NULL for a fragment or unusual IP headers. As everywhere in this file, the
+ * header is read in place to save BPF stack space.
  */
 static __always_inline const struct embryo_tcp *group_tcp(struct __sk_buff *skb, const struct dip_flow *f)
 {
@@ -47,7 +52,10 @@ static __always_inline const struct embryo_tcp *group_tcp(struct __sk_buff *skb,
 	return th + 20 > end ? NULL : (const struct embryo_tcp *)th;
 }
 
-/* Has this listener asked the client with a SYN cookie? The helper knows no options. */
+/*
+ * Does this segment acknowledge a SYN cookie sent by this listener? The helper is called without TCP
+ * options.
+ */
 static __always_inline int group_cookie(struct __sk_buff *skb, struct bpf_sock *listener,
 					const struct embryo_tcp *th, __u8 family)
 {
@@ -58,7 +66,10 @@ static __always_inline int group_cookie(struct __sk_buff *skb, struct bpf_sock *
 	return !bpf_tcp_check_syncookie(listener, ip, family == DIP_INET6 ? 40 : 20, (void *)th, 20);
 }
 
-/* A handshake under way is this packet's only when it confirms it: another member may have answered the client, too. */
+/*
+ * A request socket matches only if the packet acknowledges its SYN-ACK, because another backend may also
+ * have answered the client's SYN.
+ */
 static __always_inline int group_confirms(struct bpf_sock *skc, const struct embryo_tcp *th)
 {
 	struct tcp_request_sock *req = bpf_skc_to_tcp_request_sock(skc);
@@ -83,7 +94,10 @@ static __always_inline struct bpf_sock *group_socket(struct __sk_buff *skb, cons
 	return bpf_skc_lookup_tcp(skb, tuple, sizeof(tuple->ipv4), BPF_F_CURRENT_NETNS, 0);
 }
 
-/* An enum dip_found, and GROUP_BEGINS. A global function: the verifier looks at it once. */
+/*
+ * Return an enum dip_found, ORed with GROUP_BEGINS for a SYN. This is a global function so that the
+ * verifier checks it only once.
+ */
 __noinline int group_find(struct __sk_buff *skb, const struct dip_flow *f)
 {
 	const struct embryo_tcp *th;
@@ -109,7 +123,10 @@ __noinline int group_find(struct __sk_buff *skb, const struct dip_flow *f)
 	return begins | found;
 }
 
-/* A handshake that moved here has no socket until it is confirmed (embryo.h). 1: this packet does that. */
+/*
+ * A migrated pending connection has no socket until the final ACK of its handshake arrives (embryo.h).
+ * Return 1 if this packet is that ACK.
+ */
 __noinline int group_expects(struct __sk_buff *skb, const struct dip_flow *f)
 {
 	struct dip_embryo_key k = {};
@@ -138,7 +155,10 @@ static __always_inline struct dip_result group_look_own(struct __sk_buff *skb, c
 	return dip_group_found(r, found & GROUP_BEGINS, found & (GROUP_BEGINS - 1));
 }
 
-/* Once a second is enough to find out that nobody has the connection. */
+/*
+ * Allow one forwarded packet per flow and second, which is enough to discover that no backend has the
+ * connection.
+ */
 static __noinline int group_asks_now(__u64 flow)
 {
 	__u64 now = bpf_ktime_get_ns(), *at = bpf_map_lookup_elem(&dip_asked, &flow);
@@ -149,11 +169,13 @@ static __noinline int group_asks_now(__u64 flow)
 	return 1;
 }
 
-/* A packet that came in. On its own, for the sake of its callers' stacks. */
+/*
+ * Look up the socket for a received packet. This function is not inlined, to save its callers' stack space.
+ */
 static __noinline __u64 group_came(struct __sk_buff *skb, const struct dip_flow *f, __u64 result)
 {
 	struct dip_result r = result_of(result);
-	/* Else only this node has it. */
+	/* A frame addressed to this node's own MAC reached no other node. */
 	int flooded = f->dmac != dip_mac(dip_peer_of(dip_net_of(&dip_conf, r.vip), dip_conf.self).word);
 	__u8 was = r.reason;
 

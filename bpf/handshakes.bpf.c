@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Handshakes under way in the listeners of a network namespace: the peer's SYN came, its confirmation did not. No socket
- * option and no diagnosis tells what was agreed upon in them. An object of its own, for a kernel without such iterators.
+ * Iterator over the request sockets of a network namespace, that is, handshakes whose SYN has arrived but
+ * whose final ACK has not. Neither a socket option nor sock_diag reports their negotiated parameters. This
+ * is a separate BPF object because some kernels lack TCP iterators.
  */
 #include "vmlinux.h"
 
@@ -71,7 +72,7 @@ static __always_inline void read_addresses(struct half_open *h, struct sock_comm
 	}
 }
 
-static __always_inline void read_agreed(struct half_open *h, struct tcp_request_sock *req)
+static __always_inline void read_negotiated(struct half_open *h, struct tcp_request_sock *req)
 {
 	struct inet_request_sock *ireq = &req->req;
 	_Bool usec = bpf_core_field_exists(req->req_usec_ts) && BPF_CORE_READ(req, req_usec_ts);
@@ -103,7 +104,7 @@ int half_open_each(struct bpf_iter__tcp *ctx)
 	if (!req)
 		return 0;
 	read_addresses(&h, skc);
-	read_agreed(&h, req);
+	read_negotiated(&h, req);
 	bpf_seq_write(ctx->meta->seq, &h, sizeof(h));
 	return 0;
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * TCP connections and datagrams over the loopback whose ends are on two nodes: what one end here sends goes to the device of ssi-streams
- * instead, and what ssi-streams writes there comes out of lo. See userland/run/streams/README.md.
+ * Redirects loopback TCP and UDP traffic whose ends are on two nodes. Packets from the local end go to the
+ * virtual device of ssi-streams, and packets that ssi-streams writes to that device are received on lo. See
+ * userland/run/streams/README.md.
  */
 #include <linux/bpf.h>
 #include <linux/if_ether.h>
@@ -24,12 +25,12 @@
 
 #include "loopback_guests.h"
 
-#define AF_INET	    2 /* <sys/socket.h> is not for BPF */
+#define AF_INET	    2 /* <sys/socket.h> cannot be included in BPF code */
 #define SOCK_STREAM 1
-#define LOOPBACK    1 /* lo, in each network namespace */
+#define LOOPBACK    1 /* ifindex of lo in every network namespace */
 
-const volatile __u32 device; /* that of ssi-streams */
-__u32 rests;		     /* nothing is on two nodes: all go their own way */
+const volatile __u32 device; /* ifindex of the ssi-streams device */
+__u32 rests;		     /* no traffic spans nodes, so let every packet pass */
 
 struct pairs {
 	__uint(type, BPF_MAP_TYPE_HASH);
@@ -40,8 +41,8 @@ struct pairs {
 } parted SEC(".maps");
 
 /*
- * What has no room there. A large one takes long to be made, and memory for each entry that there may be: so ssi-streams makes it when that many are
- * parted (userland/lib/loopback.c).
+ * Overflow map for entries that do not fit in `parted`. A large hash map is slow to create and needs memory
+ * in proportion to its maximum size, so ssi-streams creates this one on demand (userland/lib/loopback.c).
  */
 struct {
 	__uint(type, BPF_MAP_TYPE_ARRAY_OF_MAPS);
@@ -56,7 +57,10 @@ static __always_inline void put_ipv4(__u8 *to, __be32 addr)
 	__builtin_memcpy(to + 12, &addr, sizeof(addr));
 }
 
-/* Behind the IPv6 header; what is longer than 64 KB says so in a header of its own, until the kernel cuts it for the device. */
+/*
+ * Return the transport header of an IPv6 packet, or NULL. A packet above 64 KB has a jumbo hop-by-hop
+ * header until the kernel segments it for the device.
+ */
 static __always_inline void *skip_jumbo(struct ipv6hdr *v6, void *end, __u8 protocol)
 {
 	struct ipv6_opt_hdr *jumbo = (void *)(v6 + 1);
@@ -69,9 +73,12 @@ static __always_inline void *skip_jumbo(struct ipv6hdr *v6, void *end, __u8 prot
 	return (void *)jumbo + 8;
 }
 
-#define FRAGMENT 0x3fff /* in the IP header: more of them follow, or where this one belongs */
+#define FRAGMENT 0x3fff /* IPv4 frag_off mask: MF flag and fragment offset */
 
-/* The header behind that of IP, unless it is no whole packet of this protocol: of its parts only the first has ports. */
+/*
+ * Read the addresses into p and return the transport header. Return NULL for another protocol or for a
+ * fragment, since only the first fragment has ports.
+ */
 static __always_inline void *read_ip(struct __sk_buff *skb, void *data, void *end, __u8 protocol,
 				     struct loopback_pair *p)
 {
@@ -109,11 +116,12 @@ static __always_inline __u32 owner_home(const struct bpf_sock *of)
 }
 
 /*
- * Who gets it here. A call comes from port 0: nobody has that, so what an older connection with these ports left behind is not found
- * instead. A datagram comes from where it does, for a connected socket takes no others.
+ * Find the local socket that would receive the packet. A TCP lookup uses source port 0, which no socket
+ * has, so that it finds the listener and not the remains of an older connection with the same ports. A UDP
+ * lookup uses the real source port, so that a connected socket matches.
  */
-static __always_inline struct loopback_listener listener(struct __sk_buff *skb, const struct loopback_pair *p,
-							 bool datagram)
+static __always_inline struct loopback_listener find_receiver(struct __sk_buff *skb,
+							      const struct loopback_pair *p, bool datagram)
 {
 	bool four = skb->protocol == bpf_htons(ETH_P_IP);
 	struct loopback_listener l = {};
@@ -145,41 +153,41 @@ static __always_inline struct loopback_listener listener(struct __sk_buff *skb, 
 	return l;
 }
 
-static __always_inline void *more_pairs(void)
+static __always_inline void *overflow_map(void)
 {
 	const __u32 first = 0;
 
 	return bpf_map_lookup_elem(&more, &first);
 }
 
-/* NULL: it is not parted. */
-static __always_inline struct loopback_way *way_of(const struct loopback_pair *p)
+/* Return NULL if the connection is not split across nodes. */
+static __always_inline struct loopback_way *find_route(const struct loopback_pair *p)
 {
 	struct loopback_way *way = bpf_map_lookup_elem(&parted, p);
 	void *rest;
 
 	if (way)
 		return way;
-	rest = more_pairs();
+	rest = overflow_map();
 	return rest ? bpf_map_lookup_elem(rest, p) : NULL;
 }
 
-static __always_inline bool part(const struct loopback_pair *p, __u32 home)
+static __always_inline bool add_split_pair(const struct loopback_pair *p, __u32 home)
 {
 	const struct loopback_way way = {.home = home};
 	void *rest;
 
 	if (bpf_map_update_elem(&parted, p, &way, BPF_ANY) == 0)
 		return true;
-	rest = more_pairs();
+	rest = overflow_map();
 	return rest && bpf_map_update_elem(rest, p, &way, BPF_ANY) == 0;
 }
 
-/* What is known is of an older connection with these ports. */
-static __always_inline void forget(const struct loopback_pair *p)
+/* Delete stale entries left by an older connection with the same ports. */
+static __always_inline void delete_stale_pair(const struct loopback_pair *p)
 {
 	struct loopback_pair back = {.from = p->to, .to = p->from};
-	void *rest = more_pairs();
+	void *rest = overflow_map();
 
 	bpf_map_delete_elem(&parted, p);
 	bpf_map_delete_elem(&parted, &back);
@@ -189,20 +197,23 @@ static __always_inline void forget(const struct loopback_pair *p)
 	}
 }
 
-/* A new connection: ssi-streams looks for who answers it, unless that is here. */
-static __always_inline int call(struct __sk_buff *skb, const struct loopback_pair *p)
+/*
+ * Handle a SYN. Unless a local listener is responsible, redirect it to ssi-streams, which finds the node
+ * that is.
+ */
+static __always_inline int handle_syn(struct __sk_buff *skb, const struct loopback_pair *p)
 {
 	__u32 home = caller_home(skb);
 
 	if (!loopback_is(&p->to) ||
-	    loopback_call_here(home, bpf_ntohs(p->to.port), listener(skb, p, false))) {
-		forget(p);
+	    loopback_call_here(home, bpf_ntohs(p->to.port), find_receiver(skb, p, false))) {
+		delete_stale_pair(p);
 		return TC_ACT_UNSPEC;
 	}
-	return part(p, home) ? (int)bpf_redirect(device, 0) : TC_ACT_UNSPEC;
+	return add_split_pair(p, home) ? (int)bpf_redirect(device, 0) : TC_ACT_UNSPEC;
 }
 
-/* ---- datagrams -------------------------------------------------------------------------------------- */
+/* ---- datagrams ---- */
 
 static __always_inline bool read_datagram(struct __sk_buff *skb, struct loopback_pair *p)
 {
@@ -216,14 +227,14 @@ static __always_inline bool read_datagram(struct __sk_buff *skb, struct loopback
 	return true;
 }
 
-/* 127.255.255.255, which reaches all of a node */
+/* Match 127.255.255.255, the loopback broadcast address. */
 static __always_inline bool is_broadcast(const struct loopback_end *e)
 {
 	return e->addr[10] == 0xff && (e->addr[13] & e->addr[14] & e->addr[15]) == 0xff;
 }
 
-/* To the device, with a word for ssi-streams. */
-static __always_inline int hand_over(struct __sk_buff *skb, struct loopback_word word)
+/* Redirect the datagram to ssi-streams, with metadata in the source MAC field. */
+static __always_inline int redirect_datagram(struct __sk_buff *skb, struct loopback_word word)
 {
 	if (bpf_skb_store_bytes(skb, ETH_ALEN, &word, sizeof(word), 0) < 0)
 		return TC_ACT_SHOT;
@@ -231,25 +242,30 @@ static __always_inline int hand_over(struct __sk_buff *skb, struct loopback_word
 }
 
 /*
- * From another node, and about to come out of lo; only there a socket is found that is bound to that device. It goes back when nobody of this home
- * takes it here: another program may have the port.
+ * Check a datagram from another node. This runs on lo because only there does the lookup find a socket
+ * bound to lo. If the receiver is missing or has a different home node (an unrelated program may use the
+ * port), return the datagram to ssi-streams as refused.
  */
 static __always_inline int datagram_in(struct __sk_buff *skb, const struct loopback_pair *p)
 {
 	struct loopback_word word;
-	struct loopback_listener l = listener(skb, p, true);
+	struct loopback_listener l = find_receiver(skb, p, true);
 
 	skb->mark = 0;
-	bpf_skb_change_type(skb, PACKET_HOST); /* for the device it was another machine's */
+	/* the ssi-streams device classified it as PACKET_OTHERHOST */
+	bpf_skb_change_type(skb, PACKET_HOST);
 	if (bpf_skb_load_bytes(skb, ETH_ALEN, &word, sizeof(word)) < 0)
 		return TC_ACT_SHOT;
 	if (l.is && l.home == word.home)
 		return TC_ACT_UNSPEC;
 	word.refused = 1;
-	return hand_over(skb, word);
+	return redirect_datagram(skb, word);
 }
 
-/* Each is looked at by itself: who gets it here, unless its receiver moves, or has left. */
+/*
+ * Route each datagram individually: deliver it locally if it has a local receiver that is neither migrating
+ * nor gone to another node.
+ */
 static __always_inline int datagram_out(struct __sk_buff *skb, const struct loopback_pair *p)
 {
 	const struct loopback_pair away = {.to = p->to};
@@ -259,16 +275,16 @@ static __always_inline int datagram_out(struct __sk_buff *skb, const struct loop
 		return datagram_in(skb, p);
 	if (!loopback_is(&p->to) || is_broadcast(&p->to) || skb->mark == LOOPBACK_AGAIN)
 		return TC_ACT_UNSPEC;
-	word.home = (__u16)caller_home(skb); /* not before: it takes a while */
-	if (!way_of(&away) && loopback_datagram_here(word.home, bpf_ntohs(p->from.port),
-						     bpf_ntohs(p->to.port), listener(skb, p, true)))
+	word.home = (__u16)caller_home(skb); /* done last, because it is slow */
+	if (!find_route(&away) && loopback_datagram_here(word.home, bpf_ntohs(p->from.port),
+							 bpf_ntohs(p->to.port), find_receiver(skb, p, true)))
 		return TC_ACT_UNSPEC;
-	return hand_over(skb, word);
+	return redirect_datagram(skb, word);
 }
 
-/* ---- parted connections ----------------------------------------------------------------------------- */
+/* ---- TCP connections split across nodes ---- */
 
-/* The header, which all of its packets have. */
+/* Read the 4-tuple into p and return the TCP header, or NULL if the packet is not TCP. */
 static __always_inline struct tcphdr *read_tcp(struct __sk_buff *skb, struct loopback_pair *p)
 {
 	void *data = (void *)(long)skb->data, *end = (void *)(long)skb->data_end;
@@ -281,15 +297,18 @@ static __always_inline struct tcphdr *read_tcp(struct __sk_buff *skb, struct loo
 	return tcp;
 }
 
-static __always_inline __u32 size_of(struct __sk_buff *skb, const struct tcphdr *tcp)
+static __always_inline __u32 payload_size(struct __sk_buff *skb, const struct tcphdr *tcp)
 {
 	__u64 at = (__u64)((void *)tcp - (void *)(long)skb->data);
 
-	barrier_var(at); /* the verifier takes no difference of pointers in 32 bits */
+	barrier_var(at); /* the verifier rejects a 32-bit pointer difference */
 	return skb->len - (__u32)at - tcp->doff * 4;
 }
 
-/* NULL: a socket that only waits, or none: what it sends has no data. */
+/*
+ * Return the sending TCP socket. NULL means no socket, or a request or TIME_WAIT socket; such segments
+ * carry no data.
+ */
 static __always_inline struct bpf_tcp_sock *sender(struct __sk_buff *skb)
 {
 	struct bpf_sock *sk = skb->sk ? bpf_sk_fullsock(skb->sk) : NULL;
@@ -298,10 +317,11 @@ static __always_inline struct bpf_tcp_sock *sender(struct __sk_buff *skb)
 }
 
 /*
- * Does the kernel carry it? What went by ssi-streams is not overtaken, also by the first ones that the kernel may carry, and what has to be sent
- * again goes there: the kernel's way may have ended just now.
+ * Should this segment use the in-kernel tunnel instead of ssi-streams? The tunnel is used only after all
+ * data sent through ssi-streams has been acknowledged, which prevents reordering. Retransmissions always go
+ * through ssi-streams, because the tunnel may just have failed.
  */
-static __always_inline bool is_carried(struct __sk_buff *skb, struct loopback_way *way,
+static __always_inline bool use_tunnel(struct __sk_buff *skb, struct loopback_way *way,
 				       const struct tcphdr *tcp, __u32 size)
 {
 	bool fits = way->interface && skb->len <= way->room && !tcp->syn;
@@ -321,27 +341,31 @@ static __always_inline bool is_carried(struct __sk_buff *skb, struct loopback_wa
 	return false;
 }
 
-#define NOWHERE 0 /* no interface has that number */
+#define NOWHERE 0 /* an invalid ifindex */
 
 /*
- * By the kernel goes a copy, which belongs to no socket: its way leads from node to node, and who may only talk to localhost is not to be kept
- * from that (IPAddressAllow=localhost, a firewall's rule about a user). Such rules have seen the original, which ends here.
+ * Forward a segment to the node of the other end. The tunnel gets a clone that belongs to no socket, so
+ * that rules that confine a program to localhost (IPAddressAllow=localhost, per-user firewall rules) do not
+ * block it between the nodes. Those rules have already seen the original, which is dropped here.
  */
 static __always_inline int send_on(struct __sk_buff *skb, struct loopback_way *way, const struct tcphdr *tcp)
 {
-	__u32 size = size_of(skb, tcp), interface = way->interface;
+	__u32 size = payload_size(skb, tcp), interface = way->interface;
 
-	if (!is_carried(skb, way, tcp, size))
+	if (!use_tunnel(skb, way, tcp, size))
 		return (int)bpf_redirect(device, 0);
 	__sync_fetch_and_add(&way->sent, size);
 	bpf_clone_redirect(skb, interface, 0);
-	return (int)bpf_redirect(NOWHERE, 0); /* and not TC_ACT_SHOT, which TCP takes for a full queue */
+	return (int)bpf_redirect(NOWHERE, 0); /* TCP would treat TC_ACT_SHOT as a full queue */
 }
 
-#define HEADS (ETH_HLEN + sizeof(struct ipv6hdr) + 60) /* at most */
+#define HEADS (ETH_HLEN + sizeof(struct ipv6hdr) + 60) /* maximum size of all headers */
 
-/* What another node's lo sent is made what lo sends here. Networks of other kinds than Ethernet have left no room for its header. */
-static __always_inline bool write_head(struct __sk_buff *skb)
+/*
+ * Give a packet from another node the Ethernet header that lo uses. A packet from a non-Ethernet device
+ * first needs space for that header.
+ */
+static __always_inline bool write_eth_header(struct __sk_buff *skb)
 {
 	struct ethhdr eth = {.h_proto = (__be16)skb->protocol}, is;
 
@@ -352,7 +376,7 @@ static __always_inline bool write_head(struct __sk_buff *skb)
 	       bpf_skb_pull_data(skb, skb->len < HEADS ? skb->len : HEADS) == 0;
 }
 
-/* ---- the ways --------------------------------------------------------------------------------------- */
+/* ---- programs ---- */
 
 SEC("tcx/egress")
 int loopback_out(struct __sk_buff *skb)
@@ -367,8 +391,8 @@ int loopback_out(struct __sk_buff *skb)
 	if (!tcp)
 		return read_datagram(skb, &p) ? datagram_out(skb, &p) : TC_ACT_UNSPEC;
 	if (tcp->syn && !tcp->ack)
-		return call(skb, &p);
-	way = way_of(&p);
+		return handle_syn(skb, &p);
+	way = find_route(&p);
 	return way ? send_on(skb, way, tcp) : TC_ACT_UNSPEC;
 }
 
@@ -384,8 +408,10 @@ int loopback_in(struct __sk_buff *skb)
 }
 
 /*
- * From another node, past its ssi-streams. Ours gets what is not for an end that is here and stays, and is told the interface, where the
- * Ethernet header has the receiver. No connection begins that way: any program there may bind a socket to the interface, and call whom it likes.
+ * Receive a packet from another node's in-kernel tunnel. Deliver it directly if its destination is local
+ * and not migrating. Otherwise pass it to ssi-streams, with the tunnel's ifindex in the destination MAC
+ * field. SYNs are dropped, because any program on the other node could bind a socket to the tunnel
+ * interface and connect to any port here.
  */
 SEC("tcx/ingress")
 int loopback_node(struct __sk_buff *skb)
@@ -395,12 +421,12 @@ int loopback_node(struct __sk_buff *skb)
 	struct loopback_way *way;
 	struct tcphdr *tcp;
 
-	if (!write_head(skb) || !(tcp = read_tcp(skb, &p)) || tcp->syn)
+	if (!write_eth_header(skb) || !(tcp = read_tcp(skb, &p)) || tcp->syn)
 		return TC_ACT_SHOT;
 	back = (struct loopback_pair){.from = p.to, .to = p.from};
-	way = way_of(&back);
+	way = find_route(&back);
 	if (way && way->interface == from) {
-		__sync_fetch_and_add(&way->received, size_of(skb, tcp));
+		__sync_fetch_and_add(&way->received, payload_size(skb, tcp));
 		way->came++;
 		return (int)bpf_redirect(LOOPBACK, BPF_F_INGRESS);
 	}

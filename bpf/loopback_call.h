@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Who answers an attempt to connect over the loopback. An application that is not on the node where it was first started, its home, still
- * knows the names there; and others do not reach what it listens on where it is now, unless it listens on all addresses.
+ * Rules that decide whether a loopback connection or datagram is handled on this node. An application keeps
+ * the localhost of its home node, where it was first started, even while it runs elsewhere. Programs of the
+ * node it currently runs on cannot reach its listeners, unless those listen on the wildcard address.
  */
 #ifndef SSI_LOOPBACK_CALL_H
 #define SSI_LOOPBACK_CALL_H
@@ -9,20 +10,26 @@
 #include <linux/types.h>
 #include <stdbool.h>
 
-/* A number of another node that is its home; 0: this one is, as that of every program that is no application. */
+/*
+ * In this file, `home` is a number that identifies a remote home node. It is 0 if the home is this node, as
+ * it is for every program that is not a netssi application.
+ */
 struct loopback_listener {
 	bool is;
-	bool all; /* it listens on all addresses, not on the loopback alone */
+	bool all; /* bound to the wildcard address, not only to loopback */
 	__u32 home;
 };
 
-/* Ports of what each node has for itself: names, time, logs; and figures, which come as datagrams (statsd). */
+/* Services that always stay node-local: DNS, NTP, chrony, syslog and, for UDP only, StatsD. */
 static inline bool loopback_own_service(__u16 port, bool datagrams)
 {
 	return port == 53 || port == 123 || port == 323 || port == 514 || (port == 8125 && datagrams);
 }
 
-/* Is it answered here, as ever? Else the node that does is looked for. */
+/*
+ * Return true if the connection is handled locally as usual, false if the responsible node must be looked
+ * up.
+ */
 static inline bool loopback_call_here(__u32 home, __u16 port, struct loopback_listener l)
 {
 	if (home && loopback_own_service(port, false))
@@ -31,8 +38,9 @@ static inline bool loopback_call_here(__u32 home, __u16 port, struct loopback_li
 }
 
 /*
- * The same for a datagram, of which there is no first one: what is answered has to come back. So nobody here reaches an application that has
- * another home, also if that listens on all addresses; but for a service that it has asked.
+ * The same for a datagram. UDP has no connection setup, and replies must be able to return. Local programs
+ * therefore cannot reach an application with another home node, even on the wildcard address. The exception
+ * is a reply from a node-local service.
  */
 static inline bool loopback_datagram_here(__u32 home, __u16 from, __u16 to, struct loopback_listener l)
 {

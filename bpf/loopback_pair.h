@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * A direction of a TCP connection over the loopback, as its packets name it: the key of the map in loopback.bpf.c. Without `from` all
- * datagrams to `to` are meant.
+ * The key of the map in loopback.bpf.c: the addresses and ports of one direction of a loopback TCP
+ * connection. A key with a zero `from` matches all datagrams to `to`.
  */
 #ifndef SSI_LOOPBACK_PAIR_H
 #define SSI_LOOPBACK_PAIR_H
@@ -9,11 +9,11 @@
 #include <linux/types.h>
 #include <stdbool.h>
 
-#define LOOPBACK_PAIRS	126976 /* connections that are parted on a node, at most; each has two directions */
-#define LOOPBACK_FEW	4096   /* ... for which there is room from the start: see loopback.bpf.c */
-#define LOOPBACK_PLACES 8192   /* sockets for datagrams that are elsewhere, or were heard of */
+#define LOOPBACK_PAIRS	126976 /* maximum split connections per node; each uses two entries */
+#define LOOPBACK_FEW	4096   /* connections that fit without the overflow map; see loopback.bpf.c */
+#define LOOPBACK_PLACES 8192   /* maximum UDP sockets whose location is tracked */
 
-/* IPv4 as ::ffff:A.B.C.D, which no packet of IPv6 has. */
+/* An IPv4 address is stored as ::ffff:A.B.C.D, which never appears in an IPv6 packet. */
 struct loopback_end {
 	__u8 addr[16];
 	__be16 port;
@@ -23,7 +23,10 @@ struct loopback_pair {
 	struct loopback_end from, to;
 };
 
-/* The node's own addresses lead over lo, too, and many of IPv6 end with 1. */
+/*
+ * Is this 127.0.0.0/8 or ::1? Traffic to the node's other addresses also passes lo, and many IPv6 addresses
+ * end in 1, so all bytes are checked.
+ */
 static inline bool loopback_is(const struct loopback_end *e)
 {
 	__u8 rest = 0;

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * What loopback.bpf.c knows of a direction of a parted connection: the value of its map. ssi-streams carries the packets, or the kernel does
- * by itself: over an interface that leads to the node where the other end is.
+ * The value of the map in loopback.bpf.c: the state of one direction of a connection that is split across
+ * nodes. Packets are relayed either by ssi-streams or by the kernel, through a tunnel interface to the node
+ * of the other end.
  */
 #ifndef SSI_LOOPBACK_WAY_H
 #define SSI_LOOPBACK_WAY_H
@@ -9,13 +10,14 @@
 #include <linux/types.h>
 
 struct loopback_way {
-	__u32 home;	 /* of who called, while nobody else knows; see loopback_call.h */
-	__u32 interface; /* 0: ssi-streams carries all */
-	__u32 room; /* the longest packet that fits there, with its Ethernet header; longer ones go by ssi-streams */
-	__u32 until;	      /* the number behind the last byte that went by ssi-streams */
-	__u32 behind;	      /* ... and that may be on its way: nothing is to overtake it */
-	__u32 came;	      /* packets in the other direction that the interface brought */
-	__u64 sent, received; /* bytes of both that went by it; what TCP sent again counts again */
+	/* home node of the connecting program, until ssi-streams has read it; see loopback_call.h */
+	__u32 home;
+	__u32 interface; /* ifindex of the tunnel; 0 if ssi-streams relays all packets */
+	__u32 room;	 /* largest frame for the tunnel, with Ethernet header; larger ones use ssi-streams */
+	__u32 until;	 /* sequence number after the last byte sent through ssi-streams */
+	__u32 behind;	 /* that data may still be in flight, so the tunnel must not overtake it */
+	__u32 came;	 /* packets received through the tunnel in the opposite direction */
+	__u64 sent, received; /* payload bytes through the tunnel, including retransmissions */
 };
 
 #endif

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* What clients send to a node behind a tunnel must fit into it: the SYNs of such a node name a smaller MSS. */
+/*
+ * MSS clamping. A node behind a tunnel advertises a smaller MSS in its SYNs, so that the clients' segments
+ * fit into the tunnel.
+ */
 #ifndef SSI_BPF_MSS_H
 #define SSI_BPF_MSS_H
 
@@ -7,9 +10,12 @@
 #include <ssi/dip_parse.h>
 
 #define MSS_SYN	   0x02
-#define MSS_OPTION 0x0204 /* kind and length */
+#define MSS_OPTION 0x0204 /* option kind 2, length 4 */
 
-/* Of a TCP segment of this node's stack, which writes the MSS as the first option. A global function. */
+/*
+ * Clamp the MSS of a locally generated SYN. Linux always writes the MSS as the first option. This is a
+ * global function.
+ */
 __noinline int mss_lower(struct __sk_buff *skb, __u32 most)
 {
 	const __u8 *ip = (const __u8 *)(long)skb->data + ETH_HLEN_, *end = (const __u8 *)(long)skb->data_end;

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* ARP and neighbour discovery of a VIP: what this node says as the address, by dip_voice(), and what it hears of it. */
+/*
+ * ARP and neighbour discovery for VIPs: rewrite outgoing messages as dip_voice() decides, and filter
+ * incoming ones.
+ */
 #ifndef SSI_BPF_NEIGHBOURS_H
 #define SSI_BPF_NEIGHBOURS_H
 
@@ -19,10 +22,10 @@ static __always_inline int spoke(const struct dip_vip *vip, enum dip_reason reas
 	return act;
 }
 
-/* ---- ARP ---------------------------------------------------------------------- */
+/* ---- ARP ---- */
 /*
- * What a neighbour answers to the ARP request of a VIP comes to the MAC that all
- * share, and the stack would not listen. 1: this is such a frame.
+ * Return 1 for an ARP frame addressed to a VIP's shared MAC. Replies to a VIP's ARP requests arrive this
+ * way, and the stack would ignore them as PACKET_OTHERHOST.
  */
 static __always_inline int arp_for_all(struct __sk_buff *skb, const struct dip_tables *t)
 {
@@ -39,9 +42,9 @@ static __always_inline int arp_for_all(struct __sk_buff *skb, const struct dip_t
 }
 
 /*
- * ARP whose sender is a VIP.  Requests too: whoever is asked learns from them.
- * The Ethernet source stays this node's own, or switches would learn the shared
- * MAC at one port.
+ * Rewrite ARP packets whose sender is a VIP. This includes requests, because neighbours learn from them
+ * too. The Ethernet source remains the NIC's own MAC; otherwise switches would learn the shared MAC on one
+ * port.
  */
 static __always_inline int arp_out(struct __sk_buff *skb, const struct dip_tables *t)
 {
@@ -76,15 +79,18 @@ static __always_inline int arp_out(struct __sk_buff *skb, const struct dip_table
 	return spoke(vip, DIP_R_ARP_VIP, TC_ACT_UNSPEC);
 }
 
-/* ---- neighbour discovery ----------------------------------------------------- */
-/* As the kernel writes it: no extension headers, one target, options. */
+/* ---- neighbour discovery ---- */
+/* The layout that the kernel generates: no extension headers, one target address, then options. */
 #define ND_AT	   (ETH_HLEN_ + 40)
 #define ND_OPTIONS (ND_AT + 24)
-#define ND_OPTS	   4 /* that are looked at */
+#define ND_OPTS	   4 /* maximum number of options to scan */
 #define ND_ASKS	   135
 #define ND_TELLS   136
 
-/* Its type, and the address that it is about: a solicitation's source, an advertisement's target. */
+/*
+ * Return the ICMPv6 type, or 0. Store the source address of a solicitation, or the target address of an
+ * advertisement, in *a.
+ */
 static __always_inline __u8 nd_about(struct __sk_buff *skb, union dip_addr *a)
 {
 	const __u8 *ip = (const __u8 *)(long)skb->data + ETH_HLEN_;
@@ -96,7 +102,10 @@ static __always_inline __u8 nd_about(struct __sk_buff *skb, union dip_addr *a)
 	return ip[40];
 }
 
-/* Other nodes tell where a VIP is; the kernel would warn of a stranger that has its address. */
+/*
+ * Detect another node's advertisement for a VIP. It must be dropped, or the kernel would warn of a
+ * duplicate address.
+ */
 static __always_inline int nd_other(struct __sk_buff *skb, const struct dip_tables *t)
 {
 	struct dip_peer told = {.word = 0};
@@ -113,7 +122,7 @@ static __always_inline int nd_other(struct __sk_buff *skb, const struct dip_tabl
 	return dip_told_by_node(t->conf, vip, told.word);
 }
 
-/* The MAC in the option of this type becomes the VIP's; 0 or an error. */
+/* Replace the MAC in the option of this type with the VIP's MAC. Return nonzero on error. */
 static __always_inline int nd_set_mac(struct __sk_buff *skb, __u8 type, const struct dip_vip *vip)
 {
 	__u32 at = ND_OPTIONS;
@@ -137,7 +146,7 @@ static __always_inline int nd_set_mac(struct __sk_buff *skb, __u8 type, const st
 	return 0;
 }
 
-/* The source of a solicitation becomes this node's own address; 0 or an error. */
+/* Replace the source address of a solicitation with this node's own address. Return nonzero on error. */
 static __always_inline int nd_set_source(struct __sk_buff *skb, union dip_addr *was, const union dip_addr *is)
 {
 	__s64 diff = bpf_csum_diff(was->a32, sizeof(*was), (__be32 *)is->a32, sizeof(*is), 0);
@@ -148,7 +157,10 @@ static __always_inline int nd_set_source(struct __sk_buff *skb, union dip_addr *
 
 #define ND_NOT_OURS 1000
 
-/* What becomes of it; ND_NOT_OURS: it is not about a VIP. */
+/*
+ * Return the tc action for an outgoing neighbour discovery message, or ND_NOT_OURS if it does not concern a
+ * VIP.
+ */
 static __always_inline int nd_out(struct __sk_buff *skb, const struct dip_tables *t)
 {
 	const struct dip_vip *vip;

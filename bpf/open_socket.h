@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* A socket that a process has open, as bpf/open_sockets.bpf.c tells of it. */
+/* The record that bpf/open_sockets.bpf.c writes for each open socket of a process. */
 #ifndef SSI_OPEN_SOCKET_H
 #define SSI_OPEN_SOCKET_H
 
@@ -7,13 +7,13 @@
 
 struct open_socket {
 	__u64 inode;
-	__u32 dev;  /* as the kernel has it: 12 bits, then 20 */
-	__u32 mode; /* as in struct stat */
+	__u32 dev;  /* kernel encoding: 12-bit major, 20-bit minor */
+	__u32 mode; /* st_mode, as in struct stat */
 	__s32 fd;
-	__u16 family, protocol; /* family 0: nothing is known of it */
-	__be16 port, peer; /* of AF_INET and AF_INET6. What getsockname() and getpeername() say; 0: nothing */
-	__u8 state;	   /* TCP_LISTEN, ..., also of other kinds */
-	__u8 type;	   /* SOCK_STREAM, ... */
+	__u16 family, protocol; /* family is 0 if the socket's details are unknown */
+	__be16 port, peer;	/* IP only: local and remote port, or 0 if there is none */
+	__u8 state;		/* TCP_LISTEN etc.; also used by non-TCP sockets */
+	__u8 type;		/* SOCK_STREAM etc. */
 	__u8 pad[6];
 };
 

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Which sockets a process has open, and what each is: by one read for hundreds of them. See userland/lib/open_sockets.h. */
+/*
+ * Iterator that describes the open sockets of a process, hundreds per read(). See
+ * userland/lib/open_sockets.h.
+ */
 #include "vmlinux.h"
 
 #include <linux/bpf.h>
@@ -8,7 +11,7 @@
 
 #include "open_socket.h"
 
-#define AF_INET	      2 /* <sys/socket.h> is not for BPF */
+#define AF_INET	      2 /* <sys/socket.h> cannot be included in BPF code */
 #define AF_INET6      10
 #define TCP_SYN_SENT_ 2
 #define TCP_CLOSE_    7
@@ -77,7 +80,7 @@ int open_sockets_of(struct bpf_iter__task_file *ctx)
 	struct socket *sock;
 	struct sock___open *sk;
 
-	/* A thread may have files of its own, which /proc/PID/fd does not show either. */
+	/* Skip threads with a private fd table, which /proc/PID/fd does not show either. */
 	if (!file || !task || BPF_CORE_READ(task, pid) != BPF_CORE_READ(task, tgid))
 		return 0;
 	sock = bpf_sock_from_file(file);

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The life of applications' sockets, from the cgroup they run in.
- *   bind4, bind6            a port that another node owns: EADDRINUSE
- *   sockops                 TCP listens, TCP listens no more
- *   post_bind4/6, release   UDP bound, UDP socket gone
- *   sock_create             which cgroup made the socket (who listens may differ)
- * Only sockets of netd's network namespace count.  Events go to a ring buffer;
- * when it is full netd is told by a counter and looks at all sockets again.
+ * cgroup programs that track the sockets of applications.
+ *   bind4, bind6           fail with EADDRINUSE if another node owns the port
+ *   sockops                report when a TCP socket starts or stops listening
+ *   post_bind4/6, release  report when a UDP socket is bound or closed
+ *   sock_create            record the creator's cgroup (the caller of listen() may differ)
+ *
+ * Only sockets in netd's network namespace are considered. Events go to a ring buffer. If it overflows, a
+ * counter tells netd to rescan all sockets.
  */
 #include "vmlinux.h"
 #include "dip_maps.h"
@@ -38,8 +39,8 @@ static __always_inline void event_send(struct dip_event *ev)
 		event_lost();
 }
 
-/* Who is doing this; only valid in the context of the caller. */
-static __always_inline void event_who(struct dip_event *ev)
+/* Record the PID and name of the current task. This is valid only in process context. */
+static __always_inline void event_set_task(struct dip_event *ev)
 {
 	struct task_struct *task = (struct task_struct *)bpf_get_current_task();
 
@@ -58,15 +59,18 @@ int dip_sock_create(struct bpf_sock *sk)
 	return 1;
 }
 
-/* ---- bind: may this node have the port? ---- */
+/* ---- bind: check port ownership ---- */
 
-/* The node that has the port of this VIP, and is neither this one nor about to be. */
+/*
+ * Return the node that owns this port of the VIP. Return DIP_NOBODY if the port is available, or belongs or
+ * is migrating to this node.
+ */
 static __always_inline __u16 taken_by(const struct dip_tables *t, __u32 vip, __u32 udp, __u16 port)
 {
 	struct dip_slot s = dip_slot_find(t, vip, udp, port);
 	__u16 self = (__u16)t->conf->self;
 
-	/* Whether a program may join a group, its claim decides. */
+	/* For a load-balanced port, the port claim decides later whether the program may join. */
 	if (s.state == DIP_SLOT_FREE || s.state == DIP_SLOT_GROUP || s.owner == self ||
 	    s.flags & DIP_SLOT_SPARE)
 		return DIP_NOBODY;
@@ -75,11 +79,11 @@ static __always_inline __u16 taken_by(const struct dip_tables *t, __u32 vip, __u
 	return s.owner;
 }
 
-/* Which families a socket's wildcard address means. */
+/* The address families that a socket's wildcard address covers. */
 #define ANY_INET  0x01
 #define ANY_INET6 0x02
 
-/* All VIPs of these families. */
+/* Like taken_by(), but for all VIPs of the families in `any`. */
 static __always_inline __u16 taken_any(const struct dip_tables *t, __u32 any, __u32 udp, __u16 port)
 {
 	__u32 used = t->conf->vip_used;
@@ -101,7 +105,7 @@ static __always_inline int is_any(const union dip_addr *a)
 	return !a->a64[0] && !a->a64[1];
 }
 
-/* ::ffff:a.b.c.d is an IPv4 address. */
+/* Convert ::ffff:a.b.c.d to an IPv4 address in place, and return the address family. */
 static __always_inline __u8 unmap(union dip_addr *a)
 {
 	if (a->a64[0] || a->a32[2] != bpf_htonl(0xffff))
@@ -112,7 +116,10 @@ static __always_inline __u8 unmap(union dip_addr *a)
 	return DIP_INET;
 }
 
-/* A global function, so that the verifier looks at it once. */
+/*
+ * Return the other node that owns the port on this address, or DIP_NOBODY. This is a global function so
+ * that the verifier checks it only once.
+ */
 __noinline int taken(const union dip_addr *addr, __u32 family, __u32 any, __u32 udp, __u32 port)
 {
 	struct dip_tables t = dip_tables();
@@ -134,13 +141,13 @@ static __always_inline void refuse(struct bpf_sock_addr *ctx, struct dip_event *
 	ev->proto = ctx->protocol;
 	ev->cookie = bpf_get_socket_cookie(ctx);
 	ev->cgroup = bpf_get_current_cgroup_id();
-	event_who(ev);
+	event_set_task(ev);
 	event_send(ev);
 	bpf_set_retval(-EADDRINUSE_);
 }
 
-/* Is :: not IPv4's wildcard, too? */
-static __always_inline int only6(struct bpf_sock_addr *ctx)
+/* Is IPV6_V6ONLY set, so that :: does not cover IPv4? */
+static __always_inline int is_v6only(struct bpf_sock_addr *ctx)
 {
 	const struct sock_common *sk;
 
@@ -198,7 +205,7 @@ int dip_bind6(struct bpf_sock_addr *ctx)
 	ev.addr.a32[3] = ctx->user_ip6[3];
 	ev.family = unmap(&ev.addr);
 	if (ev.family == DIP_INET6)
-		any = only6(ctx) ? ANY_INET6 : ANY_INET | ANY_INET6;
+		any = is_v6only(ctx) ? ANY_INET6 : ANY_INET | ANY_INET6;
 	return bind_check(ctx, &ev, any);
 }
 
@@ -228,7 +235,7 @@ static __always_inline int udp_bound(struct bpf_sock *sk, struct dip_event *ev)
 	ev->flags = note->ephemeral ? DIP_EV_EPHEMERAL : 0;
 	ev->cgroup = note->cgroup;
 	ev->cookie = bpf_get_socket_cookie(sk);
-	event_who(ev);
+	event_set_task(ev);
 	event_send(ev);
 	return 1;
 }
@@ -255,7 +262,7 @@ int dip_post_bind6(struct bpf_sock *sk)
 	return udp_bound(sk, &ev);
 }
 
-/* The port cannot be read here any more: it stands in the note. */
+/* The socket's port can no longer be read in this hook, so take it from the sock_note. */
 SEC("cgroup/sock_release")
 int dip_sock_release(struct bpf_sock *sk)
 {
@@ -310,7 +317,7 @@ static __always_inline void listen_event(struct bpf_sock_ops *ctx, __u8 type)
 		ev.flags = note->ephemeral ? DIP_EV_EPHEMERAL : 0;
 	}
 	if (type == DIP_EV_LISTEN)
-		event_who(&ev);
+		event_set_task(&ev);
 	event_send(&ev);
 }
 
@@ -327,7 +334,7 @@ int dip_sockops(struct bpf_sock_ops *ctx)
 			listen_event(ctx, DIP_EV_UNLISTEN);
 		break;
 	case BPF_SOCK_OPS_PASSIVE_ESTABLISHED_CB:
-		/* children inherit the flag and have nothing to tell */
+		/* Accepted sockets inherit the flag, but their state changes are not needed. */
 		bpf_sock_ops_cb_flags_set(ctx, ctx->bpf_sock_ops_cb_flags & ~BPF_SOCK_OPS_STATE_CB_FLAG);
 		break;
 	}

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * When each process of a pid namespace last moved memory by whole page tables: with an mremap() of 2 MB or more, where the new
- * address is equal to the old one modulo 2 MB. The kernel does not mark these pages as changed (soft-dirty), though at their
- * address something else was before. The probe is in the way of no other call. An object of its own, for kernels without.
+ * Record when each process of a PID namespace last moved whole page tables. This happens in an mremap() of
+ * 2 MB or more whose old and new addresses are equal modulo 2 MB. The kernel does not mark such pages
+ * soft-dirty, although the content at the new address has changed. The probe slows down no other call. This
+ * is a separate BPF object because some kernels cannot load it.
  */
 #include "vmlinux.h"
 
@@ -12,12 +13,12 @@
 #include <bpf/bpf_helpers.h>
 #include <bpf/bpf_tracing.h>
 
-#define TABLE	  (2ULL << 20) /* bytes that one page table maps */
+#define TABLE	  (2ULL << 20) /* bytes mapped by one page table */
 #define PROCESSES 16384
 
 #pragma clang attribute push(__attribute__((preserve_access_index)), apply_to = record)
 
-/* The argument since Linux 6.15; before, each was one. */
+/* The argument of move_page_tables() since Linux 6.15. Older kernels pass the values separately. */
 struct pagetable_move_control {
 	unsigned long old_addr, old_end, new_addr;
 };
@@ -28,13 +29,13 @@ struct {
 	__uint(type, BPF_MAP_TYPE_HASH);
 	__uint(max_entries, PROCESSES);
 	__uint(map_flags, BPF_F_NO_PREALLOC);
-	__type(key, __u32);   /* pid in the namespace */
+	__type(key, __u32);   /* PID in the namespace */
 	__type(value, __u64); /* CLOCK_MONOTONIC, ns */
 } remapped_at SEC(".maps");
 
-__u64 ns_dev, ns_ino; /* the namespace */
-__u64 last_at;	      /* of anybody in there */
-__u64 lost_at;	      /* of somebody for whom there was no room in the map */
+__u64 ns_dev, ns_ino; /* identify the PID namespace */
+__u64 last_at;	      /* time of the last remap by any of its processes */
+__u64 lost_at;	      /* time of the last remap that did not fit in the map */
 
 SEC("kprobe/move_page_tables")
 int note_remap(struct pt_regs *ctx)

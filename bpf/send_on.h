@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* A frame goes on to another node. See <ssi/dip_front.h>. */
+/* Forwarding of frames to another node. See <ssi/dip_front.h>. */
 #ifndef SSI_BPF_SEND_ON_H
 #define SSI_BPF_SEND_ON_H
 
@@ -9,8 +9,9 @@
 #include <ssi/dip_front.h>
 
 /*
- * Gives it the MACs of the hop, and says by which device it leaves; 0: by none. Its mark lets it pass dip_tc_out; in
- * a tunnel a mark would choose the route.
+ * Write the source and destination MAC for the next hop, and return the egress ifindex, or 0 on failure.
+ * The mark lets the frame pass dip_tc_out. It is cleared for a tunnel, where it would affect the route
+ * lookup.
  */
 static __always_inline int address_inline(struct __sk_buff *skb, __u32 vip, __u32 node)
 {
@@ -18,7 +19,7 @@ static __always_inline int address_inline(struct __sk_buff *skb, __u32 vip, __u3
 
 	if (!dip_hop(&dip_conf, vip, node, &hop))
 		return 0;
-	/* The two MACs one behind the other, for one store. */
+	/* Pack the two MACs contiguously, so that one store writes both. */
 	hop.to.word = dip_mac(hop.to.word) | hop.from.word << 48;
 	hop.from.word >>= 16;
 	if (bpf_skb_store_bytes(skb, 0, &hop, 12, 0))
@@ -27,7 +28,7 @@ static __always_inline int address_inline(struct __sk_buff *skb, __u32 vip, __u3
 	return hop.tunnel ?: skb->ifindex;
 }
 
-/* A global function: the verifier looks at it once. */
+/* This is a global function so that the verifier checks it only once. */
 __noinline int address_to(struct __sk_buff *skb, __u32 vip, __u32 node)
 {
 	return address_inline(skb, vip, node);
@@ -43,7 +44,10 @@ static __always_inline int send_on(struct __sk_buff *skb, __u32 vip, __u16 node)
 	return leave_by(address_to(skb, vip, node));
 }
 
-/* The frame stays as it was: the hooks of the other data path may see it next. */
+/*
+ * Forward a clone. The original is restored afterwards, because the hooks of the netfilter data path may
+ * see it next.
+ */
 static __always_inline void send_copy(struct __sk_buff *skb, __u32 vip, __u16 node)
 {
 	__u32 mark = skb->mark;

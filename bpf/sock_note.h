@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * What the programs keep of a socket that an application made (below ssi.slice):
- * only such sockets have a note.
+ * Per-socket storage of the BPF programs. Only sockets created by applications (in cgroups below ssi.slice)
+ * have it.
  */
 #ifndef SSI_BPF_SOCK_NOTE_H
 #define SSI_BPF_SOCK_NOTE_H
@@ -16,8 +16,8 @@ struct sock_note {
 	__u64 cgroup;
 	__u16 port;
 	__u8 family;
-	__u8 bound;	/* UDP: BIND was told */
-	__u8 ephemeral; /* port 0 was asked for */
+	__u8 bound;	/* UDP: DIP_EV_BIND was reported */
+	__u8 ephemeral; /* bind() was called with port 0 */
 	__u8 pad[3];
 };
 

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Programs of applications leave from a VIP: sockets get a mark when they are
- * made, and routes by that mark name the VIP as the source (source_route.c).  So
- * whatever way a program connects or sends, the kernel chooses as it always does.
- *   sock_create   the mark, unless the application is one of dip_node_groups
- *   sendmsg4/6    a datagram without a connection: what answers may find the socket
- *   release       that ends
- *   connect4/6    TCP from a port of the program's choice that is not this node's: no
- *                 answer would come back, so it leaves from the node's address
+ * Make outgoing traffic of applications use a VIP as its source address. Sockets are marked at creation,
+ * and the routes for that mark have the VIP as preferred source (source_route.c). The kernel's normal
+ * source selection therefore covers every way of connecting or sending.
+ *   sock_create  set the mark, unless the application is in dip_node_groups
+ *   sendmsg4/6   record the port of an unconnected UDP socket, so that replies can reach it
+ *   release      remove that record
+ *   connect4/6   use the node's address if a TCP socket is bound to a port that this node
+ *                does not own, because replies to the VIP would go to another node
  */
 #include "vmlinux.h"
 #include "dip_maps.h"
@@ -18,7 +18,7 @@
 #define SO_MARK_       36
 #define EADDRNOTAVAIL_ 99
 
-/* Control groups of applications that leave from the node's address. */
+/* cgroups of applications that use the node's address as their source. */
 struct {
 	__uint(type, BPF_MAP_TYPE_HASH);
 	__uint(map_flags, BPF_F_NO_PREALLOC);
@@ -27,7 +27,7 @@ struct {
 	__type(value, __u8);
 } dip_node_groups SEC(".maps");
 
-/* The port that dip_udp_sources knows a socket by. */
+/* Per socket, the port under which it is recorded in dip_udp_sources. */
 struct {
 	__uint(type, BPF_MAP_TYPE_SK_STORAGE);
 	__uint(map_flags, BPF_F_NO_PREALLOC);
@@ -35,7 +35,7 @@ struct {
 	__type(value, __u16);
 } dip_source_socks SEC(".maps");
 
-static __always_inline int from_node(void)
+static __always_inline int uses_node_address(void)
 {
 	for (int level = 1; level < GROUP_LEVELS; level++) {
 		__u64 id = bpf_get_current_ancestor_cgroup_id(level);
@@ -48,18 +48,21 @@ static __always_inline int from_node(void)
 	return 0;
 }
 
-/* ping and the like stay with the node: echoes are answered by whose home the address is. */
+/*
+ * Other protocols, such as ping, keep the node's address, because echo replies to a VIP would go to its
+ * default responder.
+ */
 SEC("cgroup/sock_create")
 int dip_source_mark(struct bpf_sock *sk)
 {
 	if (sk->protocol != DIP_PROTO_TCP && sk->protocol != DIP_PROTO_UDP)
 		return 1;
-	if (bpf_get_netns_cookie(sk) == dip_conf.netns_cookie && !from_node())
+	if (bpf_get_netns_cookie(sk) == dip_conf.netns_cookie && !uses_node_address())
 		sk->mark = DIP_SOURCE_MARK;
 	return 1;
 }
 
-static __always_inline int sends(struct bpf_sock_addr *ctx)
+static __always_inline int record_udp_source(struct bpf_sock_addr *ctx)
 {
 	struct bpf_sock *sk = ctx->sk;
 	__u16 *told, port;
@@ -80,18 +83,18 @@ static __always_inline int sends(struct bpf_sock_addr *ctx)
 SEC("cgroup/sendmsg4")
 int dip_source_send4(struct bpf_sock_addr *ctx)
 {
-	return sends(ctx);
+	return record_udp_source(ctx);
 }
 
 SEC("cgroup/sendmsg6")
 int dip_source_send6(struct bpf_sock_addr *ctx)
 {
-	return sends(ctx);
+	return record_udp_source(ctx);
 }
 
-/* ---- TCP from a port that the program chose ---- */
+/* ---- TCP sockets bound to an explicit port ---- */
 
-/* Is this port of a VIP this node's, or about to be? */
+/* Does this port of the VIP belong to this node, or is it migrating here? */
 static __always_inline int is_ours(const struct dip_tables *t, __u32 vip, __u16 port)
 {
 	struct dip_slot s = dip_slot_find(t, vip, 0, port);
@@ -100,7 +103,7 @@ static __always_inline int is_ours(const struct dip_tables *t, __u32 vip, __u16 
 	return s.state != DIP_SLOT_FREE && (s.owner == self || (s.state == DIP_SLOT_HOLD && s.next == self));
 }
 
-/* The same of all VIPs of a family. */
+/* Like is_ours(), but for all VIPs of an address family. */
 static __always_inline int all_ours(const struct dip_tables *t, __u8 family, __u16 port)
 {
 	__u32 used = t->conf->vip_used;
@@ -115,7 +118,11 @@ static __always_inline int all_ours(const struct dip_tables *t, __u8 family, __u
 	return 1;
 }
 
-/* A global function, so that the verifier looks at it once. 1: answers come back; 0: not; -1: not to another address. */
+/*
+ * Check whether replies to this source address and port would reach this node. Return 1 if so, 0 if not,
+ * and -1 if not and the socket is bound to the VIP, so that no other source can be used. This is a global
+ * function so that the verifier checks it only once.
+ */
 __noinline int answered(const union dip_addr *addr, __u32 family, __u32 port)
 {
 	struct dip_tables t = dip_tables();
@@ -131,7 +138,7 @@ __noinline int answered(const union dip_addr *addr, __u32 family, __u32 port)
 	return !vip || is_ours(&t, vip->index, (__u16)port) ? 1 : -1;
 }
 
-static __always_inline int connects(struct bpf_sock_addr *ctx, const union dip_addr *from, __u8 family)
+static __always_inline int check_connect(struct bpf_sock_addr *ctx, const union dip_addr *from, __u8 family)
 {
 	struct bpf_sock *sk = ctx->sk;
 	int none = 0, back;
@@ -154,10 +161,10 @@ int dip_source_connect4(struct bpf_sock_addr *ctx)
 
 	if (ctx->sk)
 		from.a4 = ctx->sk->src_ip4;
-	return connects(ctx, &from, DIP_INET);
+	return check_connect(ctx, &from, DIP_INET);
 }
 
-/* ::ffff:a.b.c.d on either side means IPv4. */
+/* The connection uses IPv4 if its addresses are v4-mapped (::ffff:a.b.c.d). */
 static __always_inline int is_mapped(const union dip_addr *a)
 {
 	return !a->a64[0] && a->a32[2] == bpf_htonl(0xffff);
@@ -186,10 +193,10 @@ int dip_source_connect6(struct bpf_sock_addr *ctx)
 		from.a32[2] = 0;
 		from.a32[3] = 0;
 	}
-	return connects(ctx, &from, family);
+	return check_connect(ctx, &from, family);
 }
 
-/* The port cannot be read here any more; another socket may have it already. */
+/* The socket's port can no longer be read in this hook, and another socket may already have reused it. */
 SEC("cgroup/sock_release")
 int dip_source_end(struct bpf_sock *sk)
 {

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * UNIX sockets of applications that have another home: on this node only those connect who could before. That is the applications of the same home, and by
- * ssi-streams whoever reaches it from there; root and the owner of the socket's file look after it. An LSM program, for owner and mode say nothing
- * about nodes. See userland/lib/visitors.h.
+ * Access control for the UNIX sockets of applications that run away from their home node. Only clients that
+ * could connect before the migration may connect here: applications with the same home node, and clients
+ * relayed by ssi-streams. Root and the owner of the socket file are also allowed, for administration. This
+ * needs an LSM program because file permissions cannot distinguish nodes. See userland/lib/visitors.h.
  */
 #include "vmlinux.h"
 
@@ -14,7 +15,7 @@
 
 #include "loopback_guests.h"
 
-#define ECONNREFUSED 111 /* as of a path that a killed server has left */
+#define ECONNREFUSED 111 /* the same error as for a stale socket file */
 
 #pragma clang attribute push(__attribute__((preserve_access_index)), apply_to = record)
 
@@ -45,7 +46,7 @@ struct unix_sock {
 
 #pragma clang attribute pop
 
-int streams; /* the process that is ssi-streams, as the kernel numbers it */
+int streams; /* PID of ssi-streams in the initial PID namespace */
 
 SEC("syscall")
 int visitors_know(void *ctx)
@@ -63,7 +64,7 @@ static __always_inline __u32 caller_home(void)
 	return home;
 }
 
-/* Itself, or a child by which it takes somebody's rights. */
+/* Match ssi-streams, or a child that it forked to connect with a client's credentials. */
 static __always_inline bool is_streams(void)
 {
 	struct task_struct___family *task = (void *)bpf_get_current_task();
@@ -71,7 +72,7 @@ static __always_inline bool is_streams(void)
 	return BPF_CORE_READ(task, tgid) == streams || BPF_CORE_READ(task, real_parent, tgid) == streams;
 }
 
-static __always_inline bool looks_after(const struct sock *sk)
+static __always_inline bool is_root_or_owner(const struct sock *sk)
 {
 	__u32 uid = (__u32)bpf_get_current_uid_gid();
 	struct dentry *file = BPF_CORE_READ((struct unix_sock *)sk, path.dentry);
@@ -87,7 +88,7 @@ int BPF_PROG(visitors_call, struct sock *sock, struct sock *other, struct sock *
 	if (ret)
 		return ret;
 	home = socket_home(other);
-	return !home || home == caller_home() || is_streams() || looks_after(other) ? 0 : -ECONNREFUSED;
+	return !home || home == caller_home() || is_streams() || is_root_or_owner(other) ? 0 : -ECONNREFUSED;
 }
 
 char _license[] SEC("license") = "GPL";

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The few kernel types that the UAPI headers lack.  CO-RE relocates the fields,
- * so only names and types matter, not the layout.
+ * The few kernel types that the UAPI headers lack. CO-RE relocates the fields, so only their names and
+ * types matter, not the layout.
  */
 #ifndef SSI_BPF_VMLINUX_H
 #define SSI_BPF_VMLINUX_H

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See adopted.h. */
+/* Detects the death of an ssi-streams process that is not a child of this netd, and restarts it. */
 #include "adopted.h"
 
 #include <errno.h>
@@ -14,42 +14,48 @@
 #include "userland/netd/netd.h"
 #include "userland/netd/streams/streams.h"
 
-#define AGAIN_MS 100
+#define RETRY_MS 100
 
-static uv_poll_t line; /* nothing is said on it; it hangs up when that process ends */
+static uv_poll_t line; /* idle connection that hangs up when ssi-streams exits */
 static uv_timer_t again;
 
-/* It has to be told the name of this node, which a netd that has just started does not know yet. */
-static void replace(uv_timer_t *t)
+/*
+ * ssi-streams needs this node's name, which netd does not know right after startup, so retry until it does.
+ */
+static void restart_streams(uv_timer_t *t)
 {
 	struct netd *n = t->data;
 
 	if (!n->member || !member_self(n->member)) {
-		uv_timer_start(t, replace, AGAIN_MS, 0);
+		uv_timer_start(t, restart_streams, RETRY_MS, 0);
 		return;
 	}
-	log_err("ssi-streams has ended: connections of applications that moved may be cut off");
+	log_err("ssi-streams terminated unexpectedly: local connections of migrated applications may "
+		"be lost");
 	streams_wake(n);
 }
 
 static int watch(struct netd *n);
 
-/* One that has nothing to do any more takes its socket along. One that was killed may seem to answer for a moment: then this line hangs up, too. */
-static void line_closed(uv_handle_t *h)
+/*
+ * On a normal exit, ssi-streams removes its socket file. A killed process may still appear to accept a
+ * connection for a moment; that connection then hangs up too.
+ */
+static void on_connection_closed(uv_handle_t *h)
 {
 	close((int)(intptr_t)h->data);
 	if (access(STREAMS_SOCKET, F_OK) == 0)
 		watch(again.data);
 }
 
-static void hung_up(uv_poll_t *p, int status, int events)
+static void on_hangup(uv_poll_t *p, int status, int events)
 {
 	(void)status;
 	(void)events;
-	uv_close((uv_handle_t *)p, line_closed);
+	uv_close((uv_handle_t *)p, on_connection_closed);
 }
 
-/* 0, or -errno. */
+/* Return 0 or -errno. */
 static int watch(struct netd *n)
 {
 	const struct sockaddr_un at = {.sun_family = AF_UNIX, .sun_path = STREAMS_SOCKET};
@@ -59,8 +65,8 @@ static int watch(struct netd *n)
 	if (fd < 0)
 		return -errno;
 	if (connect(fd, (const struct sockaddr *)&at, sizeof(at)) < 0) {
-		if (errno == ECONNREFUSED) /* it was killed */
-			uv_timer_start(&again, replace, 0, 0);
+		if (errno == ECONNREFUSED) /* stale socket file: the process was killed */
+			uv_timer_start(&again, restart_streams, 0, 0);
 		return 0;
 	}
 	err = uv_poll_init(n->loop, &line, fd);
@@ -68,7 +74,7 @@ static int watch(struct netd *n)
 		return err;
 	line.data = (void *)(intptr_t)take_fd(fd);
 	uv_unref((uv_handle_t *)&line);
-	return uv_poll_start(&line, UV_READABLE | UV_DISCONNECT, hung_up);
+	return uv_poll_start(&line, UV_READABLE | UV_DISCONNECT, on_hangup);
 }
 
 int adopted_start(struct netd *n)

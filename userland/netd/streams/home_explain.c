@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See home_explain.h. */
+/* Implements the `explain-local` command: where a connection to localhost is routed, and why. */
 #include "userland/netd/streams/home_explain.h"
 
 #include <netinet/in.h>
@@ -13,7 +13,7 @@
 #include "userland/netd/netd.h"
 #include "userland/netd/streams/homes.h"
 
-/* Who calls: an application, or a program of a node. */
+/* The home node and current node of the client, which is an application or an ordinary program on a node. */
 struct caller {
 	const char *home, *node;
 };
@@ -22,18 +22,21 @@ struct reason {
 	const char *name, *text;
 };
 
-static const struct reason stays = {"NODE", "localhost is that of the node: streams = stay in netd.conf"};
-static const struct reason own = {"OWN_SERVICE", "each node has this service for itself"};
-static const struct reason moves = {"MOVES", "the application that listens there moves; who calls waits"};
-static const struct reason same = {"SAME_HOME", "an application of the same home listens there"};
+static const struct reason stays = {"NODE", "localhost is node-local because netd.conf has streams = stay"};
+static const struct reason own = {"OWN_SERVICE", "this service is always node-local"};
+static const struct reason moves = {"MOVES",
+				    "the application listening on this port is migrating; clients wait"};
+static const struct reason same = {"SAME_HOME",
+				   "an application with the same home node listens on this port"};
 static const struct reason at_home = {
-	"AT_HOME", "no application of this home listens there, so it is what does so on the home itself"};
+	"AT_HOME", "no application with this home node listens on this port, so the connection goes to "
+		   "the home node itself"};
 static const struct reason nobody = {
-	"NOBODY",
-	"it is refused: no application of this home listens there, and the home is no node that lives"};
+	"NOBODY", "the connection is refused: no application with this home node listens on this port, "
+		  "and the home is not a live node"};
 
-static const struct reason *find(struct netd *n, const struct caller *c, uint8_t proto, uint16_t port,
-				 struct homes_way *way)
+static const struct reason *explain_route(struct netd *n, const struct caller *c, uint8_t proto,
+					  uint16_t port, struct homes_way *way)
 {
 	uint32_t here = member_find(n->member, c->node);
 
@@ -59,17 +62,18 @@ static void ctl_explain(void *arg, struct ctl_request *r, json_t *args)
 	struct app_value v;
 
 	if (bad || !port) {
-		ctl_fail(r, CTL_USAGE, "netctl explain APP localhost:PORT [tcp|udp]", "which port?");
+		ctl_fail(r, CTL_USAGE, "netctl explain APP localhost:PORT [tcp|udp]",
+			 "missing or invalid port");
 		return;
 	}
 	if (objects_app(&n->sets, from, &v, NULL)) {
 		c = (struct caller){app_home(n, &v), member_name(n->member, v.node)};
 	} else if (!member_find(n->member, from)) {
-		ctl_fail(r, CTL_FAILED, "`netctl apps` and `netctl nodes` list them",
-			 "%s: no such application, and no such node", from);
+		ctl_fail(r, CTL_FAILED, "list them with `netctl apps` and `netctl nodes`",
+			 "%s: no such application or node", from);
 		return;
 	}
-	why = find(n, &c, proto, port, &way);
+	why = explain_route(n, &c, proto, port, &way);
 	ctl_ok(r, json_pack("[{ss ss ss si ss ss ss ss ss}]", "from", from, "on", c.node, "home", c.home,
 			    "port", port, "proto", proto == IPPROTO_UDP ? "udp" : "tcp", "node",
 			    way.node ? member_name(n->member, way.node) : "", "app", way.app, "reason",

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The command `explain-local`: where a call to localhost goes, and why. */
+/* The `explain-local` command, which reports where a connection to localhost is routed and why. */
 #ifndef SSI_NETD_HOME_EXPLAIN_H
 #define SSI_NETD_HOME_EXPLAIN_H
 

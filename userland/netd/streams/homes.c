@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See homes.h. */
+/*
+ * Resolves localhost ports by home node, and tells ssi-streams whether any application is away from its
+ * home.
+ */
 #include "homes.h"
 
 #include <netinet/in.h>
@@ -15,16 +18,16 @@
 #include "userland/netd/streams/home_explain.h"
 #include "userland/netd/streams/streams.h"
 
-#define SETTLE_MS 10000 /* after the first question */
+#define SETTLE_MS 10000 /* counted from the first query */
 
 struct place {
-	uint32_t node; /* 0: nobody listens there */
-	bool moves;    /* it is not known yet where it will run */
+	uint32_t node; /* 0 if there is no listener */
+	bool moves;    /* migrating, so its final node is not yet known */
 	char app[APP_NAME_MAX];
 };
 
-/* Does an application of this home have this claim? */
-static bool is_of(struct netd *n, const char *home, const struct port_key *k, struct place *out)
+/* Is this port claimed by an application with the given home? If so, fill in *out. */
+static bool claimed_from_home(struct netd *n, const char *home, const struct port_key *k, struct place *out)
 {
 	const struct kddm_object *port = kddm_find(n->sets.ports, k, sizeof(*k));
 	struct port_value v;
@@ -41,31 +44,38 @@ static bool is_of(struct netd *n, const char *home, const struct port_key *k, st
 	return true;
 }
 
-/* It listens on the loopback of its node, or on the cluster's addresses, which the loopback leads to as well. */
-static struct place find(struct netd *n, const char *home, uint8_t proto, uint16_t port)
+/*
+ * Find an application with this home that listens on its node's loopback address or on a VIP. The latter is
+ * reachable through loopback as well.
+ */
+static struct place find_listener(struct netd *n, const char *home, uint8_t proto, uint16_t port)
 {
 	struct port_key k = {.proto = proto, .port = port, .vip = PORT_VIP_LOCAL};
 	struct place p = {0};
 
 	for (uint32_t node = 1; node <= NODES_MAX; node++) {
 		k.node = (uint16_t)node;
-		if (is_of(n, home, &k, &p))
+		if (claimed_from_home(n, home, &k, &p))
 			return p;
 	}
 	for (k.vip = 0; k.vip < DATAPATH_VIPS; k.vip++) {
 		k.node = 0;
-		if (is_of(n, home, &k, &p))
+		if (claimed_from_home(n, home, &k, &p))
 			return p;
-		k.node = (uint16_t)member_find(n->member,
-					       home); /* one of several servers, which began there */
-		if (k.node && is_of(n, home, &k, &p))
+		/* a backend of a load-balanced port, named after its first node */
+		k.node = (uint16_t)member_find(n->member, home);
+		if (k.node && claimed_from_home(n, home, &k, &p))
 			return p;
 	}
 	return p;
 }
 
-/* An application that has another home listens there on the loopback alone: that is not for those who know this one. */
-static bool is_strange(struct netd *n, const char *home, uint32_t node, uint8_t proto, uint16_t port)
+/*
+ * Is the node's loopback-only listener on this port an application with a different home? Such a listener
+ * is hidden from clients with this home.
+ */
+static bool has_foreign_listener(struct netd *n, const char *home, uint32_t node, uint8_t proto,
+				 uint16_t port)
 {
 	const struct port_key k = {
 		.proto = proto, .port = port, .vip = PORT_VIP_LOCAL, .node = (uint16_t)node};
@@ -81,12 +91,14 @@ static bool is_strange(struct netd *n, const char *home, uint32_t node, uint8_t 
 
 struct homes_way homes_way(struct netd *n, const char *home, uint8_t proto, uint16_t port)
 {
-	uint32_t node = n->member ? member_find(n->member, home) : 0; /* 0: a name that some share, or gone */
-	struct place p = n->member ? find(n, home, proto, port) : (struct place){0};
+	/* 0 for a group name or a removed node */
+	uint32_t node = n->member ? member_find(n->member, home) : 0;
+	struct place p = n->member ? find_listener(n, home, proto, port) : (struct place){0};
 	struct homes_way way = {.moves = p.moves, .node = p.node};
 
 	memcpy(way.app, p.app, sizeof(way.app));
-	if (!way.node && node && member_alive(n->member, node) && !is_strange(n, home, node, proto, port))
+	if (!way.node && node && member_alive(n->member, node) &&
+	    !has_foreign_listener(n, home, node, proto, port))
 		way.node = node;
 	return way;
 }
@@ -96,7 +108,10 @@ static void answer(struct ctl_request *r, const char *state, const char *node)
 	ctl_ok(r, json_pack("[{ss ss*}]", "state", state, "node", node));
 }
 
-/* Elections are short. Without a quorum nobody knows, and programs that call a port where nobody listens are not to wait for one. */
+/*
+ * Defer answers until the cluster state is known, which normally takes one short election. The wait is
+ * limited, so that connections to closed ports do not hang when there is no quorum.
+ */
 static bool is_early(const struct netd *n)
 {
 	static uint64_t since;
@@ -115,30 +130,32 @@ static void ctl_port(void *arg, struct ctl_request *r, json_t *args)
 	struct homes_way way;
 
 	if (bad || !port) {
-		ctl_fail(r, CTL_USAGE, "", "which port?");
+		ctl_fail(r, CTL_USAGE, "", "missing or invalid port");
 		return;
 	}
 	way = homes_way(n, home, proto, port);
 	if (way.moves || is_early(n))
 		answer(r, "later", NULL);
 	else if (!way.node || (!*way.app && way.node == member_self(n->member)))
-		answer(r, "ended", NULL); /* who asks has looked on this node */
+		answer(r, "ended", NULL); /* ssi-streams has already checked this node */
 	else
 		answer(r, "there", member_name(n->member, way.node));
 }
 
-/* ---- programs of the home want to reach those that are away -------------------------------------------- */
+/* ---- track whether applications are away from their home node ---- */
 
-/* Or does one run here that has another home? It is told of that when it starts. */
+/*
+ * This includes applications that run here and have another home node, so that ssi-streams learns of them
+ * at startup.
+ */
 bool homes_away(struct netd *n)
 {
 	const char *name = member_self_name(n->member);
-	uint32_t self =
-		member_find(n->member, name); /* netd may have just started: member_self() comes later */
+	uint32_t self = member_find(n->member, name); /* member_self() is not yet valid right after startup */
 	const struct kddm_object *obj;
 	struct app_value v;
 
-	if (strcmp(n->conf.streams, "follow")) /* localhost is that of each node */
+	if (strcmp(n->conf.streams, "follow")) /* localhost is node-local */
 		return false;
 	kddm_for_each(n->sets.apps, obj)
 	{
@@ -150,11 +167,11 @@ bool homes_away(struct netd *n)
 }
 
 static bool changed;
-static int told = -1; /* what ssi-streams knows of that; -1: what an earlier netd has said is not known */
+static int reported_away = -1; /* last homes_away() value sent to ssi-streams; -1 if unknown */
 
 void homes_leave(void)
 {
-	told = -1;
+	reported_away = -1;
 }
 
 static void app_inserted(void *arg, const struct kddm_object *obj)
@@ -181,11 +198,12 @@ static void apps_changed(void *arg, uint64_t index)
 		return;
 	changed = false;
 	away = homes_away(n);
-	if (told < 0 && !away)
-		streams_tell_here(member_self_name(n->member), false); /* if one runs */
-	else if (away != told)
+	if (reported_away < 0 && !away)
+		/* no effect unless ssi-streams is running */
+		streams_tell_here(member_self_name(n->member), false);
+	else if (away != reported_away)
 		streams_wake(n);
-	told = away;
+	reported_away = away;
 }
 
 static const struct kddm_linker app_linker = {

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Where a name on the loopback leads that an application knows from its home: to an application of the same home, wherever that runs, else to
- * what listens at home. That is the node that it was first started on, or a name that is given to some of them: then there is nothing else. The
- * same holds for a node that is no more.
+ * Resolves a localhost port as an application sees it. The port leads to an application with the same home,
+ * wherever that runs, or else to a listener on the home node. The home is normally the node where the
+ * application was first started. It can also be a name shared by a group of applications; then, as when the
+ * home node is down, there is no node to fall back to.
  */
 #ifndef SSI_NETD_HOMES_H
 #define SSI_NETD_HOMES_H
@@ -14,20 +15,20 @@
 
 struct netd;
 
-/* Where a call to a port of this localhost leads. */
+/* The destination of a connection to a localhost port. */
 struct homes_way {
-	uint32_t node;		/* 0: nowhere, it is refused */
-	bool moves;		/* the application that listens there does */
-	char app[APP_NAME_MAX]; /* "": none of this home; what listens on the node itself */
+	uint32_t node;		/* 0 if the connection is refused */
+	bool moves;		/* the listening application is migrating */
+	char app[APP_NAME_MAX]; /* "" if the destination is the home node itself */
 };
 
 struct homes_way homes_way(struct netd *n, const char *home, uint8_t proto, uint16_t port);
 
-/* 0 or -errno. */
+/* Return 0 or -errno. */
 int homes_start(struct netd *n);
-/* This node is in no cluster any more: the next one begins anew. */
+/* Reset the state after this node has left its cluster. */
 void homes_leave(void);
-/* Does an application run elsewhere than at home, and this node is one of the two? */
+/* Does any application run away from its home node, with this node as either its home or its current node? */
 bool homes_away(struct netd *n);
 
 #endif

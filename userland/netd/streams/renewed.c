@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See renewed.h. */
+/* Tells ssi-streams to reconnect when a node has left or a cluster key has expired. */
 #include "renewed.h"
 
 #include <stdio.h>
@@ -12,16 +12,19 @@
 #include "userland/netd/netd.h"
 #include "userland/netd/sets/nodes.h"
 
-#define LOOK_MS	  1000
-#define SPREAD_MS 5000 /* after an old key has ended: all nodes have the new one */
+#define CHECK_MS  1000
+#define SPREAD_MS 5000 /* grace period after a key expires, until all nodes have the new one */
 
 static uint32_t mix(uint32_t mark, uint64_t with)
 {
 	return (mark ^ (uint32_t)(with ^ with >> 32)) * 16777619U;
 }
 
-/* The last key before which all others have ended; the entry is described in member_rotate.c. */
-static unsigned int only_key(struct netd *n)
+/*
+ * Return the newest key generation whose predecessors have all expired. member_rotate.c describes the
+ * entry's format.
+ */
+static unsigned int oldest_valid_key(struct netd *n)
 {
 	unsigned long long until = 0;
 	unsigned int generation = 0;
@@ -33,10 +36,13 @@ static unsigned int only_key(struct netd *n)
 	return (unsigned long long)time(NULL) * 1000 < until + SPREAD_MS ? generation - 1 : generation;
 }
 
-/* A number for who is kept out now: ssi-streams compares it with the one before, whichever netd said that. */
-static uint32_t kept_out(struct netd *n)
+/*
+ * Hash the expired keys and the departed nodes. ssi-streams compares the hash with the previous one, which
+ * may have come from an earlier netd.
+ */
+static uint32_t revocation_hash(struct netd *n)
 {
-	uint32_t mark = mix(2166136261U, only_key(n));
+	uint32_t mark = mix(2166136261U, oldest_valid_key(n));
 	const struct kddm_object *obj;
 
 	kddm_for_each(kddm_set_by_id(n->kddm, NODES_TYPE_ID), obj)
@@ -49,28 +55,28 @@ static uint32_t kept_out(struct netd *n)
 	return mark;
 }
 
-static uint32_t told; /* what the ssi-streams that runs has heard */
+static uint32_t sent_hash; /* last hash sent to the running ssi-streams */
 
 void renewed_tell_again(void)
 {
-	told = 0;
+	sent_hash = 0;
 }
 
-static void tell(void *arg)
+static void send_revocations(void *arg)
 {
 	struct netd *n = arg;
 	uint32_t mark;
 
 	if (!apps_settled(n))
 		return;
-	mark = kept_out(n);
-	if (mark != told && streams_tell_kept_out(mark) == 0)
-		told = mark;
+	mark = revocation_hash(n);
+	if (mark != sent_hash && streams_tell_kept_out(mark) == 0)
+		sent_hash = mark;
 }
 
 void renewed_start(struct netd *n)
 {
-	static struct beat look = {.every_ms = LOOK_MS, .due = tell};
+	static struct beat look = {.every_ms = CHECK_MS, .due = send_revocations};
 
 	look.arg = n;
 	beat_start(&look);

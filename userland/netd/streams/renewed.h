@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Who may speak with this node changes: nodes leave, and keys end. What joins its ssi-streams with others outlives netd, and would outlive
- * that, too. So it is made anew then, by way of netd, which refuses whom it has to.
+ * Revokes the connections of ssi-streams when a node leaves or a cluster key expires. Those connections
+ * outlive netd and would otherwise stay open. ssi-streams is told to reconnect through netd, which rejects
+ * peers that are no longer authorized.
  */
 #ifndef SSI_NETD_RENEWED_H
 #define SSI_NETD_RENEWED_H
@@ -9,7 +10,7 @@
 struct netd;
 
 void renewed_start(struct netd *n);
-/* Another ssi-streams has been started, which knows nothing yet. */
+/* Call after starting a new ssi-streams, so that the current state is sent again. */
 void renewed_tell_again(void);
 
 #endif

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See streams.h. */
+/* Starts ssi-streams, answers its queries, and opens connections for it to other nodes. */
 #include "streams.h"
 
 #include <errno.h>
@@ -22,10 +22,10 @@
 #include "userland/netd/streams/homes.h"
 #include "userland/netd/streams/renewed.h"
 
-/* ---- ssi-streams ------------------------------------------------------------------------------------ */
+/* ---- the ssi-streams process ---- */
 
-#define AGAIN_MS 1000
-#define LATER_MS 5000 /* supervisors of applications that need one wait for twice as long */
+#define MIN_RESTART_INTERVAL_MS 1000
+#define RESTART_DELAY_MS	5000 /* restart delay; supervisors wait twice as long for ssi-streams */
 
 static uv_timer_t later;
 
@@ -39,7 +39,7 @@ static void wake_later(uv_timer_t *t)
 	streams_wake(t->data);
 }
 
-/* Applications need another one; in a while, when the last one has ended at once, too. */
+/* Restart ssi-streams after an abnormal exit, with a delay if the previous instance also died just now. */
 static void process_exited(uv_process_t *p, int64_t status, int sig)
 {
 	static uint64_t last;
@@ -49,11 +49,12 @@ static void process_exited(uv_process_t *p, int64_t status, int sig)
 	uv_close((uv_handle_t *)p, process_free);
 	if (!status && !sig)
 		return;
-	log_err("ssi-streams ended: connections of applications that moved may be cut off");
-	if (!last || now - last > AGAIN_MS)
+	log_err("ssi-streams terminated unexpectedly: local connections of migrated applications may "
+		"be lost");
+	if (!last || now - last > MIN_RESTART_INTERVAL_MS)
 		streams_wake(n);
 	else
-		uv_timer_start(&later, wake_later, LATER_MS, 0);
+		uv_timer_start(&later, wake_later, RESTART_DELAY_MS, 0);
 	last = now;
 }
 
@@ -75,7 +76,10 @@ static int spawn(struct netd *n, uv_process_t *p, const char *name, bool away)
 	return uv_spawn(n->loop, p, &o);
 }
 
-/* One that runs is told; if it is only about to listen, by a second one, which ends. */
+/*
+ * A running instance is only notified. If it is not listening yet, the second instance started here
+ * notifies it and exits.
+ */
 void streams_wake(struct netd *n)
 {
 	const char *name = member_self_name(n->member);
@@ -88,14 +92,14 @@ void streams_wake(struct netd *n)
 	p = calloc(1, sizeof(*p));
 	err = p ? spawn(n, p, name, away) : -ENOMEM;
 	if (err < 0) {
-		log_err("ssi-streams cannot be started: %s", strerror(-err));
+		log_err("cannot start ssi-streams: %s", strerror(-err));
 		if (p)
 			uv_close((uv_handle_t *)p, process_free);
 		return;
 	}
 	p->data = n;
 	renewed_tell_again();
-	uv_unref((uv_handle_t *)p); /* netd does not wait for it when it stops */
+	uv_unref((uv_handle_t *)p); /* netd exits without waiting for ssi-streams */
 }
 
 void streams_leave(void)
@@ -104,16 +108,19 @@ void streams_leave(void)
 	homes_leave();
 }
 
-/* Another node needs one here. With `streams = stay` localhost is that of this node alone, whatever the others have. */
+/*
+ * Start ssi-streams on behalf of another node. With `streams = stay`, this node's localhost remains
+ * private, however the other nodes are configured.
+ */
 static void wake_for_others(struct netd *n)
 {
 	if (strcmp(n->conf.streams, "follow") == 0)
 		streams_wake(n);
 }
 
-/* ---- where applications ended ----------------------------------------------------------------------- */
+/* ---- nodes on which applications exited ---- */
 
-#define ENDED 64 /* the last ones; for others counts where ssi-streams has heard of them */
+#define ENDED 64 /* history size; for older exits, the last node known to ssi-streams is used */
 
 static struct {
 	char app[APP_NAME_MAX];
@@ -128,7 +135,10 @@ static uint32_t ended_on(const char *app)
 	return 0;
 }
 
-/* Where it was started its listening sockets may have stayed, and nobody answers there any more. */
+/*
+ * Notify ssi-streams, which may still hold the application's listening sockets on its home node, and record
+ * where the application exited.
+ */
 static void app_removed(void *arg, const struct kddm_object *old)
 {
 	static unsigned int oldest;
@@ -150,7 +160,7 @@ static void app_removed(void *arg, const struct kddm_object *old)
 
 static const struct kddm_linker app_linker = {.remove = app_removed};
 
-/* ---- from the program's node ------------------------------------------------------------------------ */
+/* ---- requests on the node of the application's local peer ---- */
 
 struct opening {
 	struct netd *netd;
@@ -163,7 +173,7 @@ static void answer(struct ctl_request *r, const char *state, const char *node)
 	ctl_ok(r, json_pack("[{ss ss*}]", "state", state, "node", node));
 }
 
-static void opened(void *arg, int status, int fd)
+static void on_stream_opened(void *arg, int status, int fd)
 {
 	struct opening *o = arg;
 	_close_ int stream = fd;
@@ -175,14 +185,14 @@ static void opened(void *arg, int status, int fd)
 	free(o);
 }
 
-/* hello: stolen. */
+/* This function steals the reference to hello. */
 static void open_stream(struct netd *n, struct ctl_request *r, uint32_t node, const char *kind, json_t *hello)
 {
 	struct opening *o = malloc(sizeof(*o));
 
 	if (o) {
 		*o = (struct opening){n, r, node};
-		peer_stream_open(n->peers, node, kind, hello, opened, o);
+		peer_stream_open(n->peers, node, kind, hello, on_stream_opened, o);
 	} else {
 		answer(r, "later", NULL);
 	}
@@ -194,7 +204,11 @@ static void open_carrier(struct netd *n, struct ctl_request *r, const char *app,
 	open_stream(n, r, node, "connections", json_pack("{ss sb}", "app", app, "handed", true));
 }
 
-/* While it moves nobody knows where it will run. When it has ended, what it wrote last is still where it was. */
+/*
+ * Open a carrier to the node that runs an application. During a migration that node is unknown, so the
+ * caller must retry. After an exit, connect to the last node, which still has the application's final
+ * output.
+ */
 static void ctl_carrier(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
@@ -205,7 +219,7 @@ static void ctl_carrier(void *arg, struct ctl_request *r, json_t *args)
 	struct app_value v;
 
 	if (bad || !*app || strlen(app) >= APP_NAME_MAX)
-		ctl_fail(r, CTL_USAGE, "", "which application?");
+		ctl_fail(r, CTL_USAGE, "", "missing or invalid application name");
 	else if (!apps_settled(n))
 		answer(r, "later", NULL);
 	else if (objects_app(&n->sets, app, &v, NULL) &&
@@ -219,7 +233,7 @@ static void ctl_carrier(void *arg, struct ctl_request *r, json_t *args)
 		answer(r, "ended", NULL);
 }
 
-/* ---- ... and the other way round: an application that runs here calls a program of its home ------------ */
+/* ---- connections from an application on this node to a program on its home node ---- */
 
 static void ctl_call(void *arg, struct ctl_request *r, json_t *args)
 {
@@ -230,7 +244,7 @@ static void ctl_call(void *arg, struct ctl_request *r, json_t *args)
 	uint32_t number = member_find(n->member, home);
 
 	if (bad || !*app || strlen(app) >= APP_NAME_MAX || !*home)
-		ctl_fail(r, CTL_USAGE, "", "which application?");
+		ctl_fail(r, CTL_USAGE, "", "missing or invalid application name or home node");
 	else if (!apps_settled(n) || number == member_self(n->member))
 		answer(r, "later", NULL);
 	else if (!number || !member_alive(n->member, number))
@@ -240,9 +254,9 @@ static void ctl_call(void *arg, struct ctl_request *r, json_t *args)
 			    json_pack("{ss sb sb}", "app", app, "calls", true, "handed", true));
 }
 
-/* ---- ... to the application's ----------------------------------------------------------------------- */
+/* ---- incoming carriers ---- */
 
-/* A node that is behind may still look for it here. */
+/* A peer with stale state may still look for the application on this node. */
 static bool is_elsewhere(struct netd *n, const char *app)
 {
 	struct app_value v;
@@ -251,7 +265,10 @@ static bool is_elsewhere(struct netd *n, const char *app)
 	       (v.node != member_self(n->member) || v.state != APP_RUNNING);
 }
 
-/* A netd that has not caught up believes any number that a node gives itself. Who is not known now calls again. */
+/*
+ * Until netd has caught up with the cluster state, it cannot verify the node number that a peer claims. A
+ * rejected peer retries.
+ */
 static bool is_known(struct netd *n, uint32_t node)
 {
 	return apps_settled(n) && member_find(n->member, member_name(n->member, node)) == node;
@@ -267,10 +284,10 @@ static void peer_connections(void *arg, uint32_t from, json_t *hello, int fd)
 	if (app && strlen(app) < APP_NAME_MAX && is_known(n, from) && (calls || !is_elsewhere(n, app)) &&
 	    streams_tell(calls ? STREAMS_CALLS : STREAMS_CARRIER, app, member_name(n->member, from), stream) <
 		    0)
-		wake_for_others(n); /* it had nothing to hold here; they ask again */
+		wake_for_others(n); /* ssi-streams was not running; the peer retries */
 }
 
-/* ---- is the program's side still there? ------------------------------------------------------------- */
+/* ---- check whether the home node's ssi-streams instance still exists ---- */
 
 #define HOME_MS 5000
 
@@ -279,12 +296,15 @@ static void home_answer(struct ctl_request *r, bool ended)
 	answer(r, ended ? "ended" : "there", NULL);
 }
 
-static void home_heard(void *arg, int status, json_t *said)
+static void on_home_reply(void *arg, int status, json_t *said)
 {
 	home_answer(arg, status == 0 && json_is_false(json_object_get(said, "there")));
 }
 
-/* From the application's node. One that was declared dead has nothing any more, also when it is back. */
+/*
+ * This query runs on the application's node. A node that was declared dead has lost all its connections,
+ * even if it has since rejoined.
+ */
 static void ctl_home(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
@@ -295,19 +315,19 @@ static void ctl_home(void *arg, struct ctl_request *r, json_t *args)
 	json_t *question;
 
 	if (bad || !*home) {
-		ctl_fail(r, CTL_USAGE, "", "which home?");
+		ctl_fail(r, CTL_USAGE, "", "missing or invalid home ID");
 	} else if (!*node || !apps_settled(n)) {
 		home_answer(r, false);
 	} else if (!number || !member_alive(n->member, number)) {
 		home_answer(r, true);
 	} else {
 		question = json_pack("{ss}", "home", home);
-		peer_call(n->peers, number, "stream-home", question, HOME_MS, home_heard, r);
+		peer_call(n->peers, number, "stream-home", question, HOME_MS, on_home_reply, r);
 		json_decref(question);
 	}
 }
 
-/* Who has the lock has written its number there. */
+/* The running ssi-streams holds the lock and has written its instance ID into the lock file. */
 static bool is_home(const char *home)
 {
 	char text[STREAMS_HOME_TEXT] = "";
@@ -326,9 +346,12 @@ static void peer_home(void *arg, uint32_t from, json_t *request, struct peer_cal
 	peer_call_answer(call, json_pack("{sb}", "there", home && is_home(home)));
 }
 
-/* ---- whose is an application whose supervisor was killed while it stood still? ------------------------- */
+/* ---- locate an application whose supervisor was killed while it was frozen ---- */
 
-/* It has ended on this node, or is elsewhere, or was. A record that says it runs here is from before that death. */
+/*
+ * Report whether the application exited on this node or went to another one. A record that shows it running
+ * here predates the supervisor's death, so the caller must retry.
+ */
 static void ctl_place(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
@@ -338,7 +361,7 @@ static void ctl_place(void *arg, struct ctl_request *r, json_t *args)
 	struct app_value v;
 
 	if (bad || !*app || strlen(app) >= APP_NAME_MAX)
-		ctl_fail(r, CTL_USAGE, "", "which application?");
+		ctl_fail(r, CTL_USAGE, "", "missing or invalid application name");
 	else if (!apps_settled(n))
 		answer(r, "later", NULL);
 	else if (!objects_app(&n->sets, app, &v, NULL))
@@ -349,9 +372,12 @@ static void ctl_place(void *arg, struct ctl_request *r, json_t *args)
 		answer(r, "elsewhere", member_name(n->member, v.node));
 }
 
-/* ---- packets between two nodes ---------------------------------------------------------------------- */
+/* ---- loopback packet links between nodes ---- */
 
-/* A node that was declared dead has no end of any connection any more, also when it is back. */
+/*
+ * Open a packet link to a node. A node that was declared dead has lost all its connections, even if it has
+ * since rejoined.
+ */
 static void ctl_node(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
@@ -360,7 +386,7 @@ static void ctl_node(void *arg, struct ctl_request *r, json_t *args)
 	uint32_t number = member_find(n->member, node);
 
 	if (bad || !*node)
-		ctl_fail(r, CTL_USAGE, "", "which node?");
+		ctl_fail(r, CTL_USAGE, "", "missing or invalid node name");
 	else if (!apps_settled(n) || number == member_self(n->member))
 		answer(r, "later", NULL);
 	else if (!number || !member_alive(n->member, number))
@@ -369,7 +395,10 @@ static void ctl_node(void *arg, struct ctl_request *r, json_t *args)
 		open_stream(n, r, number, "loopback", json_pack("{sb}", "handed", true));
 }
 
-/* One that ended has left the other node's connections without an answer: the next one gives it, when it is asked again. */
+/*
+ * If ssi-streams has exited, the peer's connections get no response. Start a new instance, which resets
+ * them when the peer retries.
+ */
 static void peer_loopback(void *arg, uint32_t from, json_t *hello, int fd)
 {
 	struct netd *n = arg;

@@ -1,14 +1,17 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Carriers for connections whose ends are on two nodes. The bytes are ssi-streams' matter; see README.md. */
+/*
+ * Sets up the relay connections (carriers) for local connections whose ends are on two nodes. ssi-streams
+ * transfers the data; see README.md.
+ */
 #ifndef SSI_NETD_STREAMS_H
 #define SSI_NETD_STREAMS_H
 
 struct netd;
 
 int streams_start(struct netd *n);
-/* A move will need ssi-streams on this node: it is started unless it runs. */
+/* Start ssi-streams on this node unless it is already running, for example before a migration. */
 void streams_wake(struct netd *n);
-/* This node is in no cluster any more. */
+/* Notify ssi-streams that this node has left its cluster. */
 void streams_leave(void);
 
 #endif

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See ask.h. */
+/* Sends queries to netd and retries them with exponential backoff. */
 #include "userland/run/streams/ask.h"
 
 #include <inttypes.h>
@@ -9,9 +9,9 @@
 
 #include "userland/lib/netdclient.h"
 
-#define FIRST_MS 5 /* between two questions; doubled up to */
+#define FIRST_MS 5 /* initial retry interval; doubles up to LAST_MS */
 #define LAST_MS	 500
-#define LONG_MS	 4000 /* ... for what is there, and does not come: a home, or a node */
+#define LONG_MS	 4000 /* maximum retry interval for ASK_HOME and ASK_NODE */
 
 struct ask *asks;
 
@@ -79,7 +79,7 @@ void ask_place_over(const char *app)
 		ask_over(a);
 }
 
-static void later(struct ask *a, int64_t now_ms)
+static void schedule_retry(struct ask *a, int64_t now_ms)
 {
 	int most = a->is.kind == ASK_HOME || a->is.kind == ASK_NODE ? LONG_MS : LAST_MS;
 
@@ -88,8 +88,8 @@ static void later(struct ask *a, int64_t now_ms)
 	a->wait_ms = a->wait_ms * 2 < most ? a->wait_ms * 2 : most;
 }
 
-/* The request's name, and its arguments in *args. */
-static const char *question(const struct ask_for *is, json_t **args)
+/* Return the command name and store its arguments in *args. */
+static const char *build_query(const struct ask_for *is, json_t **args)
 {
 	char home[STREAMS_HOME_TEXT];
 
@@ -119,7 +119,7 @@ static const char *question(const struct ask_for *is, json_t **args)
 void ask_again(struct ask *a, int64_t now_ms)
 {
 	json_t *args, *request;
-	const char *name = question(&a->is, &args);
+	const char *name = build_query(&a->is, &args);
 
 	request = netdclient_request(name, args);
 	if (netdclient_open(&a->line) < 0)
@@ -127,13 +127,13 @@ void ask_again(struct ask *a, int64_t now_ms)
 	a->watch.fd = a->line.fd;
 	if (a->line.fd < 0 || jsonline_send_now(&a->line, request, NULL, 0) < 0 ||
 	    loop_watch(&a->watch, EPOLLIN) < 0)
-		later(a, now_ms);
+		schedule_retry(a, now_ms);
 	json_decref(request);
 	json_decref(args);
 }
 
-/* The result's first object says what there is. */
-static enum ask_answer answer_of(struct ask *a, json_t *line)
+/* The answer is in the first object of the result array. */
+static enum ask_answer parse_reply(struct ask *a, json_t *line)
 {
 	json_t *first = json_array_get(json_object_get(line, "result"), 0);
 	const char *state = json_string_value(json_object_get(first, "state"));
@@ -144,12 +144,12 @@ static enum ask_answer answer_of(struct ask *a, json_t *line)
 		return ASK_WAITS;
 	if (strcmp(state, "ended") == 0)
 		return ASK_NO_SUCH;
-	if (a->is.kind == ASK_HOME) /* one that is there comes by itself */
+	if (a->is.kind == ASK_HOME) /* a live home node connects on its own initiative */
 		return ASK_WAITS;
 	return strcmp(state, "later") == 0 ? ASK_WAITS : ASK_GOT;
 }
 
-static bool brings_stream(const struct ask_for *is)
+static bool returns_stream(const struct ask_for *is)
 {
 	return is->kind == ASK_APP || is->kind == ASK_NODE || is->kind == ASK_CALL;
 }
@@ -163,15 +163,15 @@ enum ask_answer ask_ready(struct ask *a, int64_t now_ms, int *fd)
 
 	*fd = -1;
 	if (r == 0 && n > 0)
-		return ASK_WAITS; /* the rest comes */
+		return ASK_WAITS; /* the line is incomplete */
 	if (r > 0) {
 		a->silent_ms = now_ms;
-		is = answer_of(a, line);
+		is = parse_reply(a, line);
 	}
 	json_decref(line);
-	if (is == ASK_GOT && brings_stream(&a->is) && (*fd = jsonline_take_fd(&a->line)) < 0)
+	if (is == ASK_GOT && returns_stream(&a->is) && (*fd = jsonline_take_fd(&a->line)) < 0)
 		is = ASK_WAITS;
 	if (is == ASK_WAITS)
-		later(a, now_ms);
+		schedule_retry(a, now_ms);
 	return is;
 }

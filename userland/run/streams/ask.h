@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Asks netd, which may be away for a while, until there is an answer. */
+/*
+ * Asynchronous queries to netd. A query is retried until it is answered, because netd may be down for a
+ * while.
+ */
 #ifndef SSI_STREAMS_ASK_H
 #define SSI_STREAMS_ASK_H
 
@@ -11,33 +14,34 @@
 #include "userland/run/streams/loop.h"
 
 enum ask_kind {
-	ASK_APP, /* for a stream to where an application runs. node: where it was last heard of; "": not known */
-	ASK_PLACE, /* whether an application that nobody speaks for ended here, or goes on elsewhere */
-	ASK_HOME, /* whether the home of connections, which is on `node`, still is; not at once: it comes by itself, as a rule */
-	ASK_NODE, /* for a stream to the ssi-streams of `node` */
-	ASK_CALL, /* for a stream to the home of an application that runs here, which is `node` */
-	ASK_PORT, /* which node answers for a port of the loopback that applications from `node` know */
+	ASK_APP,   /* open a stream to an application's node; node is its last known node, or "" */
+	ASK_PLACE, /* did an application that lost its supervisor exit here or continue elsewhere? */
+	/* does instance `home` on `node` still exist? Delayed, since it normally reconnects first */
+	ASK_HOME,
+	ASK_NODE, /* open a stream to the ssi-streams on `node` */
+	ASK_CALL, /* open a stream to `node`, the home node of a local application */
+	ASK_PORT, /* which node serves a localhost port for applications whose home is `node`? */
 };
 
-/* What is asked for; what a kind does not name is zero. */
+/* The parameters of a query. Fields that its kind does not use are zero. */
 struct ask_for {
 	enum ask_kind kind;
 	char app[STREAMS_APP_MAX];
 	char node[STREAMS_NODE_MAX];
 	uint64_t home;
-	uint16_t port;	/* host order */
-	bool datagrams; /* ... of UDP */
+	uint16_t port;	/* host byte order */
+	bool datagrams; /* the port is a UDP port */
 };
 
 struct ask {
 	struct ask *next;
 	struct ask_for is;
-	char node[STREAMS_NODE_MAX]; /* ASK_GOT: where it is; "": nowhere */
-	struct jsonline line;	     /* fd -1: nothing is asked just now */
-	struct watch watch;	     /* of that; `ready` is whose who asks */
-	int64_t again_ms;	     /* then it is, by the clock of the loop */
+	char node[STREAMS_NODE_MAX]; /* result of ASK_GOT: a node name, or "" */
+	struct jsonline line;	     /* connection to netd; fd is -1 between attempts */
+	struct watch watch;	     /* watches `line`; the caller supplies the callback */
+	int64_t again_ms;	     /* time of the next attempt, by loop_now() */
 	int wait_ms;
-	int64_t silent_ms; /* since then netd has said nothing at all */
+	int64_t silent_ms; /* time of netd's last reply, or of the start of the query */
 };
 
 enum ask_answer { ASK_WAITS, ASK_GOT, ASK_NO_SUCH };
@@ -46,14 +50,20 @@ extern struct ask *asks;
 
 typedef void ask_heard_fn(void *ask, uint32_t events);
 
-/* Unless it is asked for already. heard: netd said something, see ask_ready(). */
+/*
+ * Start a query unless an identical one is pending. The callback `heard` runs when netd replies and must
+ * call ask_ready().
+ */
 void ask_begin(const struct ask_for *is, ask_heard_fn *heard);
 void ask_over(struct ask *a);
-/* Somebody has told where it is. */
+/* Cancel the application's ASK_PLACE query, because its location is now known. */
 void ask_place_over(const char *app);
-/* When it is time. */
+/* Send the query. Call this once again_ms has been reached. */
 void ask_again(struct ask *a, int64_t now_ms);
-/* netd said something. *fd: the stream of ASK_GOT, else -1. ASK_NO_SUCH: the application has ended (ASK_PLACE: here), or the home, ... */
+/*
+ * Read netd's reply. *fd is the stream for ASK_GOT, otherwise -1. ASK_NO_SUCH means that the application,
+ * home or node no longer exists; for ASK_PLACE it means that the application exited on this node.
+ */
 enum ask_answer ask_ready(struct ask *a, int64_t now_ms, int *fd);
 
 #endif

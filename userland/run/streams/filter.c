@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See filter.h. */
+/* Implements `ssi-streams --filter` with the filters of the dynstream module. */
 #include "userland/run/streams/filter.h"
 
 #include <errno.h>
@@ -23,32 +23,32 @@
 #include "userland/lib/streams.h"
 #include "userland/lib/table.h"
 
-#define FILTERS_MAX 128 /* the kernel carries no more at a time */
+#define FILTERS_MAX 128 /* the kernel relays at most this many connections at a time */
 #define MIRROR_MB   1024
 #define CARRY	    "/sys/module/dynstream/parameters/carry"
 
 enum { EXIT_FAILED = 1, EXIT_USAGE = 2 };
 
-static const char usage[] =
-	"usage: ssi-streams --filter APP [--checksum] [--mirror DIR] [--mirror-mb N] [--seconds N] [-j]\n"
-	"Counts what the kernel carries over the UNIX sockets and pipes of APP, until Ctrl-C. Run it at "
-	"APP's home.\n"
-	"  --checksum     the CRC-32 of each direction, too\n"
-	"  --mirror DIR   copies the bytes to DIR/STREAM.sent and DIR/STREAM.received\n"
-	"  --mirror-mb N  at most so many MiB to each file (1024)\n"
-	"  --seconds N    ends by itself\n"
-	"  -j, --json     the result as JSON\n";
+static const char usage[] = "usage: ssi-streams --filter APP [--checksum] [--mirror DIR] [--mirror-mb N] "
+			    "[--seconds N] [-j]\n"
+			    "Count the bytes that the kernel relays for APP's UNIX sockets and pipes, until "
+			    "Ctrl-C. Run this on APP's home node.\n"
+			    "  --checksum     also compute the CRC-32 of each direction\n"
+			    "  --mirror DIR   copy the data to DIR/STREAM.sent and DIR/STREAM.received\n"
+			    "  --mirror-mb N  limit each file to N MiB (default 1024)\n"
+			    "  --seconds N    stop after N seconds\n"
+			    "  -j, --json     print the result as JSON\n";
 
 struct options {
 	const char *app, *mirror;
-	long mirror_mb, seconds; /* seconds: 0: until a signal */
+	long mirror_mb, seconds; /* seconds == 0: run until a signal arrives */
 	bool checksum, json;
 };
 
 struct filter {
 	int fd;
 	uint64_t number;
-	json_t *stream; /* as it is listed */
+	json_t *stream; /* the connection's entry from listing_write() */
 };
 
 /* ---- options ---------------------------------------------------------------------------------------- */
@@ -61,7 +61,7 @@ static bool read_number(const char *text, long *out)
 	return !*end && *out > 0 && *out <= INT32_MAX;
 }
 
-/* -1: it goes on; else the exit status. */
+/* Return -1 to continue, or else the exit status. */
 static int read_options(int argc, char **argv, struct options *o)
 {
 	static const struct option known[] = {
@@ -76,17 +76,17 @@ static int read_options(int argc, char **argv, struct options *o)
 		if (is == 'h')
 			return fputs(usage, stdout) < 0;
 		if (is == '?')
-			return print_error(EXIT_USAGE, help, "%s is no option, or lacks its value",
+			return print_error(EXIT_USAGE, help, "unknown option or missing value: %s",
 					   argv[optind - 1]);
 		if ((is == 'M' || is == 's') && !read_number(optarg, is == 'M' ? &o->mirror_mb : &o->seconds))
-			return print_error(EXIT_USAGE, help, "'%s' is no number above 0", optarg);
+			return print_error(EXIT_USAGE, help, "'%s' is not a positive integer", optarg);
 		o->app = is == 'f' ? optarg : o->app;
 		o->mirror = is == 'm' ? optarg : o->mirror;
 		o->checksum |= is == 'c';
 		o->json |= is == 'j';
 	}
 	if (!o->app || optind < argc)
-		return print_error(EXIT_USAGE, help, "name one application, by --filter APP");
+		return print_error(EXIT_USAGE, help, "specify exactly one application with --filter APP");
 	return -1;
 }
 
@@ -97,7 +97,7 @@ static const char *text_of(json_t *o, const char *field)
 	return json_string_value(json_object_get(o, field)) ?: "";
 }
 
-/* The halves of an application whose home is here. */
+/* List the proxy endpoints of an application whose home is this node. */
 static json_t *streams_of(const char *app)
 {
 	_close_ int file = memfd_create("streams", MFD_CLOEXEC);
@@ -112,7 +112,7 @@ static json_t *streams_of(const char *app)
 	return found;
 }
 
-static bool kernel_carries(void)
+static bool offload_is_enabled(void)
 {
 	_close_ int fd = open(CARRY, O_RDONLY | O_CLOEXEC);
 	char is = 'N';
@@ -120,7 +120,7 @@ static bool kernel_carries(void)
 	return read(fd, &is, 1) == 1 && is == 'Y';
 }
 
-/* What is there stays: it may be an earlier mirror, or a link of somebody else's. */
+/* Never overwrite an existing file: it may be an earlier mirror, or a symlink placed by another user. */
 static int open_mirror(const char *dir, uint64_t number, const char *direction)
 {
 	_free_ char *path = NULL;
@@ -129,13 +129,16 @@ static int open_mirror(const char *dir, uint64_t number, const char *direction)
 	if (asprintf(&path, "%s/%" PRIx64 ".%s", dir, number, direction) >= 0)
 		fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	if (fd < 0)
-		print_error(EXIT_FAILED, "make an empty directory, and name that", "%s: %s", path ?: dir,
-			    strerror(errno));
+		print_error(EXIT_FAILED, "create an empty directory and pass it to --mirror", "%s: %s",
+			    path ?: dir, strerror(errno));
 	return fd;
 }
 
-/* What the application has sent is written to the end at its home. Returns the exit status. */
-static int begin(struct filter *f, json_t *stream, const struct options *o)
+/*
+ * Attach a filter to one connection and return the exit status. Data sent by the application is the inbound
+ * direction on its home node.
+ */
+static int attach_filter(struct filter *f, json_t *stream, const struct options *o)
 {
 	struct ssi_carrier_filter how = {.number = strtoull(text_of(stream, "number"), NULL, 16),
 					 .flags = o->checksum ? SSI_CARRIER_CHECKSUM : 0,
@@ -145,7 +148,7 @@ static int begin(struct filter *f, json_t *stream, const struct options *o)
 	*f = (struct filter){open("/dev/" SSI_CARRIER_DEVICE, O_RDWR | O_CLOEXEC), how.number, stream};
 	if (f->fd < 0)
 		return print_error(EXIT_FAILED, "run this as root",
-				   "filters are the kernel's: /dev/" SSI_CARRIER_DEVICE ": %s",
+				   "cannot open the kernel's filter device /dev/" SSI_CARRIER_DEVICE ": %s",
 				   strerror(errno));
 	if (o->mirror && ((sent = open_mirror(o->mirror, f->number, "sent")) < 0 ||
 			  (received = open_mirror(o->mirror, f->number, "received")) < 0))
@@ -154,12 +157,12 @@ static int begin(struct filter *f, json_t *stream, const struct options *o)
 	how.mirror_in = sent;
 	how.mirror_out = received;
 	if (ioctl(f->fd, SSI_CARRIER_FILTER, &how) < 0)
-		return print_error(EXIT_FAILED, "a mirror has to lie on an ordinary file system",
-				   "the kernel takes no filter: %s", strerror(errno));
+		return print_error(EXIT_FAILED, "the mirror directory must be on a regular file system",
+				   "the kernel rejected the filter: %s", strerror(errno));
 	return 0;
 }
 
-/* Until it is time, somebody says so, or ssi-streams has ended. */
+/* Wait until the timeout expires, a signal arrives, or ssi-streams exits. */
 static void await_end(int holder, int signals, long seconds)
 {
 	struct pollfd fds[] = {{.fd = holder}, {.fd = signals, .events = POLLIN}};
@@ -168,7 +171,7 @@ static void await_end(int holder, int signals, long seconds)
 	ppoll(fds, 2, seconds ? &limit : NULL, NULL);
 }
 
-static int ending_signals(void)
+static int open_signalfd(void)
 {
 	sigset_t set;
 
@@ -179,7 +182,7 @@ static int ending_signals(void)
 	return signalfd(-1, &set, SFD_CLOEXEC);
 }
 
-/* ---- the result ------------------------------------------------------------------------------------- */
+/* ---- output ---- */
 
 static json_t *row(const struct filter *f, const char *direction, const struct ssi_carrier_seen *seen,
 		   const struct options *o)
@@ -218,8 +221,8 @@ static int show(json_t *rows, const struct options *o)
 	else
 		table_print(stdout, rows, columns, sizeof(columns) / sizeof(columns[0]) - !o->checksum);
 	json_array_foreach(rows, i, r) if (*text_of(r, "mirror_error"))
-		status = print_error(EXIT_FAILED, "give it more room: --mirror-mb, or another disk",
-				     "the mirror %s.%s lacks its end: %s", text_of(r, "stream"),
+		status = print_error(EXIT_FAILED, "increase --mirror-mb, or use a disk with more free space",
+				     "mirror file %s.%s is truncated: %s", text_of(r, "stream"),
 				     text_of(r, "direction"), text_of(r, "mirror_error"));
 	return status;
 }
@@ -242,36 +245,39 @@ static int report(const struct filter *filters, size_t n, const struct options *
 	return status;
 }
 
-/* ---- all -------------------------------------------------------------------------------------------- */
+/* ---- main ---- */
 
 static int run(json_t *streams, const struct options *o)
 {
 	struct filter filters[FILTERS_MAX];
-	_close_ int signals = ending_signals(), holder = -1;
+	_close_ int signals = open_signalfd(), holder = -1;
 	size_t n = json_array_size(streams);
 	int status = 0;
 
 	if (!n)
-		return print_error(EXIT_FAILED,
-				   "`netctl streams` lists those that are apart from their peers, and the "
-				   "node (ON): run this there, as root",
-				   "no UNIX socket or pipe of %s is held here", o->app);
+		return print_error(
+			EXIT_FAILED,
+			"`netctl streams` lists the relayed connections and their node (column ON); run this "
+			"command there, as root",
+			"this node relays no UNIX socket or pipe of %s", o->app);
 	if (n > FILTERS_MAX)
-		return print_error(EXIT_FAILED, "`netctl streams` counts the bytes of all",
-				   "%s has %zu such connections, and the kernel carries %d at a time", o->app,
-				   n, FILTERS_MAX);
-	if (!kernel_carries())
+		return print_error(
+			EXIT_FAILED, "`netctl streams` shows byte counts for all connections",
+			"%s has %zu relayed connections, but the kernel handles at most %d at a time", o->app,
+			n, FILTERS_MAX);
+	if (!offload_is_enabled())
 		return print_error(EXIT_FAILED, "modprobe dynstream; echo Y >" CARRY,
-				   "filters see what the kernel carries, and here it carries nothing");
+				   "filters require in-kernel relaying, which is disabled on this node");
 	for (size_t i = 0; i < n && !status; i++)
-		status = begin(&filters[i], json_array_get(streams, i), o);
+		status = attach_filter(&filters[i], json_array_get(streams, i), o);
 	if (status)
 		return status;
 	holder = streams_filtered(o->app);
 	if (holder < 0)
-		return print_error(EXIT_FAILED,
-				   "one of an older release ends by itself when it holds nothing",
-				   "ssi-streams does not leave them to the kernel: %s", strerror(-holder));
+		return print_error(
+			EXIT_FAILED,
+			"an ssi-streams from an older release exits automatically once it has no connections",
+			"ssi-streams cannot offload the connections to the kernel: %s", strerror(-holder));
 	await_end(holder, signals, o->seconds);
 	return report(filters, n, o);
 }

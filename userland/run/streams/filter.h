@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The command `ssi-streams --filter`: counts, sums and mirrors what the kernel carries for an application. See ssi-streams(8). */
+/*
+ * The `ssi-streams --filter` command, which counts, checksums and mirrors the data that the kernel relays
+ * for an application. See ssi-streams(8).
+ */
 #ifndef SSI_STREAMS_FILTER_H
 #define SSI_STREAMS_FILTER_H
 

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * A TLS 1.3 connection that OpenSSL has made goes on in the kernel (kTLS), at any time of its life; the other end does not notice.
- * OpenSSL can do that only at the handshake, and then every connection would end with its first key, for kernels before 6.14 take no
- * second one. So its secrets and the numbers of its records are noted here as they pass.
+ * Switches an established OpenSSL TLS 1.3 connection to kTLS at any point in its life, unnoticed by the
+ * peer. OpenSSL itself can enable kTLS only during the handshake. Every connection would then be limited to
+ * its first key, because kernels before 6.14 cannot rekey. This code therefore records the traffic secrets
+ * and record sequence numbers through OpenSSL callbacks.
  */
 #ifndef SSI_STREAMS_KTLS_H
 #define SSI_STREAMS_KTLS_H
@@ -13,19 +14,24 @@
 
 struct ktls_direction {
 	uint8_t secret[SHA256_DIGEST_LENGTH];
-	uint64_t records; /* so far */
+	uint64_t records; /* number of records so far */
 };
 
 struct ktls {
 	struct ktls_direction tx, rx;
-	bool renewed; /* one end has gone on to its next key */
+	bool renewed; /* either end has sent a KeyUpdate */
 };
 
-/* Before the handshake. k: zeroed; it stays where it is, and is to be cleansed. */
+/*
+ * Start recording; call this before the handshake. k must be zeroed and must not move, and the caller must
+ * wipe it after use.
+ */
 void ktls_note(struct ktls *k, SSL *ssl);
 /*
- * After it, when all that was given to tls_write() is written. 0: from now on the socket is read and written as it is, and OpenSSL is not to be called. -EAGAIN: it is in the middle of a
- * record; -EOPNOTSUPP: the kernel has no kTLS; nothing has changed by these. -EPIPE: this connection cannot, and is to be closed.
+ * Switch to kTLS after the handshake, once all data passed to tls_write() has been written. On success (0),
+ * use the socket directly and do not call OpenSSL again. -EAGAIN (in the middle of a record) and
+ * -EOPNOTSUPP (no kTLS in the kernel) leave the connection unchanged. After -EPIPE the connection is
+ * unusable and must be closed.
  */
 int ktls_begin(const struct ktls *k, const struct tls *t);
 

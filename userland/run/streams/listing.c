@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See listing.h. */
+/* Builds the JSON list of relayed connections for `netctl streams`. */
 #include "userland/run/streams/listing.h"
 
 #include <arpa/inet.h>
@@ -49,18 +49,18 @@ static json_t *name_of(int fd, int (*get)(int fd, struct sockaddr *name, socklen
 	return jsonline_string(at.sun_path, room < sizeof(at.sun_path) ? room : sizeof(at.sun_path));
 }
 
-/* The one of the two sockets that has a name is the server's. */
+/* Return the server's address: only the server's socket of the pair has a name. */
 static json_t *unix_address(int fd)
 {
 	return name_of(fd, getpeername) ?: name_of(fd, getsockname) ?: json_string("");
 }
 
-static const char *half_says(const struct half *h)
+static const char *state_name(const struct half *h)
 {
 	return half_undecided(h->state) ? "moves" : h->by && h->heard ? "flows" : "waits";
 }
 
-/* What sockets and pipes have alike. */
+/* Add the keys common to sockets and pipes, and write the entry. */
 static void put_held(struct listing *l, const struct half *h, json_t *entry)
 {
 	json_object_update_new(
@@ -70,7 +70,7 @@ static void put_held(struct listing *l, const struct half *h, json_t *entry)
 	put(l, entry);
 }
 
-/* Both ends get the name. */
+/* Both ends are listed with the server's address. */
 static void put_half(struct listing *l, const struct half *h)
 {
 	json_t *address = unix_address(h->watch.fd);
@@ -85,7 +85,7 @@ static void put_half(struct listing *l, const struct half *h)
 	fstat(h->watch.fd, &st);
 	put_held(l, h,
 		 json_pack("{ss ss sI s[{ss ss sO sI sI} {ss ss so sI si}]}", "kind", "unix", "state",
-			   half_says(h), "since", (json_int_t)h->since, "ends", "node", node, "app",
+			   state_name(h), "since", (json_int_t)h->since, "ends", "node", node, "app",
 			   h->app->name, "address", address, "sent", (json_int_t)in, "inode",
 			   (json_int_t)st.st_ino, "node", requests_node, "app", "", "address", address,
 			   "sent", (json_int_t)out, "pid", (int)peer.pid));
@@ -107,7 +107,7 @@ static void put_pipe(struct listing *l, const struct half *h)
 	offload_count(h, &in, &out);
 	fstat(h->watch.fd, &st);
 	put_held(l, h,
-		 json_pack("{ss ss sI s[oo] so sI sI si}", "kind", "pipe", "state", half_says(h), "since",
+		 json_pack("{ss ss sI s[oo] so sI sI si}", "kind", "pipe", "state", state_name(h), "since",
 			   (json_int_t)h->since, "ends", pipe_end(h, writes, writes ? in : out),
 			   pipe_end(h, !writes, 0), "key",
 			   json_sprintf("pipe %s %llu", requests_node, (unsigned long long)st.st_ino),
@@ -159,7 +159,7 @@ static void put_parted(struct parted *c, void *listing)
 		      "since", (json_int_t)c->since, "ends", turned ? to : from, turned ? from : to));
 }
 
-/* ---- all ---------------------------------------------------------------------------------------------- */
+/* ---- entry point ---- */
 
 int listing_write(int file)
 {

@@ -1,22 +1,27 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * What is held here, for people: UNIX connections whose HOME half is ours, and TCP connections over the loopback with an end here. So the
- * first are told by one node, the others by the nodes of both ends, with the same addresses in the same order.
+ * Lists the relayed connections for `netctl streams`. A UNIX connection is listed only by the node that has
+ * its HOME proxy endpoint. A loopback TCP connection is listed by the nodes of both ends, with the same
+ * addresses in the same order. Each entry has these keys:
+ *   kind   "unix", "pipe" or "tcp"
+ *   way    "kernel" or "ssi-streams": which of them relays the data on this node
+ *   state  "flows", "moves" (migrating) or "waits" (no path to the other end yet)
+ *   since  Unix time
+ *   ends   two objects with "node", "app" ("" if unknown), "address" and "sent" (bytes)
  *
- *	{"kind": "unix" or "tcp", "way": who carries it here, "kernel" or "ssi-streams", "state": "flows", "moves", "waits", "since": Unix time, "ends": [end, end]}
- *	end: {"node", "app": "" where that is not known, "address", "sent": bytes}, of a UNIX socket also
- *	     {"pid": of the program, if known, "inode": of the application's socket that we have}
+ * For a UNIX socket, the first end is the application's and adds "inode" (of the application's socket held
+ * here). The second end adds "pid" (of the peer program, if known).
  *
- *	{"kind": "pipe", the same, "key": it comes twice if both applications have left, "inode", "device", "holder": our pid}
+ * For a pipe, the first end is the writer. The entry adds "inode", "device", "holder" (the PID of
+ * ssi-streams) and "key", which appears twice if the applications at both ends have migrated.
  *
- * Of a UNIX socket and a pipe also {"held_for": the application, "number": of the half, in hex}, by which filters find it.
- *
- * waits: for a way to the other end. Of a UNIX connection the first end is the application's, of a pipe who writes.
+ * UNIX sockets and pipes also have "held_for" (the application) and "number" (of the proxy endpoint, in
+ * hex), which filters use to find them.
  */
 #ifndef SSI_STREAMS_LISTING_H
 #define SSI_STREAMS_LISTING_H
 
-/* Writes a JSON array, each entry in a line of its own. 0 or -errno. */
+/* Write a JSON array with one entry per line. Return 0 or -errno. */
 int listing_write(int file);
 
 #endif

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See loop.h. */
+/* The epoll event loop of ssi-streams. */
 #include "userland/run/streams/loop.h"
 
 #include <errno.h>
@@ -7,11 +7,11 @@
 #include <stddef.h>
 #include <time.h>
 
-#define AT_ONCE 256
+#define MAX_EVENTS 256
 
 static int epoll = -1;
-static struct epoll_event happened[AT_ONCE]; /* what was unwatched meanwhile is NULL */
-static int n_happened;
+static struct epoll_event ready_events[MAX_EVENTS]; /* current batch; loop_unwatch() clears its entries */
+static int n_ready_events;
 
 int64_t loop_now(void)
 {
@@ -42,9 +42,9 @@ void loop_unwatch(struct watch *w)
 		return;
 	epoll_ctl(epoll, EPOLL_CTL_DEL, w->fd, NULL);
 	w->on = false;
-	for (int i = 0; i < n_happened; i++)
-		if (happened[i].data.ptr == w)
-			happened[i].data.ptr = NULL;
+	for (int i = 0; i < n_ready_events; i++)
+		if (ready_events[i].data.ptr == w)
+			ready_events[i].data.ptr = NULL;
 }
 
 static int ms_until(int64_t until_ms)
@@ -56,17 +56,17 @@ static int ms_until(int64_t until_ms)
 
 int loop_wait(int64_t until_ms)
 {
-	n_happened = epoll_wait(epoll, happened, AT_ONCE, ms_until(until_ms));
-	if (n_happened < 0) {
-		n_happened = 0;
+	n_ready_events = epoll_wait(epoll, ready_events, MAX_EVENTS, ms_until(until_ms));
+	if (n_ready_events < 0) {
+		n_ready_events = 0;
 		return errno == EINTR ? 0 : -errno;
 	}
-	for (int i = 0; i < n_happened; i++) {
-		const struct watch *w = happened[i].data.ptr;
+	for (int i = 0; i < n_ready_events; i++) {
+		const struct watch *w = ready_events[i].data.ptr;
 
 		if (w)
-			w->ready(w->of, happened[i].events);
+			w->ready(w->of, ready_events[i].events);
 	}
-	n_happened = 0;
+	n_ready_events = 0;
 	return 0;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * What happens on descriptors: one epoll, so one that is silent costs nothing. A struct watch is a part of whatever has the descriptor,
- * and may be freed from any callback, once loop_unwatch() has been called.
+ * The event loop. It uses a single epoll instance, so idle descriptors cost nothing. A struct watch is
+ * embedded in the object that owns the descriptor, and any callback may free it after loop_unwatch().
  */
 #ifndef SSI_STREAMS_LOOP_H
 #define SSI_STREAMS_LOOP_H
@@ -12,19 +12,25 @@
 
 struct watch {
 	int fd;
-	uint32_t events; /* that are waited for now */
+	uint32_t events; /* the currently requested epoll events */
 	bool on;
 	void (*ready)(void *of, uint32_t events);
-	void *of; /* what it is a part of */
+	void *of; /* the owning object, passed to ready() */
 };
 
-/* Milliseconds, by a clock that also goes on while the machine sleeps. */
+/* Return the time in milliseconds, including time spent in suspend. */
 int64_t loop_now(void);
-/* events: EPOLLIN, EPOLLOUT, or 0; EPOLLHUP and EPOLLERR come in any case. -errno: the kernel watches no more. */
+/*
+ * events is a mask of EPOLLIN and EPOLLOUT, or 0; EPOLLHUP and EPOLLERR are always reported. Return 0, or
+ * -errno if epoll cannot watch the descriptor.
+ */
 int loop_watch(struct watch *w, uint32_t events);
-/* Before its descriptor is closed, or lent to somebody: others may have the same socket. */
+/*
+ * Call this before closing or handing over the descriptor, because epoll keeps watching a socket that is
+ * still open elsewhere.
+ */
 void loop_unwatch(struct watch *w);
-/* Until something has happened, or it is `until_ms`. 0, or -errno. */
+/* Wait for events, at most until `until_ms`, and run their callbacks. Return 0 or -errno. */
 int loop_wait(int64_t until_ms);
 
 #endif

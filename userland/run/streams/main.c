@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * ssi-streams: holds on its node the halves of connections whose other end is elsewhere. netd starts it when it is needed; it outlives
- * netd, and ends by itself when it has had nothing to hold for a while. One thread, one loop, nothing that waits.
+ * ssi-streams relays local connections whose other end is now on another node. netd starts it on demand. It
+ * outlives netd and exits after a long idle period. It runs a single-threaded, non-blocking event loop.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -38,23 +38,24 @@
 #include "userland/run/streams/halves/unix_datagrams.h"
 #include "userland/run/streams/packets/upkeep.h"
 
-#define IDLE_MS	 (6 * 3600000) /* a move wakes us before the memory is sent, and needs us behind that */
-#define AGAIN_US 10000
+/* long, because a migration starts ssi-streams before pre-copy and needs it afterwards */
+#define IDLE_MS	 (6 * 3600000)
+#define RETRY_US 10000
 #define CLIENTS	 64
-/* Descriptors that are no halves: each port of a connection that has left is kept by one. */
-#define OTHERS (1000 + LOOPBACK_PAIRS + LOOPBACK_PLACES)
+/* Descriptors needed besides proxy endpoints. Each port reserved for a migrated connection uses one. */
+#define OTHER_FDS (1000 + LOOPBACK_PAIRS + LOOPBACK_PLACES)
 
-static int64_t used_ms; /* when there was something to do last */
+static int64_t used_ms; /* time of the last activity */
 
 static void accept_client(void *of, uint32_t events);
 static struct watch listener = {.fd = -1, .ready = accept_client};
 
-/* ---- the socket ------------------------------------------------------------------------------------- */
+/* ---- control socket ---- */
 
-/* As many as are to be held, or as we may. */
+/* Raise the fd limit to the maximum needed or, failing that, to the hard limit. */
 static void raise_limit(void)
 {
-	struct rlimit most = {HALVES_MAX + OTHERS, HALVES_MAX + OTHERS};
+	struct rlimit most = {HALVES_MAX + OTHER_FDS, HALVES_MAX + OTHER_FDS};
 
 	if (setrlimit(RLIMIT_NOFILE, &most) == 0 || getrlimit(RLIMIT_NOFILE, &most) < 0)
 		return;
@@ -62,8 +63,11 @@ static void raise_limit(void)
 	setrlimit(RLIMIT_NOFILE, &most);
 }
 
-/* One on a node. The lock lasts as long as we do. -EEXIST: there is one. */
-static int begin(void)
+/*
+ * Take the per-node lock, which is held until exit, and create the control socket. Return -EEXIST if
+ * another instance is running.
+ */
+static int open_control_socket(void)
 {
 	const struct sockaddr_un at = {.sun_family = AF_UNIX, .sun_path = STREAMS_SOCKET};
 	int lock = open(STREAMS_LOCK, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
@@ -86,9 +90,9 @@ static int begin(void)
 	return ftruncate(lock, 0) < 0 || dprintf(lock, "%016" PRIx64, requests_home) < 0 ? -errno : 0;
 }
 
-/* ---- who asks for something -------------------------------------------------------------------------- */
+/* ---- control clients ---- */
 
-/* Whose request has not come yet. */
+/* An accepted control connection whose request has not arrived yet. */
 struct client {
 	struct watch watch;
 };
@@ -125,7 +129,7 @@ static void accept_client(void *of, uint32_t events)
 	}
 }
 
-/* ---- the loop --------------------------------------------------------------------------------------- */
+/* ---- main loop ---- */
 
 static struct half *next_due(void)
 {
@@ -133,11 +137,11 @@ static struct half *next_due(void)
 
 	if (h)
 		return h;
-	carriers_send(); /* and there may be room for more */
+	carriers_send(); /* sending frees buffer space, which may make more endpoints ready */
 	return half_next_due();
 }
 
-/* What has changed goes on as far as it can by itself. */
+/* Process every proxy endpoint that has pending work. */
 static int64_t halves_turn(int64_t now_ms)
 {
 	struct half *h;
@@ -158,8 +162,9 @@ static int64_t halves_turn(int64_t now_ms)
 }
 
 /*
- * What each part does before the loop waits; it returns when it wants to be called again at the latest. Packets come last: the others send
- * some, and end what they are needed for.
+ * These functions run before each wait. Each returns the latest time at which it must run again.
+ * packets_turn() is last because the others send packets, or remove the last reason to keep packet relaying
+ * active.
  */
 static int64_t (*const turns[])(int64_t now_ms) = {requests_turn, parting_turn,	  unix_datagrams_turn,
 						   halves_turn,	  offload_turn,	  upkeep_turn,
@@ -173,10 +178,11 @@ static bool is_needed(void)
 }
 
 /*
- * Has somebody called just now? Else nobody can any more. Who tries between the two has netd start another one, which finds that we are here, and tells
- * us again.
+ * Before an idle exit, rename the socket so that no new client can connect, and return true if one has just
+ * done so. If a client fails during the rename, netd starts a second instance, which finds this one and
+ * forwards the notification.
  */
-static bool is_called(void)
+static bool has_last_minute_client(void)
 {
 	struct pollfd p = {.fd = listener.fd, .events = POLLIN};
 
@@ -193,7 +199,7 @@ static int loop(void)
 	int err = loop_watch(&listener, EPOLLIN);
 
 	used_ms = now;
-	for (; !err && !requests_left && (is_needed() || now - used_ms < IDLE_MS || is_called());
+	for (; !err && !requests_left && (is_needed() || now - used_ms < IDLE_MS || has_last_minute_client());
 	     now = loop_now()) {
 		if (is_needed())
 			used_ms = now;
@@ -208,7 +214,10 @@ static int loop(void)
 	return err;
 }
 
-/* ssi-streams NODE [away]: the name of this node, and whether applications of it run elsewhere. With options: filter.h. */
+/*
+ * Usage: ssi-streams NODE [away]. NODE is this node's name; "away" means that applications from this node
+ * run elsewhere. For the options, see filter.h.
+ */
 int main(int argc, char **argv)
 {
 	const char *node = argc > 1 ? argv[1] : "";
@@ -218,24 +227,29 @@ int main(int argc, char **argv)
 	if (*node == '-')
 		return filter_main(argc, argv);
 	signal(SIGPIPE, SIG_IGN);
-	/* One that is there is needed again, and stays when it hears that; or it is just about to end. */
-	while ((err = begin()) == -EEXIST) {
+	/*
+	 * If another instance holds the lock, either notify it, which keeps it running, or wait for it to
+	 * finish exiting.
+	 */
+	while ((err = open_control_socket()) == -EEXIST) {
 		if (streams_here(node, away) == 0)
 			return 0;
-		usleep(AGAIN_US);
+		usleep(RETRY_US);
 	}
 	if (err < 0) {
-		log_err("no connection can follow an application: " STREAMS_SOCKET ": %s", strerror(-err));
+		log_err("cannot relay connections of migrated applications: " STREAMS_SOCKET ": %s",
+			strerror(-err));
 		return 1;
 	}
 	raise_limit();
 	requests_here(node, away);
-	tunnels_remove();	  /* of one that was killed */
-	if (loopback_has_ended()) /* it goes on in our device */
+	tunnels_remove();	  /* left over from a killed instance */
+	if (loopback_has_ended()) /* a killed instance's program on lo needs a new device */
 		packets_begin();
 	err = loop();
 	if (err < 0)
-		log_err("connections that followed an application are cut off: %s", strerror(-err));
+		log_err("event loop failed, closing the relayed connections of migrated applications: %s",
+			strerror(-err));
 	unlink(STREAMS_SOCKET);
 	unlink(STREAMS_SOCKET ".old");
 	tunnels_remove();

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See names.h. */
+/* Sends and receives the list of listening UNIX sockets on an application's home node. */
 #include "userland/run/streams/names.h"
 
 #include <errno.h>
@@ -20,16 +20,16 @@
 #include "userland/run/streams/packets/guests.h"
 #include "userland/run/streams/requests.h"
 
-#define LOOK_MS	  100  /* the kernel tells nobody who listens */
-#define PART	  50   /* ... and that takes one in so many parts of our processor time at most */
-#define SETTLE_MS 1000 /* a server may change the mode of its socket when it listens already */
-#define NONE_MS	  5000 /* until a home that did not answer is asked again */
-#define NAMES_MAX (1 << 20)
+#define POLL_MS	    100	 /* polling interval; the kernel has no event for new listeners */
+#define CPU_DIVISOR 50	 /* polling uses at most 1/50 of a CPU */
+#define SETTLE_MS   1000 /* keep rescanning, since a server may chmod its socket after listen() */
+#define NONE_MS	    5000 /* retry interval for a home node that does not exist */
+#define NAMES_MAX   (1 << 20)
 
-/* ---- at home ------------------------------------------------------------------------------------------------- */
+/* ---- on the home node ---- */
 
-/* A number for who listens now: with another one the list may be another one. */
-static uint64_t who_listens(void)
+/* Hash the inodes of all listening UNIX sockets. If the hash changes, the list may have changed. */
+static uint64_t hash_listeners(void)
 {
 	FILE *f = fopen("/proc/self/net/unix", "re");
 	_free_ char *line = NULL;
@@ -46,14 +46,14 @@ static uint64_t who_listens(void)
 	return sum;
 }
 
-static bool is_nobodys(const void *arg, ino_t inode)
+static bool exclude_none(const void *arg, ino_t inode)
 {
 	(void)arg;
 	(void)inode;
 	return false;
 }
 
-/* Without those of the application itself. To be freed. */
+/* Serialize the list without the application's own sockets. The caller frees the result. */
 static char *list_for(const char *app, json_t *all)
 {
 	json_t *names = json_copy(all), *list = json_pack("{ss so}", "home", requests_node, "names", names);
@@ -64,12 +64,13 @@ static char *list_for(const char *app, json_t *all)
 
 	json_object_foreach_safe(names, next, path, value) if (listener_is(app, path))
 		json_object_del(names, path);
-	text = json_dumps(list, JSON_COMPACT | JSON_SORT_KEYS); /* a directory comes before what is in it */
+	/* sorting puts a directory before its contents */
+	text = json_dumps(list, JSON_COMPACT | JSON_SORT_KEYS);
 	json_decref(list);
 	return text;
 }
 
-static void tell(struct carrier *c, json_t *all)
+static void send_list(struct carrier *c, json_t *all)
 {
 	_free_ char *text = list_for(c->app->name, all);
 	struct frame f = {.kind = FRAME_NAMES};
@@ -87,7 +88,7 @@ static void tell(struct carrier *c, json_t *all)
 	}
 }
 
-/* Is it for an application that runs elsewhere? */
+/* Does this carrier lead from the home node to an application on another node? */
 static bool leads_away(const struct carrier *c)
 {
 	return c->at_home && strcmp(c->node, requests_node) != 0;
@@ -108,21 +109,21 @@ static bool any_away(bool *untold)
 	return any;
 }
 
-static void tell_all(void)
+static void send_all_lists(void)
 {
-	json_t *all = home_names_read(is_nobodys, NULL, NULL);
+	json_t *all = home_names_read(exclude_none, NULL, NULL);
 	struct carrier *c;
 	const struct app *a;
 
 	LIST_FOREACH(a, &apps, entry)
 		LIST_FOREACH(c, &a->carriers, of_app)
 			if (leads_away(c))
-				tell(c, all);
+				send_list(c, all);
 	json_decref(all);
 }
 
-/* By this process: others may be in its way. */
-static int64_t worked_ms(void)
+/* Return this process's CPU time, which unlike wall time excludes preemption. */
+static int64_t cpu_time_ms(void)
 {
 	struct timespec t;
 
@@ -130,29 +131,29 @@ static int64_t worked_ms(void)
 	return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
 }
 
-static void look_here(int64_t now_ms)
+static void poll_listeners(int64_t now_ms)
 {
 	static uint64_t known;
 	static int64_t next_ms, changed_ms;
-	int64_t began_ms = worked_ms();
+	int64_t began_ms = cpu_time_ms();
 	bool untold = false;
 	uint64_t is;
 
 	if (!any_away(&untold) || (now_ms < next_ms && !untold))
 		return;
-	is = who_listens();
+	is = hash_listeners();
 	if (is != known)
 		changed_ms = now_ms;
 	known = is;
 	if (untold || now_ms - changed_ms < SETTLE_MS)
-		tell_all();
-	next_ms = now_ms + PART * (worked_ms() - began_ms);
+		send_all_lists();
+	next_ms = now_ms + CPU_DIVISOR * (cpu_time_ms() - began_ms);
 }
 
-/* ---- where the application is -------------------------------------------------------------------------------- */
+/* ---- on the application's current node ---- */
 
-/* Its supervisor makes what is missing. */
-static int pass_on(const char *app, const char *text, size_t len)
+/* Pass the list to the application's supervisor, which creates the missing proxy sockets. */
+static int send_to_supervisor(const char *app, const char *text, size_t len)
 {
 	_close_ int file = memfd_create("names", MFD_CLOEXEC);
 
@@ -161,8 +162,8 @@ static int pass_on(const char *app, const char *text, size_t len)
 	return guest_tell(app, file);
 }
 
-/* Any node may have a connection with it, and tells the same: only one is its home. */
-static int heard(const char *app, const char *text, size_t len)
+/* Every node that has a carrier to the application sends a list. Use only the one from its home node. */
+static int apply_list(const char *app, const char *text, size_t len)
 {
 	json_t *list = json_loadb(text, len, JSON_REJECT_DUPLICATES, NULL),
 	       *names = json_object_get(list, "names");
@@ -172,7 +173,7 @@ static int heard(const char *app, const char *text, size_t len)
 
 	if (!err && is_home) {
 		stand_ins_only(app, names);
-		err = pass_on(app, text, len);
+		err = send_to_supervisor(app, text, len);
 	}
 	json_decref(list);
 	return err;
@@ -187,9 +188,9 @@ int names_take(struct carrier *c, const struct frame *f)
 	bytes_add(&c->names, f->data, f->len);
 	if (f->number)
 		return 0;
-	err = heard(c->app->name, c->names.data, c->names.len);
+	err = apply_list(c->app->name, c->names.data, c->names.len);
 	bytes_drop(&c->names, c->names.len);
-	return err < 0 ? -EPROTO : 0; /* then the home tells it anew */
+	return err < 0 ? -EPROTO : 0; /* the carrier is closed, and the home node then resends the list */
 }
 
 void names_begin(const char *app, const char *home)
@@ -207,7 +208,7 @@ void names_none(const char *app, const char *home)
 	_free_ char *text = json_dumps(list, JSON_COMPACT);
 
 	if (text && guest_asks(app, home, loop_now() + NONE_MS))
-		heard(app, text, strlen(text));
+		apply_list(app, text, strlen(text));
 	json_decref(list);
 }
 
@@ -215,7 +216,10 @@ bool names_missed(const char *app, const char *home)
 {
 	const struct app *is = app_find(app);
 
-	/* While it stands still its home is not to speak: what was to be silent would go on. */
+	/*
+	 * Do not reconnect while the application is frozen, because a new carrier would restart the paused
+	 * endpoints.
+	 */
 	return strcmp(guest_home_of(app), home) == 0 && !(is && (is->undecided || carrier_to_home(is, home)));
 }
 
@@ -225,8 +229,8 @@ static void ask_home(const char *app, const char *home)
 		search_home_of(app, home);
 }
 
-/* Those that led to the home of an application which was here. */
-static void end_left(struct app *a)
+/* Close carriers to the home node of an application that has left this node. */
+static void close_stale_carriers(struct app *a)
 {
 	for (struct carrier *c = LIST_FIRST(&a->carriers), *next; c; c = next) {
 		next = LIST_NEXT(c, of_app);
@@ -245,9 +249,9 @@ int64_t names_turn(int64_t now_ms)
 	if (now_ms < next_ms)
 		return next_ms;
 	LIST_FOREACH(a, &apps, entry)
-		end_left(a);
+		close_stale_carriers(a);
 	guests_ask(now_ms, ask_home);
-	look_here(now_ms);
-	next_ms = now_ms + LOOK_MS;
+	poll_listeners(now_ms);
+	next_ms = now_ms + POLL_MS;
 	return next_ms;
 }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The UNIX sockets of an application's home: where it is, sockets stand in for them (ckpt/home_names.h). So its home tells there on which its
- * programs listen, at once and each time that this changes: who is new is found, and where nobody listens any more who calls is refused.
+ * Propagates the list of listening UNIX sockets from an application's home node to its current node, where
+ * proxy sockets represent them (ckpt/home_names.h). The home node sends the list at once and after every
+ * change, so that new servers become reachable and connections to closed ones are refused.
  */
 #ifndef SSI_STREAMS_NAMES_H
 #define SSI_STREAMS_NAMES_H
@@ -12,15 +13,21 @@
 struct carrier;
 struct frame;
 
-/* Tells those that are elsewhere, and asks the homes of those that are here. Returns when it wants to be called again. */
+/*
+ * Send the list to applications that are away, and connect to the home nodes of those that run here. Return
+ * the time of the next call.
+ */
 int64_t names_turn(int64_t now_ms);
-/* FRAME_NAMES, from the home of an application that is here. 0, or -EPROTO. */
+/* Handle FRAME_NAMES from the home node of a local application. Return 0 or -EPROTO. */
 int names_take(struct carrier *c, const struct frame *f);
-/* That is the home of an application which is here from now on: what it said before was for nobody. */
+/*
+ * The application now runs on this node. Make its home node resend the list, since any earlier one was
+ * discarded.
+ */
 void names_begin(const char *app, const char *home);
-/* That home does not answer: it is no node, or no more. */
+/* Install an empty list, because the home is not a node or no longer exists. */
 void names_none(const char *app, const char *home);
-/* Is an application here that has to hear from that home? */
+/* Does this application run here and need a carrier to this home node to receive the list? */
 bool names_missed(const char *app, const char *home);
 
 #endif

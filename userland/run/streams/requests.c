@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See requests.h. */
+/* Executes the requests that arrive on the control socket of ssi-streams. */
 #include "userland/run/streams/requests.h"
 
 #include <errno.h>
@@ -29,10 +29,11 @@
 #include "userland/run/streams/halves/unix_datagrams.h"
 #include "userland/run/streams/wire.h"
 
-#define FDS	   2
-#define DRAIN_MS   100	/* the clients of the application wait as long */
-#define LETTERS_MS 1000 /* at home nothing can be put before what waits there in a socket for datagrams */
-#define LOOK_MS	   1	/* whether an application has read: the kernel tells nobody */
+#define FDS	 2
+#define DRAIN_MS 100 /* drain timeout; the application's clients wait this long */
+/* drain timeout for datagrams, which cannot be requeued in order on the home node */
+#define LETTERS_MS 1000
+#define POLL_MS	   1 /* polling interval; there is no event when an application has read its data */
 
 uint64_t requests_home;
 char requests_node[STREAMS_NODE_MAX];
@@ -45,7 +46,7 @@ static void answer(int to, int32_t err, int fd)
 	FDPASS_BUFFER(control, 1);
 
 	fdpass_put(&m, control.buf, &fd, fd >= 0);
-	sendmsg(to, &m, MSG_NOSIGNAL | MSG_DONTWAIT); /* not everybody waits for it */
+	sendmsg(to, &m, MSG_NOSIGNAL | MSG_DONTWAIT); /* some clients do not wait for the reply */
 }
 
 uint64_t requests_number(void)
@@ -55,10 +56,13 @@ uint64_t requests_number(void)
 	return ++last;
 }
 
-/* ---- LISTENS: it was dumped ------------------------------------------------------------------------- */
+/* ---- STREAMS_LISTENS: the application has been dumped ---- */
 
-/* What it has not accepted by now is in no image: the home calls again where it runs then. */
-static void keep_still(struct app *app)
+/*
+ * Freeze the application's endpoints. Connections that it has not accepted yet are in no image; the home
+ * node repeats them on the application's next node.
+ */
+static void freeze_endpoints(struct app *app)
 {
 	struct half *h;
 
@@ -68,21 +72,21 @@ static void keep_still(struct app *app)
 			half_become(h, HALF_STILL);
 }
 
-static int listens(const struct streams_request *rq, int sock)
+static int handle_listens(const struct streams_request *rq, int sock)
 {
 	struct app *app = app_find(rq->app);
 
 	if (app)
-		keep_still(app);
+		freeze_endpoints(app);
 	if (sock < 0 || strcmp(rq->node, requests_node) != 0)
 		return sock < 0 ? -EINVAL : -EALREADY;
 	return listener_take(rq->app, &rq->name, sock);
 }
 
-/* ---- what becomes of it ----------------------------------------------------------------------------- */
+/* ---- outcome of a migration ---- */
 
-/* node: of WENT; NULL: not known. */
-static void decide(const char *name, enum streams_op op, const char *node)
+/* Apply the outcome of a migration. node is the target node for STREAMS_WENT, or NULL if unknown. */
+static void apply_outcome(const char *name, enum streams_op op, const char *node)
 {
 	struct app *app = app_find(name);
 	bool changed = false;
@@ -103,7 +107,9 @@ static void decide(const char *name, enum streams_op op, const char *node)
 		enum half_state was = h->state, is = half_after(was, op);
 
 		next = LIST_NEXT(h, of_app);
-		/* One that has closed its end stays here, and needs to hear nothing. */
+		/*
+		 * An endpoint that the application has closed stays on this node and needs no notification.
+		 */
 		changed |= is != was || (h->hush && op != STREAMS_WENT);
 		if (op == STREAMS_WENT && node)
 			snprintf(h->node, sizeof(h->node), "%s", node);
@@ -120,10 +126,13 @@ static void decide(const char *name, enum streams_op op, const char *node)
 		carriers_end(app);
 }
 
-/* ---- nobody says what becomes of it ----------------------------------------------------------------- */
+/* ---- recovery when the supervisor does not report the outcome ---- */
 
-/* It is as if the supervisor had said it. What is frozen here is the source's, what is restored the target's. */
-static void place_heard(void *ask, uint32_t events)
+/*
+ * Treat netd's answer like the supervisor's report. The first call applies if this node is the source, the
+ * second if it is the target.
+ */
+static void on_location_reply(void *ask, uint32_t events)
 {
 	struct ask *a = ask;
 	char app[STREAMS_APP_MAX], node[STREAMS_NODE_MAX];
@@ -133,62 +142,65 @@ static void place_heard(void *ask, uint32_t events)
 	(void)events;
 	if (is == ASK_WAITS)
 		return;
-	memcpy(app, a->is.app, sizeof(app)); /* the question is over with that */
+	memcpy(app, a->is.app, sizeof(app)); /* copy first, because the query is freed below */
 	memcpy(node, a->node, sizeof(node));
-	decide(app, is == ASK_GOT ? STREAMS_WENT : STREAMS_STAYS, node);
-	decide(app, is == ASK_GOT ? STREAMS_UNDONE : STREAMS_RUNS, node);
+	apply_outcome(app, is == ASK_GOT ? STREAMS_WENT : STREAMS_STAYS, node);
+	apply_outcome(app, is == ASK_GOT ? STREAMS_UNDONE : STREAMS_RUNS, node);
 }
 
-/* The supervisor was killed while the application stood still. netd knows on which node that ended by it, or goes on. */
-static void unsaid(void *supervisor, uint32_t events)
+/*
+ * The supervisor was killed while the application was frozen. Ask netd whether the application exited here
+ * or continues on another node.
+ */
+static void on_supervisor_exit(void *supervisor, uint32_t events)
 {
 	struct ask_for place = {.kind = ASK_PLACE};
 
 	(void)events;
 	memcpy(place.app, ((struct supervisor *)supervisor)->app, sizeof(place.app));
 	supervisor_forget(place.app);
-	ask_begin(&place, place_heard);
+	ask_begin(&place, on_location_reply);
 }
 
-/* From now on it is `from` who will say it. */
-static void listen_to(const char *app, int from)
+/* Expect the outcome from the process at the other end of `from`. */
+static void watch_supervisor(const char *app, int from)
 {
 	ask_place_over(app);
-	supervisor_note(app, from, unsaid);
+	supervisor_note(app, from, on_supervisor_exit);
 }
 
-/* ---- LEAVES: what is on its way comes first --------------------------------------------------------- */
+/* ---- STREAMS_LEAVES: drain in-flight data before the freeze ---- */
 
 static struct {
-	int to; /* -1: nobody */
+	int to; /* the waiting client's connection, or -1 */
 	char app[STREAMS_APP_MAX];
 	int64_t look_ms, until_ms;
 } waiting = {.to = -1};
 
-static bool is_silent(const struct half *h)
+static bool is_paused(const struct half *h)
 {
 	return h->hushed || flow_in_over(&h->in);
 }
 
-/* Datagrams that are still to be read at home would be overtaken there. */
-static int64_t patience(const struct half *h)
+/* Datagrams get longer to drain, because unread ones would be reordered on the home node. */
+static int64_t drain_timeout_ms(const struct half *h)
 {
 	return h->letters ? LETTERS_MS : DRAIN_MS;
 }
 
-/* Is it worth while to wait on? Not for one that has had the time to read what came last, and did not. */
-static bool comes_more(int64_t now_ms)
+/* Is it worth waiting longer? It is not if the application has had time to read the last data and did not. */
+static bool is_draining(int64_t now_ms)
 {
 	const struct app *a = app_find(waiting.app);
 	const struct half *h = a ? LIST_FIRST(&a->halves) : NULL;
 
 	while (h && (h->state != HALF_APP || !h->by || !h->hush ||
-		     (is_silent(h) && (now_ms >= h->pushed_ms + patience(h) || half_drained(h)))))
+		     (is_paused(h) && (now_ms >= h->pushed_ms + drain_timeout_ms(h) || half_drained(h)))))
 		h = LIST_NEXT(h, of_app);
 	return h;
 }
 
-static void leave(const char *name)
+static void mark_leaving(const char *name)
 {
 	struct app *app = app_find(name);
 
@@ -202,22 +214,25 @@ int64_t requests_turn(int64_t now_ms)
 		return INT64_MAX;
 	if (now_ms < waiting.look_ms)
 		return waiting.look_ms;
-	waiting.look_ms = now_ms + LOOK_MS;
-	if (now_ms < waiting.until_ms && comes_more(now_ms))
+	waiting.look_ms = now_ms + POLL_MS;
+	if (now_ms < waiting.until_ms && is_draining(now_ms))
 		return waiting.look_ms;
-	leave(waiting.app);
+	mark_leaving(waiting.app);
 	answer(waiting.to, 0, -1);
 	close(waiting.to);
 	waiting.to = -1;
 	return INT64_MAX;
 }
 
-/* One move at a time is waited for; another is only not as smooth. */
+/*
+ * Ask the peers to pause, and return true if the reply is deferred. Only one migration at a time is
+ * drained; a concurrent one proceeds without waiting.
+ */
 static bool hush(const struct streams_request *rq, int from)
 {
 	const struct app *a = app_find(rq->app);
 
-	listen_to(rq->app, from);
+	watch_supervisor(rq->app, from);
 	if (!a || !carriers_hush(a, rq->node) || waiting.to >= 0)
 		return false;
 	waiting.to = from;
@@ -227,9 +242,9 @@ static bool hush(const struct streams_request *rq, int from)
 	return true;
 }
 
-/* ---- HOLDS ------------------------------------------------------------------------------------------ */
+/* ---- STREAMS_HOLDS ---- */
 
-/* By an inode GIVE finds a listening socket, and nothing else. */
+/* A query by inode matches only listening sockets, because STREAMS_GIVE can find no others by inode. */
 static bool holds(const struct streams_request *rq)
 {
 	bool was_ours = letters_yield(&rq->name);
@@ -238,9 +253,9 @@ static bool holds(const struct streams_request *rq)
 	       (!rq->inode && (was_ours || unix_datagrams_hold(rq->app, &rq->name)));
 }
 
-/* ---- one request ------------------------------------------------------------------------------------ */
+/* ---- request dispatch ---- */
 
-static int hear(int from, struct streams_request *rq, int fds[FDS])
+static int recv_request(int from, struct streams_request *rq, int fds[FDS])
 {
 	FDPASS_BUFFER(control, FDS);
 	struct iovec iov = {rq, sizeof(*rq)};
@@ -267,11 +282,15 @@ void requests_here(const char *node, bool away)
 	snprintf(requests_node, sizeof(requests_node), "%s", node);
 	requests_away = away;
 	if (err < 0)
-		log_err("programs here do not reach applications that went elsewhere over the loopback: %s",
+		log_err("cannot relay loopback traffic, so local programs cannot reach migrated applications "
+			"on localhost: %s",
 			strerror(-err));
 }
 
-/* home: ours, if that is here; 0: who calls by it has its home there. */
+/*
+ * home is this instance's ID if this is the application's home node, or 0 if the carrier comes from the
+ * home node.
+ */
 static int take_carrier(const struct streams_request *rq, int fd, uint64_t home)
 {
 	struct carrier *c = fd < 0 ? NULL : carrier_new(rq->app, fd, home);
@@ -282,8 +301,8 @@ static int take_carrier(const struct streams_request *rq, int fd, uint64_t home)
 	return 0;
 }
 
-/* While it is not known where the application runs, no carrier leads to it: it asks again. */
-static int calls(const struct streams_request *rq, int fd)
+/* Refuse the carrier while the application's location is undecided. The peer retries. */
+static int accept_home_carrier(const struct streams_request *rq, int fd)
 {
 	const struct app *app = app_find(rq->app);
 
@@ -293,7 +312,7 @@ static int calls(const struct streams_request *rq, int fd)
 	return -EAGAIN;
 }
 
-static int carry_out(const struct streams_request *rq, int from, int fds[FDS], int *given)
+static int dispatch_request(const struct streams_request *rq, int from, int fds[FDS], int *given)
 {
 	switch (rq->op) {
 	case STREAMS_TAKE:
@@ -304,23 +323,23 @@ static int carry_out(const struct streams_request *rq, int from, int fds[FDS], i
 		return handover_pipes(rq, fds[0]);
 	case STREAMS_GIVE:
 		if (!supervisor_is_known(rq->app))
-			listen_to(rq->app, from);
+			watch_supervisor(rq->app, from);
 		return fds[0] < 0 ? listener_give(rq->app, rq->inode, given)
 				  : handover_give(rq, from, fds[0], given);
 	case STREAMS_CARRIER:
 		return take_carrier(rq, take_fd(fds[0]), 0);
 	case STREAMS_CALLS:
-		return calls(rq, take_fd(fds[0]));
+		return accept_home_carrier(rq, take_fd(fds[0]));
 	case STREAMS_STAYS:
 	case STREAMS_WENT:
 	case STREAMS_RUNS:
 	case STREAMS_UNDONE:
-		decide(rq->app, (enum streams_op)rq->op, rq->node);
+		apply_outcome(rq->app, (enum streams_op)rq->op, rq->node);
 		return 0;
 	case STREAMS_PART:
 	case STREAMS_MEET:
 		if (!supervisor_is_known(rq->app))
-			listen_to(rq->app, from);
+			watch_supervisor(rq->app, from);
 		return parting_begin(rq->app, (enum streams_op)rq->op, fds[0]);
 	case STREAMS_PACKETS:
 		return link_take(rq->node, take_fd(fds[0]));
@@ -328,7 +347,7 @@ static int carry_out(const struct streams_request *rq, int from, int fds[FDS], i
 		names_begin(rq->app, rq->node);
 		return guest_note(rq->app, rq->node, fds[0], from);
 	case STREAMS_LISTENS:
-		return listens(rq, fds[0]);
+		return handle_listens(rq, fds[0]);
 	case STREAMS_STANDS_IN:
 		return stand_in_take(rq->app, rq->node, &rq->name, fds[0]);
 	case STREAMS_HOLDS:
@@ -363,13 +382,13 @@ static int carry_out(const struct streams_request *rq, int from, int fds[FDS], i
 void requests_take(int from)
 {
 	struct streams_request rq = {0};
-	int fds[FDS] = {-1, -1}, given = -1, err = hear(from, &rq, fds);
+	int fds[FDS] = {-1, -1}, given = -1, err = recv_request(from, &rq, fds);
 	bool waits = !err && rq.op == STREAMS_LEAVES && hush(&rq, from);
 
 	if (!err && rq.op != STREAMS_LEAVES)
-		err = carry_out(&rq, from, fds, &given);
+		err = dispatch_request(&rq, from, fds, &given);
 	else if (!err && !waits)
-		leave(rq.app);
+		mark_leaving(rq.app);
 	if (!waits) {
 		answer(from, err, given);
 		close(from);

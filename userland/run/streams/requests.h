@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* What supervisors, CRIU and netd of this node ask for (lib/streams.h), one after the other. */
+/* Handles requests from the local supervisors, CRIU and netd (lib/streams.h), one at a time. */
 #ifndef SSI_STREAMS_REQUESTS_H
 #define SSI_STREAMS_REQUESTS_H
 
@@ -7,24 +7,30 @@
 
 #include "userland/lib/streams.h"
 
-#define HALVES_MAX 100000 /* that are held at a time */
+#define HALVES_MAX 100000 /* maximum number of proxy endpoints */
 
-/* Who we are to other nodes; never 0. */
+/* The random ID by which other nodes know this ssi-streams instance; never 0. */
 extern uint64_t requests_home;
-/* Of a connection with a program of this node, the next one. */
+/* Allocate the number for a new connection with a program on this node. */
 uint64_t requests_number(void);
-/* The name of this node; "": not known. */
+/* The name of this node, or "" if unknown. */
 extern char requests_node[STREAMS_NODE_MAX];
 
-/* Reads one from a connection, carries it out and answers, at once or by requests_turn(). Closes the connection. */
+/*
+ * Read one request from the connection, execute it, reply and close the connection. The reply may be
+ * deferred to requests_turn().
+ */
 void requests_take(int from);
-/* Answers who waits until an application has what is on its way to it. Returns when it wants to be called again. */
+/*
+ * Send the deferred reply once the application's in-flight data has drained. Return the time of the next
+ * call.
+ */
 int64_t requests_turn(int64_t now_ms);
 
-/* Applications that were first started on this node run elsewhere, where programs here may want to reach them. */
+/* Set if applications from this home node run elsewhere, so that local programs may need to reach them. */
 extern bool requests_away;
 void requests_here(const char *node, bool away);
-/* This node is in no cluster any more: what is held ends with us. */
+/* Set when this node has left its cluster. ssi-streams then exits and closes all connections. */
 extern bool requests_left;
 
 #endif

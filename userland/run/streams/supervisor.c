@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See supervisor.h. */
+/* Watches the supervisors of frozen applications through pidfds. */
 #include "userland/run/streams/supervisor.h"
 
 #include <stdio.h>

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Applications that stand still, and who is to say what becomes of them; unless that is killed. On the source it is the supervisor. On
- * the target CRIU's own processes ask for connections: they become the application's, which die with their supervisor.
+ * Watches the process that must report the outcome of a frozen application's migration, in case that
+ * process is killed. On the source node it is the supervisor. On the target node it is the CRIU process
+ * that requests the connections; this becomes one of the application's processes, which die with their
+ * supervisor.
  */
 #ifndef SSI_STREAMS_SUPERVISOR_H
 #define SSI_STREAMS_SUPERVISOR_H
@@ -12,13 +14,16 @@
 struct supervisor {
 	struct supervisor *next;
 	char app[STREAMS_APP_MAX];
-	struct watch watch; /* has an fd that can be read when it has ended */
+	struct watch watch; /* a pidfd, readable once the process has exited */
 };
 
-/* Who is at the other end of `sock` is that of `app`. ended: gets the struct supervisor, if it ends before it is forgotten. */
+/*
+ * Watch the peer process of `sock` for `app`. If the process exits before supervisor_forget(), `ended` is
+ * called with the struct supervisor.
+ */
 void supervisor_note(const char *app, int sock, void (*ended)(void *supervisor, uint32_t events));
 bool supervisor_is_known(const char *app);
-/* It has said it, or will not. */
+/* Stop watching, because the outcome has been reported or never will be. */
 void supervisor_forget(const char *app);
 
 #endif

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See wire.h. */
+/* TLS connections between ssi-streams processes, encrypted by OpenSSL or kTLS. */
 #include "userland/run/streams/wire.h"
 
 #include <errno.h>
@@ -16,15 +16,16 @@
 
 #include "userland/lib/cleanup.h"
 
-#define FRESH_MS 2000 /* netd says so once a second */
-#define SILENT_S 3    /* then the other node is asked whether it lives */
-#define AGAIN_S	 1
+#define FRESH_MS	     2000 /* netd sends the revocation hash once a second */
+#define KEEPALIVE_IDLE_S     3	  /* idle seconds before TCP keepalive probes start */
+#define KEEPALIVE_INTERVAL_S 1
 
-static const unsigned char name[] = "streams"; /* the secret is of this connection alone */
+/* a fixed PSK identity, since each connection has its own secret */
+static const unsigned char name[] = "streams";
 
-static LIST_HEAD(, wire) wires = LIST_HEAD_INITIALIZER(wires); /* with other nodes */
+static LIST_HEAD(, wire) wires = LIST_HEAD_INITIALIZER(wires); /* all wires to other nodes */
 
-/* ---- the secret ------------------------------------------------------------------------------------- */
+/* ---- pre-shared key ---- */
 
 static SSL_SESSION *session_of(SSL *ssl)
 {
@@ -67,7 +68,7 @@ static SSL_CTX *context(bool client)
 	return made[client];
 }
 
-/* ---- life ------------------------------------------------------------------------------------------- */
+/* ---- setup and teardown ---- */
 
 static int begin_tls(struct wire *w, bool client)
 {
@@ -83,7 +84,8 @@ static int begin_tls(struct wire *w, bool client)
 		return 0;
 	}
 	SSL_set_connect_state(w->tls.ssl);
-	w->up = tls_handshake(&w->tls) == 1; /* it speaks first; if that fails, a read says so, too */
+	/* send the ClientHello; a failure also shows up in the next read */
+	w->up = tls_handshake(&w->tls) == 1;
 	return 0;
 }
 
@@ -95,10 +97,13 @@ static bool is_handed(int fd)
 	return getsockopt(fd, SOL_SOCKET, SO_TYPE, &type, &len) == 0 && type == SOCK_SEQPACKET;
 }
 
-/* Where nobody speaks the end of a node is to be heard as soon as elsewhere. */
-static void ask_when_silent(int fd)
+/*
+ * Set short keepalive timers, so that a node failure is detected as quickly on an idle connection as on a
+ * busy one.
+ */
+static void set_keepalive(int fd)
 {
-	const int idle = SILENT_S, again = AGAIN_S;
+	const int idle = KEEPALIVE_IDLE_S, again = KEEPALIVE_INTERVAL_S;
 
 	setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle, sizeof(idle));
 	setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &again, sizeof(again));
@@ -124,7 +129,7 @@ int wire_begin(struct wire *w, int fd, void (*ready)(void *of, uint32_t events),
 	fcntl(fd, F_SETFL, O_NONBLOCK);
 	if (handed) {
 		LIST_INSERT_HEAD(&wires, w, entry);
-		ask_when_silent(fd);
+		set_keepalive(fd);
 		err = begin_tls(w, is.client);
 	}
 	err = err ?: wire_watch(w);
@@ -148,7 +153,7 @@ void wire_end(struct wire *w)
 	*w = WIRE_NONE;
 }
 
-/* The first time netd says what it is, and not that it has changed: what has just been made is as good as new. */
+/* The first hash from netd does not indicate a change, so it spares wires that were only just created. */
 void wires_renew(uint32_t mark)
 {
 	static uint32_t known;
@@ -163,9 +168,9 @@ void wires_renew(uint32_t mark)
 			shutdown(w->sock, SHUT_RDWR);
 }
 
-/* ---- the module ------------------------------------------------------------------------------------- */
+/* ---- offload to the dynstream module ---- */
 
-/* The kernel takes no next key, so the wire breaks, and who needs it makes another. */
+/* kTLS cannot rekey here, so shut down the wire at the key's record limit. Its user then reconnects. */
 static void note_sent(struct wire *w, uint64_t sent)
 {
 	w->sent = sent;
@@ -187,7 +192,7 @@ static int leave_openssl(struct wire *w)
 	return 0;
 }
 
-/* fd: owned, unless it is the socket. */
+/* Watch fd instead of the current descriptor. Take ownership of fd, unless it is w->sock. */
 static int watch_instead(struct wire *w, int fd, enum wire_way way)
 {
 	loop_unwatch(&w->watch);
@@ -217,7 +222,7 @@ int wire_lend(struct wire *w, const char *name, const void *begun, size_t len)
 	snprintf(how.name, sizeof(how.name), "%s", name);
 	err = create(module, &how);
 	if (err == -ENOKEY &&
-	    w->way == WIRE_OPENSSL) /* there is no way back: so only when nothing else is wrong */
+	    w->way == WIRE_OPENSSL) /* kTLS cannot be undone, so enable it only if nothing else failed */
 		err = leave_openssl(w) ?: create(module, &how);
 	w->lent_at = w->sent;
 	return err ?: watch_instead(w, take_fd(module), WIRE_LENT);
@@ -242,12 +247,12 @@ int wire_recall(struct wire *w)
 {
 	if (ioctl(w->watch.fd, SSI_CARRIER_STOP) < 0)
 		return -errno;
-	wire_is_wanted(w); /* for the last bytes */
+	wire_is_wanted(w); /* account for the last bytes sent */
 	w->way = WIRE_RETURNS;
 	return 0;
 }
 
-/* ---- bytes ------------------------------------------------------------------------------------------ */
+/* ---- reading and writing ---- */
 
 ssize_t wire_read(struct wire *w, void *buf, size_t len)
 {
@@ -269,7 +274,8 @@ ssize_t wire_write(struct wire *w, const void *buf, size_t len)
 {
 	ssize_t n;
 
-	if (!w->up) /* a read brings it up: it may have read more by that, which the loop would not tell of */
+	/* only reads drive the handshake, since it may buffer data that epoll would not report */
+	if (!w->up)
 		return -EAGAIN;
 	if (w->tls.ssl)
 		return tls_write(&w->tls, buf, len);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * A connection with the ssi-streams of another node, encrypted by the two alone: netd has only brought them together, and may end. Or a
- * plain socket pair, when both ends are ours. Never waits.
+ * A wire is a non-blocking TLS connection to the ssi-streams of another node. netd only sets it up, so it
+ * survives a netd restart. If both ends are in this process, the wire is an unencrypted socket pair.
  */
 #ifndef SSI_STREAMS_WIRE_H
 #define SSI_STREAMS_WIRE_H
@@ -18,65 +18,80 @@
 #include "userland/run/streams/loop.h"
 
 enum wire_way {
-	WIRE_LOCAL,   /* both ends are ours */
-	WIRE_OPENSSL, /* it encrypts */
-	WIRE_KTLS,    /* the kernel does */
-	WIRE_LENT, /* ... and the module dynstream has the socket: whole frames go through that (ssi/carrier.h) */
-	WIRE_RETURNS, /* ... has had it, and still has something to be read */
+	WIRE_LOCAL,   /* both ends are in this process */
+	WIRE_OPENSSL, /* OpenSSL encrypts */
+	WIRE_KTLS,    /* the kernel encrypts (kTLS) */
+	/* kTLS, and the dynstream module owns the socket; frames pass through it (ssi/carrier.h) */
+	WIRE_LENT,
+	WIRE_RETURNS, /* the module has returned the socket but still has unread data */
 };
 
 struct wire {
 	LIST_ENTRY(wire) entry;
-	struct watch watch; /* of `sock`, or of the module's file; fd -1: there is none */
+	struct watch watch; /* watches `sock` or the module's fd; fd is -1 if not connected */
 	int sock;
 	enum wire_way way;
-	struct tls tls; /* OPENSSL: has an `ssl` */
+	struct tls tls; /* valid only in WIRE_OPENSSL mode */
 	struct ktls ktls;
-	uint64_t sent;	  /* from KTLS on: bytes with the present key, which is its last */
-	uint64_t lent_at; /* LENT: so many of them before that */
-	bool up;	  /* the other end has shown that it is who netd spoke with */
+	uint64_t sent;	  /* in kTLS modes: bytes sent with the current key, which cannot be replaced */
+	uint64_t lent_at; /* WIRE_LENT: value of `sent` when the module took over */
+	bool up;	  /* the peer has proved that it knows the secret from netd */
 	uint8_t secret[HANDED_SECRET];
-	int64_t made_ms; /* by the clock of the loop */
+	int64_t made_ms; /* creation time, by loop_now() */
 };
 
 #define WIRE_NONE ((struct wire){.watch.fd = -1})
 
 /*
- * w: it has none; it stays where it is for as long as it has one. fd: owned in any case: of a struct handed, or a stream socket. ready: see
- * loop.h; what happened on the network may mean anything, so it reads and writes. 0, or -errno: it still has none.
+ * Connect w, which must be unconnected and must not move while connected. fd is a struct handed descriptor
+ * or a stream socket, and is consumed even on failure. `ready` is the loop.h callback; with TLS, any event
+ * may require both reading and writing. Return 0 or -errno.
  */
 int wire_begin(struct wire *w, int fd, void (*ready)(void *of, uint32_t events), void *of);
 void wire_end(struct wire *w);
-/* mark: see STREAMS_KEPT_OUT. Those with other nodes break; who needs one asks netd for another. */
+/*
+ * If `mark` (see STREAMS_KEPT_OUT) has changed, shut down all wires to other nodes. Their users then
+ * reconnect through netd.
+ */
 void wires_renew(uint32_t mark);
-/* Bytes, 0: the other end has gone, -EAGAIN, -errno. What could not be written comes first in the next write, too. */
+/*
+ * Return the number of bytes, 0 at end of file, -EAGAIN, or another -errno. After a short write, the next
+ * write must begin with the unwritten bytes.
+ */
 ssize_t wire_read(struct wire *w, void *buf, size_t len);
 ssize_t wire_write(struct wire *w, const void *buf, size_t len);
 /*
- * Secret bytes that only the two ends know, for other uses than this connection; another connection has others. Returns 1 at the end that
- * spoke first, 0 at the other, or -errno: it is not up yet, or not encrypted.
+ * Export keying material that is unique to this connection and known only to its two ends. Return 1 on the
+ * TLS client, 0 on the TLS server, or -errno if the wire is not established or not encrypted.
  */
 int wire_secret(const struct wire *w, void *out, size_t len);
-/* Something has come that the loop will not tell of. */
+/* Is there buffered input that epoll will not report? */
 bool wire_has_more(const struct wire *w);
-/* It waits until the network takes more. */
+/* Is the wire waiting for space in the send buffer? */
 bool wire_is_full(const struct wire *w);
-/* After writing: the loop tells what comes, and when there is room again. 0 or -errno. */
+/* Update the epoll events after a write: always input, and output if the wire is full. Return 0 or -errno. */
 int wire_watch(struct wire *w);
 bool wire_is_local(const struct wire *w);
 
-/* ---- the module dynstream ---- */
+/* ---- offload to the dynstream module ---- */
 
 /*
- * All that was to be written has been; begun: what was read of the next frame, which the module then has. 0; -EAGAIN: not just now; -EPIPE: it
- * is to be ended; -errno: it is as it was, for its user.
+ * Hand the socket to the module. All output must have been written. `begun` is the part of the next frame
+ * that was already read, which the module takes over. Return 0, -EAGAIN (retry later), -EPIPE (close the
+ * wire), or another -errno (the wire remains usable).
  */
 int wire_lend(struct wire *w, const char *name, const void *begun, size_t len);
-/* The module's file while it is LENT, else -1. */
+/* Return the module's fd in WIRE_LENT mode, otherwise -1. */
 int wire_module(const struct wire *w);
-/* LENT: false when the module is to go. To be asked each second: it also breaks a wire whose key is used up. */
+/*
+ * In WIRE_LENT mode, return false if the module is to be unloaded. Call this every second, because it also
+ * shuts down a wire that has reached its key's record limit.
+ */
 bool wire_is_wanted(struct wire *w);
-/* LENT, with no stream attached. 0; -EAGAIN: the module has not sent all; -errno. */
+/*
+ * Take the socket back from the module; no stream may be attached. Return 0, -EAGAIN if the module still
+ * has unsent data, or another -errno.
+ */
 int wire_recall(struct wire *w);
 
 #endif

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See app.h. There are few, and they are looked for by requests only. */
+/*
+ * The list of applications. A linear list suffices, because it is short and only control requests search
+ * it.
+ */
 #include "userland/run/streams/halves/app.h"
 
 #include <stdio.h>
@@ -18,8 +21,8 @@ struct app *app_find(const char *name)
 	return NULL;
 }
 
-/* Those that have nothing go. */
-static void tidy(void)
+/* Free the entries that have neither endpoints nor carriers. */
+static void free_unused_apps(void)
 {
 	for (struct app *a = LIST_FIRST(&apps), *next; a; a = next) {
 		next = LIST_NEXT(a, entry);
@@ -36,10 +39,10 @@ struct app *app_get(const char *name)
 
 	if (a)
 		return a;
-	tidy();
+	free_unused_apps();
 	a = calloc(1, sizeof(*a));
 	if (!a)
-		abort(); /* as grow() */
+		abort(); /* out of memory is fatal, as in grow() */
 	snprintf(a->name, sizeof(a->name), "%s", name);
 	LIST_INSERT_HEAD(&apps, a, entry);
 	return a;

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* An application with connections of which something is held here: its halves, and the carriers that lead to where the others are. */
+/*
+ * Per-application state: its proxy endpoints on this node, and the carriers that connect them to their peer
+ * endpoints.
+ */
 #ifndef SSI_STREAMS_APP_H
 #define SSI_STREAMS_APP_H
 
@@ -18,18 +21,22 @@ struct app {
 	LIST_HEAD(, half) halves;
 	LIST_HEAD(, carrier) carriers;
 	uint64_t home,
-		carrier;  /* it is elsewhere: the last home that was heard, and the number of its carrier */
-	size_t undecided; /* of its halves: it stands still here */
-	bool here;	  /* it came home, and runs here */
-	bool leaves;	  /* it is about to stand still, or does: see half_rests() */
+		/* away from home: the last home instance that connected, and its carrier's serial number */
+		carrier;
+	size_t undecided; /* number of endpoints awaiting the outcome of a migration */
+	bool here;	  /* the application has migrated to this node and runs here */
+	bool leaves;	  /* the application is frozen or about to be; see half_rests() */
 };
 
 LIST_HEAD(apps, app);
 extern struct apps apps;
 
-/* NULL: nothing is held of it. */
+/* Return NULL if this node has no state for the application. */
 struct app *app_find(const char *name);
-/* The same, but it is made if need be. One that has nothing stays until another one is made. */
+/*
+ * Like app_find(), but create the entry if needed. An unused entry is freed only when the next one is
+ * created.
+ */
 struct app *app_get(const char *name);
 
 #endif

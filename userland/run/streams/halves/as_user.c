@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See as_user.h. */
+/* Runs a function with another user's credentials in a vfork-style child. */
 #include "userland/run/streams/halves/as_user.h"
 
 #include <errno.h>
@@ -19,7 +19,7 @@ struct job {
 	int result;
 };
 
-static int work(void *of)
+static int run_job(void *of)
 {
 	struct job *j = of;
 
@@ -31,7 +31,7 @@ int as_user(uid_t uid, gid_t gid, const gid_t *groups, size_t n, int (*fn)(void 
 {
 	static char stack[64 << 10] __attribute__((aligned(16)));
 	struct job j = {uid, gid, groups, n, fn, arg, -ECHILD};
-	pid_t pid = clone(work, stack + sizeof(stack), CLONE_VM | CLONE_VFORK | CLONE_FILES | SIGCHLD, &j);
+	pid_t pid = clone(run_job, stack + sizeof(stack), CLONE_VM | CLONE_VFORK | CLONE_FILES | SIGCHLD, &j);
 
 	if (pid < 0)
 		return -errno;

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Makes sockets for another user, in a process of its own that has our memory and descriptors and is no more when this returns. The kernel notes
- * who made a socket: who asks for that process (SO_PEERCRED, SO_PEERPIDFD) finds the user, and a process that has ended, not us.
+ * Creates sockets as another user, in a short-lived child process that shares the caller's memory and
+ * descriptors. The kernel records a socket's creator, so SO_PEERCRED and SO_PEERPIDFD then report that user
+ * and an exited process instead of ssi-streams.
  */
 #ifndef SSI_STREAMS_AS_USER_H
 #define SSI_STREAMS_AS_USER_H
@@ -9,7 +10,7 @@
 #include <stddef.h>
 #include <sys/types.h>
 
-/* What fn returned, or -errno. */
+/* Return the result of fn, or -errno. The child has exited by then. */
 int as_user(uid_t uid, gid_t gid, const gid_t *groups, size_t n, int (*fn)(void *arg), void *arg);
 
 #endif

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See call.h. */
+/* Connects relayed clients to local listening sockets and tracks when they are accepted. */
 #include "userland/run/streams/halves/call.h"
 
 #include <errno.h>
@@ -26,11 +26,11 @@
 #include "userland/run/streams/halves/letters.h"
 #include "userland/run/streams/requests.h"
 
-#define LOOK_MS	  10  /* whether it was accepted: the kernel tells nobody */
-#define PROCESSES 64  /* of the application, in whose file systems is looked for the socket */
-#define LEAVES_MS 200 /* an application that goes to another node has no process here any more by then */
+#define POLL_MS	  10  /* polling interval; there is no event for accept() */
+#define PROCESSES 64  /* maximum processes whose mount namespaces are searched for the socket */
+#define LEAVES_MS 200 /* an application that migrates away has no process left here after this time */
 
-/* ---- the application's socket -------------------------------------------------------------------------- */
+/* ---- connecting to the listening socket ---- */
 
 static FILE *processes_of(const char *app)
 {
@@ -41,7 +41,7 @@ static FILE *processes_of(const char *app)
 	return fopen(procs, "re");
 }
 
-/* What a process sees of the file systems, or -ESRCH: it is ending. */
+/* Open a process's root directory. Return -ESRCH if the process is exiting. */
 static int root_of(int pid)
 {
 	char dir[64];
@@ -67,8 +67,9 @@ static bool runs_here(const char *app)
 }
 
 /*
- * The file of that name as a process sees it, or -errno. It is looked for with the caller's rights: the application may have put a link there, to a
- * socket that only its directory keeps from others.
+ * Open a path relative to a process's root, and return the fd or -errno. The lookup uses the client's
+ * credentials, because the application could have placed a symlink there to a socket that only directory
+ * permissions protect.
  */
 static int open_seen_by(int pid, const char *path, const struct caller *c)
 {
@@ -99,7 +100,7 @@ int call_process(const char *app)
 	return pid;
 }
 
-/* -ESRCH: the application does not run here. */
+/* Return -ESRCH if the application does not run on this node. */
 static int open_socket_file(const char *app, const char *path, const struct caller *c)
 {
 	FILE *f = processes_of(app);
@@ -124,7 +125,7 @@ struct target {
 	int type;
 };
 
-/* Its fd, or -errno. */
+/* Return the connected fd or -errno. */
 static int connect_to(void *target)
 {
 	const struct target *t = target;
@@ -140,7 +141,10 @@ static int connect_as(const struct caller *c, const struct sockaddr_un *to, sock
 	return as_user(c->uid, c->gid, c->groups, c->n_groups, connect_to, &t);
 }
 
-/* A program of this node, or what stands in for it. What may be reached on the way the kernel knows. */
+/*
+ * Connect to a program on this node, or to the listening socket held for it. The kernel checks the path's
+ * permissions.
+ */
 static int connect_home(const struct caller *c)
 {
 	struct sockaddr_un to = {.sun_family = AF_UNIX};
@@ -157,7 +161,7 @@ int call_socket(const char *app, const struct caller *c)
 
 	memcpy(path, c->name.text, c->name.len);
 	if (!*path)
-		return connect_home(c); /* abstract names are those of the node */
+		return connect_home(c); /* abstract names do not depend on the mount namespace */
 	file = open_socket_file(app, path, c);
 	if (file < 0)
 		return file;
@@ -165,9 +169,9 @@ int call_socket(const char *app, const struct caller *c)
 	return connect_as(c, &to, sizeof(to));
 }
 
-/* ---- calls ----------------------------------------------------------------------------------------------- */
+/* ---- incoming calls ---- */
 
-/* One that found the backlog full. The kernel lets a program wait for that, but not us. */
+/* A call that found the backlog full. It is queued here, because ssi-streams cannot block in connect(). */
 struct call {
 	TAILQ_ENTRY(call) entry;
 	struct carrier *by;
@@ -201,7 +205,7 @@ static int connect_half(const struct carrier *c, uint64_t number, const struct c
 		close(fd);
 		return -ENOMEM;
 	}
-	memcpy((*out)->node, c->node, sizeof(c->node)); /* netd is asked for what is there */
+	memcpy((*out)->node, c->node, sizeof(c->node)); /* needed for later queries to netd */
 	(*out)->reaches = letters;
 	half_letters(*out, letters ? copy_of(caller) : NULL);
 	return 0;
@@ -224,7 +228,7 @@ int call_app(struct carrier *c, const struct frame *f, struct half **out)
 	return 0;
 }
 
-static void drop(struct call *call)
+static void drop_call(struct call *call)
 {
 	TAILQ_REMOVE(&calls, call, entry);
 	free(call);
@@ -235,12 +239,12 @@ void call_forget(const struct carrier *c)
 	for (struct call *call = TAILQ_FIRST(&calls), *next; call; call = next) {
 		next = TAILQ_NEXT(call, entry);
 		if (call->by == c)
-			drop(call);
+			drop_call(call);
 	}
 }
 
-/* Does an earlier one wait for the same socket? */
-static bool has_to_queue(const struct call *call)
+/* Is an earlier call queued for the same socket? */
+static bool has_earlier_call(const struct call *call)
 {
 	const struct call *c = TAILQ_PREV(call, call_queue, entry);
 
@@ -250,44 +254,50 @@ static bool has_to_queue(const struct call *call)
 	return c;
 }
 
-/* In the order in which they came. A server that does not accept is in nobody's way but its own. */
-static void call_again(void)
+/*
+ * Retry the queued calls in order per socket, so that a server that does not accept delays only its own
+ * clients.
+ */
+static void retry_calls(void)
 {
 	for (struct call *call = TAILQ_FIRST(&calls), *next; call; call = next) {
 		struct carrier *by = call->by;
 		uint64_t number = call->number;
 		struct half *h = NULL;
-		int err = has_to_queue(call) ? -EAGAIN : connect_half(by, number, &call->caller, &h);
+		int err = has_earlier_call(call) ? -EAGAIN : connect_half(by, number, &call->caller, &h);
 
 		next = TAILQ_NEXT(call, entry);
-		if (err == -EAGAIN || err == -ESRCH) /* it went elsewhere: so will its home */
+		/* -ESRCH: the application migrated, and the home node will follow it */
+		if (err == -EAGAIN || err == -ESRCH)
 			continue;
-		drop(call);
+		drop_call(call);
 		carrier_called(by, number, h);
 	}
 }
 
-/* ---- has it been accepted? ------------------------------------------------------------------------------- */
+/* ---- detecting accept() ---- */
 
 static struct half_queue waiting = TAILQ_HEAD_INITIALIZER(waiting);
 static int64_t look_ms;
 
 /*
- * Who has hung up has accepted it, or never will; but for an application that leaves this node, which hangs up by that: then its home calls again.
- * A caller that has gone is ended both ways by us: what it wrote waits there until the application accepts it.
+ * A hangup means that the application has accepted the connection or never will. The exception is a hangup
+ * caused by a migration, after which the home node repeats the call. If the client has gone, ssi-streams
+ * itself shuts down both directions, and the client's data remains queued until the application accepts the
+ * connection.
  */
 static bool is_over(struct half *h)
 {
 	if (!h->hung_up || !half_drained(h))
 		return false;
-	if (h->out.base || h->out.kept.len) /* it has said something */
+	if (h->out.base || h->out.kept.len) /* the application has written data, so it has accepted */
 		return true;
 	if (!h->hung_up_ms)
 		h->hung_up_ms = loop_now();
 	return loop_now() - h->hung_up_ms >= LEAVES_MS && runs_here(h->app->name);
 }
 
-static bool look(struct half *h)
+static bool check_accepted(struct half *h)
 {
 	bool over = is_over(h);
 	struct stat st;
@@ -300,7 +310,7 @@ static bool look(struct half *h)
 
 bool call_accepted(struct half *h)
 {
-	if (look(h))
+	if (check_accepted(h))
 		return true;
 	half_wait(h, &waiting);
 	return false;
@@ -312,7 +322,7 @@ void call_look(const struct app *app)
 
 	LIST_FOREACH(h, &app->halves, of_app)
 		if (h->state == HALF_APP)
-			look(h);
+			check_accepted(h);
 }
 
 int64_t call_turn(int64_t now_ms)
@@ -321,8 +331,8 @@ int64_t call_turn(int64_t now_ms)
 		return INT64_MAX;
 	if (now_ms < look_ms)
 		return look_ms;
-	look_ms = now_ms + LOOK_MS;
+	look_ms = now_ms + POLL_MS;
 	halves_due(&waiting);
-	call_again();
+	retry_calls();
 	return now_ms;
 }

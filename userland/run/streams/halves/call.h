@@ -1,9 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Where the application is: who has connected to its listening socket at its home is connected with the one that it has here. Until the
- * application accepts that, it is as if nothing had come: it may move away before, and then the home calls again.
+ * Completes a relayed UNIX connection attempt (a "call") by connecting to the real listening socket.
  *
- * At its home: the application has called a name from elsewhere (stand_in.h), and is connected with the program that listens there.
+ * On the application's current node, a client of its listening socket on the home node is connected to its
+ * local listening socket. No data counts as delivered until the application accepts the connection, because
+ * it may migrate first; the home node then repeats the call.
+ *
+ * On the home node, a connection that the application made to a proxy socket (stand_in.h) is connected to
+ * the program that listens on that path.
  */
 #ifndef SSI_STREAMS_CALL_H
 #define SSI_STREAMS_CALL_H
@@ -19,21 +23,28 @@ struct frame;
 struct half;
 
 /*
- * f: FRAME_CALL of the other end of `c`. *out: its half; NULL: too many wait to be accepted, so it comes by carrier_called() later.
- * 0, or -errno: nobody listens there, or not for this caller. -ESRCH: the application does not run here.
+ * Handle the FRAME_CALL f received on `c`. *out is the new endpoint, or NULL if the backlog is full;
+ * carrier_called() then reports the result later. Return 0, -ESRCH if the application does not run here, or
+ * another -errno if there is no listener or the client lacks permission.
  */
 int call_app(struct carrier *c, const struct frame *f, struct half **out);
-/* Where the application is: connected with its socket of the name in `c`, as the user who is in there. Or -errno. */
+/*
+ * Connect to the local application's socket named in `c`, with the credentials in `c`. Return the fd or
+ * -errno.
+ */
 int call_socket(const char *app, const struct caller *c);
-/* One of its processes; 0: there is none. */
+/* Return the PID of one of the application's processes, or 0 if there is none. */
 int call_process(const char *app);
-/* A carrier ends: the home calls again. */
+/* Drop the queued calls of a carrier that is closing. The home node repeats them. */
 void call_forget(const struct carrier *c);
-/* APP: has it been accepted? If not, the half is due again in a while. */
+/*
+ * Has the application accepted this APP endpoint's connection? If not, the endpoint is scheduled for
+ * another check.
+ */
 bool call_accepted(struct half *h);
-/* Finds out which connections of an application have been accepted by now: from then on they have its inode. */
+/* Check which of the application's connections it has accepted by now, and record their inodes. */
 void call_look(const struct app *app);
-/* Returns when it wants to be called again. */
+/* Retry queued calls and pending accept checks. Return the time of the next call. */
 int64_t call_turn(int64_t now_ms);
 
 #endif

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * See caller.h. All numbers are big-endian: user | group | type of the socket | how many groups | the groups | the name; of a datagram before that:
- * user | group | mode | length | name of who has sent it.
+ * Serializes struct caller. All numbers are 32-bit big-endian:
+ *   UID | GID | socket type | number of groups | groups | [sender] | name
+ *
+ * The sender is present only for SOCK_DGRAM:
+ *   UID | GID | mode | name length | name
  */
 #include "userland/run/streams/halves/caller.h"
 
@@ -41,7 +44,7 @@ size_t caller_write(char to[CALLER_MAX], const struct caller *c)
 	return (size_t)(at - to) + c->name.len;
 }
 
-/* Returns its length, or 0: it cannot be. */
+/* Parse the sender. Return its length, or 0 if it is invalid. */
 static size_t read_from(const char *data, size_t len, struct letter_from *out)
 {
 	const size_t each = sizeof(uint32_t), head = 4 * each;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See carrier.h. */
+/* Sends and receives the frames (frame.h) of an application's proxy endpoints. */
 #include "userland/run/streams/halves/carrier.h"
 
 #include <errno.h>
@@ -14,14 +14,14 @@
 #include "userland/run/streams/halves/caller.h"
 #include "userland/run/streams/names.h"
 
-static TAILQ_HEAD(, carrier) speaking = TAILQ_HEAD_INITIALIZER(speaking);
+static TAILQ_HEAD(, carrier) send_queue = TAILQ_HEAD_INITIALIZER(send_queue);
 
 static void ready(void *of, uint32_t events);
 
-static void speak(struct carrier *c)
+static void schedule_send(struct carrier *c)
 {
 	if (!c->speaks)
-		TAILQ_INSERT_TAIL(&speaking, c, in_speaking);
+		TAILQ_INSERT_TAIL(&send_queue, c, in_speaking);
 	c->speaks = true;
 }
 
@@ -30,7 +30,7 @@ void carrier_put(struct carrier *c, const struct frame *f)
 	char text[FRAME_HEAD + FRAME_DATA];
 
 	bytes_add(&c->out, text, frame_write(text, f));
-	speak(c);
+	schedule_send(c);
 }
 
 static void put_plain(struct carrier *c, enum frame_kind kind, uint64_t number)
@@ -38,9 +38,9 @@ static void put_plain(struct carrier *c, enum frame_kind kind, uint64_t number)
 	carrier_put(c, &(struct frame){.kind = kind, .number = number});
 }
 
-/* ---- life ------------------------------------------------------------------------------------------- */
+/* ---- setup and teardown ---- */
 
-/* The states of the halves at either end of a carrier, by `at_home`. */
+/* The valid endpoint states on each side of a carrier, indexed by `at_home`. */
 static const unsigned int sides[] = {1U << HALF_APP | 1U << HALF_MADE | 1U << HALF_STILL,
 				     1U << HALF_HOME | 1U << HALF_LENT};
 
@@ -79,7 +79,7 @@ void carrier_join(struct carrier *c, struct half *h)
 	bind_half(c, h);
 }
 
-/* One leads from here to the application: both sides may have asked for it. */
+/* Keep only one carrier from this home node to the application, although both sides may have opened one. */
 static void replace_from_home(const struct app *app, uint64_t home)
 {
 	struct carrier *c;
@@ -124,13 +124,13 @@ void carrier_end(struct carrier *c)
 	offload_end(c);
 	LIST_REMOVE(c, of_app);
 	if (c->speaks)
-		TAILQ_REMOVE(&speaking, c, in_speaking);
+		TAILQ_REMOVE(&send_queue, c, in_speaking);
 	halves_due(&c->no_room);
 	call_forget(c);
 	LIST_FOREACH(h, &c->app->halves, of_app)
 		if (h->by == c ||
-		    (!h->by && h->caller)) { /* it may have waited for this one to say where it leads */
-			h->by = NULL; /* what was to be silent is, until the next one leads to where the application is then */
+		    (!h->by && h->caller)) { /* may have been waiting for this carrier's FRAME_HOME */
+			h->by = NULL;	     /* a paused endpoint stays paused until it gets a new carrier */
 			half_due(h);
 		}
 	wire_end(&c->wire);
@@ -145,7 +145,7 @@ void carriers_end(struct app *app)
 		carrier_end(LIST_FIRST(&app->carriers));
 }
 
-static bool may_be(const char *node, const char *other)
+static bool nodes_may_match(const char *node, const char *other)
 {
 	return !*node || !*other || strcmp(node, other) == 0;
 }
@@ -156,7 +156,8 @@ bool carriers_hush(const struct app *app, const char *node)
 	bool any = false;
 
 	LIST_FOREACH(h, &app->halves, of_app)
-		if (h->state == HALF_APP && h->by && (h->inode || h->letters) && may_be(node, h->node)) {
+		if (h->state == HALF_APP && h->by && (h->inode || h->letters) &&
+		    nodes_may_match(node, h->node)) {
 			offload_take_back(h);
 			put_plain(h->by, FRAME_HUSH, h->number);
 			any = h->hush = true;
@@ -184,7 +185,7 @@ struct carrier *carrier_to_home(const struct app *app, const char *node)
 	return NULL;
 }
 
-/* ---- what the halves have to say -------------------------------------------------------------------- */
+/* ---- sending ---- */
 
 static bool has_room(const struct carrier *c)
 {
@@ -207,7 +208,7 @@ static void put_data(struct carrier *c, struct half *h)
 	}
 }
 
-/* What is short goes in any case: no more than one of each kind for a half. */
+/* Control frames ignore the buffer limit, since each endpoint has at most one of each kind pending. */
 static void fill_from(struct carrier *c, struct half *h)
 {
 	uint64_t upto;
@@ -219,7 +220,7 @@ static void fill_from(struct carrier *c, struct half *h)
 		h->in.closed_told = true;
 	}
 	put_data(c, h);
-	/* The application's side answers, and then both forget it. */
+	/* The application's side replies with FRAME_GONE, and both sides free the endpoint. */
 	if (c->at_home && flow_out_over(&h->out) && flow_in_over(&h->in)) {
 		put_plain(c, FRAME_GONE, h->number);
 		h->heard = false;
@@ -258,21 +259,24 @@ void carriers_send(void)
 {
 	struct carrier *c;
 
-	while ((c = TAILQ_FIRST(&speaking))) {
-		TAILQ_REMOVE(&speaking, c, in_speaking);
+	while ((c = TAILQ_FIRST(&send_queue))) {
+		TAILQ_REMOVE(&send_queue, c, in_speaking);
 		c->speaks = false;
 		carrier_send(c);
 	}
 }
 
-/* ---- what the other end says ------------------------------------------------------------------------ */
+/* ---- receiving ---- */
 
 static struct half *find(const struct carrier *c, uint64_t number)
 {
 	return half_find(c->app, c->home, number, sides[c->at_home]);
 }
 
-/* The home begins anew: what it had before is broken. One that comes late, behind a newer one, does not know all. */
+/*
+ * A new carrier from a home instance replaces that instance's older ones. Reject a carrier that arrives
+ * after a newer one, because its list of endpoints is stale.
+ */
 static int take_home(struct carrier *c, uint64_t home, uint64_t number)
 {
 	if (c->at_home || c->home || !home || (c->app->home == home && number < c->app->carrier))
@@ -288,12 +292,12 @@ static int take_home(struct carrier *c, uint64_t home, uint64_t number)
 	return 0;
 }
 
-/* -EAGAIN: the application does not run here just now; the home comes again. */
+/* Return -EAGAIN if the application is not running here at the moment. The home node then reconnects. */
 static int take_have(struct carrier *c, struct half *h, uint64_t have)
 {
 	if (!half_flows(h->state))
 		return -EAGAIN;
-	if (!c->at_home) /* the program there has been called */
+	if (!c->at_home) /* the home node has connected to its program */
 		free(take_ptr(h->caller));
 	if (h->by != c)
 		bind_half(c, h);
@@ -321,7 +325,10 @@ static int take_call(struct carrier *c, struct half *h, const struct frame *f)
 	return h ? take_have(c, h, 0) : 0;
 }
 
-/* What the home does not name it has forgotten, and there is nobody at the other end; or it has not heard of it yet. */
+/*
+ * Handle FRAME_LISTED. An endpoint that the home node did not list either has no peer any more and is
+ * freed, or is a new call that still has to be announced.
+ */
 static void take_listed(struct carrier *c)
 {
 	for (struct half *h = LIST_FIRST(&c->app->halves), *next; h; h = next) {
@@ -335,10 +342,10 @@ static void take_listed(struct carrier *c)
 	}
 }
 
-static int take_of_half(const struct carrier *c, struct half *h, const struct frame *f)
+static int take_endpoint_frame(const struct carrier *c, struct half *h, const struct frame *f)
 {
 	half_due(h);
-	if (f->kind != FRAME_HUSH) /* the application has accepted it */
+	if (f->kind != FRAME_HUSH) /* the application has accepted the connection */
 		free(take_ptr(h->caller));
 	switch (f->kind) {
 	case FRAME_DATA_IS:
@@ -357,7 +364,7 @@ static int take_of_half(const struct carrier *c, struct half *h, const struct fr
 		h->hushed = true;
 		return 0;
 	default:
-		return 0; /* of a newer version */
+		return 0; /* ignore frame kinds from newer versions */
 	}
 }
 
@@ -389,10 +396,10 @@ static int take(struct carrier *c, const struct frame *f)
 	}
 	if (f->kind == FRAME_HAVE)
 		return take_have(c, h, f->value);
-	return h->by == c && half_flows(h->state) ? take_of_half(c, h, f) : 0;
+	return h->by == c && half_flows(h->state) ? take_endpoint_frame(c, h, f) : 0;
 }
 
-/* 0, or -errno: it ends. */
+/* Process all complete frames. Return 0, or -errno if the carrier must be closed. */
 static int take_all(struct carrier *c)
 {
 	size_t at = 0;
@@ -418,7 +425,7 @@ static void ready(void *of, uint32_t events)
 
 	if (events & EPOLLPRI)
 		offload_halted(c);
-	speak(c); /* it may take more now */
+	schedule_send(c); /* the socket may have become writable */
 	do {
 		n = wire_read(&c->wire, c->in + c->in_len, sizeof(c->in) - c->in_len);
 		c->in_len += n > 0 ? (size_t)n : 0;

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * A stream between two holders, for all connections that an application has with programs of one node. It may break at any time, and
- * knows nothing that has to outlive it.
+ * A carrier is a stream between two ssi-streams processes. It multiplexes all connections between one
+ * application and the programs of one node. It may break at any time and holds no state that must outlive
+ * it.
  */
 #ifndef SSI_STREAMS_CARRIER_H
 #define SSI_STREAMS_CARRIER_H
@@ -10,51 +11,58 @@
 #include "userland/run/streams/halves/half.h"
 #include "userland/run/streams/wire.h"
 
-#define CARRIER_ROOM (512 << 10) /* of frames that wait to be sent */
+#define CARRIER_ROOM (512 << 10) /* maximum bytes of frames in the send buffer */
 
 struct carrier {
 	LIST_ENTRY(carrier) of_app;
-	TAILQ_ENTRY(carrier) in_speaking; /* `out` has something new */
+	TAILQ_ENTRY(carrier) in_speaking; /* linked while `out` has new data to send */
 	bool speaks;
 	struct app *app;
-	uint64_t home;		     /* whose HOME halves it serves; 0: not said yet */
-	bool at_home;		     /* those are ours */
-	char node[STREAMS_NODE_MAX]; /* of the other end; "": not known */
+	uint64_t home;		     /* ID of the instance with the HOME endpoints; 0 until FRAME_HOME */
+	bool at_home;		     /* the HOME endpoints are on this side */
+	char node[STREAMS_NODE_MAX]; /* the peer's node, or "" if unknown */
 	struct wire wire;
 	struct carrier_offload offload;
-	struct half_queue no_room; /* halves that have more to say than `out` takes now */
+	struct half_queue no_room; /* endpoints waiting for space in `out` */
 	char in[FRAME_HEAD + FRAME_DATA];
 	size_t in_len;
 	struct bytes out;
-	struct bytes names; /* at home: what was told last; else what came of that. See names.h */
+	struct bytes names; /* socket list (names.h): last sent (home node), or partly received */
 };
 
-/* fd: as for wire_begin(). NULL: it is of no use. home: ours, or 0: the other end says it. */
+/*
+ * fd is as for wire_begin(). home is this instance's ID, or 0 if the peer is the home side and will
+ * announce its ID. Return NULL on failure.
+ */
 struct carrier *carrier_new(const char *app, int fd, uint64_t home);
 void carrier_end(struct carrier *c);
-/* All of an application: what they knew is not so any more. app: NULL: there is none. */
+/* Close all carriers of an application, because their state is out of date. app may be NULL. */
 void carriers_end(struct app *app);
 /*
- * The application is about to leave for `node`: if it has homes there, it may have its own sockets back, so they are told to send what they
- * have, and no more. node: "": not known. Returns whether there is one.
+ * Prepare for a migration to `node` ("" if unknown). The application may get its original sockets back
+ * there, so ask the HOME endpoints on that node to flush their data and pause. Return true if there is any
+ * such endpoint.
  */
 bool carriers_hush(const struct app *app, const char *node);
-/* The one to the application, from its home; NULL: none. */
+/* On the home node, return the carrier to the application, or NULL. */
 struct carrier *carrier_from_home(const struct app *app, uint64_t home);
-/* The one to the home on that node; it may not have said yet who it is. NULL: none. */
+/* Return the carrier to the home instance on `node`, or NULL. The peer may not have announced its ID yet. */
 struct carrier *carrier_to_home(const struct app *app, const char *node);
-/* A carrier that there is leads to the other half of this one, too, which is newer. */
+/* Add a new endpoint to an existing carrier. */
 void carrier_join(struct carrier *c, struct half *h);
-/* A call that had to wait: h: its half; NULL: nobody listens there any more. */
+/* Complete a queued call. h is the new endpoint, or NULL if the listener has gone. */
 void carrier_called(struct carrier *c, uint64_t number, struct half *h);
 
-/* It is sent when the others are. */
+/* Queue a frame for carriers_send(). */
 void carrier_put(struct carrier *c, const struct frame *f);
-/* What a half with a carrier has to say becomes frames; what there is no room for comes when it is due again. */
+/*
+ * Queue frames for an endpoint's pending output. If the carrier's buffer fills up, the rest follows when
+ * the endpoint is next scheduled.
+ */
 void carrier_fill(struct half *h);
-/* Halves that wait for room are due, if there is some. */
+/* Schedule the endpoints that wait for buffer space, if there is any. */
 void carrier_resume(struct carrier *c);
-/* They are sent, as far as the streams take them. Halves may be due by that. */
+/* Send queued frames until the sockets are full. This may schedule endpoints. */
 void carriers_send(void);
 
 #endif

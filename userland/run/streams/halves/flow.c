@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See flow.h. */
+/* Sequence numbers, buffers and acknowledgements of relayed connections. */
 #include "userland/run/streams/halves/flow.h"
 
 #include <errno.h>
@@ -9,7 +9,7 @@
 #include "userland/lib/grow.h"
 #include "userland/run/streams/halves/messages.h"
 
-#define TELL_EACH (FLOW_WINDOW / 4)
+#define ACK_THRESHOLD (FLOW_WINDOW / 4)
 
 /* ---- bytes ---------------------------------------------------------------------------------------- */
 
@@ -28,7 +28,7 @@ void bytes_drop(struct bytes *b, size_t len)
 	if (b->len)
 		memmove(b->data, b->data + len, b->len);
 	else
-		bytes_free(b); /* most connections are silent most of the time */
+		bytes_free(b); /* most connections are idle most of the time */
 }
 
 void bytes_free(struct bytes *b)
@@ -52,7 +52,7 @@ void flow_out_add(struct flow_out *o, const void *data, size_t len)
 		bytes_add(&o->kept, data, len);
 }
 
-/* The program there takes a message whole. */
+/* The window must cover at least one whole message, because the peer cannot deliver part of one. */
 static size_t window(const struct flow_out *o)
 {
 	size_t first = o->messages ? messages_first(o->kept.data, o->kept.len) : 0;
@@ -60,7 +60,7 @@ static size_t window(const struct flow_out *o)
 	return first > FLOW_WINDOW ? first : FLOW_WINDOW;
 }
 
-/* After a move more may be kept than the window lets go: the rest waits. */
+/* After a migration, `kept` may exceed the window. The excess is sent later. */
 size_t flow_out_next(struct flow_out *o, const char **data, size_t max)
 {
 	size_t may = window(o), most = o->kept.len < may ? o->kept.len : may;
@@ -86,7 +86,7 @@ int flow_out_gone(struct flow_out *o, uint64_t upto)
 	bool end;
 
 	if (o->closed || upto < o->base)
-		return 0; /* of before it was closed, or said by an earlier half */
+		return 0; /* stale acknowledgement, or one from an earlier endpoint */
 	if (upto - o->base > o->kept.len + o->end)
 		return -EPROTO;
 	end = upto - o->base > o->kept.len;
@@ -105,7 +105,7 @@ int flow_out_resume(struct flow_out *o, uint64_t have)
 	if (o->closed)
 		return 0;
 	if (have < o->base || have - o->base > o->kept.len + o->end)
-		return -EPROTO; /* it would miss what is kept nowhere */
+		return -EPROTO; /* the peer needs data that is not buffered */
 	o->end_sent = have - o->base > o->kept.len;
 	o->sent = (size_t)(have - o->base) - o->end_sent;
 	return 0;
@@ -172,11 +172,14 @@ void flow_in_close(struct flow_in *i)
 	i->end_gone |= i->end;
 }
 
-/* The rest of a message may wait for just that. */
+/*
+ * Messages are acknowledged immediately, because the rest of the next message may be waiting for window
+ * space.
+ */
 bool flow_in_tell(struct flow_in *i, uint64_t *upto)
 {
 	*upto = i->base + i->end_gone;
-	if (*upto == i->told || (i->waits.len && !i->messages && *upto - i->told < TELL_EACH))
+	if (*upto == i->told || (i->waits.len && !i->messages && *upto - i->told < ACK_THRESHOLD))
 		return false;
 	i->told = *upto;
 	return true;

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See frame.h. Who writes is another node, and may be of another version: nothing is taken for granted. */
+/*
+ * Parses and serializes carrier frames. The input comes from another node, possibly of another version, so
+ * everything is validated.
+ */
 #include "userland/run/streams/halves/frame.h"
 
 #include <endian.h>
@@ -7,7 +10,7 @@
 #include <stdbool.h>
 #include <string.h>
 
-#define REST (FRAME_HEAD - sizeof(uint32_t)) /* of the head, behind the length */
+#define REST (FRAME_HEAD - sizeof(uint32_t)) /* header bytes after the length field */
 
 static uint64_t be64_at(const char *at)
 {

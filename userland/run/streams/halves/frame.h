@@ -1,13 +1,16 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * What two holders say to each other about the halves of one application: frames on a stream.
+ * The frames that two ssi-streams processes exchange on a carrier for the proxy endpoints of one
+ * application:
+ *   be32 length of the rest | u8 kind | be64 connection number | payload
  *
- *	be32 length of what follows | u8 kind | be64 number of the connection | payload
+ * The home side, which runs the application's peer programs, starts with HOME, one HAVE per endpoint, and
+ * LISTED. The other side answers each HAVE with HAVE or GONE. Data then flows in both directions.
  *
- * The home, where the program is that the application is connected with, begins: HOME with its own number, HAVE for each half, LISTED.
- * The other end answers each HAVE with its own, or with GONE. Then bytes go both ways. Who has connected with the application while that was
- * elsewhere is told by CALL, at any time, until it is known that the application has accepted it. The other way round CALL tells whom the
- * application has called at its home, until that answers by HAVE or GONE.
+ * The home side can send CALL at any time to announce a client that connected after the application left,
+ * and repeats it until the application has accepted the connection. In the other direction, CALL announces
+ * a connection from the application to a socket on its home node, until the home side answers with HAVE or
+ * GONE.
  */
 #ifndef SSI_STREAMS_FRAME_H
 #define SSI_STREAMS_FRAME_H
@@ -16,35 +19,35 @@
 #include <stdint.h>
 
 #define FRAME_HEAD 13
-#define FRAME_DATA (32 << 10) /* bytes in one */
+#define FRAME_DATA (32 << 10) /* maximum payload bytes */
 
 enum frame_kind {
 	FRAME_HOME =
-		1, /* the number is that of the home; be64: which carrier of its this is, the newest has the highest */
-	FRAME_HAVE, /* be64: the next byte that is expected */
+		1,  /* number: the home instance's ID; be64: the carrier's serial number, which increases */
+	FRAME_HAVE, /* be64: the next expected sequence number */
 	FRAME_LISTED,
-	FRAME_DATA_IS, /* bytes */
-	FRAME_END,     /* no more will come */
-	FRAME_TAKEN,   /* be64: so much has gone on to the program */
-	FRAME_CLOSED,  /* the program does not read any more */
-	FRAME_HUSH,    /* the application is about to leave: send what you have, and no more */
-	FRAME_HUSHED,  /* that was all */
-	FRAME_GONE,    /* there is no such half, or there is nothing left to do for it */
-	FRAME_CALL,    /* struct caller: HAVE of one that may not be there yet, of which nothing has come */
-	FRAME_NAMES,   /* a piece of what names.h tells; the number: so many bytes come behind it */
+	FRAME_DATA_IS, /* payload data */
+	FRAME_END,     /* end of file */
+	FRAME_TAKEN,   /* be64: acknowledges the data delivered to the program */
+	FRAME_CLOSED,  /* the program no longer reads */
+	FRAME_HUSH,    /* the application is about to migrate: flush and pause */
+	FRAME_HUSHED,  /* reply to FRAME_HUSH: all data has been sent */
+	FRAME_GONE,    /* the endpoint does not exist or is finished */
+	FRAME_CALL,    /* struct caller: like HAVE at offset 0, but creates the endpoint if needed */
+	FRAME_NAMES,   /* part of the socket list (names.h); number: bytes that still follow */
 	FRAME_KINDS
 };
 
 struct frame {
 	enum frame_kind kind;
-	uint64_t number, value; /* value: of those that have one */
+	uint64_t number, value; /* value is the be64 payload, if the kind has one */
 	const char *data;
 	size_t len;
 };
 
-/* The frame at the beginning of `buf`: its length there, 0: it has not come whole, or -EPROTO. */
+/* Parse the frame at the start of `buf`. Return its length, 0 if it is incomplete, or -EPROTO. */
 int frame_read(const char *buf, size_t len, struct frame *out);
-/* Writes one to `to`, which has room for FRAME_HEAD + 8 + f->len. Returns its length. */
+/* Serialize a frame into `to`, which must hold FRAME_HEAD + 8 + f->len bytes. Return its length. */
 size_t frame_write(char *to, const struct frame *f);
 
 #endif

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The halves that there are: their life, how they are found, which have something to do. See half.h. */
+/* Allocation, lookup and scheduling of proxy endpoints. See half.h. */
 #include "userland/run/streams/halves/half.h"
 
 #include <stdlib.h>
@@ -13,7 +13,7 @@ size_t halves_n, halves_datagrams, halves_letters;
 static struct map by_number, by_inode;
 static struct half_queue due = TAILQ_HEAD_INITIALIZER(due);
 
-/* ---- life ------------------------------------------------------------------------------------------- */
+/* ---- allocation and lookup ---- */
 
 struct half *half_new(const char *app, enum half_state state, int fd, uint64_t home, uint64_t number,
 		      uint32_t inode)
@@ -37,7 +37,7 @@ struct half *half_new(const char *app, enum half_state state, int fd, uint64_t h
 	if (inode)
 		map_add(&by_inode, &h->by_inode, inode);
 	halves_n++;
-	h->state = HALF_OVER; /* until now */
+	h->state = HALF_OVER; /* a neutral previous state for half_become() */
 	half_become(h, state);
 	return h;
 }
@@ -61,8 +61,8 @@ static void dequeue(struct half *h)
 	h->queue = NULL;
 }
 
-/* Both halves may be ours: then the application's sees that it has no home any more. */
-static void tell_other(const struct half *h)
+/* If both endpoints are on this node, schedule the APP endpoint so that it notices the loss of its peer. */
+static void wake_local_peer(const struct half *h)
 {
 	struct half *other = h->state == HALF_HOME ? half_find(h->app, h->home, h->number, 1U << HALF_APP)
 						   : NULL;
@@ -73,14 +73,14 @@ static void tell_other(const struct half *h)
 
 void half_free(struct half *h)
 {
-	tell_other(h);
+	wake_local_peer(h);
 	half_become(h, HALF_OVER);
 	dequeue(h);
 	LIST_REMOVE(h, of_app);
 	map_remove(&by_number, &h->by_number);
 	if (h->inode)
 		map_remove(&by_inode, &h->by_inode);
-	if (h->letters && h->reaches) /* else its socket is the application's own, or has no name */
+	if (h->letters && h->reaches) /* otherwise the socket is the application's own or has no name */
 		letters_forget(h);
 	loop_unwatch(&h->watch);
 	close(h->watch.fd);
@@ -141,12 +141,12 @@ void half_become(struct half *h, enum half_state state)
 	h->app->undecided -= half_undecided(h->state);
 	h->state = state;
 	half_due(h);
-	if (was && !h->app->undecided) /* what waited for that */
+	if (was && !h->app->undecided) /* endpoints may have been waiting for the migration's outcome */
 		LIST_FOREACH(all, &h->app->halves, of_app)
 			half_due(all);
 }
 
-/* ---- what is to be done ------------------------------------------------------------------------------- */
+/* ---- scheduling ---- */
 
 void half_wait(struct half *h, struct half_queue *queue)
 {

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * A half that is held: a native socket, or a pipe, whose other end a program of this node has, and what waits on its way. What is at the other end
- * of the carrier it does not know. Another kind of connection is another half.c.
+ * A proxy endpoint: a UNIX socket or pipe whose other end belongs to a local program, together with its
+ * buffered data. A carrier connects it to its peer endpoint, of which it knows no details. A new kind of
+ * connection needs its own implementation of these functions.
  */
 #ifndef SSI_STREAMS_HALF_H
 #define SSI_STREAMS_HALF_H
@@ -24,108 +25,128 @@ TAILQ_HEAD(half_queue, half);
 struct half {
 	LIST_ENTRY(half) of_app;
 	TAILQ_ENTRY(half) in_queue;
-	/* Where it waits to be looked at: half_due(), or for room in its carrier; NULL: it does not. */
+	/*
+	 * The queue that the endpoint is on: the run queue (half_due()) or a wait queue, such as for
+	 * carrier space. NULL if none.
+	 */
 	struct half_queue *queue;
 	struct map_entry by_number, by_inode;
-	struct watch watch; /* has the socket, which is owned */
+	struct watch watch; /* owns the socket or pipe fd */
 	struct app *app;
-	enum half_state state; /* half_become() changes it */
-	enum pipe_way pipe;    /* see half_pipe.h; PIPE_NOT: it is a socket */
-	/* Of the connection: the holder that has its HOME half, and a number of that one's. */
+	enum half_state state; /* change it only with half_become() */
+	enum pipe_way pipe;    /* see half_pipe.h; PIPE_NOT for a socket */
+	/*
+	 * The connection's identity: the ID of the ssi-streams instance that has the HOME endpoint, and a
+	 * number unique to that instance.
+	 */
 	uint64_t home, number;
-	uint32_t inode; /* of the application's end; 0: that is what we have, or it was not accepted yet (call.h) */
+	uint32_t inode; /* of the application's end; 0 if this is that end, or before accept() (call.h) */
 	struct flow_in in;
 	struct flow_out out;
 	struct half_offload offload;
-	int64_t pushed_ms; /* when its program was given something last */
+	int64_t pushed_ms; /* time of the last delivery to the local program */
 	/*
-	 * HOME: who has connected while the application was elsewhere. APP: who of it has called a name of its home. As long as the other side may
-	 * not know it, else NULL. Owned.
+	 * The client of a new connection, until the peer is known to have seen it; otherwise NULL. For
+	 * HOME, this is a program that connected to the migrated application. For APP, it is the
+	 * application connecting to a socket on its home node. Owned.
 	 */
 	struct caller *caller;
-	struct caller *letters; /* datagrams of one sender, see letters.h; else NULL. Owned */
-	bool reaches;		/* APP, of letters: its socket leads to the application's */
-	bool nameless;		/* ... when it has something for it again */
-	char *name;	    /* HOME: of a named pipe, as the application calls it; NULL: it has none. Owned */
-	size_t carried;	    /* TAKEN: so much of what waits in it went with the images */
-	struct carrier *by; /* NULL: none leads to the other half */
-	bool heard;	    /* (by) it has said what it has */
-	/* HOME: where the application ran last, as far as we know. APP: where its home is. "": not known. */
+	struct caller *letters; /* the sender of unconnected datagrams (letters.h), or NULL; owned */
+	bool reaches;		/* APP, unconnected datagrams: connected to the application's socket */
+	bool nameless;		/* gave up its socket name; rebinds when it next has data */
+	char *name;		/* HOME: path of a named pipe as the application sees it, or NULL; owned */
+	size_t carried;		/* TAKEN: unread bytes that were copied into the images */
+	struct carrier *by;	/* the carrier to the peer endpoint, or NULL */
+	bool heard;		/* the peer has sent its sequence number on this carrier */
+	/* HOME: the application's last known node. APP: its home node. "" if unknown. */
 	char node[STREAMS_NODE_MAX];
-	bool hush; /* HOME: nothing more is read, for the application is about to leave. APP: that was asked for */
-	bool hushed;	    /* HOME: that was said. APP: it was heard */
-	bool hung_up;	    /* the program has closed its end, or we have ended both ways */
-	int64_t hung_up_ms; /* APP, not accepted yet: since when; 0: nobody has looked */
-	bool datagrams;	    /* see unix_datagrams.h */
-	bool orphan;	    /* APP: its home is no more, and will not ask for it */
+	bool hush;	    /* HOME: reading is paused for a migration. APP: the pause was requested */
+	bool hushed;	    /* HOME: FRAME_HUSHED was sent. APP: it was received */
+	bool hung_up;	    /* the program closed its end, or both directions are shut down */
+	int64_t hung_up_ms; /* APP, before accept(): when the hangup was first seen, or 0 */
+	bool datagrams;	    /* a connected SOCK_DGRAM socket; see unix_datagrams.h */
+	bool orphan;	    /* APP: the home instance is gone and will not reconnect */
 	time_t since;
 };
 
 extern size_t halves_n, halves_datagrams, halves_letters;
 
-/* home, number, inode: by which it is found. fd: owned, if it returns one. */
+/* home, number and inode are the lookup keys. On success, the endpoint owns fd. */
 struct half *half_new(const char *app, enum half_state state, int fd, uint64_t home, uint64_t number,
 		      uint32_t inode);
 void half_free(struct half *h);
-/* One of an application in one of the states: a bit for each, 1 << HALF_HOME. app: NULL: there is none. */
+/* Find an application's endpoint in one of `states`, a bit mask such as 1 << HALF_HOME. app may be NULL. */
 struct half *half_find(const struct app *app, uint64_t home, uint64_t number, unsigned int states);
 struct half *half_find_inode(const struct app *app, uint32_t inode, unsigned int states);
-/* It was accepted: that is the inode of the application's end. */
+/* Record the inode of the application's end, once the application has accepted the connection. */
 void half_name(struct half *h, uint32_t inode);
 void half_become(struct half *h, enum half_state state);
-/* letters: owned. */
+/* The endpoint takes ownership of `letters`. */
 void half_letters(struct half *h, struct caller *letters);
-/* Its socket is not connected, so nobody has to look whether the other end is closed. */
+/* Exclude the endpoint from polling for a closed peer, because its socket is not connected. */
 void half_no_datagrams(struct half *h);
-/* APP, with a caller: that is the holder at its home. */
+/* Set the ID of the home instance for an APP endpoint that the application initiated. */
 void half_found(struct half *h, uint64_t home);
 
-/* ---- what is to be done ---- */
+/* ---- scheduling ---- */
 
-/* Something has changed: it is looked at before the loop waits. */
+/* Schedule the endpoint to be processed before the event loop next sleeps. */
 void half_due(struct half *h);
-/* It waits in `queue` instead, whose owner gives all back by halves_due(). */
+/* Put the endpoint on a wait queue instead. The queue's owner reschedules all entries with halves_due(). */
 void half_wait(struct half *h, struct half_queue *queue);
 void halves_due(struct half_queue *queue);
 bool halves_any_due(void);
-/* The next one, which is not due any more; NULL: none. */
+/* Dequeue the next scheduled endpoint, or return NULL. */
 struct half *half_next_due(void);
 
-/* ---- flow ---- */
+/* ---- data transfer ---- */
 
 /*
- * APP: its application leaves, and CRIU looks at sockets for datagrams before it asks us for anything. So nothing is put into them from then on, nor said
- * of who has sent something first: he is brought to the next node.
+ * Is this an APP endpoint for unconnected datagrams whose application is about to be dumped? CRIU reads
+ * datagram sockets before it contacts ssi-streams, so nothing more may be delivered. A new sender is not
+ * acknowledged either; the home node announces it again on the target node.
  */
 bool half_rests(const struct half *h);
-/* Gives the program what came for it, if it takes that now. */
+/* Deliver buffered data to the program, without blocking. */
 void half_push(struct half *h);
-/* Its socket has something for us, or room again, which half_push() will see. */
+/* The epoll callback: read from the socket and schedule the endpoint. half_push() does the writing. */
 void half_ready(void *half, uint32_t events);
-/* From now on it is due when its socket has something, or takes something, that the flows have room for. */
+/* Update the epoll events: input if the window has space, and output if data is waiting. */
 void half_watch(struct half *h);
-/* The other half says that its program does not read any more. */
+/* Handle the peer's report that the remote program no longer reads. */
 void half_close_out(struct half *h);
-/* It cannot go on: both ends see that the other has closed it. */
+/* Abort the connection. Each program sees it as closed by the other. */
 void half_break(struct half *h);
-/* APP: its home is no more, and said nothing: as if the program there had been killed. What came from it goes on. */
+/*
+ * APP: the home instance has disappeared. Behave as if the remote program had been killed; data already
+ * received is still delivered.
+ */
 void half_orphan(struct half *h);
-/* Its program has closed the other end, or shut it down both ways. Also of one that does not flow. */
+/* Has the program closed its end or shut down both directions? This works in any endpoint state. */
 bool half_has_hung_up(const struct half *h);
-/* Has the program all that came for it, as far as the kernel knows? */
+/* Has the program read all data received for it, including the data in the socket buffer? */
 bool half_drained(const struct half *h);
 
-/* ---- moves ---- */
+/* ---- migration ---- */
 
-/* A copy of what waits in a socket, unread. 0, or -errno: it cannot be had, or has descriptors in it. */
+/*
+ * Copy the unread data of a socket without consuming it. Return 0, or -errno if that fails or the data
+ * includes descriptors.
+ */
 int half_unread(int fd, struct bytes *out);
-/* STILL: what the application wrote last is taken out of its socket. */
+/* STILL: read the application's last output from the socket. */
 void half_collect(struct half *h);
-/* HOME, from TAKEN: what went with the images is not to come again. */
+/* On the transition from TAKEN to HOME, discard the unread data that was copied into the images. */
 void half_begin(struct half *h);
-/* A pair for an application that comes with `p`: returns the end for it, and *out the half. Or -errno. Takes the bytes of p. */
+/*
+ * Create a socket pair or pipe for an application being restored from `p`. Return the application's end and
+ * set *out to the endpoint, or return -errno. The endpoint takes over the buffers of p.
+ */
 int half_make(const char *app, struct passport *p, struct half **out);
-/* HOME: can the application have its socket back, as if nothing had been? Then what it wrote elsewhere is in there. */
+/*
+ * HOME: try to return the original socket to the application, so that no relay is needed. On success, the
+ * data that the application wrote on the other node has been written to the socket.
+ */
 bool half_give_back(struct half *h, const struct passport *p);
 
 #endif

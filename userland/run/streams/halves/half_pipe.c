@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See half_pipe.h. */
+/* Pipe I/O for proxy endpoints. */
 #include "userland/run/streams/halves/half_pipe.h"
 
 #include <errno.h>
@@ -18,8 +18,8 @@
 #include "userland/run/streams/halves/half.h"
 #include "userland/run/streams/halves/messages.h"
 
-#define PAGES 8192 /* a write may begin and end in the middle of one */
-#define PARTS 256  /* that are taken at once: more than a pipe holds by itself */
+#define PAGES 8192 /* extra space, since a write may start and end in mid-page */
+#define PARTS 256  /* reads per call; more than a pipe of default size holds */
 
 bool pipe_is(int fd)
 {
@@ -103,7 +103,7 @@ ssize_t pipe_put(int end, const struct bytes *b)
 	return n < 0 ? -errno : n;
 }
 
-/* ---- what is in it ---------------------------------------------------------------------------------- */
+/* ---- buffered data ---- */
 
 static int read_all(int from, size_t len, struct bytes *out)
 {
@@ -173,15 +173,15 @@ bool pipe_is_read(int end)
 	return other >= 0 && poll(&p, 1, 0) >= 0 && !(p.revents & POLLERR);
 }
 
-/* ---- a named one, which goes on after its end ------------------------------------------------------- */
+/* ---- named pipes, which continue after end of file ---- */
 
 bool half_pipe_goes_on(const struct half *h)
 {
 	return h->pipe == PIPE_READ && h->in.messages;
 }
 
-/* Our end in its place: it knows nothing of who had the other one before. */
-static int open_anew(struct half *h, int flags)
+/* Reopen the endpoint's end of the pipe, which clears the hangup left by earlier users. */
+static int reopen_end(struct half *h, int flags)
 {
 	int fd = open_end(h->watch.fd, flags);
 
@@ -205,7 +205,7 @@ bool half_pipe_read(struct half *h)
 			break;
 	}
 	if (!n)
-		open_anew(h, O_RDONLY);
+		reopen_end(h, O_RDONLY);
 	return n > 0;
 }
 
@@ -220,10 +220,10 @@ bool half_pipe_pauses(const struct half *h)
 	       !h->in.end && is_shut(h);
 }
 
-/* Not in pieces: the pipe takes all of so little, or nothing. */
+/* A write of at most PIPE_BUF bytes is atomic, so there are no short writes. */
 static ssize_t write_part(struct half *h, const char *data, size_t len)
 {
-	int err = len && is_shut(h) ? open_anew(h, O_WRONLY) : 0;
+	int err = len && is_shut(h) ? reopen_end(h, O_WRONLY) : 0;
 	ssize_t n;
 
 	if (!len)
@@ -247,7 +247,7 @@ ssize_t half_pipe_write(struct half *h)
 	return at ? (ssize_t)at : n;
 }
 
-/* ---- its end ---------------------------------------------------------------------------------------- */
+/* ---- shutdown ---- */
 
 void half_pipe_shut(struct half *h, int how)
 {

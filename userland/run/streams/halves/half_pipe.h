@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * A pipe, or a named one, as a held half. It flows one way: the other way of such a half is closed from the start. At its home a half has
- * an end like the application's own, elsewhere the end that stands in for the programs there. All ends of ours are open for themselves, so
- * they do not wait, whatever the others have set.
+ * Anonymous and named pipes as proxy endpoints. Data flows one way; the other direction is closed from the
+ * start. On the home node, the endpoint has the same end of the pipe as the application had. On the
+ * application's node, it has the opposite end, in place of the home node's programs. ssi-streams reopens
+ * each end, so that its O_NONBLOCK flag is independent of other users.
  */
 #ifndef SSI_STREAMS_HALF_PIPE_H
 #define SSI_STREAMS_HALF_PIPE_H
@@ -15,47 +16,59 @@
 struct half;
 
 bool pipe_is(int fd);
-/* What the application does with this end of it. */
+/* Return whether the application reads or writes this end. */
 enum pipe_way pipe_way(int end);
-/* One more end, like the application's; both: it has both of them, and so have we. Or -errno. */
+/*
+ * Reopen the application's end of the pipe, or both ends (O_RDWR) if the application has both. Return the
+ * fd or -errno.
+ */
 int pipe_again(int end, enum pipe_way way, bool both);
-/* The name that it was opened by, to be freed; NULL: it has none. */
+/* Return the path of a named pipe, which the caller frees, or NULL for an anonymous pipe. */
 char *pipe_name(int end);
 /*
- * HOME: the application's own pipe, for the process `pid`, to be opened by that: a named one as it finds it among its own mounts, or it
- * could not move again. Or -errno.
+ * HOME: return a descriptor through which process `pid` can reopen the application's original pipe, or
+ * -errno. A named pipe is looked up in that process's mount namespace; otherwise CRIU could not dump it
+ * again.
  */
 int half_pipe_at(const struct half *h, pid_t pid);
-/* A fresh one for an application that comes with `p`: pair[0] is its end, pair[1] ours. 0, or -errno. */
+/*
+ * Create a pipe for an application being restored from `p`. pair[0] is the application's end and pair[1]
+ * the endpoint's. Return 0 or -errno.
+ */
 int pipe_make(const struct passport *p, int pair[2]);
 
-/* What comes from our end, and goes into it, without waiting. Bytes, or -errno. */
+/* Non-blocking read and write. Return the number of bytes or -errno. */
 ssize_t pipe_take(int end, void *to, size_t len);
 ssize_t pipe_put(int end, const struct bytes *b);
-/* A copy of what waits in it, unread; any end will do. 0, or -errno. */
+/* Copy the unread data of a pipe without consuming it; either end can be passed. Return 0 or -errno. */
 int pipe_unread(int end, struct bytes *out);
 /*
- * A named pipe that the application reads: it ends each time that nobody writes, and goes on when somebody opens it again. So what goes through it are
- * messages of at most PIPE_BUF bytes, and an empty one is such an end.
+ * Is this a named pipe that the application reads? Such a pipe reports end of file whenever it has no
+ * writer, and continues when a new writer opens it. Its data is therefore relayed as messages of at most
+ * PIPE_BUF bytes, with an empty message for each end of file.
  */
 bool half_pipe_goes_on(const struct half *h);
-/* HOME: what waits in it is taken. Returns whether there was something. */
+/* HOME: read the pending data as messages. Return true if there may be more. */
 bool half_pipe_read(struct half *h);
-/* APP: puts whole ones into the application's. How many bytes of `in` that were, or -errno if none. */
+/*
+ * APP: write complete messages to the application's pipe. Return the bytes consumed from `in`, or -errno if
+ * none.
+ */
 ssize_t half_pipe_write(struct half *h);
-/* APP: nobody writes at its home just now. */
+/* APP: does the named pipe currently have no writer on the home node? */
 bool half_pipe_pauses(const struct half *h);
 
-/* All of it goes in now, behind the first `from` bytes: it is made larger if need be. */
+/* Write all of b after offset `from`, enlarging the pipe if necessary. */
 bool pipe_force(int end, const struct bytes *b, size_t from);
-/* Has its reader all that is in it? */
+/* Is the pipe empty? */
 bool pipe_drained(int end);
-/* Has anybody the end that reads? Also when ours is no more. */
+/* Does any process have the read end open? This also works after half_pipe_shut(). */
 bool pipe_is_read(int end);
 
 /*
- * Our end is no more, and who has the other one sees that; how: SHUT_RD, _WR or _RDWR, as of a socket: what it is not open for changes
- * nothing. The pipe itself can still be opened by our descriptor.
+ * Close the endpoint's end, so that the other side sees end of file or EPIPE. `how` is as for shutdown(); a
+ * direction that the end is not open for is ignored. An O_PATH descriptor is kept, so that the pipe can be
+ * reopened.
  */
 void half_pipe_shut(struct half *h, int how);
 

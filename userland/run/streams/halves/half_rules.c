@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See half_rules.h. What a state does not wait for changes nothing: supervisors tell more often than there is something to tell. */
+/*
+ * The state transition table of proxy endpoints. Events that do not apply to a state are ignored, because
+ * supervisors also send redundant ones.
+ */
 #include "userland/run/streams/halves/half_rules.h"
 
 enum half_state half_after(enum half_state s, enum streams_op op)

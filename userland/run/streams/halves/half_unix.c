@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* UNIX sockets as held halves; see half.h. Those that keep the boundaries of messages: messages.h. */
+/*
+ * Data transfer and migration for proxy endpoints on UNIX sockets; see half.h. For sockets that preserve
+ * message boundaries, see messages.h.
+ */
 #include "userland/run/streams/halves/half.h"
 
 #include <errno.h>
@@ -24,12 +27,12 @@
 #include "userland/run/streams/halves/unix_io.h"
 
 #define CHUNK	   (64 << 10)
-#define NOT_CALLED (~0U)	 /* as an inode: it is no end of one socket */
-#define ROOM_MAX   (INT_MAX / 2) /* of a buffer that takes all for once */
+#define NOT_CALLED (~0U)	 /* placeholder inode: the endpoint has no single peer socket */
+#define ROOM_MAX   (INT_MAX / 2) /* temporary buffer size that accepts any amount of data */
 
 /* ---- reading ---------------------------------------------------------------------------------------- */
 
-/* 1: there may be more, 0, or -EXDEV: it had descriptors. */
+/* Return 1 if there may be more, 0 if not, or -EXDEV if the message contained descriptors. */
 static int read_message(struct half *h)
 {
 	int n = message_take(h->watch.fd, &h->out.kept);
@@ -38,7 +41,10 @@ static int read_message(struct half *h)
 	return n == -EXDEV || n == -EMSGSIZE ? -EXDEV : n > 0;
 }
 
-/* The same. room: more than 0; a message is read whole in any case. */
+/*
+ * Return values are as for read_message(). room must be positive; a message is read whole regardless of
+ * room.
+ */
 static int read_some(struct half *h, size_t room)
 {
 	char buf[CHUNK];
@@ -57,13 +63,13 @@ static int read_some(struct half *h, size_t room)
 	return n == -EXDEV ? -EXDEV : n > 0;
 }
 
-/* Is its socket the application's own, which others have, too? */
+/* Is this the application's unconnected datagram socket, which several endpoints share? */
 static bool is_shared(const struct half *h)
 {
 	return h->letters && h->state == HALF_HOME;
 }
 
-/* how: as shutdown() takes it. */
+/* `how` is as for shutdown(). */
 static void shut(struct half *h, int how)
 {
 	if (is_shared(h))
@@ -81,14 +87,17 @@ static void program_closed(struct half *h)
 	flow_in_close(&h->in);
 }
 
-/* How much of `b` has gone from `from` on, or -errno. A message goes whole, once it has come whole. */
+/*
+ * Write `b` from offset `from`, and return the bytes consumed or -errno. Only complete messages are
+ * written.
+ */
 static ssize_t put(int fd, const struct bytes *b, size_t from, bool messages)
 {
 	return messages ? messages_send(fd, b, from) : deliver(fd, b->data + from, b->len - from);
 }
 
-/* Is there something that can go on now? Of a message nothing, until all of it has come. */
-static bool has_whole(const struct half *h)
+/* Is there data to deliver? A message counts only once it is complete. */
+static bool has_deliverable(const struct half *h)
 {
 	size_t first = h->in.messages ? messages_first(h->in.waits.data, h->in.waits.len) : 1;
 
@@ -109,7 +118,7 @@ static void write_some(struct half *h)
 		program_closed(h);
 }
 
-static void end_if_due(struct half *h)
+static void deliver_eof(struct half *h)
 {
 	if (!flow_in_ends(&h->in))
 		return;
@@ -117,7 +126,7 @@ static void end_if_due(struct half *h)
 	h->in.end_gone = true;
 }
 
-/* ---- flow ------------------------------------------------------------------------------------------- */
+/* ---- data transfer ---- */
 
 static size_t room_of(const struct half *h)
 {
@@ -135,18 +144,18 @@ void half_push(struct half *h)
 		return;
 	if (h->letters && h->state == HALF_APP && !h->reaches && !h->in.closed &&
 	    (!h->nameless || h->in.waits.len) && letters_reach(h) < 0)
-		half_break(h); /* the application has closed its socket: it is not tried again */
+		half_break(h); /* the application has closed its socket; do not retry */
 	if (h->in.waits.len)
 		write_some(h);
 	if (h->in.end &&
-	    !has_whole(h)) /* its home was killed in the middle of a message: the rest will never come */
+	    !has_deliverable(h)) /* the home instance was killed in mid-message; discard the fragment */
 		flow_in_gone(&h->in, h->in.waits.len);
-	end_if_due(h);
+	deliver_eof(h);
 }
 
 void half_watch(struct half *h)
 {
-	uint32_t events = (room_of(h) ? EPOLLIN | EPOLLPRI : 0U) | (has_whole(h) ? EPOLLOUT : 0U);
+	uint32_t events = (room_of(h) ? EPOLLIN | EPOLLPRI : 0U) | (has_deliverable(h) ? EPOLLOUT : 0U);
 
 	if (!half_flows(h->state) || (!events && h->hung_up) || is_shared(h) || half_rests(h)) {
 		loop_unwatch(&h->watch);
@@ -166,14 +175,14 @@ void half_ready(void *half, uint32_t events)
 	half_due(h);
 	if (events & (EPOLLHUP | EPOLLERR)) {
 		h->hung_up = true;
-		if (!h->in.end_gone) /* else it is us who ended both ways */
+		if (!h->in.end_gone) /* otherwise the hangup comes from the endpoint's own shutdown() */
 			program_closed(h);
 	}
-	/* Neither urgent data nor descriptors can leave the node. */
+	/* Neither urgent data nor descriptors can be relayed to another node. */
 	if (events & EPOLLPRI ||
 	    (room && events & (EPOLLIN | EPOLLHUP | EPOLLERR) && read_some(h, room) == -EXDEV))
 		half_break(h);
-	if (h->pipe && h->out.end) /* who opens it by its name, and writes, is to find that nobody reads */
+	if (h->pipe && h->out.end) /* a later writer of the named pipe must find no reader */
 		shut(h, SHUT_RD);
 }
 
@@ -188,7 +197,7 @@ void half_break(struct half *h)
 void half_close_out(struct half *h)
 {
 	flow_out_close(&h->out);
-	if (!h->datagrams) /* such a one will be closed: then who writes is refused */
+	if (!h->datagrams) /* a datagram socket is closed later, after which senders are refused */
 		shut(h, SHUT_RD);
 }
 
@@ -205,13 +214,13 @@ bool half_has_hung_up(const struct half *h)
 {
 	struct pollfd p = {.fd = h->watch.fd};
 
-	if (h->letters) /* the application has not its other end, and CRIU does not ask for it */
+	if (h->letters) /* there is no peer socket in the application for CRIU to ask about */
 		return true;
 	if (h->datagrams)
 		return unix_datagrams_over(p.fd);
-	if (h->pipe == PIPE_READ) /* our end may be no more, and what is in there unread */
+	if (h->pipe == PIPE_READ) /* the write end may already be closed, with data still unread */
 		return !pipe_is_read(p.fd);
-	/* POLLNVAL: our end of a pipe is no more */
+	/* POLLNVAL means that half_pipe_shut() has closed this end. */
 	return poll(&p, 1, 0) > 0 && p.revents & (h->pipe ? POLLHUP | POLLERR | POLLNVAL : POLLHUP);
 }
 
@@ -225,7 +234,7 @@ bool half_drained(const struct half *h)
 	return !h->in.waits.len && ioctl(h->watch.fd, SIOCOUTQ, &unread) == 0 && !unread;
 }
 
-/* ---- moves ------------------------------------------------------------------------------------------ */
+/* ---- migration ---- */
 
 int half_unread(int fd, struct bytes *out)
 {
@@ -260,21 +269,21 @@ void half_collect(struct half *h)
 void half_begin(struct half *h)
 {
 	h->out.base = h->carried;
-	if (half_pipe_goes_on(h)) /* if nobody writes now, nothing else tells */
+	if (half_pipe_goes_on(h)) /* epoll would not report that the pipe has no writer now */
 		half_pipe_read(h);
 	while (h->carried) {
 		size_t had = h->out.kept.len, len;
 
 		if (read_some(h, h->carried) <= 0)
-			break; /* cannot be: nobody else reads it */
+			break; /* cannot happen: there is no other reader */
 		len = h->out.kept.len - had;
 		bytes_drop(&h->out.kept, len);
 		h->carried -= len < h->carried ? len : h->carried;
 	}
 }
 
-/* All of it goes in now, whatever the buffer's size, which is as before then. */
-static bool force(int fd, const struct bytes *b, bool messages)
+/* Write all of b now, enlarging the send buffer temporarily. */
+static bool write_forced(int fd, const struct bytes *b, bool messages)
 {
 	int size = 0, more = ROOM_MAX;
 	size_t from = 0;
@@ -293,7 +302,7 @@ static bool force(int fd, const struct bytes *b, bool messages)
 		all = n > 0;
 		from += n > 0 ? (size_t)n : 0;
 	}
-	size /= 2; /* the kernel doubles it */
+	size /= 2; /* the kernel doubles the value */
 	setsockopt(fd, SOL_SOCKET, SO_SNDBUFFORCE, &size, sizeof(size));
 	return all;
 }
@@ -309,7 +318,7 @@ static int make_pair(void *arg)
 	return socketpair(AF_UNIX, p->type | SOCK_CLOEXEC, 0, p->fds) < 0 ? -errno : 0;
 }
 
-/* NULL: its home has heard of it. */
+/* Return NULL if the home node already knows the connection. */
 static struct caller *caller_of(const struct passport *p)
 {
 	struct caller *c = p->caller.len ? calloc(1, sizeof(*c)) : NULL;
@@ -319,7 +328,7 @@ static struct caller *caller_of(const struct passport *p)
 	return c;
 }
 
-/* The application's socket is not there yet: see letters_reach(). */
+/* The application's socket does not exist yet; letters_reach() connects later. */
 static int make_letters(const char *app, struct passport *p, struct half **out)
 {
 	int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
@@ -345,7 +354,10 @@ int half_make(const char *app, struct passport *p, struct half **out)
 				    : p->in.messages ? SOCK_SEQPACKET
 						     : SOCK_STREAM};
 	int *pair = made.fds;
-	/* The application may ask who is at the other end. */
+	/*
+	 * Create the pair with the remote program's credentials, which the application may query with
+	 * SO_PEERCRED.
+	 */
 	int err = p->letters ? -EAGAIN
 		  : p->pipe  ? pipe_make(p, pair)
 			     : as_user(p->uid, p->gid, &p->gid, 1, make_pair, &made);
@@ -354,14 +366,14 @@ int half_make(const char *app, struct passport *p, struct half **out)
 		return make_letters(app, p, out);
 	if (err < 0)
 		return err;
-	if (fstat(pair[0], &st) < 0 || !force(pair[1], &p->unread, p->in.messages) ||
+	if (fstat(pair[0], &st) < 0 || !write_forced(pair[1], &p->unread, p->in.messages) ||
 	    !(*out = half_new(app, HALF_MADE, pair[1], p->home, p->number, (uint32_t)st.st_ino))) {
 		close(pair[0]);
 		close(pair[1]);
 		return -ENOBUFS;
 	}
 	(*out)->pipe = p->pipe;
-	/* CRIU does it, too, but not what came after it had looked at the socket. */
+	/* CRIU restores the shutdown state too, but misses changes made after it dumped the socket. */
 	if (p->in.end_gone || (p->in.closed && !p->pipe))
 		shut(*out, SHUT_WR);
 	if (p->out.closed || (p->out.end && !p->pipe))
@@ -377,30 +389,34 @@ int half_make(const char *app, struct passport *p, struct half **out)
 }
 
 /*
- * Nothing can be put before what waits in a socket. So the application has its own back only if nothing for it is on the way: what
- * the program here wrote meanwhile is still in there, or the application has read it.
+ * Data cannot be inserted ahead of what is already queued in a socket. The application therefore gets its
+ * original socket back only if no data for it is in flight: everything that the local program wrote is
+ * either still in the socket or has been read.
  */
 bool half_give_back(struct half *h, const struct passport *p)
 {
 	uint64_t has = flow_in_have(&p->in), sent = p->out.base + p->out.kept.len, came;
-	size_t end = half_pipe_goes_on(h) ? MESSAGE_HEAD
-					  : 0; /* that nobody writes just now it sees by itself */
+	/* the application will see a named pipe's end of file directly */
+	size_t end = half_pipe_goes_on(h) ? MESSAGE_HEAD : 0;
 
 	if (p->unread.len || p->in.waits.len > end || (!h->out.closed && has < h->out.base + h->out.kept.len))
 		return false;
-	if (h->in.closed) /* nobody reads what it wrote */
+	if (h->in.closed) /* the program no longer reads the application's output */
 		return true;
 	came = h->in.base + h->in.waits.len;
 	if (came < p->out.base || came > sent)
 		return false;
 	bytes_add(&h->in.waits, p->out.kept.data + (came - p->out.base), (size_t)(sent - came));
-	/* A server that is slow takes only a few datagrams (net.unix.max_dgram_qlen), however large the buffer: the others come by us. */
+	/*
+	 * A slow server accepts only a few datagrams (net.unix.max_dgram_qlen), whatever the buffer size.
+	 * If any remain, keep relaying.
+	 */
 	if (h->datagrams)
 		write_some(h);
 	if (h->datagrams && h->in.waits.len)
 		return false;
-	if (!force(h->watch.fd, &h->in.waits, h->in.messages)) {
-		program_closed(h); /* there was room */
+	if (!write_forced(h->watch.fd, &h->in.waits, h->in.messages)) {
+		program_closed(h); /* space was sufficient, so the program must have closed its end */
 		return true;
 	}
 	flow_in_gone(&h->in, h->in.waits.len);

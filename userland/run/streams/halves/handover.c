@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See handover.h. */
+/* Saves and restores an application's UNIX sockets and pipes on behalf of CRIU. */
 #include "userland/run/streams/halves/handover.h"
 
 #include <errno.h>
@@ -20,10 +20,10 @@
 #include "userland/run/streams/halves/stand_in.h"
 
 #define PASSPORT_MAX (4 * PASSPORT_PART_MAX)
-#define NOBODY_KNOWN (~0U) /* datagram sockets that were connected by a name do not tell */
+#define UNKNOWN_ID   (~0U) /* SO_PEERCRED of a datagram socket connected by name */
 #define NOBODY	     65534
 
-/* ---- TAKE: an application is dumped ----------------------------------------------------------------- */
+/* ---- STREAMS_TAKE: dump ---- */
 
 static int write_passport(int file, const struct passport *p)
 {
@@ -51,7 +51,7 @@ static int read_pipe(int end, struct passport *p)
 	return p->pipe == PIPE_READ ? pipe_unread(end, &p->unread) : 0;
 }
 
-/* What waits in the application's socket, and who it takes for its peer. */
+/* Save the unread data of the application's socket and the credentials of its peer. */
 static int read_socket(int sock, struct passport *p)
 {
 	struct ucred peer = {0};
@@ -61,14 +61,14 @@ static int read_socket(int sock, struct passport *p)
 		return read_pipe(sock, p);
 	if (getsockopt(sock, SOL_SOCKET, SO_PEERCRED, &peer, &len) < 0)
 		return -errno;
-	p->uid = peer.uid == NOBODY_KNOWN ? NOBODY : peer.uid;
-	p->gid = peer.gid == NOBODY_KNOWN ? NOBODY : peer.gid;
+	p->uid = peer.uid == UNKNOWN_ID ? NOBODY : peer.uid;
+	p->gid = peer.gid == UNKNOWN_ID ? NOBODY : peer.gid;
 	p->in.messages = p->out.messages = socket_has_messages(sock);
 	p->datagrams = socket_has_datagrams(sock);
 	return half_unread(sock, &p->unread);
 }
 
-/* Connected with a program of this node by itself: from now on there are two connections. */
+/* Take over a socket that is connected directly to a local program. It will be relayed from now on. */
 static int take_native(const char *app, int sock, int file)
 {
 	struct passport p = {.home = requests_home, .number = requests_number()};
@@ -87,7 +87,7 @@ static int take_native(const char *app, int sock, int file)
 	return err ?: h ? 0 : -ENOMEM;
 }
 
-/* The same of a pipe. What is unread stays there, and comes as if it was written later. */
+/* The same for a pipe. Unread data stays in the pipe and is relayed as if it had been written later. */
 static int take_pipe(const struct streams_request *rq, int end, int file)
 {
 	bool both = rq->op != STREAMS_TAKE;
@@ -121,8 +121,11 @@ static int take_pipe(const struct streams_request *rq, int end, int file)
 	return 0;
 }
 
-/* The next node is to find the end once more, behind what is unread. To be freed. */
-static void put_end_again(struct passport *p)
+/*
+ * Insert an end-of-file marker, so that the target node repeats it after the unread data. The caller frees
+ * the new p->in.waits.
+ */
+static void requeue_eof(struct passport *p)
 {
 	struct bytes waits = {0};
 
@@ -132,7 +135,10 @@ static void put_end_again(struct passport *p)
 	p->in.base -= MESSAGE_HEAD;
 }
 
-/* Connected with us. The flows are lent to the passport. sock: -1: it has closed its end. */
+/*
+ * Save a connection that is already relayed. The saved state borrows the endpoint's buffers. sock is -1 if
+ * the application has closed its end.
+ */
 static int take_held(struct half *h, int sock, int file)
 {
 	struct passport p = {.home = h->home, .number = h->number, .pipe = h->pipe};
@@ -146,7 +152,7 @@ static int take_held(struct half *h, int sock, int file)
 	p.in = h->in;
 	p.out = h->out;
 	if (pauses)
-		put_end_again(&p);
+		requeue_eof(&p);
 	p.letters = h->letters;
 	if (h->letters ?: h->caller)
 		bytes_add(&p.caller, text, caller_write(text, h->letters ?: h->caller));
@@ -158,18 +164,21 @@ static int take_held(struct half *h, int sock, int file)
 	return err;
 }
 
-/* One that it has not accepted: the home calls again. */
-static bool is_called(const struct half *h)
+/* Has the application not yet accepted this connection? The home node then repeats the call. */
+static bool is_unaccepted(const struct half *h)
 {
 	return !h->letters && !h->inode && !half_drained(h);
 }
 
-/* What it had to say may still be on its way. One that is only shut down both ways is taken once more, with its socket. */
+/*
+ * Save a connection that the application has closed, since its last output may still be in flight. A socket
+ * that was only shut down is saved again later, with its descriptor.
+ */
 static int take_closed(struct app *app, int file)
 {
 	struct half *h = app ? LIST_FIRST(&app->halves) : NULL;
 
-	while (h && (h->state != HALF_APP || !half_has_hung_up(h) || is_called(h)))
+	while (h && (h->state != HALF_APP || !half_has_hung_up(h) || is_unaccepted(h)))
 		h = LIST_NEXT(h, of_app);
 	return h ? take_held(h, -1, file) : -ENOENT;
 }
@@ -185,14 +194,14 @@ int handover_take(const struct streams_request *rq, const int fds[2])
 	h = half_find_inode(app, rq->inode, 1U << HALF_APP | 1U << HALF_STILL);
 	if (fds[0] < 0 || (fds[1] < 0 && rq->inode) || halves_n >= HALVES_MAX)
 		return -EINVAL;
-	if (h && h->letters &&
-	    !pipe_is(
-		    fds[0])) /* it is connected now with who had sent something: none of ours could go along */
+	/* unsupported: the application has connected its socket to a sender's proxy socket */
+	if (h && h->letters && !pipe_is(fds[0]))
 		return -EOPNOTSUPP;
 	carriers_end(app);
 	if (!rq->inode)
 		return take_closed(app, fds[0]);
-	if (h && !h->pipe == !pipe_is(fds[0])) /* else it is a named one with the same number */
+	/* otherwise a named pipe happens to have the same inode number */
+	if (h && !h->pipe == !pipe_is(fds[0]))
 		return take_held(h, fds[0], fds[1]);
 	return pipe_is(fds[0]) ? take_pipe(rq, fds[0], fds[1]) : take_native(rq->app, fds[0], fds[1]);
 }
@@ -210,7 +219,7 @@ int handover_pipes(const struct streams_request *rq, int file)
 	return 0;
 }
 
-/* ---- GIVE: it is restored --------------------------------------------------------------------------- */
+/* ---- STREAMS_GIVE: restore ---- */
 
 static int read_passport(int file, struct passport *p)
 {
@@ -226,7 +235,10 @@ static int read_passport(int file, struct passport *p)
 	return n < 0 ? -EIO : passport_read(text, (size_t)n, p);
 }
 
-/* Its own socket again, if it is at home and nothing stands against that; or a fresh one. Or -errno. */
+/*
+ * Return the original socket if this is the home node and half_give_back() allows it, otherwise a new
+ * socket, or -errno.
+ */
 static int socket_for(const char *app, struct passport *p)
 {
 	struct half *h = half_find(app_find(app), p->home, p->number, 1U << HALF_HOME), *made;
@@ -238,8 +250,8 @@ static int socket_for(const char *app, struct passport *p)
 }
 
 /*
- * Each file that the application has of a pipe is opened by what it gets here: its own pipe again, as above, or a fresh one. Who asks first
- * decides that.
+ * Return the pipe from which all of the application's files for it are reopened: the original one, as for a
+ * socket, or a new one. The first request decides which.
  */
 static int pipe_for(const char *app, struct passport *p, int from)
 {
@@ -262,7 +274,10 @@ static int pipe_for(const char *app, struct passport *p, int from)
 	return home && home->state == HALF_LENT ? own : half_make(app, p, &made);
 }
 
-/* Each process of the application brings what it had closed before it moved: once is enough. */
+/*
+ * Every process of the application submits the connections that were closed before the migration. Restore
+ * each only once.
+ */
 static int give_closed(const char *app, struct passport *p)
 {
 	struct half *made = half_find(app_find(app), p->home, p->number, 1U << HALF_MADE);
@@ -282,14 +297,14 @@ int handover_give(const struct streams_request *rq, int from, int file, int *soc
 	carriers_end(app_find(rq->app));
 	if (!err && !rq->inode) {
 		err = give_closed(rq->app, &p);
-	} else if (!err && p.letters) { /* such a half has no socket for the application */
+	} else if (!err && p.letters) { /* such an endpoint has no socket to give to the application */
 		err = -EPROTO;
 	} else if (!err && p.pipe) {
 		*sock = pipe_for(rq->app, &p, from);
 		err = *sock < 0 ? *sock : 0;
 	} else if (!err) {
 		closed = half_find(app_find(rq->app), p.home, p.number, 1U << HALF_MADE);
-		if (closed) /* it was only shut down */
+		if (closed) /* it was only shut down, not closed */
 			half_free(closed);
 		*sock = socket_for(rq->app, &p);
 		err = *sock < 0 ? *sock : 0;

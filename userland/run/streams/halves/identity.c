@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See identity.h. */
+/* Switches the effective UID, GID and supplementary groups. */
 #include "userland/run/streams/halves/identity.h"
 
 #include <errno.h>
@@ -12,9 +12,9 @@ int identity_take(uid_t uid, gid_t gid, const gid_t *groups, size_t n)
 	return setgroups(n, groups) < 0 || setegid(gid) < 0 || seteuid(uid) < 0 ? -errno : 0;
 }
 
-/* netd, which started us, needs no groups. */
+/* The supplementary groups inherited from netd are not needed, so they are not restored. */
 void identity_back(void)
 {
 	if (seteuid(0) < 0 || setegid(0) < 0 || setgroups(0, NULL) < 0)
-		abort(); /* we could hold nothing any more */
+		abort(); /* ssi-streams cannot work without root */
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See letters.h. */
+/* Relays unconnected UNIX datagrams, with one pair of proxy endpoints per sender. */
 #include "userland/run/streams/halves/letters.h"
 
 #include <errno.h>
@@ -25,24 +25,31 @@
 #include "userland/run/streams/halves/unix_io.h"
 #include "userland/run/streams/requests.h"
 
-#define ROUND 64 /* datagrams, then others have their turn */
-/* Bytes of one sender, then he has to wait: all of it comes before the application may be home again. */
-#define WAITS	  (16 << 10)
-#define SENDERS	  1024	 /* of one socket, at a time */
-#define LOOK_MS	  10	 /* whether there is room again: the kernel tells nobody */
-#define SILENT_MS 1000	 /* ... when nobody waits for it */
-#define IDLE_MS	  120000 /* then who sent something is not answered any more */
-#define BEGINS	  offsetof(struct sockaddr_un, sun_path)
-#define NOBODY	  65534
+#define ROUND 64 /* datagrams per call, for fairness */
+/*
+ * Maximum buffered bytes per sender. It is small because all of it must drain before the application can
+ * return to its home node.
+ */
+#define SENDER_BUFFER_MAX (16 << 10)
+#define SENDERS		  1024	 /* maximum concurrent senders per socket */
+#define POLL_MS		  10	 /* polling interval for buffer space; there is no event for it */
+#define IDLE_POLL_MS	  1000	 /* polling interval while nothing is blocked */
+#define IDLE_MS		  120000 /* after this idle time, replies no longer reach a sender */
+#define PATH_OFFSET	  offsetof(struct sockaddr_un, sun_path)
+#define NOBODY		  65534
 
-/* ---- at home: what comes ------------------------------------------------------------------------------------- */
+/* ---- home node: receiving datagrams ---- */
 
 static bool is_to(const struct half *h, const struct streams_name *name)
 {
 	return h->letters && h->state == HALF_HOME && memcmp(&h->letters->name, name, sizeof(*name)) == 0;
 }
 
-/* Who has no name is who he is. What came before the kernel told that goes first: the same one may have sent it. */
+/*
+ * Unnamed senders are matched by credentials. An endpoint that still has datagrams without credentials
+ * (queued before SO_PASSCRED was set) matches too, since they may be from the same sender and must stay in
+ * order.
+ */
 static bool is_from(const struct half *h, const struct letter_from *from)
 {
 	const struct letter_from *is = &h->letters->from;
@@ -53,8 +60,9 @@ static bool is_from(const struct half *h, const struct letter_from *from)
 }
 
 /*
- * False: too much waits already, or the application is about to leave: then all who send wait. Of many senders the one that is silent for longest
- * gives its place to the next: a user who may write to the socket can be as many as he likes.
+ * Return false if too much data is buffered or the application is about to migrate; all senders then block.
+ * At the sender limit, evict the sender that has been idle longest, because any user with write access can
+ * create unlimited senders.
  */
 static bool has_room(const char *app, const struct streams_name *name)
 {
@@ -65,12 +73,15 @@ static bool has_room(const char *app, const struct streams_name *name)
 	for (; h; h = LIST_NEXT(h, of_app)) {
 		if (!is_to(h, name))
 			continue;
-		if (h->hush || h->out.kept.len > WAITS)
+		if (h->hush || h->out.kept.len > SENDER_BUFFER_MAX)
 			return false;
 		if (h->out.end)
 			continue;
 		senders++;
-		/* Also one who does not read his answers: of such there may be as many. */
+		/*
+		 * Also consider senders that do not read their replies, since they are just as easy to
+		 * create.
+		 */
 		if (!h->out.kept.len && (!silent || h->pushed_ms < silent->pushed_ms))
 			silent = h;
 	}
@@ -79,13 +90,16 @@ static bool has_room(const char *app, const struct streams_name *name)
 	return senders < SENDERS || silent;
 }
 
-/* Is what came before the kernel told who sends still on its way by this one? */
+/* Does this endpoint still buffer datagrams that were queued before SO_PASSCRED was set? */
 static bool is_older(const struct half *h)
 {
 	return h->letters->from.uid == NOBODY && !h->letters->from.name.len && h->out.kept.len;
 }
 
-/* Of several the one that may have older datagrams of his: another one is from before the application was at home for a moment. */
+/*
+ * Find the sender's endpoint. Several may match if the application has briefly been on its home node;
+ * prefer the one that may have the sender's older datagrams.
+ */
 static struct half *find(const char *app, const struct streams_name *name, const struct letter_from *from)
 {
 	const struct app *a = app_find(app);
@@ -110,15 +124,15 @@ static struct caller *caller_of(const struct streams_name *name, const struct le
 		free(c);
 		return NULL;
 	}
-	c->uid = st.st_uid; /* the kernel has let him: there it is as if the application sent it to itself */
+	c->uid = st.st_uid; /* access was already checked here, so deliver as the socket's owner */
 	c->gid = st.st_gid;
 	c->name = *name;
 	c->from = *from;
 	return c;
 }
 
-static struct half *begin(const char *app, const char *node, const struct streams_name *name,
-			  const struct letter_from *from, int sock)
+static struct half *add_sender(const char *app, const char *node, const struct streams_name *name,
+			       const struct letter_from *from, int sock)
 {
 	struct caller *c = caller_of(name, from, sock), *letters = c ? caller_of(name, from, sock) : NULL;
 	int own = letters && halves_n < HALVES_MAX ? fcntl(sock, F_DUPFD_CLOEXEC, 0) : -1;
@@ -137,23 +151,27 @@ static struct half *begin(const char *app, const char *node, const struct stream
 	return h;
 }
 
-/* How it is with a sender's socket: its own name, whose it is, and who else may send to it. */
+/* Record the name, owner and mode of a sender's socket. */
 static void note_from(struct letter_from *from, const struct sockaddr_un *at, socklen_t len,
 		      const struct ucred *who)
 {
-	bool known = who->pid; /* not of what was sent when it was the application's to read */
+	bool known = who->pid; /* false for datagrams queued before SO_PASSCRED was set */
 	struct stat st;
 
 	*from = (struct letter_from){.uid = known ? who->uid : NOBODY, .gid = known ? who->gid : NOBODY};
-	if (len <= BEGINS || len > sizeof(*at))
+	if (len <= PATH_OFFSET || len > sizeof(*at))
 		return;
-	len -= BEGINS;
+	len -= PATH_OFFSET;
 	if (*at->sun_path)
 		len = (socklen_t)strnlen(at->sun_path, len);
-	if (*at->sun_path && *at->sun_path != '/') /* it says something only in the directory of who has it */
+	/* a relative path is meaningless outside the sender's working directory */
+	if (*at->sun_path && *at->sun_path != '/')
 		return;
 	streams_name(&from->name, at->sun_path, len);
-	/* He may have put another file there since, or it may be one of his own file systems: only a socket tells whose it is. */
+	/*
+	 * The sender may have replaced the file, or the path may refer to another mount namespace. Trust
+	 * the owner and mode only if it is a socket.
+	 */
 	if (!*at->sun_path || lstat(at->sun_path, &st) < 0 || !S_ISSOCK(st.st_mode))
 		return;
 	from->mode = st.st_mode & ACCESSPERMS;
@@ -161,7 +179,7 @@ static void note_from(struct letter_from *from, const struct sockaddr_un *at, so
 	from->gid = known ? from->gid : st.st_gid;
 }
 
-/* The next one. Returns 0, or -errno; -EAGAIN: there is none. */
+/* Read one datagram. Return 0, -EAGAIN if there is none, or another -errno. */
 static int read_one(const char *app, const char *node, const struct streams_name *name, int sock)
 {
 	static char data[MESSAGE_MAX];
@@ -172,10 +190,10 @@ static int read_one(const char *app, const char *node, const struct streams_name
 	struct half *h;
 	ssize_t n = receive_from(sock, data, sizeof(data), &at, &len, &who);
 
-	if (n < 0) /* also one with descriptors, which cannot leave the node */
+	if (n < 0) /* this includes a datagram with descriptors, which cannot be relayed */
 		return (int)n;
 	note_from(&from, &at, len, &who);
-	h = find(app, name, &from) ?: begin(app, node, name, &from, sock);
+	h = find(app, name, &from) ?: add_sender(app, node, name, &from, sock);
 	if (!h)
 		return -ENOMEM;
 	messages_add(&h->out.kept, data, (size_t)n);
@@ -195,7 +213,7 @@ bool letters_read(const char *app, const char *node, const struct streams_name *
 	return true;
 }
 
-/* ---- at home: what is answered ------------------------------------------------------------------------------- */
+/* ---- home node: sending replies ---- */
 
 ssize_t letters_answer(struct half *h)
 {
@@ -203,17 +221,20 @@ ssize_t letters_answer(struct half *h)
 	const struct bytes *b = &h->in.waits;
 	struct sockaddr_un at = {.sun_family = AF_UNIX};
 	size_t done = 0, len;
-	/* What has that name now may be a socket that the application could not reach: the name is only what the sender says. */
+	/*
+	 * Send with the application's credentials, because the sender chose the name, and it may now refer
+	 * to a socket that the application must not reach.
+	 */
 	int err = identity_take(h->letters->uid, h->letters->gid, &h->letters->gid, 1);
 
 	memcpy(at.sun_path, to->text, to->len);
 	while (!err && (len = messages_first(b->data + done, b->len - done)) && len <= b->len - done) {
 		ssize_t n = deliver_to(h->watch.fd, b->data + done + MESSAGE_HEAD, len - MESSAGE_HEAD, &at,
-				       (socklen_t)(BEGINS + to->len));
+				       (socklen_t)(PATH_OFFSET + to->len));
 
 		if (n == -EAGAIN)
 			break;
-		done += len; /* or he is no more, and it is lost as ever */
+		done += len; /* if the sender has gone, the reply is dropped as usual */
 	}
 	identity_back();
 	if (done)
@@ -221,15 +242,18 @@ ssize_t letters_answer(struct half *h)
 	return done ? (ssize_t)done : -EAGAIN;
 }
 
-/* ---- where the application is -------------------------------------------------------------------------------- */
+/* ---- on the application's node ---- */
 
 struct binding {
 	int fd, mounts;
 	const struct letter_from *from;
 };
 
-/* Among the application's own mounts, with the rights of the sender. In a process of its own: as_user.h. */
-static int bind_there(void *of)
+/*
+ * Bind in the application's mount namespace, with the sender's credentials. This runs in a child process;
+ * see as_user.h.
+ */
+static int bind_in_namespace(void *of)
 {
 	const struct binding *b = of;
 	const struct streams_name *name = &b->from->name;
@@ -240,10 +264,11 @@ static int bind_there(void *of)
 	    identity_take(b->from->uid, b->from->gid, &b->from->gid, 1) < 0)
 		return -errno;
 	umask(ACCESSPERMS & ~b->from->mode);
-	return bind(b->fd, (const struct sockaddr *)&at, (socklen_t)(BEGINS + name->len)) < 0 ? -errno : 0;
+	return bind(b->fd, (const struct sockaddr *)&at, (socklen_t)(PATH_OFFSET + name->len)) < 0 ? -errno
+												   : 0;
 }
 
-/* -1: it does not run here any more. */
+/* Open the application's mount namespace. Return -1 if the application no longer runs here. */
 static int open_mounts(const char *app)
 {
 	char path[64];
@@ -252,27 +277,31 @@ static int open_mounts(const char *app)
 	return open(path, O_RDONLY | O_CLOEXEC);
 }
 
-static void replace(struct half *h, int fd)
+static void replace_socket(struct half *h, int fd)
 {
 	loop_unwatch(&h->watch);
 	close(h->watch.fd);
 	h->watch.fd = fd;
 }
 
-/* Without one the application is at home, or another program here has it. */
+/*
+ * The proxy socket has no name if the application is on its home node, or if another local program uses the
+ * name.
+ */
 static bool has_name(const struct half *h)
 {
 	struct sockaddr_un at;
 	socklen_t len = sizeof(at);
 
-	return getsockname(h->watch.fd, (struct sockaddr *)&at, &len) == 0 && len > BEGINS;
+	return getsockname(h->watch.fd, (struct sockaddr *)&at, &len) == 0 && len > PATH_OFFSET;
 }
 
 /*
- * He sends to two applications that are here: the name belongs to the half that he has used last. The other one has it again when it needs it: who
- * still waits for room keeps it, or two would take it from each other for ever.
+ * If one sender talks to two applications on this node, its name goes to the most recently used endpoint,
+ * and the other rebinds when it needs to. An endpoint with undelivered data keeps the name; otherwise two
+ * endpoints could take it from each other forever.
  */
-static bool take_from_other(const struct streams_name *name)
+static bool steal_name(const struct streams_name *name)
 {
 	int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	const struct app *a;
@@ -285,7 +314,7 @@ static bool take_from_other(const struct streams_name *name)
 				continue;
 			half_collect(h);
 			letters_forget(h);
-			replace(h, fd);
+			replace_socket(h, fd);
 			h->reaches = false;
 			h->nameless = true;
 			half_due(h);
@@ -299,11 +328,14 @@ bool letters_yield(const struct streams_name *name)
 {
 	struct streams_name plain = *name;
 
-	plain.type = 0; /* as note_from() has it */
-	return plain.len && take_from_other(&plain);
+	plain.type = 0; /* note_from() stores names without a type */
+	return plain.len && steal_name(&plain);
 }
 
-/* If another program has that name here the application hears it from nobody. */
+/*
+ * Bind the proxy socket to the sender's name. If another local program uses that name, the application sees
+ * an unnamed sender.
+ */
 static void take_name(const char *app, int fd, const struct letter_from *from)
 {
 	_close_ int mounts = -1;
@@ -312,9 +344,9 @@ static void take_name(const char *app, int fd, const struct letter_from *from)
 	if (!from->name.len)
 		return;
 	b.mounts = mounts = open_mounts(app);
-	if (mounts >= 0 && as_user(0, 0, NULL, 0, bind_there, &b) == -EADDRINUSE &&
-	    take_from_other(&from->name))
-		as_user(0, 0, NULL, 0, bind_there, &b);
+	if (mounts >= 0 && as_user(0, 0, NULL, 0, bind_in_namespace, &b) == -EADDRINUSE &&
+	    steal_name(&from->name))
+		as_user(0, 0, NULL, 0, bind_in_namespace, &b);
 }
 
 int letters_open(const char *app, const struct caller *c, bool at_home)
@@ -323,9 +355,9 @@ int letters_open(const char *app, const struct caller *c, bool at_home)
 
 	if (fd < 0)
 		return fd;
-	if (!at_home) /* there the sender has it himself, or wants it again */
+	if (!at_home) /* on the home node, the name belongs to the real sender */
 		take_name(app, fd, &c->from);
-	if (fchown(fd, c->from.uid, c->from.gid) < 0) /* see deliver() */
+	if (fchown(fd, c->from.uid, c->from.gid) < 0) /* deliver() sends the owner as the credentials */
 		return -errno;
 	return take_fd(fd);
 }
@@ -344,7 +376,10 @@ static int read_whole(int file, struct bytes *out)
 	return 0;
 }
 
-/* A half without a home, which ends with them: they come when the application runs, as fast as it reads, and go if it never does. */
+/*
+ * Use an orphaned endpoint that closes after these datagrams. They are delivered as the application reads
+ * them, or discarded if the restore fails.
+ */
 int letters_unread(const char *app, const struct streams_name *name, int sock, int file)
 {
 	const struct letter_from nobody = {.uid = NOBODY, .gid = NOBODY};
@@ -374,18 +409,18 @@ int letters_reach(struct half *h)
 	bool at_home = h->home == requests_home;
 	int fd;
 
-	if (at_home && !h->in.waits.len) /* from now on it is reached without us */
+	if (at_home && !h->in.waits.len) /* senders now reach the application directly */
 		return 0;
 	fd = letters_open(h->app->name, h->letters, at_home);
 	if (fd < 0)
 		return fd;
-	replace(h, fd);
+	replace_socket(h, fd);
 	h->reaches = true;
 	h->nameless = false;
 	return 0;
 }
 
-static int remove_there(void *of)
+static int unlink_in_namespace(void *of)
 {
 	const struct binding *b = of;
 
@@ -395,7 +430,10 @@ static int remove_there(void *of)
 	return 0;
 }
 
-/* A directory of /run may be the application's own (ckpt/home_place.c): there it has to go, or nobody could have that name again. */
+/*
+ * Remove the path in the application's mount namespace, because a directory in /run may be private to it
+ * (ckpt/home_place.c). Otherwise the name could never be bound again.
+ */
 void letters_forget(const struct half *h)
 {
 	_close_ int mounts = -1;
@@ -404,32 +442,33 @@ void letters_forget(const struct half *h)
 	if (!b.from->name.len || !*b.from->name.text)
 		return;
 	b.mounts = mounts = open_mounts(h->app->name);
-	if (mounts < 0 || as_user(0, 0, NULL, 0, remove_there, &b) < 0)
+	if (mounts < 0 || as_user(0, 0, NULL, 0, unlink_in_namespace, &b) < 0)
 		listener_remove_path(b.fd, &b.from->name);
 }
 
-/* ---- upkeep -------------------------------------------------------------------------------------------------- */
+/* ---- periodic cleanup ---- */
 
-/* Has he closed his socket? Then his name is free, also where the application is. */
-static bool has_gone(const struct streams_name *name)
+/* Has the sender closed its socket? Its name must then be released on the application's node too. */
+static bool sender_has_closed(const struct streams_name *name)
 {
 	struct sockaddr_un at = {.sun_family = AF_UNIX};
 	_close_ int fd = name->len ? socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0) : -1;
 
 	memcpy(at.sun_path, name->text, name->len);
-	return fd >= 0 && connect(fd, (const struct sockaddr *)&at, (socklen_t)(BEGINS + name->len)) < 0 &&
+	return fd >= 0 &&
+	       connect(fd, (const struct sockaddr *)&at, (socklen_t)(PATH_OFFSET + name->len)) < 0 &&
 	       (errno == ECONNREFUSED || errno == ENOENT);
 }
 
-/* At home again the application is reached without us. */
+/* An application that is back on its home node needs no relay. */
 static bool is_over(const struct half *h, int64_t now_ms)
 {
 	return !h->out.kept.len && !h->in.waits.len &&
-	       (h->app->here || now_ms - h->pushed_ms > IDLE_MS || has_gone(&h->letters->from.name));
+	       (h->app->here || now_ms - h->pushed_ms > IDLE_MS || sender_has_closed(&h->letters->from.name));
 }
 
-/* Returns whether one waits for room. */
-static bool look(const struct app *a, int64_t now_ms)
+/* Close finished endpoints and retry blocked replies. Return true if any reply is still blocked. */
+static bool poll_senders(const struct app *a, int64_t now_ms)
 {
 	bool waits = false;
 	struct half *h;
@@ -449,7 +488,7 @@ static bool look(const struct app *a, int64_t now_ms)
 int64_t letters_turn(int64_t now_ms)
 {
 	static int64_t next_ms;
-	static bool any; /* also once when the last one has ended: others may wait for the room that it had */
+	static bool any; /* run once more after the last endpoint closes, to unblock senders */
 	const struct app *a;
 	bool waits;
 
@@ -461,7 +500,7 @@ int64_t letters_turn(int64_t now_ms)
 	any = halves_letters > 0;
 	waits = listeners_resume();
 	LIST_FOREACH(a, &apps, entry)
-		waits |= look(a, now_ms);
-	next_ms = now_ms + (waits ? LOOK_MS : SILENT_MS);
+		waits |= poll_senders(a, now_ms);
+	next_ms = now_ms + (waits ? POLL_MS : IDLE_POLL_MS);
 	return next_ms;
 }

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * UNIX datagram sockets that have a name and are not connected, as that of a log: at the home of the application its socket stays (listener.h), and who
- * sends something there is one half, with the name of his own socket. Where the application is the other half has a socket of that name, which is
- * connected with the application's: so that sees from whom it is, and can answer.
+ * Relays datagrams to an application's named, unconnected UNIX socket, such as a log socket. The original
+ * socket stays on the home node (listener.h), where each sender gets its own HOME endpoint. The peer
+ * endpoint on the application's node binds a socket to the sender's name and connects it to the
+ * application's socket. The application thus sees the original sender address and can reply.
  */
 #ifndef SSI_STREAMS_LETTERS_H
 #define SSI_STREAMS_LETTERS_H
@@ -16,21 +17,33 @@
 struct caller;
 struct half;
 
-/* HOME: takes what waits in `sock`, the application's own socket of that name; node: where that is, as far as we know. False: there is no room. */
+/*
+ * HOME: read the datagrams queued in `sock`, the application's original socket. node is the application's
+ * last known node. Return false if there is no buffer space.
+ */
 bool letters_read(const char *app, const char *node, const struct streams_name *name, int sock);
-/* HOME: the application's answers go to who has sent something. How many bytes of `in` are done, or -EAGAIN. */
+/* HOME: send the application's replies to the sender. Return the bytes consumed from `in`, or -EAGAIN. */
 ssize_t letters_answer(struct half *h);
-/* APP: a socket for who has sent something, connected with the application's; or -errno. at_home: he is on this node, too. */
+/*
+ * APP: return a proxy socket for the sender, connected to the application's socket, or -errno. at_home
+ * means that the sender is on this node too.
+ */
 int letters_open(const char *app, const struct caller *c, bool at_home);
-/* APP: the application comes home, with datagrams in `file` that it had not read: from nobody any more. sock: its own. 0 or -errno. */
+/*
+ * APP: requeue the unread datagrams in `file` for an application returning to its home node. Their senders
+ * are no longer known. sock is the application's original socket. Return 0 or -errno.
+ */
 int letters_unread(const char *app, const struct streams_name *name, int sock, int file);
-/* APP: after a move, once the application runs. 0 or -errno. */
+/* APP: reconnect to the application's socket once it runs after a migration. Return 0 or -errno. */
 int letters_reach(struct half *h);
-/* APP: the name of its socket goes. */
+/* APP: remove the path of the proxy socket. */
 void letters_forget(const struct half *h);
-/* An application comes that has this name itself: so far one of ours had it, for who sent something from another node. False: none. */
+/*
+ * Release a name that a sender's proxy socket is using, because an arriving application owns it. Return
+ * false if no proxy socket was released.
+ */
 bool letters_yield(const struct streams_name *name);
-/* Ends those that are silent, and looks whether there is room again. Returns when it wants to be called again. */
+/* Close idle endpoints and retry those that wait for buffer space. Return the time of the next call. */
 int64_t letters_turn(int64_t now_ms);
 
 #endif

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See listener.h. */
+/* Accepts connections and datagrams on the home node for applications that run elsewhere. */
 #include "userland/run/streams/halves/listener.h"
 
 #include <errno.h>
@@ -22,21 +22,21 @@
 
 struct listener {
 	LIST_ENTRY(listener) entry;
-	char app[STREAMS_APP_MAX], node[STREAMS_NODE_MAX]; /* node: where that is, as far as we know */
+	char app[STREAMS_APP_MAX], node[STREAMS_NODE_MAX]; /* node: the application's last known node */
 	enum half_state state;
-	uint32_t inode; /* LENT: as the images name it */
+	uint32_t inode; /* LENT: the socket's inode in the CRIU images */
 	struct streams_name name;
-	struct watch watch; /* has the socket */
-	int flags;	    /* of its file, as the application has them */
-	int passes;	    /* of its socket: SO_PASSCRED */
-	bool full;	    /* datagrams: who sends more has to wait */
+	struct watch watch; /* owns the socket */
+	int flags;	    /* the application's file status flags */
+	int passes;	    /* the application's SO_PASSCRED setting */
+	bool full;	    /* SOCK_DGRAM: reading is paused, so senders block */
 };
 
 size_t listeners_n;
 
 static LIST_HEAD(, listener) listeners = LIST_HEAD_INITIALIZER(listeners);
 
-/* ---- who connects ---------------------------------------------------------------------------------------- */
+/* ---- accepting clients ---- */
 
 struct caller *listener_caller(const struct streams_name *name, int fd)
 {
@@ -56,7 +56,7 @@ struct caller *listener_caller(const struct streams_name *name, int fd)
 	return c;
 }
 
-/* It belongs to whom it would belong to if the application had accepted it: see deliver(). */
+/* Give the accepted socket the owner it would have if the application had accepted it; see deliver(). */
 static int accept_one(int listener)
 {
 	int fd = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
@@ -73,7 +73,7 @@ static void accept_caller(struct listener *l)
 	struct caller *c = fd < 0 || halves_n >= HALVES_MAX ? NULL : listener_caller(&l->name, fd);
 	struct half *h = c ? half_new(l->app, HALF_HOME, fd, requests_home, requests_number(), 0) : NULL;
 
-	if (fd < 0 && errno == EINVAL) /* it was shut down: nobody can connect any more */
+	if (fd < 0 && errno == EINVAL) /* the socket was shut down and accepts no more clients */
 		loop_unwatch(&l->watch);
 	if (h) {
 		h->caller = c;
@@ -85,7 +85,7 @@ static void accept_caller(struct listener *l)
 		close(fd);
 }
 
-/* Of datagrams as many as there is room for. */
+/* Read as many datagrams as can be buffered. */
 static void read_letters(struct listener *l)
 {
 	l->full = !letters_read(l->app, l->node, &l->name, l->watch.fd);
@@ -107,7 +107,7 @@ bool listeners_resume(void)
 	return any;
 }
 
-/* One at a time: others are to be heard, too. */
+/* Accept one connection per event, for fairness. */
 static void ready(void *of, uint32_t events)
 {
 	struct listener *l = of;
@@ -119,9 +119,9 @@ static void ready(void *of, uint32_t events)
 		accept_caller(l);
 }
 
-/* ---- life ------------------------------------------------------------------------------------------------ */
+/* ---- state changes ---- */
 
-static void over(struct listener *l)
+static void free_listener(struct listener *l)
 {
 	LIST_REMOVE(l, entry);
 	loop_unwatch(&l->watch);
@@ -130,7 +130,10 @@ static void over(struct listener *l)
 	listeners_n--;
 }
 
-/* The kernel is to tell who has sent a datagram, as long as it is we who read them. */
+/*
+ * Enable SO_PASSCRED while ssi-streams reads the datagrams, and restore the application's setting
+ * afterwards.
+ */
 static void pass_creds(struct listener *l, bool ours)
 {
 	int on = 1;
@@ -143,18 +146,18 @@ static void pass_creds(struct listener *l, bool ours)
 	setsockopt(l->watch.fd, SOL_SOCKET, SO_PASSCRED, ours ? &on : &l->passes, len);
 }
 
-static void become(struct listener *l, enum half_state state)
+static void set_state(struct listener *l, enum half_state state)
 {
 	pass_creds(l, state == HALF_HOME);
 	l->state = state;
-	/* Others may have this socket, too, and accept before us: we never wait. */
+	/* Another process may share this socket and accept a connection first, so accept() must not block. */
 	fcntl(l->watch.fd, F_SETFL, l->flags | (state == HALF_HOME ? O_NONBLOCK : 0));
 	if (state == HALF_OVER)
-		over(l);
+		free_listener(l);
 	else if (state != HALF_HOME)
 		loop_unwatch(&l->watch);
 	else if (loop_watch(&l->watch, EPOLLIN) < 0)
-		over(l);
+		free_listener(l);
 }
 
 static bool is_name(const struct streams_name *a, const struct streams_name *b)
@@ -178,7 +181,7 @@ int listener_take(const char *app, const struct streams_name *name, int sock)
 	struct listener *l = find(app, name);
 
 	if (l)
-		over(l); /* it has made another one since */
+		free_listener(l); /* the application has replaced the socket */
 	l = calloc(1, sizeof(*l));
 	if (!l)
 		return -ENOMEM;
@@ -204,7 +207,7 @@ bool listener_holds(const char *app, uint32_t inode, const struct streams_name *
 		return false;
 	if (inode) {
 		l->inode = inode;
-		become(l, HALF_LENT); /* who connects from now on waits for the application itself */
+		set_state(l, HALF_LENT); /* new clients now wait in the backlog for the application */
 	}
 	return true;
 }
@@ -235,8 +238,8 @@ int listener_unread(const char *app, const struct streams_name *name, int file)
 	return l ? letters_unread(app, &l->name, l->watch.fd, file) : -ENOENT;
 }
 
-/* What the application did not bring home again it has closed. */
-static enum half_state after(enum half_state s, enum streams_op op)
+/* If the application returned without this socket, it has closed the socket. */
+static enum half_state next_state(enum half_state s, enum streams_op op)
 {
 	return s == HALF_HOME && op == STREAMS_RUNS ? HALF_OVER : half_after(s, op);
 }
@@ -244,7 +247,7 @@ static enum half_state after(enum half_state s, enum streams_op op)
 void listeners_decide(const char *app, enum streams_op op, const char *node)
 {
 	for (struct listener *l = LIST_FIRST(&listeners), *next; l; l = next) {
-		enum half_state state = after(l->state, op);
+		enum half_state state = next_state(l->state, op);
 
 		next = LIST_NEXT(l, entry);
 		if (strcmp(l->app, app))
@@ -252,15 +255,16 @@ void listeners_decide(const char *app, enum streams_op op, const char *node)
 		if (op == STREAMS_WENT && node)
 			snprintf(l->node, sizeof(l->node), "%s", node);
 		if (state != l->state)
-			become(l, state);
+			set_state(l, state);
 	}
 }
 
-/* ---- the end --------------------------------------------------------------------------------------------- */
+/* ---- cleanup ---- */
 
 /*
- * Its path goes, too: the application removed it where it ended, or whoever starts it again would have to. Whose directory it is may put a link in
- * its place meanwhile, and we may remove anything: so what is looked at and what is removed are in the same one.
+ * The application unlinked the path only on the node where it exited, so unlink it here too, or a restart
+ * would fail to bind. This runs as root, and the directory's owner could swap in a symlink, so the check
+ * and the unlink use the same directory fd.
  */
 void listener_remove_path(int sock, const struct streams_name *name)
 {
@@ -286,6 +290,7 @@ void listeners_ended(const char *app)
 		if (l->state != HALF_HOME || (app && strcmp(l->app, app)))
 			continue;
 		listener_remove_path(l->watch.fd, &l->name);
-		become(l, HALF_OVER); /* who else has this socket may wait in accept() again */
+		set_state(l,
+			  HALF_OVER); /* restores blocking mode for other processes that share the socket */
 	}
 }

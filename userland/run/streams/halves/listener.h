@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The listening sockets of applications that were started here and are elsewhere: path, backlog and who waits stay. Who connects is brought to
- * where the application is (call.h).
+ * Keeps the listening UNIX sockets of applications that have left this, their home node. The path, the
+ * backlog and queued clients are preserved. New connections are relayed to the application's current node
+ * (call.h).
  *
- * They have the states of a half: TAKEN -> HOME <-> LENT -> over.
+ * A listener uses the states of a proxy endpoint: TAKEN -> HOME <-> LENT -> OVER.
  */
 #ifndef SSI_STREAMS_LISTENER_H
 #define SSI_STREAMS_LISTENER_H
@@ -16,26 +17,41 @@
 
 extern size_t listeners_n;
 
-/* Who has connected, by a connection that was accepted, and to which name. Caller frees; NULL: the kernel does not tell. */
+/*
+ * Describe the client of the accepted connection fd to socket `name`. The caller frees the result. Return
+ * NULL if the credentials are unavailable.
+ */
 struct caller *listener_caller(const struct streams_name *name, int fd);
 
-/* STREAMS_LISTENS. sock: the caller's. 0 or -errno. */
+/* Handle STREAMS_LISTENS. The caller keeps ownership of sock. Return 0 or -errno. */
 int listener_take(const char *app, const struct streams_name *name, int sock);
-/* STREAMS_HOLDS. */
+/* Handle STREAMS_HOLDS. */
 bool listener_holds(const char *app, uint32_t inode, const struct streams_name *name);
-/* Is that path the name of a socket that an application left here? */
+/* Is this the path of a socket that the application left on this node? */
 bool listener_is(const char *app, const char *path);
-/* STREAMS_GIVE, for a restored application. *sock: its own one again, which is the caller's. 0 or -errno. */
+/*
+ * Handle STREAMS_GIVE for an application being restored. *sock receives its original socket, which the
+ * caller must close. Return 0 or -errno.
+ */
 int listener_give(const char *app, uint32_t inode, int *sock);
-/* STREAMS_UNREAD. file: the caller's. 0 or -errno. */
+/* Handle STREAMS_UNREAD. The caller keeps ownership of file. Return 0 or -errno. */
 int listener_unread(const char *app, const struct streams_name *name, int file);
-/* op: of STREAMS_STAYS, _WENT, _RUNS, _UNDONE. node: of WENT; NULL: not known. */
+/*
+ * Apply the outcome of a migration. op is STREAMS_STAYS, _WENT, _RUNS or _UNDONE. node is the target node
+ * for _WENT, or NULL if unknown.
+ */
 void listeners_decide(const char *app, enum streams_op op, const char *node);
-/* Datagrams: takes more from those whose senders had to wait. Returns whether there are any. */
+/*
+ * Resume reading the datagram sockets that were paused for lack of buffer space. Return true if there were
+ * any.
+ */
 bool listeners_resume(void);
-/* Removes the path of a UNIX socket, if that is still its. */
+/* Unlink the path of a UNIX socket, if it still refers to that socket. */
 void listener_remove_path(int sock, const struct streams_name *name);
-/* The application is no more: who connects is refused, as if it had been here. NULL: none is. */
+/*
+ * Close the listeners of an application that has exited, so that clients are refused as usual. If app is
+ * NULL, close those of all applications.
+ */
 void listeners_ended(const char *app);
 
 #endif

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See messages.h. */
+/* Length-prefixed encoding of messages in a byte stream. */
 #include "userland/run/streams/halves/messages.h"
 
 #include <endian.h>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Messages of a socket; see messages.h. */
+/* Sends, receives and peeks at messages on UNIX sockets; see messages.h. */
 #include "userland/run/streams/halves/messages.h"
 
 #include <errno.h>
@@ -9,10 +9,10 @@
 #include "userland/lib/empty_messages.h"
 #include "userland/run/streams/halves/unix_io.h"
 
-#define EMPTY_MAX 65536 /* the kernel tells of 8191 at most */
-#define SEND_HEAD 32	/* of its buffer the kernel keeps so much for itself, for each message */
+#define EMPTY_MAX 65536 /* the BPF iterator reports at most 8191 */
+#define SEND_HEAD 32	/* send buffer overhead that the kernel reserves per message */
 
-static char buffer[MESSAGE_MAX]; /* takes memory as far as it was ever used */
+static char buffer[MESSAGE_MAX]; /* only pages that have been used consume memory */
 
 static int get(int fd, int option)
 {
@@ -38,9 +38,12 @@ bool socket_has_datagrams(int fd)
 	return get(fd, SO_TYPE) == SOCK_DGRAM;
 }
 
-/* ---- taking --------------------------------------------------------------------------------------------- */
+/* ---- receiving ---- */
 
-/* An empty message looks as the end does, but for its time. The socket may be the application's own, and stays as that has set it. */
+/*
+ * A zero-length message differs from end of file only in having a timestamp, so enable SO_TIMESTAMP for the
+ * read. Restore the option afterwards, because the socket may be the application's own.
+ */
 static int next(int fd, struct bytes *to, int flags)
 {
 	bool stamps = get(fd, SO_TIMESTAMP) || get(fd, SO_TIMESTAMPNS), is_message = false;
@@ -64,7 +67,10 @@ int message_take(int fd, struct bytes *to)
 	return next(fd, to, 0);
 }
 
-/* The next one that is not empty. Such ones are known already, and may be shown or not. */
+/*
+ * Peek at the next non-empty message. Empty ones are already known, and MSG_PEEK may or may not return
+ * them.
+ */
 static int next_with_data(int fd, struct bytes *to)
 {
 	size_t had = to->len;
@@ -77,8 +83,8 @@ static int next_with_data(int fd, struct bytes *to)
 	return n;
 }
 
-/* empty: which of `all` are, n of them. What comes now is not among them. */
-static int look_at_all(int fd, const uint32_t *empty, int n, uint32_t all, struct bytes *to)
+/* Copy the first `all` messages, ignoring later arrivals. `empty` lists the indices of the n empty ones. */
+static int peek_all(int fd, const uint32_t *empty, int n, uint32_t all, struct bytes *to)
 {
 	int err = 1;
 
@@ -103,14 +109,14 @@ int messages_unread(int fd, struct bytes *to)
 	if (n < 0)
 		return n;
 	set(fd, SO_PEEK_OFF, 0);
-	err = look_at_all(fd, empty, n, all, to);
+	err = peek_all(fd, empty, n, all, to);
 	set(fd, SO_PEEK_OFF, was);
 	return err;
 }
 
 /* ---- sending -------------------------------------------------------------------------------------------- */
 
-/* The program that wrote it may have a larger buffer than this socket has. */
+/* Enlarge the send buffer if needed, since the original sender may have had a larger one. */
 static ssize_t send_one(int fd, const char *data, size_t len)
 {
 	ssize_t n = deliver(fd, data, len);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See offload.h. */
+/* Attaches busy proxy endpoints to the dynstream module and detaches them again. */
 #include "userland/run/streams/halves/offload.h"
 
 #include <errno.h>
@@ -16,13 +16,13 @@
 #include "userland/run/streams/halves/carrier.h"
 #include "userland/run/streams/halves/half_pipe.h"
 
-#define BUSY_TURNS   16 /* within LOOK_MS; or */
+#define BUSY_TURNS   16 /* busy: this many passes, or BUSY_BYTES, within CHECK_MS */
 #define BUSY_BYTES   (32 << 10)
-#define LOOK_MS	     1000
+#define CHECK_MS     1000
 #define IDLE_MS	     5000
-#define STOP_MS	     5	   /* the module tells nobody when it has sent all */
-#define BROKEN_MS    60000 /* after an attempt that has cost a carrier */
-#define ATTACHED_MAX 128   /* each has two windows of the kernel's memory */
+#define STOP_MS	     5	   /* polling interval; there is no event when the module has sent everything */
+#define BROKEN_MS    60000 /* backoff after an attempt that broke a carrier */
+#define ATTACHED_MAX 128   /* each attached endpoint uses two windows of kernel memory */
 
 #ifndef SO_PASSPIDFD
 #define SO_PASSPIDFD 76
@@ -32,7 +32,7 @@ _Static_assert(FRAME_DATA_IS == SSI_CARRIER_DATA && FRAME_TAKEN == SSI_CARRIER_T
 		       FRAME_HEAD == sizeof(struct ssi_carrier_frame) && FRAME_DATA == SSI_CARRIER_PAYLOAD &&
 		       FLOW_WAITS_MAX == SSI_CARRIER_WINDOW && FLOW_WINDOW > SSI_CARRIER_TELL &&
 		       STREAMS_APP_MAX <= SSI_CARRIER_NAME,
-	       "the pump and the module speak to each other");
+	       "ssi-streams and dynstream must use the same frame format and limits");
 
 struct filtered {
 	LIST_ENTRY(filtered) entry;
@@ -42,8 +42,8 @@ struct filtered {
 
 static LIST_HEAD(, carrier) carriers = LIST_HEAD_INITIALIZER(carriers);
 static LIST_HEAD(, filtered) filtered = LIST_HEAD_INITIALIZER(filtered);
-static size_t n_taken;	 /* halves that are wanted or attached */
-static int64_t again_ms; /* the module is not asked before */
+static size_t n_taken;	 /* number of WANTED and ATTACHED endpoints */
+static int64_t again_ms; /* no offload is attempted before this time */
 
 static bool is_filtered(const struct app *app)
 {
@@ -55,7 +55,7 @@ static bool is_filtered(const struct app *app)
 	return false;
 }
 
-/* ---- which halves ----------------------------------------------------------------------------------- */
+/* ---- selecting endpoints ---- */
 
 static bool reads(const struct half *h)
 {
@@ -67,7 +67,7 @@ static bool writes(const struct half *h)
 	return !h->in.end && !h->in.closed;
 }
 
-/* Each direction flows, or is over and all about that is said. */
+/* Each direction must be either open, or finished with no control frame pending. */
 static bool flows_are_steady(const struct half *h)
 {
 	bool in_said = flow_in_over(&h->in) && h->in.told == h->in.base + h->in.end_gone &&
@@ -87,7 +87,10 @@ static bool is_steady(const struct half *h)
 	return plain_kind && accepted && !moves && h->heard && !h->hung_up && flows_are_steady(h);
 }
 
-/* At home the socket is as the application has set it. The module cannot tell what comes then from descriptors. */
+/*
+ * On the home node, the socket has the application's options. The module cannot distinguish the control
+ * messages that these options enable from passed descriptors.
+ */
 static bool gets_control_data(const struct half *h)
 {
 	static const int options[] = {SO_PASSCRED, SO_PASSPIDFD, SO_PASSSEC, SO_TIMESTAMP, SO_TIMESTAMPNS};
@@ -99,7 +102,7 @@ static bool gets_control_data(const struct half *h)
 	return on;
 }
 
-static void want(struct half *h)
+static void request_offload(struct half *h)
 {
 	struct carrier *c = h->by;
 
@@ -113,7 +116,7 @@ static void want(struct half *h)
 	n_taken++;
 }
 
-static uint64_t passed_so_far(const struct half *h)
+static uint64_t total_bytes(const struct half *h)
 {
 	uint64_t in, out;
 
@@ -124,9 +127,9 @@ static uint64_t passed_so_far(const struct half *h)
 void offload_note(struct half *h, int64_t now_ms)
 {
 	struct half_offload *o = &h->offload;
-	uint64_t passed = passed_so_far(h);
+	uint64_t passed = total_bytes(h);
 
-	if (!o->turns || (now_ms - o->since_ms >= LOOK_MS && !is_filtered(h->app))) {
+	if (!o->turns || (now_ms - o->since_ms >= CHECK_MS && !is_filtered(h->app))) {
 		o->since_ms = now_ms;
 		o->passed = passed;
 		o->turns = 0;
@@ -135,12 +138,12 @@ void offload_note(struct half *h, int64_t now_ms)
 		return;
 	o->turns = 0;
 	if (now_ms >= again_ms)
-		want(h);
+		request_offload(h);
 }
 
-/* ---- there and back --------------------------------------------------------------------------------- */
+/* ---- attaching and detaching ---- */
 
-static int ask(const struct carrier *c, unsigned long what, void *arg)
+static int module_ioctl(const struct carrier *c, unsigned long what, void *arg)
 {
 	return ioctl(wire_module(&c->wire), what, arg) < 0 ? -errno : 0;
 }
@@ -150,7 +153,7 @@ static struct ssi_carrier_flow flow_of(uint64_t base, uint64_t mark, const struc
 	return (struct ssi_carrier_flow){base, mark, (uintptr_t)b->data, (uint32_t)b->len};
 }
 
-/* h: WANTED. All frames that the pump has made of it are with the module. */
+/* h must be in state WANTED, and all of its frames must already have been written to the module. */
 static int attach(struct half *h, int64_t now_ms)
 {
 	struct ssi_carrier_stream s = {.number = h->number, .end = h->watch.fd};
@@ -164,7 +167,7 @@ static int attach(struct half *h, int64_t now_ms)
 		s.flags |= SSI_CARRIER_WRITES;
 		s.in = flow_of(h->in.base, h->in.told, &h->in.waits);
 	}
-	err = ask(h->by, SSI_CARRIER_ATTACH, &s);
+	err = module_ioctl(h->by, SSI_CARRIER_ATTACH, &s);
 	if (err < 0)
 		return err;
 	loop_unwatch(&h->watch);
@@ -182,11 +185,11 @@ static void unattach(struct half *h)
 	static char out[SSI_CARRIER_WINDOW], in[SSI_CARRIER_WINDOW];
 	struct ssi_carrier_stream s = {
 		.number = h->number, .out.data = (uintptr_t)out, .in.data = (uintptr_t)in};
-	int err = ask(h->by, SSI_CARRIER_UNATTACH, &s);
+	int err = module_ioctl(h->by, SSI_CARRIER_UNATTACH, &s);
 
 	if (err < 0)
-		log_err("a connection of %s ends: the kernel does not give it back: %s", h->app->name,
-			strerror(-err));
+		log_err("closing a connection of %s: cannot detach it from the dynstream module: %s",
+			h->app->name, strerror(-err));
 	if (s.flags & SSI_CARRIER_READS) {
 		h->out.base = s.out.base;
 		h->out.sent = (size_t)(s.out.mark - s.out.base);
@@ -199,7 +202,7 @@ static void unattach(struct half *h)
 	}
 	h->pushed_ms = loop_now();
 	half_due(h);
-	if (err < 0 || s.state == SSI_CARRIER_HALT_CONTROL) /* descriptors cannot leave the node */
+	if (err < 0 || s.state == SSI_CARRIER_HALT_CONTROL) /* descriptors cannot be relayed */
 		half_break(h);
 }
 
@@ -219,7 +222,7 @@ void offload_halted(struct carrier *c)
 	struct ssi_carrier_stream s;
 	struct half *h;
 
-	while (ask(c, SSI_CARRIER_WAIT, &s) == 0) {
+	while (module_ioctl(c, SSI_CARRIER_WAIT, &s) == 0) {
 		LIST_FOREACH(h, &c->offload.attached, offload.entry)
 			if (h->number == s.number)
 				break;
@@ -250,7 +253,7 @@ void offload_count(const struct half *h, uint64_t *in, uint64_t *out)
 	struct ssi_carrier_stream s = {.number = h->number};
 
 	if (h->offload.state == OFFLOAD_ATTACHED)
-		ask(h->by, SSI_CARRIER_QUERY, &s);
+		module_ioctl(h->by, SSI_CARRIER_QUERY, &s);
 	*in = s.flags & SSI_CARRIER_WRITES ? s.in.base + s.in.len : flow_in_have(&h->in);
 	*out = s.flags & SSI_CARRIER_READS ? s.out.base + s.out.len : h->out.base + h->out.kept.len;
 }
@@ -284,15 +287,15 @@ int offload_filtered(const char *app, int sock)
 	}
 	LIST_FOREACH(h, &is->halves, of_app)
 		if (h->by)
-			want(h);
+			request_offload(h);
 	return 0;
 }
 
-/* ---- its turn --------------------------------------------------------------------------------------- */
+/* ---- periodic work ---- */
 
 static bool is_idle(struct half *h, int64_t now_ms)
 {
-	uint64_t passed = passed_so_far(h);
+	uint64_t passed = total_bytes(h);
 
 	if (passed != h->offload.passed)
 		h->offload.since_ms = now_ms;
@@ -300,10 +303,13 @@ static bool is_idle(struct half *h, int64_t now_ms)
 	return now_ms - h->offload.since_ms >= IDLE_MS && !is_filtered(h->app);
 }
 
-/* The module is kept by nobody who has no use for it, or is asked to go. */
-static void look(struct carrier *c, int64_t now_ms)
+/*
+ * Detach idle endpoints, or all of them if the module is to be unloaded. Release the module when none is
+ * left.
+ */
+static void detach_idle(struct carrier *c, int64_t now_ms)
 {
-	c->offload.look_ms = now_ms + LOOK_MS;
+	c->offload.look_ms = now_ms + CHECK_MS;
 	if (!wire_is_wanted(&c->wire))
 		take_all_back(c);
 	for (struct half *h = LIST_FIRST(&c->offload.attached), *next; h; h = next) {
@@ -314,7 +320,7 @@ static void look(struct carrier *c, int64_t now_ms)
 	c->offload.returns = LIST_EMPTY(&c->offload.attached);
 }
 
-/* c->out is empty. Errors as of wire_lend(). */
+/* c->out must be empty. Errors are as for wire_lend(). */
 static int lend(struct carrier *c, int64_t now_ms)
 {
 	int err = wire_lend(&c->wire, c->app->name, c->in, c->in_len);
@@ -322,18 +328,18 @@ static int lend(struct carrier *c, int64_t now_ms)
 	if (!err)
 		c->in_len = 0;
 	if (err < 0 && err != -EAGAIN)
-		again_ms = now_ms + (err == -EPIPE ? BROKEN_MS : LOOK_MS);
-	c->offload.look_ms = now_ms + LOOK_MS;
+		again_ms = now_ms + (err == -EPIPE ? BROKEN_MS : CHECK_MS);
+	c->offload.look_ms = now_ms + CHECK_MS;
 	return err;
 }
 
-/* c->out is empty. False: the carrier is to end. */
+/* c->out must be empty. Return false if the carrier must be closed. */
 static bool attach_wanted(struct carrier *c, int64_t now_ms)
 {
 	int err = wire_module(&c->wire) < 0 ? lend(c, now_ms) : 0;
 	struct half *h;
 
-	if (err == -EAGAIN) /* what comes next gives it a turn */
+	if (err == -EAGAIN) /* retry when more data arrives */
 		return true;
 	while ((h = LIST_FIRST(&c->offload.wanted)))
 		if (err < 0 || !is_steady(h) || attach(h, now_ms) < 0)
@@ -341,17 +347,20 @@ static bool attach_wanted(struct carrier *c, int64_t now_ms)
 	return err != -EPIPE;
 }
 
-/* Frames change hands only whole and in order, so the carrier first writes all that it has. */
+/*
+ * Frames must stay whole and in order, so the carrier flushes its send buffer before anything passes to or
+ * from the module.
+ */
 static int64_t carrier_turn(struct carrier *c, int64_t now_ms)
 {
 	struct carrier_offload *o = &c->offload;
 
 	if (wire_module(&c->wire) >= 0 && now_ms >= o->look_ms)
-		look(c, now_ms);
+		detach_idle(c, now_ms);
 	o->returns &= LIST_EMPTY(&o->attached);
 	o->drains = c->out.len && (o->returns || !LIST_EMPTY(&o->wanted));
 	if (o->drains)
-		return now_ms + LOOK_MS;
+		return now_ms + CHECK_MS;
 	if (!LIST_EMPTY(&o->wanted) && !attach_wanted(c, now_ms)) {
 		carrier_end(c);
 		return now_ms;

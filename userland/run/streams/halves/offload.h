@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The steady flow of a busy half is left to the module dynstream (ssi/carrier.h), where that is loaded. While it is attached there its
- * flows here are empty and its socket is not watched: who wants anything of it takes it back first, which never waits.
+ * Offloads the steady-state data transfer of busy proxy endpoints to the dynstream module (ssi/carrier.h),
+ * if it is loaded. While an endpoint is attached to the module, its user-space buffers are empty and its
+ * socket is not polled. Call offload_take_back(), which never blocks, before using such an endpoint.
  */
 #ifndef SSI_STREAMS_OFFLOAD_H
 #define SSI_STREAMS_OFFLOAD_H
@@ -15,37 +16,46 @@ struct half;
 
 enum offload_state { OFFLOAD_PUMPED, OFFLOAD_WANTED, OFFLOAD_ATTACHED };
 
-/* A part of each half. */
+/* Embedded in each endpoint. */
 struct half_offload {
-	LIST_ENTRY(half) entry; /* in its carrier's `wanted` or `attached` */
+	LIST_ENTRY(half) entry; /* in the carrier's `wanted` or `attached` list */
 	enum offload_state state;
-	uint32_t turns;	 /* PUMPED: since `since_ms` */
-	uint64_t passed; /* bytes in both directions until then. ATTACHED: and none since */
+	uint32_t turns;	 /* PUMPED: times processed since `since_ms` */
+	uint64_t passed; /* byte count of both directions at `since_ms`; ATTACHED: idle since then */
 	int64_t since_ms;
 };
 
-/* A part of each carrier. */
+/* Embedded in each carrier. */
 struct carrier_offload {
-	LIST_ENTRY(carrier) entry; /* le_prev NULL: it wants nothing of the module, and has nothing there */
+	LIST_ENTRY(carrier) entry; /* le_prev is NULL if the carrier neither uses nor needs the module */
 	LIST_HEAD(, half) wanted, attached;
 	int64_t look_ms;
-	bool drains;  /* it takes no more bytes of halves, until all that it has is written */
-	bool returns; /* its wire is to come back from the module */
+	bool drains;  /* accept no more endpoint data until the send buffer is empty */
+	bool returns; /* the wire is to be taken back from the module */
 };
 
-/* A half that has a carrier has had a turn: many of them, or many bytes, make it busy. */
+/*
+ * Account for one processing pass of an endpoint that has a carrier. Many passes or many bytes make it a
+ * candidate for offload.
+ */
 void offload_note(struct half *h, int64_t now_ms);
-/* The pump has it, with all that is on its way. It is due, if the module had it. */
+/* Return an endpoint and its in-flight data to user space. If it was attached, schedule it. */
 void offload_take_back(struct half *h);
-/* The same for those that the module has halted. */
+/* Take back the endpoints that the module has halted. */
 void offload_halted(struct carrier *c);
-/* The same for all, before the carrier ends. */
+/* Take back all endpoints before the carrier is closed. */
 void offload_end(struct carrier *c);
-/* Bytes so far, whoever has it: that have come from the other half, and from the program here. */
+/*
+ * Get the bytes received from the peer endpoint (in) and from the local program (out), including offloaded
+ * traffic.
+ */
 void offload_count(const struct half *h, uint64_t *in, uint64_t *out);
-/* Until `sock` hangs up filters look at this application's halves, so silent ones are attached, too. sock: borrowed. 0 or -errno. */
+/*
+ * Offload this application's endpoints even when idle, so that filters see them, until `sock` hangs up. The
+ * caller keeps ownership of sock. Return 0 or -errno.
+ */
 int offload_filtered(const char *app, int sock);
-/* After the halves' turn. Returns when it wants to be called again. */
+/* Call this after the endpoints have been processed. Return the time of the next call. */
 int64_t offload_turn(int64_t now_ms);
 
 #endif

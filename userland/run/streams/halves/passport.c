@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See passport.h. All numbers are big-endian: magic | 4 x be64 | node | user, group | flags | lengths of the four parts | the parts. */
+/*
+ * Serializes the saved state of a connection. All numbers are big-endian:
+ *   magic | 4 x be64 | node | UID, GID | flags | lengths of the four buffers | the buffers
+ */
 #include "userland/run/streams/halves/passport.h"
 
 #include <endian.h>
@@ -24,7 +27,7 @@ enum {
 	OUT_END = 8,
 	OUT_END_TAKEN = 16,
 	OUT_CLOSED = 32,
-	IS_READ = 64, /* a pipe */
+	IS_READ = 64, /* IS_READ and IS_WRITTEN apply to pipes */
 	IS_WRITTEN = 128,
 	MESSAGES = 256,
 	DATAGRAMS = 512,
@@ -91,7 +94,7 @@ static void take_flags(struct passport *p, uint32_t flags)
 	p->letters = flags & LETTERS;
 }
 
-/* It is asked for by that name, in JSON. */
+/* The node name must be printable ASCII, because it is sent to netd in JSON. */
 static bool is_name(const char node[STREAMS_NODE_MAX])
 {
 	const char *at = node;
@@ -101,7 +104,7 @@ static bool is_name(const char node[STREAMS_NODE_MAX])
 	return at < node + STREAMS_NODE_MAX && !*at;
 }
 
-/* No half could ever be in another state. */
+/* Reject states that no endpoint can reach. */
 static bool is_sane(const struct passport *p)
 {
 	return (!p->in.end_gone || (p->in.end && !p->in.waits.len)) && (!p->in.closed || !p->in.waits.len) &&

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * What the next node has to know of a connection: a file beside CRIU's images, written while the application stands still. Pure; the file
- * comes from another node.
+ * The saved state of a relayed connection, which the target node needs to restore it. It is written next to
+ * the CRIU images while the application is frozen. This code does no I/O. Its input comes from another node
+ * and is validated.
  */
 #ifndef SSI_STREAMS_PASSPORT_H
 #define SSI_STREAMS_PASSPORT_H
@@ -9,28 +10,28 @@
 #include "userland/lib/streams.h"
 #include "userland/run/streams/halves/flow.h"
 
-#define PASSPORT_PART_MAX (16U << 20) /* of bytes that wait in one place */
+#define PASSPORT_PART_MAX (16U << 20) /* maximum size of each saved buffer */
 
-/* A pipe flows one way only: which is that, as the application sees it? */
+/* The direction of a pipe, as seen by the application. */
 enum pipe_way { PIPE_NOT, PIPE_READ, PIPE_WRITTEN };
 
 struct passport {
-	uint64_t home, number;	     /* of the connection */
-	char node[STREAMS_NODE_MAX]; /* where its home is; "": not known */
-	/* Of the program at the other end, as SO_PEERCRED tells; of a pipe: whose it is. */
+	uint64_t home, number;	     /* the connection's identity; see struct half */
+	char node[STREAMS_NODE_MAX]; /* the connection's home node, or "" if unknown */
+	/* The peer program's credentials (SO_PEERCRED), or the owner of a pipe. */
 	uint32_t uid, gid;
-	struct bytes caller; /* see caller.h, if its home may not have heard of it yet; else empty */
-	enum pipe_way pipe;  /* PIPE_NOT: it is a socket */
+	struct bytes caller; /* serialized struct caller if the home node may not know it yet, else empty */
+	enum pipe_way pipe;  /* PIPE_NOT for a socket */
 	bool datagrams;	     /* SOCK_DGRAM */
-	bool letters;	     /* ... of one sender, who is `caller`: letters.h */
-	struct bytes unread; /* was in the application's own socket: the last that have gone on, of `in` */
+	bool letters;	     /* unconnected datagrams from the sender in `caller`; see letters.h */
+	struct bytes unread; /* data left in the application's socket: the last bytes delivered from `in` */
 	struct flow_in in;
 	struct flow_out out;
 };
 
-/* Appends it. 0, or -E2BIG. */
+/* Serialize p and append it to `to`. Return 0 or -E2BIG. */
 int passport_write(struct bytes *to, const struct passport *p);
-/* 0, or -EPROTO. passport_free() in any case. */
+/* Return 0 or -EPROTO. Always call passport_free() afterwards. */
 int passport_read(const char *data, size_t len, struct passport *out);
 void passport_free(struct passport *p);
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See search.h. */
+/* Locates the peers of proxy endpoints and opens carriers to them. */
 #include "userland/run/streams/halves/search.h"
 
 #include <stdio.h>
@@ -15,18 +15,21 @@
 
 #define LONG_MS 60000
 
-static void heard(void *of, uint32_t events);
+static void on_netd_reply(void *of, uint32_t events);
 
-static void ask(struct ask_for is, const char *app, const char *node)
+static void query_netd(struct ask_for is, const char *app, const char *node)
 {
 	snprintf(is.app, sizeof(is.app), "%s", app);
 	snprintf(is.node, sizeof(is.node), "%s", node);
-	ask_begin(&is, heard);
+	ask_begin(&is, on_netd_reply);
 }
 
-/* ---- where is the application? ------------------------------------------------------------------------ */
+/* ---- locating the application ---- */
 
-/* It is here, and could not have its socket back: both halves are ours. */
+/*
+ * Connect two local endpoints. This is needed if the application is on its home node but could not get its
+ * original socket back.
+ */
 static void join_here(const char *app)
 {
 	struct carrier *c;
@@ -40,7 +43,7 @@ static void join_here(const char *app)
 	carrier_new(app, pair[1], requests_home);
 }
 
-/* A carrier names all connections that there are, so it comes when that is known. */
+/* A new carrier lists all connections, so wait until the outcome of a migration is known. */
 static void search_app(struct half *home)
 {
 	const struct app *app = home->app;
@@ -53,7 +56,7 @@ static void search_app(struct half *home)
 	else if ((home->caller && app->here) || half_find(app, home->home, home->number, 1U << HALF_APP))
 		join_here(app->name);
 	else
-		ask((struct ask_for){.kind = ASK_APP}, app->name, home->node);
+		query_netd((struct ask_for){.kind = ASK_APP}, app->name, home->node);
 }
 
 static void note_place(const struct app *app, const char *node)
@@ -65,7 +68,7 @@ static void note_place(const struct app *app, const char *node)
 			snprintf(h->node, sizeof(h->node), "%s", node);
 }
 
-/* It is no more: the programs here see that, as if it had closed all. */
+/* The application has exited, so close its connections with local programs. */
 static void app_ended(const struct app *app)
 {
 	for (struct half *h = LIST_FIRST(&app->halves), *next; h; h = next) {
@@ -75,9 +78,12 @@ static void app_ended(const struct app *app)
 	}
 }
 
-/* ---- whom the application has called at its home ------------------------------------------------------ */
+/* ---- connections from the application to its home node ---- */
 
-/* Until the home has heard of it. One that comes takes along all that wait. */
+/*
+ * Find a carrier for a connection that the home node does not know yet. A new carrier picks up all waiting
+ * connections.
+ */
 static void search_called(struct half *app)
 {
 	struct carrier *c = carrier_to_home(app->app, app->node);
@@ -87,7 +93,7 @@ static void search_called(struct half *app)
 	else if (!c && strcmp(app->node, requests_node) == 0)
 		join_here(app->app->name);
 	else if (!c)
-		ask((struct ask_for){.kind = ASK_CALL}, app->app->name, app->node);
+		query_netd((struct ask_for){.kind = ASK_CALL}, app->app->name, app->node);
 }
 
 static bool is_called_from(const struct half *h, const char *node)
@@ -95,8 +101,8 @@ static bool is_called_from(const struct half *h, const char *node)
 	return h->state == HALF_APP && h->caller && !h->by && strcmp(h->node, node) == 0;
 }
 
-/* Its home is no more: as if the program there had been killed. */
-static void called_in_vain(const struct app *app, const char *node)
+/* The home node is gone, so close the connections as if the programs there had been killed. */
+static void close_unanswered_calls(const struct app *app, const char *node)
 {
 	for (struct half *h = LIST_FIRST(&app->halves), *next; h; h = next) {
 		next = LIST_NEXT(h, of_app);
@@ -114,7 +120,7 @@ static bool any_called(const struct app *app, const char *node)
 	return h;
 }
 
-/* ---- is there a home? --------------------------------------------------------------------------------- */
+/* ---- checking that the home instance exists ---- */
 
 static bool is_over(const struct half *h)
 {
@@ -122,8 +128,9 @@ static bool is_over(const struct half *h)
 }
 
 /*
- * The home comes to us. When it does not, it may be no more, and the application would wait for ever. One that is over waits for it, too: a home
- * that has not heard that it was accepted calls again, and the application would get all of it twice.
+ * The home side normally reconnects. If it does not, ask netd whether it still exists, or the application
+ * would wait forever. A finished endpoint also waits for it; otherwise a home node that missed the accept
+ * would repeat the call, and the application would receive the data twice.
  */
 static bool search_home(struct half *app)
 {
@@ -132,7 +139,7 @@ static bool search_home(struct half *app)
 		return true;
 	}
 	if (!app->orphan && app->home != requests_home)
-		ask((struct ask_for){.kind = ASK_HOME, .home = app->home}, "", app->node);
+		query_netd((struct ask_for){.kind = ASK_HOME, .home = app->home}, "", app->node);
 	else if (!app->orphan && !half_find(app->app, app->home, app->number, 1U << HALF_HOME))
 		half_orphan(app);
 	if (!app->orphan || !is_over(app))
@@ -146,8 +153,8 @@ static bool lacks_home(const struct half *h, uint64_t home)
 	return h->state == HALF_APP && !h->by && h->home == home;
 }
 
-/* Or it has come meanwhile. */
-static bool is_missed(uint64_t home)
+/* Is any endpoint still waiting for this home instance to reconnect? */
+static bool is_home_awaited(uint64_t home)
 {
 	const struct app *a;
 	const struct half *h;
@@ -159,8 +166,8 @@ static bool is_missed(uint64_t home)
 	return false;
 }
 
-/* Or it has come home. */
-static bool is_wanted(const char *name)
+/* Does the application still have a HOME endpoint without a carrier? */
+static bool needs_carrier(const char *name)
 {
 	const struct app *app = app_find(name);
 	const struct half *h = app ? LIST_FIRST(&app->halves) : NULL;
@@ -170,11 +177,11 @@ static bool is_wanted(const char *name)
 	return h;
 }
 
-/* Does nobody need the answer any more? */
-static bool is_void(const struct ask *a)
+/* Is the answer to this query no longer needed? */
+static bool is_obsolete(const struct ask *a)
 {
-	return (a->is.kind == ASK_HOME && !is_missed(a->is.home)) ||
-	       (a->is.kind == ASK_APP && !is_wanted(a->is.app)) ||
+	return (a->is.kind == ASK_HOME && !is_home_awaited(a->is.home)) ||
+	       (a->is.kind == ASK_APP && !needs_carrier(a->is.app)) ||
 	       (a->is.kind == ASK_CALL && !any_called(app_find(a->is.app), a->is.node) &&
 		!names_missed(a->is.app, a->is.node));
 }
@@ -192,9 +199,9 @@ static void home_ended(uint64_t home)
 			}
 }
 
-/* ---- what netd says ----------------------------------------------------------------------------------- */
+/* ---- replies from netd ---- */
 
-static void found(const struct ask *a, int carrier)
+static void use_stream(const struct ask *a, int carrier)
 {
 	struct app *app = app_find(a->is.app);
 	struct carrier *c;
@@ -210,14 +217,14 @@ static void found(const struct ask *a, int carrier)
 		memcpy(c->node, a->is.node, sizeof(c->node));
 }
 
-static void none_such(const struct ask_for *is, const struct app *app)
+static void handle_gone(const struct ask_for *is, const struct app *app)
 {
 	if (is->kind == ASK_HOME) {
 		home_ended(is->home);
 	} else if (is->kind == ASK_CALL) {
 		names_none(is->app, is->node);
 		if (app)
-			called_in_vain(app, is->node);
+			close_unanswered_calls(app, is->node);
 	} else if (is->kind == ASK_APP) {
 		listeners_ended(is->app);
 		if (app)
@@ -225,7 +232,7 @@ static void none_such(const struct ask_for *is, const struct app *app)
 	}
 }
 
-static void heard(void *of, uint32_t events)
+static void on_netd_reply(void *of, uint32_t events)
 {
 	struct ask *a = of;
 	const struct app *app = app_find(a->is.app);
@@ -236,10 +243,10 @@ static void heard(void *of, uint32_t events)
 	case ASK_WAITS:
 		return;
 	case ASK_GOT:
-		found(a, fd);
+		use_stream(a, fd);
 		break;
 	case ASK_NO_SUCH:
-		none_such(&a->is, app);
+		handle_gone(&a->is, app);
 		break;
 	}
 	ask_over(a);
@@ -247,10 +254,10 @@ static void heard(void *of, uint32_t events)
 
 void search_home_of(const char *app, const char *home)
 {
-	ask((struct ask_for){.kind = ASK_CALL}, app, home);
+	query_netd((struct ask_for){.kind = ASK_CALL}, app, home);
 }
 
-/* ---- its turn ----------------------------------------------------------------------------------------- */
+/* ---- entry points ---- */
 
 bool search_other(struct half *h)
 {
@@ -267,7 +274,7 @@ int64_t search_turn(int64_t now_ms)
 	for (struct ask *a = asks, *next; a; a = next) {
 		next = a->next;
 		if (a->line.fd < 0 && a->again_ms <= now_ms) {
-			if (is_void(a)) {
+			if (is_obsolete(a)) {
 				ask_over(a);
 				continue;
 			}

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Halves to which no carrier leads. The home looks for where the application is, and makes one. The application's side waits for that, and
- * looks whether there still is a home.
+ * Reconnects proxy endpoints that have no carrier. The home side locates the application and opens a
+ * carrier to it. The application's side waits for that, and checks that the home instance still exists.
  */
 #ifndef SSI_STREAMS_SEARCH_H
 #define SSI_STREAMS_SEARCH_H
@@ -11,11 +11,14 @@
 
 struct half;
 
-/* h: HOME or APP, without a carrier. false: it was over, and is freed. */
+/* h is a HOME or APP endpoint without a carrier. Return false if it was finished and has been freed. */
 bool search_other(struct half *h);
-/* A carrier to the home of an application that is here, which may have called nobody there yet: see names.h. */
+/*
+ * Open a carrier to the home node of a local application, even if it has no connection there yet; see
+ * names.h.
+ */
 void search_home_of(const char *app, const char *home);
-/* Asks netd what is to be asked now. Returns when it wants to be called again. */
+/* Send the netd queries that are due. Return the time of the next call. */
 int64_t search_turn(int64_t now_ms);
 
 #endif

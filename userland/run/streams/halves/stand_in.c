@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See stand_in.h. */
+/* Accepts an application's connections to the proxy sockets that represent its home node. */
 #include "userland/run/streams/halves/stand_in.h"
 
 #include <errno.h>
@@ -19,25 +19,31 @@
 #include "userland/run/streams/halves/listener.h"
 #include "userland/run/streams/requests.h"
 
-#define CALLED (1ULL << 63) /* numbers of connections that a home did not give */
+#define CALLED (1ULL << 63) /* set in connection numbers not allocated by the home node */
 
 struct stand_in {
 	LIST_ENTRY(stand_in) entry;
 	char app[STREAMS_APP_MAX], home[STREAMS_NODE_MAX];
 	struct streams_name name;
-	struct watch watch; /* has the socket */
+	struct watch watch; /* owns the socket */
 };
 
 static LIST_HEAD(, stand_in) stand_ins = LIST_HEAD_INITIALIZER(stand_ins);
 
-/* Nobody else gives the same to a connection of this application: who we are is random. */
+/*
+ * Allocate a connection number. The random instance ID keeps it distinct from those allocated on other
+ * nodes.
+ */
 static uint64_t number(void)
 {
 	return CALLED | ((requests_home >> 1) + requests_number());
 }
 
-/* It belongs to whom the program at home is, as the listening socket says: see deliver(). */
-static bool own_as_home(const struct stand_in *s, int fd)
+/*
+ * Give the accepted socket the owner of the server on the home node, which the listening socket's
+ * credentials record; see deliver().
+ */
+static bool chown_to_server(const struct stand_in *s, int fd)
 {
 	struct ucred is;
 	socklen_t len = sizeof(is);
@@ -46,7 +52,7 @@ static bool own_as_home(const struct stand_in *s, int fd)
 	       fchown(fd, is.uid, is.gid) == 0;
 }
 
-/* Returns whether somebody had connected. */
+/* Return true if a connection was pending. */
 static bool accept_one(const struct stand_in *s)
 {
 	int fd = accept4(s->watch.fd, NULL, NULL, SOCK_CLOEXEC);
@@ -55,8 +61,8 @@ static bool accept_one(const struct stand_in *s)
 	struct stat st;
 	ino_t peer;
 
-	/* If the kernel does not tell its peer now, call_accepted() asks again. */
-	if (c && own_as_home(s, fd) && fstat(fd, &st) == 0) {
+	/* If the peer's inode is not available yet, call_accepted() retries. */
+	if (c && chown_to_server(s, fd) && fstat(fd, &st) == 0) {
 		unix_peer(st.st_ino, &peer);
 		h = half_new(s->app, HALF_APP, fd, 0, number(), (uint32_t)peer);
 	}
@@ -71,15 +77,15 @@ static bool accept_one(const struct stand_in *s)
 	return fd >= 0;
 }
 
-/* One at a time: others are to be heard, too. */
+/* Accept one connection per event, for fairness. */
 static void ready(void *of, uint32_t events)
 {
 	(void)events;
 	accept_one(of);
 }
 
-/* Its path stays, and nobody listens there. */
-static void hush(struct stand_in *s)
+/* Close the socket but keep its path, so that connections are refused. */
+static void stop_listening(struct stand_in *s)
 {
 	loop_unwatch(&s->watch);
 	if (s->watch.fd >= 0)
@@ -87,10 +93,10 @@ static void hush(struct stand_in *s)
 	s->watch.fd = -1;
 }
 
-static void over(struct stand_in *s)
+static void free_proxy_socket(struct stand_in *s)
 {
 	LIST_REMOVE(s, entry);
-	hush(s);
+	stop_listening(s);
 	free(s);
 }
 
@@ -113,7 +119,7 @@ int stand_in_take(const char *app, const char *home, const struct streams_name *
 	if (sock < 0)
 		return 0;
 	if (s)
-		over(s); /* its path was removed */
+		free_proxy_socket(s); /* the old socket's path was removed */
 	s = calloc(1, sizeof(*s));
 	if (!s)
 		return -ENOMEM;
@@ -125,7 +131,7 @@ int stand_in_take(const char *app, const char *home, const struct streams_name *
 	if (s->watch.fd >= 0 && fcntl(s->watch.fd, F_SETFL, O_NONBLOCK) == 0 &&
 	    loop_watch(&s->watch, EPOLLIN) == 0)
 		return 0;
-	over(s);
+	free_proxy_socket(s);
 	return -EMFILE;
 }
 
@@ -143,7 +149,7 @@ void stand_ins_only(const char *app, const json_t *names)
 
 	LIST_FOREACH(s, &stand_ins, entry)
 		if (strcmp(s->app, app) == 0 && !is_among(s, names))
-			hush(s);
+			stop_listening(s);
 }
 
 void stand_ins_accept(const char *app)
@@ -155,8 +161,11 @@ void stand_ins_accept(const char *app)
 			;
 }
 
-/* What is covered for a name, in the application's mount namespace: "/run/redis" for "/run/redis/x.sock", else the socket. */
-static struct streams_name covered(const struct streams_name *name)
+/*
+ * Return the mount point used for a socket in the application's mount namespace: "/run/redis" for
+ * "/run/redis/x.sock", or the socket's own path if it is not in a subdirectory of /run.
+ */
+static struct streams_name mount_point_of(const struct streams_name *name)
 {
 	static const char below[] = "/run/";
 	const size_t n = sizeof(below) - 1;
@@ -174,7 +183,7 @@ static bool is_needed(const struct streams_name *place)
 	const struct stand_in *s;
 
 	LIST_FOREACH(s, &stand_ins, entry) {
-		struct streams_name other = covered(&s->name);
+		struct streams_name other = mount_point_of(&s->name);
 
 		if (memcmp(&other, place, sizeof(other)) == 0 || memcmp(&s->name, place, sizeof(*place)) == 0)
 			return true;
@@ -183,10 +192,11 @@ static bool is_needed(const struct streams_name *place)
 }
 
 /*
- * If it was made for that. Whoever uses it by now has given it another mode. A user may put a link in place of his directory meanwhile: so what is
- * looked at and what is removed are in the same one.
+ * Remove a mount point if it was created only for that purpose; a program that has started using it will
+ * have changed its mode. A user could swap the directory for a symlink, so the check and the unlink use the
+ * same directory fd.
  */
-static void remove_place(const struct streams_name *place)
+static void remove_mount_point(const struct streams_name *place)
 {
 	char path[STREAMS_NAME_MAX + 1] = "", dir[sizeof(path)];
 	const char *last;
@@ -209,15 +219,16 @@ static void remove_place(const struct streams_name *place)
 void stand_ins_forget(const char *app)
 {
 	for (struct stand_in *s = LIST_FIRST(&stand_ins), *next; s; s = next) {
-		struct streams_name name = s->name, place = covered(&name);
+		struct streams_name name = s->name, place = mount_point_of(&name);
 
 		next = LIST_NEXT(s, entry);
 		if (app && strcmp(s->app, app))
 			continue;
-		over(s);
-		if (!is_needed(&name)) /* one that was new is covered by itself, if its directory was there */
-			remove_place(&name);
+		free_proxy_socket(s);
+		/* a socket added later is its own mount point if its directory existed */
+		if (!is_needed(&name))
+			remove_mount_point(&name);
 		if (!is_needed(&place))
-			remove_place(&place);
+			remove_mount_point(&place);
 	}
 }

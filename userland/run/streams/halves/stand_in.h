@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Listening sockets that stand in for those of an application's home, on the node where it is: it finds them at the same paths, in its own mount
- * namespace (ckpt/home_names.h). Who connects is brought to its home, and there connected with what listens at that path just then (call.h).
+ * Proxy sockets: listening sockets on an application's current node that represent those of its home node.
+ * They appear at the same paths in the application's mount namespace (ckpt/home_names.h). Each connection
+ * is relayed to the home node and connected to whichever program listens on that path at the time (call.h).
  */
 #ifndef SSI_STREAMS_STAND_IN_H
 #define SSI_STREAMS_STAND_IN_H
@@ -10,13 +11,22 @@
 
 #include "userland/lib/streams.h"
 
-/* STREAMS_STANDS_IN. sock: the caller's; -1: it is only a question. 0 or -errno; -EALREADY: `home` is this node. */
+/*
+ * Handle STREAMS_STANDS_IN. The caller keeps ownership of sock; -1 only asks whether a proxy socket is
+ * needed. Return 0, -EALREADY if `home` is this node, or another -errno.
+ */
 int stand_in_take(const char *app, const char *home, const struct streams_name *name, int sock);
-/* names: on which programs of its home listen now, as in ckpt/home_list.h. Who calls another one is refused. */
+/*
+ * Close the proxy sockets that are not in `names`, the home node's current list of listeners
+ * (ckpt/home_list.h). Connections to them are then refused.
+ */
 void stand_ins_only(const char *app, const json_t *names);
-/* It is dumped: who has connected by now goes along. */
+/* Accept all pending connections before a dump, so that they are migrated. */
 void stand_ins_accept(const char *app);
-/* It does not run here any more; NULL: none does. */
+/*
+ * Remove the proxy sockets of an application that no longer runs here, or of all applications if app is
+ * NULL.
+ */
 void stand_ins_forget(const char *app);
 
 #endif

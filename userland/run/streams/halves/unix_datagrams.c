@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See unix_datagrams.h. */
+/* Polls connected UNIX datagram sockets for a closed peer. */
 #include "userland/run/streams/halves/unix_datagrams.h"
 
 #include <stddef.h>
@@ -11,7 +11,7 @@
 #include "userland/lib/unix_peer.h"
 #include "userland/run/streams/halves/half.h"
 
-#define LOOK_MS 1000
+#define POLL_MS 1000
 
 bool unix_datagrams_over(int fd)
 {
@@ -46,8 +46,8 @@ bool unix_datagrams_hold(const char *app, const struct streams_name *name)
 	return h;
 }
 
-/* What waits in it comes first, one after the other. */
-static void look_at(const struct app *a)
+/* Simulate a hangup for closed peers. Queued datagrams are relayed first, one per call. */
+static void poll_closed_peers(const struct app *a)
 {
 	struct half *h;
 
@@ -67,7 +67,7 @@ int64_t unix_datagrams_turn(int64_t now_ms)
 	if (now_ms < look_ms)
 		return look_ms;
 	LIST_FOREACH(a, &apps, entry)
-		look_at(a);
-	look_ms = now_ms + LOOK_MS;
+		poll_closed_peers(a);
+	look_ms = now_ms + POLL_MS;
 	return look_ms;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * UNIX datagram sockets as halves: those that are connected with one other socket. They have no end, and nobody is told that the other one is
- * closed but who sends something.
+ * Connected UNIX datagram sockets as proxy endpoints. They have no end of file, and only a send reveals
+ * that the peer has closed its socket, so that has to be polled.
  */
 #ifndef SSI_STREAMS_UNIX_DATAGRAMS_H
 #define SSI_STREAMS_UNIX_DATAGRAMS_H
@@ -11,11 +11,11 @@
 
 #include "userland/lib/streams.h"
 
-/* Is the other end of this socket closed? */
+/* Has the peer of this socket been closed? */
 bool unix_datagrams_over(int fd);
-/* Has a socket that an application left here this name? */
+/* Did the application leave a connected datagram socket with this name on this node? */
 bool unix_datagrams_hold(const char *app, const struct streams_name *name);
-/* Ends those whose other end is closed. Returns when it wants to be called again. */
+/* Close the endpoints whose peer socket is closed. Return the time of the next call. */
 int64_t unix_datagrams_turn(int64_t now_ms);
 
 #endif

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See unix_io.h. */
+/* Wrappers for recvmsg() and sendmsg() on UNIX sockets. */
 #include "userland/run/streams/halves/unix_io.h"
 
 #include <errno.h>
@@ -31,7 +31,10 @@ static void close_all(const struct cmsghdr *c)
 	}
 }
 
-/* Were descriptors sent? They are closed, and so is the one that the kernel adds when the application has set SO_PASSPIDFD. */
+/*
+ * Return true if descriptors were passed. Close them, and also the pidfd that the kernel adds if the
+ * application has set SO_PASSPIDFD.
+ */
 static bool had_fds(struct msghdr *m, bool *stamped)
 {
 	bool had = m->msg_flags & MSG_CTRUNC;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* What goes through UNIX sockets, without waiting. */
+/* Non-blocking I/O on UNIX sockets, with handling of control messages. */
 #ifndef SSI_STREAMS_UNIX_IO_H
 #define SSI_STREAMS_UNIX_IO_H
 
@@ -10,19 +10,24 @@
 #include <sys/un.h>
 
 /*
- * Bytes, 0 at the end, or -errno; -EXDEV: descriptors came, which cannot leave the node; -EMSGSIZE: a message that is longer. flags: of
- * recvmsg(). stamped: NULL, or whether it had the time with it (SO_TIMESTAMP): the end has none, an empty message has.
+ * Return the number of bytes, 0 at end of file, -EXDEV if descriptors arrived (they cannot be relayed),
+ * -EMSGSIZE if the message exceeds len, or another -errno. flags are as for recvmsg(). If stamped is not
+ * NULL, it is set when a timestamp arrived (SO_TIMESTAMP), which distinguishes an empty message from end of
+ * file.
  */
 ssize_t receive(int fd, void *to, size_t len, int flags, bool *stamped);
-/* A datagram, with the name and the rights of who has sent it, as far as the kernel tells: else they stay. As above. */
+/*
+ * Like receive(), but also store the sender's name and credentials. They are left unchanged if the kernel
+ * does not supply them.
+ */
 ssize_t receive_from(int fd, void *to, size_t len, struct sockaddr_un *from, socklen_t *from_len,
 		     struct ucred *who);
 /*
- * Bytes, or -errno. Who reads and asks from whom it is (SO_PASSCRED) is told the owner of `fd`, whose place we have taken: not us, who are
- * root.
+ * Send data and return the number of bytes or -errno. A receiver with SO_PASSCRED sees the owner of `fd`,
+ * that is, the program being proxied, instead of root.
  */
 ssize_t deliver(int fd, const void *data, size_t len);
-/* The same, to who has this name. */
+/* Like deliver(), but to the given address. */
 ssize_t deliver_to(int fd, const void *data, size_t len, const struct sockaddr_un *to, socklen_t to_len);
 
 #endif

@@ -1,18 +1,21 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See carry.h. What is known stands in the map of the tc programs alone. */
+/* Selects the tunnel for split connections. All state is kept in the map of the tc programs. */
 #include "userland/run/streams/packets/carry.h"
 
 #include <string.h>
 
 #include "userland/run/streams/packets/tunnel.h"
 
-static struct loopback_pair back(const struct loopback_pair *p)
+static struct loopback_pair reverse_pair(const struct loopback_pair *p)
 {
 	return (struct loopback_pair){.from = p->to, .to = p->from};
 }
 
-/* p: what `sender` sends. Where the kernel cannot begin ssi-streams goes on; but it has to end. */
-static int settle(const struct end *sender, const struct end *receiver, const struct loopback_pair *p)
+/*
+ * p is the direction from `sender` to `receiver`. Failing to enable the tunnel is harmless, because
+ * ssi-streams keeps relaying; failing to disable it is an error.
+ */
+static int update_route(const struct end *sender, const struct end *receiver, const struct loopback_pair *p)
 {
 	struct tunnel_way way = {0};
 	int err;
@@ -25,12 +28,12 @@ static int settle(const struct end *sender, const struct end *receiver, const st
 
 int carry_settle(const struct parted *c)
 {
-	const struct loopback_pair other = back(&c->pair);
+	const struct loopback_pair other = reverse_pair(&c->pair);
 
-	return settle(&c->from, &c->to, &c->pair) ?: settle(&c->to, &c->from, &other);
+	return update_route(&c->from, &c->to, &c->pair) ?: update_route(&c->to, &c->from, &other);
 }
 
-static void settle_with(struct parted *c, void *node)
+static void update_if_on_node(struct parted *c, void *node)
 {
 	if (strcmp(c->from.node, node) == 0 || strcmp(c->to.node, node) == 0)
 		carry_settle(c);
@@ -38,13 +41,13 @@ static void settle_with(struct parted *c, void *node)
 
 void carry_way_changed(const char *node)
 {
-	parted_each(settle_with, (void *)node);
+	parted_each(update_if_on_node, (void *)node);
 }
 
-/* Of the two directions one at most is taken from lo by the kernel at a time. */
+/* At most one of the two directions uses the tunnel from this node at a time. */
 struct carried carry_count(const struct parted *c)
 {
-	const struct loopback_pair other = back(&c->pair);
+	const struct loopback_pair other = reverse_pair(&c->pair);
 	struct loopback_way forth = {0}, to = {0};
 
 	loopback_way(&c->pair, &forth);

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Parted connections that need no process here: the kernel carries their packets, as long as nothing moves (tunnel.h). */
+/*
+ * In-kernel relaying of connections that are split across nodes. While neither end is migrating, their
+ * packets use a tunnel (tunnel.h) and bypass ssi-streams.
+ */
 #ifndef SSI_STREAMS_CARRY_H
 #define SSI_STREAMS_CARRY_H
 
@@ -8,20 +11,23 @@
 
 #include "userland/run/streams/packets/parted.h"
 
-/* After its ends have changed, and their packets are taken from lo. 0 or -errno. */
+/*
+ * Update a connection's tunnel routes after its ends have changed and its entries are in the BPF map.
+ * Return 0 or -errno.
+ */
 int carry_settle(const struct parted *c);
-/* The same for all with an end on this node. */
+/* The same for all connections that have an end on `node`. */
 void carry_way_changed(const char *node);
-/* Has the kernel brought packets for it since this was asked last? */
+/* Has the tunnel delivered packets for this connection since the last call? */
 bool carry_heard(struct parted *c);
 
 struct carried {
-	bool is;	   /* now */
-	uint32_t came;	   /* packets that the kernel has brought */
-	uint64_t from, to; /* bytes that these ends have sent that way */
+	bool is;	   /* the tunnel is currently in use */
+	uint32_t came;	   /* packets received through the tunnel */
+	uint64_t from, to; /* bytes that each end has sent through the tunnel */
 };
 struct carried carry_count(const struct parted *c);
-/* Before its packets are not taken from lo any more: what was counted stays. */
+/* Save the tunnel's byte counters before the connection is removed from the BPF map. */
 void carry_end(struct parted *c);
 
 #endif

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See datagram.h. Who wrote it may be another node: nothing is taken for granted. */
+/* Parses UDP and ICMP packets. The input may come from another node, so everything is validated. */
 #include "userland/run/streams/packets/datagram.h"
 
 #include <errno.h>
@@ -10,7 +10,7 @@
 #include <netinet/udp.h>
 #include <string.h>
 
-/* What both kinds of ICMP begin with; then comes the beginning of the packet that they are about. */
+/* The common header of ICMP and ICMPv6 errors. The start of the offending packet follows it. */
 struct error {
 	uint8_t type, code;
 	uint16_t sum;
@@ -22,7 +22,7 @@ static const struct error unreachable[] = {{.type = ICMP6_DST_UNREACH, .code = I
 
 static const uint8_t protocols[] = {IPPROTO_ICMPV6, IPPROTO_ICMP};
 
-/* Of an IP header; 0: it is not whole. */
+/* Return the length of an IP header, or 0 if it is truncated. */
 static size_t ip_length(const char *at, size_t len, bool four)
 {
 	size_t n = four ? (*at & 15) * 4U : sizeof(struct ip6_hdr);
@@ -30,7 +30,7 @@ static size_t ip_length(const char *at, size_t len, bool four)
 	return len < n ? 0 : n;
 }
 
-/* The addresses are those of the answer itself. */
+/* The addresses come from the ICMP packet itself, and the ports from the quoted datagram. */
 static int read_refusal(const char *data, size_t len, struct datagram *out)
 {
 	bool four = true;

@@ -1,23 +1,26 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* A datagram over the loopback, as lib/loopback.h gives it, and the answer that nobody takes it. Pure. */
+/*
+ * Parses loopback UDP packets in the format of lib/loopback.h, and builds ICMP port unreachable replies.
+ * This code does no I/O.
+ */
 #ifndef SSI_STREAMS_DATAGRAM_H
 #define SSI_STREAMS_DATAGRAM_H
 
 #include "userland/run/streams/packets/packet.h"
 
 #define DATAGRAM_WORD \
-	(10 + 6) /* where the word of loopback_datagram.h stands: behind the virtio header and one address */
-#define DATAGRAM_REFUSAL 256 /* more than such an answer has */
+	(10 + 6) /* offset of the loopback_datagram.h metadata: after the virtio header and one MAC */
+#define DATAGRAM_REFUSAL 256 /* upper bound for the size of an ICMP reply */
 
 struct datagram {
 	struct loopback_pair pair;
-	struct loopback_word word; /* only of what the device gave */
-	bool refusal;		   /* an answer: the one from pair.to to pair.from is taken by nobody */
+	struct loopback_word word; /* valid only for packets read from the device */
+	bool refusal;		   /* an ICMP error for a datagram from pair.to to pair.from */
 };
 
-/* 0, or -EPROTO: it is neither. */
+/* Return 0, or -EPROTO if the packet is neither UDP nor port unreachable. */
 int datagram_read(const char *data, size_t len, struct datagram *out);
-/* Writes the answer to a datagram, which could be read. Returns its length. */
+/* Build the port unreachable reply to a datagram that datagram_read() accepted. Return its length. */
 size_t datagram_refuse(const char *data, size_t len, char out[DATAGRAM_REFUSAL]);
 
 #endif

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See datagram_moves.h. */
+/* Updates the locations of an application's loopback UDP sockets during a migration. */
 #include "userland/run/streams/packets/datagram_moves.h"
 
 #include <errno.h>
@@ -13,14 +13,17 @@
 #include "userland/run/streams/packets/reserve.h"
 #include "userland/run/streams/requests.h"
 
-#define GOES_MS 50 /* a process that was killed has closed its sockets by then */
+#define CLOSE_WAIT_MS 50 /* time allowed for a killed process to close its sockets */
 
 static void set(char *to, size_t size, const char *name)
 {
 	snprintf(to, size, "%s", name ?: "");
 }
 
-/* The target does not know whose loopback it is yet, so the entry says it, and where it comes from. */
+/*
+ * The target node does not know the application's home yet, so the source node adds the home and its own
+ * name to the entry.
+ */
 void datagrams_part(const char *app, enum streams_op op, json_t *entry)
 {
 	struct loopback_end at;
@@ -45,10 +48,13 @@ void datagrams_part(const char *app, enum streams_op op, json_t *entry)
 struct outcome {
 	const char *app, *node;
 	enum streams_op op;
-	int wait_ms; /* for its sockets in all: nobody else has a turn meanwhile */
+	int wait_ms; /* total wait budget for all sockets, since waiting blocks the event loop */
 };
 
-/* Its socket here may be on its way out still. Who sends to it would be refused if we took that for another program's. */
+/*
+ * Retry the reservation while the migrated process is still closing its socket. Mistaking that socket for
+ * another program's would make senders get port unreachable errors.
+ */
 static void reserve(struct place *p, int *wait_ms)
 {
 	while (!p->reserved && !(p->reserved = reserve_datagrams(&p->at)) && errno == EADDRINUSE &&
@@ -58,7 +64,7 @@ static void reserve(struct place *p, int *wait_ms)
 	}
 }
 
-static void decide(struct place *p, void *arg)
+static void apply_outcome(struct place *p, void *arg)
 {
 	struct outcome *o = arg;
 	enum end_place was = p->is.place;
@@ -67,13 +73,13 @@ static void decide(struct place *p, void *arg)
 		return;
 	p->is.place = end_after(was, o->op);
 	if (was == p->is.place) {
-		if (o->op == STREAMS_RUNS) /* it closed that one while it was away */
+		if (o->op == STREAMS_RUNS) /* the application closed this socket while it was away */
 			place_forget(p);
 		return;
 	}
 	if (o->op == STREAMS_WENT)
 		set(p->is.node, sizeof(p->is.node), o->node);
-	if (p->is.place == END_ELSEWHERE && !*p->is.node) { /* it has ended */
+	if (p->is.place == END_ELSEWHERE && !*p->is.node) { /* the application has exited */
 		place_forget(p);
 		return;
 	}
@@ -84,10 +90,10 @@ static void decide(struct place *p, void *arg)
 
 void datagrams_over(const char *app, enum streams_op op, const char *node)
 {
-	places_each(decide, &(struct outcome){app, node, op, GOES_MS});
+	places_each(apply_outcome, &(struct outcome){app, node, op, CLOSE_WAIT_MS});
 }
 
-static void end(struct place *p, void *app)
+static void forget_if_owned(struct place *p, void *app)
 {
 	if (strcmp(p->is.app, app) == 0 && (!end_moves(p->is.place) || p->is.place == END_SOUGHT))
 		place_forget(p);
@@ -98,5 +104,5 @@ void datagrams_ended(const char *app)
 	char name[STREAMS_APP_MAX];
 
 	set(name, sizeof(name), app);
-	places_each(end, name);
+	places_each(forget_if_owned, name);
 }

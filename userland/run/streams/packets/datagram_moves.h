@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* An application with sockets for datagrams leaves this node, or comes to it: what is sent to them meanwhile waits. See parting.h. */
+/*
+ * Queues the datagrams sent to an application's loopback UDP sockets while it migrates to or from this
+ * node. See parting.h.
+ */
 #ifndef SSI_STREAMS_DATAGRAM_MOVES_H
 #define SSI_STREAMS_DATAGRAM_MOVES_H
 
@@ -7,11 +10,17 @@
 
 #include "userland/lib/streams.h"
 
-/* op: STREAMS_PART, _MEET: one of its sockets, an entry of their file without an "other". Another that is too many loses what comes. */
+/*
+ * Register one UDP socket. op is STREAMS_PART or STREAMS_MEET, and entry is an item of that request's file
+ * without an "other" key. Datagrams for sockets beyond the limit are lost.
+ */
 void datagrams_part(const char *app, enum streams_op op, json_t *entry);
-/* op: of STREAMS_STAYS, _WENT, _RUNS, _UNDONE. node: of WENT; NULL: not known. */
+/*
+ * Apply the outcome of a migration. op is STREAMS_STAYS, _WENT, _RUNS or _UNDONE. node is the target node
+ * for _WENT, or NULL if unknown.
+ */
 void datagrams_over(const char *app, enum streams_op op, const char *node);
-/* The application is no more, on whatever node. */
+/* The application has exited, on any node. */
 void datagrams_ended(const char *app);
 
 #endif

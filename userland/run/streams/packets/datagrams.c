@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See datagrams.h. */
+/* Routes loopback UDP datagrams and ICMP errors between nodes. */
 #include "userland/run/streams/packets/datagrams.h"
 
 #include <arpa/inet.h>
@@ -15,16 +15,16 @@
 #include "userland/run/streams/packets/port_ask.h"
 #include "userland/run/streams/requests.h"
 
-#define IDLE_MS	  120000 /* then who sent something is not answered any more */
-#define SHORT_MS  2000	 /* ... while there are many: else new ones would soon have no room */
-#define HOPS_MAX  8	 /* nodes that each know an older place */
-#define NOBODY_MS 200	 /* so long nobody is asked again for a port that nobody has */
+#define IDLE_MS	  120000 /* after this idle time, replies no longer reach a remote sender */
+#define SHORT_MS  2000	 /* shorter timeout while the table is filling up */
+#define HOPS_MAX  8	 /* limits forwarding between nodes with stale locations */
+#define NOBODY_MS 200	 /* how long the answer "no listener" is cached */
 
 static void route(const struct packet_frame *f, bool by_lo);
 
-/* ---- here ------------------------------------------------------------------------------------------- */
+/* ---- local delivery ---- */
 
-/* It comes back when nobody of its home takes it. */
+/* The tc program returns the datagram as refused if no local socket with the same home accepts it. */
 static void deliver(const struct packet_frame *f)
 {
 	const struct loopback_word word = {.home = (uint16_t)guest_number(f->home)};
@@ -33,12 +33,12 @@ static void deliver(const struct packet_frame *f)
 				    {(char *)f->data + sizeof(head), f->len - sizeof(head)}};
 	ssize_t n;
 
-	if (!word.home && strcmp(f->home, requests_node)) /* no number is left for its home */
+	if (!word.home && strcmp(f->home, requests_node)) /* the table of home numbers is full */
 		return;
 	memcpy(head, f->data, sizeof(head));
 	memcpy(head + DATAGRAM_WORD, &word, sizeof(word));
 	n = writev(loopback_device(), iov, 2);
-	(void)n; /* datagrams may be lost */
+	(void)n; /* UDP tolerates loss */
 }
 
 static void deliver_waiting(const struct packet_frame *f, bool by_lo)
@@ -47,7 +47,10 @@ static void deliver_waiting(const struct packet_frame *f, bool by_lo)
 	deliver(f);
 }
 
-/* As the kernel says it: a connected sender gets ECONNREFUSED. node: where that is; NULL: its place is known, or it is here. */
+/*
+ * Send ICMP port unreachable as the kernel would, so that a connected sender gets ECONNREFUSED. node is the
+ * sender's node, or NULL to route the reply normally.
+ */
 static void refuse(const struct packet_frame *f, const char *node)
 {
 	char data[DATAGRAM_REFUSAL];
@@ -61,22 +64,25 @@ static void refuse(const struct packet_frame *f, const char *node)
 		route(&answer, false);
 }
 
-/* ---- who listens there? ------------------------------------------------------------------------------- */
+/* ---- locating the receiver ---- */
 
-static void found(struct place *p, void *arg)
+static void apply_port_answer(struct place *p, void *arg)
 {
 	const struct port_answer *a = arg;
 
 	if (p->is.place != END_SOUGHT || ntohs(p->at.port) != a->port || strcmp(p->home, a->home))
 		return;
 	p->used_ms = loop_now();
-	if (a->node &&
-	    strcmp(a->node, requests_node) == 0) { /* the kernel knows, and refuses what comes in vain */
+	/* deliver locally; the kernel refuses it if the port is closed */
+	if (a->node && strcmp(a->node, requests_node) == 0) {
 		packet_queue_release(&p->waits, deliver_waiting);
 		place_forget(p);
 		return;
 	}
-	/* netd does not know the port of an application that only asks others: that is where it was heard of last. */
+	/*
+	 * netd does not know the ports of client-only sockets, so keep the last known node of an
+	 * application's socket.
+	 */
 	if (a->node || !*p->is.app)
 		snprintf(p->is.node, sizeof(p->is.node), "%s", a->node ?: "");
 	p->is.place = *p->is.node ? END_ELSEWHERE : END_GONE;
@@ -85,10 +91,10 @@ static void found(struct place *p, void *arg)
 
 void datagrams_found(const struct port_answer *a)
 {
-	places_each(found, (void *)a);
+	places_each(apply_port_answer, (void *)a);
 }
 
-static struct place *seek(const char *home, const struct loopback_end *at)
+static struct place *query_location(const char *home, const struct loopback_end *at)
 {
 	struct place *p = place_get(home, at);
 
@@ -99,9 +105,9 @@ static struct place *seek(const char *home, const struct loopback_end *at)
 	return p;
 }
 
-/* ---- the way of a datagram ---------------------------------------------------------------------------- */
+/* ---- routing ---- */
 
-/* The last answer that nobody listens there is good for a moment. */
+/* Look up the receiver's location. A negative answer expires after NOBODY_MS. */
 static struct place *receiver(const char *home, const struct loopback_end *at)
 {
 	struct place *p = place_find(home, at);
@@ -113,8 +119,10 @@ static struct place *receiver(const char *home, const struct loopback_end *at)
 	return p;
 }
 
-/* Also to where it came from: its receiver has gone there, and nobody sends it again. */
-static void pass_on(const struct end *to, const struct packet_frame *f)
+/*
+ * Forward even to the datagram's origin: the receiver may have migrated there, and UDP does not retransmit.
+ */
+static void forward_datagram(const struct end *to, const struct packet_frame *f)
 {
 	struct packet_frame next = *f;
 
@@ -131,7 +139,7 @@ static void route(const struct packet_frame *f, bool by_lo)
 		return;
 	to = receiver(f->home, &d.pair.to);
 	if (!to && by_lo)
-		to = seek(f->home, &d.pair.to);
+		to = query_location(f->home, &d.pair.to);
 	switch (packet_way(END_HERE, to ? to->is.place : END_HERE, by_lo)) {
 	case WAY_NOWHERE:
 		break;
@@ -139,7 +147,7 @@ static void route(const struct packet_frame *f, bool by_lo)
 		deliver(f);
 		break;
 	case WAY_THERE:
-		pass_on(&to->is, f);
+		forward_datagram(&to->is, f);
 		break;
 	case WAY_WAITS:
 		packet_queue_keep(&to->waits, f, by_lo);
@@ -161,7 +169,7 @@ void datagrams_go(struct place *p)
 		place_forget(p);
 	} else if (place_settle(p)) {
 		packet_queue_release(&waits, route);
-	} else { /* another program has its port here: to look for it again would not end, and the kernel knows who gets them */
+	} else { /* another local program has the port; deliver locally, as a new lookup would loop */
 		packet_queue_release(&waits, deliver_waiting);
 	}
 }
@@ -182,12 +190,13 @@ bool datagrams_sent(const char *data, size_t len)
 }
 
 /*
- * What is sent to where it came from goes there. That is known of the cluster's address anyway. False: a program here has this port on the
- * same loopback.
+ * Record the sender's node, so that replies go there. This is not needed for a VIP. Return false if a local
+ * program with the same home already uses the port.
  */
-static bool learn(const struct packet_frame *f, const struct loopback_end *at)
+static bool learn_sender(const struct packet_frame *f, const struct loopback_end *at)
 {
-	bool back = strcmp(f->origin, requests_node) == 0; /* sent here, and passed on to here */
+	/* sent from this node and forwarded back to it */
+	bool back = strcmp(f->origin, requests_node) == 0;
 	struct place *from = loopback_is(at) && !back ? place_get(f->home, at) : NULL;
 
 	if (!from || end_moves(from->is.place))
@@ -198,21 +207,21 @@ static bool learn(const struct packet_frame *f, const struct loopback_end *at)
 	return place_settle(from);
 }
 
-/* One of this node's own loopback that has left goes with its application. */
+/* Has this socket migrated away from this, its home node? Its entry then lasts as long as its application. */
 static bool has_left(const struct place *p)
 {
 	return *p->is.app && strcmp(p->home, requests_node) == 0;
 }
 
-/* Nobody takes it where it was heard of last: it may listen elsewhere by now, as after another move. */
-static void look_again(const char *home, const struct loopback_end *at)
+/* The last known node refused a datagram, so look up the socket again. It may have migrated once more. */
+static void relocate_socket(const char *home, const struct loopback_end *at)
 {
 	struct place *p = place_find(home, at);
 
 	if (!p || end_moves(p->is.place))
 		return;
-	if (has_left(p)) /* its port stays taken here meanwhile */
-		seek(home, at);
+	if (has_left(p)) /* keep its port reserved in the meantime */
+		query_location(home, at);
 	else
 		place_forget(p);
 }
@@ -224,21 +233,21 @@ void datagrams_heard(const struct packet_frame *f)
 	if (datagram_read(f->data, f->len, &d) < 0)
 		return;
 	if (d.refusal)
-		look_again(f->home, &d.pair.from);
-	if (d.refusal || learn(f, &d.pair.from))
+		relocate_socket(f->home, &d.pair.from);
+	if (d.refusal || learn_sender(f, &d.pair.from))
 		route(f, false);
 	else
 		refuse(f, f->origin);
 }
 
-/* ---- upkeep ----------------------------------------------------------------------------------------- */
+/* ---- expiry ---- */
 
 static int64_t idle_ms(void)
 {
 	return places_count() > LOOPBACK_PLACES / 4 ? SHORT_MS : IDLE_MS;
 }
 
-static void look(struct place *p, void *before_ms)
+static void expire_if_idle(struct place *p, void *before_ms)
 {
 	if (!has_left(p) && !end_moves(p->is.place) && p->used_ms < *(int64_t *)before_ms)
 		place_forget(p);
@@ -252,14 +261,14 @@ int64_t datagrams_turn(int64_t now_ms)
 	if (!places_count())
 		return INT64_MAX;
 	if (now_ms >= next_ms) {
-		places_each(look, &before_ms);
+		places_each(expire_if_idle, &before_ms);
 		last_ms = now_ms;
 		next_ms = now_ms + idle_ms() / 4;
 	}
 	return next_ms;
 }
 
-static void end_with(struct place *p, void *node)
+static void forget_if_on_node(struct place *p, void *node)
 {
 	if (p->is.place == END_ELSEWHERE && strcmp(p->is.node, node) == 0)
 		place_forget(p);
@@ -267,8 +276,8 @@ static void end_with(struct place *p, void *node)
 
 void datagrams_node_ended(const char *node)
 {
-	char name[STREAMS_NODE_MAX]; /* the place's, which may go */
+	char name[STREAMS_NODE_MAX]; /* copy the name, because its entry may be freed */
 
 	snprintf(name, sizeof(name), "%s", node);
-	places_each(end_with, name);
+	places_each(forget_if_on_node, name);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Datagrams over the loopback between programs on two nodes. Each finds its way by itself: to where its receiver was seen last, or where
- * netd says that somebody listens.
+ * Relays loopback UDP datagrams between programs on two nodes. Each datagram is routed individually, to the
+ * node where its receiver was last seen or where netd reports a listener.
  */
 #ifndef SSI_STREAMS_DATAGRAMS_H
 #define SSI_STREAMS_DATAGRAMS_H
@@ -9,17 +9,17 @@
 #include "userland/run/streams/packets/place.h"
 #include "userland/run/streams/packets/port_ask.h"
 
-/* From the device. False: it is none. */
+/* Handle a packet read from the device. Return false if it is not a datagram. */
 bool datagrams_sent(const char *data, size_t len);
-/* From another node. */
+/* Handle a datagram from another node. */
 void datagrams_heard(const struct packet_frame *f);
-/* Its receiver's place has changed: what has waited there goes on. */
+/* Release the datagrams queued for a socket whose location has changed. */
 void datagrams_go(struct place *p);
-/* netd knows who listens at a port: what waits for that goes there. */
+/* Handle netd's answer to a port query, and release the datagrams that were waiting for it. */
 void datagrams_found(const struct port_answer *a);
-/* One of the turns of main.c: forgets places that nobody has used for long. */
+/* Expire unused socket locations. The main loop calls this; it returns the time of the next call. */
 int64_t datagrams_turn(int64_t now_ms);
-/* A node is no more for the cluster. */
+/* Forget the sockets on a node that has failed or left the cluster. */
 void datagrams_node_ended(const char *node);
 
 #endif

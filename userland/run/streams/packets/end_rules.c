@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See end_rules.h. What a place does not wait for changes nothing: supervisors tell more often than there is something to tell. */
+/*
+ * State transitions and routing decisions for loopback connections. Events that do not apply to a state are
+ * ignored, because supervisors also send redundant ones.
+ */
 #include "userland/run/streams/packets/end_rules.h"
 
 enum end_place end_after(enum end_place p, enum streams_op op)
@@ -20,7 +23,8 @@ enum end_place end_after(enum end_place p, enum streams_op op)
 
 enum packet_way packet_way(enum end_place sender, enum end_place receiver, bool by_lo)
 {
-	if (by_lo && (sender == END_ELSEWHERE || sender == END_GONE)) /* of a copy that is no more */
+	/* sent by a stale copy of the socket */
+	if (by_lo && (sender == END_ELSEWHERE || sender == END_GONE))
 		return WAY_NOWHERE;
 	if ((by_lo && end_moves(sender)) || end_moves(receiver))
 		return WAY_WAITS;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See guests.h. */
+/* Maintains the list of local applications with a remote home node, and its copy in the BPF map. */
 #include "userland/run/streams/packets/guests.h"
 
 #include <errno.h>
@@ -18,19 +18,19 @@
 #include "userland/run/streams/packets/packets.h"
 #include "userland/run/streams/requests.h"
 
-#define HOMES_MAX 1024 /* that are known at a time */
+#define HOMES_MAX 1024 /* maximum number of homes known at a time */
 
 struct guest {
 	LIST_ENTRY(guest) entry;
 	char app[STREAMS_APP_MAX];
 	uint32_t home;
 	uint64_t cgroup;
-	struct watch supervisor; /* it says nothing more, but is there */
-	int64_t again_ms;	 /* then its home may be asked who listens there */
+	struct watch supervisor; /* idle connection, watched only for hangup */
+	int64_t again_ms;	 /* earliest time to query the home node for its listeners */
 };
 
 static LIST_HEAD(, guest) guests = LIST_HEAD_INITIALIZER(guests);
-static char *homes[HOMES_MAX]; /* by number - 1 */
+static char *homes[HOMES_MAX]; /* names, indexed by home number - 1 */
 
 static bool has_guests(uint32_t number)
 {
@@ -42,8 +42,11 @@ static bool has_guests(uint32_t number)
 	return false;
 }
 
-/* All are given, for `ssi-run --home` may bring a new name each time: the next one that no application here has. Returns its place. */
-static uint32_t give_again(void)
+/*
+ * When the table is full, reuse the next slot that no local application needs, and return its index. The
+ * table can fill up because `ssi-run --home` accepts arbitrary names.
+ */
+static uint32_t reuse_slot(void)
 {
 	static uint32_t last;
 
@@ -58,7 +61,7 @@ static uint32_t give_again(void)
 	return HOMES_MAX;
 }
 
-/* 0: there is no memory, or no room. */
+/* Return 0 if there is no memory or no free slot. */
 static uint32_t number_of(const char *home)
 {
 	uint32_t i = 0;
@@ -66,7 +69,7 @@ static uint32_t number_of(const char *home)
 	while (i < HOMES_MAX && homes[i] && strcmp(homes[i], home))
 		i++;
 	if (i == HOMES_MAX)
-		i = give_again();
+		i = reuse_slot();
 	if (i < HOMES_MAX && !homes[i])
 		homes[i] = strdup(home);
 	return i < HOMES_MAX && homes[i] ? i + 1 : 0;
@@ -103,7 +106,7 @@ bool guests_any(void)
 	return !LIST_EMPTY(&guests);
 }
 
-static void leave(struct guest *g)
+static void remove_guest(struct guest *g)
 {
 	loopback_guest(g->cgroup, 0);
 	loop_unwatch(&g->supervisor);
@@ -117,7 +120,7 @@ void guest_forget(const char *app)
 	for (struct guest *g = LIST_FIRST(&guests), *next; g; g = next) {
 		next = LIST_NEXT(g, entry);
 		if (strcmp(g->app, app) == 0)
-			leave(g);
+			remove_guest(g);
 	}
 }
 
@@ -156,7 +159,7 @@ bool guest_asks(const char *app, const char *home, int64_t again_ms)
 static void supervisor_ended(void *of, uint32_t events)
 {
 	(void)events;
-	leave(of);
+	remove_guest(of);
 }
 
 int guest_note(const char *app, const char *home, int cgroup, int sock)
@@ -167,7 +170,10 @@ int guest_note(const char *app, const char *home, int cgroup, int sock)
 	int err;
 
 	guest_forget(app);
-	/* An error, for this line ends now: its supervisor would take that for our end, and tell us again and again. */
+	/*
+	 * Return an error, because the connection is about to close. After a success, the supervisor would
+	 * take that for an exit of ssi-streams and retry forever.
+	 */
 	if (strcmp(home, requests_node) == 0)
 		return -EALREADY;
 	if (!number || fstat(cgroup, &st) < 0)
@@ -183,6 +189,6 @@ int guest_note(const char *app, const char *home, int cgroup, int sock)
 	LIST_INSERT_HEAD(&guests, g, entry);
 	err = loop_watch(&g->supervisor, EPOLLIN) ?: loopback_guest(g->cgroup, number);
 	if (err < 0)
-		leave(g);
+		remove_guest(g);
 	return err;
 }

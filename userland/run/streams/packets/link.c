@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See link.h. */
+/* Opens and maintains the packet links to other nodes. */
 #include "userland/run/streams/packets/link.h"
 
 #include <errno.h>
@@ -16,31 +16,31 @@
 #include "userland/run/streams/packets/upkeep.h"
 #include "userland/run/streams/wire.h"
 
-#define IN_ROOM	 (256 << 10) /* read at once */
-#define OUT_ROOM (4 << 20)   /* what a connection has on its way, and more */
-#define FIRST_MS 10	     /* until a node is asked again that hung up without a word; doubled up to */
-#define LAST_MS	 30000	     /* ... as one of an older version does */
+#define IN_ROOM	 (256 << 10) /* receive buffer size */
+#define OUT_ROOM (4 << 20)   /* send buffer size; more than one connection has in flight */
+#define FIRST_MS 10	     /* initial retry delay if the peer hangs up without sending anything */
+#define LAST_MS	 30000	     /* maximum delay; older versions always hang up */
 
 struct link {
 	struct link *next;
 	char node[STREAMS_NODE_MAX];
 	struct wire wire;
-	bool ours;	  /* this node asked for it */
-	bool heard;	  /* the other node has said something */
-	bool joined;	  /* there is a tunnel beside it, if there can be one */
-	int64_t again_ms; /* not asked for before */
+	bool ours;	  /* this node opened the stream */
+	bool heard;	  /* the peer has sent data */
+	bool joined;	  /* tunnel_begin() was called for this stream */
+	int64_t again_ms; /* earliest time to reconnect */
 	int wait_ms;
 	char *in, *out;
-	size_t in_len, out_at, out_len; /* `out` is sent from out_at up to out_len */
+	size_t in_len, out_at, out_len; /* the unsent data is out[out_at..out_len) */
 };
 
 static struct link *links;
 
 static void ready(void *of, uint32_t events);
 
-/* ---- life ------------------------------------------------------------------------------------------- */
+/* ---- setup and teardown ---- */
 
-/* The one for this node, made if need be. NULL: there is no memory. */
+/* Find or create the link to a node. Return NULL if out of memory. */
 static struct link *link_to(const char *node)
 {
 	struct link *l = links;
@@ -73,11 +73,14 @@ static void hang_up(struct link *l)
 	l->in_len = l->out_at = l->out_len = 0;
 }
 
-/* Both nodes may have opened one at the same time: both keep that of the first by name. */
-static int take(struct link *l, int fd, bool ours)
+/*
+ * If both nodes open a stream at the same time, both keep the one opened by the node whose name sorts
+ * first.
+ */
+static int adopt_stream(struct link *l, int fd, bool ours)
 {
 	bool we_are_first = strcmp(requests_node, l->node) < 0;
-	int err = packets_begin(); /* what comes may be for programs here, and their answers are to be read */
+	int err = packets_begin(); /* the device is needed to deliver packets and read the replies */
 
 	if (err < 0 || (l->wire.watch.fd >= 0 && l->ours != ours && l->ours == we_are_first)) {
 		close(fd);
@@ -95,15 +98,15 @@ int link_take(const char *node, int fd)
 	struct link *l = *node ? link_to(node) : NULL;
 
 	if (fd >= 0 && l)
-		return take(l, fd, false);
+		return adopt_stream(l, fd, false);
 	if (fd >= 0)
 		close(fd);
 	return -EINVAL;
 }
 
-/* ---- netd brings two of them together --------------------------------------------------------------- */
+/* ---- connecting through netd ---- */
 
-static void answered(void *of, uint32_t events)
+static void on_netd_reply(void *of, uint32_t events)
 {
 	struct ask *a = of;
 	struct link *l = link_to(a->is.node);
@@ -115,7 +118,7 @@ static void answered(void *of, uint32_t events)
 		return;
 	case ASK_GOT:
 		if (l)
-			take(l, fd, true);
+			adopt_stream(l, fd, true);
 		break;
 	case ASK_NO_SUCH:
 		upkeep_node_ended(a->is.node);
@@ -124,26 +127,29 @@ static void answered(void *of, uint32_t events)
 	ask_over(a);
 }
 
-static void ask(const struct link *l)
+static void request_stream(const struct link *l)
 {
 	struct ask_for is = {.kind = ASK_NODE};
 
 	memcpy(is.node, l->node, sizeof(is.node));
 	if (loop_now() >= l->again_ms)
-		ask_begin(&is, answered);
+		ask_begin(&is, on_netd_reply);
 }
 
-/* It ended by itself. Why netd may know, so it is asked at once, unless that has just been of no use. */
-static void lost(struct link *l)
+/*
+ * The stream broke. Ask netd at once, since the node may have failed, but back off if the peer never sent
+ * anything.
+ */
+static void on_link_lost(struct link *l)
 {
 	hang_up(l);
 	l->wait_ms = l->heard ? FIRST_MS : l->wait_ms * 2 < LAST_MS ? l->wait_ms * 2 : LAST_MS;
 	l->again_ms = l->heard ? 0 : loop_now() + l->wait_ms;
 	if (packets_busy())
-		ask(l);
+		request_stream(l);
 }
 
-/* ---- out -------------------------------------------------------------------------------------------- */
+/* ---- sending ---- */
 
 static void make_room(struct link *l)
 {
@@ -161,9 +167,12 @@ void link_send(const char *node, const struct packet_frame *f)
 	if (!l)
 		return;
 	if (l->wire.watch.fd < 0)
-		ask(l);
+		request_stream(l);
 	make_room(l);
-	/* Where there is no room for a long one there is for short ones, as those by which a tunnel is known to work. */
+	/*
+	 * Use the actual length, so that short packets such as tunnel probe replies still fit when a long
+	 * one does not.
+	 */
 	if (OUT_ROOM - l->out_len >= PACKET_FRAME_MAX - PACKET_MAX + f->len)
 		l->out_len += packet_frame_write(l->out + l->out_len, f);
 }
@@ -187,9 +196,9 @@ void links_flush(void)
 			flush(l);
 }
 
-/* ---- in --------------------------------------------------------------------------------------------- */
+/* ---- receiving ---- */
 
-/* 0, or -errno: it ends. */
+/* Process all complete frames. Return 0, or -errno if the link must be closed. */
 static int take_all(struct link *l)
 {
 	struct packet_frame f;
@@ -224,5 +233,5 @@ static void ready(void *of, uint32_t events)
 		tunnel_begin(l->node, &l->wire);
 	}
 	if (n <= 0 && n != -EAGAIN)
-		lost(l);
+		on_link_lost(l);
 }

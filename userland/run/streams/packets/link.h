@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Streams to the ssi-streams of other nodes, one to each, for the packets of all parted connections. What has no room is lost, as on
- * any wire: nothing here waits.
+ * A link is a stream to the ssi-streams of another node. One link per node carries the packets of all split
+ * connections. It never blocks: as on a physical link, packets are dropped when its buffer is full.
  */
 #ifndef SSI_STREAMS_LINK_H
 #define SSI_STREAMS_LINK_H
@@ -10,10 +10,13 @@
 
 #include "userland/run/streams/packets/packet_frame.h"
 
-/* Goes with links_flush(); when there is no stream, netd is asked for one. */
+/* Queue a packet for links_flush(). If the link is down, ask netd to connect it. */
 void link_send(const char *node, const struct packet_frame *f);
 void links_flush(void);
-/* A stream from `node`, whose ssi-streams asked for it; fd: owned. 0 or -errno. */
+/*
+ * Accept a stream that the ssi-streams on `node` has opened. This takes ownership of fd. Return 0 or
+ * -errno.
+ */
 int link_take(const char *node, int fd);
 
 #endif

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See local_socket.h. */
+/* Single and batched sock_diag queries for TCP sockets. */
 #include "userland/run/streams/packets/local_socket.h"
 
 #include <errno.h>
@@ -12,12 +12,12 @@
 
 #include "userland/lib/nl.h"
 
-#define AT_ONCE	   64  /* questions: their answers have room in the socket */
-#define ANSWER_MAX 256 /* of which the beginning tells all */
+#define BATCH_SIZE 64  /* queries per batch; the replies must fit in the socket buffer */
+#define ANSWER_MAX 256 /* only the start of a reply is needed */
 
 static struct nl *nl;
 
-/* Where there is no connection the kernel names who listens. */
+/* If there is no such connection, the kernel returns the listener instead. */
 static int state_of(const struct inet_diag_msg *m)
 {
 	return m->idiag_state == TCP_LISTEN ? 0 : m->idiag_state;
@@ -35,8 +35,8 @@ static void put_end(const struct loopback_end *e, bool four, __be32 addr[4], __b
 	*port = e->port;
 }
 
-/* `to`: with room for it */
-static struct nlmsghdr *put_question(void *to, const struct loopback_pair *p)
+/* `to` must have space for one request. */
+static struct nlmsghdr *put_request(void *to, const struct loopback_pair *p)
 {
 	bool four = IN6_IS_ADDR_V4MAPPED((const struct in6_addr *)p->from.addr);
 	struct nlmsghdr *nlh = mnl_nlmsg_put_header(to);
@@ -52,18 +52,18 @@ static struct nlmsghdr *put_question(void *to, const struct loopback_pair *p)
 	return nlh;
 }
 
-#define QUESTION (MNL_NLMSG_HDRLEN + sizeof(struct inet_diag_req_v2))
+#define REQUEST_SIZE (MNL_NLMSG_HDRLEN + sizeof(struct inet_diag_req_v2))
 
 int local_socket(const struct loopback_pair *p)
 {
-	char buf[QUESTION] __attribute__((aligned(8)));
+	char buf[REQUEST_SIZE] __attribute__((aligned(8)));
 	int err = nl ? 0 : nl_open(NETLINK_SOCK_DIAG, 0, 0, &nl), state = 0;
 
-	err = err ?: nl_talk(nl, put_question(buf, p), found, &state);
+	err = err ?: nl_talk(nl, put_request(buf, p), found, &state);
 	return err < 0 && err != -ENOENT ? err : state;
 }
 
-/* ---- many at once ----------------------------------------------------------------------------------- */
+/* ---- batched queries ---- */
 
 static int answer_of(const struct nlmsghdr *nlh)
 {
@@ -74,12 +74,15 @@ static int answer_of(const struct nlmsghdr *nlh)
 	return e->error == -ENOENT ? 0 : e->error;
 }
 
-/* The kernel has answered each question by a message when send() returns. Returns how many have come. */
+/*
+ * The kernel has queued one reply per request by the time send() returns. Return the number of replies
+ * read.
+ */
 static size_t take_answers(size_t n, int *state)
 {
-	static char in[AT_ONCE][ANSWER_MAX] __attribute__((aligned(8)));
-	struct mmsghdr m[AT_ONCE] = {0};
-	struct iovec iov[AT_ONCE];
+	static char in[BATCH_SIZE][ANSWER_MAX] __attribute__((aligned(8)));
+	struct mmsghdr m[BATCH_SIZE] = {0};
+	struct iovec iov[BATCH_SIZE];
 	int came;
 
 	for (size_t i = 0; i < n; i++) {
@@ -98,20 +101,20 @@ static size_t take_answers(size_t n, int *state)
 	return came < 0 ? 0 : (size_t)came;
 }
 
-/* Returns how many are known: less than n when something else was in the way. */
-static size_t ask_some(const struct loopback_pair *p, size_t n, int *state)
+/* Return the number of states obtained, which is less than n after an error or unexpected message. */
+static size_t query_batch(const struct loopback_pair *p, size_t n, int *state)
 {
-	char buf[AT_ONCE * NLMSG_ALIGN(QUESTION)] __attribute__((aligned(8)));
+	char buf[BATCH_SIZE * NLMSG_ALIGN(REQUEST_SIZE)] __attribute__((aligned(8)));
 
 	if (!nl && nl_open(NETLINK_SOCK_DIAG, 0, 0, &nl) < 0)
 		return 0;
 	for (size_t i = 0; i < n; i++) {
-		struct nlmsghdr *nlh = put_question(buf + i * NLMSG_ALIGN(QUESTION), &p[i]);
+		struct nlmsghdr *nlh = put_request(buf + i * NLMSG_ALIGN(REQUEST_SIZE), &p[i]);
 
 		nlh->nlmsg_flags = NLM_F_REQUEST;
 		nlh->nlmsg_seq = (uint32_t)i;
 	}
-	if (mnl_socket_sendto(nl->sock, buf, n * NLMSG_ALIGN(QUESTION)) < 0)
+	if (mnl_socket_sendto(nl->sock, buf, n * NLMSG_ALIGN(REQUEST_SIZE)) < 0)
 		return 0;
 	return take_answers(n, state);
 }
@@ -121,10 +124,10 @@ void local_sockets(const struct loopback_pair *p, size_t n, int *state)
 	for (size_t at = 0, some; at < n; at += some) {
 		size_t known;
 
-		some = n - at < AT_ONCE ? n - at : AT_ONCE;
-		known = ask_some(p + at, some, state + at);
+		some = n - at < BATCH_SIZE ? n - at : BATCH_SIZE;
+		known = query_batch(p + at, some, state + at);
 		if (known < some) {
-			nl_close(nl); /* with what may still come */
+			nl_close(nl); /* discard any remaining replies */
 			nl = NULL;
 		}
 		for (; known < some; known++)

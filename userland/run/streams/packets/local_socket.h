@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The TCP sockets of this node. */
+/* Looks up the state of local TCP sockets through sock_diag. */
 #ifndef SSI_STREAMS_LOCAL_SOCKET_H
 #define SSI_STREAMS_LOCAL_SOCKET_H
 
@@ -7,9 +7,12 @@
 
 #include "userland/lib/loopback.h"
 
-/* The state (TCP_ESTABLISHED ...) of the one that sends in this direction of a connection. 0: there is none; -errno: nobody can say. */
+/*
+ * Return the state (TCP_ESTABLISHED etc.) of the socket that sends in direction p, 0 if there is none, or
+ * -errno.
+ */
 int local_socket(const struct loopback_pair *p);
-/* The same for many, by few calls. */
+/* The same for n connections, batched to save system calls. */
 void local_sockets(const struct loopback_pair *p, size_t n, int *state);
 
 #endif

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See packet.h. Who wrote it may be another node: nothing is taken for granted. */
+/* Parses and builds IP and TCP headers. The input may come from another node, so everything is validated. */
 #include "userland/run/streams/packets/packet.h"
 
 #include <arpa/inet.h>
@@ -12,7 +12,8 @@
 #include <stdbool.h>
 #include <string.h>
 
-_Static_assert(PACKET_IP == sizeof(struct virtio_net_hdr) + ETH_HLEN, "the headers before IP's");
+_Static_assert(PACKET_IP == sizeof(struct virtio_net_hdr) + ETH_HLEN,
+	       "PACKET_IP must equal the virtio and Ethernet header sizes");
 
 bool packet_is_v4(const struct loopback_pair *p)
 {
@@ -46,7 +47,8 @@ static size_t read_v6(const char *at, size_t len, uint8_t protocol, struct loopb
 	memcpy(&ip, at, sizeof(ip));
 	if (ip.ip6_vfc >> 4 != 6 || ip.ip6_nxt != protocol || ntohs(ip.ip6_plen) != len - sizeof(ip))
 		return 0;
-	if (IN6_IS_ADDR_V4MAPPED(&ip.ip6_src) || IN6_IS_ADDR_V4MAPPED(&ip.ip6_dst)) /* here that is IPv4 */
+	/* would be mistaken for IPv4 */
+	if (IN6_IS_ADDR_V4MAPPED(&ip.ip6_src) || IN6_IS_ADDR_V4MAPPED(&ip.ip6_dst))
 		return 0;
 	memcpy(p->from.addr, &ip.ip6_src, sizeof(p->from.addr));
 	memcpy(p->to.addr, &ip.ip6_dst, sizeof(p->to.addr));
@@ -92,7 +94,7 @@ int packet_read(const char *data, size_t len, struct packet *out)
 	return 0;
 }
 
-/* ---- short ones ------------------------------------------------------------------------------------- */
+/* ---- building control segments ---- */
 
 /* RFC 1071 */
 static uint16_t checksum(const void *data, size_t len)
@@ -133,7 +135,7 @@ static size_t write_v6(const struct loopback_pair *p, uint8_t protocol, size_t p
 	return sizeof(ip);
 }
 
-/* The checksum is the receiving kernel's matter, as with all packets that come from a loopback. */
+/* The checksum is left to the receiving kernel (NEEDS_CSUM), as for all loopback packets. */
 size_t packet_write_head(const struct loopback_pair *p, uint8_t protocol, size_t payload, size_t sum_at,
 			 char *out)
 {

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* What a packet over the loopback says, as lib/loopback.h gives it: virtio header, Ethernet, IP, TCP. Pure. */
+/*
+ * Parses and builds loopback packets in the format of lib/loopback.h: virtio header, Ethernet, IP, TCP.
+ * This code does no I/O.
+ */
 #ifndef SSI_STREAMS_PACKET_H
 #define SSI_STREAMS_PACKET_H
 
@@ -9,40 +12,42 @@
 
 #include "userland/lib/loopback.h"
 
-#define PACKET_MAX      \
-	(10 + 14 + 40 + \
-	 65535) /* the two headers before IP's, and the longest of IPv6, whose own header does not count */
-#define PACKET_IP    (10 + 14) /* where IP's begins */
+#define PACKET_MAX \
+	(10 + 14 + 40 + 65535) /* virtio, Ethernet and IPv6 headers plus the largest IPv6 payload */
+#define PACKET_IP    (10 + 14) /* offset of the IP header */
 #define PACKET_SHORT (10 + 14 + 40 + 20)
 
 struct packet {
 	struct loopback_pair pair;
-	uint8_t flags; /* TH_SYN ... of <netinet/tcp.h> */
-	uint32_t seq;  /* the number of the first byte that it carries */
-	uint32_t next; /* ... behind the last one. Read only */
-	uint32_t ack;  /* what its sender expects next */
-	uint32_t size; /* of what it carries */
+	uint8_t flags; /* TH_SYN etc., from <netinet/tcp.h> */
+	uint32_t seq;  /* sequence number of the first byte */
+	uint32_t next; /* sequence number after the segment; set only by packet_read() */
+	uint32_t ack;  /* acknowledgement number */
+	uint32_t size; /* payload length */
 };
 
-/* Where this protocol begins, behind the IP header; 0: it is no whole packet of it. *p learns the addresses. */
+/*
+ * Return the offset of the transport header and store the addresses in *p. Return 0 unless this is a
+ * complete packet of `protocol`.
+ */
 size_t packet_begins(const char *data, size_t len, uint8_t protocol, struct loopback_pair *p);
-/* 0, or -EPROTO: it is no whole TCP packet. */
+/* Return 0, or -EPROTO if this is not a complete TCP packet. */
 int packet_read(const char *data, size_t len, struct packet *out);
 bool packet_is_v4(const struct loopback_pair *p);
 /*
- * All before the header of this protocol, with which `payload` bytes follow; sum_at: where its checksum stands there. Returns the length of
- * what it wrote.
+ * Write all headers that precede the transport header, and return their length. `payload` is the length of
+ * the IP payload, and sum_at the offset of the checksum in the transport header.
  */
 size_t packet_write_head(const struct loopback_pair *p, uint8_t protocol, size_t payload, size_t sum_at,
 			 char *out);
-/* One without data or options. Returns its length, PACKET_SHORT at most. */
+/* Build a segment without data or options. Return its length, at most PACKET_SHORT. */
 size_t packet_write(const struct packet *p, char out[PACKET_SHORT]);
 
-/* What a socket says that gets this packet, and is no more: its sender is reset. */
+/* Build the RST with which a closed socket would answer this segment. */
 struct packet packet_reset(const struct packet *p);
 /*
- * A question to the receiver of `p`, as if its sender asked: it is far from anything that is expected next. Who lives answers with what it
- * expects, and takes no notice otherwise.
+ * Build a probe for the receiver of `p`: an ACK with a sequence number far outside its window. A live
+ * socket replies with an ACK and otherwise ignores the probe.
  */
 struct packet packet_probe(const struct loopback_pair *p, uint32_t far);
 

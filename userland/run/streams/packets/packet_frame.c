@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See packet_frame.h. */
+/* Parses and serializes the frames of a packet link. */
 #include "userland/run/streams/packets/packet_frame.h"
 
 #include <endian.h>
 #include <errno.h>
 #include <string.h>
 
-#define HEAD 5 /* up to the names */
+#define HEAD 5 /* bytes before the names */
 
-/* Returns its length with that of the length, or 0: it is none. */
+/* Read a length-prefixed name. Return the bytes consumed, or 0 if it is invalid. */
 static size_t read_name(const char *at, size_t len, char out[STREAMS_NODE_MAX])
 {
 	size_t n = len ? (uint8_t)*at : 0;

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * What two ssi-streams say to each other about connections over the loopback: frames on a stream, one packet each.
- *
- *	be32 length of what follows | u8 how often it was passed on | u8 length of the origin | origin | u8 length of the home | home | packet
+ * The frames on a link between two ssi-streams processes. Each frame contains one loopback packet:
+ *   be32 length of the rest | u8 hops | u8 length, origin | u8 length, home | packet
  */
 #ifndef SSI_STREAMS_PACKET_FRAME_H
 #define SSI_STREAMS_PACKET_FRAME_H
@@ -17,15 +16,15 @@
 
 struct packet_frame {
 	uint8_t hops;
-	char origin[STREAMS_NODE_MAX]; /* the node where its sender is; "": who says it */
-	char home[STREAMS_NODE_MAX];   /* of a datagram: whose loopback it is on; "": it is TCP */
+	char origin[STREAMS_NODE_MAX]; /* the sender's node; "" means the node that sent the frame */
+	char home[STREAMS_NODE_MAX];   /* UDP: the home whose localhost it belongs to; "" for TCP */
 	const char *data;
 	size_t len;
 };
 
-/* The frame at the beginning of `buf`: its length there, 0: it has not come whole, or -EPROTO. */
+/* Parse the frame at the start of `buf`. Return its length, 0 if it is incomplete, or -EPROTO. */
 int packet_frame_read(const char *buf, size_t len, struct packet_frame *out);
-/* Writes one to `to`, which has room for PACKET_FRAME_MAX. Returns its length. */
+/* Serialize a frame into `to`, which must hold PACKET_FRAME_MAX bytes. Return its length. */
 size_t packet_frame_write(char *to, const struct packet_frame *f);
 
 #endif

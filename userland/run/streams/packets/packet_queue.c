@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See packet_queue.h. */
+/* Packet queues with a per-queue packet limit and a global byte limit. */
 #include "userland/run/streams/packets/packet_queue.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#define ROOM (64 << 20) /* bytes, of all */
+#define QUEUED_BYTES_MAX (64 << 20) /* maximum bytes in all queues together */
 
 struct waiting {
 	struct waiting *next;
-	struct packet_frame frame; /* its data is behind this */
+	struct packet_frame frame; /* the packet data follows this struct */
 	bool by_lo;
 };
 
@@ -19,7 +19,8 @@ void packet_queue_keep(struct packet_queue *q, const struct packet_frame *f, boo
 {
 	struct waiting *w;
 
-	if (q->n >= PACKET_QUEUE_MAX || bytes + f->len > ROOM || !(w = malloc(sizeof(*w) + f->len)))
+	if (q->n >= PACKET_QUEUE_MAX || bytes + f->len > QUEUED_BYTES_MAX ||
+	    !(w = malloc(sizeof(*w) + f->len)))
 		return;
 	*w = (struct waiting){.frame = *f, .by_lo = by_lo};
 	w->frame.data = memcpy(w + 1, f->data, f->len);

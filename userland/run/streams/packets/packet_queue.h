@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Packets that wait until it is known where their receiver is. */
+/* Queues packets until the location of their receiver is known. */
 #ifndef SSI_STREAMS_PACKET_QUEUE_H
 #define SSI_STREAMS_PACKET_QUEUE_H
 
@@ -12,13 +12,13 @@
 struct waiting;
 
 struct packet_queue {
-	struct waiting *first, **last; /* last: where the next one goes; NULL: there was none yet */
+	struct waiting *first, **last; /* last points to the tail link; NULL if nothing was queued yet */
 	unsigned int n;
 };
 
-/* A copy. by_lo: it was sent here. One too many is dropped. */
+/* Queue a copy of the packet, or drop it if the queue is full. by_lo means that it was sent on this node. */
 void packet_queue_keep(struct packet_queue *q, const struct packet_frame *f, bool by_lo);
-/* Hands all that have waited to fn, which may let them wait again. NULL: they are lost. */
+/* Pass all queued packets to fn, which may queue them again. If fn is NULL, drop them. */
 void packet_queue_release(struct packet_queue *q, void (*fn)(const struct packet_frame *f, bool by_lo));
 
 #endif

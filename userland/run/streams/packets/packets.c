@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See packets.h. */
+/* Routes loopback TCP packets between the local device, the links and the tunnels. */
 #include "userland/run/streams/packets/packets.h"
 
 #include <linux/virtio_net.h>
@@ -17,20 +17,20 @@
 #include "userland/run/streams/packets/tcp_call.h"
 #include "userland/run/streams/packets/tunnel.h"
 
-#define ROUND	 64   /* packets, then others have their turn */
-#define HOPS_MAX 8    /* nodes that each know an older place */
-#define AGAIN_MS 2000 /* after a predecessor was killed, supervisors have told us of their applications */
+#define ROUND	    64	 /* packets per call, for fairness */
+#define HOPS_MAX    8	 /* limits forwarding between nodes with stale locations */
+#define TAKEOVER_MS 2000 /* time for supervisors to re-register after the previous instance was killed */
 
-/* ---- the way of a packet ---------------------------------------------------------------------------- */
+/* ---- routing ---- */
 
 static void write_out(const struct packet_frame *f)
 {
 	ssize_t n = write(loopback_device(), f->data, f->len);
 
-	(void)n; /* one that is lost is sent again by who sent it */
+	(void)n; /* TCP retransmits a lost packet */
 }
 
-static void pass_on(const struct end *to, const struct packet_frame *f, bool by_lo)
+static void forward_packet(const struct end *to, const struct packet_frame *f, bool by_lo)
 {
 	struct packet_frame next = *f;
 
@@ -53,7 +53,10 @@ void packets_send(const struct packet *p, const char *node)
 		link_send(node, &f);
 }
 
-/* As the kernel does for a socket that is no more. What it had acknowledged may be as far from the truth as ours in upkeep.c: so it is asked. */
+/*
+ * Send RST, as the kernel does for a closed socket. If p is a probe from upkeep.c, its ACK number is wrong
+ * and the RST would be ignored. So also send a probe, whose reply has the right number.
+ */
 static void refuse(const struct packet *p, const char *node)
 {
 	const struct packet reset = packet_reset(p), probe = packet_probe(&reset.pair, p->ack + (1U << 31));
@@ -65,7 +68,7 @@ static void refuse(const struct packet *p, const char *node)
 		packets_send(&probe, node);
 }
 
-/* Nobody has parted this connection, or not any more. */
+/* Handle a packet whose connection is not, or no longer, split across nodes. */
 static void route_unknown(const struct packet_frame *f, const struct packet *p, bool by_lo)
 {
 	if (by_lo)
@@ -74,14 +77,14 @@ static void route_unknown(const struct packet_frame *f, const struct packet *p, 
 		refuse(p, f->origin);
 }
 
-/* A new connection. */
-static bool begins(const struct packet *p)
+/* Is this the SYN of a new connection? */
+static bool is_syn(const struct packet *p)
 {
 	return (p->flags & (TH_SYN | TH_ACK)) == TH_SYN;
 }
 
-/* Its packets say where an end is, whoever passed them on. */
-static void learn(struct parted *c, struct end *sender, const char *node)
+/* Learn the sender's node from a packet's origin, whichever node forwarded it. */
+static void learn_sender(struct parted *c, struct end *sender, const char *node)
 {
 	c->silent = 0;
 	if (sender->place != END_ELSEWHERE || strcmp(node, requests_node) == 0 ||
@@ -104,8 +107,8 @@ static void route(const struct packet_frame *f, bool by_lo)
 		route_unknown(f, &p, by_lo);
 		return;
 	}
-	if (!by_lo && !begins(&p))
-		learn(c, sender, f->origin);
+	if (!by_lo && !is_syn(&p))
+		learn_sender(c, sender, f->origin);
 	switch (packet_way(sender->place, receiver->place, by_lo)) {
 	case WAY_NOWHERE:
 		break;
@@ -115,7 +118,7 @@ static void route(const struct packet_frame *f, bool by_lo)
 		break;
 	case WAY_THERE:
 		sender->sent += p.size;
-		pass_on(receiver, f, by_lo);
+		forward_packet(receiver, f, by_lo);
 		break;
 	case WAY_WAITS:
 		parted_keep(c, f, by_lo);
@@ -126,14 +129,14 @@ static void route(const struct packet_frame *f, bool by_lo)
 	}
 }
 
-/* Where its sender is says who passed it on, or that is who says it. */
+/* The sender is on the frame's origin node or, if that field is empty, on the node that sent the frame. */
 void packets_heard(const char *node, const struct packet_frame *f)
 {
 	struct packet_frame is = *f;
 	struct packet p;
 	bool whole;
 
-	loopback_rest(false); /* before anybody here can answer */
+	loopback_rest(false); /* enable the tc program before a local socket can reply */
 	if (!*is.origin)
 		snprintf(is.origin, sizeof(is.origin), "%s", node);
 	if (*is.home) {
@@ -141,16 +144,22 @@ void packets_heard(const char *node, const struct packet_frame *f)
 		return;
 	}
 	whole = packet_read(f->data, f->len, &p) == 0;
-	/* Who calls would do so again from the same port, for minutes: it is to take another one. */
+	/*
+	 * If the ports are in use, reset the SYN so that the client picks another port instead of retrying
+	 * for minutes.
+	 */
 	if (whole && tunnel_asks(&p))
 		tunnel_answered(node, &p);
-	else if (whole && begins(&p) && !tcp_call_in(&p.pair, is.origin))
+	else if (whole && is_syn(&p) && !tcp_call_in(&p.pair, is.origin))
 		refuse(&p, is.origin);
 	else
 		route(&is, false);
 }
 
-/* By a tunnel: for an end that moves, or is not here. Or the other node wants to know whether it works. */
+/*
+ * Handle a tunnel packet that the kernel did not deliver: a tunnel probe, or a packet for an end that is
+ * migrating or not here.
+ */
 static void take_from_tunnel(const char *node, const struct packet_frame *f)
 {
 	struct packet p;
@@ -163,7 +172,10 @@ static void take_from_tunnel(const char *node, const struct packet_frame *f)
 		packets_heard(node, f);
 }
 
-/* The interface of the tunnel by which it came, see lib/loopback.h; 0: it was sent here. */
+/*
+ * Extract and clear the ifindex of the tunnel that delivered the packet (lib/loopback.h). It is 0 for a
+ * locally sent packet.
+ */
 static uint32_t take_interface(char *data)
 {
 	char *at = data + sizeof(struct virtio_net_hdr);
@@ -191,13 +203,13 @@ static void read_device(void *of, uint32_t events)
 			take_from_tunnel(tunnel_from(interface), &f);
 		if (interface || datagrams_sent(data, f.len))
 			continue;
-		if (packet_read(data, f.len, &p) == 0 && begins(&p))
+		if (packet_read(data, f.len, &p) == 0 && is_syn(&p))
 			tcp_call_out(&p.pair);
 		route(&f, true);
 	}
 }
 
-/* ---- the loop --------------------------------------------------------------------------------------- */
+/* ---- event loop ---- */
 
 static int64_t outlives_ms = INT64_MAX;
 
@@ -206,15 +218,15 @@ int packets_begin(void)
 	static struct watch device = {.fd = -1, .ready = read_device};
 
 	if (device.fd < 0) {
-		outlives_ms = loopback_has_ended() ? loop_now() + AGAIN_MS : 0;
+		outlives_ms = loopback_has_ended() ? loop_now() + TAKEOVER_MS : 0;
 		device.fd = loopback_device();
 	}
 	loopback_rest(false);
 	return device.fd < 0 ? device.fd : loop_watch(&device, EPOLLIN);
 }
 
-/* Nobody here has an end on another node, or may call one there. */
-static bool is_together(void)
+/* True if no local program has, or could open, a loopback connection to another node. */
+static bool is_all_local(void)
 {
 	return !parted_taken() && !places_count() && !guests_any() && !requests_away &&
 	       outlives_ms == INT64_MAX;
@@ -227,7 +239,7 @@ int64_t packets_turn(int64_t now_ms)
 		loopback_outlives();
 		outlives_ms = INT64_MAX;
 	}
-	loopback_rest(is_together());
+	loopback_rest(is_all_local());
 	return outlives_ms;
 }
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * TCP connections over the loopback that follow an application: the packets go over the wire, not the bytes. Both ends stay ordinary
- * sockets with their own addresses, and TCP does the rest. Datagrams go the same way: datagrams.h.
+ * Keeps loopback TCP connections alive across a migration by relaying their packets between nodes. Both
+ * ends remain ordinary sockets with their original addresses, and TCP provides reliability. Datagrams use
+ * the same path; see datagrams.h.
  */
 #ifndef SSI_STREAMS_PACKETS_H
 #define SSI_STREAMS_PACKETS_H
@@ -10,19 +11,25 @@
 
 #include "userland/run/streams/packets/parted.h"
 
-/* What is to go to other nodes does, and while nothing is on two nodes the loopback is left alone. */
+/*
+ * Flush the links, and disable the tc program on lo while no traffic spans nodes. Return the time of the
+ * next call.
+ */
 int64_t packets_turn(int64_t now_ms);
-/* A new connection: there is nobody who answers. It ends. */
+/* Reset and free a new connection for which there is no listener. */
 void packets_refuse(struct parted *c);
-/* From the ssi-streams of another node. */
+/* Handle a packet from the ssi-streams of another node. */
 void packets_heard(const char *node, const struct packet_frame *f);
-/* Is there a connection whose ends are on two nodes? */
+/* Are any connections or UDP sockets being tracked across nodes? */
 bool packets_busy(void);
-/* There will be such connections: the device for them is made, unless it is there. 0 or -errno. */
+/* Enable packet relaying, and create the device if it does not exist yet. Return 0 or -errno. */
 int packets_begin(void);
-/* A short one, to the node where its receiver is. NULL: here. */
+/* Send a control segment to `node`, or deliver it locally if node is NULL. */
 void packets_send(const struct packet *p, const char *node);
-/* The ends of a connection have changed: what has waited goes on, and the connection may end with that. */
+/*
+ * Call this after the ends of a connection have changed. It releases the queued packets and may free the
+ * connection.
+ */
 void packets_changed(struct parted *c);
 
 #endif

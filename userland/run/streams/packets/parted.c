@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See parted.h. */
+/* The hash table of split connections, and its synchronization with the BPF map. */
 #include "userland/run/streams/packets/parted.h"
 
 #include <errno.h>
@@ -14,7 +14,7 @@
 static struct parted *buckets[BUCKETS];
 static size_t count, taken;
 
-/* The same for both directions. */
+/* The hash is symmetric, so both directions use the same bucket. */
 static struct parted **bucket_of(const struct loopback_pair *p)
 {
 	const unsigned int from = p->from.port, to = p->to.port;
@@ -47,7 +47,7 @@ struct parted *parted_get(const struct loopback_pair *p, struct end **sender, st
 
 	if (c || count >= LOOPBACK_PAIRS || !(c = calloc(1, sizeof(*c))))
 		return c;
-	loopback_room(count + 1); /* without it the first ones go on, and taking one more fails */
+	loopback_room(count + 1); /* if this fails, existing entries still work and a later insert fails */
 	c->pair = *p;
 	c->since = time(NULL);
 	c->next = *bucket;
@@ -66,7 +66,7 @@ struct parted *parted_anew(const struct loopback_pair *p, struct end **sender, s
 		return NULL;
 	parted_release(c, NULL);
 	reserve_end(&c->reserved);
-	taken += !c->taken; /* the program on lo did that, or packets_begin() and parted_settle() follow */
+	taken += !c->taken; /* the tc program has added the entry, or parted_settle() will */
 	c->taken = true;
 	c->pair = *p;
 	c->from = c->to = (struct end){0};
@@ -109,7 +109,7 @@ size_t parted_taken(void)
 	return taken;
 }
 
-/* ---- packets that wait ------------------------------------------------------------------------------ */
+/* ---- queued packets ---- */
 
 void parted_keep(struct parted *c, const struct packet_frame *f, bool by_lo)
 {
@@ -121,9 +121,9 @@ void parted_release(struct parted *c, void (*fn)(const struct packet_frame *f, b
 	packet_queue_release(&c->waits, fn);
 }
 
-/* ---- what is taken from lo -------------------------------------------------------------------------- */
+/* ---- redirection from lo ---- */
 
-static int take(struct parted *c, bool on)
+static int set_redirected(struct parted *c, bool on)
 {
 	const struct loopback_pair back = {.from = c->pair.to, .to = c->pair.from};
 
@@ -139,7 +139,7 @@ void parted_forget(struct parted *c)
 	while (*p != c)
 		p = &(*p)->next;
 	*p = c->next;
-	take(c, false);
+	set_redirected(c, false);
 	reserve_end(&c->reserved);
 	parted_release(c, NULL);
 	free(c);
@@ -162,5 +162,5 @@ int parted_settle(struct parted *c)
 	}
 	if (away)
 		carry_end(c);
-	return take(c, !away) ?: carry_settle(c);
+	return set_redirected(c, !away) ?: carry_settle(c);
 }

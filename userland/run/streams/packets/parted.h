@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The connections over the loopback whose ends are on two nodes, or were, or will be. Only those with an end here have their packets
- * taken from lo; the others are remembered for nodes that still look for an end here.
+ * The table of loopback TCP connections that are, were or are about to be split across nodes. Packets are
+ * redirected from lo only for connections with an end on this node. The others are kept in order to forward
+ * packets from nodes with stale locations.
  */
 #ifndef SSI_STREAMS_PARTED_H
 #define SSI_STREAMS_PARTED_H
@@ -13,48 +14,58 @@
 
 struct end {
 	enum end_place place;
-	char app[STREAMS_APP_MAX]; /* whose it is; "": not known, or a program of the node */
-	char node[STREAMS_NODE_MAX]; /* ELSEWHERE: where; COMES: where it was before; SOUGHT: the home of who calls. "": not known */
-	uint64_t sent; /* bytes that have gone on from here; what TCP sent again counts again */
+	char app[STREAMS_APP_MAX]; /* the owning application; "" if unknown or an ordinary program */
+	/* ELSEWHERE: its node; COMES: its previous node; SOUGHT: the client's home; "" if unknown */
+	char node[STREAMS_NODE_MAX];
+	uint64_t sent; /* bytes relayed from this end, including retransmissions */
 };
 
 struct parted {
-	struct parted *next; /* of the same bucket */
+	struct parted *next; /* next in the hash bucket */
 	struct loopback_pair pair;
-	struct end from, to; /* as in `pair` */
+	struct end from, to; /* in the same order as `pair` */
 	time_t since;
 	struct packet_queue waits;
-	bool taken;	     /* its packets are taken from lo */
-	int reserved;	     /* of an end that has left: see reserve.h; 0: nothing */
-	unsigned int silent; /* rounds in which nothing came from another node for it */
-	uint32_t came;	     /* see carry_heard() */
+	bool taken;	     /* its packets are redirected from lo */
+	int reserved;	     /* fd that reserves the ports of a migrated end (reserve.h), or 0 */
+	unsigned int silent; /* upkeep scans without a packet from another node */
+	uint32_t came;	     /* tunnel packet count at the last carry_heard() */
 };
 
-/* What a packet belongs to, in either direction. NULL: it is not parted. *sender, *receiver: its ends, as this packet sees them. */
+/*
+ * Find the connection of a packet in either direction, or return NULL. *sender and *receiver are set to its
+ * ends, relative to that packet.
+ */
 struct parted *parted_find(const struct loopback_pair *p, struct end **sender, struct end **receiver);
-/* The same, made if need be: with both ends ELSEWHERE. NULL: there is no memory, or no room. */
+/*
+ * The same, but create the connection if needed, with both ends ELSEWHERE. Return NULL if out of memory or
+ * the table is full.
+ */
 struct parted *parted_get(const struct loopback_pair *p, struct end **sender, struct end **receiver);
-/* The same for the first packet of a new connection: what was known of an older one with these ports is no more. */
+/* The same for the SYN of a new connection: discard the state of an older connection with the same ports. */
 struct parted *parted_anew(const struct loopback_pair *p, struct end **sender, struct end **receiver);
-/* Calls fn for each; that may end with parted_settle(). */
+/* Call fn for each connection. fn may free it with parted_settle(). */
 void parted_each(void (*fn)(struct parted *c, void *arg), void *arg);
-/* The same for the next 1/PARTED_SHARES of them, round after round. */
+/* The same for the next 1/PARTED_SHARES of the table; successive calls cycle through all of it. */
 #define PARTED_SHARES 32
 void parted_share(void (*fn)(struct parted *c, void *arg), void *arg);
 /*
- * After its ends have changed: its packets are taken from lo, or are not. Frees it when nobody needs it: with both ends here it is a
- * connection like any other. 0 or -errno.
+ * Update the BPF map after the ends have changed. Free the connection if it no longer needs relaying, for
+ * example because both ends are local. Return 0 or -errno.
  */
 int parted_settle(struct parted *c);
-/* Its packets go their own way again, and those that wait are lost. */
+/* Stop redirecting the connection's packets, drop the queued ones, and free it. */
 void parted_forget(struct parted *c);
 size_t parted_count(void);
-/* How many have an end here. */
+/* Return the number of connections with an end on this node. */
 size_t parted_taken(void);
 
-/* A copy waits until its ends have changed. by_lo: it was sent here. One too many is dropped. */
+/*
+ * Queue a copy of a packet until the ends change, or drop it if the queue is full. by_lo means that it was
+ * sent on this node.
+ */
 void parted_keep(struct parted *c, const struct packet_frame *f, bool by_lo);
-/* Hands all that have waited to fn, which may let them wait again. */
+/* Pass all queued packets to fn, which may queue them again. */
 void parted_release(struct parted *c, void (*fn)(const struct packet_frame *f, bool by_lo));
 
 #endif

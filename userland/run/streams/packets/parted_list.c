@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See parted_list.h. */
+/* Reads and writes the JSON list of an application's loopback connections. */
 #include "userland/run/streams/packets/parted_list.h"
 
 #include <arpa/inet.h>
@@ -14,7 +14,7 @@
 #include "userland/lib/cleanup.h"
 
 #define ENTRIES_MAX 4096
-#define ENTRY_TEXT  512 /* of JSON, at most */
+#define ENTRY_TEXT  512 /* maximum bytes of JSON per entry */
 
 json_t *parted_list_read(int file, int *err)
 {
@@ -52,7 +52,7 @@ int parted_list_write(int file, json_t *list)
 	return ftruncate(file, 0) < 0 || pwrite(file, text, len, 0) != (ssize_t)len ? -EIO : 0;
 }
 
-/* ADDRESS:PORT, [ADDRESS]:PORT */
+/* Parse ADDRESS:PORT or [ADDRESS]:PORT. */
 static int read_end(const char *text, struct loopback_end *out)
 {
 	char addr[INET6_ADDRSTRLEN], mapped[sizeof(addr) + 8];

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The file of STREAMS_PART and STREAMS_MEET: connections of an application over the loopback.
+ * The JSON file of STREAMS_PART and STREAMS_MEET, which lists an application's loopback connections:
+ *   [{"own": "127.0.0.1:40000", "other": "[::1]:5432", "node": node of the other end}, ...]
  *
- *	[{"own": "127.0.0.1:40000", "other": "[::1]:5432", "node": where the other end is}, ...]
- *
- * Without an "other" it is a socket for datagrams; "home": whose loopback that is on, "node": where it was.
+ * An entry without "other" is a UDP socket. Its "home" is the home whose localhost it belongs to, and its
+ * "node" is the source node.
  */
 #ifndef SSI_STREAMS_PARTED_LIST_H
 #define SSI_STREAMS_PARTED_LIST_H
@@ -13,13 +13,13 @@
 
 #include "userland/lib/loopback.h"
 
-/* A new reference, or NULL with *err: -E2BIG, -EINVAL, -EIO. */
+/* Return a new reference, or NULL with *err set to -E2BIG, -EINVAL or -EIO. */
 json_t *parted_list_read(int file, int *err);
-/* 0 or -errno. */
+/* Return 0 or -errno. */
 int parted_list_write(int file, json_t *list);
-/* Its own end alone. 0 or -EINVAL. */
+/* Parse only the "own" address of an entry. Return 0 or -EINVAL. */
 int parted_list_end(json_t *entry, struct loopback_end *out);
-/* Of one entry: from its own end to the other. 0 or -EINVAL. */
+/* Parse an entry as the direction from "own" to "other". Return 0 or -EINVAL. */
 int parted_list_pair(json_t *entry, struct loopback_pair *out);
 
 #endif

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See parting.h. */
+/* Updates the ends of loopback TCP connections at the start and end of a migration. */
 #include "userland/run/streams/packets/parting.h"
 
 #include <errno.h>
@@ -21,15 +21,18 @@ static void set_node(struct end *e, const char *node)
 	snprintf(e->node, sizeof(e->node), "%s", node ? node : "");
 }
 
-/* ---- what became of it ------------------------------------------------------------------------------ */
+/* ---- outcome of a migration ---- */
 
 struct outcome {
 	const char *app, *node;
 	enum streams_op op;
 };
 
-/* p: from this end. Frozen sockets may be closed without a word. */
-static bool decide(struct end *e, const struct loopback_pair *p, const struct outcome *o)
+/*
+ * p is the direction from end e. Check that its socket still exists, because a frozen socket can be closed
+ * without sending FIN or RST.
+ */
+static bool apply_outcome(struct end *e, const struct loopback_pair *p, const struct outcome *o)
 {
 	enum end_place was = e->place;
 
@@ -45,17 +48,17 @@ static bool decide(struct end *e, const struct loopback_pair *p, const struct ou
 	return was != e->place;
 }
 
-/* Its socket here is no more, and the kernel may not have its port. */
+/* The migrated end's socket is gone, so keep the kernel from reusing its port. */
 static void reserve(struct parted *c, const struct end *e, const struct loopback_pair *p)
 {
 	if (e->place == END_ELSEWHERE && !c->reserved)
 		c->reserved = reserve_ports(p);
 }
 
-static void decide_both(struct parted *c, void *arg)
+static void apply_to_both_ends(struct parted *c, void *arg)
 {
 	const struct loopback_pair back = {.from = c->pair.to, .to = c->pair.from};
-	bool from = decide(&c->from, &c->pair, arg), to = decide(&c->to, &back, arg);
+	bool from = apply_outcome(&c->from, &c->pair, arg), to = apply_outcome(&c->to, &back, arg);
 
 	if (!from && !to)
 		return;
@@ -67,44 +70,48 @@ static void decide_both(struct parted *c, void *arg)
 	packets_changed(c);
 }
 
-/* It is about to run here. Who said so has its answer before each connection is looked at: until then its packets wait. */
+/*
+ * A deferred STREAMS_RUNS. The supervisor gets its reply before the connections are updated; their packets
+ * stay queued until then.
+ */
 static struct {
 	bool is;
 	char app[STREAMS_APP_MAX];
 } runs;
 
-static void let_run(void)
+static void apply_deferred_runs(void)
 {
 	if (runs.is)
-		parted_each(decide_both, &(struct outcome){runs.app, NULL, STREAMS_RUNS});
+		parted_each(apply_to_both_ends, &(struct outcome){runs.app, NULL, STREAMS_RUNS});
 	runs.is = false;
 }
 
 int64_t parting_turn(int64_t now_ms)
 {
 	(void)now_ms;
-	let_run();
+	apply_deferred_runs();
 	return INT64_MAX;
 }
 
 void parting_over(const char *app, enum streams_op op, const char *node)
 {
-	let_run();
+	apply_deferred_runs();
 	runs.is = op == STREAMS_RUNS;
 	if (runs.is)
 		snprintf(runs.app, sizeof(runs.app), "%s", app);
 	else
-		parted_each(decide_both, &(struct outcome){app, node, op});
+		parted_each(apply_to_both_ends, &(struct outcome){app, node, op});
 	datagrams_over(app, op, node);
 }
 
-/* ---- it leaves, or comes ---------------------------------------------------------------------------- */
+/* ---- start of a migration ---- */
 
 /*
- * Of a connection that nobody has parted yet both ends are here, and so are those of one with the ports of a parted one that has ended: the
- * tc program saw it begin here. The entry learns where the other end is.
+ * Freeze the application's end on the source node, and record the other end's node in the entry. An unknown
+ * connection has both ends here. So does one that reuses the ports of a finished split connection, because
+ * the tc program saw it start locally.
  */
-static int part(const char *app, const struct loopback_pair *p, json_t *entry)
+static int freeze_end(const char *app, const struct loopback_pair *p, json_t *entry)
 {
 	struct end *own, *other;
 	bool known = parted_find(p, &own, &other);
@@ -122,7 +129,10 @@ static int part(const char *app, const struct loopback_pair *p, json_t *entry)
 	return parted_settle(c);
 }
 
-/* The sockets that this node has for both ends of each, the one that comes first, as local_socket() says it. NULL: there is no memory. */
+/*
+ * For each entry, return the local_socket() states of the arriving end and then of the other end. Return
+ * NULL if out of memory.
+ */
 static int *sockets_here(json_t *list)
 {
 	size_t n = 2 * json_array_size(list), i;
@@ -142,14 +152,17 @@ static int *sockets_here(json_t *list)
 	return NULL;
 }
 
-/* A socket that only waits for late packets is in nobody's way. */
+/* A TIME_WAIT socket does not conflict. */
 static bool is_taken(int state)
 {
 	return state > 0 && state != TCP_TIME_WAIT;
 }
 
-/* What this node knows of an end that it has is newer than what came along. sockets: see above. */
-static int meet(const char *app, const struct loopback_pair *p, json_t *entry, const int sockets[2])
+/*
+ * Register the arriving end on the target node. Local knowledge of the other end takes precedence over the
+ * entry, which may be stale. sockets comes from sockets_here().
+ */
+static int receive_end(const char *app, const struct loopback_pair *p, json_t *entry, const int sockets[2])
 {
 	const char *node = json_string_value(json_object_get(entry, "node"));
 	struct end *own, *other;
@@ -164,7 +177,8 @@ static int meet(const char *app, const struct loopback_pair *p, json_t *entry, c
 	reserve_end(&c->reserved);
 	if (!reserved && is_taken(sockets[0]))
 		return -EADDRINUSE;
-	if (known && other->place == END_HERE && !sockets[1]) { /* what is known is of an older connection */
+	/* the stored state is from an older connection */
+	if (known && other->place == END_HERE && !sockets[1]) {
 		*other = (struct end){0};
 		known = false;
 	}
@@ -191,7 +205,7 @@ int parting_begin(const char *app, enum streams_op op, int file)
 
 	if (!list)
 		return err;
-	let_run();
+	apply_deferred_runs();
 	json_array_foreach(list, i, entry) err = err ?: is_datagram(entry) ? 0 : parted_list_pair(entry, &p);
 	err = err ?: packets_begin();
 	if (!err && op == STREAMS_MEET && !(sockets = sockets_here(list)))
@@ -202,8 +216,8 @@ int parting_begin(const char *app, enum streams_op op, int file)
 			datagrams_part(app, op, entry);
 		else
 			err = err		       ?: parted_list_pair(entry, &p)
-			      ?: op == STREAMS_PART ? part(app, &p, entry)
-						    : meet(app, &p, entry, sockets + 2 * i);
+			      ?: op == STREAMS_PART ? freeze_end(app, &p, entry)
+						    : receive_end(app, &p, entry, sockets + 2 * i);
 	}
 	if (!err && op == STREAMS_PART)
 		err = parted_list_write(file, list);

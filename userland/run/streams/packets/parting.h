@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* An application with connections over the loopback leaves this node, or comes to it: what supervisors say of that (lib/streams.h). */
+/*
+ * Handles the supervisor's requests (lib/streams.h) when an application with loopback connections migrates
+ * to or from this node.
+ */
 #ifndef SSI_STREAMS_PARTING_H
 #define SSI_STREAMS_PARTING_H
 
@@ -7,11 +10,17 @@
 
 #include "userland/lib/streams.h"
 
-/* op: STREAMS_PART, _MEET: its connections are in this file. 0 or -errno: then nothing has changed. */
+/*
+ * Register the connections listed in file. op is STREAMS_PART on the source node and STREAMS_MEET on the
+ * target node. Return 0, or -errno with no state changed.
+ */
 int parting_begin(const char *app, enum streams_op op, int file);
-/* op: of STREAMS_STAYS, _WENT, _RUNS, _UNDONE. node: of WENT; NULL: not known. */
+/*
+ * Apply the outcome of a migration. op is STREAMS_STAYS, _WENT, _RUNS or _UNDONE. node is the target node
+ * for _WENT, or NULL if unknown.
+ */
 void parting_over(const char *app, enum streams_op op, const char *node);
-/* What was not urgent. Never wants to be called again by itself. */
+/* Do the work that parting_over() deferred. This never requests a timer. */
 int64_t parting_turn(int64_t now_ms);
 
 #endif

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See place.h. */
+/* The hash table of UDP socket locations. */
 #include "userland/run/streams/packets/place.h"
 
 #include <stdio.h>
@@ -63,8 +63,8 @@ static bool is_taken(const struct place *p)
 	return p->is.place == END_FROZEN || p->is.place == END_COMES || p->reserved;
 }
 
-/* On lo an address is the same for all homes: it is taken as long as one of its places needs that. */
-static void take(const struct loopback_end *at)
+/* All homes share the addresses on lo, so redirect an address as long as any entry for it requires that. */
+static void update_redirect(const struct loopback_end *at)
 {
 	const struct place *p = *bucket_of(at);
 
@@ -80,7 +80,7 @@ void place_forget(struct place *p)
 	while (*at != p)
 		at = &(*at)->next;
 	*at = p->next;
-	take(&p->at);
+	update_redirect(&p->at);
 	reserve_end(&p->reserved);
 	packet_queue_release(&p->waits, NULL);
 	free(p);
@@ -97,6 +97,6 @@ bool place_settle(struct place *p)
 	}
 	if (!left)
 		reserve_end(&p->reserved);
-	take(&p->at);
+	update_redirect(&p->at);
 	return true;
 }

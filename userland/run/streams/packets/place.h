@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Where a socket for datagrams is: one that left this node, comes to it, or sent something from another one. It has its address on the
- * loopback of its home. What no place is known of the kernel here decides, or netd.
+ * The locations of loopback UDP sockets that have left this node, are migrating to it, or have sent from
+ * another node. A socket is identified by its home and its address on that home's localhost. For other
+ * sockets, the local kernel or netd decides.
  */
 #ifndef SSI_STREAMS_PLACE_H
 #define SSI_STREAMS_PLACE_H
@@ -9,27 +10,30 @@
 #include "userland/run/streams/packets/parted.h"
 
 struct place {
-	struct place *next; /* of the same bucket */
+	struct place *next; /* next in the hash bucket */
 	char home[STREAMS_NODE_MAX];
 	struct loopback_end at;
 	struct end is;
-	int reserved;	 /* its port here, see reserve.h; 0: it is not */
-	int64_t used_ms; /* by the clock of the loop */
+	int reserved;	 /* fd that reserves its port on this node (reserve.h), or 0 */
+	int64_t used_ms; /* time of last use, by loop_now() */
 	struct packet_queue waits;
 };
 
-/* NULL: there is none. */
+/* Return NULL if the socket is unknown. */
 struct place *place_find(const char *home, const struct loopback_end *at);
-/* The same, made if need be: ELSEWHERE, and nobody knows where. NULL: there is no memory, or no room. */
+/*
+ * The same, but create the entry if needed, as ELSEWHERE with an unknown node. Return NULL if out of memory
+ * or the table is full.
+ */
 struct place *place_get(const char *home, const struct loopback_end *at);
 /*
- * After it has changed: what is sent to it here is taken from lo, or is not. Of this node's own loopback its port stays taken here. False:
- * another program has that, and the place is no more.
+ * Update the BPF map after a change. If this is the socket's home node and the socket is elsewhere, also
+ * reserve its port. If another program has the port, free the entry and return false.
  */
 bool place_settle(struct place *p);
-/* What waits is lost. */
+/* Free the entry and drop its queued datagrams. */
 void place_forget(struct place *p);
-/* fn may forget the one that it gets. */
+/* fn may free the entry that it is given. */
 void places_each(void (*fn)(struct place *p, void *arg), void *arg);
 size_t places_count(void);
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See port_ask.h. */
+/* Sends localhost port queries to netd and dispatches the answers. */
 #include "userland/run/streams/packets/port_ask.h"
 
 #include <stdio.h>
@@ -8,10 +8,10 @@
 #include "userland/run/streams/packets/datagrams.h"
 #include "userland/run/streams/packets/tcp_call.h"
 
-#define SILENCE_MS 1000
+#define TIMEOUT_MS 1000
 
-/* node: see struct port_answer. */
-static void answered(struct ask *a, const char *node)
+/* node is as in struct port_answer. */
+static void finish_query(struct ask *a, const char *node)
 {
 	const struct port_answer answer = {a->is.node, a->is.port, node};
 
@@ -22,7 +22,7 @@ static void answered(struct ask *a, const char *node)
 	ask_over(a);
 }
 
-static void heard(void *of, uint32_t events)
+static void on_netd_reply(void *of, uint32_t events)
 {
 	struct ask *a = of;
 	enum ask_answer is;
@@ -31,7 +31,7 @@ static void heard(void *of, uint32_t events)
 	(void)events;
 	is = ask_ready(a, loop_now(), &fd);
 	if (is != ASK_WAITS)
-		answered(a, is == ASK_GOT ? a->node : NULL);
+		finish_query(a, is == ASK_GOT ? a->node : NULL);
 }
 
 void port_ask(const char *home, uint16_t port, bool datagrams)
@@ -39,7 +39,7 @@ void port_ask(const char *home, uint16_t port, bool datagrams)
 	struct ask_for is = {.kind = ASK_PORT, .port = port, .datagrams = datagrams};
 
 	snprintf(is.node, sizeof(is.node), "%s", home);
-	ask_begin(&is, heard);
+	ask_begin(&is, on_netd_reply);
 }
 
 int64_t port_ask_turn(int64_t now_ms)
@@ -47,13 +47,13 @@ int64_t port_ask_turn(int64_t now_ms)
 	int64_t until = INT64_MAX;
 
 	for (struct ask *a = asks, *next; a; a = next) {
-		int64_t end = a->silent_ms + SILENCE_MS;
+		int64_t end = a->silent_ms + TIMEOUT_MS;
 
 		next = a->next;
 		if (a->is.kind != ASK_PORT)
 			continue;
 		if (end <= now_ms)
-			answered(a, NULL);
+			finish_query(a, NULL);
 		else if (end < until)
 			until = end;
 	}

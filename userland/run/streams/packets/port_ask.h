@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* netd is asked who listens at a port of somebody's localhost, for connections and for datagrams. */
+/* Asks netd which node has the TCP or UDP listener for a localhost port of a given home. */
 #ifndef SSI_STREAMS_PORT_ASK_H
 #define SSI_STREAMS_PORT_ASK_H
 
@@ -7,14 +7,17 @@
 #include <stdint.h>
 
 struct port_answer {
-	const char *home; /* whose localhost */
-	uint16_t port;	  /* host order */
-	const char *node; /* where somebody listens; NULL: nobody does, or netd is silent */
+	const char *home; /* the home whose localhost was queried */
+	uint16_t port;	  /* host byte order */
+	const char *node; /* the listener's node; NULL if there is none or netd did not answer */
 };
 
-/* tcp_call_found() or datagrams_found() gets the answer. */
+/* The answer is passed to tcp_call_found() or datagrams_found(). */
 void port_ask(const char *home, uint16_t port, bool datagrams);
-/* Without netd there are no answers, and who calls what is not there is not to wait for one. Returns when it wants to be called again. */
+/*
+ * Time out unanswered queries, so that clients of a closed port do not hang while netd is down. Return the
+ * time of the next call.
+ */
 int64_t port_ask_turn(int64_t now_ms);
 
 #endif

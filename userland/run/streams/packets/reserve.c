@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See reserve.h. A socket in repair mode is connected by saying so, and closed without a word. */
+/* Port reservations. In TCP_REPAIR mode, a socket connects and closes without sending any packet. */
 #include "userland/run/streams/packets/reserve.h"
 
 #include <arpa/inet.h>
@@ -16,8 +16,11 @@
 
 #define RANGE "/proc/sys/net/ipv4/ip_local_port_range"
 
-/* Is it one that the kernel gives to who calls? An application may have thousands of connections: the range is read once for them. */
-static bool is_chosen(uint16_t port)
+/*
+ * Is this an ephemeral port? The range is cached for a second, because an application may have thousands of
+ * connections.
+ */
+static bool is_ephemeral(uint16_t port)
 {
 	static unsigned int from, to;
 	static time_t read_at;
@@ -37,7 +40,7 @@ static socklen_t address(const struct loopback_end *e, struct sockaddr_storage *
 	struct sockaddr_in6 *six = (struct sockaddr_in6 *)out;
 
 	*out = (struct sockaddr_storage){0};
-	if (e->addr[10] == 0xff) { /* as loopback_pair.h has IPv4 */
+	if (e->addr[10] == 0xff) { /* v4-mapped; see loopback_pair.h */
 		four->sin_family = AF_INET;
 		four->sin_port = e->port;
 		memcpy(&four->sin_addr, e->addr + 12, sizeof(four->sin_addr));
@@ -53,8 +56,9 @@ int reserve_ports(const struct loopback_pair *p)
 {
 	struct sockaddr_storage from, to;
 	socklen_t len = address(&p->from, &from);
-	_close_ int fd =
-		is_chosen(ntohs(p->from.port)) ? socket(from.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0) : -1;
+	_close_ int fd = is_ephemeral(ntohs(p->from.port))
+				 ? socket(from.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0)
+				 : -1;
 	const int on = TCP_REPAIR_ON;
 
 	address(&p->to, &to);

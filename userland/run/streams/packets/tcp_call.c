@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See tcp_call.h. */
+/* Creates the split-connection state for new loopback TCP connections. */
 #include "userland/run/streams/packets/tcp_call.h"
 
 #include <arpa/inet.h>
@@ -12,14 +12,14 @@
 #include "userland/run/streams/packets/local_socket.h"
 #include "userland/run/streams/packets/packets.h"
 
-/* ---- who answers ------------------------------------------------------------------------------------ */
+/* ---- locating the server ---- */
 
 static bool is_sought(const struct end *e, const struct loopback_end *at, const struct port_answer *a)
 {
 	return e->place == END_SOUGHT && ntohs(at->port) == a->port && strcmp(e->node, a->home) == 0;
 }
 
-static void found(struct parted *c, void *arg)
+static void apply_port_answer(struct parted *c, void *arg)
 {
 	const struct port_answer *a = arg;
 
@@ -29,7 +29,10 @@ static void found(struct parted *c, void *arg)
 		packets_refuse(c);
 		return;
 	}
-	/* Here it may listen on another address, or only by now: the kernel knows, and refuses who called in vain. */
+	/*
+	 * If the answer is this node, the server may be on another address or may just have started. Let
+	 * the kernel accept or refuse the SYN.
+	 */
 	c->to.place = strcmp(a->node, guest_home(0)) ? END_ELSEWHERE : END_HERE;
 	snprintf(c->to.node, sizeof(c->to.node), "%s", a->node);
 	packets_changed(c);
@@ -37,10 +40,10 @@ static void found(struct parted *c, void *arg)
 
 void tcp_call_found(const struct port_answer *a)
 {
-	parted_each(found, (void *)a);
+	parted_each(apply_port_answer, (void *)a);
 }
 
-/* ---- who calls -------------------------------------------------------------------------------------- */
+/* ---- new connections ---- */
 
 struct parted *tcp_call_out(const struct loopback_pair *p)
 {
@@ -63,7 +66,7 @@ static bool is_open(const struct loopback_pair *p)
 	return state > 0 && state != TCP_TIME_WAIT;
 }
 
-/* Does somebody else talk with this server from the same port: a program of this node, or one of a third? */
+/* Is another client, on this node or a third one, connected to this server from the same port? */
 static bool is_taken(const struct loopback_pair *p, const char *node)
 {
 	const struct loopback_pair back = {.from = p->to, .to = p->from};
@@ -85,7 +88,7 @@ struct parted *tcp_call_in(const struct loopback_pair *p, const char *node)
 	caller->place = END_ELSEWHERE;
 	snprintf(caller->node, sizeof(caller->node), "%s", node);
 	called->place = END_HERE;
-	loopback_take(&back, false); /* with what was counted of an older connection with these ports */
+	loopback_take(&back, false); /* also resets the counters of an older connection with these ports */
 	if (packets_begin() == 0 && parted_settle(c) == 0)
 		return c;
 	return NULL;

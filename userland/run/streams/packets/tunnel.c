@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See tunnel.h. */
+/* Creates the IPsec tunnels to other nodes and probes whether they work. */
 #include "userland/run/streams/packets/tunnel.h"
 
 #include <arpa/inet.h>
@@ -20,22 +20,22 @@
 #include "userland/run/streams/packets/carry.h"
 #include "userland/run/streams/packets/parted.h"
 
-#define FIRST_MS 50 /* until it is asked again whether packets arrive; while they never did doubled up to */
-#define LAST_MS	 30000 /* ... */
-#define WORKS_MS 1000  /* while they do */
-#define MISSED	 2     /* answers in a row: then they do not */
-#define GONE	 12    /* ... after about a minute: see renew() */
-#define LEAST	 576   /* bytes that have to fit */
+#define FIRST_MS 50    /* initial probe interval while the tunnel is down; it doubles */
+#define LAST_MS	 30000 /* maximum probe interval */
+#define WORKS_MS 1000  /* probe interval while the tunnel works */
+#define MISSED	 2     /* consecutive lost probes that mark the tunnel as down */
+#define GONE	 12    /* lost probes (about a minute) before reconnecting the link */
+#define LEAST	 576   /* minimum usable MTU */
 
 struct tunnel {
 	LIST_ENTRY(tunnel) entry;
 	char node[STREAMS_NODE_MAX];
-	struct ipsec_tunnel is; /* its keys are forgotten once the kernel has them */
-	int stream;		/* borrowed */
-	int number;		/* -1: the kernel was not asked yet; 0: it has none */
+	struct ipsec_tunnel is; /* wiped once the kernel has the keys */
+	int stream;		/* the link's socket; not owned */
+	int number;		/* -1 if not created yet, 0 if creation failed */
 	uint32_t interface, room;
-	uint32_t asked, answered; /* how often, and up to which one */
-	bool works, worked;	  /* now, ever */
+	uint32_t asked, answered; /* number of probes sent, and the last one answered */
+	bool works, worked;	  /* works now; has ever worked */
 	int64_t next_ms;
 	int wait_ms;
 };
@@ -78,12 +78,12 @@ static void set_works(struct tunnel *t, bool works)
 	carry_way_changed(t->node);
 }
 
-/* ---- what the kernel needs for it ------------------------------------------------------------------- */
+/* ---- kernel modules ---- */
 
-/* Loading takes a while, for which this process has no time: it goes on without them. */
+/* modprobe is slow, so it runs in the background while the links relay all packets. */
 static enum { MODULES_UNKNOWN, MODULES_LOADING, MODULES_LOADED } modules;
 
-static void loaded(void *of, uint32_t events)
+static void on_modprobe_exit(void *of, uint32_t events)
 {
 	struct watch *w = of;
 
@@ -98,7 +98,7 @@ static void load_modules(void)
 {
 	static char *const argv[] = {"modprobe", "-aq",	 "xfrm_user",  "xfrm_interface",
 				     "esp4",	 "esp6", "crypto-aes", NULL};
-	static struct watch w = {.ready = loaded, .of = &w};
+	static struct watch w = {.ready = on_modprobe_exit, .of = &w};
 	pid_t pid;
 
 	modules = MODULES_LOADED;
@@ -109,9 +109,9 @@ static void load_modules(void)
 		modules = MODULES_LOADING;
 }
 
-/* ---- its life --------------------------------------------------------------------------------------- */
+/* ---- setup and teardown ---- */
 
-/* An address that another host can send to. IPv4 may come as IPv6. */
+/* Extract a routable address and return its family. A v4-mapped address is converted to IPv4. */
 static int read_address(const struct sockaddr_storage *from, uint8_t out[16])
 {
 	const struct sockaddr_in *four = (const void *)from;
@@ -144,7 +144,7 @@ static int read_addresses(struct ipsec_tunnel *t, int stream)
 	return read_address(&other, t->other) == t->family && t->family > 0 ? 0 : -EAFNOSUPPORT;
 }
 
-/* Who spoke first has the first key for what it sends. */
+/* The TLS client sends with the first key, and the server with the second. */
 static int read_keys(struct ipsec_tunnel *t, const struct wire *w)
 {
 	struct ipsec_key keys[2];
@@ -154,7 +154,7 @@ static int read_keys(struct ipsec_tunnel *t, const struct wire *w)
 		return first;
 	t->out = keys[!first];
 	t->in = keys[first];
-	t->out.spi |= 1U << 31; /* small ones are reserved */
+	t->out.spi |= 1U << 31; /* small SPI values are reserved */
 	t->in.spi |= 1U << 31;
 	explicit_bzero(keys, sizeof(keys));
 	return 0;
@@ -211,10 +211,10 @@ static void open_tunnel(struct tunnel *t)
 		t->number = number;
 }
 
-/* ---- does it work? ---------------------------------------------------------------------------------- */
+/* ---- probing ---- */
 
-/* From port 0 of one node to a port that is the number of the tunnel there. */
-static struct loopback_pair asks(const struct tunnel *t)
+/* A probe goes from port 0 to a port that equals the sender's tunnel number. */
+static struct loopback_pair probe_pair(const struct tunnel *t)
 {
 	struct loopback_pair p = {.to.port = htons((uint16_t)t->number)};
 	const uint8_t addr[16] = {[10] = 0xff, 0xff, 127, 0, 0, 1};
@@ -229,8 +229,8 @@ bool tunnel_asks(const struct packet *p)
 	return !p->pair.from.port;
 }
 
-/* What the kernel found out about the path of the stream is true for the tunnel, too. */
-static uint32_t room_now(const struct tunnel *t)
+/* Derive the tunnel's MTU from the path MTU of the link's TCP connection. */
+static uint32_t current_mtu(const struct tunnel *t)
 {
 	struct tcp_info is = {0};
 	socklen_t len = sizeof(is);
@@ -240,21 +240,24 @@ static uint32_t room_now(const struct tunnel *t)
 	return (is.tcpi_pmtu < PACKET_MAX ? is.tcpi_pmtu : PACKET_MAX) - IPSEC_HEADS;
 }
 
-/* The longest packet that fits, on the very way of all others: by lo, where the tc program sends it on. */
-static void send_question(const struct tunnel *t)
+/*
+ * Send a maximum-size probe along the same path as real traffic: through lo, where the tc program redirects
+ * it into the tunnel.
+ */
+static void send_probe(const struct tunnel *t)
 {
 	static char data[PACKET_MAX];
 	static int raw = -1;
-	const struct packet p = {.pair = asks(t), .flags = TH_ACK, .seq = t->asked};
+	const struct packet p = {.pair = probe_pair(t), .flags = TH_ACK, .seq = t->asked};
 	const struct sockaddr_in to = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
 
 	if (raw < 0)
 		raw = socket(AF_INET, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, IPPROTO_RAW);
-	packet_write(&p, data); /* the kernel writes the length */
+	packet_write(&p, data); /* the kernel fills in the IP length */
 	if (loopback_take(&p.pair, true) == 0 &&
 	    loopback_carry(&p.pair, t->interface, t->room + ETH_HLEN) == 0 &&
 	    sendto(raw, data + PACKET_IP, t->room, 0, (const struct sockaddr *)&to, sizeof(to)) < 0)
-		log_debug("no packet goes to %s by the kernel: %s", t->node, strerror(errno));
+		log_debug("cannot send a tunnel probe to %s: %s", t->node, strerror(errno));
 	loopback_take(&p.pair, false);
 }
 
@@ -270,8 +273,9 @@ void tunnel_answered(const char *node, const struct packet *p)
 }
 
 /*
- * Others may have removed its states or its interface (`ip xfrm state flush`, as IPsec services do when they start), or its key is used up. No key
- * is used again, so another stream has to bring new ones. When that does not help, a firewall may be in the way: it is tried once.
+ * Reconnect the link to get a new tunnel. Another program may have removed the SAs or the interface (IPsec
+ * daemons run `ip xfrm state flush` at startup), or the key may be exhausted. Keys are never reused, so new
+ * ones need a new link. This is tried only once, because a firewall may be the cause.
  */
 static void renew(const struct tunnel *t)
 {
@@ -279,23 +283,23 @@ static void renew(const struct tunnel *t)
 		shutdown(t->stream, SHUT_RDWR);
 }
 
-static void ask(struct tunnel *t, int64_t now_ms)
+static void probe_tunnel(struct tunnel *t, int64_t now_ms)
 {
-	uint32_t room = room_now(t);
+	uint32_t room = current_mtu(t);
 
 	if (t->asked - t->answered >= MISSED || room != t->room)
 		set_works(t, false);
 	t->room = room;
 	t->asked++;
 	if (room)
-		send_question(t);
+		send_probe(t);
 	renew(t);
 	t->next_ms = now_ms + (t->works ? WORKS_MS : t->wait_ms);
 	t->wait_ms = t->wait_ms * 2 < LAST_MS ? t->wait_ms * 2 : LAST_MS;
 }
 
-/* Nobody needs it: before somebody does, it is asked. */
-static void rest(struct tunnel *t)
+/* Stop probing an unused tunnel. It is probed again before its next use. */
+static void suspend_probing(struct tunnel *t)
 {
 	t->works = false;
 	t->wait_ms = FIRST_MS;
@@ -313,9 +317,9 @@ int64_t tunnel_turn(int64_t now_ms)
 		if (t->number < 0 && modules == MODULES_LOADED)
 			open_tunnel(t);
 		if (!parted_taken())
-			rest(t);
+			suspend_probing(t);
 		else if (t->number > 0 && now_ms >= t->next_ms)
-			ask(t, now_ms);
+			probe_tunnel(t, now_ms);
 		if (t->number > 0 && parted_taken() && t->next_ms < next_ms)
 			next_ms = t->next_ms;
 	}

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Tunnels of the kernel (lib/ipsec.h) beside the streams to other nodes: packets that go there need no process. Each lasts as long as the
- * stream, which gives it its keys. Whether packets arrive is asked again and again; where they do not, nobody needs to know.
+ * In-kernel IPsec tunnels (lib/ipsec.h) that let packets to other nodes bypass ssi-streams. Each tunnel
+ * takes its keys from the link to that node and lasts as long as the link. Tunnels are probed periodically;
+ * if one does not work, traffic silently uses the link.
  */
 #ifndef SSI_STREAMS_TUNNEL_H
 #define SSI_STREAMS_TUNNEL_H
@@ -13,24 +14,27 @@
 #include "userland/run/streams/wire.h"
 
 struct tunnel_way {
-	uint32_t interface; /* 0: none that works */
-	uint32_t room;	    /* see lib/loopback.h */
+	uint32_t interface; /* ifindex, or 0 if there is no working tunnel */
+	uint32_t room;	    /* largest packet that fits; see lib/loopback.h */
 };
 
-/* w: is up, and lasts until tunnel_end(). */
+/* w must be established and must remain valid until tunnel_end(). */
 void tunnel_begin(const char *node, const struct wire *w);
 void tunnel_end(const char *node);
-/* The way to this node now. When that changes, connections are told by carry_way_changed(). */
+/* Return the current tunnel to a node. Changes are announced through carry_way_changed(). */
 struct tunnel_way tunnel_to(const char *node);
-/* Which node this is from, of what the kernel did not give to a socket; NULL: to be dropped. */
+/* Return the peer node of a tunnel interface, or NULL if it is unknown and the packet must be dropped. */
 const char *tunnel_from(uint32_t interface);
 
-/* Whether it arrives is asked by a packet from port 0, which nobody has. The other node sends it back by the stream. */
+/*
+ * Is this a tunnel probe? Probes use source port 0, which no socket has. The peer returns them over the
+ * link.
+ */
 bool tunnel_asks(const struct packet *p);
 void tunnel_answered(const char *node, const struct packet *p);
-/* One of the turns of main.c. */
+/* Open and probe the tunnels. The main loop calls this; it returns the time of the next call. */
 int64_t tunnel_turn(int64_t now_ms);
-/* Those of a process that was killed, or, at the end, of this one. */
+/* Remove all tunnels: at startup those of a killed instance, and at exit those of this one. */
 void tunnels_remove(void);
 
 #endif

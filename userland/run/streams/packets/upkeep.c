@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * See upkeep.h. Both ends are asked by a packet that is far from anything they expect. Who lives answers that, so the other node hears where
- * it is now; who is no more is answered for by a reset.
+ * Probes idle split connections with out-of-window ACKs. A live socket replies, which tells the other node
+ * its current location. For a socket that no longer exists, the reply is RST.
  */
 #include "userland/run/streams/packets/upkeep.h"
 
@@ -16,24 +16,23 @@
 #include "userland/run/streams/loop.h"
 #include "userland/run/streams/packets/packets.h"
 
-#define SHARE_MS \
-	900 /* PARTED_SHARES of them are a round: within a minute nothing is left of what has ended */
-#define FULL_MS	   50	/* ... while there are many: else new ones would soon have no room */
-#define ASKED	   8192 /* connections in a round; when there are more each of them is asked less often */
-#define SILENT_MAX 10	/* rounds: then nobody looks for an end here any more */
+#define SHARE_MS	900 /* a full scan is PARTED_SHARES steps; closed connections expire within a minute */
+#define FULL_MS		50  /* step interval while the table is nearly full */
+#define PROBES_PER_SCAN 8192 /* probes per scan; with more connections, each is probed less often */
+#define SILENT_MAX	10   /* idle scans after which a forwarding-only entry expires */
 #define KEPT_MAX \
-	2880U /* ... of one whose port is kept here: a day, for it may live on between two other nodes, and nobody tells of its end */
+	2880U /* the same with a reserved port: a day, as the connection may live on between other nodes */
 
-static struct loopback_pair back(const struct loopback_pair *p)
+static struct loopback_pair reverse_pair(const struct loopback_pair *p)
 {
 	return (struct loopback_pair){.from = p->to, .to = p->from};
 }
 
-/* p: from `own` to `other` */
-static void ask_other(const struct end *own, const struct end *other, const struct loopback_pair *p,
-		      uint32_t far)
+/* p is the direction from `own` to `other`. */
+static void probe_other_end(const struct end *own, const struct end *other, const struct loopback_pair *p,
+			    uint32_t far)
 {
-	const struct loopback_pair answer = back(p);
+	const struct loopback_pair answer = reverse_pair(p);
 	struct packet probe;
 
 	if (own->place != END_HERE)
@@ -41,23 +40,23 @@ static void ask_other(const struct end *own, const struct end *other, const stru
 	if (other->place == END_ELSEWHERE) {
 		probe = packet_probe(p, far);
 		packets_send(&probe, other->node);
-	} else if (other->place == END_GONE) { /* what it answers is refused */
+	} else if (other->place == END_GONE) { /* provoke a reply from the local end, which is then reset */
 		probe = packet_probe(&answer, far);
 		packets_send(&probe, NULL);
 	}
 }
 
-/* Another number each time, for one may be near by chance. */
+/* Vary the sequence number, because a fixed one might fall within the window. */
 void upkeep_ask(const struct parted *c)
 {
-	const struct loopback_pair p = back(&c->pair);
+	const struct loopback_pair p = reverse_pair(&c->pair);
 	uint32_t far = (uint32_t)loop_now() * 2654435761U;
 
-	ask_other(&c->from, &c->to, &c->pair, far);
-	ask_other(&c->to, &c->from, &p, far);
+	probe_other_end(&c->from, &c->to, &c->pair, far);
+	probe_other_end(&c->to, &c->from, &p, far);
 }
 
-/* One that only waits for late packets has heard all. */
+/* A socket in TIME_WAIT counts as closed. */
 static bool is_closed(const struct end *e, const struct loopback_pair *p)
 {
 	int state = e->place == END_HERE ? local_socket(p) : -1;
@@ -70,33 +69,39 @@ static bool is_away(const struct end *e)
 	return e->place == END_ELSEWHERE || e->place == END_GONE;
 }
 
-/* Rounds that take as long as one does while there are few. Only what has ended is to go sooner: who lives is not asked more often. */
+/*
+ * Return the speed-up factor of scans while the table is nearly full. It only makes closed connections
+ * expire sooner; live ones are not probed more often.
+ */
 static unsigned int rounds(void)
 {
 	return parted_count() > LOOPBACK_PAIRS / 8 * 7 ? SHARE_MS / FULL_MS : 1;
 }
 
-/* Not all of them in the same round. */
-static bool is_asked(const struct parted *c)
+/* Spread the probes over several scans. */
+static bool is_probe_due(const struct parted *c)
 {
 	unsigned int port = ntohs(c->pair.from.port) ^ ntohs(c->pair.to.port);
-	size_t every = rounds() * (1 + parted_count() / ASKED);
+	size_t every = rounds() * (1 + parted_count() / PROBES_PER_SCAN);
 
 	return (c->silent + (every > 1 ? port : 0)) % every == 0;
 }
 
-/* The program on lo saw a new connection with these ports that was answered here: what is known is of the one before. */
-static bool is_past(const struct parted *c)
+/*
+ * Is this entry stale? The tc program removes it from the BPF map when a new local connection reuses the
+ * ports.
+ */
+static bool is_stale(const struct parted *c)
 {
 	return c->taken && !loopback_takes(&c->pair);
 }
 
-static void look(struct parted *c, void *arg)
+static void check_connection(struct parted *c, void *arg)
 {
-	const struct loopback_pair p = back(&c->pair);
+	const struct loopback_pair p = reverse_pair(&c->pair);
 
 	(void)arg;
-	if (is_past(c)) {
+	if (is_stale(c)) {
 		parted_forget(c);
 		return;
 	}
@@ -108,7 +113,7 @@ static void look(struct parted *c, void *arg)
 	    (is_away(&c->from) && is_away(&c->to) &&
 	     c->silent > (c->reserved ? KEPT_MAX : SILENT_MAX) * rounds()))
 		parted_forget(c);
-	else if (is_asked(c))
+	else if (is_probe_due(c))
 		upkeep_ask(c);
 }
 
@@ -119,15 +124,15 @@ int64_t upkeep_turn(int64_t now_ms)
 	if (!parted_count())
 		return INT64_MAX;
 	if (now_ms >= next_ms) {
-		parted_share(look, NULL);
+		parted_share(check_connection, NULL);
 		next_ms = now_ms + SHARE_MS / rounds();
 	}
 	return next_ms;
 }
 
-/* ---- a node has ended ------------------------------------------------------------------------------- */
+/* ---- node failure ---- */
 
-static bool end_with(struct end *e, const char *node)
+static bool mark_gone_if_on_node(struct end *e, const char *node)
 {
 	if (e->place != END_ELSEWHERE || strcmp(e->node, node))
 		return false;
@@ -138,11 +143,11 @@ static bool end_with(struct end *e, const char *node)
 
 static void end_both(struct parted *c, void *node)
 {
-	bool from = end_with(&c->from, node), to = end_with(&c->to, node);
+	bool from = mark_gone_if_on_node(&c->from, node), to = mark_gone_if_on_node(&c->to, node);
 
 	if (!from && !to)
 		return;
-	if (is_past(c)) {
+	if (is_stale(c)) {
 		parted_forget(c);
 		return;
 	}
@@ -152,7 +157,7 @@ static void end_both(struct parted *c, void *node)
 
 void upkeep_node_ended(const char *node)
 {
-	char name[STREAMS_NODE_MAX]; /* the connection's, which may go */
+	char name[STREAMS_NODE_MAX]; /* copy the name, because its entry may be freed */
 
 	snprintf(name, sizeof(name), "%s", node);
 	parted_each(end_both, name);

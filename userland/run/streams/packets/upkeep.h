@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Parted connections that nobody speaks on: whether their ends still are, and know where the other one is. */
+/*
+ * Periodically checks idle split connections: whether both ends still exist, and whether each node knows
+ * where the other end is.
+ */
 #ifndef SSI_STREAMS_UPKEEP_H
 #define SSI_STREAMS_UPKEEP_H
 
@@ -7,11 +10,14 @@
 
 #include "userland/run/streams/packets/parted.h"
 
-/* One of the turns of main.c. */
+/* Scan part of the connection table. The main loop calls this; it returns the time of the next call. */
 int64_t upkeep_turn(int64_t now_ms);
-/* Asks the other end, as if the one that is here did: so it hears where that is, or is reset if that is no more. */
+/*
+ * Probe the remote end on behalf of the local one. The remote node learns the local end's location, and the
+ * local end is reset if the remote one is gone.
+ */
 void upkeep_ask(const struct parted *c);
-/* A node is no more for the cluster: who was connected with a program there is reset. */
+/* Reset the connections to a node that has failed or left the cluster. */
 void upkeep_node_ended(const char *node);
 
 #endif

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/*
- * Leases, as pure decisions; see lease.h.
- */
+/* Lease decisions of the holder and the grantor, without I/O. lease.h describes the rules. */
 #include <string.h>
 #include <sys/param.h>
 
@@ -17,7 +15,10 @@ void lease_holder_init(struct lease_holder *h, uint64_t incarnation)
 	h->incarnation = incarnation;
 }
 
-/* Leases may have become longer; what is held ends when it was to end. */
+/*
+ * If the lease time was raised, the current lease still expires at its original time, so use the shorter of
+ * the two.
+ */
 bool lease_holder_due(const struct lease_holder *h, uint64_t now_ns, uint32_t lease_ms)
 {
 	if (h->lease_ms && h->lease_ms < lease_ms)
@@ -31,7 +32,7 @@ struct lease_renew lease_holder_renew(struct lease_holder *h, uint64_t now_ns)
 	return (struct lease_renew){.incarnation = h->incarnation, .sent_ns = now_ns, .want_ms = h->want_ms};
 }
 
-/* A grant never shortens what was granted before. */
+/* A grant never shortens the current lease. */
 bool lease_holder_granted(struct lease_holder *h, const struct lease_grant *g)
 {
 	uint64_t expiry = g->sent_ns + g->lease_ms * MS;
@@ -51,7 +52,7 @@ bool lease_holder_valid(const struct lease_holder *h, uint64_t now_ns)
 	return now_ns < h->expiry_ns;
 }
 
-/* ---- keeper ---- */
+/* ---- grantor ---- */
 
 void lease_keeper_elected(struct lease_keeper *k, uint64_t term, uint64_t now_ns)
 {
@@ -70,7 +71,7 @@ void lease_keeper_resigned(struct lease_keeper *k)
 	k->round_begun_ns = 0;
 }
 
-/* Time in which we could not hear anybody counts against nobody. */
+/* The leader cannot receive renewals while it is stalled, so do not count that time against any node. */
 void lease_keeper_tick(struct lease_keeper *k, uint64_t now_ns)
 {
 	uint64_t gap = now_ns - k->tick_ns;
@@ -82,8 +83,10 @@ void lease_keeper_tick(struct lease_keeper *k, uint64_t now_ns)
 		k->node[i].basis_ns += gap;
 }
 
-/* What we know of this life. One that is new to us counts from now: for those
- * that were up at our election that is not before it. */
+/*
+ * Returns the state for the node's current incarnation. The lease of an incarnation seen for the first time
+ * is counted from now, which is never earlier than the election.
+ */
 static struct lease_node *node_of(struct lease_keeper *k, const struct node_info *info, uint64_t now_ns)
 {
 	struct lease_node *n = &k->node[info->number];
@@ -96,7 +99,7 @@ static struct lease_node *node_of(struct lease_keeper *k, const struct node_info
 	n->arrived_ns = n->sent_ns = n->long_until_ns = n->applied = 0;
 	n->want_ms = 0;
 	n->doomed = false;
-	/* Who led before us may have given a long lease until just now. */
+	/* The previous leader may have granted an extended lease just now. */
 	if (info->lease_ms)
 		n->long_until_ns = n->basis_ns + info->lease_ms * MS;
 	return n;
@@ -110,7 +113,7 @@ bool lease_keeper_renew(struct lease_keeper *k, const struct node_info *info, co
 	if (!k->leading || !info || info->state != NODE_UP || info->incarnation != r->incarnation)
 		return false;
 	n = node_of(k, info, now_ns);
-	/* What was overtaken by a later one says nothing about now. */
+	/* Ignore a renewal that was overtaken by a later one. */
 	if (n->doomed || r->sent_ns <= n->sent_ns)
 		return false;
 	if ((r->flags & LEASE_SETTLED) && !r->want_ms)
@@ -159,7 +162,7 @@ bool lease_keeper_ack(struct lease_keeper *k, uint32_t voter, uint64_t round, ui
 	return true;
 }
 
-/* The longest lease that the node's object allows to hand out now. */
+/* Returns the longest lease that the node's table entry currently allows. */
 static uint32_t lease_to_give(const struct lease_node *n, const struct node_info *info, uint32_t lease_ms)
 {
 	if (n->want_ms <= lease_ms || info->lease_ms < n->want_ms)
@@ -180,7 +183,7 @@ bool lease_keeper_grant(struct lease_keeper *k, const struct node_info *info, ui
 				    .sent_ns = n->sent_ns,
 				    .lease_ms = lease_to_give(n, info, lease_ms)};
 	until = n->arrived_ns + out->lease_ms * MS;
-	/* What a life that ended asked for is dropped here, or it would wait for ever. */
+	/* Also drop a renewal from an incarnation that has ended; otherwise it would stay pending forever. */
 	n->arrived_ns = 0;
 	k->waiting--;
 	if (live && out->lease_ms > lease_ms && until > n->long_until_ns)
@@ -188,18 +191,18 @@ bool lease_keeper_grant(struct lease_keeper *k, const struct node_info *info, ui
 	return live;
 }
 
-/* Clocks of two machines may run a little differently. */
+/* Safety margin for clock drift between machines. */
 static uint64_t margin_ns(uint64_t lease_ns)
 {
 	return lease_ns / 64 + 10 * MS;
 }
 
-static uint64_t runs_until(const struct lease_node *n, const struct node_info *info, uint32_t lease_ms)
+static uint64_t latest_expiry_ns(const struct lease_node *n, const struct node_info *info, uint32_t lease_ms)
 {
 	uint32_t longest = info->lease_ms > lease_ms ? info->lease_ms : lease_ms;
 	uint64_t until = n->basis_ns + lease_ms * MS;
 
-	/* The long one counts from its own grant, not from each renewal. */
+	/* An extended lease is counted from its own grant, not from each renewal. */
 	if (info->lease_ms && n->long_until_ns > until)
 		until = n->long_until_ns;
 	return until + margin_ns(longest * MS);
@@ -224,7 +227,7 @@ bool lease_keeper_overdue(struct lease_keeper *k, const struct node_info *info, 
 {
 	if (!k->leading || info->state != NODE_UP)
 		return false;
-	return now_ns > runs_until(node_of(k, info, now_ns), info, lease_ms);
+	return now_ns > latest_expiry_ns(node_of(k, info, now_ns), info, lease_ms);
 }
 
 void lease_keeper_doom(struct lease_keeper *k, const struct node_info *info)
@@ -239,7 +242,7 @@ uint32_t lease_keeper_wanted(struct lease_keeper *k, const struct node_info *inf
 {
 	struct lease_node *n;
 
-	if (info->state != NODE_UP) /* its time begins when it comes up */
+	if (info->state != NODE_UP) /* lease accounting starts when the node comes up */
 		return info->lease_ms;
 	n = node_of(k, info, now_ns);
 	if (n->want_ms > lease_ms)
@@ -260,7 +263,7 @@ uint64_t lease_keeper_left_ms(const struct lease_keeper *k, const struct node_in
 			      uint64_t now_ns)
 {
 	const struct lease_node *n = &k->node[info->number];
-	uint64_t until = runs_until(n, info, lease_ms);
+	uint64_t until = latest_expiry_ns(n, info, lease_ms);
 
 	if (n->incarnation != info->incarnation || info->state != NODE_UP || until < now_ns)
 		return 0;

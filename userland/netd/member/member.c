@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Membership of this node; see member.h and member_int.h. This file: its beginning and end, and what changes in the
- * set `nodes`.
+ * Creation, boot and teardown of the membership subsystem, and its handling of changes in the `nodes`
+ * table. See member.h and member_int.h.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -12,7 +12,7 @@
 #include "member_int.h"
 #include "userland/lib/log.h"
 
-/* Nodes that are declared dead or left are not talked to any more. */
+/* Log state changes, and drop the connections to a node that was declared dead. */
 static void nodes_update(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
 {
 	const struct node_info *was = old->value, *is = obj->value;
@@ -21,11 +21,11 @@ static void nodes_update(void *arg, const struct kddm_object *old, const struct 
 	if (is->flags & ~was->flags & NODE_AWAY) {
 		member_stop_away(m);
 		if (is->number == m->self)
-			member_lease_renew(m); /* the longer one may be had now */
+			member_lease_renew(m); /* the extended lease can be granted now */
 	}
 	if (was->state == is->state && was->incarnation == is->incarnation)
 		return;
-	/* Before we are ready this is the past. */
+	/* Until this node has caught up, these are old entries being replayed. */
 	log_line(member_ready(m) ? LOG_NOTICE : LOG_DEBUG, "node %s is %s%s", is->name,
 		 nodes_state_name(is->state),
 		 is->state == NODE_UP && was->state == NODE_UP ? " (again)" : "");
@@ -38,7 +38,7 @@ static void nodes_insert(void *arg, const struct kddm_object *obj)
 	const struct node_info *info = obj->value;
 	struct member *m = arg;
 
-	log_line(member_ready(m) ? LOG_NOTICE : LOG_DEBUG, "node %s joins as number %u", info->name,
+	log_line(member_ready(m) ? LOG_NOTICE : LOG_DEBUG, "node %s joined as node number %u", info->name,
 		 info->number);
 }
 
@@ -134,15 +134,16 @@ int member_boot(struct member *m)
 	if (r <= 0)
 		return r;
 	if (m->insecure && !m->params.insecure) {
-		log_err("this cluster was made with --insecure; start netd with --insecure or leave it");
+		log_err("this cluster was created with --insecure; start netd with --insecure or leave the "
+			"cluster");
 		return -EPERM;
 	}
 	r = member_key_load(m);
 	if (r < 0 || (!r && !m->insecure)) {
-		log_err("the cluster's key %s is missing; copy it from another node", m->keys.path);
+		log_err("the cluster key %s is missing; copy it from another node", m->keys.path);
 		return r < 0 ? r : -ENOKEY;
 	}
 	if (m->id.rejoin[0])
-		return 0; /* member_generation_tick() */
+		return 0; /* member_generation_tick() will rejoin */
 	return member_disk_boot(m);
 }

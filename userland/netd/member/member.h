@@ -1,21 +1,24 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Membership says who is in the cluster, who leads it, and whether this node may answer for it: its life from init or
- * join to leaving, its lease, the deaths of nodes, the cluster's key and settings. It owns the engine of the replicated
- * sets, the connections between nodes and what is on disk (STATE_DIR/identity, STATE_DIR/raft, the key file).
+ * Cluster membership: which nodes are members, which one is the leader, and whether this node may answer on
+ * the VIPs. Covers init, join and leave, leases, node failures, the cluster key and the cluster settings.
+ * This subsystem owns the consensus engine behind the replicated tables, the connections between nodes and
+ * the on-disk state (STATE_DIR/identity, STATE_DIR/raft, the key file).
  *
- * It may use the sets (kddm*.h, nodes.h), the connections (peer.h, secure.h, transport.h, keys.h) and what tells of the
- * machine. Of claims, addresses, programs and moves it knows nothing: they hear from it by struct member_events.
+ * It may use the replicated tables (kddm*.h, nodes.h), the connections (peer.h, secure.h, transport.h,
+ * keys.h) and the host helpers. It does not depend on claims, VIPs, applications or migration; those are
+ * notified through struct member_events.
  *
- * Order of use:
- *   member_new()                 idle; then register sets (kddm_set_register),
- *                                peer handlers, linkers
- *   member_boot()                rejoin when this machine belongs to a cluster,
- *                                else 0 and still idle
- *   member_init / _join / _leave from the control socket, answers later
- *   member_stop()                at the end
- * One thread: the loop's. Callbacks come from the loop, never from within a
- * call of this header.
+ * Call order:
+ *   member_new()                 starts idle; then register tables (kddm_set_register),
+ *                                peer handlers and apply callbacks
+ *   member_boot()                rejoins if this machine belongs to a cluster,
+ *                                else returns 0 and stays idle
+ *   member_init / _join / _leave from the control socket; complete asynchronously
+ *   member_stop()                at shutdown
+ *
+ * Everything runs on the event loop thread. Callbacks are invoked from the loop, never from within a
+ * function of this header.
  */
 #ifndef SSI_MEMBER_H
 #define SSI_MEMBER_H
@@ -31,37 +34,37 @@
 struct member;
 
 enum member_status {
-	MEMBER_IDLE,	/* no cluster: exit code 4 */
-	MEMBER_JOINING, /* on the way in or catching up after a start */
+	MEMBER_IDLE,	/* not in a cluster: exit code 4 */
+	MEMBER_JOINING, /* joining, or catching up after a start */
 	MEMBER_LIVE,	/* holds a lease */
-	MEMBER_FENCED,	/* no lease: cut off or no quorum: exit code 3 */
+	MEMBER_FENCED,	/* no lease (partitioned or no quorum): exit code 3 */
 };
 
 struct member_events {
 	/*
-	 * The lease runs until `expiry_ns` (CLOCK_MONOTONIC); called on each
-	 * renewal, and with 0 when it is given up (leaving).
+	 * The lease is valid until `expiry_ns` (CLOCK_MONOTONIC). Called on each renewal, and with 0 when
+	 * the node releases the lease to leave.
 	 */
 	void (*lease)(void *arg, uint64_t expiry_ns);
 	/*
-	 * Caught up with the cluster after start, join or return: the sets can be
-	 * trusted; before, they show the past. Make tables agree with them now.
+	 * The node has caught up with the cluster after a start, join or rejoin. Until now the replicated
+	 * tables were stale. The callee must synchronize the BPF tables with them.
 	 */
 	void (*ready)(void *arg);
 	/*
-	 * This life was declared dead: what it owned belongs to others. Destroy
-	 * its VIP sockets and claims before returning; afterwards the node comes
-	 * back by itself as a new life (then `ready` again).
+	 * This incarnation was declared dead, and other nodes may own its resources now. The callee must
+	 * destroy its VIP sockets and claims before returning. The node then rejoins automatically as a new
+	 * incarnation, and `ready` is called again.
 	 */
 	void (*fenced)(void *arg);
-	/* status changed; for display and events */
+	/* The status changed; used for display and events. */
 	void (*status)(void *arg, enum member_status status);
 	/*
-	 * What the cluster has done does not reach this node, its sets show the past,
-	 * though its lease goes on: its disk does not take the log. And the end of that.
+	 * Called with true when this node still holds a lease but its replicated tables are stale because
+	 * it cannot write the log to disk, and with false when it has caught up.
 	 */
 	void (*behind)(void *arg, bool behind);
-	/* Start this program anew: what it is in the cluster has changed on disk. */
+	/* Restart netd, because its membership state on disk has changed. */
 	void (*restart)(void *arg);
 };
 
@@ -69,157 +72,180 @@ struct member_params {
 	uv_loop_t *loop;
 	const char *state_dir; /* /var/lib/netssi */
 	const char *key_path;  /* /etc/netssi/key */
-	const char *run_dir;   /* /run/netssi: what lasts as long as the boot */
-	bool insecure;	       /* clear text, for tests */
+	const char *run_dir;   /* /run/netssi: state that lasts until reboot */
+	bool insecure;	       /* no encryption, for tests */
 	const struct member_events *events;
 	void *arg;
-	unsigned int election_ms; /* 0: by the lease */
-	uint64_t log_failed_ms;	  /* member_log_failed_ms() of the netd that began anew; 0 */
+	unsigned int election_ms; /* 0: derived from the lease time */
+	uint64_t log_failed_ms;	  /* member_log_failed_ms() before netd restarted itself, or 0 */
 };
 
 int member_new(const struct member_params *p, struct member **out);
-/* Since when the log cannot be written (CLOCK_MONOTONIC), 0: it can. */
+/* Returns the time (CLOCK_MONOTONIC) since which Raft log writes have been failing, or 0 if they work. */
 uint64_t member_log_failed_ms(const struct member *m);
 void member_free(struct member *m); /* after member_stop() */
 struct kddm *member_kddm(struct member *m);
 struct peers *member_peers(struct member *m);
 
-/* What is told about a failed call: one clear line and the remedy. */
+/* Error report of a failed call: a one-line message and the remedy. */
 struct member_error {
-	int code; /* exit code of the tool: 1, 2, 3, 4 */
+	int code; /* exit code for netctl: 1, 2, 3 or 4 */
 	char text[256];
 	char remedy[160];
 };
 /* `error` is NULL on success. Called exactly once. */
 typedef void member_done_fn(void *arg, const struct member_error *error);
 
-/* 0, or a negative errno after a log line; the node then stays idle. */
+/* Returns 0 on success. On failure, logs the error and returns a negative errno; the node stays idle. */
 int member_boot(struct member *m);
 
-/* How this machine takes part; strings may be NULL or "". Kept on disk. */
+/* Membership parameters of this machine, stored on disk. Strings may be NULL or "". */
 struct member_machine {
-	const char *name;      /* NULL: host name */
-	const char *address;   /* "IP" of the cluster interface; NULL: found by route */
-	const char *bearer;    /* interface; with transport tipc its TIPC bearer */
-	const char *transport; /* "tcp", "tipc", or NULL/"auto" (init only): tipc where
-				* a bearer is named and the kernel has TIPC, else tcp */
-	uint16_t port;	       /* TCP port, 0: 7946 */
-	bool witness;	       /* join only: votes, and nothing else */
+	const char *name;    /* NULL: use the host name */
+	const char *address; /* IP address of the cluster interface; NULL: route lookup */
+	const char *bearer;  /* interface name; with TIPC, also the bearer */
+	/*
+	 * "tcp", "tipc", or NULL/"auto" (init only): TIPC if a bearer is given and the kernel supports
+	 * TIPC, else TCP
+	 */
+	const char *transport;
+	uint16_t port; /* TCP port, 0: 7946 */
+	bool witness;  /* join only: the node only votes */
 };
-/* A new cluster of this node. `nodes_min`: 0 or the number of nodes that must
- * be up before `status` calls the cluster healthy. */
+/*
+ * Create a cluster that consists of this node. `nodes_min` is 0 or the number of nodes that must be up for
+ * `status` to report the cluster as healthy.
+ */
 void member_init(struct member *m, const struct member_machine *machine, unsigned int nodes_min,
 		 member_done_fn *done, void *arg);
-/* Enter the cluster that the node at `peer` ("IP[:PORT]") belongs to. `secret` is the
- * content of a token file or of a key file. Success means: caught up and live. */
+/*
+ * Join the cluster of the node at `peer` ("IP[:PORT]"). `secret` is the content of a token file or key
+ * file. On success the node has caught up and holds a lease.
+ */
 void member_join(struct member *m, const struct member_machine *machine, const char *peer, const char *secret,
 		 member_done_fn *done, void *arg);
-/* Take a node (0: this one) out for good. With `force` also one that is up but
- * cannot be asked; without, another node must be dead or ask for itself. */
+/*
+ * Remove a node (0: this node) permanently. Another node must be dead or request its own removal; `force`
+ * also removes a node that is up, without its consent.
+ */
 void member_leave(struct member *m, uint32_t node, bool force, member_done_fn *done, void *arg);
 /*
- * Rebuild the cluster from this node's copy when most voters are lost for good.
- * Without `force` only an error that names the risk. `names`: those given up,
- * those that answered and join anew; valid during the call. netd then restarts.
+ * Rebuild the cluster from this node's log after a majority of the voters is permanently lost. Without
+ * `force`, only reports an error that describes the risk. `given_up` names the abandoned nodes and
+ * `rejoining` the nodes that responded and will rejoin; both are valid only during the callback. netd then
+ * restarts.
  */
 typedef void member_recover_fn(void *arg, const struct member_error *error, json_t *given_up,
 			       json_t *rejoining);
 void member_recover(struct member *m, bool force, member_recover_fn *done, void *arg);
-/* A token for `netctl join`, one line without newline. 0, -ENOTCONN, -ENOTSUP (insecure). */
+/*
+ * Create a token for `netctl join`: one line without a newline. Returns 0, -ENOTCONN, or -ENOTSUP in an
+ * insecure cluster.
+ */
 int member_token(struct member *m, unsigned int ttl_s, char *out, size_t size);
-/* Is the content of a token or key file of this cluster: of its key, or the one before? A token: of the present one,
- * whether it has ended or not. */
+/*
+ * Returns true if `text`, the content of a key or token file, belongs to this cluster. A key must be the
+ * current or the previous key. A token must derive from the current key, but may have expired.
+ */
 bool member_secret_ours(struct member *m, const char *text);
 
 /*
- * A new key for the cluster; for `overlap_s` seconds the present one is good, too, so
- * that nodes that are away can come back (0: it opens nothing from then on). Success: every node that is up has it, but
- * for those that member_key_info() names.
+ * Rotate the cluster key. The old key stays valid for `overlap_s` seconds so that offline nodes can return;
+ * 0 invalidates it immediately. On success, every node that is up has the new key, except those listed by
+ * member_key_info().
  */
 void member_key_rotate(struct member *m, unsigned int overlap_s, member_done_fn *done, void *arg);
 
 struct member_key {
-	char name[17];		     /* says nothing about the key; "" clear text */
-	unsigned int generation;     /* rotations, the first key is 1; 0 unknown */
-	uint64_t old_until_ms;	     /* Unix time until when the one before is good; 0 none is */
-	uint32_t without[NODES_MAX]; /* members that are not known to have it */
+	char name[17];		     /* public key ID, reveals nothing about the key; "" if unencrypted */
+	unsigned int generation;     /* 1 for the first key, +1 per rotation; 0 if unknown */
+	uint64_t old_until_ms;	     /* Unix time at which the previous key expires; 0 if none is valid */
+	uint32_t without[NODES_MAX]; /* members not known to have the current key */
 	size_t n_without;
-	const char *failure, *remedy; /* this node cannot take part because of its key; or NULL */
+	const char *failure, *remedy; /* set if the other nodes reject this node's key, else NULL */
 };
 void member_key_info(struct member *m, struct member_key *out);
 
 /*
- * The end of this netd. `planned`: announce it and get a lease of `hold_ms`
- * first, so that a return within it loses nothing. `stopped` is called when
- * nothing of the engine is left on the loop.
+ * Shut down membership. If `planned`, first announce the shutdown and obtain a lease of `hold_ms`, so that
+ * the node loses nothing if netd is back within that time. `stopped` is called once the engine has no
+ * handles left on the event loop.
  */
 void member_stop(struct member *m, bool planned, unsigned int hold_ms, void (*stopped)(void *arg), void *arg);
 
-/* ---- who is who ---- */
+/* ---- node queries ---- */
 
 enum member_status member_status(const struct member *m);
 const char *member_status_name(enum member_status s);
 uint32_t member_self(const struct member *m);	      /* 0 when idle */
 const char *member_self_name(const struct member *m); /* "" when idle */
-/* Name of any node ever seen; "-" for 0, "?" for unknown. */
+/* Returns the name of a current or former node, "-" for 0, or "?" if unknown. */
 const char *member_name(const struct member *m, uint32_t node);
-/* Number by name, 0 when there is no such node. */
+/* Returns the number of the named node, or 0 if there is no such node. */
 uint32_t member_find(const struct member *m, const char *name);
 bool member_alive(const struct member *m, uint32_t node); /* up, not declared dead */
 bool member_is_leader(const struct member *m);
-uint64_t member_lease_expiry_ns(const struct member *m);    /* CLOCK_MONOTONIC, 0 none */
-bool member_witness(const struct member *m, uint32_t node); /* votes only */
-/* Ask for a lease of `ms` with each renewal, though this netd goes on; 0: the cluster's again. */
+uint64_t member_lease_expiry_ns(const struct member *m);    /* CLOCK_MONOTONIC; 0: no lease */
+bool member_witness(const struct member *m, uint32_t node); /* a witness only votes */
+/*
+ * Request a lease of `ms` with each renewal while netd keeps running. 0 returns to the cluster's lease
+ * time.
+ */
 void member_lease_longer(struct member *m, unsigned int ms);
-/* Does this node lead though another could? Then that one is asked to, until it does. */
+/*
+ * Returns true if this node is the leader and another node could take over. In that case, also starts or
+ * retries a leadership transfer.
+ */
 bool member_leads_needlessly(struct member *m);
-/* This node's data path stands, or not: only then is it home for ports. */
+/*
+ * Report whether this node's data path is ready. Only then can the node be the default responder for ports.
+ */
 void member_set_serving(struct member *m, bool serving);
 
 struct member_node {
 	const struct node_info *info;
 	const char *role; /* "voter", "standby", "-" */
 	bool leader;
-	uint64_t applied;	/* index, as last heard; 0 unknown (known on the leader) */
-	uint64_t lease_left_ms; /* known on the leader and for this node */
-	int64_t latency_us;	/* -1 unknown */
-	int suspect;		/* it is not heard; -1 unknown */
-	bool idle;		/* up, no witness, and for a while not home for any port */
+	uint64_t applied;	/* last reported applied index; 0 if unknown (the leader knows it) */
+	uint64_t lease_left_ms; /* known on the leader, and for the local node */
+	int64_t latency_us;	/* -1 if unknown */
+	int suspect;		/* 1 if the node seems unreachable; -1 if unknown */
+	bool idle;		/* up and not a witness, but its data path has not become ready in time */
 };
-/* Every node that has not left, by number. */
+/* Call `fn` for every node that has not left, in order of node number. */
 void member_each(struct member *m, void (*fn)(void *arg, const struct member_node *node), void *arg);
 
 struct member_cluster {
 	char id[33]; /* hex, "" when idle */
 	const char *transport;
 	bool insecure;
-	uint32_t leader; /* 0 unknown */
+	uint32_t leader; /* 0 if unknown */
 	uint64_t term, last_index, commit_index, applied_index;
 	unsigned int nodes, up, voters, voters_up, nodes_min;
 	unsigned int lease_ms, generation;
 	uint64_t lease_left_ms;
 	bool quorum;		  /* this node holds a lease */
-	bool leaderless;	  /* ... and for a while there was nobody to renew it */
-	bool one_death_from_loss; /* one more death of a voter loses the quorum */
+	bool leaderless;	  /* it holds a lease, but no leader has renewed it for a while */
+	bool one_death_from_loss; /* one more voter failure would lose the quorum */
 	bool ready;
-	const char *failure; /* of log, disk or address, another of our descent or identity; or NULL */
+	const char *failure; /* log, disk, address, split-brain or cloned-node error, or NULL */
 	const char *failure_remedy;
 };
 void member_cluster(struct member *m, struct member_cluster *out);
 
-/* Called when the MAC or addresses of the cluster interface are known or new. */
+/* Call when the MAC or the addresses of the cluster interface become known or change. */
 void member_set_link(struct member *m, const uint8_t mac[6]);
 
-/* ---- replicated settings: the set `conf` ---- */
-/* Text to text; member_setting() lists those that people may set. */
+/* ---- replicated settings: the `conf` table ---- */
+/* Keys and values are strings. member_setting() enumerates the settings that administrators may change. */
 struct member_setting {
 	const char *key;
 	unsigned long min, max, fallback;
 	bool odd;
 	const char *help;
 };
-const struct member_setting *member_setting(size_t i); /* NULL at the end */
-/* What stands, or its fallback. */
+const struct member_setting *member_setting(size_t i); /* NULL past the last setting */
+/* Returns the value of the setting, or its default if it is not set. */
 unsigned int member_setting_uint(struct member *m, const char *key);
 const char *member_conf(struct member *m, const char *key, char *buf, size_t size);
 unsigned int member_conf_uint(struct member *m, const char *key, unsigned int absent);

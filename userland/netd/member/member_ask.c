@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Questions about the cluster and its nodes. */
+/* Queries about the cluster and its nodes. */
 #include <stdio.h>
 #include <string.h>
 
 #include "member_int.h"
 
-#define IDLE_MS	      10000 /* so long a node may take to set up its data path */
-#define LEADERLESS_MS 1000  /* and an election */
+#define IDLE_MS	      10000 /* time a node may take to set up its data path */
+#define LEADERLESS_MS 1000  /* time an election may take before it is reported */
 
 const char *member_status_name(enum member_status s)
 {

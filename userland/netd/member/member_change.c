@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/*
- * One step of the raft configuration towards the members; see member_change.h.
- */
+/* Computes the next change that brings the Raft configuration in line with the member list. */
 #include <stdbool.h>
 #include <stdio.h>
 
@@ -16,12 +14,12 @@ static const struct member_server *server_of(const struct member_server *servers
 	return NULL;
 }
 
-static bool belongs(const struct node_info *info)
+static bool is_member(const struct node_info *info)
 {
 	return info && info->state != NODE_LEFT;
 }
 
-static bool lives(const struct node_info *info)
+static bool is_up(const struct node_info *info)
 {
 	return info && info->state == NODE_UP;
 }
@@ -31,13 +29,13 @@ static bool is_witness(const struct node_info *info)
 	return info && (info->flags & NODE_WITNESS);
 }
 
-/* A witness has nothing to do but vote. */
-static bool better(const struct node_info *info, const struct node_info *than)
+/* Prefer a witness as voter, because voting is its only purpose. */
+static bool is_better_candidate(const struct node_info *info, const struct node_info *than)
 {
 	return !than || (is_witness(info) && !is_witness(than));
 }
 
-/* 1, 3 or 5: an even number only adds a way to fail. */
+/* Use 1, 3 or 5 voters. An even number adds a point of failure without adding fault tolerance. */
 static unsigned int voters_for(unsigned int members, unsigned int max)
 {
 	unsigned int n = members < max ? members : max;
@@ -47,12 +45,13 @@ static unsigned int voters_for(unsigned int members, unsigned int max)
 
 struct survey {
 	unsigned int members, joining, voters, live_voters;
-	const struct node_info *candidate;	 /* live standby: a witness, or the lowest number */
-	const struct member_server *dead_voter;	 /* of a dead node, not `self` */
-	const struct member_server *spare_voter; /* live, not `self`, the last that is no witness */
-	const struct member_server *stranger;	 /* of no node that belongs */
-	const struct member_server *spare;	 /* added, not yet replicating */
-	const struct node_info *missing;	 /* in no role yet */
+	/* live non-voter to promote: a witness, else the lowest number */
+	const struct node_info *candidate;
+	const struct member_server *dead_voter;	 /* voter whose node is dead, other than `self` */
+	const struct member_server *spare_voter; /* last live voter that is neither `self` nor a witness */
+	const struct member_server *orphan;	 /* server that belongs to no member */
+	const struct member_server *spare;	 /* added, but not replicating yet */
+	const struct node_info *missing;	 /* member not yet in the configuration */
 };
 
 static void survey_nodes(struct survey *s, struct kddm_set *nodes, const struct member_server *servers,
@@ -67,9 +66,10 @@ static void survey_nodes(struct survey *s, struct kddm_set *nodes, const struct 
 
 		s->members += info->state == NODE_UP || info->state == NODE_DEAD;
 		s->joining += info->state == NODE_JOINING;
-		if (!server && belongs(info) && info->state != NODE_DEAD)
+		if (!server && is_member(info) && info->state != NODE_DEAD)
 			s->missing = s->missing ? s->missing : info;
-		if (server && server->role == MEMBER_STANDBY && lives(info) && better(info, s->candidate))
+		if (server && server->role == MEMBER_STANDBY && is_up(info) &&
+		    is_better_candidate(info, s->candidate))
 			s->candidate = info;
 	}
 }
@@ -81,18 +81,18 @@ static void survey_servers(struct survey *s, struct kddm_set *nodes, const struc
 		const struct member_server *server = &servers[i];
 		const struct node_info *info = nodes_by_raft_id(nodes, server->raft_id);
 
-		if (!belongs(info) && server->raft_id != self)
-			s->stranger = server;
-		if (belongs(info) && server->role == MEMBER_SPARE)
+		if (!is_member(info) && server->raft_id != self)
+			s->orphan = server;
+		if (is_member(info) && server->role == MEMBER_SPARE)
 			s->spare = server;
 		if (server->role != MEMBER_VOTER)
 			continue;
 		s->voters++;
-		if (lives(info)) {
+		if (is_up(info)) {
 			s->live_voters++;
 			if (server->raft_id != self && !is_witness(info))
 				s->spare_voter = server;
-		} else if (belongs(info) && server->raft_id != self) {
+		} else if (is_member(info) && server->raft_id != self) {
 			s->dead_voter = server;
 		}
 	}
@@ -104,12 +104,12 @@ static struct member_change change_of(enum member_change_kind kind, uint64_t id,
 }
 
 /*
- * One step towards: every node that belongs is at least a standby; as many
- * voters as the number of members allows, live ones first; nobody else. A dead
- * voter is replaced before it is demoted, and stays where nobody can replace it:
- * fewer voters would only move the danger to another node. A node that is made
- * anew is no member until it is up, but no reason to have fewer voters meanwhile.
- * A witness votes before others do.
+ * Returns one step towards the target configuration: every member is at least a non-voter, there are as
+ * many voters as the member count allows (live nodes and witnesses first), and there are no other servers.
+ *
+ * A dead voter is replaced before it is demoted, and is kept if there is no replacement, because fewer
+ * voters would only shift the risk to another node. A reinstalled node is not a member until it is up, but
+ * the number of voters is not reduced in the meantime.
  */
 struct member_change member_next_change(struct kddm_set *nodes, const struct member_server *servers,
 					size_t n_servers, uint64_t self, unsigned int max_voters)
@@ -121,9 +121,9 @@ struct member_change member_next_change(struct kddm_set *nodes, const struct mem
 	survey_servers(&s, nodes, servers, n_servers, self);
 	want = voters_for(s.members, max_voters);
 	keep = voters_for(s.members + s.joining, max_voters);
-	/* A machine made anew has the address of its predecessor, which must go first. */
-	if (s.missing && s.stranger)
-		return change_of(MEMBER_REMOVE, s.stranger->raft_id, 0);
+	/* A reinstalled machine has the address of its predecessor, so remove the predecessor first. */
+	if (s.missing && s.orphan)
+		return change_of(MEMBER_REMOVE, s.orphan->raft_id, 0);
 	if (s.missing) {
 		struct member_change c = change_of(MEMBER_ADD, s.missing->raft_id, 0);
 
@@ -134,11 +134,14 @@ struct member_change member_next_change(struct kddm_set *nodes, const struct mem
 		return change_of(MEMBER_ASSIGN, s.spare->raft_id, MEMBER_STANDBY);
 	if ((s.live_voters < want || (want > 1 && is_witness(s.candidate) && s.spare_voter)) && s.candidate)
 		return change_of(MEMBER_ASSIGN, s.candidate->raft_id, MEMBER_VOTER);
-	/* Who leaves still votes until it is removed: the dead go first, or they would count among those that are left. */
-	if (s.dead_voter && s.voters > keep && !(s.stranger && s.stranger->role != MEMBER_VOTER))
+	/*
+	 * A leaving node votes until it is removed. Demote dead voters first, or they would count towards
+	 * the remaining quorum.
+	 */
+	if (s.dead_voter && s.voters > keep && !(s.orphan && s.orphan->role != MEMBER_VOTER))
 		return change_of(MEMBER_ASSIGN, s.dead_voter->raft_id, MEMBER_STANDBY);
-	if (s.stranger)
-		return change_of(MEMBER_REMOVE, s.stranger->raft_id, 0);
+	if (s.orphan)
+		return change_of(MEMBER_REMOVE, s.orphan->raft_id, 0);
 	if (s.live_voters > keep && s.spare_voter)
 		return change_of(MEMBER_ASSIGN, s.spare_voter->raft_id, MEMBER_STANDBY);
 	return change_of(MEMBER_NO_CHANGE, 0, 0);

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * What the raft configuration should become next, given who the members are.
- * Pure; the leader asks again after each change until there is none.
+ * Computes the next Raft configuration change from the current members, without side effects. The leader
+ * calls member_next_change() after each change until no more are needed.
  */
 #ifndef SSI_MEMBER_CHANGE_H
 #define SSI_MEMBER_CHANGE_H
 
 #include "userland/netd/sets/nodes.h"
 
-/* A spare is in the configuration but receives nothing yet. */
+/* A spare is in the Raft configuration but does not receive log entries yet. */
 enum member_role { MEMBER_SPARE, MEMBER_STANDBY, MEMBER_VOTER };
 
 struct member_server {
@@ -22,10 +22,10 @@ struct member_change {
 	enum member_change_kind kind;
 	uint64_t raft_id;
 	enum member_role role;
-	char address[NODES_NAME_SIZE]; /* MEMBER_ADD */
+	char address[NODES_NAME_SIZE]; /* for MEMBER_ADD only */
 };
 
-/* `self` (raft id) is the leader: it neither removes nor demotes itself. */
+/* `self` is the leader's Raft ID. The leader never removes or demotes itself. */
 struct member_change member_next_change(struct kddm_set *nodes, const struct member_server *servers,
 					size_t n_servers, uint64_t self, unsigned int max_voters);
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The settings of the cluster: the set `conf`. */
+/* Cluster settings, stored in the replicated table `conf`. */
 #include <assert.h>
 #include <errno.h>
 #include <stdio.h>
@@ -12,7 +12,7 @@
 #include "userland/lib/notice.h"
 #include "userland/netd/sets/kddm_write.h"
 
-#define CONF_KEY_SIZE	64 /* with the NUL that is not in the set */
+#define CONF_KEY_SIZE	64 /* includes the NUL, which is not stored in the table */
 #define CONF_VALUE_SIZE 256
 
 static bool conf_valid(const void *key, size_t key_len, const void *value, size_t value_len)
@@ -53,19 +53,21 @@ unsigned int member_conf_uint(struct member *m, const char *key, unsigned int ab
 
 static const struct member_setting settings[] = {
 	{"lease_ms", LEASE_MS_MIN, LEASE_MS_MAX, LEASE_MS_DEFAULT, false,
-	 "how long a node that is cut off may still answer; after it its death is declared"},
-	{"voters", 1, 5, 3, true, "how many nodes vote: 1, 3 or 5"},
+	 "how long a partitioned node may keep answering before it is declared dead"},
+	{"voters", 1, 5, 3, true, "number of voting nodes: 1, 3 or 5"},
 	{"nodes_min", 0, NODES_MAX, 0, false, "status warns when fewer nodes are up"},
-	{"source_block", 64, 16384, 512, false, "source ports that a node leases at a time, at least"},
+	{"source_block", 64, 16384, 512, false,
+	 "minimum number of ephemeral ports that a node leases at a time"},
 	{"answer_ms", SSI_CLAIM_LIMIT_MS_MIN, SSI_CLAIM_LIMIT_MS_MAX, SSI_CLAIM_LIMIT_MS, false,
 	 "how long listen() and bind() wait for the cluster before they fail with EAGAIN"},
 	{"notice_ms", 0, NOTICE_LIMIT_MS_MAX, NOTICE_LIMIT_MS, false,
-	 "how long a move or a checkpoint waits for programs that want to get ready for it"},
+	 "how long a migration or checkpoint waits for programs that asked to prepare for it"},
 	{"pause_ms", 1000, 3600000, 30000, false,
-	 "how long a program stands still for a move, a checkpoint or a restart without progress"},
+	 "how long a program may stay frozen without progress in a migration, checkpoint or restore"},
 	{"share_forget_ms", 1000, 3600000, 120000, false,
-	 "how soon a server of a shared port stops looking for connections where it has none any more"},
-	{"tolerance_ms", 50, 30000, 500, false, "silence after which TIPC gives up a link"},
+	 "time after which a backend stops socket lookups for hash buckets where it has no "
+	 "connections"},
+	{"tolerance_ms", 50, 30000, 500, false, "time without traffic after which TIPC declares a link down"},
 };
 
 const struct member_setting *member_setting(size_t i)
@@ -97,7 +99,7 @@ static const char *range_text(const struct member_setting *s)
 	return text;
 }
 
-/* NULL: fine; else what is wrong. */
+/* Returns NULL if the value is valid, else a description of the error. */
 static const char *setting_check(const char *key, const char *value)
 {
 	const struct member_setting *s = setting_find(key);
@@ -105,7 +107,7 @@ static const char *setting_check(const char *key, const char *value)
 	unsigned long n;
 
 	if (!strcmp(key, "cluster_key"))
-		return "is changed by `netctl key rotate`, not by hand";
+		return "can only be changed with `netctl key rotate`";
 	if (!s)
 		return NULL;
 	n = strtoul(value, &end, 10);
@@ -114,7 +116,7 @@ static const char *setting_check(const char *key, const char *value)
 	return s->odd ? "must be 1, 3 or 5" : range_text(s);
 }
 
-/* ---- the lease, and a longer one that may still be held ---- */
+/* ---- lease time, and the previous longer one while it may still be held ---- */
 
 #define HELD "lease_held_ms"
 
@@ -131,8 +133,8 @@ static int put_conf(struct member *m, struct kddm_batch *b, const char *key, con
 }
 
 /*
- * Leases that were granted before the change run on. So the longer one is kept
- * beside the new until the leader has seen it run out.
+ * Leases granted before the change remain valid. If the lease time is lowered, store the old value as well
+ * until the leader has seen those leases expire.
  */
 static int put_lease(struct member *m, struct kddm_batch *b, const char *value)
 {
@@ -148,7 +150,7 @@ static int put_lease(struct member *m, struct kddm_batch *b, const char *value)
 
 struct member_former_lease {
 	uint32_t ms;
-	uint64_t since_ms; /* as this node, the leader, saw it first */
+	uint64_t since_ms; /* when this node, as leader, first saw the value */
 };
 
 void member_conf_new(struct member *m)
@@ -171,15 +173,15 @@ void member_lease_settle(struct member *m)
 	}
 	if (now - f->since_ms < held + held / 32 + 100)
 		return;
-	f->since_ms = now; /* if it fails: the same again */
+	f->since_ms = now; /* if the removal fails, retry after the same delay */
 	b = kddm_batch_new(m->kddm, false);
 	kddm_remove(b, m->conf, HELD, strlen(HELD), version_of(m, HELD));
 	kddm_submit(b, NULL, NULL);
 }
 
-/* ---- a change ---- */
+/* ---- changing a setting ---- */
 
-#define SET_MS 2000 /* without a quorum */
+#define SET_MS 2000 /* timeout, reached when there is no quorum */
 
 struct conf_change {
 	struct member *m;
@@ -208,7 +210,7 @@ static void change_done(void *arg, int status, uint64_t index)
 		c->done(c->arg, NULL);
 	else
 		member_fail(c->done, c->arg, status == -EAGAIN || status == -ETIMEDOUT ? 3 : 1,
-			    "look at netctl status", "the setting was not changed: %s", strerror(-status));
+			    "see `netctl status`", "the setting was not changed: %s", strerror(-status));
 	free(c);
 }
 
@@ -219,11 +221,12 @@ void member_conf_set(struct member *m, const char *key, const char *value, membe
 	struct conf_change *c;
 
 	if (wrong) {
-		member_fail(done, arg, 2, "`netctl set` lists them", "%s %s, not \"%s\"", key, wrong, value);
+		member_fail(done, arg, 2, "`netctl set` lists the settings", "%s %s, not \"%s\"", key, wrong,
+			    value);
 		return;
 	}
 	if (!*key || !conf_valid(key, strlen(key), value, strlen(value))) {
-		member_fail(done, arg, 2, "see netctl(8), set", "bad key or value");
+		member_fail(done, arg, 2, "see netctl(8), set", "invalid setting name or value");
 		return;
 	}
 	c = member_part(sizeof(*c));

@@ -1,16 +1,18 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * When the disk, or what else a start needs, fails this node. Five cases:
- *   the disk cannot be written (full, read-only, errors) at the start: wait and
- *     try again, visible in `netctl status`; nothing is given up
- *   the same while running: netd starts anew and waits as above
- *   the log is damaged, or not all is there that it promised: it is never used
- *     again. The node takes a fresh raft id, as a machine made anew would, and asks
- *     the members it knew (STATE_DIR/peers) to take it back; they remove the old id.
- *     What was left of the log stays in STATE_DIR/raft.damaged until it is back.
- *   the disks of others: what they agree on is not what this node has committed. It ends what it runs and takes no
- *     part any more, nor after a restart: which history is the good one, a person says.
- *   this machine does not have the address under which it is a member: wait and try again
+ * Handling of disk, log and startup failures. There are five cases:
+ *
+ * - The disk is not writable at startup (full, read-only, I/O errors). Wait and retry, and
+ *   report it in `netctl status`. No state is discarded.
+ * - The same happens at run time. netd restarts and then waits as above.
+ * - The log is damaged or lacks acknowledged entries. It is never used again. The node takes
+ *   a new Raft ID, like a reinstalled machine, and asks the members in STATE_DIR/peers to
+ *   readmit it; they remove the old ID. The old log stays in STATE_DIR/raft.damaged until
+ *   the node has rejoined.
+ * - Other nodes lost entries, and their history contradicts what this node has committed.
+ *   The node stops its applications and stays out of the cluster, even after a restart.
+ *   An administrator must decide which history to keep.
+ * - The node's cluster address is not configured on this machine. Wait and retry.
  */
 #include <assert.h>
 #include <errno.h>
@@ -23,40 +25,41 @@
 #include "member_int.h"
 #include "userland/lib/log.h"
 
-#define RETRY_MS   3000
-#define HURRY_MS   200
-#define CALM_MS	   5000 /* whose log has worked for so long begins to count anew */
-#define STALLED_MS 2000
-#define ASK_MS	   1000
-#define REMIND_MS  30000
-#define FORGOT_MS  3000 /* longer than a refusal is on its way */
-#define TELL_MS	   500
+#define RETRY_MS      3000
+#define FAST_RETRY_MS 200
+#define STABLE_MS     5000 /* reset the failure time after the log has worked for this long */
+#define STALLED_MS    2000
+#define ASK_MS	      1000
+#define REMIND_MS     30000
+#define FORGOT_MS     3000 /* longer than a rejected AppendEntries can be in flight */
+#define TELL_MS	      500
 
-#define LOOK_AT_OTHERS \
-	"look at `netctl status` on the other voters, at their disks first; it goes on by itself"
+#define REMEDY_CHECK_VOTERS \
+	"check `netctl status` and the disks on the other voters; the cluster resumes automatically"
 
 struct member_disk {
-	enum member_trouble trouble; /* changed by trouble() and trouble_over() only */
+	enum member_trouble trouble; /* changed only by set_trouble() and clear_trouble() */
 	char failure[512], remedy[160];
-	uint64_t next_ms;   /* TROUBLE_WAITS, TROUBLE_BROKEN: the next start, of the engine or of netd */
-	uint64_t first_ms;  /* when the log began to fail; 0: it works */
-	uint64_t failed_ms; /* the last time, or the start of this netd */
-	uint64_t writes, written_ms; /* what the disk has taken, when that last changed */
-	uint64_t commit, commit_ms;  /* where the log stands while we lead in vain, since when */
-	/* a damaged log */
-	bool rejoining; /* the others are asked to take us back, with an empty one */
-	bool asking;	/* one of them is just now */
+	uint64_t next_ms;	     /* TROUBLE_WAITS, TROUBLE_BROKEN: when to restart the engine or netd */
+	uint64_t first_ms;	     /* time of the first log failure; 0: the log works */
+	uint64_t failed_ms;	     /* time of the last failure, or of netd's start */
+	uint64_t writes, written_ms; /* completed disk writes, and when that count last changed */
+	uint64_t commit, commit_ms;  /* leader: the stuck commit index, and since when it is stuck */
+	/* Recovery from a damaged log. */
+	bool rejoining; /* this node is asking to be readmitted with an empty log */
+	bool asking;	/* a request is in flight */
 	struct retry ask, remind;
-	size_t next;				 /* whom to ask */
-	uint64_t forgot, forgot_term, forgot_ms; /* entry that we stored, as its leader says */
-	struct retry tell_forgot;		 /* leader: another node */
+	size_t next;				 /* index of the next member to ask */
+	uint64_t forgot, forgot_term, forgot_ms; /* entry that the leader says this node acknowledged */
+	/* leader: rate limit for reporting lost entries to a follower */
+	struct retry tell_forgot;
 };
 
-/* ---- when to try again ---- */
+/* ---- retry timing ---- */
 
 /*
- * The first time at once. What this node runs ends with the lease that it has, so while that may last each try comes
- * soon; afterwards nobody is in a hurry.
+ * The first retry is immediate. The node's applications are terminated if its lease expires, so retry
+ * quickly while the lease may still be valid, and slowly afterwards.
  */
 static uint64_t next_try_ms(struct member *m)
 {
@@ -65,7 +68,7 @@ static uint64_t next_try_ms(struct member *m)
 
 	d->failed_ms = now;
 	if (d->first_ms)
-		return now + (now - d->first_ms < member_lease_ms(m) ? HURRY_MS : RETRY_MS);
+		return now + (now - d->first_ms < member_lease_ms(m) ? FAST_RETRY_MS : RETRY_MS);
 	d->first_ms = now;
 	return now;
 }
@@ -75,9 +78,9 @@ uint64_t member_log_failed_ms(const struct member *m)
 	return m->disk->first_ms;
 }
 
-/* ---- what is told ---- */
+/* ---- error reporting ---- */
 
-static void __attribute__((format(printf, 4, 5))) trouble(struct member *m, enum member_trouble trouble,
+static void __attribute__((format(printf, 4, 5))) set_trouble(struct member *m, enum member_trouble trouble,
 							  const char *remedy, const char *fmt, ...)
 {
 	struct member_disk *d = m->disk;
@@ -88,7 +91,7 @@ static void __attribute__((format(printf, 4, 5))) trouble(struct member *m, enum
 	vsnprintf(text, sizeof(text), fmt, ap);
 	va_end(ap);
 	if (trouble == d->trouble && !strcmp(text, d->failure))
-		return; /* it was said */
+		return; /* already logged */
 	assert(member_trouble_may(d->trouble, trouble));
 	d->trouble = trouble;
 	strcpy(d->failure, text);
@@ -96,7 +99,7 @@ static void __attribute__((format(printf, 4, 5))) trouble(struct member *m, enum
 	log_err("%s; %s", d->failure, d->remedy);
 }
 
-static void trouble_over(struct member *m, enum member_trouble trouble, const char *notice)
+static void clear_trouble(struct member *m, enum member_trouble trouble, const char *notice)
 {
 	if (m->disk->trouble != trouble)
 		return;
@@ -111,14 +114,14 @@ const char *member_disk_failure(const struct member *m, const char **remedy)
 	return m->disk->trouble == TROUBLE_NONE ? NULL : m->disk->failure;
 }
 
-/* ---- back under a fresh id ---- */
+/* ---- rejoining with a new Raft ID ---- */
 
 static void rejoin(struct member *m)
 {
 	int r;
 
 	m->disk->rejoining = true;
-	/* What ran under the old log is a life that ends. */
+	/* End the incarnation that ran with the old log. */
 	member_disown(m);
 	member_log_set_aside(m);
 	r = member_raft_dir(m, true);
@@ -129,10 +132,10 @@ static void rejoin(struct member *m)
 	if (!r)
 		r = member_run(m, false);
 	if (r < 0 && member_disk_failed(m, r) < 0)
-		log_err("cannot begin with an empty log: %s", strerror(-r));
+		log_err("cannot start with an empty Raft log: %s", strerror(-r));
 }
 
-static void on_asked(void *arg, int status, json_t *reply, int fd)
+static void on_readmit_reply(void *arg, int status, json_t *reply, int fd)
 {
 	const char *error = json_string_value(json_object_get(reply, "error"));
 	struct member *m = arg;
@@ -142,12 +145,13 @@ static void on_asked(void *arg, int status, json_t *reply, int fd)
 	m->disk->asking = false;
 	if (status && m->disk->rejoining &&
 	    retry_step(&m->disk->remind, REMIND_MS, member_now_ms()) == RETRY_TRY)
-		log_warn("not taken back yet: %s", error ? error : strerror(-status));
+		log_warn("the cluster has not readmitted this node yet: %s",
+			 error ? error : strerror(-status));
 }
 
-static void ask_to_be_taken(struct member *m, uint64_t now)
+static void request_readmission(struct member *m, uint64_t now)
 {
-	struct secure_connect c = {.done = on_asked, .arg = m};
+	struct secure_connect c = {.done = on_readmit_reply, .arg = m};
 	char text[2 * sizeof(struct node_info) + 1];
 	struct node_info info;
 
@@ -167,10 +171,10 @@ static void rejoin_tick(struct member *m, uint64_t now)
 	if (member_ready(m)) {
 		m->disk->rejoining = false;
 		member_log_forget_aside(m);
-		trouble_over(m, TROUBLE_DAMAGED, NULL);
-		log_notice("taken back by the cluster, with a whole log");
+		clear_trouble(m, TROUBLE_DAMAGED, NULL);
+		log_notice("readmitted to the cluster with a complete log");
 	} else if (member_runs(m) && !member_own(m)) {
-		ask_to_be_taken(m, now);
+		request_readmission(m, now);
 	}
 }
 
@@ -181,37 +185,36 @@ static bool can_wait(int r)
 	return r == -ENOSPC || r == -EDQUOT || r == -EROFS || r == -EIO || r == -EACCES || r == -EPERM;
 }
 
-/* Not there yet, or this machine is a copy. */
-static void without_address(struct member *m)
+/* The address is not configured yet, or this machine is a clone. */
+static void report_missing_address(struct member *m)
 {
-	trouble(m, TROUBLE_WAITS,
-		"give it that address, netd tries again by itself; when it is a copy of that "
-		"machine: "
-		"`netctl leave` here, then `netctl join`",
-		"this machine does not have %s, the address of node %s, which it is", m->id.tcp, m->id.name);
+	set_trouble(m, TROUBLE_WAITS,
+		"configure the address and netd retries automatically; if this machine is a clone, "
+		"run `netctl leave` here, then `netctl join`",
+		"this machine does not have the address %s, with which it joined as node %s", m->id.tcp,
+		m->id.name);
 }
 
-/* libraft's text, when the machine has no more of what it writes with. */
+/* Returns the remedy for libraft's error `text` if the kernel has run out of AIO contexts, else `disk`. */
 static const char *remedy_for(const char *text, const char *disk)
 {
 	bool requests = strstr(text, "io_setup") || strstr(text, "AIO events");
 
-	return requests ? "raise fs.aio-max-nr, see `netctl check`; netd tries again by itself" : disk;
+	return requests ? "raise fs.aio-max-nr (see `netctl check`); netd retries automatically" : disk;
 }
 
-static void try_again_later(struct member *m, int r)
+static void schedule_retry(struct member *m, int r)
 {
 	const char *text = m->raft ? kddm_raft_failure(m->raft) : NULL;
 
 	text = text ?: strerror(-r);
 	m->disk->next_ms = next_try_ms(m);
 	if (r == -EADDRNOTAVAIL)
-		without_address(m);
+		report_missing_address(m);
 	else
-		trouble(m, TROUBLE_WAITS,
-			remedy_for(text,
-				   "free space in /var/lib/netssi or make it writable; netd tries again "
-				   "by itself"),
+		set_trouble(m, TROUBLE_WAITS,
+			remedy_for(text, "free space in /var/lib/netssi or make it writable; netd retries "
+					 "automatically"),
 			"the replicated log cannot be written: %s", text);
 }
 
@@ -227,39 +230,43 @@ static int damaged(struct member *m, const char *why)
 {
 	member_known_load(m);
 	if (member_known(m, 0))
-		trouble(m, TROUBLE_DAMAGED,
-			"this takes until the others have given up its old life; see `netctl status` there",
-			"the log of this node is damaged (%s); it asks to be taken back with an empty one",
+		set_trouble(m, TROUBLE_DAMAGED,
+			"wait until the other nodes have declared its old incarnation dead; see `netctl "
+			"status` there",
+			"the log of this node is damaged (%s); the node is asking to be readmitted with an "
+			"empty log",
 			why);
 	else
-		trouble(m, TROUBLE_DAMAGED, "`netctl leave` and begin anew: what the cluster knew is lost",
-			"the log of this node is damaged (%s) and no other node is known that has a copy",
+		set_trouble(m, TROUBLE_DAMAGED,
+			"run `netctl leave` and create a new cluster; the cluster state is lost",
+			"the log of this node is damaged (%s) and no other node is known to have a copy",
 			why);
 	member_halt(m, on_halted);
 	return 0;
 }
 
-/* ---- another history ---- */
+/* ---- diverged history ---- */
 
-static void say_diverged(struct member *m)
+static void report_diverged(struct member *m)
 {
-	trouble(m, TROUBLE_DIVERGED,
-		"most voters lost what they had acknowledged, see their disks; what only this node knows "
-		"ends with `netctl leave` here, then `netctl join`",
-		"this node has another history than the cluster: %s", m->id.diverged);
+	set_trouble(m, TROUBLE_DIVERGED,
+		"most voters lost acknowledged entries, check their disks; to discard what only this "
+		"node has, run `netctl leave` here, then `netctl join`",
+		"the log of this node has diverged from the cluster's: %s", m->id.diverged);
 }
 
-static void end_diverged(struct member *m)
+static void halt_diverged(struct member *m)
 {
 	snprintf(m->id.diverged, sizeof(m->id.diverged), "%s", kddm_raft_failure(m->raft));
-	say_diverged(m);
+	report_diverged(m);
 	if (member_state_save(m) < 0)
-		log_err("%s is not written: a restart will not know of it", m->state_dir);
+		log_err("cannot write to %s: the divergence will be forgotten when netd restarts",
+			m->state_dir);
 	member_disown(m);
 	member_halt(m, NULL);
 }
 
-/* ---- the beginning ---- */
+/* ---- startup ---- */
 
 int member_disk_failed(struct member *m, int r)
 {
@@ -269,7 +276,7 @@ int member_disk_failed(struct member *m, int r)
 		return damaged(m, kddm_raft_failure(m->raft));
 	if (!wait)
 		return r;
-	try_again_later(m, r);
+	schedule_retry(m, r);
 	member_halt(m, on_halted);
 	return 0;
 }
@@ -280,22 +287,22 @@ int member_disk_boot(struct member *m)
 
 	member_engine_found(m);
 	if (m->id.diverged[0]) {
-		say_diverged(m);
+		report_diverged(m);
 		return 0;
 	}
 	r = member_raft_dir(m, false);
 	if (r == -ENODATA || r == -EILSEQ)
-		return damaged(m, "it is gone, or its first files are cut short");
+		return damaged(m, "it is missing, or its metadata files are truncated");
 	if (!r)
 		r = member_run(m, false);
 	if (r < 0)
 		return member_disk_failed(m, r);
-	/* Killed while it was being taken in: its log is empty, or knows nothing of it yet. */
+	/* If netd was killed while joining, the log is empty or does not list this node yet. */
 	m->disk->rejoining = kddm_raft_role(m->raft, m->id.raft_id) < 0;
 	return 0;
 }
 
-/* ---- a disk that takes nothing ---- */
+/* ---- stalled writes ---- */
 
 static bool others_vote(struct member *m)
 {
@@ -307,40 +314,49 @@ static bool others_vote(struct member *m)
 	return n > 1;
 }
 
-/* The engine waits for room without a word; the cluster is to go on without us. */
-static void look_at_writes(struct member *m, uint64_t now)
+/*
+ * libraft waits for disk space without reporting it. Detect the stall and hand over leadership, so that the
+ * cluster continues without this node.
+ */
+static void check_write_stall(struct member *m, uint64_t now)
 {
 	uint64_t done;
 	bool running = member_runs(m) && m->raft, waiting = running && kddm_raft_writes(m->raft, &done);
 
-	/* Nobody asks it any more, since another leads: that is no sign of room. */
+	/*
+	 * With another leader there may be no pending writes, which does not mean that the disk has space
+	 * again.
+	 */
 	if (running && !waiting && m->disk->trouble == TROUBLE_STALLED && member_disk_full(m))
 		return;
 	if (!waiting || done + 1 != m->disk->writes) {
 		m->disk->writes = waiting ? done + 1 : 0;
 		m->disk->written_ms = now;
-		trouble_over(m, TROUBLE_STALLED, "the disk takes the log again");
+		clear_trouble(m, TROUBLE_STALLED, "the disk accepts log writes again");
 		return;
 	}
 	if (m->disk->trouble == TROUBLE_STALLED)
-		kddm_raft_kick(m->raft); /* is there room again? */
+		kddm_raft_kick(m->raft); /* test whether the disk has space again */
 	if (m->disk->trouble != TROUBLE_NONE || now - m->disk->written_ms < STALLED_MS)
 		return;
 	if (!member_disk_full(m) && kddm_raft_refused(m->raft)) {
-		trouble(m, TROUBLE_STALLED, LOOK_AT_OTHERS,
-			"nothing can be changed: the disks of most voters have no room for the "
+		set_trouble(m, TROUBLE_STALLED, REMEDY_CHECK_VOTERS,
+			"the cluster state cannot be changed: most voters have no disk space for the "
 			"replicated log");
 		return;
 	}
-	trouble(m, TROUBLE_STALLED, "free space in /var/lib/netssi; it goes on by itself",
-		"the disk has not taken the replicated log for %d s%s", STALLED_MS / 1000,
-		member_disk_full(m) ? ": it is full" : "");
+	set_trouble(m, TROUBLE_STALLED, "free space in /var/lib/netssi; netd resumes automatically",
+		"writes to the replicated log have been stalled for %d s%s", STALLED_MS / 1000,
+		member_disk_full(m) ? ": the disk is full" : "");
 	if (member_is_leader(m) && others_vote(m))
 		member_hand_over(m);
 }
 
-/* We lead, hold a lease, and yet what we wrote is stored by too few. */
-static void look_at_commits(struct member *m, uint64_t now)
+/*
+ * Detect that this node is the leader and holds a lease, but too few voters store its entries to commit
+ * them.
+ */
+static void check_commit_stall(struct member *m, uint64_t now)
 {
 	uint64_t commit = member_runs(m) && m->raft && member_is_leader(m) ? kddm_raft_commit_index(m->raft)
 									   : 0;
@@ -349,19 +365,20 @@ static void look_at_commits(struct member *m, uint64_t now)
 	if (!waiting || commit != m->disk->commit) {
 		m->disk->commit = waiting ? commit : 0;
 		m->disk->commit_ms = now;
-		trouble_over(m, TROUBLE_UNCOMMITTED, "most voters take the log again");
+		clear_trouble(m, TROUBLE_UNCOMMITTED,
+			      "a majority of the voters is storing log entries again");
 		return;
 	}
 	if (m->disk->trouble != TROUBLE_NONE || now - m->disk->commit_ms < STALLED_MS)
 		return;
-	trouble(m, TROUBLE_UNCOMMITTED, LOOK_AT_OTHERS,
-		"nothing can be changed: most voters have not taken the replicated log for %d s",
+	set_trouble(m, TROUBLE_UNCOMMITTED, REMEDY_CHECK_VOTERS,
+		"the cluster state cannot be changed: most voters have not stored log entries for %d s",
 		STALLED_MS / 1000);
 }
 
-/* ---- what the disk forgot ---- */
+/* ---- acknowledged entries lost by the disk ---- */
 
-static void on_told(void *arg, int status, json_t *answer)
+static void on_forgot_reply(void *arg, int status, json_t *answer)
 {
 	(void)arg;
 	(void)status;
@@ -369,9 +386,9 @@ static void on_told(void *arg, int status, json_t *answer)
 }
 
 /*
- * The mark beside the log is written at once, but synced a moment later: when the power and the end of the log go in
- * that moment, nothing here says that entries are missing which were acknowledged. The leader knows, and would wait
- * for them for ever.
+ * Leader: tell a follower that it lost acknowledged entries. The follower's mark file (kddm_mark.h) is
+ * written immediately but synced slightly later. If a power failure in between also truncates the log, the
+ * follower cannot detect the loss, and the leader would wait for those entries forever.
  */
 void member_disk_tell_forgot(struct member *m, uint64_t raft_id, uint64_t stored)
 {
@@ -382,7 +399,7 @@ void member_disk_tell_forgot(struct member *m, uint64_t raft_id, uint64_t stored
 		return;
 	request = json_pack("{sI sI sI}", "raft_id", (json_int_t)raft_id, "stored", (json_int_t)stored,
 			    "term", (json_int_t)kddm_raft_term(m->raft));
-	peer_call(m->peers, info->number, "member.forgot", request, ASK_MS, on_told, m);
+	peer_call(m->peers, info->number, "member.forgot", request, ASK_MS, on_forgot_reply, m);
 	json_decref(request);
 }
 
@@ -393,7 +410,7 @@ static void handle_forgot(void *arg, uint32_t from, json_t *request, struct peer
 	uint64_t term = (uint64_t)json_integer_value(json_object_get(request, "term"));
 	struct member *m = arg;
 
-	(void)from; /* before it can apply anything it knows no numbers */
+	(void)from; /* node numbers are unknown until the log has been applied */
 	if (m->raft && id == m->id.raft_id && term == kddm_raft_term(m->raft) &&
 	    (stored != m->disk->forgot || term != m->disk->forgot_term)) {
 		m->disk->forgot = stored;
@@ -411,8 +428,11 @@ void member_disk_new(struct member *m)
 	peer_handle(m->peers, "member.forgot", handle_forgot, m);
 }
 
-/* While one leads, a log has all that it acknowledged to that one; the next one may have it cut off. */
-static bool has_forgotten(struct member *m, uint64_t now)
+/*
+ * Within one term, the log must contain every entry acknowledged to that term's leader. A later leader may
+ * legitimately truncate it.
+ */
+static bool check_lost_entries(struct member *m, uint64_t now)
 {
 	uint64_t last = member_runs(m) && m->raft ? kddm_raft_last_index(m->raft) : UINT64_MAX;
 	char why[120];
@@ -423,32 +443,35 @@ static bool has_forgotten(struct member *m, uint64_t now)
 	}
 	if (now - m->disk->forgot_ms < FORGOT_MS)
 		return false;
-	snprintf(why, sizeof(why), "entries up to %llu were acknowledged, it ends at %llu",
+	snprintf(why, sizeof(why), "entries up to %llu were acknowledged, but the log ends at %llu",
 		 (unsigned long long)m->disk->forgot, (unsigned long long)last);
 	m->disk->forgot = 0;
 	damaged(m, why);
 	return true;
 }
 
-/* ---- time ---- */
+/* ---- periodic work ---- */
 
-static void start_again(struct member *m)
+static void retry_start(struct member *m)
 {
 	int r;
 
 	m->disk->next_ms = next_try_ms(m);
 	r = member_disk_boot(m);
-	if (r < 0) { /* something else now, the port is taken for instance */
-		trouble(m, TROUBLE_WAITS, "see netd's log; it tries again by itself",
-			"this node cannot take part: %s", strerror(-r));
+	if (r < 0) { /* a different error, for example the port is in use */
+		set_trouble(m, TROUBLE_WAITS, "see netd's log; netd retries automatically",
+			"this node cannot participate in the cluster: %s", strerror(-r));
 		member_halt(m, NULL);
 	} else if (member_runs(m)) {
-		trouble_over(m, TROUBLE_WAITS, NULL);
+		clear_trouble(m, TROUBLE_WAITS, NULL);
 	}
 }
 
-/* A write failed, and the engine must end before it tries again by itself. Within a lease nobody notices. */
-static void end_broken(struct member *m, uint64_t now)
+/*
+ * A log write failed. Stop the engine before libraft retries on its own. A restart within the lease time is
+ * invisible to other nodes.
+ */
+static void halt_broken(struct member *m, uint64_t now)
 {
 	const char *text = kddm_raft_failure(m->raft);
 
@@ -456,11 +479,12 @@ static void end_broken(struct member *m, uint64_t now)
 		damaged(m, text);
 		return;
 	}
-	trouble(m, TROUBLE_BROKEN,
-		remedy_for(text, "netd starts anew; when this comes again, see the disk of /var/lib/netssi"),
+	set_trouble(m, TROUBLE_BROKEN,
+		remedy_for(text,
+			   "netd is restarting; if this recurs, check the disk that holds /var/lib/netssi"),
 		"the replicated log cannot be written: %s", text);
 	m->disk->next_ms = next_try_ms(m);
-	if (m->disk->next_ms >= now + HURRY_MS)
+	if (m->disk->next_ms >= now + FAST_RETRY_MS)
 		member_halt(m, NULL);
 }
 
@@ -479,32 +503,32 @@ void member_disk_tick(struct member *m)
 	uint64_t now = member_now_ms();
 	const char *text;
 
-	if (member_runs(m) && now - m->disk->failed_ms >= CALM_MS)
+	if (member_runs(m) && now - m->disk->failed_ms >= STABLE_MS)
 		m->disk->first_ms = 0;
 	if (member_stops(m) || !member_belongs(m) || m->id.diverged[0])
 		return;
 	if (member_runs(m) && m->raft && kddm_raft_diverged(m->raft)) {
-		end_diverged(m);
+		halt_diverged(m);
 		return;
 	}
 	if (m->disk->rejoining)
 		rejoin_tick(m, now);
 	if (member_runs(m) && m->raft && kddm_raft_broken(m->raft))
-		end_broken(m, now);
-	if (has_forgotten(m, now))
+		halt_broken(m, now);
+	if (check_lost_entries(m, now))
 		return;
-	look_at_writes(m, now);
-	look_at_commits(m, now);
+	check_write_stall(m, now);
+	check_commit_stall(m, now);
 	if (m->disk->trouble == TROUBLE_WAITS && now >= m->disk->next_ms && !m->secure)
-		start_again(m);
+		retry_start(m);
 	text = member_runs(m) && m->raft ? kddm_raft_failure(m->raft) : NULL;
 	if (text && m->disk->trouble == TROUBLE_NONE) {
-		trouble(m, TROUBLE_BROKEN,
-			"netd starts anew; when this comes again, see the disk of /var/lib/netssi",
-			"the replicated log cannot go on: %s", text);
+		set_trouble(m, TROUBLE_BROKEN,
+			"netd is restarting; if this recurs, check the disk that holds /var/lib/netssi",
+			"the replicated log has failed: %s", text);
 		m->disk->next_ms = next_try_ms(m);
 	}
-	/* Not `now`: next_ms may have been set since, to the moment after it. */
+	/* Read the clock again: next_ms may just have been set to a time after `now`. */
 	if (m->disk->trouble == TROUBLE_BROKEN && member_now_ms() >= m->disk->next_ms &&
 	    m->params.events->restart)
 		m->params.events->restart(m->params.arg);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See member_drain.h. */
+/* Sets, clears and queries the replicated drain flag of a node. */
 #include "member_drain.h"
 
 #include <stdio.h>
@@ -16,8 +16,8 @@ static const char *mark_key(char key[32], uint32_t node)
 	return key;
 }
 
-/* Of a drain that ends when the node boots. */
-static void mark_of_life(char text[24], const struct node_info *info)
+/* Format the flag value for a drain that ends when the node reboots. */
+static void format_incarnation(char text[24], const struct node_info *info)
 {
 	snprintf(text, 24, "%016llx", (unsigned long long)info->incarnation);
 }
@@ -41,7 +41,7 @@ bool member_drained(struct member *m, uint32_t node)
 
 	if (!info)
 		return false;
-	mark_of_life(life, info);
+	format_incarnation(life, info);
 	return mark_is(m, node, ALWAYS) || mark_is(m, node, life);
 }
 
@@ -52,7 +52,7 @@ bool member_drain(struct member *m, uint32_t node, bool until_boot, member_done_
 
 	if (!info || mark_is(m, node, ALWAYS) || (until_boot && member_drained(m, node)))
 		return false;
-	mark_of_life(life, info);
+	format_incarnation(life, info);
 	member_conf_set(m, mark_key(key, node), until_boot ? life : ALWAYS, done, arg);
 	return true;
 }
@@ -68,10 +68,13 @@ static void mark_cleared(void *arg, const struct member_error *error)
 {
 	(void)arg;
 	if (error)
-		log_warn("a node that left may still be drained when it joins again: %s", error->text);
+		log_warn(
+			"cannot clear the drain flag of a node that left, so it may still be drained when it "
+			"rejoins: %s",
+			error->text);
 }
 
-/* Under the name of a node that left another machine may come. */
+/* Clear the flag when a node leaves, because another machine may join under the same name. */
 static void node_changed(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
 {
 	const struct node_info *was = old->value, *is = obj->value;

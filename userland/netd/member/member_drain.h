@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Drained nodes: they take no applications. The mark is one of the replicated settings (conf: "drain/NUMBER"), so it lasts
- * over reboots of the node, or ends with the life of the node that it was for.
+ * Drained nodes accept no applications. The drain flag is the replicated setting "drain/NUMBER" in `conf`.
+ * It either persists across reboots of the node or applies to one incarnation only.
  */
 #ifndef SSI_MEMBER_DRAIN_H
 #define SSI_MEMBER_DRAIN_H
@@ -13,11 +13,17 @@
 
 bool member_drained(struct member *m, uint32_t node);
 
-/* until_boot: of the node. False: it is marked so already, or for longer, and `done` is not called. */
+/*
+ * Drain the node; with `until_boot`, only until it reboots. Returns false without calling `done` if the
+ * node is already drained for at least that long.
+ */
 bool member_drain(struct member *m, uint32_t node, bool until_boot, member_done_fn *done, void *arg);
 void member_drain_end(struct member *m, uint32_t node, member_done_fn *done, void *arg);
 
-/* Once, before the node is in a cluster: from then on who leaves takes the mark along. */
+/*
+ * Call once, before the node is in a cluster. Registers a callback that clears the drain flag of a node
+ * that leaves.
+ */
 void member_drain_new(struct member *m);
 
 #endif

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The engine of membership: what the request core and raft need of this node, and the start and end of all parts.
+ * The membership engine: callbacks for the KDDM request core and for Raft, and the start and stop of all
+ * components.
  */
 #include <assert.h>
 #include <stdio.h>
@@ -10,13 +11,13 @@
 #include "userland/lib/log.h"
 
 struct member_parts {
-	enum member_engine engine; /* changed by happens() only */
+	enum member_engine engine; /* changed only by engine_transition() */
 	void (*halted)(struct member *m);
 };
 
-/* ---- its state ---- */
+/* ---- engine state ---- */
 
-static void happens(struct member *m, enum member_engine_event event)
+static void engine_transition(struct member *m, enum member_engine_event event)
 {
 	int next = member_engine_next(m->parts->engine, event);
 
@@ -41,10 +42,10 @@ bool member_belongs(const struct member *m)
 
 void member_engine_found(struct member *m)
 {
-	happens(m, ENGINE_BELONGS);
+	engine_transition(m, ENGINE_BELONGS);
 }
 
-/* ---- what the request core needs ---- */
+/* ---- callbacks for the request core ---- */
 
 static uint64_t env_now(void *arg)
 {
@@ -108,7 +109,7 @@ static const struct kddm_env env = {
 	.tell_applied = env_tell_applied,
 };
 
-/* ---- what the log brings ---- */
+/* ---- callbacks for Raft ---- */
 
 static int on_apply(void *arg, uint64_t index, const void *data, size_t len)
 {
@@ -170,7 +171,7 @@ static const struct kddm_raft_events raft_events = {
 
 static int start_listening(struct member *m)
 {
-	struct secure_listener *listener; /* ends with `secure` */
+	struct secure_listener *listener; /* freed together with `secure` */
 	int r = secure_listen(m->secure, m->id.tcp, &listener);
 
 	if (r < 0) {
@@ -212,7 +213,10 @@ static int start_bearer(struct member *m)
 					.run_dir = m->run_dir,
 					.secret = m->insecure ? NULL : m->keys.key};
 
-	/* That of an earlier start goes on: it owns the filter's table, and a second one would be refused. */
+	/*
+	 * Keep the bearer from an earlier start. It owns the nftables table, so creating a second one would
+	 * fail.
+	 */
 	return m->bearer || strcmp(m->id.transport, "tipc") ? 0 : bearer_start(&p, &m->bearer);
 }
 
@@ -234,7 +238,7 @@ int member_run(struct member *m, bool bootstrap)
 		m->bearer = NULL;
 		return r;
 	}
-	happens(m, ENGINE_START);
+	engine_transition(m, ENGINE_START);
 	member_known_load(m);
 	member_rotate_start(m);
 	member_suspect_start(m);
@@ -260,10 +264,10 @@ static void on_secure_closed(void *arg)
 	struct member *m = arg;
 
 	m->secure = NULL;
-	happens(m, ENGINE_HALTED);
+	engine_transition(m, ENGINE_HALTED);
 	if (m->parts->halted)
 		m->parts->halted(m);
-	member_stop_tick(m); /* it may have waited for this */
+	member_stop_tick(m); /* a shutdown may be waiting for the engine to stop */
 }
 
 static void on_raft_closed(void *arg)
@@ -281,7 +285,7 @@ void member_halt(struct member *m, void (*halted)(struct member *m))
 {
 	struct kddm_raft *raft = m->raft;
 
-	happens(m, ENGINE_HALT);
+	engine_transition(m, ENGINE_HALT);
 	member_rotate_stop(m);
 	member_suspect_stop(m);
 	member_twin_forget(m);
@@ -301,12 +305,15 @@ void member_halt(struct member *m, void (*halted)(struct member *m))
 
 static void after_leaving(struct member *m)
 {
-	/* A leader that remembers this life by its last renewal must not take the next one for overdue. */
+	/*
+	 * Use a new incarnation next time, or a leader that remembers this one's last renewal would
+	 * consider the rejoined node overdue.
+	 */
 	member_life_end(m);
 	bearer_stop(m->bearer, true);
 	m->bearer = NULL;
 	member_state_wipe(m);
-	happens(m, ENGINE_LEFT);
+	engine_transition(m, ENGINE_LEFT);
 	m->self = 0;
 	memset(&m->id, 0, sizeof(m->id));
 	member_leave_over(m);
@@ -314,8 +321,8 @@ static void after_leaving(struct member *m)
 	member_twin_left(m);
 	kddm_forget(m->kddm);
 	member_update_status(m);
-	log_notice("%s; netd is idle",
-		   member_job_undone(m) ? "the attempt was undone" : "this machine has left the cluster");
+	log_notice("%s; netd is idle", member_job_undone(m) ? "the failed init or join was rolled back"
+							    : "this machine has left the cluster");
 	member_job_left(m);
 }
 
@@ -324,7 +331,7 @@ void member_leave_now(struct member *m)
 	if (member_stops(m))
 		return;
 	if (member_engine(m) == ENGINE_RESTS) {
-		after_leaving(m); /* it took no part */
+		after_leaving(m); /* the engine was not running */
 	} else if (member_runs(m)) {
 		member_lease_end(m);
 		member_halt(m, after_leaving);

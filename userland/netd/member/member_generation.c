@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Which life of the cluster a node belongs to. Each `netctl recover --force` begins
- * a *generation*: a number for people, and 16 random bytes, because two halves that are
- * cut from each other may both be rebuilt and count alike. A node knows the bytes of
- * its last generations (`lineage`), and says them in its hellos.
+ * Cluster generations. Each `netctl recover --force` starts a new *generation*, identified by a number and
+ * by 16 random bytes. The random ID is needed because both sides of a partition may be rebuilt and reach
+ * the same number. A node stores the IDs of its recent generations (`lineage`) and sends them in its
+ * hellos.
  *
- * A node whose generation is an ancestor of another's is given up: it ends what it
- * runs, drops its log and joins anew under its name. Of two that have only an ancestor
- * in common neither is: nobody but a person knows which one to keep. They
- * do not talk to each other, and `status` says so.
+ * A node whose generation is an ancestor of another node's is obsolete: it stops its applications, discards
+ * its log and rejoins under its name. If two generations only share an ancestor, an administrator must
+ * decide which one to keep. The two sides refuse each other's connections, and `status` reports the
+ * conflict.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -22,21 +22,22 @@
 #define DIGITS	   (2 * GENERATION_BYTES)
 #define REJOIN_MS  3000
 #define DIAL_MS	   2000
-#define OTHER_MS   60000 /* so long another one is remembered that says nothing */
-#define OTHER_TEXT "the cluster was rebuilt twice, on both sides of a cut; the other one answers at %s"
+#define OTHER_MS   60000 /* report a conflicting cluster for this long after last contact */
+#define OTHER_TEXT "the cluster was rebuilt on both sides of a network partition; the other cluster is at %s"
 #define OTHER_REMEDY                                                                                   \
-	"end one of the two: `netctl leave --force` on each of its nodes, then `netctl join ADDRESS` " \
-	"of the other"
+	"shut down one cluster: on each of its nodes, run `netctl leave --force`, then `netctl join` " \
+	"with an address of the other cluster"
 
 struct member_generations {
-	char newer[TRANSPORT_ADDRESS_MAX]; /* there it is; "": ours is the newest that is known */
+	/* address of a node with a newer generation; "" if none is known */
+	char newer[TRANSPORT_ADDRESS_MAX];
 	struct retry rejoin;
-	struct member_identity again; /* when it fails */
-	struct other {		      /* another cluster of our descent, beside this one */
+	struct member_identity again; /* identity to restore if the rejoin fails */
+	struct other {		      /* a conflicting cluster with a common ancestor */
 		char text[200];
 		uint64_t seen_ms;
 		struct retry dial;
-		uint32_t dialed; /* the last of the dead that was asked whether it lives */
+		uint32_t dialed; /* the dead node that was probed last */
 		bool dialing;
 	} other;
 };
@@ -48,8 +49,8 @@ void member_generation_new(struct member *m)
 
 /* ---- lineages ---- */
 
-/* The bytes of generation `number`, NULL when not known. */
-static const char *bytes_of(const struct generation *g, uint32_t number)
+/* Returns the hex ID of generation `number`, or NULL if it is unknown. */
+static const char *generation_id(const struct generation *g, uint32_t number)
 {
 	size_t known = strlen(g->lineage) / DIGITS;
 
@@ -61,7 +62,7 @@ static const char *bytes_of(const struct generation *g, uint32_t number)
 enum generation_is generation_compare(const struct generation *theirs, const struct generation *ours)
 {
 	uint32_t common = theirs->number < ours->number ? theirs->number : ours->number;
-	const char *a = bytes_of(theirs, common), *b = bytes_of(ours, common);
+	const char *a = generation_id(theirs, common), *b = generation_id(ours, common);
 
 	if (a && b && strncmp(a, b, DIGITS) != 0)
 		return GENERATION_OTHER;
@@ -93,7 +94,7 @@ void generation_pack(json_t *obj, const struct generation *g)
 		json_object_set_new(obj, "lineage", json_string(g->lineage));
 }
 
-/* A netd that knows only numbers says no lineage. */
+/* Older versions of netd send only the number, without a lineage. */
 void generation_unpack(json_t *obj, struct generation *g)
 {
 	const char *lineage = json_string_value(json_object_get(obj, "lineage"));
@@ -107,15 +108,15 @@ void generation_unpack(json_t *obj, struct generation *g)
 		memcpy(g->lineage, lineage ?: "", len + 1);
 }
 
-/* ---- nodes of another one ---- */
+/* ---- nodes of another generation ---- */
 
-static void superseded(struct member *m, const char *by)
+static void note_newer_generation(struct member *m, const char *by)
 {
 	if (by && *by)
 		snprintf(m->generations->newer, sizeof(m->generations->newer), "%s", by);
 }
 
-static void note_other(struct member *m, const char *address)
+static void note_conflicting_cluster(struct member *m, const char *address)
 {
 	struct other *o = &m->generations->other;
 
@@ -154,17 +155,18 @@ bool member_generation_differs(struct member *m, struct secure_conn *c, json_t *
 	case GENERATION_SAME:
 		return false;
 	case GENERATION_OLDER:
-		refuse(m, c, 4, "it joins anew by itself", "the cluster was rebuilt without this node");
+		refuse(m, c, 4, "the node rejoins automatically",
+		       "the cluster was rebuilt without this node");
 		return true;
 	case GENERATION_NEWER:
-		superseded(m, tcp);
-		member_refuse(m, c, "wait", "this node was given up and joins anew");
+		note_newer_generation(m, tcp);
+		member_refuse(m, c, "wait", "this node was dropped by a cluster rebuild and is rejoining");
 		return true;
 	case GENERATION_OTHER:
 		break;
 	}
-	note_other(m, tcp);
-	refuse(m, c, 1, OTHER_REMEDY, "the cluster was rebuilt twice, on both sides of a cut");
+	note_conflicting_cluster(m, tcp);
+	refuse(m, c, 1, OTHER_REMEDY, "the cluster was rebuilt on both sides of a network partition");
 	return true;
 }
 
@@ -179,15 +181,15 @@ bool member_generation_refused(struct member *m, json_t *reply)
 	if (!json_object_get(reply, "generation") || is == GENERATION_SAME || is == GENERATION_OLDER)
 		return false;
 	if (is == GENERATION_NEWER)
-		superseded(m, tcp);
+		note_newer_generation(m, tcp);
 	else
-		note_other(m, tcp);
+		note_conflicting_cluster(m, tcp);
 	return true;
 }
 
-/* ---- those that were given up may live ---- */
+/* ---- probing abandoned nodes, which may still be running ---- */
 
-static void on_dialed(void *arg, int status, json_t *reply, int fd)
+static void on_probe_reply(void *arg, int status, json_t *reply, int fd)
 {
 	struct member *m = arg;
 
@@ -216,10 +218,13 @@ static const struct node_info *next_dead(struct member *m)
 	return next ?: first;
 }
 
-/* Nodes talk to those that are up: two halves that hold each other for dead would never meet. */
-static void dial_the_dead(struct member *m, uint64_t now)
+/*
+ * Nodes normally connect only to live nodes. Without this probe, two partitions that consider each other
+ * dead would never reconnect.
+ */
+static void probe_dead_nodes(struct member *m, uint64_t now)
 {
-	struct secure_connect c = {.done = on_dialed, .arg = m};
+	struct secure_connect c = {.done = on_probe_reply, .arg = m};
 	struct other *o = &m->generations->other;
 	const struct node_info *info;
 
@@ -236,10 +241,13 @@ static void dial_the_dead(struct member *m, uint64_t now)
 	json_decref(c.hello);
 }
 
-/* ---- joining anew ---- */
+/* ---- rejoining ---- */
 
-/* What this life held belongs to others: end it, then begin as a newcomer. */
-static void give_up(struct member *m)
+/*
+ * This incarnation's resources now belong to other nodes. Release them and restart netd to join as a new
+ * node.
+ */
+static void abandon_generation(struct member *m)
 {
 	char by[TRANSPORT_ADDRESS_MAX];
 
@@ -247,7 +255,7 @@ static void give_up(struct member *m)
 	m->generations->newer[0] = 0;
 	if (!member_runs(m) || member_stops(m) || m->id.rejoin[0])
 		return;
-	log_err("the cluster was rebuilt without %s; giving up what it held and joining anew at %s",
+	log_err("the cluster was rebuilt without %s; releasing its resources and rejoining through %s",
 		m->id.name, by);
 	strcpy(m->id.rejoin, by);
 	if (member_state_save(m) < 0) {
@@ -265,10 +273,10 @@ static void on_rejoined(void *arg, const struct member_error *error)
 	struct member *m = arg;
 
 	if (!error) {
-		log_notice("%s has joined anew", m->id.name);
+		log_notice("%s has rejoined the cluster", m->id.name);
 		return;
 	}
-	log_warn("cannot join anew: %s; %s; trying again", error->text, error->remedy);
+	log_warn("cannot rejoin the cluster: %s; %s; retrying", error->text, error->remedy);
 	m->id = m->generations->again;
 	member_key_load(m);
 	member_state_save(m);
@@ -299,8 +307,8 @@ void member_generation_tick(struct member *m)
 	uint64_t now = member_now_ms();
 
 	if (m->generations->newer[0])
-		give_up(m);
-	dial_the_dead(m, now);
+		abandon_generation(m);
+	probe_dead_nodes(m, now);
 	if (!m->id.rejoin[0] || member_belongs(m) || m->job || member_stops(m) ||
 	    retry_step(&m->generations->rejoin, REJOIN_MS, now) != RETRY_TRY)
 		return;

@@ -1,41 +1,41 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Membership, for its own files only: struct member has what all of them work with. Whatever else a file keeps is
- * private to it; others ask it by its functions, listed below by file.
+ * Internal header of the membership subsystem. struct member holds the shared state. All other state is
+ * private to one file and is accessed through that file's functions, which are declared below.
  *
- * Its life
- *   member.c             its beginning and end
- *   member_engine.c      raft, connections and the request core: start and end of all parts together
- *   member_life.h        the states of a node and what changes them, pure
- *   member_self.c        this node's own life: up, lease, behind, fenced
- *   member_loop.c        what is done in each iteration of the loop
- *   member_stop.c        the end of this netd
- * What it was told to do
- *   member_job.h         init, join or leave
- *   member_machine.c     this machine as a node: name, address, transport
- *   member_join.c        init and join: the conversations
- *   member_leave.c       leaving, and being let go
- *   member_recover.c     rebuilding from survivors
- * The leader
- *   member_lead.c        leases of all, deaths
- *   member_succession.c  when the lease of the one before must be over
- *   member_voters.c      the raft configuration
- *   member_change.h      which one the members need, pure
- *   member_suspect.c     who is not heard, before its death is declared
+ * Lifecycle
+ *   member.c             creation, boot and teardown
+ *   member_engine.c      starts and stops Raft, the connections and the request core
+ *   member_life.h        state machines, as pure functions
+ *   member_self.c        this node's state: coming up, lease, lagging, fencing
+ *   member_loop.c        event loop hooks
+ *   member_stop.c        shutdown of netd
+ * Commands
+ *   member_job.h         the running init, join or leave operation
+ *   member_machine.c     this machine's name, address and transport
+ *   member_join.c        the init and join protocols
+ *   member_leave.c       leaving, and removing other nodes
+ *   member_recover.c     rebuilding the cluster from surviving nodes
+ * Leader
+ *   member_lead.c        grants leases and declares nodes dead
+ *   member_succession.c  determines when the previous leader's lease has expired
+ *   member_voters.c      applies Raft configuration changes
+ *   member_change.h      computes the next configuration change
+ *   member_suspect.c     detects unreachable nodes before they are declared dead
  * Other nodes
- *   member_link.c        what they say: hellos and messages
- *   member_raft.c        raft's messages
- *   member_key.c         the cluster's key and tokens as identities of connections
- *   member_rotate.c      a new key for all
- *   member_generation.c  which of the rebuilt clusters is ours, and what nodes of another one do
- *   member_twin.c        two machines with one identity
- * What it knows
- *   member_ask.c         questions about the cluster and its nodes
- *   member_conf.c        the settings of the cluster
- *   member_drain.h       which nodes take no applications
- *   member_state.c       what is on disk: identity, log directory
- *   member_known.c       the addresses of the others, on disk
- *   member_disk.c        the disk fails, or the log on it is damaged
+ *   member_link.c        dispatches hellos and messages
+ *   member_raft.c        transport for Raft messages
+ *   member_key.c         authenticates connections by cluster key or token
+ *   member_rotate.c      key rotation
+ *   member_generation.c  tells the generations of a rebuilt cluster apart
+ *   member_twin.c        detects cloned nodes
+ * State
+ *   member_ask.c         queries about the cluster and its nodes
+ *   member_conf.c        cluster settings
+ *   member_drain.h       drained nodes
+ *   member_state.c       on-disk state: identity and log directory
+ *   member_known.c       on-disk list of the other members' addresses
+ *   member_disk.c        disk failures and damaged logs
  */
 #ifndef SSI_MEMBER_INT_H
 #define SSI_MEMBER_INT_H
@@ -59,53 +59,53 @@
 #include "userland/netd/sets/kddm_retry.h"
 
 #define MEMBER_PORT	    7946
-#define MEMBER_TICK_MS	    50	/* while there is no engine, and with short leases */
-#define MEMBER_HEARTBEAT_MS 100 /* also of the engine's ticks; commits do not wait for it, see kddm_tell.h */
-#define MEMBER_ELECTION_MS  500 /* less with a short lease, see member_loop.c */
+#define MEMBER_TICK_MS	    50	/* used while the engine is stopped, and with short leases */
+#define MEMBER_HEARTBEAT_MS 100 /* also the engine's tick; commits do not wait for it (kddm_tell.h) */
+#define MEMBER_ELECTION_MS  500 /* reduced for short leases, see member_loop.c */
 
-/* Of a cluster that was rebuilt from survivors (member_generation.c). */
+/* Generation of a cluster that was rebuilt from surviving nodes (member_generation.c). */
 #define GENERATION_BYTES 16
 #define GENERATIONS_KEPT 16
 struct generation {
-	uint32_t number;					   /* how often it was rebuilt */
-	char lineage[2 * GENERATION_BYTES * GENERATIONS_KEPT + 1]; /* hex, of the last ones, oldest first */
+	uint32_t number;					   /* number of rebuilds */
+	char lineage[2 * GENERATION_BYTES * GENERATIONS_KEPT + 1]; /* recent IDs in hex, oldest first */
 };
 enum generation_is { GENERATION_SAME, GENERATION_OLDER, GENERATION_NEWER, GENERATION_OTHER };
 
-/* STATE_DIR/identity: which cluster, and how we take part. */
+/* Content of STATE_DIR/identity: the cluster ID and this node's membership parameters. */
 struct member_identity {
 	char cluster[33];
 	char name[NODES_NAME_SIZE];
-	char tcp[TRANSPORT_ADDRESS_MAX];     /* where we listen for TCP */
-	char address[TRANSPORT_ADDRESS_MAX]; /* transport address of raft and peers */
+	char tcp[TRANSPORT_ADDRESS_MAX];     /* TCP listen address */
+	char address[TRANSPORT_ADDRESS_MAX]; /* transport address for Raft and peer links */
 	char bearer[16];
 	char transport[8];
-	uint64_t raft_id; /* lives beside the log */
-	bool witness;	  /* votes only */
+	uint64_t raft_id; /* stored in the log directory */
+	bool witness;	  /* the node only votes */
 	struct generation generation;
-	bool recover;			    /* the next start makes us the only voter */
-	char rejoin[TRANSPORT_ADDRESS_MAX]; /* the next start joins anew there */
-	char diverged[320]; /* why what it knows is not what the cluster knows: it takes no part */
+	bool recover;			    /* become the only voter at the next start */
+	char rejoin[TRANSPORT_ADDRESS_MAX]; /* rejoin through this address at the next start */
+	char diverged[320]; /* if set, how the log diverged from the cluster's; the node stays out */
 };
 
 struct member {
 	struct member_params params;
 	char state_dir[200], run_dir[200];
-	/* What the cluster agreed on, and the ways to the other nodes */
+	/* Replicated state and connections to other nodes. */
 	struct kddm *kddm;
 	struct kddm_set *nodes, *conf;
 	struct peers *peers;
-	struct secure *secure;	/* NULL: no engine */
-	struct kddm_raft *raft; /* NULL: the same, or it ends */
-	struct bearer *bearer;	/* over TIPC */
-	/* Who this node is */
+	struct secure *secure;	/* NULL if the engine is stopped */
+	struct kddm_raft *raft; /* NULL if the engine is stopped or stopping */
+	struct bearer *bearer;	/* TIPC only */
+	/* Identity of this node. */
 	struct member_identity id;
 	struct keyring keys;
 	bool insecure;
-	uint32_t self;	      /* number, 0 before the sets know us */
+	uint32_t self;	      /* node number; 0 until this node is in the `nodes` table */
 	uint64_t incarnation; /* member_self.c */
 
-	/* What one file has for itself: it makes that in member_NAME_new(). */
+	/* Per-file private state, allocated in that file's member_NAME_new(). */
 	struct member_parts *parts;		  /* member_engine.c */
 	struct member_loop *loop;		  /* member_loop.c */
 	struct member_own_life *own;		  /* member_self.c */
@@ -122,7 +122,7 @@ struct member {
 	struct member_generations *generations;	  /* member_generation.c */
 	struct member_recovery *recovery;	  /* member_recover.c */
 	struct member_twins *twins;		  /* member_twin.c */
-	struct member_job *job;			  /* member_job.h; NULL: none */
+	struct member_job *job;			  /* member_job.h; NULL if no job is running */
 	struct member_departure *departure;	  /* member_leave.c */
 	struct member_ending *ending;		  /* member_stop.c */
 };
@@ -139,7 +139,7 @@ static inline uint64_t member_now_ms(void)
 	return member_now_ns() / 1000000u;
 }
 uint64_t member_unix_ms(void);
-/* Zeroed memory for a part; there always is some. */
+/* Allocate zeroed memory; aborts on failure. */
 static inline void *member_part(size_t size)
 {
 	void *part = calloc(1, size);
@@ -153,91 +153,103 @@ static inline void *member_part(size_t size)
 void member_engine_new(struct member *m);
 enum member_engine member_engine(const struct member *m);
 bool member_runs(const struct member *m);
-bool member_belongs(const struct member *m);			      /* to a cluster, running or not */
-void member_engine_found(struct member *m);			      /* the disk says that it does */
-int member_run(struct member *m, bool bootstrap);		      /* identity is set: start all parts */
-void member_halt(struct member *m, void (*halted)(struct member *m)); /* stop them; `halted` may be NULL */
-void member_leave_now(struct member *m);			      /* stop, wipe, be idle */
+bool member_belongs(const struct member *m); /* in a cluster, running or not */
+void member_engine_found(struct member *m);  /* on-disk state shows membership */
+/* start the engine; m->id must be set */
+int member_run(struct member *m, bool bootstrap);
+void member_halt(struct member *m, void (*halted)(struct member *m)); /* stop it; `halted` may be NULL */
+/* stop, wipe the state, become idle */
+void member_leave_now(struct member *m);
 
 /* member_loop.c */
 void member_loop_new(struct member *m);
-/* What is done by time is done in this turn of the loop, for it is awake. */
+/* Run the periodic tick in this loop iteration, since the process is awake anyway. */
 void member_loop_soon(struct member *m);
-/* End the connections with it; later in this iteration, as that ends calls. */
+/*
+ * Close the connections to `node`. Deferred until later in this loop iteration, because closing completes
+ * pending calls.
+ */
 void member_drop(struct member *m, uint32_t node);
 void member_loop_close(struct member *m, void (*closed)(struct member *m));
 
 /* member_self.c */
 void member_self_new(struct member *m);
-const struct node_info *member_own(struct member *m); /* what the sets know of us, or NULL */
+const struct node_info *member_own(struct member *m); /* this node's entry in `nodes`, or NULL */
 void member_fill_own(struct member *m, struct node_info *info);
-bool member_ready(const struct member *m);  /* the sets show the present */
-bool member_leased(const struct member *m); /* it may answer, and a quorum is alive */
+bool member_ready(const struct member *m);  /* the replicated tables have caught up */
+bool member_leased(const struct member *m); /* holds a lease, which implies a quorum */
 const struct lease_holder *member_lease(const struct member *m);
-void member_lease_renew(struct member *m);		   /* at once */
-void member_lease_join(struct member *m);		   /* somebody renews: so do we, unless we just did */
-void member_lease_last(struct member *m, unsigned int ms); /* of a netd that ends: until it is back */
-/* From now on this node answers for nothing, whatever was granted to it. */
+void member_lease_renew(struct member *m); /* renew as soon as possible */
+/* renew along with another node, unless just renewed */
+void member_lease_join(struct member *m);
+void member_lease_last(struct member *m, unsigned int ms); /* request a lease that covers a netd restart */
+/* Stop answering on the VIPs immediately, regardless of any granted lease. */
 void member_lease_end(struct member *m);
-uint32_t member_named(const struct member *m); /* as the request core knows us, else KDDM_LEADER_UNNUMBERED */
-void member_unname(struct member *m);	       /* no live member: its requests end */
+uint32_t member_named(const struct member *m); /* number in the request core, else KDDM_LEADER_UNNUMBERED */
+void member_unname(struct member *m);	       /* no longer a live member: fail its pending requests */
 void member_update_status(struct member *m);
-void member_new_life(struct member *m, bool next); /* `next`: another one than before */
-void member_life_end(struct member *m);		   /* the next start begins another one */
-void member_disown(struct member *m);		   /* the same at once: what it ran is ended */
+void member_new_life(struct member *m, bool next); /* `next`: use a new incarnation */
+void member_life_end(struct member *m);		   /* the next start uses a new incarnation */
+void member_disown(struct member *m);		   /* the same, and fence this node now */
 void member_take_grant(struct member *m, const struct lease_grant *g);
 void member_self_tick(struct member *m);
-void member_self_check(struct member *m); /* each loop iteration: is it ready? */
-void member_self_watch(struct member *m); /* who is behind says so */
+void member_self_check(struct member *m); /* each loop iteration: check for catch-up */
+void member_self_watch(struct member *m); /* report if this node is lagging */
 
 /* member_stop.c */
 void member_stop_new(struct member *m);
-bool member_stops(const struct member *m); /* this netd ends */
-void member_stop_away(struct member *m);   /* another node is about to stop, too */
+bool member_stops(const struct member *m); /* netd is shutting down */
+void member_stop_away(struct member *m);   /* a node has announced its own shutdown */
 void member_stop_tick(struct member *m);
 
 /* member_lead.c */
 void member_lead_new(struct member *m);
-uint32_t member_leader(const struct member *m);	       /* number; 0: nobody, or nobody that the sets know */
-uint64_t member_leader_id(const struct member *m);     /* its raft id */
-void member_lead_resign(struct member *m);	       /* the engine ends */
-uint64_t member_lead_since_ms(const struct member *m); /* our election */
-bool member_lead_may_grant(const struct member *m);    /* leader: the sets are the present */
-bool member_lead_caught_up(const struct member *m);    /* leader: what former terms left is applied */
+uint32_t member_leader(const struct member *m);	       /* node number; 0 if none, or not in `nodes` */
+uint64_t member_leader_id(const struct member *m);     /* the leader's Raft ID */
+void member_lead_resign(struct member *m);	       /* called when the engine stops */
+uint64_t member_lead_since_ms(const struct member *m); /* time of this node's election */
+bool member_lead_may_grant(const struct member *m);    /* leader: an entry of this term is applied */
+bool member_lead_caught_up(const struct member *m);    /* leader: earlier terms' entries are applied */
 void member_lead_tick(struct member *m);
 void member_lead_check(struct member *m); /* each loop iteration */
 void member_lead_renew(struct member *m, uint32_t from, const struct lease_renew *r);
 void member_lead_ack(struct member *m, uint32_t from, uint64_t round, uint64_t term);
 void member_lead_asked(struct member *m,
-		       uint32_t node);	   /* `node` waits for entries that our disk is writing */
+		       uint32_t node);	   /* `node` waits for entries that the leader is writing to disk */
 void member_lead_stored(struct member *m); /* each loop iteration */
-/* Leader: out for good. `silent`: it answers for nothing any more; else when its lease must be over. */
+/*
+ * Leader: remove a node permanently. If `silent`, the node has already stopped answering and is removed
+ * now; otherwise it is removed after its lease has expired.
+ */
 void member_lead_take_out(struct member *m, const struct node_info *info, bool silent);
-/* Did somebody ask lately to take this node out? */
+/* Returns true if the removal of this node was requested recently. */
 bool member_lead_lets_go(const struct member *m, const struct node_info *info);
-/* What the leader knows of a node: how far it has applied, what is left of its lease, whether it misses renewals. */
+/* The leader's view of a node: applied index, remaining lease time, and whether renewals are missing. */
 uint64_t member_lead_applied(const struct member *m, uint32_t node);
-bool member_lead_hears(const struct member *m, uint32_t node); /* in this term */
+bool member_lead_hears(const struct member *m, uint32_t node); /* has renewed in this term */
 uint64_t member_lead_left_ms(struct member *m, const struct node_info *info);
 bool member_lead_misses(struct member *m, const struct node_info *info);
 
 /* member_succession.c */
 void member_succession_new(struct member *m);
 void member_succession_start(struct member *m);
-void member_succession_confirms(struct member *m); /* this node confirms a round of leases */
-void member_succession_ask(struct member *m, const uint32_t *voters, size_t n); /* it was elected by these */
-/* Leader: no lease of an earlier term is counted from later than this (member_now_ns()). 0: not known yet. */
+void member_succession_confirms(struct member *m); /* call when this node confirms a lease round */
+void member_succession_ask(struct member *m, const uint32_t *voters, size_t n); /* call after election */
+/*
+ * Leader: returns the latest possible start time (member_now_ns()) of any lease from an earlier term, or 0
+ * if not known yet.
+ */
 uint64_t member_succession_since(const struct member *m);
 
 /* member_voters.c */
 void member_voters_new(struct member *m);
-void member_voters_tick(struct member *m); /* leader */
+void member_voters_tick(struct member *m); /* leader only */
 void member_voters_stop(struct member *m);
-void member_hand_over(struct member *m); /* leader: another is to lead, if one can */
+void member_hand_over(struct member *m); /* leader: transfer leadership if possible */
 
 /* member_job.c */
 void member_job_tick(struct member *m);
-void member_job_left(struct member *m);		/* this machine is out of the cluster */
+void member_job_left(struct member *m);		/* this machine has left the cluster */
 bool member_job_undone(const struct member *m); /* leaving because a join or init failed */
 void member_fail(member_done_fn *done, void *arg, int code, const char *remedy, const char *fmt, ...)
 	__attribute__((format(printf, 5, 6)));
@@ -249,79 +261,81 @@ void member_hello_join(struct member *m, struct secure_conn *c, json_t *hello);
 
 /* member_leave.c */
 void member_leave_new(struct member *m);
-void member_leave_told(struct member *m);	 /* another node says that we are out */
-bool member_leave_asked(const struct member *m); /* this machine wants to leave and may have left unheard */
-bool member_left(const struct member *m);     /* committed; the engine runs until the others can do without */
-void member_leave_progress(struct member *m); /* the sets say LEFT: see to it that we may go */
-void member_leave_over(struct member *m);     /* gone */
+void member_leave_told(struct member *m);	 /* another node reports that this node was removed */
+bool member_leave_asked(const struct member *m); /* a leave is pending and may already have committed */
+/* leave committed; the engine runs while its vote is needed */
+bool member_left(const struct member *m);
+void member_leave_progress(struct member *m); /* state is NODE_LEFT: stop once that is safe */
+void member_leave_over(struct member *m);     /* the node has left: reset the state */
 
 /* member_suspect.c */
 void member_suspect_new(struct member *m);
 void member_suspect_start(struct member *m);
 void member_suspect_stop(struct member *m);
-int member_suspected(struct member *m, const struct node_info *info); /* 1, 0, -1 not known here */
+/* 1, 0, or -1 if unknown on this node */
+int member_suspected(struct member *m, const struct node_info *info);
 
 /* member_recover.c */
 void member_recover_new(struct member *m);
 void member_recover_began(struct member *m); /* this node is the only voter of a new generation */
-/* The leader after a recovery: false while others still count as up. */
+/* Leader, after a recovery: returns false while other nodes are still listed as up. */
 bool member_recover_settled(struct member *m);
 
 /* member_generation.c */
 void member_generation_new(struct member *m);
-/* What theirs is to ours. */
+/* Returns how `theirs` relates to `ours`. */
 enum generation_is generation_compare(const struct generation *theirs, const struct generation *ours);
 int generation_next(struct generation *g);
 void generation_pack(json_t *obj, const struct generation *g);
 void generation_unpack(json_t *obj, struct generation *g);
-/* A hello of a node of another generation: true, it was answered. */
+/* If the hello comes from another generation, refuses it and returns true. */
 bool member_generation_differs(struct member *m, struct secure_conn *c, json_t *hello);
-/* We were refused: true, because of that. */
+/* Handle a refusal of this node's hello. Returns true if the cause is a different generation. */
 bool member_generation_refused(struct member *m, json_t *reply);
-/* There is another cluster of our descent: the text, or NULL. */
+/* Returns an error message if a conflicting rebuilt cluster exists, else NULL. */
 const char *member_generation_failure(const struct member *m, const char **remedy);
 void member_generation_tick(struct member *m);
 
 /* member_twin.c */
-int member_twin_new(struct member *m); /* -EIO: no random numbers */
+int member_twin_new(struct member *m); /* -EIO if getrandom() fails */
 void member_twin_pack(const struct member *m, json_t *obj);
-/* A hello from a machine that is one too many, or may be: true, it was answered. */
+/* If the hello comes from a known or suspected clone, refuses it and returns true. */
 bool member_twin_differs(struct member *m, struct secure_conn *c, json_t *hello);
-void member_twin_answer(const struct member *m, struct secure_conn *c); /* to who wants to know who is here */
-/* We were refused, perhaps because of that. */
+void member_twin_answer(const struct member *m, struct secure_conn *c); /* reply with the instance ID */
+/* Handle a refusal of this node's hello, which may say that this machine is a clone. */
 void member_twin_refused(struct member *m, json_t *reply);
-/* Two machines have the identity of one node, perhaps of this one: the text, or NULL. */
+/* Returns an error message if two machines run as the same node (possibly this one), else NULL. */
 const char *member_twin_failure(const struct member *m, const char **remedy);
 void member_twin_tick(struct member *m);
-void member_twin_forget(struct member *m); /* who runs under which id: the engine ends */
-void member_twin_left(struct member *m);   /* this machine has no identity any more */
+void member_twin_forget(struct member *m); /* the engine stops: forget all instance IDs */
+void member_twin_left(struct member *m);   /* this machine has left the cluster */
 
 /* member_link.c */
 int member_link_new(struct member *m);
 void member_hello(void *arg, struct secure_conn *c, const char *identity, json_t *hello);
 json_t *member_make_hello(void *arg, const char *purpose);
-uint64_t member_hex_field(json_t *obj, const char *name); /* an id in a hello, 0 none */
-/* "" or why no protocol is common. */
+uint64_t member_hex_field(json_t *obj, const char *name); /* hex ID in a hello; 0 if absent */
+/* Returns "" if both nodes support a common protocol version, else an error message. */
 const char *member_version_differs(json_t *hello);
 
 /* member_shares.c */
 void member_shares_pack(json_t *hello);
-/* Is there a port that several nodes serve, and who says this hello does not know such? */
+/* Returns true if a load-balanced port exists and the sender of the hello does not support such ports. */
 bool member_shares_lacks(struct member *m, json_t *hello);
-/* Refuse a hello that comes again and again: logged once. */
+/* Refuse a hello. The sender keeps retrying, so each reason is logged only once. */
 void member_refuse(struct member *m, struct secure_conn *c, const char *remedy, const char *text);
 bool member_says_anew(struct member *m, const char *text);
-/* A connection of ours was refused. */
+/* Handle the refusal of an outgoing connection. */
 void member_refused(struct member *m, json_t *reply);
 
 /* member_key.c */
-int member_key_load(struct member *m); /* 1, 0 none, negative */
+int member_key_load(struct member *m); /* 1: loaded, 0: no key, or a negative errno */
 int member_key_create(struct member *m);
 int member_key_store(struct member *m, const uint8_t key[SECURE_KEY_BYTES], unsigned int generation);
 void member_identity(void *arg, char identity[SECURE_IDENTITY_MAX]);
 int member_find_key(void *arg, const char *identity, uint8_t key[SECURE_KEY_BYTES]);
 bool member_is_token(const char *identity);
-/* Content of a token or key file -> identity and secret, and the address hint if any. */
+/* Parse the content of a token or key file into the identity, the secret and an optional address hint. */
 int member_secret_parse(const char *text, char identity[SECURE_IDENTITY_MAX], uint8_t key[SECURE_KEY_BYTES],
 			char hint[TRANSPORT_ADDRESS_MAX]);
 
@@ -330,28 +344,28 @@ void member_rotate_new(struct member *m);
 void member_rotate_start(struct member *m);
 void member_rotate_tick(struct member *m);
 void member_rotate_stop(struct member *m);
-void member_rotate_unknown(struct member *m); /* somebody used a key that we do not know */
+void member_rotate_unknown(struct member *m); /* a peer used an unknown key */
 void member_hello_key(struct member *m, struct secure_conn *c);
 
 /* member_conf.c */
 void member_conf_new(struct member *m);
-uint32_t member_lease_ms(struct member *m);	 /* that is granted */
-uint32_t member_lease_held_ms(struct member *m); /* that somebody may still hold */
-void member_lease_settle(struct member *m);	 /* leader: a former lease has run out */
+uint32_t member_lease_ms(struct member *m);	 /* lease time for new grants */
+uint32_t member_lease_held_ms(struct member *m); /* longest lease that a node may still hold */
+void member_lease_settle(struct member *m);	 /* leader: drop the old lease time once it has expired */
 
 /* member_known.c */
 void member_known_new(struct member *m);
 void member_known_load(struct member *m);
 void member_known_add(struct member *m, const char *address);
-/* One after the other, round and round. NULL: none is known. */
+/* Returns the i-th known address, wrapping around, or NULL if none is known. */
 const char *member_known(const struct member *m, size_t i);
 void member_known_tick(struct member *m);
 
 /* member_state.c */
-int member_state_load(struct member *m); /* 1 loaded, 0 none, negative */
+int member_state_load(struct member *m); /* 1: loaded, 0: no state, or a negative errno */
 int member_state_save(struct member *m);
 void member_state_wipe(struct member *m);
-int member_raft_dir(struct member *m, bool fresh); /* make it, read or choose the raft id */
+int member_raft_dir(struct member *m, bool fresh); /* create the directory; read or generate the Raft ID */
 bool member_disk_full(struct member *m);
 void member_log_set_aside(struct member *m);
 void member_log_forget_aside(struct member *m);
@@ -360,13 +374,13 @@ void member_hex(const void *data, size_t len, char *out);
 int member_unhex(const char *text, void *out, size_t len);
 
 /* member_disk.c */
-int member_disk_boot(struct member *m); /* this machine belongs to a cluster: go on */
+int member_disk_boot(struct member *m); /* start the engine of an existing member */
 void member_disk_new(struct member *m);
-void member_disk_left(struct member *m);	  /* there is no log any more */
-bool member_disk_rejoins(const struct member *m); /* the others are asked to take it back, without its log */
-/* Leader: a node does not have what it acknowledged. */
+void member_disk_left(struct member *m);	  /* the log has been removed */
+bool member_disk_rejoins(const struct member *m); /* waiting for readmission with an empty log */
+/* Leader: notify a node that it has lost entries that it had acknowledged. */
 void member_disk_tell_forgot(struct member *m, uint64_t raft_id, uint64_t stored);
-/* member_run() or what comes before it failed. 0: taken care of. */
+/* Handle a failure of member_run() or its preparation. Returns 0 if handled, else `r`. */
 int member_disk_failed(struct member *m, int r);
 void member_disk_tick(struct member *m);
 const char *member_disk_failure(const struct member *m, const char **remedy);
@@ -376,9 +390,9 @@ void member_raft_new(struct member *m);
 void member_raft_send(struct member *m, const struct raft_message *message);
 void member_raft_hello(struct member *m, struct secure_conn *c, uint64_t id, const char *address);
 void member_raft_prefer(struct member *m,
-			uint32_t node);	  /* this node waits for an outcome: its messages are written first */
-void member_raft_flush(struct member *m); /* before the loop sleeps */
-bool member_raft_linked(const struct member *m, uint64_t id); /* a node has a connection to us */
+			uint32_t node);	  /* `node` waits for a result: send its messages first */
+void member_raft_flush(struct member *m); /* call before the loop sleeps */
+bool member_raft_linked(const struct member *m, uint64_t id); /* `id` has an inbound connection */
 void member_raft_drop(struct member *m, uint64_t id);
 void member_raft_tick(struct member *m);
 void member_raft_stop(struct member *m);

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/*
- * The one thing that this machine was told to do, init, join or leave: its beginning, its end, its time limit.
- */
+/* Start, completion and timeout of the running init, join or leave operation. */
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,7 +10,7 @@
 #include "userland/netd/sets/kddm_write.h"
 
 #define NODES_MIN "nodes_min"
-#define ASK_MS	  300 /* who leaves asks the leader so often */
+#define ASK_MS	  300 /* interval between leave requests to the leader */
 
 /* ---- errors ---- */
 
@@ -40,7 +38,8 @@ struct member_job *member_job_new(struct member *m, enum job_kind kind, unsigned
 	struct member_job *j;
 
 	if (m->job || member_stops(m) || (m->secure && !member_runs(m))) {
-		member_fail(done, arg, 1, "wait for it", "another init, join or leave is under way");
+		member_fail(done, arg, 1, "wait for it to finish",
+			    "another init, join or leave is in progress");
 		return NULL;
 	}
 	j = calloc(1, sizeof(*j));
@@ -103,7 +102,8 @@ void member_job_left(struct member *m)
 	else if (m->job->kind == JOB_LEAVE && m->job->own)
 		member_job_end(m, NULL);
 	else if (m->job->kind == JOB_LEAVE)
-		member_job_fail(m, 1, "ask another member", "this machine was taken out itself meanwhile");
+		member_job_fail(m, 1, "run the command on another member",
+				"this node was itself removed from the cluster in the meantime");
 }
 
 void member_job_refused(struct member *m, int status, json_t *reply)
@@ -111,7 +111,7 @@ void member_job_refused(struct member *m, int status, json_t *reply)
 	const char *error = json_string_value(json_object_get(reply, "error"));
 	const char *remedy = json_string_value(json_object_get(reply, "remedy"));
 
-	member_job_fail(m, 1, remedy ? remedy : "see netd's log there", "%s",
+	member_job_fail(m, 1, remedy ? remedy : "see netd's log on that node", "%s",
 			error ? error : strerror(-status));
 }
 
@@ -126,7 +126,7 @@ json_t *member_refusal(int code, const char *remedy, const char *fmt, ...)
 	return json_pack("{ss si ss}", "error", text, "code", code, "remedy", remedy);
 }
 
-/* ---- time ---- */
+/* ---- periodic work ---- */
 
 struct nodes_min {
 	struct member *m;
@@ -138,14 +138,14 @@ static int fill_nodes_min(void *arg, struct kddm_batch *b)
 	struct nodes_min *n = arg;
 
 	if (kddm_find(n->m->conf, NODES_MIN, strlen(NODES_MIN)))
-		return KDDM_STANDS; /* or somebody has set another one since */
+		return KDDM_STANDS; /* already set, possibly to another value */
 	return kddm_put(b, n->m->conf, NODES_MIN, strlen(NODES_MIN), n->text, strlen(n->text), KDDM_ABSENT);
 }
 
 static void nodes_min_done(void *arg, int status, uint64_t index)
 {
 	if (status)
-		log_warn("%s is not set: %s; `netctl set` does it", NODES_MIN, strerror(-status));
+		log_warn("cannot set %s: %s; set it with `netctl set`", NODES_MIN, strerror(-status));
 	free(arg);
 }
 
@@ -162,32 +162,35 @@ static void set_nodes_min(struct member *m, unsigned int number)
 	kddm_write_begin(m->kddm, &write, n);
 }
 
-static void overdue(struct member *m)
+static void job_timed_out(struct member *m)
 {
 	struct member_job *j = m->job;
 
 	if (j->kind == JOB_JOIN)
-		member_job_fail(m, 1, "open the port there and here, then try again",
+		member_job_fail(m, 1,
+				"open the cluster port in the firewalls of both machines, then try again",
 				j->step == JOB_ACCEPTED
 					? "the cluster accepted this node but cannot reach it at %s"
-					: "no answer from the cluster to this node at %s",
+					: "the cluster did not respond to this node at %s",
 				m->id.tcp);
 	else if (j->kind == JOB_INIT)
-		member_job_fail(m, 1, "see netd's log", "the new cluster does not come up");
+		member_job_fail(m, 1, "see netd's log", "the new cluster did not start in time");
 	else if (j->node == m->self && j->force)
-		member_leave_now(m); /* to the others this is a death */
+		member_leave_now(m); /* the other nodes will see a node failure */
 	else if (j->node != m->self)
 		member_job_fail(
 			m, 3,
-			"bring back enough voters, see `netctl nodes`; if they are lost for good: `netctl "
-			"recover`",
-			"no quorum confirms that %s has left", member_name(m, j->node));
+			"bring enough voters back online, see `netctl nodes`; if they are permanently lost, "
+			"run `netctl recover`",
+			"no quorum to confirm that %s has left", member_name(m, j->node));
 	else if (member_left(m))
-		member_job_fail(m, 3, "it goes by itself when they are back; --force if they are lost",
-				"this node has left, but the others cannot do without its vote yet");
+		member_job_fail(
+			m, 3,
+			"it stops automatically when the other voters are back; use --force if they are lost",
+			"this node has left, but the other nodes still need its vote");
 	else
-		member_job_fail(m, 3, "look at `netctl status`; --force if the others are lost",
-				"no quorum confirms that this node has left");
+		member_job_fail(m, 3, "see `netctl status`; use --force if the other nodes are lost",
+				"no quorum to confirm that this node has left");
 }
 
 void member_job_tick(struct member *m)
@@ -209,7 +212,7 @@ void member_job_tick(struct member *m)
 	}
 	step = retry_step(&j->retry, ASK_MS, member_now_ms());
 	if (step == RETRY_GIVE_UP)
-		overdue(m);
+		job_timed_out(m);
 	else if (step == RETRY_TRY && j->kind == JOB_LEAVE && member_runs(m) && !member_left(m))
 		member_leave_ask(m);
 }

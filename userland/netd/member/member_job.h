@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * What this machine was told to do: init, join or leave, one at a time. Private to the member_*.c that do it.
+ * The running init, join or leave operation (job); there is at most one at a time. Private to the
+ * member_*.c files that implement these operations.
  */
 #ifndef SSI_MEMBER_JOB_H
 #define SSI_MEMBER_JOB_H
@@ -10,8 +11,8 @@
 enum job_kind { JOB_INIT, JOB_JOIN, JOB_LEAVE };
 
 /*
- * ASKS --> ACCEPTED --> FAILED, and from ASKS to FAILED. Accepted is who joins when the cluster has given it its name,
- * who leaves when a member refuses it as one that has left.
+ * Transitions: ASKS --> ACCEPTED --> FAILED, or ASKS --> FAILED. A join is accepted when the cluster has
+ * registered the node's name. A leave is accepted when a member refuses this node because it has left.
  */
 enum job_step { JOB_ASKS, JOB_ACCEPTED, JOB_FAILED };
 
@@ -20,44 +21,47 @@ struct member_job {
 	member_done_fn *done;
 	void *arg;
 	enum job_step step;
-	struct retry retry;	     /* limited in time */
-	struct member_error failure; /* JOB_FAILED: told when the engine is down */
+	struct retry retry;	     /* has a deadline */
+	struct member_error failure; /* JOB_FAILED: reported once the engine has stopped */
 	/* join */
 	char peer[TRANSPORT_ADDRESS_MAX];
 	char identity[SECURE_IDENTITY_MAX];
 	uint8_t secret[SECURE_KEY_BYTES];
 	/* leave */
 	uint32_t node;
-	uint64_t raft_id; /* whom we meant: the number may be another's by then */
+	uint64_t raft_id; /* identifies the node, because its number may be reused */
 	bool force;
-	bool own; /* this machine is to leave */
+	bool own; /* the node to remove is this machine */
 };
 
 /* member_job.c */
-/* NULL: `done` has heard why not. Ended by exactly one of the next two. */
+/*
+ * On failure, reports the error to `done` and returns NULL. Otherwise finish the job with exactly one of
+ * member_job_end() and member_job_fail().
+ */
 struct member_job *member_job_new(struct member *m, enum job_kind kind, unsigned int limit_ms,
 				  member_done_fn *done, void *arg);
 void member_job_end(struct member *m, const struct member_error *error);
-/* The job under way that is of this kind and has not failed, or NULL. */
+/* Returns the running job if it is of this kind and has not failed, else NULL. */
 struct member_job *member_job_of(const struct member *m, enum job_kind kind);
-/* Nothing half done: what was begun is taken down before the error is told. */
+/* Fail the job. Partial work is rolled back before the error is reported. */
 void member_job_fail(struct member *m, int code, const char *remedy, const char *fmt, ...)
 	__attribute__((format(printf, 4, 5)));
-/* ... with what a member answered: {error remedy}, or with -errno. */
+/* Fail the job with a member's reply ({error, remedy}), or with the negative errno in `status`. */
 void member_job_refused(struct member *m, int status, json_t *reply);
-/* Such an answer; the caller's. */
+/* Build an {error, code, remedy} reply. The caller owns the reference. */
 json_t *member_refusal(int code, const char *remedy, const char *fmt, ...)
 	__attribute__((format(printf, 3, 4)));
 
-/* member_machine.c: what a cluster is to know of this machine, into m->id; -errno: the job has failed. */
+/* member_machine.c: these functions fill in m->id. On error they fail the job and return a negative errno. */
 int member_set_name(struct member *m, const char *name);
-/* `peer`: whom to reach, "IP:PORT" or NULL. */
+/* `peer` is "IP:PORT" of a member, used to select the source address, or NULL. */
 int member_set_address(struct member *m, const struct member_machine *machine, const char *peer);
 int member_choose_transport(struct member *m, const struct member_machine *machine);
-int member_make_place(struct member *m); /* the engine's directory, and our address in the transport */
+int member_make_place(struct member *m); /* create the Raft directory and set the transport address */
 int member_start_engine(struct member *m, bool bootstrap);
 
 /* member_leave.c */
-void member_leave_ask(struct member *m); /* again and again, while the job is to leave */
+void member_leave_ask(struct member *m); /* called repeatedly during a leave job */
 
 #endif

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Entering a cluster, or making one.
+ * Creating and joining a cluster.
  *
- * join: ask any member what the cluster is (query; a token brings the key), start
- * the engine with an empty log, ask to be named (join; any member hands it to the
- * leader), then wait until the cluster has found us and we are live.
+ * To join, the node queries any member for the cluster's parameters ("query"; a valid token also obtains
+ * the key) and starts the engine with an empty log. It then asks to be registered ("join", which any member
+ * forwards to the leader) and waits until the cluster has connected to it and it holds a lease.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -28,8 +28,8 @@ static int prepare_key(struct member *m)
 	if (!r && !m->insecure)
 		r = member_key_create(m);
 	if (r < 0)
-		member_job_fail(m, 1, "repair or remove it", "the key file %s: %s", m->keys.path,
-				strerror(-r));
+		member_job_fail(m, 1, "repair or remove the file", "cannot use the key file %s: %s",
+				m->keys.path, strerror(-r));
 	return r;
 }
 
@@ -55,13 +55,13 @@ static void start_init(struct member *m, const struct member_machine *machine)
 	    member_choose_transport(m, machine) < 0 || prepare_key(m) < 0 || member_make_place(m) < 0)
 		return;
 	if (getrandom(cluster, sizeof(cluster), 0) != sizeof(cluster)) {
-		member_job_fail(m, 1, "try again", "no random numbers");
+		member_job_fail(m, 1, "try again", "cannot get random numbers from the kernel");
 		return;
 	}
 	member_hex(cluster, sizeof(cluster), m->id.cluster);
 	if (!member_start_engine(m, true))
-		log_notice("a new cluster: %s at %s over %s%s", m->id.name, m->id.tcp, m->id.transport,
-			   m->insecure ? ", IN CLEAR TEXT" : "");
+		log_notice("created a new cluster: node %s at %s over %s%s", m->id.name, m->id.tcp,
+			   m->id.transport, m->insecure ? ", IN CLEAR TEXT" : "");
 }
 
 void member_init(struct member *m, const struct member_machine *machine, unsigned int nodes_min,
@@ -74,7 +74,7 @@ void member_init(struct member *m, const struct member_machine *machine, unsigne
 		return;
 	}
 	if (member_belongs(m) && !m->job) {
-		member_fail(done, arg, 1, "`netctl leave` first",
+		member_fail(done, arg, 1, "run `netctl leave` first",
 			    "this machine is already in a cluster, as %s at %s", m->id.name, m->id.tcp);
 		return;
 	}
@@ -86,9 +86,9 @@ void member_init(struct member *m, const struct member_machine *machine, unsigne
 	start_init(m, machine);
 }
 
-/* ---- join: the newcomer's side ---- */
+/* ---- join: the joining node ---- */
 
-static void on_named(void *arg, int status, json_t *reply, int fd)
+static void on_join_reply(void *arg, int status, json_t *reply, int fd)
 {
 	struct member *m = arg;
 	struct member_job *j = member_job_of(m, JOB_JOIN);
@@ -104,14 +104,14 @@ static void on_named(void *arg, int status, json_t *reply, int fd)
 	j->step = JOB_ACCEPTED;
 }
 
-static void ask_for_name(struct member *m)
+static void send_join_request(struct member *m)
 {
 	struct member_job *j = m->job;
 	struct secure_connect c = {.address = j->peer,
 				   .identity = j->identity,
 				   .key = j->secret,
 				   .timeout_ms = 10000,
-				   .done = on_named,
+				   .done = on_join_reply,
 				   .arg = m};
 	struct node_info info;
 	char text[2 * sizeof(info) + 1];
@@ -125,10 +125,11 @@ static void ask_for_name(struct member *m)
 	json_decref(c.hello);
 }
 
-static int take_key(struct member *m, json_t *reply)
+static int store_received_key(struct member *m, json_t *reply)
 {
 	const char *text = json_string_value(json_object_get(reply, "key"));
-	json_t *generation = json_object_get(reply, "key_generation"); /* none: never rotated */
+	/* absent if the key was never rotated */
+	json_t *generation = json_object_get(reply, "key_generation");
 	uint8_t key[SECURE_KEY_BYTES];
 	int r;
 
@@ -148,7 +149,7 @@ static void copy_text(json_t *obj, const char *name, char *out, size_t size)
 	snprintf(out, size, "%s", text ? text : "");
 }
 
-static void enter(struct member *m, json_t *reply)
+static void join_cluster(struct member *m, json_t *reply)
 {
 	struct member_machine none = {0};
 	char transport[8];
@@ -158,19 +159,19 @@ static void enter(struct member *m, json_t *reply)
 	generation_unpack(reply, &m->id.generation);
 	none.transport = transport;
 	if (strlen(m->id.cluster) != 32) {
-		member_job_fail(m, 1, "run the same version on all nodes", "%s gives no cluster",
+		member_job_fail(m, 1, "run the same version on all nodes", "%s sent no valid cluster ID",
 				m->job->peer);
 		return;
 	}
 	if (member_choose_transport(m, &none) < 0 || member_make_place(m) < 0)
 		return;
-	if (take_key(m, reply) < 0) {
+	if (store_received_key(m, reply) < 0) {
 		member_job_fail(m, 1, "make its directory writable", "the key cannot be stored in %s",
 				m->keys.path);
 		return;
 	}
 	if (!member_start_engine(m, false))
-		ask_for_name(m);
+		send_join_request(m);
 }
 
 struct enter_later {
@@ -188,13 +189,13 @@ static void on_query_closed(void *arg)
 		if (e->status)
 			member_job_refused(e->m, e->status, e->reply);
 		else
-			enter(e->m, e->reply);
+			join_cluster(e->m, e->reply);
 	}
 	json_decref(e->reply);
 	free(e);
 }
 
-/* The connection for the query is made without an engine; it goes first. */
+/* The query uses a temporary TLS context. Close it before the engine is started. */
 static void on_query(void *arg, int status, json_t *reply, int fd)
 {
 	struct member *m = arg;
@@ -215,7 +216,7 @@ static void unexpected_hello(void *arg, struct secure_conn *c, const char *ident
 	(void)arg;
 	(void)identity;
 	(void)hello;
-	secure_refuse(c, 1, "try again later", "not in a cluster");
+	secure_refuse(c, 1, "try again later", "the contacted node is not in a cluster");
 }
 
 static void start_join(struct member *m, const struct member_machine *machine)
@@ -252,12 +253,13 @@ void member_join(struct member *m, const struct member_machine *machine, const c
 	struct member_job *j;
 
 	if (member_belongs(m) && !m->job) {
-		member_fail(done, arg, 1, "`netctl leave` first",
+		member_fail(done, arg, 1, "run `netctl leave` first",
 			    "this machine is already in a cluster, as %s", m->id.name);
 		return;
 	}
 	if (transport_tcp_address(peer, MEMBER_PORT, address) < 0) {
-		member_fail(done, arg, 2, "give IP or IP:PORT of any member", "\"%s\" is no address", peer);
+		member_fail(done, arg, 2, "specify IP or IP:PORT of any member",
+			    "\"%s\" is not a valid address", peer);
 		return;
 	}
 	j = member_job_new(m, JOB_JOIN, JOIN_MS, done, arg);
@@ -267,14 +269,14 @@ void member_join(struct member *m, const struct member_machine *machine, const c
 	m->insecure = m->params.insecure;
 	strcpy(j->identity, "insecure");
 	if (!m->insecure && (!secret || member_secret_parse(secret, j->identity, j->secret, hint) < 0)) {
-		member_job_fail(m, 2, "make one with `netctl token` on a member",
-				"the token or key file holds neither a token nor a key");
+		member_job_fail(m, 2, "create a token with `netctl token` on a member",
+				"the file contains neither a token nor a key");
 		return;
 	}
 	start_join(m, machine);
 }
 
-/* ---- join: the members' side ---- */
+/* ---- join: the existing members ---- */
 
 void member_hello_query(struct member *m, struct secure_conn *c, const char *identity, json_t *hello)
 {
@@ -299,7 +301,7 @@ struct naming {
 	void *arg;
 };
 
-static void on_name_committed(void *arg, const struct kddm_result *result)
+static void on_join_committed(void *arg, const struct kddm_result *result)
 {
 	struct naming *n = arg;
 	int r = kddm_result_error(result);
@@ -307,18 +309,20 @@ static void on_name_committed(void *arg, const struct kddm_result *result)
 	if (!r)
 		n->answer(n->arg, json_object());
 	else if (r == -EEXIST)
-		n->answer(n->arg, member_refusal(1, "choose another with --name, or take that one out first",
-						 "a node named %s is up in this cluster", n->info.name));
+		n->answer(n->arg,
+			  member_refusal(1, "choose another name with --name, or remove that node first",
+					 "a node named %s is up in this cluster", n->info.name));
 	else if (result->status)
 		n->answer(n->arg,
-			  member_refusal(3, "look at netctl status there", "the cluster has no quorum"));
+			  member_refusal(3, "see `netctl status` on a member", "the cluster has no quorum"));
 	else
-		n->answer(n->arg, member_refusal(1, "see netd's log", "not accepted: %s", strerror(-r)));
+		n->answer(n->arg, member_refusal(1, "see netd's log",
+						 "the cluster rejected the join request: %s", strerror(-r)));
 	free(n);
 }
 
-/* On the leader. */
-static void name_newcomer(struct member *m, const char *text, void (*answer)(void *, json_t *), void *arg)
+/* Runs on the leader. */
+static void register_node(struct member *m, const char *text, void (*answer)(void *, json_t *), void *arg)
 {
 	struct naming *n = calloc(1, sizeof(*n));
 
@@ -329,13 +333,13 @@ static void name_newcomer(struct member *m, const char *text, void (*answer)(voi
 	n->arg = arg;
 	if (!text || strlen(text) != 2 * sizeof(n->info) ||
 	    member_unhex(text, &n->info, sizeof(n->info)) < 0) {
-		answer(arg, member_refusal(1, "run the same version on all nodes", "cannot be read"));
+		answer(arg, member_refusal(1, "run the same version on all nodes", "malformed join request"));
 		free(n);
 		return;
 	}
 	n->info.name[sizeof(n->info.name) - 1] = 0;
 	n->info.joined_ms = n->info.changed_ms = member_unix_ms();
-	kddm_submit_node_op(m->kddm, KDDM_OP_NODE_JOIN, &n->info, on_name_committed, n);
+	kddm_submit_node_op(m->kddm, KDDM_OP_NODE_JOIN, &n->info, on_join_committed, n);
 }
 
 static void answer_conn(void *arg, json_t *reply)
@@ -343,7 +347,7 @@ static void answer_conn(void *arg, json_t *reply)
 	secure_answer(arg, reply);
 }
 
-static void on_leader_named(void *arg, int status, json_t *answer)
+static void on_leader_join_reply(void *arg, int status, json_t *answer)
 {
 	if (status)
 		secure_answer(arg, member_refusal(1, "try again", "the leader does not answer: %s",
@@ -358,16 +362,16 @@ void member_hello_join(struct member *m, struct secure_conn *c, json_t *hello)
 	json_t *request;
 
 	if (member_is_leader(m)) {
-		name_newcomer(m, text, answer_conn, c);
+		register_node(m, text, answer_conn, c);
 		return;
 	}
 	if (!member_leader(m) || !text) {
-		secure_answer(c,
-			      member_refusal(3, "look at netctl status there", "the cluster has no leader"));
+		secure_answer(c, member_refusal(3, "see `netctl status` on a member",
+						"the cluster has no leader"));
 		return;
 	}
 	request = json_pack("{ss}", "info", text);
-	peer_call(m->peers, member_leader(m), "member.join", request, 8000, on_leader_named, c);
+	peer_call(m->peers, member_leader(m), "member.join", request, 8000, on_leader_join_reply, c);
 	json_decref(request);
 }
 
@@ -382,7 +386,7 @@ static void handle_join(void *arg, uint32_t from, json_t *request, struct peer_c
 
 	(void)from;
 	if (member_is_leader(m))
-		name_newcomer(m, json_string_value(json_object_get(request, "info")), answer_call, call);
+		register_node(m, json_string_value(json_object_get(request, "info")), answer_call, call);
 	else
 		peer_call_answer(call, member_refusal(1, "try again", "the leader has just changed"));
 }

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The cluster's key as what a connection is authenticated by. Identities:
- *   key            the key of a cluster that was never rotated
- *   key-NAME       the key of that name (keys.h)
- *   t1-END-NONCE   a token that is good until END (Unix time, hex)
+ * Authentication of connections by the cluster key. The TLS PSK identities are:
+ *   key            the key of a cluster that has never rotated it
+ *   key-NAME       the key with that name (keys.h)
+ *   t1-END-NONCE   a token that is valid until END (Unix time, hex)
  */
 #include <errno.h>
 #include <openssl/crypto.h>
@@ -71,9 +71,8 @@ bool member_is_token(const char *identity)
 }
 
 /*
- * A token is not stored anywhere: its name says when it ends, and its secret
- * is a MAC of the name under the cluster's key, so any member can check it, and
- * a new key ends all tokens.
+ * Tokens are not stored. A token's name contains its expiry time, and its secret is a MAC of the name under
+ * the cluster key. Any member can therefore verify it, and a key rotation invalidates all tokens.
  */
 static void token_secret(struct member *m, const char *name, uint8_t out[SECURE_KEY_BYTES])
 {
@@ -117,7 +116,7 @@ int member_token(struct member *m, unsigned int ttl_s, char *out, size_t size)
 	return 0;
 }
 
-/* ---- what connections ask ---- */
+/* ---- key lookup for connections ---- */
 
 int member_find_key(void *arg, const char *identity, uint8_t key[SECURE_KEY_BYTES])
 {

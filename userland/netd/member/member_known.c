@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The addresses of the other members, in STATE_DIR/peers: a node that comes back has them before it hears from anybody,
- * also without its log or with a key that is good no more.
+ * Stores the addresses of the other members in STATE_DIR/peers. A restarted node can use them before any
+ * node has contacted it, even if it has lost its log or its key is outdated.
  */
 #include <arpa/inet.h>
 #include <stdio.h>
@@ -11,9 +11,9 @@
 #include "userland/lib/log.h"
 
 struct member_known {
-	char address[NODES_MAX][TRANSPORT_ADDRESS_MAX]; /* of TCP */
+	char address[NODES_MAX][TRANSPORT_ADDRESS_MAX]; /* TCP addresses */
 	size_t n;
-	bool changed; /* the set `nodes` did */
+	bool changed; /* the `nodes` table has changed */
 };
 
 static void peers_path(const struct member *m, char out[256])
@@ -54,7 +54,7 @@ const char *member_known(const struct member *m, size_t i)
 	return m->known->n ? m->known->address[i % m->known->n] : NULL;
 }
 
-/* Where a node listens for TCP, also when the cluster talks over TIPC. */
+/* Get a node's TCP listen address, which exists even if the cluster uses TIPC. */
 static bool tcp_of(const struct member *m, const struct node_info *info, char out[TRANSPORT_ADDRESS_MAX])
 {
 	const char *colon = strrchr(m->id.tcp, ':');
@@ -71,7 +71,7 @@ static bool tcp_of(const struct member *m, const struct node_info *info, char ou
 	return !transport_tcp_address(host, port, out);
 }
 
-static void remember(struct member *m)
+static void save_addresses(struct member *m)
 {
 	char text[NODES_MAX * TRANSPORT_ADDRESS_MAX] = "", path[256], before[sizeof(text)] = "";
 	struct member_known *s = m->known;
@@ -92,7 +92,7 @@ static void remember(struct member *m)
 	}
 	peers_path(m, path);
 	if (strcmp(text, before) && keys_file_write(path, text) < 0)
-		log_warn("%s cannot be written", path);
+		log_warn("cannot write %s", path);
 }
 
 static void nodes_inserted(void *arg, const struct kddm_object *obj)
@@ -132,5 +132,5 @@ void member_known_tick(struct member *m)
 	if (!member_runs(m) || !member_ready(m) || !m->known->changed)
 		return;
 	m->known->changed = false;
-	remember(m);
+	save_addresses(m);
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The leader's duties: confirm leases, declare deaths, tell who waits for its disk. Every node runs this file; only the
- * leader's decisions are acted on.
+ * The leader's duties: grant leases, declare nodes dead, and notify requesters when their entries are on
+ * the leader's disk. Every node runs this code, but only the leader's decisions take effect.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -10,41 +10,41 @@
 #include "member_int.h"
 #include "userland/lib/log.h"
 
-#define END_RETRY_MS   500
-#define OUT_MS	       5000 /* who asked to take a node out asks again more often */
-#define LEASE_RETRY_MS 200
-#define JOIN_LIMIT_MS  60000
+#define END_RETRY_MS	   500
+#define REMOVAL_REQUEST_MS 5000 /* lifetime of a removal request; requesters repeat it more often */
+#define LEASE_RETRY_MS	   200
+#define JOIN_LIMIT_MS	   60000
 
-/* A node whose request is on its way to the disk. */
+/* A node whose request the leader is writing to disk. */
 struct asker {
 	uint32_t node;
-	uint64_t told; /* how far we have it */
+	uint64_t told; /* last stored index reported to the node */
 };
 
-/* What is to be done about a node, in this term. */
+/* Pending actions for one node in this term. */
 struct charge {
-	struct retry end;		 /* it is declared dead, or to have left */
-	uint64_t joining_id, joining_ms; /* its raft id, since when */
-	uint64_t out_id, out_ms;	 /* ..., when somebody last asked to take it out */
+	struct retry end;		 /* retry of the entry that declares it dead or removed */
+	uint64_t joining_id, joining_ms; /* Raft ID of a joining node, and since when it is joining */
+	uint64_t out_id, out_ms;	 /* Raft ID and time of the last removal request */
 };
 
 struct member_leadership {
-	/* Who leads, as seen from here */
+	/* The leader as seen by this node. */
 	uint64_t raft_id;
-	uint32_t number; /* 0: nobody that the sets know */
+	uint32_t number; /* 0: none, or not in the `nodes` table */
 	bool ours;
-	struct {		 /* the last other node that led */
-		uint32_t number; /* 0: none, or its lease has been looked at */
+	struct {		 /* the last leader other than this node */
+		uint32_t number; /* 0: none, or its lease was already backdated */
 		uint64_t incarnation;
 	} former;
-	/* Of the leader only */
-	uint64_t elected_index; /* end of the log at our election */
+	/* Valid on the leader only. */
+	uint64_t elected_index; /* last log index at election */
 	uint64_t elected_ms;
-	struct lease_keeper keeper;
+	struct lease_keeper grantor;
 	struct charge charge[NODES_MAX + 1];
-	struct retry lease; /* another lease_ms for a node */
+	struct retry lease; /* rate limit for changes to a node's lease_ms */
 	struct asker askers[2];
-	bool finds_out[NODES_MAX + 1]; /* that it is agreed on, see kddm_raft_settle() */
+	bool finds_out[NODES_MAX + 1]; /* the node can detect commits itself, see kddm_raft_settle() */
 };
 
 void member_lead_new(struct member *m)
@@ -52,7 +52,7 @@ void member_lead_new(struct member *m)
 	m->lead = member_part(sizeof(*m->lead));
 }
 
-/* ---- leadership itself ---- */
+/* ---- leadership ---- */
 
 bool member_is_leader(const struct member *m)
 {
@@ -79,10 +79,10 @@ void member_lead_resign(struct member *m)
 	m->lead->ours = false;
 	m->lead->number = 0;
 	m->lead->raft_id = 0;
-	lease_keeper_resigned(&m->lead->keeper);
+	lease_keeper_resigned(&m->lead->grantor);
 }
 
-/* Raft speaks of raft ids; requests and leases of numbers. */
+/* Map the leader's Raft ID to its node number, which requests and leases use. */
 static void note_leader(struct member *m)
 {
 	uint64_t id = m->raft ? kddm_raft_leader(m->raft) : 0;
@@ -94,13 +94,13 @@ static void note_leader(struct member *m)
 	m->lead->raft_id = id;
 	m->lead->number = number;
 	if (number)
-		log_info("%s leads", info->name);
+		log_info("%s is the leader", info->name);
 	if (number && number != m->self) {
 		m->lead->former.number = number;
 		m->lead->former.incarnation = info->incarnation;
 	}
 	kddm_resend(m->kddm);
-	member_lease_renew(m); /* with the new leader at once */
+	member_lease_renew(m); /* renew with the new leader immediately */
 }
 
 static size_t list_voters(struct member *m, uint32_t *out)
@@ -125,24 +125,24 @@ static void note_leadership(struct member *m)
 	struct member_leadership *l = m->lead;
 	uint32_t voters[LEASE_VOTERS_MAX];
 
-	if (leads && l->keeper.leading && l->keeper.term != kddm_raft_term(m->raft))
-		l->ours = false; /* lost and won again between two looks */
+	if (leads && l->grantor.leading && l->grantor.term != kddm_raft_term(m->raft))
+		l->ours = false; /* leadership was lost and regained between two checks */
 	if (leads == l->ours)
 		return;
 	l->ours = leads;
 	kddm_resigned(m->kddm);
 	if (!leads) {
-		lease_keeper_resigned(&l->keeper);
+		lease_keeper_resigned(&l->grantor);
 		return;
 	}
-	lease_keeper_elected(&l->keeper, kddm_raft_term(m->raft), member_now_ns());
+	lease_keeper_elected(&l->grantor, kddm_raft_term(m->raft), member_now_ns());
 	memset(l->charge, 0, sizeof(l->charge));
 	l->elected_index = kddm_raft_last_index(m->raft);
 	l->elected_ms = member_now_ms();
 	if (l->former.number)
 		member_succession_ask(m, voters, list_voters(m, voters));
 	kddm_resend(m->kddm);
-	/* What former terms left behind is committed by an entry of ours. */
+	/* Entries from earlier terms are committed only together with an entry of this term. */
 	kddm_raft_kick(m->raft);
 }
 
@@ -152,7 +152,7 @@ static void give_grant(struct member *m, const struct node_info *info)
 {
 	struct lease_grant g;
 
-	if (!lease_keeper_grant(&m->lead->keeper, info, member_lease_ms(m), &g))
+	if (!lease_keeper_grant(&m->lead->grantor, info, member_lease_ms(m), &g))
 		return;
 	g.applied = kddm_fsm_of(m->kddm)->index;
 	if (info->number == m->self)
@@ -165,14 +165,14 @@ void member_lead_ack(struct member *m, uint32_t from, uint64_t round, uint64_t t
 {
 	const struct kddm_object *obj;
 
-	if (!member_is_leader(m) || !lease_keeper_ack(&m->lead->keeper, from, round, term))
+	if (!member_is_leader(m) || !lease_keeper_ack(&m->lead->grantor, from, round, term))
 		return;
 	kddm_for_each(m->nodes, obj) give_grant(m, obj->value);
 }
 
 /*
- * Before an entry of our own term is applied, what former terms left may still say that a node is dead, and a
- * log that says so may still win an election against ours.
+ * Grant no lease until an entry of this term is applied. Before that, an entry from an earlier term may
+ * still declare a node dead, and a node with such an entry may still win an election.
  */
 bool member_lead_may_grant(const struct member *m)
 {
@@ -183,12 +183,12 @@ static void run_round(struct member *m)
 {
 	uint32_t voters[LEASE_VOTERS_MAX];
 	size_t n = list_voters(m, voters);
-	uint64_t term = m->lead->keeper.term, round;
+	uint64_t term = m->lead->grantor.term, round;
 
 	if (!member_lead_may_grant(m) ||
-	    !lease_keeper_round(&m->lead->keeper, voters, n, member_lease_ms(m), member_now_ns()))
+	    !lease_keeper_round(&m->lead->grantor, voters, n, member_lease_ms(m), member_now_ns()))
 		return;
-	round = m->lead->keeper.round;
+	round = m->lead->grantor.round;
 	for (size_t i = 0; i < n; i++)
 		if (voters[i] != m->self && voters[i] != UINT32_MAX)
 			peers_send(m->peers, voters[i], PEER_ROUND, round, &term, sizeof(term));
@@ -201,7 +201,7 @@ void member_lead_renew(struct member *m, uint32_t from, const struct lease_renew
 	if (!member_is_leader(m))
 		return;
 	m->lead->finds_out[from] = r->flags & LEASE_STORED;
-	lease_keeper_renew(&m->lead->keeper, nodes_get(m->nodes, from), r, member_now_ns());
+	lease_keeper_renew(&m->lead->grantor, nodes_get(m->nodes, from), r, member_now_ns());
 }
 
 static void adjust_lease(struct member *m, const struct node_info *info, uint64_t now_ns)
@@ -212,8 +212,8 @@ static void adjust_lease(struct member *m, const struct node_info *info, uint64_
 
 	if (info->state != NODE_UP)
 		return;
-	wanted = lease_keeper_wanted(&m->lead->keeper, info, member_lease_ms(m), now_ns);
-	away = lease_keeper_away(&m->lead->keeper, info);
+	wanted = lease_keeper_wanted(&m->lead->grantor, info, member_lease_ms(m), now_ns);
+	away = lease_keeper_away(&m->lead->grantor, info);
 	if (away < 0)
 		away = !!(info->flags & NODE_AWAY);
 	if (wanted == info->lease_ms && away == !!(info->flags & NODE_AWAY))
@@ -232,27 +232,27 @@ bool member_lead_caught_up(const struct member *m)
 
 bool member_lead_hears(const struct member *m, uint32_t node)
 {
-	return m->lead->keeper.node[node].sent_ns;
+	return m->lead->grantor.node[node].sent_ns;
 }
 
 uint64_t member_lead_applied(const struct member *m, uint32_t node)
 {
-	return m->lead->keeper.node[node].applied;
+	return m->lead->grantor.node[node].applied;
 }
 
 uint64_t member_lead_left_ms(struct member *m, const struct node_info *info)
 {
-	return lease_keeper_left_ms(&m->lead->keeper, info, member_lease_held_ms(m), member_now_ns());
+	return lease_keeper_left_ms(&m->lead->grantor, info, member_lease_held_ms(m), member_now_ns());
 }
 
 bool member_lead_misses(struct member *m, const struct node_info *info)
 {
-	uint64_t basis = m->lead->keeper.node[info->number].basis_ns, now = member_now_ns();
+	uint64_t basis = m->lead->grantor.node[info->number].basis_ns, now = member_now_ns();
 
 	return basis && now > basis && (now - basis) / 1000000 > member_lease_ms(m) / 2;
 }
 
-/* ---- deaths ---- */
+/* ---- node failures ---- */
 
 static void declare_dead(struct member *m, const struct node_info *info, uint64_t now_ms)
 {
@@ -260,9 +260,9 @@ static void declare_dead(struct member *m, const struct node_info *info, uint64_
 
 	if (retry_step(&m->lead->charge[info->number].end, END_RETRY_MS, now_ms) != RETRY_TRY)
 		return;
-	log_warn("%s has been silent for its whole lease: declared dead", info->name);
+	log_warn("%s did not renew its lease in time: declared dead", info->name);
 	dead.changed_ms = member_unix_ms();
-	lease_keeper_doom(&m->lead->keeper, info); /* a renewal is faster than the log */
+	lease_keeper_doom(&m->lead->grantor, info); /* a renewal could arrive before the entry commits */
 	kddm_submit_node_op(m->kddm, KDDM_OP_NODE_DEAD, &dead, NULL, NULL);
 }
 
@@ -277,8 +277,8 @@ static void submit_leave(struct member *m, const struct node_info *info, uint64_
 }
 
 /*
- * What it owns goes with it at once, so it must have stopped to answer: it said that it has, or its lease is over. Till
- * then it gets no other.
+ * Removing a node releases its resources immediately, so the node must have stopped answering: either it
+ * has said so or its lease has expired. Until then it gets no new lease.
  */
 void member_lead_take_out(struct member *m, const struct node_info *info, bool silent)
 {
@@ -287,7 +287,7 @@ void member_lead_take_out(struct member *m, const struct node_info *info, bool s
 	m->lead->charge[info->number].out_ms = now;
 	m->lead->charge[info->number].out_id = info->raft_id;
 	if (info->state == NODE_UP)
-		lease_keeper_doom(&m->lead->keeper, info);
+		lease_keeper_doom(&m->lead->grantor, info);
 	if (info->state != NODE_UP || silent)
 		submit_leave(m, info, now);
 }
@@ -296,10 +296,10 @@ bool member_lead_lets_go(const struct member *m, const struct node_info *info)
 {
 	const struct charge *c = &m->lead->charge[info->number];
 
-	return c->out_id == info->raft_id && c->out_ms && member_now_ms() - c->out_ms < OUT_MS;
+	return c->out_id == info->raft_id && c->out_ms && member_now_ms() - c->out_ms < REMOVAL_REQUEST_MS;
 }
 
-static void end_life(struct member *m, const struct node_info *info, uint64_t now_ms)
+static void remove_or_declare_dead(struct member *m, const struct node_info *info, uint64_t now_ms)
 {
 	if (member_lead_lets_go(m, info))
 		submit_leave(m, info, now_ms);
@@ -307,7 +307,7 @@ static void end_life(struct member *m, const struct node_info *info, uint64_t no
 		declare_dead(m, info, now_ms);
 }
 
-/* A join that never came to an end must not count as a node for ever. */
+/* Remove a node whose join never completes, so that it does not count as a node forever. */
 static void expire_join(struct member *m, const struct node_info *info, uint64_t now_ms)
 {
 	struct charge *c = &m->lead->charge[info->number];
@@ -320,13 +320,13 @@ static void expire_join(struct member *m, const struct node_info *info, uint64_t
 	if (now_ms - c->joining_ms < JOIN_LIMIT_MS)
 		return;
 	c->joining_ms = now_ms;
-	log_warn("%s never finished joining: forgotten", info->name);
+	log_warn("%s never finished joining: removed", info->name);
 	left.changed_ms = member_unix_ms();
 	kddm_submit_node_op(m->kddm, KDDM_OP_NODE_LEAVE, &left, NULL, NULL);
 }
 
-/* Only of who led before: the others were silent since because nobody led. */
-static void count_former(struct member *m, uint64_t now_ns)
+/* Backdate only the previous leader's lease. The other nodes could not renew because there was no leader. */
+static void backdate_former_leader(struct member *m, uint64_t now_ns)
 {
 	struct member_leadership *l = m->lead;
 	const struct node_info *info = nodes_get(m->nodes, l->former.number);
@@ -335,19 +335,19 @@ static void count_former(struct member *m, uint64_t now_ns)
 	if (!info || !since_ns)
 		return;
 	if (info->state == NODE_UP && info->incarnation == l->former.incarnation)
-		lease_keeper_backdate(&l->keeper, info, since_ns, member_lease_held_ms(m), now_ns);
+		lease_keeper_backdate(&l->grantor, info, since_ns, member_lease_held_ms(m), now_ns);
 	l->former.number = 0;
 }
 
-static void look_after_nodes(struct member *m)
+static void check_node_leases(struct member *m)
 {
 	uint64_t now = member_now_ns();
 	const struct kddm_object *obj;
 
-	lease_keeper_tick(&m->lead->keeper, now);
-	if (!member_lead_caught_up(m)) /* what former terms left may still lengthen a lease */
+	lease_keeper_tick(&m->lead->grantor, now);
+	if (!member_lead_caught_up(m)) /* entries from earlier terms may still extend a lease */
 		return;
-	count_former(m, now);
+	backdate_former_leader(m, now);
 	kddm_for_each(m->nodes, obj)
 	{
 		const struct node_info *info = obj->value;
@@ -356,13 +356,13 @@ static void look_after_nodes(struct member *m)
 			expire_join(m, info, now / 1000000);
 		if (info->state != NODE_UP || info->number == m->self)
 			continue;
-		if (lease_keeper_overdue(&m->lead->keeper, info, member_lease_held_ms(m), now))
-			end_life(m, info, now / 1000000);
+		if (lease_keeper_overdue(&m->lead->grantor, info, member_lease_held_ms(m), now))
+			remove_or_declare_dead(m, info, now / 1000000);
 	}
 	kddm_for_each(m->nodes, obj) adjust_lease(m, obj->value, now);
 }
 
-/* ---- who waits for our disk ---- */
+/* ---- requesters waiting for the leader's disk ---- */
 
 void member_lead_asked(struct member *m, uint32_t node)
 {
@@ -372,7 +372,10 @@ void member_lead_asked(struct member *m, uint32_t node)
 	m->lead->askers[0] = (struct asker){.node = node, .told = kddm_raft_last_index(m->raft)};
 }
 
-/* Whoever asked for an entry, and has stored it like us, knows then that it is agreed on. */
+/*
+ * Tell requesters how far the leader has stored the log. A requester that has also stored the entry then
+ * knows that it is committed.
+ */
 void member_lead_stored(struct member *m)
 {
 	uint64_t term = kddm_raft_term(m->raft), index;
@@ -392,7 +395,7 @@ void member_lead_stored(struct member *m)
 	}
 }
 
-/* ---- when ---- */
+/* ---- loop hooks ---- */
 
 void member_lead_check(struct member *m)
 {
@@ -404,8 +407,8 @@ void member_lead_check(struct member *m)
 	kddm_raft_tell(m->raft);
 }
 
-/* The first node of all names itself; later ones are named by member_join.c. */
-static void name_first_node(struct member *m)
+/* The first node of a cluster registers itself. Later nodes are registered by member_join.c. */
+static void register_first_node(struct member *m)
 {
 	struct node_info info;
 
@@ -421,8 +424,8 @@ void member_lead_tick(struct member *m)
 		return;
 	if (!member_lead_may_grant(m))
 		kddm_raft_kick(m->raft);
-	name_first_node(m);
-	look_after_nodes(m);
+	register_first_node(m);
+	check_node_leases(m);
 	member_lease_settle(m);
 	member_voters_tick(m);
 }

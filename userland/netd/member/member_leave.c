@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Leaving a cluster: the leader commits it and takes us out of the raft configuration; when we lead ourselves,
- * somebody else must do that first.
+ * Leaving a cluster. The leader commits the leave and removes the node from the Raft configuration. A
+ * leaving leader must transfer leadership first.
  */
 #include <string.h>
 
@@ -9,11 +9,11 @@
 
 #define LEAVE_MS       20000
 #define LEAVE_ASK_MS   300
-#define LEAVE_ALONE_MS 6000 /* we are out; nobody tells us that we may go */
+#define LEAVE_ALONE_MS 6000 /* after the leave commits, how long to wait for a confirmation */
 
-/* This node has left: committed, but perhaps the others cannot do without its vote yet. */
+/* State of a node whose leave is committed but whose vote may still be needed. */
 struct member_departure {
-	uint64_t out_ms; /* since when; 0: it has not */
+	uint64_t out_ms; /* when the leave was committed; 0: not left */
 	struct retry ask;
 };
 
@@ -29,7 +29,8 @@ void member_leave_over(struct member *m)
 
 struct take_out {
 	uint32_t node;
-	uint64_t raft_id; /* 0: asked by a netd that does not say. Another one has the number now: it is gone */
+	/* 0 from older versions; a mismatch means the node is gone and its number was reused */
+	uint64_t raft_id;
 	bool force, silent;
 };
 
@@ -40,11 +41,12 @@ static json_t *take_out(struct member *m, uint32_t from, const struct take_out *
 	if (!member_is_leader(m))
 		return json_pack("{sb}", "gone", 0);
 	if (!info)
-		return member_refusal(1, "see netctl nodes", "there is no such node");
+		return member_refusal(1, "see `netctl nodes`", "there is no such node");
 	if (t->raft_id && t->raft_id != info->raft_id)
 		return json_pack("{sb}", "gone", kddm_raft_role(m->raft, t->raft_id) < 0);
 	if (info->state == NODE_UP && from != t->node && !t->force)
-		return member_refusal(1, "run netctl leave there, or add --force", "%s is up", info->name);
+		return member_refusal(1, "run `netctl leave` on that node, or add --force", "%s is up",
+				      info->name);
 	if (info->state != NODE_LEFT) {
 		if (t->node == m->self)
 			member_lease_end(m);
@@ -78,7 +80,7 @@ static void leave_answered(struct member *m, json_t *answer)
 	else if (json_is_true(json_object_get(answer, "gone")) && j->node != m->self)
 		member_job_end(m, NULL);
 	else if (json_is_true(json_object_get(answer, "gone")))
-		member_leave_told(m); /* before the entry came here that says so: now it never will */
+		member_leave_told(m); /* removed before the leave entry arrived, so it never will */
 }
 
 static void on_leave_answer(void *arg, int status, json_t *answer)
@@ -92,7 +94,7 @@ void member_leave_ask(struct member *m)
 	struct member_job *j = m->job;
 	json_t *request;
 
-	if (j->node == m->self) /* first: what we own is theirs as soon as they agree */
+	if (j->node == m->self) /* stop answering first: the commit releases this node's resources */
 		member_lease_end(m);
 	if (member_is_leader(m)) {
 		const struct take_out t = {j->node, j->raft_id, j->force, true};
@@ -135,12 +137,14 @@ void member_leave(struct member *m, uint32_t node, bool force, member_done_fn *d
 	struct member_job *j;
 
 	if (!member_belongs(m)) {
-		member_fail(done, arg, 4, "`netctl init` or `netctl join`", "this machine is in no cluster");
+		member_fail(done, arg, 4, "run `netctl init` or `netctl join`",
+			    "this machine is not in a cluster");
 		return;
 	}
 	if (member_ready(m) && m->self && (!node || node == m->self) && !force && !others_up(m)) {
-		member_fail(done, arg, 1, "bring the others back first; --force when that is meant",
-			    "no other node is up: the cluster, its addresses and settings end with this one");
+		member_fail(
+			done, arg, 1, "bring the other nodes back first, or use --force to confirm",
+			"no other node is up: leaving would destroy the cluster with its VIPs and settings");
 		return;
 	}
 	j = member_job_new(m, JOB_LEAVE, LEAVE_MS, done, arg);
@@ -151,9 +155,9 @@ void member_leave(struct member *m, uint32_t node, bool force, member_done_fn *d
 	j->force = force;
 	info = nodes_get(m->nodes, j->node);
 	j->raft_id = info ? info->raft_id : 0;
-	j->retry.until_ms += lease_of(m, info); /* it may have to run out first */
+	j->retry.until_ms += lease_of(m, info); /* the node's lease may have to expire first */
 	if (!j->node || (j->node == m->self && !member_runs(m)))
-		member_leave_now(m); /* never got a name, or takes no part: nobody waits for us */
+		member_leave_now(m); /* never registered or not running: no node depends on this one */
 }
 
 static void on_gone_answer(void *arg, int status, json_t *answer)
@@ -164,8 +168,8 @@ static void on_gone_answer(void *arg, int status, json_t *answer)
 		member_leave_now(m);
 }
 
-/* The voters that are up are a quorum without us. */
-static bool others_are_enough(struct member *m)
+/* Returns true if the live voters form a quorum without this node. */
+static bool others_have_quorum(struct member *m)
 {
 	const struct raft_configuration *conf = kddm_raft_members(m->raft);
 	unsigned int all = 0, up = 0;
@@ -181,7 +185,7 @@ static bool others_are_enough(struct member *m)
 	return up * 2 > all;
 }
 
-static bool others_belong(struct member *m)
+static bool other_members_exist(struct member *m)
 {
 	const struct kddm_object *obj;
 	unsigned int n = 0;
@@ -196,18 +200,18 @@ static bool others_belong(struct member *m)
 }
 
 /*
- * The last vote, and with it the last copy that counts, does not go with a node that others were to follow: those
- * that died meanwhile may come back. Whoever says --force means it.
+ * Returns true if this node may stop. The last voter has the only authoritative log, so it stays while dead
+ * members exist, because they may return. --force overrides this.
  */
-static bool may_go(struct member *m)
+static bool may_stop(struct member *m)
 {
 	bool forced = m->job && m->job->kind == JOB_LEAVE && m->job->force;
 
 	if (kddm_raft_role(m->raft, m->id.raft_id) < 0)
 		return true;
 	if (!others_up(m))
-		return forced || !others_belong(m);
-	return others_are_enough(m) && member_now_ms() - m->departure->out_ms > LEAVE_ALONE_MS;
+		return forced || !other_members_exist(m);
+	return others_have_quorum(m) && member_now_ms() - m->departure->out_ms > LEAVE_ALONE_MS;
 }
 
 static void ask_whether_gone(struct member *m, uint32_t node)
@@ -218,7 +222,7 @@ static void ask_whether_gone(struct member *m, uint32_t node)
 	json_decref(request);
 }
 
-/* Who is out of the configuration is told of no leader. */
+/* A node outside the Raft configuration does not learn who the leader is, so ask all nodes. */
 static void ask_all_whether_gone(struct member *m)
 {
 	const struct kddm_object *obj;
@@ -232,7 +236,7 @@ static void ask_all_whether_gone(struct member *m)
 	}
 }
 
-/* Committed: we are out. Stay until the others can do without our vote. */
+/* The leave is committed. Keep running until the other nodes no longer need this node's vote. */
 void member_leave_progress(struct member *m)
 {
 	uint64_t now = member_now_ms();
@@ -242,7 +246,7 @@ void member_leave_progress(struct member *m)
 		member_lease_end(m);
 		member_unname(m);
 	}
-	if (may_go(m)) {
+	if (may_stop(m)) {
 		member_leave_now(m);
 		return;
 	}
@@ -256,7 +260,10 @@ void member_leave_progress(struct member *m)
 		ask_all_whether_gone(m);
 }
 
-/* The entry that says that we left may never reach us: we are out of the raft configuration. */
+/*
+ * Accept another node's report that this node has left. The leave entry may never arrive once this node is
+ * outside the Raft configuration.
+ */
 void member_leave_told(struct member *m)
 {
 	if (member_leave_asked(m))

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The states of membership, as pure functions; see member_life.h. */
+/* Transition functions of the membership state machines described in member_life.h. */
 #include "member_life.h"
 
 int member_engine_next(enum member_engine engine, enum member_engine_event event)
@@ -24,7 +24,7 @@ int member_life_next(enum member_life life, enum member_life_event event)
 	switch (event) {
 	case LIFE_BEGINS:
 		return LIFE_COMES_UP;
-	case LIFE_GRANTED: /* with each renewal */
+	case LIFE_GRANTED: /* occurs with each renewal */
 		return life == LIFE_COMES_UP ? LIFE_CATCHES_UP : (int)life;
 	case LIFE_CAUGHT_UP:
 		return life == LIFE_CATCHES_UP ? LIFE_TAKES_PART : -1;
@@ -37,10 +37,10 @@ enum member_status member_status_next(enum member_status status, const struct me
 	if (f->engine == ENGINE_OUT)
 		return MEMBER_IDLE;
 	if (f->out || (!f->leased && f->wants_out))
-		return MEMBER_JOINING; /* no lease is what it asked for: not a node that is cut off */
+		return MEMBER_JOINING; /* the node released its lease on purpose, so it is not fenced */
 	if (f->life == LIFE_TAKES_PART)
 		return f->leased ? MEMBER_LIVE : MEMBER_FENCED;
-	/* Until it is back, as another life perhaps. */
+	/* A fenced node stays fenced until it has caught up again, possibly as a new incarnation. */
 	return status == MEMBER_FENCED || status == MEMBER_LIVE ? MEMBER_FENCED : MEMBER_JOINING;
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The states of this node's membership, each as a pure function of the state and what happens. What cannot happen
- * gives -1: whoever keeps the state asserts that.
+ * The membership state machines, as pure functions of state and event. An invalid transition returns -1,
+ * and callers assert that this does not happen.
  */
 #ifndef SSI_MEMBER_LIFE_H
 #define SSI_MEMBER_LIFE_H
@@ -11,73 +11,73 @@
 #include "member.h"
 
 /*
- * The engine is what makes this machine a node: raft, the connections, the lease.
+ * The engine consists of Raft, the connections and the lease.
  *
  *   OUT --BELONGS--> RESTS --START--> RUNS --HALT--> ENDS --HALTED--> RESTS --LEFT--> OUT
- *   OUT --START--> RUNS			a machine that makes a cluster or enters one
- *   RESTS --HALT--> ENDS			it could not be started
+ *   OUT --START--> RUNS    the machine creates or joins a cluster
+ *   RESTS --HALT--> ENDS   the engine failed to start
  */
 enum member_engine {
-	ENGINE_OUT,   /* this machine is in no cluster */
-	ENGINE_RESTS, /* it is in one and takes no part: it waits for its disk or address, or may not */
+	ENGINE_OUT,   /* this machine is not in a cluster */
+	ENGINE_RESTS, /* a member, but stopped: waiting for its disk or address, or excluded */
 	ENGINE_RUNS,
-	ENGINE_ENDS, /* its connections are being closed */
+	ENGINE_ENDS, /* the connections are being closed */
 };
 enum member_engine_event { ENGINE_BELONGS, ENGINE_START, ENGINE_HALT, ENGINE_HALTED, ENGINE_LEFT };
 int member_engine_next(enum member_engine engine, enum member_engine_event event);
 
 /*
- * A life of this node lasts until the cluster declares it dead, or gives the node up.
+ * An incarnation of this node lasts until the cluster declares it dead or is rebuilt without it.
  *
- *   COMES_UP --GRANTED--> CATCHES_UP --CAUGHT_UP--> TAKES_PART	and from each: --BEGINS--> COMES_UP
+ *   COMES_UP --GRANTED--> CATCHES_UP --CAUGHT_UP--> TAKES_PART
+ *   any state --BEGINS--> COMES_UP
  */
 enum member_life {
-	LIFE_COMES_UP,	 /* no lease was granted to it yet */
-	LIFE_CATCHES_UP, /* one was; the sets show the past */
-	LIFE_TAKES_PART, /* the sets were as far as the cluster was at its first lease */
+	LIFE_COMES_UP,	 /* no lease has been granted yet */
+	LIFE_CATCHES_UP, /* a lease was granted; the replicated tables are still stale */
+	LIFE_TAKES_PART, /* the tables have reached the log index of the first grant */
 };
 enum member_life_event { LIFE_BEGINS, LIFE_GRANTED, LIFE_CAUGHT_UP };
 int member_life_next(enum member_life life, enum member_life_event event);
 
-/* What the two make of this node for others, with its lease. */
+/* The inputs that determine the node's externally visible status. */
 struct member_facts {
 	enum member_engine engine;
 	enum member_life life;
-	bool leased;	/* its lease runs */
-	bool wants_out; /* it was told to leave, and gives its lease up for that */
-	bool out;	/* the cluster agreed: it has left */
+	bool leased;	/* the node holds a valid lease */
+	bool wants_out; /* a leave was requested, so the node releases its lease */
+	bool out;	/* the leave is committed */
 };
 enum member_status member_status_next(enum member_status status, const struct member_facts *f);
 
 /*
- * What is wrong with the replicated log on this node's disk; with the start of the engine, when that is the reason.
- * One at a time is told: what keeps the log waiting is none when something else is wrong already, and of a node whose
- * history is another nothing more is expected.
+ * Failure state of this node's Raft log or of the engine's start. Only one is reported at a time. The two
+ * stall states never replace another failure, and no other failure replaces TROUBLE_DIVERGED.
  */
 enum member_trouble {
 	TROUBLE_NONE,
-	TROUBLE_STALLED,     /* the disk takes nothing */
-	TROUBLE_UNCOMMITTED, /* those of most voters do not */
-	TROUBLE_WAITS,	     /* the engine could not start: it is tried again */
-	TROUBLE_BROKEN,	     /* a write failed: netd starts anew */
-	TROUBLE_DAMAGED,     /* the log is never used again */
-	TROUBLE_DIVERGED,    /* the cluster agreed on something else */
+	TROUBLE_STALLED,     /* log writes to the local disk are stalled */
+	TROUBLE_UNCOMMITTED, /* most voters are not storing entries */
+	TROUBLE_WAITS,	     /* the engine failed to start and will be retried */
+	TROUBLE_BROKEN,	     /* a write failed; netd restarts */
+	TROUBLE_DAMAGED,     /* the log is damaged and is never used again */
+	TROUBLE_DIVERGED,    /* the log contradicts the cluster's history */
 };
 bool member_trouble_may(enum member_trouble trouble, enum member_trouble next);
 
-/* The end of this netd, when it is planned: STOP_NOT --(asked)--> HOLDS --> HANDS_ON --> HALTS. */
+/* Steps of a planned netd shutdown: STOP_NOT --(request)--> HOLDS --> HANDS_ON --> HALTS. */
 enum member_stop {
 	STOP_NOT,
-	STOP_HOLDS,    /* it waits for a lease that lasts until it is back */
-	STOP_HANDS_ON, /* it leads, and another is to */
-	STOP_HALTS,    /* the engine ends */
+	STOP_HOLDS,    /* waiting for a lease that covers the restart */
+	STOP_HANDS_ON, /* transferring leadership */
+	STOP_HALTS,    /* stopping the engine */
 };
 struct member_stop_facts {
-	bool held;	/* the long lease was granted, to all that stop at the same time */
-	bool alone;	/* nobody is left who could grant it */
-	bool handed_on; /* another leads, or there is no other */
-	bool late;	/* the time for this step is over */
-	bool broken;	/* the log: nothing can be had from the engine any more */
+	bool held;	/* all nodes that are stopping together have their extended lease */
+	bool alone;	/* there is no leader left to grant the lease */
+	bool handed_on; /* another node is the leader, or there is no other node */
+	bool late;	/* this step has timed out */
+	bool broken;	/* the log has failed, so the engine cannot make progress */
 };
 enum member_stop member_stop_next(enum member_stop stop, const struct member_stop_facts *f);
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * What other nodes say: connections are told apart by their hello (query, join, raft, peer, stream), messages on the
- * link between two nodes by their type.
+ * Dispatches input from other nodes: connections by the purpose in their hello (query, join, raft, peer,
+ * stream), and messages on a peer link by their type.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,7 +13,7 @@
 #define N_SAID 8
 
 struct member_links {
-	uint64_t said[N_SAID]; /* refusals that stand in the log already */
+	uint64_t said[N_SAID]; /* hashes of refusals that were already logged */
 	unsigned int next;
 };
 
@@ -51,7 +51,7 @@ static uint64_t hash_of(const char *text)
 	return h;
 }
 
-/* Refusals come with every attempt. */
+/* Returns true if `text` was not logged recently. Refusals repeat with every connection attempt. */
 bool member_says_anew(struct member *m, const char *text)
 {
 	uint64_t h = hash_of(text);
@@ -66,7 +66,7 @@ bool member_says_anew(struct member *m, const char *text)
 void member_refuse(struct member *m, struct secure_conn *c, const char *remedy, const char *text)
 {
 	if (member_says_anew(m, text))
-		log_warn("%s is refused: %s; %s", secure_peer(c), text, remedy);
+		log_warn("refused a connection from %s: %s; %s", secure_peer(c), text, remedy);
 	secure_answer(c, json_pack("{ss si ss}", "error", text, "code", 1, "remedy", remedy));
 }
 
@@ -80,8 +80,8 @@ void member_refused(struct member *m, json_t *reply)
 	member_generation_refused(m, reply);
 	member_twin_refused(m, reply);
 	if (member_says_anew(m, error))
-		log_warn("another node refuses this one: %s; %s", error,
-			 remedy ? remedy : "see netd's log there");
+		log_warn("another node refused this node's connection: %s; %s", error,
+			 remedy ? remedy : "see netd's log on that node");
 }
 
 const char *member_version_differs(json_t *hello)
@@ -91,17 +91,18 @@ const char *member_version_differs(json_t *hello)
 
 	if (member_version_common(hello))
 		return "";
-	snprintf(text, sizeof(text), "this node speaks protocol %u to %u, the other %lld to %lld",
+	snprintf(text, sizeof(text),
+		 "the contacted node supports protocol %u to %u, the connecting node %lld to %lld",
 		 member_protocol_min, member_protocol,
 		 (long long)(json_integer_value(json_object_get(hello, "vmin")) ?: v), (long long)v);
 	return text;
 }
 
 /*
- * Those that left, or were replaced under their name, are told so. A node that
- * is not caught up knows nobody and believes all who have the key.
+ * Returns true if the node has left or was replaced under the same name. Until this node has caught up it
+ * does not know the members, and accepts any node that has the key.
  */
-static bool is_stranger(struct member *m, uint64_t raft_id)
+static bool is_former_member(struct member *m, uint64_t raft_id)
 {
 	const struct node_info *info = nodes_by_raft_id(m->nodes, raft_id);
 
@@ -116,29 +117,34 @@ static void hello_member(struct member *m, struct secure_conn *c, const char *pu
 
 	if (member_twin_differs(m, c, hello))
 		return;
-	/* Raft decides by its own configuration who is heard. */
+	/* Raft filters messages by its own configuration. */
 	if (!strcmp(purpose, "raft")) {
 		member_raft_hello(m, c, member_hex_field(hello, "raft_id"),
 				  json_string_value(json_object_get(hello, "address")));
 		return;
 	}
-	if (is_stranger(m, member_hex_field(hello, "raft_id"))) {
-		secure_refuse(c, 4, "join the cluster again", "this node is not a member any more");
+	if (is_former_member(m, member_hex_field(hello, "raft_id"))) {
+		secure_refuse(c, 4, "join the cluster again",
+			      "this node is no longer a member of the cluster");
 		return;
 	}
 	if (!strcmp(purpose, "key"))
 		member_hello_key(m, c);
-	else if (!strcmp(purpose, "generation")) /* it is ours */
+	else if (!strcmp(purpose, "generation")) /* a probe, and the generations match */
 		member_twin_answer(m, c);
 	else if (!strcmp(purpose, "peer"))
 		peers_hello_link(m->peers, c, from);
 	else if (!strcmp(purpose, "stream"))
 		peers_hello_stream(m->peers, c, from, hello);
 	else
-		secure_refuse(c, 1, "run the same version on all nodes", "unknown purpose");
+		secure_refuse(c, 1, "run the same version on all nodes",
+			      "unknown connection purpose in the hello message");
 }
 
-/* Newcomers have our generation. One that lost its log knows an older one; it joins anew when we talk to it. */
+/*
+ * A joining node normally has this node's generation. A node that lost its log may have an older one; admit
+ * it, and it rejoins when the cluster next connects to it.
+ */
 static void hello_join(struct member *m, struct secure_conn *c, json_t *hello)
 {
 	struct generation theirs;
@@ -156,12 +162,13 @@ void member_hello(void *arg, struct secure_conn *c, const char *identity, json_t
 	struct member *m = arg;
 
 	if (!purpose || *member_version_differs(hello)) {
-		member_refuse(m, c, "run neighbouring versions of netssi on all nodes",
-			      purpose ? member_version_differs(hello) : "a hello without purpose");
+		member_refuse(m, c, "run the same or adjacent versions of netssi on all nodes",
+			      purpose ? member_version_differs(hello)
+				      : "the hello message has no purpose field");
 		return;
 	}
 	if (member_stops(m) || !member_runs(m)) {
-		secure_refuse(c, 1, "try again later", "this node is stopping");
+		secure_refuse(c, 1, "try again later", "the contacted node is shutting down");
 		return;
 	}
 	if (!strcmp(purpose, "query")) {
@@ -173,20 +180,21 @@ void member_hello(void *arg, struct secure_conn *c, const char *identity, json_t
 		return;
 	}
 	if (member_shares_lacks(m, hello)) {
-		member_refuse(m, c, "upgrade it first, or end those servers: `netctl ports` shows them",
-			      "several nodes serve one port, which its version does not know");
+		member_refuse(m, c, "upgrade the node first, or stop the backends that `netctl ports` lists",
+			      "the cluster has a load-balanced port, which the connecting node's version "
+			      "does not support");
 		return;
 	}
-	/* A token lets in; it does not make a member. */
+	/* A token only authorizes joining, not any other member traffic. */
 	if (!strcmp(purpose, "join"))
 		hello_join(m, c, hello);
 	else if (member_is_token(identity) && !m->insecure)
-		secure_refuse(c, 1, "use the cluster's key", "a token only serves to join");
+		secure_refuse(c, 1, "use the cluster key", "a token can only be used to join");
 	else if (!member_generation_differs(m, c, hello))
 		hello_member(m, c, purpose, hello);
 }
 
-/* ---- on the link between two nodes ---- */
+/* ---- messages on a peer link ---- */
 
 static const char *peer_address(void *arg, uint32_t node)
 {
@@ -204,7 +212,7 @@ static void answer_round(struct member *m, uint32_t from, uint64_t round)
 	peers_send(m->peers, from, PEER_ROUND_ACK, round, &term, sizeof(term));
 }
 
-static void heard_stored(struct member *m, uint32_t from, uint64_t term, uint64_t index)
+static void handle_leader_stored(struct member *m, uint32_t from, uint64_t term, uint64_t index)
 {
 	const struct node_info *info = nodes_get(m->nodes, from);
 
@@ -224,11 +232,11 @@ static void on_message(void *arg, uint32_t from, uint8_t type, uint64_t id, cons
 		member_lead_asked(m, from);
 		if (member_is_leader(m) && kddm_receive(m->kddm, from, data, len) < 0)
 			peers_complain(m->peers, from,
-				       "sends requests that cannot be read; same version there?");
+				       "sent malformed requests; check that it runs a compatible version");
 	} else if (type == PEER_ASK_APPLIED && word) {
 		kddm_asked_applied(m->kddm, from, *word, id);
 	} else if (type == PEER_STORED && word) {
-		heard_stored(m, from, *word, id);
+		handle_leader_stored(m, from, *word, id);
 	} else if (type == PEER_TELL_APPLIED) {
 		kddm_told_applied(m->kddm, from, id);
 	} else if (type == PEER_LEASE_RENEW && len == sizeof(struct lease_renew)) {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The loop's hooks of membership: what its parts do in each iteration, and by time. */
+/* Event loop hooks of the membership subsystem: per-iteration and periodic work. */
 #include <sys/param.h>
 
 #include "member_int.h"
@@ -7,17 +7,17 @@
 #include "userland/netd/host/beat.h"
 
 #define STALL_MS      500
-#define IDLE_MS	      150  /* longer than between two ticks of the engine, so that those wake the process */
-#define LEASE_IDLE_MS 1200 /* shorter ones are renewed more often than the engine ticks */
+#define IDLE_MS	      150  /* longer than the engine's tick, so that only the engine wakes the process */
+#define LEASE_IDLE_MS 1200 /* shorter leases are renewed more often than the engine ticks */
 
 struct member_loop {
 	uv_timer_t tick;
 	uv_prepare_t prepare;
 	uv_check_t check;
 	uint64_t ticked_ms;
-	bool soon;			 /* the next tick is now */
-	bool drop[NODES_MAX + 1], drops; /* nodes whose connections are to end */
-	int open;			 /* hooks that are being closed */
+	bool soon;			 /* run the tick in this iteration */
+	bool drop[NODES_MAX + 1], drops; /* nodes whose connections are to be closed */
+	int open;			 /* number of handles still being closed */
 	void (*closed)(struct member *m);
 };
 
@@ -52,17 +52,20 @@ static void on_check(uv_check_t *h)
 	kddm_reap(m->kddm);
 }
 
-/* Who does not run cannot renew: say so before somebody wonders about a lost lease. */
+/* A stalled netd cannot renew its lease. Log the stall to explain a lost lease. */
 static void note_stall(struct member *m)
 {
 	uint64_t now = member_now_ms(), gap = now - m->loop->ticked_ms;
 
 	if (m->raft && m->loop->ticked_ms && gap > STALL_MS)
-		log_warn("netd did not get to run for %llu ms", (unsigned long long)gap);
+		log_warn("netd was stalled for %llu ms", (unsigned long long)gap);
 	m->loop->ticked_ms = now;
 }
 
-/* Nobody gets a lease without a leader: an election, which takes up to twice this, is to be over before a lease of a second is. */
+/*
+ * Returns the election timeout. No lease is granted without a leader, and an election takes up to twice
+ * this time, so it must be short enough to finish before a 1 s lease expires.
+ */
 static unsigned int election_ms(struct member *m)
 {
 	return m->params.election_ms

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * This machine as a node: its name, its address, its transport, the place of its log. Each that cannot be had ends
- * the job.
+ * Determines this machine's node name, address, transport and log directory. Any error fails the running
+ * job.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -36,7 +36,7 @@ static bool is_usable(const struct ifaddrs *i)
 	       (i->ifa_addr->sa_family == AF_INET6 && !IN6_IS_ADDR_LINKLOCAL(&in6->sin6_addr));
 }
 
-/* The interface that has `ip`. */
+/* Find the interface that has the address `ip`. */
 static void find_interface(const char *ip, char bearer[16])
 {
 	struct ifaddrs *all, *i;
@@ -54,7 +54,7 @@ static void find_interface(const char *ip, char bearer[16])
 	freeifaddrs(all);
 }
 
-/* First address of the interface, or of any when it is "". IPv4 is preferred. */
+/* Find the first address of the interface, or of any interface if `bearer` is "". IPv4 is preferred. */
 static bool find_address(const char *bearer, char ip[INET6_ADDRSTRLEN])
 {
 	struct ifaddrs *all, *i;
@@ -76,7 +76,7 @@ static bool find_address(const char *bearer, char ip[INET6_ADDRSTRLEN])
 	return found;
 }
 
-/* Which of our addresses the packets to `peer` ("IP:PORT") come from. */
+/* Find the local source address for packets to `peer` ("IP:PORT"). */
 static bool find_source(const char *peer, char ip[INET6_ADDRSTRLEN])
 {
 	struct sockaddr_storage a;
@@ -96,8 +96,8 @@ int member_set_name(struct member *m, const char *name)
 		name = host;
 	}
 	if (!nodes_name_valid(name)) {
-		member_job_fail(m, 2, "use letters, digits, '-', '.', '_', at most 63",
-				"\"%s\" is no node name", name);
+		member_job_fail(m, 2, "use at most 63 letters, digits, '-', '.' and '_'",
+				"\"%s\" is not a valid node name", name);
 		return -EINVAL;
 	}
 	snprintf(m->id.name, sizeof(m->id.name), "%s", name);
@@ -111,23 +111,25 @@ int member_set_address(struct member *m, const struct member_machine *machine, c
 
 	snprintf(m->id.bearer, sizeof(m->id.bearer), "%s", machine->bearer ? machine->bearer : "");
 	if (m->id.bearer[0] && !if_nametoindex(m->id.bearer)) {
-		member_job_fail(m, 2, "name one of `ip link`", "there is no interface %s here", m->id.bearer);
+		member_job_fail(m, 2, "specify an interface listed by `ip link`",
+				"there is no interface %s on this machine", m->id.bearer);
 		return -ENODEV;
 	}
 	if (machine->address && machine->address[0])
 		snprintf(ip, sizeof(ip), "%s", machine->address);
 	else if (!(peer && find_source(peer, ip)) && !find_address(m->id.bearer, ip)) {
-		member_job_fail(m, 1, "give one with --addr", "no address found for this node");
+		member_job_fail(m, 1, "specify one with --addr", "no address found for this node");
 		return -EADDRNOTAVAIL;
 	}
 	if (transport_tcp_address(ip, port, m->id.tcp) < 0) {
-		member_job_fail(m, 2, "give an IPv4 or IPv6 address", "\"%s\" is no address", ip);
+		member_job_fail(m, 2, "specify an IPv4 or IPv6 address", "\"%s\" is not a valid address", ip);
 		return -EINVAL;
 	}
 	if (!m->id.bearer[0])
 		find_interface(ip, m->id.bearer);
 	if (!transport_is_local(m->id.tcp)) {
-		member_job_fail(m, 1, "give one of `ip addr`", "%s is not an address of this machine", ip);
+		member_job_fail(m, 1, "specify an address listed by `ip addr`",
+				"%s is not an address of this machine", ip);
 		return -EADDRNOTAVAIL;
 	}
 	return 0;
@@ -158,8 +160,8 @@ int member_make_place(struct member *m)
 	}
 	if (!strcmp(m->id.transport, "tipc")) {
 		if (!transport_tipc_available()) {
-			member_job_fail(m, 1, "modprobe tipc",
-					"the kernel has no TIPC, which this cluster uses");
+			member_job_fail(m, 1, "run `modprobe tipc`",
+					"this cluster uses TIPC, but the kernel has no TIPC support");
 			return -EAFNOSUPPORT;
 		}
 		transport_tipc_address(transport_tipc_instance(m->id.raft_id), m->id.address);
@@ -176,9 +178,10 @@ int member_start_engine(struct member *m, bool bootstrap)
 	if (!r)
 		r = member_state_save(m);
 	if (r == -EADDRINUSE)
-		member_job_fail(m, 1, "stop what listens there, or set another port in netd.conf",
-				"%s is in use", m->id.tcp);
+		member_job_fail(
+			m, 1, "stop the program that listens on that port, or set another port in netd.conf",
+			"%s is in use", m->id.tcp);
 	else if (r < 0)
-		member_job_fail(m, 1, "see netd's log", "cannot start: %s", strerror(-r));
+		member_job_fail(m, 1, "see netd's log", "cannot start the cluster engine: %s", strerror(-r));
 	return r;
 }

@@ -1,14 +1,12 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Raft's messages between nodes. Each way has a connection of its own: a link is
- * made when there is something to say, and only written; a source is what other
- * nodes made to us, and only read. All that one turn of the loop has for a node
- * goes by one write.
+ * Transport for Raft messages. Each direction has its own connection. A link is outbound, opened on demand
+ * and only written. A source is inbound and only read. All messages for a node from one loop iteration are
+ * sent in one write.
  *
- * A message may be lost, raft says it again. So a node that does not read fast
- * enough misses messages instead of filling memory, and when it reads nothing
- * for SECURE_STALL_MS its link ends. What comes in is bounded as well: so many
- * sources of one id, so long for the rest of a message.
+ * Raft retransmits lost messages. Messages for a slow reader are therefore dropped rather than queued
+ * without limit, and its link is closed if it reads nothing for SECURE_STALL_MS. Input is bounded too, by
+ * the number of sources per ID and a timeout for incomplete messages.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -18,24 +16,24 @@
 #include "member_int.h"
 #include "userland/netd/sets/kddm_message.h"
 
-#define RETRY_MS    100
-#define TRIES_MAX   50
-#define QUEUE_MAX   (16u << 20) /* one message may come on top: a snapshot */
-#define QUEUE_KEEP  (1u << 20)	/* more memory than that is given back when it is empty */
-#define SOURCES_MAX 2		/* a new one, and the old one that is not known to be dead yet */
-#define SOURCES_ALL (SOURCES_MAX * NODES_MAX) /* ids are what nodes say they are */
-#define HALF_MS	    10000		      /* nothing came of the rest of a message */
+#define RETRY_MS	   100
+#define TRIES_MAX	   50
+#define QUEUE_MAX	   (16u << 20) /* may be exceeded by one message, such as a snapshot */
+#define QUEUE_KEEP	   (1u << 20)  /* a larger buffer is freed when it becomes empty */
+#define SOURCES_MAX	   2	       /* a new connection, and an old one not yet known to be dead */
+#define SOURCES_ALL	   (SOURCES_MAX * NODES_MAX) /* overall limit, because peers choose their own IDs */
+#define PARTIAL_TIMEOUT_MS 10000		     /* timeout for the rest of an incomplete message */
 
 struct raft_link {
 	struct raft_link *next;
 	struct member *m;
 	uint64_t id;
-	struct secure_conn *conn; /* NULL: none */
-	bool up;		  /* otherwise being made */
+	struct secure_conn *conn; /* NULL if not connected */
+	bool up;		  /* false while connecting */
 	uint64_t retry_ms;
-	unsigned int tries; /* in vain */
+	unsigned int tries; /* failed connection attempts */
 	struct kddm_buf out;
-	size_t last; /* where in `out` the newest message begins */
+	size_t last; /* offset of the newest message in `out` */
 	char address[TRANSPORT_ADDRESS_MAX];
 };
 
@@ -51,8 +49,8 @@ struct raft_source {
 };
 
 struct member_wires {
-	struct raft_link *links;     /* to other nodes' raft */
-	struct raft_source *sources; /* from theirs */
+	struct raft_link *links;     /* outbound connections */
+	struct raft_source *sources; /* inbound connections */
 };
 
 void member_raft_new(struct member *m)
@@ -91,7 +89,7 @@ static void link_end(struct raft_link *l)
 	link_free(l);
 }
 
-/* Nothing is said to us on a link. */
+/* Links are write-only, so close a link that receives data. */
 static void link_data(void *arg, const void *data, size_t len)
 {
 	(void)data;
@@ -104,7 +102,7 @@ static void link_closed(void *arg)
 	link_free(arg);
 }
 
-/* What had to wait is out of date, but for the newest: a vote that is asked for, or a heartbeat. */
+/* The queued messages are stale. Keep only the newest, which is a vote request or a heartbeat. */
 static void link_failed(struct raft_link *l)
 {
 	l->conn = NULL;
@@ -148,7 +146,7 @@ static void link_connect(struct raft_link *l)
 		link_failed(l);
 }
 
-/* A node keeps its raft id where it listens; when that changes, so does its link. */
+/* Returns the link for a Raft ID, replacing it if the node's address has changed. */
 static struct raft_link *link_get(struct member *m, uint64_t id, const char *address)
 {
 	struct raft_link *l = link_find(m, id);
@@ -262,13 +260,13 @@ static void source_data(void *arg, const void *data, size_t len)
 	if (s->gone) {
 		source_free(s);
 	} else if (r < 0) {
-		secure_complain(s->conn, "sends what is no message of raft; connection closed");
+		secure_complain(s->conn, "sent an invalid Raft message; connection closed");
 		source_end(s);
 	}
 }
 
-/* The oldest of those that one node has too many of, or that are too many in all. */
-static void make_way(struct member *m, uint64_t id)
+/* Close the oldest source if the per-node or overall limit is reached. */
+static void evict_oldest_source(struct member *m, uint64_t id)
 {
 	struct raft_source *oldest = NULL, *last = NULL;
 	unsigned int n = 0, all = 0;
@@ -293,7 +291,7 @@ void member_raft_hello(struct member *m, struct secure_conn *c, uint64_t id, con
 	struct raft_source *s;
 
 	if (!m->raft || !id || !address) {
-		secure_refuse(c, 1, "try again later", "not ready");
+		secure_refuse(c, 1, "try again later", "the contacted node is not ready");
 		return;
 	}
 	s = calloc(1, sizeof(*s));
@@ -308,7 +306,7 @@ void member_raft_hello(struct member *m, struct secure_conn *c, uint64_t id, con
 		free(s);
 		return;
 	}
-	make_way(m, id);
+	evict_oldest_source(m, id);
 	s->next = m->wires->sources;
 	m->wires->sources = s;
 }
@@ -348,9 +346,9 @@ void member_raft_tick(struct member *m)
 	}
 	for (; s; s = next_source) {
 		next_source = s->next;
-		if (!kddm_message_is_begun(&s->reader) || now - s->heard_ms < HALF_MS)
+		if (!kddm_message_is_begun(&s->reader) || now - s->heard_ms < PARTIAL_TIMEOUT_MS)
 			continue;
-		secure_complain(s->conn, "sent half a message of raft and no more; connection closed");
+		secure_complain(s->conn, "sent an incomplete Raft message and timed out; connection closed");
 		source_end(s);
 	}
 }

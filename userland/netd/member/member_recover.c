@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Rebuilding a cluster whose majority of voters is lost for good.
+ * Rebuilds a cluster that has permanently lost a majority of its voters.
  *
- * One survivor begins again as the only voter, from its own copy of the sets and
- * in a new *generation* of the cluster (member_generation.c): all others are given
- * up, and whatever they owned goes. Nodes of an older generation are heard by nobody.
- * So an old majority that was only cut off does not go on beside the new cluster for
- * longer than the two do not see each other: that is the risk which the command names.
+ * One surviving node restarts as the only voter, from its own copy of the replicated tables, in a new
+ * *generation* of the cluster (member_generation.c). All other nodes are declared dead and their resources
+ * are released. Nodes of an older generation are refused. If the old majority was only partitioned, both
+ * clusters run until the partition heals. The command warns about this risk.
  */
 #include <errno.h>
 #include <stdarg.h>
@@ -22,7 +21,7 @@
 /* ---- the command ---- */
 
 struct copy {
-	uint64_t term, last, commit; /* `term` and `last` of its last entry */
+	uint64_t term, last, commit; /* `term` and `last`: term and index of the last entry */
 };
 
 struct survivor {
@@ -85,7 +84,10 @@ static struct copy own_copy(const struct member *m)
 			     kddm_raft_commit_index(m->raft)};
 }
 
-/* As in an election: what a leader who was cut off wrote alone is long, and worth nothing. */
+/*
+ * Compare as in a Raft election, term first. A partitioned leader may have a long log of entries that were
+ * never committed.
+ */
 static bool is_newer(const struct copy *a, const struct copy *than)
 {
 	if (a->term != than->term)
@@ -93,7 +95,7 @@ static bool is_newer(const struct copy *a, const struct copy *than)
 	return a->last != than->last ? a->last > than->last : a->commit > than->commit;
 }
 
-/* Whose copy has more of what was acknowledged? NULL: ours is as good as any. */
+/* Returns the survivor with the most up-to-date log, or NULL if none is newer than this node's. */
 static const struct survivor *better_copy(const struct recovery *r)
 {
 	const struct survivor *best = NULL;
@@ -120,7 +122,7 @@ static json_t *names(const struct recovery *r, bool answered)
 	return list;
 }
 
-static void name_risk(struct recovery *r)
+static void report_risk(struct recovery *r)
 {
 	char text[160] = "";
 
@@ -131,13 +133,13 @@ static void name_risk(struct recovery *r)
 			snprintf(text + len, sizeof(text) - len, "%s%s", len ? ", " : "",
 				 member_name(r->m, r->of[i].node));
 	}
-	fail(r, 1, "make sure that they are off and stay off, then `netctl recover --force` here",
-	     "this gives up %s: what only they know is lost, what they run ends; if they still run "
-	     "together, both clusters answer",
+	fail(r, 1, "make sure that those nodes are off and stay off, then run `netctl recover --force` here",
+	     "this abandons %s: state that only they have is lost and their applications are "
+	     "terminated; if they are still running as a cluster, both clusters will answer",
 	     text);
 }
 
-static void begin(struct recovery *r)
+static void start_recovery(struct recovery *r)
 {
 	json_t *given_up = names(r, false), *rejoining = names(r, true);
 	struct member *m = r->m;
@@ -150,9 +152,9 @@ static void begin(struct recovery *r)
 	if (err < 0) {
 		m->id.generation = was;
 		m->id.recover = false;
-		fail(r, 1, "make it writable", "%s: %s", m->state_dir, strerror(-err));
+		fail(r, 1, "make the directory writable", "%s: %s", m->state_dir, strerror(-err));
 	} else {
-		log_warn("the cluster is rebuilt from this node's copy, generation %u; netd starts anew",
+		log_warn("rebuilding the cluster from this node's log as generation %u; netd is restarting",
 			 m->id.generation.number);
 		r->done(r->arg, NULL, given_up, rejoining);
 		free(r);
@@ -162,8 +164,8 @@ static void begin(struct recovery *r)
 	json_decref(rejoining);
 }
 
-/* All have answered or cannot. */
-static void decide(struct recovery *r)
+/* Called when every node has replied or timed out. */
+static void evaluate_replies(struct recovery *r)
 {
 	const struct survivor *better = better_copy(r);
 	unsigned int all, here;
@@ -172,20 +174,20 @@ static void decide(struct recovery *r)
 	for (size_t i = 0; i < r->n; i++) {
 		if (!r->of[i].leased)
 			continue;
-		fail(r, 1, "mend the network to it; nothing needs to be rebuilt",
-		     "%s holds a lease: a quorum is alive", member_name(r->m, r->of[i].node));
+		fail(r, 1, "repair the network connection to that node; no rebuild is needed",
+		     "%s holds a lease, so the cluster still has a quorum", member_name(r->m, r->of[i].node));
 		return;
 	}
 	if (here * 2 > all)
-		fail(r, 1, "wait for them to agree; see `netctl status`",
-		     "%u of %u voters can be reached: that is a quorum", here, all);
+		fail(r, 1, "wait for them to elect a leader; see `netctl status`",
+		     "%u of %u voters are reachable, which is a quorum", here, all);
 	else if (better)
-		fail(r, 1, "run `netctl recover` there", "%s has a newer copy than this node",
-		     member_name(r->m, better->node));
+		fail(r, 1, "run `netctl recover` on that node",
+		     "%s has a newer copy of the log than this node", member_name(r->m, better->node));
 	else if (!r->force)
-		name_risk(r);
+		report_risk(r);
 	else
-		begin(r);
+		start_recovery(r);
 }
 
 static void on_answer(void *arg, int status, json_t *answer)
@@ -202,7 +204,7 @@ static void on_answer(void *arg, int status, json_t *answer)
 	}
 	free(q);
 	if (!--r->pending)
-		decide(r);
+		evaluate_replies(r);
 }
 
 void member_recover(struct member *m, bool force, member_recover_fn *done, void *arg)
@@ -215,11 +217,11 @@ void member_recover(struct member *m, bool force, member_recover_fn *done, void 
 		abort();
 	*r = (struct recovery){.m = m, .force = force, .done = done, .arg = arg, .pending = 1};
 	if (!m->raft || !m->self) {
-		fail(r, 4, "`netctl init` or `netctl join`", "this machine has no cluster to rebuild");
+		fail(r, 4, "run `netctl init` or `netctl join`", "this machine has no cluster to rebuild");
 		return;
 	}
 	if (member_leased(m) || member_leader(m)) {
-		fail(r, 1, "nothing needs to be rebuilt; see `netctl status`", "a quorum is alive");
+		fail(r, 1, "no rebuild is needed; see `netctl status`", "the cluster still has a quorum");
 		return;
 	}
 	request = json_object();
@@ -241,7 +243,7 @@ void member_recover(struct member *m, bool force, member_recover_fn *done, void 
 	}
 	json_decref(request);
 	if (!--r->pending)
-		decide(r);
+		evaluate_replies(r);
 }
 
 static void handle_survivor(void *arg, uint32_t from, json_t *request, struct peer_call *call)
@@ -259,8 +261,8 @@ static void handle_survivor(void *arg, uint32_t from, json_t *request, struct pe
 /* ---- the first leader of a generation ---- */
 
 struct member_recovery {
-	bool settles;			 /* this start: all others are given up first */
-	struct retry end[NODES_MAX + 1]; /* of each of them */
+	bool settles;			 /* the other nodes must be declared dead first */
+	struct retry end[NODES_MAX + 1]; /* per-node retry of that declaration */
 };
 
 void member_recover_new(struct member *m)

@@ -1,15 +1,14 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * A new key for the cluster. The entry `cluster_key` of the set `conf` says which
- * key is the one of now and brings it to those who have the one before, encrypted
- * under that: "GENERATION NAME OLD-NAME OLD-UNTIL-MS WRAPPED". Each node that applies it
- * turns to the new key by itself; the old one is good until then for connections
- * that come in, so that nobody waits for anybody.
+ * Rotation of the cluster key. The `cluster_key` entry in the `conf` table names the current key and
+ * contains it, encrypted with the previous key: "GENERATION NAME OLD-NAME OLD-UNTIL-MS WRAPPED". Each node
+ * switches to the new key when it applies the entry. Incoming connections may use the old key until
+ * OLD-UNTIL-MS, so nodes need not switch at the same time.
  *
- * Who was away does not hear of it: the others talk with a key that it does not
- * know (and over TIPC it hears nothing at all). It asks one of the members that it
- * remembers, by TCP, with the old key. After that time (0: from the beginning on), or
- * when a second rotation came, the old key opens nothing any more: a person must help.
+ * A node that was offline misses the entry, because the others now use a key it does not know (over TIPC it
+ * receives nothing at all). It fetches the new key over TCP from a known member, authenticating with the
+ * old key. After OLD-UNTIL-MS (immediately if 0) or a second rotation, the old key is rejected and an
+ * administrator must intervene.
  */
 #include <errno.h>
 #include <openssl/crypto.h>
@@ -21,22 +20,21 @@
 #include "member_int.h"
 #include "userland/lib/log.h"
 
-#define ENTRY	      "cluster_key"
-#define ALONE_MS      1500 /* without a lease: perhaps our key is old */
-#define ASK_MS	      1000
-#define UNKNOWN_MS    3000 /* since somebody used a key unknown to us */
-#define SAME_KEY_MS   10000
-#define TELL_MS	      30000
-#define SPREAD_MS     5000 /* all nodes that are up should have it */
-#define SPREAD_ASK_MS 200
-#define NEW_LINKS_MS  3000
-#define ERROR_REFUSED                                                                                       \
-	"the other nodes refuse this node's key: the cluster's key was rotated while it was away, and too " \
-	"long ago"
+#define ENTRY		"cluster_key"
+#define NO_LEASE_MS	1500 /* after this long without a lease, check whether the key is outdated */
+#define ASK_MS		1000
+#define UNKNOWN_MS	3000 /* also check for this long after a peer used an unknown key */
+#define SAME_KEY_MS	10000
+#define LOG_INTERVAL_MS 30000
+#define SPREAD_MS	5000 /* time for all live nodes to get the new key */
+#define SPREAD_ASK_MS	200
+#define NEW_LINKS_MS	3000
+#define ERROR_REFUSED                                                                              \
+	"the other nodes reject this node's key: the cluster key was rotated while this node was " \
+	"offline, and the old key has expired"
 #define REMEDY_REFUSED                                                                                  \
-	"copy /etc/netssi/key from a member (mode 0600) and restart netd, or join again: netctl leave " \
-	"--force, "                                                                                     \
-	"netctl join"
+	"copy /etc/netssi/key from a member (mode 0600) and restart netd, or rejoin with "              \
+	"`netctl leave --force` and `netctl join`"
 
 struct entry {
 	unsigned int generation;
@@ -48,21 +46,22 @@ struct entry {
 #define ENDED_KEYS_MAX 4
 
 struct member_rotating {
-	struct member_rotation *rotation; /* asked for here */
-	unsigned int has[NODES_MAX + 1];  /* generation that a node has, as it said */
-	uint64_t unknown_ms;		  /* somebody used a key that we do not know; 0 never */
-	uint64_t alone_ms;		  /* the last time we had a lease, or the start */
-	struct secure_conn *asking;	  /* another node for the key of now */
+	struct member_rotation *rotation; /* rotation requested on this node */
+	unsigned int has[NODES_MAX + 1];  /* key generation that each node last reported */
+	uint64_t unknown_ms;		  /* when a peer last used an unknown key; 0: never */
+	uint64_t alone_ms;		  /* when this node last held a lease, or started */
+	struct secure_conn *asking;	  /* pending request for the current key */
 	struct retry ask, tell;
-	uint64_t same_ms;				 /* somebody had the same key as we then */
-	size_t next;					 /* whom */
-	bool refused;					 /* our key is good no more */
-	uint8_t ended[ENDED_KEYS_MAX][SECURE_KEY_BYTES]; /* connections made with them are to end */
+	/* when a member last confirmed that the key is current */
+	uint64_t same_ms;
+	size_t next;					 /* index of the next member to ask */
+	bool refused;					 /* the other nodes reject this node's key */
+	uint8_t ended[ENDED_KEYS_MAX][SECURE_KEY_BYTES]; /* expired keys with connections to close */
 	size_t n_ended;
-	uint64_t ended_ms; /* the last of them */
+	uint64_t ended_ms; /* when the last of those keys expired */
 };
 
-/* ---- the entry ---- */
+/* ---- the cluster_key entry ---- */
 
 static bool entry_parse(const struct kddm_object *obj, struct entry *e)
 {
@@ -91,14 +90,14 @@ static void end_connections(struct member *m)
 }
 
 /*
- * What was connected with it is connected anew: first the links between nodes, one
- * beside the other, so that no call is lost; then all that is left of it ends.
+ * Retire an expired key. First open new peer links alongside the old ones, so that no call is lost. The
+ * remaining connections with that key are closed later.
  */
-static void key_over(struct member *m, const uint8_t key[SECURE_KEY_BYTES])
+static void retire_key(struct member *m, const uint8_t key[SECURE_KEY_BYTES])
 {
 	struct member_rotating *s = m->rotating;
 
-	log_notice("the cluster's key before the last rotation is good no more");
+	log_notice("the previous cluster key has expired");
 	if (s->n_ended == ENDED_KEYS_MAX)
 		end_connections(m);
 	memcpy(s->ended[s->n_ended++], key, SECURE_KEY_BYTES);
@@ -106,57 +105,56 @@ static void key_over(struct member *m, const uint8_t key[SECURE_KEY_BYTES])
 	peers_renew(m->peers);
 }
 
-/* The key of now is on disk and in use when this returns 0. */
-static int turn_to(struct member *m, const uint8_t key[SECURE_KEY_BYTES], unsigned int generation,
-		   uint64_t old_until_ms)
+/* Switch to a new key. On success (0), the key is on disk and in use. */
+static int switch_key(struct member *m, const uint8_t key[SECURE_KEY_BYTES], unsigned int generation,
+		      uint64_t old_until_ms)
 {
 	struct keyring before = m->keys;
 	int r = keyring_rotate(&m->keys, key, generation, old_until_ms);
 
 	if (r < 0) {
 		OPENSSL_cleanse(&before, sizeof(before));
-		log_err("the new key of the cluster cannot be written to %s: %s; trying again", m->keys.path,
-			strerror(-r));
+		log_err("cannot write the new cluster key to %s: %s; retrying", m->keys.path, strerror(-r));
 		return r;
 	}
 	bearer_rekey(m->bearer, m->keys.key);
 	m->rotating->refused = false;
 	m->rotating->unknown_ms = 0;
-	log_notice("the cluster's key is now number %u, %s", generation, m->keys.name);
-	if (before.old_until_ms) /* its time was not over, but there is room for one */
-		key_over(m, before.old);
+	log_notice("the cluster key is now number %u, %s", generation, m->keys.name);
+	if (before.old_until_ms) /* not expired yet, but only one old key is kept */
+		retire_key(m, before.old);
 	if (!old_until_ms)
-		key_over(m, before.key);
+		retire_key(m, before.key);
 	OPENSSL_cleanse(&before, sizeof(before));
 	return 0;
 }
 
-static void look_at_entry(struct member *m)
+static void apply_key_entry(struct member *m)
 {
 	uint8_t key[SECURE_KEY_BYTES];
 	struct entry e;
 
 	if (!member_ready(m) || !m->keys.has_key || !entry_parse(entry_find(m), &e))
 		return;
-	if (!strcmp(e.name, m->keys.name)) { /* ours; perhaps it came by hand */
+	if (!strcmp(e.name, m->keys.name)) { /* already in use, possibly installed manually */
 		if (m->keys.generation != e.generation)
 			keyring_store(&m->keys, m->keys.key, e.generation);
 		return;
 	}
 	if (m->keys.generation >= e.generation || keys_unwrap(m->keys.key, e.wrapped, key) < 0)
 		return;
-	turn_to(m, key, e.generation, e.old_until_ms);
+	switch_key(m, key, e.generation, e.old_until_ms);
 	OPENSSL_cleanse(key, sizeof(key));
 }
 
-/* ---- rotating, on the node that was asked ---- */
+/* ---- rotation, on the node that received the command ---- */
 
 struct member_rotation {
 	struct member *m;
 	member_done_fn *done;
 	void *arg;
 	unsigned int generation; /* 0: not committed yet */
-	struct retry spread;	 /* all that are up are to have it */
+	struct retry spread;	 /* polls until all live nodes have the new key */
 };
 
 static void rotation_end(struct member *m)
@@ -189,7 +187,7 @@ static void handle_generation(void *arg, uint32_t from, json_t *request, struct 
 
 	(void)from;
 	(void)request;
-	look_at_entry(m);
+	apply_key_entry(m);
 	peer_call_answer(call, json_pack("{si}", "generation", (int)m->keys.generation));
 }
 
@@ -211,7 +209,7 @@ static void ask_generation(struct member *m, uint32_t node)
 	json_decref(request);
 }
 
-/* Who is up has it in a moment; that is waited for. */
+/* Wait until every live node has the new key, which normally takes only a moment. */
 static void rotation_tick(struct member *m)
 {
 	struct member_rotation *rot = m->rotating->rotation;
@@ -244,7 +242,7 @@ static void on_rotated(void *arg, const struct kddm_result *result)
 	int r = kddm_result_error(result);
 
 	if (!r) {
-		look_at_entry(m);
+		apply_key_entry(m);
 		rot->generation = m->keys.generation;
 		rot->spread.until_ms = member_now_ms() + SPREAD_MS;
 		rotation_tick(m);
@@ -252,11 +250,11 @@ static void on_rotated(void *arg, const struct kddm_result *result)
 	}
 	m->rotating->rotation = NULL;
 	if (r == -ESTALE || r == -EEXIST)
-		member_fail(rot->done, rot->arg, 1, "look at netctl status, then try again",
+		member_fail(rot->done, rot->arg, 1, "check `netctl status`, then try again",
 			    "the key was rotated by another node at the same time");
 	else
 		member_fail(rot->done, rot->arg, r == -EAGAIN || r == -ETIMEDOUT ? 3 : 1,
-			    "look at netctl status", "the key was not rotated: %s", strerror(-r));
+			    "see `netctl status`", "the key was not rotated: %s", strerror(-r));
 	free(rot);
 }
 
@@ -286,21 +284,21 @@ void member_key_rotate(struct member *m, unsigned int overlap_s, member_done_fn 
 	char text[256];
 
 	if (m->insecure || !m->keys.has_key) {
-		member_fail(done, arg, 1, "start netd without --insecure and make the cluster anew",
-			    "a cluster in clear text has no key");
+		member_fail(done, arg, 1, "start netd without --insecure and create a new cluster",
+			    "an unencrypted cluster has no key");
 		return;
 	}
-	look_at_entry(m);
+	apply_key_entry(m);
 	if (!member_ready(m) || m->rotating->rotation ||
 	    (entry_parse(obj, &e) && strcmp(e.name, m->keys.name))) {
 		member_fail(done, arg, 1, "try again in a moment",
-			    "this node is not done with the last change");
+			    "this node is still catching up or applying the previous rotation");
 		return;
 	}
-	if (!m->keys.generation) /* it came by hand, and nobody ever rotated */
+	if (!m->keys.generation) /* the key was installed manually and never rotated */
 		keyring_store(&m->keys, m->keys.key, 1);
 	if (make_entry(m, overlap_s, text, sizeof(text)) < 0) {
-		member_fail(done, arg, 1, "see netd's log", "no new key could be made");
+		member_fail(done, arg, 1, "see netd's log", "cannot generate a new key");
 		return;
 	}
 	rot = calloc(1, sizeof(*rot));
@@ -329,9 +327,9 @@ void member_key_info(struct member *m, struct member_key *out)
 		out->without[out->n_without++] = ((const struct node_info *)obj->value)->number;
 }
 
-/* ---- the old key's end ---- */
+/* ---- expiry of the old key ---- */
 
-static void end_old_key(struct member *m)
+static void expire_old_key(struct member *m)
 {
 	struct member_rotating *s = m->rotating;
 	uint64_t now = member_now_ms();
@@ -341,14 +339,14 @@ static void end_old_key(struct member *m)
 		end_connections(m);
 	memcpy(old, m->keys.old, sizeof(old));
 	if (keyring_expire(&m->keys, member_unix_ms()))
-		key_over(m, old);
+		retire_key(m, old);
 	OPENSSL_cleanse(old, sizeof(old));
 }
 
-/* ---- who missed it ---- */
+/* ---- nodes that missed a rotation ---- */
 
-/* Another member, asked with our key, gave the one of now; or says that ours is no good. */
-static void take_answer(struct member *m, json_t *reply)
+/* Handle a member's reply that contains the current key, and switch to that key if it differs. */
+static void handle_key_reply(struct member *m, json_t *reply)
 {
 	const char *text = json_string_value(json_object_get(reply, "key"));
 	uint8_t key[SECURE_KEY_BYTES];
@@ -357,8 +355,8 @@ static void take_answer(struct member *m, json_t *reply)
 		return;
 	m->rotating->refused = false;
 	if (memcmp(key, m->keys.key, sizeof(key)))
-		turn_to(m, key, (unsigned int)json_integer_value(json_object_get(reply, "generation")),
-			(uint64_t)json_integer_value(json_object_get(reply, "old_until_ms")));
+		switch_key(m, key, (unsigned int)json_integer_value(json_object_get(reply, "generation")),
+			   (uint64_t)json_integer_value(json_object_get(reply, "old_until_ms")));
 	else
 		m->rotating->same_ms = member_now_ms();
 	OPENSSL_cleanse(key, sizeof(key));
@@ -373,14 +371,14 @@ static void on_key(void *arg, int status, json_t *reply, int fd)
 	if (fd >= 0)
 		close(fd);
 	if (!status)
-		take_answer(m, reply);
+		handle_key_reply(m, reply);
 	if (status == -EREMOTEIO && json_integer_value(json_object_get(reply, "code")) == 4)
 		member_leave_told(m);
 	if (status != -EACCES)
 		return;
 	if (!s->refused)
 		retry_now(&s->tell);
-	if (retry_step(&s->tell, TELL_MS, member_now_ms()) == RETRY_TRY)
+	if (retry_step(&s->tell, LOG_INTERVAL_MS, member_now_ms()) == RETRY_TRY)
 		log_err(ERROR_REFUSED "; " REMEDY_REFUSED);
 	s->refused = true;
 }
@@ -396,20 +394,20 @@ static void ask_for_key(struct member *m)
 	json_decref(c.hello);
 }
 
-static void look_whether_old(struct member *m)
+static void check_key_outdated(struct member *m)
 {
 	struct member_rotating *s = m->rotating;
 	uint64_t now = member_now_ms();
 	bool old;
 
-	if (member_leased(m)) { /* who is in touch hears of a rotation from the log */
+	if (member_leased(m)) { /* a connected node learns of rotations from the log */
 		s->alone_ms = now;
 		s->refused = false;
 		return;
 	}
 	if (!member_known(m, 0) || s->asking || (s->same_ms && now - s->same_ms < SAME_KEY_MS))
 		return;
-	old = now - s->alone_ms > ALONE_MS || (s->unknown_ms && now - s->unknown_ms < UNKNOWN_MS);
+	old = now - s->alone_ms > NO_LEASE_MS || (s->unknown_ms && now - s->unknown_ms < UNKNOWN_MS);
 	if (old && retry_step(&s->ask, ASK_MS, now) == RETRY_TRY)
 		ask_for_key(m);
 }
@@ -419,13 +417,13 @@ void member_rotate_unknown(struct member *m)
 	m->rotating->unknown_ms = member_now_ms();
 }
 
-/* It has an old key, or none newer: here is the one of now. */
+/* Send the current key to a node that has authenticated with the current or the previous key. */
 void member_hello_key(struct member *m, struct secure_conn *c)
 {
 	char key[2 * SECURE_KEY_BYTES + 1];
 
 	if (m->insecure) {
-		secure_refuse(c, 1, "nothing needs to be done", "this cluster talks in clear text");
+		secure_refuse(c, 1, "no action is needed", "this cluster is unencrypted and has no key");
 		return;
 	}
 	member_hex(m->keys.key, sizeof(m->keys.key), key);
@@ -434,7 +432,7 @@ void member_hello_key(struct member *m, struct secure_conn *c)
 	OPENSSL_cleanse(key, sizeof(key));
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 void member_rotate_new(struct member *m)
 {
@@ -456,11 +454,11 @@ void member_rotate_tick(struct member *m)
 		bearer_tolerance(m->bearer, member_setting_uint(m, "tolerance_ms"));
 	if (m->insecure)
 		return;
-	look_at_entry(m);
+	apply_key_entry(m);
 	if (m->rotating->rotation)
 		rotation_tick(m);
-	end_old_key(m);
-	look_whether_old(m);
+	expire_old_key(m);
+	check_key_outdated(m);
 }
 
 void member_rotate_stop(struct member *m)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * What this node makes of its own entry in the set `nodes`: come up, hold the lease, notice that it is behind, be
- * fenced.
+ * Acts on this node's own entry in the `nodes` table: comes up, renews the lease, detects that the node is
+ * lagging, and fences the node when it is declared dead.
  */
 #include <arpa/inet.h>
 #include <assert.h>
@@ -16,25 +16,25 @@
 #define UP_RETRY_MS 300
 
 struct member_own_life {
-	enum member_life life; /* changed by life() only */
+	enum member_life life; /* changed only by life_transition() */
 	enum member_status status;
 	struct lease_holder holder;
-	uint64_t silent_ns;	      /* what was asked for until then is not taken */
-	uint32_t named;		      /* as the request core knows us, else KDDM_LEADER_UNNUMBERED */
-	uint64_t ready_index;	      /* applied by the leader at our first grant */
-	uint64_t waiting_ms;	      /* since when we are not there yet, 0 not */
-	struct retry up;	      /* the leader is asked to let us come up */
-	char up_refused[80];	      /* what it said last, logged */
-	uint64_t owed_index, owed_ms; /* entry that the leader has applied and we not, and since when */
-	bool behind;		      /* for too long */
-	bool renews;		      /* its lease, as of the last tick */
-	int serving;		      /* the data path: 1 stands, 0 not, -1 not known yet */
+	uint64_t silent_ns;	      /* ignore grants for renewals sent up to this time */
+	uint32_t named;		      /* number in the request core, else KDDM_LEADER_UNNUMBERED */
+	uint64_t ready_index;	      /* the leader's applied index in the first grant */
+	uint64_t waiting_ms;	      /* since when the node has been catching up, or 0 */
+	struct retry up;	      /* retry of the "member.up" request to the leader */
+	char up_refused[80];	      /* the leader's last refusal, already logged */
+	uint64_t owed_index, owed_ms; /* index applied by the leader but not here, and since when */
+	bool behind;		      /* lagging for at least BEHIND_MS */
+	bool renews;		      /* the node was renewing its lease at the last tick */
+	int serving;		      /* data path: 1 ready, 0 not ready, -1 not known yet */
 	uint8_t mac[6];
 };
 
-/* ---- its life and its lease ---- */
+/* ---- incarnation and lease ---- */
 
-static void life(struct member *m, enum member_life_event event)
+static void life_transition(struct member *m, enum member_life_event event)
 {
 	int next = member_life_next(m->own->life, event);
 
@@ -97,14 +97,14 @@ void member_unname(struct member *m)
 	m->own->named = KDDM_LEADER_UNNUMBERED;
 }
 
-/* ---- its entry ---- */
+/* ---- this node's entry ---- */
 
 const struct node_info *member_own(struct member *m)
 {
 	return m->id.raft_id ? nodes_by_raft_id(m->nodes, m->id.raft_id) : NULL;
 }
 
-/* Until the data path is known, it is what it was when this netd began. */
+/* Until the state of the data path is known, keep NODE_SERVES as it was when netd started. */
 static uint8_t own_flags(struct member *m)
 {
 	const struct node_info *own = member_own(m);
@@ -152,17 +152,17 @@ static void set_status(struct member *m, enum member_status status)
 	if (status == m->own->status)
 		return;
 	if (status == MEMBER_FENCED)
-		log_err("no lease: this node is cut off or the cluster has no quorum; it serves "
-			"nothing until that ends");
+		log_err("no lease: this node is partitioned or the cluster has no quorum; it serves no "
+			"traffic until it has a lease again");
 	else if (m->own->status == MEMBER_FENCED && status == MEMBER_LIVE)
-		log_notice("the lease is back");
+		log_notice("this node holds a lease again");
 	m->own->status = status;
 	if (m->params.events->status)
 		m->params.events->status(m->params.arg, status);
 }
 
-/* What the lease and the sets make of this node now. */
-static enum member_status status_due(const struct member *m)
+/* Compute the current status from the lease and the replicated tables. */
+static enum member_status compute_status(const struct member *m)
 {
 	const struct member_facts facts = {
 		.engine = member_engine(m),
@@ -175,20 +175,20 @@ static enum member_status status_due(const struct member *m)
 	return member_status_next(m->own->status, &facts);
 }
 
-/* A lease ends by the clock: who asks before the timer has run must not hear that it goes on. */
+/* A lease can expire between two ticks, so recompute a LIVE status instead of returning the cached value. */
 enum member_status member_status(const struct member *m)
 {
-	return m->own->status == MEMBER_LIVE ? status_due(m) : m->own->status;
+	return m->own->status == MEMBER_LIVE ? compute_status(m) : m->own->status;
 }
 
 void member_update_status(struct member *m)
 {
-	set_status(m, status_due(m));
+	set_status(m, compute_status(m));
 }
 
 /*
- * A log that lost entries which it had acknowledged is not filled up again by
- * the engine. The node serves nothing, which is safe; a person must help.
+ * Report a node that does not catch up. Raft does not refill a log that lost acknowledged entries. The node
+ * serves no traffic, which is safe, but an administrator must intervene.
  */
 static void note_slow_start(struct member *m)
 {
@@ -203,19 +203,22 @@ static void note_slow_start(struct member *m)
 	if (now - m->own->waiting_ms < CATCH_UP_MS)
 		return;
 	m->own->waiting_ms = now;
-	log_err("still at entry %llu, the cluster was at %llu when this node came up; if this does not move, "
-		"its log is damaged: stop netd, remove %s/raft and %s/identity, and join again",
+	log_err("still at log entry %llu, but the cluster was at %llu when this node came up; if "
+		"there is no progress, the log is damaged: stop netd, remove %s/raft and "
+		"%s/identity, and join again",
 		(unsigned long long)kddm_fsm_of(m->kddm)->index, (unsigned long long)m->own->ready_index,
 		m->state_dir, m->state_dir);
 }
 
-/* The first grant of a life says how far the cluster is; when we have applied
- * as much the sets are its present. */
+/*
+ * The first grant of an incarnation contains the leader's applied index. The replicated tables are current
+ * once this node has reached that index.
+ */
 void member_self_check(struct member *m)
 {
 	if (m->own->life != LIFE_CATCHES_UP || kddm_fsm_of(m->kddm)->index < m->own->ready_index)
 		return;
-	life(m, LIFE_CAUGHT_UP);
+	life_transition(m, LIFE_CAUGHT_UP);
 	m->params.events->ready(m->params.arg);
 	m->params.events->lease(m->params.arg, m->own->holder.expiry_ns);
 	member_update_status(m);
@@ -223,10 +226,11 @@ void member_self_check(struct member *m)
 }
 
 /*
- * A node that does not apply what is committed must not be home for ports: it would refuse clients of ports that
- * others have claimed since. The engine does not say how far the cluster is before our disk has it; grants do.
+ * A node that does not apply committed entries must not be the default responder for ports, because it
+ * would refuse clients of ports that other nodes have claimed since. Raft reports the commit index only up
+ * to what the local disk has stored, so use the index in lease grants.
  */
-static void look_whether_behind(struct member *m)
+static void check_lagging(struct member *m)
 {
 	uint64_t applied = kddm_fsm_of(m->kddm)->index, owed = m->own->owed_index;
 	bool behind;
@@ -238,9 +242,8 @@ static void look_whether_behind(struct member *m)
 		return;
 	m->own->behind = behind;
 	if (behind)
-		log_err("this node is behind: the cluster was at entry %llu, it is at %llu; others answer "
-			"for ports "
-			"that nobody has",
+		log_err("this node is behind: the cluster was at log entry %llu, this node is at %llu; other "
+			"nodes now answer for unclaimed ports",
 			(unsigned long long)owed, (unsigned long long)applied);
 	else
 		log_notice("this node has caught up with the cluster");
@@ -248,7 +251,7 @@ static void look_whether_behind(struct member *m)
 		m->params.events->behind(m->params.arg, behind);
 }
 
-static void note_owed(struct member *m, const struct lease_grant *g)
+static void note_leader_applied(struct member *m, const struct lease_grant *g)
 {
 	if (m->own->owed_index || g->applied <= kddm_fsm_of(m->kddm)->index)
 		return;
@@ -258,12 +261,12 @@ static void note_owed(struct member *m, const struct lease_grant *g)
 
 void member_take_grant(struct member *m, const struct lease_grant *g)
 {
-	note_owed(m, g);
+	note_leader_applied(m, g);
 	if (g->sent_ns <= m->own->silent_ns || !lease_holder_granted(&m->own->holder, g))
 		return;
 	if (m->own->life == LIFE_COMES_UP)
 		m->own->ready_index = g->applied;
-	life(m, LIFE_GRANTED);
+	life_transition(m, LIFE_GRANTED);
 	if (member_ready(m))
 		m->params.events->lease(m->params.arg, m->own->holder.expiry_ns);
 	member_update_status(m);
@@ -272,7 +275,7 @@ void member_take_grant(struct member *m, const struct lease_grant *g)
 void member_life_end(struct member *m)
 {
 	member_incarnation(m, true);
-	life(m, LIFE_BEGINS);
+	life_transition(m, LIFE_BEGINS);
 }
 
 void member_disown(struct member *m)
@@ -286,14 +289,15 @@ void member_new_life(struct member *m, bool next)
 {
 	m->incarnation = member_incarnation(m, next);
 	lease_holder_init(&m->own->holder, m->incarnation);
-	life(m, LIFE_BEGINS);
+	life_transition(m, LIFE_BEGINS);
 	retry_now(&m->own->up);
 }
 
-/* Declared dead while alive: nothing of that life may go on. */
-static void be_fenced(struct member *m)
+/* This node was declared dead while it was running. Release everything that the incarnation owned. */
+static void fence_self(struct member *m)
 {
-	log_err("%s was declared dead; giving up what it held and coming back as a new life", m->id.name);
+	log_err("%s was declared dead; releasing its resources and rejoining as a new incarnation",
+		m->id.name);
 	member_unname(m);
 	member_lease_end(m);
 	m->params.events->fenced(m->params.arg);
@@ -309,10 +313,10 @@ static void on_up_answer(void *arg, int status, json_t *answer)
 	if (status || !error || !strcmp(error, m->own->up_refused))
 		return;
 	snprintf(m->own->up_refused, sizeof(m->own->up_refused), "%s", error);
-	log_warn("the leader does not let us come up: %s", error);
+	log_warn("the leader refused to mark this node as up: %s", error);
 }
 
-static void ask_to_come_up(struct member *m)
+static void request_node_up(struct member *m)
 {
 	struct node_info info;
 	char text[2 * sizeof(info) + 1];
@@ -332,8 +336,11 @@ static void ask_to_come_up(struct member *m)
 	}
 }
 
-/* Does `nodes` say this already? A node repeats its `up` until it has applied the entry. */
-static bool is_up_so(struct member *m, const struct node_info *info)
+/*
+ * Returns true if `nodes` already matches `info`. A node repeats its "member.up" request until it has
+ * applied the entry.
+ */
+static bool is_already_up(struct member *m, const struct node_info *info)
 {
 	const struct node_info *known = nodes_get(m->nodes, info->number);
 
@@ -352,17 +359,18 @@ static void handle_up(void *arg, uint32_t from, json_t *request, struct peer_cal
 
 	if (!member_is_leader(m) || !text || strlen(text) != 2 * sizeof(info) ||
 	    member_unhex(text, &info, sizeof(info)) < 0 || info.number != from) {
-		peer_call_answer(call, json_pack("{ss si ss}", "error", "not the leader", "code", 1, "remedy",
-						 "it is asked again"));
+		peer_call_answer(call,
+				 json_pack("{ss si ss}", "error", "the contacted node is not the leader",
+					   "code", 1, "remedy", "the request is retried automatically"));
 		return;
 	}
 	info.changed_ms = member_unix_ms();
-	if (!is_up_so(m, &info))
+	if (!is_already_up(m, &info))
 		kddm_submit_node_op(m->kddm, KDDM_OP_NODE_UP, &info, NULL, NULL);
 	peer_call_answer(call, json_object());
 }
 
-/* Unless that has time for so much longer. */
+/* Send a renewal if one is due within `early_ms`. */
 static void renew_lease(struct member *m, uint64_t early_ms)
 {
 	uint64_t now = member_now_ns();
@@ -383,8 +391,9 @@ static void renew_lease(struct member *m, uint64_t early_ms)
 }
 
 /*
- * The leader asks all voters for each renewal that comes, but only once for those that come together. One that is not granted yet waits for just
- * that: a later one in its place would wait for the next time, and so on.
+ * Renew early when another node renews, because the leader needs only one confirmation round for renewals
+ * that arrive together. Skip this while a renewal is pending: a newer one would replace it and wait for the
+ * next round, possibly forever.
  */
 void member_lease_join(struct member *m)
 {
@@ -410,12 +419,12 @@ void member_self_tick(struct member *m)
 		return;
 	}
 	if (own->state == NODE_DEAD && own->incarnation == m->incarnation) {
-		be_fenced(m);
+		fence_self(m);
 		return;
 	}
 	if (own->state != NODE_UP || own->incarnation != m->incarnation) {
 		if (!member_leave_asked(m))
-			ask_to_come_up(m);
+			request_node_up(m);
 		return;
 	}
 	m->own->named = m->self;
@@ -428,16 +437,16 @@ void member_self_tick(struct member *m)
 		member_lease_end(m);
 	member_self_check(m);
 	if (member_ready(m) && m->own->serving >= 0 && ((own_flags(m) ^ own->flags) & NODE_SERVES))
-		ask_to_come_up(m); /* says so */
+		request_node_up(m); /* publishes the changed flag */
 }
 
 void member_self_watch(struct member *m)
 {
 	note_slow_start(m);
-	look_whether_behind(m);
+	check_lagging(m);
 }
 
-/* Beginning, but not of a life: that is member_new_life(). */
+/* Allocate this file's state. member_new_life() starts an incarnation. */
 void member_self_new(struct member *m)
 {
 	m->own = member_part(sizeof(*m->own));

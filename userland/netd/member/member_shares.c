@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Ports that several nodes serve (sets/port_ring.h) came after protocol 1 and did not change it: a netd that does not know
- * them says so by saying nothing. It would refuse the clients of such ports, so it stays out while there are any.
+ * Feature negotiation for load-balanced ports (sets/port_ring.h). They were added without a new protocol
+ * version, so an older netd is recognized by the missing "shares" field in its hello. Such a node would
+ * refuse the clients of these ports, so it is not admitted while any exist.
  */
 #include "member_int.h"
 #include "userland/netd/sets/port_ring.h"

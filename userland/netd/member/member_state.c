@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * What membership keeps on disk:
- *   STATE_DIR/identity    which cluster and how this machine takes part (JSON)
- *   STATE_DIR/raft/       log and snapshots, `mark` (kddm_mark.h), and `id`: a log
- *                         that is lost takes its raft id with it
- *   STATE_DIR/peers       addresses of the others (member_rotate.c), also for when the log is lost
- *   RUN_DIR/generation    how often this boot was declared dead
- * Files are written beside their place, fsynced and renamed. The keys have files of
- * their own (keys.h).
+ * On-disk state of the membership subsystem:
+ *   STATE_DIR/identity    cluster ID and this node's parameters (JSON)
+ *   STATE_DIR/raft/       log, snapshots, `mark` (kddm_mark.h) and `id`; the Raft ID is
+ *                         stored here so that it is lost together with the log
+ *   STATE_DIR/peers       other members' addresses (member_known.c); outlives a lost log
+ *   RUN_DIR/generation    incarnation counter for this boot
+ *
+ * Each file is written to a temporary name, fsynced and renamed. Keys are stored separately (keys.h).
  */
 #include <dirent.h>
 #include <errno.h>
@@ -61,7 +61,10 @@ int member_unhex(const char *text, void *out, size_t len)
 
 /* ---- files ---- */
 
-/* Length, or negative errno; NUL-terminated, trailing white space removed. */
+/*
+ * Read a file into a NUL-terminated string without trailing white space. Returns the length or a negative
+ * errno.
+ */
 static int file_read(const char *path, char *buf, size_t size)
 {
 	_close_ int fd = open(path, O_RDONLY | O_CLOEXEC);
@@ -177,8 +180,8 @@ void member_state_wipe(struct member *m)
 }
 
 /*
- * The engine's own metadata (term and vote) says that there is a log. It takes
- * files cut short for files never written and would begin anew: not with us.
+ * libraft's metadata files (term and vote) show that a log exists. libraft treats a truncated file as never
+ * written and would silently start from scratch, so check the size here.
  */
 static bool metadata_is_whole(const char *dir, const char *name)
 {
@@ -223,9 +226,9 @@ int member_raft_dir(struct member *m, bool fresh)
 	return keys_file_write(path, text);
 }
 
-/* ---- a log that cannot be used ---- */
+/* ---- unusable logs ---- */
 
-/* The log grows by whole segments. */
+/* The log grows by whole segments, so the disk is full when less than one segment is free. */
 bool member_disk_full(struct member *m)
 {
 	struct statvfs s;
@@ -234,7 +237,7 @@ bool member_disk_full(struct member *m)
 	       (s.f_bavail * s.f_frsize < KDDM_SEGMENT_BYTES || (s.f_files && !s.f_favail));
 }
 
-/* An older one that is there already is worth more than what came after it. */
+/* Rename the log to raft.damaged. If that already exists, keep it: the older log is the more valuable one. */
 void member_log_set_aside(struct member *m)
 {
 	char dir[256], aside[256];
@@ -242,7 +245,7 @@ void member_log_set_aside(struct member *m)
 	path_of(m->state_dir, "raft", dir);
 	path_of(m->state_dir, "raft.damaged", aside);
 	if (rename(dir, aside) < 0 && errno != ENOENT && errno != ENOTEMPTY && errno != EEXIST)
-		log_warn("%s cannot be set aside: %s", dir, strerror(errno));
+		log_warn("cannot rename %s to raft.damaged: %s", dir, strerror(errno));
 }
 
 void member_log_forget_aside(struct member *m)
@@ -254,7 +257,7 @@ void member_log_forget_aside(struct member *m)
 	rmdir(aside);
 }
 
-/* ---- the life we are in ---- */
+/* ---- incarnation ---- */
 
 static uint64_t boot_hash(void)
 {
@@ -267,7 +270,10 @@ static uint64_t boot_hash(void)
 	return h;
 }
 
-/* Boot (48 bits) and generation (16). RUN_DIR does not outlive the boot. */
+/*
+ * The incarnation is a hash of the boot ID (48 bits) and a counter (16 bits). The counter is stored in
+ * RUN_DIR, so a reboot resets it.
+ */
 uint64_t member_incarnation(struct member *m, bool next)
 {
 	uint64_t boot = boot_hash() << 16;
@@ -281,6 +287,6 @@ uint64_t member_incarnation(struct member *m, bool next)
 		generation = (generation + 1) & 0xffff;
 	snprintf(text, sizeof(text), "%u\n", generation);
 	if (next && keys_file_write(path, text) < 0)
-		log_err("%s cannot be written: %s", path, strerror(errno));
+		log_err("cannot write %s: %s", path, strerror(errno));
 	return boot | generation;
 }

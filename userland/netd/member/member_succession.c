@@ -1,12 +1,16 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * When the lease of the leader before this one must be over. To count from the election is safe, but a dead leader's ports would wait
- * for an election and a lease, one after the other.
+ * Determines when the previous leader's lease has certainly expired. Counting from the election is safe,
+ * but then a dead leader's ports stay unavailable for an election plus a full lease time.
  *
- * Each grant follows a round that a majority confirmed, and is counted from before that round (lease.h). One of any majority of
- * today has confirmed it, and confirms no earlier term again. So the new leader asks its voters when they last did, and counts from
- * the latest answer of a majority. Majorities of voters that differ by two changes need not meet; but a round of such voters began
- * before this node last heard of an earlier leader, so that counts as well. Nodes of an older release do not answer.
+ * Every grant follows a round that a majority confirmed, and is counted from before that round (lease.h).
+ * Any current majority contains a voter that confirmed that round, and that voter never confirms an earlier
+ * term again. The new leader therefore asks the voters when they last confirmed a round, and counts from
+ * the latest time that a majority reports.
+ *
+ * Majorities of configurations that differ by two changes need not overlap. However, any round in such a
+ * configuration began before this node last heard from an earlier leader, so that time is included too.
+ * Nodes of older releases do not reply.
  */
 #include <sys/param.h>
 
@@ -15,22 +19,25 @@
 #define ASK_MS 1000
 #define MS     1000000ull
 
-/* When this node last confirmed a round, or may have: what was before its start it does not know. */
+/*
+ * When this node last confirmed a round. Confirmations before netd started are unknown, so the start time
+ * is assumed.
+ */
 struct confirmed {
 	uint64_t term;
-	uint64_t latest_ns;  /* in that term or before */
-	uint64_t earlier_ns; /* before */
+	uint64_t latest_ns;  /* last confirmation in `term` or earlier */
+	uint64_t earlier_ns; /* last confirmation before `term` */
 };
 
 struct member_succession {
 	struct confirmed confirmed;
-	/* Of a leader */
+	/* Valid on the leader only. */
 	uint64_t term;
-	size_t missing;	    /* answers until a majority */
-	uint64_t latest_ns; /* of those so far */
+	size_t missing;	    /* replies still needed for a majority */
+	uint64_t latest_ns; /* latest time reported so far */
 };
 
-/* `term` is this node's. */
+/* Returns the time of the last confirmation before `term`, which is this node's current term. */
 static uint64_t confirmed_before(const struct confirmed *c, uint64_t term)
 {
 	return c->term < term ? c->latest_ns : c->earlier_ns;
@@ -58,7 +65,7 @@ static void handle_question(void *arg, uint32_t from, json_t *request, struct pe
 						 (json_int_t)ago_ms));
 }
 
-/* The answer took its time: so this is later than the truth. */
+/* The reply's transit time makes the result later than the true time, which is safe. */
 static void note_ago(struct member_succession *s, uint64_t ago_ms)
 {
 	uint64_t now = member_now_ns();

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Suspicion, before a death may be declared: TIPC tells at once when a node's
- * netd or the links to it are gone; elsewhere the leader misses its renewals.
- * What waits for such a node ends, and `status` says so. Only the lease decides.
+ * Early detection of unreachable nodes. TIPC reports immediately when a node's netd or its links are gone;
+ * without TIPC, the leader notices missing renewals. Pending calls to a suspected node fail, and `status`
+ * shows the suspicion. Only lease expiry declares a node dead.
  */
 #include <string.h>
 
@@ -10,8 +10,8 @@
 #include "userland/lib/log.h"
 
 struct member_suspicion {
-	struct topology *topology; /* with TIPC */
-	bool gone[NODES_MAX + 1];  /* it says so */
+	struct topology *topology; /* TIPC only */
+	bool gone[NODES_MAX + 1];  /* TIPC reports the node as unreachable */
 };
 
 static void on_topology(void *arg, uint32_t instance, bool there)
@@ -26,7 +26,7 @@ static void on_topology(void *arg, uint32_t instance, bool there)
 		if (transport_tipc_instance(info->raft_id) != instance || info->number == m->self)
 			continue;
 		if (info->state == NODE_UP && !there && !m->suspicion->gone[info->number]) {
-			log_info("%s is not reached over TIPC any more", info->name);
+			log_info("%s is no longer reachable over TIPC", info->name);
 			member_drop(m, info->number);
 		}
 		m->suspicion->gone[info->number] = !there;
@@ -47,7 +47,7 @@ void member_suspect_start(struct member *m)
 		return;
 	r = topology_open(m->params.loop, on_topology, m, &m->suspicion->topology);
 	if (r < 0)
-		log_warn("no news from TIPC's topology server: %s", strerror(-r));
+		log_warn("cannot subscribe to the TIPC topology server: %s", strerror(-r));
 }
 
 void member_suspect_stop(struct member *m)

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Two machines with one identity: a disk or a virtual machine was copied and both run. With two voters of one raft id
- * two leaders could have a majority each. Every start of netd draws a number, its *instance*, and says it in its
- * hellos. When another one comes under an id, whoever answers at the address of that node is the node: the old one is
- * gone or there are two. The second one is refused, told, and takes no part.
+ * Detects cloned nodes: a disk or virtual machine was copied and both copies run. Two voters with the same
+ * Raft ID could give two leaders a majority each.
  *
- * When both have the address it is the switch that decides; then an instance comes back that was followed by
- * another one, which no restart does.
+ * At each start, netd generates a random *instance* ID and sends it in its hellos. When a new instance
+ * appears for a Raft ID, either netd has restarted or there is a clone. The instance that answers at the
+ * node's registered address is accepted. The other is refused, told why, and stops participating.
+ *
+ * If both machines have that address, the switch decides which one is reached. The clone is then detected
+ * when a superseded instance reappears, which a restart never causes.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -18,41 +20,41 @@
 #include "userland/lib/log.h"
 
 #define DIAL_MS	  1000
-#define RETURN_MS 2000	 /* so long a hello may have been on its way */
-#define SHOWN_MS  600000 /* after it was last heard */
+#define RETURN_MS 2000	 /* maximum time that a hello may be in flight */
+#define SHOWN_MS  600000 /* report a clone for this long after last contact */
 
-#define COPY_REMEDY                                                                                       \
-	"end the copy: `netctl leave` there takes only the copy out; then `netctl join` with a name and " \
-	"an address of its own"
-#define SECOND_REMEDY                                                                                    \
-	"when this is the copy: `netctl leave` here, which the other one does not notice, then `netctl " \
-	"join` with a name and an address of its own; when the other one is: end that one, then "        \
+#define COPY_REMEDY                                                                                 \
+	"run `netctl leave` on the clone, which removes only the clone; then `netctl join` with a " \
+	"unique name and address"
+#define SECOND_REMEDY                                                                                   \
+	"if this machine is the clone, run `netctl leave` here (the original is not affected), then "   \
+	"`netctl join` with a unique name and address; if the other machine is the clone, stop it and " \
 	"restart netd here"
 
-/* A node, and which machine is the one that runs as it. */
+/* Tracks which netd instance is accepted for a node. */
 struct twin {
 	struct twin *next;
 	struct member *m;
 	uint64_t raft_id;
-	uint64_t instance; /* that is the node */
-	uint64_t former;   /* the one before, until when */
+	uint64_t instance; /* the accepted instance */
+	uint64_t former;   /* the previous instance, replaced at changed_ms */
 	uint64_t changed_ms;
-	uint64_t second;    /* shown to be one too many */
-	uint64_t candidate; /* while the node is dialed */
+	uint64_t second;    /* instance identified as a clone */
+	uint64_t candidate; /* new instance, while the node's address is probed */
 	struct secure_conn *dialing;
-	char from[TRANSPORT_ADDRESS_MAX]; /* the candidate */
+	char from[TRANSPORT_ADDRESS_MAX]; /* the candidate's source address */
 };
 
-/* Is this machine itself one too many? */
+/* Whether this machine itself was identified as a clone. */
 enum second { SECOND_NOT, SECOND_TOLD, SECOND_ENDED };
 
 struct member_twins {
-	uint64_t instance;  /* of this start of netd */
-	struct twin *first; /* others */
-	char text[200];	    /* another node runs twice; since it was seen last */
+	uint64_t instance;  /* random ID of this netd run */
+	struct twin *first; /* list of the other nodes */
+	char text[200];	    /* report about a cloned node, last seen at seen_ms */
 	uint64_t seen_ms;
 	enum second second;
-	char failure[240]; /* from SECOND_TOLD on */
+	char failure[240]; /* valid from SECOND_TOLD on */
 };
 
 int member_twin_new(struct member *m)
@@ -84,7 +86,7 @@ void member_twin_answer(const struct member *m, struct secure_conn *c)
 	secure_answer(c, reply);
 }
 
-/* ---- what is known of whom ---- */
+/* ---- per-node state ---- */
 
 static struct twin *twin_of(struct member *m, uint64_t raft_id)
 {
@@ -97,7 +99,7 @@ static struct twin *twin_of(struct member *m, uint64_t raft_id)
 			at = &t->next;
 			continue;
 		}
-		*at = t->next; /* of a former life */
+		*at = t->next; /* the Raft ID is no longer in use */
 		free(t);
 	}
 	t = calloc(1, sizeof(*t));
@@ -127,7 +129,7 @@ static void end_connections(struct member *m, const struct node_info *info)
 	member_raft_drop(m, info->raft_id);
 }
 
-static void take(struct twin *t, uint64_t instance)
+static void accept_instance(struct twin *t, uint64_t instance)
 {
 	t->former = t->instance;
 	t->instance = instance;
@@ -136,19 +138,19 @@ static void take(struct twin *t, uint64_t instance)
 		t->second = 0;
 }
 
-static void note(struct member *m, const char *name, const char *here, const char *there)
+static void report_clone(struct member *m, const char *name, const char *here, const char *there)
 {
 	snprintf(m->twins->text, sizeof(m->twins->text),
-		 "two machines run as node %s: one answers at %s, another one was heard from %s", name, here,
+		 "two machines run as node %s: one answers at %s, another connected from %s", name, here,
 		 there);
 	if (!m->twins->seen_ms || member_now_ms() - m->twins->seen_ms > SHOWN_MS)
 		log_err("%s; " COPY_REMEDY, m->twins->text);
 	m->twins->seen_ms = member_now_ms();
 }
 
-/* ---- who answers at the address ---- */
+/* ---- probing the registered address ---- */
 
-static void on_dialed(void *arg, int status, json_t *reply, int fd)
+static void on_probe_reply(void *arg, int status, json_t *reply, int fd)
 {
 	struct twin *t = arg;
 	const struct node_info *info = nodes_by_raft_id(t->m->nodes, t->raft_id);
@@ -163,17 +165,18 @@ static void on_dialed(void *arg, int status, json_t *reply, int fd)
 			end_connections(t->m, info);
 		t->instance = there;
 		t->second = t->candidate;
-		note(t->m, info->name, info->address, t->from);
+		report_clone(t->m, info->name, info->address, t->from);
 	} else if (t->instance != t->candidate) {
-		end_connections(t->m, info); /* what is left of the old one */
-		take(t, t->candidate);
+		end_connections(t->m, info); /* connections of the old instance */
+		accept_instance(t, t->candidate);
 	}
 }
 
-static void dial(struct twin *t, const struct node_info *info, struct secure_conn *c, uint64_t instance)
+static void probe_address(struct twin *t, const struct node_info *info, struct secure_conn *c,
+			  uint64_t instance)
 {
 	struct secure_connect how = {
-		.address = info->address, .timeout_ms = DIAL_MS, .done = on_dialed, .arg = t};
+		.address = info->address, .timeout_ms = DIAL_MS, .done = on_probe_reply, .arg = t};
 
 	if (t->dialing)
 		return;
@@ -186,8 +189,8 @@ static void dial(struct twin *t, const struct node_info *info, struct secure_con
 
 /* ---- hellos ---- */
 
-/* It is at the address that the node has, as far as an address of TCP says so. */
-static bool is_at_home(const struct node_info *info, struct secure_conn *c)
+/* Returns true if the connection comes from the node's registered IP address. Works for TCP only. */
+static bool is_from_node_address(const struct node_info *info, struct secure_conn *c)
 {
 	const char *end = strrchr(info->address, ':'), *peer = secure_peer(c);
 	size_t len = end ? (size_t)(end - info->address) : 0;
@@ -197,12 +200,12 @@ static bool is_at_home(const struct node_info *info, struct secure_conn *c)
 
 static void refuse(struct member *m, struct secure_conn *c, const char *name, const char *address)
 {
-	note(m, name, address, secure_peer(c));
+	report_clone(m, name, address, secure_peer(c));
 	secure_answer(c, json_pack("{ss si ss ss ss}", "error", "another machine runs as this node", "code",
 				   1, "remedy", COPY_REMEDY, "twin", address, "from", secure_peer(c)));
 }
 
-static bool came_back(const struct twin *t, uint64_t instance)
+static bool has_reappeared(const struct twin *t, uint64_t instance)
 {
 	return instance == t->former && member_now_ms() - t->changed_ms > RETURN_MS;
 }
@@ -215,7 +218,7 @@ bool member_twin_differs(struct member *m, struct secure_conn *c, json_t *hello)
 	bool connected;
 
 	if (!info || !instance || (raft_id == m->id.raft_id && instance == m->twins->instance))
-		return false; /* a newcomer, or a netd that does not say it */
+		return false; /* a joining node, an older netd without instance IDs, or this netd */
 	if (raft_id == m->id.raft_id) {
 		refuse(m, c, info->name, m->id.address);
 		return true;
@@ -223,25 +226,27 @@ bool member_twin_differs(struct member *m, struct secure_conn *c, json_t *hello)
 	t = twin_of(m, raft_id);
 	if (instance == t->instance)
 		return false;
-	if (instance == t->second || came_back(t, instance)) {
+	if (instance == t->second || has_reappeared(t, instance)) {
 		refuse(m, c, info->name, info->address);
 		if (!t->dialing)
-			dial(t, info, c, instance); /* is the other one still there? */
+			probe_address(t, info, c,
+				      instance); /* check whether the accepted instance still runs */
 		return true;
 	}
 	connected = peers_linked(m->peers, info->number) || member_raft_linked(m, raft_id);
-	if (!connected || is_at_home(info, c)) {
-		take(t, instance);
-		if (!is_at_home(info, c))
-			dial(t, info, c, instance);
+	if (!connected || is_from_node_address(info, c)) {
+		accept_instance(t, instance);
+		if (!is_from_node_address(info, c))
+			probe_address(t, info, c, instance);
 		return false;
 	}
-	dial(t, info, c, instance);
-	secure_refuse(c, 1, "it tries again by itself", "another netd had this identity a moment ago");
+	probe_address(t, info, c, instance);
+	secure_refuse(c, 1, "netd retries automatically",
+		      "another netd instance used this node's identity a moment ago");
 	return true;
 }
 
-/* ---- the second one ---- */
+/* ---- this machine is the clone ---- */
 
 void member_twin_refused(struct member *m, json_t *reply)
 {
@@ -250,11 +255,11 @@ void member_twin_refused(struct member *m, json_t *reply)
 
 	if (!other || !member_runs(m) || member_stops(m) || m->twins->second == SECOND_TOLD ||
 	    member_leased(m))
-		return; /* who has a lease is the node */
+		return; /* a machine that holds a lease is the accepted instance */
 	snprintf(m->twins->failure, sizeof(m->twins->failure),
-		 "another machine runs as %s: it answers at %s, this one was heard from %s", m->id.name,
-		 other, from ?: "here");
-	m->twins->second = SECOND_TOLD; /* it ends as soon as the loop is here */
+		 "another machine runs as %s: it answers at %s, and this machine connected from %s",
+		 m->id.name, other, from ?: "here");
+	m->twins->second = SECOND_TOLD; /* member_twin_tick() stops the engine */
 }
 
 void member_twin_tick(struct member *m)

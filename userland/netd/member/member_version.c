@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The protocols between nodes that this netd speaks; a file of its own, so that tests link others. */
+/* The supported protocol versions. They are in a separate file so that tests can link other values. */
 #include "member_version.h"
 
 const unsigned int member_protocol = MEMBER_PROTOCOL;

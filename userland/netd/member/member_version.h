@@ -1,14 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Which protocols between nodes this netd speaks: from `min` to the newest. A
- * hello names both ("vmin", "v"); two nodes that have one in common work
- * together, in the highest of these. A release that changes what is on the wire
- * or in the log raises the newest and keeps speaking the one before, so that
- * nodes can be upgraded one after the other.
+ * The range of inter-node protocol versions that this netd supports. A hello contains the range ("vmin",
+ * "v"), and two nodes use the highest version they have in common. A release that changes the wire or log
+ * format raises the maximum and keeps supporting the previous version, which allows rolling upgrades.
  *
- * Protocol 1, inside TLS: the hello (secure.h), then by its purpose frames of
- * peers (peer_int.h), raft's messages as libraft writes them (kddm_message.h),
- * or a stream of bytes.
+ * Protocol 1 runs inside TLS. The hello (secure.h) is followed, depending on its purpose, by peer frames
+ * (peer_int.h), Raft messages in libraft's format (kddm_message.h), or a byte stream.
  */
 #ifndef SSI_MEMBER_VERSION_H
 #define SSI_MEMBER_VERSION_H
@@ -21,7 +18,7 @@
 extern const unsigned int member_protocol;
 extern const unsigned int member_protocol_min;
 
-/* The protocol that both speak, 0: none. */
+/* Returns the highest protocol version that both nodes support, or 0 if there is none. */
 static inline unsigned int member_version_common(json_t *hello)
 {
 	json_int_t v = json_integer_value(json_object_get(hello, "v"));

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The leader keeps the raft configuration in agreement with the set `nodes`, one step at a time (member_change.h). */
+/*
+ * The leader keeps the Raft configuration in sync with the `nodes` table, one change at a time
+ * (member_change.h).
+ */
 #include <errno.h>
 #include <string.h>
 
@@ -9,7 +12,7 @@
 #define HAND_OVER_MS 2000
 
 struct member_voters {
-	bool changing; /* a step is on its way */
+	bool changing; /* a configuration change is in progress */
 	struct retry hand_over;
 };
 
@@ -29,7 +32,7 @@ static void on_changed(void *arg, int status)
 
 	m->voters->changing = false;
 	if (status && status != -EAGAIN && status != -ESHUTDOWN)
-		log_info("change of the voters did not succeed: %s; trying again", strerror(-status));
+		log_info("Raft configuration change failed: %s; retrying", strerror(-status));
 }
 
 static int raft_role_of(enum member_role role)
@@ -60,7 +63,7 @@ static void change_configuration(struct member *m)
 	size_t n;
 	int r = 0;
 
-	if (m->voters->changing || !member_lead_caught_up(m)) /* else the sets lag behind the servers */
+	if (m->voters->changing || !member_lead_caught_up(m)) /* `nodes` may lag the configuration */
 		return;
 	n = list_servers(m, servers);
 	c = member_next_change(m->nodes, servers, n, m->id.raft_id, member_setting_uint(m, "voters"));
@@ -119,6 +122,6 @@ void member_voters_tick(struct member *m)
 {
 	if (member_recover_settled(m))
 		change_configuration(m);
-	if (m->id.witness) /* it keeps the cluster going while nobody else leads, and no longer */
+	if (m->id.witness) /* a witness leads only while no other node can */
 		member_leads_needlessly(m);
 }

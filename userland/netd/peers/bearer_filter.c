@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The nftables table "netdev netssi"; see bearer_filter.h. In words, per bearer:
+ * Builds the nftables table "netdev netssi" (see bearer_filter.h). The rules for each bearer are:
  *
  *	IPv4, ARP, IPv6                       accept
  *	meta protocol tipc, @nh,0,3 == 7      accept
  *	meta protocol tipc                    drop
- *	one more tag, then tipc               the same, four bytes further on
- *	two more tags, the first with id 0    drop
+ *	one more VLAN tag, then tipc          the same, at an offset of four bytes
+ *	two more tags, the first with ID 0    drop
  *
- * A frame is told by `meta protocol`, not by `ether type`: for a frame in a priority
- * tag (VLAN id 0) the latter is the tag's, the former what the kernel goes on with.
- * Each write is one transaction: there is no moment without the rules.
+ * The rules match `meta protocol`, not `ether type`. For a priority-tagged frame (VLAN ID 0), `ether type`
+ * is that of the tag, whereas `meta protocol` is the protocol that the kernel delivers. Each update is one
+ * transaction, so the rules are never absent.
  */
 #include "bearer_filter.h"
 
@@ -28,16 +28,16 @@
 
 #include "userland/lib/log.h"
 
-#define BEARERS_MAX  16
-#define BUFFER	     163840 /* of all messages of a transaction: 7 KiB a bearer */
-#define PRIORITY     -500   /* before whoever might forward a frame */
-#define PROTO_TIPC   0x88ca
-#define PROTO_8021Q  0x8100
-#define PROTO_8021AD 0x88a8
-#define TIPC_CRYPTED 0xe0 /* version 7, in the first three bits of the header */
+#define BEARERS_MAX    16
+#define BUFFER	       163840 /* holds a whole transaction: 7 KiB per bearer */
+#define PRIORITY       -500   /* before any hook that might forward a frame */
+#define PROTO_TIPC     0x88ca
+#define PROTO_8021Q    0x8100
+#define PROTO_8021AD   0x88a8
+#define TIPC_ENCRYPTED 0xe0 /* version 7, in the first three bits of the header */
 
 struct bearer_filter {
-	struct mnl_socket *rules, *events; /* the first one owns the table */
+	struct mnl_socket *rules, *events; /* `rules` owns the table */
 	uv_poll_t poll;
 	char bearer[BEARERS_MAX][IF_NAMESIZE];
 	size_t n_bearers;
@@ -89,7 +89,7 @@ static void batch_begin(struct batch *b)
 	batch_edge(b, NFNL_MSG_BATCH_BEGIN);
 }
 
-/* Reads until the answer to the last message; the first error counts. */
+/* Read replies up to the one for the last message. Returns the first error. */
 static int batch_answers(struct batch *b, struct mnl_socket *nl, uint32_t last)
 {
 	char buf[8192];
@@ -126,7 +126,7 @@ static int batch_send(struct batch *b, struct mnl_socket *nl, struct nlmsghdr *l
 	return batch_answers(b, nl, seq);
 }
 
-/* ---- expressions: each a nest of name and data ---- */
+/* ---- expressions: nested attributes with a name and data ---- */
 
 struct expression {
 	struct nlattr *element, *data;
@@ -172,8 +172,8 @@ static void match_equal(struct nlmsghdr *nlh, const void *value, size_t len)
 }
 
 /*
- * Always as a range: nft 1.1 takes one protocol for the start of what follows and ends in an assertion
- * when it lists a rule with bytes of that.
+ * Always match a range. nft 1.1 uses a single-protocol match to interpret the following payload matches,
+ * and fails an assertion when it lists such a rule.
  */
 static void match_protocol(struct nlmsghdr *nlh, uint16_t from, uint16_t to)
 {
@@ -224,9 +224,9 @@ static void match_masked(struct nlmsghdr *nlh, const void *mask, const void *val
 	match_equal(nlh, value, len);
 }
 
-static void match_crypted(struct nlmsghdr *nlh, unsigned int offset)
+static void match_encrypted(struct nlmsghdr *nlh, unsigned int offset)
 {
-	static const uint8_t crypted = TIPC_CRYPTED;
+	static const uint8_t crypted = TIPC_ENCRYPTED;
 
 	load(nlh, offset, sizeof(crypted));
 	match_masked(nlh, &crypted, &crypted, sizeof(crypted));
@@ -240,8 +240,11 @@ static void match_vlan_zero(struct nlmsghdr *nlh)
 	match_masked(nlh, mask, zero, sizeof(zero));
 }
 
-/* Drops are counted: `nft list table netdev netssi` shows whether somebody tried. */
-static void conclude(struct nlmsghdr *nlh, uint32_t verdict)
+/*
+ * Add the verdict. Drops are counted, so `nft list table netdev netssi` shows whether unencrypted frames
+ * arrived.
+ */
+static void put_verdict(struct nlmsghdr *nlh, uint32_t verdict)
 {
 	struct nlattr *data, *nest;
 	struct expression e;
@@ -277,13 +280,13 @@ static struct rule rule_start(struct batch *b, const char *chain)
 
 static struct nlmsghdr *rule_end(struct batch *b, struct rule r, uint32_t verdict)
 {
-	conclude(r.nlh, verdict);
+	put_verdict(r.nlh, verdict);
 	mnl_attr_nest_end(r.nlh, r.expressions);
 	batch_add(b, r.nlh);
 	return r.nlh;
 }
 
-/* IPv4 and ARP are done with the first rule, IPv6 with the second. */
+/* The first rule accepts IPv4 and ARP, the second IPv6. */
 static void rules_others(struct batch *b, const char *chain)
 {
 	struct rule r = rule_start(b, chain);
@@ -300,14 +303,14 @@ static void rules_plain(struct batch *b, const char *chain)
 	struct rule r = rule_start(b, chain);
 
 	match_protocol(r.nlh, PROTO_TIPC, PROTO_TIPC);
-	match_crypted(r.nlh, 0);
+	match_encrypted(r.nlh, 0);
 	rule_end(b, r, NF_ACCEPT);
 	r = rule_start(b, chain);
 	match_protocol(r.nlh, PROTO_TIPC, PROTO_TIPC);
 	rule_end(b, r, NF_DROP);
 }
 
-/* The network header is the second tag: two bytes of id, two of protocol. */
+/* The network header points to the second VLAN tag: two bytes of ID, then two bytes of protocol. */
 static struct nlmsghdr *rules_tagged(struct batch *b, const char *chain, uint16_t tag)
 {
 	static const uint16_t third[] = {PROTO_8021Q, PROTO_8021AD};
@@ -316,7 +319,7 @@ static struct nlmsghdr *rules_tagged(struct batch *b, const char *chain, uint16_
 
 	match_protocol(r.nlh, tag, tag);
 	match_bytes(r.nlh, 2, PROTO_TIPC);
-	match_crypted(r.nlh, 4);
+	match_encrypted(r.nlh, 4);
 	rule_end(b, r, NF_ACCEPT);
 	r = rule_start(b, chain);
 	match_protocol(r.nlh, tag, tag);
@@ -359,8 +362,8 @@ static void put_chain(struct batch *b, const char *interface)
 	batch_add(b, nlh);
 }
 
-/* The rules that may stand there go in the same transaction as the new ones come. */
-static void put_no_rules(struct batch *b, const char *chain)
+/* Flush the existing rules in the same transaction that adds the new ones. */
+static void put_flush_chain(struct batch *b, const char *chain)
 {
 	struct nlmsghdr *nlh = batch_message(b, NFT_MSG_DELRULE, 0);
 
@@ -369,22 +372,23 @@ static void put_no_rules(struct batch *b, const char *chain)
 	batch_add(b, nlh);
 }
 
-/* `anew`: what stands there now is not ours to change; replace it. */
-static int write_table(struct bearer_filter *f, struct batch *b, uint32_t flags, bool anew)
+/* With `recreate`, delete and recreate the table because the existing one cannot be modified. */
+static int write_table(struct bearer_filter *f, struct batch *b, uint32_t flags, bool recreate)
 {
 	struct nlmsghdr *last = NULL;
 
 	batch_begin(b);
-	if (anew) {
+	if (recreate) {
 		put_table(b, NFT_MSG_NEWTABLE, 0);
 		put_table(b, NFT_MSG_DELTABLE, 0);
 	}
 	put_table(b, NFT_MSG_NEWTABLE, flags);
 	for (size_t i = 0; i < f->n_bearers; i++) {
-		if (!if_nametoindex(f->bearer[i])) /* its chain went with it, and its bearer */
+		/* the interface is gone, and with it its chain and bearer */
+		if (!if_nametoindex(f->bearer[i]))
 			continue;
 		put_chain(b, f->bearer[i]);
-		put_no_rules(b, f->bearer[i]);
+		put_flush_chain(b, f->bearer[i]);
 		rules_others(b, f->bearer[i]);
 		rules_plain(b, f->bearer[i]);
 		rules_tagged(b, f->bearer[i], PROTO_8021Q);
@@ -414,11 +418,11 @@ static int filter_write(struct bearer_filter *f)
 	return r;
 }
 
-/* ---- who else changes it ---- */
+/* ---- changes by other programs ---- */
 
 static int table_name(const struct nlattr *attr, void *data)
 {
-	/* NFTA_TABLE_NAME, NFTA_CHAIN_TABLE, NFTA_RULE_TABLE: all 1 */
+	/* NFTA_TABLE_NAME, NFTA_CHAIN_TABLE and NFTA_RULE_TABLE all have the value 1. */
 	if (mnl_attr_get_type(attr) == NFTA_TABLE_NAME && !mnl_attr_validate(attr, MNL_TYPE_NUL_STRING))
 		*(const char **)data = mnl_attr_get_str(attr);
 	return MNL_CB_OK;
@@ -454,11 +458,11 @@ static void filter_repair(struct bearer_filter *f)
 	int r = filter_write(f);
 
 	if (!r)
-		log_warn("the filter against plain TIPC frames (nftables, table netdev " BEARER_FILTER_TABLE
-			 ") was changed by another program; it is in place again");
+		log_warn("the filter for unencrypted TIPC frames (nftables, table netdev " BEARER_FILTER_TABLE
+			 ") was changed by another program and has been restored");
 	else if (!was_broken)
-		log_err("the filter against plain TIPC frames cannot be put back: %s; who changed the table "
-			"netdev " BEARER_FILTER_TABLE "?",
+		log_err("cannot restore the filter for unencrypted TIPC frames: %s; check which program "
+			"changed the nftables table netdev " BEARER_FILTER_TABLE,
 			strerror(-r));
 }
 
@@ -470,14 +474,14 @@ static void on_events(uv_poll_t *p, int status, int events)
 	ssize_t len;
 
 	(void)events;
-	if (status < 0) /* more came than the socket takes, and libuv watches it no longer */
+	if (status < 0) /* the socket overflowed, and libuv has stopped polling it */
 		uv_poll_start(p, UV_READABLE, on_events);
 	for (;;) {
 		const struct nlmsghdr *nlh = (void *)buf;
 		int left;
 
 		len = recv(mnl_socket_get_fd(f->events), buf, sizeof(buf), MSG_DONTWAIT);
-		if (len < 0 && errno == ENOBUFS) /* what was missed may have been about us */
+		if (len < 0 && errno == ENOBUFS) /* the lost events may have concerned this table */
 			changed = true;
 		else if (len <= 0)
 			break;
@@ -488,7 +492,7 @@ static void on_events(uv_poll_t *p, int status, int events)
 		filter_repair(f);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static struct mnl_socket *nl_open(unsigned int groups)
 {

@@ -1,13 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * What keeps plain TIPC frames out. A kernel with TIPC keys still accepts frames
- * that are not encrypted, whoever sends them; so an nftables table of ours stands
- * on the ingress of every bearer and lets only encrypted ones in, those in VLAN
- * priority tags included, which the kernel takes off without being asked.
+ * Filter that drops unencrypted TIPC frames. A kernel with TIPC keys still accepts unencrypted frames from
+ * any sender. An nftables table on the ingress hook of every bearer therefore admits only encrypted frames.
+ * It also covers frames with VLAN priority tags, which the kernel strips automatically.
  *
- * The table is owned (nobody else may change or flush it) and outlives netd where
- * the kernel knows how; from elsewhere removed, it is put back at once and logged.
- * One thread: the loop's.
+ * Where the kernel supports it, the table is owned by netd (no other program can change or flush it) and
+ * persists after netd exits. If another program removes it, netd restores it immediately and logs that. All
+ * calls run on the event loop thread.
  */
 #ifndef SSI_BEARER_FILTER_H
 #define SSI_BEARER_FILTER_H
@@ -19,16 +18,16 @@
 
 struct bearer_filter;
 
-/* `owned` false: as on a kernel without owners of tables. */
+/* With `owned` false, behaves as on a kernel without table ownership. */
 int bearer_filter_new(uv_loop_t *loop, bool owned, struct bearer_filter **out);
-/* The interface is guarded from the return on. 0, also when it was already. */
+/* The interface is filtered when this returns 0, which includes the case that it already was. */
 int bearer_filter_add(struct bearer_filter *f, const char *interface);
-/* Whether all is in place; tries again when the last attempt failed. */
+/* Returns true if the filter is installed. Retries if the last attempt failed. */
 bool bearer_filter_check(struct bearer_filter *f);
-/* `remove`: take the table out, too; else it stays and guards on. */
+/* With `remove`, also deletes the table; otherwise it stays active. */
 void bearer_filter_free(struct bearer_filter *f, bool remove);
 
-/* Without a netd: take out what one left. 0, or a negative errno. */
+/* Delete the table left by an earlier netd, while netd is not running. Returns 0 or a negative errno. */
 int bearer_filter_cleanup(void);
 
 #endif

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/*
- * Keys, their derivation and their files; see keys.h.
- */
+/* Key derivation, key wrapping and key files; see keys.h. */
 #include "keys.h"
 
 #include <errno.h>
@@ -65,7 +63,7 @@ static void kdf_context_free(EVP_KDF_CTX **c)
 	EVP_KDF_CTX_free(*c);
 }
 
-/* A library that cannot do HKDF is no library to go on with. */
+/* Aborts if OpenSSL cannot perform HKDF, because netd cannot work without it. */
 void keys_derive(const uint8_t secret[KEYS_BYTES], const char *label, uint8_t *out, size_t len)
 {
 	EVP_KDF *kdf = EVP_KDF_fetch(NULL, "HKDF", NULL);
@@ -102,7 +100,10 @@ static void cipher_free(EVP_CIPHER_CTX **c)
 	EVP_CIPHER_CTX_free(*c);
 }
 
-/* In and out are nonce, text and tag in a row; `from` and `to` may not be one. */
+/*
+ * Encrypt (`seal`) or decrypt one key. The wrapped form is nonce, ciphertext and tag. `from` and `to` must
+ * be different buffers.
+ */
 static int wrap_cipher(const uint8_t under[KEYS_BYTES], bool seal, const uint8_t nonce[NONCE_BYTES],
 		       const uint8_t *from, uint8_t *to, uint8_t tag[TAG_BYTES])
 {
@@ -245,7 +246,7 @@ static int read_key(struct keyring *k)
 	if (fd < 0)
 		return errno == ENOENT ? 0 : -errno;
 	if (!fstat(fd, &st) && (st.st_mode & 077))
-		log_warn("%s can be read by others; chmod 600 it", k->path);
+		log_warn("%s is readable by other users; run chmod 600 on it", k->path);
 	n = read(fd, text, sizeof(text) - 1);
 	if (n < 0)
 		return -errno;
@@ -254,13 +255,13 @@ static int read_key(struct keyring *k)
 	r = from_hex(text, k->key, KEYS_BYTES);
 	OPENSSL_cleanse(text, sizeof(text));
 	if (r < 0) {
-		log_err("%s is no key: it must hold %d hex digits", k->path, 2 * KEYS_BYTES);
+		log_err("%s is not a valid key file: it must contain %d hex digits", k->path, 2 * KEYS_BYTES);
 		return r;
 	}
 	return 1;
 }
 
-/* What belongs to another key than the one in the key file is out of date. */
+/* Ignore a keyring file that does not match the key file, because it is stale. */
 static void read_ring(struct keyring *k)
 {
 	json_t *o, *until;
@@ -304,7 +305,7 @@ int keyring_load(struct keyring *k)
 	return 1;
 }
 
-/* The ring is written first: one that belongs to another key is not believed. */
+/* Write the keyring file first. That is safe, because it is ignored unless it matches the key file. */
 static int keyring_write(struct keyring *k, const struct keyring *next)
 {
 	int r;
@@ -356,7 +357,7 @@ bool keyring_expire(struct keyring *k, uint64_t now_ms)
 		return false;
 	forget_old(k);
 	if (write_ring(k) < 0)
-		log_warn("%s/keyring cannot be written: the old key stays on disk", k->state_dir);
+		log_warn("cannot write %s/keyring: the old key remains on disk", k->state_dir);
 	return true;
 }
 

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The cluster's key and what is made of it. A key is 32 random bytes; each use
- * has a key of its own (HKDF-SHA256 with the use's label). Its name, for the wire
- * and the log, is 16 hex digits that say nothing about it.
+ * The cluster key and its derived keys. The key is 32 random bytes, and each use has its own subkey
+ * (HKDF-SHA256 with a label). The key's name, used on the wire and in logs, is 16 hex digits that reveal
+ * nothing about the key.
  *
- * A keyring is the key of now and, after a rotation, the one before for as long
- * as nodes that were away may still come with it. On disk: the key file (64 hex
- * digits, what an administrator copies) and STATE_DIR/keyring (the rest, JSON); both
- * 0600, written beside their place, fsynced, renamed. One thread: the loop's.
+ * A keyring holds the current key and, after a rotation, the previous key for as long as returning nodes
+ * may use it. It is stored in the key file (64 hex digits, the file that administrators copy) and in
+ * STATE_DIR/keyring (everything else, as JSON). Both have mode 0600 and are written to a temporary name,
+ * fsynced and renamed. All calls run on the event loop thread.
  */
 #ifndef SSI_KEYS_H
 #define SSI_KEYS_H
@@ -17,41 +17,47 @@
 #include <stdint.h>
 
 #define KEYS_BYTES     32
-#define KEYS_NAME_SIZE 17				/* with the NUL */
-#define KEYS_WRAP_SIZE (2 * (12 + KEYS_BYTES + 16) + 1) /* nonce, key, tag; hex */
+#define KEYS_NAME_SIZE 17				/* including the NUL */
+#define KEYS_WRAP_SIZE (2 * (12 + KEYS_BYTES + 16) + 1) /* nonce, key and tag, in hex */
 
 struct keyring {
 	char path[200], state_dir[200];
 	bool has_key;
 	uint8_t key[KEYS_BYTES];
 	char name[KEYS_NAME_SIZE];
-	unsigned int generation; /* how often rotated; 0 not known: the key came by hand */
+	unsigned int generation; /* incremented by each rotation; 0: unknown (installed manually) */
 	uint8_t old[KEYS_BYTES];
 	char old_name[KEYS_NAME_SIZE];
-	uint64_t old_until_ms; /* Unix time; 0: no old key */
+	uint64_t old_until_ms; /* expiry of the old key (Unix time); 0: no old key */
 };
 
 void keys_derive(const uint8_t secret[KEYS_BYTES], const char *label, uint8_t *out, size_t len);
 void keys_name(const uint8_t secret[KEYS_BYTES], char out[KEYS_NAME_SIZE]);
 int keys_random(uint8_t key[KEYS_BYTES]);
 
-/* A key on its way to those who know `under` (AES-256-GCM). -EKEYREJECTED: another key wrapped it. */
+/*
+ * Encrypt or decrypt `key` with the key `under` (AES-256-GCM). Unwrapping returns -EKEYREJECTED if a
+ * different key was used.
+ */
 int keys_wrap(const uint8_t under[KEYS_BYTES], const uint8_t key[KEYS_BYTES], char out[KEYS_WRAP_SIZE]);
 int keys_unwrap(const uint8_t under[KEYS_BYTES], const char *text, uint8_t key[KEYS_BYTES]);
 
-/* 0600, whole or not at all, on disk on return. */
+/* Write a file atomically with mode 0600. The data is on disk when this returns. */
 int keys_file_write(const char *path, const char *text);
 
-/* 1, 0: no key file, or a negative errno after a log line. */
+/* Returns 1 if loaded, 0 if there is no key file, or a negative errno after logging the error. */
 int keyring_load(struct keyring *k);
-/* The first key, or one that was handed over when joining: no old one. */
+/* Store the initial key, or a key received when joining. No old key is kept. */
 int keyring_store(struct keyring *k, const uint8_t key[KEYS_BYTES], unsigned int generation);
-/* The next key; the present one is good until then. On failure all is as before. */
+/*
+ * Switch to the next key; the current key stays valid until `old_until_ms`. On failure the keyring is
+ * unchanged.
+ */
 int keyring_rotate(struct keyring *k, const uint8_t key[KEYS_BYTES], unsigned int generation,
 		   uint64_t old_until_ms);
-/* Forgets the old key when its time is over: true when that happened now. */
+/* Discard the old key if it has expired. Returns true if this call discarded it. */
 bool keyring_expire(struct keyring *k, uint64_t now_ms);
-/* The key of that name: present or old (*old). -ENOKEY. */
+/* Look up the current or the old key by name; *old tells which. Returns 0 or -ENOKEY. */
 int keyring_find(const struct keyring *k, const char *name, uint8_t key[KEYS_BYTES], bool *old);
 
 #endif

@@ -2,9 +2,9 @@
 /*
  * Calls, streams and links between nodes; see peer.h and peer_int.h.
  *
- * A peer may have several links (both sides connected at once): all are read,
- * the newest is written. What is sent while a link is being made waits in the
- * peer's queue and dies with the attempt.
+ * A peer can have several links if both sides connected at the same time. All links are read, and only the
+ * newest is written. Messages sent while a link is being established are queued, and are dropped if the
+ * connection attempt fails.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -26,12 +26,12 @@
 
 struct link {
 	struct peers *peers;
-	struct link *next; /* of the same peer, newest first */
+	struct link *next; /* next link of the same peer, newest first */
 	uint32_t node;
 	struct secure_conn *conn;
-	struct kddm_buf in; /* of a frame that is not whole yet */
+	struct kddm_buf in; /* incomplete frame */
 	uint64_t heard_ms;
-	uint64_t partial_ms; /* since when a frame is incomplete, 0 none is */
+	uint64_t partial_ms; /* since when a frame has been incomplete, or 0 */
 	bool closing, reading;
 };
 
@@ -39,12 +39,12 @@ struct peer {
 	struct peers *peers;
 	uint32_t node;
 	struct link *links;
-	struct kddm_buf out; /* not yet written */
+	struct kddm_buf out; /* data not yet written */
 	struct secure_conn *connecting;
 	uint64_t retry_ms;
 	int64_t latency_us;
 	struct peer *dirty_next;
-	bool dirty; /* in the list of those to flush */
+	bool dirty; /* on the list of peers to flush */
 };
 
 struct handler {
@@ -55,7 +55,7 @@ struct handler {
 	void *arg;
 };
 
-struct call { /* ours, unanswered */
+struct call { /* outgoing call awaiting a reply */
 	struct call *next;
 	uint64_t id, deadline_ms;
 	uint32_t node;
@@ -63,20 +63,20 @@ struct call { /* ours, unanswered */
 	void *arg;
 };
 
-struct peer_call { /* another's, to be answered */
+struct peer_call { /* incoming call to be answered */
 	struct peers *peers;
 	uint64_t id;
 	uint32_t from;
 };
 
-struct stream { /* being opened */
+struct stream { /* outgoing stream being opened */
 	struct peers *peers;
 	struct stream *next;
 	peer_stream_fn *done;
 	void *arg;
 };
 
-struct local { /* to ourselves: a call or a stream, run by the next flush */
+struct local { /* call or stream to this node itself, run by the next flush */
 	struct local *next;
 	char *name;
 	json_t *json;
@@ -89,7 +89,7 @@ struct peers {
 	struct secure *secure;
 	uint32_t self;
 	uint64_t next_id;
-	struct peer *peer; /* by node number */
+	struct peer *peer; /* indexed by node number */
 	struct handler *handlers;
 	struct call *calls;
 	struct local *locals, **locals_end;
@@ -142,7 +142,7 @@ void peers_identify(struct peers *p, uint32_t self)
 	p->self = self;
 }
 
-/* ---- calls that end ---- */
+/* ---- call completion ---- */
 
 static void call_end(struct peers *p, struct call **at, int status, json_t *answer)
 {
@@ -155,14 +155,14 @@ static void call_end(struct peers *p, struct call **at, int status, json_t *answ
 	free(c);
 }
 
-static void calls_end_of(struct peers *p, uint32_t node, int status)
+static void fail_calls_to(struct peers *p, uint32_t node, int status)
 {
 	struct call **at = &p->calls;
 
 	while (*at) {
 		if (!node || (*at)->node == node) {
 			call_end(p, at, status, NULL);
-			at = &p->calls; /* `done` may have made new ones */
+			at = &p->calls; /* `done` may have started new calls */
 		} else {
 			at = &(*at)->next;
 		}
@@ -194,7 +194,7 @@ static void link_free(struct link *l)
 	free(l);
 }
 
-/* The connection is over, or not ours any more. */
+/* Remove a link whose connection has closed or was released. */
 static void link_forget(struct link *l)
 {
 	struct peers *p = l->peers;
@@ -213,7 +213,7 @@ static void link_forget(struct link *l)
 	peer->out.len = 0;
 	peer->latency_us = -1;
 	p->params.link(p->params.arg, node, false);
-	calls_end_of(p, node, -EHOSTDOWN);
+	fail_calls_to(p, node, -EHOSTDOWN);
 }
 
 static void link_close(struct link *l)
@@ -224,10 +224,10 @@ static void link_close(struct link *l)
 	link_forget(l);
 }
 
-static void take_message(struct link *l, const struct peer_frame *f, const void *data);
+static void dispatch_frame(struct link *l, const struct peer_frame *f, const void *data);
 
-/* The whole frames at the beginning of what came: how many bytes they are. */
-static size_t take_frames(struct link *l, const char *data, size_t len)
+/* Process the complete frames at the start of `data`. Returns the number of bytes consumed. */
+static size_t process_frames(struct link *l, const char *data, size_t len)
 {
 	size_t at = 0;
 
@@ -236,13 +236,13 @@ static size_t take_frames(struct link *l, const char *data, size_t len)
 		size_t whole = sizeof(*f) + ((f->len + 7ul) & ~7ul);
 
 		if (f->len > PEER_FRAME_MAX || f->version != 1 || f->pad) {
-			peers_complain(l->peers, l->node, "sends what is no message; connection closed");
+			peers_complain(l->peers, l->node, "sent an invalid frame; connection closed");
 			link_close(l);
 			break;
 		}
 		if (len - at < whole)
 			break;
-		take_message(l, f, f + 1);
+		dispatch_frame(l, f, f + 1);
 		at += whole;
 	}
 	return at;
@@ -267,11 +267,11 @@ static void on_data(void *arg, const void *data, size_t len)
 		l->in.data = grow(l->in.data, &l->in.size, l->in.len, len);
 		memcpy(l->in.data + l->in.len, data, len);
 		l->in.len += len;
-		taken = take_frames(l, l->in.data, l->in.len);
+		taken = process_frames(l, l->in.data, l->in.len);
 		memmove(l->in.data, l->in.data + taken, l->in.len - taken);
 		l->in.len -= taken;
 	} else {
-		taken = take_frames(l, data, len);
+		taken = process_frames(l, data, len);
 		if (taken < len)
 			memcpy(kddm_buf_add(&l->in, len - taken), (const char *)data + taken, len - taken);
 	}
@@ -337,7 +337,7 @@ static void on_connected(void *arg, int status, json_t *reply, int fd)
 	peer->retry_ms = now_ms() + BACKOFF_MS;
 	if (!peer->links) {
 		peer->out.len = 0;
-		calls_end_of(peer->peers, peer->node, -EHOSTDOWN);
+		fail_calls_to(peer->peers, peer->node, -EHOSTDOWN);
 	}
 }
 
@@ -400,7 +400,7 @@ static void peer_flush(struct peer *peer)
 void peers_hello_link(struct peers *p, struct secure_conn *c, uint32_t from)
 {
 	if (!from || from > NODES_MAX || from == p->self) {
-		secure_refuse(c, 1, "check that node names are unique", "bad node number %u", from);
+		secure_refuse(c, 1, "check that node names are unique", "invalid node number %u", from);
 		return;
 	}
 	link_new(p, from, c);
@@ -424,7 +424,7 @@ void peers_drop(struct peers *p, uint32_t node)
 
 	while (peer->links)
 		link_close(peer->links);
-	calls_end_of(p, node, -EHOSTDOWN);
+	fail_calls_to(p, node, -EHOSTDOWN);
 }
 
 int64_t peers_latency_us(struct peers *p, uint32_t node)
@@ -485,11 +485,11 @@ static void run_call(struct peers *p, uint32_t from, uint64_t id, const char *na
 	if (h && h->call && request)
 		h->call(h->arg, from, request, call);
 	else
-		peer_call_answer(call, error_answer("this node does not know that request",
+		peer_call_answer(call, error_answer("the contacted node does not support this request",
 						    "run the same version on all nodes"));
 }
 
-static void take_answer(struct peers *p, uint32_t from, uint64_t id, json_t *answer)
+static void complete_call(struct peers *p, uint32_t from, uint64_t id, json_t *answer)
 {
 	for (struct call **at = &p->calls; *at; at = &(*at)->next) {
 		if ((*at)->id != id || (*at)->node != from)
@@ -505,7 +505,7 @@ void peer_call_answer(struct peer_call *call, json_t *answer)
 	char *text;
 
 	if (call->from == p->self) {
-		take_answer(p, call->from, call->id, answer);
+		complete_call(p, call->from, call->id, answer);
 	} else {
 		text = json_dumps(answer, JSON_COMPACT);
 		if (text && strlen(text) <= PEER_MESSAGE_MAX)
@@ -521,7 +521,7 @@ static struct local *local_add(struct peers *p, const char *name, json_t *json)
 	struct local *l = must(calloc(1, sizeof(*l)));
 
 	l->name = must(strdup(name));
-	/* a deep copy: the other end of a call never shares objects with us */
+	/* Make a deep copy, because caller and handler must not share objects. */
 	l->json = json ? json_deep_copy(json) : json_object();
 	*p->locals_end = l;
 	p->locals_end = &l->next;
@@ -557,13 +557,13 @@ void peer_call(struct peers *p, uint32_t node, const char *name, json_t *request
 			r = peers_send(p, node, PEER_CALL, c->id, text, strlen(text));
 		free(text);
 	}
-	if (r < 0) /* told by the next tick, never from within */
+	if (r < 0) /* the next tick reports the error; never call `done` from here */
 		c->deadline_ms = 0;
 }
 
 /* ---- messages ---- */
 
-static void take_call(struct link *l, uint64_t id, const void *data, size_t len)
+static void dispatch_call(struct link *l, uint64_t id, const void *data, size_t len)
 {
 	json_t *m = len <= PEER_MESSAGE_MAX + 1024 ? json_loadb(data, len, JSON_REJECT_DUPLICATES, NULL)
 						   : NULL;
@@ -572,18 +572,18 @@ static void take_call(struct link *l, uint64_t id, const void *data, size_t len)
 	json_decref(m);
 }
 
-static void take_message(struct link *l, const struct peer_frame *f, const void *data)
+static void dispatch_frame(struct link *l, const struct peer_frame *f, const void *data)
 {
 	struct peers *p = l->peers;
 	json_t *answer;
 
 	switch (f->type) {
 	case PEER_CALL:
-		take_call(l, f->id, data, f->len);
+		dispatch_call(l, f->id, data, f->len);
 		return;
 	case PEER_ANSWER:
 		answer = json_loadb(data, f->len, JSON_REJECT_DUPLICATES, NULL);
-		take_answer(p, l->node, f->id, answer);
+		complete_call(p, l->node, f->id, answer);
 		json_decref(answer);
 		return;
 	case PEER_PING:
@@ -635,7 +635,7 @@ void peer_stream_open(struct peers *p, uint32_t node, const char *name, json_t *
 		}
 		json_decref(c.hello);
 	}
-	/* no such node: told from the loop all the same */
+	/* The node is unknown. Report the error from the loop, as for any other result. */
 	local_add(p, "", NULL)->stream = s;
 }
 
@@ -647,7 +647,8 @@ void peers_hello_stream(struct peers *p, struct secure_conn *c, uint32_t from, j
 	int fd;
 
 	if (!h || !h->accept) {
-		secure_refuse(c, 1, "run the same version on all nodes", "no such stream");
+		secure_refuse(c, 1, "run the same version on all nodes",
+			      "the contacted node does not support this stream type");
 		return;
 	}
 	inner = json_incref(json_object_get(hello, "hello"));
@@ -693,7 +694,7 @@ static void run_locals(struct peers *p)
 	}
 }
 
-/* ---- the loop ---- */
+/* ---- event loop hooks ---- */
 
 void peers_flush(struct peers *p)
 {
@@ -709,8 +710,8 @@ void peers_flush(struct peers *p)
 }
 
 /*
- * Each end pings on the link that is the newest to it. When both connected at the same time these are two,
- * and each hears nothing on its own: so what counts is when the node was heard, on whichever link.
+ * Each end sends pings on its own newest link. After simultaneous connects these are different links, so a
+ * node is considered alive if data arrived on any of its links.
  */
 static void tick_links(struct peers *p, struct peer *peer, uint64_t now, bool ping)
 {
@@ -724,7 +725,7 @@ static void tick_links(struct peers *p, struct peer *peer, uint64_t now, bool pi
 			slow = l;
 	}
 	if (slow) {
-		peers_complain(p, peer->node, "does not finish what it began to say; connection closed");
+		peers_complain(p, peer->node, "sent an incomplete frame and timed out; connection closed");
 		link_close(slow);
 	} else if (now - heard > PEER_SILENCE_MS)
 		link_close(peer->links);
@@ -766,7 +767,7 @@ void peers_stop(struct peers *p)
 		while (peer->links)
 			link_close(peer->links);
 	}
-	calls_end_of(p, 0, -ENOTCONN);
+	fail_calls_to(p, 0, -ENOTCONN);
 	p->secure = NULL;
 	p->self = 0;
 }

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Talk between the netd of two member nodes, over an authenticated connection
- * of the chosen transport. Two shapes:
- *   call     a JSON request, a JSON answer (small things: prepare, explain …)
- *   stream   a byte stream for bulk (images, stdio): both sides get an fd
- * Handlers are registered by name before the node joins. One thread: the loop.
+ * Communication between the netd instances of two members, over an authenticated connection on the
+ * cluster's transport. There are two kinds:
+ *   call     a JSON request and a JSON reply, for small messages (prepare, explain, ...)
+ *   stream   a byte stream for bulk data (images, stdio); both sides get an fd
+ *
+ * Handlers are registered by name before the node joins. All calls run on the event loop thread.
  */
 #ifndef SSI_PEER_H
 #define SSI_PEER_H
@@ -17,23 +18,29 @@ struct peer_call;
 
 #define PEER_MESSAGE_MAX (1 << 20)
 
-/* `answer` is borrowed and NULL unless status is 0. status: 0, -EHOSTDOWN,
- * -ETIMEDOUT, -ENOTCONN, -EPROTO; a handler's own error arrives as status 0
- * with {"error","code","remedy"} in the answer. */
+/*
+ * `status` is 0, -EHOSTDOWN, -ETIMEDOUT, -ENOTCONN or -EPROTO. `answer` is borrowed, and is NULL unless
+ * `status` is 0. An error from the remote handler arrives as status 0 with {"error","code","remedy"} in
+ * `answer`.
+ */
 typedef void peer_answer_fn(void *arg, int status, json_t *answer);
 /* `request` is borrowed. A node may call itself. */
 void peer_call(struct peers *p, uint32_t node, const char *name, json_t *request, unsigned int timeout_ms,
 	       peer_answer_fn *done, void *arg);
 
-/* Handler: answer now or later, exactly once, with peer_call_answer(), which
- * steals the reference to `answer`. `from` is the authenticated node number. */
+/*
+ * A handler must reply exactly once, now or later, with peer_call_answer(), which steals the reference to
+ * `answer`. `from` is the authenticated node number.
+ */
 typedef void peer_handler_fn(void *arg, uint32_t from, json_t *request, struct peer_call *call);
 int peer_handle(struct peers *p, const char *name, peer_handler_fn *fn, void *arg);
 void peer_call_answer(struct peer_call *call, json_t *answer);
 
-/* Stream: `done` gets a connected, blocking-capable stream fd (now owned by
- * the callee) or a negative status with fd -1. `hello` is borrowed; with "ahead": true the bytes do not wait until the
- * machine has time for them, with "handed": true both get a struct handed for another process. */
+/*
+ * Open a stream. `done` gets ownership of a connected stream fd that supports blocking I/O, or a negative
+ * status and fd -1. `hello` is borrowed. If it contains "ahead": true, the data is relayed at elevated
+ * scheduling priority. With "handed": true, both sides get a struct handed to pass to another process.
+ */
 typedef void peer_stream_fn(void *arg, int status, int fd);
 void peer_stream_open(struct peers *p, uint32_t node, const char *name, json_t *hello, peer_stream_fn *done,
 		      void *arg);

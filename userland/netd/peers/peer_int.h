@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Links between nodes below peer.h: framed messages both ways over one
- * authenticated stream, made on demand by whoever has something to say.
+ * Peer links, the layer below peer.h. A link carries framed messages in both directions over one
+ * authenticated stream, and is opened on demand by the sender.
  *
- * Frame: struct peer_frame, payload, zeros up to 8 bytes; little endian.
- * A link that says nothing for PEER_SILENCE_MS though it is pinged is dropped.
+ * A frame is a struct peer_frame, the payload, and zero padding to a multiple of 8 bytes, in little-endian
+ * byte order. A link that stays silent for PEER_SILENCE_MS despite pings is closed.
  */
 #ifndef SSI_PEER_INT_H
 #define SSI_PEER_INT_H
@@ -19,27 +19,27 @@
 #define PEER_QUEUE_MAX	(64u << 20)
 #define PEER_PING_MS	1000
 #define PEER_SILENCE_MS 4000
-#define PEER_PARTIAL_MS 10000 /* for the rest of a frame */
+#define PEER_PARTIAL_MS 10000 /* timeout for the rest of an incomplete frame */
 
 enum peer_type {
 	PEER_CALL = 1,
 	PEER_ANSWER,
 	PEER_PING,
 	PEER_PONG,
-	PEER_BINARY = 16, /* from here on: peers_params.message */
+	PEER_BINARY = 16, /* this and higher types go to peers_params.message */
 	PEER_KDDM_REQUESTS = PEER_BINARY,
-	PEER_ASK_APPLIED, /* id: the asker's; payload: uint64_t index */
+	PEER_ASK_APPLIED, /* id: chosen by the requester; payload: uint64_t index */
 	PEER_TELL_APPLIED,
 	PEER_LEASE_RENEW, /* payload: struct lease_renew (lease.h) */
 	PEER_LEASE_GRANT, /* payload: struct lease_grant */
 	PEER_ROUND,	  /* id: round; payload: uint64_t term */
 	PEER_ROUND_ACK,	  /* id: round; payload: uint64_t term of the answering node */
-	PEER_STORED,	  /* by the leader, id: last entry on its disk; payload: uint64_t term */
+	PEER_STORED,	  /* from the leader; id: last index on its disk; payload: uint64_t term */
 	PEER_TYPE_END,
 };
 
 struct peer_frame {
-	uint32_t len; /* of the payload, without padding */
+	uint32_t len; /* payload length, without padding */
 	uint8_t type;
 	uint8_t version;
 	uint16_t pad;
@@ -48,41 +48,44 @@ struct peer_frame {
 
 struct peers_params {
 	uv_loop_t *loop;
-	/* Transport address of a node, or NULL: not a member. */
+	/* Returns the transport address of a node, or NULL if it is not a member. */
 	const char *(*address)(void *arg, uint32_t node);
-	/* Fields every hello has (cluster, node); new reference. */
+	/* Returns a new JSON object with the fields common to all hellos (cluster, node). */
 	json_t *(*hello)(void *arg, const char *purpose);
-	/* A binary message; payload 8-byte aligned, valid during the call. */
+	/* Receives a binary message. The payload is 8-byte aligned and valid only during the call. */
 	void (*message)(void *arg, uint32_t from, uint8_t type, uint64_t id, const void *data, size_t len);
-	/* The first link to the node is there, or the last one is gone. */
+	/* Called when the first link to a node comes up or the last one goes down. */
 	void (*link)(void *arg, uint32_t node, bool up);
-	/* A connection of ours was refused; `reply` says why, or is NULL. */
+	/* Called when an outgoing connection is refused. `reply` gives the reason, or is NULL. */
 	void (*refused)(void *arg, uint32_t node, json_t *reply);
 	void *arg;
 };
 
 int peers_new(const struct peers_params *p, struct peers **out);
-/* Handlers stay, links go: between leaving one cluster and joining another. */
+/*
+ * peers_stop() closes the links but keeps the handlers, so that peers_start() can be called again for
+ * another cluster.
+ */
 void peers_start(struct peers *p, struct secure *secure);
 void peers_identify(struct peers *p, uint32_t self);
 void peers_stop(struct peers *p);
 void peers_free(struct peers *p);
 
-/* 0 or negative: certainly not sent. */
+/* Returns 0 if queued, or a negative errno if the message was certainly not sent. */
 int peers_send(struct peers *p, uint32_t node, uint8_t type, uint64_t id, const void *data, size_t len);
-/* The dispatcher got a hello of purpose "peer" or "stream" from node `from`. */
+/* Handle a hello with purpose "peer" or "stream" from node `from`. */
 void peers_hello_link(struct peers *p, struct secure_conn *c, uint32_t from);
 void peers_hello_stream(struct peers *p, struct secure_conn *c, uint32_t from, json_t *hello);
 
-/* A log line about a node that does not keep to the rules; `what` is static. */
+/* Log a protocol violation by a node, rate-limited. `what` must be a static string. */
 void peers_complain(struct peers *p, uint32_t node, const char *what);
 
-void peers_flush(struct peers *p); /* before the loop sleeps */
+void peers_flush(struct peers *p); /* call before the loop sleeps */
 void peers_tick(struct peers *p);
-/* A new link beside the one there is, to whom we are linked: it is authenticated anew. */
+/* Open an additional link to every connected peer, in order to authenticate again with the current key. */
 void peers_renew(struct peers *p);
 bool peers_linked(const struct peers *p, uint32_t node);
-void peers_drop(struct peers *p, uint32_t node);	  /* declared dead: links and calls end */
-int64_t peers_latency_us(struct peers *p, uint32_t node); /* -1 unknown */
+void peers_drop(struct peers *p, uint32_t node);	  /* close its links and fail its calls */
+int64_t peers_latency_us(struct peers *p, uint32_t node); /* -1 if unknown */
 
 #endif

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Those who connect, as a whole; see secure.h. A connection is in secure_conn.c, what it says first in
- * secure_hello.c, who comes in in secure_listen.c; the TLS half is secure_tls.c, streams are secure_stream.c,
- * bulk is secure_pump.c. All of it runs on the loop.
+ * The context that owns all authenticated connections; see secure.h. Connections are in secure_conn.c, the
+ * hello exchange in secure_hello.c, listeners in secure_listen.c, TLS in secure_tls.c, streams in
+ * secure_stream.c and bulk relaying in secure_pump.c. Everything except bulk relaying runs on the event
+ * loop.
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -56,7 +57,10 @@ int secure_new(const struct secure_params *p, struct secure **out)
 	return 0;
 }
 
-/* A server's connection that has not said its hello needs nothing: that is taken with a good key only. */
+/*
+ * Incoming connections that have not sent a hello can stay, because the key is checked again when the hello
+ * arrives.
+ */
 void secure_end_key(struct secure *s, const uint8_t key[SECURE_KEY_BYTES])
 {
 	for (struct secure_conn *c = s->conns; c; c = c->next) {

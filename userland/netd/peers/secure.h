@@ -1,16 +1,17 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Authenticated connections: what a node may talk to. Both ends prove that
- * they know a secret (TLS 1.3, external PSK, ephemeral DH) before one byte is
- * interpreted; then the client says in a JSON "hello" what it wants and the
- * server accepts, answers or refuses. An accepted connection goes on as
- *   a stream  messages: the loop hands over what comes, as it comes
- *   an fd     bulk: one end of a socket pair, whose other end a thread pumps through TLS; or, when the hello has
- *             "handed": true, what another process goes on with (userland/lib/handed.h)
- * With `insecure` the hello comes first and all is clear text.
+ * Authenticated connections between nodes. Both ends prove that they know a secret (TLS 1.3, external PSK,
+ * ephemeral DH) before any data is interpreted. The client then sends a JSON "hello" with its request, and
+ * the server accepts, answers or refuses. An accepted connection continues as one of:
+ *   a stream  for messages; the event loop delivers data as it arrives
+ *   an fd     for bulk data; one end of a socket pair, whose other end a thread relays
+ *             through TLS. If the hello has "handed": true, the fd instead lets another
+ *             process take over the connection (userland/lib/handed.h).
  *
- * Wire, inside TLS: u32 length (little endian, <= SECURE_HELLO_MAX), JSON; both
- * ways once; then the stream. A refusal is {"error","code","remedy"}.
+ * With `insecure` there is no handshake and all data is unencrypted.
+ *
+ * Wire format inside TLS: each side sends one u32 length (little endian, <= SECURE_HELLO_MAX) and a JSON
+ * object, followed by the stream. A refusal is {"error","code","remedy"}.
  */
 #ifndef SSI_SECURE_H
 #define SSI_SECURE_H
@@ -24,9 +25,9 @@
 #define SECURE_HELLO_MAX    65536
 #define SECURE_IDENTITY_MAX 96
 #define SECURE_TIMEOUT_MS   5000
-#define SECURE_STALL_MS	    4000 /* a stream whose other end reads nothing for so long ends */
-#define SECURE_PENDING_MAX  128 /* incoming, not yet authenticated; more end the oldest of whoever has most */
-#define SECURE_PENDING_HOST 16	/* of these, from one address; more end its oldest */
+#define SECURE_STALL_MS	    4000 /* close a stream whose peer reads nothing for this long */
+#define SECURE_PENDING_MAX  128	 /* unauthenticated connections; beyond this, evict from the busiest host */
+#define SECURE_PENDING_HOST 16	 /* the same limit per address; beyond this, evict its oldest */
 
 struct secure;
 struct secure_listener;
@@ -35,73 +36,86 @@ struct secure_conn;
 struct secure_params {
 	uv_loop_t *loop;
 	bool insecure;
-	/* Who we are when secure_connect.identity is NULL. */
+	/* Supplies the PSK identity to use when secure_connect.identity is NULL. */
 	void (*identity)(void *arg, char identity[SECURE_IDENTITY_MAX]);
-	/* The secret of an identity; negative errno: unknown, or -EKEYEXPIRED. A server asks when the
-	 * handshake begins and when the hello has come: between these a key may have ended. */
+	/*
+	 * Look up the secret of an identity. Returns a negative errno if it is unknown, or -EKEYEXPIRED. A
+	 * server calls this at the start of the handshake and again when the hello arrives, because the key
+	 * may have expired in between.
+	 */
 	int (*find_key)(void *arg, const char *identity, uint8_t key[SECURE_KEY_BYTES]);
-	/* A peer is authenticated as `identity` and says hello (borrowed). Finish
-	 * with secure_accept(), secure_answer() or secure_refuse(), now or later. */
+	/*
+	 * Called with the hello (borrowed) of a peer authenticated as `identity`. The callee must finish
+	 * with secure_accept(), secure_answer() or secure_refuse(), now or later.
+	 */
 	void (*hello)(void *arg, struct secure_conn *c, const char *identity, json_t *hello);
 	void *arg;
 };
 
 int secure_new(const struct secure_params *p, struct secure **out);
-/* Connections and listeners end; `closed` when the loop has let go of them. */
+/* Close all connections and listeners. `closed` is called once their handles are closed. */
 void secure_close(struct secure *s, void (*closed)(void *arg), void *arg);
 
 int secure_listen(struct secure *s, const char *address, struct secure_listener **out);
 void secure_unlisten(struct secure_listener *l);
 
-/* Server's ways to go on: secure_stream_begin(), or one of these. `reply` is stolen. */
-int secure_accept(struct secure_conn *c, int *fd);	  /* *fd: blocking. 0 or negative errno */
-void secure_answer(struct secure_conn *c, json_t *reply); /* and close */
+/*
+ * A server responds to a hello with secure_stream_begin() or one of the following. The reference to `reply`
+ * is stolen.
+ */
+int secure_accept(struct secure_conn *c, int *fd);	  /* *fd is blocking; 0 or negative errno */
+void secure_answer(struct secure_conn *c, json_t *reply); /* reply, then close */
 void secure_refuse(struct secure_conn *c, int code, const char *remedy, const char *fmt, ...)
 	__attribute__((format(printf, 4, 5)));
-const char *secure_peer(const struct secure_conn *c); /* for log lines */
-/* A log line about a peer that does not keep to the rules; `what` is static. */
+const char *secure_peer(const struct secure_conn *c); /* peer address, for logging */
+/* Log a protocol violation by the peer, rate-limited. `what` must be a static string. */
 void secure_complain(struct secure_conn *c, const char *what);
 
 /*
- * Client. `done` once: status 0 with the reply (borrowed), or a negative errno and `reply` an error
- * object {"error","code","remedy"}. Accepted with `bulk`: fd is the callee's now; otherwise it is -1,
- * and the connection ends unless `done` calls secure_stream_begin().
- * -EACCES: secret refused; -EPROTO; -ETIMEDOUT; -ECONNREFUSED; -ECONNRESET: it hung
- * up before it answered; …; -EREMOTEIO: the server refused the hello.
+ * Client side. `done` is called once, with status 0 and the reply (borrowed), or with a negative errno and
+ * an error object {"error","code","remedy"} in `reply`. If a `bulk` connection is accepted, the callee owns
+ * `fd`. Otherwise `fd` is -1, and the connection is closed unless `done` calls secure_stream_begin().
+ *
+ * Errors include -EACCES (secret rejected), -EREMOTEIO (the server refused the hello), -ECONNRESET (closed
+ * before the reply), -EPROTO, -ETIMEDOUT and -ECONNREFUSED.
  */
 typedef void secure_done_fn(void *arg, int status, json_t *reply, int fd);
 struct secure_connect {
 	const char *address;
 	const char *identity; /* NULL: secure_params.identity */
-	const uint8_t *key;   /* NULL: by find_key */
+	const uint8_t *key;   /* NULL: look up with find_key */
 	json_t *hello;	      /* borrowed */
 	bool bulk;
 	unsigned int timeout_ms; /* 0: SECURE_TIMEOUT_MS */
 	secure_done_fn *done;
 	void *arg;
 };
-/* NULL only when `done` will not be called (out of memory). */
+/* Returns NULL only when out of memory; `done` is then not called. */
 struct secure_conn *secure_connect(struct secure *s, const struct secure_connect *c);
-void secure_cancel(struct secure_conn *c); /* before `done`: it is not called any more */
+void secure_cancel(struct secure_conn *c); /* only before `done`, which is then not called */
 
 /*
- * A stream. What is sent goes to the network at once as far as that takes it, the rest is copied and waits;
- * whoever sends much looks at secure_queued(). Neither callback runs inside of a call of these functions.
+ * Stream interface. secure_send() writes as much as the socket accepts and queues a copy of the rest, so
+ * bulk senders should check secure_queued(). The callbacks are never invoked from within these functions.
  */
 struct secure_stream {
 	void (*data)(void *arg, const void *data, size_t len); /* 8-byte aligned, valid during the call */
-	void (*closed)(
-		void *arg); /* by the other end, or broken: the connection is not the owner's any more */
+	void (*closed)(void *arg); /* peer closed or error; the connection must not be used again */
 	void *arg;
 };
-/* The server accepts by this. 0, or -ECONNRESET: it is over, `closed` will not be called. */
+/*
+ * Start the stream; on a server this also accepts the hello. Returns 0, or -ECONNRESET if the connection
+ * has already closed, in which case `closed` is not called.
+ */
 int secure_stream_begin(struct secure_conn *c, const struct secure_stream *s);
 void secure_send(struct secure_conn *c, const void *data, size_t len);
 size_t secure_queued(const struct secure_conn *c); /* bytes */
-void secure_end(struct secure_conn *c); /* by the owner: what waits is still sent, `closed` is not called */
+void secure_end(struct secure_conn *c); /* local close: flushes queued data, does not call `closed` */
 
-/* Streams that were authenticated with this key end, and what clients begin with it; but not those of threads:
- * they are what they were opened for and nothing else. */
+/*
+ * Close the streams and pending outgoing connections that were authenticated with this key. Bulk
+ * connections stay open, because they can only serve the purpose they were opened for.
+ */
 void secure_end_key(struct secure *s, const uint8_t key[SECURE_KEY_BYTES]);
 
 #endif

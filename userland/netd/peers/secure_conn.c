@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
-/* A connection from birth to its end. It is in its owner's list until its handles are closed. */
+/*
+ * Lifecycle of one connection. A connection stays on its context's list until its libuv handles are closed.
+ */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,9 +12,9 @@
 #include "secure_int.h"
 #include "transport.h"
 
-#define LAST_WORDS_MAX 65536
+#define FLUSH_ON_CLOSE_MAX 65536
 
-/* ---- end ---- */
+/* ---- closing ---- */
 
 void secure_conn_unlink(struct secure_conn *c)
 {
@@ -80,7 +82,7 @@ void secure_end(struct secure_conn *c)
 	if (c->ended)
 		return;
 	c->stream = (struct secure_stream){0};
-	if (c->broken || secure_queued(c) > LAST_WORDS_MAX) {
+	if (c->broken || secure_queued(c) > FLUSH_ON_CLOSE_MAX) {
 		secure_conn_end(c);
 		return;
 	}
@@ -92,7 +94,7 @@ void secure_end(struct secure_conn *c)
 	secure_step(c);
 }
 
-/* ---- progress before and after the stream ---- */
+/* ---- state machine before and after the stream ---- */
 
 void secure_on_timeout(uv_timer_t *t)
 {
@@ -121,7 +123,7 @@ static int finish_connect(struct secure_conn *c)
 	return r;
 }
 
-/* The server's half of TLS is made when the first bytes come: silence costs nothing. */
+/* A server creates its TLS state only when the first bytes arrive, so that idle connections cost little. */
 static int handshake(struct secure_conn *c)
 {
 	int r = 0;
@@ -168,7 +170,7 @@ static int write_out(struct secure_conn *c)
 	return 1;
 }
 
-/* One event's worth of progress; 0, or a negative errno. */
+/* Advance the state machine after one event. Returns 0 or a negative errno. */
 static int advance(struct secure_conn *c)
 {
 	int r = 0;
@@ -185,7 +187,7 @@ static int advance(struct secure_conn *c)
 	if (c->state == SECURE_LAST_WORDS) {
 		if (!c->out.len)
 			secure_tls_shutdown(c);
-		/* The peer closes once it has read them; that ends us. */
+		/* The peer closes after reading the final data, and that ends this connection. */
 		r = read_some(c);
 		c->in.len = 0;
 		return r < 0 ? r : 0;
@@ -206,7 +208,7 @@ static void on_net(uv_poll_t *p, int status, int events)
 	int err;
 
 	(void)events;
-	if (status < 0) { /* which error it is the socket knows */
+	if (status < 0) { /* get the actual error from the socket */
 		err = socket_error(c);
 		secure_conn_fail(c, err ? err : status);
 	} else {
@@ -230,12 +232,12 @@ void secure_step(struct secure_conn *c)
 	if (c->state == SECURE_CONNECTING || c->out.len || c->tls.want_write)
 		events |= UV_WRITABLE;
 	if (c->state == SECURE_ASKED)
-		uv_poll_stop(&c->net); /* the hello said all that may come now */
+		uv_poll_stop(&c->net); /* no more input is expected until the hello is answered */
 	else
 		uv_poll_start(&c->net, events, on_net);
 }
 
-/* ---- birth ---- */
+/* ---- creation ---- */
 
 static struct secure_conn *conn_new(struct secure *s, int fd, const char *peer)
 {
@@ -257,7 +259,7 @@ static struct secure_conn *conn_new(struct secure *s, int fd, const char *peer)
 	return c;
 }
 
-static void on_early(uv_timer_t *t)
+static void on_early_failure(uv_timer_t *t)
 {
 	struct secure_conn *c = t->data;
 
@@ -269,7 +271,7 @@ struct secure_conn *secure_connect(struct secure *s, const struct secure_connect
 	int fd = transport_connect(p->address), early = fd < 0 ? fd : 0;
 	struct secure_conn *c;
 
-	/* What fails at once is told from the loop, like all else. */
+	/* Report an immediate failure from the loop, like any other result. */
 	if (fd < 0)
 		fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	c = fd >= 0 ? conn_new(s, fd, p->address) : NULL;
@@ -286,7 +288,7 @@ struct secure_conn *secure_connect(struct secure *s, const struct secure_connect
 		s->identity(s->arg, c->identity);
 	if (!early && !s->insecure)
 		c->early = secure_tls_client(c, p->key);
-	uv_timer_start(&c->timer, c->early ? on_early : secure_on_timeout,
+	uv_timer_start(&c->timer, c->early ? on_early_failure : secure_on_timeout,
 		       c->early	       ? 0
 		       : p->timeout_ms ? p->timeout_ms
 				       : SECURE_TIMEOUT_MS,

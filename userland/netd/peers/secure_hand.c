@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
-/* A connection that goes on in another process: after the hello and its answer nothing more is said on it here. */
+/*
+ * Hands a connection over to another process. After the hello and its reply, netd sends nothing more on it.
+ */
 #include <errno.h>
 #include <string.h>
 
@@ -8,7 +10,7 @@
 
 static const char label[] = "EXPORTER-netssi handed 1";
 
-/* The answer is short, and the first thing that is sent after the handshake: the network takes it at once. */
+/* The reply is short and is the first data after the handshake, so the socket accepts it in one write. */
 static int send_answer(struct secure_conn *c)
 {
 	ssize_t n = c->out.len ? secure_net_write(c, c->out.data, c->out.len) : 0;
@@ -16,7 +18,10 @@ static int send_answer(struct secure_conn *c)
 	return n < 0 ? (int)n : (size_t)n == c->out.len ? 0 : -EAGAIN;
 }
 
-/* Who calls speaks first, when it has heard the answer: so neither end has read anything that is not its own. */
+/*
+ * The client sends first, and only after it has received the reply. Neither netd can therefore have read
+ * data that belongs to the other process.
+ */
 int secure_hand_on(struct secure_conn *c, int *fd)
 {
 	struct handed is = {.client = !c->server};

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* What is said first: hello, the reply to it, or why there is none. */
+/* The hello exchange at the start of a connection, and the reporting of connection failures. */
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -17,7 +17,7 @@ static json_t *error_object(int code, const char *remedy, const char *text)
 	return json_pack("{ss si ss}", "error", text, "code", code, "remedy", remedy);
 }
 
-/* A client's connection failed before its stream began. */
+/* Report that an outgoing connection failed before its stream began. */
 static void client_fail(struct secure_conn *c, int status, const char *remedy, const char *text)
 {
 	secure_done_fn *done = c->done;
@@ -32,7 +32,7 @@ static void client_fail(struct secure_conn *c, int status, const char *remedy, c
 	}
 }
 
-/* What a stranger, or a member that is out of date, did wrong. */
+/* Log why an incoming connection failed. The peer is unauthenticated, or a member with an outdated key. */
 static void server_fail(struct secure_conn *c, int status)
 {
 	struct secure *s = c->secure;
@@ -40,15 +40,15 @@ static void server_fail(struct secure_conn *c, int status)
 	const char *cause;
 
 	if (status == -EACCES && c->expired)
-		cause = "refused, a token that has expired";
+		cause = "refused, the token has expired";
 	else if (status == -EACCES)
 		cause = "refused, wrong key or token";
 	else if (status == -EPROTO)
-		cause = "refused, what it sends is no message of netssi";
+		cause = "refused, the data is not a netssi message";
 	else if (status == -ETIMEDOUT)
-		cause = "refused, it did not say in time what it wants";
+		cause = "refused, no hello received in time";
 	else
-		cause = "hung up before it said what it wants";
+		cause = "closed the connection before sending a hello";
 	if (status == -EACCES)
 		snprintf(text, sizeof(text), "%s: %s", cause, c->identity);
 	if (c->state < SECURE_ASKED)
@@ -56,11 +56,11 @@ static void server_fail(struct secure_conn *c, int status)
 	secure_conn_end(c);
 }
 
-/* One clear line on each side. */
+/* Report the failure in one line: to the log on a server, to the caller on a client. */
 void secure_conn_fail(struct secure_conn *c, int status)
 {
 	char text[256];
-	const char *remedy = "look at the log of the other node";
+	const char *remedy = "see netd's log on the other node";
 
 	if (c->ended)
 		return;
@@ -70,23 +70,26 @@ void secure_conn_fail(struct secure_conn *c, int status)
 	}
 	if (status == -EACCES) {
 		snprintf(text, sizeof(text), "the node at %s refuses this key or token", c->peer);
-		remedy = "use the cluster's key (/etc/netssi/key) or a fresh token (netctl token)";
+		remedy = "use the cluster key (/etc/netssi/key) or a fresh token (netctl token)";
 	} else if (status == -ECONNREFUSED) {
-		snprintf(text, sizeof(text), "no netd listens at %s", c->peer);
-		remedy = "check the address and that netd runs there and is in a cluster";
+		snprintf(text, sizeof(text), "no netd is listening at %s", c->peer);
+		remedy = "check the address, and that netd is running on that machine and is in a cluster";
 	} else if (status == -ETIMEDOUT) {
 		snprintf(text, sizeof(text), "no answer from %s", c->peer);
 		remedy = "check the address, the cable and the firewall";
 	} else if (status == -ECONNRESET) {
-		snprintf(text, sizeof(text), "%s hung up before it answered%s", c->peer,
-			 c->secure->insecure ? ": a secure cluster does so to a node in clear text" : "");
+		snprintf(text, sizeof(text), "%s closed the connection before replying%s", c->peer,
+			 c->secure->insecure
+				 ? ": an encrypted cluster does this to a node that runs with --insecure"
+				 : "");
 		remedy = c->secure->insecure ? "start netd here without --insecure, then try again"
-					     : "see whether netd runs there, then try again";
+					     : "check that netd is running on that machine, then try again";
 	} else if (status == -EPROTO) {
-		snprintf(text, sizeof(text), "what listens at %s is no netd, or one in clear text", c->peer);
+		snprintf(text, sizeof(text),
+			 "the service at %s is not netd, or is a netd that runs with --insecure", c->peer);
 		remedy = "check the address; start netd with --insecure on all nodes or on none";
 	} else {
-		snprintf(text, sizeof(text), "cannot talk to %s: %s", c->peer, strerror(-status));
+		snprintf(text, sizeof(text), "cannot communicate with %s: %s", c->peer, strerror(-status));
 		if (status == -ENETUNREACH || status == -EHOSTUNREACH)
 			remedy = "check the address, the cable and the routes of this machine (`ip route`)";
 	}
@@ -112,8 +115,11 @@ void secure_queue_json(struct secure_conn *c, json_t *obj)
 	free(text);
 }
 
-/* *out: new reference. 1 complete, 0 not yet, negative errno. */
-static int take_json(struct secure_conn *c, json_t **out)
+/*
+ * Parse a length-prefixed JSON object. Returns 1 with a new reference in *out, 0 if the object is
+ * incomplete, or a negative errno.
+ */
+static int parse_json(struct secure_conn *c, json_t **out)
 {
 	uint32_t len;
 
@@ -133,7 +139,7 @@ static int take_json(struct secure_conn *c, json_t **out)
 	return 1;
 }
 
-/* The loop lets go of it, then a thread takes over, or another process. */
+/* Detach the connection from the event loop and pass it to a relay thread or to another process. */
 static int make_bulk(struct secure_conn *c, int *fd)
 {
 	int pair[2];
@@ -182,8 +188,8 @@ static void client_reply(struct secure_conn *c, json_t *reply)
 		secure_conn_end(c);
 }
 
-/* What it proved to know when it began is still the secret of its name. */
-static bool still_good(struct secure_conn *c)
+/* Returns true if the key used in the handshake is still the valid key for the peer's identity. */
+static bool key_still_valid(struct secure_conn *c)
 {
 	uint8_t key[SECURE_KEY_BYTES];
 	bool good;
@@ -196,11 +202,11 @@ static bool still_good(struct secure_conn *c)
 	return good;
 }
 
-/* The connection is up and has bytes: the hello or the reply to it. */
+/* Process received data once the connection is up: the hello on a server, the reply on a client. */
 void secure_take_hello(struct secure_conn *c)
 {
 	json_t *obj = NULL;
-	int r = take_json(c, &obj);
+	int r = parse_json(c, &obj);
 
 	if (r < 0) {
 		secure_conn_fail(c, r);
@@ -217,9 +223,9 @@ void secure_take_hello(struct secure_conn *c)
 	secure_pending_leave(c);
 	c->state = SECURE_ASKED;
 	c->hello = obj;
-	if (!still_good(c)) {
-		secure_refuse(c, 1, "use the cluster's key (/etc/netssi/key) or a fresh token (netctl token)",
-			      "the key or token was replaced, or ended, meanwhile");
+	if (!key_still_valid(c)) {
+		secure_refuse(c, 1, "use the cluster key (/etc/netssi/key) or a fresh token (netctl token)",
+			      "the key or token expired or was replaced during the handshake");
 		return;
 	}
 	c->secure->hello(c->secure->arg, c, c->identity, obj);

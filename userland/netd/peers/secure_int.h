@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Inside secure*.c: one connection and what its files share.
+ * Internal header of secure*.c: the connection structure and shared functions. Connection states:
  *
- *   CONNECTING -> HANDSHAKE -> HELLO -> STREAM           client
- *                 HANDSHAKE -> HELLO -> ASKED -> STREAM  server, accepted
- *                                       ASKED -> LAST_WORDS  server, answered
+ *   CONNECTING -> HANDSHAKE -> HELLO -> STREAM                client
+ *                 HANDSHAKE -> HELLO -> ASKED -> STREAM       server, accepted
+ *                                       ASKED -> LAST_WORDS   server, answered and closing
  */
 #ifndef SSI_SECURE_INT_H
 #define SSI_SECURE_INT_H
@@ -31,7 +31,7 @@ struct secure {
 	struct secure_log log;
 	uv_timer_t tick;
 	bool tick_closed;
-	char *chunk; /* what was just read of a stream */
+	char *chunk; /* read buffer shared by all streams */
 	void (*closed)(void *arg);
 	void *closed_arg;
 };
@@ -50,7 +50,7 @@ struct secure_bytes {
 	size_t len, size;
 };
 
-/* An address that has connections here. */
+/* A remote address that has open connections. */
 struct secure_host {
 	struct secure_host *next;
 	char name[64];
@@ -63,24 +63,24 @@ struct secure_conn {
 	struct secure_conn *next;
 	enum secure_state state;
 	bool server, pending, ended, bulk, go_threaded;
-	bool net_eof, local_eof, sent_eof, shut_local; /* bulk */
-	bool ahead;		     /* bulk that does not wait for the rest of the machine */
-	bool net_ready, local_ready; /* an end may have something to read */
-	int handles;		     /* of the loop, not yet closed */
+	bool net_eof, local_eof, sent_eof, shut_local; /* for bulk connections */
+	bool ahead;				       /* relay this bulk connection at real-time priority */
+	bool net_ready, local_ready;		       /* that side may have data to read */
+	int handles;				       /* libuv handles not yet closed */
 	int net_fd, local_fd, early;
 	uv_poll_t net;
 	uv_timer_t timer;
 	struct secure_stream stream;
-	bool broken;	   /* told by the timer, never from within */
-	int watched;	   /* what the loop looks for */
-	size_t out_at;	   /* of `out`, what the network has */
-	uint64_t moved_ms; /* when it last took something */
+	bool broken;	   /* write failed; reported later by the timer */
+	int watched;	   /* events currently polled for */
+	size_t out_at;	   /* bytes of `out` already written */
+	uint64_t moved_ms; /* time of the last write progress */
 	struct tls tls;
-	uint8_t key[SECURE_KEY_BYTES]; /* that it is authenticated with */
-	bool expired;		       /* the identity was good once */
+	uint8_t key[SECURE_KEY_BYTES]; /* key used for authentication */
+	bool expired;		       /* the peer's token has expired */
 	char identity[SECURE_IDENTITY_MAX];
 	char peer[TRANSPORT_ADDRESS_MAX];
-	struct secure_bytes in, out; /* from and to the network, clear */
+	struct secure_bytes in, out; /* plaintext received and to be sent */
 	json_t *hello;
 	secure_done_fn *done;
 	void *done_arg;
@@ -90,51 +90,57 @@ struct secure_conn {
 void secure_maybe_closed(struct secure *s);
 
 /* secure_listen.c */
-struct secure_host *secure_host_get(struct secure *s, const char *peer); /* with one connection more */
+struct secure_host *secure_host_get(struct secure *s, const char *peer); /* takes a reference */
 void secure_host_put(struct secure *s, struct secure_host *h);
 void secure_pending_enter(struct secure_conn *c);
-void secure_pending_leave(struct secure_conn *c); /* if it is in there */
-void secure_listeners_wake(struct secure *s);	  /* that rest for want of fds or memory */
+void secure_pending_leave(struct secure_conn *c); /* no-op if not pending */
+void secure_listeners_wake(struct secure *s);	  /* resume after fd or memory shortage */
 void secure_listeners_close(struct secure *s);
 
 /* secure_conn.c */
-void secure_accepted(struct secure *s, int fd, const char *peer); /* fd is taken over */
+void secure_accepted(struct secure *s, int fd, const char *peer); /* takes ownership of fd */
 void secure_step(struct secure_conn *c);
 void secure_conn_end(struct secure_conn *c);
-void secure_conn_detach(struct secure_conn *c); /* from the loop: then a thread has it, or it is freed */
+void secure_conn_detach(struct secure_conn *c); /* close the handles, then start the thread or free it */
 void secure_conn_free(struct secure_conn *c);
 void secure_conn_unlink(struct secure_conn *c);
 void secure_on_timeout(uv_timer_t *t);
 
 /* secure_hello.c */
 void secure_queue_json(struct secure_conn *c, json_t *obj);
-void secure_take_hello(struct secure_conn *c);		  /* the hello or the reply, when it is complete */
-void secure_conn_fail(struct secure_conn *c, int status); /* before the stream: one clear line on each side */
+void secure_take_hello(struct secure_conn *c);		  /* process a complete hello or reply */
+void secure_conn_fail(struct secure_conn *c, int status); /* report a failure before the stream */
 
-/* secure_tls.c. Reads and writes: bytes, 0 end of stream, -EAGAIN, -errno. */
+/*
+ * secure_tls.c. Reads and writes return the byte count, 0 at end of stream, -EAGAIN or another negative
+ * errno.
+ */
 int secure_tls_init(struct secure *s);
 void secure_tls_exit(struct secure *s);
 int secure_tls_client(struct secure_conn *c, const uint8_t *key);
 int secure_tls_server(struct secure_conn *c);
 void secure_tls_free(struct secure_conn *c);
-int secure_tls_handshake(struct secure_conn *c); /* 1 done, 0 not yet, -errno */
+int secure_tls_handshake(struct secure_conn *c); /* 1: done, 0: in progress, or -errno */
 void secure_tls_shutdown(struct secure_conn *c);
 ssize_t secure_net_read(struct secure_conn *c, void *buf, size_t len);
 ssize_t secure_net_write(struct secure_conn *c, const void *buf, size_t len);
-/* Bytes were read that no poll will tell of. */
+/* Returns true if TLS has buffered data that poll will not report. */
 bool secure_net_has_more(const struct secure_conn *c);
 
 /* secure_stream.c */
 #define SECURE_CHUNK 65536
 void secure_stream_watch(struct secure_conn *c);
 
-/* secure_hand.c. *fd: of a struct handed. 0 or -errno: all is as it was */
+/*
+ * secure_hand.c. *fd receives the fd of a struct handed. Returns 0, or -errno with the connection
+ * unchanged.
+ */
 int secure_hand_on(struct secure_conn *c, int *fd);
 
 /* secure_pump.c */
 void secure_pump_thread(struct secure_conn *c);
 void secure_bytes_add(struct secure_bytes *b, const void *data, size_t len);
 void secure_bytes_drop(struct secure_bytes *b, size_t len);
-void secure_bytes_free(struct secure_bytes *b); /* a key may have passed through */
+void secure_bytes_free(struct secure_bytes *b); /* wipes the buffer, which may have held a key */
 
 #endif

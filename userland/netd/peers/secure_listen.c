@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Who comes in: listeners, and how many from one address may sit there without a word. */
+/* Listeners, and the limits on incoming connections that have not sent a hello. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,7 +10,7 @@
 #include "secure_int.h"
 #include "transport.h"
 
-#define ACCEPT_BATCH 16 /* whose place they take is closed after them: so many more fds than allowed */
+#define ACCEPT_BATCH 16 /* evicted connections close after the batch, so fds may exceed the limit by this */
 
 struct secure_listener {
 	struct secure *secure;
@@ -20,7 +20,7 @@ struct secure_listener {
 	char address[TRANSPORT_ADDRESS_MAX];
 };
 
-/* ---- addresses that have connections ---- */
+/* ---- remote addresses ---- */
 
 static struct secure_host *host_find(const struct secure *s, const char *peer)
 {
@@ -61,7 +61,10 @@ void secure_host_put(struct secure *s, struct secure_host *h)
 	free(h);
 }
 
-/* Of several the one that is here longest: with an address for each connection, the oldest connection. */
+/*
+ * Returns the address with the most pending connections. Ties go to the oldest address, so with one address
+ * per connection the oldest connection is evicted.
+ */
 static struct secure_host *host_with_most(const struct secure *s)
 {
 	struct secure_host *most = s->hosts;
@@ -87,11 +90,14 @@ static void pending_drop(struct secure_conn *c)
 	struct secure *s = c->secure;
 
 	secure_log_say(&s->log, uv_now(s->loop), c->peer,
-		       "too many connections that say nothing; the oldest ones are closed", NULL);
+		       "too many unauthenticated connections; closing the oldest", NULL);
 	secure_conn_end(c);
 }
 
-/* Room for one more from there: who only sits there, from however many addresses, keeps no member out. */
+/*
+ * Make space for one more connection from `peer`, so that idle connections from any number of addresses
+ * cannot lock out a member.
+ */
 static void pending_make_room(struct secure *s, const char *peer)
 {
 	const struct secure_host *h = host_find(s, peer);
@@ -141,11 +147,11 @@ static void on_acceptable(uv_poll_t *p, int status, int events)
 	(void)events;
 	if (status < 0)
 		return;
-	/* A few at a time: those that came before are heard in between. */
+	/* Accept in small batches so that existing connections are served in between. */
 	for (int i = 0; i < ACCEPT_BATCH; i++) {
 		fd = accept4(l->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
 		if (fd < 0 && (errno == EMFILE || errno == ENFILE || errno == ENOMEM || errno == ENOBUFS))
-			uv_poll_stop(p); /* not again at once: the tick listens again */
+			uv_poll_stop(p); /* avoid spinning; the tick resumes polling */
 		if (fd < 0)
 			return;
 		accept_one(l, fd);

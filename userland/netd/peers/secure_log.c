@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/*
- * Rate-limited log lines; see secure_log.h.
- */
+/* Rate-limited logging of connection errors; see secure_log.h. */
 #include "secure_log.h"
 
 #include <stdio.h>
@@ -9,22 +7,22 @@
 
 #include "userland/lib/log.h"
 
-#define OTHERS 0 /* the entry of those that found no room */
+#define OTHERS 0 /* index of the shared overflow entry */
 
 void secure_log_host(const char *peer, char host[64])
 {
 	size_t len = strcspn(peer, peer[0] == '[' ? "]" : ":");
 
-	if (!strncmp(peer, "tipc", 4)) /* no port in it */
+	if (!strncmp(peer, "tipc", 4)) /* TIPC addresses have no port */
 		len = strlen(peer);
 	snprintf(host, 64, "%.*s", (int)(len < 63 ? len : 63), peer[0] == '[' ? peer + 1 : peer);
 	host[strcspn(host, "]")] = 0;
 }
 
-static void tell_held_back(struct secure_log *l, size_t i)
+static void log_suppressed(struct secure_log *l, size_t i)
 {
 	if (l->entry[i].more)
-		log_warn("%s: %s (%u times more in %u s)",
+		log_warn("%s: %s (repeated %u times in %u s)",
 			 l->entry[i].host[0] ? l->entry[i].host : "other addresses", l->entry[i].said,
 			 l->entry[i].more, SECURE_LOG_MS / 1000);
 }
@@ -34,8 +32,8 @@ void secure_log_tick(struct secure_log *l, uint64_t now_ms)
 	for (size_t i = 0; i < SECURE_LOG_ENTRIES; i++) {
 		if (!l->entry[i].cause || now_ms - l->entry[i].since_ms < SECURE_LOG_MS)
 			continue;
-		tell_held_back(l, i);
-		if (l->entry[i].more) { /* it goes on: the next line in as long again */
+		log_suppressed(l, i);
+		if (l->entry[i].more) { /* still recurring: start another interval */
 			l->entry[i].more = 0;
 			l->entry[i].since_ms = now_ms;
 		} else {
@@ -44,7 +42,7 @@ void secure_log_tick(struct secure_log *l, uint64_t now_ms)
 	}
 }
 
-/* The entry of cause and host, or a free one, or the one of the others. */
+/* Returns the entry for this cause and host, else a free entry, else the overflow entry. */
 static size_t find_entry(const struct secure_log *l, const char *cause, const char *host)
 {
 	size_t free_one = OTHERS;

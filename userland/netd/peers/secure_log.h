@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Log lines that strangers cause: one for each cause and address every ten
- * seconds, the next one says how many there were. Bounded whatever they do: with
- * more addresses than there is room for, the rest shares a line.
+ * Rate limiting of log messages that unauthenticated peers can trigger. There is one line per cause and
+ * address every ten seconds, and the next line reports how many were suppressed. Output is bounded in all
+ * cases: addresses that do not fit in the table share one entry.
  */
 #ifndef SSI_SECURE_LOG_H
 #define SSI_SECURE_LOG_H
@@ -14,21 +14,23 @@
 
 struct secure_log {
 	struct {
-		const char *cause; /* static text; NULL: free */
-		char host[64];	   /* "" stands for all that found no room */
+		const char *cause; /* static string; NULL: the entry is free */
+		char host[64];	   /* "" for the shared overflow entry */
 		uint64_t since_ms;
-		unsigned int more; /* not yet told */
-		char said[160];	   /* the line, without the address */
+		unsigned int more; /* suppressed messages not yet reported */
+		char said[160];	   /* the message, without the address */
 	} entry[SECURE_LOG_ENTRIES];
 };
 
-/* `peer` is an address, with or without a port. `cause` is static: lines of one cause count as one. The line is the
- * cause, or, when there is one, the `text` instead of it. */
+/*
+ * Log a message about `peer`, an address with or without a port. `cause` must be a static string; messages
+ * with the same cause are counted together. Logs `text` if it is not NULL, else `cause`.
+ */
 void secure_log_say(struct secure_log *l, uint64_t now_ms, const char *peer, const char *cause,
 		    const char *text);
-/* Tells what was held back, forgets what is over; now and then. */
+/* Report suppressed messages and expire old entries. Call periodically. */
 void secure_log_tick(struct secure_log *l, uint64_t now_ms);
-/* Address without port: what counts as one. */
+/* Strip the port from `peer`. Limits apply per resulting address. */
 void secure_log_host(const char *peer, char host[64]);
 
 #endif

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Bulk: a thread that owns the connection alone moves bytes between the network
- * end (TLS or clear) and the local end of the socket pair, both nonblocking,
- * until both directions have ended.
+ * Bulk relay. A dedicated thread owns the connection and copies data between the network socket (TLS or
+ * unencrypted) and the local socket pair, both nonblocking, until both directions are closed.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -18,11 +17,11 @@
 #include "secure_int.h"
 #include "userland/lib/grow.h"
 
-#define SECURE_AHEAD 2 /* real-time priority of what somebody stands still for; the loop has 3 */
+#define URGENT_PRIORITY 2 /* real-time priority while an application is frozen; the event loop uses 3 */
 
-#define CHUNK  65536
-#define ROUNDS 16   /* then look whether an end is dead */
-#define MUCH   4096 /* so much at once: more may wait; else whoever polls tells of it */
+#define CHUNK	   65536
+#define ROUNDS	   16	/* iterations before polling for a dead socket */
+#define LARGE_READ 4096 /* after a read this large, read again without polling */
 
 void secure_bytes_add(struct secure_bytes *b, const void *data, size_t len)
 {
@@ -44,7 +43,7 @@ void secure_bytes_free(struct secure_bytes *b)
 	*b = (struct secure_bytes){0};
 }
 
-static void *room(struct secure_bytes *b)
+static void *chunk_buffer(struct secure_bytes *b)
 {
 	if (b->size < CHUNK) {
 		b->data = realloc(b->data, CHUNK);
@@ -55,15 +54,15 @@ static void *room(struct secure_bytes *b)
 	return b->data;
 }
 
-/* Fill an empty buffer. 1 moved something, 0 nothing now, negative: broken. */
+/* Fill the buffer if it is empty. Returns 1 on progress, 0 if there is nothing to do, or a negative errno. */
 static int fill_from_net(struct secure_conn *c)
 {
 	ssize_t n;
 
 	if (c->in.len || c->net_eof || !c->net_ready)
 		return 0;
-	n = secure_net_read(c, room(&c->in), CHUNK);
-	c->net_ready = n >= MUCH || (n > 0 && secure_net_has_more(c));
+	n = secure_net_read(c, chunk_buffer(&c->in), CHUNK);
+	c->net_ready = n >= LARGE_READ || (n > 0 && secure_net_has_more(c));
 	if (n == -EAGAIN)
 		return 0;
 	if (n < 0)
@@ -79,8 +78,8 @@ static int fill_from_local(struct secure_conn *c)
 
 	if (c->out.len || c->local_eof || !c->local_ready)
 		return 0;
-	n = read(c->local_fd, room(&c->out), CHUNK);
-	c->local_ready = n >= MUCH;
+	n = read(c->local_fd, chunk_buffer(&c->out), CHUNK);
+	c->local_ready = n >= LARGE_READ;
 	if (n < 0)
 		return errno == EAGAIN ? 0 : -errno;
 	c->local_eof = !n;
@@ -125,7 +124,10 @@ static int drain_to_net(struct secure_conn *c)
 	return 1;
 }
 
-/* 1 more to do at once, 0 wait for the fds, negative: finished or broken. */
+/*
+ * Returns 1 if there is more to do now, 0 to wait for the fds, or a negative value when finished or on
+ * error.
+ */
 static int pump_some(struct secure_conn *c)
 {
 	for (int i = 0; i < ROUNDS; i++) {
@@ -140,7 +142,7 @@ static int pump_some(struct secure_conn *c)
 				return r;
 			moved += r;
 		}
-		/* The local reader is gone and all is told: nobody waits for more. */
+		/* The local side has closed and both EOFs are passed on, so the relay is finished. */
 		if (c->local_eof && c->sent_eof && (c->shut_local || c->net_eof))
 			return -EPIPE;
 		if (!moved)
@@ -162,7 +164,7 @@ static int local_events(const struct secure_conn *c, bool again)
 
 static void *pump_main(void *arg)
 {
-	const struct sched_param urgent = {.sched_priority = SECURE_AHEAD};
+	const struct sched_param urgent = {.sched_priority = URGENT_PRIORITY};
 	struct secure_conn *c = arg;
 	int r;
 
@@ -175,7 +177,7 @@ static void *pump_main(void *arg)
 		if (poll(fds, 2, -1) < 0 && errno != EINTR)
 			break;
 		c->net_ready = c->local_ready = true;
-		/* A dead end that nothing is expected from would spin. */
+		/* poll() reports a dead socket even with no events requested; exit rather than spin. */
 		if (!fds[0].events && (fds[0].revents & (POLLERR | POLLHUP)))
 			break;
 		if (!fds[1].events && (fds[1].revents & (POLLERR | POLLHUP)))
@@ -190,7 +192,7 @@ static void *pump_main(void *arg)
 	return NULL;
 }
 
-/* The loop has let go of the connection; from here it is the thread's. */
+/* Start the relay thread, which owns the connection from now on. The event loop has already released it. */
 void secure_pump_thread(struct secure_conn *c)
 {
 	sigset_t all, old;

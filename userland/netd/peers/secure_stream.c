@@ -1,16 +1,15 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Streams: an accepted connection whose bytes go between the network (TLS or
- * clear) and its owner's callbacks, on the loop, with nothing in between; see
- * secure.h.
+ * Streams: accepted connections whose data passes directly between the socket (TLS or unencrypted) and the
+ * owner's callbacks, on the event loop. See secure.h.
  */
 #include <errno.h>
 #include <stdlib.h>
 
 #include "secure_int.h"
 
-#define ROUNDS	   16	/* then let others have the loop */
-#define MUCH	   4096 /* so much at once: more may wait; else whoever polls tells of it */
+#define ROUNDS	   16	/* reads before yielding to the event loop */
+#define LARGE_READ 4096 /* after a read this large, read again without polling */
 #define KEEP_BYTES (1u << 20)
 
 static void on_timer(uv_timer_t *t);
@@ -31,14 +30,14 @@ static void read_some(struct secure_conn *c)
 		c->stream.data(c->stream.arg, chunk, (size_t)n);
 		if (c->ended || c->state != SECURE_STREAM)
 			return;
-		if (n < MUCH && !secure_net_has_more(c))
+		if (n < LARGE_READ && !secure_net_has_more(c))
 			return;
 	}
 	if (secure_net_has_more(c))
 		uv_timer_start(&c->timer, on_timer, 0, 0);
 }
 
-/* As much as the network takes, and no more than others can wait for. */
+/* Write as much as the socket accepts, with a bound on the time taken from the event loop. */
 static size_t write_some(struct secure_conn *c, const char *data, size_t len)
 {
 	size_t at = 0;
@@ -92,12 +91,12 @@ void secure_stream_watch(struct secure_conn *c)
 	int events = UV_READABLE | (c->out.len || c->tls.want_write ? UV_WRITABLE : 0);
 
 	if (c->ended || c->state != SECURE_STREAM || events == c->watched)
-		return; /* the loop would take the fd out of epoll and put it back */
+		return; /* libuv would remove the fd from epoll and add it again */
 	c->watched = events;
 	uv_poll_start(&c->net, events, on_event);
 }
 
-/* What is to be done without an event of the network. */
+/* Handle work that no socket event triggers: errors, stalls and buffered input. */
 static void on_timer(uv_timer_t *t)
 {
 	struct secure_conn *c = t->data;
@@ -108,7 +107,7 @@ static void on_timer(uv_timer_t *t)
 	}
 	if (c->out.len)
 		uv_timer_start(t, on_timer, SECURE_STALL_MS, 0);
-	if (c->in.len) { /* came with the hello's answer */
+	if (c->in.len) { /* data that arrived with the reply to the hello */
 		c->stream.data(c->stream.arg, c->in.data, c->in.len);
 		c->in.len = 0;
 	}
@@ -142,7 +141,7 @@ static void queue(struct secure_conn *c, const char *data, size_t len)
 {
 	if (!c->out.len) {
 		c->moved_ms = uv_now(c->secure->loop);
-		if (!uv_is_active((uv_handle_t *)&c->timer)) /* it looks when it is due */
+		if (!uv_is_active((uv_handle_t *)&c->timer)) /* a running timer checks for stalls itself */
 			uv_timer_start(&c->timer, on_timer, SECURE_STALL_MS, 0);
 	} else if (c->out_at > c->out.len / 2) {
 		secure_bytes_drop(&c->out, c->out_at);

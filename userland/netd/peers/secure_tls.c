@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Whose secret it is, and what a failed handshake means; TLS itself is userland/lib/tls.h. */
+/* PSK lookup and classification of handshake errors. The TLS code itself is in userland/lib/tls.h. */
 #include <errno.h>
 #include <openssl/err.h>
 #include <string.h>
@@ -97,13 +97,13 @@ void secure_tls_free(struct secure_conn *c)
 	OPENSSL_cleanse(c->key, sizeof(c->key));
 }
 
-/* An alert of the server that says: not with this secret. */
+/* Returns true for a server alert that means that the secret was rejected. */
 static bool is_refusal(int reason)
 {
 	switch (reason) {
-	case SSL_R_TLSV1_ALERT_DECRYPT_ERROR: /* another key under that name */
+	case SSL_R_TLSV1_ALERT_DECRYPT_ERROR: /* known identity, wrong key */
 	case SSL_R_SSLV3_ALERT_ILLEGAL_PARAMETER:
-	case SSL_R_SSLV3_ALERT_HANDSHAKE_FAILURE: /* it knows no such name */
+	case SSL_R_SSLV3_ALERT_HANDSHAKE_FAILURE: /* unknown identity */
 	case SSL_R_TLSV1_ALERT_UNKNOWN_PSK_IDENTITY:
 	case SSL_R_TLSV1_ALERT_ACCESS_DENIED:
 		return true;
@@ -112,7 +112,7 @@ static bool is_refusal(int reason)
 	}
 }
 
-/* What went wrong in a handshake: the secret, the line, or was it no TLS at all? */
+/* Classify a handshake error: rejected secret, lost connection, or a peer that does not use TLS. */
 static int handshake_error(struct secure_conn *c, int r)
 {
 	unsigned long e = ERR_peek_last_error();
@@ -150,7 +150,7 @@ void secure_tls_shutdown(struct secure_conn *c)
 
 ssize_t secure_net_read(struct secure_conn *c, void *buf, size_t len)
 {
-	/* A write that waits for room goes on waiting, whatever the read says. */
+	/* A blocked write must keep waiting for writability, whatever the read returns. */
 	bool waits = c->tls.want_write && c->out.len;
 	ssize_t n;
 

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/*
- * Requests to the kernel's TIPC; see tipc_genl.h.
- */
+/* Generic netlink requests to kernel TIPC; see tipc_genl.h. */
 #include "tipc_genl.h"
 
 #include <errno.h>
@@ -13,9 +11,9 @@
 
 #include "userland/lib/genl.h"
 
-/* Something is added to the message by `fill`, then it is sent. */
-static int ask(uint8_t cmd, void (*fill)(struct nlmsghdr *nlh, const void *arg), const void *arg,
-	       uint16_t flags, mnl_cb_t cb, void *data)
+/* Send one request. `fill`, if not NULL, adds the attributes. */
+static int tipc_request(uint8_t cmd, void (*fill)(struct nlmsghdr *nlh, const void *arg), const void *arg,
+			uint16_t flags, mnl_cb_t cb, void *data)
 {
 	struct nlmsghdr *nlh;
 	struct genl *g;
@@ -35,7 +33,7 @@ static int ask(uint8_t cmd, void (*fill)(struct nlmsghdr *nlh, const void *arg),
 
 struct bearer_request {
 	const char *interface;
-	unsigned int tolerance_ms; /* 0: not said */
+	unsigned int tolerance_ms; /* 0: omit the attribute */
 };
 
 static void fill_bearer(struct nlmsghdr *nlh, const void *arg)
@@ -57,20 +55,20 @@ static void fill_bearer(struct nlmsghdr *nlh, const void *arg)
 int tipc_bearer_enable(const char *interface, unsigned int tolerance_ms)
 {
 	struct bearer_request b = {.interface = interface};
-	int r = ask(TIPC_NL_BEARER_ENABLE, fill_bearer, &b, 0, NULL, NULL);
+	int r = tipc_request(TIPC_NL_BEARER_ENABLE, fill_bearer, &b, 0, NULL, NULL);
 
-	/* EINVAL is also what an enabled bearer gives: then it can be set. */
+	/* An already enabled bearer also gives EINVAL, so continue and try to set the tolerance. */
 	if (r < 0 && r != -EEXIST && r != -EINVAL)
 		return r;
 	b.tolerance_ms = tolerance_ms;
-	return ask(TIPC_NL_BEARER_SET, fill_bearer, &b, 0, NULL, NULL);
+	return tipc_request(TIPC_NL_BEARER_SET, fill_bearer, &b, 0, NULL, NULL);
 }
 
 int tipc_bearer_disable(const char *interface)
 {
 	struct bearer_request b = {.interface = interface};
 
-	return ask(TIPC_NL_BEARER_DISABLE, fill_bearer, &b, 0, NULL, NULL);
+	return tipc_request(TIPC_NL_BEARER_DISABLE, fill_bearer, &b, 0, NULL, NULL);
 }
 
 struct bearer_walk {
@@ -108,7 +106,7 @@ int tipc_bearer_each(void (*fn)(void *arg, const char *name), void *arg)
 {
 	struct bearer_walk w = {fn, arg};
 
-	return ask(TIPC_NL_BEARER_GET, NULL, NULL, NLM_F_DUMP, bearer_cb, &w);
+	return tipc_request(TIPC_NL_BEARER_GET, NULL, NULL, NLM_F_DUMP, bearer_cb, &w);
 }
 
 /* ---- identity and keys ---- */
@@ -126,7 +124,7 @@ static void fill_id(struct nlmsghdr *nlh, const void *arg)
 
 int tipc_id_set(const uint8_t id[TIPC_ID_BYTES])
 {
-	return ask(TIPC_NL_NET_SET, fill_id, id, 0, NULL, NULL);
+	return tipc_request(TIPC_NL_NET_SET, fill_id, id, 0, NULL, NULL);
 }
 
 static void fill_key(struct nlmsghdr *nlh, const void *arg)
@@ -139,8 +137,10 @@ static void fill_key(struct nlmsghdr *nlh, const void *arg)
 	key->keylen = TIPC_KEY_BYTES;
 	memcpy(key->key, arg, TIPC_KEY_BYTES);
 	mnl_attr_put(nlh, TIPC_NLA_NODE_KEY, sizeof(room), room);
-	/* Else the kernel takes a random key of its own a day later, and who comes after that has no
-	 * way to learn it. */
+	/*
+	 * Disable rekeying. Otherwise the kernel switches to a random key after a day, and nodes that join
+	 * later cannot learn it.
+	 */
 	mnl_attr_put_u32(nlh, TIPC_NLA_NODE_REKEYING, 0);
 	mnl_attr_nest_end(nlh, node);
 	explicit_bzero(room, sizeof(room));
@@ -148,10 +148,10 @@ static void fill_key(struct nlmsghdr *nlh, const void *arg)
 
 int tipc_key_set(const uint8_t key[TIPC_KEY_BYTES])
 {
-	return ask(TIPC_NL_KEY_SET, fill_key, key, 0, NULL, NULL);
+	return tipc_request(TIPC_NL_KEY_SET, fill_key, key, 0, NULL, NULL);
 }
 
 int tipc_key_flush(void)
 {
-	return ask(TIPC_NL_KEY_FLUSH, NULL, NULL, 0, NULL, NULL);
+	return tipc_request(TIPC_NL_KEY_FLUSH, NULL, NULL, 0, NULL, NULL);
 }

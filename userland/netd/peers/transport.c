@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/*
- * Choosing the transport by the address, and TCP; see transport.h.
- */
+/* Selects the transport for an address, and implements the TCP transport; see transport.h. */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <netinet/in.h>
@@ -15,10 +13,10 @@
 #include "transport.h"
 #include "userland/lib/cleanup.h"
 
-#define BACKLOG		4096 /* strangers that come in a flood keep no member from the queue */
+#define BACKLOG		4096 /* large, so that a connection flood does not keep members out of the queue */
 #define USER_TIMEOUT_MS 3000
 #define KEEP_IDLE_S	60
-#define KEEP_AGAIN_S	5
+#define KEEP_INTERVAL_S 5
 #define BIND_LOW	10000
 #define BIND_TRIES	64
 
@@ -81,8 +79,8 @@ static int parse_port(const char *text, uint16_t *port)
 	return 0;
 }
 
-/* Splits off ":PORT"; a bare IPv6 address has more than one colon. */
-static int split(const char *text, char *host, size_t size, uint16_t *port)
+/* Split off ":PORT". An address with more than one colon and no brackets is a bare IPv6 address. */
+static int split_host_port(const char *text, char *host, size_t size, uint16_t *port)
 {
 	const char *colon = strrchr(text, ':');
 	size_t len = strlen(text);
@@ -113,7 +111,7 @@ static int parse_tcp(const char *text, uint16_t default_port, union inet_address
 	uint16_t port = default_port;
 
 	memset(out, 0, sizeof(*out));
-	if (split(text, host, sizeof(host), &port) < 0 || !port)
+	if (split_host_port(text, host, sizeof(host), &port) < 0 || !port)
 		return -EINVAL;
 	if (inet_pton(AF_INET, host, &out->in.sin_addr) == 1) {
 		out->in.sin_family = AF_INET;
@@ -163,13 +161,13 @@ static bool tcp_takes(const char *address)
 }
 
 /*
- * A peer that is gone must be noticed though nothing answers; also by an end that has nothing to say, but there a
- * network that is cut for as long as the longest lease ends nothing.
+ * Detect a dead peer that sends nothing. Keepalives cover idle connections, but start late enough that a
+ * network outage as long as the longest lease does not close them.
  */
 static void tcp_tune(int fd)
 {
 	unsigned int timeout = USER_TIMEOUT_MS;
-	int on = 1, idle = KEEP_IDLE_S, again = KEEP_AGAIN_S;
+	int on = 1, idle = KEEP_IDLE_S, again = KEEP_INTERVAL_S;
 
 	setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof(on));
 	setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle, sizeof(idle));
@@ -197,15 +195,18 @@ static int tcp_listen(const char *address)
 	return take_fd(fd);
 }
 
-/* The ports that programs may use are all in use, or reserved (outports.h): netd must get through. */
+/*
+ * All ephemeral ports are in use or reserved (outports.h). Bind a random port explicitly, because netd must
+ * still connect.
+ */
 static int bind_any_port(int fd, int family)
 {
 	union inet_address a = {.sa.sa_family = (sa_family_t)family};
 	socklen_t len = family == AF_INET ? sizeof(a.in) : sizeof(a.in6);
 
 	for (int i = 0; i < BIND_TRIES; i++) {
-		a.in.sin_port = htons(
-			(uint16_t)(BIND_LOW + arc4random_uniform(65536 - BIND_LOW))); /* IPv6: same place */
+		/* same offset in IPv6 */
+		a.in.sin_port = htons((uint16_t)(BIND_LOW + arc4random_uniform(65536 - BIND_LOW)));
 		if (!bind(fd, &a.sa, len))
 			return 0;
 	}
@@ -254,7 +255,7 @@ bool transport_is_local(const char *address)
 
 	if (parse_tcp(address, 0, &a, &len) < 0)
 		return false;
-	a.in.sin_port = 0; /* where IPv6 has it, too */
+	a.in.sin_port = 0; /* sin6_port is at the same offset */
 	fd = socket(a.sa.sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	return fd >= 0 && bind(fd, &a.sa, len) == 0;
 }

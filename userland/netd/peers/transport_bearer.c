@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/*
- * The TIPC bearer of this node; see transport_bearer.h.
- */
+/* Sets up and maintains this node's TIPC bearer; see transport_bearer.h. */
 #include "transport_bearer.h"
 
 #include <errno.h>
@@ -21,19 +19,19 @@
 #include "userland/lib/log.h"
 
 #define TICK_MS	   1000
-#define LOOK_TICKS 5 /* for bearers of others */
+#define SCAN_TICKS 5 /* ticks between scans for bearers enabled by other programs */
 
 struct bearer {
 	char interface[IF_NAMESIZE], run_dir[200];
-	struct bearer_filter *filter; /* NULL: clear text */
+	struct bearer_filter *filter; /* NULL without encryption */
 	uint8_t secret[BEARER_SECRET_BYTES];
-	bool key_waits; /* the kernel is not through with the change before */
+	bool key_waits; /* the previous key change has not finished; retry */
 	bool told_udp;
 	unsigned int ticks, tolerance_ms;
 	uv_timer_t tick;
 };
 
-/* ---- bearers of others ---- */
+/* ---- bearers enabled by other programs ---- */
 
 static void guard_other(void *arg, const char *name)
 {
@@ -43,10 +41,12 @@ static void guard_other(void *arg, const char *name)
 		int r = bearer_filter_add(b->filter, name + 4);
 
 		if (r < 0)
-			log_err("plain TIPC frames on bearer %s cannot be kept out: %s", name, strerror(-r));
+			log_err("cannot filter unencrypted TIPC frames on bearer %s: %s", name, strerror(-r));
 	} else if (!b->told_udp) {
 		b->told_udp = true;
-		log_warn("TIPC bearer %s is not netssi's: let a firewall keep strangers from its port", name);
+		log_warn("TIPC bearer %s is not managed by netssi: use a firewall to block untrusted hosts "
+			 "from its port",
+			 name);
 	}
 }
 
@@ -64,7 +64,7 @@ static int set_key(struct bearer *b)
 
 	b->key_waits = r == -EBUSY;
 	if (r < 0 && r != -EBUSY)
-		log_err("TIPC does not take the cluster's key: %s", strerror(-r));
+		log_err("cannot set the cluster key in TIPC: %s", strerror(-r));
 	return r;
 }
 
@@ -85,7 +85,7 @@ void bearer_tolerance(struct bearer *b, unsigned int ms)
 	b->tolerance_ms = ms;
 	r = tipc_bearer_enable(b->interface, ms);
 	if (r < 0)
-		log_err("TIPC does not take a tolerance of %u ms: %s", ms, strerror(-r));
+		log_err("cannot set the TIPC link tolerance to %u ms: %s", ms, strerror(-r));
 }
 
 static void on_tick(uv_timer_t *t)
@@ -96,11 +96,11 @@ static void on_tick(uv_timer_t *t)
 		set_key(b);
 	if (b->filter)
 		bearer_filter_check(b->filter);
-	if (++b->ticks % LOOK_TICKS == 0)
+	if (++b->ticks % SCAN_TICKS == 0)
 		guard_others(b);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 struct bearer_search {
 	const char *interface; /* NULL: any */
@@ -122,29 +122,28 @@ static bool is_enabled(const char *interface)
 	return s.found;
 }
 
-/* The filter first: with a key alone, plain frames are taken still. */
-static int secure_up(struct bearer *b, const struct bearer_params *p)
+/* Install the filter first, because the kernel accepts unencrypted frames even when it has a key. */
+static int setup_encrypted(struct bearer *b, const struct bearer_params *p)
 {
 	int r = bearer_filter_new(p->loop, true, &b->filter);
 
 	if (!r)
 		r = bearer_filter_add(b->filter, b->interface);
 	if (r < 0) {
-		log_err("plain TIPC frames on %s cannot be kept out by nftables: %s; load the module "
-			"nf_tables, "
-			"or set transport = tcp",
+		log_err("cannot filter unencrypted TIPC frames on %s with nftables: %s; load the nf_tables "
+			"module, or set transport = tcp",
 			b->interface, strerror(-r));
 		return r;
 	}
 	guard_others(b);
 	memcpy(b->secret, p->secret, sizeof(b->secret));
-	if (!is_enabled(b->interface)) /* what another cluster left; a restart finds its links alive */
+	if (!is_enabled(b->interface)) /* drop another cluster's key; a restart keeps its links */
 		tipc_keys_forget(b->run_dir, b->secret);
 	r = set_key(b);
 	return r == -EBUSY ? 0 : r;
 }
 
-static int clear_up(struct bearer *b)
+static int setup_unencrypted(struct bearer *b)
 {
 	int r = tipc_keys_drop(b->run_dir);
 
@@ -154,7 +153,7 @@ static int clear_up(struct bearer *b)
 
 static int bearer_up(struct bearer *b, const struct bearer_params *p)
 {
-	int r = p->secret ? secure_up(b, p) : clear_up(b);
+	int r = p->secret ? setup_encrypted(b, p) : setup_unencrypted(b);
 
 	if (r < 0)
 		return r;
@@ -164,7 +163,7 @@ static int bearer_up(struct bearer *b, const struct bearer_params *p)
 	return r;
 }
 
-/* RUN_DIR/bearer names ours, for bearer_cleanup(). */
+/* RUN_DIR/bearer records netd's bearer interface for bearer_cleanup(). */
 static void bearer_path(const char *run_dir, char out[256])
 {
 	snprintf(out, 256, "%s/bearer", run_dir);
@@ -176,7 +175,7 @@ static void bearer_note(const struct bearer *b)
 
 	bearer_path(b->run_dir, path);
 	if (keys_file_write(path, b->interface) < 0)
-		log_warn("%s cannot be written", path);
+		log_warn("cannot write %s", path);
 }
 
 static int bearer_down(const char *interface, const char *run_dir)
@@ -186,7 +185,7 @@ static int bearer_down(const char *interface, const char *run_dir)
 
 	bearer_path(run_dir, path);
 	unlink(path);
-	return r == -ENODEV || r == -EINVAL ? 0 : r; /* it is gone already */
+	return r == -ENODEV || r == -EINVAL ? 0 : r; /* the bearer is already gone */
 }
 
 int bearer_cleanup(const char *run_dir)
@@ -218,7 +217,7 @@ int bearer_start(const struct bearer_params *p, struct bearer **out)
 	int r;
 
 	if (!transport_tipc_available()) {
-		log_err("the kernel has no TIPC; load the module tipc");
+		log_err("the kernel has no TIPC support; load the tipc module");
 		return -EAFNOSUPPORT;
 	}
 	b = calloc(1, sizeof(*b));

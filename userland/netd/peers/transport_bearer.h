@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * This machine in TIPC: its identity, the kernel's keys, the filter that lets
- * only encrypted frames in, the bearer; in this order, so that nothing plain is
- * ever taken. Other bearers of the machine, whoever enabled them, are guarded, too.
+ * Sets up TIPC on this machine: the filter that admits only encrypted frames, the node identity, the kernel
+ * keys and finally the bearer, so that no unencrypted frame is ever accepted. Other bearers on the machine
+ * are filtered too, whoever enabled them.
  *
- * All of it stays when netd ends, for the programs that use TIPC go on. One
- * thread: the loop's.
+ * The setup persists when netd exits, because programs that use TIPC keep running. All calls run on the
+ * event loop thread.
  */
 #ifndef SSI_TRANSPORT_BEARER_H
 #define SSI_TRANSPORT_BEARER_H
@@ -21,19 +21,22 @@ struct bearer;
 struct bearer_params {
 	uv_loop_t *loop;
 	const char *interface;
-	const char *run_dir;   /* lasts as long as the boot */
-	const uint8_t *secret; /* the cluster's key; NULL: clear text */
+	const char *run_dir;   /* directory that lasts until reboot */
+	const uint8_t *secret; /* the cluster key; NULL: no encryption */
 };
 
-/* 0 or a negative errno after a log line. */
+/* Returns 0, or a negative errno after logging the error. */
 int bearer_start(const struct bearer_params *p, struct bearer **out);
-/* Silence after which the kernel gives up a link. */
+/* Set the link tolerance: the time without traffic after which the kernel declares a link down. */
 void bearer_tolerance(struct bearer *b, unsigned int ms);
-/* A new key of the cluster: the kernel turns to it when all peers have it. */
+/* Install a new cluster key. The kernel switches to it once all peers have it. */
 void bearer_rekey(struct bearer *b, const uint8_t secret[BEARER_SECRET_BYTES]);
-/* `leave`: out of the cluster, the bearer and the filter go, too. */
+/* With `leave`, the node is leaving the cluster, so the bearer and the filter are removed too. */
 void bearer_stop(struct bearer *b, bool leave);
-/* Without a netd: what one left. 1 something was removed, 0, or a negative errno. */
+/*
+ * Remove what an earlier netd set up, while netd is not running. Returns 1 if something was removed, 0 if
+ * not, or a negative errno.
+ */
 int bearer_cleanup(const char *run_dir);
 
 #endif

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * TIPC stream sockets between nodes; see transport.h. A node is a service
- * instance, found wherever it is; the kernel supervises the links.
+ * TIPC stream sockets between nodes; see transport.h. Each node is addressed as a service instance,
+ * independent of its location. The kernel monitors the links.
  */
 #include <errno.h>
 #include <linux/tipc.h>
@@ -50,7 +50,7 @@ static int tipc_socket(void)
 	return fd < 0 ? -errno : fd;
 }
 
-/* Making a socket loads the module where it can be loaded. */
+/* Creating a socket loads the module if possible. */
 bool transport_tipc_available(void)
 {
 	_close_ int fd = tipc_socket();

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* A subscription to our service type at the node's own topology server; see transport_topology.h. */
+/* Subscribes to netd's service type at the local TIPC topology server; see transport_topology.h. */
 #include <errno.h>
 #include <linux/tipc.h>
 #include <stdlib.h>
@@ -25,7 +25,8 @@ static int subscribe(void)
 	struct tipc_subscr s = {.seq = {TRANSPORT_TIPC_TYPE, 0, UINT32_MAX},
 				.timeout = TIPC_WAIT_FOREVER,
 				.filter = TIPC_SUB_PORTS};
-	_close_ int fd = socket(AF_TIPC, SOCK_SEQPACKET | SOCK_CLOEXEC, 0); /* the server is the kernel's */
+	/* the server is in the kernel */
+	_close_ int fd = socket(AF_TIPC, SOCK_SEQPACKET | SOCK_CLOEXEC, 0);
 
 	if (fd < 0)
 		return -errno;
@@ -48,7 +49,8 @@ static void on_event(uv_poll_t *poll, int status, int events)
 		if (e.event == TIPC_PUBLISHED || e.event == TIPC_WITHDRAWN)
 			t->fn(t->arg, e.found_lower, e.event == TIPC_PUBLISHED);
 	if (n >= 0 || (errno != EAGAIN && errno != EINTR)) {
-		log_warn("TIPC's topology server has gone: deaths are seen by leases alone");
+		log_warn(
+			"lost the TIPC topology server: node failures are now detected only by lease expiry");
 		uv_poll_stop(poll);
 	}
 }

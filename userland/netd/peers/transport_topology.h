@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * What TIPC's topology server tells: which netd are there, and at once when one
- * is not there any more (its process ended, or the links to its node are down
- * for the tolerance). A hint only: a death is declared by leases. One thread.
+ * Events from the TIPC topology server. It reports which netd instances are reachable, and reports
+ * immediately when one disappears because its process exited or its links exceeded the tolerance. This is
+ * only a hint: node failures are declared by lease expiry. Single-threaded.
  */
 #ifndef SSI_TRANSPORT_TOPOLOGY_H
 #define SSI_TRANSPORT_TOPOLOGY_H
@@ -13,10 +13,10 @@
 
 struct topology;
 
-/* `instance`: as in transport_tipc_address(). */
+/* `instance` is the service instance, as in transport_tipc_address(). */
 typedef void topology_fn(void *arg, uint32_t instance, bool there);
-/* 0 or a negative errno: no TIPC. */
+/* Returns 0, or a negative errno if TIPC is unavailable. */
 int topology_open(uv_loop_t *loop, topology_fn *fn, void *arg, struct topology **out);
-void topology_close(struct topology *t); /* NULL is fine; freed by the loop */
+void topology_close(struct topology *t); /* accepts NULL; freed later by the loop */
 
 #endif

@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Requests from submission to outcome; see kddm.h and kddm_core.h.
+ * The request core: tracks write requests from submission to outcome. See kddm.h and kddm_core.h.
  *
- * A request is pending until an entry that holds it is applied *here*: the log
- * itself brings the outcome, so nobody has to answer and a lost leader needs
- * no special case. Until then it is sent again, under the same name, whenever
- * the leader or the way to it changes, and slowly by time.
+ * A request is pending until a log entry that contains it is applied *locally*. The log delivers the
+ * outcome, so no reply is needed and a leader failure is not a special case. A pending request is resent
+ * with the same ID whenever the leader or the link to it changes, and on a timer with backoff.
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -14,10 +13,10 @@
 #include "kddm_core.h"
 #include "kddm_set.h"
 
-#define RESEND_FIRST_MS 400
-#define SENT_MAX	(KDDM_WINDOW / 2)
-#define ASKERS_MAX	65536
-#define ENTRY_ROOM	(KDDM_ENTRY_BYTES_MAX - sizeof(struct kddm_wire_entry))
+#define RESEND_FIRST_MS	  400
+#define SENT_MAX	  (KDDM_WINDOW / 2)
+#define ASKERS_MAX	  65536
+#define ENTRY_PAYLOAD_MAX (KDDM_ENTRY_BYTES_MAX - sizeof(struct kddm_wire_entry))
 
 struct kddm_batch {
 	struct kddm *k;
@@ -27,9 +26,9 @@ struct kddm_batch {
 	kddm_done_fn *done;
 	void *arg;
 	uint64_t submitted_ms, sent_ms;
-	unsigned int sent; /* how often */
-	uint64_t flush;	   /* in which it was last given away */
-	/* the outcome */
+	unsigned int sent; /* number of times sent */
+	uint64_t flush;	   /* the flush that last sent it */
+	/* The outcome. */
 	int status;
 	uint64_t index;
 	int *results;
@@ -47,7 +46,7 @@ struct waiter {
 	void *arg;
 	int status;
 	size_t n;
-	uint32_t node[]; /* those that have not answered */
+	uint32_t node[]; /* nodes that have not answered */
 };
 
 struct asker {
@@ -62,10 +61,10 @@ struct kddm {
 	bool started;
 	uint32_t node;
 	uint64_t incarnation, next_seq, flush;
-	struct queue pending;  /* ours, by seq; named {node, incarnation, seq} */
-	struct queue node_ops; /* ours, not named */
+	struct queue pending;  /* local requests in seq order; ID is {node, incarnation, seq} */
+	struct queue node_ops; /* local membership operations, without an ID */
 	struct queue finished; /* `done` not yet called */
-	struct kddm_buf inbox; /* requests of others, as the leader */
+	struct kddm_buf inbox; /* leader: requests from other nodes */
 	size_t inbox_n, inbox_ops, in_flight;
 	struct waiter *waiters, *waited;
 	uint64_t next_wait_id;
@@ -143,7 +142,7 @@ static int batch_add(struct kddm_batch *b, struct kddm_wire_op op, struct kddm_s
 	const struct kddm_type *t = set->type;
 	size_t bytes = b->ops.len + sizeof(op) + op.key_len + op.value_len + 8;
 
-	if (b->req.n_ops >= KDDM_BATCH_MAX || bytes > ENTRY_ROOM - sizeof(b->req))
+	if (b->req.n_ops >= KDDM_BATCH_MAX || bytes > ENTRY_PAYLOAD_MAX - sizeof(b->req))
 		return -E2BIG;
 	if (!op.key_len || (t->key_len && t->key_len != op.key_len))
 		return -EINVAL;
@@ -215,15 +214,15 @@ static void finish_all(struct kddm *k, struct queue *q, int unsent, int sent)
 	}
 }
 
-static void outcome_of(struct kddm *k, struct queue *q, uint64_t seq, uint64_t index, int status,
-		       size_t n_ops, const uint8_t *errors)
+static void complete_request(struct kddm *k, struct queue *q, uint64_t seq, uint64_t index, int status,
+			     size_t n_ops, const uint8_t *errors)
 {
 	for (struct kddm_batch **p = &q->first; *p; p = &(*p)->next) {
 		struct kddm_batch *b = *p;
 
 		if (b->req.seq != seq)
 			continue;
-		/* Refused, but another copy of it may have come before. */
+		/* This copy was refused, but an earlier copy may have been applied. */
 		if (status == -ENOTCONN && b->sent > 1)
 			status = -ETIMEDOUT;
 		queue_take(q, p);
@@ -239,9 +238,9 @@ static void on_outcome(void *arg, uint32_t node, uint64_t incarnation, uint64_t 
 	struct kddm *k = arg;
 
 	if (!node && incarnation == (uintptr_t)k) /* see kddm_submit_node_op() */
-		outcome_of(k, &k->node_ops, seq, index, status, n_ops, errors);
+		complete_request(k, &k->node_ops, seq, index, status, n_ops, errors);
 	else if (node && node == k->node && incarnation == k->incarnation)
-		outcome_of(k, &k->pending, seq, index, status, n_ops, errors);
+		complete_request(k, &k->pending, seq, index, status, n_ops, errors);
 }
 
 static void answer_askers(struct kddm *k)
@@ -298,7 +297,7 @@ void kddm_reap(struct kddm *k)
 	}
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 struct kddm *kddm_new(const struct kddm_env *env, void *env_arg)
 {
@@ -306,7 +305,10 @@ struct kddm *kddm_new(const struct kddm_env *env, void *env_arg)
 
 	k->env = env;
 	k->env_arg = env_arg;
-	/* A netd that is started again is the same incarnation: its requests must not look like older ones. */
+	/*
+	 * A restarted netd keeps its incarnation, so derive the sequence number from the clock to avoid
+	 * reusing old ones.
+	 */
 	k->next_seq = (now_ms(k) << 20) + 1;
 	k->next_wait_id = 1;
 	queue_init(&k->pending);
@@ -409,7 +411,7 @@ void kddm_submit(struct kddm_batch *b, kddm_done_fn *done, void *arg)
 	queue_add(&k->pending, b);
 }
 
-/* The request has no node; incarnation and seq only let us know our own again. */
+/* The request has no node number. Its incarnation and seq only serve to recognize the outcome locally. */
 void kddm_submit_node_op(struct kddm *k, uint8_t kind, const struct node_info *info, kddm_done_fn *done,
 			 void *arg)
 {
@@ -450,7 +452,7 @@ static bool fits(const struct kddm_buf *entry, size_t n_ops, const struct kddm_w
 	       n_ops + req->n_ops <= KDDM_BATCH_MAX;
 }
 
-/* Add unsent requests while they fit; mark them sent. False: some are left. */
+/* Add unsent requests while they fit, and mark them as sent. Returns false if some did not fit. */
 static bool add_unsent(struct kddm *k, struct queue *q, struct kddm_buf *entry, size_t *n_ops, size_t max)
 {
 	uint64_t low = k->pending.first ? k->pending.first->req.seq : k->next_seq;
@@ -470,8 +472,8 @@ static bool add_unsent(struct kddm *k, struct queue *q, struct kddm_buf *entry, 
 	return true;
 }
 
-/* Not handed over after all: the next flush tries again. */
-static void unmark(struct kddm *k, struct queue *q)
+/* Sending failed. Mark the requests of this flush as unsent, so that the next flush retries them. */
+static void mark_unsent(struct kddm *k, struct queue *q)
 {
 	for (struct kddm_batch *b = q->first; b; b = b->next) {
 		if (b->flush != k->flush || !b->sent_ms)
@@ -499,13 +501,13 @@ static void flush_to_leader(struct kddm *k, uint32_t leader)
 	add_unsent(k, &k->pending, &entry, &n_ops, SENT_MAX);
 	kddm_entry_end(&entry);
 	if (k->env->forward(k->env_arg, leader, entry.data, entry.len) < 0)
-		unmark(k, &k->pending);
+		mark_unsent(k, &k->pending);
 	else
 		k->stats.forwarded++;
 	kddm_buf_free(&entry);
 }
 
-/* Move requests of others from the inbox into the entry while they fit. */
+/* Move other nodes' requests from the inbox into the entry while they fit. */
 static void add_inbox(struct kddm *k, struct kddm_buf *entry, size_t *n_ops)
 {
 	size_t at = 0;
@@ -539,8 +541,8 @@ static bool propose_one(struct kddm *k)
 	r = k->env->propose(k->env_arg, entry.data, entry.len);
 	kddm_buf_free(&entry);
 	if (r < 0) {
-		unmark(k, &k->pending);
-		unmark(k, &k->node_ops);
+		mark_unsent(k, &k->pending);
+		mark_unsent(k, &k->node_ops);
 		return false;
 	}
 	k->in_flight++;
@@ -567,7 +569,7 @@ void kddm_flush(struct kddm *k)
 				break;
 		return;
 	}
-	k->inbox.len = 0; /* their senders ask the next leader */
+	k->inbox.len = 0; /* the senders will resend to the new leader */
 	if (leader && k->env->has_quorum(k->env_arg) && has_unsent(&k->pending, SENT_MAX))
 		flush_to_leader(k, leader);
 }
@@ -602,7 +604,7 @@ int kddm_receive(struct kddm *k, uint32_t from, const void *entry, size_t len)
 		if (req->node != from)
 			return -EPROTO;
 		if (kddm_fsm_outcome(&k->fsm, req->node, req->incarnation, req->seq))
-			continue; /* the log brings it to the origin */
+			continue; /* already applied; the origin gets the outcome from the log */
 		if (k->inbox.len > 64 * KDDM_ENTRY_BYTES_MAX)
 			return -ENOBUFS;
 		memcpy(kddm_buf_add(&k->inbox, sizeof(*req) + req->bytes), req, sizeof(*req) + req->bytes);
@@ -615,7 +617,7 @@ int kddm_apply(struct kddm *k, uint64_t index, const void *data, size_t len)
 	return kddm_fsm_apply(&k->fsm, index, data, len);
 }
 
-/* Outcomes that came to pass while we were behind stand in the snapshot. */
+/* The snapshot contains the outcomes of requests that were applied while this node was behind. */
 int kddm_restore(struct kddm *k, const void *data, size_t len)
 {
 	int r = kddm_fsm_restore(&k->fsm, data, len);
@@ -639,7 +641,7 @@ int kddm_restore(struct kddm *k, const void *data, size_t len)
 	return 0;
 }
 
-/* ---- application everywhere ---- */
+/* ---- waiting until nodes have applied an entry ---- */
 
 static void waiter_finish(struct kddm *k, struct waiter **at, int status)
 {
@@ -660,7 +662,10 @@ static bool node_counts(struct kddm *k, uint32_t node)
 	return info && info->state == NODE_UP;
 }
 
-/* Drop who has applied it, who died, and ourselves when we are there. */
+/*
+ * Remove the nodes that have applied the entry (including this one) or are dead. Returns true if none
+ * remain.
+ */
 static bool waiter_done(struct kddm *k, struct waiter *w, uint32_t told)
 {
 	size_t kept = 0;
@@ -739,7 +744,7 @@ void kddm_asked_applied(struct kddm *k, uint32_t from, uint64_t index, uint64_t 
 		return;
 	}
 	if (k->n_askers >= ASKERS_MAX)
-		return; /* it asks again */
+		return; /* the requester will ask again */
 	if (k->n_askers == k->askers_size) {
 		k->askers_size = k->askers_size ? k->askers_size * 2 : 16;
 		k->askers = must(realloc(k->askers, k->askers_size * sizeof(k->askers[0])));
@@ -747,7 +752,7 @@ void kddm_asked_applied(struct kddm *k, uint32_t from, uint64_t index, uint64_t 
 	k->askers[k->n_askers++] = (struct asker){index, id, from};
 }
 
-/* ---- time ---- */
+/* ---- periodic work ---- */
 
 static void tick_waiters(struct kddm *k, uint64_t now)
 {

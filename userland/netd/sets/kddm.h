@@ -1,38 +1,38 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * KDDM: replicated sets of typed objects.
+ * KDDM: replicated tables ("sets") of typed objects. The terms come from Kerrighed's Kernel Distributed
+ * Data Manager.
  *
- * A set is a map key -> object, identical on every node: it is changed only by
- * entries of the replicated log, applied in the same order everywhere. Reads
- * are local and never block. Writes are batches of operations: submitted from
- * any node, carried to the leader, committed by a quorum, applied by all.
+ * A set maps keys to objects and is identical on every node, because it is changed only by Raft log
+ * entries, which all nodes apply in the same order. Reads are local and never block. Writes are batches of
+ * operations: any node submits one, the leader appends it, a quorum commits it and all nodes apply it.
  *
- *   get / find   shared read of the local copy
- *   grab         become the exclusive owner: fails unless version (and so the
- *                epoch) is the expected one; raises the object's epoch
- *   put          write, guarded by an expected version
- *   remove       delete, guarded by an expected version
- *   linker       callbacks on insert, update, remove (the "I/O linker"), by
- *                which a set is mirrored into kernel tables
+ *   get / find   read the local copy
+ *   grab         become the exclusive owner and raise the object's epoch; fails unless
+ *                the version (and thus the epoch) is the expected one
+ *   put          write, conditional on an expected version
+ *   remove       delete, conditional on an expected version
+ *   linker       apply callbacks for insert, update and remove, used to mirror a set
+ *                into kernel tables
  *
- * Each object has an owner node (0: nobody). When a node's death is committed,
- * that one entry removes every object the dead node owned, on all nodes, in
- * the same place of the order; a set may rule otherwise with `on_death`.
+ * Each object has an owner node (0: none). The entry that declares a node dead removes every object that
+ * the node owned, at the same log position on all nodes. A set can override this with `on_death`.
  *
- * A new set:
+ * To add a set:
  *
  *	struct lamp { uint32_t on; };
- *	static const struct kddm_type lamps_type = {.id = 50, .name = "lamps", .key_len = sizeof(uint32_t)};
+ *	static const struct kddm_type lamps_type = {.id = 50, .name = "lamps",
+ *						    .key_len = sizeof(uint32_t)};
  *
  *	kddm_set_register(k, &lamps_type, &lamps);
- *	kddm_link(lamps, &lamps_linker, arg);			(mirror it, where it has to show)
+ *	kddm_link(lamps, &lamps_linker, arg);   (optional: mirror it elsewhere)
  *	...
  *	b = kddm_batch_new(k, false);
  *	kddm_grab(b, lamps, &number, sizeof(number), &lamp, sizeof(lamp), KDDM_ABSENT, self);
- *	kddm_submit(b, on_done, arg);				(one of all that race gets 0)
+ *	kddm_submit(b, on_done, arg);           (exactly one of the racing nodes gets 0)
  *
- * Everything runs on the libuv loop's thread; no locks. Pointers to objects
- * are valid until control returns to the loop.
+ * Everything runs on the libuv loop thread, without locks. Object pointers are valid until control returns
+ * to the loop.
  */
 #ifndef SSI_KDDM_H
 #define SSI_KDDM_H
@@ -44,11 +44,11 @@
 
 #define KDDM_KEY_MAX   128
 #define KDDM_VALUE_MAX 8192
-#define KDDM_BATCH_MAX 8192 /* operations in one entry */
+#define KDDM_BATCH_MAX 8192 /* operations per log entry */
 
-/* Expected versions other than a number */
-#define KDDM_ANY    UINT64_MAX /* whatever is there, or nothing */
-#define KDDM_ABSENT 0	       /* must not exist */
+/* Special values for the expected version. */
+#define KDDM_ANY    UINT64_MAX /* any version, or no object */
+#define KDDM_ABSENT 0	       /* the object must not exist */
 
 struct kddm;
 struct kddm_set;
@@ -60,46 +60,52 @@ struct kddm_object {
 	const void *value; /* 8-byte aligned */
 	size_t value_len;
 	uint64_t version; /* log index of the last change, never 0 */
-	uint64_t epoch;	  /* raised by each change of owner; fences old owners */
+	uint64_t epoch;	  /* raised by each change of owner; fences previous owners */
 	uint32_t owner;	  /* node number or 0 */
 };
 
-/* How a set type is described; static storage, the same on every node. */
+/* Describes a set. Must have static storage and be the same on every node. */
 struct kddm_type {
-	uint16_t id; /* on the wire: never reused */
+	uint16_t id; /* used on the wire; never reuse an ID */
 	const char *name;
-	size_t key_len; /* fixed, or 0 for variable */
+	size_t key_len; /* fixed key length, or 0 for variable */
 	/*
-	 * Deterministic reaction to the death of `node`, run by the log entry on
-	 * every node for each object it owns and, if `on_death_any`, for every
-	 * object. May call kddm_apply_put()/kddm_apply_remove() only. NULL:
-	 * objects of the dead node are removed.
+	 * Called on every node when the entry that declares `node` dead is applied: for each object that
+	 * the node owns or, with `on_death_any`, for every object. Must be deterministic and may write only
+	 * with kddm_apply_put() and kddm_apply_remove(). If NULL, the dead node's objects are removed.
 	 */
 	void (*on_death)(struct kddm *k, const struct kddm_object *obj, uint32_t node);
 	bool on_death_any;
-	/* NULL or: is this value acceptable? Called before submitting and on
-	 * applying; a value refused gives -EINVAL. */
+	/*
+	 * Optional validation, called before submitting and again when applying. A rejected value gives
+	 * -EINVAL.
+	 */
 	bool (*valid)(const void *key, size_t key_len, const void *value, size_t value_len);
 };
 
-/* Registering after kddm_start() is an error (-EBUSY). */
+/* Returns -EBUSY if called after kddm_start(). */
 int kddm_set_register(struct kddm *k, const struct kddm_type *type, struct kddm_set **out);
 
-/* NULL when no set of that id is registered. For on_death, which has no other
- * way to look at a neighbouring set. */
+/* Returns the set with this ID, or NULL if none is registered. Lets on_death read other sets. */
 struct kddm_set *kddm_set_by_id(struct kddm *k, uint16_t id);
-/* The set of this id, or the next that is registered; *id becomes the one after it. NULL at the end. */
+/*
+ * Iterate over the sets: returns the first set with an ID >= *id and advances *id past it, or NULL at the
+ * end.
+ */
 struct kddm_set *kddm_set_at(struct kddm *k, uint16_t *id);
 const struct kddm_type *kddm_set_type(const struct kddm_set *set);
 
-/* Reads of the local copy, as far as it has been applied here: an owner that was
- * fenced meanwhile may still read itself; a write guarded by version or epoch may
- * not. */
-/* The value into `value`: its length, -ENOENT, or -EMSGSIZE when it is longer.
- * `version` may be NULL. */
+/*
+ * Reads see the local copy, which may lag. A fenced owner may still see itself as the owner, but its writes
+ * conditional on a version or epoch will fail.
+ */
+/*
+ * Copy the value into `value`. Returns its length, -ENOENT, or -EMSGSIZE if it is longer than `size`.
+ * `version` may be NULL.
+ */
 ssize_t kddm_get(struct kddm_set *set, const void *key, size_t key_len, void *value, size_t size,
 		 uint64_t *version);
-/* NULL when there is no such object. */
+/* Returns NULL if there is no such object. */
 const struct kddm_object *kddm_find(struct kddm_set *set, const void *key, size_t key_len);
 const struct kddm_object *kddm_first(struct kddm_set *set);
 const struct kddm_object *kddm_next(struct kddm_set *set, const struct kddm_object *obj);
@@ -108,71 +114,71 @@ size_t kddm_count(const struct kddm_set *set);
 #define kddm_for_each(set, obj) for (obj = kddm_first(set); obj; obj = kddm_next(set, obj))
 
 /*
- * Linker. Called after the change is in the local set (for `remove`: with the
- * object as it was). `reset` says that the whole set was replaced by a snapshot:
- * read it anew. Linkers must not write to the sets from within.
+ * Apply callbacks (a "linker"). They run after the change is in the local set; `remove` gets the old
+ * object. `reset` means that a snapshot replaced the whole set, which must be read again. The callbacks
+ * must not write to any set.
  */
 struct kddm_linker {
 	void (*insert)(void *arg, const struct kddm_object *obj);
 	void (*update)(void *arg, const struct kddm_object *old, const struct kddm_object *obj);
 	void (*remove)(void *arg, const struct kddm_object *old);
 	void (*reset)(void *arg);
-	/* after the last change of one entry: make the changes visible at once */
+	/* Called after the last change of an entry, so that all its changes can be published together. */
 	void (*entry_done)(void *arg, uint64_t index);
 };
 /* `linker` must outlive the set. Existing objects are reported as inserts. */
 int kddm_link(struct kddm_set *set, const struct kddm_linker *linker, void *arg);
 
 /*
- * Writes. An atomic batch applies wholly or not at all; otherwise each
- * operation stands for itself. `done` is called exactly once, from the loop,
- * when the outcome is known and applied here: a lost leader is asked again
- * under the same id, an entry is never applied twice.
+ * Writes. An atomic batch is applied completely or not at all; in other batches each operation is
+ * independent. `done` is called exactly once, from the loop, when the outcome is known and applied locally.
+ * After a leader change the request is resent with the same ID, and it is never applied twice.
  *
- * status: 0             committed and applied here; see each op's result
- *         -EAGAIN       no quorum within the time limit, certainly not applied
- *         -ETIMEDOUT    outcome unknown (quorum or node lost meanwhile)
- *         -ENOTCONN     not a member of a cluster
- * op result: 0, -EEXIST (ABSENT expected), -ENOENT, -ESTALE (version differs),
- *         -ECANCELED (another op of the atomic batch failed), -EINVAL,
- *         -EHOSTDOWN (grab for an owner that is not up)
- * Batches in flight at the same time have no order among each other: what must
- * be ordered goes into one batch or waits for `done`.
+ * status:    0           committed and applied locally; see each operation's result
+ *            -EAGAIN     no quorum within the time limit; certainly not applied
+ *            -ETIMEDOUT  outcome unknown (the quorum or the node was lost meanwhile)
+ *            -ENOTCONN   this node is not a cluster member
+ * op result: 0, -EEXIST (KDDM_ABSENT expected), -ENOENT, -ESTALE (version differs),
+ *            -ECANCELED (another operation of the atomic batch failed), -EINVAL,
+ *            -EHOSTDOWN (grab for an owner that is not up)
+ *
+ * Concurrent batches are not ordered. To order operations, put them in one batch or wait for `done`.
  */
 struct kddm_result {
 	int status;
-	/* Log index of the entry. Not the version to expect next: a later operation of
-	 * the same entry may have changed the object, so read that from the set. */
+	/*
+	 * Log index of the entry. Do not use it as the next expected version, because a later operation in
+	 * the same entry may have changed the object; read the version from the set.
+	 */
 	uint64_t index;
 	size_t n_ops;
 	const int *op; /* result of each operation */
 };
-/* status, or the first operation that failed by itself; 0: all applied */
+/* Returns the status if it is not 0, else the first operation error other than -ECANCELED, else 0. */
 int kddm_result_error(const struct kddm_result *r);
 typedef void kddm_done_fn(void *arg, const struct kddm_result *result);
 
 struct kddm_batch *kddm_batch_new(struct kddm *k, bool atomic);
-void kddm_batch_free(struct kddm_batch *b); /* only when not submitted */
-/* Add an operation; the data is copied. -E2BIG, -EINVAL. */
+void kddm_batch_free(struct kddm_batch *b); /* only for a batch that was not submitted */
+/* Add an operation; the data is copied. Returns 0, -E2BIG or -EINVAL. */
 int kddm_put(struct kddm_batch *b, struct kddm_set *set, const void *key, size_t key_len, const void *value,
 	     size_t value_len, uint64_t expect);
 int kddm_grab(struct kddm_batch *b, struct kddm_set *set, const void *key, size_t key_len, const void *value,
 	      size_t value_len, uint64_t expect, uint32_t owner);
 int kddm_remove(struct kddm_batch *b, struct kddm_set *set, const void *key, size_t key_len, uint64_t expect);
-/* Takes over the batch; `done` may be NULL. */
+/* Takes ownership of the batch. `done` may be NULL. */
 void kddm_submit(struct kddm_batch *b, kddm_done_fn *done, void *arg);
 
-/* Inside on_death only. Sets are visited in the order of their ids; a put or
- * remove here is seen by the visits that follow. */
+/* For use inside on_death only. Sets are visited in ID order, and later visits see these changes. */
 int kddm_apply_put(struct kddm *k, uint16_t type, const void *key, size_t key_len, const void *value,
 		   size_t value_len, uint32_t owner);
 int kddm_apply_remove(struct kddm *k, uint16_t type, const void *key, size_t key_len);
 
 /*
- * Commit is not application: call `done` when every node of `nodes` (n is 0: all
- * live members that serve, NODE_SERVES, or all while none does) has applied the entry `index`, its linkers included.
- * status 0, or -ETIMEDOUT after `timeout_ms`; a node declared dead meanwhile no
- * longer counts.
+ * A committed entry is not yet applied everywhere. Call `done` when all `nodes` have applied entry `index`
+ * and run their apply callbacks. If `n` is 0, wait for all live members with NODE_SERVES, or for all live
+ * members if none has that flag. The status is 0, or -ETIMEDOUT after `timeout_ms`. Nodes that are declared
+ * dead meanwhile are no longer waited for.
  */
 void kddm_wait_applied(struct kddm *k, uint64_t index, const uint32_t *nodes, size_t n,
 		       unsigned int timeout_ms, void (*done)(void *arg, int status), void *arg);

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Applying entries to the sets; see kddm_fsm.h. Pure and deterministic.
+ * Applies log entries to the sets, deterministically and without I/O; see kddm_fsm.h.
  *
- * Changes of one request are collected: an atomic request that fails is undone
- * from the end, otherwise the linkers are told in order and the old objects
- * are freed.
+ * The changes of a request are recorded. If an atomic request fails, they are undone in reverse order.
+ * Otherwise the apply callbacks run in order and the old objects are freed.
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -66,7 +65,7 @@ static void outcomes_advance(struct kddm_outcomes *o, uint64_t low)
 		outcomes_drop_first(o, n);
 }
 
-/* Where `seq` stands or belongs. */
+/* Returns the position of `seq`, or where it would be inserted. */
 static size_t outcomes_position(const struct kddm_outcomes *o, uint64_t seq)
 {
 	size_t lo = 0, hi = o->n;
@@ -142,7 +141,7 @@ void kddm_fsm_clear(struct kddm_fsm *f)
 	memset(f, 0, sizeof(*f));
 }
 
-/* ---- changes and linkers ---- */
+/* ---- changes and apply callbacks ---- */
 
 static void note_change(struct kddm_fsm *f, struct kddm_set *set, struct kddm_object *old,
 			struct kddm_object *new)
@@ -166,7 +165,7 @@ static void undo_changes(struct kddm_fsm *f)
 	}
 }
 
-static void tell_linkers(const struct kddm_change *c)
+static void notify_linkers(const struct kddm_change *c)
 {
 	for (struct kddm_link *l = c->set->links; l; l = l->next) {
 		if (c->old && c->new && l->linker->update)
@@ -178,12 +177,14 @@ static void tell_linkers(const struct kddm_change *c)
 	}
 }
 
-/* An object that a later operation of the request replaced is the `new` of one
- * change and the `old` of a later one: it is freed by the latter. */
+/*
+ * An object that a later operation of the same request replaced is `new` in one change and `old` in a later
+ * one. It is freed once, as `old`.
+ */
 static void finish_changes(struct kddm_fsm *f)
 {
 	for (size_t i = 0; i < f->n_changes; i++)
-		tell_linkers(&f->changes[i]);
+		notify_linkers(&f->changes[i]);
 	for (size_t i = 0; i < f->n_changes; i++)
 		kddm_object_free(f->changes[i].old);
 	f->n_changes = 0;
@@ -219,7 +220,7 @@ int kddm_fsm_remove(struct kddm_fsm *f, struct kddm_set *set, const void *key, s
 	return 0;
 }
 
-/* ---- death ---- */
+/* ---- node failure ---- */
 
 struct keys {
 	struct kddm_buf data; /* {uint64_t len, key padded} */
@@ -296,7 +297,7 @@ static int check_grab(struct kddm_fsm *f, const struct kddm_wire_op *op, const s
 
 	if (op->owner && (!owner || owner->state != NODE_UP))
 		return -EHOSTDOWN;
-	/* Epochs are log indices: one entry can give an object to one owner only. */
+	/* Epochs are log indices, so one entry can give an object to only one owner. */
 	if (obj && obj->owner && obj->owner != op->owner && obj->epoch == f->index)
 		return -ESTALE;
 	return 0;
@@ -356,7 +357,7 @@ static int apply_op(struct kddm_fsm *f, const struct kddm_wire_op *op)
 	return nodes_apply(f, op->kind, &info);
 }
 
-/* errors[i] is the positive errno of operation i. True: all 0. */
+/* Sets errors[i] to the positive errno of operation i. Returns true if all operations succeeded. */
 static bool apply_ops(struct kddm_fsm *f, const struct kddm_wire_request *req, uint8_t *errors)
 {
 	bool atomic = req->flags & KDDM_REQUEST_ATOMIC, clean = true;
@@ -381,8 +382,8 @@ static bool apply_ops(struct kddm_fsm *f, const struct kddm_wire_request *req, u
 	return false;
 }
 
-static void tell_outcome(struct kddm_fsm *f, const struct kddm_wire_request *req, uint64_t index, int status,
-			 size_t n_ops, const uint8_t *errors)
+static void notify_outcome(struct kddm_fsm *f, const struct kddm_wire_request *req, uint64_t index,
+			   int status, size_t n_ops, const uint8_t *errors)
 {
 	if (f->events && f->events->outcome)
 		f->events->outcome(f->events_arg, req->node, req->incarnation, req->seq, index, status, n_ops,
@@ -405,7 +406,7 @@ static void apply_new_request(struct kddm_fsm *f, const struct kddm_wire_request
 	bool clean = apply_ops(f, req, errors);
 	struct kddm_outcome *out;
 
-	tell_outcome(f, req, f->index, 0, req->n_ops, errors);
+	notify_outcome(f, req, f->index, 0, req->n_ops, errors);
 	if (!req->node) {
 		free(errors);
 		return;
@@ -425,7 +426,7 @@ static void apply_request(struct kddm_fsm *f, const struct kddm_wire_request *re
 	struct kddm_outcome *known;
 
 	if (!request_is_live(f, req)) {
-		tell_outcome(f, req, f->index, -ENOTCONN, 0, NULL);
+		notify_outcome(f, req, f->index, -ENOTCONN, 0, NULL);
 		return;
 	}
 	if (!req->node) {
@@ -437,17 +438,17 @@ static void apply_request(struct kddm_fsm *f, const struct kddm_wire_request *re
 		outcomes_reset(o, req->incarnation);
 	outcomes_advance(o, req->low);
 	if (req->seq < o->low)
-		return; /* a late duplicate; the origin knows the outcome */
+		return; /* a late duplicate; the origin already knows the outcome */
 	known = outcomes_find(o, req->seq);
 	if (known)
-		tell_outcome(f, req, known->index, 0, known->n_ops, known->errors);
+		notify_outcome(f, req, known->index, 0, known->n_ops, known->errors);
 	else if (o->n >= KDDM_WINDOW)
-		tell_outcome(f, req, f->index, -ENOTCONN, 0, NULL);
+		notify_outcome(f, req, f->index, -ENOTCONN, 0, NULL);
 	else
 		apply_new_request(f, req);
 }
 
-static void tell_entry_done(struct kddm_fsm *f)
+static void notify_entry_done(struct kddm_fsm *f)
 {
 	for (size_t i = 0; i < KDDM_TYPES_MAX; i++)
 		for (struct kddm_link *l = f->set[i] ? f->set[i]->links : NULL; l; l = l->next)
@@ -467,6 +468,6 @@ int kddm_fsm_apply(struct kddm_fsm *f, uint64_t index, const void *data, size_t 
 	f->index = index;
 	while ((req = kddm_request_next(data, req)))
 		apply_request(f, req);
-	tell_entry_done(f);
+	notify_entry_done(f);
 	return 0;
 }

@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Is a leader's log ours? See kddm_history.h. An entry is named by its index and its term: two with the same
- * of both are the same.
+ * Compares a leader's messages with the local log; see kddm_history.h. Two entries with the same index and
+ * term are identical.
  */
 #include "kddm_history.h"
 
-/* The engine's own notes, of runs of entries of one term; 0: it is not in the log, or no more. */
+/*
+ * Look up an entry's term in libraft's trail, which records runs of entries per term. Returns 0 if the
+ * entry is not in the log.
+ */
 static raft_term term_at(const struct raft_trail *t, raft_index index)
 {
 	if (index && index == t->snapshot.index)
@@ -19,17 +22,17 @@ static raft_term term_at(const struct raft_trail *t, raft_index index)
 }
 
 /*
- * The engine takes its commit index back to the end of a message that says less than it has, so what was
- * applied counts, too.
+ * libraft lowers its commit index to the last entry of a shorter message, so also take the applied index
+ * into account.
  */
-static raft_index agreed_on(const struct raft *raft)
+static raft_index committed_index(const struct raft *raft)
 {
 	return raft->commit_index > raft->last_applied ? raft->commit_index : raft->last_applied;
 }
 
 static bool differs(const struct raft *raft, raft_index index, raft_term term)
 {
-	raft_term ours = index <= agreed_on(raft) ? term_at(&raft->trail, index) : 0;
+	raft_term ours = index <= committed_index(raft) ? term_at(&raft->trail, index) : 0;
 
 	return ours && ours != term;
 }
@@ -38,7 +41,7 @@ static raft_index entries_conflict(const struct raft *raft, const struct raft_ap
 {
 	if (differs(raft, a->prev_log_index, a->prev_log_term))
 		return a->prev_log_index;
-	for (unsigned int i = 0; i < a->n_entries && a->prev_log_index + i < agreed_on(raft); i++)
+	for (unsigned int i = 0; i < a->n_entries && a->prev_log_index + i < committed_index(raft); i++)
 		if (differs(raft, a->prev_log_index + 1 + i, a->entries[i].term))
 			return a->prev_log_index + 1 + i;
 	return 0;
@@ -48,7 +51,7 @@ raft_index kddm_history_conflict(const struct raft *raft, const struct raft_mess
 {
 	const struct raft_install_snapshot *s = &m->install_snapshot;
 
-	/* Who led in an older term may have what was never agreed on. */
+	/* A leader of an older term may have entries that were never committed, so ignore its messages. */
 	if (m->type == RAFT_APPEND_ENTRIES && m->append_entries.term >= raft->current_term)
 		return entries_conflict(raft, &m->append_entries);
 	if (m->type == RAFT_INSTALL_SNAPSHOT && s->term >= raft->current_term &&

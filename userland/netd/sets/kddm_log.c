@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The engine's I/O with the mark held against it; see kddm_log.h. Each function
- * here stands before libraft's own of the same name. What the mark must say
- * before a promise leaves this machine is written before the engine hears that
- * its own write is done.
+ * Wrappers for libraft's I/O functions that maintain and check the mark file; see kddm_log.h. The mark is
+ * updated before libraft learns that a write is complete, and thus before any acknowledgement or vote
+ * leaves this machine.
  *
- * libraft is never told that a write failed: on its ways out of an error it frees what it has given away, counts on as if
- * the entries were there, or takes one structure for another. The request stays unanswered until the log is closed.
+ * libraft is never told that a write failed, because its error paths free memory it no longer owns,
+ * continue as if the entries were stored, or confuse structure types. A failed request stays pending until
+ * the log is closed.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -20,12 +20,12 @@
 #include "userland/lib/log.h"
 
 struct kddm_log_append {
-	struct raft_io_append req; /* libraft's */
+	struct raft_io_append req; /* request passed to libraft's backend */
 	struct raft_io_append *asked;
 	raft_io_append_cb cb;
 	struct kddm_log *log;
 	raft_index last;
-	raft_term term; /* of that entry; 0: it was cut off meanwhile */
+	raft_term term; /* term of entry `last`; 0 if it was truncated meanwhile */
 	struct kddm_log_append *next;
 };
 
@@ -47,7 +47,7 @@ void kddm_log_give_up(struct kddm_log *log, const char *fmt, ...)
 	va_end(ap);
 }
 
-/* Of a write that fails after it was begun libraft tells nobody, but its text stands here. */
+/* libraft does not report a write that fails after it was started, but leaves a message in errmsg. */
 const char *kddm_log_broken(struct kddm_log *log)
 {
 	int err;
@@ -57,7 +57,7 @@ const char *kddm_log_broken(struct kddm_log *log)
 	else if (log->started && log->io.errmsg[0])
 		kddm_log_give_up(log, "%s", log->io.errmsg);
 	else if (log->started && __atomic_load_n(&log->unnamed, __ATOMIC_RELAXED))
-		kddm_log_give_up(log, "a segment of it cannot be cut to size and renamed");
+		kddm_log_give_up(log, "a log segment cannot be truncated and renamed");
 	return log->broken[0] ? log->broken : NULL;
 }
 
@@ -103,7 +103,7 @@ static bool is_writable(const char *dir)
 	return ok;
 }
 
-static int compare(struct kddm_log *log, raft_term term, raft_id vote)
+static int check_against_mark(struct kddm_log *log, raft_term term, raft_id vote)
 {
 	uint64_t index = kddm_mark_index(log->mark);
 
@@ -113,7 +113,7 @@ static int compare(struct kddm_log *log, raft_term term, raft_id vote)
 			 (unsigned long long)index, (unsigned long long)log->last);
 	else if (!kddm_mark_agrees(log->mark, term, vote))
 		snprintf(log->io.errmsg, sizeof(log->io.errmsg),
-			 "the term and vote in the log (%llu, %llx) are not those given",
+			 "the term and vote in the log (%llu, %llx) do not match the mark file",
 			 (unsigned long long)term, (unsigned long long)vote);
 	else
 		return 0;
@@ -128,7 +128,7 @@ static int guarded_load(struct raft_io *io, raft_term *term, raft_id *voted_for,
 	struct kddm_log *log = log_of(io);
 	int rv = log->uv.load(io, term, voted_for, snapshot, start_index, entries, n_entries);
 
-	/* A disk that takes new files and does not give back the old ones. */
+	/* If loading fails although the disk accepts new files, the log itself is damaged. */
 	log->damaged = rv && is_writable(log->dir);
 	if (rv)
 		return log->damaged ? RAFT_CORRUPT : rv;
@@ -141,8 +141,8 @@ static int guarded_load(struct raft_io *io, raft_term *term, raft_id *voted_for,
 		log->last = (*snapshot)->index;
 		log->last_term = (*snapshot)->term;
 	}
-	rv = compare(log, *term, *voted_for);
-	/* The first heartbeat that fits is answered with all that is here. */
+	rv = check_against_mark(log, *term, *voted_for);
+	/* The reply to the first matching heartbeat acknowledges the whole log. */
 	if (!rv && kddm_mark_acked(log->mark, log->last) < 0)
 		rv = RAFT_IOERR;
 	if (!rv)
@@ -163,7 +163,7 @@ static int guarded_bootstrap(struct raft_io *io, const struct raft_configuration
 
 	int rv;
 
-	if (kddm_mark_vote(log->mark, 1, 0) < 0) /* what it writes */
+	if (kddm_mark_vote(log->mark, 1, 0) < 0) /* the term and vote that bootstrap writes */
 		return RAFT_IOERR;
 	rv = log->uv.bootstrap(io, conf);
 	if (!rv)
@@ -181,8 +181,8 @@ static int guarded_set_term(struct raft_io *io, raft_term term)
 		log->term = term;
 		kddm_mark_voted(log->mark);
 	} else {
-		kddm_log_give_up(log, "term %llu is not written: %s", (unsigned long long)term,
-				 log->io.errmsg[0] ? log->io.errmsg : "the mark beside the log fails");
+		kddm_log_give_up(log, "cannot store term %llu: %s", (unsigned long long)term,
+				 log->io.errmsg[0] ? log->io.errmsg : "cannot write the mark file");
 	}
 	return 0;
 }
@@ -196,8 +196,8 @@ static int guarded_set_vote(struct raft_io *io, raft_id id)
 	if (written)
 		kddm_mark_voted(log->mark);
 	else
-		kddm_log_give_up(log, "a vote is not written: %s",
-				 log->io.errmsg[0] ? log->io.errmsg : "the mark beside the log fails");
+		kddm_log_give_up(log, "cannot store a vote: %s",
+				 log->io.errmsg[0] ? log->io.errmsg : "cannot write the mark file");
 	return 0;
 }
 
@@ -220,10 +220,10 @@ static void on_appended(struct raft_io_append *req, int status)
 	struct kddm_log *log = a->log;
 
 	if (status && status != RAFT_CANCELED)
-		kddm_log_give_up(log, "entries are not written: %s",
+		kddm_log_give_up(log, "cannot store entries: %s",
 				 log->io.errmsg[0] ? log->io.errmsg : raft_strerror(status));
 	else if (!status && !kddm_log_broken(log) && kddm_mark_acked(log->mark, a->last) < 0)
-		kddm_log_give_up(log, "the mark beside the log is not written");
+		kddm_log_give_up(log, "cannot write the mark file");
 	if (status != RAFT_CANCELED && kddm_log_broken(log))
 		return;
 	log->done++;
@@ -265,12 +265,12 @@ static int guarded_append(struct raft_io *io, struct raft_io_append *req, const 
 		return 0;
 	rv = log->uv.append(io, &a->req, entries, n, on_appended);
 	if (rv)
-		kddm_log_give_up(log, "entries are not written: %s",
+		kddm_log_give_up(log, "cannot store entries: %s",
 				 log->io.errmsg[0] ? log->io.errmsg : raft_strerror(rv));
 	return 0;
 }
 
-/* What was to be cut off is not acknowledged any more, whoever still writes it. */
+/* Truncated entries no longer count as acknowledged, even if their writes are still in progress. */
 static int guarded_truncate(struct raft_io *io, raft_index index)
 {
 	struct kddm_log *log = log_of(io);
@@ -278,7 +278,7 @@ static int guarded_truncate(struct raft_io *io, raft_index index)
 	if (kddm_log_broken(log))
 		return 0;
 	if (kddm_mark_cut(log->mark, index) < 0 || log->uv.truncate(io, index))
-		kddm_log_give_up(log, "entries from %llu on are not cut off", (unsigned long long)index);
+		kddm_log_give_up(log, "cannot truncate the log at entry %llu", (unsigned long long)index);
 	for (struct kddm_log_append *a = log->appends; a; a = a->next)
 		if (a->last >= index) {
 			a->last = index - 1;
@@ -290,18 +290,18 @@ static int guarded_truncate(struct raft_io *io, raft_index index)
 	return 0;
 }
 
-/* ---- start and end ---- */
+/* ---- start and close ---- */
 
 static int guarded_start(struct raft_io *io, unsigned int msecs, raft_io_tick_cb tick, raft_io_recv_cb recv)
 {
 	struct kddm_log *log = log_of(io);
 
-	io->errmsg[0] = '\0'; /* loading leaves its words there, also when all went well */
+	io->errmsg[0] = '\0'; /* loading leaves a message there even on success */
 	log->started = true;
 	return log->uv.start(io, msecs, tick, recv);
 }
 
-/* What failed was not answered. */
+/* Cancel the failed requests, which were left pending. */
 static void on_closed(struct raft_io *io)
 {
 	struct kddm_log *log = log_of(io);
@@ -343,7 +343,7 @@ static int open_mark(struct kddm_log *log, uv_loop_t *loop, const char *dir)
 		return 0;
 	log->damaged = r == -ENODATA;
 	if (log->damaged)
-		snprintf(log->io.errmsg, sizeof(log->io.errmsg), "its mark is missing or cannot be read");
+		snprintf(log->io.errmsg, sizeof(log->io.errmsg), "the mark file is missing or unreadable");
 	else
 		snprintf(log->io.errmsg, sizeof(log->io.errmsg), "%s/mark: %s", dir, strerror(-r));
 	return log->damaged ? RAFT_CORRUPT : r == -ENOSPC ? RAFT_NOSPACE : RAFT_IOERR;

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The engine's snapshots, to the disk and from it; see kddm_log.h. libraft tries the first step of writing one again when it
- * fails, and after the last one forgets that a snapshot was to be taken, or waits for ever for one that it was sent. One that
- * it cannot read it frees without having it.
+ * Wrappers for writing and reading snapshots; see kddm_log.h. They work around libraft's error handling.
+ * libraft retries only the first step of a write. If a later step fails, it forgets that a snapshot was
+ * due, or waits forever for a received one. If a read fails, it frees a snapshot that it does not have.
  */
 #include <stdlib.h>
 
@@ -10,14 +10,14 @@
 #include "userland/lib/log.h"
 
 struct kddm_log_put {
-	struct raft_io_snapshot_put req; /* libraft's */
+	struct raft_io_snapshot_put req; /* request passed to libraft's backend */
 	struct raft_io_snapshot_put *asked;
 	raft_io_snapshot_put_cb cb;
 	struct kddm_log *log;
 	const struct raft_snapshot *snapshot;
 	unsigned int trailing;
-	uint64_t again_ms; /* 0: it is being written */
-	bool failed;	   /* once, and that was said */
+	uint64_t again_ms; /* time of the next retry; 0 while the write is in progress */
+	bool failed;	   /* a failure has already been logged */
 };
 
 struct get {
@@ -34,8 +34,8 @@ static struct kddm_log *log_of(struct raft_io *io)
 
 /* ---- writing ---- */
 
-/* Without trailing entries it is another's snapshot, in place of our log. */
-static bool is_of_another(const struct kddm_log_put *p)
+/* A snapshot without trailing entries was received from the leader and replaces the local log. */
+static bool is_from_leader(const struct kddm_log_put *p)
 {
 	return !p->trailing;
 }
@@ -53,7 +53,7 @@ static void put_answer(struct kddm_log_put *p, int status)
 static void put_later(struct kddm_log_put *p, int status)
 {
 	if (!p->failed)
-		log_err("a snapshot of the replicated log cannot be written (%s); netd tries again",
+		log_err("cannot write a snapshot of the replicated log (%s); retrying",
 			raft_strerror(status));
 	p->failed = true;
 	p->again_ms = p->log->io.time(&p->log->io) + KDDM_LOG_AGAIN_MS;
@@ -68,12 +68,12 @@ static void on_put(struct raft_io_snapshot_put *req, int status)
 		put_later(p, status);
 		return;
 	}
-	if (!status && is_of_another(p) && kddm_mark_acked(log->mark, p->snapshot->index) < 0)
-		kddm_log_give_up(log, "the mark beside the log is not written");
+	if (!status && is_from_leader(p) && kddm_mark_acked(log->mark, p->snapshot->index) < 0)
+		kddm_log_give_up(log, "cannot write the mark file");
 	if (!status && kddm_log_broken(log))
 		return;
 	if (p->failed && !status)
-		log_notice("the snapshot is written");
+		log_notice("the snapshot was written after a retry");
 	put_answer(p, status);
 }
 
@@ -99,9 +99,9 @@ static int guarded_put(struct raft_io *io, unsigned int trailing, struct raft_io
 	*p = (struct kddm_log_put){
 		.req.data = p, .asked = req, .cb = cb, .log = log, .snapshot = snapshot, .trailing = trailing};
 	log->put = p;
-	if (is_of_another(p)) {
+	if (is_from_leader(p)) {
 		if (kddm_mark_cut(log->mark, snapshot->index + 1) < 0)
-			kddm_log_give_up(log, "the mark beside the log is not written");
+			kddm_log_give_up(log, "cannot write the mark file");
 		log->last = snapshot->index;
 		log->last_term = snapshot->term;
 		log->stored.index = log->stored.term = 0;
@@ -121,7 +121,7 @@ void kddm_log_snapshots_tick(struct kddm_log *log)
 
 bool kddm_log_snapshot_waits(const struct kddm_log *log)
 {
-	return log->put && log->put->failed && is_of_another(log->put);
+	return log->put && log->put->failed && is_from_leader(log->put);
 }
 
 void kddm_log_snapshots_end(struct kddm_log *log)
@@ -132,8 +132,11 @@ void kddm_log_snapshots_end(struct kddm_log *log)
 
 /* ---- reading ---- */
 
-/* What libraft can send and free; it is not sent. */
-static struct raft_snapshot *nothing(void)
+/*
+ * Returns an empty placeholder that libraft can safely send and free. It is dropped before it reaches the
+ * network.
+ */
+static struct raft_snapshot *empty_snapshot(void)
 {
 	struct raft_snapshot *s = raft_calloc(1, sizeof(*s));
 	struct raft_buffer *buf = raft_calloc(1, sizeof(*buf));
@@ -141,17 +144,18 @@ static struct raft_snapshot *nothing(void)
 	if (!s || !buf)
 		abort();
 	raft_configuration_init(&s->configuration);
-	s->index = UINT64_MAX; /* newer than what was asked for, as libraft wants it */
+	s->index = UINT64_MAX; /* libraft requires at least the requested index */
 	s->bufs = buf;
 	s->n_bufs = 1;
 	return s;
 }
 
 /*
- * It may be newer than the one that libraft wanted to send, which takes its index then, and not its term: who gets it would
- * hold entries of the leader against it that do not fit. So the term is put right on the way out (kddm_raft_io.c).
+ * The loaded snapshot may be newer than the one that libraft meant to send. libraft then updates the index
+ * but not the term, so the receiver would reject the leader's next entries. Record the term so that
+ * kddm_raft_io.c can correct the message.
  */
-static void on_got(struct raft_io_snapshot_get *req, struct raft_snapshot *snapshot, int status)
+static void on_snapshot_loaded(struct raft_io_snapshot_get *req, struct raft_snapshot *snapshot, int status)
 {
 	struct get *g = req->data;
 	struct raft_io_snapshot_get *asked = g->asked;
@@ -160,9 +164,9 @@ static void on_got(struct raft_io_snapshot_get *req, struct raft_snapshot *snaps
 
 	free(g);
 	if (status) {
-		log_err("a snapshot of the replicated log cannot be read (%s)", raft_strerror(status));
+		log_err("cannot read a snapshot of the replicated log (%s)", raft_strerror(status));
 		raft_free(snapshot);
-		snapshot = nothing();
+		snapshot = empty_snapshot();
 	}
 	log->loaded.index = snapshot->index;
 	log->loaded.term = snapshot->term;
@@ -179,7 +183,7 @@ static int guarded_get(struct raft_io *io, struct raft_io_snapshot_get *req, raf
 	if (!g)
 		abort();
 	*g = (struct get){.req.data = g, .asked = req, .cb = cb, .log = log};
-	rv = log->uv.snapshot_get(io, &g->req, on_got);
+	rv = log->uv.snapshot_get(io, &g->req, on_snapshot_loaded);
 	if (rv)
 		free(g);
 	return rv;

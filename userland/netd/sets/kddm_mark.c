@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/*
- * The mark beside the log; see kddm_mark.h.
- */
+/* Reads and writes the mark file that is stored with the Raft log; see kddm_mark.h. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -15,14 +13,14 @@
 
 #define MARK_MAGIC  0x4b52414d4d44444bull /* "KDDMMARK" */
 #define MARK_SLOTS  2
-#define SLOT_STRIDE 4096 /* no disk has larger sectors */
+#define SLOT_STRIDE 4096 /* the largest disk sector size */
 
 struct slot {
 	uint64_t magic;
 	uint64_t seq;
 	uint64_t index;
 	uint64_t term, vote;
-	uint64_t old_term, old_vote; /* before the last change */
+	uint64_t old_term, old_vote; /* values before the last change */
 	uint64_t sum;
 };
 
@@ -36,7 +34,7 @@ struct kddm_mark {
 	void *closed_arg;
 };
 
-/* FNV-1a over whole words, with a mix: enough against bits that fell over. */
+/* FNV-1a over 64-bit words with extra mixing, which is enough to detect bit flips. */
 static uint64_t sum_of(const struct slot *s)
 {
 	const uint64_t *w = (const uint64_t *)s;
@@ -66,7 +64,7 @@ static int write_synced(struct kddm_mark *m)
 	return r < 0 ? r : fdatasync(m->fd) < 0 ? -errno : 0;
 }
 
-/* ---- to the disk, a moment later ---- */
+/* ---- delayed sync ---- */
 
 static void on_sync_time(uv_timer_t *t);
 
@@ -85,7 +83,7 @@ static void on_synced(uv_fs_t *req)
 	struct kddm_mark *m = req->data;
 
 	if (req->result < 0)
-		log_err("the mark beside the log does not reach the disk: %s", strerror((int)-req->result));
+		log_err("cannot sync the mark file of the replicated log: %s", strerror((int)-req->result));
 	uv_fs_req_cleanup(req);
 	m->syncing = false;
 	if (m->closing)
@@ -131,8 +129,8 @@ static bool read_slots(struct kddm_mark *m)
 	return m->now.seq;
 }
 
-/* Both slots exist from the start: later writes need no space on the disk. */
-static int make_anew(struct kddm_mark *m, const char *dir)
+/* Create both slots now, so that later writes need no new disk space. */
+static int create_mark(struct kddm_mark *m, const char *dir)
 {
 	_close_ int dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	int r = 0;
@@ -158,7 +156,7 @@ int kddm_mark_open(uv_loop_t *loop, const char *dir, bool fresh, struct kddm_mar
 	if (m->fd < 0)
 		r = errno == ENOENT ? -ENODATA : -errno;
 	else if (!read_slots(m))
-		r = fresh ? make_anew(m, dir) : -ENODATA;
+		r = fresh ? create_mark(m, dir) : -ENODATA;
 	if (r < 0) {
 		if (m->fd >= 0)
 			close(m->fd);
@@ -177,14 +175,14 @@ void kddm_mark_close(struct kddm_mark *m, void (*closed)(void *arg), void *arg)
 	m->closed = closed;
 	m->closed_arg = arg;
 	if (m->syncing)
-		return; /* what follows now reaches the page cache, and the log itself is whole */
+		return; /* later updates are in the page cache, and the log itself is intact */
 	if (m->dirty)
 		sync_now(m);
 	else
 		uv_close((uv_handle_t *)&m->timer, finish_close);
 }
 
-/* ---- promises ---- */
+/* ---- acknowledgements and votes ---- */
 
 uint64_t kddm_mark_index(const struct kddm_mark *m)
 {
@@ -230,7 +228,10 @@ int kddm_mark_vote(struct kddm_mark *m, uint64_t term, uint64_t vote)
 	return write_synced(m);
 }
 
-/* Until the next change both stand in the mark: it is written first. */
+/*
+ * No write is needed here. The file keeps both the old and the new pair until the next change, which is
+ * written before the log.
+ */
 void kddm_mark_voted(struct kddm_mark *m)
 {
 	m->now.old_term = m->now.term;

@@ -1,17 +1,16 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * What this node's log has promised to others, kept beside it in DIR/mark: how
- * far it acknowledged entries, and its term and vote. The engine takes the end
- * of a damaged log for a write that was cut short, and begins anew where a file
- * of its is missing; a voter that comes back so could undo what the cluster had
- * agreed on. Whoever opens a log compares it with the mark first.
+ * The mark file, DIR/mark, records what this node has promised to other nodes: the highest acknowledged log
+ * index, its term and its vote. libraft treats the damaged end of a log as a torn write, and starts from
+ * scratch if a file is missing. A voter that returned in that state could undo committed entries, so the
+ * log is compared with the mark when it is opened.
  *
- * Term and vote are on disk before the promise is given. The index is written
- * before each acknowledgement and reaches the disk a moment later: exact when
- * netd was killed, at most KDDM_MARK_SYNC_MS old after a power cut. (What lies
- * within that moment cannot be told from a write that was cut short.)
- * Two slots in turns, each with a checksum in a disk sector of its own: one of
- * them is always whole. One thread; the disk is waited for elsewhere.
+ * The term and vote are on disk before they are sent. The index is written before each acknowledgement but
+ * synced later: it is exact if netd is killed, and at most KDDM_MARK_SYNC_MS old after a power failure. A
+ * loss within that window cannot be distinguished from a torn write.
+ *
+ * Two checksummed slots in separate disk sectors are written alternately, so one is always intact.
+ * Single-threaded; the delayed sync runs in the libuv thread pool.
  */
 #ifndef SSI_KDDM_MARK_H
 #define SSI_KDDM_MARK_H
@@ -24,23 +23,28 @@
 
 struct kddm_mark;
 
-/* 0; -ENODATA: there is none, or none that can be read; -errno. With `fresh`
- * an empty one is made where none is. */
+/*
+ * Returns 0, -ENODATA if the mark is missing or unreadable, or another negative errno. With `fresh`,
+ * creates an empty mark if there is none.
+ */
 int kddm_mark_open(uv_loop_t *loop, const char *dir, bool fresh, struct kddm_mark **out);
-/* Synced and let go; `closed` (may be NULL) when the loop is free of it. */
+/* Sync and free the mark. `closed` (may be NULL) is called once its handles are closed. */
 void kddm_mark_close(struct kddm_mark *m, void (*closed)(void *arg), void *arg);
 
 uint64_t kddm_mark_index(const struct kddm_mark *m);
-/* Can a whole log say this? The last promise may have been made and not kept. */
+/*
+ * Returns true if an intact log can have this term and vote. The previous pair is accepted too, because
+ * netd may have stopped between updating the mark and the log.
+ */
 bool kddm_mark_agrees(struct kddm_mark *m, uint64_t term, uint64_t vote);
 
-/* Entries up to `index` are on disk and will be acknowledged. */
+/* Record that entries up to `index` are on disk and will be acknowledged. */
 int kddm_mark_acked(struct kddm_mark *m, uint64_t index);
-/* Entries from `index` on will be cut off, because the leader has others. */
+/* Record that entries from `index` on will be truncated because they conflict with the leader's. */
 int kddm_mark_cut(struct kddm_mark *m, uint64_t index);
-/* About to become the engine's term and vote; on disk when this returns 0. */
+/* Record a term and vote before libraft stores them. They are on disk when this returns 0. */
 int kddm_mark_vote(struct kddm_mark *m, uint64_t term, uint64_t vote);
-/* ... and now they are. */
+/* Record that libraft has stored the term and vote. */
 void kddm_mark_voted(struct kddm_mark *m);
 
 #endif

@@ -1,17 +1,19 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The engine's messages on the wire; see kddm_message.h. Heads:
+ * Wire format of Raft messages; see kddm_message.h. The heads are:
  *
- *	REQUEST_VOTE		term, candidate, last index, last term, flags (1 transfer, 2 pre-vote)
- *	REQUEST_VOTE_RESULT	term, granted; u8 flags (1 pre-vote), u8 0, u16 features, u16 capacity, u16 0
- *	APPEND_ENTRIES		term, previous index, its term, commit index, n,
- *				n times {term; u8 type, u8[3] 0, u32 bytes}, 0
- *	APPEND_ENTRIES_RESULT	term, rejected, last index; u16 features, u16 capacity, u32 0
- *	INSTALL_SNAPSHOT	term, last index, its term, index of the configuration, bytes of it, it, bytes of data, 0
- *	TIMEOUT_NOW		term, last index, its term
+ * REQUEST_VOTE           term, candidate, last index, last term, flags (1 transfer, 2 pre-vote)
+ * REQUEST_VOTE_RESULT    term, granted; u8 flags (1 pre-vote), u8 0, u16 features,
+ *                        u16 capacity, u16 0
+ * APPEND_ENTRIES         term, previous index, previous term, commit index, n,
+ *                        n times {term; u8 type, u8[3] 0, u32 length}, 0
+ * APPEND_ENTRIES_RESULT  term, rejected, last index; u16 features, u16 capacity, u32 0
+ * INSTALL_SNAPSHOT       term, last index, last term, configuration index,
+ *                        configuration length, configuration, data length, 0
+ * TIMEOUT_NOW            term, last index, last term
  *
- * u64 unless it says otherwise. A configuration: u8 1, u64 n, n times {u64 id, address and 0, u8 role}, zeros
- * up to 8 bytes.
+ * Fields are u64 unless noted. A configuration is: u8 1, u64 n, n times {u64 id, NUL-terminated address, u8
+ * role}, and zero padding to a multiple of 8 bytes.
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -23,15 +25,15 @@
 
 #define VOTE_VERSION   2
 #define RESULT_VERSION 2
-#define ENTRIES_HEAD   48 /* without entries */
+#define ENTRIES_HEAD   48 /* head size without entries */
 #define ENTRY_HEAD     16
-#define SNAPSHOT_HEAD  56 /* without the configuration */
+#define SNAPSHOT_HEAD  56 /* head size without the configuration */
 #define CONF_FORMAT    1
 #define PAYLOAD_BEGIN  65536
 
 static const struct {
 	uint8_t version;
-	size_t min, max; /* of the head */
+	size_t min, max; /* head size limits */
 } kinds[] = {
 	[RAFT_APPEND_ENTRIES] = {0, ENTRIES_HEAD, KDDM_MESSAGE_HEAD_MAX},
 	[RAFT_APPEND_ENTRIES_RESULT] = {RESULT_VERSION, 32, 32},
@@ -41,7 +43,7 @@ static const struct {
 	[RAFT_TIMEOUT_NOW] = {0, 24, 24},
 };
 
-/* A place in a head: what is read beyond its end is 0 and marks it. */
+/* Read position in a head. Reading past the end returns zeros and sets `beyond`. */
 struct cursor {
 	const char *at, *end;
 	bool beyond;
@@ -74,7 +76,7 @@ static uint8_t get8(struct cursor *c)
 	return v;
 }
 
-/* An index of the log or a term: the engine adds to it. */
+/* Read a log index or term. Reject values above INT64_MAX, because libraft increments them. */
 static uint64_t get_index(struct cursor *c)
 {
 	uint64_t v = get64(c);
@@ -83,7 +85,7 @@ static uint64_t get_index(struct cursor *c)
 	return v;
 }
 
-/* 0 is the time before the first election; nobody speaks in it. */
+/* Term 0 precedes the first election, so no message can have it. */
 static uint64_t get_term(struct cursor *c)
 {
 	uint64_t v = get_index(c);
@@ -92,8 +94,8 @@ static uint64_t get_term(struct cursor *c)
 	return v;
 }
 
-/* An entry and its term: both or none, and not from after `now`. */
-static bool is_place(uint64_t index, uint64_t term, uint64_t now)
+/* Check an index and its term: both or neither must be 0, and the term must not exceed `now`. */
+static bool is_valid_position(uint64_t index, uint64_t term, uint64_t now)
 {
 	return !index == !term && term <= now;
 }
@@ -126,7 +128,7 @@ static int get_servers(struct cursor *c, uint64_t n, struct raft_configuration *
 	return 0;
 }
 
-/* *conf is the caller's, also after a failure. */
+/* The caller must close *conf, even on failure. */
 static int get_configuration(const char *data, size_t len, struct raft_configuration *conf)
 {
 	struct cursor c = {data, data + len, false};
@@ -231,7 +233,7 @@ static bool encode_head(struct kddm_buf *out, const struct raft_message *m)
 	case RAFT_APPEND_ENTRIES_RESULT:
 		put64(out, aer->term);
 		put64(out, aer->rejected);
-		/* libraft leaves there what was in memory when it refuses a term that is over */
+		/* libraft leaves this field uninitialized when it rejects a stale term. */
 		put64(out, aer->last_log_index > INT64_MAX ? aer->rejected : aer->last_log_index);
 		put_pairs(out, aer->features, aer->capacity, 0, 0);
 		return true;
@@ -307,8 +309,8 @@ void kddm_message_clear(struct raft_message *m)
 	}
 }
 
-/* For the next message: what was of this one has another owner. */
-static void begin_anew(struct kddm_message_reader *r)
+/* Reset the reader for the next message. The buffers of the current one have been handed over or freed. */
+static void reader_reset(struct kddm_message_reader *r)
 {
 	r->head.len = r->whole = 0;
 	r->payload = NULL;
@@ -320,11 +322,11 @@ void kddm_message_reader_free(struct kddm_message_reader *r)
 {
 	kddm_message_clear(&r->message);
 	raft_free(r->payload);
-	begin_anew(r);
+	reader_reset(r);
 	kddm_buf_free(&r->head);
 }
 
-/* 0 or -EPROTO */
+/* Returns 0 or -EPROTO. */
 static int take_preamble(struct kddm_message_reader *r)
 {
 	uint64_t word, head;
@@ -341,7 +343,7 @@ static int take_preamble(struct kddm_message_reader *r)
 	return 0;
 }
 
-/* Bytes of one entry's data, 0: not an entry. */
+/* Returns the length of the entry's data, or 0 if the entry is invalid. */
 static size_t take_entry(struct cursor *c, struct raft_entry *e)
 {
 	uint64_t word;
@@ -367,7 +369,7 @@ static int take_entries(struct kddm_message_reader *r, struct cursor *c)
 	p->prev_log_term = term = get64(c);
 	p->leader_commit = get_index(c);
 	n = get64(c);
-	if (!is_place(p->prev_log_index, p->prev_log_term, p->term) || n > KDDM_MESSAGE_HEAD_MAX ||
+	if (!is_valid_position(p->prev_log_index, p->prev_log_term, p->term) || n > KDDM_MESSAGE_HEAD_MAX ||
 	    r->whole != KDDM_MESSAGE_PREAMBLE + ENTRIES_HEAD + n * ENTRY_HEAD)
 		return -EPROTO;
 	p->n_entries = (unsigned int)n;
@@ -396,7 +398,7 @@ static int take_snapshot(struct kddm_message_reader *r, struct cursor *c)
 	p->last_term = get64(c);
 	p->conf_index = get_index(c);
 	bytes = get64(c);
-	if (!p->last_index || !is_place(p->last_index, p->last_term, p->term) ||
+	if (!p->last_index || !is_valid_position(p->last_index, p->last_term, p->term) ||
 	    p->conf_index > p->last_index || bytes != r->whole - KDDM_MESSAGE_PREAMBLE - SNAPSHOT_HEAD ||
 	    get_configuration(c->at, bytes, &p->conf) < 0)
 		return -EPROTO;
@@ -418,7 +420,7 @@ static int take_vote(struct cursor *c, struct raft_request_vote *p)
 	flags = get64(c);
 	p->disrupt_leader = flags & 1;
 	p->pre_vote = flags & 2;
-	return flags > 3 || !is_place(p->last_log_index, p->last_log_term, p->term) ? -EPROTO : 0;
+	return flags > 3 || !is_valid_position(p->last_log_index, p->last_log_term, p->term) ? -EPROTO : 0;
 }
 
 static int take_vote_result(struct cursor *c, struct raft_request_vote_result *p)
@@ -456,7 +458,7 @@ static int take_timeout_now(struct cursor *c, struct raft_timeout_now *p)
 	p->term = get_term(c);
 	p->last_log_index = get_index(c);
 	p->last_log_term = get64(c);
-	return is_place(p->last_log_index, p->last_log_term, p->term) ? 0 : -EPROTO;
+	return is_valid_position(p->last_log_index, p->last_log_term, p->term) ? 0 : -EPROTO;
 }
 
 static int take_fields(struct kddm_message_reader *r, struct cursor *c)
@@ -492,7 +494,7 @@ static size_t min(size_t a, size_t b)
 	return a < b ? a : b;
 }
 
-/* How many of the bytes belong to preamble and head, which `whole` of them complete. */
+/* Append input to the preamble and head, up to `whole` bytes. Returns the number of bytes consumed. */
 static size_t add_head(struct kddm_message_reader *r, const char *data, size_t len)
 {
 	size_t want = (r->whole ? r->whole : KDDM_MESSAGE_PREAMBLE) - r->head.len, n = min(want, len);
@@ -518,8 +520,8 @@ static size_t add_payload(struct kddm_message_reader *r, const char *data, size_
 	return n;
 }
 
-/* The payload is whole: it gets the form that the engine frees. */
-static int own_payload(struct kddm_message_reader *r)
+/* Attach the complete payload to the message in the form that libraft frees. */
+static int attach_payload(struct kddm_message_reader *r)
 {
 	struct raft_append_entries *a = &r->message.append_entries;
 	size_t at = 0;
@@ -535,7 +537,7 @@ static int own_payload(struct kddm_message_reader *r)
 		e->buf.base = r->payload + at;
 		at += e->buf.len;
 		if (e->type == RAFT_CHANGE && !is_configuration(e->buf.base, e->buf.len)) {
-			a->entries[0].batch = NULL; /* still the reader's */
+			a->entries[0].batch = NULL; /* the reader still owns the payload */
 			return -EPROTO;
 		}
 	}
@@ -562,10 +564,10 @@ int kddm_message_read(struct kddm_message_reader *r, const void *data, size_t le
 		}
 		if (r->have < r->payload_len)
 			continue;
-		if (own_payload(r) < 0)
+		if (attach_payload(r) < 0)
 			return -EPROTO;
 		m = r->message;
-		begin_anew(r);
+		reader_reset(r);
 		if (!take(arg, &m))
 			return 0;
 	}

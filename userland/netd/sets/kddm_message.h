@@ -1,16 +1,15 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The engine's messages as they travel between nodes. The form is the one that
- * libraft's own transport has on the wire, so that nodes which still use that
- * and nodes which use this understand each other. Pure: no I/O.
+ * Encoding and decoding of Raft messages, without I/O. The wire format is that of libraft's own transport,
+ * so nodes that still use that transport remain compatible.
  *
- *	preamble	u64: type, 0, version, 0, 0, 0, 0, 0; u64: bytes of the head
- *	head		see kddm_message.c; ends with what is called `head` there
- *	payload		data of the entries, one after the other, or of the snapshot
+ *	preamble	u64: type, 0, version, 0, 0, 0, 0, 0; u64: length of the head
+ *	head		type-specific, see kddm_message.c
+ *	payload		the entries' data, concatenated, or the snapshot data
  *
- * Little endian. Version, sizes, counts, flags, unused bytes and configurations
- * are checked to the last byte, and of terms and indices what no log can have: the engine
- * would end on it. What else the numbers mean is for the engine to judge.
+ * The byte order is little endian. Versions, sizes, counts, flags, padding and configurations are fully
+ * validated. Terms and indices that no log can have are rejected, because libraft would abort on them. All
+ * other checks are left to libraft.
  */
 #ifndef SSI_KDDM_MESSAGE_H
 #define SSI_KDDM_MESSAGE_H
@@ -26,33 +25,36 @@
 #define KDDM_MESSAGE_HEAD_MAX	 65536
 #define KDDM_MESSAGE_PAYLOAD_MAX (512u << 20)
 
-/* Append preamble, head and payload. False: it does not keep to the limits, nothing is appended. */
+/*
+ * Append the preamble, head and payload. Returns false, and appends nothing, if the message exceeds the
+ * limits.
+ */
 bool kddm_message_encode(struct kddm_buf *out, const struct raft_message *m);
 
-/* What comes out of one connection, in pieces of any size. */
+/* Reassembles the messages of one connection from chunks of any size. */
 struct kddm_message_reader {
-	struct kddm_buf head; /* preamble and head, as far as they came */
-	size_t whole;	      /* bytes of both, 0: not known yet */
-	char *payload;	      /* raft_malloc(); as much as came, not as much as was announced */
+	struct kddm_buf head; /* preamble and head received so far */
+	size_t whole;	      /* total length of both; 0: not known yet */
+	char *payload;	      /* from raft_malloc(); grows with the data received, not the announced size */
 	size_t payload_len, have, room;
-	struct raft_message message; /* its head is complete when `whole` came */
+	struct raft_message message; /* header fields are valid once `whole` bytes have arrived */
 };
 /*
- * A message without server_id and server_address (borrowed). Its entries with their
- * one batch, or its configuration and data, are the callee's, as the engine's
- * receive callback wants them. False: stop reading, the reader may be gone.
+ * Receives a message (borrowed) in which server_id and server_address are not set. The callee owns the
+ * entries and their single batch, or the configuration and data, as libraft's receive callback expects.
+ * Return false to stop reading; the reader may then have been freed.
  */
 typedef bool kddm_message_fn(void *arg, struct raft_message *m);
-/* 0 or -EPROTO: nothing that follows can be understood. */
+/* Returns 0, or -EPROTO if the stream is invalid and cannot be parsed further. */
 int kddm_message_read(struct kddm_message_reader *r, const void *data, size_t len, kddm_message_fn *take,
 		      void *arg);
-/* The rest of a message is still to come. */
+/* Returns true if a message is partially received. */
 static inline bool kddm_message_is_begun(const struct kddm_message_reader *r)
 {
 	return r->head.len > 0;
 }
 void kddm_message_reader_free(struct kddm_message_reader *r);
-/* What a taker owns and does not hand on. */
+/* Free the contents of a received message that is not passed to libraft. */
 void kddm_message_clear(struct raft_message *m);
 
 #endif

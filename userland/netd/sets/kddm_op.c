@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/*
- * Codec of requests and entries; see kddm_op.h. Pure.
- */
+/* Encodes and validates requests and log entries; see kddm_op.h. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,15 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Operations as they travel and stand in the log: an entry holds requests, a
- * request holds operations. Pure: no I/O, no time.
+ * Encoding of operations on the wire and in the log. An entry contains requests, and a request contains
+ * operations. No I/O and no clock.
  *
  *   entry    kddm_wire_entry, then n_requests requests
- *   request  kddm_wire_request, then n_ops operations (`bytes` in all)
- *   op       kddm_wire_op, key, value, each with zeros up to 8 bytes
+ *   request  kddm_wire_request, then n_ops operations (`bytes` in total)
+ *   op       kddm_wire_op, key, value; key and value are zero-padded to 8 bytes
  *
- * Little endian, every record a multiple of 8 bytes. A message of requests on
- * their way to the leader has the same form as an entry.
- * What was not checked by kddm_entry_check() must not be walked.
+ * The byte order is little endian, and every record is a multiple of 8 bytes. Requests forwarded to the
+ * leader use the entry format too. Iterate only over data that has passed kddm_entry_check().
  */
 #ifndef SSI_KDDM_OP_H
 #define SSI_KDDM_OP_H
@@ -31,7 +30,10 @@ enum kddm_op_kind {
 	KDDM_OP_PUT = 1,
 	KDDM_OP_GRAB,
 	KDDM_OP_REMOVE,
-	/* Membership; value: struct node_info (nodes.h), no key. From node 0 only. */
+	/*
+	 * Membership operations. The value is a struct node_info (nodes.h) and there is no key. Allowed
+	 * only in requests with node 0.
+	 */
 	KDDM_OP_NODE_JOIN = 16,
 	KDDM_OP_NODE_UP,
 	KDDM_OP_NODE_DEAD,
@@ -46,16 +48,16 @@ struct kddm_wire_entry {
 	uint16_t version;
 	uint16_t pad;
 	uint32_t n_requests;
-	uint32_t bytes; /* of the requests */
+	uint32_t bytes; /* total length of the requests */
 };
 
 struct kddm_wire_request {
-	uint32_t node; /* 0: of the cluster itself, idempotent operations only */
+	uint32_t node; /* 0: from the cluster itself, idempotent operations only */
 	uint32_t n_ops;
 	uint64_t incarnation;
 	uint64_t seq;
-	uint64_t low;	/* the origin knows the outcome of all below */
-	uint32_t bytes; /* of the operations */
+	uint64_t low;	/* the origin knows the outcome of every lower seq */
+	uint32_t bytes; /* total length of the operations */
 	uint32_t flags;
 };
 
@@ -70,7 +72,7 @@ struct kddm_wire_op {
 	uint64_t expect;
 };
 
-/* A growing buffer of records. */
+/* A growable buffer of records. */
 struct kddm_buf {
 	char *data;
 	size_t len, size;
@@ -78,19 +80,18 @@ struct kddm_buf {
 void kddm_buf_free(struct kddm_buf *b);
 void *kddm_buf_add(struct kddm_buf *b, size_t len); /* zeroed; never NULL */
 
-/* Append one operation; the caller checked the lengths. */
+/* Append one operation. The caller must have checked the lengths. */
 void kddm_op_encode(struct kddm_buf *b, const struct kddm_wire_op *op, const void *key, const void *value);
 
-/* Start an entry in an empty buffer, add whole requests, close it. */
+/* Start an entry in an empty buffer, add complete requests, and finish the entry. */
 void kddm_entry_begin(struct kddm_buf *b);
 void kddm_entry_add(struct kddm_buf *b, const struct kddm_wire_request *req, const void *ops);
 void kddm_entry_end(struct kddm_buf *b);
 
-/* Is this a well-formed entry, to the last byte? 0 or -EPROTO; -EPROTONOSUPPORT
- * for a version of the future. */
+/* Validate an entry completely. Returns 0, -EPROTO, or -EPROTONOSUPPORT for an unknown version. */
 int kddm_entry_check(const void *data, size_t len);
 
-/* Walks over checked entries: start with *pos NULL; NULL at the end. */
+/* Iterators over a validated entry. Start with `pos` NULL; they return NULL at the end. */
 const struct kddm_wire_request *kddm_request_next(const void *entry, const struct kddm_wire_request *pos);
 const struct kddm_wire_op *kddm_op_next(const struct kddm_wire_request *req, const struct kddm_wire_op *pos);
 static inline const void *kddm_op_key(const struct kddm_wire_op *op)

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Glue to the C raft library; see kddm_raft.h. What it hears and says is in kddm_raft_io.c, who takes part in
- * kddm_raft_members.c. What to know about it:
- * buffers it takes over come from raft_malloc() and are multiples of 8 bytes;
- * apply() is not told the index (it is last_applied + 1); "leadership lost"
- * means "outcome unknown"; requests must live until their callback.
+ * Glue to libraft; see kddm_raft.h. Message handling is in kddm_raft_io.c and configuration changes are in
+ * kddm_raft_members.c. Notes on libraft:
+ *
+ * - Buffers passed to it must come from raft_malloc() and be a multiple of 8 bytes long.
+ * - apply() does not get the index, which is last_applied + 1.
+ * - "Leadership lost" means that the outcome is unknown.
+ * - A request must stay allocated until its callback has run.
  */
 #include <errno.h>
 #include <stdarg.h>
@@ -18,7 +20,7 @@
 #define SNAPSHOT_THRESHOLD	4096
 #define SNAPSHOT_TRAILING	1024
 #define SNAPSHOT_TRAILING_LARGE 16
-#define SNAPSHOT_BYTES		(16u << 20) /* a log of large entries gets one earlier */
+#define SNAPSHOT_BYTES		(16u << 20) /* take a snapshot early if the log grows beyond this */
 #define DISK_RETRY_MS		1000
 #define INSTALL_SNAPSHOT_MS	10000
 
@@ -64,12 +66,15 @@ void kddm_raft_fail(struct kddm_raft *kr, const char *fmt, ...)
 	vsnprintf(kr->failure, sizeof(kr->failure), fmt, ap);
 	va_end(ap);
 	kr->failed = true;
-	log_err("the replicated log cannot go on: %s", kr->failure);
+	log_err("the replicated log has failed: %s", kr->failure);
 }
 
-/* ---- the state machine's side ---- */
+/* ---- state machine callbacks ---- */
 
-/* The disk holds the log since the last snapshot, and as many bytes as that has. */
+/*
+ * Bound disk usage: take a snapshot early when the log since the last one exceeds both SNAPSHOT_BYTES and
+ * twice that snapshot's size.
+ */
 static void limit_log(struct kddm_raft *kr)
 {
 	uint64_t limit = SNAPSHOT_BYTES > 2 * kr->snapshot_bytes ? SNAPSHOT_BYTES : 2 * kr->snapshot_bytes;
@@ -92,7 +97,7 @@ static int fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void *
 	limit_log(kr);
 	if (r == 0)
 		return 0;
-	kddm_raft_fail(kr, "entry %llu cannot be applied (%s); is this netd older than the cluster's?",
+	kddm_raft_fail(kr, "cannot apply entry %llu (%s); this netd may be older than the other nodes",
 		       (unsigned long long)index, strerror(-r));
 	return RAFT_MALFORMED;
 }
@@ -127,7 +132,7 @@ static int fsm_restore(struct raft_fsm *fsm, struct raft_buffer *buf)
 	int r = kr->events->restore(kr->arg, buf->base, buf->len);
 
 	if (r < 0) {
-		kddm_raft_fail(kr, "a snapshot cannot be read: %s", strerror(-r));
+		kddm_raft_fail(kr, "cannot read a snapshot: %s", strerror(-r));
 		kr->log.damaged = true;
 		return RAFT_CORRUPT;
 	}
@@ -149,7 +154,7 @@ static void trace(struct raft_tracer *t, int type, const void *data)
 	log_line(info->diagnostic.level == 1 ? LOG_ERR : LOG_WARNING, "raft: %s", info->diagnostic.message);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static void on_log_closed(void *arg)
 {
@@ -179,8 +184,8 @@ void kddm_raft_stop(struct kddm_raft *kr, void (*closed)(void *arg), void *arg)
 		on_log_closed(kr);
 }
 
-/* An empty log, or one whose voters are lost, becomes a cluster of this node alone. */
-static int begin_alone(struct kddm_raft *kr, const struct kddm_raft_config *c)
+/* Make this node the only voter, either with an empty log or after the other voters were lost. */
+static int bootstrap_single_voter(struct kddm_raft *kr, const struct kddm_raft_config *c)
 {
 	struct raft_configuration conf;
 	int rv;
@@ -202,7 +207,7 @@ static int configure_and_start(struct kddm_raft *kr, const struct kddm_raft_conf
 	kr->raft.tracer = &kr->tracer;
 	raft_uv_set_segment_size(&kr->log.io, KDDM_SEGMENT_BYTES);
 	raft_uv_set_disk_retry(&kr->log.io, DISK_RETRY_MS);
-	raft_uv_set_auto_recovery(&kr->log.io, false); /* it throws away what it cannot read */
+	raft_uv_set_auto_recovery(&kr->log.io, false); /* it would discard unreadable data */
 	raft_uv_set_tracer(&kr->log.io, &kr->tracer);
 	raft_set_election_timeout(&kr->raft, c->election_ms);
 	raft_set_heartbeat_timeout(&kr->raft, c->heartbeat_ms);
@@ -210,13 +215,13 @@ static int configure_and_start(struct kddm_raft *kr, const struct kddm_raft_conf
 	raft_set_snapshot_threshold(&kr->raft, SNAPSHOT_THRESHOLD);
 	raft_set_snapshot_trailing(&kr->raft, SNAPSHOT_TRAILING);
 	raft_set_pre_vote(&kr->raft, true);
-	rv = bootstrap || c->recover ? begin_alone(kr, c) : 0;
+	rv = bootstrap || c->recover ? bootstrap_single_voter(kr, c) : 0;
 	if (!rv)
 		rv = raft_start(&kr->raft);
 	return rv ? rv : kddm_raft_watch(kr);
 }
 
-/* What is wrong with the files themselves does not go away by waiting. */
+/* Record a start failure. Corrupt files mark the log as damaged, because retrying cannot fix them. */
 static int start_failed(struct kddm_raft *kr, const struct kddm_raft_config *c, int rv, const char *text)
 {
 	static char said[sizeof(kr->failure)];
@@ -226,7 +231,7 @@ static int start_failed(struct kddm_raft *kr, const struct kddm_raft_config *c, 
 	snprintf(kr->failure, sizeof(kr->failure), "%s: %s", c->dir,
 		 text && text[0] ? text : raft_strerror(rv));
 	kr->failed = true;
-	if (strcmp(said, kr->failure)) /* it is tried again and again */
+	if (strcmp(said, kr->failure)) /* the start is retried, so log each error only once */
 		log_err("cannot start from the log in %s", kr->failure);
 	strcpy(said, kr->failure);
 	return kr->log.damaged ? -EILSEQ : kddm_raft_errno(rv);
@@ -261,7 +266,7 @@ int kddm_raft_start(const struct kddm_raft_config *c, bool bootstrap, struct kdd
 	return rv ? start_failed(kr, c, rv, raft_errmsg(&kr->raft)) : 0;
 }
 
-/* ---- what it knows ---- */
+/* ---- queries ---- */
 
 bool kddm_raft_leads(struct kddm_raft *kr)
 {
@@ -366,9 +371,9 @@ static void on_proposed(struct raft_apply *req, int status, void *result)
 }
 
 /*
- * The engine takes followers that had no reason to say anything between two of its ticks for unreachable, and lets what
- * comes next wait for a heartbeat. The first entry after a pause goes off at once, as if one was due; its answers mend
- * the rest.
+ * libraft considers followers unreachable if they sent nothing between two ticks, and then delays the next
+ * entry until a heartbeat. Send the first entry after an idle period immediately by making a heartbeat due.
+ * The replies mark the followers as reachable again.
  */
 static int apply(struct kddm_raft *kr, struct proposal *p, const struct raft_buffer *buf)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The consensus engine (C raft on libuv) behind a small face: what the rest of
- * netd sees of it. Log and snapshots lie in `dir`. One thread, the loop's.
+ * The interface between netd and the consensus engine (libraft on libuv). The log and snapshots are stored
+ * in `dir`. All calls run on the event loop thread.
  */
 #ifndef SSI_KDDM_RAFT_H
 #define SSI_KDDM_RAFT_H
@@ -19,19 +19,25 @@ struct kddm_raft_events {
 	int (*apply)(void *arg, uint64_t index, const void *data, size_t len);
 	int (*restore)(void *arg, const void *data, size_t len);
 	void (*snapshot)(void *arg, struct kddm_buf *out);
-	void (*proposed)(void *arg); /* the fate of one kddm_raft_propose() is known */
-	/* Leader: a server refuses what follows entry `stored`, which it had acknowledged. Comes again while that
-	 * lasts; once, it may be old news. */
+	void (*proposed)(void *arg); /* one kddm_raft_propose() has committed or failed */
+	/*
+	 * Leader: a server rejects the entries after `stored`, although it had acknowledged that entry.
+	 * Called repeatedly while this lasts; a single call may stem from a stale reply.
+	 */
 	void (*forgot)(void *arg, uint64_t id, uint64_t stored);
-	/* To m->server_id at m->server_address; all of it is copied or sent when this
-	 * returns. It may be lost. */
+	/*
+	 * Send to m->server_id at m->server_address. The message must be copied or sent before returning.
+	 * It may be lost.
+	 */
 	void (*send)(void *arg, const struct raft_message *m);
-	/* NULL, or called with each of the engine's ticks: who has to do something now and then does it then, and
-	 * the process wakes once for both. The engine must not be stopped in it. */
+	/*
+	 * Optional, called on each engine tick, so that periodic work can share the engine's wakeup. Must
+	 * not stop the engine.
+	 */
 	void (*tick)(void *arg);
 };
 
-#define KDDM_SEGMENT_BYTES (4u << 20) /* the files of the log */
+#define KDDM_SEGMENT_BYTES (4u << 20) /* size of a log segment file */
 
 struct kddm_raft_config {
 	uv_loop_t *loop;
@@ -39,73 +45,101 @@ struct kddm_raft_config {
 	uint64_t id;
 	const char *address;
 	unsigned int heartbeat_ms, election_ms;
-	bool recover; /* the log's voters are lost: begin again as the only one */
+	bool recover; /* the log's voters are lost: restart as the only voter */
 	const struct kddm_raft_events *events;
 	void *arg;
 };
 
-/* 0 or negative errno, with the reason logged: -EILSEQ when the log is damaged
- * and must not be used again. With `bootstrap` an empty log becomes a cluster of
- * this node alone. What stands in *out after a failure (NULL at first) can only
- * be asked for it and stopped. */
+/*
+ * Returns 0, or a negative errno after logging the reason. -EILSEQ means that the log is damaged and must
+ * not be used again. With `bootstrap`, an empty log becomes a single-node cluster. *out must be NULL
+ * initially; if it is set after a failure, it may only be queried for the failure and stopped.
+ */
 int kddm_raft_start(const struct kddm_raft_config *c, bool bootstrap, struct kddm_raft **out);
-/* `closed` is called when everything is released; nothing is sent from now on, nothing may be received. */
+/*
+ * Stop the engine. Nothing is sent after this call, and no messages may be passed in. `closed` is called
+ * when everything is released.
+ */
 void kddm_raft_stop(struct kddm_raft *kr, void (*closed)(void *arg), void *arg);
 
 bool kddm_raft_leads(struct kddm_raft *kr);
-uint64_t kddm_raft_leader(struct kddm_raft *kr); /* raft id or 0 */
+uint64_t kddm_raft_leader(struct kddm_raft *kr); /* Raft ID, or 0 */
 uint64_t kddm_raft_term(struct kddm_raft *kr);
 uint64_t kddm_raft_last_index(struct kddm_raft *kr);
-/* Of the last entry: of two logs the one with the later term has more of what was agreed on, however long they are. */
+/*
+ * Returns the term of the last entry. Of two logs, the one with the later term is more up to date,
+ * regardless of length.
+ */
 uint64_t kddm_raft_last_term(const struct kddm_raft *kr);
 uint64_t kddm_raft_commit_index(struct kddm_raft *kr);
 uint64_t kddm_raft_applied(struct kddm_raft *kr);
-/* RAFT_VOTER, RAFT_STANDBY, RAFT_SPARE or -1 when not in the configuration. */
+/* Returns RAFT_VOTER, RAFT_STANDBY or RAFT_SPARE, or -1 if the server is not in the configuration. */
 int kddm_raft_role(struct kddm_raft *kr, uint64_t id);
 const struct raft_configuration *kddm_raft_members(struct kddm_raft *kr);
-/* The engine gave up (disk, corrupt log): the text, or NULL. */
+/* Returns the error message if the engine has failed (disk error, corrupt log), else NULL. */
 const char *kddm_raft_failure(struct kddm_raft *kr);
-/* Are there writes that the disk has not taken yet? In *done how many it took. */
+/* Returns true if writes are pending. *done receives the number of completed writes. */
 bool kddm_raft_writes(const struct kddm_raft *kr, uint64_t *done);
-/* The engine took the last write not even into its log: too few voters have said that they have room. */
+/* Returns true if libraft rejected the last proposal because too few voters reported free disk space. */
 bool kddm_raft_refused(const struct kddm_raft *kr);
 void kddm_raft_set_election_ms(struct kddm_raft *kr, unsigned int ms);
-/* How long ago another server was last heard to lead. */
+/* Returns the time since the last message from another server acting as leader. */
 uint64_t kddm_raft_unled_ms(struct kddm_raft *kr);
-/* A write failed. The engine hears and says nothing any more, and is to be stopped within the second. */
+/*
+ * Returns true if a write failed. The engine no longer sends or receives, and must be stopped within a
+ * second.
+ */
 bool kddm_raft_broken(struct kddm_raft *kr);
-/* The engine gave up: its log must not be used again. */
+/* Returns true if the log is damaged and must not be used again. */
 bool kddm_raft_damaged(const struct kddm_raft *kr);
-/* The engine stands still: a leader's log contradicts what this node has committed (kddm_history.h). */
+/*
+ * Returns true if the engine has halted because a leader's log contradicts entries committed here
+ * (kddm_history.h).
+ */
 bool kddm_raft_diverged(const struct kddm_raft *kr);
 
-/* From m->server_id at m->server_address; what the message holds is the engine's. */
+/* Deliver a message from m->server_id at m->server_address. The engine takes ownership of its contents. */
 void kddm_raft_receive(struct kddm_raft *kr, struct raft_message *m);
 int kddm_raft_propose(struct kddm_raft *kr, const void *data, size_t len);
-/* The leader, each time round the loop: followers learn of commits at once. */
+/* Leader, once per loop iteration: notify followers of new commits immediately. */
 void kddm_raft_tell(struct kddm_raft *kr);
 /*
- * Of three voters, or two, the leader and one more are a majority. So a follower that knows what the leader has on its disk,
- * and has it on its own, knows that it is agreed on before the leader does: it needs not wait for its answer to get there
- * and for the leader's to come back.
+ * Early commit detection. With two or three voters, the leader and one follower are a majority. A follower
+ * that has stored an entry and knows that the leader has stored it too therefore knows that it is committed
+ * before the leader does. This saves a round trip to the leader.
  */
-/* The leader: the last entry of its own term on its own disk, for server `id`; 0: there is none, or the two are not enough. */
+/*
+ * Leader: returns the last entry of the current term on its own disk, to be reported to server `id`.
+ * Returns 0 if there is none or if the two servers are not a majority.
+ */
 uint64_t kddm_raft_stored(const struct kddm_raft *kr, uint64_t id);
-/* Server `id` was told what kddm_raft_stored() says: it needs no AppendEntries for that commit. */
+/*
+ * Record that the result of kddm_raft_stored() was sent to server `id`, which then needs no AppendEntries
+ * for that commit.
+ */
 void kddm_raft_stored_told(struct kddm_raft *kr, uint64_t id, uint64_t index);
-/* A follower: server `id` leads in `term` and has stored all up to `index`. */
+/* Follower: record that server `id`, the leader in `term`, has stored all entries up to `index`. */
 void kddm_raft_leader_stored(struct kddm_raft *kr, uint64_t id, uint64_t term, uint64_t index);
-/* Each time round the loop: apply what this node knows to be agreed on. */
+/* Once per loop iteration: apply the entries that this node knows to be committed. */
 void kddm_raft_settle(struct kddm_raft *kr);
-/* Commit what former terms left. False: it is under way already. */
+/*
+ * Append a barrier entry to commit the entries of earlier terms. Returns false if none was appended, for
+ * example because one is in progress.
+ */
 bool kddm_raft_kick(struct kddm_raft *kr);
 
-/* One change at a time: -EBUSY. `done` gets 0 or a negative errno. */
+/*
+ * Configuration changes. Only one can be in progress; otherwise these return -EBUSY. `done` gets 0 or a
+ * negative errno.
+ */
 typedef void kddm_raft_done_fn(void *arg, int status);
 int kddm_raft_add(struct kddm_raft *kr, uint64_t id, const char *address, kddm_raft_done_fn *done, void *arg);
 int kddm_raft_assign(struct kddm_raft *kr, uint64_t id, int role, kddm_raft_done_fn *done, void *arg);
 int kddm_raft_remove(struct kddm_raft *kr, uint64_t id, kddm_raft_done_fn *done, void *arg);
-/* Let another voter lead; `done` in any case. */
+/*
+ * Transfer leadership to another voter. If this returns 0, `done` is called whether or not the transfer
+ * succeeds.
+ */
 int kddm_raft_transfer(struct kddm_raft *kr, kddm_raft_done_fn *done, void *arg);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* What kddm_raft*.c share. Loop thread. */
+/* Internal header of kddm_raft*.c. Used on the event loop thread only. */
 #ifndef SSI_KDDM_RAFT_INT_H
 #define SSI_KDDM_RAFT_INT_H
 
@@ -10,49 +10,49 @@
 struct kddm_raft {
 	struct raft raft;
 	struct kddm_log log;
-	/* raft's own, behind ours */
+	/* The original callbacks, which kddm_raft_io.c wraps. */
 	int (*io_start)(struct raft_io *io, unsigned int msecs, raft_io_tick_cb tick, raft_io_recv_cb recv);
 	raft_io_tick_cb tick;
 	raft_io_recv_cb recv;
 	struct kddm_tell tell;
-	struct { /* the last result that was sent */
+	struct { /* the last AppendEntries result that was sent */
 		uint64_t to, at_ms;
 		struct raft_append_entries_result result;
 	} said;
-	struct { /* who was last seen to lead */
+	struct { /* the last leader seen */
 		raft_term term;
 		raft_id by;
 		uint64_t heard_ms;
 	} led;
-	struct { /* what a leader has on its disk, as it says */
+	struct { /* the last index that the leader reported as stored */
 		raft_id id;
 		raft_term term;
 		raft_index index;
 	} lead_stored;
-	bool told;  /* the message that is being looked at has no entries */
-	bool leads; /* and in a term of its own */
+	bool told;  /* the message being processed is an empty AppendEntries */
+	bool leads; /* this node is the leader, in a term that it started */
 	struct raft_fsm fsm;
 	struct raft_tracer tracer;
 	const struct kddm_raft_events *events;
 	void *arg;
 	bool opened, failed, kicking, changing, large;
-	bool diverged;		 /* nothing more is heard or said: who has another history is no peer */
-	uint64_t snapshot_bytes; /* of the last one */
+	bool diverged;		 /* the logs have diverged; no more messages are processed */
+	uint64_t snapshot_bytes; /* size of the last snapshot */
 	char failure[300];
 	void (*closed)(void *arg);
 	void *closed_arg;
 };
 
-/* A number of the library's as -errno. */
+/* Convert a libraft error code to a negative errno. */
 int kddm_raft_errno(int rv);
-/* It cannot go on: kddm_raft_failure() and the log say why. */
+/* Record and log a fatal error, which kddm_raft_failure() then returns. */
 __attribute__((format(printf, 2, 3))) void kddm_raft_fail(struct kddm_raft *kr, const char *fmt, ...);
 
-/* kddm_raft_io.c: puts itself between the engine and its network, before the start. */
+/* kddm_raft_io.c: install the message hooks between libraft and the network. Call before starting. */
 void kddm_raft_watch_io(struct kddm_raft *kr);
-/* kddm_raft_members.c: a few times a second. */
+/* kddm_raft_members.c: call a few times per second. */
 void kddm_raft_members_tick(struct kddm_raft *kr);
-/* After all that may have made us leader. 0, or a number of the library's. */
+/* Call after anything that may have made this node the leader. Returns 0 or a libraft error code. */
 int kddm_raft_watch(struct kddm_raft *kr);
 
 #endif

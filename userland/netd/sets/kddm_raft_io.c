@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * What the engine hears and says, looked at on the way: where two leaders or two histories meet, who is told of which
- * commit and when, and what three voters know to be agreed on before the leader says so.
+ * Hooks on libraft's incoming and outgoing messages. They detect duplicate leaders and diverged logs,
+ * notify followers of commits, and let a follower detect a commit early in clusters of up to three voters.
  */
 #include <stdlib.h>
 
@@ -10,7 +10,7 @@
 #include "kddm_raft_int.h"
 #include "userland/lib/log.h"
 
-#define SAY_AGAIN_MS 30 /* well below a heartbeat */
+#define REPEAT_RESULT_MS 30 /* well below the heartbeat interval */
 
 static struct kddm_raft *raft_of(struct raft_io *io)
 {
@@ -26,7 +26,7 @@ static void note_term(struct kddm_raft *kr)
 	kddm_tell_term(&kr->tell, leads ? raft_current_term(&kr->raft) : 0, raft_last_index(&kr->raft));
 }
 
-static bool votes_alone(const struct kddm_raft *kr)
+static bool is_sole_voter(const struct kddm_raft *kr)
 {
 	const struct raft_configuration *conf = &kr->raft.configuration;
 	unsigned int voters = 0;
@@ -37,9 +37,9 @@ static bool votes_alone(const struct kddm_raft *kr)
 }
 
 /*
- * The engine lets an only voter lead without an election, in the term that it led in before. What it had sent to
- * standbys then, but not stored itself, would get a second entry of the same index and term, and nobody
- * would notice. So it begins a term. Nothing was appended since it leads.
+ * libraft lets a sole voter become leader without an election, in the same term as before. An entry that it
+ * had sent to non-voters but not stored itself could then be replaced, undetected, by another with the same
+ * index and term. Start a new term to prevent this. Nothing has been appended yet at this point.
  */
 static int begin_term(struct kddm_raft *kr)
 {
@@ -49,7 +49,7 @@ static int begin_term(struct kddm_raft *kr)
 	if (!rv)
 		rv = kr->log.io.set_vote(&kr->log.io, kr->raft.id);
 	if (rv) {
-		log_err("cannot begin a term: %s", raft_strerror(rv));
+		log_err("cannot start a new Raft term: %s", raft_strerror(rv));
 		return rv;
 	}
 	kr->raft.current_term = term;
@@ -60,7 +60,7 @@ static int begin_term(struct kddm_raft *kr)
 int kddm_raft_watch(struct kddm_raft *kr)
 {
 	bool leads = raft_state(&kr->raft) == RAFT_LEADER;
-	int rv = leads && !kr->leads && votes_alone(kr) ? begin_term(kr) : 0;
+	int rv = leads && !kr->leads && is_sole_voter(kr) ? begin_term(kr) : 0;
 
 	kr->leads = leads && !rv;
 	if (kr->leads) {
@@ -71,17 +71,17 @@ int kddm_raft_watch(struct kddm_raft *kr)
 }
 
 /*
- * Who was only told of a commit has nothing new to say of its log. The leader takes results for a sign of life, too:
- * one every now and then is enough.
+ * Suppress an unchanged reply to a commit notification. The leader also uses replies as a sign of life, but
+ * an occasional one is enough.
  */
-static bool is_old_news(struct kddm_raft *kr, const struct raft_message *m)
+static bool is_redundant_result(struct kddm_raft *kr, const struct raft_message *m)
 {
 	const struct raft_append_entries_result *is = &m->append_entries_result, *was = &kr->said.result;
 	uint64_t now = kr->log.io.time(&kr->log.io);
 
-	if (kr->told && m->server_id == kr->said.to && now - kr->said.at_ms < SAY_AGAIN_MS && !is->rejected &&
-	    !was->rejected && is->term == was->term && is->last_log_index == was->last_log_index &&
-	    is->capacity == was->capacity)
+	if (kr->told && m->server_id == kr->said.to && now - kr->said.at_ms < REPEAT_RESULT_MS &&
+	    !is->rejected && !was->rejected && is->term == was->term &&
+	    is->last_log_index == was->last_log_index && is->capacity == was->capacity)
 		return true;
 	kr->said.to = m->server_id;
 	kr->said.at_ms = now;
@@ -90,9 +90,9 @@ static bool is_old_news(struct kddm_raft *kr, const struct raft_message *m)
 }
 
 /*
- * The engine answers a question before an election in the term of the question, though its own may be higher. Who has
- * the longer log and an old term would never learn of the new one: it is refused for ever, and it alone could be
- * elected.
+ * libraft answers a pre-vote request with the request's term, even if its own term is higher. A node with
+ * the longest log and an old term would never learn the new term and would be rejected forever, although it
+ * is the only electable node. Reply with the local term instead.
  */
 static struct raft_message with_own_term(struct kddm_raft *kr, const struct raft_message *m)
 {
@@ -105,8 +105,11 @@ static struct raft_message with_own_term(struct kddm_raft *kr, const struct raft
 	return copy;
 }
 
-/* The engine knows the term of the snapshot that it wanted to send, not of the one that was loaded. */
-static struct raft_message with_its_term(const struct kddm_raft *kr, const struct raft_message *m)
+/*
+ * libraft uses the term of the snapshot that it meant to send. Replace it with the term of the snapshot
+ * that was loaded.
+ */
+static struct raft_message with_snapshot_term(const struct kddm_raft *kr, const struct raft_message *m)
 {
 	struct raft_message copy = *m;
 
@@ -115,8 +118,11 @@ static struct raft_message with_its_term(const struct kddm_raft *kr, const struc
 	return copy;
 }
 
-/* What the engine says on a promise that is not on the disk, or of a snapshot that it does not have. */
-static bool is_void(struct kddm_raft *kr, const struct raft_message *m)
+/*
+ * Returns true if the message must be dropped, because it depends on a failed write or on a snapshot that
+ * could not be loaded.
+ */
+static bool must_drop(struct kddm_raft *kr, const struct raft_message *m)
 {
 	return kddm_log_broken(&kr->log) || (m->type == RAFT_INSTALL_SNAPSHOT && !kr->log.loaded.term);
 }
@@ -126,19 +132,19 @@ static void send_message(struct kddm_raft *kr, const struct raft_message *m)
 	const struct raft_append_entries *a = &m->append_entries;
 	struct raft_message own;
 
-	if (is_void(kr, m))
+	if (must_drop(kr, m))
 		return;
 	note_term(kr);
-	if (m->type == RAFT_APPEND_ENTRIES_RESULT && is_old_news(kr, m))
+	if (m->type == RAFT_APPEND_ENTRIES_RESULT && is_redundant_result(kr, m))
 		return;
 	if (m->type == RAFT_APPEND_ENTRIES)
 		kddm_tell_sent(&kr->tell, m->server_id, a->prev_log_index, a->n_entries, a->leader_commit);
 	own = with_own_term(kr, m);
-	own = with_its_term(kr, &own);
+	own = with_snapshot_term(kr, &own);
 	kr->events->send(kr->arg, &own);
 }
 
-/* Nothing is kept of the message: the engine has it back at once. */
+/* The message is copied or sent immediately, so complete the request at once. */
 static int on_send(struct raft_io *io, struct raft_io_send *req, const struct raft_message *m,
 		   raft_io_send_cb cb)
 {
@@ -159,10 +165,11 @@ static struct raft_server *own_server(struct kddm_raft *kr)
 }
 
 /*
- * Who has a leader does not vote. The engine lets go of a silent one when it stands for election itself, and a standby,
- * or who waits for its disk, never does.
+ * A node that has a leader does not vote. libraft forgets a silent leader only when the node becomes a
+ * candidate, which a non-voter or a node waiting for its disk never does. Forget the leader here after two
+ * election timeouts.
  */
-static void let_go_of_leader(struct kddm_raft *kr)
+static void forget_silent_leader(struct kddm_raft *kr)
 {
 	struct raft *r = &kr->raft;
 
@@ -175,18 +182,18 @@ static void let_go_of_leader(struct kddm_raft *kr)
 }
 
 /*
- * Whether we vote is for the candidate's configuration to say, not for ours: a
- * standby that was just made a voter may not know it yet, and a leader that
- * went down in that moment could never be elected again. The engine does not
- * answer then, so it is told otherwise while it looks at the question. One vote
- * a term, on disk, as ever; who does not count us does not count it.
+ * The candidate's configuration, not the local one, determines whether this node is a voter. A
+ * just-promoted non-voter may not know of its promotion, and a leader that failed at that moment could
+ * never be re-elected. libraft ignores vote requests on a non-voter, so set the role to voter while it
+ * handles the request. This is safe: there is still one persisted vote per term, and a candidate counts
+ * only the voters in its configuration.
  */
-static void recv_question(struct kddm_raft *kr, struct raft_io *io, struct raft_message *m)
+static void recv_vote_request(struct kddm_raft *kr, struct raft_io *io, struct raft_message *m)
 {
 	struct raft_server *own = own_server(kr);
 	int role = own ? own->role : RAFT_VOTER;
 
-	let_go_of_leader(kr);
+	forget_silent_leader(kr);
 	if (own)
 		own->role = RAFT_VOTER;
 	kr->recv(io, m);
@@ -202,8 +209,11 @@ static raft_term leaders_term(const struct raft_message *m)
 						  : 0;
 }
 
-/* Voters that have forgotten their votes elect a second one in the same term: entries of both would look alike. */
-static bool two_lead(struct kddm_raft *kr, const struct raft_message *m)
+/*
+ * Detect a second leader in the same term, which voters that lost their votes can elect. The entries of the
+ * two leaders would be indistinguishable.
+ */
+static bool is_second_leader(struct kddm_raft *kr, const struct raft_message *m)
 {
 	raft_term term = leaders_term(m);
 
@@ -223,12 +233,11 @@ static bool diverges(struct kddm_raft *kr, const struct raft_message *m)
 	index = kddm_history_conflict(&kr->raft, m);
 	if (index)
 		kddm_raft_fail(
-			kr,
-			"entry %llu, which this node knows as agreed on, is another one at %s, which leads",
+			kr, "entry %llu is committed on this node, but the leader at %s has a different one",
 			(unsigned long long)index, m->server_address);
-	else if (two_lead(kr, m))
-		kddm_raft_fail(kr, "%s leads in term %llu, in which another one led", m->server_address,
-			       (unsigned long long)kr->led.term);
+	else if (is_second_leader(kr, m))
+		kddm_raft_fail(kr, "%s is the leader in term %llu, which already had another leader",
+			       m->server_address, (unsigned long long)kr->led.term);
 	else
 		return false;
 	kr->diverged = true;
@@ -236,10 +245,10 @@ static bool diverges(struct kddm_raft *kr, const struct raft_message *m)
 }
 
 /*
- * Another snapshot while one is written: the engine loses sight of its memory, or takes the one that waits for one that it
- * has. The leader sends it again.
+ * Drop a snapshot that arrives while another is being written. libraft would leak memory or treat the
+ * pending snapshot as installed. The leader will resend it.
  */
-static bool comes_too_early(const struct kddm_raft *kr, const struct raft_message *m)
+static bool snapshot_in_progress(const struct kddm_raft *kr, const struct raft_message *m)
 {
 	return m->type == RAFT_INSTALL_SNAPSHOT &&
 	       (kr->raft.snapshot.installing || kr->raft.legacy.snapshot_taking);
@@ -250,7 +259,7 @@ static void on_recv(struct raft_io *io, struct raft_message *m)
 	const struct raft_append_entries_result *a = &m->append_entries_result;
 	struct kddm_raft *kr = raft_of(io);
 
-	if (kddm_log_broken(&kr->log) || diverges(kr, m) || comes_too_early(kr, m)) {
+	if (kddm_log_broken(&kr->log) || diverges(kr, m) || snapshot_in_progress(kr, m)) {
 		kddm_message_clear(m);
 		return;
 	}
@@ -265,7 +274,7 @@ static void on_recv(struct raft_io *io, struct raft_message *m)
 	}
 	kr->told = m->type == RAFT_APPEND_ENTRIES && !m->append_entries.n_entries;
 	if (m->type == RAFT_REQUEST_VOTE)
-		recv_question(kr, io, m);
+		recv_vote_request(kr, io, m);
 	else
 		kr->recv(io, m);
 	kr->told = false;
@@ -318,14 +327,15 @@ void kddm_raft_receive(struct kddm_raft *kr, struct raft_message *m)
 	if (kr->recv)
 		on_recv(&kr->log.io, m);
 	else
-		kddm_message_clear(m); /* it did not start */
+		kddm_message_clear(m); /* the engine failed to start */
 }
 
 /*
- * Not a word of what is committed above `index`: the engine commits up to what the leader says as far as its
- * log goes, and what it has above may be of another leader.
+ * Send an empty AppendEntries that commits up to `index` and no further. libraft commits up to the leader's
+ * commit index as far as its log reaches, and the follower's entries above `index` may come from another
+ * leader.
  */
-static void tell(struct kddm_raft *kr, const struct raft_server *server, uint64_t index)
+static void send_commit(struct kddm_raft *kr, const struct raft_server *server, uint64_t index)
 {
 	struct raft_message m = {
 		.type = RAFT_APPEND_ENTRIES, .server_id = server->id, .server_address = server->address};
@@ -346,25 +356,26 @@ void kddm_raft_tell(struct kddm_raft *kr)
 	for (unsigned int i = 0; i < conf->n; i++)
 		if (conf->servers[i].id != kr->raft.id &&
 		    kddm_tell_due(&kr->tell, conf->servers[i].id, raft_commit_index(&kr->raft), &index))
-			tell(kr, &conf->servers[i], index);
+			send_commit(kr, &conf->servers[i], index);
 }
 
-/* ---- agreed on, as a follower knows it ---- */
+/* ---- early commit detection on a follower ---- */
 
 void kddm_raft_leader_stored(struct kddm_raft *kr, uint64_t id, uint64_t term, uint64_t index)
 {
 	if (kr->diverged || term != kr->raft.current_term)
-		return; /* an old one, or the first of a new leader */
+		return; /* from an old leader, or from a new one whose term is not known yet */
 	kr->lead_stored.id = id;
 	kr->lead_stored.term = term;
 	kr->lead_stored.index = index;
 }
 
 /*
- * By the newest configuration that this log has. One that the leader has beyond it does no harm: who is elected by that has
- * it in its log, and with it all before it.
+ * Returns true if this node and `other` are a majority in the newest local configuration. A newer
+ * configuration on the leader is harmless: any leader elected under it has that entry in its log, and thus
+ * all earlier entries.
  */
-static bool two_are_enough(const struct raft *r, raft_id other)
+static bool pair_is_majority(const struct raft *r, raft_id other)
 {
 	const struct raft_configuration *conf = &r->configuration;
 	unsigned int voters = 0, both = 0;
@@ -382,7 +393,7 @@ uint64_t kddm_raft_stored(const struct kddm_raft *kr, uint64_t id)
 {
 	const struct raft *r = &kr->raft;
 
-	if (r->state != RAFT_LEADER || kr->log.stored.term != r->current_term || !two_are_enough(r, id))
+	if (r->state != RAFT_LEADER || kr->log.stored.term != r->current_term || !pair_is_majority(r, id))
 		return 0;
 	return kr->log.stored.index;
 }
@@ -394,8 +405,8 @@ void kddm_raft_stored_told(struct kddm_raft *kr, uint64_t id, uint64_t index)
 }
 
 /*
- * An entry of the term that goes on, on the disks of a majority. Where ours ends in that term, it is the leader's log up to
- * there. The engine hears it as it hears of all commits.
+ * An entry of the current term that a majority has stored is committed. If the local log ends in that term,
+ * it matches the leader's log up to there. Report the commit to libraft as a synthetic AppendEntries.
  */
 void kddm_raft_settle(struct kddm_raft *kr)
 {
@@ -408,7 +419,7 @@ void kddm_raft_settle(struct kddm_raft *kr)
 	    index <= r->commit_index || index <= r->last_applied || kr->lead_stored.term != r->current_term ||
 	    kr->log.stored.term != r->current_term ||
 	    r->follower_state.current_leader.id != kr->lead_stored.id ||
-	    !two_are_enough(r, kr->lead_stored.id))
+	    !pair_is_majority(r, kr->lead_stored.id))
 		return;
 	m.server_address = r->follower_state.current_leader.address;
 	m.append_entries = (struct raft_append_entries){.term = r->current_term,

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Changes of who takes part in the replicated log. One at a time. */
+/* Raft configuration changes (one at a time) and leadership transfer. */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -29,9 +29,8 @@ static void on_changed(struct raft_change *req, int status)
 }
 
 /*
- * After restarts the engine may go on to believe that a configuration is under
- * way which it has committed and applied long ago, and refuses all others for
- * ever. It uses that configuration already; only its note is wrong.
+ * After restarts, libraft may consider a long-committed and applied configuration still pending, and then
+ * refuses all further changes. It already uses that configuration, so only correct its bookkeeping.
  */
 static void settle_configuration(struct kddm_raft *kr)
 {
@@ -54,7 +53,10 @@ static void settle_configuration(struct kddm_raft *kr)
 	r->configuration_uncommitted_index = 0;
 }
 
-/* The engine keeps the memory of what it refuses, and this is asked many times a second. */
+/*
+ * Check the preconditions here, because libraft leaks memory when it refuses a change, and this is called
+ * many times per second.
+ */
 static int may_change(struct kddm_raft *kr)
 {
 	const struct raft *r = &kr->raft;
@@ -82,7 +84,7 @@ static struct change *change_new(struct kddm_raft *kr, kddm_raft_done_fn *done, 
 	return c;
 }
 
-/* The engine keeps some of those that it refuses, and would answer them one day. */
+/* libraft keeps a pointer to some refused requests and would complete them later, so clear it. */
 static int change_begun(struct change *c, int rv)
 {
 	struct kddm_raft *kr = c->kr;
@@ -98,8 +100,9 @@ static int change_begun(struct change *c, int rv)
 }
 
 /*
- * Who is to vote catches up first, then the change goes into the log. When it is refused there, the engine forgets to say so,
- * and no other change would ever begin.
+ * A server that is being promoted first catches up, and then the change is appended to the log. If that
+ * append is refused, libraft never completes the request, which would block all later changes. Fail the
+ * request here.
  */
 void kddm_raft_members_tick(struct kddm_raft *kr)
 {

@@ -1,18 +1,18 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * A long request is made again and again until it has its outcome: the leader is just being elected, an answer was
- * lost, somebody else changed the same object. This says when the next try is due and when to give up. Pure; time is
- * a parameter, in milliseconds of a clock that only goes forward.
+ * Retry timing for requests that are repeated until they succeed, for example during an election, after a
+ * lost reply or after a concurrent update. retry_step() tells when the next attempt is due and when to give
+ * up. Time is a parameter, in milliseconds of a monotonic clock.
  *
  *	struct retry r = {.until_ms = now + 20000};
  *	...
- *	switch (retry_step(&r, 300, now)) {	whenever something may have changed, each tick for instance
- *	case RETRY_TRY: ask(); break;
- *	case RETRY_GIVE_UP: tell(); break;
+ *	switch (retry_step(&r, 300, now)) {	(for example on every tick)
+ *	case RETRY_TRY: send_request(); break;
+ *	case RETRY_GIVE_UP: report_error(); break;
  *	case RETRY_WAIT: break;
  *	}
  *
- * For changes of the replicated sets kddm_write.h does all of that.
+ * For changes to the replicated tables, use kddm_write.h, which includes retries.
  */
 #ifndef SSI_KDDM_RETRY_H
 #define SSI_KDDM_RETRY_H
@@ -20,13 +20,13 @@
 #include <stdint.h>
 
 struct retry {
-	uint64_t until_ms; /* 0: as long as it takes */
-	uint64_t tried_ms; /* the last try; 0: none yet, or retry_now() */
+	uint64_t until_ms; /* deadline; 0: none */
+	uint64_t tried_ms; /* time of the last attempt; 0: none yet, or after retry_now() */
 };
 
 enum retry_step { RETRY_WAIT, RETRY_TRY, RETRY_GIVE_UP };
 
-/* From one try to the next it takes `every_ms`. RETRY_TRY: one is made now. */
+/* Attempts are at least `every_ms` apart. RETRY_TRY means that the caller must make one now. */
 static inline enum retry_step retry_step(struct retry *r, unsigned int every_ms, uint64_t now_ms)
 {
 	if (r->until_ms && now_ms >= r->until_ms)
@@ -37,7 +37,7 @@ static inline enum retry_step retry_step(struct retry *r, unsigned int every_ms,
 	return RETRY_TRY;
 }
 
-/* The next step tries at once: the leader is new, or the way to it. */
+/* Make the next retry_step() try immediately, for example after the leader or the link to it has changed. */
 static inline void retry_now(struct retry *r)
 {
 	r->tried_ms = 0;

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/*
- * Objects of a set in memory; see kddm_set.h. One thread, no locks.
- */
+/* The hash table and skip list that store a set; see kddm_set.h. Single-threaded, without locks. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,11 +9,11 @@
 #define MAX_HEIGHT  16
 #define MIN_BUCKETS 16
 
-/* The place of a key. A new object for the key changes nothing but `obj`. */
+/* The hash and skip list node of a key. Replacing the key's object changes only `obj`. */
 struct kddm_entry {
 	struct kddm_object *obj;
 	struct kddm_entry *hash_next;
-	uint64_t prefix; /* of the key, to be compared as a number */
+	uint64_t prefix; /* first 8 bytes of the key, for comparison as an integer */
 	uint32_t hash;
 	uint32_t height;
 	struct kddm_entry *next[];
@@ -23,7 +21,7 @@ struct kddm_entry {
 
 struct stored {
 	struct kddm_object obj;
-	struct kddm_entry *entry; /* NULL: in no set */
+	struct kddm_entry *entry; /* NULL if not in a set */
 	char data[];		  /* the value, then the key */
 };
 
@@ -52,7 +50,7 @@ static uint32_t hash_key(const void *key, size_t len)
 	return h ^ h >> 15;
 }
 
-/* Where these differ, keys are in the same order. */
+/* If two prefixes differ, they compare in the same order as their keys. */
 static uint64_t prefix_of(const void *key, size_t len)
 {
 	uint64_t prefix = 0;
@@ -71,7 +69,7 @@ static int compare(const struct kddm_entry *e, const void *key, size_t len)
 	return e_len < len ? -1 : e_len > len;
 }
 
-/* Each level has a quarter of the one below. */
+/* Each level has a quarter of the entries of the level below. */
 static uint32_t random_height(struct kddm_set *set)
 {
 	uint32_t height = 1, r;
@@ -188,7 +186,7 @@ static bool is_before(const struct kddm_entry *e, uint64_t prefix, const void *k
 	return e->prefix != prefix ? e->prefix < prefix : compare(e, key, len) < 0;
 }
 
-/* The last entry before the key on every level. */
+/* Find the last entry before the key on every level. */
 static void find_before(struct kddm_set *set, const void *key, size_t len,
 			struct kddm_entry *before[MAX_HEIGHT])
 {

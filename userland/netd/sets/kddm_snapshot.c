@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The state machine's whole state as bytes: header, sets (objects in key
- * order), outcomes of requests. A checksum covers what follows the header: the
- * engine has none. Read twice on restoring: the first time only to check, so
- * that a damaged snapshot changes nothing.
+ * Serializes the state machine: a header, the sets (objects in key order) and the request outcomes. A
+ * checksum covers everything after the header, because libraft has none. Restoring makes two passes; the
+ * first only validates, so that a damaged snapshot changes nothing.
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -18,10 +17,10 @@ struct snap_header {
 	uint64_t magic;
 	uint64_t index;
 	uint64_t applied_ops;
-	uint64_t bytes; /* all, this header included */
+	uint64_t bytes; /* total size, including this header */
 	uint32_t n_sets;
-	uint32_t n_nodes; /* with outcomes */
-	uint64_t sum;	  /* of all that follows */
+	uint32_t n_nodes; /* number of nodes that have outcomes */
+	uint64_t sum;	  /* checksum of everything after the header */
 };
 
 struct snap_set {
@@ -54,7 +53,7 @@ static size_t round8(size_t n)
 	return (n + 7) & ~(size_t)7;
 }
 
-/* FNV-1a by words, each folded down: records are multiples of 8 bytes. */
+/* FNV-1a over 64-bit words, with the high half folded in. All records are multiples of 8 bytes. */
 static uint64_t sum_of(const void *data, size_t len)
 {
 	const uint64_t *w = data;
@@ -182,7 +181,7 @@ static int read_object(struct reader *r, struct kddm_set *set, bool store)
 	if (set->type->key_len && set->type->key_len != o->key_len)
 		return -EPROTO;
 	obj = kddm_object_new(data, o->key_len, data + o->key_len, o->value_len);
-	if (!store) { /* looked at where it will lie: a value is aligned there */
+	if (!store) { /* validate the copy, in which the value is aligned */
 		valid = is_valid(set, obj);
 		kddm_object_free(obj);
 		return valid ? 0 : -EPROTO;
@@ -237,7 +236,7 @@ static int read_outcome(struct reader *r, struct kddm_outcome *out, bool store)
 	return 0;
 }
 
-/* Nodes stand in the order of their numbers, each once: `next` is the lowest that may come. */
+/* Nodes appear once each, in ascending order. `next` is the lowest number allowed. */
 static int read_outcomes(struct kddm_fsm *f, struct reader *r, uint32_t *next, bool store)
 {
 	const struct snap_node *s = take(r, sizeof(*s));
@@ -288,7 +287,7 @@ static int read_all(struct kddm_fsm *f, const void *data, size_t len, bool store
 	return rc;
 }
 
-static void empty(struct kddm_fsm *f)
+static void clear_state(struct kddm_fsm *f)
 {
 	for (size_t i = 0; i < KDDM_TYPES_MAX; i++)
 		if (f->set[i])
@@ -303,7 +302,7 @@ static void empty(struct kddm_fsm *f)
 	}
 }
 
-static void tell_reset(struct kddm_fsm *f)
+static void notify_reset(struct kddm_fsm *f)
 {
 	for (size_t i = 0; i < KDDM_TYPES_MAX; i++)
 		for (struct kddm_link *l = f->set[i] ? f->set[i]->links : NULL; l; l = l->next)
@@ -317,15 +316,15 @@ int kddm_fsm_restore(struct kddm_fsm *f, const void *data, size_t len)
 
 	if (r < 0)
 		return r;
-	empty(f);
+	clear_state(f);
 	read_all(f, data, len, true);
-	tell_reset(f);
+	notify_reset(f);
 	return 0;
 }
 
 void kddm_fsm_forget(struct kddm_fsm *f)
 {
-	empty(f);
+	clear_state(f);
 	f->index = f->applied_ops = 0;
-	tell_reset(f);
+	notify_reset(f);
 }

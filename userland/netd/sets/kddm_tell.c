@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/*
- * Who knows of which commit; see kddm_tell.h.
- */
+/* Tracks which commits each follower knows of; see kddm_tell.h. */
 #include "kddm_tell.h"
 
 static struct kddm_told *find(struct kddm_tell *t, uint64_t id)
@@ -47,7 +45,7 @@ bool kddm_tell_stored(struct kddm_tell *t, uint64_t id, uint64_t term, uint64_t 
 	if (refused && refused <= s->stored)
 		return false;
 	if (refused)
-		s->knows = 0; /* what told it may have been refused, too */
+		s->knows = 0; /* the commit notification may have been rejected too */
 	else if (last > s->stored)
 		s->stored = last;
 	return true;

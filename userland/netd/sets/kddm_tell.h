@@ -1,11 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * A follower learns that an entry is committed from the next message of the
- * leader, and of that only what it had stored when the message came. This
- * keeps account of who can know what, and says who is to be told: by an
- * AppendEntries without entries, which a leader may send at any time. So
- * nobody waits for a heartbeat, and the log does not grow by it. Pure; servers
- * are named by their raft ids.
+ * Tracks which commits each follower knows of. A follower learns of a commit from the leader's next
+ * message, and only for entries that it had stored when that message arrived. Followers that lag are
+ * notified with an empty AppendEntries, which a leader may send at any time. They therefore need not wait
+ * for a heartbeat, and the log does not grow. No I/O; servers are identified by Raft ID.
  */
 #ifndef SSI_KDDM_TELL_H
 #define SSI_KDDM_TELL_H
@@ -17,30 +15,36 @@
 #include "nodes.h"
 
 struct kddm_tell {
-	uint64_t term;	/* that we lead in; 0: we do not lead */
-	uint64_t floor; /* entries above are of this term */
+	uint64_t term;	/* term in which this node is the leader; 0 if it is not */
+	uint64_t floor; /* entries above this index belong to this term */
 	size_t n;
 	struct kddm_told {
 		uint64_t id;
-		uint64_t stored; /* acknowledged by it */
-		uint64_t knows;	 /* that it is committed */
+		uint64_t stored; /* last index that the server acknowledged */
+		uint64_t knows;	 /* last index that the server knows to be committed */
 	} server[NODES_MAX + 1];
 };
 
-/* Before the others, and as often as may be: the term that we lead in, or 0; the end of our log. */
+/*
+ * Set the term in which this node is the leader (0 if it is not) and its last log index. Call before the
+ * other functions; repeated calls are harmless.
+ */
 void kddm_tell_term(struct kddm_tell *t, uint64_t term, uint64_t last_index);
-/* An AppendEntries went out: entries prev + 1 to prev + n. */
+/* Record that an AppendEntries with entries prev + 1 to prev + n was sent. */
 void kddm_tell_sent(struct kddm_tell *t, uint64_t id, uint64_t prev, uint64_t n, uint64_t commit);
 /*
- * Its answer came: the message that follows entry `refused` did not fit its log, or (0) all up to `last` is stored.
- * False: it refused what it has acknowledged since. A follower of one leader never loses that (one that lost its log
- * has another id), so the refusal is old news, of a connection that has ended, or the log lost its end together with
- * the mark that would say so (member_disk.c); the engine must not see it, for it would take the server for one that has more under way than was ever sent, and send it nothing again.
+ * Record a server's reply. It rejected the message that follows entry `refused` or, if that is 0, has
+ * stored all entries up to `last`.
+ *
+ * Returns false if the server rejected an entry that it has acknowledged. A follower does not lose entries
+ * within a term (a node that lost its log has a new ID), so either the reply is stale, from a closed
+ * connection, or the log lost its tail together with the mark (member_disk.c). Such a reply must not reach
+ * libraft, which would assume more entries in flight than were ever sent and stop sending to that server.
  */
 bool kddm_tell_stored(struct kddm_tell *t, uint64_t id, uint64_t term, uint64_t refused, uint64_t last);
-/* It finds out by itself that all up to `index` is committed, or with the next heartbeat. */
+/* Record that the server will detect the commit up to `index` itself, or with the next heartbeat. */
 void kddm_tell_finds_out(struct kddm_tell *t, uint64_t id, uint64_t index);
-/* Is this server to be told now? Up to *index, counted as told. */
+/* Returns true if the server must be notified now of the commits up to *index, and records it as notified. */
 bool kddm_tell_due(struct kddm_tell *t, uint64_t id, uint64_t commit, uint64_t *index);
 
 #endif

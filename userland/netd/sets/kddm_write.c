@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* A change of the sets that is made until it stands; see kddm_write.h. */
+/* Retries a change to the replicated tables until it has taken effect; see kddm_write.h. */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -12,17 +12,17 @@ struct writing {
 	const struct kddm_write *write;
 	void *arg;
 	struct retry retry;
-	uint64_t index; /* of the last entry that changed something */
+	uint64_t index; /* index of the last entry that made a change */
 };
 
-static void over(struct writing *w, int status)
+static void finish_write(struct writing *w, int status)
 {
 	w->write->done(w->arg, status, w->index);
 	free(w);
 }
 
-/* What the sets say by now may do away with it; all else is an answer. */
-static bool may_stand(int status)
+/* Returns true for errors that a retry with the current state may resolve. All others are final. */
+static bool is_retryable(int status)
 {
 	return status == -ESTALE || status == -ENOENT || status == -EEXIST || status == -EAGAIN ||
 	       status == -ETIMEDOUT;
@@ -37,11 +37,14 @@ static void on_result(void *arg, const struct kddm_result *result)
 
 	if (!status)
 		w->index = result->index;
-	/* No pause between two tries: where nothing can be had, each has taken its time. */
-	if (!status || (may_stand(status) && retry_step(&w->retry, 0, kddm_now_ms(w->k)) == RETRY_TRY))
+	/*
+	 * No delay is needed between attempts, because an attempt without a quorum has already waited for
+	 * its timeout.
+	 */
+	if (!status || (is_retryable(status) && retry_step(&w->retry, 0, kddm_now_ms(w->k)) == RETRY_TRY))
 		submit(w);
 	else
-		over(w, status);
+		finish_write(w, status);
 }
 
 static void submit(struct writing *w)
@@ -54,7 +57,7 @@ static void submit(struct writing *w)
 		return;
 	}
 	kddm_batch_free(b);
-	over(w, r == KDDM_STANDS ? 0 : r);
+	finish_write(w, r == KDDM_STANDS ? 0 : r);
 }
 
 void kddm_write_begin(struct kddm *k, const struct kddm_write *write, void *arg)

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * A change of the replicated sets that is made until it stands. Much can come between: there is no quorum just then,
- * the outcome is unknown, somebody else changed the same object. So no change is kept and sent again; it is made anew
- * from what the sets say now:
+ * Retries a change to the replicated tables until it has taken effect. An attempt can fail because there is
+ * no quorum, the outcome is unknown, or another node changed the same object. A batch is therefore never
+ * resent; a callback rebuilds it from the current state:
  *
  *	static int fill(void *arg, struct kddm_batch *b)
  *	{
@@ -12,7 +12,7 @@
  *			return KDDM_STANDS;
  *		return kddm_put(b, lamps, ..., obj->version);
  *	}
- *	static const struct kddm_write light = {.fill = fill, .done = told};
+ *	static const struct kddm_write light = {.fill = fill, .done = on_done};
  *	...
  *	kddm_write_begin(k, &light, arg);
  */
@@ -25,20 +25,22 @@
 
 struct kddm_write {
 	/*
-	 * Add what is still to be changed to an atomic batch. 0: submit that; KDDM_STANDS: nothing is, or it is wanted no
-	 * more; negative errno: it cannot be had. Asked after a success, too: only this says that it stands.
+	 * Add the remaining changes to an atomic batch. Return 0 to submit it, KDDM_STANDS if nothing is
+	 * left to change or the change is no longer wanted, or a negative errno to fail. It is called again
+	 * after a successful batch; only KDDM_STANDS completes the write.
 	 */
 	int (*fill)(void *arg, struct kddm_batch *b);
 	/*
-	 * Called exactly once, and perhaps before kddm_write_begin() returns. 0: it stands. Else why it was given up:
-	 * -ENOTCONN not (or no longer) a member, -ETIMEDOUT or -EAGAIN no quorum within the limit, or what was refused.
-	 * `index` is the entry that changed it, for kddm_wait_applied(); 0: there was nothing to change.
+	 * Called exactly once, possibly before kddm_write_begin() returns. `status` is 0 on success,
+	 * -ENOTCONN if this node is not a member, -ETIMEDOUT or -EAGAIN if there was no quorum within the
+	 * limit, or the error of a rejected operation. `index` is the entry that made the change, for
+	 * kddm_wait_applied(), or 0 if no change was needed.
 	 */
 	void (*done)(void *arg, int status, uint64_t index);
-	unsigned int limit_ms; /* 0: as long as it takes */
+	unsigned int limit_ms; /* 0: no time limit */
 };
 
-/* `write` must outlive it. */
+/* `write` must stay valid until `done` is called. */
 void kddm_write_begin(struct kddm *k, const struct kddm_write *write, void *arg);
 
 #endif

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Rules of the set `nodes`; see nodes.h. nodes_apply() is part of the
- * deterministic state machine: it looks at nothing but state and operation.
+ * The rules of the `nodes` table; see nodes.h. nodes_apply() is part of the deterministic state machine and
+ * depends only on the state and the operation.
  */
 #include <ctype.h>
 #include <errno.h>
@@ -10,7 +10,7 @@
 #include "kddm_fsm.h"
 #include "nodes.h"
 
-/* Numbers are places in arrays. */
+/* Node numbers are used as array indices, so check their range. */
 static bool node_valid(const void *key, size_t key_len, const void *value, size_t value_len)
 {
 	const struct node_info *info = value;
@@ -28,7 +28,7 @@ const struct kddm_type nodes_type = {
 	.valid = node_valid,
 };
 
-_Static_assert(sizeof(struct node_info) == 200, "node_info is on the wire");
+_Static_assert(sizeof(struct node_info) == 200, "the size of node_info is part of the wire format");
 
 const struct node_info *nodes_get(struct kddm_set *nodes, uint32_t number)
 {
@@ -94,8 +94,10 @@ static void store(struct kddm_fsm *f, const struct node_info *info)
 	kddm_fsm_put(f, f->nodes, &info->number, sizeof(info->number), info, sizeof(*info), 0);
 }
 
-/* The smallest number that nobody has; 0 when all are taken. Keys are little
- * endian, so the set's order is not the numbers'. */
+/*
+ * Returns the smallest unused number, or 0 if all are in use. Keys are little endian, so the table is not
+ * sorted by number.
+ */
 static uint32_t free_number(struct kddm_fsm *f)
 {
 	for (uint32_t n = 1; n <= NODES_MAX; n++)
@@ -112,7 +114,7 @@ static int apply_join(struct kddm_fsm *f, const struct node_info *info)
 
 	if (!nodes_name_valid(info->name) || !info->raft_id)
 		return -EINVAL;
-	if (same && same != old) /* a vote of one would be taken for the other's */
+	if (same && same != old) /* two nodes with one Raft ID would have their votes confused */
 		return -ENOTUNIQ;
 	if (old && old->state == NODE_UP)
 		return old->raft_id == info->raft_id ? 0 : -EEXIST;
@@ -128,7 +130,7 @@ static int apply_join(struct kddm_fsm *f, const struct node_info *info)
 	return 0;
 }
 
-/* A life begins, or a netd of the same life returns or says whether it serves. */
+/* A new incarnation comes up, or the netd of the current one has restarted or updates NODE_SERVES. */
 static int apply_up(struct kddm_fsm *f, const struct node_info *info)
 {
 	const struct node_info *old = nodes_get(f->nodes, info->number);

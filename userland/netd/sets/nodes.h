@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The set `nodes`: who the members are. Key: the number (uint32_t). Changed
- * by membership operations only, all of them idempotent; the rules are in
- * nodes.c and are part of the deterministic state machine.
+ * The replicated table `nodes`: the cluster members, keyed by node number (uint32_t). It is changed only by
+ * the idempotent membership operations, whose rules (nodes.c) are part of the deterministic state machine.
  *
- * A node keeps its number by its name, through death, return and even leaving:
- * numbers stand in data-path tables. `incarnation` names one life of it: its
- * boot and, after it was declared dead while alive, a generation.
+ * A node's number is tied to its name and survives failure, return and even leaving, because the data path
+ * tables contain these numbers. `incarnation` identifies one run of the node: its boot, plus a counter that
+ * is raised when the node is declared dead while still running.
  */
 #ifndef SSI_NODES_H
 #define SSI_NODES_H
@@ -17,26 +16,26 @@
 #include "kddm.h"
 
 #define NODES_TYPE_ID	1
-#define NODES_NAME_SIZE 64 /* NUL included */
+#define NODES_NAME_SIZE 64 /* including the NUL */
 #define NODES_MAX	1023
 
 enum node_state { NODE_JOINING = 1, NODE_UP, NODE_DEAD, NODE_LEFT };
 
-#define NODE_WITNESS 0x01 /* votes only: no data path, no applications */
-#define NODE_SERVES  0x02 /* its data path stands: it may be home for ports */
-#define NODE_AWAY    0x04 /* its netd was stopped on purpose, under a longer lease */
+#define NODE_WITNESS 0x01 /* only votes: no data path, no applications */
+#define NODE_SERVES  0x02 /* its data path is ready, so it can be the default responder for ports */
+#define NODE_AWAY    0x04 /* its netd was stopped on purpose and holds an extended lease */
 
 struct node_info {
 	uint32_t number;
 	uint8_t state;	/* enum node_state */
 	uint8_t flags;	/* NODE_* */
-	uint8_t mac[6]; /* of the cluster interface */
+	uint8_t mac[6]; /* MAC address of the cluster interface */
 	uint64_t raft_id;
 	uint64_t incarnation;
 	uint64_t joined_ms;  /* Unix time */
-	uint64_t changed_ms; /* last change of state, Unix time */
-	uint32_t lease_ms;   /* longest lease that may be granted; 0: the cluster's */
-	uint32_t ipv4;	     /* network order, 0 none */
+	uint64_t changed_ms; /* Unix time of the last state change */
+	uint32_t lease_ms;   /* longest lease that may be granted; 0: the cluster's lease time */
+	uint32_t ipv4;	     /* network byte order; 0 if none */
 	uint8_t ipv6[16];
 	char name[NODES_NAME_SIZE];
 	char address[NODES_NAME_SIZE]; /* transport address, see transport.h */
@@ -44,14 +43,14 @@ struct node_info {
 
 extern const struct kddm_type nodes_type;
 
-/* NULL when there is none. Valid until control returns to the loop. */
+/* Return NULL if there is no such node. The pointer is valid until control returns to the event loop. */
 const struct node_info *nodes_get(struct kddm_set *nodes, uint32_t number);
 const struct node_info *nodes_by_name(struct kddm_set *nodes, const char *name);
 const struct node_info *nodes_by_raft_id(struct kddm_set *nodes, uint64_t raft_id);
 const char *nodes_state_name(uint8_t state);
-/* Takes part in the data path: up, no witness. */
+/* Returns true if the node is part of the data path: it is up and not a witness. */
 bool nodes_in_datapath(const struct node_info *info);
-/* A letter or digit, then letters, digits, '-', '.', '_'; at most 63. */
+/* A valid name has at most 63 characters: a letter or digit, followed by letters, digits, '-', '.' or '_'. */
 int nodes_name_valid(const char *name);
 
 #endif

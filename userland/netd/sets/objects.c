@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The sets vips, ports, apps, moves, blocks, flows: registration, and what the death of a node
- * means for each. The rules run inside one log entry on every node, in the
- * order ports, apps, moves, so each may still read the move record as it was.
+ * Registers the tables vips, ports, apps, moves, blocks and flows, and defines how each reacts to a node
+ * failure. The rules run within one log entry on every node, in the order ports, apps, moves, so they all
+ * see the migration record unchanged. The `reason` strings that they write are replicated state and must be
+ * the same in all releases.
  */
 #include "objects.h"
 #include "nodes.h"
@@ -84,8 +85,8 @@ static bool flow_valid(const void *key, size_t key_len, const void *value, size_
 	       memchr(v->app, 0, sizeof(v->app));
 }
 
-/* The move of an application, as it stands; false when there is none. */
-static bool move_of(struct kddm *k, const char *app, size_t len, struct move_value *out)
+/* Read the migration record of an application. Returns false if there is none. */
+static bool find_migration(struct kddm *k, const char *app, size_t len, struct move_value *out)
 {
 	const struct kddm_object *obj;
 
@@ -96,13 +97,16 @@ static bool move_of(struct kddm *k, const char *app, size_t len, struct move_val
 	return true;
 }
 
-/* A whole image at a living target is the copy that is left when the source dies. */
-static bool inherits(const struct move_value *m, uint32_t dead)
+/*
+ * If the source node dies after the target node has the complete image, the target node takes over the
+ * application.
+ */
+static bool target_takes_over(const struct move_value *m, uint32_t dead)
 {
 	return m->src == dead && m->step == MOVE_IMAGE_COMPLETE;
 }
 
-/* What people gave to a node waits until it comes back, or left for good. */
+/* A port pinned by an administrator stays reserved for a dead node until it returns or leaves the cluster. */
 static bool keep_pin(struct kddm *k, const struct kddm_object *obj, const struct port_value *v)
 {
 	const struct node_info *node = nodes_get(kddm_set_by_id(k, NODES_TYPE_ID), v->node);
@@ -128,8 +132,8 @@ static void port_on_death(struct kddm *k, const struct kddm_object *obj, uint32_
 	}
 	if (v.flags & PORT_PINNED ? v.node != dead || keep_pin(k, obj, &v) : obj->owner != dead)
 		return;
-	if (v.state == PORT_HOLD && move_of(k, v.app, strnlen(v.app, sizeof(v.app)), &m) &&
-	    inherits(&m, dead)) {
+	if (v.state == PORT_HOLD && find_migration(k, v.app, strnlen(v.app, sizeof(v.app)), &m) &&
+	    target_takes_over(&m, dead)) {
 		v.node = m.dst;
 		v.next = 0;
 		v.state = PORT_OWNED;
@@ -140,29 +144,32 @@ static void port_on_death(struct kddm *k, const struct kddm_object *obj, uint32_
 	kddm_apply_remove(k, OBJECT_PORTS, obj->key, obj->key_len);
 }
 
-/* Nodes of an older release write no more than that, and a rule must leave the same everywhere. */
-#define APP_BY_RULE  offsetof(struct app_value, home)
-#define MOVE_BY_RULE offsetof(struct move_value, still_ms)
+/*
+ * The on_death rules write only the lengths that older releases know, because the result must be identical
+ * on all nodes.
+ */
+#define APP_COMPAT_LEN	offsetof(struct app_value, home)
+#define MOVE_COMPAT_LEN offsetof(struct move_value, still_ms)
 
 static void app_on_death(struct kddm *k, const struct kddm_object *obj, uint32_t dead)
 {
 	struct app_value v;
 	struct move_value m;
-	bool moving = move_of(k, obj->key, obj->key_len, &m);
+	bool moving = find_migration(k, obj->key, obj->key_len, &m);
 
 	object_read(obj, &v, sizeof(v));
 	if (moving && m.dst == dead && m.step < MOVE_FLIPPED) {
 		v.state = APP_RUNNING;
-		kddm_apply_put(k, OBJECT_APPS, obj->key, obj->key_len, &v, APP_BY_RULE, v.node);
+		kddm_apply_put(k, OBJECT_APPS, obj->key, obj->key_len, &v, APP_COMPAT_LEN, v.node);
 		return;
 	}
 	if (obj->owner != dead)
 		return;
-	if (moving && inherits(&m, dead)) {
+	if (moving && target_takes_over(&m, dead)) {
 		v.node = m.dst;
 		v.pid = 0;
 		v.state = APP_RUNNING;
-		kddm_apply_put(k, OBJECT_APPS, obj->key, obj->key_len, &v, APP_BY_RULE, m.dst);
+		kddm_apply_put(k, OBJECT_APPS, obj->key, obj->key_len, &v, APP_COMPAT_LEN, m.dst);
 		return;
 	}
 	kddm_apply_remove(k, OBJECT_APPS, obj->key, obj->key_len);
@@ -174,22 +181,25 @@ static void move_on_death(struct kddm *k, const struct kddm_object *obj, uint32_
 
 	object_read(obj, &m, sizeof(m));
 	if (m.dst == dead) {
-		if (m.step == MOVE_FLIPPED) /* the application died with the target */
+		if (m.step == MOVE_FLIPPED) /* the application died with the target node */
 			kddm_apply_remove(k, OBJECT_MOVES, obj->key, obj->key_len);
 		if (m.step >= MOVE_FLIPPED)
 			return;
 		m.step = MOVE_ABORTED;
 		strcpy(m.reason, "the target node died");
-		kddm_apply_put(k, OBJECT_MOVES, obj->key, obj->key_len, &m, MOVE_BY_RULE, m.src);
+		kddm_apply_put(k, OBJECT_MOVES, obj->key, obj->key_len, &m, MOVE_COMPAT_LEN, m.src);
 	} else if (m.src == dead) {
-		if (!inherits(&m, dead) && m.step != MOVE_FLIPPED) {
+		if (!target_takes_over(&m, dead) && m.step != MOVE_FLIPPED) {
 			kddm_apply_remove(k, OBJECT_MOVES, obj->key, obj->key_len);
 			return;
 		}
-		/* The target has nobody to clean up behind it: it ends the record. */
+		/*
+		 * The source node cannot clean up, so the target node becomes the owner and removes the
+		 * record.
+		 */
 		m.step = MOVE_FLIPPED;
 		strcpy(m.reason, "the source node died");
-		kddm_apply_put(k, OBJECT_MOVES, obj->key, obj->key_len, &m, MOVE_BY_RULE, m.dst);
+		kddm_apply_put(k, OBJECT_MOVES, obj->key, obj->key_len, &m, MOVE_COMPAT_LEN, m.dst);
 	}
 }
 

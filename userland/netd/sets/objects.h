@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The typed objects of netd's KDDM sets: keys and values as they stand in the
- * log and on the wire. Little endian, fixed width, no pointers. A value may
- * grow at its end only: a reader takes what it knows of a longer value and
- * sees zeros behind a shorter one (object_read()). Who lets one grow makes its
- * _valid() accept the old length, and its on_death rule write the old length.
- * The set `nodes` is in nodes.h.
+ * The keys and values of netd's replicated tables, as stored in the log and sent on the wire: little
+ * endian, fixed width, no pointers. The `nodes` table is in nodes.h.
+ *
+ * A value may only be extended at its end. Readers ignore unknown trailing fields and see zeros for missing
+ * ones (object_read()). When you extend a value, its _valid() function must accept the old length and its
+ * on_death rule must write the old length.
  */
 #ifndef SSI_OBJECTS_H
 #define SSI_OBJECTS_H
@@ -29,129 +29,128 @@ enum object_type {
 	OBJECT_FLOWS = 21,
 };
 
-#define APP_NAME_MAX  64 /* NUL included */
-#define NODE_NAME_MAX 64 /* NUL included */
+#define APP_NAME_MAX  64 /* including the NUL */
+#define NODE_NAME_MAX 64 /* including the NUL */
 
-/* vips: owner 0 (a VIP belongs to the cluster). */
+/* vips: the owner is 0, because a VIP belongs to the cluster. */
 struct vip_key {
 	uint8_t family; /* 4 or 6 */
 	uint8_t pad[3];
-	uint8_t addr[16]; /* IPv4 in the first four bytes */
+	uint8_t addr[16]; /* IPv4 uses the first four bytes */
 };
 
 enum vip_mode {
 	VIP_AUTO,
 	VIP_SHARED,
 	VIP_FRONT,
-	VIP_TUNNEL /* a front that reaches every node by the tunnel */
+	VIP_TUNNEL /* director mode in which all nodes are reached through the tunnel */
 };
 
 struct vip_value {
-	uint8_t index; /* row of the port table, 0..15 */
+	uint8_t index; /* row in the port table, 0..15 */
 	uint8_t prefix;
 	uint8_t mode;	  /* enum vip_mode */
-	uint8_t datapath; /* 0 ebpf, 1 netfilter */
+	uint8_t datapath; /* 0: eBPF, 1: netfilter */
 	uint8_t mac[6];
 	uint8_t pad[6];
 	uint64_t since_ms; /* Unix time */
-	char devs[256];	   /* "eth1" or "n1:eth1,n2:eth2,eth0"; "" = by address */
+	char devs[256];	   /* "eth1" or "n1:eth1,n2:eth2,eth0"; "": choose by address */
 };
 
 /*
- * ports: one claim; owner = the node that answers. A port that several nodes serve has a claim of each, whose key names the
- * node where the server began, and one without owner that says how clients are spread over them (port_ring.h).
+ * ports: one claim per object; the owner is the node that answers. A load-balanced port has one claim per
+ * backend, keyed by the node where that backend started, and one ownerless object that distributes the
+ * clients (port_ring.h).
  */
 #define PORT_VIP_LOCAL 0xff /* not on a VIP: a loopback listener, for display */
 
 struct port_key {
 	uint8_t vip;   /* vip_value.index or PORT_VIP_LOCAL */
 	uint8_t proto; /* IPPROTO_TCP or IPPROTO_UDP */
-	uint16_t port; /* host order */
-	uint16_t node; /* PORT_VIP_LOCAL: whose loopback; of several servers: where it began; else 0 */
+	uint16_t port; /* host byte order */
+	uint16_t node; /* PORT_VIP_LOCAL: the listener's node; backend: its starting node; else 0 */
 	uint16_t pad;
 };
 
-#define PORT_WEIGHT	100 /* of one of several servers, unless it says another */
+#define PORT_WEIGHT	100 /* default weight of a backend */
 #define PORT_WEIGHT_MAX 1000
 
 enum port_state { PORT_OWNED = 1, PORT_HOLD = 2 };
-#define PORT_PINNED 0x01 /* by `netctl port add`, not by a socket; without owner while `node` is dead */
-#define PORT_SOURCE 0x02 /* the application calls from there, and moved */
-#define PORT_TOLD   0x04 /* ... and each connection of `node` from there has its exception in `flows` */
-#define PORT_RING   0x08 /* several nodes serve it: struct port_ring */
-#define PORT_QUIET  0x10 /* one of several servers, which does not listen any more: it gets no new clients */
-#define PORT_CLIENT 0x20 /* ... which wants all connections of a client on one node */
+#define PORT_PINNED 0x01 /* set by `netctl port add`, not by a socket; ownerless while `node` is dead */
+#define PORT_SOURCE 0x02 /* source port of outgoing connections of a migrated application */
+#define PORT_TOLD   0x04 /* with PORT_SOURCE: all of `node`'s connections from it are in `flows` */
+#define PORT_RING   0x08 /* load-balanced port; the value is a struct port_ring */
+#define PORT_QUIET  0x10 /* backend that has stopped listening and gets no new clients */
+#define PORT_CLIENT 0x20 /* backend wants all connections of a client on one node */
 
 struct port_value {
-	uint16_t node; /* equals the object's owner, see PORT_PINNED */
-	uint16_t next; /* PORT_HOLD: the node the port moves to */
+	uint16_t node; /* equals the object's owner, except as noted at PORT_PINNED */
+	uint16_t next; /* PORT_HOLD: the target node of the migration */
 	uint8_t state; /* enum port_state */
 	uint8_t flags;
-	uint16_t share;	 /* one of several servers: 1 + its weight; else 0 */
-	uint32_t pid;	 /* on `node`, in its first pid namespace */
-	uint8_t addr[4]; /* IPv4 address of the listener; zero: all */
+	uint16_t share;	 /* backend: 1 + its weight; else 0 */
+	uint32_t pid;	 /* PID in the initial PID namespace of `node` */
+	uint8_t addr[4]; /* IPv4 listen address; zero: wildcard */
 	uint64_t since_ms;
 	char comm[16];
-	char app[APP_NAME_MAX]; /* "" when pinned */
-	uint8_t addr6[16];	/* IPv6 address of the listener; zero: all */
+	char app[APP_NAME_MAX]; /* "" if pinned */
+	uint8_t addr6[16];	/* IPv6 listen address; zero: wildcard */
 };
 
-/* apps: key is the name without NUL; owner = the node it runs on. */
+/* apps: the key is the name without a NUL; the owner is the node that runs the application. */
 enum app_state { APP_STARTING = 1, APP_RUNNING = 2, APP_MOVING = 3 };
 #define APP_DETACHED 0x01
 #define APP_STANDBY  0x02 /* started by a --standby supervisor */
-#define APP_FROZEN   0x04 /* APP_RUNNING, but stands still by `netctl freeze` */
-#define APP_CHECKED  0x08 /* its supervisor asks whether it serves, and has an answer */
-#define APP_FAILING  0x10 /* ... which was no the last time */
-#define APP_CLIENT   0x20 /* PORT_CLIENT, for its ports */
+#define APP_FROZEN   0x04 /* APP_RUNNING, but frozen by `netctl freeze` */
+#define APP_CHECKED  0x08 /* its supervisor runs health checks and has a result */
+#define APP_FAILING  0x10 /* the last health check failed */
+#define APP_CLIENT   0x20 /* its ports get PORT_CLIENT */
 
 struct app_value {
 	uint16_t node;
-	uint16_t origin; /* node whose ssi-run started it */
+	uint16_t origin; /* the node whose ssi-run started it */
 	uint8_t state;
 	uint8_t flags;
-	uint16_t share; /* it shares its ports with other nodes: 1 + its weight; else 0 */
-	uint32_t pid;	/* of the application's root process on `node` */
+	uint16_t share; /* if its ports are load-balanced, 1 + its weight; else 0 */
+	uint32_t pid;	/* PID of the application's root process on `node` */
 	uint32_t uid;
 	uint64_t since_ms;
-	char cmd[256];		  /* shortened, for display */
-	char home[NODE_NAME_MAX]; /* whose localhost it knows: a node, or a name that some share. See app_home() */
+	char cmd[256];		  /* truncated command line, for display */
+	char home[NODE_NAME_MAX]; /* home node or group whose localhost it uses, see app_home() */
 };
 
 /*
- * moves: key is the application's name; owner = source node. There is a record
- * from "prepared" until the source has cleaned up; its step decides who may run
- * the application:
- *   PREPARED, IMAGE_COMPLETE   the source (frozen or running)
- *   FLIPPED                    the target
- *   ABORTED                    the source
+ * moves: migrations, keyed by application name; the owner is the source node. A record exists from
+ * preparation until the source node has cleaned up. Its step determines which node may run the application:
+ *   PREPARED, IMAGE_COMPLETE   the source node (frozen or running)
+ *   FLIPPED                    the target node (after the switchover)
+ *   ABORTED                    the source node
  */
 enum move_step { MOVE_PREPARED = 1, MOVE_IMAGE_COMPLETE, MOVE_FLIPPED, MOVE_ABORTED };
 
 struct move_value {
-	uint64_t id; /* unique, chosen by the source */
+	uint64_t id; /* unique, chosen by the source node */
 	uint16_t src, dst;
 	uint8_t step;
-	uint8_t round;	    /* while it is prepared: the last that was sent */
-	uint16_t round_mib; /* and how much that was */
+	uint8_t round;	    /* MOVE_PREPARED: the last pre-copy iteration sent */
+	uint16_t round_mib; /* size of that iteration in MiB */
 	uint64_t since_ms;
-	char reason[160];  /* why aborted */
-	uint64_t still_ms; /* Unix time: its clients wait since; 0: they do not, or an older node wrote this */
+	char reason[160];  /* why the migration was aborted */
+	uint64_t still_ms; /* Unix time when the downtime began; 0: none, or written by an older node */
 };
 
 /*
- * blocks: source ports. Key: which BLOCK_PORTS of them (number * BLOCK_PORTS and on), of TCP and UDP and on
- * all cluster addresses; owner = the node that has leased them. Ports that somebody has a claim for
- * (set `ports`) are left out, whoever has the block.
+ * blocks: leases of ephemeral ports. Block `number` covers BLOCK_PORTS ports starting at number *
+ * BLOCK_PORTS, for TCP and UDP on all VIPs. The owner is the node that leased it. Ports with a claim in
+ * `ports` are excluded, whichever node has the block.
  */
 #define BLOCK_PORTS 64
 #define BLOCKS	    (65536 / BLOCK_PORTS)
 
-#define BLOCK_GIVES \
-	0x01 /* the node gives a port that none of its programs uses to who asks (claims_lent.c) */
+#define BLOCK_GIVES 0x01 /* the node gives up an unused port on request (claims_lent.c) */
 
 struct block_key {
-	uint32_t number; /* below BLOCKS */
+	uint32_t number; /* less than BLOCKS */
 };
 
 struct block_value {
@@ -162,43 +161,44 @@ struct block_value {
 };
 
 /*
- * flows: a TCP connection that stays with the node that has its socket while the port belongs to another: no program
- * has it any more, so it did not move; or it is held, and the port went with another program that called from it, too.
- * Owner = that node.
+ * flows: a TCP connection that stays on the node that has its socket while its port belongs to another
+ * node. Either no program holds the socket any longer, so it was not migrated, or a program holds it and
+ * the port migrated with another program that used the same source port. The owner is the node with the
+ * socket.
  */
 struct flow_key {
 	uint8_t vip;	       /* vip_value.index */
 	uint8_t family;	       /* 4 or 6 */
-	uint16_t lport, rport; /* of the VIP, of the peer; host order */
+	uint16_t lport, rport; /* VIP port and peer port, in host byte order */
 	uint16_t pad;
-	uint8_t raddr[16]; /* the peer; IPv4 in the first four bytes */
+	uint8_t raddr[16]; /* peer address; IPv4 uses the first four bytes */
 };
 
 struct flow_value {
-	uint16_t node; /* equals the object's owner; 0: kept for a checkpoint, nobody answers */
-	uint8_t held;  /* by a program */
+	uint16_t node; /* the object's owner; 0: reserved for a checkpoint, no node answers */
+	uint8_t held;  /* a program holds the socket */
 	uint8_t pad[5];
 	uint64_t since_ms;	/* Unix time */
-	char app[APP_NAME_MAX]; /* whose it was */
-	uint64_t until_ms;	/* kept: Unix time */
+	char app[APP_NAME_MAX]; /* the application that it belonged to */
+	uint64_t until_ms;	/* Unix time at which a checkpoint's reservation expires */
 };
 
-/* Copy a value of any version into *dst, zero-filled. */
+/* Copy a value of any version into *dst, zero-filling missing fields. */
 void object_read(const struct kddm_object *obj, void *dst, size_t size);
 
 struct objects {
 	struct kddm_set *vips, *ports, *apps, *moves, *blocks, *flows;
 };
 
-/* The key of an application or a move, with its NUL. */
+/* Copy the key of an application or migration into a NUL-terminated string. */
 void objects_name(const struct kddm_object *obj, char name[APP_NAME_MAX]);
-/* The object of an application, or of its move; false: there is none. `out` and `obj` may be NULL. */
+/* Look up an application or its migration. Return false if there is none. `out` and `obj` may be NULL. */
 bool objects_app(const struct objects *sets, const char *app, struct app_value *out,
 		 const struct kddm_object **obj);
 bool objects_move(const struct objects *sets, const char *app, struct move_value *out,
 		  const struct kddm_object **obj);
 
-/* Register these sets with their rules on death. Before kddm_start(). */
+/* Register these tables and their on_death rules. Call before kddm_start(). */
 int objects_register(struct kddm *k, struct objects *out);
 
 #endif

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: GPL-2.0
+/* Assigns the hash buckets of a load-balanced port to its backends; see port_ring.h. */
 #include "port_ring.h"
 
 #include <string.h>
 
 #include <ssi/dip_steer.h>
 
-/* What each member shall have, in shares, and has or is about to have. */
+/* Number of buckets that each backend should have, and that it has or is about to get. */
 struct quotas {
 	unsigned int want[RING_MEMBERS], has[RING_MEMBERS];
 };
@@ -34,17 +35,17 @@ unsigned int ring_has(const struct port_ring *r, int place)
 	return n;
 }
 
-/* ---- stand-ins -------------------------------------------------------------------------- */
+/* ---- backup backends ---- */
 
-/* About -log2(x / 2^32), in 1/65536. In integers, for all nodes must come to the same. */
-static uint64_t rarity(uint32_t x)
+/* Approximates -log2(x / 2^32) in units of 1/65536. Uses integers so that all nodes get the same result. */
+static uint64_t neg_log2(uint32_t x)
 {
 	int zeros = __builtin_clz(x | 1);
 
 	return ((uint64_t)(zeros + 1) << 16) - ((x << zeros) >> 15 & 0xffff);
 }
 
-/* By weighted rendezvous hashing: few shares get another one when the members change. */
+/* Uses weighted rendezvous hashing, so that few buckets change their backup when the backends change. */
 uint8_t ring_stand_in(const struct port_ring *r, int share)
 {
 	uint8_t best = RING_NOBODY;
@@ -55,7 +56,7 @@ uint8_t ring_stand_in(const struct port_ring *r, int share)
 
 		if (!r->weight[i] || i == r->first[share])
 			continue;
-		lot = rarity(
+		lot = neg_log2(
 			(uint32_t)dip_hash64(r->seed + ((uint64_t)r->member[i] << 32) + (uint64_t)share));
 		if (best == RING_NOBODY || lot * r->weight[best] < least * r->weight[i]) {
 			best = (uint8_t)i;
@@ -79,8 +80,11 @@ bool ring_stood_in(struct port_ring *r, int place, uint32_t others)
 	return news;
 }
 
-/* What a stand-in took is not in the ring at once: it is remembered where it stands in no more for the same one. */
-static void keep_stand_ins(struct port_ring *r, const struct port_ring *was)
+/*
+ * Connections accepted by a backup are not recorded in the ring immediately. When a bucket's primary or
+ * backup changes, mark the old backup as possibly having connections.
+ */
+static void mark_old_backups(struct port_ring *r, const struct port_ring *was)
 {
 	bool weighed = memcmp(r->weight, was->weight, sizeof(r->weight));
 
@@ -98,7 +102,7 @@ static void keep_stand_ins(struct port_ring *r, const struct port_ring *was)
 	}
 }
 
-/* ---- who is there ----------------------------------------------------------------------- */
+/* ---- adding and removing backends ---- */
 
 static void leave(struct port_ring *r, int place)
 {
@@ -130,12 +134,12 @@ static const struct ring_member *find(const struct ring_member *members, size_t 
 	return NULL;
 }
 
-static void come_and_go(struct port_ring *r, const struct ring_member *members, size_t n)
+static void update_members(struct port_ring *r, const struct ring_member *members, size_t n)
 {
 	for (int i = 0; i < RING_MEMBERS; i++) {
 		const struct ring_member *m = find(members, n, r->member[i]);
 
-		/* It says itself when its last connection is over, see ring_forget(). */
+		/* A backend reports the end of its last connection itself, see ring_forget(). */
 		if (r->member[i] &&
 		    (!m || (m->ends && !r->weight[i] && !ring_takes(r, i) && !ring_lingers(r, i))))
 			leave(r, i);
@@ -156,10 +160,10 @@ static void come_and_go(struct port_ring *r, const struct ring_member *members, 
 	}
 }
 
-/* ---- who gets how much -------------------------------------------------------------------- */
+/* ---- bucket assignment ---- */
 
-/* Without any weight all are equal: somebody has to answer. The sum. */
-static uint64_t weigh(struct port_ring *r, const struct ring_member *members, size_t n)
+/* Set the weights and return their sum. If all are 0, use equal weights, because some backend must answer. */
+static uint64_t set_weights(struct port_ring *r, const struct ring_member *members, size_t n)
 {
 	uint64_t all = 0;
 
@@ -175,10 +179,10 @@ static uint64_t weigh(struct port_ring *r, const struct ring_member *members, si
 	return all;
 }
 
-/* By largest remainder. */
-static void share_out(struct port_ring *r, const struct ring_member *members, size_t n, struct quotas *q)
+/* Compute the quotas by the largest remainder method. */
+static void compute_quotas(struct port_ring *r, const struct ring_member *members, size_t n, struct quotas *q)
 {
-	uint64_t rest[RING_MEMBERS], all = weigh(r, members, n);
+	uint64_t rest[RING_MEMBERS], all = set_weights(r, members, n);
 	unsigned int left = all ? RING_SHARES : 0;
 
 	for (int i = 0; i < RING_MEMBERS && all; i++) {
@@ -197,8 +201,11 @@ static void share_out(struct port_ring *r, const struct ring_member *members, si
 	}
 }
 
-/* Who gets a share: somebody with too few; rather one that may have connections there anyway, else who lacks most. */
-static int heir(const struct quotas *q, uint32_t may)
+/*
+ * Choose a backend below its quota for a bucket. Prefer one that may already have connections in it, then
+ * the one furthest below its quota.
+ */
+static int pick_backend(const struct quotas *q, uint32_t may)
 {
 	int best = -1;
 	bool known = false;
@@ -215,7 +222,7 @@ static int heir(const struct quotas *q, uint32_t may)
 	return best;
 }
 
-static void give(struct port_ring *r, struct quotas *q, int share, int to)
+static void assign_bucket(struct port_ring *r, struct quotas *q, int share, int to)
 {
 	uint8_t from = r->next[share];
 
@@ -225,7 +232,7 @@ static void give(struct port_ring *r, struct quotas *q, int share, int to)
 	r->next[share] = (uint8_t)to;
 	r->may[share] |= 1u << to;
 	if (r->first[share] ==
-	    RING_NOBODY) /* of a node that is dead: nobody else takes a client for its own */
+	    RING_NOBODY) /* unowned, so no other backend accepts its clients: assign at once */
 		r->first[share] = r->also[share] = (uint8_t)to;
 }
 
@@ -234,27 +241,30 @@ bool ring_balance(struct port_ring *r, const struct ring_member *members, size_t
 	struct port_ring was = *r;
 	struct quotas q = {};
 
-	come_and_go(r, members, n);
-	share_out(r, members, n, &q);
-	keep_stand_ins(r, &was);
+	update_members(r, members, n);
+	compute_quotas(r, members, n, &q);
+	mark_old_backups(r, &was);
 	for (int i = 0; i < RING_SHARES; i++)
 		if (r->next[i] != RING_NOBODY)
 			q.has[r->next[i]]++;
-	/* What is nobody's; then what goes back to where it was; then the rest that is too much. */
+	/*
+	 * Assign unowned buckets first, then surplus buckets that can return to a former backend, then the
+	 * remaining surplus.
+	 */
 	for (int pass = 0; pass < 3; pass++) {
 		for (int i = 0; i < RING_SHARES; i++) {
 			uint8_t from = r->next[i];
 			bool surplus = from != RING_NOBODY && q.has[from] > q.want[from];
-			int to = (pass ? surplus : from == RING_NOBODY) ? heir(&q, r->may[i]) : -1;
+			int to = (pass ? surplus : from == RING_NOBODY) ? pick_backend(&q, r->may[i]) : -1;
 
 			if (to >= 0 && (pass != 1 || r->may[i] & 1u << to))
-				give(r, &q, i, to);
+				assign_bucket(r, &q, i, to);
 		}
 	}
 	return memcmp(r, &was, sizeof(was)) != 0;
 }
 
-/* ---- step by step ---------------------------------------------------------------------------- */
+/* ---- stepwise handover ---- */
 
 bool ring_settled(const struct port_ring *r)
 {
@@ -267,7 +277,7 @@ bool ring_settle(struct port_ring *r)
 
 	memcpy(r->also, r->first, sizeof(r->also));
 	memcpy(r->first, r->next, sizeof(r->first));
-	keep_stand_ins(r, &was);
+	mark_old_backups(r, &was);
 	return !ring_settled(&was);
 }
 
@@ -298,10 +308,13 @@ bool ring_forget(struct port_ring *r, int place, const bool has[RING_SHARES])
 	return any;
 }
 
-/* ---- in the table of a node ---------------------------------------------------------------------- */
+/* ---- the data path table ---- */
 
-/* A node looks for sockets once, however many members it has had: the first that has not ended stands for all. */
-static uint8_t one_for_node(const struct ring_view *view, int place)
+/*
+ * A node does one socket lookup however many backends it hosts, so its first backend with a claim
+ * represents all of them.
+ */
+static uint8_t node_representative(const struct ring_view *view, int place)
 {
 	int best = place;
 
@@ -312,8 +325,11 @@ static uint8_t one_for_node(const struct ring_view *view, int place)
 	return (uint8_t)best;
 }
 
-/* Others, too, know who stands in: behind a front they pass the packets on to it. */
-static void show_stand_in(struct port_ring *r, const struct ring_view *view, int share)
+/*
+ * Every node enters the backup in its table, because in director mode it must forward packets to the
+ * backup.
+ */
+static void activate_backup(struct port_ring *r, const struct ring_view *view, int share)
 {
 	uint8_t stand_in = ring_stand_in(r, share);
 
@@ -331,7 +347,7 @@ int ring_table(const struct port_ring *ring, const struct ring_view *view, struc
 	*out = (struct dip_group){.seed = r.seed, .silent = view->silent, .stood_in = view->stood_in};
 	memcpy(out->node, view->node, sizeof(out->node));
 	for (int i = 0; i < RING_MEMBERS; i++)
-		one[i] = one_for_node(view, i);
+		one[i] = node_representative(view, i);
 	if (view->place >= 0)
 		ring_stood_in(&r, view->place, view->stood_in);
 	for (int i = 0; i < RING_SHARES; i++) {
@@ -340,7 +356,7 @@ int ring_table(const struct port_ring *ring, const struct ring_view *view, struc
 		if (r.first[i] == RING_NOBODY)
 			continue;
 		if (view->silent & 1u << r.first[i])
-			show_stand_in(&r, view, i);
+			activate_backup(&r, view, i);
 		s->first = one[r.first[i] % RING_MEMBERS];
 		s->also = one[r.also[i] % RING_MEMBERS];
 		for (uint32_t may = r.may[i]; may; may &= may - 1)

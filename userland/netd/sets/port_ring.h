@@ -1,22 +1,23 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * How the clients of a port are spread over the nodes that serve it: an object of the set `ports`, whose key names no
- * node. Pure functions: who writes it, and when, is in claims/claims_group.c.
+ * Distribution of a load-balanced port's clients over its backends (members). The ring is an object in
+ * `ports` whose key names no node. These are pure functions; claims/claims_group.c decides which node
+ * writes the ring and when.
  *
- * Clients fall into shares (include/ssi/dip_group.h). Each share has one member that takes new ones. A change moves as
- * few shares as the weights allow, in steps, each when all nodes know the one before:
+ * Clients are hashed into buckets (shares, include/ssi/dip_group.h), and each bucket has one backend that
+ * accepts new clients. Rebalancing reassigns as few buckets as the weights allow. It proceeds in steps,
+ * each taken once all nodes have applied the previous one:
  *
- *   next     the member before knows that it has to look for connections from now on, see `may`
- *   first    the next one takes new clients; so does the one before, until all know that
- *   settled
+ *   next     the old backend learns that it must do socket lookups from now on, see `may`
+ *   first    the new backend accepts new clients; so does the old one until all nodes know
+ *   settled  only the new backend accepts new clients
  *
- * Whoever had a share may still have connections there until it says otherwise.
+ * A backend is assumed to have connections in its former buckets until it reports otherwise. It is
+ * identified by the node where it started, as in its claim's key, even after a migration.
  *
- * A member is named by the node where it began, as in the key of its claim, wherever it has moved since.
- *
- * Each share has a stand-in, too, which follows from the weights. That one takes the share's new clients when it does not
- * hear the first any more, without asking anybody (datapath/group_pulse.c). So it counts among those that may have
- * connections when the share gets another first member or another stand-in.
+ * Each bucket also has a backup backend, derived from the weights. The backup accepts the bucket's new
+ * clients, without consensus, when the primary's heartbeats stop (datapath/group_pulse.c). It is therefore
+ * marked as possibly having connections whenever the bucket's primary or backup changes.
  */
 #ifndef SSI_PORT_RING_H
 #define SSI_PORT_RING_H
@@ -30,28 +31,28 @@
 #define RING_NOBODY  0xff
 
 struct port_ring {
-	struct port_value port;	       /* PORT_RING; `node` is one of the members */
-	uint64_t seed;		       /* of the shares */
-	uint64_t changed_ms;	       /* Unix time: somebody got shares, or lost some */
-	uint16_t member[RING_MEMBERS]; /* 0: a free place */
-	uint16_t node[RING_MEMBERS]; /* where it was seen last; as long as it has a claim, that knows better */
-	uint16_t weight[RING_MEMBERS]; /* by which the shares were given */
-	uint32_t may[RING_SHARES];     /* bit i: member i may have connections */
-	uint8_t first[RING_SHARES]; /* the member that takes new clients; RING_NOBODY only while there is no member */
-	uint8_t also[RING_SHARES]; /* ... and the one before, else equals `first` */
-	uint8_t next[RING_SHARES]; /* ... and the one that is to, else equals `first` */
+	struct port_value port;	       /* has PORT_RING; `node` is one of the backends */
+	uint64_t seed;		       /* hash seed for the buckets */
+	uint64_t changed_ms;	       /* Unix time of the last bucket reassignment */
+	uint16_t member[RING_MEMBERS]; /* backend IDs; 0: free slot */
+	uint16_t node[RING_MEMBERS];   /* last known node; the backend's claim takes precedence */
+	uint16_t weight[RING_MEMBERS]; /* weights used to assign the buckets */
+	uint32_t may[RING_SHARES];     /* bit i: backend i may have connections */
+	uint8_t first[RING_SHARES];    /* backend for new clients; RING_NOBODY only if there is no backend */
+	uint8_t also[RING_SHARES];     /* previous backend, still accepting; else equals `first` */
+	uint8_t next[RING_SHARES];     /* future backend; else equals `first` */
 };
 
-static_assert(sizeof(struct port_ring) <= KDDM_VALUE_MAX, "it is one object");
+static_assert(sizeof(struct port_ring) <= KDDM_VALUE_MAX, "a ring must fit in one object");
 
-/* Does this object of `ports` say how clients are spread? */
+/* Returns true if this object in `ports` is a ring. */
 static inline bool port_is_ring(const struct kddm_object *obj)
 {
 	return obj->value_len >= sizeof(struct port_ring) &&
 	       ((const struct port_value *)obj->value)->flags & PORT_RING;
 }
 
-/* ... or that a node is one of several that serve the port? */
+/* Returns true if this object in `ports` is the claim of a backend. */
 static inline bool port_is_member(const struct kddm_object *obj)
 {
 	const struct port_key *k = (const struct port_key *)obj->key;
@@ -64,7 +65,7 @@ static inline bool port_is_shared(const struct kddm_object *obj)
 	return port_is_ring(obj) || port_is_member(obj);
 }
 
-/* Are these keys of one port, whichever members they name? */
+/* Returns true if both keys refer to the same port, ignoring the backend. */
 static inline bool port_same(const struct port_key *a, const struct port_key *b)
 {
 	return a->vip == b->vip && a->proto == b->proto && a->port == b->port;
@@ -72,44 +73,62 @@ static inline bool port_same(const struct port_key *a, const struct port_key *b)
 
 struct ring_member {
 	uint16_t member, node;
-	uint16_t weight; /* 0: no new clients, unless nobody else takes any */
-	/* Its server is gone, its node is not: it stays until all know who has its shares, and it has no connections. */
+	uint16_t weight; /* 0: no new clients, unless all weights are 0 */
+	/*
+	 * The server has exited but its node is alive. The backend stays in the ring until all nodes know
+	 * the new owners of its buckets and it has no connections.
+	 */
 	bool ends;
 };
 
-/* An empty one: before the first ring_balance(). */
+/* Initialize an empty ring. Call before the first ring_balance(). */
 void ring_begin(struct port_ring *r);
-/* Changes the ring for these members. True: it is another one now. More than RING_MEMBERS: the last ones get nothing. */
+/*
+ * Rebalance the ring for these backends. Returns true if it changed. Backends beyond RING_MEMBERS get no
+ * buckets.
+ */
 bool ring_balance(struct port_ring *r, const struct ring_member *members, size_t n);
-/* All nodes know the ring as it is: the next step. True: there was one. */
+/*
+ * Take the next step once all nodes have applied the current ring. Returns true if there was a step to
+ * take.
+ */
 bool ring_settle(struct port_ring *r);
 bool ring_settled(const struct port_ring *r);
-/* The place of a member, -1: none. */
+/* Returns the slot (place) of a backend, or -1 if it is not in the ring. */
 int ring_place(const struct port_ring *r, uint32_t member);
-/* Shares in which this member takes new clients, or is about to. */
+/* Returns the number of buckets in which this backend accepts, or is about to accept, new clients. */
 unsigned int ring_has(const struct port_ring *r, int place);
-/* Does it take new clients somewhere, or will it, as far as some node knows? */
+/* Returns true if the backend is the current, previous or future backend of any bucket. */
 bool ring_takes(const struct port_ring *r, int place);
-/* May it have connections where it takes no new ones? */
+/* Returns true if the backend may have connections in a bucket where it accepts no new clients. */
 bool ring_lingers(const struct port_ring *r, int place);
-/* The member has connections only in shares i with has[i], and in those where it takes new ones. True: that changed the ring. */
+/*
+ * Record that the backend has connections only in the buckets with has[i] set and in those where it accepts
+ * new clients. Returns true if the ring changed.
+ */
 bool ring_forget(struct port_ring *r, int place, const bool has[RING_SHARES]);
-/* The place of the share's stand-in, RING_NOBODY: it has none. */
+/* Returns the slot of the bucket's backup backend, or RING_NOBODY if it has none. */
 uint8_t ring_stand_in(const struct port_ring *r, int share);
-/* The member at `place` may have connections where it stands in for these (a bit for each place). True: that was news. */
+/*
+ * Record that the backend at `place` may have connections in the buckets where it is the backup for
+ * `others` (a bitmap of slots). Returns true if the ring changed.
+ */
 bool ring_stood_in(struct port_ring *r, int place, uint32_t others);
 
-/* What one node knows beside the ring. Sets have a bit for each place. */
+/* A node's local state in addition to the ring. The bitmaps have one bit per slot. */
 struct ring_view {
-	uint16_t node[RING_MEMBERS]; /* where the members are */
-	uint32_t claimed;	     /* those that have not ended */
-	int place;		     /* of the one that is here, or about to be; -1: none */
-	uint32_t silent;	     /* it does not hear these */
-	bool stands_in;		     /* ... and takes their new clients where it is the stand-in */
-	uint32_t stood_in;	     /* it may have connections of their shares since */
+	uint16_t node[RING_MEMBERS]; /* current node of each backend */
+	uint32_t claimed;	     /* backends that still have a claim */
+	int place;		     /* slot of the local or arriving backend; -1 if none */
+	uint32_t silent;	     /* backends whose heartbeats are missing */
+	bool stands_in;		     /* this node accepts their new clients where it is the backup */
+	uint32_t stood_in;	     /* backends for which this node has acted as the backup */
 };
 
-/* The ring as the table of that node has it. Returns its place there, for members on one node count as one; or -1. */
+/*
+ * Build this node's data path table from the ring. Backends on the same node are merged into one slot.
+ * Returns the local backend's slot in that table, or -1.
+ */
 int ring_table(const struct port_ring *r, const struct ring_view *view, struct dip_group *out);
 
 #endif

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * From sockets to claims. What changes marks keys of the set `ports`; marked
- * keys are looked at together, soon, and each gets what it lacks: a claim for a
- * socket without one, the end of a claim without socket, the end of a socket
- * that lost the race. One batch is under way at a time; its keys are looked at
- * again when the outcome is known. So nothing depends on the order of events.
+ * Reconciles sockets with port claims.
+ *
+ * Every change marks keys of the replicated table `ports` as dirty. Dirty keys are processed together
+ * shortly afterwards: an unclaimed socket gets a claim, a claim without a socket is removed, and a socket
+ * that lost the race for its port is destroyed. Only one batch is in flight at a time, and its keys are
+ * checked again when the result is known, so the order of events does not matter.
  */
 #include "claims_int.h"
 
@@ -20,20 +21,20 @@
 #include "userland/netd/datapath/outports.h"
 #include "userland/netd/sets/port_ring.h"
 
-#define AGAIN_MS    500
-#define CALLS_MS    1000
-#define UNREAD_MS   2000
-#define LEFT_MIN_MS 20
-#define LEFT_MAX_MS 1000
-#define BATCH_MAX   1024 /* claims in one entry */
+#define RETRY_MS	 500
+#define OUTGOING_POLL_MS 1000
+#define UNREAD_MS	 2000
+#define RECHECK_MIN_MS	 20
+#define RECHECK_MAX_MS	 1000
+#define BATCH_MAX	 1024 /* maximum claims per log entry */
 
 static uint32_t self_of(const struct claims *c)
 {
 	return datapath_self(c->netd->datapath);
 }
 
-/* ---- marking -------------------------------------------------------------------- */
-/* False: it is there already. */
+/* ---- dirty keys ---- */
+/* Returns false if the key is already in the list or cannot be added. */
 static bool add_key(struct claims *c, struct claims_dirty *d, const struct port_key *k)
 {
 	for (size_t i = 0; i < d->n; i++)
@@ -44,7 +45,7 @@ static bool add_key(struct claims *c, struct claims_dirty *d, const struct port_
 		void *p = reallocarray(d->key, size, sizeof(*d->key));
 
 		if (!p) {
-			c->rescan = true; /* everything is marked again then */
+			c->rescan = true; /* a rescan marks all keys again */
 			return false;
 		}
 		d->key = p;
@@ -61,21 +62,21 @@ static void mark(struct claims *c, const struct port_key *k)
 }
 
 /*
- * A server that stops listening goes on with the connections that it has: their packets come here as long as the port is
- * ours. Nothing tells of their end. It may be near, for a program that ends closes one socket after the other: so it is
- * looked for soon, and ever later.
+ * Schedules a recheck of a port. A server that stops listening keeps its established connections, which
+ * need the claim. No event reports their end, so poll with increasing intervals. The first interval is
+ * short because an exiting process closes its sockets in quick succession.
  */
-static void look_again(struct claims *c, const struct port_key *k)
+static void schedule_recheck(struct claims *c, const struct port_key *k)
 {
 	uint64_t now = uv_now(c->netd->loop), wait = now - c->ended_at;
 
-	wait = wait < LEFT_MIN_MS ? LEFT_MIN_MS : wait > LEFT_MAX_MS ? LEFT_MAX_MS : wait;
+	wait = wait < RECHECK_MIN_MS ? RECHECK_MIN_MS : wait > RECHECK_MAX_MS ? RECHECK_MAX_MS : wait;
 	if (!c->left.n || now + wait < c->left_at)
 		c->left_at = now + wait;
 	add_key(c, &c->left, k);
 }
 
-static void mark_left(struct claims *c)
+static void mark_rechecks(struct claims *c)
 {
 	if (uv_now(c->netd->loop) < c->left_at)
 		return;
@@ -89,7 +90,7 @@ bool claims_sock_covers(const struct claims *c, const struct claims_sock *s, con
 	const struct vip *v = vips_at(c->netd->datapath, k->vip);
 	struct ipaddr addr;
 
-	/* One of several servers has a claim of its own. */
+	/* Each backend of a load-balanced port has its own claim. */
 	if (k->vip != PORT_VIP_LOCAL && k->node != claims_group_member(c, s->app))
 		return false;
 	if (v)
@@ -120,13 +121,15 @@ static void mark_all(struct claims *c)
 	int i;
 
 	claims_for_each(c, i, s) claims_sock_changed(c, s);
-	/* What is nobody's may have been given to this node, which was dead since. */
+	/*
+	 * A claim without an owner may be pinned to this node and have lost its owner when the node failed.
+	 */
 	kddm_for_each(c->netd->sets.ports, obj) if (obj->owner == self_of(c) || !obj->owner)
 		mark(c, obj->key);
 }
 
-/* ---- judging one key ---------------------------------------------------------------- */
-/* A socket for the key; the one with `pid` when there is. */
+/* ---- evaluating one key ---- */
+/* Returns a socket that matches the key, preferably one of process `pid`. */
 static struct claims_sock *sock_for(struct claims *c, const struct port_key *k, uint32_t pid)
 {
 	struct claims_sock *s, *found = NULL;
@@ -136,14 +139,14 @@ static struct claims_sock *sock_for(struct claims *c, const struct port_key *k, 
 			continue;
 		if (s->pid == pid)
 			return s;
-		/* one that is bound to the address says more than a wildcard */
+		/* Prefer a socket bound to the address over a wildcard socket. */
 		if (!found || (!ipaddr_any(&s->addr) && ipaddr_any(&found->addr)))
 			found = s;
 	}
 	return found;
 }
 
-static bool lives_elsewhere(const struct claims *c, const char *app)
+static bool app_is_remote(const struct claims *c, const char *app)
 {
 	struct app_value a;
 
@@ -164,7 +167,7 @@ static void close_file(FILE **f)
 		fclose(*f);
 }
 
-/* The name may have changed since the event: exec, or the end of a restore. */
+/* The process name may have changed since the event, through exec or at the end of a restore. */
 static void refresh_comm(struct claims_sock *s)
 {
 	_cleanup_(close_file) FILE *f = NULL;
@@ -176,7 +179,7 @@ static void refresh_comm(struct claims_sock *s)
 		s->comm[strcspn(s->comm, "\n")] = '\0';
 }
 
-/* What the rules go by; s: a socket that has the port here, or NULL. */
+/* Collects the input for the claim rules. `s` is a local socket that uses the port, or NULL. */
 static struct claims_port port_of(const struct claims *c, const struct port_key *k,
 				  const struct kddm_object *obj, const struct claims_sock *s)
 {
@@ -197,19 +200,19 @@ static struct claims_port port_of(const struct claims *c, const struct port_key 
 	}
 	if (s) {
 		p.sock_moves = objects_move(sets, s->app, &m, NULL) && (m.src == p.self || m.dst == p.self);
-		p.sock_strange = lives_elsewhere(c, s->app);
+		p.sock_strange = app_is_remote(c, s->app);
 	}
 	return p;
 }
 
-/* Of one of several servers; the log says why. */
-static bool lacks_room(const struct claims *c, const struct port_key *k, const struct claims_sock *s)
+/* Returns true, and logs the reason, if a limit prevents adding this backend to a load-balanced port. */
+static bool exceeds_group_limit(const struct claims *c, const struct port_key *k, const struct claims_sock *s)
 {
 	const char *why = claims_group_full(c, k);
 
 	if (why)
-		log_warn("port %u cannot be shared: %s; %s (pid %u) does not get it", k->port, why, s->app,
-			 s->pid);
+		log_warn("cannot load-balance port %u: %s; %s (PID %u) does not get the port", k->port, why,
+			 s->app, s->pid);
 	return why;
 }
 
@@ -219,22 +222,25 @@ int claims_key_verdict(struct claims *c, const struct port_key *k, const struct 
 	struct claims_port p = port_of(c, k, obj, s);
 	int rc;
 
-	if (claims_group_taken(c, k, self_of(c)) || lacks_room(c, k, s))
+	if (claims_group_taken(c, k, self_of(c)) || exceeds_group_limit(c, k, s))
 		return EADDRINUSE;
 	rc = claims_rule_answer(&p, claims_lent_used(c, k));
 	return rc || !k->node || claims_group_open(c, k) ? rc : EINPROGRESS;
 }
 
-static const char *holder(const struct port_value *v, const struct kddm_object *obj)
+static const char *describe_owner(const struct port_value *v, const struct kddm_object *obj)
 {
-	return !obj		      ? "a program that calls from there,"
-	       : v->flags & PORT_RING ? "servers that share it, one of them"
+	return !obj		      ? "an outgoing connection"
+	       : v->flags & PORT_RING ? "a load-balanced service with a backend"
 	       : v->app[0]	      ? v->app
 				      : "a pinned claim";
 }
 
-/* The port is another's, of which `obj` tells; NULL: programs of the node that has leased it call from there. The program must
- * learn that nobody will come. */
+/*
+ * The port is owned elsewhere: by the claim `obj` or, if that is NULL, by an outgoing connection on the
+ * node that leased the port. Destroy the local sockets so that the application learns that no clients will
+ * arrive.
+ */
 static void lost_race(struct claims *c, const struct port_key *k, const struct kddm_object *obj)
 {
 	struct port_value v = {.node = (uint16_t)outports_lessee(c->netd->datapath, k->port)};
@@ -243,20 +249,20 @@ static void lost_race(struct claims *c, const struct port_key *k, const struct k
 	if (obj)
 		object_read(obj, &v, sizeof(v));
 	for (s = c->by_port[k->port % CLAIMS_CHAINS]; s; s = s->next_port) {
-		if (!claims_sock_covers(c, s, k) || lives_elsewhere(c, s->app) || s->expected_ms)
+		if (!claims_sock_covers(c, s, k) || app_is_remote(c, s->app) || s->expected_ms)
 			continue;
-		log_warn("%s port %u belongs to %s on node %s: the socket of %s (pid %u) is ended",
-			 k->proto == IPPROTO_TCP ? "TCP" : "UDP", k->port, holder(&v, obj),
+		log_warn("%s port %u belongs to %s on node %s: closing the socket of %s (PID %u)",
+			 k->proto == IPPROTO_TCP ? "TCP" : "UDP", k->port, describe_owner(&v, obj),
 			 datapath_node_name(c->netd->datapath, v.node), s->app, s->pid);
 		sockdiag_destroy_cookie(datapath_diag(c->netd->datapath), k->proto, s->cookie);
 	}
 }
 
-/* Those that wait for an answer get one. */
-static void end_sockets(struct claims *c, const struct port_key *k)
+/* Destroys the sockets on a port. Sockets still waiting in listen() or bind() get an error instead. */
+static void destroy_sockets(struct claims *c, const struct port_key *k)
 {
 	for (struct claims_sock *s = c->by_port[k->port % CLAIMS_CHAINS]; s; s = s->next_port)
-		if (claims_sock_covers(c, s, k) && !lives_elsewhere(c, s->app) && !s->expected_ms)
+		if (claims_sock_covers(c, s, k) && !app_is_remote(c, s->app) && !s->expected_ms)
 			sockdiag_destroy_cookie(datapath_diag(c->netd->datapath), k->proto, s->cookie);
 }
 
@@ -266,7 +272,7 @@ void claims_answer(struct claims *c)
 		claims_ask_check(c);
 }
 
-/* ---- carrying out: 1: there was nothing to do ------------------------------------------- */
+/* ---- actions; each returns 1 if there was nothing to do ---- */
 static int take(struct claims *c, struct kddm_batch *b, const struct port_key *k, struct claims_sock *s)
 {
 	struct port_value v = {.since_ms = now_ms()};
@@ -275,7 +281,7 @@ static int take(struct claims *c, struct kddm_batch *b, const struct port_key *k
 	if (rc == EADDRINUSE)
 		lost_race(c, k, NULL);
 	else if (rc)
-		look_again(c, k);
+		schedule_recheck(c, k);
 	if (rc)
 		return 1;
 	refresh_comm(s);
@@ -305,13 +311,13 @@ static int renew(struct claims *c, struct kddm_batch *b, const struct kddm_objec
 	return memcmp(&v, &p->claim, sizeof(v)) ? change(c, b, obj, &v) : 1;
 }
 
-/* The claim stays; what was held there may go on. */
+/* Keeps the claim, and reopens the port if it was held. */
 static int keep(struct claims *c, struct kddm_batch *b, const struct kddm_object *obj,
 		const struct claims_port *p)
 {
 	struct port_value v = p->claim;
 
-	/* One of several servers has connections, but no listener: its new clients are for the others. */
+	/* This backend has connections but no listener, so new clients must go to the other backends. */
 	if (port_is_member(obj) && !(v.flags & PORT_QUIET)) {
 		v.flags |= PORT_QUIET;
 		return change(c, b, obj, &v);
@@ -333,13 +339,13 @@ static int end(struct claims *c, struct kddm_batch *b, const struct kddm_object 
 		return told ? told < 0 ? told : 0 : keep(c, b, obj, p);
 	}
 	if (how == CLAIMS_END_SERVED && claims_outgoing_held(c, obj->key)) {
-		look_again(c, obj->key);
+		schedule_recheck(c, obj->key);
 		return keep(c, b, obj, p);
 	}
 	return claims_outgoing_end(c, b, obj, p->claim.app);
 }
 
-static int judge(struct claims *c, struct kddm_batch *b, const struct port_key *k)
+static int reconcile_key(struct claims *c, struct kddm_batch *b, const struct port_key *k)
 {
 	const struct kddm_object *obj = kddm_find(c->netd->sets.ports, k, sizeof(*k));
 	struct port_value v = {};
@@ -354,8 +360,8 @@ static int judge(struct claims *c, struct kddm_batch *b, const struct port_key *
 		lost_race(c, k, claims_group_taken(c, k, self_of(c)));
 		return obj ? kddm_remove(b, c->netd->sets.ports, k, sizeof(*k), obj->version) : 1;
 	}
-	if (s && lacks_room(c, k, s)) {
-		end_sockets(c, k);
+	if (s && exceeds_group_limit(c, k, s)) {
+		destroy_sockets(c, k);
 		return 1;
 	}
 	p = port_of(c, k, obj, s);
@@ -386,7 +392,7 @@ int claims_remove_app(struct claims *c, struct kddm_batch *b, const char *app)
 	struct port_value v;
 	int err = 0;
 
-	c->calls.fresh = false; /* it has just closed all that it had */
+	c->calls.fresh = false; /* the application just closed all its sockets */
 	kddm_for_each(c->netd->sets.ports, obj)
 	{
 		const struct port_key *k = obj->key;
@@ -398,10 +404,10 @@ int claims_remove_app(struct claims *c, struct kddm_batch *b, const char *app)
 			continue;
 		err = claims_outgoing_end(c, b, obj, app);
 	}
-	return err == -E2BIG ? 0 : err; /* the rest goes as its sockets do */
+	return err == -E2BIG ? 0 : err; /* the remaining claims are removed with their sockets */
 }
 
-/* ---- the batch ------------------------------------------------------------------------ */
+/* ---- batching ---- */
 static void put(struct claims *c)
 {
 	if (!--c->refs)
@@ -419,8 +425,8 @@ static void committed(void *arg, const struct kddm_result *res)
 	for (size_t i = 0; i < busy.n && !c->stopped; i++)
 		datapath_opening_decided(c->netd->datapath, &busy.key[i]);
 	if (res->status && res->status != -ENOTCONN)
-		wait = AGAIN_MS;
-	/* Without membership all is marked again when it comes back. */
+		wait = RETRY_MS;
+	/* After -ENOTCONN, all keys are marked again when this node rejoins the cluster. */
 	for (size_t i = 0; i < busy.n && res->status != -ENOTCONN && !c->stopped; i++)
 		mark(c, &busy.key[i]);
 	free(busy.key);
@@ -431,8 +437,8 @@ static void committed(void *arg, const struct kddm_result *res)
 	put(c);
 }
 
-/* Claims are given up only after a look at the sockets themselves. */
-static bool gives_up(struct claims *c)
+/* Returns true if a claim may be about to be released, which requires a fresh socket dump first. */
+static bool may_release_claim(struct claims *c)
 {
 	for (size_t i = 0; i < c->dirty.n; i++) {
 		const struct kddm_object *obj =
@@ -444,13 +450,13 @@ static bool gives_up(struct claims *c)
 	return false;
 }
 
-static void look(struct claims *c)
+static void refresh_sockets(struct claims *c)
 {
 	bool all = c->rescan;
 
 	if (!datapath_synced(c->netd->datapath) || c->submitting || !self_of(c))
 		return;
-	if (c->rescan || gives_up(c))
+	if (c->rescan || may_release_claim(c))
 		claims_socks_scan(c);
 	claims_procs_resolve(c);
 	c->unresolved = false;
@@ -461,7 +467,7 @@ static void look(struct claims *c)
 		mark_all(c);
 }
 
-/* Some of the marked keys; the others wait for the next batch. */
+/* Takes up to BATCH_MAX dirty keys. The rest wait for the next batch. */
 static void take_batch(struct claims *c)
 {
 	c->busy = c->dirty;
@@ -483,12 +489,12 @@ static void submit(struct claims *c)
 		return;
 	b = kddm_batch_new(c->netd->kddm, false);
 	if (!b) {
-		claims_schedule(c, AGAIN_MS);
+		claims_schedule(c, RETRY_MS);
 		return;
 	}
 	take_batch(c);
 	for (size_t i = 0; i < c->busy.n; i++) {
-		int rc = n < KDDM_BATCH_MAX ? judge(c, b, &c->busy.key[i]) : -E2BIG;
+		int rc = n < KDDM_BATCH_MAX ? reconcile_key(c, b, &c->busy.key[i]) : -E2BIG;
 
 		if (rc == 1)
 			continue;
@@ -508,30 +514,30 @@ static void submit(struct claims *c)
 	kddm_submit(b, committed, c);
 }
 
-static void on_soon(uv_timer_t *timer)
+static void on_reconcile_timer(uv_timer_t *timer)
 {
 	struct claims *c = timer->data;
 
 	if (claims_outgoing_look(c, mark))
-		claims_schedule(c, CALLS_MS);
-	mark_left(c);
-	look(c);
+		claims_schedule(c, OUTGOING_POLL_MS);
+	mark_rechecks(c);
+	refresh_sockets(c);
 	submit(c);
 	claims_reuseport_look(c);
 	if (c->left.n)
 		claims_schedule(c, (unsigned int)(c->left_at - uv_now(timer->loop)) + 1);
 	claims_ask_check(c);
 	if (c->unresolved && c->submitting)
-		claims_schedule(c, AGAIN_MS);
+		claims_schedule(c, RETRY_MS);
 }
 
 void claims_schedule(struct claims *c, unsigned int ms)
 {
 	if (!c->stopped && (!uv_is_active((uv_handle_t *)&c->soon) || ms < uv_timer_get_due_in(&c->soon)))
-		uv_timer_start(&c->soon, on_soon, ms, 0);
+		uv_timer_start(&c->soon, on_reconcile_timer, ms, 0);
 }
 
-/* ---- events ------------------------------------------------------------------------------ */
+/* ---- events ---- */
 static void hook_event(void *arg, const struct dip_event *ev)
 {
 	claims_socks_event(arg, ev);
@@ -549,7 +555,7 @@ static void hook_lost(void *arg)
 {
 	struct claims *c = arg;
 
-	log_notice("socket events were lost: reading all sockets");
+	log_notice("socket events were lost: rescanning all sockets");
 	c->rescan = true;
 	claims_schedule(c, 0);
 }
@@ -573,30 +579,30 @@ void claims_resync(struct claims *c)
 		c->bpf = bpf;
 		err = bpf ? sockevents_open(&c->sockevents, c->netd->loop, bpf, &sockevents_ops, c) : 0;
 		if (err)
-			log_err("cannot follow the sockets of applications: %s", strerror(-err));
+			log_err("cannot monitor application sockets: %s", strerror(-err));
 		if (bpf && !dip_bpf_reuseport(bpf))
-			log_warn("this kernel cannot tell which sockets share a UDP port: after a move "
-				 "clients may "
-				 "come to another one");
+			log_warn("this kernel cannot report which sockets share a UDP port: clients may "
+				 "reach a "
+				 "different socket after a migration");
 		c->shared.state = SHARED_CHANGED;
 		claims_ask_close(c, true);
 		err = bpf ? claims_ask_open(c) : 0;
-		/* (datapath.c has said so when there is no module or one of another release) */
+		/* datapath.c has already reported a missing module or a version mismatch. */
 		if (err && err != -ENOENT && err != -EPROTONOSUPPORT)
-			log_err("programs that listen do not wait for their claim: ssi_core: %s",
+			log_err("listen() will not wait for port claims: cannot connect to ssi_core: %s",
 				strerror(-err));
 	}
 	c->rescan = true;
 	claims_schedule(c, 0);
-	claims_group_look(c); /* what changed before the data path stood was not looked at */
+	claims_group_look(c); /* changes made before the data path was ready were skipped */
 }
 
-/* ---- linkers ------------------------------------------------------------------------------- */
+/* ---- apply callbacks ---- */
 static void publish(struct claims *c, const char *change, const struct kddm_object *obj)
 {
 	json_t *o;
 
-	if (port_is_ring(obj)) /* of its members is told */
+	if (port_is_ring(obj)) /* events are published for the backends instead */
 		return;
 	o = claims_port_json(c->netd, obj);
 	json_object_set_new(o, "change", json_string(change));
@@ -738,7 +744,7 @@ static const struct kddm_linker vip_linker = {
 	.reset = any_reset,
 };
 
-/* ---- start and stop ---------------------------------------------------------------------------- */
+/* ---- start and stop ---- */
 int claims_start(struct netd *n, const struct claims_events *events)
 {
 	struct claims *c = calloc(1, sizeof(*c));

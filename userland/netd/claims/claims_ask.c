@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Programs that wait in listen() or bind() for their claim (ssi/core.h). The socket
- * that is asked for enters the table as one that is expected, so that claims.c claims
- * its port; the program is answered when the port's home knows of the claim, or when
- * another node has the port. What never comes to listen is taken out again.
+ * Answers processes that block in listen() or bind() until their port is claimed (see ssi/core.h).
+ *
+ * The socket enters the socket table as "expected", which makes claims.c claim its port. The process is
+ * woken once the port's default responder has applied the claim, or when another node turns out to own the
+ * port. Expected sockets that never start listening are removed again.
  */
 #include "claims_int.h"
 
@@ -20,7 +21,7 @@
 #include "userland/netd/member/member.h"
 
 #define TICK_MS	  1000
-#define EXPECT_MS 2000 /* from the answer to the event that it listens */
+#define EXPECT_MS 2000 /* time allowed between the reply and the listen event */
 
 struct ask {
 	struct ask *next;
@@ -32,12 +33,12 @@ struct claims_asks {
 	struct claims *claims;
 	struct genl *genl;
 	struct ask *all;
-	uint32_t limit_ms; /* told to the kernel */
+	uint32_t limit_ms; /* timeout last sent to the kernel */
 	uv_poll_t poll;
 	struct beat tick;
 };
 
-/* What the kernel says. */
+/* A parsed notification from ssi_core. */
 struct notice {
 	uint32_t id;
 	uint8_t reason;
@@ -51,8 +52,8 @@ static uint64_t now_ms(const struct claims_asks *a)
 	return uv_now(a->claims->netd->loop);
 }
 
-/* ---- to the kernel ---------------------------------------------------------------- */
-static void serve(struct claims_asks *a)
+/* ---- messages to the kernel ---- */
+static void register_with_kernel(struct claims_asks *a)
 {
 	struct nlmsghdr *nlh = genl_message(a->genl, SSI_CORE_CMD_SERVE, 0);
 	int err;
@@ -61,9 +62,9 @@ static void serve(struct claims_asks *a)
 	mnl_attr_put_u32(nlh, SSI_CORE_A_LIMIT_MS, a->limit_ms);
 	err = genl_send(a->genl, nlh);
 	if (err)
-		log_err("cannot answer programs that listen: %s", strerror(-err));
+		log_err("cannot register with ssi_core for listen() requests: %s", strerror(-err));
 	else
-		log_info("programs that listen wait for their claim, %u ms at most", a->limit_ms);
+		log_info("listen() waits up to %u ms for the port claim", a->limit_ms);
 }
 
 static void answer(struct claims_asks *a, uint32_t id, int error)
@@ -76,11 +77,11 @@ static void answer(struct claims_asks *a, uint32_t id, int error)
 	mnl_attr_put_u32(nlh, SSI_CORE_A_ERROR, (uint32_t)error);
 	err = genl_send(a->genl, nlh);
 	if (err)
-		log_err("cannot answer a program that listens: %s", strerror(-err));
+		log_err("cannot reply to a process waiting in listen(): %s", strerror(-err));
 }
 
-/* ---- who waits --------------------------------------------------------------------- */
-static void ask_end(struct ask **at)
+/* ---- pending requests ---- */
+static void free_request(struct ask **at)
 {
 	struct ask *ask = *at;
 
@@ -88,7 +89,7 @@ static void ask_end(struct ask **at)
 	free(ask);
 }
 
-/* 0, EADDRINUSE, or EINPROGRESS. */
+/* Returns 0 if the port is granted on all VIPs, EADDRINUSE, or EINPROGRESS. */
 static int verdict(struct claims *c, const struct claims_sock *s)
 {
 	struct port_key k = {.proto = s->proto, .port = s->port};
@@ -108,11 +109,11 @@ static int verdict(struct claims *c, const struct claims_sock *s)
 
 static void log_refusal(const struct claims_sock *s)
 {
-	log_notice("%s (pid %u, %.16s) asked for %s port %u, which another node has: address in use", s->app,
+	log_notice("%s (PID %u, %.16s) requested %s port %u, which another node owns: address in use", s->app,
 		   s->pid, s->comm, s->proto == IPPROTO_TCP ? "TCP" : "UDP", s->port);
 }
 
-/* True: the program is answered. */
+/* Returns true if the request was answered. */
 static bool decide(struct claims_asks *a, const struct ask *ask)
 {
 	struct claims *c = a->claims;
@@ -140,13 +141,13 @@ void claims_ask_check(struct claims *c)
 		return;
 	while (*at) {
 		if (decide(a, *at))
-			ask_end(at);
+			free_request(at);
 		else
 			at = &(*at)->next;
 	}
 }
 
-static void asked(struct claims_asks *a, struct notice *n)
+static void handle_claim_request(struct claims_asks *a, struct notice *n)
 {
 	struct claims *c = a->claims;
 	struct ask *ask;
@@ -155,7 +156,7 @@ static void asked(struct claims_asks *a, struct notice *n)
 	ask = claims_procs_app(n->sock.cgroup, n->sock.app) ? calloc(1, sizeof(*ask)) : NULL;
 	if (!ask || claims_socks_expect(c, &n->sock, n->six, n->addr)) {
 		free(ask);
-		answer(a, n->id, 0); /* the event that it listens is good enough */
+		answer(a, n->id, 0); /* the port is claimed on the listen event instead */
 		return;
 	}
 	ask->id = n->id;
@@ -165,7 +166,7 @@ static void asked(struct claims_asks *a, struct notice *n)
 	claims_schedule(c, 0);
 }
 
-static void ended(struct claims_asks *a, const struct notice *n)
+static void handle_request_ended(struct claims_asks *a, const struct notice *n)
 {
 	struct ask **at = &a->all;
 	const struct claims_sock *s;
@@ -176,13 +177,14 @@ static void ended(struct claims_asks *a, const struct notice *n)
 		return;
 	s = claims_socks_find(a->claims, (*at)->cookie);
 	if (s && n->reason == SSI_CLAIM_R_TIME_OUT)
-		log_warn("%s (pid %u, %.16s) waited %u ms for %s port %u in vain, see netctl status", s->app,
-			 s->pid, s->comm, a->limit_ms, s->proto == IPPROTO_TCP ? "TCP" : "UDP", s->port);
+		log_warn("%s (PID %u, %.16s) timed out after %u ms waiting for %s port %u; see netctl status",
+			 s->app, s->pid, s->comm, a->limit_ms, s->proto == IPPROTO_TCP ? "TCP" : "UDP",
+			 s->port);
 	claims_socks_forget(a->claims, (*at)->cookie);
-	ask_end(at);
+	free_request(at);
 }
 
-/* ---- from the kernel ----------------------------------------------------------------- */
+/* ---- messages from the kernel ---- */
 static int notice_attr(const struct nlattr *attr, void *arg)
 {
 	struct notice *n = arg;
@@ -232,9 +234,9 @@ static int notice_cb(const struct nlmsghdr *nlh, void *arg)
 
 	mnl_attr_parse(nlh, sizeof(*genl), notice_attr, &n);
 	if (genl->cmd == SSI_CORE_CMD_CLAIM)
-		asked(a, &n);
+		handle_claim_request(a, &n);
 	else if (genl->cmd == SSI_CORE_CMD_ENDED)
-		ended(a, &n);
+		handle_request_ended(a, &n);
 	return MNL_CB_OK;
 }
 
@@ -243,14 +245,14 @@ static void on_readable(uv_poll_t *poll, int status, int events)
 	struct claims_asks *a = poll->data;
 	int rc;
 
-	if (status < 0) /* more came than the socket takes, and libuv watches it no longer */
+	if (status < 0) /* the socket overflowed, and libuv stopped polling it */
 		uv_poll_start(poll, UV_READABLE, on_readable);
 	while ((rc = genl_read(a->genl, notice_cb, a)) != -EAGAIN) {
-		/* Somebody who went before his answer is nothing to speak of. */
+		/* -ENOENT only means that the process stopped waiting before the reply. */
 		if (rc && rc != -ENOENT)
 			log_err("ssi_core: %s", *genl_why(a->genl) ? genl_why(a->genl) : strerror(-rc));
 		if (rc == -EBUSY)
-			a->limit_ms = 0; /* another netd is still there: again with the next tick */
+			a->limit_ms = 0; /* another netd is still registered; retry on the next tick */
 		if (rc == -ENOBUFS || rc == -EBADF)
 			break;
 	}
@@ -261,11 +263,11 @@ static void on_tick(void *arg)
 	struct claims_asks *a = arg;
 
 	if (member_conf_uint(a->claims->netd->member, "answer_ms", SSI_CLAIM_LIMIT_MS) != a->limit_ms)
-		serve(a);
+		register_with_kernel(a);
 	claims_socks_expire(a->claims, now_ms(a));
 }
 
-/* ---- life ------------------------------------------------------------------------------ */
+/* ---- open and close ---- */
 int claims_ask_open(struct claims *c)
 {
 	struct claims_asks *a = calloc(1, sizeof(*a));
@@ -287,7 +289,7 @@ int claims_ask_open(struct claims *c)
 	a->tick = (struct beat){.every_ms = TICK_MS, .due = on_tick, .arg = a};
 	beat_start(&a->tick);
 	c->asks = a;
-	serve(a);
+	register_with_kernel(a);
 	return 0;
 }
 
@@ -307,7 +309,7 @@ void claims_ask_close(struct claims *c, bool grant)
 	while (a->all) {
 		if (grant)
 			answer(a, a->all->id, 0);
-		ask_end(&a->all);
+		free_request(&a->all);
 	}
 	uv_poll_stop(&a->poll);
 	genl_close(a->genl);

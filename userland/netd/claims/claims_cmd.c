@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The commands ports, port-add and port-del. */
+/* Control commands: ports, port-add and port-del. */
 #include "claims_int.h"
 
 #include <netinet/in.h>
@@ -16,11 +16,11 @@
 #include "userland/netd/sets/port_ring.h"
 
 #define APPLIED_MS 5000
-#define PIN_MS	   2000 /* without a quorum */
-#define PIN_RANGE  256	/* ports at once, on each address */
+#define PIN_MS	   2000 /* timeout if there is no quorum */
+#define PIN_RANGE  256	/* maximum ports per command and VIP */
 #define PINS_MAX   (PIN_RANGE * DATAPATH_VIPS)
 
-/* ---- listing --------------------------------------------------------------------------- */
+/* ---- listing ---- */
 static const char *state_name(const struct port_key *k, const struct port_value *v, uint32_t owner)
 {
 	if (k->vip == PORT_VIP_LOCAL)
@@ -64,7 +64,7 @@ struct ipaddr claims_addr(uint8_t family, const struct port_value *v)
 	return ipaddr_of(family, family == DIP_INET6 ? v->addr6 : v->addr);
 }
 
-/* On a loopback: of the family that it has an address of. */
+/* Returns the listener's address. A loopback claim has no VIP, so use the family whose address is set. */
 static struct ipaddr bound_addr(struct netd *n, const struct port_key *k, const struct port_value *v)
 {
 	const struct vip_key *vip = vip_of(n, k->vip);
@@ -108,23 +108,23 @@ static int by_port(const void *a, const void *b)
 	return ka->node - kb->node;
 }
 
-static bool wanted(const struct kddm_object *obj, int64_t port, uint32_t node, const char *app)
+static bool matches_filter(const struct kddm_object *obj, int64_t port, uint32_t node, const char *app)
 {
 	const struct port_key *k = obj->key;
 	struct port_value v;
 
-	if (port_is_ring(obj)) /* its members are shown */
+	if (port_is_ring(obj)) /* its backends are listed instead */
 		return false;
 	object_read(obj, &v, sizeof(v));
 	return (!port || k->port == port) && (!node || v.node == node) && (!app || !strcmp(v.app, app));
 }
 
-/* Source ports, one row a node. */
+/* Context for listing leased ephemeral ports, one row per node. */
 struct lessees {
 	struct netd *n;
 	json_t *list;
-	uint16_t port; /* of whoever has this one, or 0 */
-	uint32_t node; /* of this node, or 0 */
+	uint16_t port; /* only the node that leased this port; 0 for all */
+	uint32_t node; /* only this node; 0 for all */
 };
 
 static void add_lessee(void *arg, const struct member_node *node)
@@ -160,20 +160,22 @@ static void cmd_ports(void *arg, struct ctl_request *ctl, json_t *args)
 	size_t count = 0;
 
 	if (!bad && app && !objects_app(&n->sets, app, NULL, NULL)) {
-		ctl_fail(ctl, CTL_FAILED, "`netctl apps` lists them", "there is no application %s", app);
+		ctl_fail(ctl, CTL_FAILED, "`netctl apps` lists the applications",
+			 "there is no application %s", app);
 		json_decref(list);
 		return;
 	}
 	if (bad || (node && !number)) {
 		ctl_fail(ctl, bad ? CTL_USAGE : CTL_FAILED,
 			 bad ? "usage: netctl ports [:PORT] [--node NODE] [--app APP]"
-			     : "`netctl nodes` lists them",
-			 bad ? "an argument was not understood" : "there is no node %s", node);
+			     : "`netctl nodes` lists the nodes",
+			 bad ? "invalid argument" : "there is no node %s", node);
 		json_decref(list);
 		return;
 	}
 	all = calloc(kddm_count(n->sets.ports) + 1, sizeof(*all));
-	kddm_for_each(n->sets.ports, obj) if (all && wanted(obj, port, number, app)) all[count++] = obj;
+	kddm_for_each(n->sets.ports, obj) if (all && matches_filter(obj, port, number, app))
+		all[count++] = obj;
 	if (all)
 		qsort(all, count, sizeof(*all), by_port);
 	for (size_t i = 0; i < count; i++)
@@ -184,17 +186,17 @@ static void cmd_ports(void *arg, struct ctl_request *ctl, json_t *args)
 	ctl_ok(ctl, list);
 }
 
-/* ---- pinned claims -------------------------------------------------------------------------- */
+/* ---- pinned claims ---- */
 struct pin {
 	struct claims *c;
 	struct ctl_request *ctl;
 	bool add, changed, refused;
-	unsigned int asked; /* nodes that have still to answer */
+	unsigned int asked; /* nodes that have not replied yet */
 	uint32_t node;
-	uint16_t share; /* one of several servers: 1 + its weight; else 0 */
+	uint16_t share; /* weight + 1 for a load-balanced port, otherwise 0 */
 	uint16_t first, last;
 	uint64_t since_ms;
-	struct port_key *key; /* of each port on each address */
+	struct port_key *key; /* one key per port and VIP */
 	size_t n;
 };
 
@@ -248,7 +250,7 @@ static void pin_written(void *arg, int status, uint64_t index)
 		pin_applied(p, 0);
 }
 
-/* What was given to one of several servers has a key of its own. */
+/* Adds the keys of the port's backends, each of which has its own claim. */
 static void add_members(struct pin *p, const struct port_key *k, size_t max)
 {
 	const struct kddm_object *obj;
@@ -262,7 +264,7 @@ static void add_members(struct pin *p, const struct port_key *k, size_t max)
 	}
 }
 
-/* The VIPs that are meant: the one named, or all. */
+/* Builds the keys for the given VIP, or for all VIPs if `vip` is NULL. */
 static bool pin_keys(struct pin *p, const char *vip, uint8_t proto)
 {
 	struct netd *n = p->c->netd;
@@ -297,7 +299,7 @@ static bool pin_keys(struct pin *p, const char *vip, uint8_t proto)
 	return p->n;
 }
 
-/* 0: to be added; 1: stands already; -1: refused, and told. */
+/* Returns 0 if the pin can be added, 1 if it already exists, or -1 after sending an error reply. */
 static int pin_conflict(struct pin *p, const struct port_key *k)
 {
 	const struct kddm_object *obj = claims_group_taken(p->c, k, p->node)
@@ -306,23 +308,23 @@ static int pin_conflict(struct pin *p, const struct port_key *k)
 	struct port_value v;
 
 	if (full)
-		ctl_fail(p->ctl, CTL_FAILED, "end one of them: `netctl ports` shows them",
-			 "port %u cannot be shared: %s", k->port, full);
+		ctl_fail(p->ctl, CTL_FAILED, "stop one of them; `netctl ports` lists them",
+			 "cannot load-balance port %u: %s", k->port, full);
 	if (!obj)
 		return full ? -1 : 0;
 	object_read(obj, &v, sizeof(v));
 	if (v.flags & PORT_PINNED && v.node == p->node && v.share == p->share)
 		return 1;
 	if (v.flags & PORT_PINNED && v.share && p->share)
-		return 0; /* another weight */
+		return 0; /* only the weight changes */
 	if (v.flags & PORT_RING) {
-		ctl_fail(p->ctl, CTL_FAILED, "add --share, or end the others: `netctl ports` shows them",
-			 "several nodes serve port %u", k->port);
+		ctl_fail(p->ctl, CTL_FAILED, "add --share, or stop the backends; `netctl ports` lists them",
+			 "port %u is load-balanced across several nodes", k->port);
 		return -1;
 	}
 	if (v.flags & PORT_PINNED)
-		ctl_fail(p->ctl, CTL_FAILED, "`netctl port del` it first",
-			 "port %u is pinned to node %s already", k->port,
+		ctl_fail(p->ctl, CTL_FAILED, "remove the pin with `netctl port del` first",
+			 "port %u is already pinned to node %s", k->port,
 			 member_name(p->c->netd->member, v.node));
 	else
 		ctl_fail(p->ctl, CTL_FAILED, "stop that application, or choose another port",
@@ -331,7 +333,10 @@ static int pin_conflict(struct pin *p, const struct port_key *k)
 	return -1;
 }
 
-/* Only what is pinned: where a program listens, it claims the port as soon as the pin is gone. */
+/*
+ * Removes a claim only if it is pinned. An application that listens on the port claims it as soon as the
+ * pin is gone.
+ */
 static int pin_remove(struct pin *p, struct kddm_batch *b, const struct port_key *k)
 {
 	const struct kddm_object *obj = kddm_find(p->c->netd->sets.ports, k, sizeof(*k));
@@ -340,7 +345,7 @@ static int pin_remove(struct pin *p, struct kddm_batch *b, const struct port_key
 	if (!obj)
 		return KDDM_STANDS;
 	object_read(obj, &v, sizeof(v));
-	if (p->node && v.node != p->node) /* another one was named */
+	if (p->node && v.node != p->node) /* the command named a different node */
 		return KDDM_STANDS;
 	return v.flags & PORT_PINNED ? kddm_remove(b, p->c->netd->sets.ports, k, sizeof(*k), obj->version)
 				     : KDDM_STANDS;
@@ -385,9 +390,9 @@ static void pin_submit(struct pin *p)
 	kddm_write_begin(p->c->netd->kddm, &write, p);
 }
 
-/* ---- pinning what other nodes have leased: those give it up first ----------------------------- */
-/* Who that is; 0: nobody has to. */
-static uint32_t must_give(const struct pin *p, unsigned int port)
+/* ---- pinning ports leased by other nodes, which must release them first ---- */
+/* Returns the node that must release the port, or 0 if there is none. */
+static uint32_t lessee_to_ask(const struct pin *p, unsigned int port)
 {
 	uint32_t lessee = port > p->last ? 0 : outports_lessee(p->c->netd->datapath, (uint16_t)port);
 
@@ -399,7 +404,7 @@ static uint32_t must_give(const struct pin *p, unsigned int port)
 	return 0;
 }
 
-static void not_given(struct pin *p, int status, json_t *answer)
+static void report_not_released(struct pin *p, int status, json_t *answer)
 {
 	uint16_t used = (uint16_t)json_integer_value(json_object_get(answer, "used"));
 	struct netd *n = p->c->netd;
@@ -409,22 +414,23 @@ static void not_given(struct pin *p, int status, json_t *answer)
 		return;
 	p->refused = true;
 	if (status)
-		ctl_fail(p->ctl, CTL_FAILED, "try again in a moment; `netctl nodes` shows who is there",
-			 "a node that has leased the port as a source port does not answer");
+		ctl_fail(p->ctl, CTL_FAILED, "try again in a moment; `netctl nodes` shows which nodes are up",
+			 "the node that leased the port as an ephemeral port does not respond");
 	else if (used)
-		ctl_fail(p->ctl, CTL_FAILED, "end that connection, or choose another port",
-			 "port %u is a source port of node %s, and a program calls from there", used, lessee);
+		ctl_fail(p->ctl, CTL_FAILED, "close that connection, or choose another port",
+			 "port %u is in use by an outgoing connection on node %s", used, lessee);
 	else
-		ctl_fail(p->ctl, CTL_FAILED, "choose another outside of net.ipv4.ip_local_port_range",
-			 "port %u is a source port of another node, which does not give it up", p->first);
+		ctl_fail(p->ctl, CTL_FAILED, "choose a port outside net.ipv4.ip_local_port_range",
+			 "port %u is an ephemeral port of another node, which refuses to release it",
+			 p->first);
 }
 
-static void pin_given(void *arg, int status, json_t *answer)
+static void on_release_reply(void *arg, int status, json_t *answer)
 {
 	struct pin *p = arg;
 
 	if (status || !json_is_true(json_object_get(answer, "given")))
-		not_given(p, status, answer);
+		report_not_released(p, status, answer);
 	if (--p->asked)
 		return;
 	if (p->refused)
@@ -444,21 +450,21 @@ static void pin_add(struct pin *p)
 			return;
 		}
 	for (first = p->first; first <= p->last; first = end) {
-		lessee = must_give(p, first);
-		for (end = first + 1; end <= p->last && must_give(p, end) == lessee;)
+		lessee = lessee_to_ask(p, first);
+		for (end = first + 1; end <= p->last && lessee_to_ask(p, end) == lessee;)
 			end++;
 		if (!lessee)
 			continue;
 		p->asked++;
-		claims_lent_take(p->c, lessee, p->key->proto, (uint16_t)first, (uint16_t)(end - 1), pin_given,
-				 p);
+		claims_lent_take(p->c, lessee, p->key->proto, (uint16_t)first, (uint16_t)(end - 1),
+				 on_release_reply, p);
 	}
 	if (!p->asked)
 		pin_submit(p);
 }
 
-/* Each port that several nodes serve takes a group of the tables, on each address. */
-static bool groups_lack(const struct pin *p)
+/* Returns true if the BPF tables have too few free groups. A load-balanced port needs one group per VIP. */
+static bool exceeds_group_limit(const struct pin *p)
 {
 	size_t more = 0;
 
@@ -467,24 +473,24 @@ static bool groups_lack(const struct pin *p)
 	return more && claims_group_count(p->c) + more > DIP_GROUPS;
 }
 
-static void pin_share_known(void *arg, const char *without)
+static void on_share_support(void *arg, const char *without)
 {
 	struct pin *p = arg;
 
-	if (!without && !groups_lack(p)) {
+	if (!without && !exceeds_group_limit(p)) {
 		pin_add(p);
 		return;
 	}
 	if (without)
 		ctl_fail(p->ctl, CTL_FAILED, CLAIMS_SHARE_REMEDY,
-			 "node %s does not know ports that several nodes serve, or does not answer", without);
+			 "node %s does not support load-balanced ports or does not respond", without);
 	else
-		ctl_fail(p->ctl, CTL_FAILED, "name fewer ports, or one address",
-			 "several nodes can serve at most %d ports, counted on each address", DIP_GROUPS);
+		ctl_fail(p->ctl, CTL_FAILED, "specify fewer ports, or a single VIP",
+			 "at most %d ports can be load-balanced, counted once per VIP", DIP_GROUPS);
 	pin_free(p);
 }
 
-/* Only what was pinned may be taken away by hand. */
+/* Checks that all claims are pinned. The operator may not remove other claims. */
 static bool all_pinned(struct pin *p)
 {
 	for (size_t i = 0; i < p->n; i++) {
@@ -498,7 +504,7 @@ static bool all_pinned(struct pin *p)
 		if (v.flags & (PORT_PINNED | PORT_RING) || (p->node && v.node != p->node))
 			continue;
 		ctl_fail(p->ctl, CTL_FAILED, "stop the application instead",
-			 "port %u is not pinned, %s has it", p->key[i].port, v.app);
+			 "port %u is not pinned; it belongs to %s", p->key[i].port, v.app);
 		return false;
 	}
 	return true;
@@ -523,21 +529,25 @@ static bool pin_parse(struct pin *p, json_t *args)
 	if (bad || !port || last < port || (strcmp(proto, "tcp") && strcmp(proto, "udp")) ||
 	    (p->add && !node[0]))
 		ctl_fail(p->ctl, CTL_USAGE, "usage: netctl port add [VIP]:PORT[-LAST][/udp] node NODE",
-			 "an argument was not understood");
+			 "invalid argument");
 	else if (bad_weight)
-		ctl_fail(p->ctl, CTL_USAGE, "give another", "a weight is 0 to %d", PORT_WEIGHT_MAX);
+		ctl_fail(p->ctl, CTL_USAGE, "specify a valid weight", "the weight must be 0 to %d",
+			 PORT_WEIGHT_MAX);
 	else if (!p->add && node[0] && !p->node)
-		ctl_fail(p->ctl, CTL_FAILED, "`netctl nodes` lists them", "there is no node %s", node);
+		ctl_fail(p->ctl, CTL_FAILED, "`netctl nodes` lists the nodes", "there is no node %s", node);
 	else if (p->add && (!p->node || !member_alive(m, p->node)))
-		ctl_fail(p->ctl, CTL_FAILED, "`netctl nodes` lists them", "there is no living node %s", node);
+		ctl_fail(p->ctl, CTL_FAILED, "`netctl nodes` lists the nodes",
+			 "node %s does not exist or is not up", node);
 	else if (p->add && member_witness(m, p->node))
-		ctl_fail(p->ctl, CTL_FAILED, "name another node", "%s is a witness: it only votes", node);
+		ctl_fail(p->ctl, CTL_FAILED, "choose another node", "%s is a witness and cannot serve ports",
+			 node);
 	else if (last - port >= PIN_RANGE)
-		ctl_fail(p->ctl, CTL_FAILED, "give several ranges",
-			 "%d ports at once are too many, at most %d", (int)(last - port + 1), PIN_RANGE);
+		ctl_fail(p->ctl, CTL_FAILED, "split the range into smaller ones",
+			 "a range of %d ports is too large; at most %d are allowed", (int)(last - port + 1),
+			 PIN_RANGE);
 	else if (!pin_keys(p, vip && vip[0] ? vip : NULL, strcmp(proto, "udp") ? IPPROTO_TCP : IPPROTO_UDP))
-		ctl_fail(p->ctl, CTL_FAILED, "`netctl vips` lists them, `netctl vip add` adds one",
-			 vip && vip[0] ? "%s is no cluster address" : "there is no cluster address yet", vip);
+		ctl_fail(p->ctl, CTL_FAILED, "`netctl vips` lists the VIPs, `netctl vip add` adds one",
+			 vip && vip[0] ? "%s is not a VIP" : "the cluster has no VIP yet", vip);
 	else
 		return true;
 	return false;
@@ -557,7 +567,7 @@ static void cmd_pin(void *arg, struct ctl_request *ctl, json_t *args, bool add)
 	if (!pin_parse(p, args) || (!add && !all_pinned(p)))
 		pin_free(p);
 	else if (p->share)
-		claims_share_ask(p->c, pin_share_known, p);
+		claims_share_ask(p->c, on_share_support, p);
 	else if (add)
 		pin_add(p);
 	else

@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Ports that several nodes serve. Each server claims its part like any port (claims.c), under a key that names the node
- * where it began. How clients are spread over them (sets/port_ring.h) follows from these claims, and one node writes it for
- * all: the first that lives. When it is late or dead, the next one finds out what is still to be written.
+ * Maintains the hash rings of load-balanced ports.
+ *
+ * Each backend claims the port as usual (claims.c), under a key that contains the node where it was first
+ * started. The ring (sets/port_ring.h), which distributes clients over the backends, is derived from these
+ * claims and written by the live node with the lowest number. If that node fails, the next one works out
+ * what remains to be written.
  */
 #include "claims_int.h"
 
@@ -24,22 +27,22 @@
 #define TICK_MS	   1000
 #define WRITE_MS   5000
 #define APPLIED_MS 3000
-#define FORGET_MS  120000 /* after a change: the client of a SYN cookie may take so long to come back */
+#define FORGET_MS  120000 /* after a ring change, a SYN cookie client may take this long to return */
 
 struct claims_groups {
 	struct claims *claims;
 	uv_timer_t look;
-	bool writes; /* a change is under way */
-	bool again;  /* ... and more has changed since */
-	bool waits;  /* for all nodes to know the rings up to `asked` */
+	bool writes; /* a ring write is in flight */
+	bool again;  /* further changes arrived during that write */
+	bool waits;  /* waiting for all nodes to apply the log up to `asked` */
 	uint64_t asked;
-	uint64_t applied; /* the entry up to which they do */
-	uint64_t made;	  /* the entry that made the newest ring */
-	uint64_t opens;	  /* ... up to which the homes of ports are to know them; 0: nobody is asked */
-	uint64_t open;	  /* ... do */
-	uint64_t forgot;  /* uv_now(): connections that are over were looked for */
+	uint64_t applied; /* log index that all nodes have applied */
+	uint64_t made;	  /* log index that created the newest ring */
+	uint64_t opens;	  /* log index that the default responders are being waited for; 0 if none */
+	uint64_t open;	  /* log index that the default responders have applied */
+	uint64_t forgot;  /* uv_now() of the last scan for buckets without connections */
 	bool stopped;
-	int refs; /* the timer, what is under way */
+	int refs; /* held by the timer and by pending operations */
 };
 
 static void put(struct claims_groups *g)
@@ -53,9 +56,9 @@ static struct netd *netd_of(const struct claims_groups *g)
 	return g->claims->netd;
 }
 
-/* ---- who is a member ------------------------------------------------------------------- */
+/* ---- backends ---- */
 
-/* New clients are for those that can answer at once, and stay. */
+/* Returns the backend's weight, or 0 if it cannot serve new clients right now or is about to leave. */
 static uint16_t weight_of(struct netd *n, const struct port_value *v)
 {
 	struct app_value a;
@@ -66,12 +69,12 @@ static uint16_t weight_of(struct netd *n, const struct port_value *v)
 	return (uint16_t)(v->share - 1);
 }
 
-#define MEMBERS_MAX (2 * RING_MEMBERS) /* with those that end */
+#define MEMBERS_MAX (2 * RING_MEMBERS) /* includes backends that are leaving */
 
 struct members {
 	struct ring_member of[MEMBERS_MAX];
 	size_t n;
-	uint8_t flags; /* of one of them */
+	uint8_t flags; /* port flags of one of the backends */
 };
 
 static void members_of(struct netd *n, const struct port_key *k, struct members *m)
@@ -92,8 +95,11 @@ static void members_of(struct netd *n, const struct port_key *k, struct members 
 	}
 }
 
-/* Servers that ended on nodes that live: these must know who has the clients before those answer. */
-static void add_ended(struct netd *n, const struct port_ring *r, struct members *m)
+/*
+ * Adds backends that exited on live nodes. Those nodes must learn about the new bucket owners before the
+ * new owners respond.
+ */
+static void add_exited_backends(struct netd *n, const struct port_ring *r, struct members *m)
 {
 	for (int i = 0; i < RING_MEMBERS && m->n < MEMBERS_MAX; i++) {
 		const struct node_info *info = nodes_get(kddm_set_by_id(n->kddm, NODES_TYPE_ID), r->node[i]);
@@ -107,7 +113,7 @@ static void add_ended(struct netd *n, const struct port_ring *r, struct members 
 	}
 }
 
-/* ---- the ring of a port ------------------------------------------------------------------ */
+/* ---- the ring of a port ---- */
 
 static void ring_new(struct port_ring *r, const struct members *m)
 {
@@ -121,7 +127,7 @@ static void ring_new(struct port_ring *r, const struct members *m)
 		r->seed = r->port.since_ms;
 }
 
-/* What is still to be written of this port. 0, KDDM_STANDS or -errno. */
+/* Adds the pending ring update for this port to the batch. Returns 0, KDDM_STANDS or -errno. */
 static int ring_write(struct claims_groups *g, struct kddm_batch *b, const struct port_key *k)
 {
 	struct kddm_set *ports = netd_of(g)->sets.ports;
@@ -131,7 +137,7 @@ static int ring_write(struct claims_groups *g, struct kddm_batch *b, const struc
 	uint16_t first;
 	bool changed;
 
-	if (obj && !port_is_ring(obj)) /* one program has it for itself */
+	if (obj && !port_is_ring(obj)) /* the port has an exclusive owner */
 		return KDDM_STANDS;
 	members_of(netd_of(g), k, &m);
 	if (!m.n)
@@ -141,7 +147,7 @@ static int ring_write(struct claims_groups *g, struct kddm_batch *b, const struc
 	else
 		ring_new(&r, &m);
 	first = m.of[0].node;
-	add_ended(netd_of(g), &r, &m);
+	add_exited_backends(netd_of(g), &r, &m);
 	changed = ring_balance(&r, m.of, m.n);
 	if (!changed && (!obj || obj->version > g->applied || !ring_settle(&r)))
 		return KDDM_STANDS;
@@ -167,7 +173,7 @@ static int fill(void *arg, struct kddm_batch *b)
 		if (!port_is_ring(obj) && !claims_group_lacks_ring(g->claims, obj))
 			continue;
 		rc = ring_write(g, b, &k);
-		if (rc == -E2BIG && !all) /* the entry is full: the rest goes into the next one */
+		if (rc == -E2BIG && !all) /* the log entry is full; the rest goes into the next one */
 			return 0;
 		if (rc < 0)
 			return rc;
@@ -176,31 +182,31 @@ static int fill(void *arg, struct kddm_batch *b)
 	return all;
 }
 
-/* ---- the first server of a port: its home would refuse clients until it knows of the ring ------------ */
+/* ---- first backend of a port: the default responder refuses clients until it has the ring ---- */
 
-static void homes_asked(struct claims_groups *g);
+static void wait_for_responders(struct claims_groups *g);
 
-/* Also after a while in vain: no program is to wait longer. */
-static void homes_know(void *arg, int status)
+/* Also called on timeout, so that processes do not wait in listen() any longer. */
+static void on_responders_applied(void *arg, int status)
 {
 	struct claims_groups *g = arg;
 
 	g->open = g->opens;
 	g->opens = 0;
 	if (!g->stopped) {
-		homes_asked(g);
+		wait_for_responders(g);
 		claims_answer(g->claims);
 	}
 	put(g);
 }
 
-static void homes_asked(struct claims_groups *g)
+static void wait_for_responders(struct claims_groups *g)
 {
 	if (g->opens || g->made <= g->open)
 		return;
 	g->opens = g->made;
 	g->refs++;
-	kddm_wait_applied(netd_of(g)->kddm, g->opens, NULL, 0, APPLIED_MS, homes_know, g);
+	kddm_wait_applied(netd_of(g)->kddm, g->opens, NULL, 0, APPLIED_MS, on_responders_applied, g);
 }
 
 bool claims_group_open(const struct claims *c, const struct port_key *k)
@@ -211,7 +217,7 @@ bool claims_group_open(const struct claims *c, const struct port_key *k)
 	return kddm_find(c->netd->sets.ports, &whole, sizeof(whole)) && c->groups->made <= c->groups->open;
 }
 
-/* ---- the next step of a change, when all nodes know the one before ------------------------------ */
+/* ---- advancing a ring change once all nodes have applied the previous step ---- */
 
 static uint64_t newest_unsettled(struct netd *n)
 {
@@ -226,7 +232,7 @@ static uint64_t newest_unsettled(struct netd *n)
 	return newest;
 }
 
-static void all_know(void *arg, const char *without)
+static void on_tables_synced(void *arg, const char *without)
 {
 	struct claims_groups *g = arg;
 
@@ -238,20 +244,25 @@ static void all_know(void *arg, const char *without)
 	put(g);
 }
 
-/* A netd that was started again has the entry before its tables have. */
+/*
+ * A restarted netd applies the log entry before it updates its BPF tables, so ask about the tables as well.
+ */
 static void all_applied(void *arg, int status)
 {
 	struct claims_groups *g = arg;
 
 	if (!status && !g->stopped) {
-		claims_share_synced(g->claims, all_know, g);
+		claims_share_synced(g->claims, on_tables_synced, g);
 		return;
 	}
 	g->waits = false;
 	put(g);
 }
 
-/* Also one that is behind, and so no home for ports: it takes what its tables say. */
+/*
+ * Includes lagging nodes. They are not default responders, but still accept packets according to their BPF
+ * tables.
+ */
 static size_t all_nodes(struct netd *n, uint32_t number[NODES_MAX])
 {
 	struct kddm_set *nodes = kddm_set_by_id(n->kddm, NODES_TYPE_ID);
@@ -268,7 +279,7 @@ static size_t all_nodes(struct netd *n, uint32_t number[NODES_MAX])
 	return count;
 }
 
-static void settle(struct claims_groups *g)
+static void advance_rings(struct claims_groups *g)
 {
 	uint64_t newest = newest_unsettled(netd_of(g));
 	uint32_t number[NODES_MAX];
@@ -283,24 +294,24 @@ static void settle(struct claims_groups *g)
 	kddm_wait_applied(netd_of(g)->kddm, newest, number, n, APPLIED_MS, all_applied, g);
 }
 
-/* ---- connections that are over --------------------------------------------------------------- */
+/* ---- releasing buckets whose connections have closed ---- */
 
 static uint64_t forget_ms(const struct netd *n)
 {
 	return member_conf_uint(n->member, "share_forget_ms", FORGET_MS);
 }
 
-/* Where this node still has some, when it takes no new ones there. */
+/* The hash buckets in which this node still has connections although it no longer accepts new ones there. */
 struct holds {
 	struct netd *netd;
 	int place;
 	struct port_key port;
-	uint64_t version; /* of the ring that this was found out for */
+	uint64_t version; /* ring version that the scan refers to */
 	struct port_ring ring;
 	bool has[RING_SHARES];
 };
 
-static void holds_fn(void *arg, const struct sockdiag_sock *s)
+static void mark_used_bucket(void *arg, const struct sockdiag_sock *s)
 {
 	struct holds *h = arg;
 	struct dip_flow f = {};
@@ -320,13 +331,13 @@ static int forget_fill(void *arg, struct kddm_batch *b)
 	struct netd *n = h->netd;
 	const struct kddm_object *obj = kddm_find(n->sets.ports, &h->port, sizeof(h->port));
 
-	/* Another ring by now: the next look is for that. */
+	/* If the ring has changed since the scan, leave it to the next scan. */
 	if (!obj || obj->version != h->version || !ring_forget(&h->ring, h->place, h->has))
 		return KDDM_STANDS;
 	return kddm_put(b, n->sets.ports, &h->port, sizeof(h->port), &h->ring, sizeof(h->ring), h->version);
 }
 
-static void forgot(void *arg, int status, uint64_t index)
+static void on_forget_written(void *arg, int status, uint64_t index)
 {
 	struct holds *h = arg;
 
@@ -337,7 +348,8 @@ static void forgot(void *arg, int status, uint64_t index)
 
 static void forget(struct claims *c, const struct kddm_object *obj, int place)
 {
-	static const struct kddm_write write = {.fill = forget_fill, .done = forgot, .limit_ms = WRITE_MS};
+	static const struct kddm_write write = {
+		.fill = forget_fill, .done = on_forget_written, .limit_ms = WRITE_MS};
 	struct holds *h = calloc(1, sizeof(*h));
 
 	if (!h)
@@ -347,8 +359,9 @@ static void forget(struct claims *c, const struct kddm_object *obj, int place)
 			    .port = *(const struct port_key *)obj->key,
 			    .version = obj->version};
 	object_read(obj, &h->ring, sizeof(h->ring));
-	if ((h->port.proto == IPPROTO_TCP && sockdiag_dump(datapath_diag(c->netd->datapath), IPPROTO_TCP,
-							   SOCKDIAG_ALL & ~SOCKDIAG_LISTEN, holds_fn, h)) ||
+	if ((h->port.proto == IPPROTO_TCP &&
+	     sockdiag_dump(datapath_diag(c->netd->datapath), IPPROTO_TCP, SOCKDIAG_ALL & ~SOCKDIAG_LISTEN,
+			   mark_used_bucket, h)) ||
 	    !datapath_group_forget_begin(c->netd->datapath, forget_ms(c->netd))) {
 		free(h);
 		return;
@@ -356,8 +369,11 @@ static void forget(struct claims *c, const struct kddm_object *obj, int place)
 	kddm_write_begin(c->netd->kddm, &write, h);
 }
 
-/* While a member moves, its sockets are on neither node for a moment. */
-static bool rests_here(struct netd *n, const struct kddm_object *ring, int place)
+/*
+ * Returns true if the backend is on this node and not migrating. During a migration its sockets briefly
+ * exist on neither node.
+ */
+static bool backend_is_local(struct netd *n, const struct kddm_object *ring, int place)
 {
 	const struct port_ring *r = ring->value;
 	struct port_key k = *(const struct port_key *)ring->key;
@@ -390,14 +406,17 @@ static void forget_all(struct claims_groups *g)
 		if (!port_is_ring(obj) || datapath_unix_ms() <= r->changed_ms + forget_ms(n))
 			continue;
 		for (int place = 0; place < RING_MEMBERS; place++)
-			if (rests_here(n, obj, place) && ring_lingers(r, place))
+			if (backend_is_local(n, obj, place) && ring_lingers(r, place))
 				forget(g->claims, obj, place);
 	}
 }
 
-/* ---- looking ----------------------------------------------------------------------------------- */
+/* ---- periodic update ---- */
 
-/* The node that writes for all. One whose netd is away would do so only when that is back. */
+/*
+ * Returns true if this node writes the rings. Nodes whose netd is stopped are skipped, as they would delay
+ * the update.
+ */
 static bool is_writer(struct netd *n)
 {
 	struct kddm_set *nodes = kddm_set_by_id(n->kddm, NODES_TYPE_ID);
@@ -426,28 +445,28 @@ static bool any_shared(struct netd *n)
 	return false;
 }
 
-static void written(void *arg, int status, uint64_t index)
+static void on_rings_written(void *arg, int status, uint64_t index)
 {
 	struct claims_groups *g = arg;
 
 	g->writes = false;
 	if (!g->stopped) {
-		settle(g);
+		advance_rings(g);
 		if (g->again)
 			claims_group_look(g->claims);
 	}
 	put(g);
 }
 
-static void on_look(uv_timer_t *t)
+static void on_update_timer(uv_timer_t *t)
 {
-	static const struct kddm_write write = {.fill = fill, .done = written, .limit_ms = WRITE_MS};
+	static const struct kddm_write write = {.fill = fill, .done = on_rings_written, .limit_ms = WRITE_MS};
 	struct claims_groups *g = t->data;
 	struct netd *n = netd_of(g);
 
 	if (!datapath_synced(n->datapath) || !any_shared(n))
 		return;
-	uv_timer_start(t, on_look, TICK_MS, 0);
+	uv_timer_start(t, on_update_timer, TICK_MS, 0);
 	forget_all(g);
 	g->again = g->writes;
 	if (g->writes || !is_writer(n))
@@ -460,10 +479,10 @@ static void on_look(uv_timer_t *t)
 void claims_group_look(struct claims *c)
 {
 	if (!c->groups->stopped)
-		uv_timer_start(&c->groups->look, on_look, 0, 0);
+		uv_timer_start(&c->groups->look, on_update_timer, 0, 0);
 }
 
-/* ---- what is followed: claims, the weights of applications, drains ----------------------------- */
+/* ---- apply callbacks for claims, application weights and drains ---- */
 
 static void port_changed(void *arg, const struct kddm_object *obj)
 {
@@ -479,7 +498,7 @@ static void port_inserted(void *arg, const struct kddm_object *obj)
 
 	if (port_is_ring(obj) && datapath_synced(netd_of(g)->datapath)) {
 		g->made = obj->version;
-		homes_asked(g);
+		wait_for_responders(g);
 	}
 	port_changed(arg, obj);
 }
@@ -521,7 +540,7 @@ static void app_updated(void *arg, const struct kddm_object *old, const struct k
 
 static const struct kddm_linker app_linker = {.update = app_updated};
 
-/* A node may be drained now, or no more. */
+/* The drain state of a node may have changed. */
 static void conf_inserted(void *arg, const struct kddm_object *obj)
 {
 	any_reset(arg);

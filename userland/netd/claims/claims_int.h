@@ -1,17 +1,18 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Private to claims*.c.
- *   claims.c            sockets -> objects of the set `ports`
- *   claims_rules.c      ... by which rules
- *   claims_socks.c      the table of sockets, filled by events and by sock_diag
- *   claims_procs.c      whose sockets they are
- *   claims_outgoing.c   what applications that move call from
- *   claims_ask.c        programs that wait for their claim
- *   claims_lent.c       ports that another node has leased
- *   claims_group.c      ports that several nodes serve
- *   claims_share.c      ... does every node know them?
- *   claims_reuseport.c  sockets that share a UDP port
- *   claims_cmd.c        ports, port-add, port-del
+ * Internal interfaces of the claims subsystem.
+ *   claims.c            reconciles sockets with the replicated table `ports`
+ *   claims_rules.c      the decision rules, as pure functions
+ *   claims_socks.c      the socket table, filled from events and sock_diag
+ *   claims_procs.c      maps sockets to applications and processes
+ *   claims_outgoing.c   source ports of migrating applications
+ *   claims_ask.c        processes that wait for their claim
+ *   claims_lent.c       ports leased by another node
+ *   claims_group.c      hash rings of load-balanced ports
+ *   claims_member.c     claims of individual backends
+ *   claims_share.c      checks that all nodes support load-balanced ports
+ *   claims_reuseport.c  UDP sockets that use SO_REUSEPORT
+ *   claims_cmd.c        the commands ports, port-add and port-del
  */
 #ifndef SSI_CLAIMS_INT_H
 #define SSI_CLAIMS_INT_H
@@ -36,11 +37,11 @@
 #define CLAIMS_CHAINS 1024
 #define CLAIMS_ENDED  256
 
-/* A connection on a cluster address. */
+/* A TCP connection on a VIP. */
 struct claims_conn {
 	struct flow_key key;
 	uint64_t cgroup;
-	bool held; /* by a program */
+	bool held; /* a process has the socket open */
 };
 
 struct claims_dirty {
@@ -52,34 +53,34 @@ struct claims {
 	struct netd *netd;
 	const struct claims_events *events;
 	struct sockevents *sockevents;
-	struct dip_bpf *bpf; /* what `hooks` reads */
+	struct dip_bpf *bpf; /* BPF object that `sockevents` reads from */
 	struct claims_sock *chain[CLAIMS_CHAINS], *by_port[CLAIMS_CHAINS];
-	uint64_t ended[CLAIMS_ENDED]; /* cookies of sockets that ended lately */
+	uint64_t ended[CLAIMS_ENDED]; /* cookies of recently closed sockets */
 	unsigned int n_ended;
-	struct claims_dirty dirty; /* keys to look at */
-	struct claims_dirty busy;  /* keys in the batch that is under way */
-	struct claims_dirty left;  /* nobody listens there, but programs have connections: looked at again */
-	uint64_t left_at;	   /* uv_now(): then */
-	uint64_t ended_at;	   /* uv_now(): a socket of the table ended last */
-	bool rescan;		   /* the sockets must be read anew first */
-	bool unread;		   /* the kernel did not list them: nothing is given up */
-	bool unresolved;	   /* a socket of which its event did not tell all */
+	struct claims_dirty dirty; /* keys to reconcile */
+	struct claims_dirty busy;  /* keys in the batch in flight */
+	struct claims_dirty left;  /* keys to recheck later, e.g. ports with connections but no listener */
+	uint64_t left_at;	   /* uv_now() of the next recheck */
+	uint64_t ended_at;	   /* uv_now() of the last socket close event */
+	bool rescan;		   /* a socket dump is needed first */
+	bool unread;		   /* the socket dump failed, so no claim may be released */
+	bool unresolved;	   /* a socket has fields that its event did not provide */
 	bool submitting;
 	struct {
-		struct port_map tcp, udp; /* local ports of sockets */
-		struct port_map held;	  /* of connections that a program has */
-		struct claims_conn *conn; /* that may have to be told apart from their port */
-		size_t n_conn, conn_size; /* the latter in bytes */
-		bool fresh;		  /* they are as of now */
-		uint64_t look_at;	  /* uv_now(): then the claims are looked at */
+		struct port_map tcp, udp; /* local ports in use */
+		struct port_map held;	  /* local ports of connections that a process has open */
+		struct claims_conn *conn; /* connections that may need a flow exception */
+		size_t n_conn, conn_size; /* conn_size is in bytes */
+		bool fresh;		  /* the fields above are up to date */
+		uint64_t look_at;	  /* uv_now() of the next check of source port claims */
 	} calls;
-	struct claims_asks *asks; /* NULL: programs do not wait */
-	struct claims_lent *lent; /* ports that other nodes were asked for */
+	struct claims_asks *asks; /* NULL if listen() does not wait for claims */
+	struct claims_lent *lent; /* leased ports requested from other nodes */
 	struct claims_groups *groups;
-	struct claims_shared shared; /* in uv_now() */
+	struct claims_shared shared; /* times are uv_now() values */
 	uv_timer_t soon;
 	bool stopped;
-	int refs; /* the timer, a batch under way */
+	int refs; /* held by the timer and by the batch in flight */
 };
 
 /* claims_socks.c */
@@ -87,9 +88,12 @@ void claims_socks_event(struct claims *c, const struct dip_event *ev);
 void claims_socks_scan(struct claims *c);
 void claims_socks_clear(struct claims *c);
 struct claims_sock *claims_socks_find(struct claims *c, uint64_t cookie);
-/* One that will listen or be bound; `probe` but for its address. -EINVAL: nobody can reach it from outside. */
+/*
+ * Adds a socket that is about to listen or bind; `probe` supplies all fields except the address. Returns
+ * -EINVAL for a loopback address.
+ */
 int claims_socks_expect(struct claims *c, const struct claims_sock *probe, bool six, const void *addr);
-/* ... will not. */
+/* Removes an expected socket that will not listen or bind after all. */
 void claims_socks_forget(struct claims *c, uint64_t cookie);
 void claims_socks_expire(struct claims *c, uint64_t now_ms);
 #define claims_for_each(c, i, s)            \
@@ -97,9 +101,12 @@ void claims_socks_expire(struct claims *c, uint64_t now_ms);
 		for (s = (c)->chain[i]; s; s = s->next)
 
 /* claims_procs.c */
-/* Do events name other pids than we do? Then they are looked up. */
+/*
+ * Returns true if netd is not in the initial PID namespace. The PIDs in events are then unusable and must
+ * be looked up.
+ */
 bool claims_procs_foreign(void);
-/* Fill in what is still unknown of sockets, of all of them at once. */
+/* Fills in the missing fields of all unresolved sockets in one pass. */
 void claims_procs_resolve(struct claims *c);
 
 /* claims.c */
@@ -108,73 +115,94 @@ void claims_schedule(struct claims *c, unsigned int ms);
 bool claims_sock_covers(const struct claims *c, const struct claims_sock *s, const struct port_key *k);
 
 /* claims_outgoing.c */
-/* Marks claims of this kind from time to time; are there any? */
+/* Periodically marks this node's source port claims for a recheck. Returns true if there are any. */
 bool claims_outgoing_look(struct claims *c, void (*mark)(struct claims *c, const struct port_key *k));
-/* Does a socket still have the port? */
+/* Returns true if a socket still uses the port. */
 bool claims_outgoing_alive(struct claims *c, const struct port_key *k);
-/* Does a program have a connection there? */
+/* Returns true if a process has an open connection on the port. */
 bool claims_outgoing_held(struct claims *c, const struct port_key *k);
-/* Adds the end of a claim; what its program closed and is not over stays here. 0 or -errno. */
+/*
+ * Adds the removal of a claim to the batch, with flow exceptions for connections that are still closing.
+ * Returns 0 or -errno.
+ */
 int claims_outgoing_end(struct claims *c, struct kddm_batch *b, const struct kddm_object *port,
 			const char *app);
-/* Adds exceptions for the connections of a port that others call from, too, or that all have one. How many changes, or -errno. */
+/*
+ * For a source port that other processes also use, adds flow exceptions for its connections, or sets
+ * PORT_TOLD once all have one. Returns the number of changes or -errno.
+ */
 int claims_outgoing_tell(struct claims *c, struct kddm_batch *b, const struct kddm_object *port);
-/* 0: the port is ours, or another's who lets us; EADDRINUSE; EINPROGRESS. */
+/*
+ * Returns 0 if the socket may use the port, EADDRINUSE if it may not, or EINPROGRESS if that is still
+ * undecided.
+ */
 int claims_key_verdict(struct claims *c, const struct port_key *k, const struct claims_sock *s);
 
 /* claims_ask.c */
-/* -ENOENT: the kernel has no module ssi_core. */
+/* Returns -ENOENT if the ssi_core module is not loaded. */
 int claims_ask_open(struct claims *c);
-void claims_ask_close(struct claims *c, bool grant); /* grant: who waits need not */
-/* Answers whom it can. */
+void claims_ask_close(struct claims *c, bool grant); /* grant: let waiting processes proceed */
+/* Answers all pending requests that can be decided. */
 void claims_ask_check(struct claims *c);
 
 /* claims_lent.c */
 int claims_lent_start(struct claims *c);
 void claims_lent_stop(struct claims *c);
-/* May this port, which nobody has a claim for, be claimed? 0; EADDRINUSE: programs of its node call from there; EINPROGRESS: its
- * node is asked, and the sockets of the port are looked at again. */
+/*
+ * Checks whether an unclaimed port may be claimed. Returns 0 if so, EADDRINUSE if the leasing node has an
+ * outgoing connection on it, or EINPROGRESS while that node is being asked; the port's sockets are
+ * rechecked after its reply.
+ */
 int claims_lent_ask(struct claims *c, const struct port_key *k);
-/* Asks `lessee` for its ports from `first` to `last`, all or none: {"given": true}, else "used" may say which one a program has.
- * Who got them claims them within OUTPORTS_GIVEN_MS. */
+/*
+ * Asks `lessee` to release the ports `first` to `last`, all or none. The reply is {"given": true} on
+ * success; otherwise "used" may name a port in use. The caller must claim the ports within
+ * OUTPORTS_GIVEN_MS.
+ */
 void claims_lent_take(struct claims *c, uint32_t lessee, uint8_t proto, uint16_t first, uint16_t last,
 		      peer_answer_fn *done, void *arg);
-/* The answer was EADDRINUSE. */
+/* Returns true if the leasing node replied that the port is in use. */
 bool claims_lent_used(struct claims *c, const struct port_key *k);
 
 /* claims_group.c */
 int claims_group_start(struct claims *c);
 void claims_group_stop(struct claims *c);
-/* Who is a member, or what of it, may have changed. */
+/* Schedules a ring update because the backends or their properties may have changed. */
 void claims_group_look(struct claims *c);
-/* One of several servers: do the homes of ports know that there are such? Its program may listen then. */
+/* Returns true once the default responders have the port's ring. The backend's listen() may then return. */
 bool claims_group_open(const struct claims *c, const struct port_key *k);
-/* Is this the first claim of a port that has no ring yet? */
+/* Returns true if this is the first claim of a load-balanced port that has no ring yet. */
 bool claims_group_lacks_ring(const struct claims *c, const struct kddm_object *member);
-/* Ports that several nodes serve, on each address. */
+/* Returns the number of load-balanced ports, counted once per VIP. */
 size_t claims_group_count(const struct claims *c);
-/* Why there is no room for this claim of one of several servers, which does not stand yet; NULL: there is. */
+/* Returns a description of the limit that prevents this new backend claim, or NULL if none does. */
 const char *claims_group_full(const struct claims *c, const struct port_key *k);
-/* What the keys of an application's claims have as their node; 0: it does not share its ports with other nodes. */
+/* Returns the `node` field for the application's claim keys, or 0 if its ports are not load-balanced. */
 uint16_t claims_group_member(const struct claims *c, const char *app);
-/* What the claim of one of several servers says of its part; v->app is filled. */
+/* Fills in the weight and flags of a backend's claim. v->app must be set. */
 void claims_group_value(const struct claims *c, struct port_value *v);
-/* Which part of the clients one of several servers gets; 0 of a port with one owner. */
+/* Returns the percentage of clients that a backend receives, or 0 for a port with a single owner. */
 int claims_group_percent(struct netd *n, const struct kddm_object *port);
-/* The claim of a program that has this port for itself, so that nobody can share it; NULL: there is none. */
+/*
+ * Returns the claim that prevents this backend from joining the port (an exclusive owner, or another
+ * backend on `node`), or NULL.
+ */
 const struct kddm_object *claims_group_taken(const struct claims *c, const struct port_key *k, uint32_t node);
-/* The key of one of several servers: does another one serve the port already? */
+/* Given a backend's key, returns true if the port already has a backend. */
 bool claims_group_any(const struct claims *c, const struct port_key *k);
 
 /* claims_share.c */
 int claims_share_start(struct claims *c);
-/* Do the tables of all nodes follow their sets? node: one whose do not, or that does not answer; NULL: they do. */
+/*
+ * Asks all nodes whether their BPF tables match the replicated state. The callback receives the name of a
+ * node that is out of date or did not respond, or NULL.
+ */
 void claims_share_synced(struct claims *c, claims_share_fn *done, void *arg);
 
 /* claims_reuseport.c */
-/* A socket came into the table, or left it. */
+/* Called when a socket enters or leaves the socket table. */
 void claims_reuseport_changed(struct claims *c, const struct claims_sock *s);
-/* Tells the program that chooses of what changed. */
+/* Passes pending changes to the reuseport BPF program. */
 void claims_reuseport_look(struct claims *c);
 
 /* claims_cmd.c */

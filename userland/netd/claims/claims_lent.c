@@ -1,14 +1,17 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Ports that another node has leased as source ports. A lease is no listener: whoever wants to claim such a port, or pin it, asks
- * that node, which gives it up when no program of its own calls from there.
+ * Claiming ports that another node has leased as ephemeral ports.
  *
- *   asked --> given, for GIVEN_MS: the claim follows
- *         |-> in use: the socket that wanted it is refused
- *         \-> away: asked again
+ * A lease does not block listeners. A node that wants to claim or pin such a port asks the leasing node,
+ * which releases it unless one of its outgoing connections uses it.
  *
- * The other node first keeps the port from new connections (net.ipv4.ip_local_reserved_ports), and looks a moment later: who was
- * about to get it has it by then. The claim keeps it out of use from then on, and gives it back when it ends.
+ *   asked --> given: valid for GIVEN_MS, the claim follows
+ *         |-> in use: the requesting socket is refused
+ *         \-> no reply: the request is repeated
+ *
+ * The leasing node first reserves the port (net.ipv4.ip_local_reserved_ports) and checks its sockets a
+ * moment later, when any concurrent connect() has finished. From then on the claim keeps the port reserved.
+ * The port returns to the lease when the claim is removed.
  */
 #include "claims_int.h"
 
@@ -21,19 +24,19 @@
 #include "userland/netd/datapath/outports.h"
 #include "userland/netd/peers/peer.h"
 
-#define ASK_MS	  2000
-#define LOOK_MS	  5 /* from the last moment in which a program may get the port to the look */
-#define TIME_WAIT 6
+#define ASK_MS	       2000
+#define CHECK_DELAY_MS 5 /* delay between reserving the port and checking the sockets */
+#define TIME_WAIT      6
 
 struct claims_lent {
 	struct claims_lent *next;
-	struct claims *c; /* NULL: stopped */
+	struct claims *c; /* NULL after claims_lent_stop() */
 	uint16_t port;
 	uint8_t proto;
-	struct claims_loan loan; /* its time is uv_now() */
+	struct claims_loan loan; /* times are uv_now() values */
 };
 
-/* ---- who wants one ------------------------------------------------------------------------ */
+/* ---- requesting node ---- */
 static struct claims_lent **lent_at(struct claims *c, const struct port_key *k)
 {
 	struct claims_lent **at = &c->lent, *l;
@@ -59,7 +62,7 @@ static void forget(struct claims_lent *l)
 	free(l);
 }
 
-static void answered(void *arg, int status, json_t *answer)
+static void on_reply(void *arg, int status, json_t *answer)
 {
 	struct claims_lent *l = arg;
 	struct claims *c = l->c;
@@ -92,7 +95,7 @@ static void ask(struct claims *c, struct claims_lent **at, const struct port_key
 				  .loan = {.lessee = (uint16_t)lessee, .state = LENT_ASKED}};
 	*at = l;
 	request = json_pack("{si,si}", "proto", k->proto, "port", k->port);
-	peer_call(c->netd->peers, lessee, "port-give", request, ASK_MS, answered, l);
+	peer_call(c->netd->peers, lessee, "port-give", request, ASK_MS, on_reply, l);
 	json_decref(request);
 }
 
@@ -111,7 +114,7 @@ int claims_lent_ask(struct claims *c, const struct port_key *k)
 	struct claims_lent *l;
 	int rc;
 
-	/* Of a port that is shared already the lessee would name its own server. */
+	/* If the port is already load-balanced, the leasing node would report its own backend as a user. */
 	if (!lessee || lessee == datapath_self(c->netd->datapath) || claims_group_any(c, k))
 		return 0;
 	l = *lent_at(c, k);
@@ -137,24 +140,27 @@ void claims_lent_stop(struct claims *c)
 
 	while ((l = c->lent)) {
 		c->lent = l->next;
-		l->c = NULL; /* its answer frees it */
+		l->c = NULL; /* the reply callback frees a pending request */
 		if (l->loan.state != LENT_ASKED)
 			free(l);
 	}
 }
 
-/* ---- who has leased it --------------------------------------------------------------------- */
+/* ---- leasing node ---- */
 struct give {
 	uv_timer_t timer;
 	struct claims *c;
 	struct peer_call *call;
 	uint16_t first, last;
 	uint8_t proto;
-	uint16_t used; /* one that a program has; 0: none */
+	uint16_t used; /* a port found in use, or 0 */
 };
 
-/* Does a program call from there, or has it got the port for that? Sockets of the host's own programs are not on the address. */
-static void use_fn(void *arg, const struct sockdiag_sock *d)
+/*
+ * Records a port that is used on a VIP or that an application has bound to the wildcard address. Wildcard
+ * sockets of host processes do not count because they are not reachable on a VIP.
+ */
+static void find_used_port(void *arg, const struct sockdiag_sock *d)
 {
 	char app[APP_NAME_MAX];
 	struct give *g = arg;
@@ -171,14 +177,14 @@ static void give_closed(uv_handle_t *h)
 	free(h->data);
 }
 
-static void give_look(uv_timer_t *t)
+static void check_and_reply(uv_timer_t *t)
 {
 	struct give *g = t->data;
 	struct datapath *dp = g->c->netd->datapath;
 	int err = -ESHUTDOWN;
 
 	if (!g->c->stopped)
-		err = sockdiag_dump(datapath_diag(dp), g->proto, SOCKDIAG_ALL, use_fn, g);
+		err = sockdiag_dump(datapath_diag(dp), g->proto, SOCKDIAG_ALL, find_used_port, g);
 	if (err || g->used)
 		outports_keep(dp, g->first, g->last);
 	if (!g->c->stopped)
@@ -225,7 +231,7 @@ static void on_give(void *arg, uint32_t from, json_t *request, struct peer_call 
 	c->refs++;
 	uv_timer_init(c->netd->loop, &g->timer);
 	g->timer.data = g;
-	uv_timer_start(&g->timer, give_look, LOOK_MS, 0);
+	uv_timer_start(&g->timer, check_and_reply, CHECK_DELAY_MS, 0);
 }
 
 int claims_lent_start(struct claims *c)

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The claim of one of several servers of a port: whether it may be made, and what it has. claims_group.c spreads the clients. */
+/*
+ * Claims of individual backends of a load-balanced port: admission checks and queries. claims_group.c
+ * distributes the clients.
+ */
 #include "claims_int.h"
 
 #include <errno.h>
@@ -40,7 +43,7 @@ const struct kddm_object *claims_group_taken(const struct claims *c, const struc
 		return obj;
 	if (kddm_find(c->netd->sets.ports, k, sizeof(*k)))
 		return NULL;
-	/* A node has one server of a port: another one may have moved to where this one begins. */
+	/* A node can run only one backend per port, and another one may have migrated to this node. */
 	return datapath_group_member_on(c->netd->datapath, k, node, k->node);
 }
 
@@ -70,8 +73,8 @@ size_t claims_group_count(const struct claims *c)
 	return n;
 }
 
-/* Claims of new ports in the batch that is being made: those before `k`. */
-static size_t begun_before(const struct claims *c, const struct port_key *k)
+/* Counts the claims for new load-balanced ports that precede `k` in the current batch. */
+static size_t count_new_before(const struct claims *c, const struct port_key *k)
 {
 	size_t n = 0;
 
@@ -89,11 +92,11 @@ const char *claims_group_full(const struct claims *c, const struct port_key *k)
 	if (k->vip == PORT_VIP_LOCAL || !k->node || kddm_find(c->netd->sets.ports, k, sizeof(*k)))
 		return NULL;
 	kddm_for_each(c->netd->sets.ports, obj) members += port_is_member(obj) && port_same(obj->key, k);
-	static_assert(RING_MEMBERS == 32 && DIP_GROUPS == 64, "as it is told");
+	static_assert(RING_MEMBERS == 32 && DIP_GROUPS == 64, "the messages below contain these limits");
 	if (members >= RING_MEMBERS)
-		return "32 servers share it already";
-	if (!members && claims_group_count(c) + begun_before(c, k) >= DIP_GROUPS)
-		return "64 ports are shared already, counted on each address";
+		return "it already has the maximum of 32 backends";
+	if (!members && claims_group_count(c) + count_new_before(c, k) >= DIP_GROUPS)
+		return "64 ports are already load-balanced, counted once per VIP";
 	return NULL;
 }
 
@@ -127,7 +130,7 @@ bool claims_group_rival(const struct claims *c, const char *app, uint32_t node, 
 			continue;
 		object_read(rival, &v, sizeof(v));
 		out->port = k->port;
-		snprintf(out->name, sizeof(out->name), "%s", *v.app ? v.app : "a server of the host");
+		snprintf(out->name, sizeof(out->name), "%s", *v.app ? v.app : "a host process");
 		return true;
 	}
 	return false;
@@ -172,7 +175,8 @@ static void count_served(void *arg, const struct sockdiag_sock *d)
 	const struct kddm_object *claim;
 	struct flow_key k;
 
-	if (!datapath_flow_key(dp, d, &k) || (!d->inode && !d->unsent)) /* over, but for its last words */
+	/* closed, with no data left to send */
+	if (!datapath_flow_key(dp, d, &k) || (!d->inode && !d->unsent))
 		return;
 	claim = datapath_claim_of(dp, &(struct port_key){.vip = k.vip, .proto = IPPROTO_TCP, .port = k.lport},
 				  s->app);

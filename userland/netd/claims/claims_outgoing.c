@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Ports that applications call from, when they move: then each gets a claim of its own (PORT_SOURCE), held like the
- * ports that they listen on, for the block of source ports stays where it is. The claim goes when nothing uses the
- * port any more; nothing tells of that, so it is looked for.
+ * Source ports of migrating applications.
  *
- * The kernel lets several programs call from one port, to different addresses, and does so often: its search for a port
- * ends at the first of a block. When one of them moves, each connection of the port gets an exception (set `flows`), and
- * the port goes with the program. So any of them may move next: it takes the port over, and leaves its exceptions behind.
+ * A leased block of ephemeral ports stays with its node. Each source port of a migrating application
+ * therefore gets its own claim (PORT_SOURCE), which is held during the migration like a listening port. The
+ * claim is removed when no socket uses the port any more. No event reports that, so the sockets are polled.
+ *
+ * The kernel lets several processes use one source port for different destinations, and often does so
+ * because its port search stops at the first port of a block. When one of them migrates, every connection
+ * on the port gets a flow exception (table `flows`) and the port follows the migrating application. Any of
+ * them can then migrate next: it takes over the port and drops its own exceptions.
  */
 #include "claims_int.h"
 
@@ -19,25 +22,25 @@
 #include "userland/netd/datapath/datapath_groups.h"
 #include "userland/netd/datapath/outports.h"
 
-#define LOOK_MS	   1000
-#define CLOSED_MAX 4096 /* connections that are remembered */
-#define ENDED_MAX  256	/* ... when they have nothing left to send: a crash may leave thousands */
+#define POLL_MS	   1000
+#define CLOSED_MAX 4096 /* maximum closing connections that are tracked */
+#define ENDED_MAX  256	/* limit for those with nothing left to send; a crash can leave thousands */
 
-/* The ports of TCP and UDP sockets on cluster addresses, or on all addresses. */
+/* Result of scanning an application's TCP and UDP sockets on VIPs or on the wildcard address. */
 struct calls {
 	struct claims *c;
 	const char *app;
-	struct port_key *key;  /* what the application calls from, without a claim of its own */
-	size_t n, size;	       /* size: bytes */
-	struct port_map ports; /* of these keys, on any address */
-	struct port_key known; /* taken or claimed: thousands of connections in a row come to one port */
-	bool listens;	       /* there */
-	struct flow_key *own;  /* its calls that are told apart from their port */
+	struct port_key *key;  /* its source ports that it has no claim for */
+	size_t n, size;	       /* size is in bytes */
+	struct port_map ports; /* port numbers of those keys, for a fast lookup */
+	struct port_key known; /* last key seen; thousands of consecutive connections may share a port */
+	bool listens;	       /* the application listens on `known` */
+	struct flow_key *own;  /* its outgoing connections that have a flow exception */
 	size_t n_own, own_size;
-	size_t n_calls;		   /* all of them */
-	struct claims_conn *other; /* connections of other programs from the same ports */
+	size_t n_calls;		   /* number of its outgoing connections */
+	struct claims_conn *other; /* other processes' connections from the same ports */
 	size_t n_other, other_size;
-	uint16_t datagrams; /* such a port of theirs */
+	uint16_t datagrams; /* a UDP source port that another process also uses, or 0 */
 };
 
 static bool on_vip(const struct claims *c, const struct sockdiag_sock *d, struct port_key *k)
@@ -58,7 +61,10 @@ static bool has_key(const struct calls *s, const struct port_key *k)
 	return false;
 }
 
-/* A claim of the application, for a listener or for an earlier move. */
+/*
+ * Returns true if the application has a claim with these flags, from a listener or from an earlier
+ * migration.
+ */
 static bool is_claimed(const struct calls *s, const struct port_key *k, uint8_t flags)
 {
 	const struct kddm_object *obj = datapath_claim_of(s->c->netd->datapath, k, s->app);
@@ -70,7 +76,7 @@ static bool is_claimed(const struct calls *s, const struct port_key *k, uint8_t 
 	return !strcmp(v.app, s->app) && (v.flags & flags) == flags;
 }
 
-static void take(struct calls *s, const struct port_key *k)
+static void add_source_port(struct calls *s, const struct port_key *k)
 {
 	bool claimed;
 
@@ -86,7 +92,7 @@ static void take(struct calls *s, const struct port_key *k)
 	port_map_add(&s->ports, k->port);
 }
 
-static void take_own(struct calls *s, const struct sockdiag_sock *d)
+static void add_own_flow(struct calls *s, const struct sockdiag_sock *d)
 {
 	struct datapath *dp = s->c->netd->datapath;
 	struct flow_key k;
@@ -100,17 +106,17 @@ static void take_own(struct calls *s, const struct sockdiag_sock *d)
 	s->own[s->n_own++] = k;
 }
 
-/* Does a socket on all addresses have those of this family? */
+/* Returns true if a wildcard socket covers addresses of this family. */
 static bool has_family(const struct sockdiag_sock *d, uint8_t family)
 {
 	return family == DIP_INET6 ? d->family == AF_INET6 : d->family == AF_INET || !d->only6;
 }
 
 /*
- * A socket that has a port, but neither listens nor is connected: it has that on every cluster address. (The kernel lists those of TCP
- * from 6.8 on.)
+ * Handles a socket that is bound but neither listening nor connected. Such a socket has its port on every
+ * VIP. (sock_diag lists TCP sockets in this state since Linux 6.8.)
  */
-static void take_unbound(struct calls *s, const struct sockdiag_sock *d)
+static void add_wildcard_port(struct calls *s, const struct sockdiag_sock *d)
 {
 	const struct datapath *dp = s->c->netd->datapath;
 	struct port_key k = {.proto = d->proto, .port = d->port};
@@ -121,29 +127,29 @@ static void take_unbound(struct calls *s, const struct sockdiag_sock *d)
 		const struct vip *v = vips_at(dp, k.vip);
 
 		if (v && v->exposed && has_family(d, v->key.family))
-			take(s, &k);
+			add_source_port(s, &k);
 	}
 }
 
-static void own_fn(void *arg, const struct sockdiag_sock *d)
+static void scan_own_socket(void *arg, const struct sockdiag_sock *d)
 {
 	char app[APP_NAME_MAX];
 	struct calls *s = arg;
 	struct port_key k;
 
-	/* without a group it ended, nobody waits for an answer */
+	/* A socket without a cgroup is already closed and expects no reply. */
 	if (!d->cgroup || !claims_procs_app(d->cgroup, app) || strcmp(app, s->app))
 		return;
 	if (!on_vip(s->c, d, &k)) {
-		take_unbound(s, d);
+		add_wildcard_port(s, d);
 		return;
 	}
-	take(s, &k);
-	take_own(s, d);
+	add_source_port(s, &k);
+	add_own_flow(s, d);
 }
 
-/* Of which program, is asked last: the host may have thousands. */
-static void other_fn(void *arg, const struct sockdiag_sock *d)
+/* The cgroup lookup comes last because the host may have thousands of sockets. */
+static void scan_other_socket(void *arg, const struct sockdiag_sock *d)
 {
 	struct claims_conn conn = {.cgroup = d->cgroup, .held = d->inode};
 	char app[APP_NAME_MAX] = "";
@@ -178,8 +184,8 @@ static void calls_free(struct calls *s)
 	free(s->other);
 }
 
-/* ---- a port that several programs call from -------------------------------------------- */
-static int stay(struct claims *c, struct kddm_batch *b, const struct claims_conn *conn)
+/* ---- source ports used by several processes ---- */
+static int add_exception(struct claims *c, struct kddm_batch *b, const struct claims_conn *conn)
 {
 	char app[APP_NAME_MAX] = "";
 
@@ -187,7 +193,7 @@ static int stay(struct claims *c, struct kddm_batch *b, const struct claims_conn
 	return datapath_flow_stay(c->netd->datapath, b, &conn->key, app, conn->held);
 }
 
-/* Ports that it called from before an earlier move. */
+/* Returns true if the application has source port claims from an earlier migration. */
 static bool any_claimed(const struct calls *s)
 {
 	const struct kddm_object *obj;
@@ -200,8 +206,8 @@ static bool any_claimed(const struct calls *s)
 	return false;
 }
 
-/* The others' connections stay where they are, and it takes the port along. */
-static int tell_apart(struct calls *s, struct kddm_batch *b, char *why, size_t size)
+/* Adds flow exceptions so that other processes' connections stay on this node while the port migrates. */
+static int add_other_exceptions(struct calls *s, struct kddm_batch *b, char *why, size_t size)
 {
 	struct datapath *dp = s->c->netd->datapath;
 	int err = 0;
@@ -209,25 +215,26 @@ static int tell_apart(struct calls *s, struct kddm_batch *b, char *why, size_t s
 	if (s->datagrams) {
 		snprintf(
 			why, size,
-			"another program of this node sends from its source port %u, too, to another address",
+			"another process on this node also sends from source port %u, to a different address",
 			s->datagrams);
 		return -EADDRINUSE;
 	}
 	if (s->n_other && !datapath_flows_room(dp, s->n_other + s->n_calls)) {
 		snprintf(why, size,
-			 "too many connections leave from ports that other programs call from, too");
+			 "too many connections use source ports that are shared with other processes");
 		return -EADDRINUSE;
 	}
 	for (size_t i = 0; i < s->n_other && err >= 0; i++)
-		err = stay(s->c, b, &s->other[i]);
+		err = add_exception(s->c, b, &s->other[i]);
 	return err < 0 ? err : 0;
 }
 
 /*
- * The port went with another program before: it may go with this one when the connections of the other are told apart, too.
- * Its node sees to that, see claims_outgoing_tell().
+ * Checks whether the application can take over a source port that migrated with another application
+ * earlier. That requires flow exceptions for the other application's connections, which its node adds in
+ * claims_outgoing_tell().
  */
-static int take_over(const struct calls *s, const struct kddm_object *obj, char *why, size_t size)
+static int check_takeover(const struct calls *s, const struct kddm_object *obj, char *why, size_t size)
 {
 	const struct datapath *dp = s->c->netd->datapath;
 	const struct port_key *k = obj->key;
@@ -242,8 +249,8 @@ static int take_over(const struct calls *s, const struct kddm_object *obj, char 
 	if (v.state == PORT_OWNED && (v.node == datapath_self(dp) || v.flags & PORT_TOLD))
 		return 0;
 	snprintf(why, size,
-		 "%s, which calls from its source port %u, too, is being moved, or its node has not told yet "
-		 "which connections it has",
+		 "%s also uses source port %u and is being migrated, or its node has not yet reported "
+		 "its connections",
 		 v.app, k->port);
 	return -EAGAIN;
 }
@@ -259,21 +266,21 @@ int claims_outgoing_hold(struct claims *c, struct kddm_batch *b, const char *app
 			       .state = PORT_HOLD,
 			       .flags = PORT_SOURCE,
 			       .since_ms = datapath_unix_ms()};
-	int err = dump(c, own_fn, &s);
+	int err = dump(c, scan_own_socket, &s);
 
 	snprintf(v.app, sizeof(v.app), "%s", app);
 	if (!err && (s.n || any_claimed(&s)))
-		err = dump(c, other_fn, &s) ?: tell_apart(&s, b, why, size);
+		err = dump(c, scan_other_socket, &s) ?: add_other_exceptions(&s, b, why, size);
 	for (size_t i = 0; i < s.n && !err; i++) {
 		const struct port_key *k = &s.key[i];
 		const struct kddm_object *obj = kddm_find(c->netd->sets.ports, k, sizeof(*k));
 
-		err = obj ? take_over(&s, obj, why, size) : 0;
+		err = obj ? check_takeover(&s, obj, why, size) : 0;
 		if (!err)
 			err = kddm_grab(b, c->netd->sets.ports, k, sizeof(*k), &v, sizeof(v),
 					obj ? obj->version : KDDM_ABSENT, self);
 	}
-	/* Last: as long as the port is another node's, that would reset them without their exceptions. */
+	/* Remove the exceptions last. Without them, the port's previous owner would reset the connections. */
 	for (size_t i = 0; i < s.n_own && !err; i++)
 		err = kddm_remove(b, flows, &s.own[i], sizeof(s.own[i]), KDDM_ANY);
 	calls_free(&s);
@@ -283,10 +290,10 @@ int claims_outgoing_hold(struct claims *c, struct kddm_batch *b, const char *app
 int claims_outgoing_stay(struct claims *c, struct kddm_batch *b, const char *app)
 {
 	struct calls s = {.c = c, .app = app};
-	int rc = any_claimed(&s) ? dump(c, other_fn, &s) : 0, added = 0;
+	int rc = any_claimed(&s) ? dump(c, scan_other_socket, &s) : 0, added = 0;
 
 	for (size_t i = 0; i < s.n_other && rc >= 0; i++) {
-		rc = stay(c, b, &s.other[i]);
+		rc = add_exception(c, b, &s.other[i]);
 		added += rc > 0;
 	}
 	calls_free(&s);
@@ -296,14 +303,17 @@ int claims_outgoing_stay(struct claims *c, struct kddm_batch *b, const char *app
 bool claims_outgoing_unheld(struct claims *c, const char *app)
 {
 	struct calls s = {.c = c, .app = app};
-	bool any = dump(c, own_fn, &s) || s.n || s.n_own;
+	bool any = dump(c, scan_own_socket, &s) || s.n || s.n_own;
 
 	calls_free(&s);
 	return any;
 }
 
-/* ---- the end of such claims ----------------------------------------------------------- */
-/* What stays when the claim of its port goes: closed ones, or with another program: of a port that several call from. */
+/* ---- releasing source port claims ---- */
+/*
+ * Records a connection that must stay on this node when its port's claim goes away: one that is closing, or
+ * one on a source port used by several processes.
+ */
 static void add_conn(struct claims *c, const struct sockdiag_sock *d)
 {
 	struct claims_conn conn = {.cgroup = d->cgroup, .held = d->inode};
@@ -316,7 +326,7 @@ static void add_conn(struct claims *c, const struct sockdiag_sock *d)
 	c->calls.conn[c->calls.n_conn++] = conn;
 }
 
-/* Others call from there, too, or did. */
+/* Returns true if other processes use or used this source port too. */
 static bool is_shared(const struct claims *c, const struct port_key *k)
 {
 	const struct kddm_object *obj = kddm_find(c->netd->sets.ports, k, sizeof(*k));
@@ -327,7 +337,7 @@ static bool is_shared(const struct claims *c, const struct port_key *k)
 	return v.flags & PORT_SOURCE && datapath_flows_any(c->netd->datapath, k);
 }
 
-static void alive_fn(void *arg, const struct sockdiag_sock *d)
+static void scan_used_port(void *arg, const struct sockdiag_sock *d)
 {
 	struct claims *c = arg;
 	struct port_key k;
@@ -350,7 +360,7 @@ static int refresh(struct claims *c)
 		memset(&c->calls.udp, 0, sizeof(c->calls.udp));
 		memset(&c->calls.held, 0, sizeof(c->calls.held));
 		c->calls.n_conn = 0;
-		err = dump(c, alive_fn, c);
+		err = dump(c, scan_used_port, c);
 	}
 	c->calls.fresh = !err;
 	return err;
@@ -398,7 +408,7 @@ int claims_outgoing_tell(struct claims *c, struct kddm_batch *b, const struct kd
 
 		if (!conn->held || !is_from(conn, k))
 			continue;
-		rc = stay(c, b, conn);
+		rc = add_exception(c, b, conn);
 		added += rc > 0;
 		all &= kddm_find(c->netd->sets.flows, &conn->key, sizeof(conn->key)) != NULL;
 	}
@@ -429,6 +439,6 @@ bool claims_outgoing_look(struct claims *c, void (*mark)(struct claims *c, const
 			mark(c, obj->key);
 	}
 	if (now >= c->calls.look_at)
-		c->calls.look_at = now + LOOK_MS;
+		c->calls.look_at = now + POLL_MS;
 	return any;
 }

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Whose sockets they are: the application by the control group that made the
- * socket (ssi.slice/ssi-NAME.scope or below), the process by who holds it. What
- * an event does not tell is looked up for all new sockets at once.
+ * Maps sockets to their owners. The application is identified by the cgroup that created the socket
+ * (ssi.slice/ssi-NAME.scope or a descendant), and the process by who has the socket open. Fields that
+ * events do not provide are looked up for all new sockets in one pass.
  */
 #include "claims_int.h"
 
@@ -18,19 +18,19 @@
 #include "userland/lib/cleanup.h"
 #include "userland/lib/cgroup_root.h"
 
-#define LIST_MS	     2 /* a socket that listens is listed soon after it was told */
+#define LIST_MS	     2 /* sock_diag lists a listener shortly after its event */
 #define DEPTH_MAX    8
 #define GROUPS_KNOWN 64
-#define FIRST_PID_NS 0xEFFFFFFC /* inode of the first pid namespace */
+#define FIRST_PID_NS 0xEFFFFFFC /* inode of the initial PID namespace */
 
-/* ---- control groups -------------------------------------------------------------- */
+/* ---- cgroups ---- */
 static void close_dir(DIR **d)
 {
 	if (*d)
 		closedir(*d);
 }
 
-/* A directory at or below `path` whose inode, which is the group's id, is `id`. */
+/* Returns true if the cgroup `id` (the inode number of its directory) is at or below `path`. */
 static bool group_below(const char *path, uint64_t id, int depth)
 {
 	_cleanup_(close_dir) DIR *dir = NULL;
@@ -87,12 +87,15 @@ static bool app_of_group(uint64_t id, char app[APP_NAME_MAX])
 
 bool claims_procs_app(uint64_t cgroup, char app[APP_NAME_MAX])
 {
-	/* A group stays where it was made, and its id is never used again. A host may have thousands of sockets, and most
-	 * are of programs that are none of ours. That is believed for a second: the search may have failed. */
+	/*
+	 * Cache the result: a cgroup never moves and its ID is never reused, and a host may have thousands
+	 * of sockets that mostly belong to no application. Negative results expire after a second because
+	 * the search may have failed.
+	 */
 	static struct {
 		uint64_t id;
 		time_t at;
-		char app[APP_NAME_MAX]; /* "": of none */
+		char app[APP_NAME_MAX]; /* empty if the cgroup belongs to no application */
 	} known[GROUPS_KNOWN], *k;
 
 	k = &known[cgroup % GROUPS_KNOWN];
@@ -117,7 +120,7 @@ bool claims_procs_foreign(void)
 	return foreign;
 }
 
-/* ---- what events do not tell ------------------------------------------------------- */
+/* ---- fields that events do not provide ---- */
 static void diag_fn(void *arg, const struct sockdiag_sock *d)
 {
 	struct claims *c = arg;
@@ -132,7 +135,7 @@ static void diag_fn(void *arg, const struct sockdiag_sock *d)
 	claims_sock_changed(c, s);
 }
 
-/* Sockets without a process, by inode. */
+/* Sockets whose PID is unknown, sorted by inode. */
 struct orphans {
 	struct claims_sock **sock;
 	size_t n, size;
@@ -169,7 +172,7 @@ static bool orphans_gather(struct claims *c, struct orphans *o)
 	return true;
 }
 
-/* One look at the processes of each application that has such sockets. */
+/* Scans the processes of each application that has sockets with an unknown PID. */
 static void find_holders(struct claims *c)
 {
 	const char *root = cgroup_root(), *app = "";
@@ -210,7 +213,7 @@ void claims_procs_resolve(struct claims *c)
 	any = false;
 	claims_for_each(c, i, s)
 	{
-		/* Told before the kernel lists it. */
+		/* The event can arrive before sock_diag lists the socket. */
 		s->resolve = s->resolve && s->only6 && !s->inode;
 		any |= s->resolve;
 	}

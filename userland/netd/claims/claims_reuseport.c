@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Sockets of applications that share a UDP port by SO_REUSEPORT: a program chooses between them, so that a client comes to the
- * same one after a move (lib/reuseport.h). It is told of those that join; that one ends or is connected it sees itself.
- * A group whose own program chooses keeps that.
+ * Manages application sockets that share a UDP port with SO_REUSEPORT.
+ *
+ * A BPF program selects the socket so that a client reaches the same one after a migration
+ * (lib/reuseport.h). netd tells the program about sockets that join a group; the program itself notices
+ * when one is closed or connected. Groups that have their own BPF program are left alone.
  */
 #include "claims_int.h"
 
@@ -26,22 +28,22 @@
 
 struct listed {
 	struct reuseport_sock sock;
-	int fd;	   /* a reference of ours, -1: not needed or not found */
-	bool lone; /* the kernel still chooses for its group, and the program is told of all */
+	int fd;	   /* netd's duplicate of the socket; -1 if not needed or not found */
+	bool lone; /* the group is registered, but netd's program is not attached yet */
 	const char *app;
 };
 
 struct list {
 	struct claims *c;
-	struct listed *all; /* by group */
-	size_t n, size;	    /* size: bytes */
-	int pid;	    /* looked at last */
-	const char *came; /* an application whose sockets have got the ids that they had elsewhere; or NULL */
-	bool settled;	  /* who chooses itself has said so; else groups for which the kernel chooses wait */
-	bool waits;	  /* there is one */
+	struct listed *all; /* sorted by group */
+	size_t n, size;	    /* size is in bytes */
+	int pid;	    /* process scanned last */
+	const char *came;   /* application that migrated here and whose sockets kept their IDs, or NULL */
+	bool settled;	    /* applications have had time to attach their own programs */
+	bool waits;	    /* a group is still waiting for that time to pass */
 };
 
-/* ---- references to sockets --------------------------------------------------------------- */
+/* ---- duplicating sockets ---- */
 static int fd_of(int pid, int fd)
 {
 	_close_ int process = (int)syscall(SYS_pidfd_open, pid, 0);
@@ -49,7 +51,7 @@ static int fd_of(int pid, int fd)
 	return process < 0 ? -1 : (int)syscall(SYS_pidfd_getfd, process, fd, 0);
 }
 
-static struct listed *wanted(struct list *l, uint64_t inode)
+static struct listed *find_unreferenced(struct list *l, uint64_t inode)
 {
 	for (size_t i = 0; i < l->n; i++)
 		if (l->all[i].sock.inode == inode && l->all[i].fd < 0)
@@ -63,7 +65,7 @@ static void close_dir(DIR **d)
 		closedir(*d);
 }
 
-/* Called for each fd of a process: one look is enough. */
+/* Called for each socket of a process, but scans every process only once. */
 static void holder_fn(void *arg, int pid, uint32_t inode)
 {
 	_cleanup_(close_dir) DIR *dir = NULL;
@@ -81,7 +83,7 @@ static void holder_fn(void *arg, int pid, uint32_t inode)
 	while (dir && (e = readdir(dir))) {
 		if (fstatat(dirfd(dir), e->d_name, &st, 0) || !S_ISSOCK(st.st_mode))
 			continue;
-		s = wanted(l, st.st_ino);
+		s = find_unreferenced(l, st.st_ino);
 		if (s)
 			s->fd = fd_of(pid, atoi(e->d_name));
 	}
@@ -97,7 +99,7 @@ static void take_references(struct list *l, const char *app)
 	sockdiag_holders(path, holder_fn, l);
 }
 
-/* ---- groups ------------------------------------------------------------------------------ */
+/* ---- reuseport groups ---- */
 static void list_fn(void *arg, const struct reuseport_sock *s)
 {
 	struct list *l = arg;
@@ -135,8 +137,8 @@ static bool is_member(const struct reuseport *r, const struct reuseport_group *g
 	return false;
 }
 
-/* All of its sockets, or it stays as it is: one that is missing would hear nothing. */
-static int choose_from(struct list *l, struct listed *s, size_t n, const char *app, bool anew)
+/* Registers all sockets of a group or changes nothing, because an omitted socket would receive no packets. */
+static int register_group(struct list *l, struct listed *s, size_t n, const char *app, bool rebuild)
 {
 	const struct reuseport *r = dip_bpf_reuseport(l->c->bpf);
 	struct reuseport_group was = {}, now = {.n = (uint32_t)n};
@@ -144,7 +146,7 @@ static int choose_from(struct list *l, struct listed *s, size_t n, const char *a
 
 	reuseport_get(r, &s->sock.key, &was);
 	for (size_t i = 0; i < n && !err; i++) {
-		if (!anew && is_member(r, &was, &s[i].sock, &now.member[i]))
+		if (!rebuild && is_member(r, &was, &s[i].sock, &now.member[i]))
 			continue;
 		if (s[i].fd < 0)
 			take_references(l, app);
@@ -158,8 +160,8 @@ static int choose_from(struct list *l, struct listed *s, size_t n, const char *a
 	return err;
 }
 
-/* Meanwhile the application may have brought a program of its own, which ours would replace. */
-static void again_fn(void *arg, const struct reuseport_sock *s)
+/* The application may have attached its own program in the meantime, which netd's would replace. */
+static void skip_own_program(void *arg, const struct reuseport_sock *s)
 {
 	struct list *l = arg;
 
@@ -173,17 +175,18 @@ static void attach(struct list *l, const struct reuseport *r)
 
 	for (size_t i = 0; i < l->n; i++)
 		any |= l->all[i].lone;
-	if (!any || reuseport_each(r, IPPROTO_UDP, again_fn, l))
+	if (!any || reuseport_each(r, IPPROTO_UDP, skip_own_program, l))
 		return;
 	for (size_t i = 0; i < l->n; i++) {
 		int err = l->all[i].lone ? reuseport_attach(r, l->all[i].fd) : 0;
 
 		if (err)
-			log_warn("the sockets of UDP port %u: %s", l->all[i].sock.key.port, strerror(-err));
+			log_warn("cannot attach the reuseport program to UDP port %u: %s",
+				 l->all[i].sock.key.port, strerror(-err));
 	}
 }
 
-static void look_at(struct list *l, struct listed *s, size_t n)
+static void update_group(struct list *l, struct listed *s, size_t n)
 {
 	const char *app = app_of(s, n);
 	const struct claims_group g = {
@@ -199,12 +202,16 @@ static void look_at(struct list *l, struct listed *s, size_t n)
 	l->waits |= does == GROUP_WAITS;
 	if (does == GROUP_LEAVE || does == GROUP_WAITS)
 		return;
-	err = does == GROUP_TOO_BIG ? -E2BIG : choose_from(l, s, n, app, does == GROUP_ANEW);
-	/* Whom the program is not told of would hear nothing: the kernel chooses until all are known. */
+	err = does == GROUP_TOO_BIG ? -E2BIG : register_group(l, s, n, app, does == GROUP_ANEW);
+	/*
+	 * Unregistered sockets would receive nothing, so fall back to the kernel's selection until all are
+	 * known.
+	 */
 	if (err && s->sock.chooser == REUSEPORT_OURS)
 		reuseport_set(dip_bpf_reuseport(l->c->bpf), &s->sock.key, &(struct reuseport_group){0});
-	if (err && err != -ENOENT) /* one has just ended: that is an event, too */
-		log_warn("%s: clients of UDP port %u may come to another of its %zu sockets after a move: %s",
+	if (err && err != -ENOENT) /* -ENOENT: a socket just closed, and its event triggers a retry */
+		log_warn("%s: clients of UDP port %u may reach a different one of its %zu sockets after a "
+			 "migration: %s",
 			 app, s->sock.key.port, n, strerror(-err));
 }
 
@@ -218,7 +225,7 @@ static bool is_listed(void *arg, const struct reuseport_key *k)
 	return false;
 }
 
-/* Several sockets of applications have this port. */
+/* Returns true if several application sockets use this port. */
 static bool is_shared(const struct claims *c, const struct claims_sock *s)
 {
 	const struct claims_sock *other = c->by_port[s->port % CLAIMS_CHAINS];
@@ -234,14 +241,14 @@ void claims_reuseport_changed(struct claims *c, const struct claims_sock *s)
 		claims_rule_shared_changed(&c->shared, uv_now(c->netd->loop));
 }
 
-/* True: there is a group that has to settle. */
-static bool look(struct claims *c, const struct reuseport *r, const char *came, bool settled)
+/* Updates all groups. Returns true if a group must be checked again after the grace period. */
+static bool update_groups(struct claims *c, const struct reuseport *r, const char *came, bool settled)
 {
 	struct list l = {.c = c, .came = came, .settled = settled};
 	size_t first = 0;
 
 	if (reuseport_each(r, IPPROTO_UDP, list_fn, &l)) {
-		log_warn("cannot read which sockets share a port");
+		log_warn("cannot list the SO_REUSEPORT groups");
 		free(l.all);
 		return false;
 	}
@@ -250,7 +257,7 @@ static bool look(struct claims *c, const struct reuseport *r, const char *came, 
 	for (size_t i = 1; i <= l.n; i++) {
 		if (i < l.n && l.all[i].sock.group == l.all[first].sock.group)
 			continue;
-		look_at(&l, &l.all[first], i - first);
+		update_group(&l, &l.all[first], i - first);
 		first = i;
 	}
 	attach(&l, r);
@@ -270,7 +277,7 @@ void claims_reuseport_look(struct claims *c)
 	if (!r)
 		return;
 	if (claims_rule_shared_look(&c->shared, now))
-		claims_rule_shared_looked(&c->shared, look(c, r, NULL, now >= c->shared.settled_ms));
+		claims_rule_shared_looked(&c->shared, update_groups(c, r, NULL, now >= c->shared.settled_ms));
 	if (c->shared.state == SHARED_SETTLES)
 		claims_schedule(c, (unsigned int)(c->shared.settled_ms - now));
 }
@@ -286,7 +293,7 @@ void claims_settle(struct claims *c, const char *app)
 		return;
 	claims_for_each(c, i, s) any |= s->proto == IPPROTO_UDP && !strcmp(s->app, app) && is_shared(c, s);
 	if (any)
-		look(c, r, app, true);
+		update_groups(c, r, app, true);
 }
 
 struct own_choice {
@@ -295,7 +302,7 @@ struct own_choice {
 	uint16_t port;
 };
 
-static void own_choice_fn(void *arg, const struct reuseport_sock *s)
+static void find_own_program(void *arg, const struct reuseport_sock *s)
 {
 	struct own_choice *o = arg;
 	const struct claims_sock *known = s->chooser == REUSEPORT_OWN ? claims_socks_find(o->c, s->cookie)
@@ -312,14 +319,14 @@ bool claims_own_choice(struct claims *c, const char *app, char *why, size_t size
 	bool udp;
 
 	if (r)
-		reuseport_each(r, IPPROTO_UDP, own_choice_fn, &o);
+		reuseport_each(r, IPPROTO_UDP, find_own_program, &o);
 	udp = o.port;
 	if (r && !o.port)
-		reuseport_each(r, IPPROTO_TCP, own_choice_fn, &o);
+		reuseport_each(r, IPPROTO_TCP, find_own_program, &o);
 	if (o.port)
 		snprintf(why, size,
-			 "a BPF program of its own (SO_ATTACH_REUSEPORT_EBPF) chooses between its sockets "
-			 "at %s port %u, and would be lost",
+			 "the application selects among its sockets on %s port %u with its own BPF program "
+			 "(SO_ATTACH_REUSEPORT_EBPF), which would be lost",
 			 udp ? "UDP" : "TCP", o.port);
 	return o.port;
 }

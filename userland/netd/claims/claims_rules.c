@@ -5,14 +5,14 @@
 #include <netinet/in.h>
 #include <string.h>
 
-#define AGAIN_MS 500
-#define GIVEN_MS 3000 /* less than OUTPORTS_GIVEN_MS */
-#define USED_MS	 500  /* an answer is good for those who ask at once */
+#define RETRY_MS 500
+#define GIVEN_MS 3000 /* must be less than OUTPORTS_GIVEN_MS */
+#define USED_MS	 500  /* cache an "in use" reply for immediate retries */
 
-#define SETTLE_MS     5	  /* a program that chooses itself says so right after bind() */
-#define SETTLE_MS_MAX 200 /* others may bind all the time */
+#define SETTLE_MS     5	  /* applications attach their own program right after bind() */
+#define SETTLE_MS_MAX 200 /* upper bound, since sockets may keep binding */
 
-/* ---- sockets -------------------------------------------------------------------------------- */
+/* ---- sockets ---- */
 
 bool claims_rule_begins(const struct dip_event *ev, const struct claims_sock *known, bool foreign,
 			struct claims_sock *out)
@@ -28,10 +28,10 @@ bool claims_rule_begins(const struct dip_event *ev, const struct claims_sock *kn
 
 	memcpy(s.comm, ev->comm, sizeof(s.comm) - 1);
 	s.loopback = ipaddr_loopback(&s.addr);
-	/* An event does not tell of IPV6_V6ONLY: nothing of IPv4 is claimed before that is known. */
+	/* Events do not report IPV6_V6ONLY. Do not claim IPv4 ports until its value is known. */
 	s.only6 = s.addr.family == DIP_INET6 && ipaddr_any(&s.addr);
 	s.resolve = !s.pid || s.only6;
-	if (known && known->expected_ms) { /* it was known when the program asked */
+	if (known && known->expected_ms) { /* only6 came with the listen() or bind() request */
 		s.only6 = known->only6;
 		s.resolve = !s.pid;
 	}
@@ -53,32 +53,34 @@ bool claims_rule_covers(const struct claims_sock *s, const struct port_key *k, c
 	return s->addr.family == vip->family || (s->addr.family == DIP_INET6 && !s->only6);
 }
 
-/* ---- a port of an address ------------------------------------------------------------------- */
+/* ---- a port on a VIP ---- */
 
 bool claims_rule_reopens(const struct claims_port *p)
 {
 	return p->claim.state == PORT_HOLD && p->claim.next == p->self && !p->claim_busy;
 }
 
-static bool stands_still(const struct claims_port *p)
+static bool is_pinned_or_held(const struct claims_port *p)
 {
 	return p->claim.flags & PORT_PINNED || (p->claim.state == PORT_HOLD && !claims_rule_reopens(p));
 }
 
-static enum claims_verdict unused(const struct claims_port *p)
+static enum claims_verdict verdict_without_socket(const struct claims_port *p)
 {
-	if (p->unread || stands_still(p))
+	if (p->unread || is_pinned_or_held(p))
 		return CLAIMS_LEAVE;
 	if (p->local)
 		return CLAIMS_END;
-	if (p->claim_moves) /* source: the sockets go before the claim does; target: they come after */
+	if (p->claim_moves) /* during a migration, the claim temporarily has no sockets */
 		return CLAIMS_LEAVE;
 	return p->claim.flags & PORT_SOURCE ? CLAIMS_END_CALLS : CLAIMS_END_SERVED;
 }
 
-/* Another node has the port, and that is how it should be: the socket is restored here before the port comes, and what is left
- * of it on the source, the move ends. */
-static bool comes_or_goes(const struct claims_port *p)
+/*
+ * Returns true if a migration explains why another node owns the port. The target restores the socket
+ * before it gets the port, and the migration itself removes the sockets left on the source.
+ */
+static bool is_migrating(const struct claims_port *p)
 {
 	return (p->claim.state == PORT_HOLD && p->claim.next == p->self) || p->sock_moves;
 }
@@ -90,12 +92,12 @@ enum claims_verdict claims_rule_port(const struct claims_port *p)
 	if (p->claimed && !p->owner && p->claim.flags & PORT_PINNED && p->claim.node == p->self)
 		return CLAIMS_RETAKE;
 	if (!p->bound)
-		return ours ? unused(p) : CLAIMS_LEAVE;
+		return ours ? verdict_without_socket(p) : CLAIMS_LEAVE;
 	if (!p->claimed)
 		return CLAIMS_TAKE;
 	if (ours)
-		return stands_still(p) ? CLAIMS_LEAVE : CLAIMS_RENEW;
-	return comes_or_goes(p) ? CLAIMS_LEAVE : CLAIMS_LOST;
+		return is_pinned_or_held(p) ? CLAIMS_LEAVE : CLAIMS_RENEW;
+	return is_migrating(p) ? CLAIMS_LEAVE : CLAIMS_LOST;
 }
 
 int claims_rule_answer(const struct claims_port *p, bool lent_used)
@@ -104,7 +106,7 @@ int claims_rule_answer(const struct claims_port *p, bool lent_used)
 		return lent_used ? EADDRINUSE : EINPROGRESS;
 	if (p->owner == p->self)
 		return p->opening ? EINPROGRESS : 0;
-	return comes_or_goes(p) || p->sock_strange ? 0 : EADDRINUSE;
+	return is_migrating(p) || p->sock_strange ? 0 : EADDRINUSE;
 }
 
 void claims_rule_value(struct port_value *v, const struct claims_sock *s, uint32_t self)
@@ -112,8 +114,7 @@ void claims_rule_value(struct port_value *v, const struct claims_sock *s, uint32
 	v->node = (uint16_t)self;
 	v->next = 0;
 	v->state = PORT_OWNED;
-	if (s->proto ==
-	    IPPROTO_TCP) /* the program moved here with this as a source port, and listens on it now */
+	if (s->proto == IPPROTO_TCP) /* a migrated source port may now have a listener */
 		v->flags &= (uint8_t)~(PORT_SOURCE | PORT_TOLD);
 	v->pid = s->pid;
 	memset(v->addr, 0, sizeof(v->addr));
@@ -123,7 +124,7 @@ void claims_rule_value(struct port_value *v, const struct claims_sock *s, uint32
 	memcpy(v->app, s->app, sizeof(v->app));
 }
 
-/* ---- a port that another node has leased ------------------------------------------------------ */
+/* ---- a port leased by another node ---- */
 
 bool claims_rule_forgotten(const struct claims_loan *l, uint64_t now_ms)
 {
@@ -146,12 +147,12 @@ int claims_rule_lent(const struct claims_loan *l, uint32_t lessee, uint64_t now_
 
 void claims_rule_told(struct claims_loan *l, int status, bool given, uint64_t now_ms)
 {
-	/* A node of the release before does not know the question, and gives nothing. */
+	/* A node of the previous release does not know this request and never releases the port. */
 	l->state = status ? LENT_AWAY : given ? LENT_GIVEN : LENT_USED;
-	l->until_ms = now_ms + (status ? AGAIN_MS : given ? GIVEN_MS : USED_MS);
+	l->until_ms = now_ms + (status ? RETRY_MS : given ? GIVEN_MS : USED_MS);
 }
 
-/* ---- sockets that share a UDP port ------------------------------------------------------------ */
+/* ---- sockets that share a UDP port ---- */
 
 void claims_rule_shared_changed(struct claims_shared *s, uint64_t now_ms)
 {

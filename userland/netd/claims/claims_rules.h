@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The rules of claims: what becomes of a port, and of the program that waits for it, given what is known. Pure: nothing
- * is asked and nothing changed here, and time is a parameter. Who uses them finds out before, and carries out after.
+ * Decision rules for port claims and for the processes that wait for them. All functions are pure and take
+ * the time as a parameter. The caller gathers the input and carries out the result.
  */
 #ifndef SSI_CLAIMS_RULES_H
 #define SSI_CLAIMS_RULES_H
@@ -14,15 +14,16 @@
 #include "userland/netd/host/ipaddr.h"
 #include "userland/netd/sets/objects.h"
 
-/* A socket of an application that listens or is bound. */
+/* An application socket that is listening (TCP) or bound (UDP). */
 struct claims_sock {
-	struct claims_sock *next, *next_port; /* chains by cookie and by port */
+	struct claims_sock *next, *next_port; /* hash chains by cookie and by port */
 	uint64_t cookie, cgroup;
 	uint8_t proto;
-	bool loopback, only6; /* only6: :: is not IPv4's wildcard, too */
-	bool seen;	      /* by the dump that runs */
-	bool resolve;	      /* claims_procs.c has still to fill in inode, only6, pid */
-	uint64_t expected_ms; /* about to listen or to be bound; given up at this time of the loop. 0: it is */
+	bool loopback, only6; /* only6: a bind to :: does not cover IPv4 */
+	bool seen;	      /* found by the current socket dump */
+	bool resolve;	      /* claims_procs.c must still fill in inode, only6 and pid */
+	/* loop time at which a socket that is about to listen or bind expires; 0 once it has */
+	uint64_t expected_ms;
 	uint32_t inode;
 	uint16_t port;
 	struct ipaddr addr;
@@ -31,113 +32,124 @@ struct claims_sock {
 	char app[APP_NAME_MAX];
 };
 
-/* ---- sockets -------------------------------------------------------------------------------- */
+/* ---- sockets ---- */
 
 /*
- * The socket that an event tells of, but for its application; `known` is what stands in the table of it, or NULL. foreign:
- * events name other pids than we do. False: a client's, of which nobody outside knows the port.
+ * Fills `out` from a socket event, except for the application name. `known` is the socket's existing table
+ * entry or NULL. `foreign` means that the event's PID is from another namespace. Returns false for a client
+ * socket, which needs no claim.
  */
 bool claims_rule_begins(const struct dip_event *ev, const struct claims_sock *known, bool foreign,
 			struct claims_sock *out);
-/* Does it have this port? vip: the address of the key, NULL: there is none, or the port is one of a loopback. */
+/*
+ * Returns true if the socket uses the port `k`. `vip` is the key's address, or NULL for a loopback port or
+ * an unknown VIP.
+ */
 bool claims_rule_covers(const struct claims_sock *s, const struct port_key *k, const struct ipaddr *vip,
 			uint32_t self);
 
-/* ---- a port of an address ------------------------------------------------------------------- */
+/* ---- a port on a VIP ---- */
 
 struct claims_port {
 	uint32_t self;	/* this node */
-	bool local;	/* on a loopback: for display */
-	bool claimed;	/* there is an object: */
-	uint32_t owner; /* its owner, 0: nobody */
+	bool local;	/* loopback port, recorded for display only */
+	bool claimed;	/* a claim exists, and the next fields are valid */
+	uint32_t owner; /* owning node, or 0 */
 	struct port_value claim;
-	bool claim_moves;  /* the application of the claim moves, wherever */
-	bool claim_busy;   /* ... is in a checkpoint or a restart on this node */
-	bool opening;	   /* the claim is this node's, and its home may not know of it */
-	bool bound;	   /* a socket of an application has the port here: */
-	bool sock_moves;   /* its application moves from here, or to here */
-	bool sock_strange; /* ... lives on another node */
-	bool unread;	   /* the kernel did not list its sockets */
+	bool claim_moves;  /* the claim's application is migrating between any two nodes */
+	bool claim_busy;   /* the claim's application is being checkpointed or restored here */
+	bool opening;	   /* this node's claim may not have reached the default responder yet */
+	bool bound;	   /* a local application socket uses the port */
+	bool sock_moves;   /* the socket's application is migrating from or to this node */
+	bool sock_strange; /* the socket's application is registered on another node */
+	bool unread;	   /* the socket dump failed */
 };
 
 enum claims_verdict {
-	CLAIMS_LEAVE,	   /* as it is */
-	CLAIMS_TAKE,	   /* nobody has claimed it: claim it, unless who leased it uses it */
-	CLAIMS_RETAKE,	   /* it was given to this node, which was dead since */
-	CLAIMS_RENEW,	   /* ours already, perhaps for another socket */
-	CLAIMS_LOST,	   /* another's: end the socket */
-	CLAIMS_END,	   /* nobody needs it */
-	CLAIMS_END_CALLS,  /* ... but who calls from there, if anybody does */
-	CLAIMS_END_SERVED, /* ... but who goes on with a connection, if anybody does */
+	CLAIMS_LEAVE,	   /* do nothing */
+	CLAIMS_TAKE,	   /* unclaimed: claim it, unless the leasing node uses it */
+	CLAIMS_RETAKE,	   /* pinned to this node, which has failed since: take it back */
+	CLAIMS_RENEW,	   /* already owned by this node: refresh the socket details */
+	CLAIMS_LOST,	   /* owned by another node: destroy the socket */
+	CLAIMS_END,	   /* unused: release it */
+	CLAIMS_END_CALLS,  /* release it unless outgoing connections use it */
+	CLAIMS_END_SERVED, /* release it unless accepted connections remain */
 };
 
 enum claims_verdict claims_rule_port(const struct claims_port *p);
-/* It is held for a checkpoint or a restart that is over: then it opens again. */
+/*
+ * Returns true if the port is held for a checkpoint or restore that has finished, and must therefore
+ * reopen.
+ */
 bool claims_rule_reopens(const struct claims_port *p);
 /*
- * To a program that waits in listen() or bind(): 0, it has the port, or needs none; EADDRINUSE; EINPROGRESS, it waits on.
- * lent_used: a program of the node that has leased the port calls from there.
+ * Returns the reply for a process waiting in listen() or bind(): 0 if it has the port or needs no claim,
+ * EADDRINUSE, or EINPROGRESS to keep waiting. `lent_used` means that the leasing node has an outgoing
+ * connection on the port.
  */
 int claims_rule_answer(const struct claims_port *p, bool lent_used);
-/* The claim of a socket: what `v` says of anything else stays. */
+/* Sets the socket-related fields of a claim and leaves the other fields of `v` unchanged. */
 void claims_rule_value(struct port_value *v, const struct claims_sock *s, uint32_t self);
 
-/* ---- a port that another node has leased ------------------------------------------------------ */
+/* ---- a port leased by another node ---- */
 
 enum claims_lent_state {
 	LENT_ASKED,
-	LENT_AWAY, /* its node did not answer: soon it is back, or dead */
+	LENT_AWAY, /* the node did not reply; it will soon return or be declared failed */
 	LENT_GIVEN,
-	LENT_USED, /* a program of its node calls from there */
+	LENT_USED, /* the node has an outgoing connection on the port */
 };
 
 struct claims_loan {
 	uint16_t lessee;
 	enum claims_lent_state state;
-	uint64_t until_ms; /* then it is forgotten; not while it is asked */
+	uint64_t until_ms; /* expiry time; ignored in state LENT_ASKED */
 };
 
 bool claims_rule_forgotten(const struct claims_loan *l, uint64_t now_ms);
-/* `lessee` has leased the port: may it be claimed? 0; EADDRINUSE; EINPROGRESS; EAGAIN: ask first. l: NULL, nobody was asked. */
+/*
+ * Decides whether a port leased by `lessee` may be claimed. Returns 0, EADDRINUSE, EINPROGRESS, or EAGAIN
+ * if the node must be asked first. `l` is NULL if it has not been asked.
+ */
 int claims_rule_lent(const struct claims_loan *l, uint32_t lessee, uint64_t now_ms);
-/* The node answered; status: of the call. */
+/* Records the node's reply. `status` is the result of the peer request. */
 void claims_rule_told(struct claims_loan *l, int status, bool given, uint64_t now_ms);
 
-/* ---- sockets that share a UDP port ------------------------------------------------------------ */
+/* ---- sockets that share a UDP port ---- */
 
 enum claims_shared_state {
 	SHARED_KNOWN,
-	SHARED_CHANGED, /* a socket came to a shared port, or left it */
-	SHARED_SETTLES, /* a program may still say that it chooses itself */
+	SHARED_CHANGED, /* a socket joined or left a shared port */
+	SHARED_SETTLES, /* an application may still attach its own reuseport program */
 };
 
 struct claims_shared {
 	enum claims_shared_state state;
-	uint64_t since_ms;   /* when it was known last */
-	uint64_t settled_ms; /* until then programs may say so */
+	uint64_t since_ms;   /* time of the first change that has not been processed */
+	uint64_t settled_ms; /* end of the grace period for attaching such a program */
 };
 
 void claims_rule_shared_changed(struct claims_shared *s, uint64_t now_ms);
-/* Is it time to look at them? */
+/* Returns true if the reuseport groups are due for a check. */
 bool claims_rule_shared_look(const struct claims_shared *s, uint64_t now_ms);
-/* That was done. waits: a group still may bring a program of its own. */
+/* Records a finished check. `waits` means that a group may still attach its own program. */
 void claims_rule_shared_looked(struct claims_shared *s, bool waits);
 
-/* The sockets that share one port, without those that are connected: who chooses between them? */
+/* The unconnected sockets of one reuseport group. Input for deciding who selects among them. */
 struct claims_group {
 	size_t n;
-	bool app; /* one is an application's */
+	bool app; /* at least one socket belongs to an application */
 	enum reuseport_chooser chooser;
-	bool settled; /* who chooses itself has said so */
-	bool came; /* the application came here, and its sockets have got the ids that they had elsewhere */
+	bool settled; /* the application has had time to attach its own program */
+	bool came;    /* the application migrated here, and its sockets kept their IDs */
 };
 
 enum claims_group_does {
-	GROUP_LEAVE,   /* as it is */
-	GROUP_WAITS,   /* until it has settled */
-	GROUP_TOO_BIG, /* the kernel has to */
-	GROUP_JOINS,   /* our program does, and is told of whom it does not know yet */
-	GROUP_ANEW,    /* ... and is told of all */
+	GROUP_LEAVE,   /* do nothing */
+	GROUP_WAITS,   /* wait for the grace period to end */
+	GROUP_TOO_BIG, /* too many sockets: the kernel selects */
+	GROUP_JOINS,   /* netd's program selects; register the new sockets */
+	GROUP_ANEW,    /* netd's program selects; register all sockets */
 };
 
 enum claims_group_does claims_rule_group(const struct claims_group *g);

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Does every node know ports that several serve? One of the release before would refuse their clients. */
+/*
+ * Checks that every node supports load-balanced ports. A node of the previous release would refuse their
+ * clients.
+ */
 #include "claims_int.h"
 
 #include <stdlib.h>
@@ -9,12 +12,12 @@
 #define ASK_MS 2000
 
 struct share_ask {
-	const char *what; /* they have to say */
+	const char *what; /* JSON key that must be true in every reply */
 	claims_share_fn *done;
 	void *arg;
 };
 
-static void answered(void *arg, json_t *answers)
+static void on_replies(void *arg, json_t *answers)
 {
 	struct share_ask *ask = arg;
 	const char *node, *without = NULL;
@@ -36,7 +39,7 @@ static void ask_all(struct claims *c, const char *what, claims_share_fn *done, v
 		return;
 	}
 	*ask = (struct share_ask){what, done, arg};
-	datapath_ask(c->netd->datapath, 0, "port-shares", request, ASK_MS, answered, ask);
+	datapath_ask(c->netd->datapath, 0, "port-shares", request, ASK_MS, on_replies, ask);
 	json_decref(request);
 }
 

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Which sockets of applications listen or are bound. Events keep the table up
- * to date; a dump by sock_diag sets it right at the start, after lost events
- * and before a claim is given up.
+ * The table of listening and bound application sockets. Events keep it up to date. A sock_diag dump
+ * corrects it at startup, after lost events, and before a claim is released.
  */
 #include "claims_int.h"
 
@@ -29,8 +28,8 @@ struct claims_sock *claims_socks_find(struct claims *c, uint64_t cookie)
 	return *sock_at(c, cookie);
 }
 
-/* ---- sockets ----------------------------------------------------------------------- */
-static bool ended_lately(const struct claims *c, uint64_t cookie)
+/* ---- sockets ---- */
+static bool closed_recently(const struct claims *c, uint64_t cookie)
 {
 	for (int i = 0; i < CLAIMS_ENDED; i++)
 		if (c->ended[i] == cookie)
@@ -141,7 +140,7 @@ static void sock_begin(struct claims *c, const struct dip_event *ev)
 	if (!claims_rule_begins(ev, known, claims_procs_foreign(), &s) ||
 	    !claims_procs_app(ev->cgroup, s.app))
 		return;
-	/* CRIU tries what the kernel can with sockets of its own. */
+	/* Ignore the sockets that CRIU creates to probe kernel features. */
 	if (sock_insert(c, s) && fresh && s.loopback && ev->proto == IPPROTO_TCP && strcmp(s.comm, "criu"))
 		c->events->local(c->netd, s.app, s.proto, s.port);
 }
@@ -162,14 +161,14 @@ void claims_socks_event(struct claims *c, const struct dip_event *ev)
 	case DIP_EV_REFUSED:
 		if (!claims_procs_app(ev->cgroup, app))
 			strcpy(app, "?");
-		log_notice("%s (pid %u, %.16s) asked for %s port %u, which node %s has: address in use", app,
+		log_notice("%s (PID %u, %.16s) requested %s port %u, which node %s owns: address in use", app,
 			   ev->pid, ev->comm, ev->proto == IPPROTO_TCP ? "TCP" : "UDP", ev->port,
 			   datapath_node_name(c->netd->datapath, ev->owner));
 		break;
 	}
 }
 
-/* ---- the dump ------------------------------------------------------------------------ */
+/* ---- socket dump ---- */
 static void close_file(FILE **f)
 {
 	if (*f)
@@ -186,8 +185,10 @@ static bool is_ephemeral(uint16_t port)
 	return port >= low && port <= high;
 }
 
-/* Whether port 0 was asked for is not known of a socket that is found, but what
- * had a claim before was no client's, unless it has that since it moved. */
+/*
+ * A dump does not show whether a socket was bound to port 0. A socket that already has a claim is a server
+ * socket, unless the claim is for a migrated source port.
+ */
 static bool has_claim(const struct claims *c, const struct claims_sock *s)
 {
 	struct port_key k = {.proto = s->proto, .port = s->port};
@@ -228,9 +229,9 @@ static void scan_fn(void *arg, const struct sockdiag_sock *d)
 		known->expected_ms = 0;
 		return;
 	}
-	if (!d->port || ended_lately(c, d->cookie) || !claims_procs_app(d->cgroup, s.app))
+	if (!d->port || closed_recently(c, d->cookie) || !claims_procs_app(d->cgroup, s.app))
 		return;
-	/* No event tells of the end of a client's socket. */
+	/* Skip client sockets, because no event reports when they close. */
 	if (d->proto == IPPROTO_UDP && (ipaddr_any(&s.addr) || d->rport) && is_ephemeral(d->port) &&
 	    !has_claim(c, &s))
 		return;
@@ -247,8 +248,7 @@ void claims_socks_scan(struct claims *c)
 	err = sockdiag_dump(diag, IPPROTO_TCP, SOCKDIAG_LISTEN, scan_fn, c)
 		      ?: sockdiag_dump(diag, IPPROTO_UDP, SOCKDIAG_UDP, scan_fn, c);
 	if (err && !c->unread)
-		log_err("cannot list the sockets (%s): what this node has claimed stays claimed; see `netctl "
-			"check`",
+		log_err("cannot list sockets (%s): this node keeps all its port claims; see `netctl check`",
 			strerror(-err));
 	c->unread = err;
 	if (err)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Life of the data path: it follows the sets from when they are to be trusted until this node leaves; the lease, and the
- * fence when this node was declared dead.
+ * Life cycle of the data path. It mirrors the replicated tables from the time they are current until this
+ * node leaves the cluster. Also handles the lease, and fencing when this node is declared failed.
  */
 #include "datapath_int.h"
 
@@ -69,11 +69,11 @@ void datapath_write_lease(struct datapath *dp)
 {
 	uint64_t jiffies = 0, lease_ns = dp->outdated ? 0 : dp->lease_ns;
 
-	/* Until then the lease of an earlier netd stands in the tables, and holds. */
+	/* Until this netd knows its lease, the previous netd's lease in the BPF tables remains valid. */
 	if (!dp->lease_known)
 		return;
 	if (!dp->bpf) {
-		/* The programs of an earlier netd go on while ours are loaded. */
+		/* The previous netd's programs keep running while the new ones load. */
 		if (dp->state == DATAPATH_LOADS || !lease_ns)
 			dip_bpf_lease(NULL, lease_ns);
 		return;
@@ -91,14 +91,14 @@ static void free_parts(struct datapath *dp)
 	free(dp);
 }
 
-/* Handles of the loop and a load under way keep the memory. */
+/* Drops a reference. Event loop handles and a load in progress each hold one. */
 void datapath_put(struct datapath *dp)
 {
 	if (!--dp->handles)
 		free_parts(dp);
 }
 
-/* The tables say what the sets say, once they are loaded and synchronised. */
+/* Once loaded and synchronized, the BPF tables match the replicated state and may hold a lease again. */
 void datapath_renewed(struct datapath *dp)
 {
 	if (!dp->outdated || !dp->bpf || !dp->synced)
@@ -107,7 +107,7 @@ void datapath_renewed(struct datapath *dp)
 	datapath_write_lease(dp);
 }
 
-/* ---- following the sets ------------------------------------------------------ */
+/* ---- mirroring the replicated tables ---- */
 static void apply_all(struct datapath *dp)
 {
 	vips_apply(dp);
@@ -137,7 +137,7 @@ static void on_retry(uv_timer_t *t)
 	if (dp->synced && broken)
 		apply_all(dp);
 	datapath_keep_hooks(dp);
-	/* Of UDP sockets that another version's programs saw begin, ours do not see the end. */
+	/* These programs miss the close of UDP sockets that another version's programs saw being bound. */
 	if (dp->synced && dp->bpf && dip_bpf_foreign(dp->bpf))
 		dp->events->resync(dp->netd);
 	if (dp->synced && dp->push_pending)
@@ -150,15 +150,14 @@ static void on_watch(uv_poll_t *poll, int status, int events)
 	bool seen = false, gone = false;
 	int what;
 
-	if (status < 0) /* more came than the socket takes, and libuv watches it no longer */
+	if (status < 0) /* the socket overflowed, and libuv stopped polling it */
 		uv_poll_start(poll, UV_READABLE, on_watch);
 	while ((what = rtnl_watch_read(dp->watch, dp->rtnl)) > 0) {
 		seen = true;
 		gone |= what == 2;
 	}
 	if (gone && dp->synced && !vips_any_rests(dp) && !uv_is_active((uv_handle_t *)&dp->settle))
-		log_notice("routes, rules or neighbours of cluster addresses were taken away; putting them "
-			   "back");
+		log_notice("VIP routes, rules or neighbour entries were deleted; restoring them");
 	if (seen && !uv_is_active((uv_handle_t *)&dp->settle))
 		datapath_settle(dp);
 }
@@ -166,8 +165,7 @@ static void on_watch(uv_poll_t *poll, int status, int events)
 int datapath_sync(struct datapath *dp)
 {
 	dp->synced = true;
-	/* Fresh tables have nothing to answer with yet; a lease must stand in them before the
-	 * programs are swapped. */
+	/* New BPF tables have no lease yet. They need one before the programs are swapped. */
 	if (dp->bpf && dip_bpf_foreign(dp->bpf))
 		datapath_lease(dp, member_lease_expiry_ns(dp->netd->member));
 	if (dp->bpf)
@@ -178,7 +176,7 @@ int datapath_sync(struct datapath *dp)
 	datapath_renewed(dp);
 	dp->events->resync(dp->netd);
 	if (!member_witness(dp->netd->member, datapath_self(dp)))
-		datapath_load(dp); /* the first address need not wait for it */
+		datapath_load(dp); /* load early so that the first VIP need not wait */
 	return dp->error[0] ? -EIO : 0;
 }
 
@@ -193,7 +191,7 @@ void datapath_leave(struct datapath *dp)
 	datapath_set_error(dp, "%s", "");
 }
 
-/* ---- lease and fence ---------------------------------------------------------- */
+/* ---- lease and fencing ---- */
 void datapath_lease(struct datapath *dp, uint64_t expiry_monotonic_ns)
 {
 	bool regained = !dp->lease_ns && expiry_monotonic_ns;
@@ -208,7 +206,10 @@ void datapath_lease(struct datapath *dp, uint64_t expiry_monotonic_ns)
 
 void datapath_fence(struct datapath *dp)
 {
-	/* Nobody writes into them yet: what was this node's may be another's before they are. */
+	/*
+	 * The BPF tables are not being updated yet, so they may list ports that other nodes take over
+	 * meanwhile.
+	 */
 	dp->outdated |= !dp->bpf || !dp->synced;
 	datapath_lease(dp, 0);
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
@@ -219,15 +220,14 @@ void datapath_fence(struct datapath *dp)
 			continue;
 		n = sockdiag_destroy_addr(dp->diag, &addr, 0, NULL, NULL);
 		if (n < 0)
-			log_err("cannot end the sockets of a cluster address: %s", strerror(-n));
+			log_err("cannot destroy the sockets on a VIP: %s", strerror(-n));
 		else if (n)
-			log_notice("ended %d sockets of a cluster address: this node was declared dead", n);
+			log_notice("destroyed %d sockets on a VIP: this node was declared failed", n);
 	}
 }
 
-/* ---- start, stop, status --------------------------------------------------------- */
-/* An earlier netd left its tables: load over them while the way back into the
- * cluster is still being found. */
+/* ---- start, stop and status ---- */
+/* If a previous netd left pinned tables, start loading while this node is still rejoining the cluster. */
 static void on_early(uv_timer_t *t)
 {
 	if (!access(NETD_BPF_DIR "/dip_conf", F_OK))
@@ -283,13 +283,13 @@ int datapath_start(struct netd *n, const struct datapath_events *events)
 	datapath_flows_start(dp);
 	datapath_ports_start(dp);
 	if (outports_start(dp))
-		datapath_set_error(dp, "cannot follow the source ports of the cluster");
+		datapath_set_error(dp, "cannot track the cluster's ephemeral port leases");
 	if (group_pulse_start(dp))
-		datapath_set_error(dp, "cannot hear the nodes that this one shares ports with");
+		datapath_set_error(dp, "cannot start heartbeats for load-balanced ports");
 	vips_cmd_start(dp);
 	vips_xdp_start(dp);
 	if (front_start(dp))
-		datapath_set_error(dp, "cannot follow the fronts of the cluster");
+		datapath_set_error(dp, "cannot track the cluster's directors");
 	return 0;
 }
 

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * This node's data path: the tables that decide about each packet, the programs
- * that read them, and the addresses and routes around. The sets are its input:
- * linkers on `vips` and `ports` and the membership write the tables. All of it
- * is pinned and outlives netd; a new netd takes it over without a gap.
+ * This node's data path: the BPF tables that steer each packet, the programs that read them, and the
+ * related addresses and routes. Apply callbacks on the replicated tables (`vips`, `ports`, membership)
+ * write the BPF tables. Everything is pinned and outlives netd, so a restarted netd takes over without
+ * interruption.
  *
- * Order for main.c: datapath_start() and claims_start() before kddm_start();
- * datapath_sync() once this node is a member and its sets have caught up with
- * the cluster, so that no old state of a replayed log ever reaches the tables.
+ * main.c must call datapath_start() and claims_start() before kddm_start(). It calls datapath_sync() once
+ * this node is a member and has caught up with the cluster, so that stale state from log replay never
+ * reaches the BPF tables.
  */
 #ifndef SSI_DATAPATH_H
 #define SSI_DATAPATH_H
@@ -24,118 +24,153 @@ struct kddm_batch;
 struct rtnl;
 struct sockdiag;
 
-/* What those who build on the data path are told and asked, for this node. */
+/* Callbacks into higher subsystems. They concern the local node only. */
 struct datapath_events {
-	/* Sockets may have come and gone unseen, or the programs that tell of them have. */
+	/*
+	 * Socket events may have been missed, or the BPF programs that report them were loaded or unloaded.
+	 */
 	void (*resync)(struct netd *n);
-	/* The home of a port knows of this node's claim. */
+	/* A port's default responder has applied this node's claim. */
 	void (*claim_known)(struct netd *n);
-	/* What was held for an application that came here is about to reach its sockets. */
+	/* Queued packets are about to be delivered to an application that migrated to this node. */
 	void (*settle)(struct netd *n, const char *app);
-	/* Does it run here again, so that connections kept for its restart are over? */
+	/*
+	 * Returns true if the application runs here again, so that the connections kept for its restore can
+	 * be released.
+	 */
 	bool (*kept_over)(struct netd *n, const char *app);
-	/* The programs are about to leave the kernel. */
+	/* The BPF programs are about to be unloaded. */
 	void (*unload)(struct netd *n);
 };
 
-/* Fills n->datapath, registers commands, linkers and peer handlers. Nothing in
- * the kernel changes yet. */
+/*
+ * Initializes n->datapath and registers commands, apply callbacks and peer handlers. Does not change kernel
+ * state yet.
+ */
 int datapath_start(struct netd *n, const struct datapath_events *events);
-/* Frees memory; the kernel goes on with what is pinned. */
+/* Frees memory. The pinned programs and tables keep running. */
 void datapath_stop(struct netd *n);
-/* From now on the tables follow the sets; may be called again. 0 or -errno,
- * then datapath_error() says why in a sentence for users. */
+/*
+ * Starts mirroring the replicated tables into the BPF tables. May be called repeatedly. Returns 0 or
+ * -errno; on error, datapath_error() has a message for the user.
+ */
 int datapath_sync(struct datapath *dp);
-/* What is loaded; NULL: nothing. */
+/* Returns the loaded BPF objects, or NULL. */
 struct dip_bpf *datapath_bpf(const struct datapath *dp);
-/* For questions about sockets, and their end. */
+/* Returns the sock_diag handle for listing and destroying sockets. */
 struct sockdiag *datapath_diag(const struct datapath *dp);
-/* ... about interfaces and routes. */
+/* Returns the rtnetlink handle for interfaces and routes. */
 struct rtnl *datapath_rtnl(const struct datapath *dp);
-/* This node, 0: it is no member. */
+/* Returns this node's number, or 0 if it is not a cluster member. */
 uint32_t datapath_self(const struct datapath *dp);
-/* "?": not known. */
+/* Returns "?" for an unknown node. */
 const char *datapath_node_name(const struct datapath *dp, uint32_t number);
-/* Are the tables still another netd's, while the programs are being loaded? Then fn(arg) is called when that has ended. */
+/*
+ * Returns true while the programs are loading and the BPF tables are still those of the previous netd. In
+ * that case fn(arg) is called when loading ends.
+ */
 bool datapath_loading(struct datapath *dp, void (*fn)(void *arg), void *arg);
 bool datapath_synced(const struct datapath *dp);
-const char *datapath_error(const struct datapath *dp); /* NULL: all is well */
-/* Takes everything out of the kernel: on leaving the cluster. */
+const char *datapath_error(const struct datapath *dp); /* NULL if there is no error */
+/* Removes everything from the kernel. Called when the node leaves the cluster. */
 void datapath_leave(struct datapath *dp);
 
-/* The lease: until when (CLOCK_MONOTONIC, ns) this node may answer; 0: not. */
+/*
+ * Sets the lease expiry (CLOCK_MONOTONIC, ns), until which this node may respond on the VIPs. 0 revokes the
+ * lease.
+ */
 void datapath_lease(struct datapath *dp, uint64_t expiry_monotonic_ns);
-/* Whether the sets show the past: this node is then home for no port. */
+/* Sets whether this node lags behind the log. A lagging node is not the default responder for any port. */
 void datapath_behind(struct datapath *dp, bool behind);
-/* Declared dead: silence at once, and every socket of a cluster address is
- * destroyed, so that none speaks up later. */
+/*
+ * Fences a node that was declared failed: stops all VIP traffic at once and destroys every socket on a VIP
+ * so that none can send later.
+ */
 void datapath_fence(struct datapath *dp);
 
 /*
- * Held packets. A port in state PORT_HOLD is held on its node and on the one it
- * moves to, from before the table says so. What follows is automatic, too: who
- * owns the port afterwards releases its queue in order, the other discards. The
- * target of a move says hold_defer() before the flip and hold_release() when
- * the restored program runs; until then it goes on holding. Its source
- * says hold_late() before and hold_now() when the target is known to hold: until then it goes on accepting, else
- * packets between the two would be held here alone, and lost with this queue.
+ * Packet queueing during migration.
+ *
+ * Packets for a port in state PORT_HOLD are queued on both the source and the target node, and the queue is
+ * set up before the BPF table changes. Afterwards the port's owner automatically releases its queue in
+ * order, and the other node discards its copy.
+ *
+ * The target calls datapath_hold_defer() before the switchover and keeps queueing until it calls
+ * datapath_hold_release() when the restored application runs. The source calls datapath_hold_late() first
+ * and keeps accepting packets until it calls datapath_hold_now() when the target is known to queue.
+ * Otherwise packets in between would be queued only on the source and be lost.
  */
 void datapath_hold_late(struct datapath *dp, const char *app);
 void datapath_hold_now(struct datapath *dp, const char *app);
 void datapath_hold_defer(struct datapath *dp, const char *app);
 void datapath_hold_release(struct datapath *dp, const char *app);
-/* Handshakes under way at ports of this application, as records of lib/queued.h. The caller frees them. */
+/*
+ * Returns the TCP handshakes in progress on the application's ports, as lib/queued.h records. The caller
+ * frees them.
+ */
 uint8_t *datapath_half_open(struct datapath *dp, const char *app, size_t *size);
-/* Can this node's kernel make connections that wait for accept()? */
+/* Returns true if this kernel can recreate pending connections, which wait in the accept queue. */
 bool datapath_embryos(const struct datapath *dp);
-/* To be given to the kernel at the release, before what was held: a file of lib/queued.h. Takes ownership. */
+/*
+ * Sets saved socket data (a lib/queued.h file) to inject on release, ahead of the queued packets. Takes
+ * ownership of `queued`.
+ */
 void datapath_hold_before(struct datapath *dp, const char *app, uint8_t *queued, size_t size);
 
-/* Of the last or current hold of this application's ports on this node. */
+/* Returns the statistics of the current or most recent hold of the application's ports on this node. */
 void datapath_hold_stats(struct datapath *dp, const char *app, struct hold_stats *out);
 
 /*
- * Connections of this application's ports that have no program any more, and so stay on this node: add those that the
- * set `flows` does not have yet to the batch. How many, or -errno.
+ * Adds flow exceptions to the batch for orphaned connections on the application's ports, which stay on this
+ * node. Skips those already in the table `flows`. Returns the number added or -errno.
  */
 int datapath_flows_stay(struct datapath *dp, struct kddm_batch *b, const char *app);
 /*
- * The application is about to come here, with connections from ports that it called from before, when it was here last: the
- * kernel keeps a connection that ended for a minute, and would refuse the one that comes. Linux 6.5 and later end it.
+ * Prepares for an application that migrates back to this node. The kernel keeps a closed connection for a
+ * minute, and would refuse to restore a connection that reuses its source port. This destroys such
+ * leftovers (Linux 6.5 and later).
  */
 void datapath_flows_make_way(struct datapath *dp, const char *app);
 
 /*
- * Connections that are kept while their application is in a checkpoint: no node answers, until until_ms. One
- * checkpoint's are told by the application and `since_ms`. add: those that the (frozen) application has now. renew: those
- * there are get another end; remove: they go. How many, or -errno; what was added to the batch is guarded.
+ * Connections that are kept while their application is checkpointed. No node responds to them until
+ * `until_ms`. The application name and `since_ms` identify the checkpoint.
+ *
+ * datapath_kept_add() records the connections that the frozen application has now, datapath_kept_renew()
+ * changes their expiry, and datapath_kept_remove() deletes them. Each returns the number of connections or
+ * -errno. Renewals are conditional on the entries' versions.
  */
 int datapath_kept_add(struct datapath *dp, struct kddm_batch *b, const char *app, uint64_t since_ms,
 		      uint64_t until_ms);
 int datapath_kept_renew(struct datapath *dp, struct kddm_batch *b, const char *app, uint64_t since_ms,
 			uint64_t until_ms);
 int datapath_kept_remove(struct datapath *dp, struct kddm_batch *b, const char *app, uint64_t since_ms);
-/* For a restart: their ports are claimed by this node and held, -E2BIG: too many; and given up again. */
+/*
+ * For a restore: datapath_kept_ports() claims and holds the ports of the kept connections on this node
+ * (-E2BIG if there are too many), and datapath_kept_ports_back() releases them.
+ */
 int datapath_kept_ports(struct datapath *dp, struct kddm_batch *b, const char *app, uint64_t since_ms);
 int datapath_kept_ports_back(struct datapath *dp, struct kddm_batch *b, const char *app);
 uint64_t datapath_unix_ms(void);
 
-/* Are the addresses of this application's ports exposed on this node? */
+/* Returns true if the VIPs of all the application's ports are exposed on this node. */
 bool datapath_serves(struct datapath *dp, const char *app);
-/* Is it about to expose some? */
+/* Returns true while this node is still bringing up VIPs. */
 bool datapath_exposing(const struct datapath *dp);
 
-/* An application of a move lives elsewhere: end what is left here of its
- * connections. No packet of that leaves: the ports are another node's. */
+/*
+ * Destroys the leftover connections of an application that migrated away. The resulting packets are not
+ * sent because another node owns the ports.
+ */
 void datapath_sweep(struct datapath *dp, const char *app);
 
-/* For `status`: {"xdp","vips","datapath","hold",…,"problem"}; a new reference. */
+/* Returns a new reference to the data for `status`: {"xdp", "vips", "datapath", "hold", ..., "problem"}. */
 json_t *datapath_status(struct datapath *dp);
 
-/* How far the addresses that a drained node is the front of have left it; a later state outweighs an earlier one. */
+/* Progress of moving the director role off a drained node. Across VIPs, the highest value wins. */
 enum datapath_handover { HANDOVER_DONE, HANDOVER_NOBODY, HANDOVER_FAILED, HANDOVER_UNDER_WAY };
 struct ipaddr;
-/* *addr: one that is in that state. */
+/* Sets *addr to a VIP that is in the returned state. */
 enum datapath_handover datapath_front_handover(struct datapath *dp, uint32_t node, struct ipaddr *addr);
 
 #endif

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* One question to every living node of the data path; the answers come back together. */
+/* Sends one request to every live node in the data path and collects the replies. */
 #include "datapath_int.h"
 
 #include <errno.h>
@@ -18,17 +18,17 @@ struct ask_one {
 	char name[NODES_NAME_SIZE];
 };
 
-static const char *why(int status)
+static const char *status_text(int status)
 {
 	switch (status) {
 	case -EHOSTDOWN:
-		return "the node cannot be reached";
+		return "the node is unreachable";
 	case -ETIMEDOUT:
-		return "the node did not answer in time";
+		return "the node did not respond in time";
 	case -ENOMEM:
 		return "out of memory";
 	}
-	return "the node could not be asked";
+	return "the request to the node failed";
 }
 
 static void ask_put(struct ask *ask)
@@ -40,7 +40,7 @@ static void ask_put(struct ask *ask)
 	free(ask);
 }
 
-static void answered(void *arg, int status, json_t *answer)
+static void on_reply(void *arg, int status, json_t *answer)
 {
 	struct ask_one *one = arg;
 	struct ask *ask = one->ask;
@@ -49,8 +49,8 @@ static void answered(void *arg, int status, json_t *answer)
 		json_object_set(ask->answers, one->name, answer);
 	else
 		json_object_set_new(ask->answers, one->name,
-				    json_pack("{ss,ss}", "error", why(status), "remedy",
-					      "see `netctl nodes` and the log of netd there"));
+				    json_pack("{ss,ss}", "error", status_text(status), "remedy",
+					      "see `netctl nodes` and the netd log on that node"));
 	free(one);
 	ask_put(ask);
 }
@@ -82,11 +82,11 @@ void datapath_ask(struct datapath *dp, uint32_t only, const char *name, json_t *
 		if (!one)
 			continue;
 		one->ask = ask;
-		/* in the order of the nodes, not of their answers */
+		/* Insert a placeholder so that the result is in node order, not in reply order. */
 		json_object_set_new(ask->answers, datapath_node_name(dp, number[i]), json_object());
 		strcpy(one->name, datapath_node_name(dp, number[i]));
 		ask->pending++;
-		peer_call(dp->netd->peers, number[i], name, request, timeout_ms, answered, one);
+		peer_call(dp->netd->peers, number[i], name, request, timeout_ms, on_reply, one);
 	}
 	ask_put(ask);
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* One question to every living node of the data path. One thread: the loop. */
+/* Sends one request to every live node in the data path. Event loop thread only. */
 #ifndef SSI_DATAPATH_ASK_H
 #define SSI_DATAPATH_ASK_H
 
@@ -8,9 +8,12 @@
 
 struct datapath;
 
-/* node name -> answer, borrowed; a node that did not answer stands there with {"error","remedy"}. NULL: no memory. */
+/*
+ * `answers` maps node names to replies and is borrowed. A node that did not reply has {"error", "remedy"}.
+ * It is NULL if memory ran out.
+ */
 typedef void ask_done_fn(void *arg, json_t *answers);
-/* only: one node, 0: all of them. `request` is borrowed. */
+/* `only` selects one node, or all nodes if 0. `request` is borrowed. */
 void datapath_ask(struct datapath *dp, uint32_t only, const char *name, json_t *request,
 		  unsigned int timeout_ms, ask_done_fn *done, void *arg);
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * What is attached once, whatever the cluster addresses: to the control group of all applications and to the network
- * namespace; and the device behind which held packets wait. It is looked after: others may take it away.
+ * Sets up the parts that do not depend on any VIP: the BPF programs on the applications' cgroup and on the
+ * network namespace, and the hold queue device. They are recreated if something else removes them.
  */
 #include "datapath_int.h"
 
@@ -22,7 +22,8 @@ void datapath_open_hold(struct datapath *dp)
 
 	if (err) {
 		dp->hold = NULL;
-		log_warn("no hold queue, a move will lose packets: %s: %s", HOLD_DEVICE, strerror(-err));
+		log_warn("no hold queue, so migrations will lose packets: %s: %s", HOLD_DEVICE,
+			 strerror(-err));
 	}
 	dp->queue_hooks = HOOKS_NONE;
 	dip_tables_set_hold(dip_bpf_mem(dp->bpf), dp->hold ? hold_ifindex(dp->hold) : 0);
@@ -45,8 +46,7 @@ static int open_slice(struct datapath *dp)
 	int fd;
 
 	if (!root) {
-		datapath_set_error(
-			dp, "no control groups (v2) are mounted; mount -t cgroup2 none /sys/fs/cgroup");
+		datapath_set_error(dp, "cgroup v2 is not mounted; run mount -t cgroup2 none /sys/fs/cgroup");
 		return -ENOENT;
 	}
 	snprintf(path, sizeof(path), "%s/" NETD_CGROUP, root);
@@ -56,7 +56,7 @@ static int open_slice(struct datapath *dp)
 	if (fd >= 0)
 		return fd;
 fail:
-	datapath_set_error(dp, "cannot make the control group %s: %m", path);
+	datapath_set_error(dp, "cannot create cgroup %s: %m", path);
 	return -errno;
 }
 
@@ -69,7 +69,10 @@ static int attach(struct datapath *dp, enum dip_prog prog, int target, const cha
 	return err;
 }
 
-/* Without somebody who answers they would only keep programs waiting. */
+/*
+ * Attaches the LSM programs. If they are unavailable, detaches old ones, which would block processes with
+ * nobody to answer.
+ */
 static void attach_lsm(struct datapath *dp)
 {
 	if (dp->lsm && claim_lsm_attach(dp->lsm)) {
@@ -78,7 +81,7 @@ static void attach_lsm(struct datapath *dp)
 	}
 	if (!dp->lsm) {
 		claim_lsm_detach(NULL);
-		log_info("programs do not wait in listen(): %s", dp->lsm_error);
+		log_info("listen() will not wait for port claims: %s", dp->lsm_error);
 	}
 }
 
@@ -107,22 +110,22 @@ int datapath_attach(struct datapath *dp)
 	return err;
 }
 
-/* Hooks end with their control group, and an empty one may be removed. */
+/* Reattaches the programs if their cgroup was removed, which can happen while it is empty. */
 void datapath_keep_hooks(struct datapath *dp)
 {
 	if (dp->state != DATAPATH_ATTACHED || dp->slice == slice_inode())
 		return;
-	log_warn("the control group " NETD_CGROUP " was removed; making it again");
+	log_warn("cgroup " NETD_CGROUP " was removed; recreating it");
 	datapath_step(dp, DATAPATH_UNHOOKED);
 	datapath_attach(dp);
-	dp->events->resync(dp->netd); /* what was not seen meanwhile */
+	dp->events->resync(dp->netd); /* events were missed in the meantime */
 }
 
 void datapath_keep_hold(struct datapath *dp)
 {
 	if (dp->state != DATAPATH_ATTACHED || !dp->hold || hold_keep(dp->hold))
 		return;
-	log_warn("%s was taken away; making it again", HOLD_DEVICE);
+	log_warn("%s was removed; recreating it", HOLD_DEVICE);
 	hold_close(dp->hold, true);
 	datapath_open_hold(dp);
 	vips_hooks_attach_queue(dp);
@@ -136,9 +139,9 @@ void datapath_detach(struct datapath *dp)
 
 	datapath_step(dp, DATAPATH_UNWANTED);
 	dp->bpf = NULL;
-	dp->events->resync(dp->netd); /* it reads from the ring of these maps */
+	dp->events->resync(dp->netd); /* the event reader must let go of these maps' ring buffer */
 	dp->bpf = bpf;
-	if (!under_way) /* else what is under way ends with it */
+	if (!under_way) /* otherwise the running load or unload job finishes the removal */
 		datapath_unload(dp);
 	hold_close(dp->hold, true);
 	dp->hold = NULL;

@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The set `flows` in the tables: exact-flow exceptions, made when a port changes hands and gone with their sockets.
+ * Mirrors the replicated table `flows` into the BPF tables. Its entries are per-connection exceptions,
+ * created when a port changes owner and removed when their sockets are gone.
  *
- * A connection that the program closed, before the freeze of a move or its own end, may still have data to send, or its
- * end to confirm. No process has it, so it does not move. It stays on the node where it is until the kernel is done with
- * it, and packets of it go there while the port is another's already, or nobody's. Nothing tells of its end, so it is
- * looked for.
+ * A connection that an application closed before it was frozen or exited may still have data or a FIN to
+ * deliver. No process has it open, so it is not migrated. It stays on its node until the kernel is done
+ * with it, and its packets are steered there although the port has another owner or none. No event reports
+ * its end, so the sockets are polled.
  *
- * The same for calls of several programs from one port, of which one moves (claims_outgoing.c): these are held by a program.
+ * Exceptions are also used for open connections when several processes share a source port and one of them
+ * migrates (claims_outgoing.c).
  */
 #include "datapath_int.h"
 
@@ -21,19 +23,19 @@
 #include "userland/lib/log.h"
 #include "userland/netd/member/member.h"
 
-#define LOOK_MS	  500
-#define DUMP_REST 20		 /* times as long as it took to read the sockets */
-#define STAY_MAX  4096		 /* of one move; the tables have room for four times as many */
-#define STAY_ALL  (2 * STAY_MAX) /* in the set: from then on none are added */
-#define FIN_WAIT2 5
-#define TIME_WAIT 6
+#define POLL_MS		  500
+#define DUMP_PAUSE_FACTOR 20		       /* pause for this multiple of the socket dump time */
+#define EXCEPTIONS_MAX	  4096		       /* per migration; the BPF table holds four times as many */
+#define EXCEPTIONS_TOTAL  (2 * EXCEPTIONS_MAX) /* limit for the replicated table */
+#define FIN_WAIT2	  5
+#define TIME_WAIT	  6
 
 static struct port_key port_key(const struct flow_key *k)
 {
 	return (struct port_key){.vip = k->vip, .proto = IPPROTO_TCP, .port = k->lport};
 }
 
-/* ---- how many there are ---------------------------------------------------------- */
+/* ---- per-port counters ---- */
 static struct flow_port *flow_port(const struct datapath *dp, const struct port_key *k)
 {
 	struct flow_port *p = dp->flow_ports;
@@ -57,10 +59,10 @@ bool datapath_flows_any(const struct datapath *dp, const struct port_key *k)
 
 bool datapath_flows_room(const struct datapath *dp, size_t n)
 {
-	return kddm_count(dp->netd->sets.flows) + n <= STAY_ALL;
+	return kddm_count(dp->netd->sets.flows) + n <= EXCEPTIONS_TOTAL;
 }
 
-static void look(uv_timer_t *t);
+static void poll_exceptions(uv_timer_t *t);
 
 static void count(struct datapath *dp, const struct kddm_object *obj)
 {
@@ -79,10 +81,10 @@ static void count(struct datapath *dp, const struct kddm_object *obj)
 	datapath_kept_seen(dp, obj);
 	p->here += obj->owner == datapath_self(dp);
 	if (p->here && !uv_is_active((uv_handle_t *)&dp->flows_look))
-		uv_timer_start(&dp->flows_look, look, LOOK_MS, LOOK_MS);
+		uv_timer_start(&dp->flows_look, poll_exceptions, POLL_MS, POLL_MS);
 }
 
-/* How many are left of the same port. */
+/* Returns the number of exceptions that remain on the same port. */
 static size_t uncount(struct datapath *dp, const struct kddm_object *obj)
 {
 	struct port_key k = port_key(obj->key);
@@ -110,7 +112,7 @@ static void count_none(struct datapath *dp)
 	}
 }
 
-/* ---- into the tables --------------------------------------------------------------- */
+/* ---- writing the BPF tables ---- */
 static const struct vip *spec(struct datapath *dp, const struct flow_key *k, struct dip_flow_spec *f)
 {
 	struct port_key port = port_key(k);
@@ -135,7 +137,7 @@ static void table_put(struct datapath *dp, const struct kddm_object *obj)
 		err = dip_flow_put(dip_bpf_mem(dp->bpf), &f, obj->owner ? DIP_FLOW_NODE : DIP_FLOW_DROP,
 				   (uint16_t)obj->owner);
 	if (err)
-		log_warn("no room for a connection that stays on %s: it breaks",
+		log_warn("the flow table is full: a connection that stays on %s will break",
 			 obj->owner ? datapath_node_name(dp, obj->owner) : "no node");
 }
 
@@ -192,7 +194,7 @@ static size_t put_all(struct datapath *dp, const struct vip *v)
 	return n;
 }
 
-/* An earlier netd may have left what the set does not have any more. */
+/* Also removes entries that a previous netd left and that are no longer in the replicated table. */
 static void apply_vip(struct datapath *dp, const struct vip *v)
 {
 	struct dip_mem *mem = dip_bpf_mem(dp->bpf);
@@ -233,12 +235,12 @@ static const struct kddm_linker linker = {
 	.reset = flow_reset,
 };
 
-/* ---- which stay ---------------------------------------------------------------------- */
+/* ---- selecting the connections that stay ---- */
 struct closed {
 	struct datapath *dp;
-	const char *app; /* of ports that this one moves; NULL: of all that connections stay of */
+	const char *app; /* scan this application's ports; NULL scans all ports with exceptions */
 	struct flow_key *key;
-	size_t n, size; /* size: bytes */
+	size_t n, size; /* size is in bytes */
 };
 
 bool datapath_flow_key(struct datapath *dp, const struct sockdiag_sock *s, struct flow_key *k)
@@ -279,11 +281,12 @@ bool datapath_moves_with(const struct datapath *dp, const struct port_key *k, co
 }
 
 /*
- * A call that the program has ended, and its peer has all of: only the peer's FIN is missing. To stay for that would keep the
- * port from being called from again, wherever the application is then. Not so one that a kernel chose: the node whose port
- * it is leaves it out until then (outports.c).
+ * Returns true for a closed outgoing connection that only waits for the peer's FIN. An exception for it
+ * would prevent the application from reusing the source port on its new node. This does not apply to leased
+ * ephemeral ports, which the leasing node keeps reserved meanwhile (outports.c).
  */
-static bool is_ended_call(const struct datapath *dp, const struct port_key *k, const struct sockdiag_sock *s)
+static bool is_closed_outgoing(const struct datapath *dp, const struct port_key *k,
+			       const struct sockdiag_sock *s)
 {
 	const struct kddm_object *obj = kddm_find(dp->netd->sets.ports, k, sizeof(*k));
 	struct port_value v = {};
@@ -293,7 +296,7 @@ static bool is_ended_call(const struct datapath *dp, const struct port_key *k, c
 	return s->state == FIN_WAIT2 && v.flags & PORT_SOURCE && !outports_lessee(dp, k->port);
 }
 
-/* Without an inode: of no process. */
+/* A socket without an inode is orphaned: no process has it open. */
 static void gather(void *arg, const struct sockdiag_sock *s)
 {
 	struct closed *c = arg;
@@ -305,7 +308,7 @@ static void gather(void *arg, const struct sockdiag_sock *s)
 	port = port_key(&k);
 	if (c->app ? !datapath_moves_with(c->dp, &port, c->app) : !datapath_flows_here(c->dp, &port))
 		return;
-	if (c->app && (c->n >= STAY_MAX || is_ended_call(c->dp, &port, s)))
+	if (c->app && (c->n >= EXCEPTIONS_MAX || is_closed_outgoing(c->dp, &port, s)))
 		return;
 	c->key = grow(c->key, &c->size, c->n * sizeof(k), sizeof(k));
 	c->key[c->n++] = k;
@@ -326,8 +329,8 @@ static bool any_held(const struct datapath *dp)
 }
 
 /*
- * In TIME_WAIT at the time of a move it is over: its client may use the port again at once, and would find nobody where
- * it ended.
+ * During a migration, sockets in TIME_WAIT get no exception. The client may reuse its port at once, and the
+ * new connection would be steered to a node without a listener.
  */
 static int gather_all(struct closed *c)
 {
@@ -338,7 +341,7 @@ static int gather_all(struct closed *c)
 	return sockdiag_dump(c->dp->diag, IPPROTO_TCP, states, gather, c);
 }
 
-/* ---- their ports come back ------------------------------------------------------------- */
+/* ---- source ports that return to this node ---- */
 
 struct waits {
 	struct datapath *dp;
@@ -347,7 +350,7 @@ struct waits {
 	size_t n, size;
 };
 
-/* A port that the application called from comes here with it. */
+/* Returns true if the claim is a source port that migrates to this node with the application. */
 static bool brings_source(const struct datapath *dp, const struct kddm_object *obj, const char *app)
 {
 	struct port_value v;
@@ -369,14 +372,14 @@ static bool brings_sources(const struct datapath *dp, const char *app)
 	return false;
 }
 
-static void gather_wait(void *arg, const struct sockdiag_sock *s)
+static void gather_time_wait(void *arg, const struct sockdiag_sock *s)
 {
 	struct waits *w = arg;
 	const struct kddm_object *obj;
 	struct port_key port;
 	struct flow_key k;
 
-	/* One that has its control group still is no mere reminder: its end would be told to its peer. */
+	/* A socket that still has a cgroup is not a timewait socket. Destroying it would reset the peer. */
 	if (s->inode || s->cgroup || !datapath_flow_key(w->dp, s, &k))
 		return;
 	port = port_key(&k);
@@ -391,11 +394,11 @@ void datapath_flows_make_way(struct datapath *dp, const char *app)
 {
 	struct waits w = {.dp = dp, .app = app};
 
-	if (!brings_sources(dp, app)) /* the application is paused: no dump of all sockets for nothing */
+	if (!brings_sources(dp, app)) /* avoid a needless socket dump during the downtime */
 		return;
-	sockdiag_dump(dp->diag, IPPROTO_TCP, 1u << FIN_WAIT2 | 1u << TIME_WAIT, gather_wait, &w);
+	sockdiag_dump(dp->diag, IPPROTO_TCP, 1u << FIN_WAIT2 | 1u << TIME_WAIT, gather_time_wait, &w);
 	for (size_t i = 0; i < w.n; i++)
-		sockdiag_destroy(dp->diag, &w.sock[i]); /* it may be over by itself */
+		sockdiag_destroy(dp->diag, &w.sock[i]); /* may fail if the socket has expired meanwhile */
 	free(w.sock);
 }
 
@@ -434,17 +437,17 @@ int datapath_flows_stay(struct datapath *dp, struct kddm_batch *b, const char *a
 	return rc < 0 ? rc : added;
 }
 
-/* ---- their end ----------------------------------------------------------------------- */
+/* ---- removing exceptions ---- */
 static int by_key(const void *a, const void *b)
 {
 	return memcmp(a, b, sizeof(struct flow_key));
 }
 
 /*
- * Its socket is gone, or its port is here again and nothing is to be told apart. A port that is called from may go with
- * any program that does.
+ * An exception is obsolete when its socket is gone or this node owns the port again. Exceptions on source
+ * ports are kept because the port may migrate with any of its users.
  */
-static bool is_over(const struct closed *c, const struct kddm_object *obj)
+static bool is_obsolete(const struct closed *c, const struct kddm_object *obj)
 {
 	struct port_key k = port_key(obj->key);
 	const struct kddm_object *port = kddm_find(c->dp->netd->sets.ports, &k, sizeof(k));
@@ -466,7 +469,7 @@ static bool any_here(const struct datapath *dp)
 	return p;
 }
 
-static void look(uv_timer_t *t)
+static void poll_exceptions(uv_timer_t *t)
 {
 	struct datapath *dp = t->data;
 	struct closed c = {.dp = dp};
@@ -483,21 +486,21 @@ static void look(uv_timer_t *t)
 		free(c.key);
 		return;
 	}
-	uv_timer_set_repeat(t, LOOK_MS + DUMP_REST * (uv_hrtime() - began) / 1000000);
+	uv_timer_set_repeat(t, POLL_MS + DUMP_PAUSE_FACTOR * (uv_hrtime() - began) / 1000000);
 	if (c.n)
 		qsort(c.key, c.n, sizeof(*c.key), by_key);
 	b = kddm_batch_new(dp->netd->kddm, false);
 	kddm_for_each(dp->netd->sets.flows,
-		      obj) if (obj->owner == datapath_self(dp) && n < KDDM_BATCH_MAX && is_over(&c, obj))
+		      obj) if (obj->owner == datapath_self(dp) && n < KDDM_BATCH_MAX && is_obsolete(&c, obj))
 		n += !kddm_remove(b, dp->netd->sets.flows, obj->key, obj->key_len, obj->version);
 	free(c.key);
-	if (n) /* what cannot be written now is found again */
+	if (n) /* if the write fails, the next poll retries */
 		kddm_submit(b, NULL, NULL);
 	else
 		kddm_batch_free(b);
 }
 
-/* ---- the command ---------------------------------------------------------------------- */
+/* ---- the `flows` command ---- */
 static void cmd_flows(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct datapath *dp = arg;
@@ -528,7 +531,7 @@ static void cmd_flows(void *arg, struct ctl_request *r, json_t *args)
 void datapath_flows_start(struct datapath *dp)
 {
 	if (kddm_link(dp->netd->sets.flows, &linker, dp))
-		datapath_set_error(dp, "cannot follow the connections of the cluster");
+		datapath_set_error(dp, "cannot track the cluster's flow exceptions");
 	ctl_register(dp->netd->ctl, "flows", CTL_MEMBER, cmd_flows, dp);
 }
 

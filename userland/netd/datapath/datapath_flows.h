@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Connections that stay with their node, whoever gets their port (set `flows`). One thread: the loop.
+ * Flow exceptions: connections that stay on their node regardless of who owns their port (replicated table
+ * `flows`). Event loop thread only.
  */
 #ifndef SSI_DATAPATH_FLOWS_H
 #define SSI_DATAPATH_FLOWS_H
@@ -10,14 +11,17 @@
 
 struct datapath;
 
-/* The key of a TCP connection on a cluster address; false: it is none. */
+/* Builds the key of a TCP connection on a VIP. Returns false for any other socket. */
 bool datapath_flow_key(struct datapath *dp, const struct sockdiag_sock *s, struct flow_key *k);
-/* Add "this one stays here" to a batch; held: a program has it. 1; 0: it does already, or there are too many; -errno. */
+/*
+ * Adds an exception that keeps the connection on this node to a batch. `held` means that a process has it
+ * open. Returns 1 if added, 0 if it exists or the table is full, or -errno.
+ */
 int datapath_flow_stay(struct datapath *dp, struct kddm_batch *b, const struct flow_key *k, const char *app,
 		       bool held);
-/* Can so many more? */
+/* Returns true if `n` more exceptions fit into the table. */
 bool datapath_flows_room(const struct datapath *dp, size_t n);
-/* Do any of this port, on whatever node? */
+/* Returns true if the port has exceptions on any node. */
 bool datapath_flows_any(const struct datapath *dp, const struct port_key *k);
 
 #endif

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Ports that several nodes serve, in the tables: the ring of one (sets/port_ring.h) is a group of dip.h there. The ring
- * says which member has which clients, the claims of the members say where they are, and whether one moves.
+ * Writes load-balanced ports into the BPF tables. A port's ring (sets/port_ring.h) becomes a struct
+ * dip_group. The ring assigns clients to backends, and the backends' claims give their nodes and migration
+ * state.
  */
 #include "datapath_groups.h"
 
@@ -13,9 +14,9 @@
 #include "userland/netd/sets/kddm_write.h"
 #include "userland/netd/sets/port_ring.h"
 
-/* ---- members --------------------------------------------------------------------------- */
+/* ---- backends ---- */
 
-/* Of member 0: the ring. */
+/* Returns a backend's claim, or the ring if `member` is 0. */
 static const struct kddm_object *claim_at(const struct datapath *dp, const struct port_key *k,
 					  uint16_t member)
 {
@@ -56,7 +57,10 @@ const struct kddm_object *datapath_group_member_on(const struct datapath *dp, co
 	return NULL;
 }
 
-/* Where the members are. Returns the claim of the one that is here or comes here, NULL: none has one. */
+/*
+ * Fills in the node of each backend. Returns the claim of the backend that is on this node or migrating
+ * here, or NULL.
+ */
 static const struct kddm_object *view_members(const struct datapath *dp, const struct port_key *k,
 					      const struct port_ring *r, struct ring_view *view)
 {
@@ -66,7 +70,7 @@ static const struct kddm_object *view_members(const struct datapath *dp, const s
 	for (int i = 0; i < RING_MEMBERS; i++) {
 		const struct kddm_object *claim = r->member[i] ? claim_at(dp, k, r->member[i]) : NULL;
 
-		if (claim && !claim->owner) /* pinned to a node that is dead */
+		if (claim && !claim->owner) /* pinned to a failed node */
 			claim = NULL;
 		view->node[i] = claim ? (uint16_t)claim->owner : r->node[i];
 		view->claimed |= claim ? 1u << i : 0;
@@ -78,14 +82,17 @@ static const struct kddm_object *view_members(const struct datapath *dp, const s
 	return own;
 }
 
-/* ---- the table ------------------------------------------------------------------------- */
+/* ---- the BPF table ---- */
 
 bool datapath_groups_current(const struct datapath *dp)
 {
 	return dp->state != DATAPATH_LOADS && !datapath_exposing(dp);
 }
 
-/* The group that the slot of a port names, -1: none. So a netd that was started again finds the groups as they are. */
+/*
+ * Returns the group number in the port's slot, or -1. Reading it from the slot lets a restarted netd keep
+ * the numbers.
+ */
 static int group_at(struct datapath *dp, const struct port_key *k)
 {
 	const struct vip *v = datapath_ports_vip(dp, k);
@@ -96,14 +103,17 @@ static int group_at(struct datapath *dp, const struct port_key *k)
 	return s.state == DIP_SLOT_GROUP ? s.epoch % DIP_GROUPS : -1;
 }
 
-/* One that no port has; -1: all are in use. By the tables: an address of an earlier netd may not be exposed yet. */
-static int group_free(struct datapath *dp)
+/*
+ * Returns an unused group number, or -1. Checks the BPF tables because a VIP of the previous netd may not
+ * be exposed yet.
+ */
+static int find_free_group(struct datapath *dp)
 {
 	struct dip_mem *mem = dip_bpf_mem(dp->bpf);
 	const struct kddm_object *obj;
 	uint64_t used = 0;
 
-	static_assert(DIP_GROUPS == 64, "a bit for each");
+	static_assert(DIP_GROUPS == 64, "`used` has one bit per group");
 	kddm_for_each(dp->netd->sets.ports, obj)
 	{
 		const struct port_key *k = obj->key;
@@ -120,17 +130,17 @@ static int group_free(struct datapath *dp)
 	return ~used ? __builtin_ctzll(~used) : -1;
 }
 
-/* One port while its table is written. */
+/* State of one port while its BPF table is written. */
 struct group {
 	const struct vip *vip;
-	const struct port_key *key; /* of the ring */
-	int number;		    /* in the table */
+	const struct port_key *key; /* key of the ring */
+	int number;		    /* group number in the BPF table */
 	struct port_ring ring;
 	struct ring_view view;
-	struct port_value own; /* the claim of the member here; state 0: there is none */
+	struct port_value own; /* claim of the local backend; state is 0 if there is none */
 };
 
-/* False: it has no place in this node's tables. */
+/* Returns false if the port's VIP is not exposed here or no group number is free. */
 static bool group_read(struct datapath *dp, const struct kddm_object *ring, struct group *g)
 {
 	const struct kddm_object *own;
@@ -146,15 +156,17 @@ static bool group_read(struct datapath *dp, const struct kddm_object *ring, stru
 	if (g->number >= 0)
 		g->view.stood_in = dip_bpf_mem(dp->bpf)->groups[g->number].stood_in;
 	else
-		g->number = group_free(dp);
+		g->number = find_free_group(dp);
 	if (g->number < 0)
-		log_err("port %u: more than %d ports that several nodes serve are too many", g->key->port,
-			DIP_GROUPS);
+		log_err("port %u: the limit of %d load-balanced ports is exceeded", g->key->port, DIP_GROUPS);
 	return g->number >= 0;
 }
 
-/* Is this node one of those that hear each other for the port? Its members do, and a front that has a choice among them. */
-static bool group_pulses(struct datapath *dp, const struct group *g)
+/*
+ * Returns true if this node exchanges heartbeats for the port. Backends do, and so do the director and its
+ * backup if there are several backends.
+ */
+static bool group_needs_heartbeat(struct datapath *dp, const struct group *g)
 {
 	struct front_pair *fronts = &dp->groups.fronts[g->number];
 	uint32_t self = datapath_self(dp);
@@ -163,15 +175,18 @@ static bool group_pulses(struct datapath *dp, const struct group *g)
 	return g->view.place >= 0 || fronts->front == self || fronts->deputy == self;
 }
 
-/* For whom this node stands in, or did; true: the ring does not tell yet where that gave it connections. */
-static bool group_stand_in(const struct datapath *dp, struct group *g)
+/*
+ * Updates the set of backends that this node is or was the backup for. Returns true if the ring does not
+ * yet record the buckets in which it gained connections that way.
+ */
+static bool group_update_backup(const struct datapath *dp, struct group *g)
 {
 	struct port_ring told = g->ring;
 	uint32_t now;
 	bool untold;
 
 	g->view.stands_in = g->view.place >= 0 && g->own.state == PORT_OWNED;
-	if (g->view.place < 0 || port_is_udp(g->key)) /* datagrams leave nothing behind */
+	if (g->view.place < 0 || port_is_udp(g->key)) /* UDP leaves no connections behind */
 		return false;
 	now = g->view.stands_in ? g->view.silent : 0;
 	g->view.stood_in |= now;
@@ -182,14 +197,14 @@ static bool group_stand_in(const struct datapath *dp, struct group *g)
 	return untold;
 }
 
-/* Is what may be for the member here to be queued? The queue is ready then. */
+/* Returns true if packets for the local backend must be queued, and sets up the queue. */
 static bool group_holds(struct datapath *dp, const struct group *g)
 {
 	struct hold_key key = datapath_hold_key(g->vip, g->key);
 	struct dip_slot s =
 		dip_slot_get(dip_bpf_mem(dp->bpf), g->vip->slot, port_is_udp(g->key), g->key->port);
 	bool here = g->own.node == datapath_self(dp);
-	/* What is shut stays so until the move lets it open. */
+	/* A closed port stays closed until the migration releases it. */
 	bool waits = g->own.state && s.state == DIP_SLOT_GROUP && (s.flags & DIP_SLOT_HELD || !s.next) &&
 		     datapath_hold_is_deferred(dp, g->own.app);
 
@@ -199,11 +214,16 @@ static bool group_holds(struct datapath *dp, const struct group *g)
 		return false;
 	dp->comers |= !here;
 	if (dp->hold && hold_begin(dp->hold, key, g->own.app))
-		log_err("cannot hold port %u: what comes for it is lost, and sent again", g->key->port);
+		log_err("cannot queue packets for port %u: they are dropped and must be retransmitted",
+			g->key->port);
 	return true;
 }
 
-/* For a front, see dip_group_fronted(). A member that has left is followed for as long as it is there. */
+/*
+ * Returns the node that the local backend migrates to, for forwarding in director mode (see
+ * dip_group_fronted()). After the migration, forwarding continues as long as the backend stays on that
+ * node.
+ */
 static uint16_t group_moves_to(struct datapath *dp, const struct group *g)
 {
 	uint16_t went = dip_bpf_mem(dp->bpf)->groups[g->number].moves_to;
@@ -220,13 +240,13 @@ static void group_write(struct datapath *dp, struct group *g, bool held)
 {
 	struct dip_mem *mem = dip_bpf_mem(dp->bpf);
 	uint64_t bit = 1ull << g->number;
-	bool pulses = group_pulses(dp, g), untold;
+	bool pulses = group_needs_heartbeat(dp, g), untold;
 	struct dip_group table;
 	int place;
 
 	for (int i = 0; i < RING_MEMBERS && pulses; i++)
 		g->view.silent |= group_pulse_silent(dp, g->view.node[i]) ? 1u << i : 0;
-	untold = group_stand_in(dp, g);
+	untold = group_update_backup(dp, g);
 	place = ring_table(&g->ring, &g->view, &table);
 	dp->groups.untold = (dp->groups.untold & ~bit) | (untold ? bit : 0);
 	dp->groups.pulsed = (dp->groups.pulsed & ~bit) | (pulses ? bit : 0);
@@ -238,8 +258,8 @@ static void group_write(struct datapath *dp, struct group *g, bool held)
 		       (g->ring.port.flags & PORT_CLIENT ? DIP_SLOT_CLIENT : 0) | (held ? DIP_SLOT_HELD : 0));
 }
 
-/* The queue is empty. */
-static void opened(void *arg, struct hold_key key)
+/* Called when the hold queue has drained. */
+static void on_queue_drained(void *arg, struct hold_key key)
 {
 	struct datapath *dp = arg;
 	const struct vip *v = vips_find(dp, &key.addr);
@@ -264,7 +284,7 @@ void datapath_group_look(struct datapath *dp, const struct port_key *k)
 	if (!g.own.state && dp->hold && hold_is_held(dp->hold, key))
 		datapath_ports_hold_over(dp, g.vip, g.key);
 	else if (held && g.own.state == PORT_OWNED && !datapath_hold_is_deferred(dp, g.own.app))
-		hold_release(dp->hold, key, opened, dp);
+		hold_release(dp->hold, key, on_queue_drained, dp);
 }
 
 void datapath_groups_look(struct datapath *dp)
@@ -300,7 +320,7 @@ void datapath_groups_withdraw(struct datapath *dp, const struct vip *v)
 	}
 }
 
-/* ---- what this node took as a stand-in ------------------------------------------------------ */
+/* ---- buckets served as a backup backend ---- */
 
 int datapath_groups_tell(struct datapath *dp, struct kddm_batch *b)
 {

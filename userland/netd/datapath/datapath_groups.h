@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Ports that several nodes serve (sets/port_ring.h), as this node has them. `k` is any key of such a port. */
+/* This node's view of load-balanced ports (sets/port_ring.h). `k` may be any key of such a port. */
 #ifndef SSI_DATAPATH_GROUPS_H
 #define SSI_DATAPATH_GROUPS_H
 
@@ -7,17 +7,27 @@
 
 struct datapath;
 
-/* Do the tables say what the rings say? Those that an earlier netd left do not, until they are taken over. */
+/*
+ * Returns true if the BPF tables match the rings. Tables left by a previous netd do not until they are
+ * taken over.
+ */
 bool datapath_groups_current(const struct datapath *dp);
-/* The claim of the port; where several serve it, that of this application. NULL: there is none. */
+/*
+ * Returns the claim on the port, or this application's claim if the port is load-balanced. NULL if there is
+ * none.
+ */
 const struct kddm_object *datapath_claim_of(const struct datapath *dp, const struct port_key *k,
 					    const char *app);
-/* The claim of a server of the port that is on this node or moves to it, other than `but` (a member, or 0). Or NULL. */
+/*
+ * Returns the claim of a backend of the port that is on `node` or migrating there, or NULL. Ignores the
+ * backend `but` (0 for none).
+ */
 const struct kddm_object *datapath_group_member_on(const struct datapath *dp, const struct port_key *k,
 						   uint32_t node, uint32_t but);
 /*
- * Around a write by which this node says where it has no connections (ring_forget()). False, and no end is due: it has
- * stood in for another within the last `ms`.
+ * These calls bracket the write in which this node gives up buckets without connections (ring_forget()).
+ * The first returns false, and the second must not be called, if the node has acted as a backup backend
+ * within the last `ms`.
  */
 bool datapath_group_forget_begin(struct datapath *dp, uint64_t ms);
 void datapath_group_forget_end(struct datapath *dp);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Held ports of applications that move: who holds one, and who opens it, follows from the set `ports`; when, a move
- * decides on both nodes.
+ * Timing of packet queueing for migrating applications. The replicated table `ports` determines which nodes
+ * queue and which node opens a port. The migration code on both nodes decides when.
  */
 #include "datapath_int.h"
 
@@ -14,8 +14,8 @@
 struct deferred {
 	struct deferred *next;
 	char app[APP_NAME_MAX];
-	bool late;	 /* the source of a move accepts until the target queues */
-	uint8_t *queued; /* what its sockets held, NULL: nothing */
+	bool late;	 /* the source keeps accepting packets until the target queues */
+	uint8_t *queued; /* saved contents of the socket queues, or NULL */
 	size_t n_queued;
 };
 
@@ -98,8 +98,11 @@ void datapath_hold_before(struct datapath *dp, const char *app, uint8_t *queued,
 	d->n_queued = size;
 }
 
-/* Its ports find their sockets again, and what still comes waits. Those that it shares are so already. */
-static void open_before(struct datapath *dp, const char *app)
+/*
+ * Lets injected packets reach the application's sockets while new packets are still queued. Load-balanced
+ * ports are already in that state.
+ */
+static void open_for_injection(struct datapath *dp, const char *app)
 {
 	const struct kddm_object *obj;
 	struct port_value pv;
@@ -117,19 +120,19 @@ static void open_before(struct datapath *dp, const char *app)
 	}
 }
 
-static void give_queued(struct datapath *dp, const struct deferred *d)
+static void inject_saved_queues(struct datapath *dp, const struct deferred *d)
 {
 	int n;
 
 	if (!dp->hold || !dp->bpf)
 		return;
-	open_before(dp, d->app);
+	open_for_injection(dp, d->app);
 	datapath_half_open_expect(dp, d->queued, d->n_queued);
 	n = give_back(dp->bpf, dp->diag, hold_ifindex(dp->hold), d->queued, d->n_queued);
 	if (n < 0)
-		log_err("what was queued for %s is lost: %s", d->app, strerror(-n));
+		log_err("the saved socket queues of %s are lost: %s", d->app, strerror(-n));
 	else
-		log_debug("%s: %d that were queued came along", d->app, n);
+		log_debug("%s: restored %d queued packets and connections", d->app, n);
 }
 
 void datapath_hold_release(struct datapath *dp, const char *app)
@@ -144,7 +147,7 @@ void datapath_hold_release(struct datapath *dp, const char *app)
 	if (d) {
 		*at = d->next;
 		if (d->queued)
-			give_queued(dp, d);
+			inject_saved_queues(dp, d);
 		free(d->queued);
 		free(d);
 	}

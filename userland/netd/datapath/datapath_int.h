@@ -1,30 +1,29 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * What the parts of the data path share; private to datapath*.c, vips*.c, outports.c and
- * half_open.c. See datapath.h. One thread: the loop.
+ * Internal interfaces of the data path; see datapath.h for the public ones. Event loop thread only.
  *
- *   datapath.c          life: the lease, the fence, following the sets
- *   datapath_load.c     programs and tables into the kernel, and out
- *   datapath_state.c    ... how far that is
- *   datapath_attach.c   what is attached once, whatever the addresses
- *   datapath_nodes.c    the set `nodes` -> homes and MACs of peers
- *   datapath_ports.c    the sets `ports` and `blocks` -> slots
- *   datapath_groups.c   ... of ports that several nodes serve
- *   group_pulse.c       ... and whether the others of them are heard
- *   datapath_opening.c  new claims of this node, until their home knows of them
- *   datapath_hold.c     held ports of applications that move
- *   datapath_flows.c    the set `flows` -> connections that stay where their port has been
- *   half_open.c         handshakes under way when their port moves
- *   outports.h          the set `blocks` -> which source ports programs get
- *   vips.c              the set `vips`  -> addresses, routes, programs on interfaces
- *   vips_hooks.h        BPF programs on their interfaces, or the module dip
- *   vips_xdp.c          native XDP on their interfaces, one node after the other
- *   front.h             addresses whose frames come to one node, which sends them on
- *   vips_cmd.c          vip-add, vip-del, vips
- *   vips_check.c        can this node expose an address?
- *   vips_probe.c        is an address free? it is ours
- *   datapath_kept.c     connections that are kept for a checkpoint
- *   datapath_ask.c      one question to all nodes
+ *   datapath.c          life cycle, lease and fencing
+ *   datapath_load.c     loads and unloads the BPF programs and tables
+ *   datapath_state.c    state machine for loading
+ *   datapath_attach.c   hooks that do not depend on a VIP
+ *   datapath_nodes.c    table `nodes` -> default responders and peer MACs
+ *   datapath_ports.c    tables `ports` and `blocks` -> port slots
+ *   datapath_groups.c   BPF tables of load-balanced ports
+ *   group_pulse.c       heartbeats between backends
+ *   datapath_opening.c  new claims, until the default responder has applied them
+ *   datapath_hold.c     packet queueing for migrating applications
+ *   datapath_flows.c    table `flows` -> per-connection exceptions
+ *   half_open.c         TCP handshakes in progress during a migration
+ *   outports.h          table `blocks` -> this node's ephemeral ports
+ *   vips.c              table `vips` -> addresses, routes and interface hooks
+ *   vips_hooks.h        attaches BPF programs or the dip module to interfaces
+ *   vips_xdp.c          enables native XDP, one node at a time
+ *   front.h             VIPs in director mode
+ *   vips_cmd.c          the commands vip-add, vip-del and vips
+ *   vips_check.c        checks that this node can expose a VIP
+ *   vips_probe.c        duplicate address detection and announcements
+ *   datapath_kept.c     connections kept for a checkpoint
+ *   datapath_ask.c      sends a request to all nodes
  */
 #ifndef SSI_DATAPATH_INT_H
 #define SSI_DATAPATH_INT_H
@@ -54,69 +53,71 @@
 
 #define DATAPATH_ERROR 256
 
-#define VIP_STARTING "starting" /* a state */
+#define VIP_STARTING "starting" /* a value of vip.state */
 
-/* A port with connections that stay, see datapath_flows.c. */
+/* A port with flow exceptions; see datapath_flows.c. */
 struct flow_port {
 	struct flow_port *next;
 	struct port_key key;
-	size_t all, here; /* how many there are, and on this node */
+	size_t all, here; /* number of exceptions in total and on this node */
 };
 
 struct datapath {
 	struct netd *netd;
 	const struct datapath_events *events;
 	enum datapath_state state;
-	struct dip_bpf *bpf;		/* NULL: not loaded */
-	struct claim_lsm *lsm;		/* NULL: programs do not wait in listen() */
-	char lsm_error[DATAPATH_ERROR]; /* why not */
-	struct hold *hold;		/* NULL: no queue, moves lose packets */
-	enum vip_hooks queue_hooks;	/* on its device */
+	struct dip_bpf *bpf;		/* NULL if not loaded */
+	struct claim_lsm *lsm;		/* NULL if listen() does not wait for claims */
+	char lsm_error[DATAPATH_ERROR]; /* why `lsm` is NULL */
+	struct hold *hold;		/* NULL if there is no queue; migrations then lose packets */
+	enum vip_hooks queue_hooks;	/* hooks attached to the hold queue device */
 	struct dip_loading module;
 	struct rtnl *rtnl, *watch;
 	struct sockdiag *diag;
 	bool synced;
-	bool behind; /* the sets show the past */
+	bool behind; /* this node lags behind the log */
 	struct load_waiter *waiters;
-	bool leftovers;	   /* of an earlier netd may be pinned */
-	bool outdated;	   /* the tables are those of a life that is over: no lease in them */
-	uint64_t slice;	   /* control group (inode) that the hooks are on */
+	bool leftovers;	   /* a previous netd may have left pinned objects */
+	bool outdated;	   /* the BPF tables predate a fencing and must not get a lease */
+	uint64_t slice;	   /* inode of the cgroup that the hooks are attached to */
 	uint64_t lease_ns; /* CLOCK_MONOTONIC */
-	bool lease_known;  /* by this netd */
+	bool lease_known;  /* this netd has learned its lease */
 	struct vip vips[DATAPATH_VIPS];
 	struct deferred *deferred; /* datapath_hold.c */
 	struct opening *openings;  /* datapath_opening.c */
 	struct flow_port *flow_ports;
-	struct {		      /* sets have a bit for each group of the tables */
-		uint64_t pulsed;      /* this node has a member, or is the front or its deputy */
-		uint64_t untold;      /* its member has stood in where the ring does not say so */
+	struct {		 /* each mask has one bit per BPF group */
+		uint64_t pulsed; /* this node is a backend, the director or the backup director */
+		/* this node served as a backup in buckets that the ring does not record yet */
+		uint64_t untold;
 		unsigned int forgets; /* see datapath_group_forget_begin() */
 		struct front_pair fronts[DIP_GROUPS];
 		struct group_pulse *pulse;
 	} groups;
-	bool comers;	/* ports are about to come to this node */
-	bool postponed; /* the kernel could not be asked about an address */
+	bool comers;	/* ports are about to migrate to this node */
+	bool postponed; /* a kernel query about a VIP failed and must be retried */
 	struct outports *outports;
 	struct front *front;
 	struct flood *flood;
-	int tunnel_error;		    /* why nodes behind a router are not reached: -errno, or 0 */
-	uint16_t lessee[BLOCKS];	    /* who has a block of source ports, 0: nobody */
-	bool gives[BLOCKS];		    /* ... and gives a port of it to who asks */
-	uint8_t pushed_mac[6];		    /* told to the peers */
-	uint8_t told_mac[NODES_MAX + 1][6]; /* by them */
+	/* -errno if the tunnel to nodes behind a router failed, else 0 */
+	int tunnel_error;
+	uint16_t lessee[BLOCKS];	    /* node that leased each block of ephemeral ports, or 0 */
+	bool gives[BLOCKS];		    /* that node releases single ports on request */
+	uint8_t pushed_mac[6];		    /* this node's MAC, as sent to the peers */
+	uint8_t told_mac[NODES_MAX + 1][6]; /* MACs received from the peers */
 	bool push_pending;
 	uv_poll_t watch_poll;
-	uv_timer_t settle; /* netlink said something: look soon */
-	uv_timer_t retry;  /* what failed is tried again */
+	uv_timer_t settle; /* delays the check after a netlink notification */
+	uv_timer_t retry;  /* retries failed operations */
 	uv_timer_t flows_look, kept_look;
 	uv_timer_t half_open;
 	struct beat xdp_tick;
 	struct xdp_turn {
 		enum { TURN_NONE, TURN_LEASES, TURN_LINK } step;
-		uint64_t since_ms;   /* uv_now(): the step began */
-		uint64_t granted_ms; /* not all had their long leases then */
-		uint64_t asked_ms;   /* something was sent to the cluster */
-		uint64_t later_ms;   /* not before */
+		uint64_t since_ms;   /* uv_now() at the start of the step */
+		uint64_t granted_ms; /* last time that a node still lacked its extended lease */
+		uint64_t asked_ms;   /* time of the last request to the cluster */
+		uint64_t later_ms;   /* earliest time of the next attempt */
 	} xdp_turn;
 	int handles;
 	char error[DATAPATH_ERROR];
@@ -124,19 +125,28 @@ struct datapath {
 
 /* datapath.c */
 __attribute__((format(printf, 2, 3))) void datapath_set_error(struct datapath *dp, const char *fmt, ...);
-/* Handles of the loop and work in threads keep the memory: dp->handles. */
+/* Drops a reference (dp->handles). Event loop handles and worker jobs each hold one. */
 void datapath_put(struct datapath *dp);
-void datapath_settle(struct datapath *dp); /* look at the addresses soon */
+void datapath_settle(struct datapath *dp); /* schedules a check of the VIPs */
 void datapath_write_lease(struct datapath *dp);
-/* Call when the tables are loaded, or synchronised: once both are true they say what the sets say. */
+/*
+ * Call after loading and after synchronizing. Once both are done, the BPF tables match the replicated
+ * state.
+ */
 void datapath_renewed(struct datapath *dp);
 
 /* datapath_load.c */
-/* Something happened that dp->state follows from. */
+/* Feeds an event into the dp->state machine. */
 void datapath_step(struct datapath *dp, enum datapath_event event);
-/* Programs and tables, nothing attached: 0 loaded, -EINPROGRESS, or why not (dp->error). */
+/*
+ * Loads the programs and tables without attaching them. Returns 0 if loaded, -EINPROGRESS, or -errno with
+ * dp->error set.
+ */
 int datapath_load(struct datapath *dp);
-/* While in progress: call fn(arg) at the end, unless netd ends before. */
+/*
+ * While loading is in progress, registers fn(arg) to be called when it ends. It is not called if netd stops
+ * first.
+ */
 int datapath_load_wait(struct datapath *dp, void (*fn)(void *arg), void *arg);
 void datapath_unload(struct datapath *dp);
 
@@ -150,34 +160,39 @@ void datapath_keep_hold(struct datapath *dp);
 /* datapath_nodes.c */
 void datapath_nodes_start(struct datapath *dp);
 void datapath_nodes_apply(struct datapath *dp);
-void datapath_nodes_peers(struct datapath *dp); /* their MACs only */
-/* The MAC that a node has told for all its addresses, else that of its cluster interface; zeros: none is known. */
+void datapath_nodes_peers(struct datapath *dp); /* updates only the peer MACs */
+/*
+ * Returns the MAC that a node announced for its VIPs, or else that of its cluster interface. All zeros if
+ * unknown.
+ */
 const uint8_t *datapath_nodes_mac(const struct datapath *dp, const struct node_info *info);
-/* Our MAC on the VIPs' segment may have changed: tell the peers. */
+/* Sends this node's MAC on the VIP segment to the peers, as it may have changed. */
 void datapath_nodes_push(struct datapath *dp);
 
 /* datapath_ports.c */
 void datapath_ports_start(struct datapath *dp);
-/* The VIP of a port where it is exposed on this node, or NULL. */
+/* Returns the port's VIP if it is exposed on this node, or NULL. */
 const struct vip *datapath_ports_vip(struct datapath *dp, const struct port_key *k);
-/* All ports of one VIP, or of all; one port. */
+/* Rewrite the slots of all ports of one VIP (of all VIPs if `only` is NULL), or the slot of one port. */
 void datapath_ports_apply(struct datapath *dp, const struct vip *only);
 void datapath_ports_look(struct datapath *dp, const struct port_key *k);
-/* The port is that of pv->node; releasing: what was held for it is still on its way to the sockets. */
+/* Marks the port as owned by pv->node. `releasing` means that queued packets are still being delivered. */
 void datapath_ports_own(struct datapath *dp, const struct vip *v, const struct port_key *k,
 			const struct port_value *pv, uint16_t epoch, bool releasing);
-/* The port is another's now: what was held goes. */
+/* Ends the hold of a port that now belongs to another node. */
 void datapath_ports_hold_over(struct datapath *dp, const struct vip *v, const struct port_key *k);
 
 /* datapath_groups.c */
-/* The table of one such port, or of all, as the sets and the pulse say. */
+/*
+ * Rewrite the BPF table of one load-balanced port, or of all, from the replicated state and the heartbeats.
+ */
 void datapath_group_look(struct datapath *dp, const struct port_key *k);
 void datapath_groups_look(struct datapath *dp);
-/* Before its slot is another's. */
+/* Call before the port's slot is reused. */
 void datapath_group_ended(struct datapath *dp, const struct port_key *k);
-/* ... of all of an address, before it is exposed no more. */
+/* Does the same for all ports of a VIP. Call before the VIP is withdrawn. */
 void datapath_groups_withdraw(struct datapath *dp, const struct vip *v);
-/* A fill of kddm_write.h: where this node has stood in. */
+/* A kddm_write.h fill function that records the buckets this node served as a backup backend. */
 int datapath_groups_tell(struct datapath *dp, struct kddm_batch *b);
 
 static inline bool port_is_udp(const struct port_key *k)
@@ -191,14 +206,17 @@ static inline struct hold_key datapath_hold_key(const struct vip *v, const struc
 }
 
 /* datapath_opening.c */
-/* A claim was committed. True: it is this node's, and opens later. */
+/* Called when a claim is committed. Returns true if it is this node's claim and the port will open later. */
 bool datapath_opening_claimed(struct datapath *dp, const struct kddm_object *port);
-/* Something else decides about the port, or about all ports. */
+/* Cancel the delayed opening of one port, or of all ports. */
 void datapath_opening_end(struct datapath *dp, const struct port_key *k);
 void datapath_opening_stop(struct datapath *dp);
 
 /* datapath_hold.c */
-/* A move has still to say that the ports of this application open; that they are held. */
+/*
+ * Return true if a migration has yet to release the application's ports (deferred), or to start holding
+ * them (late).
+ */
 bool datapath_hold_is_deferred(const struct datapath *dp, const char *app);
 bool datapath_hold_is_late(const struct datapath *dp, const char *app);
 void datapath_hold_stop(struct datapath *dp);
@@ -206,68 +224,82 @@ void datapath_hold_stop(struct datapath *dp);
 /* datapath_flows.c */
 void datapath_flows_start(struct datapath *dp);
 void datapath_flows_stop(struct datapath *dp);
-/* Of one VIP, or of all: before its ports. */
+/* Writes the exceptions of one VIP, or of all. Call before writing the VIP's ports. */
 void datapath_flows_apply(struct datapath *dp, const struct vip *only);
-/* Do connections of this port stay on this node? Does this one? */
+/*
+ * Return true if any connection of the port, or this particular socket, stays on this node by an exception.
+ */
 bool datapath_flows_here(const struct datapath *dp, const struct port_key *k);
 bool datapath_flows_stays(void *dp, const struct sockdiag_sock *s);
 
-/* Does this port of this node move with the application? */
+/* Returns true if this node owns the port and it migrates with the application. */
 bool datapath_moves_with(const struct datapath *dp, const struct port_key *k, const char *app);
 
 /* half_open.c */
-/* Records of a file of lib/queued.h: the kernel is told what to expect, until it came or is given up. */
+/* Tells the kernel to expect the connections in a lib/queued.h file, until they arrive or time out. */
 void datapath_half_open_expect(struct datapath *dp, const uint8_t *file, size_t size);
 void datapath_half_open_stop(void);
 
 /* vips.c */
 void vips_start(struct datapath *dp);
 void vips_apply(struct datapath *dp);
-/* Was one taken back a moment ago, for it could not be exposed? */
+/* Returns true if a VIP was withdrawn a moment ago because it could not be exposed. */
 bool vips_any_rests(const struct datapath *dp);
-void vips_withdraw(struct datapath *dp); /* all, the set notwithstanding */
-/* The entry of an address in the tables, as it is to be now. 0 or -errno, and v->state. */
+void vips_withdraw(struct datapath *dp); /* withdraws all VIPs, regardless of the replicated table */
+/* Updates the VIP's entry in the BPF tables. Returns 0, or -errno with v->state set. */
 int vips_set_table(struct datapath *dp, struct vip *v);
-/* The interface that `devs` (of a vip_value) names for this node, "" for none. */
+/* Returns the interface that `devs` (from a vip_value) specifies for the node, or "" if there is none. */
 void vips_dev_of(const char *devs, const char *node, char out[IFNAMSIZ]);
 
-/* One line why not, and what to do. */
+/* A one-line reason for a failure, and its remedy. */
 struct vips_why {
 	char text[DATAPATH_ERROR];
 	char remedy[DATAPATH_ERROR];
 };
-/* Can this node expose the address? Fills v->link and v->far from v->key and v->value. 0 or -errno. */
+/*
+ * Checks that this node can expose the VIP. Fills in v->link and v->far from v->key and v->value. Returns 0
+ * or -errno.
+ */
 int vips_check(struct datapath *dp, struct vip *v, struct vips_why *why);
 
 /* vips_xdp.c */
 void vips_xdp_start(struct datapath *dp);
-/* Drops in the driver what others take, at once or when it is this node's turn; fills v->xdp. */
+/*
+ * Attaches the XDP program that drops other nodes' packets in the driver, at once or in this node's turn.
+ * Sets v->xdp.
+ */
 void vips_xdp_attach(struct datapath *dp, struct vip *v);
-/* The other way round, for an interface that the module has. */
+/* Detaches the XDP program from an interface that the dip module handles. */
 void vips_xdp_detach(struct datapath *dp, struct vip *v);
-/* Is that still to come, or the link to come back? */
+/* Returns true if XDP has yet to be attached, or the link has yet to come back up afterwards. */
 bool vips_xdp_waits(const struct datapath *dp, const struct vip *v);
-/* May the program be taken out of the interface at once? Else that is done in turn, followed by vips_apply(). */
+/*
+ * Returns true if XDP may be detached from the interface at once. Otherwise that happens in this node's
+ * turn, followed by vips_apply().
+ */
 bool vips_xdp_may_end(struct datapath *dp, const char *ifname);
-/* Is there one for which that must be waited? */
+/* Returns true if XDP must stay attached to some interface until this node's turn. */
 bool vips_xdp_stays(struct datapath *dp);
-/* Is a cluster address on this interface? */
+/* Returns true if a VIP uses this interface. */
 bool vips_use_link(const struct datapath *dp, const char *ifname);
 
 /* vips_probe.c */
-/* Tells the segment where the address is, unless that is for its front to do. */
+/* Announces the VIP's MAC on the segment, unless that is another node's job as the director. */
 void vips_announce(const struct vip *v);
-/* Does a machine on this segment, other than our nodes, have the address? Its MAC, or NULL. */
+/*
+ * Probes whether a host outside the cluster uses the address on this segment. The callback receives its
+ * MAC, or NULL.
+ */
 typedef void vips_probe_fn(void *arg, const uint8_t *holder);
 int vips_probe(struct datapath *dp, const struct vip *v, vips_probe_fn *done, void *arg);
 
-/* vips_check.c: a peer_handler_fn, whose `arg` is the data path */
+/* vips_check.c: a peer_handler_fn whose `arg` is the data path. */
 void vips_check_asked(void *arg, uint32_t from, json_t *request, struct peer_call *call);
 
 /* vips_cmd.c: commands */
 void vips_cmd_start(struct datapath *dp);
 
-/* datapath_kept.c: an object of the set `flows` came or changed. */
+/* datapath_kept.c: called when an entry of the table `flows` is added or changed. */
 void datapath_kept_seen(struct datapath *dp, const struct kddm_object *obj);
 void datapath_kept_look(uv_timer_t *t);
 

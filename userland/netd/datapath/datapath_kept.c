@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Connections of an application that is in a checkpoint: objects of the set `flows` that no node owns, so that no
- * node's death takes them, and in every node's tables a flow to be silent for. Its peers send again and again; whoever
- * restarts the application in time removes the objects when it runs. The leader removes those whose time is over: the
- * next packet is answered like any of a port without a socket, by a reset.
+ * Keeps the connections of a checkpointed application alive.
+ *
+ * Each connection is an entry in the replicated table `flows` without an owner, so that it survives node
+ * failures. All nodes silently drop its packets, and the peer keeps retransmitting. A node that restores
+ * the application in time removes the entries once it runs. The leader removes expired entries, after which
+ * the next packet gets a reset.
  */
 #include "datapath_int.h"
 
@@ -15,16 +17,18 @@
 #include "userland/lib/log.h"
 #include "userland/netd/member/member.h"
 
-#define LOOK_MS	  200
-#define KEPT_MAX  4096
-#define PORTS_MAX 256							       /* with connections */
-#define STATES	  (1u << 1 | 1u << 4 | 1u << 5 | 1u << 8 | 1u << 9 | 1u << 11) /* open, and half closed */
+#define POLL_MS	 200
+#define KEPT_MAX 4096
+/* maximum ports with kept connections */
+#define PORTS_MAX 256
+/* established and half-closed states */
+#define STATES (1u << 1 | 1u << 4 | 1u << 5 | 1u << 8 | 1u << 9 | 1u << 11)
 
 struct gathered {
 	struct datapath *dp;
 	const char *app;
 	struct flow_key *key;
-	size_t n, size; /* size: bytes */
+	size_t n, size; /* size is in bytes */
 };
 
 static struct port_key port_of(const struct flow_key *f)
@@ -69,7 +73,7 @@ static bool is_kept(const struct kddm_object *obj, const char *app, uint64_t sin
 	return !obj->owner && v->since_ms == since_ms && !strcmp(v->app, app);
 }
 
-/* until_ms 0: they are kept no longer. */
+/* Sets the expiry of the kept connections, or removes them if `until_ms` is 0. */
 static int change_kept(struct datapath *dp, struct kddm_batch *b, const char *app, uint64_t since_ms,
 		       uint64_t until_ms)
 {
@@ -150,22 +154,22 @@ int datapath_kept_ports_back(struct datapath *dp, struct kddm_batch *b, const ch
 	return n;
 }
 
-/* ---- their end ------------------------------------------------------------------------------- */
+/* ---- expiry ---- */
 
 void datapath_kept_seen(struct datapath *dp, const struct kddm_object *obj)
 {
 	if (!obj->owner && !uv_is_active((uv_handle_t *)&dp->kept_look))
-		uv_timer_start(&dp->kept_look, datapath_kept_look, LOOK_MS, LOOK_MS);
+		uv_timer_start(&dp->kept_look, datapath_kept_look, POLL_MS, POLL_MS);
 }
 
-/* The leader ends those whose time is over; the node that runs the application again ends the rest. */
-static bool is_over(struct datapath *dp, const struct flow_value *v, uint64_t now)
+/* The leader removes expired entries. The node that restored the application removes the others. */
+static bool should_remove(struct datapath *dp, const struct flow_value *v, uint64_t now)
 {
 	return (v->until_ms <= now && member_is_leader(dp->netd->member)) ||
 	       dp->events->kept_over(dp->netd, v->app);
 }
 
-/* A restart that renews one at the same moment and this exclude each other, by the version. */
+/* The version check prevents removing an entry that a restore renews at the same time. */
 void datapath_kept_look(uv_timer_t *t)
 {
 	struct datapath *dp = t->data;
@@ -181,7 +185,7 @@ void datapath_kept_look(uv_timer_t *t)
 			continue;
 		kept++;
 		object_read(obj, &v, sizeof(v));
-		if (n < KDDM_BATCH_MAX && is_over(dp, &v, now))
+		if (n < KDDM_BATCH_MAX && should_remove(dp, &v, now))
 			n += !kddm_remove(b, dp->netd->sets.flows, obj->key, obj->key_len, obj->version);
 	}
 	if (!kept)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Programs and tables come into the kernel over what an earlier netd pinned, and leave it. Both take their time, and are
- * done in worker threads: the loop has a lease to renew.
+ * Loads the BPF programs and tables, reusing what a previous netd pinned, and unloads them. Both are slow
+ * and run in worker threads, because the event loop must keep renewing the lease.
  */
 #include "datapath_int.h"
 
@@ -22,7 +22,7 @@
 #include "userland/lib/log.h"
 #include "userland/netd/host/dip_module.h"
 
-/* Told when loading has ended, in dp->bpf or dp->error. */
+/* A callback for the end of loading. The result is in dp->bpf or dp->error. */
 struct load_waiter {
 	struct load_waiter *next;
 	void (*fn)(void *arg);
@@ -37,7 +37,7 @@ void datapath_step(struct datapath *dp, enum datapath_event event)
 	dp->state = (enum datapath_state)next;
 }
 
-/* ---- in --------------------------------------------------------------------- */
+/* ---- loading ---- */
 static int ensure_bpffs(struct datapath *dp)
 {
 	struct statfs fs;
@@ -47,7 +47,7 @@ static int ensure_bpffs(struct datapath *dp)
 	if (!mount("bpf", "/sys/fs/bpf", "bpf", 0, "mode=0700"))
 		return 0;
 	datapath_set_error(dp,
-			   "cannot pin maps: /sys/fs/bpf is no BPF file system and cannot be mounted: %m");
+			   "cannot pin maps: /sys/fs/bpf is not a BPF file system and cannot be mounted: %m");
 	return -errno;
 }
 
@@ -56,8 +56,8 @@ static int check_kernel(struct datapath *dp)
 	struct stat st;
 
 	if (stat("/sys/kernel/btf/vmlinux", &st) || !st.st_size) {
-		datapath_set_error(dp, "this kernel has no BTF (CONFIG_DEBUG_INFO_BTF); boot one that has, "
-				       "such as Debian's");
+		datapath_set_error(dp, "this kernel has no BTF (CONFIG_DEBUG_INFO_BTF); boot a kernel with "
+				       "BTF, such as Debian's");
 		return -ENOTSUP;
 	}
 	return ensure_bpffs(dp);
@@ -76,16 +76,16 @@ static uint64_t netns_cookie(void)
 
 struct load_job {
 	uv_work_t work;
-	struct datapath *dp; /* loop thread only */
+	struct datapath *dp; /* event loop thread only */
 	struct dip_bpf *bpf;
-	struct claim_lsm *lsm; /* NULL: lsm_error */
+	struct claim_lsm *lsm; /* if NULL, see lsm_error */
 	uint16_t self;
 	bool reused;
 	int err;
 	char error[DATAPATH_ERROR], lsm_error[DATAPATH_ERROR];
 };
 
-/* The kernel checks the programs for half a second: meanwhile this worker goes behind the rest of netd. */
+/* The verifier runs for about half a second, so drop this worker's real-time priority meanwhile. */
 static void load_work(uv_work_t *work)
 {
 	const struct sched_param behind = {0};
@@ -104,7 +104,7 @@ static void load_work(uv_work_t *work)
 		sched_setscheduler(0, policy, &usual);
 }
 
-static void load_take(struct datapath *dp, struct load_job *job)
+static void finish_load(struct datapath *dp, struct load_job *job)
 {
 	if (job->err) {
 		datapath_step(dp, DATAPATH_FAILED);
@@ -122,15 +122,15 @@ static void load_take(struct datapath *dp, struct load_job *job)
 	outports_loaded(dp);
 	datapath_write_lease(dp);
 	datapath_set_error(dp, "%s", "");
-	log_info("data path loaded%s", job->reused		  ? ", tables taken over"
-				       : dip_bpf_foreign(dp->bpf) ? ", in place of another version's"
+	log_info("data path loaded%s", job->reused		  ? ", reusing the existing tables"
+				       : dip_bpf_foreign(dp->bpf) ? ", replacing another version"
 								  : "");
 	dp->events->resync(dp->netd);
 	vips_apply(dp);
 	datapath_renewed(dp);
 }
 
-static void tell_waiters(struct datapath *dp)
+static void notify_waiters(struct datapath *dp)
 {
 	struct load_waiter *w, *all = dp->waiters;
 
@@ -149,8 +149,8 @@ static void load_done(uv_work_t *work, int status)
 	struct datapath *dp = job->dp;
 
 	if (dp->state == DATAPATH_LOADS) {
-		load_take(dp, job);
-	} else if (dp->state != DATAPATH_STOPPED) { /* meanwhile it was not wanted any more */
+		finish_load(dp, job);
+	} else if (dp->state != DATAPATH_STOPPED) { /* an unload was requested during the load */
 		dp->bpf = take_ptr(job->bpf);
 		datapath_unload(dp);
 	}
@@ -159,7 +159,7 @@ static void load_done(uv_work_t *work, int status)
 	claim_lsm_close(job->lsm);
 	free(job);
 	if (!datapath_state_changes(dp->state))
-		tell_waiters(dp);
+		notify_waiters(dp);
 	datapath_put(dp);
 }
 
@@ -211,14 +211,14 @@ int datapath_load(struct datapath *dp)
 	return -EINPROGRESS;
 }
 
-/* ---- out -------------------------------------------------------------------- */
+/* ---- unloading ---- */
 /*
- * Programs leave an interface or a control group one after the other, and for each the
- * kernel waits for its processors.
+ * Programs are detached from interfaces and cgroups one at a time, and the kernel waits for all CPUs each
+ * time.
  */
 struct unload_job {
 	uv_work_t work;
-	struct datapath *dp; /* loop thread only */
+	struct datapath *dp; /* event loop thread only */
 	struct dip_bpf *bpf;
 };
 
@@ -232,13 +232,13 @@ static void unload_work(uv_work_t *work)
 	dip_bpf_unpin(NULL);
 }
 
-static void unload_over(struct datapath *dp)
+static void finish_unload(struct datapath *dp)
 {
 	bool again = dp->state == DATAPATH_RENEWS;
 
 	datapath_step(dp, DATAPATH_GONE);
 	if (!again || datapath_load(dp) != -EINPROGRESS)
-		tell_waiters(dp);
+		notify_waiters(dp);
 }
 
 static void unload_done(uv_work_t *work, int status)
@@ -247,11 +247,11 @@ static void unload_done(uv_work_t *work, int status)
 	struct datapath *dp = job->dp;
 
 	free(job);
-	unload_over(dp);
+	finish_unload(dp);
 	datapath_put(dp);
 }
 
-/* What was loaded, if anything was, and what an earlier netd left. */
+/* Unloads whatever this netd loaded and whatever a previous netd left behind. */
 void datapath_unload(struct datapath *dp)
 {
 	struct unload_job *job = calloc(1, sizeof(*job)), now = {};
@@ -267,7 +267,7 @@ void datapath_unload(struct datapath *dp)
 		now.work.data = &now;
 		unload_work(&now.work);
 		free(job);
-		unload_over(dp);
+		finish_unload(dp);
 		return;
 	}
 	dp->handles++;

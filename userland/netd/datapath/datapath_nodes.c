@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The set `nodes` in the tables: homes are spread over the nodes that serve
- * (up, and their programs loaded), and each node's MAC on the segment of the cluster addresses is known, so that
- * a packet can be sent on to it. A node pushes its own MAC to the others; each address has it as an entry, too
+ * Mirrors the replicated table `nodes` into the BPF tables. Default responders are spread over the nodes
+ * that are up and have their programs loaded. Each node's MAC on the VIP segment is recorded so that
+ * packets can be forwarded to it. Nodes push their MAC to their peers and also publish it per VIP
  * (front_entries.h).
  */
 #include "datapath_int.h"
@@ -43,7 +43,7 @@ const uint8_t *datapath_nodes_mac(const struct datapath *dp, const struct node_i
 	return any_mac(told) ? told : info->mac;
 }
 
-/* A node of a release without fronts has no entry for each interface. */
+/* Nodes of releases without director mode publish no per-interface entry, so fall back to the pushed MAC. */
 static void peer_apply(struct datapath *dp, const struct vip *v, const struct node_info *info)
 {
 	struct link_entry link = {};
@@ -57,7 +57,7 @@ static void peer_apply(struct datapath *dp, const struct vip *v, const struct no
 		memcpy(link.mac, datapath_nodes_mac(dp, info), 6);
 	if (dip_peer_set(dip_bpf_mem(dp->bpf), v->slot, info->number, any_mac(link.mac) ? link.mac : NULL,
 			 tunnel) == -ENOSPC)
-		log_err("no room for the MAC of node %s", info->name);
+		log_err("the peer table is full: cannot add the MAC of node %s", info->name);
 }
 
 static void peer_apply_all(struct datapath *dp, const struct node_info *info)
@@ -96,7 +96,7 @@ void datapath_nodes_apply(struct datapath *dp)
 		if (info->flags & NODE_SERVES)
 			serving[n_serving++] = info->number;
 	}
-	/* While nobody has said that it can answer, all are as good. */
+	/* Until a node has reported that its data path is ready, use all live nodes. */
 	if (n_serving)
 		dip_homes_set(dip_bpf_mem(dp->bpf), serving, n_serving);
 	else
@@ -110,7 +110,7 @@ void datapath_behind(struct datapath *dp, bool behind)
 	datapath_nodes_apply(dp);
 }
 
-/* ---- MACs -------------------------------------------------------------------- */
+/* ---- MAC addresses ---- */
 static bool own_mac(const struct datapath *dp, uint8_t mac[6])
 {
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
@@ -122,7 +122,7 @@ static bool own_mac(const struct datapath *dp, uint8_t mac[6])
 	return false;
 }
 
-static void pushed(void *arg, json_t *answers)
+static void on_push_replies(void *arg, json_t *answers)
 {
 	struct datapath *dp = arg;
 	const char *name;
@@ -143,7 +143,7 @@ void datapath_nodes_push(struct datapath *dp)
 	dp->push_pending = false;
 	memcpy(dp->pushed_mac, mac, sizeof(mac));
 	req = json_pack("{ss}", "mac", mac_text(mac, text));
-	datapath_ask(dp, 0, "vip-mac", req, PUSH_MS, pushed, dp);
+	datapath_ask(dp, 0, "vip-mac", req, PUSH_MS, on_push_replies, dp);
 	json_decref(req);
 }
 
@@ -154,7 +154,8 @@ static void on_mac(void *arg, uint32_t from, json_t *request, struct peer_call *
 	uint8_t mac[6];
 
 	if (!text || !mac_parse(text, mac)) {
-		peer_call_answer(call, json_pack("{ss,si}", "error", "no MAC address", "code", CTL_USAGE));
+		peer_call_answer(call, json_pack("{ss,si}", "error", "missing or invalid MAC address", "code",
+						 CTL_USAGE));
 		return;
 	}
 	if (from <= NODES_MAX && nodes_get(nodes_set(dp), from)) {
@@ -164,7 +165,7 @@ static void on_mac(void *arg, uint32_t from, json_t *request, struct peer_call *
 	peer_call_answer(call, json_object());
 }
 
-/* ---- linker -------------------------------------------------------------------- */
+/* ---- apply callbacks ---- */
 static void changed_insert(void *arg, const struct kddm_object *obj)
 {
 	datapath_nodes_apply(arg);
@@ -205,5 +206,5 @@ static const struct kddm_linker linker = {
 void datapath_nodes_start(struct datapath *dp)
 {
 	if (kddm_link(nodes_set(dp), &linker, dp) || peer_handle(dp->netd->peers, "vip-mac", on_mac, dp))
-		datapath_set_error(dp, "cannot follow the nodes of the cluster");
+		datapath_set_error(dp, "cannot track the cluster's nodes");
 }

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * A port opens late on the node that claims it: only when the home of the port, which would reset what is
- * accepted here, knows of the claim.
+ * A claimed port opens only after its default responder has applied the claim, because that node would
+ * otherwise reset the connections accepted here.
  *
- *   FREE --claim submitted--> HOLD --committed--> HOLD --home knows--> RELEASING -> OWNED
- *                              \--came to nothing--> what the set says
+ *   FREE --claim submitted--> HOLD --committed--> HOLD --responder applied--> RELEASING -> OWNED
+ *                               \--claim failed--> state from the replicated table
  *
- * From before the home stops to answer until this node does, this node queues.
+ * This node queues packets from before the default responder stops replying until the port opens.
  */
 #include "datapath_opening.h"
 
@@ -17,15 +17,18 @@
 #include "userland/netd/member/lease.h"
 #include "userland/netd/member/member.h"
 
-/* And a third of a lease: a home that says nothing for so long has noticed that it is behind. */
-#define HOME_MS 1500
+/*
+ * Timeout, to which a third of the lease is added. By then an unresponsive default responder has noticed
+ * that it lags.
+ */
+#define RESPONDER_TIMEOUT_MS 1500
 
 struct opening {
 	struct opening *next;
 	struct datapath *dp;
 	struct port_key key;
-	bool waits; /* committed: for the home; else for the outcome */
-	bool over;  /* the answer finds nothing to do */
+	bool waits; /* true: committed, waiting for the default responder; false: waiting for the commit */
+	bool over;  /* cancelled; the callback only frees the entry */
 };
 
 static struct opening *find(const struct datapath *dp, const struct port_key *k)
@@ -37,7 +40,7 @@ static struct opening *find(const struct datapath *dp, const struct port_key *k)
 	return o;
 }
 
-/* Whoever waits for an answer keeps the memory. */
+/* If a callback is still pending, that callback frees the entry. */
 static void end(struct datapath *dp, struct opening *o)
 {
 	struct opening **at = &dp->openings;
@@ -50,7 +53,7 @@ static void end(struct datapath *dp, struct opening *o)
 		free(o);
 }
 
-/* This node queues; NULL: it cannot, and nothing has changed. */
+/* Starts queueing the port's packets. Returns NULL, with nothing changed, on failure. */
 static struct opening *begin(struct datapath *dp, const struct vip *v, const struct port_key *k,
 			     const char *app)
 {
@@ -71,8 +74,8 @@ static struct opening *begin(struct datapath *dp, const struct vip *v, const str
 	return o;
 }
 
-/* The node that refuses connections to a port that nobody claimed; 0: this one. */
-static uint32_t home_elsewhere(struct datapath *dp, const struct port_key *k)
+/* Returns the node that refuses connections to the port while it is unclaimed, or 0 if that is this node. */
+static uint32_t remote_responder(struct datapath *dp, const struct port_key *k)
 {
 	uint32_t lessee = dp->lessee[k->port / BLOCK_PORTS];
 	uint32_t home = lessee ?: dip_home_port(dip_bpf_mem(dp->bpf), port_is_udp(k), k->port);
@@ -84,11 +87,11 @@ void datapath_opening_begin(struct datapath *dp, const struct port_key *k, const
 {
 	const struct vip *v = datapath_ports_vip(dp, k);
 
-	if (v && home_elsewhere(dp, k) && !find(dp, k))
+	if (v && remote_responder(dp, k) && !find(dp, k))
 		begin(dp, v, k, app);
 }
 
-/* Where the claim came to nothing, another's stands, or none. */
+/* If the claim failed, the port has another owner or none, and its slot must be rewritten. */
 void datapath_opening_decided(struct datapath *dp, const struct port_key *k)
 {
 	struct opening *o = find(dp, k);
@@ -104,7 +107,7 @@ bool datapath_opening_pending(const struct datapath *dp, const struct port_key *
 	return find(dp, k);
 }
 
-static void home_knows(void *arg, int status)
+static void on_responder_applied(void *arg, int status)
 {
 	struct opening *o = arg;
 	struct datapath *dp = o->dp;
@@ -124,20 +127,20 @@ bool datapath_opening_claimed(struct datapath *dp, const struct kddm_object *por
 {
 	const struct port_key *k = port->key;
 	const struct vip *v = datapath_ports_vip(dp, k);
-	uint32_t home = v && port->owner == datapath_self(dp) ? home_elsewhere(dp, k) : 0;
+	uint32_t home = v && port->owner == datapath_self(dp) ? remote_responder(dp, k) : 0;
 	struct opening *o = find(dp, k);
 	struct port_value pv;
 	unsigned int lease_ms;
 
-	if (home && !o) { /* pinned to this node by another */
+	if (home && !o) { /* another node pinned the port to this node */
 		object_read(port, &pv, sizeof(pv));
 		o = begin(dp, v, k, pv.app);
 	}
 	if (home && o) {
 		o->waits = true;
 		lease_ms = member_conf_uint(dp->netd->member, "lease_ms", LEASE_MS_DEFAULT);
-		kddm_wait_applied(dp->netd->kddm, port->version, &home, 1, HOME_MS + lease_ms / 3, home_knows,
-				  o);
+		kddm_wait_applied(dp->netd->kddm, port->version, &home, 1,
+				  RESPONDER_TIMEOUT_MS + lease_ms / 3, on_responder_applied, o);
 		return true;
 	}
 	datapath_opening_end(dp, k);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Claims of this node that go round: until the home of the port knows of one, which would reset what is
- * accepted here, what comes for the port waits on this node. One thread: the loop.
+ * Delays opening a newly claimed port. Until the port's default responder has applied the claim, it would
+ * reset connections accepted here, so this node queues the port's packets. Event loop thread only.
  */
 #ifndef SSI_DATAPATH_OPENING_H
 #define SSI_DATAPATH_OPENING_H
@@ -10,11 +10,11 @@
 
 struct datapath;
 
-/* A claim for `app` is about to be submitted. */
+/* Called before a claim for `app` is submitted. */
 void datapath_opening_begin(struct datapath *dp, const struct port_key *k, const char *app);
-/* It was committed, or came to nothing. */
+/* Called when the claim was committed or has failed. */
 void datapath_opening_decided(struct datapath *dp, const struct port_key *k);
-/* It is not committed yet, or its home may not know of it. */
+/* Returns true if the claim is not committed yet or the default responder may not have applied it. */
 bool datapath_opening_pending(const struct datapath *dp, const struct port_key *k);
 
 #endif

@@ -1,9 +1,13 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The sets `ports` and `blocks` in the tables: a port is whose claim it is, else who leased its block, else
- * nobody's. A slot follows its object at once, with three exceptions: a queue is ready before the slot says HOLD; a
- * port that came to this node opens only after its queue was written back, and not before a move lets it
- * (datapath_hold.c); and a new claim of this node opens only when the port's home knows of it (datapath_opening.c).
+ * Mirrors the replicated tables `ports` and `blocks` into the port slots. A port belongs to the node that
+ * claimed it, otherwise to the node that leased its block, otherwise to no node. Slots are updated
+ * immediately, with three exceptions:
+ *
+ * - The queue is set up before a slot changes to HOLD.
+ * - A port that migrated here opens only when the migration allows it (datapath_hold.c) and
+ *   its queue has been reinjected.
+ * - A new local claim opens only when the default responder has applied it (datapath_opening.c).
  */
 #include "datapath_int.h"
 
@@ -22,7 +26,7 @@ const struct vip *datapath_ports_vip(struct datapath *dp, const struct port_key 
 	return v && v->exposed && dp->bpf && dp->synced ? v : NULL;
 }
 
-/* Where a TCP connection left from that moved, nobody listens. */
+/* A migrated TCP source port has no listener, so its slot is marked as leased. */
 void datapath_ports_own(struct datapath *dp, const struct vip *v, const struct port_key *k,
 			const struct port_value *pv, uint16_t epoch, bool releasing)
 {
@@ -33,8 +37,8 @@ void datapath_ports_own(struct datapath *dp, const struct vip *v, const struct p
 			     releasing);
 }
 
-/* The queue is empty: the table entry opens, if the port is still ours. */
-static void opened(void *arg, struct hold_key key)
+/* Called when the hold queue has drained. Opens the slot if this node still owns the port. */
+static void on_queue_drained(void *arg, struct hold_key key)
 {
 	struct datapath *dp = arg;
 	const struct vip *v = vips_find(dp, &key.addr);
@@ -52,7 +56,7 @@ static void opened(void *arg, struct hold_key key)
 	datapath_ports_own(dp, v, &k, &pv, obj->epoch, false);
 }
 
-/* Ours: open at once, or write back what was held; or go on holding. */
+/* For a port owned by this node: opens it, reinjects its queued packets first, or keeps queueing. */
 static void apply_own(struct datapath *dp, const struct vip *v, const struct port_key *k,
 		      const struct port_value *pv, uint16_t epoch)
 {
@@ -63,16 +67,16 @@ static void apply_own(struct datapath *dp, const struct vip *v, const struct por
 		return;
 	}
 	datapath_ports_own(dp, v, k, pv, epoch, true);
-	hold_release(dp->hold, datapath_hold_key(v, k), opened, dp);
+	hold_release(dp->hold, datapath_hold_key(v, k), on_queue_drained, dp);
 }
 
-/* ---- connections that come here ------------------------------------------------ */
+/* ---- connections that migrate to this node ---- */
 struct comer {
 	struct datapath *dp;
 	const struct vip *v;
 };
 
-static bool comes_here(void *arg, uint8_t proto, uint16_t port)
+static bool is_migrating_here(void *arg, uint8_t proto, uint16_t port)
 {
 	const struct comer *c = arg;
 	struct port_key k = {.vip = c->v->value.index, .proto = proto, .port = port};
@@ -87,18 +91,20 @@ static bool comes_here(void *arg, uint8_t proto, uint16_t port)
 	return pv.state == PORT_HOLD && pv.next == datapath_self(c->dp);
 }
 
-/* All that one entry of the log says at once. */
-static void forget_tracked(void *arg, uint64_t index)
+/* Deletes stale conntrack entries for all ports that one log entry moves to this node. */
+static void flush_conntrack(void *arg, uint64_t index)
 {
 	struct datapath *dp = arg;
 
 	for (int i = 0; i < DATAPATH_VIPS && dp->comers; i++) {
 		struct comer c = {dp, &dp->vips[i]};
 		struct ipaddr addr = ipaddr_of(c.v->key.family, c.v->key.addr);
-		int n = c.v->exposed ? conntrack_forget(&addr, comes_here, &c) : 0;
+		int n = c.v->exposed ? conntrack_forget(&addr, is_migrating_here, &c) : 0;
 
 		if (n < 0)
-			log_warn("connections that move here may be invalid to a firewall: %s", strerror(-n));
+			log_warn("cannot delete conntrack entries; a firewall may treat migrated connections "
+				 "as invalid: %s",
+				 strerror(-n));
 	}
 	dp->comers = false;
 }
@@ -110,7 +116,10 @@ static void apply_hold(struct datapath *dp, const struct vip *v, const struct po
 	uint32_t self = datapath_self(dp);
 
 	if (pv->node == self && datapath_hold_is_late(dp, pv->app)) {
-		/* The port had moved away with another program that called from it: until the hold begins, this one's packets leave from here. */
+		/*
+		 * The port had migrated away with another application that shared it. Until the hold
+		 * begins, this application's packets are sent from here.
+		 */
 		if (pv->flags & PORT_SOURCE &&
 		    dip_slot_get(mem, v->slot, port_is_udp(k), k->port).owner != self)
 			dip_slot_lease(mem, v->slot, port_is_udp(k), k->port, (uint16_t)self);
@@ -119,15 +128,17 @@ static void apply_hold(struct datapath *dp, const struct vip *v, const struct po
 	dp->comers |= pv->next == self && pv->node != self;
 	if (dp->hold && (pv->node == self || pv->next == self)) {
 		if (hold_begin(dp->hold, datapath_hold_key(v, k), pv->app))
-			log_err("cannot hold port %u: what comes for it is lost, and sent again", k->port);
+			log_err("cannot queue packets for port %u: they are dropped and must be "
+				"retransmitted",
+				k->port);
 	} else if (dp->hold) {
 		hold_discard(dp->hold, datapath_hold_key(v, k));
 	}
 	dip_slot_hold(mem, v->slot, port_is_udp(k), k->port, pv->node, pv->next, epoch);
 }
 
-/* Without a claim. */
-static void slot_rest(struct datapath *dp, const struct vip *v, bool udp, uint16_t port)
+/* Writes the slot of an unclaimed port. */
+static void slot_set_unclaimed(struct datapath *dp, const struct vip *v, bool udp, uint16_t port)
 {
 	uint16_t lessee = dp->lessee[port / BLOCK_PORTS];
 
@@ -139,7 +150,7 @@ static void slot_rest(struct datapath *dp, const struct vip *v, bool udp, uint16
 		dip_slot_free(dip_bpf_mem(dp->bpf), v->slot, udp, port);
 }
 
-/* Of a port that several nodes serve: a claim or the ring came, changed or went. */
+/* A claim or the ring of a load-balanced port was added, changed or removed. */
 static void shared_changed(struct datapath *dp, const struct vip *v, const struct port_key *k)
 {
 	dip_bpf_port_count(dp->bpf, v->slot, port_is_udp(k), k->port,
@@ -158,24 +169,24 @@ static void port_freed(struct datapath *dp, const struct port_key *k)
 		return;
 	}
 	datapath_group_ended(dp, k);
-	slot_rest(dp, v, port_is_udp(k), k->port);
+	slot_set_unclaimed(dp, v, port_is_udp(k), k->port);
 	dip_bpf_port_count(dp->bpf, v->slot, port_is_udp(k), k->port, false);
 	if (dp->hold)
 		hold_discard(dp->hold, datapath_hold_key(v, k));
 }
 
-static void passed_on(void *arg, struct hold_key key)
+static void on_reinjected(void *arg, struct hold_key key)
 {
 }
 
 /*
- * What came for connections that stay here is among what was held: all is passed on, and what the
- * stack says to the rest does not leave this node.
+ * If connections of the port stay on this node, the queue may contain their packets. Reinject everything in
+ * that case; the stack's replies to the other packets are not sent.
  */
 void datapath_ports_hold_over(struct datapath *dp, const struct vip *v, const struct port_key *k)
 {
 	if (dp->hold && datapath_flows_here(dp, k))
-		hold_release(dp->hold, datapath_hold_key(v, k), passed_on, dp);
+		hold_release(dp->hold, datapath_hold_key(v, k), on_reinjected, dp);
 	else if (dp->hold)
 		hold_discard(dp->hold, datapath_hold_key(v, k));
 }
@@ -192,7 +203,7 @@ static void apply(struct datapath *dp, const struct kddm_object *obj)
 		shared_changed(dp, v, k);
 		return;
 	}
-	if (!obj->owner) { /* pinned to a node that is dead */
+	if (!obj->owner) { /* pinned to a failed node */
 		port_freed(dp, k);
 		return;
 	}
@@ -231,7 +242,7 @@ static void changed_update(void *arg, const struct kddm_object *old, const struc
 
 	object_read(obj, &pv, sizeof(pv));
 	if (pv.state != PORT_OWNED || obj->owner != old->owner)
-		datapath_opening_end(arg, obj->key); /* a move decides now */
+		datapath_opening_end(arg, obj->key); /* the migration controls the port now */
 	apply(arg, obj);
 }
 
@@ -241,8 +252,8 @@ static void changed_remove(void *arg, const struct kddm_object *old)
 	port_freed(arg, old->key);
 }
 
-/* Is the slot as it is without a claim? */
-static bool at_rest(const struct datapath *dp, const struct vip *v, bool udp, uint16_t port)
+/* Returns true if the slot already has the value for an unclaimed port. */
+static bool slot_is_unclaimed(const struct datapath *dp, const struct vip *v, bool udp, uint16_t port)
 {
 	struct dip_slot s = dip_slot_get(dip_bpf_mem(dp->bpf), v->slot, udp, port);
 	uint16_t lessee = dp->lessee[port / BLOCK_PORTS];
@@ -252,8 +263,8 @@ static bool at_rest(const struct datapath *dp, const struct vip *v, bool udp, ui
 		      : s.state == DIP_SLOT_FREE;
 }
 
-/* Slots of ports from `first` on that no object of `ports` stands behind. */
-static void rest_others(struct datapath *dp, const struct vip *v, uint32_t first, uint32_t n)
+/* Resets the slots of the unclaimed ports among the `n` ports starting at `first`. */
+static void reset_unclaimed_slots(struct datapath *dp, const struct vip *v, uint32_t first, uint32_t n)
 {
 	struct port_key k = {.vip = v->value.index};
 
@@ -262,10 +273,10 @@ static void rest_others(struct datapath *dp, const struct vip *v, uint32_t first
 
 		k.proto = udp ? IPPROTO_UDP : IPPROTO_TCP;
 		k.port = (uint16_t)(first + i % n);
-		if (at_rest(dp, v, udp, k.port))
+		if (slot_is_unclaimed(dp, v, udp, k.port))
 			continue;
 		if (!kddm_find(dp->netd->sets.ports, &k, sizeof(k)) && !datapath_opening_pending(dp, &k))
-			slot_rest(dp, v, udp, k.port);
+			slot_set_unclaimed(dp, v, udp, k.port);
 	}
 }
 
@@ -287,7 +298,7 @@ void datapath_ports_apply(struct datapath *dp, const struct vip *only)
 	}
 	for (int i = 0; i < DATAPATH_VIPS; i++)
 		if (dp->vips[i].exposed && (!only || only == &dp->vips[i]))
-			rest_others(dp, &dp->vips[i], 0, 65536);
+			reset_unclaimed_slots(dp, &dp->vips[i], 0, 65536);
 }
 
 static void changed_reset(void *arg)
@@ -303,11 +314,11 @@ static const struct kddm_linker linker = {
 	.update = changed_update,
 	.remove = changed_remove,
 	.reset = changed_reset,
-	.entry_done = forget_tracked,
+	.entry_done = flush_conntrack,
 };
 
-/* ---- blocks of source ports ----------------------------------------------------- */
-static void lease_is(struct datapath *dp, const struct kddm_object *obj, uint32_t node)
+/* ---- blocks of ephemeral ports ---- */
+static void record_lease(struct datapath *dp, const struct kddm_object *obj, uint32_t node)
 {
 	const struct block_key *k = obj->key;
 	struct block_value v;
@@ -317,29 +328,29 @@ static void lease_is(struct datapath *dp, const struct kddm_object *obj, uint32_
 	dp->gives[k->number] = node && v.flags & BLOCK_GIVES;
 }
 
-static void block_is(struct datapath *dp, const struct kddm_object *obj, uint32_t node)
+static void apply_block(struct datapath *dp, const struct kddm_object *obj, uint32_t node)
 {
 	const struct block_key *k = obj->key;
 
-	lease_is(dp, obj, node);
+	record_lease(dp, obj, node);
 	for (int i = 0; i < DATAPATH_VIPS; i++)
 		if (dp->vips[i].exposed && dp->bpf && dp->synced)
-			rest_others(dp, &dp->vips[i], k->number * BLOCK_PORTS, BLOCK_PORTS);
+			reset_unclaimed_slots(dp, &dp->vips[i], k->number * BLOCK_PORTS, BLOCK_PORTS);
 }
 
 static void block_insert(void *arg, const struct kddm_object *obj)
 {
-	block_is(arg, obj, obj->owner);
+	apply_block(arg, obj, obj->owner);
 }
 
 static void block_update(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
 {
-	block_is(arg, obj, obj->owner);
+	apply_block(arg, obj, obj->owner);
 }
 
 static void block_remove(void *arg, const struct kddm_object *old)
 {
-	block_is(arg, old, 0);
+	apply_block(arg, old, 0);
 }
 
 static void block_reset(void *arg)
@@ -348,7 +359,7 @@ static void block_reset(void *arg)
 	const struct kddm_object *obj;
 
 	memset(dp->lessee, 0, sizeof(dp->lessee));
-	kddm_for_each(dp->netd->sets.blocks, obj) lease_is(dp, obj, obj->owner);
+	kddm_for_each(dp->netd->sets.blocks, obj) record_lease(dp, obj, obj->owner);
 	datapath_ports_apply(dp, NULL);
 }
 
@@ -363,7 +374,7 @@ void datapath_ports_start(struct datapath *dp)
 {
 	if (kddm_link(dp->netd->sets.ports, &linker, dp) ||
 	    kddm_link(dp->netd->sets.blocks, &block_linker, dp))
-		datapath_set_error(dp, "cannot follow the ports of the cluster");
+		datapath_set_error(dp, "cannot track the cluster's port claims");
 }
 
 bool datapath_serves(struct datapath *dp, const char *app)
@@ -401,6 +412,6 @@ void datapath_sweep(struct datapath *dp, const char *app)
 		addr = vips_addr(v);
 		n = sockdiag_destroy_addr(dp->diag, &addr, k->port, datapath_flows_stays, dp);
 		if (n < 0)
-			log_err("cannot end what is left of %s: %s", app, strerror(-n));
+			log_err("cannot destroy the leftover sockets of %s: %s", app, strerror(-n));
 	}
 }

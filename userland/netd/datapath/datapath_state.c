@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See datapath_state.h. */
+/* State transitions for loading and unloading the data path. */
 #include "datapath_state.h"
 
 int datapath_state_next(enum datapath_state state, enum datapath_event event)

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * How much of the data path is in the kernel, as a pure function of the state and what happens. Programs and tables are loaded and
- * taken out by worker threads, one after the other: never is one at it while another is.
+ * State machine for loading the data path, as a pure function of state and event. Worker threads load and
+ * unload the programs and tables, and only one of them runs at a time.
  *
  *   OUT --WANTED--> LOADS --CAME--> LOADED --HOOKED--> ATTACHED
- *   each of them --UNWANTED--> ENDS --GONE--> OUT
- *   ENDS --WANTED--> RENEWS --GONE--> OUT, and then it is wanted again
+ *   any of these --UNWANTED--> ENDS --GONE--> OUT
+ *   ENDS --WANTED--> RENEWS --GONE--> OUT, followed by a new load
  */
 #ifndef SSI_DATAPATH_STATE_H
 #define SSI_DATAPATH_STATE_H
@@ -13,31 +13,31 @@
 #include <stdbool.h>
 
 enum datapath_state {
-	DATAPATH_OUT, /* nothing of this netd; of an earlier one perhaps */
+	DATAPATH_OUT, /* this netd has loaded nothing; a previous one may have */
 	DATAPATH_LOADS,
 	DATAPATH_LOADED,
-	DATAPATH_ATTACHED, /* what is not bound to an interface, too */
-	DATAPATH_ENDS,	 /* all goes out: what was loaded, or still is being, and what an earlier netd left */
-	DATAPATH_RENEWS, /* ... and comes anew */
-	/* netd ends. */
-	DATAPATH_STOPPED,      /* the kernel goes on with what is pinned */
-	DATAPATH_STOPPED_ENDS, /* ... when all has gone out, with nothing */
+	DATAPATH_ATTACHED, /* the cgroup and namespace hooks are attached too */
+	DATAPATH_ENDS,	   /* unloading everything, including a previous netd's objects */
+	DATAPATH_RENEWS,   /* unloading, to be loaded again afterwards */
+	/* States after netd has begun to exit. */
+	DATAPATH_STOPPED,      /* pinned objects keep running */
+	DATAPATH_STOPPED_ENDS, /* an unload is still in progress */
 };
 
 enum datapath_event {
 	DATAPATH_WANTED,
-	DATAPATH_CAME,	   /* it is loaded */
-	DATAPATH_FAILED,   /* it could not be */
-	DATAPATH_HOOKED,   /* it is attached */
-	DATAPATH_UNHOOKED, /* what it was attached to is no more */
-	DATAPATH_UNWANTED, /* this node left, or has no cluster address any more */
-	DATAPATH_GONE,	   /* nothing is in the kernel */
+	DATAPATH_CAME,	   /* loading succeeded */
+	DATAPATH_FAILED,   /* loading failed */
+	DATAPATH_HOOKED,   /* the hooks were attached */
+	DATAPATH_UNHOOKED, /* the cgroup of the hooks was removed */
+	DATAPATH_UNWANTED, /* this node left the cluster or has no VIP any more */
+	DATAPATH_GONE,	   /* unloading finished */
 	DATAPATH_STOP,
 };
 
-/* What follows; -1: that cannot happen. */
+/* Returns the next state, or -1 for an invalid transition. */
 int datapath_state_next(enum datapath_state state, enum datapath_event event);
-/* A worker thread is at it, and netd goes on: soon there is more, or less, in the kernel. */
+/* Returns true while a worker thread is loading or unloading and netd is not exiting. */
 bool datapath_state_changes(enum datapath_state state);
 bool datapath_state_stopped(enum datapath_state state);
 

@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The lowest node that exposes an address is its judge. In a round it sends frames to the shared MAC, and has another node do
- * so for its own ears (the echo); then it asks all how many they heard. Only nodes that answer count, and each of these the
- * judge has just reached: so a cut between nodes is not taken for a switch that does not flood. When rounds come and what follows
- * from them stands in flood_rules.h; the outcome is the entry `way` of front_entries.h.
+ * Tests whether frames to a VIP's shared MAC reach all nodes.
+ *
+ * The lowest-numbered node that exposes the VIP coordinates the test. In each round it sends probe frames
+ * to the shared MAC and has another node send some too (the echo), to test its own reception. It then asks
+ * every node how many frames arrived. Only nodes that reply are counted, so a network partition is not
+ * mistaken for a switch that does not flood. flood_rules.h schedules and evaluates the rounds. The result
+ * is stored in the `way` entry (front_entries.h).
  */
 #include "flood.h"
 
@@ -21,41 +24,41 @@
 
 #define TICK_MS 500
 #define STEP_MS 10
-#define STEPS	100 /* of a large round */
+#define STEPS	100 /* steps per large round */
 #define ASK_MS	3000
 
-/* Frames that this node sends in one round. */
+/* The frames that this node sends in one round. */
 struct burst {
-	enum flood_kind kind; /* 0: none is under way */
+	enum flood_kind kind; /* 0 if no burst is in progress */
 	unsigned int frames, tried, sent, step;
-	struct peer_call *call; /* of the judge, who asked for an echo */
+	struct peer_call *call; /* the coordinator's echo request */
 };
 
-/* One address on this node. */
+/* Probe state of one VIP on this node. */
 struct ear {
-	int fd; /* -1: it is not listened to */
+	int fd; /* probe socket, or -1 */
 	int ifindex;
-	uint64_t since_ms; /* vip_value's: which life of the address */
+	uint64_t since_ms; /* vip_value.since_ms, which identifies this instance of the VIP */
 	enum flood_kind kind;
 	struct burst burst;
-	uint64_t packets, counted_ms; /* that had come for it when the judge last asked */
-	struct flood_record record;   /* of its judge */
+	uint64_t packets, counted_ms; /* VIP packet count at the coordinator's last query, and its time */
+	struct flood_record record;   /* used on the coordinator only */
 };
 
-/* As the judge; one at a time. */
+/* A test round on the coordinator. Only one runs at a time. */
 struct round {
 	enum { ROUND_NONE, ROUND_SENDS, ROUND_ASKS, ROUND_WRITES } state;
 	int index;
-	uint64_t since_ms; /* as struct ear */
+	uint64_t since_ms; /* as in struct ear */
 	unsigned int frames, sent, echoed;
-	int waits; /* ROUND_SENDS: for its own burst, for the echo */
+	int waits; /* ROUND_SENDS: bursts still running (own and echo) */
 };
 
 struct flood {
-	struct datapath *dp; /* NULL: stopped */
+	struct datapath *dp; /* NULL after flood_stop() */
 	struct beat tick;
 	uv_timer_t step;
-	int refs; /* the timer, what a round waits for */
+	int refs; /* held by the timer and by a round's pending requests */
 	struct round round;
 	unsigned int rounds;
 	struct ear ear[DATAPATH_VIPS];
@@ -63,7 +66,7 @@ struct flood {
 
 static void begin_round(void *arg);
 
-/* False: it was stopped. */
+/* Drops a reference. Returns false if flood_stop() has been called. */
 static bool put(struct flood *f)
 {
 	if (--f->refs)
@@ -72,10 +75,13 @@ static bool put(struct flood *f)
 	return false;
 }
 
-/* ---- who takes part -------------------------------------------------------------------------- */
+/* ---- participants ---- */
 
-/* The nodes that expose it and whose netd runs, the judge first. 0 while one serves that knows nothing of fronts. */
-static size_t jury(const struct datapath *dp, const struct vip *v, uint32_t nodes[NODES_MAX])
+/*
+ * Lists the nodes that expose the VIP and run netd, the coordinator first. Returns 0 while a serving node
+ * does not support director mode.
+ */
+static size_t list_participants(const struct datapath *dp, const struct vip *v, uint32_t nodes[NODES_MAX])
 {
 	const struct kddm_object *obj;
 	struct link_entry link;
@@ -110,9 +116,9 @@ bool flood_undecided(const struct datapath *dp, const struct vip *v)
 	return v->value.mode == VIP_AUTO && n > 1 && !way_entry_get(dp, v).way;
 }
 
-/* ---- sending --------------------------------------------------------------------------------- */
+/* ---- sending ---- */
 
-static void ask_heard(struct flood *f);
+static void query_counts(struct flood *f);
 
 static void burst_end(struct flood *f, struct ear *e)
 {
@@ -123,11 +129,11 @@ static void burst_end(struct flood *f, struct ear *e)
 		peer_call_answer(b.call, json_pack("{si}", "sent", b.sent));
 	} else if (b.kind == FLOOD_JUDGE) {
 		f->round.sent = b.sent;
-		ask_heard(f);
+		query_counts(f);
 	}
 }
 
-/* A burst ends a step after its last frame, which has arrived by then. */
+/* A burst ends one step after its last frame, which has arrived by then. */
 static void on_step(uv_timer_t *t)
 {
 	struct flood *f = t->data;
@@ -157,34 +163,37 @@ static void burst_begin(struct flood *f, struct ear *e, struct burst b)
 		uv_timer_start(&f->step, on_step, 0, STEP_MS);
 }
 
-/* ---- what each node is asked ----------------------------------------------------------------- */
+/* ---- request handlers on every node ---- */
 
-/* NULL after the call was answered. */
-static struct ear *ear_asked(struct netd *n, json_t *request, struct peer_call *call)
+/* Returns the probe state for the requested VIP, or NULL after sending an error reply. */
+static struct ear *probe_for_request(struct netd *n, json_t *request, struct peer_call *call)
 {
 	struct flood *f = n->datapath ? n->datapath->flood : NULL;
 	json_int_t index = json_integer_value(json_object_get(request, "index"));
 
 	if (f && index >= 0 && index < DATAPATH_VIPS && f->ear[index].fd >= 0 && f->dp->vips[index].exposed)
 		return &f->ear[index];
-	peer_call_answer(call, json_pack("{ss,si}", "error", "not exposed", "code", CTL_FAILED));
+	peer_call_answer(call, json_pack("{ss,si}", "error", "the VIP is not exposed on this node", "code",
+					 CTL_FAILED));
 	return NULL;
 }
 
 static void on_echo(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	json_int_t frames = json_integer_value(json_object_get(request, "frames"));
-	struct ear *e = ear_asked(arg, request, call);
+	struct ear *e = probe_for_request(arg, request, call);
 	struct netd *n = arg;
 
 	if (e && (e->burst.kind || frames < 1 || frames > FLOOD_MOST))
-		peer_call_answer(call, json_pack("{ss,si}", "error", "not now", "code", CTL_FAILED));
+		peer_call_answer(call, json_pack("{ss,si}", "error",
+						 "a probe is already running, or the frame count is invalid",
+						 "code", CTL_FAILED));
 	else if (e)
 		burst_begin(n->datapath->flood, e,
 			    (struct burst){.kind = FLOOD_ECHO, .frames = (unsigned int)frames, .call = call});
 }
 
-/* Packets a second that came for the address since the last call. */
+/* Returns the VIP's incoming packets per second since the last call. */
 static unsigned int traffic(struct datapath *dp, struct ear *e)
 {
 	uint64_t now = uv_now(dp->netd->loop), packets = 0, rate = 0;
@@ -201,9 +210,9 @@ static unsigned int traffic(struct datapath *dp, struct ear *e)
 	return rate > FLOOD_MOST ? FLOOD_MOST : (unsigned int)rate;
 }
 
-static void on_heard(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+static void on_count_request(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	struct ear *e = ear_asked(arg, request, call);
+	struct ear *e = probe_for_request(arg, request, call);
 	struct netd *n = arg;
 
 	if (e)
@@ -212,7 +221,7 @@ static void on_heard(void *arg, uint32_t from, json_t *request, struct peer_call
 					   "traffic", traffic(n->datapath, e)));
 }
 
-/* ---- the judge ------------------------------------------------------------------------------- */
+/* ---- coordinator ---- */
 
 static unsigned int failed_at(const struct way_entry *way)
 {
@@ -225,13 +234,13 @@ static void round_end(struct flood *f)
 	begin_round(f);
 }
 
-static void way_written(void *arg, const struct kddm_result *res)
+static void on_mode_written(void *arg, const struct kddm_result *res)
 {
 	if (put(arg))
 		round_end(arg);
 }
 
-static void write_way(struct flood *f, const struct vip *v, const struct way_entry *way)
+static void write_mode(struct flood *f, const struct vip *v, const struct way_entry *way)
 {
 	struct kddm_batch *b = kddm_batch_new(f->dp->netd->kddm, true);
 	struct ipaddr addr = vips_addr(v);
@@ -242,17 +251,17 @@ static void write_way(struct flood *f, const struct vip *v, const struct way_ent
 		return;
 	}
 	log_notice("%s %s: %s", ipaddr_text(&addr),
-		   way->way == WAY_FRONT ? "gets a front" : "uses the shared MAC", way->why);
+		   way->way == WAY_FRONT ? "switches to director mode" : "uses the shared MAC", way->why);
 	f->round.state = ROUND_WRITES;
 	f->refs++;
-	kddm_submit(b, way_written, f);
+	kddm_submit(b, on_mode_written, f);
 }
 
-/* What a round speaks for; WAY_UNKNOWN: no other node took part. */
-static struct way_entry finding(struct flood *f, json_t *answers, struct flood_record *record)
+/* Returns the mode that the round's results suggest, or WAY_UNKNOWN if no other node took part. */
+static struct way_entry evaluate_round(struct flood *f, json_t *answers, struct flood_record *record)
 {
 	const char *self = datapath_node_name(f->dp, datapath_self(f->dp)), *node;
-	struct way_entry way = {.why = "all nodes hear frames to the shared MAC"};
+	struct way_entry way = {.why = "all nodes receive frames sent to the shared MAC"};
 	json_t *answer;
 
 	record->traffic = 0;
@@ -272,13 +281,13 @@ static struct way_entry finding(struct flood *f, json_t *answers, struct flood_r
 		if (flood_passed(sent, heard) || way.way == WAY_FRONT)
 			continue;
 		way = (struct way_entry){.way = WAY_FRONT, .rate = f->round.frames};
-		snprintf(way.why, sizeof(way.why), "%.64s heard %d of %u frames%s to the shared MAC", node,
-			 heard, sent, f->round.frames > FLOOD_FEW ? " a second" : "");
+		snprintf(way.why, sizeof(way.why), "%.64s received %d of %u frames%s sent to the shared MAC",
+			 node, heard, sent, f->round.frames > FLOOD_FEW ? " a second" : "");
 	}
 	return way;
 }
 
-static void all_heard(void *arg, json_t *answers)
+static void on_counts(void *arg, json_t *answers)
 {
 	struct flood *f = arg;
 	struct way_entry stands, found;
@@ -296,19 +305,19 @@ static void all_heard(void *arg, json_t *answers)
 		return;
 	}
 	stands = way_entry_get(f->dp, v);
-	found = finding(f, answers, &e->record);
+	found = evaluate_round(f, answers, &e->record);
 	if (!found.way)
 		e->record = (struct flood_record){.round_ms = now};
 	else if (flood_tried(&e->record, failed_at(&stands), f->round.frames, found.way == WAY_SHARED, now) ||
 		 (!stands.way && found.way == WAY_SHARED)) {
-		write_way(f, v, &found);
+		write_mode(f, v, &found);
 		return;
 	}
 	round_end(f);
 }
 
-/* When both have sent. */
-static void ask_heard(struct flood *f)
+/* Queries all nodes once both bursts have finished. */
+static void query_counts(struct flood *f)
 {
 	json_t *request;
 
@@ -317,21 +326,21 @@ static void ask_heard(struct flood *f)
 	f->round.state = ROUND_ASKS;
 	f->refs++;
 	request = json_pack("{si}", "index", f->round.index);
-	datapath_ask(f->dp, 0, "flood-heard", request, ASK_MS, all_heard, f);
+	datapath_ask(f->dp, 0, "flood-heard", request, ASK_MS, on_counts, f);
 	json_decref(request);
 }
 
-static void echoed(void *arg, int status, json_t *answer)
+static void on_echo_done(void *arg, int status, json_t *answer)
 {
 	struct flood *f = arg;
 
 	if (!put(f))
 		return;
 	f->round.echoed = (unsigned int)json_integer_value(json_object_get(answer, "sent"));
-	ask_heard(f);
+	query_counts(f);
 }
 
-/* False: none is due for this address. */
+/* Starts a round for this VIP. Returns false if none is due. */
 static bool try_address(struct flood *f, int index)
 {
 	const struct vip *v = &f->dp->vips[index];
@@ -346,7 +355,7 @@ static bool try_address(struct flood *f, int index)
 		return false;
 	stands = way_entry_get(f->dp, v);
 	frames = flood_due(&e->record, failed_at(&stands), uv_now(f->dp->netd->loop));
-	n = frames ? jury(f->dp, v, nodes) : 0;
+	n = frames ? list_participants(f->dp, v, nodes) : 0;
 	if (n < 2)
 		return false;
 	f->round = (struct round){
@@ -354,13 +363,13 @@ static bool try_address(struct flood *f, int index)
 	burst_begin(f, e, (struct burst){.kind = FLOOD_JUDGE, .frames = frames});
 	f->refs++;
 	request = json_pack("{si,si}", "index", index, "frames", frames);
-	peer_call(f->dp->netd->peers, nodes[1 + f->rounds++ % (n - 1)], "flood-echo", request, ASK_MS, echoed,
-		  f);
+	peer_call(f->dp->netd->peers, nodes[1 + f->rounds++ % (n - 1)], "flood-echo", request, ASK_MS,
+		  on_echo_done, f);
 	json_decref(request);
 	return true;
 }
 
-/* From the address after the last one on: each has its turn. */
+/* Goes through the VIPs round-robin, starting after the one tested last. */
 static void begin_round(void *arg)
 {
 	struct flood *f = arg;
@@ -370,9 +379,9 @@ static void begin_round(void *arg)
 			return;
 }
 
-/* ---- life ------------------------------------------------------------------------------------ */
+/* ---- start and stop ---- */
 
-static void ear_close(struct flood *f, struct ear *e)
+static void probe_close(struct flood *f, struct ear *e)
 {
 	burst_end(f, e);
 	if (e->fd >= 0)
@@ -380,21 +389,22 @@ static void ear_close(struct flood *f, struct ear *e)
 	*e = (struct ear){.fd = -1};
 }
 
-static void ear_keep(struct flood *f, struct ear *e, const struct vip *v)
+static void probe_update(struct flood *f, struct ear *e, const struct vip *v)
 {
 	bool wanted = f->dp->synced && v->exposed && v->value.mode == VIP_AUTO;
 	uint32_t nodes[NODES_MAX];
 	enum flood_kind kind;
 
 	if (e->fd >= 0 && (!wanted || e->ifindex != v->link.index || e->since_ms != v->value.since_ms))
-		ear_close(f, e);
+		probe_close(f, e);
 	if (!wanted)
 		return;
 	if (e->fd < 0)
 		*e = (struct ear){.fd = flood_probe_open(v->link.index),
 				  .ifindex = v->link.index,
 				  .since_ms = v->value.since_ms};
-	kind = jury(f->dp, v, nodes) && nodes[0] == datapath_self(f->dp) ? FLOOD_ECHO : FLOOD_JUDGE;
+	kind = list_participants(f->dp, v, nodes) && nodes[0] == datapath_self(f->dp) ? FLOOD_ECHO
+										      : FLOOD_JUDGE;
 	if (e->fd >= 0 && kind != e->kind && !flood_probe_listen(e->fd, v->value.mac, kind))
 		e->kind = kind;
 }
@@ -402,7 +412,7 @@ static void ear_keep(struct flood *f, struct ear *e, const struct vip *v)
 void flood_look(struct datapath *dp)
 {
 	for (int i = 0; i < DATAPATH_VIPS; i++)
-		ear_keep(dp->flood, &dp->flood->ear[i], &dp->vips[i]);
+		probe_update(dp->flood, &dp->flood->ear[i], &dp->vips[i]);
 	begin_round(dp->flood);
 }
 
@@ -422,7 +432,7 @@ int flood_start(struct datapath *dp)
 	beat_start(&f->tick);
 	dp->flood = f;
 	return peer_handle(dp->netd->peers, "flood-echo", on_echo, dp->netd)
-		       ?: peer_handle(dp->netd->peers, "flood-heard", on_heard, dp->netd);
+		       ?: peer_handle(dp->netd->peers, "flood-heard", on_count_request, dp->netd);
 }
 
 static void on_closed(uv_handle_t *timer)
@@ -440,6 +450,6 @@ void flood_stop(struct datapath *dp)
 	f->dp = NULL;
 	beat_stop(&f->tick);
 	for (int i = 0; i < DATAPATH_VIPS; i++)
-		ear_close(f, &f->ear[i]);
+		probe_close(f, &f->ear[i]);
 	uv_close((uv_handle_t *)&f->step, on_closed);
 }

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Addresses in mode `auto`: do all nodes hear their shared MAC? Private to the data path. One thread: the loop. */
+/*
+ * For VIPs in mode `auto`, tests whether the switch floods frames for the shared MAC to all nodes. Private
+ * to the data path. Event loop thread only.
+ */
 #ifndef SSI_FLOOD_H
 #define SSI_FLOOD_H
 
@@ -8,12 +11,15 @@
 struct datapath;
 struct vip;
 
-/* 0 or -errno. */
+/* Returns 0 or -errno. */
 int flood_start(struct datapath *dp);
 void flood_stop(struct datapath *dp);
-/* Addresses or nodes may be others now. Before this node tells of its interface: from then on it is asked what it heard. */
+/*
+ * Call when VIPs or nodes may have changed. Must run before this node publishes its interface, because from
+ * then on it is asked for probe counts.
+ */
 void flood_look(struct datapath *dp);
-/* Is the first answer still to come? */
+/* Returns true if the first test result is still pending. */
 bool flood_undecided(const struct datapath *dp, const struct vip *v);
 
 #endif

@@ -3,7 +3,7 @@
 
 #define SMALL_MS  3000
 #define LARGE_MS  30000
-#define TO_FRONT  2 /* rounds in a row: one may meet a netd that starts */
+#define TO_FRONT  2 /* consecutive rounds; a single one may fail while a netd starts */
 #define TO_SHARED 3
 
 static unsigned int frames_for(unsigned int traffic, unsigned int failed_at)
@@ -20,7 +20,7 @@ unsigned int flood_due(const struct flood_record *r, unsigned int failed_at, uin
 	unsigned int frames = frames_for(r->traffic, failed_at);
 	bool large_due = now_ms - r->large_ms >= LARGE_MS;
 
-	if (r->against && !failed_at) /* clients are losing packets */
+	if (r->against && !failed_at) /* repeat at once, because clients are losing packets */
 		return r->frames;
 	if (r->round_ms && now_ms - r->round_ms < SMALL_MS)
 		return 0;

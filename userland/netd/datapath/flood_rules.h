@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * When a segment is tried, with how many frames, and when an address changes its way: pure functions.
+ * Pure functions that decide when to test a segment's flooding, with how many frames, and when a VIP
+ * changes mode.
  *
- * A switch with storm control floods a few frames and drops many. So beside the small rounds there are large ones, which last a
- * second at half as much again as clients send: when they send more than was ever tried, and now and then. An address goes back
- * to the shared MAC only when the rate passes at which that failed, or it would do so every night.
+ * A switch with storm control floods a few frames but drops most of a large number. Small rounds are
+ * therefore complemented by large ones, which send 1.5 times the client packet rate for one second. Large
+ * rounds run periodically and whenever client traffic exceeds the tested rate. A VIP returns to the shared
+ * MAC only if the rate that failed now passes; otherwise it would switch back in every quiet period.
  */
 #ifndef SSI_FLOOD_RULES_H
 #define SSI_FLOOD_RULES_H
@@ -12,23 +14,29 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define FLOOD_FEW  20 /* frames of a small round, all at once */
+#define FLOOD_FEW  20 /* frames in a small round, sent at once */
 #define FLOOD_MOST 10000
 
-/* What the judge of one address knows. All zero to begin with. Times: milliseconds, of any clock that does not begin at 0. */
+/*
+ * The coordinator's state for one VIP, initially all zero. Times are milliseconds on any clock that does
+ * not start at 0.
+ */
 struct flood_record {
-	unsigned int traffic;	     /* packets a second that clients sent lately */
-	unsigned int frames;	     /* of the last round */
-	unsigned int proven;	     /* frames of the last large round that passed */
-	unsigned int against;	     /* rounds in a row that spoke against the present way */
-	uint64_t round_ms, large_ms; /* when the last ones ended */
+	unsigned int traffic;	     /* recent client packets per second */
+	unsigned int frames;	     /* frames in the last round */
+	unsigned int proven;	     /* frames in the last large round that passed */
+	unsigned int against;	     /* consecutive rounds that contradicted the current mode */
+	uint64_t round_ms, large_ms; /* end times of the last round and the last large round */
 };
 
-/* failed_at: the address has a front because rounds of so many frames failed; 0: it has none. Frames to send now, or 0. */
+/*
+ * Returns the number of frames to send now, or 0. `failed_at` is the round size whose failure put the VIP
+ * in director mode, or 0 if it uses the shared MAC.
+ */
 unsigned int flood_due(const struct flood_record *r, unsigned int failed_at, uint64_t now_ms);
-/* Of `sent` frames the node that heard least heard `heard`. */
+/* Returns true if receiving `heard` of `sent` frames counts as a pass. */
 bool flood_passed(unsigned int sent, unsigned int heard);
-/* A round has ended. True: the address is to change its way. */
+/* Records a finished round. Returns true if the VIP must change mode. */
 bool flood_tried(struct flood_record *r, unsigned int failed_at, unsigned int frames, bool passed,
 		 uint64_t now_ms);
 

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Everything follows from the sets, in look(): this node tells of its interfaces, takes the addresses that the plan gives it,
- * and makes its tables say who speaks. A takeover needs no order between the two nodes: both send on what comes to them.
+ * Director selection and takeover. on_update() derives everything from the replicated tables: this node
+ * publishes its interfaces, takes over the VIPs that the plan assigns to it, and records in its BPF tables
+ * whether it answers ARP and neighbour solicitations. A takeover needs no ordering between the two nodes,
+ * because both forward whatever they receive.
  */
 #include "front.h"
 
@@ -22,25 +24,25 @@
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
 
-#define AGAIN_MS 200 /* after a write that failed */
-#define TELLS	 3   /* how often neighbours are told of a change: one frame may be lost */
-#define TELL_MS	 500
+#define RETRY_MS      200 /* delay after a failed write */
+#define ANNOUNCEMENTS 3	  /* announcements per change, since a frame may be lost */
+#define ANNOUNCE_MS   500
 
-static_assert(FRONT_NODES == NODES_MAX + 1, "a place for each node");
+static_assert(FRONT_NODES == NODES_MAX + 1, "the plan needs an element for every node");
 
-/* What this node has done about one address. */
+/* The state that this node last applied for one VIP. */
 struct acted {
 	uint32_t flags; /* DIP_VIP_* */
 	uint32_t front;
-	struct front_pair pair; /* as the groups know it */
-	size_t nodes;		/* that expose it */
-	int tells;		/* announcements that are still due */
+	struct front_pair pair; /* as last passed to the load-balanced ports */
+	size_t nodes;		/* number of nodes that expose the VIP */
+	int tells;		/* announcements still to be sent */
 };
 
 struct front {
-	struct datapath *dp; /* NULL: stopped */
+	struct datapath *dp; /* NULL after front_stop() */
 	uv_timer_t look, tell;
-	int refs; /* the timers, a write */
+	int refs; /* held by the timers and by a pending write */
 	bool writes;
 	struct front_deputy *deputy;
 	struct front_hooks *hooks;
@@ -83,13 +85,13 @@ struct front_pair front_pair_of(const struct datapath *dp, const struct vip *v)
 	return dp->front ? dp->front->acted[v->value.index].pair : (struct front_pair){};
 }
 
-/* ---- the plan -------------------------------------------------------------------------------- */
+/* ---- planning ---- */
 
 static enum front_fit fit_of(const struct datapath *dp, const struct vip *v, const struct node_info *info)
 {
 	struct link_entry link;
 
-	/* An address that is routed comes to whichever node the hooks name. */
+	/* A routed VIP (tunnel mode) can be directed by any node, since the hooks set the route. */
 	if (!link_entry_get(dp, v, info->number, &link) || (link.far && v->value.mode != VIP_TUNNEL))
 		return FIT_NONE;
 	if (member_drained(dp->netd->member, info->number))
@@ -119,13 +121,14 @@ static void plan(const struct datapath *dp, struct front_seat seats[DATAPATH_VIP
 	front_plan(seats, DATAPATH_VIPS);
 }
 
-/* ---- what this node writes ------------------------------------------------------------------- */
+/* ---- replicated entries written by this node ---- */
 
 static int fill_link(struct datapath *dp, struct kddm_batch *b, const struct vip *v)
 {
 	struct link_entry link = {.far = v->far};
 
-	if (!v->exposed && datapath_state_changes(dp->state)) /* an earlier netd's programs go on */
+	/* the previous netd's programs are still running */
+	if (!v->exposed && datapath_state_changes(dp->state))
 		return 0;
 	memcpy(link.mac, v->link.mac, sizeof(link.mac));
 	return link_entry_put(dp, b, v, v->exposed && v->link.carrier ? &link : NULL);
@@ -149,15 +152,15 @@ static int fill_front(struct front *f, struct kddm_batch *b, const struct vip *v
 	return front_entry_put(f->dp, b, v, &e);
 }
 
-static void on_look(uv_timer_t *t);
+static void on_update(uv_timer_t *t);
 
-static void written(void *arg, const struct kddm_result *res)
+static void on_written(void *arg, const struct kddm_result *res)
 {
 	struct front *f = arg;
 
 	f->writes = false;
 	if (f->dp)
-		uv_timer_start(&f->look, on_look, kddm_result_error(res) ? AGAIN_MS : 0, 0);
+		uv_timer_start(&f->look, on_update, kddm_result_error(res) ? RETRY_MS : 0, 0);
 	put(f);
 }
 
@@ -182,12 +185,12 @@ static void write_entries(struct front *f)
 	}
 	f->writes = true;
 	f->refs++;
-	kddm_submit(b, written, f);
+	kddm_submit(b, on_written, f);
 }
 
-/* ---- what this node does --------------------------------------------------------------------- */
+/* ---- local actions ---- */
 
-static void on_tell(uv_timer_t *t)
+static void on_announce(uv_timer_t *t)
 {
 	struct front *f = t->data;
 	bool more = false;
@@ -200,7 +203,7 @@ static void on_tell(uv_timer_t *t)
 		more |= --f->acted[i].tells;
 	}
 	if (more)
-		uv_timer_start(t, on_tell, TELL_MS, 0);
+		uv_timer_start(t, on_announce, ANNOUNCE_MS, 0);
 }
 
 static size_t count_fit(const struct front_seat *seat)
@@ -212,15 +215,15 @@ static size_t count_fit(const struct front_seat *seat)
 	return n;
 }
 
-static void say_front(struct datapath *dp, const struct vip *v, uint32_t node)
+static void report_director(struct datapath *dp, const struct vip *v, uint32_t node)
 {
-	log_notice("%s is the front of %s", datapath_node_name(dp, node), text_of(v));
+	log_notice("%s is the director of %s", datapath_node_name(dp, node), text_of(v));
 	ctl_publish(dp->netd->ctl, "vip",
 		    json_pack("{ss,ss,ss}", "change", "front", "addr", text_of(v), "node",
 			      datapath_node_name(dp, node)));
 }
 
-static void act(struct front *f, struct vip *v)
+static void apply_director(struct front *f, struct vip *v)
 {
 	const struct front_seat *seat = &f->seats[v->value.index];
 	struct acted *was = &f->acted[v->value.index];
@@ -229,15 +232,19 @@ static void act(struct front *f, struct vip *v)
 
 	if (flags != v->flags)
 		vips_set_table(f->dp, v);
-	/* The card would join packets into what cannot be sent on. */
+	/* With LRO, the NIC would merge packets into ones that cannot be forwarded. */
 	if (flags && undo_no_lro(&v->link))
-		log_warn("large receive offload of %s stays on: large packets are lost", v->link.name);
+		log_warn("cannot disable large receive offload on %s: large packets will be lost",
+			 v->link.name);
 	if (seat->holder && seat->holder != was->front)
-		say_front(f->dp, v, seat->holder);
-	/* After a death, too: a neighbour that missed a takeover may have gone on with the front before. */
+		report_director(f->dp, v, seat->holder);
+	/*
+	 * Announce after a node failure too. A neighbour that missed a takeover may still use the previous
+	 * director.
+	 */
 	if (flags != was->flags || nodes < was->nodes) {
-		was->tells = TELLS;
-		uv_timer_start(&f->tell, on_tell, 0, 0);
+		was->tells = ANNOUNCEMENTS;
+		uv_timer_start(&f->tell, on_announce, 0, 0);
 	}
 	if (seat->holder != was->pair.front || seat->deputy != was->pair.deputy) {
 		was->pair = (struct front_pair){seat->holder, seat->deputy};
@@ -249,7 +256,7 @@ static void act(struct front *f, struct vip *v)
 		was->front = seat->holder;
 }
 
-static void on_look(uv_timer_t *t)
+static void on_update(uv_timer_t *t)
 {
 	struct front *f = t->data;
 	struct datapath *dp = f->dp;
@@ -270,7 +277,7 @@ static void on_look(uv_timer_t *t)
 		front_deputy_watch(f->deputy, i,
 				   exposed && f->seats[i].deputy == self ? f->seats[i].holder : 0);
 		if (exposed)
-			act(f, v);
+			apply_director(f, v);
 		else
 			f->acted[i] = (struct acted){};
 		if (!exposed || f->seats[i].holder != self)
@@ -284,10 +291,10 @@ static void on_look(uv_timer_t *t)
 void front_look_soon(struct datapath *dp)
 {
 	if (dp->front)
-		uv_timer_start(&dp->front->look, on_look, 0, 0);
+		uv_timer_start(&dp->front->look, on_update, 0, 0);
 }
 
-/* ---- what is told ---------------------------------------------------------------------------- */
+/* ---- status reporting ---- */
 
 bool front_settles(const struct datapath *dp, const struct vip *v)
 {
@@ -309,8 +316,11 @@ static void add_problem(json_t *list, json_t *text, const char *remedy)
 					      remedy));
 }
 
-/* One of an older release answers neighbours with the shared MAC, which leads nowhere. */
-static void add_outsiders(const struct datapath *dp, const struct vip *v, json_t *list)
+/*
+ * Reports nodes that do not take part. A node of an older release answers ARP with the shared MAC, which
+ * does not work in director mode.
+ */
+static void report_nonparticipants(const struct datapath *dp, const struct vip *v, json_t *list)
 {
 	const struct kddm_object *obj;
 	struct link_entry link;
@@ -322,9 +332,9 @@ static void add_outsiders(const struct datapath *dp, const struct vip *v, json_t
 		if (nodes_in_datapath(info) && info->flags & NODE_SERVES &&
 		    !link_entry_get(dp, v, info->number, &link))
 			add_problem(list,
-				    json_sprintf("node %s does not work with the front of %s", info->name,
-						 text_of(v)),
-				    "its interface has no carrier, or it needs an upgrade");
+				    json_sprintf("node %s does not take part in director mode for %s",
+						 info->name, text_of(v)),
+				    "check that its interface has a carrier, or upgrade the node");
 	}
 }
 
@@ -335,34 +345,36 @@ void front_problems(const struct datapath *dp, json_t *list)
 		uint32_t node = v->used ? front_entry_get(dp, v).node : 0;
 
 		if (node)
-			add_outsiders(dp, v, list);
+			report_nonparticipants(dp, v, list);
 		if (!v->used || !front_trouble(dp, v))
 			continue;
 		if (node)
 			add_problem(list,
 				    json_sprintf("a takeover hook for %s fails on %s", text_of(v),
 						 datapath_node_name(dp, node)),
-				    "`journalctl -u netd` there has its output");
+				    "see the hook's output with `journalctl -u netd` on that node");
 		else
-			add_problem(list, json_sprintf("%s has no front", text_of(v)),
-				    "start a node on its network");
+			add_problem(list, json_sprintf("%s has no director", text_of(v)),
+				    "start a node on the VIP's network");
 	}
 	if (dp->tunnel_error)
 		add_problem(list,
 			    json_sprintf("no tunnel to nodes behind a router: %s",
 					 strerror(-dp->tunnel_error)),
-			    "it needs the module vxlan, UDP port 7948, and IPv4 between the nodes");
+			    "the tunnel needs the vxlan module, UDP port 7948, and IPv4 between the nodes");
 }
 
 void front_describe(const struct datapath *dp, const struct vip *v, json_t *o)
 {
 	struct way_entry found = way_entry_get(dp, v);
 	uint32_t node = front_wanted(dp, v) ? front_entry_get(dp, v).node : 0;
-	const char *why = found.way ? found.why
-				    : "not tried yet: that takes two nodes, and all of this release";
+	const char *why =
+		found.way ? found.why
+			  : "not tested yet: the test needs two nodes, and all nodes must run this release";
 
 	json_object_set_new(o, "way", json_string(front_wanted(dp, v) ? "front" : "shared"));
-	json_object_set_new(o, "why", json_string(v->value.mode == VIP_AUTO ? why : "its mode says so"));
+	json_object_set_new(
+		o, "why", json_string(v->value.mode == VIP_AUTO ? why : "the mode is configured explicitly"));
 	json_object_set_new(o, "front", json_string(node ? datapath_node_name(dp, node) : ""));
 }
 
@@ -391,7 +403,7 @@ enum datapath_handover datapath_front_handover(struct datapath *dp, uint32_t nod
 	return worst;
 }
 
-/* ---- life ------------------------------------------------------------------------------------ */
+/* ---- apply callbacks, start and stop ---- */
 
 static void entry_changed(void *arg, const struct kddm_object *obj)
 {

@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Addresses with a front: one node takes their frames and sends them on. Private to the data path. One thread: the loop.
+ * Director mode: one node receives all frames for a VIP and forwards them. Private to the data path. Event
+ * loop thread only.
  *
- *   front.c          who the front is, and what it does when it takes over
- *   front_entries.h  what the nodes agree on
- *   front_plan.h     whose turn it is
- *   front_deputy.h   who watches a front, and takes over before its death is declared
- *   front_hooks.h    the operator's programs
- *   front_tunnel.h   the way to nodes behind a router
- *   flood.h          `auto`: whether an address needs a front
+ *   front.c          director selection and takeover
+ *   front_entries.h  the replicated state
+ *   front_plan.h     assigns directors to VIPs
+ *   front_deputy.h   the backup director, which takes over before a failure is declared
+ *   front_hooks.h    the operator's takeover hooks
+ *   front_tunnel.h   the tunnel to nodes behind a router
+ *   flood.h          decides whether a VIP in mode `auto` needs a director
  */
 #ifndef SSI_FRONT_H
 #define SSI_FRONT_H
@@ -20,30 +21,30 @@
 struct datapath;
 struct vip;
 
-/* Nodes by number; 0: none. */
+/* Node numbers of the director and the backup director; 0 means none. */
 struct front_pair {
 	uint16_t front, deputy;
 };
 
-/* 0 or -errno. */
+/* Returns 0 or -errno. */
 int front_start(struct datapath *dp);
 void front_stop(struct datapath *dp);
-/* Something has changed that fronts follow from; it is looked at in this turn of the loop. */
+/* Schedules a re-evaluation of the directors in this event loop iteration. */
 void front_look_soon(struct datapath *dp);
 
-/* Has the address a front, by its mode or by what `auto` found? */
+/* Returns true if the VIP uses a director, by configuration or as the result of mode `auto`. */
 bool front_wanted(const struct datapath *dp, const struct vip *v);
-/* DIP_VIP_* of this node's table. */
+/* Returns the DIP_VIP_* flags for this node's BPF table. */
 uint32_t front_flags(const struct datapath *dp, const struct vip *v);
-/* datapath_groups_look() is called when they change. */
+/* Returns the VIP's director and backup. datapath_groups_look() is called when they change. */
 struct front_pair front_pair_of(const struct datapath *dp, const struct vip *v);
-/* Is it about to be known how frames come? Who adds the address waits for that. */
+/* Returns true while the VIP's mode or director is still being determined. vip-add waits for that. */
 bool front_settles(const struct datapath *dp, const struct vip *v);
-/* Adds "way", "why" and "front" to what `vips` tells of the address. */
+/* Adds "way", "why" and "front" to the VIP's entry in the `vips` output. */
 void front_describe(const struct datapath *dp, const struct vip *v, json_t *o);
-/* Does something keep clients from the address? */
+/* Returns true if a director problem makes the VIP unreachable for clients. */
 bool front_trouble(const struct datapath *dp, const struct vip *v);
-/* Adds that, of all addresses, to the problems of `status`. */
+/* Adds the director problems of all VIPs to the problem list of `status`. */
 void front_problems(const struct datapath *dp, json_t *list);
 
 #endif

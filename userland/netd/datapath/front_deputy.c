@@ -9,24 +9,23 @@
 #include "group_pulse.h"
 #include "userland/lib/log.h"
 
-#define CALL_MS 100
-#define SILENT \
-	4 /* calls in a row without an answer; counted, for while this node stood still it heard nobody */
-#define WAIT_MS	 1000  /* for one answer */
-#define YIELD_MS 10000 /* two that do not hear each other are not to take the address in turns */
+#define POLL_MS	   100
+#define MISSED_MAX 4	 /* unanswered polls in a row; counted, not timed, as this node may stall */
+#define WAIT_MS	   1000	 /* timeout for one reply */
+#define YIELD_MS   10000 /* keeps two partitioned nodes from taking the VIP back and forth */
 
 struct watch {
-	uint32_t front; /* 0: none */
+	uint32_t front; /* director being watched, or 0 */
 	unsigned int missed;
 	uint64_t since_ms;
-	bool speaks; /* until the cluster has agreed on another front: neighbours know this node now */
+	bool speaks; /* this node announces the VIP until the cluster has agreed on a new director */
 };
 
 struct front_deputy {
-	struct datapath *dp; /* NULL: freed */
+	struct datapath *dp; /* NULL after front_deputy_free() */
 	struct beat beat;
 	bool beats;
-	int refs; /* its owner, calls */
+	int refs; /* held by the owner and by pending polls */
 	struct watch watch[DATAPATH_VIPS];
 };
 
@@ -41,7 +40,7 @@ static void put(struct front_deputy *d)
 		free(d);
 }
 
-static void answered(void *arg, int status, json_t *answer)
+static void on_reply(void *arg, int status, json_t *answer)
 {
 	struct call *c = arg;
 
@@ -60,7 +59,7 @@ static void call(struct front_deputy *d, uint32_t node)
 	if (c) {
 		*c = (struct call){d, node};
 		d->refs++;
-		peer_call(d->dp->netd->peers, node, "front-there", request, WAIT_MS, answered, c);
+		peer_call(d->dp->netd->peers, node, "front-there", request, WAIT_MS, on_reply, c);
 	}
 	json_decref(request);
 }
@@ -70,7 +69,7 @@ static void on_call(void *arg, uint32_t from, json_t *request, struct peer_call 
 	peer_call_answer(call, json_object());
 }
 
-static bool is_called_before(const struct front_deputy *d, int index)
+static bool already_polled(const struct front_deputy *d, int index)
 {
 	for (int i = 0; i < index; i++)
 		if (d->watch[i].front == d->watch[index].front)
@@ -78,7 +77,7 @@ static bool is_called_before(const struct front_deputy *d, int index)
 	return false;
 }
 
-/* A netd that was stopped on purpose leaves a node that serves. */
+/* A node whose netd was stopped on purpose still forwards packets. */
 static bool is_away(const struct front_deputy *d, uint32_t node)
 {
 	const struct node_info *info = nodes_get(kddm_set_by_id(d->dp->netd->kddm, NODES_TYPE_ID), node);
@@ -99,15 +98,15 @@ static void on_beat(void *arg)
 			front_look_soon(d->dp);
 		if (is_away(d, w->front))
 			w->missed = 0;
-		else if (++w->missed > SILENT)
+		else if (++w->missed > MISSED_MAX)
 			front_look_soon(d->dp);
-		if (!is_called_before(d, i))
+		if (!already_polled(d, i))
 			call(d, w->front);
 	}
 }
 
-/* This node has lost the address to the front only just now. */
-static bool yields(const struct front_deputy *d, int index)
+/* Returns true if this node only just lost the VIP to the current director. */
+static bool recently_replaced(const struct front_deputy *d, int index)
 {
 	return front_entry_get(d->dp, &d->dp->vips[index]).former == datapath_self(d->dp) &&
 	       uv_now(d->dp->netd->loop) - d->watch[index].since_ms < YIELD_MS;
@@ -119,9 +118,9 @@ void front_deputy_watch(struct front_deputy *d, int index, uint32_t front)
 
 	if (d->watch[index].front != front)
 		d->watch[index] = (struct watch){.front = front, .since_ms = uv_now(d->dp->netd->loop)};
-	if (front && group_pulse_silent(d->dp, front) && !yields(d, index))
+	if (front && group_pulse_silent(d->dp, front) && !recently_replaced(d, index))
 		d->watch[index].speaks = true;
-	if (d->dp->behind) /* it would never hear that it has the address, and steer by the past */
+	if (d->dp->behind) /* a lagging node would miss the takeover and steer by stale tables */
 		d->watch[index].speaks = false;
 	for (int i = 0; i < DATAPATH_VIPS; i++)
 		any |= d->watch[i].front != 0;
@@ -136,7 +135,7 @@ bool front_deputy_takes(const struct front_deputy *d, const struct vip *v)
 {
 	const struct watch *w = &d->watch[v->value.index];
 
-	return w->speaks || (w->missed > SILENT && !yields(d, v->value.index));
+	return w->speaks || (w->missed > MISSED_MAX && !recently_replaced(d, v->value.index));
 }
 
 bool front_deputy_speaks(const struct front_deputy *d, const struct vip *v)
@@ -154,7 +153,7 @@ struct front_deputy *front_deputy_new(struct datapath *dp)
 	}
 	d->dp = dp;
 	d->refs = 1;
-	d->beat = (struct beat){.every_ms = CALL_MS, .due = on_beat, .arg = d};
+	d->beat = (struct beat){.every_ms = POLL_MS, .due = on_beat, .arg = d};
 	return d;
 }
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * All clients of an address wait while its front is gone, so its deputy does not wait for the lease: it calls the front
- * again and again, and takes over when that falls silent. To be wrong costs no packet. One thread: the loop.
+ * The backup director. All clients of a VIP stall while its director is down, so the backup does not wait
+ * for the lease to expire. It polls the director and takes over when the replies stop. A false alarm loses
+ * no packets. Event loop thread only.
  */
 #ifndef SSI_FRONT_DEPUTY_H
 #define SSI_FRONT_DEPUTY_H
@@ -13,16 +14,20 @@ struct datapath;
 struct front_deputy;
 struct vip;
 
-/* NULL: no memory. */
+/* Returns NULL if memory runs out. */
 struct front_deputy *front_deputy_new(struct datapath *dp);
 void front_deputy_free(struct front_deputy *d);
-/* This node is the deputy of `front` for the address of this index; 0: of nobody. front_look_soon() tells of silence. */
+/*
+ * Makes this node the backup of director `front` (0 for none) for the VIP with this index.
+ * front_look_soon() is called when the director stops replying.
+ */
 void front_deputy_watch(struct front_deputy *d, int index, uint32_t front);
-/* Is this node to ask the cluster for the address? */
+/* Returns true if this node should ask the cluster for the director role. */
 bool front_deputy_takes(const struct front_deputy *d, const struct vip *v);
 /*
- * ... and to tell its neighbours before the cluster has agreed, which may take an election? That is when the pulse of a port that
- * several nodes serve misses the front: it is quicker, and knows when this node is the one that is cut off.
+ * Returns true if this node should announce the VIP even before the cluster has agreed, which may take a
+ * leader election. That is the case when the heartbeat of a load-balanced port has lost the director. The
+ * heartbeat is faster and can tell when this node is the one that is cut off.
  */
 bool front_deputy_speaks(const struct front_deputy *d, const struct vip *v);
 

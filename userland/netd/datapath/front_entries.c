@@ -41,17 +41,17 @@ struct kddm_set *front_entries(const struct datapath *dp)
 	return kddm_set_by_id(dp->netd->kddm, CONF_TYPE);
 }
 
-static bool begins(const struct kddm_object *obj, const char *prefix)
+static bool has_prefix(const struct kddm_object *obj, const char *prefix)
 {
 	return obj->key_len >= strlen(prefix) && !memcmp(obj->key, prefix, strlen(prefix));
 }
 
 bool front_entry_matters(const struct kddm_object *obj)
 {
-	return begins(obj, PREFIX) || begins(obj, DRAINS);
+	return has_prefix(obj, PREFIX) || has_prefix(obj, DRAINS);
 }
 
-/* NULL, and an empty text: there is none. */
+/* Reads an entry. Returns NULL, with an empty `text`, if it does not exist. */
 static const struct kddm_object *get(const struct datapath *dp, struct key k, char text[TEXT_SIZE])
 {
 	const struct kddm_object *obj = kddm_find(front_entries(dp), k.text, strlen(k.text));
@@ -76,8 +76,8 @@ static int put(struct datapath *dp, struct kddm_batch *b, struct key k, const ch
 	return kddm_put(b, set, k.text, strlen(k.text), text, strlen(text), version) ?: 1;
 }
 
-/* Its place among three, 0 when it is none of them. */
-static int word_of(const char *const names[3], const char *word)
+/* Returns the index of `word` among the three names, or 0 if it is not found. */
+static int word_index(const char *const names[3], const char *word)
 {
 	return !strcmp(word, names[2]) ? 2 : !strcmp(word, names[1]);
 }
@@ -109,7 +109,7 @@ struct way_entry way_entry_get(const struct datapath *dp, const struct vip *v)
 
 	get(dp, key_of(v, "way"), text);
 	if (sscanf(text, "%7s %u %199[ -~]", way, &e.rate, e.why) == 3)
-		e.way = word_of(ways, way);
+		e.way = word_index(ways, way);
 	return e;
 }
 
@@ -130,7 +130,7 @@ struct front_entry front_entry_get(const struct datapath *dp, const struct vip *
 
 	if (obj && sscanf(text, "%u %7s", &e.former, step) == 2) {
 		e.node = obj->owner;
-		e.step = word_of(steps, step);
+		e.step = word_index(steps, step);
 	}
 	return e;
 }
@@ -156,11 +156,11 @@ int front_entries_sweep(struct datapath *dp, struct kddm_batch *b)
 			stands[vips++] = key_of(&dp->vips[i], "");
 	kddm_for_each(front_entries(dp), obj)
 	{
-		bool wanted = !begins(obj, PREFIX) || (obj->owner && obj->owner != datapath_self(dp));
+		bool wanted = !has_prefix(obj, PREFIX) || (obj->owner && obj->owner != datapath_self(dp));
 		int err;
 
 		for (int i = 0; i < vips && !wanted; i++)
-			wanted = begins(obj, stands[i].text);
+			wanted = has_prefix(obj, stands[i].text);
 		if (wanted)
 			continue;
 		err = kddm_remove(b, front_entries(dp), obj->key, obj->key_len, obj->version);

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* run-parts(8) runs them, so they follow the rules of every such directory; timeout(1) ends all that they started. */
+/*
+ * Runs the takeover hooks with run-parts(8), so its usual rules apply. timeout(1) kills everything that
+ * they start.
+ */
 #include "front_hooks.h"
 
 #include <signal.h>
@@ -15,16 +18,16 @@
 
 #define HOOKS_DIR NETD_ETC_DIR "/takeover.d"
 #define LIMIT_S	  "60"
-#define AGAIN_MS  5000
+#define RETRY_MS  5000
 
 enum run_state { RUN_NONE, RUN_UNDER_WAY, RUN_GOOD, RUN_FAILED };
 
-/* Those of one address. */
+/* The hook run of one VIP. */
 struct run {
 	struct front_hooks *hooks;
 	enum run_state state;
-	uv_process_t *process; /* RUN_UNDER_WAY; its data is this, NULL once it is not waited for */
-	struct beat again;     /* RUN_FAILED */
+	uv_process_t *process; /* in RUN_UNDER_WAY; its `data` points here, or is NULL once abandoned */
+	struct beat again;     /* retry timer in RUN_FAILED */
 };
 
 struct front_hooks {
@@ -43,7 +46,8 @@ static void run_ended(struct run *r, bool good)
 	r->state = good ? RUN_GOOD : RUN_FAILED;
 	if (!good) {
 		beat_start(&r->again);
-		r->again.last_ms = uv_now(r->hooks->dp->netd->loop); /* not at once */
+		/* wait a full interval before the retry */
+		r->again.last_ms = uv_now(r->hooks->dp->netd->loop);
 	}
 	front_look_soon(r->hooks->dp);
 }
@@ -51,14 +55,14 @@ static void run_ended(struct run *r, bool good)
 static void exited(uv_process_t *p, int64_t status, int sig)
 {
 	if (p->data && (status || sig))
-		log_err("a hook in " HOOKS_DIR " %s; they are run again in %d s",
-			status == 124 ? "took more than " LIMIT_S " s" : "failed", AGAIN_MS / 1000);
+		log_err("a hook in " HOOKS_DIR " %s; retrying the hooks in %d s",
+			status == 124 ? "took more than " LIMIT_S " s" : "failed", RETRY_MS / 1000);
 	if (p->data)
 		run_ended(p->data, !status && !sig);
 	uv_close((uv_handle_t *)p, closed);
 }
 
-static void on_again(void *arg)
+static void on_retry(void *arg)
 {
 	struct run *r = arg;
 
@@ -155,7 +159,7 @@ struct front_hooks *front_hooks_new(struct datapath *dp)
 	h->dp = dp;
 	for (int i = 0; i < DATAPATH_VIPS; i++)
 		h->run[i] = (struct run){.hooks = h,
-					 .again = {.every_ms = AGAIN_MS, .due = on_again, .arg = &h->run[i]}};
+					 .again = {.every_ms = RETRY_MS, .due = on_retry, .arg = &h->run[i]}};
 	return h;
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The operator's programs that a node runs when it becomes the front of an address, see netd(8): where neighbours do not
- * listen to ARP, they tell the network. One thread: the loop.
+ * Takeover hooks: operator-supplied programs that a node runs when it becomes the director of a VIP; see
+ * netd(8). They update networks that ignore gratuitous ARP. Event loop thread only.
  */
 #ifndef SSI_FRONT_HOOKS_H
 #define SSI_FRONT_HOOKS_H
@@ -10,15 +10,18 @@
 
 struct front_hooks;
 
-/* NULL: no memory. */
+/* Returns NULL if memory runs out. */
 struct front_hooks *front_hooks_new(struct datapath *dp);
 void front_hooks_free(struct front_hooks *h);
 /*
- * This node is the front by entry `e`. Runs the hooks unless they have succeeded, and says how far they are; front_look_soon()
- * tells when that may be otherwise.
+ * Call while this node is the director according to `e`. Runs the hooks unless they have already succeeded,
+ * and returns their progress. front_look_soon() is called when that may have changed.
  */
 enum front_step front_hooks_step(struct front_hooks *h, const struct vip *v, const struct front_entry *e);
-/* This node is not the front of the address of this index: hooks that still run are ended, or they might fetch it back. */
+/*
+ * Call when this node is not the director of the VIP with this index. Terminates running hooks, which might
+ * otherwise pull the VIP back.
+ */
 void front_hooks_end(struct front_hooks *h, int index);
 
 #endif

@@ -5,8 +5,12 @@
 
 #include <ssi/dip_steer.h>
 
-/* Of the nodes that suit so, but for one, that with the fewest addresses; 0: there is none. */
-static uint16_t emptiest(const struct front_seat *s, const uint8_t *load, enum front_fit fit, uint16_t but)
+/*
+ * Returns the node with suitability `fit`, other than `but`, that has the fewest VIPs, or 0 if there is
+ * none.
+ */
+static uint16_t least_loaded(const struct front_seat *s, const uint8_t *load, enum front_fit fit,
+			     uint16_t but)
 {
 	uint64_t best_rank = 0;
 	uint16_t best = 0;
@@ -27,11 +31,11 @@ static uint16_t emptiest(const struct front_seat *s, const uint8_t *load, enum f
 
 static uint16_t successor(const struct front_seat *s, const uint8_t *load)
 {
-	uint16_t good = emptiest(s, load, FIT_GOOD, 0);
+	uint16_t good = least_loaded(s, load, FIT_GOOD, 0);
 
 	if (good)
 		return good;
-	return s->fit[s->holder] == FIT_DRAINED ? s->holder : emptiest(s, load, FIT_DRAINED, 0);
+	return s->fit[s->holder] == FIT_DRAINED ? s->holder : least_loaded(s, load, FIT_DRAINED, 0);
 }
 
 void front_plan(struct front_seat *seats, size_t n)
@@ -50,7 +54,7 @@ void front_plan(struct front_seat *seats, size_t n)
 		load[s->next]++;
 	}
 	for (s = seats; s < end; s++) {
-		uint16_t other = emptiest(s, load, FIT_GOOD, s->next);
+		uint16_t other = least_loaded(s, load, FIT_GOOD, s->next);
 
 		if (!other || load[s->next] < load[other] + 2)
 			continue;
@@ -59,6 +63,6 @@ void front_plan(struct front_seat *seats, size_t n)
 		s->next = other;
 	}
 	for (s = seats; s < end; s++)
-		s->deputy = emptiest(s, load, FIT_GOOD, s->holder)
-				    ?: emptiest(s, load, FIT_DRAINED, s->holder);
+		s->deputy = least_loaded(s, load, FIT_GOOD, s->holder)
+				    ?: least_loaded(s, load, FIT_DRAINED, s->holder);
 }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Which node is to be the front of which address: a pure function of what all nodes agree on, so each knows whether it is its
- * turn. A front stays where it is, for a takeover may be a slow call to a cloud, unless another node has two addresses fewer.
+ * Assigns a director to each VIP. This is a pure function of the replicated state, so all nodes compute the
+ * same result. Because a takeover may be a slow cloud API call, a director keeps its VIP unless another
+ * node has at least two VIPs fewer.
  */
 #ifndef SSI_FRONT_PLAN_H
 #define SSI_FRONT_PLAN_H
@@ -9,22 +10,22 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define FRONT_NODES 1024 /* numbers of nodes are below it */
+#define FRONT_NODES 1024 /* exclusive upper bound of node numbers */
 
-/* How a node suits as the front of an address. */
+/* How suitable a node is as the director of a VIP. */
 enum front_fit {
 	FIT_NONE,
-	FIT_DRAINED, /* only when no other can */
-	FIT_AWAY,    /* its netd is stopped on purpose: it goes on, but takes nothing */
+	FIT_DRAINED, /* used only if no other node is available */
+	FIT_AWAY,    /* netd is stopped on purpose: keeps its VIPs but gets no new ones */
 	FIT_GOOD,
 };
 
 struct front_seat {
-	uint64_t seed;		  /* of the address: breaks ties */
-	uint8_t fit[FRONT_NODES]; /* enum front_fit, by node */
-	uint16_t holder;	  /* the front now; 0: none */
-	uint16_t next;		  /* result: who is to be it; 0: nobody can */
-	uint16_t deputy;	  /* result: who takes over when the holder falls silent; 0: nobody */
+	uint64_t seed;		  /* per-VIP value that breaks ties */
+	uint8_t fit[FRONT_NODES]; /* enum front_fit, indexed by node */
+	uint16_t holder;	  /* current director, or 0 */
+	uint16_t next;		  /* output: planned director, or 0 if no node qualifies */
+	uint16_t deputy;	  /* output: backup director, or 0 */
 };
 
 void front_plan(struct front_seat *seats, size_t n);

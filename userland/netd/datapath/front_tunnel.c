@@ -10,17 +10,20 @@
 #define PIN	   "tunnel"
 #define TCP_HEADER 20
 
-static bool is_behind(const struct vip *v)
+static bool is_behind_router(const struct vip *v)
 {
 	return v->far || v->value.mode == VIP_TUNNEL;
 }
 
 bool front_tunnel_reaches(const struct vip *v, const struct link_entry *peer)
 {
-	return is_behind(v) || peer->far;
+	return is_behind_router(v) || peer->far;
 }
 
-/* Its index, or -errno. Its program first: nothing else is to come in by it. */
+/*
+ * Returns the ifindex or -errno. The filter program is attached before the link goes up, so that no other
+ * traffic gets in.
+ */
 static int open_device(struct datapath *dp)
 {
 	int index = tunnel_make(dp->rtnl);
@@ -32,7 +35,7 @@ static int open_device(struct datapath *dp)
 	return rtnl_link_up(dp->rtnl, index) ?: index;
 }
 
-/* *index: of the device, 0 until it is needed. 0 or -errno. */
+/* *index is the device's ifindex, or 0 until the device is needed. Returns 0 or -errno. */
 static int reach_peers(struct datapath *dp, const struct vip *v, int *index)
 {
 	const struct kddm_object *obj;
@@ -61,7 +64,7 @@ static uint16_t mss_of(const struct vip *v)
 {
 	uint32_t around = TUNNEL_OVERHEAD + (v->key.family == DIP_INET ? 20 : 40) + TCP_HEADER;
 
-	return is_behind(v) && v->link.mtu > around && v->link.mtu <= UINT16_MAX
+	return is_behind_router(v) && v->link.mtu > around && v->link.mtu <= UINT16_MAX
 		       ? (uint16_t)(v->link.mtu - around)
 		       : 0;
 }

@@ -1,16 +1,21 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The pulse of nodes that serve a port together: new clients of a dead one are not to wait until its lease is over.
+ * Heartbeats between the backends of a load-balanced port, so that new clients of a failed node need not
+ * wait for its lease to expire.
  *
- * Each calls the others, its partners, every PULSE_MS; the front of the address and its deputy are partners, too. Who has not heard
- * one for SILENT_MS takes its new clients where it is the stand-in (sets/port_ring.h), and writes into the ring that it may have
- * connections there; who sends packets on does so past it. The partner may live, and then nobody must reset a connection that it
- * does not know. So the answer to a call is a promise: "For so long I take nobody for silent, and my rings tell of all that I
- * took." A node that lacks the promise of any partner, for the rings that it has itself, doubts (dip_group.doubt_at): by its
- * kernel's clock, and so also when its netd hangs. Then it resets nothing. Two may take one new client, and that one keeps it
- * whose answer is confirmed.
+ * Every PULSE_MS, each node sends a heartbeat to its partners: the other backends, the director and the
+ * backup director. A partner that has not been heard for UNREACHABLE_MS is considered unreachable. Its backup
+ * backends (sets/port_ring.h) then accept its new clients and record those buckets in the ring, and
+ * forwarding nodes bypass it.
  *
- * A node without partners has no pulse.
+ * The partner may still be alive, and must then not reset connections that it does not know. Each heartbeat
+ * reply therefore carries a promise: for the given time, the sender will not consider any node unreachable,
+ * and its rings record all buckets it has taken over. A node that lacks a current promise from any partner
+ * for its own ring version stops sending resets (dip_group.doubt_at). The kernel checks that deadline, so
+ * it also applies if netd hangs. If two nodes answer the same SYN, the one whose SYN-ACK is acknowledged
+ * keeps the client.
+ *
+ * A node without partners sends no heartbeats.
  */
 #include "group_pulse.h"
 
@@ -24,42 +29,42 @@
 #include "userland/netd/sets/kddm_write.h"
 #include "userland/netd/sets/port_ring.h"
 
-#define PULSE_MS  50
-#define SILENT_MS 200
-#define MARGIN_MS 20 /* by which a promise ends earlier for who got it: the kernel's clock is coarse */
-#define CALLS_MAX 4  /* that wait for one partner's answer */
-#define CALL_MS	  1000
-#define TELL_MS	  5000
-#define MS	  1000000ull
+#define PULSE_MS       50
+#define UNREACHABLE_MS 200
+#define MARGIN_MS      20 /* the receiver shortens a promise by this much, as jiffies are coarse */
+#define CALLS_MAX      4  /* maximum unanswered heartbeats per partner */
+#define CALL_MS	       1000
+#define WRITE_MS       5000
+#define MS	       1000000ull
 
 enum partner_state {
 	PARTNER_NONE,
-	PARTNER_FORMER, /* until it says that it knows: a front that is cut off goes on to send packets past others */
-	PARTNER_UNHEARD, /* it may not know of this node yet, and so not doubt */
+	PARTNER_FORMER,	 /* kept until it confirms the removal; a cut-off director may still bypass nodes */
+	PARTNER_UNHEARD, /* no heartbeat yet; it may not know this node, and may still send resets */
 	PARTNER_HEARD,
 	PARTNER_SILENT,
 };
 
-/* Times: uv_hrtime(). */
+/* All times are uv_hrtime() values. */
 struct partner {
 	enum partner_state state;
-	unsigned int calls;  /* without an answer yet */
-	unsigned int missed; /* pulses since it was heard: while this node stood still it heard nobody */
+	unsigned int calls;  /* heartbeats without a reply yet */
+	unsigned int missed; /* intervals since it was heard; counted because this node may stall */
 	uint64_t heard_ns;
-	uint64_t promise_ns; /* until when */
-	uint64_t rings;	     /* ... and for which: newest_ring() */
+	uint64_t promise_ns; /* expiry of its promise */
+	uint64_t rings;	     /* newest_ring() value that the promise applies to */
 };
 
 struct group_pulse {
-	struct datapath *dp; /* NULL: stopped */
+	struct datapath *dp; /* NULL after group_pulse_stop() */
 	uv_timer_t timer;
-	int refs;	      /* the timer, what is under way */
-	bool tells;	      /* a write is under way */
-	uint64_t silent_ns;   /* when a partner was so last; 0: never */
-	uint64_t promised_ns; /* until when this node takes nobody for silent */
-	uint64_t rings;	      /* newest_ring() */
+	int refs;	      /* held by the timer and by pending operations */
+	bool tells;	      /* a ring write is in flight */
+	uint64_t silent_ns;   /* last time that a partner was unreachable; 0 if never */
+	uint64_t promised_ns; /* expiry of the latest promise that this node made */
+	uint64_t rings;	      /* cached newest_ring() */
 	size_t n;
-	uint16_t node[NODES_MAX]; /* the n partners, former ones too */
+	uint16_t node[NODES_MAX]; /* the n partners, including former ones */
 	struct partner of[NODES_MAX + 1];
 };
 
@@ -81,7 +86,7 @@ bool group_pulse_missed(const struct datapath *dp, uint64_t ms)
 	return p && p->silent_ns && uv_hrtime() - p->silent_ns < ms * MS;
 }
 
-/* ---- promises ---------------------------------------------------------------------------- */
+/* ---- promises ---- */
 
 static uint64_t newest_ring(const struct datapath *dp)
 {
@@ -96,7 +101,7 @@ static uint64_t newest_ring(const struct datapath *dp)
 	return newest;
 }
 
-static void write_doubt(const struct group_pulse *p)
+static void write_reset_deadline(const struct group_pulse *p)
 {
 	uint64_t until_ns = UINT64_MAX, jiffies = 0;
 
@@ -106,7 +111,7 @@ static void write_doubt(const struct group_pulse *p)
 		until_ns = MIN(until_ns, partner->rings == p->rings ? partner->promise_ns : 0);
 	}
 	if (p->n && (until_ns <= uv_hrtime() || dip_bpf_jiffies(p->dp->bpf, until_ns, &jiffies)))
-		jiffies = 1; /* long since */
+		jiffies = 1; /* a deadline in the past */
 	for (uint64_t left = p->dp->groups.pulsed; left; left &= left - 1)
 		dip_group_doubt(dip_bpf_mem(p->dp->bpf), (unsigned int)__builtin_ctzll(left), jiffies);
 }
@@ -117,7 +122,7 @@ struct call {
 	uint64_t sent_ns;
 };
 
-static void answered(void *arg, int status, json_t *answer)
+static void on_reply(void *arg, int status, json_t *answer)
 {
 	struct call *c = arg;
 	struct group_pulse *p = c->pulse;
@@ -132,16 +137,16 @@ static void answered(void *arg, int status, json_t *answer)
 	}
 	if (p->dp && p->dp->synced && p->dp->bpf && partner->state != PARTNER_NONE &&
 	    !json_unpack(answer, "{sI,sI}", "rings", &rings, "promise_ms", &ms) && ms > MARGIN_MS &&
-	    ms <= SILENT_MS) {
+	    ms <= UNREACHABLE_MS) {
 		partner->rings = (uint64_t)rings;
 		partner->promise_ns = c->sent_ns + (uint64_t)(ms - MARGIN_MS) * MS;
-		write_doubt(p);
+		write_reset_deadline(p);
 	}
 	free(c);
 	put(p);
 }
 
-static void call(struct group_pulse *p, uint16_t node)
+static void send_heartbeat(struct group_pulse *p, uint16_t node)
 {
 	struct call *c = p->of[node].calls < CALLS_MAX ? malloc(sizeof(*c)) : NULL;
 	json_t *request;
@@ -152,11 +157,11 @@ static void call(struct group_pulse *p, uint16_t node)
 	p->of[node].calls++;
 	p->refs++;
 	request = json_pack("{sb}", "former", p->of[node].state == PARTNER_FORMER);
-	peer_call(p->dp->netd->peers, node, "group-pulse", request, CALL_MS, answered, c);
+	peer_call(p->dp->netd->peers, node, "group-pulse", request, CALL_MS, on_reply, c);
 	json_decref(request);
 }
 
-static void hear(struct group_pulse *p, uint32_t node)
+static void record_heartbeat(struct group_pulse *p, uint32_t node)
 {
 	struct partner *partner = &p->of[node];
 	enum partner_state was = partner->state;
@@ -168,11 +173,14 @@ static void hear(struct group_pulse *p, uint32_t node)
 	partner->missed = 0;
 	if (was != PARTNER_SILENT)
 		return;
-	log_info("%s is heard again", datapath_node_name(p->dp, node));
+	log_info("heartbeats from %s have resumed", datapath_node_name(p->dp, node));
 	datapath_groups_look(p->dp);
 }
 
-/* Is it taken for silent when it is not heard? A netd that was stopped on purpose leaves a node that serves. */
+/*
+ * Returns true if missing heartbeats mark the node as unreachable. A node whose netd was stopped on purpose
+ * still serves.
+ */
 static bool is_watched(const struct group_pulse *p, uint16_t node)
 {
 	const struct node_info *info = nodes_get(kddm_set_by_id(p->dp->netd->kddm, NODES_TYPE_ID), node);
@@ -180,48 +188,54 @@ static bool is_watched(const struct group_pulse *p, uint16_t node)
 	return p->of[node].state >= PARTNER_HEARD && info && !(info->flags & NODE_AWAY);
 }
 
-/* No longer than until one is overdue, so that it delays nothing. None while packets that went past one may be on their way. */
+/*
+ * Adds a promise to a reply. The promise ends when the first partner would be overdue, so it never delays a
+ * failover. None is made while packets that bypassed an unreachable partner may still be in flight.
+ */
 static void promise(struct group_pulse *p, json_t *answer)
 {
-	uint64_t now = uv_hrtime(), until = now + SILENT_MS * MS;
+	uint64_t now = uv_hrtime(), until = now + UNREACHABLE_MS * MS;
 
 	for (size_t i = 0; i < p->n; i++)
 		if (p->of[p->node[i]].state == PARTNER_SILENT || is_watched(p, p->node[i]))
-			until = MIN(until, p->of[p->node[i]].heard_ns + SILENT_MS * MS);
-	if (until <= now || p->dp->groups.untold || group_pulse_missed(p->dp, SILENT_MS))
+			until = MIN(until, p->of[p->node[i]].heard_ns + UNREACHABLE_MS * MS);
+	if (until <= now || p->dp->groups.untold || group_pulse_missed(p->dp, UNREACHABLE_MS))
 		return;
 	p->promised_ns = MAX(p->promised_ns, until);
 	json_object_set_new(answer, "rings", json_integer((json_int_t)p->rings));
 	json_object_set_new(answer, "promise_ms", json_integer((json_int_t)((until - now) / MS)));
 }
 
-static void on_call(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+static void on_heartbeat(void *arg, uint32_t from, json_t *request, struct peer_call *send_heartbeat)
 {
 	struct datapath *dp = ((struct netd *)arg)->datapath;
 	json_t *answer = json_object();
 
-	/* Before its tables are read, this node does not know what an earlier netd took. */
+	/*
+	 * Until the BPF tables are taken over, this node does not know which buckets the previous netd
+	 * served as a backup.
+	 */
 	if (dp && dp->bpf && dp->groups.pulse && datapath_groups_current(dp) && from <= NODES_MAX) {
 		if (!json_is_true(json_object_get(request, "former")))
-			hear(dp->groups.pulse, from);
+			record_heartbeat(dp->groups.pulse, from);
 		if (dp->groups.pulse->of[from].state < PARTNER_UNHEARD)
 			json_object_set_new(answer, "former", json_true());
 		promise(dp->groups.pulse, answer);
 	}
-	peer_call_answer(call, answer);
+	peer_call_answer(send_heartbeat, answer);
 }
 
-/* ---- standing in ------------------------------------------------------------------------- */
+/* ---- acting as a backup backend ---- */
 
-static int tell_fill(void *arg, struct kddm_batch *b)
+static int fill_backup_record(void *arg, struct kddm_batch *b)
 {
 	struct group_pulse *p = arg;
 
 	return p->dp ? datapath_groups_tell(p->dp, b) : KDDM_STANDS;
 }
 
-/* What was not written, the next pulse finds again. */
-static void told(void *arg, int status, uint64_t index)
+/* If the write failed, the next heartbeat retries it. */
+static void on_backup_recorded(void *arg, int status, uint64_t index)
 {
 	struct group_pulse *p = arg;
 
@@ -229,9 +243,10 @@ static void told(void *arg, int status, uint64_t index)
 	put(p);
 }
 
-static void tell(struct group_pulse *p)
+static void record_backup(struct group_pulse *p)
 {
-	static const struct kddm_write write = {.fill = tell_fill, .done = told, .limit_ms = TELL_MS};
+	static const struct kddm_write write = {
+		.fill = fill_backup_record, .done = on_backup_recorded, .limit_ms = WRITE_MS};
 
 	if (p->tells || !p->dp->groups.untold)
 		return;
@@ -244,12 +259,15 @@ static bool is_overdue(const struct group_pulse *p, uint16_t node, uint64_t now)
 {
 	const struct partner *partner = &p->of[node];
 
-	return partner->missed > SILENT_MS / PULSE_MS && now - partner->heard_ns >= SILENT_MS * MS &&
-	       now >= p->promised_ns && is_watched(p, node);
+	return partner->missed > UNREACHABLE_MS / PULSE_MS &&
+	       now - partner->heard_ns >= UNREACHABLE_MS * MS && now >= p->promised_ns && is_watched(p, node);
 }
 
-/* Who misses all of several partners is more likely cut off than they are dead. One that has never called may not doubt. */
-static bool may_judge(const struct group_pulse *p)
+/*
+ * Returns true if this node may declare partners unreachable. A node that misses all of several partners is
+ * probably cut off itself. A partner that has never sent a heartbeat may not suppress its resets yet.
+ */
+static bool may_declare_unreachable(const struct group_pulse *p)
 {
 	size_t all = 0, quiet = 0;
 
@@ -259,13 +277,13 @@ static bool may_judge(const struct group_pulse *p)
 		if (partner->state == PARTNER_UNHEARD)
 			return false;
 		all += partner->state != PARTNER_FORMER;
-		quiet += partner->state != PARTNER_FORMER && partner->missed > SILENT_MS / PULSE_MS / 2;
+		quiet += partner->state != PARTNER_FORMER && partner->missed > UNREACHABLE_MS / PULSE_MS / 2;
 	}
 	return quiet < all || all == 1;
 }
 
-/* True: another one is silent now. */
-static bool find_silent(struct group_pulse *p)
+/* Returns true if a further partner has become unreachable. */
+static bool find_unreachable(struct group_pulse *p)
 {
 	uint64_t now = uv_hrtime();
 	bool news = false;
@@ -275,10 +293,11 @@ static bool find_silent(struct group_pulse *p)
 	for (size_t i = 0; i < p->n; i++) {
 		struct partner *partner = &p->of[p->node[i]];
 
-		if (partner->state == PARTNER_HEARD && is_overdue(p, p->node[i], now) && may_judge(p)) {
-			log_notice(
-				"%s is silent: others take its new clients on ports that several nodes serve",
-				datapath_node_name(p->dp, p->node[i]));
+		if (partner->state == PARTNER_HEARD && is_overdue(p, p->node[i], now) &&
+		    may_declare_unreachable(p)) {
+			log_notice("%s is unreachable: other backends take its new clients on load-balanced "
+				   "ports",
+				   datapath_node_name(p->dp, p->node[i]));
 			partner->state = PARTNER_SILENT;
 			news = true;
 		}
@@ -288,7 +307,10 @@ static bool find_silent(struct group_pulse *p)
 	return news;
 }
 
-/* Nothing tells of a ring of an address that is not exposed here, nor of the death of a former partner. */
+/*
+ * No callback reports a ring change on a VIP that is not exposed here, or the failure of a former partner,
+ * so poll for both.
+ */
 static bool is_outdated(const struct group_pulse *p)
 {
 	for (size_t i = 0; i < p->n; i++)
@@ -301,23 +323,23 @@ static void on_pulse(uv_timer_t *t)
 {
 	struct group_pulse *p = t->data;
 
-	if (!p->dp->synced || !p->dp->bpf) { /* it has left the cluster */
+	if (!p->dp->synced || !p->dp->bpf) { /* this node has left the cluster */
 		p->dp->groups.pulsed = p->dp->groups.untold = 0;
 		group_pulse_follow(p->dp);
 		return;
 	}
-	if (find_silent(p)) {
+	if (find_unreachable(p)) {
 		datapath_groups_look(p->dp);
 		front_look_soon(p->dp);
 	}
 	if (is_outdated(p))
 		group_pulse_follow(p->dp);
-	tell(p);
+	record_backup(p);
 	for (size_t i = 0; i < p->n; i++)
-		call(p, p->node[i]);
+		send_heartbeat(p, p->node[i]);
 }
 
-/* ---- who the partners are ---------------------------------------------------------------- */
+/* ---- selecting partners ---- */
 
 static enum partner_state next_state(const struct datapath *dp, uint16_t node, bool shares)
 {
@@ -357,7 +379,7 @@ void group_pulse_follow(struct datapath *dp)
 		else
 			p->node[p->n++] = node;
 	}
-	write_doubt(p);
+	write_reset_deadline(p);
 	if (!p->n)
 		uv_timer_stop(&p->timer);
 	else if (!uv_is_active((uv_handle_t *)&p->timer))
@@ -375,7 +397,7 @@ int group_pulse_start(struct datapath *dp)
 	uv_timer_init(dp->netd->loop, &p->timer);
 	p->timer.data = p;
 	dp->groups.pulse = p;
-	return peer_handle(dp->netd->peers, "group-pulse", on_call, dp->netd);
+	return peer_handle(dp->netd->peers, "group-pulse", on_heartbeat, dp->netd);
 }
 
 static void on_closed(uv_handle_t *handle)

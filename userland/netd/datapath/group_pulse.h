@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Nodes that serve a port together hear each other, see group_pulse.c. Private to the data path. */
+/* Heartbeats between the nodes of a load-balanced port; see group_pulse.c. Private to the data path. */
 #ifndef SSI_GROUP_PULSE_H
 #define SSI_GROUP_PULSE_H
 
@@ -8,14 +8,14 @@
 
 struct datapath;
 
-/* 0 or -errno. */
+/* Returns 0 or -errno. */
 int group_pulse_start(struct datapath *dp);
 void group_pulse_stop(struct datapath *dp);
-/* The groups of dp->groups.pulsed, or the nodes in their tables, may be others now. */
+/* Call when the groups in dp->groups.pulsed or their nodes may have changed. */
 void group_pulse_follow(struct datapath *dp);
-/* Was this node heard, and is not any more? */
+/* Returns true if the node has sent heartbeats and then stopped. */
 bool group_pulse_silent(const struct datapath *dp, uint32_t node);
-/* Was any silent within the last `ms`? */
+/* Returns true if any partner was unreachable within the last `ms`. */
 bool group_pulse_missed(const struct datapath *dp, uint64_t ms);
 
 #endif

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Handshakes that were under way when a listener moved: the SYN came to where it was, and the confirmation comes to where
- * it is. What was agreed upon is written beside the images; here the kernel is told (bpf/embryo.h). As the kernel
- * would, we say our part again, for the peer may not have heard it.
+ * Migrates TCP handshakes in progress: the SYN reached the source node, and the final ACK reaches the
+ * target. The negotiated parameters are stored with the checkpoint images, and the target passes them to
+ * the kernel (bpf/embryo.h). Like the kernel, netd retransmits the SYN-ACK in case the peer missed it.
  */
 #include "datapath_int.h"
 
@@ -15,9 +15,9 @@
 #include "userland/lib/queued.h"
 #include "userland/netd/host/give_back.h"
 
-#define TICK_MS	 1000
-#define TICKS	 32 /* then it is given up */
-#define HALF_MAX 1024
+#define TICK_MS	       1000
+#define TICKS	       32 /* ticks before a handshake is abandoned */
+#define HANDSHAKES_MAX 1024
 
 struct half {
 	struct half *next;
@@ -25,7 +25,7 @@ struct half {
 	unsigned int ticks;
 };
 
-/* ---- where it was ------------------------------------------------------------------------- */
+/* ---- source node ---- */
 struct listing {
 	struct datapath *dp;
 	const char *app;
@@ -63,7 +63,7 @@ static void list_one(void *arg, const struct half_open *h)
 	set_addr(&q, q.laddr, &h->laddr, h->family);
 	own = ipaddr_of(q.family, q.laddr);
 	v = vips_find(l->dp, &own);
-	if (!v || l->len >= HALF_MAX * sizeof(q))
+	if (!v || l->len >= HANDSHAKES_MAX * sizeof(q))
 		return;
 	port.vip = v->value.index;
 	if (!datapath_moves_with(l->dp, &port, l->app))
@@ -79,13 +79,13 @@ uint8_t *datapath_half_open(struct datapath *dp, const char *app, size_t *size)
 	int err = dp->bpf ? dip_bpf_half_open(dp->bpf, list_one, &l) : 0;
 
 	if (err)
-		log_debug("%s: handshakes under way are not known: %s", app, strerror(-err));
+		log_debug("%s: cannot list TCP handshakes in progress: %s", app, strerror(-err));
 	*size = l.len;
 	return l.file;
 }
 
-/* ---- where it is -------------------------------------------------------------------------- */
-static struct half *halves;
+/* ---- target node ---- */
+static struct half *handshakes;
 
 static struct dip_embryo_key key_of(const struct queued *q)
 {
@@ -96,7 +96,7 @@ static struct dip_embryo_key key_of(const struct queued *q)
 	return k;
 }
 
-/* True: it is over, well or not. */
+/* Returns true if the handshake has completed or timed out. */
 static bool tick(struct datapath *dp, struct half *h)
 {
 	struct dip_embryo_key k = key_of(&h->q);
@@ -105,7 +105,7 @@ static bool tick(struct datapath *dp, struct half *h)
 		return true;
 	if (h->ticks++ >= TICKS)
 		return true;
-	if (!(h->ticks & (h->ticks - 1))) /* after 1, 2, 4 ... */
+	if (!(h->ticks & (h->ticks - 1))) /* exponential backoff: after 1, 2, 4, ... ticks */
 		give_answer(&h->q);
 	return false;
 }
@@ -113,7 +113,7 @@ static bool tick(struct datapath *dp, struct half *h)
 static void on_tick(uv_timer_t *t)
 {
 	struct datapath *dp = t->data;
-	struct half **at = &halves, *h;
+	struct half **at = &handshakes, *h;
 
 	while ((h = *at)) {
 		if (!tick(dp, h)) {
@@ -128,7 +128,7 @@ static void on_tick(uv_timer_t *t)
 		*at = h->next;
 		free(h);
 	}
-	if (!halves)
+	if (!handshakes)
 		uv_timer_stop(t);
 }
 
@@ -141,8 +141,8 @@ static void expect(struct datapath *dp, const struct queued *q)
 		free(h);
 		return;
 	}
-	*h = (struct half){.next = halves, .q = *q};
-	halves = h;
+	*h = (struct half){.next = handshakes, .q = *q};
+	handshakes = h;
 	if (!uv_is_active((uv_handle_t *)&dp->half_open))
 		uv_timer_start(&dp->half_open, on_tick, TICK_MS, TICK_MS);
 }
@@ -162,8 +162,8 @@ void datapath_half_open_stop(void)
 {
 	struct half *h;
 
-	while ((h = halves)) {
-		halves = h->next;
+	while ((h = handshakes)) {
+		handshakes = h->next;
 		free(h);
 	}
 }

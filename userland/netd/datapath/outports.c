@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See outports.h. A look every LOOK_MS: cheap counters first, the sockets themselves only when those say so. */
+/*
+ * Leases and returns blocks of ephemeral ports. Usage is checked every CHECK_MS with the cheap sockstat
+ * counters, and sockets are dumped only if those are high.
+ */
 #include "outports.h"
 
 #include <errno.h>
@@ -17,39 +20,40 @@
 #include "userland/netd/host/source_route.h"
 #include "userland/netd/member/member.h"
 
-#define LOOK_MS	   200
-#define LOOKS	   5 /* with one of so many the kernel's settings are looked at, which others may change */
-#define APPLIED_MS 5000
-#define DUMP_REST  20 /* times as long as it took, before the sockets are read again */
-#define RESERVED   "net.ipv4.ip_local_reserved_ports"
-#define FULL	   95 /* % of use from which `status` warns */
-#define BLOCK	   "source_block"
+#define CHECK_MS	  200
+#define FULL_CHECK_EVERY  5 /* every Nth check rereads the sysctls, which others may change */
+#define APPLIED_MS	  5000
+#define DUMP_PAUSE_FACTOR 20 /* pause for this multiple of the socket dump time */
+#define RESERVED	  "net.ipv4.ip_local_reserved_ports"
+#define FULL		  95 /* percentage in use at which `status` warns */
+#define BLOCK		  "source_block"
 
 enum state { NONE, LEASED, OURS, LEAVING };
 
 struct outports {
 	struct datapath *dp;
-	uint8_t state[BLOCKS];	 /* enum state */
-	uint32_t self;		 /* whose blocks these are */
-	uint64_t version, known; /* of the newest block of ours; as far as the others know */
-	uint16_t low, high;	 /* the range of programs */
-	unsigned int used, have; /* of the ports that programs get, when last counted */
-	struct port_map foreign; /* kept out of use */
-	struct port_map closed;	 /* that and the operator's */
-	struct port_map given;	 /* to others, who are about to claim them */
-	uint64_t given_until;	 /* uv_now(): then they have; 0: none */
-	bool old;		 /* blocks do not tell that their ports are given */
-	bool counted;		 /* in this look, with what is closed now */
+	uint8_t state[BLOCKS]; /* enum state */
+	uint32_t self;	       /* node that `state` refers to */
+	/* log index of the newest own block, and the index that peers are asked for */
+	uint64_t version, known;
+	uint16_t low, high;	 /* ip_local_port_range */
+	unsigned int used, have; /* ports in use and ports available, at the last count */
+	struct port_map foreign; /* ports that netd reserves */
+	struct port_map closed;	 /* `foreign` plus the operator's reserved ports */
+	struct port_map given;	 /* ports that other nodes are about to claim */
+	uint64_t given_until;	 /* uv_now() at which `given` expires; 0 if it is empty */
+	bool old;		 /* some own blocks lack the BLOCK_GIVES flag */
+	bool counted;		 /* sockets were counted in this check, with the current reservations */
 	uint64_t count_at_ns;
-	struct port_map tcp, udp; /* source ports that are in use, as last read */
+	struct port_map tcp, udp; /* source ports in use at the last dump */
 	bool submitting, waiting, stopped;
-	bool stale;		      /* `foreign` is to be made anew */
-	bool exhausted;		      /* there was nothing to lease */
-	bool routed;		      /* programs leave from a cluster address */
-	int trouble;		      /* errno of the kernel's configuration */
-	uint64_t *groups;	      /* control groups that leave from the node's address */
-	size_t n_groups, groups_size; /* the latter in bytes */
-	uv_timer_t soon;	      /* a look out of turn */
+	bool stale;		      /* `foreign` must be recomputed */
+	bool exhausted;		      /* no further blocks can be leased */
+	bool routed;		      /* outgoing connections use a VIP as their source */
+	int trouble;		      /* last error from configuring the kernel, or 0 */
+	uint64_t *groups;	      /* cgroups that connect from the node's own address */
+	size_t n_groups, groups_size; /* groups_size is in bytes */
+	uv_timer_t soon;	      /* triggers an immediate check */
 	struct beat look;
 	unsigned int looks;
 	int refs;
@@ -76,7 +80,7 @@ static bool any_exposed(const struct datapath *dp)
 	return false;
 }
 
-/* ---- arithmetic ------------------------------------------------------------------------ */
+/* ---- block accounting ---- */
 static unsigned int first_of(const struct outports *s)
 {
 	return s->low / BLOCK_PORTS;
@@ -87,7 +91,7 @@ static unsigned int end_of(const struct outports *s)
 	return s->high / BLOCK_PORTS + 1;
 }
 
-/* Of the range. */
+/* Counts the blocks of the ephemeral range that are in this state. */
 static unsigned int in_state(const struct outports *s, enum state state)
 {
 	unsigned int n = 0;
@@ -111,7 +115,9 @@ static unsigned int ours(const struct outports *s)
 	return n;
 }
 
-/* What stays free, so that a node that comes, or that needs its share, finds some at once. */
+/*
+ * Returns the number of blocks kept free, so that a new node or one below its share can lease some at once.
+ */
 static unsigned int reserve(const struct outports *s)
 {
 	return (end_of(s) - first_of(s)) / 8 ?: 1;
@@ -145,7 +151,9 @@ static unsigned int free_blocks(const struct outports *s)
 	return n;
 }
 
-/* A node may have more than its share while nobody needs it. */
+/*
+ * Returns the most blocks this node may hold. It may exceed its share while no other node needs the blocks.
+ */
 static unsigned int most(const struct outports *s)
 {
 	unsigned int unused = free_blocks(s), share = fair_share(s);
@@ -154,7 +162,10 @@ static unsigned int most(const struct outports *s)
 	return most > share ? most : share;
 }
 
-/* Somebody does: what is lacking, as far as it is above the share. */
+/*
+ * Returns how many blocks to give back: the shortfall of the free reserve, limited to the excess over the
+ * fair share.
+ */
 static unsigned int surplus(const struct outports *s)
 {
 	unsigned int have = owned(s), share = fair_share(s), unused = free_blocks(s), lacking;
@@ -163,7 +174,10 @@ static unsigned int surplus(const struct outports *s)
 	return have <= share ? 0 : have - share < lacking ? have - share : lacking;
 }
 
-/* How many to have. Twice as many at a time: a burst of calls takes thousands of ports in a second. */
+/*
+ * Returns the desired number of blocks. It doubles each time, because a burst of connections can take
+ * thousands of ports in a second.
+ */
 static unsigned int wanted(const struct outports *s)
 {
 	unsigned int have = owned(s), share = fair_share(s), len = block_len(s), limit = most(s), want = have;
@@ -171,19 +185,23 @@ static unsigned int wanted(const struct outports *s)
 
 	if (have < start)
 		want = start;
-	else if (2 * s->used >= s->have && in_state(s, OURS) == have) /* else enough, or on its way */
+	/* unless more blocks are already pending */
+	else if (2 * s->used >= s->have && in_state(s, OURS) == have)
 		want = have + (have > len ? have : len);
 	return want > limit ? limit : want;
 }
 
-/* ---- use ----------------------------------------------------------------------------------- */
+/* ---- measuring usage ---- */
 static void close_file(FILE **f)
 {
 	if (*f)
 		fclose(*f);
 }
 
-/* Sockets of all kinds in this network namespace: at least as many as ports in use. */
+/*
+ * Returns `most` plus the sockets of all protocols in this network namespace, an upper bound for the ports
+ * in use.
+ */
 static unsigned int sockstat(const char *path, unsigned int most)
 {
 	_cleanup_(close_file) FILE *f = fopen(path, "re");
@@ -222,23 +240,24 @@ static int count(struct outports *s)
 		udp += (unsigned int)__builtin_popcountll(s->udp.word[b] & ~s->closed.word[b]);
 	}
 	s->used = tcp > udp ? tcp : udp;
-	s->count_at_ns = uv_hrtime() + DUMP_REST * (uv_hrtime() - began);
+	s->count_at_ns = uv_hrtime() + DUMP_PAUSE_FACTOR * (uv_hrtime() - began);
 	s->counted = !err;
 	return err;
 }
 
-/* Ports of a block that have sockets. */
+/* Returns the number of ports in the block that have sockets. */
 static int in_use(const struct outports *s, unsigned int block)
 {
 	return __builtin_popcountll(s->tcp.word[block] | s->udp.word[block]);
 }
 
-/* ---- the kernel's configuration --------------------------------------------------------------- */
+/* ---- kernel configuration ---- */
 /*
- * A port of ours that somebody else has a claim for, or is about to get: a listener, or a connection that moved. One
- * that came home has its claim, too, and a second call from there would move with it.
+ * Returns true if a claim means that a leased port must be reserved: another node owns it or is about to,
+ * for a listener or a migrated connection. A source port that migrated back to this node is reserved too,
+ * because a second connection from it would be tied to the same claim.
  */
-static bool left_out(const struct outports *s, const struct kddm_object *obj)
+static bool must_reserve(const struct outports *s, const struct kddm_object *obj)
 {
 	struct port_value v;
 
@@ -258,10 +277,14 @@ static void foreign_ports(const struct outports *s, struct port_map *m)
 	{
 		const struct port_key *k = obj->key;
 
-		if (k->vip != PORT_VIP_LOCAL && s->state[k->port / BLOCK_PORTS] == OURS && left_out(s, obj))
+		if (k->vip != PORT_VIP_LOCAL && s->state[k->port / BLOCK_PORTS] == OURS &&
+		    must_reserve(s, obj))
 			port_map_add(m, k->port);
 	}
-	/* What ended on a node that its application left: a new call from there would get no answer. */
+	/*
+	 * Reserve ports with a closing connection on a node that the application left. A new connection
+	 * from them would get no reply.
+	 */
 	kddm_for_each(s->dp->netd->sets.flows, obj)
 	{
 		const struct flow_key *k = obj->key;
@@ -288,11 +311,12 @@ static int set_routes(struct outports *s)
 static void trouble(struct outports *s, int err, const char *what)
 {
 	if (err < 0 && err != s->trouble)
-		log_err("programs leave from this node's own address: %s: %s", what, strerror(-err));
+		log_err("outgoing connections use this node's own address instead of a VIP: %s: %s", what,
+			strerror(-err));
 	s->trouble = err < 0 ? err : 0;
 }
 
-/* Without ports of ours nothing may be chosen for a cluster address, and nothing is kept from the rest. */
+/* Without leased ports, no socket may use a VIP as its source, and no ports need to be reserved. */
 void outports_withdraw(struct datapath *dp)
 {
 	struct outports *s = dp->outports;
@@ -303,7 +327,7 @@ void outports_withdraw(struct datapath *dp)
 	if (err >= 0)
 		err = source_reserved_restore();
 	if (err < 0)
-		log_warn("what source ports need in the kernel is not out of it: %s", strerror(-err));
+		log_warn("cannot remove the source routes and port reservations: %s", strerror(-err));
 }
 
 void outports_apply(struct datapath *dp)
@@ -312,7 +336,7 @@ void outports_apply(struct datapath *dp)
 	int err;
 
 	if (!s || !dp->synced || !s->low || (!ours(s) && owned(s)))
-		return; /* as it was, until the others know */
+		return; /* change nothing until the other nodes have applied the leases */
 	if (!ours(s) || !any_exposed(dp)) {
 		if (s->routed)
 			outports_withdraw(dp);
@@ -326,7 +350,7 @@ void outports_apply(struct datapath *dp)
 	if (!err) {
 		s->routed = true;
 		err = set_routes(s);
-		trouble(s, err, err == -E2BIG ? "the table of routes is too long to be copied" : "routes");
+		trouble(s, err, err == -E2BIG ? "the routing table is too large to copy" : "routes");
 	}
 	if (err && s->routed) {
 		source_route_clear(dp->rtnl);
@@ -334,10 +358,10 @@ void outports_apply(struct datapath *dp)
 	}
 }
 
-/* ---- leasing ------------------------------------------------------------------------------------- */
+/* ---- leasing ---- */
 static void on_soon(uv_timer_t *t);
 
-static void look_soon(struct outports *s)
+static void schedule_check(struct outports *s)
 {
 	s->stale = true;
 	if (!s->stopped)
@@ -350,7 +374,7 @@ static void committed(void *arg, const struct kddm_result *res)
 
 	s->submitting = false;
 	if (!s->stopped && !res->status)
-		look_soon(s);
+		schedule_check(s);
 	put(s);
 }
 
@@ -373,9 +397,9 @@ static uint64_t now_ms(void)
 	return (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
 }
 
-/* The free ones of `len` blocks from `at`, at most `most`. */
-static unsigned int lease_here(struct outports *s, struct kddm_batch *b, unsigned int at, unsigned int len,
-			       unsigned int most, bool taken[BLOCKS])
+/* Leases up to `most` free blocks among the `len` blocks starting at `at`. */
+static unsigned int lease_run(struct outports *s, struct kddm_batch *b, unsigned int at, unsigned int len,
+			      unsigned int most, bool taken[BLOCKS])
 {
 	struct block_value v = {.node = (uint16_t)self_of(s), .flags = BLOCK_GIVES, .since_ms = now_ms()};
 	unsigned int n = 0;
@@ -394,7 +418,10 @@ static unsigned int lease_here(struct outports *s, struct kddm_batch *b, unsigne
 	return n;
 }
 
-/* Spread over the range: the kernel looks for a port from any place on, and foreign ones are passed over. */
+/*
+ * Spreads the leases over the range, because the kernel searches linearly from a random port and has to
+ * skip the reserved ones.
+ */
 static void lease(struct outports *s, unsigned int more)
 {
 	unsigned int len = block_len(s), begin = first_of(s) / len,
@@ -407,12 +434,12 @@ static void lease(struct outports *s, unsigned int more)
 		return;
 	for (unsigned int round = 0; round < stride; round++)
 		for (unsigned int i = round; i < places && n < more; i += stride)
-			n += lease_here(s, b, (begin + (start + i) % places) * len, len, more - n, taken);
+			n += lease_run(s, b, (begin + (start + i) % places) * len, len, more - n, taken);
 	s->exhausted = !n;
 	submit(s, b, n);
 }
 
-static void known_everywhere(void *arg, int status)
+static void on_leases_applied(void *arg, int status)
 {
 	struct outports *s = arg;
 
@@ -429,8 +456,11 @@ static void known_everywhere(void *arg, int status)
 	put(s);
 }
 
-/* A node that does not know would refuse what comes back. Leases that were added meanwhile wait for the next time. */
-static void wait_known(struct outports *s)
+/*
+ * Waits until all nodes have applied the new leases; otherwise they would refuse the replies. Leases added
+ * meanwhile wait for the next call.
+ */
+static void wait_leases_applied(struct outports *s)
 {
 	bool any = false;
 
@@ -441,16 +471,16 @@ static void wait_known(struct outports *s)
 	s->waiting = true;
 	s->known = s->version;
 	s->refs++;
-	kddm_wait_applied(s->dp->netd->kddm, s->version, NULL, 0, APPLIED_MS, known_everywhere, s);
+	kddm_wait_applied(s->dp->netd->kddm, s->version, NULL, 0, APPLIED_MS, on_leases_applied, s);
 }
 
-/* ---- giving back ------------------------------------------------------------------------------------ */
+/* ---- returning blocks ---- */
 static bool outside(const struct outports *s, unsigned int block)
 {
 	return block < first_of(s) || block >= end_of(s);
 }
 
-/* What is LEAVING and not in use any more, or all. */
+/* Returns the unused blocks in state LEAVING to the cluster, or all blocks if `all` is set. */
 static void return_blocks(struct outports *s, bool all)
 {
 	struct kddm_batch *b = kddm_batch_new(s->dp->netd->kddm, false);
@@ -469,7 +499,7 @@ static void return_blocks(struct outports *s, bool all)
 		submit(s, b, n);
 }
 
-/* The one that will be free soonest; BLOCKS: none. */
+/* Finds the block that is likely to be free first. Returns BLOCKS if there is none. */
 static unsigned int least_used(const struct outports *s)
 {
 	unsigned int best = BLOCKS;
@@ -480,7 +510,7 @@ static unsigned int least_used(const struct outports *s)
 	return best;
 }
 
-/* Those that are to go: as many of the range as are too many, and all outside of it. */
+/* Marks `surplus` blocks of the range, and all blocks outside it, as LEAVING. */
 static void choose_leaving(struct outports *s, unsigned int surplus)
 {
 	unsigned int leaving = in_state(s, LEAVING), block;
@@ -494,7 +524,7 @@ static void choose_leaving(struct outports *s, unsigned int surplus)
 			continue;
 		s->stale = true;
 	}
-	/* Some may never end; they do not stand against what is unused. */
+	/* Connections on LEAVING blocks may never close, so also offer blocks that are unused now. */
 	for (unsigned int n = 0; n < surplus && (block = least_used(s)) != BLOCKS; n++) {
 		if (leaving++ >= surplus && in_use(s, block))
 			break;
@@ -503,7 +533,7 @@ static void choose_leaving(struct outports *s, unsigned int surplus)
 	}
 }
 
-/* First nobody new gets in, then it is seen whether somebody is. */
+/* A block is first closed to new connections, and returned once a later dump shows it unused. */
 static void shrink(struct outports *s, unsigned int surplus)
 {
 	bool any = surplus;
@@ -517,7 +547,7 @@ static void shrink(struct outports *s, unsigned int surplus)
 		choose_leaving(s, surplus);
 }
 
-/* ---- giving ports away ------------------------------------------------------------------------------- */
+/* ---- releasing single ports to other nodes ---- */
 int outports_give(struct datapath *dp, uint16_t first, uint16_t last)
 {
 	struct outports *s = dp->outports;
@@ -528,7 +558,7 @@ int outports_give(struct datapath *dp, uint16_t first, uint16_t last)
 		port_map_add(&s->given, (uint16_t)port);
 	s->given_until = uv_now(dp->netd->loop) + OUTPORTS_GIVEN_MS;
 	if (!s->routed)
-		return 0; /* nobody gets any */
+		return 0; /* no process gets leased ports at the moment */
 	foreign_ports(s, &s->foreign);
 	return source_reserved_set(&s->foreign, &s->closed);
 }
@@ -541,10 +571,10 @@ void outports_keep(struct datapath *dp, uint16_t first, uint16_t last)
 		return;
 	for (unsigned int port = first; port <= last; port++)
 		s->given.word[port / 64] &= ~(1ull << port % 64);
-	look_soon(s);
+	schedule_check(s);
 }
 
-static void end_given(struct outports *s)
+static void expire_given(struct outports *s)
 {
 	if (!s->given_until || uv_now(s->soon.loop) < s->given_until)
 		return;
@@ -553,8 +583,8 @@ static void end_given(struct outports *s)
 	s->stale = true;
 }
 
-/* Blocks that this node leased before its release knew how to give. */
-static void tell_given(struct outports *s)
+/* Sets BLOCK_GIVES on blocks that this node leased under an older release. */
+static void upgrade_block_flags(struct outports *s)
 {
 	struct kddm_batch *b = kddm_batch_new(s->dp->netd->kddm, false);
 	const struct kddm_object *obj;
@@ -576,7 +606,7 @@ static void tell_given(struct outports *s)
 		submit(s, b, n);
 }
 
-/* ---- which are ours ------------------------------------------------------------------------------------ */
+/* ---- tracking this node's blocks ---- */
 static void block_insert(void *arg, const struct kddm_object *obj)
 {
 	struct outports *s = arg;
@@ -589,7 +619,7 @@ static void block_insert(void *arg, const struct kddm_object *obj)
 	s->old |= !(v.flags & BLOCK_GIVES);
 	s->state[k->number] = LEASED;
 	s->version = obj->version > s->version ? obj->version : s->version;
-	look_soon(s);
+	schedule_check(s);
 }
 
 static void block_reset(void *arg)
@@ -600,10 +630,10 @@ static void block_reset(void *arg)
 	s->self = self_of(s);
 	memset(s->state, NONE, sizeof(s->state));
 	kddm_for_each(s->dp->netd->sets.blocks, obj) block_insert(s, obj);
-	look_soon(s);
+	schedule_check(s);
 }
 
-/* ---- the look ------------------------------------------------------------------------------------------ */
+/* ---- periodic check ---- */
 static void measure(struct outports *s)
 {
 	unsigned int at_most;
@@ -626,7 +656,7 @@ static void read_range(struct outports *s)
 	s->stale |= low != s->low || high != s->high;
 }
 
-static void on_look(void *arg)
+static void on_check(void *arg)
 {
 	struct outports *s = arg;
 	struct datapath *dp = s->dp;
@@ -635,8 +665,8 @@ static void on_look(void *arg)
 
 	if (!dp->synced || !dp->lease_ns || s->submitting)
 		return;
-	thorough = s->looks++ % LOOKS == 0;
-	/* What came out of a snapshot came before this node had its number. */
+	thorough = s->looks++ % FULL_CHECK_EVERY == 0;
+	/* Entries from a snapshot may have been applied before this node knew its number. */
 	if (s->self != self_of(s))
 		block_reset(s);
 	s->counted = false;
@@ -649,12 +679,12 @@ static void on_look(void *arg)
 		return;
 	}
 	measure(s);
-	end_given(s);
+	expire_given(s);
 	if (s->old) {
-		tell_given(s);
+		upgrade_block_flags(s);
 		return;
 	}
-	wait_known(s);
+	wait_leases_applied(s);
 	if (s->stale)
 		outports_apply(dp);
 	else if (s->routed && thorough)
@@ -667,7 +697,7 @@ static void on_look(void *arg)
 		shrink(s, surplus(s));
 }
 
-/* ---- linkers ----------------------------------------------------------------------------------------------- */
+/* ---- apply callbacks ---- */
 static void block_update(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
 {
 	struct outports *s = arg;
@@ -687,7 +717,7 @@ static void block_remove(void *arg, const struct kddm_object *old)
 	if (s->state[k->number] == NONE)
 		return;
 	s->state[k->number] = NONE;
-	look_soon(s);
+	schedule_check(s);
 }
 
 static const struct kddm_linker block_linker = {
@@ -703,7 +733,7 @@ static void port_changed(void *arg, const struct kddm_object *obj)
 	const struct port_key *k = obj->key;
 
 	if (k->vip != PORT_VIP_LOCAL && s->state[k->port / BLOCK_PORTS] == OURS)
-		look_soon(s);
+		schedule_check(s);
 }
 
 static void port_updated(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
@@ -723,7 +753,7 @@ static void flow_changed(void *arg, const struct kddm_object *obj)
 	const struct flow_key *k = obj->key;
 
 	if (s->state[k->lport / BLOCK_PORTS] == OURS && obj->owner != self_of(s))
-		look_soon(s);
+		schedule_check(s);
 }
 
 static void flow_updated(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
@@ -737,13 +767,13 @@ static const struct kddm_linker flow_linker = {
 	.remove = flow_changed,
 };
 
-/* ---- applications that leave from the node's address --------------------------------------------------------- */
-static void tell_group(struct datapath *dp, uint64_t cgroup, bool node)
+/* ---- applications that connect from the node's own address ---- */
+static void set_cgroup_source(struct datapath *dp, uint64_t cgroup, bool node)
 {
 	int err = dp->bpf ? dip_bpf_source(dp->bpf, cgroup, node) : 0;
 
 	if (err)
-		log_err("an application leaves from the wrong address: %s", strerror(-err));
+		log_err("cannot select the source address of an application: %s", strerror(-err));
 }
 
 void outports_group(struct datapath *dp, uint64_t cgroup, bool node)
@@ -761,16 +791,16 @@ void outports_group(struct datapath *dp, uint64_t cgroup, bool node)
 	} else if (!node && i < s->n_groups) {
 		s->groups[i] = s->groups[--s->n_groups];
 	}
-	tell_group(dp, cgroup, node);
+	set_cgroup_source(dp, cgroup, node);
 }
 
 void outports_loaded(struct datapath *dp)
 {
 	for (size_t i = 0; dp->outports && i < dp->outports->n_groups; i++)
-		tell_group(dp, dp->outports->groups[i], true);
+		set_cgroup_source(dp, dp->outports->groups[i], true);
 }
 
-/* ---- for others ------------------------------------------------------------------------------------------------ */
+/* ---- queries ---- */
 uint32_t outports_lessee(const struct datapath *dp, uint16_t port)
 {
 	return dp->lessee[port / BLOCK_PORTS];
@@ -781,8 +811,8 @@ bool outports_gives(const struct datapath *dp, uint16_t port)
 	return dp->gives[port / BLOCK_PORTS];
 }
 
-/* What listens on other nodes, or is pinned to them. */
-static void take_lent(const struct datapath *dp, uint32_t node, struct port_map *m)
+/* Removes the ports that have a listener on another node or are pinned to one. */
+static void remove_lent_ports(const struct datapath *dp, uint32_t node, struct port_map *m)
 {
 	const struct kddm_object *obj;
 	struct port_value v;
@@ -808,7 +838,7 @@ char *outports_ranges(struct datapath *dp, uint32_t node, uint16_t port)
 		m.word[i] = ~0ull;
 		any = true;
 	}
-	take_lent(dp, node, &m);
+	remove_lent_ports(dp, node, &m);
 	return any && (!port || port_map_has(&m, port)) ? port_map_text(&m) : NULL;
 }
 
@@ -820,17 +850,17 @@ json_t *outports_problem(struct datapath *dp)
 	if (!s || !s->routed || !s->exhausted || 100 * s->used < FULL * s->have)
 		return NULL;
 	snprintf(text, sizeof(text),
-		 "%u of the %u source ports of this node are in use and there are no more for it: programs "
-		 "get EADDRNOTAVAIL",
+		 "%u of this node's %u ephemeral ports are in use and no more can be leased: "
+		 "applications get EADDRNOTAVAIL",
 		 s->used, s->have);
 	return json_pack("{ss,ss,ss}", "severity", "warning", "problem", text, "remedy",
-			 "widen net.ipv4.ip_local_port_range on all nodes, or find who opens so many "
-			 "connections: `ss -tan`");
+			 "widen net.ipv4.ip_local_port_range on all nodes, or use `ss -tan` to find the "
+			 "process that opens so many connections");
 }
 
 static void on_soon(uv_timer_t *t)
 {
-	on_look(t->data);
+	on_check(t->data);
 }
 
 int outports_start(struct datapath *dp)
@@ -844,7 +874,7 @@ int outports_start(struct datapath *dp)
 	s->refs = 1;
 	uv_timer_init(dp->netd->loop, &s->soon);
 	s->soon.data = s;
-	s->look = (struct beat){.every_ms = LOOK_MS, .due = on_look, .arg = s};
+	s->look = (struct beat){.every_ms = CHECK_MS, .due = on_check, .arg = s};
 	beat_start(&s->look);
 	dp->outports = s;
 	err = kddm_link(dp->netd->sets.blocks, &block_linker, s);

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The set `vips` on this node: which interface, the table entry, the programs,
- * the address filter, routes and rules, and the announcement. Everything is
- * set again whenever the kernel's configuration changes, so that what others
- * delete comes back; each step is harmless when it was done before.
+ * Applies the replicated table `vips` on this node. For each VIP it selects the interface and sets up the
+ * BPF table entry, programs, MAC filter, routes and rules, then announces the address. All steps are
+ * idempotent and are repeated whenever the kernel's network configuration changes, so anything deleted by
+ * others is restored.
  */
 #include "datapath_int.h"
 
@@ -20,7 +20,7 @@
 #include "userland/netd/host/undo.h"
 #include "userland/netd/member/member.h"
 
-#define REST_MS 1000
+#define BACKOFF_MS 1000
 
 struct ipaddr vips_addr(const struct vip *v)
 {
@@ -50,7 +50,7 @@ struct vip *vips_find(struct datapath *dp, const struct ipaddr *addr)
 	return NULL;
 }
 
-/* ---- which interface ----------------------------------------------------------- */
+/* ---- selecting the interface ---- */
 void vips_dev_of(const char *devs, const char *node, char out[IFNAMSIZ])
 {
 	size_t node_len = strlen(node), len;
@@ -82,8 +82,11 @@ __attribute__((format(printf, 3, 4))) static int refuse(struct vips_why *why, co
 	return -EINVAL;
 }
 
-/* -EINVAL: it cannot be. -EINTR with link->index: it can there, but another interface may be nearer; any other error: the
- * kernel could not be asked. */
+/*
+ * Finds the interface on the VIP's subnet. Returns -EINVAL if there is no suitable one. -EINTR with
+ * link->index set means that the interface fits, but the dump was interrupted and a better match may exist.
+ * Other errors mean that the kernel query failed.
+ */
 static int check_link(struct datapath *dp, const struct ipaddr *addr, unsigned int prefix, const char *dev,
 		      struct rtnl_link *link, struct ipaddr *own, struct vips_why *why)
 {
@@ -104,28 +107,29 @@ static int check_link(struct datapath *dp, const struct ipaddr *addr, unsigned i
 		err = 0;
 	}
 	if (err == -ENODEV && dev[0])
-		return refuse(why, "choose an address of the interface's network, or another interface",
-			      "%s is not on a network of interface %s", text, dev);
+		return refuse(why, "choose an address in the interface's subnet, or another interface",
+			      "%s is not in a subnet of interface %s", text, dev);
 	if (err == -ENODEV)
-		return refuse(why,
-			      "choose an address of one of this node's networks, or name an interface; nodes "
-			      "behind a router need --mode front",
-			      "no interface is on the network of %s", text);
+		return refuse(
+			why,
+			"choose an address in one of this node's subnets, or name an interface; nodes behind "
+			"a router need --mode front",
+			"no interface is in the subnet of %s", text);
 	if (err || (err = rtnl_link_get(dp->rtnl, index, NULL, link))) {
 		*link = (struct rtnl_link){};
 		refuse(why, "try again", "cannot read the interfaces: %s",
-		       err == -EINTR ? "the addresses of this node change all the time" : strerror(-err));
+		       err == -EINTR ? "this node's addresses keep changing" : strerror(-err));
 		return err;
 	}
 	network = ipaddr_network(own, net_prefix);
 	net = ipaddr_text(&network);
 	if (!ipaddr_is_host(addr, net_prefix))
-		return refuse(why, "choose a free host address of the network",
-			      "%s is no address of a host in %s/%u of interface %s", text, net, net_prefix,
+		return refuse(why, "choose a free host address in the subnet",
+			      "%s is not a host address in %s/%u on interface %s", text, net, net_prefix,
 			      link->name);
-	snprintf(remedy, sizeof(remedy), "say %s/%u", text, net_prefix);
+	snprintf(remedy, sizeof(remedy), "use %s/%u", text, net_prefix);
 	if (prefix != ipaddr_bits(addr) && prefix != net_prefix)
-		return refuse(why, remedy, "the network of interface %s is %s/%u, not /%u", link->name, net,
+		return refuse(why, remedy, "the subnet of interface %s is %s/%u, not /%u", link->name, net,
 			      net_prefix, prefix);
 	return guess;
 }
@@ -135,7 +139,7 @@ static bool has_front(const struct vip *v)
 	return v->value.mode >= VIP_FRONT;
 }
 
-/* The interface `dev`, or else that of this node's address in the cluster, where the tunnel ends. */
+/* Selects the interface `dev`, or else the one with this node's cluster address, where the tunnel ends. */
 static int far_link(struct datapath *dp, uint8_t family, const char *dev, struct rtnl_link *link,
 		    struct ipaddr *own)
 {
@@ -150,7 +154,7 @@ static int far_link(struct datapath *dp, uint8_t family, const char *dev, struct
 		       ?: rtnl_addr_first(dp->rtnl, link->index, family, own);
 }
 
-/* Where this node has the address: as check_link(); with a front also where a router lies between. */
+/* Like check_link(), but in director mode also accepts a node that is behind a router. */
 static int find_link(struct datapath *dp, const struct vip *v, unsigned int prefix, struct rtnl_link *link,
 		     struct ipaddr *own, bool *far, struct vips_why *why)
 {
@@ -187,26 +191,28 @@ int vips_check(struct datapath *dp, struct vip *v, struct vips_why *why)
 	if (!found.ethernet || found.loopback)
 		return refuse(why, "name an Ethernet interface", "interface %s is not Ethernet", found.name);
 	if (!memcmp(found.mac, mac, 6))
-		return refuse(why, "give another --mac", "the MAC is that of interface %s itself",
+		return refuse(why, "choose a different --mac", "the MAC already belongs to interface %s",
 			      found.name);
 	if (found.shares && !(mac[0] & 1) && !has_front(v))
-		return refuse(why, "give a multicast MAC, such as --mac 03:00:5e:00:00:01",
-			      "interface %s is a macvlan or ipvlan, which hears no unicast MAC but its own",
+		return refuse(why, "use a multicast MAC, such as --mac 03:00:5e:00:00:01",
+			      "interface %s is a macvlan or ipvlan, which receives unicast frames only for "
+			      "its own MAC",
 			      found.name);
 	if (!strcmp(found.kind, "ipvlan") && addr->family == DIP_INET && has_front(v))
-		return refuse(why, "name the interface below it",
-			      "interface %s is an ipvlan, which hears only its own addresses", found.name);
+		return refuse(why, "use its parent interface",
+			      "interface %s is an ipvlan, which receives packets only for its own addresses",
+			      found.name);
 	if (rtnl_is_gateway(dp->rtnl, addr) > 0)
-		return refuse(why, "choose a free address", "%s is the gateway of a route of that node",
+		return refuse(why, "choose a free address", "%s is the gateway of a route on that node",
 			      ipaddr_text(addr));
 	if (rtnl_addr_exists(dp->rtnl, addr) > 0)
-		return refuse(why, "choose a free address, or `ip addr del` it there",
-			      "%s is an address of that node itself", ipaddr_text(addr));
+		return refuse(why, "choose a free address, or remove it from that node with `ip addr del`",
+			      "%s is already configured on that node", ipaddr_text(addr));
 	v->link = found;
 	return 0;
 }
 
-/* ---- programs on an interface ----------------------------------------------------- */
+/* ---- programs on interfaces ---- */
 bool vips_use_link(const struct datapath *dp, const char *ifname)
 {
 	for (int i = 0; i < DATAPATH_VIPS; i++)
@@ -221,7 +227,7 @@ static void close_dir(DIR **d)
 		closedir(*d);
 }
 
-/* Programs on interfaces that no VIP is on, also those of an earlier netd. */
+/* Detaches the programs from interfaces without a VIP, including those that a previous netd attached. */
 static void detach_unused(struct datapath *dp)
 {
 	static const char *const prefix[] = {"xdp-", "in-", "out-"};
@@ -241,23 +247,21 @@ static void detach_unused(struct datapath *dp)
 	vips_hooks_detach_unused(dp);
 }
 
-/* ---- expose and withdraw --------------------------------------------------------------- */
+/* ---- exposing and withdrawing ---- */
 /*
- * Frames to the shared MAC must come up. A bridge that were given the MAC as its
- * own would keep what this node sends to the other nodes, too; so a bridge
- * listens to everything instead.
+ * Makes the interface receive frames for the shared MAC. A bridge that had the MAC as a local address would
+ * not forward this node's frames to the other nodes, so bridges are put in promiscuous mode instead.
  */
 static int set_filter(struct datapath *dp, struct vip *v)
 {
 	if (v->link.bridge)
 		return undo_promisc(dp->rtnl, &v->link);
-	if (v->link.shares && has_front(v)) /* it takes no other MAC, and with a front needs none */
+	if (v->link.shares && has_front(v)) /* accepts no other MAC, and needs none in director mode */
 		return 0;
 	return rtnl_filter(dp->rtnl, true, v->link.index, v->value.mac);
 }
 
-/* The order matters: nothing is let in before it can be decided, and the local
- * route comes last. */
+/* The order matters: no packet may be let in before it can be steered, so the local route comes last. */
 static int set_network(struct datapath *dp, struct vip *v)
 {
 	struct ipaddr addr = vips_addr(v);
@@ -303,7 +307,7 @@ int vips_set_table(struct datapath *dp, struct vip *v)
 	memcpy(spec.mac, v->value.mac, 6);
 	slot = dip_vip_add(dip_bpf_mem(dp->bpf), &spec);
 	if (slot < 0)
-		snprintf(v->state, sizeof(v->state), "no room in the table of cluster addresses: %s",
+		snprintf(v->state, sizeof(v->state), "cannot add the VIP to the BPF table: %s",
 			 strerror(-slot));
 	v->slot = slot;
 	v->flags = spec.flags;
@@ -340,7 +344,7 @@ static void withdraw(struct datapath *dp, struct vip *v)
 		union dip_addr a = ipaddr_dip(&addr);
 
 		dip_vip_del(dip_bpf_mem(dp->bpf), addr.family, &a);
-		if (any_exposed(dp)) /* else all are taken out, elsewhere and later */
+		if (any_exposed(dp)) /* otherwise everything is unloaded later by datapath_detach() */
 			detach_unused(dp);
 	}
 	v->xdp = "none";
@@ -349,13 +353,13 @@ static void withdraw(struct datapath *dp, struct vip *v)
 		log_notice("%s withdrawn from %s", vip_text(v), v->link.name);
 }
 
-/* Says nothing about the address: the kernel was busy, or its tables did not stand still. */
-static bool is_passing(int err)
+/* Returns true for errors unrelated to the VIP: the kernel was busy, or a dump was interrupted. */
+static bool is_transient(int err)
 {
 	return err == -EINTR || err == -EAGAIN || err == -EBUSY || err == -ENOBUFS || err == -ENOMEM;
 }
 
-static bool rests(const struct datapath *dp, const struct vip *v)
+static bool in_backoff(const struct datapath *dp, const struct vip *v)
 {
 	return uv_now(dp->netd->loop) < v->rests_until_ms;
 }
@@ -363,12 +367,12 @@ static bool rests(const struct datapath *dp, const struct vip *v)
 bool vips_any_rests(const struct datapath *dp)
 {
 	for (int i = 0; i < DATAPATH_VIPS; i++)
-		if (rests(dp, &dp->vips[i]))
+		if (in_backoff(dp, &dp->vips[i]))
 			return true;
 	return false;
 }
 
-/* Brings one VIP up, or keeps it so. */
+/* Brings up one VIP, or repairs its configuration. */
 static void expose(struct datapath *dp, struct vip *v)
 {
 	struct ipaddr addr = vips_addr(v), own = {};
@@ -378,8 +382,8 @@ static void expose(struct datapath *dp, struct vip *v)
 	int err;
 
 	err = find_link(dp, v, ipaddr_bits(&addr), &link, &own, &far, &why);
-	if (is_passing(err) && (!link.index || (v->exposed && link.up))) {
-		dp->postponed = true; /* what stands is kept */
+	if (is_transient(err) && (!link.index || (v->exposed && link.up))) {
+		dp->postponed = true; /* keep the current configuration */
 		if (!v->exposed)
 			snprintf(v->state, sizeof(v->state), "%.200s", why.text);
 		return;
@@ -391,7 +395,7 @@ static void expose(struct datapath *dp, struct vip *v)
 			 why.text[0] ? why.text : "the interface is down");
 		return;
 	}
-	/* another interface, or another name: programs are pinned by it */
+	/* The interface changed or was renamed. The programs' pins contain its name. */
 	if (v->exposed && (v->link.index != link.index || strcmp(v->link.name, link.name)))
 		withdraw(dp, v);
 	fresh = !v->exposed;
@@ -411,10 +415,13 @@ static void expose(struct datapath *dp, struct vip *v)
 		datapath_ports_apply(dp, v);
 	}
 	err = datapath_attach(dp) ?: vips_hooks_attach(dp, v);
-	/* The kernel reports what is taken back as a change, which would begin the next attempt at once. */
-	if (!err && (err = set_network(dp, v)) && !is_passing(err))
-		v->rests_until_ms = uv_now(dp->netd->loop) + REST_MS;
-	if (!fresh && is_passing(err)) {
+	/*
+	 * The rollback causes netlink notifications, which would trigger the next attempt at once, so back
+	 * off.
+	 */
+	if (!err && (err = set_network(dp, v)) && !is_transient(err))
+		v->rests_until_ms = uv_now(dp->netd->loop) + BACKOFF_MS;
+	if (!fresh && is_transient(err)) {
 		dp->postponed = true;
 		return;
 	}
@@ -436,8 +443,11 @@ static void expose(struct datapath *dp, struct vip *v)
 		vips_announce(v);
 }
 
-/* What an earlier netd set up goes on while the programs are loaded. */
-static bool stands(void *arg, const struct ipaddr *addr)
+/*
+ * Returns true if the VIP's kernel configuration must be kept. That of a previous netd is kept while the
+ * programs load.
+ */
+static bool keep_config(void *arg, const struct ipaddr *addr)
 {
 	const struct datapath *dp = arg;
 	const struct vip *v = vips_find(arg, addr);
@@ -445,7 +455,7 @@ static bool stands(void *arg, const struct ipaddr *addr)
 	return v && (v->exposed || dp->state == DATAPATH_LOADS);
 }
 
-/* Table entries of an earlier netd that the set no longer has. */
+/* Deletes BPF table entries of a previous netd that are no longer in the replicated table. */
 static void purge_tables(struct datapath *dp)
 {
 	struct dip_vip old;
@@ -463,7 +473,7 @@ static void purge_tables(struct datapath *dp)
 	}
 }
 
-/* The rules of a family without a cluster address are as the kernel made them. */
+/* Restores the kernel's default routing rules for address families without a VIP. */
 static void restore_rules(struct datapath *dp, bool all)
 {
 	static const uint8_t families[] = {DIP_INET, DIP_INET6};
@@ -478,8 +488,11 @@ static void restore_rules(struct datapath *dp, bool all)
 	}
 }
 
-/* Until the programs are loaded nothing is known; what an earlier netd left goes on. */
-static void tell_serving(struct datapath *dp)
+/*
+ * Reports whether all VIPs are exposed. While the programs load, the previous netd's state remains in
+ * effect.
+ */
+static void report_serving(struct datapath *dp)
 {
 	bool serving = true;
 
@@ -502,14 +515,17 @@ void vips_apply(struct datapath *dp)
 		was |= dp->vips[i].exposed;
 		any |= dp->vips[i].used;
 	}
-	/* First those that ask for netfilter: their interface is to get no BPF programs for the others. */
+	/*
+	 * Handle VIPs that request netfilter first, so that other VIPs do not attach BPF programs to the
+	 * same interface.
+	 */
 	for (int netfilter = 1; netfilter >= 0; netfilter--)
 		for (int i = 0; i < DATAPATH_VIPS; i++)
 			if (dp->vips[i].used && !!dp->vips[i].value.datapath == netfilter &&
-			    !rests(dp, &dp->vips[i]))
+			    !in_backoff(dp, &dp->vips[i]))
 				expose(dp, &dp->vips[i]);
-	tell_serving(dp);
-	rtnl_purge(dp->rtnl, stands, dp);
+	report_serving(dp);
+	rtnl_purge(dp->rtnl, keep_config, dp);
 	outports_apply(dp);
 	restore_rules(dp, false);
 	datapath_keep_hold(dp);
@@ -521,7 +537,7 @@ void vips_apply(struct datapath *dp)
 			dp->events->resync(dp->netd);
 		return;
 	}
-	/* Loaded and not attached: somebody is about to add one. */
+	/* If the programs are loaded but not attached, a VIP is about to be added, so keep them. */
 	if (dp->bpf && vips_xdp_stays(dp))
 		return;
 	if (dp->state == DATAPATH_ATTACHED || dp->leftovers)
@@ -533,12 +549,12 @@ void vips_withdraw(struct datapath *dp)
 {
 	for (int i = 0; i < DATAPATH_VIPS; i++)
 		withdraw(dp, &dp->vips[i]);
-	rtnl_purge(dp->rtnl, stands, dp);
+	rtnl_purge(dp->rtnl, keep_config, dp);
 	restore_rules(dp, true);
 }
 
-/* ---- linker ---------------------------------------------------------------------------- */
-static void take(struct datapath *dp, const struct kddm_object *obj)
+/* ---- apply callbacks ---- */
+static void load_vip(struct datapath *dp, const struct kddm_object *obj)
 {
 	const struct vip_key *key = obj->key;
 	struct vip_value value;
@@ -577,7 +593,7 @@ static void publish(struct datapath *dp, const char *change, const struct kddm_o
 
 static void changed_insert(void *arg, const struct kddm_object *obj)
 {
-	take(arg, obj);
+	load_vip(arg, obj);
 	vips_apply(arg);
 	publish(arg, "added", obj);
 }
@@ -589,11 +605,11 @@ static void changed_update(void *arg, const struct kddm_object *old, const struc
 
 	object_read(old, &was, sizeof(was));
 	object_read(obj, &is, sizeof(is));
-	was.mode = is.mode; /* these two change under traffic */
+	was.mode = is.mode; /* these two can change without withdrawing the VIP */
 	was.datapath = is.datapath;
 	if (memcmp(&was, &is, sizeof(is)))
 		drop(dp, old->key);
-	take(dp, obj);
+	load_vip(dp, obj);
 	vips_apply(dp);
 	publish(dp, "changed", obj);
 }
@@ -616,7 +632,7 @@ static void changed_reset(void *arg)
 		if (v->used && !kddm_find(dp->netd->sets.vips, &v->key, sizeof(v->key)))
 			drop(dp, &v->key);
 	}
-	kddm_for_each(dp->netd->sets.vips, obj) take(dp, obj);
+	kddm_for_each(dp->netd->sets.vips, obj) load_vip(dp, obj);
 	vips_apply(dp);
 }
 
@@ -631,5 +647,5 @@ void vips_start(struct datapath *dp)
 {
 	vips_hooks_start(dp);
 	if (kddm_link(dp->netd->sets.vips, &linker, dp))
-		datapath_set_error(dp, "cannot follow the cluster addresses");
+		datapath_set_error(dp, "cannot track the cluster's VIPs");
 }

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The cluster addresses, as this node has them. One thread: the loop. */
+/*
+ * This node's state of the VIPs. A VIP is "exposed" once it is in the BPF tables and configured on an
+ * interface. Event loop thread only.
+ */
 #ifndef SSI_VIPS_H
 #define SSI_VIPS_H
 
@@ -13,23 +16,23 @@ struct datapath;
 #define DATAPATH_VIPS 16
 
 struct vip {
-	bool used;    /* stands in the set */
-	bool exposed; /* stands in tables and kernel */
-	int slot;     /* index in the tables of this node, while exposed */
+	bool used;    /* present in the replicated table */
+	bool exposed; /* present in the BPF tables and configured in the kernel */
+	int slot;     /* index in this node's BPF tables, while exposed */
 	struct vip_key key;
 	struct vip_value value;
-	struct rtnl_link link; /* where it is exposed */
-	struct ipaddr own;     /* of that interface, in the address's network */
-	bool far;	/* ... or of this node in the cluster: a router lies between it and that network */
-	uint32_t flags; /* DIP_VIP_* in the tables */
-	enum vip_hooks hooks;	 /* of that interface, while exposed */
-	const char *xdp;	 /* "native", "none" */
-	bool xdp_waits;		 /* for this node's turn */
-	uint64_t rests_until_ms; /* uv_now(): no attempt to expose it, for the last one failed */
-	char state[256];	 /* "up", or what stands against it */
+	struct rtnl_link link;	 /* interface that it is exposed on */
+	struct ipaddr own;	 /* the interface's own address in the VIP's subnet */
+	bool far;		 /* this node is behind a router, and `own` is outside the VIP's subnet */
+	uint32_t flags;		 /* DIP_VIP_* as written to the BPF tables */
+	enum vip_hooks hooks;	 /* data path of the interface, while exposed */
+	const char *xdp;	 /* "native" or "none" */
+	bool xdp_waits;		 /* XDP is attached in this node's next turn */
+	uint64_t rests_until_ms; /* uv_now() until which retries back off after a failure */
+	char state[256];	 /* "up", or the reason why it is not */
 };
 
-/* That of a vip_value.index, or of a port_key.vip; NULL: there is none. */
+/* Returns the VIP for a vip_value.index or port_key.vip, or NULL. */
 const struct vip *vips_at(const struct datapath *dp, unsigned int index);
 struct vip *vips_find(struct datapath *dp, const struct ipaddr *addr);
 struct ipaddr vips_addr(const struct vip *v);

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
-/* What each node answers before an address is added or changed: can it expose that? */
+/*
+ * Handles the peer request that asks each node whether it can expose a VIP before that is added or changed.
+ */
 #include "datapath_int.h"
 
 #include <errno.h>
@@ -8,7 +10,7 @@
 
 #include "userland/netd/host/mac.h"
 
-/* The last questions of a check: is the address free here, and do the programs load? */
+/* State for the asynchronous steps: probing for a duplicate address and loading the programs. */
 struct check {
 	struct datapath *dp;
 	struct peer_call *call;
@@ -28,7 +30,7 @@ static void check_loaded(void *arg)
 	if (dp->bpf)
 		peer_call_answer(c->call, json_pack("{sb}", "far", c->vip.far));
 	else
-		check_fail(c->call, "see `netctl status` and the log of netd there", dp->error);
+		check_fail(c->call, "see `netctl status` and the netd log on that node", dp->error);
 	free(c);
 }
 
@@ -63,14 +65,14 @@ static void check_probed(void *arg, const uint8_t *holder)
 		return;
 	}
 	mac_text(holder, mac);
-	snprintf(text, sizeof(text), "%s%.64s has this address already: %s answers on %s",
-		 node ? "node " : "", node ? node : "a machine outside the cluster", mac, c->vip.link.name);
-	check_fail(c->call, "choose a free address, or take it away there; --force adds it all the same",
+	snprintf(text, sizeof(text), "%s%.64s already uses this address: %s replies on %s",
+		 node ? "node " : "", node ? node : "a host outside the cluster", mac, c->vip.link.name);
+	check_fail(c->call, "choose a free address, or remove it from that host; --force adds it anyway",
 		   text);
 	free(c);
 }
 
-/* The address that a check is about. */
+/* Parses the VIP parameters of a request. */
 static bool check_parse(json_t *request, struct vip *v, bool *force)
 {
 	const char *text, *devs, *mac;
@@ -104,8 +106,7 @@ void vips_check_asked(void *arg, uint32_t from, json_t *request, struct peer_cal
 	c->dp = dp;
 	c->call = call;
 	if (!check_parse(request, &c->vip, &force))
-		check_fail(call, "run the same version of netd on all nodes",
-			   "the request was not understood");
+		check_fail(call, "run the same version of netd on all nodes", "invalid request");
 	else if (vips_check(dp, &c->vip, &why))
 		check_fail(call, why.remedy, why.text);
 	else if (!force && !c->vip.far && !vips_probe(dp, &c->vip, check_probed, c))

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The commands vip-add, vip-del and vips. Adding asks every living node first
- * whether it can; only when all can is the object written, so that nothing is
- * ever half done. The requests live until their answer was sent.
+ * The commands vip-add, vip-del and vips. vip-add first asks every live node whether it can expose the VIP,
+ * and writes the entry only if all can, so a VIP is never half configured. A struct request lives until its
+ * reply is sent.
  */
 #include "datapath_int.h"
 
@@ -21,18 +21,18 @@
 
 #include <ssi/dip_steer.h>
 
-#define CHECK_MS   30000 /* loading programs takes its time on slow machines */
-#define STATE_MS   5000
-#define APPLIED_MS 5000
-#define TURNS_MS   300000 /* one node after the other attaches XDP programs, see vips_xdp.c */
-#define TURN_MS	   500
-#define WAY_MS	   3000	 /* `auto` finds out whether the segment floods */
-#define HOOKS_MS   70000 /* a front runs its takeover hooks */
-#define LOOK_MS	   10
+#define CHECK_MS      30000 /* loading the programs can take long on slow machines */
+#define STATE_MS      5000
+#define APPLIED_MS    5000
+#define TURNS_MS      300000 /* nodes attach XDP one at a time; see vips_xdp.c */
+#define TURN_MS	      500
+#define FLOOD_TEST_MS 3000  /* wait for the flooding test of mode `auto` */
+#define HOOKS_MS      70000 /* wait for the director's takeover hooks */
+#define POLL_MS	      10
 
 static const char *const mode_names[] = {"auto", "shared", "front", "tunnel"};
 
-/* An enum vip_mode, or -1. */
+/* Returns an enum vip_mode, or -1. */
 static int mode_of(const char *name)
 {
 	int mode = VIP_TUNNEL;
@@ -48,12 +48,12 @@ struct request {
 	struct vip_key key;
 	struct vip_value value;
 	bool add;
-	bool force; /* the address is not asked for on the network */
-	bool given; /* who lists them wants interfaces as they were given, "": by address */
+	bool force; /* skip duplicate address detection */
+	bool given; /* list interfaces as configured; "" means selected by subnet */
 	bool changed;
-	uint64_t version;  /* of the address whose mode or data path is changed; 0: it is new */
-	bool turns;	   /* nodes take turns: one that is not reached is about to come back */
-	uint64_t until_ms; /* uv_now(): who adds waits for the nodes' turns no longer */
+	uint64_t version;  /* version of the entry whose mode or data path changes; 0 for a new VIP */
+	bool turns;	   /* nodes are attaching XDP in turn, so an unreachable node will return */
+	uint64_t until_ms; /* uv_now() at which vip-add stops waiting for the XDP turns */
 	uv_timer_t again;
 };
 
@@ -77,8 +77,10 @@ static uint64_t now_ms(void)
 	return ts.tv_sec * 1000ull + ts.tv_nsec / 1000000;
 }
 
-/* Locally administered, unicast; the same address in the same cluster always
- * gets the same, so that neighbours' caches stay right. */
+/*
+ * Derives a locally administered unicast MAC from the address and the cluster ID. It is stable, so
+ * neighbour caches stay valid.
+ */
 static void default_mac(struct datapath *dp, const struct ipaddr *addr, uint8_t mac[6])
 {
 	union dip_addr a = ipaddr_dip(addr);
@@ -93,7 +95,7 @@ static void default_mac(struct datapath *dp, const struct ipaddr *addr, uint8_t 
 	mac[0] = (mac[0] & 0xfc) | 0x02;
 }
 
-/* ---- listing -------------------------------------------------------------------- */
+/* ---- listing ---- */
 static json_t *node_state(const char *node, json_t *answer, unsigned int index)
 {
 	json_t *list = json_object_get(answer, "vips"), *item, *out;
@@ -107,7 +109,7 @@ static json_t *node_state(const char *node, json_t *answer, unsigned int index)
 		json_object_set_new(out, "node", json_string(node));
 		json_object_del(out, "index");
 		json_object_del(out, "waits");
-		if (!json_object_get(out, "datapath")) /* an older release has one */
+		if (!json_object_get(out, "datapath")) /* older releases support only eBPF */
 			json_object_set_new(out, "datapath", json_string("ebpf"));
 		return out;
 	}
@@ -211,7 +213,7 @@ static void on_state(void *arg, uint32_t from, json_t *request, struct peer_call
 	peer_call_answer(call, json_pack("{so}", "vips", list));
 }
 
-/* ---- ending a request ------------------------------------------------------------- */
+/* ---- completing a request ---- */
 static void answer_added(struct request *r);
 
 static void request_closed(uv_handle_t *timer)
@@ -222,7 +224,7 @@ static void request_closed(uv_handle_t *timer)
 	free(r);
 }
 
-static void on_again(uv_timer_t *timer)
+static void on_poll(uv_timer_t *timer)
 {
 	struct request *r = timer->data;
 
@@ -230,12 +232,12 @@ static void on_again(uv_timer_t *timer)
 		answer_added(r);
 		return;
 	}
-	ctl_fail(r->ctl, CTL_FAILED, NULL, "netd stops");
+	ctl_fail(r->ctl, CTL_FAILED, NULL, "netd is stopping");
 	uv_close((uv_handle_t *)timer, request_closed);
 }
 
-/* Does a node still wait for its turn to take its link down for a moment? */
-static bool any_waits(struct request *r, json_t *answers)
+/* Returns true if a node is still waiting for its XDP turn, in which its link may go down briefly. */
+static bool any_turn_pending(struct request *r, json_t *answers)
 {
 	json_t *answer, *item;
 	const char *node;
@@ -261,8 +263,8 @@ static void done_answered(void *arg, json_t *answers)
 	struct request *r = arg;
 	json_t *o;
 
-	if (any_waits(r, answers) && uv_now(r->dp->netd->loop) < r->until_ms) {
-		uv_timer_start(&r->again, on_again, TURN_MS, 0);
+	if (any_turn_pending(r, answers) && uv_now(r->dp->netd->loop) < r->until_ms) {
+		uv_timer_start(&r->again, on_poll, TURN_MS, 0);
 		return;
 	}
 	o = vip_json(r->dp, &r->key, &r->value, answers);
@@ -271,17 +273,17 @@ static void done_answered(void *arg, json_t *answers)
 	uv_close((uv_handle_t *)&r->again, request_closed);
 }
 
-/* Is it about to be known which way clients take? */
-static bool way_waits(const struct request *r)
+/* Returns true if the reply should wait until the VIP's mode and director are known. */
+static bool mode_pending(const struct request *r)
 {
 	const struct vip *v = vips_at(r->dp, r->value.index);
 	uint64_t waited_ms = uv_now(r->dp->netd->loop) - (r->until_ms - TURNS_MS);
 
 	if (!v || !front_settles(r->dp, v))
 		return false;
-	/* What this node cannot expose may never get a front. */
+	/* A VIP that this node cannot expose may never get a director, so wait only briefly. */
 	if (!front_wanted(r->dp, v) || (!v->exposed && front_trouble(r->dp, v)))
-		return waited_ms < WAY_MS;
+		return waited_ms < FLOOD_TEST_MS;
 	return waited_ms < HOOKS_MS;
 }
 
@@ -295,8 +297,8 @@ static void answer_added(struct request *r)
 		r->again.data = r;
 		r->dp->handles++;
 	}
-	if (way_waits(r)) {
-		uv_timer_start(&r->again, on_again, LOOK_MS, 0);
+	if (mode_pending(r)) {
+		uv_timer_start(&r->again, on_poll, POLL_MS, 0);
 		return;
 	}
 	req = json_object();
@@ -316,7 +318,7 @@ static void applied(void *arg, int status)
 	free(r);
 }
 
-/* Two nodes may have chosen the same index at the same moment: the later goes. */
+/* Two nodes may have chosen the same index concurrently. The later entry is removed. */
 static bool lost_index(const struct request *r)
 {
 	const struct kddm_object *mine = kddm_find(r->dp->netd->sets.vips, &r->key, sizeof(r->key)), *obj;
@@ -331,7 +333,7 @@ static bool lost_index(const struct request *r)
 	return false;
 }
 
-static void take_back(struct request *r)
+static void roll_back(struct request *r)
 {
 	struct kddm_batch *b = kddm_batch_new(r->dp->netd->kddm, true);
 
@@ -339,7 +341,7 @@ static void take_back(struct request *r)
 		kddm_submit(b, NULL, NULL);
 	else if (b)
 		kddm_batch_free(b);
-	ctl_fail(r->ctl, CTL_FAILED, "try again", "another cluster address was added at the same moment");
+	ctl_fail(r->ctl, CTL_FAILED, "try again", "another VIP was added at the same time");
 	free(r);
 }
 
@@ -349,27 +351,27 @@ static void committed(void *arg, const struct kddm_result *res)
 
 	if (res->status) {
 		ctl_fail_status(r->ctl, res->status,
-				r->add ? "the address was not added" : "the address was not removed");
+				r->add ? "the VIP was not added" : "the VIP was not removed");
 		free(r);
 		return;
 	}
 	for (size_t i = 0; i < res->n_ops; i++) {
 		if (!res->op[i])
 			continue;
-		ctl_fail(r->ctl, CTL_FAILED, "look at `netctl vips` and try again",
-			 "%s was changed by somebody else at the same moment", addr_text(&r->key));
+		ctl_fail(r->ctl, CTL_FAILED, "check `netctl vips` and try again",
+			 "%s was changed concurrently by another command", addr_text(&r->key));
 		free(r);
 		return;
 	}
 	if (r->add && lost_index(r)) {
-		take_back(r);
+		roll_back(r);
 		return;
 	}
 	r->changed = true;
 	kddm_wait_applied(r->dp->netd->kddm, res->index, NULL, 0, APPLIED_MS, applied, r);
 }
 
-/* ---- adding ------------------------------------------------------------------------ */
+/* ---- adding ---- */
 static int free_index(struct datapath *dp)
 {
 	const struct kddm_object *obj;
@@ -394,7 +396,7 @@ static void add_submit(struct request *r)
 
 	if (index < 0) {
 		ctl_fail(r->ctl, CTL_FAILED, "remove one with `netctl vip del`",
-			 "there are %d cluster addresses already, which is the most", DATAPATH_VIPS);
+			 "the cluster already has the maximum of %d VIPs", DATAPATH_VIPS);
 		kddm_batch_free(b);
 		free(r);
 		return;
@@ -406,7 +408,7 @@ static void add_submit(struct request *r)
 			   r->version ?: KDDM_ABSENT)
 		: -ENOMEM;
 	if (err) {
-		ctl_fail_status(r->ctl, err, "the address was not added");
+		ctl_fail_status(r->ctl, err, "the VIP was not added");
 		kddm_batch_free(b);
 		free(r);
 		return;
@@ -414,8 +416,8 @@ static void add_submit(struct request *r)
 	kddm_submit(b, committed, r);
 }
 
-/* Can these nodes have the address with a front? If not the request has failed. */
-static bool fronts_can(struct request *r, json_t *answers)
+/* Returns true if the nodes can run the VIP in director mode. Otherwise it has sent an error reply. */
+static bool director_supported(struct request *r, json_t *answers)
 {
 	const char *node;
 	bool near = r->value.mode == VIP_TUNNEL;
@@ -424,17 +426,17 @@ static bool fronts_can(struct request *r, json_t *answers)
 	json_object_foreach(answers, node, answer)
 	{
 		if (!json_object_get(answer, "far")) {
-			ctl_fail(r->ctl, CTL_FAILED, "upgrade it first",
-				 "node %s: its release knows no fronts", node);
+			ctl_fail(r->ctl, CTL_FAILED, "upgrade that node first",
+				 "node %s runs a release without director mode", node);
 			return false;
 		}
 		near |= json_is_false(json_object_get(answer, "far"));
 	}
 	if (!near)
 		ctl_fail(r->ctl, CTL_FAILED,
-			 "choose an address of a node's network; one that is routed to the nodes needs "
+			 "choose an address in a node's subnet; an address that is routed to the nodes needs "
 			 "--mode tunnel",
-			 "no node has an interface on the network of %s", addr_text(&r->key));
+			 "no node has an interface in the subnet of %s", addr_text(&r->key));
 	return near;
 }
 
@@ -454,13 +456,17 @@ static void add_checked(void *arg, json_t *answers)
 		free(r);
 		return;
 	}
-	if (r->value.mode < VIP_FRONT || fronts_can(r, answers))
+	if (r->value.mode < VIP_FRONT || director_supported(r, answers))
 		add_submit(r);
 	else
 		free(r);
 }
 
-/* 0: no such, or with another mode or data path (r->version); 1: equal; 2: with other parameters. What `args` leave out stays. */
+/*
+ * Compares the request with an existing VIP. Returns 0 if there is none or only the mode or data path
+ * differs (r->version is then set), 1 if it is identical, and 2 if other parameters differ. Parameters
+ * missing from `args` keep their values.
+ */
 static int compare_existing(struct request *r, json_t *args, bool mac_given)
 {
 	const struct kddm_object *obj = kddm_find(r->dp->netd->sets.vips, &r->key, sizeof(r->key));
@@ -481,7 +487,7 @@ static int compare_existing(struct request *r, json_t *args, bool mac_given)
 	if (is.mode == was.mode && is.datapath == was.datapath)
 		return 1;
 	r->version = obj->version;
-	r->force = true; /* who has the address is known */
+	r->force = true; /* the cluster itself has the address, so do not probe */
 	return 0;
 }
 
@@ -490,7 +496,7 @@ static bool dev_wellformed(const char *devs)
 	return strlen(devs) < sizeof(((struct vip_value *)0)->devs) && !strpbrk(devs, " /\t\n\"");
 }
 
-/* A node that is named must exist. */
+/* Checks that all nodes named in `devs` exist. */
 static bool dev_nodes_known(struct datapath *dp, const char *devs, char unknown[NODES_NAME_SIZE])
 {
 	struct kddm_set *nodes = kddm_set_by_id(dp->netd->kddm, NODES_TYPE_ID);
@@ -508,7 +514,7 @@ static bool dev_nodes_known(struct datapath *dp, const char *devs, char unknown[
 	return true;
 }
 
-/* Also one that is down: it comes back with its address. */
+/* Returns the node that has this address. Failed nodes count, because they return with their address. */
 static const char *node_of_addr(struct datapath *dp, const struct ipaddr *addr)
 {
 	const struct kddm_object *obj;
@@ -531,8 +537,8 @@ static bool parse_addr(struct ctl_request *ctl, json_t *args, struct vip_key *ke
 	struct ipaddr addr;
 
 	if (bad || !text || !ipaddr_parse(text, &addr)) {
-		ctl_fail(ctl, CTL_USAGE, "say ADDR/LEN, for instance 10.0.0.100/24 or fd00::100/64",
-			 "%s is no IP address", text ? text : "that");
+		ctl_fail(ctl, CTL_USAGE, "use ADDR/LEN, for example 10.0.0.100/24 or fd00::100/64",
+			 "%s is not an IP address", text ? text : "that");
 		return false;
 	}
 	*key = (struct vip_key){.family = addr.family};
@@ -540,7 +546,7 @@ static bool parse_addr(struct ctl_request *ctl, json_t *args, struct vip_key *ke
 	return true;
 }
 
-/* Everything that can be judged without looking at a node. True: go on. */
+/* Validates everything that needs no query to other nodes. Returns false after sending an error reply. */
 static bool parse_add(struct request *r, json_t *args, bool *mac_given)
 {
 	bool bad = false;
@@ -558,29 +564,29 @@ static bool parse_add(struct request *r, json_t *args, bool *mac_given)
 	addr = key_addr(&r->key);
 	prefix = ctl_arg_int(args, "prefix", ipaddr_bits(&addr), 1, ipaddr_bits(&addr), &bad);
 	if (bad)
-		ctl_fail(r->ctl, CTL_USAGE, "say ADDR/LEN with LEN from 1 to 32, for IPv6 to 128",
+		ctl_fail(r->ctl, CTL_USAGE, "use ADDR/LEN with LEN from 1 to 32, or up to 128 for IPv6",
 			 "an argument is out of range");
 	else if (!ipaddr_is_host(&addr, prefix))
-		ctl_fail(r->ctl, CTL_FAILED, "choose a free host address of the network",
-			 "%s is no address of a host", addr_text(&r->key));
+		ctl_fail(r->ctl, CTL_FAILED, "choose a free host address in the subnet",
+			 "%s is not a host address", addr_text(&r->key));
 	else if (node_of_addr(r->dp, &addr))
-		ctl_fail(r->ctl, CTL_FAILED, "choose a free address of the network",
-			 "%s is the address of node %s itself", addr_text(&r->key),
-			 node_of_addr(r->dp, &addr));
+		ctl_fail(r->ctl, CTL_FAILED, "choose a free address in the subnet",
+			 "%s is the address of node %s", addr_text(&r->key), node_of_addr(r->dp, &addr));
 	else if (!dev_wellformed(dev))
-		ctl_fail(r->ctl, CTL_USAGE, "say dev [NODE:]IF", "no such interface can be: %s", dev);
+		ctl_fail(r->ctl, CTL_USAGE, "use dev [NODE:]IF", "invalid interface name: %s", dev);
 	else if (!dev_nodes_known(r->dp, dev, unknown))
-		ctl_fail(r->ctl, CTL_FAILED, "`netctl nodes` lists them", "there is no node %s", unknown);
+		ctl_fail(r->ctl, CTL_FAILED, "`netctl nodes` lists the nodes", "there is no node %s",
+			 unknown);
 	else if (mode_of(mode) < 0)
-		ctl_fail(r->ctl, CTL_USAGE, "use --mode auto, shared, front or tunnel",
-			 "mode %s is not known", mode);
+		ctl_fail(r->ctl, CTL_USAGE, "use --mode auto, shared, front or tunnel", "unknown mode %s",
+			 mode);
 	else if (strcmp(datapath, "ebpf") && strcmp(datapath, "netfilter"))
-		ctl_fail(r->ctl, CTL_USAGE, "use --datapath ebpf or netfilter", "datapath %s is not known",
+		ctl_fail(r->ctl, CTL_USAGE, "use --datapath ebpf or netfilter", "unknown datapath %s",
 			 datapath);
 	else if (mac[0] && (!mac_parse(mac, r->value.mac) || !memcmp(r->value.mac, "\0\0\0\0\0\0", 6) ||
 			    !memcmp(r->value.mac, "\xff\xff\xff\xff\xff\xff", 6)))
-		ctl_fail(r->ctl, CTL_USAGE, "say it like 02:00:5e:00:00:01", "%s is no usable MAC address",
-			 mac);
+		ctl_fail(r->ctl, CTL_USAGE, "use the format 02:00:5e:00:00:01",
+			 "%s is not a usable MAC address", mac);
 	else
 		goto good;
 	return false;
@@ -607,7 +613,7 @@ static void ask_nodes(struct request *r)
 	json_decref(req);
 }
 
-/* An older release does not know the question. It does for a new address that asks for nothing. */
+/* Older releases do not know this request. That is acceptable for a new VIP with the default data path. */
 static void datapath_checked(void *arg, json_t *answers)
 {
 	struct request *r = arg;
@@ -623,8 +629,9 @@ static void datapath_checked(void *arg, json_t *answers)
 			continue;
 		ctl_fail(r->ctl, CTL_FAILED,
 			 refused ? json_string_value(json_object_get(answer, "remedy"))
-				 : "all nodes must answer and run this release; `datapath` in netd.conf "
-				   "chooses for one",
+				 : "all nodes must respond and run this release; `datapath` in netd.conf "
+				   "selects the "
+				   "data path of a single node",
 			 "node %s: %s", node, error);
 		free(r);
 		return;
@@ -651,8 +658,9 @@ static void cmd_add(void *arg, struct ctl_request *ctl, json_t *args)
 		return;
 	case 2:
 		ctl_fail(ctl, CTL_FAILED,
-			 "`netctl vip del` it first, or repeat the parameters that `netctl vips` shows",
-			 "%s is already exposed with other parameters", addr_text(&r->key));
+			 "remove it first with `netctl vip del`, or repeat the parameters that `netctl vips` "
+			 "shows",
+			 "%s is already exposed with different parameters", addr_text(&r->key));
 		free(r);
 		return;
 	}
@@ -661,8 +669,8 @@ static void cmd_add(void *arg, struct ctl_request *ctl, json_t *args)
 	json_decref(req);
 }
 
-/* ---- removing ------------------------------------------------------------------------ */
-/* The address, and the claims on it. */
+/* ---- removing ---- */
+/* Builds a batch that removes the VIP and all claims on it. */
 static struct kddm_batch *del_batch(struct request *r)
 {
 	struct objects *sets = &r->dp->netd->sets;
@@ -683,7 +691,7 @@ static struct kddm_batch *del_batch(struct request *r)
 	return NULL;
 }
 
-static bool moving_on(const struct request *r)
+static bool has_migration(const struct request *r)
 {
 	const struct kddm_object *obj;
 	struct port_value v;
@@ -716,9 +724,9 @@ static void cmd_del(void *arg, struct ctl_request *ctl, json_t *args)
 		return;
 	}
 	object_read(obj, &r->value, sizeof(r->value));
-	if (moving_on(r) || !(b = del_batch(r))) {
-		ctl_fail(ctl, CTL_FAILED, "wait until `netctl moves` shows none, then repeat",
-			 "an application is moving on %s", addr_text(&r->key));
+	if (has_migration(r) || !(b = del_batch(r))) {
+		ctl_fail(ctl, CTL_FAILED, "wait until `netctl moves` shows no migration, then try again",
+			 "an application on %s is being migrated", addr_text(&r->key));
 		free(r);
 		return;
 	}
@@ -734,5 +742,5 @@ void vips_cmd_start(struct datapath *dp)
 	ctl_register(n->ctl, "vip-del", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, cmd_del, dp);
 	if (peer_handle(n->peers, "vip-check", vips_check_asked, dp) ||
 	    peer_handle(n->peers, "vip-state", on_state, dp))
-		log_err("cannot answer the peers about cluster addresses");
+		log_err("cannot register the peer handlers for VIPs");
 }

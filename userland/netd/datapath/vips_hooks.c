@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * An interface has one data path: that of netd.conf, else netfilter when one of its addresses asks for it.
+ * Each interface has one data path: the one set in netd.conf, or else netfilter if one of its VIPs requests
+ * it.
  *
- * When it changes, the new hooks come before the old ones go. Meanwhile a packet meets both, which decide alike on the same
- * tables. Only what comes out of the hold queue must not be decided twice; the loop releases nothing while it is in here.
+ * When the data path changes, the new hooks are attached before the old ones are removed. In between, a
+ * packet passes both, which reach the same verdict from the same tables. Only packets released from the
+ * hold queue must not be processed twice, and the event loop releases none while this code runs.
  */
 #include "datapath_int.h"
 
@@ -15,10 +17,10 @@
 #include "userland/lib/log.h"
 #include "userland/netd/host/dip_module.h"
 
-#define LOAD_AGAIN_MS 10000
+#define LOAD_RETRY_MS 10000
 
-#define NO_MODULE	 "the netfilter data path needs the module dip, which does not load"
-#define NO_MODULE_REMEDY "`netctl check` there says why; netssi-dkms has the module"
+#define NO_MODULE	 "the netfilter data path needs the module dip, which cannot be loaded"
+#define NO_MODULE_REMEDY "run `netctl check` on that node for the cause; the module is in netssi-dkms"
 
 const char *vips_hooks_name(enum vip_hooks hooks)
 {
@@ -41,11 +43,11 @@ static enum vip_hooks wanted_on(const struct datapath *dp, int ifindex)
 	return vips_hooks_by_module(dp, asked) ? HOOKS_NETFILTER : HOOKS_EBPF;
 }
 
-/* ---- the module comes into the kernel: in a worker, for the loop has a lease to renew ---- */
+/* ---- loading the module, in a worker because the event loop must renew the lease ---- */
 struct load_job {
 	uv_work_t work;
-	struct datapath *dp;	/* loop thread only */
-	struct peer_call *call; /* who asked, or NULL */
+	struct datapath *dp;	/* event loop thread only */
+	struct peer_call *call; /* peer request to answer, or NULL */
 	int err;
 };
 
@@ -96,20 +98,23 @@ static int load(struct datapath *dp, struct peer_call *call)
 	return 0;
 }
 
-/* 0, -EINPROGRESS, or -ENOENT, also while it is tried again. */
-static int module_is_there(struct datapath *dp)
+/*
+ * Returns 0 if the module is loaded, -EINPROGRESS during the first attempt, or -ENOENT after a failure,
+ * also during retries.
+ */
+static int module_status(struct datapath *dp)
 {
 	const struct dip_loading *m = &dp->module;
 
 	if (!m->under_way && dip_module_loaded())
 		return 0;
-	if (!m->under_way && (!m->failed_ms || uv_now(dp->netd->loop) - m->failed_ms >= LOAD_AGAIN_MS))
+	if (!m->under_way && (!m->failed_ms || uv_now(dp->netd->loop) - m->failed_ms >= LOAD_RETRY_MS))
 		load(dp, NULL);
 	return m->failed_ms ? -ENOENT : -EINPROGRESS;
 }
 
-/* Could this node serve an address that asks for netfilter, or one that does not? */
-static void on_question(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+/* Peer request: can this node provide the data path that a VIP needs? */
+static void on_datapath_request(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct datapath *dp = arg;
 	int err = 0;
@@ -121,11 +126,11 @@ static void on_question(void *arg, uint32_t from, json_t *request, struct peer_c
 
 void vips_hooks_start(struct datapath *dp)
 {
-	if (peer_handle(dp->netd->peers, "vip-datapath", on_question, dp))
-		log_err("cannot answer the peers about data paths");
+	if (peer_handle(dp->netd->peers, "vip-datapath", on_datapath_request, dp))
+		log_err("cannot register the peer handler for data path checks");
 }
 
-/* ---- netd's own devices: BPF programs, unless no interface has any ---- */
+/* ---- netd's own devices: they use BPF programs if any VIP interface does ---- */
 static enum vip_hooks for_own_devices(const struct datapath *dp)
 {
 	enum vip_hooks hooks = HOOKS_NONE;
@@ -153,7 +158,7 @@ int vips_hooks_attach_tunnel(struct datapath *dp, int ifindex, const char *pin)
 	return err || !hooked ? err : dip_module_detach(hooked);
 }
 
-static int queue_by(struct datapath *dp, enum vip_hooks hooks, int ifindex)
+static int attach_queue_hooks(struct datapath *dp, enum vip_hooks hooks, int ifindex)
 {
 	const char *in = dip_bpf_prog_name(DIP_PROG_TC_TAP), *out = dip_bpf_prog_name(DIP_PROG_TC_BACK);
 	int err;
@@ -180,7 +185,7 @@ int vips_hooks_attach_queue(struct datapath *dp)
 
 	if (!dp->hold || hooks == HOOKS_NONE || hooks == dp->queue_hooks)
 		return 0;
-	err = queue_by(dp, hooks, hold_ifindex(dp->hold));
+	err = attach_queue_hooks(dp, hooks, hold_ifindex(dp->hold));
 	if (err)
 		datapath_set_error(dp, "cannot attach to %s: %s", HOLD_DEVICE, dip_bpf_error());
 	else
@@ -201,7 +206,7 @@ static struct pin pin_of(const char *way, const struct vip *v)
 	return p;
 }
 
-static int by_bpf(struct datapath *dp, struct vip *v)
+static int attach_bpf(struct datapath *dp, struct vip *v)
 {
 	int err = dip_bpf_attach(dp->bpf, DIP_PROG_TC_OUT, v->link.index, 0, pin_of("out", v).name);
 
@@ -217,13 +222,13 @@ static int by_bpf(struct datapath *dp, struct vip *v)
 	return 0;
 }
 
-static int by_module(struct datapath *dp, struct vip *v)
+static int attach_module(struct datapath *dp, struct vip *v)
 {
-	int err = module_is_there(dp);
+	int err = module_status(dp);
 
 	if (err) {
 		snprintf(v->state, sizeof(v->state), "%s",
-			 err == -EINPROGRESS ? VIP_STARTING : NO_MODULE "; `netctl check` says why");
+			 err == -EINPROGRESS ? VIP_STARTING : NO_MODULE "; `netctl check` shows the cause");
 		return err;
 	}
 	err = dip_module_attach(dp->bpf, v->link.index, SSI_DIP_INTERFACE);
@@ -231,7 +236,7 @@ static int by_module(struct datapath *dp, struct vip *v)
 		snprintf(v->state, sizeof(v->state), "cannot attach to %s: %.200s%s", v->link.name,
 			 dip_bpf_error(), err == -EPROTO ? "; rmmod dip" : "");
 		if (err ==
-		    -EPROTO) /* its tables get no lease any more, and it cannot be unloaded while it has hooks */
+		    -EPROTO) /* its tables get no more leases, and it cannot be unloaded while hooked */
 			dip_module_detach(0);
 		return err;
 	}
@@ -241,30 +246,33 @@ static int by_module(struct datapath *dp, struct vip *v)
 	return 0;
 }
 
-/* Of this netd or of an earlier one. */
+/* Returns true if this netd or a previous one attached BPF programs to the interface. */
 static bool has_bpf(const struct datapath *dp, const struct vip *v)
 {
 	return v->hooks == HOOKS_EBPF ||
 	       dip_bpf_link(dp->bpf, DIP_PROG_TC_IN, v->link.index, pin_of("in", v).name) != DIP_LINK_NONE;
 }
 
-/* An interface that is served goes on with what it has until the other can be had. */
-static int change(struct datapath *dp, struct vip *v, enum vip_hooks hooks)
+/*
+ * Switches the data path. If that fails, an interface that already has hooks keeps them until a retry
+ * succeeds.
+ */
+static int switch_hooks(struct datapath *dp, struct vip *v, enum vip_hooks hooks)
 {
-	int err = hooks == HOOKS_EBPF ? by_bpf(dp, v) : by_module(dp, v);
+	int err = hooks == HOOKS_EBPF ? attach_bpf(dp, v) : attach_module(dp, v);
 
 	if (!err || !(hooks == HOOKS_EBPF ? v->hooks == HOOKS_NETFILTER : has_bpf(dp, v)))
 		return err;
 	dp->postponed = true;
 	if (v->hooks == HOOKS_NETFILTER)
 		dip_bpf_detach(dp->bpf, pin_of("out", v).name);
-	return v->hooks == HOOKS_NONE ? by_bpf(dp, v) : 0;
+	return v->hooks == HOOKS_NONE ? attach_bpf(dp, v) : 0;
 }
 
 int vips_hooks_attach(struct datapath *dp, struct vip *v)
 {
 	enum vip_hooks was = v->hooks, hooks = wanted_on(dp, v->link.index);
-	int err = was == hooks ? 0 : change(dp, v, hooks);
+	int err = was == hooks ? 0 : switch_hooks(dp, v, hooks);
 
 	if (err)
 		return err;
@@ -307,13 +315,15 @@ json_t *vips_hooks_problem(const struct datapath *dp)
 
 		if (v->hooks == HOOKS_NETFILTER && wanted_on(dp, v->link.index) == HOOKS_EBPF)
 			return json_pack("{ss,ss++,ss}", "severity", "warning", "problem", v->link.name,
-					 " keeps netfilter: ", "the BPF programs cannot be attached",
-					 "remedy", "`netctl check` may say why; netd tries again by itself");
+					 " still uses netfilter: ", "the BPF programs cannot be attached",
+					 "remedy",
+					 "`netctl check` may show the cause; netd retries automatically");
 		if (v->hooks == HOOKS_EBPF && wanted_on(dp, v->link.index) == HOOKS_NETFILTER &&
 		    (dp->module.failed_ms || !dp->module.under_way))
 			return json_pack("{ss,ss++,ss}", "severity", "warning", "problem", v->link.name,
-					 " keeps its BPF programs: ", "the module dip cannot be used",
-					 "remedy", "`netctl check` says why; netd tries again by itself");
+					 " still uses its BPF programs: ", "the module dip cannot be used",
+					 "remedy",
+					 "`netctl check` shows the cause; netd retries automatically");
 	}
 	return NULL;
 }

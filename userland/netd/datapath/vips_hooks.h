@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* What decides on the interfaces of cluster addresses: BPF programs, or the module dip. One thread: the loop. */
+/*
+ * Selects and attaches the packet hooks of VIP interfaces: BPF programs or the dip netfilter module. Event
+ * loop thread only.
+ */
 #ifndef SSI_VIPS_HOOKS_H
 #define SSI_VIPS_HOOKS_H
 
@@ -12,28 +15,31 @@ struct vip;
 
 enum vip_hooks { HOOKS_NONE, HOOKS_EBPF, HOOKS_NETFILTER };
 
-/* The module dip, as far as netd has tried to load it. */
+/* State of netd's attempts to load the dip module. */
 struct dip_loading {
 	bool under_way;
-	uint64_t failed_ms; /* uv_now(); 0: it has not */
+	uint64_t failed_ms; /* uv_now() of the last failure, or 0 */
 };
 
 void vips_hooks_start(struct datapath *dp);
 const char *vips_hooks_name(enum vip_hooks hooks);
-/* Is this node to serve an address that asks for netfilter, or one that does not, by the module? */
+/* Returns true if this node uses the module for a VIP. `asked` says whether the VIP requests netfilter. */
 bool vips_hooks_by_module(const struct datapath *dp, bool asked);
 
-/* Gives the interface of an exposed address the hooks that it is to have; harmless when it has. Else -errno, and v->state. */
+/*
+ * Attaches the required hooks to an exposed VIP's interface. Idempotent. Returns 0, or -errno with v->state
+ * set.
+ */
 int vips_hooks_attach(struct datapath *dp, struct vip *v);
-/* ... and the device of the hold queue. */
+/* Attaches the hooks of the hold queue device. */
 int vips_hooks_attach_queue(struct datapath *dp);
-/* ... and the tunnel between nodes, whose program is pinned by this name. */
+/* Attaches the hooks of the tunnel device. `pin` is the name of the pinned link. */
 int vips_hooks_attach_tunnel(struct datapath *dp, int ifindex, const char *pin);
-/* The module leaves interfaces that no address is on. */
+/* Detaches the module from interfaces without a VIP. */
 void vips_hooks_detach_unused(struct datapath *dp);
-/* Is an address on this interface, and are BPF programs its hooks? */
+/* Returns true if the interface has a VIP and uses BPF programs. */
 bool vips_hooks_are_bpf(const struct datapath *dp, const char *ifname);
-/* For `status`: that an interface goes on with other hooks than it is to have; or NULL. */
+/* Returns a `status` problem if an interface could not switch to its configured data path, else NULL. */
 json_t *vips_hooks_problem(const struct datapath *dp);
 
 #endif

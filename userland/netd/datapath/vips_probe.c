@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Speaking about an address on an interface's segment: that it is ours, and the question
- * whether it is free. As RFC 5227 and RFC 4862 ask, with shorter waits: what is up
- * answers within milliseconds. All nodes ask at the same time, so the probes of
- * others say nothing; whoever speaks as the address has it.
+ * Announces VIPs and detects duplicate addresses, following RFC 5227 and RFC 4862 with shorter waits, since
+ * a live host replies within milliseconds. All nodes probe at the same time, so probes from others are
+ * ignored; only a host that uses the address as its sender counts as a conflict.
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -17,9 +16,9 @@
 
 #define PROBES	3
 #define GAP_MS	100
-#define WAIT_MS 300 /* after the last */
+#define WAIT_MS 300 /* after the last probe */
 
-/* The frame's source stays this node's own MAC, so that no switch ever learns the shared one. */
+/* The Ethernet source is always this node's own MAC, so that no switch learns the shared MAC. */
 void vips_announce(const struct vip *v)
 {
 	struct ipaddr addr = vips_addr(v);
@@ -43,7 +42,7 @@ struct probe {
 	int fd, sent, handles;
 	struct ipaddr addr;
 	struct vips_frame frame;
-	uint8_t own[6]; /* the cluster's MAC: another node that still has the address */
+	uint8_t own[6]; /* the VIP's shared MAC; replies with it come from other nodes */
 	vips_probe_fn *done;
 	void *arg;
 };
@@ -92,7 +91,7 @@ static void probe_tick(uv_timer_t *t)
 		return;
 	}
 	if (send(p->fd, p->frame.data, p->frame.len, MSG_DONTWAIT) < 0)
-		log_debug("probe of %s: %m", ipaddr_text(&p->addr));
+		log_debug("cannot send a probe for %s: %m", ipaddr_text(&p->addr));
 	uv_timer_start(t, probe_tick, ++p->sent == PROBES ? WAIT_MS : GAP_MS, 0);
 }
 

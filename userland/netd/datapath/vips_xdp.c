@@ -1,15 +1,17 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Native XDP on the interfaces of cluster addresses, or none: where the driver has none, tc decides alone. Generic XDP
- * would have to copy nearly every packet first, and the copy has lost the length of its MAC header (6.12 to 6.18): tc
- * programs behind it see the packet shifted.
+ * Attaches native XDP to VIP interfaces. Without driver support, tc alone steers the packets. Generic XDP
+ * is not used: it copies nearly every packet, and the copy loses its MAC header length (Linux 6.12 to
+ * 6.18), so later tc programs see shifted data.
  *
- * Many drivers reset the device when XDP begins or ends, and a copper link takes seconds to come back: longer than a
- * lease, and a new cluster address would do it to all nodes at once. Whether one does shows only when it is too late,
- * so all take turns but those that are known not to. Until then tc decides alone, as an address needs no XDP. The turn
- * is an entry of the set `conf`: TURN = "number incarnation". While it stands all nodes ask for a long lease, for the
- * one whose link is down may be the voter without which nobody gets any. Who leads hands that over first: nothing
- * could be agreed on until the others notice its silence.
+ * Many drivers reset the NIC when XDP is attached or detached, and a copper link takes seconds to return.
+ * That is longer than a lease, and adding a VIP would hit all nodes at once. This cannot be detected in
+ * advance, so nodes take turns unless their driver is known to be safe. tc steers alone in the meantime.
+ *
+ * The turn is an entry in the replicated table `conf`: TURN = "number incarnation". While it exists, all
+ * nodes request an extended lease, because the node whose link is down may be a voter needed for quorum. A
+ * leader hands over leadership before its turn; otherwise nothing could be committed until the others
+ * detected its absence.
  */
 #include "datapath_int.h"
 
@@ -33,14 +35,14 @@
 #define CONF_TYPE 2
 #define TICK_MS	  250
 #define LEASE_MS  30000
-#define ASK_MS	  1000	/* an answer of the cluster may take so long */
-#define GRANT_MS  1000	/* from "it may be had" to having it */
-#define LEAD_MS	  5000	/* somebody else may take so long to lead */
-#define OLD_MS	  5000	/* who has not asked by then knows nothing of turns */
-#define DOWN_MS	  1500	/* a driver may take the link down a moment later */
-#define LATER_MS  60000 /* until it is tried again */
+#define ASK_MS	  1000	/* time allowed for a write to the cluster */
+#define GRANT_MS  1000	/* from an extended lease being permitted until it is granted */
+#define LEAD_MS	  5000	/* time allowed for handing over leadership */
+#define OLD_MS	  5000	/* a node that has not extended its lease by then does not support turns */
+#define DOWN_MS	  1500	/* a driver may take the link down after a delay */
+#define LATER_MS  60000 /* delay before the next attempt */
 
-/* ---- one interface --------------------------------------------------------------------- */
+/* ---- one interface ---- */
 
 struct pin {
 	char name[IFNAMSIZ + 8];
@@ -70,7 +72,7 @@ static const char *mode_of(int ifindex)
 	return "none";
 }
 
-/* The link stays; or there is no native XDP, which is found out without harm. */
+/* Returns true if the driver keeps the link up when XDP changes, or harmlessly rejects native XDP. */
 static bool keeps_link(const char *ifname)
 {
 	static const char *const drivers[] = {
@@ -82,7 +84,7 @@ static bool keeps_link(const char *ifname)
 
 	snprintf(rq.ifr_name, sizeof(rq.ifr_name), "%s", ifname);
 	if (fd < 0 || ioctl(fd, SIOCETHTOOL, &rq))
-		return errno == ENODEV; /* nothing is left to be disturbed */
+		return errno == ENODEV; /* a removed interface cannot be disturbed */
 	for (size_t i = 0; i < sizeof(drivers) / sizeof(drivers[0]); i++)
 		if (!strncmp(info.driver, drivers[i], sizeof(info.driver)))
 			return true;
@@ -100,7 +102,7 @@ static void attach(struct datapath *dp, struct vip *v)
 
 	v->xdp_waits = false;
 	if (dip_bpf_attach(dp->bpf, DIP_PROG_XDP, v->link.index, XDP_FLAGS_DRV_MODE, pin.name)) {
-		log_notice("no native XDP on %s, tc decides alone: %s", v->link.name, dip_bpf_error());
+		log_notice("no native XDP on %s, using tc only: %s", v->link.name, dip_bpf_error());
 		v->xdp = "none";
 		return;
 	}
@@ -118,7 +120,7 @@ void vips_xdp_attach(struct datapath *dp, struct vip *v)
 		v->xdp = "none";
 		return;
 	}
-	/* A program that decides by another version's tables must go at once. */
+	/* A program that uses another version's tables must be replaced at once. */
 	v->xdp_waits = is != DIP_LINK_OURS && !(is == DIP_LINK_OTHER && dip_bpf_foreign(dp->bpf)) &&
 		       takes_turns(dp, v->link.name);
 	if (v->xdp_waits)
@@ -127,7 +129,7 @@ void vips_xdp_attach(struct datapath *dp, struct vip *v)
 		attach(dp, v);
 }
 
-/* ---- programs that nobody needs any more ------------------------------------------------- */
+/* ---- programs that are no longer needed ---- */
 
 bool vips_xdp_may_end(struct datapath *dp, const char *ifname)
 {
@@ -145,7 +147,7 @@ void vips_xdp_detach(struct datapath *dp, struct vip *v)
 		return;
 	if (vips_xdp_may_end(dp, v->link.name) || (is == DIP_LINK_OTHER && dip_bpf_foreign(dp->bpf)))
 		dip_bpf_detach(dp->bpf, pin.name);
-	else /* until then it drops what the module would */
+	else /* until this node's turn, XDP drops the same packets as the module */
 		v->xdp = mode_of(v->link.index);
 }
 
@@ -155,8 +157,8 @@ static void close_dir(DIR **d)
 		closedir(*d);
 }
 
-/* An interface without cluster address, or with the module, whose program waits for its end. */
-static bool next_to_end(struct datapath *dp, char ifname[IFNAMSIZ])
+/* Finds an interface whose XDP program waits to be detached, because it has no VIP or now uses the module. */
+static bool next_to_detach(struct datapath *dp, char ifname[IFNAMSIZ])
 {
 	_cleanup_(close_dir) DIR *dir = opendir(NETD_BPF_DIR "/links");
 	struct dirent *e;
@@ -176,12 +178,12 @@ bool vips_xdp_stays(struct datapath *dp)
 {
 	char ifname[IFNAMSIZ];
 
-	return next_to_end(dp, ifname);
+	return next_to_detach(dp, ifname);
 }
 
-/* ---- what this node would do in its turn -------------------------------------------------- */
+/* ---- the work of this node's turn ---- */
 
-static struct vip *next_to_begin(struct datapath *dp)
+static struct vip *next_to_attach(struct datapath *dp)
 {
 	for (int i = 0; i < DATAPATH_VIPS; i++)
 		if (dp->vips[i].exposed && dp->vips[i].xdp_waits)
@@ -192,19 +194,22 @@ static struct vip *next_to_begin(struct datapath *dp)
 static bool has_work(struct datapath *dp)
 {
 	return dp->bpf && uv_now(dp->netd->loop) >= dp->xdp_turn.later_ms &&
-	       (next_to_begin(dp) || vips_xdp_stays(dp));
+	       (next_to_attach(dp) || vips_xdp_stays(dp));
 }
 
-/* One interface; the loop stands still while the driver resets it, which the long lease bears. */
+/*
+ * Handles one interface. The event loop blocks while the driver resets the NIC, which the extended lease
+ * covers.
+ */
 static void do_work(struct datapath *dp)
 {
-	struct vip *first = next_to_begin(dp);
+	struct vip *first = next_to_attach(dp);
 	struct member_cluster cluster;
 	char ifname[IFNAMSIZ];
 
 	member_cluster(dp->netd->member, &cluster);
 	if (!first) {
-		if (next_to_end(dp, ifname))
+		if (next_to_detach(dp, ifname))
 			dip_bpf_detach(dp->bpf, pin_of(ifname).name);
 		vips_apply(dp);
 		return;
@@ -212,11 +217,11 @@ static void do_work(struct datapath *dp)
 	for (int i = 0; i < DATAPATH_VIPS; i++)
 		if (dp->vips[i].exposed && dp->vips[i].link.index == first->link.index)
 			attach(dp, &dp->vips[i]);
-	log_notice("XDP %s on %s, in the turn of this node; %s leads the cluster", first->xdp,
+	log_notice("XDP %s on %s, set in this node's turn; %s leads the cluster", first->xdp,
 		   first->link.name, member_name(dp->netd->member, cluster.leader));
 }
 
-/* ---- whose turn it is -------------------------------------------------------------------- */
+/* ---- taking turns ---- */
 
 static struct kddm_set *conf_of(const struct datapath *dp)
 {
@@ -228,7 +233,7 @@ static const struct node_info *info_of(const struct datapath *dp, uint32_t numbe
 	return nodes_get(kddm_set_by_id(dp->netd->kddm, NODES_TYPE_ID), number);
 }
 
-/* The node that the entry names, unless that life of it is over. */
+/* Returns the node that holds the turn, or 0 if that incarnation of the node is no longer up. */
 static uint32_t holder_of(const struct datapath *dp, const struct kddm_object *turn)
 {
 	unsigned long long incarnation;
@@ -266,8 +271,8 @@ static void submit(struct datapath *dp, const struct kddm_object *turn, bool tak
 		kddm_batch_free(b);
 }
 
-/* Does every node that is up have its long lease, or may have it? */
-static bool all_may_wait(struct datapath *dp)
+/* Returns true if every live node has been permitted an extended lease. */
+static bool all_leases_extended(struct datapath *dp)
 {
 	const struct kddm_object *obj;
 
@@ -281,7 +286,7 @@ static bool all_may_wait(struct datapath *dp)
 	return true;
 }
 
-/* Nodes of a version that knows nothing of turns go on if the others can lead them. */
+/* Nodes of a version without turns are unaffected if the remaining voters form a quorum. */
 static bool others_suffice(struct datapath *dp)
 {
 	const struct node_info *self = info_of(dp, datapath_self(dp));
@@ -294,9 +299,9 @@ static bool others_suffice(struct datapath *dp)
 static void give_up(struct datapath *dp)
 {
 	if (!dp->xdp_turn.later_ms)
-		log_notice("XDP stays as it is, tc decides alone: this node's link might go down for longer "
-			   "than "
-			   "others that need it can wait; when all run this version they can");
+		log_notice(
+			"XDP is left unchanged and tc steers alone: this node's link might stay down longer "
+			"than nodes that depend on it can wait; upgrade all nodes to this version");
 	dp->xdp_turn.later_ms = uv_now(dp->netd->loop) + LATER_MS;
 }
 
@@ -309,8 +314,8 @@ bool vips_xdp_waits(const struct datapath *dp, const struct vip *v)
 		uv_now(dp->netd->loop) >= dp->xdp_turn.later_ms);
 }
 
-/* The link is up, and who grants leases has been reached since. */
-static bool is_back(struct datapath *dp, uint64_t since_ms)
+/* Returns true if all links are up and the lease has been renewed since the change. */
+static bool link_recovered(struct datapath *dp, uint64_t since_ms)
 {
 	uint64_t lease_ms = member_lease_expiry_ns(dp->netd->member) / 1000000;
 
@@ -330,8 +335,8 @@ static void step(struct datapath *dp, int step)
 	dp->xdp_turn.since_ms = dp->xdp_turn.granted_ms = uv_now(dp->netd->loop);
 }
 
-/* The turn is this node's. True: it is over. */
-static bool go_on(struct datapath *dp)
+/* Advances this node's turn. Returns true when the turn is finished. */
+static bool advance_turn(struct datapath *dp)
 {
 	struct xdp_turn *t = &dp->xdp_turn;
 	uint64_t now = uv_now(dp->netd->loop);
@@ -341,11 +346,11 @@ static bool go_on(struct datapath *dp)
 		step(dp, TURN_LEASES);
 		return !has_work(dp);
 	case TURN_LEASES:
-		if (!all_may_wait(dp) && now - t->since_ms < OLD_MS) {
+		if (!all_leases_extended(dp) && now - t->since_ms < OLD_MS) {
 			t->granted_ms = now;
 			return false;
 		}
-		if (!all_may_wait(dp) && !others_suffice(dp)) {
+		if (!all_leases_extended(dp) && !others_suffice(dp)) {
 			give_up(dp);
 			return true;
 		}
@@ -358,7 +363,7 @@ static bool go_on(struct datapath *dp)
 		return false;
 	case TURN_LINK:
 		return now - t->since_ms >= DOWN_MS &&
-		       (is_back(dp, t->since_ms) || now - t->since_ms >= LEASE_MS);
+		       (link_recovered(dp, t->since_ms) || now - t->since_ms >= LEASE_MS);
 	}
 	return true;
 }
@@ -373,7 +378,7 @@ static void on_tick(void *arg)
 	if (!dp->synced || uv_now(dp->netd->loop) - dp->xdp_turn.asked_ms < (holder ? 0 : ASK_MS))
 		return;
 	if (holder && holder == datapath_self(dp)) {
-		if (go_on(dp)) {
+		if (advance_turn(dp)) {
 			step(dp, TURN_NONE);
 			submit(dp, turn, false);
 		}

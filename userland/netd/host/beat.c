@@ -3,7 +3,7 @@
 
 #include "beat.h"
 
-static struct beat *beats, *following; /* `following`: where beat() goes on */
+static struct beat *beats, *following; /* `following` is the next entry that beat() visits */
 
 void beat_start(struct beat *b)
 {

@@ -1,28 +1,28 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Looks that come again and again, at common moments: an idle netd wakes once for all of them, not for each. Membership gives
- * the beat, for it wakes anyway (member_loop.c). One thread, the loop's.
+ * Periodic callbacks on a shared tick, so that an idle netd wakes up once for all of them. The membership
+ * code, which wakes up anyway, drives the tick (member_loop.c). Event loop thread only.
  */
 #ifndef SSI_BEAT_H
 #define SSI_BEAT_H
 
 #include <stdint.h>
 
-#define BEAT_MS 100 /* about so often; a look may be as much late, or half of it early */
+#define BEAT_MS 100 /* approximate tick; a callback may be one tick late or half a tick early */
 
-/* Of its owner, who fills in the first three. */
+/* Allocated by the caller, who sets the first three fields. */
 struct beat {
 	unsigned int every_ms;
-	void (*due)(void *arg); /* may stop any of them */
+	void (*due)(void *arg); /* may call beat_stop() on any beat */
 	void *arg;
 	struct beat *next;
 	uint64_t last_ms;
 };
 
 void beat_start(struct beat *b);
-/* Also of one that does not run. */
+/* Safe to call on a beat that is not running. */
 void beat_stop(struct beat *b);
-/* All that are due. */
+/* Runs all callbacks that are due. */
 void beat(uint64_t now_ms);
 
 #endif

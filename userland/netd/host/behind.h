@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The loop's worker threads have netd's real-time priority, for they write the log. Who is at something there for long goes behind the
- * programs of the node meanwhile:
+ * The event loop's worker threads have netd's real-time priority because they write the replicated log.
+ * Long-running jobs drop to SCHED_OTHER for the current scope with:
  *
  *	_behind_ struct behind b = behind_begin();
  */
@@ -13,7 +13,7 @@
 #include "userland/lib/cleanup.h"
 
 struct behind {
-	int policy; /* < 0: not known */
+	int policy; /* negative if unknown */
 	struct sched_param usual;
 };
 

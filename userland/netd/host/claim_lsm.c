@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Loading and attaching of bpf/claim_hooks.bpf.c. A link of an LSM program cannot be
- * given another program: the new one is attached beside the old, takes over its pin,
- * and the old one ends; nobody slips through, some are asked for twice.
+ * Loads and attaches bpf/claim_hooks.bpf.c. An LSM link cannot be updated, so the new program is attached
+ * next to the old one and then takes over its pin. No call goes unchecked, but some are checked twice.
  */
 #include "claim_lsm.h"
 
@@ -60,7 +59,7 @@ __attribute__((format(printf, 2, 3))) static int fail(int err, const char *fmt, 
 	return err;
 }
 
-/* A program can be attached where it would never run. */
+/* Attaching succeeds even if the BPF LSM is not enabled, so check the list of active LSMs. */
 static bool lsm_runs_bpf(void)
 {
 	uint64_t id[LSMS_MAX];
@@ -87,19 +86,18 @@ static int reuse(struct bpf_map *map, const char *dir, const char *name)
 	return err ? fail(err, "%s: %s", path, strerror(-err)) : 0;
 }
 
-/* The kernel loads the module for who asks for its netlink family. */
+/* Resolving the generic netlink family makes the kernel load the module. */
 static int module_ready(void)
 {
 	struct genl *genl;
 	int err = genl_open(SSI_CORE_FAMILY, SSI_CORE_VERSION, &genl);
 
 	if (err == -EPROTONOSUPPORT)
-		return fail(err,
-			    "the module ssi_core that is loaded is of another release, see netctl check");
+		return fail(err, "the loaded ssi_core module is from another release; see netctl check");
 	if (!err)
 		genl_close(genl);
 	if (err || access(MODULE_BTF, R_OK))
-		return fail(-EOPNOTSUPP, "the module ssi_core is not loaded; modprobe ssi_core");
+		return fail(-EOPNOTSUPP, "the ssi_core module is not loaded; run modprobe ssi_core");
 	return 0;
 }
 
@@ -110,16 +108,16 @@ static int load(struct claim_lsm *h)
 	if (err)
 		return err;
 	if (!lsm_runs_bpf())
-		return fail(-EOPNOTSUPP, "this kernel runs no BPF LSM programs; boot it with lsm=...,bpf");
+		return fail(-EOPNOTSUPP, "the BPF LSM is not enabled in this kernel; boot with lsm=...,bpf");
 	h->skel = claim_hooks__open();
 	if (!h->skel)
-		return fail(-errno, "BPF object: %s", strerror(errno));
+		return fail(-errno, "cannot open the BPF object: %s", strerror(errno));
 	err = reuse(h->skel->maps.claim_conf, h->dir, "dip_conf");
 	err = err ? err : reuse(h->skel->maps.dip_socks, h->dir, "dip_socks");
 	if (err)
 		return err;
 	err = claim_hooks__load(h->skel);
-	return err ? fail(err, "the LSM programs do not load: %s", strerror(-err)) : 0;
+	return err ? fail(err, "cannot load the LSM programs: %s", strerror(-err)) : 0;
 }
 
 int claim_lsm_load(struct claim_lsm **out, const char *pin_dir)

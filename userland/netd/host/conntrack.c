@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Dumped by address, the kernel filters; deleted one by one. A machine that tracks nothing is left alone. */
+/*
+ * Dumps conntrack entries with a kernel-side address filter and deletes them one by one. Does nothing if
+ * conntrack is unused.
+ */
 #include "conntrack.h"
 
 #include <arpa/inet.h>
@@ -14,15 +17,15 @@
 
 #define IN_USE "/proc/sys/net/netfilter/nf_conntrack_count"
 
-/* CTA_FILTER_*_FLAGS; the kernel's header keeps them to itself. */
+/* Values for CTA_FILTER_*_FLAGS, which the kernel's UAPI headers do not export. */
 #define FILTER_IP_SRC 0x01
 #define FILTER_IP_DST 0x02
 
 struct forgetting {
-	bool theirs; /* the address called, else it was called */
+	bool theirs; /* true: the VIP initiated the connection; false: it accepted it */
 	bool (*forget)(void *arg, uint8_t proto, uint16_t port);
 	void *arg;
-	char *found; /* CTA_TUPLE_ORIG attributes, one behind the other */
+	char *found; /* concatenated CTA_TUPLE_ORIG attributes */
 	size_t len, size;
 };
 
@@ -44,7 +47,7 @@ static const struct nlattr *nested(const struct nlattr *nest, int type)
 	return NULL;
 }
 
-static void take(struct forgetting *f, const struct nlattr *orig)
+static void collect_tuple(struct forgetting *f, const struct nlattr *orig)
 {
 	const struct nlattr *proto = nested(orig, CTA_TUPLE_PROTO), *num, *port;
 	size_t len = MNL_ALIGN(orig->nla_len);
@@ -64,7 +67,7 @@ static int dump_cb(const struct nlmsghdr *nlh, void *arg)
 	const struct nlattr *a;
 
 	mnl_attr_for_each(a, nlh, sizeof(struct nfgenmsg)) if (mnl_attr_get_type(a) == CTA_TUPLE_ORIG)
-		take(arg, a);
+		collect_tuple(arg, a);
 	return MNL_CB_OK;
 }
 
@@ -106,7 +109,10 @@ static int forget_found(struct nl *nl, const struct ipaddr *vip, const struct fo
 	return n;
 }
 
-/* A walk over an empty table takes milliseconds, too. Without the file nothing is tracked, and asking would begin that. */
+/*
+ * Even dumping an empty table takes milliseconds. If the file is missing, conntrack is not loaded, and a
+ * request would load it.
+ */
 static bool any_tracked(void)
 {
 	FILE *f = fopen(IN_USE, "re");

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The kernel's connection tracking, where it is in use: a connection that comes back to a node is far from where
- * that node saw it last, and would be called invalid. So what it knows is forgotten first. Loop thread.
+ * Deletes stale conntrack entries. When a connection migrates back to a node, its sequence numbers are far
+ * ahead of that node's entry, and conntrack would mark its packets as invalid. Event loop thread only.
  */
 #ifndef SSI_CONNTRACK_H
 #define SSI_CONNTRACK_H
@@ -11,7 +11,10 @@
 
 #include "ipaddr.h"
 
-/* Forgets the connections of `vip` whose own port `forget` says. How many, or -errno. */
+/*
+ * Deletes the entries of `vip` for which `forget` returns true, given the local port. Returns their number
+ * or -errno.
+ */
 int conntrack_forget(const struct ipaddr *vip, bool (*forget)(void *arg, uint8_t proto, uint16_t port),
 		     void *arg);
 

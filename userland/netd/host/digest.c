@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See digest.h. */
+/* Computes and caches SHA-256 digests of files. */
 #include "digest.h"
 
 #include <errno.h>
@@ -17,31 +17,34 @@
 #define SUM_BYTES (DIGEST_SIZE / 2)
 #define CHUNK	  (256 * 1024)
 
-/* What a file has to be still, so that its content is. No padding: it is compared as bytes. */
+/*
+ * Cache key: a file with the same values has the same content. Compared with memcmp(), so it must have no
+ * padding.
+ */
 struct state {
 	uint64_t dev, ino;
 	int64_t size, changed_s, changed_ns;
 };
 
-/* ---- remembered: a place has few digests, the last one used comes first, and the last one falls out - */
+/* ---- set-associative cache with LRU replacement ---- */
 
-#define PLACES 2048
-#define WAYS   8
+#define CACHE_SETS 2048
+#define WAYS	   8
 
 struct known {
 	struct state file;
 	unsigned char sum[SUM_BYTES];
 };
 
-static struct known known[PLACES][WAYS];
+static struct known known[CACHE_SETS][WAYS];
 static pthread_mutex_t known_lock = PTHREAD_MUTEX_INITIALIZER;
 
-static struct known *place_of(const struct state *s)
+static struct known *cache_set(const struct state *s)
 {
-	return known[((s->ino ^ s->dev << 32) * 0x9e3779b97f4a7c15ULL >> 32) % PLACES];
+	return known[((s->ino ^ s->dev << 32) * 0x9e3779b97f4a7c15ULL >> 32) % CACHE_SETS];
 }
 
-/* The others go one back, over what was at `i`. */
+/* Moves `k` to the front of the set, shifting the other entries and overwriting entry `i`. */
 static void put_first(struct known *place, int i, const struct known *k)
 {
 	struct known first = *k;
@@ -50,9 +53,9 @@ static void put_first(struct known *place, int i, const struct known *k)
 	place[0] = first;
 }
 
-static bool recall(const struct state *s, unsigned char sum[SUM_BYTES])
+static bool cache_lookup(const struct state *s, unsigned char sum[SUM_BYTES])
 {
-	struct known *place = place_of(s);
+	struct known *place = cache_set(s);
 	int i = 0;
 
 	pthread_mutex_lock(&known_lock);
@@ -66,10 +69,10 @@ static bool recall(const struct state *s, unsigned char sum[SUM_BYTES])
 	return i < WAYS;
 }
 
-/* What was known of this file before it changed is of no use any more. */
-static void remember(const struct state *s, const unsigned char sum[SUM_BYTES])
+/* Replaces an outdated entry for the same file, or else the least recently used one. */
+static void cache_store(const struct state *s, const unsigned char sum[SUM_BYTES])
 {
-	struct known *place = place_of(s), k = {.file = *s};
+	struct known *place = cache_set(s), k = {.file = *s};
 	int i = 0;
 
 	memcpy(k.sum, sum, SUM_BYTES);
@@ -80,9 +83,9 @@ static void remember(const struct state *s, const unsigned char sum[SUM_BYTES])
 	pthread_mutex_unlock(&known_lock);
 }
 
-/* ---- read ------------------------------------------------------------------------------------------- */
+/* ---- reading files ---- */
 
-static int look(int fd, struct state *s)
+static int read_state(int fd, struct state *s)
 {
 	struct stat st;
 
@@ -96,7 +99,10 @@ static int look(int fd, struct state *s)
 	return S_ISREG(st.st_mode) ? 0 : -EINVAL;
 }
 
-/* The clock of a file system has ticks: a change soon after another one may leave its change time as it is. */
+/*
+ * Returns true if the ctime is over a second old. Timestamps are coarse, so a second change soon after the
+ * first may not update it.
+ */
 static bool is_settled(const struct state *s)
 {
 	struct timespec now;
@@ -111,7 +117,7 @@ static void free_md(EVP_MD_CTX **md)
 	EVP_MD_CTX_free(*md);
 }
 
-/* Not mapped: a file that is cut short meanwhile would end the program. */
+/* Uses pread() instead of mmap(), because a concurrent truncation would raise SIGBUS. */
 static int read_sum(int fd, unsigned char sum[SUM_BYTES])
 {
 	_behind_ struct behind behind = behind_begin();
@@ -147,14 +153,14 @@ int digest_of(int fd, char out[DIGEST_SIZE])
 {
 	unsigned char sum[SUM_BYTES];
 	struct state s = {};
-	int err = look(fd, &s);
+	int err = read_state(fd, &s);
 
-	if (!err && !recall(&s, sum)) {
+	if (!err && !cache_lookup(&s, sum)) {
 		bool settled = is_settled(&s);
 
 		err = read_sum(fd, sum);
-		if (!err && settled) /* if it changed meanwhile it is never in this state again */
-			remember(&s, sum);
+		if (!err && settled) /* if the file changed meanwhile, this key never matches again */
+			cache_store(&s, sum);
 	}
 	out[0] = '\0';
 	if (!err)
@@ -162,7 +168,7 @@ int digest_of(int fd, char out[DIGEST_SIZE])
 	return err;
 }
 
-/* ---- piece by piece ----------------------------------------------------------------------------------- */
+/* ---- incremental digests ---- */
 
 struct digest_sum {
 	EVP_MD_CTX *md;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * What is in a file, as text of a fixed length (SHA-256 in hex): the same text means the same content. A file is read once; its digest is
- * remembered for its device, inode, size and change time. Any thread.
+ * SHA-256 digests of files, in hex. Digests are cached by device, inode, size and ctime, so each file is
+ * read only once. Thread safe.
  */
 #ifndef SSI_DIGEST_H
 #define SSI_DIGEST_H
@@ -9,16 +9,19 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#define DIGEST_SIZE 65 /* with the NUL */
+#define DIGEST_SIZE 65 /* including the NUL */
 
-/* fd: a regular file, open for reading; its position stays. 0 or -errno. */
+/* `fd` must be a regular file open for reading; its offset is not changed. Returns 0 or -errno. */
 int digest_of(int fd, char out[DIGEST_SIZE]);
-/* The same of what comes piece by piece. NULL without memory; digest_end() frees it: 0 or -errno. */
+/*
+ * Incremental interface. digest_begin() returns NULL if memory runs out. digest_end() frees the context and
+ * returns 0 or -errno.
+ */
 struct digest_sum;
 struct digest_sum *digest_begin(void);
 void digest_add(struct digest_sum *d, const void *data, size_t size);
 int digest_end(struct digest_sum *d, char out[DIGEST_SIZE]);
-/* Can this be one? What comes from other nodes becomes part of a path. */
+/* Checks the syntax of a digest. Digests from other nodes become part of a path and must be validated. */
 bool digest_is_valid(const char *text);
 
 #endif

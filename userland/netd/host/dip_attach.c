@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The programs, and the pinned links by which they run where they belong. */
+/* Attaches the BPF programs through pinned links. */
 #include <dirent.h>
 #include <errno.h>
 #include <limits.h>
@@ -16,9 +16,10 @@
 #include "dip_bpf_int.h"
 #include "userland/lib/cleanup.h"
 
-#define LINKS	    "links"
-#define DOT	    ' '	   /* in a pin, for bpffs takes none and no interface has a blank */
-#define TC_PRIORITY 0x5351 /* ours on a clsact shared with others */
+#define LINKS "links"
+/* replaces '.' in pin names; bpffs forbids dots, interface names forbid spaces */
+#define DOT	    ' '
+#define TC_PRIORITY 0x5351 /* identifies netd's filters on a shared clsact qdisc */
 
 /* ---- programs ---- */
 
@@ -82,12 +83,12 @@ static int link_path(const struct dip_bpf *d, const char *name, char out[PATH_MA
 	int n = snprintf(out, PATH_MAX, "%s/" LINKS "/%s", d->dir, name);
 
 	if (n <= 0 || n >= PATH_MAX || strchr(name, '/'))
-		return dip_fail(-EINVAL, "%s: bad name of a link", name);
+		return dip_fail(-EINVAL, "%s: invalid link name", name);
 	replace(out + n - strlen(name), '.', DOT);
 	return 0;
 }
 
-/* Is the pinned link still where it should be? (a device that goes takes it along) */
+/* Returns true if the pinned link is still attached to `target`. Removing a device detaches its links. */
 static bool link_fits(int link, enum dip_prog prog, int target)
 {
 	struct bpf_link_info info = {0};
@@ -109,7 +110,9 @@ static bool link_fits(int link, enum dip_prog prog, int target)
 	       info.cgroup.attach_type == progs[prog].type;
 }
 
-/* 1: this program runs in the pinned link now; 0: there is none that fits. */
+/*
+ * Updates the pinned link to this program. Returns 1 on success, 0 if there is no matching link, or -errno.
+ */
 static int link_swap(const char *path, enum dip_prog prog, int target, int prog_fd)
 {
 	int link = bpf_obj_get(path), err;
@@ -138,7 +141,7 @@ static enum bpf_tc_attach_point clsact_point(int prog)
 	return progs[prog].type == BPF_TCX_EGRESS ? BPF_TC_EGRESS : BPF_TC_INGRESS;
 }
 
-/* Kernels before 6.6 have no tcx: a filter on clsact, found again by priority. */
+/* Kernels before 6.6 have no tcx, so use a clsact filter that is identified by its priority. */
 static int clsact_attach(enum dip_prog prog, int ifindex, int prog_fd)
 {
 	LIBBPF_OPTS(bpf_tc_hook, hook, .ifindex = ifindex, .attach_point = clsact_point(prog));
@@ -152,9 +155,9 @@ static int clsact_attach(enum dip_prog prog, int ifindex, int prog_fd)
 	return err ? dip_bpf_fail(err, "tc filter") : 0;
 }
 
-/* Such a filter is remembered by a pin of its program, NAME:IFINDEX:PROG. */
-static int clsact_keep(const struct dip_bpf *d, enum dip_prog prog, int ifindex, int prog_fd,
-		       const char *name)
+/* Attaches a clsact filter and records it by pinning its program as NAME:IFINDEX:PROG. */
+static int clsact_attach_pinned(const struct dip_bpf *d, enum dip_prog prog, int ifindex, int prog_fd,
+				const char *name)
 {
 	char path[PATH_MAX], full[NAME_MAX];
 	int err;
@@ -170,7 +173,7 @@ static int clsact_keep(const struct dip_bpf *d, enum dip_prog prog, int ifindex,
 	return bpf_obj_pin(prog_fd, path) ? dip_bpf_fail(-errno, path) : 0;
 }
 
-static void clsact_forget(int ifindex, int prog)
+static void clsact_detach(int ifindex, int prog)
 {
 	LIBBPF_OPTS(bpf_tc_hook, hook, .ifindex = ifindex, .attach_point = clsact_point(prog));
 	LIBBPF_OPTS(bpf_tc_opts, opts, .handle = 1, .priority = TC_PRIORITY);
@@ -191,13 +194,13 @@ int dip_bpf_attach(struct dip_bpf *d, enum dip_prog prog, int target, uint32_t f
 	if (err)
 		return err;
 	if (progs[prog].target == TO_DEVICE && !if_indextoname((unsigned int)target, ifname))
-		return dip_fail(-ENODEV, "%s: no interface has number %d", name, target);
+		return dip_fail(-ENODEV, "%s: no interface with index %d", name, target);
 	err = link_swap(path, prog, target, fd);
 	if (err)
 		return err < 0 ? err : 0;
 	link = is_tc(prog) && d->clsact ? -EINVAL : bpf_link_create(fd, target, progs[prog].type, &opts);
 	if (link == -EINVAL && is_tc(prog))
-		return clsact_keep(d, prog, target, fd, name);
+		return clsact_attach_pinned(d, prog, target, fd, name);
 	if (link < 0)
 		return dip_bpf_fail(link, progs[prog].name);
 	err = bpf_obj_pin(link, path) ? dip_bpf_fail(-errno, path) : 0;
@@ -215,14 +218,14 @@ enum dip_link dip_bpf_link(const struct dip_bpf *d, enum dip_prog prog, int targ
 	return dip_link_runs(link, dip_bpf_prog_fd(d, prog)) ? DIP_LINK_OURS : DIP_LINK_OTHER;
 }
 
-/* One file of the links directory: a link, or the program of a tc filter. */
-static int link_end(const char *path, const char *file)
+/* Detaches and removes one entry of the links directory: a link or the program of a tc filter. */
+static int link_remove(const char *path, const char *file)
 {
 	const char *tc = strchr(file, ':');
 	int ifindex, prog, fd;
 
 	if (tc && sscanf(tc, ":%d:%d", &ifindex, &prog) == 2) {
-		clsact_forget(ifindex, prog);
+		clsact_detach(ifindex, prog);
 	} else {
 		fd = bpf_obj_get(path);
 		if (fd < 0)
@@ -253,7 +256,7 @@ int dip_links_end(const char *dir, const char *name)
 		dip_link_name(e->d_name);
 		if (name && (strlen(name) != len || strncmp(name, e->d_name, len)))
 			continue;
-		err = err ? err : link_end(path, e->d_name);
+		err = err ? err : link_remove(path, e->d_name);
 		n++;
 	}
 	closedir(ls);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Loading the BPF programs of the distributed IP over their tables, or opening these alone. */
+/* Loads the data path's BPF programs and tables, or opens only the tables. */
 #include <errno.h>
 #include <limits.h>
 #include <stdarg.h>
@@ -73,8 +73,8 @@ static int dir_make(const struct dip_bpf *d)
 	if (!mkdir(d->dir, 0700) || errno == EEXIST)
 		return 0;
 	if (geteuid())
-		return dip_fail(-errno, "%s cannot be made (%s); run as root", d->dir, strerror(errno));
-	return dip_fail(-errno, "%s cannot be made (%s); mount -t bpf bpf /sys/fs/bpf", d->dir,
+		return dip_fail(-errno, "cannot create %s (%s); run as root", d->dir, strerror(errno));
+	return dip_fail(-errno, "cannot create %s (%s); run mount -t bpf bpf /sys/fs/bpf", d->dir,
 			strerror(errno));
 }
 
@@ -101,7 +101,7 @@ static int flows_size(struct dip_bpf *d, unsigned int bits, int reused)
 	int err = 0;
 
 	if (bits > FLOW_BITS_MAX)
-		return dip_fail(-EINVAL, "at most 2^%d buckets of flows", FLOW_BITS_MAX);
+		return dip_fail(-EINVAL, "the flow table can have at most 2^%d buckets", FLOW_BITS_MAX);
 	if (reused)
 		err = dip_map_value_size(bpf_map__fd(d->skel->maps.bss_flows), &size);
 	else
@@ -110,10 +110,13 @@ static int flows_size(struct dip_bpf *d, unsigned int bits, int reused)
 	return err ? dip_bpf_fail(err, "dip_flows") : 0;
 }
 
-/* Fresh tables belong to self; those of an earlier netd must be of this ABI. */
-static int tables_begin(struct dip_bpf *d, uint16_t self, bool again)
+/* Initializes new tables for node `self`, or checks the ABI of reused ones. */
+static int init_tables(struct dip_bpf *d, uint16_t self, bool again)
 {
-	/* Another version's tables are replaced before netd is back in its cluster and knows its number. */
+	/*
+	 * Another version's tables are replaced before netd has rejoined the cluster and knows its node
+	 * number.
+	 */
 	bool unnamed = d->foreign && !self;
 	int err = again ? dip_tables_check(&d->mem) : dip_tables_init(&d->mem, unnamed ? 1 : self);
 
@@ -127,8 +130,8 @@ static int tables_begin(struct dip_bpf *d, uint16_t self, bool again)
 	return 0;
 }
 
-/* The programs over maps that are chosen, and their pins. */
-static int load_over(struct dip_bpf *d, const struct dip_bpf_opts *opts, uint16_t self, bool again)
+/* Loads the programs once the maps have been chosen, then maps and pins the tables. */
+static int load_programs(struct dip_bpf *d, const struct dip_bpf_opts *opts, uint16_t self, bool again)
 {
 	int err = flows_size(d, opts->flow_bits, again);
 	void *wants, *groups;
@@ -137,7 +140,7 @@ static int load_over(struct dip_bpf *d, const struct dip_bpf_opts *opts, uint16_
 		return err;
 	err = dip__load(d->skel);
 	if (err)
-		return dip_bpf_fail(err, "BPF programs do not load");
+		return dip_bpf_fail(err, "cannot load the BPF programs");
 	d->embryos = dip_embryo_known();
 	dip_half_open_load(d);
 	err = dip_mem_map(d, bpf_map__fd(d->skel->maps.bss_conf), bpf_map__fd(d->skel->maps.bss_ports),
@@ -154,9 +157,9 @@ static int load_over(struct dip_bpf *d, const struct dip_bpf_opts *opts, uint16_
 	if (err)
 		return dip_bpf_fail(err, "mmap of dip_groups");
 	d->mem.groups = groups;
-	for (unsigned int i = 0; i < DIP_WANTS_MAX; i++) /* of a netd that is gone */
+	for (unsigned int i = 0; i < DIP_WANTS_MAX; i++) /* clear traces left by a previous netd */
 		dip_bpf_watch(d, i, NULL);
-	err = tables_begin(d, self, again);
+	err = init_tables(d, self, again);
 	if (err || opts->no_pin)
 		return err;
 	if (d->foreign)
@@ -174,7 +177,7 @@ static int load(struct dip_bpf *d, const struct dip_bpf_opts *opts, uint16_t sel
 				BTF_PATH);
 	d->skel = dip__open();
 	if (!d->skel)
-		return dip_bpf_fail(-errno, "BPF object");
+		return dip_bpf_fail(-errno, "cannot open the BPF object");
 	if (!opts->no_pin) {
 		err = dir_make(d);
 		again = err ? err : dip_pins_reuse(d);
@@ -182,11 +185,11 @@ static int load(struct dip_bpf *d, const struct dip_bpf_opts *opts, uint16_t sel
 			return again;
 	}
 	*reused = again;
-	err = load_over(d, opts, self, again);
+	err = load_programs(d, opts, self, again);
 	if (!err && !opts->no_pin && reuseport_open(&d->reuseport, d->dir))
 		d->reuseport = NULL;
 	if (err && !again && !opts->no_pin && !d->foreign) {
-		/* nothing half done */
+		/* Do not leave a partial set of pins behind. */
 		dip_pins_undo(d);
 		rmdir(d->dir);
 	}
@@ -231,10 +234,11 @@ static int open_map(struct dip_bpf *d, const char *name)
 
 	if (fd)
 		return fd;
-	/* not BPF_F_RDONLY: such an fd cannot be mapped shared */
+	/* Do not use BPF_F_RDONLY, because such an fd cannot be mapped with MAP_SHARED. */
 	fd = bpf_obj_get(path);
 	if (fd == -ENOENT)
-		return dip_fail(fd, "%s is not there: no VIP was ever served here; is netd running?", path);
+		return dip_fail(fd, "%s does not exist: this node has never served a VIP; is netd running?",
+				path);
 	return fd < 0 ? dip_bpf_fail(fd, path) : fd;
 }
 

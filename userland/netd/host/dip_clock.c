@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Moments of CLOCK_MONOTONIC in the kernel's jiffies64, by which the programs know the end of a lease. The program that tells the
- * time is pinned, so that the next netd has it before it has loaded anything.
+ * Converts CLOCK_MONOTONIC times to jiffies64, the unit of the lease expiry in the BPF tables. The program
+ * that reads the clocks is pinned, so that the next netd can use it before it has loaded anything.
  */
 #include <errno.h>
 #include <limits.h>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Counters of the programs, and the flows that they are told to watch. See dip_bpf.h. */
+/* Reads the BPF programs' counters and configures flow tracing. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,7 +9,7 @@
 
 #include "dip_bpf_int.h"
 
-/* Reads a value of each CPU and adds them up, word by word. */
+/* Reads a per-CPU value and adds up the CPUs' copies word by word. */
 static int sum_cpus(int map, __u32 key, __u64 *sum, size_t words)
 {
 	int cpus = libbpf_num_possible_cpus(), err = 0;
@@ -73,7 +73,7 @@ int dip_bpf_port_stats(const struct dip_bpf *d, unsigned int vip, bool udp, uint
 			(__u64 *)out, sizeof(*out) / sizeof(__u64));
 }
 
-/* ---- watched flows ---- */
+/* ---- flow tracing ---- */
 
 static void pick_trace(struct dip_bpf *d)
 {
@@ -94,7 +94,7 @@ void dip_bpf_watch(struct dip_bpf *d, unsigned int slot, const struct dip_want *
 	pick_trace(d);
 	if (!want)
 		return;
-	if (d->mem.grace) /* nobody compares with what is being written */
+	if (d->mem.grace) /* wait until no program is reading the slot */
 		d->mem.grace();
 	*w = *want;
 	w->on = 0;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The map of connections that are to begin; see dip_bpf.h. */
+/* Manages the BPF map of pending connections to recreate, and lists handshakes in progress. */
 #include <errno.h>
 #include <fcntl.h>
 #include <unistd.h>
@@ -14,7 +14,7 @@
 
 #include "handshakes.skel.h"
 
-#define MAKES_THEM "bpf_sk_assign_tcp_reqsk"
+#define REQSK_KFUNC "bpf_sk_assign_tcp_reqsk"
 
 static int map_of(const struct dip_bpf *d)
 {
@@ -24,7 +24,7 @@ static int map_of(const struct dip_bpf *d)
 bool dip_embryo_known(void)
 {
 	struct btf *btf = btf__load_vmlinux_btf();
-	bool known = btf && btf__find_by_name_kind(btf, MAKES_THEM, BTF_KIND_FUNC) > 0;
+	bool known = btf && btf__find_by_name_kind(btf, REQSK_KFUNC, BTF_KIND_FUNC) > 0;
 
 	btf__free(btf);
 	return known;
@@ -40,7 +40,7 @@ void dip_half_open_load(struct dip_bpf *d)
 		return;
 	d->half_open_fd =
 		bpf_link_create(bpf_program__fd(skel->progs.half_open_each), 0, BPF_TRACE_ITER, &opts);
-	handshakes__destroy(skel); /* the link keeps the program */
+	handshakes__destroy(skel); /* the link keeps the program loaded */
 }
 
 int dip_bpf_half_open(const struct dip_bpf *d, dip_half_open_fn *fn, void *arg)
@@ -56,7 +56,7 @@ int dip_bpf_half_open(const struct dip_bpf *d, dip_half_open_fn *fn, void *arg)
 	return n < 0 ? -errno : 0;
 }
 
-/* Where nobody may have them, the kernel does not look at ours either. */
+/* With SYN cookies disabled, the kernel also ignores request sockets created by BPF. */
 static bool cookies_on(void)
 {
 	_close_ int fd = open("/proc/sys/net/ipv4/tcp_syncookies", O_RDONLY | O_CLOEXEC);

@@ -6,7 +6,7 @@ static void put16(__u16 *p, __u16 v)
 	__atomic_store_n(p, v, __ATOMIC_RELEASE);
 }
 
-/* Who comes is there before shares name it. */
+/* New backends are written before any bucket refers to them, and old ones are cleared last. */
 void dip_group_set(struct dip_mem *m, unsigned int group, const struct dip_group *want)
 {
 	struct dip_group *g = &m->groups[group % DIP_GROUPS];

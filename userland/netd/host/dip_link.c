@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Does a pinned link run the program that would be put into it? Some drivers take their link down when XDP programs are
- * exchanged, so one is not exchanged for its like.
+ * Checks whether a pinned link already runs an identical program. Some drivers take the link down when the
+ * XDP program is replaced, so needless replacements are avoided.
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -31,7 +31,7 @@ static int read_prog(int fd, struct of_prog *p)
 	return bpf_prog_get_info_by_fd(fd, &p->info, &len) || p->info.nr_map_ids > MAPS_MAX ? -EIO : 0;
 }
 
-/* The constants of a program are a map of its own each time that it is loaded. */
+/* Reads a program's .rodata map. Each load creates a new one, so these are compared by content. */
 static int read_constants(__u32 id, char value[CONSTANTS_MAX], __u32 *size)
 {
 	_close_ int fd = bpf_map_get_fd_by_id(id);

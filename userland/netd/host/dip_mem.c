@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The tables of dip.h as memory of this process, behind the fds of their maps. */
+/* Maps the BPF tables of dip.h into this process's memory. */
 #include <errno.h>
 #include <linux/membarrier.h>
 #include <sys/mman.h>
@@ -11,9 +11,9 @@
 #include "dip_bpf_int.h"
 #include "userland/lib/cleanup.h"
 
-#define GRACE_US 100000 /* no program runs so long */
+#define GRACE_US 100000 /* fallback delay, longer than any BPF program runs */
 
-/* What changes a map of maps waits until no program uses the old one. */
+/* Updating a map of maps waits for an RCU grace period. */
 static int grace_by_map(void)
 {
 	LIBBPF_OPTS(bpf_map_create_opts, opts);
@@ -27,7 +27,10 @@ static int grace_by_map(void)
 	return outer < 0 ? outer : bpf_map_update_elem(outer, &key, &inner, BPF_ANY);
 }
 
-/* Waits for an RCU grace period: every program that ran has ended. A kernel with nohz_full refuses the short way. */
+/*
+ * Waits for an RCU grace period, after which all running BPF programs have finished. With nohz_full,
+ * membarrier() refuses to do that.
+ */
 static void grace(void)
 {
 	if (syscall(__NR_membarrier, MEMBARRIER_CMD_GLOBAL, 0, 0) && grace_by_map())

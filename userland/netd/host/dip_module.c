@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Requests to the module dip; see dip_module.h. They are rare: each has a socket of its own. */
+/* Generic netlink requests to the dip module. They are rare, so each opens its own socket. */
 #include "dip_module.h"
 
 #include <errno.h>
@@ -15,7 +15,7 @@
 #include "userland/lib/genl.h"
 #include "userland/lib/nl.h"
 
-#define TRACES_BYTES (2 << 20) /* some thousand, between two calls */
+#define TRACES_BYTES (2 << 20) /* holds a few thousand traces between two reads */
 
 static void close_genl(struct genl **g)
 {
@@ -34,7 +34,7 @@ int dip_module_load(void)
 	return genl_open(SSI_DIP_FAMILY, SSI_DIP_VERSION, &g);
 }
 
-/* The attribute of this type in a message, or NULL. */
+/* Returns the message's attribute of this type, or NULL. */
 static const struct nlattr *attr_of(const struct nlmsghdr *nlh, uint16_t type)
 {
 	const struct nlattr *attr;
@@ -69,7 +69,7 @@ static void put_maps(struct nlmsghdr *nlh, const struct dip *skel)
 	mnl_attr_put_u32(nlh, SSI_DIP_A_EXPECTS_AT, offsetof(struct dip__bss, dip_embryos_any));
 }
 
-static int attached(const struct nlmsghdr *nlh, void *arg)
+static int on_attach_reply(const struct nlmsghdr *nlh, void *arg)
 {
 	struct dip_bpf *d = arg;
 
@@ -89,9 +89,9 @@ int dip_module_attach(struct dip_bpf *d, int ifindex, enum ssi_dip_role role)
 	mnl_attr_put_u32(nlh, SSI_DIP_A_IFINDEX, (uint32_t)ifindex);
 	mnl_attr_put_u8(nlh, SSI_DIP_A_ROLE, role);
 	put_maps(nlh, d->skel);
-	err = genl_talk(g, nlh, attached, d);
+	err = genl_talk(g, nlh, on_attach_reply, d);
 	if (err == -EPROTO)
-		return dip_fail(err, "the module dip that is loaded is of another release (%s)", genl_why(g));
+		return dip_fail(err, "the loaded dip module is from another release (%s)", genl_why(g));
 	return err ? dip_fail(err, "the module dip: %s", *genl_why(g) ? genl_why(g) : strerror(-err)) : 0;
 }
 
@@ -182,11 +182,11 @@ struct listener {
 	void *arg;
 };
 
-static int told(const struct nlmsghdr *nlh, void *arg)
+static int on_trace(const struct nlmsghdr *nlh, void *arg)
 {
 	const struct nlattr *attr = attr_of(nlh, SSI_DIP_A_TRACE);
 	const struct listener *l = arg;
-	struct dip_trace trace; /* an attribute is less aligned */
+	struct dip_trace trace; /* copied because netlink attributes are only 4-byte aligned */
 
 	if (attr && mnl_attr_get_payload_len(attr) >= sizeof(trace)) {
 		memcpy(&trace, mnl_attr_get_payload(attr), sizeof(trace));
@@ -203,7 +203,7 @@ void dip_module_traces(struct nl **traces, int (*fn)(void *arg, void *trace, siz
 	if (!*traces && dip_module_loaded() && !nl_open(NETLINK_GENERIC, 0, 0, traces) &&
 	    listen_to_traces(*traces))
 		nl_close(take_ptr(*traces));
-	/* No more than the socket holds: a flood does not keep the caller. */
+	/* Read at most one socket buffer's worth, so that a flood of traces cannot block the caller. */
 	for (size_t n = 0; *traces && (!err || err == -ENOBUFS) && n < TRACES_BYTES / 256; n++)
-		err = nl_read(*traces, told, &l);
+		err = nl_read(*traces, on_trace, &l);
 }

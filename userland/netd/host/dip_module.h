@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The module dip, the netfilter data path, in this network namespace; its protocol is in ssi/dip_netfilter.h. Its hooks go
- * on without netd, as pinned links do. Errors are -errno.
+ * Controls the dip module (the netfilter data path) in this network namespace. The protocol is in
+ * ssi/dip_netfilter.h. Like pinned links, its hooks keep working without netd. Functions return -errno on
+ * failure.
  */
 #ifndef SSI_DIP_MODULE_H
 #define SSI_DIP_MODULE_H
@@ -17,19 +18,28 @@ extern "C" {
 #endif
 
 bool dip_module_loaded(void);
-/* The kernel runs modprobe, which takes its time; in any thread. -ENOENT: there is no module that it takes. */
+/*
+ * Makes the kernel run modprobe, which is slow. May be called from any thread. Returns -ENOENT if no usable
+ * module exists.
+ */
 int dip_module_load(void);
 
-/* Hooks the device with the maps of `d`, or swaps these in. What stands against it is in dip_bpf_error(). */
+/*
+ * Hooks the device with the maps of `d`, or replaces the maps of existing hooks. On failure, see
+ * dip_bpf_error().
+ */
 int dip_module_attach(struct dip_bpf *d, int ifindex, enum ssi_dip_role role);
-/* 0: all devices. Neither this nor what follows loads the module: without it there is nothing to do. */
+/*
+ * Unhooks a device, or all devices if `ifindex` is 0. This and the following functions do nothing if the
+ * module is not loaded.
+ */
 int dip_module_detach(int ifindex);
-/* Fills in up to `max` devices that are hooked in this role; how many. */
+/* Stores up to `max` devices that are hooked in this role and returns their number. */
 int dip_module_devices(enum ssi_dip_role role, int *ifindex, int max);
 
 /*
- * Hands each struct dip_trace that the module has told since the last call to `fn`. It is listened to from the first call at
- * which it is loaded: *traces is NULL until then, and the caller's until nl_close().
+ * Calls `fn` for each struct dip_trace that the module has sent since the last call. The first call that
+ * finds the module loaded subscribes and sets *traces, which the caller must close with nl_close().
  */
 struct nl;
 void dip_module_traces(struct nl **traces, int (*fn)(void *arg, void *trace, size_t size), void *arg);

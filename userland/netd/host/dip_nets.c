@@ -13,7 +13,7 @@ static __u64 peer_mac(const struct dip_net *net, __u16 node)
 	return dip_mac(net->peers[node].word);
 }
 
-/* Cuckoo: each MAC at one of its two places; who is in the way moves on. */
+/* Cuckoo hashing: each MAC has two possible slots, and a conflicting entry is evicted to its other slot. */
 static int peer_place(const struct dip_net *net, __u16 *slots, __u16 node, __u32 seed)
 {
 	__u32 which = 0;
@@ -47,8 +47,8 @@ static int peers_place(const struct dip_net *net, __u16 *slots, __u32 seed)
 }
 
 /*
- * While the places change a peer may be missed for a moment; it is only asked
- * for by the guard against forwarding twice.
+ * Rebuilds the MAC index. A lookup may briefly miss a peer meanwhile, which only affects the check against
+ * forwarding a packet twice.
  */
 static int peers_index(struct dip_net *net)
 {
@@ -104,7 +104,7 @@ void dip_net_set(struct dip_mem *m, unsigned int vip, const union dip_addr *own,
 {
 	struct dip_net *net = &m->conf->nets[vip & (DIP_VIPS_MAX - 1)];
 
-	/* A torn address costs one question to a neighbour, which is asked again. */
+	/* This store is not atomic. A torn read only spoils one neighbour request, which is retried. */
 	net->own = *own;
 	__atomic_store_n(&net->tunnel_ifindex, tunnel_ifindex, __ATOMIC_RELEASE);
 	__atomic_store_n(&net->mss, mss, __ATOMIC_RELEASE);

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The writer's side of struct dip_net: how this node reaches the others on the network of a VIP. As in dip_tables.h. */
+/*
+ * Writes struct dip_net, which describes how this node reaches its peers on a VIP's network. The rules of
+ * dip_tables.h apply.
+ */
 #ifndef SSI_DIP_NETS_H
 #define SSI_DIP_NETS_H
 
@@ -9,7 +12,10 @@
 extern "C" {
 #endif
 
-/* MAC of a peer, this node too (NULL: forget); tunnel: it is behind a router. -ENOSPC: cannot be indexed. */
+/*
+ * Sets the MAC of a peer or of this node; NULL removes it. `tunnel` means that the peer is behind a router.
+ * Returns -ENOSPC if the MAC does not fit into the hash index.
+ */
 int dip_peer_set(struct dip_mem *m, unsigned int vip, uint16_t node, const uint8_t mac[6], bool tunnel);
 int dip_peer_get(const struct dip_mem *m, unsigned int vip, uint16_t node, uint8_t mac[6]);
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The pinned maps, which outlive netd. dip_conf is pinned last: a pin directory without it is what a crash left behind
- * and is made anew; with it, the maps are whole and are used again.
+ * Pins the maps so that they outlive netd. dip_conf is pinned last. A pin directory without it is left over
+ * from a crash and is recreated; one with it is complete and is reused.
  */
 #include <dirent.h>
 #include <errno.h>
@@ -22,7 +22,7 @@ int dip_pin_path(const struct dip_bpf *d, const char *name, char out[PATH_MAX])
 	return n > 0 && n < PATH_MAX ? 0 : -ENAMETOOLONG;
 }
 
-/* The tables are global data of the programs: section .bss.X is map dip_X. */
+/* The tables are global data of the programs: section .bss.X is pinned as dip_X. */
 #define TABLE_SECTION ".bss."
 
 static bool map_is_table(const struct bpf_map *map)
@@ -30,7 +30,7 @@ static bool map_is_table(const struct bpf_map *map)
 	return !strncmp(bpf_map__name(map), TABLE_SECTION, strlen(TABLE_SECTION));
 }
 
-/* Maps that live as long as the node: all but the constants, and what a move needs for a moment. */
+/* All maps are pinned except the constants and those that hold only short-lived state. */
 static bool map_is_pinned(const struct bpf_map *map)
 {
 	return (!bpf_map__is_internal(map) || map_is_table(map)) &&
@@ -57,7 +57,10 @@ void dip_pins_undo(struct dip_bpf *d)
 		unlink(path);
 }
 
-/* Is a pinned map what a program will take it for? The table of flows may have any size, and more entries do no harm. */
+/*
+ * Returns true if a pinned map is compatible with the programs. The flow table may have any size, and extra
+ * entries are harmless.
+ */
 static bool map_fits(const struct bpf_map *map, const struct bpf_map_info *info)
 {
 	__u32 size = bpf_map__value_size(map), flags = bpf_map__map_flags(map);
@@ -78,7 +81,9 @@ static int map_reuse(struct bpf_map *map, const char *path)
 
 	if (fd == -ENOENT)
 		return dip_fail(-EPROTO,
-				"%s is missing, its directory is incomplete; stop netd and remove it", path);
+				"%s is missing, so the pin directory is incomplete; stop netd and remove the "
+				"directory",
+				path);
 	if (fd < 0)
 		return dip_bpf_fail(fd, path);
 	err = bpf_map_get_info_by_fd(fd, &info, &len);
@@ -88,7 +93,7 @@ static int map_reuse(struct bpf_map *map, const char *path)
 				"%s is a map of another type or size; stop netd and remove its directory",
 				path);
 	}
-	/* libbpf maps tables into memory, by the size it knows */
+	/* libbpf mmaps the table with the size that it knows, so update that first. */
 	if (!err && map_is_table(map))
 		err = bpf_map__set_value_size(map, info.value_size);
 	if (!err)
@@ -97,7 +102,7 @@ static int map_reuse(struct bpf_map *map, const char *path)
 	return err ? dip_bpf_fail(err, path) : 0;
 }
 
-/* Are the pinned tables of this version? Only its dip_conf can tell. */
+/* Returns 1 if the pinned dip_conf has this version's ABI, 0 if not, or -errno. */
 static int pins_fit(const char *conf)
 {
 	int fd = bpf_obj_get(conf), err;
@@ -148,7 +153,7 @@ int dip_pins_reuse(struct dip_bpf *d)
 	return 1;
 }
 
-/* All maps and programs; first the one that says that the rest is whole. */
+/* Unpins all maps and programs, starting with dip_conf, which marks the set as complete. */
 int dip_pins_remove(const char *dir)
 {
 	char path[PATH_MAX];
@@ -183,11 +188,10 @@ int dip_pins_write(struct dip_bpf *d)
 		err = map_pin_path(d, map, path);
 		err = err ? err : bpf_obj_pin(bpf_map__fd(map), path);
 		if (err)
-			return dip_fail(
-				err,
-				"%s cannot be pinned (%s); is %s on a bpf file system? mount -t bpf bpf "
-				"/sys/fs/bpf",
-				path, strerror(-err), d->dir);
+			return dip_fail(err,
+					"cannot pin %s (%s); if %s is not on a BPF file system, run mount -t "
+					"bpf bpf /sys/fs/bpf",
+					path, strerror(-err), d->dir);
 	}
 	err = map_pin_path(d, last, path);
 	return err ? err : bpf_obj_pin(bpf_map__fd(last), path);

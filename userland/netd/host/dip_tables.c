@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Writing the tables of the distributed IP while others read them.
- * One writer, no locks: every visible change is one 64-bit store, or is written
- * aside and published by one.  What a store must be preceded by is ordered by
- * release semantics; readers use plain loads (dip_steer.h).
+ * Writes the data path's tables while BPF programs read them. There is one writer and no lock: every
+ * visible change is a single 64-bit store, or is prepared in unused memory and published by one. Stores
+ * have release semantics, and readers use plain loads (dip_steer.h).
  */
 #include <errno.h>
 #include <string.h>
@@ -44,7 +43,7 @@ static void changed(struct dip_mem *m)
 	put64(&m->conf->generation, m->conf->generation + 1);
 }
 
-/* ---- the whole ---- */
+/* ---- global settings ---- */
 
 int dip_tables_init(struct dip_mem *m, uint16_t self)
 {
@@ -100,14 +99,14 @@ uint64_t dip_lease_get(const struct dip_mem *m)
 
 /* ---- VIPs ---- */
 
-static const struct dip_vip *vips_shown(const struct dip_mem *m)
+static const struct dip_vip *vips_active(const struct dip_mem *m)
 {
 	return m->conf->vips[(m->conf->vip_pick >> 32) & 1];
 }
 
 static size_t vips_list(const struct dip_mem *m, struct dip_vip list[DIP_VIPS_MAX])
 {
-	const struct dip_vip *v = vips_shown(m);
+	const struct dip_vip *v = vips_active(m);
 	size_t n = 0;
 
 	for (int i = 0; i < DIP_VIP_SLOTS && n < DIP_VIPS_MAX; i++)
@@ -129,7 +128,7 @@ static int vips_place(struct dip_vip *side, const struct dip_vip *list, size_t n
 	return 0;
 }
 
-/* Write the side that nobody reads, then show it. */
+/* Writes the inactive copy of the VIP table, then switches readers to it. */
 static int vips_publish(struct dip_mem *m, const struct dip_vip *list, size_t n)
 {
 	__u64 pick = m->conf->vip_pick;
@@ -164,7 +163,7 @@ static int vip_valid(const struct dip_vip_spec *s)
 	return s->family == DIP_INET6 && (s->addr.a64[0] || s->addr.a64[1]);
 }
 
-/* What an earlier VIP of this index left behind. */
+/* Clears the slots left by an earlier VIP with this index. */
 static void ports_clear(struct dip_mem *m, unsigned int vip)
 {
 	for (unsigned int i = 0; i < 1U << 17; i++)
@@ -196,7 +195,7 @@ static void vip_fill(struct dip_vip *v, const struct dip_vip_spec *s, unsigned i
 	v->flags = s->flags;
 }
 
-/* Of dip_conf.vip_used. */
+/* Returns a VIP's bits in dip_conf.vip_used. */
 static __u32 vip_bits(uint8_t family, unsigned int index)
 {
 	return 1U << index | (family == DIP_INET6 ? 1U << (DIP_VIPS_MAX + index) : 0);
@@ -292,7 +291,7 @@ void dip_slot_set(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port, 
 	put64(&m->ports[DIP_SLOT_INDEX(vip, udp, port)].word, slot.word);
 }
 
-/* Did this node answer for the port until it became what `is` says? */
+/* Returns true if this node served the port before it changed to the state `is`. */
 static bool has_left(const struct dip_mem *m, bool udp, uint16_t port, struct dip_slot was,
 		     struct dip_slot is)
 {
@@ -352,11 +351,11 @@ void dip_slot_hold(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port,
 		    (struct dip_slot){.state = DIP_SLOT_HOLD, .owner = owner, .next = next, .epoch = epoch});
 }
 
-/* ---- homes ---- */
+/* ---- default responders ---- */
 
 /*
- * Highest random weight: a node that comes or goes moves only its own share.
- * The hash is a bijection, so that two nodes never weigh the same.
+ * Rendezvous (highest random weight) hashing: a node that joins or leaves affects only its own entries. The
+ * hash is a bijection, so two nodes never have the same weight.
  */
 static __u16 home_of(unsigned int home, const uint16_t *live, size_t n)
 {
@@ -402,7 +401,7 @@ uint16_t dip_home_icmp(const struct dip_mem *m, uint8_t family, const union dip_
 
 /* ---- flows ---- */
 
-/* A flow as the table has it. */
+/* A flow's key in table format, and its two candidate buckets. */
 struct flow_id {
 	__u64 addr, word;
 	struct dip_bucket *bucket[2];
@@ -452,7 +451,7 @@ static struct dip_way *flow_way(const struct flow_id *id)
 	return w ? w : way_find(id->bucket[1], id->addr, id->word);
 }
 
-static struct dip_way *way_room(struct dip_bucket *b)
+static struct dip_way *find_free_way(struct dip_bucket *b)
 {
 	for (int i = 0; i < DIP_WAYS; i++)
 		if (way_free(&b->way[i]))
@@ -460,7 +459,7 @@ static struct dip_way *way_room(struct dip_bucket *b)
 	return NULL;
 }
 
-/* Change a way; the overflow flag belongs to the bucket and stays. */
+/* Rewrites a bucket entry. Preserves the overflow flag, which belongs to the bucket. */
 static void way_word(struct dip_way *w, __u64 word, __u8 state, __u16 node)
 {
 	struct dip_way n = {.word = word};
@@ -478,11 +477,11 @@ static void bucket_overflows(struct dip_bucket *b)
 	put64(&b->way[0].word, n.word);
 }
 
-/* Into a free way of one of the two buckets. */
+/* Inserts the flow into a free entry of one of its two buckets. */
 static int flow_place(const struct flow_id *id, __u8 state, __u16 node)
 {
 	for (int i = 0; i < 2; i++) {
-		struct dip_way *w = way_room(id->bucket[i]);
+		struct dip_way *w = find_free_way(id->bucket[i]);
 
 		if (!w)
 			continue;
@@ -495,9 +494,9 @@ static int flow_place(const struct flow_id *id, __u8 state, __u16 node)
 	return -ENOSPC;
 }
 
-static int bucket_make_room(struct dip_mem *m, struct dip_bucket *b, int depth);
+static int bucket_evict(struct dip_mem *m, struct dip_bucket *b, int depth);
 
-/* Copy a resident to its other bucket, then clear it here. */
+/* Copies an entry to its alternative bucket, then clears the original. */
 static int way_move(struct dip_mem *m, struct dip_bucket *b, struct dip_way *w, int depth)
 {
 	struct flow_id id = {.addr = w->addr, .word = w->word & dip_flow_word_mask()};
@@ -508,9 +507,9 @@ static int way_move(struct dip_mem *m, struct dip_bucket *b, struct dip_way *w, 
 	other = id.bucket[0] == b;
 	if (id.bucket[other] == b)
 		return -ENOSPC;
-	to = way_room(id.bucket[other]);
-	if (!to && depth > 0 && !bucket_make_room(m, id.bucket[other], depth - 1))
-		to = way_room(id.bucket[other]);
+	to = find_free_way(id.bucket[other]);
+	if (!to && depth > 0 && !bucket_evict(m, id.bucket[other], depth - 1))
+		to = find_free_way(id.bucket[other]);
 	if (!to || w->addr != was.addr || w->word != was.word)
 		return -ENOSPC;
 	put64(&to->addr, was.addr);
@@ -521,13 +520,13 @@ static int way_move(struct dip_mem *m, struct dip_bucket *b, struct dip_way *w, 
 	return 0;
 }
 
-static int bucket_make_room(struct dip_mem *m, struct dip_bucket *b, int depth)
+static int bucket_evict(struct dip_mem *m, struct dip_bucket *b, int depth)
 {
-	if (way_room(b))
+	if (find_free_way(b))
 		return 0;
 	for (int d = 0; d <= depth; d++)
 		for (int i = 0; i < DIP_WAYS; i++)
-			if (!way_move(m, b, &b->way[i], d) && way_room(b))
+			if (!way_move(m, b, &b->way[i], d) && find_free_way(b))
 				return 0;
 	return -ENOSPC;
 }
@@ -556,9 +555,9 @@ int dip_flow_put(struct dip_mem *m, const struct dip_flow_spec *f, enum dip_flow
 		return 0;
 	}
 	err = flow_place(&id, state, node);
-	if (err && !bucket_make_room(m, id.bucket[0], KICK_DEPTH))
+	if (err && !bucket_evict(m, id.bucket[0], KICK_DEPTH))
 		err = flow_place(&id, state, node);
-	if (err && !bucket_make_room(m, id.bucket[1], KICK_DEPTH))
+	if (err && !bucket_evict(m, id.bucket[1], KICK_DEPTH))
 		err = flow_place(&id, state, node);
 	if (err)
 		return err;
@@ -661,7 +660,7 @@ size_t dip_flow_flush(struct dip_mem *m, unsigned int vip, bool udp, uint16_t po
 			}
 		}
 	}
-	/* an empty table overflows nowhere */
+	/* If the table is now empty, clear all overflow flags. */
 	for (size_t i = 0; !left && i <= m->flow_mask; i++)
 		put64(&m->flows[i].way[0].word, 0);
 	return n;

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The writer's side of <ssi/dip.h>: netd changes the tables through these.
- * Pure functions on plain memory: no BPF here (dip_bpf.h maps the memory).
- * One writer; callers serialise.  Readers may run at any time.
- * Errors are negative errno; on failure nothing was changed.
+ * Functions with which netd writes the tables of <ssi/dip.h>. They operate on plain memory and make no BPF
+ * calls (dip_bpf.h maps the memory). Callers must serialize writes; readers may run at any time. On failure
+ * they return -errno and change nothing.
  */
 #ifndef SSI_DIP_TABLES_H
 #define SSI_DIP_TABLES_H
@@ -18,18 +17,18 @@
 extern "C" {
 #endif
 
-/* The tables, wherever they lie. */
+/* Pointers to the tables. */
 struct dip_mem {
 	struct dip_conf *conf;
-	struct dip_slot *ports; /* DIP_SLOTS of them */
+	struct dip_slot *ports; /* DIP_SLOTS entries */
 	struct dip_bucket *flows;
 	uint32_t flow_mask;	  /* number of buckets - 1 */
-	struct dip_group *groups; /* DIP_GROUPS of them; NULL: opened without them, see dip_bpf_open() */
-	/* waits until no reader is left in what was unpublished; may be NULL */
+	struct dip_group *groups; /* DIP_GROUPS entries; NULL after dip_bpf_open() */
+	/* Waits until no reader uses unpublished data any more. May be NULL. */
 	void (*grace)(void);
 };
 
-/* A VIP as netd knows it.  mac is in wire order. */
+/* Parameters of a VIP. `mac` is in wire order. */
 struct dip_vip_spec {
 	uint8_t family; /* DIP_INET, DIP_INET6 */
 	union dip_addr addr;
@@ -38,74 +37,78 @@ struct dip_vip_spec {
 	uint32_t flags; /* DIP_VIP_* */
 };
 
-/* An exact flow; ports in host order. */
+/* One connection. Ports are in host byte order. */
 struct dip_flow_spec {
-	uint8_t vip; /* index */
+	uint8_t vip; /* VIP index */
 	bool udp;
 	uint8_t family;
-	union dip_addr raddr; /* the client */
+	union dip_addr raddr; /* remote address */
 	uint16_t rport, lport;
 };
 
-/* Fresh tables: writes abi, secrets, self; no lease, no VIP, nobody alive. */
+/* Initializes new tables with the ABI, secrets and node number, but no lease, VIPs or live nodes. */
 int dip_tables_init(struct dip_mem *m, uint16_t self);
-/* 0 when the memory holds tables of this ABI (written by an earlier netd). */
+/* Returns 0 if the memory holds tables of this ABI, written by a previous netd. */
 int dip_tables_check(const struct dip_mem *m);
 void dip_tables_set_self(struct dip_mem *m, uint16_t self);
 void dip_tables_set_hold(struct dip_mem *m, uint32_t tap_ifindex);
 void dip_tables_set_netns(struct dip_mem *m, uint64_t cookie);
 
-/* jiffies64 at which the lease ends; 0: none. */
+/* The lease expiry is in jiffies64; 0 means no lease. */
 void dip_lease_set(struct dip_mem *m, uint64_t expiry_jiffies);
 uint64_t dip_lease_get(const struct dip_mem *m);
 
 /*
- * Expose a VIP.  Returns its index (0..15); the same index when it stood
- * already (mac, ifindex and flags are brought up to date).  -ENOSPC, -EINVAL.
- * All ports of a new VIP are FREE.
+ * Adds a VIP and returns its index (0..15), -ENOSPC or -EINVAL. An existing VIP keeps its index, and its
+ * MAC, ifindex and flags are updated. All ports of a new VIP are FREE.
  */
 int dip_vip_add(struct dip_mem *m, const struct dip_vip_spec *spec);
 int dip_vip_del(struct dip_mem *m, uint8_t family, const union dip_addr *addr);
-/* Index of a VIP or -ENOENT; *out may be NULL. */
+/* Returns the index of a VIP, or -ENOENT. `out` may be NULL. */
 int dip_vip_get(const struct dip_mem *m, uint8_t family, const union dip_addr *addr, struct dip_vip *out);
-/* The VIP of an index; -ENOENT when none has it. */
+/* Looks up a VIP by index. Returns -ENOENT if the index is unused. */
 int dip_vip_at(const struct dip_mem *m, unsigned int index, struct dip_vip *out);
 
-/* Port slots: one 64-bit load, one 64-bit store. */
+/* Read or write a port slot with a single 64-bit access. */
 struct dip_slot dip_slot_get(const struct dip_mem *m, unsigned int vip, bool udp, uint16_t port);
 void dip_slot_set(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port, struct dip_slot slot);
-/* Sets what names; EXCEPTIONS is kept as it stands, LEFT follows from what stood, epoch is the caller's. */
+/*
+ * These set a slot's state. They preserve the EXCEPTIONS flag and derive the LEFT flag from the previous
+ * value.
+ */
 void dip_slot_free(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port);
 void dip_slot_own(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port, uint16_t owner,
 		  uint16_t epoch, bool releasing);
-/* A source port of `owner`'s. */
+/* Mark the port as an ephemeral port leased by `owner`. A spare port can be released on request. */
 void dip_slot_lease(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port, uint16_t owner);
 void dip_slot_spare(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port, uint16_t owner);
 void dip_slot_hold(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port, uint16_t owner,
 		   uint16_t next, uint16_t epoch);
 
 /*
- * Homes by rendezvous hashing: every node that is given the same set computes
- * the same table.  Only entries that change are written.
+ * Assigns default responders by rendezvous hashing, so all nodes compute the same table from the same live
+ * nodes. Only changed entries are written.
  */
 void dip_homes_set(struct dip_mem *m, const uint16_t *live, size_t n);
-/* The home of a port (host order) and of echo requests from addr; 0: nobody. */
+/*
+ * Return the default responder for a port (host byte order) or for echo requests from `raddr`, or 0 if
+ * there is none.
+ */
 uint16_t dip_home_port(const struct dip_mem *m, bool udp, uint16_t port);
 uint16_t dip_home_icmp(const struct dip_mem *m, uint8_t family, const union dip_addr *raddr);
 
 /*
- * Exact-flow exceptions.  put adds or changes; the EXCEPTIONS flag of the port
- * is set with the first and is the caller's to clear (dip_flow_count).
- * -ENOSPC: table full.
+ * Per-connection exceptions. dip_flow_put() adds or updates one and returns -ENOSPC if the table is full.
+ * It sets the port's EXCEPTIONS flag, which the caller must clear with dip_flow_flush().
  */
 int dip_flow_put(struct dip_mem *m, const struct dip_flow_spec *f, enum dip_flow_state state, uint16_t node);
 int dip_flow_del(struct dip_mem *m, const struct dip_flow_spec *f);
 int dip_flow_get(const struct dip_mem *m, const struct dip_flow_spec *f, enum dip_flow_state *state,
 		 uint16_t *node);
-/* Remove all flows of a port and its EXCEPTIONS flag; returns how many. */
+/* Removes all exceptions of a port, clears its EXCEPTIONS flag, and returns the number removed. */
 size_t dip_flow_flush(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port);
 size_t dip_flow_count(const struct dip_mem *m);
-/* Calls fn for every flow (IPv6 addresses are digests: raddr is zero there). */
+/* Calls `fn` for every exception. IPv6 addresses are stored only as hashes, so `raddr` is zero for them. */
 void dip_flow_each(const struct dip_mem *m,
 		   void (*fn)(const struct dip_flow_spec *f, enum dip_flow_state state, uint16_t node,
 			      void *arg),

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * See file_store.h: where files lie, whether they are there, and how they come. A file is written without a name, and has one when it is
- * whole. It is not synced: what a power cut or a disk did to it is found by its digest, which is looked at whenever it is asked for, and
- * it is put again then.
+ * Looks up and adds files in the file store. A file is written as an O_TMPFILE and linked when complete. It
+ * is not synced: every lookup verifies the digest, so a file damaged by a power failure or a disk error is
+ * stored again.
  */
 #include "file_store.h"
 
@@ -35,9 +35,9 @@ void file_store_unlock(void)
 	pthread_mutex_unlock(&names_lock);
 }
 
-/* ---- names ------------------------------------------------------------------------------------------ */
+/* ---- paths ---- */
 
-/* As the kernel writes it: each name is one, and none leads elsewhere. */
+/* Returns true for a canonical absolute path, without empty, "." or ".." components. */
 static bool is_plain(const char *path)
 {
 	bool plain = *path == '/';
@@ -76,7 +76,7 @@ mode_t file_store_mode(mode_t had, bool closed)
 	return had & 0111 ? 0500 : 0400;
 }
 
-/* ---- in the store ----------------------------------------------------------------------------------- */
+/* ---- directory operations ---- */
 
 int file_store_open(const char *dir)
 {
@@ -88,7 +88,7 @@ int file_store_open(const char *dir)
 		return err ?: -errno;
 	if (!(st.st_mode & 022))
 		return fd;
-	close(fd); /* safe_path() lets a sticky one pass */
+	close(fd); /* safe_path() accepts sticky directories, which is not enough here */
 	return -EPERM;
 }
 
@@ -101,7 +101,7 @@ int file_store_open_in(int store, const char *name, int flags)
 	return fd < 0 ? -errno : (int)fd;
 }
 
-/* A new one can be passed, and not listed, whatever our umask is. */
+/* New directories are searchable but not listable, regardless of the umask. */
 static int make_dir(int above, const char *name)
 {
 	if (mkdirat(above, name, DIR_MODE) == 0)
@@ -117,8 +117,8 @@ static int make_store(const char *dir)
 	return above < 0 ? above : make_dir(above, last) ?: file_store_open(dir);
 }
 
-/* The directory that `name` is to be in, with all above it; `last`: what it is called there. */
-static int make_above(int store, const char *name, const char **last)
+/* Creates and opens the parent directory of `name`. Sets *last to the final path component. */
+static int make_parents(int store, const char *name, const char **last)
 {
 	_close_ int at = file_store_open_in(store, ".", O_PATH | O_DIRECTORY);
 	const char *slash;
@@ -160,10 +160,13 @@ void file_store_prune(int store, const char *name)
 	}
 }
 
-/* ---- there? ----------------------------------------------------------------------------------------- */
+/* ---- lookup ---- */
 
-/* Open for reading; or -errno, -EBADMSG: it is damaged. */
-static int open_whole(int store, const char *digest, const char *name)
+/*
+ * Opens a file for reading and verifies its digest. Returns the fd, -EBADMSG if it is damaged, or another
+ * -errno.
+ */
+static int open_verified(int store, const char *digest, const char *name)
 {
 	_close_ int fd = file_store_open_in(store, name, O_RDONLY | O_NONBLOCK);
 	char is[DIGEST_SIZE];
@@ -173,8 +176,9 @@ static int open_whole(int store, const char *digest, const char *name)
 }
 
 /*
- * Under the lock. The time is that of the digest's directory: the file's own would make its content unknown again. By our clock: that of
- * the file system has ticks, and a sweep would not see that it is another time.
+ * Updates the last-use time. The caller holds the lock. The time is kept on the digest's directory, because
+ * touching the file would invalidate its cached digest. It is set explicitly because the file system's
+ * clock is too coarse for a sweep to see the change.
  */
 static bool renew(int store, const char *digest, int fd)
 {
@@ -186,10 +190,10 @@ static bool renew(int store, const char *digest, int fd)
 	       utimensat(store, digest, times, AT_SYMLINK_NOFOLLOW) == 0;
 }
 
-/* False: it is not, or a sweep has just removed it. */
-static bool ask(int store, const char *digest, const char *name)
+/* Returns false if the file is missing or damaged, or if a sweep has just removed it. */
+static bool lookup_and_renew(int store, const char *digest, const char *name)
 {
-	_close_ int fd = open_whole(store, digest, name);
+	_close_ int fd = open_verified(store, digest, name);
 	bool there;
 
 	file_store_lock();
@@ -204,10 +208,10 @@ bool file_store_has(const char *dir, const char *digest, const char *path)
 	char full[PATH_MAX];
 
 	return store >= 0 && file_store_path(dir, digest, path, full) == 0 &&
-	       ask(store, digest, full + strlen(dir) + 1);
+	       lookup_and_renew(store, digest, full + strlen(dir) + 1);
 }
 
-/* ---- put -------------------------------------------------------------------------------------------- */
+/* ---- adding files ---- */
 
 static int write_all(int to, const char *data, size_t size)
 {
@@ -222,8 +226,8 @@ static int write_all(int to, const char *data, size_t size)
 	return 0;
 }
 
-/* to: -1: it is read over, and has no digest. */
-static int pass(int from, int to, uint64_t size, struct digest_sum *sum)
+/* Copies `size` bytes. If `to` is -1, the data is discarded. */
+static int copy_data(int from, int to, uint64_t size, struct digest_sum *sum)
 {
 	_free_ char *chunk = malloc(CHUNK);
 	int err = chunk ? 0 : -ENOMEM;
@@ -243,7 +247,7 @@ static int pass(int from, int to, uint64_t size, struct digest_sum *sum)
 	return err;
 }
 
-/* A full disk is found before anything is read. */
+/* Preallocates the file, so that a full disk is detected before any input is read. */
 static int reserve(int fd, uint64_t size)
 {
 	if (size > INT64_MAX)
@@ -251,7 +255,10 @@ static int reserve(int fd, uint64_t size)
 	return !size || fallocate(fd, 0, 0, (off_t)size) == 0 || errno == EOPNOTSUPP ? 0 : -errno;
 }
 
-/* A file without a name: when we end, however we do, it is gone. Open for reading: no program runs from what somebody may write to. */
+/*
+ * Receives the data into an unnamed file, which disappears if netd exits. Returns a read-only fd, because a
+ * file that is open for writing cannot be executed.
+ */
 static int receive(int store, const struct file_store_new *f, int from)
 {
 	_close_ int fd = openat(store, ".", O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
@@ -261,8 +268,8 @@ static int receive(int store, const struct file_store_new *f, int from)
 
 	if (!sum)
 		return err ?: -ENOMEM;
-	/* While it comes: a stream that nobody reads from for three seconds breaks (TCP_USER_TIMEOUT). */
-	err = pass(from, fd, f->size, sum);
+	/* Hash while receiving. A stream that is not read for three seconds breaks (TCP_USER_TIMEOUT). */
+	err = copy_data(from, fd, f->size, sum);
 	end = digest_end(sum, is);
 	err = err ?: end;
 	if (!err && strcmp(is, f->digest) != 0)
@@ -276,10 +283,10 @@ static int receive(int store, const struct file_store_new *f, int from)
 	return again < 0 ? -errno : again;
 }
 
-static int give_name(int store, const char *name, int fd)
+static int link_file(int store, const char *name, int fd)
 {
 	const char *last;
-	_close_ int above = make_above(store, name, &last);
+	_close_ int above = make_parents(store, name, &last);
 	char link[64];
 
 	snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
@@ -288,18 +295,21 @@ static int give_name(int store, const char *name, int fd)
 	return linkat(AT_FDCWD, link, above, last, AT_SYMLINK_FOLLOW) < 0 ? -errno : 0;
 }
 
-/* Under the lock. Another thread may have put the same meanwhile: programs run from that one already. What is damaged makes room. */
+/*
+ * Links the file into the store. The caller holds the lock. An intact copy added by another thread is kept,
+ * because it may be in use already. A damaged one is replaced.
+ */
 static int publish(int store, const char *digest, const char *name, int fd)
 {
-	int err = give_name(store, name, fd);
+	int err = link_file(store, name, fd);
 
 	if (err == -EEXIST) {
-		_close_ int there = open_whole(store, digest, name);
+		_close_ int there = open_verified(store, digest, name);
 
 		if (there >= 0)
 			return renew(store, digest, there) ? 0 : -EIO;
 		if (there == -EBADMSG)
-			err = file_store_remove(store, name, 0) ?: give_name(store, name, fd);
+			err = file_store_remove(store, name, 0) ?: link_file(store, name, fd);
 	}
 	if (err)
 		file_store_prune(store, name);
@@ -317,8 +327,8 @@ int file_store_put(const char *dir, const struct file_store_new *f, int from)
 
 	if (store < 0)
 		return err ?: store;
-	if (ask(store, f->digest, name))
-		return pass(from, -1, f->size, NULL);
+	if (lookup_and_renew(store, f->digest, name))
+		return copy_data(from, -1, f->size, NULL);
 	fd = receive(store, f, from);
 	if (fd < 0)
 		return fd;

@@ -1,11 +1,15 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The store: files that programs run from and that this node has not, or not any more. Each lies at DIR/DIGEST/PATH, where PATH is where it
- * belongs on the node that it comes from (DIR/5ac1…/usr/lib/x86_64-linux-gnu/libc.so.6). They are copies and root's, without setuid, setgid
- * and capabilities. Directories can be passed, not listed: who knows the digest knows what is in the file. A file that was for some
- * users only, or lay in a directory that was, is for root only; a program that has it mapped needs no more.
+ * The file store holds executables and libraries that applications use but that this node does not have, or
+ * no longer has.
  *
- * Functions that read or write files belong into a worker thread. Any number of threads, one process.
+ * A file is stored as DIR/DIGEST/PATH, where PATH is its original location
+ * (DIR/5ac1.../usr/lib/x86_64-linux-gnu/libc.so.6). The copies belong to root and have no setuid or setgid
+ * bits or capabilities. Directories are searchable but not listable, so only a user who knows a file's
+ * digest can reach it. A file that was not accessible to all users is restricted to root, which is enough
+ * for a process that has it mapped.
+ *
+ * Call functions that do file I/O from a worker thread. Safe for any number of threads in one process.
  */
 #ifndef SSI_FILE_STORE_H
 #define SSI_FILE_STORE_H
@@ -19,41 +23,55 @@
 
 #define FILE_STORE_ERROR 256
 
-/* Where that file is, or would be. -ENAMETOOLONG, -EINVAL: `path` is not absolute, or has "..", "." or "//". */
+/*
+ * Builds a file's path in the store. Returns 0, -ENAMETOOLONG, or -EINVAL if `path` is not absolute or
+ * contains "..", "." or "//".
+ */
 int file_store_path(const char *dir, const char *digest, const char *path, char out[PATH_MAX]);
-/* Of what lies in the store: where it belongs (points into `stored`), and its digest. False: it is no path of the store. */
+/*
+ * Splits a store path into the digest and the original path, which points into `stored`. Returns false for
+ * a path outside the store.
+ */
 bool file_store_origin(const char *dir, const char *stored, char digest[DIGEST_SIZE], const char **path);
 
-/* It is there, whole; its time is renewed, see file_store_sweep(). */
+/* Returns true if the file is present and intact, and updates its last-use time; see file_store_sweep(). */
 bool file_store_has(const char *dir, const char *digest, const char *path);
 
 /*
- * Could so many bytes be put, and would programs run from there? 0; or -errno with why not and what helps: -EACCES (mounted noexec),
- * -EROFS, -ENOSPC (the larger of 64 MiB and 5 percent stays free; not for 0 bytes), -EPERM (others than root can write there).
+ * Checks that `bytes` can be stored and executed. Returns 0, or -errno with a reason and a remedy: -EACCES
+ * (mounted noexec), -EROFS, -EPERM (writable by non-root users), or -ENOSPC (the larger of 64 MiB and 5
+ * percent must stay free; not checked for 0 bytes).
  */
 int file_store_refuse(const char *dir, uint64_t bytes, char why[FILE_STORE_ERROR],
 		      char remedy[FILE_STORE_ERROR]);
 
-/* The rights of a file in the store: as it had them, but for who may write; or for root only. */
+/*
+ * Returns the mode for a stored file: the original one without group and other write access, or root-only
+ * if access was restricted.
+ */
 mode_t file_store_mode(mode_t had, bool closed);
 
 struct file_store_new {
 	const char *digest, *path;
-	mode_t mode; /* the rights that it had */
+	mode_t mode; /* original mode */
 	uint64_t size;
-	bool closed; /* somebody could not get to where it lay */
+	bool closed; /* the original was not accessible to all users */
 };
 
 /*
- * Reads size bytes from `from` (a stream or a file) into the store. They become visible at once and whole, or not at all; what is there
- * already is read over. 0; -EBADMSG: they are not what the digest says; -EPIPE: the stream ended before; or another -errno, as -ENOSPC:
- * then `from` may stand anywhere. -EPERM: others than root can write to the store. Rights stay as they were put first.
+ * Reads f->size bytes from `from` (a stream or a file) into the store. The file appears atomically or not
+ * at all. If it already exists, the input is discarded and the existing mode is kept.
+ *
+ * Returns 0, -EBADMSG if the data does not match the digest, -EPIPE if the input ended early, -EPERM if
+ * non-root users can write to the store, or another -errno such as -ENOSPC, after which the position of
+ * `from` is undefined.
  */
 int file_store_put(const char *dir, const struct file_store_new *f, int from);
 
 /*
- * Removes what no process has open or mapped and nobody has asked for, or put, within `idle_s`. Returns how many files stay: all, where the
- * files of some process cannot be read. What was never completed has no name, and goes with who wrote it.
+ * Removes files that no process has open or mapped and that were not requested or stored within `idle_s`.
+ * Returns the number of remaining files. Nothing is removed if some process cannot be inspected. Incomplete
+ * files need no cleanup because they have no name.
  */
 unsigned int file_store_sweep(const char *dir, unsigned int idle_s);
 

@@ -1,22 +1,22 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Between the parts of the store. A `name` is a path in the store's directory: DIGEST/usr/lib/... */
+/* Internals of the file store. A `name` is a path relative to the store directory: DIGEST/usr/lib/... */
 #ifndef SSI_FILE_STORE_INT_H
 #define SSI_FILE_STORE_INT_H
 
 #include <stdbool.h>
 #include <sys/stat.h>
 
-/* Names are given and taken away under this lock, and the time of what is asked for is renewed. */
+/* This lock protects creating and removing names, and updating last-use times. */
 void file_store_lock(void);
 void file_store_unlock(void);
 
-/* The store's directory, which nobody but root may write to. Or -errno; -EPERM: others may. */
+/* Opens the store directory. Returns the fd, -EPERM if non-root users can write to it, or another -errno. */
 int file_store_open(const char *dir);
-/* Through no link and no mount. Or -errno. */
+/* Opens `name` without following symlinks or crossing mounts. Returns the fd or -errno. */
 int file_store_open_in(int store, const char *name, int flags);
-/* Takes this name away; flags: of unlinkat(). 0 or -errno. Under the lock. */
+/* Unlinks `name` with the given unlinkat() flags. Returns 0 or -errno. The caller holds the lock. */
 int file_store_remove(int store, const char *name, int flags);
-/* Removes the directories above it that are empty. Under the lock. */
+/* Removes the empty parent directories of `name`. The caller holds the lock. */
 void file_store_prune(int store, const char *name);
 
 #endif

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * See file_store_sweep(). It makes a list of what nobody has asked for, looks through all processes once, and removes what is on the list
- * and not in use.
+ * Implements file_store_sweep(). It lists the idle files, scans all processes once, and removes the listed
+ * files that are not in use.
  *
- * What is asked for or put meanwhile survives. Who does that has seen, under the store's lock, that the file has a name, and renews the
- * time of its digest. A file is removed under the same lock, and only when that time is still the one on the list. So either the sweep
- * comes later and leaves it, or it was first: then there is no such file, and who asked for it is told so.
+ * Files requested or stored during a sweep survive. A requester checks under the store's lock that the file
+ * is still linked, and updates the last-use time of its digest. The sweep removes a file under the same
+ * lock, and only if that time is unchanged. So either the sweep sees the new time and keeps the file, or
+ * the requester finds the file missing.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -34,9 +35,9 @@ struct list {
 	size_t n, room;
 };
 
-/* ---- the list --------------------------------------------------------------------------------------- */
+/* ---- listing idle files ---- */
 
-/* One that there is no memory for stays. */
+/* If memory runs out, the file is not listed and is therefore kept. */
 static void add(struct list *l, const struct stat *st, struct timespec asked, const char *name)
 {
 	struct idle i = {.dev = st->st_dev, .ino = st->st_ino, .asked = asked, .name = strdup(name)};
@@ -71,8 +72,9 @@ static void remove_empty(int store, const char *name)
 }
 
 /*
- * Returns how many files there are. fts_number of a directory: something is in there. An empty one is left by a put that was killed, and
- * is removed. What is no digest's directory is not ours.
+ * Lists the idle files and returns the total number of files. A directory's fts_number is set if it is not
+ * empty. Empty directories, left by an interrupted file_store_put(), are removed. Top-level directories not
+ * named after a digest are ignored.
  */
 static unsigned int make_list(struct list *l, int store, const char *dir, unsigned int idle_s)
 {
@@ -109,7 +111,7 @@ static unsigned int make_list(struct list *l, int store, const char *dir, unsign
 	return files;
 }
 
-/* ---- who uses them ---------------------------------------------------------------------------------- */
+/* ---- finding users ---- */
 
 static int compare(const void *a, const void *b)
 {
@@ -119,7 +121,7 @@ static int compare(const void *a, const void *b)
 				: (x->dev > y->dev) - (x->dev < y->dev);
 }
 
-/* The same file may have two names, when somebody saves space by links. */
+/* A file may be listed more than once if it was deduplicated with hard links. */
 static void mark_used(void *arg, dev_t dev, ino_t ino)
 {
 	const struct idle used = {.dev = dev, .ino = ino};
@@ -138,11 +140,12 @@ static void mark_used(void *arg, dev_t dev, ino_t ino)
 		l->v[from].used = true;
 }
 
-/* ---- a sweep ---------------------------------------------------------------------------------------- */
+/* ---- removal ---- */
 
 /*
- * Under the lock: is it what the list says, and still not wanted? A process may have got it after we had looked there: where the file
- * system knows who has a file open (EAGAIN), it is asked, too. Who opens it from then on waits until we have closed it.
+ * Returns true if the file is unchanged and still unused. The caller holds the lock. A process may have
+ * opened the file since the scan, so also try to take a file lease, which fails with EAGAIN in that case.
+ * Later opens block until the fd is closed.
  */
 static bool is_unused(const struct idle *i, const struct stat *digest, int fd)
 {
@@ -153,7 +156,7 @@ static bool is_unused(const struct idle *i, const struct stat *digest, int fd)
 	       (pid_mark_unused(fd) || errno != EAGAIN);
 }
 
-/* It is closed, and its space is free, when others can go on: that may wait for the disk. */
+/* The fd is closed after unlocking, because freeing the file's blocks may wait for the disk. */
 static bool remove_unused(int store, const struct idle *i)
 {
 	_close_ int fd = i->used ? -1 : file_store_open_in(store, i->name, O_RDONLY | O_NONBLOCK);
@@ -169,7 +172,7 @@ static bool remove_unused(int store, const struct idle *i)
 		  file_store_remove(store, i->name, 0) == 0;
 	if (removed) {
 		file_store_prune(store, i->name);
-		/* Others of this digest are as old as they were. */
+		/* Restore the last-use time for the other files with this digest. */
 		utimensat(store, digest, (struct timespec[]){i->asked, i->asked}, AT_SYMLINK_NOFOLLOW);
 	}
 	file_store_unlock();

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * See file_users.h. By what the links in /proc lead to, not by the names and numbers in `maps`: those are other ones on btrfs, on
- * overlays, and in a mount namespace.
+ * Finds the files in use by following the links in /proc. The paths and inode numbers in `maps` are not
+ * used because they are misleading on btrfs, on overlayfs and in mount namespaces.
  */
 #include "file_users.h"
 
@@ -36,13 +36,16 @@ static DIR *open_dir(int at, const char *name)
 	return d;
 }
 
-/* The process, or what it had there, has gone meanwhile: then it uses nothing. */
+/* Returns true if the process or fd disappeared during the scan, so that it uses nothing. */
 static bool is_gone(int err)
 {
 	return err == ENOENT || err == ESRCH;
 }
 
-/* False: we may not know. A user's own file system (FUSE) tells root nothing, but the link can be read then. */
+/*
+ * Returns false if access is denied. A user's FUSE mount denies statx() even to root, but the link is
+ * readable in that case.
+ */
 static bool read_link(const struct reader *r, int dir, const char *name)
 {
 	struct statx sx;
@@ -71,8 +74,8 @@ static bool read_links(const struct reader *r, int process, const char *name)
 }
 
 /*
- * A process is known by its first thread. When that one has ended before the others it has no files any more; any other thread of it
- * can be asked instead. -ENOENT: all have ended, or it is the kernel's.
+ * Opens the /proc directory of a live thread of the process, because a leader that has exited shows no
+ * files. Returns -ENOENT if all threads have exited or it is a kernel thread.
  */
 static int open_process(int proc, const char *pid)
 {

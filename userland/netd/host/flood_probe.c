@@ -15,7 +15,7 @@
 struct probe {
 	struct ethhdr eth;
 	uint8_t kind;
-	char text[ETH_ZLEN - ETH_HLEN - 1]; /* for who finds it in a capture */
+	char text[ETH_ZLEN - ETH_HLEN - 1]; /* explains the frame in packet captures */
 };
 
 static int set_filter(int fd, struct sock_filter *code, unsigned short n)
@@ -31,7 +31,7 @@ int flood_probe_open(int ifindex)
 		.sll_family = AF_PACKET, .sll_protocol = htons(ETH_P_802_EX1), .sll_ifindex = ifindex};
 	_close_ int fd = socket(AF_PACKET, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	struct sock_filter none = BPF_STMT(BPF_RET | BPF_K, 0);
-	int least = 0; /* what finds no room is counted all the same */
+	int least = 0; /* minimal buffer; frames that do not fit are still counted */
 
 	if (fd < 0 || set_filter(fd, &none, 1) ||
 	    setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &least, sizeof(least)) ||
@@ -75,7 +75,7 @@ unsigned int flood_probe_send(int fd, const uint8_t to[6], const uint8_t from[6]
 
 	memcpy(p.eth.h_dest, to, ETH_ALEN);
 	memcpy(p.eth.h_source, from, ETH_ALEN);
-	/* A switch in software that drops a frame may tell its sender. */
+	/* A software switch that drops a frame may report ENOBUFS. Count such frames as sent. */
 	while (n--)
 		sent += send(fd, &p, sizeof(p), MSG_DONTWAIT) > 0 || errno == ENOBUFS;
 	return sent;

@@ -19,15 +19,16 @@
 #include "userland/lib/log.h"
 #include "userland/lib/queued.h"
 
-#define HEADERS 128   /* room for those before the data */
-#define TRIES	5     /* for what the kernel did not take */
-#define RECORDS 65536 /* more would cost the node its lease */
+#define HEADERS 128   /* headroom for the packet headers */
+#define TRIES	5     /* attempts for data that the kernel did not accept */
+#define RECORDS 65536 /* injecting more would take long enough to lose the lease */
 /*
- * Of data, whatever the peer takes: it may have asked for segments of one byte. What came by the loopback, or was put together by the
- * device, had a tenth of the overhead of single packets, and fits into the same buffer only so. With the headers it is 64 KB of memory.
+ * Segment size for injected data, regardless of the peer's MSS, which could be one byte. Data that arrived
+ * over loopback or through GRO had a tenth of the overhead of single packets, and fits into the same
+ * receive buffer only as large segments. With headers, a segment takes 64 KB.
  */
-#define PIECE	  65000
-#define PIECE_MIN 1000
+#define SEGMENT_MAX 65000
+#define SEGMENT_MIN 1000
 
 struct giver {
 	int fd, ifindex;
@@ -36,7 +37,7 @@ struct giver {
 };
 
 struct packet {
-	uint8_t head[HEADERS]; /* the headers at its end */
+	uint8_t head[HEADERS]; /* headers are pushed from the end */
 	size_t len;
 	const uint8_t *data;
 	size_t data_len;
@@ -48,7 +49,7 @@ static void *push(struct packet *p, size_t len)
 	return memset(p->head + HEADERS - p->len, 0, len);
 }
 
-/* ---- checksums ------------------------------------------------------------------ */
+/* ---- checksums ---- */
 static uint32_t sum(uint32_t s, const void *data, size_t len)
 {
 	const uint8_t *p = data;
@@ -62,7 +63,7 @@ static uint32_t sum(uint32_t s, const void *data, size_t len)
 	return s;
 }
 
-/* Of UDP or TCP, whose header is the last that was pushed. */
+/* Computes the UDP or TCP checksum. The transport header must be the last one pushed. */
 static uint16_t checksum(const struct packet *p, const struct queued *q, uint8_t proto)
 {
 	size_t addr = q->family == DIP_INET6 ? 16 : 4;
@@ -75,7 +76,7 @@ static uint16_t checksum(const struct packet *p, const struct queued *q, uint8_t
 	return htons((uint16_t)s);
 }
 
-/* ---- headers ---------------------------------------------------------------------- */
+/* ---- headers ---- */
 static void push_ip4(struct packet *p, const struct queued *q, uint8_t proto)
 {
 	uint16_t total = (uint16_t)(sizeof(struct iphdr) + p->len + p->data_len);
@@ -127,8 +128,8 @@ static int send_packet(const struct giver *g, struct packet *p, const struct que
 	return sendmsg(g->fd, &m, 0) < 0 ? -errno : 0;
 }
 
-/* ---- what it was -------------------------------------------------------------------- */
-static int give_datagram(const struct giver *g, const struct queued *q, const uint8_t *data)
+/* ---- injecting datagrams and connections ---- */
+static int inject_datagram(const struct giver *g, const struct queued *q, const uint8_t *data)
 {
 	struct packet p = {.data = data, .data_len = q->len};
 	struct udphdr *udp = push(&p, sizeof(*udp));
@@ -142,7 +143,7 @@ static int give_datagram(const struct giver *g, const struct queued *q, const ui
 	return send_packet(g, &p, q, IPPROTO_UDP);
 }
 
-/* A segment of the peer's, `from` bytes after its SYN. */
+/* Injects a segment from the peer that starts `from` bytes after its SYN. */
 static int send_segment(const struct giver *g, const struct queued *q, uint32_t from, const uint8_t *data,
 			size_t len, bool fin)
 {
@@ -189,8 +190,11 @@ static struct dip_embryo_key key_of(const struct queued *q)
 	return k;
 }
 
-/* From where on the kernel does not have what came; -errno: it has no such connection. */
-static int64_t missing(const struct giver *g, const struct queued *q)
+/*
+ * Returns the number of bytes that the kernel has received on the connection, or -errno if it does not
+ * exist.
+ */
+static int64_t bytes_received(const struct giver *g, const struct queued *q)
 {
 	struct sockdiag_sock s = sock_of(q);
 	uint64_t bytes;
@@ -200,11 +204,12 @@ static int64_t missing(const struct giver *g, const struct queued *q)
 }
 
 /*
- * A full one comes first, for by that the kernel reckons how much its buffer holds; and last, for until Linux 6.17 what begins in the window
- * is taken whole, and the buffer may be filled beyond its end. So what is less comes second.
+ * Injects the data, with the short segment in second place. The first segment must be full because the
+ * kernel estimates the buffer's capacity from it. The last must be full because, until Linux 6.17, a
+ * segment that starts inside the window is accepted whole, which allows overfilling the buffer.
  */
-static void give_pieces(const struct giver *g, const struct queued *q, const uint8_t *data, uint32_t at,
-			uint32_t piece)
+static void inject_segments(const struct giver *g, const struct queued *q, const uint8_t *data, uint32_t at,
+			    uint32_t piece)
 {
 	uint32_t full = (q->len - at) / piece, rest = (q->len - at) % piece, len;
 
@@ -214,46 +219,49 @@ static void give_pieces(const struct giver *g, const struct queued *q, const uin
 	}
 }
 
-/* Smaller pieces for what was not taken: the window may end before, or there was no such piece of memory. */
-static int give_data(const struct giver *g, const struct queued *q, const uint8_t *data)
+/*
+ * Retries rejected data with smaller segments, since the window may be too small or a large allocation may
+ * have failed.
+ */
+static int inject_data(const struct giver *g, const struct queued *q, const uint8_t *data)
 {
-	int64_t all = (int64_t)q->len + q->fin, at = missing(g, q), was = at;
-	uint32_t piece = PIECE;
+	int64_t all = (int64_t)q->len + q->fin, at = bytes_received(g, q), was = at;
+	uint32_t piece = SEGMENT_MAX;
 
 	for (int i = 0; i < TRIES && at >= 0 && all > at; i = was < at ? 0 : i + 1) {
 		was = at;
-		give_pieces(g, q, data, (uint32_t)at, piece);
+		inject_segments(g, q, data, (uint32_t)at, piece);
 		if (q->fin)
 			send_segment(g, q, q->len, NULL, 0, true);
-		at = missing(g, q);
-		if (piece > PIECE_MIN)
+		at = bytes_received(g, q);
+		if (piece > SEGMENT_MIN)
 			piece /= 2;
 	}
 	return at < 0 ? (int)at : at < all ? -ENOBUFS : 0;
 }
 
-static int give_connection(const struct giver *g, const struct queued *q, const uint8_t *data)
+static int inject_connection(const struct giver *g, const struct queued *q, const uint8_t *data)
 {
 	struct dip_embryo_key key = key_of(q);
 	struct sockdiag_sock s = sock_of(q);
 	uint64_t bytes;
 	int err = q->agreed.mss ? dip_bpf_embryo_put(g->bpf, &key, &q->agreed) : -EINVAL;
 
-	for (int i = 0; i < TRIES && !err && missing(g, q) < 0; i++)
+	for (int i = 0; i < TRIES && !err && bytes_received(g, q) < 0; i++)
 		err = send_segment(g, q, 0, NULL, 0, false);
 	if (!err)
-		err = give_data(g, q, data);
+		err = inject_data(g, q, data);
 	dip_bpf_embryo_del(g->bpf, &key);
 	if (err) {
-		log_warn("a connection that waited for accept() is lost: %s", strerror(-err));
+		log_warn("lost a connection that was waiting for accept(): %s", strerror(-err));
 		if (sockdiag_received(g->diag, &s, &bytes) == 0)
 			sockdiag_destroy(g->diag, &s);
 	}
 	return err;
 }
 
-/* ---- a handshake -------------------------------------------------------------------------- */
-static size_t answer_options(const struct queued *q, uint8_t opt[40])
+/* ---- SYN-ACK retransmission ---- */
+static size_t synack_options(const struct queued *q, uint8_t opt[40])
 {
 	uint16_t full = q->family == DIP_INET6 ? 1440 : 1460;
 	uint16_t mss = htons(q->agreed.mss < full ? q->agreed.mss : full);
@@ -278,10 +286,10 @@ static size_t answer_options(const struct queued *q, uint8_t opt[40])
 	return n;
 }
 
-static void push_answer(struct packet *p, const struct queued *back)
+static void push_synack(struct packet *p, const struct queued *back)
 {
 	uint8_t options[40];
-	size_t n = answer_options(back, options);
+	size_t n = synack_options(back, options);
 	struct tcphdr *th;
 
 	memcpy(push(p, n), options, n);
@@ -311,7 +319,7 @@ void give_answer(const struct queued *q)
 	memcpy(back.laddr, q->raddr, 16);
 	back.rport = q->lport;
 	back.lport = q->rport;
-	push_answer(&p, &back);
+	push_synack(&p, &back);
 	if (six)
 		push_ip6(&p, &back, IPPROTO_TCP);
 	else
@@ -320,10 +328,10 @@ void give_answer(const struct queued *q)
 	memcpy(&to6.sin6_addr, q->raddr, 16);
 	if (fd < 0 || sendto(fd, p.head + HEADERS - p.len, p.len, 0, six ? (void *)&to6 : (void *)&to4,
 			     six ? sizeof(to6) : sizeof(to4)) < 0)
-		log_debug("a handshake is not answered: %s", strerror(errno));
+		log_debug("cannot retransmit a SYN-ACK: %s", strerror(errno));
 }
 
-/* One for all times: closing a packet socket waits for every CPU. */
+/* The socket is never closed, because closing a packet socket waits for all CPUs. */
 static int packet_socket(uint32_t mark)
 {
 	static int fd = -1;
@@ -333,22 +341,22 @@ static int packet_socket(uint32_t mark)
 	return fd < 0 || setsockopt(fd, SOL_SOCKET, SO_MARK, &mark, sizeof(mark)) < 0 ? -errno : fd;
 }
 
-static int give_one(const struct giver *g, const struct queued *q, const uint8_t *data)
+static int inject_record(const struct giver *g, const struct queued *q, const uint8_t *data)
 {
 	int err;
 
 	if (q->kind == QUEUED_HALF_OPEN)
 		return -EINPROGRESS;
 	if (q->kind == QUEUED_CONNECTION)
-		return give_connection(g, q, data);
-	err = q->kind == QUEUED_DATAGRAM ? give_datagram(g, q, data) : -EINVAL;
+		return inject_connection(g, q, data);
+	err = q->kind == QUEUED_DATAGRAM ? inject_datagram(g, q, data) : -EINVAL;
 	if (err)
-		log_warn("a datagram of %u bytes is lost: %s", q->len, strerror(-err));
+		log_warn("lost a queued datagram of %u bytes: %s", q->len, strerror(-err));
 	return err;
 }
 
-/* What one CPU sends, it receives in that order. */
-static void stay_here(cpu_set_t *was)
+/* Pins the thread to the current CPU, so that the injected packets are received in order. */
+static void pin_to_cpu(cpu_set_t *was)
 {
 	int cpu = sched_getcpu();
 	cpu_set_t here;
@@ -375,11 +383,11 @@ int give_back(struct dip_bpf *bpf, struct sockdiag *diag, int hold_ifindex, cons
 
 	if (g.fd < 0)
 		return g.fd;
-	stay_here(&cpus);
+	pin_to_cpu(&cpus);
 	for (int i = 0; i < RECORDS && queued_next(file, size, &at, &q, &data); i++)
-		n += !give_one(&g, &q, data);
+		n += !inject_record(&g, &q, data);
 	if (at < size)
-		log_err("%zu bytes of what was queued are lost", size - at);
+		log_err("lost %zu bytes of the saved socket queues", size - at);
 	if (CPU_COUNT(&cpus))
 		sched_setaffinity(0, sizeof(cpus), &cpus);
 	return n;

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Gives this node's kernel what the sockets of a frozen program held (lib/queued.h), as packets of the peers that sent
- * it: by the hold device, before what was held since. A connection that waited for accept() begins anew with such a
- * packet. One thread: the loop.
+ * Restores the saved socket queues of a migrated application (lib/queued.h) by injecting them as packets
+ * from the original peers. They enter through the hold device, ahead of the packets queued during the
+ * migration. Connections that were waiting for accept() are recreated in the same way. Event loop thread
+ * only.
  */
 #ifndef SSI_GIVE_BACK_H
 #define SSI_GIVE_BACK_H
@@ -14,10 +15,13 @@ struct dip_bpf;
 struct queued;
 struct sockdiag;
 
-/* Our part of a handshake under way, to the peer, again. */
+/* Retransmits the SYN-ACK of a handshake in progress. */
 void give_answer(const struct queued *q);
 
-/* The records of a file, in their order. How many the kernel took, or -errno. A connection that it did not is reset. */
+/*
+ * Injects the records of a file in order. Returns the number that the kernel accepted, or -errno. A
+ * connection that cannot be restored is reset.
+ */
 int give_back(struct dip_bpf *bpf, struct sockdiag *diag, int hold_ifindex, const uint8_t *file, size_t size);
 
 #endif

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/*
- * The hold queue: of the kernel module where it is, on a TAP device elsewhere.
- */
+/* Front end of the hold queue. Uses the kernel module if it is available, and a TAP device otherwise. */
 #include "hold_int.h"
 
 #include <errno.h>
@@ -15,7 +13,7 @@
 #include "userland/lib/cleanup.h"
 #include "userland/lib/log.h"
 
-/* Of `kind` (NULL: of any), which a netd before this one has left. */
+/* Deletes a device left by a previous netd if it is of type `kind` (any type if NULL). */
 static int remove_device(const char *kind)
 {
 	struct rtnl_link link = {};
@@ -38,10 +36,10 @@ int hold_open(struct hold **out, uv_loop_t *loop)
 	if (!err)
 		return 0;
 	if (err == -EPROTONOSUPPORT)
-		log_warn("the module ssi_core that is loaded is of another release, holding in netd "
+		log_warn("the loaded ssi_core module is from another release, queueing packets in netd "
 			 "instead; see netctl check");
 	else if (err != -ENOENT)
-		log_warn("the hold queue of ssi_core does not work, holding in netd instead: %s",
+		log_warn("the hold queue of ssi_core failed, queueing packets in netd instead: %s",
 			 strerror(-err));
 	remove_device(SSI_HOLD_KIND);
 	return hold_tap_open(out, loop);
@@ -101,5 +99,5 @@ void hold_device_quiet(void)
 	_close_ int fd = open("/proc/sys/net/ipv6/conf/" HOLD_DEVICE "/disable_ipv6", O_WRONLY | O_CLOEXEC);
 
 	if (fd >= 0 && write(fd, "1", 1) != 1)
-		log_debug("hold: cannot turn IPv6 off on " HOLD_DEVICE ": %m");
+		log_debug("hold: cannot disable IPv6 on " HOLD_DEVICE ": %m");
 }

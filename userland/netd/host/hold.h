@@ -1,14 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The hold queue: a device into which the tc programs redirect what arrives for a
- * held port. Packets wait behind it and come back through it; its ingress program
- * hands them to the interface of their VIP. With the module ssi_core they wait in
- * the kernel (hold_core.c, ssi/core.h); without it the device is a TAP and they wait
- * in netd (hold_tap.c).
+ * The hold queue. The tc programs redirect packets for a held port to this device, where they wait. They
+ * are later reinjected through the same device, whose ingress program passes them to the VIP's interface.
+ * With the ssi_core module, packets wait in the kernel (hold_core.c, ssi/core.h). Without it, the device is
+ * a TAP and they wait in netd (hold_tap.c).
  *
- * A port is open (not known here), held, or releasing: then the queue is
- * written back in order and what still arrives joins its end. What is kept, for
- * how long and why: ssi/core.h, for both. One thread: the loop.
+ * A port is open, held or releasing. While it is releasing, the queue is reinjected in order and new
+ * packets are appended to it. ssi/core.h describes the limits and timeouts of both implementations. Event
+ * loop thread only.
  */
 #ifndef SSI_HOLD_H
 #define SSI_HOLD_H
@@ -24,41 +23,44 @@
 struct hold;
 
 struct hold_key {
-	struct ipaddr addr; /* of the VIP */
+	struct ipaddr addr; /* the VIP */
 	uint8_t proto;
-	uint16_t port; /* host order */
+	uint16_t port; /* host byte order */
 };
 
-/* Makes the device, or takes over the one of an earlier netd. */
+/* Creates the device, or takes over that of a previous netd. */
 int hold_open(struct hold **out, uv_loop_t *loop);
-/* `remove`: the device goes, too. */
+/* If `remove` is set, also deletes the device. */
 void hold_close(struct hold *h, bool remove);
-/* The device that an earlier netd left. */
+/* Deletes the device left by a previous netd. */
 int hold_remove(void);
 int hold_ifindex(const struct hold *h);
-/* Who queues: "ssi_core" or "tap". */
+/* Returns the name of the implementation: "ssi_core" or "tap". */
 const char *hold_name(const struct hold *h);
-/* Others may take the device down, or away: puts it up again; false: it is gone,
- * close and open anew. */
+/*
+ * Brings the device back up if something took it down. Returns false if it was deleted; the caller must
+ * then close and reopen the queue.
+ */
 bool hold_keep(struct hold *h);
 
-/* From now on the queue takes packets of this port: before its table entry
- * says HOLD. */
+/* Starts queueing the port's packets. Call before setting its slot to HOLD. */
 int hold_begin(struct hold *h, struct hold_key key, const char *app);
-/* Write back. `opened` runs when the queue is empty, now or later, and opens
- * the table entry; packets on their way here are passed on even after that. */
+/*
+ * Reinjects the queued packets. `opened` is called, immediately or later, when the queue is empty, and must
+ * open the port's slot. Packets already on their way to the queue are still passed on after that.
+ */
 typedef void hold_opened_fn(void *arg, struct hold_key key);
 void hold_release(struct hold *h, struct hold_key key, hold_opened_fn *opened, void *arg);
-/* Forget what was queued: another node answers. */
+/* Drops the queued packets because another node serves the port. */
 void hold_discard(struct hold *h, struct hold_key key);
 bool hold_is_held(const struct hold *h, struct hold_key key);
 
 struct hold_stats {
-	uint64_t packets; /* queued since the hold began */
-	uint64_t dropped; /* for want of room, duplicates, or too old */
-	uint32_t ms_max;  /* longest stay of a packet */
+	uint64_t packets; /* packets queued since the hold began */
+	uint64_t dropped; /* packets dropped as duplicates, as too old, or for lack of space */
+	uint32_t ms_max;  /* longest time that a packet was queued */
 };
-/* Since they were last asked for. */
+/* Returns the application's statistics for the holds not reported by an earlier call. */
 void hold_stats(struct hold *h, const char *app, struct hold_stats *out);
 
 #endif

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The hold queue of the kernel module; its protocol is in ssi/core.h. Kept here:
- * which application a port belongs to, and whom to tell when it is open. A queue
- * is released a budget at a time between other work of the loop.
+ * Hold queue implemented by the ssi_core module; the protocol is in ssi/core.h. netd tracks each port's
+ * application and its completion callback. Queues are released in batches, interleaved with other event
+ * loop work.
  */
 #include "hold_int.h"
 
@@ -26,7 +26,7 @@ struct core {
 	uv_idle_t releasing;
 };
 
-/* What the kernel says of a port. */
+/* The kernel's reply about a port. */
 struct answer {
 	uint8_t state;
 	uint32_t waiting, held_ms;
@@ -38,7 +38,7 @@ static struct core *core(const struct hold *h)
 	return (struct core *)h;
 }
 
-/* ---- the protocol ------------------------------------------------------------ */
+/* ---- netlink protocol ---- */
 static int reason_cb(const struct nlattr *attr, void *arg)
 {
 	struct answer *a = arg;
@@ -74,7 +74,7 @@ static int answer_cb(const struct nlmsghdr *nlh, void *arg)
 	return mnl_attr_parse(nlh, sizeof(struct genlmsghdr), answer_attr, arg);
 }
 
-static int ask(const struct core *c, uint8_t cmd, struct hold_key key, struct answer *answer)
+static int port_request(const struct core *c, uint8_t cmd, struct hold_key key, struct answer *answer)
 {
 	struct nlmsghdr *nlh = genl_message(c->genl, cmd, 0);
 
@@ -86,13 +86,13 @@ static int ask(const struct core *c, uint8_t cmd, struct hold_key key, struct an
 	return genl_talk(c->genl, nlh, answer_cb, answer);
 }
 
-static void complain(const struct core *c, const char *what, struct hold_key key, int err)
+static void log_port_error(const struct core *c, const char *what, struct hold_key key, int err)
 {
 	log_err("ssi_core cannot %s port %u: %s", what, key.port,
 		*genl_why(c->genl) ? genl_why(c->genl) : strerror(-err));
 }
 
-/* ---- ports ------------------------------------------------------------------- */
+/* ---- ports ---- */
 static int core_begin(struct hold *h, struct hold_key key, const char *app)
 {
 	struct core *c = core(h);
@@ -101,31 +101,31 @@ static int core_begin(struct hold *h, struct hold_key key, const char *app)
 
 	if (p && p->state == HOLD_HELD && strcmp(p->app, app) == 0)
 		return 0;
-	err = ask(c, SSI_CORE_CMD_HOLD, key, NULL);
+	err = port_request(c, SSI_CORE_CMD_HOLD, key, NULL);
 	if (err) {
-		complain(c, "hold", key, err);
+		log_port_error(c, "hold", key, err);
 		return err;
 	}
 	if (!hold_port_hold(h, key, app, sizeof(*p))) {
-		ask(c, SSI_CORE_CMD_DISCARD, key, NULL);
+		port_request(c, SSI_CORE_CMD_DISCARD, key, NULL);
 		return -ENOMEM;
 	}
 	while ((p = hold_port_too_many(h))) {
-		ask(c, SSI_CORE_CMD_DISCARD, p->key, NULL);
+		port_request(c, SSI_CORE_CMD_DISCARD, p->key, NULL);
 		free(p);
 	}
 	return 0;
 }
 
-/* One budget; true: the queue is empty, what still comes is passed on. */
+/* Releases one batch. Returns true if the queue is empty and further packets pass straight through. */
 static bool release_some(struct core *c, const struct hold_port *p)
 {
 	struct answer a = {};
-	int err = ask(c, SSI_CORE_CMD_RELEASE, p->key, &a);
+	int err = port_request(c, SSI_CORE_CMD_RELEASE, p->key, &a);
 
-	/* Without its queue nothing can be given back; the connections send again. */
+	/* If the queue is gone, there is nothing to reinject, and TCP retransmits. */
 	if (err)
-		complain(c, "release", p->key, err);
+		log_port_error(c, "release", p->key, err);
 	return err || a.state == SSI_HOLD_PASSING;
 }
 
@@ -167,7 +167,7 @@ static void core_discard(struct hold *h, struct hold_key key)
 		return;
 	*at = p->next;
 	free(p);
-	ask(c, SSI_CORE_CMD_DISCARD, key, NULL);
+	port_request(c, SSI_CORE_CMD_DISCARD, key, NULL);
 }
 
 static void core_stats(const struct hold *h, const char *app, struct hold_stats *out)
@@ -177,7 +177,7 @@ static void core_stats(const struct hold *h, const char *app, struct hold_stats 
 	for (const struct hold_port *p = h->ports; p; p = p->next) {
 		struct answer a = {};
 
-		if (p->told || strcmp(p->app, app) || ask(c, SSI_CORE_CMD_GET, p->key, &a))
+		if (p->told || strcmp(p->app, app) || port_request(c, SSI_CORE_CMD_GET, p->key, &a))
 			continue;
 		out->packets += a.reasons[SSI_HOLD_R_QUEUED];
 		out->dropped += a.reasons[SSI_HOLD_R_DUPLICATE] + a.reasons[SSI_HOLD_R_FULL] +
@@ -187,7 +187,7 @@ static void core_stats(const struct hold *h, const char *app, struct hold_stats 
 	}
 }
 
-/* ---- the device ---------------------------------------------------------------- */
+/* ---- the device ---- */
 static bool core_keep(struct hold *h)
 {
 	struct core *c = core(h);
@@ -219,7 +219,7 @@ static void core_close(struct hold *h, bool remove)
 	struct core *c = core(h);
 
 	for (const struct hold_port *p = h->ports; p; p = p->next)
-		ask(c, SSI_CORE_CMD_DISCARD, p->key, NULL);
+		port_request(c, SSI_CORE_CMD_DISCARD, p->key, NULL);
 	if (remove)
 		rtnl_link_del(c->rtnl, h->ifindex);
 	uv_close((uv_handle_t *)&c->releasing, on_closed);
@@ -230,7 +230,7 @@ struct left {
 	uint8_t state;
 };
 
-static int left_attr(const struct nlattr *attr, void *arg)
+static int leftover_attr(const struct nlattr *attr, void *arg)
 {
 	struct left *l = arg;
 
@@ -254,28 +254,28 @@ static int left_attr(const struct nlattr *attr, void *arg)
 	return MNL_CB_OK;
 }
 
-static int left_cb(const struct nlmsghdr *nlh, void *arg)
+static int leftover_cb(const struct nlmsghdr *nlh, void *arg)
 {
 	struct core *c = arg;
 	struct left l = {};
 
-	if (mnl_attr_parse(nlh, sizeof(struct genlmsghdr), left_attr, &l) < 0)
+	if (mnl_attr_parse(nlh, sizeof(struct genlmsghdr), leftover_attr, &l) < 0)
 		return MNL_CB_ERROR;
 	if (l.state != SSI_HOLD_PASSING && !hold_port_hold(&c->hold, l.key, "", sizeof(struct hold_port)))
 		return MNL_CB_ERROR;
 	return MNL_CB_OK;
 }
 
-/* What waits since an earlier netd, which may have ended in the middle of a release. */
+/* Adopts the ports queued under a previous netd, which may have exited in the middle of a release. */
 static int ports_take_over(struct core *c)
 {
 	struct nlmsghdr *nlh = genl_message(c->genl, SSI_CORE_CMD_GET, NLM_F_DUMP);
 
 	mnl_attr_put_u32(nlh, SSI_CORE_A_IFINDEX, (uint32_t)c->hold.ifindex);
-	return genl_talk(c->genl, nlh, left_cb, c);
+	return genl_talk(c->genl, nlh, leftover_cb, c);
 }
 
-/* Makes the device; a TAP of a netd that had no module gives way. */
+/* Creates the device, replacing a TAP device left by a netd that ran without the module. */
 static int device_open(struct core *c)
 {
 	struct rtnl_link link = {};

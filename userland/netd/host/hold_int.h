@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * What a hold queue is made of: one of two devices behind the calls of hold.h. A new one has its `struct hold_ops` in a file of its own,
- * and is tried in hold_open().
+ * Interface between hold.h and its two implementations. To add another, define a struct hold_ops in its own
+ * file and try it in hold_open().
  */
 #ifndef SSI_HOLD_INT_H
 #define SSI_HOLD_INT_H
@@ -18,18 +18,18 @@ struct hold_ops {
 	void (*stats)(const struct hold *h, const char *app, struct hold_stats *out);
 };
 
-/* A port that is held, or was lately: the first member of what each device keeps of it. */
+/* A port that is or recently was held. Must be the first member of an implementation's per-port struct. */
 struct hold_port {
 	struct hold_port *next;
 	struct hold_key key;
 	enum { HOLD_OPEN, HOLD_HELD, HOLD_RELEASING } state;
 	char app[64];
-	bool told;		/* its figures belong to a hold that is over */
-	hold_opened_fn *opened; /* in state OPEN: NULL, unless it was released */
+	bool told;		/* its statistics were already reported or discarded */
+	hold_opened_fn *opened; /* in state HOLD_OPEN, set only if the port was released */
 	void *opened_arg;
 };
 
-/* The first member of each. */
+/* Must be the first member of an implementation's queue struct. */
 struct hold {
 	const struct hold_ops *ops;
 	int ifindex;
@@ -42,19 +42,22 @@ static inline bool hold_same_key(struct hold_key a, struct hold_key b)
 }
 
 struct hold_port *hold_port_find(const struct hold *h, struct hold_key key);
-/* Held from now on; one of `size` bytes, zeroed, where there is none. NULL: no memory. */
+/*
+ * Marks the port as held, allocating a zeroed entry of `size` bytes if there is none. Returns NULL if
+ * memory runs out.
+ */
 struct hold_port *hold_port_hold(struct hold *h, struct hold_key key, const char *app, size_t size);
-/* To be released: NULL when it is open already, and `opened` has run. */
+/* Marks the port as releasing. If it is already open, calls `opened` and returns NULL. */
 struct hold_port *hold_port_release(struct hold *h, struct hold_key key, hold_opened_fn *opened, void *arg);
 void hold_port_open(struct hold_port *p);
-/* Takes out an open port that is one too many, or NULL. */
+/* Unlinks and returns an open port beyond the retention limit, or NULL. */
 struct hold_port *hold_port_too_many(struct hold *h);
 
 int hold_tap_open(struct hold **out, uv_loop_t *loop);
-/* -ENOENT: the kernel has no module ssi_core; -EPROTONOSUPPORT: it has one of another release. */
+/* Returns -ENOENT if ssi_core is not available, or -EPROTONOSUPPORT if it is from another release. */
 int hold_core_open(struct hold **out, uv_loop_t *loop);
 
-/* IPv6 would speak on the device by itself. */
+/* Disables IPv6 on the device, which would otherwise send packets of its own. */
 void hold_device_quiet(void);
 
 #endif

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The ports of a hold queue, whichever device it has. Those that have been opened
- * stay for a while: for late packets and for the figures.
+ * Port list shared by the hold queue implementations. Reopened ports are kept for a while, for late packets
+ * and statistics.
  */
 #include "hold_int.h"
 

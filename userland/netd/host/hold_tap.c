@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The hold queue on a TAP device. Every port that is or was lately held has one
- * struct port; frames of a port stand in one list, in order of arrival. Ports
- * that have been opened stay for a while: for late frames and for the figures.
+ * Hold queue implemented with a TAP device. Each held port has a struct port with a list of frames in
+ * arrival order. Reopened ports are kept for a while, for late frames and statistics.
  */
 #include "hold_int.h"
 
@@ -24,23 +23,23 @@
 #include "userland/lib/cleanup.h"
 #include "userland/lib/log.h"
 
-#define FRAME_MAX      65536
-#define FRAME_OVERHEAD 256 /* what a frame costs beside its bytes */
-#define BURST	       512 /* frames written back before other work gets a turn */
-#define READ_BURST     1024
-#define DEVICE_MTU     65500
-#define DEVICE_QUEUE   8192 /* frames between the kernel and us */
-#define SEEN	       1024 /* chains for duplicates, a power of two */
-#define TRAILS	       32   /* datagrams of which more fragments may come */
-#define TICK_MS	       500
-#define BYTES_MAX      (32u << 20) /* of connections */
-#define STRANGERS_MAX  (2u << 20)  /* of SYNs and UDP */
+#define FRAME_MAX	65536
+#define FRAME_OVERHEAD	256 /* bytes charged per frame in addition to its length */
+#define BURST		512 /* frames reinjected before yielding to other work */
+#define READ_BURST	1024
+#define DEVICE_MTU	65500
+#define DEVICE_QUEUE	8192 /* length of the TAP's transmit queue */
+#define SEEN		1024 /* hash chains for duplicate detection; a power of two */
+#define FRAGMENTS_MAX	32   /* fragmented datagrams that are tracked */
+#define TICK_MS		500
+#define BYTES_MAX	(32u << 20) /* limit for segments of established connections */
+#define UNCONNECTED_MAX (2u << 20)  /* limit for SYNs and UDP */
 
 struct frame {
-	struct frame *next, *same; /* in order; with the same hash */
+	struct frame *next, *same; /* next in the queue; next in the hash chain */
 	uint64_t at_ms;
 	uint32_t len;
-	bool stranger, segment; /* segment: `mark` names it */
+	bool unconnected, segment; /* a SYN, UDP or a later fragment; `mark` is valid */
 	struct dip_segment mark;
 	uint8_t data[];
 };
@@ -53,7 +52,7 @@ struct port {
 	struct hold_stats stats;
 };
 
-/* Of the fragments of a datagram only the first has the ports; the later ones go where it went. */
+/* Only the first fragment of a datagram has the ports. This records its queue for the later fragments. */
 struct trail {
 	union dip_addr from;
 	uint32_t id;
@@ -65,14 +64,14 @@ struct tap {
 	uv_loop_t *loop;
 	int fd;
 	bool gone;
-	size_t bytes[2]; /* of connections, of strangers */
-	struct trail trails[TRAILS];
-	unsigned int n_trails; /* made; the next one replaces the oldest */
+	size_t bytes[2]; /* queued bytes, indexed by frame.unconnected */
+	struct trail trails[FRAGMENTS_MAX];
+	unsigned int n_trails; /* total created; the next one replaces the oldest */
 	uv_poll_t poll;
 	uv_timer_t tick;
 	uv_idle_t releasing;
-	int handles;	 /* not yet closed */
-	uint64_t key[4]; /* of hash() */
+	int handles;	 /* libuv handles not yet closed */
+	uint64_t key[4]; /* secret key for hash() */
 	uint8_t buf[FRAME_MAX];
 };
 
@@ -88,7 +87,7 @@ static struct port *tap_port(const struct hold_port *p)
 
 #define for_each_port(h, p) for (p = tap_port((h)->hold.ports); p; p = tap_port(p->held.next))
 
-/* ---- what a frame is ------------------------------------------------------ */
+/* ---- classifying frames ---- */
 static struct hold_key key_of(const struct dip_flow *flow)
 {
 	return (struct hold_key){.addr = ipaddr_of(flow->family, &flow->laddr),
@@ -96,10 +95,10 @@ static struct hold_key key_of(const struct dip_flow *flow)
 				 .proto = flow->proto};
 }
 
-static bool trail_follow(const struct tap *h, const struct dip_flow *flow, struct hold_key *key)
+static bool find_fragment_port(const struct tap *h, const struct dip_flow *flow, struct hold_key *key)
 {
-	for (unsigned int back = 1; back <= TRAILS && back <= h->n_trails; back++) {
-		const struct trail *t = &h->trails[(h->n_trails - back) % TRAILS];
+	for (unsigned int back = 1; back <= FRAGMENTS_MAX && back <= h->n_trails; back++) {
+		const struct trail *t = &h->trails[(h->n_trails - back) % FRAGMENTS_MAX];
 
 		if (t->id == flow->frag_id && addr_equal(&t->from, &flow->raddr) &&
 		    ipaddr_equal(&t->key.addr, &key->addr)) {
@@ -110,7 +109,7 @@ static bool trail_follow(const struct tap *h, const struct dip_flow *flow, struc
 	return false;
 }
 
-/* Multilinear, by a key that nobody knows: who sends does not choose what it comes to. */
+/* Multilinear hash with a secret key, so that senders cannot force collisions. */
 static uint64_t hash(const struct tap *h, const void *words, size_t size)
 {
 	uint32_t part[4];
@@ -122,7 +121,7 @@ static uint64_t hash(const struct tap *h, const void *words, size_t size)
 	return sum >> 32;
 }
 
-/* To whom the frame goes; false: it is nothing that can be held. */
+/* Determines the frame's port. Returns false if the frame cannot be queued. */
 static bool classify(struct tap *h, const uint8_t *data, size_t len, struct hold_key *key, struct frame *f)
 {
 	struct dip_cursor c = {.p = data, .end = data + len, .left = len, .check = 1};
@@ -132,17 +131,18 @@ static bool classify(struct tap *h, const uint8_t *data, size_t len, struct hold
 	if (flow.malformed || flow.flags & DIP_F_ERROR)
 		return false;
 	*key = key_of(&flow);
-	f->stranger = true;
-	if (flow.flags & DIP_F_LATER) /* of IPv6 only the first fragment knows what follows its headers */
-		return trail_follow(h, &flow, key);
+	f->unconnected = true;
+	/* in IPv6, only the first fragment identifies the transport protocol */
+	if (flow.flags & DIP_F_LATER)
+		return find_fragment_port(h, &flow, key);
 	if (flow.proto != IPPROTO_TCP && flow.proto != IPPROTO_UDP)
 		return false;
 	if (flow.flags & DIP_F_FRAG)
-		h->trails[h->n_trails++ % TRAILS] = (struct trail){flow.raddr, flow.frag_id, *key};
+		h->trails[h->n_trails++ % FRAGMENTS_MAX] = (struct trail){flow.raddr, flow.frag_id, *key};
 	if (flow.proto == IPPROTO_TCP) {
 		f->mark = dip_segment_at(&c, hash(h, &flow.raddr, sizeof(flow.raddr)));
 		f->segment = dip_segment_counts_once(&f->mark);
-		f->stranger = f->mark.flags & DIP_SEG_SYN;
+		f->unconnected = f->mark.flags & DIP_SEG_SYN;
 	}
 	return true;
 }
@@ -152,13 +152,13 @@ static unsigned int segment_hash(const struct tap *h, const struct dip_segment *
 	return hash(h, s, sizeof(*s)) & (SEEN - 1);
 }
 
-/* ---- queue ---------------------------------------------------------------- */
+/* ---- queue ---- */
 static void queue_put(struct tap *h, struct port *p, struct frame *f)
 {
 	f->next = NULL;
 	*p->tail = f;
 	p->tail = &f->next;
-	h->bytes[f->stranger] += f->len + FRAME_OVERHEAD;
+	h->bytes[f->unconnected] += f->len + FRAME_OVERHEAD;
 	if (f->segment) {
 		struct frame **chain = &p->seen[segment_hash(h, &f->mark)];
 
@@ -176,7 +176,7 @@ static struct frame *queue_take(struct tap *h, struct port *p)
 	p->head = f->next;
 	if (!p->head)
 		p->tail = &p->head;
-	h->bytes[f->stranger] -= f->len + FRAME_OVERHEAD;
+	h->bytes[f->unconnected] -= f->len + FRAME_OVERHEAD;
 	if (f->segment) {
 		for (at = &p->seen[segment_hash(h, &f->mark)]; *at != f;)
 			at = &(*at)->same;
@@ -207,20 +207,20 @@ static void write_frame(struct tap *h, const uint8_t *data, size_t len)
 	ssize_t n = write(h->fd, data, len);
 
 	if (n < 0 && errno != EAGAIN)
-		log_debug("hold: cannot write back a frame of %zu bytes: %m", len);
+		log_debug("hold: cannot reinject a frame of %zu bytes: %m", len);
 }
 
-/* See ssi/core.h. */
-static bool has_room(const struct tap *h, const struct port *p, bool stranger, size_t len)
+/* Applies the queue limits described in ssi/core.h. */
+static bool has_space(const struct tap *h, const struct port *p, bool unconnected, size_t len)
 {
-	size_t limit = stranger ? STRANGERS_MAX : BYTES_MAX;
+	size_t limit = unconnected ? UNCONNECTED_MAX : BYTES_MAX;
 
 	if (uv_now(h->loop) - p->since_ms < SSI_HOLD_FLIGHT_MS)
 		limit -= limit / 8;
-	return h->bytes[stranger] + len + FRAME_OVERHEAD <= limit;
+	return h->bytes[unconnected] + len + FRAME_OVERHEAD <= limit;
 }
 
-static void arrived(struct tap *h, const uint8_t *data, size_t len)
+static void enqueue_frame(struct tap *h, const uint8_t *data, size_t len)
 {
 	struct frame probe = {}, *f;
 	struct hold_key key;
@@ -236,7 +236,7 @@ static void arrived(struct tap *h, const uint8_t *data, size_t len)
 			write_frame(h, data, len);
 		return;
 	}
-	if (!has_room(h, p, probe.stranger, len) || (probe.segment && queue_has(h, p, &probe.mark)) ||
+	if (!has_space(h, p, probe.unconnected, len) || (probe.segment && queue_has(h, p, &probe.mark)) ||
 	    !(f = malloc(sizeof(*f) + len))) {
 		p->stats.dropped++;
 		return;
@@ -249,7 +249,7 @@ static void arrived(struct tap *h, const uint8_t *data, size_t len)
 	queue_put(h, p, f);
 }
 
-/* Takes what the device has; true when it is empty now. */
+/* Reads a burst of frames from the device. Returns true if the device is now empty. */
 static bool read_device(struct tap *h)
 {
 	for (int i = 0; i < READ_BURST; i++) {
@@ -261,7 +261,7 @@ static bool read_device(struct tap *h)
 		}
 		if (n <= 0)
 			return true;
-		arrived(h, h->buf, n);
+		enqueue_frame(h, h->buf, n);
 	}
 	return false;
 }
@@ -278,7 +278,7 @@ static void on_readable(uv_poll_t *poll, int status, int events)
 	}
 }
 
-/* ---- release -------------------------------------------------------------- */
+/* ---- release ---- */
 static bool release_some(struct tap *h, struct port *p)
 {
 	uint64_t now = uv_now(h->loop);
@@ -299,7 +299,7 @@ static bool release_some(struct tap *h, struct port *p)
 static void open_port(struct tap *h, struct port *p)
 {
 	hold_port_open(&p->held);
-	read_device(h); /* what was on its way when the entry changed */
+	read_device(h); /* pass on frames that were in flight when the slot changed */
 }
 
 static void release_step(struct tap *h)
@@ -311,7 +311,10 @@ static void release_step(struct tap *h)
 	{
 		if (p->held.state != HOLD_RELEASING)
 			continue;
-		/* Once more what came meanwhile, so that little is left to overtake. */
+		/*
+		 * Read the device once more before opening, so that new packets overtake as few as
+		 * possible.
+		 */
 		if (release_some(h, p) && dry && read_device(h) && !p->head)
 			open_port(h, p);
 		else
@@ -349,7 +352,7 @@ static void tap_discard(struct hold *hold, struct hold_key key)
 	queue_clear(tap(hold), p);
 }
 
-/* ---- ports ---------------------------------------------------------------- */
+/* ---- ports ---- */
 static int tap_begin(struct hold *hold, struct hold_key key, const char *app)
 {
 	struct port *p = tap_port(hold_port_find(hold, key));
@@ -385,8 +388,8 @@ static void tap_stats(const struct hold *hold, const char *app, struct hold_stat
 	}
 }
 
-/* Nobody wants an old datagram any more; a segment would be missed. */
-static uint64_t patience(const struct port *p)
+/* Returns the maximum queueing time. Old datagrams are useless, whereas TCP segments are still needed. */
+static uint64_t max_age_ms(const struct port *p)
 {
 	return p->held.key.proto == IPPROTO_UDP ? SSI_HOLD_DATAGRAM_MS : SSI_HOLD_SEGMENT_MS;
 }
@@ -399,14 +402,14 @@ static void on_tick(uv_timer_t *tick)
 
 	for_each_port(h, p)
 	{
-		while (p->head && now - p->head->at_ms > patience(p)) {
+		while (p->head && now - p->head->at_ms > max_age_ms(p)) {
 			free(queue_take(h, p));
 			p->stats.dropped++;
 		}
 	}
 }
 
-/* ---- the device ----------------------------------------------------------- */
+/* ---- the device ---- */
 static int device_open(void)
 {
 	_close_ int fd = open("/dev/net/tun", O_RDWR | O_NONBLOCK | O_CLOEXEC);
@@ -432,7 +435,7 @@ static int device_up(int *ifindex)
 	if (ioctl(s, SIOCSIFTXQLEN, &ifr) < 0)
 		return -errno;
 	hold_device_quiet();
-	ifr.ifr_mtu = DEVICE_MTU; /* whatever the interfaces have */
+	ifr.ifr_mtu = DEVICE_MTU; /* large enough for any interface */
 	if (ioctl(s, SIOCSIFMTU, &ifr) < 0)
 		return -errno;
 	ifr.ifr_flags = IFF_UP | IFF_NOARP;

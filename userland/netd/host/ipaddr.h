@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* An IP address of either family, compared and printed as one thing. */
+/* An IPv4 or IPv6 address, with helpers that handle both families. */
 #ifndef SSI_IPADDR_H
 #define SSI_IPADDR_H
 
@@ -11,21 +11,24 @@
 #include <ssi/dip.h>
 
 struct ipaddr {
-	uint8_t family;	  /* DIP_INET, DIP_INET6; 0: none */
-	uint8_t addr[16]; /* network order; IPv4 in the first four bytes, the rest zero */
+	uint8_t family;	  /* DIP_INET, DIP_INET6, or 0 for none */
+	uint8_t addr[16]; /* network byte order; IPv4 uses the first four bytes, the rest is zero */
 };
 
 bool ipaddr_parse(const char *text, struct ipaddr *out);
-/* Static storage, good for four addresses at once; one thread. */
+/* Returns one of four rotating static buffers. Not thread safe. */
 const char *ipaddr_text(const struct ipaddr *a);
-/* The network of an address: its first `prefix` bits. */
+/* Returns the network address: the first `prefix` bits of `a`. */
 struct ipaddr ipaddr_network(const struct ipaddr *a, unsigned int prefix);
-/* May a host have it, in a network of this prefix? No loopback, no group, no link-local, and not
- * the network's own (IPv6: its routers') or everybody's. */
+/*
+ * Returns true if a host may use the address in a subnet with this prefix length. Excludes loopback,
+ * multicast, IPv6 link-local, the network address (subnet-router anycast in IPv6) and the broadcast
+ * address.
+ */
 bool ipaddr_is_host(const struct ipaddr *a, unsigned int prefix);
-/* Ethernet's address of an IP multicast group. */
+/* Computes the Ethernet address of an IPv6 multicast group. */
 void ipaddr_group_mac(const struct ipaddr *group, uint8_t mac[6]);
-/* IPv6: the group in which neighbours ask for an address. */
+/* Returns the IPv6 solicited-node multicast address. */
 struct ipaddr ipaddr_solicited(const struct ipaddr *a);
 
 static inline struct ipaddr ipaddr_of(uint8_t family, const void *addr)
@@ -41,7 +44,7 @@ static inline int ipaddr_af(const struct ipaddr *a)
 	return a->family == DIP_INET6 ? AF_INET6 : AF_INET;
 }
 
-/* In bytes. */
+/* Returns the address length in bytes. */
 static inline unsigned int ipaddr_len(const struct ipaddr *a)
 {
 	return a->family == DIP_INET6 ? 16 : 4;
@@ -57,7 +60,7 @@ static inline bool ipaddr_equal(const struct ipaddr *a, const struct ipaddr *b)
 	return !memcmp(a, b, sizeof(*a));
 }
 
-/* 0.0.0.0 or :: */
+/* Returns true for 0.0.0.0 and ::. */
 static inline bool ipaddr_any(const struct ipaddr *a)
 {
 	static const uint8_t any[16] = {0};
@@ -65,7 +68,7 @@ static inline bool ipaddr_any(const struct ipaddr *a)
 	return !memcmp(a->addr, any, sizeof(any));
 }
 
-/* 127.0.0.0/8 or ::1 */
+/* Returns true for 127.0.0.0/8 and ::1. */
 bool ipaddr_loopback(const struct ipaddr *a);
 
 static inline union dip_addr ipaddr_dip(const struct ipaddr *a)

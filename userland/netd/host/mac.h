@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Ethernet addresses as text. */
+/* Formats and parses Ethernet addresses. */
 #ifndef SSI_MAC_H
 #define SSI_MAC_H
 

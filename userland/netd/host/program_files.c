@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See program_files.h. A process is looked at by its maps and its open files; one that ends meanwhile has none. */
+/*
+ * Collects program files from the mappings and open files of processes. A process that exits during the
+ * scan is skipped.
+ */
 #include "program_files.h"
 
 #include <dirent.h>
@@ -23,7 +26,7 @@
 #define DELETED	    " (deleted)"
 #define TOGETHER_MS 20
 #define YOUNG_MS    1000
-#define DEPTH_MAX   8 /* of control groups in that of an application */
+#define DEPTH_MAX   8 /* maximum nesting below the application's cgroup */
 
 struct written {
 	dev_t dev;
@@ -33,13 +36,13 @@ struct written {
 struct reader {
 	struct program_files *out;
 	const char *store;
-	struct written *written; /* what one of them may write to */
-	size_t n_written, room;	 /* room: bytes */
+	struct written *written; /* files that some process can write to */
+	size_t n_written, room;	 /* `room` is in bytes */
 	int pid;
-	uint64_t first_ms, last_ms; /* began the oldest and the youngest of them */
+	uint64_t first_ms, last_ms; /* start times of the oldest and the newest process */
 };
 
-/* ---- is it one? ----------------------------------------------------------------------------------- */
+/* ---- classifying files ---- */
 
 static bool is_packaged(const char *path)
 {
@@ -51,8 +54,8 @@ static bool is_packaged(const char *path)
 	return false;
 }
 
-/* Root alone says what is in it, and what has its name. */
-static bool is_roots(const char *path, const struct stat *st, bool unlinked)
+/* Returns true if only root can change the file's content or replace it. */
+static bool is_root_controlled(const char *path, const struct stat *st, bool unlinked)
 {
 	char at[PATH_MAX], above[PATH_MAX];
 
@@ -62,8 +65,8 @@ static bool is_roots(const char *path, const struct stat *st, bool unlinked)
 	return safe_path(unlinked ? above : path, at) == 0;
 }
 
-/* Somebody cannot read it, or get to where it lies. */
-static bool is_closed(const char *path, mode_t mode)
+/* Returns true if some user cannot read the file or search a directory above it. */
+static bool is_restricted(const char *path, mode_t mode)
 {
 	char above[PATH_MAX];
 	struct stat st;
@@ -79,9 +82,9 @@ static bool is_closed(const char *path, mode_t mode)
 	return false;
 }
 
-/* ---- one file ---------------------------------------------------------------------------------------- */
+/* ---- one file ---- */
 
-/* By this key CRIU leaves a file to others (--external). */
+/* Returns the key that identifies the file for CRIU's --external option. */
 static char *unlinked_image(int fd, ino_t ino)
 {
 	char path[64], line[128], *key = NULL;
@@ -107,8 +110,11 @@ static bool is_known(const struct program_files *files, const char *image)
 	return false;
 }
 
-/* Without it the file would be gone with its process, as with a database's that ends with its client. */
-static void hold(struct program_file *f)
+/*
+ * Keeps an unlinked file open. It would otherwise vanish with its process, such as a database worker that
+ * exits with its client.
+ */
+static void pin_unlinked(struct program_file *f)
 {
 	f->held = open(f->link, O_PATH | O_CLOEXEC);
 	if (f->held < 0)
@@ -124,7 +130,7 @@ static void free_file(struct program_file *f)
 	close_fd(&f->held);
 }
 
-/* Cuts off what /proc says behind a name that is no more. */
+/* Strips the " (deleted)" suffix that /proc appends to the name of an unlinked file. */
 static bool cut_deleted(char *name)
 {
 	size_t len = strlen(name), word = strlen(DELETED);
@@ -135,8 +141,8 @@ static bool cut_deleted(char *name)
 	return true;
 }
 
-/* name: as /proc shows it */
-static void look_at(const struct reader *r, const char *link, char *name)
+/* Adds the file behind `link` if it is a program file. `name` is its path as shown in /proc. */
+static void consider_file(const struct reader *r, const char *link, char *name)
 {
 	struct program_file f = {.held = -1};
 	const char *path = name;
@@ -147,16 +153,16 @@ static void look_at(const struct reader *r, const char *link, char *name)
 		return;
 	f.unlinked = cut_deleted(name);
 	if (!f.unlinked && (stat(name, &there) < 0 || there.st_ino != st.st_ino || there.st_dev != st.st_dev))
-		return; /* of another mount namespace: that is no file of this node's packages */
+		return; /* in another mount namespace, so not from this node's packages */
 	stored = file_store_origin(r->store, name, f.digest, &path);
-	if ((!stored && !is_packaged(name)) || !is_roots(name, &st, f.unlinked))
+	if ((!stored && !is_packaged(name)) || !is_root_controlled(name, &st, f.unlinked))
 		return;
 	snprintf(f.link, sizeof(f.link), "%s", link);
 	f.dev = st.st_dev;
 	f.ino = st.st_ino;
 	f.path = strdup(path);
 	if (f.unlinked)
-		hold(&f);
+		pin_unlinked(&f);
 	else
 		f.image = strdup(name);
 	if (!f.path || !f.image || is_known(r->out, f.image)) {
@@ -165,14 +171,14 @@ static void look_at(const struct reader *r, const char *link, char *name)
 	}
 	f.size = (uint64_t)st.st_size;
 	f.mode = st.st_mode & ALLPERMS;
-	f.closed = is_closed(stored ? "/" : name, st.st_mode);
+	f.closed = is_restricted(stored ? "/" : name, st.st_mode);
 	r->out->list = grow(r->out->list, &r->out->room, r->out->n * sizeof(f), sizeof(f));
 	r->out->list[r->out->n++] = f;
 }
 
-/* ---- one process ---------------------------------------------------------------------------------------- */
+/* ---- one process ---- */
 
-static bool may_be_one(const struct reader *r, const char *name)
+static bool is_candidate(const struct reader *r, const char *name)
 {
 	return is_packaged(name) || strncmp(name, r->store, strlen(r->store)) == 0;
 }
@@ -181,14 +187,14 @@ static void note_written(struct reader *r, const char *link, const char *name)
 {
 	struct stat st;
 
-	if (!may_be_one(r, name) || stat(link, &st) < 0)
+	if (!is_candidate(r, name) || stat(link, &st) < 0)
 		return;
 	r->written = grow(r->written, &r->room, r->n_written * sizeof(*r->written), sizeof(*r->written));
 	r->written[r->n_written++] = (struct written){st.st_dev, st.st_ino};
 }
 
-/* Memory that is written to the file itself needs the same file, not its content. */
-static void look_at_maps(struct reader *r)
+/* A shared writable mapping needs the same file, not a copy, so it counts as written. */
+static void scan_maps(struct reader *r)
 {
 	char path[64], line[PATH_MAX + 128], link[64], name[PATH_MAX], last[PATH_MAX] = "", rights[5];
 	unsigned long long start, end;
@@ -205,7 +211,7 @@ static void look_at_maps(struct reader *r)
 			note_written(r, link, name);
 		} else if (strcmp(name, last) != 0) {
 			strcpy(last, name);
-			look_at(r, link, name);
+			consider_file(r, link, name);
 		}
 	}
 	if (f)
@@ -227,7 +233,7 @@ static bool reads_only(int pid, const char *fd)
 	return (flags & O_ACCMODE) == O_RDONLY;
 }
 
-static void look_at_fds(struct reader *r)
+static void scan_fds(struct reader *r)
 {
 	char path[64], link[64], name[PATH_MAX];
 	struct dirent *e;
@@ -242,10 +248,10 @@ static void look_at_fds(struct reader *r)
 			continue;
 		name[n] = '\0';
 		snprintf(link, sizeof(link), "/proc/%d/fd/%.16s", r->pid, e->d_name);
-		if (!may_be_one(r, name))
+		if (!is_candidate(r, name))
 			continue;
 		if (reads_only(r->pid, e->d_name))
-			look_at(r, link, name);
+			consider_file(r, link, name);
 		else
 			note_written(r, link, name);
 	}
@@ -253,7 +259,10 @@ static void look_at_fds(struct reader *r)
 		closedir(dir);
 }
 
-/* The supervisor has a process in the control group, too, the first of the application's pid namespace: that one stays. */
+/*
+ * Returns false for PID 1 of the application's PID namespace, which belongs to the supervisor and is not
+ * migrated.
+ */
 static bool is_program(int pid)
 {
 	char path[64], line[128];
@@ -269,8 +278,8 @@ static bool is_program(int pid)
 	return inside > 1;
 }
 
-/* When a process began, since the boot; 0: it has ended. */
-static uint64_t began_ms(int pid)
+/* Returns the process's start time in ms since boot, or 0 if it has exited. */
+static uint64_t start_time_ms(int pid)
 {
 	char path[64], line[1024];
 	unsigned long long ticks = 0;
@@ -289,9 +298,9 @@ static uint64_t began_ms(int pid)
 	return ticks * 1000 / (unsigned long long)sysconf(_SC_CLK_TCK);
 }
 
-static void look_at_age(struct reader *r)
+static void note_start_time(struct reader *r)
 {
-	uint64_t began = began_ms(r->pid);
+	uint64_t began = start_time_ms(r->pid);
 
 	if (began && (!r->first_ms || began < r->first_ms))
 		r->first_ms = began;
@@ -299,8 +308,11 @@ static void look_at_age(struct reader *r)
 		r->last_ms = began;
 }
 
-/* Those that a program starts with, or that were restored, began together. */
-static bool come_and_go(const struct reader *r)
+/*
+ * Returns true if a process was started recently and later than the rest. Initial or restored processes all
+ * start at about the same time.
+ */
+static bool has_new_process(const struct reader *r)
 {
 	struct timespec now;
 
@@ -309,7 +321,7 @@ static bool come_and_go(const struct reader *r)
 	       r->last_ms + YOUNG_MS > (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }
 
-/* ---- all ------------------------------------------------------------------------------------------------- */
+/* ---- all processes ---- */
 
 static void read_group(struct reader *r, const char *cgroup, int depth)
 {
@@ -324,9 +336,9 @@ static void read_group(struct reader *r, const char *cgroup, int depth)
 	while (f && fscanf(f, "%d", &r->pid) == 1) {
 		if (r->pid <= 0 || !is_program(r->pid))
 			continue;
-		look_at_age(r);
-		look_at_maps(r);
-		look_at_fds(r);
+		note_start_time(r);
+		scan_maps(r);
+		scan_fds(r);
 	}
 	if (f)
 		fclose(f);
@@ -358,12 +370,15 @@ bool program_files_more(const char *cgroup, const char *store, struct program_fi
 	struct reader r = {.out = out, .store = store};
 
 	read_group(&r, cgroup, 0);
-	/* A copy of what is written is the past. CRIU calls it by one name, for who reads it, too. */
+	/*
+	 * Drop written files, since a copy would be stale. CRIU uses one name for a file, so this applies
+	 * to its readers too.
+	 */
 	for (size_t i = out->n; i-- > 0;)
 		if (is_written(&r, &out->list[i]))
 			drop(out, i);
 	free(r.written);
-	return come_and_go(&r);
+	return has_new_process(&r);
 }
 
 void program_files_read(const char *cgroup, const char *store, struct program_files *out)
@@ -392,7 +407,7 @@ static int open_same(const struct program_file *f, const char *name)
 	return -ESTALE;
 }
 
-/* When its process has ended its name may still be its own. */
+/* If the process has exited, the file may still be reachable by its path. */
 int program_file_open(const struct program_file *f)
 {
 	int fd = open_same(f, f->link);
@@ -410,7 +425,7 @@ void program_files_add(struct program_files *out, const char *store, const char 
 	if (snprintf(path, sizeof(path), "%s", name) >= (int)sizeof(path) || stat(path, &st) < 0 ||
 	    st.st_ino != ino)
 		return;
-	look_at(&r, name, path);
+	consider_file(&r, name, path);
 	if (out->n > n)
 		out->list[n].link[0] = '\0';
 }

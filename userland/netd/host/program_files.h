@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Program files (is_packaged() has the places; SERVICES.md and netctl(8) name them, too): what the processes of an application run from. That is each file that they have mapped, or open only for reading, below
- * /usr, /lib and /opt, where root alone can write to it and to the way there; and what they have from the store (file_store.h). Packages
- * put such files there, and replace them while programs go on with what they had. What one of the processes may write to is none.
+ * Finds an application's program files, such as its executables and libraries.
  *
- * Reads /proc: a few microseconds a mapping. Worker threads.
+ * A program file is a file that a process has mapped or open read-only, and that is either in the file
+ * store (file_store.h) or below /usr, /lib or /opt with only root able to modify it and its path. Package
+ * upgrades replace such files while processes keep using the old ones. Files that any of the processes can
+ * write to are excluded. is_packaged() has the directory list, which SERVICES.md and netctl(8) repeat.
+ *
+ * Reads /proc, at a few microseconds per mapping. Call from worker threads.
  */
 #ifndef SSI_PROGRAM_FILES_H
 #define SSI_PROGRAM_FILES_H
@@ -17,37 +20,49 @@
 #include "digest.h"
 
 struct program_file {
-	char *path;    /* where its package put it */
-	char *image;   /* how CRIU's images call it: its name, or file[MNT:INODE] of one that is unlinked */
-	char link[64]; /* in /proc: opens it, whatever has its name now; "": its process has ended */
-	int held;      /* keeps an unlinked one, -1: it has a name */
+	char *path;    /* path where the package installed it */
+	char *image;   /* name in CRIU's images: the path, or file[MNT:INODE] if unlinked */
+	char link[64]; /* /proc link that opens this very file; "" if its process has exited */
+	int held;      /* fd that keeps an unlinked file alive, or -1 */
 	dev_t dev;
 	ino_t ino;
 	uint64_t size;
 	mode_t mode;
-	bool unlinked; /* an upgrade took its name, which another file may have now */
-	bool closed;   /* not everybody can read it where it lies */
+	bool unlinked; /* removed or replaced by an upgrade */
+	bool closed;   /* not readable by all users at its location */
 	char digest[DIGEST_SIZE];
 };
 
 struct program_files {
 	struct program_file *list;
-	size_t n, room; /* room: bytes */
+	size_t n, room; /* `room` is in bytes */
 };
 
-/* Those of all processes in this control group and below, each file once; `store`: its directory. Without digests. */
+/*
+ * Lists the program files of all processes in the cgroup and its descendants, each once and without
+ * digests. `store` is the file store's directory.
+ */
 void program_files_read(const char *cgroup, const char *store, struct program_files *out);
-/* Adds those that were not there yet. True: processes come and go there. */
+/* Scans again and adds new files. Returns true if the application has started processes recently. */
 bool program_files_more(const char *cgroup, const char *store, struct program_files *out);
-/* And this one, which a process had that may have ended since: when it still has its name, and is of that kind. */
+/*
+ * Adds a file used by a process that may have exited, provided that `name` still has inode `ino` and is a
+ * program file.
+ */
 void program_files_add(struct program_files *out, const char *store, const char *name, ino_t ino);
-/* Without those in this directory, which the application takes along by itself (ssi-run --data). */
+/* Removes the files in this directory, which is migrated separately (ssi-run --data). */
 void program_files_leave(struct program_files *files, const char *dir);
-/* Fills in what is in them. 0, or -errno of the first that cannot be read: it was replaced meanwhile. */
+/*
+ * Computes the digests. Returns 0, or -errno for the first file that cannot be read because it was replaced
+ * meanwhile.
+ */
 int program_files_digest(struct program_files *files);
 void program_files_free(struct program_files *files);
 
-/* To read, also when the process has ended that had it; -errno, -ESTALE: it was replaced meanwhile. */
+/*
+ * Opens the file for reading, even if its process has exited. Returns the fd or -errno; -ESTALE means that
+ * it was replaced.
+ */
 int program_file_open(const struct program_file *f);
 
 #endif

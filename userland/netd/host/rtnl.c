@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * rtnetlink requests over libmnl. A struct rtnl is one socket with one request
- * in flight; used from netd's loop only.
+ * rtnetlink requests over libmnl. A struct rtnl is one socket with one request in flight. Event loop thread
+ * only.
  */
 #include "rtnl_int.h"
 
@@ -180,12 +180,12 @@ int rtnl_promisc(struct rtnl *r, bool on, int index)
 
 struct addr_search {
 	struct ipaddr addr;
-	int index;	     /* 0: any */
-	struct ipaddr first; /* global, in whatever network */
+	int index;	     /* 0 for any interface */
+	struct ipaddr first; /* first global address, in any subnet */
 	int found_index;
 	int found_prefix;
 	struct ipaddr found_addr;
-	int exact; /* the interface that has it */ /* the address itself was met, and is not of our making */
+	int exact; /* ifindex on which others configured this exact address */
 };
 
 struct addr_seen {
@@ -206,7 +206,7 @@ static void addr_attrs(const struct nlmsghdr *nlh, struct addr_seen *seen)
 		case IFA_LOCAL:
 			own = a;
 			break;
-		case IFA_ADDRESS: /* of the other end, where there is IFA_LOCAL */
+		case IFA_ADDRESS: /* the peer's address if IFA_LOCAL is present */
 			own = own ?: a;
 			break;
 		case IFA_FLAGS:
@@ -237,13 +237,13 @@ static int addr_cb(const struct nlmsghdr *nlh, void *arg)
 		s->exact = (int)ifa->ifa_index;
 	if (s->index && (int)ifa->ifa_index != s->index)
 		return MNL_CB_OK;
-	/* Not yet, or no longer, an address to send from. */
+	/* Skip addresses that are not usable as a source. */
 	if (ifa->ifa_family == AF_INET6 &&
 	    seen.flags & (IFA_F_TENTATIVE | IFA_F_DADFAILED | IFA_F_DEPRECATED))
 		return MNL_CB_OK;
 	if (ifa->ifa_scope == RT_SCOPE_UNIVERSE && !s->first.family)
 		s->first = seen.own;
-	/* A /32 has no neighbours; loopback's 127/8 is no network to be met on. */
+	/* A /31 or /32 has no spare address for a VIP, and 127/8 is not a real subnet. */
 	if (ifa->ifa_prefixlen > ipaddr_bits(&s->addr) - 2 || ifa->ifa_scope >= RT_SCOPE_HOST)
 		return MNL_CB_OK;
 	net = ipaddr_network(&seen.own, ifa->ifa_prefixlen);
@@ -256,7 +256,7 @@ static int addr_cb(const struct nlmsghdr *nlh, void *arg)
 	return MNL_CB_OK;
 }
 
-/* What was found is there, also when the dump was not of one moment. */
+/* Matches are valid even if the dump was interrupted. */
 static int addr_search(struct rtnl *r, struct addr_search *s)
 {
 	char buf[MNL_NLMSG_HDRLEN + 64];
@@ -310,7 +310,7 @@ int rtnl_dump(struct rtnl *r, struct nlmsghdr *nlh, void (*again)(void *arg), mn
 	return nl_dump(r->nl, nlh, again, cb, arg);
 }
 
-/* ---- watching ------------------------------------------------------------ */
+/* ---- monitoring ---- */
 int rtnl_watch_open(struct rtnl **out)
 {
 	static const unsigned int groups = RTMGRP_LINK | RTMGRP_NEIGH | RTMGRP_IPV4_IFADDR |
@@ -366,7 +366,7 @@ static bool rule_is_ours(const struct nlmsghdr *nlh)
 	return false;
 }
 
-/* One of ours is gone, and `own` did not ask for it. */
+/* Returns true if one of netd's objects was deleted other than through `own`. */
 static bool vanished(const struct nlmsghdr *nlh, const struct rtnl *own)
 {
 	const struct rtmsg *rtm = mnl_nlmsg_get_payload(nlh);
@@ -406,6 +406,6 @@ int rtnl_watch_read(struct rtnl *r, const struct rtnl *own)
 		if ((found = any_interesting(r->nl->in, n, own)))
 			return found;
 	if (errno == ENOBUFS || errno == EINTR)
-		return 1; /* something was lost: look at everything */
+		return 1; /* notifications were lost, so recheck everything */
 	return errno == EAGAIN ? 0 : -errno;
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* What the files of rtnl.h share: one request and its answers. */
+/* Internal helpers of the rtnl.h implementation. */
 #ifndef SSI_RTNL_INT_H
 #define SSI_RTNL_INT_H
 
@@ -13,9 +13,12 @@ struct rtnl {
 	struct nl *nl;
 };
 
-/* A message in `buf`, which holds its attributes, too. For nl_talk() or nl_dump(). */
+/*
+ * Starts a message in `buf`, which must also have space for the attributes. Send it with nl_talk() or
+ * nl_dump().
+ */
 struct nlmsghdr *rtnl_request(char *buf, uint16_t type, uint16_t flags);
-/* A change: what is already so is no error. */
+/* Sends an add or delete request. It is not an error if the object is already in the requested state. */
 int rtnl_change(struct rtnl *r, struct nlmsghdr *nlh, bool add);
 
 static inline void rtnl_put_addr(struct nlmsghdr *nlh, uint16_t type, const struct ipaddr *addr)
@@ -23,7 +26,10 @@ static inline void rtnl_put_addr(struct nlmsghdr *nlh, uint16_t type, const stru
 	mnl_attr_put(nlh, type, ipaddr_len(addr), addr->addr);
 }
 
-/* False, and *out untouched: not as long as an address of this family (AF_*) is. */
+/*
+ * Reads an address attribute. Returns false, leaving *out unchanged, if its length does not match the
+ * family (AF_*).
+ */
 static inline bool rtnl_attr_addr(const struct nlattr *a, int af, struct ipaddr *out)
 {
 	uint8_t family = af == AF_INET6 ? DIP_INET6 : DIP_INET;

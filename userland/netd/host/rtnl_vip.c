@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * What the kernel must know of a cluster address: that it is local, and the way to
- * it for what this node sends. Both families; they differ in one thing: IPv6
- * answers neighbours only for an address of the interface, so it becomes one.
+ * Kernel configuration of a VIP: it must be local, and locally generated packets need a route to it. The
+ * families differ in one respect: IPv6 answers neighbour solicitations only for interface addresses, so an
+ * IPv6 VIP is added to the interface.
  */
 #include "rtnl_int.h"
 
@@ -12,13 +12,13 @@
 #include <linux/neighbour.h>
 #include <stdio.h>
 
-/* A kernel without IPv6 has nothing of it. */
+/* Returns true for the errors of a kernel without IPv6, which has nothing to list or remove. */
 static bool no_ipv6(int af, int err)
 {
 	return af == AF_INET6 && (err == -EAFNOSUPPORT || err == -EOPNOTSUPP);
 }
 
-/* For what searches: all that it was told of is there, also when the dump was not of one moment. */
+/* A dump for searches. The objects reported are valid even if the dump was interrupted. */
 static int dump(struct rtnl *r, uint16_t type, int af, mnl_cb_t cb, void *arg)
 {
 	char buf[MNL_NLMSG_HDRLEN + 64];
@@ -26,13 +26,13 @@ static int dump(struct rtnl *r, uint16_t type, int af, mnl_cb_t cb, void *arg)
 	struct rtmsg *rtm = mnl_nlmsg_put_extra_header(nlh, sizeof(*rtm));
 	int err;
 
-	/* The family is the first byte of every such header. */
+	/* The family is the first byte of every rtnetlink header, so struct rtmsg works for all types. */
 	rtm->rtm_family = af;
 	err = nl_dump(r->nl, nlh, NULL, cb, arg);
 	return no_ipv6(af, err) ? 0 : err;
 }
 
-/* ---- routes ---------------------------------------------------------------- */
+/* ---- routes ---- */
 struct gateway_search {
 	struct ipaddr addr;
 	bool found;
@@ -83,8 +83,8 @@ static int route(struct rtnl *r, bool add, const struct ipaddr *addr, unsigned c
 }
 
 /*
- * An address that is not for sending from: deprecated from the start. No DAD, for all
- * nodes have it; no route to a network that it does not bring.
+ * Adds the address as deprecated, so that it is not selected as a source. DAD is off because all nodes have
+ * it, and no prefix route is created.
  */
 static int address(struct rtnl *r, bool add, const struct ipaddr *addr, int index)
 {
@@ -116,7 +116,10 @@ int rtnl_local(struct rtnl *r, bool add, const struct ipaddr *addr, int index)
 
 int rtnl_route_dev(struct rtnl *r, bool add, const struct ipaddr *addr, int index, const struct ipaddr *own)
 {
-	/* IPv4 finds the interface's address by itself; IPv6 would take the one that it calls. */
+	/*
+	 * IPv4 selects the interface's address automatically, but IPv6 would use the VIP itself as the
+	 * source.
+	 */
 	return route(r, add, addr, RTN_UNICAST, RTNL_TABLE, index, addr->family == DIP_INET6 ? own : NULL);
 }
 
@@ -142,7 +145,7 @@ int rtnl_route_get(struct rtnl *r, const struct ipaddr *addr, int *index)
 	return nl_talk(r->nl, nlh, route_get_cb, index);
 }
 
-/* ---- rules, neighbours, filters ------------------------------------------------ */
+/* ---- rules, neighbour entries and filters ---- */
 static struct nlmsghdr *rule(struct rtnl *r, char *buf, bool add, int af, uint32_t pref, uint32_t table)
 {
 	struct nlmsghdr *nlh =
@@ -174,9 +177,9 @@ static int rule_vip(struct rtnl *r, bool add, const struct ipaddr *addr, uint32_
 }
 
 /*
- * While the rule or its route is away, what this node sends to the address would come to its own stack, which
- * resets connections that it knows nothing of. So behind it stands another, as the kernel's own, for the reason
- * that rule_local() has.
+ * If the rule or its route were missing, local packets for the VIP would reach this node's own stack, which
+ * would reset unknown connections. An "unreachable" rule follows it to prevent that. It is marked as a
+ * kernel rule for the reason given at rule_local().
  */
 int rtnl_rule_vip(struct rtnl *r, bool add, const struct ipaddr *addr)
 {
@@ -185,8 +188,10 @@ int rtnl_rule_vip(struct rtnl *r, bool add, const struct ipaddr *addr)
 	return err ? err : rule_vip(r, add, addr, RTNL_PREF_GUARD, RT_TABLE_UNSPEC, RTPROT_KERNEL);
 }
 
-/* The kernel's own rule in another place, so the kernel's protocol number: what
- * removes foreign rules (systemd-networkd) leaves it, and the node its addresses. */
+/*
+ * This is the kernel's own rule at another preference, so it keeps RTPROT_KERNEL. Tools that remove foreign
+ * rules (systemd-networkd) then leave it alone; without it, the node's addresses would stop working.
+ */
 static int rule_local(struct rtnl *r, bool add, int af, uint32_t pref)
 {
 	char buf[MNL_NLMSG_HDRLEN + 256];
@@ -239,7 +244,7 @@ int rtnl_filter(struct rtnl *r, bool add, int index, const uint8_t mac[6])
 	return rtnl_change(r, nlh, add);
 }
 
-/* ---- what is left over from before --------------------------------------- */
+/* ---- removing leftovers ---- */
 enum kind { LOCAL, ROUTE, RULE, NEIGH };
 
 struct purge {
@@ -248,12 +253,12 @@ struct purge {
 	struct found {
 		struct ipaddr addr;
 		enum kind kind;
-		int index; /* LOCAL of IPv6, NEIGH: the interface */
+		int index; /* interface, for IPv6 LOCAL and for NEIGH */
 	} found[128];
 	size_t n;
 };
 
-/* A dump that is asked for again tells of the same ones. */
+/* A restarted dump reports the same objects again. */
 static bool is_known(const struct purge *p, const struct ipaddr *addr, enum kind kind, int index)
 {
 	for (size_t i = 0; i < p->n; i++)
@@ -364,7 +369,7 @@ static int gather(struct rtnl *r, int af, struct purge *p)
 	return err == -EINTR ? 0 : err;
 }
 
-static int take_out(struct rtnl *r, const struct found *f)
+static int remove_object(struct rtnl *r, const struct found *f)
 {
 	switch (f->kind) {
 	case LOCAL:
@@ -387,6 +392,6 @@ int rtnl_purge(struct rtnl *r, bool (*keep)(void *arg, const struct ipaddr *addr
 	if (!err)
 		err = gather(r, AF_INET6, &p);
 	for (size_t i = 0; i < p.n && !err; i++)
-		err = take_out(r, &p.found[i]);
+		err = remove_object(r, &p.found[i]);
 	return err ? err : (int)p.n;
 }

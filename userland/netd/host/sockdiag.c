@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * sock_diag over libmnl; one socket, one request at a time, netd's loop only.
- * Destroying needs CAP_NET_ADMIN and a kernel with INET_DIAG_DESTROY.
+ * sock_diag requests over libmnl, one at a time on one socket. Event loop thread only. Destroying sockets
+ * needs CAP_NET_ADMIN and CONFIG_INET_DIAG_DESTROY.
  */
 #include "sockdiag.h"
 
@@ -25,7 +25,7 @@ struct sockdiag {
 	struct nl *nl;
 	enum { ASKS, NOTES, KNOWS } closing; /* see sockdiag_note_closing() */
 	struct sockdiag_sock *noted;
-	size_t n_noted, noted_size; /* size: bytes */
+	size_t n_noted, noted_size; /* noted_size is in bytes */
 };
 
 int sockdiag_open(struct sockdiag **out)
@@ -116,13 +116,13 @@ static int dump_family(struct sockdiag *d, int family, uint32_t states, struct d
 	req->idiag_states = states;
 	nlh->nlmsg_flags = NLM_F_DUMP;
 	err = nl_talk(d->nl, nlh, dump_cb, dump);
-	/* IPv4 comes first, and found what lists this protocol: the kernel has no IPv6. */
+	/* The IPv4 dump has already succeeded, so -ENOENT here means that the kernel has no IPv6. */
 	return family == AF_INET6 && err == -ENOENT ? 0 : err;
 }
 
 /*
- * The kernel's table of connections has a bucket for each 100 KB of memory, and a walk takes a millisecond, also when it
- * is empty. The first form of the request knows no families: one walk instead of two.
+ * The kernel's connection hash table has a bucket per 100 KB of memory, and walking it takes a millisecond
+ * even if it is empty. The legacy request covers both families in a single walk.
  */
 static int dump_tcp(struct sockdiag *d, uint32_t states, struct dump *dump)
 {
@@ -267,17 +267,20 @@ int sockdiag_received(struct sockdiag *d, struct sockdiag_sock *s, uint64_t *byt
 	req->id.idiag_cookie[0] = req->id.idiag_cookie[1] = INET_DIAG_NOCOOKIE;
 	err = nl_talk(d->nl, nlh, received_cb, &r);
 	*bytes = r.bytes;
-	/* Where there is none, the kernel finds the listener. */
+	/* If the connection does not exist, the kernel returns the listener. */
 	return err ?: 1u << s->state & SOCKDIAG_LISTEN ? -ENOENT : 0;
 }
 
-/* Sockets are gathered first: a request within a dump would mix up answers. */
+/*
+ * Sockets are collected before they are destroyed, because a request during a dump would mix up the
+ * replies.
+ */
 struct gather {
 	struct sockdiag_sock *sock;
 	size_t n, size;
-	struct ipaddr addr; /* take these, of this port (0: all), or */
+	struct ipaddr addr; /* match by address and port (0 for any) if `cookie` is 0 */
 	uint16_t port;
-	uint64_t cookie; /* this one */
+	uint64_t cookie; /* match this socket only */
 	sockdiag_spare_fn *spare;
 	void *arg;
 	bool no_memory;
@@ -313,7 +316,8 @@ static int destroy_gathered(struct sockdiag *d, struct gather *g, int proto, uin
 
 	for (size_t i = 0; i < g->n && !err; i++) {
 		err = sockdiag_destroy(d, &g->sock[i]);
-		if (err == -ENOENT || err == -EOPNOTSUPP) /* ended by itself; TIME_WAIT, before Linux 6.5 */
+		/* already closed, or TIME_WAIT before Linux 6.5 */
+		if (err == -ENOENT || err == -EOPNOTSUPP)
 			err = 0;
 		else if (!err)
 			n++;
@@ -349,7 +353,7 @@ int sockdiag_destroy_addr(struct sockdiag *d, const struct ipaddr *addr, uint16_
 	return n < 0 ? n : total;
 }
 
-/* ---- from sockets to their processes -------------------------------------- */
+/* ---- mapping sockets to processes ---- */
 static void close_dir(DIR **d)
 {
 	if (*d)

@@ -1,8 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/*
- * The kernel's sockets of this network namespace, by sock_diag: which there
- * are, of which control group, and the power to destroy one.
- */
+/* Lists and destroys the sockets of this network namespace with sock_diag. */
 #ifndef SSI_SOCKDIAG_H
 #define SSI_SOCKDIAG_H
 
@@ -17,51 +14,56 @@ struct sockdiag_sock {
 	uint8_t proto;	      /* IPPROTO_TCP, IPPROTO_UDP */
 	uint8_t family;	      /* AF_INET, AF_INET6 */
 	uint8_t state;	      /* TCP_LISTEN ... */
-	bool mapped;	      /* an IPv6 socket whose address is IPv4 */
+	bool mapped;	      /* IPv6 socket with an IPv4-mapped address */
 	bool only6;	      /* IPV6_V6ONLY */
-	uint16_t port, rport; /* host order */
+	uint16_t port, rport; /* host byte order */
 	uint32_t inode;
-	uint32_t unsent; /* bytes that the peer has not confirmed; a FIN is one */
+	uint32_t unsent; /* unacknowledged bytes; a FIN counts as one */
 	uint64_t cookie;
-	uint64_t cgroup;	   /* 0: the kernel does not say */
-	struct ipaddr addr, raddr; /* mapped ones: IPv4 */
+	uint64_t cgroup;	   /* 0 if the kernel does not report it */
+	struct ipaddr addr, raddr; /* mapped addresses are converted to IPv4 */
 };
 
 int sockdiag_open(struct sockdiag **out);
 void sockdiag_close(struct sockdiag *d);
 
 typedef void sockdiag_fn(void *arg, const struct sockdiag_sock *s);
-/* All sockets of `proto`, of both families, whose state is in `states` (a mask of
- * 1 << state; UDP knows only bit 7 unconnected and bit 1 connected). */
+/*
+ * Calls `fn` for all IPv4 and IPv6 sockets of `proto` whose state is in `states`, a mask of 1 << state. UDP
+ * uses only bit 7 (unconnected) and bit 1 (connected).
+ */
 int sockdiag_dump(struct sockdiag *d, int proto, uint32_t states, sockdiag_fn *fn, void *arg);
 /*
- * For questions about one moment: while `on`, the first dump of TCP connections notes those that are closing, and who asks for no
- * others (SOCKDIAG_CLOSING) is answered without the kernel.
+ * Enables caching for a series of queries about the same moment. While `on`, the first TCP dump records the
+ * closing connections, and later dumps for only SOCKDIAG_CLOSING are answered from that cache.
  */
 void sockdiag_note_closing(struct sockdiag *d, bool on);
-/* A TCP connection of these addresses and ports: fills state and cookie, and how many bytes (the peer's FIN counts) it
- * has received so far; -ENOENT. */
+/*
+ * Looks up a TCP connection by its addresses and ports. Fills in its state and cookie and the number of
+ * bytes received, counting the peer's FIN. Returns -ENOENT if it does not exist.
+ */
 int sockdiag_received(struct sockdiag *d, struct sockdiag_sock *s, uint64_t *bytes);
-/* Ends a socket: its program sees ECONNABORTED. -ENOENT when it is gone. */
+/* Destroys a socket; its process gets ECONNABORTED. Returns -ENOENT if the socket is gone. */
 int sockdiag_destroy(struct sockdiag *d, const struct sockdiag_sock *s);
-/* Ends the socket with this cookie among those that listen or are bound. */
+/* Destroys the TCP listener or UDP socket with this cookie. */
 int sockdiag_destroy_cookie(struct sockdiag *d, int proto, uint64_t cookie);
-/* Ends every socket whose own address is `addr` and own port `port` (0: any),
- * TIME_WAIT, half-open ones and those without a process included, but for those
- * that `spare`, unless NULL, says true of. The number of them or -errno. */
+/*
+ * Destroys all sockets with local address `addr` and local port `port` (0 for any), including TIME_WAIT,
+ * half-open and orphaned ones. Skips those for which `spare`, if not NULL, returns true. Returns their
+ * number or -errno.
+ */
 typedef bool sockdiag_spare_fn(void *arg, const struct sockdiag_sock *s);
 int sockdiag_destroy_addr(struct sockdiag *d, const struct ipaddr *addr, uint16_t port,
 			  sockdiag_spare_fn *spare, void *arg);
 
 #define SOCKDIAG_CLOSED \
 	(1u << 4 | 1u << 5 | 1u << 6 | 1u << 9 | 1u << 11) /* FIN_WAIT1 and 2, TIME_WAIT, LAST_ACK, CLOSING */
-#define SOCKDIAG_CLOSING (SOCKDIAG_CLOSED & ~(1u << 6))	   /* not in TIME_WAIT */
+#define SOCKDIAG_CLOSING (SOCKDIAG_CLOSED & ~(1u << 6))	   /* the same without TIME_WAIT */
 #define SOCKDIAG_LISTEN	 (1u << 10)
 #define SOCKDIAG_UDP	 (1u << 7 | 1u << 1)
 #define SOCKDIAG_ALL	 0xffffu
 
-/* Every socket that a process of control group directory `cgroup`, or below it,
- * holds: once for each fd. */
+/* Calls `fn` for each socket fd of every process in the cgroup directory `cgroup` and its descendants. */
 typedef void sockdiag_holder_fn(void *arg, int pid, uint32_t inode);
 void sockdiag_holders(const char *cgroup, sockdiag_holder_fn *fn, void *arg);
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Ring buffer of socket events on the loop; overflow is seen by its counter. */
+/* Polls the socket event ring buffer from the event loop. Overflows are detected through a counter. */
 #include "sockevents.h"
 
 #include <bpf/libbpf.h>
@@ -17,7 +17,7 @@ struct sockevents {
 	struct dip_bpf *bpf;
 	const struct sockevents_ops *ops;
 	void *arg;
-	uint64_t lost; /* counter when last looked */
+	uint64_t lost; /* overflow counter at the last check */
 	bool closing;
 	uv_poll_t poll;
 	struct beat look;
@@ -39,7 +39,7 @@ static uint64_t lost_count(struct sockevents *h)
 	return dip_bpf_stats_of(h->bpf, DIP_STATS_NO_VIP, &s) ? h->lost : s.events_lost;
 }
 
-static void look_for_loss(void *arg)
+static void check_overflow(void *arg)
 {
 	struct sockevents *h = arg;
 	uint64_t lost = lost_count(h);
@@ -86,7 +86,7 @@ int sockevents_open(struct sockevents **out, uv_loop_t *loop, struct dip_bpf *bp
 	h->poll.data = h;
 	h->lost = lost_count(h);
 	uv_poll_start(&h->poll, UV_READABLE, on_readable);
-	h->look = (struct beat){.every_ms = LOST_MS, .due = look_for_loss, .arg = h};
+	h->look = (struct beat){.every_ms = LOST_MS, .due = check_overflow, .arg = h};
 	beat_start(&h->look);
 	*out = h;
 	return 0;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The ring of events that the control-group programs write: sockets of
- * applications that begin and end. Read on netd's loop.
+ * Reads the ring buffer in which the cgroup BPF programs report application sockets being bound and closed.
+ * Event loop thread only.
  */
 #ifndef SSI_SOCKEVENTS_H
 #define SSI_SOCKEVENTS_H
@@ -15,9 +15,9 @@ struct sockevents;
 
 struct sockevents_ops {
 	void (*event)(void *arg, const struct dip_event *ev);
-	/* after the last event of a burst */
+	/* Called after the last event of a burst. */
 	void (*burst_done)(void *arg);
-	/* the ring was full: look at all sockets again */
+	/* Called if the ring buffer overflowed. All sockets must be rescanned. */
 	void (*lost)(void *arg);
 };
 

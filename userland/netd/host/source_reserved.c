@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Two lists in the file: the operator's, and what netd added. See source_reserved.h. */
+/*
+ * Updates ip_local_reserved_ports. The state file has two lines: the operator's ports and those that netd
+ * added.
+ */
 #include "source_reserved.h"
 
 #include <ctype.h>
@@ -16,9 +19,9 @@
 
 #define RESERVED      "/proc/sys/net/ipv4/ip_local_reserved_ports"
 #define RANGE	      "/proc/sys/net/ipv4/ip_local_port_range"
-#define KEPT	      NETD_RUN_DIR "/reserved_ports"
-#define LONGEST	      (65536 / 2 * 6) /* every other port */
-#define WRITE_AT_ONCE 4000	      /* the kernel takes less than a page in one go */
+#define STATE_FILE    NETD_RUN_DIR "/reserved_ports"
+#define LONGEST	      (65536 / 2 * 6) /* longest possible text: every other port */
+#define WRITE_AT_ONCE 4000	      /* the kernel accepts less than a page per write */
 
 static void close_file(FILE **f)
 {
@@ -72,7 +75,10 @@ char *port_map_text(const struct port_map *m)
 	return text;
 }
 
-/* This is done several times a second, and sscanf() would look for the end of the whole text at each number. */
+/*
+ * Avoids sscanf(), which runs strlen() over the remaining text for every number. This runs several times a
+ * second.
+ */
 static void parse(const char *text, struct port_map *m)
 {
 	unsigned long low, high;
@@ -100,7 +106,10 @@ static int read_line(FILE *f, struct port_map *m)
 	return 0;
 }
 
-/* The kernel says all of it in the first read, or cuts it off there: stdio would ask for a page. */
+/*
+ * The kernel returns the list only in the first read and truncates it to that size. stdio would request
+ * just one page.
+ */
 static int read_reserved(struct port_map *m)
 {
 	_close_ int fd = open(RESERVED, O_RDONLY | O_CLOEXEC);
@@ -117,7 +126,7 @@ static int read_reserved(struct port_map *m)
 	return 0;
 }
 
-/* In pieces: the first replaces the list, the others add to it. */
+/* Writes the list in chunks. The first replaces the list, and the others append to it. */
 static int write_reserved(const struct port_map *m)
 {
 	_free_ char *text = port_map_text(m);
@@ -150,7 +159,7 @@ static size_t text_len(const struct port_map *m)
 	return text ? strlen(text) : 0;
 }
 
-/* Gaps of at most `gap` ports are closed. */
+/* Fills in gaps of at most `gap` ports. */
 static void join(struct port_map *m, int gap)
 {
 	for (int port = 0, last = -1; port < 65536; port++) {
@@ -163,8 +172,8 @@ static void join(struct port_map *m, int gap)
 }
 
 /*
- * One write replaces all of the list: with a second one foreign ports would be free in between. So neighbours are
- * joined until it fits, and programs are kept out of some ports too many, never of one too few.
+ * Merges neighbouring ranges until the list fits into one write. With two writes, other nodes' ports would
+ * be usable in between. This may reserve extra ports, but never too few.
  */
 static void fit(struct port_map *m)
 {
@@ -172,32 +181,32 @@ static void fit(struct port_map *m)
 		join(m, gap);
 }
 
-static bool read_kept(struct port_map *theirs, struct port_map *ours)
+static bool read_state_file(struct port_map *theirs, struct port_map *ours)
 {
-	_cleanup_(close_file) FILE *f = fopen(KEPT, "re");
+	_cleanup_(close_file) FILE *f = fopen(STATE_FILE, "re");
 
 	return f && !read_line(f, theirs) && !read_line(f, ours);
 }
 
-static int write_kept(const struct port_map *theirs, const struct port_map *ours)
+static int write_state_file(const struct port_map *theirs, const struct port_map *ours)
 {
 	_free_ char *a = port_map_text(theirs), *b = port_map_text(ours);
-	FILE *f = fopen(KEPT ".new", "we");
+	FILE *f = fopen(STATE_FILE ".new", "we");
 
 	if (!f)
 		return -errno;
 	fprintf(f, "%s\n%s\n", a ?: "", b ?: "");
-	if (!a || !b || fclose(f) || rename(KEPT ".new", KEPT))
+	if (!a || !b || fclose(f) || rename(STATE_FILE ".new", STATE_FILE))
 		return -EIO;
 	return 0;
 }
 
-/* Which part of the present list is the operator's. */
+/* Splits the current list into the operator's ports and netd's. */
 static void split(const struct port_map *now, struct port_map *theirs, struct port_map *ours)
 {
 	struct port_map both, more;
 
-	if (!read_kept(theirs, ours)) {
+	if (!read_state_file(theirs, ours)) {
 		*theirs = *now;
 		memset(ours, 0, sizeof(*ours));
 		return;
@@ -208,11 +217,10 @@ static void split(const struct port_map *now, struct port_map *theirs, struct po
 	}
 	if (same(now, &both))
 		return;
-	log_notice("net.ipv4.ip_local_reserved_ports was changed: the new list is kept beside the source "
-		   "ports of "
-		   "other nodes");
+	log_notice("net.ipv4.ip_local_reserved_ports was changed: keeping the new list in addition to "
+		   "the ephemeral ports of other nodes");
 	for (size_t i = 0; i < PORT_WORDS; i++)
-		if (ours->word[i] & ~now->word[i]) { /* written anew, without ours */
+		if (ours->word[i] & ~now->word[i]) { /* the list was overwritten without netd's ports */
 			*theirs = *now;
 			return;
 		}
@@ -236,7 +244,7 @@ int source_reserved_set(const struct port_map *foreign, struct port_map *closed)
 		return 0;
 	for (size_t i = 0; i < PORT_WORDS; i++)
 		ours.word[i] = closed->word[i] & ~theirs.word[i];
-	err = write_kept(&theirs, &ours);
+	err = write_state_file(&theirs, &ours);
 	return err ?: write_reserved(closed);
 }
 
@@ -245,7 +253,7 @@ int source_reserved_restore(void)
 	struct port_map now, theirs, ours;
 	int err;
 
-	if (access(KEPT, F_OK))
+	if (access(STATE_FILE, F_OK))
 		return 0;
 	err = read_reserved(&now);
 	if (err)
@@ -253,6 +261,6 @@ int source_reserved_restore(void)
 	split(&now, &theirs, &ours);
 	err = empty(&ours) ? 0 : write_reserved(&theirs);
 	if (!err)
-		unlink(KEPT);
+		unlink(STATE_FILE);
 	return err ?: 1;
 }

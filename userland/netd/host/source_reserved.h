@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * net.ipv4.ip_local_reserved_ports of this network namespace: the operator's list, and beside it the
- * source ports that are not this node's. What is the operator's is remembered in a file, so that a netd
- * that comes after a crash, or --cleanup, gives back what was there; what others write meanwhile counts
- * as the operator's. Loop thread.
+ * Manages net.ipv4.ip_local_reserved_ports, which holds the operator's list plus the ephemeral ports that
+ * this node has not leased. The operator's list is saved in a file, so that --cleanup or a netd started
+ * after a crash can restore it. Changes that others make meanwhile count as the operator's. Event loop
+ * thread only.
  */
 #ifndef SSI_SOURCE_RESERVED_H
 #define SSI_SOURCE_RESERVED_H
@@ -27,14 +27,17 @@ static inline bool port_map_has(const struct port_map *m, uint16_t port)
 	return m->word[port / 64] >> port % 64 & 1;
 }
 
-/* "1-10,20" as the kernel writes it; malloc'ed. */
+/* Returns a malloc'ed string in the kernel's format, such as "1-10,20". */
 char *port_map_text(const struct port_map *m);
 
-/* Keep programs out of `foreign`, beside what the operator keeps them out of; `closed` is all of it. 0 or -errno. */
+/*
+ * Reserves `foreign` in addition to the operator's ports, and stores the union in `closed`. Returns 0 or
+ * -errno.
+ */
 int source_reserved_set(const struct port_map *foreign, struct port_map *closed);
-/* Back to the operator's list. 1: it was changed; 0: there was nothing; -errno. */
+/* Restores the operator's list. Returns 1 if it was restored, 0 if there was nothing to do, or -errno. */
 int source_reserved_restore(void);
-/* net.ipv4.ip_local_port_range */
+/* Reads net.ipv4.ip_local_port_range. */
 void source_range(uint16_t *low, uint16_t *high);
 
 #endif

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Two tables, each behind a rule: SOURCE_TABLE_VIP has the cluster addresses themselves and comes before the
- * rule for what programs of this node send to them; SOURCE_TABLE_MAIN is the copy and comes right before `main`,
- * so that rules of the operator's come first. A copied route is sent as it was read, but for table, protocol
- * and source. A family without cluster addresses has none of this.
+ * Maintains two routing tables, each selected by a rule. SOURCE_TABLE_VIP has routes to the VIPs
+ * themselves, and its rule precedes the one for local traffic to VIPs. SOURCE_TABLE_MAIN is the copy of
+ * `main`, and its rule directly precedes `main` so that the operator's rules take priority. Routes are
+ * copied unchanged except for table, protocol and source. Nothing is set up for a family without VIPs.
  */
 #include "source_route.h"
 
@@ -23,11 +23,11 @@
 #define SOURCE_TABLE_MAIN 7948
 #define SOURCE_PREF_VIP	  49
 #define SOURCE_PREF_MAIN  32765
-#define METRIC6		  1024 /* what the kernel takes for IPv6 where none is named */
-#define ROUTE_MAX	  4096 /* bytes of one */
-#define ROUTES_MAX	  512 /* a machine with more is a router, whose programs leave from its own address */
+#define METRIC6		  1024 /* the kernel's default metric for IPv6 routes */
+#define ROUTE_MAX	  4096 /* maximum size of one route message */
+#define ROUTES_MAX	  512  /* a host with more routes is a router and connects from its own address */
 
-/* Routes one behind the other, as messages. */
+/* A list of routes, stored as consecutive netlink messages. */
 struct routes {
 	char *data;
 	size_t len, size, n;
@@ -39,7 +39,7 @@ struct reading {
 	struct routes main, ours;
 	struct {
 		size_t len, n;
-	} main_was, ours_was; /* when the dump under way was asked for */
+	} main_was, ours_was; /* list sizes at the start of the current dump */
 };
 
 static void routes_add(struct routes *l, const struct nlmsghdr *nlh)
@@ -58,7 +58,7 @@ static void routes_add(struct routes *l, const struct nlmsghdr *nlh)
 	for (nlh = (void *)(l)->data; nlh && (char *)nlh < (l)->data + (l)->len; \
 	     nlh = (void *)((char *)nlh + MNL_ALIGN(nlh->nlmsg_len)))
 
-/* ---- copying ----------------------------------------------------------------------------- */
+/* ---- copying ---- */
 struct attrs {
 	const struct nlattr *of[RTA_MAX + 1];
 };
@@ -88,7 +88,7 @@ static bool any_vip(const struct reading *rd, int af)
 	return false;
 }
 
-/* fe80::/10: what is called there knows nobody's address but that of the link. */
+/* Routes to fe80::/10 must keep the link-local source address. */
 static bool is_link_local(int af, const struct attrs *t)
 {
 	struct ipaddr dst = {};
@@ -97,7 +97,7 @@ static bool is_link_local(int af, const struct attrs *t)
 	       dst.addr[0] == 0xfe && (dst.addr[1] & 0xc0) == 0x80;
 }
 
-/* The cluster address that leaves where this route leads, or NULL. */
+/* Returns the VIP on the route's output interface, or NULL. */
 static const struct ipaddr *source_of(const struct reading *rd, int af, const struct attrs *t)
 {
 	int index = t->of[RTA_OIF] ? (int)mnl_attr_get_u32(t->of[RTA_OIF]) : 0;
@@ -124,7 +124,7 @@ static bool is_copied(int attr, const struct attrs *t, const struct ipaddr *sour
 	case RTA_MULTIPATH:
 	case RTA_ENCAP:
 	case RTA_ENCAP_TYPE:
-		return !t->of[RTA_NH_ID]; /* the kernel tells what stands behind the number */
+		return !t->of[RTA_NH_ID]; /* with a nexthop ID, these attributes are informational only */
 	}
 	return true;
 }
@@ -170,7 +170,7 @@ static void vip_routes(struct reading *rd)
 			.rtm_family = (unsigned char)ipaddr_af(addr),
 			.rtm_dst_len = (unsigned char)ipaddr_bits(addr),
 			.rtm_type = RTN_UNICAST,
-			/* IPv6 has no scopes of routes: the kernel would tell another one */
+			/* IPv6 routes have no scope, and the kernel reports them as universe. */
 			.rtm_scope = addr->family == DIP_INET6 ? RT_SCOPE_UNIVERSE : RT_SCOPE_LINK,
 		};
 		struct nlmsghdr *nlh = route_begin(buf, &like, SOURCE_TABLE_VIP);
@@ -202,14 +202,14 @@ static int read_cb(const struct nlmsghdr *nlh, void *arg)
 	return MNL_CB_OK;
 }
 
-/* A kernel without IPv6 has nothing of it. */
+/* Returns true for the errors of a kernel without IPv6, which has nothing to list or remove. */
 static bool no_ipv6(int af, int err)
 {
 	return af == AF_INET6 && (err == -EAFNOSUPPORT || err == -EOPNOTSUPP);
 }
 
-/* What came of a dump that is asked for again. */
-static void forget_read(void *arg)
+/* Discards the partial results of a dump that is restarted. */
+static void discard_partial_dump(void *arg)
 {
 	struct reading *rd = arg;
 
@@ -232,7 +232,7 @@ static int read_family(struct rtnl *r, struct reading *rd, int af)
 	rd->main_was.n = rd->main.n;
 	rd->ours_was.len = rd->ours.len;
 	rd->ours_was.n = rd->ours.n;
-	err = rtnl_dump(r, nlh, forget_read, read_cb, rd);
+	err = rtnl_dump(r, nlh, discard_partial_dump, read_cb, rd);
 	return no_ipv6(af, err) ? 0 : err;
 }
 
@@ -241,7 +241,7 @@ static int read_routes(struct rtnl *r, struct reading *rd)
 	return read_family(r, rd, AF_INET) ?: read_family(r, rd, AF_INET6);
 }
 
-/* ---- comparing ----------------------------------------------------------------------------- */
+/* ---- comparing ---- */
 static bool same_attr(const struct nlattr *a, const struct nlattr *b)
 {
 	if (!a || !b)
@@ -250,7 +250,10 @@ static bool same_attr(const struct nlattr *a, const struct nlattr *b)
 	       !memcmp(mnl_attr_get_payload(a), mnl_attr_get_payload(b), mnl_attr_get_payload_len(a));
 }
 
-/* The same place of the same table (`exact`: and the same there). */
+/*
+ * Returns true if both routes have the same table and key. With `exact`, their other attributes must match
+ * too.
+ */
 static bool same_route(const struct nlmsghdr *a, const struct nlmsghdr *b, bool exact)
 {
 	const struct rtmsg *ra = mnl_nlmsg_get_payload(a), *rb = mnl_nlmsg_get_payload(b);
@@ -273,7 +276,7 @@ static bool same_route(const struct nlmsghdr *a, const struct nlmsghdr *b, bool 
 	return ra->rtm_type == rb->rtm_type && ra->rtm_scope == rb->rtm_scope;
 }
 
-static bool among(const struct routes *l, const struct nlmsghdr *route, bool exact)
+static bool contains_route(const struct routes *l, const struct nlmsghdr *route, bool exact)
 {
 	struct nlmsghdr *nlh;
 
@@ -291,15 +294,15 @@ static int send_route(struct rtnl *r, struct nlmsghdr *nlh, bool add)
 	return !add && err == -ESRCH ? 0 : err;
 }
 
-/* New ones first: there is always a way out. */
-static int bring_in_line(struct rtnl *r, struct reading *rd)
+/* Adds new routes before deleting old ones, so that a route always exists. */
+static int sync_routes(struct rtnl *r, struct reading *rd)
 {
 	struct nlmsghdr *nlh;
 	int err, first = 0, n = 0;
 
 	for_each_route(&rd->main, nlh)
 	{
-		if (among(&rd->ours, nlh, true))
+		if (contains_route(&rd->ours, nlh, true))
 			continue;
 		err = send_route(r, nlh, true);
 		if (err && !first)
@@ -308,7 +311,7 @@ static int bring_in_line(struct rtnl *r, struct reading *rd)
 	}
 	for_each_route(&rd->ours, nlh)
 	{
-		if (among(&rd->main, nlh, false))
+		if (contains_route(&rd->main, nlh, false))
 			continue;
 		err = send_route(r, nlh, false);
 		if (err && !first)
@@ -318,8 +321,8 @@ static int bring_in_line(struct rtnl *r, struct reading *rd)
 	return first ?: n;
 }
 
-/* ---- rules ----------------------------------------------------------------------------------- */
-/* 1: done; 0: it was so. */
+/* ---- rules ---- */
+/* Returns 1 if the rule was added or deleted, 0 if nothing had to change, or -errno. */
 static int rule(struct rtnl *r, bool add, int af, uint32_t pref, uint32_t table)
 {
 	char buf[MNL_NLMSG_HDRLEN + 256];
@@ -343,7 +346,7 @@ static int rule(struct rtnl *r, bool add, int af, uint32_t pref, uint32_t table)
 	return err ?: 1;
 }
 
-/* Of the families that have a cluster address; the others' go. */
+/* Adds the rules for families that have a VIP, and deletes those of the other families. */
 static int rules(struct rtnl *r, const struct reading *rd)
 {
 	static const int families[] = {AF_INET, AF_INET6};
@@ -371,7 +374,7 @@ int source_route_set(struct rtnl *r, const struct source_vip *vips, size_t n)
 	if (!err && rd.main.n > ROUTES_MAX)
 		err = -E2BIG;
 	if (!err)
-		err = bring_in_line(r, &rd);
+		err = sync_routes(r, &rd);
 	if (err >= 0)
 		err = rules(r, &rd);
 	free(rd.main.data);
@@ -385,7 +388,7 @@ int source_route_clear(struct rtnl *r)
 	int n = rules(r, &rd), err = read_routes(r, &rd);
 
 	if (!err)
-		err = bring_in_line(r, &rd);
+		err = sync_routes(r, &rd);
 	free(rd.main.data);
 	free(rd.ours.data);
 	return n < 0 ? n : err < 0 ? err : n + err;

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Routes for sockets with DIP_SOURCE_MARK: a copy of the table `main` of both families in which what leaves through the
- * interface of a cluster address names that address as the source. Rules lead marked packets there. Loop thread.
+ * Policy routing for sockets marked with DIP_SOURCE_MARK. Rules direct them to a copy of table `main` (IPv4
+ * and IPv6) in which routes through a VIP's interface have the VIP as their preferred source. Event loop
+ * thread only.
  */
 #ifndef SSI_SOURCE_ROUTE_H
 #define SSI_SOURCE_ROUTE_H
@@ -13,16 +14,18 @@
 
 struct rtnl;
 
-/* A cluster address and its interface. */
+/* A VIP and its ifindex. */
 struct source_vip {
 	struct ipaddr addr;
 	int index;
 };
 
-/* Rules and routes follow `vips` and the table `main`; called again whenever either changed. An address of IPv6 has to be
- * on its interface. 0 or -errno. */
+/*
+ * Updates the rules and routes from `vips` and table `main`. Call whenever either changes. An IPv6 VIP must
+ * already be on its interface. Returns 0 or -errno.
+ */
 int source_route_set(struct rtnl *r, const struct source_vip *vips, size_t n);
-/* Takes out what is there. How many, or -errno. */
+/* Removes the rules and routes. Returns their number or -errno. */
 int source_route_clear(struct rtnl *r);
 
 #endif

@@ -8,7 +8,7 @@
 #include "rtnl_int.h"
 
 #define VNI 7946
-#define MTU 65000 /* it is the outer packet that is cut */
+#define MTU 65000 /* large, so that only the outer packet is fragmented */
 
 static int add(struct rtnl *r)
 {

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* One empty file a setting and interface: SETTING.IFINDEX, for interfaces get other names. See undo.h. One thread. */
+/*
+ * Records each changed setting as an empty file SETTING.IFINDEX, since interfaces can be renamed. Not
+ * thread safe.
+ */
 #include "undo.h"
 
 #include <dirent.h>
@@ -36,8 +39,8 @@ static struct mark mark_of(const char *setting, int index)
 	return m;
 }
 
-/* Before the change: what is not remembered is never put back. */
-static int note(const char *setting, int index)
+/* Call before making the change, because an unrecorded change is never reverted. */
+static int record_change(const char *setting, int index)
 {
 	struct mark m = mark_of(setting, index);
 	_close_ int fd = -1;
@@ -48,7 +51,7 @@ static int note(const char *setting, int index)
 	return fd < 0 ? -errno : 0;
 }
 
-static bool take(const char *setting, int index)
+static bool consume_record(const char *setting, int index)
 {
 	struct mark m = mark_of(setting, index);
 
@@ -73,7 +76,7 @@ int undo_accept_local(const struct rtnl_link *link)
 		return -errno;
 	if (was != '0')
 		return 0;
-	err = note(ACCEPT_LOCAL, link->index);
+	err = record_change(ACCEPT_LOCAL, link->index);
 	if (!err && pwrite(fd, "1", 1, 0) != 1)
 		err = -errno;
 	return err;
@@ -81,7 +84,7 @@ int undo_accept_local(const struct rtnl_link *link)
 
 int undo_promisc(struct rtnl *r, const struct rtnl_link *link)
 {
-	int err = link->promisc ? 0 : note(PROMISC, link->index);
+	int err = link->promisc ? 0 : record_change(PROMISC, link->index);
 
 	return err || link->promisc ? err : rtnl_promisc(r, true, link->index);
 }
@@ -102,7 +105,7 @@ static int set_lro(const struct rtnl_link *link, bool on)
 	if (ethtool_flags(link->name, &is) || !!(is.data & ETH_FLAG_LRO) == on)
 		return 0;
 	is = (struct ethtool_value){.cmd = ETHTOOL_SFLAGS, .data = is.data ^ ETH_FLAG_LRO};
-	return (on ? 0 : note(LRO, link->index)) ?: ethtool_flags(link->name, &is);
+	return (on ? 0 : record_change(LRO, link->index)) ?: ethtool_flags(link->name, &is);
 }
 
 int undo_no_lro(const struct rtnl_link *link)
@@ -112,7 +115,8 @@ int undo_no_lro(const struct rtnl_link *link)
 
 void undo_link(struct rtnl *r, int index)
 {
-	bool accept_local = take(ACCEPT_LOCAL, index), promisc = take(PROMISC, index), lro = take(LRO, index);
+	bool accept_local = consume_record(ACCEPT_LOCAL, index), promisc = consume_record(PROMISC, index),
+	     lro = consume_record(LRO, index);
 	struct rtnl_link link;
 
 	if (!(accept_local || promisc || lro) || rtnl_link_get(r, index, NULL, &link))
@@ -125,7 +129,7 @@ void undo_link(struct rtnl *r, int index)
 		_close_ int fd = accept_local_open(link.name);
 
 		if (fd >= 0 && pwrite(fd, "0", 1, 0) != 1)
-			log_warn("accept_local of %s stays as it is: %m", link.name);
+			log_warn("cannot restore accept_local on %s: %m", link.name);
 	}
 }
 

@@ -18,7 +18,7 @@ struct arp_frame {
 	uint8_t sha[6], spa[4], tha[6], tpa[4];
 } __attribute__((packed));
 
-/* A solicitation, or an advertisement with its one option. */
+/* A neighbour solicitation or advertisement with at most one option. */
 struct nd_frame {
 	struct ether_header eth;
 	struct ip6_hdr ip;
@@ -39,7 +39,7 @@ static struct vips_frame frame_of(const void *data, size_t len)
 	return f;
 }
 
-/* ---- ARP -------------------------------------------------------------------- */
+/* ---- ARP ---- */
 static struct arp_frame arp_frame(uint16_t op, const struct ipaddr *target, const uint8_t from[6])
 {
 	struct arp_frame f = {
@@ -54,7 +54,7 @@ static struct arp_frame arp_frame(uint16_t op, const struct ipaddr *target, cons
 	return f;
 }
 
-static const uint8_t *arp_says(const struct arp_frame *f, const struct ipaddr *addr)
+static const uint8_t *arp_owner(const struct arp_frame *f, const struct ipaddr *addr)
 {
 	return f->arp.ar_hrd == htons(ARPHRD_ETHER) && f->arp.ar_pro == htons(ETHERTYPE_IP) &&
 			       !memcmp(f->spa, addr->addr, 4)
@@ -62,13 +62,16 @@ static const uint8_t *arp_says(const struct arp_frame *f, const struct ipaddr *a
 		       : NULL;
 }
 
-/* ---- neighbour discovery ------------------------------------------------------ */
+/* ---- neighbour discovery ---- */
 static uint16_t nd_checksum(const struct nd_frame *f, size_t payload)
 {
 	const uint8_t *p = (const uint8_t *)&f->ip.ip6_src;
 	uint32_t sum = payload + IPPROTO_ICMPV6;
 
-	/* The addresses stand before the payload: with the length and the protocol the pseudo header. */
+	/*
+	 * The addresses directly precede the payload. With the length and protocol above, they form the
+	 * pseudo-header.
+	 */
 	for (size_t i = 0; i < 32 + payload; i += 2)
 		sum += p[i] << 8 | p[i + 1];
 	while (sum >> 16)
@@ -93,7 +96,7 @@ static struct vips_frame nd_frame(struct nd_frame *f, const struct ipaddr *to, c
 	return frame_of(f, sizeof(*f) - (option ? 0 : ND_OPTION));
 }
 
-static struct vips_frame nd_ask(const struct ipaddr *addr, const uint8_t from[6])
+static struct vips_frame nd_probe(const struct ipaddr *addr, const uint8_t from[6])
 {
 	struct nd_frame f = {.type = ND_NEIGHBOR_SOLICIT};
 	struct ipaddr group = ipaddr_solicited(addr);
@@ -102,7 +105,7 @@ static struct vips_frame nd_ask(const struct ipaddr *addr, const uint8_t from[6]
 	return nd_frame(&f, &group, from, false);
 }
 
-static struct vips_frame nd_tell(const struct ipaddr *addr, const uint8_t mac[6], const uint8_t from[6])
+static struct vips_frame nd_announce(const struct ipaddr *addr, const uint8_t mac[6], const uint8_t from[6])
 {
 	static const struct ipaddr all_nodes = {DIP_INET6, {0xff, 0x02, [15] = 1}};
 	struct nd_frame f = {.type = ND_NEIGHBOR_ADVERT,
@@ -116,8 +119,8 @@ static struct vips_frame nd_tell(const struct ipaddr *addr, const uint8_t mac[6]
 	return nd_frame(&f, &all_nodes, from, true);
 }
 
-/* An advertisement for it, or whatever else asks from it. */
-static const uint8_t *nd_says(const struct nd_frame *f, const struct ipaddr *addr)
+/* Matches an advertisement for `addr`, or a solicitation sent from it. */
+static const uint8_t *nd_owner(const struct nd_frame *f, const struct ipaddr *addr)
 {
 	bool tells = f->type == ND_NEIGHBOR_ADVERT && f->opt == ND_OPT_TARGET_LINKADDR &&
 		     !memcmp(f->target, addr->addr, 16);
@@ -127,13 +130,13 @@ static const uint8_t *nd_says(const struct nd_frame *f, const struct ipaddr *add
 	return f->ip.ip6_nxt == IPPROTO_ICMPV6 && (tells || asks) ? f->opt_mac : NULL;
 }
 
-/* ---- either ------------------------------------------------------------------- */
+/* ---- both families ---- */
 struct vips_frame vips_frame_ask(const struct ipaddr *addr, const uint8_t from[6])
 {
 	struct arp_frame arp;
 
 	if (addr->family == DIP_INET6)
-		return nd_ask(addr, from);
+		return nd_probe(addr, from);
 	arp = arp_frame(ARPOP_REQUEST, addr, from);
 	return frame_of(&arp, sizeof(arp));
 }
@@ -144,7 +147,7 @@ struct vips_frame vips_frame_tell(const struct ipaddr *addr, const uint8_t mac[6
 	struct arp_frame arp;
 
 	if (addr->family == DIP_INET6)
-		return nd_tell(addr, mac, from);
+		return nd_announce(addr, mac, from);
 	arp = arp_frame(answer ? ARPOP_REPLY : ARPOP_REQUEST, addr, from);
 	memcpy(arp.sha, mac, 6);
 	memcpy(arp.spa, addr->addr, 4);
@@ -156,11 +159,11 @@ struct vips_frame vips_frame_tell(const struct ipaddr *addr, const uint8_t mac[6
 const uint8_t *vips_frame_says(const uint8_t *data, size_t len, const struct ipaddr *addr)
 {
 	if (addr->family == DIP_INET6)
-		return len >= sizeof(struct nd_frame) ? nd_says((const struct nd_frame *)data, addr) : NULL;
-	return len >= sizeof(struct arp_frame) ? arp_says((const struct arp_frame *)data, addr) : NULL;
+		return len >= sizeof(struct nd_frame) ? nd_owner((const struct nd_frame *)data, addr) : NULL;
+	return len >= sizeof(struct arp_frame) ? arp_owner((const struct arp_frame *)data, addr) : NULL;
 }
 
-/* Only neighbour discovery: a busy interface has more IPv6 than that. */
+/* Filters for neighbour discovery, because a busy interface carries much other IPv6 traffic. */
 static int only_nd(int fd)
 {
 	static const struct sock_filter code[] = {
@@ -181,7 +184,7 @@ int vips_frame_socket(uint8_t family, int ifindex)
 {
 	uint16_t type = htons(family == DIP_INET6 ? ETHERTYPE_IPV6 : ETHERTYPE_ARP);
 	struct sockaddr_ll at = {.sll_family = AF_PACKET, .sll_protocol = type, .sll_ifindex = ifindex};
-	/* Bound and filtered before it hears anything. */
+	/* Protocol 0 receives nothing until the socket is filtered and bound. */
 	_close_ int fd = socket(AF_PACKET, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 
 	if (fd < 0 || (family == DIP_INET6 && only_nd(fd)) ||

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * What is said on the wire about an address: who has it (ARP request, neighbour
- * solicitation), and that it is here (ARP, neighbour advertisement). A frame of either
- * family, to everybody who must hear it.
+ * Builds and parses the broadcast and multicast frames for VIPs: duplicate address probes (ARP request,
+ * neighbour solicitation) and announcements (gratuitous ARP, neighbour advertisement).
  */
 #ifndef SSI_VIPS_FRAME_H
 #define SSI_VIPS_FRAME_H
@@ -20,14 +19,22 @@ struct vips_frame {
 	size_t len;
 };
 
-/* As RFC 5227 and RFC 4862 ask: no sender, so that no neighbour's cache is touched. */
+/*
+ * Builds a probe. As RFC 5227 and RFC 4862 require, the sender address is zero, so neighbour caches are not
+ * affected.
+ */
 struct vips_frame vips_frame_ask(const struct ipaddr *addr, const uint8_t from[6]);
-/* Unasked; `mac` is told, the Ethernet source is `from`. ARP: as an answer, or a request. */
+/*
+ * Builds an unsolicited announcement of `mac` with Ethernet source `from`. For ARP, `answer` selects a
+ * reply instead of a request.
+ */
 struct vips_frame vips_frame_tell(const struct ipaddr *addr, const uint8_t mac[6], const uint8_t from[6],
 				  bool answer);
-/* Does the frame speak as `addr`? Then the MAC that it tells; NULL: it does not. */
+/* If the frame's sender uses `addr`, returns the MAC that it advertises. Otherwise returns NULL. */
 const uint8_t *vips_frame_says(const uint8_t *data, size_t len, const struct ipaddr *addr);
-/* A packet socket for such frames of a family, and no others, on an interface; -errno. */
+/*
+ * Returns a packet socket on the interface that receives only ARP or neighbour discovery frames, or -errno.
+ */
 int vips_frame_socket(uint8_t family, int ifindex);
 
 #endif

@@ -76,7 +76,7 @@ static int compare_process(const struct census_process *was, const struct census
 	} all[] = {{"parent PID", was->parent, is->parent},
 		   {"session ID", was->session, is->session},
 		   {"process group", was->group, is->group},
-		   {"threads:", was->threads, is->threads}};
+		   {"thread count", was->threads, is->threads}};
 
 	for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
 		if (all[i].was == all[i].is)

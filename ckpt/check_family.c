@@ -9,7 +9,7 @@
 
 static const struct {
 	const char *reason, *remedy;
-} words[] = {
+} messages[] = {
 	[CENSUS_LOST] = {"an earlier migration detached this process from the process tree, so the next one "
 			 "would leave it behind",
 			 "restart the application"},
@@ -21,7 +21,7 @@ static const struct {
 		 "make the main thread wait for the other threads"},
 };
 
-static pid_t on_node(const pid_t *pids, pid_t inner)
+static pid_t to_host_pid(const pid_t *pids, pid_t inner)
 {
 	while (*pids && fds_inner_pid(*pids) != inner)
 		pids++;
@@ -38,6 +38,6 @@ void check_family(struct check *c)
 		return; /* a process exited during the scan */
 	odd = census_odd(&all, fds_inner_pid(c->root), &who);
 	if (odd)
-		check_refuse(c, on_node(c->pids, who->pid), -1, who->name, words[odd].reason,
-			     words[odd].remedy);
+		check_refuse(c, to_host_pid(c->pids, who->pid), -1, who->name, messages[odd].reason,
+			     messages[odd].remedy);
 }

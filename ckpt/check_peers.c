@@ -82,7 +82,7 @@ static bool is_node_local(const struct peer *s)
 
 /* ---- socket ownership ---- */
 
-static bool has_ended(const struct peer *s)
+static bool is_closed(const struct peer *s)
 {
 	return !s->inode && s->state != TCP_ESTABLISHED && s->state != TCP_CLOSE_WAIT;
 }
@@ -214,7 +214,7 @@ static void check_one(struct check *c, const struct peer *own, ino_t inode)
 		refuse_outside(c, own, inode, 0);
 	if (!other || !is_node_local(own))
 		return;
-	if (own->protocol == IPPROTO_TCP && has_ended(other)) {
+	if (own->protocol == IPPROTO_TCP && is_closed(other)) {
 		if (other->unsent)
 			refuse(c, own, inode,
 			       "the peer has closed this connection, but some of its data has not been "
@@ -258,7 +258,7 @@ void check_peers(struct check *c)
 	for (size_t i = 0; i < c->peers.n; i++) {
 		const struct peer *s = &c->peers.sock[i], *has;
 
-		if (s->state == TCP_LISTEN || has_ended(s))
+		if (s->state == TCP_LISTEN || is_closed(s))
 			continue;
 		has = holder(c, s);
 		if (has && is_own(c, has->inode))

@@ -29,7 +29,7 @@ static bool differs(pid_t pid, const char *name, pid_t of, const char *name_of)
 static const struct space {
 	const char *name, *words;
 	bool first; /* allowed if the root process and all others share it */
-} spaces[] = {{"mnt", "a mount", false},	  {"net", "a network", false}, {"pid", "a pid", false},
+} spaces[] = {{"mnt", "a mount", false},	  {"net", "a network", false}, {"pid", "a PID", false},
 	      {"user", "a user", false},	  {"time", "a time", true},    {"ipc", "an IPC", true},
 	      {"uts", "a UTS (host name)", true}, {"cgroup", "a cgroup", true}};
 

@@ -36,8 +36,8 @@ static uint32_t step8(uint32_t crc, const unsigned char *p)
 
 #ifdef __x86_64__
 /* The SSE4.2 instruction is about ten times faster than the tables. */
-__attribute__((target("sse4.2"))) static uint32_t by_instruction(uint32_t crc, const unsigned char *p,
-								 size_t len)
+__attribute__((target("sse4.2"))) static uint32_t crc32c_sse42(uint32_t crc, const unsigned char *p,
+							       size_t len)
 {
 	uint64_t c = ~crc, word;
 
@@ -57,7 +57,7 @@ uint32_t ckpt_crc32c(uint32_t crc, const void *data, size_t len)
 
 #ifdef __x86_64__
 	if (__builtin_cpu_supports("sse4.2"))
-		return by_instruction(crc, p, len);
+		return crc32c_sse42(crc, p, len);
 #endif
 	if (!table[0][1])
 		make_table();

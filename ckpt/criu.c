@@ -172,7 +172,7 @@ static int reply_to_notify(struct criu *c, bool go_on)
 /* ---- starting CRIU ---- */
 
 /* Shared flag that is set if exec fails. CRIU may not be our child, so its exit status cannot report that. */
-static int *no_criu;
+static int *exec_failed;
 
 /*
  * Ignores the administrator's CRIU configuration, which is meant for other uses and could redirect the
@@ -215,7 +215,7 @@ static void __attribute__((noreturn)) run_criu(const struct ckpt_job *j, int soc
 	signal(SIGPIPE, SIG_DFL);
 	set_environment(j, restore);
 	execlp(j->criu, j->criu, "--no-default-config", "swrk", "3", NULL);
-	*no_criu = 1;
+	*exec_failed = 1;
 	_exit(1);
 }
 
@@ -244,12 +244,12 @@ static int start_program(struct criu *c)
 	bool restore = c->type == CRIU_RESTORE;
 	int p[2];
 
-	if (!no_criu)
-		no_criu = mmap(NULL, sizeof(*no_criu), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1,
-			       0);
-	if (no_criu == MAP_FAILED || socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, p) < 0)
+	if (!exec_failed)
+		exec_failed = mmap(NULL, sizeof(*exec_failed), PROT_READ | PROT_WRITE,
+				   MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+	if (exec_failed == MAP_FAILED || socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, p) < 0)
 		return -errno;
-	*no_criu = 0;
+	*exec_failed = 0;
 	c->pid = fork_at(getpid() + 1, restore && c->job->root != c->job->init ? CLONE_PARENT : 0);
 	if (c->pid == 0)
 		run_criu(c->job, p[1], restore);
@@ -417,7 +417,7 @@ static void explain_exit(const struct criu *c, int status)
 	const char *name = c->type == CRIU_RESTORE ? "restore" : c->type == CRIU_DUMP ? "dump" : "pre-dump";
 	char what[128];
 
-	if (*no_criu)
+	if (*exec_failed)
 		snprintf(what, sizeof(what),
 			 "cannot run CRIU ('%.64s'); install it, or set criu in netd.conf", c->job->criu);
 	else if (WIFSIGNALED(status))

@@ -47,12 +47,8 @@ struct ckpt_job {
 	char *const *data;   /* NULL-terminated list of data directories */
 	bool data_goes;	     /* copy them; if false, the target already has them */
 	unsigned int rounds; /* number of preceding pre-copy iterations */
-	pid_t init,
-		/*
-		 * init is the application's first process. root is the root of the images: init, or its
-		 * child if the target starts its own init.
-		 */
-		root;
+	pid_t init;	     /* the application's first process */
+	pid_t root;	     /* root of the images: init, or its child if the target starts its own init */
 	enum ckpt_tcp tcp;
 	bool own_ipc;		   /* the application has a private IPC namespace and /dev/shm */
 	bool fresh_ipc;		   /* dump: the restore will use a fresh IPC namespace */

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Which memory may come later. CRIU says of each page whether it could: private, anonymous, no stack that is in use. Two
- * things make it come at once all the same:
+ * Chooses the pages to restore lazily. CRIU marks the eligible ones: private, anonymous and not part of an
+ * active stack. An eligible page is still restored eagerly in two cases:
  *
- * - It changed since the round before: it will soon be needed again, and is little. Not when that is all there is.
- * - Another process has something at the same address: the two may share it since a fork(), and on demand each would get
- *   a copy of its own.
+ * - It changed since the last pre-copy iteration. Such pages are few and will be needed soon.
+ *   This rule does not apply if there was no pre-copy.
+ * - Another process has a page at the same address. The two may share it since a fork(), and a
+ *   lazy restore would give each its own copy.
  */
 #include "ckpt/lazy.h"
 
@@ -30,7 +31,7 @@
 	(UFFD_FEATURE_EVENT_FORK | UFFD_FEATURE_EVENT_REMAP | UFFD_FEATURE_EVENT_REMOVE | \
 	 UFFD_FEATURE_EVENT_UNMAP)
 
-#define EARLY "early" /* a directory of images that CRIU takes for the round before */
+#define EARLY "early" /* image directory that CRIU treats as the parent iteration */
 
 struct process {
 	int pid;
@@ -69,7 +70,7 @@ static int add_process(void *arg, int dir, int pid)
 	return areas_read(&p->mappings, dir, pid) ?: areas_apply(&p->mappings, &p->map);
 }
 
-/* ---- which pages --------------------------------------------------------------------------- */
+/* ---- choosing pages ---- */
 
 static int by_start(const void *a, const void *b)
 {
@@ -83,10 +84,10 @@ static uint64_t end_of(const struct pagemap_run *r)
 	return r->start + r->pages * PAGEMAP_PAGE;
 }
 
-/* Runs of one process are apart from each other: what meets another belongs to two. */
+/* The runs of one process never overlap, so any overlap is between two processes. */
 static int find_shared(struct pagemap_run **run, size_t n, struct areas *out)
 {
-	uint64_t end = 0, known = 0; /* of all runs so far; what lies before it is in `out` */
+	uint64_t end = 0, known = 0; /* highest run end so far; end of the range already in `out` */
 	int err = 0;
 
 	qsort(run, n, sizeof(struct pagemap_run *), by_start);
@@ -104,7 +105,7 @@ static int find_shared(struct pagemap_run **run, size_t n, struct areas *out)
 	return err ?: areas_add(out, (struct area){known, UINT64_MAX, .lazy = true});
 }
 
-static int not_shared(struct processes *all, struct pagemap_run **run, size_t n)
+static int exclude_shared(struct processes *all, struct pagemap_run **run, size_t n)
 {
 	struct areas areas = {0};
 	int err = find_shared(run, n, &areas);
@@ -115,7 +116,7 @@ static int not_shared(struct processes *all, struct pagemap_run **run, size_t n)
 	return err;
 }
 
-static bool is_whole(const struct pagemap *m)
+static bool has_no_parent_pages(const struct pagemap *m)
 {
 	size_t i = 0;
 
@@ -124,7 +125,7 @@ static bool is_whole(const struct pagemap *m)
 	return i == m->n;
 }
 
-static int choose(struct processes *all)
+static int choose_lazy_pages(struct processes *all)
 {
 	_free_ struct pagemap_run **run = NULL;
 	size_t n = 0, runs = 0;
@@ -136,7 +137,7 @@ static int choose(struct processes *all)
 		return -ENOMEM;
 	for (size_t i = 0; i < all->n; i++) {
 		struct pagemap *m = &all->list[i].map;
-		bool whole = is_whole(m);
+		bool whole = has_no_parent_pages(m);
 
 		for (size_t k = 0; k < m->n; k++) {
 			m->run[k].lazy &= m->run[k].round || whole;
@@ -144,11 +145,14 @@ static int choose(struct processes *all)
 				run[n++] = &m->run[k];
 		}
 	}
-	return all->n > 1 ? not_shared(all, run, n) : 0;
+	return all->n > 1 ? exclude_shared(all, run, n) : 0;
 }
 
-/* What must be there at once of earlier rounds is copied once more for that. Then most had better come as usual. */
-static bool worth_it(const struct processes *all)
+/*
+ * A lazy restore needs an extra copy of the eager pages from earlier iterations. It pays off only if the
+ * lazy pages outnumber those.
+ */
+static bool lazy_pays_off(const struct processes *all)
 {
 	uint64_t later = 0, copied = 0;
 
@@ -163,14 +167,14 @@ static bool worth_it(const struct processes *all)
 	return later > copied;
 }
 
-static void all_at_once(struct processes *all)
+static void make_all_eager(struct processes *all)
 {
 	for (size_t i = 0; i < all->n; i++)
 		for (size_t k = 0; k < all->list[i].map.n; k++)
 			all->list[i].map.run[k].lazy = false;
 }
 
-/* ---- images that say so -------------------------------------------------------------------- */
+/* ---- rewriting the images ---- */
 
 static unsigned int flags_last(const struct pagemap_run *r)
 {
@@ -205,7 +209,7 @@ static int copy_run(const struct pagemap_run *r, int from, int to)
 	return 0;
 }
 
-/* The pages of earlier rounds that must be there at once. */
+/* Copies the pages from earlier iterations that must be restored eagerly. */
 static int write_early(const struct pagemap *m, int dir, int early, int pid)
 {
 	char name[32];
@@ -231,8 +235,11 @@ static int write_early(const struct pagemap *m, int dir, int early, int pid)
 	return err ?: pagemap_write(m, early, pid, flags_early);
 }
 
-/* What the server has to know: also of what is there, or empty, for others may fill the place when that leaves. */
-static int save_heard(struct process *p, int dir)
+/*
+ * Saves the runs for the server. It also needs the present and empty ranges, because another mapping may
+ * take their place when they are moved or unmapped.
+ */
+static int save_server_runs(struct process *p, int dir)
 {
 	return areas_heard(&p->mappings, &p->map) ?: pagemap_save(&p->map, dir, CKPT_LAZY_RUNS, p->pid);
 }
@@ -250,8 +257,9 @@ static void remove_early(const struct processes *all, int early)
 }
 
 /*
- * There is always a round before, with nothing in it perhaps: only then does CRIU keep the kernel from making huge pages
- * of single ones, whose rest would be there, and empty, in place of what comes later. False: there is no room for it.
+ * Always creates a parent iteration, even an empty one. Only then does CRIU stop the kernel from collapsing
+ * single pages into huge pages, whose zero-filled remainder would hide the lazy pages. Returns false if
+ * there is not enough space.
  */
 static bool make_early(const struct processes *all, int dir)
 {
@@ -271,15 +279,15 @@ static bool make_early(const struct processes *all, int dir)
 
 static int write_all(struct processes *all, int dir)
 {
-	bool early = worth_it(all) && make_early(all, dir);
+	bool early = lazy_pays_off(all) && make_early(all, dir);
 	int err = 0;
 
 	if (!early)
-		all_at_once(all);
+		make_all_eager(all);
 	for (size_t i = 0; !err && i < all->n; i++) {
 		struct process *p = &all->list[i];
 
-		err = pagemap_write(&p->map, dir, p->pid, flags_last) ?: save_heard(p, dir);
+		err = pagemap_write(&p->map, dir, p->pid, flags_last) ?: save_server_runs(p, dir);
 	}
 	return err || !early ? err : pagemap_parent(dir, EARLY);
 }
@@ -291,7 +299,7 @@ int ckpt_lazy_mark(const char *dir)
 	int err = fd < 0 ? -errno : pagemap_each(fd, add_process, &all);
 
 	if (!err)
-		err = choose(&all) ?: write_all(&all, fd);
+		err = choose_lazy_pages(&all) ?: write_all(&all, fd);
 	for (size_t i = 0; i < all.n; i++) {
 		pagemap_free(&all.list[i].map);
 		free(all.list[i].mappings.list);
@@ -300,7 +308,7 @@ int ckpt_lazy_mark(const char *dir)
 	return err;
 }
 
-/* ---- after each round, while it runs ------------------------------------------------------- */
+/* ---- after each pre-copy iteration ---- */
 
 static int save_runs(void *arg, int dir, int pid)
 {

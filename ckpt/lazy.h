@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Memory on demand: restored processes run before their memory is there. CRIU leaves out the pages that the images call lazy,
- * and registers their place with a userfaultfd for each process; who touches one waits until the server has copied it
- * out of the images, which are all here. What nobody touches comes behind that.
+ * Lazy restore: processes resume before their memory is in place. CRIU skips the pages that the images mark
+ * as lazy and registers their ranges with one userfaultfd per process. A thread that touches such a page
+ * blocks until the server has copied it from the images, which are all local. Untouched pages are copied in
+ * the background.
  *
- * When the last holder of a userfaultfd closes it, the kernel takes what is missing for zeros. So two processes hold them,
- * and both outlive the application.
+ * When the last reference to a userfaultfd is closed, the kernel fills missing pages with zeros. Two
+ * processes therefore hold the fds, and both outlive the application.
  */
 #ifndef SSI_CKPT_LAZY_H
 #define SSI_CKPT_LAZY_H
@@ -13,32 +14,40 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define CKPT_LAZY_WORTH (32ULL << 20) /* bytes: below that it costs more than it saves */
+#define CKPT_LAZY_WORTH (32ULL << 20) /* bytes; below this, a lazy restore costs more than it saves */
 
-/* Does this kernel let us? */
+/* Returns true if the kernel has the required userfaultfd features. */
 bool ckpt_lazy_works(void);
 
 /*
- * A round is in `dir`, a directory of its own. went: (source) it was sent, and what came before is needed no more: one image says
- * what there is. came: (target) notes where everything lies. So the pause does not grow with the number of rounds. 0 or
- * -errno: it will take longer.
+ * Process the pre-copy iteration in `dir` so that downtime does not grow with the number of iterations. The
+ * source calls ckpt_lazy_went() after sending it, to flatten the pagemap so that earlier iterations are no
+ * longer needed. The target calls ckpt_lazy_came() to record where each page is stored. Both return 0 or
+ * -errno; a failure only makes the migration slower.
  */
 int ckpt_lazy_went(const char *dir);
 int ckpt_lazy_came(const char *dir);
 
-/* The images in `dir` are complete, nothing was restored from them yet: leaves out what is to come later. 0 or -errno. */
+/*
+ * Marks the pages to load lazily in the complete images in `dir`. Call it before the restore. Returns 0 or
+ * -errno.
+ */
 int ckpt_lazy_mark(const char *dir);
-#define CKPT_LAZY_RUNS ".lazy" /* where that lies, and what is there beside it: pagemap_load() */
+#define CKPT_LAZY_RUNS ".lazy" /* page runs for the server, lazy or not; see pagemap_load() */
 
-/* The socket on which CRIU looks for the server of images in `dir`; or -errno. */
+/* Returns the listening socket on which CRIU expects the server for the images in `dir`, or -errno. */
 int ckpt_lazy_listen(const char *dir);
 
 /*
- * Serves one restore, until all memory is there or nobody is left who needs it. A child does the work, to which we lend our
- * descriptors, and tells what came of it, 0 or -errno: this process may have been killed meanwhile. `dir` may go then, not
- * before. What was copied is given back to the system at once.
- * keeper: a socket whose other end closes when the application ends. 0; or -errno: the child was killed. Then this process has to
- * stay until the application, which waits for memory that does not come, has ended.
+ * Serves one restore until all memory is in place or no process needs it any more. Copied pages are freed
+ * from the images immediately.
+ *
+ * A child that shares our fd table does the work. The child also calls `done` with 0 or -errno, because
+ * this process may have been killed by then. `dir` must not be removed before that call. `keeper` is a
+ * socket whose peer closes when the application exits.
+ *
+ * Returns 0, or -errno if the child was killed. In that case the application blocks on its missing pages,
+ * and this process must stay alive until the application has exited.
  */
 typedef void ckpt_lazy_done_fn(void *arg, int err);
 int ckpt_lazy_serve(int listener, int keeper, const char *dir, ckpt_lazy_done_fn *done, void *arg);

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Serves page faults during and after a restore. CRIU connects to a socket beside the images and sends, for each process, its
- * pid and a userfaultfd (a zombie's pid is negative, and nothing follows), and a number when all of them run. From then
- * on what nobody asks for is copied, too, whenever nobody asks.
+ * The lazy-page server, which handles page faults during and after a restore. CRIU connects to a socket in
+ * the image directory and sends a PID and a userfaultfd for each process; a zombie has a negative PID and
+ * no fd. It sends a magic number once all processes are running. From then on, the server copies the
+ * remaining pages whenever no fault is pending.
  */
 #include "ckpt/lazy.h"
 
@@ -26,19 +27,19 @@
 #include "ckpt/lazy_space.h"
 #include "userland/lib/cleanup.h"
 
-#define SOCKET	  "lazy-pages.socket" /* CRIU's name for it */
-#define ALL_RUN	  0x52535446	      /* CRIU's word for it */
-#define NICE	  -10		      /* a fault waits for us */
-#define FIRST_FDS 2		      /* of `polled`: CRIU, and our keeper */
-#define AGAIN_MS  1
+#define SOCKET	  "lazy-pages.socket" /* name expected by CRIU */
+#define ALL_RUN	  0x52535446	      /* CRIU's "restore finished" magic */
+#define NICE	  -10		      /* faulting threads are waiting for this server */
+#define FIRST_FDS 2		      /* entries of `polled` for CRIU and the supervisor */
+#define RETRY_MS  1
 
 struct server {
 	int dir, listener, keeper;
-	int criu; /* -1: not there */
+	int criu; /* -1 if not connected */
 	bool all_run;
-	bool again; /* nothing could be copied: something has to be heard first */
+	bool again; /* the last background copy had to wait for pending events */
 	struct lazy_space *list;
-	struct pollfd *polled; /* CRIU or its place, keeper, then each space in the order of the list */
+	struct pollfd *polled; /* CRIU or the listener, the supervisor, then each space in list order */
 	size_t room;
 };
 
@@ -68,8 +69,8 @@ static int receive_fd(int sock)
 	return fd;
 }
 
-/* All that were restored wait for their turn no longer. */
-static void run_beside_them(void)
+/* Drops real-time priority once the restored processes run, so that they are not starved. */
+static void drop_realtime(void)
 {
 	const struct sched_param usual = {0};
 
@@ -77,14 +78,14 @@ static void run_beside_them(void)
 	setpriority(PRIO_PROCESS, 0, NICE);
 }
 
-/* One that was killed before there was anything to restore is followed by another. */
-static int meet_criu(struct server *s)
+/* Accepts CRIU's connection. A CRIU that is killed before the restore begins is replaced by another. */
+static int accept_criu(struct server *s)
 {
 	s->criu = accept4(s->listener, NULL, NULL, SOCK_CLOEXEC);
 	return s->criu < 0 ? -errno : 0;
 }
 
-static int hear_criu(struct server *s)
+static int read_from_criu(struct server *s)
 {
 	struct lazy_space *space;
 	int pid, uffd;
@@ -99,7 +100,7 @@ static int hear_criu(struct server *s)
 		return -EPROTO;
 	if (pid == ALL_RUN) {
 		s->all_run = true;
-		run_beside_them();
+		drop_realtime();
 		return 0;
 	}
 	if (pid < 0)
@@ -125,8 +126,8 @@ static void remove_space(struct server *s, struct lazy_space *gone)
 	lazy_space_free(gone);
 }
 
-/* 0, or what must not happen. */
-static int settle(struct server *s, struct lazy_space *space, int err)
+/* Handles the expected errors of an address space. Returns 0 or a fatal error. */
+static int handle_space_error(struct server *s, struct lazy_space *space, int err)
 {
 	if (err == -EAGAIN)
 		return 0;
@@ -135,8 +136,8 @@ static int settle(struct server *s, struct lazy_space *space, int err)
 	return err == -ESRCH ? 0 : err;
 }
 
-/* A part of the first one that takes something. */
-static int fill(struct server *s)
+/* Copies one batch of pages into the first address space that accepts it. */
+static int copy_in_background(struct server *s)
 {
 	struct lazy_space *space = s->list, *next;
 	int err = -EAGAIN;
@@ -148,11 +149,14 @@ static int fill(struct server *s)
 			break;
 	}
 	s->again = !space;
-	return space ? settle(s, space, err) : 0;
+	return space ? handle_space_error(s, space, err) : 0;
 }
 
-/* Who has all is the kernel's alone again. Else one that forks all the time would leave us without fds. */
-static void let_go(struct server *s)
+/*
+ * Releases the address spaces that have no missing pages. Otherwise a program that forks constantly would
+ * exhaust our fds.
+ */
+static void release_complete_spaces(struct server *s)
 {
 	struct lazy_space *next;
 
@@ -163,7 +167,7 @@ static void let_go(struct server *s)
 	}
 }
 
-/* ---- all of them --------------------------------------------------------------------------- */
+/* ---- main loop ---- */
 
 static int poll_all(struct server *s, int timeout)
 {
@@ -186,7 +190,7 @@ static int poll_all(struct server *s, int timeout)
 	return poll(s->polled, n, timeout) < 0 && errno != EINTR ? -errno : 0;
 }
 
-static int hear_spaces(struct server *s)
+static int handle_space_events(struct server *s)
 {
 	struct lazy_space *space = s->list, *next;
 	int err = 0;
@@ -194,12 +198,15 @@ static int hear_spaces(struct server *s)
 	for (size_t i = FIRST_FDS; !err && space; space = next, i++) {
 		next = space->next;
 		if (s->polled[i].revents)
-			err = settle(s, space, lazy_space_events(space));
+			err = handle_space_error(s, space, lazy_space_events(space));
 	}
 	return err;
 }
 
-/* Until all is there. Without a keeper the processes are about to end: what they miss is copied until the kernel says so. */
+/*
+ * Runs until all memory is in place. If the supervisor has gone, the processes are about to exit; pages are
+ * copied until the kernel reports that they have.
+ */
 static int serve(struct server *s)
 {
 	bool ends = false;
@@ -209,23 +216,23 @@ static int serve(struct server *s)
 		bool fills = s->all_run || ends;
 
 		if (fills)
-			let_go(s);
+			release_complete_spaces(s);
 		if (fills && !s->list)
 			return 0;
-		err = poll_all(s, !fills ? -1 : s->again ? AGAIN_MS : 0);
+		err = poll_all(s, !fills ? -1 : s->again ? RETRY_MS : 0);
 		if (!err)
-			err = hear_spaces(s);
+			err = handle_space_events(s);
 		if (!err && s->polled[0].revents)
-			err = s->criu < 0 ? meet_criu(s) : hear_criu(s);
+			err = s->criu < 0 ? accept_criu(s) : read_from_criu(s);
 		ends |= s->polled[1].revents & (POLLHUP | POLLERR);
 		if (!err && fills && s->list)
-			err = fill(s);
+			err = copy_in_background(s);
 	}
 	return err;
 }
 
-/* One for each process, and for each file of its pages. */
-static void more_fds(void)
+/* Raises RLIMIT_NOFILE. The server needs one fd per process and one per pages file. */
+static void raise_fd_limit(void)
 {
 	struct rlimit r;
 
@@ -240,15 +247,18 @@ static int serve_one(int listener, int keeper, const char *dir)
 	struct server s = {.listener = listener, .keeper = keeper, .criu = -1, .room = FIRST_FDS};
 
 	prctl(PR_SET_NAME, "ssi-run-memory");
-	more_fds();
+	raise_fd_limit();
 	s.polled = calloc(FIRST_FDS, sizeof(*s.polled));
 	s.dir = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	return s.polled && s.dir >= 0 ? serve(&s) : -errno;
 }
 
-/* What it did not bring would be zeros when it goes: so it stays until nobody can see that. */
-static void __attribute__((noreturn)) serve_and_tell(int listener, int keeper, const char *dir,
-						     ckpt_lazy_done_fn *done, void *arg)
+/*
+ * After a failure, stays alive until the application has exited, because closing the userfaultfds would
+ * turn the missing pages into zeros.
+ */
+static void __attribute__((noreturn)) serve_and_report(int listener, int keeper, const char *dir,
+						       ckpt_lazy_done_fn *done, void *arg)
 {
 	struct pollfd end = {.fd = keeper};
 	int err = serve_one(listener, keeper, dir);
@@ -266,15 +276,18 @@ int ckpt_lazy_serve(int listener, int keeper, const char *dir, ckpt_lazy_done_fn
 	pid_t pid;
 	int status;
 
-	prctl(PR_SET_PDEATHSIG, 0); /* the application ends first */
-	/* A terminal or a service manager that wants it to end tells us, too: it may have much to do until then. */
+	prctl(PR_SET_PDEATHSIG, 0); /* the application must exit first */
+	/*
+	 * A terminal or service manager that stops the application signals us too, but the application may
+	 * still need its memory to shut down.
+	 */
 	sigfillset(&all);
 	sigprocmask(SIG_SETMASK, &all, NULL);
-	/* of another name: who kills the server by its name should not get both */
+	/* Use a different name, so that killing the server by name does not kill both processes. */
 	prctl(PR_SET_NAME, "ssi-run-guard");
 	pid = (pid_t)syscall(SYS_clone3, &args, sizeof(args));
 	if (pid == 0)
-		serve_and_tell(listener, keeper, dir, done, arg);
+		serve_and_report(listener, keeper, dir, done, arg);
 	if (pid < 0)
 		return -errno;
 	while (waitpid(pid, &status, 0) < 0)
@@ -289,7 +302,8 @@ int ckpt_lazy_listen(const char *dir)
 	_close_ int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	struct sockaddr_un to = {.sun_family = AF_UNIX};
 
-	snprintf(to.sun_path, sizeof(to.sun_path), "/proc/self/fd/%d/" SOCKET, at); /* any length */
+	/* avoids the sun_path limit */
+	snprintf(to.sun_path, sizeof(to.sun_path), "/proc/self/fd/%d/" SOCKET, at);
 	if (at < 0 || fd < 0 || bind(fd, (struct sockaddr *)&to, sizeof(to)) < 0 || listen(fd, 1) < 0)
 		return -errno;
 	return take_fd(fd);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See lazy_space.h; the events and calls are those of userfaultfd(2). */
+/* Serves the page faults and tracks the mapping changes of one address space, using userfaultfd(2). */
 #include "ckpt/lazy_space.h"
 
 #include <errno.h>
@@ -13,24 +13,27 @@
 #include "ckpt/lazy.h"
 #include "ckpt/pagemap.h"
 
-#define AROUND	       16 /* pages that come with the one that is touched, at most */
-#define AT_ONCE	       64 /* that are copied while nobody asks */
+#define FAULT_AROUND   16 /* maximum pages copied per fault */
+#define COPY_BATCH     64 /* pages per background copy */
 #define WORD	       64 /* bits */
 #define EVENTS_AT_ONCE 64
 
-/* How often all may have asked in vain at once, and in all: then with a pause in between. */
-#define HASTY 64
-#define STUCK 164
+/* Retry limits for unserved faults: FAST_RETRIES retries without delay, then with a pause up to MAX_RETRIES in total. */
+#define FAST_RETRIES 64
+#define MAX_RETRIES  164
 
-/* No address: there is what lay where something else came, until we hear where it went. */
-#define AWAY (1ULL << 63)
+/*
+ * Address bit for displaced runs. A run is parked there when another mapping takes its place before we
+ * learn where it went.
+ */
+#define PARKED (1ULL << 63)
 
 struct lazy_run {
 	uint64_t start, pages, offset;
-	size_t bit;	   /* of its first page */
-	int fd;		   /* of the images' pages; stays open, for who forked may need it as well */
-	bool empty;	   /* mapped, no more: it has neither pages nor bits */
-	unsigned int came; /* lazy_space.known when it was moved here */
+	size_t bit;	   /* bitmap index of its first page */
+	int fd;		   /* pages file; never closed, because forked children may need it */
+	bool empty;	   /* mapped, but with no image pages and no bitmap bits */
+	unsigned int came; /* value of lazy_space.known when the run was moved here */
 };
 
 static uint64_t end_of(const struct lazy_run *r)
@@ -38,7 +41,7 @@ static uint64_t end_of(const struct lazy_run *r)
 	return r->start + r->pages * PAGEMAP_PAGE;
 }
 
-/* ---- what is missing ----------------------------------------------------------------------- */
+/* ---- missing pages ---- */
 
 static bool is_missing(const struct lazy_space *s, const struct lazy_run *r, uint64_t page)
 {
@@ -47,7 +50,7 @@ static bool is_missing(const struct lazy_space *s, const struct lazy_run *r, uin
 	return !r->empty && s->missing[bit / WORD] >> bit % WORD & 1;
 }
 
-static void came(struct lazy_space *s, const struct lazy_run *r, uint64_t page, uint64_t n)
+static void mark_present(struct lazy_space *s, const struct lazy_run *r, uint64_t page, uint64_t n)
 {
 	for (; !r->empty && n--; page++) {
 		s->left -= is_missing(s, r, page);
@@ -55,7 +58,7 @@ static void came(struct lazy_space *s, const struct lazy_run *r, uint64_t page, 
 	}
 }
 
-/* The first run that ends behind this address. */
+/* Returns the index of the first run that ends after this address. */
 static size_t find(const struct lazy_space *s, uint64_t address)
 {
 	size_t low = 0, high = s->n;
@@ -71,25 +74,25 @@ static size_t find(const struct lazy_space *s, uint64_t address)
 	return low;
 }
 
-/* The program gave it back, or its pages are there. */
-static void forget(struct lazy_space *s, uint64_t start, uint64_t end)
+/* Marks a range as no longer missing, because the program freed it or its pages are present. */
+static void mark_range_present(struct lazy_space *s, uint64_t start, uint64_t end)
 {
 	for (size_t i = find(s, start); i < s->n && s->run[i].start < end; i++) {
 		const struct lazy_run *r = &s->run[i];
 		uint64_t from = start > r->start ? start : r->start, to = end < end_of(r) ? end : end_of(r);
 
-		came(s, r, (from - r->start) / PAGEMAP_PAGE, (to - from) / PAGEMAP_PAGE);
+		mark_present(s, r, (from - r->start) / PAGEMAP_PAGE, (to - from) / PAGEMAP_PAGE);
 	}
 }
 
-/* ---- what is told -------------------------------------------------------------------------- */
+/* ---- pending events ---- */
 
 /*
- * Between the moment when a thread changes a mapping and the one when we read of it the kernel refuses all we ask for:
- * EAGAIN. This asks for what it never does with such memory, so nothing else comes of it. ENOENT: nothing of ours is mapped
- * there.
+ * Probes for unread events. From a mapping change until we read its event, the kernel fails every request
+ * with EAGAIN. UFFDIO_CONTINUE is not valid for anonymous memory, so the probe has no side effect. ENOENT
+ * means that no registered mapping is at the address.
  */
-static int ask(const struct lazy_space *s, uint64_t address)
+static int probe_events(const struct lazy_space *s, uint64_t address)
 {
 	struct uffdio_continue c = {.range = {address, PAGEMAP_PAGE}};
 
@@ -98,34 +101,38 @@ static int ask(const struct lazy_space *s, uint64_t address)
 
 static int drop(struct lazy_space *s, uint64_t start, uint64_t end);
 
-/* The kernel took something: nobody has anything left to tell. Who should have was killed. */
-static void all_told(struct lazy_space *s)
+/*
+ * Called when the kernel has accepted a request, so no event is pending. Any event that we still expected
+ * belongs to a thread that was killed.
+ */
+static void events_drained(struct lazy_space *s)
 {
 	s->known++;
 	s->in_vain = 0;
 	memset(s->left_behind, 0, sizeof(s->left_behind));
-	if (s->n && s->run[s->n - 1].start >= AWAY)
-		drop(s, AWAY, UINT64_MAX);
+	if (s->n && s->run[s->n - 1].start >= PARKED)
+		drop(s, PARKED, UINT64_MAX);
 }
 
 /*
- * mremap() of locked memory fills the new part before it tells of the move, and until it does the kernel takes nothing from
- * us: both would wait for ever. When nothing else is heard for a while that is why, and the kernel is to do it alone.
+ * mremap() of locked memory faults in the new range before it sends its event, and the kernel rejects our
+ * requests until that event is read, which deadlocks. If retries make no progress for a while, assume this
+ * case and leave the fault to the kernel.
  */
 static bool is_stuck(const struct lazy_space *s)
 {
-	return s->in_vain >= STUCK;
+	return s->in_vain >= MAX_RETRIES;
 }
 
-static void wait_a_little(struct lazy_space *s)
+static void back_off(struct lazy_space *s)
 {
-	if (++s->in_vain > HASTY && !is_stuck(s))
+	if (++s->in_vain > FAST_RETRIES && !is_stuck(s))
 		usleep(1000);
 }
 
 /* ---- copying ------------------------------------------------------------------------------- */
 
-/* How many pages the kernel took, or -errno. */
+/* Returns the number of pages handled, or -errno. */
 static int64_t copy(int uffd, uint64_t to, const void *from, size_t n)
 {
 	for (bool gone = false;;) {
@@ -136,11 +143,13 @@ static int64_t copy(int uffd, uint64_t to, const void *from, size_t n)
 		if (c.copy > 0)
 			return c.copy / (int64_t)PAGEMAP_PAGE;
 		switch (errno) {
-		case EEXIST: /* it is there */
+		case EEXIST: /* the page is already present */
 			return 1;
 		case ENOENT:
-			/* They belong to more than one mapping, or to none. Or they were moved while the kernel looked: then
-			 * its next answer is EAGAIN. */
+			/*
+			 * The range spans several mappings or none. It may also have been moved during the
+			 * call, in which case the next attempt returns EAGAIN.
+			 */
 			if (gone)
 				return 1;
 			gone = n == 1;
@@ -148,7 +157,7 @@ static int64_t copy(int uffd, uint64_t to, const void *from, size_t n)
 			continue;
 		case ENOSPC:
 			return -ESRCH;
-		case ENOMEM: /* its control group is full: the kernel makes room, or kills */
+		case ENOMEM: /* cgroup memory limit; the kernel will reclaim or OOM-kill */
 			return -EAGAIN;
 		default:
 			return -errno;
@@ -156,10 +165,10 @@ static int64_t copy(int uffd, uint64_t to, const void *from, size_t n)
 	}
 }
 
-/* Pages of a run from `page` on, as far as they are missing, n at most. */
-static int bring(struct lazy_space *s, const struct lazy_run *r, uint64_t page, size_t n)
+/* Copies up to n consecutive missing pages of a run, starting at `page`. */
+static int copy_missing(struct lazy_space *s, const struct lazy_run *r, uint64_t page, size_t n)
 {
-	static _Alignas(PAGEMAP_PAGE) char buffer[AT_ONCE * PAGEMAP_PAGE];
+	static _Alignas(PAGEMAP_PAGE) char buffer[COPY_BATCH * PAGEMAP_PAGE];
 	off_t offset = (off_t)(r->offset + page * PAGEMAP_PAGE);
 	size_t found = 0;
 	int64_t done;
@@ -171,21 +180,21 @@ static int bring(struct lazy_space *s, const struct lazy_run *r, uint64_t page, 
 	done = copy(s->uffd, r->start + page * PAGEMAP_PAGE, buffer, found);
 	if (done < 0)
 		return (int)done;
-	came(s, r, page, (uint64_t)done);
-	if (!s->shares) /* memory that is needed once, not twice */
+	mark_present(s, r, page, (uint64_t)done);
+	if (!s->shares) /* free the image pages so that memory is not used twice */
 		fallocate(r->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, offset,
 			  (off_t)done * (off_t)PAGEMAP_PAGE);
-	all_told(s);
+	events_drained(s);
 	return 0;
 }
 
-/* A page that is in no image. */
-static int give_zeros(struct lazy_space *s, struct uffdio_range *page)
+/* Serves a fault on a page that is in no image. */
+static int map_zero_page(struct lazy_space *s, struct uffdio_range *page)
 {
 	struct uffdio_zeropage zero = {.range = *page};
 
 	if (ioctl(s->uffd, UFFDIO_ZEROPAGE, &zero) == 0) {
-		all_told(s);
+		events_drained(s);
 		return 0;
 	}
 	if (errno == ESRCH || errno == ENOSPC)
@@ -193,7 +202,10 @@ static int give_zeros(struct lazy_space *s, struct uffdio_range *page)
 	return errno == EAGAIN && is_stuck(s) && ioctl(s->uffd, UFFDIO_UNREGISTER, page) == 0 ? 0 : -EAGAIN;
 }
 
-/* -EAGAIN: something else has to be heard first, or it is there. Who waits goes on waiting, until wake(). */
+/*
+ * Returns -EAGAIN if other events must be read first or the page is already present. The faulting thread
+ * then stays blocked until wake().
+ */
 static int fault(struct lazy_space *s, uint64_t address)
 {
 	struct uffdio_range page = {.start = address & ~(PAGEMAP_PAGE - 1), .len = PAGEMAP_PAGE};
@@ -204,9 +216,9 @@ static int fault(struct lazy_space *s, uint64_t address)
 	int err;
 
 	if (!ours)
-		err = give_zeros(s, &page);
+		err = map_zero_page(s, &page);
 	else
-		err = s->vain.end ? -EAGAIN : bring(s, r, at, AROUND);
+		err = s->vain.end ? -EAGAIN : copy_missing(s, r, at, FAULT_AROUND);
 	if (err != -EAGAIN)
 		return err;
 	if (!s->vain.end || page.start < s->vain.start)
@@ -217,8 +229,9 @@ static int fault(struct lazy_space *s, uint64_t address)
 }
 
 /*
- * Whoever asked in vain looks again, and may ask again. Not before we have heard what there is: the kernel tells of who waits
- * before it tells of changes, and a few threads that ask all the time would keep us from ever hearing of one.
+ * Wakes the threads whose faults could not be served, so that they retry. Call it only after draining the
+ * events: the kernel delivers faults before mapping changes, so a few threads that keep faulting could
+ * starve those events forever.
  */
 static void wake(struct lazy_space *s)
 {
@@ -226,12 +239,12 @@ static void wake(struct lazy_space *s)
 
 	if (!s->vain.end)
 		return;
-	wait_a_little(s);
+	back_off(s);
 	ioctl(s->uffd, UFFDIO_WAKE, &range);
 	s->vain = (struct lazy_place){0};
 }
 
-/* ---- what the processes do ----------------------------------------------------------------- */
+/* ---- mapping changes ---- */
 
 static int by_start(const void *a, const void *b)
 {
@@ -240,7 +253,7 @@ static int by_start(const void *a, const void *b)
 	return (x->start > y->start) - (x->start < y->start);
 }
 
-/* So that a run begins there, if there is one. Room for one more is there. */
+/* Splits the run that contains `address`, if any. The caller has allocated space for one more run. */
 static void split(struct lazy_space *s, uint64_t address)
 {
 	size_t i = find(s, address);
@@ -259,7 +272,7 @@ static void split(struct lazy_space *s, uint64_t address)
 	rest->bit += pages;
 }
 
-/* The runs between these addresses, and no others: from `*first` to before `*last`. */
+/* Splits runs so that indices `*first` up to but excluding `*last` cover exactly the given range. */
 static int cut_out(struct lazy_space *s, uint64_t start, uint64_t end, size_t *first, size_t *last)
 {
 	struct lazy_run *more = realloc(s->run, (s->n + 2) * sizeof(*more));
@@ -280,7 +293,7 @@ static int drop(struct lazy_space *s, uint64_t start, uint64_t end)
 	size_t first, last;
 	int err;
 
-	forget(s, start, end);
+	mark_range_present(s, start, end);
 	err = cut_out(s, start, end, &first, &last);
 	if (err)
 		return err;
@@ -289,7 +302,7 @@ static int drop(struct lazy_space *s, uint64_t start, uint64_t end)
 	return 0;
 }
 
-static bool is_any(const struct lazy_space *s, uint64_t start, uint64_t end)
+static bool has_runs(const struct lazy_space *s, uint64_t start, uint64_t end)
 {
 	size_t i = find(s, start);
 
@@ -312,14 +325,17 @@ static int shift(struct lazy_space *s, uint64_t from, uint64_t to, uint64_t len)
 }
 
 /*
- * Threads tell of what they did in any order, when they have done it. So mremap() may fill a place of which we hear later that
- * something moved away from there, or was unmapped: that is about what lay there before. To know that there was something we need
- * all mappings, also those without a page. And each mremap() tells twice, first of the move, then that the old place was
- * unmapped: by then that may have been filled again.
+ * Threads report their changes after making them, in any order. An mremap() may therefore fill a range for
+ * which a move or unmap event arrives later; that event refers to the previous occupant. To recognise this
+ * we track all mappings, even those without pages. Each mremap() also sends two events, the move and then
+ * the unmap of the old range, which may have been reused in between.
  *
- * What we are not told: how far a mapping grew, and what comes to that part alone before we hear that it is free is lost; before
- * Linux 6.15 an mremap() that moves to a fixed place and shrinks at once tells its old length, and what is missing behind its new
- * place is lost; MADV_GUARD_INSTALL tells nothing, and a guard on a missing page ends with that.
+ * The kernel does not report everything:
+ * - Growth of a mapping. Pages moved into only the grown part before we learn that it is free
+ *   are lost.
+ * - Before Linux 6.15, an mremap() that moves to a fixed address and shrinks reports the old
+ *   length. Missing pages just after the new range are lost.
+ * - MADV_GUARD_INSTALL. A guard on a missing page disappears when that page is copied.
  */
 static void expect_unmap(struct lazy_space *s, uint64_t start, uint64_t end)
 {
@@ -339,49 +355,52 @@ static bool is_expected(struct lazy_space *s, uint64_t start, uint64_t end)
 	return false;
 }
 
-/* Where that lies of which a thread tells: away, when something came to its place since, with the rest of it. */
+/*
+ * Finds the runs that an event refers to. If another mapping has taken their place they are parked under
+ * PARKED, and the rest of the range is parked with them.
+ */
 static int locate(struct lazy_space *s, uint64_t start, uint64_t end, uint64_t *at)
 {
 	size_t i, last;
 	int err;
 
 	*at = start;
-	if (!is_any(s, start | AWAY, end | AWAY))
+	if (!has_runs(s, start | PARKED, end | PARKED))
 		return 0;
-	*at |= AWAY;
+	*at |= PARKED;
 	err = cut_out(s, start, end, &i, &last);
 	if (err)
 		return err;
 	for (; i < last; i++)
 		if (s->run[i].came != s->known)
-			s->run[i].start |= AWAY;
+			s->run[i].start |= PARKED;
 	qsort(s->run, s->n, sizeof(*s->run), by_start);
 	return 0;
 }
 
-static int moved(struct lazy_space *s, uint64_t from, uint64_t to, uint64_t len)
+static int handle_remap(struct lazy_space *s, uint64_t from, uint64_t to, uint64_t len)
 {
 	uint64_t at;
 	int err = locate(s, from, from + len, &at);
 
-	if (!err && is_any(s, to, to + len))
-		err = drop(s, to | AWAY, (to + len) | AWAY) ?: shift(s, to, to | AWAY, len);
+	if (!err && has_runs(s, to, to + len))
+		err = drop(s, to | PARKED, (to + len) | PARKED) ?: shift(s, to, to | PARKED, len);
 	return err ?: shift(s, at, to, len);
 }
 
-/* A child that was forked before we heard of it has it where it went, if that was before the fork. */
-static int moved_in_all(struct lazy_space *s, uint64_t from, uint64_t to, uint64_t len)
+/* Also applies the move to children whose fork event arrived first, if the move happened before the fork. */
+static int handle_remap_with_children(struct lazy_space *s, uint64_t from, uint64_t to, uint64_t len)
 {
-	int err = moved(s, from, to, len);
+	int err = handle_remap(s, from, to, len);
 
 	expect_unmap(s, from, from + len);
 	for (struct lazy_space *c = s->next; !err && c; c = c->next)
-		if (c->parent == s && ask(c, from) == ENOENT)
-			err = moved(c, from, to, len);
+		if (c->parent == s && probe_events(c, from) == ENOENT)
+			err = handle_remap(c, from, to, len);
 	return err;
 }
 
-static int unmapped(struct lazy_space *s, uint64_t start, uint64_t end)
+static int handle_unmap(struct lazy_space *s, uint64_t start, uint64_t end)
 {
 	uint64_t at;
 
@@ -390,13 +409,16 @@ static int unmapped(struct lazy_space *s, uint64_t start, uint64_t end)
 	return locate(s, start, end, &at) ?: drop(s, at, at + (end - start));
 }
 
-/* Its parent's threads may still have to tell what they did before the fork. Until then nobody can say what it misses. */
-static bool is_young(struct lazy_space *s)
+/*
+ * Returns true while the parent's threads may still report changes from before the fork. Until then, the
+ * child's missing pages are unknown.
+ */
+static bool awaits_parent_events(struct lazy_space *s)
 {
 	if (!s->parent)
 		return false;
-	if (ask(s->parent, 0) == EAGAIN && !is_stuck(s)) {
-		wait_a_little(s);
+	if (probe_events(s->parent, 0) == EAGAIN && !is_stuck(s)) {
+		back_off(s);
 		return true;
 	}
 	s->parent = NULL;
@@ -404,8 +426,11 @@ static bool is_young(struct lazy_space *s)
 	return false;
 }
 
-/* The child comes behind its parent: most are gone, or another program, before it is their turn. */
-static int forked(struct lazy_space *s, int uffd)
+/*
+ * The child is listed after its parent, because most children exit or exec before background copying
+ * reaches them.
+ */
+static int handle_fork(struct lazy_space *s, int uffd)
 {
 	struct lazy_space *child = malloc(sizeof(*child));
 	size_t bits = s->words * sizeof(*s->missing), runs = s->n * sizeof(*s->run);
@@ -438,21 +463,21 @@ static int event(struct lazy_space *s, const struct uffd_msg *m)
 	s->in_vain = 0;
 	switch (m->event) {
 	case UFFD_EVENT_UNMAP:
-		return unmapped(s, m->arg.remove.start, m->arg.remove.end);
+		return handle_unmap(s, m->arg.remove.start, m->arg.remove.end);
 	case UFFD_EVENT_REMOVE:
-		forget(s, m->arg.remove.start, m->arg.remove.end);
+		mark_range_present(s, m->arg.remove.start, m->arg.remove.end);
 		return 0;
 	case UFFD_EVENT_REMAP:
-		return moved_in_all(s, m->arg.remap.from, m->arg.remap.to, m->arg.remap.len);
+		return handle_remap_with_children(s, m->arg.remap.from, m->arg.remap.to, m->arg.remap.len);
 	case UFFD_EVENT_FORK:
-		return forked(s, (int)m->arg.fork.ufd);
+		return handle_fork(s, (int)m->arg.fork.ufd);
 	default:
 		return -EPROTO;
 	}
 }
 
-/* 1: there is nothing to hear; -EAGAIN: somebody asked in vain. */
-static int hear(struct lazy_space *s)
+/* Handles one event. Returns 1 if there is none, and -EAGAIN if a fault could not be served. */
+static int read_event(struct lazy_space *s)
 {
 	struct uffd_msg m;
 	ssize_t n;
@@ -469,24 +494,24 @@ int lazy_space_events(struct lazy_space *s)
 {
 	int err = 0;
 
-	if (is_young(s))
+	if (awaits_parent_events(s))
 		return 0;
-	/* Threads that touch new memory all the time must not keep us from other processes. */
+	/* Limit the batch so that constantly faulting threads cannot starve other processes. */
 	for (int i = 0; !err && i < EVENTS_AT_ONCE; i++)
 		do
-			err = hear(s);
-		while (err == -EAGAIN); /* each thread once: it waits */
+			err = read_event(s);
+		while (err == -EAGAIN); /* bounded, because each such thread stays blocked */
 	wake(s);
 	return err < 0 ? err : 0;
 }
 
-/* ---- what nobody asks for ------------------------------------------------------------------ */
+/* ---- background copying ---- */
 
 int lazy_space_fill(struct lazy_space *s)
 {
-	if (is_young(s))
+	if (awaits_parent_events(s))
 		return -EAGAIN;
-	for (size_t i = find(s, s->fill_at); i < s->n && s->run[i].start < AWAY; i++) {
+	for (size_t i = find(s, s->fill_at); i < s->n && s->run[i].start < PARKED; i++) {
 		const struct lazy_run *r = &s->run[i];
 		uint64_t page = s->fill_at > r->start ? (s->fill_at - r->start) / PAGEMAP_PAGE : 0;
 
@@ -494,20 +519,23 @@ int lazy_space_fill(struct lazy_space *s)
 			if (!is_missing(s, r, page))
 				continue;
 			s->fill_at = r->start + page * PAGEMAP_PAGE;
-			return bring(s, r, page, AT_ONCE);
+			return copy_missing(s, r, page, COPY_BATCH);
 		}
 	}
 	if (s->fill_at) {
-		s->fill_at = 0; /* something moved to where we were */
+		s->fill_at = 0; /* rescan: a mapping may have moved below the cursor */
 		return 0;
 	}
-	/* Only what is away is left. Who was killed before it could tell where to does not need it. */
-	return ask(s, 0) == EAGAIN ? -EAGAIN : drop(s, AWAY, UINT64_MAX);
+	/*
+	 * Only parked runs remain. If no event is pending, the thread that moved them was killed and they
+	 * are not needed.
+	 */
+	return probe_events(s, 0) == EAGAIN ? -EAGAIN : drop(s, PARKED, UINT64_MAX);
 }
 
-/* ---- life ---------------------------------------------------------------------------------- */
+/* ---- creation and destruction ---- */
 
-static int take_runs(struct lazy_space *s, const struct pagemap *m, int dir)
+static int load_runs(struct lazy_space *s, const struct pagemap *m, int dir)
 {
 	int fd[PAGEMAP_ROUNDS];
 	size_t pages = 0;
@@ -547,10 +575,10 @@ struct lazy_space *lazy_space_new(int dir, int pid, int uffd)
 		return NULL;
 	}
 	s->uffd = uffd;
-	s->known = 1; /* nothing was moved yet */
+	s->known = 1; /* differs from the initial `came` of every run */
 	err = pagemap_load(&m, dir, CKPT_LAZY_RUNS, pid);
 	if (!err) {
-		err = take_runs(s, &m, dir);
+		err = load_runs(s, &m, dir);
 		pagemap_free(&m);
 	}
 	if (!err)

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * One address space whose memory is not all there: what is missing, and where it comes from. Follows what the processes do with
- * it meanwhile. Not locked: one thread serves them all. See lazy.h.
+ * One address space under lazy restore: its missing pages and their location in the images. Tracks the
+ * changes that the process makes to its mappings in the meantime. There is no locking, because one thread
+ * serves all address spaces. See lazy.h.
  */
 #ifndef SSI_CKPT_LAZY_SPACE_H
 #define SSI_CKPT_LAZY_SPACE_H
@@ -10,7 +11,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define LAZY_LEFT_BEHIND 64 /* as many threads may be about to say that they moved something */
+#define LAZY_LEFT_BEHIND 64 /* maximum number of mremap() calls with an unmap event outstanding */
 
 struct lazy_run;
 
@@ -21,29 +22,37 @@ struct lazy_place {
 struct lazy_space {
 	struct lazy_space *next;
 	int uffd;
-	struct lazy_run *run; /* by address */
+	struct lazy_run *run; /* sorted by address */
 	size_t n;
-	uint64_t *missing; /* a bit for each page of the images */
+	uint64_t *missing; /* one bit per page in the images */
 	size_t words;
-	size_t left;	  /* of them */
-	uint64_t fill_at; /* what lies before this address is there */
-	bool shares;	  /* another space takes its pages from the same place: they must stay */
+	size_t left;	  /* number of missing pages */
+	uint64_t fill_at; /* all pages below this address are present */
+	bool shares;	  /* another space uses the same image pages, so do not free them */
 	struct lazy_place left_behind[LAZY_LEFT_BEHIND];
 	size_t n_left_behind;
-	unsigned int known;	   /* so often nobody had anything left to tell */
-	struct lazy_place vain;	   /* who asked for something here, in vain, still waits; or all 0 */
-	unsigned int in_vain;	   /* so often they were woken, and nothing else was heard */
-	struct lazy_space *parent; /* which has still to tell what was before the fork; or NULL */
+	unsigned int known;	   /* generation; incremented whenever no event was pending */
+	struct lazy_place vain;	   /* range of faults that could not be served yet, or all 0 */
+	unsigned int in_vain;	   /* retries since the last event or successful copy */
+	struct lazy_space *parent; /* parent that may still report events from before the fork, or NULL */
 };
 
-/* The process `pid` of the images in `dir`; takes uffd over. NULL with errno. */
+/*
+ * Creates the address space for process `pid` of the images in `dir`. Takes ownership of uffd. Returns NULL
+ * and sets errno on failure.
+ */
 struct lazy_space *lazy_space_new(int dir, int pid, int uffd);
 void lazy_space_free(struct lazy_space *s);
 
-/* Takes what the kernel tells of it, all that is there. A fork is a new space, behind this one in its list.
- * 0; -ESRCH: the processes are gone; or -errno: memory cannot be had. */
+/*
+ * Handles the pending userfaultfd events. A fork inserts a new space after this one in the list. Returns 0,
+ * -ESRCH if the processes have exited, or another -errno if memory cannot be supplied.
+ */
 int lazy_space_events(struct lazy_space *s);
-/* Copies a part of what nobody asked for yet. As lazy_space_events(); -EAGAIN: those come first. */
+/*
+ * Copies one batch of pages in the background. Returns the same values as lazy_space_events(), or -EAGAIN
+ * if events must be handled first.
+ */
 int lazy_space_fill(struct lazy_space *s);
 
 #endif

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Files that processes have open or mapped under a name that is gone, but that have others, as POSIX semaphores do. CRIU gives
- * each one more for the time of the dump: link_remap.N beside the old one, or above, when that directory is gone, too.
- * It does so as root and by the path. Who may write there could have a file of his put anywhere by that; so there
- * it is refused, before the freeze and again when all stand still, and nobody opens anything any more.
+ * Handles open or mapped files whose name was unlinked but that have other hard links, such as POSIX
+ * semaphores. For the dump, CRIU creates a temporary link named link_remap.N in the old directory, or in an
+ * ancestor if that directory is gone. It does so as root and by path, so a user with write access there
+ * could redirect the link anywhere. Such files are refused, both before the freeze and again during it,
+ * when no more files can be opened.
  */
 #include <dirent.h>
 #include <errno.h>
@@ -22,9 +23,9 @@
 
 #define LINK_REMAP "link_remap."
 
-/* ---- where CRIU may make them ------------------------------------------------------------------ */
+/* ---- where CRIU may create links ---- */
 
-/* Does only root say where a link beside this name, or above, will be? */
+/* Returns true if only root controls where a link in this directory or an ancestor ends up. */
 static bool is_safe(const char *name)
 {
 	char above[PATH_MAX], at[PATH_MAX];
@@ -35,7 +36,7 @@ static bool is_safe(const char *name)
 	err = safe_path(above, at);
 	if (err != -ENOENT)
 		return err == 0;
-	*strrchr(at, '/') = '\0'; /* what is missing others could make, also in /tmp */
+	*strrchr(at, '/') = '\0'; /* users could create the missing part, even in /tmp */
 	return stat(*at ? at : "/", &st) == 0 && !(st.st_mode & (S_IWGRP | S_IWOTH));
 }
 
@@ -45,10 +46,11 @@ void check_link(void *arg, const struct ckpt_file *f)
 
 	snprintf(name, sizeof(name), "%s", f->name);
 	if (S_ISREG(f->st.st_mode) && f->st.st_nlink && check_cut_deleted(name) && !is_safe(name))
-		check_refuse(arg, f->pid, f->fd, name,
-			     "this file was removed, but has other names, and others than root may write "
-			     "where it was",
-			     "remove its other names, too, or let the program close it");
+		check_refuse(
+			arg, f->pid, f->fd, name,
+			"this deleted file has other hard links, and its former directory is writable by "
+			"users other than root",
+			"remove its other hard links, or make the program close it");
 }
 
 void check_links(struct check *c)
@@ -56,7 +58,7 @@ void check_links(struct check *c)
 	files_each(c->pids, check_link, c);
 }
 
-/* ---- what a CRIU that was killed left --------------------------------------------------------- */
+/* ---- links left by a killed CRIU ---- */
 
 struct left {
 	pid_t pid;
@@ -71,7 +73,7 @@ static bool is_link_remap(const char *name)
 	       !name[len + strspn(name + len, "0123456789")];
 }
 
-/* Only what has another name: nothing is lost, whoever made it. */
+/* Removes only files that have another link, so no data is lost no matter who created them. */
 static void remove_links(DIR *d)
 {
 	struct dirent *e;
@@ -84,7 +86,7 @@ static void remove_links(DIR *d)
 	closedir(d);
 }
 
-static void look_beside(struct left *l, const char *link)
+static void clean_parent_dir(struct left *l, const char *link)
 {
 	char name[PATH_MAX], inside[PATH_MAX + 32];
 	DIR *d = NULL;
@@ -102,13 +104,13 @@ static void look_beside(struct left *l, const char *link)
 	remove_links(d);
 }
 
-static void look_beside_fd(void *arg, const struct ckpt_fd *f)
+static void clean_for_fd(void *arg, const struct ckpt_fd *f)
 {
 	struct left *l = arg;
 
 	l->pid = f->pid;
 	if (S_ISREG(f->st.st_mode) && f->st.st_nlink)
-		look_beside(l, f->link);
+		clean_parent_dir(l, f->link);
 }
 
 void ckpt_links_remove(const pid_t *pids, char *const *data)
@@ -116,5 +118,5 @@ void ckpt_links_remove(const pid_t *pids, char *const *data)
 	struct left l = {.data = data};
 
 	if (data && *data)
-		fds_each(pids, look_beside_fd, &l);
+		fds_each(pids, clean_for_fd, &l);
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See listeners.h. */
+/*
+ * Keeps an application's named UNIX sockets on its home node, and returns them when the application
+ * migrates back.
+ */
 #include "ckpt/listeners.h"
 
 #include <errno.h>
@@ -30,12 +33,12 @@
 #include "userland/lib/node_names.h"
 #include "userland/lib/streams.h"
 
-#define VISITS	     "visits.json" /* beside the images */
-#define SIOCUNIXFILE 0x89E0	   /* <linux/un.h> has another struct sockaddr_un than libc */
+#define VISITS	     "visits.json" /* in the image directory */
+#define SIOCUNIXFILE 0x89E0	   /* <linux/un.h> conflicts with libc's struct sockaddr_un */
 
 /* ---- dump ----------------------------------------------------------------------------------------------- */
 
-/* A socket for datagrams. */
+/* A named datagram socket. */
 struct box {
 	int fd;
 	ino_t inode;
@@ -47,10 +50,10 @@ struct keep {
 	const char *app, *home, *images;
 	struct box *box;
 	size_t boxes, boxes_size;
-	struct sockaddr_un *own; /* with which the application's own sockets are connected */
+	struct sockaddr_un *own; /* peer addresses of the application's connected sockets */
 	size_t owns, owns_size;
-	json_t *visits; /* paths that it has here for as long as it is here -> inode */
-	ino_t *seen;	/* processes that forked share them */
+	json_t *visits; /* {path: inode} of sockets to remove when the application leaves */
+	ino_t *seen;	/* sockets already handled; forked processes share them */
 	size_t n, size;
 	int err;
 };
@@ -65,8 +68,8 @@ static bool is_seen(struct keep *k, ino_t inode)
 	return false;
 }
 
-/* SOCK_STREAM or SOCK_SEQPACKET; SOCK_DGRAM: that is one for datagrams. 0: it does not. */
-static uint32_t listens(int fd)
+/* Returns the type of a listening or datagram UNIX socket, and 0 for any other socket. */
+static uint32_t listener_type(int fd)
 {
 	int is = 0, domain = 0, type = 0;
 	socklen_t len = sizeof(int);
@@ -78,8 +81,8 @@ static uint32_t listens(int fd)
 	return is || type == SOCK_DGRAM ? (uint32_t)type : 0;
 }
 
-/* The directory that a path is in, as the process sees it, or -errno. */
-static int open_above(pid_t pid, const char *path, const char *last)
+/* Opens the parent directory of a path as the process sees it. Returns an fd or -errno. */
+static int open_parent(pid_t pid, const char *path, const char *last)
 {
 	const struct open_how how = {.flags = O_PATH | O_DIRECTORY | O_CLOEXEC, .resolve = RESOLVE_IN_ROOT};
 	char root[64], above[PATH_MAX];
@@ -94,13 +97,14 @@ static int open_above(pid_t pid, const char *path, const char *last)
 }
 
 /*
- * Without links. The kernel would tell it, too (SIOCUNIXFILE), but for a socket that came home by the mounts of when it was made. False: its
- * path is no more, or is somebody else's.
+ * Resolves symlinks in the socket's path. SIOCUNIXFILE alone is not enough: for a socket that has returned
+ * to its home node, it reports the path under the mounts at bind time. Returns false if the path is gone or
+ * now refers to another file.
  */
 static bool real_name(pid_t pid, int sock, const char *path, struct streams_name *name)
 {
 	const char *last = strrchr(path, '/') + 1;
-	_close_ int above = open_above(pid, path, last), file = ioctl(sock, SIOCUNIXFILE);
+	_close_ int above = open_parent(pid, path, last), file = ioctl(sock, SIOCUNIXFILE);
 	char link[64], real[PATH_MAX];
 	struct stat own, st;
 	ssize_t n;
@@ -117,7 +121,7 @@ static bool real_name(pid_t pid, int sock, const char *path, struct streams_name
 	return streams_name(name, real, (size_t)n);
 }
 
-/* False: nobody can connect to it by a name, or only from where it was bound. */
+/* Returns false if the socket has no usable name, or only a relative one. */
 static bool name_of(pid_t pid, int fd, struct streams_name *name)
 {
 	const size_t begins = offsetof(struct sockaddr_un, sun_path);
@@ -133,10 +137,12 @@ static bool name_of(pid_t pid, int fd, struct streams_name *name)
 }
 
 /*
- * Its home is elsewhere: a path here is of no use to anybody when it goes on, and in the way of who wants that name. What lies in a mount of its own
- * goes with that: by the same name others may have theirs here. In what nodes share the next one has its own by that name.
+ * Records a socket path for removal when the application leaves a node other than its home, where the stale
+ * path would only block others. Skips paths in the application's private mounts, which vanish with the
+ * mount and may hide another program's socket. Also skips shared storage, where the next node binds the
+ * same path.
  */
-static void note_visit(struct keep *k, const struct streams_name *name, int sock)
+static void note_stale_path(struct keep *k, const struct streams_name *name, int sock)
 {
 	_close_ int file = *name->text ? ioctl(sock, SIOCUNIXFILE) : -1;
 	char path[STREAMS_NAME_MAX + 1] = "";
@@ -148,17 +154,20 @@ static void note_visit(struct keep *k, const struct streams_name *name, int sock
 		json_object_set_new(k->visits, path, json_integer((json_int_t)st.st_ino));
 }
 
-/* 0: it stays here; -EALREADY: its home is elsewhere; or -errno. */
+/*
+ * Returns 0 if ssi-streams keeps the socket here, -EALREADY if this is not the home node, or another
+ * -errno.
+ */
 static int hold(struct keep *k, const struct streams_name *name, int sock)
 {
 	int err = streams_listens(k->app, k->home, name, sock);
 
 	if (err == -EALREADY)
-		note_visit(k, name, sock);
+		note_stale_path(k, name, sock);
 	return err;
 }
 
-/* What each node has for itself does not follow. */
+/* Sockets of per-node services are not relayed. */
 static bool is_service(const struct streams_name *name)
 {
 	char path[STREAMS_NAME_MAX + 1] = "";
@@ -167,8 +176,8 @@ static bool is_service(const struct streams_name *name)
 	return node_names_has(path);
 }
 
-/* Anybody may send to one that has a name, and is not connected. */
-static void note_box(struct keep *k, const struct ckpt_fd *f, int fd)
+/* Records a datagram socket that is named and unconnected, because any program may send to it. */
+static void note_datagram_socket(struct keep *k, const struct ckpt_fd *f, int fd)
 {
 	struct box box = {.inode = f->st.st_ino, .name.type = SOCK_DGRAM};
 	struct sockaddr_un peer = {0};
@@ -188,7 +197,7 @@ static void note_box(struct keep *k, const struct ckpt_fd *f, int fd)
 	k->box[k->boxes++] = box;
 }
 
-static bool is_for_itself(const struct keep *k, const struct box *b)
+static bool is_used_internally(const struct keep *k, const struct box *b)
 {
 	for (size_t i = 0; i < k->owns; i++)
 		if (memcmp(&k->own[i], &b->at, sizeof(b->at)) == 0)
@@ -196,12 +205,12 @@ static bool is_for_itself(const struct keep *k, const struct box *b)
 	return false;
 }
 
-/* What waits in it stays, too, if its home is here. */
-static void keep_boxes(struct keep *k)
+/* On the home node, a datagram socket's unread datagrams stay with the socket. */
+static void keep_datagram_sockets(struct keep *k)
 {
 	for (size_t i = 0; i < k->boxes; i++) {
 		struct box *b = &k->box[i];
-		int err = b->fd < 0 || is_for_itself(k, b) ? -EALREADY : hold(k, &b->name, b->fd);
+		int err = b->fd < 0 || is_used_internally(k, b) ? -EALREADY : hold(k, &b->name, b->fd);
 
 		if (!err)
 			unread_stay(k->images, (uint32_t)b->inode);
@@ -227,9 +236,9 @@ static void keep_one(void *arg, const struct ckpt_fd *f)
 	    is_seen(k, f->st.st_ino))
 		return;
 	fd = fds_get(f);
-	type = fd < 0 ? 0 : listens(fd);
+	type = fd < 0 ? 0 : listener_type(fd);
 	if (type == SOCK_DGRAM)
-		note_box(k, f, fd);
+		note_datagram_socket(k, f, fd);
 	if (!type || type == SOCK_DGRAM || !name_of(f->pid, fd, &name))
 		return;
 	name.type = type;
@@ -246,8 +255,9 @@ static int open_closed(const char *images, unsigned int i, int flags)
 }
 
 /*
- * Who has called it may not have heard its last word yet, though it has closed that connection. The plugin asks for these when it has another
- * one to ask for: the rest is behind what it wrote.
+ * Saves connections that the application has closed but whose last data the client may not have received
+ * yet. The plugin saves these only when it also dumps an open connection, so continue after the files that
+ * it wrote.
  */
 static void keep_closed(const char *images, const char *app)
 {
@@ -276,7 +286,7 @@ int listeners_keep(const struct ckpt_open *all, const char *app, const char *hom
 	keep_closed(images, app);
 	if (home && *home)
 		open_each(all, keep_one, &k);
-	keep_boxes(&k);
+	keep_datagram_sockets(&k);
 	if (json_object_size(k.visits))
 		json_dump_file(k.visits, path, JSON_COMPACT);
 	json_decref(k.visits);
@@ -301,12 +311,18 @@ void listeners_leave(const char *images)
 
 /* ---- restore -------------------------------------------------------------------------------------------- */
 
-/* CRIU's marks: it asks a plugin for it, and leaves its path alone, as that of another program. */
+/*
+ * CRIU's flags for a socket that is obtained from a plugin, and whose path is left alone as if it were
+ * another program's.
+ */
 #define BY_PLUGIN_ALONE (1U << 2)
 #define BY_PLUGIN	(1U << 0 | BY_PLUGIN_ALONE)
 
-/* CRIU connects what the application has called itself by, once it has made the listening socket: such a one it has to make. */
-static bool is_called(struct rpc_reader all, uint64_t inode)
+/*
+ * Returns true if the application is connected to its own socket. CRIU must then create the listener itself
+ * in order to reconnect.
+ */
+static bool has_own_client(struct rpc_reader all, uint64_t inode)
 {
 	struct rpc_reader entry;
 
@@ -316,7 +332,7 @@ static bool is_called(struct rpc_reader all, uint64_t inode)
 	return false;
 }
 
-/* That of a path may end with its zero. */
+/* A path name may include its terminating NUL. */
 static bool image_name(struct rpc_reader sock, struct streams_name *name)
 {
 	struct rpc_reader field = criu_field(sock, UNIX_NAME).bytes;
@@ -331,11 +347,11 @@ struct marking {
 	struct came_home {
 		uint32_t id;
 		struct streams_name name;
-	} *home; /* sockets for datagrams */
+	} *home; /* datagram sockets held on this node */
 	size_t n, size;
 };
 
-static void note_home(struct marking *m, uint32_t id, const struct streams_name *name)
+static void note_held_socket(struct marking *m, uint32_t id, const struct streams_name *name)
 {
 	for (size_t i = 0; i < m->n; i++)
 		if (m->home[i].id == id)
@@ -344,8 +360,11 @@ static void note_home(struct marking *m, uint32_t id, const struct streams_name 
 	m->home[m->n++] = (struct came_home){id, *name};
 }
 
-/* Connections have the name of the listener that they came by, and CRIU would remove that path, too. It does not give them a name. */
-static void put_held(void *arg, struct rpc_reader all, struct rpc_reader sock, struct criu_rpc *more)
+/*
+ * Accepted connections carry their listener's name, and CRIU would unlink that path for them too. It never
+ * binds them, so the name can be cleared.
+ */
+static void mark_held_socket(void *arg, struct rpc_reader all, struct rpc_reader sock, struct criu_rpc *more)
 {
 	struct marking *m = arg;
 	const char *app = m->app;
@@ -354,15 +373,15 @@ static void put_held(void *arg, struct rpc_reader all, struct rpc_reader sock, s
 	struct streams_name name;
 
 	if (type == SOCK_DGRAM && criu_field(sock, UNIX_USE).value & BY_PLUGIN_ALONE)
-		rpc_put_text(more, UNIX_NAME, ""); /* its home has it */
+		rpc_put_text(more, UNIX_NAME, ""); /* the name stays on the home node */
 	if ((type == SOCK_DGRAM && criu_field(sock, UNIX_PEER).value) || !image_name(sock, &name))
 		return;
 	name.type = (uint32_t)type;
-	if ((state == TCP_LISTEN || type == SOCK_DGRAM) && !is_called(all, inode) &&
+	if ((state == TCP_LISTEN || type == SOCK_DGRAM) && !has_own_client(all, inode) &&
 	    streams_holds(app, (uint32_t)inode, &name)) {
 		rpc_put_int(more, UNIX_USE, BY_PLUGIN);
 		if (type == SOCK_DGRAM)
-			note_home(m, (uint32_t)criu_field(sock, UNIX_ID).value, &name);
+			note_held_socket(m, (uint32_t)criu_field(sock, UNIX_ID).value, &name);
 	}
 	if (state == TCP_ESTABLISHED && type != SOCK_DGRAM && streams_holds(app, 0, &name))
 		rpc_put_text(more, UNIX_NAME, "");
@@ -386,8 +405,9 @@ int listeners_mark(const char *images, const char *app)
 
 	give_closed(images, app);
 	err = err
-		      ?: criu_files_add(images,
-					&(struct criu_more){.of = ENTRY_UNIX, .put = put_held, .arg = &m});
+		      ?: criu_files_add(images, &(struct criu_more){.of = ENTRY_UNIX,
+								    .put = mark_held_socket,
+								    .arg = &m});
 	for (size_t i = 0; i < m.n && !err; i++)
 		unread_send(images, app, m.home[i].id, &m.home[i].name);
 	free(m.home);

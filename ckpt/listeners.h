@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * UNIX sockets that programs of the application's home connect to: they stay there, with their path and who waits, while the application is
- * elsewhere. ssi-streams holds them. See userland/run/streams/README.md.
+ * Listening UNIX sockets that programs on the application's home node connect to. While the application
+ * runs elsewhere, ssi-streams keeps them on the home node, with their paths and pending connections. See
+ * userland/run/streams/README.md.
  */
 #ifndef SSI_CKPT_LISTENERS_H
 #define SSI_CKPT_LISTENERS_H
@@ -9,13 +10,17 @@
 #include "ckpt/sockets.h"
 
 /*
- * Dump, all stand still, CRIU has written all. app: its name for ssi-streams. home: the node where it was started. 0, or -errno: who
- * connects to one of them would be refused.
+ * Hands the sockets to ssi-streams. Call it during the freeze, after CRIU has written the images. `app` is
+ * the application's name in ssi-streams and `home` is the node where it was started. Returns 0, or -errno
+ * if clients of a socket would be refused.
  */
 int listeners_keep(const struct ckpt_open *all, const char *app, const char *home, const char *images);
-/* It runs on another node: the paths go that it had on this one, unless this is its home. */
+/* After a migration, removes the application's socket paths from this node, unless it is the home node. */
 void listeners_leave(const char *images);
-/* Restore, before CRIU looks at the images: what is held here for the application CRIU is to ask for, and to leave its path alone. 0 or -errno. */
+/*
+ * Before a restore, patches the images so that CRIU gets the sockets held on this node from the plugin and
+ * leaves their paths alone. Returns 0 or -errno.
+ */
 int listeners_mark(const char *images, const char *app);
 
 #endif

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Locks on files. CRIU takes them again on the target, and waits for each without an end. Of a file that the nodes share the
- * frozen program has it still, and whoever gave it up for a moment could find it taken. So the target tries before, by what is
- * listed here when it is checked, and by the images when they are there: a program locks files while it is looked at, too.
+ * File locks. CRIU reacquires them on the target and blocks indefinitely on a conflict. On shared storage
+ * the frozen source process still holds its locks, and releasing them briefly could let another process
+ * take them. The target therefore tests the locks first: once with the list built during the check, and
+ * again with the images, because the program may have taken more locks in between.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -19,15 +20,15 @@
 #include "userland/lib/file_lock.h"
 #include "userland/lib/grow.h"
 
-#define LOCKS_MAX 64 /* of a file that are listed; there are databases with thousands */
+#define LOCKS_MAX 64 /* locks listed per file; some databases hold thousands */
 
-/* Of CRIU's images. */
+/* Constants of CRIU's image format. */
 #define CRIU_IMAGE_LOCKS 0x54323616U
 #define CRIU_LOCKS_NAME	 "filelocks.img"
 #define KIND_FLOCK	 2
 enum lock_field { LOCK_KIND = 1, LOCK_TYPE = 2, LOCK_PID = 3, LOCK_FD = 4, LOCK_START = 5, LOCK_LENGTH = 6 };
 
-/* ---- what is checked -------------------------------------------------------------------------- */
+/* ---- before the freeze ---- */
 
 static FILE *open_info(const struct ckpt_fd *f)
 {
@@ -62,13 +63,14 @@ void check_lease(struct check *c, const struct ckpt_fd *f)
 
 	while (info && fgets(line, sizeof(line), info))
 		if (strncmp(line, "lock:", 5) == 0 && strstr(line, "LEASE"))
-			check_refuse_fd(c, f, "a lease of a file (F_SETLEASE) cannot be moved",
-					"start it anew, without --calls all: it does without leases then");
+			check_refuse_fd(
+				c, f, "a file lease (F_SETLEASE) cannot be migrated",
+				"restart the application without --calls all; it then runs without leases");
 	if (info)
 		fclose(info);
 }
 
-/* ---- what came -------------------------------------------------------------------------------- */
+/* ---- locks in the images ---- */
 
 struct image {
 	unsigned char *data;
@@ -95,22 +97,22 @@ static int image_open(struct image *i, int dir, const char *name, uint32_t kind)
 	return criu_image_begin(&i->messages, kind);
 }
 
-/* What is behind a number: of a file its entry, of an fd the number of its file. */
+/* Index entry. It maps a file ID to its image entry, or an fd number to its file ID. */
 struct known {
 	uint64_t number, file;
-	struct rpc_reader entry; /* as long as the image is there */
+	struct rpc_reader entry; /* valid while the image is loaded */
 };
 
 struct index {
-	struct known *list; /* by number */
-	size_t n, size;	    /* size: bytes */
+	struct known *list; /* sorted by number */
+	size_t n, size;	    /* size is in bytes */
 };
 
 struct opened {
-	int dir; /* the images */
+	int dir; /* image directory */
 	struct image files_image;
-	struct index files, fds; /* fds: of `pid` */
-	uint64_t pid;		 /* 0: of nobody yet */
+	struct index files, fds; /* fds belongs to `pid` */
+	uint64_t pid;		 /* 0 if no process is loaded */
 };
 
 static void opened_free(struct opened *o)
@@ -150,7 +152,10 @@ static const struct known *find(const struct index *index, uint64_t number)
 	return index->n ? bsearch(&key, index->list, index->n, sizeof(key), by_number) : NULL;
 }
 
-/* The fds of a process. Those that have locks come one after the other. */
+/*
+ * Indexes the fds of a process. Caching one process is enough, because its locks are consecutive in the
+ * image.
+ */
 static void open_process(struct opened *o, uint64_t pid)
 {
 	_image_ ids = {0}, fds = {0};
@@ -169,7 +174,7 @@ static void open_process(struct opened *o, uint64_t pid)
 		index_messages(&o->fds, fds.messages, FD_NUMBER, FD_ID);
 }
 
-/* The name of a file that a process has open; false: it has none. */
+/* Looks up the path of a process's fd. Returns false if it has none. */
 static bool name_of(struct opened *o, uint64_t pid, uint64_t fd, char name[PATH_MAX])
 {
 	const struct known *k;
@@ -191,7 +196,7 @@ int ckpt_locks_free(const char *images, char error[CKPT_ERROR_MAX])
 	char name[PATH_MAX];
 	struct rpc_reader m;
 
-	/* Without locks there is no such image, or an empty one; what is wrong with the files CRIU tells. */
+	/* Without locks, the image is missing or empty. CRIU reports any problem with files.img itself. */
 	if (image_open(&locks, dir, CRIU_LOCKS_NAME, CRIU_IMAGE_LOCKS) < 0 ||
 	    locks.messages.at == locks.messages.end ||
 	    image_open(&o.files_image, dir, CRIU_FILES_NAME, CRIU_IMAGE_FILES) < 0)
@@ -206,7 +211,8 @@ int ckpt_locks_free(const char *images, char error[CKPT_ERROR_MAX])
 		if (!name_of(&o, criu_field(m, LOCK_PID).value, criu_field(m, LOCK_FD).value, name) ||
 		    !file_lock_taken(name, &l))
 			continue;
-		snprintf(error, CKPT_ERROR_MAX, "%.800s: it has locked this file, and " CKPT_LOCKED, name);
+		snprintf(error, CKPT_ERROR_MAX,
+			 "%.800s: the application has locked this file, but " CKPT_LOCKED, name);
 		return -EBUSY;
 	}
 	return 0;

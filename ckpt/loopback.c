@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See loopback.h. */
+/* Hands an application's loopback connections to ssi-streams on the source and target nodes. */
 #include "ckpt/loopback.h"
 
 #include <errno.h>
@@ -23,7 +23,7 @@ static int open_list(const char *dir, int flags)
 	return open(path, flags | O_CLOEXEC | O_NOFOLLOW, 0600);
 }
 
-/* At once: Jansson would write each word by itself, while the application stands still. */
+/* Uses a single write(). Jansson would write each token separately, which adds to downtime. */
 static int write_list(int file, json_t *list)
 {
 	_free_ char *text = json_dumps(list, JSON_COMPACT);
@@ -40,7 +40,7 @@ static void unlink_list(const char *dir)
 	unlink(path);
 }
 
-/* Sockets for datagrams alone: those that come meanwhile may be lost. */
+/* Returns false if the list has only UDP sockets, for which losing datagrams is acceptable. */
 static bool has_connections(json_t *list)
 {
 	json_t *entry;
@@ -65,16 +65,18 @@ int loopback_part(json_t *list, const char *app, const char *dir, char error[CKP
 		return 0;
 	}
 	if (err == -E2BIG)
-		snprintf(error, CKPT_ERROR_MAX, "it has %zu connections with programs of this node: too many",
+		snprintf(error, CKPT_ERROR_MAX,
+			 "the application has too many connections (%zu) to programs on this node",
 			 json_array_size(list));
 	else if (err < 0)
 		snprintf(error, CKPT_ERROR_MAX,
-			 "its connections with programs of this node cannot be parted: %s", strerror(-err));
+			 "cannot relay the application's connections to programs on this node: %s",
+			 strerror(-err));
 	return err;
 }
 
-/* The same of a list that came along. One that cannot be read may have some. */
-static bool brings_connections(int file)
+/* Like has_connections() for a received list. An unreadable list is assumed to have connections. */
+static bool file_has_connections(int file)
 {
 	json_t *list = lseek(file, 0, SEEK_SET) == 0 ? json_loadfd(file, 0, NULL) : NULL;
 	bool has = !list || has_connections(list);
@@ -88,15 +90,16 @@ int loopback_meet(const char *app, const char *dir, char error[CKPT_ERROR_MAX])
 	_close_ int file = open_list(dir, O_RDONLY);
 	int err = file < 0 ? 0 : streams_ask(STREAMS_MEET, app, 0, &file, 1, NULL);
 
-	/* Without ssi-streams, or with an older one: datagrams alone stand against no move. */
-	if (err < 0 && !brings_connections(file))
+	/* ssi-streams may be absent or too old. UDP sockets alone do not block the migration. */
+	if (err < 0 && !file_has_connections(file))
 		return 0;
 	if (err == -EADDRINUSE)
 		snprintf(error, CKPT_ERROR_MAX,
-			 "the port of a connection that it has on the loopback is taken here; try again "
-			 "later");
+			 "the port of one of the application's loopback connections is in use on the target "
+			 "node; try again later");
 	else if (err < 0)
-		snprintf(error, CKPT_ERROR_MAX, "its connections on the loopback cannot be carried here: %s",
+		snprintf(error, CKPT_ERROR_MAX,
+			 "cannot relay the application's loopback connections on the target node: %s",
 			 strerror(-err));
 	return err;
 }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * TCP connections over the loopback with programs that stay: both ends keep their addresses, and ssi-streams carries the packets. Their list
- * goes with the images. See userland/run/streams/README.md.
+ * Loopback TCP connections to programs that stay on the source node. Both ends keep their addresses, and
+ * ssi-streams relays the packets. The list of connections is sent with the images. See
+ * userland/run/streams/README.md.
  */
 #ifndef SSI_CKPT_LOOPBACK_H
 #define SSI_CKPT_LOOPBACK_H
@@ -11,11 +12,15 @@
 #include "ckpt/error.h"
 
 /*
- * Dump, all stand still: from now on nobody here gets their packets. app: its name for ssi-streams. list: {"own", "other"} of each, as
- * "ADDRESS:PORT". dir: the images. 0, or -errno with a line.
+ * Called during the freeze. Stops local delivery of the connections' packets. `app` is the application's
+ * name in ssi-streams, `list` has {"own", "other"} as "ADDRESS:PORT" for each connection, and `dir` is the
+ * image directory. Returns 0, or -errno with a message in `error`.
  */
 int loopback_part(json_t *list, const char *app, const char *dir, char error[CKPT_ERROR_MAX]);
-/* Restore, before there is any process: their packets wait here. The same errors. */
+/*
+ * Called on the target before any process is restored. Starts queueing the connections' packets here.
+ * Errors are as above.
+ */
 int loopback_meet(const char *app, const char *dir, char error[CKPT_ERROR_MAX]);
 
 #endif

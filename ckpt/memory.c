@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The processes' memory, as far as rounds need it. The kernel keeps a bit for each page table entry, and a huge page
- * has one for its 2 MB: a program that writes a few bytes here and there would never get any cleaner. A huge page is
- * split when a single small page of it is named as cold, which moves that one page to another list and no more.
+ * Memory handling for pre-copy. The kernel keeps one soft-dirty bit per page table entry, so a single bit
+ * covers a 2 MB huge page, and a program with scattered small writes would never converge. Applying
+ * MADV_COLD to one base page splits the huge page; its only other effect is to move that base page to the
+ * inactive list.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -19,15 +20,15 @@
 #include "userland/lib/cleanup.h"
 #include "userland/lib/soft_dirty.h"
 
-#define BATCH	   512 /* of process_madvise() */
-#define START_DATA 45  /* field of /proc/PID/stat */
+#define BATCH	   512 /* iovecs per process_madvise() call */
+#define START_DATA 45  /* field number in /proc/PID/stat */
 
 bool ckpt_tracks(void)
 {
 	return soft_dirty_works();
 }
 
-/* A field of /proc/PID/status in kB. */
+/* Returns a field of /proc/PID/status, in kB. */
 static uint64_t status_kb(pid_t pid, const char *field)
 {
 	char path[64], line[256];
@@ -57,7 +58,7 @@ static void split_batch(int pidfd, struct iovec *v, size_t *n)
 {
 	size_t done = 0;
 
-	/* what cannot be split any more (locked, shared, unmapped meanwhile) stays as it is */
+	/* Skip pages that cannot be split because they are locked, shared or no longer mapped. */
 	while (done < *n) {
 		long r = syscall(SYS_process_madvise, pidfd, v + done, *n - done, MADV_COLD, 0);
 		size_t whole = r > 0 ? (size_t)r / v->iov_len : 0;
@@ -80,7 +81,7 @@ static void split_range(int pidfd, uintptr_t start, uintptr_t end, size_t huge)
 	split_batch(pidfd, v, &n);
 }
 
-/* Of each mapping the first line says where, one of the others how much of it is huge. */
+/* In smaps, the first line of a mapping gives its range, and AnonHugePages gives the amount in huge pages. */
 static unsigned int split_process(pid_t pid, size_t huge)
 {
 	_close_ int pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
@@ -120,10 +121,13 @@ unsigned int ckpt_split_huge(const pid_t *pids)
 	return found;
 }
 
-/* ---- is it still we who marked it clean? ------------------------------------------------ */
+/* ---- detecting foreign resets of the soft-dirty bits ---- */
 
-/* Where its data begin: what the linker relocated and nobody writes to after that. 0: a zombie. */
-static uintptr_t data_of(pid_t pid)
+/*
+ * Returns the start of the data segment, which is not written again after relocation. Returns 0 for a
+ * zombie.
+ */
+static uintptr_t data_segment_start(pid_t pid)
 {
 	char path[64], line[2048] = "";
 	_close_ int fd = -1;
@@ -133,7 +137,7 @@ static uintptr_t data_of(pid_t pid)
 	fd = open(path, O_RDONLY | O_CLOEXEC);
 	if (fd < 0 || read(fd, line, sizeof(line) - 1) <= 0)
 		return 0;
-	at = strrchr(line, ')'); /* of field 2 */
+	at = strrchr(line, ')'); /* end of field 2 */
 	for (int field = 2; at && field < START_DATA; field++)
 		at = strchr(at + 1, ' ');
 	return at ? strtoul(at + 1, NULL, 10) : 0;
@@ -142,19 +146,19 @@ static uintptr_t data_of(pid_t pid)
 void ckpt_mark(const pid_t *pids)
 {
 	for (const pid_t *p = pids; p && *p; p++) {
-		off_t at = (off_t)data_of(*p);
+		off_t at = (off_t)data_segment_start(*p);
 		char path[64], byte;
 		_close_ int fd = -1;
 
 		snprintf(path, sizeof(path), "/proc/%d/mem", *p);
 		fd = open(path, O_RDWR | O_CLOEXEC);
-		/* one that cannot be marked makes the next checkpoint a whole one */
+		/* If a process cannot be marked, the next checkpoint is a full one. */
 		if (at && fd >= 0 && pread(fd, &byte, 1, at) == 1 && pwrite(fd, &byte, 1, at) != 1)
 			break;
 	}
 }
 
-static bool written_to(pid_t pid, uintptr_t at)
+static bool is_soft_dirty(pid_t pid, uintptr_t at)
 {
 	char path[64];
 	_close_ int fd = -1;
@@ -170,9 +174,9 @@ static bool written_to(pid_t pid, uintptr_t at)
 bool ckpt_marked(const pid_t *pids)
 {
 	for (const pid_t *p = pids; p && *p; p++) {
-		uintptr_t at = data_of(*p);
+		uintptr_t at = data_segment_start(*p);
 
-		if (at && !written_to(*p, at))
+		if (at && !is_soft_dirty(*p, at))
 			return false;
 	}
 	return pids && *pids;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Which memory changed since the last images. Lists of pids are of this node and end with 0. */
+/* Dirty-page tracking for incremental dumps. PID lists hold host PIDs and are 0-terminated. */
 #ifndef SSI_CKPT_MEMORY_H
 #define SSI_CKPT_MEMORY_H
 
@@ -7,18 +7,19 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-/* Does this kernel tell which pages were written (soft-dirty)? Without that there are no rounds. */
+/* Returns true if the kernel supports soft-dirty tracking, which pre-copy requires. */
 bool ckpt_tracks(void);
-/* How many bytes of memory a dump would write, about. */
+/* Estimates how many bytes of memory a dump would write. */
 uint64_t ckpt_memory(const pid_t *pids);
 /*
- * Makes transparent huge pages small: one that was written to counts as dirty as a whole. Nothing is switched off, the kernel may
- * make new ones. Returns how many there were.
+ * Splits transparent huge pages, because one write makes a whole huge page dirty. THP stays enabled, so the
+ * kernel may create new ones. Returns the number of huge pages found.
  */
 unsigned int ckpt_split_huge(const pid_t *pids);
 /*
- * Whoever marks memory clean, a debugger or another CRIU, makes the changes of before invisible. mark: writes to one page of
- * each process, which is frozen. marked: does that page still count as written?
+ * Detect whether another tool, such as a debugger or a second CRIU, has cleared the soft-dirty bits and so
+ * hidden earlier changes. ckpt_mark() dirties one page in each frozen process. ckpt_marked() returns true
+ * if those pages are still dirty.
  */
 void ckpt_mark(const pid_t *pids);
 bool ckpt_marked(const pid_t *pids);

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * What a program has mounted itself. An application has a mount namespace that follows the node's, and CRIU runs in it, so no
- * mount is in an image: those of the node are on the target as they are, the program's own would be gone with what is in them.
+ * Checks for file systems that the program mounted itself. The application's mount namespace receives the
+ * node's mounts, and CRIU runs inside it, so the images contain no mounts. The target has its own node
+ * mounts, but the program's mounts and their contents would be lost.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -18,13 +19,12 @@
 #include "ckpt/refusals.h"
 #include "userland/lib/cleanup.h"
 
-#define OWN_MOUNT "the program has mounted this itself, and it would stay behind"
-#define REMEDY                                                                                           \
-	"let it use a plain directory there, which goes along when it is named with ssi-run --data, or " \
-	"mount "                                                                                         \
-	"it on all nodes before the application is started"
+#define OWN_MOUNT "the program mounted this file system itself, and it cannot be migrated"
+#define REMEDY                                                                                         \
+	"make the program use a plain directory there and migrate that with ssi-run --data, or mount " \
+	"the file system on all nodes before starting the application"
 
-/* Of the application: the kernel tells by it when its mounts have changed. */
+/* The application's mountinfo file. poll() on it reports mount changes. */
 static int watch = -1;
 
 static int open_mounts(pid_t pid)
@@ -35,7 +35,7 @@ static int open_mounts(pid_t pid)
 	return open(path, O_RDONLY | O_CLOEXEC);
 }
 
-/* {DEVICE ROOT PLACE: PLACE}, as the kernel writes them. */
+/* Returns {"DEVICE ROOT MOUNTPOINT": MOUNTPOINT}, with the kernel's escapes intact. */
 static json_t *read_mounts(int fd)
 {
 	FILE *f = fd < 0 ? NULL : fdopen(fd, "r");
@@ -55,15 +55,18 @@ static json_t *read_mounts(int fd)
 	return all;
 }
 
-/* space.c makes these for each application, and home_place.c for one that is not at home. */
+/*
+ * Returns true for the mounts that space.c creates for every application, and those that home_place.c
+ * creates away from the home node.
+ */
 static bool is_ours(const char *at, const char *key, const char *names)
 {
 	return strcmp(at, "/proc") == 0 || strcmp(at, "/dev/pts") == 0 || strcmp(at, CKPT_SHM) == 0 ||
 	       (names && strncmp(key, names, strcspn(names, " ") + 1) == 0);
 }
 
-/* The file system of the names of its home; NULL: it has none. */
-static const char *names_of_home(json_t *app)
+/* Returns the key of the tmpfs that holds the home node's socket proxies, or NULL. */
+static const char *home_tmpfs_key(json_t *app)
 {
 	const char *key;
 	json_t *at;
@@ -72,10 +75,10 @@ static const char *names_of_home(json_t *app)
 	return NULL;
 }
 
-static void compare(struct check *c, pid_t pid)
+static void compare_mounts(struct check *c, pid_t pid)
 {
 	json_t *app = read_mounts(open_mounts(pid)), *node = read_mounts(open_mounts(getpid())), *at;
-	const char *key, *names = names_of_home(app);
+	const char *key, *names = home_tmpfs_key(app);
 	char path[PATH_MAX];
 
 	json_object_foreach(app, key, at)
@@ -84,7 +87,7 @@ static void compare(struct check *c, pid_t pid)
 			continue;
 		snprintf(path, sizeof(path), "%s", json_string_value(at));
 		files_unescape(path);
-		if (!check_travels(c->data, path)) /* see check_mounts() */
+		if (!check_travels(c->data, path)) /* check_mounts() reports those */
 			check_refuse(c, pid, -1, path, OWN_MOUNT, REMEDY);
 	}
 	json_decref(node);
@@ -95,7 +98,7 @@ void check_own_mounts(struct check *c)
 {
 	close_fd(&watch);
 	watch = open_mounts(*c->pids);
-	compare(c, *c->pids);
+	compare_mounts(c, *c->pids);
 }
 
 int ckpt_mounts_still(const pid_t *pids, char error[CKPT_ERROR_MAX])
@@ -105,7 +108,7 @@ int ckpt_mounts_still(const pid_t *pids, char error[CKPT_ERROR_MAX])
 	const char *at;
 
 	if (pids && *pids && poll(&changed, 1, 0) > 0)
-		compare(&c, *pids);
+		compare_mounts(&c, *pids);
 	at = json_string_value(json_object_get(json_array_get(c.refusals, 0), "path"));
 	if (at)
 		snprintf(error, CKPT_ERROR_MAX, "%.900s: " OWN_MOUNT, at);

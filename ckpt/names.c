@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The names by which CRIU opens files, see names.h. Before, those in the images are replaced by what they are here, without
- * links, for then none is followed (nofollow.c). After, it is looked what was opened, or mapped; but for ways through
- * directories that only root can write to, which lead where they led.
+ * Secures the paths by which CRIU opens files; see names.h. Before the restore, the paths in the images are
+ * replaced by their symlink-free equivalents on this node, because symlinks are then disabled (nofollow.c).
+ * After the restore, the opened and mapped files are verified. Paths that only root can modify need no such
+ * verification.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -29,36 +30,36 @@
 #include "userland/lib/safe_path.h"
 
 #define DELETED	    " (deleted)"
-#define LINKS_MAX   40 /* as the kernel */
+#define LINKS_MAX   40 /* same limit as the kernel */
 #define SOCKET_NAME sizeof(((struct sockaddr_un *)NULL)->sun_path)
-#define TAKEN	    ".cr_link" /* CRIU's name for a file without one, when another has the one that it had */
+#define TAKEN	    ".cr_link" /* suffix that CRIU uses for an unlinked file whose old name is taken */
 
-/* Of CRIU's images; the others are in criu_files.h. */
+/* Fields of CRIU's images. More are in criu_files.h. */
 enum fs_field { FS_CWD = 1, FS_ROOT = 2 };
 enum mm_field { MM_MAPPING = 14 };
 enum mapping_field { MAPPING_START = 1, MAPPING_FILE = 4, MAPPING_STATUS = 7 };
-#define STATUS_FILE (1U << 6 | 1U << 7) /* private, shared */
+#define STATUS_FILE (1U << 6 | 1U << 7) /* private or shared file mapping */
 
 struct name {
 	uint64_t id;
-	uint64_t file;	   /* a named pipe: who has its name; else 0 */
-	char *text, *real; /* real: without links on the way here, NULL: the same */
+	uint64_t file;	   /* for a FIFO, ID of the entry with its path; otherwise 0 */
+	char *text, *real; /* real is text with symlinks resolved, or NULL if the same */
 	bool is_socket, writes;
-	bool moved;	 /* text is not what is in the images */
-	uid_t owner;	 /* of a socket */
-	uint32_t mode;	 /* of a file that is open */
-	bool other_mode; /* it has another one here */
-	bool log;	 /* which it could read, too: CRIU compares the size of such a one */
+	bool moved;	 /* text differs from the path in the images */
+	uid_t owner;	 /* owner of a socket */
+	uint32_t mode;	 /* mode of an open file */
+	bool other_mode; /* the file has a different mode on this node */
+	bool log;	 /* a log opened O_RDWR, whose size CRIU would check */
 	enum { UNKNOWN, FIXED, LOOSE } way;
 };
 
 struct names {
 	struct name *list; /* sorted by id */
-	size_t n, size;	   /* size: bytes */
-	int dir;	   /* the images */
+	size_t n, size;	   /* size is in bytes */
+	int dir;	   /* image directory */
 };
 
-/* ---- what the images say ------------------------------------------------------------------------ */
+/* ---- reading the images ---- */
 
 static char *text_of(struct rpc_reader r)
 {
@@ -78,7 +79,7 @@ static void add(struct names *names, struct rpc_reader entry)
 			 .mode = (uint32_t)criu_field(file, FILE_MODE).value,
 			 .text = criu_file_name(entry)};
 
-	if (!n.text && file.at) /* of one that CRIU left out: no path, but its key */
+	if (!n.text && file.at) /* an external file has a key instead of a path */
 		n.text = text_of(criu_field(file, FILE_NAME).bytes);
 	if (!n.text && !n.file)
 		return;
@@ -107,9 +108,9 @@ static void names_free(struct names *names)
 
 #define _names_ _cleanup_(names_free) struct names
 
-/* Calls fn for each message of an image. 0 or -errno. */
-static int each(struct names *names, const char *image, uint32_t kind,
-		void (*fn)(void *arg, struct rpc_reader m), void *arg)
+/* Calls fn for each message of an image. Returns 0 or -errno. */
+static int each_message(struct names *names, const char *image, uint32_t kind,
+			void (*fn)(void *arg, struct rpc_reader m), void *arg)
 {
 	_free_ unsigned char *data = NULL;
 	struct rpc_reader file, message;
@@ -135,16 +136,17 @@ static int names_load(struct names *names, const char *images, const char *image
 	int err;
 
 	*names = (struct names){.dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
-	err = names->dir < 0 ? -errno : each(names, image, CRIU_IMAGE_FILES, add_entry, names);
+	err = names->dir < 0 ? -errno : each_message(names, image, CRIU_IMAGE_FILES, add_entry, names);
 	if (err)
-		snprintf(error, CKPT_ERROR_MAX, "the images of its files cannot be read: %s", strerror(-err));
+		snprintf(error, CKPT_ERROR_MAX, "cannot read the file table in the images: %s",
+			 strerror(-err));
 	else if (names->n)
 		qsort(names->list, names->n, sizeof(*names->list), by_id);
 	return err;
 }
 
-/* Can nobody but root put something else in its place, or on the way? */
-static bool is_fixed(const char *name)
+/* Returns true if only root can replace the file or any directory in its path. */
+static bool is_root_controlled(const char *name)
 {
 	char above[PATH_MAX], at[PATH_MAX];
 	struct stat st;
@@ -160,9 +162,12 @@ static struct name *find(const struct names *names, uint64_t id)
 	return names->n ? bsearch(&key, names->list, names->n, sizeof(key), by_id) : NULL;
 }
 
-/* ---- before ------------------------------------------------------------------------------------- */
+/* ---- before the restore ---- */
 
-/* `last`, in the directory `above`, is a link: where it leads. To a directory as one, for that may be "..". */
+/*
+ * Stores the target of the symlink `last` in `above` in `at`. A directory gets a trailing slash, because
+ * the target may be "..".
+ */
 static int follow(int above, const char *last, const char *dir, char at[PATH_MAX])
 {
 	char to[PATH_MAX];
@@ -177,25 +182,31 @@ static int follow(int above, const char *last, const char *dir, char at[PATH_MAX
 	return n < PATH_MAX ? 0 : -ENAMETOOLONG;
 }
 
-/* By ".." or /proc/self/cwd a user's name leads elsewhere here than where it was bound: perhaps to what is root's. */
-static bool is_crooked(const struct name *n)
+/*
+ * A user's socket path that contains ".." or /proc/self/cwd may resolve differently here than where it was
+ * bound, possibly to a file of root's.
+ */
+static bool is_ambiguous_socket_path(const struct name *n)
 {
 	return n->is_socket && n->owner &&
 	       (strstr(n->text, "/../") || strstr(n->text, "/proc/") || strstr(n->text, "/fd/"));
 }
 
 /*
- * What a socket has is the name that the program bound it to, and not, as with files, what that led to: a user's own links may be
- * on the way, as in what Capistrano deploys.
+ * Unlike a file, a socket is recorded under the unresolved path that the program bound. That path may
+ * contain the user's own symlinks, as in Capistrano deployments.
  */
-static int open_above(const struct name *name, const char *at, const char **last)
+static int open_parent(const struct name *name, const char *at, const char **last)
 {
-	int fd = is_crooked(name) ? -ELOOP : safe_path_above(at, last, false);
+	int fd = is_ambiguous_socket_path(name) ? -ELOOP : safe_path_above(at, last, false);
 
 	return fd == -ELOOP && name->is_socket ? safe_path_above_of(at, last, name->owner) : fd;
 }
 
-/* The name without links, by which CRIU finds it when none is followed. 0; -ELOOP: a user's link is there, or -errno. */
+/*
+ * Resolves the path so that CRIU can open it without following symlinks. Returns 0, -ELOOP if it contains a
+ * user's symlink, or another -errno.
+ */
 static int find_real(const struct name *name, char real[PATH_MAX])
 {
 	char at[PATH_MAX], fd[64], dir[PATH_MAX];
@@ -204,7 +215,7 @@ static int find_real(const struct name *name, char real[PATH_MAX])
 	snprintf(at, sizeof(at), "%s", name->text);
 	for (int i = 0; i < LINKS_MAX && !err; i++) {
 		const char *last;
-		_close_ int above = open_above(name, at, &last);
+		_close_ int above = open_parent(name, at, &last);
 		struct stat st;
 		ssize_t n;
 
@@ -224,7 +235,10 @@ static int find_real(const struct name *name, char real[PATH_MAX])
 	return err ?: -ELOOP;
 }
 
-/* CRIU would refuse it, but who has it open may use it, whatever its mode. Logs get a new one with each rotation. */
+/*
+ * CRIU rejects a file whose mode has changed, although an open file stays usable regardless of its mode.
+ * Log rotation often changes the mode.
+ */
 static bool has_other_mode(const struct name *n, const char *real)
 {
 	struct stat st;
@@ -242,8 +256,11 @@ static struct criu_file_change change(void *arg, uint64_t id)
 	return (struct criu_file_change){n->real ?: n->text, n->other_mode, n->log};
 }
 
-/* What is in a directory that came along, and was somewhere else there, for a link led to it. */
-static void move_names(struct names *names, const char *was, const char *is)
+/*
+ * Replaces the path prefix `was` with `is`, as for a data directory that was reached through a symlink on
+ * the source.
+ */
+static void replace_prefix(struct names *names, const char *was, const char *is)
 {
 	size_t len = strlen(was);
 
@@ -259,7 +276,7 @@ static void move_names(struct names *names, const char *was, const char *is)
 	}
 }
 
-static void move_data(struct names *names, char *const *data)
+static void remap_data_dirs(struct names *names, char *const *data)
 {
 	int fd = openat(names->dir, CKPT_DATA_NAMES, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
 	FILE *f = fd < 0 ? NULL : fdopen(fd, "r");
@@ -267,13 +284,13 @@ static void move_data(struct names *names, char *const *data)
 	size_t room = 0;
 
 	for (; f && data && *data && getdelim(&was, &room, 0, f) > 0; data++)
-		move_names(names, was, *data);
+		replace_prefix(names, was, *data);
 	if (f)
 		fclose(f);
 }
 
-/* What has another name here, since somebody else has that. */
-static void move_belongings(struct names *names)
+/* Applies the renames of runtime files whose original names are taken on this node. */
+static void remap_runtime_files(struct names *names)
 {
 	int fd = openat(names->dir, BELONGINGS_NAMES, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
 	FILE *f = fd < 0 ? NULL : fdopen(fd, "r");
@@ -281,13 +298,13 @@ static void move_belongings(struct names *names)
 	size_t room = 0, other = 0;
 
 	while (f && getdelim(&was, &room, 0, f) > 0 && getdelim(&is, &other, 0, f) > 0)
-		move_names(names, was, is);
+		replace_prefix(names, was, is);
 	if (f)
 		fclose(f);
 }
 
-/* What the program runs from lies elsewhere here. */
-static void move_program(struct names *names, json_t *program)
+/* Redirects executables and libraries that have a different path on this node. */
+static void remap_program_files(struct names *names, json_t *program)
 {
 	for (struct name *n = names->list; program && n < names->list + names->n; n++) {
 		const char *path = n->text ? json_string_value(json_object_get(program, n->text)) : NULL;
@@ -301,7 +318,7 @@ static void move_program(struct names *names, json_t *program)
 	}
 }
 
-/* A terminal's master is called by its number, too; beside the images is written what it was. */
+/* Appends the pty number to the path of each pty master, and records the original path in TERMINALS_FILE. */
 static int name_terminals(struct names *names)
 {
 	_cleanup_(terminals_free) struct terminals all;
@@ -325,20 +342,20 @@ static int name_terminals(struct names *names)
 	return f && fclose(f) == 0 ? 0 : -EIO;
 }
 
-/* By which name CRIU is to open it. 0, or -ELOOP with a line. */
+/* Determines the path that CRIU will open. Returns 0, or -ELOOP with a message in `error`. */
 static int fix_name(struct name *n, char error[CKPT_ERROR_MAX])
 {
 	char real[PATH_MAX];
 	int found = n->text && *n->text == '/' ? find_real(n, real) : -ENOENT;
 
-	if (n->text && is_crooked(n) && (found < 0 || strlen(real) >= SOCKET_NAME))
+	if (n->text && is_ambiguous_socket_path(n) && (found < 0 || strlen(real) >= SOCKET_NAME))
 		found = -ELOOP;
 	if (found == -ELOOP) {
-		snprintf(error, CKPT_ERROR_MAX, "%.900s: a user's link is on the way there on this node%s",
-			 n->text, n->is_socket ? "" : ", and was not where it was opened");
+		snprintf(error, CKPT_ERROR_MAX, "%.900s: the path contains a user's symlink on this node%s",
+			 n->text, n->is_socket ? "" : ", which was not there when the file was opened");
 		return found;
 	}
-	if (found < 0 && !n->moved) /* what is missing CRIU tells */
+	if (found < 0 && !n->moved) /* CRIU reports missing files */
 		return 0;
 	if (found < 0)
 		snprintf(real, sizeof(real), "%s", n->text);
@@ -363,9 +380,9 @@ int ckpt_names_check(const char *images, char *const *data, json_t *program, cha
 
 	if (err)
 		return err;
-	move_data(&names, data);
-	move_belongings(&names);
-	move_program(&names, program);
+	remap_data_dirs(&names, data);
+	remap_runtime_files(&names);
+	remap_program_files(&names, program);
 	for (struct name *n = names.list; n < names.list + names.n; n++)
 		if ((err = fix_name(n, error)) < 0)
 			return err;
@@ -373,31 +390,31 @@ int ckpt_names_check(const char *images, char *const *data, json_t *program, cha
 	if (!err && has_changed(&names))
 		err = criu_files_change(names.dir, change, &names);
 	if (err)
-		snprintf(error, CKPT_ERROR_MAX, "the images of its files cannot be written: %s",
+		snprintf(error, CKPT_ERROR_MAX, "cannot update the file table in the images: %s",
 			 strerror(-err));
 	return err;
 }
 
-/* ---- after -------------------------------------------------------------------------------------- */
+/* ---- after the restore ---- */
 
 struct opened {
-	struct names *names, *were; /* were: before they were without links, n 0: the same */
-	struct owners *owners;	    /* NULL: nobody wrote them */
+	struct names *names, *were; /* were holds the original paths; empty if none changed */
+	struct owners *owners;	    /* NULL if the images have no owners file */
 	pid_t pid;
 	FILE *maps;
-	unsigned long long start, end; /* of the line that was read last */
-	char wrong[PATH_MAX];	       /* the name of one that is another */
+	unsigned long long start, end; /* range of the last line read from maps */
+	char wrong[PATH_MAX];	       /* path of a file that failed verification */
 	const char *why;
 };
 
-static void wrong(struct opened *o, const struct name *n, const char *why)
+static void record_mismatch(struct opened *o, const struct name *n, const char *why)
 {
 	snprintf(o->wrong, sizeof(o->wrong), "%s", n->text);
 	o->why = why;
 }
 
-/* removed: it has no name any more, nor had it one there. */
-static void look_at_owner(struct opened *o, const struct name *n, const struct stat *st, bool removed)
+/* `removed` is set if the file is unlinked, as it was on the source. */
+static void verify_owner(struct opened *o, const struct name *n, const struct stat *st, bool removed)
 {
 	const struct name *was = find(o->were, n->id) ?: n;
 	char name[PATH_MAX + sizeof(DELETED)];
@@ -409,16 +426,20 @@ static void look_at_owner(struct opened *o, const struct name *n, const struct s
 	snprintf(name, sizeof(name), "%s%s", was->text, removed ? DELETED : "");
 	fits = owners_fit(o->owners, name, st, n->writes);
 	if (fits < 0 && S_ISDIR(st->st_mode) &&
-	    !removed) { /* CRIU makes a removed one again, by the name that it had */
+	    !removed) { /* CRIU recreates a deleted directory under its old name */
 		strcat(name, DELETED);
 		fits = owners_fit(o->owners, name, st, n->writes);
 	}
 	if (fits == 0 || (fits < 0 && n->way == LOOSE))
-		wrong(o, n, "it belongs to another user here than where it was opened");
+		record_mismatch(o, n,
+				"this file has a different owner here than on the node where it was opened");
 }
 
-/* One that users can lead elsewhere, or NULL. Of the others it is enough to look once whose they are. */
-static const struct name *loose_name(struct opened *o, uint64_t id)
+/*
+ * Returns the entry if users could redirect its path, and NULL otherwise. For the other paths, checking the
+ * owner once is enough.
+ */
+static const struct name *untrusted_name(struct opened *o, uint64_t id)
 {
 	struct name *n = find(o->names, id);
 	struct stat st;
@@ -428,14 +449,14 @@ static const struct name *loose_name(struct opened *o, uint64_t id)
 	if (!n || !n->text || *n->text != '/')
 		return NULL;
 	if (n->way == UNKNOWN) {
-		n->way = is_fixed(n->text) ? FIXED : LOOSE;
+		n->way = is_root_controlled(n->text) ? FIXED : LOOSE;
 		if (n->way == FIXED && stat(n->text, &st) == 0)
-			look_at_owner(o, n, &st, false);
+			verify_owner(o, n, &st, false);
 	}
 	return n->way == LOOSE ? n : NULL;
 }
 
-/* CRIU made it, by this name, and removed it again. */
+/* Returns true if CRIU created the file under this name and then unlinked it. */
 static bool is_removed(const char *name, const char *path)
 {
 	size_t len = strlen(name);
@@ -446,7 +467,7 @@ static bool is_removed(const char *name, const char *path)
 	return strcmp(path, DELETED) == 0 || strcmp(path, TAKEN DELETED) == 0;
 }
 
-/* link: what was opened by that name, in /proc */
+/* `link` is the /proc link to the file that CRIU opened for this entry. */
 static void compare(struct opened *o, const struct name *n, const char *link)
 {
 	char path[PATH_MAX];
@@ -459,15 +480,15 @@ static void compare(struct opened *o, const struct name *n, const char *link)
 		return;
 	removed = is_removed(n->text, path);
 	if (!removed && strcmp(n->text, path) != 0)
-		wrong(o, n, "somebody changed the way there while it was opened");
+		record_mismatch(o, n, "the path was changed while the file was being reopened");
 	else if (stat(link, &st) == 0)
-		look_at_owner(o, n, &st, removed);
+		verify_owner(o, n, &st, removed);
 }
 
-/* in: of the process in /proc */
-static void look_at_link(struct opened *o, uint64_t id, const char *in)
+/* `in` is relative to /proc/PID. */
+static void verify_link(struct opened *o, uint64_t id, const char *in)
 {
-	const struct name *n = loose_name(o, id);
+	const struct name *n = untrusted_name(o, id);
 	char link[64];
 
 	snprintf(link, sizeof(link), "/proc/%d/%s", o->pid, in);
@@ -475,21 +496,24 @@ static void look_at_link(struct opened *o, uint64_t id, const char *in)
 		compare(o, n, link);
 }
 
-static void look_at_fd(void *arg, struct rpc_reader m)
+static void verify_fd(void *arg, struct rpc_reader m)
 {
 	char in[32];
 
 	snprintf(in, sizeof(in), "fd/%d", (int)criu_field(m, FD_NUMBER).value);
-	look_at_link(arg, criu_field(m, FD_ID).value, in);
+	verify_link(arg, criu_field(m, FD_ID).value, in);
 }
 
-static void look_at_place(void *arg, struct rpc_reader m)
+static void verify_cwd_and_root(void *arg, struct rpc_reader m)
 {
-	look_at_link(arg, criu_field(m, FS_CWD).value, "cwd");
-	look_at_link(arg, criu_field(m, FS_ROOT).value, "root");
+	verify_link(arg, criu_field(m, FS_CWD).value, "cwd");
+	verify_link(arg, criu_field(m, FS_ROOT).value, "root");
 }
 
-/* What is mapped at an address, which is asked for in ascending order; "": nothing. */
+/*
+ * Stores the map_files link for the mapping at `address`, or "" if there is none. Addresses must be queried
+ * in ascending order.
+ */
 static void mapped_at(struct opened *o, uint64_t address, char link[96])
 {
 	char line[PATH_MAX + 128];
@@ -497,16 +521,16 @@ static void mapped_at(struct opened *o, uint64_t address, char link[96])
 	while (address >= o->end && fgets(line, sizeof(line), o->maps))
 		if (sscanf(line, "%llx-%llx", &o->start, &o->end) != 2)
 			break;
-	/* without the escapes that are in the line */
+	/* The link, unlike the maps line, contains no escapes. */
 	snprintf(link, 96, "/proc/%d/map_files/%llx-%llx", o->pid, o->start, o->end);
 	if (address < o->start || address >= o->end)
 		*link = '\0';
 }
 
-static void look_at_mapping(struct opened *o, struct rpc_reader m)
+static void verify_mapping(struct opened *o, struct rpc_reader m)
 {
 	const struct name *n = criu_field(m, MAPPING_STATUS).value & STATUS_FILE
-				       ? loose_name(o, criu_field(m, MAPPING_FILE).value)
+				       ? untrusted_name(o, criu_field(m, MAPPING_FILE).value)
 				       : NULL;
 	char link[96];
 
@@ -520,13 +544,13 @@ static void look_at_mapping(struct opened *o, struct rpc_reader m)
 	compare(o, n, link);
 }
 
-static void look_at_memory(void *arg, struct rpc_reader mm)
+static void verify_mappings(void *arg, struct rpc_reader mm)
 {
 	struct rpc_field f;
 
 	while (rpc_next(&mm, &f) > 0)
 		if (f.number == MM_MAPPING)
-			look_at_mapping(arg, f.bytes);
+			verify_mapping(arg, f.bytes);
 }
 
 static void take_id(void *arg, struct rpc_reader m)
@@ -534,7 +558,7 @@ static void take_id(void *arg, struct rpc_reader m)
 	*(uint64_t *)arg = criu_field(m, IDS_FILES).value;
 }
 
-static int look_at_process(struct opened *o, pid_t pid)
+static int verify_process(struct opened *o, pid_t pid)
 {
 	pid_t inner = fds_inner_pid(pid);
 	uint64_t files = 0;
@@ -543,17 +567,17 @@ static int look_at_process(struct opened *o, pid_t pid)
 
 	o->pid = pid;
 	snprintf(image, sizeof(image), "ids-%d.img", inner);
-	err = each(o->names, image, CRIU_IMAGE_IDS, take_id, &files);
-	if (err == -ENOENT) /* it had ended, and was not waited for */
+	err = each_message(o->names, image, CRIU_IMAGE_IDS, take_id, &files);
+	if (err == -ENOENT) /* a zombie */
 		return 0;
 	snprintf(image, sizeof(image), "fdinfo-%llu.img", (unsigned long long)files);
-	err = err ?: each(o->names, image, CRIU_IMAGE_FDINFO, look_at_fd, o);
-	if (err == -ENOENT) /* it has nothing open */
+	err = err ?: each_message(o->names, image, CRIU_IMAGE_FDINFO, verify_fd, o);
+	if (err == -ENOENT) /* the process has no open files */
 		err = 0;
 	snprintf(image, sizeof(image), "fs-%d.img", inner);
-	err = err ?: each(o->names, image, CRIU_IMAGE_FS, look_at_place, o);
+	err = err ?: each_message(o->names, image, CRIU_IMAGE_FS, verify_cwd_and_root, o);
 	snprintf(image, sizeof(image), "mm-%d.img", inner);
-	err = err ?: each(o->names, image, CRIU_IMAGE_MM, look_at_memory, o);
+	err = err ?: each_message(o->names, image, CRIU_IMAGE_MM, verify_mappings, o);
 	if (o->maps)
 		fclose(o->maps);
 	o->maps = NULL;
@@ -572,13 +596,13 @@ int ckpt_names_verify(const pid_t *pids, const char *images, char error[CKPT_ERR
 		err = names_load(&were, images, CRIU_FILES_WERE, error);
 	has = err ?: owners_load(&owners, names.dir);
 	if (!err && has < 0 && has != -ENOENT)
-		snprintf(error, CKPT_ERROR_MAX, "whose its files were cannot be read: %s",
+		snprintf(error, CKPT_ERROR_MAX, "cannot read the saved file owners: %s",
 			 strerror(-(err = has)));
 	o.owners = has < 0 ? NULL : &owners;
 	for (; !err && pids && *pids && !*o.wrong; pids++) {
-		err = look_at_process(&o, *pids);
+		err = verify_process(&o, *pids);
 		if (err)
-			snprintf(error, CKPT_ERROR_MAX, "what process %d has open cannot be looked at: %s",
+			snprintf(error, CKPT_ERROR_MAX, "cannot verify the open files of process %d: %s",
 				 *pids, strerror(-err));
 	}
 	if (err || !*o.wrong)

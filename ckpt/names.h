@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Files that processes have open, by their names: CRIU, which is root, opens them again by these on the target. `images` is the directory
- * of the images, `data` the directories that go along; pids end with 0. Functions that return int return 0, or -errno with `error`,
- * where there is one.
+ * Path handling for open files, which CRIU reopens by name as root on the target. `images` is the image
+ * directory, `data` lists the data directories, and PID lists are 0-terminated. Functions that return int
+ * return 0, or -errno with a message in `error` if they have that parameter.
  */
 #ifndef SSI_CKPT_NAMES_H
 #define SSI_CKPT_NAMES_H
@@ -15,47 +15,58 @@
 
 /* ---- source ------------------------------------------------------------------------------------------ */
 
-/* Before the freeze: which files are logs, PID files, locks, and directories of those. Into a file of the images. */
+/*
+ * Before the freeze, writes the list of logs, PID files, lock files and their directories to the image
+ * directory.
+ */
 #define CKPT_LOGS_FILE "logs"
 int ckpt_logs_save(const pid_t *pids, char *const *data, const char *images);
 /*
- * When all stand still, before CRIU writes: whose their files are, into a file of the images, and what goes along, see below. -EPERM:
- * CRIU, as root, would make a link where the program's user may have put another.
+ * Called during the freeze, before CRIU dumps. Saves the owners of the open files, and the runtime files
+ * (see below), to the image directory. Returns -EPERM if CRIU, as root, would create a link in a directory
+ * that a user can tamper with.
  */
 int ckpt_still(const pid_t *pids, char *const *data, const char *images, char error[CKPT_ERROR_MAX]);
 /*
- * A file that is open under a name that is gone, but has others, gets one more from CRIU for the time of the dump:
- * link_remap.N beside the old one. Killed, CRIU leaves them, and the next dump fails at them. Removes those below `data`.
+ * Removes link_remap.N files below `data`. CRIU creates these temporary hard links for open files that were
+ * unlinked but have other links. If CRIU is killed they remain and make the next dump fail.
  */
 void ckpt_links_remove(const pid_t *pids, char *const *data);
 
 /* ---- target ------------------------------------------------------------------------------------------ */
 
 /*
- * Where a user may write he can put a link there that leads to any file of the node, at any time. check: before a restore, puts names
- * without links into the images, and of what came along in `data`, or is elsewhere by `program` (job.h), those that it has here. nofollow: in the mount namespace of the
- * processes no link is followed, until they run. verify: are the files of restored processes, which stand still, those of the names,
- * and of who had them?
+ * Protection against symlink attacks: a user with write access to a directory can plant a symlink to any
+ * file on the node at any time.
+ *
+ * ckpt_names_check() runs before the restore. It replaces the paths in the images with symlink-free ones,
+ * and translates paths that differ on this node because of `data` or `program` (job.h). ckpt_nofollow()
+ * disables symlink resolution in the application's mount namespace until the processes resume.
+ * ckpt_names_verify() checks that the restored, still stopped processes have the expected files with the
+ * expected owners.
  */
 int ckpt_names_check(const char *images, char *const *data, json_t *program, char error[CKPT_ERROR_MAX]);
 int ckpt_nofollow(bool on);
 int ckpt_names_verify(const pid_t *pids, const char *images, char error[CKPT_ERROR_MAX]);
-/* Could each lock on a file that the processes had be taken here? CRIU would wait for it. */
-#define CKPT_LOCKED "here somebody else has the lock"
+/* Checks that every file lock in the images can be acquired here. CRIU would block on a conflict. */
+#define CKPT_LOCKED "another process holds the lock on the target node"
 int ckpt_locks_free(const char *images, char error[CKPT_ERROR_MAX]);
 
 /*
- * Small files and named pipes that the program made for itself in /run, /tmp and such (belongings.c). ckpt_still() has written them to
- * the images. make: makes what is missing here, which made_files_undo() of lib/made_files.h takes back; -EEXIST: somebody else has that name, or
- * (before anything is made) what would be written over is more than can be kept.
- * leave: (source, moved) removes what went; the processes are gone.
+ * Runtime files are small files and named pipes that the program created in /run, /tmp and similar
+ * directories (belongings.c). ckpt_still() saves them with the images.
+ *
+ * ckpt_belongings_make() creates the missing ones on the target, and made_files_undo() in lib/made_files.h
+ * reverts that. It returns -EEXIST if another program uses a path or, before creating anything, if the
+ * files to overwrite are too large to back up. ckpt_belongings_leave() removes the migrated files from the
+ * source after the processes have exited.
  */
-#define CKPT_TOO_LARGE "there is too much in it by now to be written over"
+#define CKPT_TOO_LARGE "the existing file has grown too large to be overwritten safely"
 int ckpt_belongings_make(const char *images, char error[CKPT_ERROR_MAX]);
 void ckpt_belongings_leave(const char *images);
 /*
- * Places of UNIX sockets, which CRIU binds after it has removed what is there (places.c). take: nobody has them, and nobody gets them.
- * undo: removes what was left there.
+ * CRIU unlinks whatever is at a UNIX socket's path before binding it (places.c). ckpt_places_take() checks
+ * that the paths are unused and reserves them. ckpt_places_undo() removes the leftover socket files.
  */
 int ckpt_places_take(const char *images, char error[CKPT_ERROR_MAX]);
 void ckpt_places_undo(const char *images);

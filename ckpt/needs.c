@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * What must be there on a target. CRIU carries no files but those that were deleted, so each must be there, with the same
- * size; one that is written must be the same file. What is looked up is as the processes see it; the list of it is for the
- * target. A log below /var/log, to which is only ever appended, goes on there in that node's own, which is made when there is
- * none. Elsewhere such a file may be a database's, which would be split. In /run and /tmp, which each boot empties, lock and
- * PID files are made there, too, and directories with them or with sockets; what else a program made there for itself goes along
- * (belongings.c).
+ * Builds the list of files and other resources that the target must provide. Paths are resolved as the
+ * processes see them.
+ *
+ * CRIU migrates only deleted files. Every other file must exist on the target with the same size, and a
+ * file open for writing must be the same file. There are two exceptions. An append-only log below /var/log
+ * continues in the target's own file, which is created if necessary; elsewhere such a file could belong to
+ * a database and must not be split. In /run and /tmp, which are emptied at boot, the target creates lock
+ * files, PID files and the directories that hold them or sockets. The program's other runtime files there
+ * are copied (belongings.c).
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -31,33 +34,36 @@
 #include "userland/lib/pid_mark.h"
 #include "userland/lib/unix_name.h"
 
-/* The list goes in one line, with what else is said of the program (JSONLINE_MAX). */
+/* The list must fit in one JSON line together with the rest of the program's description (JSONLINE_MAX). */
 #define LIST_BYTES  (880 << 10)
-#define FILES_BYTES (640 << 10) /* of it; what is beyond is left to CRIU */
-#define FILE_BYTES  112		/* of one, but for its name */
+#define FILES_BYTES (640 << 10) /* share for files; CRIU checks any that do not fit */
+#define FILE_BYTES  112		/* size of one entry, excluding its path */
 
 /* ---- the list --------------------------------------------------------------------------------- */
 
 struct files {
 	json_t *list; /* see ckpt_files() */
 	char *const *data;
-	bool addresses;	   /* those of sockets, too */
-	size_t bytes;	   /* of files and directories, about */
-	int64_t since_ns;  /* the application is here */
-	off_t belongings;  /* bytes */
-	json_t *databases; /* of SQLite, that are open */
-	pid_t pid;	   /* who has them */
-	uid_t user;	   /* whose that is */
+	bool addresses;	   /* also list socket addresses */
+	size_t bytes;	   /* estimated size of the file and directory entries */
+	int64_t since_ns;  /* when the application started on this node */
+	off_t belongings;  /* total bytes of runtime files */
+	json_t *databases; /* open SQLite databases */
+	pid_t pid;	   /* process being scanned */
+	uid_t user;	   /* its effective UID */
 };
 
-static void begin(struct files *fs, pid_t pid)
+static void select_process(struct files *fs, pid_t pid)
 {
 	if (fs->pid != pid)
 		fs->user = fds_user(pid);
 	fs->pid = pid;
 }
 
-/* Who reads a log needs what is in it, and who writes a file needs the same one. */
+/*
+ * Returns true if the existing entry is at least as strict. A reader of a log needs its content, and a
+ * writer needs the very same file.
+ */
 static bool is_listed(const struct files *fs, const char *path, bool grows, bool log)
 {
 	json_t *there = json_object_get(fs->list, path);
@@ -72,7 +78,7 @@ static void set_owner(const struct files *fs, json_t *file, const struct stat *s
 	json_object_set_new(file, "own", json_boolean(fs->user == st->st_uid));
 }
 
-/* log: how it is made where there is none, NULL: it is not. */
+/* `log` describes how to create the file if the target lacks it. If NULL, the file must exist. */
 static void add_file(struct files *fs, const char *path, const struct stat *st, bool grows, json_t *log)
 {
 	json_t *o = jsonline_string(path, PATH_MAX), *file;
@@ -88,7 +94,7 @@ static void add_file(struct files *fs, const char *path, const struct stat *st, 
 								    : st->st_size),
 				 "grows", grows, "inode", (json_int_t)st->st_ino, "written",
 				 (json_int_t)st->st_mtim.tv_sec * 1000000000 + st->st_mtim.tv_nsec);
-		if (!log || fs->user != 0) /* who rotates logs gives them to others */
+		if (!log || fs->user != 0) /* log rotation may change the owner */
 			set_owner(fs, file, st);
 		if (log)
 			json_object_set(file, "log", log);
@@ -97,7 +103,7 @@ static void add_file(struct files *fs, const char *path, const struct stat *st, 
 	json_decref(o);
 }
 
-/* Those in /run, /tmp and such on the way to a file. */
+/* Adds a parent directory below /run, /tmp or similar, which the target may create. */
 static void add_dir(void *arg, const char *dir, const struct stat *in, const struct stat *st)
 {
 	json_t *log =
@@ -107,7 +113,7 @@ static void add_dir(void *arg, const char *dir, const struct stat *in, const str
 	json_decref(log);
 }
 
-/* Temporary files come and go while they are looked at: what matters is what is there in the freeze. */
+/* Temporary files come and go during the scan. Only those that exist during the freeze matter. */
 static bool is_gone(const struct files *fs, const char *path, const struct stat *st)
 {
 	struct stat there;
@@ -116,8 +122,8 @@ static bool is_gone(const struct files *fs, const char *path, const struct stat 
 	       (check_stat_inside(fs->pid, path, &there) < 0 || there.st_ino != st->st_ino);
 }
 
-/* Says so when it goes along. */
-static void add_made(struct files *fs, const char *key, const char *path, const struct stat *st)
+/* Marks the entry as "made" if it is a runtime file that will be copied. */
+static void mark_runtime_file(struct files *fs, const char *key, const char *path, const struct stat *st)
 {
 	json_t *file = json_object_get(fs->list, key);
 	_close_ int found = -1;
@@ -132,7 +138,7 @@ static void add_made(struct files *fs, const char *key, const char *path, const 
 		return;
 	fs->belongings += st->st_size;
 	belongings_way(path, add_dir, fs);
-	if (fs->bytes >= FILES_BYTES) { /* perhaps without the directory in which it is made */
+	if (fs->bytes >= FILES_BYTES) { /* its parent directory may not have fitted */
 		json_object_del(fs->list, key);
 		return;
 	}
@@ -141,7 +147,7 @@ static void add_made(struct files *fs, const char *key, const char *path, const 
 				      belongings_numbered(path, fs->pid)));
 }
 
-/* Elsewhere the one that a socket lies in has to be there, whosever it is. */
+/* Outside the temporary directories, a socket's parent directory must exist on the target, with any owner. */
 static void need_dir(struct files *fs, const char *path)
 {
 	const char *slash = strrchr(path, '/');
@@ -157,13 +163,16 @@ static void need_dir(struct files *fs, const char *path)
 	json_object_del(json_object_get(fs->list, dir), "owner");
 }
 
-/* What has to be above it. */
-static void add_way(void *fs, const char *path)
+/* Adds the parent directories that `path` needs. */
+static void add_parent_dirs(void *fs, const char *path)
 {
 	belongings_place(path) ? belongings_way(path, add_dir, fs) : need_dir(fs, path);
 }
 
-/* The address of its own that a socket has, as text. Datagrams that go to one place come from anywhere. */
+/*
+ * Gets the local address that the socket requires, as text. A connected datagram socket can send from any
+ * address and requires none.
+ */
 static bool own_address(int fd, char text[INET6_ADDRSTRLEN])
 {
 	struct sockaddr_storage at, to;
@@ -190,7 +199,10 @@ static bool own_address(int fd, char text[INET6_ADDRSTRLEN])
 	       inet_ntop(AF_INET, four, text, INET6_ADDRSTRLEN);
 }
 
-/* Where a UNIX socket is, by its address if that tells; whoever has a relative one may have gone elsewhere since. */
+/*
+ * Gets the path of a UNIX socket. A relative name is resolved with SIOCUNIXFILE, because the process may
+ * have changed directory since bind().
+ */
 static bool unix_path(int fd, const struct sockaddr_un *un, char path[PATH_MAX])
 {
 	_close_ int file = *un->sun_path == '/' ? -1 : ioctl(fd, SIOCUNIXFILE);
@@ -207,7 +219,7 @@ static bool unix_path(int fd, const struct sockaddr_un *un, char path[PATH_MAX])
 	return *path == '/';
 }
 
-/* CRIU clears the place of each on the target, also of one that was removed here. */
+/* CRIU unlinks every socket's path on the target, even if the socket file was already removed here. */
 static void add_unix(struct files *fs, const struct ckpt_fd *f, int fd, const struct sockaddr_un *un)
 {
 	char key[PATH_MAX + 1] = "=";
@@ -215,7 +227,7 @@ static void add_unix(struct files *fs, const struct ckpt_fd *f, int fd, const st
 	json_t *o;
 
 	if (*un->sun_path == '/')
-		add_way(fs, un->sun_path);
+		add_parent_dirs(fs, un->sun_path);
 	if (!fs->addresses || !unix_path(fd, un, key + 1))
 		return;
 	check_stat_inside(f->pid, key + 1, &st);
@@ -225,8 +237,8 @@ static void add_unix(struct files *fs, const struct ckpt_fd *f, int fd, const st
 	json_decref(o);
 }
 
-/* Connections have the name of the listener that they came by, and do not take it. */
-static bool takes_name(int fd, int *type)
+/* Accepted connections report their listener's name but do not bind it. */
+static bool binds_name(int fd, int *type)
 {
 	struct sockaddr_un peer;
 	socklen_t len = sizeof(*type), peer_len = sizeof(peer);
@@ -244,7 +256,7 @@ static void add_abstract(struct files *fs, int fd)
 	int type;
 
 	if (getsockname(fd, (struct sockaddr *)&un, &len) < 0 || len <= begins || len > sizeof(un) ||
-	    !takes_name(fd, &type))
+	    !binds_name(fd, &type))
 		return;
 	snprintf(key, sizeof(key), "=@%d", type);
 	for (size_t i = 0; i < len - begins; i++)
@@ -283,10 +295,10 @@ static void add_pipe(struct files *fs, const struct ckpt_fd *f)
 	pipe = json_pack("{sb}", "grows", 1);
 	set_owner(fs, pipe, &f->st);
 	json_object_set_new(fs->list, key, pipe);
-	add_made(fs, key, f->link, &f->st);
+	mark_runtime_file(fs, key, f->link, &f->st);
 }
 
-static bool is_mark(const struct ckpt_fd *f, char text[PID_MARK_MAX])
+static bool is_pid_or_lock_file(const struct ckpt_fd *f, char text[PID_MARK_MAX])
 {
 	char path[64];
 	_close_ int fd = -1;
@@ -299,10 +311,11 @@ static bool is_mark(const struct ckpt_fd *f, char text[PID_MARK_MAX])
 }
 
 /*
- * A log: mode, user, group. A lock or PID file: and what is in it, and whose the directory is. Anybody may read those of others, whose
- * numbers are of no use on the target.
+ * Describes how to create the file on the target, or returns NULL. A log has mode, user and group. A lock
+ * or PID file also has its content and the owner of its directory. Another program's PID file that is
+ * merely being read does not qualify, because its PID is meaningless on the target.
  */
-static json_t *made_as(const struct files *fs, const struct ckpt_fd *f, int flags)
+static json_t *creation_attrs(const struct files *fs, const struct ckpt_fd *f, int flags)
 {
 	bool writes = flags >= 0 && (flags & O_ACCMODE) != O_RDONLY,
 	     log = writes && flags & O_APPEND && files_is_log(f->link),
@@ -310,7 +323,7 @@ static json_t *made_as(const struct files *fs, const struct ckpt_fd *f, int flag
 	char text[PID_MARK_MAX];
 	struct stat in = {0}, st;
 
-	if (!log && (!own || !is_mark(f, text) || !belongings_stat(f->link, &in, &st)))
+	if (!log && (!own || !is_pid_or_lock_file(f, text) || !belongings_stat(f->link, &in, &st)))
 		return NULL;
 	return json_pack(log ? "[iii]" : "[iiisi]", (int)(f->st.st_mode & ALLPERMS), (int)f->st.st_uid,
 			 (int)f->st.st_gid, text, (int)in.st_uid);
@@ -323,25 +336,25 @@ static void add_fd(void *arg, const struct ckpt_fd *f)
 	json_t *log;
 	int flags;
 
-	begin(fs, f->pid);
+	select_process(fs, f->pid);
 	if (S_ISSOCK(f->st.st_mode))
 		add_socket(fs, f);
 	if (S_ISFIFO(f->st.st_mode))
 		add_pipe(fs, f);
 	if (strcmp(f->link, "anon_inode:inotify") == 0)
-		check_watched(f, add_way, fs);
+		check_watched(f, add_parent_dirs, fs);
 	if (!S_ISREG(f->st.st_mode) && !S_ISDIR(f->st.st_mode))
 		return;
 	flags = fds_info(f, "flags: %o");
 	snprintf(name, sizeof(name), "%s", f->link);
 	if (!f->st.st_nlink || check_cut_deleted(name))
 		return;
-	log = made_as(fs, f, flags);
+	log = creation_attrs(fs, f, flags);
 	if (log)
 		belongings_way(name, add_dir, fs);
 	add_file(fs, name, &f->st, log || flags < 0 || (flags & O_ACCMODE) != O_RDONLY, log);
 	check_add_locks(json_object_get(fs->list, name), f);
-	add_made(fs, name, name, &f->st);
+	mark_runtime_file(fs, name, name, &f->st);
 	if (fs->addresses && !log && check_is_sqlite(f))
 		json_array_append_new(fs->databases, json_string(name));
 	json_decref(log);
@@ -350,7 +363,7 @@ static void add_fd(void *arg, const struct ckpt_fd *f)
 static void add_mapped(struct files *fs, const char *path, const struct stat *st, bool writes)
 {
 	add_file(fs, path, st, writes, NULL);
-	add_made(fs, path, path, st);
+	mark_runtime_file(fs, path, path, st);
 }
 
 static void add_maps(struct files *fs, pid_t pid)
@@ -385,13 +398,13 @@ static void add_cwd(struct files *fs, pid_t pid)
 	if (n <= 0 || stat(path, &st) < 0)
 		return;
 	cwd[n] = '\0';
-	if (check_cut_deleted(cwd)) /* CRIU makes it anew for a moment, where it was */
-		add_way(fs, cwd);
+	if (check_cut_deleted(cwd)) /* CRIU briefly recreates it at its old path */
+		add_parent_dirs(fs, cwd);
 	else
 		add_file(fs, cwd, &st, false, NULL);
 }
 
-/* ---- what helps ---------------------------------------------------------------------------------- */
+/* ---- remedies ---- */
 
 static bool has_database(const struct files *fs, const char *dir)
 {
@@ -407,8 +420,11 @@ static bool has_database(const struct files *fs, const char *dir)
 	return false;
 }
 
-/* The target would say that the directory is to go along (--data). Not where that is what is refused next. */
-static void advise(const struct files *fs, const char *path, json_t *file)
+/*
+ * The target's default remedy is to migrate the directory with --data. Overrides it where that would be
+ * refused as well.
+ */
+static void override_remedy(const struct files *fs, const char *path, json_t *file)
 {
 	char dir[PATH_MAX], other[NAME_MAX + 1];
 
@@ -416,17 +432,17 @@ static void advise(const struct files *fs, const char *path, json_t *file)
 		return;
 	snprintf(dir, sizeof(dir), "%.*s", (int)(strrchr(path, '/') - path) ?: 1, path);
 	if (has_database(fs, dir))
-		json_object_set_new(
-			file, "remedy",
-			json_sprintf("SQLite knows an open database by its inode: end the program, "
-				     "copy %s there, and start it there",
-				     dir));
+		json_object_set_new(file, "remedy",
+				    json_sprintf("SQLite identifies an open database by its inode: stop the "
+						 "program, copy %s to the "
+						 "target node and start the program there",
+						 dir));
 	else if (!data_dirs_shared(dir) && data_dirs_taken(dir, "", other))
-		json_object_set_new(
-			file, "remedy",
-			json_sprintf("application %s has %s, too: have it write to a directory of "
-				     "its own, and name that with ssi-run --data",
-				     other, dir));
+		json_object_set_new(file, "remedy",
+				    json_sprintf("application %s also uses %s: make this program write to "
+						 "its own directory, and pass "
+						 "that to ssi-run --data",
+						 other, dir));
 }
 
 static json_t *list(const pid_t *pids, char *const *data, bool addresses)
@@ -440,7 +456,7 @@ static json_t *list(const pid_t *pids, char *const *data, bool addresses)
 	json_t *file;
 
 	for (const pid_t *p = pids; p && *p; p++) {
-		begin(&fs, *p);
+		select_process(&fs, *p);
 		add_maps(&fs, *p);
 		add_cwd(&fs, *p);
 	}
@@ -448,13 +464,13 @@ static json_t *list(const pid_t *pids, char *const *data, bool addresses)
 	json_object_foreach(fs.list, path, file)
 	{
 		if (addresses)
-			advise(&fs, path, file);
+			override_remedy(&fs, path, file);
 	}
 	json_decref(fs.databases);
 	return fs.list;
 }
 
-/* Returns the number of the user that was looked at. */
+/* Returns the UID that was examined, so that the caller can skip repeats. */
 static uid_t add_user(json_t *files, pid_t pid, uid_t last)
 {
 	char path[64], key[128];
@@ -470,7 +486,7 @@ static uid_t add_user(json_t *files, pid_t pid, uid_t last)
 	return st.st_uid;
 }
 
-/* ---- as much as there is room for ------------------------------------------------------------------ */
+/* ---- trimming the list to size ---- */
 
 static bool has_locks(const char *name, json_t *file)
 {
@@ -478,7 +494,7 @@ static bool has_locks(const char *name, json_t *file)
 	return json_object_get(file, "locks");
 }
 
-static bool goes_along(const char *name, json_t *file)
+static bool is_runtime_file(const char *name, json_t *file)
 {
 	(void)name;
 	return json_object_get(file, "made");
@@ -491,12 +507,13 @@ static bool is_socket(const char *name, json_t *file)
 }
 
 /*
- * A program with thousands of pipes, sockets and locks moves, too. Of these the target looks at each again when it makes or takes it
- * (belong_make.c, places.c, locks.c), and the move is undone where that fails: so they are what is left out.
+ * A program with thousands of pipes, sockets and locks must still be able to migrate. These entries are
+ * dropped first, because the target checks each again when it creates or acquires it (belong_make.c,
+ * places.c, locks.c) and rolls back on failure.
  */
-static void make_fit(json_t *files)
+static void trim_to_size(json_t *files)
 {
-	static bool (*const less[])(const char *name, json_t *file) = {has_locks, goes_along, is_socket};
+	static bool (*const less[])(const char *name, json_t *file) = {has_locks, is_runtime_file, is_socket};
 	const char *name;
 	json_t *file;
 	void *next;
@@ -527,7 +544,7 @@ json_t *ckpt_files(const pid_t *pids, char *const *data)
 	check_services(files, pids);
 	for (const pid_t *p = pids; p && *p; p++)
 		last = add_user(files, *p, last);
-	make_fit(files);
+	trim_to_size(files);
 	return files;
 }
 

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * CRIU opens, makes, binds and gives away files by their names, as root and also where a user could put a link there at any
- * moment. So for that time the kernel follows none in all that the application has mounted. Its mounts are its own:
- * nobody else notices. What root's links stand for is in the images by then, see names.c.
+ * Disables symlinks during a restore. CRIU opens, creates, binds and chowns files by path as root,
+ * including in directories where a user could plant a symlink at any moment. All of the application's
+ * mounts are therefore set to nosymfollow. The mounts are private, so no other process is affected. names.c
+ * has already resolved root-owned symlinks in the images.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -17,11 +18,11 @@
 #include "userland/lib/grow.h"
 
 static struct {
-	char **mounts; /* that were so before, and stay so */
+	char **mounts; /* mounts that were already nosymfollow and must stay so */
 	size_t n, size;
 } own;
 
-static int set(const char *mount, unsigned int flags, bool on)
+static int set_nosymfollow(const char *mount, unsigned int flags, bool on)
 {
 	struct mount_attr attr = {0};
 
@@ -29,7 +30,7 @@ static int set(const char *mount, unsigned int flags, bool on)
 	return mount_setattr(AT_FDCWD, mount, flags, &attr, sizeof(attr)) < 0 ? -errno : 0;
 }
 
-static void note_own(void)
+static void save_nosymfollow_mounts(void)
 {
 	char line[2 * PATH_MAX], mount[PATH_MAX], options[256];
 	FILE *f = fopen("/proc/self/mountinfo", "re");
@@ -51,11 +52,11 @@ int ckpt_nofollow(bool on)
 	int err;
 
 	if (on)
-		note_own();
-	err = set("/", AT_RECURSIVE, on);
-	if (on) /* CRIU finds its own files by the links in there */
-		return err ?: set("/proc", AT_RECURSIVE, false);
+		save_nosymfollow_mounts();
+	err = set_nosymfollow("/", AT_RECURSIVE, on);
+	if (on) /* CRIU needs the links in /proc to reach its own files */
+		return err ?: set_nosymfollow("/proc", AT_RECURSIVE, false);
 	for (; own.n; own.n--)
-		set(own.mounts[own.n - 1], 0, true); /* if it is still there */
+		set_nosymfollow(own.mounts[own.n - 1], 0, true); /* the mount may be gone */
 	return err;
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* What a program finds otherwise after a move, and may have to know. */
+/* Warnings about behaviour that changes after a migration and may matter to the program. */
 #include <errno.h>
 #include <sys/socket.h>
 #include <sys/un.h>
@@ -8,7 +8,7 @@
 #include "ckpt/refusals.h"
 #include "userland/lib/cleanup.h"
 
-/* A connection has its listener's name. */
+/* An accepted connection has its listener's name. */
 static bool was_accepted(int fd)
 {
 	struct sockaddr_un a = {.sun_family = AF_UNSPEC};
@@ -20,7 +20,7 @@ static bool was_accepted(int fd)
 	return getpeername(fd, (struct sockaddr *)&a, &of_peer) == 0;
 }
 
-static void look_at(void *arg, const struct ckpt_fd *f)
+static void note_peercred(void *arg, const struct ckpt_fd *f)
 {
 	_close_ int fd = -1;
 	json_t *notes = arg;
@@ -33,15 +33,16 @@ static void look_at(void *arg, const struct ckpt_fd *f)
 	json_array_append_new(
 		notes,
 		json_pack("{ss si si ss ss}", "reason",
-			  "SO_PEERCRED of UNIX connections names another process and root after a move",
+			  "after migration, SO_PEERCRED on UNIX connections reports a different PID and user "
+			  "root",
 			  "pid", f->pid, "fd", f->fd, "path", "", "remedy",
-			  "let a server ask when a connection begins, and not again"));
+			  "make the server query SO_PEERCRED only once, when it accepts a connection"));
 }
 
 json_t *ckpt_notes(const pid_t *pids)
 {
 	json_t *notes = json_array();
 
-	fds_each(pids, look_at, notes);
+	fds_each(pids, note_peercred, notes);
 	return notes;
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * What processes that stand still have open, walked once for all who look at it in the pause of a move. Each fd costs
- * some calls. So the kernel lists the sockets, with what they are, and thousands of connections that the module has written are left out.
+ * Lists the open fds of frozen processes once, for all the steps that need them during the downtime.
+ * Examining an fd costs several system calls. Sockets and their properties are therefore listed in bulk by
+ * the kernel, and the possibly thousands of connections that ssi_core has exported are skipped.
  */
 #include "ckpt/open.h"
 
@@ -18,10 +19,10 @@
 
 struct listing {
 	struct ckpt_open *all;
-	size_t size;		       /* bytes */
-	const struct fds_set *carried; /* by the module */
+	size_t size;		       /* allocated bytes */
+	const struct fds_set *carried; /* connections exported by ssi_core */
 	pid_t pid, inner;
-	size_t from, to; /* in `all`: the sockets of this process, by their numbers */
+	size_t from, to; /* range in `all` of this process's sockets, sorted by fd */
 };
 
 static void put(struct listing *l, const struct ckpt_fd *f)
@@ -74,7 +75,7 @@ static void list_process(struct listing *l, pid_t pid)
 	l->inner = l->carried->n ? fds_inner_pid(pid) : 0;
 	l->from = l->all->n;
 	open_sockets_each(pid, list_socket, l);
-	l->to = l->all->n; /* any that it did not name are looked at like other files */
+	l->to = l->all->n; /* unlisted sockets are examined like other files */
 	fds_each_but(pid, is_listed, list_one, l);
 }
 
@@ -84,7 +85,7 @@ struct ckpt_open *ckpt_open_read(const pid_t *pids, const char *dir)
 	struct listing l = {.all = calloc(1, sizeof(*l.all)), .carried = &carried};
 
 	if (!l.all)
-		abort(); /* as grow() */
+		abort(); /* as grow() does */
 	if (dir)
 		ckpt_conns_plain(dir, &carried);
 	for (; pids && *pids; pids++)

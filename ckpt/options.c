@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Options of TCP and UDP sockets that CRIU leaves behind. At the dump those that are not as a fresh socket has them go
- * into a file of the images, in records; at the restore they are set while the processes are still stopped.
+ * Migrates the TCP and UDP socket options that CRIU does not save. The dump writes a record for each option
+ * that differs from a new socket's value. The restore sets them while the processes are still stopped.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -24,16 +24,16 @@
 #include "userland/lib/reuseport.h"
 
 #define VALUE_MAX 16
-#define NETSSI	  0xffff /* a level: what netssi knows of a socket, not the kernel */
+#define NETSSI	  0xffff /* pseudo-level for socket state that netssi keeps itself */
 
 enum { ALL = 0, STREAM = 1, DATAGRAM = 2, SIX = 4, LISTENER = 8, DEFAULT = 16 };
 
-/* By number: headers of a distribution know fewer than its kernel. */
+/* Some options are given by number, because a distribution's headers may be older than its kernel. */
 static const struct option {
 	int level, name;
 	unsigned int of;
 } options[] = {
-	{NETSSI, 1, DATAGRAM},	    /* its id among those that share its port */
+	{NETSSI, 1, DATAGRAM},	    /* the socket's ID in its SO_REUSEPORT group */
 	{SOL_SOCKET, 11, DATAGRAM}, /* NO_CHECK */
 	{SOL_SOCKET, 29, ALL},	    /* TIMESTAMP */
 	{SOL_SOCKET, 35, ALL},	    /* TIMESTAMPNS */
@@ -55,7 +55,7 @@ static const struct option {
 	{IPPROTO_TCP, TCP_SYNCNT, STREAM},
 	{IPPROTO_TCP, TCP_LINGER2, STREAM},
 	{IPPROTO_TCP, TCP_DEFER_ACCEPT, LISTENER},
-	{IPPROTO_TCP, TCP_CONGESTION, STREAM | DEFAULT}, /* of the node, whose others may have another one */
+	{IPPROTO_TCP, TCP_CONGESTION, STREAM | DEFAULT}, /* the default may differ between nodes */
 	{IPPROTO_TCP, TCP_THIN_LINEAR_TIMEOUTS, STREAM},
 	{IPPROTO_TCP, TCP_USER_TIMEOUT, STREAM},
 	{IPPROTO_TCP, TCP_FASTOPEN, LISTENER},
@@ -114,21 +114,21 @@ static const struct option {
 #define OPTIONS (sizeof(options) / sizeof(options[0]))
 
 struct value {
-	uint8_t len; /* 0: the kernel has no such option, or not for this socket */
+	uint8_t len; /* 0 if the kernel or this socket lacks the option */
 	uint8_t data[VALUE_MAX];
 };
 
-/* As in the file; pids are those that the processes know. */
+/* On-disk record. PIDs are those of the application's namespace. */
 struct record {
-	int32_t pid, fd; /* pid 0: what a new socket had; fd: of which kind */
+	int32_t pid, fd; /* pid 0 marks a default value; fd is then the socket kind */
 	uint16_t level, name;
 	struct value value;
 	uint8_t pad[3];
 };
 
-/* ---- what a socket has ------------------------------------------------------------------ */
+/* ---- reading options ---- */
 
-static int number(int fd, int level, int name)
+static int get_int_option(int fd, int level, int name)
 {
 	int v = -1;
 	socklen_t len = sizeof(v);
@@ -136,8 +136,8 @@ static int number(int fd, int level, int name)
 	return getsockopt(fd, level, name, &v, &len) < 0 ? -1 : v;
 }
 
-/* Which options, but for LISTENER; 0: not ours. */
-static unsigned int kind_by(int domain, int protocol)
+/* Returns the socket's kind flags without LISTENER, or 0 if it is neither TCP nor UDP. */
+static unsigned int kind_from_protocol(int domain, int protocol)
 {
 	unsigned int kind = protocol == IPPROTO_TCP ? STREAM : protocol == IPPROTO_UDP ? DATAGRAM : 0;
 
@@ -148,12 +148,13 @@ static unsigned int kind_by(int domain, int protocol)
 
 static unsigned int kind_of(int fd)
 {
-	unsigned int kind = kind_by(number(fd, SOL_SOCKET, SO_DOMAIN), number(fd, SOL_SOCKET, SO_PROTOCOL));
+	unsigned int kind = kind_from_protocol(get_int_option(fd, SOL_SOCKET, SO_DOMAIN),
+					       get_int_option(fd, SOL_SOCKET, SO_PROTOCOL));
 
-	return kind & STREAM && number(fd, SOL_SOCKET, SO_ACCEPTCONN) == 1 ? kind | LISTENER : kind;
+	return kind & STREAM && get_int_option(fd, SOL_SOCKET, SO_ACCEPTCONN) == 1 ? kind | LISTENER : kind;
 }
 
-static bool has(const struct option *o, unsigned int kind)
+static bool applies_to(const struct option *o, unsigned int kind)
 {
 	return !(o->of & ~DEFAULT & ~kind);
 }
@@ -179,21 +180,21 @@ static struct value value_of(int fd, const struct option *o)
 	return v;
 }
 
-static bool same(const struct value *a, const struct value *b)
+static bool values_equal(const struct value *a, const struct value *b)
 {
 	return a->len == b->len && !memcmp(a->data, b->data, a->len);
 }
 
 /* ---- dump -------------------------------------------------------------------------------- */
 
-static struct value fresh[KINDS][OPTIONS]; /* what a new socket has, by kind, without LISTENER */
+static struct value fresh[KINDS][OPTIONS]; /* values of a new socket, by kind without LISTENER */
 
 static struct saving {
 	struct record *record;
-	size_t n, size; /* size: bytes */
+	size_t n, size; /* size is in bytes */
 	pid_t pid, inner;
-	unsigned int of; /* STREAM: of those */
-	bool streams;	 /* are in it */
+	unsigned int of; /* kind being saved: STREAM or DATAGRAM */
+	bool streams;	 /* TCP sockets have been saved */
 } saving;
 
 static int new_socket(unsigned int kind)
@@ -211,7 +212,7 @@ void ckpt_options_prepare(void)
 
 		memset(fresh[kind], 0, sizeof(fresh[kind]));
 		for (size_t i = 0; i < OPTIONS && fd >= 0 && (kind & (STREAM | DATAGRAM)); i++)
-			if (has(&options[i], kind | LISTENER))
+			if (applies_to(&options[i], kind | LISTENER))
 				fresh[kind][i] = value_of(fd, &options[i]);
 	}
 }
@@ -232,7 +233,7 @@ static void save_option(struct saving *s, const struct ckpt_fd *f, const struct 
 	save(s, s->inner, f->fd, o, v);
 }
 
-/* What need not be the same for new sockets of the target. */
+/* Saves the defaults that may differ on the target. */
 static void save_defaults(struct saving *s)
 {
 	for (unsigned int kind = STREAM; kind < KINDS; kind++)
@@ -241,17 +242,17 @@ static void save_defaults(struct saving *s)
 				save(s, 0, (int)kind, &options[i], fresh[kind][i]);
 }
 
-/* Whether it is one of those can be known already. */
-static bool may_be(const struct ckpt_fd *f, unsigned int of)
+/* Skips fds that are already known to be of another kind. */
+static bool may_be_of_kind(const struct ckpt_fd *f, unsigned int of)
 {
 	return S_ISSOCK(f->st.st_mode) &&
-	       (!f->socket.family || kind_by(f->socket.family, f->socket.protocol) & of);
+	       (!f->socket.family || kind_from_protocol(f->socket.family, f->socket.protocol) & of);
 }
 
 static void save_socket(void *arg, const struct ckpt_fd *f)
 {
 	struct saving *s = arg;
-	_close_ int fd = may_be(f, s->of) ? fds_get(f) : -1;
+	_close_ int fd = may_be_of_kind(f, s->of) ? fds_get(f) : -1;
 	unsigned int kind = fd >= 0 ? kind_of(fd) : 0;
 	const struct value *was = kind & s->of ? fresh[kind & (STREAM | DATAGRAM | SIX)] : NULL;
 
@@ -260,11 +261,11 @@ static void save_socket(void *arg, const struct ckpt_fd *f)
 	for (size_t i = 0; i < OPTIONS && was; i++) {
 		struct value v;
 
-		if (!has(&options[i], kind))
+		if (!applies_to(&options[i], kind))
 			continue;
 		v = value_of(fd, &options[i]);
-		/* A listener has one in any case: its port is looked after with it. */
-		if (v.len && (!same(&v, &was[i]) || (kind & LISTENER && options[i].of & DEFAULT)))
+		/* A listener always gets a record, so that the restore calls end_port_sharing() for it. */
+		if (v.len && (!values_equal(&v, &was[i]) || (kind & LISTENER && options[i].of & DEFAULT)))
 			save_option(s, f, &options[i], v);
 	}
 }
@@ -302,7 +303,7 @@ int ckpt_options_save(const struct ckpt_open *all, const char *dir)
 
 /* ---- restore ------------------------------------------------------------------------------ */
 
-/* What the processes call themselves, in their order; to be freed. */
+/* Returns the PIDs in the application's namespace, in the same order. The caller frees the result. */
 static pid_t *inner_pids(const pid_t *pids)
 {
 	size_t n = 0;
@@ -316,7 +317,7 @@ static pid_t *inner_pids(const pid_t *pids)
 	return inner;
 }
 
-static pid_t outer(const pid_t *pids, const pid_t *inner, pid_t pid)
+static pid_t to_host_pid(const pid_t *pids, const pid_t *inner, pid_t pid)
 {
 	for (size_t i = 0; pids && inner && pids[i]; i++)
 		if (inner[i] == pid)
@@ -342,7 +343,7 @@ static void set_id(int fd, const struct value *v)
 	reuseport_id_set(fd, id);
 }
 
-/* What one kernel has and another has not stays as it is. */
+/* Options that this kernel does not support are ignored. */
 static void load_option(int fd, const struct record *r)
 {
 	const struct option *o = r->value.len <= VALUE_MAX ? option_of(r) : NULL;
@@ -351,7 +352,7 @@ static void load_option(int fd, const struct record *r)
 	if (!o)
 		return;
 	v = value_of(fd, o);
-	if (same(&v, &r->value))
+	if (values_equal(&v, &r->value))
 		return;
 	if (o->level == NETSSI)
 		set_id(fd, &r->value);
@@ -360,23 +361,25 @@ static void load_option(int fd, const struct record *r)
 }
 
 /*
- * CRIU binds with SO_REUSEPORT. That is gone from the socket, but the kernel still has it for the port, and would let other
- * programs of the same user share that without a look at who listens. The next one that binds without the option ends it.
+ * CRIU binds with SO_REUSEPORT and then clears the option. The kernel's bind bucket still remembers it and
+ * would let other programs of the same user share the port without checking the listener. One bind()
+ * without the option resets that state.
  */
 static void end_port_sharing(int listener)
 {
-	_close_ int fd = socket(number(listener, SOL_SOCKET, SO_DOMAIN), SOCK_STREAM | SOCK_CLOEXEC, 0);
+	_close_ int fd =
+		socket(get_int_option(listener, SOL_SOCKET, SO_DOMAIN), SOCK_STREAM | SOCK_CLOEXEC, 0);
 	struct sockaddr_storage at;
 	socklen_t len = sizeof(at);
 	int on = 1;
 
-	/* In repair mode it gets a port that is taken. */
+	/* In repair mode, bind() succeeds on a port that is in use. */
 	if (fd >= 0 && getsockname(listener, (struct sockaddr *)&at, &len) == 0 &&
 	    setsockopt(fd, IPPROTO_TCP, TCP_REPAIR, &on, sizeof(on)) == 0)
 		bind(fd, (struct sockaddr *)&at, len);
 }
 
-/* The socket of a record, or -1. */
+/* Returns a duplicate of the record's socket, or -1. */
 static int get_socket(const struct ckpt_fd *at)
 {
 	int fd = at->pid ? fds_get(at) : -1;
@@ -404,14 +407,14 @@ static void load_default(void *arg, const struct ckpt_fd *f)
 		load_option(fd, d->was);
 }
 
-/* Here a new socket has another value: then all have to be asked. */
+/* If the default differs on this node, applies the source's default to every socket of that kind. */
 static void load_defaults(const struct ckpt_open *all, const struct record *r)
 {
 	struct defaults d = {r, r->value.len <= VALUE_MAX ? option_of(r) : NULL};
 	_close_ int fd = d.o ? new_socket((unsigned int)r->fd) : -1;
 	struct value here = fd < 0 ? r->value : value_of(fd, d.o);
 
-	if (!same(&here, &r->value))
+	if (!values_equal(&here, &r->value))
 		open_each(all, load_default, &d);
 }
 
@@ -432,7 +435,7 @@ void ckpt_options_load(const struct ckpt_open *all, const pid_t *pids, const cha
 			continue;
 		}
 		if (r.pid != last.pid)
-			at.pid = outer(pids, inner, r.pid);
+			at.pid = to_host_pid(pids, inner, r.pid);
 		if (fd < 0 || r.pid != last.pid || r.fd != last.fd) {
 			if (fd >= 0)
 				close(fd);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* A dump and a restore from outside of the processes, in the order of outside.h. */
+/* The supervisor's steps of a dump and a restore, in the order given in outside.h. */
 #include "ckpt/outside.h"
 
 #include <errno.h>
@@ -23,28 +23,31 @@
 #include "userland/lib/manifest.h"
 #include "userland/lib/open_sockets.h"
 
-#define CLOCK_SLACK_MS 100 /* of two nodes' clocks */
-#define CLOCK_AHEAD_MS 500 /* so long it may take until they run: to set thousands of clocks takes a while */
+#define CLOCK_SLACK_MS 100 /* allowance for clock skew between nodes */
+#define CLOCK_AHEAD_MS 500 /* margin until the resume; setting thousands of TCP clocks is slow */
 
-static json_t *late_peers; /* with whom they were connected since they were checked; NULL: not looked at */
-static json_t *followers;  /* ... and those whose packets can be carried */
+static json_t *late_peers;    /* refusals for connections made since the check; NULL until inspected */
+static json_t *relayed_conns; /* connections whose packets can be relayed */
 
 static void forget_peers(void)
 {
 	json_decref(late_peers);
-	json_decref(followers);
-	late_peers = followers = NULL;
+	json_decref(relayed_conns);
+	late_peers = relayed_conns = NULL;
 }
 
-static void look_at_peers(const struct ckpt_outside *o, const pid_t *pids)
+static void inspect_peers(const struct ckpt_outside *o, const pid_t *pids)
 {
 	forget_peers();
-	followers = o->streams ? json_array() : NULL;
-	late_peers = ckpt_peers(pids, followers);
+	relayed_conns = o->streams ? json_array() : NULL;
+	late_peers = ckpt_peers(pids, relayed_conns);
 }
 
-/* The connections that the images are without: what ckpt_open_read() may leave out. */
-static const char *elsewhere(const struct ckpt_outside *o)
+/*
+ * Returns the directory with ssi_core's connection file, whose connections ckpt_open_read() may skip, or
+ * NULL.
+ */
+static const char *exported_conns_dir(const struct ckpt_outside *o)
 {
 	return o->tcp == CKPT_TCP_APART ? o->dir : NULL;
 }
@@ -69,7 +72,7 @@ void ckpt_dump_look(const struct ckpt_outside *o, const pid_t *pids)
 {
 	struct ckpt_open *all;
 
-	look_at_peers(o, pids);
+	inspect_peers(o, pids);
 	if (o->tcp == CKPT_TCP_APART)
 		return;
 	all = ckpt_open_read(pids, NULL);
@@ -83,7 +86,7 @@ int ckpt_dump_recheck(const struct ckpt_outside *o, const pid_t *pids, char erro
 	const char *remedy;
 
 	if (!late_peers)
-		look_at_peers(o, pids);
+		inspect_peers(o, pids);
 	if (json_array_size(late_peers) == 0)
 		return ckpt_mounts_still(pids, error);
 	remedy = ckpt_refusal(late_peers, text, sizeof(text));
@@ -97,23 +100,24 @@ static int keep_pipes(const struct ckpt_outside *o, const struct ckpt_open *all,
 	int err = pipes_keep(all, o->streams, stdio, o->dir);
 
 	if (err < 0)
-		snprintf(error, CKPT_ERROR_MAX, "its pipes with programs of this node cannot follow it: %s",
-			 strerror(-err));
+		snprintf(error, CKPT_ERROR_MAX,
+			 "cannot relay the application's pipes to programs on this node: %s", strerror(-err));
 	return err;
 }
 
-static int write_rest(const struct ckpt_outside *o, const struct ckpt_open *all, const uint64_t stdio[3],
-		      char error[CKPT_ERROR_MAX])
+static int save_extra_state(const struct ckpt_outside *o, const struct ckpt_open *all,
+			    const uint64_t stdio[3], char error[CKPT_ERROR_MAX])
 {
 	int err = o->tcp == CKPT_TCP_APART ? ckpt_conns_whole(all, error) : 0, lost;
 
-	err = err ?: loopback_part(followers, o->streams, o->dir, error) ?: keep_pipes(o, all, stdio, error);
+	err = err ?: loopback_part(relayed_conns, o->streams, o->dir, error) ?: keep_pipes(o, all, stdio, error);
 	if (!err && (lost = listeners_keep(all, o->streams, o->home, o->dir)) < 0)
-		o->lost("programs of this node cannot connect to its UNIX sockets while it is elsewhere",
+		o->lost("programs on this node cannot connect to the application's UNIX sockets while it "
+			"runs elsewhere",
 			lost);
 	if (err || (ckpt_options_save(all, o->dir) == 0 && ckpt_queues_save(all, o->dir, o->accepts) == 0))
 		return err;
-	snprintf(error, CKPT_ERROR_MAX, "cannot write what belongs to the images");
+	snprintf(error, CKPT_ERROR_MAX, "cannot write the socket state to the image directory");
 	return -ENOSPC;
 }
 
@@ -125,11 +129,11 @@ int ckpt_dump_rest(const struct ckpt_outside *o, const pid_t *pids, const uint64
 
 	if (n < 0)
 		return n;
-	all = ckpt_open_read(pids, elsewhere(o));
+	all = ckpt_open_read(pids, exported_conns_dir(o));
 	if (o->tcp != CKPT_TCP_APART)
 		n = ckpt_connections(all, error);
 	err = n < 0 ? n : ckpt_whole(CKPT_LEAVES, pids, all, o->dir, o->tcp, error);
-	err = err ?: write_rest(o, all, pipes, error);
+	err = err ?: save_extra_state(o, all, pipes, error);
 	ckpt_pipe_users(all, pipes, users);
 	ckpt_open_free(all);
 	if (err < 0)
@@ -137,8 +141,8 @@ int ckpt_dump_rest(const struct ckpt_outside *o, const pid_t *pids, const uint64
 	return err ?: n;
 }
 
-/* Nothing keeps their sockets from talking with one another, and such connections that they have not accepted are there again. */
-static void speak(const struct ckpt_outside *o, const pid_t *pids)
+/* Lifts the loopback block and recreates the application's unaccepted connections to itself. */
+static void unblock_loopback(const struct ckpt_outside *o, const pid_t *pids)
 {
 	struct ckpt_inner *waiting = NULL;
 	_free_ pid_t *own = NULL;
@@ -149,7 +153,8 @@ static void speak(const struct ckpt_outside *o, const pid_t *pids)
 	hush_set(hush_fd(), HUSH_NOT);
 	err = waiting ? ckpt_inner_again(waiting) : 0;
 	if (err < 0)
-		o->lost("a connection with itself that waited for accept() is lost", err);
+		o->lost("a connection from the application to itself was lost while waiting for accept()",
+			err);
 }
 
 void ckpt_dump_undo(const struct ckpt_outside *o, const pid_t *pids)
@@ -157,7 +162,7 @@ void ckpt_dump_undo(const struct ckpt_outside *o, const pid_t *pids)
 	char error[CKPT_ERROR_MAX];
 
 	ckpt_queues_drop(true);
-	speak(o, pids);
+	unblock_loopback(o, pids);
 	if (o->tcp != CKPT_TCP_APART || ckpt_conns_run(pids, 0, error) >= 0)
 		return;
 	o->lost(error, 0);
@@ -166,7 +171,7 @@ void ckpt_dump_undo(const struct ckpt_outside *o, const pid_t *pids)
 
 /* ---- restore ---------------------------------------------------------------------------------------- */
 
-static int64_t caught_up_ms; /* so far are the clocks of the connections ahead */
+static int64_t caught_up_ms; /* amount by which the TCP timestamp clocks have been advanced */
 
 static int64_t frozen_ms(const struct ckpt_outside *o)
 {
@@ -178,8 +183,11 @@ static int64_t frozen_ms(const struct ckpt_outside *o)
 	return ms < 0 || ms > CKPT_KEEP_S * 1000 ? 0 : ms;
 }
 
-/* As if the connections had lived on here since the freeze. What is far enough ahead stays. */
-static void catch_up(const struct ckpt_outside *o, const struct ckpt_open *all)
+/*
+ * Advances the TCP timestamp clocks as if the connections had been running here since the freeze. Earlier
+ * advances are taken into account.
+ */
+static void advance_clocks(const struct ckpt_outside *o, const struct ckpt_open *all)
 {
 	int64_t ahead = frozen_ms(o) + CLOCK_SLACK_MS + CLOCK_AHEAD_MS;
 
@@ -204,20 +212,20 @@ void ckpt_restore_rest(const struct ckpt_outside *o, const pid_t *pids, const st
 	ckpt_options_load(all, pids, o->dir);
 	caught_up_ms = 0;
 	if (o->tcp != CKPT_TCP_APART)
-		catch_up(o, all);
+		advance_clocks(o, all);
 }
 
-/* The cluster took long to agree. */
-static void catch_up_again(const struct ckpt_outside *o)
+/* Used when the cluster's agreement took longer than the margin. */
+static void advance_clocks_again(const struct ckpt_outside *o)
 {
 	_free_ pid_t *pids = o->pids();
 	struct ckpt_open *all = ckpt_open_read(pids, NULL);
 
-	catch_up(o, all);
+	advance_clocks(o, all);
 	ckpt_open_free(all);
 }
 
-static void let_run(const struct ckpt_outside *o)
+static void activate_connections(const struct ckpt_outside *o)
 {
 	_free_ pid_t *pids = o->pids();
 	char error[CKPT_ERROR_MAX];
@@ -230,14 +238,14 @@ void ckpt_restore_connect(const struct ckpt_outside *o)
 {
 	int err;
 
-	speak(o, NULL);
+	unblock_loopback(o, NULL);
 	err = ckpt_datagrams_again(o->dir);
 	if (err < 0)
-		o->lost("datagrams from this node that it had not read are lost", err);
+		o->lost("unread datagrams from local senders were lost", err);
 	if (o->tcp == CKPT_TCP_APART)
-		let_run(o);
+		activate_connections(o);
 	else if (frozen_ms(o) + CLOCK_SLACK_MS > caught_up_ms)
-		catch_up_again(o);
+		advance_clocks_again(o);
 }
 
 void ckpt_runs(const pid_t *pids, const char *dir)

@@ -1,21 +1,22 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * What is done to the processes of a dump or a restore from outside, by who keeps them, while the worker of ckpt/job.h is in their
- * namespaces. In this order:
+ * The supervisor's part of a dump or restore. It acts on the processes from outside while the worker
+ * (ckpt/job.h) runs in their namespaces. The order is:
  *
- *	the processes			the worker	outside
- *	dump	run					ckpt_dump_prepare()
- *					CKPT_READY
- *		are stopped by CRIU			ckpt_dump_look(), as soon as all stand
- *					CKPT_HELD
- *		stand still				ckpt_dump_recheck(), ckpt_dump_rest()
- *		run on here after all			ckpt_dump_undo()
- *	restore	are here, stand still	CKPT_HELD	ckpt_restore_check(), ckpt_restore_rest()
- *		may run here				ckpt_restore_connect()
- *					CKPT_RUNS
- *	both	run					ckpt_runs()
+ *            processes         worker      supervisor
+ *   dump     running                       ckpt_dump_prepare()
+ *                              CKPT_READY
+ *            stopped by CRIU               ckpt_dump_look(), as soon as all are stopped
+ *                              CKPT_HELD
+ *            frozen                        ckpt_dump_recheck(), ckpt_dump_rest()
+ *            resume on abort               ckpt_dump_undo()
+ *   restore  restored, frozen  CKPT_HELD   ckpt_restore_check(), ckpt_restore_rest()
+ *            about to resume               ckpt_restore_connect()
+ *                              CKPT_RUNS
+ *   both     running                       ckpt_runs()
  *
- * Errors are negative errnos, with a line in `error` where there is one. Pids are this node's, with a 0 at the end.
+ * Errors are negative errnos, with a message in `error` where that parameter exists. PID lists hold host
+ * PIDs and are 0-terminated.
  */
 #ifndef SSI_CKPT_OUTSIDE_H
 #define SSI_CKPT_OUTSIDE_H
@@ -24,43 +25,56 @@
 #include "ckpt/refusals.h"
 #include "ckpt/sockets.h"
 
-/* Borrows all that it points to. */
+/* All pointers are borrowed. */
 struct ckpt_outside {
-	const char *dir;     /* the images */
-	const char *streams; /* dump: its name for ssi-streams; NULL: nothing follows it */
-	const char *home;    /* dump: the node where it was started; "": not known */
+	const char *dir;     /* image directory */
+	const char *streams; /* dump: the application's name in ssi-streams; NULL disables relaying */
+	const char *home;    /* dump: the application's home node, or "" if unknown */
 	enum ckpt_tcp tcp;
-	bool accepts;	      /* dump: connections that wait for accept() go, too */
+	bool accepts;	      /* dump: also migrate connections waiting for accept() */
 	int64_t frozen_at_ms; /* restore: see struct ckpt_job */
-	pid_t *(*pids)(void); /* the processes, as they are just then; caller frees */
-	void (*lost)(const char *what,
-		     int err); /* they run all the same; err: negative errno, 0: `what` says all */
+	pid_t *(*pids)(void); /* returns the current processes; the caller frees the list */
+	/* Reports a non-fatal loss. err is -errno, or 0 if `what` is the complete message. */
+	void (*lost)(const char *what, int err);
 };
 
-/* Dump, they run: what is looked up before they stand still. `data`: directories, NULL at the end. 0 or -errno. */
+/*
+ * Collects the state that can be read before the freeze. `data` is the NULL-terminated list of data
+ * directories. Returns 0 or -errno.
+ */
 int ckpt_dump_prepare(const struct ckpt_outside *o, const pid_t *pids, char *const *data);
-/* Dump, all stand still, CRIU writes: what takes long is looked at meanwhile. */
+/* Does the slow inspections of the frozen processes while CRIU is writing the images. */
 void ckpt_dump_look(const struct ckpt_outside *o, const pid_t *pids);
-/* Dump: have they been connected with a program outside, or mounted anything, since ckpt_check()? Then they have to run on; -EISCONN: connected. */
+/*
+ * Checks whether the processes have connected to an outside program (-EISCONN) or mounted a file system
+ * since ckpt_check(). On error, the dump must be aborted.
+ */
 int ckpt_dump_recheck(const struct ckpt_outside *o, const pid_t *pids, char error[CKPT_ERROR_MAX]);
 /*
- * Dump: compares CRIU's images with what the kernel has and writes what CRIU does not know of. Returns how many TCP connections there
- * are; -ENOSPC: the images have no room. users: how many fds refer to each of the pipes.
+ * Compares CRIU's images with the kernel's state, and saves the state that CRIU does not cover. Returns the
+ * number of TCP connections or -errno, with -ENOSPC if the image directory is full. `users` receives the
+ * number of fds that refer to each of `pipes`.
  */
 int ckpt_dump_rest(const struct ckpt_outside *o, const pid_t *pids, const uint64_t pipes[3], int users[3],
 		   char error[CKPT_ERROR_MAX]);
-/* Dump: connections that were written, or accepted in their stead, go on here. */
+/*
+ * After an aborted dump, resumes the connections that were exported or accepted on the application's
+ * behalf.
+ */
 void ckpt_dump_undo(const struct ckpt_outside *o, const pid_t *pids);
 
-/* Restore: is what arrived what left? Then it gets its connections, which are silent still. all: of ckpt_open_read(). */
+/*
+ * Verifies the restored processes against the images, and then imports their connections, which stay
+ * inactive. `all` comes from ckpt_open_read().
+ */
 int ckpt_restore_check(const struct ckpt_outside *o, const pid_t *pids, const struct ckpt_open *all,
 		       char error[CKPT_ERROR_MAX]);
-/* Restore: what cannot fail, and may take as long as the cluster needs to agree that they run here. */
+/* Does the restore steps that cannot fail. They overlap with the cluster's agreement on the switchover. */
 void ckpt_restore_rest(const struct ckpt_outside *o, const pid_t *pids, const struct ckpt_open *all);
-/* Restore: they are this node's, and about to run: nothing keeps their connections silent any more. */
+/* Activates the connections once this node owns the processes, just before they resume. */
 void ckpt_restore_connect(const struct ckpt_outside *o);
 
-/* They run: their threads get back what they had. */
+/* Restores the scheduling attributes of the threads once the processes are running. */
 void ckpt_runs(const pid_t *pids, const char *dir);
 
 #endif

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Whose the files are that processes have. The target may have another user's of the same name, size and mode: root's
- * /tmp/krb5cc_0 there is not for who had one of his own here. It is written when all stand still, for each file by
- * the name that /proc shows, which is CRIU's, too.
+ * Records the owners of open files. The target may have another user's file with the same path, size and
+ * mode: a user who had a private /tmp/krb5cc_0 on the source must not get root's. The list is written
+ * during the freeze and keyed by the path shown in /proc, which CRIU also uses.
  */
 #include "ckpt/owners.h"
 
@@ -16,7 +16,10 @@
 #include "userland/lib/grow.h"
 #include "userland/lib/owner.h"
 
-/* Of a log that one of root's processes has open: who rotates logs gives them to others, and root may open any. */
+/*
+ * Wildcard owner for logs opened by root. Log rotation changes their owner, and root may open any file
+ * anyway.
+ */
 #define ANYBODY ((uid_t) - 1)
 
 void owners_put(FILE *f, const struct ckpt_file *file)
@@ -26,7 +29,7 @@ void owners_put(FILE *f, const struct ckpt_file *file)
 	if (files_of_node(file->name))
 		return;
 	fprintf(f, "%u %u %s%c", uid, file->st.st_gid, file->name, 0);
-	if (file->user == file->st.st_uid) /* one of them has to fit */
+	if (file->user == file->st.st_uid) /* either record may match */
 		fprintf(f, "%u %u %s%c", uid, OWNER_ITSELF, file->name, 0);
 }
 
@@ -74,7 +77,7 @@ void owners_free(struct owners *o)
 	free(o->list);
 }
 
-/* Of what was removed there may be several of one name. */
+/* Several deleted files may have the same name. */
 int owners_fit(const struct owners *o, const char *name, const struct stat *st, bool writes)
 {
 	const struct owner key = {.name = (char *)name}, *end = o->list + o->n;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Whose the files were that processes had, as ckpt_still() wrote it; see owners.c. */
+/* The owners of the processes' open files, as saved by ckpt_still(). See owners.c. */
 #ifndef SSI_CKPT_OWNERS_H
 #define SSI_CKPT_OWNERS_H
 
@@ -10,19 +10,22 @@
 
 #include "ckpt/files.h"
 
-#define OWNERS_FILE "owners" /* beside the images */
+#define OWNERS_FILE "owners" /* in the image directory */
 
 struct owner;
 struct owners {
 	struct owner *list; /* sorted by name */
-	size_t n, size;	    /* size: bytes */
+	size_t n, size;	    /* size is in bytes */
 };
 
 void owners_put(FILE *f, const struct ckpt_file *file);
-/* 0; -ENOENT: the images are from who does not write it; or -errno. */
+/* Returns 0, -ENOENT if the images come from a version that does not write this file, or another -errno. */
 int owners_load(struct owners *o, int images);
 void owners_free(struct owners *o);
-/* Is `st` a file for who had the one of that name? 1, 0, or -ENOENT: nobody had one. */
+/*
+ * Returns 1 if the owner in `st` is acceptable for the file saved under `name`, 0 if it is not, or -ENOENT
+ * if no such file was saved.
+ */
 int owners_fit(const struct owners *o, const char *name, const struct stat *st, bool writes);
 
 #endif

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See pack.h. */
+/* Adaptive LZ4 compression of image blocks. */
 #include "ckpt/pack.h"
 
 #include <errno.h>
@@ -7,9 +7,9 @@
 #include <stdlib.h>
 #include <time.h>
 
-#define WORTH	  4096 /* bytes */
-#define TRY_AGAIN 16   /* blocks */
-#define FAST	  4    /* acceleration of LZ4: packs a little less, in half the time */
+#define MIN_BYTES      4096 /* smaller blocks are not compressed */
+#define PROBE_INTERVAL 16   /* blocks between trials of the slower mode */
+#define FAST	       4    /* LZ4 acceleration: slightly larger output in half the time */
 
 static int64_t now_ns(void)
 {
@@ -36,11 +36,11 @@ size_t pack_room(void)
 	return (size_t)LZ4_compressBound(PACK_BLOCK);
 }
 
-static bool worth_it(const struct pack *p)
+static bool should_compress(const struct pack *p)
 {
 	bool better = !p->cost[1] || (p->cost[0] && p->cost[1] < p->cost[0]);
 
-	return p->blocks % TRY_AGAIN == TRY_AGAIN - 1 ? !better : better;
+	return p->blocks % PROBE_INTERVAL == PROBE_INTERVAL - 1 ? !better : better;
 }
 
 size_t pack_block(struct pack *p, const char *data, size_t len)
@@ -48,7 +48,7 @@ size_t pack_block(struct pack *p, const char *data, size_t len)
 	int n = 0;
 
 	p->since_ns = now_ns();
-	p->packed = len >= WORTH && worth_it(p);
+	p->packed = len >= MIN_BYTES && should_compress(p);
 	if (p->packed)
 		n = LZ4_compress_fast(data, p->buf, (int)len, (int)pack_room(), FAST);
 	return n > 0 && (size_t)n < len ? (size_t)n : 0;
@@ -58,7 +58,7 @@ void pack_sent(struct pack *p, size_t len)
 {
 	double cost = (double)(now_ns() - p->since_ns) / (double)len, *mean = &p->cost[p->packed];
 
-	if (len < WORTH)
+	if (len < MIN_BYTES)
 		return;
 	p->blocks++;
 	*mean = *mean ? (*mean * 3 + cost) / 4 : cost;

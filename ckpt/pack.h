@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Memory is mostly easy to pack, but on a fast network sending it as it is may take less time than packing. So both are tried, and
- * the one goes on that took less for each byte; now and then the other has another chance.
+ * Adaptive LZ4 compression. Memory usually compresses well, but on a fast network it may be quicker to send
+ * it uncompressed. Both modes are timed and the one with the lower cost per byte is used. The other is
+ * retried periodically.
  */
 #ifndef SSI_CKPT_PACK_H
 #define SSI_CKPT_PACK_H
@@ -10,24 +11,30 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define PACK_BLOCK (256 << 10) /* bytes at once, at most */
+#define PACK_BLOCK (256 << 10) /* maximum block size in bytes */
 
 struct pack {
-	char *buf;	/* of pack_new() */
-	double cost[2]; /* plain, packed: ns for each byte, of late; 0: not known */
+	char *buf;	/* allocated by pack_new() */
+	double cost[2]; /* recent ns per byte, uncompressed and compressed; 0 if unknown */
 	unsigned int blocks;
-	bool packed; /* the last one */
+	bool packed; /* mode used for the last block */
 	int64_t since_ns;
 };
 
-int pack_new(struct pack *p); /* 0 or -ENOMEM */
+int pack_new(struct pack *p); /* returns 0 or -ENOMEM */
 void pack_free(struct pack *p);
 
-/* How long the block is now, in p->buf; 0: send it as it is. pack_sent() after that. */
+/*
+ * Returns the compressed length in p->buf, or 0 if the block should be sent uncompressed. Call pack_sent()
+ * after sending it.
+ */
 size_t pack_block(struct pack *p, const char *data, size_t len);
 void pack_sent(struct pack *p, size_t len);
 
-/* How much room packed blocks need; whether this one becomes `len` bytes. */
+/*
+ * pack_room() returns the maximum size of a compressed block. pack_open() decompresses a block and returns
+ * true if it yields exactly `len` bytes.
+ */
 size_t pack_room(void);
 bool pack_open(const char *packed, size_t n, char *data, size_t len);
 

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See pagemap.h. The messages of an image: one with the number of the file with the pages, and one for each run of pages. */
+/*
+ * Reads and writes pagemap images. An image has one message with the ID of the pages file, followed by one
+ * message per run of pages.
+ */
 #include "ckpt/pagemap.h"
 
 #include <dirent.h>
@@ -14,7 +17,7 @@
 #include "ckpt/images.h"
 #include "userland/lib/cleanup.h"
 
-#define ROUNDS ".rounds" /* the parent that it had */
+#define ROUNDS ".rounds" /* the original parent link */
 
 enum head_field { HEAD_PAGES_ID = 1 };
 enum run_field { RUN_START = 1, RUN_PAGES_32 = 2, RUN_IN_PARENT = 3, RUN_FLAGS = 4, RUN_PAGES = 5 };
@@ -22,15 +25,15 @@ enum run_field { RUN_START = 1, RUN_PAGES_32 = 2, RUN_IN_PARENT = 3, RUN_FLAGS =
 struct entry {
 	uint64_t start, pages, offset;
 	unsigned int flags;
-	unsigned int round; /* counted from this image */
+	unsigned int round; /* relative to this image */
 };
 
 struct image {
 	struct entry *entry;
-	size_t n, at; /* at: nobody asks for what lies before it any more */
+	size_t n, at; /* at is a cursor; lookups only move forward */
 };
 
-/* ---- one image ----------------------------------------------------------------------------- */
+/* ---- a single image ---- */
 
 static int parse_head(struct rpc_reader *file, uint32_t *pages_id)
 {
@@ -111,7 +114,7 @@ static int read_image(int dir, int pid, struct image *out, uint32_t *pages_id)
 	return err ?: parse((struct rpc_reader){data, data + size}, out, pages_id);
 }
 
-/* ---- the rounds together ------------------------------------------------------------------- */
+/* ---- the chain of iterations ---- */
 
 struct chain {
 	struct image image[PAGEMAP_ROUNDS];
@@ -142,7 +145,7 @@ int pagemap_add(struct pagemap *m, const struct pagemap_run *r)
 	return 0;
 }
 
-/* The pages from `start` to `end` as this round has them, or those before it. */
+/* Locates the pages from `start` to `end` in this iteration or in earlier ones. */
 static int resolve(struct chain *c, unsigned int round, uint64_t start, uint64_t end)
 {
 	struct image *i = &c->image[round];
@@ -173,7 +176,7 @@ static int resolve(struct chain *c, unsigned int round, uint64_t start, uint64_t
 	return err;
 }
 
-/* What was read when that round came, as an image that has all. */
+/* Loads the runs that were cached when this iteration arrived, as one self-contained image. */
 static int read_runs(struct chain *c, int dir, int pid)
 {
 	struct image *i = &c->image[c->n];
@@ -199,7 +202,7 @@ static int read_runs(struct chain *c, int dir, int pid)
 	return err ?: i->entry ? 0 : -ENOMEM;
 }
 
-/* All images of the process. What began after a round is not in its directory. */
+/* Reads all images of the process. An iteration has no image for a process that started after it. */
 static int read_chain(struct chain *c, int dir, int pid)
 {
 	int at = dup(dir), err = at < 0 ? -errno : 0;
@@ -287,7 +290,7 @@ static int put_all(FILE *f, const void *arg)
 		unsigned int what = w->flags(&m->run[i]);
 		uint64_t pages = m->run[i].pages;
 
-		/* where they lie is of no interest there */
+		/* Merge adjacent runs. The image does not record file offsets. */
 		for (next = i + 1; next < m->n && w->flags(&m->run[next]) == what &&
 				   m->run[next].start == m->run[i].start + pages * PAGEMAP_PAGE;
 		     next++)
@@ -306,7 +309,7 @@ int pagemap_write(const struct pagemap *m, int dir, int pid, pagemap_flags_fn *f
 	return criu_image_replace(dir, name, put_all, &(struct written){m, flags});
 }
 
-/* ---- for ourselves: numbers of this machine ------------------------------------------------ */
+/* ---- private format, in host byte order ---- */
 
 static int put_plain(FILE *f, const void *arg)
 {
@@ -375,7 +378,9 @@ int pagemap_pages(const struct pagemap *m, int dir, unsigned int round)
 	return fd < 0 ? -errno : fd;
 }
 
-/* All there are, then fn: a directory that changes while it is read may have no end. */
+/*
+ * Lists all processes before calling fn, because reading a directory while modifying it might never finish.
+ */
 int pagemap_each(int dir, int (*fn)(void *arg, int dir, int pid), void *arg)
 {
 	int fd = openat(dir, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC), err = 0, pid, end;

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The TCP and UDP sockets of a node by their addresses, so that both ends of what stays on it are known; see peers.c. */
+/*
+ * A node's TCP and UDP sockets, indexed by address so that both ends of a node-local connection can be
+ * found.
+ */
 #ifndef SSI_CKPT_PEERS_H
 #define SSI_CKPT_PEERS_H
 
@@ -11,25 +14,28 @@
 #include <sys/types.h>
 
 struct peer {
-	struct in6_addr laddr, raddr; /* IPv4 as ::ffff:a.b.c.d; raddr :: : not connected */
-	uint16_t lport, rport;	      /* network order */
-	uint8_t protocol, state;      /* IPPROTO_TCP, IPPROTO_UDP; TCP_... */
-	uint32_t unsent;	      /* bytes that its other end has not confirmed */
-	uint32_t unread;	      /* ... that its program has not read; of a listener, connections */
-	ino_t inode;		      /* 0: no program has it */
+	struct in6_addr laddr, raddr; /* IPv4 is mapped to ::ffff:a.b.c.d; raddr is :: if unconnected */
+	uint16_t lport, rport;	      /* network byte order */
+	uint8_t protocol, state;      /* IPPROTO_TCP or IPPROTO_UDP; TCP_* state */
+	uint32_t unsent;	      /* bytes not yet acknowledged by the peer */
+	uint32_t unread;	      /* unread bytes, or pending connections for a listener */
+	ino_t inode;		      /* 0 if no process holds the socket */
 };
 
 struct peers {
-	struct peer *sock; /* caller frees */
+	struct peer *sock; /* freed by the caller */
 	size_t n, size;
 };
 
 void peers_add(struct peers *p, const struct inet_diag_msg *m, int protocol);
-/* After the last one, before the others. */
+/* Call after the last peers_add() and before any lookup. */
 void peers_sort(struct peers *p);
-/* The other end of a connection of this node with itself, or NULL: elsewhere, or gone. Of UDP whoever gets its datagrams. */
+/*
+ * Returns the other end of a node-local connection, or NULL if it is remote or gone. For UDP, returns the
+ * socket that receives the datagrams.
+ */
 const struct peer *peers_other(const struct peers *p, const struct peer *one);
-/* Who accepts, or gets datagrams, at this address and port; NULL: nobody. */
+/* Returns the socket that listens or receives datagrams at this address and port, or NULL. */
 const struct peer *peers_server(const struct peers *p, int protocol, const struct in6_addr *addr,
 				uint16_t port);
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * See pipes.h. CRIU writes such a pipe like any other, and would make a fresh one whose other end nobody has. So it learns from its images
- * that a plugin opens these files.
+ * Migrates pipes that lead outside the application. CRIU dumps such a pipe like any other and would restore
+ * a new pipe with no peer. The images are therefore patched to say that a plugin opens these files.
  */
 #include "ckpt/pipes.h"
 
@@ -27,22 +27,22 @@ enum pipe_field { PIPE_THING = 2, PIPE_FLAGS, PIPE_SIGNALS };
 enum fifo_more { FIFO_THING = 2 };
 enum { FILE_SIGNALS = 5 };
 enum { ENTRY_TYPE = 1, ENTRY_EXTERNAL = 15, EXTERNAL_ID = 1, EXTERNAL_SIGNALS = 5, FD_TYPE = 3 };
-#define HELD_MAX  4096 /* CRIU does not take that many */
-#define BY_PLUGIN 16   /* the type of what is in ENTRY_EXTERNAL */
+#define HELD_MAX  4096 /* more pipes than CRIU supports */
+#define BY_PLUGIN 16   /* CRIU's file type for ENTRY_EXTERNAL */
 
-/* An open file of the images that is one end of a pipe, or both. */
+/* An open file in the images that refers to one or both ends of a pipe. */
 struct end {
 	uint32_t id, pipe, flags;
-	uint64_t file;		   /* of a named one: the entry that has its flags; else 0 */
-	struct rpc_reader signals; /* who gets them (F_SETOWN) */
-	bool outside;		   /* ssi-streams has its pipe */
+	uint64_t file;		   /* for a FIFO, ID of the entry with its flags; otherwise 0 */
+	struct rpc_reader signals; /* signal owner (F_SETOWN) */
+	bool outside;		   /* ssi-streams holds this pipe */
 };
 
 struct ends {
-	struct end *at; /* by pipe, or by id */
-	size_t n, size; /* size: bytes */
+	struct end *at; /* sorted by pipe or by id */
+	size_t n, size; /* size is in bytes */
 	unsigned char *data;
-	struct rpc_reader all; /* of files.img, in `data` */
+	struct rpc_reader all; /* messages of files.img, pointing into `data` */
 };
 
 static void ends_free(struct ends *e)
@@ -53,7 +53,7 @@ static void ends_free(struct ends *e)
 
 #define _ends_ _cleanup_(ends_free) struct ends
 
-/* ---- what the images say ---------------------------------------------------------------------------- */
+/* ---- reading the images ---- */
 
 static void add(struct ends *e, struct rpc_reader entry)
 {
@@ -75,7 +75,7 @@ static void add(struct ends *e, struct rpc_reader entry)
 	e->at[e->n++] = end;
 }
 
-/* The entry of its name comes before that of a named pipe, or behind it. */
+/* Runs as a second pass, because a FIFO's file entry may come before or after the FIFO's own entry. */
 static void add_named(struct ends *e, struct rpc_reader entry)
 {
 	struct rpc_reader file = criu_field(entry, ENTRY_FILE).bytes;
@@ -113,10 +113,13 @@ static int read_ends(int dir, struct ends *e)
 
 /* ---- dump ------------------------------------------------------------------------------------------- */
 
-/* Named pipes of which the application has both ends, or alone the one that reads, by what others did with them while it ran. */
+/*
+ * How outside programs used each FIFO before the freeze. Covers FIFOs of which the application holds both
+ * ends or is the only reader.
+ */
 static struct noted {
 	ino_t inode;
-	enum streams_op how; /* 0: nobody else has it */
+	enum streams_op how; /* 0 if no outside program has it open */
 } *noted;
 static size_t noted_n, noted_size;
 
@@ -144,7 +147,7 @@ struct keep {
 	const char *app, *images;
 	const uint64_t *stdio;
 	struct ends ends;
-	uint32_t held[HELD_MAX]; /* pipes of which ssi-streams has the other end */
+	uint32_t held[HELD_MAX]; /* pipes whose other end ssi-streams holds */
 	size_t n_held;
 	int err;
 };
@@ -156,7 +159,7 @@ static int by_pipe(const void *a, const void *b)
 	return (x->pipe > y->pipe) - (x->pipe < y->pipe);
 }
 
-/* The application may have its other end, too, also in a message that it has not read. */
+/* Returns true if the application holds both ends, counting fds in unread SCM_RIGHTS messages. */
 static bool has_both(const struct ends *e, uint32_t pipe, struct end **first)
 {
 	const struct end key = {.pipe = pipe};
@@ -173,15 +176,15 @@ static bool has_both(const struct ends *e, uint32_t pipe, struct end **first)
 	return reads && writes;
 }
 
-/* Does anybody have the other end? */
-static bool leads_out(int fd)
+/* Returns true if any process holds the other end. */
+static bool has_peer(int fd)
 {
 	struct pollfd p = {.fd = fd};
 
 	return poll(&p, 1, 0) >= 0 && !(p.revents & (POLLHUP | POLLERR));
 }
 
-/* Those of which the application has both ends nobody else would tell. */
+/* Asks ssi-streams which pipes it holds. If the application has both ends, there is no other way to tell. */
 static void read_held(struct keep *k)
 {
 	_close_ int file = memfd_create("pipes", MFD_CLOEXEC);
@@ -201,18 +204,18 @@ static bool is_held(const struct keep *k, uint32_t pipe)
 	return i < k->n_held;
 }
 
-/* 0: it is the application's alone. */
-static enum streams_op how_to_take(const struct keep *k, ino_t inode, bool both, int fd)
+/* Returns the request to send to ssi-streams, or 0 if only the application uses the pipe. */
+static enum streams_op choose_handover(const struct keep *k, ino_t inode, bool both, int fd)
 {
 	const struct noted *is = find_noted(inode);
 
 	if (both && !is_held(k, (uint32_t)inode))
 		return is ? is->how : (enum streams_op)0;
-	/* Of one that is held somebody may open the other end again. */
-	return both || is || is_held(k, (uint32_t)inode) || leads_out(fd) ? STREAMS_TAKE : (enum streams_op)0;
+	/* If ssi-streams holds the pipe, a program may reopen the other end later. */
+	return both || is || is_held(k, (uint32_t)inode) || has_peer(fd) ? STREAMS_TAKE : (enum streams_op)0;
 }
 
-static int take(const struct keep *k, enum streams_op how, uint32_t pipe, int fd)
+static int hand_over(const struct keep *k, enum streams_op how, uint32_t pipe, int fd)
 {
 	char path[PATH_MAX];
 	_close_ int file = -1;
@@ -238,11 +241,11 @@ static void keep_one(void *arg, const struct ckpt_fd *f)
 	both = has_both(&k->ends, pipe, &first);
 	if (!first || first->outside)
 		return;
-	first->outside = true; /* looked at */
+	first->outside = true; /* used here to mark the pipe as handled */
 	fd = fds_get(f);
-	how = fd < 0 ? (enum streams_op)0 : how_to_take(k, f->st.st_ino, both, fd);
+	how = fd < 0 ? (enum streams_op)0 : choose_handover(k, f->st.st_ino, both, fd);
 	if (how)
-		k->err = take(k, how, pipe, fd) ?: k->err;
+		k->err = hand_over(k, how, pipe, fd) ?: k->err;
 }
 
 int pipes_keep(const struct ckpt_open *all, const char *app, const uint64_t stdio[3], const char *images)
@@ -279,8 +282,8 @@ static const struct end *outside(const struct ends *e, uint64_t id)
 	return is && is->outside ? is : NULL;
 }
 
-/* Which are they? A link for each tells the plugin what it is to open. */
-static int look_outside(int dir, struct ends *e, bool *any)
+/* Finds the pipes that ssi-streams holds. A symlink for each end tells the plugin what to open. */
+static int find_external_ends(int dir, struct ends *e, bool *any)
 {
 	char name[32], says[32];
 	int err = 0;
@@ -300,8 +303,8 @@ static int look_outside(int dir, struct ends *e, bool *any)
 	return err;
 }
 
-/* A message with more fields. Of one that comes twice the last one counts. */
-static int put_with(FILE *f, struct rpc_reader m, const struct criu_rpc *more)
+/* Writes a message with fields appended. If a field occurs twice, the last value wins. */
+static int put_with_fields(FILE *f, struct rpc_reader m, const struct criu_rpc *more)
 {
 	size_t had = (size_t)(m.end - m.at);
 	_free_ char *whole = more->failed ? NULL : malloc(had + more->len);
@@ -326,7 +329,7 @@ static int put_file(FILE *f, struct rpc_reader entry, const struct end *end)
 	rpc_put_message(&external, EXTERNAL_SIGNALS, &signals);
 	rpc_put_int(&more, ENTRY_TYPE, BY_PLUGIN);
 	rpc_put_message(&more, ENTRY_EXTERNAL, &external);
-	return put_with(f, entry, &more);
+	return put_with_fields(f, entry, &more);
 }
 
 static int put_open(FILE *f, struct rpc_reader open)
@@ -334,7 +337,7 @@ static int put_open(FILE *f, struct rpc_reader open)
 	struct criu_rpc more = {0};
 
 	rpc_put_int(&more, FD_TYPE, BY_PLUGIN);
-	return put_with(f, open, &more);
+	return put_with_fields(f, open, &more);
 }
 
 struct image {
@@ -360,7 +363,7 @@ static int put_image(FILE *f, const void *arg)
 	return err;
 }
 
-/* Whose file it is, is said there once more. */
+/* The fdinfo images repeat each file's type, so they must be patched too. */
 static int mark_open(int dir, const char *name, const struct ends *ends)
 {
 	_free_ unsigned char *data = NULL;
@@ -392,7 +395,7 @@ int pipes_mark(const char *images)
 	_ends_ ends = {0};
 	struct image files = {.kind = CRIU_IMAGE_FILES, .ends = &ends};
 	bool any = false;
-	int err = dir < 0 ? -errno : read_ends(dir, &ends) ?: look_outside(dir, &ends, &any);
+	int err = dir < 0 ? -errno : read_ends(dir, &ends) ?: find_external_ends(dir, &ends, &any);
 
 	if (err || !any)
 		return err;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Pipes, named ones too, whose other end a program outside of the application has: ssi-streams stands in for that where the application
- * goes, and for the application where it was. See userland/run/streams/README.md.
+ * Pipes and FIFOs whose other end is held outside the application. ssi-streams acts as that other end on
+ * the target node, and as the application's end on the source node. See userland/run/streams/README.md.
  */
 #ifndef SSI_CKPT_PIPES_H
 #define SSI_CKPT_PIPES_H
@@ -12,14 +12,21 @@
 
 #include "ckpt/sockets.h"
 
-/* They run, and have both ends of a named pipe: do others read what they write, or write what they read? pipes_keep() wants to know. */
+/*
+ * Records for pipes_keep() whether outside programs read from or write to a FIFO of which the application
+ * holds both ends. Called before the freeze.
+ */
 void pipes_note(ino_t inode, bool read, bool write);
 /*
- * Dump, all stand still, CRIU has written all: ssi-streams takes them. app: its name for that; NULL: none. stdio: the inodes of those that
- * lead to its supervisor. 0, or -errno: one would be cut off.
+ * Hands the pipes to ssi-streams. Call it during the freeze, after CRIU has written the images. `app` is
+ * the application's name in ssi-streams, or NULL. `stdio` holds the inodes of the pipes to the supervisor.
+ * Returns 0, or -errno if a pipe would be disconnected.
  */
 int pipes_keep(const struct ckpt_open *all, const char *app, const uint64_t stdio[3], const char *images);
-/* Restore, before CRIU looks at the images: it is to ask for them (preload/streams.c). 0 or -errno. */
+/*
+ * Before a restore, patches the images so that CRIU gets these pipes from the plugin (preload/streams.c).
+ * Returns 0 or -errno.
+ */
 int pipes_mark(const char *images);
 
 #endif

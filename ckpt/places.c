@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The names of UNIX sockets. CRIU removes whatever has one of them, then it binds the program's. So before that each must be nobody's: a
- * socket that is left of an earlier stay goes; where somebody listens, or something else is, the move is undone. What nobody had we take
- * until CRIU comes, for whoever wants to listen there meanwhile has to hear that it is in use.
+ * Reserves the paths of UNIX sockets for a restore. CRIU unlinks whatever is at such a path before binding,
+ * so each path must be unused. A stale socket from an earlier stay is removed; a live socket or any other
+ * file aborts the migration. Free paths are reserved until CRIU binds them, so that another program that
+ * tries to bind in the meantime gets EADDRINUSE.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -23,10 +24,10 @@
 #include "userland/lib/safe_path.h"
 #include "userland/lib/unix_name.h"
 
-#define EXTERNAL 1U /* CRIU's USK_EXTERN: another program's, with which it talks */
+#define EXTERNAL 1U /* CRIU's USK_EXTERN: a peer socket of another program */
 #define ASIDE	 ".netssi-left"
 
-/* Many connections have the name of the listener that they came by. */
+/* Paths already handled. All accepted connections repeat their listener's path. */
 struct seen {
 	char **paths;
 	size_t n, size;
@@ -34,7 +35,7 @@ struct seen {
 
 struct place {
 	char path[PATH_MAX];
-	int above; /* the directory; < 0: -errno */
+	int above; /* parent directory, or -errno */
 	const char *last;
 	uid_t owner;
 };
@@ -56,8 +57,11 @@ static void seen_free(struct seen *s)
 	free(s->paths);
 }
 
-/* False: this entry of the images is none, or was seen. The caller closes `above`. */
-static bool read_place(struct rpc_reader entry, struct seen *seen, struct place *p)
+/*
+ * Returns false if the entry is not one of the application's socket paths or was already handled. The
+ * caller closes `above`.
+ */
+static bool read_socket_path(struct rpc_reader entry, struct seen *seen, struct place *p)
 {
 	struct rpc_reader sock = criu_field(entry, ENTRY_UNIX).bytes;
 	_free_ char *name = sock.at ? criu_file_name(entry) : NULL;
@@ -72,8 +76,8 @@ static bool read_place(struct rpc_reader entry, struct seen *seen, struct place 
 	return true;
 }
 
-/* Calls fn for each of them until one fails. 0 or -errno. */
-static int each(const char *images, int (*fn)(const struct place *p, char *error), char *error)
+/* Calls fn for each socket path until one call fails. Returns 0 or -errno. */
+static int each_socket_path(const char *images, int (*fn)(const struct place *p, char *error), char *error)
 {
 	_close_ int dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	_free_ unsigned char *data = NULL;
@@ -87,16 +91,19 @@ static int each(const char *images, int (*fn)(const struct place *p, char *error
 	err = err ?: criu_image_begin(&all, CRIU_IMAGE_FILES);
 	while (!err && (err = criu_image_next(&all, &entry)) > 0) {
 		err = 0;
-		if (!read_place(entry, &seen, &p))
+		if (!read_socket_path(entry, &seen, &p))
 			continue;
-		err = p.above < 0 ? 0 : fn(&p, error); /* what is missing CRIU tells */
+		err = p.above < 0 ? 0 : fn(&p, error); /* CRIU reports missing directories */
 		close_fd(&p.above);
 	}
 	return err;
 }
 
-/* Removed is what was looked at: it gets another name first, and its own back when somebody was quicker than we. */
-static int remove_left(const struct place *p, const struct stat *left)
+/*
+ * Removes only the file that was examined. The file is renamed first, and renamed back if another process
+ * has replaced it in the meantime.
+ */
+static int remove_stale(const struct place *p, const struct stat *left)
 {
 	char aside[NAME_MAX + 1];
 	struct stat st;
@@ -110,8 +117,8 @@ static int remove_left(const struct place *p, const struct stat *left)
 	return -EADDRINUSE;
 }
 
-/* What can be bound there was not there. */
-static int take(const struct place *p)
+/* Reserves the path with bind(), which fails if the path exists. */
+static int bind_placeholder(const struct place *p)
 {
 	struct sockaddr_un sa = {.sun_family = AF_UNIX};
 	_close_ int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
@@ -122,7 +129,7 @@ static int take(const struct place *p)
 	return fd < 0 || bind(fd, (struct sockaddr *)&sa, sizeof(sa)) < 0 ? -errno : 0;
 }
 
-static int take_place(const struct place *p, char *error)
+static int reserve_path(const struct place *p, char *error)
 {
 	struct stat st;
 	int err = 0;
@@ -130,36 +137,36 @@ static int take_place(const struct place *p, char *error)
 	if (fstatat(p->above, p->last, &st, AT_SYMLINK_NOFOLLOW) == 0)
 		err = !S_ISSOCK(st.st_mode) || st.st_uid != p->owner || unix_name_taken(p->above, p->last)
 			      ? -EADDRINUSE
-			      : remove_left(p, &st);
-	err = err ?: take(p);
+			      : remove_stale(p, &st);
+	err = err ?: bind_placeholder(p);
 	if (err != -EADDRINUSE)
 		return 0;
-	snprintf(error, CKPT_ERROR_MAX, "%.900s: another program has its socket there on this node", p->path);
+	snprintf(error, CKPT_ERROR_MAX, "%.900s: another program uses this socket path on this node",
+		 p->path);
 	return err;
 }
 
 int ckpt_places_take(const char *images, char error[CKPT_ERROR_MAX])
 {
-	int err = each(images, take_place, error);
+	int err = each_socket_path(images, reserve_path, error);
 
 	if (err && err != -EADDRINUSE)
-		snprintf(error, CKPT_ERROR_MAX, "the images of its sockets cannot be read: %s",
-			 strerror(-err));
+		snprintf(error, CKPT_ERROR_MAX, "cannot read the sockets in the images: %s", strerror(-err));
 	return err;
 }
 
-static int leave_place(const struct place *p, char *error)
+static int release_path(const struct place *p, char *error)
 {
 	struct stat st;
 
 	(void)error;
 	if (fstatat(p->above, p->last, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISSOCK(st.st_mode) &&
 	    (st.st_uid == p->owner || st.st_uid == 0) && !unix_name_taken(p->above, p->last))
-		remove_left(p, &st);
+		remove_stale(p, &st);
 	return 0;
 }
 
 void ckpt_places_undo(const char *images)
 {
-	each(images, leave_place, NULL);
+	each_socket_path(images, release_path, NULL);
 }

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Who waits in poll(2) goes on waiting on the target. The kernel would go on by itself after a stop, with what it has noted
- * for that; CRIU cannot take the note along, and lets the call fail with EINTR. No signal came, and there are programs
- * that take it for the end (Varnish's worker). So the images say that the call is to be made again, with the timeout that it had.
- * (Whoever sleeps, or waits for a lock, gets the EINTR: the time that is left is known to him.)
+ * Keeps threads waiting in poll(2) across a migration. After a stop, the kernel resumes poll() from the
+ * thread's restart block. CRIU cannot save that block and makes the call fail with EINTR, which some
+ * programs, such as Varnish's worker, treat as a request to exit. The images are therefore patched to
+ * repeat the call with its original timeout. Sleeps and lock waits still get EINTR, because their callers
+ * know the remaining time.
  *
- * A thread that was stopped before, by a round or a debugger, is not in poll() any more but in restart_syscall(): its stack
- * tells what that stands for, and while it stands still only what was noted before.
+ * A thread that was stopped earlier, by a pre-copy iteration or a debugger, is in restart_syscall() instead
+ * of poll(). Its kernel stack reveals the original call, but not while the thread is stopped; then only an
+ * earlier record can identify it.
  */
 #include <dirent.h>
 #include <errno.h>
@@ -27,13 +29,13 @@
 
 #define POLL	   7
 #define RESTART	   219
-#define CALL_BYTES 2 /* the instruction */
+#define CALL_BYTES 2 /* length of the syscall instruction */
 #define VARINT_MAX 10
 
 enum core_field { CORE_X86 = 2, X86_REGS = 2 };
 enum regs_field { REGS_AX = 11, REGS_CALL = 16, REGS_IP = 17, REGS_SP = 20 };
 
-/* ---- before: which threads wait in it ------------------------------------------------------------ */
+/* ---- finding threads in poll() ---- */
 
 struct wait {
 	pid_t tid;
@@ -42,7 +44,7 @@ struct wait {
 
 static struct waits {
 	struct wait *list;
-	size_t n, size; /* size: bytes */
+	size_t n, size; /* size is in bytes */
 } known;
 
 static bool is_known(const struct wait *w)
@@ -53,7 +55,7 @@ static bool is_known(const struct wait *w)
 	return false;
 }
 
-/* As long as it does not stand still: then the stack shows only that. */
+/* Works only while the thread is not stopped. The stack of a stopped thread shows only the stop. */
 static bool restarts_poll(pid_t tid)
 {
 	char path[64], line[128] = "";
@@ -69,7 +71,7 @@ static bool restarts_poll(pid_t tid)
 	return polls;
 }
 
-static void look_at(struct waits *now, pid_t tid)
+static void note_thread(struct waits *now, pid_t tid)
 {
 	struct wait w = {.tid = tid};
 	char path[64];
@@ -102,7 +104,7 @@ void ckpt_polls_note(const pid_t *pids)
 		d = opendir(path);
 		while (d && (e = readdir(d)))
 			if (*e->d_name != '.')
-				look_at(&now, (pid_t)strtol(e->d_name, NULL, 10));
+				note_thread(&now, (pid_t)strtol(e->d_name, NULL, 10));
 		if (d)
 			closedir(d);
 	}
@@ -127,23 +129,23 @@ int ckpt_polls_save(const pid_t *pids, const char *dir)
 	return err;
 }
 
-/* ---- in the images --------------------------------------------------------------------------------- */
+/* ---- patching the images ---- */
 
 struct reg {
 	uint64_t value;
-	unsigned char *at; /* its bytes, which end before `end` */
+	unsigned char *at; /* start of the encoded value, which ends before `end` */
 	const unsigned char *end;
 };
 
-/* In as many bytes as there are. */
-static void set(const struct reg *r, uint64_t value)
+/* Overwrites the varint in place, keeping its encoded length. */
+static void set_register(const struct reg *r, uint64_t value)
 {
 	for (unsigned char *at = r->at; at < r->end; at++, value >>= 7)
 		*at = (unsigned char)((value & 0x7f) | (at + 1 < r->end ? 0x80 : 0));
 }
 
-/* A message in a message. */
-static struct rpc_reader inner(struct rpc_reader r, unsigned int field)
+/* Returns a nested message. */
+static struct rpc_reader nested_message(struct rpc_reader r, unsigned int field)
 {
 	struct rpc_field f;
 
@@ -153,8 +155,11 @@ static struct rpc_reader inner(struct rpc_reader r, unsigned int field)
 	return (struct rpc_reader){0};
 }
 
-/* The registers of a thread that CRIU lets return from poll() for no reason? Then it does not return. */
-static bool call_again(struct rpc_reader r, json_t *waits, const char *tid)
+/*
+ * If the registers show a poll() that CRIU would fail with a spurious EINTR, rewinds them to repeat the
+ * call and returns true.
+ */
+static bool rewind_poll(struct rpc_reader r, json_t *waits, const char *tid)
 {
 	struct reg reg[REGS_SP + 1] = {0};
 	struct rpc_field f;
@@ -162,7 +167,7 @@ static bool call_again(struct rpc_reader r, json_t *waits, const char *tid)
 	json_t *sp = json_object_get(waits, tid);
 
 	while (rpc_next(&r, &f) > 0) {
-		/* the number of a field below 16 takes a byte, that of one below 2048 two */
+		/* The tag takes one byte for field numbers below 16, and two bytes below 2048. */
 		if (f.number <= REGS_SP)
 			reg[f.number] = (struct reg){f.value, at + (f.number < 16 ? 1 : 2), r.at};
 		at = (unsigned char *)r.at;
@@ -171,20 +176,20 @@ static bool call_again(struct rpc_reader r, json_t *waits, const char *tid)
 	    (reg[REGS_CALL].value != POLL && (reg[REGS_CALL].value != RESTART || !sp ||
 					      (uint64_t)json_integer_value(sp) != reg[REGS_SP].value)))
 		return false;
-	set(&reg[REGS_AX], POLL);
-	set(&reg[REGS_IP], reg[REGS_IP].value - CALL_BYTES);
+	set_register(&reg[REGS_AX], POLL);
+	set_register(&reg[REGS_IP], reg[REGS_IP].value - CALL_BYTES);
 	return true;
 }
 
-static void edit(int dir, const char *name, const char *tid, json_t *waits)
+static void patch_core_image(int dir, const char *name, const char *tid, json_t *waits)
 {
 	_free_ unsigned char *data = NULL;
 	struct rpc_reader core, regs;
 
 	if (criu_image_only(dir, name, CRIU_IMAGE_CORE, &data, &core) < 0)
 		return;
-	regs = inner(inner(core, CORE_X86), X86_REGS);
-	if (regs.at && call_again(regs, waits, tid))
+	regs = nested_message(nested_message(core, CORE_X86), X86_REGS);
+	if (regs.at && rewind_poll(regs, waits, tid))
 		criu_image_replace_only(dir, name, CRIU_IMAGE_CORE, core.at, (size_t)(core.end - core.at));
 }
 
@@ -202,14 +207,14 @@ void ckpt_polls_again(const char *images)
 		if (sscanf(e->d_name, "core-%d.img%n", &tid, &end) != 1 || e->d_name[end])
 			continue;
 		snprintf(number, sizeof(number), "%d", tid);
-		edit(fd, e->d_name, number, waits);
+		patch_core_image(fd, e->d_name, number, waits);
 	}
 	if (d)
 		closedir(d);
 	json_decref(waits);
 }
 
-#else /* there CRIU's EINTR stays */
+#else /* on other architectures, poll() returns EINTR */
 
 void ckpt_polls_note(const pid_t *pids)
 {

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * What frozen sockets hold for their program, and CRIU does not carry: datagrams that were not read, and connections
- * that were not accepted. Datagrams are looked at without being taken, so that an undone move finds them where they
- * were. Connections have to be accepted to be looked at; after that they are silent, and go with us. Nobody can put one
- * back into its listener: where the program goes on, here or there, the kernel makes it anew (bpf/embryo.h).
+ * Saves socket queues that CRIU does not migrate: unread datagrams and unaccepted connections. Datagrams
+ * are only peeked at, so they are still queued if the migration is aborted. Connections must be accepted to
+ * be inspected; they then stay in repair mode and belong to this process. They cannot be put back into the
+ * accept queue, so the kernel recreates them on whichever node the program resumes (bpf/embryo.h).
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -42,13 +42,14 @@ struct records {
 
 struct saving {
 	struct holding holding;
-	struct records all, inner; /* of the application with itself, over the loopback: see inner.c */
-	struct records datagrams;  /* that came over the loopback, see datagrams.c */
+	/* inner: the application's loopback connections to itself; see inner.c */
+	struct records all, inner;
+	struct records datagrams; /* loopback datagrams; see datagrams.c */
 	bool connections;
 	uint8_t *buffer;
 };
 
-/* Connections that were accepted for the program, in repair mode. */
+/* Connections accepted on the program's behalf, held in repair mode. */
 static int *taken;
 static size_t n_taken, taken_size;
 
@@ -61,7 +62,7 @@ static void put(struct records *r, const void *data, size_t len)
 	r->len += len;
 }
 
-/* An IPv4 address in one of IPv6 is what it was on the wire. */
+/* Stores an IPv4-mapped address as IPv4, as it appeared on the wire. */
 static void put_addr6(struct queued *q, uint8_t out[16], const struct in6_addr *a)
 {
 	memset(out, 0, 16);
@@ -91,7 +92,7 @@ static __be16 put_sockaddr(struct queued *q, uint8_t out[16], const struct socka
 
 /* ---- datagrams ------------------------------------------------------------------------------------- */
 
-/* What must be on so that a datagram comes with all that its headers said. */
+/* Options that must be enabled to receive a datagram's header fields as control messages. */
 static const struct {
 	int family, level, name;
 } wanted[] = {
@@ -102,7 +103,7 @@ static const struct {
 
 #define WANTED (sizeof(wanted) / sizeof(wanted[0]))
 
-static void want(int fd, int family, int was[WANTED])
+static void enable_cmsgs(int fd, int family, int was[WANTED])
 {
 	static const int on = 1;
 
@@ -117,14 +118,14 @@ static void want(int fd, int family, int was[WANTED])
 	}
 }
 
-static void unwant(int fd, const int was[WANTED])
+static void restore_cmsgs(int fd, const int was[WANTED])
 {
 	for (size_t i = 0; i < WANTED; i++)
 		if (!was[i])
 			setsockopt(fd, wanted[i].level, wanted[i].name, &was[i], sizeof(was[i]));
 }
 
-/* segment: the size of those that the kernel has merged into one, or 0. */
+/* `segment` receives the GRO segment size if the kernel has merged datagrams, and otherwise stays 0. */
 static void read_control(struct queued *q, struct msghdr *m, size_t *segment)
 {
 	int value;
@@ -170,7 +171,7 @@ static void put_datagrams(struct saving *s, struct queued *q, size_t len, size_t
 	} while (len);
 }
 
-/* The next one; false: there are no more. */
+/* Saves the next datagram. Returns false if there are no more. */
 static bool peek_datagram(struct saving *s, int fd, __be16 lport)
 {
 	char control[512] __attribute__((aligned(8)));
@@ -186,7 +187,7 @@ static bool peek_datagram(struct saving *s, int fd, __be16 lport)
 	struct queued q = {.kind = QUEUED_DATAGRAM, .ttl = 64, .lport = lport};
 	size_t segment = 0;
 
-	/* An error that waits is told first, and does not say that there is nothing. */
+	/* A pending socket error is returned first and does not mean that the queue is empty. */
 	for (int i = 0; i < ERRORS_MAX && n < 0 && (!i || errno != EAGAIN); i++)
 		n = recvmsg(fd, &m, MSG_PEEK | MSG_DONTWAIT);
 	if (n < 0)
@@ -213,10 +214,10 @@ static void save_datagrams(struct saving *s, int fd)
 	getsockopt(fd, SOL_SOCKET, SO_PEEK_OFF, &peek, &len);
 	if (setsockopt(fd, SOL_SOCKET, SO_PEEK_OFF, &begin, sizeof(begin)) < 0)
 		return;
-	want(fd, own.ss_family, was);
+	enable_cmsgs(fd, own.ss_family, was);
 	while (peek_datagram(s, fd, lport))
 		;
-	unwant(fd, was);
+	restore_cmsgs(fd, was);
 	setsockopt(fd, SOL_SOCKET, SO_PEEK_OFF, &peek, sizeof(peek));
 }
 
@@ -241,7 +242,7 @@ static uint32_t next_seq(int fd, int queue)
 	return tcp_set(fd, TCP_REPAIR_QUEUE, queue) ? tcp_get(fd, TCP_QUEUE_SEQ) : 0;
 }
 
-static void read_agreed(struct queued *q, int fd, const struct tcp_info *info)
+static void read_negotiated(struct queued *q, int fd, const struct tcp_info *info)
 {
 	static const struct {
 		unsigned int info;
@@ -257,7 +258,7 @@ static void read_agreed(struct queued *q, int fd, const struct tcp_info *info)
 
 	q->agreed.snt_isn = next_seq(fd, TCP_SEND_QUEUE) - 1;
 	q->agreed.rcv_isn = next_seq(fd, TCP_RECV_QUEUE) - q->len - q->fin - 1;
-	q->agreed.mss = (uint16_t)tcp_get(fd, TCP_MAXSEG); /* in repair mode, the peer's */
+	q->agreed.mss = (uint16_t)tcp_get(fd, TCP_MAXSEG); /* the peer's MSS in repair mode */
 	q->agreed.snd_wscale = info->tcpi_snd_wscale;
 	q->agreed.rcv_wscale = info->tcpi_rcv_wscale;
 	q->clock = tcp_get(fd, TCP_TIMESTAMP);
@@ -268,7 +269,7 @@ static void read_agreed(struct queued *q, int fd, const struct tcp_info *info)
 			q->agreed.flags |= options[i].flag;
 }
 
-/* What came on it, to be freed; NULL: not all can be seen (urgent data). */
+/* Returns the received data, which the caller frees, or NULL if urgent data hides part of it. */
 static uint8_t *read_data(int fd, uint32_t *len)
 {
 	int bytes = 0;
@@ -305,7 +306,7 @@ static bool save_connection(struct saving *s, int fd)
 	    !tcp_set(fd, TCP_REPAIR_QUEUE, TCP_RECV_QUEUE) || !(data = read_data(fd, &q.len)))
 		return false;
 	q.fin = info.tcpi_state == TCP_CLOSE_WAIT;
-	read_agreed(&q, fd, &info);
+	read_negotiated(&q, fd, &info);
 	to = is_loopback(&q) ? &s->inner : &s->all;
 	put(to, &q, sizeof(q));
 	put(to, data, q.len);
@@ -323,8 +324,8 @@ static void drop(int fd, bool silent)
 	close(fd);
 }
 
-/* A listener may hold more than a process has fds by default. */
-static void more_fds(void)
+/* Raises RLIMIT_NOFILE, because an accept queue may be longer than the default limit. */
+static void raise_fd_limit(void)
 {
 	struct rlimit r;
 
@@ -334,13 +335,13 @@ static void more_fds(void)
 	}
 }
 
-/* Nobody else accepts meanwhile, so it does not wait. */
+/* The application is frozen and cannot accept concurrently, so accept4() never blocks. */
 static void save_connections(struct saving *s, int listener)
 {
 	struct pollfd p = {.fd = listener, .events = POLLIN};
 	int fd;
 
-	more_fds();
+	raise_fd_limit();
 	while (poll(&p, 1, 0) == 1 && (fd = accept4(listener, NULL, NULL, SOCK_CLOEXEC)) >= 0) {
 		if (!save_connection(s, fd)) {
 			drop(fd, false);
@@ -357,7 +358,7 @@ void ckpt_queues_drop(bool silent)
 		drop(taken[--n_taken], silent);
 }
 
-/* ---- all --------------------------------------------------------------------------------------------- */
+/* ---- entry points ---- */
 
 static void save_socket(void *arg, const struct ckpt_fd *f)
 {

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Memory that a program has only reserved: no page of it can be written, and the kernel asks for no room. CRIU restores it as
- * if it was to be written, and where it is more than the machine has (MariaDB reserves 8 TB) that is refused. So the
- * images say what changes nothing else: that no room is to be kept for it.
+ * Handles address space that a program has only reserved. Such a mapping is not writable, so the kernel
+ * does not charge it against the commit limit. CRIU restores it as writable at first, which fails if it
+ * exceeds the machine's memory (MariaDB reserves 8 TB). Adding MAP_NORESERVE in the images avoids that and
+ * changes nothing else.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -17,13 +18,13 @@
 #include "ckpt/pagemap.h"
 #include "userland/lib/cleanup.h"
 
-#define LARGE (1ULL << 30) /* bytes; what is less is left alone */
+#define LARGE (1ULL << 30) /* bytes; smaller mappings are left alone */
 
 enum mm_field { MM_VMA = 14 };
 enum vma_field { VMA_START = 1, VMA_END = 2, VMA_PROT = 5, VMA_FLAGS = 6 };
 
-/* The flags that this piece of memory should have, 0: as it is. */
-static uint64_t better_flags(struct rpc_reader vma)
+/* Returns the new flags for this VMA, or 0 to leave it unchanged. */
+static uint64_t noreserve_flags(struct rpc_reader vma)
 {
 	uint64_t value[VMA_FLAGS + 1] = {0}, flags;
 	struct rpc_field f;
@@ -38,7 +39,7 @@ static uint64_t better_flags(struct rpc_reader vma)
 	return flags | MAP_NORESERVE;
 }
 
-/* The same with other flags: of a field that comes twice the last one counts. */
+/* Writes the VMA with new flags appended. If a field occurs twice, the last value wins. */
 static int put_vma(FILE *to, struct rpc_reader vma, uint64_t flags)
 {
 	struct criu_rpc inner = {.len = (size_t)(vma.end - vma.at)}, outer = {0};
@@ -51,7 +52,7 @@ static int put_vma(FILE *to, struct rpc_reader vma, uint64_t flags)
 	return outer.failed || fwrite(outer.data, outer.len, 1, to) != 1 ? -EIO : 0;
 }
 
-/* How many were changed, or -errno. */
+/* Returns the number of VMAs changed, or -errno. */
 static int put_message(FILE *to, struct rpc_reader message)
 {
 	const unsigned char *at = message.at;
@@ -59,7 +60,7 @@ static int put_message(FILE *to, struct rpc_reader message)
 	int err, changed = 0;
 
 	while ((err = rpc_next(&message, &f)) > 0) {
-		uint64_t flags = f.number == MM_VMA ? better_flags(f.bytes) : 0;
+		uint64_t flags = f.number == MM_VMA ? noreserve_flags(f.bytes) : 0;
 
 		if (flags)
 			err = put_vma(to, f.bytes, flags);
@@ -73,7 +74,7 @@ static int put_message(FILE *to, struct rpc_reader message)
 	return err ?: changed;
 }
 
-static int mark(void *arg, int dir, int pid)
+static int patch_mm_image(void *arg, int dir, int pid)
 {
 	char name[32];
 	_free_ unsigned char *data = NULL;
@@ -101,5 +102,5 @@ int ckpt_reserved_mark(const char *images)
 {
 	_close_ int dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
-	return dir < 0 ? -errno : pagemap_each(dir, mark, NULL);
+	return dir < 0 ? -errno : pagemap_each(dir, patch_mm_image, NULL);
 }

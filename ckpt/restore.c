@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* A restore, step by step. What is restored stands still until the word comes that this node owns it. */
+/* The steps of a restore. The restored processes stay stopped until this node is confirmed as their owner. */
 #include <dirent.h>
 #include <errno.h>
 #include <linux/sched.h>
@@ -28,15 +28,15 @@
 #include "ckpt/windows.h"
 #include "userland/lib/cleanup.h"
 
-static char *const *along(const struct ckpt_job *j)
+static char *const *migrated_dirs(const struct ckpt_job *j)
 {
 	return j->data_goes ? j->data : NULL;
 }
 
-/* ---- pids: what CRIU starts for itself must have none of those that it restores ---------------------- */
+/* ---- PIDs: CRIU's helpers must not take a PID that is being restored ---- */
 
-#define LAST_PID "/proc/sys/kernel/ns_last_pid" /* the next one is looked for behind it */
-#define LEAST	 3 /* the application has had so many: PID 1, init, and the program */
+#define LAST_PID     "/proc/sys/kernel/ns_last_pid" /* PID allocation continues after this value */
+#define MIN_LAST_PID 3 /* PIDs that every application has used: PID 1, init and the program */
 
 static void set_last_pid(long pid)
 {
@@ -48,38 +48,43 @@ static void set_last_pid(long pid)
 	}
 }
 
-/* Returns the last pid of the application, which goes on behind that. */
-static long pids_behind_us(void)
+/*
+ * Makes new PIDs start above ours. Returns the application's last PID, from which its allocation continues
+ * later.
+ */
+static long skip_pids_past_self(void)
 {
 	FILE *f = fopen(LAST_PID, "re");
-	long last = LEAST;
+	long last = MIN_LAST_PID;
 
 	if (f && fscanf(f, "%ld", &last) != 1)
-		last = LEAST;
+		last = MIN_LAST_PID;
 	if (f)
 		fclose(f);
 	set_last_pid(getpid());
 	return last < getpid() ? last
-			       : LEAST; /* else of a worker before us, which was killed before its time */
+			       : MIN_LAST_PID; /* the value was left by an earlier worker that was killed */
 }
 
-/* ---- images, files and directories: before CRIU opens any ----------------------------------------------- */
+/* ---- preparing images, files and directories for CRIU ---- */
 
-/* What CRIU would get wrong is mended in its images. */
-static int mend_images(struct ckpt_job *j)
+/* Patches the images for cases that CRIU would restore incorrectly. */
+static int patch_images(struct ckpt_job *j)
 {
 	int err = (j->lazy ? ckpt_lazy_mark(j->dir) : 0) ?: ckpt_reserved_mark(j->dir);
 
 	err = err ?: ckpt_timers_mark(j->dir) ?: adopt_mark(j->dir, j->root);
 	if (err < 0)
-		snprintf(j->error, sizeof(j->error), "the images of its processes cannot be read: %s",
-			 strerror(-err));
+		snprintf(j->error, sizeof(j->error), "cannot read the process images: %s", strerror(-err));
 	else
 		ckpt_polls_again(j->dir);
 	return err;
 }
 
-/* The directories take their places, for which somebody outside has to rename them, and go to the disk beside CRIU's work. */
+/*
+ * Stages the data directories and lets the supervisor swap them in. A child then syncs them to disk while
+ * CRIU works.
+ */
 static int place_directories(struct ckpt_job *j, pid_t *syncs)
 {
 	int err;
@@ -97,25 +102,25 @@ static int place_directories(struct ckpt_job *j, pid_t *syncs)
 	return *syncs < 0 ? -errno : 0;
 }
 
-/* From here on nobody can lead CRIU elsewhere. */
+/* After this step, no user can redirect CRIU to other files. */
 static int fix_names(struct ckpt_job *j)
 {
-	int err = ckpt_names_check(j->dir, along(j), j->program, j->error);
+	int err = ckpt_names_check(j->dir, migrated_dirs(j), j->program, j->error);
 
 	if (!err && j->streams && (err = listeners_mark(j->dir, j->streams) ?: pipes_mark(j->dir)) < 0)
-		snprintf(j->error, sizeof(j->error),
-			 "the images of its sockets and pipes cannot be written: %s", strerror(-err));
+		snprintf(j->error, sizeof(j->error), "cannot update the sockets and pipes in the images: %s",
+			 strerror(-err));
 	err = err ?: ckpt_places_take(j->dir, j->error);
 
 	if (!err && (err = ckpt_nofollow(true)) < 0)
-		snprintf(j->error, sizeof(j->error), "links on its ways cannot be ruled out: %s",
+		snprintf(j->error, sizeof(j->error), "cannot disable symbolic links for the restore: %s",
 			 strerror(-err));
 	return err;
 }
 
-/* ---- processes that stand still ---------------------------------------------------------------------------- */
+/* ---- restored, stopped processes ---- */
 
-static int on_disk(struct ckpt_job *j, pid_t syncs)
+static int wait_for_sync(struct ckpt_job *j, pid_t syncs)
 {
 	int status = 0;
 
@@ -126,21 +131,22 @@ static int on_disk(struct ckpt_job *j, pid_t syncs)
 		}
 	if (!status)
 		return 0;
-	snprintf(j->error, sizeof(j->error), "its directories cannot be written to the disk");
+	snprintf(j->error, sizeof(j->error), "cannot sync the data directories to disk");
 	return -EIO;
 }
 
-static int init_lives(struct ckpt_job *j)
+static int check_init_alive(struct ckpt_job *j)
 {
 	if (j->root == j->init || getppid() == j->init)
 		return 0;
-	snprintf(j->error, sizeof(j->error), "ssi-init ended before it was to run");
+	snprintf(j->error, sizeof(j->error), "ssi-init exited before the application could resume");
 	return -ECHILD;
 }
 
 /*
- * An ssi-init that was here before the program goes into the namespaces that CRIU made for it when a child of its own ends. CRIU is one, but
- * ends some time after the program runs: until then what that leaves to ssi-init could not move. So here is another one.
+ * An ssi-init that was started before the restore joins the namespaces that CRIU created when one of its
+ * children exits. CRIU is such a child, but exits some time after the program resumes, and orphans that
+ * ssi-init adopts in between could not be migrated. Give ssi-init a child that exits at once.
  */
 static void let_init_join(const struct ckpt_job *j)
 {
@@ -150,9 +156,9 @@ static void let_init_join(const struct ckpt_job *j)
 		_exit(0);
 }
 
-#define PIDS_MAX 4096 /* that are looked after */
+#define PIDS_MAX 4096 /* maximum number of processes watched */
 
-/* Fds that can be read when a process has ended: init, and all that are restored, which are those of the images. */
+/* Opens pidfds for init and for every process in the images. Each becomes readable when its process exits. */
 static size_t watch_processes(const struct ckpt_job *j, struct pollfd *fd, size_t max)
 {
 	DIR *d = opendir(j->dir);
@@ -170,7 +176,7 @@ static size_t watch_processes(const struct ckpt_job *j, struct pollfd *fd, size_
 	return n;
 }
 
-static int criu_fd = -1; /* hangs up when CRIU ends */
+static int criu_fd = -1; /* hangs up when CRIU exits */
 
 int ckpt_restored_wait(struct ckpt_job *j, int word)
 {
@@ -186,7 +192,8 @@ int ckpt_restored_wait(struct ckpt_job *j, int word)
 	for (size_t i = 1; i < n; i++) {
 		if (fd[i].revents)
 			snprintf(j->error, sizeof(j->error),
-				 "%s ended before it was to run; is there enough memory?",
+				 "%s exited before the application could resume; check that the node has "
+				 "enough memory",
 				 i == 1 ? "CRIU" : "a restored process");
 		if (i > 1 && fd[i].fd >= 0)
 			close(fd[i].fd);
@@ -194,7 +201,7 @@ int ckpt_restored_wait(struct ckpt_job *j, int word)
 	return *j->error ? -ECHILD : 0;
 }
 
-/* ---- the order of a restore --------------------------------------------------------------------------------- */
+/* ---- the restore sequence ---- */
 
 int ckpt_restore(struct ckpt_job *j)
 {
@@ -204,33 +211,40 @@ int ckpt_restore(struct ckpt_job *j)
 	int err;
 
 	if (j->own_ipc && unshare(CLONE_NEWIPC) < 0) {
-		snprintf(j->error, sizeof(j->error), "no IPC namespace for it: %s", strerror(errno));
+		snprintf(j->error, sizeof(j->error), "cannot create an IPC namespace for the application: %s",
+			 strerror(errno));
 		return -EAGAIN;
 	}
-	last_pid = pids_behind_us();
-	/* CRIU comes as far as it gets without images. */
+	last_pid = skip_pids_past_self();
+	/* CRIU proceeds as far as it can without images. */
 	err = criu_start(&criu, j, CRIU_RESTORE);
 	ckpt_warm();
 	err = err ?: j->reached(j, CKPT_READY);
-	/* The images are here: all that the processes will find is put into place, then CRIU gets its first image. */
+	/*
+	 * The images have arrived. Prepare everything that the processes need, and then give CRIU its first
+	 * image.
+	 */
 	if (!err && j->own_ipc)
 		err = ckpt_shm_unpack(j->dir, j->error);
-	err = err ?: mend_images(j) ?: home_names_place(j->dir, j->streams, j->error);
+	err = err ?: patch_images(j) ?: home_names_place(j->dir, j->streams, j->error);
 	err = err ?: ckpt_belongings_make(j->dir, j->error);
 	err = err ?: place_directories(j, &syncs) ?: fix_names(j) ?: ckpt_locks_free(j->dir, j->error);
 	if (!err)
 		criu_ahead(&criu);
 	err = err ?: criu_until(&criu, CRIU_RESTORED);
-	/* They are there and stopped. What they had sent is safe, and they wait until they are this node's. */
+	/*
+	 * The processes are restored and stopped. Once their data is on disk, they wait until this node
+	 * owns them.
+	 */
 	if (!err)
 		let_init_join(j);
-	err = err ?: on_disk(j, syncs) ?: init_lives(j);
+	err = err ?: wait_for_sync(j, syncs) ?: check_init_alive(j);
 	criu_fd = criu.sock;
 	err = err ?: j->reached(j, CKPT_HELD);
 	if (!err)
 		set_last_pid(last_pid);
 	err = err ?: criu_until(&criu, CRIU_COULD_RUN);
-	/* CRIU has removed files by their names until here, and needs nothing of them any more. */
+	/* CRIU unlinks files by path up to this point, but uses no paths after it. */
 	if (!err)
 		ckpt_nofollow(false);
 	err = err ?: j->reached(j, CKPT_COULD_RUN);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Where the images of rounds lie, and how they hang together: by CRIU's symbolic links. */
+/* Directory layout of pre-copy iterations, which are chained by CRIU's "parent" symlinks. */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* What the dump and its undoing need to know of, or do to, the processes' sockets and pipes. */
+/* Socket and pipe operations needed by a dump and by its rollback. */
 #include <errno.h>
 #include <linux/perf_event.h>
 #include <linux/sockios.h>
@@ -50,7 +50,7 @@ static bool is_known_tcp(const struct open_socket *s)
 	return (s->family == AF_INET || s->family == AF_INET6) && s->protocol == IPPROTO_TCP;
 }
 
-/* A TCP socket of ours for the fd, or -1. */
+/* Returns a duplicate of the fd if it is a TCP socket, and -1 otherwise. */
 static int get_tcp(const struct ckpt_fd *f)
 {
 	int fd;
@@ -89,8 +89,9 @@ int ckpt_backlog(const pid_t *pids)
 }
 
 /*
- * Is there a mark of urgent data in what was not read? Then SIOCINQ tells of the bytes before it only, and CRIU takes that
- * for all. Frozen, nobody sees the option change.
+ * Returns true if the unread data contains an urgent mark. SIOCINQ then counts only the bytes before the
+ * mark, and CRIU would save only those. The process is frozen, so it cannot observe the temporary option
+ * change.
  */
 static bool has_urgent(int fd)
 {
@@ -113,7 +114,7 @@ bool check_unread_end(int fd)
 	       bytes > 0 && poll(&reset, 1, 0) >= 0 && !(reset.revents & POLLERR);
 }
 
-static struct holding known; /* connections of this node */
+static struct holding known; /* cached TCP connections of this node */
 
 struct connections {
 	int n;
@@ -130,7 +131,7 @@ static void add_connection(void *arg, const struct ckpt_fd *f)
 	c->n += is != NULL;
 	if (fd >= 0 && is)
 		c->urgent |= has_urgent(fd);
-	else if (fd >= 0) /* a listener, or one that is finished */
+	else if (fd >= 0) /* a listener or a closed connection */
 		c->unread |= check_unread_end(fd);
 }
 
@@ -160,8 +161,7 @@ int ckpt_connections(const struct ckpt_open *all, char error[CKPT_ERROR_MAX])
 		open_each(all, add_connection, &c);
 	ckpt_connections_forget();
 	if (err < 0)
-		snprintf(error, CKPT_ERROR_MAX, "the kernel does not list its connections: %s",
-			 strerror(-err));
+		snprintf(error, CKPT_ERROR_MAX, "cannot list the TCP connections: %s", strerror(-err));
 	if (err < 0 || (!c.urgent && !c.unread))
 		return err ?: c.n;
 	snprintf(error, CKPT_ERROR_MAX, "a %sconnection has %sdata that the program has not read",
@@ -178,7 +178,7 @@ static void repair_off(void *arg, const struct ckpt_fd *f)
 	if (fd < 0 || int_option(fd, IPPROTO_TCP, TCP_REPAIR) != 1)
 		return;
 	setsockopt(fd, IPPROTO_TCP, TCP_REPAIR, &off, sizeof(off));
-	/* Repair mode forgets it, and a server could not bind its port again. */
+	/* Repair mode clears SO_REUSEADDR, without which a server could not rebind its port. */
 	setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
 }
 
@@ -192,18 +192,18 @@ void ckpt_repair_off(const pid_t *pids)
 #endif
 
 /*
- * A connection in repair mode has the default segment size when its route is looked up, and learns the peer's later: it
- * would go on in segments of 524 bytes. No option says "compute it anew", but IP options do, also none.
+ * In repair mode, the route is looked up before the peer's MSS is set, so the connection would keep sending
+ * 524-byte segments. No option recomputes the MSS directly, but setting IP options does, even empty ones.
  */
-static void size_segments(int fd)
+static void recompute_mss(int fd)
 {
 	setsockopt(fd, IPPROTO_IP, IP_OPTIONS, NULL, 0);
 }
 
 /*
- * The frozen original went on retransmitting, with timestamps that grew; a peer takes nothing older than the
- * newest that it saw (PAWS). From 6.7 on the lowest bit of the value is no time: it says that the clock
- * counts microseconds, and must stay as it was.
+ * The frozen original kept retransmitting with increasing timestamps, and the peer drops segments older
+ * than the newest it has seen (PAWS). Since Linux 6.7, the lowest bit of the value selects a microsecond
+ * clock and must be preserved.
  */
 static void advance_clock(void *arg, const struct ckpt_fd *f)
 {
@@ -214,7 +214,7 @@ static void advance_clock(void *arg, const struct ckpt_fd *f)
 
 	if (fd < 0 || int_option(fd, IPPROTO_TCP, TCP_REPAIR) != 1 || tcp_state(fd, &info) < 0)
 		return;
-	size_segments(fd);
+	recompute_mss(fd);
 	if (!(info.tcpi_options & TCPI_OPT_TIMESTAMPS))
 		return;
 	if (info.tcpi_options & TCPI_OPT_USEC_TS)

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * CRIU writes down each namespace in which the processes are and itself is not, by a process of its own. So it goes into
- * those of which there is nothing to write: the time namespace, which CRIU made when it restored them, and the IPC
- * namespace, when it is as the fresh one in which the target restores them.
+ * CRIU forks a helper to dump each namespace that it does not share with the processes. To avoid that cost,
+ * the worker joins the namespaces that hold nothing to dump: the time namespace, which CRIU created in an
+ * earlier restore, and the IPC namespace if it is equivalent to the fresh one on the target.
  *
- * The time namespace is joined for rounds, too: CRIU takes a process that began after the images before were written for
- * another one with the same pid, and writes all of it; so all its images need the same clock.
+ * Pre-copy iterations join the time namespace too. If a process seems to have started after the previous
+ * images were written, CRIU assumes PID reuse and dumps it in full, so all images must use the same clock.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -33,7 +33,7 @@ static int join(pid_t root, const char *what, int type)
 	return fd < 0 || setns(fd, type) < 0 ? -errno : 0;
 }
 
-/* What an administrator may have set in the IPC namespace in which we are. */
+/* Reads the sysctls of the current IPC namespace, which an administrator may have changed. */
 static size_t read_limits(char out[LIMITS_MAX])
 {
 	static const char *const files[] = {"kernel/msgmax",	     "kernel/msgmnb",

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Namespaces of the processes that a dump need not write. Called in their pid namespace, before CRIU starts. */
+/*
+ * Avoids dumping namespaces that hold no state. Call these functions in the application's PID namespace
+ * before CRIU starts.
+ */
 #ifndef SSI_CKPT_SPACES_H
 #define SSI_CKPT_SPACES_H
 
@@ -7,8 +10,9 @@
 #include <sys/types.h>
 
 /*
- * Into the time namespace of `root`, and into its IPC namespace when nothing is in that and, so `ipc` says, whoever restores them does it in a
- * fresh one. True: we are in the second, and it must still be empty when they stand still.
+ * Joins the time namespace of `root`. Also joins its IPC namespace if that is empty and `ipc` says that the
+ * restore will use a fresh one. Returns true if the IPC namespace was joined; the caller must then check
+ * that it is still empty during the freeze.
  */
 bool spaces_join(pid_t root, bool ipc);
 bool spaces_ipc_empty(void);

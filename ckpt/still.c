@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* What is looked at when all stand still and CRIU has not begun to write: nobody opens anything any more. */
+/*
+ * Checks and saves file state after the freeze and before CRIU dumps, when the set of open files can no
+ * longer change.
+ */
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
@@ -17,7 +20,7 @@ struct still {
 	FILE *out;
 };
 
-static void look_at(void *arg, const struct ckpt_file *f)
+static void inspect_file(void *arg, const struct ckpt_file *f)
 {
 	struct still *s = arg;
 
@@ -26,7 +29,7 @@ static void look_at(void *arg, const struct ckpt_file *f)
 	belongings_put(&s->belongings, f);
 }
 
-static int refused(json_t *refusals, char error[CKPT_ERROR_MAX])
+static int report_first_refusal(json_t *refusals, char error[CKPT_ERROR_MAX])
 {
 	json_t *first = json_array_get(refusals, 0);
 
@@ -47,12 +50,12 @@ int ckpt_still(const pid_t *pids, char *const *data, const char *images, char er
 	snprintf(path, sizeof(path), "%s/" OWNERS_FILE, images);
 	s.out = fopen(path, "we");
 	if (s.out)
-		files_each(pids, look_at, &s);
+		files_each(pids, inspect_file, &s);
 	if (!s.out || ferror(s.out) | (fclose(s.out) != 0)) {
-		snprintf(error, CKPT_ERROR_MAX, "%.900s cannot be written: %s", path, strerror(errno));
+		snprintf(error, CKPT_ERROR_MAX, "cannot write %.900s: %s", path, strerror(errno));
 		err = -EIO;
 	} else {
-		err = refused(s.check.refusals, error);
+		err = report_first_refusal(s.check.refusals, error);
 	}
 	late = belongings_end(&s.belongings, err ? NULL : error);
 	json_decref(s.check.refusals);

@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * A process has its session's terminal from its parent. CRIU restores terminals when all processes are there already, and gives them to
- * the leaders of the sessions alone: nobody else could open /dev/tty any more, nor a shell in a shell put its programs in front. So
- * the leader gets the terminal before it has children. By then it must be there, and who makes it in the images has to find it: they
- * say its number with its name.
+ * Restores controlling terminals. A process inherits its controlling terminal from its parent, but CRIU
+ * restores terminals after creating all processes and assigns them only to session leaders. Other processes
+ * could then not open /dev/tty, and a nested shell could not do job control.
+ *
+ * The leader must therefore get its terminal before it forks. That requires creating the terminal early,
+ * and the process that owns the master must find it later, so the images carry the terminal's number in its
+ * path.
  */
 #include "ckpt/terminals.h"
 
@@ -17,12 +20,12 @@
 
 #define CRIU_IMAGE_TERMINALS 0x59453036U
 #define CRIU_TERMINALS_NAME  "tty-info.img"
-#define IS_MASTER	     1 /* of its id; the rest is twice the number */
+#define IS_MASTER	     1 /* low bit of the ID; the rest is twice the pty number */
 
 enum info_field { INFO_ID = 1, INFO_SESSION = 6, INFO_PTY = 12 };
 enum tty_field { TTY_INFO = 2, TTY_FILE = 6 };
 
-/* The session, if this is a master; -1: it is not. */
+/* Returns the session if this is a pty master, and -1 otherwise. */
 static pid_t session_of(struct rpc_reader infos, uint64_t id)
 {
 	struct rpc_reader m;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Terminals that a program made itself (script, tmux, sshd), with their sessions; see terminals.c. What CRIU has for them is changed
- * from inside, by preload/terminal.c.
+ * Pseudoterminals that a program such as script, tmux or sshd created, and their sessions. See terminals.c.
+ * preload/terminal.c adjusts CRIU's handling of them from inside CRIU.
  */
 #ifndef SSI_CKPT_TERMINALS_H
 #define SSI_CKPT_TERMINALS_H
@@ -16,7 +16,10 @@
 
 #define TERMINAL_NAME 64
 
-/* fd: /dev/tty, open in the process `pid`. The name that the terminal behind it has there; false: none. */
+/*
+ * `fd` is /dev/tty as opened by process `pid`. Stores the path of the underlying terminal in that process's
+ * root, or returns false if there is none.
+ */
 static inline bool terminal_name(int fd, pid_t pid, char path[TERMINAL_NAME])
 {
 	unsigned int device = 0;
@@ -29,25 +32,29 @@ static inline bool terminal_name(int fd, pid_t pid, char path[TERMINAL_NAME])
 }
 
 /*
- * Beside the images: a line for each terminal, "NUMBER SESSION PATH": of /dev/pts/NUMBER; whose it is, as its processes have it, 0:
- * nobody's; what was opened to make it. The images call that PATH.NUMBER. Ascending.
+ * File in the image directory with one line "NUMBER SESSION PATH" per terminal, in ascending order. NUMBER
+ * identifies /dev/pts/NUMBER. SESSION is the session that it controls, in the application's namespace, or
+ * 0. PATH is the device that was opened to create it, which the images call PATH.NUMBER.
  */
 #define TERMINALS_FILE "terminals"
-#define TERMINALS_ENV  "SSI_TERMINALS" /* in CRIU: the path of that file */
-#define TERMINALS_MAX  1000	       /* CRIU does without higher numbers */
+#define TERMINALS_ENV  "SSI_TERMINALS" /* tells the preload library the path of that file */
+#define TERMINALS_MAX  1000	       /* CRIU does not support higher numbers */
 
 struct terminal {
-	uint64_t file; /* in files.img: who has the name by which its master was opened */
+	uint64_t file; /* ID of the files.img entry with the master's path */
 	unsigned int number;
 	pid_t session;
 };
 
 struct terminals {
-	struct terminal *list; /* by number */
-	size_t n, size;	       /* size: bytes */
+	struct terminal *list; /* sorted by number */
+	size_t n, size;	       /* size is in bytes */
 };
 
-/* Those of the images that have a master. Without any it costs one call. 0 or -errno; free: the list, whatever became of it. */
+/*
+ * Loads the terminals whose master is in the images. Costs one system call if there are none. Returns 0 or
+ * -errno. Call terminals_free() even on failure.
+ */
 int terminals_load(struct terminals *all, int images);
 void terminals_free(struct terminals *all);
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * What threads have that CRIU does not know: how exact their timers are, and the priority of what they read and write. The kernel has no
- * slack for who has a real-time priority, as they all have while they stand still (ahead.c) and as CRIU has that restores them;
- * without this every program that moved would wake up for each of its timers alone.
+ * Migrates thread attributes that CRIU does not save: timer slack and I/O priority. Real-time tasks have no
+ * timer slack, and both the frozen threads (ahead.c) and the restoring CRIU are real-time. Without this
+ * step, a migrated program would wake up separately for every timer.
  */
 #include <dirent.h>
 #include <errno.h>
@@ -18,8 +18,8 @@
 #include "userland/lib/grow.h"
 
 #define THREADS_FILE  "threads"
-#define SLACK_DEFAULT 50000 /* ns, of the kernel */
-#define WHO_PROCESS   1	    /* ioprio_get(2), which has no header */
+#define SLACK_DEFAULT 50000 /* the kernel's default, in ns */
+#define WHO_PROCESS   1	    /* IOPRIO_WHO_PROCESS; libc has no header for it */
 #define CLASS_SHIFT   13
 
 struct thread {
@@ -29,8 +29,8 @@ struct thread {
 };
 
 struct threads {
-	struct thread *list; /* sorted */
-	size_t n, size;	     /* size: bytes */
+	struct thread *list; /* sorted by thread ID */
+	size_t n, size;	     /* size is in bytes */
 };
 
 static void each_thread(const pid_t *pids, void (*fn)(void *arg, pid_t tid), void *arg)
@@ -96,7 +96,7 @@ static int by_pid(const void *a, const void *b)
 	return (x->inner > y->inner) - (x->inner < y->inner);
 }
 
-/* One that began after they were written down gets what the kernel gives each, unless it has something else. */
+/* A thread created after the save gets the default slack, unless it already has a non-zero value. */
 static void load_thread(void *arg, pid_t tid)
 {
 	const struct threads *all = arg;

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See unread.h. CRIU has such datagrams in an image of their own: a message for each, with what was sent behind it. */
+/*
+ * Edits CRIU's image of queued UNIX datagrams, in which each datagram is a message followed by its payload.
+ */
 #include "ckpt/unread.h"
 
 #include <endian.h>
@@ -18,12 +20,12 @@
 
 #define QUEUES	    "sk-queues.img"
 #define QUEUES_KIND 0x56264026U
-#define STAYS	    "unread-%u" /* beside the images; the inode of the socket */
+#define STAYS	    "unread-%u" /* marker file in the image directory, named by socket inode */
 
 enum packet_field { PACKET_FOR = 1, PACKET_LENGTH = 2 };
 
 struct packet {
-	uint32_t id; /* of its socket */
+	uint32_t id; /* ID of the receiving socket */
 	struct rpc_reader message, data;
 };
 
@@ -43,7 +45,7 @@ static int next_packet(struct rpc_reader *all, struct packet *out)
 	return 1;
 }
 
-/* data: to be freed. 0, or -errno: there are none. */
+/* The caller frees `data`. Returns 0, or -errno if there are no datagrams. */
 static int open_packets(int dir, unsigned char **data, struct rpc_reader *all)
 {
 	size_t size = 0;
@@ -53,7 +55,7 @@ static int open_packets(int dir, unsigned char **data, struct rpc_reader *all)
 	return err ?: criu_image_begin(all, QUEUES_KIND);
 }
 
-/* ---- those that stay ----------------------------------------------------------------------------------------- */
+/* ---- datagrams that stay on the home node ---- */
 
 void unread_stay(const char *images, uint32_t inode)
 {
@@ -119,9 +121,9 @@ int unread_forget(const char *images)
 	return err ?: criu_image_begin(&s.files, CRIU_IMAGE_FILES) ?: criu_image_replace(dir, QUEUES, put_others, &s);
 }
 
-/* ---- those that come home ------------------------------------------------------------------------------------ */
+/* ---- datagrams that return to the home node ---- */
 
-/* A file with those of this socket, as STREAMS_UNREAD has them; -1: it cannot be. */
+/* Returns a memfd with this socket's datagrams in STREAMS_UNREAD format, or -1 on failure. */
 static int collect(struct rpc_reader all, uint32_t id)
 {
 	_close_ int file = memfd_create("unread", MFD_CLOEXEC);

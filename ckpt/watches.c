@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Directories that programs watch by inotify. The kernel shows a handle of each, not its name; CRIU wants to find it by that. */
+/*
+ * Finds the directories that programs watch with inotify. The kernel reports a file handle for each, but
+ * CRIU needs the path.
+ */
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -18,7 +21,7 @@ struct handle {
 	unsigned char bytes[MAX_HANDLE_SZ];
 };
 
-/* A directory on the file system with this device, or -1. */
+/* Opens a directory on the file system with this device number. Returns the fd or -1. */
 static int open_mount(unsigned int device)
 {
 	char line[PATH_MAX + 128], at[PATH_MAX];
@@ -56,8 +59,8 @@ static bool parse(const char *line, unsigned int *device, struct handle *h)
 	return true;
 }
 
-/* The directory's name, with a slash at its end. */
-static bool find(const char *line, char path[PATH_MAX])
+/* Resolves an fdinfo line to the watched directory's path, with a trailing slash. */
+static bool resolve_watch(const char *line, char path[PATH_MAX])
 {
 	_close_ int mount = -1, dir = -1;
 	struct handle h = {0};
@@ -86,7 +89,7 @@ void check_watched(const struct ckpt_fd *f, void (*fn)(void *arg, const char *di
 	snprintf(info, sizeof(info), "/proc/%d/fdinfo/%d", f->pid, f->fd);
 	lines = fopen(info, "re");
 	while (lines && fgets(line, sizeof(line), lines))
-		if (find(line, path))
+		if (resolve_watch(line, path))
 			fn(arg, path);
 	if (lines)
 		fclose(lines);

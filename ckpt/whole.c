@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* What arrives is what left: CRIU's images against the kernel, on both sides. */
+/* Compares CRIU's images with the kernel's state, on both the source and the target node. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -25,7 +25,7 @@ int ckpt_whole(enum ckpt_side side, const pid_t *pids, const struct ckpt_open *a
 		      ?: census_of_images(&written, images, &carried, tcp == CKPT_TCP_IMAGES);
 	free(carried.names);
 	if (err) {
-		snprintf(error, CKPT_ERROR_MAX, "whether all of it is there cannot be looked at: %s",
+		snprintf(error, CKPT_ERROR_MAX, "cannot verify the images against the processes: %s",
 			 strerror(-err));
 		return err;
 	}

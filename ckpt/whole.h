@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* What arrives must be what left. */
+/* Verifies that a dump or restore has lost nothing. */
 #ifndef SSI_CKPT_WHOLE_H
 #define SSI_CKPT_WHOLE_H
 
@@ -7,9 +7,11 @@
 #include "ckpt/sockets.h"
 
 /*
- * Compares processes with their parents, sessions, groups and threads, what each has open, who shares a pipe or socket, who listens or is
- * connected to which port. Frozen and written (leaves) the images must have all that the kernel has, restored and still held (arrives) the
- * kernel all that the images have. all: of ckpt_open_read(). 0, or -errno with a line that names the first difference.
+ * Compares the kernel's state with the images: processes with their parents, sessions, groups and threads,
+ * open files, shared pipes and sockets, and listening and connected ports. After a dump (CKPT_LEAVES), the
+ * images must contain everything that the kernel has. After a restore (CKPT_ARRIVES), the reverse must
+ * hold. The processes must be stopped, and `all` comes from ckpt_open_read(). Returns 0, or -errno with the
+ * first difference in `error`.
  */
 enum ckpt_side { CKPT_LEAVES, CKPT_ARRIVES };
 int ckpt_whole(enum ckpt_side side, const pid_t *pids, const struct ckpt_open *all, const char *images,

@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Windows of connections that CRIU restored. What was not read takes less memory here than in the segments that it came in, so a buffer that
- * was full may have room. The kernel writes that into the probes that it sends when repair mode ends, and when it waits for a window itself.
- * Their numbers have been, so the peer does not look at the window in them. But the kernel believes to have offered it, and says nothing
- * when the program has read: a peer that waits goes on only when it asks again, which may be in two minutes. So it is told before the
- * program runs, by an acknowledgement that counts.
+ * Reopens the receive windows of connections that CRIU restored. Unread data takes less memory after a
+ * restore than in its original segments, so a buffer that was full may now have space.
+ *
+ * The kernel advertises the new window in the probes that it sends when leaving repair mode or when it
+ * waits for a window itself. Those probes have old sequence numbers, so the peer ignores their window. The
+ * kernel nevertheless considers the window advertised and sends no update when the program reads. The peer
+ * would then stall until its next zero-window probe, up to two minutes later. To prevent that, a valid ACK
+ * is sent before the program resumes.
  */
 #include "ckpt/windows.h"
 
@@ -25,7 +28,7 @@
 #include "userland/lib/cleanup.h"
 #include "userland/lib/grow.h"
 
-/* ---- whether there are any, by the images ---------------------------------------------------------------- */
+/* ---- finding closed windows in the images ---- */
 
 enum stream_field {
 	STREAM_UNREAD = 1,
@@ -35,14 +38,14 @@ enum stream_field {
 	STREAM_SINCE = 17
 };
 
-#define NUMBERS_MAX 256 /* bytes, before the data */
+#define NUMBERS_MAX 256 /* maximum size of the header before the queue data */
 
 static uint32_t number(struct rpc_reader stream, enum stream_field field)
 {
 	return (uint32_t)criu_field(stream, field).value;
 }
 
-/* Had the peer no window for two segments, and data that was not read was the reason? */
+/* Returns true if unread data had shrunk the advertised window to less than two segments. */
 static bool was_closed(int dir, const char *name)
 {
 	_close_ int fd = openat(dir, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
@@ -58,8 +61,11 @@ static bool was_closed(int dir, const char *name)
 	return number(stream, STREAM_UNREAD) && left < 2 * (int32_t)number(stream, STREAM_MSS);
 }
 
-/* The restored processes, ended by 0, if a window was closed; else NULL. Caller frees. */
-static pid_t *processes(const char *images)
+/*
+ * Returns the 0-terminated list of restored processes if any window was closed, and NULL otherwise. The
+ * caller frees it.
+ */
+static pid_t *pids_if_window_closed(const char *images)
 {
 	DIR *d = opendir(images);
 	size_t n = 0, size = 0;
@@ -85,14 +91,14 @@ static pid_t *processes(const char *images)
 	return pids;
 }
 
-/* ---- telling --------------------------------------------------------------------------------------------- */
+/* ---- sending the window update ---- */
 
-static void set(int fd, int level, int name, int value)
+static void set_option(int fd, int level, int name, int value)
 {
 	setsockopt(fd, level, name, &value, sizeof(value));
 }
 
-static int get(int fd, int level, int name, int otherwise)
+static int get_option(int fd, int level, int name, int otherwise)
 {
 	socklen_t len = sizeof(otherwise);
 
@@ -108,13 +114,13 @@ static bool get_window(int fd, struct tcp_repair_window *w)
 }
 
 /*
- * Who looks at data makes the kernel acknowledge, if the window is then twice what it was. So we say that it was half of what the kernel
- * believes: none is told that is smaller.
+ * Peeking at data makes the kernel send an ACK if the window has at least doubled. Set the recorded window
+ * to half its value to trigger that, which also ensures that no smaller window is advertised.
  */
-static void look(int fd)
+static void trigger_ack(int fd)
 {
 	struct tcp_repair_window believed, half, now;
-	uint32_t next = (uint32_t)get(fd, IPPROTO_TCP, TCP_QUEUE_SEQ, 0);
+	uint32_t next = (uint32_t)get_option(fd, IPPROTO_TCP, TCP_QUEUE_SEQ, 0);
 	int32_t left;
 	char byte;
 
@@ -130,21 +136,22 @@ static void look(int fd)
 		setsockopt(fd, IPPROTO_TCP, TCP_REPAIR_WINDOW, &believed, sizeof(believed));
 }
 
-/* Repair mode forgets that the address may be used again. */
-static void tell(int fd)
+/* Saves and restores SO_REUSEADDR, which repair mode clears. */
+static void send_window_update(int fd)
 {
-	int reuse = get(fd, SOL_SOCKET, SO_REUSEADDR, 0), peek = get(fd, SOL_SOCKET, SO_PEEK_OFF, -1);
+	int reuse = get_option(fd, SOL_SOCKET, SO_REUSEADDR, 0),
+	    peek = get_option(fd, SOL_SOCKET, SO_PEEK_OFF, -1);
 
-	set(fd, SOL_SOCKET, SO_PEEK_OFF, -1);
-	set(fd, IPPROTO_TCP, TCP_REPAIR, TCP_REPAIR_ON);
-	set(fd, IPPROTO_TCP, TCP_REPAIR_QUEUE, TCP_RECV_QUEUE);
-	look(fd);
-	set(fd, IPPROTO_TCP, TCP_REPAIR, TCP_REPAIR_OFF_NO_WP);
-	set(fd, SOL_SOCKET, SO_REUSEADDR, reuse);
-	set(fd, SOL_SOCKET, SO_PEEK_OFF, peek);
+	set_option(fd, SOL_SOCKET, SO_PEEK_OFF, -1);
+	set_option(fd, IPPROTO_TCP, TCP_REPAIR, TCP_REPAIR_ON);
+	set_option(fd, IPPROTO_TCP, TCP_REPAIR_QUEUE, TCP_RECV_QUEUE);
+	trigger_ack(fd);
+	set_option(fd, IPPROTO_TCP, TCP_REPAIR, TCP_REPAIR_OFF_NO_WP);
+	set_option(fd, SOL_SOCKET, SO_REUSEADDR, reuse);
+	set_option(fd, SOL_SOCKET, SO_PEEK_OFF, peek);
 }
 
-static void tell_once(void *arg, const struct ckpt_fd *f)
+static void update_socket_once(void *arg, const struct ckpt_fd *f)
 {
 	struct holding *h = arg;
 	const struct holding_sock *is = S_ISSOCK(f->st.st_mode) ? holding_connection(h, f->st.st_ino) : NULL;
@@ -152,16 +159,16 @@ static void tell_once(void *arg, const struct ckpt_fd *f)
 
 	if (fd < 0)
 		return;
-	tell(fd);
+	send_window_update(fd);
 	h->sock[is - h->sock].waiting = 0;
 }
 
 void windows_tell(const char *images)
 {
-	_free_ pid_t *pids = processes(images);
+	_free_ pid_t *pids = pids_if_window_closed(images);
 	struct holding h = {0};
 
 	if (pids && holding_connections(&h, NULL) == 0)
-		fds_each(pids, tell_once, &h);
+		fds_each(pids, update_socket_once, &h);
 	free(h.sock);
 }

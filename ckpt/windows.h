@@ -3,8 +3,9 @@
 #define SSI_CKPT_WINDOWS_H
 
 /*
- * Tells the peers of restored connections whose windows were closed how much room there is. images: the directory they were restored from, in
- * this pid and network namespace; CRIU has ended repair mode, and nothing runs yet.
+ * Sends a window update on restored connections whose receive window was closed. `images` is the image
+ * directory. Call it in the application's PID and network namespaces, after CRIU has left repair mode and
+ * before the processes resume.
  */
 void windows_tell(const char *images);
 

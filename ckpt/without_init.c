@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The first process of an application need not be in its images when the target has the same one. CRIU gives sessions and groups
- * by who is whose child, so what has init's, or was taken in by it, cannot be restored without it.
+ * The application's init process can be omitted from the images if the target starts an identical one. CRIU
+ * derives sessions and process groups from the process tree, so init is still needed if a process is in its
+ * session or group or was adopted by it.
  */
 #include <fcntl.h>
 #include <stdio.h>
@@ -23,7 +24,7 @@ static pid_t parent_of(pid_t pid)
 	return end && sscanf(end, ") %*c %d", &parent) == 1 ? parent : 0;
 }
 
-static bool hangs_at_init(pid_t pid, pid_t init)
+static bool depends_on_init(pid_t pid, pid_t init)
 {
 	pid_t parent = parent_of(pid);
 
@@ -33,7 +34,8 @@ static bool hangs_at_init(pid_t pid, pid_t init)
 bool ckpt_goes_without_init(const pid_t *pids, pid_t init, pid_t cmd)
 {
 	for (; pids && *pids; pids++)
-		if (*pids != init && (getpgid(*pids) == init || (*pids != cmd && hangs_at_init(*pids, init))))
+		if (*pids != init &&
+		    (getpgid(*pids) == init || (*pids != cmd && depends_on_init(*pids, init))))
 			return false;
 	return true;
 }

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Preloaded into CRIU that restores: a process that takes in orphans (PR_SET_CHILD_SUBREAPER) gets its own back.
+ * Preloaded into CRIU during a restore, so that a child subreaper (PR_SET_CHILD_SUBREAPER) gets its orphans
+ * back.
  *
- * Of an orphan whose session has lost its leader CRIU makes the child of a helper, which makes the session and ends. But the first
- * process of the images learns only after that that it takes in orphans: they would be process 1's. So it learns it here, by the
- * calls with which CRIU gives it its session, before it has any child. SSI_ADOPTS names a link to the pid of who does; see
- * ckpt/adopt.c.
+ * CRIU restores an orphan whose session leader is gone as the child of a helper, which creates the session
+ * and exits. The root process of the images regains its subreaper flag only after that, so the orphan would
+ * go to PID 1. This library sets the flag earlier, in the calls with which CRIU sets up the root's session
+ * before it has any children. SSI_ADOPTS names a symlink that holds the subreaper's PID; see ckpt/adopt.c.
  */
 #include <stdlib.h>
 #include <sys/prctl.h>
@@ -15,7 +16,7 @@
 #include "ckpt/adopt.h"
 #include "ckpt/preload/terminal.h"
 
-#define SHOWN __attribute__((visibility("default")))
+#define EXPORTED __attribute__((visibility("default")))
 
 static void adopt(void)
 {
@@ -26,7 +27,7 @@ static void adopt(void)
 		prctl(PR_SET_CHILD_SUBREAPER, 1);
 }
 
-SHOWN pid_t setsid(void)
+EXPORTED pid_t setsid(void)
 {
 	pid_t session;
 
@@ -36,7 +37,7 @@ SHOWN pid_t setsid(void)
 	return session;
 }
 
-SHOWN pid_t getsid(pid_t pid)
+EXPORTED pid_t getsid(pid_t pid)
 {
 	adopt();
 	terminal_take(0);

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Preloaded into CRIU, and a plugin of it: UNIX sockets and pipes whose other end is no part of the application. CRIU alone refuses half of a
- * connection. ssi-streams gets a reference to such a socket when it is dumped, and gives one when it is restored.
+ * CRIU plugin, also preloaded, for UNIX sockets and pipes whose other end is outside the application. CRIU
+ * itself refuses to dump one end of a connection. The plugin passes such a socket to ssi-streams during the
+ * dump and gets a replacement during the restore.
  *
- * CRIU opens all that ends with .so in the directory CRIU_LIBS_DIR, and looks there for this table; numbers of its criu-plugin.h.
+ * CRIU loads every .so file in CRIU_LIBS_DIR and looks for the table CR_PLUGIN_DESC. The constants come
+ * from criu-plugin.h.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -18,15 +20,15 @@
 #include "userland/lib/node_names.h"
 #include "userland/lib/streams.h"
 
-#define SHOWN	       __attribute__((visibility("default")))
+#define EXPORTED       __attribute__((visibility("default")))
 #define PLUGIN_VERSION 0x200
 
 enum { DUMP_UNIX, RESTORE_UNIX, DUMP_FILE, RESTORE_FILE, HOOKS };
 
-/* The directory of the images, which is CRIU's. */
+/* Provided by CRIU. Returns the fd of the image directory. */
 int criu_get_image_dir(void) __attribute__((weak));
 
-static int open_passport(const char *format, uint32_t number, int flags)
+static int open_state_file(const char *format, uint32_t number, int flags)
 {
 	int dir = criu_get_image_dir ? criu_get_image_dir() : -1;
 	char name[32];
@@ -35,8 +37,11 @@ static int open_passport(const char *format, uint32_t number, int flags)
 	return dir < 0 ? -1 : openat(dir, name, flags | O_CLOEXEC | O_NOFOLLOW, 0600);
 }
 
-/* A service that takes datagrams, as the system's log, CRIU finds by its name: on each node another one. */
-static bool is_followed(int fd)
+/*
+ * Connections to per-node datagram services such as syslog are not relayed. CRIU reconnects them by name on
+ * the target.
+ */
+static bool is_relayed(int fd)
 {
 	int type = 0;
 	socklen_t len = sizeof(type), peer_len = sizeof(struct sockaddr_un);
@@ -49,8 +54,9 @@ static bool is_followed(int fd)
 }
 
 /*
- * What the application wrote to a connection that it has closed may still be on its way, and the other end will look for it where the
- * others are. Once in a dump; the last file stays empty.
+ * Saves connections that the application has closed but whose data may still be in flight, because their
+ * peers will look for that data on the application's new node. Runs once per dump. The last file stays
+ * empty.
  */
 static void dump_closed(const char *app)
 {
@@ -59,17 +65,18 @@ static void dump_closed(const char *app)
 
 	done = true;
 	for (uint32_t i = 0; !err; i++) {
-		_close_ int file = open_passport(STREAMS_CLOSED, i, O_WRONLY | O_CREAT | O_TRUNC);
+		_close_ int file = open_state_file(STREAMS_CLOSED, i, O_WRONLY | O_CREAT | O_TRUNC);
 
 		err = file < 0 ? -errno : streams_ask(STREAMS_TAKE, app, 0, &file, 1, NULL);
 	}
 }
 
-/* 0: it is dumped; -ENOTSUP: that is not ours. */
+/* Returns 0 if the socket was dumped, or -ENOTSUP if this plugin does not handle it. */
 static int dump_unix(int fd, int id)
 {
-	const char *app = is_followed(fd) ? getenv(STREAMS_ENV) : NULL;
-	_close_ int file = app ? open_passport(STREAMS_FILE, (uint32_t)id, O_WRONLY | O_CREAT | O_TRUNC) : -1;
+	const char *app = is_relayed(fd) ? getenv(STREAMS_ENV) : NULL;
+	_close_ int file = app ? open_state_file(STREAMS_FILE, (uint32_t)id, O_WRONLY | O_CREAT | O_TRUNC)
+			       : -1;
 	int fds[] = {fd, file};
 
 	if (file < 0 || streams_ask(STREAMS_TAKE, app, (uint32_t)id, fds, 2, NULL) < 0)
@@ -78,7 +85,7 @@ static int dump_unix(int fd, int id)
 	return 0;
 }
 
-/* Once in each process that has a connection: ssi-streams takes each of them once. */
+/* Runs once in each process that has a connection. ssi-streams ignores duplicates. */
 static void restore_closed(const char *app)
 {
 	static bool done;
@@ -86,17 +93,20 @@ static void restore_closed(const char *app)
 
 	done = true;
 	for (uint32_t i = 0; !err; i++) {
-		_close_ int file = open_passport(STREAMS_CLOSED, i, O_RDONLY);
+		_close_ int file = open_state_file(STREAMS_CLOSED, i, O_RDONLY);
 
 		err = file < 0 ? -errno : streams_ask(STREAMS_GIVE, app, 0, &file, 1, NULL);
 	}
 }
 
-/* In the process that gets it. Without a passport it is a listening socket that was held here (ckpt/listeners.c). */
+/*
+ * Runs in the process that receives the socket. If there is no saved state, it is a listening socket that
+ * was held on this node (ckpt/listeners.c).
+ */
 static int restore_unix(int id)
 {
 	const char *app = getenv(STREAMS_ENV);
-	_close_ int file = app ? open_passport(STREAMS_FILE, (uint32_t)id, O_RDONLY) : -1;
+	_close_ int file = app ? open_state_file(STREAMS_FILE, (uint32_t)id, O_RDONLY) : -1;
 	int fd = -1, err;
 
 	if (!app)
@@ -107,8 +117,8 @@ static int restore_unix(int id)
 }
 
 /*
- * An end of the pipe that `any` leads to. It is opened without waiting for somebody at the other end, who for a named one that is to be
- * written to has to be there.
+ * Opens one end of the pipe that `any` refers to, without blocking. Opening a FIFO for writing requires a
+ * reader, so a temporary one is opened first.
  */
 static int open_end(int any, int flags)
 {
@@ -124,7 +134,7 @@ static int open_end(int any, int flags)
 	return fd >= 0 && fcntl(fd, F_SETFL, flags) == 0 ? fd : -errno;
 }
 
-/* Of a pipe; ckpt/pipes.c has marked it. */
+/* Restores a pipe end that ckpt/pipes.c has marked. */
 static int restore_file(int id)
 {
 	int dir = criu_get_image_dir ? criu_get_image_dir() : -1;
@@ -138,7 +148,7 @@ static int restore_file(int id)
 	if (!app || readlinkat(dir, name, says, sizeof(says) - 1) <= 0 ||
 	    sscanf(says, "%u %o", &pipe, &flags) != 2)
 		return -ENOTSUP;
-	file = open_passport(STREAMS_PIPE, pipe, O_RDONLY);
+	file = open_state_file(STREAMS_PIPE, pipe, O_RDONLY);
 	err = file < 0 ? -errno : streams_ask(STREAMS_GIVE, app, pipe, &file, 1, &any);
 	return err < 0 ? err : open_end(any, (int)flags);
 }
@@ -155,7 +165,7 @@ static void end(int stage, int result)
 	(void)result;
 }
 
-SHOWN struct {
+EXPORTED struct {
 	const char *name;
 	int (*init)(int stage);
 	void (*exit)(int stage, int result);

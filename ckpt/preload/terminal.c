@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Preloaded into CRIU: terminals that a program made itself.
+ * Preloaded into CRIU to handle pseudoterminals that a program created.
  *
- * Dumped, /dev/tty, open, becomes the terminal that it leads to: CRIU does not write down which one that is. The code that it has in a
- * process sends it what the process has open. What comes is exchanged for the same terminal, opened by the name that this has there, and
- * by that name the program has it when it goes on.
+ * Dump: CRIU does not record which terminal an open /dev/tty refers to. When the parasite code sends the
+ * process's fds to CRIU, each /dev/tty is replaced by the same terminal opened under its /dev/pts name. The
+ * restored program has it open under that name.
  *
- * Restored, the leader of a session gets its terminal before it has children, which have it from him; see ckpt/terminals.c. So whoever
- * leads one first makes all terminals, and puts them into the store that CRIU has for descriptors. From there comes what is opened as
- * PATH.NUMBER. Where there is no such store all is as it is without us.
+ * Restore: a session leader gets its terminal before it forks, so that its children inherit it; see
+ * ckpt/terminals.c. The first leader creates all terminals and puts them into CRIU's fd store, from which
+ * opens of PATH.NUMBER are served. If CRIU has no fd store, its behaviour is unchanged.
  */
 #include "ckpt/preload/terminal.h"
 
@@ -28,12 +28,12 @@
 
 #include "ckpt/terminals.h"
 
-#define SHOWN	 __attribute__((visibility("default")))
+#define EXPORTED __attribute__((visibility("default")))
 #define TTY	 makedev(5, 0)
 #define WAIT_US	 1000
 #define PATH_LEN 64
 
-/* ---- dumped ------------------------------------------------------------------------------------- */
+/* ---- dump ---- */
 
 static void name_terminal(int fd, pid_t whose)
 {
@@ -51,7 +51,7 @@ static void name_terminal(int fd, pid_t whose)
 	close(own);
 }
 
-SHOWN ssize_t recvmsg(int sock, struct msghdr *m, int flags)
+EXPORTED ssize_t recvmsg(int sock, struct msghdr *m, int flags)
 {
 	ssize_t n = syscall(SYS_recvmsg, sock, m, flags);
 	struct ucred from;
@@ -69,9 +69,9 @@ SHOWN ssize_t recvmsg(int sock, struct msghdr *m, int flags)
 	return n;
 }
 
-/* ---- restored ------------------------------------------------------------------------------------ */
+/* ---- restore ---- */
 
-/* CRIU's store: descriptors by numbers, from 0, as long as CRIU is there. It shows them to its plugins. */
+/* CRIU's fd store, which it exports to plugins. IDs start at 0 and are valid until CRIU exits. */
 int fdstore_add(int fd) __attribute__((weak));
 int fdstore_get(int id) __attribute__((weak));
 
@@ -83,7 +83,7 @@ static struct shared {
 	struct made {
 		unsigned int number;
 		pid_t session;
-		int id; /* in the store; -1: it is not there */
+		int id; /* ID in the fd store, or -1 */
 		char path[PATH_LEN];
 	} list[];
 } *all;
@@ -105,8 +105,11 @@ static void read_all(void)
 	fclose(f);
 }
 
-/* The kernel gives each the lowest number that is free, so those that are none of ours are held until ours are there. */
-static void make(struct made *t, int *others, int *n_others)
+/*
+ * The kernel allocates the lowest free pty number, so unwanted numbers are held open until all of ours
+ * exist.
+ */
+static void create_pty(struct made *t, int *others, int *n_others)
 {
 	const int open_it = 0;
 	unsigned int is;
@@ -127,7 +130,7 @@ static void make(struct made *t, int *others, int *n_others)
 		close(fd);
 }
 
-static void make_all(void)
+static void create_all_ptys(void)
 {
 	int others[TERMINALS_MAX], n = 0, expected = NOT_MADE;
 
@@ -137,14 +140,17 @@ static void make_all(void)
 		return;
 	}
 	for (int i = 0; i < all->n; i++)
-		make(&all->list[i], others, &n);
+		create_pty(&all->list[i], others, &n);
 	while (n)
 		close(others[--n]);
 	all->state = MADE;
 }
 
-/* Once nobody has it open any more it is nobody's terminal, so the store has its other side, too. */
-static void take(const struct made *t)
+/*
+ * A terminal stops being a controlling terminal when its last slave fd is closed, so the slave is stored
+ * too.
+ */
+static void set_controlling_tty(const struct made *t)
 {
 	int master = t->id < 0 ? -1 : fdstore_get(t->id);
 	int slave = master < 0 ? -1 : ioctl(master, TIOCGPTPEER, O_RDWR | O_NOCTTY | O_CLOEXEC);
@@ -161,20 +167,20 @@ void terminal_take(int leads)
 {
 	static int known;
 
-	if (!known) { /* the first process is not in its place yet; its children know what it knows */
+	if (!known) { /* the root process is not set up yet; its children inherit the list */
 		known = 1;
 		read_all();
 		return;
 	}
 	for (int i = 0; leads && all && i < all->n; i++)
 		if (all->list[i].session == getpid()) {
-			make_all();
-			take(&all->list[i]);
+			create_all_ptys();
+			set_controlling_tty(&all->list[i]);
 			return;
 		}
 }
 
-/* PATH.NUMBER of a terminal; else NULL. */
+/* If `path` is a terminal's PATH.NUMBER, returns a pointer to the dot. Otherwise returns NULL. */
 static const char *number_in(const char *path)
 {
 	const char *dot = strrchr(path, '.');
@@ -199,7 +205,7 @@ static int open_master(int dir, const char *path, const char *dot, int flags)
 	return (int)syscall(SYS_openat, dir, plain, flags, 0);
 }
 
-SHOWN int openat64(int dir, const char *path, int flags, ...)
+EXPORTED int openat64(int dir, const char *path, int flags, ...)
 {
 	const char *dot = number_in(path);
 	mode_t mode = 0;

@@ -2,7 +2,10 @@
 #ifndef SSI_CKPT_PRELOAD_TERMINAL_H
 #define SSI_CKPT_PRELOAD_TERMINAL_H
 
-/* Called first by the first process of the images, then by each. leads: it has made a session of its own, and has no child in it yet. */
+/*
+ * Called first by the root process of the images, and then by every process. `leads` is set if the caller
+ * has just created a session and has no children in it yet.
+ */
 void terminal_take(int leads);
 
 #endif

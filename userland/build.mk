@@ -1,4 +1,4 @@
 # SPDX-License-Identifier: GPL-2.0
-# User space: each part has its own fragment; the library comes first.
+# User space: each component has its own makefile fragment. The library must be included first.
 include userland/lib/lib.mk
 include $(sort $(wildcard userland/netd/*.mk userland/run/*.mk userland/api/*.mk userland/tools/*.mk))

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0
-# libnetssi: the C API, a shared library. Its number changes when what include/netssi.h promises does.
+# libnetssi, the C API as a shared library. Bump the soname when the ABI in include/netssi.h changes.
 API_SONAME := libnetssi.so.1
 API_SRCS := $(sort $(wildcard userland/api/*.c)) $(addprefix userland/lib/,jsonline.c netdclient.c)
 API_OBJS := $(call objs,pic,$(API_SRCS))

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The requests, in the words of the control socket (netd/ctl.h). */
+/* Translates the libnetssi request functions into control socket commands (netd/ctl.h). */
 #include <errno.h>
 #include <netinet/in.h>
 #include <string.h>
@@ -78,16 +78,16 @@ int netssi_restart(struct netssi *h, const char *dir, const char *node, netssi_d
 			       });
 }
 
-static int keep_app(struct netssi_result *r, const char *app)
+static int filter_by_app(struct netssi_result *r, const char *app)
 {
 	size_t i = json_array_size(r->objects);
 
 	while (i-- > 0)
 		if (strcmp(netssi_result_text(r, i, "app") ?: "", app))
 			json_array_remove(r->objects, i);
-	return netssi_result_count(r)
-		       ? 0
-		       : result_fail(r, -ENOENT, "there is no such application", "`netctl apps` lists them");
+	return netssi_result_count(r) ? 0
+				      : result_fail(r, -ENOENT, "no such application",
+						    "list the applications with `netctl apps`");
 }
 
 int netssi_status(struct netssi *h, const char *app, netssi_done_fn *done, void *arg)
@@ -95,7 +95,7 @@ int netssi_status(struct netssi *h, const char *app, netssi_done_fn *done, void 
 	return request_make(h, (struct request_call){
 				       .cmd = "apps",
 				       .args = json_object(),
-				       .look = app ? keep_app : NULL,
+				       .look = app ? filter_by_app : NULL,
 				       .app = app,
 				       .done = done,
 				       .arg = arg,

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Requests. The fd of an object is an epoll instance with the connections of its requests in it, and an eventfd that
- * makes it readable while something has ended that nobody was told of: what fails before it is sent is told like
- * all else, from the caller's loop.
+ * Request handling. The fd of a struct netssi is an epoll instance that contains the connections of its
+ * requests and an eventfd. The eventfd keeps it readable while a completion is undelivered, so a request
+ * that fails before it is sent also completes from the caller's event loop.
  */
 #include <errno.h>
 #include <poll.h>
@@ -25,11 +25,11 @@ struct request {
 	LIST_ENTRY(request) link;
 	struct netssi *h;
 	int id;
-	struct jsonline line; /* fd -1: none (any more) */
+	struct jsonline line; /* fd is -1 when not connected */
 	json_t *parts;
 	struct request_call call;
 	char *app;
-	bool over; /* status and result stand; not told yet */
+	bool over; /* status and result are final but not yet delivered */
 	int status;
 	struct netssi_result *result;
 };
@@ -41,7 +41,7 @@ struct netssi {
 	LIST_HEAD(, request) requests;
 };
 
-/* ---- life -------------------------------------------------------------------------------------- */
+/* ---- Allocation and cleanup ---- */
 
 static void request_close(struct request *r)
 {
@@ -119,7 +119,7 @@ int netssi_cancel(struct netssi *h, int id)
 	return 0;
 }
 
-/* ---- the end ------------------------------------------------------------------------------------- */
+/* ---- Completion ---- */
 
 int result_fail(struct netssi_result *r, int status, const char *error, const char *remedy)
 {
@@ -132,52 +132,52 @@ int result_fail(struct netssi_result *r, int status, const char *error, const ch
 	return status;
 }
 
-static void request_over(struct request *r)
+static void request_complete(struct request *r)
 {
 	uint64_t one = 1;
 
 	request_close(r);
 	r->over = true;
 	if (write(r->h->wake, &one, sizeof(one)) < 0)
-		return; /* it is full, and wakes */
+		return; /* the counter is full, so the eventfd is already readable */
 }
 
 static void request_fail(struct request *r, int status, const char *error, const char *remedy)
 {
 	r->status = result_fail(r->result, status, error, remedy);
-	request_over(r);
+	request_complete(r);
 }
 
-/* Without a word of netd's. */
+/* Fails a request for which netd sent no reply. */
 static void request_broken(struct request *r, int err)
 {
 	switch (err) {
 	case -ENOENT:
 	case -ECONNREFUSED:
 	case -ENOTCONN:
-		request_fail(r, -ENOTCONN, "netd does not run on this node", "systemctl start netd");
+		request_fail(r, -ENOTCONN, "netd is not running on this node", "systemctl start netd");
 		break;
 	case -EACCES:
-		request_fail(r, -EACCES, "no right to talk to netd",
-			     "run it as root, or, to look, as a member of the group netssi");
+		request_fail(r, -EACCES, "no permission to connect to netd",
+			     "run as root or, for read-only access, as a member of the group netssi");
 		break;
 	case -EPIPE:
 	case -ECONNRESET:
-		request_fail(r, -EPIPE, "netd went away before it answered",
-			     "look what became of it before you repeat it");
+		request_fail(r, -EPIPE, "netd closed the connection before it replied",
+			     "check whether the request took effect before you repeat it");
 		break;
 	case -EINVAL:
-		request_fail(r, -EINVAL, "an argument is not what it has to be", "see libnetssi(3)");
+		request_fail(r, -EINVAL, "invalid argument", "see libnetssi(3)");
 		break;
 	case -EAGAIN:
-		request_fail(r, -EAGAIN, "netd does not answer at the moment", "try again");
+		request_fail(r, -EAGAIN, "netd is not accepting connections at the moment", "try again");
 		break;
 	default:
 		request_fail(r, err, strerror(-err), "see `journalctl -u netd`");
 	}
 }
 
-/* netd's codes are netctl's exit statuses. */
+/* Maps an error code from netd, which is also netctl's exit status, to -errno. */
 static int status_of(json_int_t code)
 {
 	static const int of[] = {-ECANCELED, -ECANCELED, -EINVAL, -EAGAIN, -ENOTCONN};
@@ -198,10 +198,10 @@ static void request_answered(struct request *r, json_t *answer)
 	r->result->objects = take_ptr(r->parts);
 	if (r->call.look)
 		r->status = r->call.look(r->result, r->app);
-	request_over(r);
+	request_complete(r);
 }
 
-/* ---- the way there --------------------------------------------------------------------------------- */
+/* ---- Submission and dispatch ---- */
 
 static int request_send(struct request *r, json_t *args)
 {
@@ -259,7 +259,10 @@ static void request_event(void *arg, json_t *event)
 	struct request *r = arg;
 	struct netssi_result step = {0};
 
-	/* Other events are about the request, not about what it began: that it waits for a quorum. */
+	/*
+	 * Events without "step" are not progress reports; they say, for example, that the request is
+	 * waiting for quorum.
+	 */
 	if (!r->call.progress || !json_object_get(event, "step"))
 		return;
 	step.objects = json_pack("[O]", event);
@@ -267,7 +270,7 @@ static void request_event(void *arg, json_t *event)
 	json_decref(step.objects);
 }
 
-/* `id` again after each line: a function of the caller's may have cancelled it. */
+/* Looks up `id` again after each line, because a callback may have cancelled the request. */
 static void request_readable(struct netssi *h, int id)
 {
 	struct request *r = request_find(h, id);
@@ -293,12 +296,15 @@ static void request_readable(struct netssi *h, int id)
 		request_broken(r, n ? (int)n : -EPIPE);
 }
 
-static int tell(struct netssi *h)
+static int deliver_completions(struct netssi *h)
 {
 	struct request *r, *found;
 	int told = 0, left = 0;
 
-	/* What a function asks for while it is called is told next time: it may fail at once, again and again. */
+	/*
+	 * Requests submitted by a callback are delivered by the next dispatch. They may fail immediately,
+	 * which could make this loop endless.
+	 */
 	LIST_FOREACH(r, &h->requests, link)
 		left += r->over && r->call.done;
 	while (left--) {
@@ -308,7 +314,7 @@ static int tell(struct netssi *h)
 				found = r;
 		if (!found)
 			break;
-		/* Out of the list before: it cannot be cancelled any more. */
+		/* Unlink the request first, so that the callback cannot cancel it. */
 		LIST_REMOVE(found, link);
 		found->call.done(found->call.arg, found->status, found->result);
 		LIST_INSERT_HEAD(&h->requests, found, link);
@@ -331,11 +337,11 @@ int netssi_dispatch(struct netssi *h)
 	for (int i = 0; i < n; i++)
 		ids[i] = events[i].data.ptr ? ((struct request *)events[i].data.ptr)->id : 0;
 	if (read(h->wake, &wakes, sizeof(wakes)) < 0)
-		wakes = 0; /* nobody woke us */
+		wakes = 0; /* no wakeup was pending */
 	for (int i = 0; i < n; i++)
 		if (ids[i] && request_find(h, ids[i]))
 			request_readable(h, ids[i]);
-	told = tell(h);
+	told = deliver_completions(h);
 	h->dispatching = false;
 	return told;
 }

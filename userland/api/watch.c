@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Notices, from the program's side of lib/notice.h. */
+/* Client side of the migration and checkpoint notification protocol (lib/notice.h). */
 #include <errno.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -20,10 +20,10 @@ struct netssi_watch {
 	uint64_t token;
 	int page, wake;
 	unsigned int limit_ms;
-	uint64_t seen; /* of the page's head */
+	uint64_t seen; /* number of notices consumed; follows the page's `head` */
 };
 
-static int say(struct netssi_watch *w, enum notice_op op)
+static int send_message(struct netssi_watch *w, enum notice_op op)
 {
 	struct notice_message m = {.magic = NOTICE_MAGIC,
 				   .token = w->token,
@@ -60,14 +60,17 @@ static int watch_open(struct netssi_watch *w)
 		return -errno;
 	if (pwrite(w->page, &page, sizeof(page), 0) != sizeof(page))
 		return -ENOMEM;
-	return say(w, NOTICE_REGISTER);
+	return send_message(w, NOTICE_REGISTER);
 }
 
 static void watch_close(struct netssi_watch *w)
 {
 	const uint64_t none = 0;
 
-	/* First: whoever borrows the two meanwhile sees it. An empty page would do as well. */
+	/*
+	 * Clear the magic before closing the fds, so that a supervisor that is duplicating them sees that
+	 * they are stale. Truncating the page has the same effect.
+	 */
 	if (w->page >= 0 && pwrite(w->page, &none, sizeof(none), offsetof(struct notice_page, magic)) < 0)
 		ftruncate(w->page, 0);
 	close_fd(&w->page);
@@ -96,7 +99,7 @@ void netssi_watch_free(struct netssi_watch *w)
 {
 	if (!w)
 		return;
-	say(w, NOTICE_LEAVE);
+	send_message(w, NOTICE_LEAVE);
 	watch_close(w);
 }
 
@@ -114,7 +117,7 @@ static uint64_t head_of(const struct netssi_watch *w)
 	return head;
 }
 
-/* 1, 0: it was overwritten meanwhile, or -EIO. */
+/* Returns 1, 0 if the slot was overwritten during the read, or -EIO. */
 static int read_slot(struct netssi_watch *w, struct netssi_notice *out)
 {
 	off_t at = (off_t)(offsetof(struct notice_page, slot) +
@@ -140,10 +143,13 @@ int netssi_watch_next(struct netssi_watch *w, struct netssi_notice *out)
 	while (got == 0) {
 		head = head_of(w);
 		if (head - w->seen >= NOTICE_SLOTS)
-			w->seen = head - NOTICE_SLOTS + 1; /* the one before may be being written */
+			w->seen = head - NOTICE_SLOTS + 1; /* the previous slot may be being overwritten */
 		if (head != w->seen)
 			got = read_slot(w, out);
-		/* Woken for what was read already: it is looked again after this, or what comes now would wait. */
+		/*
+		 * Consume a stale wakeup, then check `head` again, or a notice that arrives just now would
+		 * be missed.
+		 */
 		else if (read(w->wake, &wakes, sizeof(wakes)) < 0)
 			return 0;
 	}
@@ -152,5 +158,5 @@ int netssi_watch_next(struct netssi_watch *w, struct netssi_notice *out)
 
 int netssi_watch_ready(struct netssi_watch *w)
 {
-	return say(w, NOTICE_READY);
+	return send_message(w, NOTICE_READY);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The name of an application's control group, which is a unit of systemd: ssi-NAME.scope. systemd refuses a scope with the
- * '@' of NAME@NODE, so ':' stands for that; no application has one in its name.
+ * Name of an application's cgroup, which is the systemd unit ssi-NAME.scope. systemd rejects '@' in scope
+ * names, so the '@' of NAME@NODE is encoded as ':', which cannot occur in an application name.
  */
 #ifndef SSI_APP_SCOPE_H
 #define SSI_APP_SCOPE_H
@@ -28,7 +28,7 @@ static inline struct app_scope app_scope(const char *app)
 	return s;
 }
 
-/* Makes the application's name of what stood between prefix and suffix. */
+/* Converts the text between prefix and suffix back to the application name, in place. */
 static inline void app_scope_undo(char *name)
 {
 	char *colon = strchr(name, ':');

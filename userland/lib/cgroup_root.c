@@ -24,7 +24,10 @@ const char *cgroup_root(void)
 	while (f && !root[0] && fgets(line, sizeof(line), f)) {
 		char *type = strstr(line, " - ");
 
-		/* As ssi-run does: below another top the scopes of applications are not found. */
+		/*
+		 * Like ssi-run, accept only a mount of the hierarchy's root. The application scopes cannot
+		 * be found under a subtree mount.
+		 */
 		if (type && !strncmp(type, " - cgroup2 ", 11) &&
 		    (sscanf(line, "%*s %*s %*s %4095s %4095s", top, root) != 2 || strcmp(top, "/") != 0))
 			root[0] = '\0';

@@ -2,7 +2,7 @@
 #ifndef SSI_CGROUP_ROOT_H
 #define SSI_CGROUP_ROOT_H
 
-/* Where the control groups (v2) of this machine are mounted, or NULL. Valid until the next call in this thread. */
+/* Returns the cgroup v2 mount point, or NULL. The string is valid until the next call in this thread. */
 const char *cgroup_root(void);
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Scope-bound ownership: a variable marked _cleanup_(f) is released by f when
- * it goes out of scope, take_ptr()/take_fd() hand the ownership on.
+ * Scope-based resource management. A variable marked _cleanup_(f) is released by f when it goes out of
+ * scope. take_ptr() and take_fd() transfer ownership out of the variable.
  */
 #ifndef SSI_CLEANUP_H
 #define SSI_CLEANUP_H

@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Does the kernel's module move TCP connections? */
+/* Checks whether the ssi_core module can export and import TCP connections. */
 #ifndef SSI_CONNS_H
 #define SSI_CONNS_H
 
-/* The format of ssi/conn.h that the module reads and writes; 0: there is none that does. */
+/*
+ * Returns the ssi/conn.h format version that the module uses, or 0 if no module with this feature is
+ * available.
+ */
 int conns_format(void);
 
 #endif

@@ -5,7 +5,10 @@
 #include <errno.h>
 #include <sys/sendfile.h>
 
-/* Writes `size` bytes of `from`, from the place `at`, where `to` stands. 0 or -errno; -EIO: there are fewer. */
+/*
+ * Copies `size` bytes at offset `at` of `from` to the current position of `to`. Returns 0 or -errno (-EIO
+ * if the source is too short).
+ */
 static inline int copy_range(int to, int from, off_t at, off_t size)
 {
 	for (off_t end = at + size; at < end;) {

@@ -6,8 +6,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Of the flags of x86 those that a program acts upon; a name with '*' is a beginning. */
-static bool of_programs(const char *flag)
+/*
+ * Returns true for x86 CPU flags that affect user-space code. A trailing '*' in the list matches any
+ * suffix.
+ */
+static bool is_userspace_flag(const char *flag)
 {
 	static const char *const names[] = {
 		"abm",	  "adx",   "aes",	 "amx_*",    "avx*",   "bmi*",	"clflushopt", "clwb",
@@ -40,7 +43,7 @@ json_t *cpu_features(void)
 	}
 	rest = found ? strchr(line, ':') : NULL;
 	for (word = rest ? strtok_r(rest + 1, " \n", &rest) : NULL; word; word = strtok_r(NULL, " \n", &rest))
-		if (!x86 || of_programs(word))
+		if (!x86 || is_userspace_flag(word))
 			json_array_append_new(list, json_string(word));
 	free(line);
 	if (f)

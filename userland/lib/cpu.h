@@ -4,7 +4,7 @@
 
 #include <jansson.h>
 
-/* The instructions of this node's processor that programs may use: names. */
+/* Returns the names of this node's CPU features that user space can use, as a JSON array. */
 json_t *cpu_features(void);
 
 #endif

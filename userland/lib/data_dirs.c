@@ -53,8 +53,8 @@ int data_dirs_note(int lock, char *const *dirs)
 	return 0;
 }
 
-/* The lock of one that was killed stays behind; its socket does not answer. */
-static bool is_kept(const char *name)
+/* A killed supervisor leaves its lock file behind, so check that its socket still accepts connections. */
+static bool supervisor_alive(const char *name)
 {
 	struct sockaddr_un sa = {.sun_family = AF_UNIX};
 	_close_ int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -63,8 +63,8 @@ static bool is_kept(const char *name)
 	return fd >= 0 && connect(fd, (struct sockaddr *)&sa, sizeof(sa)) == 0;
 }
 
-/* What went to another node with its application left a link. */
-static bool has(int locks, const char *name, const char *dir)
+/* Ignores directories that were migrated to another node; they have been replaced by symlinks. */
+static bool lists_overlapping_dir(int locks, const char *name, const char *dir)
 {
 	int fd = openat(locks, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
 	FILE *f = fd < 0 ? NULL : fdopen(fd, "r");
@@ -87,8 +87,8 @@ bool data_dirs_taken(const char *dir, const char *app, char name[NAME_MAX + 1])
 	bool taken = false;
 
 	while (d && !taken && (e = readdir(d))) {
-		taken = *e->d_name != '.' && strcmp(e->d_name, app) != 0 && has(dirfd(d), e->d_name, dir) &&
-			is_kept(e->d_name);
+		taken = *e->d_name != '.' && strcmp(e->d_name, app) != 0 &&
+			lists_overlapping_dir(dirfd(d), e->d_name, dir) && supervisor_alive(e->d_name);
 		snprintf(name, NAME_MAX + 1, "%s", e->d_name);
 	}
 	if (d)

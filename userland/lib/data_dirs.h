@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The directories that applications take along (ssi-run --data), on this node. Two with the same one, or one in the other's,
- * would lose what they write when either moves. So the file with a supervisor's lock on its name, KEEPER_LOCKS/NAME, has them.
+ * Registry of the data directories (ssi-run --data) in use on this node. If two applications used the same
+ * or nested directories, migrating either one would lose writes. To detect this, each supervisor lists its
+ * directories in its lock file, KEEPER_LOCKS/NAME.
  */
 #ifndef SSI_DATA_DIRS_H
 #define SSI_DATA_DIRS_H
@@ -9,13 +10,16 @@
 #include <limits.h>
 #include <stdbool.h>
 
-/* Is one of these paths in the other, or the same? */
+/* Returns true if the paths are equal or one contains the other. */
 bool data_dirs_overlap(const char *a, const char *b);
-/* Do others live in it, too: the system, its users, netssi itself? */
+/* Returns true if `dir` is a system directory or overlaps one of netssi's own directories. */
 bool data_dirs_shared(const char *dir);
-/* Into the file; the list ends with NULL. 0 or -errno. */
+/* Writes the NULL-terminated list `dirs` to the lock file. Returns 0 or -errno. */
 int data_dirs_note(int lock, char *const *dirs);
-/* Has another application than `app` a directory here that overlaps with this one? `name`: that. */
+/*
+ * Returns true if an application other than `app` has a local data directory that overlaps `dir`, and
+ * stores its name in `name`.
+ */
 bool data_dirs_taken(const char *dir, const char *app, char name[NAME_MAX + 1]);
 
 #endif

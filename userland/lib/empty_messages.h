@@ -6,9 +6,12 @@
 #include <stdint.h>
 
 /*
- * Which of the messages that wait in a UNIX socket of this network namespace are empty, counted from 0: MSG_PEEK shows such a one only once.
- * at: room for `max`, one more than are told. all: how many messages there were, empty or not. How many are empty, or -errno: this kernel does
- * not tell.
+ * Finds the zero-length messages queued on a UNIX socket in this network namespace. MSG_PEEK cannot do
+ * this, because it returns such a message only once.
+ *
+ * Stores their zero-based queue positions in `at`, whose `max` entries must include one spare, and the
+ * total number of queued messages in *all. Returns the number of empty messages, or -errno if the kernel
+ * lacks support.
  */
 int empty_messages(int fd, uint32_t *at, size_t max, uint32_t *all);
 

@@ -5,14 +5,14 @@
 #include <string.h>
 #include <sys/socket.h>
 
-/* Room for the descriptors of one message. */
+/* Declares a control message buffer for up to `max` file descriptors. */
 #define FDPASS_BUFFER(name, max)                           \
 	union {                                            \
 		struct cmsghdr align;                      \
 		char buf[CMSG_SPACE(sizeof(int) * (max))]; \
 	} name = {0}
 
-/* `n` descriptors ride on the message; `buf` is an FDPASS_BUFFER's. */
+/* Attaches `n` file descriptors to the message as SCM_RIGHTS. `buf` must come from FDPASS_BUFFER(). */
 static inline void fdpass_put(struct msghdr *msg, char *buf, const int *fds, int n)
 {
 	struct cmsghdr *c;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See file_lock.h. */
+/* Parses, serializes and tests file locks; see file_lock.h. */
 #include "userland/lib/file_lock.h"
 
 #include <errno.h>
@@ -42,8 +42,11 @@ bool file_lock_load(json_t *o, struct file_lock *l)
 	return true;
 }
 
-/* Only of a plain file: to open others may do something. On NFS only who can write may take a lock for that. */
-static int open_plain(const char *path)
+/*
+ * Opens regular files only, because opening other types can have side effects. Tries O_RDWR first, because
+ * NFS requires write access for an exclusive lock.
+ */
+static int open_regular(const char *path)
 {
 	_close_ int at = open(path, O_PATH | O_CLOEXEC);
 	char again[64];
@@ -63,7 +66,7 @@ bool file_lock_taken(const char *path, const struct file_lock *l)
 			      .l_whence = SEEK_SET,
 			      .l_start = l->start,
 			      .l_len = l->len};
-	_close_ int fd = open_plain(path);
+	_close_ int fd = open_regular(path);
 
 	if (fd < 0)
 		return false;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Locks that programs have on files: what a program that goes on elsewhere has to get there again. As JSON [WHOLE, WRITE, START,
- * LENGTH]; WHOLE: of flock().
+ * File locks that a process must reacquire when it is restored on another node. The JSON form is [WHOLE,
+ * WRITE, START, LENGTH], where WHOLE is true for flock() locks.
  */
 #ifndef SSI_FILE_LOCK_H
 #define SSI_FILE_LOCK_H
@@ -11,20 +11,20 @@
 #include <stdint.h>
 
 struct file_lock {
-	bool whole;	    /* flock(), else of fcntl(), also of an open file description */
-	bool write;	    /* nobody else may have one */
-	int64_t start, len; /* bytes; 0: to the end */
+	bool whole;	    /* true: flock(); false: POSIX or OFD lock */
+	bool write;	    /* exclusive lock */
+	int64_t start, len; /* in bytes; a length of 0 means up to EOF */
 };
 
-/* What a line of /proc/PID/fdinfo/FD says; false: that is no lock. */
+/* Parses a line of /proc/PID/fdinfo/FD. Returns false if the line does not describe a lock. */
 bool file_lock_parse(const char *line, struct file_lock *l);
 
 json_t *file_lock_json(const struct file_lock *l);
 bool file_lock_load(json_t *o, struct file_lock *l);
 
 /*
- * Does somebody, perhaps on another node that has the same file, stand in the way of this lock? Nothing stays locked. A name that
- * leads to no plain file: nobody does.
+ * Returns true if a conflicting lock is held, possibly by a process on another node that shares the file.
+ * Leaves no lock behind. Returns false if `path` is not a regular file.
  */
 bool file_lock_taken(const char *path, const struct file_lock *l);
 

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/*
- * Generic netlink; see genl.h.
- */
+/* Generic netlink client; see genl.h. */
 #include "genl.h"
 
 #include <errno.h>
@@ -15,7 +13,7 @@ struct genl {
 	struct nl *nl;
 	uint16_t family;
 	uint8_t version;
-	uint32_t spoken; /* the kernel's version */
+	uint32_t spoken; /* family version reported by the kernel */
 	_Alignas(struct nlmsghdr) char out[GENL_MESSAGE_MAX];
 };
 
@@ -120,6 +118,6 @@ void genl_close(struct genl *g)
 	if (!g)
 		return;
 	nl_close(g->nl);
-	explicit_bzero(g->out, sizeof(g->out)); /* it may have been a key */
+	explicit_bzero(g->out, sizeof(g->out)); /* the last request may have contained a key */
 	free(g);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Generic netlink over libmnl: one socket, one family, one request in flight.
- * Blocking, but the kernel answers at once. Not for several threads.
+ * Generic netlink client on top of libmnl, with one socket, one family and one request in flight. Calls
+ * block, but the kernel replies immediately. Not thread-safe.
  */
 #ifndef SSI_GENL_H
 #define SSI_GENL_H
@@ -14,25 +14,25 @@
 struct genl;
 
 /*
- * The kernel loads the module of the family when it has one. -ENOENT: it has none;
- * -EPROTONOSUPPORT: it speaks another version.
+ * The kernel autoloads the family's module. Returns 0, -ENOENT if the family does not exist, or
+ * -EPROTONOSUPPORT if its version differs.
  */
 int genl_open(const char *family, uint8_t version, struct genl **out);
 void genl_close(struct genl *g);
 
-/* A new request in a buffer of genl's own, for attributes to be added. */
+/* Starts a request in the handle's buffer. The caller adds the attributes. */
 struct nlmsghdr *genl_message(struct genl *g, uint8_t cmd, uint16_t flags);
 /*
- * Sends it and hands what is answered to `cb` (may be NULL) until the acknowledgement or
- * the end of the dump. -errno of the kernel; genl_why() then has its text, or "".
+ * Sends the request and passes each reply to `cb` (may be NULL) until the ACK or the end of the dump.
+ * Returns 0 or the kernel's -errno. genl_why() then returns the extended ACK message, or "".
  */
 int genl_talk(struct genl *g, struct nlmsghdr *nlh, mnl_cb_t cb, void *arg);
 const char *genl_why(const struct genl *g);
 
 /*
- * For a loop that is told things: sends without waiting for what is answered, and takes
- * what has come, one datagram a call: 0, -EAGAIN when there is none, or the error that
- * the kernel answered (genl_why() has its text). Not to be mixed with genl_talk().
+ * Asynchronous interface for event loops. genl_send() does not wait for a reply. genl_read() processes one
+ * datagram per call and returns 0, -EAGAIN if none is queued, or the kernel's error (see genl_why()). Do
+ * not mix with genl_talk().
  */
 int genl_fd(const struct genl *g);
 int genl_send(struct genl *g, struct nlmsghdr *nlh);

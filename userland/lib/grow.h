@@ -6,8 +6,8 @@
 #include <stdlib.h>
 
 /*
- * `data` with room for `more` bytes behind `len`, `*size` doubled as often as that takes. A machine
- * without memory for it ends the program: a replica that has lost part of its input must not go on.
+ * Returns `data` with space for `more` bytes after `len`, doubling *size as needed. Aborts if out of
+ * memory, because a replica that has lost part of its input must not continue.
  */
 static inline void *grow(void *data, size_t *size, size_t len, size_t more)
 {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See handed.h. */
+/* Packs a connection and its secret into one fd, and unpacks them; see handed.h. */
 #include "handed.h"
 
 #include <errno.h>

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * A connection between two nodes that goes on in other processes than those that made it. Both netd have authenticated each other on it and
- * taken it for members; what they hand on is its socket, and a secret that only these two ends know. So whoever goes on needs not know the
- * cluster's key, nor who is a member.
+ * Hands an authenticated inter-node connection over to another process. The two netd instances have
+ * authenticated each other as cluster members. Each passes on the socket and a secret known only to the two
+ * ends, so the receiving process needs neither the cluster key nor the member list.
  *
- * It travels as one descriptor, wherever one can be sent: a socket that has a single message for who reads there.
+ * The handover is packed into a single fd: a UNIX socket with one queued message that contains the secret
+ * and the connection.
  */
 #ifndef SSI_HANDED_H
 #define SSI_HANDED_H
@@ -16,12 +17,12 @@
 
 struct handed {
 	uint8_t secret[HANDED_SECRET];
-	bool client; /* this end speaks first */
+	bool client; /* this end starts the handshake */
 };
 
-/* sock: borrowed. Returns the descriptor, or -errno. */
+/* Does not take ownership of `sock`. Returns the wrapper fd or -errno. */
 int handed_wrap(const struct handed *h, int sock);
-/* fd: owned in any case. Returns the socket, or -errno. */
+/* Always closes `fd`. Returns the connection's socket or -errno. */
 int handed_open(struct handed *h, int fd);
 
 #endif

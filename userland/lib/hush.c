@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See hush.h. */
+/* Loads and controls the BPF programs that block loopback traffic; see hush.h. */
 #include "hush.h"
 
 #include <errno.h>
@@ -15,7 +15,7 @@
 #include "userland/lib/cleanup.h"
 
 static struct hush *loaded;
-static struct bpf_link *hushed, *mute;
+static struct bpf_link *ingress_link, *egress_link;
 
 static int load(void)
 {
@@ -40,23 +40,26 @@ int hush_begin(const char *mount, const char *cgroup, bool on)
 	if (fd < 0)
 		return -errno;
 	loaded->bss->on = on;
-	hushed = bpf_program__attach_cgroup(loaded->progs.hush_in, fd);
-	mute = hushed ? bpf_program__attach_cgroup(loaded->progs.hush_out, fd) : NULL;
-	return mute ? 0 : -errno;
+	ingress_link = bpf_program__attach_cgroup(loaded->progs.hush_in, fd);
+	egress_link = ingress_link ? bpf_program__attach_cgroup(loaded->progs.hush_out, fd) : NULL;
+	return egress_link ? 0 : -errno;
 }
 
 void hush_end(void)
 {
-	/* A child that was forked meanwhile has the links, too: one that removes images for as long as its disk hangs. */
+	/*
+	 * Disable the filter explicitly, because a forked child may keep the BPF links alive, for example
+	 * one that is removing images from a hung disk.
+	 */
 	hush_set(hush_fd(), HUSH_NOT);
-	bpf_link__destroy(hushed);
-	bpf_link__destroy(mute);
-	hushed = mute = NULL;
+	bpf_link__destroy(ingress_link);
+	bpf_link__destroy(egress_link);
+	ingress_link = egress_link = NULL;
 }
 
 int hush_fd(void)
 {
-	return hushed ? bpf_map__fd(loaded->maps.bss) : -1;
+	return ingress_link ? bpf_map__fd(loaded->maps.bss) : -1;
 }
 
 int hush_set(int fd, enum hush_way way)

@@ -1,12 +1,16 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * TCP connections between two sockets of one application over the loopback. Their ends are written down one after the other, and
- * made anew so: what the kernel still sends from one to the other meanwhile (data that had no room, confirmations, probes)
- * would be known to one end only, or be answered with a reset. So it is dropped; TCP sends it again. Connections with the
- * cluster's address need no such thing: their packets wait until the application runs. One application at a time.
+ * Blocks an application's loopback TCP traffic during checkpoint and restore.
  *
- * Of a connection with a program outside a frozen socket is not to send anything either (HUSH_BOTH): what was written down knows nothing of that. The
- * other end would confirm more than the copy has sent, which takes no packet with such a confirmation, and both would wait for ever.
+ * The two ends of a connection within one application are dumped and restored one after the other. A packet
+ * sent in between (queued data, an ACK or a probe) would be known to one end only, or would trigger a
+ * reset. Such packets are dropped, and TCP retransmits them later. Connections to the VIP do not need this,
+ * because their packets are queued until the application runs. Only one application can be blocked at a
+ * time.
+ *
+ * With HUSH_BOTH, a frozen socket also cannot send to a program outside the application. Otherwise the peer
+ * would acknowledge data that the checkpoint does not record as sent. The restored socket would reject
+ * those ACKs, and both ends would stall forever.
  */
 #ifndef SSI_HUSH_H
 #define SSI_HUSH_H
@@ -15,10 +19,13 @@
 
 #include "bpf/hush_way.h"
 
-/* For the sockets of this control group, a path below the mount `mount`, until hush_end(). 0 or -errno. */
+/* Attaches the filter to `cgroup`, a path relative to `mount`, until hush_end(). Returns 0 or -errno. */
 int hush_begin(const char *mount, const char *cgroup, bool on);
 void hush_end(void);
-/* By this fd others can switch it, also in another process. -1: not begun. Good until hush_end(). */
+/*
+ * Returns an fd for hush_set(), which other processes can also use, or -1 before hush_begin(). The fd is
+ * valid until hush_end().
+ */
 int hush_fd(void);
 int hush_set(int fd, enum hush_way way);
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See interface.h. */
+/* Matches network interfaces across nodes; see interface.h. */
 #include "userland/lib/interface.h"
 
 #include <arpa/inet.h>
@@ -10,7 +10,10 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Its network as text; false: it has none that tells it from others. */
+/*
+ * Formats the subnet of an address. Returns false if the address has no subnet that identifies the
+ * interface.
+ */
 static bool network_of(const struct ifaddrs *a, char *out, size_t size)
 {
 	struct in6_addr net = {0}, mask;
@@ -24,7 +27,7 @@ static bool network_of(const struct ifaddrs *a, char *out, size_t size)
 		net = ((struct sockaddr_in6 *)a->ifa_addr)->sin6_addr;
 		mask = ((struct sockaddr_in6 *)a->ifa_netmask)->sin6_addr;
 	}
-	/* one address is no network: the cluster's IPv6 address is one */
+	/* Skip link-local and host addresses; an IPv6 VIP is a host address. */
 	if ((family != AF_INET && family != AF_INET6) ||
 	    (family == AF_INET6 && IN6_IS_ADDR_LINKLOCAL(&net)) ||
 	    mask.s6_addr32[family == AF_INET ? 0 : 3] == ~0U)

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See ipsec.h. All that belongs to a tunnel has its interface's id, and is found by that. */
+/*
+ * Creates and removes IPsec tunnels; see ipsec.h. The SAs and policies of a tunnel are identified by the
+ * if_id of its xfrm interface.
+ */
 #include "ipsec.h"
 
 #include <errno.h>
@@ -16,19 +19,19 @@
 #include "lo_settings.h"
 #include "nl.h"
 
-#define NAME	"ssi-esp"
-#define NUMBERS 4096
-#define ID	0x73730000U  /* of an interface, with its number */
-#define WINDOW	1024	     /* packets that may come late */
-#define PACKETS (1ULL << 32) /* with one key, at most: then nothing goes there any more */
-#define ROOM	1024
+#define NAME	     "ssi-esp"
+#define NUMBERS	     4096
+#define ID	     0x73730000U  /* if_id base, ORed with the tunnel number */
+#define WINDOW	     1024	  /* replay window, in packets */
+#define PACKETS	     (1ULL << 32) /* hard packet limit per key; the SA then expires */
+#define MSG_BUF_SIZE 1024
 
 static void close_nl(struct nl **nl)
 {
 	nl_close(*nl);
 }
 
-static int talk(int bus, struct nlmsghdr *nlh)
+static int send_request(int bus, struct nlmsghdr *nlh)
 {
 	_cleanup_(close_nl) struct nl *nl = NULL;
 
@@ -40,7 +43,7 @@ void ipsec_name(int number, char name[IF_NAMESIZE])
 	snprintf(name, IF_NAMESIZE, NAME "%d", number);
 }
 
-/* ---- the interface ---------------------------------------------------------------------------------- */
+/* ---- xfrm interface ---- */
 
 static struct nlmsghdr *link_request(char *buf, uint16_t type, uint16_t flags, int number, unsigned int up)
 {
@@ -58,7 +61,7 @@ static struct nlmsghdr *link_request(char *buf, uint16_t type, uint16_t flags, i
 
 static int add_link(int number)
 {
-	char buf[ROOM], name[IF_NAMESIZE];
+	char buf[MSG_BUF_SIZE], name[IF_NAMESIZE];
 	struct nlmsghdr *nlh = link_request(buf, RTM_NEWLINK, NLM_F_CREATE | NLM_F_EXCL, number, 0);
 	struct nlattr *info = mnl_attr_nest_start(nlh, IFLA_LINKINFO), *data;
 	int err;
@@ -68,21 +71,21 @@ static int add_link(int number)
 	mnl_attr_put_u32(nlh, IFLA_XFRM_IF_ID, ID | (uint32_t)number);
 	mnl_attr_nest_end(nlh, data);
 	mnl_attr_nest_end(nlh, info);
-	err = talk(NETLINK_ROUTE, nlh);
+	err = send_request(NETLINK_ROUTE, nlh);
 	ipsec_name(number, name);
-	if (!err) /* it is to send nothing of its own */
+	if (!err) /* keep the interface from sending IPv6 autoconfiguration packets */
 		lo_settings_set("ipv6", name, "disable_ipv6", '1');
 	return err;
 }
 
 int ipsec_up(int number)
 {
-	char buf[ROOM];
+	char buf[MSG_BUF_SIZE];
 
-	return talk(NETLINK_ROUTE, link_request(buf, RTM_NEWLINK, 0, number, IFF_UP));
+	return send_request(NETLINK_ROUTE, link_request(buf, RTM_NEWLINK, 0, number, IFF_UP));
 }
 
-/* ---- what the kernel encrypts, and how --------------------------------------------------------------- */
+/* ---- Security associations and policies ---- */
 
 static xfrm_address_t address(const uint8_t of[16])
 {
@@ -113,7 +116,7 @@ static void put_key(struct nlmsghdr *nlh, const struct ipsec_key *k)
 	explicit_bzero(&aead, sizeof(aead));
 }
 
-/* from, to: addresses of the nodes */
+/* `from` and `to` are the node addresses. */
 static int add_state(const struct ipsec_tunnel *t, int number, const struct ipsec_key *k, const uint8_t *from,
 		     const uint8_t *to)
 {
@@ -121,7 +124,7 @@ static int add_state(const struct ipsec_tunnel *t, int number, const struct ipse
 		struct xfrm_replay_state_esn head;
 		uint32_t seen[WINDOW / 32];
 	} replay = {.head = {.bmp_len = WINDOW / 32, .replay_window = WINDOW}};
-	char buf[ROOM];
+	char buf[MSG_BUF_SIZE];
 	struct nlmsghdr *nlh = mnl_nlmsg_put_header(buf);
 	struct xfrm_usersa_info *sa = mnl_nlmsg_put_extra_header(nlh, sizeof(*sa));
 	int err;
@@ -139,12 +142,12 @@ static int add_state(const struct ipsec_tunnel *t, int number, const struct ipse
 	put_key(nlh, k);
 	mnl_attr_put(nlh, XFRMA_REPLAY_ESN_VAL, sizeof(replay), &replay);
 	mnl_attr_put_u32(nlh, XFRMA_IF_ID, ID | (uint32_t)number);
-	err = talk(NETLINK_XFRM, nlh);
+	err = send_request(NETLINK_XFRM, nlh);
 	explicit_bzero(buf, sizeof(buf));
 	return err;
 }
 
-/* All packets of this family that are sent to the interface. */
+/* Adds a policy that encrypts all packets of `family` sent to the interface. */
 static int add_policy(const struct ipsec_tunnel *t, int number, uint16_t family)
 {
 	const struct xfrm_user_tmpl by = {.id = {.daddr = address(t->other), .proto = IPPROTO_ESP},
@@ -155,7 +158,7 @@ static int add_policy(const struct ipsec_tunnel *t, int number, uint16_t family)
 					  .aalgos = ~0U,
 					  .ealgos = ~0U,
 					  .calgos = ~0U};
-	char buf[ROOM];
+	char buf[MSG_BUF_SIZE];
 	struct nlmsghdr *nlh = mnl_nlmsg_put_header(buf);
 	struct xfrm_userpolicy_info *policy = mnl_nlmsg_put_extra_header(nlh, sizeof(*policy));
 
@@ -166,7 +169,7 @@ static int add_policy(const struct ipsec_tunnel *t, int number, uint16_t family)
 	policy->dir = XFRM_POLICY_OUT;
 	mnl_attr_put(nlh, XFRMA_TMPL, sizeof(by), &by);
 	mnl_attr_put_u32(nlh, XFRMA_IF_ID, ID | (uint32_t)number);
-	return talk(NETLINK_XFRM, nlh);
+	return send_request(NETLINK_XFRM, nlh);
 }
 
 int ipsec_open(const struct ipsec_tunnel *t)
@@ -184,9 +187,9 @@ int ipsec_open(const struct ipsec_tunnel *t)
 	return err ?: number;
 }
 
-/* ---- the end ---------------------------------------------------------------------------------------- */
+/* ---- Teardown ---- */
 
-/* Of what is listed that with this id is removed, by another socket than that which lists. */
+/* Dump callback context: entries with if_id `id` are deleted through `by`, a second netlink socket. */
 struct removal {
 	struct nl *by;
 	uint32_t id;
@@ -205,7 +208,7 @@ static int remove_state(const struct nlmsghdr *listed, void *removal)
 {
 	const struct xfrm_usersa_info *sa = mnl_nlmsg_get_payload(listed);
 	const struct removal *r = removal;
-	char buf[ROOM];
+	char buf[MSG_BUF_SIZE];
 	struct nlmsghdr *nlh = mnl_nlmsg_put_header(buf);
 	struct xfrm_usersa_id *id = mnl_nlmsg_put_extra_header(nlh, sizeof(*id));
 
@@ -221,7 +224,7 @@ static int remove_policy(const struct nlmsghdr *listed, void *removal)
 {
 	const struct xfrm_userpolicy_info *policy = mnl_nlmsg_get_payload(listed);
 	const struct removal *r = removal;
-	char buf[ROOM];
+	char buf[MSG_BUF_SIZE];
 	struct nlmsghdr *nlh = mnl_nlmsg_put_header(buf);
 	struct xfrm_userpolicy_id *id = mnl_nlmsg_put_extra_header(nlh, sizeof(*id));
 
@@ -238,7 +241,7 @@ static void remove_listed(uint16_t type, mnl_cb_t each, uint32_t id)
 {
 	_cleanup_(close_nl) struct nl *nl = NULL, *by = NULL;
 	struct nlmsghdr *nlh;
-	char buf[ROOM];
+	char buf[MSG_BUF_SIZE];
 
 	if (nl_open(NETLINK_XFRM, 0, 0, &nl) < 0 || nl_open(NETLINK_XFRM, 0, 0, &by) < 0)
 		return;
@@ -247,14 +250,14 @@ static void remove_listed(uint16_t type, mnl_cb_t each, uint32_t id)
 	nl_dump(nl, nlh, NULL, each, &(struct removal){by, id});
 }
 
-/* The interface is the last to go, so what a killed process has begun is found again. */
+/* Removes the interface last, so that a teardown interrupted by a kill can be found and finished later. */
 void ipsec_close(int number)
 {
-	char buf[ROOM];
+	char buf[MSG_BUF_SIZE];
 
 	remove_listed(XFRM_MSG_GETPOLICY, remove_policy, ID | (uint32_t)number);
 	remove_listed(XFRM_MSG_GETSA, remove_state, ID | (uint32_t)number);
-	talk(NETLINK_ROUTE, link_request(buf, RTM_DELLINK, 0, number, 0));
+	send_request(NETLINK_ROUTE, link_request(buf, RTM_DELLINK, 0, number, 0));
 }
 
 int ipsec_close_all(void)

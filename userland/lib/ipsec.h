@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Tunnels of the kernel's IPsec to other nodes: ESP with AES-GCM. Each has an interface: what is sent there comes out of the other node's, and
- * nothing else does. They outlive the process that makes them.
+ * Kernel IPsec tunnels to other nodes, using ESP with AES-GCM. Each tunnel has an xfrm interface. Packets
+ * sent to it arrive on the peer's interface, and no other packets can. Tunnels outlive the process that
+ * creates them.
  */
 #ifndef SSI_IPSEC_H
 #define SSI_IPSEC_H
@@ -9,28 +10,31 @@
 #include <net/if.h>
 #include <stdint.h>
 
-#define IPSEC_KEY   20	/* of AES-128-GCM, with the salt */
-#define IPSEC_HEADS 100 /* at most that much longer a packet is in there */
+#define IPSEC_KEY   20	/* AES-128-GCM key plus salt, in bytes */
+#define IPSEC_HEADS 100 /* maximum encapsulation overhead, in bytes */
 
-/* One direction. A key is for one of them, and for one tunnel: nothing is ever encrypted twice with the same number. */
+/* Key for one direction of one tunnel. Never share a key, or a nonce would be reused. */
 struct ipsec_key {
 	uint8_t key[IPSEC_KEY];
-	uint32_t spi; /* 256 and more */
+	uint32_t spi; /* at least 256 */
 };
 
 struct ipsec_tunnel {
-	int family;		    /* of the addresses: AF_INET, AF_INET6 */
-	uint8_t own[16], other[16]; /* of IPv4 the first four bytes */
+	int family;		    /* outer address family: AF_INET or AF_INET6 */
+	uint8_t own[16], other[16]; /* IPv4 uses the first four bytes */
 	struct ipsec_key out, in;
 };
 
-/* Returns its number, or -errno: this kernel has no such thing, perhaps. It carries nothing before ipsec_up(). */
+/*
+ * Returns the tunnel number, or -errno, for example if the kernel lacks xfrm interfaces. The tunnel passes
+ * no traffic until ipsec_up().
+ */
 int ipsec_open(const struct ipsec_tunnel *t);
 int ipsec_up(int number);
 void ipsec_close(int number);
-/* All that there are, whoever made them. Returns how many. */
+/* Removes all tunnels, including those created by other processes. Returns their number. */
 int ipsec_close_all(void);
-/* Its interface. */
+/* Formats the name of the tunnel's interface. */
 void ipsec_name(int number, char name[IF_NAMESIZE]);
 
 #endif

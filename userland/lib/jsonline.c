@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * JSON objects, one a line, over a stream socket; see jsonline.h.
- * A struct jsonline belongs to one thread. The buffer holds at most one line of
- * the greatest length and what one read brought behind it.
+ * Newline-delimited JSON over a stream socket; see jsonline.h. A struct jsonline must be used by one thread
+ * only. Its buffer holds at most one maximum-length line plus one read.
  */
 #include <errno.h>
 #include <poll.h>
@@ -62,7 +61,7 @@ static int wait_for(int fd, short events)
 	return 0;
 }
 
-/* One sendmsg(); fds ride on its first byte. */
+/* Calls sendmsg() once. The fds are attached to the first byte. */
 static ssize_t send_some(int fd, const char *data, size_t len, const int *fds, int n, int flags)
 {
 	FDPASS_BUFFER(control, JSONLINE_FDS);
@@ -121,7 +120,7 @@ int jsonline_send_now(struct jsonline *j, const json_t *obj, const int *fds, int
 	return sent < 0 ? (int)sent : 0;
 }
 
-/* Keeps the fds of a received message; too many of them are closed. */
+/* Stores the fds of a received message. Excess fds are closed and cause -EPROTO. */
 static int keep_fds(struct jsonline *j, struct msghdr *msg)
 {
 	int r = msg->msg_flags & MSG_CTRUNC ? -EPROTO : 0;
@@ -147,7 +146,7 @@ static int keep_fds(struct jsonline *j, struct msghdr *msg)
 	return r;
 }
 
-/* Room for one more read, or -ENOBUFS: the buffer holds a full line already. */
+/* Makes space for another read. Returns -ENOBUFS if the buffer already holds a maximum-length line. */
 static int make_room(struct jsonline *j)
 {
 	size_t size;
@@ -246,7 +245,7 @@ int jsonline_recv(struct jsonline *j, json_t **out)
 		got = fill(j, 0);
 		if (got == -EAGAIN)
 			got = wait_for(j->fd, POLLIN);
-		else if (got == 0) /* half a line is no line */
+		else if (got == 0) /* EOF in the middle of a line is an error */
 			return j->len > j->start ? -EPROTO : 0;
 		if (got < 0)
 			return got;
@@ -270,7 +269,10 @@ size_t jsonline_rest(struct jsonline *j, const char **data)
 	return j->len - j->start;
 }
 
-/* Length of the UTF-8 sequence at s (at most `left` bytes), 0 when it is none. */
+/*
+ * Returns the length of the UTF-8 sequence at `s` (at most `left` bytes), or 0 if it is invalid or a
+ * control character.
+ */
 static size_t utf8_len(const unsigned char *s, size_t left)
 {
 	uint32_t code;

@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * JSON objects, one a line, over a stream socket: the language of the control
- * socket and of the applications' keepers. A line is at most JSONLINE_MAX
- * bytes; a longer one, or one that is no object, ends the connection with
- * -EPROTO. File descriptors travel with the line they belong to (SCM_RIGHTS).
+ * Newline-delimited JSON objects over a stream socket, used by the control socket and the supervisor
+ * protocol. A line that exceeds JSONLINE_MAX bytes or is not an object fails the connection with -EPROTO.
+ * File descriptors are sent with the line that they belong to (SCM_RIGHTS).
  *
- * Blocking use (tools) works on a struct jsonline alone; the loop's use wraps
- * it (netd's ctl.c, keepers.c).
+ * Tools use a struct jsonline directly in blocking mode. netd wraps it for its event loop (ctl.c,
+ * keepers.c).
  */
 #ifndef SSI_JSONLINE_H
 #define SSI_JSONLINE_H
@@ -16,45 +15,56 @@
 
 #define JSONLINE_MAX	 (1 << 20)
 #define JSONLINE_FDS	 4
-#define JSONLINE_NOW_MAX (16 << 10) /* goes into a UNIX socket whole or not at all */
+#define JSONLINE_NOW_MAX (16 << 10) /* a UNIX socket accepts this much atomically */
 
 struct jsonline {
 	int fd; /* owned */
 	char *buf;
-	size_t start, len;     /* buf[start..len): received, not yet taken */
-	size_t seen, size;     /* no newline before buf[seen]; bytes allocated */
-	int fds[JSONLINE_FDS]; /* received and not yet taken */
+	size_t start, len;     /* buf[start..len) is received but not yet consumed */
+	size_t seen, size;     /* seen: no newline before buf[seen]; size: bytes allocated */
+	int fds[JSONLINE_FDS]; /* received but not yet consumed */
 	int n_fds;
 };
 
 void jsonline_init(struct jsonline *j, int fd);
 void jsonline_close(struct jsonline *j);
 
-/* Blocking write of one object, with fds (n may be 0; at most JSONLINE_FDS).
- * 0 or -errno; -EMSGSIZE when the line is too long: nothing was sent. */
+/*
+ * Blocking write of one object with `n` fds (0 to JSONLINE_FDS). Returns 0 or -errno. If the line is too
+ * long, returns -EMSGSIZE and sends nothing.
+ */
 int jsonline_send(struct jsonline *j, const json_t *obj, const int *fds, int n);
-/* The same for a loop, on a UNIX socket: all of it now or nothing. -EAGAIN: the
- * other side does not read; -EMSGSIZE: longer than JSONLINE_NOW_MAX. */
+/*
+ * Non-blocking, all-or-nothing variant for UNIX sockets. Returns -EAGAIN if the peer is not reading, or
+ * -EMSGSIZE if the line exceeds JSONLINE_NOW_MAX.
+ */
 int jsonline_send_now(struct jsonline *j, const json_t *obj, const int *fds, int n);
-/* Blocking read; *out is a new reference. 1, 0 at end of stream, or -errno. */
+/* Blocking read. Returns 1 with a new reference in *out, 0 at EOF, or -errno. */
 int jsonline_recv(struct jsonline *j, json_t **out);
-/* Nonblocking halves: take what the socket has (>=0 bytes, 0 is EOF, -EAGAIN,
- * -ENOBUFS: take objects out first, -EPROTO: too many fds), then take complete
- * objects out (1 object, 0 none yet, -EPROTO). */
+/*
+ * Non-blocking read in two steps. jsonline_fill() reads from the socket and returns the byte count, 0 at
+ * EOF, -EAGAIN, -ENOBUFS (consume objects first) or -EPROTO (too many fds). jsonline_next() returns 1 with
+ * the next object, 0 if no line is complete, or -EPROTO.
+ */
 ssize_t jsonline_fill(struct jsonline *j);
 int jsonline_next(struct jsonline *j, json_t **out);
-/* The oldest fd received and not yet taken, or -1. Ownership passes. */
+/* Returns the oldest unconsumed fd, which the caller then owns, or -1. */
 int jsonline_take_fd(struct jsonline *j);
-/* Bytes received after the last line that was taken: for connections that turn
- * into raw streams. The data stays valid until the next call. */
+/*
+ * Returns the bytes received after the last consumed line, for connections that switch to a raw stream. The
+ * data is valid until the next call.
+ */
 size_t jsonline_rest(struct jsonline *j, const char **data);
 
-/* The line of an object, newline included: malloc'ed, *len without NUL. NULL
- * with errno ENOMEM, or EMSGSIZE when it is too long. */
+/*
+ * Serializes an object to a malloc'ed line, including the newline. *len excludes the NUL. On failure
+ * returns NULL and sets errno to ENOMEM, or to EMSGSIZE if the line is too long.
+ */
 char *jsonline_text(const json_t *obj, size_t *len);
-/* A JSON string of bytes that nobody vouches for (comm, command lines, names
- * from the wire): ends at NUL or after max bytes; what is no UTF-8 or a control
- * character becomes '?'. */
+/*
+ * Makes a JSON string from untrusted bytes (comm, command lines, names from the network). Stops at a NUL or
+ * after `max` bytes. Invalid UTF-8 and control characters become '?'.
+ */
 json_t *jsonline_string(const char *s, size_t max);
 
 #endif

@@ -1,163 +1,286 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The keeper: the part of ssi-run that holds one application on one node (its
- * namespaces, its stdio, its control group). It listens on
- * /run/netssi/apps/NAME and talks JSON lines (lib/jsonline.h) with netd, which
- * may go away and come back; an application outlives netd.
+ * Protocol between netd and the supervisor.
  *
- * The keeper binds and listens under a name that starts with '.', then renames
- * the socket into place: what appears there answers.
+ * The supervisor is the ssi-run process that manages one application on one node: its namespaces, stdio and
+ * cgroup. It listens on /run/netssi/apps/NAME and exchanges JSON lines (lib/jsonline.h) with netd.
+ * Applications outlive netd, which may disconnect and reconnect at any time.
  *
- * The socket of a supervisor that waits as --standby is NAME@; on `go` it becomes
- * NAME, and the connection by which `go` came ends after the answer.
+ * The supervisor binds and listens under a name that starts with '.', then renames the socket into place,
+ * so a visible socket always accepts connections. A supervisor that waits with --standby uses the name
+ * NAME@. On `go` it renames the socket to NAME, and closes the requesting connection after the reply.
  *
- * First line, from the keeper:
- *   {"hello":{"name","state","pid","main","cgroup_id","cgroup","uid","gid","cmd":[…],
- *             "cwd","origin","home","flags":["detached","standby","ipc-host","source-node","local-tcp","local-tcp-spin"],"data":[…],"data_node","since","rounds","conns",
- *             "early","awaits","share","still","alone","groups","permits","program","streams",
- *             "undecided"}}
- *   name: that of the socket. pid: the root process, main: CMD itself; on this
- *   node, 0 while there is none. cgroup: below the cgroup2 mount. since: Unix ms.
- *   health: how it is asked whether it serves, and the answer: {"what","interval_ms","timeout_ms","failures","served": it did once,"state": "" (none yet),
- *   ok, failing}; none without --health.
- *   data_node: the node that has `data` while the program does not run there yet, "": this one.
- *   conns: true, it knows "conns" of ready, dump and recv: TCP connections go by ssi_core, not by CRIU.
- *   still: true, it knows `still`.
- *   rounds: true, it knows `round`. early: true, its `dump` takes the stream.
- *   awaits: true, it can be the target of an `able` dump, and tells when it is ready for the images.
- *   alone: true, it knows "alone" of ready, dump and recv: the images are without the root process, of which the target has
- *   one of its own.
- *   permits: true, it knows "permit" of resume. undecided: true, its application was killed while it was frozen for a move;
- *   `thaw` (that was its end) or `discard` (it lives elsewhere) is awaited.
- *   share: true, it knows `share`, and what `round`, `thaw` and `seal` have with it.
- *   program: true, it knows "program" of recv and load, "external" of ready and dump, and "both".
- *   streams: true, it tells ssi-streams what becomes of the application, see lib/streams.h.
- *   state: see KEEPER_STATES
- * Then requests {"id":N,"op":OP,…}, answers {"id":N,"ok":{"state",…}} or
- * {"id":N,"error","code","remedy"}, and events {"event":{"kind":…,…}}. Every "ok"
- * has the state after it, and `data_node`. Who carries out an OP: the table `ops` in run/keeper.c.
+ * Hello
+ * -----
  *
- * A request that an fd comes with says so: "fd": true. "rest": true, the fd is a file that has all of the request, which is
- * too long for a line; "both": true, another one comes behind it, which is the request's.
+ * The supervisor sends the first line, {"hello":{…}}, with these fields:
  *
- *   op        fields                  what
- *   prepare   -                       (starting, standby) make the control group: {"cgroup","cgroup_id"}
- *   go        node                    starting -> running: the name is ours; {"pid","main","origin","home"}. node: our name
- *   say       text                    one line to the user (stderr of a foreground supervisor, else the log)
- *   check     -                       what stands against a move: {"refusals":[{reason,fd,path,pid,remedy}],
- *                                     "files": what must be on the target, see ckpt_files(); "cpu": features of the
- *                                     processor that it may use; "conns": the format in which ssi_core can export its
- *                                     connections, 0: it cannot, "conns_why";
- *                                     "memory": bytes; "tracks": its changes can be told, rounds are possible;
- *                                     "notices": how many of its processes want to hear of it (lib/notice.h).
- *                                     streams: ssi-streams may part connections (lib/streams.h); what stands only against a
- *                                     move without that is in "parted", a list like "refusals"
- *                                     Waits up to 50 s for memory that still comes since the last move
- *   signal    sig                     to the application
- *   round     dir, criu, rounds, memory + fd  (running) send memory and the data directories to a stream, memory
- *                                     only if so said; rounds: how many there were before; only what changed
- *                                     since is sent. {"bytes"}. All of a move name the
- *                                     same dir. `dump`, with their number, or `thaw` ends it, or 60 s.
- *                                     keep: of a checkpoint, it stays in dir; without fd. limit_ms: CRIU that holds the
- *                                     application for so long, and does nothing, is killed
- *   ready     dir, criu, rounds?      (running) start CRIU, so that a dump to dir freezes at once. May be left
- *                                     out. `dump` or `thaw` ends it, or 30 s
- *                                     queues: both nodes can make connections that wait for accept(). able: the
- *                                     target awaits. alone: the images may be without the root process.
- *                                     streams: as of `check`, and for `dump`, too.
- *                                     {"pipes":[…],"alone"}: for `recv`, alone for `dump`, too
- *   still     -                       (running, after `ready`) stand still until `dump` has begun, or `thaw`
- *   dump      dir, criu, close, rounds? freeze, write images, keep it frozen. {"frozen_at_ms","bytes","sockets"}
- *                                     close: without TCP connections, for a checkpoint. save: for a checkpoint, it
- *                                     runs on when who asked goes away. + fd: the stream of
- *                                     `send`, to which all but the end is written as soon as it is there
- *   send      dir + fd                write the images to a stream; answers when the other end has them all.
- *                                     Without fd: the end of what `dump` had a stream for
- *   recv      dir, criu + fd          read them from a stream; {"bytes"}. Also in state moved: it comes home.
- *                                     criu, which may be left out, is started meanwhile. rounds: came before;
- *                                     more: this is another one, and not the end. pipes: from `ready`; then the
- *                                     event "restorer" tells that CRIU waits for the images. memory: so many bytes
- *                                     there are; much of it may come after `resume`
- *   restore   dir, criu, connect?     up to stopped-before-run; connect: of a checkpoint, with its connections; {"pid","main","cgroup_id"} (state restored)
- *   resume    node?, permit?          let the restored run; answer when it runs. node: our name, for its processes. permit: a
- *                                     file that is removed before anything of it runs; when it is gone, nothing ever does
- *   thaw      keep?                   after a committed abort: let the dumped run on. keep: `seal` comes for the images
- *   discard   node?                   after a flip (source) or abort (target): end it without
- *                                     a packet leaving, remove images. node: where it runs now; its --data directories become links
- *                                     to there. A foreground supervisor stays
- *                                     (state moved), every other keeper ends after the answer
- *   stdio     + fd                    relay fds 0-2 over this stream from now on; without fd: to the log
- *   moved     node + fd               (source, foreground) the application lives on `node` (none: it has ended);
- *                                     relay this supervisor's stdio over the stream
- *   lost      text                    (moved) the application is no more; tells the user, ends with 125
- *   place     dir                     is the directory fit for a checkpoint? {"number"}: of the next
- *   share     dir                     (running) a place for the images of a checkpoint, with what it has in common with
- *                                     the version that its directory had last. {"rounds","since","links"}: how many
- *                                     rounds that makes, of which version, 0: none; whether there can be rounds
- *   seal      to, about, versions?    (dumped) the images are complete: they become the checkpoint `to`, or the next
- *                                     that is free; {"bytes","number"}. versions: with it so many stay there
- *   load      from, dir               (waiting) copy a checkpoint to dir, for `restore`; {"bytes"}
- *   pause     -                       (running) stand still, connections and all: state paused
- *   unpause   -                       go on
- *   notice    what, node, limit_ms    (running) tell its processes what is soon to come: "moving" to that node, or
- *                                     "saving", and wait for each that wants to get ready, so long at most.
- *                                     {"told","ready","ms"}. `thaw`, or a dump that fails, takes it back
- *   handover  node, text              (moved) the application goes on without this supervisor, which ends with 0
- *   logs      lines                   {"lines":[…]} of a detached application
- *   event kinds: "exited" {"status"|"signal"}, "unpaused" (it was told to end), "progress" {"what","bytes","of"},
- *   "signal" {"sig"} (older supervisors, moved and without a stream: pass it on),
- *   "health" {"health": as in the hello,"why"} when that changes,
- *   "restorer" (see recv), "unrestored" {"error"} (restored, and dead before it ran), "stdio-lost" {"node": of
- *   the last `moved`, "": nobody was there any more} (the stream broke: send `stdio` and `moved` with a new one; the
- *   application's keeper says it each second until then)
+ *   name       name of the socket
+ *   state      see KEEPER_STATES
+ *   pid, main  host PIDs of the root process and of CMD; 0 while they do not exist
+ *   cgroup     path relative to the cgroup2 mount; cgroup_id is its ID
+ *   uid, gid   credentials of the application
+ *   cmd, cwd   command line (an array) and working directory
+ *   origin     node on which ssi-run started the application
+ *   home       home node
+ *   flags      array of "detached", "standby", "ipc-host", "source-node", "local-tcp",
+ *              "local-tcp-spin", "calls-all", "by-client" and "follows"
+ *   weight     value of --weight
+ *   data       array of --data directories
+ *   data_node  node that has `data` while the application does not run there yet; "" for this node
+ *   since      start time in Unix milliseconds
+ *   health     only with --health: {"what","interval_ms","timeout_ms","failures","served","state"}.
+ *              "served" is true once a check has passed. "state" is "ok", "failing", or "" before
+ *              the first result.
+ *   undecided  true if the application was killed while frozen for a migration. The supervisor
+ *              waits for `thaw` (the application is dead) or `discard` (it runs elsewhere).
  *
- * One of round, ready, dump, send, recv, restore, resume, thaw at a time. An operation that
- * fails leaves the state as it was before, except after `resume`.
+ * The remaining fields are true if the supervisor supports a feature:
  *
- * Stdio frames on a stream: be32 length of the payload | u8 kind | payload, kinds
- * below. Each end begins with KEEPER_FRAME_HAVE and sends nothing else before it
- * has the other's: so a stream can be replaced and no byte is lost or doubled. The
- * application's keeper sends KEEPER_FRAME_SIGNALS right behind it, and for each signal;
- * the supervisor keeps a signal until then.
+ *   alone      "alone" in ready, dump and recv: the images omit the root process, because the
+ *              target node starts its own
+ *   awaits     it can be the target of an "able" dump, and reports when it is ready for the images
+ *   conns      "conns" in ready, dump and recv: ssi_core migrates TCP connections instead of CRIU
+ *   early      `dump` accepts the image stream
+ *   groups     it can restore multicast group memberships
+ *   permits    "permit" in resume
+ *   program    "program" in recv and load, "external" in ready and dump, and "both"
+ *   rounds     the `round` request
+ *   share      the `share` request, and the related fields of round, thaw and seal
+ *   still      the `still` request
+ *   streams    it reports the application's state changes to ssi-streams (lib/streams.h)
+ *
+ * Messages
+ * --------
+ *
+ *   request  {"id":N,"op":OP,…}
+ *   reply    {"id":N,"ok":{"state","data_node",…}} or {"id":N,"error","code","remedy"}
+ *   event    {"event":{"kind":…,…}}
+ *
+ * Every "ok" contains the state after the request. The table `ops` in run/keeper.c maps each OP to its
+ * handler.
+ *
+ * A request that is sent with an fd has "fd": true. If it also has "rest": true, the fd is a file that
+ * contains the whole request, which is too long for a line. With "both": true, a second fd follows, which
+ * is the request's own.
+ *
+ * Only one of round, ready, dump, send, recv, restore, resume and thaw can be in progress at a time. A
+ * request that fails leaves the state unchanged, except for `resume`.
+ *
+ * Each heading below lists the request's main fields, with "?" for optional ones and "+ fd" for a passed
+ * fd, and in parentheses the state that it requires.
+ *
+ * Requests: start and control
+ * ---------------------------
+ *
+ * prepare  (starting, also as a standby)
+ *     Creates the namespaces and the cgroup. Reply: {"cgroup","cgroup_id"}.
+ *
+ * go  node  (starting)
+ *     Starts the application, whose name this node now owns. `node` is the name of this node.
+ *     New state: running. Reply: {"pid","main","origin","home"}.
+ *
+ * say  text
+ *     Shows one line to the user: on stderr of a foreground supervisor, otherwise in the log.
+ *
+ * signal  sig
+ *     Sends a signal to the application.
+ *
+ * pause  (running)
+ *     Freezes the application and keeps its connections open. New state: paused.
+ *
+ * unpause
+ *     Resumes a paused application.
+ *
+ * logs  lines
+ *     Returns the last output of a detached application. Reply: {"lines":[…]}.
+ *
+ * Requests: source of a migration or checkpoint
+ * ---------------------------------------------
+ *
+ * check  streams?  (running)
+ *     Checks whether the application can be migrated. If memory from the previous migration is
+ *     still being restored, waits up to 50 s first. With `streams`, ssi-streams may split
+ *     connections across nodes (lib/streams.h). Reply:
+ *       refusals   blockers: [{"reason","fd","path","pid","remedy"}]
+ *       parted     in the same format, what would block the migration without `streams`
+ *       files      files that must exist on the target node; see ckpt_files()
+ *       cpu        CPU features that the application may use
+ *       conns      format in which ssi_core can export its connections, or 0 if it cannot
+ *       conns_why  the reason if `conns` is 0
+ *       memory     memory size in bytes
+ *       tracks     true if dirty pages can be tracked, so that pre-copy is possible
+ *       notices    number of processes subscribed to notices (lib/notice.h)
+ *
+ * notice  what, node, limit_ms  (running)
+ *     Notifies the subscribed processes: `what` is "moving" (to `node`) or "saving". Waits up to
+ *     `limit_ms` for those that asked for time to prepare. `thaw` or a failed dump withdraws the
+ *     notice. Reply: {"told","ready","ms"}.
+ *
+ * round  dir, criu, rounds, memory, keep?, limit_ms? + fd  (running)
+ *     Runs one pre-copy iteration. Sends the data directories and, if `memory` is true, the memory
+ *     to the stream. `rounds` is the number of earlier iterations; only changes since the last one
+ *     are sent. All iterations of a migration use the same `dir`. Pre-copy ends with `dump` (which
+ *     gives the number of iterations), with `thaw`, or after 11 minutes without a request. With
+ *     `keep`, used for checkpoints, there is no fd and the images stay in `dir`. CRIU is killed if
+ *     it holds the application for `limit_ms` without making progress. Reply: {"bytes"}.
+ *
+ * ready  dir, criu, rounds?  (running)
+ *     Optional. Starts CRIU in advance, so that a dump to `dir` can freeze the application at once.
+ *     The preparation lasts until `dump` or `thaw`, or for 30 s. Options:
+ *       queues     both nodes can migrate connections that wait for accept()
+ *       able       the target supervisor has the feature "awaits"
+ *       alone      the images may omit the root process
+ *       streams    as for `check`; also applies to `dump`
+ *     Reply: {"pipes":[…],"alone"}. Pass both fields to `recv`, and "alone" also to `dump`.
+ *
+ * still  (running, after `ready`)
+ *     Freezes the application with the cgroup freezer until `dump` has begun, or until `thaw`.
+ *
+ * dump  dir, criu, close, save?, rounds? + optional fd  (running)
+ *     Freezes the application, writes the images and leaves it frozen. `close` omits the TCP
+ *     connections from a checkpoint. `save` marks a checkpoint: the application resumes if the
+ *     requester disconnects. The fd is the stream for `send`; everything except the end of the
+ *     transfer is written to it as soon as it is available.
+ *     Reply: {"frozen_at_ms","bytes","sockets"}.
+ *
+ * send  dir + optional fd  (frozen)
+ *     Writes the images to the stream, and replies when the other end has received all of them.
+ *     Without an fd, completes the transfer on the stream that was passed to `dump`.
+ *
+ * thaw  keep?
+ *     Resumes the dumped application after an abort has been committed. With `keep`, the images
+ *     are kept for a later `seal`.
+ *
+ * Requests: target of a migration or restore
+ * ------------------------------------------
+ *
+ * recv  dir, criu?, rounds?, more?, pipes?, memory? + fd  (waiting, or moved for a migration back)
+ *     Reads images from the stream. If `criu` is given, CRIU starts during the transfer. `rounds`
+ *     is the number of pre-copy iterations already received. `more` marks this transfer as another
+ *     iteration instead of the final images. `pipes` comes from `ready`; if it is given, the event
+ *     "restorer" reports when CRIU is waiting for the images. `memory` is the memory size in bytes;
+ *     much of a large memory may be restored lazily after `resume`. Reply: {"bytes"}.
+ *
+ * restore  dir, criu, connect?
+ *     Restores the processes and leaves them stopped. `connect` also restores the connections of a
+ *     checkpoint. New state: restored. Reply: {"pid","main","cgroup_id"}.
+ *
+ * resume  node?, permit?  (restored)
+ *     Resumes the restored application and replies once it runs. `node` is the name of this node,
+ *     which is reported to the processes. `permit` is the resume token, a file that is unlinked
+ *     before any process runs. If the file is already gone, the processes never run.
+ *
+ * Requests: after a migration
+ * ---------------------------
+ *
+ * discard  node?
+ *     Kills the local copy without letting it send a packet, and removes the images. It is sent to
+ *     the source after the switchover, or to the target after an abort. `node` is the node that now
+ *     runs the application; the --data directories become symlinks that name it. A foreground
+ *     supervisor stays, in the state moved. Any other supervisor exits after the reply.
+ *
+ * stdio  + optional fd
+ *     Relays fds 0-2 over this stream from now on. Without an fd, output goes to the log.
+ *
+ * moved  node? + fd  (moved)
+ *     Tells the foreground supervisor that the application runs on `node`, or has exited if `node`
+ *     is absent. The supervisor relays its own stdio over the stream.
+ *
+ * lost  text  (moved)
+ *     Reports that the application was lost. The supervisor tells the user and exits with 125.
+ *
+ * handover  node, text  (moved)
+ *     The application continues without this supervisor, which exits with 0.
+ *
+ * Requests: checkpoints
+ * ---------------------
+ *
+ * place  dir  (running)
+ *     Checks that `dir` can hold a checkpoint. Reply: {"number"}, the next version number.
+ *
+ * share  dir  (running)
+ *     Creates the image directory of an incremental checkpoint, and fills it with the images that
+ *     it has in common with the previous version. Reply: {"rounds","since","links"}: the number of
+ *     pre-copy iterations reused, the version they come from (0 for none), and whether the
+ *     directory supports iterations.
+ *
+ * seal  to, about, versions?  (after `dump`)
+ *     Turns the complete images into the checkpoint `to`, or the next free version. If `versions`
+ *     is given, only that many versions are kept. Reply: {"bytes","number"}.
+ *
+ * load  from, dir  (waiting)
+ *     Copies the checkpoint `from` to `dir`, for `restore`. Reply: {"bytes"}.
+ *
+ * Events
+ * ------
+ *
+ *   exited      {"status"} or {"signal"}: the application has exited.
+ *   unpaused    A paused application was resumed to deliver a terminating signal.
+ *   progress    {"what","bytes","of"}: progress of a transfer.
+ *   signal      {"sig"}: netd must forward this signal. Only older supervisors send it, in the
+ *               state moved when they have no stream.
+ *   health      {"health","why"}: the health state has changed. "health" is as in the hello.
+ *   restorer    CRIU is waiting for the images; see `recv`.
+ *   unrestored  {"error"}: the restored processes died before they ran.
+ *   stdio-lost  {"node"}: the stdio stream broke. "node" is that of the last `moved`, or "" if the
+ *               other end never replied. netd must send `stdio` and `moved` with a new stream.
+ *               Until then, the application's supervisor repeats the event every second.
+ *
+ * Stdio streams
+ * -------------
+ *
+ * A frame consists of a be32 payload length, a u8 kind (enum keeper_frame) and the payload. Each end first
+ * sends KEEPER_FRAME_HAVE and then waits for the peer's, so a stream can be replaced without losing or
+ * duplicating data. The supervisor on the application's node sends KEEPER_FRAME_SIGNALS right after its
+ * KEEPER_FRAME_HAVE, and again for each signal. The user's supervisor keeps each signal until it is
+ * acknowledged in this way.
  */
 #ifndef SSI_KEEPER_H
 #define SSI_KEEPER_H
 
-/* Environment of ssi-init: directories, as absolute paths with a slash between them, so that "//" begins the next one. */
+/*
+ * Environment variable that lists the directories ssi-init waits for. The absolute paths are joined with a
+ * slash, so "//" separates them.
+ */
 #define SSI_AWAIT "SSI_AWAIT"
-/* Attribute of a --data directory that came with a move which may have been undone. */
-#define DATA_UNSETTLED	      "trusted.netssi.unsettled"
-#define DATA_UNSETTLED_REASON "a move was cut off while its content came, which may be old"
-#define DATA_UNSETTLED_REMEDY                                                                     \
-	"start it where it ran last; or, to go on with this content: setfattr -x " DATA_UNSETTLED \
-	" DIR (package attr)"
+/*
+ * Extended attribute on a --data directory that was received in a migration which may have been rolled
+ * back.
+ */
+#define DATA_UNSETTLED "trusted.netssi.unsettled"
+#define DATA_UNSETTLED_REASON \
+	"its contents may be stale, because a migration was interrupted while copying them"
+#define DATA_UNSETTLED_REMEDY                                                                          \
+	"start the application on the node where it last ran; or, to accept these contents: setfattr " \
+	"-x " DATA_UNSETTLED " DIR (package attr)"
 
 #define KEEPER_DIR	    "/run/netssi/apps"
 #define KEEPER_LOCKS	    "/run/netssi/lock"
-#define KEEPER_TAKEN	    5 /* code of netd's answer to a start: the name is */
-#define KEEPER_NOT_ALONE    6 /* code of an error of `dump`: without `alone` it can be done */
-#define KEEPER_CALLED	    7 /* ... a program of the node is connected with it, which was not so at `check` */
-#define KEEPER_FROZEN_GROUP "frozen" /* below the control group, while it is paused */
+#define KEEPER_TAKEN	    5	     /* netd's error code for a start: the name is taken */
+#define KEEPER_NOT_ALONE    6	     /* error code of `dump`: retry without "alone" */
+#define KEEPER_CALLED	    7	     /* error code of `dump`: a local program has connected since `check` */
+#define KEEPER_FROZEN_GROUP "frozen" /* child cgroup that holds a paused application */
 
-/* X(enum keeper_state, "state") */
+/* List of X(enum keeper_state value, name in the protocol). */
 #define KEEPER_STATES(X)                                              \
-	X(KEEPER_STARTING, "starting") /* no program yet */           \
+	X(KEEPER_STARTING, "starting") /* not started yet */          \
 	X(KEEPER_RUNNING, "running")                                  \
-	X(KEEPER_PAUSED, "paused")     /* by `pause` */               \
-	X(KEEPER_FROZEN, "frozen")     /* by `dump` */                \
-	X(KEEPER_WAITING, "waiting")   /* for an image */             \
+	X(KEEPER_PAUSED, "paused")     /* after `pause` */            \
+	X(KEEPER_FROZEN, "frozen")     /* after `dump` */             \
+	X(KEEPER_WAITING, "waiting")   /* waiting for images */       \
 	X(KEEPER_RESTORED, "restored") /* stopped, before `resume` */ \
 	X(KEEPER_MOVED, "moved")       /* only relays stdio */        \
 	X(KEEPER_EXITED, "exited")
 
 enum keeper_state {
-	KEEPER_UNKNOWN, /* there is none, or its release is later */
+	KEEPER_UNKNOWN, /* no supervisor, or a state from a newer release */
 #define X(state, name) state,
 	KEEPER_STATES(X)
 #undef X
 };
 
-/* X(enum keeper_event, "kind") */
+/* List of X(enum keeper_event value, "kind" in the protocol). */
 #define KEEPER_EVENTS(X)                        \
 	X(KEEPER_SAYS_EXITED, "exited")         \
 	X(KEEPER_SAYS_UNPAUSED, "unpaused")     \
@@ -169,24 +292,24 @@ enum keeper_state {
 	X(KEEPER_SAYS_HEALTH, "health")
 
 enum keeper_event {
-	KEEPER_SAYS_ELSE, /* what only a later release knows */
+	KEEPER_SAYS_ELSE, /* an event from a newer release */
 #define X(event, kind) event,
 	KEEPER_EVENTS(X)
 #undef X
 };
 
 enum keeper_frame {
-	KEEPER_FRAME_STDIN = 0, /* data of fds 0 to 2 */
+	KEEPER_FRAME_STDIN = 0, /* kinds 0 to 2 carry the data of that fd */
 	KEEPER_FRAME_STDOUT = 1,
 	KEEPER_FRAME_STDERR = 2,
 	KEEPER_FRAME_STDIN_END = 3,
-	KEEPER_FRAME_EXIT = 4,	   /* be32 wait status, after all data */
+	KEEPER_FRAME_EXIT = 4,	   /* be32 wait status, sent after all data */
 	KEEPER_FRAME_HAVE = 5,	   /* be64 for each of fds 0 to 2: bytes received so far */
-	KEEPER_FRAME_ACK = 6,	   /* u8 fd, be64 bytes that went on from there so far */
+	KEEPER_FRAME_ACK = 6,	   /* u8 fd, be64 total bytes that the receiver has passed on */
 	KEEPER_FRAME_SIGNAL = 7,   /* be32 signal number for the application */
-	KEEPER_FRAME_NOTIFY = 8,   /* an sd_notify message of the application */
-	KEEPER_FRAME_CLOSED = 9,   /* u8 fd: nobody reads it any more */
-	KEEPER_FRAME_SIGNALS = 10, /* be64 signals that arrived so far */
+	KEEPER_FRAME_NOTIFY = 8,   /* an sd_notify message from the application */
+	KEEPER_FRAME_CLOSED = 9,   /* u8 fd whose reader has closed it */
+	KEEPER_FRAME_SIGNALS = 10, /* be64 number of signals received so far */
 };
 
 #endif

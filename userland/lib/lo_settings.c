@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See lo_settings.h. */
+/* Sets and restores accept_local and route_localnet on lo; see lo_settings.h. */
 #include "lo_settings.h"
 
 #include <errno.h>
@@ -10,8 +10,8 @@
 #include "cleanup.h"
 #include "streams.h"
 
-#define KEPT STREAMS_SOCKET ".lo" /* a character for each */
-#define N    2
+#define SAVED_FILE STREAMS_SOCKET ".lo" /* saved values, one character per sysctl */
+#define N	   2
 
 static const char *const names[N] = {"accept_local", "route_localnet"};
 
@@ -25,10 +25,10 @@ int lo_settings_set(const char *family, const char *interface, const char *name,
 	return fd < 0 || pread(fd, &was, 1, 0) != 1 || pwrite(fd, &value, 1, 0) != 1 ? -errno : was;
 }
 
-/* Unless a predecessor did, and has not put them back. */
-static int keep(const char was[N])
+/* Saves the original values, unless an earlier process saved them and has not restored them. */
+static int save_originals(const char was[N])
 {
-	_close_ int fd = open(KEPT, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
+	_close_ int fd = open(SAVED_FILE, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
 
 	if (fd < 0)
 		return errno == EEXIST ? 0 : -errno;
@@ -46,22 +46,22 @@ int lo_settings_open(void)
 			return r;
 		was[i] = (char)r;
 	}
-	return keep(was);
+	return save_originals(was);
 }
 
 bool lo_settings_changed(void)
 {
-	return access(KEPT, F_OK) == 0;
+	return access(SAVED_FILE, F_OK) == 0;
 }
 
 void lo_settings_restore(void)
 {
-	_close_ int fd = open(KEPT, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+	_close_ int fd = open(SAVED_FILE, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
 	char was[N];
 
 	if (fd < 0 || read(fd, was, N) != N)
 		return;
 	for (int i = 0; i < N; i++)
 		lo_settings_set("ipv4", "lo", names[i], was[i]);
-	unlink(KEPT);
+	unlink(SAVED_FILE);
 }

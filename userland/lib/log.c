@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/*
- * Log lines and the ring of the last ones; see log.h. One thread.
- */
+/* Logging to stderr and to a ring buffer of recent lines; see log.h. Not thread-safe. */
 #include <stdarg.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -23,7 +21,7 @@ static struct {
 	unsigned int next;
 } logger = {.name = "netssi", .max_priority = LOG_INFO};
 
-/* systemd names the journal's stream by device and inode. */
+/* systemd identifies the journal stream by device and inode in $JOURNAL_STREAM. */
 static bool stderr_is_journal(void)
 {
 	const char *stream = getenv("JOURNAL_STREAM");
@@ -60,7 +58,9 @@ void log_line(int priority, const char *fmt, ...)
 	va_start(ap, fmt);
 	vsnprintf(line, sizeof(line), fmt, ap);
 	va_end(ap);
-	/* One message is one line, whatever a peer put into it. */
+	/*
+	 * Replace control characters, so that text from a peer cannot split the message into several lines.
+	 */
 	for (char *c = line; *c; c++)
 		if ((unsigned char)*c < ' ' || *c == 0x7f)
 			*c = ' ';

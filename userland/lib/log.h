@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Log lines on stderr, one line a message, with the syslog priority prefix
- * "<N>" when stderr goes to the journal. Also kept in a ring of the last
- * LOG_RING_LINES lines, which `netctl logs` and `netctl watch` read.
- * Not thread safe: each process logs from one thread.
+ * Logging to stderr, one line per message, with the syslog priority prefix "<N>" if stderr is the journal.
+ * The last LOG_RING_LINES lines are also kept in a ring buffer for `netctl logs` and `netctl watch`. Not
+ * thread-safe: each process logs from one thread.
  */
 #ifndef SSI_LOG_H
 #define SSI_LOG_H
@@ -12,7 +11,7 @@
 
 #define LOG_RING_LINES 512
 
-/* Called once; `name` (not copied) stands in front of lines on a terminal. */
+/* Call once. `name` is not copied; it prefixes each line unless stderr is the journal. */
 void log_init(const char *name, int max_priority);
 
 __attribute__((format(printf, 2, 3))) void log_line(int priority, const char *fmt, ...);
@@ -23,7 +22,7 @@ __attribute__((format(printf, 2, 3))) void log_line(int priority, const char *fm
 #define log_info(...)	log_line(LOG_INFO, __VA_ARGS__)
 #define log_debug(...)	log_line(LOG_DEBUG, __VA_ARGS__)
 
-/* Walk the ring, oldest first. `line` is valid during the call only. */
+/* Calls `fn` for each line in the ring buffer, oldest first. `line` is valid only during the call. */
 void log_ring_walk(void (*fn)(void *arg, const char *line), void *arg);
 
 #endif

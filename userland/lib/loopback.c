@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See loopback.h. */
+/* Sets up the TAP device and BPF programs for loopback connections split across nodes; see loopback.h. */
 #include "loopback.h"
 
 #include <errno.h>
@@ -20,16 +20,16 @@
 #include "userland/lib/log.h"
 #include "userland/lib/visitors.h"
 
-#define DEVICE	 "ssi-lo%d" /* the one of a predecessor may not have gone yet */
-#define MTU	 65521	    /* the most that such a device has */
-#define LOOPBACK 1	    /* lo, in each network namespace */
+#define DEVICE	 "ssi-lo%d" /* numbered: a previous process's device may still exist */
+#define MTU	 65521	    /* maximum MTU of a TAP device */
+#define LOOPBACK 1	    /* ifindex of lo in every network namespace */
 #define PIN	 "/sys/fs/bpf/netssi-loopback"
 
 static struct loopback *loaded;
 static int device = -1;
-static int more = -1; /* the second map, see loopback.bpf.c */
+static int more = -1; /* fd of the overflow map; see loopback.bpf.c */
 
-/* ---- the device ------------------------------------------------------------------------------------- */
+/* ---- TAP device ---- */
 
 static int bring_up(struct ifreq *ifr)
 {
@@ -42,7 +42,7 @@ static int bring_up(struct ifreq *ifr)
 	return ioctl(s, SIOCSIFFLAGS, ifr) < 0 ? -errno : 0;
 }
 
-/* Returns its fd, or -errno. */
+/* Returns the device's fd or -errno. */
 static int make_device(char name[IF_NAMESIZE])
 {
 	_close_ int fd = open("/dev/net/tun", O_RDWR | O_NONBLOCK | O_CLOEXEC);
@@ -53,15 +53,21 @@ static int make_device(char name[IF_NAMESIZE])
 	    ioctl(fd, TUNSETOFFLOAD, TUN_F_CSUM | TUN_F_TSO4 | TUN_F_TSO6 | TUN_F_TSO_ECN) < 0)
 		return -errno;
 	memcpy(name, ifr.ifr_name, IF_NAMESIZE);
-	/* It is to send nothing of its own. A kernel without IPv6 has no such thing. */
+	/*
+	 * Keep the device from sending IPv6 autoconfiguration packets. The sysctl is absent on kernels
+	 * without IPv6.
+	 */
 	lo_settings_set("ipv6", name, "disable_ipv6", '1');
 	err = bring_up(&ifr);
 	return err < 0 ? err : take_fd(fd);
 }
 
-/* ---- the programs ----------------------------------------------------------------------------------- */
+/* ---- BPF programs ---- */
 
-/* Before those of others: what is redirected here is none of their business. The links last as long as this process. */
+/*
+ * Attaches ahead of other tcx programs, which should not see redirected packets. The links last until this
+ * process exits.
+ */
 static int attach(unsigned int index)
 {
 	LIBBPF_OPTS(bpf_tcx_opts, first, .flags = BPF_F_BEFORE);
@@ -84,12 +90,12 @@ static int load(unsigned int index)
 	loaded->rodata->device = index;
 	err = loopback__load(loaded) ?: attach(index);
 	if (!err && visitors_guard(bpf_map__fd(loaded->maps.guests)) < 0)
-		log_info("this kernel has no BPF LSM: on this node owner and mode say who reaches UNIX "
-			 "sockets of applications with another home");
+		log_info("this kernel has no BPF LSM: only file ownership and mode protect the UNIX sockets "
+			 "of applications from other home nodes");
 	return err;
 }
 
-static void end(void)
+static void release_all(void)
 {
 	visitors_end();
 	loopback__destroy(loaded);
@@ -113,7 +119,7 @@ int loopback_device(void)
 	err = lo_settings_open() ?: load(if_nametoindex(name));
 	if (!err)
 		return device;
-	end();
+	release_all();
 	return err;
 }
 
@@ -126,14 +132,14 @@ void loopback_rest(bool on)
 void loopback_close(void)
 {
 	unlink(PIN);
-	end();
+	release_all();
 }
 
-/* ---- what outlives this process when it is killed --------------------------------------------------- */
+/* ---- State that survives when this process is killed ---- */
 
 /*
- * The program on lo, which goes on to send calls that are not for this node to a device that is no more: they wait. The next process has its
- * own program before that one.
+ * The pinned program on lo keeps redirecting connections for other nodes to the removed device, so they
+ * stall instead of reaching a local service. The next process attaches its own program ahead of it.
  */
 bool loopback_has_ended(void)
 {
@@ -146,11 +152,12 @@ void loopback_outlives(void)
 		return;
 	unlink(PIN);
 	if (bpf_link__pin(loaded->links.loopback_out, PIN) < 0)
-		log_warn("while ssi-streams is started again, localhost is this node for all: " PIN ": %s",
+		log_warn("applications will reach this node's localhost instead of their home node's while "
+			 "ssi-streams restarts: cannot pin " PIN ": %s",
 			 strerror(errno));
 }
 
-/* ---- what is taken from lo --------------------------------------------------------------------------- */
+/* ---- Redirection entries ---- */
 
 int loopback_room(size_t pairs)
 {
@@ -168,29 +175,29 @@ int loopback_room(size_t pairs)
 	return 0;
 }
 
-static int map_of_few(void)
+static int primary_map_fd(void)
 {
 	return bpf_map__fd(loaded->maps.parted);
 }
 
-/* flags: BPF_NOEXIST, BPF_EXIST */
-static int put(const struct loopback_pair *p, const struct loopback_way *way, uint64_t flags)
+/* `flags` is BPF_NOEXIST or BPF_EXIST. */
+static int update_entry(const struct loopback_pair *p, const struct loopback_way *way, uint64_t flags)
 {
-	if (bpf_map_update_elem(map_of_few(), p, way, flags) == 0)
+	if (bpf_map_update_elem(primary_map_fd(), p, way, flags) == 0)
 		return 0;
 	return more >= 0 && bpf_map_update_elem(more, p, way, flags) == 0 ? 0 : -errno;
 }
 
-static void give_back(const struct loopback_pair *p)
+static void delete_entry(const struct loopback_pair *p)
 {
-	bpf_map_delete_elem(map_of_few(), p);
+	bpf_map_delete_elem(primary_map_fd(), p);
 	if (more >= 0)
 		bpf_map_delete_elem(more, p);
 }
 
 bool loopback_way(const struct loopback_pair *p, struct loopback_way *out)
 {
-	return loaded && (bpf_map_lookup_elem(map_of_few(), p, out) == 0 ||
+	return loaded && (bpf_map_lookup_elem(primary_map_fd(), p, out) == 0 ||
 			  (more >= 0 && bpf_map_lookup_elem(more, p, out) == 0));
 }
 
@@ -199,8 +206,8 @@ int loopback_take(const struct loopback_pair *p, bool on)
 	if (!loaded)
 		return on ? -ENODEV : 0;
 	if (on)
-		return loopback_takes(p) ? 0 : put(p, &(struct loopback_way){0}, BPF_NOEXIST);
-	give_back(p);
+		return loopback_takes(p) ? 0 : update_entry(p, &(struct loopback_way){0}, BPF_NOEXIST);
+	delete_entry(p);
 	return 0;
 }
 
@@ -219,7 +226,7 @@ uint32_t loopback_caller(const struct loopback_pair *p)
 	return way.home;
 }
 
-/* ---- what the kernel carries by itself --------------------------------------------------------------- */
+/* ---- In-kernel forwarding ---- */
 
 int loopback_hear(uint32_t interface)
 {
@@ -240,7 +247,7 @@ int loopback_carry(const struct loopback_pair *p, uint32_t interface, uint32_t r
 		return 0;
 	way.interface = interface;
 	way.room = room;
-	return put(p, &way, BPF_EXIST);
+	return update_entry(p, &way, BPF_EXIST);
 }
 
 int loopback_guest(uint64_t cgroup, uint32_t home)

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Packets of TCP connections over the loopback whose ends are on two nodes: what an end here sends is read from a device, what is
- * written there comes out of lo. All of it goes with the process.
+ * Data path for loopback TCP connections that are split across two nodes. Packets sent by the local end are
+ * redirected to a TAP device, and packets written to that device are injected into lo. The device and its
+ * state are released when the process exits.
  */
 #ifndef SSI_LOOPBACK_H
 #define SSI_LOOPBACK_H
@@ -15,40 +16,64 @@
 #include "bpf/loopback_way.h"
 
 /*
- * The device; a read or a write is one packet: a struct virtio_net_hdr, for it may be of 64 KB and without a checksum, and the frame.
- * Never waits. Made by the first call; -errno.
+ * Returns the non-blocking fd of the TAP device, which the first call creates, or -errno. Each read or
+ * write transfers one packet: a struct virtio_net_hdr followed by the frame. The header is needed because a
+ * packet can be up to 64 KB long and lack a checksum.
  */
 int loopback_device(void);
-/* While nothing is on two nodes all packets on lo go their own way, as before there was a device. */
+/*
+ * Sets the idle mode, in which all packets on lo bypass the redirection. It is used while no connection is
+ * split across nodes.
+ */
 void loopback_rest(bool on);
-/* So many connections are parted now: the programs are to have room for more. 0 or -errno. */
+/*
+ * Grows the BPF maps if needed, given that `pairs` connections are now split across nodes. Returns 0 or
+ * -errno.
+ */
 int loopback_room(size_t pairs);
-/* Packets of this direction are read there from now on, or go their own way again. 0 or -errno. */
+/* Starts or stops redirecting this direction of a connection to the device. Returns 0 or -errno. */
 int loopback_take(const struct loopback_pair *p, bool on);
-/* Are they? Not any more once a new connection with these ports was answered here. */
+/*
+ * Returns true if this direction is redirected. Redirection stops when a new local connection with the same
+ * ports is accepted.
+ */
 bool loopback_takes(const struct loopback_pair *p);
-/* What is known of this direction. false: its packets are not read there. */
+/* Looks up the redirection entry of this direction. Returns false if it is not redirected. */
 bool loopback_way(const struct loopback_pair *p, struct loopback_way *out);
-/* Its packets go over this interface from now on, as long as they are no longer than `room`; 0: they are read from the device. 0 or -errno. */
+/*
+ * Makes the kernel forward this direction's packets of up to `room` bytes directly through `interface`. If
+ * `interface` is 0, they are read from the device again. Returns 0 or -errno.
+ */
 int loopback_carry(const struct loopback_pair *p, uint32_t interface, uint32_t room);
 /*
- * What comes in there is from another node, of whose connections loopback_carry() is true. The rest is read from the device, with the
- * interface in the first bytes of its Ethernet header. Ends with the interface. 0 or -errno.
+ * Attaches the ingress program to a tunnel interface from another node, until the interface is removed.
+ * Packets of connections set up with loopback_carry() are delivered directly. All others are read from the
+ * device, with the interface index in the first bytes of the Ethernet header. Returns 0 or -errno.
  */
 int loopback_hear(uint32_t interface);
 /*
- * Applications in this control group know the loopback of another node, which has this number; 0: that of this one, as all others. What they
- * call there is read from the device, and so is what nobody here answers. 0 or -errno.
+ * Makes the applications in `cgroup` use the loopback of the home node with the ID `home`, or the local
+ * loopback if `home` is 0. Their connection attempts to that loopback are read from the device, as are
+ * those that no local socket answers. Returns 0 or -errno.
  */
 int loopback_guest(uint64_t cgroup, uint32_t home);
-/* ... the number of who sends in this direction, after its first packet; see bpf/loopback_call.h. */
+/*
+ * Returns the home node ID of the sender of this direction, which is known after its first packet; see
+ * bpf/loopback_call.h.
+ */
 uint32_t loopback_caller(const struct loopback_pair *p);
-/* As if it had never been, also after a process that was killed. */
+/* Removes all state, including any left by a killed process. */
 void loopback_close(void);
 
-/* Was there a process before this one, and killed? What it knew is still kept from going to the wrong node. */
+/*
+ * Returns true if a previous process was killed. Its pinned program still keeps redirected traffic from
+ * reaching the wrong node.
+ */
 bool loopback_has_ended(void);
-/* From now on this process is the one of which that is true, and what its predecessor knew is no more. */
+/*
+ * Pins this process's program so that it survives a kill, replacing the program and state of the previous
+ * process.
+ */
 void loopback_outlives(void);
 
 #endif

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * See made_files.h. A file that is written over stays the same inode: by that a checkpoint knows again what it may write over. So its
- * content is kept aside, and put back into it.
+ * Undo log for files changed by a restore; see made_files.h. An overwritten file must keep its inode,
+ * because a checkpoint uses the inode to recognize files that it may overwrite. The rollback therefore
+ * copies the saved contents back into the same file.
  */
 #include "userland/lib/made_files.h"
 
@@ -19,10 +20,10 @@
 
 #define SECOND	 1000000000
 #define TRIES	 200
-#define AGAIN_US 5000
+#define RETRY_US 5000
 
-/* Takes `o`. */
-static int put(int images, json_t *o)
+/* Appends `o` to the log and steals the reference. */
+static int append_record(int images, json_t *o)
 {
 	_close_ int fd = openat(images, MADE_FILES, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
 	size_t len = 0;
@@ -36,7 +37,8 @@ static int put(int images, json_t *o)
 
 int made_files_add(int images, const char *name, ino_t inode, bool empty)
 {
-	return put(images, json_pack("{ss sI sb}", "name", name, "inode", (json_int_t)inode, "empty", empty));
+	return append_record(images, json_pack("{ss sI sb}", "name", name, "inode", (json_int_t)inode,
+					       "empty", empty));
 }
 
 int made_files_keep(int images, const char *name, int fd)
@@ -52,13 +54,14 @@ int made_files_keep(int images, const char *name, int fd)
 		return -EFBIG;
 	err = copy_range(was, fd, 0, st.st_size);
 	return err
-		       ?: put(images,
-			      json_pack("{ss sI sI sI sI}", "name", name, "inode", (json_int_t)st.st_ino,
-					"at", (json_int_t)at, "size", (json_int_t)st.st_size, "written",
-					(json_int_t)(st.st_mtim.tv_sec * SECOND + st.st_mtim.tv_nsec)));
+		       ?: append_record(
+				  images,
+				  json_pack("{ss sI sI sI sI}", "name", name, "inode", (json_int_t)st.st_ino,
+					    "at", (json_int_t)at, "size", (json_int_t)st.st_size, "written",
+					    (json_int_t)(st.st_mtim.tv_sec * SECOND + st.st_mtim.tv_nsec)));
 }
 
-/* ---- undone ------------------------------------------------------------------------------------- */
+/* ---- Rollback ---- */
 
 void made_files_remove(const char *name, ino_t inode, bool empty)
 {
@@ -71,27 +74,30 @@ void made_files_remove(const char *name, ino_t inode, bool empty)
 		unlinkat(above, last, 0);
 }
 
-/* Who was writing over it may be on its way out still, and has a lease on it (pid_mark_unused()). */
-static int open_again(int above, const char *last)
+/*
+ * Retries on EWOULDBLOCK: the process that overwrote the file may still be exiting and hold a lease on it
+ * (see pid_mark_unused()).
+ */
+static int open_with_retry(int above, const char *last)
 {
 	int fd = -1;
 
 	for (int i = 0; above >= 0 && fd < 0 && i < TRIES && (!i || errno == EWOULDBLOCK); i++) {
 		if (i)
-			usleep(AGAIN_US);
+			usleep(RETRY_US);
 		fd = openat(above, last, O_WRONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
 	}
 	return fd;
 }
 
-static void put_back(int images, const char *name, ino_t inode, const json_t *o)
+static void restore_contents(int images, const char *name, ino_t inode, const json_t *o)
 {
 	json_int_t written = json_integer_value(json_object_get(o, "written"));
 	const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT},
 					  {.tv_sec = written / SECOND, .tv_nsec = written % SECOND}};
 	const char *last;
 	_close_ int above = safe_path_above(name, &last, false);
-	_close_ int fd = open_again(above, last);
+	_close_ int fd = open_with_retry(above, last);
 	_close_ int was = openat(images, MADE_FILES_WAS, O_RDONLY | O_CLOEXEC);
 	struct stat st;
 
@@ -102,7 +108,7 @@ static void put_back(int images, const char *name, ino_t inode, const json_t *o)
 	futimens(fd, times);
 }
 
-/* The last line may have been cut short: what it is about was not done. */
+/* A truncated last line is ignored, because the change that it describes was never made. */
 static void undo(int images, const char *line)
 {
 	json_t *o = json_loads(line, 0, NULL);
@@ -110,7 +116,7 @@ static void undo(int images, const char *line)
 	ino_t inode = (ino_t)json_integer_value(json_object_get(o, "inode"));
 
 	if (name && json_object_get(o, "size"))
-		put_back(images, name, inode, o);
+		restore_contents(images, name, inode, o);
 	else if (name)
 		made_files_remove(name, inode, json_is_true(json_object_get(o, "empty")));
 	json_decref(o);

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Files that are made or written over on this node for a program that is to go on here. When it does not, all is as it was, whoever
- * was killed meanwhile: what is to be undone is written down before it is done, in the directory of the images, which is root's.
+ * Undo log for files that a restore creates or overwrites on this node. If the restore fails, the files are
+ * rolled back, even if a process was killed midway. Each change is logged before it is made, in the
+ * root-owned image directory.
  */
 #ifndef SSI_MADE_FILES_H
 #define SSI_MADE_FILES_H
@@ -9,21 +10,30 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-#define MADE_FILES	    "made"     /* a JSON object a line: "name", "inode", and what undoes it */
-#define MADE_FILES_WAS	    "made.was" /* what was in files that are written over, one behind the other */
-#define MADE_FILES_KEPT_MAX (64 << 20) /* bytes of that: images lie in memory */
+#define MADE_FILES	    "made"     /* one JSON object per line: "name", "inode" and undo data */
+#define MADE_FILES_WAS	    "made.was" /* concatenated original contents of overwritten files */
+#define MADE_FILES_KEPT_MAX (64 << 20) /* size limit of MADE_FILES_WAS; images are kept in RAM */
 
-/* A file of this inode is about to get this name. empty: undone only as long as nothing is in it. images: a directory. 0 or -errno. */
+/*
+ * Logs that `inode` is about to be linked as `name`. If `empty` is set, the rollback removes the file only
+ * while it is still empty. `images` is a directory fd. Returns 0 or -errno.
+ */
 int made_files_add(int images, const char *name, ino_t inode, bool empty);
-/* What is in `fd`, open for reading, is about to be written over. 0; or -errno, -EFBIG for one: then it must not be. */
+/*
+ * Saves the contents of `fd`, which is open for reading, before the file is overwritten. Returns 0 or
+ * -errno (-EFBIG if it is too large). On error the file must not be overwritten.
+ */
 int made_files_keep(int images, const char *name, int fd);
 
-/* All as it was; what has another inode by now is somebody else's. Can be repeated when it was interrupted. */
+/*
+ * Rolls back all logged changes, skipping files whose inode has changed since. Can be repeated after an
+ * interruption.
+ */
 void made_files_undo(const char *images);
-/* The program goes on here: nothing is undone any more. */
+/* Commits the changes by deleting the undo log, once the application runs on this node. */
 void made_files_forget(const char *images);
 
-/* Removes a file or named pipe of this inode, and no other. */
+/* Removes the file or FIFO `name`, but only if it still has this inode. */
 void made_files_remove(const char *name, ino_t inode, bool empty);
 
 #endif

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The mark of a file that images made on this node, or wrote over. By it a restart knows a program's own file again when the one that it
- * had is gone, or was another node's; and the file is the program's since then, however old it is. Only root can set it.
+ * Extended attribute that marks a file created or overwritten by a restore on this node. It lets a later
+ * restore recognize the application's file when the original inode is gone or was on another node. The file
+ * counts as the application's from the time of marking, regardless of its age. Only root can set the
+ * attribute.
  */
 #ifndef SSI_MADE_MARK_H
 #define SSI_MADE_MARK_H
@@ -17,12 +19,12 @@
 #define MADE_MARK_MAX 80
 
 struct made_mark {
-	uint64_t inode; /* of the file, where the images were written */
-	int64_t born;	/* when that one was made, ns */
-	int64_t since;	/* that it is here: CLOCK_REALTIME, ns */
+	uint64_t inode; /* inode of the original file at dump time */
+	int64_t born;	/* birth time of the original file, in ns */
+	int64_t since;	/* time of marking: CLOCK_REALTIME, in ns */
 };
 
-/* False: it has none. */
+/* Returns false if the file has no mark. */
 static inline bool made_mark_read(const char *path, struct made_mark *m)
 {
 	char text[MADE_MARK_MAX] = "";
@@ -31,7 +33,7 @@ static inline bool made_mark_read(const char *path, struct made_mark *m)
 	       sscanf(text, "%" SCNu64 " %" SCNd64 " %" SCNd64, &m->inode, &m->born, &m->since) == 3;
 }
 
-/* Of an fd, which may be one that only names the file (O_PATH). */
+/* Like made_mark_read(), for an fd, which may be an O_PATH fd. */
 static inline bool made_mark_read_fd(int fd, struct made_mark *m)
 {
 	char link[64];
@@ -40,7 +42,10 @@ static inline bool made_mark_read_fd(int fd, struct made_mark *m)
 	return made_mark_read(link, m);
 }
 
-/* From now on. One that has a mark stays the file that it was; where the file system keeps none, it is known by its inode alone. */
+/*
+ * Marks the file with the current time. An existing mark keeps its original inode and birth time. On file
+ * systems without xattrs, the file is identified by its inode alone.
+ */
 static inline void made_mark_set(int fd, uint64_t inode, int64_t born)
 {
 	struct made_mark m = {.inode = inode, .born = born};

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* One command to netd over its control socket; see netdclient.h. */
+/* Client for netd's control socket; see netdclient.h. */
 #include <errno.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -68,7 +68,10 @@ int netdclient_talk(struct jsonline *j, const char *cmd, json_t *args, netdclien
 	json_t *parts = json_array(), *answer = NULL;
 	int sent = jsonline_send(j, request, NULL, 0), r = 0;
 
-	/* refused while still sending? then its reason can be read all the same */
+	/*
+	 * If netd rejected the request and closed the socket during the send, its error reply can still be
+	 * read.
+	 */
 	if (sent == 0 || sent == -EPIPE || sent == -ECONNRESET) {
 		do {
 			json_decref(answer);

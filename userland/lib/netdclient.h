@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * One command to netd over its control socket (netd/ctl.h has the protocol).
- * Blocking, for tools; a loop uses the halves at the end.
+ * Client for netd's control socket; the protocol is in netd/ctl.h. Tools use the blocking calls, and event
+ * loops use the last three functions.
  */
 #ifndef SSI_NETDCLIENT_H
 #define SSI_NETDCLIENT_H
@@ -12,30 +12,40 @@
 
 #define NETDCLIENT_SOCKET "/run/netssi/netd.sock"
 
-/* The socket's path: $NETSSI_SOCKET or the usual one. */
+/* Returns the socket path: $NETSSI_SOCKET or the default. */
 const char *netdclient_path(void);
-/* Connects; 0 or -errno (-ENOENT, -ECONNREFUSED: netd does not run; -EACCES). */
+/*
+ * Connects to netd. Returns 0 or -errno: -ENOENT or -ECONNREFUSED if netd is not running, -EACCES without
+ * permission.
+ */
 int netdclient_open(struct jsonline *j);
 
 /* `event` is borrowed. */
 typedef void netdclient_event_fn(void *arg, json_t *event);
 /*
- * Sends `cmd` with `args` (borrowed, may be NULL) and waits for the end. *out is a
- * new reference: {"result":[…]} with all parts, or {"error","code","remedy"}.
- * -errno when there is no answer: as netdclient_open(), or -EPIPE when netd went
- * away meanwhile.
+ * Sends `cmd` with `args` (borrowed, may be NULL) and waits for the final reply. *out is a new reference to
+ * {"result":[…]} with all parts merged, or to {"error","code","remedy"}. If there is no reply, returns
+ * -errno like netdclient_open(), or -EPIPE if netd closed the connection.
  */
 int netdclient_call(const char *cmd, json_t *args, netdclient_event_fn *event, void *arg, json_t **out);
-/* The same over an open connection. */
+/* Like netdclient_call(), on an open connection. */
 int netdclient_talk(struct jsonline *j, const char *cmd, json_t *args, netdclient_event_fn *event, void *arg,
 		    json_t **out);
 
-/* The socket alone; flags: SOCK_NONBLOCK, then -EAGAIN when netd does not accept. The fd or -errno as above. */
+/*
+ * Returns a connected socket, or -errno like netdclient_open(). With SOCK_NONBLOCK in `flags`, returns
+ * -EAGAIN if netd's backlog is full.
+ */
 int netdclient_connect(int flags);
-/* A new reference: what is to be sent. args borrowed, may be NULL. NULL: they are no JSON. */
+/*
+ * Builds a request from `args` (borrowed, may be NULL). Returns a new reference, or NULL if it cannot be
+ * encoded as JSON.
+ */
 json_t *netdclient_request(const char *cmd, json_t *args);
-/* Takes one line of the answer in: parts of the result are added to the array `parts`. 1: it was the last, with an
- * error or not; 0: more come; -EPROTO. */
+/*
+ * Processes one reply line and appends partial results to the array `parts`. Returns 1 for the last line
+ * (success or error), 0 if more lines follow, or -EPROTO.
+ */
 int netdclient_take(json_t *answer, json_t *parts, netdclient_event_fn *event, void *arg);
 
 #endif

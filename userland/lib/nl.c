@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * See nl.h. While a dump is not read to its end the kernel refuses the next one on the same socket, and what is left of
- * it would be taken for the next answer: so nothing here returns before the end has come or nothing is left.
+ * Netlink request and reply handling; see nl.h. The kernel refuses a new dump until the previous one has
+ * been read completely, and leftover messages would be mistaken for the next reply. Each request is
+ * therefore read to its end, or the socket is drained.
  */
 #include "nl.h"
 
@@ -13,12 +14,12 @@
 #include <sys/socket.h>
 #include <time.h>
 
-/* How far the answer to one question has come. */
+/* Parsing state of the reply to one request. */
 struct answer {
 	mnl_cb_t cb;
 	void *arg;
 	bool ended, interrupted;
-	int err; /* the first one */
+	int err; /* first error */
 };
 
 int nl_open(int bus, unsigned int groups, int flags, struct nl **out)
@@ -34,7 +35,7 @@ int nl_open(int bus, unsigned int groups, int flags, struct nl **out)
 		nl_close(nl);
 		return err;
 	}
-	/* Kernels without them give the number alone. */
+	/* Kernels without these options report only the errno. */
 	mnl_socket_setsockopt(nl->sock, NETLINK_EXT_ACK, &on, sizeof(on));
 	mnl_socket_setsockopt(nl->sock, NETLINK_CAP_ACK, &on, sizeof(on));
 	*out = nl;
@@ -50,10 +51,10 @@ void nl_close(struct nl *nl)
 	free(nl);
 }
 
-/* ---- how an answer ends ---- */
+/* ---- ACK and NLMSG_DONE parsing ---- */
 
-/* The kernel's own words, `skip` bytes into the message. */
-static void take_why(struct nl *nl, const struct nlmsghdr *nlh, unsigned int skip)
+/* Extracts the extended ACK message from the attributes that start `skip` bytes into the payload. */
+static void parse_extack(struct nl *nl, const struct nlmsghdr *nlh, unsigned int skip)
 {
 	const struct nlattr *a;
 
@@ -66,8 +67,8 @@ static void take_why(struct nl *nl, const struct nlmsghdr *nlh, unsigned int ski
 	}
 }
 
-/* An acknowledgement repeats the request before the text, unless it is capped. */
-static int take_ack(struct nl *nl, const struct nlmsghdr *nlh)
+/* Unless it is capped, an ACK echoes the request before the extended ACK attributes. */
+static int parse_ack(struct nl *nl, const struct nlmsghdr *nlh)
 {
 	const struct nlmsgerr *e = mnl_nlmsg_get_payload(nlh);
 	unsigned int skip = sizeof(*e);
@@ -76,23 +77,23 @@ static int take_ack(struct nl *nl, const struct nlmsghdr *nlh)
 		return -EBADMSG;
 	if (!(nlh->nlmsg_flags & NLM_F_CAPPED))
 		skip += mnl_nlmsg_get_payload_len(&e->msg);
-	take_why(nl, nlh, skip);
+	parse_extack(nl, nlh, skip);
 	return e->error > 0 ? -e->error : e->error;
 }
 
-/* What a dump ran into stands at its end, and nowhere else. */
-static int take_done(struct nl *nl, const struct nlmsghdr *nlh)
+/* A dump reports its error only in NLMSG_DONE. */
+static int parse_done(struct nl *nl, const struct nlmsghdr *nlh)
 {
 	int err = 0;
 
 	if (mnl_nlmsg_get_payload_len(nlh) < sizeof(err))
 		return 0;
 	memcpy(&err, mnl_nlmsg_get_payload(nlh), sizeof(err));
-	take_why(nl, nlh, sizeof(err));
+	parse_extack(nl, nlh, sizeof(err));
 	return err < 0 ? err : 0;
 }
 
-static void take_message(struct nl *nl, const struct nlmsghdr *nlh, struct answer *a)
+static void parse_message(struct nl *nl, const struct nlmsghdr *nlh, struct answer *a)
 {
 	int err = 0;
 
@@ -103,11 +104,11 @@ static void take_message(struct nl *nl, const struct nlmsghdr *nlh, struct answe
 	case NLMSG_OVERRUN:
 		return;
 	case NLMSG_ERROR:
-		err = take_ack(nl, nlh);
+		err = parse_ack(nl, nlh);
 		a->ended = true;
 		break;
 	case NLMSG_DONE:
-		err = take_done(nl, nlh);
+		err = parse_done(nl, nlh);
 		a->ended = true;
 		break;
 	default:
@@ -117,19 +118,19 @@ static void take_message(struct nl *nl, const struct nlmsghdr *nlh, struct answe
 	a->err = a->err ?: err;
 }
 
-/* ---- reading ---- */
+/* ---- Receiving ---- */
 
-/* seq 0: whatever it belongs to. */
-static void take_datagram(struct nl *nl, size_t len, uint32_t seq, struct answer *a)
+/* If `seq` is 0, messages with any sequence number are accepted. */
+static void parse_datagram(struct nl *nl, size_t len, uint32_t seq, struct answer *a)
 {
 	const struct nlmsghdr *nlh = (void *)nl->in;
 
 	for (int left = (int)len; mnl_nlmsg_ok(nlh, left) && !a->ended; nlh = mnl_nlmsg_next(nlh, &left))
 		if (!seq || nlh->nlmsg_seq == seq)
-			take_message(nl, nlh, a);
+			parse_message(nl, nlh, a);
 }
 
-/* After an error of the socket the end may be lost: takes what is there, and waits for nothing. */
+/* After a socket error the final message may be lost, so discard the queued messages without blocking. */
 static void drain(struct nl *nl)
 {
 	while (recv(mnl_socket_get_fd(nl->sock), nl->in, sizeof(nl->in), MSG_DONTWAIT) >= 0 ||
@@ -144,7 +145,7 @@ static int read_answer(struct nl *nl, struct answer *a)
 		int err = n < 0 ? errno : 0;
 
 		if (n >= 0) {
-			take_datagram(nl, (size_t)n, nl->seq, a);
+			parse_datagram(nl, (size_t)n, nl->seq, a);
 		} else if (err != EINTR) {
 			drain(nl);
 			return -err;
@@ -153,7 +154,7 @@ static int read_answer(struct nl *nl, struct answer *a)
 	return a->err ?: a->interrupted ? -EINTR : 0;
 }
 
-/* ---- asking ---- */
+/* ---- Requests ---- */
 
 int nl_send(struct nl *nl, struct nlmsghdr *nlh)
 {
@@ -171,7 +172,7 @@ int nl_read(struct nl *nl, mnl_cb_t cb, void *arg)
 	nl->why[0] = '\0';
 	if (n < 0)
 		return -errno;
-	take_datagram(nl, (size_t)n, 0, &a);
+	parse_datagram(nl, (size_t)n, 0, &a);
 	return a.err;
 }
 

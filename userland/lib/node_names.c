@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The ports of such services are in bpf/loopback_call.h. */
+/* UNIX socket paths of per-node services. The corresponding ports are listed in bpf/loopback_call.h. */
 #include "userland/lib/node_names.h"
 
 #include <stddef.h>
 #include <string.h>
 
-/* What ends with '/' is a directory with all that is in it. */
+/* An entry that ends in '/' matches everything below that directory. */
 static const char *const names[] = {
-	"/dev/",		       /* syslog; /dev/shm is each application's own */
-	"/run/systemd/",	       /* the journal, the resolver, and systemd itself */
-	"/run/dbus/",	 "/run/user/", /* sessions: D-Bus, systemd, the display */
+	"/dev/",		       /* syslog; /dev/shm is private to each application */
+	"/run/systemd/",	       /* journal, resolver and systemd itself */
+	"/run/dbus/",	 "/run/user/", /* user sessions: D-Bus, systemd, display server */
 	"/run/udev/",	 "/run/nscd/",	 "/run/nslcd/", "/var/lib/sss/", "/run/avahi-daemon/",
 	"/run/chrony/",	 "/run/netssi/",
 };

@@ -6,9 +6,12 @@
 #include <stddef.h>
 #include <sys/un.h>
 
-/* Is this the path of a UNIX socket of a service that each node has for itself? An application calls that of the node where it is. */
+/*
+ * Returns true if `path` is the UNIX socket of a per-node service. An application always uses the instance
+ * on the node where it currently runs.
+ */
 bool node_names_has(const char *path);
-/* The same of an address, as the kernel tells it. */
+/* Like node_names_has(), for a socket address as returned by the kernel. */
 bool node_names_at(const struct sockaddr_un *at, size_t len);
 
 #endif

@@ -1,17 +1,18 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Notices: how an application hears that it is about to be moved or written to a checkpoint, and where it is after.
- * Between a program (libnetssi) and the keeper of its application, on whatever node the two are.
+ * Protocol by which the supervisor notifies a program (through libnetssi) before a migration or checkpoint,
+ * and reports the program's node afterwards.
  *
- * What a process holds open towards the outside would stand against its move, so nothing is: the program has an
- * eventfd and a memfd with a struct notice_page, which go with it like the rest of it. When there is something to say
- * the keeper borrows both (pidfd_getfd), writes the one and wakes the program by the other. The program
- * says what it has to say in single datagrams, by a socket that it opens for the moment, to the path in its environment
- * variable NOTICE_ENV, which is the same on every node. Only processes of the application are heard.
+ * An open connection to the outside would block migration, so the protocol uses none. The program owns an
+ * eventfd and a memfd that contains a struct notice_page, and both migrate with it. To post a notice, the
+ * supervisor duplicates them with pidfd_getfd(), writes to the page and signals the eventfd. The program
+ * sends single datagrams from a temporary socket to the path in its environment variable NOTICE_ENV, which
+ * is the same on every node. Datagrams from processes outside the application are ignored.
  *
- * The page is of the keeper's writing but for magic and token, which the program clears before it closes the two, the
- * page first: who has the eventfd and then finds the token has the right one. `head` counts what was ever
- * written; notice number n is in slot n % NOTICE_SLOTS, and is there before `head` is.
+ * The supervisor writes all of the page except `magic` and `token`. The program invalidates the page before
+ * it closes the fds, and closes the page first. A supervisor that duplicates the eventfd and then finds a
+ * valid token therefore has the right eventfd. `head` counts all notices ever posted. Notice n is stored in
+ * slot n % NOTICE_SLOTS before `head` is advanced.
  */
 #ifndef SSI_NOTICE_H
 #define SSI_NOTICE_H
@@ -24,44 +25,44 @@
 #define NOTICE_SLOTS 8
 #define NOTICE_NODE  64
 
-#define NOTICE_LIMIT_MS	    1000  /* a move waits no longer, unless `netctl set notice_ms` says so */
-#define NOTICE_LIMIT_MS_MAX 30000 /* what a move has made ready before does not wait for ever */
+#define NOTICE_LIMIT_MS	    1000  /* default wait for NOTICE_READY; see `netctl set notice_ms` */
+#define NOTICE_LIMIT_MS_MAX 30000 /* upper limit, because a prepared migration times out */
 
 enum notice_what {
-	NOTICE_HERE = 1,  /* heard: the program is registered, on this node */
-	NOTICE_MOVING,	  /* to this node, soon */
-	NOTICE_SAVING,	  /* into a checkpoint, soon */
-	NOTICE_MOVED,	  /* here it runs now */
-	NOTICE_RESTARTED, /* the same, from a checkpoint */
-	NOTICE_STAYED,	  /* what was to come is over: it runs on where it was */
+	NOTICE_HERE = 1,  /* the program is registered and runs on `node` */
+	NOTICE_MOVING,	  /* about to be migrated to `node` */
+	NOTICE_SAVING,	  /* about to be checkpointed */
+	NOTICE_MOVED,	  /* migrated, now running on `node` */
+	NOTICE_RESTARTED, /* restored from a checkpoint, running on `node` */
+	NOTICE_STAYED,	  /* the announced operation is over; the node is unchanged */
 };
 
 struct notice_slot {
 	uint32_t what;
 	uint32_t zero;
-	char node[NOTICE_NODE]; /* ends with NUL; of NOTICE_SAVING the node where it is */
+	char node[NOTICE_NODE]; /* NUL-terminated; for NOTICE_SAVING, the current node */
 };
 
 struct notice_page {
 	uint64_t magic;
-	uint64_t token; /* the program's choice, below 2^63: says that the page is still what it was */
+	uint64_t token; /* chosen by the program, below 2^63; identifies this page */
 	uint64_t head;
 	struct notice_slot slot[NOTICE_SLOTS];
 };
 
 enum notice_op {
-	NOTICE_REGISTER = 1, /* answered by NOTICE_HERE; again: changes limit_ms */
-	NOTICE_READY,	     /* for what is soon to come */
+	NOTICE_REGISTER = 1, /* answered by NOTICE_HERE; a repeat updates limit_ms */
+	NOTICE_READY,	     /* ready for the announced migration or checkpoint */
 	NOTICE_LEAVE,
 };
 
-/* One datagram. The process is the one that sends it. */
+/* Datagram from the program. It applies to the sending process. */
 struct notice_message {
 	uint64_t magic;
 	uint64_t token;
 	uint32_t op;
-	int32_t page, wake; /* the fds' numbers */
-	uint32_t limit_ms;  /* how long to wait for NOTICE_READY, 0: not at all */
+	int32_t page, wake; /* fd numbers in the sending process */
+	uint32_t limit_ms;  /* how long to wait for NOTICE_READY; 0: do not wait */
 };
 
 #endif

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See open_sockets.h. */
+/* Reads the sockets of a process from a BPF task-file iterator; see open_sockets.h. */
 #include "userland/lib/open_sockets.h"
 
 #include <errno.h>
@@ -12,7 +12,7 @@
 #include "open_sockets.skel.h"
 #include "userland/lib/cleanup.h"
 
-#define AT_ONCE 512
+#define BATCH_SIZE 512
 
 static struct open_sockets *loaded;
 
@@ -24,8 +24,8 @@ void open_sockets_prepare(void)
 	loaded = open_sockets__open_and_load();
 }
 
-/* The list of one process, to be read; or -errno. */
-static int begin(pid_t pid)
+/* Returns an iterator fd for the sockets of `pid`, or -errno. */
+static int open_iterator(pid_t pid)
 {
 	union bpf_iter_link_info of = {.task = {.pid = (__u32)pid}};
 	LIBBPF_OPTS(bpf_link_create_opts, opts, .iter_info = &of, .iter_info_len = sizeof(of));
@@ -38,8 +38,8 @@ static int begin(pid_t pid)
 
 int open_sockets_each(pid_t pid, void (*fn)(void *arg, const struct open_socket *s), void *arg)
 {
-	struct open_socket some[AT_ONCE];
-	_close_ int list = begin(pid);
+	struct open_socket some[BATCH_SIZE];
+	_close_ int list = open_iterator(pid);
 	size_t had = 0;
 	ssize_t n = 0;
 

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The sockets that a process has open. To ask for each of them by itself takes a dozen calls, which is long for a program that stands still. */
+/*
+ * Lists the open sockets of a process with a BPF iterator. Querying each socket separately takes about a
+ * dozen system calls, which would add to the downtime.
+ */
 #ifndef SSI_OPEN_SOCKETS_H
 #define SSI_OPEN_SOCKETS_H
 
@@ -7,9 +10,12 @@
 
 #include "bpf/open_socket.h"
 
-/* Loads what the kernel lists them with. That takes some milliseconds, so it is done before a program stands still. */
+/* Loads the BPF iterator. This takes a few milliseconds, so call it before freezing the application. */
 void open_sockets_prepare(void);
-/* Calls fn for each, in the order of their numbers. 0, or -errno: not all are known, or none, as without prepare(). */
+/*
+ * Calls `fn` for each socket in fd order. Returns 0, or -errno if the list is incomplete or
+ * open_sockets_prepare() has not succeeded.
+ */
 int open_sockets_each(pid_t pid, void (*fn)(void *arg, const struct open_socket *s), void *arg);
 
 #endif

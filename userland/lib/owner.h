@@ -6,13 +6,16 @@
 #include <sys/stat.h>
 #include <sys/types.h>
 
-/* For the group: who has it open is the owner. Who else may read it makes no difference to that one. */
+/*
+ * Special `gid` value: the process that has the file open is its owner, so group read access is irrelevant.
+ */
 #define OWNER_ITSELF ((gid_t) - 1)
 
 /*
- * A program has a file open that was this user's and group's, and goes on with the one of that name on another node, which `st`
- * tells of. Is it for it? It did not ask for permission there. By numbers: who is user 105 here is user 105 there. What
- * is root's and for all to read is for all to read.
+ * Decides whether a restored process may be given the file described by `st`, in place of the file owned by
+ * `uid` and `gid` that it had open on the source node. The check is needed because the process never passed
+ * a permission check on this node. IDs are compared numerically. A world-readable file owned by root or
+ * `uid` is always acceptable for reading.
  */
 static inline bool owner_fits(const struct stat *st, uid_t uid, gid_t gid, bool writes)
 {

@@ -28,13 +28,13 @@ int pid_mark_read(int fd, char text[PID_MARK_MAX])
 	return n >= 0 && n < PID_MARK_MAX && strlen(text) == (size_t)n && pid_mark_is(text) ? 0 : -1;
 }
 
-/* By a lease. When somebody waits for its end we are told by a signal that does nothing. */
+/* Takes a write lease. The lease-break signal is set to SIGURG, which is ignored by default. */
 bool pid_mark_unused(int fd)
 {
 	return fcntl(fd, F_SETSIG, SIGURG) == 0 && fcntl(fd, F_SETLEASE, F_WRLCK) == 0;
 }
 
-/* In ticks after the boot; 0: it is gone. */
+/* Returns the start time in clock ticks since boot, or 0 if the process has exited. */
 static unsigned long long start_of(pid_t pid)
 {
 	unsigned long long ticks = 0;
@@ -46,7 +46,7 @@ static unsigned long long start_of(pid_t pid)
 	if (fd < 0 || read(fd, stat, sizeof(stat) - 1) <= 0)
 		return 0;
 	end = strrchr(stat, ')');
-	if (end) /* the 22nd field; the name was the second */
+	if (end) /* starttime is field 22; comm is field 2 */
 		sscanf(end + 1,
 		       " %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %llu",
 		       &ticks);
@@ -68,7 +68,7 @@ int64_t pid_started_ns(pid_t pid)
 	       (int64_t)(ticks * (SECOND / (unsigned long long)sysconf(_SC_CLK_TCK)));
 }
 
-/* A process that is younger than the file has that number by chance. */
+/* A process that started after the file was written has only reused the PID. */
 bool pid_mark_left(int fd)
 {
 	char text[PID_MARK_MAX];

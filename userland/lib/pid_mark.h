@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* PID and lock files: they hold nothing, or the number of a process. */
+/* Helpers for PID files and lock files, which are either empty or contain a PID. */
 #ifndef SSI_PID_MARK_H
 #define SSI_PID_MARK_H
 
@@ -7,17 +7,17 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#define PID_MARK_MAX 16 /* bytes, and a zero */
+#define PID_MARK_MAX 16 /* in bytes, including the NUL */
 
 bool pid_mark_is(const char *text);
-/* 0, and what is in there; -1: it is none. */
+/* Reads the file into `text`. Returns 0, or -1 if it is not a PID or lock file. */
 int pid_mark_read(int fd, char text[PID_MARK_MAX]);
-/* Has nobody else this file open? Who opens it from then on waits until we have closed it. */
+/* Returns true if no other process has the file open. Later opens then block until we close `fd`. */
 bool pid_mark_unused(int fd);
-/* Is it left of a program that has ended? False as well: somebody has the file open. */
+/* Returns true if the file is stale: its process has exited and no other process has it open. */
 bool pid_mark_left(int fd);
 
-/* When a process began, by CLOCK_REALTIME in ns; -1: it is gone, or a thread of the kernel. */
+/* Returns the start time of a process in CLOCK_REALTIME ns, or -1 if it has exited or is a kernel thread. */
 int64_t pid_started_ns(pid_t pid);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Colours, errors, and small formats for people; see print.h. */
+/* Colours, error messages and human-readable formats; see print.h. */
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
@@ -25,7 +25,7 @@ static bool is_set(const char *variable)
 	return value && *value && strcmp(value, "0");
 }
 
-static bool usual_colour(void)
+static bool default_colour(void)
 {
 	const char *none = getenv("NO_COLOR"), *term = getenv("TERM");
 
@@ -39,14 +39,14 @@ void print_init(const char *program, bool json)
 	out.program = program;
 	out.json = json;
 	out.tty = isatty(STDOUT_FILENO);
-	out.colour = usual_colour();
+	out.colour = default_colour();
 }
 
 bool print_colour(const char *when)
 {
 	bool always = !strcmp(when, "always"), automatic = !strcmp(when, "auto");
 
-	out.colour = always || (automatic && usual_colour());
+	out.colour = always || (automatic && default_colour());
 	return always || automatic || !strcmp(when, "never");
 }
 

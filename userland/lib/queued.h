@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * What a moved program's sockets had not given to it when it was frozen: a file of the images, written where it was and
- * given to the kernel again where it goes on. Records, each followed by its data; in the byte order of the machine but
- * for addresses and ports. The peer is `r`, the program's side `l`.
+ * Image file with the socket input that a process had not yet received when it was frozen. The source node
+ * writes it, and the target node injects it into the kernel again. The file is a sequence of records, each
+ * followed by its data. Fields are in host byte order, except for addresses and ports. The prefix `r` means
+ * remote and `l` means local.
  */
 #ifndef SSI_QUEUED_H
 #define SSI_QUEUED_H
@@ -17,28 +18,31 @@
 #define QUEUED_FILE "queued"
 
 enum queued_kind {
-	QUEUED_DATAGRAM = 1, /* UDP, in the socket's queue */
-	QUEUED_CONNECTION,   /* TCP, waits for accept(); the data is what came on it */
-	QUEUED_HALF_OPEN,    /* TCP, a handshake under way */
+	QUEUED_DATAGRAM = 1, /* UDP datagram in the receive queue */
+	QUEUED_CONNECTION,   /* TCP connection in the accept queue, with its received data */
+	QUEUED_HALF_OPEN,    /* TCP handshake in progress */
 };
 
 struct queued {
 	uint8_t kind;	/* enum queued_kind */
-	uint8_t family; /* DIP_INET, DIP_INET6: of the packets */
+	uint8_t family; /* address family of the packets: DIP_INET or DIP_INET6 */
 	uint8_t tos, ttl;
 	__be16 rport, lport;
-	uint8_t raddr[16], laddr[16]; /* IPv4 in the first four bytes, the rest zero */
-	uint32_t len;		      /* of the data */
-	/* Of a connection, on which nothing was sent yet. */
+	uint8_t raddr[16], laddr[16]; /* IPv4 uses the first four bytes; the rest is zero */
+	uint32_t len;		      /* length of the data that follows */
+	/* TCP only. No data has been sent on these connections yet. */
 	struct dip_embryo agreed;
-	uint32_t clock;	 /* of our timestamps, when it was frozen */
-	uint32_t echo;	 /* (a handshake) the peer's */
-	uint16_t window; /* of the peer, as in its packets */
-	uint8_t fin;	 /* it has said that this was all */
+	uint32_t clock;	 /* local TCP timestamp clock at the freeze */
+	uint32_t echo;	 /* peer's timestamp (handshakes only) */
+	uint16_t window; /* peer's window as on the wire (unscaled) */
+	uint8_t fin;	 /* the peer has sent a FIN */
 	uint8_t pad;
 };
 
-/* The record at *at, which is then that of the next; false: there is none, or not the whole of it. */
+/*
+ * Reads the record at offset *at and advances *at. Returns false at the end of the file or if the record is
+ * truncated.
+ */
 bool queued_next(const uint8_t *file, size_t size, size_t *at, struct queued *q, const uint8_t **data);
 
 #endif

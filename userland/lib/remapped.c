@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See remapped.h. */
+/* Loads and queries the BPF probe that detects remapped memory; see remapped.h. */
 #include "remapped.h"
 
 #include <errno.h>
@@ -14,23 +14,23 @@
 
 #include "remapped.skel.h"
 
-#define MINOR_BITS 20	   /* of a device number, as the kernel has it */
-#define A_MOMENT   1000000 /* ns */
+#define MINOR_BITS     20      /* minor bits in the kernel's internal dev_t */
+#define CLOCK_SLACK_NS 1000000 /* ns */
 
 static struct remapped *probe;
-static uint64_t began; /* to watch this namespace */
+static uint64_t began; /* when watching of this namespace started */
 
 uint64_t remapped_now(void)
 {
 	struct timespec ts;
 
 	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return (uint64_t)ts.tv_sec * 1000000000 + (uint64_t)ts.tv_nsec - A_MOMENT;
+	return (uint64_t)ts.tv_sec * 1000000000 + (uint64_t)ts.tv_nsec - CLOCK_SLACK_NS;
 }
 
 static int load(void)
 {
-	static int failed; /* what this kernel cannot it does not learn */
+	static int failed; /* cached: a failed load is not retried */
 
 	if (probe || failed)
 		return failed;

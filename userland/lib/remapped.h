@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Memory that came to another address and does not count as changed there: see bpf/remapped.bpf.c. One pid namespace at a
- * time; not thread safe.
+ * Detects memory that was remapped to a new address without being marked soft-dirty; see
+ * bpf/remapped.bpf.c. Watches one PID namespace at a time. Not thread-safe.
  */
 #ifndef SSI_REMAPPED_H
 #define SSI_REMAPPED_H
@@ -10,12 +10,21 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-/* Watches the pid namespace of that process from now on, if it was not watched before. 0; or -errno: this kernel does not let us. */
+/*
+ * Starts watching the PID namespace of `pid`, unless it is already watched. Returns 0, or -errno if the
+ * kernel lacks support.
+ */
 int remapped_watch(pid_t pid);
 
-/* Now, for remapped_since(): a little before, since it takes a moment until something is known. */
+/*
+ * Returns a timestamp for remapped_since(). It is slightly in the past, because events are recorded with a
+ * short delay.
+ */
 uint64_t remapped_now(void);
-/* Has that process (its pid in there; 0: any) moved memory so since then? Yes, too, when it was not watched all the time. */
+/*
+ * Returns true if the process `inner` (PID in the watched namespace; 0 for any) has remapped memory since
+ * `then`, or if it was not watched for that whole period.
+ */
 bool remapped_since(pid_t inner, uint64_t then);
 
 #endif

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See reuseport.h. A socket's slot is found by its cookie, so nothing has to be remembered of who has which. */
+/*
+ * SO_REUSEPORT socket selection; see reuseport.h. A socket's map slot is derived from its cookie, so slot
+ * assignments need not be stored.
+ */
 #include "reuseport.h"
 
 #include <errno.h>
@@ -19,7 +22,7 @@
 
 #include "choose_sock.skel.h"
 
-#define PROBES 64 /* slots that are looked at for a socket */
+#define PROBES 64 /* maximum number of slots probed per socket */
 
 #ifndef SO_ATTACH_REUSEPORT_EBPF
 #define SO_ATTACH_REUSEPORT_EBPF 52
@@ -27,7 +30,7 @@
 
 struct reuseport {
 	struct choose_sock *skel;
-	int udp, tcp; /* links of the iterators */
+	int udp, tcp; /* BPF iterator links */
 };
 
 static int iterator(const struct bpf_program *prog)
@@ -45,7 +48,7 @@ static int load(struct reuseport *r, const char *dir)
 	return r->skel ? choose_sock__load(r->skel) : -errno;
 }
 
-/* Maps of another release stay with the groups that have them. */
+/* Unpins incompatible maps from another release. Groups that use them keep their references. */
 static void unpin(const char *dir)
 {
 	static const char *const names[] = {"dip_reuse_socks", "dip_reuse_ports", "dip_reuse_ids"};
@@ -109,7 +112,7 @@ int reuseport_each(const struct reuseport *r, int proto, reuseport_fn *fn, void 
 	return n < 0 ? -errno : 0;
 }
 
-/* ---- one socket ---------------------------------------------------------------------- */
+/* ---- Sockets ---- */
 
 static int socks_of(const struct reuseport *r)
 {
@@ -174,7 +177,7 @@ int reuseport_join(const struct reuseport *r, int fd, const struct reuseport_soc
 		if (is_at(r, m->slot, s->cookie))
 			err = 0;
 		else if (err ==
-			 -EEXIST) /* -EBUSY: it has a slot, a later one, since this one was taken then */
+			 -EEXIST) /* after -EBUSY, only search: the socket is already in a later slot */
 			err = bpf_map_update_elem(socks_of(r), &m->slot, &value, BPF_NOEXIST);
 	}
 	return err;
@@ -187,7 +190,7 @@ int reuseport_attach(const struct reuseport *r, int fd)
 	return setsockopt(fd, SOL_SOCKET, SO_ATTACH_REUSEPORT_EBPF, &prog, sizeof(prog)) ? -errno : 0;
 }
 
-/* ---- groups -------------------------------------------------------------------------- */
+/* ---- Groups ---- */
 
 static int groups_of(const struct reuseport *r)
 {

@@ -10,15 +10,15 @@
 
 #include "userland/lib/cleanup.h"
 
-#define LINKS_MAX 40 /* as the kernel */
+#define LINKS_MAX 40 /* same limit as the kernel */
 
 struct way {
-	char here[PATH_MAX]; /* free of links; "": / */
+	char here[PATH_MAX]; /* resolved prefix, without symlinks; "" means / */
 	char rest[PATH_MAX];
 	int links;
 };
 
-/* The first name of the rest, which is shorter then; false: there is none. */
+/* Removes the next component from w->rest and stores it in `name`. Returns false if there is none. */
 static bool next_name(struct way *w, char name[NAME_MAX + 1])
 {
 	const char *at = w->rest + strspn(w->rest, "/");
@@ -29,7 +29,7 @@ static bool next_name(struct way *w, char name[NAME_MAX + 1])
 	return len > 0;
 }
 
-/* Where the link leads comes before the rest. */
+/* Prepends the symlink's target to the unresolved rest of the path. */
 static int follow(struct way *w, const char *link)
 {
 	char to[PATH_MAX], rest[PATH_MAX];
@@ -88,14 +88,14 @@ int safe_path(const char *path, char at[PATH_MAX])
 	return err;
 }
 
-/* ---- by file descriptors ------------------------------------------------------------------------ */
+/* ---- Resolution through directory fds ---- */
 
 static int walk_open(int from, const char *path, bool make, uid_t user, int links);
 
-/* One step: a directory, or where a link of root's leads, or of this user's. */
+/* Opens one component, which must be a directory or a symlink owned by root or `user`. */
 static int step_open(int at, const char *name, bool make, uid_t user, int links)
 {
-	/* As a directory: that has it mounted, where that is done on demand. */
+	/* O_DIRECTORY triggers automounts. */
 	_close_ int fd = openat(at, name, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 	char to[PATH_MAX];
 	struct stat st;
@@ -140,8 +140,8 @@ int safe_path_open(const char *dir, bool make)
 	return fd == -1 ? -errno : fd;
 }
 
-/* What the last name is in. */
-static int cut(const char *path, const char **last, char above[PATH_MAX])
+/* Splits `path` into its parent directory and its final component. */
+static int split_path(const char *path, const char **last, char above[PATH_MAX])
 {
 	const char *slash = strrchr(path, '/');
 
@@ -157,13 +157,13 @@ int safe_path_above(const char *path, const char **last, bool make)
 {
 	char above[PATH_MAX];
 
-	return cut(path, last, above) ?: safe_path_open(above, make);
+	return split_path(path, last, above) ?: safe_path_open(above, make);
 }
 
 int safe_path_above_of(const char *path, const char **last, uid_t user)
 {
 	char above[PATH_MAX];
-	int fd = cut(path, last, above) ?: walk_open(AT_FDCWD, above, false, user, LINKS_MAX);
+	int fd = split_path(path, last, above) ?: walk_open(AT_FDCWD, above, false, user, LINKS_MAX);
 	struct stat st;
 
 	if (fd == -1)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* For what root reads and writes where others have named the place. */
+/* Safe path resolution for root, for paths that unprivileged users can influence. */
 #ifndef SSI_SAFE_PATH_H
 #define SSI_SAFE_PATH_H
 
@@ -8,21 +8,28 @@
 #include <sys/types.h>
 
 /*
- * Does only root say what this absolute path leads to? Each name on the way, the last one too, and what links lead to, must be root's, and
- * no directory may be written to by others; one that is sticky (/tmp) may, for they cannot exchange there what is root's.
- * What passes can be opened by its path again and again. 0; -EPERM: not so, or another -errno (-ENOENT: something is
- * missing); `at` is the place that it is about.
+ * Checks that only root controls how this absolute path resolves. Every component, including the last one
+ * and all symlink targets, must be owned by root. No directory may be writable by others unless it is
+ * sticky (like /tmp), where users cannot replace root's entries. A path that passes can safely be reopened
+ * by name.
+ *
+ * Returns 0, -EPERM if the path is unsafe, or another -errno such as -ENOENT. `at` receives the offending
+ * component's path.
  */
 int safe_path(const char *path, char at[PATH_MAX]);
 
 /*
- * Where users may write: through directories, and through no link but root's, which users can do nothing about. What was
- * opened stays what it is, whatever they put in its place. A directory (O_PATH), or -errno; -ELOOP: a user's link is on the
- * way. make: those that are missing. above: the directory that `path` is in; `last` is the name in there.
+ * Open a directory below user-writable locations, following only symlinks owned by root. The fd stays valid
+ * even if a user replaces the path later. Return an O_PATH fd or -errno (-ELOOP if a user's symlink is in
+ * the path). `make` creates missing directories. safe_path_above() opens the parent directory of `path` and
+ * points *last to the final component.
  */
 int safe_path_open(const char *dir, bool make);
 int safe_path_above(const char *path, const char **last, bool make);
-/* Through links of this user's, too, to a directory of his: what root does there he could do himself. */
+/*
+ * Like safe_path_above(), but also follows symlinks owned by `user`. The directory must be owned by `user`,
+ * so root does nothing there that the user could not do.
+ */
 int safe_path_above_of(const char *path, const char **last, uid_t user);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Does this kernel tell which pages of memory were written since (CONFIG_MEM_SOFT_DIRTY)? */
+/* Checks whether the kernel supports soft-dirty page tracking (CONFIG_MEM_SOFT_DIRTY). */
 #ifndef SSI_SOFT_DIRTY_H
 #define SSI_SOFT_DIRTY_H
 
@@ -13,7 +13,7 @@
 
 #define SOFT_DIRTY (1ULL << 55) /* Documentation/admin-guide/mm/pagemap.rst */
 
-/* A page that was just written is dirty where there is such a bit. */
+/* Writes to a new page and tests whether its soft-dirty bit is set. */
 static inline bool soft_dirty_works(void)
 {
 	_close_ int fd = open("/proc/self/pagemap", O_RDONLY | O_CLOEXEC);

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* One request to ssi-streams; see streams.h. Also a part of what is preloaded into CRIU: it stands alone. */
+/*
+ * Client for ssi-streams; see streams.h. This file is also linked into the library preloaded into CRIU, so
+ * it must not depend on the rest of userland/lib.
+ */
 #include "userland/lib/streams.h"
 
 #include <errno.h>
@@ -13,13 +16,13 @@
 #include "userland/lib/cleanup.h"
 #include "userland/lib/fdpass.h"
 
-#define FDS_MAX	 2
-#define PATIENCE 5 /* seconds: who holds them never waits for anybody */
+#define FDS_MAX		2
+#define REPLY_TIMEOUT_S 5 /* reply timeout in seconds; ssi-streams itself never blocks */
 
 static int open_socket(int flags)
 {
 	const struct sockaddr_un at = {.sun_family = AF_UNIX, .sun_path = STREAMS_SOCKET};
-	const struct timeval limit = {.tv_sec = PATIENCE};
+	const struct timeval limit = {.tv_sec = REPLY_TIMEOUT_S};
 	_close_ int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | flags, 0);
 
 	if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit)) < 0 ||
@@ -28,7 +31,7 @@ static int open_socket(int flags)
 	return take_fd(fd);
 }
 
-static int hear(int from, int *got)
+static int recv_reply(int from, int *got)
 {
 	FDPASS_BUFFER(control, 1);
 	int32_t answer = 0;
@@ -47,7 +50,7 @@ static int hear(int from, int *got)
 	return answer;
 }
 
-static int say(int to, const struct streams_request *rq, const int *fds, int n)
+static int send_request(int to, const struct streams_request *rq, const int *fds, int n)
 {
 	struct iovec iov = {(void *)rq, sizeof(*rq)};
 	struct msghdr msg = {.msg_iov = &iov, .msg_iovlen = 1};
@@ -71,77 +74,77 @@ int streams_ask(enum streams_op op, const char *app, uint32_t inode, const int *
 	const struct streams_request rq = request(op, app, inode, "");
 	_close_ int to = open_socket(0);
 
-	return to < 0 ? to : say(to, &rq, fds, n) ?: hear(to, got);
+	return to < 0 ? to : send_request(to, &rq, fds, n) ?: recv_reply(to, got);
 }
 
-static int say_node(enum streams_op op, const char *app, const char *node, uint32_t inode, int fd)
+static int request_with_node(enum streams_op op, const char *app, const char *node, uint32_t inode, int fd)
 {
 	const struct streams_request rq = request(op, app, inode, node ? node : "");
 	_close_ int to = open_socket(0);
 
-	return to < 0 ? to : say(to, &rq, &fd, fd >= 0) ?: hear(to, NULL);
+	return to < 0 ? to : send_request(to, &rq, &fd, fd >= 0) ?: recv_reply(to, NULL);
 }
 
 void streams_went(const char *app, const char *node)
 {
-	say_node(STREAMS_WENT, app, node, 0, -1);
+	request_with_node(STREAMS_WENT, app, node, 0, -1);
 }
 
 int streams_here(const char *node, bool away)
 {
-	return say_node(STREAMS_HERE, "", node, away, -1);
+	return request_with_node(STREAMS_HERE, "", node, away, -1);
 }
 
-/* Returns the connection, or -errno. */
-static int ask_and_stay(enum streams_op op, const char *app, const char *node, int fd)
+/* Sends a request and keeps the connection open. Returns its fd or -errno. */
+static int request_keep_open(enum streams_op op, const char *app, const char *node, int fd)
 {
 	const struct streams_request rq = request(op, app, 0, node);
 	_close_ int to = open_socket(0);
-	int err = to < 0 ? to : say(to, &rq, &fd, fd >= 0) ?: hear(to, NULL);
+	int err = to < 0 ? to : send_request(to, &rq, &fd, fd >= 0) ?: recv_reply(to, NULL);
 
 	return err < 0 ? err : take_fd(to);
 }
 
 int streams_guest(const char *app, const char *home, int cgroup)
 {
-	return ask_and_stay(STREAMS_GUEST, app, home, cgroup);
+	return request_keep_open(STREAMS_GUEST, app, home, cgroup);
 }
 
 int streams_filtered(const char *app)
 {
-	return ask_and_stay(STREAMS_FILTERED, app, "", -1);
+	return request_keep_open(STREAMS_FILTERED, app, "", -1);
 }
 
-static int tell(const struct streams_request *rq, int fd)
+static int send_nonblocking(const struct streams_request *rq, int fd)
 {
 	_close_ int to = open_socket(SOCK_NONBLOCK);
 
-	return to < 0 ? to : say(to, rq, &fd, fd >= 0);
+	return to < 0 ? to : send_request(to, rq, &fd, fd >= 0);
 }
 
-static int say_name(enum streams_op op, const char *app, const char *home, const struct streams_name *name,
-		    int sock)
+static int request_with_name(enum streams_op op, const char *app, const char *home,
+			     const struct streams_name *name, int sock)
 {
 	struct streams_request rq = request(op, app, 0, home);
 	_close_ int to = open_socket(0);
 
 	rq.name = *name;
-	return to < 0 ? to : say(to, &rq, &sock, sock >= 0) ?: hear(to, NULL);
+	return to < 0 ? to : send_request(to, &rq, &sock, sock >= 0) ?: recv_reply(to, NULL);
 }
 
 int streams_listens(const char *app, const char *home, const struct streams_name *name, int sock)
 {
-	return say_name(STREAMS_LISTENS, app, home, name, sock);
+	return request_with_name(STREAMS_LISTENS, app, home, name, sock);
 }
 
 int streams_stands_in(const char *app, const char *home, const struct streams_name *name, int sock)
 {
-	return say_name(STREAMS_STANDS_IN, app, home, name, sock);
+	return request_with_name(STREAMS_STANDS_IN, app, home, name, sock);
 }
 
 int streams_unread(const char *app, const struct streams_name *name, int file)
 {
-	return say_name(STREAMS_UNREAD, app, "", name, file);
+	return request_with_name(STREAMS_UNREAD, app, "", name, file);
 }
 
 bool streams_holds(const char *app, uint32_t inode, const struct streams_name *name)
@@ -150,7 +153,7 @@ bool streams_holds(const char *app, uint32_t inode, const struct streams_name *n
 	_close_ int to = open_socket(0);
 
 	rq.name = *name;
-	return to >= 0 && say(to, &rq, NULL, 0) == 0 && hear(to, NULL) == 0;
+	return to >= 0 && send_request(to, &rq, NULL, 0) == 0 && recv_reply(to, NULL) == 0;
 }
 
 bool streams_name(struct streams_name *name, const char *text, size_t len)
@@ -166,31 +169,31 @@ int streams_tell(enum streams_op op, const char *app, const char *node, int fd)
 {
 	const struct streams_request rq = request(op, app, 0, node);
 
-	return tell(&rq, fd);
+	return send_nonblocking(&rq, fd);
 }
 
 int streams_tell_node(const char *node, int fd)
 {
 	const struct streams_request rq = request(STREAMS_PACKETS, "", 0, node);
 
-	return tell(&rq, fd);
+	return send_nonblocking(&rq, fd);
 }
 
 int streams_tell_kept_out(uint32_t mark)
 {
 	const struct streams_request rq = request(STREAMS_KEPT_OUT, "", mark, "");
 
-	return tell(&rq, -1);
+	return send_nonblocking(&rq, -1);
 }
 
 int streams_tell_here(const char *node, bool away)
 {
 	const struct streams_request rq = request(STREAMS_HERE, "", away, node);
 
-	return tell(&rq, -1);
+	return send_nonblocking(&rq, -1);
 }
 
 void streams_leaves(const char *app, const char *node)
 {
-	say_node(STREAMS_LEAVES, app, node, 0, -1);
+	request_with_node(STREAMS_LEAVES, app, node, 0, -1);
 }

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Connections of an application with programs of its node that follow it: requests to ssi-streams, the process that holds on each node
- * the halves that have lost their other end there. See userland/run/streams/README.md.
+ * Requests to ssi-streams, the per-node process that keeps an application's connections to local programs
+ * working after a migration. It holds a proxy endpoint for each connection whose other end has left the
+ * node. See userland/run/streams/README.md.
  *
- * A connection for each request: a struct streams_request, with descriptors, then the answer.
+ * Each request uses its own connection: the client sends a struct streams_request with any fds and reads
+ * the reply.
  */
 #ifndef SSI_STREAMS_H
 #define SSI_STREAMS_H
@@ -13,123 +15,160 @@
 #include <stdint.h>
 
 #define STREAMS_SOCKET "/run/netssi/streams.sock"
-#define STREAMS_LOCK   STREAMS_SOCKET ".lock" /* held by ssi-streams, which writes its number there, in hex */
-#define STREAMS_ENV    "SSI_STREAMS" /* in CRIU's environment: the application whose connections may be parted */
-#define STREAMS_FILE   "stream-%u" /* beside CRIU's images; the number is that of the socket there */
-#define STREAMS_CLOSED \
-	"stream-closed-%u" /* ... of connections that it had closed, counted from 0; the last one is empty */
-#define STREAMS_PIPE "pipe-%u" /* ... of a pipe, by its number at the dump */
-#define STREAMS_PIPE_END \
-	"pipe-end-%u" /* restore: a link for each file that is one: "NUMBER FLAGS", octal, of that pipe */
+/* Lock file held by ssi-streams. It contains the instance ID in hex. */
+#define STREAMS_LOCK STREAMS_SOCKET ".lock"
+/* Variable in CRIU's environment that names the application whose connections may be split across nodes. */
+#define STREAMS_ENV "SSI_STREAMS"
+
+/* Saved state of a socket in the image directory; %u is the socket's inode in the images. */
+#define STREAMS_FILE "stream-%u"
+/* Saved state of the connections that the application had closed, numbered from 0. The last file is empty. */
+#define STREAMS_CLOSED "stream-closed-%u"
+/* Saved state of a pipe; %u is its ID at dump time. */
+#define STREAMS_PIPE "pipe-%u"
+/* For the restore: one symlink per open pipe end, which points to "PIPE_ID FLAGS" (flags in octal). */
+#define STREAMS_PIPE_END "pipe-end-%u"
+
 #define STREAMS_APP_MAX	  64
 #define STREAMS_NODE_MAX  64
-#define STREAMS_NAME_MAX  108 /* of a listening socket, as in struct sockaddr_un */
-#define STREAMS_HOME_TEXT 17  /* the number of an ssi-streams: 16 hex digits */
+#define STREAMS_NAME_MAX  108 /* listening socket name, as in struct sockaddr_un */
+#define STREAMS_HOME_TEXT 17  /* ID of an ssi-streams instance: 16 hex digits and a NUL */
 #define STREAMS_VERSION	  1
-#define STREAMS_MADE \
-	01755 /* the mode of an empty directory, or socket, that was made to be covered by one of a home */
+/* Mode of an empty placeholder directory or socket, over which one from the home node is mounted. */
+#define STREAMS_MADE 01755
 
 enum streams_op {
-	STREAMS_TAKE = 1, /* dump: + its socket, + a file for what the next node has to know */
-	STREAMS_GIVE,	  /* restore: + that file. The answer comes with a socket */
-	STREAMS_LEAVES, /* it is about to be frozen: what is on its way to it comes first, if it reads. Waits a moment */
-	STREAMS_STAYS,	 /* source: it runs on here */
-	STREAMS_WENT,	 /* source: it runs elsewhere, or nowhere */
-	STREAMS_RUNS,	 /* target: it is about to run */
-	STREAMS_UNDONE,	 /* target: it will not */
-	STREAMS_CARRIER, /* + a stream to the halves that `node` holds of it */
-	STREAMS_HERE,	 /* no application: the name of this node, and which of its applications are away */
+	/* dump: hands over a socket; fds: the socket and a file for its saved state */
+	STREAMS_TAKE = 1,
+	STREAMS_GIVE,	 /* restore: fd: the saved state file; the reply carries a socket */
+	STREAMS_LEAVES,	 /* before the freeze: wait briefly for the application to read in-flight data */
+	STREAMS_STAYS,	 /* source: the application resumes on this node */
+	STREAMS_WENT,	 /* source: the application now runs on another node, or has exited */
+	STREAMS_RUNS,	 /* target: the application is about to run */
+	STREAMS_UNDONE,	 /* target: the restore was aborted */
+	STREAMS_CARRIER, /* fd: a stream to the application's proxy endpoints on `node` */
+	STREAMS_HERE,	 /* node-wide: sets this node's name and whether any of its applications are away */
 	/*
-	 * TCP connections over the loopback, with a file that names them: a JSON array, at most 4096 of
-	 * {"own": "127.0.0.1:40000", "other": "[::1]:5432", "node": where the other end is}. From the answer on no packet of theirs reaches
-	 * anybody, until it is said what became of the application. -E2BIG, -EINVAL; -errno: nothing has changed.
+	 * STREAMS_PART and STREAMS_MEET handle loopback TCP connections. The fd is a file with a JSON array
+	 * of at most 4096 entries {"own": "127.0.0.1:40000", "other": "[::1]:5432", "node": node of the
+	 * other end}. After the reply, no packets of these connections are delivered until the outcome of
+	 * the migration is reported. Errors include -E2BIG and -EINVAL; on any error nothing has changed.
 	 */
-	STREAMS_PART, /* source: it stands still, and nothing of it is written down yet. The file gets each "node" */
-	STREAMS_MEET, /* target, before the restore. -EADDRINUSE: two sockets of this node are so connected */
-	STREAMS_PACKETS, /* + a stream to the ssi-streams of `node` */
-	STREAMS_GUEST, /* it runs here, and `node` is its home, whose loopback it knows: + a fd of its control group */
+	STREAMS_PART, /* source, frozen but not yet dumped; fills in each "node" in the file */
+	/* target, before the restore; -EADDRINUSE: a local connection has the same addresses */
+	STREAMS_MEET,
+	STREAMS_PACKETS, /* fd: a packet stream to ssi-streams on `node` */
+	/* the application runs here but uses the loopback of its home `node`; fd: its cgroup */
+	STREAMS_GUEST,
 	/*
-	 * No application: + a file, which gets what is held here: a JSON array, each entry in a line of its own. See
-	 * userland/run/streams/listing.h.
+	 * Node-wide: writes everything that ssi-streams holds to the passed file, as a JSON array with one
+	 * entry per line. See userland/run/streams/listing.h.
 	 */
 	STREAMS_LIST,
 	/*
-	 * Source, all stands still: + a listening socket of its name, or one for datagrams; the node is the application's home. -EALREADY: that is
-	 * elsewhere, and nothing is held.
+	 * Source, while frozen: hands over the application's listening or datagram socket `name`, passed as
+	 * an fd. `node` is the home node. Fails with -EALREADY, and holds nothing, if the home node is
+	 * another node.
 	 */
 	STREAMS_LISTENS,
-	STREAMS_HOLDS, /* target: is the listening socket of this name held for it? With an inode GIVE will ask for it by that */
-	STREAMS_ENDED, /* the application is no more, on whatever node */
-	/* As TAKE, a pipe of which it has both ends: others write what it reads, or read what it writes. */
+	/* target: is the listener `name` held here? If so, STREAMS_GIVE can request it by `inode` */
+	STREAMS_HOLDS,
+	STREAMS_ENDED, /* the application has exited, on any node */
+	/*
+	 * Like STREAMS_TAKE, for a pipe that the application reads and other processes write (READ), or the
+	 * reverse (WRITTEN). The fds include both ends of the pipe.
+	 */
 	STREAMS_TAKE_READ,
 	STREAMS_TAKE_WRITTEN,
-	STREAMS_PIPES, /* + a file, which gets the numbers of its pipes whose other end is held here: uint32_t each */
+	/* fd: a file that receives the uint32_t IDs of the application's pipes proxied here */
+	STREAMS_PIPES,
 	/*
-	 * No application. inode: a number for which nodes and keys are kept out of the cluster now. When it is another one than before, what joins
-	 * this node with others is made anew.
+	 * Node-wide: `inode` identifies the current set of excluded nodes and revoked keys. When the value
+	 * changes, all links to other nodes are re-established.
 	 */
 	STREAMS_KEPT_OUT,
 	/*
-	 * Target, before the restore: + a listening socket that stands in for the one of this name at `node`, the application's home. Without one
-	 * it is a question. -EALREADY: its home is here.
+	 * Target, before the restore: passes a listening proxy socket for the socket `name` on the home
+	 * node `node`. Without an fd, the request only checks whether this is possible. Fails with
+	 * -EALREADY if this is the home node.
 	 */
 	STREAMS_STANDS_IN,
-	STREAMS_CALLS, /* it runs on `node` and calls programs of its home, which is here: + a stream to there */
-	STREAMS_LEFT, /* no application: this node is in no cluster any more. ssi-streams ends, and so does all that it holds */
+	/* home node: fd is a stream from `node` for the application's connections to local programs */
+	STREAMS_CALLS,
+	/* node-wide: this node has left the cluster; ssi-streams closes everything and exits */
+	STREAMS_LEFT,
 	/*
-	 * Target, before the restore: + a file with datagrams that it had not read elsewhere, be32 length | data each. They come into the socket of this
-	 * name, which is held for it, when it runs.
+	 * Target, before the restore: passes a file of datagrams that the application had not read on the
+	 * source node, each as a be32 length and the data. They are queued on the held socket `name` when
+	 * the application resumes.
 	 */
 	STREAMS_UNREAD,
-	STREAMS_FILTERED, /* filters look at its connections: the kernel is to carry silent ones, too. -ESRCH */
+	/* filters inspect its connections, so use kernel forwarding for idle ones too; may return -ESRCH */
+	STREAMS_FILTERED,
 };
 
-/* Of a listening socket: a path without links, or an abstract name, which begins with a zero. */
+/* Name of a listening socket: a path without symlinks, or an abstract name, which starts with a NUL byte. */
 struct streams_name {
-	uint32_t type; /* SOCK_STREAM, SOCK_SEQPACKET, SOCK_DGRAM; 0: any. Abstract names are had once by each */
+	uint32_t type; /* SOCK_* or 0 for any; each type has its own abstract namespace */
 	uint32_t len;
 	char text[STREAMS_NAME_MAX];
 };
 
 struct streams_request {
 	uint32_t version, op;
-	uint32_t inode; /* TAKE, GIVE, HOLDS: as the images name it. HERE: 1: some are */
+	uint32_t inode; /* TAKE, GIVE, HOLDS: inode in the images. HERE: 1 if applications are away */
 	char app[STREAMS_APP_MAX];
-	/* WENT: where it runs now; "": nowhere. LEAVES: where it goes; "": not known. HERE, LISTENS, PACKETS, GUEST */
+	/*
+	 * WENT: the application's new node, or "" if none. LEAVES: the target node, or "" if unknown. Also
+	 * used by HERE, LISTENS, PACKETS and GUEST.
+	 */
 	char node[STREAMS_NODE_MAX];
-	struct streams_name name; /* LISTENS, HOLDS, STANDS_IN, UNREAD. Older ones end before it */
+	struct streams_name name; /* LISTENS, HOLDS, STANDS_IN, UNREAD; older clients omit this field */
 };
 
 /*
- * 0, or -errno: -ENOENT and -ECONNREFUSED: nothing is held on this node, or the answer of ssi-streams. fds: the descriptors that go along,
- * n of them. got: NULL, or where a descriptor comes to.
+ * Sends a request with `n` fds and waits for the reply. If `got` is not NULL, it receives the fd in the
+ * reply. Returns 0 or -errno. -ENOENT and -ECONNREFUSED can mean that ssi-streams is not running, so
+ * nothing is held on this node.
  */
 int streams_ask(enum streams_op op, const char *app, uint32_t inode, const int *fds, int n, int *got);
-/* STREAMS_WENT. node: NULL: nowhere. */
+/* Sends STREAMS_WENT. `node` is NULL if the application no longer runs anywhere. */
 void streams_went(const char *app, const char *node);
-/* STREAMS_LEAVES */
+/* Sends STREAMS_LEAVES. */
 void streams_leaves(const char *app, const char *node);
-/* STREAMS_HERE. away: applications that were first started here run elsewhere. 0, or -errno as above. */
+/*
+ * Sends STREAMS_HERE. `away` is true if applications first started on this node now run elsewhere. Returns
+ * like streams_ask().
+ */
 int streams_here(const char *node, bool away);
-/* STREAMS_GUEST, for as long as the descriptor is open that it returns: it hangs up when ssi-streams ends. Or -errno; -EALREADY: it is at home. */
+/*
+ * Sends STREAMS_GUEST, which stays in effect while the returned fd is open. The fd reports a hangup when
+ * ssi-streams exits. Returns -errno on failure (-EALREADY if this is the home node).
+ */
 int streams_guest(const char *app, const char *home, int cgroup);
-/* STREAMS_FILTERED, for as long as the descriptor is open that it returns, as above. Or -errno. */
+/* Sends STREAMS_FILTERED, which stays in effect while the returned fd is open. Returns -errno on failure. */
 int streams_filtered(const char *app);
-/* STREAMS_LISTENS. 0, or -errno as above. */
+/* Sends STREAMS_LISTENS. Returns like streams_ask(). */
 int streams_listens(const char *app, const char *home, const struct streams_name *name, int sock);
-/* STREAMS_STANDS_IN. sock: -1: it is only a question, and so is the name. 0, or -errno as above. */
+/*
+ * Sends STREAMS_STANDS_IN. If `sock` is -1, only checks whether the request would be accepted. Returns like
+ * streams_ask().
+ */
 int streams_stands_in(const char *app, const char *home, const struct streams_name *name, int sock);
-/* STREAMS_HOLDS. inode: 0: it is only a question. */
+/* Sends STREAMS_HOLDS. If `inode` is 0, the request is only a query. */
 bool streams_holds(const char *app, uint32_t inode, const struct streams_name *name);
-/* STREAMS_UNREAD. 0, or -errno as above. */
+/* Sends STREAMS_UNREAD. Returns like streams_ask(). */
 int streams_unread(const char *app, const struct streams_name *name, int file);
-/* False: it is too long to be one. A path as it is, without its zero. */
+/* Fills in `name`. For a path, `len` excludes the NUL. Returns false if the name is empty or too long. */
 bool streams_name(struct streams_name *name, const char *text, size_t len);
-/* As streams_ask(), for who must never wait, without an answer. node: "": none is named. 0: it is on its way. */
+/*
+ * Non-blocking variant of streams_ask() that does not wait for a reply. `node` may be "". Returns 0 if the
+ * request was sent.
+ */
 int streams_tell(enum streams_op op, const char *app, const char *node, int fd);
-/* The same for STREAMS_PACKETS. */
+/* Sends STREAMS_PACKETS without blocking. */
 int streams_tell_node(const char *node, int fd);
-/* The same for STREAMS_KEPT_OUT, and STREAMS_HERE. */
+/* Send STREAMS_KEPT_OUT and STREAMS_HERE without blocking. */
 int streams_tell_kept_out(uint32_t mark);
 int streams_tell_here(const char *node, bool away);
 

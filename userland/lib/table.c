@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Aligned tables out of JSON objects; see table.h. */
+/* Prints JSON objects as aligned tables; see table.h. */
 #include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,7 +11,7 @@
 
 #define GAP 2
 
-/* Columns on the screen; bytes when the locale cannot tell. */
+/* Returns the display width of `s`, or its length in bytes if the locale cannot decode it. */
 static size_t width(const char *s)
 {
 	wchar_t wide[1024];
@@ -114,8 +114,8 @@ static void fill(struct grid *g, const json_t *objects)
 	}
 }
 
-/* Bytes of s that fit into `room` columns of the screen. */
-static size_t fitting(const char *s, size_t room)
+/* Returns how many bytes of `s` fit into `room` terminal columns. */
+static size_t bytes_that_fit(const char *s, size_t room)
 {
 	size_t bytes = strlen(s);
 	_free_ char *copy = strdup(s);
@@ -129,7 +129,7 @@ static size_t fitting(const char *s, size_t room)
 	return bytes;
 }
 
-/* The titles when there are no cells. */
+/* Prints the header row if `cells` is NULL. */
 static void print_row(FILE *f, struct grid *g, char *const *cells)
 {
 	bool title = !cells;
@@ -147,7 +147,7 @@ static void print_row(FILE *f, struct grid *g, char *const *cells)
 		if (!g->shown[c])
 			continue;
 		if (col->flags & TABLE_CUT && screen > used)
-			bytes = fitting(text, screen - used);
+			bytes = bytes_that_fit(text, screen - used);
 		if (col->flags & TABLE_RIGHT)
 			pending += pad;
 		fprintf(f, "%*s%s%.*s%s", (int)pending, "", print_on(style), (int)bytes, text,

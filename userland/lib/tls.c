@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See tls.h. */
+/* TLS 1.3 with a pre-shared key, on top of OpenSSL; see tls.h. */
 #include "tls.h"
 
 #include <errno.h>
@@ -9,7 +9,7 @@
 
 uint64_t tls_records_per_key = 1u << 23;
 
-/* Keys are separated from other uses of the same secret. */
+/* Domain separation from other uses of the same secret. */
 static const char key_label[] = "netssi tls psk 1";
 static const unsigned char cipher_id[2] = {0x13, 0x01}; /* TLS_AES_128_GCM_SHA256 */
 
@@ -47,9 +47,9 @@ SSL_CTX *tls_context(const SSL_METHOD *method)
 	SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
 	SSL_CTX_set_mode(ctx, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER |
 				      SSL_MODE_RELEASE_BUFFERS);
-	/* A record's head and body by one call of the kernel. */
+	/* Read a record's header and body with one system call. */
 	SSL_CTX_set_read_ahead(ctx, 1);
-	/* A server that would rather show a certificate is refused. */
+	/* Reject a server that presents a certificate instead of using the PSK. */
 	SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER, NULL);
 	return ctx;
 }
@@ -83,7 +83,7 @@ int tls_handshake(struct tls *t)
 	ret = SSL_do_handshake(t->ssl);
 	if (ret != 1)
 		return error_of(t, ret);
-	/* Without the secret there is no session to resume. */
+	/* The session counts as resumed only if the peer used the PSK. */
 	return SSL_session_reused(t->ssl) ? 1 : -EACCES;
 }
 
@@ -102,7 +102,10 @@ bool tls_has_more(const struct tls *t)
 	return SSL_has_pending(t->ssl);
 }
 
-/* OpenSSL does not do it by itself. It refuses while it has half a record to send; then the next write is in time, too. */
+/*
+ * OpenSSL does not update keys automatically. It refuses an update while a record is partly sent; the next
+ * write then retries, which is early enough.
+ */
 static void renew_key(struct tls *t)
 {
 	if (t->records >= tls_records_per_key && SSL_key_update(t->ssl, SSL_KEY_UPDATE_NOT_REQUESTED))

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * TLS 1.3 on a nonblocking stream socket, between two who know a secret (external PSK, ephemeral DH), by OpenSSL. No certificates: a
- * handshake without the secret cannot succeed, in either role. Who has which secret is told to the callbacks of the contexts.
+ * TLS 1.3 with an external PSK and ephemeral DH on a non-blocking stream socket, using OpenSSL. There are
+ * no certificates; in either role, the handshake fails without the shared secret. The caller supplies the
+ * secret through the PSK callbacks of the SSL_CTX.
  */
 #ifndef SSI_TLS_H
 #define SSI_TLS_H
@@ -15,26 +16,32 @@
 
 struct tls {
 	SSL *ssl;	  /* owned */
-	uint64_t records; /* sent with the key of now */
-	bool want_write;  /* the last call ended because the network takes no more */
+	uint64_t records; /* records sent with the current key */
+	bool want_write;  /* the last call stopped because the send buffer was full */
 };
 
 /*
- * With one key AES-GCM is good for 2^24.5 full records (RFC 8446, 5.5). Connections last for months, so after this many each end
- * goes on with the next key for what it sends. Tests have fewer.
+ * AES-GCM is safe for 2^24.5 full records per key (RFC 8446, section 5.5). Connections last for months, so
+ * each end updates its sending key after this many records. Tests lower the value.
  */
 extern uint64_t tls_records_per_key;
 
-/* NULL: no memory. */
+/* Returns NULL if out of memory. */
 SSL_CTX *tls_context(const SSL_METHOD *method);
-/* The secret as a session that OpenSSL resumes, for the callbacks about a PSK; NULL: no memory. */
+/* Wraps the secret in a resumable session for OpenSSL's PSK callbacks. Returns NULL if out of memory. */
 SSL_SESSION *tls_session(SSL *ssl, const uint8_t secret[TLS_SECRET_BYTES]);
-/* 1 done, -EAGAIN, 0: the other end has hung up, -errno; -EACCES: without the secret. */
+/*
+ * Returns 1 when complete, 0 if the peer closed the connection, -EAGAIN, -EACCES if the peer did not use
+ * the secret, or another -errno.
+ */
 int tls_handshake(struct tls *t);
-/* Bytes, 0 end of stream, -EAGAIN, -errno. What could not be written comes first in the next write, too. */
+/*
+ * Return the byte count, 0 at EOF, -EAGAIN or another -errno. A retried write must start with the data that
+ * was not written.
+ */
 ssize_t tls_read(struct tls *t, void *buf, size_t len);
 ssize_t tls_write(struct tls *t, const void *buf, size_t len);
-/* Bytes were read that no poll will tell of. */
+/* Returns true if OpenSSL has buffered input, which poll() does not report. */
 bool tls_has_more(const struct tls *t);
 
 #endif

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Byte-order marks, line ends, quotes: see typed.h. */
+/* Handles byte-order marks, line endings and quotes in user input; see typed.h. */
 #include "userland/lib/typed.h"
 
 #include <string.h>
@@ -26,22 +26,22 @@ const char *typed_foreign(const char *text, size_t len)
 {
 	bool marked = !strncmp(text, "\xff\xfe", 2) || !strncmp(text, "\xfe\xff", 2);
 
-	return marked || strlen(text) < len ? "it is no text in UTF-8, perhaps in UTF-16; save it as UTF-8"
+	return marked || strlen(text) < len ? "the text is not UTF-8 (it may be UTF-16); save it as UTF-8"
 					    : NULL;
 }
 
-/* What word processors and web pages make of a blank, and of " and '. */
+/* Detects the characters that word processors and web pages substitute for spaces and quotes. */
 const char *typed_odd(const char *word)
 {
 	const char *p;
 
 	if (strchr(word, '\r'))
-		return "its lines end with CR alone; save it with line ends of Unix";
+		return "the lines end with CR only; save the file with Unix line endings";
 	if (strstr(word, "\xc2\xa0"))
-		return "one of its blanks is none (U+00A0); type it anew";
+		return "the text contains a no-break space (U+00A0); replace it with a normal space";
 	for (p = word; (p = strstr(p, "\xe2\x80")); p += 2)
 		if ((unsigned char)p[2] >= 0x98 && (unsigned char)p[2] <= 0x9f)
-			return "typographic quotes; write \" or none";
+			return "typographic quotes are not supported; use \" or no quotes";
 	return NULL;
 }
 
@@ -56,12 +56,12 @@ char *typed_value(char *text, const char **why)
 		return typed_trim(text);
 	}
 	end = strchr(text + 1, quote);
-	*why = "a quote has no end";
+	*why = "the closing quote is missing";
 	if (!end)
 		return NULL;
 	*end++ = '\0';
 	end += strspn(end, BLANKS);
-	*why = "something stands behind the quotes";
+	*why = "unexpected text after the closing quote";
 	return *end && *end != '#' ? NULL : text + 1;
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Text as people write and copy it: what editors, web pages and shells add to it does not count. All work in place, and
- * return a part of what they were given.
+ * Cleans up text that users type or paste, ignoring what editors, web pages and shells add. The functions
+ * work in place and return pointers into their input.
  */
 #ifndef SSI_TYPED_H
 #define SSI_TYPED_H
@@ -9,17 +9,19 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* The start of a file behind its byte-order mark. */
+/* Skips a UTF-8 byte-order mark. */
 char *typed_start(char *text);
-/* Without the blanks at both ends; the ends of a line, of whatever system, are blanks, too. */
+/* Strips spaces, tabs, CR and LF from both ends. */
 char *typed_trim(char *text);
-/* Why a file or line of `len` bytes is none that we read; NULL: it is. */
+/* Returns an error message if the `len` bytes are not in a supported encoding, or NULL. */
 const char *typed_foreign(const char *text, size_t len);
-/* Why a word says something else than it seems to; NULL: nothing is odd. */
+/* Returns an error message if `word` contains look-alike or invisible characters, or NULL. */
 const char *typed_odd(const char *word);
-/* The value in front of a comment (#), out of its quotes; NULL with *why. */
+/* Returns the value without quotes and without a trailing # comment. On error returns NULL and sets *why. */
 char *typed_value(char *text, const char **why);
-/* A secret has no blanks: what was wrapped at the edge of a window, quoted or commented is whole again. */
+/*
+ * Removes whitespace, quotes and comments from a secret, so that a line-wrapped or quoted copy is accepted.
+ */
 void typed_secret(char *text);
 
 #endif

@@ -11,8 +11,8 @@
 #include "userland/lib/cleanup.h"
 
 /*
- * To connect a datagram socket sends nothing: to one of its kind it is a note in our own, and to a stream the kernel says that it is of
- * another kind.
+ * connect() on a datagram socket sends nothing. With a datagram peer it only records the address in our
+ * socket, and with a stream peer it fails with EPROTOTYPE.
  */
 bool unix_name_taken(int above, const char *last)
 {
@@ -21,12 +21,12 @@ bool unix_name_taken(int above, const char *last)
 
 	if (snprintf(sa.sun_path, sizeof(sa.sun_path), "/proc/self/fd/%d/%s", above, last) >=
 	    (int)sizeof(sa.sun_path))
-		return true; /* a longer one can hardly be bound */
+		return true; /* such a long name is unlikely to be bindable */
 	return fd < 0 || connect(fd, (struct sockaddr *)&sa, sizeof(sa)) == 0 ||
 	       (errno != ECONNREFUSED && errno != ENOENT);
 }
 
-/* As the kernel lists them: "@" for each zero. */
+/* /proc/net/unix shows each NUL byte as "@". */
 static bool is_listed_as(const char *listed, const char *name, size_t len)
 {
 	if (*listed++ != '@')
@@ -37,7 +37,10 @@ static bool is_listed_as(const char *listed, const char *name, size_t len)
 	return !listed[len];
 }
 
-/* To connect would be noticed, and to bind could be in somebody's way. Connections only have the name of who accepted them. */
+/*
+ * Reads /proc/net/unix, because the owner would notice a connect(), and a bind() could make another
+ * process's bind() fail. Connected sockets are skipped, because they only inherit the listener's name.
+ */
 bool unix_abstract_taken(int type, const char *name, size_t len)
 {
 	unsigned int its_type, state;

@@ -6,14 +6,15 @@
 #include <stddef.h>
 
 /*
- * Has a UNIX socket, of whatever kind and network namespace, the name `last` in this directory (an fd, O_PATH is enough)? False:
- * none, or one that was left behind by who listened there. Nobody notices the question.
+ * Returns true if a UNIX socket of any type, in any network namespace, is bound to `last` in the directory
+ * `above` (an O_PATH fd is enough). Returns false if the file is missing or stale. The socket's owner does
+ * not notice the check.
  */
 bool unix_name_taken(int above, const char *last);
 
 /*
- * The same of an abstract name, of which each network namespace, here ours, has its own for each type of socket (SOCK_STREAM...). Its bytes
- * may be zeros; the one that each begins with is not counted.
+ * Like unix_name_taken(), for an abstract name in this network namespace. Each socket type (SOCK_STREAM,
+ * ...) has its own set of names. `name` may contain NUL bytes and excludes the leading one.
  */
 #define UNIX_ABSTRACT_MAX 107
 bool unix_abstract_taken(int type, const char *name, size_t len);

@@ -5,8 +5,9 @@
 #include <sys/types.h>
 
 /*
- * *peer: the inode of the socket that a UNIX socket of this network namespace is connected with; 0: none, or it is not accepted yet. 0, or -errno:
- * the kernel did not say, and *peer is 0, too; -ENOENT: there is no such socket.
+ * Stores in *peer the inode of the peer of a UNIX socket in this network namespace, or 0 if the socket is
+ * unconnected or not yet accepted. Returns 0 or -errno (-ENOENT if there is no such socket). On error *peer
+ * is 0.
  */
 int unix_peer(ino_t inode, ino_t *peer);
 

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The version of all programs of a build, and of what netctl and netd say to each other. */
+/* Release version of all programs, and version of the protocol between netctl and netd. */
 #ifndef SSI_VERSION_H
 #define SSI_VERSION_H
 
 #define SSI_VERSION	 "0.1.0"
-#define SSI_CTL_PROTOCOL 1 /* raised when old netctl would misunderstand new netd */
+#define SSI_CTL_PROTOCOL 1 /* increment when an old netctl would misread a new netd */
 
 #endif

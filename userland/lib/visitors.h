@@ -1,10 +1,16 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Applications that are here and have another home: programs of this node do not reach their UNIX sockets, which they could not at that home. */
+/*
+ * Keeps local programs from connecting to the UNIX sockets of applications whose home node is another node.
+ * They could not reach these sockets before the migration either.
+ */
 #ifndef SSI_VISITORS_H
 #define SSI_VISITORS_H
 
-/* From now on, for as long as this process lives, which is ssi-streams. guests: the map of those applications. 0, or -errno: no such kernel, perhaps;
- * then owner and mode of each socket say who reaches it. */
+/*
+ * Enforces the restriction until the calling process (ssi-streams) exits. `guests` is the BPF map of those
+ * applications. Returns 0 or -errno, for example without BPF LSM; only file ownership and mode then protect
+ * the sockets.
+ */
 int visitors_guard(int guests);
 void visitors_end(void);
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See again.h. */
+/* Restarts a detached application by re-executing ssi-run; see again.h. */
 #include "userland/run/again.h"
 
 #include <pwd.h>
@@ -13,23 +13,23 @@
 #include "userland/lib/cleanup.h"
 #include "userland/run/run.h"
 
-#define FIRST_S 2 /* a standby on another node comes first */
+#define RESTART_DELAY_S 2 /* restart delay, so that a standby on another node gets priority */
 
 struct words {
-	char **list; /* ends with NULL */
+	char **list; /* NULL-terminated */
 	size_t n;
 };
 
 static struct words environment;
-static bool wanted;
+static bool restart_wanted;
 
 static void add(struct words *w, const char *word)
 {
 	char **more = reallocarray(w->list, w->n + 2, sizeof(*more)), *copy = strdup(word);
 
-	if (!more || !copy) { /* an application with half of its options is none */
+	if (!more || !copy) { /* do not restart with incomplete options */
 		free(copy);
-		wanted = false;
+		restart_wanted = false;
 		return;
 	}
 	w->list = more;
@@ -45,13 +45,16 @@ static void add_pair(struct words *w, const char *option, const char *value)
 	add(w, value);
 }
 
-static void take_own(void)
+static void copy_own_environment(void)
 {
 	for (char **word = environ; *word; word++)
 		add(&environment, *word);
 }
 
-/* Of a program that came from another node only the program itself has it, unless its title stands there by now. */
+/*
+ * After a migration, the original environment exists only in the process itself, which may have overwritten
+ * it with its process title.
+ */
 void again_prepare(void)
 {
 	_free_ char *one = NULL;
@@ -59,9 +62,9 @@ void again_prepare(void)
 	size_t size = 0;
 	FILE *f;
 
-	wanted = true;
+	restart_wanted = true;
 	if (!run.opts.keeper) {
-		take_own();
+		copy_own_environment();
 		return;
 	}
 	app_find_pids();
@@ -73,12 +76,12 @@ void again_prepare(void)
 	if (f)
 		fclose(f);
 	if (!environment.n)
-		take_own();
+		copy_own_environment();
 }
 
 void again_forget(void)
 {
-	wanted = false;
+	restart_wanted = false;
 }
 
 static void add_health(struct words *w, const struct health_spec *h)
@@ -94,7 +97,7 @@ static void add_health(struct words *w, const struct health_spec *h)
 	add_pair(w, "--health-failures", text);
 }
 
-/* Of NAME@NODE only NAME was asked for. */
+/* Strips the @NODE suffix, because the user specified only NAME. */
 static void add_name(struct words *w, const struct run_opts *o)
 {
 	char text[sizeof(o->name)];
@@ -109,14 +112,14 @@ static void add_name(struct words *w, const struct run_opts *o)
 	add_pair(w, "--affinity", o->by_client ? "client" : "connection");
 }
 
-static struct words options(const struct run_opts *o)
+static struct words build_argv(const struct run_opts *o)
 {
 	const struct passwd *pw = o->uid ? getpwuid(o->uid) : NULL;
 	struct words w = {0};
 
-	if (o->uid && !pw) { /* without --user it would be root's */
-		run_say("%s does not begin anew: user %u has no name here", o->name, o->uid);
-		wanted = false;
+	if (o->uid && !pw) { /* without --user, the application would run as root */
+		run_say("cannot restart %s: UID %u has no user name on this node", o->name, o->uid);
+		restart_wanted = false;
 	}
 	add(&w, "ssi-run");
 	add(&w, "--again");
@@ -141,12 +144,12 @@ static struct words options(const struct run_opts *o)
 
 void again_start(void)
 {
-	struct words argv = wanted ? options(&run.opts) : (struct words){0};
+	struct words argv = restart_wanted ? build_argv(&run.opts) : (struct words){0};
 	sigset_t none;
 
-	if (!wanted || !environment.list || chdir(run.opts.cwd) < 0)
+	if (!restart_wanted || !environment.list || chdir(run.opts.cwd) < 0)
 		return;
-	sleep(FIRST_S);
+	sleep(RESTART_DELAY_S);
 	for (size_t i = 0; run_ignored[i]; i++)
 		signal(run_ignored[i], SIG_DFL);
 	sigemptyset(&none);

@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* A detached application begins anew on the node where it ended, with the options and the environment that it had. */
+/* Restarts a detached application on the node where it exited, with its original options and environment. */
 #ifndef SSI_RUN_AGAIN_H
 #define SSI_RUN_AGAIN_H
 
-/* It is about to be ended for that: only now its environment can be read. */
+/* Requests a restart. Call it before killing the application, while its environment can still be read. */
 void again_prepare(void);
 void again_forget(void);
-/* The supervisor has ended. Returns unless the application is to begin anew. */
+/*
+ * Call after the supervisor's loop has ended. Re-executes ssi-run if a restart was requested, and returns
+ * otherwise.
+ */
 void again_start(void);
 
 #endif

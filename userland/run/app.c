@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The application on this node: its start, the signals it gets, its end. */
+/* Starts the application on this node, forwards signals to it and handles its exit. */
 #include <errno.h>
 #include <fcntl.h>
 #include <sched.h>
@@ -23,7 +23,7 @@
 #include "userland/run/relay.h"
 #include "userland/run/run.h"
 
-/* ---- in a child of PID 1 --------------------------------------------------------------- */
+/* ---- Code that runs in a child of PID 1 ---- */
 
 const char *app_libexec(const char *name)
 {
@@ -89,8 +89,9 @@ static void set_await(char *const *dirs)
 }
 
 /*
- * The first process of the application; fds: its stdio. With a blob it has no input, and gets what a daemon has then. A pipe that
- * nobody writes to some take for the end of who started them, smbd -F for one, and end, too.
+ * Entry point of the application's first process; `fds` are its stdio. A non-empty `blob` means that there
+ * is no input, and stdin is then /dev/null, as for a daemon. A pipe without a writer would not do: some
+ * programs, such as smbd -F, take its EOF to mean that their parent has exited, and exit too.
  */
 static int root_main(const char *blob, const int *fds, int n_fds)
 {
@@ -118,8 +119,7 @@ static int root_main(const char *blob, const int *fds, int n_fds)
 	if (!o->calls_all)
 		calls_hide();
 	execv(app_libexec("ssi-init"), argv);
-	dprintf(2, "ssi-run: error: %s: %s; install netssi again\n", app_libexec("ssi-init"),
-		strerror(errno));
+	dprintf(2, "ssi-run: error: %s: %s; reinstall netssi\n", app_libexec("ssi-init"), strerror(errno));
 	return RUN_EXIT;
 }
 
@@ -140,7 +140,7 @@ int app_root_again(const char *blob, const int *fds, int n_fds)
 	return RUN_EXIT;
 }
 
-/* ---- supervisor --------------------------------------------------------------------------- */
+/* ---- Code that runs in the supervisor ---- */
 
 int app_prepare(void)
 {
@@ -188,7 +188,7 @@ int app_start(void)
 	return 0;
 }
 
-/* What a terminal sends goes to the whole group, as a terminal would. */
+/* Terminal signals are sent to the whole process group, as a terminal would do. */
 static bool from_terminal(int sig)
 {
 	return sig == SIGINT || sig == SIGQUIT || sig == SIGHUP || sig == SIGWINCH || sig == SIGTSTP ||
@@ -220,13 +220,13 @@ void app_signals_release(void)
 		app_signal(held.sig[i]);
 }
 
-/* As for a process, one of a kind. */
+/* As with standard signals, at most one of each number is pending. */
 static void hold_signal(int sig)
 {
 	for (int i = 0; i < held.n; i++)
 		if (held.sig[i] == sig)
 			return;
-	held.sig[held.n++] = sig; /* there are no more kinds */
+	held.sig[held.n++] = sig; /* cannot overflow: there are only 64 signal numbers */
 }
 
 bool app_ends_by(int sig)
@@ -235,10 +235,11 @@ bool app_ends_by(int sig)
 }
 
 /*
- * This machine goes down, and its service manager ends us, not the application: that is elsewhere. Anybody else's signal
- * is for the application.
+ * Returns true if the service manager sent the signal because this machine is shutting down. Such a signal
+ * is meant for the supervisor only, not for the application on another node. All other signals are
+ * forwarded.
  */
-static bool shuts_down(int sig)
+static bool is_shutdown_signal(int sig)
 {
 	return app_ends_by(sig) && getenv("INVOCATION_ID") && manager_stops();
 }
@@ -251,13 +252,13 @@ void app_signal(int sig)
 		hold_signal(sig);
 		return;
 	}
-	/* What is left waits for its reader. */
+	/* The application has exited, and only its unread output keeps the supervisor alive. */
 	if (run.state == RUN_MOVED && relay_ends() && app_ends_by(sig)) {
 		run_end(-sig);
 		return;
 	}
-	if (run.state == RUN_MOVED && shuts_down(sig)) {
-		run_say("%s goes on on %s; this machine shuts down", run.opts.name,
+	if (run.state == RUN_MOVED && is_shutdown_signal(sig)) {
+		run_say("%s continues to run on %s; this machine is shutting down", run.opts.name,
 			*run.place ? run.place : "another node");
 		run_end(0);
 		return;
@@ -270,7 +271,7 @@ void app_signal(int sig)
 		space_kill(&run.space, MAIN_PID, sig);
 }
 
-static void finished(void)
+static void exit_like_app(void)
 {
 	if (WIFSIGNALED(run.exit_status))
 		run_end(-WTERMSIG(run.exit_status));
@@ -278,18 +279,24 @@ static void finished(void)
 		run_end(WEXITSTATUS(run.exit_status));
 }
 
-/* What was frozen may run elsewhere by now, and its user is here. */
+/*
+ * An application that was killed while frozen may already run on the target node, so its foreground
+ * supervisor must stay for the user.
+ */
 static bool killed_frozen(void)
 {
 	return run.state == RUN_FROZEN && !run.opts.keeper && !run.opts.detach && !carry_saves();
 }
 
-/* The application is no more, here or (moved) where it was. */
+/* Handles the exit of the application, either on this node or, in state RUN_MOVED, on another node. */
 void app_ended(int status)
 {
 	json_t *event = json_pack("{ss ss}", "kind", "exited", "state", "exited");
 
-	/* The machine that it visits ends it: for the one that it is a service of, that is no end to be content with. */
+	/*
+	 * If the shutdown of this node killed a migrated application, report a failure to the service
+	 * manager on its original node.
+	 */
 	if (run.user_away && run.state != RUN_MOVED && manager_stops())
 		status = RUN_EXIT << 8;
 	run.exit_status = status;
@@ -297,9 +304,9 @@ void app_ended(int status)
 		json_object_set_new(event, "signal", json_integer(WTERMSIG(status)));
 	else
 		json_object_set_new(event, "status", json_integer(WEXITSTATUS(status)));
-	if (run.state == RUN_MOVED) { /* its last node told netd already */
+	if (run.state == RUN_MOVED) { /* the node where it exited has already told netd */
 		json_decref(event);
-		finished();
+		exit_like_app();
 		return;
 	}
 	run.state = killed_frozen() ? RUN_KILLED : RUN_EXITED;
@@ -315,7 +322,7 @@ void app_killed_here(void)
 {
 	run.state = RUN_EXITED;
 	relay_freeze(false);
-	relay_finish(run.exit_status, finished);
+	relay_finish(run.exit_status, exit_like_app);
 }
 
 void app_lost(struct space *s)
@@ -328,8 +335,11 @@ void app_lost(struct space *s)
 	}
 }
 
-/* What has gone into the background, into another session. Who began that may have ended, as with daemons that fork twice. */
-static int left_behind(void)
+/*
+ * Counts the processes that have daemonized into another session. The session leader may have exited, as
+ * after a double fork.
+ */
+static int count_daemonized(void)
 {
 	_free_ pid_t *pids = space_pids(&run.space);
 	int n = 0;
@@ -342,21 +352,24 @@ static int left_behind(void)
 	return n;
 }
 
-/* Its status for whoever started it in the background and still looks: what is not there any more has not started. */
-static int ended_as(int status)
+/*
+ * Adjusts the exit status. If the caller of --detach is still waiting, even a clean exit that leaves
+ * daemonized processes counts as a failed start.
+ */
+static int adjust_exit_status(int status)
 {
-	int left = status ? 0 : left_behind();
+	int left = status ? 0 : count_daemonized();
 
 	if (left)
-		run_say("%s ended, and with it what it had put into the background; "
-			"start it so that it stays in the foreground",
+		run_say("%s exited, and its background processes were killed; run it in the foreground",
 			run.opts.name);
 	if (run.report < 0 || (!status && !left)) {
 		run_report();
 		return status;
 	}
 	if (status)
-		run_say("%s ended at once; its output: " LOGFILE_DIR "/%s.log", run.opts.name, run.opts.name);
+		run_say("%s exited immediately; see its output in " LOGFILE_DIR "/%s.log", run.opts.name,
+			run.opts.name);
 	return status ?: RUN_EXIT << 8;
 }
 
@@ -369,5 +382,5 @@ void app_child_ended(struct space *s, pid_t pid, int status)
 		carry_ended_early(status);
 	else if (pid == ROOT_PID &&
 		 (run.state == RUN_RUNNING || run.state == RUN_PAUSED || run.state == RUN_FROZEN))
-		app_ended(ended_as(health_ended_as(status)));
+		app_ended(adjust_exit_status(health_ended_as(status)));
 }

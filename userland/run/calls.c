@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Calls that make what cannot be moved, and without which programs do as well: they ask the kernel, and take the next best
- * when it has none. libuv makes an io_uring for each loop, MariaDB writes by one, servers in Go listen by MPTCP, vsftpd has
- * namespaces for each client, Samba has leases of files. To an application the kernel is one without them; the filter moves with it.
+ * Seccomp filter that disables optional kernel features which would block migration. Programs probe for
+ * these features and fall back if they are missing. For example, libuv and MariaDB use io_uring, Go servers
+ * listen with MPTCP, vsftpd creates namespaces for each client, and Samba takes file leases. The filter
+ * migrates with the application.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -24,11 +25,11 @@
 #elif defined(__aarch64__)
 #define ARCH AUDIT_ARCH_AARCH64
 #else
-#define ARCH 0 /* another machine's calls have other numbers: all are let through */
+#define ARCH 0 /* unknown architecture: the filter allows all system calls */
 #endif
 
-/* Not for mounts: no program expects a kernel without those. */
-#define SPACES                                                                                         \
+/* Mount namespaces stay allowed, because no program expects a kernel without them. */
+#define NAMESPACE_FLAGS                                                                                \
 	(CLONE_NEWNET | CLONE_NEWIPC | CLONE_NEWUTS | CLONE_NEWCGROUP | CLONE_NEWTIME | CLONE_NEWPID | \
 	 CLONE_NEWUSER)
 
@@ -40,7 +41,7 @@
 
 void calls_hide(void)
 {
-	/* Each part begins with the call, and what it is not for goes on behind it. */
+	/* Each block tests for one system call and jumps to the next block if it does not match. */
 	struct sock_filter code[] = {
 		LOAD(arch),
 		IF(ARCH, 1, 0),
@@ -50,7 +51,7 @@ void calls_hide(void)
 		IF(__NR_io_uring_setup, 0, 1),
 		FAIL(ENOSYS),
 
-		/* CRIU does not know it: the sandbox would be gone after a move, and nobody told */
+		/* CRIU does not support Landlock, so a migration would silently remove the sandbox. */
 		IF(__NR_landlock_create_ruleset, 0, 1),
 		FAIL(ENOSYS),
 
@@ -67,16 +68,18 @@ void calls_hide(void)
 		FAIL(EINVAL),
 		ALLOW,
 
-		/* as in most containers; clone3() has its flags where no filter sees them */
+		/*
+		 * Deny new namespaces, as most containers do. Seccomp cannot inspect the flags of clone3().
+		 */
 		IF(__NR_unshare, 1, 0),
 		IF(__NR_clone, 0, 3),
 		LOAD(args[0]),
-		IF_ANY(SPACES, 1),
+		IF_ANY(NAMESPACE_FLAGS, 1),
 		FAIL(EPERM),
 		ALLOW,
 	};
 	struct sock_fprog filter = {.len = sizeof(code) / sizeof(code[0]), .filter = code};
 
-	/* a kernel without filters: what it makes is refused when it is to move */
+	/* Errors are ignored. Without seccomp, the use of these features blocks a later migration. */
 	prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter);
 }

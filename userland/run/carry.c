@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Requests of a move or a checkpoint: who may ask for what, the answer, and the images that they are about. See carry_int.h. */
+/*
+ * Common code for migration and checkpoint requests: state checks, replies and the image directory. See
+ * carry_int.h.
+ */
 #include "userland/run/carry_int.h"
 
 #include <errno.h>
@@ -63,12 +66,12 @@ void carry_answer_gave_up(void)
 }
 
 static struct {
-	char dir[PATH_MAX]; /* that is still being removed; "": none */
+	char dir[PATH_MAX]; /* directory that is still being removed, or "" */
 	pid_t pid;
 } removal;
 
-/* A disk may hang, and nobody must hang with it. */
-static void remove_beside(const char *dir)
+/* Removes the directory in a child process, so that a hung disk cannot block the supervisor. */
+static void remove_in_child(const char *dir)
 {
 	removal.pid = fork();
 	if (removal.pid == 0) {
@@ -89,7 +92,7 @@ static bool being_removed(const char *dir)
 void carry_drop_images(void)
 {
 	if (now.dir[0] && now.terms.saves)
-		remove_beside(now.dir);
+		remove_in_child(now.dir);
 	else if (now.dir[0])
 		ckpt_dir_remove(now.dir);
 	now.dir[0] = '\0';
@@ -115,8 +118,11 @@ void carry_perf_close(void)
 	hush_end();
 }
 
-/* Something of a restored application was lost; it runs on without, for this node owns it. */
-static void lost(const char *what, int err)
+/*
+ * Logs a resource that could not be restored. The application continues without it, because this node
+ * already owns the application.
+ */
+static void log_lost_resource(const char *what, int err)
 {
 	log_warn("%s: %s%s%s", run.opts.name, what, err ? ": " : "", err ? strerror(-err) : "");
 }
@@ -130,22 +136,22 @@ struct ckpt_outside carry_outside(void)
 				     .accepts = !now.terms.closed,
 				     .frozen_at_ms = now.frozen_at_ms,
 				     .pids = carry_pids,
-				     .lost = lost};
+				     .lost = log_lost_resource};
 }
 
 void carry_ahead(bool on)
 {
 	const struct sched_param param = {.sched_priority = on ? CKPT_AHEAD : 0};
 
-	/* who may not is slower, no more */
+	/* Ignore errors: without permission, the migration is only slower. */
 	sched_setscheduler(0, on ? SCHED_RR : SCHED_OTHER, &param);
 }
 
-/* May this request begin? Takes it when so, answers when not. */
+/* Makes `rq` the current request if it may start. Otherwise sends an error reply and returns false. */
 bool carry_begin(struct keeper_request rq, bool state_fits, const char *wanted)
 {
 	if (now.busy) {
-		keeper_error(rq, "wait for its end", "another step of a move is under way");
+		keeper_error(rq, "wait until it has finished", "another migration step is in progress");
 		return false;
 	}
 	if (run.state == RUN_RUNNING && carry_lazy_is()) {
@@ -153,7 +159,8 @@ bool carry_begin(struct keeper_request rq, bool state_fits, const char *wanted)
 		return false;
 	}
 	if (!state_fits) {
-		keeper_error(rq, NULL, "this step wants %s; it is %s", wanted, run_state_name(run.state));
+		keeper_error(rq, NULL, "this step requires %s, but the current state is %s", wanted,
+			     run_state_name(run.state));
 		return false;
 	}
 	now.rq = rq;

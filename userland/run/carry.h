@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The requests of a move and of a checkpoint, as lib/keeper.h describes them, and what the rest of ssi-run has to know of one. */
+/*
+ * Handlers for the migration and checkpoint requests of lib/keeper.h, and the hooks that the rest of
+ * ssi-run calls.
+ */
 #ifndef SSI_RUN_CARRY_H
 #define SSI_RUN_CARRY_H
 
@@ -9,16 +12,22 @@ keeper_op_fn carry_check, carry_round, carry_ready, carry_dump, carry_send, carr
 	carry_resume, carry_thaw, carry_discard, carry_stdio, carry_moved, carry_place, carry_share,
 	carry_seal, carry_load;
 
-/* A connection of netd's has ended: an application that only it wanted to stand still runs on. */
+/*
+ * Called when a connection from netd closes. Resumes the application if it was frozen only on behalf of
+ * that connection.
+ */
 void carry_asker_gone(unsigned int conn);
-/* The application ended, or this process does: images and helpers go. */
+/* Removes the images and stops the workers when the application or the supervisor exits. */
 void carry_ended(void);
-/* The first process of a restored application ended before CRIU said that it runs. */
+/* Called if the first process of a restored application exits before CRIU has reported that it runs. */
 void carry_ended_early(int status);
 
-/* Is what stands still frozen for a checkpoint, not for a move? */
+/* Returns true if the current freeze is for a checkpoint and not for a migration. */
 bool carry_saves(void);
-/* Is the application being restored here, where its user is? It stands still then, and nothing may take long. */
+/*
+ * Returns true while the application is being migrated back to this foreground supervisor. It is frozen
+ * then, so the caller must not block.
+ */
 bool carry_comes_home(void);
 
 #endif

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The request `check`: what stands against a move, and what the target must have. The application runs on. */
+/*
+ * The `check` request: finds migration blockers and the requirements on the target node, while the
+ * application keeps running.
+ */
 #include <string.h>
 #include <unistd.h>
 
@@ -12,12 +15,15 @@
 #include "userland/run/carry_int.h"
 #include "userland/run/notice.h"
 
-/* A running program forks and ends processes while it is looked at: what stands against it stays for so long. */
-#define LOOKS	3
-#define LOOK_US 20000
+/*
+ * A running program forks and exits processes during the check. Report a blocker only if it appears in this
+ * many consecutive scans.
+ */
+#define SCAN_COUNT	 3
+#define SCAN_INTERVAL_US 20000
 
-/* without_init: ssi-init need not go, if it has nothing but the program */
-static json_t *look(bool without_init, json_t *parted, bool saves)
+/* Scans for blockers once. With `without_init`, ssi-init is excluded if the program is its only child. */
+static json_t *scan_blockers(bool without_init, json_t *parted, bool saves)
 {
 	_free_ pid_t *pids = space_pids(&run.space);
 	uint64_t pipes[3];
@@ -45,33 +51,37 @@ static bool refused_in(json_t *refusals, json_t *r)
 	return false;
 }
 
-/* No setting puts the other end of a connection into a checkpoint. */
-static void remedy_for_saving(json_t *refusals)
+/*
+ * Replaces the remedy that suggests `streams = follow`, because no setting can include a connection's peer
+ * in a checkpoint.
+ */
+static void set_checkpoint_remedies(json_t *refusals)
 {
 	json_t *r;
 	size_t i;
 
 	json_array_foreach(refusals, i, r) if (!strcmp(json_string_value(json_object_get(r, "remedy")) ?: "",
 						       CHECK_FOLLOW))
-		json_object_set_new(r, "remedy", json_string("have it close that first; or " CHECK_TOGETHER));
+		json_object_set_new(r, "remedy",
+				    json_string("make the application close it first; or " CHECK_TOGETHER));
 }
 
 json_t *carry_refusals(bool without_init, json_t *parted, bool saves)
 {
-	json_t *refusals = look(without_init, parted, saves);
+	json_t *refusals = scan_blockers(without_init, parted, saves);
 
-	for (int i = 1; i < LOOKS && json_array_size(refusals); i++) {
+	for (int i = 1; i < SCAN_COUNT && json_array_size(refusals); i++) {
 		json_t *again;
 
-		usleep(LOOK_US);
-		again = look(without_init, parted, saves);
+		usleep(SCAN_INTERVAL_US);
+		again = scan_blockers(without_init, parted, saves);
 		for (size_t k = json_array_size(refusals); k--;)
 			if (!refused_in(again, json_array_get(refusals, k)))
 				json_array_remove(refusals, k);
 		json_decref(again);
 	}
 	if (saves)
-		remedy_for_saving(refusals);
+		set_checkpoint_remedies(refusals);
 	return refusals;
 }
 
@@ -79,7 +89,7 @@ static int carry_conns(char why[CKPT_ERROR_MAX])
 {
 	int format = 0;
 
-	for (int i = 0; i < LOOKS && !format; i++) {
+	for (int i = 0; i < SCAN_COUNT && !format; i++) {
 		_free_ pid_t *pids = space_pids(&run.space);
 
 		*why = '\0';
@@ -88,7 +98,7 @@ static int carry_conns(char why[CKPT_ERROR_MAX])
 	return format;
 }
 
-/* Of a named pipe that follows the application its node needs to have none. */
+/* Lists the files that the target node needs, except for FIFOs that ssi-streams will proxy. */
 static json_t *needed_files(const pid_t *pids, json_t *parted)
 {
 	json_t *files = ckpt_files(pids, ckpt_data_real(run.opts.data)), *entry;
@@ -118,10 +128,11 @@ void carry_check(struct keeper_request rq, json_t *args, int fd)
 	}
 	pids = space_pids(&run.space);
 	conns = carry_conns(why);
-	/* Who asks for a checkpoint does not speak of streams. */
+	/* A check for a checkpoint has no "streams" field. */
 	refusals = carry_refusals(true, parted, !json_object_get(args, "streams"));
 	if (run.state != RUN_RUNNING)
-		keeper_error(rq, NULL, "it does not run here; it is %s", run_state_name(run.state));
+		keeper_error(rq, NULL, "the application is not running on this node; its state is %s",
+			     run_state_name(run.state));
 	else
 		keeper_ok(rq,
 			  json_pack("{so so so sI sb si ss si so* sO*}", "refusals", json_incref(refusals),

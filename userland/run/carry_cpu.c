@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The processor that a program has seen. It looks once, when it is executed, and goes on by that on every node: what it moved
- * with is of the node where it began, what was executed here since has seen this one.
+ * Tracks the CPU features that the application may depend on. A program detects features once, after exec,
+ * and relies on them on every later node. Migrated processes therefore need the features of the node where
+ * they started, and programs executed since then need those of this node.
  */
 #include <fcntl.h>
 #include <stdio.h>
@@ -12,11 +13,14 @@
 #include "userland/lib/cpu.h"
 #include "userland/run/carry_int.h"
 
-static json_t *came_with;     /* NULL: nothing came */
-static json_t *came_programs; /* those that did */
+static json_t *inherited_features; /* features received with the migration, or NULL */
+static json_t *migrated_programs;  /* IDs of the migrated programs; see exec_id() */
 
-/* The auxiliary vector has random addresses: another one for each execve(), the same after a fork and a move. */
-static json_int_t program_of(pid_t pid)
+/*
+ * Identifies an execve() by a checksum of the auxiliary vector. Its randomized addresses differ for each
+ * execve(), but are preserved by fork and migration.
+ */
+static json_int_t exec_id(pid_t pid)
 {
 	char path[64], auxv[1024];
 	_close_ int fd = -1;
@@ -43,15 +47,15 @@ static void add(json_t *list, json_t *value)
 		json_array_append(list, value);
 }
 
-static bool all_came(void)
+static bool all_programs_migrated(void)
 {
 	_free_ pid_t *pids = space_pids(&run.space);
-	bool all = came_with;
+	bool all = inherited_features;
 
 	for (pid_t *p = pids; p && *p && all; p++) {
-		json_t *program = json_integer(program_of(*p));
+		json_t *program = json_integer(exec_id(*p));
 
-		all = has(came_programs, program);
+		all = has(migrated_programs, program);
 		json_decref(program);
 	}
 	return all;
@@ -60,10 +64,10 @@ static bool all_came(void)
 json_t *carry_cpu(void)
 {
 	static json_t *here;
-	json_t *seen = came_with ? json_copy(came_with) : json_array(), *feature;
+	json_t *seen = inherited_features ? json_copy(inherited_features) : json_array(), *feature;
 	size_t i;
 
-	if (all_came())
+	if (all_programs_migrated())
 		return seen;
 	if (!here)
 		here = cpu_features();
@@ -75,14 +79,14 @@ void carry_cpu_came(json_t *features)
 {
 	_free_ pid_t *pids = space_pids(&run.space);
 
-	json_decref(came_with);
-	json_decref(came_programs);
-	came_with = json_incref(features);
-	came_programs = json_array();
+	json_decref(inherited_features);
+	json_decref(migrated_programs);
+	inherited_features = json_incref(features);
+	migrated_programs = json_array();
 	for (pid_t *p = pids; p && *p; p++) {
-		json_t *program = json_integer(program_of(*p));
+		json_t *program = json_integer(exec_id(*p));
 
-		add(came_programs, program);
+		add(migrated_programs, program);
 		json_decref(program);
 	}
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The source of a move, until all stands still: CRIU is made ready while the application runs, then it freezes that. What is written
- * then is in carry_held.c, the way back in carry_thaw.c.
+ * Source side of a migration, up to the freeze. CRIU is started while the application runs, and then
+ * freezes it. carry_held.c writes the remaining state, and carry_thaw.c handles aborts.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -29,16 +29,16 @@
 
 #define BACKLOG_TRIES	100
 #define BACKLOG_STEP_US 5000
-#define READY_MS	30000 /* then nobody will come to freeze it */
+#define READY_MS	30000 /* a prepared CRIU is stopped if no `dump` arrives in this time */
 
-/* What follows a request: CRIU starts, says what it does, and freezes. */
-static void start(json_t *args, enum carry_phase phase);
-static int launch(json_t *args, const pid_t *pids);
-static void dump_said(json_t *message);
-static void dump_ended(void);
+/* Steps that follow a request, in order. */
+static void start_dump(json_t *args, enum carry_phase phase);
+static int launch_criu(json_t *args, const pid_t *pids);
+static void on_dump_message(json_t *message);
+static void on_dump_exit(void);
 static void freeze(void);
 
-/* ---- the requests ---------------------------------------------------------------------------------------- */
+/* ---- Request handlers ---- */
 
 void carry_ready(struct keeper_request rq, json_t *args, int fd)
 {
@@ -46,7 +46,7 @@ void carry_ready(struct keeper_request rq, json_t *args, int fd)
 	if (!carry_begin(rq, run.state == RUN_RUNNING, "a running application"))
 		return;
 	carry_unready();
-	start(args, SOURCE_STARTS);
+	start_dump(args, SOURCE_STARTS);
 }
 
 void carry_dump(struct keeper_request rq, json_t *args, int fd)
@@ -59,7 +59,7 @@ void carry_dump(struct keeper_request rq, json_t *args, int fd)
 	if (now.phase == SOURCE_READY)
 		freeze();
 	else
-		start(args, SOURCE_STARTS_ON);
+		start_dump(args, SOURCE_STARTS_ON);
 }
 
 void carry_stream_close(void)
@@ -69,7 +69,7 @@ void carry_stream_close(void)
 	now.stream = -1;
 }
 
-/* ---- CRIU starts ----------------------------------------------------------------------------------------- */
+/* ---- Starting CRIU ---- */
 
 static void refuse_dump(json_t *list)
 {
@@ -79,14 +79,17 @@ static void refuse_dump(json_t *list)
 	carry_answer_error(remedy, text);
 }
 
-/* The target has an ssi-init of its own, and ours would have to go: it can be done from the beginning. */
-static void needs_init(const char *error)
+/*
+ * The images would have to include ssi-init, but the target has started its own. Tells netd to retry the
+ * migration without "alone".
+ */
+static void refuse_needs_init(const char *error)
 {
-	carry_answer_again(KEEPER_NOT_ALONE, "it runs on; try again", error);
+	carry_answer_again(KEEPER_NOT_ALONE, "the application continues to run; try again", error);
 }
 
-/* phase: SOURCE_STARTS, or SOURCE_STARTS_ON when the freeze follows at once. */
-static void start(json_t *args, enum carry_phase phase)
+/* `phase` is SOURCE_STARTS, or SOURCE_STARTS_ON to freeze as soon as CRIU is ready. */
+static void start_dump(json_t *args, enum carry_phase phase)
 {
 	_free_ pid_t *pids = space_pids(&run.space);
 	struct carry_terms terms = carry_terms_of(args);
@@ -105,7 +108,8 @@ static void start(json_t *args, enum carry_phase phase)
 	}
 	json_decref(list);
 	carry_note_stopped(pids);
-	ckpt_links_remove(pids, ckpt_data_real(run.opts.data)); /* of a supervisor that was killed, too */
+	/* including those left by a killed supervisor */
+	ckpt_links_remove(pids, ckpt_data_real(run.opts.data));
 	app_find_pids();
 	terms.without_init = may_leave_init && run.main_pid &&
 			     ckpt_goes_without_init(pids, run.pid, run.main_pid);
@@ -113,17 +117,17 @@ static void start(json_t *args, enum carry_phase phase)
 	carry_to(phase);
 	if (phase == SOURCE_STARTS_ON && may_leave_init && !terms.without_init) {
 		carry_thawed();
-		needs_init("it has put a process into the background");
+		refuse_needs_init("the application has started a background process");
 		return;
 	}
-	err = launch(args, pids);
+	err = launch_criu(args, pids);
 	if (err < 0) {
 		carry_thawed();
-		carry_answer_error("give a directory on /run", strerror(-err));
+		carry_answer_error("use a directory under /run", strerror(-err));
 	}
 }
 
-static json_t *order(json_t *args)
+static json_t *make_dump_order(json_t *args)
 {
 	json_t *o = json_pack("{ss ss si sb sb si sb sb}", "criu", carry_criu(args) ?: "criu", "dir", now.dir,
 			      "tcp", (int)carry_tcp(), "data", carry_data() != NULL, "fresh_ipc",
@@ -139,8 +143,8 @@ static json_t *order(json_t *args)
 	return o;
 }
 
-/* CRIU starts, as far as it gets while the application runs. */
-static int launch(json_t *args, const pid_t *pids)
+/* Starts CRIU, which does as much as it can while the application is still running. */
+static int launch_criu(json_t *args, const pid_t *pids)
 {
 	struct ckpt_outside o;
 	int err = carry_take_dir(args), hush;
@@ -154,15 +158,16 @@ static int launch(json_t *args, const pid_t *pids)
 		      ?: hush_begin(cgroup_mount(), run.space.cgroup, false);
 	if (err < 0)
 		return err;
-	now.holder.said = dump_said;
-	now.holder.ended = dump_ended;
+	now.holder.said = on_dump_message;
+	now.holder.ended = on_dump_exit;
 	hush = hush_fd();
-	return worker_inside(&now.holder, &run.space, NULL, carry_dump_inside, order(args), &hush, 1);
+	return worker_inside(&now.holder, &run.space, NULL, carry_dump_inside, make_dump_order(args), &hush,
+			     1);
 }
 
-/* ---- ... and is ready ------------------------------------------------------------------------------------ */
+/* ---- CRIU is ready ---- */
 
-/* CRIU that was made ready goes; it has touched nothing. */
+/* Stops a prepared CRIU, which has not touched the application yet. */
 void carry_unready(void)
 {
 	freeze_still_end();
@@ -175,7 +180,7 @@ void carry_unready(void)
 	carry_perf_close();
 }
 
-static void ready_over(struct timer *t)
+static void on_ready_timeout(struct timer *t)
 {
 	(void)t;
 	carry_unready();
@@ -183,13 +188,13 @@ static void ready_over(struct timer *t)
 
 static void criu_is_ready(void)
 {
-	static struct timer timer = {.fn = ready_over};
+	static struct timer timer = {.fn = on_ready_timeout};
 	uint64_t ino[3];
 
 	if (now.phase == SOURCE_GIVEN_UP) {
 		worker_stop(&now.holder);
 		carry_thawed();
-		carry_answer_error("", "it was given up");
+		carry_answer_error("", "the operation was aborted");
 		return;
 	}
 	if (now.phase == SOURCE_STARTS_ON) {
@@ -204,9 +209,12 @@ static void criu_is_ready(void)
 				  (json_int_t)ino[2], "alone", now.terms.without_init));
 }
 
-/* ---- all is to stand still ------------------------------------------------------------------------------- */
+/* ---- Freezing ---- */
 
-/* What waits for accept() and cannot go along: give the program the time to take it. How many it did not. */
+/*
+ * Gives the application time to accept pending connections that cannot be migrated. Returns how many
+ * remain.
+ */
 static int drain_backlog(void)
 {
 	_free_ pid_t *pids = carry_pids();
@@ -231,8 +239,8 @@ static void freeze(void)
 	if (!now.terms.queues && drain_backlog() > 0 && !now.terms.closed) {
 		worker_stop(&now.holder);
 		carry_thawed();
-		carry_answer_error("try again when the program is less busy",
-				   "it does not accept connections that wait for it");
+		carry_answer_error("try again when the application is less busy",
+				   "the application does not accept its pending connections");
 		return;
 	}
 	if (now.terms.streams)
@@ -250,27 +258,28 @@ static void freeze(void)
 		return;
 	}
 	carry_thawed();
-	carry_answer_error("try again", "CRIU ended without a word");
+	carry_answer_error("try again", "CRIU exited unexpectedly");
 }
 
-/* ---- what CRIU says, and its end ------------------------------------------------------------------------- */
+/* ---- Messages from the CRIU worker ---- */
 
 static void dump_failed(const char *error, bool again)
 {
-	char remedy[PATH_MAX + 32] = "it runs on; `netctl migrate --dry-run` names what cannot be moved";
+	char remedy[PATH_MAX + 32] =
+		"the application continues to run; `netctl migrate --dry-run` lists what blocks migration";
 
 	if (strstr(error, strerror(ENOSPC)))
-		snprintf(remedy, sizeof(remedy), "it runs on; free space in %.*s",
+		snprintf(remedy, sizeof(remedy), "the application continues to run; free some space in %.*s",
 			 (int)(strrchr(now.dir, '/') - now.dir), now.dir);
 	worker_stop(&now.holder);
 	carry_thawed();
 	if (again)
-		needs_init(error);
+		refuse_needs_init(error);
 	else
 		carry_answer_error(remedy, error);
 }
 
-static void dump_said(json_t *message)
+static void on_dump_message(json_t *message)
 {
 	const char *error = json_string_value(json_object_get(message, "error"));
 
@@ -287,16 +296,21 @@ static void dump_said(json_t *message)
 	}
 }
 
-/* The worker is gone. It said why, or was killed: then all it held is stopped now. */
-static void dump_ended(void)
+/*
+ * The worker has exited. Either it reported an error first, or it was killed, in which case the processes
+ * that it held are now stopped.
+ */
+static void on_dump_exit(void)
 {
 	if (now.phase == SOURCE_UNDOES) {
 		carry_let_go();
 		carry_answer_ok(NULL);
 	} else if (run.state == RUN_FROZEN) {
-		log_err("%s: CRIU was killed while it held the application; it stays stopped", run.opts.name);
+		log_err("%s: CRIU was killed while the application was frozen; the application remains "
+			"stopped",
+			run.opts.name);
 	} else if (carry_is_source(now.phase)) {
 		carry_let_go();
-		carry_answer_error("try again", "CRIU ended without a word");
+		carry_answer_error("try again", "CRIU exited unexpectedly");
 	}
 }

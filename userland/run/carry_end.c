@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The end of a move on this node: the application lives elsewhere, or nowhere, and what it leaves here goes. */
+/* Cleanup at the end of a migration, when the application runs on another node or has exited. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -20,10 +20,13 @@
 #include "userland/run/notice.h"
 #include "userland/run/relay.h"
 
-/* ---- its directories, when a move is over ------------------------------------------------------- */
+/* ---- Data directories ---- */
 
-/* Whoever waits for the supervisor's end must not wait for us. */
-static void leave_all(void)
+/*
+ * Closes all inherited fds, so that a process waiting for the supervisor's output to end does not wait for
+ * this child.
+ */
+static void close_inherited_fds(void)
 {
 	int null = open("/dev/null", O_RDWR);
 
@@ -38,8 +41,8 @@ void carry_data_remove(void)
 
 	if (pid == 0) {
 		if (fork() == 0) {
-			leave_all();
-			ckpt_data_sync(run.opts.data); /* what took which place */
+			close_inherited_fds();
+			ckpt_data_sync(run.opts.data); /* make the directory swap durable first */
 			ckpt_data_remove(run.opts.data);
 		}
 		_exit(0);
@@ -48,7 +51,7 @@ void carry_data_remove(void)
 		;
 }
 
-/* The application runs on `node`: its directories here become links to there. */
+/* Replaces the local data directories with symlinks that name `node`, where the application now runs. */
 static void leave_data(const char *node)
 {
 	int err;
@@ -57,16 +60,19 @@ static void leave_data(const char *node)
 		return;
 	err = ckpt_data_leave(run.opts.data, now.data, node);
 	if (err < 0)
-		log_err("%s: %s still looks as if it was its directory: %s", run.opts.name, run.opts.data[0],
-			strerror(-err));
+		log_err("%s: cannot mark the data directory %s as migrated: %s", run.opts.name,
+			run.opts.data[0], strerror(-err));
 	ckpt_data_forget(run.opts.data);
 	carry_data_remove();
 }
 
-/* ---- the end of a move on this node ------------------------------------------------------------------------- */
+/* ---- Discarding the local copy ---- */
 
-/* The processes go first: a CRIU that outlived its worker would undo, and the kernel say goodbye to their peers. */
-static void forget(const char *went)
+/*
+ * Kills the processes before the CRIU worker. Otherwise CRIU would roll back the dump, and the kernel would
+ * send FIN or RST to their peers.
+ */
+static void destroy_local_copy(const char *went)
 {
 	carry_to(CARRY_NONE);
 	carry_ahead(false);
@@ -97,19 +103,22 @@ void carry_discard(struct keeper_request rq, json_t *args, int fd)
 	bool away = run.state == RUN_FROZEN || run.state == RUN_KILLED;
 
 	(void)fd;
-	carry_answer_error("", "it was given up");
+	carry_answer_error("", "the operation was aborted");
 	ckpt_queues_drop(true);
 	if (away)
 		relay_leave();
-	/* By a netd that knows no permits: it may have run, and nobody else has what its directories have. */
+	/*
+	 * An older netd uses no resume token. The application may then have run already, so keep the data
+	 * directories: they may be the only current copy.
+	 */
 	if (now.phase == TARGET_RESUMES && !now.permit[0] && !now.terms.kept) {
 		space_close(&run.space);
 		carry_data_over(true);
 	}
 	if (carry_is_target(now.phase) || now.dirs != DIRS_NONE)
 		carry_restore_undone();
-	forget(away ? json_string_value(json_object_get(args, "node"))
-		    : NULL); /* else nobody has it elsewhere */
+	destroy_local_copy(away ? json_string_value(json_object_get(args, "node"))
+				: NULL); /* NULL: the application does not run on another node */
 	if (away)
 		leave_data(json_string_value(json_object_get(args, "node")));
 	relay_freeze(false);
@@ -117,8 +126,8 @@ void carry_discard(struct keeper_request rq, json_t *args, int fd)
 		run.state = RUN_EXITED;
 		keeper_ok(rq, NULL);
 		if (!run.user_away && !run.opts.detach)
-			run_say("%s ended by order of netd", run.opts.name);
-		run_report(); /* it was started elsewhere, see follow.c */
+			run_say("%s was terminated by netd", run.opts.name);
+		run_report(); /* it was started on another node; see follow.c */
 		run_end(stays ? RUN_EXIT : 0);
 		return;
 	}
@@ -135,10 +144,10 @@ void carry_moved(struct keeper_request rq, json_t *args, int fd)
 	if (run.state != RUN_MOVED || fd < 0) {
 		if (fd >= 0)
 			close(fd);
-		keeper_error(rq, NULL, "not a supervisor whose application is elsewhere");
+		keeper_error(rq, NULL, "this supervisor's application has not been migrated to another node");
 		return;
 	}
-	if (node) { /* else it has ended where it was */
+	if (node) { /* otherwise the application has exited on the other node */
 		snprintf(run.place, sizeof(run.place), "%s", node);
 		ckpt_data_point(run.opts.data, node);
 	}
@@ -152,7 +161,7 @@ void carry_stdio(struct keeper_request rq, json_t *args, int fd)
 	if (!run.user_away || (fd < 0 && !relay_user_lost())) {
 		if (fd >= 0)
 			close(fd);
-		keeper_error(rq, NULL, "it has its user, or a log");
+		keeper_error(rq, NULL, "the application's stdio is already connected to a user or a log");
 		return;
 	}
 	if (fd >= 0)
@@ -164,19 +173,25 @@ void carry_stdio(struct keeper_request rq, json_t *args, int fd)
 
 void carry_ended(void)
 {
-	/* Once it could run nothing is written down any more. What a move brought may be nowhere else when it was told to run. */
+	/*
+	 * Do not roll back a migration after `resume`: the undo log is gone, and this node may have the
+	 * only copy of the migrated files.
+	 */
 	bool undo = carry_is_target(now.phase) && (now.phase != TARGET_RESUMES || now.terms.kept);
 
 	worker_stop(&now.mover);
 	worker_stop(&now.holder);
 	carry_lazy_stop();
 	if (undo || now.dirs != DIRS_NONE)
-		space_close(&run.space); /* nobody works in them any more */
+		space_close(&run.space); /* stop all users of the directories first */
 	if (now.dirs != DIRS_NONE)
 		carry_data_over(now.phase == TARGET_RESUMES);
 	if (undo)
 		made_files_undo(now.dir);
-	/* What was restored, and never ran, gives back what it got: who connects at its home would wait for ever. */
+	/*
+	 * A restored application that never ran must return its proxied sockets, or clients on its home
+	 * node would wait forever.
+	 */
 	streams_ask(undo ? STREAMS_UNDONE : STREAMS_STAYS, run.opts.name, 0, NULL, 0, NULL);
 	carry_perf_close();
 	carry_drop_images();

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The source of a move, when all stands still: while CRIU writes, and when it has written, what it does not know of is looked at and
- * written, too.
+ * Source side of a migration while the application is frozen. Collects and writes the state that CRIU does
+ * not handle, during and after CRIU's dump.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -22,10 +22,10 @@
 #include "userland/run/notice.h"
 #include "userland/run/relay.h"
 
-#define STOP_LOOKS   20 /* whether all stand still */
+#define STOP_CHECKS  20 /* number of checks whether all processes have stopped */
 #define STOP_STEP_MS 1
 
-/* ---- CRIU writes ----------------------------------------------------------------------------------------- */
+/* ---- During CRIU's dump ---- */
 
 static bool same_pids(const pid_t *a, const pid_t *b)
 {
@@ -36,9 +36,11 @@ static bool same_pids(const pid_t *a, const pid_t *b)
 	return a && b && !*a && !*b;
 }
 
-static json_t *cpu; /* carry_cpu(), when all stood still; NULL: not looked at */
+static json_t *cpu; /* carry_cpu() at the freeze, or NULL if not yet collected */
 
-/* CRIU works for a while when all stand still: then thousands of connections can be looked at, too. */
+/*
+ * Collects state in parallel with CRIU's dump, which takes long enough to inspect thousands of connections.
+ */
 void carry_look(void)
 {
 	struct pollfd word = {.fd = now.holder.w.fd, .events = POLLIN};
@@ -46,12 +48,12 @@ void carry_look(void)
 
 	json_decref(cpu);
 	cpu = NULL;
-	for (int i = 0; i < STOP_LOOKS && poll(&word, 1, i ? STOP_STEP_MS : 0) == 0; i++) {
+	for (int i = 0; i < STOP_CHECKS && poll(&word, 1, i ? STOP_STEP_MS : 0) == 0; i++) {
 		_free_ pid_t *pids = carry_pids(), *again = NULL;
 
 		if (!ckpt_all_stopped(pids))
 			continue;
-		again = carry_pids(); /* one may have been forked while we looked */
+		again = carry_pids(); /* a process may have been forked in the meantime */
 		if (same_pids(pids, again)) {
 			ckpt_dump_look(&o, pids);
 			cpu = carry_cpu();
@@ -60,7 +62,7 @@ void carry_look(void)
 	}
 }
 
-/* ---- are its images of use? ------------------------------------------------------------------------------ */
+/* ---- Validating the images ---- */
 
 static void note_data(void)
 {
@@ -78,33 +80,39 @@ static int refuse(int err, const char *text, char error[CKPT_ERROR_MAX])
 	return err;
 }
 
-/* Has anything happened since it was checked after which the images are of no use? 0, or -errno with what to say. */
-static int held_in_vain(const pid_t *pids, const char **remedy, char error[CKPT_ERROR_MAX])
+/*
+ * Checks whether anything since `check` has invalidated the images. Returns 0, or -errno and sets `remedy`
+ * and `error`.
+ */
+static int validate_images(const pid_t *pids, const char **remedy, char error[CKPT_ERROR_MAX])
 {
 	const struct ckpt_outside o = carry_outside();
 	int err;
 
 	if (now.phase == SOURCE_GIVEN_UP) {
 		*remedy = "";
-		return refuse(-ECANCELED, "it was given up", error);
+		return refuse(-ECANCELED, "the operation was aborted", error);
 	}
-	/* Its directories were on another node (follow.c) and are here by now: the program works with these. */
+	/*
+	 * The data directories were on another node (see follow.c) but have since appeared here, and the
+	 * program now uses them.
+	 */
 	if (run.opts.data_node[0] && now.data && now.data[0]) {
 		*remedy = "try again";
-		return refuse(-EAGAIN, "its directories are here by now", error);
+		return refuse(-EAGAIN, "the application's data directories are now on this node", error);
 	}
-	*remedy = "it runs on; `netctl migrate --dry-run` tells more";
+	*remedy = "the application continues to run; see `netctl migrate --dry-run` for details";
 	err = ckpt_dump_recheck(&o, pids, error);
 	if (err < 0)
 		return err;
-	/* What did not count as changed is missing in the images. */
-	*remedy = "it runs on; try again";
+	/* Remapped pages are not marked dirty, so they would be missing from the images. */
+	*remedy = "the application continues to run; try again";
 	if (carry_parent_stale(pids))
-		return refuse(-EAGAIN, "it moved much memory to other addresses just then", error);
+		return refuse(-EAGAIN, "the application remapped a large memory area during the dump", error);
 	return 0;
 }
 
-/* ---- what CRIU does not know of -------------------------------------------------------------------------- */
+/* ---- State that CRIU does not handle ---- */
 
 static json_t *app_json(json_t *stdio, const uint64_t inodes[3], const int n[3])
 {
@@ -133,7 +141,7 @@ static int write_log(void)
 	return fd < 0 || !tail || write(fd, tail, len) != (ssize_t)len ? -EIO : 0;
 }
 
-/* What CRIU does not know of: the pipes of its stdio with the number of their users, and what is ours. */
+/* Writes the stdio pipes with their reference counts, and the supervisor's own state. */
 static int write_app(const uint64_t pipes[3], const int users[3])
 {
 	json_t *stdio = relay_export(now.dir), *app;
@@ -149,7 +157,7 @@ static int write_app(const uint64_t pipes[3], const int users[3])
 	return err ?: write_log();
 }
 
-/* How many connections are in the images now, or -errno with what to say. */
+/* Returns the number of connections in the images, or -errno and sets `error` and possibly `remedy`. */
 static int write_rest(const pid_t *pids, const char **remedy, char error[CKPT_ERROR_MAX])
 {
 	struct ckpt_outside o = carry_outside();
@@ -160,14 +168,14 @@ static int write_rest(const pid_t *pids, const char **remedy, char error[CKPT_ER
 	n = ckpt_dump_rest(&o, pids, pipes, users, error);
 	if (n >= 0 && write_app(pipes, users) < 0) {
 		ckpt_dump_undo(&o, pids);
-		n = refuse(-ENOSPC, "cannot write what belongs to the images", error);
+		n = refuse(-ENOSPC, "cannot write the supervisor's state to the image directory", error);
 	}
 	if (n == -ENOSPC)
-		*remedy = "free memory: the images lie in /run";
+		*remedy = "free some memory: the images are stored in /run";
 	return n;
 }
 
-/* ---- it has written -------------------------------------------------------------------------------------- */
+/* ---- After CRIU's dump ---- */
 
 void carry_held(json_t *message)
 {
@@ -184,7 +192,7 @@ void carry_held(json_t *message)
 		worker_tell(&now.mover, "go");
 	}
 	note_data();
-	n = held_in_vain(pids, &remedy, error) ?: write_rest(pids, &remedy, error);
+	n = validate_images(pids, &remedy, error) ?: write_rest(pids, &remedy, error);
 	if (n >= 0) {
 		carry_to(SOURCE_WRITTEN);
 		worker_tell(&now.mover, "others");
@@ -195,7 +203,7 @@ void carry_held(json_t *message)
 	carry_stop_all(pids, SIGCONT);
 	carry_to(SOURCE_UNDOES);
 	carry_unstick(CARRY_UNDO_MS, true);
-	worker_tell(&now.holder, "undo"); /* its answer brings us back to running */
+	worker_tell(&now.holder, "undo"); /* the worker's reply returns the state to running */
 	if (n == -EISCONN)
 		carry_answer_again(KEEPER_CALLED, remedy, error);
 	else

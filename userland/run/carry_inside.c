@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The worker in the application's pid and mount namespace: does what ckpt/job.h describes, tells the supervisor how far it is, and
- * waits for the word at each point from which there is a way back.
+ * Worker that runs in the application's PID and mount namespaces. It executes a job (ckpt/job.h), reports
+ * progress to the supervisor, and waits for confirmation at each point where the job can still be rolled
+ * back.
  */
 #include <errno.h>
 #include <poll.h>
@@ -17,51 +18,57 @@
 #include "userland/lib/made_files.h"
 #include "userland/run/carry_int.h"
 
-static struct jsonline inside = {.fd = -1}; /* to the supervisor */
+static struct jsonline supervisor_conn = {.fd = -1}; /* connection to the supervisor */
 
-static int say_line(json_t *line)
+static int send_line(json_t *line)
 {
-	int err = jsonline_send(&inside, line, NULL, 0);
+	int err = jsonline_send(&supervisor_conn, line, NULL, 0);
 
 	json_decref(line);
 	return err;
 }
 
-static int say(const char *what, json_t *value)
+static int send_field(const char *what, json_t *value)
 {
-	return say_line(json_pack("{so}", what, value));
+	return send_line(json_pack("{so}", what, value));
 }
 
-/* Says so and waits for any word. Without one nothing is touched. */
-static int ask(const char *what)
+/*
+ * Reports a step and waits for any reply. Returns -ECANCELED if the supervisor has gone, so that the job
+ * changes nothing.
+ */
+static int report_and_wait(const char *what)
 {
 	json_t *line = NULL;
 
-	if (say(what, json_true()) < 0 || jsonline_recv(&inside, &line) <= 0)
+	if (send_field(what, json_true()) < 0 || jsonline_recv(&supervisor_conn, &line) <= 0)
 		return -ECANCELED;
 	json_decref(line);
 	return 0;
 }
 
-/* ---- the end of processes that stand still: who may end them ------------------------------------------ */
+/* ---- Deciding whether the frozen processes may run ---- */
 
-static char permit[PATH_MAX]; /* a file: who removes it may let them run. "": it needs none */
+static char permit[PATH_MAX]; /* resume token: a file to unlink before resuming; "" if none */
 
-/* Without word nothing may run: the end of the supervisor is the end of all in here. */
-static void __attribute__((noreturn)) wait_for_the_end(void)
+/*
+ * Blocks forever, because the processes must not run without confirmation. The supervisor's exit kills the
+ * whole PID namespace.
+ */
+static void __attribute__((noreturn)) block_forever(void)
 {
 	for (;;)
 		pause();
 }
 
-static int go_or_undo(void)
+static int await_decision(void)
 {
 	json_t *line = NULL;
 	const char *word;
 	bool go;
 
-	if (jsonline_recv(&inside, &line) <= 0)
-		wait_for_the_end();
+	if (jsonline_recv(&supervisor_conn, &line) <= 0)
+		block_forever();
 	word = json_string_value(json_object_get(line, "do"));
 	go = word && strcmp(word, "go") == 0;
 	snprintf(permit, sizeof(permit), "%s", json_string_value(json_object_get(line, "permit")) ?: "");
@@ -71,29 +78,29 @@ static int go_or_undo(void)
 
 static void take_permit(void)
 {
-	if (*permit && unlink(permit) < 0) /* somebody else runs it */
-		wait_for_the_end();
+	if (*permit && unlink(permit) < 0) /* the token is gone, so the application runs elsewhere */
+		block_forever();
 }
 
-/* ---- a dump and a restore ------------------------------------------------------------------------------- */
+/* ---- Dump and restore ---- */
 
 static int dump_reached(struct ckpt_job *j, enum ckpt_point at)
 {
 	if (at == CKPT_READY)
-		return ask("ready");
-	if (say("held", json_integer(j->frozen_at_ms)) < 0)
-		wait_for_the_end();
-	return go_or_undo();
+		return report_and_wait("ready");
+	if (send_field("held", json_integer(j->frozen_at_ms)) < 0)
+		block_forever();
+	return await_decision();
 }
 
 static int restore_held(struct ckpt_job *j)
 {
-	if (say("held", json_true()) < 0)
-		wait_for_the_end();
-	if (ckpt_restored_wait(j, inside.fd) == 0)
-		return go_or_undo();
-	/* Before CRIU has cleaned up: nothing of it has run. */
-	say_line(json_pack("{so sb}", "error", jsonline_string(j->error, CKPT_ERROR_MAX), "still", 1));
+	if (send_field("held", json_true()) < 0)
+		block_forever();
+	if (ckpt_restored_wait(j, supervisor_conn.fd) == 0)
+		return await_decision();
+	/* Report before CRIU cleans up. "still" means that no process has run. */
+	send_line(json_pack("{so sb}", "error", jsonline_string(j->error, CKPT_ERROR_MAX), "still", 1));
 	return -ECHILD;
 }
 
@@ -101,9 +108,9 @@ static int restore_reached(struct ckpt_job *j, enum ckpt_point at)
 {
 	switch (at) {
 	case CKPT_READY:
-		return ask("ready");
+		return report_and_wait("ready");
 	case CKPT_UNPACKED:
-		return ask("unpacked");
+		return report_and_wait("unpacked");
 	case CKPT_HELD:
 		return restore_held(j);
 	case CKPT_COULD_RUN:
@@ -111,18 +118,18 @@ static int restore_reached(struct ckpt_job *j, enum ckpt_point at)
 		made_files_forget(j->dir);
 		return 0;
 	default:
-		say("running", json_true());
+		send_field("running", json_true());
 		return 0;
 	}
 }
 
-static void say_end(const struct ckpt_job *j, int err)
+static void report_result(const struct ckpt_job *j, int err)
 {
-	if (err && j->error[0]) /* who was told that it runs does not listen any more */
-		say_line(json_pack("{so sb}", "error", jsonline_string(j->error, CKPT_ERROR_MAX), "again",
-				   j->needs_init));
+	if (err && j->error[0]) /* after "running", the supervisor no longer listens */
+		send_line(json_pack("{so sb}", "error", jsonline_string(j->error, CKPT_ERROR_MAX), "again",
+				    j->needs_init));
 	else
-		say("done", json_boolean(err == 0));
+		send_field("done", json_boolean(err == 0));
 }
 
 static const char *text_of(json_t *order, const char *field)
@@ -132,7 +139,7 @@ static const char *text_of(json_t *order, const char *field)
 
 static struct ckpt_job job_of(json_t *order, int to)
 {
-	jsonline_init(&inside, to);
+	jsonline_init(&supervisor_conn, to);
 	return (struct ckpt_job){
 		.criu = text_of(order, "criu"),
 		.preload = app_libexec("ssi-adopt.so"),
@@ -160,7 +167,7 @@ int carry_dump_inside(const char *blob, const int *fds, int n)
 	j.reached = dump_reached;
 	setsid();
 	worker_protect();
-	say_end(&j, ckpt_dump(&j));
+	report_result(&j, ckpt_dump(&j));
 	return 0;
 }
 
@@ -176,26 +183,27 @@ int carry_restore_inside(const char *blob, const int *fds, int n)
 		j.pipes[i].fd = fds[i + 1];
 		j.pipes[i].inode = (uint64_t)json_integer_value(json_array_get(pipes, (size_t)i));
 	}
-	j.streams = run.opts.name; /* the images tell whether there are any */
+	j.streams = run.opts.name; /* the images show whether there are proxied connections */
 	j.reached = restore_reached;
 	if (j.root == j.init)
 		setsid();
 	else
-		setpgid(0, 0); /* the program has the session of CRIU, that of ssi-init */
+		setpgid(0, 0); /* the program inherits CRIU's session, which is that of ssi-init */
 	worker_protect();
-	say_end(&j, ckpt_restore(&j));
+	report_result(&j, ckpt_restore(&j));
 	return 0;
 }
 
-/* ---- rounds ------------------------------------------------------------------------------------------------ */
+/* ---- Pre-copy iterations ---- */
 
 /*
- * A round is given up by a word to its worker. Nobody reads that while CRIU's code is inside of the processes; from here on
- * it ends all of the worker's session.
+ * The supervisor aborts an iteration by sending a message to the worker. The message is not read while
+ * CRIU's parasite code is in the processes. After that point, a child forked here waits for it and kills
+ * the worker's process group.
  */
-static int end_when_told(struct ckpt_job *j, enum ckpt_point at)
+static int start_abort_watcher(struct ckpt_job *j, enum ckpt_point at)
 {
-	struct pollfd told = {.fd = inside.fd, .events = POLLIN};
+	struct pollfd told = {.fd = supervisor_conn.fd, .events = POLLIN};
 	pid_t worker = getpid();
 
 	(void)j;
@@ -215,11 +223,11 @@ int carry_round_inside(const char *blob, const int *fds, int n)
 	struct ckpt_job j = job_of(order, fds[0]);
 
 	(void)n;
-	j.reached = end_when_told;
+	j.reached = start_abort_watcher;
 	setsid();
 	worker_protect();
-	say_end(&j,
-		ckpt_write_round(&j, text_of(order, "base"), json_is_true(json_object_get(order, "memory"))));
+	report_result(&j, ckpt_write_round(&j, text_of(order, "base"),
+					   json_is_true(json_object_get(order, "memory"))));
 	return 0;
 }
 
@@ -230,6 +238,7 @@ int carry_take_inside(const char *blob, const int *fds, int n)
 
 	(void)n;
 	setsid();
-	say_end(&j, ckpt_take_rounds(&j, (unsigned int)json_integer_value(json_object_get(order, "upto"))));
+	report_result(&j,
+		      ckpt_take_rounds(&j, (unsigned int)json_integer_value(json_object_get(order, "upto"))));
 	return 0;
 }

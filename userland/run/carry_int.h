@@ -1,27 +1,27 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * What the parts of a move on one node share: one request at a time, `now` is
- * what is under way.
+ * Internal interface of the migration and checkpoint code. One request is handled at a time, and `now`
+ * holds the state of the current operation.
  *
- *   carry.c          requests and answers, and the images that they are about
- *   carry_phase.c    how far it is, and what may follow
- *   carry_check.c    what stands against a move
- *   carry_transfer.c images on their way: send, recv
- *   carry_end.c      discard, and what the application leaves here
- *   carry_round.c    source: rounds of memory while it runs
- *   carry_parent.c   source: what they build upon
- *   carry_dump.c     source: ready and dump, until all stands still
- *   carry_held.c     source: what is looked at and written then
- *   carry_thaw.c     source: it runs on
+ *   carry.c          requests, replies and the image directory
+ *   carry_phase.c    phases and their allowed transitions
+ *   carry_check.c    migration blockers
+ *   carry_transfer.c image transfer: send, recv
+ *   carry_end.c      discard and cleanup
+ *   carry_round.c    source: pre-copy iterations
+ *   carry_parent.c   source: validity of the parent images of an incremental dump
+ *   carry_dump.c     source: ready and dump, up to the freeze
+ *   carry_held.c     source: state collected while the application is frozen
+ *   carry_thaw.c     source: resuming after an abort or a checkpoint
  *   carry_restore.c  target: restore, resume
- *   carry_stuck.c    CRIU that comes to no end
- *   carry_lazy.c     target: memory that comes later
- *   carry_cpu.c      what the programs know of the processor
+ *   carry_stuck.c    watchdog for a hung CRIU
+ *   carry_lazy.c     target: lazy (post-copy) memory restore
+ *   carry_cpu.c      CPU features that the application may use
  *   carry_kept.c     checkpoints: place, share, seal, load
- *   carry_inside.c   the worker in the application's namespaces that drives CRIU
+ *   carry_inside.c   worker that drives CRIU in the application's namespaces
  *
- * The worker says in JSON lines {"ready"}, {"held"}, {"unpacked"}, {"running"},
- * {"done"}, {"error"} and waits, after the first three, for {"do":"go"} or "undo".
+ * The worker reports with the JSON lines {"ready"}, {"held"}, {"unpacked"}, {"running"}, {"done"} and
+ * {"error"}. After each of the first three it waits for {"do":"go"} or {"do":"undo"}.
  */
 #ifndef SSI_RUN_CARRY_INT_H
 #define SSI_RUN_CARRY_INT_H
@@ -36,61 +36,62 @@
 #include "userland/run/run.h"
 #include "userland/run/worker.h"
 
-#define CARRY_APP_FILE	  "app.json"	 /* what CRIU does not know: beside its images */
-#define CARRY_LOG_FILE	  "output"	 /* the end of a detached application's log */
-#define CARRY_PROGRAM	  "program.json" /* target: `program` below, for which a worker's order has no room */
+#define CARRY_APP_FILE "app.json" /* supervisor state, stored next to CRIU's images */
+#define CARRY_LOG_FILE "output"	  /* tail of a detached application's log */
+/* target: carry.program, which is too large for a worker's order */
+#define CARRY_PROGRAM	  "program.json"
 #define CARRY_LOG_CARRIED (64 << 10)
-#define CARRY_LAZY_LEFT	  "not all of its memory is there yet, after its last move"
+#define CARRY_LAZY_LEFT	  "the application's memory is still being restored after its last migration"
 
 /*
- * What a move or a checkpoint was asked for with, and what the nodes that take part can do: taken as a whole from the request that
- * begins it (`ready`, `dump`, `recv`, `load`), good until the next such request.
+ * Options of a migration or checkpoint, and the capabilities of the nodes involved. They are taken from the
+ * request that starts it (`ready`, `dump`, `recv` or `load`) and remain valid until the next such request.
  */
 struct carry_terms {
-	bool conns_apart;  /* TCP connections go by ssi_core, not by CRIU */
-	bool without_init; /* ssi-init is not in the images: each node has its own */
-	/* source */
-	bool saves;   /* for a checkpoint: nobody but who asked for it needs it frozen */
-	bool closed;  /* ... without TCP connections */
-	bool queues;  /* connections that wait for accept() can go, too */
-	bool awaits;  /* the target gives threads their priority back, and has a fresh IPC namespace */
-	bool streams; /* UNIX connections with programs of this node can be parted */
-	char to[STREAMS_NODE_MAX]; /* the target; "": not known */
-	bool keeps;		   /* (from `thaw`) the images stay for `seal` */
-	/* target */
-	bool kept;	/* the images are of a checkpoint */
-	bool reconnect; /* (from `restore`) ... and its TCP connections are to be had again */
+	bool conns_apart;  /* ssi_core migrates TCP connections instead of CRIU */
+	bool without_init; /* the images omit ssi-init; each node starts its own */
+	/* Source only. */
+	bool saves;		   /* checkpoint: the freeze ends if the requester disconnects */
+	bool closed;		   /* checkpoint without TCP connections */
+	bool queues;		   /* connections in the accept queue can be migrated */
+	bool awaits;		   /* the target restores thread priorities and has a fresh IPC namespace */
+	bool streams;		   /* UNIX connections to local programs can be split across nodes */
+	char to[STREAMS_NODE_MAX]; /* target node, or "" if unknown */
+	bool keeps;		   /* set by `thaw`: keep the images for `seal` */
+	/* Target only. */
+	bool kept;	/* the images come from a checkpoint */
+	bool reconnect; /* set by `restore`: also restore the checkpoint's TCP connections */
 };
 
-/* Target: the application's directories, whose content came with the images. */
+/* Target: state of the data directories received with the images. */
 enum carry_dirs {
 	DIRS_NONE,
-	DIRS_BESIDE,   /* as copies beside their places */
-	DIRS_IN_PLACE, /* not for good, before the application runs here */
+	DIRS_BESIDE,   /* unpacked next to their final paths */
+	DIRS_IN_PLACE, /* swapped into place; can be rolled back until the application runs */
 };
 
 struct carry {
-	enum carry_phase phase; /* changed by carry_to() only */
+	enum carry_phase phase; /* changed only by carry_to() */
 	struct carry_terms terms;
-	struct worker holder; /* CRIU, or what unpacks directories */
-	struct worker mover;  /* sends or receives */
+	struct worker holder; /* worker that runs CRIU or unpacks data directories */
+	struct worker mover;  /* worker that sends or receives images */
 	struct keeper_request rq;
-	bool busy;		       /* rq waits for its answer */
-	struct keeper_request gave_up; /* SOURCE_GIVEN_UP: is answered when the application runs on */
-	char dir[PATH_MAX];	       /* of the images; "": there are none */
-	unsigned int rounds;	       /* that are in dir */
-	json_t *app;		       /* CARRY_APP_FILE of the images that came */
-	int perf_fd;		       /* open around a dump, or a restore */
-	int64_t frozen_at_ms;	       /* CLOCK_REALTIME on the source */
-	/* source */
-	int stream;   /* came with `dump`, -1: not */
-	json_t *sent; /* what the sender said before `send` asked; NULL: nothing */
-	ino_t *data;  /* of its directories when it was frozen */
-	/* target */
-	json_t *program;       /* struct ckpt_job's; came with `recv` or `load` */
-	enum run_state before; /* RUN_MOVED: it comes home to its user, or RUN_WAITING */
+	bool busy;		       /* `rq` has not been answered yet */
+	struct keeper_request gave_up; /* SOURCE_GIVEN_UP: answered once the application resumes */
+	char dir[PATH_MAX];	       /* image directory, or "" if there is none */
+	unsigned int rounds;	       /* number of pre-copy iterations in `dir` */
+	json_t *app;		       /* CARRY_APP_FILE of the received images */
+	int perf_fd;		       /* held open during a dump or restore */
+	int64_t frozen_at_ms;	       /* CLOCK_REALTIME on the source node */
+	/* Source only. */
+	int stream;   /* stream passed with `dump`, or -1 */
+	json_t *sent; /* sender's result if it arrived before `send`, or NULL */
+	ino_t *data;  /* inodes of the data directories at the freeze */
+	/* Target only. */
+	json_t *program;       /* for struct ckpt_job; passed with `recv` or `load` */
+	enum run_state before; /* previous state: RUN_WAITING, or RUN_MOVED if migrating back */
 	enum carry_dirs dirs;
-	char permit[PATH_MAX]; /* only who removes this file may let it run; "": no such */
+	char permit[PATH_MAX]; /* resume token: file to unlink before resuming, or "" */
 };
 
 extern struct carry now;
@@ -99,42 +100,62 @@ static inline void carry_to(enum carry_phase phase)
 {
 	carry_phase_go(&now.phase, phase);
 }
-/* Source: are all images there? */
+/* Source: returns true if the images are complete. */
 static inline bool carry_whole(void)
 {
 	return now.dir[0] && carry_is_written(now.phase);
 }
 
-/* ---- carry.c ----------------------------------------------------------------------------------------- */
+/* ---- carry.c ---- */
 
-/* May this request begin? It is taken then, and answered with an error else: `wanted` says what the state should have been. */
+/*
+ * Makes `rq` the current request if it may start. Otherwise sends an error reply, in which `wanted`
+ * describes the required state, and returns false.
+ */
 bool carry_begin(struct keeper_request rq, bool state_fits, const char *wanted);
-/* The answer to the request that was taken; nothing when it has one. Steals the fields. */
+/* Reply to the current request, unless it has been answered already. The reference to `fields` is stolen. */
 void carry_answer_ok(json_t *fields);
 void carry_answer_error(const char *remedy, const char *text);
-/* The same; `code` of keeper.h tells netd why another try may work. */
+/* Sends an error reply whose `code` (see keeper.h) tells netd why a retry may succeed. */
 void carry_answer_again(int code, const char *remedy, const char *text);
-/* Whoever gave up a dump or a round is told that the application runs on. */
+/* Answers the request that aborted a dump or pre-copy iteration, now that the application has resumed. */
 void carry_answer_gave_up(void);
 
-/* Fields that several requests have. criu: a program, NULL: none is named. */
+/*
+ * Parsers for fields common to several requests. carry_criu() returns the CRIU binary, or NULL if none is
+ * given.
+ */
 const char *carry_criu(json_t *args);
 struct carry_terms carry_terms_of(json_t *args);
-/* Takes the directory for images, which is empty or has as many rounds as the request says. 0 or -errno. */
+/*
+ * Selects the image directory, which is either created empty or must hold the number of iterations given in
+ * the request. Returns 0 or -errno.
+ */
 int carry_take_dir(json_t *args);
-/* Removes the images, on a disk beside us. */
+/* Removes the images. Checkpoint images on disk are removed by a child process. */
 void carry_drop_images(void);
 
-/* The processes that are in the images, by this node's pids, with 0 at the end. The caller frees. */
+/*
+ * Returns the zero-terminated host PIDs of the processes included in the images. The caller frees the
+ * array.
+ */
 pid_t *carry_pids(void);
-/* The inodes of the application's stdio on this node. saves: for a checkpoint, after which it is relayed in any case. */
+/*
+ * Gets the inodes of the application's stdio pipes on this node. Set `saves` for a checkpoint, after whose
+ * restore all stdio is relayed.
+ */
 void carry_pipes(uint64_t pipes[3], bool saves);
-/* The directories that go along this time: not those that are where the application goes. NULL: none. */
+/*
+ * Returns the data directories to migrate, or NULL if there are none or they are already on the target
+ * node.
+ */
 static inline char *const *carry_data(void)
 {
 	return run.opts.data_node[0] ? NULL : run.opts.data;
 }
-/* Where the TCP connections of the images are. Those of a checkpoint may be left out, when it is written and when it is taken up. */
+/*
+ * Returns how the images store TCP connections. A checkpoint can omit them at dump time or at restore time.
+ */
 static inline enum ckpt_tcp carry_tcp(void)
 {
 	if (now.terms.conns_apart)
@@ -143,105 +164,142 @@ static inline enum ckpt_tcp carry_tcp(void)
 									    : CKPT_TCP_IMAGES;
 }
 struct ckpt_outside carry_outside(void);
-/* A perf event stays open while the application stands still, see ckpt_perf_open(). */
+/* Keep a perf event open while the application is frozen; see ckpt_perf_open(). */
 void carry_perf_open(void);
 void carry_perf_close(void);
-/* This process, and what it starts, runs before all that is not as urgent: while the application stands still. */
+/*
+ * Switches real-time priority on or off for this process and its future children. It is on while the
+ * application is frozen.
+ */
 void carry_ahead(bool on);
 
-/* ---- carry_check.c, carry_cpu.c ------------------------------------------------------------------------ */
+/* ---- carry_check.c, carry_cpu.c ---- */
 
-/* What stands against a move or a checkpoint, see ckpt_check(). without_init: the other node has an ssi-init of its own. saves: it is a checkpoint. */
+/*
+ * Returns the blockers of a migration or, with `saves`, of a checkpoint; see ckpt_check(). `without_init`
+ * means that the target node starts its own ssi-init.
+ */
 json_t *carry_refusals(bool without_init, json_t *parted, bool saves);
-/* The features of processors that the programs may use. came: they moved here with those (borrowed; NULL: not known). */
+/*
+ * carry_cpu() returns the CPU features that the application may use. carry_cpu_came() records the features
+ * received with a migration (borrowed; NULL if unknown).
+ */
 json_t *carry_cpu(void);
 void carry_cpu_came(json_t *features);
 
-/* ---- carry_transfer.c ------------------------------------------------------------------------------------ */
+/* ---- carry_transfer.c ---- */
 
 /*
- * fn works in a process beside us; its line {"bytes"…} or {"error"} is the answer to the request. `done`, unless NULL, is called with a line
- * that is no error, and returns whether it answers itself, later. Steals order; closes fd.
+ * Runs `fn` in a child process, whose result line, {"bytes"…} or {"error"}, becomes the reply to the
+ * request. If `done` is not NULL, it is called with a successful result and returns true if it will send
+ * the reply itself later. Steals `order` and closes `fd`.
  */
 typedef bool carry_done_fn(json_t *answer);
 void carry_mover(int (*fn)(struct jsonline *to, json_t *order, int fd), json_t *order, int fd,
 		 carry_done_fn *done);
-/* From there: the line. Returns err. */
+/* Sends the result line from the child process. Returns `err`. */
 int carry_report(struct jsonline *to, int err, uint64_t bytes, const char *error);
-/* Sends a directory; `done` as above. Closes fd. */
+/* Sends a directory. `done` is as for carry_mover(). Closes `fd`. */
 void carry_send_dir(const char *dir, int fd, carry_done_fn *done);
-/* A sender for images that are being written: told "go" and "others" when they are there, "end" by `send`. Closes fd. */
+/*
+ * Starts a sender while the images are still being written. It is told "go" when CRIU's images are ready,
+ * "others" when the rest is, and "end" on the `send` request. Closes `fd`.
+ */
 void carry_send_early(int fd);
-/* Target: puts the directories of all rounds up to `upto` together beside their places, then answers with `answer` (borrowed). */
+/*
+ * Target: assembles the data directories from all iterations up to `upto` next to their final paths, then
+ * replies with `answer` (borrowed).
+ */
 void carry_unpack(unsigned int upto, json_t *answer);
 
-/* ---- carry_end.c -------------------------------------------------------------------------------------------- */
+/* ---- carry_end.c ---- */
 
-/* Removes what was in the place of the application's directories: that may be large, and nobody waits for its end. */
+/* Removes the replaced data directories in the background, because they may be large. */
 void carry_data_remove(void);
 
-/* ---- carry_round.c, carry_parent.c: the source, before the freeze -------------------------------------------- */
+/* ---- carry_round.c, carry_parent.c: source, before the freeze ---- */
 
-/* Whoever asked for images has to go on soon, or they go. */
+/* Starts a timer that removes the images unless the next request arrives in time. */
 void carry_await_next(void);
-/* Ends the rounds and removes their images; `rq` is answered when CRIU is through with its last. */
+/* Aborts pre-copy and removes its images. `rq` is answered when CRIU has finished the current iteration. */
 void carry_rounds_end(struct keeper_request rq);
-/* The same when the application has ended, and nobody is answered. */
+/* Ends pre-copy without a reply, after the application has exited. */
 void carry_rounds_ended(void);
-/* Does the kernel tell what changes in the memory? */
+/* Returns true if the kernel can track dirty pages. */
 bool carry_tracks(void);
-/* Memory is about to be marked clean: no checkpoint can tell any more what changed since the last one. */
+/* Call before the soft-dirty bits are cleared. The next checkpoint then cannot be incremental. */
 void carry_untracked(void);
-/* Did memory move since it was last marked clean, so that it does not count as changed? */
+/*
+ * Returns true if memory was remapped or merged since the soft-dirty bits were cleared, which hides
+ * changes.
+ */
 bool carry_remapped(const pid_t *pids);
-/* Called right before memory is marked clean. May the images that are written then leave out what did not change? */
+/* Call right before the soft-dirty bits are cleared. Returns true if the next images may be incremental. */
 bool carry_parent_begin(const pid_t *pids);
-/* The same for a dump that CRIU is ready for: if not, its parent is taken away, so that it is written whole. */
+/*
+ * Like carry_parent_begin(), for a prepared dump. If it cannot be incremental, removes the parent link to
+ * force a full dump.
+ */
 void carry_parent_begin_dump(const pid_t *pids);
-/* All stand still: did memory move after that, though the dump has a parent? Then the images are wrong. */
+/*
+ * Call while frozen. Returns true if the dump is incremental but memory was remapped after it began, which
+ * makes the images invalid.
+ */
 bool carry_parent_stale(const pid_t *pids);
 
-/* ---- carry_dump.c, carry_held.c, carry_thaw.c, carry_stuck.c: the source --------------------------------------- */
+/* ---- carry_dump.c, carry_held.c, carry_thaw.c, carry_stuck.c: source ---- */
 
-/* SOURCE_READY is over: CRIU goes, and has touched nothing. */
+/* Leaves SOURCE_READY and stops CRIU, which has not touched the application. */
 void carry_unready(void);
-/* Nobody gets the images by the stream that came with `dump`. */
+/* Closes the stream that was passed with `dump` without sending the images. */
 void carry_stream_close(void);
 
-/* CRIU writes: what can be looked at meanwhile is, as soon as all stand still. */
+/* Collects state in parallel with CRIU's dump, as soon as all processes have stopped. */
 void carry_look(void);
-/* CRIU has written, and says so: the rest is, too, and `dump` has its answer. */
+/* Called when CRIU has written its images. Writes the remaining state and replies to `dump`. */
 void carry_held(json_t *message);
 
-/* Before the freeze: what is stopped stays so. */
+/* Records which processes are stopped before the freeze, so that they stay stopped afterwards. */
 void carry_note_stopped(const pid_t *pids);
-/* SIGSTOP or SIGCONT to all others, in case that CRIU is killed while it holds them. */
+/*
+ * Sends SIGSTOP or SIGCONT to the processes that were not already stopped. The SIGSTOP keeps them from
+ * running if CRIU is killed.
+ */
 void carry_stop_all(const pid_t *pids, int sig);
-/* The application runs on, and nothing is under way. */
+/* Resumes the application and ends the current operation. */
 void carry_thawed(void);
-/* The same when CRIU was killed, and put nothing right behind it. */
+/* Like carry_thawed(), after CRIU was killed without cleaning up. */
 void carry_let_go(void);
 /*
- * From now on CRIU is killed when it does nothing for so long. gives_up: also while the application runs; else only what CRIU
- * holds matters. 0: no more.
+ * carry_unstick() arms a watchdog that kills CRIU after `limit_ms` without progress; 0 disarms it. Idle
+ * time counts only while CRIU holds the application, unless `gives_up` is set.
  */
-#define CARRY_UNDO_MS 2000 /* when nobody wants its images */
+#define CARRY_UNDO_MS 2000 /* watchdog limit during an abort */
 void carry_unstick(unsigned int limit_ms, bool gives_up);
 
-/* ---- carry_restore.c, carry_lazy.c: the target ------------------------------------------------------------------ */
+/* ---- carry_restore.c, carry_lazy.c: target ---- */
 
 /*
- * CRIU starts, with the inodes of the images' stdio, and gets as far as it can without images. An event tells when it waits. phase:
- * TARGET_STARTS, or TARGET_STARTS_ON when the images are here. 0 or -errno.
+ * Starts CRIU, which does as much as it can without images. `pipes` has the stdio inodes recorded in the
+ * images. An event reports when CRIU is waiting. `phase` is TARGET_STARTS, or TARGET_STARTS_ON if the
+ * images have arrived. Returns 0 or -errno.
  */
 int carry_prestart(const char *criu, json_t *pipes, enum carry_phase phase);
-/* As if nothing had come. */
+/* Rolls back the restore completely. */
 void carry_restore_undone(void);
-/* The directories that came stay where they are, since nobody else has that content, or what was there before comes back. */
+/*
+ * If `stays` is set, keeps the received data directories, because no other node has their contents.
+ * Otherwise puts the previous ones back.
+ */
 void carry_data_over(bool stays);
 /*
- * Memory that comes while the application runs. start: before CRIU, if there is enough of it (bytes). is: not all is there, CRIU has
- * to know. runs: the images are no longer ours. stop: the processes were killed. waits: `check` is answered when all is there.
+ * Lazy memory restore, which continues while the application runs.
+ *
+ *   carry_lazy_start()  starts the page server before CRIU, if `memory` (bytes) is large enough
+ *   carry_lazy_is()     returns true while pages are outstanding; CRIU must be told so
+ *   carry_lazy_runs()   hands the images over to the page server once the application runs
+ *   carry_lazy_stop()   stops the page server, for example after the processes were killed
+ *   carry_lazy_waits()  defers a `check` request until all pages are restored
  */
 void carry_lazy_start(uint64_t memory);
 bool carry_lazy_is(void);
@@ -249,12 +307,15 @@ void carry_lazy_runs(void);
 void carry_lazy_stop(void);
 bool carry_lazy_waits(struct keeper_request rq);
 
-/* ---- carry_inside.c ------------------------------------------------------------------------------------------------ */
+/* ---- carry_inside.c ---- */
 
 /*
- * Functions for worker_inside(). The order has fields of struct ckpt_job: "criu", "dir", "rounds", "tcp", "data", "without_init"; of a
- * dump "parent" and "fresh_ipc" and "external", of a restore "lazy" and the inodes "pipes"; of a round also "base" and "memory"; to take rounds
- * "upto". They are forked from what we were when the namespaces were made: nothing that changed since is known to them.
+ * Entry points for worker_inside(). The order contains the fields of struct ckpt_job "criu", "dir",
+ * "rounds", "tcp", "data" and "without_init". A dump adds "parent", "fresh_ipc" and "external"; a restore
+ * "lazy" and the inodes "pipes"; a pre-copy iteration "base" and "memory"; and unpacking "upto".
+ *
+ * The workers are forked from a copy of the supervisor made when the namespaces were created, so they do
+ * not see later changes to its variables.
  */
 space_fn carry_dump_inside, carry_round_inside, carry_take_inside, carry_restore_inside;
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Checkpoints: images that stay in a directory, and come from one. */
+/* Checkpoint requests: storing images in a checkpoint directory and loading them from it. */
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
@@ -26,24 +26,30 @@ void carry_place(struct keeper_request rq, json_t *args, int fd)
 
 	(void)fd;
 	if (run.state != RUN_RUNNING)
-		keeper_error(rq, NULL, "it does not run here; it is %s", run_state_name(run.state));
+		keeper_error(rq, NULL, "the application is not running on this node; its state is %s",
+			     run_state_name(run.state));
 	else if (run.opts.data_node[0])
-		keeper_error(rq, "try again in a moment", "it is on its way to its directories, on %s",
+		keeper_error(rq, "try again in a moment",
+			     "the application is being migrated to its data directories on %s",
 			     run.opts.data_node);
 	else if (ckpt_place(text_of(args, "dir"), &number, error) < 0)
 		keeper_error(rq,
-			     "name a directory that is empty, or has checkpoints only, and is root's alone",
+			     "use a directory that is empty or contains only checkpoints, and that only root "
+			     "controls",
 			     "%s", error);
 	else
 		keeper_ok(rq, json_pack("{si}", "number", (int)number));
 }
 
-/* ---- what changed since the last one -------------------------------------------------- */
+/* ---- Incremental checkpoints ---- */
 
-/* The version whose dump marked the memory clean, and nobody has since; "": none. */
+/*
+ * The checkpoint version whose dump last cleared the soft-dirty bits, or "" if they were cleared for
+ * another reason since.
+ */
 static struct {
 	char version[PATH_MAX];
-	uint32_t crc; /* of its manifest */
+	uint32_t crc; /* CRC of its manifest */
 } last;
 
 void carry_untracked(void)
@@ -51,8 +57,11 @@ void carry_untracked(void)
 	last.version[0] = '\0';
 }
 
-/* Is what follows it in its directory, and does the memory still say what changed? */
-static bool follows(const char *dir)
+/*
+ * Returns true if `dir` is in the same checkpoint directory as the last version and dirty tracking is still
+ * valid.
+ */
+static bool can_be_incremental(const char *dir)
 {
 	_free_ pid_t *pids = space_pids(&run.space);
 	size_t len = (size_t)(strrchr(dir, '/') - dir) + 1;
@@ -61,7 +70,7 @@ static bool follows(const char *dir)
 	       (!carry_tracks() || (ckpt_marked(pids) && !carry_remapped(pids)));
 }
 
-static int share_beside(struct jsonline *to, json_t *order, int fd)
+static int share_worker(struct jsonline *to, json_t *order, int fd)
 {
 	const char *before = text_of(order, "before"), *dir = text_of(order, "dir");
 	int n = *before ? ckpt_share(before, (uint32_t)json_integer_value(json_object_get(order, "crc")), dir)
@@ -76,7 +85,7 @@ static int share_beside(struct jsonline *to, json_t *order, int fd)
 	return n < 0 ? n : 0;
 }
 
-static bool shared(json_t *answer)
+static bool on_shared(json_t *answer)
 {
 	now.rounds = (unsigned int)json_integer_value(json_object_get(answer, "rounds"));
 	carry_await_next();
@@ -93,18 +102,18 @@ void carry_share(struct keeper_request rq, json_t *args, int fd)
 	carry_unready();
 	err = carry_take_dir(args);
 	if (err < 0) {
-		carry_answer_error("make room in the directory", strerror(-err));
+		carry_answer_error("free some space in the directory", strerror(-err));
 		return;
 	}
-	carry_mover(share_beside,
-		    json_pack("{ss ss sI}", "dir", now.dir, "before", follows(now.dir) ? last.version : "",
-			      "crc", (json_int_t)last.crc),
-		    open("/dev/null", O_RDONLY | O_CLOEXEC), shared);
+	carry_mover(share_worker,
+		    json_pack("{ss ss sI}", "dir", now.dir, "before",
+			      can_be_incremental(now.dir) ? last.version : "", "crc", (json_int_t)last.crc),
+		    open("/dev/null", O_RDONLY | O_CLOEXEC), on_shared);
 }
 
-/* ---- writing ------------------------------------------------------------------------------ */
+/* ---- Writing ---- */
 
-static int seal_beside(struct jsonline *to, json_t *order, int fd)
+static int seal_worker(struct jsonline *to, json_t *order, int fd)
 {
 	char error[CKPT_ERROR_MAX] = "";
 	json_int_t versions = json_integer_value(json_object_get(order, "versions"));
@@ -127,8 +136,8 @@ static int seal_beside(struct jsonline *to, json_t *order, int fd)
 	return 0;
 }
 
-/* What is sealed stays. */
-static bool sealed(json_t *answer)
+/* Forgets the image directory without removing it, because it is now a checkpoint. */
+static bool on_sealed(json_t *answer)
 {
 	char *slash = strrchr(now.dir, '/');
 
@@ -146,22 +155,22 @@ void carry_seal(struct keeper_request rq, json_t *args, int fd)
 {
 	(void)fd;
 	if (!carry_begin(rq, (run.state == RUN_FROZEN || run.state == RUN_RUNNING) && carry_whole(),
-			 "an application that was written"))
+			 "a completed dump"))
 		return;
 	if (*text_of(args, "to") != '/' || !json_is_object(json_object_get(args, "about"))) {
 		carry_answer_error(NULL, "malformed request");
 		return;
 	}
-	carry_mover(seal_beside,
+	carry_mover(seal_worker,
 		    json_pack("{ss sO sO sI}", "dir", now.dir, "to", json_object_get(args, "to"), "about",
 			      json_object_get(args, "about"), "versions",
 			      json_integer_value(json_object_get(args, "versions"))),
-		    open("/dev/null", O_RDONLY | O_CLOEXEC), sealed);
+		    open("/dev/null", O_RDONLY | O_CLOEXEC), on_sealed);
 }
 
-/* ---- reading ------------------------------------------------------------------------------ */
+/* ---- Reading ---- */
 
-static int load_beside(struct jsonline *to, json_t *order, int fd)
+static int load_worker(struct jsonline *to, json_t *order, int fd)
 {
 	char error[CKPT_ERROR_MAX] = "";
 	unsigned int rounds = 0;
@@ -178,8 +187,8 @@ static int load_beside(struct jsonline *to, json_t *order, int fd)
 	return 0;
 }
 
-/* Its directories are put together from the rounds, as if these had come one by one. */
-static bool loaded(json_t *answer)
+/* Assembles the data directories from the iterations, as if these had been received one by one. */
+static bool on_loaded(json_t *answer)
 {
 	unsigned int rounds = (unsigned int)json_integer_value(json_object_get(answer, "rounds"));
 
@@ -197,15 +206,16 @@ void carry_load(struct keeper_request rq, json_t *args, int fd)
 	int err;
 
 	(void)fd;
-	if (!carry_begin(rq, run.state == RUN_WAITING && run.space.init >= 0, "a waiting keeper"))
+	if (!carry_begin(rq, run.state == RUN_WAITING && run.space.init >= 0,
+			 "a supervisor that is waiting for images"))
 		return;
 	now.before = run.state;
 	err = carry_take_dir(args);
 	if (err < 0) {
-		carry_answer_error("give a directory on /run", strerror(-err));
+		carry_answer_error("use a directory under /run", strerror(-err));
 		return;
 	}
 	now.program = json_incref(json_object_get(args, "program"));
-	carry_mover(load_beside, json_pack("{ss ss}", "dir", now.dir, "from", text_of(args, "from")),
-		    open("/dev/null", O_RDONLY | O_CLOEXEC), loaded);
+	carry_mover(load_worker, json_pack("{ss ss}", "dir", now.dir, "from", text_of(args, "from")),
+		    open("/dev/null", O_RDONLY | O_CLOEXEC), on_loaded);
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The target of a move: much memory comes while the application runs already (ckpt/lazy.h). Until all is there, the next move or
- * checkpoint waits: it would have to read what is missing.
+ * Lazy restore on the target node: a large memory is restored while the application is already running
+ * (ckpt/lazy.h). The next migration or checkpoint waits until all pages are present, because it would have
+ * to read the missing ones.
  */
 #include <signal.h>
 #include <stdio.h>
@@ -13,19 +14,19 @@
 #include "userland/lib/log.h"
 #include "userland/run/carry_int.h"
 
-#define WAITING_MAX 8
-#define PATIENCE_MS 50000 /* netd has a little more */
+#define WAITING_MAX   8
+#define CHECK_WAIT_MS 50000 /* slightly below netd's request timeout */
 
 static struct {
 	struct worker server;
-	bool left_us;	    /* the images are its own */
-	char dir[PATH_MAX]; /* ... and lie here */
+	bool left_us;	    /* the page server now owns the images */
+	char dir[PATH_MAX]; /* image directory of the page server */
 	struct keeper_request waiting[WAITING_MAX];
 	int n;
 } lazy;
 
-/* Who waited is told what to do next, or that it takes too long. */
-static void go_on(void)
+/* Runs the deferred `check` requests, or fails them if the restore is still in progress. */
+static void answer_deferred(void)
 {
 	struct keeper_request waiting[WAITING_MAX];
 	int n = lazy.n;
@@ -40,10 +41,10 @@ static void go_on(void)
 	}
 }
 
-static void too_long(struct timer *t)
+static void on_wait_timeout(struct timer *t)
 {
 	(void)t;
-	go_on();
+	answer_deferred();
 }
 
 bool carry_lazy_is(void)
@@ -53,13 +54,13 @@ bool carry_lazy_is(void)
 
 bool carry_lazy_waits(struct keeper_request rq)
 {
-	static struct timer timer = {.fn = too_long};
+	static struct timer timer = {.fn = on_wait_timeout};
 
 	if (!lazy.server.busy || run.state != RUN_RUNNING || lazy.n == WAITING_MAX)
 		return false;
 	lazy.waiting[lazy.n++] = rq;
 	if (lazy.n == 1)
-		loop_timer(&timer, PATIENCE_MS);
+		loop_timer(&timer, CHECK_WAIT_MS);
 	return true;
 }
 
@@ -69,37 +70,40 @@ void carry_lazy_stop(void)
 	if (lazy.left_us)
 		ckpt_dir_remove(lazy.dir);
 	lazy.left_us = false;
-	go_on();
+	answer_deferred();
 }
 
-static void lost(void)
+static void on_server_lost(void)
 {
 	if (run.state == RUN_RUNNING || run.state == RUN_PAUSED || run.state == RUN_RESTORED) {
-		log_err("%s: what brings its memory was killed, and with it the application", run.opts.name);
-		carry_answer_error("start it again", "what brings its memory was killed");
+		log_err("%s: the lazy-page server was killed before all memory was restored, so the "
+			"application was killed too",
+			run.opts.name);
+		carry_answer_error("start the application again",
+				   "the lazy-page server was killed before all memory was restored");
 		app_ended(SIGKILL);
 		return;
 	}
 	carry_restore_undone();
-	carry_answer_error("try again", "what brings its memory was killed");
+	carry_answer_error("try again", "the lazy-page server was killed before all memory was restored");
 }
 
-static void server_said(json_t *message)
+static void on_server_message(json_t *message)
 {
 	if (json_object_get(message, "error"))
-		lost();
+		on_server_lost();
 	else
 		carry_lazy_stop();
 }
 
-static void served(void *to, int err)
+static void report_served(void *to, int err)
 {
 	carry_report(to, err, 0, strerror(-err));
 }
 
 /*
- * Two processes hold the server's end of the socket, so its end without a word is that of both. The one that copies tells what
- * came of it; this one, that the other was killed.
+ * Two processes hold the server's end of the socket, so EOF without a message means that both have died.
+ * The process that copies pages reports the result. This process reports if that one is killed.
  */
 static int serve(struct jsonline *to, json_t *order, int listener)
 {
@@ -107,9 +111,9 @@ static int serve(struct jsonline *to, json_t *order, int listener)
 	int err;
 
 	worker_protect();
-	err = ckpt_lazy_serve(listener, to->fd, dir, served, to);
+	err = ckpt_lazy_serve(listener, to->fd, dir, report_served, to);
 	if (err < 0)
-		served(to, err);
+		report_served(to, err);
 	while (err < 0)
 		pause();
 	return 0;
@@ -119,13 +123,13 @@ void carry_lazy_start(uint64_t memory)
 {
 	int fd = -1;
 
-	worker_stop(&lazy.server); /* of images that did not come whole */
+	worker_stop(&lazy.server); /* left over from an incomplete transfer */
 	if (memory >= CKPT_LAZY_WORTH && ckpt_lazy_works())
 		fd = ckpt_lazy_listen(now.dir);
-	if (fd < 0) /* all at once, as usual */
+	if (fd < 0) /* restore all memory up front */
 		return;
-	lazy.server.said = server_said;
-	lazy.server.ended = lost;
+	lazy.server.said = on_server_message;
+	lazy.server.ended = on_server_lost;
 	worker_beside(&lazy.server, serve, json_pack("{ss}", "dir", now.dir), fd);
 }
 

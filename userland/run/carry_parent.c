@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The source: may the next images leave out what did not change since the last ones? The kernel tells that for each address.
- * What a program moved to another address by whole page tables counts as unchanged there, and the images have
- * something else at that place, or nothing. After that they must be whole, as with pages that KSM merges.
+ * Decides on the source node whether the next dump can be incremental. The kernel tracks dirty pages by
+ * address. When a program remaps memory by moving whole page tables, the pages appear clean at the new
+ * address, although the parent images have other data there or none. A full dump is required then, and also
+ * when KSM has merged pages.
  */
 #include <stdio.h>
 #include <string.h>
@@ -15,7 +16,7 @@
 #include "userland/lib/remapped.h"
 #include "userland/run/carry_int.h"
 
-static uint64_t marked; /* when memory was last about to be marked clean */
+static uint64_t marked; /* time just before the soft-dirty bits were last cleared */
 
 bool carry_tracks(void)
 {
@@ -26,13 +27,14 @@ bool carry_tracks(void)
 		return false;
 	err = remapped_watch(run.space.init);
 	if (err < 0 && !told)
-		log_warn("%s: all its memory is written at once: no probe can tell what moves in it: %s",
+		log_warn("%s: memory pre-copy is disabled: cannot load the probe that detects remapped "
+			 "memory: %s",
 			 run.opts.name, strerror(-err));
 	told |= err < 0;
 	return err == 0;
 }
 
-/* A page that the kernel merged with one of the same content counts as unchanged, though it was written to before. */
+/* A page merged by KSM appears clean, even if it was written before the merge. */
 static bool is_merged(pid_t pid)
 {
 	unsigned long pages = 0;
@@ -48,7 +50,10 @@ static bool is_merged(pid_t pid)
 	return pages;
 }
 
-/* Only the application's own processes count: CRIU works in the same pid namespace and moves much memory of its own. */
+/*
+ * Only the application's processes count. CRIU runs in the same PID namespace and remaps much of its own
+ * memory.
+ */
 bool carry_remapped(const pid_t *pids)
 {
 	for (const pid_t *p = pids; p && *p; p++)
@@ -59,7 +64,8 @@ bool carry_remapped(const pid_t *pids)
 	for (const pid_t *p = pids; p && *p; p++) {
 		pid_t inner = fds_inner_pid(*p);
 
-		if (inner > 0 && remapped_since(inner, marked)) /* 0: it ended, and would be anybody */
+		/* 0: it has exited, and 0 would match any process */
+		if (inner > 0 && remapped_since(inner, marked))
 			return true;
 	}
 	return !pids;
@@ -70,7 +76,7 @@ bool carry_parent_begin(const pid_t *pids)
 	uint64_t at = remapped_now();
 	bool builds = now.rounds && carry_tracks() && !carry_remapped(pids);
 
-	marked = at; /* what moves from here on may be in these images, or not */
+	marked = at; /* later remaps may or may not be in these images */
 	return builds;
 }
 

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The table of a move's phases. Each may also end in CARRY_NONE: the application ends, or the move is given up. */
+/*
+ * Transition table of the migration phases. Every phase can also change to CARRY_NONE, when the application
+ * exits or the migration is aborted.
+ */
 #include "userland/run/carry_phase.h"
 
 #include "userland/lib/log.h"
@@ -18,7 +21,7 @@ static const struct {
 	[SOURCE_READY] = {"ready", TO(SOURCE_FREEZES)},
 	[SOURCE_STARTS_ON] = {"starts for a dump", TO(SOURCE_FREEZES) | TO(SOURCE_GIVEN_UP)},
 	[SOURCE_FREEZES] = {"freezes", TO(SOURCE_FROZEN) | TO(SOURCE_GIVEN_UP)},
-	[SOURCE_GIVEN_UP] = {"given up", TO(SOURCE_UNDOES)},
+	[SOURCE_GIVEN_UP] = {"aborted", TO(SOURCE_UNDOES)},
 	[SOURCE_FROZEN] = {"frozen", TO(SOURCE_WRITTEN) | TO(SOURCE_UNDOES)},
 	[SOURCE_WRITTEN] = {"written", TO(SOURCE_SENDS) | TO(SOURCE_UNDOES)},
 	[SOURCE_SENDS] = {"sends", TO(SOURCE_UNDOES)},
@@ -46,7 +49,8 @@ bool carry_phase_follows(enum carry_phase from, enum carry_phase to)
 void carry_phase_go(enum carry_phase *phase, enum carry_phase to)
 {
 	if (!carry_phase_follows(*phase, to))
-		log_err("a move went from '%s' to '%s', which is a fault of ssi-run; please report it",
+		log_err("invalid migration phase transition from '%s' to '%s'; this is a bug in ssi-run, "
+			"please report it",
 			phases[*phase].name, phases[to].name);
 	*phase = to;
 }

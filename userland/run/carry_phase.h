@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * How far a move, or a checkpoint, is on this node. One process keeps one application, which either leaves this node or comes to it,
- * so there is one phase. What netd hears is `enum run_state`; a phase tells what CRIU and the images are at.
+ * Phases of a migration or checkpoint on this node. A supervisor manages one application, which is either
+ * leaving or arriving, so there is a single phase. netd sees only `enum run_state`; the phase tracks the
+ * state of CRIU and the images.
  */
 #ifndef SSI_RUN_CARRY_PHASE_H
 #define SSI_RUN_CARRY_PHASE_H
@@ -9,35 +10,41 @@
 #include <stdbool.h>
 
 enum carry_phase {
-	CARRY_NONE, /* nothing is under way; rounds may wait for the next */
+	CARRY_NONE, /* idle, or between pre-copy iterations */
 
-	/* The source. Up to FREEZES the application runs, from FROZEN to UNDOES it stands still. */
-	SOURCE_ROUND,	  /* CRIU writes its memory, for a round */
-	SOURCE_STARTS,	  /* CRIU gets ready, for `ready` */
-	SOURCE_READY,	  /* CRIU waits for the word to begin */
-	SOURCE_STARTS_ON, /* CRIU gets ready, for a `dump` that goes on at once */
-	SOURCE_FREEZES,	  /* CRIU has the word, stops the processes and writes them */
-	SOURCE_GIVEN_UP,  /* nobody wants what CRIU does; it goes on to where there is a way back */
-	SOURCE_FROZEN,	  /* CRIU has written; the rest is written and compared */
+	/*
+	 * Source node. The application runs up to SOURCE_FREEZES, and is frozen from SOURCE_FROZEN to
+	 * SOURCE_UNDOES.
+	 */
+	SOURCE_ROUND,	  /* CRIU is writing a pre-copy iteration */
+	SOURCE_STARTS,	  /* CRIU is starting, for `ready` */
+	SOURCE_READY,	  /* CRIU is waiting for the command to begin */
+	SOURCE_STARTS_ON, /* CRIU is starting, for a `dump` that proceeds immediately */
+	SOURCE_FREEZES,	  /* CRIU is freezing and dumping the processes */
+	SOURCE_GIVEN_UP,  /* aborted; CRIU continues to the next point where it can roll back */
+	SOURCE_FROZEN,	  /* CRIU has finished; the remaining state is being written and verified */
 	SOURCE_WRITTEN,	  /* the images are complete */
-	SOURCE_SENDS,	  /* `send` waits for their end */
-	SOURCE_UNDOES,	  /* CRIU has the word to let the processes run on */
-	SOURCE_KEPT,	  /* they run on, and `seal` comes for the images */
+	SOURCE_SENDS,	  /* `send` is waiting for the transfer to finish */
+	SOURCE_UNDOES,	  /* CRIU was told to resume the processes */
+	SOURCE_KEPT,	  /* the processes have resumed; the images are kept for `seal` */
 
-	/* The target. */
-	TARGET_STARTS, /* CRIU comes as far as it gets without images; should it end, `restore` starts another */
-	TARGET_STARTED,	  /* CRIU waits for the images */
-	TARGET_STARTS_ON, /* the images are here, and CRIU is not ready yet */
-	TARGET_REBUILDS,  /* CRIU has the images */
-	TARGET_RESTORED,  /* the processes are here and stand still */
-	TARGET_RESUMES,	  /* CRIU has the word to let them run: from here on nobody else may */
+	/* Target node. */
+	TARGET_STARTS,	  /* CRIU is starting without images; if it exits, `restore` starts another */
+	TARGET_STARTED,	  /* CRIU is waiting for the images */
+	TARGET_STARTS_ON, /* the images have arrived, but CRIU is not ready yet */
+	TARGET_REBUILDS,  /* CRIU is restoring the processes */
+	TARGET_RESTORED,  /* the processes are restored and stopped */
+	TARGET_RESUMES,	  /* CRIU was told to resume them; no other node may run the application now */
 	CARRY_PHASES
 };
 
 const char *carry_phase_name(enum carry_phase phase);
-/* May the second follow the first? carry_phase.c has the table. */
+/* Returns true if the transition is allowed by the table in carry_phase.c. */
 bool carry_phase_follows(enum carry_phase from, enum carry_phase to);
-/* Goes there. What the table does not have is a fault of ours; it is logged, and the application lives on. */
+/*
+ * Changes the phase. An invalid transition is a bug; it is logged but still made, so that the application
+ * survives.
+ */
 void carry_phase_go(enum carry_phase *phase, enum carry_phase to);
 
 static inline bool carry_is_source(enum carry_phase phase)
@@ -50,7 +57,7 @@ static inline bool carry_is_target(enum carry_phase phase)
 	return phase >= TARGET_STARTS && phase < CARRY_PHASES;
 }
 
-/* Source: the images are complete, whoever waits for them. */
+/* Source: returns true in the phases in which the images are complete. */
 static inline bool carry_is_written(enum carry_phase phase)
 {
 	return phase == SOURCE_WRITTEN || phase == SOURCE_SENDS || phase == SOURCE_KEPT;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The target of a move: the images become processes that are stopped until the
- * word comes that this node owns them.
+ * Target side of a migration: restores the processes from the images and keeps them stopped until netd
+ * confirms that this node owns the application.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -31,12 +31,13 @@
 #include "userland/run/notice.h"
 #include "userland/run/relay.h"
 
-static int early = -1; /* how it ended before we heard that it runs; -1: it did not */
+static int early_exit_status =
+	-1; /* wait status if the application exited before CRIU reported "running", or -1 */
 
 void carry_ended_early(int status)
 {
-	if (now.phase == TARGET_RESUMES) /* else the worker tells */
-		early = status;
+	if (now.phase == TARGET_RESUMES) /* in other phases the worker reports the failure */
+		early_exit_status = status;
 }
 
 static int load_app(void)
@@ -50,7 +51,7 @@ static int load_app(void)
 	return json_array_size(json_object_get(now.app, "pipes")) == 3 ? 0 : -EPROTO;
 }
 
-/* CRIU makes fresh pipes, without a word, when an inode does not match. */
+/* Verifies the stdio pipes, because CRIU silently creates new pipes if an inode does not match. */
 static bool pipes_are_ours(const struct ckpt_open *all)
 {
 	json_t *wanted = json_object_get(now.app, "users");
@@ -82,13 +83,13 @@ bool carry_comes_home(void)
 	return run.state == RUN_MOVED && carry_is_target(now.phase);
 }
 
-/* What becomes of it when it cannot be restored here. */
-static const char *otherwise(void)
+/* Returns the text that tells the user the outcome of a failed restore. */
+static const char *failure_outcome(void)
 {
-	return now.terms.kept ? "nothing was started" : "it goes on where it was";
+	return now.terms.kept ? "nothing was started" : "the application continues to run on the source node";
 }
 
-/* Its directories are unpacked beside their places. */
+/* The data directories have been unpacked next to their final paths. Swaps them into place. */
 static void restore_unpacked(void)
 {
 	char error[CKPT_ERROR_MAX] = "";
@@ -97,7 +98,7 @@ static void restore_unpacked(void)
 	if (now.dirs == DIRS_IN_PLACE && worker_tell(&now.holder, "go") == 0)
 		return;
 	carry_restore_undone();
-	carry_answer_error(otherwise(), error);
+	carry_answer_error(failure_outcome(), error);
 }
 
 void carry_restore_undone(void)
@@ -122,8 +123,8 @@ void carry_restore_undone(void)
 	app_signals_release();
 }
 
-/* What CRIU restored is not what was moved. */
-static void restore_wrong(const char *remedy, const char *text)
+/* Aborts a restore whose result does not match the dumped application. */
+static void reject_restore(const char *remedy, const char *text)
 {
 	worker_tell(&now.holder, "undo");
 	carry_restore_undone();
@@ -138,26 +139,27 @@ static void restore_held(void)
 	char error[CKPT_ERROR_MAX] = "";
 
 	if (!pipes_are_ours(all)) {
-		restore_wrong("use the same CRIU on both nodes",
-			      "CRIU did not connect the application's stdio");
+		reject_restore("use the same CRIU version on both nodes",
+			       "CRIU did not connect the application's stdio");
 	} else if (ckpt_restore_check(&o, pids, all, error) < 0) {
-		restore_wrong(otherwise(), error);
+		reject_restore(failure_outcome(), error);
 	} else {
 		app_find_pids();
 		run.state = RUN_RESTORED;
 		carry_to(TARGET_RESTORED);
 		carry_answer_ok(json_pack("{si si ss sI}", "pid", run.pid, "main", run.main_pid, "cgroup",
 					  run.space.cgroup, "cgroup_id", (json_int_t)run.space.cgroup_id));
-		/* while the cluster agrees that it is ours */
+		/* Do the remaining work while the cluster commits the switchover. */
 		home_know();
 		ckpt_restore_rest(&o, pids, all);
 		notice_import(json_object_get(now.app, "notices"));
-		carry_cpu_came(json_object_get(now.app, "cpu")); /* before they can execute others */
+		/* before the processes can exec other programs */
+		carry_cpu_came(json_object_get(now.app, "cpu"));
 	}
 	ckpt_open_free(all);
 }
 
-static void resumed(void)
+static void on_resumed(void)
 {
 	_free_ pid_t *pids = NULL;
 
@@ -166,11 +168,11 @@ static void resumed(void)
 	carry_to(CARRY_NONE);
 	run.place[0] = '\0';
 	run.opts.data_node[0] = '\0';
-	/* First of all: packets are held until netd knows. */
+	/* Reply first, because packets stay queued until netd knows that the application runs. */
 	carry_answer_ok(json_pack("{si si ss}", "pid", run.pid, "main", run.main_pid, "home", run.home));
 	pids = carry_pids();
 	ckpt_runs(pids, now.dir);
-	carry_ahead(false); /* not before: they would be ahead of us */
+	carry_ahead(false); /* not earlier, or the application's boosted threads would preempt us */
 	app_signals_release();
 	notice_arrived(now.terms.kept);
 	carry_perf_close();
@@ -179,31 +181,35 @@ static void resumed(void)
 	if (now.dirs == DIRS_IN_PLACE)
 		carry_data_over(true);
 	now.dirs = DIRS_NONE;
-	if (early >= 0)
-		app_child_ended(&run.space, ROOT_PID, early);
+	if (early_exit_status >= 0)
+		app_child_ended(&run.space, ROOT_PID, early_exit_status);
 }
 
-/* The images are here and CRIU waits. */
-static void go(void)
+/* Starts the restore once the images have arrived and CRIU is waiting. */
+static void begin_restore(void)
 {
 	char error[CKPT_ERROR_MAX] = "";
 	int err = load_app();
 
 	carry_to(TARGET_REBUILDS);
 	carry_ahead(true);
-	/* Not before: CRIU tries out the kernel by a connection with itself, when it runs for the first time. */
+	/*
+	 * Block loopback traffic only now, because on its first run CRIU probes the kernel with a
+	 * connection to itself.
+	 */
 	err = err ?: loopback_meet(run.opts.name, now.dir, error) ?: hush_set(hush_fd(), HUSH_IN);
 	err = err ?: worker_tell(&now.holder, "go");
 	if (err == 0)
 		return;
 	carry_restore_undone();
-	carry_answer_error(*error ? otherwise() : "send the images again", *error ? error : strerror(-err));
+	carry_answer_error(*error ? failure_outcome() : "send the images again",
+			   *error ? error : strerror(-err));
 }
 
 static void criu_is_ready(void)
 {
 	if (now.phase == TARGET_STARTS_ON) {
-		go();
+		begin_restore();
 		return;
 	}
 	carry_to(TARGET_STARTED);
@@ -213,21 +219,28 @@ static void criu_is_ready(void)
 static const char *restore_remedy(const char *error)
 {
 	if (strstr(error, "Address already in use"))
-		return "`netctl ports` tells who has its port";
+		return "`netctl ports` shows who owns the port";
 	if (strstr(error, CKPT_LOCKED))
-		return now.terms.kept ? "nothing was started; end the program that has locked it"
-				      : "it goes on where it was; `netctl migrate --dry-run` tells more";
+		return now.terms.kept ? "nothing was started; end the program that holds the lock"
+				      : "the application continues to run on the source node; see `netctl "
+					"migrate --dry-run` "
+					"for details";
 	if (strstr(error, CKPT_TOO_LARGE))
-		return now.terms.kept
-			       ? "nothing was started; move it elsewhere, then it is made anew"
-			       : "it goes on where it was; move that file elsewhere, then it is made anew";
+		return now.terms.kept ? "nothing was started; move the file away so that it can be recreated"
+				      : "the application continues to run on the source node; move the file "
+					"away so that it "
+					"can be recreated";
 	if (now.terms.kept)
-		return "nothing was started; files must have the path and content that they had when it was "
-		       "written";
-	return "it goes on where it was; files must have the same path and content on both nodes";
+		return "nothing was started; files must have the same path and content as when the "
+		       "checkpoint was written";
+	return "the application continues to run on the source node; files must have the same path "
+	       "and content on both nodes";
 }
 
-/* netd had heard that all is there. It has not run, also when the word to run was on its way already. */
+/*
+ * The processes died after netd was told that the restore succeeded. They never ran, even if `resume` had
+ * already been sent.
+ */
 static void restore_died(const char *error)
 {
 	bool asked = now.phase == TARGET_RESUMES;
@@ -236,17 +249,17 @@ static void restore_died(const char *error)
 	keeper_event(
 		json_pack("{ss so}", "kind", "unrestored", "error", jsonline_string(error, CKPT_ERROR_MAX)));
 	if (asked)
-		carry_answer_error(otherwise(), error);
+		carry_answer_error(failure_outcome(), error);
 }
 
-/* Who is killed may have let some of them go. */
+/* Consumes the resume token, because a killed CRIU may already have resumed some of the processes. */
 static void take_permit(void)
 {
 	if (now.permit[0])
 		unlink(now.permit);
 }
 
-static void restore_said(json_t *message)
+static void on_restore_message(json_t *message)
 {
 	const char *error = json_string_value(json_object_get(message, "error"));
 
@@ -257,21 +270,22 @@ static void restore_said(json_t *message)
 	} else if (json_object_get(message, "held")) {
 		restore_held();
 	} else if (json_object_get(message, "running")) {
-		resumed();
+		on_resumed();
 	} else if (error &&
 		   (now.phase == TARGET_RESTORED || json_is_true(json_object_get(message, "still")))) {
 		restore_died(error);
-	} else if (error && now.phase == TARGET_RESUMES) { /* it had the word to run, and died */
+		/* the failure came after the command to resume */
+	} else if (error && now.phase == TARGET_RESUMES) {
 		take_permit();
-		carry_answer_error("see the log of CRIU in the message", error);
-		app_ended(early < 0 ? SIGKILL : early);
+		carry_answer_error("see the CRIU log in the error message", error);
+		app_ended(early_exit_status < 0 ? SIGKILL : early_exit_status);
 	} else if (error) {
 		carry_restore_undone();
 		carry_answer_error(restore_remedy(error), error);
 	}
 }
 
-static void restore_ended(void)
+static void on_restore_exit(void)
 {
 	if (now.phase == TARGET_RESTORED) {
 		restore_died("CRIU was killed");
@@ -280,12 +294,12 @@ static void restore_ended(void)
 		carry_answer_error("try again", "CRIU was killed");
 		app_ended(SIGKILL);
 	} else if (now.phase == TARGET_STARTS || now.phase == TARGET_STARTED) {
-		carry_to(TARGET_STARTS); /* another is started when the images are here */
+		carry_to(TARGET_STARTS); /* `restore` starts another CRIU */
 		if (now.terms.without_init)
-			space_close(&run.space); /* its ssi-init would be in the way */
+			space_close(&run.space); /* the old ssi-init would conflict with the new one */
 	} else {
 		carry_restore_undone();
-		carry_answer_error("try again", "CRIU ended without a word");
+		carry_answer_error("try again", "CRIU exited unexpectedly");
 	}
 }
 
@@ -305,10 +319,10 @@ int carry_prestart(const char *criu, json_t *pipes, enum carry_phase phase)
 				  pipes);
 	int child[3] = {-1, -1, -1}, err;
 
-	early = -1;
+	early_exit_status = -1;
 	carry_perf_open();
-	now.holder.said = restore_said;
-	now.holder.ended = restore_ended;
+	now.holder.said = on_restore_message;
+	now.holder.ended = on_restore_exit;
 	relay_freeze(true);
 	open_sockets_prepare();
 	err = write_program() ?: app_prepare() ?: hush_begin(cgroup_mount(), run.space.cgroup, false);
@@ -333,15 +347,16 @@ void carry_restore(struct keeper_request rq, json_t *args, int fd)
 	int err = 0;
 
 	(void)fd;
-	if (!carry_begin(rq, run.state == RUN_WAITING || run.state == RUN_MOVED, "images that came"))
+	if (!carry_begin(rq, run.state == RUN_WAITING || run.state == RUN_MOVED, "received images"))
 		return;
 	if (!dir || !*dir || strcmp(dir, now.dir) != 0) {
-		carry_answer_error("use the directory of recv", "no images came there");
+		carry_answer_error("use the directory that was given to recv",
+				   "no images were received in this directory");
 		return;
 	}
 	now.terms.reconnect = json_is_true(json_object_get(args, "connect"));
 	if (now.phase == TARGET_STARTED)
-		go();
+		begin_restore();
 	else if (now.holder.busy)
 		carry_to(TARGET_STARTS_ON);
 	else
@@ -354,7 +369,10 @@ void carry_restore(struct keeper_request rq, json_t *args, int fd)
 	}
 }
 
-/* Not before it is ours: a move that is undone leaves the log here as it was. */
+/*
+ * Imports the log only after this node owns the application, so that an aborted migration leaves the local
+ * log unchanged.
+ */
 static void import_log(void)
 {
 	char path[PATH_MAX + 16];
@@ -363,7 +381,8 @@ static void import_log(void)
 	ssize_t n;
 
 	if (run.opts.detach && (n = logfile_open(run.opts.name, 1)) < 0)
-		log_err("%s: its output is lost: %s", run.opts.name, strerror((int)-n));
+		log_err("%s: cannot open the log file, so the output will be lost: %s", run.opts.name,
+			strerror((int)-n));
 	snprintf(path, sizeof(path), "%s/" CARRY_LOG_FILE, now.dir);
 	fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
 	if (buf && fd >= 0 && (n = read(fd, buf, CARRY_LOG_CARRIED)) > 0)
@@ -382,7 +401,7 @@ void carry_resume(struct keeper_request rq, json_t *args, int fd)
 		keeper_ok(rq, NULL);
 		return;
 	}
-	if (now.phase == TARGET_RESUMES) { /* by a netd that is no more */
+	if (now.phase == TARGET_RESUMES) { /* repeated by a restarted netd */
 		now.rq = rq;
 		return;
 	}
@@ -395,16 +414,17 @@ void carry_resume(struct keeper_request rq, json_t *args, int fd)
 	if (!*run.home)
 		memcpy(run.home, run.here, sizeof(run.home));
 	err = relay_import(now.dir, json_object_get(now.app, "stdio"));
-	if (err < 0) /* it must run all the same: this node owns it now */
-		log_err("%s: some of its stdio was lost on the way: %s", run.opts.name, strerror(-err));
+	if (err < 0) /* resume anyway, because this node now owns the application */
+		log_err("%s: some stdio data was lost during the migration: %s", run.opts.name,
+			strerror(-err));
 	relay_freeze(false);
 	ckpt_restore_connect(&o);
 	streams_ask(STREAMS_RUNS, run.opts.name, 0, NULL, 0, NULL);
 	snprintf(now.permit, sizeof(now.permit), "%s",
 		 json_string_value(json_object_get(args, "permit")) ?: "");
 	err = worker_send(&now.holder, json_pack("{ss ss}", "do", "go", "permit", now.permit));
-	import_log(); /* what it writes from now on is behind that: nobody but us takes it */
-	if (err < 0 && err != -EPIPE) { /* or it has ended, and what it said last comes next */
+	import_log();			/* new output comes after the imported log, because only we read it */
+	if (err < 0 && err != -EPIPE) { /* -EPIPE: the worker has exited; its last message is read next */
 		carry_answer_error("try again", strerror(-err));
 		app_ended(SIGKILL);
 	}

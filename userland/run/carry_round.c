@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Rounds on the source: memory is written while the application runs, and sent, or kept for a checkpoint. CRIU must come
- * to its end before anything else: for a moment its code runs inside of the processes.
+ * Pre-copy iterations on the source node. Memory is dumped while the application runs, and is then sent or
+ * kept for a checkpoint. CRIU must always be allowed to finish first, because its parasite code briefly
+ * runs inside the processes.
  */
 #include <errno.h>
 #include <string.h>
@@ -16,13 +17,13 @@
 #include "userland/lib/log.h"
 #include "userland/run/carry_int.h"
 
-#define HELD_MS 30000  /* CRIU may hold the application so long without doing anything */
-#define END_MS	2000   /* and when nobody wants its images */
-#define NEXT_MS 660000 /* then nobody will come for the images: longer than any step there may take */
+#define HELD_MS 30000  /* how long CRIU may hold the application without progress */
+#define END_MS	2000   /* the same limit during an abort */
+#define NEXT_MS 660000 /* images are dropped after this idle time; exceeds all step timeouts */
 
-static int target = -1; /* the stream to it; -1: the round is of a checkpoint, and stays */
+static int target = -1; /* stream to the target node; -1 for a checkpoint */
 
-/* CRIU is done, or there was none. */
+/* Ends the iteration after CRIU has finished or failed to start. */
 static void finish(void)
 {
 	carry_to(CARRY_NONE);
@@ -38,7 +39,7 @@ static void drop(void)
 	carry_perf_close();
 }
 
-static void nobody_came(struct timer *t)
+static void on_idle_timeout(struct timer *t)
 {
 	(void)t;
 	if (!now.busy && now.dir[0] && run.state == RUN_RUNNING && !now.holder.busy)
@@ -47,12 +48,12 @@ static void nobody_came(struct timer *t)
 
 void carry_await_next(void)
 {
-	static struct timer timer = {.fn = nobody_came};
+	static struct timer timer = {.fn = on_idle_timeout};
 
 	loop_timer(&timer, NEXT_MS);
 }
 
-static void failed(const char *remedy, const char *text)
+static void fail_round(const char *remedy, const char *text)
 {
 	finish();
 	drop();
@@ -60,7 +61,7 @@ static void failed(const char *remedy, const char *text)
 	carry_answer_gave_up();
 }
 
-static bool sent(json_t *answer)
+static bool on_round_sent(json_t *answer)
 {
 	char path[PATH_MAX];
 
@@ -73,7 +74,7 @@ static bool sent(json_t *answer)
 	return false;
 }
 
-static void written(void)
+static void on_round_written(void)
 {
 	char path[PATH_MAX];
 	int stream = target;
@@ -82,7 +83,7 @@ static void written(void)
 	finish();
 	ckpt_round_path(path, sizeof(path), now.dir, now.rounds + 1);
 	if (stream >= 0) {
-		carry_send_dir(path, stream, sent);
+		carry_send_dir(path, stream, on_round_sent);
 		return;
 	}
 	now.rounds++;
@@ -90,29 +91,30 @@ static void written(void)
 	carry_answer_ok(json_pack("{sI}", "bytes", (json_int_t)ckpt_dir_bytes(path)));
 }
 
-static void round_said(json_t *message)
+static void on_round_message(json_t *message)
 {
 	const char *error = json_string_value(json_object_get(message, "error"));
 
 	worker_stop(&now.holder);
 	if (now.phase == SOURCE_GIVEN_UP)
-		failed("", "it was given up");
+		fail_round("", "the operation was aborted");
 	else if (error)
-		failed(target < 0 ? "it runs on; make room in the directory"
-				  : "it runs on; free memory: the images lie in /run",
-		       error);
+		fail_round(target < 0 ? "the application continues to run; free some space in the directory"
+				      : "the application continues to run; free some memory: the images are "
+					"stored in /run",
+			   error);
 	else
-		written();
+		on_round_written();
 }
 
-static void round_ended(void)
+static void on_round_exit(void)
 {
 	if (now.phase != CARRY_NONE)
-		failed("try again",
-		       now.phase == SOURCE_GIVEN_UP ? "it was given up" : "CRIU ended without a word");
+		fail_round("try again", now.phase == SOURCE_GIVEN_UP ? "the operation was aborted"
+								     : "CRIU exited unexpectedly");
 }
 
-static int start(json_t *args)
+static int start_round(json_t *args)
 {
 	_free_ pid_t *pids = space_pids(&run.space);
 	bool memory = json_is_true(json_object_get(args, "memory")), builds = false;
@@ -139,8 +141,8 @@ static int start(json_t *args)
 		ckpt_round_parent(parent, sizeof(parent), now.rounds, true);
 		json_object_set_new(order, "parent", json_string(parent));
 	}
-	now.holder.said = round_said;
-	now.holder.ended = round_ended;
+	now.holder.said = on_round_message;
+	now.holder.ended = on_round_exit;
 	carry_to(SOURCE_ROUND);
 	limit_ms = json_integer_value(json_object_get(args, "limit_ms"));
 	carry_unstick(limit_ms > 0 ? (unsigned int)limit_ms : HELD_MS, false);
@@ -157,14 +159,14 @@ void carry_round(struct keeper_request rq, json_t *args, int fd)
 		return;
 	}
 	if (fd < 0 && !json_is_true(json_object_get(args, "keep"))) {
-		carry_answer_error(NULL, "no stream came with the request");
+		carry_answer_error(NULL, "the request has no stream fd");
 		return;
 	}
 	carry_unready();
 	target = fd;
-	err = start(args);
+	err = start_round(args);
 	if (err < 0)
-		failed("give a directory on /run", strerror(-err));
+		fail_round("use a directory under /run", strerror(-err));
 }
 
 void carry_rounds_end(struct keeper_request rq)
@@ -178,7 +180,7 @@ void carry_rounds_end(struct keeper_request rq)
 	}
 	if (now.mover.busy || (now.dir[0] && !now.holder.busy)) {
 		worker_stop(&now.mover);
-		failed("", "it was given up");
+		fail_round("", "the operation was aborted");
 	}
 	keeper_ok(rq, NULL);
 }

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * CRIU that comes to no end: somebody stopped it, or it waits for a lock or a disk for ever, and all that it holds stands still
- * with it. It is told to go on, then it is killed. What it holds runs on then: its code inside of a process ends with the
- * connection to it, as after a dump.
+ * Watchdog for a hung CRIU. If CRIU is stopped, or waits forever for a lock or a disk, the application
+ * stays frozen too. The watchdog sends SIGCONT first and SIGKILL later. The application then resumes,
+ * because CRIU's parasite code exits when its connection to CRIU closes, as after a dump.
  */
 #include <fcntl.h>
 #include <signal.h>
@@ -15,18 +15,18 @@
 #include "userland/lib/log.h"
 #include "userland/run/carry_int.h"
 
-#define LOOK_MS 250
-#define WAKE_MS 1000 /* so long before its end it is told to go on */
+#define POLL_MS 250
+#define WAKE_MS 1000 /* SIGCONT is sent this long before SIGKILL */
 
 static struct {
-	unsigned int limit_ms; /* 0: nobody looks */
-	bool gives_up;	       /* nobody wants what it does */
+	unsigned int limit_ms; /* 0: the watchdog is off */
+	bool gives_up;	       /* the operation is being aborted */
 	unsigned int idle_ms;
-	unsigned long long worked; /* clock ticks of the processor */
+	unsigned long long worked; /* CRIU's CPU time in clock ticks */
 } stuck;
 
-/* What CRIU has computed so far; it does, as long as it makes progress. */
-static unsigned long long worked(pid_t criu)
+/* Returns CRIU's CPU time, which increases as long as CRIU makes progress. */
+static unsigned long long cpu_ticks(pid_t criu)
 {
 	char path[64], stat[1024] = "", *end;
 	unsigned long long user = 0, kernel = 0;
@@ -41,7 +41,7 @@ static unsigned long long worked(pid_t criu)
 	return user + kernel;
 }
 
-static void look(struct timer *t)
+static void check_progress(struct timer *t)
 {
 	_free_ pid_t *pids = stuck.limit_ms && now.holder.busy ? carry_pids() : NULL;
 	unsigned long long ticks;
@@ -52,15 +52,15 @@ static void look(struct timer *t)
 		return;
 	}
 	criu = ckpt_tracer(pids);
-	ticks = worked(criu);
-	stuck.idle_ms = ticks == stuck.worked && (criu || stuck.gives_up) ? stuck.idle_ms + LOOK_MS : 0;
+	ticks = cpu_ticks(criu);
+	stuck.idle_ms = ticks == stuck.worked && (criu || stuck.gives_up) ? stuck.idle_ms + POLL_MS : 0;
 	stuck.worked = ticks;
-	loop_timer(t, LOOK_MS);
+	loop_timer(t, POLL_MS);
 	if (stuck.idle_ms + WAKE_MS == stuck.limit_ms)
 		space_kill_workers(&run.space, SIGCONT);
 	if (stuck.idle_ms < stuck.limit_ms)
 		return;
-	log_err("%s: CRIU has done nothing for %.1f s and is killed", run.opts.name,
+	log_err("%s: CRIU has made no progress for %.1f s; killing it", run.opts.name,
 		(double)stuck.idle_ms / 1000);
 	stuck.limit_ms = 0;
 	space_kill_workers(&run.space, SIGKILL);
@@ -68,13 +68,13 @@ static void look(struct timer *t)
 
 void carry_unstick(unsigned int limit_ms, bool gives_up)
 {
-	static struct timer timer = {.fn = look};
+	static struct timer timer = {.fn = check_progress};
 
 	if (limit_ms && stuck.limit_ms && stuck.gives_up)
 		return;
 	stuck.gives_up = gives_up;
-	stuck.limit_ms = limit_ms / LOOK_MS * LOOK_MS;
+	stuck.limit_ms = limit_ms / POLL_MS * POLL_MS;
 	stuck.idle_ms = 0;
 	stuck.worked = 0;
-	loop_timer(&timer, LOOK_MS);
+	loop_timer(&timer, POLL_MS);
 }

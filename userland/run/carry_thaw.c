@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The source of a move that is given up, or of a checkpoint: the application runs on, and nothing of CRIU is left in it. */
+/*
+ * Resumes the application on the source node after an aborted migration or a checkpoint, and removes all of
+ * CRIU's changes.
+ */
 #include <signal.h>
 #include <stdlib.h>
 
@@ -17,9 +20,9 @@
 #include "userland/run/notice.h"
 #include "userland/run/relay.h"
 
-/* ---- who is stopped -------------------------------------------------------------------------------------- */
+/* ---- Stopped processes ---- */
 
-static pid_t *stopped; /* before anybody froze them: what is stopped stays so */
+static pid_t *stopped; /* processes that were stopped before the freeze and must stay stopped */
 
 void carry_note_stopped(const pid_t *pids)
 {
@@ -35,8 +38,8 @@ void carry_note_stopped(const pid_t *pids)
 }
 
 /*
- * Should CRIU be killed while it holds them, they stop instead of running on. Not ssi-init, which would pass the end of that on to what
- * was stopped before.
+ * A pending SIGSTOP keeps the processes from running if CRIU is killed while it holds them. ssi-init is
+ * skipped, because it would forward the later SIGCONT to processes that were already stopped.
  */
 void carry_stop_all(const pid_t *pids, int sig)
 {
@@ -50,16 +53,16 @@ void carry_stop_all(const pid_t *pids, int sig)
 	}
 }
 
-/* ---- nobody wants the images any more -------------------------------------------------------------------- */
+/* ---- Aborting ---- */
 
-/* CRIU is on its way to ready, or to a frozen application. */
-static bool dumps(void)
+/* Returns true while CRIU is starting or is freezing the application. */
+static bool dump_in_progress(void)
 {
 	return now.phase == SOURCE_STARTS || now.phase == SOURCE_STARTS_ON || now.phase == SOURCE_FREEZES;
 }
 
-/* Nobody wants what CRIU does any more. `rq` is answered when the application runs on. */
-static void give_up(struct keeper_request rq)
+/* Aborts the dump. `rq` is answered when the application has resumed. */
+static void abort_dump(struct keeper_request rq)
 {
 	carry_unstick(CARRY_UNDO_MS, true);
 	carry_to(SOURCE_GIVEN_UP);
@@ -70,12 +73,15 @@ void carry_asker_gone(unsigned int conn)
 {
 	if (now.rq.conn != conn)
 		return;
-	if (now.busy && dumps()) {
-		give_up(now.rq);
+	if (now.busy && dump_in_progress()) {
+		abort_dump(now.rq);
 	} else if (run.state == RUN_FROZEN && now.terms.saves && now.phase != SOURCE_UNDOES) {
 		carry_thaw(now.rq, NULL, -1);
 	} else if (carry_comes_home() && (now.phase == TARGET_STARTS || now.phase == TARGET_STARTED)) {
-		/* Who asked for the move home is gone: it is undone here, or signals would wait for ever. */
+		/*
+		 * The requester of the migration back to this node is gone. Roll it back, or signals would
+		 * be held forever.
+		 */
 		worker_stop(&now.mover);
 		carry_restore_undone();
 	}
@@ -93,18 +99,20 @@ void carry_thaw(struct keeper_request rq, json_t *args, int fd)
 		app_killed_here();
 		return;
 	}
-	if (dumps() || now.phase == SOURCE_GIVEN_UP) {
-		give_up(rq);
+	if (dump_in_progress() || now.phase == SOURCE_GIVEN_UP) {
+		abort_dump(rq);
 		return;
 	}
-	if (run.state == RUN_RUNNING || run.state == RUN_PAUSED) { /* a dump that failed ran on by itself */
+	/* a failed dump has already resumed the application */
+	if (run.state == RUN_RUNNING || run.state == RUN_PAUSED) {
 		carry_unready();
 		notice_stayed();
 		carry_rounds_end(rq);
 		return;
 	}
 	worker_stop(&now.mover);
-	carry_answer_error("", "it was given up"); /* who waits for what that did */
+	carry_answer_error("",
+			   "the operation was aborted"); /* fails the request that waited for the transfer */
 	if (!carry_begin(rq, run.state == RUN_FROZEN, "a frozen application"))
 		return;
 	now.terms.keeps = (now.terms.keeps || carry_whole()) && json_is_true(json_object_get(args, "keep"));
@@ -115,10 +123,10 @@ void carry_thaw(struct keeper_request rq, json_t *args, int fd)
 		ckpt_mark(pids);
 	ckpt_dump_undo(&o, pids);
 	if (held)
-		carry_stop_all(pids, SIGCONT); /* takes the pending stop away, while they are still held */
+		carry_stop_all(pids, SIGCONT); /* cancels the pending SIGSTOP while CRIU still holds them */
 	carry_to(SOURCE_UNDOES);
 	carry_unstick(CARRY_UNDO_MS, true);
-	/* Without CRIU, which was killed, it has nothing to undo, but would wait for ever. */
+	/* If CRIU was killed, the worker has nothing to undo and would wait forever, so stop it below. */
 	if (worker_tell(&now.holder, "undo") == 0 && held)
 		return;
 	worker_stop(&now.holder);
@@ -127,9 +135,9 @@ void carry_thaw(struct keeper_request rq, json_t *args, int fd)
 	carry_answer_ok(NULL);
 }
 
-/* ---- it runs on ------------------------------------------------------------------------------------------ */
+/* ---- Resuming ---- */
 
-/* CRIU was killed, and put nothing right behind it. */
+/* Resumes the application after CRIU was killed without cleaning up. */
 void carry_let_go(void)
 {
 	_free_ pid_t *pids = carry_pids();

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Transfers: images and rounds go to the target's keeper, or come from the source's, by a process beside us. */
+/* Transfers images and pre-copy iterations between the source and target supervisors, in a child process. */
 #include <errno.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -13,7 +13,7 @@
 #include "userland/lib/log.h"
 #include "userland/run/carry_int.h"
 
-#define PROGRESS_MS 250 /* by time: netd asks whether there is any, however slow the network */
+#define PROGRESS_MS 250 /* time-based, so that netd sees progress even on a slow network */
 
 static struct jsonline *progress_to;
 
@@ -46,7 +46,7 @@ int carry_report(struct jsonline *to, int err, uint64_t bytes, const char *error
 	return err;
 }
 
-static int send_beside(struct jsonline *to, json_t *order, int fd)
+static int send_worker(struct jsonline *to, json_t *order, int fd)
 {
 	const char *dir = json_string_value(json_object_get(order, "dir"));
 	char error[CKPT_ERROR_MAX] = "";
@@ -56,7 +56,7 @@ static int send_beside(struct jsonline *to, json_t *order, int fd)
 			    ckpt_dir_bytes(dir), error);
 }
 
-static int recv_beside(struct jsonline *to, json_t *order, int fd)
+static int recv_worker(struct jsonline *to, json_t *order, int fd)
 {
 	const char *dir = json_string_value(json_object_get(order, "dir"));
 	char error[CKPT_ERROR_MAX] = "";
@@ -72,7 +72,7 @@ static int recv_beside(struct jsonline *to, json_t *order, int fd)
 
 static carry_done_fn *mover_done;
 
-static void mover_said(json_t *message)
+static void on_transfer_message(json_t *message)
 {
 	json_t *event = json_object_get(message, "event");
 	const char *error = json_string_value(json_object_get(message, "error"));
@@ -81,20 +81,20 @@ static void mover_said(json_t *message)
 		keeper_event(json_incref(event));
 		return;
 	}
-	/* Its end is of no interest any more: it would be taken for that of what is asked next. */
+	/* Stop the worker now, or its exit would be mistaken for a failure of the next request. */
 	worker_stop(&now.mover);
 	if (!error && mover_done && mover_done(message))
 		return;
 	if (error)
-		carry_answer_error(mover_done ? "" : "look at the network between the nodes, then try again",
+		carry_answer_error(mover_done ? "" : "check the network between the nodes, then try again",
 				   error);
 	else
 		carry_answer_ok(json_copy(message));
 }
 
-static void mover_ended(void)
+static void on_transfer_exit(void)
 {
-	carry_answer_error("try again", "the transfer was killed");
+	carry_answer_error("try again", "the transfer process was killed");
 }
 
 void carry_mover(int (*fn)(struct jsonline *to, json_t *order, int fd), json_t *order, int fd,
@@ -103,8 +103,8 @@ void carry_mover(int (*fn)(struct jsonline *to, json_t *order, int fd), json_t *
 	int err;
 
 	mover_done = done;
-	now.mover.said = mover_said;
-	now.mover.ended = mover_ended;
+	now.mover.said = on_transfer_message;
+	now.mover.ended = on_transfer_exit;
 	err = worker_beside(&now.mover, fn, order, fd);
 	if (err < 0)
 		carry_answer_error("try again", strerror(-err));
@@ -112,20 +112,23 @@ void carry_mover(int (*fn)(struct jsonline *to, json_t *order, int fd), json_t *
 
 void carry_send_dir(const char *dir, int fd, carry_done_fn *done)
 {
-	carry_mover(send_beside, json_pack("{ss}", "dir", dir), fd, done);
+	carry_mover(send_worker, json_pack("{ss}", "dir", dir), fd, done);
 }
 
-static bool fd_came(int fd)
+static bool require_stream_fd(int fd)
 {
 	if (fd < 0)
-		carry_answer_error(NULL, "no stream came with the request");
+		carry_answer_error(NULL, "the request has no stream fd");
 	return fd >= 0;
 }
 
-/* ---- sending what `dump` had the stream for: all but the end goes before anybody asks ----------- */
+/* ---- Early send: all but the end of the transfer is sent before the `send` request ---- */
 
-/* "go": CRIU's images are there, "others": all is, "end": `send` was asked for. */
-static bool told(struct jsonline *from, const char *what)
+/*
+ * Waits for a command. "go" means that CRIU's images are ready, "others" that all files are, and "end" that
+ * `send` was requested.
+ */
+static bool await_command(struct jsonline *from, const char *what)
 {
 	json_t *line = NULL;
 	const char *word;
@@ -139,13 +142,13 @@ static bool told(struct jsonline *from, const char *what)
 	return is;
 }
 
-static bool may_go_on(void *arg, enum ckpt_pause before)
+static bool await_next_stage(void *arg, enum ckpt_pause before)
 {
 	(void)arg;
-	return told(progress_to, before == CKPT_OTHERS ? "others" : "end");
+	return await_command(progress_to, before == CKPT_OTHERS ? "others" : "end");
 }
 
-static int early_beside(struct jsonline *to, json_t *order, int fd)
+static int early_send_worker(struct jsonline *to, json_t *order, int fd)
 {
 	const char *dir = json_string_value(json_object_get(order, "dir"));
 	char error[CKPT_ERROR_MAX] = "";
@@ -153,17 +156,17 @@ static int early_beside(struct jsonline *to, json_t *order, int fd)
 
 	progress_to = to;
 	ckpt_warm();
-	if (!told(to, "go"))
+	if (!await_command(to, "go"))
 		return -ECANCELED;
-	err = ckpt_send(fd, dir, may_go_on, progress, (void *)"send", error);
+	err = ckpt_send(fd, dir, await_next_stage, progress, (void *)"send", error);
 	return carry_report(to, err, ckpt_dir_bytes(dir), error);
 }
 
-/* What fails before `send` asks is its answer. */
-static void early_said(json_t *message)
+/* A result that arrives before the `send` request is saved as its reply. */
+static void on_early_message(json_t *message)
 {
 	if (now.phase == SOURCE_SENDS || json_object_get(message, "event")) {
-		mover_said(message);
+		on_transfer_message(message);
 		return;
 	}
 	worker_stop(&now.mover);
@@ -171,10 +174,10 @@ static void early_said(json_t *message)
 	now.sent = json_incref(message);
 }
 
-static void early_ended(void)
+static void on_early_exit(void)
 {
 	if (now.phase == SOURCE_SENDS)
-		mover_ended();
+		on_transfer_exit();
 }
 
 void carry_send_early(int fd)
@@ -182,16 +185,16 @@ void carry_send_early(int fd)
 	json_decref(now.sent);
 	now.sent = NULL;
 	mover_done = NULL;
-	now.mover.said = early_said;
-	now.mover.ended = early_ended;
-	if (worker_beside(&now.mover, early_beside, json_pack("{ss}", "dir", now.dir), fd) < 0)
-		log_err("%s: nothing can be sent: %s", run.opts.name, strerror(errno));
+	now.mover.said = on_early_message;
+	now.mover.ended = on_early_exit;
+	if (worker_beside(&now.mover, early_send_worker, json_pack("{ss}", "dir", now.dir), fd) < 0)
+		log_err("%s: cannot start the image transfer: %s", run.opts.name, strerror(errno));
 }
 
 void carry_send(struct keeper_request rq, json_t *args, int fd)
 {
 	(void)args;
-	if (!carry_begin(rq, run.state == RUN_FROZEN && carry_whole(), "an application that was written")) {
+	if (!carry_begin(rq, run.state == RUN_FROZEN && carry_whole(), "a completed dump")) {
 		if (fd >= 0)
 			close(fd);
 		return;
@@ -202,9 +205,10 @@ void carry_send(struct keeper_request rq, json_t *args, int fd)
 	}
 	carry_to(SOURCE_SENDS);
 	if (now.sent)
-		mover_said(now.sent);
+		on_transfer_message(now.sent);
 	else if (worker_tell(&now.mover, "end") < 0)
-		carry_answer_error("try again", "no stream is there, or what was to send was killed");
+		carry_answer_error("try again",
+				   "there is no image stream, or the sending process was killed");
 }
 
 static struct {
@@ -218,7 +222,7 @@ static void unpacked(json_t *message)
 
 	worker_stop(&now.holder);
 	if (error) {
-		carry_answer_error("make room for its directories", error);
+		carry_answer_error("free some space for the data directories", error);
 		return;
 	}
 	now.rounds = unpack.upto;
@@ -227,7 +231,7 @@ static void unpacked(json_t *message)
 
 static void unpack_lost(void)
 {
-	carry_answer_error("try again", "what unpacks its directories was killed");
+	carry_answer_error("try again", "the process that unpacks the data directories was killed");
 }
 
 void carry_unpack(unsigned int upto, json_t *answer)
@@ -250,8 +254,8 @@ void carry_unpack(unsigned int upto, json_t *answer)
 		carry_answer_error("try again", strerror(-err));
 }
 
-/* The application's directories are put together beside their places as they come. */
-static bool round_came(json_t *answer)
+/* Assembles the data directories next to their final paths as each iteration arrives. */
+static bool on_round_received(json_t *answer)
 {
 	if (run.opts.n_data) {
 		carry_unpack(now.rounds + 1, answer);
@@ -261,7 +265,10 @@ static bool round_came(json_t *answer)
 	return false;
 }
 
-/* The place for what comes: one more round, or the images that make them complete. */
+/*
+ * Prepares the directory for the incoming data: another pre-copy iteration if `more` is set, otherwise the
+ * final images.
+ */
 static int recv_place(json_t *args, char *path, size_t size, bool more)
 {
 	int err = carry_take_dir(args);
@@ -281,12 +288,12 @@ void carry_recv(struct keeper_request rq, json_t *args, int fd)
 	int err;
 
 	if (!carry_begin(rq, (run.state == RUN_WAITING || run.state == RUN_MOVED) && run.space.init >= 0,
-			 "a waiting keeper")) {
+			 "a supervisor that is waiting for images")) {
 		if (fd >= 0)
 			close(fd);
 		return;
 	}
-	if (!fd_came(fd))
+	if (!require_stream_fd(fd))
 		return;
 	now.terms = carry_terms_of(args);
 	now.before = run.state;
@@ -300,9 +307,9 @@ void carry_recv(struct keeper_request rq, json_t *args, int fd)
 	carry_ahead(!more);
 	if (err < 0) {
 		close(fd);
-		carry_answer_error("give a directory on /run", strerror(-err));
+		carry_answer_error("use a directory under /run", strerror(-err));
 		return;
 	}
-	carry_mover(recv_beside, json_pack("{ss sb}", "dir", path, "more", more), fd,
-		    more ? round_came : NULL);
+	carry_mover(recv_worker, json_pack("{ss sb}", "dir", path, "more", more), fd,
+		    more ? on_round_received : NULL);
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Scopes by systemd's manager (over its private socket or the bus) or by mkdir. */
+/* Creates scopes through systemd (over its private socket or D-Bus), or with mkdir(). */
 #include "userland/run/cgroup.h"
 
 #include <errno.h>
@@ -24,9 +24,9 @@
 #define DRAIN_PATH	   MANAGER_PATH "/unit/netssi_2ddrain_2eservice"
 #define SLICE		   "ssi.slice"
 #define OWN_MOUNT	   "/run/netssi/cgroup2"
-#define JOB_TIMEOUT_US	   60000000   /* systemd may be busy: a boot, a reload of its units */
-#define APP_STOP_US	   1200000000 /* it ends with its supervisor, but for what hangs in the kernel */
-#define SUPERVISOR_STOP_US 90000000   /* as systemd gives a service */
+#define JOB_TIMEOUT_US	   60000000   /* systemd may be busy booting or reloading units */
+#define APP_STOP_US	   1200000000 /* it exits with its supervisor unless it hangs in the kernel */
+#define SUPERVISOR_STOP_US 90000000   /* systemd's default for services */
 
 static int find_mount(char *out, size_t size)
 {
@@ -84,7 +84,7 @@ static int make_scope(const char *path, pid_t pid)
 	return join(path, pid);
 }
 
-/* ---- systemd -------------------------------------------------------------------- */
+/* ---- systemd ---- */
 
 static void bus_close(sd_bus **bus)
 {
@@ -126,7 +126,10 @@ static int job_wait(sd_bus *bus, struct job *job)
 	return 0;
 }
 
-/* A unit that is to start waits for one that is being stopped, whichever comes before the other. */
+/*
+ * A unit's start waits for any stopping unit that it is ordered against, in either direction. A new scope
+ * must therefore not be ordered against a drain in progress.
+ */
 static bool is_draining(sd_bus *bus)
 {
 	_free_ char *state = NULL;
@@ -137,8 +140,8 @@ static bool is_draining(sd_bus *bus)
 }
 
 /*
- * The machine goes down: netssi-drain.service comes first, or there would be nothing left to move. Then a program has the
- * time that its supervisor has, with which it ends.
+ * At shutdown, netssi-drain.service must stop before the scope, or no application would be left to migrate.
+ * The application then exits with its supervisor, within the supervisor's stop timeout.
  */
 static int call_start_scope(sd_bus *bus, const char *unit, const char *slice, pid_t pid,
 			    sd_bus_message **reply, sd_bus_error *error)
@@ -153,9 +156,9 @@ static int call_start_scope(sd_bus *bus, const char *unit, const char *slice, pi
 		r = sd_bus_message_append(m, "ssa(sv)a(sa(sv))", unit, "fail", 7, "Description", "s",
 					  "netssi application", "Slice", "s", slice, "PIDs", "au", 1,
 					  (uint32_t)pid, "DelegateControllers", "as", 0,
-					  /* KEEPER_FROZEN_GROUP */ "CollectMode", "s", "inactive-or-failed",
-					  "TimeoutStopUSec", "t", stop_us, "Before", "as", 1,
-					  is_draining(bus) ? "shutdown.target" : DRAIN_UNIT, 0);
+					  /* delegation is for KEEPER_FROZEN_GROUP */ "CollectMode", "s",
+					  "inactive-or-failed", "TimeoutStopUSec", "t", stop_us, "Before",
+					  "as", 1, is_draining(bus) ? "shutdown.target" : DRAIN_UNIT, 0);
 	return r < 0 ? r : sd_bus_call(bus, m, JOB_TIMEOUT_US, error, reply);
 }
 
@@ -169,7 +172,7 @@ static int systemd_scope(const char *unit, const char *slice, pid_t pid)
 
 	if (r >= 0)
 		r = sd_bus_add_filter(bus, NULL, job_removed, &job);
-	if (r >= 0) /* signals are sent to those who subscribed; the private socket gets them anyway */
+	if (r >= 0) /* D-Bus requires a subscription for signals; the private socket does not */
 		sd_bus_call_method(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "Subscribe", NULL, NULL, NULL);
 	if (r >= 0)
 		r = call_start_scope(bus, unit, slice, pid, &reply, &error);
@@ -178,14 +181,14 @@ static int systemd_scope(const char *unit, const char *slice, pid_t pid)
 	if (r >= 0)
 		r = job_wait(bus, &job);
 	if (r < 0)
-		log_err("systemd did not make %s: %s; see: journalctl -b UNIT=%s", unit,
+		log_err("systemd failed to create %s: %s; see: journalctl -b UNIT=%s", unit,
 			error.message ? error.message : strerror(-r), unit);
 	return r < 0 ? r : 0;
 }
 
-/* ---- both ------------------------------------------------------------------------ */
+/* ---- With or without systemd ---- */
 
-/* Where the process really is, below the mount. */
+/* Gets the actual cgroup of the process, relative to the mount point. */
 static int scope_of(pid_t pid, char *path, size_t size)
 {
 	char file[64], line[1024];
@@ -213,7 +216,7 @@ int cgroup_scope(const char *name, pid_t pid, char *path, size_t size, uint64_t 
 	int err;
 
 	if (!cgroup_mount()) {
-		log_err("there is no cgroup2 hierarchy; mount it: mount -t cgroup2 cgroup2 /sys/fs/cgroup");
+		log_err("no cgroup2 hierarchy is mounted; run: mount -t cgroup2 cgroup2 /sys/fs/cgroup");
 		return -ENOENT;
 	}
 	snprintf(unit, sizeof(unit), "%s", app_scope(name).name);
@@ -241,7 +244,7 @@ void cgroup_remove(const char *path)
 	char dir[1200];
 
 	if (sd_booted() > 0)
-		return; /* systemd sees the last process leave */
+		return; /* systemd removes the scope when its last process exits */
 	snprintf(dir, sizeof(dir), "%s/%s/" KEEPER_FROZEN_GROUP, cgroup_mount(), path);
 	rmdir(dir);
 	snprintf(dir, sizeof(dir), "%s/%s", cgroup_mount(), path);
@@ -253,7 +256,10 @@ int cgroup_leave(const char *name)
 	char unit[128];
 
 	if (sd_booted() > 0) {
-		/* One before us may still be there: it removes large directories in the background. */
+		/*
+		 * Include the PID, because the previous supervisor's scope may still be removing large
+		 * directories in the background.
+		 */
 		snprintf(unit, sizeof(unit), "keeper-%s-%d", name, getpid());
 		return systemd_scope(app_scope(unit).name, "system.slice", getpid());
 	}

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Control groups: an application's scope ssi.slice/ssi-NAME.scope. Where
- * systemd runs it makes the scope, elsewhere it is a directory on the cgroup2
- * hierarchy (also that of a hybrid machine).
+ * Manages an application's cgroup, ssi.slice/ssi-NAME.scope. If systemd is running, it creates the scope.
+ * Otherwise the scope is a plain directory in the cgroup2 hierarchy, also on hybrid systems.
  */
 #ifndef SSI_RUN_CGROUP_H
 #define SSI_RUN_CGROUP_H
@@ -11,13 +10,16 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-/* Puts pid into NAME's scope. 0, or a negative errno after a line on stderr. */
+/* Moves `pid` into the scope of `name`. Returns 0, or -errno after printing an error. */
 int cgroup_scope(const char *name, pid_t pid, char *path, size_t size, uint64_t *id);
-/* The scope is empty: let it go. */
+/* Removes an empty scope. */
 void cgroup_remove(const char *path);
-/* Leave the caller's service or session: what it starts must outlive that. */
+/* Moves this process out of the caller's service or session, so that the application outlives it. */
 int cgroup_leave(const char *name);
-/* "/sys/fs/cgroup" or the like, mounted if need be; NULL: there is no cgroup2. */
+/*
+ * Returns the cgroup2 mount point, such as "/sys/fs/cgroup", and mounts it if necessary. Returns NULL if
+ * cgroup2 is unavailable.
+ */
 const char *cgroup_mount(void);
 
 #endif

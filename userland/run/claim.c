@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Asking this node's netd for the name; a standby asks again when netd was restarted meanwhile. */
+/* Claims the application's name from the local netd. A standby repeats the request if netd restarts. */
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>
@@ -14,14 +14,14 @@
 #include "userland/lib/netdclient.h"
 #include "userland/run/run.h"
 
-#define NETD_SOCKET RUN_DIR "/netd.sock"
-#define RETRY_MS    1000
-#define LOOK_MS	    200 /* what cannot start has ended by then */
+#define NETD_SOCKET    RUN_DIR "/netd.sock"
+#define RETRY_MS       1000
+#define START_GRACE_MS 200 /* a program that fails to start has exited by then */
 
 static struct jsonline line = {.fd = -1};
 static struct watch watch;
 static struct timer retry;
-static bool told_waiting, went;
+static bool told_waiting, started;
 
 int claim_share_name(void)
 {
@@ -34,11 +34,11 @@ int claim_share_name(void)
 		log_err("netd is not running on this node; start it: systemctl start netd");
 	else if (json_unpack(json_array_get(json_object_get(answer, "result"), 0), "{s:s}", "node", &node) <
 		 0)
-		log_err("this node is in no cluster, so nobody can share a port with it; see netctl status");
+		log_err("this node is not in a cluster, so --share cannot be used; see netctl status");
 	else if ((size_t)snprintf(run.opts.name + len, sizeof(run.opts.name) - len, "@%s", node) >=
 		 sizeof(run.opts.name) - len)
-		log_err("'%.*s' is too long together with the name of this node; choose a shorter one with "
-			"--name",
+		log_err("the name '%.*s' is too long when the node name is appended; choose a shorter one "
+			"with --name",
 			(int)len, run.opts.name);
 	else
 		err = 1;
@@ -66,7 +66,7 @@ static int netd_connect(void)
 	return err;
 }
 
-/* CMD and its arguments, for display. */
+/* Returns the command line as one string, for display. */
 static json_t *cmd_text(void)
 {
 	char text[1024] = "";
@@ -95,12 +95,12 @@ static void refused(json_t *answer)
 	const char *error = json_string_value(json_object_get(answer, "error"));
 	const char *remedy = json_string_value(json_object_get(answer, "remedy"));
 
-	run_say("error: %s%s%s", error ? error : "netd refused", remedy && *remedy ? "; " : "",
+	run_say("error: %s%s%s", error ? error : "netd refused the request", remedy && *remedy ? "; " : "",
 		remedy ? remedy : "");
 	run_end(json_integer_value(json_object_get(answer, "code")) == KEEPER_TAKEN ? RUN_TAKEN : RUN_EXIT);
 }
 
-static void take_answer(json_t *answer)
+static void handle_reply(json_t *answer)
 {
 	json_t *event = json_object_get(answer, "event"), *result = json_object_get(answer, "result");
 	const char *node = NULL;
@@ -115,7 +115,7 @@ static void take_answer(json_t *answer)
 		return;
 	}
 	if (!result) {
-		if (!went)
+		if (!started)
 			refused(answer);
 		return;
 	}
@@ -133,23 +133,23 @@ static void netd_event(struct watch *w, short revents)
 	(void)w;
 	(void)revents;
 	while (n > 0 && line.fd >= 0 && (r = jsonline_next(&line, &answer)) > 0) {
-		take_answer(answer);
+		handle_reply(answer);
 		json_decref(answer);
 	}
 	if (line.fd < 0 || (r >= 0 && (n > 0 || n == -EAGAIN)))
 		return;
 	claim_close();
-	if (went)
+	if (started)
 		return;
 	if (run.opts.standby) {
 		loop_timer(&retry, RETRY_MS);
 		return;
 	}
-	run_say("error: netd ended while %s was to start; see: journalctl -u netd", run.opts.name);
+	run_say("error: netd exited while %s was starting; see: journalctl -u netd", run.opts.name);
 	run_end(RUN_EXIT);
 }
 
-static int ask(void)
+static int send_claim(void)
 {
 	int fd = netd_connect(), err;
 	json_t *rq;
@@ -169,9 +169,9 @@ static int ask(void)
 	return 0;
 }
 
-static void ask_again(struct timer *t)
+static void retry_claim(struct timer *t)
 {
-	if (!went && ask() < 0)
+	if (!started && send_claim() < 0)
 		loop_timer(t, RETRY_MS);
 }
 
@@ -179,8 +179,8 @@ int claim_begin(void)
 {
 	int err;
 
-	retry.fn = ask_again;
-	err = ask();
+	retry.fn = retry_claim;
+	err = send_claim();
 	if (err == 0)
 		return 0;
 	if (err == -EACCES || err == -EPERM)
@@ -190,7 +190,7 @@ int claim_begin(void)
 	return RUN_EXIT;
 }
 
-static void looked(struct timer *t)
+static void on_grace_timeout(struct timer *t)
 {
 	(void)t;
 	if (run.state != RUN_EXITED)
@@ -199,10 +199,10 @@ static void looked(struct timer *t)
 
 void claim_went(void)
 {
-	static struct timer look = {.fn = looked};
+	static struct timer look = {.fn = on_grace_timeout};
 
-	went = true;
-	if (!run.opts.data_node[0]) /* else it is on its way: whoever waits hears how that ends */
-		loop_timer(&look, LOOK_MS);
+	started = true;
+	if (!run.opts.data_node[0]) /* otherwise success is reported after the migration to the data node */
+		loop_timer(&look, START_GRACE_MS);
 	follow_begin();
 }

@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * An application whose --data directories went to another node, with an earlier life of it, is started there. The way: its
- * first process waits here for the directories (init.c), and is moved; where they are, it goes on. So the supervisor is
- * here, with stdio, signals and exit status, as after any move. While their node is down it waits: a service is back when
- * its data is. Whoever puts a directory in the place of the link meanwhile has it start here.
+ * Starts an application on the node to which an earlier instance's --data directories were migrated.
+ *
+ * The application's first process starts here and waits for the directories (init.c). It is then migrated
+ * to their node, where it continues. The supervisor stays here and relays stdio, signals and the exit
+ * status, as after any migration. While that node is down the application waits, so a service comes back
+ * when its data does. If the symlink is replaced by a directory in the meantime, the application starts
+ * here.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -16,24 +19,27 @@
 #include "userland/run/run.h"
 #include "userland/run/worker.h"
 
-#define LOOK_US	     50000
-#define LOOK_LATER   1	/* s, once it is known to take long */
-#define TELL_EVERY   10 /* of these */
-#define TRIES	     30 /* a second each: the cluster may be about to see that a node is gone, or back */
+#define POLL_US	     50000
+#define SLOW_POLL_S  1	/* poll interval in seconds during a long wait */
+#define REPORT_EVERY 10 /* report waiting once per this many polls */
+#define TRIES	     30 /* one per second; the cluster may be about to detect a node failure or recovery */
 #define START_LONGER "EXTEND_TIMEOUT_USEC=60000000"
 
 static struct worker worker;
 
-/* ---- beside the supervisor, which takes part in the move ------------------------------------------ */
+/* ---- Child process, needed because the supervisor takes part in the migration ---- */
 
-static void tell(struct jsonline *to, json_t *line)
+static void send_line(struct jsonline *to, json_t *line)
 {
 	jsonline_send(to, line, NULL, 0);
 	json_decref(line);
 }
 
-/* The object of a list (`apps`, `nodes`) whose `key` is `name`: a new reference, NULL: there is none, or no netd just now. */
-static json_t *look(const char *list, const char *key, const char *name)
+/*
+ * Returns a new reference to the entry of `list` ("apps" or "nodes") whose `key` is `name`. Returns NULL if
+ * there is none or netd is unreachable.
+ */
+static json_t *find_entry(const char *list, const char *key, const char *name)
 {
 	json_t *out = NULL, *o, *found = NULL;
 	size_t i;
@@ -51,14 +57,14 @@ static json_t *look(const char *list, const char *key, const char *name)
 	return found;
 }
 
-static bool is(json_t *o, const char *key, const char *value)
+static bool field_equals(json_t *o, const char *key, const char *value)
 {
 	const char *its = json_string_value(json_object_get(o, key));
 
 	return its && strcmp(its, value) == 0;
 }
 
-static bool is_here(void)
+static bool data_is_local(void)
 {
 	struct stat st;
 
@@ -68,30 +74,37 @@ static bool is_here(void)
 	return true;
 }
 
-/* Until it runs, and the node is up, or not known any more. False: the directories are here by now. */
-static bool await(struct jsonline *to, const char *app, const char *node)
+/*
+ * Waits until the application runs and the node is up or no longer a member. Returns false if the
+ * directories have appeared on this node.
+ */
+static bool await_data_node(struct jsonline *to, const char *app, const char *node)
 {
 	for (unsigned int waited = 0;;) {
-		json_t *its = look("apps", "app", app), *there = look("nodes", "node", node);
-		bool runs = is(its, "state", "running"), down = there && !is(there, "state", "up");
+		json_t *its = find_entry("apps", "app", app), *there = find_entry("nodes", "node", node);
+		bool runs = field_equals(its, "state", "running"),
+		     down = there && !field_equals(there, "state", "up");
 
 		json_decref(its);
 		json_decref(there);
-		if (is_here())
+		if (data_is_local())
 			return false;
 		if (runs && !down)
 			return true;
-		if (down && waited++ % TELL_EVERY == 0)
-			tell(to, json_pack("{sb}", "waits", waited == 1));
+		if (down && waited++ % REPORT_EVERY == 0)
+			send_line(to, json_pack("{sb}", "waits", waited == 1));
 		if (waited)
-			sleep(LOOK_LATER);
+			sleep(SLOW_POLL_S);
 		else
-			usleep(LOOK_US);
+			usleep(POLL_US);
 	}
 }
 
-/* A new reference: {"error","remedy"}; NULL: it is done. -errno in *err: netd went away, and may have moved it. */
-static json_t *try_move(json_t *order, bool dry_run, int *err)
+/*
+ * Returns NULL on success, or a new reference to {"error","remedy"}. If *err is set to -errno, netd was
+ * unreachable and the migration may or may not have happened.
+ */
+static json_t *try_migrate(json_t *order, bool dry_run, int *err)
 {
 	json_t *args = json_copy(order), *out = NULL, *r;
 
@@ -104,7 +117,10 @@ static json_t *try_move(json_t *order, bool dry_run, int *err)
 	if (r) {
 		const char *path = json_string_value(json_object_get(r, "path")) ?: "";
 
-		/* What is wrong with a file stays so; the rest may be about a node that has just begun. */
+		/*
+		 * A blocker that names a file is permanent. Others may be caused by a node that has just
+		 * started.
+		 */
 		r = json_pack("{s:o s:O s:b}", "error",
 			      json_sprintf("%s%s%s", path, *path ? ": " : "",
 					   json_string_value(json_object_get(r, "reason")) ?: "?"),
@@ -114,7 +130,7 @@ static json_t *try_move(json_t *order, bool dry_run, int *err)
 	return r;
 }
 
-static int move(struct jsonline *to, json_t *order, int fd)
+static int migrate_worker(struct jsonline *to, json_t *order, int fd)
 {
 	const char *app = json_string_value(json_object_get(order, "app"));
 	const char *node = json_string_value(json_object_get(order, "node"));
@@ -125,51 +141,50 @@ static int move(struct jsonline *to, json_t *order, int fd)
 	for (int i = 0; i < TRIES; i++) {
 		json_decref(error);
 		if (i)
-			sleep(LOOK_LATER);
-		if (!await(to, app, node)) {
-			tell(to, json_pack("{sb}", "here", 1));
+			sleep(SLOW_POLL_S);
+		if (!await_data_node(to, app, node)) {
+			send_line(to, json_pack("{sb}", "here", 1));
 			return 0;
 		}
-		error = try_move(order, true, &err);
+		error = try_migrate(order, true, &err);
 		if (!error && !err)
-			error = try_move(order, false, &err);
+			error = try_migrate(order, false, &err);
 		if ((!error && !err) || json_is_true(json_object_get(error, "final")))
 			break;
 	}
 	if (err < 0 && !error)
-		error = json_pack("{ss}", "error", "netd went away");
-	tell(to, error ? error : json_object());
+		error = json_pack("{ss}", "error", "the connection to netd was lost");
+	send_line(to, error ? error : json_object());
 	return 0;
 }
 
-/* ---- the supervisor --------------------------------------------------------------------------------- */
+/* ---- Supervisor ---- */
 
 static void failed(const char *error, const char *remedy)
 {
 	const char *dir = run.opts.data[0];
 
-	run_say("error: %s went to %s, and %s cannot start there: %s%s%s; to start here, with what was in it "
-		"before: "
-		"rm %s; mv %s.moved %s",
+	run_say("error: %s was migrated to %s, and %s cannot start there: %s%s%s; to start on this "
+		"node with the old contents: rm %s; mv %s.moved %s",
 		dir, run.opts.data_node, run.opts.name, error, *remedy ? "; " : "", remedy, dir, dir, dir);
 	run_end(RUN_EXIT);
 }
 
-static void waits(bool first)
+static void report_waiting(bool first)
 {
 	if (first)
-		run_say("%s is not up: %s waits for it", run.opts.data_node, run.opts.name);
+		run_say("node %s is not up; %s is waiting for it", run.opts.data_node, run.opts.name);
 	run_report();
 	notify_pass(START_LONGER, strlen(START_LONGER));
 }
 
-static void said(json_t *answer)
+static void on_worker_message(json_t *answer)
 {
 	const char *error = json_string_value(json_object_get(answer, "error"));
 	json_t *still = json_object_get(answer, "waits");
 
 	if (still) {
-		waits(json_is_true(still));
+		report_waiting(json_is_true(still));
 		return;
 	}
 	worker_stop(&worker);
@@ -181,10 +196,10 @@ static void said(json_t *answer)
 	}
 }
 
-static void ended(void)
+static void on_worker_exit(void)
 {
 	if (run.opts.data_node[0])
-		failed("who asked for it was killed", "try again");
+		failed("the process that requested the migration was killed", "try again");
 }
 
 void follow_begin(void)
@@ -193,10 +208,10 @@ void follow_begin(void)
 
 	if (!run.opts.data_node[0])
 		return;
-	run_say("%s is on %s: %s starts there", run.opts.data[0], run.opts.data_node, run.opts.name);
-	worker.said = said;
-	worker.ended = ended;
-	err = worker_beside(&worker, move,
+	run_say("%s is on %s; starting %s there", run.opts.data[0], run.opts.data_node, run.opts.name);
+	worker.said = on_worker_message;
+	worker.ended = on_worker_exit;
+	err = worker_beside(&worker, migrate_worker,
 			    json_pack("{ss ss}", "app", run.opts.name, "node", run.opts.data_node),
 			    open("/dev/null", O_RDWR | O_CLOEXEC));
 	if (err < 0)

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The application stands still and goes on, by the control group's freezer: unlike SIGSTOP nobody inside sees it, and a
- * process can neither miss it nor undo it. Its processes go into a group of their own below the scope for that time,
- * since PID 1 serves requests, and what they hold goes on living in the kernel: connections are acknowledged until
- * their buffers are full.
+ * Pauses the application with the cgroup freezer. Unlike SIGSTOP, this is invisible to the application, and
+ * a process can neither miss nor undo it. The processes are moved into a child cgroup of the scope, because
+ * PID 1 must keep serving requests. Their sockets stay active in the kernel: TCP acknowledges data until
+ * the buffers are full.
  */
 #include "userland/run/freeze.h"
 
@@ -24,10 +24,10 @@
 #include "userland/run/run.h"
 
 #define STEP_US	   5000
-#define GATHER_MAX 200 /* looks for processes that were forked meanwhile */
-#define STILL_MAX  400 /* looks whether all stand still: 2 s */
+#define GATHER_MAX 200 /* maximum scans for newly forked processes */
+#define STILL_MAX  400 /* maximum polls until all processes are frozen (2 s) */
 #define SEIZE_US   500
-#define SEIZE_MAX  4000 /* looks whether CRIU holds all: 2 s */
+#define SEIZE_MAX  4000 /* maximum polls until CRIU has seized all processes (2 s) */
 
 static int write_to(const char *cgroup, const char *file, const char *text)
 {
@@ -46,7 +46,7 @@ static int move_to(const char *cgroup, pid_t pid)
 
 	snprintf(text, sizeof(text), "%d", pid);
 	err = write_to(cgroup, "cgroup.procs", text);
-	return err == -ESRCH ? 0 : err; /* it ended */
+	return err == -ESRCH ? 0 : err; /* the process has exited */
 }
 
 static bool has(const pid_t *pids, pid_t pid)
@@ -56,8 +56,11 @@ static bool has(const pid_t *pids, pid_t pid)
 	return pids && *pids;
 }
 
-/* What is in the group forks no more: once a look finds nobody new, all are in. */
-static int gather(const char *cgroup)
+/*
+ * Moves all processes into the frozen cgroup. Frozen processes cannot fork, so the work is done when a scan
+ * finds no new process.
+ */
+static int move_all_into(const char *cgroup)
 {
 	_free_ pid_t *before = NULL;
 
@@ -78,7 +81,7 @@ static int gather(const char *cgroup)
 	return -EBUSY;
 }
 
-static bool stands_still(const char *cgroup)
+static bool cgroup_is_frozen(const char *cgroup)
 {
 	char path[1400], text[128] = "";
 	_close_ int fd = -1;
@@ -88,7 +91,7 @@ static bool stands_still(const char *cgroup)
 	return fd >= 0 && read(fd, text, sizeof(text) - 1) > 0 && strstr(text, "frozen 1");
 }
 
-static void scatter(const char *cgroup)
+static void thaw_cgroup(const char *cgroup)
 {
 	_free_ pid_t *pids = space_pids(&run.space);
 	char path[1400];
@@ -109,18 +112,18 @@ static int freeze_all(const char *cgroup)
 	snprintf(path, sizeof(path), "%s/%s", cgroup_mount(), cgroup);
 	if (mkdir(path, 0755) < 0 && errno != EEXIST)
 		return -errno;
-	err = write_to(cgroup, "cgroup.freeze", "1") ?: gather(cgroup);
-	for (int i = 0; err == 0 && !stands_still(cgroup); i++) {
+	err = write_to(cgroup, "cgroup.freeze", "1") ?: move_all_into(cgroup);
+	for (int i = 0; err == 0 && !cgroup_is_frozen(cgroup); i++) {
 		if (i >= STILL_MAX)
 			err = -EBUSY;
 		usleep(STEP_US);
 	}
 	if (err < 0)
-		scatter(cgroup);
+		thaw_cgroup(cgroup);
 	return err;
 }
 
-static const char *group(void)
+static const char *frozen_cgroup(void)
 {
 	static char cgroup[256];
 
@@ -140,29 +143,31 @@ void freeze_app(struct keeper_request rq, json_t *args, int fd)
 	}
 	if (!carry_begin(rq, run.state == RUN_RUNNING, "a running application"))
 		return;
-	err = freeze_all(group());
+	err = freeze_all(frozen_cgroup());
 	if (err < 0) {
 		carry_answer_error(
-			"it runs on; try again, `ps -o pid,stat,wchan,comm` shows what waits in state D",
-			err == -EBUSY ? "its processes do not all come to a halt" : strerror(-err));
+			"the application continues to run; try again, or find processes in state D with `ps "
+			"-o pid,stat,wchan,comm`",
+			err == -EBUSY ? "not all processes of the application could be frozen"
+				      : strerror(-err));
 		return;
 	}
 	run.state = RUN_PAUSED;
 	carry_answer_ok(NULL);
 }
 
-static bool undo(void)
+static bool unpause(void)
 {
 	if (run.state != RUN_PAUSED)
 		return false;
-	scatter(group());
+	thaw_cgroup(frozen_cgroup());
 	run.state = RUN_RUNNING;
 	return true;
 }
 
 void freeze_over(void)
 {
-	if (undo())
+	if (unpause())
 		keeper_event(json_pack("{ss ss}", "kind", "unpaused", "state", run_state_name(run.state)));
 }
 
@@ -170,14 +175,14 @@ void freeze_thaw(struct keeper_request rq, json_t *args, int fd)
 {
 	(void)args;
 	(void)fd;
-	undo();
+	unpause();
 	if (run.state == RUN_RUNNING)
 		keeper_ok(rq, NULL);
 	else
-		keeper_error(rq, "try again", "it is %s", run_state_name(run.state));
+		keeper_error(rq, "try again", "the application is in state %s", run_state_name(run.state));
 }
 
-/* ---- for a moment, before a dump ------------------------------------------------------------- */
+/* ---- Brief freeze before a dump ---- */
 
 static bool still;
 
@@ -189,22 +194,22 @@ void freeze_still(struct keeper_request rq, json_t *args, int fd)
 	(void)fd;
 	if (!carry_begin(rq, run.state == RUN_RUNNING, "a running application"))
 		return;
-	err = freeze_all(group());
+	err = freeze_all(frozen_cgroup());
 	still = err == 0;
 	if (still)
 		carry_answer_ok(NULL);
 	else
-		carry_answer_error("it runs on; try again", strerror(-err));
+		carry_answer_error("the application continues to run; try again", strerror(-err));
 }
 
 void freeze_still_end(void)
 {
 	if (still)
-		scatter(group());
+		thaw_cgroup(frozen_cgroup());
 	still = false;
 }
 
-/* A thread that the freezer holds can be taken by CRIU, but not do what that asks of it. */
+/* CRIU can seize a thread in a frozen cgroup, but the thread must be thawed before it can run CRIU's code. */
 void freeze_seized(void)
 {
 	_free_ pid_t *pids = still ? space_pids(&run.space) : NULL;

@@ -1,18 +1,19 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* `netctl freeze` and `thaw`: an application that stands still until it is told to go on. */
+/* Pauses and resumes an application for `netctl freeze` and `netctl thaw`. */
 #ifndef SSI_RUN_FREEZE_H
 #define SSI_RUN_FREEZE_H
 
 #include "userland/run/keeper.h"
 
-/* running -> paused, all of it or nothing; and back. */
+/* Handlers of `pause`, which freezes all processes or none, and of `unpause`. */
 keeper_op_fn freeze_app, freeze_thaw;
-/* It goes on, if it was paused, since it is to end; netd is told. */
+/* Resumes a paused application so that it can exit, and notifies netd. */
 void freeze_over(void);
 
 /*
- * For a moment, before it is dumped: it counts as running. seized: CRIU was told to begin; goes on when that holds all of
- * it. end: whatever became of it.
+ * Brief freeze before a dump, during which the state remains "running". freeze_seized() is called after
+ * CRIU was told to begin, and thaws the cgroup once CRIU has seized all processes. freeze_still_end() thaws
+ * it unconditionally.
  */
 keeper_op_fn freeze_still;
 void freeze_seized(void);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See health.h. What a look does: health_probe.c. */
+/* Schedules health probes and acts on their results; see health.h. The probes are in health_probe.c. */
 #include "userland/run/health.h"
 
 #include <fcntl.h>
@@ -19,27 +19,28 @@
 #include "userland/run/keeper.h"
 #include "userland/run/run.h"
 
-#define START_MS   60000 /* so long a program may take until it serves for the first time */
-#define ASIDE_MS   3000	 /* after a request of a move: the next step may come */
-#define TERM_MS	   5000	 /* to end by itself */
-#define GONE_TRIES 2000	 /* of a millisecond */
+#define START_MS   60000 /* startup grace period until the first successful check */
+#define SUSPEND_MS 3000	 /* pause after a migration request, because another may follow */
+#define TERM_MS	   5000	 /* time between SIGTERM and SIGKILL */
+#define GONE_TRIES 2000	 /* 1 ms each */
 #define WHY_MAX	   256
 
 enum verdict { VERDICT_NONE, VERDICT_OK, VERDICT_FAILING, VERDICT_ENDED };
 
-static void look(struct timer *t);
-static void too_late(struct timer *t);
-static void kill_it(struct timer *t);
+static void start_probe(struct timer *t);
+static void on_probe_timeout(struct timer *t);
+static void on_kill_timeout(struct timer *t);
 
-static struct timer next = {.fn = look}, limit = {.fn = too_late}, killer = {.fn = kill_it};
+static struct timer next = {.fn = start_probe}, limit = {.fn = on_probe_timeout},
+		    killer = {.fn = on_kill_timeout};
 static struct {
 	enum verdict verdict;
-	int failures;	       /* in a row */
-	int64_t running_since; /* loop time; 0: it does not run here */
+	int failures;	       /* consecutive failures */
+	int64_t running_since; /* loop time; 0 if not running on this node */
 	int64_t aside_until;
-	pid_t probe;	     /* inside; 0: none */
-	struct watch output; /* of that */
-	char said[4096];     /* ... the end of it */
+	pid_t probe;	     /* PID in the application's namespace, or 0 */
+	struct watch output; /* the probe's stdout and stderr */
+	char said[4096];     /* tail of the probe's output */
 	size_t len;
 	bool end_wanted;
 } health = {.output = {.fd = -1}};
@@ -54,7 +55,7 @@ json_t *health_json(void)
 	return o;
 }
 
-static void tell(enum verdict verdict, const char *why)
+static void set_verdict(enum verdict verdict, const char *why)
 {
 	if (health.verdict == verdict)
 		return;
@@ -63,9 +64,9 @@ static void tell(enum verdict verdict, const char *why)
 			       jsonline_string(why, WHY_MAX)));
 }
 
-/* ---- one look ---------------------------------------------------------------------------------- */
+/* ---- Running one probe ---- */
 
-/* A space_fn. fds: where it may say what is wrong. */
+/* A space_fn. fds[0] receives the probe's output. */
 static int probe_main(const char *blob, const int *fds, int n)
 {
 	int null = open("/dev/null", O_RDWR);
@@ -81,8 +82,11 @@ static int probe_main(const char *blob, const int *fds, int n)
 	return health_probe(&run.opts);
 }
 
-/* Whatever it writes, it must not wait for us; false: there is no more just now. */
-static bool hear(void)
+/*
+ * Reads the probe's output, keeping only the tail, so that the probe never blocks. Returns false if no data
+ * is available.
+ */
+static bool read_probe_output(void)
 {
 	char text[1024];
 	ssize_t n = read(health.output.fd, text, sizeof(text));
@@ -100,17 +104,17 @@ static bool hear(void)
 static void on_output(struct watch *w, short revents)
 {
 	(void)revents;
-	if (!hear())
-		loop_unwatch(w); /* else it would be told of the end again and again */
+	if (!read_probe_output())
+		loop_unwatch(w); /* otherwise poll() would keep reporting EOF */
 }
 
-/* The last line that it wrote. */
-static void last_words(char why[WHY_MAX])
+/* Gets the last line of the probe's output. */
+static void last_output_line(char why[WHY_MAX])
 {
 	char *text = health.said, *line;
 
-	for (int kb = 0; kb < 64 && hear(); kb++)
-		; /* a pipe holds no more */
+	for (int kb = 0; kb < 64 && read_probe_output(); kb++)
+		; /* a pipe holds at most 64 KiB */
 	text[health.len] = '\0';
 	for (size_t len = strlen(text); len && strchr(" \r\n", text[len - 1]);)
 		text[--len] = '\0';
@@ -128,13 +132,16 @@ static void forget_probe(void)
 	health.probe = 0;
 }
 
-/* Gone when this returns, with its connection: the next request may look for one. */
+/*
+ * Kills the probe and waits until it and its connection are gone, because the next request may check for
+ * open connections.
+ */
 static void stop_probe(void)
 {
 	pid_t pid = health.probe;
 
 	forget_probe();
-	/* Right after its start it is in no group of its own. */
+	/* Right after its start, the probe has no process group of its own yet. */
 	for (int i = 0; pid && i < GONE_TRIES; i++) {
 		if (space_kill(&run.space, -pid, SIGKILL) < 0 && space_kill(&run.space, pid, SIGKILL) < 0)
 			break;
@@ -144,19 +151,19 @@ static void stop_probe(void)
 
 static void end_unhealthy(const char *why);
 
-static void conclude(bool serves, const char *why)
+static void record_result(bool serves, const char *why)
 {
 	run.opts.health.served |= serves;
-	health.end_wanted &= !serves; /* it has taken the signal otherwise */
-	if (health.end_wanted) {      /* how long its end may take says who wants it */
+	health.end_wanted &= !serves; /* the application handled the signal without exiting */
+	if (health.end_wanted) {      /* the sender of the signal decides how long the shutdown may take */
 		loop_timer(&next, run.opts.health.interval_ms);
 		return;
 	}
 	health.failures = serves ? 0 : health.failures + 1;
 	if (serves)
-		tell(VERDICT_OK, "");
+		set_verdict(VERDICT_OK, "");
 	else
-		tell(VERDICT_FAILING, why);
+		set_verdict(VERDICT_FAILING, why);
 	if (health.failures >= run.opts.health.failures &&
 	    (run.opts.health.served || loop_now_ms() - health.running_since > START_MS))
 		end_unhealthy(why);
@@ -164,7 +171,7 @@ static void conclude(bool serves, const char *why)
 		loop_timer(&next, run.opts.health.interval_ms);
 }
 
-/* A command of the user's may end with any number. */
+/* Only built-in probes can report HEALTH_UNKNOWN, because a user's command may exit with any status. */
 static bool is_unknown(int status)
 {
 	const char *path, *why;
@@ -180,30 +187,30 @@ bool health_child_ended(pid_t pid, int status)
 
 	if (!health.probe || pid != health.probe)
 		return false;
-	last_words(why);
+	last_output_line(why);
 	forget_probe();
 	if (is_unknown(status))
 		loop_timer(&next, run.opts.health.interval_ms);
 	else if (*why || !WIFEXITED(status))
-		conclude(status == 0, why);
+		record_result(status == 0, why);
 	else {
-		snprintf(why, sizeof(why), "its check ended with %d", WEXITSTATUS(status));
-		conclude(status == 0, why);
+		snprintf(why, sizeof(why), "the health check exited with status %d", WEXITSTATUS(status));
+		record_result(status == 0, why);
 	}
 	return true;
 }
 
-static void too_late(struct timer *t)
+static void on_probe_timeout(struct timer *t)
 {
 	char why[WHY_MAX];
 
 	(void)t;
 	stop_probe();
-	snprintf(why, sizeof(why), "no answer within %.3g s", run.opts.health.timeout_ms / 1000.0);
-	conclude(false, why);
+	snprintf(why, sizeof(why), "no response within %.3g s", run.opts.health.timeout_ms / 1000.0);
+	record_result(false, why);
 }
 
-static bool may_look(void)
+static bool may_probe(void)
 {
 	if (run.state != RUN_RUNNING || run.opts.data_node[0]) {
 		health.running_since = 0;
@@ -211,23 +218,23 @@ static bool may_look(void)
 	}
 	if (!health.running_since)
 		health.running_since = loop_now_ms();
-	if (!run.main_pid) /* what a look starts must not take the pid that CMD is to have inside */
+	if (!run.main_pid) /* a probe must not take the PID that is reserved for CMD */
 		app_find_pids();
 	return run.main_pid && !now.busy && loop_now_ms() >= health.aside_until;
 }
 
-static void look(struct timer *t)
+static void start_probe(struct timer *t)
 {
 	int out[2];
 	pid_t pid;
 
-	if (!may_look() || pipe2(out, O_CLOEXEC) < 0) {
+	if (!may_probe() || pipe2(out, O_CLOEXEC) < 0) {
 		loop_timer(t, run.opts.health.interval_ms);
 		return;
 	}
 	pid = space_run(&run.space, probe_main, NULL, &out[1], 1, SPACE_APART);
 	close(out[1]);
-	fcntl(out[0], F_SETFL, O_NONBLOCK); /* our end */
+	fcntl(out[0], F_SETFL, O_NONBLOCK); /* the read end only */
 	health.output = (struct watch){.fd = out[0], .events = POLLIN, .fn = on_output};
 	health.len = 0;
 	loop_watch(&health.output);
@@ -246,7 +253,7 @@ void health_begin(void)
 		loop_timer(&next, run.opts.health.interval_ms);
 }
 
-/* ---- what others do to it -------------------------------------------------------------------------- */
+/* ---- External events ---- */
 
 void health_request(const char *op)
 {
@@ -255,11 +262,11 @@ void health_request(const char *op)
 	for (size_t i = 0; i < sizeof(harmless) / sizeof(*harmless); i++)
 		if (!strcmp(op, harmless[i]))
 			return;
-	health.aside_until = loop_now_ms() + ASIDE_MS;
+	health.aside_until = loop_now_ms() + SUSPEND_MS;
 	if (!health.probe)
 		return;
 	stop_probe();
-	loop_timer(&next, ASIDE_MS);
+	loop_timer(&next, SUSPEND_MS);
 }
 
 void health_end_wanted(void)
@@ -268,9 +275,9 @@ void health_end_wanted(void)
 	again_forget();
 }
 
-/* ---- the end ------------------------------------------------------------------------------------------ */
+/* ---- Terminating an unhealthy application ---- */
 
-static void kill_it(struct timer *t)
+static void on_kill_timeout(struct timer *t)
 {
 	(void)t;
 	if (run.state == RUN_RUNNING)
@@ -279,9 +286,9 @@ static void kill_it(struct timer *t)
 
 static void end_unhealthy(const char *why)
 {
-	run_say("%s does not serve: %s, %d times in a row; it is ended%s", run.opts.name, why,
-		health.failures, run.opts.detach ? " and started again" : "");
-	tell(VERDICT_ENDED, why);
+	run_say("%s is unhealthy: %s, %d times in a row; it will be terminated%s", run.opts.name, why,
+		health.failures, run.opts.detach ? " and restarted" : "");
+	set_verdict(VERDICT_ENDED, why);
 	if (run.opts.detach)
 		again_prepare();
 	space_kill(&run.space, MAIN_PID, SIGTERM);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The health of the application that this supervisor has: asked by --health while it runs here. One that does not serve is
- * ended with all that it started, as a failure: so its service manager starts it again, or a standby takes its name; one that was
- * started with --detach begins anew by itself.
+ * Health checks (--health) for the application while it runs on this node. An unhealthy application is
+ * killed with all its processes and reported as failed, so that its service manager restarts it or a
+ * standby takes over its name. An application started with --detach is restarted by ssi-run itself.
  */
 #ifndef SSI_RUN_HEALTH_H
 #define SSI_RUN_HEALTH_H
@@ -11,17 +11,22 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-/* From now on; while the program does not run here, or stands still, nobody asks. */
+/*
+ * Starts the periodic checks. They are skipped while the application is frozen or not running on this node.
+ */
 void health_begin(void);
-/* netd wants something of this kind: a move or a checkpoint may have begun, which a connection would disturb. */
+/*
+ * Called for each request from netd. Suspends the checks if `op` may be part of a migration or checkpoint,
+ * which a probe's connection would disturb.
+ */
 void health_request(const char *op);
-/* Somebody ends the program: it is not to begin anew. */
+/* Notes that the application is being terminated on purpose and must not be restarted. */
 void health_end_wanted(void);
-/* A child of the application's PID 1 ended: was it a look at its health? */
+/* Called when a child of PID 1 exits. Returns true if the child was a health probe. */
 bool health_child_ended(pid_t pid, int status);
-/* The wait status by which others hear of the end of the application. */
+/* Returns the wait status to report for the application, which is a failure if it was killed as unhealthy. */
 int health_ended_as(int status);
-/* As the hello and events have it; NULL: nobody asks. */
+/* Returns the "health" object for the hello and for events, or NULL without --health. */
 json_t *health_json(void);
 
 #endif

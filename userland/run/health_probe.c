@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* tcp: the program accepts a connection. http: ... and answers with a status from 200 to 399. Else a command that ends with 0. See health_probe.h. */
+/*
+ * Health probes. A tcp probe passes if the application accepts a connection, an http probe if it also
+ * responds with a status from 200 to 399, and a command probe if the command exits with 0.
+ */
 #include "userland/run/health_probe.h"
 
 #include <errno.h>
@@ -15,16 +18,16 @@
 #include "userland/lib/cleanup.h"
 #include "userland/lib/netdclient.h"
 
-#define LISTENS 0x0a /* TCP_LISTEN, as the kernel's table writes it */
+#define LISTENS 0x0a /* TCP_LISTEN as shown in /proc/net/tcp */
 
 struct place {
 	struct sockaddr_storage addr;
 	socklen_t len;
-	const char *table; /* of the kernel, in which it stands */
-	bool local;	   /* on the loopback: whether the cluster lets this node speak does not matter */
+	const char *table; /* /proc/net file that lists the listener */
+	bool local;	   /* loopback address, reachable without a lease */
 };
 
-/* ---- where it listens ------------------------------------------------------------------------- */
+/* ---- Finding the listener ---- */
 
 static void set_place(struct place *p, const uint32_t *words, int n, int port)
 {
@@ -45,7 +48,10 @@ static void set_place(struct place *p, const uint32_t *words, int n, int port)
 	p->local = IN6_IS_ADDR_LOOPBACK(&v6->sin6_addr);
 }
 
-/* The first listener of the port in the kernel's table; words: of an address there. */
+/*
+ * Finds the first listener on `port` in the /proc/net file `table`. `words` is the address length in 32-bit
+ * words.
+ */
 static bool find_listener(const char *table, int words, int port, struct place *out)
 {
 	FILE *f = fopen(table, "re");
@@ -69,10 +75,10 @@ static bool find_listener(const char *table, int words, int port, struct place *
 	return found;
 }
 
-/* ---- the network ------------------------------------------------------------------------------ */
+/* ---- TCP and HTTP probes ---- */
 
-/* Without a lease nothing of this node leaves with a cluster address: that is no fault of the application. */
-static bool may_speak(void)
+/* Without a lease this node cannot send from a VIP, so a failed connection is not the application's fault. */
+static bool node_has_lease(void)
 {
 	json_t *answer = NULL, *status;
 	bool may;
@@ -91,8 +97,8 @@ static int unhealthy(const char *what, int port, const char *why)
 	return 1;
 }
 
-/* Closed at once and without a trace: a connection that lingers would stand against a move. */
-static int call(const struct place *p)
+/* Connects with a zero linger time, because a connection that lingers after close() would block migration. */
+static int connect_no_linger(const struct place *p)
 {
 	const struct linger none = {.l_onoff = 1};
 	int fd = socket(p->addr.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -106,21 +112,21 @@ static int call(const struct place *p)
 	return -errno;
 }
 
-/* Who listens on :: is at 127.0.0.1, too, and only there where IPv6 is switched off. */
-static int call_loopback(struct place *p)
+/* A listener on :: is also reachable at 127.0.0.1, which is the only way if IPv6 is disabled. */
+static int connect_with_fallback(struct place *p)
 {
 	struct sockaddr_in6 *v6 = (void *)&p->addr;
-	int fd = call(p), mapped;
+	int fd = connect_no_linger(p), mapped;
 
 	if (fd >= 0 || p->addr.ss_family != AF_INET6 || !IN6_IS_ADDR_LOOPBACK(&v6->sin6_addr))
 		return fd;
 	v6->sin6_addr = (struct in6_addr){.s6_addr = {[10] = 0xff, [11] = 0xff, [12] = 127, [15] = 1}};
-	mapped = call(p);
+	mapped = connect_no_linger(p);
 	return mapped >= 0 ? mapped : fd;
 }
 
-/* Is our connection still where the kernel keeps those that nobody has accepted? They have no inode. */
-static bool waits(const struct place *p, int port, int own_port)
+/* Returns true if our connection is still in the accept queue. Such sockets have no inode. */
+static bool in_accept_queue(const struct place *p, int port, int own_port)
 {
 	FILE *f = fopen(p->table, "re");
 	unsigned int at, from;
@@ -137,19 +143,23 @@ static bool waits(const struct place *p, int port, int own_port)
 	return found;
 }
 
-/* The kernel takes connections for a program that hangs. Who waits too long is killed by the supervisor. */
+/*
+ * Waits for accept(), because the kernel completes handshakes even for a hung program. The supervisor kills
+ * the probe on timeout.
+ */
 static void await_accept(int fd, const struct place *p, int port)
 {
-	struct sockaddr_in6 own = {0}; /* the port is at the same place for IPv4 */
+	struct sockaddr_in6 own = {0}; /* the port has the same offset for IPv4 */
 	socklen_t len = sizeof(own);
 
 	if (getsockname(fd, (struct sockaddr *)&own, &len) < 0)
 		return;
-	for (useconds_t us = 1000; waits(p, port, ntohs(own.sin6_port)); us = us < 100000 ? 2 * us : us)
+	for (useconds_t us = 1000; in_accept_queue(p, port, ntohs(own.sin6_port));
+	     us = us < 100000 ? 2 * us : us)
 		usleep(us);
 }
 
-static int ask_http(int fd, int port, const char *path)
+static int probe_http(int fd, int port, const char *path)
 {
 	char line[256] = "", text[64];
 	size_t len = 0;
@@ -163,40 +173,42 @@ static int ask_http(int fd, int port, const char *path)
 	       (n = read(fd, line + len, sizeof(line) - 1 - len)) > 0)
 		len += (size_t)n;
 	if (sscanf(line, "HTTP/%*d.%*d %d", &status) != 1)
-		return unhealthy("http", port, len ? "the answer is not HTTP" : "closed without an answer");
+		return unhealthy("http", port,
+				 len ? "the response is not HTTP"
+				     : "the connection was closed without a response");
 	if (status >= 200 && status < 400)
 		return 0;
 	snprintf(text, sizeof(text), "status %d", status);
 	return unhealthy("http", port, text);
 }
 
-static int ask_port(enum health_kind kind, int port, const char *path)
+static int probe_port(enum health_kind kind, int port, const char *path)
 {
 	const char *name = kind == HEALTH_TCP ? "tcp" : "http";
 	_close_ int fd = -1;
 	struct place p;
 
 	if (!find_listener("/proc/net/tcp", 1, port, &p) && !find_listener("/proc/net/tcp6", 4, port, &p))
-		return unhealthy(name, port, "nobody listens");
-	fd = call_loopback(&p);
+		return unhealthy(name, port, "no process is listening");
+	fd = connect_with_fallback(&p);
 	if (fd < 0)
-		return !p.local && !may_speak() ? HEALTH_UNKNOWN : unhealthy(name, port, strerror(-fd));
+		return !p.local && !node_has_lease() ? HEALTH_UNKNOWN : unhealthy(name, port, strerror(-fd));
 	if (kind == HEALTH_HTTP)
-		return ask_http(fd, port, path);
+		return probe_http(fd, port, path);
 	await_accept(fd, &p, port);
 	return 0;
 }
 
-/* ---- a command -------------------------------------------------------------------------------- */
+/* ---- Command probes ---- */
 
-/* As the application: it must not be a way to become another user. */
-static int ask_command(const struct run_opts *o)
+/* Runs the command as the application's user, so that it cannot be used to gain privileges. */
+static int probe_command(const struct run_opts *o)
 {
 	const struct passwd *pw = o->uid ? getpwuid(o->uid) : NULL;
 
 	if (o->uid && ((pw ? initgroups(pw->pw_name, o->gid) : setgroups(0, NULL)) < 0 ||
 		       setgid(o->gid) < 0 || setuid(o->uid) < 0)) {
-		perror("cannot become its user");
+		perror("cannot switch to the application's user");
 		return 1;
 	}
 	if (chdir(o->cwd) < 0 && chdir("/") < 0)
@@ -212,5 +224,5 @@ int health_probe(const struct run_opts *o)
 	int port;
 	enum health_kind kind = health_kind(o->health.what, &port, &path, &why);
 
-	return kind == HEALTH_COMMAND ? ask_command(o) : ask_port(kind, port, path);
+	return kind == HEALTH_COMMAND ? probe_command(o) : probe_port(kind, port, path);
 }

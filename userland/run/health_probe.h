@@ -1,14 +1,17 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* One look at an application: a process of its own in the application's namespaces, which is no part of it and never moves. */
+/*
+ * A health probe is a separate process in the application's namespaces. It is not part of the application
+ * and is never migrated.
+ */
 #ifndef SSI_RUN_HEALTH_PROBE_H
 #define SSI_RUN_HEALTH_PROBE_H
 
 #include "userland/run/opts.h"
 
-/* Exit status of a look that tells nothing: this node may not speak for its addresses just then. */
+/* Exit status of an inconclusive probe: this node currently has no lease for the VIPs. */
 #define HEALTH_UNKNOWN 75
 
-/* Returns the exit status, 0: it serves; what is wrong stands on stderr. */
+/* Runs the probe and returns its exit status, 0 if healthy. The reason for a failure is written to stderr. */
 int health_probe(const struct run_opts *o);
 
 #endif

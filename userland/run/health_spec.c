@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See health_spec.h. */
+/* Parses and serializes the health check configuration; see health_spec.h. */
 #include "userland/run/health_spec.h"
 
 #include <ctype.h>
@@ -17,7 +17,7 @@ enum health_kind health_kind(const char *what, int *port, const char **path, con
 	char *end;
 	long n;
 
-	*why = "give a command, tcp:PORT or http:PORT/PATH";
+	*why = "specify a command, tcp:PORT or http:PORT/PATH";
 	if (!*what || strlen(what) >= HEALTH_WHAT_MAX)
 		return HEALTH_NONE;
 	if (!tcp && !http)
@@ -25,7 +25,7 @@ enum health_kind health_kind(const char *what, int *port, const char **path, con
 	n = strtol(digits, &end, 10);
 	if (!isdigit((unsigned char)*digits) || n < 1 || n > 65535 || (*end && (tcp || *end != '/')))
 		return HEALTH_NONE;
-	*why = "a path has no blanks; write %20";
+	*why = "the path must not contain spaces; write %20";
 	if (end[strcspn(end, " \t\r\n")])
 		return HEALTH_NONE;
 	*port = (int)n;

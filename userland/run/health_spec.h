@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* How an application is asked whether it serves: `ssi-run --health` and the options beside it. Travels with its description. */
+/*
+ * Health check configuration from `ssi-run --health` and the related options. It is migrated as part of the
+ * application's description.
+ */
 #ifndef SSI_RUN_HEALTH_SPEC_H
 #define SSI_RUN_HEALTH_SPEC_H
 
@@ -11,18 +14,27 @@
 enum health_kind { HEALTH_NONE, HEALTH_COMMAND, HEALTH_TCP, HEALTH_HTTP };
 
 struct health_spec {
-	char *what; /* as it was written; NULL: nobody asks */
+	char *what; /* argument of --health; NULL if there is no check */
 	int interval_ms, timeout_ms;
-	int failures; /* in a row: it is ended */
-	bool served;  /* it did, once, on this node or before it came: it has no time to start any more */
+	int failures; /* consecutive failures after which the application is killed */
+	bool served;  /* a check has passed on any node, so the startup grace period is over */
 };
 
-/* What was asked for: a port, and for HTTP a path within `what`. HEALTH_NONE with *why: it is no check. */
+/*
+ * Parses `what`. Sets *port and, for HTTP, points *path into `what`. If `what` is invalid, returns
+ * HEALTH_NONE and sets *why.
+ */
 enum health_kind health_kind(const char *what, int *port, const char **path, const char **why);
-/* "10", "10s", "500ms", "2m": from 100 ms to a day; -1: none. */
+/*
+ * Parses a duration such as "10", "10s", "500ms" or "2m". Returns milliseconds, or -1 unless it is between
+ * 100 ms and one day.
+ */
 int health_ms(const char *text);
 
-/* Of its hello, without `what` as null; what is missing or odd has its default. */
+/*
+ * Convert to and from the JSON in the hello. A NULL `what` is omitted. Missing or invalid fields get their
+ * defaults.
+ */
 json_t *health_to_json(const struct health_spec *h);
 void health_from_json(struct health_spec *h, json_t *from);
 void health_defaults(struct health_spec *h);

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See home.h. Without ssi-streams localhost is this node, as for any other program. */
+/*
+ * Registers the application's home node with ssi-streams; see home.h. Without ssi-streams, localhost is the
+ * local node, as for any other program.
+ */
 #include "userland/run/home.h"
 
 #include <errno.h>
@@ -19,28 +22,32 @@
 #include "userland/run/loop.h"
 #include "userland/run/run.h"
 
-#define AGAIN_MS 50
-#define TRIES	 200  /* as long as netd may take to start another ssi-streams */
-#define NAMES_MS 2000 /* so long it takes at most to hear who listens at another home */
-#define FIRST_TRIES \
-	60 /* ... the first one, which it did when it heard of the application; it waits for our answer */
+#define RETRY_MS    50
+#define TRIES	    200	 /* covers the time that netd may need to restart ssi-streams */
+#define NAMES_MS    2000 /* timeout for the list of listeners on the home node */
+#define FIRST_TRIES 60 /* for the first start of ssi-streams; lower, because netd is waiting for our reply */
 
-static void heard(struct watch *w, short revents);
-static void try_again(struct timer *t);
+static void on_streams_event(struct watch *w, short revents);
+static void retry_register(struct timer *t);
 
-static struct watch line = {
-	.fd = -1, .events = POLLIN, .fn = heard}; /* to ssi-streams, as long as that knows */
-static struct timer again = {.fn = try_again};
+static struct watch line = {.fd = -1,
+			    .events = POLLIN,
+			    .fn = on_streams_event}; /* connection to ssi-streams; open while registered */
+static struct timer again = {.fn = retry_register};
 static int tries;
 
 static void mounts_changed(struct watch *w, short revents);
 
-static struct watch mounts = {.fd = -1, .events = POLLPRI, .fn = mounts_changed}; /* of the application */
+/* the application's mountinfo */
+static struct watch mounts = {.fd = -1, .events = POLLPRI, .fn = mounts_changed};
 
-/* ---- names of its home in its file system ------------------------------------------------------------- */
+/* ---- Making the home node's UNIX sockets visible to the application ---- */
 
-/* A space_fn. fds: where errors go, and what its home has now, if that is new; the last one is open until it is done. */
-static int names_again(const char *blob, const int *fds, int n)
+/*
+ * A space_fn. fds[0] is stderr. fds[1], if present, is a new list of the home node's listeners. fds[2], if
+ * present, stays open until the function is done.
+ */
+static int update_names(const char *blob, const int *fds, int n)
 {
 	int err;
 
@@ -51,8 +58,8 @@ static int names_again(const char *blob, const int *fds, int n)
 	err = n > 1 ? home_names_renew(run.opts.name, fds[1], run.opts.data)
 		    : home_names_again(run.opts.name);
 	if (err < 0)
-		log_err("%s: UNIX sockets of %s cannot be reached: %s", run.opts.name, run.home,
-			strerror(-err));
+		log_err("%s: cannot make the UNIX sockets of home node %s reachable: %s", run.opts.name,
+			run.home, strerror(-err));
 	return err < 0;
 }
 
@@ -60,11 +67,13 @@ static void place_names(void)
 {
 	const int errors = 2;
 
-	space_run(&run.space, names_again, NULL, &errors, 1, SPACE_APART);
+	space_run(&run.space, update_names, NULL, &errors, 1, SPACE_APART);
 }
 
-/* The list that ssi-streams sends. Or -errno; -EPIPE: it has ended. */
-static int take_names(void)
+/*
+ * Receives the listener list from ssi-streams. Returns its fd or -errno (-EPIPE if ssi-streams has exited).
+ */
+static int recv_names(void)
 {
 	char word;
 	int file = -1;
@@ -84,23 +93,26 @@ static int take_names(void)
 	return file < 0 ? -EPIPE : file;
 }
 
-/* Before it is started: what it calls first may be one of them. */
+/* Sets up the sockets before the application starts, because it may connect to one immediately. */
 static void await_names(void)
 {
 	struct pollfd p = {.fd = line.fd, .events = POLLIN};
-	_close_ int list = poll(&p, 1, NAMES_MS) > 0 ? take_names() : -1;
+	_close_ int list = poll(&p, 1, NAMES_MS) > 0 ? recv_names() : -1;
 	int done[2];
 
 	if (list < 0 || app_prepare() < 0 || pipe2(done, O_CLOEXEC) < 0)
 		return;
-	space_run(&run.space, names_again, NULL, (const int[]){2, list, done[1]}, 3, SPACE_APART);
+	space_run(&run.space, update_names, NULL, (const int[]){2, list, done[1]}, 3, SPACE_APART);
 	close(done[1]);
 	p.fd = done[0];
 	poll(&p, 1, NAMES_MS);
 	close(done[0]);
 }
 
-/* A program of this node may have removed the directory that one of its home covers, and the cover with it. */
+/*
+ * A local program may have removed a directory that is a mount point for the home node's sockets, which
+ * also removes the mount.
+ */
 static void mounts_changed(struct watch *w, short revents)
 {
 	(void)w;
@@ -117,10 +129,10 @@ static void watch_mounts(void)
 	loop_watch(&mounts);
 }
 
-/* ---- ssi-streams knows it ------------------------------------------------------------------------------- */
+/* ---- Registration with ssi-streams ---- */
 
-/* 0, or -errno. */
-static int tell(void)
+/* Returns 0 or -errno. */
+static int register_with_streams(void)
 {
 	char path[PATH_MAX];
 	_close_ int cgroup = -1;
@@ -130,34 +142,35 @@ static int tell(void)
 	cgroup = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	fd = cgroup < 0 ? -errno : streams_guest(run.opts.name, run.home, cgroup);
 	if (fd < 0)
-		return fd == -EALREADY ? 0 : fd; /* it is at home: nothing is to be kept */
+		return fd == -EALREADY ? 0 : fd; /* -EALREADY: this is the home node */
 	line.fd = fd;
 	loop_watch(&line);
 	watch_mounts();
 	return 0;
 }
 
-static bool is_away(int err)
+static bool streams_not_running(int err)
 {
 	return err == -ENOENT || err == -ECONNREFUSED || err == -ECONNRESET;
 }
 
-static void complain(int err)
+static void log_register_error(int err)
 {
-	log_err("%s: localhost is this node for it, not %s: %s", run.opts.name, run.home, strerror(-err));
+	log_err("%s: localhost refers to this node instead of the home node %s: %s", run.opts.name, run.home,
+		strerror(-err));
 }
 
-/* Its first connection is to lead there, too. */
+/* Registers synchronously, so that even the application's first connection reaches the home node. */
 void home_begin(void)
 {
 	int err = 0;
 
 	if (!*run.home || strcmp(run.home, run.here) == 0)
 		return;
-	for (int i = 0; i < FIRST_TRIES && is_away(err = tell()); i++)
-		usleep(AGAIN_MS * 1000);
+	for (int i = 0; i < FIRST_TRIES && streams_not_running(err = register_with_streams()); i++)
+		usleep(RETRY_MS * 1000);
 	if (err < 0)
-		complain(err);
+		log_register_error(err);
 	else if (line.fd >= 0)
 		await_names();
 }
@@ -167,11 +180,11 @@ void home_know(void)
 	int err;
 
 	home_forget();
-	if (!*run.home) /* a checkpoint of an older release: it is at home here */
+	if (!*run.home) /* checkpoint from an older release: this becomes the home node */
 		return;
-	err = tell();
-	if (err < 0 && !is_away(err))
-		complain(err);
+	err = register_with_streams();
+	if (err < 0 && !streams_not_running(err))
+		log_register_error(err);
 }
 
 static void drop(struct watch *w)
@@ -190,36 +203,36 @@ void home_forget(void)
 	drop(&mounts);
 }
 
-/* ---- ssi-streams has ended ---------------------------------------------------------------------------- */
+/* ---- Updates from ssi-streams, and its restart ---- */
 
 static void hung_up(void)
 {
 	home_forget();
 	tries = 0;
-	loop_timer(&again, AGAIN_MS);
+	loop_timer(&again, RETRY_MS);
 }
 
-/* It says what programs listen on at its home, each time that this changes. */
-static void heard(struct watch *w, short revents)
+/* ssi-streams sends the list of the home node's listeners whenever it changes. */
+static void on_streams_event(struct watch *w, short revents)
 {
-	_close_ int list = take_names();
+	_close_ int list = recv_names();
 
 	(void)w;
 	(void)revents;
 	if (list >= 0)
-		space_run(&run.space, names_again, NULL, (const int[]){2, list}, 2, SPACE_APART);
+		space_run(&run.space, update_names, NULL, (const int[]){2, list}, 2, SPACE_APART);
 	else if (list == -EPIPE)
 		hung_up();
 }
 
-static void try_again(struct timer *t)
+static void retry_register(struct timer *t)
 {
-	int err = tell();
+	int err = register_with_streams();
 
 	if (err == 0)
-		place_names(); /* its sockets are gone, too */
-	else if (is_away(err) && ++tries < TRIES)
-		loop_timer(t, AGAIN_MS);
+		place_names(); /* the previous instance's sockets are gone */
+	else if (streams_not_running(err) && ++tries < TRIES)
+		loop_timer(t, RETRY_MS);
 	else
-		complain(err);
+		log_register_error(err);
 }

@@ -1,13 +1,19 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The home of an application: its localhost, wherever it runs. That of the node where it was first started, or of all with the same --home. */
+/*
+ * Keeps an application's localhost pointing to its home node, wherever it runs. The home node is the node
+ * where it was first started, or the one shared by all applications with the same --home.
+ */
 #ifndef SSI_RUN_HOME_H
 #define SSI_RUN_HOME_H
 
-/* It is about to be started. Waits for ssi-streams, unless it is at home. */
+/* Call before starting the application. Waits for ssi-streams, unless this is the home node. */
 void home_begin(void);
-/* It is about to run here. From now on ssi-streams leads what it calls on localhost to its home, also after an end of its own. */
+/*
+ * Call before the application resumes on this node. Registers it with ssi-streams, which then forwards its
+ * localhost connections to the home node. The registration is renewed if ssi-streams restarts.
+ */
 void home_know(void);
-/* It does not run here any more. */
+/* Unregisters the application when it no longer runs on this node. */
 void home_forget(void);
 
 #endif

@@ -18,7 +18,7 @@ int inbox_open(struct inbox *in, const char *dir, const char *name)
 
 	mkdir(RUN_DIR, 0755);
 	mkdir(dir, 0755);
-	chmod(dir, 0755); /* whatever the umask of a service is: the program may be another user's */
+	chmod(dir, 0755); /* override the umask: the application may run as another user */
 	snprintf(in->path, sizeof(in->path), "%s/%s", dir, name);
 	memcpy(sa.sun_path, in->path, sizeof(sa.sun_path));
 	unlink(in->path);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * A datagram socket at a path that programs of any user may write to, so each message comes with who sent it. Loop thread.
+ * A world-writable UNIX datagram socket that reports the sender's credentials with each message. Use it
+ * only from the event loop thread.
  */
 #ifndef SSI_RUN_INBOX_H
 #define SSI_RUN_INBOX_H
@@ -13,9 +14,9 @@ struct inbox {
 	char path[sizeof(((struct sockaddr_un *)0)->sun_path)];
 };
 
-/* DIR/NAME, in place of one that an earlier supervisor left. An fd or -errno. */
+/* Binds to DIR/NAME, replacing a socket left by an earlier supervisor. Returns the fd or -errno. */
 int inbox_open(struct inbox *in, const char *dir, const char *name);
-/* The length of the message, or -1: there is none, it is longer than that, or nobody knows from whom it is. */
+/* Returns the message length, or -1 if there is no message, it exceeds `size`, or it has no credentials. */
 ssize_t inbox_recv(int fd, void *buf, size_t size, struct ucred *from);
 
 #endif

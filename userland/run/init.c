@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * ssi-init: the root of an application's process tree, started by ssi-run:
+ * ssi-init is the root of an application's process tree. ssi-run starts it in one of two ways:
  *
- *	ssi-init UID GID GROUPS CMD...		"-" for each of the three keeps what is
- *	ssi-init PID				CRIU makes CMD its child, with that pid
+ *   ssi-init UID GID GROUPS CMD...  run CMD; "-" for UID, GID and GROUPS keeps the current values
+ *   ssi-init PID                    CRIU restores CMD as a child with this PID
  *
- * It runs CMD as its child, takes in orphans, passes signals on and ends as CMD ends. With $SSI_AWAIT, CMD starts only once those
- * directories are there: the application is moved to the node that has it first (follow.c). ssi-init may move along, so it is
- * small and static, and holds nothing of the node but /dev/null.
+ * ssi-init reaps orphans, forwards signals, and exits with the status of CMD. If $SSI_AWAIT is set, CMD
+ * starts only once those directories exist, which gives time to migrate the application to the node that
+ * has them (follow.c). ssi-init may be migrated too, so it is small, statically linked and keeps no file
+ * open except /dev/null.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -44,7 +45,7 @@ static int become_user(const char *uid, const char *gid, char *groups)
 	return setuid((uid_t)strtoul(uid, NULL, 10));
 }
 
-static bool are_there(char *dirs)
+static bool dirs_exist(char *dirs)
 {
 	char *next;
 	struct stat st;
@@ -63,18 +64,21 @@ static bool are_there(char *dirs)
 	return true;
 }
 
-/* Not an argument: a supervisor that was here before an upgrade calls us as ever. */
-static void await(void)
+/*
+ * The list is passed in the environment, so that the command line stays compatible with supervisors started
+ * before an upgrade.
+ */
+static void await_dirs(void)
 {
 	const struct timespec pause = {.tv_nsec = 5000000};
 	char *dirs = getenv(SSI_AWAIT);
 
-	while (dirs && !are_there(dirs))
+	while (dirs && !dirs_exist(dirs))
 		nanosleep(&pause, NULL);
 	unsetenv(SSI_AWAIT);
 }
 
-static void command(char **argv)
+static void exec_command(char **argv)
 {
 	sigset_t none;
 	int err;
@@ -82,9 +86,9 @@ static void command(char **argv)
 	setpgid(0, 0);
 	sigemptyset(&none);
 	sigprocmask(SIG_SETMASK, &none, NULL);
-	await();
+	await_dirs();
 	if (become_user(argv[1], argv[2], argv[3]) < 0) {
-		fprintf(stderr, "ssi-run: error: cannot become user %s: %s\n", argv[1], strerror(errno));
+		fprintf(stderr, "ssi-run: error: cannot switch to UID %s: %s\n", argv[1], strerror(errno));
 		_exit(125);
 	}
 	execvp(argv[4], argv + 4);
@@ -94,8 +98,8 @@ static void command(char **argv)
 	_exit(err == ENOENT ? 127 : 126);
 }
 
-/* As CMD ended, so that whoever waits for this process sees the same. */
-static void end_as(int status)
+/* Exits with the same status or signal as CMD. */
+static void exit_with_status(int status)
 {
 	const struct rlimit no_core = {0, 0};
 	sigset_t one;
@@ -113,8 +117,11 @@ static void end_as(int status)
 	_exit(128 + sig);
 }
 
-/* Into the namespaces that CRIU has made for CMD: it cannot write down processes of which each has its own. */
-static bool join(pid_t cmd)
+/*
+ * Joins the namespaces that CRIU created for CMD, because CRIU cannot dump a process tree that spans
+ * several of them.
+ */
+static bool join_namespaces(pid_t cmd)
 {
 	static const char *const all[] = {"ipc", "time"};
 	bool there = true;
@@ -132,7 +139,7 @@ static bool join(pid_t cmd)
 	return there;
 }
 
-/* joins: CRIU is our child, too, and when it has ended CMD is there. */
+/* If *joins is set, CRIU is also our child, and its exit means that CMD has been restored. */
 static void reap(pid_t cmd, bool *joins)
 {
 	int status;
@@ -140,12 +147,12 @@ static void reap(pid_t cmd, bool *joins)
 
 	while ((pid = waitpid(-1, &status, WNOHANG)) > 0)
 		if (pid == cmd)
-			end_as(status);
+			exit_with_status(status);
 		else if (*joins)
-			*joins = !join(cmd);
+			*joins = !join_namespaces(cmd);
 }
 
-static void let_go_of_node(void)
+static void release_stdio_and_cwd(void)
 {
 	int fd = open("/dev/null", O_RDWR);
 
@@ -165,7 +172,7 @@ int main(int argc, char **argv)
 	int sig;
 
 	if (argc < 5 && !joins) {
-		fprintf(stderr, "ssi-init is started by ssi-run\n");
+		fprintf(stderr, "ssi-init is an internal helper; use ssi-run\n");
 		return 125;
 	}
 	sigfillset(&all);
@@ -175,8 +182,8 @@ int main(int argc, char **argv)
 	if (cmd < 0)
 		return 125;
 	if (cmd == 0)
-		command(argv);
-	let_go_of_node();
+		exec_command(argv);
+	release_stdio_and_cwd();
 	for (;;) {
 		sig = sigwaitinfo(&all, NULL);
 		if (sig == SIGCHLD)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The keeper's socket. A lock file beside it holds the name on this node: the
- * socket of a keeper that was killed is replaced, that of a living one never.
+ * The supervisor's socket and request dispatch. A lock file reserves the application's name on this node,
+ * so the socket of a killed supervisor is replaced but that of a running one never is.
  */
 #include "userland/run/keeper.h"
 
@@ -33,12 +33,12 @@
 #include "userland/run/run.h"
 
 #define MAX_CONNS  8
-#define LOCK_TRIES 50 /* of 100 ms: the one before may be about to end */
+#define LOCK_TRIES 50 /* 100 ms each; the previous supervisor may be about to exit */
 #define LOGS_LINES 1000
 
 struct conn {
-	unsigned int serial; /* 0: free */
-	bool leave;	     /* close after the answer: the standby's connection */
+	unsigned int serial; /* 0: unused slot */
+	bool leave;	     /* close after the reply (a standby's connection) */
 	struct jsonline line;
 	struct watch w;
 };
@@ -49,7 +49,7 @@ static struct watch listener = {.fd = -1};
 static char socket_name[OPTS_NAME_MAX + 2];
 static int lock_fd = -1;
 
-/* ---- connections -------------------------------------------------------------------------- */
+/* ---- Connections ---- */
 
 static void conn_close(struct conn *c)
 {
@@ -75,7 +75,7 @@ static void conn_send(struct conn *c, json_t *obj)
 
 	if (err == -EMSGSIZE) {
 		obj = json_pack("{sO* ss si ss}", "id", json_object_get(obj, "id"), "error",
-				"the answer is too long", "code", 1, "remedy", "ask for less");
+				"the reply is too long", "code", 1, "remedy", "request less data");
 		err = jsonline_send(&c->line, obj, NULL, 0);
 		json_decref(obj);
 	}
@@ -141,14 +141,15 @@ void keeper_error(struct keeper_request rq, const char *remedy, const char *fmt,
 	keeper_refuse(rq, 1, remedy, text);
 }
 
-/* ---- operations that are not about moves ----------------------------------------------------- */
+/* ---- Requests other than migration and checkpoint ---- */
 
 static void op_prepare(struct keeper_request rq, json_t *args, int fd)
 {
 	(void)args;
 	(void)fd;
 	if (app_prepare() < 0)
-		keeper_error(rq, "see the supervisor's messages", "cannot make the application's namespaces");
+		keeper_error(rq, "see the supervisor's messages",
+			     "cannot create the application's namespaces");
 	else
 		keeper_ok(rq, json_pack("{ss sI}", "cgroup", run.space.cgroup, "cgroup_id",
 					(json_int_t)run.space.cgroup_id));
@@ -166,7 +167,7 @@ static void op_go(struct keeper_request rq, json_t *args, int fd)
 		return;
 	}
 	if (run.state != RUN_STARTING) {
-		keeper_error(rq, NULL, "not waiting to start");
+		keeper_error(rq, NULL, "the application is not waiting to start");
 		return;
 	}
 	if (run.opts.standby && c)
@@ -183,7 +184,7 @@ static void op_go(struct keeper_request rq, json_t *args, int fd)
 	if (run.opts.local_tcp == LOCAL_TCP_DEFAULT && json_is_true(json_object_get(args, "local_tcp")))
 		run.opts.local_tcp = LOCAL_TCP_AUTO;
 	err = run.opts.standby ? keeper_take_name() : 0;
-	/* Others may have run here, and left a new log. */
+	/* Other instances may have run on this node and replaced the log file. */
 	if (err == 0 && run.opts.standby && run.opts.detach)
 		logfile_open(run.opts.name, 0);
 	if (err == 0)
@@ -216,9 +217,9 @@ static void op_signal(struct keeper_request rq, json_t *args, int fd)
 
 	(void)fd;
 	if (sig < 1 || sig > 64)
-		keeper_error(rq, "`kill -l` lists them", "there is no signal %lld", (long long)sig);
+		keeper_error(rq, "`kill -l` lists the signals", "invalid signal number %lld", (long long)sig);
 	else if ((run.state != RUN_RUNNING && run.state != RUN_PAUSED) || app_signals_held())
-		keeper_error(rq, "try again", "it is not running at the moment");
+		keeper_error(rq, "try again", "the application is not running at the moment");
 	else {
 		app_signal((int)sig);
 		if (sig == SIGKILL)
@@ -234,8 +235,10 @@ static void op_logs(struct keeper_request rq, json_t *args, int fd)
 
 	(void)fd;
 	if (!*logfile_path())
-		keeper_error(rq, "start it with --detach, or look where its supervisor writes",
-			     "its output goes to its supervisor's terminal or service");
+		keeper_error(
+			rq, "start it with --detach, or read the output of its ssi-run",
+			"the application has no log file, because its output goes to the terminal or service "
+			"that started it");
 	else
 		keeper_ok(rq, json_pack("{so}", "lines", logfile_lines(max > 0 ? (size_t)max : 0)));
 }
@@ -246,15 +249,18 @@ static void op_lost(struct keeper_request rq, json_t *args, int fd)
 
 	(void)fd;
 	if (run.state != RUN_MOVED) {
-		keeper_error(rq, NULL, "it runs here");
+		keeper_error(rq, NULL, "the application runs on this node");
 		return;
 	}
 	keeper_ok(rq, NULL);
-	run_say("%s is no more: %s", run.opts.name, text ? text : "its node died");
+	run_say("%s was lost: %s", run.opts.name, text ? text : "its node failed");
 	relay_stream_gone(RUN_EXIT << 8);
 }
 
-/* The application goes on without us: who ends us must not end it. */
+/*
+ * Exits and leaves the application running on the other node, so that stopping this supervisor cannot
+ * terminate it.
+ */
 static void op_handover(struct keeper_request rq, json_t *args, int fd)
 {
 	const char *text = json_string_value(json_object_get(args, "text"));
@@ -262,14 +268,17 @@ static void op_handover(struct keeper_request rq, json_t *args, int fd)
 
 	(void)fd;
 	if (run.state != RUN_MOVED) {
-		keeper_error(rq, NULL, "it is not elsewhere; it is %s", run_state_name(run.state));
+		keeper_error(rq, NULL,
+			     "the application has not been migrated to another node; its state is %s",
+			     run_state_name(run.state));
 		return;
 	}
 	keeper_ok(rq, NULL);
 	if (text)
 		run_say("%s: %s", run.opts.name, text);
 	else
-		run_say("%s goes on on %s; this node is drained", run.opts.name, node ? node : run.place);
+		run_say("%s continues to run on %s; this node is drained", run.opts.name,
+			node ? node : run.place);
 	run_end(0);
 }
 
@@ -288,7 +297,7 @@ static const struct {
 	{"round", carry_round},	  {"notice", notice_tell}, {"still", freeze_still},
 };
 
-/* One that was too long for a line lies in the file. Closes it. */
+/* Merges a request that was too long for a line from the file `fd`, and closes the file. */
 static void add_rest(json_t *line, int fd)
 {
 	json_t *rest = json_loadfd(fd, 0, NULL);
@@ -302,7 +311,7 @@ static void conn_line(struct conn *c, json_t *line)
 {
 	struct keeper_request rq = {c->serial, json_integer_value(json_object_get(line, "id"))};
 	const char *op;
-	/* Of two lines that came together the first must not take what belongs to the second. */
+	/* Take an fd only if the request announces one. A queued fd may belong to the next line. */
 	int fd = json_is_true(json_object_get(line, "fd")) ? jsonline_take_fd(&c->line) : -1;
 
 	if (fd >= 0 && json_is_true(json_object_get(line, "rest"))) {
@@ -319,7 +328,7 @@ static void conn_line(struct conn *c, json_t *line)
 	}
 	if (fd >= 0)
 		close(fd);
-	keeper_error(rq, "use netd and ssi-run of the same version", "unknown operation '%s'", op ? op : "");
+	keeper_error(rq, "use the same version of netd and ssi-run", "unknown operation '%s'", op ? op : "");
 }
 
 static void conn_event(struct watch *w, short revents)
@@ -364,7 +373,7 @@ static void accept_one(struct watch *w, short revents)
 	json_decref(hello);
 }
 
-/* ---- socket ---------------------------------------------------------------------------------- */
+/* ---- Listening socket ---- */
 
 static int lock_name(const char *name, int tries)
 {
@@ -391,7 +400,10 @@ static void socket_path(char *path, size_t size, const char *prefix, const char 
 	snprintf(path, size, KEEPER_DIR "/%s%s", prefix, name);
 }
 
-/* What appears under its name answers: bound and listening before. */
+/*
+ * Binds and listens under a temporary name, so that the socket accepts connections as soon as it is
+ * visible.
+ */
 static int open_socket(void)
 {
 	struct sockaddr_un sa = {.sun_family = AF_UNIX};
@@ -421,7 +433,8 @@ int keeper_listen(void)
 	mkdir(KEEPER_DIR, 0700);
 	lock_fd = lock_name(socket_name, run.opts.keeper ? LOCK_TRIES : 0);
 	if (lock_fd == -EADDRINUSE) {
-		log_err("%s: an application of this name is kept on this node; choose another with --name%s",
+		log_err("%s: an application with this name already has a supervisor on this node; choose "
+			"another name with --name%s",
 			run.opts.name, run.opts.standby ? "" : ", or wait for it with --standby");
 		return lock_fd;
 	}

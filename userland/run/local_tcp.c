@@ -10,9 +10,12 @@
 #include "userland/lib/log.h"
 #include "userland/run/run.h"
 
-#define SPIN_US 50 /* some round trips of a server that answers at once */
+#define SPIN_US 50 /* busy-poll time: a few round trips to a fast server */
 
-/* To ask for a module that is not there makes the kernel run modprobe: not again, in the pause of a move. */
+/*
+ * Remembers that the module is missing, because each lookup would make the kernel run modprobe and add to
+ * the downtime.
+ */
 static bool is_missing;
 
 static bool is_wanted(void)
@@ -21,7 +24,7 @@ static bool is_wanted(void)
 	       run.space.cgroup_id && !is_missing;
 }
 
-static void tell_module(uint8_t cmd)
+static void send_module_cmd(uint8_t cmd)
 {
 	struct nlmsghdr *nlh;
 	struct genl *g;
@@ -32,13 +35,13 @@ static void tell_module(uint8_t cmd)
 	err = genl_open(SSI_DYNSTREAM_FAMILY, SSI_DYNSTREAM_VERSION, &g);
 	is_missing = err == -ENOENT || err == -EPROTONOSUPPORT;
 	if (err == -ENOENT && run.opts.local_tcp == LOCAL_TCP_SPIN)
-		log_err("--local-tcp spin has no effect without the module dynstream; `netctl check` says "
+		log_err("--local-tcp spin has no effect without the dynstream module; `netctl check` shows "
 			"why it is missing");
 	if (err == -ENOENT)
 		return;
 	if (err < 0) {
-		log_err("the module dynstream is not used: %s",
-			is_missing ? "the one that is loaded is of another release" : strerror(-err));
+		log_err("cannot use the dynstream module: %s",
+			is_missing ? "the loaded module is from another release" : strerror(-err));
 		return;
 	}
 	nlh = genl_message(g, cmd, 0);
@@ -53,10 +56,10 @@ static void tell_module(uint8_t cmd)
 
 void local_tcp_begin(void)
 {
-	tell_module(SSI_DYNSTREAM_CMD_ADD);
+	send_module_cmd(SSI_DYNSTREAM_CMD_ADD);
 }
 
 void local_tcp_end(void)
 {
-	tell_module(SSI_DYNSTREAM_CMD_REMOVE);
+	send_module_cmd(SSI_DYNSTREAM_CMD_REMOVE);
 }

@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * TCP between the application and others on its node goes past the network stack when it wants that (--local-tcp) and the
- * module dynstream is loaded; see ssi/dynstream.h. What fails leaves it with TCP.
+ * Enables the TCP stack bypass between the application and others on the same node, if --local-tcp requests
+ * it and the dynstream module is loaded; see ssi/dynstream.h. On any failure the application uses normal
+ * TCP.
  */
 #ifndef SSI_RUN_LOCAL_TCP_H
 #define SSI_RUN_LOCAL_TCP_H
 
-/* Before it starts, is restored, or goes on after a dump. */
+/* Call before the application starts, is restored, or resumes after a dump. */
 void local_tcp_begin(void);
-/* Before a dump: when this returns its connections are plain ones, and nothing comes by another way than packets. */
+/* Call before a dump. On return, all connections use normal TCP and no data bypasses the stack. */
 void local_tcp_end(void);
 
 #endif

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* One log for each supervisor; a full file becomes NAME.log.1. */
+/* Writes and rotates the output log of a detached application; see logfile.h. */
 #include "userland/run/logfile.h"
 
 #include <errno.h>
@@ -67,7 +67,7 @@ void logfile_write(const char *data, size_t len)
 	}
 }
 
-/* Appends the last `max` bytes of a file. */
+/* Appends the last `max` bytes of a file to `buf`. */
 static void append_tail(const char *file, size_t max, char *buf, size_t *len)
 {
 	_close_ int fd = open(file, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);

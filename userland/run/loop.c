@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The poll loop. Removed watches leave a hole until the round of callbacks is over. */
+/* Event loop; see loop.h. A removed watch leaves an empty slot, so indexes stay valid during callbacks. */
 #include <errno.h>
 #include <poll.h>
 #include <stddef.h>
@@ -36,7 +36,7 @@ void loop_watch(struct watch *w)
 		if (!watches[i])
 			break;
 	if (i == MAX_WATCHES) {
-		log_err("too many descriptors");
+		log_err("too many file descriptors in the event loop");
 		abort();
 	}
 	watches[i] = w;
@@ -88,7 +88,7 @@ static void run_timers(void)
 	}
 }
 
-/* ms until the next one, for poll(). */
+/* Returns the poll() timeout: milliseconds until the next timer, or -1. */
 static int next_timer(void)
 {
 	int64_t now = loop_now_ms(), next = -1;
@@ -121,7 +121,7 @@ int loop_run(void)
 
 		run_timers();
 		if (!quit && prepare_fn)
-			prepare_fn(prepare_arg); /* it may set timers */
+			prepare_fn(prepare_arg); /* may arm timers */
 		if (quit)
 			break;
 		n = fill(p);
@@ -132,7 +132,7 @@ int loop_run(void)
 				return -errno;
 			continue;
 		}
-		/* A watch put into a hole during this round waits for the next one. */
+		/* Skip watches that were added to a free slot during this iteration. */
 		for (int i = 0; i < n && !quit; i++)
 			if (p[i].revents && watches[i] && watches[i] == seen[i] && watches[i]->fd == p[i].fd)
 				watches[i]->fn(watches[i], p[i].revents);

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * ssi-run: starts a program as an application of the cluster and keeps it.
- * In the foreground this process is the keeper itself; with --detach a child of
- * it; netd starts `ssi-run --keeper` where an application is about to arrive.
+ * ssi-run starts a program as a cluster application and supervises it. In the foreground this process is
+ * the supervisor; with --detach a child is. netd runs `ssi-run --keeper` on the target node of a migration
+ * or restore.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -35,17 +35,17 @@
 #include "userland/run/run.h"
 #include "userland/run/worker.h"
 
-#define DESC_MAX	  (256 << 10)
-#define STREAM_AGAIN_MS	  1000
-#define STDIO_PATIENCE_MS 30000
-#define IMAGE_PATIENCE_MS 120000
+#define DESC_MAX	 (256 << 10)
+#define STREAM_RETRY_MS	 1000
+#define STDIO_TIMEOUT_MS 30000
+#define IMAGE_TIMEOUT_MS 120000
 
 struct run run = {.state = RUN_STARTING, .report = -1};
 int run_ignored[4];
 
 static struct watch signals = {.fd = -1};
 
-/* That it was killed netd hears by "undecided". */
+/* RUN_KILLED is shown as "exited"; netd tells them apart by the hello's "undecided". */
 const char *run_state_name(enum run_state s)
 {
 #define X(state, name) [state] = name,
@@ -82,9 +82,9 @@ void run_end(int code)
 	loop_quit(code);
 }
 
-/* ---- the hello -------------------------------------------------------------------------- */
+/* ---- Hello message ---- */
 
-#define TOLD_MAX (100 << 10)
+#define HELLO_LIST_MAX (100 << 10)
 
 json_t *run_flags(void)
 {
@@ -111,13 +111,13 @@ json_t *run_flags(void)
 	return flags;
 }
 
-/* What is told of a command may be cut off: that can be longer than a line. */
+/* Truncates the list, because a command line can exceed the protocol's line limit. */
 static json_t *strings_json(char **list)
 {
 	json_t *out = json_array();
 	size_t len = 0;
 
-	for (char **s = list; s && *s && len < TOLD_MAX; s++) {
+	for (char **s = list; s && *s && len < HELLO_LIST_MAX; s++) {
 		len += strlen(*s) + 4;
 		json_array_append_new(out, jsonline_string(*s, PATH_MAX));
 	}
@@ -142,11 +142,11 @@ json_t *run_hello(const char *name)
 			 run.opts.weight);
 }
 
-/* ---- signals ------------------------------------------------------------------------------ */
+/* ---- Signals ---- */
 
 #define STOP_MS 1000
 
-static int64_t stop_by_ms; /* 0: nobody wants it */
+static int64_t stop_by_ms; /* deadline for stopping ourselves after SIGTSTP, or 0 */
 
 static void stop_late(struct timer *t)
 {
@@ -161,11 +161,11 @@ static void want_stop(void)
 	loop_timer(&stopper, STOP_MS);
 }
 
-/* From the terminal, as the application: when that has heard of it, or cannot for so long. */
+/* After SIGTSTP, stops the supervisor once the signal has reached the application, or after STOP_MS. */
 static void stop_self(void)
 {
 	if (stop_by_ms && app_signals_held())
-		want_stop(); /* the time begins when it goes on its way */
+		want_stop(); /* the timeout starts when the signal is forwarded */
 	if (!stop_by_ms || app_signals_held() || (relay_signals_wait() && loop_now_ms() < stop_by_ms))
 		return;
 	stop_by_ms = 0;
@@ -173,11 +173,11 @@ static void stop_self(void)
 	raise(SIGSTOP);
 }
 
-/* To the application: from whoever signalled us, or its supervisor elsewhere. */
+/* Forwards a signal sent to this process or relayed by the user's supervisor on another node. */
 static void pass_signal(int sig)
 {
 	if (run.state == RUN_PAUSED && app_ends_by(sig))
-		freeze_over(); /* else it could not end */
+		freeze_over(); /* a paused application could not exit */
 	app_signal(sig);
 }
 
@@ -226,7 +226,7 @@ static void catch_signals(void)
 	for (size_t i = 0; i < sizeof(list) / sizeof(list[0]); i++) {
 		struct sigaction old;
 
-		/* what nohup or a shell had us ignore stays ignored, for CMD, too */
+		/* Signals ignored by nohup or the shell stay ignored, also for CMD. */
 		if (sigaction(list[i], NULL, &old) == 0 && old.sa_handler == SIG_IGN && list[i] != SIGCHLD)
 			continue;
 		sigaddset(&set, list[i]);
@@ -241,52 +241,54 @@ static void catch_signals(void)
 	ignore(SIGTTOU);
 }
 
-/* ---- stdio's news ---------------------------------------------------------------------------- */
+/* ---- Timeouts and stdio events ---- */
 
-/* Images may take as long as they need, while a netd is here that would tell when none will come. */
-static void no_image(struct timer *t)
+/* Waits for images indefinitely while netd is connected, because netd reports an aborted migration. */
+static void on_image_timeout(struct timer *t)
 {
 	if (run.state != RUN_WAITING)
 		return;
 	if (keeper_heard()) {
-		loop_timer(t, IMAGE_PATIENCE_MS);
+		loop_timer(t, IMAGE_TIMEOUT_MS);
 		return;
 	}
-	log_warn("%s: no image came", run.opts.name);
+	log_warn("%s: timed out waiting for images", run.opts.name);
 	run_end(1);
 }
 
 static void relay_lost(bool spoke)
 {
 	if (!spoke)
-		run.place[0] = '\0'; /* nobody is there any more */
-	/* On its way: whoever has it afterwards gets a stream. */
+		run.place[0] = '\0'; /* the other end no longer exists */
+	/* A migration is in progress. The node that runs the application afterwards gets a new stream. */
 	if (run.state == RUN_FROZEN || run.state == RUN_RESTORED)
 		return;
 	keeper_event(json_pack("{ss ss}", "kind", "stdio-lost", "node", run.place));
 }
 
-static void no_stream(struct timer *t)
+static void on_stream_retry(struct timer *t)
 {
 	(void)t;
 	if (relay_user_lost())
 		relay_lost(true);
 }
 
-static void no_supervisor(struct timer *t)
+static void on_stdio_timeout(struct timer *t)
 {
 	(void)t;
 	run_end(0);
 }
 
-static struct timer image = {.fn = no_image}, again = {.fn = no_stream}, patience = {.fn = no_supervisor};
+static struct timer image = {.fn = on_image_timeout}, again = {.fn = on_stream_retry},
+		    stdio_timeout = {.fn = on_stdio_timeout};
 
 /*
- * A keeper without a stream to its supervisor says so until it has one, or hears that there is no supervisor any more: that
- * one's node may be out of reach for a while. What is left of an application that has ended does not wait for ever, unless
- * it is for a user who takes his time to read.
+ * Handles a lost stream to the user's supervisor, whose node may be temporarily unreachable. Repeats the
+ * "stdio-lost" event until netd provides a stream or reports that the user's supervisor is gone. After the
+ * application has exited, this wait times out. There is no timeout while a connected user is slow to read
+ * the remaining output.
  */
-static void mind_user(void)
+static void update_stdio_timers(void)
 {
 	bool ended = run.state == RUN_EXITED;
 	bool lost = relay_user_lost() && (ended || run.state == RUN_RUNNING || run.state == RUN_PAUSED);
@@ -294,11 +296,11 @@ static void mind_user(void)
 	if (!lost)
 		loop_timer(&again, -1);
 	else if (!again.at_ms)
-		loop_timer(&again, STREAM_AGAIN_MS);
+		loop_timer(&again, STREAM_RETRY_MS);
 	if (!lost || !ended)
-		loop_timer(&patience, -1);
-	else if (!patience.at_ms)
-		loop_timer(&patience, STDIO_PATIENCE_MS);
+		loop_timer(&stdio_timeout, -1);
+	else if (!stdio_timeout.at_ms)
+		loop_timer(&stdio_timeout, STDIO_TIMEOUT_MS);
 }
 
 static const struct relay_events relay_events = {
@@ -312,11 +314,11 @@ static void prepare(void *arg)
 {
 	(void)arg;
 	relay_prepare();
-	mind_user();
+	update_stdio_timers();
 	stop_self();
 }
 
-/* ---- three ways to run -------------------------------------------------------------------------- */
+/* ---- Run modes: foreground, --detach and --keeper ---- */
 
 static void to_null(int from, int to)
 {
@@ -328,20 +330,23 @@ static void to_null(int from, int to)
 		close(null);
 }
 
-/* Tells the process that the user started that all is well; it prints and exits. */
+/* Reports a successful start to the parent process, which prints the name and log path and exits. */
 void run_report(void)
 {
 	if (run.report < 0)
 		return;
 	if (write(run.report, "", 1) < 0)
-		log_debug("nobody waits for the start");
+		log_debug("the parent process no longer waits for the start");
 	close(run.report);
 	run.report = -1;
 	if (run.opts.detach && !run.opts.keeper)
 		to_null(0, 2);
 }
 
-/* In the child: goes on as the keeper. In the parent: waits for it to be ready or to fail. */
+/*
+ * Forks. The child returns and becomes the supervisor. The parent exits when the child is ready or has
+ * failed.
+ */
 static void daemonise(void)
 {
 	int p[2], status;
@@ -349,11 +354,11 @@ static void daemonise(void)
 	char c;
 
 	if (pipe2(p, O_CLOEXEC) < 0 || (pid = fork()) < 0) {
-		log_err("cannot go into the background: %s", strerror(errno));
+		log_err("cannot fork into the background: %s", strerror(errno));
 		exit(RUN_EXIT);
 	}
 	if (pid == 0) {
-		/* Of whoever started us nothing but stdio and the report stays open. */
+		/* Close all inherited fds except stdio and the report pipe. */
 		run.report = dup2(p[1], 3);
 		fcntl(run.report, F_SETFD, FD_CLOEXEC);
 		close_range(4, ~0U, 0);
@@ -372,13 +377,13 @@ static void daemonise(void)
 	_exit(WIFEXITED(status) ? WEXITSTATUS(status) : RUN_EXIT);
 }
 
-static int go_on(void)
+static int run_loop(void)
 {
 	int code = loop_run();
 
 	if (code >= 0)
 		return code;
-	/* As CMD ended, so that whoever waits for us sees the same. */
+	/* Die from the same signal as CMD, so that our parent sees the same status. */
 	sigset_t none;
 	const struct rlimit no_core = {0, 0};
 
@@ -398,7 +403,10 @@ static int64_t unix_ms(void)
 	return (int64_t)ts.tv_sec * 1000 + ts.tv_nsec / 1000000;
 }
 
-/* The manager would keep the sockets, whose port is this node's alone. */
+/*
+ * Detects socket activation, which is unsupported: systemd would keep the sockets open, tying their ports
+ * to this node.
+ */
 static bool has_unit_sockets(void)
 {
 	const char *pid = getenv("LISTEN_PID"), *fds = getenv("LISTEN_FDS");
@@ -406,7 +414,10 @@ static bool has_unit_sockets(void)
 	return pid && fds && atol(pid) == getpid() && atol(fds) > 0;
 }
 
-/* Looked for when others would find ours: of two that start together one is noticed. */
+/*
+ * Call after registering our own directories, so that at least one of two concurrent starts detects the
+ * conflict.
+ */
 static bool data_taken(void)
 {
 	char other[NAME_MAX + 1];
@@ -414,8 +425,8 @@ static bool data_taken(void)
 	for (int i = 0; i < run.opts.n_data && !run.opts.data_node[0]; i++) {
 		if (!data_dirs_taken(run.opts.data[i], run.opts.name, other))
 			continue;
-		log_err("--data %s: application %s works with it, or with a part of it; give each a "
-			"directory of its own",
+		log_err("--data %s: overlaps a data directory of application %s; give each application its "
+			"own directory",
 			run.opts.data[i], other);
 		return true;
 	}
@@ -425,9 +436,8 @@ static bool data_taken(void)
 static int run_command(void)
 {
 	if (has_unit_sockets()) {
-		log_err("%s: sockets of a socket unit cannot belong to an application; disable the .socket "
-			"unit, the "
-			"program opens them itself then",
+		log_err("%s: socket activation is not supported; disable the .socket unit so that the "
+			"program opens its sockets itself",
 			run.opts.name);
 		return RUN_EXIT;
 	}
@@ -446,16 +456,21 @@ static int run_command(void)
 	}
 	if (run.opts.detach && (cgroup_leave(run.opts.name) < 0 ||
 				logfile_open(run.opts.name, !run.opts.standby && !run.opts.again) < 0))
-		log_warn("%s: its output, or the session it was started in, may end it", run.opts.name);
+		log_warn("%s: cannot leave the current session or open the log file; the application may be "
+			 "terminated with the session or lose its output",
+			 run.opts.name);
 	relay_init(run.opts.detach ? RELAY_LOG : RELAY_REAL, &relay_events);
 	loop_prepare(prepare, NULL);
 	health_begin();
-	/* A standby's place is made when it has the name: until then another may visit this node. */
+	/*
+	 * A standby creates its cgroup only when it gets the name, because the active instance may be
+	 * migrated to this node until then.
+	 */
 	if ((!run.opts.standby && app_prepare() < 0) || claim_begin() != 0) {
 		run_end(RUN_EXIT);
 		return RUN_EXIT;
 	}
-	return go_on();
+	return run_loop();
 }
 
 static json_t *read_description(void)
@@ -476,11 +491,10 @@ static int run_keeper(void)
 {
 	json_t *desc = read_description();
 	const char *origin = json_string_value(json_object_get(desc, "origin"));
-	const char *home =
-		json_string_value(json_object_get(desc, "home")); /* an older supervisor has none */
+	const char *home = json_string_value(json_object_get(desc, "home")); /* absent in older releases */
 
 	if (!desc || opts_from_json(&run.opts, desc) < 0) {
-		log_err("--keeper is for netd: it wants the description of an application on stdin");
+		log_err("--keeper is for use by netd and requires an application description on stdin");
 		return RUN_EXIT;
 	}
 	snprintf(run.origin, sizeof(run.origin), "%s", origin ? origin : "");
@@ -499,10 +513,10 @@ static int run_keeper(void)
 		run_end(RUN_EXIT);
 		return RUN_EXIT;
 	}
-	loop_timer(&image, IMAGE_PATIENCE_MS);
+	loop_timer(&image, IMAGE_TIMEOUT_MS);
 	health_begin();
 	run_report();
-	return go_on();
+	return run_loop();
 }
 
 int main(int argc, char **argv)
@@ -511,7 +525,7 @@ int main(int argc, char **argv)
 
 	log_init("ssi-run", LOG_INFO);
 	run.space.ctl = run.space.events.fd = -1;
-	do /* 0 to 2 are there */
+	do /* make sure that fds 0 to 2 are open */
 		null = open("/dev/null", O_RDWR);
 	while (null >= 0 && null < 3);
 	close(null);
@@ -528,7 +542,8 @@ int main(int argc, char **argv)
 		break;
 	}
 	if (geteuid() != 0) {
-		log_err("needs root to make namespaces; run it with sudo, and CMD as you with --user");
+		log_err("root is required to create namespaces; use sudo, with --user to run CMD as "
+			"yourself");
 		return RUN_EXIT;
 	}
 	code = run.opts.keeper ? run_keeper() : run_command();

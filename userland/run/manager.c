@@ -7,9 +7,9 @@
 #include "userland/lib/cleanup.h"
 
 #define PRIVATE_ADDRESS "unix:path=/run/systemd/private"
-#define ANSWER_US	15000000 /* it is busy when the machine stops */
+#define ANSWER_US	15000000 /* systemd is slow to reply during shutdown */
 
-/* The private socket works before and without dbus-daemon. */
+/* Prefers the private socket, which works even when dbus-daemon is not running. */
 int manager_open(sd_bus **out)
 {
 	_cleanup_(sd_bus_flush_close_unrefp) sd_bus *bus = NULL;
@@ -22,7 +22,7 @@ int manager_open(sd_bus **out)
 	return sd_bus_open_system(out);
 }
 
-/* A call would wait for the connection without a limit. */
+/* Waits for the connection with a timeout. A method call would wait without one. */
 static bool is_connected(sd_bus *bus)
 {
 	int r;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* systemd's manager: the way to it, and what it says of the machine. */
+/* Connection to the systemd manager, and queries of the system state. */
 #ifndef SSI_RUN_MANAGER_H
 #define SSI_RUN_MANAGER_H
 
@@ -10,9 +10,12 @@
 #define MANAGER_PATH  "/org/freedesktop/systemd1"
 #define MANAGER_IFACE "org.freedesktop.systemd1.Manager"
 
-/* 0 or a negative errno. The connection is made by the first call. */
+/* Returns 0 or -errno. The connection is completed by the first method call. */
 int manager_open(sd_bus **out);
-/* Is the machine going down? Waits some seconds at most; false where nobody says so. */
+/*
+ * Returns true if the machine is shutting down, and false if it is not or the state is unknown. May block
+ * for several seconds.
+ */
 bool manager_stops(void);
 
 #endif

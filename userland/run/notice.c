@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Notices for the application's processes. All that is known of one that registered is in a struct listener, by its
- * pid inside, which is the same on every node; what it has open is borrowed for the moment of a notice. On the
- * target they are looked up while all are held: when they begin to run CRIU goes, and with it the tree by which
- * they are found for a moment.
+ * Delivers notices to the application's processes. Each subscriber has a struct listener, keyed by its
+ * namespace PID, which is the same on every node. Its fds are duplicated only while a notice is posted.
+ *
+ * On the target node, subscribers are looked up while they are still frozen. When they resume, CRIU exits,
+ * and the process tree briefly cannot be walked.
  */
 #include "userland/run/notice.h"
 
@@ -30,30 +31,30 @@
 #include "userland/run/inbox.h"
 #include "userland/run/run.h"
 
-#define LISTENERS_MAX 32
-#define FORGOTTEN_MS  120000 /* then whoever announced a move is gone */
+#define LISTENERS_MAX		32
+#define ANNOUNCEMENT_TIMEOUT_MS 120000 /* an announcement is withdrawn if nothing follows in this time */
 
 struct listener {
-	pid_t pid; /* inside, 0: free */
+	pid_t pid; /* PID in the application's namespace; 0: unused slot */
 	int pidfd;
 	int page, wake;
 	uint64_t token;
 	unsigned int limit_ms;
-	int64_t until_ms; /* its answer is awaited until then, 0: no */
+	int64_t until_ms; /* deadline for NOTICE_READY, or 0 if none is awaited */
 };
 
 static struct listener list[LISTENERS_MAX];
 static struct watch watch = {.fd = -1};
 static struct inbox inbox;
-static struct keeper_request asked; /* .conn 0: nobody waits */
+static struct keeper_request asked; /* pending `notice` request; .conn is 0 if none */
 static unsigned int n_told, n_ready;
 static int64_t told_at_ms;
-static bool announced; /* they wait for what comes */
+static bool announced; /* a migration or checkpoint has been announced */
 static struct timer late, forgotten;
 
-/* ---- what a process has open ------------------------------------------------------------------- */
+/* ---- Access to a subscriber's fds ---- */
 
-static int borrow(int pidfd, int fd)
+static int dup_remote_fd(int pidfd, int fd)
 {
 	return pidfd < 0 || fd < 0 ? -EBADF : pidfd_getfd(pidfd, fd, 0);
 }
@@ -66,7 +67,7 @@ static bool is_eventfd(int fd)
 	return readlink(name, link, sizeof(link) - 1) > 0 && strcmp(link, "anon_inode:[eventfd]") == 0;
 }
 
-/* Memory, and not a file that may keep us waiting. */
+/* Validates the notice page. It must be on tmpfs, because I/O on other files could block the supervisor. */
 static bool is_page(int fd, uint64_t token, uint64_t *head)
 {
 	struct notice_page page;
@@ -94,11 +95,14 @@ static int write_slot(int fd, uint64_t head, enum notice_what what, const char *
 		       : -EIO;
 }
 
-/* The eventfd before the page, see lib/notice.h. -errno: it is not there any more. */
-static int tell(const struct listener *l, enum notice_what what, const char *node)
+/*
+ * Posts a notice. The eventfd must be duplicated before the page; see lib/notice.h. Returns -errno if the
+ * subscriber is gone.
+ */
+static int post_notice(const struct listener *l, enum notice_what what, const char *node)
 {
-	_close_ int wake = borrow(l->pidfd, l->wake);
-	_close_ int page = wake < 0 ? -1 : borrow(l->pidfd, l->page);
+	_close_ int wake = dup_remote_fd(l->pidfd, l->wake);
+	_close_ int page = wake < 0 ? -1 : dup_remote_fd(l->pidfd, l->page);
 	struct pollfd room = {.fd = wake, .events = POLLOUT};
 	uint64_t head, one = 1;
 
@@ -106,7 +110,10 @@ static int tell(const struct listener *l, enum notice_what what, const char *nod
 		return -ESRCH;
 	if (write_slot(page, head, what, node) < 0)
 		return -EIO;
-	/* A counter that is full wakes, too; a write would wait for its reader. */
+	/*
+	 * Skip the write if the counter is full: the eventfd is already readable, and the write would
+	 * block.
+	 */
 	if (poll(&room, 1, 0) == 1 && room.revents & POLLOUT && write(wake, &one, sizeof(one)) < 0)
 		return -errno;
 	return 0;
@@ -119,14 +126,14 @@ static void listener_drop(struct listener *l)
 	*l = (struct listener){0};
 }
 
-static void tell_all(enum notice_what what, const char *node)
+static void post_to_all(enum notice_what what, const char *node)
 {
 	for (struct listener *l = list; l < list + LISTENERS_MAX; l++)
-		if (l->pid && tell(l, what, node) < 0)
+		if (l->pid && post_notice(l, what, node) < 0)
 			listener_drop(l);
 }
 
-/* ---- what processes say -------------------------------------------------------------------------- */
+/* ---- Messages from subscribers ---- */
 
 static struct listener *listener_find(pid_t pid, uint64_t token)
 {
@@ -136,7 +143,7 @@ static struct listener *listener_find(pid_t pid, uint64_t token)
 	return NULL;
 }
 
-static void answer(void)
+static void reply_if_all_ready(void)
 {
 	struct keeper_request rq = asked;
 
@@ -150,7 +157,7 @@ static void answer(void)
 					(json_int_t)(loop_now_ms() - told_at_ms)));
 }
 
-/* Who ends without a word keeps its place until somebody needs it. */
+/* Frees the slots of processes that exited without unsubscribing. This is done only when a slot is needed. */
 static void drop_ended(void)
 {
 	for (struct listener *l = list; l < list + LISTENERS_MAX; l++) {
@@ -161,7 +168,7 @@ static void drop_ended(void)
 	}
 }
 
-static void take_register(pid_t host_pid, pid_t pid, const struct notice_message *m)
+static void handle_register(pid_t host_pid, pid_t pid, const struct notice_message *m)
 {
 	struct listener *l = listener_find(pid, m->token);
 
@@ -170,7 +177,7 @@ static void take_register(pid_t host_pid, pid_t pid, const struct notice_message
 	if (!l)
 		l = listener_find(0, 0);
 	if (!l) {
-		log_warn("%s: more than %d of its processes want to hear of moves; pid %d does not",
+		log_warn("%s: more than %d processes have subscribed to migration notices; ignoring PID %d",
 			 run.opts.name, LISTENERS_MAX, pid);
 		return;
 	}
@@ -181,17 +188,17 @@ static void take_register(pid_t host_pid, pid_t pid, const struct notice_message
 			       .wake = m->wake,
 			       .token = m->token,
 			       .limit_ms = m->limit_ms};
-	if (tell(l, NOTICE_HERE, run.here) < 0)
+	if (post_notice(l, NOTICE_HERE, run.here) < 0)
 		listener_drop(l);
 }
 
-static void take(pid_t host_pid, const struct notice_message *m)
+static void handle_message(pid_t host_pid, const struct notice_message *m)
 {
 	pid_t pid = fds_inner_pid(host_pid);
 	struct listener *l = listener_find(pid, m->token);
 
 	if (pid && m->op == NOTICE_REGISTER)
-		take_register(host_pid, pid, m);
+		handle_register(host_pid, pid, m);
 	else if (l && m->op == NOTICE_LEAVE)
 		listener_drop(l);
 	else if (l && m->op == NOTICE_READY && l->until_ms) {
@@ -199,7 +206,7 @@ static void take(pid_t host_pid, const struct notice_message *m)
 		n_ready++;
 	}
 	if (asked.conn)
-		answer();
+		reply_if_all_ready();
 }
 
 static void message(struct watch *w, short revents)
@@ -210,7 +217,7 @@ static void message(struct watch *w, short revents)
 	(void)revents;
 	if (inbox_recv(w->fd, &m, sizeof(m), &from) == sizeof(m) && m.magic == NOTICE_MAGIC &&
 	    m.token <= INT64_MAX && space_holds(&run.space, from.pid))
-		take(from.pid, &m);
+		handle_message(from.pid, &m);
 }
 
 int notice_open(void)
@@ -238,7 +245,7 @@ void notice_close(void)
 	unlink(inbox.path);
 }
 
-/* ---- moves ------------------------------------------------------------------------------------------ */
+/* ---- Migrations and checkpoints ---- */
 
 unsigned int notice_count(void)
 {
@@ -249,7 +256,7 @@ unsigned int notice_count(void)
 	return n;
 }
 
-static void time_over(struct timer *t)
+static void check_deadlines(struct timer *t)
 {
 	int64_t at = loop_now_ms(), next = INT64_MAX;
 
@@ -257,8 +264,9 @@ static void time_over(struct timer *t)
 		if (!l->pid || !l->until_ms)
 			continue;
 		if (l->until_ms <= at) {
-			log_warn("%s: its process %d did not say within %lld ms that it is ready to be moved",
-				 run.opts.name, l->pid, (long long)(at - told_at_ms));
+			log_warn(
+				"%s: process %d did not report within %lld ms that it is ready for migration",
+				run.opts.name, l->pid, (long long)(at - told_at_ms));
 			l->until_ms = 0;
 		} else if (l->until_ms < next) {
 			next = l->until_ms;
@@ -267,13 +275,13 @@ static void time_over(struct timer *t)
 	if (next < INT64_MAX)
 		loop_timer(t, (int)(next - at));
 	else
-		answer();
+		reply_if_all_ready();
 }
 
-static void nothing_came(struct timer *t)
+static void on_announcement_timeout(struct timer *t)
 {
 	if (now.busy)
-		loop_timer(t, FORGOTTEN_MS);
+		loop_timer(t, ANNOUNCEMENT_TIMEOUT_MS);
 	else if (run.state == RUN_RUNNING)
 		notice_stayed();
 }
@@ -288,10 +296,11 @@ void notice_tell(struct keeper_request rq, json_t *args, int fd)
 	(void)fd;
 	if (run.state != RUN_RUNNING || asked.conn || max < 0 || max > INT32_MAX ||
 	    (notice == NOTICE_MOVING && strcmp(what, "moving"))) {
-		keeper_error(rq, NULL, "nobody can be told that now; it is %s", run_state_name(run.state));
+		keeper_error(rq, NULL, "cannot send this notice now; the application's state is %s",
+			     run_state_name(run.state));
 		return;
 	}
-	tell_all(notice, node);
+	post_to_all(notice, node);
 	asked = rq;
 	announced = true;
 	n_told = n_ready = 0;
@@ -302,10 +311,10 @@ void notice_tell(struct keeper_request rq, json_t *args, int fd)
 		n_told += l->pid != 0;
 		l->until_ms = l->pid && limit ? told_at_ms + limit : 0;
 	}
-	late.fn = time_over;
-	forgotten.fn = nothing_came;
-	loop_timer(&forgotten, FORGOTTEN_MS);
-	time_over(&late);
+	late.fn = check_deadlines;
+	forgotten.fn = on_announcement_timeout;
+	loop_timer(&forgotten, ANNOUNCEMENT_TIMEOUT_MS);
+	check_deadlines(&late);
 }
 
 void notice_stayed(void)
@@ -314,7 +323,7 @@ void notice_stayed(void)
 		return;
 	announced = false;
 	loop_timer(&forgotten, -1);
-	tell_all(NOTICE_STAYED, run.here);
+	post_to_all(NOTICE_STAYED, run.here);
 }
 
 json_t *notice_export(void)
@@ -359,7 +368,7 @@ void notice_import(json_t *state)
 
 void notice_arrived(bool kept)
 {
-	tell_all(kept ? NOTICE_RESTARTED : NOTICE_MOVED, run.here);
+	post_to_all(kept ? NOTICE_RESTARTED : NOTICE_MOVED, run.here);
 }
 
 void notice_forget(void)
@@ -369,5 +378,5 @@ void notice_forget(void)
 	announced = false;
 	loop_timer(&forgotten, -1);
 	if (asked.conn)
-		answer();
+		reply_if_all_ready();
 }

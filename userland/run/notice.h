@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The keeper's side of lib/notice.h: which processes want to hear of moves, and telling them. */
+/*
+ * Supervisor side of lib/notice.h: tracks the subscribed processes and notifies them of migrations and
+ * checkpoints.
+ */
 #ifndef SSI_RUN_NOTICE_H
 #define SSI_RUN_NOTICE_H
 
@@ -7,23 +10,32 @@
 
 #include "userland/run/keeper.h"
 
-/* Makes the socket, and its path known to the application that starts after. 0 or -errno. */
+/* Creates the socket and exports its path in the environment for the application. Returns 0 or -errno. */
 int notice_open(void);
 void notice_close(void);
 
-/* How many registered and are there. */
+/* Returns the number of subscribers. */
 unsigned int notice_count(void);
-/* The operation `notice`: tells all, answers when each has said that it is ready, or its time is over. */
+/*
+ * Handler of the `notice` request. Notifies all subscribers and replies when each is ready or has timed
+ * out.
+ */
 keeper_op_fn notice_tell;
-/* They were told of something that does not come, or is over: they stay. */
+/*
+ * Tells the subscribers that the announced operation was aborted or has finished, and that they remain on
+ * this node.
+ */
 void notice_stayed(void);
 
-/* What the images are to know, and, restored and still held, from there (borrowed, may be NULL). */
+/*
+ * Save the subscriber list for the images, and load it while the restored processes are still frozen.
+ * `state` is borrowed and may be NULL.
+ */
 json_t *notice_export(void);
 void notice_import(json_t *state);
-/* They run: tells them where they are. `kept`: by a restart. */
+/* Tells the resumed subscribers their new node. `kept` is true after a restore from a checkpoint. */
 void notice_arrived(bool kept);
-/* The application is not here any more. */
+/* Drops all subscribers when the application no longer runs on this node. */
 void notice_forget(void);
 
 #endif

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * sd_notify: the application finds a socket of ours in NOTIFY_SOCKET, at the
- * same path on every node. What it says goes to the service manager that
- * started ssi-run, over the stream of stdio when that is on another node.
+ * sd_notify proxy. The application's NOTIFY_SOCKET points to a socket of the supervisor, at the same path
+ * on every node. Messages are forwarded to the service manager that started ssi-run, over the stdio stream
+ * if that is on another node.
  */
 #include <errno.h>
 #include <poll.h>
@@ -26,7 +26,7 @@
 
 static struct watch watch = {.fd = -1};
 static struct inbox inbox;
-static char *manager; /* NOTIFY_SOCKET as we got it */
+static char *manager; /* original value of NOTIFY_SOCKET */
 
 static bool foreign_line(const char *line)
 {
@@ -34,7 +34,10 @@ static bool foreign_line(const char *line)
 	       strncmp(line, "MAINPIDFD", 9) == 0 || strncmp(line, "BARRIER=", 8) == 0;
 }
 
-/* To the service manager, without what would be wrong there: its main process is us. */
+/*
+ * Forwards a message to the service manager. Lines about the main PID or passed fds are dropped, because
+ * ssi-run is the service's main process.
+ */
 void notify_pass(const char *text, size_t len)
 {
 	struct sockaddr_un sa = {.sun_family = AF_UNIX};
@@ -55,10 +58,10 @@ void notify_pass(const char *text, size_t len)
 	fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	if (fd >= 0 && sendto(fd, out, strnlen(out, sizeof(out)), MSG_NOSIGNAL, (struct sockaddr *)&sa,
 			      (socklen_t)sa_len) < 0)
-		log_debug("service manager: %s", strerror(errno));
+		log_debug("cannot notify the service manager: %s", strerror(errno));
 }
 
-/* What it starts to tell may have ended already: then its user counts. */
+/* The sender may be a short-lived helper that has already exited, so its UID is accepted as well. */
 static bool is_ours(const struct ucred *from)
 {
 	return space_holds(&run.space, from->pid) || from->uid == 0 || from->uid == run.opts.uid;
@@ -79,7 +82,10 @@ static void message(struct watch *w, short revents)
 		notify_pass(text, (size_t)n);
 }
 
-/* relay: on a node where the application only visits, its environment decides. */
+/*
+ * Set `relay` on a node to which the application is migrated. The socket is then always created, because
+ * only the application's environment says whether it is used.
+ */
 int notify_open(bool relay)
 {
 	const char *env = getenv("NOTIFY_SOCKET");

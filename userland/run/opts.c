@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Options: parsed without side effects besides lines on stderr. */
+/* Parses the options of ssi-run. The only side effects are messages on stderr. */
 #include "userland/run/opts.h"
 
 #include <errno.h>
@@ -22,35 +22,53 @@
 #include "userland/lib/safe_path.h"
 #include "userland/lib/version.h"
 
-#define LINKS	       16 /* from one to the next */
+#define LINKS	       16 /* maximum length of a symlink chain */
 #define WEIGHT_MAX     1000
 #define WEIGHT_DEFAULT 100
 
-static const char usage[] =
-	"Usage: ssi-run [OPTION]... [--] CMD [ARG]...\n"
-	"Runs CMD as an application of the cluster: one instance, which can move between nodes.\n"
-	"\n"
-	"  --name NAME     its name in the cluster (default: the last part of CMD)\n"
-	"  --user USER     run CMD as this user\n"
-	"  --standby       wait until no application of this name runs, then start\n"
-	"  --share         serve its ports together with those of this name on other nodes; it is NAME@NODE\n"
-	"  --weight N      ... with so many parts of the clients (0 to 1000, default: 100)\n"
-	"  --affinity client|connection  ... each client stays with one, or each connection (default)\n"
-	"  --data DIR      a directory that moves with it; may be given again\n"
-	"  --source vip|node  its connections come from the cluster's address (default), or the node's\n"
-	"  --ipc own|host  shared memory, semaphores and message queues: its own (default) or the node's\n"
-	"  --home NAME     whose localhost it knows: a node's, or that of all with this name (default: this "
-	"node's)\n"
-	"  --local-tcp plain|auto|spin  TCP within the node: as ever, past the stack, and with busy polling\n"
-	"  --calls movable|all  no io_uring, MPTCP, namespaces, which cannot move (default), or all\n"
-	"  --detach        print name and log file, go on in the background\n"
-	"  --health CMD|tcp:PORT|http:PORT/PATH  ask whether it serves; end it when it does not\n"
-	"  --health-interval TIME, --health-timeout TIME, --health-failures N  10s, 5s, 3\n"
-	"  --help, --version\n"
-	"\n"
-	"Relays stdio and signals wherever CMD is and exits as CMD does; 125: ssi-run itself failed (124: "
-	"the name is taken),\n"
-	"126: CMD cannot be run, 127: there is no CMD. `netctl migrate NAME NODE` moves it.\n";
+static const char usage[] = "Usage: ssi-run [OPTION]... [--] CMD [ARG]...\n"
+			    "Run CMD as a cluster application: a single instance that can be live-migrated.\n"
+			    "\n"
+			    "  --name NAME     name in the cluster (default: the base name of CMD)\n"
+			    "  --user USER     run CMD as USER\n"
+			    "  --detach        print the name and log file, then run in the background\n"
+			    "  --standby       wait until no application with this name runs, then start\n"
+			    "  --data DIR      migrate DIR with the application; can be repeated\n"
+			    "  --home NAME     use the localhost of node NAME, or share one with all\n"
+			    "                  applications that have the same --home (default: this node)\n"
+			    "  --source vip|node\n"
+			    "                  source address of outgoing connections (default: vip)\n"
+			    "  --ipc own|host  use private (default) or the node's shared memory,\n"
+			    "                  semaphores and message queues\n"
+			    "  --local-tcp plain|auto|spin\n"
+			    "                  TCP within the node: use the network stack (plain), bypass\n"
+			    "                  it (auto), or bypass it and busy-poll (spin)\n"
+			    "  --calls movable|all\n"
+			    "                  movable (default): disable features that block migration,\n"
+			    "                  such as io_uring, MPTCP and namespaces; all: allow them\n"
+			    "\n"
+			    "Load balancing:\n"
+			    "  --share         load-balance the ports across all instances with this name;\n"
+			    "                  this instance is named NAME@NODE\n"
+			    "  --weight N      relative share of the clients, 0 to 1000 (default: 100)\n"
+			    "  --affinity client|connection\n"
+			    "                  choose an instance per client or per connection (default)\n"
+			    "\n"
+			    "Health checks:\n"
+			    "  --health CMD|tcp:PORT|http:PORT/PATH\n"
+			    "                  check the application and terminate it if it is unhealthy\n"
+			    "  --health-interval TIME  time between checks (default: 10s)\n"
+			    "  --health-timeout TIME   time limit of one check (default: 5s)\n"
+			    "  --health-failures N     terminate after N failures in a row (default: 3)\n"
+			    "\n"
+			    "  --help          show this help\n"
+			    "  --version       show the version\n"
+			    "\n"
+			    "Migrate the application with `netctl migrate NAME NODE`. ssi-run relays stdio\n"
+			    "and signals to whichever node runs CMD.\n"
+			    "\n"
+			    "Exit status: that of CMD, or 124 if the name is taken, 125 if ssi-run failed,\n"
+			    "126 if CMD cannot be executed, 127 if CMD was not found.\n";
 
 static const struct option options[] = {
 	{"name", required_argument, NULL, 'n'},
@@ -65,7 +83,7 @@ static const struct option options[] = {
 	{"help", no_argument, NULL, 'h'},
 	{"version", no_argument, NULL, 'v'},
 	{"home", required_argument, NULL, 'H'},
-	{"local-tcp", required_argument, NULL, 'l'}, /* (no short ones) */
+	{"local-tcp", required_argument, NULL, 'l'}, /* long options only */
 	{"health", required_argument, NULL, 'q'},
 	{"health-interval", required_argument, NULL, 'I'},
 	{"health-timeout", required_argument, NULL, 'T'},
@@ -82,7 +100,7 @@ bool opts_name_ok(const char *name, const char **why)
 	static const char set[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-";
 	size_t len = strlen(name);
 
-	*why = "use 1 to 63 letters, digits, '.', '_' and '-', and no '.' or '-' in front";
+	*why = "use 1 to 63 letters, digits, '.', '_' and '-', and do not start with '.' or '-'";
 	return len > 0 && len <= OPTS_NAME_MAX && strspn(name, set) == len && *name != '.' && *name != '-';
 }
 
@@ -148,7 +166,7 @@ static int set_user(struct run_opts *o)
 		return 0;
 	pw = getpwnam(o->user);
 	if (!pw) {
-		log_err("there is no user '%s'; getent passwd lists them", o->user);
+		log_err("unknown user '%s'; `getent passwd` lists the users", o->user);
 		return -1;
 	}
 	o->uid = pw->pw_uid;
@@ -159,24 +177,24 @@ static int set_user(struct run_opts *o)
 	return o->groups && o->home && o->shell ? 0 : -1;
 }
 
-/* Why it cannot go along, NULL: it can. */
-static const char *data_unfit(const char *dir)
+/* Returns the reason why `dir` cannot be a data directory, or NULL if it can. */
+static const char *check_data_dir(const char *dir)
 {
 	struct statx sx;
 	struct stat st;
 
 	if (data_dirs_shared(dir))
-		return "the system itself needs it; name a directory that only this program uses";
+		return "this is a system directory; choose a directory that only this program uses";
 	if (stat(dir, &st) < 0 || !S_ISDIR(st.st_mode))
-		return "it is not a directory; create it";
+		return "not a directory; create it";
 	if (statx(AT_FDCWD, dir, 0, STATX_TYPE, &sx) == 0 && (sx.stx_attributes & STATX_ATTR_MOUNT_ROOT))
-		return "it is a mount point, which cannot be replaced; name a directory below it";
+		return "a mount point cannot be replaced during migration; choose a directory below it";
 	if (ckpt_data_unsettled(dir))
 		return DATA_UNSETTLED_REASON "; " DATA_UNSETTLED_REMEDY;
 	return NULL;
 }
 
-/* It travels in JSON. */
+/* Paths are sent as JSON strings, so they must be printable UTF-8. */
 static bool is_text(const char *name)
 {
 	json_t *text = jsonline_string(name, PATH_MAX);
@@ -204,8 +222,11 @@ static int data_append(struct run_opts *o, char *dir)
 	return 0;
 }
 
-/* It went, and `path` is the link that tells where: DIR may be one that leads to that. */
-static bool data_went(const char *dir, char path[PATH_MAX], char *node, size_t size)
+/*
+ * Returns true if `dir` was migrated to another node. `dir` may be a chain of symlinks; `path` receives the
+ * final one, which names the node.
+ */
+static bool data_was_migrated(const char *dir, char path[PATH_MAX], char *node, size_t size)
 {
 	char to[PATH_MAX], *slash;
 	size_t len = strlen(dir);
@@ -229,7 +250,10 @@ static bool data_went(const char *dir, char path[PATH_MAX], char *node, size_t s
 	return false;
 }
 
-/* Where a way leads that users cannot change: the directory goes along as root, with all that is in it. NULL with errno. */
+/*
+ * Resolves `dir` without following users' symlinks, because root migrates the directory with all its
+ * contents. Returns NULL and sets errno on failure.
+ */
 static char *data_real(const char *dir)
 {
 	_close_ int fd = safe_path_open(dir, false);
@@ -243,8 +267,11 @@ static char *data_real(const char *dir)
 	return realpath(link, NULL);
 }
 
-/* Where it will be: its name alone leads nowhere. */
-static char *data_there(const char *dir)
+/*
+ * Returns the absolute path of a migrated directory. Only its parent is resolved, because the last
+ * component is a dangling symlink.
+ */
+static char *migrated_data_path(const char *dir)
 {
 	const char *name = strrchr(dir, '/');
 	_free_ char *above = name ? strndup(dir, (size_t)(name - dir) + 1) : strdup(".");
@@ -255,35 +282,38 @@ static char *data_there(const char *dir)
 												 : NULL;
 }
 
-static const char *no_way(int err)
+static const char *path_error_text(int err)
 {
-	return err == ELOOP	? "a link on the way to it is not root's; name the directory itself"
-	       : err == ENOTDIR ? "it is not a directory; create it"
+	return err == ELOOP
+		       ? "the path contains a symlink that is not owned by root; specify the directory itself"
+	       : err == ENOTDIR ? "not a directory; create it"
 				: strerror(err);
 }
 
 static int add_data(struct run_opts *o, const char *dir)
 {
 	_free_ char *real = data_real(dir);
-	const char *why = real ? data_unfit(real) : no_way(errno);
+	const char *why = real ? check_data_dir(real) : path_error_text(errno);
 	char node[sizeof(o->data_node)] = "", link[PATH_MAX];
 	struct stat st;
 
-	if (!real && data_went(dir, link, node, sizeof(node)))
-		why = (real = data_there(link)) ? NULL : no_way(errno);
+	if (!real && data_was_migrated(dir, link, node, sizeof(node)))
+		why = (real = migrated_data_path(link)) ? NULL : path_error_text(errno);
 	if (why)
 		return data_refused(dir, why);
 	if (o->n_data && strcmp(o->data_node, node) != 0)
-		return data_refused(dir, "it is not on the same node as the others; `ls -l` tells where");
+		return data_refused(dir, "not on the same node as the other data directories; `ls -l` shows "
+					 "where each one is");
 	strcpy(o->data_node, node);
 	for (int i = 0; i < o->n_data; i++)
 		if (data_dirs_overlap(o->data[i], real))
-			return data_refused(dir, "it goes along already, or a part of it; name each once");
+			return data_refused(dir,
+					    "overlaps another --data directory; specify each directory once");
 	if (!is_text(real))
-		return data_refused(dir, "its name is no UTF-8; rename it");
+		return data_refused(dir, "the name is not valid UTF-8; rename the directory");
 	if (!*node && lstat(dir, &st) == 0 && S_ISLNK(st.st_mode))
-		log_warn("--data %s is a link to %s, which goes along; the link has to be on the other "
-			 "nodes, too",
+		log_warn("--data %s is a symlink to %s; only the directory is migrated, so the symlink must "
+			 "also exist on the other nodes",
 			 dir, real);
 	return data_append(o, take_ptr(real));
 }
@@ -295,11 +325,11 @@ static int set_name(struct run_opts *o, const char *name, const char *cmd)
 	if (!name)
 		name = slash ? slash + 1 : cmd;
 	if (!opts_name_ok(name, &why)) {
-		log_err("'%s' is no name for an application; %s (--name)", name, why);
+		log_err("'%s' is not a valid application name; %s (--name)", name, why);
 		return -1;
 	}
 	if (o->standby && strlen(name) == OPTS_NAME_MAX) {
-		log_err("'%s' is too long together with --standby; use at most 62 characters (--name)", name);
+		log_err("the name '%s' is too long for --standby; use at most 62 characters (--name)", name);
 		return -1;
 	}
 	memcpy(o->name, name, strlen(name) + 1);
@@ -341,7 +371,7 @@ static int set_localhost(struct run_opts *o, const char *name)
 	return 1;
 }
 
-/* As is_text(), but for commands of several lines. */
+/* Like is_text(), but allows control characters, for multi-line commands. */
 static bool is_utf8(const char *value)
 {
 	json_t *text = json_string(value);
@@ -359,7 +389,7 @@ static int set_health(struct health_spec *h, int c, const char *value)
 	switch (c) {
 	case 'q':
 		if (!is_utf8(value))
-			return bad_option("--health %s: it is no UTF-8", value);
+			return bad_option("--health %s: not valid UTF-8", value);
 		if (health_kind(value, &port, &path, &why) == HEALTH_NONE) {
 			log_err("--health %s: %s", value, why);
 			return -1;
@@ -380,7 +410,7 @@ static int set_health(struct health_spec *h, int c, const char *value)
 	}
 }
 
-/* Of the nodes that share a port. */
+/* Parses --weight, this backend's weight on a load-balanced port. */
 static int set_weight(struct run_opts *o, const char *text)
 {
 	char *end;
@@ -406,7 +436,7 @@ static int share_option(struct run_opts *o, int c)
 	return 1;
 }
 
-/* 1: go on, 0: done, -1: error. */
+/* Returns 1 to continue, 0 if help or version was printed, or -1 on error. */
 static int one_option(struct run_opts *o, int c, const char **name, char *arg)
 {
 	if (c == 'g' || c == 'w' || c == 'a')
@@ -469,14 +499,14 @@ static int one_option(struct run_opts *o, int c, const char **name, char *arg)
 	}
 }
 
-static bool share_unfit(struct run_opts *o)
+static bool share_options_invalid(struct run_opts *o)
 {
-	const char *why =
-		!o->share && (o->weight >= 0 || o->by_client)
-			? "--weight and --affinity are for --share; add that"
-		: o->share && o->standby
-			? "--share with --standby: each has a name of its own; leave one of them out"
-			: NULL;
+	const char *why = !o->share && (o->weight >= 0 || o->by_client)
+				  ? "--weight and --affinity require --share"
+			  : o->share && o->standby ? "--share cannot be combined with --standby, because "
+						     "each instance has its own name; "
+						     "omit one of them"
+						   : NULL;
 
 	if (why)
 		log_err("%s", why);
@@ -502,32 +532,32 @@ enum opts_result opts_parse(struct run_opts *o, int argc, char **argv)
 	health_defaults(&o->health);
 	o->cmd = argv + optind;
 	if (!*o->cmd || !**o->cmd) {
-		log_err("which command? Usage: ssi-run [OPTION]... [--] CMD [ARG]...; see ssi-run --help");
+		log_err("no command given. Usage: ssi-run [OPTION]... [--] CMD [ARG]...; see ssi-run --help");
 		return OPTS_ERROR;
 	}
-	if (share_unfit(o))
+	if (share_options_invalid(o))
 		return OPTS_ERROR;
 	if (o->standby && o->n_data) {
-		log_err("--standby with --data: after a node's death it would start with an old %s; use a "
-			"mount that the nodes share, or the program's replication",
+		log_err("--standby cannot be combined with --data: after a node failure the standby would "
+			"start with a stale %s; use shared storage or the program's own replication",
 			o->data[0]);
 		return OPTS_ERROR;
 	}
 	if (set_name(o, name, *o->cmd) < 0 || set_user(o) < 0)
 		return OPTS_ERROR;
 	if (!getcwd(o->cwd, sizeof(o->cwd))) {
-		log_err("the current directory is gone; change to another");
+		log_err("the current directory no longer exists; change to another one");
 		return OPTS_ERROR;
 	}
 	c = opts_find_command(*o->cmd);
 	if (c)
 		log_err("cannot run '%s': %s", *o->cmd,
 			c == 127 ? "no such command; check its name and PATH"
-				 : "it is not an executable file; check its permissions");
+				 : "not an executable file; check its permissions");
 	return c == 127 ? OPTS_NOT_FOUND : c == 126 ? OPTS_NOT_RUNNABLE : OPTS_RUN;
 }
 
-/* ---- a description that came from another node ------------------------------------- */
+/* ---- Application descriptions from other nodes ---- */
 
 static char **strings(json_t *list, int *n)
 {
@@ -551,7 +581,7 @@ static bool has_flag(json_t *flags, const char *flag)
 	return false;
 }
 
-/* Of an application that runs already: NAME, or NAME@NODE when it shares its ports. */
+/* Validates the name of a running application: NAME, or NAME@NODE with --share. */
 static bool full_name_ok(const char *name)
 {
 	char own[OPTS_NAME_MAX + 1];

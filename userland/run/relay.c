@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Relays of an application's stdio: the local ends. Channel 0 flows from the user
- * to the application, 1 and 2 the other way; `in` means towards this process,
- * `out` away from it.
+ * Local ends of the stdio relay. Channel 0 flows from the user to the application, and channels 1 and 2
+ * flow back. `in` means into this process and `out` means out of it.
  */
 #include "userland/run/relay_int.h"
 
@@ -27,11 +26,11 @@ struct io io = {.opath = {-1, -1, -1}};
 
 static struct watch real[3];
 static bool is_tty[3];
-static ino_t inodes[3], of_user[3]; /* of_user: 0: it is relayed */
+static ino_t inodes[3], of_user[3]; /* of_user[i] is 0 if the channel is relayed */
 static bool tty_wait, no_input, begun;
 static struct timer tty_timer;
 
-/* ---- channels --------------------------------------------------------------------- */
+/* ---- Channels ---- */
 
 void chan_drop(struct chan *c, size_t n)
 {
@@ -68,7 +67,7 @@ void chan_add(struct chan *c, const char *data, size_t n)
 	c->len += n;
 }
 
-/* ---- descriptors ----------------------------------------------------------------------- */
+/* ---- File descriptors ---- */
 
 void relay_watch_close(struct watch *w)
 {
@@ -79,7 +78,7 @@ void relay_watch_close(struct watch *w)
 	w->fd = -1;
 }
 
-/* Nobody reads channel i: the application's next write fails, as it would with a plain pipe. */
+/* Closes channel `i` because it has no reader. The application's next write fails, as with a plain pipe. */
 static void chan_close(int i)
 {
 	io.chans[i].closed = true;
@@ -88,7 +87,10 @@ static void chan_close(int i)
 		relay_watch_close(&io.app[i]);
 }
 
-/* The user's end is gone. A program without a terminal goes on as it would with one that hung up: without a signal. */
+/*
+ * Handles the loss of the user's fd. If it was a terminal, output is discarded and the application gets no
+ * SIGPIPE, as after a hangup.
+ */
 static void real_gone(int i)
 {
 	if (is_tty[i]) {
@@ -119,7 +121,7 @@ static void source_read(int i, struct watch *w)
 		return;
 	if (n < 0 && errno == EIO && w == &real[0] && tcgetpgrp(w->fd) >= 0 &&
 	    tcgetpgrp(w->fd) != getpgrp()) {
-		tty_wait = true; /* a terminal that is not ours at the moment */
+		tty_wait = true; /* we are in a background process group */
 		loop_timer(&tty_timer, TTY_RETRY_MS);
 		return;
 	}
@@ -167,17 +169,17 @@ static void app_event(struct watch *w, short revents)
 
 	if (i > 0)
 		source_read(i, w);
-	else if (revents & (POLLOUT | POLLERR)) /* a full pipe without readers is not writable */
+	else if (revents & (POLLOUT | POLLERR)) /* a full pipe without readers reports only POLLERR */
 		sink_write(0, w);
 }
 
-static void tty_again(struct timer *t)
+static void on_tty_retry(struct timer *t)
 {
 	(void)t;
 	tty_wait = false;
 }
 
-/* A description of our own where that is possible, so that O_NONBLOCK disturbs nobody. */
+/* Reopens fd `i` if possible, so that O_NONBLOCK does not affect other users of the open file description. */
 static int real_fd(int i)
 {
 	char path[32];
@@ -203,7 +205,7 @@ void relay_init(enum relay_user user, const struct relay_events *ev)
 {
 	io.events = ev;
 	io.user = user;
-	tty_timer.fn = tty_again;
+	tty_timer.fn = on_tty_retry;
 	for (int i = 0; i < 3; i++) {
 		io.app[i] = (struct watch){.fd = -1, .fn = app_event};
 		real[i] = (struct watch){.fd = -1, .fn = real_event};
@@ -254,18 +256,24 @@ int relay_pipes(uid_t uid, gid_t gid, int child[3])
 	return 0;
 }
 
-/* One with a name is in the user's mounts, where a move would not find it. */
-static bool can_follow(int fd, uid_t uid)
+/*
+ * Accepts only anonymous pipes. A FIFO is in the user's mount namespace, where a migration would not find
+ * it.
+ */
+static bool can_pass_directly(int fd, uid_t uid)
 {
 	struct statfs fs;
 	struct stat st;
 
 	return fstatfs(fd, &fs) == 0 && fs.f_type == PIPEFS_MAGIC && fstat(fd, &st) == 0 &&
-	       (!uid || uid == st.st_uid); /* it may open /dev/stdout */
+	       (!uid || uid == st.st_uid); /* the application must be able to open /dev/stdout */
 }
 
-/* Ours would keep who is at the other end from seeing that the application has closed it. By that of stderr we speak ourselves. */
-static void let_go(int fd)
+/*
+ * Drops our copy of the fd, so that the other end notices when the application closes it. stderr is kept
+ * for our own messages.
+ */
+static void release_std_fd(int fd)
 {
 	_close_ int null = fd < 2 ? open("/dev/null", O_RDWR | O_CLOEXEC) : -1;
 
@@ -273,7 +281,7 @@ static void let_go(int fd)
 		dup2(null, fd);
 }
 
-/* Output and errors may share one. */
+/* Records each pipe only once, because stdout and stderr may be the same pipe. */
 static void note_inode(int i, int pipe)
 {
 	struct stat st;
@@ -287,7 +295,8 @@ static void note_inode(int i, int pipe)
 void relay_direct(uid_t uid, int child[3])
 {
 	for (int i = 0; i < 3; i++) {
-		int own = io.user == RELAY_REAL && can_follow(i, uid) ? fcntl(i, F_DUPFD_CLOEXEC, 3) : -1;
+		int own = io.user == RELAY_REAL && can_pass_directly(i, uid) ? fcntl(i, F_DUPFD_CLOEXEC, 3)
+									     : -1;
 
 		if (own < 0)
 			continue;
@@ -295,7 +304,7 @@ void relay_direct(uid_t uid, int child[3])
 		close(child[i]);
 		child[i] = own;
 		relay_watch_close(&real[i]);
-		let_go(i);
+		release_std_fd(i);
 		io.chans[i].eof |= i == 0;
 	}
 	relay_begin();
@@ -346,7 +355,7 @@ void relay_user_log(void)
 	relay_stream_close(false);
 	if (io.user == RELAY_AWAY) {
 		io.logged = true;
-		io.chans[0].closed = true; /* should he come back: nobody reads his input any more */
+		io.chans[0].closed = true; /* input is no longer read, even if the user reconnects */
 	}
 	io.user = RELAY_LOG;
 	io.chans[0].eof = true;
@@ -358,7 +367,7 @@ void relay_freeze(bool on)
 	relay_stream_greet();
 }
 
-/* ---- before each poll -------------------------------------------------------------------- */
+/* ---- Work before each poll ---- */
 
 void relay_prepare_user(void)
 {
@@ -402,7 +411,10 @@ void relay_prepare(void)
 	relay_prepare_user();
 	prepare_app();
 	relay_stream_prepare();
-	/* With a user elsewhere it is over when the other end has the status and hangs up. */
+	/*
+	 * With a remote user, the relay instead finishes when the peer has received the exit status and
+	 * closes the stream.
+	 */
 	if (!io.exiting || io.user == RELAY_AWAY || !relay_output_over())
 		return;
 	io.exiting = false;

@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * An application's fds 0-2: pipes of ours, whose other halves this file
- * connects with the user. Both the user and the application may be elsewhere:
+ * Relays an application's stdio. Its fds 0-2 are pipes, whose other ends the supervisor connects to the
+ * user. Either side may be on another node:
  *
- *   user side:  real fds | a log | a stream to the supervisor on the node of origin
- *   app side:   pipes    | a stream to the keeper on the node where it runs
+ *   user side:  real fds | a log file | a stream to the supervisor on the original node
+ *   app side:   pipes    | a stream to the supervisor on the node where the application runs
  *
- * Each of the three channels has a bounded buffer; a full one stops its source.
- * Towards a stream a byte stays in the buffer until it has gone on from the other
- * end, so a stream may break and be replaced without losing or repeating one.
+ * Each of the three channels has a bounded buffer, and a full buffer stops reading from its source. Data
+ * sent on a stream stays buffered until the other end has passed it on, so a broken stream can be replaced
+ * without losing or duplicating data.
  *
- * Frames: be32 length of the payload | u8 kind | payload; kinds in keeper.h.
+ * The frame format is described in lib/keeper.h.
  */
 #ifndef SSI_RUN_RELAY_H
 #define SSI_RUN_RELAY_H
@@ -21,63 +21,83 @@
 #include <sys/types.h>
 
 struct relay_events {
-	void (*lost)(bool spoke);			/* the stream broke; had the other end said a word? */
-	void (*exited)(int status);			/* (app elsewhere) it ended, all its output is here */
-	void (*signalled)(int sig);			/* (user elsewhere) pass this on to the application */
-	void (*notified)(const char *text, size_t len); /* (app elsewhere) for the service manager */
+	/* the stream broke; `spoke`: the peer's greeting had arrived */
+	void (*lost)(bool spoke);
+	/* the remote application has exited and all its output has arrived */
+	void (*exited)(int status);
+	/* the remote user sent a signal for the application */
+	void (*signalled)(int sig);
+	void (*notified)(const char *text, size_t len); /* sd_notify message from the remote application */
 };
 
 enum relay_user { RELAY_REAL, RELAY_LOG, RELAY_AWAY };
 
 void relay_init(enum relay_user user, const struct relay_events *events);
 
-/* Makes the pipes; child[] gets the application's ends, owned by the caller. */
+/* Creates the pipes. child[] receives the application's ends, which the caller owns. */
 int relay_pipes(uid_t uid, gid_t gid, int child[3]);
 /*
- * Until one of these two is called nothing is read from the user: direct: the application, which has this uid, is about to start, and each
- * pipe of the user's takes the place of ours in child[]. It can follow (userland/run/streams), and nothing of it goes through us any more.
+ * No input is read from the user until one of these two functions is called. relay_direct() is called just
+ * before the application starts as `uid`. It replaces each pipe in child[] with the user's own fd if that
+ * is a pipe too. Such pipes bypass the relay, and ssi-streams proxies them after a migration
+ * (userland/run/streams).
  */
 void relay_direct(uid_t uid, int child[3]);
 void relay_begin(void);
-/* The user gives it none: /dev/null, or it is detached. */
+/* Returns true if there is no input: stdin is /dev/null or the application is detached. */
 bool relay_no_input(void);
 void relay_inodes(ino_t ino[3]);
-/* The same, with the user's pipes in place of ours where the application has them itself. */
+/* Like relay_inodes(), but returns the user's pipes where the application uses them directly. */
 void relay_user_inodes(ino_t ino[3]);
 
-/* From now on the user, or the application, is behind this stream (owned). */
+/* Connect the user side or the application side to the stream `fd`, and take ownership of it. */
 void relay_stream_user(int fd);
 void relay_stream_app(int fd);
-/* (app elsewhere) Its node died: the user gets what came until then, and `exited` runs. */
+/*
+ * Call when the node of a remote application has failed. The output received so far is delivered, and then
+ * `exited` is called.
+ */
 void relay_stream_gone(int status);
-/* (app elsewhere) It has ended, and some of its output is not written yet. */
+/* Returns true if the remote application has exited but some of its output is still unwritten. */
 bool relay_ends(void);
-/* The user is gone for good: to the log. */
+/* Sends output to the log from now on, because the user is gone permanently. */
 void relay_user_log(void);
 
-/* Frozen: nothing goes into or comes out of the application's pipes, and nothing is taken from the user's stream. */
+/*
+ * While frozen, the relay neither reads nor writes the application's pipes, and does not consume the user's
+ * stream.
+ */
 void relay_freeze(bool frozen);
-/* What is on its way: files stdin, stdout, stderr in dir, counters in the object. */
+/*
+ * Saves in-flight data to the files stdin, stdout and stderr in `dir`. Returns the stream offsets as a JSON
+ * object.
+ */
 json_t *relay_export(const char *dir);
-/* On the next node, after relay_pipes(): fills the pipe of stdin. */
+/* Restores in-flight data on the target node and refills the stdin pipe. Call after relay_pipes(). */
 int relay_import(const char *dir, json_t *state);
-/* The application left, with what its pipes held. */
+/* Closes the pipes after the application has been migrated together with their contents. */
 void relay_leave(void);
 
-/* To the application elsewhere, once, wherever it is by then; like a process, it gets one of a kind that waits. */
+/*
+ * Delivers a signal to the remote application exactly once, even across migrations. At most one signal of
+ * each number is queued.
+ */
 void relay_send_signal(int sig);
-bool relay_signals_wait(void); /* some have not arrived yet */
-/* (user elsewhere) To the service manager there, as soon as a stream leads to it. */
+bool relay_signals_wait(void); /* true if some signals are still unacknowledged */
+/*
+ * Queues an sd_notify message for the service manager on the user's node. It is sent as soon as a stream is
+ * available.
+ */
 void relay_send_notify(const char *text, size_t len);
-/* The application ended: once all output is where the user is, `done` runs. */
+/* Call when the application has exited. `done` runs once all output has reached the user. */
 void relay_finish(int status, void (*done)(void));
-/* The user is elsewhere, and no stream leads there. */
+/* Returns true if the user is on another node and there is no stream to it. */
 bool relay_user_lost(void);
 
-/* All that the application wrote has left this process, and no more will come. */
+/* Returns true if all output has been passed on and no more can arrive. */
 bool relay_output_over(void);
 
-/* Before each poll. */
+/* Call before each poll. */
 void relay_prepare(void);
 
 #endif

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * What the parts of stdio share: its local ends (relay.c), the stream to the other node (relay_stream.c), what waits for that to
- * tell the service manager (relay_notes.c), and what goes along with a move (relay_move.c). There is one application per process,
- * so there is one struct io.
+ * Internal state of the stdio relay, shared by the local ends (relay.c), the stream to the other node
+ * (relay_stream.c), the sd_notify queue (relay_notes.c) and the migration of in-flight data (relay_move.c).
+ * There is one application per process, and so one struct io.
  */
 #ifndef SSI_RUN_RELAY_INT_H
 #define SSI_RUN_RELAY_INT_H
@@ -13,47 +13,50 @@
 #include "userland/run/relay.h"
 
 #define CHAN_SIZE (64 << 10)
-#define CHUNK	  (16 << 10) /* so much at once */
+#define CHUNK	  (16 << 10) /* maximum size of one read or data frame */
 
 struct chan {
-	char buf[2 * CHAN_SIZE]; /* half of it is for what a new stream brings before the rest has gone on */
+	char buf[2 * CHAN_SIZE]; /* the second half absorbs data from a replacement stream */
 	size_t len;
-	size_t sent;	/* of len: went into the stream, not acknowledged yet */
-	uint64_t base;	/* how many bytes came before buf[0] */
-	uint64_t acked; /* the other end was told that it need not keep what came before */
-	bool eof;	/* nothing comes behind what is in the buffer */
+	size_t sent;	/* bytes of `len` that are sent but not yet acknowledged */
+	uint64_t base;	/* stream offset of buf[0] */
+	uint64_t acked; /* offset that was last acknowledged to the peer */
+	bool eof;	/* no more data follows the buffer's contents */
 	bool eof_sent;
-	bool closed; /* nobody reads it any more, and who writes is told */
+	bool closed; /* the reader is gone, and the writer gets an error */
 	bool closed_sent;
-	bool hung_up; /* it was a terminal: who writes is not told */
+	bool hung_up; /* the terminal hung up; data is silently discarded */
 };
 
-#define SIGNALS_MAX 128 /* twice as many as there are kinds */
+#define SIGNALS_MAX 128 /* twice the number of signals */
 
-/* Over streams to the application. Its side only counts; the user's keeps those that are not known to have arrived. */
+/*
+ * Signals relayed to a remote application. The application's side only counts them. The user's side keeps
+ * each one until it is acknowledged.
+ */
 struct signals {
-	uint64_t arrived; /* in all, over moves */
+	uint64_t arrived; /* total delivered, across migrations */
 	int sig[SIGNALS_MAX], n;
-	int sent; /* of n */
+	int sent; /* how many of the `n` queued signals are sent */
 };
 
 #define NOTE_MAX 4096
 
-/* Messages to the service manager, each with its NUL. */
+/* Queued messages for the service manager, each NUL-terminated. */
 struct notes {
 	char text[4 * NOTE_MAX];
 	size_t len;
 };
 
 struct io {
-	struct chan chans[3]; /* 0 flows from the user to the application, 1 and 2 the other way */
-	struct watch app[3];  /* the application's pipes */
-	int opath[3];	      /* hold the pipes' inodes without being reader or writer */
+	struct chan chans[3]; /* 0 flows from the user to the application, 1 and 2 flow back */
+	struct watch app[3];  /* our ends of the application's pipes */
+	int opath[3];	      /* O_PATH fds that pin the pipes without being a reader or writer */
 	enum relay_user user;
 	bool app_away, frozen;
-	bool logged; /* while the user's end was gone, what came went to the log */
+	bool logged; /* output went to the log while the user was disconnected */
 	struct signals signals;
-	struct notes notes; /* for a user who is elsewhere */
+	struct notes notes; /* queued for a remote user */
 	const struct relay_events *events;
 	bool exiting;
 	int exit_status;
@@ -65,26 +68,29 @@ extern struct io io;
 /* relay.c */
 void chan_drop(struct chan *c, size_t n);
 void chan_clear(struct chan *c);
-size_t chan_room(const struct chan *c); /* for what is read on this node */
+size_t chan_room(const struct chan *c); /* space available for local reads */
 void chan_add(struct chan *c, const char *data, size_t n);
 void relay_watch_close(struct watch *w);
-/* What a log is to have goes there now. */
+/* Flushes buffered output to the log, if one is used, and updates the poll events of the user's fds. */
 void relay_prepare_user(void);
 
 /* relay_stream.c */
-void relay_stream_open(int fd); /* owned; in place of the one before */
+void relay_stream_open(int fd); /* takes ownership of `fd` and replaces the current stream */
 void relay_stream_close(bool broke);
 void relay_stream_prepare(void);
-/* Tells the other end what we have, once that is known. */
+/* Sends our stream offsets to the peer, as soon as they are known. */
 void relay_stream_greet(void);
-/* (user's side) So many have arrived; those are forgotten. */
+/* User side: the peer has received `count` signals in total. Drops those from the queue. */
 void relay_signals_arrived(uint64_t count);
-/* The other end has so many bytes: -EPROTO when that cannot be. */
+/*
+ * Drops the data up to offset `have`, which the peer has received. Returns -EPROTO if the offset is out of
+ * range.
+ */
 int relay_take_have(struct chan *c, uint64_t have);
 
 /* relay_notes.c */
-const char *relay_notes_first(void); /* or NULL */
-void relay_notes_drop(void);	     /* the first */
+const char *relay_notes_first(void); /* oldest message, or NULL */
+void relay_notes_drop(void);	     /* drops the oldest message */
 json_t *relay_notes_export(void);
 void relay_notes_import(json_t *all);
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * What is on its way when the application moves: in its pipes and in our buffers. It is written beside the images,
- * and read where it goes on.
+ * Migrates in-flight stdio data from the application's pipes and the relay's buffers. The source node
+ * writes it next to the images, and the target node reads it back.
  */
 #include "userland/run/relay_int.h"
 
@@ -28,7 +28,7 @@ void relay_leave(void)
 	}
 }
 
-/* Copies what waits in a pipe, leaving it there: the freeze may be undone. */
+/* Copies the contents of a pipe without consuming them, because the migration may be aborted. */
 static ssize_t peek_pipe(int i, char **out, int *size)
 {
 	_close_ int from = -1;
@@ -78,9 +78,9 @@ static int write_file(const char *dir, const char *name, const char *a, size_t a
 static const char *const names[] = {"stdin", "stdout", "stderr"};
 
 /*
- * A channel's file holds its bytes in order: of stdin what waits in the pipe, then what this process
- * holds; of the others the reverse. What this process holds stays when the user is here. `at` is where
- * the file lies in the stream: its end for stdin, its beginning for the others.
+ * Writes a channel's data in stream order: for stdin, the pipe contents and then our buffer; for stdout and
+ * stderr, the reverse. Our buffer is not exported if the user is on this node. "at" is the stream offset of
+ * the file's end for stdin, and of its start otherwise.
  */
 static json_t *export_chan(const char *dir, int i)
 {
@@ -107,7 +107,7 @@ json_t *relay_export(const char *dir)
 {
 	json_t *state = json_object();
 
-	relay_prepare_user(); /* a log takes what there is */
+	relay_prepare_user(); /* flush buffered output to the log first */
 	for (int i = 0; i < 3; i++) {
 		json_t *chan = export_chan(dir, i);
 
@@ -145,8 +145,9 @@ static int read_file(const char *dir, const char *name, char **out, size_t *len)
 }
 
 /*
- * Puts bytes into the pipe of channel i, as if they waited there. Returns how many. It gets the size that it had, and more
- * only for what has no place elsewhere: a program that is slow to read would have a larger one after each move.
+ * Writes data back into the pipe of channel `i` and returns the number of bytes written. `size` is the
+ * pipe's previous capacity, increased only for data that fits nowhere else. Otherwise a slow reader's pipe
+ * would grow with every migration.
  */
 static size_t fill_pipe(int i, const char *data, size_t len, size_t size)
 {
@@ -173,7 +174,7 @@ static size_t fill_pipe(int i, const char *data, size_t len, size_t size)
 static int import_stdin(const char *data, size_t len, uint64_t at, size_t pipe, bool home)
 {
 	struct chan *c = &io.chans[0];
-	_free_ char *kept = NULL; /* of c, behind what comes */
+	_free_ char *kept = NULL; /* current buffer contents, which follow the imported data */
 	size_t done, left, room, keeps;
 
 	if (home && relay_take_have(c, at) < 0)
@@ -229,7 +230,7 @@ static int import_chan(const char *dir, int i, json_t *state, bool home)
 	int err;
 
 	c->sent = 0;
-	if (i > 0 && (closed || c->closed)) { /* nobody reads it */
+	if (i > 0 && (closed || c->closed)) { /* the channel has no reader */
 		c->closed = true;
 		return 0;
 	}
@@ -237,15 +238,15 @@ static int import_chan(const char *dir, int i, json_t *state, bool home)
 	if (err == 0)
 		err = i == 0 ? import_stdin(data, len, at, pipe, home)
 			     : import_output(i, data, len, at, pipe, home);
-	if (i == 0) { /* no more is taken from the user, but what came is there to be read */
+	if (i == 0) { /* even if stdin is closed, the data already received stays readable */
 		c->closed |= closed;
 		c->eof |= (!home || closed) && json_is_true(json_object_get(state, "end"));
 	}
 	return err;
 }
 
-/* Those that did not arrive where it was are for it here. */
-static void signals_home(json_t *arrived)
+/* After a migration back to the user's node, delivers the signals that did not reach the previous node. */
+static void deliver_pending_signals(json_t *arrived)
 {
 	struct signals left;
 
@@ -259,7 +260,7 @@ static void signals_home(json_t *arrived)
 
 int relay_import(const char *dir, json_t *state)
 {
-	bool home = io.user == RELAY_REAL; /* it comes back to where its user is */
+	bool home = io.user == RELAY_REAL; /* migrating back to the user's node */
 	int err = 0;
 
 	for (int i = 0; i < 3; i++) {
@@ -276,6 +277,6 @@ int relay_import(const char *dir, json_t *state)
 	}
 	relay_stream_close(false);
 	io.app_away = false;
-	signals_home(json_object_get(state, "signals"));
+	deliver_pending_signals(json_object_get(state, "signals"));
 	return err;
 }

@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * What the application told the service manager while no stream led there: the last message of each kind, in order. A
- * service that says READY=1 right after a move would be taken for one that never started.
+ * Queues the application's sd_notify messages while there is no stream to the service manager's node. The
+ * last message of each kind is kept, in order. Without the queue, a READY=1 sent right after a migration
+ * would be lost and the service would appear never to start.
  */
 #include "userland/run/relay_int.h"
 
 #include <string.h>
 
-/* Two messages are of one kind when their lines set the same variables. */
+/* Two messages are of the same kind if their lines set the same variables. */
 static bool same_kind(const char *a, const char *b)
 {
 	while (*a && *b) {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Stdio between two nodes: frames, what the other end has, and what goes again when a stream is replaced. */
+/* Stdio stream between two nodes: framing, acknowledgements, and retransmission when a stream is replaced. */
 #include "userland/run/relay_int.h"
 
 #include <endian.h>
@@ -22,27 +22,28 @@ struct stream {
 	size_t in_len;
 	char out[STREAM_ROOM];
 	size_t out_len;
-	bool greeted;  /* the other end was told what we have */
-	bool ready;    /* it told what it has */
-	bool counts;   /* it tells which signals arrived */
-	uint64_t told; /* (application's side) how many did */
-	bool blocked;  /* the next frame waits */
+	bool greeted;  /* our KEEPER_FRAME_HAVE has been queued */
+	bool ready;    /* the peer's KEEPER_FRAME_HAVE has arrived */
+	bool counts;   /* the peer acknowledges signals */
+	uint64_t told; /* application side: signal count last acknowledged */
+	bool blocked;  /* the next frame cannot be processed yet */
 };
 
 static struct stream *stream;
 static bool exit_sent;
 
-/* Does channel i leave this process through the stream? */
+/* Returns true if channel `i` is sent over the stream, and false if it is received. */
 static bool to_stream(int i)
 {
 	return i == 0 ? io.app_away : io.user == RELAY_AWAY;
 }
 
 /*
- * What a frozen application's side took would be lost with it when the move is done: all stays in the stream, and with the
- * user's side until it hears that it arrived. What we have is known when the application runs, there or here.
+ * While the application is frozen, its side must not consume frames, because their data would be lost if
+ * the migration completes. The user's side keeps the data until it is acknowledged. The offsets to report
+ * are known only once the application runs again, here or on the target node.
  */
-static bool stands_still(void)
+static bool app_is_frozen(void)
 {
 	return io.frozen && !io.app_away;
 }
@@ -65,7 +66,10 @@ void relay_stream_close(bool broke)
 	}
 	exit_sent = false;
 	io.signals.sent = 0;
-	/* When its end is here it waits for the user to read on. Whether that came to the other end nobody knows but that. */
+	/*
+	 * Once the exit status has arrived, the stream is no longer needed. Only the receiving side knows
+	 * this, so the sending side always reports the loss.
+	 */
 	if (broke && !(io.app_away && io.exiting))
 		io.events->lost(spoke);
 }
@@ -106,18 +110,19 @@ static void put_hello(void)
 	frame_put(KEEPER_FRAME_HAVE, have, sizeof(have));
 	stream->greeted = true;
 	if (!io.app_away)
-		put_signals(); /* at once: the user's side knows by it that we count */
+		put_signals(); /* tells the user's side right away that we acknowledge signals */
 }
 
 void relay_stream_greet(void)
 {
-	if (stream && !stream->greeted && !stands_still())
+	if (stream && !stream->greeted && !app_is_frozen())
 		put_hello();
 }
 
 /*
- * Acknowledged is what has gone on from here, not what came: so the other end never sends more than there is room for,
- * and acknowledgements, signals and the end do not wait in the stream behind what nobody reads.
+ * Data is acknowledged when it has been passed on, not when it is received. The peer therefore never sends
+ * more than fits in the buffer, and acknowledgements, signals and the exit status are never stuck behind
+ * unread data.
  */
 static bool ack_due(const struct chan *c)
 {
@@ -173,7 +178,10 @@ static void signals_forget(int n)
 	s->arrived += (uint64_t)n;
 }
 
-/* An older keeper on the way may have lost count: it goes on from what the last one says. */
+/*
+ * A supervisor from an older release may have lost the count during a migration, so always adopt the latest
+ * reported value.
+ */
 void relay_signals_arrived(uint64_t count)
 {
 	struct signals *s = &io.signals;
@@ -183,7 +191,10 @@ void relay_signals_arrived(uint64_t count)
 	s->arrived = count;
 }
 
-/* The next ones go when those before have arrived: so of each kind one is under way, and one waits. */
+/*
+ * Sends the next batch of signals only after the previous one is acknowledged. At most one signal of each
+ * number is in flight, and one more is queued.
+ */
 static void fill_signals(void)
 {
 	struct signals *s = &io.signals;
@@ -201,7 +212,7 @@ static void fill_signals(void)
 		frame_put(KEEPER_FRAME_SIGNAL, &be, sizeof(be));
 	}
 	if (!stream->counts)
-		signals_forget(s->sent); /* to an older keeper, which does not say */
+		signals_forget(s->sent); /* an older peer does not acknowledge signals */
 }
 
 static void fill_notes(void)
@@ -247,7 +258,7 @@ static int frame_hello(const char *data, size_t len)
 	if (len != sizeof(have) || stream->ready)
 		return -EPROTO;
 	memcpy(have, data, sizeof(have));
-	/* He goes on from what he has; what came meanwhile is in the log. */
+	/* The user resumes from its own offsets. The output produced in the meantime is in the log. */
 	for (int i = 1; i < 3 && io.logged; i++)
 		if (to_stream(i) && be64toh(have[i]) < io.chans[i].base)
 			io.chans[i].base = be64toh(have[i]);
@@ -259,7 +270,7 @@ static int frame_hello(const char *data, size_t len)
 	return 0;
 }
 
-/* There is room, unless a stream was replaced again before anything had gone on. */
+/* The buffer has space, unless the stream was replaced twice before any data was passed on. */
 static int frame_data(int i, const char *data, size_t len)
 {
 	struct chan *c = &io.chans[i];
@@ -325,7 +336,7 @@ static int frame_closed(const char *data, size_t len)
 	return 0;
 }
 
-static int frame_take(uint8_t kind, const char *data, size_t len)
+static int handle_frame(uint8_t kind, const char *data, size_t len)
 {
 	uint32_t value = 0;
 
@@ -360,11 +371,14 @@ static int frame_take(uint8_t kind, const char *data, size_t len)
 	case KEEPER_FRAME_CLOSED:
 		return frame_closed(data, len);
 	default:
-		return 0; /* of a newer version */
+		return 0; /* ignore frames from a newer release */
 	}
 }
 
-/* Takes the whole frames that have come. What has no room stays, and all while the application is frozen. */
+/*
+ * Processes the complete frames received. Stops if a frame does not fit its buffer or the application is
+ * frozen.
+ */
 static int stream_parse(void)
 {
 	struct stream *s = stream;
@@ -372,7 +386,7 @@ static int stream_parse(void)
 	int r = 0;
 
 	s->blocked = false;
-	while (!stands_still() && s->in_len - at >= FRAME_HEAD) {
+	while (!app_is_frozen() && s->in_len - at >= FRAME_HEAD) {
 		uint32_t be, len;
 
 		memcpy(&be, s->in + at, sizeof(be));
@@ -381,14 +395,14 @@ static int stream_parse(void)
 			return -EPROTO;
 		if (s->in_len - at < FRAME_HEAD + len)
 			break;
-		r = frame_take((uint8_t)s->in[at + 4], s->in + at + FRAME_HEAD, len);
+		r = handle_frame((uint8_t)s->in[at + 4], s->in + at + FRAME_HEAD, len);
 		if (stream != s)
 			return 0;
 		if (r < 0)
 			break;
 		at += FRAME_HEAD + len;
 	}
-	s->blocked = r == -EAGAIN || stands_still();
+	s->blocked = r == -EAGAIN || app_is_frozen();
 	memmove(s->in, s->in + at, s->in_len - at);
 	s->in_len -= at;
 	return r == -EAGAIN ? 0 : r;

@@ -1,23 +1,24 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * ssi-run: what its parts share. One process keeps one application on one node,
- * so there is one struct run. One thread, one poll loop.
+ * Definitions shared by all parts of ssi-run. One process supervises one application on one node, so there
+ * is one struct run. The process has a single thread with a poll loop.
  *
- *   opts.c     options, and the description that travels
- *   main.c     the three ways to run: foreground, --detach, --keeper
- *   claim.c    asks netd for the name
- *   keeper.c   the socket that netd talks to, requests and answers
- *   app.c      the application's start, signals and end
- *   calls.c    what the kernel has and an application does not see
- *   carry*.c   the requests of a move
- *   follow.c   starts it on the node that has its directories
- *   init.c     ssi-init, the first process of the application
- *   local_tcp.c  its TCP within the node past the network stack, or not
- *   freeze.c   stands still and goes on by request
- *   worker.c   children that do long work and report in JSON lines
- *   notify.c   sd_notify messages
- *   notice.c   tells processes that want to know of moves
- *   space.c cgroup.c manager.c relay*.c logfile.c loop.c   what these stand on
+ *   opts.c       options and the application description
+ *   main.c       run modes: foreground, --detach, --keeper
+ *   claim.c      claims the application's name from netd
+ *   keeper.c     socket for netd, request dispatch
+ *   app.c        application start, signals and exit
+ *   calls.c      seccomp filter for features that block migration
+ *   carry*.c     migration and checkpoint requests
+ *   follow.c     start on the node that has the data directories
+ *   init.c       ssi-init, the application's first process
+ *   local_tcp.c  TCP stack bypass within the node
+ *   freeze.c     pause and unpause
+ *   worker.c     child processes for long-running work
+ *   notify.c     sd_notify proxy
+ *   notice.c     migration notices for subscribed processes
+ *
+ * space.c, cgroup.c, manager.c, relay*.c, logfile.c and loop.c provide the underlying infrastructure.
  */
 #ifndef SSI_RUN_H
 #define SSI_RUN_H
@@ -31,84 +32,89 @@
 #include "userland/run/opts.h"
 #include "userland/run/space.h"
 
-/* What netd hears of it, and one state more. */
+/* The states reported to netd, plus the internal RUN_KILLED. */
 enum run_state {
 	RUN_STARTING = KEEPER_STARTING,
 	RUN_RUNNING = KEEPER_RUNNING,
-	RUN_PAUSED = KEEPER_PAUSED, /* by `netctl freeze` */
-	RUN_FROZEN = KEEPER_FROZEN, /* by a dump */
+	RUN_PAUSED = KEEPER_PAUSED, /* after `netctl freeze` */
+	RUN_FROZEN = KEEPER_FROZEN, /* after a dump */
 	RUN_WAITING = KEEPER_WAITING,
 	RUN_RESTORED = KEEPER_RESTORED,
 	RUN_MOVED = KEEPER_MOVED,
 	RUN_EXITED = KEEPER_EXITED,
-	RUN_KILLED, /* while it was frozen for a move: netd knows whether it lives elsewhere */
+	RUN_KILLED, /* killed while frozen for a migration; netd knows whether it runs elsewhere */
 };
 
-#define ROOT_PID SPACE_FIRST /* inside */
+#define ROOT_PID SPACE_FIRST /* PIDs in the application's namespace */
 #define MAIN_PID 3
 
 struct run {
 	struct run_opts opts;
 	enum run_state state;
 	struct space space;
-	pid_t pid, main_pid; /* on this node */
-	char origin[64];     /* node whose ssi-run started it */
-	char home[64]; /* whose localhost it knows; "": not known (yet), or it is from before there was one */
-	char here[64]; /* the name of this node; "": not known (yet) */
-	char place[64]; /* (moved) node where it is now */
+	pid_t pid, main_pid; /* host PIDs of ssi-init and CMD */
+	char origin[64];     /* node on which ssi-run started the application */
+	char home[64];	     /* home node; "" if not yet known or started by an older release */
+	char here[64];	     /* name of this node; "" if not yet known */
+	char place[64];	     /* RUN_MOVED: node that now runs the application */
 	int64_t since_ms;
-	bool user_away;	 /* a keeper: the user is on another node, or there is none */
+	bool user_away;	 /* --keeper: the user is on another node or is gone */
 	int exit_status; /* wait status */
-	int report;	 /* fd to the process the user started, -1: that is us */
+	int report;	 /* pipe to the waiting parent process, or -1 */
 };
 
 extern struct run run;
-/* Signals that ssi-run ignores and CMD must not; ends with 0. */
+/* Zero-terminated list of the signals that ssi-run ignores and that must be reset for CMD. */
 extern int run_ignored[4];
 
 #define RUN_DIR	  "/run/netssi"
 #define RUN_EXIT  125
-#define RUN_TAKEN 124 /* the name is */
+#define RUN_TAKEN 124 /* exit status if the name is taken */
 
 /* main.c */
-/* Tells the user, or the log. */
+/* Prints a message for the user, or writes it to the log of a detached application. */
 __attribute__((format(printf, 1, 2))) void run_say(const char *fmt, ...);
-/* The end: removes what we made on this node and leaves the loop with `code`. */
+/* Releases everything that the supervisor created on this node and ends the event loop with `code`. */
 void run_end(int code);
-/* Detached or a keeper: the start is over, the process that started us may go. */
+/* With --detach or --keeper, tells the parent process that startup is complete and that it can exit. */
 void run_report(void);
 
 /* app.c */
-/* The path of what netssi has for itself: beside this program (a build directory), or where it was installed to. By path: the file
- * must be found again through the mounts of the application's own namespace. Good until the next call. */
+/*
+ * Returns the path of a netssi helper, either next to this program (in a build directory) or in the
+ * installed libexec directory. A path is used because the file must be reachable through the application's
+ * own mount namespace. The string is valid until the next call.
+ */
 const char *app_libexec(const char *name);
-int app_prepare(void); /* namespaces and control group. 0 or -errno after a line */
+int app_prepare(void); /* creates namespaces and cgroup; returns 0, or -errno after printing an error */
 int app_start(void);
 void app_signal(int sig);
-bool app_ends_by(int sig); /* one of the signals by which people end a program: TERM, INT, HUP, QUIT */
-/* Until it is known where it runs on, signals wait: what a frozen copy gets may be lost with it. So they do for one that
- * is restored and does not run yet. */
+bool app_ends_by(int sig); /* true for SIGTERM, SIGINT, SIGHUP and SIGQUIT */
+/*
+ * Signals are held until it is known where the application resumes, because a signal sent to a frozen copy
+ * may be lost with it. They are also held while a restored application is not running yet.
+ */
 void app_signals_hold(void);
 void app_signals_release(void);
 bool app_signals_held(void);
 void app_find_pids(void);
 void app_ended(int status);
-void app_killed_here(void); /* RUN_KILLED: that was its end */
+void app_killed_here(void); /* in RUN_KILLED: confirms that the application is dead */
 void app_lost(struct space *s);
-/* A space_fn: becomes the first process of an application whose program CRIU restores as its child. */
+/* A space_fn that becomes ssi-init for an application whose program CRIU restores as its child. */
 int app_root_again(const char *blob, const int *fds, int n_fds);
 void app_child_ended(struct space *s, pid_t pid, int status);
 
-/* calls.c: for this process and all that come from it */
+/* calls.c: installs the seccomp filter for this process and its descendants. */
 void calls_hide(void);
 
 /* claim.c */
-/* --share: the name gets that of this node. 0, or an exit code after a line. */
+/* For --share, appends @NODE to the name. Returns 0, or an exit code after printing an error. */
 int claim_share_name(void);
-int claim_begin(void); /* 0, or an exit code after a line */
-void claim_went(void); /* `go` came */
+int claim_begin(void); /* returns 0, or an exit code after printing an error */
+void claim_went(void); /* call after the `go` request has started the application */
 
-/* follow.c: it runs, and goes to its directories when they are elsewhere */
+/* follow.c: migrates the started application to its data directories if they are on another node. */
 void follow_begin(void);
 
 /* notify.c */
@@ -118,6 +124,6 @@ void notify_close(void);
 
 const char *run_state_name(enum run_state s);
 json_t *run_hello(const char *name);
-json_t *run_flags(void); /* how it was started, and what netd has set since */
+json_t *run_flags(void); /* start options, including those set by netd, for the hello */
 
 #endif

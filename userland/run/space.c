@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Namespaces and their PID 1. Requests go over one socket and are answered at
- * once; ends of children are told over another.
+ * Creates the application's namespaces and implements their PID 1. One socket carries synchronous requests
+ * to PID 1, and another reports child exits.
  */
 #include "userland/run/space.h"
 
@@ -32,14 +32,14 @@
 #include "userland/lib/log.h"
 #include "userland/run/cgroup.h"
 
-#define HIGH_PIDS 1024 /* how far below pid_max CRIU's pids begin */
+#define HIGH_PIDS 1024 /* worker PIDs start this far below pid_max */
 
 struct request {
 	enum { REQUEST_RUN, REQUEST_KILL } op;
 	pid_t pid;
 	int sig;
 	int flags;
-	space_fn *fn, *above; /* NULL: it is a child of PID 1 */
+	space_fn *fn, *above; /* if `above` is NULL, `fn` runs as a child of PID 1 */
 	char blob[SPACE_BLOB];
 };
 
@@ -48,7 +48,7 @@ struct ended {
 	int status;
 };
 
-/* ---- inside: PID 1 ----------------------------------------------------------- */
+/* ---- Code that runs in PID 1 ---- */
 
 static long high_pid_base(void)
 {
@@ -95,7 +95,7 @@ static pid_t init_run(const struct request *r, const int *fds, int n, const int 
 	_exit(r->fn(r->blob, fds, n));
 }
 
-static void init_tell(int events, pid_t pid, int status)
+static void init_report_exit(int events, pid_t pid, int status)
 {
 	struct ended e = {pid, status};
 
@@ -109,10 +109,10 @@ static void init_reap(int events)
 	pid_t pid;
 
 	while ((pid = waitpid(-1, &status, WNOHANG)) > 0)
-		init_tell(events, pid, status);
+		init_report_exit(events, pid, status);
 }
 
-/* A worker that is not our child, and what tells its end. */
+/* A worker that is not our child, and the pidfd that reports its exit. */
 static struct {
 	pid_t pid;
 	int fd;
@@ -144,7 +144,7 @@ static void init_below_ended(int events)
 {
 	close(below.fd);
 	below.fd = -1;
-	init_tell(events, below.pid, 0);
+	init_report_exit(events, below.pid, 0);
 }
 
 static void init_request(int ctl, const int *own)
@@ -154,7 +154,7 @@ static void init_request(int ctl, const int *own)
 	pid_t answer;
 
 	if (receive(ctl, &r, fds, &n) <= 0)
-		_exit(0); /* the supervisor is gone, and so are we all */
+		_exit(0); /* the supervisor has exited; this kills the whole namespace */
 	if (r.op == REQUEST_KILL)
 		answer = kill(r.pid, r.sig) < 0 ? -errno : 0;
 	else
@@ -165,7 +165,7 @@ static void init_request(int ctl, const int *own)
 		_exit(0);
 }
 
-/* Everything of the supervisor's goes: streams it holds would never end otherwise. */
+/* Closes all fds inherited from the supervisor, or its streams would never reach EOF. */
 static void init_fds(int ctl, int events)
 {
 	int null = open("/dev/null", O_RDWR);
@@ -194,10 +194,16 @@ static void __attribute__((noreturn)) init_main(int ctl, int events, bool own_sh
 	if (mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) < 0 ||
 	    mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL) < 0)
 		_exit(1);
-	/* Terminals that it makes (sshd, script, tmux) have numbers of their own: on the next node nobody else has them. */
+	/*
+	 * Use a private devpts instance, so that the application's pty numbers (sshd, script, tmux) are
+	 * also free on the target node.
+	 */
 	mount("devpts", "/dev/pts", "devpts", MS_NOSUID | MS_NOEXEC,
 	      "newinstance,ptmxmode=0666,mode=0620,gid=5");
-	/* POSIX shared memory and semaphores go where the application goes, and meet no others there. */
+	/*
+	 * Use a private /dev/shm, so that POSIX shared memory and semaphores migrate with the application
+	 * without name conflicts.
+	 */
 	if (own_shm && mount("shm", CKPT_SHM, "tmpfs", MS_NOSUID | MS_NODEV, "mode=1777") < 0)
 		_exit(1);
 	sigemptyset(&chld);
@@ -223,7 +229,7 @@ static void __attribute__((noreturn)) init_main(int ctl, int events, bool own_sh
 	}
 }
 
-/* ---- outside: the supervisor -------------------------------------------------- */
+/* ---- Code that runs in the supervisor ---- */
 
 static int transact(struct space *s, const struct request *r, size_t len, const int *fds, int n)
 {
@@ -242,7 +248,7 @@ static int transact(struct space *s, const struct request *r, size_t len, const 
 	return answer;
 }
 
-/* Puts `pid` in place of `old`; 0: none. */
+/* Replaces `old` with `pid` in the worker table, where 0 marks a free slot. */
 static void replace_worker(struct space *s, pid_t old, pid_t pid)
 {
 	for (int i = 0; i < SPACE_WORKERS; i++) {
@@ -309,7 +315,7 @@ static void child_ended(struct watch *w, short revents)
 		replace_worker(s, e.pid, 0);
 		s->ended(s, e.pid, e.status);
 	} else if (revents & POLLHUP)
-		loop_unwatch(w); /* its end comes as SIGCHLD */
+		loop_unwatch(w); /* the exit of PID 1 is reported by SIGCHLD */
 }
 
 static pid_t start_init(int ctl, int events, bool own_shm)
@@ -337,7 +343,7 @@ int space_open(struct space *s, const char *name, bool own_shm)
 	loop_watch(&s->events);
 	if (s->init < 0) {
 		err = s->init;
-		log_err("cannot make namespaces: %s; run as root on a kernel with pid namespaces",
+		log_err("cannot create namespaces: %s; run as root on a kernel with PID namespaces",
 			strerror(-err));
 		s->init = 0;
 		space_close(s);
@@ -345,9 +351,9 @@ int space_open(struct space *s, const char *name, bool own_shm)
 	}
 	err = cgroup_scope(name, s->init, s->cgroup, sizeof(s->cgroup), &s->cgroup_id);
 	if (err == 0)
-		err = space_kill(s, 1, 0); /* is it there? */
+		err = space_kill(s, 1, 0); /* check that PID 1 is alive */
 	if (err < 0) {
-		log_err("cannot prepare the application's place: %s", strerror(-err));
+		log_err("cannot set up the application's namespaces and cgroup: %s", strerror(-err));
 		space_close(s);
 	}
 	return err;
@@ -382,7 +388,7 @@ void space_reap(struct space *s)
 	s->lost(s);
 }
 
-/* ---- pids ---------------------------------------------------------------------- */
+/* ---- Process enumeration ---- */
 
 static ino_t pid_ns_of(pid_t pid)
 {
@@ -394,7 +400,7 @@ static ino_t pid_ns_of(pid_t pid)
 }
 
 struct pids {
-	pid_t *list; /* ends with 0 */
+	pid_t *list; /* zero-terminated */
 	size_t n, room;
 };
 
@@ -413,7 +419,7 @@ static void pids_add(struct pids *p, pid_t pid)
 	p->list[p->n] = 0;
 }
 
-/* The kernel's list of a thread's children; -ENOENT when it keeps none. */
+/* Adds the children of one thread from /proc. Returns -ENOENT if the kernel lacks the children file. */
 static int children_of(struct pids *p, pid_t pid, const char *tid)
 {
 	char path[96];
@@ -436,7 +442,7 @@ static int children_of(struct pids *p, pid_t pid, const char *tid)
 	return 0;
 }
 
-/* Everything in the namespace descends from its PID 1, by way of CRIU while that restores. */
+/* Every process in the namespace descends from its PID 1, during a restore through CRIU. */
 static int walk_children(struct pids *p, pid_t init)
 {
 	size_t at = 0;
@@ -463,7 +469,7 @@ static int walk_children(struct pids *p, pid_t init)
 	}
 }
 
-/* Where the kernel keeps no lists of children: look at every process there is. */
+/* Fallback for kernels without /proc/PID/task/TID/children: scans all processes. */
 static void scan_all(struct pids *p, pid_t init)
 {
 	ino_t ns = pid_ns_of(init);
@@ -480,8 +486,8 @@ static void scan_all(struct pids *p, pid_t init)
 		closedir(d);
 }
 
-/* CRIU, with all that it starts for itself, has the session, or the group, of the worker that runs it. */
-static bool runs_apart(const struct space *s, pid_t inner, pid_t group, pid_t session)
+/* CRIU and its helpers share the session or process group of the worker that runs them. */
+static bool belongs_to_worker(const struct space *s, pid_t inner, pid_t group, pid_t session)
 {
 	for (int i = 0; i < SPACE_WORKERS; i++)
 		if (s->workers[i] &&
@@ -500,7 +506,7 @@ pid_t *space_pids(const struct space *s)
 	for (size_t i = 0; i < p.n; i++) {
 		pid_t group, session, inner = fds_inner_ids(p.list[i], &group, &session);
 
-		if (inner > 0 && !runs_apart(s, inner, group, session))
+		if (inner > 0 && !belongs_to_worker(s, inner, group, session))
 			p.list[kept++] = p.list[i];
 	}
 	if (!p.list)

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Workers: one socket each. The end of the socket is the end of the worker. */
+/*
+ * Starts and monitors workers. Each has one socket, and EOF on that socket means that the worker has
+ * exited.
+ */
 #include "userland/run/worker.h"
 
 #include <errno.h>
@@ -17,13 +20,13 @@
 #include "userland/lib/cleanup.h"
 
 #define LATE_MAX  16
-#define LOOK_US	  1000
-#define LOOKS_MAX 1000
+#define POLL_US	  1000
+#define POLLS_MAX 1000
 
-/* Killed, and still in the kernel: they wait for a disk. */
-static pid_t late[LATE_MAX];
+/* Children that were killed but are still blocked in disk I/O. They are reaped later. */
+static pid_t unreaped[LATE_MAX];
 
-static bool is_over(pid_t pid)
+static bool has_exited(pid_t pid)
 {
 	return waitpid(pid, NULL, WNOHANG) != 0;
 }
@@ -33,18 +36,18 @@ bool worker_reap(pid_t pid)
 	int free_at = -1;
 
 	for (int i = 0; i < LATE_MAX; i++) {
-		if (late[i] && is_over(late[i]))
-			late[i] = 0;
-		if (!late[i])
+		if (unreaped[i] && has_exited(unreaped[i]))
+			unreaped[i] = 0;
+		if (!unreaped[i])
 			free_at = i;
 	}
-	for (int i = 0; i < LOOKS_MAX; i++) {
-		if (is_over(pid))
+	for (int i = 0; i < POLLS_MAX; i++) {
+		if (has_exited(pid))
 			return true;
-		usleep(LOOK_US);
+		usleep(POLL_US);
 	}
 	if (free_at >= 0)
-		late[free_at] = pid;
+		unreaped[free_at] = pid;
 	return false;
 }
 
@@ -58,7 +61,7 @@ static void finish(struct worker *w)
 	w->busy = false;
 }
 
-static void event(struct watch *watch, short revents)
+static void on_worker_event(struct watch *watch, short revents)
 {
 	struct worker *w = watch->arg;
 	ssize_t n = jsonline_fill(&w->line);
@@ -81,7 +84,7 @@ static void begin(struct worker *w, int fd, pid_t pid)
 	jsonline_init(&w->line, fd);
 	w->pid = pid;
 	w->busy = true;
-	w->w = (struct watch){.fd = fd, .events = POLLIN, .fn = event, .arg = w};
+	w->w = (struct watch){.fd = fd, .events = POLLIN, .fn = on_worker_event, .arg = w};
 	loop_watch(&w->w);
 }
 
@@ -116,10 +119,10 @@ static void child(int (*fn)(struct jsonline *to, json_t *order, int fd), json_t 
 	sigset_t none;
 
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
-	setsid(); /* what the terminal says is not for it */
+	setsid(); /* do not receive terminal signals */
 	sigemptyset(&none);
 	sigprocmask(SIG_SETMASK, &none, NULL);
-	/* Nothing else of the supervisor's may be held open by this child. */
+	/* The child must not keep any other fd of the supervisor open. */
 	dup2(sock, 3);
 	dup2(fd, 4);
 	close_range(5, ~0U, 0);

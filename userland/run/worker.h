@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * A child that does long work: sending or receiving images, CRIU. It reports in
- * JSON lines over a socket and may wait for one to go on.
+ * A worker is a child process for long-running work, such as transferring images or running CRIU. It
+ * reports in JSON lines over a socket and may wait for a command before it continues.
  */
 #ifndef SSI_RUN_WORKER_H
 #define SSI_RUN_WORKER_H
@@ -16,25 +16,32 @@
 struct worker {
 	struct jsonline line;
 	struct watch w;
-	pid_t pid; /* ours to wait for; 0: PID 1's */
+	pid_t pid; /* our child; 0 if it runs under PID 1 */
 	bool busy;
-	void (*said)(json_t *message); /* borrowed */
-	void (*ended)(void);	       /* its socket closed */
+	void (*said)(json_t *message); /* called for each message, which is borrowed */
+	void (*ended)(void);	       /* called when the worker's socket closes */
 };
 
-/* In the application's namespaces, apart from it. fds[0] becomes its socket. above: see space_run_below(), NULL: none.
- * Steals order. */
+/*
+ * Starts a worker in the application's namespaces, but not as part of the application. `fn` gets its socket
+ * as fds[0]. `above` is NULL or as for space_run_below(). Steals `order`.
+ */
 int worker_inside(struct worker *w, struct space *s, space_fn *above, space_fn *fn, json_t *order,
 		  const int *fds, int n);
-/* As a child of ours; fd is passed on and closed here. */
+/* Starts a worker as a child of the supervisor. `fd` is passed to it and closed in the caller. */
 int worker_beside(struct worker *w, int (*fn)(struct jsonline *to, json_t *order, int fd), json_t *order,
 		  int fd);
-int worker_send(struct worker *w, json_t *line); /* steals */
+int worker_send(struct worker *w, json_t *line); /* steals `line` */
 int worker_tell(struct worker *w, const char *what);
 void worker_stop(struct worker *w);
-/* Waits for the end of a child, but not of one that hangs in the kernel: false. */
+/*
+ * Waits briefly for a child to exit. Returns false if it has not, for example because it hangs in the
+ * kernel.
+ */
 bool worker_reap(pid_t pid);
-/* In the child: it must not be the one that ends when memory runs out, for what it holds would run. */
+/*
+ * Call in the worker. Exempts it from the OOM killer, because its death would let the frozen processes run.
+ */
 void worker_protect(void);
 
 #endif

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* netd.conf: one table of keys, each with its place in struct netd_conf. What a line looks like: lib/typed.h. */
+/*
+ * Parser for netd.conf. A table maps each key to its field in struct netd_conf. lib/typed.h defines the
+ * line syntax.
+ */
 #include "conf.h"
 
 #include <ctype.h>
@@ -16,7 +19,7 @@
 
 #define DEFAULT_PORT 7946
 
-enum conf_kind { CONF_TEXT, CONF_WORD /* one of some, in small letters */, CONF_PORT };
+enum conf_kind { CONF_TEXT, CONF_WORD /* keyword, converted to lower case */, CONF_PORT };
 
 #define CONF_KEYS(KEY)              \
 	KEY(CONF_TEXT, name)        \
@@ -70,7 +73,7 @@ static int conf_set(struct netd_conf *c, const char *key, const char *value, con
 		return 0;
 	}
 #define NAME(kind, f) " " #f
-	*why = "unknown key; see netd.conf(5), there are:" CONF_KEYS(NAME);
+	*why = "unknown key; see netd.conf(5), valid keys are:" CONF_KEYS(NAME);
 #undef NAME
 	return -EINVAL;
 }
@@ -80,7 +83,8 @@ static int conf_line(struct netd_conf *c, char *line, const char **why)
 	char *eq, *value;
 
 	line = typed_trim(line);
-	*why = strchr(line, '\r') ? typed_odd(line) : NULL; /* a comment may hide the rest of the file */
+	/* with CR-only line endings, one comment could hide the rest of the file */
+	*why = strchr(line, '\r') ? typed_odd(line) : NULL;
 	if (*why)
 		return -EINVAL;
 	if (!*line || *line == '#')

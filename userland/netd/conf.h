@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * /etc/netssi/netd.conf: facts of this machine only, "key = value" lines,
- * '#' comments. Unknown keys are an error. netd.conf(5) is the manual.
+ * Parser for /etc/netssi/netd.conf, which holds only node-local settings. The file consists of "key =
+ * value" lines and '#' comments. An unknown key is an error. See netd.conf(5).
  */
 #ifndef SSI_CONF_H
 #define SSI_CONF_H
@@ -10,23 +10,29 @@
 #include <stdint.h>
 
 struct netd_conf {
-	char name[64];	     /* node name, default: host name */
-	char address[64];    /* cluster address, default: given to init/join */
-	char bearer[16];     /* interface of the cluster's own traffic, "" = by address */
-	char transport[8];   /* "auto", "tcp", "tipc" */
-	uint16_t port;	     /* TCP port of the peers, default 7946 */
-	char criu[256];	     /* CRIU program, default "criu" by PATH */
-	char connections[8]; /* "auto": of a move by ssi_core where it can, "criu": never */
-	char streams[8];     /* "stay": what is connected with programs of its node does not move; "follow" */
-	char local_tcp[8];   /* "auto": of applications goes by the module dynstream; "plain" */
-	char metrics[64];    /* "" = off */
-	char datapath[16];   /* "auto": what an address asks for; "ebpf"; "netfilter" */
-	char xdp[8];	     /* "auto"; "turns": always one node after the other; "off" */
-	bool insecure;	     /* command line only */
+	char name[64];	   /* node name, default: host name */
+	char address[64];  /* address for cluster traffic, default: given to init/join */
+	char bearer[16];   /* interface for cluster traffic, "" = derived from address */
+	char transport[8]; /* "auto", "tcp", "tipc" */
+	uint16_t port;	   /* TCP port for peer connections, default 7946 */
+	char criu[256];	   /* CRIU binary, default: "criu" from PATH */
+	/* "auto": migrate TCP connections with ssi_core if possible; "criu": always with CRIU */
+	char connections[8];
+	/* "stay": connections to other programs on the node block migration; "follow": they are relayed */
+	char streams[8];
+	/* "auto": node-local TCP between applications uses the dynstream module; "plain": it does not */
+	char local_tcp[8];
+	char metrics[64]; /* listen address of the metrics endpoint, "" = off */
+	/* "auto" (as configured for the VIP), "ebpf" or "netfilter" */
+	char datapath[16];
+	char xdp[8];   /* attach mode: "auto", "off", or "turns" (always one node at a time) */
+	bool insecure; /* command line only */
 };
 
-/* Fills defaults, then reads `path` (absent is fine). 0, or a negative errno
- * after one line on stderr that names file, line and remedy. */
+/*
+ * Set the defaults, then read `path`; a missing file is not an error. Returns 0, or -errno after logging
+ * the file, the line and a remedy.
+ */
 int conf_read(struct netd_conf *c, const char *path);
 
 #endif

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Commands about the cluster itself, on top of member.h: each takes arguments
- * apart, calls, and answers. What the leader knows better than we (leases, who
- * has applied what) it is asked for. One thread: the loop.
+ * Cluster management commands. Each handler parses its arguments, calls into member.h and replies.
+ * Information that only the leader has (leases, each node's applied log index) is requested from the
+ * leader. Runs on the event loop thread.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -22,7 +22,7 @@
 
 #define TOKEN_TTL_S	3600
 #define TOKEN_TTL_MAX_S (30 * 86400)
-#define LEADER_MS	1000 /* the leader's view of the nodes, or ours alone */
+#define LEADER_MS	1000 /* after this timeout, `nodes` replies without the leader's data */
 
 static uint64_t now_ms(void)
 {
@@ -34,10 +34,10 @@ static uint64_t now_ms(void)
 
 /* ---- init, join, leave, token ---- */
 
-struct change { /* a request that waits for member_*() */
+struct change { /* a request waiting for a member_*() callback */
 	struct netd *n;
 	struct ctl_request *r;
-	char left[NODES_NAME_SIZE]; /* leave: who */
+	char left[NODES_NAME_SIZE]; /* for `leave`: name of the leaving node */
 };
 
 static json_t *self_json(struct netd *n, bool changed)
@@ -62,7 +62,7 @@ static void changed(void *arg, const struct member_error *error)
 	free(ch);
 }
 
-/* NULL after the request was failed. */
+/* On allocation failure, fails the request and returns NULL. */
 static struct change *change_new(struct netd *n, struct ctl_request *r)
 {
 	struct change *ch = calloc(1, sizeof(*ch));
@@ -76,8 +76,8 @@ static struct change *change_new(struct netd *n, struct ctl_request *r)
 	return ch;
 }
 
-/* Arguments, then the configuration file. */
-static struct member_machine machine_of(struct netd *n, json_t *args, const char *addr, bool *bad)
+/* Command arguments take precedence over the configuration file. */
+static struct member_machine machine_from_args(struct netd *n, json_t *args, const char *addr, bool *bad)
 {
 	struct netd_conf *c = &n->conf;
 
@@ -90,8 +90,11 @@ static struct member_machine machine_of(struct netd *n, json_t *args, const char
 	};
 }
 
-/* Already a member: fine when it is the same that is asked for again. */
-static bool member_already(struct netd *n, struct ctl_request *r, json_t *args)
+/*
+ * If this node is already a member, complete the request and return true. Repeating init or join under the
+ * same node name succeeds.
+ */
+static bool reply_if_member(struct netd *n, struct ctl_request *r, json_t *args)
 {
 	bool bad = false;
 	const char *name = ctl_arg_string(args, "name", NULL, &bad);
@@ -101,12 +104,12 @@ static bool member_already(struct netd *n, struct ctl_request *r, json_t *args)
 	if (!name || !strcmp(name, member_self_name(n->member)))
 		ctl_ok(r, self_json(n, false));
 	else
-		ctl_fail(r, CTL_FAILED, "leave it first with `netctl leave`",
-			 "this node is a member of a cluster already, as %s", member_self_name(n->member));
+		ctl_fail(r, CTL_FAILED, "leave the cluster first with `netctl leave`",
+			 "this node is already a member of a cluster, as %s", member_self_name(n->member));
 	return true;
 }
 
-static bool node_at(struct netd *n, const char *addr)
+static bool node_has_address(struct netd *n, const char *addr)
 {
 	struct kddm_set *nodes = kddm_set_by_id(n->kddm, NODES_TYPE_ID);
 	const struct kddm_object *obj;
@@ -126,16 +129,18 @@ static bool node_at(struct netd *n, const char *addr)
 	return false;
 }
 
-/* Asked to join a cluster that is not the one it is in. */
-static bool member_elsewhere(struct netd *n, struct ctl_request *r, const char *addr, const char *secret)
+/*
+ * Fail the request and return true if this node is a member of a different cluster than the one it is asked
+ * to join.
+ */
+static bool refuse_other_cluster(struct netd *n, struct ctl_request *r, const char *addr, const char *secret)
 {
 	if (member_status(n->member) == MEMBER_IDLE || !secret || n->conf.insecure ||
-	    member_secret_ours(n->member, secret) || node_at(n, addr))
+	    member_secret_ours(n->member, secret) || node_has_address(n, addr))
 		return false;
-	ctl_fail(r, CTL_FAILED, "leave it first with `netctl leave`",
-		 "this node is a member of another cluster already, as %s: %s is not in it, and the token or "
-		 "key is "
-		 "not its own",
+	ctl_fail(r, CTL_FAILED, "leave the current cluster first with `netctl leave`",
+		 "this node is already a member of another cluster, as %s: neither the address %s nor "
+		 "the token or key belongs to that cluster",
 		 member_self_name(n->member), addr);
 	return true;
 }
@@ -144,7 +149,7 @@ static void cmd_init(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
 	bool bad = false;
-	struct member_machine machine = machine_of(n, args, "addr", &bad);
+	struct member_machine machine = machine_from_args(n, args, "addr", &bad);
 	int64_t nodes_min = ctl_arg_int(args, "nodes_min", 0, 0, NODES_MAX, &bad);
 	struct change *ch;
 
@@ -154,7 +159,7 @@ static void cmd_init(void *arg, struct ctl_request *r, json_t *args)
 			 "init: bad arguments");
 		return;
 	}
-	if (member_already(n, r, args))
+	if (reply_if_member(n, r, args))
 		return;
 	ch = change_new(n, r);
 	if (ch)
@@ -165,7 +170,7 @@ static void cmd_join(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
 	bool bad = false;
-	struct member_machine machine = machine_of(n, args, "my_addr", &bad);
+	struct member_machine machine = machine_from_args(n, args, "my_addr", &bad);
 	const char *addr = ctl_arg_string(args, "addr", NULL, &bad);
 	int64_t port = ctl_arg_int(args, "port", 0, 1, 65535, &bad);
 	const char *secret = ctl_arg_string(args, "token", NULL, &bad)
@@ -176,10 +181,10 @@ static void cmd_join(void *arg, struct ctl_request *r, json_t *args)
 	machine.witness = ctl_arg_bool(args, "witness", &bad);
 	if (bad || !addr || (!secret && !n->conf.insecure)) {
 		ctl_fail(r, CTL_USAGE, "usage: netctl join ADDR[:PORT] --token-file FILE",
-			 "join: an address and a token or key are needed");
+			 "join: an address and a token or key are required");
 		return;
 	}
-	if (member_elsewhere(n, r, addr, secret) || member_already(n, r, args))
+	if (refuse_other_cluster(n, r, addr, secret) || reply_if_member(n, r, args))
 		return;
 	if (port)
 		snprintf(peer, sizeof(peer), strchr(addr, ':') ? "[%.100s]:%d" : "%.100s:%d", addr,
@@ -191,8 +196,11 @@ static void cmd_join(void *arg, struct ctl_request *r, json_t *args)
 		member_join(n->member, &machine, peer, secret, changed, ch);
 }
 
-/* Leaving ends what runs here: not by oversight. */
-static bool leave_ends_app(struct netd *n, struct ctl_request *r)
+/*
+ * Leaving terminates the applications on this node. To prevent accidents, fail the request and return true
+ * if there are any.
+ */
+static bool refuse_leave_with_apps(struct netd *n, struct ctl_request *r)
 {
 	const struct kddm_object *obj;
 	struct app_value v;
@@ -203,8 +211,10 @@ static bool leave_ends_app(struct netd *n, struct ctl_request *r)
 		if (v.node != member_self(n->member))
 			continue;
 		ctl_fail(r, CTL_FAILED,
-			 "`netctl drain` or `netctl signal APP TERM` first; --force ends it, too",
-			 "%.*s runs on this node", (int)obj->key_len, (const char *)obj->key);
+			 "run `netctl drain` or `netctl signal APP TERM` first, or use --force to terminate "
+			 "the application",
+			 "application %.*s is running on this node", (int)obj->key_len,
+			 (const char *)obj->key);
 		return true;
 	}
 	return false;
@@ -232,16 +242,16 @@ static void cmd_leave(void *arg, struct ctl_request *r, json_t *args)
 		return;
 	}
 	if (!node && name) {
-		ctl_fail(r, CTL_FAILED, "`netctl nodes` lists them", "there is no node '%s'", name);
+		ctl_fail(r, CTL_FAILED, "`netctl nodes` lists the nodes", "there is no node '%s'", name);
 		return;
 	}
-	if (node && node == member_self(n->member) && !force && leave_ends_app(n, r))
+	if (node && node == member_self(n->member) && !force && refuse_leave_with_apps(n, r))
 		return;
 	ch = change_new(n, r);
 	if (!ch)
 		return;
 	snprintf(ch->left, sizeof(ch->left), "%s", name ?: member_self_name(n->member));
-	if (!*ch->left) /* on the way in */
+	if (!*ch->left) /* the node is still joining and has no name yet */
 		strcpy(ch->left, "-");
 	member_leave(n->member, node == member_self(n->member) ? 0 : node, force, changed, ch);
 }
@@ -316,7 +326,7 @@ static void setting_done(void *arg, const struct member_error *error)
 	free(c);
 }
 
-/* A block must fit into the range of the node that is asked. */
+/* Check that a source port block fits into this node's ephemeral port range. Otherwise fail the request. */
 static bool block_fits(struct ctl_request *r, const char *key, const char *value)
 {
 	uint16_t low, high;
@@ -324,9 +334,10 @@ static bool block_fits(struct ctl_request *r, const char *key, const char *value
 	source_range(&low, &high);
 	if (strcmp(key, "source_block") || strtoul(value, NULL, 10) <= high - low + 1ul)
 		return true;
-	ctl_fail(r, CTL_FAILED, "choose a smaller one, or widen net.ipv4.ip_local_port_range on all nodes",
-		 "a block of %s source ports is larger than the range of this node, %u to %u", value, low,
-		 high);
+	ctl_fail(r, CTL_FAILED,
+		 "choose a smaller block size, or widen net.ipv4.ip_local_port_range on all nodes",
+		 "a block of %s source ports is larger than this node's ephemeral port range, %u to %u",
+		 value, low, high);
 	return false;
 }
 
@@ -346,7 +357,7 @@ static void cmd_set(void *arg, struct ctl_request *r, json_t *args)
 		return;
 	}
 	if (!s) {
-		ctl_fail(r, CTL_FAILED, "`netctl set` lists them", "there is no setting '%s'", key);
+		ctl_fail(r, CTL_FAILED, "`netctl set` lists the settings", "there is no setting '%s'", key);
 		return;
 	}
 	snprintf(now, sizeof(now), "%u", member_conf_uint(n->member, s->key, s->fallback));
@@ -388,13 +399,13 @@ static void cmd_token(void *arg, struct ctl_request *r, json_t *args)
 	int s;
 
 	if (bad) {
-		ctl_fail(r, CTL_USAGE, "give 1s to 30d with --ttl", "a token cannot be good for that long");
+		ctl_fail(r, CTL_USAGE, "give 1s to 30d with --ttl", "the token lifetime is out of range");
 		return;
 	}
 	s = member_token(n->member, ttl, token, sizeof(token));
 	if (s == -ENOTSUP)
 		ctl_fail(r, CTL_FAILED, "join without a token, or start netd without --insecure",
-			 "a cluster that is not secured has no tokens");
+			 "an insecure cluster does not use tokens");
 	else if (s < 0)
 		ctl_fail_status(r, s, "token");
 	else
@@ -468,7 +479,7 @@ static json_t *nodes_json(struct netd *n)
 	return l.list;
 }
 
-/* What is null in our rows is taken from the leader's. */
+/* Fill the null fields of the local rows from the leader's rows. */
 static void fill_gaps(json_t *ours, json_t *theirs)
 {
 	size_t i, k;
@@ -488,7 +499,7 @@ static void fill_gaps(json_t *ours, json_t *theirs)
 	}
 }
 
-static void leader_told(void *arg, int status, json_t *answer)
+static void on_leader_reply(void *arg, int status, json_t *answer)
 {
 	struct change *ch = arg;
 	json_t *ours = nodes_json(ch->n);
@@ -515,7 +526,7 @@ static void cmd_nodes(void *arg, struct ctl_request *r, json_t *args)
 	if (!ch)
 		return;
 	request = json_object();
-	peer_call(n->peers, c.leader, "nodes", request, LEADER_MS, leader_told, ch);
+	peer_call(n->peers, c.leader, "nodes", request, LEADER_MS, on_leader_reply, ch);
 	json_decref(request);
 }
 

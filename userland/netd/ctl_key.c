@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Commands about the cluster's key, on top of member.h. No key ever passes here,
- * only its name. One thread: the loop.
+ * The `key rotate` command, built on member.h. This file handles only the name of the cluster key, never
+ * the key itself. Runs on the event loop thread.
  */
 #include <stdlib.h>
 
@@ -33,7 +33,7 @@ static json_t *key_json(struct netd *n)
 	return json_pack("[o]", o);
 }
 
-static void rotated(void *arg, const struct member_error *error)
+static void on_key_rotated(void *arg, const struct member_error *error)
 {
 	struct rotation *rot = arg;
 
@@ -52,7 +52,7 @@ static void cmd_key_rotate(void *arg, struct ctl_request *r, json_t *args)
 
 	if (bad || (overlap && overlap < OVERLAP_MIN_S)) {
 		ctl_fail(r, CTL_USAGE, "give 10s to 30d with --overlap, or 0",
-			 "the key before cannot be good for so short or so long a time");
+			 "the overlap period for the previous key is out of range");
 		return;
 	}
 	rot = malloc(sizeof(*rot));
@@ -61,7 +61,7 @@ static void cmd_key_rotate(void *arg, struct ctl_request *r, json_t *args)
 		return;
 	}
 	*rot = (struct rotation){arg, r};
-	member_key_rotate(rot->n->member, (unsigned int)overlap, rotated, rot);
+	member_key_rotate(rot->n->member, (unsigned int)overlap, on_key_rotated, rot);
 }
 
 int ctl_key_start(struct netd *n)

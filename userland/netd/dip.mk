@@ -1,3 +1,3 @@
 # SPDX-License-Identifier: GPL-2.0
-# The tables of the kernel's programs as a library, for tests and benchmarks of the decision.
+# The BPF table code as a library, for tests and benchmarks of packet steering.
 $(call lib,dip,$(sort $(wildcard userland/netd/host/dip_*.c userland/lib/cgroup_root.c userland/netd/host/claim_lsm.c userland/netd/host/ipaddr.c)))

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * netd --cleanup: takes out of the kernel what a netd left there that will not
- * come back. What netd sets in the kernel it finds again by the tables it pinned,
- * by the protocol number of its routes, and by its marks (undo.h); nothing here
- * needs a cluster, or a netd that ended in good order.
+ * netd --cleanup: removes the kernel state of a netd that will not be restarted. That state is identified
+ * by the pinned BPF maps, by the protocol number of netd's routes and by the markers in undo.h. Cleanup
+ * needs neither a cluster nor a clean shutdown of netd.
  */
 #include "leftovers.h"
 
@@ -39,9 +38,9 @@
 #include "userland/netd/host/undo.h"
 #include "userland/netd/peers/transport_bearer.h"
 
-#define MODULE_LOOK_MS 50
-#define MODULE_SAY_MS  2000
-#define MODULE_WAIT_MS 30000
+#define MODULE_POLL_MS	 50
+#define MODULE_NOTICE_MS 2000
+#define MODULE_WAIT_MS	 30000
 
 static bool failed;
 
@@ -54,14 +53,16 @@ __attribute__((format(printf, 2, 3))) static void report(int err, const char *fm
 	vsnprintf(what, sizeof(what), fmt, ap);
 	va_end(ap);
 	if (err < 0)
-		fprintf(stderr, "netd: %s cannot be removed: %s\n", what, strerror(-err));
+		fprintf(stderr, "netd: cannot remove %s: %s\n", what, strerror(-err));
 	else
 		printf("removed: %s\n", what);
 	failed |= err < 0;
 }
 
-/* A stopped netd answers nothing, but its socket takes connections. */
-static bool netd_runs(void)
+/*
+ * Only test connect(): a netd stopped by a signal does not reply, but its socket still accepts connections.
+ */
+static bool netd_is_running(void)
 {
 	struct sockaddr_un sa = {.sun_family = AF_UNIX};
 	_close_ int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
@@ -71,7 +72,7 @@ static bool netd_runs(void)
 }
 
 /* ---- network ---------------------------------------------------------------- */
-/* The filters of interfaces have no protocol number: the tables name them. */
+/* Interface address filters carry no protocol number, so they are looked up in the BPF tables. */
 static void remove_filters(struct rtnl *r)
 {
 	struct dip_bpf *bpf = NULL;
@@ -85,8 +86,7 @@ static void remove_filters(struct rtnl *r)
 		if (dip_vip_at(dip_bpf_mem(bpf), i, &v))
 			continue;
 		addr = ipaddr_of(v.family, &v.addr);
-		report(rtnl_filter(r, false, (int)v.ifindex, v.mac), "cluster address %s",
-		       ipaddr_text(&addr));
+		report(rtnl_filter(r, false, (int)v.ifindex, v.mac), "VIP %s", ipaddr_text(&addr));
 	}
 	dip_bpf_close(bpf);
 }
@@ -107,7 +107,7 @@ static void remove_network(void)
 	undo_all(r);
 	n = source_route_clear(r);
 	if (n)
-		report(n, "%d routes and rules by which programs leave from a cluster address", n);
+		report(n, "%d routes and rules that make a VIP the source address", n);
 	n = source_reserved_restore();
 	if (n)
 		report(n, "source ports of other nodes in net.ipv4.ip_local_reserved_ports");
@@ -118,7 +118,7 @@ static void remove_network(void)
 	if (!n)
 		n = rtnl_rule_local(r, DIP_INET6, false);
 	if (n < 0)
-		report(n, "the rule for table local at preference %d", RTNL_PREF_LOCAL);
+		report(n, "the routing rule for table local at preference %d", RTNL_PREF_LOCAL);
 	rtnl_close(r);
 }
 
@@ -127,21 +127,21 @@ static void remove_tables(void)
 	int err = dip_module_detach(0);
 
 	if (err)
-		report(err, "the hooks of the module dip");
+		report(err, "the netfilter hooks of the dip module");
 	if (access(NETD_BPF_DIR, F_OK))
 		return;
 	err = dip_bpf_unpin(NULL);
-	report(err, "the pinned tables and programs in " NETD_BPF_DIR);
+	report(err, "the pinned BPF maps and programs in " NETD_BPF_DIR);
 }
 
-/* ---- control groups ------------------------------------------------------------ */
+/* ---- cgroups ---- */
 static void close_dir(DIR **d)
 {
 	if (*d)
 		closedir(*d);
 }
 
-/* Only what is empty: an application that runs keeps its own. */
+/* Removes only empty cgroups. A running application keeps its cgroup. */
 static void remove_cgroup(const char *dir, int depth)
 {
 	_cleanup_(close_dir) DIR *d = opendir(dir);
@@ -157,13 +157,13 @@ static void remove_cgroup(const char *dir, int depth)
 	if (!d)
 		return;
 	if (!rmdir(dir)) {
-		report(0, "control group %s", dir);
+		report(0, "cgroup %s", dir);
 		return;
 	}
 	failed = true;
 	fprintf(stderr,
-		"netd: control group %s is still in use; end its programs (`cat %s/cgroup.procs`), then "
-		"repeat\n",
+		"netd: cgroup %s is still in use; terminate its processes (`cat %s/cgroup.procs`), "
+		"then try again\n",
 		dir, dir);
 }
 
@@ -179,18 +179,21 @@ static void remove_cgroups(void)
 }
 
 /* ---- modules, files --------------------------------------------------------------- */
-/* The programs that use a module are unpinned; the kernel lets go of them some grace periods later. */
+/*
+ * The BPF programs that use the module are already unpinned, but the kernel frees them only a few RCU grace
+ * periods later, so retry.
+ */
 static int delete_module(const char *name)
 {
-	const struct timespec pause = {.tv_nsec = MODULE_LOOK_MS * 1000000L};
+	const struct timespec pause = {.tv_nsec = MODULE_POLL_MS * 1000000L};
 
-	for (unsigned int waited = 0;; waited += MODULE_LOOK_MS) {
+	for (unsigned int waited = 0;; waited += MODULE_POLL_MS) {
 		if (!syscall(SYS_delete_module, name, O_NONBLOCK) || errno == ENOENT)
 			return 0;
 		if (errno != EAGAIN || waited >= MODULE_WAIT_MS)
 			return -errno;
-		if (waited == MODULE_SAY_MS)
-			fprintf(stderr, "netd: waiting until the kernel has let go of module %s ...\n", name);
+		if (waited == MODULE_NOTICE_MS)
+			fprintf(stderr, "netd: waiting for the kernel to release module %s ...\n", name);
 		nanosleep(&pause, NULL);
 	}
 }
@@ -207,7 +210,7 @@ static void remove_modules(void)
 	}
 }
 
-/* Images of moves are memory; sockets that nobody listens at would be taken for supervisors. */
+/* Migration images use up memory (tmpfs), and stale sockets would be mistaken for supervisors. */
 static void remove_files(const char *dir, bool dead_sockets)
 {
 	_cleanup_(close_dir) DIR *d = opendir(dir);
@@ -240,7 +243,7 @@ static void remove_bearer(void)
 		report(r, "the TIPC bearer, its keys and its filter");
 }
 
-/* One that runs takes it along when it ends. */
+/* Clean up after a killed ssi-streams. A running ssi-streams removes its own state when it exits. */
 static void remove_loopback(void)
 {
 	_close_ int lock = open(STREAMS_LOCK, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
@@ -252,13 +255,14 @@ static void remove_loopback(void)
 	if (!loopback_has_ended())
 		return;
 	loopback_close();
-	report(0, "what an ssi-streams that was killed left at lo");
+	report(0, "the state that a killed ssi-streams left on lo");
 }
 
 int leftovers_run(void)
 {
-	if (netd_runs()) {
-		fputs("netd: netd runs on this machine; stop it first: `systemctl stop netd`\n", stderr);
+	if (netd_is_running()) {
+		fputs("netd: netd is running on this machine; stop it first: `systemctl stop netd`\n",
+		      stderr);
 		return 1;
 	}
 	remove_network();
@@ -274,6 +278,6 @@ int leftovers_run(void)
 	remove_files(NETD_RUN_DIR "/apps", true);
 	if (failed)
 		return 1;
-	puts("nothing of netssi is left in this kernel");
+	puts("no netssi state is left in the kernel");
 	return 0;
 }

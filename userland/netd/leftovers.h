@@ -2,8 +2,11 @@
 #ifndef SSI_LEFTOVERS_H
 #define SSI_LEFTOVERS_H
 
-/* `netd --cleanup`: takes out of this machine's kernel what an earlier netd left there, and says so. Refuses while
- * one runs. Exit status: 0 nothing is left, 1. */
+/*
+ * Implements `netd --cleanup`: removes the kernel state left by an earlier netd and prints each item
+ * removed. Refuses to run while netd is running. Returns the exit status: 0 if nothing is left, otherwise
+ * 1.
+ */
 int leftovers_run(void);
 
 #endif

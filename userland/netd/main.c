@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * netd: the daemon on each node. Builds the parts of struct netd in order, tells
- * them of the events of membership, and takes them down in reverse. Nothing is
- * decided here.
+ * netd, the daemon that runs on each node. This file starts the subsystems of struct netd in order, routes
+ * events between them and stops them in reverse order. It contains no policy.
  */
 #include <errno.h>
 #include <getopt.h>
@@ -45,45 +44,48 @@
 #define CONF_PATH   NETD_ETC_DIR "/netd.conf"
 #define KEY_PATH    NETD_ETC_DIR "/key"
 #define SOCKET_PATH NETD_RUN_DIR "/netd.sock"
-/* A planned restart may take as long before the cluster gives this node up. */
+/* Time allowed for a planned restart of netd before the cluster declares this node dead. */
 #define RESTART_HOLD_MS 15000
 /*
- * So long the worker threads have to come to an end: one may read gigabytes, or wait for another node or a disk, and the lease runs. Who
- * begins anew at once has only the usual lease.
+ * How long shutdown waits for the worker threads. A worker may be reading gigabytes or waiting for a peer
+ * or a disk while the lease runs down. When netd re-executes itself it holds only the normal lease, so the
+ * wait is shorter.
  */
-#define WORKERS_MS	 5000
-#define WORKERS_AGAIN_MS 200
-/* Clients wait so long for a cluster that has not come up; then they are told. */
+#define WORKERS_MS	  5000
+#define WORKERS_REEXEC_MS 200
+/*
+ * How long client requests are held back while the cluster comes up. After that they are answered with the
+ * current state.
+ */
 #define READY_WAIT_MS 5000
-/* In the environment of the netd that begins anew: see member.h. */
+/* Environment variable passed to the re-executed netd; see member.h. */
 #define LOG_FAILED_MS "NETD_LOG_FAILED_MS"
-/* Allocations of so many bytes are mappings of their own. */
-#define OWN_MAPPING (128 * 1024)
+/* malloc() serves allocations of at least this size with a separate mmap(). */
+#define MMAP_MIN_BYTES (128 * 1024)
 
 static struct {
 	struct netd netd;
 	uv_loop_t loop;
 	uv_signal_t term, intr;
 	uv_timer_t ready_wait, workers;
-	bool stopping, again; /* after the end: the same program anew */
-	bool left;	      /* ... and worker threads are still at something */
+	bool stopping, again; /* again: re-execute netd after shutdown */
+	bool left;	      /* shutdown stopped waiting for busy worker threads */
 } main_state;
 
-static const char usage[] =
-	"Usage: netd [--conf FILE] [--insecure] [--debug]\n"
-	"       netd --cleanup\n"
-	"The daemon of a netssi node; started by netd.service. It is idle until\n"
-	"`netctl init` or `netctl join`.\n"
-	"\n"
-	"  --conf FILE   instead of " CONF_PATH "\n"
-	"  --insecure    talk to peers in clear text, for tests only\n"
-	"  --debug       log more\n"
-	"  --cleanup     take out of the kernel what an earlier netd left there, and end\n"
-	"  --help, --version\n";
+static const char usage[] = "Usage: netd [--conf FILE] [--insecure] [--debug]\n"
+			    "       netd --cleanup\n"
+			    "The daemon of a netssi node, started by netd.service. It stays idle until\n"
+			    "`netctl init` or `netctl join` is run.\n"
+			    "\n"
+			    "  --conf FILE   read FILE instead of " CONF_PATH "\n"
+			    "  --insecure    do not encrypt peer connections (for tests only)\n"
+			    "  --debug       enable debug logging\n"
+			    "  --cleanup     remove the kernel state left by an earlier netd, then exit\n"
+			    "  --help, --version\n";
 
 static void on_stopped(void *arg);
 
-/* ---- events of membership ------------------------------------------------------------ */
+/* ---- membership events ---- */
 
 static void on_lease(void *arg, uint64_t expiry_ns)
 {
@@ -98,7 +100,7 @@ static void on_ready(void *arg)
 
 	moves_hold(n);
 	if (datapath_sync(n->datapath) < 0)
-		log_err("no data path: %s", datapath_error(n->datapath));
+		log_err("the data path is unavailable: %s", datapath_error(n->datapath));
 	apps_reconcile(n);
 	claims_resync(n->claims);
 	ctl_ready(n->ctl);
@@ -109,7 +111,7 @@ static void on_fenced(void *arg)
 {
 	struct netd *n = arg;
 
-	log_err("this node was declared dead: its applications and connections end here");
+	log_err("this node was declared dead: terminating its applications and connections");
 	datapath_fence(n->datapath);
 	apps_fence(n);
 }
@@ -122,7 +124,7 @@ static void on_status(void *arg, enum member_status status)
 	ctl_publish(n->ctl, "status", json_pack("{ss}", "state", member_status_name(status)));
 	if (status == MEMBER_LIVE)
 		ctl_quorum(n->ctl);
-	if (status == MEMBER_IDLE) { /* it left: the names of its applications are free again */
+	if (status == MEMBER_IDLE) { /* the node left the cluster, which released its application names */
 		datapath_leave(n->datapath);
 		apps_fence(n);
 		streams_leave();
@@ -174,7 +176,7 @@ static bool gate_quorum(void *arg)
 
 static const struct ctl_gate ctl_gate = {.member = gate_member, .quorum = gate_quorum};
 
-/* ---- events of the data path ------------------------------------------------------------- */
+/* ---- data path events ---- */
 
 static void on_resync(struct netd *n)
 {
@@ -199,22 +201,22 @@ static const struct datapath_events datapath_events = {
 	.unload = trace_stop,
 };
 
-/* ---- events of claims -------------------------------------------------------------------- */
+/* ---- port claim events ---- */
 
-static void say_local(struct netd *n, const char *app, uint8_t proto, uint16_t port)
+static void warn_loopback_only(struct netd *n, const char *app, uint8_t proto, uint16_t port)
 {
 	char text[160];
 
 	snprintf(text, sizeof(text),
-		 "port %u/%s listens on the loopback only: it is not on the cluster address; bind "
-		 "to 0.0.0.0 or the cluster address to expose it",
+		 "port %u/%s listens on loopback only and is not reachable through the VIP; bind to "
+		 "0.0.0.0 or the VIP to expose it",
 		 port, proto == 17 ? "udp" : "tcp");
 	apps_say(n, app, text);
 }
 
-static const struct claims_events claims_events = {.local = say_local, .busy = checkpoint_busy};
+static const struct claims_events claims_events = {.local = warn_loopback_only, .busy = checkpoint_busy};
 
-/* ---- events of applications -------------------------------------------------------------- */
+/* ---- application events ---- */
 
 static void on_keeper_hello(struct netd *n, struct keeper *k)
 {
@@ -230,7 +232,7 @@ static const struct apps_events apps_events = {
 	.reconcile = moves_reconcile,
 };
 
-/* ---- life -------------------------------------------------------------------------------- */
+/* ---- startup and shutdown ---- */
 
 static void close_walk(uv_handle_t *h, void *arg)
 {
@@ -239,9 +241,9 @@ static void close_walk(uv_handle_t *h, void *arg)
 		uv_close(h, NULL);
 }
 
-static void leave_workers(uv_timer_t *t)
+static void abandon_workers(uv_timer_t *t)
 {
-	log_warn("what worker threads are at is given up");
+	log_warn("worker threads did not finish in time; abandoning their work");
 	main_state.left = true;
 	uv_stop(t->loop);
 }
@@ -250,8 +252,8 @@ static void on_stopped(void *arg)
 {
 	struct netd *n = arg;
 
-	uv_timer_start(&main_state.workers, leave_workers, main_state.again ? WORKERS_AGAIN_MS : WORKERS_MS,
-		       0);
+	uv_timer_start(&main_state.workers, abandon_workers,
+		       main_state.again ? WORKERS_REEXEC_MS : WORKERS_MS, 0);
 	uv_unref((uv_handle_t *)&main_state.workers);
 	metrics_stop(n);
 	trace_stop(n);
@@ -269,11 +271,11 @@ static void on_signal(uv_signal_t *h, int sig)
 {
 	struct netd *n = h->data;
 
-	main_state.again = false; /* who was about to begin anew ends, too */
+	main_state.again = false; /* a signal also cancels a pending re-exec */
 	if (main_state.stopping)
 		return;
 	main_state.stopping = true;
-	log_notice("%s: stopping; applications and connections go on", strsignal(sig));
+	log_notice("%s: stopping; applications and connections are not affected", strsignal(sig));
 	sd_notify(0, "STOPPING=1");
 	member_stop(n->member, true, RESTART_HOLD_MS, on_stopped, n);
 }
@@ -286,26 +288,29 @@ static void on_ready_wait(uv_timer_t *t)
 	sd_notify(0, "READY=1");
 }
 
-static void nothing(uv_work_t *req)
+static void noop_work(uv_work_t *req)
 {
 	(void)req;
 }
 
 /*
- * The lease is renewed from this thread, and the loop's workers write what an entry waits for: a busy machine
- * must neither fence itself nor make every claim of the cluster slow. What netd starts does not inherit it.
+ * Give the event loop thread and its workers real-time priority. This thread renews the lease and the
+ * workers write the Raft log, so a busy machine could otherwise fence itself or delay every port claim in
+ * the cluster. Child processes do not inherit the priority.
  */
-static void run_ahead(uv_loop_t *loop)
+static void set_realtime_priority(uv_loop_t *loop)
 {
-	static uv_work_t first; /* makes all the workers, with this thread's priority */
-	const struct sched_param param = {.sched_priority = 3}; /* what a move does in its pause has 2 */
+	static uv_work_t first; /* starts the thread pool, which inherits this priority */
+	/* work during a migration's downtime runs at priority 2 */
+	const struct sched_param param = {.sched_priority = 3};
 	int r = sched_setscheduler(0, SCHED_RR, &param);
 
-	/* Some may wait for a file system that hangs. */
+	/* Use a large pool, because some workers may block on a hung file system. */
 	setenv("UV_THREADPOOL_SIZE", "16", 0);
-	uv_queue_work(loop, &first, nothing, NULL);
+	uv_queue_work(loop, &first, noop_work, NULL);
 	if (r < 0 || sched_setscheduler(0, SCHED_RR | SCHED_RESET_ON_FORK, &param) < 0)
-		log_warn("no real-time priority: %s; a busy machine may lose its lease", strerror(errno));
+		log_warn("cannot set real-time priority: %s; under load this node may lose its lease",
+			 strerror(errno));
 }
 
 static void wipe_and_free(void *p)
@@ -315,18 +320,21 @@ static void wipe_and_free(void *p)
 }
 
 /*
- * The cluster's key, and what connections are encrypted with, get into no core file and no swap; keys and tokens travel
- * as JSON. What is never swapped out is also never waited for, when a lease is to be renewed.
+ * Keep the cluster key and the session keys out of core dumps and swap. Keys and tokens are passed as JSON,
+ * so JSON memory is wiped when freed. Locking memory also ensures that a lease renewal never waits for
+ * swap-in.
  */
-static void keep_secrets(void)
+static void protect_secrets(void)
 {
 	json_set_alloc_funcs(malloc, wipe_and_free);
 	prctl(PR_SET_DUMPABLE, 0);
-	/* What is locked goes back to the kernel as a whole mapping or not at all: the types of the kernel, which libbpf
-	 * reads when programs are loaded, are some 10 MB. */
-	mallopt(M_MMAP_THRESHOLD, OWN_MAPPING);
+	/*
+	 * Locked memory is returned to the kernel only when a whole mapping is unmapped. This matters for
+	 * the kernel's BTF, about 10 MB, which libbpf reads when it loads programs.
+	 */
+	mallopt(M_MMAP_THRESHOLD, MMAP_MIN_BYTES);
 	if (mlockall(MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT) < 0)
-		log_warn("memory cannot be locked: %s; the cluster's key may get into swap", strerror(errno));
+		log_warn("cannot lock memory: %s; the cluster key may be written to swap", strerror(errno));
 }
 
 static int make_dirs(void)
@@ -335,7 +343,7 @@ static int make_dirs(void)
 
 	for (size_t i = 0; i < sizeof(dirs) / sizeof(dirs[0]); i++) {
 		if (mkdir(dirs[i], 0755) < 0 && errno != EEXIST) {
-			log_err("%s cannot be made: %s", dirs[i], strerror(errno));
+			log_err("cannot create %s: %s", dirs[i], strerror(errno));
 			return -errno;
 		}
 	}
@@ -415,7 +423,7 @@ static int start_parts(struct netd *n)
 		int err = parts[i].start(n);
 
 		if (err < 0) {
-			if (err != -EADDRINUSE) /* told already */
+			if (err != -EADDRINUSE) /* already logged */
 				log_err("%s: %s", parts[i].name, strerror(-err));
 			return err;
 		}
@@ -426,7 +434,7 @@ static int start_parts(struct netd *n)
 static int run(struct netd *n)
 {
 	uv_loop_init(&main_state.loop);
-	run_ahead(&main_state.loop);
+	set_realtime_priority(&main_state.loop);
 	n->loop = &main_state.loop;
 	uv_signal_init(n->loop, &main_state.term);
 	uv_signal_init(n->loop, &main_state.intr);
@@ -440,7 +448,7 @@ static int run(struct netd *n)
 	uv_timer_start(&main_state.ready_wait, on_ready_wait,
 		       member_status(n->member) == MEMBER_IDLE ? 0 : READY_WAIT_MS, 0);
 	uv_run(n->loop, UV_RUN_DEFAULT);
-	if (main_state.left) /* they use what would be freed here */
+	if (main_state.left) /* busy workers still use the memory freed below */
 		return 0;
 	member_free(n->member);
 	uv_walk(n->loop, close_walk, NULL);
@@ -505,17 +513,17 @@ int main(int argc, char **argv)
 	if (conf_read(&n->conf, conf) < 0)
 		return 1;
 	n->conf.insecure = insecure;
-	keep_secrets();
-	prctl(PR_SET_NAME, "netd"); /* begun anew it would be called exe */
+	protect_secrets();
+	prctl(PR_SET_NAME, "netd"); /* after a re-exec the process name would be "exe" */
 	signal(SIGPIPE, SIG_IGN);
-	signal(SIGXFSZ, SIG_IGN); /* a limit of files is a full disk: said, not died of */
+	signal(SIGXFSZ, SIG_IGN); /* handle RLIMIT_FSIZE like a full disk: report the error */
 	if (run(n) != 0)
 		return 1;
 	if (main_state.left && !main_state.again)
-		_exit(0); /* exit() would wait for them */
+		_exit(0); /* exit() would wait for the busy workers */
 	if (!main_state.again)
 		return 0;
 	execv("/proc/self/exe", argv);
-	log_err("cannot start anew: %s", strerror(errno));
+	log_err("cannot re-execute netd: %s", strerror(errno));
 	return 1;
 }

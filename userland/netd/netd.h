@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * What netd's parts share. main.c builds it in the order of the fields and
- * tears it down in reverse; a part sees only those above it. One thread, one
- * libuv loop; nothing here is touched from elsewhere.
+ * State shared by netd's subsystems. main.c initializes the fields in order and tears them down in reverse;
+ * a subsystem may use only the fields above its own. Only the libuv event loop thread accesses this
+ * structure.
  */
 #ifndef SSI_NETD_H
 #define SSI_NETD_H
@@ -16,15 +16,15 @@
 #include "userland/netd/sets/objects.h"
 
 struct ctl;	 /* ctl.h: the control socket */
-struct kddm;	 /* kddm.h: replicated sets */
-struct member;	 /* member.h: membership, death, lease */
-struct peers;	 /* peer.h: calls and streams between nodes */
+struct kddm;	 /* kddm.h: replicated tables */
+struct member;	 /* member.h: membership, failure detection, leases */
+struct peers;	 /* peer.h: RPCs and streams between nodes */
 struct datapath; /* datapath.h: tables, programs, addresses, routes */
-struct claims;	 /* claims.h: sockets <-> the set `ports` */
-struct apps;	 /* apps.h: applications of this node */
+struct claims;	 /* claims.h: keeps the `ports` table in sync with sockets */
+struct apps;	 /* apps.h: applications on this node */
 struct moves;	 /* moves.h: migrations */
-struct trace;	 /* trace.h: flows that are watched on this node */
-struct metrics;	 /* metrics.h: HTTP for a monitoring system */
+struct trace;	 /* trace.h: flows traced on this node */
+struct metrics;	 /* metrics.h: HTTP metrics endpoint */
 
 struct netd {
 	uv_loop_t *loop;
@@ -38,8 +38,8 @@ struct netd {
 	struct claims *claims;
 	struct apps *apps;
 	struct moves *moves;
-	struct trace *trace;	 /* NULL: no flow is watched */
-	struct metrics *metrics; /* NULL: off */
+	struct trace *trace;	 /* NULL if no flow is traced */
+	struct metrics *metrics; /* NULL if metrics are disabled */
 };
 
 #endif

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The control group of an application whose supervisor was killed. Where systemd
- * runs it sees by itself that the scope is empty. The processes are still on
- * their way out, so it is tried for a while; a new supervisor keeps it.
+ * Cleans up the cgroup of an application whose supervisor was killed. This is needed only without systemd,
+ * which removes empty scopes itself. The processes may still be exiting, so removal is retried for a while.
+ * The cgroup is kept if a new supervisor appears.
  */
 #include "app_cgroup.h"
 
@@ -22,7 +22,7 @@
 #include "userland/lib/log.h"
 #include "userland/lib/cgroup_root.h"
 
-#define AGAIN_MS 50
+#define RETRY_MS 50
 #define TRIES	 200
 
 struct drop {
@@ -42,7 +42,7 @@ static void drop_free(uv_handle_t *h)
 	free(h->data);
 }
 
-static void drop_again(uv_timer_t *t)
+static void try_remove_cgroup(uv_timer_t *t)
 {
 	struct drop *d = t->data;
 	const char *root = cgroup_root();
@@ -59,7 +59,7 @@ static void drop_again(uv_timer_t *t)
 	uv_close((uv_handle_t *)t, drop_free);
 }
 
-static int write_to(const char *name, const char *file, const char *text)
+static int write_cgroup_file(const char *name, const char *file, const char *text)
 {
 	const char *root = cgroup_root();
 	char path[PATH_MAX + 128];
@@ -70,16 +70,19 @@ static int write_to(const char *name, const char *file, const char *text)
 	return fd < 0 || write(fd, text, 1) != 1 ? -errno : 0;
 }
 
-/* What CRIU holds would run on for a moment when that ends first: so all stand still until each has its signal. */
+/*
+ * Freeze the cgroup until every process has SIGKILL pending. Otherwise, if CRIU died first, the processes
+ * that it had stopped would briefly resume.
+ */
 void app_cgroup_kill(const char *name)
 {
 	int err;
 
-	write_to(name, "cgroup.freeze", "1");
-	err = write_to(name, "cgroup.kill", "1");
-	write_to(name, "cgroup.freeze", "0");
+	write_cgroup_file(name, "cgroup.freeze", "1");
+	err = write_cgroup_file(name, "cgroup.kill", "1");
+	write_cgroup_file(name, "cgroup.freeze", "0");
 	if (err < 0)
-		log_err("%s cannot be ended: %s", name, strerror(-err));
+		log_err("cannot kill application %s: %s", name, strerror(-err));
 }
 
 void app_cgroup_drop(struct netd *n, const char *name)
@@ -92,6 +95,6 @@ void app_cgroup_drop(struct netd *n, const char *name)
 	snprintf(d->name, sizeof(d->name), "%s", name);
 	uv_timer_init(n->loop, &d->timer);
 	d->timer.data = d;
-	uv_timer_start(&d->timer, drop_again, 0, AGAIN_MS);
+	uv_timer_start(&d->timer, try_remove_cgroup, 0, RETRY_MS);
 	uv_unref((uv_handle_t *)&d->timer);
 }

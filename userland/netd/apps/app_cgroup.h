@@ -6,14 +6,16 @@
 
 #include "userland/netd/netd.h"
 
-/* Where the control group of `name` is on this node, if it has one. Any thread. */
+/* Get the path of the cgroup of application `name` on this node. The cgroup need not exist. Thread-safe. */
 void app_cgroup_path(const char *name, char out[PATH_MAX]);
 
-/* The supervisor of `name` ended, perhaps without a chance to tidy up: its control group goes as soon as the last
- * process has left it. */
+/*
+ * Remove the cgroup of application `name` as soon as it is empty. Called when the supervisor has exited,
+ * possibly without cleaning up.
+ */
 void app_cgroup_drop(struct netd *n, const char *name);
 
-/* Ends all its processes, without its supervisor's help. */
+/* Kill all processes of the application without involving its supervisor. */
 void app_cgroup_kill(const char *name);
 
 #endif

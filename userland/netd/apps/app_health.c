@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See app_health.h. */
+/* Copies the supervisors' health check results into the `apps` table. */
 #include "app_health.h"
 
 #include <errno.h>
@@ -21,7 +21,7 @@ struct settle {
 	char app[APP_NAME_MAX];
 };
 
-static uint8_t flags_of(const struct keeper_said *said)
+static uint8_t health_flags(const struct keeper_said *said)
 {
 	switch (said->health) {
 	case KEEPER_SERVES:
@@ -34,8 +34,12 @@ static uint8_t flags_of(const struct keeper_said *said)
 	return 0;
 }
 
-/* What the application of this node is to have; false: it is so, or not to be said here. */
-static bool differs(struct netd *n, const char *app, struct app_value *v, const struct kddm_object **obj)
+/*
+ * Compute the updated record of a local application in *v. Returns false if the record is up to date or
+ * this node must not change it.
+ */
+static bool health_needs_update(struct netd *n, const char *app, struct app_value *v,
+				const struct kddm_object **obj)
 {
 	struct keeper *k = n->apps ? keepers_find(apps_keepers(n->apps), app) : NULL;
 	uint8_t flags;
@@ -43,26 +47,26 @@ static bool differs(struct netd *n, const char *app, struct app_value *v, const 
 	if (!k || !objects_app(&n->sets, app, v, obj) || v->node != member_self(n->member) ||
 	    v->state != APP_RUNNING)
 		return false;
-	/* Right after a move it has not looked yet: what was known stays. */
-	flags = keeper_said(k)->health == KEEPER_UNASKED ? v->flags & FLAGS : flags_of(keeper_said(k));
+	/* Right after a migration no check has run yet, so keep the previous result. */
+	flags = keeper_said(k)->health == KEEPER_UNASKED ? v->flags & FLAGS : health_flags(keeper_said(k));
 	if ((v->flags & FLAGS) == flags)
 		return false;
 	v->flags = (uint8_t)((v->flags & ~FLAGS) | flags);
 	return true;
 }
 
-static int fill(void *arg, struct kddm_batch *b)
+static int fill_health_update(void *arg, struct kddm_batch *b)
 {
 	struct settle *s = arg;
 	const struct kddm_object *obj;
 	struct app_value v;
 
-	if (!differs(s->netd, s->app, &v, &obj))
+	if (!health_needs_update(s->netd, s->app, &v, &obj))
 		return KDDM_STANDS;
 	return kddm_put(b, s->netd->sets.apps, s->app, strlen(s->app), &v, sizeof(v), obj->version);
 }
 
-static void written(void *arg, int status, uint64_t index)
+static void on_health_written(void *arg, int status, uint64_t index)
 {
 	(void)status;
 	(void)index;
@@ -71,12 +75,12 @@ static void written(void *arg, int status, uint64_t index)
 
 void app_health_settle(struct netd *n, const char *name)
 {
-	static const struct kddm_write write = {.fill = fill, .done = written};
+	static const struct kddm_write write = {.fill = fill_health_update, .done = on_health_written};
 	const struct kddm_object *obj;
 	struct app_value v;
 	struct settle *s;
 
-	if (!differs(n, name, &v, &obj) || !(s = calloc(1, sizeof(*s))))
+	if (!health_needs_update(n, name, &v, &obj) || !(s = calloc(1, sizeof(*s))))
 		return;
 	s->netd = n;
 	snprintf(s->app, sizeof(s->app), "%s", name);
@@ -88,6 +92,6 @@ void app_health_changed(struct netd *n, const char *name, json_t *event)
 	const char *why = json_string_value(json_object_get(event, "why"));
 
 	if (why && *why)
-		log_warn("application %s does not serve: %s", name, why);
+		log_warn("application %s failed its health check: %s", name, why);
 	app_health_settle(n, name);
 }

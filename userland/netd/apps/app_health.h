@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * What supervisors find out by `ssi-run --health`. The set `apps` says whether an application is asked, and whether it fails: so all
- * nodes know, and `watch` tells it everywhere.
+ * Publishes the results of health checks (`ssi-run --health`). The `apps` table records whether an
+ * application has a health check and whether it is failing, so `netctl watch` reports changes on every
+ * node.
  */
 #ifndef SSI_APP_HEALTH_H
 #define SSI_APP_HEALTH_H
@@ -10,9 +11,15 @@
 
 struct netd;
 
-/* The supervisor of this node's application `name` says so: the set follows. event borrowed. */
+/*
+ * Handle a health event from the supervisor of the local application `name` and update the `apps` table.
+ * `event` is borrowed.
+ */
 void app_health_changed(struct netd *n, const char *name, json_t *event);
-/* The same of what its supervisor said last: while the program started, or netd was away, the set could not follow. */
+/*
+ * Update the `apps` table from the supervisor's last health report. This catches up on reports that could
+ * not be recorded while the application was starting or netd was down.
+ */
 void app_health_settle(struct netd *n, const char *name);
 
 #endif

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The end of a log file, by lines. An application that moved has left one on each node where it was: all are asked for the
- * time of theirs, then the one with the latest for its lines.
+ * Returns the last lines of an application's log. A migrated application leaves a log file on every node it
+ * ran on, so netd asks all nodes for the modification time and then fetches the lines from the newest file.
  */
 #include "app_log.h"
 
@@ -23,7 +23,10 @@
 #define LINE_SHOWN 4096
 #define ANSWER_MS  5000
 
-/* The last bytes of the file, with a NUL behind, and when it was written to; NULL: it cannot be read. */
+/*
+ * Returns the end of the file as a NUL-terminated string and stores its mtime in *time_ms. Returns NULL if
+ * the file cannot be read.
+ */
 static char *read_tail(const char *path, int64_t *time_ms)
 {
 	_close_ int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
@@ -41,7 +44,7 @@ static char *read_tail(const char *path, int64_t *time_ms)
 	return take_ptr(text);
 }
 
-/* {"lines":[…],"time_ms":T}: the last `lines` of it; NULL when there is no log. */
+/* Returns {"lines":[…],"time_ms":T} with the last `lines` lines of the log, or NULL if there is no log. */
 static json_t *tail(const char *app, size_t lines)
 {
 	_free_ char *text = NULL;
@@ -68,7 +71,7 @@ static json_t *tail(const char *app, size_t lines)
 	return json_pack("{so sI}", "lines", list, "time_ms", (json_int_t)time_ms);
 }
 
-/* ---- all nodes ---- */
+/* ---- search across all nodes ---- */
 
 struct search {
 	struct netd *netd;
@@ -76,7 +79,7 @@ struct search {
 	char app[APP_NAME_MAX];
 	int64_t lines;
 	json_int_t latest_ms;
-	uint32_t node; /* that has it; 0: none so far */
+	uint32_t node; /* node with the newest log so far, 0 if none */
 	unsigned int pending;
 };
 
@@ -85,7 +88,7 @@ struct question {
 	uint32_t node;
 };
 
-static void search_ask(struct search *s, uint32_t node, int64_t lines, peer_answer_fn *done, void *arg)
+static void request_log(struct search *s, uint32_t node, int64_t lines, peer_answer_fn *done, void *arg)
 {
 	json_t *request = json_pack("{ss sI}", "app", s->app, "lines", (json_int_t)lines);
 
@@ -93,15 +96,15 @@ static void search_ask(struct search *s, uint32_t node, int64_t lines, peer_answ
 	json_decref(request);
 }
 
-static void search_read(void *arg, int status, json_t *answer)
+static void on_log_lines_reply(void *arg, int status, json_t *answer)
 {
 	struct search *s = arg;
 	json_t *lines = json_object_get(answer, "lines");
 	const char *node = member_name(s->netd->member, s->node);
 
 	if (status < 0 || !lines)
-		ctl_fail(s->request, CTL_FAILED, "try again", "%s ended on %s, which does not answer", s->app,
-			 node);
+		ctl_fail(s->request, CTL_FAILED, "try again",
+			 "the log of %s is on %s, which does not respond", s->app, node);
 	else
 		ctl_ok(s->request, json_pack("[{sO ss ss}]", "lines", lines, "state", "ended", "node", node));
 	free(s);
@@ -112,14 +115,15 @@ static void search_unref(struct search *s)
 	if (--s->pending)
 		return;
 	if (s->node) {
-		search_ask(s, s->node, s->lines, search_read, s);
+		request_log(s, s->node, s->lines, on_log_lines_reply, s);
 		return;
 	}
-	ctl_fail(s->request, CTL_FAILED, "`netctl apps` lists them", "%s: no such application", s->app);
+	ctl_fail(s->request, CTL_FAILED, "`netctl apps` lists the applications", "%s: no such application",
+		 s->app);
 	free(s);
 }
 
-static void search_heard(void *arg, int status, json_t *answer)
+static void on_log_time_reply(void *arg, int status, json_t *answer)
 {
 	struct question *q = arg;
 	struct search *s = q->search;
@@ -143,7 +147,7 @@ static void search_node(void *arg, const struct member_node *node)
 		return;
 	*q = (struct question){s, number};
 	s->pending++;
-	search_ask(s, number, 0, search_heard, q);
+	request_log(s, number, 0, on_log_time_reply, q);
 }
 
 void app_log_answer(struct netd *n, struct ctl_request *r, const char *app, int64_t lines)
@@ -157,7 +161,7 @@ void app_log_answer(struct netd *n, struct ctl_request *r, const char *app, int6
 	s->netd = n;
 	s->request = r;
 	s->lines = lines;
-	s->pending = 1; /* this function */
+	s->pending = 1; /* reference held by this function */
 	strcpy(s->app, app);
 	member_each(n->member, search_node, s);
 	search_unref(s);

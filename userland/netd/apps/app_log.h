@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The logs that detached applications left on their nodes: readable when the
- * keeper, who answers as long as it runs, is gone.
+ * Reads the log files of detached applications that have exited. While an application runs, its supervisor
+ * serves the log instead.
  */
 #ifndef SSI_APP_LOG_H
 #define SSI_APP_LOG_H
@@ -11,7 +11,10 @@
 struct ctl_request;
 struct netd;
 
-/* Answers with the last `lines` of what an application wrote that runs nowhere, from the node where that was last. */
+/*
+ * Reply with the last `lines` log lines of an application that is no longer running, fetched from the node
+ * where it ran last.
+ */
 void app_log_answer(struct netd *n, struct ctl_request *r, const char *app, int64_t lines);
 int app_log_start(struct netd *n);
 

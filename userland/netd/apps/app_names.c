@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* What this node writes into the set `apps` of an application that it has: that it runs, and that its name is free. */
+/* Updates the `apps` table for local applications: marks an application as running and releases its name. */
 #include "apps_int.h"
 
 #include <stdio.h>
@@ -11,19 +11,19 @@
 #include "userland/netd/netd.h"
 #include "userland/netd/sets/kddm_write.h"
 
-/* The life of an application; a later one of the same name has another epoch. */
-struct life {
+/* One run of an application. A later run under the same name has a different epoch. */
+struct app_run {
 	struct netd *netd;
 	uint64_t epoch;
 	bool tried;
-	struct app_value value; /* that is published */
+	struct app_value value; /* the record to publish */
 	char name[APP_NAME_MAX];
 };
 
-/* Of what the set has by this name; NULL without memory. */
-static struct life *life_of(struct netd *n, const char *name, const struct kddm_object *obj)
+/* Identify the run that the table currently lists under this name. Returns NULL if out of memory. */
+static struct app_run *run_new(struct netd *n, const char *name, const struct kddm_object *obj)
 {
-	struct life *l = calloc(1, sizeof(*l));
+	struct app_run *l = calloc(1, sizeof(*l));
 
 	if (!l)
 		return NULL;
@@ -33,27 +33,30 @@ static struct life *life_of(struct netd *n, const char *name, const struct kddm_
 	return l;
 }
 
-static bool life_goes_on(const struct life *l, struct app_value *v, const struct kddm_object **obj)
+static bool run_is_current(const struct app_run *l, struct app_value *v, const struct kddm_object **obj)
 {
 	return l->netd->apps && objects_app(&l->netd->sets, l->name, v, obj) && (*obj)->epoch == l->epoch;
 }
 
-static void life_written(void *arg, int status, uint64_t index)
+static void on_run_written(void *arg, int status, uint64_t index)
 {
 	(void)status;
 	(void)index;
 	free(arg);
 }
 
-/* A program that ends at once overtakes the entry that publishes its pid: the claim must not outlive the program. */
+/*
+ * A program that exits immediately may do so before the log entry that publishes its PID is applied. The
+ * name must still be released.
+ */
 static int release_fill(void *arg, struct kddm_batch *b)
 {
-	struct life *l = arg;
+	struct app_run *l = arg;
 	struct netd *n = l->netd;
 	const struct kddm_object *obj;
 
-	/* A move that began meanwhile decides on the name. */
-	if (!life_goes_on(l, NULL, &obj) || (l->tried && objects_move(&n->sets, l->name, NULL, NULL)))
+	/* If a migration has started in the meantime, its outcome decides who owns the name. */
+	if (!run_is_current(l, NULL, &obj) || (l->tried && objects_move(&n->sets, l->name, NULL, NULL)))
 		return KDDM_STANDS;
 	l->tried = true;
 	return kddm_remove(b, n->sets.apps, l->name, strlen(l->name), obj->version)
@@ -62,40 +65,43 @@ static int release_fill(void *arg, struct kddm_batch *b)
 
 void apps_release(struct netd *n, const char *name)
 {
-	static const struct kddm_write release = {.fill = release_fill, .done = life_written};
+	static const struct kddm_write release = {.fill = release_fill, .done = on_run_written};
 	const struct kddm_object *obj;
 	struct app_value v;
-	struct life *l;
+	struct app_run *l;
 
 	if (!objects_app(&n->sets, name, &v, &obj) || v.node != member_self(n->member))
 		return;
-	l = life_of(n, name, obj);
+	l = run_new(n, name, obj);
 	if (l)
 		kddm_write_begin(n->kddm, &release, l);
 }
 
 static int publish_fill(void *arg, struct kddm_batch *b)
 {
-	struct life *l = arg;
+	struct app_run *l = arg;
 	const struct kddm_object *obj;
 	struct app_value v;
 
-	if (!life_goes_on(l, &v, &obj) || v.state != APP_STARTING)
+	if (!run_is_current(l, &v, &obj) || v.state != APP_STARTING)
 		return KDDM_STANDS;
 	return kddm_put(b, l->netd->sets.apps, l->name, strlen(l->name), &l->value, sizeof(l->value),
 			obj->version);
 }
 
-/* value: as it was started. The pid is known once the keeper has started the program. */
+/*
+ * `value` is the record with which the application was started. The PID is known only after the supervisor
+ * has started the program.
+ */
 void apps_publish_as(struct netd *n, const char *name, const struct app_value *value, uint32_t pid)
 {
-	static const struct kddm_write write = {.fill = publish_fill, .done = life_written};
+	static const struct kddm_write write = {.fill = publish_fill, .done = on_run_written};
 	const struct kddm_object *obj;
-	struct life *l;
+	struct app_run *l;
 
 	if (!objects_app(&n->sets, name, NULL, &obj))
 		return;
-	l = life_of(n, name, obj);
+	l = run_new(n, name, obj);
 	if (!l)
 		return;
 	l->value = *value;

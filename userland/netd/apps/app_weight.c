@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
+/* The `weight` command: updates a backend's weight in the `apps` table. */
 #include "app_weight.h"
 
 #include <errno.h>
@@ -12,7 +13,7 @@
 #include "userland/netd/sets/kddm_write.h"
 #include "userland/netd/sets/objects.h"
 
-#define WRITE_MS 2000 /* without a quorum */
+#define WRITE_MS 2000 /* give up after this long without a quorum */
 
 struct weigh {
 	struct netd *netd;
@@ -21,8 +22,8 @@ struct weigh {
 	uint16_t share;
 };
 
-/* Its claims follow, see claims_group.c. */
-static int fill(void *arg, struct kddm_batch *b)
+/* Only the application record is written here. claims_group.c then updates its port claims. */
+static int fill_weight_update(void *arg, struct kddm_batch *b)
 {
 	const struct kddm_object *obj;
 	struct weigh *w = arg;
@@ -36,12 +37,13 @@ static int fill(void *arg, struct kddm_batch *b)
 	return kddm_put(b, w->netd->sets.apps, obj->key, obj->key_len, &v, sizeof(v), obj->version);
 }
 
-static void written(void *arg, int status, uint64_t index)
+static void on_weight_written(void *arg, int status, uint64_t index)
 {
 	struct weigh *w = arg;
 
 	if (status == -ENOENT)
-		ctl_fail(w->request, CTL_FAILED, "`netctl apps` lists them", "%s has ended", w->app);
+		ctl_fail(w->request, CTL_FAILED, "`netctl apps` lists the applications", "%s has exited",
+			 w->app);
 	else if (status)
 		ctl_fail_status(w->request, status, w->app);
 	else
@@ -52,7 +54,8 @@ static void written(void *arg, int status, uint64_t index)
 
 static void ctl_weight(void *arg, struct ctl_request *r, json_t *args)
 {
-	static const struct kddm_write write = {.fill = fill, .done = written, .limit_ms = WRITE_MS};
+	static const struct kddm_write write = {
+		.fill = fill_weight_update, .done = on_weight_written, .limit_ms = WRITE_MS};
 	bool bad = false;
 	const char *app = ctl_arg_string(args, "app", "", &bad);
 	int64_t weight = ctl_arg_int(args, "weight", -1, 0, PORT_WEIGHT_MAX, &bad);
@@ -62,7 +65,7 @@ static void ctl_weight(void *arg, struct ctl_request *r, json_t *args)
 
 	if (bad || weight < 0 || !*app || strlen(app) >= APP_NAME_MAX) {
 		ctl_fail(r, CTL_USAGE, "usage: netctl weight APP N",
-			 "it takes an application and a weight of 0 to %d", PORT_WEIGHT_MAX);
+			 "an application name and a weight from 0 to %d are required", PORT_WEIGHT_MAX);
 		return;
 	}
 	if (!objects_app(&n->sets, app, &v, NULL)) {
@@ -70,7 +73,8 @@ static void ctl_weight(void *arg, struct ctl_request *r, json_t *args)
 		return;
 	}
 	if (!v.share) {
-		ctl_fail(r, CTL_FAILED, "start it with ssi-run --share", "%s has its ports for itself", app);
+		ctl_fail(r, CTL_FAILED, "start it with ssi-run --share",
+			 "%s is not a backend of a load-balanced port", app);
 		return;
 	}
 	w = calloc(1, sizeof(*w));

@@ -4,7 +4,7 @@
 
 struct netd;
 
-/* The command `weight`: which part of the clients one of several servers gets. */
+/* Register the `weight` command, which sets a backend's share of the clients of a load-balanced port. */
 void app_weight_start(struct netd *n);
 
 #endif

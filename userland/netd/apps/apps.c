@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The supervisors of this node and the set `apps` brought together: what becomes of a name when one of the two changes. See apps.h.
+ * Keeps the `apps` table and this node's supervisors consistent: handles application names when either side
+ * changes.
  */
 #include "apps_int.h"
 
@@ -48,7 +49,7 @@ void apps_tell_source(struct netd *n, struct keeper *k, bool node)
 		outports_group(n->datapath, said->cgroup_id, node);
 }
 
-/* An older node wrote no home, or wrote it away. */
+/* A node running an older release may have left the home field empty or cleared it. */
 const char *app_home(const struct netd *n, const struct app_value *v)
 {
 	return *v->home ? v->home : member_name(n->member, v->origin);
@@ -56,7 +57,7 @@ const char *app_home(const struct netd *n, const struct app_value *v)
 
 /* ---- names --------------------------------------------------------------------- */
 
-static enum name_does on_name(struct netd *n, const char *name, enum name_event event)
+static enum name_does decide_name_action(struct netd *n, const char *name, enum name_event event)
 {
 	struct name_facts f = {
 		.moves = kddm_find(n->sets.moves, name, strlen(name)),
@@ -69,13 +70,13 @@ static enum name_does on_name(struct netd *n, const char *name, enum name_event 
 
 void apps_release_ended(struct netd *n, const char *name)
 {
-	if (on_name(n, name, NAME_ALONE) == NAME_ENDS)
+	if (decide_name_action(n, name, NAME_ALONE) == NAME_ENDS)
 		apps_release(n, name);
 }
 
-/* ---- keepers come and go ---------------------------------------------------- */
+/* ---- supervisor events ---- */
 
-static void keeper_said_hello(void *arg, struct keeper *k)
+static void on_supervisor_hello(void *arg, struct keeper *k)
 {
 	struct netd *n = arg;
 
@@ -95,7 +96,7 @@ static void keeper_event(void *arg, struct keeper *k, enum keeper_event what, js
 
 		json_object_set_new(publish, "app", json_string(keeper_name(k)));
 		ctl_publish(n->ctl, "app-exited", publish);
-		if (on_name(n, keeper_name(k), NAME_EXITED) == NAME_ENDS)
+		if (decide_name_action(n, keeper_name(k), NAME_EXITED) == NAME_ENDS)
 			apps_release(n, keeper_name(k));
 	}
 	if (what == KEEPER_SAYS_HEALTH)
@@ -116,26 +117,26 @@ static void keeper_gone(void *arg, struct keeper *k)
 	app_cgroup_drop(n, keeper_name(k));
 }
 
-/* What waited for its hello does so no longer. */
+/* The supervisor exited before it sent its hello. Stop waiting for it. */
 static void keeper_unheard(void *arg, const char *name)
 {
 	struct netd *n = arg;
 
 	if (!apps_settled(n))
-		return; /* apps_reconcile() comes */
+		return; /* apps_reconcile() will handle it */
 	n->apps->events->unheard(n, name);
-	if (on_name(n, name, NAME_UNHEARD) == NAME_ENDS)
+	if (decide_name_action(n, name, NAME_UNHEARD) == NAME_ENDS)
 		apps_release(n, name);
 }
 
 static const struct keeper_events keeper_events = {
-	.hello = keeper_said_hello,
+	.hello = on_supervisor_hello,
 	.event = keeper_event,
 	.gone = keeper_gone,
 	.unheard = keeper_unheard,
 };
 
-/* ---- the set ----------------------------------------------------------------- */
+/* ---- changes to the `apps` table ---- */
 
 static void app_changed(void *arg, const struct kddm_object *obj)
 {
@@ -144,17 +145,20 @@ static void app_changed(void *arg, const struct kddm_object *obj)
 	ctl_publish(n->ctl, "app", app_json(n, obj));
 }
 
-/* The outcome of a claim may have been unknown for so long that its start was given up; a standby goes on waiting: for that. */
+/*
+ * This node was granted a name. The claim may have been in doubt for so long that the start was abandoned;
+ * then the name is released. A standby is still waiting for the name and starts now.
+ */
 static void app_granted(struct netd *n, const char *name)
 {
-	switch (on_name(n, name, NAME_GRANTED)) {
+	switch (decide_name_action(n, name, NAME_GRANTED)) {
 	case NAME_STAYS:
 		break;
 	case NAME_STARTS:
 		starts_granted(n, name);
 		break;
 	case NAME_ENDS:
-		log_notice("application %s: its start was given up before its name was granted", name);
+		log_notice("application %s: the start was abandoned before the name was granted", name);
 		apps_release(n, name);
 	}
 }
@@ -192,7 +196,7 @@ bool apps_started_here(struct netd *n, const char *name, struct app_value *out)
 void apps_lost(struct netd *n, const char *name, uint32_t node)
 {
 	struct keeper *k = keepers_find(n->apps->keepers, name);
-	char text[128] = "it ended elsewhere";
+	char text[128] = "it exited on another node";
 
 	switch (name_loss(keeper_state(k), node, node && member_alive(n->member, node))) {
 	case LOSS_UNTOLD:
@@ -200,10 +204,11 @@ void apps_lost(struct netd *n, const char *name, uint32_t node)
 	case LOSS_ELSEWHERE:
 		break;
 	case LOSS_ENDED:
-		snprintf(text, sizeof(text), "it ended on %s", member_name(n->member, node));
+		snprintf(text, sizeof(text), "it exited on %s", member_name(n->member, node));
 		break;
 	case LOSS_DIED:
-		snprintf(text, sizeof(text), "it ran on %s, which died", member_name(n->member, node));
+		snprintf(text, sizeof(text), "it was running on %s, which failed",
+			 member_name(n->member, node));
 	}
 	keeper_call(k, json_pack("{ss ss}", "op", "lost", "text", text), -1, KEEPER_MS, keeper_ignore, NULL);
 }
@@ -234,7 +239,7 @@ static const struct kddm_linker app_linker = {
 	.entry_done = app_entry_done,
 };
 
-/* ---- life ---------------------------------------------------------------------- */
+/* ---- startup and shutdown ---- */
 
 void apps_reconcile(struct netd *n)
 {
@@ -249,9 +254,9 @@ void apps_reconcile(struct netd *n)
 		objects_name(obj, name);
 		app_health_settle(n, name);
 		if (v.node != member_self(n->member) || keepers_connect(n->apps->keepers, name) == 0 ||
-		    on_name(n, name, NAME_FORGOTTEN) != NAME_ENDS)
+		    decide_name_action(n, name, NAME_FORGOTTEN) != NAME_ENDS)
 			continue;
-		log_notice("application %s ended while netd was away", name);
+		log_notice("application %s exited while netd was down", name);
 		apps_release(n, name);
 	}
 	n->apps->settled = true;
@@ -259,7 +264,7 @@ void apps_reconcile(struct netd *n)
 	starts_wake(n);
 }
 
-static const char *taken_by(struct netd *n, const char *name)
+static const char *new_owner_name(struct netd *n, const char *name)
 {
 	struct move_value m;
 	struct app_value v;
@@ -269,8 +274,11 @@ static const char *taken_by(struct netd *n, const char *name)
 	return node ? member_name(n->member, node) : NULL;
 }
 
-/* A supervisor that does not answer, for whatever reason, saves nobody: others may have the name by now. */
-static void fenced(void *arg, int status, json_t *ok, json_t *error)
+/*
+ * If the supervisor fails to terminate the application, for whatever reason, kill the cgroup directly.
+ * Another node may own the name by now.
+ */
+static void on_fence_reply(void *arg, int status, json_t *ok, json_t *error)
 {
 	_free_ char *name = arg;
 
@@ -285,10 +293,11 @@ static void fence_one(struct netd *n, const char *name)
 
 	if (!k)
 		return;
-	log_err("application %s ends here: this node was cut off or left, others may have taken it over",
+	log_err("terminating application %s: this node was cut off or left the cluster, and another "
+		"node may have taken it over",
 		name);
-	keeper_call(k, json_pack("{ss ss*}", "op", "discard", "node", taken_by(n, name)), -1, KEEPER_MS,
-		    fenced, strdup(name));
+	keeper_call(k, json_pack("{ss ss*}", "op", "discard", "node", new_owner_name(n, name)), -1, KEEPER_MS,
+		    on_fence_reply, strdup(name));
 }
 
 void apps_fence(struct netd *n)

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Applications: the set `apps` and the keepers of this node brought together.
- * A name is claimed in the set before its keeper may start it; when the keeper
- * reports the end, or vanishes, the claim goes. Commands: app-start, apps,
- * signal, logs, freeze, thaw.
+ * Application management: keeps the replicated `apps` table consistent with the supervisors on this node. A
+ * name must be claimed in the table before the supervisor may start the program. The name is released when
+ * the supervisor reports the exit or disappears. Commands: app-start, apps, signal, logs, freeze, thaw.
  */
 #ifndef SSI_APPS_H
 #define SSI_APPS_H
@@ -21,60 +20,84 @@ struct keeper;
 struct keepers;
 struct netd;
 
-/* What those who build on applications hear of this node's supervisors (keepers.h). */
+/* Callbacks that pass events from this node's supervisors (keepers.h) to higher subsystems. */
 struct apps_events {
-	/* One that nobody starts here. */
+	/* A supervisor connected that no pending app-start request is waiting for. */
 	void (*hello)(struct netd *n, struct keeper *k);
 	void (*event)(struct netd *n, struct keeper *k, enum keeper_event what, json_t *event);
 	void (*gone)(struct netd *n, struct keeper *k);
 	void (*unheard)(struct netd *n, const char *name);
-	/* apps_reconcile(): after the names of those that ended, before standbys take them. */
+	/*
+	 * Called by apps_reconcile() after it releases the names of exited applications and before standbys
+	 * claim them.
+	 */
 	void (*reconcile)(struct netd *n);
 };
 
 int apps_start(struct netd *n, const struct apps_events *events);
 void apps_stop(struct netd *n);
 
-/* After a rejoin or a start: bring set and keepers in line. */
+/* Reconcile the `apps` table with the local supervisors after netd starts or rejoins the cluster. */
 void apps_reconcile(struct netd *n);
-/* That was done: from then on the sets are to be trusted. */
+/* True once apps_reconcile() has run. From then on the replicated tables can be trusted. */
 bool apps_settled(const struct netd *n);
-/* This node was declared dead: its applications may have been taken over, so
- * they end here before the node speaks again. */
+/*
+ * Terminate all local applications after this node was declared dead. Other nodes may have taken them over,
+ * so this must happen before the node sends traffic again.
+ */
 void apps_fence(struct netd *n);
 
-/* Give the name back if it is still this node's; another's is left alone. */
+/* Release the name if this node still owns it. */
 void apps_release(struct netd *n, const char *name);
-/* Its program is no more: the same, unless a move decides on the name, or a standby has it by now. */
+/*
+ * Release the name of an exited application, unless a migration is in progress or a standby already owns
+ * the name.
+ */
 void apps_release_ended(struct netd *n, const char *name);
 
-/* Its programs call from the node's address (`node`), or no more, when it was started so and has a control group. */
+/*
+ * Make the application's outgoing connections use the node's address (`node` is true), or undo that.
+ * Applies only if the application was started with `--source node` and has a cgroup.
+ */
 void apps_tell_source(struct netd *n, struct keeper *k, bool node);
 
-/* An application of this node runs: sets it from starting to running, and tries until the cluster has agreed. Else does nothing. */
+/*
+ * Change a local application from starting to running, retrying until the change is committed. Does nothing
+ * in any other state.
+ */
 void apps_publish(struct netd *n, const char *name, uint32_t pid);
 
-/* It was on that node (0: not known) and is no more: its supervisor here, if it has one, will hear nothing else. */
+/*
+ * Tell the local supervisor, if there is one, that its migrated application is gone from `node` (0 if
+ * unknown). The supervisor has no other way to find out.
+ */
 void apps_lost(struct netd *n, const char *name, uint32_t node);
 
 /*
- * As objects_app(), but only if it was started on this node: its supervisor is here, wherever it runs. A netd that does not know its
- * own number yet takes any.
+ * Like objects_app(), but matches only applications that were started on this node. Their original
+ * supervisor stays here wherever they run. If netd does not know its own node number yet, any application
+ * matches.
  */
 bool apps_started_here(struct netd *n, const char *name, struct app_value *out);
 struct keepers *apps_keepers(struct apps *a);
 
 /*
- * The home of an application: whose localhost it knows, wherever it runs. The node where it was first started, unless `ssi-run --home` said
- * another name. Good as long as `v`.
+ * Returns the application's home node, whose localhost the application sees wherever it runs. This is the
+ * node where it was first started, unless `ssi-run --home` named another. The string is valid as long as
+ * `v`.
  */
 const char *app_home(const struct netd *n, const struct app_value *v);
 
-/* Ends a command about a name that no application has. One of several servers has its node in its name: that is said. */
+/*
+ * Fail a request that names an unknown application. If load-balanced backends called NAME@NODE exist, the
+ * remedy suggests one of them.
+ */
 void apps_fail_unknown(struct netd *n, struct ctl_request *r, const char *name);
 
-/* Tell the user of an application something once (for instance: it listens on
- * the loopback only). */
+/*
+ * Show a one-time message to the application's user, for example a warning that it listens only on
+ * loopback.
+ */
 void apps_say(struct netd *n, const char *name, const char *text);
 
 #endif

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Commands about applications: apps, and signal and logs, which are carried to the node where the application is.
+ * The `apps`, `signal` and `logs` commands. The last two are forwarded to the node that runs the
+ * application.
  */
 #include "apps_int.h"
 
@@ -20,7 +21,7 @@
 #include "userland/netd/peers/peer.h"
 
 #define LOG_LINES	 1000
-#define OUTDATED_MS	 10000 /* a node may have to read gigabytes */
+#define OUTDATED_MS	 10000 /* a node may have to checksum gigabytes */
 #define OUTDATED_SOON_MS 500
 #define LOG_LINES_MAX	 100000
 
@@ -28,7 +29,7 @@
 
 void apps_fail_unknown(struct netd *n, struct ctl_request *r, const char *name)
 {
-	char remedy[APP_NAME_MAX + 64] = "`netctl apps` lists them", other[APP_NAME_MAX];
+	char remedy[APP_NAME_MAX + 64] = "`netctl apps` lists the applications", other[APP_NAME_MAX];
 	const size_t len = strlen(name);
 	const struct kddm_object *obj;
 
@@ -36,13 +37,13 @@ void apps_fail_unknown(struct netd *n, struct ctl_request *r, const char *name)
 	{
 		objects_name(obj, other);
 		if (len && !strncmp(other, name, len) && other[len] == '@')
-			snprintf(remedy, sizeof(remedy), "name one of its servers, like %s", other);
+			snprintf(remedy, sizeof(remedy), "name one of its backends, such as %s", other);
 	}
 	ctl_fail(r, CTL_FAILED, remedy, "%s: no such application", name);
 }
 
-/* A port is claimed on each cluster address. */
-static void put_once(json_t *list, const char *text)
+/* Append without duplicates, because a port is claimed once per VIP. */
+static void append_unique(json_t *list, const char *text)
 {
 	json_t *o;
 	size_t i;
@@ -76,7 +77,7 @@ json_t *app_json(struct netd *n, const struct kddm_object *obj)
 		if (strlen(pv.app) != obj->key_len || memcmp(pv.app, obj->key, obj->key_len))
 			continue;
 		snprintf(text, sizeof(text), "%u/%s", pk->port, pk->proto == 17 ? "udp" : "tcp");
-		put_once(ports, text);
+		append_unique(ports, text);
 	}
 	pw = getpwuid(v.uid);
 	snprintf(user, sizeof(user), "%u", v.uid);
@@ -92,7 +93,8 @@ json_t *app_json(struct netd *n, const struct kddm_object *obj)
 		      member_name(n->member, v.node), "origin", member_name(n->member, v.origin), "state",
 		      state, "pid", (int)v.pid, "user", pw ? pw->pw_name : user, "cmd", v.cmd, "ports", ports,
 		      "flags", flags, "epoch", (json_int_t)obj->epoch);
-	if (strcmp(n->conf.streams, "follow") == 0) /* else localhost is that of each node */
+	/* otherwise an application sees the localhost of its current node */
+	if (strcmp(n->conf.streams, "follow") == 0)
 		json_object_set_new(o, "home", json_string(app_home(n, &v)));
 	if (v.flags & APP_CHECKED)
 		json_object_set_new(o, "health", json_string(v.flags & APP_FAILING ? "failing" : "ok"));
@@ -107,7 +109,10 @@ static void apps_listed(void *request, json_t *apps)
 	ctl_ok(request, apps);
 }
 
-/* Who asks for those that are outdated waits until all nodes have said so; who does not gets the list at once, whatever is the matter with nodes. */
+/*
+ * With "outdated", wait for all nodes to report their outdated applications. Without it, wait only briefly,
+ * so that an unresponsive node does not delay the list.
+ */
 static void ctl_apps(void *arg, struct ctl_request *r, json_t *args)
 {
 	bool bad = false, outdated = ctl_arg_bool(args, "outdated", &bad);
@@ -122,14 +127,14 @@ static void ctl_apps(void *arg, struct ctl_request *r, json_t *args)
 		ctl_ok(r, list);
 }
 
-/* ---- signal and logs: carried to the node where the application is ------------ */
+/* ---- signal and logs: forwarded to the application's node ---- */
 
 static void relay_answer(void *arg, int status, json_t *ok, json_t *error)
 {
 	struct peer_call *call = arg;
 
 	if (status < 0)
-		peer_call_answer(call, answer_error(NULL, "its supervisor went away"));
+		peer_call_answer(call, answer_error(NULL, "the supervisor disconnected"));
 	else
 		peer_call_answer(call, json_incref(ok ? ok : error));
 }
@@ -143,7 +148,7 @@ static void peer_app_op(void *arg, uint32_t from, json_t *request, struct peer_c
 
 	(void)from;
 	if (!k || !op || (strcmp(op, "signal") && strcmp(op, "logs"))) {
-		peer_call_answer(call, answer_error(NULL, "it does not run here"));
+		peer_call_answer(call, answer_error(NULL, "the application is not running on this node"));
 		return;
 	}
 	keeper_call(k, json_copy(request), -1, KEEPER_MS, relay_answer, call);
@@ -167,7 +172,7 @@ static void ctl_app_op(struct netd *n, struct ctl_request *r, json_t *args, cons
 static void ctl_signal(void *arg, struct ctl_request *r, json_t *args)
 {
 	if (!json_is_integer(json_object_get(args, "sig")))
-		ctl_fail(r, CTL_USAGE, "`kill -l` lists them", "which signal?");
+		ctl_fail(r, CTL_USAGE, "`kill -l` lists the signals", "no signal was specified");
 	else
 		ctl_app_op(arg, r, args, "signal");
 }

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Private to the files of apps.h.
- *   apps.c        supervisors and the set `apps` brought together
- *   apps_rules.c  ... by which rules
- *   starts.c      programs that are being started
- *   app_names.c   what this node writes into the set
- *   apps_cmd.c    apps, signal, logs
+ * Internal interfaces of the files that implement apps.h:
+ *   apps.c        keeps the supervisors and the `apps` table consistent
+ *   apps_rules.c  decision rules for application names
+ *   starts.c      pending application starts
+ *   app_names.c   this node's updates to the `apps` table
+ *   apps_cmd.c    the apps, signal and logs commands
  */
 #ifndef SSI_APPS_INT_H
 #define SSI_APPS_INT_H
@@ -23,24 +23,27 @@ struct apps {
 	bool settled;
 };
 
-/* starts.c: the command app-start */
+/* starts.c: the app-start command */
 void starts_start(struct netd *n);
 void starts_stop(struct netd *n);
-/* A supervisor is there. True: a start waited for it. */
+/* A supervisor has connected. Returns true if a pending start was waiting for it. */
 bool starts_hello(struct netd *n, struct keeper *k);
-/* What those of this node have to do with a name. */
+/* Fill in the fields of `f` that describe a pending local start of this name. */
 void starts_facts(struct netd *n, const char *name, struct name_facts *f);
-/* The name is this node's, and a standby waits for it. */
+/* This node was granted a name that a local standby is waiting for. */
 void starts_granted(struct netd *n, const char *name);
-/* A name became free, or the cluster has a quorum again. */
+/* Retry the waiting standbys because a name was released or the cluster regained its quorum. */
 void starts_wake(struct netd *n);
 
-/* app_names.c: apps_publish(), whatever else the set says of the application by then. */
+/*
+ * app_names.c: like apps_publish(), but writes `value` whatever the table holds for the application by
+ * then.
+ */
 void apps_publish_as(struct netd *n, const char *name, const struct app_value *value, uint32_t pid);
 
 /* apps_cmd.c */
 int apps_cmd_start(struct netd *n);
-/* As the command `apps` and its events show it. */
+/* Format an application for the `apps` command and its events. */
 json_t *app_json(struct netd *n, const struct kddm_object *obj);
 
 #endif

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See apps_rules.h. */
+/* Decision rules for application names, as pure functions. */
 #include "apps_rules.h"
 
 #include <errno.h>
 #include <string.h>
 
-/* ---- a start ---------------------------------------------------------------------------------- */
+/* ---- application start ---- */
 
 bool app_name_usable(const char *name)
 {
@@ -30,7 +30,7 @@ enum start_verdict start_verdict(const struct start_facts *f)
 {
 	if (f->witness)
 		return START_ON_WITNESS;
-	if (f->drained && !f->standby) /* a standby waits until `resume` */
+	if (f->drained && !f->standby) /* a standby waits for `netctl resume` */
 		return START_ON_DRAINED;
 	return f->pending ? START_TWICE : START_MAY;
 }
@@ -45,12 +45,12 @@ int start_next(enum start_state state, enum start_event event)
 	case START_GRANTED:
 		if (state == START_CLAIMS_IN_VAIN)
 			return START_GIVES_BACK;
-		/* One that waits hears late of a claim whose outcome was unknown. */
+		/* A waiting standby may learn late that a claim with an unknown outcome succeeded. */
 		return claims || state == START_WAITS ? START_PREPARES : -1;
 	case START_POSTPONED:
 		if (state == START_CLAIMS_IN_VAIN)
 			return START_ENDED;
-		/* Without a claim, too: this node is drained. */
+		/* On a drained node a standby is postponed without making a claim. */
 		return claims || state == START_COMES || state == START_WAITS ? START_WAITS : -1;
 	case START_REFUSED:
 		return state == START_CLAIMS || state == START_CLAIMS_IN_VAIN ? START_ENDED : -1;
@@ -61,7 +61,8 @@ int start_next(enum start_state state, enum start_event event)
 			return START_CLAIMS_IN_VAIN;
 		if (state == START_PREPARES)
 			return START_GIVES_BACK;
-		if (state == START_GOES) /* its supervisor's answer decides: the program may run by now */
+		/* the program may already be running, so the supervisor's reply decides */
+		if (state == START_GOES)
 			return START_GOES;
 		return state == START_COMES || state == START_WAITS ? START_ENDED : -1;
 	}
@@ -74,8 +75,9 @@ bool start_has_name(enum start_state state)
 }
 
 /*
- * The name may be taken by a request of this node that was given up: by the same standby, which asked
- * again, or by one that ended. No supervisor but ours has the name here.
+ * -EEXIST may be caused by an abandoned claim from this node: an earlier attempt by the same standby, or
+ * one by a request that has ended. Treat that as granted, provided that no other local supervisor uses the
+ * name.
  */
 enum start_event start_answer(const struct start_claim *c)
 {
@@ -86,7 +88,7 @@ enum start_event start_answer(const struct start_claim *c)
 	return c->standby ? START_POSTPONED : START_REFUSED;
 }
 
-/* ---- a name that this node has ------------------------------------------------------------------ */
+/* ---- names owned by this node ---- */
 
 enum name_does name_does(enum name_event event, const struct name_facts *f)
 {
@@ -100,18 +102,21 @@ enum name_does name_does(enum name_event event, const struct name_facts *f)
 			return NAME_STAYS;
 		/* fall through */
 	case NAME_ALONE:
-		if (f->has) /* a standby: its supervisor has another socket until its program runs */
+		if (f->has) /* a standby's supervisor uses a different socket until the program runs */
 			return NAME_STAYS;
 		/* fall through */
 	case NAME_EXITED:
 	case NAME_FORGOTTEN:
 		break;
 	}
-	/* Of one that moves there may be another copy, and the move holds its ports: that decides. */
+	/*
+	 * During a migration another copy may exist and the ports are held, so the migration's outcome
+	 * decides.
+	 */
 	return f->moves ? NAME_STAYS : NAME_ENDS;
 }
 
-/* ---- a program that ran elsewhere ------------------------------------------------------------- */
+/* ---- applications that ran on another node ---- */
 
 uint32_t name_taken_by(uint32_t self, const struct move_value *m, const struct app_value *v)
 {

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The rules of names: who may start a program under the name of an application, who waits for it, and what becomes of it
- * when its program or its node is no more. Pure functions of a state and what happens: nothing is asked and nothing changed here.
+ * Rules for application names: which request may start a program under a name, which must wait, and what
+ * happens to the name when the program exits or its node fails. These are pure functions of a state and an
+ * event, without I/O or side effects.
  */
 #ifndef SSI_APPS_RULES_H
 #define SSI_APPS_RULES_H
@@ -12,17 +13,20 @@
 #include "userland/lib/keeper.h"
 #include "userland/netd/sets/objects.h"
 
-/* ---- a start: a supervisor of this node wants a name ------------------------------------------ */
+/* ---- application start: a local supervisor requests a name ---- */
 
-/* 1 to 63 letters, digits, '.', '_' and '-', and no option or hidden file. */
+/* A valid name has 1 to 63 letters, digits, '.', '_' and '-', and does not start with '-' or '.'. */
 bool app_name_usable(const char *name);
-/* NAME@NODE, of one that shares its ports with others called NAME on other nodes. */
+/*
+ * Check for the form NAME@NODE, used by load-balanced backends. Backends with the same NAME share their
+ * ports.
+ */
 bool app_name_shared(const char *name, const char *node);
 
 struct start_facts {
-	bool standby;	       /* it can wait for the name */
-	bool witness, drained; /* this node */
-	bool pending;	       /* another start of this node wants the same name */
+	bool standby;	       /* the request may wait for the name */
+	bool witness, drained; /* state of this node */
+	bool pending;	       /* another local start requests the same name */
 };
 
 enum start_verdict {
@@ -35,92 +39,95 @@ enum start_verdict {
 enum start_verdict start_verdict(const struct start_facts *f);
 
 /*
- * How far a start is.
+ * States of an application start.
  *
  *   COMES --TRIES--> CLAIMS --GRANTED--> PREPARES --PREPARED--> GOES
  *
- *   CLAIMS --POSTPONED--> WAITS --TRIES--> CLAIMS_AGAIN --POSTPONED--> WAITS	a standby
- *   CLAIMS --LEFT--> CLAIMS_IN_VAIN --GRANTED--> GIVES_BACK			nobody asks for it any more
+ * A standby:
+ *   CLAIMS --POSTPONED--> WAITS --TRIES--> CLAIMS_AGAIN --POSTPONED--> WAITS
+ *
+ * The client disconnects:
+ *   CLAIMS --LEFT--> CLAIMS_IN_VAIN --GRANTED--> GIVES_BACK
  */
 enum start_state {
-	START_COMES,	      /* its supervisor has not said hello yet */
-	START_CLAIMS,	      /* the name */
-	START_WAITS,	      /* a standby: for the name, for a quorum, or for `resume` */
-	START_CLAIMS_AGAIN,   /* ... which may be had by now */
-	START_CLAIMS_IN_VAIN, /* its client went away: nobody is to be started */
-	START_PREPARES,	      /* it has the name: its supervisor makes the control group */
-	START_GOES,	      /* ... and starts the program */
-	START_GIVES_BACK,     /* it has the name, and its client went away before the program could start */
+	START_COMES,	      /* waiting for the supervisor's hello */
+	START_CLAIMS,	      /* claiming the name */
+	START_WAITS,	      /* a standby waits for the name, a quorum or `netctl resume` */
+	START_CLAIMS_AGAIN,   /* a standby retries its claim */
+	START_CLAIMS_IN_VAIN, /* the claim is pending, but the client has disconnected */
+	START_PREPARES,	      /* name granted; the supervisor creates the cgroup */
+	START_GOES,	      /* the supervisor starts the program */
+	START_GIVES_BACK,     /* name granted, but the client disconnected before the program started */
 	START_ENDED,
 };
 
 enum start_event {
-	START_TRIES,	 /* its supervisor is there, or the name may be free: that is claimed */
-	START_GRANTED,	 /* the name is its own */
-	START_POSTPONED, /* it is not, and a standby waits */
-	START_REFUSED,	 /* ... and this one does not */
+	START_TRIES,	 /* claim the name: the supervisor connected, or the name may be free */
+	START_GRANTED,	 /* the claim succeeded */
+	START_POSTPONED, /* the claim failed, and the standby keeps waiting */
+	START_REFUSED,	 /* the claim failed, and the request is not a standby */
 	START_PREPARED,
-	START_LEFT, /* its client went away */
+	START_LEFT, /* the client disconnected */
 };
 
-/* What follows; -1: that cannot happen. */
+/* Returns the next state, or -1 if the event is invalid in this state. */
 int start_next(enum start_state state, enum start_event event);
-/* The name is its own. */
+/* True if a start in this state owns the name. */
 bool start_has_name(enum start_state state);
 
-/* What is known when the claim of a name was answered. */
+/* The situation when the result of a name claim arrives. */
 struct start_claim {
-	int status;	 /* 0: it is ours; -EEXIST: it was taken; else nobody could tell */
-	bool standby;	 /* who claims it */
-	bool ours;	 /* it is this node's, and no program runs under it yet */
-	bool supervised; /* a supervisor of this node has the name */
+	int status;	 /* 0: granted; -EEXIST: taken; otherwise the outcome is unknown */
+	bool standby;	 /* the claimant is a standby */
+	bool ours;	 /* this node owns the name, and no program runs under it yet */
+	bool supervised; /* a local supervisor uses the name */
 };
 
 enum start_event start_answer(const struct start_claim *c);
 
-/* ---- a name that this node has ------------------------------------------------------------------ */
+/* ---- names owned by this node ---- */
 
 enum name_event {
-	NAME_GRANTED,  /* the cluster gives it to this node, perhaps long after that was asked for */
-	NAME_EXITED,   /* its supervisor says that the program ended */
-	NAME_ALONE,    /* its supervisor is no more */
-	NAME_UNHEARD,  /* ... and has not said a word */
-	NAME_FORGOTTEN /* a netd that was started again finds no supervisor */
+	NAME_GRANTED,  /* the cluster granted the name, possibly long after the request */
+	NAME_EXITED,   /* the supervisor reported that the program exited */
+	NAME_ALONE,    /* the supervisor is gone */
+	NAME_UNHEARD,  /* the supervisor exited before it sent its hello */
+	NAME_FORGOTTEN /* a restarted netd found no supervisor */
 };
 
 struct name_facts {
-	bool moves;    /* there is a record of a move */
-	bool restarts; /* its program comes out of a checkpoint, and awaits a supervisor */
-	bool wanted;   /* by a start of this node: */
-	bool waits;    /* ... that waits for it */
-	bool has;      /* ... that has it */
+	bool moves;    /* a migration record exists */
+	bool restarts; /* a restore from a checkpoint is waiting for its supervisor */
+	bool wanted;   /* a local start requests the name */
+	bool waits;    /* that start is waiting for the name */
+	bool has;      /* that start owns the name */
 };
 
 enum name_does {
 	NAME_STAYS,
-	NAME_STARTS, /* the start that waits for it goes on */
-	NAME_ENDS,   /* it is given back */
+	NAME_STARTS, /* the waiting start proceeds */
+	NAME_ENDS,   /* the name is released */
 };
 
 enum name_does name_does(enum name_event event, const struct name_facts *f);
 
-/* ---- a program that ran elsewhere ------------------------------------------------------------- */
+/* ---- applications that ran on another node ---- */
 
 /*
- * The node that has taken an application of this node over, as far as is known here; 0: none. m, v: what the sets say of its
- * move and of itself, or NULL.
+ * Returns the node that has taken over one of this node's applications, or 0 if none is known. `m` and `v`
+ * are the migration record and the application record; either may be NULL.
  */
 uint32_t name_taken_by(uint32_t self, const struct move_value *m, const struct app_value *v);
 
-/* What the supervisor that was left behind here tells of the end of its application. */
+/* How the supervisor that stayed on this node reports the end of its migrated application. */
 enum name_loss {
-	LOSS_UNTOLD, /* there is none, or it has an application */
+	LOSS_UNTOLD, /* no report: there is no supervisor, or its application is local */
 	LOSS_ELSEWHERE,
-	LOSS_ENDED, /* on a node that lives */
-	LOSS_DIED,  /* with its node */
+	LOSS_ENDED, /* the application exited on a live node */
+	LOSS_DIED,  /* the application's node failed */
 };
 
-/* node: where it was, 0: not known. */
+/* `node` is the node where the application last ran, or 0 if unknown. */
 enum name_loss name_loss(enum keeper_state left, uint32_t node, bool alive);
 
 #endif

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See ask.h. */
+/* Forwards a control command to another node and relays the reply. */
 #include "ask.h"
 
 #include <stdio.h>
@@ -12,10 +12,10 @@
 
 struct ask {
 	struct ctl_request *request;
-	char node[NODE_NAME_MAX]; /* netd may end meanwhile, and know no names any more */
+	char node[NODE_NAME_MAX]; /* copied because netd may shut down before the reply arrives */
 };
 
-static void ask_answered(void *arg, int status, json_t *answer)
+static void on_node_reply(void *arg, int status, json_t *answer)
 {
 	const char *error = json_string_value(json_object_get(answer, "error"));
 	const char *remedy = json_string_value(json_object_get(answer, "remedy"));
@@ -25,7 +25,7 @@ static void ask_answered(void *arg, int status, json_t *answer)
 		ctl_fail_status(a->request, status, a->node);
 	else if (error)
 		ctl_fail(a->request, CTL_FAILED,
-			 remedy && *remedy ? remedy : "journalctl -u netd there tells more", "%s", error);
+			 remedy && *remedy ? remedy : "see `journalctl -u netd` on that node", "%s", error);
 	else
 		ctl_ok(a->request, json_pack("[O]", answer));
 	free(a);
@@ -39,7 +39,7 @@ void ask_node(struct netd *n, struct ctl_request *r, uint32_t node, const char *
 	if (a) {
 		a->request = r;
 		snprintf(a->node, sizeof(a->node), "%s", member_name(n->member, node));
-		peer_call(n->peers, node, op, request, ms, ask_answered, a);
+		peer_call(n->peers, node, op, request, ms, on_node_reply, a);
 	} else {
 		ctl_fail(r, CTL_FAILED, NULL, "out of memory");
 	}

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* freeze and thaw, carried to the application's node; there the supervisor first, then the set. See freeze.h. */
+/*
+ * The `freeze` and `thaw` commands. They are forwarded to the application's node, which instructs the
+ * supervisor and then updates the `apps` table.
+ */
 #include "freeze.h"
 
 #include <errno.h>
@@ -20,7 +23,7 @@
 
 struct freeze {
 	struct netd *netd;
-	struct peer_call *call; /* NULL: nobody asked */
+	struct peer_call *call; /* NULL if no request is waiting for the result */
 	char app[APP_NAME_MAX];
 };
 
@@ -44,7 +47,7 @@ static json_t *freeze_answer(struct netd *n, const char *app, bool frozen, bool 
 			 frozen ? "frozen" : "running", "changed", changed);
 }
 
-/* ---- the set --------------------------------------------------------------------------------- */
+/* ---- updating the `apps` table ---- */
 
 static struct keeper *freeze_keeper(const struct freeze *f)
 {
@@ -75,13 +78,17 @@ static void freeze_written(void *arg, int status, uint64_t index)
 	if (status == 0)
 		freeze_end(f, freeze_answer(f->netd, f->app, is_paused(freeze_keeper(f)), true));
 	else if (status == -ESRCH)
-		freeze_end(f,
-			   answer_error("`netctl apps` tells where it is", "it does not run here any more"));
+		freeze_end(f, answer_error("`netctl apps` shows its current node",
+					   "the application is no longer running on this node"));
 	else
-		freeze_end(f, answer_error(NULL, "the cluster was not told: %s", answer_why(status, NULL)));
+		freeze_end(f, answer_error(NULL, "cannot record the new state in the cluster: %s",
+					   answer_why(status, NULL)));
 }
 
-/* The set says what is so: the cluster may be without a quorum just then. */
+/*
+ * Record the supervisor's actual state. The write is retried because the cluster may lack a quorum at this
+ * moment.
+ */
 static void freeze_write(struct freeze *f)
 {
 	static const struct kddm_write write = {.fill = freeze_fill, .done = freeze_written};
@@ -111,7 +118,7 @@ static void freeze_done(void *arg, int status, json_t *ok, json_t *error)
 
 	(void)ok;
 	if (status < 0)
-		freeze_end(f, answer_error(NULL, "its supervisor does not answer: %s",
+		freeze_end(f, answer_error(NULL, "the supervisor does not respond: %s",
 					   answer_why(status, NULL)));
 	else if (error)
 		freeze_end(f, json_incref(error));
@@ -123,13 +130,15 @@ static json_t *freeze_refuse(struct netd *n, const char *app, struct app_value *
 {
 	if (!objects_app(&n->sets, app, v, NULL) || v->node != member_self(n->member) ||
 	    !keepers_find(apps_keepers(n->apps), app))
-		return answer_error("`netctl apps` tells where it is", "it does not run here any more");
+		return answer_error("`netctl apps` shows its current node",
+				    "the application is no longer running on this node");
 	if (underway_is(n, app, UNDERWAY_MOVE))
-		return answer_error("`netctl moves` tells how far it is", "it is being moved");
+		return answer_error("`netctl moves` shows the progress", "the application is being migrated");
 	if (v->state != APP_RUNNING)
-		return answer_error("try again when it runs", "it is still starting");
+		return answer_error("try again when it is running", "the application is still starting");
 	if (underway_is(n, app, UNDERWAY_CHECKPOINT))
-		return answer_error("wait for its end", "a checkpoint of it is being made");
+		return answer_error("wait for the checkpoint to finish",
+				    "the application is being checkpointed");
 	return NULL;
 }
 
@@ -171,7 +180,7 @@ static void freeze_or_thaw(struct netd *n, struct ctl_request *r, json_t *args, 
 	struct app_value v;
 
 	if (bad || !*app) {
-		ctl_fail(r, CTL_USAGE, "usage: netctl freeze|thaw APP", "which application?");
+		ctl_fail(r, CTL_USAGE, "usage: netctl freeze|thaw APP", "no application was specified");
 		return;
 	}
 	if (strlen(app) >= APP_NAME_MAX || !objects_app(&n->sets, app, &v, NULL)) {

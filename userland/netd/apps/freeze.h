@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Applications that stand still where they are. The supervisor stops and continues them, the set `apps` only says
- * so (APP_FROZEN). Commands: freeze, thaw.
+ * The `freeze` and `thaw` commands, which suspend and resume an application in place. The supervisor does
+ * the work; the `apps` table only records the state (APP_FROZEN).
  */
 #ifndef SSI_FREEZE_H
 #define SSI_FREEZE_H
@@ -9,7 +9,7 @@
 struct netd;
 
 int freeze_start(struct netd *n);
-/* What the set says follows what the supervisor of this node's application `name` says. */
+/* Update APP_FROZEN to match the state reported by the supervisor of the local application `name`. */
 void freeze_settle(struct netd *n, const char *name);
 
 #endif

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Keepers: a poll handle and a list of unanswered requests for each. A socket
- * file nobody listens on is what a killed keeper left: it is removed.
+ * Connections to supervisors. Each has a poll handle and a list of pending requests. A socket file without
+ * a listener was left by a killed supervisor and is removed.
  */
 #include "keepers.h"
 
@@ -37,10 +37,10 @@ struct keeper_request {
 struct keeper {
 	struct keeper *next;
 	struct keepers *all;
-	char name[APP_NAME_MAX + 1]; /* of its socket: a waiting standby's ends with '@' */
+	char name[APP_NAME_MAX + 1]; /* socket name; ends in '@' for a waiting standby */
 	struct jsonline line;
 	uv_poll_t poll;
-	json_t *hello; /* NULL until it came */
+	json_t *hello; /* NULL until the hello arrives */
 	struct keeper_said said;
 	struct keeper_request *requests;
 	json_int_t last_id;
@@ -87,8 +87,8 @@ const char *keeper_state_name(enum keeper_state state)
 	return state_names[state];
 }
 
-/* The place of what `o` has there among `names`, 0: none of them. */
-static unsigned int read_name(json_t *o, const char *key, const char *const *names, size_t n)
+/* Returns the index in `names` of the string o[key], or 0 if it is not listed. */
+static unsigned int lookup_name(json_t *o, const char *key, const char *const *names, size_t n)
 {
 	const char *name = json_string_value(json_object_get(o, key));
 
@@ -98,7 +98,7 @@ static unsigned int read_name(json_t *o, const char *key, const char *const *nam
 	return 0;
 }
 
-static bool is_so(json_t *hello, const char *key)
+static bool hello_bool(json_t *hello, const char *key)
 {
 	return json_is_true(json_object_get(hello, key));
 }
@@ -126,12 +126,12 @@ static enum keeper_health read_health(json_t *hello)
 					   : KEEPER_UNASKED;
 }
 
-static void read_said(struct keeper *k)
+static void parse_status(struct keeper *k)
 {
 	json_t *h = k->hello;
 
 	k->said = (struct keeper_said){
-		.state = read_name(h, "state", state_names, sizeof(state_names) / sizeof(*state_names)),
+		.state = lookup_name(h, "state", state_names, sizeof(state_names) / sizeof(*state_names)),
 		.health = read_health(h),
 		.pid = (uint32_t)json_integer_value(json_object_get(h, "pid")),
 		.cgroup_id = (uint64_t)json_integer_value(json_object_get(h, "cgroup_id")),
@@ -139,18 +139,18 @@ static void read_said(struct keeper *k)
 		.data_node = json_string_value(json_object_get(h, "data_node")) ?: "",
 		.data = json_array_size(json_object_get(h, "data")) > 0,
 		.source_node = has_flag(h, "source-node"),
-		.undecided = is_so(h, "undecided"),
-		.rounds = is_so(h, "rounds"),
-		.conns = is_so(h, "conns"),
-		.early = is_so(h, "early"),
-		.awaits = is_so(h, "awaits"),
-		.share = is_so(h, "share"),
-		.still = is_so(h, "still"),
-		.alone = is_so(h, "alone"),
-		.permits = is_so(h, "permits"),
-		.groups = is_so(h, "groups"),
-		.program = is_so(h, "program"),
-		.streams = is_so(h, "streams"),
+		.undecided = hello_bool(h, "undecided"),
+		.rounds = hello_bool(h, "rounds"),
+		.conns = hello_bool(h, "conns"),
+		.early = hello_bool(h, "early"),
+		.awaits = hello_bool(h, "awaits"),
+		.share = hello_bool(h, "share"),
+		.still = hello_bool(h, "still"),
+		.alone = hello_bool(h, "alone"),
+		.permits = hello_bool(h, "permits"),
+		.groups = hello_bool(h, "groups"),
+		.program = hello_bool(h, "program"),
+		.streams = hello_bool(h, "streams"),
 	};
 }
 
@@ -178,7 +178,7 @@ static void free_handle(uv_handle_t *h)
 	free(h->data);
 }
 
-/* Who asked is told nothing by this. The memory goes when the loop comes round. */
+/* Unlink the request without calling its callback. The memory is freed in a later loop iteration. */
 static void request_drop(struct keeper_request *r)
 {
 	struct keeper_request **p = &r->keeper->requests;
@@ -200,7 +200,10 @@ static void request_timeout(uv_timer_t *t)
 	request_end(t->data, -ETIMEDOUT, NULL, NULL);
 }
 
-/* What is too long for a line that must not wait lies in a file of memory that goes with it, and with the request's own fd, if any. */
+/*
+ * Send a request that is too long for one non-blocking write. The JSON goes into a memfd, which is passed
+ * together with the request's own fd, if any.
+ */
 static int send_long(struct keeper *k, json_t *request, int fd)
 {
 	_close_ int text = memfd_create("request", MFD_CLOEXEC);
@@ -237,7 +240,10 @@ void keeper_call(struct keeper *k, json_t *request, int fd, unsigned int timeout
 	json_decref(request);
 	if (err < 0) {
 		free(r);
-		/* One that is stopped, and reads nothing, is not gone; netd must not wait for it. */
+		/*
+		 * A stopped supervisor does not read its socket but is not gone. Report a timeout, because
+		 * netd must not block on it.
+		 */
 		done(arg, err == -EAGAIN ? -ETIMEDOUT : -ENOTCONN, NULL, NULL);
 		return;
 	}
@@ -275,8 +281,8 @@ static void keeper_answer(struct keeper *k, json_t *line)
 	for (size_t i = 0; i < sizeof(kept) / sizeof(*kept); i++)
 		if (json_object_get(ok, kept[i]))
 			json_object_set(k->hello, kept[i], json_object_get(ok, kept[i]));
-	read_said(k);
-	json_object_del(ok, "data_node"); /* which is nothing for whoever asked */
+	parse_status(k);
+	json_object_del(ok, "data_node"); /* internal; not to be passed on to the client */
 	for (struct keeper_request *r = k->requests; r; r = r->next) {
 		if (r->id == id) {
 			request_end(r, 0, ok, ok ? NULL : line);
@@ -306,7 +312,10 @@ static void keeper_close(struct keeper *k)
 	uv_close((uv_handle_t *)&k->poll, free_handle);
 	if (k->all->stopping)
 		return;
-	/* Another of its name may be there by now; else what is left of its socket goes. */
+	/*
+	 * Reconnect in case a new supervisor already uses the name. Otherwise this removes the stale
+	 * socket.
+	 */
 	err = keepers_connect(k->all, k->name);
 	if (!spoke && (err == -ENOENT || err == -ECONNREFUSED))
 		k->all->events->unheard(k->all->arg, k->name);
@@ -319,7 +328,7 @@ static int keeper_hello_line(struct keeper *k, json_t *hello)
 	if (k->hello || !name || strcmp(name, k->name) != 0)
 		return -EPROTO;
 	k->hello = json_incref(hello);
-	read_said(k);
+	parse_status(k);
 	k->all->events->hello(k->all->arg, k);
 	return 0;
 }
@@ -339,10 +348,10 @@ static int keeper_line(struct keeper *k, json_t *line)
 			json_object_set(k->hello, "state", json_object_get(o, "state"));
 		if (json_object_get(o, "health"))
 			json_object_set(k->hello, "health", json_object_get(o, "health"));
-		read_said(k);
+		parse_status(k);
 		k->all->events->event(
 			k->all->arg, k,
-			read_name(o, "kind", event_names, sizeof(event_names) / sizeof(*event_names)), o);
+			lookup_name(o, "kind", event_names, sizeof(event_names) / sizeof(*event_names)), o);
 		return 0;
 	}
 	keeper_answer(k, line);
@@ -364,7 +373,7 @@ static void keeper_readable(uv_poll_t *poll, int status, int events)
 			break;
 	}
 	if (r < 0)
-		log_err("application %s: its supervisor does not speak our language", k->name);
+		log_err("application %s: protocol error on the connection to its supervisor", k->name);
 	if (r < 0 || n == 0 || (n < 0 && n != -EAGAIN))
 		keeper_close(k);
 }
@@ -416,7 +425,7 @@ int keepers_connect(struct keepers *ks, const char *name)
 	return 0;
 }
 
-/* A keeper renames its listening socket into place, so what appears answers. */
+/* A supervisor renames its socket into place after listen(), so a new entry is ready for connections. */
 static void dir_changed(uv_fs_event_t *h, const char *file, int events, int status)
 {
 	struct keepers *ks = h->data;
@@ -455,7 +464,7 @@ int keepers_start(struct netd *n, const struct keeper_events *events, void *arg,
 	ks->dir.data = ks;
 	err = uv_fs_event_start(&ks->dir, dir_changed, KEEPER_DIR, 0);
 	if (err < 0)
-		log_warn("%s cannot be watched: %s", KEEPER_DIR, uv_strerror(err));
+		log_warn("cannot watch %s: %s", KEEPER_DIR, uv_strerror(err));
 	*out = ks;
 	dir_scan(ks);
 	return 0;
@@ -467,7 +476,10 @@ void keepers_stop(struct keepers *ks)
 		return;
 	ks->stopping = true;
 	for (struct keeper *k; (k = ks->list);) {
-		/* Nobody is told: the applications go on, and so does what their keepers were asked for. */
+		/*
+		 * Run no callbacks. The applications keep running, and the supervisors finish their pending
+		 * requests.
+		 */
 		while (k->requests)
 			request_drop(k->requests);
 		json_decref(k->hello);
@@ -477,12 +489,12 @@ void keepers_stop(struct keepers *ks)
 	uv_close((uv_handle_t *)&ks->dir, free_handle);
 }
 
-/* ---- a keeper on the target of a move ------------------------------------ */
+/* ---- spawning a supervisor on the migration target ---- */
 
 static void spawn_exited(uv_process_t *p, int64_t status, int sig)
 {
 	if (status || sig)
-		log_err("the supervisor of a moved application could not start");
+		log_err("cannot start the supervisor for a migrated application");
 	uv_close((uv_handle_t *)p, free_handle);
 }
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See outdated.h. */
+/* Detects applications that still run from files that an upgrade has replaced. */
 #include "outdated.h"
 
 #include <errno.h>
@@ -22,17 +22,17 @@
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
 
-#define KNOWN_MS  1000	      /* so long an answer is good */
-#define FILES_MAX 64	      /* that are named of one application */
-#define CALLS_MAX 64	      /* that wait for the same look */
-#define OWN	  "/ssi-init" /* a program's first process is ours: nothing is gained by a restart */
+#define CACHE_MS      1000	  /* lifetime of the cached result */
+#define FILES_MAX     64	  /* files listed per application */
+#define CALLS_MAX     64	  /* requests that may wait for one scan */
+#define INIT_BASENAME "/ssi-init" /* netssi's own init process; not a reason to restart */
 
-/* ---- this node's ----------------------------------------------------------------------------------- */
+/* ---- local scan ---- */
 
-/* Scripts may ask many times a second. */
+/* The last result is cached because scripts may poll many times per second. */
 static struct {
 	uint64_t at_ms; /* uv_now() */
-	json_t *apps;	/* NULL: nobody has asked yet */
+	json_t *apps;	/* NULL before the first scan */
 } known;
 
 struct look {
@@ -43,10 +43,13 @@ struct look {
 	json_t *apps; /* {name: [file]} */
 };
 
-/* One at a time: a file system may hang, and the loop's workers write the log, too. */
-static struct look *under_way;
+/* Only one scan runs at a time. A file system may hang, and the same thread pool writes the Raft log. */
+static struct look *current_scan;
 
-/* Has its place another content now? What has no name any more and is nowhere was removed, with its package. */
+/*
+ * True if the file at this path now has different content. An unlinked file with no successor counts too:
+ * its package was removed.
+ */
 static bool is_replaced(struct program_file *f)
 {
 	_close_ int there = open(f->path, O_RDONLY | O_CLOEXEC | O_NONBLOCK), fd = -1;
@@ -55,13 +58,13 @@ static bool is_replaced(struct program_file *f)
 	if (there < 0)
 		return f->unlinked;
 	if (!f->unlinked && strcmp(f->path, f->image) == 0)
-		return false; /* it is the one that lies there */
+		return false; /* the mapped file is still the one at this path */
 	fd = *f->digest ? -1 : program_file_open(f);
 	return (*f->digest || (fd >= 0 && digest_of(fd, f->digest) == 0)) && digest_of(there, now) == 0 &&
 	       strcmp(now, f->digest) != 0;
 }
 
-static bool is_named(json_t *names, const char *path)
+static bool list_contains(json_t *names, const char *path)
 {
 	json_t *name;
 	size_t i;
@@ -70,7 +73,7 @@ static bool is_named(json_t *names, const char *path)
 	return false;
 }
 
-static void look_at(const char *app, json_t *names)
+static void scan_app(const char *app, json_t *names)
 {
 	struct program_files files;
 	char cgroup[PATH_MAX];
@@ -80,24 +83,24 @@ static void look_at(const char *app, json_t *names)
 	program_files_read(cgroup, NETD_FILES_DIR, &files);
 	for (struct program_file *f = files.list; f < files.list + files.n; f++) {
 		base = strrchr(f->path, '/');
-		if (json_array_size(names) < FILES_MAX && strcmp(base, OWN) != 0 &&
-		    !is_named(names, f->path) && is_replaced(f))
+		if (json_array_size(names) < FILES_MAX && strcmp(base, INIT_BASENAME) != 0 &&
+		    !list_contains(names, f->path) && is_replaced(f))
 			json_array_append_new(names, jsonline_string(f->path, PATH_MAX));
 	}
 	program_files_free(&files);
 }
 
-static void look_work(uv_work_t *work)
+static void scan_worker(uv_work_t *work)
 {
 	_behind_ struct behind behind = behind_begin();
 	struct look *l = work->data;
 	const char *app;
 	json_t *names;
 
-	json_object_foreach(l->apps, app, names) look_at(app, names);
+	json_object_foreach(l->apps, app, names) scan_app(app, names);
 }
 
-static void looked(uv_work_t *work, int status)
+static void on_scan_done(uv_work_t *work, int status)
 {
 	struct look *l = work->data;
 
@@ -105,7 +108,7 @@ static void looked(uv_work_t *work, int status)
 	json_decref(known.apps);
 	known.apps = json_incref(l->apps);
 	known.at_ms = uv_now(l->netd->loop);
-	under_way = NULL;
+	current_scan = NULL;
 	for (size_t i = 0; i < l->n; i++)
 		peer_call_answer(l->calls[i], json_incref(l->apps));
 	json_decref(l->apps);
@@ -115,7 +118,7 @@ static void looked(uv_work_t *work, int status)
 static void peer_outdated(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;
-	bool is_known = known.apps && uv_now(n->loop) - known.at_ms < KNOWN_MS;
+	bool is_known = known.apps && uv_now(n->loop) - known.at_ms < CACHE_MS;
 	const struct kddm_object *obj;
 	struct app_value v;
 	struct look *l;
@@ -126,13 +129,16 @@ static void peer_outdated(void *arg, uint32_t from, json_t *request, struct peer
 		peer_call_answer(call, json_incref(known.apps));
 		return;
 	}
-	if (under_way && under_way->n < CALLS_MAX) {
-		under_way->calls[under_way->n++] = call;
+	if (current_scan && current_scan->n < CALLS_MAX) {
+		current_scan->calls[current_scan->n++] = call;
 		return;
 	}
-	if (under_way) {
-		peer_call_answer(call, answer_error("look there for a file system that hangs",
-						    "it still looks at what its applications run from"));
+	if (current_scan) {
+		peer_call_answer(
+			call,
+			answer_error(
+				"check that node for a hung file system",
+				"the node is still scanning its applications' executables and libraries"));
 		return;
 	}
 	l = calloc(1, sizeof(*l));
@@ -150,12 +156,12 @@ static void peer_outdated(void *arg, uint32_t from, json_t *request, struct peer
 		if (v.node == member_self(n->member))
 			json_object_setn_new(l->apps, obj->key, obj->key_len, json_array());
 	}
-	under_way = l;
-	if (uv_queue_work(n->loop, &l->work, look_work, looked) < 0)
-		looked(&l->work, 0);
+	current_scan = l;
+	if (uv_queue_work(n->loop, &l->work, scan_worker, on_scan_done) < 0)
+		on_scan_done(&l->work, 0);
 }
 
-/* ---- all nodes together ------------------------------------------------------------------------------- */
+/* ---- cluster-wide query ---- */
 
 struct ask {
 	json_t *apps;
@@ -163,7 +169,7 @@ struct ask {
 	void *arg;
 };
 
-static void answered(void *arg, json_t *answers)
+static void on_nodes_replied(void *arg, json_t *answers)
 {
 	struct ask *a = arg;
 	json_t *app;
@@ -189,7 +195,7 @@ void outdated_ask(struct netd *n, json_t *apps, unsigned int ms, outdated_fn *do
 
 	if (a) {
 		*a = (struct ask){apps, done, arg};
-		datapath_ask(n->datapath, 0, "apps-outdated", request, ms, answered, a);
+		datapath_ask(n->datapath, 0, "apps-outdated", request, ms, on_nodes_replied, a);
 	} else {
 		done(arg, apps);
 	}

@@ -7,9 +7,10 @@
 struct netd;
 
 /*
- * Applications that run from files which an upgrade has replaced since they started: until they are restarted they miss what the upgrade
- * mended. Each node is asked for its own. `apps` (stolen) are objects of `netctl apps`; each gets "outdated", the names of those files,
- * but for those of nodes that do not answer within `ms`.
+ * Find applications whose executables or libraries were replaced by an upgrade. They lack the upgrade's
+ * fixes until they are restarted. Each node checks its own applications. `apps` (stolen) is the array
+ * returned by `netctl apps`. Each object gets the key "outdated" with the paths of the replaced files,
+ * unless its node does not reply within `ms`.
  */
 typedef void outdated_fn(void *arg, json_t *apps);
 void outdated_ask(struct netd *n, json_t *apps, unsigned int ms, outdated_fn *done, void *arg);

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Progress is the next step, a word of the keeper, or that the images grow. Those may lie on a disk that hangs, so a thread
- * of its own looks at them; it is not one of libuv's, for the log of the cluster needs those.
+ * Watchdog for frozen applications. Progress means a new step, a report from the supervisor, or growth of
+ * the image directory. That directory may be on a hung disk, so a dedicated thread polls it. The libuv pool
+ * is not used because the Raft log depends on it.
  */
 #include "pause.h"
 
@@ -24,12 +25,15 @@
 #include "userland/netd/netd.h"
 
 #define TICK_MS		250
-#define TICK_MS_MAX	1000 /* longer this netd stood still itself: that does not count */
-#define LOOK_US		250000
-#define SHOWN_MS	3000   /* shorter ones are nothing to tell of */
-#define RESTORED_PER_MS 250000 /* bytes: a slow machine reads more */
+#define TICK_MS_MAX	1000 /* a longer gap means that netd itself was stalled, which is not counted */
+#define POLL_US		250000
+#define SHOWN_MS	3000   /* shorter pauses are not reported */
+#define RESTORED_PER_MS 250000 /* bytes; even a slow machine restores faster */
 
-/* What the thread sees. It frees this when it is `over`, which may be long after the pause. */
+/*
+ * State of the polling thread. The thread frees it after it sees `over`, which may be long after the pause
+ * has ended.
+ */
 struct look {
 	atomic_ullong bytes;
 	atomic_bool over;
@@ -42,20 +46,20 @@ struct pause {
 	uv_timer_t timer;
 	char app[APP_NAME_MAX];
 	enum pause_for what;
-	uint64_t since_ms, ticked_ms; /* of the loop's clock */
-	uint64_t waited_ms;	      /* since there was progress */
-	uint64_t extra_ms;	      /* for what there is to restore */
+	uint64_t since_ms, ticked_ms; /* event loop time */
+	uint64_t waited_ms;	      /* time since the last progress */
+	uint64_t extra_ms;	      /* extra time for the data to restore */
 	unsigned long long bytes;
-	struct look *look; /* from the first tick on; NULL: none */
+	struct look *look; /* NULL until the first tick, or without a thread */
 	char *images;
 	char until[200];
-	pause_over_fn *over; /* NULL: it was called */
+	pause_over_fn *over; /* NULL once called or disabled */
 	void *arg;
 };
 
 static struct pause *pauses;
 
-/* ---- do the images grow? ------------------------------------------------------------------------- */
+/* ---- polling the size of the images ---- */
 
 static unsigned long long dir_bytes(const char *path)
 {
@@ -72,19 +76,19 @@ static unsigned long long dir_bytes(const char *path)
 	return bytes;
 }
 
-static void *look_on(void *arg)
+static void *poll_images_thread(void *arg)
 {
 	struct look *l = arg;
 
 	while (!atomic_load(&l->over)) {
 		atomic_store(&l->bytes, dir_bytes(l->dir));
-		usleep(LOOK_US);
+		usleep(POLL_US);
 	}
 	free(l);
 	return NULL;
 }
 
-static struct look *look_begin(const char *dir)
+static struct look *start_image_poller(const char *dir)
 {
 	struct look *l = calloc(1, sizeof(*l) + strlen(dir) + 1);
 	sigset_t all, before;
@@ -96,7 +100,7 @@ static struct look *look_begin(const char *dir)
 	strcpy(l->dir, dir);
 	sigfillset(&all);
 	pthread_sigmask(SIG_SETMASK, &all, &before);
-	err = pthread_create(&thread, NULL, look_on, l);
+	err = pthread_create(&thread, NULL, poll_images_thread, l);
 	pthread_sigmask(SIG_SETMASK, &before, NULL);
 	if (err) {
 		free(l);
@@ -106,7 +110,7 @@ static struct look *look_begin(const char *dir)
 	return l;
 }
 
-/* ---- one pause -------------------------------------------------------------------------------------- */
+/* ---- one pause ---- */
 
 unsigned int pause_limit_ms(struct netd *n)
 {
@@ -121,13 +125,13 @@ static uint64_t limit_ms(const struct pause *p)
 static void tick(uv_timer_t *t)
 {
 	struct pause *p = t->data;
-	pause_over_fn *over = p->netd->apps ? p->over : NULL; /* else netd ends */
+	pause_over_fn *over = p->netd->apps ? p->over : NULL; /* n->apps is NULL during shutdown */
 	uint64_t now = uv_now(p->netd->loop), ms = now - p->ticked_ms;
 	unsigned long long bytes;
 	char why[sizeof(p->until) + 64];
 
 	if (!p->look && p->images)
-		p->look = look_begin(p->images);
+		p->look = start_image_poller(p->images);
 	bytes = p->look ? atomic_load(&p->look->bytes) : 0;
 	p->waited_ms = bytes != p->bytes ? 0 : p->waited_ms + (ms < TICK_MS_MAX ? ms : TICK_MS_MAX);
 	p->bytes = bytes;
@@ -135,8 +139,8 @@ static void tick(uv_timer_t *t)
 	if (!over || p->waited_ms < limit_ms(p))
 		return;
 	snprintf(why, sizeof(why),
-		 p->what == PAUSE_NONE ? "it waited %.0f s until %s"
-				       : "it stood still for %.0f s without progress until %s",
+		 p->what == PAUSE_NONE ? "timed out after %.0f s, waiting until %s"
+				       : "frozen for %.0f s without progress, waiting until %s",
 		 (double)p->waited_ms / 1000, p->until);
 	p->over = NULL;
 	log_warn("%s: %s", p->app, why);
@@ -162,11 +166,11 @@ struct pause *pause_begin(struct netd *n, const char *app, enum pause_for what, 
 	uv_timer_init(n->loop, &p->timer);
 	p->timer.data = p;
 	uv_timer_start(&p->timer, tick, TICK_MS, TICK_MS);
-	uv_unref((uv_handle_t *)&p->timer); /* netd does not wait for it when it stops */
+	uv_unref((uv_handle_t *)&p->timer); /* the timer must not delay netd's shutdown */
 	return p;
 }
 
-/* It waits for the next thing. */
+/* Set the next awaited condition and restart the timeout. */
 static void wait_for(struct pause *p, uint64_t bytes, const char *fmt, va_list ap)
 {
 	vsnprintf(p->until, sizeof(p->until), fmt, ap);
@@ -244,9 +248,9 @@ void pause_end(struct pause **of)
 	uv_close((uv_handle_t *)&p->timer, pause_free);
 }
 
-/* ---- for `status` ----------------------------------------------------------------------------------- */
+/* ---- reporting for `netctl status` ---- */
 
-static bool agrees(struct netd *n)
+static bool cluster_has_quorum(struct netd *n)
 {
 	struct member_cluster c;
 
@@ -254,26 +258,25 @@ static bool agrees(struct netd *n)
 	return c.quorum && !c.leaderless;
 }
 
-static const char *remedy_of(const struct pause *p, char *text, size_t size)
+static const char *pause_remedy(const struct pause *p, char *text, size_t size)
 {
-	static const char *const ends[] = {"the move is undone", "the checkpoint is given up",
-					   "the restart is given up"};
+	static const char *const ends[] = {"the migration is rolled back", "the checkpoint is aborted",
+					   "the restore is aborted"};
 	uint64_t limit = limit_ms(p);
 
-	if (!agrees(p->netd))
-		return "bring back the missing nodes or the network to them: without a quorum it can neither "
-		       "go "
-		       "on nor be undone";
+	if (!cluster_has_quorum(p->netd))
+		return "bring back the missing nodes or the network to them: without a quorum the operation "
+		       "can be neither completed nor rolled back";
 	if (!p->over)
-		return "wait; when it lasts, journalctl -u netd tells more";
+		return "wait; if this persists, see `journalctl -u netd`";
 	snprintf(text, size, "wait: without progress %s in %.0f s%s%s%s", ends[p->what],
 		 (double)(limit > p->waited_ms ? limit - p->waited_ms : 0) / 1000,
-		 p->what == PAUSE_MOVE ? ", at once by `netctl cancel " : "",
+		 p->what == PAUSE_MOVE ? ", or immediately with `netctl cancel " : "",
 		 p->what == PAUSE_MOVE ? p->app : "", p->what == PAUSE_MOVE ? "`" : "");
 	return text;
 }
 
-static void add_own(struct netd *n, json_t *list)
+static void add_local_pauses(struct netd *n, json_t *list)
 {
 	static const char *const names[] = {"move", "checkpoint", "restart"};
 	char remedy[256];
@@ -286,11 +289,11 @@ static void add_own(struct netd *n, json_t *list)
 					      json_pack("{ss ss ss sI ss ss}", "app", p->app, "node",
 							member_self_name(n->member), "for", names[p->what],
 							"ms", (json_int_t)ms, "until", p->until, "remedy",
-							remedy_of(p, remedy, sizeof(remedy))));
+							pause_remedy(p, remedy, sizeof(remedy))));
 	}
 }
 
-/* A move of other nodes, by its record. */
+/* Report a migration between other nodes, based on its record. */
 static void add_move(struct netd *n, const char *app, const struct move_value *m, json_t *list)
 {
 	const char *src = member_name(n->member, m->src), *dst = member_name(n->member, m->dst);
@@ -300,8 +303,10 @@ static void add_move(struct netd *n, const char *app, const struct move_value *m
 
 	if (!m->still_ms || now < m->still_ms + SHOWN_MS || m->step == MOVE_ABORTED || pause_find(app))
 		return;
-	snprintf(until, sizeof(until), flipped ? "%s says that it runs" : "%s has it", dst);
-	snprintf(remedy, sizeof(remedy), "`netctl status` on %s tells more", flipped ? dst : src);
+	snprintf(until, sizeof(until),
+		 flipped ? "%s reports that the application is running" : "%s has received the application",
+		 dst);
+	snprintf(remedy, sizeof(remedy), "see `netctl status` on %s", flipped ? dst : src);
 	json_array_append_new(list, json_pack("{ss ss ss sI ss ss}", "app", app, "node", flipped ? dst : src,
 					      "for", "move", "ms", (json_int_t)(now - m->still_ms), "until",
 					      until, "remedy", remedy));
@@ -312,7 +317,7 @@ json_t *pause_list(struct netd *n)
 	json_t *list = json_array();
 	const struct kddm_object *obj;
 
-	add_own(n, list);
+	add_local_pauses(n, list);
 	kddm_for_each(n->sets.moves, obj)
 	{
 		char app[APP_NAME_MAX];

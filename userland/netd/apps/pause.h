@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Programs of this node that stand still for a move, a checkpoint or a restart. No pause is without an end: when what it
- * waits for makes no progress for as long as the cluster's setting `pause_ms` says, whoever began it gives that up.
- * `netctl freeze` is another thing: freeze.h. Loop thread.
+ * Watchdog for local applications that are frozen for a migration, checkpoint or restore (a "pause"). If
+ * the operation makes no progress for `pause_ms` (a cluster setting), its owner is told to abort it. This
+ * is unrelated to `netctl freeze` (freeze.h). Runs on the event loop thread.
  */
 #ifndef SSI_PAUSE_H
 #define SSI_PAUSE_H
@@ -13,36 +13,51 @@
 struct netd;
 struct pause;
 
-/* Times slower than memory a disk may be, or one on the network: it shows no progress, but it makes some. */
+/*
+ * Factor by which a local or network disk may be slower than memory. Disk I/O reports no progress, so it
+ * gets a longer timeout.
+ */
 #define PAUSE_DISK 50
 
 enum pause_for {
 	PAUSE_MOVE,
 	PAUSE_CHECKPOINT,
 	PAUSE_RESTART,
-	PAUSE_NONE, /* it runs, and the limit is for what is done meanwhile */
+	PAUSE_NONE, /* the application is running; the timeout covers background work */
 };
 
-/* The limit passed: called once. `why` is a sentence without a subject, valid during the call. */
+/*
+ * Called once when the timeout expires. `why` describes the timeout without naming the application and is
+ * valid only during the call.
+ */
 typedef void pause_over_fn(void *arg, const char *why);
 
 unsigned int pause_limit_ms(struct netd *n);
 
-/* NULL without memory: then nothing ends it. images: a directory that grows while there is progress, copied. */
+/*
+ * Start the watchdog. Growth of the directory `images` counts as progress; the string is copied. Returns
+ * NULL if out of memory, in which case there is no timeout.
+ */
 struct pause *pause_begin(struct netd *n, const char *app, enum pause_for what, const char *images,
 			  pause_over_fn *over, void *arg);
-/* The next thing that it waits for ("until ..."): the limit begins again, longer by what so many bytes take to be restored. */
+/*
+ * Set the condition that the operation waits for next, phrased to follow "waiting until". Restarts the
+ * timeout and extends it by the time needed to restore `bytes`.
+ */
 __attribute__((format(printf, 3, 4))) void pause_until(struct pause *p, uint64_t bytes, const char *fmt, ...);
-/* The same, but there is nothing any more that could be given up here. */
+/* Like pause_until(), but the operation can no longer be aborted on this node, so no timeout applies. */
 __attribute__((format(printf, 2, 3))) void pause_decided(struct pause *p, const char *fmt, ...);
-/* It begins to stand still, or to run. */
+/* Record that the application is now frozen, or running again (PAUSE_NONE). */
 void pause_becomes(struct pause *p, enum pause_for what);
-/* Its keeper told of progress. */
+/* The supervisor reported progress; restart the timeout. */
 void pause_goes_on(const char *app);
-/* It runs, or is no more. *p may be NULL, and is then. */
+/* Stop the watchdog because the application is running or gone. *p may be NULL, and is set to NULL. */
 void pause_end(struct pause **p);
 
-/* Those that have lasted for seconds: [{"app","node","for","ms","until","remedy"}]; of moves, those of other nodes, too. */
+/*
+ * List the pauses that have lasted several seconds, including migrations on other nodes:
+ * [{"app","node","for","ms","until","remedy"}].
+ */
 json_t *pause_list(struct netd *n);
 
 #endif

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Programs that are being started here: the name of each is claimed in the set `apps`, then its supervisor may go on. A standby
- * waits for a name that is taken.
+ * Application starts on this node. netd claims the name in the `apps` table and then lets the supervisor
+ * start the program. A standby waits while the name is taken.
  */
 #include "apps_int.h"
 
@@ -19,19 +19,19 @@
 #include "userland/netd/member/member_drain.h"
 #include "userland/netd/netd.h"
 
-#define PREPARE_MS 70000 /* systemd may take a minute for the control group, see run/cgroup.c */
+#define PREPARE_MS 70000 /* systemd may take a minute to create the cgroup; see run/cgroup.c */
 
-#define SUPERVISOR_WENT "its supervisor went away"
+#define SUPERVISOR_GONE "the supervisor disconnected"
 
-/* One `app-start` on its way. */
+/* A pending `app-start` request. */
 struct start {
 	struct start *next;
 	struct netd *netd;
 	struct ctl_request *request;
 	enum start_state state;
 	char name[APP_NAME_MAX];
-	char socket[APP_NAME_MAX + 1]; /* a standby's is NAME@ until it has the name */
-	bool homed;		       /* the user has named its home */
+	char socket[APP_NAME_MAX + 1]; /* NAME@ for a standby until it owns the name */
+	bool homed;		       /* the user specified the home node */
 	struct app_value value;
 };
 
@@ -65,16 +65,16 @@ static void start_fail(struct start *s, int code, const char *remedy, const char
 	start_free(s);
 }
 
-/* ---- the name is its own: its supervisor starts the program --------------------- */
+/* ---- name granted: the supervisor starts the program ---- */
 
-static void start_went(void *arg, int status, json_t *ok, json_t *error)
+static void on_start_reply(void *arg, int status, json_t *ok, json_t *error)
 {
 	struct start *s = arg;
 	const char *why = json_string_value(json_object_get(error, "error"));
 
 	if (status < 0 || error) {
 		apps_release(s->netd, s->name);
-		start_fail(s, CTL_FAILED, NULL, why ? why : SUPERVISOR_WENT);
+		start_fail(s, CTL_FAILED, NULL, why ? why : SUPERVISOR_GONE);
 		return;
 	}
 	apps_publish_as(s->netd, s->name, &s->value,
@@ -84,7 +84,7 @@ static void start_went(void *arg, int status, json_t *ok, json_t *error)
 	start_free(s);
 }
 
-static void start_ask(struct start *s, json_t *request, unsigned int ms, keeper_done_fn *done)
+static void start_call_supervisor(struct start *s, json_t *request, unsigned int ms, keeper_done_fn *done)
 {
 	struct keeper *k = keepers_find(s->netd->apps->keepers, s->socket);
 
@@ -103,25 +103,26 @@ static void start_prepared(void *arg, int status, json_t *ok, json_t *error)
 	(void)ok;
 	apps_tell_source(s->netd, keepers_find(s->netd->apps->keepers, s->socket), true);
 	if (status < 0 || error) {
-		start_went(s, status, ok, error);
+		on_start_reply(s, status, ok, error);
 		return;
 	}
 	start_step(s, START_PREPARED);
-	start_ask(s,
-		  json_pack("{ss ss ss sb sb}", "op", "go", "node", member_self_name(s->netd->member), "home",
-			    s->value.home, "streams", strcmp(s->netd->conf.streams, "follow") == 0,
-			    "local_tcp", strcmp(s->netd->conf.local_tcp, "auto") == 0),
-		  KEEPER_MS, start_went);
+	start_call_supervisor(s,
+			      json_pack("{ss ss ss sb sb}", "op", "go", "node",
+					member_self_name(s->netd->member), "home", s->value.home, "streams",
+					strcmp(s->netd->conf.streams, "follow") == 0, "local_tcp",
+					strcmp(s->netd->conf.local_tcp, "auto") == 0),
+			      KEEPER_MS, on_start_reply);
 }
 
 static void start_prepare(struct start *s)
 {
-	start_ask(s, json_pack("{ss}", "op", "prepare"), PREPARE_MS, start_prepared);
+	start_call_supervisor(s, json_pack("{ss}", "op", "prepare"), PREPARE_MS, start_prepared);
 }
 
-/* ---- the name is claimed ----------------------------------------------------------- */
+/* ---- claiming the name ---- */
 
-static const char *holder(struct start *s)
+static const char *name_owner(struct start *s)
 {
 	struct app_value v;
 
@@ -129,7 +130,10 @@ static const char *holder(struct start *s)
 							      : "another node";
 }
 
-/* Who waits for the name knows the localhost of who has it, also when that has died. */
+/*
+ * A standby inherits the home node, and thus the localhost, of the name's current owner, and keeps it when
+ * that owner fails.
+ */
 static void inherit_home(struct start *s)
 {
 	struct app_value v;
@@ -147,11 +151,12 @@ static void start_refuse(struct start *s, int status)
 		start_free(s);
 		return;
 	}
-	snprintf(text, sizeof(text), "an application of this name runs on %s", holder(s));
-	start_fail(s, KEEPER_TAKEN, "choose another with --name, or wait for it with --standby", text);
+	snprintf(text, sizeof(text), "an application with this name is already running on %s", name_owner(s));
+	start_fail(s, KEEPER_TAKEN, "choose another name with --name, or wait for the name with --standby",
+		   text);
 }
 
-static struct start_claim claim_of(struct start *s, int status)
+static struct start_claim claim_facts(struct start *s, int status)
 {
 	struct start_claim c = {.status = status, .standby = is_standby(s)};
 	struct app_value v;
@@ -168,7 +173,7 @@ static void start_claimed(void *arg, const struct kddm_result *result)
 {
 	struct start *s = arg;
 	int status = kddm_result_error(result);
-	const struct start_claim c = claim_of(s, status);
+	const struct start_claim c = claim_facts(s, status);
 	enum start_state was = s->state;
 
 	switch (start_step(s, start_answer(&c))) {
@@ -178,13 +183,16 @@ static void start_claimed(void *arg, const struct kddm_result *result)
 		break;
 	case START_WAITS:
 		inherit_home(s);
-		/* Said once, and last: a client that is gone ends the start with it. */
+		/*
+		 * Send this event only once, and as the last action: if the client is gone, sending ends
+		 * the start and frees `s`.
+		 */
 		if (was == START_CLAIMS && status == -EEXIST)
-			ctl_event(s->request, json_pack("{s{ss}}", "waiting", "node", holder(s)));
+			ctl_event(s->request, json_pack("{s{ss}}", "waiting", "node", name_owner(s)));
 		break;
 	default:
 		if (was == START_CLAIMS_IN_VAIN)
-			start_fail(s, CTL_FAILED, NULL, SUPERVISOR_WENT);
+			start_fail(s, CTL_FAILED, NULL, SUPERVISOR_GONE);
 		else
 			start_refuse(s, status);
 	}
@@ -204,7 +212,7 @@ static void start_claim(struct start *s)
 	struct kddm_batch *b;
 
 	if (is_standby(s) && member_drained(n->member, member_self(n->member))) {
-		start_step(s, START_POSTPONED); /* until `resume` */
+		start_step(s, START_POSTPONED); /* until `netctl resume` */
 		return;
 	}
 	b = kddm_batch_new(n->kddm, true);
@@ -224,7 +232,7 @@ static void start_claim(struct start *s)
 	kddm_submit(b, start_claimed, s);
 }
 
-/* ---- what happens to those that wait -------------------------------------------------- */
+/* ---- events for pending starts ---- */
 
 bool starts_hello(struct netd *n, struct keeper *k)
 {
@@ -255,7 +263,7 @@ void starts_facts(struct netd *n, const char *name, struct name_facts *f)
 		return;
 	f->wanted = true;
 	f->waits = s->state == START_WAITS;
-	/* The set may say so before the answer to the claim does. */
+	/* The table may show the grant before the result of the claim arrives. */
 	f->has = start_has_name(s->state) ||
 		 (objects_app(&n->sets, name, &v, NULL) && v.since_ms == s->value.since_ms);
 }
@@ -277,17 +285,17 @@ void starts_wake(struct netd *n)
 	}
 }
 
-static void start_left(void *arg)
+static void on_client_closed(void *arg)
 {
 	struct start *s = arg;
 
 	if (start_step(s, START_LEFT) == START_ENDED)
-		start_fail(s, CTL_FAILED, NULL, SUPERVISOR_WENT);
+		start_fail(s, CTL_FAILED, NULL, SUPERVISOR_GONE);
 }
 
 /* ---- app-start ---------------------------------------------------------------------------- */
 
-static bool refused(struct netd *n, struct ctl_request *r, const char *name, bool standby)
+static bool refuse_start(struct netd *n, struct ctl_request *r, const char *name, bool standby)
 {
 	const struct start_facts f = {
 		.standby = standby,
@@ -300,14 +308,15 @@ static bool refused(struct netd *n, struct ctl_request *r, const char *name, boo
 	case START_MAY:
 		return false;
 	case START_ON_WITNESS:
-		ctl_fail(r, CTL_FAILED, "start it on another node", "this node is a witness: it only votes");
+		ctl_fail(r, CTL_FAILED, "start it on another node",
+			 "this node is a witness and does not run applications");
 		break;
 	case START_ON_DRAINED:
-		ctl_fail(r, CTL_FAILED, "start it on another node, or `netctl resume` here first",
+		ctl_fail(r, CTL_FAILED, "start it on another node, or run `netctl resume` on this node first",
 			 "%s: this node is drained", name);
 		break;
 	case START_TWICE:
-		ctl_fail(r, CTL_FAILED, "wait for it, or choose another with --name",
+		ctl_fail(r, CTL_FAILED, "wait for that start to finish, or choose another name with --name",
 			 "%s: already being started on this node", name);
 		break;
 	}
@@ -331,12 +340,12 @@ static void start_begin(struct netd *n, struct ctl_request *r, const char *socke
 	s->homed = *value->home;
 	s->next = n->apps->starts;
 	n->apps->starts = s;
-	ctl_on_close(r, start_left, s);
+	ctl_on_close(r, on_client_closed, s);
 	if (keepers_find(n->apps->keepers, socket))
-		start_claim(s); /* else its hello claims */
+		start_claim(s); /* otherwise the name is claimed when the hello arrives */
 }
 
-/* One that shares its ports waits until it is known that all nodes know such. */
+/* The start of a backend, deferred until all nodes have confirmed that they support load-balanced ports. */
 struct start_later {
 	struct netd *netd;
 	struct ctl_request *request;
@@ -344,15 +353,15 @@ struct start_later {
 	struct app_value value;
 };
 
-static void share_known(void *arg, const char *without)
+static void on_share_support(void *arg, const char *without)
 {
 	struct start_later *l = arg;
 
 	if (without)
 		ctl_fail(l->request, CTL_FAILED, CLAIMS_SHARE_REMEDY,
-			 "%s: node %s does not know ports that several nodes serve, or does not answer",
-			 l->socket, without);
-	else if (!refused(l->netd, l->request, l->socket, false))
+			 "%s: node %s does not support load-balanced ports or does not respond", l->socket,
+			 without);
+	else if (!refuse_start(l->netd, l->request, l->socket, false))
 		start_begin(l->netd, l->request, l->socket, l->socket, &l->value);
 	free(l);
 }
@@ -370,7 +379,7 @@ static void start_shared(struct netd *n, struct ctl_request *r, const char *name
 	l->request = r;
 	l->value = *value;
 	snprintf(l->socket, sizeof(l->socket), "%s", name);
-	claims_share_ask(n->claims, share_known, l);
+	claims_share_ask(n->claims, on_share_support, l);
 }
 
 static void ctl_app_start(void *arg, struct ctl_request *r, json_t *args)
@@ -388,24 +397,26 @@ static void ctl_app_start(void *arg, struct ctl_request *r, json_t *args)
 	    !(share ? app_name_shared(name, member_self_name(n->member)) : app_name_usable(name)) ||
 	    (*home && !app_name_usable(home))) {
 		ctl_fail(r, CTL_USAGE, "use 1 to 63 letters, digits, '.', '_' and '-'",
-			 "not a name for an application");
+			 "invalid application name");
 		return;
 	}
-	if (refused(n, r, name, standby))
+	if (refuse_start(n, r, name, standby))
 		return;
-	if (again &&
-	    strcmp(n->conf.streams, "follow")) /* it had one where it began, or before that was changed */
+	/* the home was set on the first node, or before `streams` was changed */
+	if (again && strcmp(n->conf.streams, "follow"))
 		home = "";
 	if (*home && strcmp(n->conf.streams, "follow")) {
 		ctl_fail(r, CTL_FAILED, "set streams = follow in netd.conf of all nodes",
-			 "%s: localhost is that of each node here, so it can have no home", name);
+			 "%s: a home node cannot be set: with streams = stay, an application uses the "
+			 "localhost of its current node",
+			 name);
 		return;
 	}
 	snprintf(socket, sizeof(socket), "%s%s", name, standby ? "@" : "");
 	err = keepers_connect(n->apps->keepers, socket);
 	if (err < 0) {
-		ctl_fail(r, CTL_FAILED, "start programs with ssi-run", "%s: no supervisor listens: %s", name,
-			 strerror(-err));
+		ctl_fail(r, CTL_FAILED, "start programs with ssi-run",
+			 "%s: cannot connect to the supervisor: %s", name, strerror(-err));
 		return;
 	}
 	snprintf(value.cmd, sizeof(value.cmd), "%s", cmd);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See steps.h. */
+/* Runs a table of asynchronous steps. */
 #include "steps.h"
 
 #include <errno.h>
@@ -11,14 +11,14 @@
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
 
-/* Begins this step, or the next that there is something to do for. False: all are done. */
+/* Start the current step, skipping steps that have nothing to do. Returns false when all steps are done. */
 static bool begin(struct steps *s)
 {
 	const struct step *step;
 
 	for (; (step = s->way->steps[s->at]); s->at++, s->tries = 0)
 		if (step->begin(s->arg))
-			return true; /* the answer comes, or came, and `s` may have gone with it */
+			return true; /* the reply may already have been handled and `s` freed */
 	if (s->way->end)
 		s->way->end(s->arg);
 	return false;
@@ -29,14 +29,17 @@ static bool is_over(const struct steps *s)
 	return s->way->over && s->way->over(s->arg);
 }
 
-/* No answer is awaited any more. `way` and `arg` are from before: what has no release() is freed by now. */
+/*
+ * Called when no reply is pending. The caller saved `way` and `arg` beforehand, because a context without
+ * release() has been freed by now.
+ */
 static void release(const struct steps_way *way, void *arg)
 {
 	if (way->release)
 		way->release(arg);
 }
 
-static void go_on(struct steps *s)
+static void run_current_step(struct steps *s)
 {
 	const struct steps_way *way = s->way;
 	void *arg = s->arg;
@@ -49,10 +52,10 @@ void steps_run(struct steps *s, const struct steps_way *way)
 {
 	s->way = way;
 	s->at = s->tries = 0;
-	go_on(s);
+	run_current_step(s);
 }
 
-/* ---- time ------------------------------------------------------------------------------------------ */
+/* ---- timers ---- */
 
 static void timer_free(uv_handle_t *h)
 {
@@ -66,7 +69,7 @@ static void timer_end(struct steps *s)
 	s->timer = NULL;
 }
 
-/* False without memory. */
+/* Returns false if out of memory. */
 static bool timer_begin(struct steps *s, unsigned int ms, uv_timer_cb due)
 {
 	uv_timer_t *t = malloc(sizeof(*t));
@@ -76,43 +79,43 @@ static bool timer_begin(struct steps *s, unsigned int ms, uv_timer_cb due)
 	uv_timer_init(s->netd->loop, t);
 	t->data = s;
 	uv_timer_start(t, due, ms, 0);
-	uv_unref((uv_handle_t *)t); /* netd does not wait for it when it stops */
+	uv_unref((uv_handle_t *)t); /* the timer must not delay netd's shutdown */
 	s->timer = t;
 	return true;
 }
 
-static void begin_again(uv_timer_t *t)
+static void on_retry_timer(uv_timer_t *t)
 {
 	struct steps *s = t->data;
 
 	timer_end(s);
 	if (!s->netd->apps)
-		return; /* netd ends */
+		return; /* netd is shutting down */
 	s->tries++;
-	go_on(s);
+	run_current_step(s);
 }
 
-static bool begin_soon(struct steps *s)
+static bool schedule_retry(struct steps *s)
 {
-	return timer_begin(s, s->way->steps[s->at]->again_ms, begin_again);
+	return timer_begin(s, s->way->steps[s->at]->again_ms, on_retry_timer);
 }
 
-static void waited(uv_timer_t *t)
+static void on_reply_timeout(uv_timer_t *t)
 {
 	steps_answer(t->data, -ETIMEDOUT, NULL, NULL);
 }
 
-/* ---- what was answered ------------------------------------------------------------------------------- */
+/* ---- replies ---- */
 
-/* False: with this answer the steps end. */
-static bool take(struct steps *s, int status, json_t *ok, json_t *error)
+/* Returns false if this reply ends the sequence. */
+static bool handle_reply(struct steps *s, int status, json_t *ok, json_t *error)
 {
 	const struct step *step = s->way->steps[s->at];
 	enum step_failure then = STEP_GOES_ON;
 
 	if (status < 0 || error)
 		then = step->failed ? step->failed(s->arg, status, error) : STEP_FAILS;
-	if (then == STEP_AGAIN && begin_soon(s))
+	if (then == STEP_AGAIN && schedule_retry(s))
 		return true;
 	if (then != STEP_GOES_ON) {
 		s->way->fail(s->arg, step->what, status, error);
@@ -132,8 +135,8 @@ void steps_answer(struct steps *s, int status, json_t *ok, json_t *error)
 
 	timer_end(s);
 	if (!s->netd->apps)
-		return; /* netd ends: nobody is left to be asked or told */
-	if (is_over(s) || !take(s, status, ok, error))
+		return; /* netd is shutting down */
+	if (is_over(s) || !handle_reply(s, status, ok, error))
 		release(way, arg);
 }
 
@@ -221,7 +224,7 @@ static void work(uv_work_t *work)
 	job->err = job->fn(job->arg);
 }
 
-static void worked(uv_work_t *work, int status)
+static void on_work_done(uv_work_t *work, int status)
 {
 	struct steps_job *job = work->data;
 	struct steps *s = job->steps;
@@ -240,21 +243,21 @@ bool steps_work(struct steps *s, int (*fn)(void *arg), void *arg)
 		return true;
 	}
 	*job = (struct steps_job){.work.data = job, .steps = s, .fn = fn, .arg = arg};
-	if (uv_queue_work(s->netd->loop, &job->work, work, worked) < 0)
-		worked(&job->work, -EAGAIN);
+	if (uv_queue_work(s->netd->loop, &job->work, work, on_work_done) < 0)
+		on_work_done(&job->work, -EAGAIN);
 	return true;
 }
 
 bool steps_later(struct steps *s)
 {
-	if (!begin_soon(s))
+	if (!schedule_retry(s))
 		steps_answer(s, -ENOMEM, NULL, NULL);
 	return true;
 }
 
 bool steps_await(struct steps *s, unsigned int ms)
 {
-	if (!timer_begin(s, ms, waited))
+	if (!timer_begin(s, ms, on_reply_timeout))
 		steps_answer(s, -ENOMEM, NULL, NULL);
 	return true;
 }

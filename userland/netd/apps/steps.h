@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * What takes long with an application, as a table of steps in their order. Each step asks somebody for something. One place
- * takes the answer and goes on to the next step, begins the same once more, or fails: steps.c. Loop thread.
+ * Engine for long-running operations on an application (migration, checkpoint, restore). An operation is an
+ * ordered table of steps, each of which issues one asynchronous request. steps.c handles the reply and then
+ * advances to the next step, retries the step or fails the operation. Runs on the event loop thread.
  *
  *	static bool seal(void *arg)
  *	{
@@ -9,10 +10,10 @@
  *
  *		return steps_keeper(&c->steps, json_pack("{ss}", "op", "seal"), KEEPER_MS);
  *	}
- *	const struct step checkpoint_seal = {.begin = seal, .what = "it could not be completed"};
+ *	const struct step checkpoint_seal = {.begin = seal, .what = "cannot complete the checkpoint"};
  *
- * One answer is awaited at a time. What the steps work on may be freed when it comes, by `end`, `fail` or `release`, and at no
- * other time. When netd ends, no answer is taken any more.
+ * Only one request is outstanding at a time. The operation's context may be freed only when the reply
+ * arrives, in `end`, `fail` or `release`. Replies are ignored once netd is shutting down.
  */
 #ifndef SSI_STEPS_H
 #define SSI_STEPS_H
@@ -27,73 +28,91 @@ struct kddm_batch;
 struct netd;
 
 enum step_failure {
-	STEP_FAILS,   /* and with it all */
-	STEP_GOES_ON, /* without that */
-	STEP_AGAIN,   /* in a moment */
+	STEP_FAILS,   /* fail the whole operation */
+	STEP_GOES_ON, /* ignore the failure and continue */
+	STEP_AGAIN,   /* retry after again_ms */
 };
 
-/* `arg` is what the steps work on. */
+/* `arg` is the operation's context. */
 struct step {
-	/* Asks for something by one of the calls below, and returns what that does. False: there is nothing to do. */
+	/*
+	 * Issues a request with one of the steps_*() functions below and returns its result. Returns false
+	 * to skip the step.
+	 */
 	bool (*begin)(void *arg);
-	/* It was done, or goes on without: then `answer`, which is borrowed, is NULL. False: this ended it, or began others. */
+	/*
+	 * Called on success, and after an ignored failure with `answer` NULL. `answer` is borrowed. Returns
+	 * false if the callback ended the operation or started another sequence.
+	 */
 	bool (*done)(void *arg, json_t *answer);
-	/* It was not done. NULL: STEP_FAILS. */
+	/* Decides how to handle a failure. NULL means STEP_FAILS. */
 	enum step_failure (*failed)(void *arg, int status, json_t *error);
-	const char *what;      /* is said then before the reason */
-	unsigned int again_ms; /* so long is a moment */
+	const char *what;      /* prefix of the error message */
+	unsigned int again_ms; /* delay before a retry */
 };
 
-/* Steps that lead somewhere. */
+/* A sequence of steps and its completion callbacks. */
 struct steps_way {
-	const struct step *const *steps; /* the last is NULL */
-	/* All were done. NULL: what comes then is decided elsewhere. */
+	const struct step *const *steps; /* NULL-terminated */
+	/* Called when all steps are done. NULL if other code decides what follows. */
 	void (*end)(void *arg);
-	/* One was not; `error` is borrowed, and NULL when status is negative. */
+	/* Called when a step fails. `error` is borrowed, and is NULL when `status` is negative. */
 	void (*fail)(void *arg, const char *what, int status, json_t *error);
 	/*
-	 * Only for what may also end while an answer is awaited, as a move does by its record. It lives on until then.
-	 * over: is it? Then the answer is not taken, and no other step is begun.
-	 * release: none is awaited any more, whatever the end was. Gives the reference back that was taken for steps_run().
+	 * These are only for operations that can also end while a reply is pending, as a migration does
+	 * through its record. The context must stay valid until the reply arrives.
+	 *
+	 * over() returns true if the operation has ended; the reply is then ignored and no further step
+	 * starts. release() is called when no reply is pending any more, whatever the outcome, and drops
+	 * the reference taken for steps_run().
 	 */
 	bool (*over)(void *arg);
 	void (*release)(void *arg);
 };
 
-/* Part of what the steps work on. */
+/* Engine state, embedded in the operation's context. */
 struct steps {
 	struct netd *netd;
-	const char *app; /* borrowed: whose supervisor is asked */
+	const char *app; /* borrowed; selects the supervisor for requests */
 	void *arg;
 	const struct steps_way *way;
-	unsigned int at;    /* the step that was begun last */
-	unsigned int tries; /* of it, before this one */
-	uint64_t entry;	    /* of the log, by what was submitted last */
-	uv_timer_t *timer;  /* the answer comes with it, or before */
+	unsigned int at;    /* index of the current step */
+	unsigned int tries; /* previous attempts at the current step */
+	uint64_t entry;	    /* Raft log index of the last submitted batch */
+	uv_timer_t *timer;  /* retry delay or reply timeout */
 };
 
-/* Begins with the first step; netd, app and arg are set. Also out of a step, when another way is to be gone. */
+/*
+ * Start at the first step. `netd`, `app` and `arg` must be set. A step may also call this to switch to
+ * another sequence.
+ */
 void steps_run(struct steps *s, const struct steps_way *way);
 
-/* What a step asks, of whom. Each returns true; the answer may have come by then, and all be over. */
+/*
+ * Requests that a step can issue. Each returns true. The reply may already have been handled by then, and
+ * the context freed.
+ */
 
-/* `request` is stolen, as everywhere here. */
+/* Send a request to the supervisor. All of these functions steal the reference to `request`. */
 bool steps_keeper(struct steps *s, json_t *request, unsigned int ms);
-/* fd goes along, and stays the caller's. */
+/* Also passes `fd`, which the caller still owns. */
 bool steps_keeper_fd(struct steps *s, json_t *request, int fd, unsigned int ms);
 bool steps_peer(struct steps *s, uint32_t node, const char *op, json_t *request, unsigned int ms);
-/* err < 0: the batch, which may be NULL, could not be made. That is the answer. */
+/*
+ * Submit a batch. If `err` is negative, building the batch failed (`b` may be NULL) and `err` becomes the
+ * step's result.
+ */
 bool steps_submit(struct steps *s, struct kddm_batch *b, int err);
-/* That these nodes have applied what was submitted last; n is 0: all have. */
+/* Wait until the given nodes, or all nodes if `n` is 0, have applied the last submitted batch. */
 bool steps_applied(struct steps *s, const uint32_t *nodes, size_t n, unsigned int ms);
-/* fn, in a worker thread, which has `arg` for itself meanwhile: 0 or -errno. */
+/* Run fn() in a worker thread, which has exclusive use of `arg` meanwhile. fn() returns 0 or -errno. */
 bool steps_work(struct steps *s, int (*fn)(void *arg), void *arg);
-/* It is not the time yet: begins the step again in a moment. */
+/* Run the current step again after again_ms. */
 bool steps_later(struct steps *s);
-/* steps_answer() is called within that time. */
+/* Wait up to `ms` for a call to steps_answer(). */
 bool steps_await(struct steps *s, unsigned int ms);
 
-/* The answer to what a step asked by other ways. `ok` and `error` are borrowed. */
+/* Deliver the reply to a request that the step issued by other means. `ok` and `error` are borrowed. */
 void steps_answer(struct steps *s, int status, json_t *ok, json_t *error);
 
 #endif

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See underway.h. */
+/* Registry of the migrations, checkpoints and restores in progress on this node. */
 #include "underway.h"
 
 #include <stddef.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * What is under way with the applications of this node. Who moves, writes or restarts one says so here, and whoever must not
- * come in between asks. Loop thread.
+ * Registry of operations in progress on this node's applications. Migrations, checkpoints and restores
+ * register here, and conflicting operations check the registry first. Runs on the event loop thread.
  */
 #ifndef SSI_UNDERWAY_H
 #define SSI_UNDERWAY_H
@@ -13,10 +13,10 @@ struct netd;
 enum underway_what {
 	UNDERWAY_MOVE = 1,
 	UNDERWAY_CHECKPOINT = 2,
-	UNDERWAY_RESTART = 4, /* its supervisor and its name are that restart's until it runs */
+	UNDERWAY_RESTART = 4, /* the restore owns the supervisor and the name until the application runs */
 };
 
-/* Part of what does it. */
+/* Embedded in the operation's context. */
 struct underway {
 	struct underway *next;
 	enum underway_what what;
@@ -24,12 +24,15 @@ struct underway {
 };
 
 void underway_begin(struct underway *u, enum underway_what what, const char *app);
-/* Nothing happens when it did not begin, or has ended. */
+/* Does nothing if the operation is not registered. */
 void underway_end(struct underway *u);
 
-/* Is any of `what` (ored) under way with it? A move is by its record, too, on whatever nodes. */
+/*
+ * True if any operation in the mask `what` is in progress for `app`. A migration record counts too,
+ * whichever nodes it involves.
+ */
 bool underway_is(struct netd *n, const char *app, unsigned int what);
-/* With any application of this node? */
+/* True if any operation in the mask `what` is in progress for any local application. */
 bool underway_any(unsigned int what);
 
 #endif

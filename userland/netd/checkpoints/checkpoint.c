@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* From the command to the node of the application, and there the steps of a checkpoint in their order. See checkpoint.h. */
+/*
+ * The `checkpoint` command: forwards the request to the application's node and defines the order of the
+ * steps there.
+ */
 #include "checkpoint_int.h"
 
 #include <stdio.h>
@@ -13,7 +16,7 @@
 
 #define VERSIONS_MAX 1000
 
-/* ---- the command, on any node ------------------------------------------------------------------- */
+/* ---- command handler, on any node ---- */
 
 static void ctl_checkpoint(void *arg, struct ctl_request *r, json_t *args)
 {
@@ -29,17 +32,20 @@ static void ctl_checkpoint(void *arg, struct ctl_request *r, json_t *args)
 
 	if (bad_keep || bad_versions) {
 		ctl_fail(r, CTL_USAGE, bad_keep ? "--keep-connections 60s" : "--keep 5",
-			 bad_keep ? "connections are kept for %ds at most" : "1 to %d versions can be kept",
+			 bad_keep ? "connections can be kept for at most %ds"
+				  : "1 to %d versions can be kept",
 			 bad_keep ? CKPT_KEEP_S : VERSIONS_MAX);
 		return;
 	}
 	if (leave && keep_s) {
-		ctl_fail(r, CTL_USAGE, "take one of the two",
-			 "what runs on has its connections: --keep-connections is for what ends");
+		ctl_fail(r, CTL_USAGE, "use only one of the two options",
+			 "--keep-connections cannot be combined with --leave-running: a running application "
+			 "keeps its connections anyway");
 		return;
 	}
 	if (bad || !app || !dir || *dir != '/' || strlen(dir) >= CHECKPOINT_DIR_MAX) {
-		ctl_fail(r, CTL_USAGE, "usage: netctl checkpoint APP /DIR", "what is to be written where?");
+		ctl_fail(r, CTL_USAGE, "usage: netctl checkpoint APP /DIR",
+			 "an application and an absolute directory path are required");
 		return;
 	}
 	if (strlen(app) >= APP_NAME_MAX || !objects_app(&n->sets, app, &v, NULL)) {
@@ -51,59 +57,62 @@ static void ctl_checkpoint(void *arg, struct ctl_request *r, json_t *args)
 	ask_node(n, r, v.node, "checkpoint-run", request, MOVE_ROUND_MS);
 }
 
-/* ---- the request, on the node of the application ------------------------------------------------ */
+/* ---- request handler, on the application's node ---- */
 
-/* Why it cannot be written now; NULL: it can. */
-static json_t *refuse(struct netd *n, const char *app)
+/* Returns an error if the application cannot be checkpointed now, otherwise NULL. */
+static json_t *check_preconditions(struct netd *n, const char *app)
 {
 	struct app_value v;
 	char why[256];
 
 	if (!objects_app(&n->sets, app, &v, NULL) || v.node != member_self(n->member))
-		return answer_error("`netctl apps` tells where it is", "it does not run here any more");
+		return answer_error("`netctl apps` shows its current node",
+				    "the application is no longer running on this node");
 	if (underway_is(n, app, UNDERWAY_MOVE))
-		return answer_error("`netctl moves` tells how far it is", "it is being moved");
+		return answer_error("`netctl moves` shows the progress", "the application is being migrated");
 	if (v.share)
-		return answer_error("save what it knows by its own means",
-				    "it shares its ports with other nodes");
+		return answer_error(
+			"use the application's own mechanism to save its state",
+			"the application is a load-balanced backend and shares its ports with other nodes");
 	if (v.state != APP_RUNNING)
-		return answer_error("try again when it runs", "it is still starting");
+		return answer_error("try again when it is running", "the application is still starting");
 	if (v.flags & APP_FROZEN)
-		return answer_error("`netctl thaw` it first", "it is frozen");
+		return answer_error("run `netctl thaw` first", "the application is frozen");
 	if (underway_is(n, app, UNDERWAY_CHECKPOINT))
-		return answer_error("wait for its end", "another checkpoint of it is being made");
+		return answer_error("wait for that checkpoint to finish",
+				    "another checkpoint of the application is in progress");
 	if (claims_own_choice(n->claims, app, why, sizeof(why)))
 		return answer_error(CLAIMS_OWN_CHOICE_REMEDY, "%s", why);
 	return NULL;
 }
 
 static const struct step *const steps[] = {
-	/* checkpoint_ahead.c: it runs. */
-	&checkpoint_place,   /* its supervisor makes a place in the directory */
-	&checkpoint_check,   /* its supervisor looks at its processes */
-	&checkpoint_program, /* what does it run from? (checkpoint_copies.c) */
-	&checkpoint_share,   /* its supervisor takes over what the version before has */
-	&checkpoint_round,   /* what runs on is written while it runs */
-	&checkpoint_notice,  /* its processes get ready */
-	/* checkpoint_keep.c: when its connections are to be kept. */
-	&checkpoint_hold, /* one entry holds its ports */
-	&checkpoint_held, /* this node queues what comes for them */
-	/* checkpoint_pause.c: it stands still. */
-	&checkpoint_dump,   /* it is frozen and written */
-	&checkpoint_resume, /* what runs on does so from here on: a step that needs it frozen comes before */
-	&checkpoint_copies, /* of what it runs from (checkpoint_copies.c) */
-	&checkpoint_seal,   /* all is on the disk, under its number */
-	/* An older supervisor lets it run on only now. */
+	/* checkpoint_ahead.c: while the application is running. */
+	&checkpoint_place,   /* the supervisor validates the directory */
+	&checkpoint_check,   /* the supervisor checks the processes for blockers */
+	&checkpoint_program, /* list executables and libraries (checkpoint_copies.c) */
+	&checkpoint_share,   /* the supervisor reuses data from the previous version */
+	&checkpoint_round,   /* pre-dump, if the application will keep running */
+	&checkpoint_notice,  /* notify the processes so that they can prepare */
+	/* checkpoint_keep.c: only if connections are kept. */
+	&checkpoint_hold, /* put the ports on hold in one log entry */
+	&checkpoint_held, /* wait until this node queues their packets */
+	/* checkpoint_pause.c: while the application is frozen. */
+	&checkpoint_dump,   /* freeze and dump */
+	&checkpoint_resume, /* may thaw the application; steps that need it frozen must come earlier */
+	&checkpoint_copies, /* copy executables and libraries (checkpoint_copies.c) */
+	&checkpoint_seal,   /* sync to disk and assign the version number */
+	/* With an older supervisor, the application resumes only now. */
 	&checkpoint_run_on,
-	/* What does not run on ends. */
-	&checkpoint_reserve,  /* one entry makes its connections nobody's (checkpoint_keep.c) */
-	&checkpoint_reserved, /* all nodes know that */
-	&checkpoint_tell,     /* its supervisor on another node hears why */
+	/* The remaining steps terminate an application that is not left running. */
+	&checkpoint_reserve,  /* mark its connections as ownerless (checkpoint_keep.c) */
+	&checkpoint_reserved, /* wait until all nodes have applied that */
+	&checkpoint_tell,     /* tell the original supervisor on another node why */
 	&checkpoint_discard,
 	NULL,
 };
 
-static const struct steps_way way = {steps, checkpoint_done, checkpoint_step_failed};
+static const struct steps_way checkpoint_sequence = {steps, checkpoint_done, checkpoint_step_failed};
 
 static void peer_checkpoint(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
@@ -120,7 +129,7 @@ static void peer_checkpoint(void *arg, uint32_t from, json_t *request, struct pe
 		peer_call_answer(call, answer_error(NULL, "malformed request"));
 		return;
 	}
-	refused = refuse(n, app);
+	refused = check_preconditions(n, app);
 	c = refused ? NULL : calloc(1, sizeof(*c));
 	if (!c) {
 		peer_call_answer(call, refused ? refused : answer_error(NULL, "out of memory"));
@@ -137,7 +146,7 @@ static void peer_checkpoint(void *arg, uint32_t from, json_t *request, struct pe
 	snprintf(c->images, sizeof(c->images), "%s/.%s", dir, app);
 	underway_begin(&c->underway, UNDERWAY_CHECKPOINT, c->app);
 	c->steps = (struct steps){.netd = n, .app = c->app, .arg = c};
-	steps_run(&c->steps, &way);
+	steps_run(&c->steps, &checkpoint_sequence);
 }
 
 int checkpoint_start(struct netd *n)

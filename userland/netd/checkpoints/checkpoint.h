@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Checkpoints: an application as it was, in DIR/1, DIR/2 … on the disk of a node, and started from there
- * on any node that has the directory. Connections are part of it only with --keep-connections. Commands: checkpoint, restart.
+ * Checkpoint and restore (the `checkpoint` and `restart` commands). Checkpoints are saved as DIR/1, DIR/2 …
+ * on a node's disk and can be restored on any node that has the directory. They include connections only
+ * with --keep-connections.
  */
 #ifndef SSI_CHECKPOINT_H
 #define SSI_CHECKPOINT_H
@@ -14,14 +15,20 @@ struct netd;
 /* checkpoint.c */
 int checkpoint_start(struct netd *n);
 /* checkpoint_keep.c */
-/* Is a checkpoint or a restart of it under way on this node? Else ports held for one are given back. */
+/*
+ * True if a checkpoint or restore of the application is in progress on this node. If not, ports held for
+ * such an operation are released.
+ */
 bool checkpoint_busy(struct netd *n, const char *app);
-/* It runs on this node: connections kept for a restart of it are over. */
+/* True if the application is running on this node, which makes connections kept for its restore obsolete. */
 bool checkpoint_kept_over(struct netd *n, const char *app);
 
 /* restart.c */
 int restart_start(struct netd *n);
-/* A keeper that waits for images said hello. False: not ours. */
+/*
+ * Handle the hello of a supervisor that waits for images. Returns false if the supervisor does not belong
+ * to a restore.
+ */
 bool restart_hello(struct netd *n, struct keeper *k);
 
 #endif

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The steps of a checkpoint while the application runs: what stands against it, and what can be written before the freeze. */
+/*
+ * Checkpoint steps that run before the freeze: check for blockers and write as much as possible in advance.
+ */
 #include "checkpoint_int.h"
 
 #include "userland/lib/log.h"
@@ -12,16 +14,16 @@ json_t *checkpoint_request(const struct checkpoint *c, const char *op)
 			 c->netd->conf.criu);
 }
 
-/* ---- a place in its directory ------------------------------------------------------------------- */
+/* ---- validate the directory ---- */
 
-static bool place(void *arg)
+static bool request_place(void *arg)
 {
 	struct checkpoint *c = arg;
 
 	return steps_keeper(&c->steps, json_pack("{ss ss}", "op", "place", "dir", c->dir), KEEPER_MS);
 }
 
-static bool placed(void *arg, json_t *answer)
+static bool on_place_reply(void *arg, json_t *answer)
 {
 	struct checkpoint *c = arg;
 
@@ -29,18 +31,19 @@ static bool placed(void *arg, json_t *answer)
 	return true;
 }
 
-const struct step checkpoint_place = {.begin = place, .done = placed, .what = "no checkpoint can be made"};
+const struct step checkpoint_place = {
+	.begin = request_place, .done = on_place_reply, .what = "cannot create the checkpoint"};
 
-/* ---- what stands against it --------------------------------------------------------------------- */
+/* ---- check for blockers ---- */
 
-static bool check(void *arg)
+static bool request_check(void *arg)
 {
 	struct checkpoint *c = arg;
 
 	return steps_keeper(&c->steps, json_pack("{ss}", "op", "check"), MOVE_CHECK_MS);
 }
 
-static bool checked(void *arg, json_t *answer)
+static bool on_check_reply(void *arg, json_t *answer)
 {
 	struct checkpoint *c = arg;
 	json_t *refusals = json_object_get(answer, "refusals");
@@ -53,14 +56,14 @@ static bool checked(void *arg, json_t *answer)
 }
 
 const struct step checkpoint_check = {
-	.begin = check,
-	.done = checked,
-	.what = "it could not be examined",
+	.begin = request_check,
+	.done = on_check_reply,
+	.what = "cannot inspect the application",
 };
 
-/* ---- what the version before has already -------------------------------------------------------- */
+/* ---- reuse data from the previous version ---- */
 
-static bool share(void *arg)
+static bool request_share(void *arg)
 {
 	struct checkpoint *c = arg;
 
@@ -69,7 +72,7 @@ static bool share(void *arg)
 	return steps_keeper(&c->steps, checkpoint_request(c, "share"), MOVE_BULK_MS);
 }
 
-static bool shared(void *arg, json_t *answer)
+static bool on_share_reply(void *arg, json_t *answer)
 {
 	struct checkpoint *c = arg;
 
@@ -78,12 +81,13 @@ static bool shared(void *arg, json_t *answer)
 	return true;
 }
 
-const struct step checkpoint_share = {.begin = share, .done = shared, .what = "no checkpoint can be made"};
+const struct step checkpoint_share = {
+	.begin = request_share, .done = on_share_reply, .what = "cannot create the checkpoint"};
 
-/* ---- what runs on is written while it runs ------------------------------------------------------ */
+/* ---- pre-dump an application that will keep running ---- */
 
-/* Then it stands still only for what changes meanwhile. */
-static bool round_ahead(void *arg)
+/* After a pre-dump, the freeze has to cover only the changes made since. */
+static bool request_predump(void *arg)
 {
 	struct checkpoint *c = arg;
 	bool tracks = json_is_true(json_object_get(c->checked, "tracks"));
@@ -99,7 +103,7 @@ static bool round_ahead(void *arg)
 	return steps_keeper(&c->steps, request, MOVE_ROUND_MS);
 }
 
-static bool rounded(void *arg, json_t *answer)
+static bool on_predump_done(void *arg, json_t *answer)
 {
 	struct checkpoint *c = arg;
 
@@ -109,14 +113,14 @@ static bool rounded(void *arg, json_t *answer)
 }
 
 const struct step checkpoint_round = {
-	.begin = round_ahead,
-	.done = rounded,
-	.what = "it could not be written",
+	.begin = request_predump,
+	.done = on_predump_done,
+	.what = "cannot dump the application",
 };
 
-/* ---- a word to its processes -------------------------------------------------------------------- */
+/* ---- notify the processes ---- */
 
-static bool notice(void *arg)
+static bool send_notice(void *arg)
 {
 	struct checkpoint *c = arg;
 	unsigned int ms;
@@ -129,13 +133,13 @@ static bool notice(void *arg)
 	return steps_keeper(&c->steps, request, ms);
 }
 
-/* An answer that is missing stops no checkpoint. */
-static enum step_failure not_noticed(void *arg, int status, json_t *error)
+/* A missing reply does not abort the checkpoint. */
+static enum step_failure on_notice_failed(void *arg, int status, json_t *error)
 {
 	struct checkpoint *c = arg;
 
-	log_warn("checkpoint of %s: it could not be told: %s", c->app, answer_why(status, error));
+	log_warn("checkpoint of %s: cannot notify the application: %s", c->app, answer_why(status, error));
 	return STEP_GOES_ON;
 }
 
-const struct step checkpoint_notice = {.begin = notice, .failed = not_noticed};
+const struct step checkpoint_notice = {.begin = send_notice, .failed = on_notice_failed};

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The steps of a checkpoint that are about what its program runs from, see checkpoint_program.h. */
+/* Checkpoint steps that save the application's executables and libraries; see checkpoint_program.h. */
 #include "checkpoint_int.h"
 
 #include <errno.h>
@@ -10,7 +10,7 @@
 #include "userland/lib/cleanup.h"
 #include "userland/netd/apps/app_cgroup.h"
 
-/* ---- before it stands still ------------------------------------------------------------------------- */
+/* ---- before the freeze: list the files ---- */
 
 static int read_program(void *arg)
 {
@@ -25,7 +25,7 @@ static int read_program(void *arg)
 	return program_files_digest(&c->program);
 }
 
-static bool program(void *arg)
+static bool start_file_scan(void *arg)
 {
 	struct checkpoint *c = arg;
 
@@ -33,9 +33,10 @@ static bool program(void *arg)
 	return steps_work(&c->steps, read_program, c);
 }
 
-const struct step checkpoint_program = {.begin = program, .what = "what it runs from cannot be read"};
+const struct step checkpoint_program = {.begin = start_file_scan,
+					.what = "cannot read the application's executables and libraries"};
 
-/* ---- beside the images -------------------------------------------------------------------------------- */
+/* ---- copy the files next to the images ---- */
 
 static int copy_program(void *arg)
 {
@@ -47,18 +48,18 @@ static int copy_program(void *arg)
 	return c->copies ? 0 : -errno;
 }
 
-static bool copies(void *arg)
+static bool start_file_copy(void *arg)
 {
 	struct checkpoint *c = arg;
 	uint64_t bytes = 0;
 
 	for (size_t i = 0; i < c->program.n; i++)
 		bytes += c->program.list[i].size;
-	pause_until(c->pause, bytes * PAUSE_DISK, "what it runs from is copied");
+	pause_until(c->pause, bytes * PAUSE_DISK, "the executables and libraries are copied");
 	return steps_work(&c->steps, copy_program, c);
 }
 
-static bool copied(void *arg, json_t *answer)
+static bool on_files_copied(void *arg, json_t *answer)
 {
 	struct checkpoint *c = arg;
 
@@ -68,7 +69,7 @@ static bool copied(void *arg, json_t *answer)
 }
 
 const struct step checkpoint_copies = {
-	.begin = copies,
-	.done = copied,
-	.what = "what it runs from cannot be copied",
+	.begin = start_file_copy,
+	.done = on_files_copied,
+	.what = "cannot copy the application's executables and libraries",
 };

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See checkpoint_decide.h. */
+/* State transitions of checkpoint and restore, as pure functions. */
 #include "checkpoint_decide.h"
 
 #define TO(state) (1U << (state))
 
-/* ---- a checkpoint ------------------------------------------------------------------------------- */
+/* ---- checkpoint ---- */
 
 enum checkpoint_then checkpoint_then(bool leave, bool keep, bool completes)
 {
@@ -26,7 +26,7 @@ bool checkpoint_may_become(enum checkpoint_state from, enum checkpoint_state to)
 		[CHECKPOINT_HOLDS] = TO(CHECKPOINT_WRITES) | TO(CHECKPOINT_GIVES_BACK),
 		[CHECKPOINT_WRITES] = TO(CHECKPOINT_SEALED) | TO(CHECKPOINT_GIVES_BACK) |
 				      TO(CHECKPOINT_THAWS),
-		/* What could not be completed is thrown away by the supervisor with a thaw, too. */
+		/* A thaw request also makes the supervisor discard images that could not be finalized. */
 		[CHECKPOINT_COMPLETES] = TO(CHECKPOINT_SEALED) | TO(CHECKPOINT_THAWS),
 		[CHECKPOINT_SEALED] = TO(CHECKPOINT_DISCARDS) | TO(CHECKPOINT_GIVES_BACK) |
 				      TO(CHECKPOINT_THAWS) | TO(CHECKPOINT_ENDED),
@@ -49,14 +49,14 @@ enum checkpoint_state checkpoint_fails(enum checkpoint_state s, enum checkpoint_
 	case CHECKPOINT_WRITES:
 		return then == THEN_KEEPS ? CHECKPOINT_GIVES_BACK : CHECKPOINT_THAWS;
 	case CHECKPOINT_HOLDS:
-	case CHECKPOINT_SEALED: /* its connections could not be kept */
+	case CHECKPOINT_SEALED: /* the connections could not be kept */
 		return CHECKPOINT_GIVES_BACK;
-	default: /* there is nothing to undo, or nothing more that could be done */
+	default: /* nothing to roll back, or nothing more can be done */
 		return CHECKPOINT_ENDED;
 	}
 }
 
-/* ---- a restart ---------------------------------------------------------------------------------- */
+/* ---- restore ---- */
 
 bool restart_may_become(enum restart_state from, enum restart_state to)
 {

@@ -1,56 +1,62 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * How far a checkpoint is, and a restart, what may follow what, and what becomes of one that fails. Pure functions:
- * checkpoint_decide_test.cc goes through all of them.
+ * State machines of checkpoint and restore: the states, the valid transitions and the handling of failures.
+ * These are pure functions, tested exhaustively by checkpoint_decide_test.cc.
  */
 #ifndef SSI_CHECKPOINT_DECIDE_H
 #define SSI_CHECKPOINT_DECIDE_H
 
 #include <stdbool.h>
 
-/* ---- a checkpoint */
+/* ---- checkpoint ---- */
 
-/* What becomes of the application. */
+/* What happens to the application after the dump. */
 enum checkpoint_then {
-	THEN_RUNS,	 /* on, while its images are completed */
-	THEN_RUNS_LATER, /* ... when they are: its supervisor is older */
+	THEN_RUNS,	 /* resumes while the images are being finalized */
+	THEN_RUNS_LATER, /* resumes after the images are finalized (older supervisor) */
 	THEN_ENDS,
-	THEN_KEEPS, /* ends, and its connections are kept for a restart */
+	THEN_KEEPS, /* terminates, and its connections are kept for a restore */
 };
 
-/* leave: it is to run on. keep: its connections are to be kept. completes: its supervisor can complete images while it runs. */
+/*
+ * `leave`: the application is to keep running. `keep`: its connections are to be kept. `completes`: its
+ * supervisor can finalize the images while the application runs.
+ */
 enum checkpoint_then checkpoint_then(bool leave, bool keep, bool completes);
 bool checkpoint_runs_on(enum checkpoint_then then);
 
 enum checkpoint_state {
-	CHECKPOINT_LOOKS,      /* it runs, and nothing is touched: that can just end */
-	CHECKPOINT_TELLS,      /* its processes get ready: they are told in any case how it ended */
-	CHECKPOINT_HOLDS,      /* its ports are held, or about to be */
-	CHECKPOINT_WRITES,     /* it is frozen */
-	CHECKPOINT_COMPLETES,  /* written, and runs on */
-	CHECKPOINT_SEALED,     /* all is on the disk, under its number */
-	CHECKPOINT_DISCARDS,   /* ... and the application is to end */
-	CHECKPOINT_GIVES_BACK, /* what was held */
-	CHECKPOINT_THAWS,      /* it is let run on, whatever became of its images */
+	CHECKPOINT_LOOKS,      /* inspecting the running application; nothing to roll back */
+	CHECKPOINT_TELLS,      /* processes are being notified and must be told the outcome */
+	CHECKPOINT_HOLDS,      /* the ports are on hold, or about to be */
+	CHECKPOINT_WRITES,     /* the application is frozen */
+	CHECKPOINT_COMPLETES,  /* dumped; the application has resumed */
+	CHECKPOINT_SEALED,     /* the checkpoint is on disk under its version number */
+	CHECKPOINT_DISCARDS,   /* sealed; the application is being terminated */
+	CHECKPOINT_GIVES_BACK, /* releasing the held ports */
+	CHECKPOINT_THAWS,      /* resuming the application, whether or not the dump succeeded */
 	CHECKPOINT_ENDED,
 };
 
 bool checkpoint_may_become(enum checkpoint_state from, enum checkpoint_state to);
-/* What is to be done when the step fails that it is at. CHECKPOINT_ENDED: nothing, that is told. */
+/*
+ * Returns the state to enter when the current step fails. CHECKPOINT_ENDED means that the error is only
+ * reported.
+ */
 enum checkpoint_state checkpoint_fails(enum checkpoint_state s, enum checkpoint_then then);
 
-/* ---- a restart */
+/* ---- restore ---- */
 
 enum restart_state {
-	RESTART_READS,	/* its directory: nobody knows yet which application that is */
-	RESTART_CHECKS, /* what it needs is looked for, and its connections are taken */
-	RESTART_STARTS, /* its name is taken, a supervisor is about to say hello */
-	RESTART_LOADS,	/* ... which reads the images, restores, and lets it run */
+	RESTART_READS,	/* reading the directory; the application is not known yet */
+	RESTART_CHECKS, /* checking requirements and taking over kept connections */
+	RESTART_STARTS, /* name claimed; waiting for the supervisor's hello */
+	RESTART_LOADS,	/* the supervisor loads, restores and resumes the application */
 	RESTART_ENDED,
 };
 
 bool restart_may_become(enum restart_state from, enum restart_state to);
-/* Its name is ours, and has to be given back when it fails. */
+/* True if the restore owns the application name and must release it on failure. */
 bool restart_has_name(enum restart_state s);
 
 #endif

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * One checkpoint under way. Private to checkpoint.c (the request and the order of the steps), checkpoint_ahead.c, checkpoint_pause.c and
- * checkpoint_keep.c (the steps), and checkpoint_outcome.c (how it ends). Loop thread.
+ * State of a checkpoint in progress. Private to checkpoint.c (request and step order), checkpoint_ahead.c,
+ * checkpoint_copies.c, checkpoint_pause.c and checkpoint_keep.c (steps), and checkpoint_outcome.c
+ * (completion). Used on the event loop thread.
  */
 #ifndef SSI_CHECKPOINT_INT_H
 #define SSI_CHECKPOINT_INT_H
@@ -25,24 +26,25 @@ struct checkpoint {
 	enum checkpoint_state state;
 	enum checkpoint_then then;
 	char dir[CHECKPOINT_DIR_MAX];
-	char images[CHECKPOINT_DIR_MAX + APP_NAME_MAX + 2]; /* where they are, complete or not */
+	/* current location of the images, complete or not */
+	char images[CHECKPOINT_DIR_MAX + APP_NAME_MAX + 2];
 	unsigned int number;
-	int versions;	     /* stay in dir, 0: all */
-	unsigned int keep_s; /* its connections are kept for so long */
-	uint64_t since_ms;   /* tells them from those of others */
-	int connections;     /* there are so many */
-	json_t *checked;     /* its supervisor's answer to `check` */
-	json_t *shared;	     /* ... and what is there already of the version before */
-	unsigned int rounds; /* that its images build upon: of that version, or written while it runs */
-	json_t *about;	     /* for the manifest */
-	json_t *data;	     /* its --data directories, for a worker */
-	struct program_files program; /* what it runs from */
-	json_t *copies;		      /* ... as the manifest has it */
-	uint64_t copied;	      /* bytes of that */
+	int versions;		      /* versions to keep in dir, 0 = all */
+	unsigned int keep_s;	      /* seconds for which the connections are kept */
+	uint64_t since_ms;	      /* timestamp that identifies this checkpoint's kept connections */
+	int connections;	      /* number of kept connections */
+	json_t *checked;	      /* the supervisor's reply to `check` */
+	json_t *shared;		      /* its reply to `share`: data reused from the previous version */
+	unsigned int rounds;	      /* pre-dumps that the images build on, reused or new */
+	json_t *about;		      /* for the manifest */
+	json_t *data;		      /* copy of the --data directory list for a worker thread */
+	struct program_files program; /* executables and libraries */
+	json_t *copies;		      /* their manifest entries */
+	uint64_t copied;	      /* bytes of those files copied */
 	json_int_t bytes;
-	json_t *error; /* why it is undone: told when it runs on */
+	json_t *error; /* reason for the rollback, reported once the application has resumed */
 	struct pause *pause;
-	char overdue[256]; /* why it was given up; "": it was not */
+	char overdue[256]; /* timeout message, "" if there was no timeout */
 	uint64_t t_freeze;
 	double frozen_ms;
 };
@@ -50,7 +52,7 @@ struct checkpoint {
 /* checkpoint_ahead.c */
 extern const struct step checkpoint_place, checkpoint_check, checkpoint_share, checkpoint_round,
 	checkpoint_notice;
-/* {"op":op,"dir":…,"rounds":…}: what its supervisor does with the images. */
+/* Build {"op":op,"dir":…,"rounds":…}, a supervisor request that operates on the images. */
 json_t *checkpoint_request(const struct checkpoint *c, const char *op);
 
 /* checkpoint_pause.c */
@@ -63,17 +65,17 @@ extern const struct step checkpoint_program, checkpoint_copies;
 /* checkpoint_keep.c */
 extern const struct step checkpoint_hold, checkpoint_held, checkpoint_reserve, checkpoint_reserved,
 	checkpoint_give_back;
-/* How many connections there are to be kept, or -errno. */
+/* Returns the number of connections to keep, or -errno. */
 int checkpoint_keep_count(struct checkpoint *c);
 
 /* checkpoint_outcome.c */
 
-/* NULL: it has none any more. */
+/* Returns the application's supervisor, or NULL if it is gone. */
 struct keeper *checkpoint_keeper(const struct checkpoint *c);
 void checkpoint_becomes(struct checkpoint *c, enum checkpoint_state state);
-/* Undoes what was done, then `error` is told, which is stolen. */
+/* Roll back the checkpoint, then report `error` (stolen). */
 void checkpoint_fail(struct checkpoint *c, json_t *error);
-/* For struct steps_way: the same for a step, and all is well. */
+/* The `fail` and `end` callbacks of struct steps_way. */
 void checkpoint_step_failed(void *arg, const char *what, int status, json_t *error);
 void checkpoint_done(void *arg);
 

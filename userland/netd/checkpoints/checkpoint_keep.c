@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The connections of an application that is being written, when they are to be kept (datapath_kept.c): its ports are
- * held before it freezes, and one entry makes them nobody's when all is on disk.
+ * Checkpoint steps for --keep-connections (see datapath_kept.c). The application's ports are put on hold
+ * before the freeze. Once the checkpoint is on disk, one log entry marks its connections as ownerless.
  */
 #include "checkpoint_int.h"
 
@@ -16,8 +16,11 @@
 
 /* ---- before the freeze -------------------------------------------------------------------------- */
 
-/* What comes from now on is not in the images: it waits, and is lost when all is well, given back when it runs on. */
-static bool hold(void *arg)
+/*
+ * Packets that arrive from now on are not in the images, so they are queued. They are dropped if the
+ * checkpoint succeeds and delivered if the application resumes.
+ */
+static bool hold_ports(void *arg)
 {
 	struct checkpoint *c = arg;
 	struct netd *n = c->netd;
@@ -27,8 +30,8 @@ static bool hold(void *arg)
 		return false;
 	if (claims_outgoing_unheld(n->claims, c->app)) {
 		checkpoint_fail(c, answer_error("checkpoint it without --keep-connections",
-						"it has connections that it opened itself: only those that "
-						"clients opened can be kept"));
+						"the application has outgoing connections; only connections "
+						"opened by clients can be kept"));
 		return true;
 	}
 	checkpoint_becomes(c, CHECKPOINT_HOLDS);
@@ -38,9 +41,10 @@ static bool hold(void *arg)
 			    b ? move_ports_hold(b, n, c->app, member_self(n->member)) : -ENOMEM);
 }
 
-const struct step checkpoint_hold = {.begin = hold, .what = "its ports could not be held"};
+const struct step checkpoint_hold = {.begin = hold_ports,
+				     .what = "cannot put the application's ports on hold"};
 
-static bool held(void *arg)
+static bool wait_for_hold(void *arg)
 {
 	struct checkpoint *c = arg;
 	uint32_t self = member_self(c->netd->member);
@@ -48,9 +52,10 @@ static bool held(void *arg)
 	return c->then == THEN_KEEPS && steps_applied(&c->steps, &self, 1, MOVE_APPLIED_MS);
 }
 
-const struct step checkpoint_held = {.begin = held, .what = "its ports could not be held"};
+const struct step checkpoint_held = {.begin = wait_for_hold,
+				     .what = "cannot put the application's ports on hold"};
 
-/* ---- frozen and written ------------------------------------------------------------------------- */
+/* ---- after the dump ---- */
 
 int checkpoint_keep_count(struct checkpoint *c)
 {
@@ -62,10 +67,13 @@ int checkpoint_keep_count(struct checkpoint *c)
 	return c->connections;
 }
 
-/* ---- on the disk -------------------------------------------------------------------------------- */
+/* ---- after the checkpoint is on disk ---- */
 
-/* One entry: the connections are nobody's, and its ports are open for others, until it ends in a moment. */
-static bool reserve(void *arg)
+/*
+ * In one log entry, mark the connections as ownerless and take the ports off hold. The application is
+ * terminated right afterwards.
+ */
+static bool reserve_connections(void *arg)
 {
 	struct checkpoint *c = arg;
 	struct netd *n = c->netd;
@@ -87,32 +95,32 @@ static bool reserve(void *arg)
 }
 
 const struct step checkpoint_reserve = {
-	.begin = reserve,
-	.what = "it runs on, its connections could not be kept",
+	.begin = reserve_connections,
+	.what = "cannot keep the connections, so the application continues to run",
 };
 
-static bool reserved(void *arg)
+static bool wait_for_reservation(void *arg)
 {
 	struct checkpoint *c = arg;
 
 	return c->then == THEN_KEEPS && steps_applied(&c->steps, NULL, 0, MOVE_APPLIED_MS);
 }
 
-static enum step_failure not_known(void *arg, int status, json_t *error)
+static enum step_failure on_reservation_unconfirmed(void *arg, int status, json_t *error)
 {
 	struct checkpoint *c = arg;
 
 	(void)status;
 	(void)error;
-	log_warn("checkpoint of %s: not all nodes said that they keep its connections", c->app);
+	log_warn("checkpoint of %s: not all nodes confirmed that they keep its connections", c->app);
 	return STEP_GOES_ON;
 }
 
-const struct step checkpoint_reserved = {.begin = reserved, .failed = not_known};
+const struct step checkpoint_reserved = {.begin = wait_for_reservation, .failed = on_reservation_unconfirmed};
 
-/* ---- it runs on as if nothing had been ---------------------------------------------------------- */
+/* ---- rollback: the application resumes unchanged ---- */
 
-static bool give_back(void *arg)
+static bool release_ports(void *arg)
 {
 	struct checkpoint *c = arg;
 	struct netd *n = c->netd;
@@ -124,18 +132,18 @@ static bool give_back(void *arg)
 			    b ? move_ports_give(b, n, c->app, member_self(n->member)) : -ENOMEM);
 }
 
-static enum step_failure not_given(void *arg, int status, json_t *error)
+static enum step_failure on_release_failed(void *arg, int status, json_t *error)
 {
 	struct checkpoint *c = arg;
 
-	log_warn("checkpoint of %s: its ports are held until the cluster can be asked: %s", c->app,
+	log_warn("checkpoint of %s: its ports stay on hold until the cluster is available again: %s", c->app,
 		 answer_why(status, error));
 	return STEP_GOES_ON;
 }
 
-const struct step checkpoint_give_back = {.begin = give_back, .failed = not_given};
+const struct step checkpoint_give_back = {.begin = release_ports, .failed = on_release_failed};
 
-/* ---- for whoever finds something held or kept --------------------------------------------------- */
+/* ---- queries about held ports and kept connections ---- */
 
 bool checkpoint_busy(struct netd *n, const char *app)
 {

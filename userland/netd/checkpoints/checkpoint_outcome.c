@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* How a checkpoint ends: what fails leaves the application running. */
+/* Completion and rollback of a checkpoint. A failed checkpoint leaves the application running. */
 #include "checkpoint_int.h"
 
 #include <assert.h>
@@ -21,10 +21,10 @@ void checkpoint_becomes(struct checkpoint *c, enum checkpoint_state state)
 	c->state = state;
 }
 
-static void end(struct checkpoint *c, json_t *answer)
+static void finish_checkpoint(struct checkpoint *c, json_t *answer)
 {
 	checkpoint_becomes(c, CHECKPOINT_ENDED);
-	/* What waited for connections that are kept is lost in silence, like all that comes now. */
+	/* Queued packets of kept connections are dropped silently, like all later ones. */
 	if (c->then == THEN_KEEPS)
 		datapath_hold_release(c->netd->datapath, c->app);
 	underway_end(&c->underway);
@@ -41,7 +41,7 @@ static void end(struct checkpoint *c, json_t *answer)
 	free(c);
 }
 
-/* ---- all is well ---------------------------------------------------------------------------------- */
+/* ---- success ---- */
 
 void checkpoint_done(void *arg)
 {
@@ -58,27 +58,27 @@ void checkpoint_done(void *arg)
 		json_object_set_new(o, "connections", json_integer(c->connections));
 		ctl_time_set(o, "kept_until", c->since_ms + c->keep_s * 1000ULL);
 	}
-	end(c, o);
+	finish_checkpoint(c, o);
 }
 
-/* ---- it is not ------------------------------------------------------------------------------------ */
+/* ---- failure ---- */
 
-static void undone(void *arg)
+static void on_rolled_back(void *arg)
 {
 	struct checkpoint *c = arg;
 
-	end(c, take_ptr(c->error));
+	finish_checkpoint(c, take_ptr(c->error));
 }
 
 void checkpoint_fail(struct checkpoint *c, json_t *error)
 {
 	static const struct step *const steps[] = {&checkpoint_give_back, &checkpoint_thaw, NULL};
-	static const struct steps_way give_back = {steps, undone, checkpoint_step_failed};
-	static const struct steps_way thaw = {steps + 1, undone, checkpoint_step_failed};
+	static const struct steps_way give_back = {steps, on_rolled_back, checkpoint_step_failed};
+	static const struct steps_way thaw = {steps + 1, on_rolled_back, checkpoint_step_failed};
 	enum checkpoint_state next = checkpoint_fails(c->state, c->then);
 
 	if (next == CHECKPOINT_ENDED) {
-		end(c, error);
+		finish_checkpoint(c, error);
 		return;
 	}
 	c->error = error;
@@ -89,10 +89,11 @@ void checkpoint_step_failed(void *arg, const char *what, int status, json_t *err
 {
 	struct checkpoint *c = arg;
 
-	/* Whatever its supervisor said when it was told to give up. */
+	/* After a timeout, report the timeout instead of the supervisor's reply to the abort. */
 	if (*c->overdue && checkpoint_fails(c->state, c->then) != CHECKPOINT_ENDED)
-		checkpoint_fail(c, answer_error("look at the disk, and at what CRIU waits for; `netctl set "
-						"pause_ms` gives it more time",
+		checkpoint_fail(c, answer_error("check the disk and what CRIU is waiting for, or raise the "
+						"timeout with `netctl set "
+						"pause_ms`",
 						"%s: %s", what, c->overdue));
 	else
 		checkpoint_fail(c, answer_error(json_string_value(json_object_get(error, "remedy")), "%s: %s",

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The steps of a checkpoint from the freeze on: it is written, then the application runs on, or ends. */
+/* Checkpoint steps from the freeze onwards: dump the application, then resume or terminate it. */
 #include "checkpoint_int.h"
 
 #include <errno.h>
@@ -12,17 +12,18 @@
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
 
-#define DATA_MAX (150ULL << 30) /* of its directories: large files are read as a whole, which shows nowhere */
+/* timeout allowance for --data directories: large files are read in full without reporting progress */
+#define DATA_MAX (150ULL << 30)
 
 static double frozen_ms(const struct checkpoint *c)
 {
 	return (double)(uv_hrtime() - c->t_freeze) / 1e6;
 }
 
-/* ---- it is frozen and written ------------------------------------------------------------------- */
+/* ---- freeze and dump ---- */
 
-/* What waits for its supervisor hears that it was given up. */
-static void overdue(void *arg, const char *why)
+/* Timeout handler. Asks the supervisor to thaw the application, which makes the pending request fail. */
+static void on_pause_timeout(void *arg, const char *why)
 {
 	struct checkpoint *c = arg;
 	struct keeper *k = checkpoint_keeper(c);
@@ -41,9 +42,9 @@ static bool dump(void *arg)
 	json_t *request = checkpoint_request(c, "dump");
 
 	checkpoint_becomes(c, CHECKPOINT_WRITES);
-	c->pause = pause_begin(c->netd, c->app, PAUSE_CHECKPOINT, c->images, overdue, c);
+	c->pause = pause_begin(c->netd, c->app, PAUSE_CHECKPOINT, c->images, on_pause_timeout, c);
 	pause_until(c->pause, keeper_said(checkpoint_keeper(c))->data ? DATA_MAX : 0,
-		    "CRIU has written it to %s", c->dir);
+		    "CRIU has dumped the application to %s", c->dir);
 	json_object_set_new(request, "save", json_true());
 	json_object_set_new(request, "close", json_boolean(!keeps));
 	json_object_set_new(request, "queues", json_boolean(keeps && datapath_embryos(c->netd->datapath)));
@@ -52,8 +53,11 @@ static bool dump(void *arg)
 	return steps_keeper(&c->steps, request, MOVE_ROUND_MS);
 }
 
-/* What a supervisor needs to hold it, as after a move; its user is gone. */
-static json_t *description(struct keeper *k)
+/*
+ * Build the description from which a new supervisor is spawned, as after a migration. The application is
+ * marked as detached because no user will be attached to it.
+ */
+static json_t *build_description(struct keeper *k)
 {
 	static const char *const fields[] = {"name", "cmd", "cwd", "uid", "gid", "data", "since", "health"};
 	json_t *hello = keeper_hello(k), *desc = json_object(), *flags = json_array(), *flag, *home;
@@ -70,14 +74,14 @@ static json_t *description(struct keeper *k)
 	}
 	json_array_append_new(flags, json_string("detached"));
 	json_object_set_new(desc, "flags", flags);
-	/* A supervisor of an older release knows no other home than its first node. */
+	/* An older supervisor reports no home node; use the node where the application was started. */
 	home = json_object_get(hello, "home");
 	json_object_set(desc, "home",
 			*(json_string_value(home) ?: "") ? home : json_object_get(hello, "origin"));
 	return desc;
 }
 
-static json_t *about(struct checkpoint *c, json_t *dumped)
+static json_t *build_manifest_info(struct checkpoint *c, json_t *dumped)
 {
 	json_t *files = json_object_get(c->checked, "files"), *o;
 	struct utsname u;
@@ -86,7 +90,7 @@ static json_t *about(struct checkpoint *c, json_t *dumped)
 	o = json_pack("{s:s s:s s:I s:s s:o s:O? s:o}", "app", c->app, "node",
 		      member_self_name(c->netd->member), "time_ms",
 		      (json_int_t)json_integer_value(json_object_get(dumped, "frozen_at_ms")), "kernel",
-		      u.release, "desc", description(checkpoint_keeper(c)), "cpu",
+		      u.release, "desc", build_description(checkpoint_keeper(c)), "cpu",
 		      json_object_get(c->checked, "cpu"), "files",
 		      files ? json_incref(files) : json_object());
 	if (c->then == THEN_KEEPS)
@@ -102,28 +106,33 @@ static bool dumped(void *arg, json_t *answer)
 
 	if (c->then == THEN_KEEPS &&
 	    (checkpoint_keep_count(c) < 0 || claims_outgoing_unheld(c->netd->claims, c->app))) {
-		checkpoint_step_failed(c, "its connections cannot be kept, it called others", -ENOTSUP, NULL);
+		checkpoint_step_failed(
+			c, "cannot keep the connections because the application opened outgoing ones",
+			-ENOTSUP, NULL);
 		return false;
 	}
 	c->bytes += json_integer_value(json_object_get(answer, "bytes"));
-	c->about = about(c, answer);
+	c->about = build_manifest_info(c, answer);
 	return true;
 }
 
-/* When it fails, its supervisor was told of this, and may still freeze it at any time: so that is undone, too. */
-const struct step checkpoint_dump = {.begin = dump, .done = dumped, .what = "it could not be written"};
+/*
+ * If this step fails, the supervisor has received the request and may still freeze the application, so the
+ * rollback thaws it.
+ */
+const struct step checkpoint_dump = {.begin = dump, .done = dumped, .what = "cannot dump the application"};
 
-/* ---- it runs on --------------------------------------------------------------------------------- */
+/* ---- resume the application ---- */
 
-/* keep: its images, which are not complete yet. */
-static bool let_run(struct checkpoint *c, bool keep)
+/* `keep` preserves the images, which are not finalized yet. */
+static bool request_thaw(struct checkpoint *c, bool keep)
 {
 	checkpoint_becomes(c, CHECKPOINT_THAWS);
-	pause_until(c->pause, 0, "its supervisor lets it run on");
+	pause_until(c->pause, 0, "the supervisor resumes the application");
 	return steps_keeper(&c->steps, json_pack("{ss sb}", "op", "thaw", "keep", keep), MOVE_BULK_MS);
 }
 
-static bool runs(void *arg, json_t *answer)
+static bool on_app_running(void *arg, json_t *answer)
 {
 	struct checkpoint *c = arg;
 
@@ -137,38 +146,43 @@ static bool resume(void *arg)
 {
 	struct checkpoint *c = arg;
 
-	return c->then == THEN_RUNS && let_run(c, true);
+	return c->then == THEN_RUNS && request_thaw(c, true);
 }
 
 static bool resumed(void *arg, json_t *answer)
 {
 	checkpoint_becomes(arg, CHECKPOINT_COMPLETES);
-	return runs(arg, answer);
+	return on_app_running(arg, answer);
 }
 
-const struct step checkpoint_resume = {.begin = resume, .done = resumed, .what = "it does not run on"};
+const struct step checkpoint_resume = {
+	.begin = resume, .done = resumed, .what = "cannot resume the application"};
 
-static bool run_on(void *arg)
+static bool resume_late(void *arg)
 {
 	struct checkpoint *c = arg;
 
-	return c->then == THEN_RUNS_LATER && let_run(c, false);
+	return c->then == THEN_RUNS_LATER && request_thaw(c, false);
 }
 
-const struct step checkpoint_run_on = {.begin = run_on, .done = runs, .what = "it does not run on"};
+const struct step checkpoint_run_on = {
+	.begin = resume_late, .done = on_app_running, .what = "cannot resume the application"};
 
-/* After a failure, as if nothing had been. */
+/* Resume the application after a failure and discard the images. */
 static bool thaw(void *arg)
 {
-	return let_run(arg, false);
+	return request_thaw(arg, false);
 }
 
-const struct step checkpoint_thaw = {.begin = thaw, .what = "it does not run on"};
+const struct step checkpoint_thaw = {.begin = thaw, .what = "cannot resume the application"};
 
-/* ---- all is on the disk ------------------------------------------------------------------------- */
+/* ---- sync to disk ---- */
 
-/* What the disks have not written yet, of others, too: it is all written with the checkpoint. */
-static uint64_t unwritten(void)
+/*
+ * Returns the system-wide amount of dirty page cache in bytes. Syncing the checkpoint flushes other
+ * programs' data too.
+ */
+static uint64_t dirty_bytes(void)
 {
 	FILE *f = fopen("/proc/meminfo", "re");
 	unsigned long long kib = 0;
@@ -187,8 +201,8 @@ static bool seal(void *arg)
 	char to[CHECKPOINT_DIR_MAX + 16];
 
 	snprintf(to, sizeof(to), "%s/%u", c->dir, c->number);
-	pause_until(c->pause, ((uint64_t)c->bytes + unwritten()) * PAUSE_DISK,
-		    "its checkpoint is on the disk");
+	pause_until(c->pause, ((uint64_t)c->bytes + dirty_bytes()) * PAUSE_DISK,
+		    "the checkpoint is synced to disk");
 	return steps_keeper(&c->steps,
 			    json_pack("{ss ss sO si}", "op", "seal", "to", to, "about", c->about, "versions",
 				      c->versions),
@@ -211,13 +225,16 @@ static bool sealed(void *arg, json_t *answer)
 const struct step checkpoint_seal = {
 	.begin = seal,
 	.done = sealed,
-	.what = "it runs on, no checkpoint was made",
+	.what = "no checkpoint was created, and the application continues to run",
 };
 
-/* ---- it ends ------------------------------------------------------------------------------------ */
+/* ---- terminate the application ---- */
 
-/* A supervisor on another node must know why, before it hears that the application is gone: its unit would start it anew. */
-static bool tell(void *arg)
+/*
+ * The original supervisor on another node must learn the reason before it sees the application disappear.
+ * Otherwise its systemd unit would restart the application.
+ */
+static bool notify_origin(void *arg)
 {
 	struct checkpoint *c = arg;
 	struct member *m = c->netd->member;
@@ -226,14 +243,14 @@ static bool tell(void *arg)
 
 	if (checkpoint_runs_on(c->then) || !origin || origin == member_self(m) || !member_alive(m, origin))
 		return false;
-	return steps_peer(
-		&c->steps, origin, "handover",
-		json_pack("{s:s s:o}", "app", c->app, "text",
-			  json_sprintf("ended, its checkpoint is %s on %s", c->images, member_self_name(m))),
-		MOVE_PEER_MS);
+	return steps_peer(&c->steps, origin, "handover",
+			  json_pack("{s:s s:o}", "app", c->app, "text",
+				    json_sprintf("terminated after being checkpointed to %s on %s", c->images,
+						 member_self_name(m))),
+			  MOVE_PEER_MS);
 }
 
-static enum step_failure not_told(void *arg, int status, json_t *error)
+static enum step_failure on_notify_failed(void *arg, int status, json_t *error)
 {
 	(void)arg;
 	(void)status;
@@ -241,7 +258,7 @@ static enum step_failure not_told(void *arg, int status, json_t *error)
 	return STEP_GOES_ON;
 }
 
-const struct step checkpoint_tell = {.begin = tell, .failed = not_told};
+const struct step checkpoint_tell = {.begin = notify_origin, .failed = on_notify_failed};
 
 static bool discard(void *arg)
 {
@@ -253,14 +270,14 @@ static bool discard(void *arg)
 	return steps_keeper(&c->steps, json_pack("{ss}", "op", "discard"), KEEPER_MS);
 }
 
-/* Its supervisor may have ended with it. */
-static enum step_failure not_discarded(void *arg, int status, json_t *error)
+/* A lost connection is not an error: the supervisor may have exited with the application. */
+static enum step_failure on_discard_failed(void *arg, int status, json_t *error)
 {
 	(void)arg;
 	return status == -ETIMEDOUT || error ? STEP_FAILS : STEP_GOES_ON;
 }
 
-/* A supervisor in the foreground has nothing to supervise any more. */
+/* Tell a foreground supervisor to exit, since it has nothing left to supervise. */
 static bool discarded(void *arg, json_t *answer)
 {
 	struct checkpoint *c = arg;
@@ -269,7 +286,7 @@ static bool discarded(void *arg, json_t *answer)
 
 	(void)answer;
 	c->frozen_ms = frozen_ms(c);
-	snprintf(text, sizeof(text), "ended, its checkpoint is %s", c->images);
+	snprintf(text, sizeof(text), "terminated after being checkpointed to %s", c->images);
 	if (keeper_state(k) == KEEPER_MOVED)
 		keeper_call(k, json_pack("{ss ss}", "op", "handover", "text", text), -1, KEEPER_MS,
 			    keeper_ignore, NULL);
@@ -279,6 +296,6 @@ static bool discarded(void *arg, json_t *answer)
 const struct step checkpoint_discard = {
 	.begin = discard,
 	.done = discarded,
-	.failed = not_discarded,
-	.what = "it is written, but did not end",
+	.failed = on_discard_failed,
+	.what = "the checkpoint was written, but the application could not be terminated",
 };

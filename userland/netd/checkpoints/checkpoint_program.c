@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See checkpoint_program.h. */
+/* Saves executables and libraries in a checkpoint and loads them from it. */
 #include "checkpoint_program.h"
 
 #include <errno.h>
@@ -16,9 +16,10 @@
 #include "userland/netd/host/file_store.h"
 #include "userland/netd/paths.h"
 
-#define LIST_BYTES (96 << 10) /* the manifest goes in one request; what is beyond must be there as it is */
+/* the manifest must fit into one request; files beyond this limit must exist unchanged at restore */
+#define LIST_BYTES (96 << 10)
 
-/* ---- into a checkpoint ----------------------------------------------------------------------------- */
+/* ---- saving ---- */
 
 static int open_dir(const char *above, bool make)
 {
@@ -50,7 +51,7 @@ static json_t *entry(const struct program_file *f)
 			 "mode", (int)f->mode, "closed", f->closed);
 }
 
-/* Says whether there was room. */
+/* Append the file to the list. Returns false if the list is full. */
 static bool list(json_t *all, const struct program_file *f, size_t *bytes)
 {
 	json_t *e = entry(f);
@@ -76,7 +77,7 @@ json_t *checkpoint_program_save(const struct program_files *files, const char *i
 	for (const struct program_file *f = files->list; !err && f < files->list + files->n; f++) {
 		if (f->unlinked || !list(all, f, &listed))
 			continue;
-		/* Several may have the same content. */
+		/* Several files may have the same content. */
 		if (faccessat(to, f->digest, F_OK, 0) < 0 &&
 		    (from < 0 || linkat(from, f->digest, to, f->digest, 0) < 0)) {
 			err = copy(f, to);
@@ -90,9 +91,9 @@ json_t *checkpoint_program_save(const struct program_files *files, const char *i
 	return NULL;
 }
 
-/* ---- and out of it ----------------------------------------------------------------------------------- */
+/* ---- loading ---- */
 
-static int put(int from, json_t *file)
+static int store_file(int from, json_t *file)
 {
 	const char *digest = json_string_value(json_object_get(file, "digest"));
 	const char *path = json_string_value(json_object_get(file, "path"));
@@ -122,7 +123,7 @@ int checkpoint_program_load(const char *version, json_t *program, json_t *send, 
 	{
 		f = json_array_get(program, (size_t)json_integer_value(place));
 		*file = json_string_value(json_object_get(f, "path")) ?: "";
-		err = put(from, f);
+		err = store_file(from, f);
 		if (err)
 			break;
 	}

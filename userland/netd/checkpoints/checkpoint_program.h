@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * A checkpoint has copies of what its program runs from (host/program_files.h), for it may be restarted when all that has been upgraded, or on
- * another node: DIR/N/program/DIGEST, by hard links to those of the version before where it has them. The manifest lists them in "program":
- * {"name" in CRIU's images, "path","digest","size","mode","closed"}. Files that had no name any more are in the images. Worker threads.
+ * A checkpoint contains copies of the application's executables and libraries (host/program_files.h),
+ * because it may be restored after an upgrade or on another node. They are stored as DIR/N/program/DIGEST,
+ * hard-linked to the previous version where possible. The manifest lists them under "program" as {"name"
+ * (as in the CRIU images),"path","digest","size","mode","closed"}. Unlinked files are stored in the CRIU
+ * images instead. Runs in worker threads.
  */
 #ifndef SSI_CHECKPOINT_PROGRAM_H
 #define SSI_CHECKPOINT_PROGRAM_H
@@ -14,15 +16,22 @@
 
 #define CHECKPOINT_PROGRAM "program"
 
-/* Into the images; before: the version before, or what would be. Adds what was written to *bytes. The list, or NULL with errno. */
+/*
+ * Copy the files into the directory `images`. `before` is the path of the previous version, which need not
+ * exist. Adds the bytes written to *bytes. Returns the manifest list, or NULL with errno set.
+ */
 json_t *checkpoint_program_save(const struct program_files *files, const char *images, const char *before,
 				uint64_t *bytes);
-/* The list of a manifest as move_program_look() takes it; NULL: it has none, being older. And {name: path} of those that lie elsewhere here. */
+/*
+ * checkpoint_program_wanted() converts a manifest's list for move_program_look() and returns NULL if an
+ * older manifest has none. checkpoint_program_names() returns {name: path} for the files that have a
+ * different path on this node.
+ */
 json_t *checkpoint_program_wanted(json_t *program);
 json_t *checkpoint_program_names(json_t *program, json_t *there);
 /*
- * From a version into this node's store: those that `send` names by their places in the list. 0, or -errno with the file that it is about
- * (borrowed from the list).
+ * Copy files from a checkpoint version into this node's file store. `send` holds their indexes in the list
+ * `program`. Returns 0, or -errno with *file set to the failing path (borrowed from the list).
  */
 int checkpoint_program_load(const char *version, json_t *program, json_t *send, const char **file);
 

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* From the command to the node that restarts, and there the steps of a restart in their order. See checkpoint.h. */
+/*
+ * The `restart` command, which restores a checkpoint: forwards the request to the chosen node and defines
+ * the order of the steps there.
+ */
 #include "restart_int.h"
 
 #include <stdio.h>
@@ -11,7 +14,7 @@
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
 
-/* ---- the command, on any node ------------------------------------------------------------------- */
+/* ---- command handler, on any node ---- */
 
 static void ctl_restart(void *arg, struct ctl_request *r, json_t *args)
 {
@@ -22,18 +25,19 @@ static void ctl_restart(void *arg, struct ctl_request *r, json_t *args)
 	uint32_t node = name ? member_find(n->member, name) : member_self(n->member);
 
 	if (bad || !dir || *dir != '/' || strlen(dir) >= RESTART_DIR_MAX) {
-		ctl_fail(r, CTL_USAGE, "usage: netctl restart /DIR", "from which directory?");
+		ctl_fail(r, CTL_USAGE, "usage: netctl restart /DIR",
+			 "the absolute path of a checkpoint directory is required");
 		return;
 	}
 	if (!node || !member_alive(n->member, node) || member_witness(n->member, node)) {
-		ctl_fail(r, CTL_FAILED, "`netctl nodes` lists them",
-			 "%s: no node that is up and runs applications", name ?: "this node");
+		ctl_fail(r, CTL_FAILED, "`netctl nodes` lists the nodes",
+			 "%s: not a live node that can run applications", name ?: "this node");
 		return;
 	}
 	ask_node(n, r, node, "restart-run", json_pack("{ss}", "dir", dir), MOVE_ROUND_MS);
 }
 
-/* ---- the request, on that node ------------------------------------------------------------------ */
+/* ---- request handler, on the restoring node ---- */
 
 json_t *restart_refuse(struct netd *n)
 {
@@ -41,28 +45,28 @@ json_t *restart_refuse(struct netd *n)
 
 	if (!why && member_drained(n->member, member_self(n->member)))
 		why = "this node is drained";
-	return why ? answer_error("restart it on another node", "%s", why) : NULL;
+	return why ? answer_error("restore the checkpoint on another node", "%s", why) : NULL;
 }
 
 static const struct step *const steps[] = {
-	/* restart_check.c: nothing is started. */
-	&restart_read,	  /* its directory is examined in another thread */
-	&restart_check,	  /* this node is looked through for what its processes need */
-	&restart_program, /* ... and gets what it runs from */
-	&restart_address, /* ... and has the cluster address */
-	&restart_renew,	  /* connections that were kept, and its ports with them, are this node's */
-	&restart_own,	  /* ... which knows that */
-	&restart_claim,	  /* its name is taken */
+	/* restart_check.c: nothing is started yet. */
+	&restart_read,	  /* validate the directory in a worker thread */
+	&restart_check,	  /* check that this node has what the processes need */
+	&restart_program, /* copy missing executables and libraries to the file store */
+	&restart_address, /* wait until the VIP is configured */
+	&restart_renew,	  /* take over kept connections and their ports */
+	&restart_own,	  /* wait until this node has applied that */
+	&restart_claim,	  /* claim the application name */
 	/* restart_run.c */
-	&restart_supervisor, /* one is started */
-	&restart_load,	     /* ... which reads and checks the images */
-	&restart_restore,    /* CRIU makes the processes */
-	&restart_resume,     /* they run */
-	&restart_release,    /* its peers are answered again */
+	&restart_supervisor, /* spawn a supervisor */
+	&restart_load,	     /* the supervisor reads and verifies the images */
+	&restart_restore,    /* CRIU recreates the processes */
+	&restart_resume,     /* resume the processes */
+	&restart_release,    /* deliver packets of kept connections again */
 	NULL,
 };
 
-static const struct steps_way way = {steps, restart_done, restart_step_failed};
+static const struct steps_way restart_sequence = {steps, restart_done, restart_step_failed};
 
 static void peer_restart(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
@@ -85,7 +89,7 @@ static void peer_restart(void *arg, uint32_t from, json_t *request, struct peer_
 		r->dir.path[len - 1] = '\0';
 	restart_add(r);
 	r->steps = (struct steps){.netd = n, .app = r->app, .arg = r};
-	steps_run(&r->steps, &way);
+	steps_run(&r->steps, &restart_sequence);
 }
 
 int restart_start(struct netd *n)

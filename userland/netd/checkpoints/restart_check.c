@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The steps of a restart until the name of the application is taken: what fails here has started nothing. */
+/* Restore steps up to claiming the application name. Nothing has been started if one of them fails. */
 #include "checkpoint_program.h"
 #include "restart_int.h"
 
@@ -14,13 +14,13 @@
 #include "userland/netd/moves/move_check.h"
 #include "userland/netd/moves/move_locks.h"
 
-#define ADDRESS_LOOK_MS 100
-#define ADDRESS_LOOKS	100
+#define ADDRESS_POLL_MS 100
+#define ADDRESS_POLLS	100
 #define RENEWAL_MS	100
 #define RENEWALS_MAX	50
-#define RENEW_MS	120000 /* connections that were kept stay while it is being restored */
+#define RENEW_MS	120000 /* kept connections are extended by this much for the restore */
 
-/* ---- its directory ------------------------------------------------------------------------------ */
+/* ---- checkpoint directory ---- */
 
 static int read_dir(void *dir)
 {
@@ -35,16 +35,16 @@ static bool examine(void *arg)
 	return steps_work(&r->steps, read_dir, &r->dir);
 }
 
-/* What has its name already; NULL: nothing. */
+/* Returns an error if the name is in use, otherwise NULL. */
 static json_t *refuse_name(struct restart *r, const char *app)
 {
 	struct netd *n = r->netd;
 	struct app_value v;
 
 	if (restart_find(app))
-		return answer_error("wait for its end", "%s is being restarted already", app);
+		return answer_error("wait for that restore to finish", "%s is already being restored", app);
 	if (objects_app(&n->sets, app, &v, NULL))
-		return answer_error("end that one first", "%s runs already, on %s", app,
+		return answer_error("stop the running instance first", "%s is already running on %s", app,
 				    member_name(n->member, v.node));
 	return NULL;
 }
@@ -70,9 +70,9 @@ static bool examined(void *arg, json_t *answer)
 
 const struct step restart_read = {.begin = examine, .done = examined};
 
-/* ---- what its processes need -------------------------------------------------------------------- */
+/* ---- requirements of the processes ---- */
 
-static void looked_through(void *arg, json_t *refusals, json_t *program)
+static void on_check_done(void *arg, json_t *refusals, json_t *program)
 {
 	struct restart *r = arg;
 
@@ -88,14 +88,14 @@ static bool check(void *arg)
 
 	if (keepers_find(apps_keepers(r->netd->apps), r->app))
 		restart_fail(r, answer_error("try again in a moment",
-					     "a supervisor of that name is still there"));
+					     "a supervisor with this name is still running"));
 	else
 		move_check(r->netd,
 			   &(struct move_needs){.cpu = json_object_get(m, "cpu"),
 						.files = json_object_get(m, "files"),
 						.desc = json_object_get(m, "desc"),
 						.program = program},
-			   looked_through, r);
+			   on_check_done, r);
 	json_decref(program);
 	return true;
 }
@@ -110,9 +110,9 @@ static bool checked(void *arg, json_t *refusals)
 
 const struct step restart_check = {.begin = check, .done = checked};
 
-/* ---- what it runs from -------------------------------------------------------------------------- */
+/* ---- executables and libraries ---- */
 
-static int take_program(void *arg)
+static int load_program_files(void *arg)
 {
 	struct restart *r = arg;
 	const char *file = "";
@@ -120,8 +120,9 @@ static int take_program(void *arg)
 					  json_object_get(r->program, "send"), &file);
 
 	if (err)
-		snprintf(r->dir.error, sizeof(r->dir.error), "the copy of %.300s in the checkpoint: %s", file,
-			 err == -EBADMSG ? "it is damaged" : strerror(-err));
+		snprintf(r->dir.error, sizeof(r->dir.error),
+			 "cannot load the copy of %.300s from the checkpoint: %s", file,
+			 err == -EBADMSG ? "the file is damaged" : strerror(-err));
 	return 0;
 }
 
@@ -131,42 +132,48 @@ static bool program(void *arg)
 
 	if (!json_array_size(json_object_get(r->program, "send")))
 		return false;
-	return steps_work(&r->steps, take_program, r);
+	return steps_work(&r->steps, load_program_files, r);
 }
 
-static bool took_program(void *arg, json_t *answer)
+static bool on_program_loaded(void *arg, json_t *answer)
 {
 	struct restart *r = arg;
 
 	(void)answer;
 	if (!*r->dir.error)
 		return true;
-	restart_fail(r, answer_error("restart another version", "%s", r->dir.error));
+	restart_fail(r, answer_error("restore another version", "%s", r->dir.error));
 	return false;
 }
 
-const struct step restart_program = {.begin = program, .done = took_program};
+const struct step restart_program = {.begin = program, .done = on_program_loaded};
 
-/* ---- the cluster address ------------------------------------------------------------------------ */
+/* ---- VIP ---- */
 
-/* netd may have been started just now: sockets that are bound to a cluster address need it here. */
+/*
+ * netd may have just started. Wait until the VIPs are configured, because restored sockets may be bound to
+ * them.
+ */
 static bool await_address(void *arg)
 {
 	struct restart *r = arg;
 
-	return datapath_exposing(r->netd->datapath) && r->steps.tries < ADDRESS_LOOKS &&
+	return datapath_exposing(r->netd->datapath) && r->steps.tries < ADDRESS_POLLS &&
 	       steps_later(&r->steps);
 }
 
 const struct step restart_address = {
 	.begin = await_address,
-	.what = "the cluster address could not be awaited",
-	.again_ms = ADDRESS_LOOK_MS,
+	.what = "cannot wait for the VIP to be configured",
+	.again_ms = ADDRESS_POLL_MS,
 };
 
-/* ---- its connections ---------------------------------------------------------------------------- */
+/* ---- kept connections ---- */
 
-/* All that were kept, or none: a peer of one that is over was told so. */
+/*
+ * Restore either all kept connections or none. If one has expired, its peer has already been told that it
+ * is closed.
+ */
 static bool renew(void *arg)
 {
 	struct restart *r = arg;
@@ -185,7 +192,7 @@ static bool renew(void *arg)
 	if (there > 0 && there == r->connections &&
 	    datapath_kept_ports(n->datapath, b, r->app, r->kept_since_ms) == 0) {
 		r->renewed = there;
-		datapath_hold_defer(n->datapath, r->app); /* until it runs */
+		datapath_hold_defer(n->datapath, r->app); /* until the application runs */
 		return steps_submit(&r->steps, b, 0);
 	}
 	kddm_batch_free(b);
@@ -194,8 +201,8 @@ static bool renew(void *arg)
 	return false;
 }
 
-/* Where it was, netd gives its ports up a moment after it has ended: they are asked for again until then. */
-static enum step_failure not_renewed(void *arg, int status, json_t *error)
+/* The previous node releases the ports shortly after the application terminates, so retry for a while. */
+static enum step_failure on_renew_failed(void *arg, int status, json_t *error)
 {
 	struct restart *r = arg;
 
@@ -204,20 +211,20 @@ static enum step_failure not_renewed(void *arg, int status, json_t *error)
 	r->renewed = 0;
 	if (r->steps.tries < RENEWALS_MAX)
 		return STEP_AGAIN;
-	log_warn("restart of %s: its ports are not free, it goes on without its connections", r->app);
+	log_warn("restore of %s: its ports are in use, continuing without its connections", r->app);
 	datapath_hold_release(r->netd->datapath, r->app);
 	return STEP_GOES_ON;
 }
 
 const struct step restart_renew = {
 	.begin = renew,
-	.failed = not_renewed,
-	.what = "its connections could not be had",
+	.failed = on_renew_failed,
+	.what = "cannot take over the kept connections",
 	.again_ms = RENEWAL_MS,
 };
 
-/* CRIU connects only from ports that are this node's already. */
-static bool own(void *arg)
+/* CRIU can restore a connection only on a port that this node already owns. */
+static bool wait_for_ports(void *arg)
 {
 	struct restart *r = arg;
 	uint32_t self = member_self(r->netd->member);
@@ -225,18 +232,18 @@ static bool own(void *arg)
 	return r->renewed && steps_applied(&r->steps, &self, 1, MOVE_APPLIED_MS);
 }
 
-static enum step_failure not_owned(void *arg, int status, json_t *error)
+static enum step_failure on_ports_wait_failed(void *arg, int status, json_t *error)
 {
 	struct restart *r = arg;
 
-	r->error =
-		answer_error("try again", "its connections could not be had: %s", answer_why(status, error));
+	r->error = answer_error("try again", "cannot take over the kept connections: %s",
+				answer_why(status, error));
 	return STEP_FAILS;
 }
 
-const struct step restart_own = {.begin = own, .failed = not_owned};
+const struct step restart_own = {.begin = wait_for_ports, .failed = on_ports_wait_failed};
 
-/* ---- its name ----------------------------------------------------------------------------------- */
+/* ---- application name ---- */
 
 static void describe(struct restart *r, struct app_value *v)
 {
@@ -261,7 +268,9 @@ static void describe(struct restart *r, struct app_value *v)
 	}
 }
 
-/* Asked again whether this node takes it: it may have waited for its ports. */
+/*
+ * Check again whether this node accepts applications, because waiting for the ports may have taken a while.
+ */
 static bool claim(void *arg)
 {
 	struct restart *r = arg;
@@ -286,15 +295,15 @@ static bool claimed(void *arg, json_t *answer)
 	return true;
 }
 
-static enum step_failure not_claimed(void *arg, int status, json_t *error)
+static enum step_failure on_claim_failed(void *arg, int status, json_t *error)
 {
 	struct restart *r = arg;
 
 	r->error = status == -EEXIST
-			   ? answer_error("`netctl apps` tells where", "%s runs already", r->app)
-			   : answer_error("`netctl status` tells more", "its name could not be claimed: %s",
+			   ? answer_error("`netctl apps` shows its node", "%s is already running", r->app)
+			   : answer_error("see `netctl status`", "cannot claim the application name: %s",
 					  answer_why(status, error));
 	return STEP_FAILS;
 }
 
-const struct step restart_claim = {.begin = claim, .done = claimed, .failed = not_claimed};
+const struct step restart_claim = {.begin = claim, .done = claimed, .failed = on_claim_failed};

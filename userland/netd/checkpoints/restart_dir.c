@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See restart_dir.h. */
+/* Validates the ownership, manifest and images of a checkpoint directory. */
 #include "restart_dir.h"
 
 #include <ctype.h>
@@ -29,27 +29,32 @@ __attribute__((format(printf, 3, 4))) static bool reject(struct restart_dir *d, 
 	return false;
 }
 
-/* Whoever writes there decides what runs here as root. */
+/*
+ * Anyone who can write to the directory can run code as root on this node, so only root may have write
+ * access.
+ */
 static bool examine_owner(struct restart_dir *d, const char *dir)
 {
 	char at[PATH_MAX];
 	struct stat st;
 
 	if (lstat(dir, &st) < 0)
-		return reject(d, "it must be there on the node that restarts it", "%.300s: %s", dir,
-			      strerror(errno));
+		return reject(d, "the directory must exist on the node that restores the checkpoint",
+			      "%.300s: %s", dir, strerror(errno));
 	if (!S_ISDIR(st.st_mode))
-		return reject(d, "name the directory of the checkpoints", "%.300s is no directory", dir);
+		return reject(d, "specify the checkpoint directory", "%.300s is not a directory", dir);
 	if (st.st_uid != 0 || (st.st_mode & 022))
-		return reject(d, "make sure that it is yours, then `chown root` and `chmod go-w` it",
-			      "%.300s: others than root may write to it", dir);
+		return reject(
+			d,
+			"make sure that you trust its contents, then run `chown root` and `chmod go-w` on it",
+			"%.300s is writable by users other than root", dir);
 	if (safe_path(dir, at) < 0)
-		return reject(d, "copy it to where the directories on the way are root's alone",
-			      "%.200s: others than root may write to %.200s", dir, at);
+		return reject(d, "copy it to a path whose parent directories are writable only by root",
+			      "%.200s: %.200s is writable by users other than root", dir, at);
 	return true;
 }
 
-/* The directory of one version, or of several: then the last of them. */
+/* The path names either one version or a directory of versions. In the second case, select the latest. */
 static bool examine_versions(struct restart_dir *d)
 {
 	char manifest[RESTART_DIR_MAX + 32];
@@ -69,13 +74,13 @@ static bool examine_versions(struct restart_dir *d)
 	if (all)
 		closedir(all);
 	if (!d->version)
-		return reject(d, "`netctl checkpoint APP DIR` makes one",
-			      "%.300s: there is no checkpoint in it", d->path);
+		return reject(d, "create one with `netctl checkpoint APP DIR`",
+			      "%.300s contains no checkpoint", d->path);
 	snprintf(d->from, sizeof(d->from), "%s/%u", d->path, d->version);
 	return examine_owner(d, d->from);
 }
 
-/* below: "", or "/" and the number of a round. */
+/* `below` is "", or "/N" for the subdirectory of pre-dump N. */
 static bool examine_images(struct restart_dir *d, const char *below, json_t *round)
 {
 	json_t *image, *version = json_object_get(round, "version");
@@ -89,13 +94,13 @@ static bool examine_images(struct restart_dir *d, const char *below, json_t *rou
 	{
 		snprintf(path, sizeof(path), "%s%s/%.256s", d->from, below, name);
 		if (lstat(path, &st) < 0)
-			return reject(d, "restart another version",
+			return reject(d, "restore another version",
 				      "the checkpoint %.300s is incomplete: %.64s%s is missing", d->from,
 				      name, of);
 		if (!S_ISREG(st.st_mode) || st.st_size != json_integer_value(json_object_get(image, "size")))
-			return reject(d, "restart another version",
-				      "the checkpoint %.300s is damaged: %.64s%s is not what it was", d->from,
-				      name, of);
+			return reject(d, "restore another version",
+				      "the checkpoint %.300s is damaged: %.64s%s has the wrong size or type",
+				      d->from, name, of);
 		d->bytes += st.st_size;
 	}
 	return true;
@@ -118,7 +123,7 @@ static bool examine_rounds(struct restart_dir *d)
 
 static bool examine_manifest(struct restart_dir *d)
 {
-	static const char *const remedy = "restart another version";
+	static const char *const remedy = "restore another version";
 	char path[RESTART_DIR_MAX + 32];
 	json_int_t format;
 	json_t *desc;
@@ -127,12 +132,12 @@ static bool examine_manifest(struct restart_dir *d)
 	snprintf(path, sizeof(path), "%s/" CKPT_MANIFEST, d->from);
 	d->manifest = json_load_file(path, JSON_REJECT_DUPLICATES, NULL);
 	if (!json_object_get(d->manifest, "netssi"))
-		return reject(d, remedy, "%.300s is no checkpoint of netssi, or its manifest is damaged",
+		return reject(d, remedy, "%.300s is not a netssi checkpoint, or its manifest is damaged",
 			      d->from);
 	format = json_integer_value(json_object_get(d->manifest, "netssi"));
 	if (format < 1 || format > CKPT_FORMAT)
-		return reject(d, "restart it with the release that made it", "%.300s has another format",
-			      d->from);
+		return reject(d, "restore it with the release that created it",
+			      "%.300s has an unsupported checkpoint format", d->from);
 	app = json_string_value(json_object_get(d->manifest, "app"));
 	desc = json_object_get(d->manifest, "desc");
 	if (!app || !*app || strlen(app) >= APP_NAME_MAX || strchr(app, '/') || strchr(app, '@') ||

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The directory of a checkpoint, looked at before anything is started from it. */
+/* Validation of a checkpoint directory before anything is restored from it. */
 #ifndef SSI_RESTART_DIR_H
 #define SSI_RESTART_DIR_H
 
@@ -9,15 +9,15 @@
 #define RESTART_DIR_MAX 3900
 
 struct restart_dir {
-	char path[RESTART_DIR_MAX];	 /* as it was named: of one version, or of several */
-	char from[RESTART_DIR_MAX + 16]; /* of the version: that, or the last */
+	char path[RESTART_DIR_MAX];	 /* as given by the user: one version, or a directory of versions */
+	char from[RESTART_DIR_MAX + 16]; /* version to restore: `path` or its latest version */
 	unsigned int version;
-	json_t *manifest;	      /* lib/manifest.h; the caller's */
-	json_int_t bytes;	      /* of all images */
-	char error[512], remedy[160]; /* "": all is well */
+	json_t *manifest;	      /* see lib/manifest.h; owned by the caller */
+	json_int_t bytes;	      /* total size of the images */
+	char error[512], remedy[160]; /* "" on success */
 };
 
-/* Reads the disk: not in the loop's thread. */
+/* Does blocking disk I/O, so it must not run on the event loop thread. */
 void restart_dir_read(struct restart_dir *d);
 
 #endif

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * One restart under way. Private to restart.c (the request and the order of the steps), restart_check.c and restart_run.c (the
- * steps), and restart_outcome.c (the list, and how it ends). Loop thread.
+ * State of a restore in progress. Private to restart.c (request and step order), restart_check.c and
+ * restart_run.c (steps), and restart_outcome.c (list of restores and completion). Used on the event loop
+ * thread.
  */
 #ifndef SSI_RESTART_INT_H
 #define SSI_RESTART_INT_H
@@ -17,20 +18,24 @@
 struct restart {
 	struct steps steps;
 	struct restart *next;
-	struct underway underway; /* once it has a name */
+	struct underway underway; /* registered once the name is known */
 	struct netd *netd;
 	struct peer_call *call;
 	struct restart_dir dir;
-	json_t *program; /* where this node has what it runs from, see move_program_look(); NULL: its manifest does not tell */
-	char app[APP_NAME_MAX]; /* "" until the manifest was read */
+	/*
+	 * local paths of the executables and libraries (move_program_look()); NULL if the manifest lists
+	 * none
+	 */
+	json_t *program;
+	char app[APP_NAME_MAX]; /* "" until the manifest has been read */
 	enum restart_state state;
 	uint64_t kept_since_ms, kept_until_ms;
-	int connections; /* were kept */
-	int renewed;	 /* of them are there still, and ours until it runs: all, or 0 */
+	int connections; /* number of connections kept by the checkpoint */
+	int renewed;	 /* kept connections reserved for this restore: all or 0 */
 	uint32_t pid;
-	json_t *error; /* instead of what the step that failed would say */
+	json_t *error; /* overrides the failed step's default error */
 	struct pause *pause;
-	char overdue[256]; /* why it was given up; "": it was not */
+	char overdue[256]; /* timeout message, "" if there was no timeout */
 };
 
 /* restart_check.c */
@@ -39,18 +44,18 @@ extern const struct step restart_read, restart_check, restart_program, restart_a
 /* restart_run.c */
 extern const struct step restart_supervisor, restart_load, restart_restore, restart_resume, restart_release;
 
-/* restart.c: why this node takes none now; NULL: it does. */
+/* restart.c: returns an error if this node cannot restore an application now, otherwise NULL. */
 json_t *restart_refuse(struct netd *n);
 
 /* restart_outcome.c */
 
 void restart_add(struct restart *r);
-/* By its name, which one has that has read its manifest. */
+/* Find a restore by application name. A restore has a name only after it has read its manifest. */
 struct restart *restart_find(const char *app);
 void restart_becomes(struct restart *r, enum restart_state state);
-/* Leaves nothing of it; `error` is told, which is stolen. */
+/* Roll back the restore completely and report `error` (stolen). */
 void restart_fail(struct restart *r, json_t *error);
-/* For struct steps_way: the same for a step, and all is well. */
+/* The `fail` and `end` callbacks of struct steps_way. */
 void restart_step_failed(void *arg, const char *what, int status, json_t *error);
 void restart_done(void *arg);
 

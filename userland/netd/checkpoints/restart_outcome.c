@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The restarts under way, and how one ends: the application runs, or nothing is left of it. */
+/*
+ * List of the restores in progress, and their completion. Either the application runs, or the restore is
+ * rolled back completely.
+ */
 #include "restart_int.h"
 
 #include <assert.h>
@@ -34,7 +37,7 @@ void restart_becomes(struct restart *r, enum restart_state state)
 	r->state = state;
 }
 
-static void end(struct restart *r, json_t *answer)
+static void finish_restore(struct restart *r, json_t *answer)
 {
 	struct restart **p = &restarts;
 
@@ -51,7 +54,7 @@ static void end(struct restart *r, json_t *answer)
 	free(r);
 }
 
-/* ---- all is well -------------------------------------------------------------------------------- */
+/* ---- success ---- */
 
 void restart_done(void *arg)
 {
@@ -63,13 +66,16 @@ void restart_done(void *arg)
 	if (r->connections)
 		json_object_set_new(answer, "connections", json_integer(r->renewed));
 	datapath_hold_release(r->netd->datapath, r->app);
-	end(r, answer);
+	finish_restore(r, answer);
 }
 
-/* ---- it is not ---------------------------------------------------------------------------------- */
+/* ---- failure ---- */
 
-/* Another try has the time that is left. */
-static void unkeep(struct restart *r)
+/*
+ * Reset the kept connections to their original expiry time, so that another attempt can use the remaining
+ * time.
+ */
+static void return_kept_connections(struct restart *r)
 {
 	struct netd *n = r->netd;
 	struct kddm_batch *b = kddm_batch_new(n->kddm, false);
@@ -83,7 +89,7 @@ static void unkeep(struct restart *r)
 	datapath_hold_release(n->datapath, r->app);
 }
 
-static void give_name_back(struct restart *r)
+static void release_name(struct restart *r)
 {
 	struct keeper *k = keepers_find(apps_keepers(r->netd->apps), r->app);
 
@@ -95,12 +101,12 @@ static void give_name_back(struct restart *r)
 void restart_fail(struct restart *r, json_t *error)
 {
 	if (r->renewed)
-		unkeep(r);
+		return_kept_connections(r);
 	if (restart_has_name(r->state))
-		give_name_back(r);
+		release_name(r);
 	if (r->state != RESTART_READS)
 		datapath_hold_release(r->netd->datapath, r->app);
-	end(r, error);
+	finish_restore(r, error);
 }
 
 void restart_step_failed(void *arg, const char *what, int status, json_t *error)
@@ -111,11 +117,12 @@ void restart_step_failed(void *arg, const char *what, int status, json_t *error)
 	if (r->error)
 		restart_fail(r, take_ptr(r->error));
 	else if (*r->overdue)
-		restart_fail(r, answer_error("look at the disk, and at what CRIU waits for; `netctl set "
-					     "pause_ms` gives it more time",
+		restart_fail(r, answer_error("check the disk and what CRIU is waiting for, or raise the "
+					     "timeout with `netctl set "
+					     "pause_ms`",
 					     "%s: %s", what, r->overdue));
 	else
-		restart_fail(r,
-			     answer_error(remedy && *remedy ? remedy : "journalctl -u netd there tells more",
-					  "%s: %s", what, answer_why(status, error)));
+		restart_fail(r, answer_error(remedy && *remedy ? remedy
+							       : "see `journalctl -u netd` on that node",
+					     "%s: %s", what, answer_why(status, error)));
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The steps of a restart from the supervisor on, until the application runs. */
+/* Restore steps from spawning the supervisor until the application runs. */
 #include "checkpoint_program.h"
 #include "restart_int.h"
 
@@ -18,16 +18,16 @@
 
 #define HELLO_MS 15000
 
-/* ---- a supervisor that waits for images --------------------------------------------------------- */
+/* ---- spawn a supervisor that waits for images ---- */
 
-static bool supervisor(void *arg)
+static bool spawn_supervisor(void *arg)
 {
 	struct restart *r = arg;
 	int err = keepers_spawn(apps_keepers(r->netd->apps), json_object_get(r->dir.manifest, "desc"));
 
 	if (err == 0)
 		return steps_await(&r->steps, HELLO_MS);
-	restart_fail(r, answer_error(NULL, "no supervisor could be started: %s", strerror(-err)));
+	restart_fail(r, answer_error(NULL, "cannot start a supervisor: %s", strerror(-err)));
 	return true;
 }
 
@@ -41,29 +41,30 @@ bool restart_hello(struct netd *n, struct keeper *k)
 	return r != NULL;
 }
 
-static bool greeted(void *arg, json_t *answer)
+static bool on_supervisor_hello(void *arg, json_t *answer)
 {
 	(void)answer;
 	restart_becomes(arg, RESTART_LOADS);
 	return true;
 }
 
-static enum step_failure alone(void *arg, int status, json_t *error)
+static enum step_failure on_hello_timeout(void *arg, int status, json_t *error)
 {
 	struct restart *r = arg;
 
 	(void)status;
 	(void)error;
-	r->error = answer_error("journalctl -u netd there tells more", "no supervisor could be started");
+	r->error = answer_error("see `journalctl -u netd` on that node", "cannot start a supervisor");
 	return STEP_FAILS;
 }
 
-const struct step restart_supervisor = {.begin = supervisor, .done = greeted, .failed = alone};
+const struct step restart_supervisor = {
+	.begin = spawn_supervisor, .done = on_supervisor_hello, .failed = on_hello_timeout};
 
-/* ---- the images --------------------------------------------------------------------------------- */
+/* ---- load the images ---- */
 
-/* Not even that: then its requests end with it. */
-static void killed(void *arg, int status, json_t *ok, json_t *error)
+/* If the discard request times out too, kill the supervisor. That fails its pending requests. */
+static void on_discard_reply(void *arg, int status, json_t *ok, json_t *error)
 {
 	_free_ char *app = arg;
 	struct restart *r = app ? restart_find(app) : NULL;
@@ -77,26 +78,27 @@ static void killed(void *arg, int status, json_t *ok, json_t *error)
 	keeper_signal(k, SIGKILL);
 }
 
-/* What waits for its supervisor hears that it was given up. */
-static void overdue(void *arg, const char *why)
+/* Timeout handler. Asks the supervisor to discard the application, which makes the pending request fail. */
+static void on_pause_timeout(void *arg, const char *why)
 {
 	struct restart *r = arg;
 	struct keeper *k = keepers_find(apps_keepers(r->netd->apps), r->app);
 
 	snprintf(r->overdue, sizeof(r->overdue), "%s", why);
 	if (k)
-		keeper_call(k, json_pack("{ss}", "op", "discard"), -1, KEEPER_MS, killed, strdup(r->app));
+		keeper_call(k, json_pack("{ss}", "op", "discard"), -1, KEEPER_MS, on_discard_reply,
+			    strdup(r->app));
 }
 
-/* From here on there is a limit. */
+/* The pause timeout applies from this step on. */
 static bool load(void *arg)
 {
 	struct restart *r = arg;
 	json_t *request = move_image_request("load", r->app);
 
 	r->pause = pause_begin(r->netd, r->app, PAUSE_RESTART,
-			       json_string_value(json_object_get(request, "dir")), overdue, r);
-	pause_until(r->pause, (uint64_t)r->dir.bytes * PAUSE_DISK, "%s is read", r->dir.from);
+			       json_string_value(json_object_get(request, "dir")), on_pause_timeout, r);
+	pause_until(r->pause, (uint64_t)r->dir.bytes * PAUSE_DISK, "%s has been read", r->dir.from);
 	json_object_set_new(request, "from", json_string(r->dir.from));
 	json_object_set_new(request, "program",
 			    checkpoint_program_names(json_object_get(r->dir.manifest, "program"),
@@ -112,9 +114,10 @@ static bool loaded(void *arg, json_t *answer)
 	return true;
 }
 
-const struct step restart_load = {.begin = load, .done = loaded, .what = "nothing was started"};
+const struct step restart_load = {
+	.begin = load, .done = loaded, .what = "cannot load the checkpoint, nothing was started"};
 
-/* ---- its processes ------------------------------------------------------------------------------ */
+/* ---- restore the processes ---- */
 
 static bool restore(void *arg)
 {
@@ -123,19 +126,22 @@ static bool restore(void *arg)
 
 	json_object_set_new(request, "connect", json_boolean(r->renewed));
 	json_object_set_new(request, "criu", json_string(r->netd->conf.criu));
-	pause_until(r->pause, (uint64_t)r->dir.bytes * PAUSE_DISK, "CRIU has restored it");
+	pause_until(r->pause, (uint64_t)r->dir.bytes * PAUSE_DISK, "CRIU has restored the application");
 	return steps_keeper(&r->steps, request, MOVE_ROUND_MS);
 }
 
-const struct step restart_restore = {.begin = restore, .what = "it could not be restored"};
+const struct step restart_restore = {.begin = restore, .what = "cannot restore the application"};
 
 static bool resume(void *arg)
 {
 	struct restart *r = arg;
 
-	/* unread datagrams in any case; the peers of connections were told when their time was over */
+	/*
+	 * Always reinject unread datagrams. Skip connections that were not kept: their peers were told when
+	 * they expired.
+	 */
 	move_images_queued(r->netd->datapath, r->app, NULL, r->renewed ? 0 : QUEUED_DATAGRAM);
-	pause_until(r->pause, 0, "it runs");
+	pause_until(r->pause, 0, "the application is running");
 	return steps_keeper(&r->steps,
 			    json_pack("{ss ss}", "op", "resume", "node", member_self_name(r->netd->member)),
 			    MOVE_BULK_MS);
@@ -153,12 +159,12 @@ static bool resumed(void *arg, json_t *answer)
 const struct step restart_resume = {
 	.begin = resume,
 	.done = resumed,
-	.what = "it was restored, but does not run",
+	.what = "the application was restored but could not be resumed",
 };
 
-/* ---- its connections ---------------------------------------------------------------------------- */
+/* ---- release the kept connections ---- */
 
-/* A port that went to somebody else meanwhile is no failure. */
+/* It is not an error if another application has claimed one of the ports in the meantime. */
 static void released(void *arg, const struct kddm_result *result)
 {
 	struct restart *r = arg;
@@ -166,7 +172,7 @@ static void released(void *arg, const struct kddm_result *result)
 	steps_answer(&r->steps, result->status, NULL, NULL);
 }
 
-/* Its ports and what its peers send are for this node, in one entry. */
+/* In one log entry, steer the application's ports and kept connections to this node. */
 static bool release(void *arg)
 {
 	struct restart *r = arg;
@@ -184,13 +190,13 @@ static bool release(void *arg)
 	return steps_submit(&r->steps, b, -ENOMEM);
 }
 
-static enum step_failure not_released(void *arg, int status, json_t *error)
+static enum step_failure on_release_failed(void *arg, int status, json_t *error)
 {
 	struct restart *r = arg;
 
-	log_warn("restart of %s: its connections go on when the cluster can be asked again: %s", r->app,
+	log_warn("restore of %s: its connections will resume when the cluster is available again: %s", r->app,
 		 answer_why(status, error));
 	return STEP_GOES_ON;
 }
 
-const struct step restart_release = {.begin = release, .failed = not_released};
+const struct step restart_release = {.begin = release, .failed = on_release_failed};

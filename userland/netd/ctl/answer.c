@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See answer.h. */
+/* Builds and describes error replies. */
 #include "answer.h"
 
 #include <errno.h>
@@ -31,8 +31,8 @@ const char *answer_why(int status, json_t *error)
 
 	snprintf(text, sizeof(text), "%s",
 		 why			? why
-		 : status == -ETIMEDOUT ? "no answer in time"
-		 : status == -ENOTCONN	? "its supervisor went away"
+		 : status == -ETIMEDOUT ? "the request timed out"
+		 : status == -ENOTCONN	? "the supervisor disconnected"
 		 : status == -EHOSTDOWN ? "the node cannot be reached"
 		 : status == -EAGAIN	? "no quorum"
 					: strerror(-status));

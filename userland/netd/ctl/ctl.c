@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The control socket: listening, the table of commands, who may run what. What
- * happens on one connection is in ctl_conn.c. One thread: the loop.
+ * The control socket: listener, command table and access control. ctl_conn.c handles individual
+ * connections. Runs on the event loop thread.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -17,7 +17,7 @@
 
 #define GROUP "netssi"
 
-/* ---- the commands ---- */
+/* ---- commands ---- */
 
 static struct ctl_command *find(struct ctl *c, const char *name)
 {
@@ -36,7 +36,7 @@ void ctl_register(struct ctl *c, const char *cmd, unsigned int flags, ctl_fn *fn
 	if (!slot) {
 		c->commands = reallocarray(c->commands, c->n_commands + 1, sizeof(*c->commands));
 		if (!c->commands)
-			abort(); /* a few bytes at start */
+			abort(); /* a small allocation at startup */
 		slot = &c->commands[c->n_commands++];
 	}
 	*slot = (struct ctl_command){.name = cmd, .flags = flags, .fn = fn, .arg = arg};
@@ -60,7 +60,7 @@ static void wait_for(struct ctl_request *r, uint64_t ms)
 	r->deadline = uv_now(r->ctl->loop) + ms;
 }
 
-/* Elections are short, but who waits at a terminal is to know for what. */
+/* Elections are short, but tell an interactive user what the command is waiting for. */
 static void wait_for_quorum(struct ctl_request *r)
 {
 	r->patient = true;
@@ -68,18 +68,18 @@ static void wait_for_quorum(struct ctl_request *r)
 	if (r->ctl)
 		wait_for(r, CTL_QUORUM_MS);
 	else
-		ctl_conn_end(r); /* it went away just now */
+		ctl_conn_end(r); /* the client has just disconnected */
 }
 
-/* Whether the gates let the request through; answers it when not, or lets it wait. */
-static bool admitted(struct ctl_request *r)
+/* Check the membership and quorum requirements. Returns false if the request was failed or has to wait. */
+static bool check_gates(struct ctl_request *r)
 {
 	struct ctl *c = r->ctl;
 	unsigned int flags = r->cmd.flags;
 
 	if (flags & (CTL_MEMBER | CTL_QUORUM) && !(c->gate.member && c->gate.member(c->gate_arg))) {
 		ctl_fail(r, CTL_NO_NETD,
-			 "make a cluster with `netctl init` or enter one with `netctl join ADDR`",
+			 "create a cluster with `netctl init` or join one with `netctl join ADDR`",
 			 "this node is not a member of a cluster");
 		return false;
 	}
@@ -89,7 +89,7 @@ static bool admitted(struct ctl_request *r)
 	}
 	if (flags & CTL_QUORUM && !has_quorum(c)) {
 		ctl_fail(r, CTL_NO_QUORUM, "bring back enough voters: `netctl nodes` shows which are missing",
-			 "the cluster has no quorum: nothing can be changed");
+			 "the cluster has no quorum, so no changes can be made");
 		return false;
 	}
 	return true;
@@ -100,7 +100,7 @@ void ctl_run(struct ctl_request *r)
 	r->state = CTL_RUNNING;
 	r->deadline = 0;
 	r->held = true;
-	if (!admitted(r))
+	if (!check_gates(r))
 		return;
 	if ((r->cmd.flags & (CTL_ROOT | CTL_OFTEN)) == CTL_ROOT)
 		log_info("uid %u, pid %d: %s", (unsigned int)r->peer.uid, (int)r->peer.pid, r->cmd.name);
@@ -116,13 +116,14 @@ void ctl_dispatch(struct ctl_request *r, json_t *request)
 	r->held = true;
 	r->state = CTL_RUNNING;
 	if (!name || (args && !json_is_object(args))) {
-		ctl_fail(r, CTL_USAGE, "send {\"cmd\":\"NAME\",\"args\":{...}}", "this is not a request");
+		ctl_fail(r, CTL_USAGE, "send {\"cmd\":\"NAME\",\"args\":{...}}",
+			 "the message is not a valid request");
 		return;
 	}
 	cmd = find(r->ctl, name);
 	if (!cmd) {
 		ctl_fail(r, CTL_USAGE, "compare the versions of netctl and netd with `netctl version`",
-			 "this netd has no command '%.32s'", name);
+			 "this netd does not support the command '%.32s'", name);
 		return;
 	}
 	r->cmd = *cmd;
@@ -163,14 +164,15 @@ void ctl_quorum(struct ctl *c)
 
 /* ---- listening ---- */
 
-/* An answer for a client that is not taken in: it fits into any socket buffer. */
-static void turn_away(int fd)
+/* Reply to a rejected client. The message fits into any socket buffer, so the send cannot block. */
+static void reject_client(int fd)
 {
-	static const char line[] = "{\"error\":\"netd has too many clients\",\"code\":1,"
-				   "\"remedy\":\"end some netctl commands, or try again\"}\n";
+	static const char line[] =
+		"{\"error\":\"netd has too many clients\",\"code\":1,\"remedy\":\"stop some netctl "
+		"commands, or try again\"}\n";
 
 	if (send(fd, line, sizeof(line) - 1, MSG_NOSIGNAL | MSG_DONTWAIT) < 0)
-		log_debug("ctl: a client went away: %s", strerror(errno));
+		log_debug("ctl: a client disconnected: %s", strerror(errno));
 }
 
 static void admit(struct ctl *c, int fd)
@@ -182,7 +184,7 @@ static void admit(struct ctl *c, int fd)
 	if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) < 0)
 		return;
 	if (c->n_requests >= CTL_CLIENTS || (peer.uid && c->n_unprivileged >= CTL_CLIENTS_UNPRIVILEGED)) {
-		turn_away(fd);
+		reject_client(fd);
 		return;
 	}
 	if (ctl_conn_open(c, fd, &peer) == 0)
@@ -199,8 +201,8 @@ static void on_client(uv_poll_t *poll, int status, int events)
 		if (fd >= 0) {
 			admit(c, fd);
 		} else if (errno == EMFILE || errno == ENFILE || errno == ENOMEM || errno == ENOBUFS) {
-			/* not again at once: the tick listens again */
-			log_warn("ctl: cannot take a client: %s", strerror(errno));
+			/* back off; the next timer tick resumes accepting */
+			log_warn("ctl: cannot accept a client: %s", strerror(errno));
 			uv_poll_stop(&c->listener);
 			break;
 		} else if (errno != EINTR && errno != ECONNABORTED) {
@@ -222,15 +224,15 @@ static void on_tick(uv_timer_t *tick)
 		uv_poll_start(&c->listener, UV_READABLE, on_client);
 }
 
-/* The group may use the socket; without the group it is root's alone. */
-static void give_to_group(const char *path)
+/* Give the netssi group access to the socket. If the group does not exist, only root has access. */
+static void grant_group_access(const char *path)
 {
 	struct group *g = getgrnam(GROUP);
 
 	if (!g)
 		log_notice("ctl: there is no group '" GROUP "': only root can use %s", path);
 	else if (chown(path, -1, g->gr_gid) < 0 || chmod(path, 0660) < 0)
-		log_warn("ctl: cannot give %s to group " GROUP ": %s", path, strerror(errno));
+		log_warn("ctl: cannot change the group of %s to " GROUP ": %s", path, strerror(errno));
 }
 
 static int make_directory(const char *path)
@@ -246,7 +248,7 @@ static int make_directory(const char *path)
 	return mkdir(dir, 0755) < 0 && errno != EEXIST ? -errno : 0;
 }
 
-/* One netd a socket: the lock ends with the process, however it ends. */
+/* Ensure that only one netd uses the socket. The lock is released however the process exits. */
 static int take_lock(const char *path)
 {
 	char name[128];
@@ -275,12 +277,12 @@ static int listen_at(const char *path)
 	strcpy(addr.sun_path, path);
 	if (unlink(path) < 0 && errno != ENOENT)
 		return -errno;
-	old = umask(0177); /* nobody else before the group has it */
+	old = umask(0177); /* root only until the group has been set */
 	r = bind(fd, (struct sockaddr *)&addr, sizeof(addr)) < 0 ? -errno : 0;
 	umask(old);
 	if (r < 0)
 		return r;
-	give_to_group(path);
+	grant_group_access(path);
 	if (listen(fd, CTL_CLIENTS) < 0)
 		return -errno;
 	return take_fd(fd);
@@ -291,12 +293,12 @@ static int start(struct ctl *c, const char *path)
 	int r = make_directory(path);
 
 	if (r < 0) {
-		log_err("ctl: cannot make the directory of %s: %s", path, strerror(-r));
+		log_err("ctl: cannot create the directory of %s: %s", path, strerror(-r));
 		return r;
 	}
 	c->lock = take_lock(path);
 	if (c->lock == -EADDRINUSE)
-		log_err("ctl: another netd runs here; stop it first: `systemctl stop netd`");
+		log_err("ctl: another netd is already running; stop it first: `systemctl stop netd`");
 	else if (c->lock < 0)
 		log_err("ctl: cannot lock %s.lock: %s; run netd as root", path, strerror(-c->lock));
 	if (c->lock < 0)

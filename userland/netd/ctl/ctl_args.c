@@ -1,7 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/*
- * Small things that handlers of the control socket need: arguments, times.
- */
+/* Helpers for control socket handlers: argument parsing and time formatting. */
 #include <stdio.h>
 #include <time.h>
 

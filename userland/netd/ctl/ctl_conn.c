@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * One connection of the control socket: its request comes in, lines go out as
- * fast as the client takes them. A long result is cut into lines only when there
- * is room, so a slow reader costs no copy. One thread: the loop.
+ * One connection to the control socket. Reads the request and writes reply lines as fast as the client
+ * accepts them. A long result is serialized only as the queue drains, so a slow reader does not cost a
+ * second copy. Runs on the event loop thread.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -59,8 +59,8 @@ static void on_closed(uv_handle_t *handle)
 	maybe_free(r);
 }
 
-/* Leaves the loop and the list; the memory goes later, see maybe_free(). */
-static void leave(struct ctl_request *r)
+/* Remove the connection from the event loop and the request list. maybe_free() frees it later. */
+static void unlink_connection(struct ctl_request *r)
 {
 	struct ctl *c = r->ctl;
 
@@ -79,15 +79,19 @@ void ctl_conn_gone(struct ctl_request *r)
 
 	if (!r->ctl)
 		return;
-	leave(r);
-	shutdown(r->in.fd, SHUT_RDWR); /* the client knows at once, also of a held request */
+	unlink_connection(r);
+	/* the client sees EOF now, even if a handler still holds the request */
+	shutdown(r->in.fd, SHUT_RDWR);
 	if (r->held && closed) {
 		r->closed = NULL;
 		closed(r->closed_arg);
 	}
 }
 
-/* What to wait for: a request, room for what waits, the client's end. */
+/*
+ * Update the poll mask: readable until the request is complete, writable while output is queued, and always
+ * disconnect.
+ */
 static void wait_events(struct ctl_request *r)
 {
 	int events = UV_DISCONNECT;
@@ -103,7 +107,7 @@ static void wait_events(struct ctl_request *r)
 	r->events = events;
 }
 
-/* ---- out ---- */
+/* ---- output ---- */
 
 static ssize_t send_line(struct ctl_request *r, struct ctl_line *l)
 {
@@ -123,7 +127,10 @@ static ssize_t send_line(struct ctl_request *r, struct ctl_line *l)
 	return sent;
 }
 
-/* 0: all is sent; -EAGAIN: the client must read first; else it is gone. */
+/*
+ * Returns 0 if everything was sent, -EAGAIN if the client must read first, or another error if the client
+ * is gone.
+ */
 static int send_queued(struct ctl_request *r)
 {
 	struct ctl_line *l;
@@ -161,8 +168,11 @@ void ctl_conn_queue(struct ctl_request *r, char *data, size_t len)
 	r->queued += len;
 }
 
-/* {"KEY":[elements from r->sent on]}, as many as make a line of good length. */
-static char *cut_result(struct ctl_request *r, size_t *len)
+/*
+ * Serialize the next chunk of the result, about CTL_PART bytes starting at element r->sent, as {"part":[…]}
+ * or the final {"result":[…]}.
+ */
+static char *serialize_next_chunk(struct ctl_request *r, size_t *len)
 {
 	json_t *chunk = json_array(), *line;
 	size_t bytes = 0, n = json_array_size(r->result);
@@ -184,16 +194,20 @@ static char *cut_result(struct ctl_request *r, size_t *len)
 	return text;
 }
 
-/* Turns what stands ready into lines while the queue is short. */
-static bool produce(struct ctl_request *r)
+/*
+ * Refill the empty output queue from the pending result or the event ring. Returns true if anything was
+ * queued.
+ */
+static bool refill_queue(struct ctl_request *r)
 {
 	if (r->result) {
 		size_t len;
-		char *text = cut_result(r, &len);
+		char *text = serialize_next_chunk(r, &len);
 
 		if (!text) {
-			text = strdup("{\"error\":\"the answer is too long for one line\",\"code\":1,"
-				      "\"remedy\":\"ask for less\"}\n");
+			text = strdup("{\"error\":\"the reply is too long for one "
+				      "line\",\"code\":1,\"remedy\":\"request "
+				      "less data\"}\n");
 			len = text ? strlen(text) : 0;
 			r->sent = json_array_size(r->result);
 		}
@@ -218,7 +232,7 @@ void ctl_conn_flush(struct ctl_request *r)
 		return;
 	do
 		s = send_queued(r);
-	while (s == 0 && produce(r));
+	while (s == 0 && refill_queue(r));
 	if (s == -EAGAIN) {
 		if (!r->deadline)
 			r->deadline = uv_now(r->ctl->loop) + CTL_STALL_MS;
@@ -244,7 +258,7 @@ void ctl_conn_end(struct ctl_request *r)
 		ctl_conn_flush(r);
 }
 
-/* Wraps `value` (taken over) as {"KEY":value}; NULL when it is no JSON or too long. */
+/* Serialize {"KEY":value}, stealing `value`. Returns NULL if the value is invalid or too long. */
 static char *wrap(const char *key, json_t *value, size_t *len)
 {
 	json_t *line = value ? json_pack("{s:o}", key, value) : NULL;
@@ -271,7 +285,7 @@ void ctl_event(struct ctl_request *r, json_t *event)
 	if (!text)
 		log_debug("ctl: %s: an event is too long", r->cmd.name);
 	else if (!r->ctl || r->state != CTL_RUNNING || r->queued + len > CTL_QUEUE)
-		free(text); /* nobody listens, or too slowly: the result matters */
+		free(text); /* the client is gone or too slow; only the result is essential */
 	else
 		send_event(r, text, len);
 }
@@ -336,37 +350,37 @@ void ctl_fail_status(struct ctl_request *r, int status, const char *what)
 			 "%s: the cluster has no quorum", what);
 		break;
 	case -ETIMEDOUT:
-		ctl_fail(r, CTL_FAILED, "look at the state before you repeat it",
-			 "%s: the outcome is unknown, this node lost the cluster meanwhile", what);
+		ctl_fail(r, CTL_FAILED, "check the current state before you retry",
+			 "%s: the outcome is unknown because this node lost contact with the cluster", what);
 		break;
 	case -ENOTCONN:
 		ctl_fail(r, CTL_NO_NETD,
-			 "make a cluster with `netctl init` or enter one with `netctl join ADDR`",
+			 "create a cluster with `netctl init` or join one with `netctl join ADDR`",
 			 "%s: this node is not a member of a cluster", what);
 		break;
 	case -EHOSTDOWN:
 	case -EHOSTUNREACH:
-		ctl_fail(r, CTL_FAILED, "`netctl nodes` shows who is there", "%s: the node is down", what);
-		break;
-	case -EEXIST:
-		ctl_fail(r, CTL_FAILED, "choose another, or remove that one first", "%s: it exists already",
+		ctl_fail(r, CTL_FAILED, "`netctl nodes` shows which nodes are up", "%s: the node is down",
 			 what);
 		break;
+	case -EEXIST:
+		ctl_fail(r, CTL_FAILED, "choose another, or remove the existing one first",
+			 "%s: already exists", what);
+		break;
 	case -ENOENT:
-		ctl_fail(r, CTL_FAILED, "see what there is with `netctl status`",
-			 "%s: there is no such thing", what);
+		ctl_fail(r, CTL_FAILED, "see `netctl status`", "%s: not found", what);
 		break;
 	case -ESTALE:
-		ctl_fail(r, CTL_FAILED, "try again", "%s: it was changed by another meanwhile", what);
+		ctl_fail(r, CTL_FAILED, "try again", "%s: changed concurrently by another request", what);
 		break;
 	default:
 		ctl_fail(r, CTL_FAILED, "see `journalctl -u netd`", "%s: %s", what, strerror(-status));
 	}
 }
 
-/* ---- in ---- */
+/* ---- input ---- */
 
-static size_t input_of_all(struct ctl *c)
+static size_t total_input_bytes(struct ctl *c)
 {
 	struct ctl_request *r;
 	size_t bytes = 0;
@@ -376,7 +390,7 @@ static size_t input_of_all(struct ctl *c)
 	return bytes;
 }
 
-/* Ends a connection that never became a request with one line. */
+/* Close a connection that never produced a valid request, with one error line. */
 static void refuse(struct ctl_request *r, int code, const char *remedy, const char *error)
 {
 	r->held = true;
@@ -384,7 +398,7 @@ static void refuse(struct ctl_request *r, int code, const char *remedy, const ch
 	ctl_fail(r, code, remedy, "%s", error);
 }
 
-/* The buffer of a request is not needed any more; its fds are. */
+/* Free the request's input buffer but keep the received fds. */
 static void drop_input(struct ctl_request *r)
 {
 	free(take_ptr(r->in.buf));
@@ -404,8 +418,8 @@ static void read_request(struct ctl_request *r)
 			return;
 		}
 		s = got > 0 ? jsonline_next(&r->in, &request) : 0;
-		if (s == 0 && got > 0 && input_of_all(r->ctl) > CTL_INPUT) {
-			refuse(r, CTL_FAILED, "try again", "netd reads too many long requests");
+		if (s == 0 && got > 0 && total_input_bytes(r->ctl) > CTL_INPUT) {
+			refuse(r, CTL_FAILED, "try again", "netd is receiving too many long requests");
 			return;
 		}
 	} while (got > 0 && s == 0);
@@ -415,7 +429,7 @@ static void read_request(struct ctl_request *r)
 		json_decref(request);
 	} else if (s < 0 || got == -EPROTO || got == -ENOBUFS) {
 		refuse(r, CTL_USAGE, "send one JSON object on one line of at most 1 MiB",
-		       "this is not a request");
+		       "the message is not a valid request");
 	} else if (got != -EAGAIN) {
 		ctl_conn_gone(r);
 	}
@@ -442,10 +456,11 @@ void ctl_conn_tick(struct ctl_request *r)
 		return;
 	r->deadline = 0;
 	if (!STAILQ_EMPTY(&r->out)) {
-		log_debug("ctl: pid %d does not read its answer", (int)r->peer.pid);
+		log_debug("ctl: PID %d is not reading its reply", (int)r->peer.pid);
 		ctl_conn_gone(r);
 	} else if (r->state == CTL_READING) {
-		refuse(r, CTL_USAGE, "send a request at once", "no request came");
+		refuse(r, CTL_USAGE, "send the request right after connecting",
+		       "no request was received in time");
 	} else if (r->state == CTL_WAITING && r->ctl->ready) {
 		ctl_run(r);
 	} else if (r->state == CTL_WAITING) {
@@ -479,7 +494,7 @@ int ctl_conn_open(struct ctl *c, int fd, const struct ucred *peer)
 	return 0;
 }
 
-/* ---- what handlers ask ---- */
+/* ---- accessors for handlers ---- */
 
 void ctl_on_close(struct ctl_request *r, void (*closed)(void *arg), void *arg)
 {
@@ -520,7 +535,7 @@ int ctl_detach(struct ctl_request *r)
 	if (!r->ctl || !STAILQ_EMPTY(&r->out))
 		return -1;
 	fd = take_fd(r->in.fd);
-	leave(r);
+	unlink_connection(r);
 	r->closed = NULL;
 	r->held = false;
 	fcntl(fd, F_SETFL, fcntl(fd, F_GETFL) & ~O_NONBLOCK);

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Inside of the control socket: ctl.c listens, knows the commands and runs them;
- * ctl_conn.c is one connection, its lines in and out; ctl_watch.c keeps the last
- * live events and feeds them to watchers. One thread: the loop.
+ * Internals of the control socket. ctl.c listens and dispatches commands, ctl_conn.c handles the I/O of one
+ * connection, and ctl_watch.c buffers recent events and feeds them to watchers. Runs on the event loop
+ * thread.
  *
- * A request lives until its connection's handle is closed and nobody holds it:
- * the handler holds it from its call until ctl_ok/ctl_fail.
+ * A request is freed once its connection's handle is closed and no handler holds it. A handler holds the
+ * request from its invocation until ctl_ok() or ctl_fail().
  */
 #ifndef SSI_CTL_INTERNAL_H
 #define SSI_CTL_INTERNAL_H
@@ -17,18 +17,19 @@
 #include "ctl.h"
 #include "userland/lib/jsonline.h"
 
-#define CTL_CLIENTS		 128	     /* at once; the others are told to come again */
-#define CTL_CLIENTS_UNPRIVILEGED 96	     /* of these, not root's */
-#define CTL_REQUEST		 (4 << 10)   /* bytes, not root's: parsed they are eighty times as many */
-#define CTL_INPUT		 (8 << 20)   /* bytes of all requests being read */
-#define CTL_QUEUE		 (1 << 20)   /* bytes of a request's events waiting to be sent */
-#define CTL_PART		 (256 << 10) /* bytes of a long result in one line, about */
-#define CTL_REQUEST_MS		 10000	     /* time to send a request */
-#define CTL_READY_MS		 30000	     /* a request waits this long for netd to be ready */
-#define CTL_QUORUM_MS		 3000  /* a change waits this long for a quorum: elections are shorter */
-#define CTL_STALL_MS		 30000 /* a reader that takes nothing for so long is dropped */
-#define CTL_EVENTS		 1024  /* events kept for watchers that come (back) */
-#define CTL_EVENTS_BYTES	 (1 << 20)
+#define CTL_CLIENTS		 128 /* concurrent clients; others are told to retry */
+#define CTL_CLIENTS_UNPRIVILEGED 96  /* non-root clients among them */
+/* bytes in a non-root request; parsing can take 80 times as much memory */
+#define CTL_REQUEST	 (4 << 10)
+#define CTL_INPUT	 (8 << 20)   /* total bytes of all requests being read */
+#define CTL_QUEUE	 (1 << 20)   /* bytes of queued events per request */
+#define CTL_PART	 (256 << 10) /* approximate bytes per line of a long result */
+#define CTL_REQUEST_MS	 10000	     /* time for a client to send its request */
+#define CTL_READY_MS	 30000	     /* how long a request waits for netd to become ready */
+#define CTL_QUORUM_MS	 3000	     /* how long a change waits for a quorum; longer than an election */
+#define CTL_STALL_MS	 30000	     /* a client that reads nothing for this long is dropped */
+#define CTL_EVENTS	 1024	     /* events buffered for new or reconnecting watchers */
+#define CTL_EVENTS_BYTES (1 << 20)
 
 struct ctl_command {
 	const char *name;
@@ -37,7 +38,7 @@ struct ctl_command {
 	void *arg;
 };
 
-struct ctl_line { /* waits to be sent */
+struct ctl_line { /* a queued output line */
 	STAILQ_ENTRY(ctl_line) link;
 	char *data;
 	size_t len, done;
@@ -46,22 +47,22 @@ struct ctl_line { /* waits to be sent */
 };
 
 enum ctl_state {
-	CTL_READING, /* its request is not here yet */
-	CTL_WAITING, /* for netd to be ready, or for a quorum */
-	CTL_RUNNING, /* the handler works, or a watcher watches */
-	CTL_ENDING,  /* the last lines go out */
+	CTL_READING, /* the request has not arrived yet */
+	CTL_WAITING, /* waiting for netd to become ready, or for a quorum */
+	CTL_RUNNING, /* the handler is running, or the client is watching events */
+	CTL_ENDING,  /* sending the last lines */
 };
 
 struct ctl_request {
 	LIST_ENTRY(ctl_request) link; /* ctl->requests, while the handle is open */
 	struct ctl *ctl;	      /* NULL once the connection is gone */
 	uv_poll_t poll;
-	int events; /* that it waits for */
+	int events; /* current poll mask */
 	enum ctl_state state;
-	bool held;	   /* by the handler */
-	bool patient;	   /* has waited for a quorum */
+	bool held;	   /* a handler holds the request */
+	bool patient;	   /* has already waited for a quorum */
 	bool handle_open;  /* `poll` is not closed yet */
-	uint64_t deadline; /* uv_now() ms, 0 none */
+	uint64_t deadline; /* uv_now() time in ms, 0 if none */
 	struct jsonline in;
 	struct ucred peer;
 	struct ctl_command cmd;
@@ -69,7 +70,7 @@ struct ctl_request {
 
 	STAILQ_HEAD(, ctl_line) out;
 	size_t queued;
-	int fds[JSONLINE_FDS]; /* go with the next line; owned */
+	int fds[JSONLINE_FDS]; /* sent with the next line; owned */
 	int n_fds;
 	json_t *result; /* elements from `sent` on are not in `out` yet */
 	size_t sent;
@@ -78,8 +79,8 @@ struct ctl_request {
 	void *closed_arg;
 
 	bool watching;
-	uint64_t cursor; /* the last event sent */
-	json_t *kinds;	 /* NULL: all */
+	uint64_t cursor; /* sequence number of the last event sent */
+	json_t *kinds;	 /* event kinds to send, NULL for all */
 };
 
 struct ctl_event_ring {
@@ -87,19 +88,19 @@ struct ctl_event_ring {
 		char *line; /* {"event":…}\n */
 		size_t len;
 		char kind[16];
-	} slot[CTL_EVENTS];   /* event s at s % CTL_EVENTS */
-	uint64_t start;	      /* number of this netd's first event */
-	uint64_t first, next; /* sequence numbers kept: first..next-1 */
+	} slot[CTL_EVENTS];   /* event number s is in slot s % CTL_EVENTS */
+	uint64_t start;	      /* sequence number of this netd's first event */
+	uint64_t first, next; /* the buffered events are first..next-1 */
 	size_t bytes;
 };
 
 struct ctl {
 	uv_loop_t *loop;
 	uv_poll_t listener;
-	uv_timer_t tick; /* runs while there are clients */
+	uv_timer_t tick; /* checks the request deadlines every second */
 	int fd, lock;
 	char path[108];
-	int handles; /* of the above, to be closed */
+	int handles; /* libuv handles above that are not closed yet */
 	bool ready;
 	struct ctl_gate gate;
 	void *gate_arg;
@@ -112,22 +113,24 @@ struct ctl {
 
 /* ctl.c */
 void ctl_dispatch(struct ctl_request *r, json_t *request); /* borrowed */
-/* Runs a request that may wait no longer, or does not have to any more. */
+/* Run a request that no longer needs to wait, or whose wait has timed out. */
 void ctl_run(struct ctl_request *r);
 
 /* ctl_conn.c */
-int ctl_conn_open(struct ctl *c, int fd, const struct ucred *peer); /* takes fd unless it fails */
+int ctl_conn_open(struct ctl *c, int fd, const struct ucred *peer); /* takes ownership of fd on success */
 void ctl_conn_gone(struct ctl_request *r);
-void ctl_conn_end(struct ctl_request *r); /* close when all is sent */
+void ctl_conn_end(struct ctl_request *r); /* close once all output is sent */
 void ctl_conn_tick(struct ctl_request *r);
-/* Queue one line (malloc'ed, taken over) behind the others; flush sends what the
- * client takes, and may find that it is gone. */
+/*
+ * ctl_conn_queue() appends one malloc()ed line and takes ownership of it. ctl_conn_flush() sends as much as
+ * the client accepts, and closes the connection if the client is gone.
+ */
 void ctl_conn_queue(struct ctl_request *r, char *data, size_t len);
 void ctl_conn_flush(struct ctl_request *r);
 
 /* ctl_watch.c */
 void ctl_watch_init(struct ctl *c);
 void ctl_watch_exit(struct ctl *c);
-void ctl_watch_pump(struct ctl_request *r); /* queue the next events as far as there is room */
+void ctl_watch_pump(struct ctl_request *r); /* queue further events while there is space */
 
 #endif

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Live events: the last ones are kept as ready lines with sequence numbers, and
- * each watcher has a cursor into them, so that a slow or returning watcher costs
- * no memory and is told how much it missed ("lost"). Numbers begin with the Unix
- * time in ms, so that they go on growing when netd is started again.
+ * Events for `netctl watch`. Recent events are kept in a ring as serialized lines with sequence numbers.
+ * Each watcher has only a cursor into the ring, so a slow or reconnecting watcher costs no memory and can
+ * be told how many events it missed ("lost"). Sequence numbers start at the Unix time in ms, so that they
+ * keep growing across restarts of netd.
  */
 #include <string.h>
 #include <time.h>
@@ -11,7 +11,7 @@
 #include "ctl_internal.h"
 #include "userland/lib/log.h"
 
-#define PUMP_BYTES (64 << 10) /* as much is queued for a watcher at most */
+#define PUMP_BYTES (64 << 10) /* maximum bytes queued per watcher */
 
 static uint64_t now_ms(void)
 {
@@ -53,14 +53,14 @@ void ctl_publish(struct ctl *c, const char *kind, json_t *object)
 	size_t i = e->next % CTL_EVENTS, len = 0;
 	char *line;
 
-	if (!c->ready) { /* the log that is replayed tells of the past */
+	if (!c->ready) { /* events from replaying the Raft log are not new */
 		json_decref(object);
 		return;
 	}
 	line = event_line(e->next, kind, object, &len);
 	json_decref(object);
 	if (!line) {
-		log_debug("ctl: an event '%s' is too long", kind);
+		log_debug("ctl: a '%s' event is too long", kind);
 		return;
 	}
 	if (e->next - e->first == CTL_EVENTS)
@@ -79,7 +79,7 @@ void ctl_publish(struct ctl *c, const char *kind, json_t *object)
 	}
 }
 
-static bool wanted(struct ctl_request *r, const char *kind)
+static bool watcher_wants(struct ctl_request *r, const char *kind)
 {
 	json_t *k;
 	size_t i;
@@ -89,9 +89,12 @@ static bool wanted(struct ctl_request *r, const char *kind)
 	return !r->kinds;
 }
 
-/* The watcher's place is no longer kept: say so, go on with the oldest event. What
- * an earlier netd published cannot be counted, only told ("restarted"). */
-static void tell_lost(struct ctl_request *r, const struct ctl_event_ring *e)
+/*
+ * The watcher's cursor has fallen out of the ring. Send a "lost" event and continue with the oldest
+ * buffered event. Events of an earlier netd process cannot be counted, so they are only flagged
+ * ("restarted").
+ */
+static void queue_lost_event(struct ctl_request *r, const struct ctl_event_ring *e)
 {
 	bool restarted = r->cursor + 1 < e->start;
 	uint64_t from = restarted ? e->start : r->cursor + 1;
@@ -111,12 +114,12 @@ void ctl_watch_pump(struct ctl_request *r)
 	struct ctl_event_ring *e = &r->ctl->events;
 
 	if (r->cursor + 1 < e->first)
-		tell_lost(r, e);
+		queue_lost_event(r, e);
 	while (r->cursor + 1 < e->next && r->queued < PUMP_BYTES) {
 		size_t i = ++r->cursor % CTL_EVENTS;
 		char *copy;
 
-		if (!wanted(r, e->slot[i].kind))
+		if (!watcher_wants(r, e->slot[i].kind))
 			continue;
 		copy = strdup(e->slot[i].line);
 		if (copy)
@@ -136,11 +139,11 @@ static void watch(void *arg, struct ctl_request *r, json_t *args)
 		return;
 	}
 	r->kinds = json_incref(kinds);
-	/* A number that is still to come was another node's, or the clock's before it was set back. */
+	/* A sequence number in the future came from another node, or from before the clock was set back. */
 	if ((uint64_t)since >= c->events.next)
 		since = since < 0 ? (int64_t)c->events.next - 1 : 0;
 	r->cursor = (uint64_t)since;
-	r->held = false; /* nobody but the ring feeds it */
+	r->held = false; /* from now on only the event ring produces output */
 	r->watching = true;
 	ctl_conn_flush(r);
 }

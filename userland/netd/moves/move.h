@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* What the files of a move share; checkpoints and drains use some of it. */
+/* Internal interfaces of live migration. Checkpoints and drains use some of them too. */
 #ifndef SSI_MOVE_H
 #define SSI_MOVE_H
 
@@ -13,16 +13,17 @@
 #include "userland/netd/peers/peer.h"
 
 #define MOVE_IMAGE_DIR	NETD_RUN_DIR "/images"
-#define MOVE_IMAGE_ROOM "75%" /* of the memory */
+#define MOVE_IMAGE_ROOM "75%" /* of RAM */
 
-#define MOVE_CHECK_MS	60000  /* a keeper looks at each open file */
+#define MOVE_CHECK_MS	60000  /* the supervisor inspects every open file */
 #define MOVE_PEER_MS	15000  /* small requests to the other node */
-#define MOVE_AWAIT_MS	2000   /* the target's CRIU is ready for the images */
-#define MOVE_APPLIED_MS 5000   /* an entry reaches both sides */
+#define MOVE_AWAIT_MS	2000   /* for the target's CRIU to become ready for the images */
+#define MOVE_APPLIED_MS 5000   /* for a log entry to be applied on both nodes */
 #define MOVE_BULK_MS	600000 /* dump, transfer, restore */
 /*
- * A round while it runs, and so a move as a whole: what stands still for seconds ends by itself. And what a disk writes
- * or reads of a checkpoint: it takes as long as there is data.
+ * Timeout for operations whose duration depends on the amount of data: a pre-copy iteration, a whole
+ * migration, and the disk I/O of a checkpoint. It is effectively unlimited; the watchdog in pause.h limits
+ * how long an application stays frozen.
  */
 #define MOVE_ROUND_MS 86400000
 
@@ -33,28 +34,45 @@ struct moves {
 	struct netd *netd;
 	struct move_source *sources;
 	struct move_target *targets;
-	unsigned int takes;	    /* streams of program files: their moves have no target yet */
-	struct move_watch *watches; /* clients that wait for a move */
-	/* of supervisors here to keepers elsewhere, under way */
+	unsigned int takes;	    /* incoming program file streams, which precede their move_target */
+	struct move_watch *watches; /* clients waiting for a migration */
+	/* pending stdio connections from local supervisors to remote ones */
 	struct introduction *introductions;
 };
 
-/* {"op":op,"dir":…}: what a keeper does with the application's image directory. */
+/* Build {"op":op,"dir":…}, a supervisor request that operates on the application's image directory. */
 json_t *move_image_request(const char *op, const char *app);
-/* What its processes are told before ("moving" to `node`, "saving" there), and how long to ask for the answer. */
+/*
+ * Build the request that notifies the application's processes in advance ("moving" to `node`, or "saving"
+ * on it). Stores the timeout for the reply in *timeout_ms.
+ */
 json_t *move_notice_request(struct netd *n, const char *what, uint32_t node, unsigned int *timeout_ms);
 
-/* Add "set the step of this record" to a batch; the version read here guards it. */
+/*
+ * Add an update of the migration record's step to a batch. The update is conditional on the version read
+ * here.
+ */
 int move_record_step(struct kddm_batch *b, struct netd *n, const char *app, enum move_step step,
 		     const char *reason);
-/* Add "this node's ports of the application are held for `dst`"; and "those that are held belong to `node`". */
+/*
+ * Add port updates to a batch. move_ports_hold() puts the application's local ports on hold for `dst`.
+ * move_ports_give() assigns its held ports to `node`.
+ */
 int move_ports_hold(struct kddm_batch *b, struct netd *n, const char *app, uint32_t dst);
 int move_ports_give(struct kddm_batch *b, struct netd *n, const char *app, uint32_t node);
-/* Whether it opened one since. */
+/*
+ * True if the application has a local port that is not on hold, because it was opened after the hold began.
+ */
 bool move_ports_unheld(struct netd *n, const char *app);
-/* Add all that the flip gave to `from`: its copy has never run. */
+/*
+ * Add updates that take back the ports and the name that the switchover gave to `from`. The copy on that
+ * node must never have run.
+ */
 int move_take_back(struct kddm_batch *b, struct netd *n, const char *app, uint32_t from, uint32_t pid);
-/* Add "set the state of this node's application"; pid 0: as it was. -ESTALE: `node` does not have its name any more. */
+/*
+ * Add an update of the application's state to a batch. A `pid` of 0 leaves the PID unchanged. Returns
+ * -ESTALE if `node` no longer owns the name.
+ */
 int move_app_state(struct kddm_batch *b, struct netd *n, const char *app, uint32_t node, enum app_state state,
 		   uint32_t pid);
 void move_record_remove(struct netd *n, const char *app);
@@ -69,9 +87,12 @@ int move_cancel_start(struct netd *n);
 void move_source_record_changed(struct netd *n, const char *app, const struct move_value *m);
 void move_source_removed(struct netd *n, const char *app, const struct move_value *m);
 void move_source_reconcile(struct netd *n, const char *app, const struct move_value *m);
-/* All whose records went while nobody told of it. */
+/* Finish all outgoing migrations whose records were removed without a notification. */
 void move_sources_unrecorded(struct netd *n);
-/* Its program ended; what its supervisor was asked for may stay without an answer until that ends, too. */
+/*
+ * The application exited. Pending requests to its supervisor may go unanswered until the supervisor exits
+ * too.
+ */
 void move_source_exited(struct netd *n, const char *app);
 void move_source_keeper_gone(struct netd *n, const char *app);
 
@@ -80,27 +101,39 @@ int move_target_start(struct netd *n);
 void move_target_record(struct netd *n, const char *app, const struct move_value *m);
 void move_target_removed(struct netd *n, const char *app, const struct move_value *m);
 void move_target_reconcile(struct netd *n, const char *app, const struct move_value *m);
-/* All whose records went while nobody told of it. */
+/* Finish all incoming migrations whose records were removed without a notification. */
 void move_targets_unrecorded(struct netd *n);
-/* False: no move waits for that keeper. */
+/* The application's supervisor is ready for the images. Returns false if no migration is waiting for it. */
 bool move_target_keeper_ready(struct netd *n, const char *app);
-/* CRIU is started there and waits for the images. */
+/* CRIU has started on this node and is waiting for the images. */
 void move_target_restorer(struct netd *n, const char *app);
-/* Its restored copy ended before it ran, whatever was asked of it: the source goes on, or takes it back. */
+/*
+ * The restored copy died before it ran, whichever request was pending. The source resumes its own copy,
+ * taking the application back if necessary.
+ */
 void move_target_unrestored(struct netd *n, const char *app, const char *why);
-/* Its program ended, and may have run when that was asked of it. */
+/* The application exited. It may have run, if it had already been told to resume. */
 void move_target_exited(struct netd *n, const char *app);
 void move_target_keeper_gone(struct netd *n, const char *app);
 
-/* move_stdio.c: stdio and signals between a supervisor and its moved application */
+/* move_stdio.c: relays stdio and signals between a supervisor and its migrated application */
 int move_stdio_start(struct netd *n);
-/* Connect the supervisor of this node, state "moved", to where its application is. */
+/* Connect the local supervisor, which is in state "moved", to the node that runs its application. */
 void move_stdio_connect(struct netd *n, const char *app);
-/* ... to a node where that has ended, but its output and its end may still wait. */
+/*
+ * Like move_stdio_connect(), for a node where the application has exited but its output and exit status may
+ * still be pending.
+ */
 void move_stdio_from(struct netd *n, const char *app, uint32_t node);
-/* There is no stream between keeper and supervisor, seen from either end. place: where the supervisor had it from, or NULL. */
+/*
+ * Either supervisor reported that the stdio stream is down. `place` names the node that the stream last
+ * came from, or is NULL.
+ */
 void move_stdio_lost(struct netd *n, const char *app, const char *place);
-/* It runs here now; its supervisor may have died with its node. */
+/*
+ * The application now runs on this node. Redirect its output to the log if the node of its original
+ * supervisor has failed.
+ */
 void move_stdio_inherited(struct netd *n, const char *app);
 void move_stdio_signal(struct netd *n, const char *app, int sig);
 

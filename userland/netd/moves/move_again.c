@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Another try, for three kinds of programs:
- *   one that calls or listens all the time, as a proxy does: between the hold of its ports and its freeze it opens one more,
- *   that nobody holds. So it stands still before, and the pause is longer by the hold.
- *   one that others on its node call all the time, but not for long, as health checks do. They are waited for, within a limit.
- *   one that calls programs all the time, as a shell does: what ran for a moment in the freeze was not sent to the target, which has another.
+ * Retries a migration that failed for one of three transient reasons:
+ *
+ * - The application opens ports continuously (a proxy, for example) and opened one between the hold
+ *   and the freeze. The retry freezes it before the hold, which adds the hold to the downtime.
+ * - Local programs keep making short connections to it (health checks, for example). The migration is
+ *   retried for a limited time.
+ * - It keeps executing programs (a shell, for example). A program that happened to be running at the
+ *   freeze had not been sent, and the target has a different version of it.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,10 +15,10 @@
 
 #include "move_source.h"
 
-#define STEP_MS 20
-#define STEPS	250 /* the record of the first try is gone long before */
-#define CALL_MS 100 /* a call may take so long */
-#define CALLS_S 3   /* and calls may follow each other */
+#define STEP_MS		  20
+#define STEPS		  250 /* polls; the previous attempt's record is removed much sooner */
+#define TRANSIENT_WAIT_MS 100 /* expected duration of a short local connection */
+#define TRANSIENT_LIMIT_S 3   /* how long to keep retrying */
 
 struct again {
 	struct again *next;
@@ -29,7 +32,7 @@ struct again {
 	int steps;
 };
 
-static struct again *waiting; /* for another try */
+static struct again *waiting; /* migrations waiting to be retried */
 
 static void again_free(uv_handle_t *h)
 {
@@ -68,12 +71,14 @@ bool move_again_cancel(const char *app)
 		return false;
 	call = a->call;
 	again_end(a);
-	peer_call_answer(call, answer_error("the same command moves it",
-					    "not moved, it runs on where it was: its move was cancelled"));
+	peer_call_answer(
+		call,
+		answer_error("run the same command again to migrate it",
+			     "not migrated, still running on the source node: the migration was cancelled"));
 	return true;
 }
 
-static bool may_help(struct move_source *s)
+static bool retry_may_help(struct move_source *s)
 {
 	switch (s->again) {
 	case AGAIN_NOT:
@@ -89,23 +94,23 @@ static bool may_help(struct move_source *s)
 
 bool move_source_again(struct move_source *s)
 {
-	bool passes = s->again != AGAIN_OPENED; /* by itself */
+	bool passes = s->again != AGAIN_OPENED; /* the cause is transient */
 	struct again *a;
 
-	if (!s->call || !may_help(s) || !(a = calloc(1, sizeof(*a))))
+	if (!s->call || !retry_may_help(s) || !(a = calloc(1, sizeof(*a))))
 		return false;
 	a->netd = s->netd;
 	a->call = s->call;
 	a->dst = s->dst;
 	a->how = passes ? s->how : MOVE_STILL;
-	a->until_ns = passes && !s->until_ns ? uv_hrtime() + CALLS_S * 1000000000ull : s->until_ns;
+	a->until_ns = passes && !s->until_ns ? uv_hrtime() + TRANSIENT_LIMIT_S * 1000000000ull : s->until_ns;
 	snprintf(a->app, sizeof(a->app), "%s", s->app);
 	s->call = NULL;
 	a->next = waiting;
 	waiting = a;
 	uv_timer_init(a->netd->loop, &a->timer);
 	a->timer.data = a;
-	uv_timer_start(&a->timer, again_step, passes ? CALL_MS : STEP_MS, STEP_MS);
-	uv_unref((uv_handle_t *)&a->timer); /* netd does not wait for it when it stops */
+	uv_timer_start(&a->timer, again_step, passes ? TRANSIENT_WAIT_MS : STEP_MS, STEP_MS);
+	uv_unref((uv_handle_t *)&a->timer); /* the timer must not delay netd's shutdown */
 	return true;
 }

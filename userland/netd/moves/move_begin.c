@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The steps of a move until its pause: what stands against it, its record, and all that can be done while it runs. See move_steps.c. */
+/*
+ * Migration steps before the downtime: check for blockers, write the migration record, and do everything
+ * that can be done while the application runs. move_steps.c lists the order.
+ */
 #include <errno.h>
 #include <signal.h>
 #include <stdio.h>
@@ -17,9 +20,9 @@
 #include "userland/netd/member/member.h"
 #include "userland/netd/streams/streams.h"
 
-/* ---- what stands against it, here -------------------------------------------------------------- */
+/* ---- check for blockers on the source ---- */
 
-static bool check_here(void *arg)
+static bool check_source(void *arg)
 {
 	struct move_source *s = arg;
 
@@ -29,25 +32,27 @@ static bool check_here(void *arg)
 			    MOVE_CHECK_MS);
 }
 
-static void refuses(struct move_source *s, json_t *reason, json_t *remedy)
+static void add_local_refusal(struct move_source *s, json_t *reason, json_t *remedy)
 {
 	json_array_append_new(s->refusals, json_pack("{s:o s:i s:s s:i s:o}", "reason", reason, "fd", -1,
 						     "path", "", "pid", 0, "remedy", remedy));
 }
 
-/* What waits for its directories would find others elsewhere, or none. */
+/* An application that is waiting for its --data directories may migrate only to the node that has them. */
 static void check_data(struct move_source *s)
 {
 	const char *node = keeper_said(move_source_keeper(s))->data_node;
 
 	if (*node && member_find(s->netd->member, node) != s->dst)
-		refuses(s,
-			json_sprintf("it has not begun yet: it waits for %s, where its directories are",
-				     node),
-			json_string("bring that node up, or end the application"));
+		add_local_refusal(s,
+				  json_sprintf("the application has not started yet: it is waiting for %s, "
+					       "which has its --data "
+					       "directories",
+					       node),
+				  json_string("bring that node up, or stop the application"));
 }
 
-/* Can they be held as they are now? Nothing is written. */
+/* Check that the application's ports can be put on hold. The batch is only built, not submitted. */
 static void check_ports(struct move_source *s)
 {
 	struct netd *n = s->netd;
@@ -58,14 +63,15 @@ static void check_ports(struct move_source *s)
 	int err;
 
 	if (pinned) {
-		refuses(s,
-			json_sprintf("it listens on port %u, which is pinned to %s", pinned,
-				     member_self_name(n->member)),
-			json_sprintf("`netctl port del :%u%s` first", pinned, udp ? "/udp" : ""));
+		add_local_refusal(s,
+				  json_sprintf("the application listens on port %u, which is pinned to %s",
+					       pinned, member_self_name(n->member)),
+				  json_sprintf("run `netctl port del :%u%s` first", pinned,
+					       udp ? "/udp" : ""));
 		return;
 	}
 	if (claims_own_choice(n->claims, s->app, why, sizeof(why))) {
-		refuses(s, json_string(why), json_string(CLAIMS_OWN_CHOICE_REMEDY));
+		add_local_refusal(s, json_string(why), json_string(CLAIMS_OWN_CHOICE_REMEDY));
 		return;
 	}
 	b = kddm_batch_new(n->kddm, true);
@@ -75,13 +81,17 @@ static void check_ports(struct move_source *s)
 	if (b)
 		kddm_batch_free(b);
 	if (err == -E2BIG)
-		refuses(s, json_string("it listens on and calls from more ports than can move at once"),
-			json_string("try again when it has fewer connections"));
+		add_local_refusal(s,
+				  json_string("the application uses more listening and source ports than can "
+					      "be migrated at once"),
+				  json_string("try again when it has fewer connections"));
 	else if (err == -EADDRINUSE)
-		refuses(s, json_string(why), json_string("end what has the port, or the connection"));
+		add_local_refusal(
+			s, json_string(why),
+			json_string("stop the program that uses the port, or close the connection"));
 }
 
-static bool here_checked(void *arg, json_t *answer)
+static bool on_source_checked(void *arg, json_t *answer)
 {
 	struct move_source *s = arg;
 	json_t *refusals = json_object_get(answer, "refusals");
@@ -98,15 +108,18 @@ static bool here_checked(void *arg, json_t *answer)
 }
 
 const struct step source_check_here = {
-	.begin = check_here,
-	.done = here_checked,
-	.what = "it could not be examined",
+	.begin = check_source,
+	.done = on_source_checked,
+	.what = "cannot inspect the application",
 };
 
-/* ---- and there -------------------------------------------------------------------------------------- */
+/* ---- check for blockers on the target ---- */
 
-/* Its supervisor's hello, with what is to be looked for. As for a dry run: the target makes nothing yet. */
-static bool check_there(void *arg)
+/*
+ * Send the supervisor's hello and the application's requirements. This is a dry run, so the target creates
+ * nothing yet.
+ */
+static bool check_target(void *arg)
 {
 	struct move_source *s = arg;
 	json_t *request = json_pack("{ss sI sb sO? sO? sO?}", "app", s->app, "id", (json_int_t)s->id,
@@ -119,8 +132,11 @@ static bool check_there(void *arg)
 			  MOVE_PEER_MS + move_program_look_ms(s->program));
 }
 
-/* What the target says, in the words of this list: not about this node's pids and fds. */
-static void add_refusal(struct move_source *s, json_t *reason, json_t *path, json_t *remedy)
+/*
+ * Add a blocker reported by the target, prefixed with its name. It has no PID or fd, since those refer to
+ * this node.
+ */
+static void add_target_refusal(struct move_source *s, json_t *reason, json_t *path, json_t *remedy)
 {
 	char text[512];
 
@@ -128,17 +144,18 @@ static void add_refusal(struct move_source *s, json_t *reason, json_t *path, jso
 	json_array_append_new(s->refusals,
 			      json_pack("{s:s s:i s:s s:i s:s}", "reason", text, "fd", -1, "path",
 					json_string_value(path) ?: "", "pid", 0, "remedy",
-					json_string_value(remedy) ?: "see the log of netd there"));
+					json_string_value(remedy)
+						?: "see `journalctl -u netd` on the target node"));
 }
 
-/* What keeps it from being moved at all is one more refusal. */
-static enum step_failure there_refused(void *arg, int status, json_t *error)
+/* If the target rejects the request outright, record that as one more blocker. */
+static enum step_failure on_target_check_failed(void *arg, int status, json_t *error)
 {
 	struct move_source *s = arg;
 
 	if (status < 0)
 		return STEP_FAILS;
-	add_refusal(s, json_object_get(error, "error"), NULL, json_object_get(error, "remedy"));
+	add_target_refusal(s, json_object_get(error, "error"), NULL, json_object_get(error, "remedy"));
 	return STEP_GOES_ON;
 }
 
@@ -157,7 +174,7 @@ static json_t *dry_run_answer(struct move_source *s)
 	return answer;
 }
 
-/* Nothing stood against the first try: it may be over in a moment. */
+/* Fail because of blockers. If an earlier attempt found none, they may be transient, so retry. */
 static void refused(struct move_source *s)
 {
 	if (s->until_ns)
@@ -166,7 +183,7 @@ static void refused(struct move_source *s)
 	move_source_end(s, move_check_error(s->refusals));
 }
 
-static bool there_checked(void *arg, json_t *answer)
+static bool on_target_checked(void *arg, json_t *answer)
 {
 	struct move_source *s = arg;
 	json_t *lost, *r;
@@ -174,18 +191,19 @@ static bool there_checked(void *arg, json_t *answer)
 
 	json_array_foreach(json_object_get(answer, "refusals"), i, r)
 	{
-		add_refusal(s, json_object_get(r, "reason"), json_object_get(r, "path"),
-			    json_object_get(r, "remedy"));
+		add_target_refusal(s, json_object_get(r, "reason"), json_object_get(r, "path"),
+				   json_object_get(r, "remedy"));
 	}
 	if (json_is_true(json_object_get(answer, "streams")))
-		s->streams = json_object_get(s->checked, "parted"); /* also when there is nothing yet */
+		/* true even if the list is still empty */
+		s->streams = json_object_get(s->checked, "parted");
 	else
 		move_parted_refuse(json_object_get(s->checked, "parted"), s->refusals);
 	move_program_answered(s->program, json_object_get(answer, "program"));
 	lost = move_groups_lost(json_object_get(s->checked, "files"), answer);
 	if (lost)
-		add_refusal(s, json_object_get(lost, "reason"), json_object_get(lost, "path"),
-			    json_object_get(lost, "remedy"));
+		add_target_refusal(s, json_object_get(lost, "reason"), json_object_get(lost, "path"),
+				   json_object_get(lost, "remedy"));
 	json_decref(lost);
 	move_conns_choose(&s->conns, s->netd, s->checked, answer, move_source_target(s));
 	if (s->how == MOVE_DRY_RUN)
@@ -193,17 +211,18 @@ static bool there_checked(void *arg, json_t *answer)
 	else if (json_array_size(s->refusals))
 		refused(s);
 	else if (!move_source_has_name(s))
-		move_source_end(s, answer_error("`netctl apps` tells where it is", "it ended meanwhile"));
+		move_source_end(s, answer_error("`netctl apps` shows its current node",
+						"the application exited in the meantime"));
 	return !move_source_over(s);
 }
 
 const struct step source_check_there = {
-	.begin = check_there,
-	.done = there_checked,
-	.failed = there_refused,
+	.begin = check_target,
+	.done = on_target_checked,
+	.failed = on_target_check_failed,
 };
 
-/* ---- the record ----------------------------------------------------------------------------------------- */
+/* ---- write the migration record ---- */
 
 static bool record(void *arg)
 {
@@ -235,24 +254,24 @@ static bool recorded(void *arg, json_t *answer)
 	return true;
 }
 
-static enum step_failure not_recorded(void *arg, int status, json_t *error)
+static enum step_failure on_record_failed(void *arg, int status, json_t *error)
 {
 	struct move_source *s = arg;
 
 	(void)error;
 	if (status == -EEXIST)
-		snprintf(s->why, sizeof(s->why), "it is being moved already");
+		snprintf(s->why, sizeof(s->why), "the application is already being migrated");
 	return STEP_FAILS;
 }
 
 const struct step source_record = {
 	.begin = record,
 	.done = recorded,
-	.failed = not_recorded,
-	.what = "the move could not be recorded",
+	.failed = on_record_failed,
+	.what = "cannot record the migration",
 };
 
-/* ---- a supervisor there waits for the images -------------------------------------------------------- */
+/* ---- start a supervisor on the target ---- */
 
 static bool prepare(void *arg)
 {
@@ -267,7 +286,7 @@ static bool prepare(void *arg)
 	return steps_peer(&s->steps, s->dst, "move-prepare", request, MOVE_PEER_MS);
 }
 
-/* Both supervisors must know of what is to be done: each may be older than netd. */
+/* Use only features that both supervisors support, since either may be older than netd. */
 static bool prepared(void *arg, json_t *answer)
 {
 	struct move_source *s = arg;
@@ -276,7 +295,7 @@ static bool prepared(void *arg, json_t *answer)
 	move_conns_confirm(&s->conns, here->conns && json_is_true(json_object_get(answer, "conns")));
 	s->rounds = here->rounds && json_is_true(json_object_get(answer, "rounds"));
 	s->awaits = json_is_true(json_object_get(answer, "awaits"));
-	/* what opens ports all the time makes processes, too, see move_again.c */
+	/* an application that keeps opening ports probably forks too; see move_again.c */
 	s->alone = s->awaits && s->how != MOVE_STILL && json_is_true(json_object_get(answer, "alone"));
 	s->queues = json_is_true(json_object_get(answer, "queues")) && datapath_embryos(s->netd->datapath);
 	return true;
@@ -284,26 +303,29 @@ static bool prepared(void *arg, json_t *answer)
 
 const struct step source_prepare = {.begin = prepare, .done = prepared};
 
-/* ---- its memory, in rounds --------------------------------------------------------------------------- */
+/* ---- pre-copy ---- */
 
-/* The program has much memory, and the kernel cannot tell what changes: all is sent in the pause. */
+/*
+ * True if pre-copy would be worthwhile but the kernel cannot track dirty pages. All memory is then sent
+ * during the downtime.
+ */
 static bool is_untracked(const struct move_source *s)
 {
 	return !s->tracks && move_enough(s->memory, NULL, 0) == ENOUGH_NOT;
 }
 
-/* For memory this kernel must tell what changed since the last. */
+/* Memory can be pre-copied only if this kernel tracks dirty pages. --data directories always can. */
 static bool rounds(void *arg)
 {
 	struct move_source *s = arg;
 	const struct keeper_said *here = keeper_said(move_source_keeper(s));
 	bool data = here->data && !*here->data_node;
 
-	s->to_undo = true; /* an abort has to undo what is asked from here on */
+	s->to_undo = true; /* from here on an abort must roll back the supervisor's work */
 	if (is_untracked(s))
 		s->sent.end = "untracked";
 	else if (!s->tracks && !data)
-		s->sent.end = move_enough_name(ENOUGH_SMALL); /* there is hardly anything to send before */
+		s->sent.end = move_enough_name(ENOUGH_SMALL); /* there is too little to pre-copy */
 	if ((!s->tracks && !data) || !s->rounds)
 		return false;
 	return move_steps_rounds(s, s->tracks ? s->memory : 0, data);
@@ -322,12 +344,15 @@ static bool rounds_done(void *arg, json_t *answer)
 const struct step source_rounds = {
 	.begin = rounds,
 	.done = rounds_done,
-	.what = "its memory could not be sent",
+	.what = "pre-copy failed",
 };
 
-/* ---- a word to its processes -------------------------------------------------------------------------- */
+/* ---- notify the application's processes ---- */
 
-/* Last before what it takes part in: what it does to get ready still goes the usual way. */
+/*
+ * This runs as late as possible but before the hold, so that the processes can still use the network while
+ * they prepare.
+ */
 static bool notice(void *arg)
 {
 	struct move_source *s = arg;
@@ -340,7 +365,7 @@ static bool notice(void *arg)
 	return steps_keeper(&s->steps, request, ms);
 }
 
-static bool noticed(void *arg, json_t *answer)
+static bool on_notice_reply(void *arg, json_t *answer)
 {
 	struct move_source *s = arg;
 
@@ -348,25 +373,28 @@ static bool noticed(void *arg, json_t *answer)
 	return true;
 }
 
-/* An answer that is missing stops no move. */
-static enum step_failure not_noticed(void *arg, int status, json_t *error)
+/* A missing reply does not abort the migration. */
+static enum step_failure on_notice_failed(void *arg, int status, json_t *error)
 {
 	struct move_source *s = arg;
 
-	log_warn("move of %s: it could not be told: %s", s->app, answer_why(status, error));
+	log_warn("migration of %s: cannot notify the application: %s", s->app, answer_why(status, error));
 	return STEP_GOES_ON;
 }
 
 const struct step source_notice = {
 	.begin = notice,
-	.done = noticed,
-	.failed = not_noticed,
+	.done = on_notice_reply,
+	.failed = on_notice_failed,
 };
 
-/* ---- CRIU, here and there ------------------------------------------------------------------------------- */
+/* ---- start CRIU on both nodes ---- */
 
-/* By the same way as a cancel. Who is to thaw it may be what stands in the way. */
-static void overdue(void *arg, const char *why)
+/*
+ * Timeout handler. Aborts the migration like a cancel. The supervisor must thaw the application but may
+ * itself be stopped, so send it SIGCONT.
+ */
+static void on_pause_timeout(void *arg, const char *why)
 {
 	struct move_source *s = arg;
 	struct keeper *k = move_source_keeper(s);
@@ -376,19 +404,19 @@ static void overdue(void *arg, const char *why)
 	move_source_fail(s, "%s", why);
 }
 
-/* CRIU waits at the point before the freeze. From here on there is a limit. */
+/* Start CRIU, which waits just before the freeze. The pause timeout applies from this step on. */
 static bool ready(void *arg)
 {
 	struct move_source *s = arg;
 	char images[sizeof(MOVE_IMAGE_DIR) + APP_NAME_MAX + 1];
 
 	snprintf(images, sizeof(images), MOVE_IMAGE_DIR "/%s", s->app);
-	s->pause = pause_begin(s->netd, s->app, PAUSE_NONE, images, overdue, s);
+	s->pause = pause_begin(s->netd, s->app, PAUSE_NONE, images, on_pause_timeout, s);
 	pause_until(s->pause, 0, "CRIU is ready");
 	return steps_keeper(&s->steps, move_source_images(s, "ready"), MOVE_BULK_MS);
 }
 
-static bool is_ready(void *arg, json_t *answer)
+static bool on_criu_ready(void *arg, json_t *answer)
 {
 	struct move_source *s = arg;
 
@@ -399,8 +427,8 @@ static bool is_ready(void *arg, json_t *answer)
 
 const struct step source_ready = {
 	.begin = ready,
-	.done = is_ready,
-	.what = "it cannot be frozen",
+	.done = on_criu_ready,
+	.what = "cannot prepare the dump",
 };
 
 static bool stream(void *arg)
@@ -413,9 +441,9 @@ static bool stream(void *arg)
 					   (json_int_t)s->memory, "pipes", s->awaits ? s->pipes : NULL));
 }
 
-const struct step source_stream = {.begin = stream, .what = "no stream to the target"};
+const struct step source_stream = {.begin = stream, .what = "cannot open a stream to the target node"};
 
-/* CRIU there starts with the stream; it has the time to get ready. */
+/* Opening the stream starts CRIU on the target. Give it time to get ready. */
 static bool await(void *arg)
 {
 	struct move_source *s = arg;
@@ -426,18 +454,18 @@ static bool await(void *arg)
 			  json_pack("{ss sI}", "app", s->app, "id", (json_int_t)s->id), MOVE_AWAIT_MS);
 }
 
-static enum step_failure not_awaited(void *arg, int status, json_t *error)
+static enum step_failure on_await_failed(void *arg, int status, json_t *error)
 {
 	(void)arg;
 	(void)error;
-	return status == -ETIMEDOUT ? STEP_GOES_ON : STEP_FAILS; /* the pause is longer, no more */
+	return status == -ETIMEDOUT ? STEP_GOES_ON : STEP_FAILS; /* a timeout only lengthens the downtime */
 }
 
-const struct step source_await = {.begin = await, .failed = not_awaited};
+const struct step source_await = {.begin = await, .failed = on_await_failed};
 
-/* ---- the begin -------------------------------------------------------------------------------------------- */
+/* ---- entry points ---- */
 
-/* Why this move cannot even be tried; NULL: it can. */
+/* Returns an error if this migration cannot be attempted at all, otherwise NULL. */
 static json_t *refuse_start(struct netd *n, const char *app, uint32_t dst)
 {
 	uint32_t self = member_self(n->member);
@@ -446,30 +474,33 @@ static json_t *refuse_start(struct netd *n, const char *app, uint32_t dst)
 	json_t *busy;
 
 	if (!objects_app(&n->sets, app, &v, NULL) || v.node != self)
-		return answer_error("`netctl apps` tells where it is", "it does not run here any more");
+		return answer_error("`netctl apps` shows its current node",
+				    "the application is no longer running on this node");
 	if (dst == self)
-		return answer_error("`netctl nodes` lists the others", "it runs on %s already",
-				    member_name(n->member, dst));
+		return answer_error("`netctl nodes` lists the other nodes",
+				    "the application is already running on %s", member_name(n->member, dst));
 	if (!member_alive(n->member, dst))
-		return answer_error("`netctl nodes` lists those that are up", "%s is not up",
+		return answer_error("`netctl nodes` shows which nodes are up", "%s is not up",
 				    member_name(n->member, dst));
 	if (move_source_find(n, app) || kddm_find(n->sets.moves, app, strlen(app))) {
-		busy = answer_error("`netctl moves` tells how far it is", "it is being moved already");
-		/* For a drain: not for long, whatever the target. */
+		busy = answer_error("`netctl moves` shows the progress",
+				    "the application is already being migrated");
+		/* Tells a drain that the refusal is temporary and does not depend on the target. */
 		json_object_set_new(busy, "busy", json_true());
 		return busy;
 	}
 	if (claims_group_rival(n->claims, app, dst, &rival))
-		return answer_error("name a node that does not serve the port, or end one of the two",
-				    "%s serves port %u on %s already", rival.name, rival.port,
-				    member_name(n->member, dst));
+		return answer_error(
+			"choose a node that does not serve the port, or stop one of the two backends",
+			"%s already serves port %u on %s", rival.name, rival.port,
+			member_name(n->member, dst));
 	if (v.state != APP_RUNNING)
-		return answer_error("try again when it runs", "it is still starting");
+		return answer_error("try again when it is running", "the application is still starting");
 	if (v.flags & APP_FROZEN)
-		return answer_error("`netctl thaw` it first", "it is frozen");
+		return answer_error("run `netctl thaw` first", "the application is frozen");
 	if (!underway_is(n, app, UNDERWAY_CHECKPOINT))
 		return NULL;
-	busy = answer_error("wait for its end", "a checkpoint of it is being made");
+	busy = answer_error("wait for the checkpoint to finish", "the application is being checkpointed");
 	json_object_set_new(busy, "busy", json_true());
 	return busy;
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * `netctl cancel`: the source gives its move up, like one that failed. As long as the target has not taken the application by the
- * record, that is: so the answer is where it is in the end.
+ * `netctl cancel`: the source aborts the migration as if it had failed. This is possible only until the
+ * switchover is committed, so the reply says where the application ended up.
  */
 #include <string.h>
 
@@ -15,9 +15,11 @@ static json_t *cancel_outcome(struct netd *n, const char *app, bool changed)
 	struct app_value v;
 
 	if (!objects_app(&n->sets, app, &v, NULL))
-		return answer_error("`netctl apps` lists what runs", "it ended");
+		return answer_error("`netctl apps` lists the running applications",
+				    "the application has exited");
 	if (v.node != self)
-		return answer_error("`netctl migrate` moves it back", "too late: it is on %s",
+		return answer_error("use `netctl migrate` to migrate it back",
+				    "too late: the application is already on %s",
 				    member_name(n->member, v.node));
 	return json_pack("{ss ss sb}", "app", app, "node", member_name(n->member, self), "changed", changed);
 }
@@ -48,11 +50,11 @@ static void peer_cancel(void *arg, uint32_t from, json_t *request, struct peer_c
 
 		peer_call_answer(call, cancel_outcome(n, app, waited));
 	} else if (s->cancel) {
-		peer_call_answer(call,
-				 answer_error("wait for its end", "its move is being given up already"));
+		peer_call_answer(call, answer_error("wait for the cancellation to finish",
+						    "the migration is already being cancelled"));
 	} else {
 		s->cancel = call;
-		move_source_fail(s, "its move was cancelled");
+		move_source_fail(s, "the migration was cancelled");
 	}
 }
 
@@ -65,7 +67,7 @@ static void ctl_cancel(void *arg, struct ctl_request *r, json_t *args)
 	struct app_value v;
 
 	if (bad || !app) {
-		ctl_fail(r, CTL_USAGE, "usage: netctl cancel APP", "the move of what?");
+		ctl_fail(r, CTL_USAGE, "usage: netctl cancel APP", "no application was specified");
 		return;
 	}
 	if (strlen(app) >= APP_NAME_MAX || !objects_app(&n->sets, app, &v, NULL)) {

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See move_check.h. A program has looked at its processor once, when it started, and goes on by that. */
+/*
+ * Checks that this node can run an incoming application: CPU features, addresses, users and directories.
+ * CPU features matter because programs detect them only once, at startup.
+ */
 #include "move_check.h"
 
 #include <arpa/inet.h>
@@ -25,9 +28,10 @@
 #include "userland/lib/keeper.h"
 
 #define REFUSALS_MAX 64
-#define CHECKS_MAX   8 /* at a time: a file system may hang, and the loop's workers write the log, too */
+/* concurrent checks; a file system may hang, and the same thread pool writes the Raft log */
+#define CHECKS_MAX 8
 
-static int checks; /* under way; loop thread */
+static int checks; /* checks in progress; event loop thread only */
 
 void move_refuse(json_t *list, const char *path, const char *remedy, const char *reason)
 {
@@ -36,7 +40,7 @@ void move_refuse(json_t *list, const char *path, const char *remedy, const char 
 						      "path", path, "pid", 0, "remedy", remedy));
 }
 
-/* ---- processor ---------------------------------------------------------------------------- */
+/* ---- CPU ---- */
 
 static void check_cpu(json_t *refusals, json_t *wanted)
 {
@@ -57,9 +61,10 @@ static void check_cpu(json_t *refusals, json_t *wanted)
 	json_decref(have);
 	if (!*missing)
 		return;
-	snprintf(reason, sizeof(reason), "its processor lacks what the program may use: %s", missing);
-	move_refuse(refusals, "", "move it to a node with the same processor, or start it on this one",
-		    reason);
+	snprintf(reason, sizeof(reason), "the target's CPU lacks features that the application may use: %s",
+		 missing);
+	move_refuse(refusals, "",
+		    "migrate it to a node with the same CPU model, or start it on the target node", reason);
 }
 
 /* ---- addresses, users --------------------------------------------------------------------------- */
@@ -70,11 +75,12 @@ static void check_interface(json_t *refusals, const char *name, json_t *on)
 
 	if (reason)
 		move_refuse(refusals, name,
-			    "let it join on the interface of the cluster's address, or name one so there",
+			    "have it join the group on the VIP's interface, or create an interface with this "
+			    "name on the target node",
 			    reason);
 }
 
-/* A socket that has another node's address cannot be made here. */
+/* A socket bound to another node's address cannot be recreated on this node. */
 static void check_address(json_t *refusals, const char *text)
 {
 	struct sockaddr_in in = {.sin_family = AF_INET};
@@ -89,12 +95,16 @@ static void check_address(json_t *refusals, const char *text)
 	    errno == EADDRNOTAVAIL)
 		move_refuse(
 			refusals, text,
-			"use the cluster's address, which it takes along, for what it listens on, for its "
-			"clients and (no --source node) for its own calls",
-			"it has a socket with this address, which is not there");
+			"use the VIP, which migrates with the application, for its listeners, its clients "
+			"and its outgoing connections (no --source node)",
+			"the application has a socket with this address, which the target node does not "
+			"have");
 }
 
-/* What it sends datagrams to on the loopback is another program on each node. */
+/*
+ * A loopback service that the application sends datagrams to is a separate program on each node, so it must
+ * run here too.
+ */
 static void check_service(json_t *refusals, const char *where, json_t *service)
 {
 	const char *taker = json_string_value(json_object_get(service, "taker"));
@@ -102,12 +112,14 @@ static void check_service(json_t *refusals, const char *where, json_t *service)
 
 	if (service_taken(where))
 		return;
-	snprintf(reason, sizeof(reason), "it sends datagrams there, to %.80s, and nobody takes them here",
+	snprintf(reason, sizeof(reason),
+		 "the application sends datagrams to %.80s at this address, but nothing receives them "
+		 "on the target node",
 		 taker ?: "a program");
-	move_refuse(refusals, where, "start the same service on that node", reason);
+	move_refuse(refusals, where, "start the same service on the target node", reason);
 }
 
-/* Processes and files have the number of their user, not the name. */
+/* Processes and files store the UID, not the user name, so the UID must match. */
 static void check_user(json_t *refusals, const char *name, json_t *user)
 {
 	json_int_t uid = json_integer_value(json_object_get(user, "uid"));
@@ -117,14 +129,17 @@ static void check_user(json_t *refusals, const char *name, json_t *user)
 	if (getpwnam_r(name, &pw, buf, sizeof(buf), &there) || !there || pw.pw_uid == (uid_t)uid)
 		return;
 	snprintf(reason, sizeof(reason),
-		 "user %.64s is number %u there, not %lld: its files would not be its own", name, pw.pw_uid,
-		 (long long)uid);
-	move_refuse(refusals, "", "give it the same number on all nodes: usermod -u, then chown what it has",
+		 "user %.64s has UID %u on the target node, not %lld, so it would not own its files", name,
+		 pw.pw_uid, (long long)uid);
+	move_refuse(refusals, "", "give the user the same UID on all nodes: usermod -u, then chown its files",
 		    reason);
 }
 
-/* One whose working directory that is: databases have theirs so. 0: nobody. */
-static pid_t works_in(const struct stat *dir)
+/*
+ * Returns a process whose working directory is `dir`, or 0. Databases typically use their data directory
+ * that way.
+ */
+static pid_t process_with_cwd(const struct stat *dir)
 {
 	DIR *d = opendir("/proc");
 	char cwd[32 + NAME_MAX];
@@ -143,8 +158,11 @@ static pid_t works_in(const struct stat *dir)
 	return pid;
 }
 
-/* It is put together beside its place; what is missing on the way is made. A file system without blocks has no limit. */
-static void check_room(json_t *refusals, const char *dir)
+/*
+ * Check that the directory can be created. The copy is assembled next to its final location, and missing
+ * parents are created. A file system that reports no blocks has no size limit.
+ */
+static void check_creatable(json_t *refusals, const char *dir)
 {
 	char above[PATH_MAX], *slash;
 	struct statvfs vfs = {};
@@ -154,7 +172,7 @@ static void check_room(json_t *refusals, const char *dir)
 	snprintf(above, sizeof(above), "%s", dir);
 	do {
 		slash = strrchr(above, '/');
-		slash[slash == above] = '\0'; /* of "/" that stays */
+		slash[slash == above] = '\0'; /* keep the leading "/" */
 		err = stat(above, &st) < 0 ? errno : 0;
 	} while (err && slash != above);
 	if (!err && !S_ISDIR(st.st_mode))
@@ -165,49 +183,54 @@ static void check_room(json_t *refusals, const char *dir)
 		err = ENOSPC;
 	if (err)
 		move_refuse(refusals, above,
-			    err == ENOSPC  ? "free space there"
-			    : err == EROFS ? "mount it writable there"
+			    err == ENOSPC  ? "free some space on the target node"
+			    : err == EROFS ? "mount it read-write on the target node"
 					   : "make it a directory that root can write to",
 			    strerror(err));
 }
 
-/* What comes is exchanged with what is there. */
+/* The incoming directory replaces the existing one, which must therefore be unused. */
 void move_check_data(json_t *refusals, const char *dir, const char *app, bool there)
 {
 	char reason[128 + NAME_MAX], other[NAME_MAX + 1];
 	struct statx sx;
 	struct stat st;
-	pid_t pid = lstat(dir, &st) == 0 && S_ISDIR(st.st_mode) ? works_in(&st) : 0;
+	pid_t pid = lstat(dir, &st) == 0 && S_ISDIR(st.st_mode) ? process_with_cwd(&st) : 0;
 
 	if (data_dirs_taken(dir, app, other)) {
-		snprintf(reason, sizeof(reason),
-			 "application %s works with this directory, or with a part of it", other);
-		move_refuse(refusals, dir, "start one of them with another --data", reason);
+		snprintf(reason, sizeof(reason), "application %s uses this directory, or a part of it",
+			 other);
+		move_refuse(refusals, dir, "start one of the two with a different --data directory", reason);
 	} else if (pid) {
-		snprintf(reason, sizeof(reason), "a program works in this directory: process %d", (int)pid);
-		move_refuse(refusals, dir,
-			    "end it, or let it work elsewhere: the application needs it for itself", reason);
+		snprintf(reason, sizeof(reason), "this is the working directory of process %d", (int)pid);
+		move_refuse(
+			refusals, dir,
+			"stop that process or give it another directory: the application needs exclusive use",
+			reason);
 	}
 	if (there) {
 		if (lstat(dir, &st) < 0 || !S_ISDIR(st.st_mode))
-			move_refuse(refusals, dir,
-				    "`ls -l` there tells where it went next; start it on that node",
-				    "the directory is not there");
+			move_refuse(
+				refusals, dir,
+				"`ls -l` on that node shows where the directory was migrated to; start the "
+				"application there",
+				"the directory does not exist on the target node");
 		else if (lgetxattr(dir, DATA_UNSETTLED, NULL, 0) >= 0)
 			move_refuse(refusals, dir, DATA_UNSETTLED_REMEDY, DATA_UNSETTLED_REASON);
 		return;
 	}
-	check_room(refusals, dir);
+	check_creatable(refusals, dir);
 	if (statx(AT_FDCWD, dir, AT_SYMLINK_NOFOLLOW, STATX_TYPE, &sx) == 0 &&
 	    (sx.stx_attributes & STATX_ATTR_MOUNT_ROOT))
 		move_refuse(refusals, dir,
-			    "unmount it there, or start the application with --data for a directory below it",
-			    "a directory that goes along is a mount point there, which cannot be replaced");
+			    "unmount it on the target node, or start the application with --data for a "
+			    "subdirectory",
+			    "a --data directory is a mount point on the target node and cannot be replaced");
 }
 
 struct check_job {
 	uv_work_t work;
-	json_t *cpu, *files, *data, *program, *there, *refusals; /* ours alone, for the other thread */
+	json_t *cpu, *files, *data, *program, *there, *refusals; /* private copies for the worker thread */
 	char app[APP_NAME_MAX];
 	bool data_there;
 	move_check_fn *done;
@@ -242,7 +265,7 @@ static void check_work(uv_work_t *work)
 		move_check_data(job->refusals, json_string_value(dir), job->app, job->data_there);
 }
 
-static void check_worked(uv_work_t *work, int status)
+static void on_check_done(uv_work_t *work, int status)
 {
 	struct check_job *job = work->data;
 
@@ -299,19 +322,20 @@ void move_check(struct netd *n, const struct move_needs *needs, move_check_fn *d
 		snprintf(job->app, sizeof(job->app), "%s",
 			 json_string_value(json_object_get(needs->desc, "name")) ?: "");
 		job->refusals = json_array();
-		if (uv_queue_work(n->loop, &job->work, check_work, check_worked) == 0)
+		if (uv_queue_work(n->loop, &job->work, check_work, on_check_done) == 0)
 			return;
-		check_worked(&job->work, 0);
+		on_check_done(&job->work, 0);
 		return;
 	}
 	busy = json_array();
-	move_refuse(busy, "", "try again; when that does not help, look there for a file system that hangs",
-		    "too many checks are under way there");
+	move_refuse(busy, "",
+		    "try again; if that does not help, check the target node for a hung file system",
+		    "too many checks are in progress on the target node");
 	done(arg, busy, NULL);
 	json_decref(busy);
 }
 
-/* ---- as one error ------------------------------------------------------------------------------- */
+/* ---- combining refusals into one error ---- */
 
 json_t *move_check_error(json_t *refusals)
 {
@@ -329,8 +353,8 @@ json_t *move_check_error(json_t *refusals)
 		snprintf(what, sizeof(what), "%s: ", path);
 	if (more)
 		snprintf(rest, sizeof(rest), " (and %zu more: --dry-run lists them)", more);
-	r = answer_error(json_string_value(json_object_get(r, "remedy")), "cannot be moved: %.300s%s%s", what,
-			 reason, rest);
+	r = answer_error(json_string_value(json_object_get(r, "remedy")), "cannot be migrated: %.300s%s%s",
+			 what, reason, rest);
 	json_object_set(r, "refusals", refusals);
 	return r;
 }

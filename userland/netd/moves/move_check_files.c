@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * What has the names of a program's files on this node, where it is to go: the same files, none where they can be made, or another's, of
- * which nothing is ever replaced. See ckpt_files() for what is known of them.
+ * Checks the paths that an incoming application uses. On this node, each path must refer to the same file,
+ * or be free so that the file can be created. Another program's file is never replaced. ckpt_files()
+ * describes the input.
  */
 #include <dirent.h>
 #include <errno.h>
@@ -23,28 +24,31 @@
 #include "userland/lib/streams.h"
 #include "userland/lib/unix_name.h"
 
-#define OWN_DIRECTORY \
-	"it writes to it: have it do that in a directory of its own, and name that with ssi-run --data"
+#define OWN_DIRECTORY "the application writes to this file: have it use a directory of its own, and pass "
+"that to ssi-run --data"
 
-static void dir_of(const char *path, char dir[PATH_MAX])
+	static void
+	dir_of(const char *path, char dir[PATH_MAX])
 {
 	snprintf(dir, PATH_MAX, "%.*s", (int)(strrchr(path, '/') - path) ?: 1, path);
 }
 
-/* What root removes by this name must be what has it: a user's link may be on the way. */
+/* Suggest `rm` only if it is safe: a user's symlink in the path could make root remove a different file. */
 static void remedy_remove(const char *path, char *remedy, size_t size)
 {
 	const char *last;
 	_close_ int above = safe_path_above(path, &last, false);
 
 	if (above < 0)
-		snprintf(remedy, size,
-			 "a user's link is on the way there: look at that before you remove anything");
+		snprintf(
+			remedy, size,
+			"the path contains a user's symlink on the target node: inspect it before you remove "
+			"anything");
 	else
-		snprintf(remedy, size, "`rm %s` there, if nobody needs it", path);
+		snprintf(remedy, size, "run `rm %s` on the target node if the file is not needed", path);
 }
 
-/* What is missing is made, where its directory is, or is made, too. */
+/* True if the restore can create this missing file: its directory exists or is created too. */
 static bool can_be_made(json_t *files, const char *path, json_t *file)
 {
 	char dir[PATH_MAX];
@@ -55,7 +59,10 @@ static bool can_be_made(json_t *files, const char *path, json_t *file)
 	       (stat(dir, &st) == 0 || json_object_get(json_object_get(files, dir), "log"));
 }
 
-/* Would it help to start it with --data for that directory? What that one would meet is looked at before it is said. */
+/*
+ * Build the remedy for a file that the application writes. Suggest --data for its directory only after
+ * checking that this would work.
+ */
 static void remedy_written(const char *path, json_t *file, char *remedy, size_t size)
 {
 	const char *known = json_string_value(json_object_get(file, "remedy"));
@@ -68,13 +75,15 @@ static void remedy_written(const char *path, json_t *file, char *remedy, size_t 
 	if (known || data_dirs_shared(dir) || json_array_size(against))
 		snprintf(remedy, size, "%s", known ?: OWN_DIRECTORY);
 	else
-		snprintf(remedy, size,
-			 "it writes to it: start it with `ssi-run --data %s`, or let the nodes share that",
-			 dir);
+		snprintf(
+			remedy, size,
+			"the application writes to this file: start it with `ssi-run --data %s`, or put that "
+			"directory on shared storage",
+			dir);
 	json_decref(against);
 }
 
-/* Nobody asks for permission when it is opened there. */
+/* CRIU opens the file as root, without a permission check, so the owner must match. */
 static void check_owner(json_t *refusals, const char *path, json_t *file, const struct stat *st)
 {
 	bool own = json_is_true(json_object_get(file, "own")),
@@ -86,19 +95,21 @@ static void check_owner(json_t *refusals, const char *path, json_t *file, const 
 	    owner_fits(st, (uid_t)uid, (gid_t)gid, grows) ||
 	    (own && owner_fits(st, (uid_t)uid, OWNER_ITSELF, grows)))
 		return;
-	snprintf(reason, sizeof(reason), "a file that it uses is another user's there: %u:%u, not %u:%u",
-		 st->st_uid, st->st_gid, (uid_t)uid, (gid_t)gid);
+	snprintf(reason, sizeof(reason),
+		 "the file has a different owner on the target node: %u:%u, not %u:%u", st->st_uid,
+		 st->st_gid, (uid_t)uid, (gid_t)gid);
 	move_refuse(refusals, path,
-		    "`chown` it when it is the same; else put it where the nodes have none of the same name, "
-		    "or name its directory with ssi-run --data",
+		    "`chown` it if it is the same file; otherwise use a path that does not exist on the "
+		    "other nodes, or pass its directory to ssi-run --data",
 		    reason);
 }
 
 /*
- * What a program writes is here when the nodes share it: then it may have grown while we look. Or it was copied since. One that
- * is older, or another, has nothing of what the program knows to be there.
+ * Check that a file that the application writes is the same on this node. On shared storage it has the same
+ * inode and may have been written since. A copy must have the same mtime. An older or unrelated file would
+ * lack data that the application expects.
  */
-static bool is_same(json_t *file, const struct stat *st)
+static bool is_same_file(json_t *file, const struct stat *st)
 {
 	json_int_t inode = json_integer_value(json_object_get(file, "inode"));
 	json_int_t written = json_integer_value(json_object_get(file, "written"));
@@ -107,7 +118,7 @@ static bool is_same(json_t *file, const struct stat *st)
 	return inode == (json_int_t)st->st_ino ? here >= written : here == written || !written;
 }
 
-/* A PID file or a lock: is it the same, or left here by a program that has ended? */
+/* True if a PID file or lock file has the same content, or was left behind by a program that has exited. */
 static bool mark_is_free(const char *path, const char *text)
 {
 	_close_ int fd = open(path, O_RDWR | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
@@ -117,8 +128,9 @@ static bool mark_is_free(const char *path, const char *text)
 }
 
 /*
- * The program made it for itself, and takes it along: who has that name here keeps it. One with the number of
- * its process for a name gets another (see ckpt/belong_make.c).
+ * True if a runtime file, which migrates with the application, conflicts with an existing file here. The
+ * existing file is never replaced. A file named after a PID gets a new name instead (see
+ * ckpt/belong_make.c).
  */
 static bool is_taken(const char *path, json_t *file)
 {
@@ -130,8 +142,11 @@ static bool is_taken(const char *path, json_t *file)
 	return text && !mark_is_free(path, text);
 }
 
-/* It is started again, and this is the very file that it had made here: it gets what was in there (take_over() in ckpt/belong_make.c). */
-static bool is_its_own(const char *path, json_t *file, const struct stat *st)
+/*
+ * True if a checkpoint is being restored and this is the very file that the application created here. The
+ * restore then rewrites its content (see ckpt/belong_make.c).
+ */
+static bool is_own_runtime_file(const char *path, json_t *file, const struct stat *st)
 {
 	uint64_t inode = (uint64_t)json_integer_value(json_object_get(file, "inode"));
 	struct made_mark m;
@@ -148,31 +163,34 @@ static void check_locks(json_t *refusals, const char *path, json_t *file)
 		move_refuse(refusals, path, remedy, reason);
 }
 
-static void check_there(json_t *refusals, const char *path, json_t *file, const struct stat *st)
+static void check_existing_file(json_t *refusals, const char *path, json_t *file, const struct stat *st)
 {
 	json_int_t size = json_integer_value(json_object_get(file, "size"));
 	bool grows = json_is_true(json_object_get(file, "grows"));
-	char reason[160], remedy[PATH_MAX + 160] =
-				  "install the same packages on both nodes; what it writes "
-				  "itself: share it, or name its directory with ssi-run --data";
+	char reason[160],
+		remedy[PATH_MAX + 160] =
+			"install the same packages on both nodes; put files that the application writes on "
+			"shared storage, or pass their directory to ssi-run --data";
 
 	if (grows)
 		remedy_written(path, file, remedy, sizeof(remedy));
 	if (size < 0 ? !S_ISDIR(st->st_mode) : !S_ISREG(st->st_mode)) {
-		move_refuse(refusals, path, remedy, "what it uses is another kind of file there");
-	} else if (is_its_own(path, file, st)) {
+		move_refuse(refusals, path, remedy, "the file has a different type on the target node");
+	} else if (is_own_runtime_file(path, file, st)) {
 		check_locks(refusals, path, file);
 	} else if (size >= 0 && is_taken(path, file)) {
 		remedy_remove(path, remedy, sizeof(remedy));
-		move_refuse(refusals, path, remedy, "another program's file has this name there");
+		move_refuse(refusals, path, remedy,
+			    "another program's file has this name on the target node");
 	} else if (json_is_true(json_object_get(json_object_get(file, "made"), "numbered"))) {
 		return;
 	} else if (size >= 0 && (grows ? st->st_size < size : st->st_size != size)) {
-		snprintf(reason, sizeof(reason), "a file that it uses is another there: %lld bytes, not %lld",
+		snprintf(reason, sizeof(reason), "the file differs on the target node: %lld bytes, not %lld",
 			 (long long)st->st_size, (long long)size);
 		move_refuse(refusals, path, remedy, reason);
-	} else if (grows && size > 0 && !is_same(file, st)) {
-		move_refuse(refusals, path, remedy, "a file that it writes is another there");
+	} else if (grows && size > 0 && !is_same_file(file, st)) {
+		move_refuse(refusals, path, remedy,
+			    "a file that the application writes differs on the target node");
 	} else {
 		check_owner(refusals, path, file, st);
 		check_locks(refusals, path, file);
@@ -181,30 +199,32 @@ static void check_there(json_t *refusals, const char *path, json_t *file, const 
 
 static void check_file(json_t *refusals, json_t *files, const char *path, json_t *file)
 {
-	char reason[160], remedy[PATH_MAX + 160] =
-				  "install the same packages on both nodes; what it writes "
-				  "itself: share it, or name its directory with ssi-run --data";
+	char reason[160],
+		remedy[PATH_MAX + 160] =
+			"install the same packages on both nodes; put files that the application writes on "
+			"shared storage, or pass their directory to ssi-run --data";
 	struct statx fresh;
 	struct stat st;
 	int err;
 
-	/* what a client of NFS remembers may be older than what the program wrote */
+	/* refresh the NFS attribute cache, which may predate the application's writes */
 	statx(AT_FDCWD, path, AT_STATX_FORCE_SYNC, STATX_BASIC_STATS, &fresh);
 	err = stat(path, &st) < 0 ? errno : 0;
 	if (!err) {
-		check_there(refusals, path, file, &st);
+		check_existing_file(refusals, path, file, &st);
 	} else if (err != ENOENT || !can_be_made(files, path, file)) {
 		if (json_is_true(json_object_get(file, "grows")))
 			remedy_written(path, file, remedy, sizeof(remedy));
-		snprintf(reason, sizeof(reason), "a file that it uses is not there: %s", strerror(err));
+		snprintf(reason, sizeof(reason),
+			 "a file that the application uses is missing on the target node: %s", strerror(err));
 		move_refuse(refusals, path, remedy, reason);
 	}
 }
 
 /* ---- named pipes and sockets ------------------------------------------------------------------------ */
 
-/* A process that has this open, 0: none. */
-static pid_t user_of(const struct stat *wanted)
+/* Returns a process that has this file open, or 0. */
+static pid_t process_using(const struct stat *wanted)
 {
 	DIR *d = opendir("/proc"), *fds;
 	char path[32 + NAME_MAX];
@@ -236,28 +256,36 @@ static void check_pipe(json_t *refusals, json_t *files, const char *path, json_t
 	if (lstat(path, &st) < 0 && can_be_made(files, path, pipe))
 		return;
 	if (stat(path, &st) < 0 || !S_ISFIFO(st.st_mode)) {
-		snprintf(remedy, sizeof(remedy), "make it: mkfifo %s", path);
-		move_refuse(refusals, path, remedy, "a named pipe that it uses is not there");
+		snprintf(remedy, sizeof(remedy), "create it: mkfifo %s", path);
+		move_refuse(refusals, path, remedy,
+			    "a named pipe that the application uses is missing on the target node");
 		return;
 	}
-	pid = user_of(&st);
-	snprintf(reason, sizeof(reason), "another program uses this named pipe there: process %d", (int)pid);
+	pid = process_using(&st);
+	snprintf(reason, sizeof(reason), "process %d on the target node uses this named pipe", (int)pid);
 	if (pid)
-		move_refuse(refusals, path, "end that one, or let one of them use another", reason);
+		move_refuse(refusals, path, "stop that process, or have one of the two use another pipe",
+			    reason);
 	else
 		check_owner(refusals, path, pipe, &st);
 }
 
-/* The directory that a socket of this user is in, as CRIU's helpers will find it (ckpt/places.c); or -errno. */
-static int open_above(const char *path, const char **last, uid_t uid)
+/*
+ * Open the parent directory of a socket owned by `uid`, resolving the path as CRIU's helpers do
+ * (ckpt/places.c). Returns an fd or -errno.
+ */
+static int open_parent(const char *path, const char **last, uid_t uid)
 {
 	int fd = safe_path_above(path, last, false);
 
 	return fd == -ELOOP ? safe_path_above_of(path, last, uid) : fd;
 }
 
-/* Its own, which stayed here when it left. */
-static bool is_held(const char *app, int above, const char *last)
+/*
+ * True if this is the application's own socket, which ssi-streams kept on this node when the application
+ * left.
+ */
+static bool is_proxied_socket(const char *app, int above, const char *last)
 {
 	char link[64], path[PATH_MAX];
 	struct streams_name name;
@@ -271,32 +299,37 @@ static bool is_held(const char *app, int above, const char *last)
 	return streams_name(&name, path, (size_t)n) && streams_holds(app, 0, &name);
 }
 
-/* What comes would take its place. One that is left of an earlier stay is in nobody's way. */
+/*
+ * The restored socket replaces whatever has this path. That is acceptable only for a stale socket, such as
+ * one from an earlier stay on this node.
+ */
 static void check_socket(json_t *refusals, const char *app, const char *path, json_t *socket)
 {
 	uid_t uid = (uid_t)json_integer_value(json_object_get(socket, "uid"));
 	char remedy[PATH_MAX + 64];
 	const char *last;
-	_close_ int above = open_above(path, &last, uid);
+	_close_ int above = open_parent(path, &last, uid);
 	struct stat st;
 
 	if (above == -ELOOP)
-		move_refuse(refusals, path, "remove the link there, or let it listen elsewhere",
-			    "a user's link is on the way to where it listens");
+		move_refuse(refusals, path,
+			    "remove the symlink on the target node, or have the application listen elsewhere",
+			    "the path of the application's socket contains a user's symlink");
 	if (above < 0 || fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) < 0)
 		return;
 	remedy_remove(path, remedy, sizeof(remedy));
 	if (!S_ISSOCK(st.st_mode))
 		move_refuse(refusals, path, remedy,
-			    "it has a socket there, and something else has this name");
-	else if (unix_name_taken(above, last) && !is_held(app, above, last))
-		move_refuse(refusals, path, "end that one, or let one of them listen elsewhere",
-			    "another program has its socket there");
+			    "the path of the application's socket is taken by a file that is not a socket");
+	else if (unix_name_taken(above, last) && !is_proxied_socket(app, above, last))
+		move_refuse(refusals, path, "stop that program, or have one of the two listen elsewhere",
+			    "another program's socket has this name on the target node");
 	else if (st.st_uid != uid)
-		move_refuse(refusals, path, remedy, "another user's socket was left there");
+		move_refuse(refusals, path, remedy,
+			    "another user's stale socket has this name on the target node");
 }
 
-/* key: a digit for its type, and the bytes of the name */
+/* `key` is one digit for the socket type, followed by the name in hex. */
 static void check_abstract(json_t *refusals, const char *app, const char *key, json_t *socket)
 {
 	const char *hex = key + !!*key;
@@ -311,8 +344,8 @@ static void check_abstract(json_t *refusals, const char *app, const char *key, j
 	if (unix_abstract_taken(*key - '0', name, n) &&
 	    !(streams_name(&held, text, n + 1) && streams_holds(app, 0, &held)))
 		move_refuse(refusals, json_string_value(json_object_get(socket, "name")) ?: "@",
-			    "end that one, or let one of them listen elsewhere",
-			    "another program has its socket there");
+			    "stop that program, or have one of the two listen elsewhere",
+			    "another program's socket has this name on the target node");
 }
 
 void move_check_file(json_t *refusals, json_t *files, const char *app, const char *key, json_t *file)

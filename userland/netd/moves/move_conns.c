@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
+/* Chooses between ssi_core and CRIU for migrating TCP connections. */
 #include "move_conns.h"
 
 #include <stdio.h>
@@ -22,19 +23,22 @@ void move_conns_choose(struct move_conns *c, const struct netd *n, json_t *here,
 {
 	json_int_t writes = json_integer_value(json_object_get(here, "conns"));
 	json_int_t reads = json_integer_value(json_object_get(there, "conns"));
-	const char *why = json_string_value(json_object_get(here, "conns_why")) ?: "its supervisor is older";
+	const char *why = json_string_value(json_object_get(here, "conns_why"))
+				  ?: "the supervisor is from an older release";
 
 	c->apart = writes && writes == reads && !switched_off(n);
 	if (c->apart)
 		c->why[0] = '\0';
 	else if (switched_off(n))
-		snprintf(c->why, sizeof(c->why), "netd.conf says so");
+		snprintf(c->why, sizeof(c->why), "netd.conf selects CRIU");
 	else if (!writes)
 		snprintf(c->why, sizeof(c->why), "%s", why);
 	else if (!reads)
-		snprintf(c->why, sizeof(c->why), "%s has no module ssi_core, or is not to use it", node);
+		snprintf(c->why, sizeof(c->why),
+			 "%s does not have the ssi_core module, or is configured not to use it", node);
 	else
-		snprintf(c->why, sizeof(c->why), "the module ssi_core on %s is of another release", node);
+		snprintf(c->why, sizeof(c->why), "the ssi_core module on %s is from a different release",
+			 node);
 }
 
 void move_conns_confirm(struct move_conns *c, bool both)
@@ -42,7 +46,7 @@ void move_conns_confirm(struct move_conns *c, bool both)
 	if (!c->apart || both)
 		return;
 	c->apart = false;
-	snprintf(c->why, sizeof(c->why), "a supervisor of it is older");
+	snprintf(c->why, sizeof(c->why), "one of the supervisors is from an older release");
 }
 
 void move_conns_show(const struct move_conns *c, json_t *o)

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* How the TCP connections of a move go: by ssi_core, when all who take part can do that, else by CRIU. */
+/*
+ * Chooses how TCP connections are migrated: by ssi_core if both nodes and both supervisors support it,
+ * otherwise by CRIU.
+ */
 #ifndef SSI_MOVE_CONNS_H
 #define SSI_MOVE_CONNS_H
 
@@ -9,18 +12,21 @@
 struct netd;
 
 struct move_conns {
-	bool apart;    /* by ssi_core */
-	char why[160]; /* else: why not */
+	bool apart;    /* ssi_core migrates the connections */
+	char why[160]; /* otherwise, the reason why not */
 };
 
-/* What this node reads as a target: a format of ssi/conn.h, or 0. */
+/* Returns the format version (ssi/conn.h) that this node can import, or 0 if none. */
 int move_conns_reads(const struct netd *n);
-/* By what the supervisor here answered to "check" and the target, `node`, to its dry run. */
+/*
+ * Decide from the local supervisor's reply to "check" (`here`) and the dry-run reply (`there`) of the
+ * target `node`.
+ */
 void move_conns_choose(struct move_conns *c, const struct netd *n, json_t *here, json_t *there,
 		       const char *node);
-/* Supervisors may be older than netd: do both know of it? */
+/* Fall back to CRIU unless both supervisors support ssi_core. They may be older than netd. */
 void move_conns_confirm(struct move_conns *c, bool both);
-/* Fields of a result: connections_by, connections_why. */
+/* Add the fields connections_by and connections_why to a result. */
 void move_conns_show(const struct move_conns *c, json_t *o);
 
 #endif

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * What the target restored: it runs once the record says that it is ours. When it does not within the limit of a pause, or dies
- * before, the source takes all back, if it is sure that nothing of it has run: see move_copy_permit().
+ * The restored copy on the target. It is resumed once the migration record shows that this node owns the
+ * application. If it dies first, or does not resume within the pause timeout, the source takes the
+ * application back, provided that the copy has certainly never run; see move_copy_permit().
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -22,7 +23,7 @@
 
 #define RETURN_STEP_MS 100
 
-/* ---- the permit --------------------------------------------------------------------------------- */
+/* ---- resume token ---- */
 
 struct permit {
 	char path[sizeof(MOVE_IMAGE_DIR) + APP_NAME_MAX + 32];
@@ -42,7 +43,10 @@ static struct permit permit_of(const struct move_target *t)
 	return permit_named(t, "run");
 }
 
-/* Its name once it was withdrawn: a netd that starts knows by that, too, that nothing has run. */
+/*
+ * Path of the token after it was withdrawn. A restarted netd can tell from this file that the copy never
+ * ran.
+ */
 static struct permit permit_withdrawn(const struct move_target *t)
 {
 	return permit_named(t, "undone");
@@ -71,8 +75,11 @@ static bool copy_has_permit(const struct move_target *t)
 	return access(permit_of(t).path, F_OK) == 0;
 }
 
-/* Nothing of the copy has run, and nothing will. False: it may have, or nobody can tell. */
-static bool copy_forbid(struct move_target *t)
+/*
+ * Withdraw the resume token. Returns true if the copy has never run and never will, or false if it may have
+ * run.
+ */
+static bool withdraw_token(struct move_target *t)
 {
 	if (t->state == TARGET_PERMITTED && (rename(permit_of(t).path, permit_withdrawn(t).path) == 0 ||
 					     access(permit_withdrawn(t).path, F_OK) == 0))
@@ -80,15 +87,18 @@ static bool copy_forbid(struct move_target *t)
 	return t->state < TARGET_PERMITTED;
 }
 
-/* ---- it is not to run ----------------------------------------------------------------------------- */
+/* ---- discarding the copy ---- */
 
 static void timer_free(uv_handle_t *h)
 {
 	free(h);
 }
 
-/* Until the source has it again, or is no more: then nobody has. What comes for its ports is held here, too, until then. */
-static void copy_returned(uv_timer_t *timer)
+/*
+ * Poll until the source has taken the application back, or has failed, in which case the application is
+ * lost. Until then this node keeps queuing packets for its ports.
+ */
+static void poll_returned(uv_timer_t *timer)
 {
 	struct move_target *t = timer->data;
 	struct netd *n = t->netd;
@@ -100,13 +110,13 @@ static void copy_returned(uv_timer_t *timer)
 		return;
 	uv_close((uv_handle_t *)timer, timer_free);
 	if (!n->moves)
-		return; /* netd ends */
+		return; /* netd is shutting down */
 	if (stands)
 		move_record_remove(n, t->app);
 	if (objects_app(&n->sets, t->app, &v, NULL) && v.node == member_self(n->member) &&
 	    v.since_ms == t->since_ms) {
 		apps_release(n, t->app);
-		apps_lost(n, t->app, t->src); /* a supervisor that it was to come home to */
+		apps_lost(n, t->app, t->src); /* notify the original supervisor if it is on this node */
 	}
 	move_target_end(t, NULL);
 	move_target_unref(t);
@@ -120,8 +130,11 @@ static json_t *returned_answer(const struct move_target *t)
 	return answer;
 }
 
-/* The copy ended while it stood still, and the flip is on its way, or done: the source takes all back. */
-static bool copy_returns(struct move_target *t)
+/*
+ * If the copy died before it ran and the switchover is pending or committed, return the application to the
+ * source. Returns true in that case.
+ */
+static bool return_to_source(struct move_target *t)
 {
 	struct app_value v = {};
 	uv_timer_t *timer;
@@ -134,12 +147,12 @@ static bool copy_returns(struct move_target *t)
 	objects_app(&t->netd->sets, t->app, &v, NULL);
 	t->since_ms = v.since_ms;
 	move_target_becomes(t, TARGET_RETURNED);
-	if (t->restore) /* else the source asks again */
+	if (t->restore) /* otherwise the source will ask again */
 		move_target_answer(t, returned_answer(t));
 	uv_timer_init(t->netd->loop, timer);
 	timer->data = t;
-	uv_timer_start(timer, copy_returned, RETURN_STEP_MS, RETURN_STEP_MS);
-	uv_unref((uv_handle_t *)timer); /* netd does not wait for it when it stops */
+	uv_timer_start(timer, poll_returned, RETURN_STEP_MS, RETURN_STEP_MS);
+	uv_unref((uv_handle_t *)timer); /* the timer must not delay netd's shutdown */
 	return true;
 }
 
@@ -149,12 +162,12 @@ static void copy_discarded(void *arg, int status, json_t *ok, json_t *error)
 
 	(void)ok;
 	(void)error;
-	if (status == -ETIMEDOUT) /* its supervisor hangs, too */
+	if (status == -ETIMEDOUT) /* the supervisor is hung too */
 		app_cgroup_kill(t->app);
 	datapath_sweep(t->netd->datapath, t->app);
-	if (copy_returns(t))
+	if (return_to_source(t))
 		return;
-	if (t->step == MOVE_FLIPPED) { /* it was the last copy: nobody has the application any more */
+	if (t->step == MOVE_FLIPPED) { /* this was the last copy, so the application is lost */
 		move_record_remove(t->netd, t->app);
 		apps_release(t->netd, t->app);
 	}
@@ -179,12 +192,12 @@ void move_copy_fail(struct move_target *t, const char *fmt, ...)
 	va_start(ap, fmt);
 	vsnprintf(t->why, sizeof(t->why), fmt, ap);
 	va_end(ap);
-	copy_forbid(t);
-	log_err("move of %s from %s: %s", t->app, member_name(t->netd->member, t->src), t->why);
+	withdraw_token(t);
+	log_err("migration of %s from %s: %s", t->app, member_name(t->netd->member, t->src), t->why);
 	move_copy_discard(t);
 }
 
-/* ---- it runs ----------------------------------------------------------------------------------------- */
+/* ---- resuming the copy ---- */
 
 static void copy_publish_pid(struct move_target *t)
 {
@@ -197,13 +210,14 @@ static void copy_publish_pid(struct move_target *t)
 		kddm_batch_free(b);
 }
 
-static void copy_runs(struct move_target *t)
+static void on_copy_running(struct move_target *t)
 {
 	struct netd *n = t->netd;
 	struct hold_stats stats = {0};
 	json_t *answer;
 
-	log_notice("%s came from %s and runs here", t->app, member_name(n->member, t->src));
+	log_notice("%s was migrated from %s and is running on this node", t->app,
+		   member_name(n->member, t->src));
 	datapath_hold_stats(n->datapath, t->app, &stats);
 	copy_publish_pid(t);
 	move_stdio_inherited(n, t->app);
@@ -220,37 +234,40 @@ static void copy_resumed(void *arg, int status, json_t *ok, json_t *error)
 	struct move_target *t = arg;
 	bool failed = status < 0 || error;
 
-	/* It never ran, see move_target_unrestored(), or runs, and this comes late: see copy_overdue(). */
+	/*
+	 * Ignore a late reply. Either the copy never ran (move_target_unrestored()) or it is already
+	 * running (on_resume_timeout()).
+	 */
 	if (t->state != TARGET_PERMITTED && t->state != TARGET_MAY_RUN) {
 		move_target_unref(t);
 		return;
 	}
 	if (json_object_get(ok, "pid"))
 		t->pid = (uint32_t)json_integer_value(json_object_get(ok, "pid"));
-	if (!failed || !copy_forbid(t))
+	if (!failed || !withdraw_token(t))
 		datapath_hold_release(t->netd->datapath, t->app);
 	if (failed)
-		move_copy_fail(t, "the restored copy does not run: %s", answer_why(status, error));
+		move_copy_fail(t, "cannot resume the restored copy: %s", answer_why(status, error));
 	else
-		copy_runs(t);
+		on_copy_running(t);
 	move_target_unref(t);
 }
 
 /*
- * Its supervisor, or CRIU, says nothing. Whether it may run by now the permit tells. When the source is no more, nobody could take
- * back what is late: it is the last copy, and keeps its permit.
+ * Timeout handler: the supervisor or CRIU does not respond. The resume token shows whether the copy may
+ * have run. If the source has failed, this is the last copy and cannot be returned, so it keeps its token.
  */
-static void copy_overdue(void *arg, const char *why)
+static void on_resume_timeout(void *arg, const char *why)
 {
 	struct move_target *t = arg;
 	struct keeper *k = move_target_keeper(t);
 
-	if (target_takes(t->state) && member_alive(t->netd->member, t->src) && copy_forbid(t)) {
+	if (target_takes(t->state) && member_alive(t->netd->member, t->src) && withdraw_token(t)) {
 		move_copy_fail(t, "%s", why);
 	} else if (t->state == TARGET_PERMITTED && !copy_has_permit(t)) {
-		log_warn("%s: its supervisor does not answer, but let it run", t->app);
+		log_warn("%s: the supervisor does not respond, but has resumed the application", t->app);
 		datapath_hold_release(t->netd->datapath, t->app);
-		copy_runs(t);
+		on_copy_running(t);
 	}
 	if (k)
 		keeper_signal(k, SIGCONT);
@@ -264,8 +281,8 @@ void move_copy_run(struct move_target *t)
 	if (target_does(t->state, t->step) != TARGET_RUNS)
 		return;
 	move_target_becomes(t, copy_has_permit(t) ? TARGET_PERMITTED : TARGET_MAY_RUN);
-	t->pause = pause_begin(n, t->app, PAUSE_MOVE, NULL, copy_overdue, t);
-	pause_until(t->pause, 0, "it runs on %s, which has restored it", member_self_name(n->member));
+	t->pause = pause_begin(n, t->app, PAUSE_MOVE, NULL, on_resume_timeout, t);
+	pause_until(t->pause, 0, "the restored application resumes on %s", member_self_name(n->member));
 	move_images_queued(n->datapath, t->app, NULL, 0);
 	request = json_pack("{ss ss}", "op", "resume", "node", member_self_name(n->member));
 	if (t->state == TARGET_PERMITTED)
@@ -273,7 +290,7 @@ void move_copy_run(struct move_target *t)
 	move_target_ask(t, request, -1, MOVE_ROUND_MS, copy_resumed);
 }
 
-/* ---- word of its supervisor, and from the source -------------------------------------------------------- */
+/* ---- events from the supervisor and requests from the source ---- */
 
 void move_target_unrestored(struct netd *n, const char *app, const char *why)
 {
@@ -281,21 +298,21 @@ void move_target_unrestored(struct netd *n, const char *app, const char *why)
 
 	if (!t)
 		return;
-	/* The word to run came too late. */
+	/* The resume request came too late, so withdraw the token. */
 	rename(permit_of(t).path, permit_withdrawn(t).path);
 	if (t->state == TARGET_PERMITTED || t->state == TARGET_MAY_RUN)
 		move_target_becomes(t, TARGET_STANDS);
 	else if (t->state == TARGET_LOSES)
 		move_target_becomes(t, TARGET_UNDOES);
-	move_copy_fail(t, "it was restored, but: %s", why);
+	move_copy_fail(t, "the restored copy failed before it ran: %s", why);
 }
 
 void move_target_exited(struct netd *n, const char *app)
 {
 	struct move_target *t = move_target_find(n, app);
 
-	if (t && copy_forbid(t))
-		move_copy_fail(t, "it was restored, but: it ended");
+	if (t && withdraw_token(t))
+		move_copy_fail(t, "the restored copy exited before it ran");
 }
 
 void move_target_keeper_gone(struct netd *n, const char *app)
@@ -303,14 +320,17 @@ void move_target_keeper_gone(struct netd *n, const char *app)
 	struct move_target *t = move_target_find(n, app);
 
 	if (t)
-		move_copy_fail(t, "its supervisor there went away");
+		move_copy_fail(t, "the supervisor on the target node disconnected");
 }
 
-/* The move is over here, or netd has begun again and does not know yet. */
+/*
+ * Build the reply when there is no move_target: the migration has finished on this node, or netd has
+ * restarted and not reconciled its state yet.
+ */
 static json_t *copy_outcome(struct netd *n, const char *app, uint64_t id)
 {
 	struct keeper *k = keepers_find(apps_keepers(n->apps), app);
-	json_t *answer = answer_error(NULL, "no such move here");
+	json_t *answer = answer_error(NULL, "this node has no such migration");
 	struct move_value m;
 
 	if (apps_settled(n) &&
@@ -334,8 +354,8 @@ void move_copy_asked(struct netd *n, const char *app, uint64_t id, uint32_t from
 	} else if (t->state == TARGET_RETURNED) {
 		peer_call_answer(call, returned_answer(t));
 	} else {
-		if (t->restore) /* its connection broke */
-			peer_call_answer(t->restore, answer_error(NULL, "it was asked again"));
+		if (t->restore) /* the source's previous connection broke */
+			peer_call_answer(t->restore, answer_error(NULL, "superseded by a repeated request"));
 		t->restore = call;
 	}
 }

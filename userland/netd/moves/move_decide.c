@@ -1,21 +1,24 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See move_decide.h. */
+/* State transitions and decisions of a migration's source and target, as pure functions. */
 #include "move_decide.h"
 
 #define TO(state) (1U << (state))
 
-/* ---- the source --------------------------------------------------------------------------------- */
+/* ---- source ---- */
 
 bool source_may_become(enum source_state from, enum source_state to)
 {
 	static const unsigned int next[] = {
-		/* An abort by the target's death may be heard of before the record is known to be written. */
+		/*
+		 * An abort caused by the target's failure may be applied before the write of the record is
+		 * confirmed.
+		 */
 		[SOURCE_CHECKS] = TO(SOURCE_MOVES) | TO(SOURCE_STAYS) | TO(SOURCE_ENDED),
 		[SOURCE_MOVES] = TO(SOURCE_ABORTS) | TO(SOURCE_STAYS) | TO(SOURCE_DISCARDS) |
 				 TO(SOURCE_ENDED),
-		/* The abort may come after a flip, or find no record any more. */
+		/* The abort may lose the race against the switchover, or find the record gone. */
 		[SOURCE_ABORTS] = TO(SOURCE_STAYS) | TO(SOURCE_DISCARDS) | TO(SOURCE_ENDED),
-		/* This node may be declared dead before it runs on. */
+		/* This node may be declared dead before the application resumes. */
 		[SOURCE_STAYS] = TO(SOURCE_DISCARDS) | TO(SOURCE_ENDED),
 		[SOURCE_DISCARDS] = TO(SOURCE_ENDED),
 		[SOURCE_ENDED] = 0,
@@ -38,7 +41,7 @@ enum source_does source_does(enum move_step step, enum move_copy copy)
 	return step == MOVE_FLIPPED ? flipped[copy] : SOURCE_GOES_ON;
 }
 
-/* ---- the target --------------------------------------------------------------------------------- */
+/* ---- target ---- */
 
 bool target_may_become(enum target_state from, enum target_state to)
 {
@@ -49,7 +52,10 @@ bool target_may_become(enum target_state from, enum target_state to)
 		[TARGET_READY] = TO(TARGET_RESTORES) | TO(TARGET_DISCARDS),
 		[TARGET_RESTORES] = TO(TARGET_STANDS) | TO(TARGET_DISCARDS),
 		[TARGET_STANDS] = TO(TARGET_PERMITTED) | TO(TARGET_MAY_RUN) | TO(TARGET_UNDOES),
-		/* It may be known not to have run: the permit was there still, or its supervisor says so. */
+		/*
+		 * Going back to TARGET_STANDS requires proof that the copy never ran: the token still
+		 * existed, or the supervisor said so.
+		 */
 		[TARGET_PERMITTED] = TO(TARGET_STANDS) | TO(TARGET_LOSES) | TO(TARGET_ENDED),
 		[TARGET_MAY_RUN] = TO(TARGET_STANDS) | TO(TARGET_LOSES) | TO(TARGET_ENDED),
 		[TARGET_DISCARDS] = TO(TARGET_ENDED),
@@ -85,14 +91,14 @@ enum target_state target_found(enum keeper_state k, enum move_step step)
 	case KEEPER_RESTORED:
 		return TARGET_STANDS;
 	case KEEPER_WAITING:
-	case KEEPER_MOVED: /* after a flip: the copy has died before it ran */
+	case KEEPER_MOVED: /* after a switchover, this means that the copy died before it ran */
 		return step == MOVE_FLIPPED ? TARGET_STANDS : TARGET_AWAITS;
-	default: /* not there, or not as it should be: the permit tells whether it has run */
+	default: /* missing or in an unexpected state; the resume token shows whether the copy ran */
 		return TARGET_PERMITTED;
 	}
 }
 
-/* ---- both, after a restart ---------------------------------------------------------------------- */
+/* ---- both sides, after netd restarts ---- */
 
 enum keeper_does keeper_does(enum keeper_state k, bool undecided, bool ours, bool starting)
 {
@@ -100,13 +106,15 @@ enum keeper_does keeper_does(enum keeper_state k, bool undecided, bool ours, boo
 		enum keeper_does ours, other;
 	} does[] = {
 		[KEEPER_UNKNOWN] = {KEEPER_GOES_ON, KEEPER_GOES_ON},
-		[KEEPER_STARTING] = {KEEPER_GOES_ON, KEEPER_GOES_ON}, /* it hears whether it has the name */
+		/* it is waiting for the result of its name claim */
+		[KEEPER_STARTING] = {KEEPER_GOES_ON, KEEPER_GOES_ON},
 		[KEEPER_RUNNING] = {KEEPER_GOES_ON, KEEPER_DISCARDS},
 		[KEEPER_PAUSED] = {KEEPER_GOES_ON, KEEPER_DISCARDS},
 		[KEEPER_FROZEN] = {KEEPER_THAWS, KEEPER_DISCARDS},
 		[KEEPER_WAITING] = {KEEPER_DISCARDS, KEEPER_DISCARDS},
 		[KEEPER_RESTORED] = {KEEPER_RUNS, KEEPER_DISCARDS},
-		[KEEPER_MOVED] = {KEEPER_GOES_ON, KEEPER_DISCARDS}, /* left by a move home that is over */
+		/* left over from a finished migration back to this node */
+		[KEEPER_MOVED] = {KEEPER_GOES_ON, KEEPER_DISCARDS},
 		[KEEPER_EXITED] = {KEEPER_GOES_ON, KEEPER_GOES_ON},
 	};
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * How far a move is, on each side, what may follow what, and what each does by that and the step of the record (moves.h). Pure
- * functions: move_decide_test.cc tries them against each other.
+ * State machines of a migration's source and target: the states, the valid transitions, and the action for
+ * each state and step of the migration record (moves.h). These are pure functions; move_decide_test.cc runs
+ * the two sides against each other.
  */
 #ifndef SSI_MOVE_DECIDE_H
 #define SSI_MOVE_DECIDE_H
@@ -11,86 +12,92 @@
 #include "userland/lib/keeper.h"
 #include "userland/netd/sets/objects.h"
 
-/* ---- the source */
+/* ---- source ---- */
 
 enum source_state {
-	SOURCE_CHECKS,	 /* there is no record: it can just end */
-	SOURCE_MOVES,	 /* recorded: it ends by an abort or the flip only */
-	SOURCE_ABORTS,	 /* that was submitted: nothing is begun any more */
-	SOURCE_STAYS,	 /* the abort is committed, whoever decided it: the copy here runs on */
-	SOURCE_DISCARDS, /* the copy here ends */
-	SOURCE_ENDED,	 /* only waits for answers that do not matter any more */
+	SOURCE_CHECKS,	 /* no record yet, so there is nothing to roll back */
+	SOURCE_MOVES,	 /* recorded; ends only with an abort or the switchover */
+	SOURCE_ABORTS,	 /* abort submitted; no further step starts */
+	SOURCE_STAYS,	 /* abort committed, by any node; the local copy resumes */
+	SOURCE_DISCARDS, /* the local copy is being terminated */
+	SOURCE_ENDED,	 /* finished; only waiting for outstanding replies */
 };
 
 bool source_may_become(enum source_state from, enum source_state to);
 
-/* What it knows of the copy that the target restored. */
+/* What the source knows about the copy that the target restored. */
 enum move_copy {
 	COPY_AWAITED,
-	COPY_UNHEARD,  /* the target was asked, and then nobody was there */
-	COPY_TOLD,     /* it runs, or there is none any more that could */
-	COPY_RETURNED, /* the target has none, and had none that ran: ours is the only one, flipped or not */
+	COPY_UNHEARD, /* the target was queried but did not reply */
+	COPY_TOLD,    /* the target replied: the copy is running, or is lost */
+	/* the copy died without running; the source has the only copy, even after the switchover */
+	COPY_RETURNED,
 };
 
 enum source_does {
-	SOURCE_GOES_ON,	   /* the application is ours; an abort would keep it so */
-	SOURCE_THAWS,	   /* ours for good */
-	SOURCE_WAITS,	   /* the target's, which is about to let it run */
-	SOURCE_ASKS,	   /* the target's, which has to say whether it runs */
-	SOURCE_TAKES_BACK, /* the target's, which cannot run it: an abort brings it back */
-	SOURCE_LETS_GO,	   /* the target's for good */
+	SOURCE_GOES_ON,	   /* the source owns the application and can still abort */
+	SOURCE_THAWS,	   /* aborted: the source keeps the application */
+	SOURCE_WAITS,	   /* the target owns it and is about to resume it */
+	SOURCE_ASKS,	   /* the target owns it; query whether it is running */
+	SOURCE_TAKES_BACK, /* the target owns it but cannot run it; abort to take it back */
+	SOURCE_LETS_GO,	   /* the target keeps the application */
 };
 
-/* step: of the record, which is there. */
+/* `step` is the step of the migration record, which must exist. */
 enum source_does source_does(enum move_step step, enum move_copy copy);
 
-/* ---- the target */
+/* ---- target ---- */
 
 enum target_state {
-	TARGET_AWAITS,	  /* a supervisor waits for images, or is about to; rounds may be here */
-	TARGET_ROUND,	  /* one comes */
-	TARGET_RECEIVES,  /* the last images come; CRIU is being started */
-	TARGET_READY,	  /* ... and waits for them */
-	TARGET_RESTORES,  /* they are here */
-	TARGET_STANDS,	  /* restored, and has not run */
-	TARGET_PERMITTED, /* told to run: whether it does by now the permit tells (move_copy.c) */
-	TARGET_MAY_RUN,	  /* told to run, and nothing tells: its supervisor is older */
-	/* It is not to run, and its supervisor is told so. */
-	TARGET_DISCARDS, /* it never stood */
-	TARGET_UNDOES,	 /* it stood, and has not run: a flip can be taken back */
-	TARGET_LOSES,	 /* it may have run: after a flip it was the last copy */
-	TARGET_RETURNED, /* there is none any more: the source takes all back */
-	TARGET_ENDED,	 /* only waits for answers that do not matter any more */
+	/* a supervisor is starting or waiting for images; pre-copy data may have arrived */
+	TARGET_AWAITS,
+	TARGET_ROUND,	  /* receiving a pre-copy iteration */
+	TARGET_RECEIVES,  /* receiving the final images; CRIU is starting */
+	TARGET_READY,	  /* CRIU is waiting for the final images */
+	TARGET_RESTORES,  /* all images have arrived; CRIU is restoring */
+	TARGET_STANDS,	  /* restored, but has not run */
+	TARGET_PERMITTED, /* told to resume; the resume token shows whether it has (move_copy.c) */
+	TARGET_MAY_RUN,	  /* told to resume, without a token (older supervisor) */
+	/* In the next three states, the supervisor has been told to discard the copy. */
+	TARGET_DISCARDS, /* it was never fully restored */
+	TARGET_UNDOES,	 /* it was restored but never ran; a switchover can be reverted */
+	TARGET_LOSES,	 /* it may have run; after a switchover it was the last copy */
+	TARGET_RETURNED, /* the copy is gone; the source is taking the application back */
+	TARGET_ENDED,	 /* finished; only waiting for outstanding replies */
 };
 
 bool target_may_become(enum target_state from, enum target_state to);
-/* The copy here is to run some day. */
+/* True if the local copy is still expected to run. */
 bool target_takes(enum target_state s);
 
 enum target_does {
 	TARGET_WAITS,
-	TARGET_FLIPS, /* asks for the application: from then on it outlives the source */
-	TARGET_RUNS,  /* lets the copy run */
+	TARGET_FLIPS, /* submit the switchover; after that the application survives a source failure */
+	TARGET_RUNS,  /* resume the copy */
 };
 
-/* step: of the record, as far as it is known here. */
+/* `step` is the step of the migration record as known on this node. */
 enum target_does target_does(enum target_state s, enum move_step step);
-/* What becomes of one that takes when the copy is not to run. */
+/* Returns the next state when a copy that was expected to run is abandoned. */
 enum target_state target_gives_up(enum target_state s);
-/* What a restart of netd finds: how far is it by the state of its supervisor here? */
+/* Derive the target's state from the state of the local supervisor after netd restarts. */
 enum target_state target_found(enum keeper_state k, enum move_step step);
 
-/* ---- both, after a restart */
+/* ---- both sides, after netd restarts ---- */
 
-/* What becomes of a supervisor here, when nothing is under way that explains it. */
+/* What to do with a local supervisor that belongs to no operation in progress. */
 enum keeper_does {
 	KEEPER_GOES_ON,
-	KEEPER_RUNS, /* what it has restored: its source has cleaned up behind the flip, nobody else has it */
-	KEEPER_THAWS,	 /* what it has frozen */
-	KEEPER_DISCARDS, /* all that it has */
+	/* resume the restored copy; the source cleaned up after the switchover, so it is the only one */
+	KEEPER_RUNS,
+	KEEPER_THAWS,	 /* thaw the frozen application */
+	KEEPER_DISCARDS, /* discard the application and its images */
 };
 
-/* undecided: see lib/keeper.h. ours: the application of its name is this node's. starting: and has not run yet. */
+/*
+ * `undecided`: see lib/keeper.h. `ours`: this node owns the application with the supervisor's name.
+ * `starting`: that application has not run yet.
+ */
 enum keeper_does keeper_does(enum keeper_state k, bool undecided, bool ours, bool starting);
 
 #endif

@@ -1,13 +1,16 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See move_enough.h. A round costs about what it takes to dump and send some megabytes, whatever is in it. */
+/*
+ * Stop criterion for pre-copy. Each iteration has a fixed cost, about that of dumping and sending a few
+ * megabytes.
+ */
 #include "move_enough.h"
 
-#define WORTH_IT (16ULL << 20) /* memory from which on rounds are made */
-#define SMALL	 (4ULL << 20)
+#define PRECOPY_MIN_BYTES (16ULL << 20) /* minimum memory size for pre-copy */
+#define SMALL		  (4ULL << 20)
 
 enum enough move_enough(uint64_t memory, const uint64_t *sent, unsigned int n)
 {
-	if (n ? sent[n - 1] <= SMALL : memory < WORTH_IT)
+	if (n ? sent[n - 1] <= SMALL : memory < PRECOPY_MIN_BYTES)
 		return ENOUGH_SMALL;
 	if (n > 1 && sent[n - 1] > sent[n - 2] / 4 * 3)
 		return ENOUGH_STEADY;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* When the rounds of a move end: what the last one sent tells what the next would. */
+/* Decides when to stop pre-copy. The size of the last iteration predicts the size of the next. */
 #ifndef SSI_MOVE_ENOUGH_H
 #define SSI_MOVE_ENOUGH_H
 
@@ -8,13 +8,16 @@
 #define ROUNDS_MAX 8
 
 enum enough {
-	ENOUGH_NOT,    /* another round */
-	ENOUGH_SMALL,  /* what is left takes no longer than a round's start */
-	ENOUGH_STEADY, /* the program writes as fast as we send */
-	ENOUGH_LIMIT,  /* ROUNDS_MAX */
+	ENOUGH_NOT,    /* run another iteration */
+	ENOUGH_SMALL,  /* the rest takes no longer to send than an iteration takes to start */
+	ENOUGH_STEADY, /* the application dirties memory as fast as it is sent */
+	ENOUGH_LIMIT,  /* ROUNDS_MAX was reached */
 };
 
-/* memory: bytes of the application before the first. sent: bytes of the n rounds there were, at most ROUNDS_MAX. */
+/*
+ * `memory` is the application's size in bytes before the first iteration. `sent` holds the bytes sent by
+ * each of the `n` iterations so far (at most ROUNDS_MAX).
+ */
 enum enough move_enough(uint64_t memory, const uint64_t *sent, unsigned int n);
 const char *move_enough_name(enum enough e);
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See move_groups.h. */
+/* Checks that an application's multicast memberships can be restored on the target. */
 #include "move_groups.h"
 
 #include "userland/lib/interface.h"
@@ -16,7 +16,10 @@ bool move_groups_joins(struct netd *n, const char *app)
 
 const char *move_groups_refuse(json_t *on)
 {
-	return interface_find(on) ? NULL : "it is in a multicast group on this interface, which is not there";
+	return interface_find(on)
+		       ? NULL
+		       : "the application has joined a multicast group on this interface, which the target "
+			 "node does not have";
 }
 
 json_t *move_groups_lost(json_t *files, json_t *answer)
@@ -27,10 +30,12 @@ json_t *move_groups_lost(json_t *files, json_t *answer)
 	json_object_foreach(files, name, on)
 	{
 		if (*name == '%' && !json_is_true(json_object_get(answer, "groups")))
-			return json_pack("{ss ss ss}", "reason",
-					 "it is in a multicast group, which is not joined there", "path",
-					 name + 1, "remedy",
-					 "upgrade netssi there, and restart the program once");
+			return json_pack(
+				"{ss ss ss}", "reason",
+				"the application has joined a multicast group, which the target node cannot "
+				"rejoin",
+				"path", name + 1, "remedy",
+				"upgrade netssi on the target node, and restart the application once");
 	}
 	return NULL;
 }

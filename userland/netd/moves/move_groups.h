@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Multicast groups of a program that moves: who restores it joins them again, unless that is older. */
+/*
+ * Multicast memberships of a migrating application. The restoring supervisor rejoins the groups, unless it
+ * is from an older release.
+ */
 #ifndef SSI_MOVE_GROUPS_H
 #define SSI_MOVE_GROUPS_H
 
@@ -8,11 +11,20 @@
 
 struct netd;
 
-/* Target: will it do so? Its supervisor may be here since before an upgrade. */
+/*
+ * On the target: true if the supervisor will rejoin the groups. An existing supervisor may predate an
+ * upgrade.
+ */
 bool move_groups_joins(struct netd *n, const char *app);
-/* Target: what stands against it, NULL: nothing; `on`: an interface of ckpt_files(). */
+/*
+ * On the target: returns why groups cannot be joined on the interface `on` (an entry of ckpt_files()), or
+ * NULL if they can.
+ */
 const char *move_groups_refuse(json_t *on);
-/* Source: a refusal, new, when the target's answer does not say so and the program is in such groups; NULL: none. */
+/*
+ * On the source: returns a new refusal if the application has multicast memberships and the target did not
+ * confirm that it rejoins them, otherwise NULL.
+ */
 json_t *move_groups_lost(json_t *files, json_t *answer);
 
 #endif

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * A directory is renamed first, so that a move that begins meanwhile finds its
- * place free; removing much memory could cost the lease, so a worker does it.
+ * Manages the image directories of migrations. A directory is renamed before it is deleted, so that a new
+ * migration can reuse its path. A worker does the deletion, because freeing much memory on the event loop
+ * could cost the lease.
  */
 #include "move_images.h"
 
@@ -25,7 +26,7 @@
 #include "userland/lib/queued.h"
 #include "userland/netd/datapath/datapath.h"
 
-#define QUEUED_BYTES (64 << 20) /* it is held in memory, and given back at once */
+#define QUEUED_BYTES (64 << 20) /* limited because the file is read into memory and reinjected at once */
 
 struct drop {
 	uv_work_t work;
@@ -45,7 +46,7 @@ static void drop_files(uv_work_t *work)
 {
 	struct drop *d = work->data;
 
-	made_files_undo(d->dir); /* who wanted to go on here was killed */
+	made_files_undo(d->dir); /* undo the files created by the killed restore */
 	nftw(d->dir, drop_one, 8, FTW_DEPTH | FTW_PHYS);
 }
 
@@ -55,7 +56,7 @@ static void dropped(uv_work_t *work, int status)
 	free(work->data);
 }
 
-static bool apps_run(void)
+static bool any_app_running(void)
 {
 	DIR *d = opendir(KEEPER_DIR);
 	struct dirent *e;
@@ -77,10 +78,11 @@ void move_images_mount(void)
 	if (statx(AT_FDCWD, MOVE_IMAGE_DIR, 0, STATX_TYPE, &sx) < 0 ||
 	    sx.stx_attributes & STATX_ATTR_MOUNT_ROOT)
 		return;
-	/* Those that run may have a mount namespace that hears of no new mount. */
-	if (!apps_run() && mount("netssi", MOVE_IMAGE_DIR, "tmpfs", MS_NOSUID | MS_NODEV | MS_NOEXEC,
-				 "mode=0700,size=" MOVE_IMAGE_ROOM) < 0)
-		log_info("images of applications that move lie in " NETD_RUN_DIR ": %s", strerror(errno));
+	/* Running applications may have a mount namespace that new mounts do not propagate to. */
+	if (!any_app_running() && mount("netssi", MOVE_IMAGE_DIR, "tmpfs", MS_NOSUID | MS_NODEV | MS_NOEXEC,
+					"mode=0700,size=" MOVE_IMAGE_ROOM) < 0)
+		log_info("cannot mount a tmpfs for migration images, storing them in " NETD_RUN_DIR ": %s",
+			 strerror(errno));
 }
 
 void move_images_drop(uv_loop_t *loop, const char *app)
@@ -96,15 +98,15 @@ void move_images_drop(uv_loop_t *loop, const char *app)
 	snprintf(d->dir, sizeof(d->dir), MOVE_IMAGE_DIR "/.%u.%s", n++, app);
 	if (rename(dir, d->dir) < 0) {
 		if (errno != ENOENT)
-			log_warn("%s cannot be removed: %s", dir, strerror(errno));
+			log_warn("cannot remove %s: %s", dir, strerror(errno));
 		free(d);
 		return;
 	}
 	uv_queue_work(loop, &d->work, drop_files, dropped);
 }
 
-/* Leaves those of one kind; returns their size. */
-static size_t only(int kind, uint8_t *file, size_t size)
+/* Keep only the records of one kind, in place. Returns their total size. */
+static size_t filter_records(int kind, uint8_t *file, size_t size)
 {
 	size_t at = 0, begin = 0, kept = 0;
 	const uint8_t *data;
@@ -131,7 +133,8 @@ void move_images_half_open(struct datapath *dp, const char *app)
 	snprintf(path, sizeof(path), MOVE_IMAGE_DIR "/%s/" QUEUED_FILE, app);
 	fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NOFOLLOW, 0600);
 	if (fd < 0 || write(fd, records, size) != (ssize_t)size)
-		log_err("handshakes under way at %s are lost: %s", app, strerror(errno));
+		log_err("cannot save the incomplete TCP handshakes of %s, they are lost: %s", app,
+			strerror(errno));
 }
 
 void move_images_queued(struct datapath *dp, const char *app, const char *images, int kind)
@@ -151,15 +154,15 @@ void move_images_queued(struct datapath *dp, const char *app, const char *images
 		return;
 	size = st.st_size < QUEUED_BYTES ? (size_t)st.st_size : QUEUED_BYTES;
 	if ((size_t)st.st_size > size)
-		log_err("%lld bytes of what was queued for %s are lost", (long long)st.st_size - QUEUED_BYTES,
-			app);
+		log_err("%lld bytes of queued socket data of %s exceed the limit and are lost",
+			(long long)st.st_size - QUEUED_BYTES, app);
 	file = malloc(size);
 	if (!file || read(fd, file, size) != (ssize_t)size) {
-		log_err("what was queued for %s cannot be read: %s", app, strerror(errno));
+		log_err("cannot read the queued socket data of %s: %s", app, strerror(errno));
 		return;
 	}
 	if (kind)
-		size = only(kind, file, size);
+		size = filter_records(kind, file, size);
 	if (size)
 		datapath_hold_before(dp, app, take_ptr(file), size);
 }

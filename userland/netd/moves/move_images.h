@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* What netd itself does with the images of a move. */
+/* The operations that netd itself performs on migration images. */
 #ifndef SSI_MOVE_IMAGES_H
 #define SSI_MOVE_IMAGES_H
 
@@ -7,14 +7,23 @@
 
 struct datapath;
 
-/* Gives them a file system of their own, when netd starts: /run has room for a tenth of the memory only. */
+/* Mount a dedicated tmpfs for the images at startup, because /run is limited to a tenth of RAM. */
 void move_images_mount(void);
-/* Those that a killed keeper left in memory: off their name at once, removed in a worker thread. */
+/*
+ * Remove images that a killed supervisor left in memory. The directory is renamed immediately and deleted
+ * in a worker thread.
+ */
 void move_images_drop(uv_loop_t *loop, const char *app);
-/* Source, held: handshakes under way are the first of it. */
+/*
+ * On the source, once the ports are on hold: save the incomplete TCP handshakes as the first records of the
+ * image's queue file.
+ */
 void move_images_half_open(struct datapath *dp, const char *app);
-/* What the sockets held, when there is anything: the kernel gets it at the release. images: where, NULL: those of a
- * move. kind (lib/queued.h): only that, 0: all. Where it was it is connections, which had to be taken out of them. */
+/*
+ * Reinject the saved socket queues, if any, when the hold is released. `images` is the image directory, or
+ * NULL for that of a migration. `kind` (lib/queued.h) selects one record type, or all if 0. A rollback on
+ * the source needs only the pending connections, which the dump had to remove from their listeners.
+ */
 void move_images_queued(struct datapath *dp, const char *app, const char *images, int kind);
 
 #endif

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * What the supervisors of this node tell, brought to the side of a move that it concerns; and those that nothing under way here
- * explains, after netd or the node's membership was away.
+ * Routes supervisor events to the source or target side of a migration. Also reconciles supervisors that
+ * belong to no operation in progress, after netd restarts or the node rejoins the cluster.
  */
 #include <string.h>
 
@@ -16,9 +16,9 @@
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
 
-/* ---- one that nothing explains ------------------------------------------------------------------- */
+/* ---- reconciling one supervisor ---- */
 
-/* A record of this node, with a keeper here or without. */
+/* Reconcile a migration record that involves this node, whether or not a local supervisor exists. */
 static void settle_record(struct netd *n, const char *app, const struct move_value *m)
 {
 	if (m->src == member_self(n->member))
@@ -27,17 +27,17 @@ static void settle_record(struct netd *n, const char *app, const struct move_val
 		move_target_reconcile(n, app, m);
 }
 
-/* It is this node's, and goes on. */
+/* Reconcile an application that this node owns. */
 static void settle_ours(struct netd *n, struct keeper *k)
 {
 	const char *app = keeper_name(k);
 
 	if (keeper_state(k) == KEEPER_RUNNING) {
 		apps_publish(n, app, keeper_said(k)->pid);
-		/* See moves_hold(): the record may have gone since. */
+		/* Release the hold set by moves_hold(); the record may have been removed since. */
 		datapath_hold_release(n->datapath, app);
 	}
-	/* It waits for who reads its output, and nobody may. */
+	/* The supervisor is waiting for its output to be read, which may never happen. */
 	if (keeper_state(k) == KEEPER_EXITED)
 		apps_release_ended(n, app);
 }
@@ -47,8 +47,10 @@ static void settle_ask(struct netd *n, struct keeper *k, const char *op, bool ou
 	const char *app = keeper_name(k);
 
 	if (keeper_state(k) != KEEPER_MOVED)
-		log_notice("application %s, %s here, belongs %s: %s", app, keeper_state_name(keeper_state(k)),
-			   ours ? "here" : "elsewhere or nowhere", op);
+		log_notice("application %s is %s on this node and is assigned %s; sending '%s' to its "
+			   "supervisor",
+			   app, keeper_state_name(keeper_state(k)), ours ? "here" : "elsewhere or nowhere",
+			   op);
 	keeper_call(k, json_pack("{ss ss*}", "op", op, "node", node ? member_name(n->member, node) : NULL),
 		    -1, KEEPER_MS, keeper_ignore, NULL);
 }
@@ -61,7 +63,7 @@ static void settle(struct netd *n, struct keeper *k)
 	bool ours;
 
 	if (underway_is(n, app, UNDERWAY_CHECKPOINT | UNDERWAY_RESTART))
-		return; /* that goes on */
+		return; /* leave it to that operation */
 	if (objects_move(&n->sets, app, &m, NULL)) {
 		settle_record(n, app, &m);
 		return;
@@ -73,7 +75,7 @@ static void settle(struct netd *n, struct keeper *k)
 	case KEEPER_GOES_ON:
 		freeze_settle(n, app);
 		if (ours)
-			move_stdio_lost(n, app, NULL); /* its stream ended with the netd before */
+			move_stdio_lost(n, app, NULL); /* its stream closed when the previous netd exited */
 		break;
 	case KEEPER_RUNS:
 		move_target_reconcile(n, app, &(struct move_value){.step = MOVE_FLIPPED});
@@ -95,9 +97,12 @@ static void settle_by_name(struct netd *n, const char *name)
 		settle(n, k);
 }
 
-/* ---- what they tell ----------------------------------------------------------------------------------- */
+/* ---- supervisor events ---- */
 
-/* One that wants the name of an application, and hears that it is taken: none of a move. */
+/*
+ * A supervisor that is still requesting its name (and will learn that it is taken) is not part of a
+ * migration.
+ */
 static bool is_starting(const struct keeper *k)
 {
 	return keeper_state(k) == KEEPER_STARTING;
@@ -160,9 +165,12 @@ void moves_keeper_unheard(struct netd *n, const char *name)
 		settle_record(n, name, &m);
 }
 
-/* ---- all of them ---------------------------------------------------------------------------- */
+/* ---- reconciling all migrations ---- */
 
-/* Both sides of every move: nothing is released to a program that does not run. */
+/*
+ * On both sides of every migration, keep packets queued so that none are released to an application that is
+ * not running.
+ */
 void moves_hold(struct netd *n)
 {
 	const struct kddm_object *obj;

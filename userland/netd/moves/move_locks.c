@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See move_locks.h. */
+/* Detects file locks that would block a restore on this node. */
 #include "move_locks.h"
 
 #include <sys/stat.h>
 
 #include "userland/lib/file_lock.h"
 
-/* The lock that another stands in the way of. */
-static bool is_taken(const char *path, json_t *locks)
+/* True if one of the locks conflicts with an existing lock. */
+static bool lock_conflicts(const char *path, json_t *locks)
 {
 	struct file_lock l;
 	json_t *o;
@@ -32,14 +32,15 @@ const char *move_locks_refuse(const char *path, json_t *file, const char **remed
 	struct stat st;
 	bool same;
 
-	if (!is_taken(path, json_object_get(file, "locks")))
+	if (!lock_conflicts(path, json_object_get(file, "locks")))
 		return NULL;
 	same = !json_object_get(file, "ended") && stat(path, &st) == 0 &&
 	       json_integer_value(json_object_get(file, "inode")) == (json_int_t)st.st_ino;
-	*remedy =
-		same ? "let it have the file where each node has its own, in /run or /tmp, or in a directory "
-		       "named with ssi-run --data; or let it give the lock up, and try again"
-		     : "end the program that has it locked there";
-	return same ? "it has locked this file, which the nodes share: nobody else could take the lock over"
-		    : "it has locked this file, and another program has a lock on it there";
+	*remedy = same ? "keep the file in a node-local place, such as /run, /tmp or an ssi-run --data "
+			 "directory; or have the application release the lock, and try again"
+		       : "stop the program that holds the lock on the target node";
+	return same ? "the application has locked this file on shared storage, so the restored process "
+		      "could not acquire the lock"
+		    : "the application has locked this file, and another program holds a lock on it on the "
+		      "target node";
 }

@@ -1,13 +1,19 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Locks on files that a program would have to take again on this node, while it still has them where it runs. */
+/*
+ * Checks that this node could acquire an incoming application's file locks while the application still
+ * holds them on the source.
+ */
 #ifndef SSI_MOVE_LOCKS_H
 #define SSI_MOVE_LOCKS_H
 
 #include <jansson.h>
 
-/* Of a checkpoint: the program that had them has them no more. */
+/* Mark a checkpoint's files to show that the process that held their locks has exited. */
 void move_locks_ended(json_t *files);
-/* `file`: of ckpt_files(). What stands against it, and what to do; NULL: nothing. May take long: the file may be far away. */
+/*
+ * `file` is an entry of ckpt_files(). Returns why its locks cannot be acquired and sets *remedy, or returns
+ * NULL. May block on a network file system.
+ */
 const char *move_locks_refuse(const char *path, json_t *file, const char **remedy);
 
 #endif

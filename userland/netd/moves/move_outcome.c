@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * How a move ends on its source, by whatever the record says. The frozen copy runs on only after an abort was committed, and
- * ends only after the flip was.
+ * Completes a migration on the source, as dictated by the migration record. The frozen copy resumes only
+ * after an abort is committed, and is terminated only after the switchover is committed.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -24,13 +24,13 @@ static void timer_free(uv_handle_t *h)
 	free(h);
 }
 
-/* Its record as it stands; false: it has none, or has none any more. */
+/* Read this migration's current record. Returns false if there is none. */
 static bool source_record_read(struct move_source *s, struct move_value *m)
 {
 	return objects_move(&s->netd->sets, s->app, m, NULL) && m->id == s->id;
 }
 
-/* ---- what becomes of the copy there ------------------------------------------------------------- */
+/* ---- querying the target about its copy ---- */
 
 static void source_settle(struct move_source *s);
 
@@ -56,11 +56,11 @@ static void source_target_done(void *arg, int status, json_t *answer)
 		source_settle(s);
 	else if (status < 0 || error)
 		move_source_undo(s);
-	/* else: it runs there, and the record's change is on its way to us */
+	/* Otherwise the copy is running on the target, and this node has yet to apply the record update. */
 	move_source_unref(s);
 }
 
-/* By a call that starts nothing: it is answered when the copy there runs, or cannot. */
+/* This request starts nothing. The target replies when its copy is running or has failed. */
 void move_source_ask_target(struct move_source *s)
 {
 	json_t *request = json_pack("{ss sI}", "app", s->app, "id", (json_int_t)s->id);
@@ -76,14 +76,17 @@ static void source_ask_again(uv_timer_t *t)
 
 	uv_close((uv_handle_t *)t, timer_free);
 	if (!s->netd->moves)
-		return; /* netd ends */
+		return; /* netd is shutting down */
 	if (s->state != SOURCE_ENDED)
 		move_source_ask_target(s);
 	move_source_unref(s);
 }
 
-/* Its netd may be starting again. When the node is declared dead, the record goes. */
-static void source_ask_soon(struct move_source *s)
+/*
+ * Query the target again shortly, since its netd may be restarting. If the node is declared dead, the
+ * record is removed.
+ */
+static void source_schedule_query(struct move_source *s)
 {
 	uv_timer_t *t = malloc(sizeof(*t));
 
@@ -94,10 +97,10 @@ static void source_ask_soon(struct move_source *s)
 	uv_timer_init(s->netd->loop, t);
 	t->data = s;
 	uv_timer_start(t, source_ask_again, ASK_STEP_MS, 0);
-	uv_unref((uv_handle_t *)t); /* netd does not wait for it when it stops */
+	uv_unref((uv_handle_t *)t); /* the timer must not delay netd's shutdown */
 }
 
-/* ---- it goes: the copy here ends --------------------------------------------------------------------- */
+/* ---- success: terminate the local copy ---- */
 
 static uint64_t source_dumped_bytes(const struct move_source *s)
 {
@@ -112,7 +115,7 @@ static json_t *source_summary(struct move_source *s)
 	json_int_t last = (json_int_t)source_dumped_bytes(s);
 
 	move_conns_show(&s->conns, o);
-	if (s->program) /* else netd was restarted since */
+	if (s->program) /* NULL if netd was restarted during the migration */
 		json_object_set_new(o, "program", move_program_show(s->program));
 	if (s->notices)
 		json_object_set_new(o, "notice_ms", json_integer(s->notice_ms));
@@ -124,8 +127,11 @@ static json_t *source_summary(struct move_source *s)
 	return o;
 }
 
-/* The supervisor that stays here, to where its application is now. Another one may have taken the name already. */
-static void source_introduce(struct move_source *s)
+/*
+ * Connect the supervisor that stays on this node to the application's new node. Another application may
+ * already have taken the name.
+ */
+static void source_connect_stdio(struct move_source *s)
 {
 	struct app_value v;
 
@@ -143,24 +149,23 @@ static void source_discarded(void *arg, int status, json_t *ok, json_t *error)
 	struct move_value m;
 
 	(void)ok;
-	apps_tell_source(s->netd, move_source_keeper(s), false); /* its control group is gone */
+	apps_tell_source(s->netd, move_source_keeper(s), false); /* its cgroup is gone */
 	if (status == -ETIMEDOUT || error)
-		log_err("move of %s: the old copy could not be removed: %s", s->app,
-			answer_why(status, error));
+		log_err("migration of %s: cannot remove the old copy: %s", s->app, answer_why(status, error));
 	datapath_sweep(s->netd->datapath, s->app);
 	datapath_hold_release(s->netd->datapath, s->app);
 	if (source_record_read(s, &m))
 		move_record_remove(s->netd, s->app);
-	source_introduce(s);
+	source_connect_stdio(s);
 	if (s->resumed) {
-		log_notice("%s moved to %s: frozen %.0f ms, total %.0f ms", s->app, move_source_target(s),
-			   (double)(s->t_resumed - s->t_freeze) / 1e6,
+		log_notice("%s migrated to %s: downtime %.0f ms, total %.0f ms", s->app,
+			   move_source_target(s), (double)(s->t_resumed - s->t_freeze) / 1e6,
 			   (double)(s->t_resumed - s->t_start) / 1e6);
 		move_source_end(s, source_summary(s));
 	} else {
-		move_source_end(s, answer_error("`netctl apps` tells how it is",
-						"the application belongs to %s now, which has not said "
-						"that it runs",
+		move_source_end(s, answer_error("`netctl apps` shows its state",
+						"the application now belongs to %s, which has not confirmed "
+						"that it is running",
 						move_source_target(s)));
 	}
 	move_source_unref(s);
@@ -175,9 +180,12 @@ static void source_discard(struct move_source *s)
 			source_discarded);
 }
 
-/* ---- it stays: the copy here runs on ------------------------------------------------------------------ */
+/* ---- rollback: resume the local copy ---- */
 
-/* Its supervisor is gone, or waits until somebody has read what the program wrote last. */
+/*
+ * True if the application has exited: its supervisor is gone, or is only waiting for the last output to be
+ * read.
+ */
 static bool source_has_ended(struct move_source *s, int status)
 {
 	return status == -ENOTCONN || keeper_state(move_source_keeper(s)) == KEEPER_EXITED;
@@ -189,33 +197,34 @@ static void source_thawed(void *arg, int status, json_t *ok, json_t *error)
 	bool over = source_has_ended(s, status);
 
 	(void)ok;
-	if (s->state != SOURCE_STAYS) { /* this node was declared dead meanwhile */
+	if (s->state != SOURCE_STAYS) { /* this node was declared dead in the meantime */
 		move_source_unref(s);
 		return;
 	}
 	if (!over && (status < 0 || error))
-		log_err("move of %s: it does not run on: %s", s->app, answer_why(status, error));
+		log_err("migration of %s: cannot resume the application: %s", s->app,
+			answer_why(status, error));
 	if (over && move_source_has_name(s))
 		apps_release(s->netd, s->app);
 	datapath_hold_release(s->netd->datapath, s->app);
 	move_record_remove(s->netd, s->app);
 	if (!over && status == 0 && !error && !s->cancel)
 		move_source_again(s);
-	move_source_end(s, answer_error(s->cancel ? "the same command moves it" : NULL,
-					over ? "not moved, and it ended where it was: %s"
-					     : "not moved, it runs on where it was: %s",
+	move_source_end(s, answer_error(s->cancel ? "run the same command again to migrate it" : NULL,
+					over ? "not migrated, and exited on the source node: %s"
+					     : "not migrated, still running on the source node: %s",
 					s->why));
 	move_source_unref(s);
 }
 
-static void source_stays(struct move_source *s, const char *reason)
+static void source_roll_back(struct move_source *s, const char *reason)
 {
 	if (s->state > SOURCE_ABORTS)
-		return; /* told once more */
+		return; /* duplicate notification */
 	move_source_becomes(s, SOURCE_STAYS);
 	if (!*s->why)
 		snprintf(s->why, sizeof(s->why), "%s", reason);
-	pause_until(s->pause, 0, "its supervisor lets it run on");
+	pause_until(s->pause, 0, "the supervisor resumes the application");
 	if (s->dumped && !s->cancel && s->again == AGAIN_NOT && move_program_ran(s->program, s->why))
 		s->again = AGAIN_RAN;
 	if (s->to_undo) {
@@ -227,7 +236,7 @@ static void source_stays(struct move_source *s, const char *reason)
 	}
 }
 
-/* ---- it is to stay: the abort -------------------------------------------------------------------------- */
+/* ---- submitting the abort ---- */
 
 static void source_abort(struct move_source *s);
 
@@ -242,8 +251,11 @@ static bool source_can_abort(struct move_source *s)
 	return does == SOURCE_GOES_ON || does == SOURCE_TAKES_BACK;
 }
 
-/* The record went with a node that died, this one perhaps, to the others: a copy that still stands still here has no name any more. */
-static void source_end_alone(struct move_source *s)
+/*
+ * Finish a migration whose record was removed because a node, possibly this one, was declared dead. A copy
+ * that is still frozen here no longer owns the name and is discarded.
+ */
+static void source_finish_unrecorded(struct move_source *s)
 {
 	enum keeper_state state = s->netd->apps ? keeper_state(move_source_keeper(s)) : KEEPER_UNKNOWN;
 	struct move_value m;
@@ -258,22 +270,24 @@ static void source_end_alone(struct move_source *s)
 	move_source_end(s, answer_error(NULL, "%s", s->why));
 }
 
-/* Tries the abort again, unless the record was decided meanwhile. */
+/* Retry the abort unless the outcome has been decided in the meantime. */
 static void source_abort_again(uv_timer_t *t)
 {
 	struct move_source *s = t->data;
 
 	uv_close((uv_handle_t *)t, timer_free);
 	if (!s->netd->moves)
-		return; /* netd ends */
+		return; /* netd is shutting down */
 	if (source_can_abort(s))
 		source_abort(s);
-	source_end_alone(s);
+	source_finish_unrecorded(s);
 	move_source_unref(s);
 }
 
-/* Committed: the record's change does the rest. Refused: something changed
- * first, or there is no quorum; as long as the record is undecided we ask on. */
+/*
+ * If the abort was committed, applying the record update does the rest. If it was rejected because of a
+ * concurrent change or a missing quorum, retry while the outcome is undecided.
+ */
 static void source_abort_committed(void *arg, const struct kddm_result *result)
 {
 	struct move_source *s = arg;
@@ -283,10 +297,10 @@ static void source_abort_committed(void *arg, const struct kddm_result *result)
 		uv_timer_init(s->netd->loop, t);
 		t->data = s;
 		uv_timer_start(t, source_abort_again, ABORT_RETRY_MS, 0);
-		uv_unref((uv_handle_t *)t); /* netd does not wait for it when it stops */
+		uv_unref((uv_handle_t *)t); /* the timer must not delay netd's shutdown */
 		return;
 	}
-	source_end_alone(s);
+	source_finish_unrecorded(s);
 	move_source_unref(s);
 }
 
@@ -300,8 +314,8 @@ static void source_abort(struct move_source *s)
 		move_source_becomes(s, SOURCE_ABORTS);
 	close_fd(&s->stream);
 	s->stream = -1;
-	log_warn("move of %s: %s", s->app, s->why);
-	pause_until(s->pause, 0, "the cluster agrees that its move is undone");
+	log_warn("migration of %s: %s", s->app, s->why);
+	pause_until(s->pause, 0, "the cluster commits the abort of the migration");
 	b = kddm_batch_new(n->kddm, true);
 	if (b)
 		err = move_record_step(b, n, s->app, MOVE_ABORTED, s->why);
@@ -309,7 +323,7 @@ static void source_abort(struct move_source *s)
 		err = move_ports_give(b, n, s->app, member_self(n->member));
 	if (!err && s->copy == COPY_RETURNED)
 		err = move_take_back(b, n, s->app, s->dst, keeper_said(move_source_keeper(s))->pid);
-	if (!err && move_source_has_name(s)) /* else it ended, and others may have taken it */
+	if (!err && move_source_has_name(s)) /* otherwise it exited, and the name may have a new owner */
 		err = move_app_state(b, n, s->app, member_self(n->member), APP_RUNNING, 0);
 	move_source_submit(s, b, err, source_abort_committed);
 }
@@ -323,8 +337,8 @@ void move_source_undo(struct move_source *s)
 	case SOURCE_MOVES:
 	case SOURCE_ABORTS:
 	case SOURCE_STAYS:
-		if (!source_can_abort(s)) /* decided already, and that is on its way; or its record is gone */
-			source_end_alone(s);
+		if (!source_can_abort(s)) /* already decided but not applied yet, or the record is gone */
+			source_finish_unrecorded(s);
 		else if (s->state == SOURCE_MOVES)
 			source_abort(s);
 		break;
@@ -346,9 +360,12 @@ void move_source_fail(struct move_source *s, const char *fmt, ...)
 	move_source_undo(s);
 }
 
-/* ---- what the record says ------------------------------------------------------------------------------- */
+/* ---- reacting to the migration record ---- */
 
-/* The flip frees the target to run at once; its word may come after. */
+/*
+ * Act on the record's current step. The target may resume its copy right after the switchover, and its
+ * reply may arrive later.
+ */
 static void source_settle(struct move_source *s)
 {
 	struct move_value m;
@@ -359,16 +376,16 @@ static void source_settle(struct move_source *s)
 	case SOURCE_GOES_ON:
 		break;
 	case SOURCE_THAWS:
-		source_stays(s, m.reason);
+		source_roll_back(s, m.reason);
 		break;
 	case SOURCE_WAITS:
-		pause_decided(s->pause, "%s lets it run", move_source_target(s));
+		pause_decided(s->pause, "%s resumes the application", move_source_target(s));
 		break;
 	case SOURCE_ASKS:
-		source_ask_soon(s);
+		source_schedule_query(s);
 		break;
 	case SOURCE_TAKES_BACK:
-		source_abort(s); /* again, when one came too late */
+		source_abort(s); /* also if an earlier abort lost to the switchover */
 		break;
 	case SOURCE_LETS_GO:
 		source_discard(s);
@@ -376,7 +393,10 @@ static void source_settle(struct move_source *s)
 	}
 }
 
-/* A record that no move stands behind is undone: it was written after all, when the move had been given up. */
+/*
+ * Abort a record that has no migration object. Its write was committed after the migration had been
+ * abandoned.
+ */
 void move_source_orphan(struct netd *n, const char *app)
 {
 	struct move_value m;
@@ -394,16 +414,20 @@ void move_source_record_changed(struct netd *n, const char *app, const struct mo
 		move_source_orphan(n, app);
 	if (!s || s->id != m->id)
 		return;
-	if (m->step == MOVE_PREPARED && member_drained(n->member, s->dst)) /* since it agreed to take it */
+	/* drained after it accepted the migration */
+	if (m->step == MOVE_PREPARED && member_drained(n->member, s->dst))
 		move_source_fail(s, "%s is drained", move_source_target(s));
 	else if (m->step == MOVE_IMAGE_COMPLETE && s->state == SOURCE_MOVES)
 		pause_until(s->pause, s->sent.bytes + source_dumped_bytes(s) + move_source_reads(s),
-			    "%s has restored it", move_source_target(s));
+			    "%s has restored the application", move_source_target(s));
 	else
 		source_settle(s);
 }
 
-/* Not by us: the application was the target's, and ended there before we heard that it runs. */
+/*
+ * Another node removed the record: the application exited on the target before this node learned that it
+ * was running.
+ */
 void move_source_removed(struct netd *n, const char *app, const struct move_value *m)
 {
 	struct move_source *s = move_source_find(n, app);
@@ -412,7 +436,7 @@ void move_source_removed(struct netd *n, const char *app, const struct move_valu
 		source_discard(s);
 }
 
-/* ---- what a restart finds ------------------------------------------------------------------------------- */
+/* ---- recovery after netd restarts ---- */
 
 void move_source_reconcile(struct netd *n, const char *app, const struct move_value *m)
 {
@@ -420,7 +444,7 @@ void move_source_reconcile(struct netd *n, const char *app, const struct move_va
 	struct move_source *s;
 
 	if (move_source_find(n, app) || (!keepers_find(ks, app) && keepers_connect(ks, app) == 0))
-		return; /* or its hello is on its way: nothing can be decided without it */
+		return; /* already handled, or the supervisor's hello must arrive first */
 	s = move_source_new(n, app, m->id, m->dst);
 	if (!s)
 		return;
@@ -431,9 +455,8 @@ void move_source_reconcile(struct netd *n, const char *app, const struct move_va
 	if (m->step >= MOVE_FLIPPED)
 		source_settle(s);
 	else
-		move_source_fail(
-			s, "nobody was behind it any more: netd was restarted, or the cluster without a "
-			   "quorum for long");
+		move_source_fail(s, "the migration was abandoned: netd restarted, or the cluster had no "
+				    "quorum for too long");
 	move_source_unref(s);
 }
 
@@ -442,7 +465,7 @@ void move_sources_unrecorded(struct netd *n)
 	for (struct move_source *s = n->moves->sources, *next; s; s = next) {
 		next = s->next;
 		if (s->state != SOURCE_CHECKS)
-			source_end_alone(s);
+			source_finish_unrecorded(s);
 	}
 }
 
@@ -451,7 +474,7 @@ void move_source_exited(struct netd *n, const char *app)
 	struct move_source *s = move_source_find(n, app);
 
 	if (s && s->state != SOURCE_CHECKS)
-		move_source_fail(s, "its program ended");
+		move_source_fail(s, "the application exited");
 }
 
 void move_source_keeper_gone(struct netd *n, const char *app)
@@ -459,5 +482,5 @@ void move_source_keeper_gone(struct netd *n, const char *app)
 	struct move_source *s = move_source_find(n, app);
 
 	if (s && s->state != SOURCE_CHECKS && !s->dumped)
-		move_source_fail(s, "its supervisor went away");
+		move_source_fail(s, "the supervisor disconnected");
 }

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
+/* Reports connections to programs on the source node as blockers or as notes. */
 #include "move_parted.h"
 
 void move_parted_refuse(json_t *parted, json_t *refusals)
@@ -26,9 +27,11 @@ void move_parted_note(json_t *parted, json_t *notes)
 		json_t *note = json_copy(entry);
 
 		json_object_del(note, "with");
-		json_object_set_new(note, "reason",
-				    json_sprintf("its connection with %s, which stays, goes along", with));
-		json_object_set_new(note, "remedy", json_string("`netctl streams` shows it from then on"));
+		json_object_set_new(
+			note, "reason",
+			json_sprintf("the connection with %s, which stays on this node, is preserved", with));
+		json_object_set_new(note, "remedy",
+				    json_string("`netctl streams` lists it after the migration"));
 		json_array_append_new(notes, note);
 	}
 }

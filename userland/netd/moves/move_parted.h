@@ -1,16 +1,20 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Connections of an application with programs of the node that it leaves, as its supervisor lists them: refusals, each with a field "with",
- * who is at the other end; older supervisors do not say that. Where ssi-streams is on both nodes they go along.
+ * Connections between an application and other programs on the source node, which a migration would split
+ * across nodes. The supervisor lists them as refusals with an extra field "with" that names the peer (older
+ * supervisors omit it). They survive the migration if both nodes use ssi-streams.
  */
 #ifndef SSI_MOVE_PARTED_H
 #define SSI_MOVE_PARTED_H
 
 #include <jansson.h>
 
-/* They stand against the move. parted: NULL: there are none. */
+/* Report the connections as migration blockers. `parted` may be NULL. */
 void move_parted_refuse(json_t *parted, json_t *refusals);
-/* They go along: a note for each, {"reason","fd","path","pid","remedy"} as the others. */
+/*
+ * Report the connections as preserved: add one note each, in the refusal format
+ * {"reason","fd","path","pid","remedy"}.
+ */
 void move_parted_note(json_t *parted, json_t *notes);
 
 #endif

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The steps of a move while its clients wait: hold, dump, send. See move_steps.c. */
+/*
+ * Migration steps during the downtime: hold the ports, dump the application and send the images.
+ * move_steps.c lists the order.
+ */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -15,9 +18,9 @@
 #define HOLDS_MAX     100
 #define HOLD_AGAIN_MS 50
 
-/* ---- it stands still already, when it may not open any more ports ----------------------------------- */
+/* ---- freeze early if the application must not open more ports ---- */
 
-static bool still(void *arg)
+static bool freeze_early(void *arg)
 {
 	struct move_source *s = arg;
 
@@ -25,15 +28,15 @@ static bool still(void *arg)
 		return false;
 	s->t_freeze = uv_hrtime();
 	pause_becomes(s->pause, PAUSE_MOVE);
-	pause_until(s->pause, 0, "all of it stands still");
+	pause_until(s->pause, 0, "all processes are frozen");
 	return steps_keeper(&s->steps, json_pack("{ss}", "op", "still"), KEEPER_MS);
 }
 
-const struct step source_still = {.begin = still, .what = "it does not stand still"};
+const struct step source_still = {.begin = freeze_early, .what = "cannot freeze the application"};
 
-/* ---- its ports are held, by the record -------------------------------------------------------------- */
+/* ---- put the ports on hold ---- */
 
-static bool hold(void *arg)
+static bool hold_ports(void *arg)
 {
 	struct move_source *s = arg;
 	struct netd *n = s->netd;
@@ -42,34 +45,42 @@ static bool hold(void *arg)
 	struct claims_rival rival;
 
 	if (claims_group_rival(n->claims, s->app, s->dst, &rival)) {
-		snprintf(s->why, sizeof(s->why), "%s has begun to serve port %u there", rival.name,
-			 rival.port);
+		snprintf(s->why, sizeof(s->why), "%s has started to serve port %u on the target node",
+			 rival.name, rival.port);
 		err = -EADDRINUSE;
 	}
 	pause_becomes(s->pause, PAUSE_MOVE);
-	pause_until(s->pause, 0, "its ports are held");
-	/* Whoever ends the hold by an abort: nothing is released to a frozen program. And what comes between the two
-	 * nodes' holds is accepted here and queued there; the other way round it would be queued here alone. */
+	pause_until(s->pause, 0, "the ports are on hold");
+	/*
+	 * If an abort from any node ends the hold, packets must not be released to the frozen application.
+	 * Also start queuing only after the target does. A packet that arrives in between is then accepted
+	 * here and queued there; in the opposite order it would be queued only here, and lost.
+	 */
 	datapath_hold_late(n->datapath, s->app);
-	/* The record in the same entry: a batch is never empty, and an abort by
-	 * the target's death makes it fail as a whole. */
+	/*
+	 * Rewrite the record in the same log entry. This keeps the batch from being empty and makes it fail
+	 * as a whole if the target's failure has aborted the migration.
+	 */
 	if (!err)
 		err = move_record_step(b, n, s->app, MOVE_PREPARED, NULL);
 	if (!err)
 		err = move_ports_hold(b, n, s->app, s->dst);
-	if (!err) /* an abort writes it: what can be held can be undone in one entry, too */
+	if (!err) /* an abort writes this too, so this ensures that the abort fits into one entry */
 		err = move_app_state(b, n, s->app, member_self(n->member), APP_MOVING, 0);
 	if (!err)
 		err = claims_outgoing_hold(n->claims, b, s->app, s->dst, s->why, sizeof(s->why));
-	if (err == -EAGAIN) /* which would mean that there is no quorum */
+	if (err == -EAGAIN) /* -EAGAIN would be reported as a missing quorum */
 		err = -EBUSY;
 	if (!err)
 		err = datapath_flows_stay(n->datapath, b, s->app);
 	return steps_submit(&s->steps, b, err);
 }
 
-/* Another application that calls from the same port moves, too, or a port changed just now: tried again in a moment. */
-static enum step_failure not_held(void *arg, int status, json_t *error)
+/*
+ * Retry shortly if another application that shares a source port is also migrating, or if a port has just
+ * changed.
+ */
+static enum step_failure on_hold_failed(void *arg, int status, json_t *error)
 {
 	struct move_source *s = arg;
 	struct move_value m;
@@ -84,14 +95,14 @@ static enum step_failure not_held(void *arg, int status, json_t *error)
 }
 
 const struct step source_hold = {
-	.begin = hold,
-	.failed = not_held,
-	.what = "its ports could not be held",
+	.begin = hold_ports,
+	.failed = on_hold_failed,
+	.what = "cannot put the application's ports on hold",
 	.again_ms = HOLD_AGAIN_MS,
 };
 
-/* Before the freeze: what comes then is queued on both nodes. */
-static bool held(void *arg)
+/* Before the freeze, wait until both nodes have applied the hold, so that both queue incoming packets. */
+static bool wait_for_hold(void *arg)
 {
 	struct move_source *s = arg;
 	uint32_t nodes[] = {member_self(s->netd->member), s->dst};
@@ -99,8 +110,8 @@ static bool held(void *arg)
 	return steps_applied(&s->steps, nodes, 2, MOVE_APPLIED_MS);
 }
 
-/* Two servers of a port may have set out for one node at the same moment. */
-static bool held_alone(void *arg, json_t *answer)
+/* Two backends of one port may have started migrating to the same node at the same time. */
+static bool check_no_rival(void *arg, json_t *answer)
 {
 	struct move_source *s = arg;
 	struct claims_rival rival;
@@ -108,13 +119,14 @@ static bool held_alone(void *arg, json_t *answer)
 	(void)answer;
 	if (!claims_group_rival(s->netd->claims, s->app, s->dst, &rival))
 		return true;
-	move_source_fail(s, "%s has begun to serve port %u there", rival.name, rival.port);
+	move_source_fail(s, "%s has started to serve port %u on the target node", rival.name, rival.port);
 	return false;
 }
 
-const struct step source_held = {.begin = held, .done = held_alone, .what = "its ports could not be held"};
+const struct step source_held = {
+	.begin = wait_for_hold, .done = check_no_rival, .what = "cannot put the application's ports on hold"};
 
-/* ---- it is frozen and written ------------------------------------------------------------------------- */
+/* ---- freeze and dump ---- */
 
 static bool dump(void *arg)
 {
@@ -124,15 +136,15 @@ static bool dump(void *arg)
 	datapath_hold_now(s->netd->datapath, s->app);
 	if (s->how != MOVE_STILL)
 		s->t_freeze = uv_hrtime();
-	if (s->queues) /* no confirmation reaches this node any more */
+	if (s->queues) /* no final handshake ACK can reach this node any more */
 		move_images_half_open(s->netd->datapath, s->app);
-	pause_until(s->pause, move_source_reads(s), "CRIU has written it");
+	pause_until(s->pause, move_source_reads(s), "CRIU has dumped the application");
 	if (keeper_said(move_source_keeper(s))->early)
 		stream = take_fd(s->stream);
 	return steps_keeper_fd(&s->steps, move_source_images(s, "dump"), stream, MOVE_ROUND_MS);
 }
 
-/* All stands still: stay(), which comes at once, needs no other look at the connections. */
+/* The application is frozen, so pin_remaining_flows(), which runs next, can reuse this connection scan. */
 static bool dumped(void *arg, json_t *answer)
 {
 	struct move_source *s = arg;
@@ -142,7 +154,9 @@ static bool dumped(void *arg, json_t *answer)
 	if (claims_outgoing_unheld(s->netd->claims, s->app) || move_ports_unheld(s->netd, s->app)) {
 		sockdiag_note_closing(diag, false);
 		s->again = AGAIN_OPENED;
-		move_source_fail(s, "it opened a connection or a port while it was being frozen; try again");
+		move_source_fail(
+			s,
+			"the application opened a connection or a port while it was being frozen; try again");
 		return false;
 	}
 	s->dumped = json_copy(answer);
@@ -150,7 +164,7 @@ static bool dumped(void *arg, json_t *answer)
 	return true;
 }
 
-static enum step_failure not_dumped(void *arg, int status, json_t *error)
+static enum step_failure on_dump_failed(void *arg, int status, json_t *error)
 {
 	struct move_source *s = arg;
 
@@ -167,17 +181,18 @@ static enum step_failure not_dumped(void *arg, int status, json_t *error)
 const struct step source_dump = {
 	.begin = dump,
 	.done = dumped,
-	.failed = not_dumped,
-	.what = "it could not be frozen",
+	.failed = on_dump_failed,
+	.what = "cannot dump the application",
 };
 
-/* ---- what ends here --------------------------------------------------------------------------------------- */
+/* ---- connections that remain on the source ---- */
 
 /*
- * What it closed between hold and freeze stays here, too, and what others called then from its ports: every node knows before
- * these are the target's.
+ * Pin to this node the connections that the application closed between the hold and the freeze, and those
+ * that other programs opened from its source ports in that time. All nodes must know about them before the
+ * target owns the ports.
  */
-static bool stay(void *arg)
+static bool pin_remaining_flows(void *arg)
 {
 	struct move_source *s = arg;
 	struct kddm_batch *b = kddm_batch_new(s->netd->kddm, false);
@@ -192,18 +207,19 @@ static bool stay(void *arg)
 	return false;
 }
 
-const struct step source_stay = {.begin = stay, .what = "what it closed lately could not be told"};
+const struct step source_stay = {.begin = pin_remaining_flows,
+				 .what = "cannot record the recently closed connections"};
 
-/* ---- off with it --------------------------------------------------------------------------------------------- */
+/* ---- send the images ---- */
 
 static bool send_images(void *arg)
 {
 	struct move_source *s = arg;
 	_close_ int stream = take_fd(s->stream);
 
-	pause_until(s->pause, 0, "%s has its images", move_source_target(s));
+	pause_until(s->pause, 0, "%s has received the images", move_source_target(s));
 	move_source_ask_target(s);
 	return steps_keeper_fd(&s->steps, move_image_request("send", s->app), stream, MOVE_ROUND_MS);
 }
 
-const struct step source_send = {.begin = send_images, .what = "the image could not be sent"};
+const struct step source_send = {.begin = send_images, .what = "cannot send the images"};

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The target is asked to take an application: what stands against it here, and a keeper that waits for the images. */
+/*
+ * Handles the "move-prepare" request on the target: checks for blockers, or provides a supervisor that
+ * waits for the images.
+ */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,8 +18,9 @@
 #include "userland/netd/streams/streams.h"
 
 #define LATER_STEP_MS 20
-#define READY_STEPS   600 /* an earlier copy may have gigabytes of images; who asks has MOVE_PEER_MS */
-#define EXITED_STEPS  100 /* somebody may have to read first what its program wrote last */
+/* an earlier copy may have gigabytes of images to delete; the source waits MOVE_PEER_MS */
+#define READY_STEPS  600
+#define EXITED_STEPS 100 /* an exited application's last output may have to be read first */
 
 bool move_target_keeper_ready(struct netd *n, const char *app)
 {
@@ -36,17 +40,20 @@ static json_t *prepare_refuse(struct netd *n, const char *app)
 	struct app_value v;
 
 	if (member_drained(n->member, member_self(n->member)))
-		return answer_error("name another node, or `netctl resume` it first", "it is drained");
+		return answer_error("choose another node, or run `netctl resume` for the target node first",
+				    "the node is drained");
 	if (move_target_find(n, app))
-		return answer_error("try again in a moment", "an earlier move is being cleaned up");
+		return answer_error("try again in a moment",
+				    "an earlier migration is still being cleaned up");
 	if (k && (keeper_state(k) != KEEPER_MOVED || !apps_started_here(n, app, &v)))
-		return answer_error("`netctl apps` tells where it is",
-				    "a supervisor of that name is here, %s",
+		return answer_error("`netctl apps` shows its current node",
+				    "a supervisor with this name already exists on the node, in state %s",
 				    keeper_state_name(keeper_state(k)));
 	if (datapath_error(n->datapath))
-		return answer_error("`netctl status` there tells more", "%s", datapath_error(n->datapath));
+		return answer_error("see `netctl status` on the target node", "%s",
+				    datapath_error(n->datapath));
 	if (!datapath_serves(n->datapath, app))
-		return answer_error("try again in a moment", "the cluster address is not exposed there yet");
+		return answer_error("try again in a moment", "the VIP is not configured on the node yet");
 	return NULL;
 }
 
@@ -81,16 +88,15 @@ static void prepare_check(struct netd *n, json_t *request, struct peer_call *cal
 		service_keep_own(json_object_get(request, "files"));
 	*check = (struct prepare_check){n, call, move_groups_joins(n, app),
 					!home || keeper_said(home)->streams};
-	move_check(
-		n,
-		&(struct move_needs){.cpu = json_object_get(request, "cpu"),
-				     .files = json_object_get(request, "files"),
-				     .desc = json_object_get(request, "desc"),
-				     /* A supervisor of an older release opens files by their names only. */
-				     .program = home && !keeper_said(home)->program
-							? NULL
-							: json_object_get(request, "program")},
-		prepare_checked, check);
+	move_check(n,
+		   &(struct move_needs){.cpu = json_object_get(request, "cpu"),
+					.files = json_object_get(request, "files"),
+					.desc = json_object_get(request, "desc"),
+					/* An older supervisor can open files only by their original paths. */
+					.program = home && !keeper_said(home)->program
+							   ? NULL
+							   : json_object_get(request, "program")},
+		   prepare_checked, check);
 }
 
 static void prepare(struct netd *n, uint32_t from, json_t *request, struct peer_call *call)
@@ -121,25 +127,28 @@ static void prepare(struct netd *n, uint32_t from, json_t *request, struct peer_
 		peer_call_answer(call, answer_error(NULL, "out of memory"));
 		return;
 	}
-	if (strcmp(n->conf.streams, "follow") == 0) /* it may know the loopback of another node */
+	if (strcmp(n->conf.streams, "follow") == 0) /* the application may use another node's localhost */
 		streams_wake(n);
 	t->prepare = call;
 	t->program = json_incref(json_object_get(request, "program"));
-	/* Whoever makes the ports ours, the source's death too: nothing is released
-	 * before the copy runs. */
+	/*
+	 * However the ports come to this node, including through a source failure, packets must stay queued
+	 * until the copy runs.
+	 */
 	datapath_hold_defer(n->datapath, app);
-	if (move_target_keeper(t)) { /* it comes home to the supervisor that started it */
+	if (move_target_keeper(t)) { /* the application returns to the supervisor that started it */
 		move_target_keeper_ready(n, app);
 		return;
 	}
 	err = keepers_spawn(apps_keepers(n->apps), desc);
 	if (err < 0)
-		move_copy_fail(t, "no supervisor could be started: %s", strerror(-err));
+		move_copy_fail(t, "cannot start a supervisor: %s", strerror(-err));
 }
 
 /*
- * After a move that was undone its copy here may still be ending, or a supervisor whose program has ended; a node that has just come
- * up is about to expose the cluster address.
+ * A deferred prepare request. The copy from an aborted migration, or the supervisor of an exited
+ * application, may still be shutting down. A node that has just started may not have configured the VIP
+ * yet.
  */
 struct prepare_later {
 	uv_timer_t timer;
@@ -147,13 +156,13 @@ struct prepare_later {
 	uint32_t from;
 	json_t *request;
 	struct peer_call *call;
-	int ready, exited; /* steps that it waited for this node, for the supervisor */
-	bool recorded;	   /* its record was seen */
+	int ready, exited; /* polls spent waiting for this node and for the supervisor */
+	bool recorded;	   /* the migration record has been seen */
 };
 
 /*
- * Has it to wait for the copy of an earlier move, the cluster address, or a supervisor whose program has ended, or that is about
- * to hear that the name is taken? Counts the steps.
+ * True if the request must wait for an earlier migration's copy, for the VIP, or for a supervisor that is
+ * about to exit (its application has exited, or its name is taken). Counts the polls.
  */
 static bool must_wait(struct prepare_later *l)
 {
@@ -167,8 +176,8 @@ static bool must_wait(struct prepare_later *l)
 	       l->exited++ < EXITED_STEPS;
 }
 
-/* The move that asked was given up: a copy made now would never be told to end. */
-static bool later_over(struct prepare_later *l)
+/* True if the requesting migration was abandoned. A copy created now would never be told to terminate. */
+static bool request_is_obsolete(struct prepare_later *l)
 {
 	const char *app = json_string_value(json_object_get(l->request, "app"));
 	json_int_t id = json_integer_value(json_object_get(l->request, "id"));
@@ -192,12 +201,12 @@ static void later_step(uv_timer_t *t)
 {
 	struct prepare_later *l = t->data;
 	struct netd *n = l->netd;
-	bool over = n->apps && later_over(l);
+	bool over = n->apps && request_is_obsolete(l);
 
 	if (n->apps && !over && must_wait(l))
 		return;
 	if (over)
-		peer_call_answer(l->call, answer_error(NULL, "the move was given up"));
+		peer_call_answer(l->call, answer_error(NULL, "the migration was aborted"));
 	else if (n->apps)
 		prepare(n, l->from, l->request, l->call);
 	uv_close((uv_handle_t *)t, later_free);

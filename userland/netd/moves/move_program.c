@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The source's side of move_program.h: what the application runs from, and what of that is sent before it stands still. */
+/*
+ * Source side of move_program.h: lists the application's executables and libraries and sends the missing
+ * ones before the freeze.
+ */
 #include "move_program.h"
 
 #include <errno.h>
@@ -14,14 +17,20 @@
 #include "userland/netd/apps/app_cgroup.h"
 #include "userland/netd/paths.h"
 
-#define LOOKS	30   /* at most, */
-#define LOOK_US 2000 /* and so long between them */
+#define SCANS_MAX	 30   /* maximum number of scans */
+#define SCAN_INTERVAL_US 2000 /* delay between scans */
 
-/* Of one request, with what else is said of the program; what is beyond must be there, as it is. */
+/*
+ * The list must fit into one request with the other program data. Files beyond this limit must exist
+ * unchanged on the target.
+ */
 #define LIST_BYTES (96 << 10)
 
-/* Not what is written: a copy in the store is nobody else's. */
-static json_t *only_read(json_t *seen)
+/*
+ * Select the read-only files. Written files are excluded because a copy in the file store would not be
+ * shared with other programs.
+ */
+static json_t *read_only_files(json_t *seen)
 {
 	json_t *list = json_array(), *file;
 	const char *name;
@@ -43,7 +52,7 @@ struct move_program *move_program_new(const char *app, json_t *seen, json_t *dat
 
 	if (!p)
 		return NULL;
-	p->seen = only_read(seen);
+	p->seen = read_only_files(seen);
 	p->stream = -1;
 	p->data = json_deep_copy(data);
 	snprintf(p->app, sizeof(p->app), "%s", app);
@@ -66,8 +75,8 @@ void move_program_free(struct move_program *p)
 /* ---- workers ------------------------------------------------------------------------------------- */
 
 /*
- * A shell calls programs all the time. What one has that will run in the freeze is known when it ran before: while its supervisor looked,
- * or while we do, which is for a moment then.
+ * A shell executes new programs all the time. A program that will be running at the freeze can be listed
+ * only if it was seen earlier, by the supervisor's check or by the brief repeated scan here.
  */
 static void read_files(struct move_program *p, const char *cgroup)
 {
@@ -78,12 +87,12 @@ static void read_files(struct move_program *p, const char *cgroup)
 
 	json_array_foreach(p->seen, i, file) if (json_unpack(file, "[sI]", &name, &inode) == 0)
 		program_files_add(&p->files, NETD_FILES_DIR, name, (ino_t)inode);
-	for (int i = 0; program_files_more(cgroup, NETD_FILES_DIR, &p->files) && i < LOOKS; i++)
-		usleep(LOOK_US);
+	for (int i = 0; program_files_more(cgroup, NETD_FILES_DIR, &p->files) && i < SCANS_MAX; i++)
+		usleep(SCAN_INTERVAL_US);
 	json_array_foreach(p->data, i, file) program_files_leave(&p->files, json_string_value(file));
 }
 
-/* What was replaced while it was looked at is read once more. */
+/* Rescan if a file is replaced during the scan. */
 int move_program_read(void *program)
 {
 	struct move_program *p = program;
@@ -97,7 +106,8 @@ int move_program_read(void *program)
 		err = program_files_digest(&p->files);
 	}
 	if (err)
-		snprintf(p->error, sizeof(p->error), "what it runs from cannot be read: %s", strerror(-err));
+		snprintf(p->error, sizeof(p->error),
+			 "cannot read the application's executables and libraries: %s", strerror(-err));
 	return err;
 }
 
@@ -109,7 +119,8 @@ bool move_program_ran(struct move_program *p, const char *error)
 	app_cgroup_path(p->app, cgroup);
 	program_files_more(cgroup, NETD_FILES_DIR, &p->files);
 	for (size_t i = known; i < p->files.n; i++)
-		if (strstr(error, p->files.list[i].image + 1)) /* CRIU names it without the first slash */
+		/* CRIU prints the path without the leading slash */
+		if (strstr(error, p->files.list[i].image + 1))
 			return true;
 	return false;
 }
@@ -121,10 +132,10 @@ int move_program_send(void *program)
 	return program_stream_send(p->stream, &p->files, p->which, p->n_which, p->error);
 }
 
-/* ---- what is said to the target, and by it ----------------------------------------------------------- */
+/* ---- messages to and from the target ---- */
 
-#define READ_PER_MS 50000   /* bytes: a slow disk reads more, and a slow machine digests more */
-#define LOOK_MS_MAX 3600000 /* a node that is gone is noticed before */
+#define READ_PER_MS   50000   /* bytes; even a slow disk and a slow CPU are faster */
+#define LOCATE_MS_MAX 3600000 /* a node failure is detected much sooner */
 
 unsigned int move_program_look_ms(const struct move_program *p)
 {
@@ -132,7 +143,7 @@ unsigned int move_program_look_ms(const struct move_program *p)
 
 	for (const struct program_file *f = p->files.list; f < p->files.list + p->files.n; f++)
 		ms += f->size / READ_PER_MS;
-	return ms < LOOK_MS_MAX ? (unsigned int)ms : LOOK_MS_MAX;
+	return ms < LOCATE_MS_MAX ? (unsigned int)ms : LOCATE_MS_MAX;
 }
 
 json_t *move_program_list(const struct move_program *p)
@@ -175,7 +186,7 @@ void move_program_answered(struct move_program *p, json_t *answer)
 	}
 }
 
-static const char *place_there(const struct move_program *p, size_t i)
+static const char *target_path(const struct move_program *p, size_t i)
 {
 	return json_string_value(json_array_get(p->there, i));
 }
@@ -185,7 +196,7 @@ json_t *move_program_names(const struct move_program *p)
 	json_t *names = p->there ? json_object() : NULL;
 
 	for (size_t i = 0; names && i < p->files.n; i++) {
-		const char *there = place_there(p, i);
+		const char *there = target_path(p, i);
 
 		if (there && strcmp(there, p->files.list[i].image) != 0)
 			json_object_set_new(names, p->files.list[i].image, json_string(there));
@@ -198,12 +209,12 @@ json_t *move_program_external(const struct move_program *p)
 	json_t *keys = json_array();
 
 	for (size_t i = 0; i < p->files.n; i++)
-		if (p->files.list[i].unlinked && place_there(p, i))
+		if (p->files.list[i].unlinked && target_path(p, i))
 			json_array_append_new(keys, json_string(p->files.list[i].image));
 	return keys;
 }
 
-/* What it loads from now on comes from the node that it is on. */
+/* Libraries that the application loads after the migration come from the target's distribution. */
 json_t *move_program_note(const struct move_program *p, const char *target)
 {
 	char here[PROGRAM_RELEASE];
@@ -215,11 +226,12 @@ json_t *move_program_note(const struct move_program *p, const char *target)
 	differs = json_object_size(names) && *here && *p->release && strcmp(here, p->release) != 0;
 	json_decref(names);
 	return differs ? json_pack("{so si si ss ss}", "reason",
-				   json_sprintf(
-					   "it takes its libraries along from %s; those that it loads later "
-					   "are %s's, of %s, and may not fit",
-					   here, target, p->release),
-				   "pid", 0, "fd", -1, "path", "", "remedy", "restart it there when it suits")
+				   json_sprintf("the application keeps its loaded libraries from %s; "
+						"libraries that it loads later "
+						"come from %s, which runs %s, and may be incompatible",
+						here, target, p->release),
+				   "pid", 0, "fd", -1, "path", "", "remedy",
+				   "restart it on the target node when convenient")
 		       : NULL;
 }
 

@@ -1,15 +1,17 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * An application takes along what it runs from (host/program_files.h), where the target has other content, or none.
+ * Transfers an application's executables and libraries ("program files", host/program_files.h) if the
+ * target lacks them or has different versions.
  *
- *   source                                   target
- *   reads its program files, and digests
- *   move-prepare {"program":[…]}        ->   looks for each: at its place, then in the store
- *                                       <-   {"program":{"there":[…],"send":[…],"release":…}}
- *   stream "program-files"              ->   into the store
- *   move-prepare {"program":{NAME:PATH}} ->  what CRIU is to open instead of NAME
+ *   source                                    target
+ *   lists and checksums the program files
+ *   move-prepare {"program":[…]}         ->   looks up each file by path, then in the file store
+ *                                        <-   {"program":{"there":[…],"send":[…],"release":…}}
+ *   stream "program-files"               ->   saves the files in the file store
+ *   move-prepare {"program":{NAME:PATH}} ->   has CRIU open PATH instead of NAME
  *
- * A node without this has neither field: what was replaced goes with the images then, and all else must be there.
+ * An older node sends neither field. Replaced files are then included in the images, and all other files
+ * must exist on the target.
  */
 #ifndef SSI_MOVE_PROGRAM_H
 #define SSI_MOVE_PROGRAM_H
@@ -21,60 +23,71 @@
 
 #define PROGRAM_RELEASE 96
 
-/* ---- source; loop thread, but for move_program_read() and _send() */
+/* ---- source side; event loop thread, except for move_program_read() and move_program_send() ---- */
 
 struct move_program {
 	char app[APP_NAME_MAX];
-	json_t *seen; /* [NAME, inode]: what its supervisor saw its processes only read */
-	json_t *data; /* its --data directories */
+	json_t *seen; /* [NAME, inode] of the files that the supervisor saw used read-only */
+	json_t *data; /* the application's --data directories */
 	struct program_files files;
-	json_t *there;	 /* where the target has each, or will; NULL: it does not know of this */
-	uint32_t *which; /* are sent */
+	json_t *there;	 /* each file's path on the target; NULL if the target lacks this feature */
+	uint32_t *which; /* indexes of the files to send */
 	size_t n_which;
-	uint64_t bytes;		       /* of these */
-	char release[PROGRAM_RELEASE]; /* of the target */
-	int stream;		       /* -1: none */
+	uint64_t bytes;		       /* their total size */
+	char release[PROGRAM_RELEASE]; /* the target's distribution release */
+	int stream;		       /* -1 if none */
 	char error[PROGRAM_ERROR];
 };
 
-/* seen: see ckpt_files(); data: its --data directories. Both are borrowed. */
+/* `seen` comes from ckpt_files(), and `data` lists the --data directories. Both are borrowed. */
 struct move_program *move_program_new(const char *app, json_t *seen, json_t *data);
 void move_program_free(struct move_program *p);
-/* Workers: 0 or -errno with p->error. */
+/* These run in worker threads. They return 0, or -errno with a message in p->error. */
 int move_program_read(void *program);
 int move_program_send(void *program);
 
 /*
- * It stands still, and the target could not restore it: does the error name a file that it runs from and that was not read? One that it has
- * called since, and of which the target has another. CRIU is in its control group, too, so that there are more files says nothing.
+ * Call while the application is frozen and the target has failed to restore it. Returns true if `error`
+ * names a program file that was not in the list, that is, one executed since the scan that differs on the
+ * target. New files alone prove nothing, because CRIU runs in the same cgroup.
  */
 bool move_program_ran(struct move_program *p, const char *error);
 
-/* So long the target may read: once after a start of its netd it compares all of it. */
+/*
+ * Returns the time that the target may need to checksum the files. After its netd starts, it has to read
+ * each file once.
+ */
 unsigned int move_program_look_ms(const struct move_program *p);
-/* For the target, a new reference. */
+/* Returns the file list for the target as a new reference. */
 json_t *move_program_list(const struct move_program *p);
-/* Its answer, borrowed. */
+/* Record the target's reply (borrowed). */
 void move_program_answered(struct move_program *p, json_t *answer);
-/* {NAME:PATH} of those that lie elsewhere there; and the names of those that no longer have one, which CRIU is to leave out. New references, NULL: none. */
+/*
+ * move_program_names() returns {NAME:PATH} for the files that have a different path on the target.
+ * move_program_external() returns the names of unlinked files, which CRIU must leave out of the images.
+ * Both return a new reference, or NULL for none.
+ */
 json_t *move_program_names(const struct move_program *p);
 json_t *move_program_external(const struct move_program *p);
-/* {"files","bytes"} that are sent; NULL: none. */
+/* Returns {"files","bytes"} for the files to send, or NULL if there are none. */
 json_t *move_program_show(const struct move_program *p);
-/* A note for `netctl migrate --dry-run` where the target has another release of the distribution; NULL: it has the same. */
+/*
+ * Returns a note for `netctl migrate --dry-run` if the target runs a different distribution release,
+ * otherwise NULL.
+ */
 json_t *move_program_note(const struct move_program *p, const char *target);
 
-/* As people call this node's distribution: "Debian GNU/Linux 13 (trixie)". */
+/* Get the name of this node's distribution, such as "Debian GNU/Linux 13 (trixie)". */
 void move_program_release(char out[PROGRAM_RELEASE]);
 
-/* ---- target */
+/* ---- target side ---- */
 
 /*
- * Worker. Where each is or will be, and which are to be sent, as the answer above; what stands against that becomes a refusal. Those of
- * `files` that it answers for are removed from there.
+ * Runs in a worker thread. Returns the reply shown above: each file's path on this node, and which files
+ * must be sent. Blockers are added to `refusals`. Files covered by the reply are removed from `files`.
  */
 json_t *move_program_look(json_t *program, json_t *files, json_t *refusals);
-/* The stream; closes fd. */
+/* Receive the "program-files" stream. Closes `fd`. */
 void move_program_take(void *netd, uint32_t from, json_t *hello, int fd);
 
 #endif

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The steps of a move that are about what the application runs from, see move_program.h. */
+/* Migration steps that transfer the application's executables and libraries; see move_program.h. */
 #include <errno.h>
 
 #include "move_source.h"
 #include "userland/lib/cleanup.h"
 
-/* A second try reads it anew: an upgrade may have come between. */
+/* A retry scans the files again, because an upgrade may have happened in between. */
 static bool program(void *arg)
 {
 	struct move_source *s = arg;
@@ -15,7 +15,7 @@ static bool program(void *arg)
 	return steps_work(&s->steps, move_program_read, s->program);
 }
 
-static enum step_failure program_unread(void *arg, int status, json_t *error)
+static enum step_failure on_scan_failed(void *arg, int status, json_t *error)
 {
 	struct move_source *s = arg;
 
@@ -25,9 +25,9 @@ static enum step_failure program_unread(void *arg, int status, json_t *error)
 	return STEP_FAILS;
 }
 
-const struct step source_program = {.begin = program, .failed = program_unread};
+const struct step source_program = {.begin = program, .failed = on_scan_failed};
 
-static bool files_way(void *arg)
+static bool open_files_stream(void *arg)
 {
 	struct move_source *s = arg;
 
@@ -36,7 +36,8 @@ static bool files_way(void *arg)
 	return move_steps_stream(s, "program-files", json_pack("{ss}", "app", s->app));
 }
 
-const struct step source_files_way = {.begin = files_way, .what = "no stream to the target"};
+const struct step source_files_way = {.begin = open_files_stream,
+				      .what = "cannot open a stream to the target node"};
 
 static bool files(void *arg)
 {
@@ -48,7 +49,7 @@ static bool files(void *arg)
 	return steps_work(&s->steps, move_program_send, s->program);
 }
 
-static enum step_failure files_unsent(void *arg, int status, json_t *error)
+static enum step_failure on_send_failed(void *arg, int status, json_t *error)
 {
 	struct move_source *s = arg;
 
@@ -58,4 +59,4 @@ static enum step_failure files_unsent(void *arg, int status, json_t *error)
 	return STEP_FAILS;
 }
 
-const struct step source_files = {.begin = files, .failed = files_unsent};
+const struct step source_files = {.begin = files, .failed = on_send_failed};

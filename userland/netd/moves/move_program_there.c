@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The target's side of move_program.h: where it has what a program runs from, and what comes into the store. */
+/*
+ * Target side of move_program.h: locates an application's executables and libraries, and receives missing
+ * ones into the file store.
+ */
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -16,10 +19,12 @@
 #include "userland/netd/host/file_store.h"
 #include "userland/netd/netd.h"
 
-/* ---- where is it? ---------------------------------------------------------------------------------- */
+/* ---- locating files ---- */
 
-/* At its place, with that content, and nobody but root can change either. */
-static bool is_at_its_place(const char *path, const char *digest, uint64_t size)
+/*
+ * True if the file exists at this path with this content, and only root can change the path or the content.
+ */
+static bool exists_unchanged(const char *path, const char *digest, uint64_t size)
 {
 	char at[PATH_MAX], here[DIGEST_SIZE];
 	_close_ int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
@@ -29,12 +34,15 @@ static bool is_at_its_place(const char *path, const char *digest, uint64_t size)
 	       safe_path(path, at) == 0 && digest_of(fd, here) == 0 && strcmp(here, digest) == 0;
 }
 
-/* NULL: nowhere, and it can be put nowhere. missing: it is to be sent. */
-static json_t *place_of(const char *path, const char *digest, uint64_t size, bool *missing)
+/*
+ * Returns the file's local path, or JSON null if it neither exists nor can be stored. Sets *missing if the
+ * source must send it.
+ */
+static json_t *locate_file(const char *path, const char *digest, uint64_t size, bool *missing)
 {
 	char stored[PATH_MAX];
 
-	if (is_at_its_place(path, digest, size))
+	if (exists_unchanged(path, digest, size))
 		return json_string(path);
 	if (file_store_path(NETD_FILES_DIR, digest, path, stored) < 0)
 		return json_null();
@@ -42,8 +50,11 @@ static json_t *place_of(const char *path, const char *digest, uint64_t size, boo
 	return json_string(stored);
 }
 
-/* What is written, too, has to be the same file. */
-static void is_answered(json_t *files, const char *name)
+/*
+ * Drop a located file from the remaining checks, unless the application also writes it. A written file must
+ * be the same file.
+ */
+static void drop_from_checks(json_t *files, const char *name)
 {
 	if (!json_is_true(json_object_get(json_object_get(files, name), "grows")))
 		json_object_del(files, name);
@@ -66,14 +77,14 @@ json_t *move_program_look(json_t *program, json_t *files, json_t *refusals)
 
 		place = json_unpack(file, "[ssI]", &path, &digest, &size) == 0 && digest_is_valid(digest) &&
 					*path == '/'
-				? place_of(path, digest, (uint64_t)size, &missing)
+				? locate_file(path, digest, (uint64_t)size, &missing)
 				: json_null();
 		json_array_append_new(there, place);
 		if (json_is_string(place)) {
-			is_answered(files, path);
+			drop_from_checks(files, path);
 			runs_there |= strcmp(json_string_value(place), path) != 0;
 			if (file_store_path(NETD_FILES_DIR, digest, path, stored) == 0)
-				is_answered(files, stored); /* it ran from the store there */
+				drop_from_checks(files, stored); /* it ran from the source's file store */
 		}
 		if (!missing)
 			continue;
@@ -86,7 +97,7 @@ json_t *move_program_look(json_t *program, json_t *files, json_t *refusals)
 	return json_pack("{so so ss}", "there", there, "send", send, "release", release);
 }
 
-/* ---- what comes -------------------------------------------------------------------------------------- */
+/* ---- receiving files ---- */
 
 struct taking {
 	uv_work_t work;
@@ -94,19 +105,19 @@ struct taking {
 	int fd;
 };
 
-static void take_work(uv_work_t *work)
+static void receive_worker(uv_work_t *work)
 {
 	struct taking *t = work->data;
 
 	program_stream_take(t->fd, NETD_FILES_DIR);
 }
 
-static void taken(uv_work_t *work, int status)
+static void on_receive_done(uv_work_t *work, int status)
 {
 	struct taking *t = work->data;
 
 	(void)status;
-	if (t->netd->moves) /* else netd ends */
+	if (t->netd->moves) /* NULL during shutdown */
 		t->netd->moves->takes--;
 	close_fd(&t->fd);
 	free(t);
@@ -127,6 +138,6 @@ void move_program_take(void *netd, uint32_t from, json_t *hello, int fd)
 	t->netd = n;
 	t->fd = fd;
 	n->moves->takes++;
-	if (uv_queue_work(n->loop, &t->work, take_work, taken) < 0)
-		taken(&t->work, 0);
+	if (uv_queue_work(n->loop, &t->work, receive_worker, on_receive_done) < 0)
+		on_receive_done(&t->work, 0);
 }

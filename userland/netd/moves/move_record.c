@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* What a move writes: its record, the ports and the name of its application. And the requests to supervisors that several files make. */
+/*
+ * Updates that a migration makes to the replicated tables: its record, and the application's ports and
+ * name. Also builds supervisor requests that several files use.
+ */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -37,7 +40,7 @@ int move_record_step(struct kddm_batch *b, struct netd *n, const char *app, enum
 	if (!objects_move(&n->sets, app, &m, &obj))
 		return -ENOENT;
 	m.step = step;
-	if (step == MOVE_PREPARED) /* written again, with the hold of its ports */
+	if (step == MOVE_PREPARED) /* rewritten when the ports are put on hold */
 		m.still_ms = datapath_unix_ms();
 	if (reason)
 		snprintf(m.reason, sizeof(m.reason), "%s", reason);
@@ -150,7 +153,7 @@ struct removal {
 	char app[APP_NAME_MAX];
 };
 
-/* As long as the record stands, the name and the ports of the application do. */
+/* Retry until the record is removed, because it keeps the application's name and ports reserved. */
 static int removal_fill(void *arg, struct kddm_batch *b)
 {
 	struct removal *r = arg;

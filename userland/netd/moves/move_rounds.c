@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * One round after the other: a stream, then our keeper writes and sends while the target's receives; both answer.
- * See move_rounds.h. What becomes of the move when one fails decides who asked.
+ * Runs the pre-copy iterations one after another. Each opens a stream, over which the local supervisor
+ * sends while the target's supervisor receives, and waits for both to reply. The caller decides how to
+ * handle a failure.
  */
 #include "move_rounds.h"
 
@@ -22,8 +23,8 @@ struct move_rounds {
 	uint32_t dst;
 	uint64_t sent[ROUNDS_MAX];
 	unsigned int n, pending;
-	bool data;		    /* it has directories, of which nobody knows how large they are */
-	char here[200], there[200]; /* what failed */
+	bool data;		    /* the application has --data directories, whose size is unknown */
+	char here[200], there[200]; /* error messages from the source and the target */
 	move_rounds_done_fn *done;
 	void *arg;
 };
@@ -45,16 +46,16 @@ static void rounds_end(struct move_rounds *r, enum enough end)
 	free(r);
 }
 
-/* ---- told to all, by the record ------------------------------------------------------------ */
+/* ---- publishing progress in the migration record ---- */
 
-/* Committed or not: what the record says decides, and who asked knows it. */
-static void rounds_told(void *arg, const struct kddm_result *result)
+/* The result does not matter: rounds_next() and the caller act on the current record. */
+static void on_progress_published(void *arg, const struct kddm_result *result)
 {
 	(void)result;
 	rounds_next(arg);
 }
 
-static void rounds_tell(struct move_rounds *r)
+static void publish_progress(struct move_rounds *r)
 {
 	struct netd *n = r->netd;
 	struct kddm_batch *b = kddm_batch_new(n->kddm, true);
@@ -66,7 +67,7 @@ static void rounds_tell(struct move_rounds *r)
 		m.round = (uint8_t)r->n;
 		m.round_mib = mib < UINT16_MAX ? (uint16_t)mib : UINT16_MAX;
 		if (kddm_put(b, n->sets.moves, r->app, strlen(r->app), &m, sizeof(m), obj->version) == 0) {
-			kddm_submit(b, rounds_told, r);
+			kddm_submit(b, on_progress_published, r);
 			return;
 		}
 	}
@@ -75,7 +76,7 @@ static void rounds_tell(struct move_rounds *r)
 	rounds_next(r);
 }
 
-/* ---- one round ------------------------------------------------------------------------------- */
+/* ---- one iteration ---- */
 
 static void rounds_answered(struct move_rounds *r)
 {
@@ -86,7 +87,7 @@ static void rounds_answered(struct move_rounds *r)
 		return;
 	}
 	r->n++;
-	rounds_tell(r);
+	publish_progress(r);
 }
 
 static void rounds_sent(void *arg, int status, json_t *ok, json_t *error)
@@ -116,7 +117,7 @@ static void rounds_stream(void *arg, int status, int fd)
 	_close_ int stream = fd;
 
 	if (status < 0 || !k) {
-		snprintf(r->here, sizeof(r->here), "no stream to the target: %s",
+		snprintf(r->here, sizeof(r->here), "cannot open a stream to the target node: %s",
 			 answer_why(status < 0 ? status : -ENOTCONN, NULL));
 		rounds_end(r, ENOUGH_NOT);
 		return;
@@ -140,7 +141,7 @@ static void rounds_next(struct move_rounds *r)
 	json_t *hello;
 
 	if (!objects_move(&r->netd->sets, r->app, &m, NULL) || m.id != r->id || m.step != MOVE_PREPARED) {
-		snprintf(r->here, sizeof(r->here), "the move was given up");
+		snprintf(r->here, sizeof(r->here), "the migration was aborted");
 		e = ENOUGH_LIMIT;
 	}
 	if (e != ENOUGH_NOT) {

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
+/* Checks for node-local UDP services on loopback. */
 #include "move_service.h"
 
 #include <arpa/inet.h>
@@ -11,7 +12,7 @@
 #include "bpf/loopback_call.h"
 #include "userland/lib/cleanup.h"
 
-/* Nobody else can have a port that is taken. */
+/* Probe with bind(), which fails if the port is in use. */
 static bool is_free(int family, const void *addr, socklen_t len)
 {
 	_close_ int fd = socket(family, SOCK_DGRAM | SOCK_CLOEXEC, 0);

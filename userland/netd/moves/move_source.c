@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The source of a move: the object. Its steps are in move_steps.c, how it ends is in move_outcome.c. */
+/*
+ * Lifetime and helpers of the source-side migration object. The steps are in move_steps.c and completion is
+ * in move_outcome.c.
+ */
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,7 +12,7 @@
 #include "userland/lib/cleanup.h"
 #include "userland/netd/member/member.h"
 
-#define DISK_SLOWER 5 /* than memory */
+#define DISK_SLOWER 5 /* factor by which a disk is slower than memory */
 
 struct move_source *move_source_find(struct netd *n, const char *app)
 {

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * One move as its source sees it. Private to move_source.c (the object), move_steps.c (the order of its steps), move_begin.c,
- * move_program_steps.c and move_pause.c (the steps), move_outcome.c (how it ends), move_again.c and move_cancel.c. Loop thread.
+ * Source-side state of a migration. Private to move_source.c (object lifetime), move_steps.c (step order),
+ * move_begin.c, move_program_steps.c and move_pause.c (steps), move_outcome.c (completion), move_again.c
+ * and move_cancel.c. Used on the event loop thread.
  */
 #ifndef SSI_MOVE_SOURCE_H
 #define SSI_MOVE_SOURCE_H
@@ -17,16 +18,16 @@
 
 enum move_how {
 	MOVE_DRY_RUN,
-	MOVE_RUNNING, /* it runs until it is frozen */
-	MOVE_STILL,   /* it stands still while its ports are held, see move_again.c */
+	MOVE_RUNNING, /* the application runs until the dump freezes it */
+	MOVE_STILL,   /* the application is frozen before its ports are put on hold; see move_again.c */
 };
 
-/* Why another try may work where this one did not, see move_again.c. */
+/* Why a retry may succeed where this attempt failed; see move_again.c. */
 enum move_again {
 	AGAIN_NOT,
-	AGAIN_OPENED, /* it opened a port that was not held */
-	AGAIN_CALLED, /* a program of the node was connected with it, perhaps for a moment only */
-	AGAIN_RAN, /* it ran from a file that it had not before: one that it called, perhaps for a moment only */
+	AGAIN_OPENED, /* the application opened a port that was not on hold */
+	AGAIN_CALLED, /* a local program was connected to it, perhaps only briefly */
+	AGAIN_RAN,    /* it was executing a program that had not been listed, perhaps only briefly */
 };
 
 struct move_source {
@@ -35,73 +36,86 @@ struct move_source {
 	struct netd *netd;
 	char app[APP_NAME_MAX];
 	uint64_t id;
-	uint64_t since_ms; /* of the application: others may get its name */
+	/* the application's start time, which distinguishes it from later users of the name */
+	uint64_t since_ms;
 	uint32_t dst;
 	enum move_how how;
 	enum source_state state;
 	enum move_copy copy;
-	unsigned int pending; /* the steps, and calls whose callbacks hold a pointer to us */
+	unsigned int pending; /* references: the step engine and pending callbacks */
 	struct underway underway;
-	bool to_undo; /* its supervisor has something to undo when it is aborted */
+	bool to_undo; /* an abort requires the supervisor to roll back */
 	enum move_again again;
-	uint64_t until_ns;		       /* uv_hrtime: so long who called it may go on; 0: nobody did */
-	char why[256];			       /* it fails */
+	/* uv_hrtime() deadline for retries after transient failures, 0 if none */
+	uint64_t until_ns;
+	char why[256];			       /* reason for the failure */
 	uint64_t t_start, t_freeze, t_resumed; /* uv_hrtime */
-	bool notices;			       /* its processes want to know before */
-	json_int_t notice_ms;		       /* and took so long to get ready */
-	bool tracks;			       /* what changed in its memory can be told */
-	uint64_t memory;		       /* of the application, in bytes */
-	struct move_sent sent;		       /* before the freeze */
-	int stream;			       /* to the target's keeper, opened before the freeze; -1 none */
+	bool notices;			       /* the processes asked to be notified in advance */
+	json_int_t notice_ms;		       /* time that they took to prepare */
+	bool tracks;			       /* the kernel can track dirty pages */
+	uint64_t memory;		       /* the application's memory size in bytes */
+	struct move_sent sent;		       /* pre-copy statistics */
+	/* stream to the target's supervisor, opened before the freeze; -1 if none */
+	int stream;
 	struct move_conns conns;
-	bool rounds;	 /* the target's supervisor knows what that is */
-	bool awaits;	 /* the target says when its CRIU is ready for the images */
-	bool alone;	 /* its ssi-init stays, the target has its own */
-	bool queues;	 /* what waits for accept() goes along */
-	bool streams;	 /* connections with programs of this node are parted, if there are any */
-	json_t *checked; /* its supervisor's answer to `check` */
+	bool rounds;	 /* both supervisors support pre-copy */
+	bool awaits;	 /* the target reports when its CRIU is ready for the images */
+	bool alone;	 /* ssi-init is not migrated; the target starts its own */
+	bool queues;	 /* connections waiting for accept() are migrated */
+	bool streams;	 /* connections to local programs, if any, are relayed by ssi-streams */
+	json_t *checked; /* the supervisor's reply to `check` */
 	struct move_program *program;
-	json_t *refusals; /* what stands against it, on either side */
-	json_t *pipes;	  /* between its processes and others, for the target */
-	json_t *dumped;	  /* the keeper's figures */
-	json_t *resumed;  /* the target's */
+	json_t *refusals; /* blockers found on either node */
+	json_t *pipes;	  /* pipes to processes outside the application, for the target */
+	json_t *dumped;	  /* statistics from the local supervisor */
+	json_t *resumed;  /* statistics from the target */
 	struct pause *pause;
-	struct peer_call *call;	  /* whoever asked; NULL: answered */
-	struct peer_call *cancel; /* whoever wants it given up, and hears where it is then */
+	struct peer_call *call; /* the migrate request; NULL once answered */
+	/* a pending cancel request, answered with the application's final location */
+	struct peer_call *cancel;
 };
 
 /* ---- move_source.c */
 
-/* One that ended is not found. */
+/* Does not find finished migrations. */
 struct move_source *move_source_find(struct netd *n, const char *app);
-/* In the list, and with one reference, the caller's; NULL without memory. */
+/*
+ * Create a migration and add it to the list. The caller holds the only reference. Returns NULL if out of
+ * memory.
+ */
 struct move_source *move_source_new(struct netd *n, const char *app, uint64_t id, uint32_t dst);
-/* A callback is done with its pointer. */
+/* Drop a reference. A finished migration is freed with the last one. */
 void move_source_unref(struct move_source *s);
 void move_source_becomes(struct move_source *s, enum source_state state);
-/* No step is begun any more. */
+/* True if no further step may start. */
 bool move_source_over(const struct move_source *s);
-/* The answer to whoever asked, stolen; what is still under way ends by itself. */
+/* Finish the migration and send `answer` (stolen) to the requester. Pending calls complete on their own. */
 void move_source_end(struct move_source *s, json_t *answer);
 
-/* The application's name is still that of the program which moves: who ended may have a successor, here or elsewhere. */
+/*
+ * True if the name still belongs to the migrating application. After an exit, a new application on any node
+ * may have taken it.
+ */
 bool move_source_has_name(struct move_source *s);
 struct keeper *move_source_keeper(struct move_source *s);
-/* The name of the target. */
+/* Returns the name of the target node. */
 const char *move_source_target(const struct move_source *s);
-/* What was sent of it before the freeze, when it has directories: their large files are read once more, which shows nowhere. */
+/*
+ * Returns extra bytes to allow for in the pause timeout, estimated from the pre-copy size. The dump rereads
+ * large files in --data directories without reporting progress.
+ */
 uint64_t move_source_reads(struct move_source *s);
 
-/* What its supervisor does with the images: "ready" or "dump", which take the same. */
+/* Build the supervisor request "ready" or "dump". Both take the same arguments. */
 json_t *move_source_images(struct move_source *s, const char *op);
 
-/* Calls with a reference, which the callback gives back. */
+/* These take a reference, which the callback must drop. */
 void move_source_ask(struct move_source *s, json_t *request, unsigned int ms, keeper_done_fn *done);
 void move_source_submit(struct move_source *s, struct kddm_batch *b, int err, kddm_done_fn *done);
 
-/* ---- move_steps.c: what a step is stands in apps/steps.h */
+/* ---- move_steps.c (apps/steps.h defines a step) ---- */
 
-/* Those without a `what` say the name of the target before the reason. */
+/* For steps without `what`, the error message is prefixed with the target's name. */
 
 /* move_begin.c */
 extern const struct step source_check_here, source_check_there, source_record, source_prepare, source_rounds,
@@ -111,37 +125,40 @@ extern const struct step source_program, source_files_way, source_files;
 /* move_pause.c */
 extern const struct step source_still, source_hold, source_held, source_dump, source_stay, source_send;
 
-/* Begins with the first. */
+/* Start at the first step. */
 void move_steps_run(struct move_source *s);
 
-/* What only a move asks, like the calls of apps/steps.h. */
+/* Migration-specific step requests, used like those in apps/steps.h. */
 
-/* To the target; becomes s->stream. */
+/* Open a stream to the target and store it in s->stream. */
 bool move_steps_stream(struct move_source *s, const char *name, json_t *hello);
-/* See move_rounds_run(); becomes s->sent. */
+/* Run pre-copy with move_rounds_run() and store the result in s->sent. */
 bool move_steps_rounds(struct move_source *s, uint64_t memory, bool data);
 
 /* ---- move_outcome.c */
 
-/* Undoes what was done, by the record where there is one; s->why is told. */
+/* Roll back the migration, through an abort of the record if there is one, and report s->why. */
 void move_source_undo(struct move_source *s);
-/* The same, with the line as the reason if there is none yet. */
+/* Like move_source_undo(), but first sets the reason if there is none yet. */
 __attribute__((format(printf, 2, 3))) void move_source_fail(struct move_source *s, const char *fmt, ...);
-/* The target has the images, or is about to: what becomes of the copy there? */
+/*
+ * Query the target for the outcome of its restore. Call when the images have been, or are about to be,
+ * sent.
+ */
 void move_source_ask_target(struct move_source *s);
-/* There is no such move here any more: a record of this node that nobody stands behind is undone. */
+/* Abort a record whose source is this node but that no longer has a migration object. */
 void move_source_orphan(struct netd *n, const char *app);
 
-/* ---- others */
+/* ---- other files ---- */
 
-/* move_begin.c; until_ns: of the try before, 0 for the first */
+/* move_begin.c. `until_ns` is the retry deadline from the previous attempt, or 0 for the first. */
 void move_source_start(struct netd *n, const char *app, uint32_t dst, enum move_how how, uint64_t until_ns,
 		       struct peer_call *call);
-/* move_again.c: what was undone begins again and will answer, when that may help. */
+/* move_again.c: schedule a retry if it may help. Returns true if the retry has taken over the request. */
 bool move_source_again(struct move_source *s);
-/* False: none waits to begin again. */
+/* Cancel a scheduled retry. Returns false if there is none. */
 bool move_again_cancel(const char *app);
-/* move_cancel.c: it ended. */
+/* move_cancel.c: reply to a pending cancel request once the migration has finished. */
 void move_cancel_answer(struct move_source *s);
 
 #endif

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * A supervisor in the foreground stays on its node when its application moves.
- * It gets a stream to the keeper on the application's node, for stdio, signals
- * and the exit status (frames: lib/keeper.h). The bytes pass
- * through netd on both nodes, so the stream ends with either of them; it is made anew here.
+ * A foreground supervisor stays on its node when its application migrates. It gets a stream to the
+ * supervisor on the application's new node, which carries stdio, signals and the exit status (frames:
+ * lib/keeper.h). The stream passes through netd on both nodes and breaks when either exits, so this file
+ * also re-establishes it.
  */
 #include <errno.h>
 #include <signal.h>
@@ -17,11 +17,11 @@
 #include "userland/lib/log.h"
 #include "userland/netd/member/member.h"
 
-#define RETRY_MS 1000
-#define KNOWN_MS 100 /* netd has just started */
-#define TRIES	 30  /* after its end: so long its last keeper waits */
-#define AGAIN_MS 1000
-#define LOST_MS	 60000 /* longer than any connection is being made */
+#define RETRY_MS	 1000
+#define STARTUP_RETRY_MS 100 /* retry interval while netd is still starting */
+#define TRIES		 30 /* retries after the application has exited; its last supervisor waits this long */
+#define AGAIN_MS	 1000
+#define LOST_MS		 60000 /* longer than any connection attempt takes */
 
 struct introduction {
 	struct introduction *next;
@@ -29,11 +29,11 @@ struct introduction {
 	char app[APP_NAME_MAX];
 	uint32_t node;
 	int tries;
-	uint64_t began; /* the last try, by the loop's clock */
+	uint64_t began; /* event loop time of the last attempt */
 	uv_timer_t retry;
 };
 
-static void introduce(struct introduction *i);
+static void connect_stdio(struct introduction *i);
 
 static void introduction_end(struct introduction *i)
 {
@@ -48,7 +48,7 @@ static void introduction_end(struct introduction *i)
 
 static void retry_closed(uv_handle_t *h)
 {
-	introduce(h->data);
+	connect_stdio(h->data);
 }
 
 static void retry(uv_timer_t *t)
@@ -56,16 +56,16 @@ static void retry(uv_timer_t *t)
 	uv_close((uv_handle_t *)t, retry_closed);
 }
 
-static void introduce_later(struct introduction *i, unsigned int ms)
+static void connect_stdio_later(struct introduction *i, unsigned int ms)
 {
 	uv_timer_init(i->netd->loop, &i->retry);
 	i->retry.data = i;
 	uv_timer_start(&i->retry, retry, ms, 0);
-	uv_unref((uv_handle_t *)&i->retry); /* netd does not wait for it when it stops */
+	uv_unref((uv_handle_t *)&i->retry); /* the timer must not delay netd's shutdown */
 }
 
-/* They have it, unless the application moved on meanwhile. */
-static void introduced(void *arg, int status, json_t *ok, json_t *error)
+/* The supervisor has the stream. Start over if the application has migrated again in the meantime. */
+static void on_stream_passed(void *arg, int status, json_t *ok, json_t *error)
 {
 	struct introduction *i = arg;
 	struct app_value v;
@@ -73,7 +73,7 @@ static void introduced(void *arg, int status, json_t *ok, json_t *error)
 	(void)ok;
 	(void)error;
 	if (status != -ENOTCONN && apps_started_here(i->netd, i->app, &v) && v.node != i->node)
-		introduce(i);
+		connect_stdio(i);
 	else
 		introduction_end(i);
 }
@@ -91,9 +91,9 @@ static void stdio_stream(void *arg, int status, int fd)
 		return;
 	}
 	if (status < 0 && (lives || (member_alive(i->netd->member, i->node) && ++i->tries < TRIES))) {
-		log_warn("%s: no stream for its output from %s: %s", i->app,
+		log_warn("%s: cannot open the stdio stream to %s: %s", i->app,
 			 member_name(i->netd->member, i->node), answer_why(status, NULL));
-		introduce_later(i, RETRY_MS);
+		connect_stdio_later(i, RETRY_MS);
 		return;
 	}
 	if (status < 0) {
@@ -104,19 +104,19 @@ static void stdio_stream(void *arg, int status, int fd)
 	keeper_call(k,
 		    json_pack("{ss ss*}", "op", "moved", "node",
 			      lives ? member_name(i->netd->member, i->node) : NULL),
-		    stream, KEEPER_MS, introduced, i);
+		    stream, KEEPER_MS, on_stream_passed, i);
 }
 
-/* To where it is, or else to where it was last. */
-static void introduce(struct introduction *i)
+/* Open the stream to the application's current node, or to its last node if it has exited. */
+static void connect_stdio(struct introduction *i)
 {
 	struct netd *n = i->netd;
 	struct keeper *k = n->apps ? keepers_find(apps_keepers(n->apps), i->app) : NULL;
 	struct app_value v;
 	json_t *hello;
 
-	if (k && !apps_settled(n)) { /* neither where it is nor who the nodes are is known yet */
-		introduce_later(i, KNOWN_MS);
+	if (k && !apps_settled(n)) { /* the application's location and the node list are not known yet */
+		connect_stdio_later(i, STARTUP_RETRY_MS);
 		return;
 	}
 	if (k && apps_started_here(n, i->app, &v))
@@ -131,8 +131,11 @@ static void introduce(struct introduction *i)
 	json_decref(hello);
 }
 
-/* Not one that nobody will ever hear of: its connection was being made when this node left the others. */
-static bool is_introduced(struct netd *n, const char *app)
+/*
+ * True if a connection attempt is in progress. Attempts older than LOST_MS are ignored: one that was
+ * pending when this node left the cluster never completes.
+ */
+static bool is_connecting(struct netd *n, const char *app)
 {
 	for (struct introduction *i = n->moves->introductions; i; i = i->next)
 		if (strcmp(i->app, app) == 0 && uv_now(n->loop) - i->began < LOST_MS)
@@ -142,16 +145,16 @@ static bool is_introduced(struct netd *n, const char *app)
 
 void move_stdio_from(struct netd *n, const char *app, uint32_t node)
 {
-	struct introduction *i = is_introduced(n, app) ? NULL : calloc(1, sizeof(*i));
+	struct introduction *i = is_connecting(n, app) ? NULL : calloc(1, sizeof(*i));
 
 	if (!i)
-		return; /* another stream would only replace the one that is about to come */
+		return; /* a second stream would only replace the pending one */
 	i->netd = n;
 	i->node = node;
 	snprintf(i->app, sizeof(i->app), "%s", app);
 	i->next = n->moves->introductions;
 	n->moves->introductions = i;
-	introduce(i);
+	connect_stdio(i);
 }
 
 void move_stdio_connect(struct netd *n, const char *app)
@@ -162,28 +165,34 @@ void move_stdio_connect(struct netd *n, const char *app)
 		move_stdio_from(n, app, v.node);
 }
 
-/* ---- an application without a stream to its supervisor ------------------------------- */
+/* ---- applications that have lost the stream to their original supervisor ---- */
 
-static void orphaned(void *arg, int status, json_t *ok, json_t *error)
+static void on_redirected(void *arg, int status, json_t *ok, json_t *error)
 {
 	_free_ char *app = arg;
 
 	(void)status;
 	(void)error;
 	if (ok && app)
-		log_notice("%s: its supervisor is gone; its output goes to the log", app);
+		log_notice("%s: the original supervisor is gone; output now goes to the log", app);
 }
 
-/* Nobody relays any more. A keeper that has its user here, or none, refuses. */
-static void orphan(struct netd *n, const char *app)
+/*
+ * Redirect the output to the log because nothing relays it any more. A supervisor that is detached or
+ * attached to a local user rejects this request.
+ */
+static void redirect_to_log(struct netd *n, const char *app)
 {
 	struct keeper *k = keepers_find(apps_keepers(n->apps), app);
 
 	if (k)
-		keeper_call(k, json_pack("{ss}", "op", "stdio"), -1, KEEPER_MS, orphaned, strdup(app));
+		keeper_call(k, json_pack("{ss}", "op", "stdio"), -1, KEEPER_MS, on_redirected, strdup(app));
 }
 
-/* Asked of the node of its user, until that answers or is dead. One of an application. */
+/*
+ * A "stdio-again" query to the node of the original supervisor, repeated until that node replies or is
+ * declared dead. There is at most one per application.
+ */
 struct question {
 	struct question *next;
 	struct netd *netd;
@@ -211,8 +220,8 @@ static void question_end(struct question *q)
 
 static void question_ask(uv_timer_t *t);
 
-/* A netd that is restarted, or a network that is broken, is no supervisor that is gone. */
-static void answered(void *arg, int status, json_t *answer)
+/* A restarting netd or a network failure does not mean that the supervisor is gone, so retry. */
+static void on_origin_reply(void *arg, int status, json_t *answer)
 {
 	struct question *q = arg;
 
@@ -221,7 +230,7 @@ static void answered(void *arg, int status, json_t *answer)
 		return;
 	}
 	if (q->netd->apps && (status < 0 || json_object_get(answer, "error")))
-		orphan(q->netd, q->app);
+		redirect_to_log(q->netd, q->app);
 	question_end(q);
 }
 
@@ -231,13 +240,14 @@ static void question_ask(uv_timer_t *t)
 	json_t *request = json_pack("{ss}", "app", q->app);
 
 	if (q->netd->apps)
-		peer_call(q->netd->peers, q->origin, "stdio-again", request, MOVE_PEER_MS, answered, q);
+		peer_call(q->netd->peers, q->origin, "stdio-again", request, MOVE_PEER_MS, on_origin_reply,
+			  q);
 	else
 		question_end(q);
 	json_decref(request);
 }
 
-/* The node of its user. Keepers of a release before may not know it. */
+/* Returns the node of the original supervisor. Older supervisors may not report it. */
 static uint32_t origin_of(struct netd *n, struct keeper *k)
 {
 	const char *name = keeper_said(k)->origin;
@@ -248,14 +258,17 @@ static uint32_t origin_of(struct netd *n, struct keeper *k)
 	return objects_app(&n->sets, keeper_name(k), &v, NULL) ? v.origin : 0;
 }
 
-/* A supervisor there that still is gets a new stream; without one we are alone. */
+/*
+ * If the original supervisor still exists, its node opens a new stream. Otherwise the output goes to the
+ * log.
+ */
 static void ask_origin(struct netd *n, struct keeper *k)
 {
 	uint32_t origin = origin_of(n, k);
 	struct question *q = questions;
 
 	if (!origin || origin == member_self(n->member)) {
-		orphan(n, keeper_name(k));
+		redirect_to_log(n, keeper_name(k));
 		return;
 	}
 	while (q && strcmp(q->app, keeper_name(k)))
@@ -266,15 +279,18 @@ static void ask_origin(struct netd *n, struct keeper *k)
 	q->origin = origin;
 	snprintf(q->app, sizeof(q->app), "%s", keeper_name(k));
 	uv_timer_init(n->loop, &q->again);
-	uv_unref((uv_handle_t *)&q->again); /* netd does not wait for it when it stops */
+	uv_unref((uv_handle_t *)&q->again); /* the timer must not delay netd's shutdown */
 	q->again.data = q;
 	q->next = questions;
 	questions = q;
 	question_ask(&q->again);
 }
 
-/* Not one that has ended, or asks for a name that is taken. After a start of netd it may not have said hello yet. */
-static bool may_be_here(struct netd *n, const char *app)
+/*
+ * True if the original supervisor may be on this node. One that has exited or is still requesting the name
+ * does not count. Right after netd starts, its hello may not have arrived yet.
+ */
+static bool supervisor_may_exist(struct netd *n, const char *app)
 {
 	struct keeper *k = keepers_find(apps_keepers(n->apps), app);
 
@@ -287,8 +303,8 @@ static void peer_stdio_again(void *arg, uint32_t from, json_t *request, struct p
 	struct netd *n = arg;
 	const char *app = json_string_value(json_object_get(request, "app"));
 
-	if (!app || strlen(app) >= APP_NAME_MAX || !may_be_here(n, app)) {
-		peer_call_answer(call, answer_error(NULL, "no supervisor of it is here"));
+	if (!app || strlen(app) >= APP_NAME_MAX || !supervisor_may_exist(n, app)) {
+		peer_call_answer(call, answer_error(NULL, "the application has no supervisor on this node"));
 		return;
 	}
 	peer_call_answer(call, json_object());
@@ -301,10 +317,10 @@ void move_stdio_lost(struct netd *n, const char *app, const char *place)
 	struct keeper *k = keepers_find(apps_keepers(n->apps), app);
 	struct app_value v;
 
-	if (!k || is_introduced(n, app))
+	if (!k || is_connecting(n, app))
 		return;
 	if (!apps_settled(n) && keeper_state(k) != KEEPER_MOVED)
-		return; /* it comes to that once more when all is known */
+		return; /* this runs again after reconciliation */
 	if (!apps_settled(n))
 		move_stdio_from(n, app, 0);
 	else if (keeper_state(k) != KEEPER_MOVED)
@@ -312,7 +328,7 @@ void move_stdio_lost(struct netd *n, const char *app, const char *place)
 	else if (apps_started_here(n, app, &v))
 		move_stdio_connect(n, app);
 	else if (node && member_alive(n->member, node))
-		move_stdio_from(n, app, node); /* it has ended there: the rest may still wait */
+		move_stdio_from(n, app, node); /* it exited there, but output may still be pending */
 	else
 		apps_lost(n, app, node);
 }
@@ -323,7 +339,7 @@ void move_stdio_inherited(struct netd *n, const char *app)
 
 	if (objects_app(&n->sets, app, &v, NULL) && !(v.flags & APP_DETACHED) &&
 	    !member_alive(n->member, v.origin))
-		orphan(n, app);
+		redirect_to_log(n, app);
 }
 
 static void peer_stdio(void *arg, uint32_t from, json_t *hello, int fd)
@@ -342,7 +358,7 @@ static void signal_sent(void *arg, int status, json_t *answer)
 {
 	(void)arg;
 	if (status < 0 || json_object_get(answer, "error"))
-		log_warn("a signal did not reach a moved application: %s", answer_why(status, answer));
+		log_warn("cannot deliver a signal to a migrated application: %s", answer_why(status, answer));
 }
 
 void move_stdio_signal(struct netd *n, const char *app, int sig)
@@ -357,7 +373,7 @@ void move_stdio_signal(struct netd *n, const char *app, int sig)
 	json_decref(request);
 }
 
-/* It moved on from one node to another: its supervisor may be here. */
+/* When an application changes nodes, reconnect its original supervisor if that is on this node. */
 static void app_updated(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
 {
 	char app[APP_NAME_MAX];

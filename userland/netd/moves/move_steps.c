@@ -1,35 +1,38 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The steps of a move in their order, as its source takes them. After the last the record decides: move_outcome.c. */
+/*
+ * The steps of a migration on the source, in order. After the last step, the migration record determines
+ * the outcome; see move_outcome.c.
+ */
 #include "move_source.h"
 #include "userland/lib/cleanup.h"
 
 static const struct step *const steps[] = {
-	/* move_begin.c: it runs, and nothing is touched. All that stands against it is said at once. */
-	&source_check_here,  /* its supervisor looks at its processes */
-	&source_program,     /* what do they run from? (move_program.h) */
-	&source_check_there, /* the target looks for what they need (move_prepare.c) */
-	/* From here on there is a record, and an abort undoes what was done. */
-	&source_record,	   /* PREPARED */
-	&source_files_way, /* what the target has not of that */
-	&source_files,	   /* ... is sent */
-	&source_prepare,   /* the target has a supervisor that waits for images */
-	&source_rounds,	   /* ... and receives most of its memory (move_rounds.c) */
-	&source_notice,	   /* its processes get ready */
-	&source_ready,	   /* CRIU is started */
-	&source_stream,	   /* ... and on the target, with the stream for the images */
-	&source_await,	   /* the target's CRIU waits for them */
-	/* move_pause.c: its clients wait. */
-	&source_still, /* it opens no more ports; at a second try only (move_again.c) */
-	&source_hold,  /* one entry holds its ports */
-	&source_held,  /* the target queues what comes for them, then this node does */
-	&source_dump,  /* it is frozen and written */
-	&source_stay,  /* what it closed lately ends here */
-	&source_send,  /* the target restores it (move_target.c): IMAGE_COMPLETE, FLIPPED */
+	/* move_begin.c: read-only checks while the application runs. All blockers are reported together. */
+	&source_check_here,  /* the supervisor inspects the processes */
+	&source_program,     /* list executables and libraries (move_program.h) */
+	&source_check_there, /* the target checks the requirements (move_prepare.c) */
+	/* From here on a record exists, and rolling back requires an abort. */
+	&source_record,	   /* write the record with step PREPARED */
+	&source_files_way, /* open a stream for program files that the target lacks */
+	&source_files,	   /* send those files */
+	&source_prepare,   /* the target provides a supervisor that waits for images */
+	&source_rounds,	   /* pre-copy most of the memory (move_rounds.c) */
+	&source_notice,	   /* notify the processes so that they can prepare */
+	&source_ready,	   /* start CRIU on the source */
+	&source_stream,	   /* open the image stream, which starts CRIU on the target */
+	&source_await,	   /* wait until the target's CRIU is ready */
+	/* move_pause.c: the downtime. */
+	&source_still, /* on a retry only: freeze first, so that no more ports are opened (move_again.c) */
+	&source_hold,  /* put the ports on hold in one log entry */
+	&source_held,  /* the target starts queuing their packets, then this node does */
+	&source_dump,  /* freeze and dump */
+	&source_stay,  /* pin recently closed connections to this node */
+	&source_send,  /* the target restores (move_target.c): IMAGE_COMPLETE, FLIPPED */
 	NULL,
 };
 
-/* Its record or a cancel ended it while an answer was awaited. */
-static bool over(void *arg)
+/* True if a record update or a cancel ended the migration while a reply was pending. */
+static bool migration_is_over(void *arg)
 {
 	struct move_source *s = arg;
 
@@ -39,7 +42,7 @@ static bool over(void *arg)
 	return true;
 }
 
-static void failed(void *arg, const char *what, int status, json_t *error)
+static void on_step_failed(void *arg, const char *what, int status, json_t *error)
 {
 	struct move_source *s = arg;
 
@@ -55,8 +58,8 @@ void move_steps_run(struct move_source *s)
 {
 	static const struct steps_way way = {
 		.steps = steps,
-		.fail = failed,
-		.over = over,
+		.fail = on_step_failed,
+		.over = migration_is_over,
 		.release = release,
 	};
 
@@ -65,7 +68,7 @@ void move_steps_run(struct move_source *s)
 	steps_run(&s->steps, &way);
 }
 
-/* ---- what only a move asks ------------------------------------------------------------------------- */
+/* ---- migration-specific step requests ---- */
 
 static void stream_opened(void *arg, int status, int fd)
 {

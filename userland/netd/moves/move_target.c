@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The target of a move: the object, the image, the restored but not running copy, the flip; then whatever the record
- * says. What comes before is in move_prepare.c, what becomes of the copy in move_copy.c. See moves.h.
+ * Target side of a migration: receives the images, restores the copy without running it, submits the
+ * switchover and then follows the migration record. move_prepare.c handles the preparation, and move_copy.c
+ * resumes or discards the copy. See moves.h for the protocol.
  */
 #include <assert.h>
 #include <errno.h>
@@ -17,12 +18,12 @@
 #include "userland/netd/member/member.h"
 #include "userland/netd/sets/kddm_write.h"
 
-/* What follows what: a round, the last images, the copy, the flip. */
+/* The sequence is: pre-copy iterations, final images, restore, switchover. */
 static keeper_done_fn target_round_received, target_received, target_restored;
 static void target_restore(struct move_target *t);
 static void target_may_flip(struct move_target *t);
 
-/* ---- life of the object ---------------------------------------------------------------------------------- */
+/* ---- object lifetime ---- */
 
 struct move_target *move_target_find(struct netd *n, const char *app)
 {
@@ -109,7 +110,7 @@ void move_target_end(struct move_target *t, json_t *answer)
 	datapath_hold_release(t->netd->datapath, t->app);
 }
 
-/* ---- the images come: rounds, then the last ones --------------------------------------------------------- */
+/* ---- receiving pre-copy iterations and the final images ---- */
 
 static struct move_target *target_of(struct netd *n, uint32_t from, json_t *request)
 {
@@ -121,7 +122,7 @@ static struct move_target *target_of(struct netd *n, uint32_t from, json_t *requ
 		       : NULL;
 }
 
-/* Images come: those of a round, or the last. */
+/* Accept an image stream, for either a pre-copy iteration or the final dump. */
 static void peer_image(void *arg, uint32_t from, json_t *hello, int fd)
 {
 	_close_ int stream = fd;
@@ -165,7 +166,7 @@ static void peer_round(void *arg, uint32_t from, json_t *request, struct peer_ca
 	struct move_target *t = target_of(arg, from, request);
 
 	if (!t || t->round || t->restore)
-		peer_call_answer(call, answer_error(NULL, "the move was given up there"));
+		peer_call_answer(call, answer_error(NULL, "the migration was aborted on the target node"));
 	else if (json_integer_value(json_object_get(request, "round")) <= t->rounds)
 		peer_call_answer(call, json_object());
 	else
@@ -181,7 +182,7 @@ static void peer_await(void *arg, uint32_t from, json_t *request, struct peer_ca
 	else if (t && !t->await && !t->restore)
 		t->await = call;
 	else
-		peer_call_answer(call, answer_error(NULL, "the move was given up there"));
+		peer_call_answer(call, answer_error(NULL, "the migration was aborted on the target node"));
 }
 
 void move_target_restorer(struct netd *n, const char *app)
@@ -198,9 +199,9 @@ void move_target_restorer(struct netd *n, const char *app)
 		peer_call_answer(call, json_object());
 }
 
-/* ---- they are here, and the record says so --------------------------------------------------------------- */
+/* ---- recording that the images are complete ---- */
 
-/* The step of the record as it stands; 0: there is none of this move. */
+/* Returns the current step of this migration's record, or 0 if there is none. */
 static enum move_step target_record_step(const struct move_target *t)
 {
 	struct move_value m;
@@ -208,8 +209,11 @@ static enum move_step target_record_step(const struct move_target *t)
 	return t->netd->moves && objects_move(&t->netd->sets, t->app, &m, NULL) && m.id == t->id ? m.step : 0;
 }
 
-/* False: netd ends, or this node left. Else what could not be had is a failure, unless the application is ours by now. */
-static bool target_was_written(struct move_target *t, int status, const char *what)
+/*
+ * Handle the result of a record update. Returns false if netd is shutting down or this node has left the
+ * cluster. An error fails the migration, unless the switchover has already happened.
+ */
+static bool target_check_write(struct move_target *t, int status, const char *what)
 {
 	if (!t->netd->moves || status == -ENOTCONN)
 		return false;
@@ -232,7 +236,7 @@ static void target_complete_done(void *arg, int status, uint64_t index)
 	struct move_target *t = arg;
 
 	(void)index;
-	if (target_was_written(t, status, "the image is here, but that could not be recorded") &&
+	if (target_check_write(t, status, "cannot record that the images have arrived") &&
 	    target_record_step(t) == MOVE_IMAGE_COMPLETE) {
 		t->step = MOVE_IMAGE_COMPLETE;
 		target_may_flip(t);
@@ -240,7 +244,7 @@ static void target_complete_done(void *arg, int status, uint64_t index)
 	move_target_unref(t);
 }
 
-/* What would be written now when it is not to run any more could undo an abort. */
+/* Do not update the record if the copy has been abandoned, because that could overwrite an abort. */
 static void target_received(void *arg, int status, json_t *ok, json_t *error)
 {
 	static const struct kddm_write complete = {.fill = target_complete_fill,
@@ -248,7 +252,7 @@ static void target_received(void *arg, int status, json_t *ok, json_t *error)
 	struct move_target *t = arg;
 
 	if (target_takes(t->state) && (status < 0 || error))
-		move_copy_fail(t, "the image did not arrive whole: %s", answer_why(status, error));
+		move_copy_fail(t, "the images did not arrive completely: %s", answer_why(status, error));
 	if (!target_takes(t->state)) {
 		move_target_unref(t);
 		return;
@@ -259,11 +263,12 @@ static void target_received(void *arg, int status, json_t *ok, json_t *error)
 	t->pending++;
 	kddm_write_begin(t->netd->kddm, &complete, t);
 	if (t->state == TARGET_RESTORES)
-		target_restore(t); /* meanwhile: it does not run before the flip */
+		/* in parallel with the write; the copy does not run before the switchover */
+		target_restore(t);
 	move_target_unref(t);
 }
 
-/* ---- the copy, which does not run yet -------------------------------------------------------------------- */
+/* ---- restoring the copy ---- */
 
 static void target_restore(struct move_target *t)
 {
@@ -284,22 +289,25 @@ static void target_restored(void *arg, int status, json_t *ok, json_t *error)
 		return;
 	}
 	if (status < 0 || error) {
-		move_copy_fail(t, "it could not be restored: %s", answer_why(status, error));
+		move_copy_fail(t, "cannot restore the application: %s", answer_why(status, error));
 		move_target_unref(t);
 		return;
 	}
 	t->pid = (uint32_t)json_integer_value(json_object_get(ok, "pid"));
-	/* Its control group is new, where its supervisor is not. */
+	/* The cgroup is new even if the supervisor is not. */
 	apps_tell_source(t->netd, move_target_keeper(t), true);
 	move_target_becomes(t, TARGET_STANDS);
 	target_may_flip(t);
-	move_copy_run(t); /* the source may have died, and it is ours already */
+	move_copy_run(t); /* if the source has failed, this node already owns the application */
 	move_target_unref(t);
 }
 
-/* ---- the flip -------------------------------------------------------------------------------------------- */
+/* ---- switchover ---- */
 
-/* The name comes along while it is that of the program which moves: who ended may have a successor elsewhere. */
+/*
+ * Take over the name only if it still belongs to the migrating application. After an exit, another
+ * application may have taken it.
+ */
 static int target_take_name(struct kddm_batch *b, struct move_target *t)
 {
 	struct netd *n = t->netd;
@@ -326,15 +334,18 @@ static int target_flip_fill(void *arg, struct kddm_batch *b)
 	       target_take_name(b, t);
 }
 
-/* What follows a flip the record's change does. */
+/* The next step is triggered by applying the record update, not by this callback. */
 static void target_flip_done(void *arg, int status, uint64_t index)
 {
 	(void)index;
-	target_was_written(arg, status, "the change of owner was refused");
+	target_check_write(arg, status, "the switchover was rejected");
 	move_target_unref(arg);
 }
 
-/* When the copy is there, and the record says so: from then on it outlives the source. */
+/*
+ * Submit the switchover once the copy is restored and IMAGE_COMPLETE is recorded. After it, the application
+ * survives a source failure.
+ */
 static void target_may_flip(struct move_target *t)
 {
 	static const struct kddm_write flip = {.fill = target_flip_fill, .done = target_flip_done};
@@ -345,26 +356,27 @@ static void target_may_flip(struct move_target *t)
 	kddm_write_begin(t->netd->kddm, &flip, t);
 }
 
-/* ---- what the record says, and what the source asks ------------------------------------------------------ */
+/* ---- record updates and requests from the source ---- */
 
 void move_target_record(struct netd *n, const char *app, const struct move_value *m)
 {
 	struct move_target *t = move_target_find(n, app);
 
 	if (!t && m->step == MOVE_FLIPPED && !member_alive(n->member, m->src))
-		move_record_remove(n, app); /* it runs; the source died before it said so */
+		/* the copy is running; the source failed before it removed the record */
+		move_record_remove(n, app);
 	if (!t || t->id != m->id)
 		return;
 	if (m->step == MOVE_FLIPPED) {
 		t->step = MOVE_FLIPPED;
 		move_copy_run(t);
 	} else if (m->step == MOVE_ABORTED && t->step != MOVE_FLIPPED) {
-		snprintf(t->why, sizeof(t->why), "the move was aborted: %s", m->reason);
+		snprintf(t->why, sizeof(t->why), "the migration was aborted: %s", m->reason);
 		move_copy_discard(t);
 	}
 }
 
-/* Also without an outcome: with its source, which had not sent all. */
+/* The record can also be removed without an outcome, if the source fails before it has sent all images. */
 void move_target_removed(struct netd *n, const char *app, const struct move_value *m)
 {
 	struct move_target *t = move_target_find(n, app);
@@ -374,7 +386,7 @@ void move_target_removed(struct netd *n, const char *app, const struct move_valu
 	if (!t || t->id != m->id || t->step == MOVE_FLIPPED)
 		return;
 	if (!*t->why)
-		snprintf(t->why, sizeof(t->why), "the move is over: its source is gone");
+		snprintf(t->why, sizeof(t->why), "the migration ended because the source node is gone");
 	move_copy_discard(t);
 }
 
@@ -389,7 +401,7 @@ static void peer_restore(void *arg, uint32_t from, json_t *request, struct peer_
 		peer_call_answer(call, answer_error(NULL, "malformed request"));
 }
 
-/* ---- what a restart, or a snapshot, finds ---------------------------------------------------------------- */
+/* ---- recovery after a netd restart or a Raft snapshot ---- */
 
 void move_targets_unrecorded(struct netd *n)
 {
@@ -409,7 +421,7 @@ void move_target_reconcile(struct netd *n, const char *app, const struct move_va
 	struct move_target *t;
 
 	if (move_target_find(n, app) || (!k && keepers_connect(apps_keepers(n->apps), app) == 0))
-		return; /* or its hello is on its way */
+		return; /* already handled, or the supervisor's hello is still to arrive */
 	t = move_target_new(n, app, m->id, m->src, target_found(state, m->step));
 	if (!t)
 		return;
@@ -422,7 +434,7 @@ void move_target_reconcile(struct netd *n, const char *app, const struct move_va
 	} else if (state == KEEPER_RESTORED && m->step == MOVE_FLIPPED) {
 		move_copy_run(t);
 	} else {
-		move_copy_fail(t, "netd was restarted in the middle of it");
+		move_copy_fail(t, "netd restarted during the migration");
 	}
 	move_target_unref(t);
 }

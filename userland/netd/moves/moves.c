@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The commands `migrate` and `moves`, and who is told of a change in the set `moves`. */
+/* The `migrate` and `moves` commands, and dispatch of changes in the `moves` table. */
 #include "moves.h"
 
 #include <arpa/inet.h>
@@ -17,7 +17,7 @@
 #include "userland/netd/member/member_drain.h"
 #include "userland/netd/sets/port_ring.h"
 
-/* ---- changes of the set --------------------------------------------------------- */
+/* ---- changes to the `moves` table ---- */
 
 struct move_watch {
 	struct move_watch *next;
@@ -40,7 +40,7 @@ static json_t *move_json(struct netd *n, const char *app, const struct move_valu
 	return o;
 }
 
-/* To whoever waits for a move. */
+/* Build a progress event for clients that wait for the migration. */
 static json_t *move_progress(const struct move_value *m)
 {
 	char round[16];
@@ -77,7 +77,10 @@ static void move_updated(void *arg, const struct kddm_object *old, const struct 
 	move_changed(arg, obj);
 }
 
-/* No program of that name runs here, whether or not what it wrote last still waits for its reader. */
+/*
+ * True if no application with this name is running on this node, even if its last output has yet to be
+ * read.
+ */
 static bool ended_here(struct netd *n, const char *app)
 {
 	struct keeper *k = keepers_find(apps_keepers(n->apps), app);
@@ -86,8 +89,8 @@ static bool ended_here(struct netd *n, const char *app)
 }
 
 /*
- * The move decided, while it lasted, what becomes of a supervisor's end. A standby that is about to start got the name
- * after that, and has no socket of that name yet.
+ * Release the name of an application that exited during its migration, which deferred that decision. Skip a
+ * name in state APP_STARTING: a standby has claimed it since and has no socket with that name yet.
  */
 static void release_ended(struct netd *n, const char *app)
 {
@@ -95,7 +98,7 @@ static void release_ended(struct netd *n, const char *app)
 
 	if (!apps_settled(n) || !ended_here(n, app))
 		return;
-	/* See moves_hold(): the next of that name would wait for it. */
+	/* Release the hold set by moves_hold(), or it would block the next application with this name. */
 	datapath_hold_release(n->datapath, app);
 	if (objects_app(&n->sets, app, &v, NULL) && v.node == member_self(n->member) &&
 	    v.state != APP_STARTING)
@@ -124,7 +127,7 @@ static void timer_free(uv_handle_t *h)
 	free(h);
 }
 
-static void moves_anew(uv_timer_t *t)
+static void resync_after_snapshot(uv_timer_t *t)
 {
 	struct netd *n = t->data;
 	const struct kddm_object *obj;
@@ -138,8 +141,8 @@ static void moves_anew(uv_timer_t *t)
 }
 
 /*
- * This node was so far behind that it got a snapshot: steps, and the ends of moves, that nobody told of. Not from within, for what
- * follows asks for changes.
+ * This node fell behind and installed a Raft snapshot, so it missed the notifications for migration steps
+ * and removals. Catch up from a timer, because that submits changes, which this callback must not do.
  */
 static void moves_reset(void *arg)
 {
@@ -150,7 +153,7 @@ static void moves_reset(void *arg)
 		return;
 	uv_timer_init(n->loop, t);
 	t->data = n;
-	uv_timer_start(t, moves_anew, 0, 0);
+	uv_timer_start(t, resync_after_snapshot, 0, 0);
 }
 
 static const struct kddm_linker move_linker = {
@@ -181,7 +184,10 @@ static void ctl_moves(void *arg, struct ctl_request *r, json_t *args)
 	ctl_ok(r, list);
 }
 
-/* Of its first process, as in `netctl apps`, or of one that listens, as in `netctl ports`. */
+/*
+ * Find an application by the PID of its first process (as in `netctl apps`) or of a listener (as in `netctl
+ * ports`).
+ */
 static bool app_by_pid(struct netd *n, uint32_t node, uint32_t pid, char *app)
 {
 	const struct kddm_object *obj;
@@ -222,7 +228,10 @@ static int vip_index(struct netd *n, const char *addr)
 	return v.index;
 }
 
-/* vip NULL: any. False also where several serve the port. */
+/*
+ * Find an application by port. A NULL `vip` matches any VIP. Also returns false if several applications
+ * serve the port.
+ */
 static bool app_by_port(struct netd *n, const char *vip, uint8_t proto, uint16_t port, char *app)
 {
 	const struct kddm_object *obj;
@@ -250,7 +259,7 @@ static bool app_by_port(struct netd *n, const char *vip, uint8_t proto, uint16_t
 	return *app;
 }
 
-/* By name, by a port it listens on, or by the pid of a process. */
+/* Find the application by name, by a listening port or by PID. */
 static bool app_resolve(struct netd *n, json_t *args, char *app, bool *bad)
 {
 	const char *name = ctl_arg_string(args, "app", NULL, bad);
@@ -283,11 +292,12 @@ static void migrate_done(void *arg, int status, json_t *answer)
 		p = &(*p)->next;
 	*p = w->next;
 	if (status < 0)
-		ctl_fail(w->request, CTL_FAILED, "`netctl moves` and `netctl apps` tell where it is",
-			 "%s: the node that runs it did not answer: %s", w->app, answer_why(status, NULL));
+		ctl_fail(w->request, CTL_FAILED, "`netctl moves` and `netctl apps` show where it is",
+			 "%s: the node that runs the application did not respond: %s", w->app,
+			 answer_why(status, NULL));
 	else if (error)
 		ctl_fail(w->request, CTL_FAILED,
-			 remedy && *remedy ? remedy : "journalctl -u netd on both nodes tells more", "%s: %s",
+			 remedy && *remedy ? remedy : "see `journalctl -u netd` on both nodes", "%s: %s",
 			 w->app, error);
 	else
 		ctl_ok(w->request, json_pack("[O]", answer));
@@ -307,29 +317,34 @@ static void ctl_migrate(void *arg, struct ctl_request *r, json_t *args)
 	json_t *request;
 
 	if (bad || !node) {
-		ctl_fail(r, CTL_USAGE, "usage: netctl migrate APP NODE", "what is to go where?");
+		ctl_fail(r, CTL_USAGE, "usage: netctl migrate APP NODE",
+			 "an application and a target node are required");
 		return;
 	}
 	if (!found || !objects_app(&n->sets, app, &v, NULL)) {
 		if (*app)
 			apps_fail_unknown(n, r, app);
 		else
-			ctl_fail(r, CTL_FAILED, "`netctl apps` and `netctl ports` show what can",
-				 "no application has this port or pid, or several share the port");
+			ctl_fail(
+				r, CTL_FAILED,
+				"`netctl apps` and `netctl ports` list the applications that can be migrated",
+				"no application has this port or PID, or several share the port");
 		return;
 	}
 	if (!member_find(n->member, node)) {
-		ctl_fail(r, CTL_FAILED, "`netctl nodes` lists them", "%s: no such node", node);
+		ctl_fail(r, CTL_FAILED, "`netctl nodes` lists the nodes", "%s: no such node", node);
 		return;
 	}
 	if (member_witness(n->member, member_find(n->member, node))) {
-		ctl_fail(r, CTL_FAILED, "name another node", "%s is a witness: it only votes", node);
+		ctl_fail(r, CTL_FAILED, "choose another node",
+			 "%s is a witness and does not run applications", node);
 		return;
 	}
 	if (v.node != member_find(n->member, node) &&
 	    member_drained(n->member, member_find(n->member, node))) {
-		ctl_fail(r, CTL_FAILED, "name another node, or `netctl resume` it first", "%s is drained",
-			 node);
+		ctl_fail(r, CTL_FAILED,
+			 "choose another node, or run `netctl resume` for the target node first",
+			 "%s is drained", node);
 		return;
 	}
 	if (v.node == member_find(n->member, node) && v.state == APP_RUNNING) {
@@ -372,7 +387,10 @@ static void move_run(void *arg)
 	free(r);
 }
 
-/* A netd that has just started cannot yet write that the ports are another node's: clients would be refused here. */
+/*
+ * Wait until the data path has loaded. Before that, netd cannot steer the ports to another node, and this
+ * node would refuse their clients.
+ */
 static void peer_move_run(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct move_run *r = calloc(1, sizeof(*r));
@@ -388,7 +406,7 @@ static void peer_move_run(void *arg, uint32_t from, json_t *request, struct peer
 		move_run(r);
 }
 
-/* ---- life ------------------------------------------------------------------------------- */
+/* ---- startup and shutdown ---- */
 
 int moves_start(struct netd *n)
 {

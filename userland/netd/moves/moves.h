@@ -1,23 +1,22 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Moves: live migration of applications. The record in the set `moves` decides
- * who may run the application; each of its steps is committed by compare and
- * set, so the flip by the target and the abort by the source exclude each other, but for a copy that never ran: that is given back
- * (move_take_back()):
+ * Live migration of applications. The record in the replicated `moves` table decides which node may run the
+ * application. Each step is committed with compare-and-set, so the target's switchover (FLIPPED) and the
+ * source's abort exclude each other. The one exception is a restored copy that never ran, which is returned
+ * to the source (move_take_back()).
  *
  *   source                               target
  *   record PREPARED
- *   ask to prepare                  ->   a keeper waits
- *   ports to HOLD, applied by both
+ *   send prepare request            ->   a supervisor waits for images
+ *   ports to HOLD, applied on both
  *   freeze, dump, send images       ->   receive
- *                                        record IMAGE_COMPLETE, meanwhile restore, not yet running
- *                                        one entry: FLIPPED, ports and name are ours
- *   discard the frozen copy         <-   run, release the held packets
+ *                                        record IMAGE_COMPLETE; restore in parallel, stopped
+ *                                        one log entry: FLIPPED, take over ports and name
+ *   discard the frozen copy         <-   resume, release the held packets
  *   remove the record
  *
- * What ends a move, the flip or an abort, is taken from the record as it is applied here,
- * never from the answer to the one who asked for it: an outcome that was unknown
- * for a while is handled like any other.
+ * Each node learns the outcome, switchover or abort, only by applying the record, never from the reply to
+ * its own write. A write whose result was unknown for a while therefore needs no special handling.
  */
 #ifndef SSI_MOVES_H
 #define SSI_MOVES_H
@@ -32,12 +31,14 @@ struct netd;
 int moves_start(struct netd *n);
 void moves_stop(struct netd *n);
 
-/* Moves that were under way when netd stopped, or the node was cut off: before
- * the tables follow the sets, and after. */
+/*
+ * Recover the migrations that were in progress when netd stopped or the node was cut off. Call moves_hold()
+ * before the BPF tables are synchronized with the replicated state, and moves_reconcile() afterwards.
+ */
 void moves_hold(struct netd *n);
 void moves_reconcile(struct netd *n);
 
-/* See struct apps_events. */
+/* Callbacks for struct apps_events. */
 void moves_keeper_hello(struct netd *n, struct keeper *k);
 void moves_keeper_event(struct netd *n, struct keeper *k, enum keeper_event what, json_t *event);
 void moves_keeper_gone(struct netd *n, struct keeper *k);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See program_stream.h. */
+/* Sender and receiver of the program file stream. */
 #include "program_stream.h"
 
 #include <errno.h>
@@ -16,7 +16,7 @@
 #include "userland/netd/host/behind.h"
 #include "userland/netd/host/file_store.h"
 
-#define ANSWER_MS 60000 /* the other node's disk takes what came last */
+#define ANSWER_MS 60000 /* allows the receiver to write the last data to disk */
 
 static int write_all(int fd, const void *data, size_t len)
 {
@@ -48,7 +48,7 @@ static int read_all(int fd, void *data, size_t len)
 	return 0;
 }
 
-/* ---- the source ---------------------------------------------------------------------------------- */
+/* ---- sender ---- */
 
 static int send_file(int to, const struct program_file *f)
 {
@@ -68,7 +68,7 @@ static int send_file(int to, const struct program_file *f)
 	return err == -EIO && fstat(fd, &st) == 0 && (uint64_t)st.st_size < f->size ? -ESTALE : err;
 }
 
-/* It answers before the end only when it takes no more. */
+/* The receiver replies before the end marker only if it has failed. */
 static bool has_answered(int fd)
 {
 	struct pollfd p = {.fd = fd, .events = POLLIN};
@@ -86,13 +86,14 @@ static int send_files(int fd, const struct program_files *files, const uint32_t 
 		err = has_answered(fd) ? -EPIPE : send_file(fd, &files->list[which[i]]);
 		if (err)
 			snprintf(error, PROGRAM_ERROR, "%.400s: %s", files->list[which[i]].path,
-				 err == -ESTALE ? "it changed meanwhile; try again" : strerror(-err));
+				 err == -ESTALE ? "the file changed during the transfer; try again"
+						: strerror(-err));
 	}
 	return err ?: write_all(fd, &end, sizeof(end));
 }
 
-/* It explains a stream that broke, too. */
-static int hear_answer(int fd, int err, char error[PROGRAM_ERROR])
+/* Read the receiver's reply. It also gives the reason for a broken stream. */
+static int read_reply(int fd, int err, char error[PROGRAM_ERROR])
 {
 	struct program_answer answer = {0};
 	struct pollfd p = {.fd = fd, .events = POLLIN};
@@ -116,16 +117,16 @@ int program_stream_send(int fd, const struct program_files *files, const uint32_
 	err = send_files(fd, files, which, n, error);
 	shutdown(fd, SHUT_WR);
 	if (!err || err == -EPIPE ||
-	    err == -ECONNRESET) /* else it is ours, and the target sees an early end */
-		err = hear_answer(fd, err, error);
+	    err == -ECONNRESET) /* other errors are local, and the receiver just sees an early EOF */
+		err = read_reply(fd, err, error);
 	if (err && !*error)
 		snprintf(error, PROGRAM_ERROR, "%s", strerror(-err));
 	return err;
 }
 
-/* ---- the target ------------------------------------------------------------------------------------- */
+/* ---- receiver ---- */
 
-static int take_file(int fd, const char *store, const struct program_header *h, char path[PATH_MAX])
+static int receive_file(int fd, const char *store, const struct program_header *h, char path[PATH_MAX])
 {
 	char digest[DIGEST_SIZE] = "";
 	const struct file_store_new f = {.digest = digest,
@@ -144,8 +145,8 @@ static int take_file(int fd, const char *store, const struct program_header *h, 
 	return file_store_put(store, &f, fd);
 }
 
-/* Who goes away from what still comes loses its own answer with it. */
-static void read_over(int fd)
+/* Drain the stream. Closing a socket with unread data would reset the connection and lose the reply. */
+static void drain_stream(int fd)
 {
 	char chunk[16384];
 	ssize_t n;
@@ -164,13 +165,13 @@ int program_stream_take(int fd, const char *store)
 	int err = read_all(fd, &h, sizeof(h));
 
 	while (!err && h.size != PROGRAM_END)
-		err = take_file(fd, store, &h, path) ?: read_all(fd, &h, sizeof(h));
+		err = receive_file(fd, store, &h, path) ?: read_all(fd, &h, sizeof(h));
 	answer.error = -err;
 	if (err)
-		snprintf(answer.text, sizeof(answer.text), "%.400s cannot be put into %s: %s", path, store,
+		snprintf(answer.text, sizeof(answer.text), "cannot store %.400s in %s: %s", path, store,
 			 strerror(-err));
 	write_all(fd, &answer, sizeof(answer));
 	if (err)
-		read_over(fd);
+		drain_stream(fd);
 	return err;
 }

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Program files on their way to the store of another node (host/file_store.h).
+ * Transfers program files to another node's file store (host/file_store.h).
  *
- * Wire, little endian: for each file struct program_header, its path, its content; then a header whose size is PROGRAM_END. The other end
- * answers once with struct program_answer: after the end, or when it takes no more. Both block, in worker threads.
+ * Wire format, little endian: for each file, a struct program_header, the path and the content; then a
+ * header whose size is PROGRAM_END. The receiver replies once with a struct program_answer, either after
+ * the end marker or when it fails. Both functions block and run in worker threads.
  */
 #ifndef SSI_PROGRAM_STREAM_H
 #define SSI_PROGRAM_STREAM_H
@@ -25,14 +26,17 @@ struct program_header {
 };
 
 struct program_answer {
-	int32_t error; /* 0, or an errno */
+	int32_t error; /* 0 or an errno value */
 	char text[PROGRAM_ERROR];
 };
 
-/* Sends those files, by their places in the list. 0; or -errno with what failed, on which side ever. */
+/*
+ * Send the files whose list indexes are in `which`. Returns 0, or -errno with a message from either side in
+ * `error`.
+ */
 int program_stream_send(int fd, const struct program_files *files, const uint32_t *which, size_t n,
 			char error[PROGRAM_ERROR]);
-/* Puts all that comes into the store, and answers. 0 or -errno. */
+/* Receive all files into the store and send the reply. Returns 0 or -errno. */
 int program_stream_take(int fd, const char *store);
 
 #endif

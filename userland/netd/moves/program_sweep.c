@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * See program_sweep.h. What was sent for a move, or came out of a checkpoint, lies there before its program does, so nothing is removed
- * while one comes, nor a while after it was asked for.
+ * Garbage collection of the file store. Files for a migration or restore are stored before their program
+ * runs. Therefore nothing is removed while an application is arriving, and a file is kept for a while after
+ * it was last requested.
  */
 #include "program_sweep.h"
 
@@ -11,8 +12,8 @@
 #include "userland/netd/apps/underway.h"
 #include "userland/netd/host/file_store.h"
 
-#define EACH_MS (5 * 60 * 1000)
-#define IDLE_S	(10 * 60)
+#define SWEEP_INTERVAL_MS (5 * 60 * 1000)
+#define IDLE_S		  (10 * 60)
 
 struct sweep {
 	uv_timer_t timer;
@@ -47,11 +48,11 @@ static void sweep_due(uv_timer_t *t)
 
 void program_sweep_start(struct netd *n)
 {
-	static struct sweep s; /* as long as netd */
+	static struct sweep s; /* lives as long as netd */
 
 	s.netd = n;
 	s.timer.data = s.work.data = &s;
 	uv_timer_init(n->loop, &s.timer);
-	uv_timer_start(&s.timer, sweep_due, EACH_MS, EACH_MS);
+	uv_timer_start(&s.timer, sweep_due, SWEEP_INTERVAL_MS, SWEEP_INTERVAL_MS);
 	uv_unref((uv_handle_t *)&s.timer);
 }

@@ -4,7 +4,9 @@
 
 struct netd;
 
-/* From now on the store (host/file_store.h) loses what no program of this node runs from any more. */
+/*
+ * Start periodically removing the files that no local program uses from the file store (host/file_store.h).
+ */
 void program_sweep_start(struct netd *n);
 
 #endif

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See warmup.h. One process at most, without a way back but its end. */
+/* Runs `criu check` once at startup to fill CRIU's feature cache. Only its exit status is observed. */
 #include <stdlib.h>
 
 #include "warmup.h"
@@ -11,10 +11,10 @@ static void closed(uv_handle_t *h)
 	free(h);
 }
 
-static void ended(uv_process_t *p, int64_t status, int sig)
+static void on_criu_exit(uv_process_t *p, int64_t status, int sig)
 {
 	if (status || sig)
-		log_debug("criu check ended with %d, signal %d", (int)status, sig);
+		log_debug("criu check exited with status %d, signal %d", (int)status, sig);
 	uv_close((uv_handle_t *)p, closed);
 }
 
@@ -22,12 +22,12 @@ void warmup_criu(struct netd *n)
 {
 	uv_process_t *p = calloc(1, sizeof(*p));
 	char *args[] = {"nice", n->conf.criu, "--no-default-config", "check", NULL};
-	uv_process_options_t o = {.file = args[0], .args = args, .exit_cb = ended};
+	uv_process_options_t o = {.file = args[0], .args = args, .exit_cb = on_criu_exit};
 	int err;
 
 	if (!p)
 		return;
-	unsetenv("CRIU_CONFIG_FILE"); /* as for a move */
+	unsetenv("CRIU_CONFIG_FILE"); /* use the same configuration as a migration */
 	err = uv_spawn(n->loop, p, &o);
 	if (err) {
 		log_debug("%s: %s", n->conf.criu, uv_strerror(err));

@@ -1,15 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * CRIU finds out what the kernel can do when it runs for the first time after a
- * boot, and keeps that in /run. Done here, at the start, it does not add to the
- * time for which the first application that moves is frozen.
+ * CRIU probes the kernel's features on its first run after boot and caches the result in /run. netd
+ * triggers this at startup so that it does not add to the downtime of the first migration.
  */
 #ifndef SSI_WARMUP_H
 #define SSI_WARMUP_H
 
 struct netd;
 
-/* Starts it in the background; nothing waits for it and nobody is told. */
+/* Run `criu check` in the background. Nothing waits for it, and a failure is only logged. */
 void warmup_criu(struct netd *n);
 
 #endif

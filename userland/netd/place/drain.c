@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * `drain` marks the node, then moves its applications one after the other, each to the node that has the
- * fewest. The client is told of each; when it goes away, the move that is under way is the last. See drain.h.
+ * `netctl drain` marks the node as drained and then migrates its applications one at a time, each to the
+ * node with the fewest applications. The client gets an event for each. If the client disconnects, the
+ * drain stops after the current migration.
  */
 #include "drain.h"
 
@@ -20,25 +21,25 @@
 #include "userland/netd/member/member_drain.h"
 #include "userland/netd/moves/move.h"
 
-#define BUSY_RETRY_MS 100  /* while it is being moved by somebody else, or written to a checkpoint */
-#define SHARE_MS      3000 /* for which one of several servers may still get new clients */
+#define BUSY_RETRY_MS 100  /* retry interval during another migration or a checkpoint */
+#define SHARE_MS      3000 /* how long a drained backend may still receive new clients */
 
-/* ---- one drain ---------------------------------------------------------------------------- */
+/* ---- one drain ---- */
 
 struct drain {
 	struct netd *netd;
 	struct ctl_request *request;
 	uint32_t node, target;
-	char app[APP_NAME_MAX];	 /* that is being moved */
-	json_t *busy;		 /* {APP: is it to wait until the others are through} */
-	json_t *told;		 /* {APP: NODE}: the client knows that it goes there */
-	bool changed;		 /* the mark is new */
-	bool closed;		 /* the client went away */
-	json_t *moved;		 /* what `migrate` returned */
+	char app[APP_NAME_MAX];	 /* the application being migrated */
+	json_t *busy;		 /* {APP: true if postponed until the others are done} */
+	json_t *told;		 /* {APP: NODE}: targets already announced to the client */
+	bool changed;		 /* the node was not drained before */
+	bool closed;		 /* the client disconnected */
+	json_t *moved;		 /* results of the migrations */
 	json_t *stayed;		 /* {APP: {"reason","remedy"}} */
-	json_t *tried;		 /* {"APP NODE": true}: refused it */
-	json_t *idle;		 /* {APP: true}: one of several servers, which stays without any client */
-	uint64_t share_until_ms; /* uv_now(); 0: none has been waited for */
+	json_t *tried;		 /* {"APP NODE": true}: targets that refused an application */
+	json_t *idle;		 /* {APP: true}: backends that stay, with no clients left */
+	uint64_t share_until_ms; /* uv_now() deadline for SHARE_MS, 0 until first needed */
 	uv_timer_t retry;
 };
 
@@ -80,7 +81,10 @@ static json_t *idle_json(struct drain *d)
 	return list;
 }
 
-/* Supervisors whose applications are elsewhere now: nobody here is to end them by ending these. */
+/*
+ * Tell the node's supervisors of migrated applications to exit, so that stopping them later does not
+ * terminate the applications.
+ */
 static void drain_hand_over(struct drain *d)
 {
 	json_t *request = json_object();
@@ -112,7 +116,7 @@ static unsigned int apps_on(struct netd *n, uint32_t node)
 	return count;
 }
 
-/* The next application that is still there, in d->app and *v. */
+/* Find the next application that is still on the node. Stores its name in d->app and its record in *v. */
 static bool drain_find(struct drain *d, struct app_value *v)
 {
 	const struct kddm_object *obj;
@@ -128,7 +132,7 @@ static bool drain_find(struct drain *d, struct app_value *v)
 	return false;
 }
 
-static const char *drain_try(const struct drain *d, const char *node)
+static const char *drain_tried_key(const struct drain *d, const char *node)
 {
 	static char key[APP_NAME_MAX + 64];
 
@@ -136,7 +140,10 @@ static const char *drain_try(const struct drain *d, const char *node)
 	return key;
 }
 
-/* Where it has not been refused yet, the emptiest; 0: nowhere. */
+/*
+ * Returns the eligible node with the fewest applications that has not refused this one, or 0 if there is
+ * none.
+ */
 static uint32_t drain_choose(struct drain *d)
 {
 	struct netd *n = d->netd;
@@ -153,7 +160,7 @@ static uint32_t drain_choose(struct drain *d)
 		if (info->number == d->node || !nodes_in_datapath(info) || (info->flags & NODE_AWAY) ||
 		    member_drained(n->member, info->number) ||
 		    claims_group_rival(n->claims, d->app, info->number, &rival) ||
-		    json_object_get(d->tried, drain_try(d, info->name)))
+		    json_object_get(d->tried, drain_tried_key(d, info->name)))
 			continue;
 		count = apps_on(n, info->number);
 		if (!best || count < fewest) {
@@ -164,7 +171,7 @@ static uint32_t drain_choose(struct drain *d)
 	return best;
 }
 
-static void drain_tell(struct drain *d, const char *what)
+static void drain_send_event(struct drain *d, const char *what)
 {
 	if (!d->closed)
 		ctl_event(d->request, json_pack("{s:s s:s s:s s:i}", "what", what, "app", d->app, "to",
@@ -177,18 +184,22 @@ static void drain_stays(struct drain *d, const char *reason, const char *remedy)
 	json_object_set_new(d->stayed, d->app,
 			    json_pack("{s:s s:s}", "reason", reason, "remedy",
 				      remedy && *remedy ? remedy : "see `netctl migrate --dry-run`"));
-	drain_tell(d, "stays");
+	drain_send_event(d, "stays");
 }
 
-/* The word of the last target stands when there is no other. */
+/* Record a refusal. If no other target remains, report this one as the reason. */
 static void drain_refused(struct drain *d, const char *reason, const char *remedy)
 {
-	json_object_set_new(d->tried, drain_try(d, member_name(d->netd->member, d->target)), json_true());
+	json_object_set_new(d->tried, drain_tried_key(d, member_name(d->netd->member, d->target)),
+			    json_true());
 	if (!drain_choose(d))
 		drain_stays(d, reason, remedy);
 }
 
-/* The record of a move that was undone goes a moment after the answer. */
+/*
+ * True if a migration is undecided. The record of an aborted one lingers briefly after the reply and does
+ * not count.
+ */
 static bool drain_undecided(struct drain *d)
 {
 	struct move_value m;
@@ -201,14 +212,14 @@ static void drain_retry(uv_timer_t *t)
 	drain_next(t->data);
 }
 
-/* Something else is done with it at the moment: the others first. */
+/* The application is busy, so handle the others first. */
 static void drain_postpone(struct drain *d)
 {
 	json_object_set_new(d->busy, d->app, json_true());
 	uv_timer_start(&d->retry, drain_retry, 0, 0);
 }
 
-/* Those that were postponed are tried again. False: there were none. */
+/* Make the postponed applications eligible again. Returns false if there were none. */
 static bool drain_take_postponed(struct drain *d)
 {
 	const char *app;
@@ -231,7 +242,7 @@ static void drain_moved(void *arg, int status, json_t *answer)
 
 	if (status == 0 && !error) {
 		json_array_append(d->moved, answer);
-		drain_tell(d, "moved");
+		drain_send_event(d, "moved");
 	} else if (json_is_true(json_object_get(answer, "busy"))) {
 		drain_postpone(d);
 		return;
@@ -249,13 +260,16 @@ static void drain_move(struct drain *d)
 	json_t *node = json_string(member_name(d->netd->member, d->target));
 
 	if (!json_equal(json_object_get(d->told, d->app), node))
-		drain_tell(d, "moving");
+		drain_send_event(d, "moving");
 	json_object_set_new(d->told, d->app, node);
 	peer_call(d->netd->peers, d->node, "move-run", request, MOVE_ROUND_MS, drain_moved, d);
 	json_decref(request);
 }
 
-/* True: an address that the node is the front of is still on its way to another. One that cannot leave stays. */
+/*
+ * Returns true while the node is still handing over its director role for a VIP. A VIP that cannot be
+ * handed over is reported as staying.
+ */
 static bool drain_fronts(struct drain *d)
 {
 	struct ipaddr addr;
@@ -264,16 +278,17 @@ static bool drain_fronts(struct drain *d)
 	if (is == HANDOVER_FAILED)
 		json_object_set_new(d->stayed, ipaddr_text(&addr),
 				    json_pack("{s:s s:s}", "reason",
-					      "a takeover hook fails on its next front", "remedy",
+					      "a takeover hook fails on the next director", "remedy",
 					      "see `netctl status`"));
 	else if (is == HANDOVER_NOBODY)
 		json_object_set_new(d->stayed, ipaddr_text(&addr),
-				    json_pack("{s:s s:s}", "reason", "no other node can be its front",
-					      "remedy", "resume or start one on its network"));
+				    json_pack("{s:s s:s}", "reason",
+					      "no other node can be the director for this VIP", "remedy",
+					      "resume or start a node on the VIP's network"));
 	return is == HANDOVER_UNDER_WAY;
 }
 
-/* What was on its way to the node when the drain began is there in a moment. */
+/* True while the drain must wait for an incoming migration that began earlier, or for a director handover. */
 static bool drain_awaits(struct drain *d)
 {
 	const struct kddm_object *obj;
@@ -288,8 +303,8 @@ static bool drain_awaits(struct drain *d)
 	return drain_fronts(d);
 }
 
-/* Without a try; the others follow. */
-static void drain_leave(struct drain *d, const char *reason, const char *remedy)
+/* Leave the application on the node without trying to migrate it, and continue with the others. */
+static void drain_skip(struct drain *d, const char *reason, const char *remedy)
 {
 	d->target = 0;
 	drain_stays(d, reason, remedy);
@@ -308,23 +323,28 @@ static void drain_counted(void *arg, int status, json_t *answer)
 	if (n == -EBUSY && uv_now(d->netd->loop) < d->share_until_ms) {
 		drain_postpone(d);
 	} else if (n == -EBUSY) {
-		drain_leave(d, "no other node can take it, and no other server its clients",
-			    "start another with ssi-run --share, or give one a weight");
+		drain_skip(
+			d,
+			"no other node can take the application, and no other backend can take its clients",
+			"start another backend with ssi-run --share, or give one a non-zero weight");
 	} else if (n < 0) {
-		drain_leave(d, "no other node can take it, and its own does not tell of its connections",
-			    "`netctl status` there tells more");
+		drain_skip(d, "no other node can take the application, and its connection count is unknown",
+			   "see `netctl status` on that node");
 	} else if (n) {
 		snprintf(reason, sizeof(reason),
-			 "no other node can take it; it gets no new clients, and has %d %s", (int)n,
-			 n == 1 ? "connection" : "connections");
-		drain_leave(d, reason, "wait until its clients are done, or end it");
+			 "no other node can take the application; it gets no new clients and has %d %s",
+			 (int)n, n == 1 ? "connection" : "connections");
+		drain_skip(d, reason, "wait until its clients are done, or stop it");
 	} else {
 		json_object_set_new(d->idle, d->app, json_true());
 		drain_next(d);
 	}
 }
 
-/* One of several servers need not move: the others get its new clients. */
+/*
+ * A load-balanced backend need not migrate, because the other backends get its new clients. Count its
+ * remaining connections.
+ */
 static void drain_count(struct drain *d)
 {
 	json_t *request = json_pack("{ss}", "app", d->app);
@@ -339,7 +359,7 @@ static void drain_next(struct drain *d)
 	bool found;
 
 	if (!d->netd->datapath) {
-		ctl_fail(d->request, CTL_FAILED, NULL, "netd stops");
+		ctl_fail(d->request, CTL_FAILED, NULL, "netd is shutting down");
 		drain_free(d);
 		return;
 	}
@@ -358,7 +378,7 @@ static void drain_next(struct drain *d)
 		return;
 	}
 	if (v.flags & APP_FROZEN) {
-		drain_leave(d, "it is frozen", "`netctl thaw` it first");
+		drain_skip(d, "the application is frozen", "run `netctl thaw` first");
 		return;
 	}
 	d->target = drain_choose(d);
@@ -367,7 +387,7 @@ static void drain_next(struct drain *d)
 	else if (v.share)
 		drain_count(d);
 	else
-		drain_leave(d, "no other node can take it", "start another node, or add one");
+		drain_skip(d, "no other node can take the application", "start another node, or add one");
 }
 
 static void drain_closed(void *arg)
@@ -391,7 +411,7 @@ static void drain_marked(void *arg, const struct member_error *error)
 
 /* ---- commands --------------------------------------------------------------------------------- */
 
-/* The node that is meant, this one without a name; 0 after the request was failed. */
+/* Returns the node named in the request, by default this node. Returns 0 after failing the request. */
 static uint32_t node_arg(struct netd *n, struct ctl_request *r, json_t *args, const char *usage)
 {
 	bool bad = false;
@@ -399,12 +419,12 @@ static uint32_t node_arg(struct netd *n, struct ctl_request *r, json_t *args, co
 	uint32_t node = name ? member_find(n->member, name) : member_self(n->member);
 
 	if (bad)
-		ctl_fail(r, CTL_USAGE, usage, "which node?");
+		ctl_fail(r, CTL_USAGE, usage, "invalid node argument");
 	else if (!node)
-		ctl_fail(r, CTL_FAILED, "`netctl nodes` lists them", "%s: no such node", name);
+		ctl_fail(r, CTL_FAILED, "`netctl nodes` lists the nodes", "%s: no such node", name);
 	else if (member_witness(n->member, node))
-		ctl_fail(r, CTL_FAILED, "just stop it", "%s is a witness: nothing runs on it",
-			 member_name(n->member, node));
+		ctl_fail(r, CTL_FAILED, "a witness can be stopped without draining",
+			 "%s is a witness and does not run applications", member_name(n->member, node));
 	else
 		return node;
 	return 0;
@@ -433,7 +453,7 @@ static void ctl_drain(void *arg, struct ctl_request *r, json_t *args)
 			    .busy = json_object(),
 			    .told = json_object()};
 	uv_timer_init(n->loop, &d->retry);
-	uv_unref((uv_handle_t *)&d->retry); /* a netd that stops waits for no move */
+	uv_unref((uv_handle_t *)&d->retry); /* a drain must not delay netd's shutdown */
 	d->retry.data = d;
 	ctl_on_close(r, drain_closed, d);
 	if (!member_drain(n->member, node, until_boot, drain_marked, d))
@@ -503,7 +523,7 @@ static void peer_handover(void *arg, uint32_t from, json_t *request, struct peer
 	peer_call_answer(call, json_object());
 }
 
-/* One of them, with the reason. */
+/* Tell one supervisor to exit, with a message for its user. */
 static void peer_handover_one(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The applications of a node that is drained (member_drain.h) move away, one after the other. Commands: drain, resume. */
+/*
+ * The `drain` and `resume` commands. Draining a node (member_drain.h) migrates its applications away one at
+ * a time.
+ */
 #ifndef SSI_DRAIN_H
 #define SSI_DRAIN_H
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * `status`: one sentence whether all is well and, where not, what to do about
- * it, the worst first; then how this node and the cluster stand. One thread.
+ * Builds the reply to `netctl status`: the overall health, a list of problems with remedies (worst first),
+ * and the state of this node and the cluster. Runs on the event loop thread.
  */
 #include <stdarg.h>
 #include <stdio.h>
@@ -18,7 +18,10 @@
 #include "userland/netd/netd.h"
 #include "userland/netd/sets/port_ring.h"
 
-/* severity: "error", "warning"; "notice" of what is planned or by design, for which nobody has to get up. */
+/*
+ * `severity` is "error", "warning" or "notice". A notice describes a planned or intended condition that
+ * needs no urgent action.
+ */
 __attribute__((format(printf, 4, 5))) static void problem(json_t *list, const char *severity,
 							  const char *remedy, const char *fmt, ...)
 {
@@ -43,21 +46,21 @@ static void check_member(struct netd *n, const struct member_cluster *c, json_t 
 	if (key.failure)
 		problem(problems, "error", key.remedy, "%s", key.failure);
 	if (s == MEMBER_JOINING && !c->failure && !key.failure)
-		problem(problems, "notice", "wait; when it lasts, check the network to the other nodes",
+		problem(problems, "notice", "wait; if this persists, check the network to the other nodes",
 			"this node is still catching up with the cluster");
-	if (s == MEMBER_FENCED && !c->failure && !key.failure) /* else that is why */
+	if (s == MEMBER_FENCED && !c->failure && !key.failure) /* otherwise that failure is the cause */
 		problem(problems, "error",
-			"bring back the missing nodes or the network to them, `netctl nodes` shows what this "
-			"node last heard; if they are lost for good: `netctl recover`",
-			"no quorum as seen from this node: it holds no lease and is silent on the cluster "
-			"addresses");
+			"bring back the missing nodes or the network to them (`netctl nodes` shows their "
+			"last known state); if they are permanently lost, run `netctl recover`",
+			"no quorum as seen from this node: it holds no lease and does not respond on the "
+			"VIPs");
 	else if (c->leaderless && !c->failure)
 		problem(problems, "warning",
-			"when it lasts: bring back the missing nodes or the network to them",
-			"no leader is heard: nothing can be changed, and this node is silent when its lease "
-			"ends");
+			"if this persists, bring back the missing nodes or the network to them",
+			"no leader is reachable: no changes can be made, and this node stops responding on "
+			"the VIPs when its lease expires");
 	if (c->nodes_min > c->up)
-		problem(problems, "warning", "start the missing nodes", "%u %s up, at least %u are wanted",
+		problem(problems, "warning", "start the missing nodes", "%u %s up, at least %u are expected",
 			c->up, c->up == 1 ? "node is" : "nodes are", c->nodes_min);
 }
 
@@ -68,20 +71,20 @@ static void check_node(void *arg, const struct member_node *node)
 
 	if (node->info->state == NODE_UP && (node->info->flags & NODE_AWAY))
 		problem(problems, "notice",
-			"wait while it restarts; else `systemctl start netd` there before it is declared "
-			"dead",
-			"netd on %s was stopped: the node goes on without it for a while", node->info->name);
+			"wait if it is restarting; otherwise run `systemctl start netd` on that node before "
+			"it is declared dead",
+			"netd on %s was stopped: the node keeps serving traffic for a limited time",
+			node->info->name);
 	else if (node->idle)
-		problem(problems, "warning", "`netctl status` there says why",
+		problem(problems, "warning", "`netctl status` on that node shows the reason",
 			"node %s takes no part in the data path", node->info->name);
 	else if (node->suspect > 0)
 		problem(problems, "warning",
-			"look at its power, its network and its netd; when its lease is over it is declared "
-			"dead",
-			"node %s is not heard", node->info->name);
+			"check its power, network and netd; it is declared dead when its lease expires",
+			"node %s is unreachable", node->info->name);
 	if (node->info->state != NODE_DEAD)
 		return;
-	snprintf(remedy, sizeof(remedy), "start it again, or take it out with `netctl leave %s`",
+	snprintf(remedy, sizeof(remedy), "start it again, or remove it with `netctl leave %s`",
 		 node->info->name);
 	problem(problems, "warning", remedy, "node %s is dead", node->info->name);
 }
@@ -97,9 +100,9 @@ static void check_drained(struct netd *n, json_t *problems)
 
 		if (info->state == NODE_LEFT || !member_drained(n->member, info->number))
 			continue;
-		snprintf(remedy, sizeof(remedy), "`netctl resume %s` when its maintenance is over",
+		snprintf(remedy, sizeof(remedy), "run `netctl resume %s` when its maintenance is finished",
 			 info->name);
-		problem(problems, "notice", remedy, "node %s is drained: it takes no applications",
+		problem(problems, "notice", remedy, "node %s is drained: it accepts no applications",
 			info->name);
 	}
 }
@@ -107,22 +110,26 @@ static void check_drained(struct netd *n, json_t *problems)
 static void check_safety(struct netd *n, const struct member_cluster *c, json_t *problems)
 {
 	if (c->voters == 1 && c->nodes > 1)
-		problem(problems, "notice", "add a third, which may be a witness: `netctl join --witness`",
-			"only %s votes: its death loses the quorum", member_name(n->member, c->leader));
+		problem(problems, "notice",
+			"add a third node, which may be a witness: `netctl join --witness`",
+			"%s is the only voter: if it fails, the cluster loses its quorum",
+			member_name(n->member, c->leader));
 	else if (c->voters == 1)
-		problem(problems, "notice", "add nodes: `netctl token` here, `netctl join` there",
-			"the cluster is this one node and dies with it");
+		problem(problems, "notice",
+			"add nodes: run `netctl token` here and `netctl join` on the new node",
+			"the cluster has only this node and no redundancy");
 	else if (c->one_death_from_loss)
 		problem(problems, "warning",
-			"start dead nodes, or add some: `netctl token` here, `netctl join` there (with "
-			"--witness if it shall only vote)",
-			"one more death loses the quorum: %u of %u voters are up", c->voters_up, c->voters);
+			"start the dead nodes, or add nodes: run `netctl token` here and `netctl join` on "
+			"the new node (with --witness if it should only vote)",
+			"one more node failure would lose the quorum: %u of %u voters are up", c->voters_up,
+			c->voters);
 	if (c->insecure)
 		problem(problems, "warning", "start netd without --insecure on all nodes",
 			"the cluster's traffic is neither authenticated nor encrypted");
 }
 
-/* A program that stands still for so long that people notice. */
+/* Report applications that have been frozen for long enough that users notice. */
 static void check_pauses(json_t *pauses, json_t *problems)
 {
 	json_t *p;
@@ -130,7 +137,7 @@ static void check_pauses(json_t *pauses, json_t *problems)
 
 	json_array_foreach(pauses, i, p) problem(
 		problems, "notice", json_string_value(json_object_get(p, "remedy")),
-		"%s on %s has stood still for %lld s, for a %s, until %s",
+		"%s on %s has been frozen for %lld s for a %s, waiting until %s",
 		json_string_value(json_object_get(p, "app")), json_string_value(json_object_get(p, "node")),
 		json_integer_value(json_object_get(p, "ms")) / 1000,
 		json_string_value(json_object_get(p, "for")), json_string_value(json_object_get(p, "until")));
@@ -147,14 +154,18 @@ static void check_apps(struct netd *n, json_t *problems)
 		object_read(obj, &v, sizeof(v));
 		if (!(v.flags & APP_FAILING))
 			continue;
-		snprintf(remedy, sizeof(remedy), "`netctl logs %.*s`; when it goes on, it is ended",
+		snprintf(remedy, sizeof(remedy),
+			 "see `netctl logs %.*s`; it is terminated if the failures continue",
 			 (int)obj->key_len, (const char *)obj->key);
-		problem(problems, "warning", remedy, "application %.*s on %s does not serve",
+		problem(problems, "warning", remedy, "application %.*s on %s is failing its health check",
 			(int)obj->key_len, (const char *)obj->key, member_name(n->member, v.node));
 	}
 }
 
-/* Takes the data path's own words: one problem, or problems each with a remedy. */
+/*
+ * Copy the problems that the data path reports, either a single "problem" or a "problems" list with
+ * remedies.
+ */
 static void check_datapath(struct netd *n, json_t *datapath, json_t *problems)
 {
 	json_t *p = json_object_get(datapath, "problem");
@@ -167,7 +178,7 @@ static void check_datapath(struct netd *n, json_t *datapath, json_t *problems)
 	json_object_del(datapath, "problems");
 }
 
-/* One that several nodes serve is one. */
+/* A load-balanced port counts once. */
 static json_int_t count_ports(const struct netd *n)
 {
 	const struct kddm_object *obj;
@@ -201,8 +212,8 @@ static void add_cluster(struct netd *n, const struct member_cluster *c, json_t *
 	json_object_update_new(o, cluster);
 }
 
-/* "healthy", "degraded" or "failed", and the first reason. */
-static void judge(json_t *o, json_t *problems)
+/* Set the overall condition ("healthy", "degraded" or "failed") and attach the problems. */
+static void set_condition(json_t *o, json_t *problems)
 {
 	bool errors = false;
 	json_t *p;
@@ -231,9 +242,9 @@ json_t *ctl_status_object(struct netd *n)
 	json_object_set_new(o, "version", json_string(SSI_VERSION));
 	if (s == MEMBER_IDLE) {
 		problem(problems, "error",
-			"make a cluster with `netctl init` or enter one with `netctl join ADDR`",
+			"create a cluster with `netctl init` or join one with `netctl join ADDR`",
 			"this node is not a member of a cluster");
-		judge(o, problems);
+		set_condition(o, problems);
 		return o;
 	}
 	member_cluster(n->member, &c);
@@ -248,12 +259,12 @@ json_t *ctl_status_object(struct netd *n)
 		check_datapath(n, datapath, problems);
 		json_object_set_new(o, "datapath", datapath);
 	}
-	if (s != MEMBER_FENCED && c.voters) { /* else all that is old news */
+	if (s != MEMBER_FENCED && c.voters) { /* a fenced node's view of the cluster is stale */
 		member_each(n->member, check_node, problems);
 		check_safety(n, &c, problems);
 		check_drained(n, problems);
 		check_apps(n, problems);
 	}
-	judge(o, problems);
+	set_condition(o, problems);
 	return o;
 }

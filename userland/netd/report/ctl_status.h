@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* How this node and its cluster stand, as `status` tells it. One thread. */
+/* The state of this node and its cluster, for `netctl status`. Runs on the event loop thread. */
 #ifndef SSI_CTL_STATUS_H
 #define SSI_CTL_STATUS_H
 
@@ -7,7 +7,7 @@
 
 struct netd;
 
-/* The one object of the answer; a new reference. */
+/* Build the status object. Returns a new reference. */
 json_t *ctl_status_object(struct netd *n);
 
 #endif

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * `explain`: what becomes of a packet, and why. Each living node runs the very
- * dip_steer() of its programs on its very tables; the node that takes the
- * packet also looks at what lies behind: listener, way back, firewall.
+ * `netctl explain` shows how a packet would be steered and why. Each live node runs the same dip_steer() as
+ * its BPF programs, on its live tables. The node that accepts the packet also checks the listener, the
+ * return route and the firewall.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -35,7 +35,7 @@
 
 #define EXPLAIN_MS 5000
 
-/* ---- one node's view ------------------------------------------------------------------ */
+/* ---- one node's verdict ---- */
 static uint64_t now_jiffies(struct datapath *dp)
 {
 	struct timespec ts;
@@ -43,7 +43,7 @@ static uint64_t now_jiffies(struct datapath *dp)
 
 	clock_gettime(CLOCK_MONOTONIC, &ts);
 	if (dip_bpf_jiffies(datapath_bpf(dp), ts.tv_sec * 1000000000ull + ts.tv_nsec, &jiffies))
-		return UINT64_MAX; /* no clock: as if the lease had run out */
+		return UINT64_MAX; /* without a clock, treat the lease as expired */
 	return jiffies;
 }
 
@@ -66,12 +66,13 @@ static struct dip_result steer(struct datapath *dp, const struct flow_arg *q)
 
 	if (r.verdict != DIP_DROP || !vip || !(vip->flags & DIP_VIP_SPEAKS))
 		return r;
-	dip_call(&t, &f); /* a front gets the packet at its own MAC, and sends on what is another node's */
+	dip_call(&t, &f); /* a director receives the packet at its own MAC and forwards it to the owner */
 	return dip_steer(&t, &f, now);
 }
 
-/* Of a port that several nodes serve: does this node have the connection? */
-static struct dip_result look(struct datapath *dp, const struct flow_arg *q, struct dip_result r)
+/* For a load-balanced port, refine the verdict by checking whether this node has the connection. */
+static struct dip_result resolve_backend_verdict(struct datapath *dp, const struct flow_arg *q,
+						 struct dip_result r)
 {
 	struct sockdiag_sock s = {.proto = IPPROTO_TCP,
 				  .family = q->vip.family == DIP_INET6 ? AF_INET6 : AF_INET,
@@ -83,7 +84,7 @@ static struct dip_result look(struct datapath *dp, const struct flow_arg *q, str
 	bool has = q->client_port && !sockdiag_received(datapath_diag(dp), &s, &bytes);
 
 	if ((r.reason == DIP_R_GROUP_FIRST || r.reason == DIP_R_GROUP_DOUBT) && !has)
-		return r; /* unless another node has it */
+		return r; /* this verdict holds unless another node has the connection */
 	return dip_group_found(r, true, has ? DIP_FOUND_CONN : DIP_FOUND_NONE);
 }
 
@@ -103,29 +104,34 @@ static void on_explain(void *arg, uint32_t from, json_t *request, struct peer_ca
 	if (datapath_bpf(dp))
 		r = steer(dp, &q);
 	if (r.verdict == DIP_LOOK)
-		r = look(dp, &q, r);
+		r = resolve_backend_verdict(dp, &q, r);
 	o = json_pack("{ss,ss,ss,ss}", "verdict", dip_verdict_name(r.verdict), "reason",
 		      dip_reason_name(r.reason), "text", dip_reason_text(r.reason), "for",
 		      r.node ? datapath_node_name(dp, r.node) : "");
 	v = vips_find(dp, &q.vip);
 	if (v && v->exposed && v->flags == DIP_VIP_FRONT && r.verdict == DIP_DROP && r.node)
-		json_object_set_new(o, "text",
-				    json_string("it is for another node, and the front sends none here"));
+		json_object_set_new(
+			o, "text",
+			json_string(
+				"the packet is for another node, and the director does not forward it here"));
 	if (v && v->exposed && (r.verdict == DIP_ACCEPT || r.verdict == DIP_HOLD || r.verdict == DIP_LOOK))
 		json_object_set_new(o, "checks",
 				    explain_host(arg, v, &q.client, q.proto, q.port, r.reason == DIP_R_HOME));
 	peer_call_answer(call, o);
 }
 
-/* ---- all views together ------------------------------------------------------------------ */
+/* ---- combining the verdicts of all nodes ---- */
 struct explain_request {
 	struct netd *netd;
 	struct ctl_request *ctl;
 	struct flow_arg q;
 };
 
-/* The answer that decides: who accepts, else who queues, else our own. */
-static const char *deciding(json_t *answers, const char *own, json_t **out)
+/*
+ * Select the decisive reply: from a node that accepts the packet, else one that queues or forwards it, else
+ * this node.
+ */
+static const char *select_decisive_reply(json_t *answers, const char *own, json_t **out)
 {
 	static const char *const order[] = {"ACCEPT", "LOOK", "HOLD", "FORWARD"};
 	const char *node;
@@ -146,14 +152,17 @@ static const char *deciding(json_t *answers, const char *own, json_t **out)
 	return "";
 }
 
-/* The claim of the port on the address, else that of a server which nobody reaches: on the loopback only. */
+/*
+ * Find the claim for the port on this VIP, or else the claim of a server that listens only on loopback and
+ * is unreachable.
+ */
 static const struct kddm_object *claim_of(struct netd *n, const struct flow_arg *q, const char *node)
 {
 	const struct vip *v = vips_find(n->datapath, &q->vip);
 	struct port_key k = {.vip = v ? v->value.index : PORT_VIP_LOCAL, .proto = q->proto, .port = q->port};
 	const struct kddm_object *obj = v ? kddm_find(n->sets.ports, &k, sizeof(k)) : NULL;
 
-	if (obj && port_is_ring(obj)) /* that of the server that gets the client */
+	if (obj && port_is_ring(obj)) /* use the claim of the backend that gets the client */
 		return *node ? datapath_group_member_on(n->datapath, &k, member_find(n->member, node), 0)
 			     : NULL;
 	if (obj)
@@ -168,7 +177,7 @@ static const struct kddm_object *claim_of(struct netd *n, const struct flow_arg 
 	return NULL;
 }
 
-/* Nobody listens there, but a node may have leased it for what its programs call. */
+/* The port has no listener, but a node may have leased it as an ephemeral port. */
 static void add_lessee(struct datapath *dp, const struct flow_arg *q, json_t *o)
 {
 	uint32_t lessee = vips_find(dp, &q->vip) ? outports_lessee(dp, q->port) : 0;
@@ -198,7 +207,7 @@ static void add_claim(struct netd *n, const struct flow_arg *q, json_t *o)
 	json_decref(claim);
 }
 
-static json_t *views(json_t *answers)
+static json_t *per_node_verdicts(json_t *answers)
 {
 	json_t *list = json_array(), *answer;
 	const char *node;
@@ -214,13 +223,13 @@ static json_t *views(json_t *answers)
 	return list;
 }
 
-static void answered(void *arg, json_t *answers)
+static void on_nodes_replied(void *arg, json_t *answers)
 {
 	struct explain_request *r = arg;
 	const char *own = member_self_name(r->netd->member), *node;
 	json_t *answer = NULL, *o;
 
-	node = deciding(answers, own, &answer);
+	node = select_decisive_reply(answers, own, &answer);
 	o = flow_arg_json(&r->q);
 	json_object_set_new(o, "node", json_string(node));
 	json_object_update_missing(o, answer);
@@ -228,7 +237,7 @@ static void answered(void *arg, json_t *answers)
 	if (!json_object_get(o, "checks"))
 		json_object_set_new(o, "checks", json_array());
 	add_claim(r->netd, &r->q, o);
-	json_object_set_new(o, "nodes", views(answers));
+	json_object_set_new(o, "nodes", per_node_verdicts(answers));
 	ctl_ok(r->ctl, json_pack("[o]", o));
 	free(r);
 }
@@ -250,7 +259,7 @@ static void cmd_explain(void *arg, struct ctl_request *ctl, json_t *args)
 	}
 	*r = (struct explain_request){.netd = n, .ctl = ctl, .q = q};
 	ask = flow_arg_json(&q);
-	datapath_ask(n->datapath, 0, "explain", ask, EXPLAIN_MS, answered, r);
+	datapath_ask(n->datapath, 0, "explain", ask, EXPLAIN_MS, on_nodes_replied, r);
 	json_decref(ask);
 }
 

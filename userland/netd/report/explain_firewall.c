@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
+/* Dumps the nftables ruleset and finds the chains that drop incoming packets by default. */
 #include "explain_firewall.h"
 
 #include <arpa/inet.h>
@@ -17,16 +18,16 @@
 #define CHAINS_MAX 64
 
 struct search {
-	uint8_t other; /* NFPROTO_ of the family that is not asked for */
+	uint8_t other; /* NFPROTO_* value of the family to skip */
 	struct found {
 		uint8_t family;
 		char table[64], name[64];
-		bool policy, drops; /* by default; by a rule for everything */
+		bool policy, drops; /* drops by policy; drops by a catch-all rule */
 	} chains[CHAINS_MAX];
 	int n;
 };
 
-/* A ruleset is exchanged as a whole, and all of a dump before that is void. */
+/* If the ruleset is replaced during the dump, the dump restarts and `again` discards the partial results. */
 static int dump(struct nl *nl, uint16_t what, void (*again)(void *arg), mnl_cb_t cb, struct search *s)
 {
 	char buf[MNL_NLMSG_HDRLEN + 64] __attribute__((aligned(8)));
@@ -39,7 +40,7 @@ static int dump(struct nl *nl, uint16_t what, void (*again)(void *arg), mnl_cb_t
 	return nl_dump(nl, nlh, again, cb, s);
 }
 
-static const struct nlattr *within(const struct nlattr *nested, uint16_t type)
+static const struct nlattr *nested_attr(const struct nlattr *nested, uint16_t type)
 {
 	const struct nlattr *a;
 
@@ -61,8 +62,8 @@ static const char *string_of(const struct nlattr *a)
 	return a ? mnl_attr_get_str(a) : "";
 }
 
-/* ---- base chains on the way in ---- */
-static void no_chains(void *arg)
+/* ---- prerouting and input base chains ---- */
+static void reset_chains(void *arg)
 {
 	((struct search *)arg)->n = 0;
 }
@@ -70,7 +71,7 @@ static void no_chains(void *arg)
 static int chain_cb(const struct nlmsghdr *nlh, void *arg)
 {
 	const struct nfgenmsg *nfg = mnl_nlmsg_get_payload(nlh);
-	const struct nlattr *hook = within(attr_of(nlh, NFTA_CHAIN_HOOK), NFTA_HOOK_HOOKNUM);
+	const struct nlattr *hook = nested_attr(attr_of(nlh, NFTA_CHAIN_HOOK), NFTA_HOOK_HOOKNUM);
 	const struct nlattr *policy = attr_of(nlh, NFTA_CHAIN_POLICY);
 	struct search *s = arg;
 	struct found *f;
@@ -92,27 +93,28 @@ static int chain_cb(const struct nlmsghdr *nlh, void *arg)
 	return MNL_CB_OK;
 }
 
-/* ---- rules that let nothing pass ---- */
+/* ---- catch-all drop rules ---- */
 enum effect { NOTHING, ENDS, DEPENDS };
 
-/* What an expression does to a packet that comes to it. */
+/* Classify the effect of an expression on a packet that reaches it. */
 static enum effect effect_of(const struct nlattr *expr)
 {
-	const char *name = string_of(within(expr, NFTA_EXPR_NAME));
-	const struct nlattr *data = within(expr, NFTA_EXPR_DATA), *code;
+	const char *name = string_of(nested_attr(expr, NFTA_EXPR_NAME));
+	const struct nlattr *data = nested_attr(expr, NFTA_EXPR_DATA), *code;
 
 	if (!strcmp(name, "counter") || !strcmp(name, "log"))
 		return NOTHING;
 	if (!strcmp(name, "reject"))
 		return ENDS;
-	if (!strcmp(name, "target")) { /* of iptables */
-		const char *target = string_of(within(data, NFTA_TARGET_NAME));
+	if (!strcmp(name, "target")) { /* an xtables target from iptables-nft */
+		const char *target = string_of(nested_attr(data, NFTA_TARGET_NAME));
 
 		return !strcmp(target, "REJECT") || !strcmp(target, "DROP") ? ENDS : DEPENDS;
 	}
 	if (strcmp(name, "immediate"))
 		return DEPENDS;
-	code = within(within(within(data, NFTA_IMMEDIATE_DATA), NFTA_DATA_VERDICT), NFTA_VERDICT_CODE);
+	code = nested_attr(nested_attr(nested_attr(data, NFTA_IMMEDIATE_DATA), NFTA_DATA_VERDICT),
+			   NFTA_VERDICT_CODE);
 	return code && ntohl(mnl_attr_get_u32(code)) == NF_DROP ? ENDS : DEPENDS;
 }
 
@@ -127,7 +129,7 @@ static bool drops_all(const struct nlattr *exprs)
 	return effect == ENDS;
 }
 
-static void no_rules(void *arg)
+static void reset_rules(void *arg)
 {
 	struct search *s = arg;
 
@@ -160,8 +162,8 @@ int firewall_chains(uint8_t family, void (*fn)(void *arg, const struct firewall_
 
 	if (err)
 		return err;
-	err = dump(nl, NFT_MSG_GETCHAIN, no_chains, chain_cb, &s);
-	err = err || !s.n ? err : dump(nl, NFT_MSG_GETRULE, no_rules, rule_cb, &s);
+	err = dump(nl, NFT_MSG_GETCHAIN, reset_chains, chain_cb, &s);
+	err = err || !s.n ? err : dump(nl, NFT_MSG_GETRULE, reset_rules, rule_cb, &s);
 	nl_close(nl);
 	for (int i = 0; i < s.n && !err; i++) {
 		if (!s.chains[i].policy && !s.chains[i].drops)

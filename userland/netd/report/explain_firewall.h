@@ -1,19 +1,23 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* What nftables on this node may do to packets that come in. */
+/* Finds nftables chains on this node that may drop incoming packets. */
 #ifndef SSI_EXPLAIN_FIREWALL_H
 #define SSI_EXPLAIN_FIREWALL_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
-/* A chain on the way in that drops or rejects what no rule in it accepts. Strings end with the call. */
+/*
+ * A prerouting or input chain that drops or rejects packets by default. The strings are valid only during
+ * the callback.
+ */
 struct firewall_chain {
 	const char *table, *name;
 };
 
 /*
- * Tells `fn` the chains that packets of a family (DIP_INET, DIP_INET6) meet. Their rules are not weighed. What
- * iptables-legacy has is not seen. How many, or -errno; -EOPNOTSUPP and the like: the kernel has no nf_tables.
+ * Call `fn` for each such chain that applies to `family` (DIP_INET or DIP_INET6). Individual rules are not
+ * evaluated, and iptables-legacy rules are not visible. Returns the number of chains or -errno; errors such
+ * as -EOPNOTSUPP mean that the kernel lacks nf_tables.
  */
 int firewall_chains(uint8_t family, void (*fn)(void *arg, const struct firewall_chain *chain), void *arg);
 

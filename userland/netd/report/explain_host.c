@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Listener, reverse path filter, way back and firewall of this node. */
+/* Checks this node's listener, reverse path filter, return route and firewall for `netctl explain`. */
 #include "explain_host.h"
 
 #include <arpa/inet.h>
@@ -25,21 +25,21 @@ static void add(json_t *list, const char *what, bool ok, const char *text, const
 					      ok ? "" : remedy));
 }
 
-/* Neither well nor wrong: nobody knows. */
-static void add_unlisted(json_t *list, int err, uint16_t port)
+/* Add an inconclusive result because the sockets could not be listed. */
+static void add_dump_failure(json_t *list, int err, uint16_t port)
 {
 	json_array_append_new(
 		list, json_pack("{ss,sn,so,so}", "what", "listener", "ok", "text",
-				json_sprintf("the sockets of this node cannot be listed: %s", strerror(-err)),
-				"remedy", json_sprintf("`ss -Hlntup sport = :%u` there tells", port)));
+				json_sprintf("cannot list the sockets of this node: %s", strerror(-err)),
+				"remedy", json_sprintf("run `ss -Hlntup sport = :%u` on that node", port)));
 }
 
 /* ---- listener --------------------------------------------------------------------------- */
 struct listener {
 	struct ipaddr vip;
 	uint16_t port;
-	int found;	    /* 0 none, 1 elsewhere, 2 reachable */
-	struct ipaddr addr; /* of the best */
+	int found;	    /* 0: none, 1: bound to another address, 2: reachable */
+	struct ipaddr addr; /* address of the best match */
 };
 
 static void listener_fn(void *arg, const struct sockdiag_sock *s)
@@ -63,27 +63,28 @@ static void check_listener(struct datapath *dp, const struct vip *v, uint8_t pro
 	int err = sockdiag_dump(datapath_diag(dp), proto, states, listener_fn, &l);
 
 	if (err && l.found < 2) {
-		add_unlisted(list, err, port);
+		add_dump_failure(list, err, port);
 		return;
 	}
 	if (!l.found) {
-		add(list, "listener", false, "no socket has the port on this node", "start the server there");
+		add(list, "listener", false, "no socket is bound to the port on this node",
+		    "start the server on that node");
 		return;
 	}
-	snprintf(text, sizeof(text), "a socket has %s port %u", ipaddr_text(&l.addr), port);
+	snprintf(text, sizeof(text), "a socket is bound to %s port %u", ipaddr_text(&l.addr), port);
 	add(list, "listener", l.found == 2, text,
-	    l.vip.family == DIP_INET6 ? "let it listen on :: or on the cluster address"
-				      : "let it listen on 0.0.0.0 or on the cluster address");
+	    l.vip.family == DIP_INET6 ? "have the server listen on :: or on the VIP"
+				      : "have the server listen on 0.0.0.0 or on the VIP");
 }
 
-/* ---- a source port that no server has: what comes there answers a call ------------------------------ */
+/* ---- ephemeral port without a listener: packets are replies to outgoing connections ---- */
 struct call {
 	struct ipaddr vip, client;
 	uint16_t port;
 	bool found;
 };
 
-static void call_fn(void *arg, const struct sockdiag_sock *s)
+static void match_outgoing_socket(void *arg, const struct sockdiag_sock *s)
 {
 	struct call *c = arg;
 	char app[APP_NAME_MAX];
@@ -96,21 +97,22 @@ static void call_fn(void *arg, const struct sockdiag_sock *s)
 		c->found = s->proto == IPPROTO_UDP && claims_procs_app(s->cgroup, app);
 }
 
-static void check_call(struct datapath *dp, const struct vip *v, const struct ipaddr *client, uint8_t proto,
-		       uint16_t port, json_t *list)
+static void check_source_port(struct datapath *dp, const struct vip *v, const struct ipaddr *client,
+			      uint8_t proto, uint16_t port, json_t *list)
 {
 	struct call c = {.vip = vips_addr(v), .client = *client, .port = port};
-	int err = sockdiag_dump(datapath_diag(dp), proto, SOCKDIAG_ALL, call_fn, &c);
+	int err = sockdiag_dump(datapath_diag(dp), proto, SOCKDIAG_ALL, match_outgoing_socket, &c);
 
 	if (err && !c.found) {
-		add_unlisted(list, err, port);
+		add_dump_failure(list, err, port);
 		return;
 	}
 	add(list, "listener", c.found,
-	    c.found ? "a program of this node calls from the port" : "no server of the cluster has the port",
-	    outports_gives(dp, port)
-		    ? "start it with ssi-run on any node, or see `netctl port add`"
-		    : "start it with ssi-run on this node, which has leased the port for what programs call");
+	    c.found ? "a program on this node uses the port as a source port"
+		    : "no server in the cluster listens on the port",
+	    outports_gives(dp, port) ? "start the server with ssi-run on any node, or see `netctl port add`"
+				     : "start the server with ssi-run on this node, which has leased the "
+				       "port as an ephemeral port");
 }
 
 static bool is_leased(struct netd *n, const struct vip *v, uint8_t proto, uint16_t port)
@@ -133,7 +135,7 @@ static void check_application(struct netd *n, const struct vip *v, uint8_t proto
 	object_read(obj, &pv, sizeof(pv));
 	if (!objects_app(&n->sets, pv.app, &app, NULL) || !(app.flags & APP_FROZEN))
 		return;
-	snprintf(text, sizeof(text), "%s stands still by `netctl freeze`", pv.app);
+	snprintf(text, sizeof(text), "%s was frozen with `netctl freeze`", pv.app);
 	snprintf(remedy, sizeof(remedy), "netctl thaw %s", pv.app);
 	add(list, "application", false, text, remedy);
 }
@@ -158,7 +160,7 @@ static int rp_filter_of(const char *dev)
 	return value;
 }
 
-/* IPv6 has no such filter of its own. */
+/* IPv4 only; IPv6 has no rp_filter sysctl. */
 static void check_rp_filter(const struct vip *v, int oif, json_t *list)
 {
 	int all = rp_filter_of("all"), own = rp_filter_of(v->link.name);
@@ -171,8 +173,8 @@ static void check_rp_filter(const struct vip *v, int oif, json_t *list)
 	add(list, "rp_filter", !strict || oif == v->link.index, text, remedy);
 }
 
-static void check_way_back(struct datapath *dp, const struct vip *v, const struct ipaddr *client,
-			   json_t *list)
+static void check_return_route(struct datapath *dp, const struct vip *v, const struct ipaddr *client,
+			       json_t *list)
 {
 	struct rtnl_link back = {};
 	struct rtnl *rtnl = datapath_rtnl(dp);
@@ -185,9 +187,9 @@ static void check_way_back(struct datapath *dp, const struct vip *v, const struc
 		add(list, "route", false, "there is no route back to the client", "add one with `ip route`");
 		return;
 	}
-	snprintf(text, sizeof(text), "answers leave through %s", back.name);
+	snprintf(text, sizeof(text), "replies leave through %s", back.name);
 	add(list, "route", back.loopback || oif == v->link.index, text,
-	    "answers leave by another interface than requests come in: check the routes");
+	    "replies leave through a different interface than requests arrive on: check the routes");
 	if (client->family == DIP_INET)
 		check_rp_filter(v, oif, list);
 }
@@ -199,16 +201,17 @@ struct firewall {
 	uint8_t proto;
 };
 
-/* Neither well nor wrong: that depends on rules which are not weighed here. */
+/* The result is inconclusive because it depends on rules that are not evaluated here. */
 static void on_chain(void *arg, const struct firewall_chain *chain)
 {
 	const struct firewall *fw = arg;
 	char text[256], remedy[256];
 
-	snprintf(text, sizeof(text), "chain %s of nftables table %s drops what no rule there accepts",
-		 chain->name, chain->table);
+	snprintf(text, sizeof(text),
+		 "chain %s of nftables table %s drops packets that none of its rules accepts", chain->name,
+		 chain->table);
 	snprintf(remedy, sizeof(remedy),
-		 "make sure that a rule accepts `%s dport %u`; `netctl trace` shows whether answers leave",
+		 "make sure that a rule accepts `%s dport %u`; `netctl trace` shows whether replies are sent",
 		 fw->proto == IPPROTO_UDP ? "udp" : "tcp", fw->port);
 	json_array_append_new(fw->list, json_pack("{ss,sn,ss,ss}", "what", "firewall", "ok", "text", text,
 						  "remedy", remedy));
@@ -218,13 +221,13 @@ static void check_firewall(uint8_t family, uint8_t proto, uint16_t port, json_t 
 {
 	struct firewall fw = {.list = list, .proto = proto, .port = port};
 
-	/* No nf_tables in the kernel: nothing of it can be in the way. */
+	/* If the kernel lacks nf_tables, there is nothing to report. */
 	if (!firewall_chains(family, on_chain, &fw))
-		add(list, "firewall", true, "no nftables chain drops or rejects by default on the way in",
+		add(list, "firewall", true, "no nftables chain drops or rejects incoming packets by default",
 		    "");
 }
 
-/* Applications call from the cluster's address. */
+/* A client address equal to the VIP means an application in the cluster, so report on the TCP bypass. */
 static void check_local(struct netd *n, const struct vip *v, const struct ipaddr *client, uint8_t proto,
 			json_t *list)
 {
@@ -244,12 +247,12 @@ json_t *explain_host(struct netd *n, const struct vip *v, const struct ipaddr *c
 	json_t *list = json_array();
 
 	if (!home && is_leased(n, v, proto, port)) {
-		check_call(dp, v, client, proto, port, list);
+		check_source_port(dp, v, client, proto, port, list);
 	} else if (!home) {
 		check_listener(dp, v, proto, port, list);
 		check_application(n, v, proto, port, list);
 	}
-	check_way_back(dp, v, client, list);
+	check_return_route(dp, v, client, list);
 	check_firewall(v->key.family, proto, port, list);
 	check_local(n, v, client, proto, list);
 	return list;

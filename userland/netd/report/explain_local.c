@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
+/* Reads the TCP bypass counters of the dynstream module. */
 #include "explain_local.h"
 
 #include <linux/genetlink.h>
@@ -17,7 +18,7 @@ static const struct {
 #undef WAY
 };
 
-static int take_count(const struct nlattr *a, void *counts)
+static int parse_count(const struct nlattr *a, void *counts)
 {
 	const unsigned int way = mnl_attr_get_type(a) - 1u;
 
@@ -26,18 +27,18 @@ static int take_count(const struct nlattr *a, void *counts)
 	return MNL_CB_OK;
 }
 
-static int take_counts(const struct nlattr *a, void *counts)
+static int parse_counts(const struct nlattr *a, void *counts)
 {
-	return mnl_attr_get_type(a) == SSI_DYNSTREAM_A_COUNTS ? mnl_attr_parse_nested(a, take_count, counts)
+	return mnl_attr_get_type(a) == SSI_DYNSTREAM_A_COUNTS ? mnl_attr_parse_nested(a, parse_count, counts)
 							      : MNL_CB_OK;
 }
 
-static int take_message(const struct nlmsghdr *nlh, void *counts)
+static int parse_reply(const struct nlmsghdr *nlh, void *counts)
 {
-	return mnl_attr_parse(nlh, GENL_HDRLEN, take_counts, counts);
+	return mnl_attr_parse(nlh, GENL_HDRLEN, parse_counts, counts);
 }
 
-/* To ask for it would load it. */
+/* Check sysfs first, because resolving the generic netlink family would autoload the module. */
 static bool read_counts(uint64_t counts[SSI_DYNSTREAM_WAYS])
 {
 	struct genl *g;
@@ -46,7 +47,7 @@ static bool read_counts(uint64_t counts[SSI_DYNSTREAM_WAYS])
 	if (access("/sys/module/" SSI_DYNSTREAM_FAMILY, F_OK) ||
 	    genl_open(SSI_DYNSTREAM_FAMILY, SSI_DYNSTREAM_VERSION, &g) < 0)
 		return false;
-	err = genl_talk(g, genl_message(g, SSI_DYNSTREAM_CMD_GET, 0), take_message, counts);
+	err = genl_talk(g, genl_message(g, SSI_DYNSTREAM_CMD_GET, 0), parse_reply, counts);
 	genl_close(g);
 	return err >= 0;
 }
@@ -73,8 +74,8 @@ json_t *explain_local(const char *node)
 	for (int way = 0; way < SSI_DYNSTREAM_WAYS; way++)
 		json_object_set_new(writes, ways[way].word, json_integer((json_int_t)counts[way]));
 	return json_pack("{ss,sb,so,ss,so}", "what", "local-tcp", "ok", true, "text",
-			 json_sprintf("since dynstream was loaded on %s, %llu writes of applications within "
-				      "it went %s and %llu by TCP%s",
+			 json_sprintf("since dynstream was loaded on %s, %llu writes between its "
+				      "applications %s and %llu went through TCP%s",
 				      node, (unsigned long long)counts[SSI_DYNSTREAM_SHORT],
 				      ways[SSI_DYNSTREAM_SHORT].help, (unsigned long long)plain, why),
 			 "remedy", "", "writes", writes);

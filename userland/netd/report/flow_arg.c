@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
+/* Parses the flow argument of `explain` and `trace`. */
 #include "flow_arg.h"
 
 #include <netinet/in.h>
@@ -20,8 +21,8 @@ const char *flow_arg_parse(json_t *args, struct flow_arg *out)
 		.proto = strcmp(proto, "udp") ? IPPROTO_TCP : IPPROTO_UDP,
 	};
 	return !ipaddr_parse(client, &out->client)	      ? "the client's address"
-	       : !ipaddr_parse(vip, &out->vip)		      ? "the cluster address"
-	       : out->client.family != out->vip.family	      ? "addresses of two families"
+	       : !ipaddr_parse(vip, &out->vip)		      ? "the VIP"
+	       : out->client.family != out->vip.family	      ? "a flow that mixes IPv4 and IPv6 addresses"
 	       : bad || !out->port			      ? "a port"
 	       : strcmp(proto, "tcp") && strcmp(proto, "udp") ? "the protocol"
 							      : NULL;
@@ -40,9 +41,9 @@ bool flow_arg_take(struct datapath *dp, struct ctl_request *ctl, json_t *args, c
 	const char *what = flow_arg_parse(args, out);
 
 	if (what)
-		ctl_fail(ctl, CTL_USAGE, usage, "cannot read %s", what);
+		ctl_fail(ctl, CTL_USAGE, usage, "cannot parse %s", what);
 	else if (!vips_find(dp, &out->vip))
-		ctl_fail(ctl, CTL_FAILED, "`netctl vips` lists them", "%s is no cluster address",
+		ctl_fail(ctl, CTL_FAILED, "`netctl vips` lists the VIPs", "%s is not a VIP",
 			 ipaddr_text(&out->vip));
 	else
 		return true;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * What ssi-streams of this node holds, for the other nodes. A list may be longer than an answer: then its file is kept for who asks for the
- * rest of it.
+ * Serves the connection list of this node's ssi-streams to other nodes. If the list does not fit into one
+ * reply, its file is kept so that the peer can request the rest.
  */
 #include "held.h"
 
@@ -20,15 +20,15 @@
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
 
-#define PART	  (512 << 10) /* of its text; an answer has PEER_MESSAGE_MAX */
-#define NAMED	  (8 << 20) /* ... whose programs are looked for at once, for each look is at all there are */
-#define RESTS	  4	    /* files that are kept: who has not asked for so long asks no more */
-#define LOOKS_MAX 2	    /* at a time: the loop's workers write the log, too */
+#define PART	 (512 << 10) /* bytes of the list per reply; the limit is PEER_MESSAGE_MAX */
+#define NAMED	 (8 << 20)   /* bytes annotated per batch; each batch scans all processes */
+#define RESTS	 4	     /* partly read lists that are kept; the oldest is assumed abandoned */
+#define JOBS_MAX 2	     /* concurrent jobs; the same thread pool writes the Raft log */
 
-/* ---- files of which somebody may want the rest ----------------------------------------------------- */
+/* ---- partly read lists ---- */
 
 static struct {
-	json_int_t list; /* its number; 0: none */
+	json_int_t list; /* list ID, 0 if the slot is free */
 	int file;
 } rests[RESTS];
 
@@ -53,28 +53,33 @@ static void rest_keep(json_int_t list, int file)
 	rests[i].file = file;
 }
 
-/* ---- one part of a list ------------------------------------------------------------------------------ */
+/* ---- reading one part of a list ---- */
 
 struct look {
 	uv_work_t work;
 	struct peer_call *call;
-	json_int_t list, at; /* at: so many bytes were read before */
-	int file;	     /* -1: ssi-streams is to be asked */
+	json_int_t list, at; /* `at` is the byte offset to continue from */
+	int file;	     /* -1 if the list must first be fetched from ssi-streams */
 	bool more;
 	json_t *answer;
 };
 
-static int looks;
+static int active_jobs;
 
-static json_t *why_not(int err)
+static json_t *streams_error(int err)
 {
 	if (err == -ENOSYS)
-		return answer_error("it ends by itself when it holds nothing any more",
-				    "its ssi-streams is of an older release, and tells nothing");
-	return answer_error("see the log there", "its ssi-streams does not answer: %s", strerror(-err));
+		return answer_error(
+			"it exits automatically once it relays no more connections",
+			"ssi-streams on this node is from an older release and cannot list its connections");
+	return answer_error("see the log on that node", "ssi-streams on this node does not respond: %s",
+			    strerror(-err));
 }
 
-/* Up to `size` bytes of a list from *at on, which goes on. Each entry has a line of its own, and a comma behind it. */
+/*
+ * Read up to `size` bytes of entries at offset *at and advance *at. Each entry is one line that ends in a
+ * comma.
+ */
 static json_t *read_entries(int file, json_int_t *at, size_t size, bool *more)
 {
 	_free_ char *text = malloc(size + 1);
@@ -108,8 +113,8 @@ static void put_entries(FILE *to, json_t *entries)
 	}
 }
 
-/* The same list, with names. Returns its file, or -errno. */
-static int name_all(int list)
+/* Annotate a list with held_names(). Returns an fd of the new list, or -errno. */
+static int annotate_list(int list)
 {
 	_close_ int file = memfd_create("named", MFD_CLOEXEC);
 	int own = file < 0 ? -1 : fcntl(file, F_DUPFD_CLOEXEC, 0);
@@ -131,43 +136,44 @@ static int name_all(int list)
 	return fclose(to) ? -EIO : take_fd(file);
 }
 
-/* False: there is no list, and the answer says why. */
-static bool ask(struct look *l)
+/* Fetch the list from ssi-streams. Returns false if there is none; l->answer is then already set. */
+static bool fetch_list(struct look *l)
 {
 	_close_ int list = memfd_create("streams", MFD_CLOEXEC);
 	int err = list < 0 ? -errno : streams_ask(STREAMS_LIST, "", 0, &list, 1, NULL);
 
-	l->file = err < 0 ? err : name_all(list);
+	l->file = err < 0 ? err : annotate_list(list);
 	err = l->file < 0 ? l->file : 0;
-	if (err == -ENOENT || err == -ECONNREFUSED) /* it runs only where something is held */
+	/* ssi-streams runs only while it has connections to relay */
+	if (err == -ENOENT || err == -ECONNREFUSED)
 		l->answer = json_pack("{s[]}", "streams");
 	else if (err < 0)
-		l->answer = why_not(err);
+		l->answer = streams_error(err);
 	return !err;
 }
 
-static void look_work(uv_work_t *work)
+static void list_worker(uv_work_t *work)
 {
 	_behind_ struct behind behind = behind_begin();
 	struct look *l = work->data;
 
-	if (l->file < 0 && !ask(l))
+	if (l->file < 0 && !fetch_list(l))
 		return;
 	l->answer = json_pack("{so}", "streams", read_entries(l->file, &l->at, PART, &l->more));
 	if (l->more)
 		json_object_update_new(l->answer, json_pack("{sI sI}", "list", l->list, "at", l->at));
 }
 
-static void looked(uv_work_t *work, int status)
+static void on_list_done(uv_work_t *work, int status)
 {
 	struct look *l = work->data;
 
-	looks--;
+	active_jobs--;
 	if (l->more)
 		rest_keep(l->list, l->file);
 	else if (l->file >= 0)
 		close(l->file);
-	peer_call_answer(l->call, status == 0 ? l->answer : answer_error(NULL, "it ends"));
+	peer_call_answer(l->call, status == 0 ? l->answer : answer_error(NULL, "netd is shutting down"));
 	free(l);
 }
 
@@ -178,20 +184,22 @@ static void peer_held(void *arg, uint32_t from, json_t *request, struct peer_cal
 	json_int_t list = json_integer_value(json_object_get(request, "list")),
 		   at = json_integer_value(json_object_get(request, "at"));
 	int file = rest_take(list);
-	struct look *l = looks < LOOKS_MAX && at >= 0 && (!list || file >= 0) ? malloc(sizeof(*l)) : NULL;
+	struct look *l = active_jobs < JOBS_MAX && at >= 0 && (!list || file >= 0) ? malloc(sizeof(*l))
+										   : NULL;
 
 	(void)from;
 	if (!l) {
 		if (file >= 0)
 			close(file);
-		peer_call_answer(call, answer_error("try again", "too many ask it at the same time"));
+		peer_call_answer(call,
+				 answer_error("try again", "too many concurrent requests for the list"));
 		return;
 	}
 	*l = (struct look){.call = call, .list = list ?: ++lists, .at = list ? at : 0, .file = file};
 	l->work.data = l;
-	looks++;
-	if (uv_queue_work(n->loop, &l->work, look_work, looked) < 0)
-		looked(&l->work, -ENOMEM);
+	active_jobs++;
+	if (uv_queue_work(n->loop, &l->work, list_worker, on_list_done) < 0)
+		on_list_done(&l->work, -ENOMEM);
 }
 
 int held_start(struct netd *n)

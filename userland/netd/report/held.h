@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * `netctl streams`: connections of applications with programs of nodes that they have left. The ssi-streams of each node lists what it
- * holds (userland/run/streams/listing.h), held.c gives that to whoever asks, and held_cmd.c makes one list of all.
+ * `netctl streams` lists the connections between migrated applications and programs on the nodes that they
+ * left. On each node, ssi-streams lists the connections that it relays (userland/run/streams/listing.h).
+ * held.c serves that list to peers, and held_cmd.c merges the lists of all nodes.
  */
 #ifndef SSI_NETD_HELD_H
 #define SSI_NETD_HELD_H
@@ -10,20 +11,21 @@
 
 struct netd;
 
-int held_start(struct netd *n); /* after datapath_start() */
+int held_start(struct netd *n); /* call after datapath_start() */
 int held_cmd_start(struct netd *n);
 
 /*
- * Entries as ssi-streams lists them get a "key", which is the same wherever a connection is listed, with the ends in the same order. Each
- * end on this node gets its "program" and, if it is one's, "app", with "stayed": true where ssi-streams knew of none. Any thread; looks at
- * the kernel's sockets and at processes.
+ * Annotate the entries from ssi-streams. Each gets a "key" that is the same on every node, and its
+ * endpoints are put in the same order. Each local endpoint gets "program" and, if it belongs to an
+ * application, "app", with "stayed": true if ssi-streams did not know that application. Thread-safe; scans
+ * the kernel's sockets and /proc.
  */
 void held_names(json_t *entries);
 
-/* The same for pipes: each end on this node gets the "pid" of who has it. */
+/* For pipes: set "pid" in each local endpoint to a process that has it open. */
 void held_pipes(json_t *entries);
 
-/* Borrowed; "": there is none. */
+/* Returns a borrowed string, or "" if the field is missing. */
 static inline const char *held_text(json_t *o, const char *field)
 {
 	return json_string_value(json_object_get(o, field)) ?: "";

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * `netctl streams`: what all nodes hold as one list, in which each connection is once. An end is told best by who knows its application, else
- * by who knows its program: the node where it is.
+ * The `streams` command. Merges the lists of all nodes so that each connection appears once. For each
+ * endpoint it prefers the report that names the application, then the one that names the program, which
+ * comes from the endpoint's own node.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -12,32 +13,33 @@
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
 
-#define ASK_MS 10000 /* ssi-streams may take half of that */
+#define ASK_MS 10000 /* ssi-streams may take half of this */
 
 struct question {
 	struct netd *netd;
 	struct ctl_request *ctl;
 	unsigned int pending;
-	json_t *entries; /* by their keys */
-	json_t *silent;	 /* nodes that did not tell: {"node","error"} */
+	json_t *entries; /* indexed by "key" */
+	json_t *silent;	 /* nodes that did not reply: {"node","error"} */
 };
 
-/* ---- one connection, told twice ---------------------------------------------------------------------- */
+/* ---- merging two reports of one connection ---- */
 
 static json_int_t number_of(json_t *o, const char *field)
 {
 	return json_integer_value(json_object_get(o, field));
 }
 
-static int known(json_t *end)
+static int endpoint_detail_rank(json_t *end)
 {
 	return !!*held_text(end, "app") * 2 + !!*held_text(end, "program");
 }
 
-/* Counts begin where a node comes into it: the larger one has all. */
+/* A node counts bytes only from when it joined the connection, so the larger counter is the complete one. */
 static void join_end(json_t *ends, size_t i, json_t *also)
 {
-	json_t *end = json_array_get(ends, i), *best = known(also) > known(end) ? also : end;
+	json_t *end = json_array_get(ends, i),
+	       *best = endpoint_detail_rank(also) > endpoint_detail_rank(end) ? also : end;
 	json_int_t sent = number_of(end, "sent"), there = number_of(also, "sent");
 
 	json_object_set_new(best, "sent", json_integer(there > sent ? there : sent));
@@ -46,7 +48,10 @@ static void join_end(json_t *ends, size_t i, json_t *also)
 
 #define KERNEL "kernel"
 
-/* Who carries it: of each direction the node says so where it begins. */
+/*
+ * Returns the relay in use, the kernel or ssi-streams. Each node reports it for the direction that starts
+ * there.
+ */
 static const char *way_of(json_t *entry)
 {
 	return strcmp(held_text(entry, "way"), KERNEL) ? "ssi-streams" : KERNEL;
@@ -81,9 +86,9 @@ static void add(struct question *q, json_t *list)
 	}
 }
 
-/* ---- as people see it ---------------------------------------------------------------------------------- */
+/* ---- formatting ---- */
 
-/* Who has moved is where the record says, whatever its last node knows. */
+/* For an application, trust the `apps` table rather than the node that it last ran on. */
 static const char *node_of(struct netd *n, json_t *end)
 {
 	struct app_value v;
@@ -93,18 +98,18 @@ static const char *node_of(struct netd *n, json_t *end)
 	return held_text(end, "node");
 }
 
-static int moved(json_t *end)
+static int migrated_rank(json_t *end)
 {
 	return !*held_text(end, "app") ? 0 : json_object_get(end, "stayed") ? 1 : 2;
 }
 
-/* The application is the end that has moved. */
+/* Format one connection. The endpoint that migrated is shown as the application. */
 static json_t *show(struct netd *n, json_t *entry)
 {
 	json_t *ends = json_object_get(entry, "ends"), *app = json_array_get(ends, 0),
 	       *peer = json_array_get(ends, 1), *o;
 
-	if (moved(peer) > moved(app)) {
+	if (migrated_rank(peer) > migrated_rank(app)) {
 		app = peer;
 		peer = json_array_get(ends, 0);
 	}
@@ -118,7 +123,7 @@ static json_t *show(struct netd *n, json_t *entry)
 	return o;
 }
 
-static void put(struct question *q)
+static void question_unref(struct question *q)
 {
 	json_t *list, *entry;
 	const char *key;
@@ -134,21 +139,21 @@ static void put(struct question *q)
 	free(q);
 }
 
-/* ---- the nodes ------------------------------------------------------------------------------------------ */
+/* ---- querying the nodes ---- */
 
-static void heard(void *arg, json_t *answers);
+static void on_nodes_replied(void *arg, json_t *answers);
 
-/* node: 0: all of them. rest: NULL, or the answer of which the rest is wanted. */
+/* A `node` of 0 queries all nodes. `rest` is NULL, or a partial reply whose continuation is wanted. */
 static void ask(struct question *q, uint32_t node, json_t *rest)
 {
 	json_t *request = json_pack("{sI sI}", "list", number_of(rest, "list"), "at", number_of(rest, "at"));
 
 	q->pending++;
-	datapath_ask(q->netd->datapath, node, "streams", request, ASK_MS, heard, q);
+	datapath_ask(q->netd->datapath, node, "streams", request, ASK_MS, on_nodes_replied, q);
 	json_decref(request);
 }
 
-static void heard(void *arg, json_t *answers)
+static void on_nodes_replied(void *arg, json_t *answers)
 {
 	struct question *q = arg;
 	json_t *answer, *error;
@@ -163,7 +168,7 @@ static void heard(void *arg, json_t *answers)
 		if (json_object_get(answer, "list"))
 			ask(q, member_find(q->netd->member, node), answer);
 	}
-	put(q);
+	question_unref(q);
 }
 
 static void cmd_streams(void *arg, struct ctl_request *ctl, json_t *args)

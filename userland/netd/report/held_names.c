@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Whose sockets they are, on this node. */
+/* Finds the local processes and applications that own the sockets listed by ssi-streams. */
 #include <arpa/inet.h>
 #include <linux/sock_diag.h>
 #include <linux/unix_diag.h>
@@ -33,7 +33,7 @@ static bool is_tcp(json_t *entry)
 	return strcmp(held_text(entry, "kind"), "tcp") == 0;
 }
 
-/* An end by a number. */
+/* Index an endpoint by its inode number. */
 static void set_by(json_t *index, uint32_t inode, json_t *end)
 {
 	char key[16];
@@ -50,10 +50,10 @@ static json_t *get_by(json_t *index, uint32_t inode)
 	return json_object_get(index, key);
 }
 
-/* ---- UNIX sockets: what is connected with what --------------------------------------------------------- */
+/* ---- UNIX sockets: find the peers ---- */
 
-/* `arg` has the second end by the inode of the first. */
-static int take_pair(const struct nlmsghdr *nlh, void *arg)
+/* `arg` maps the inode of a connection's first endpoint to its second endpoint. */
+static int record_unix_peer(const struct nlmsghdr *nlh, void *arg)
 {
 	const struct unix_diag_msg *m = mnl_nlmsg_get_payload(nlh);
 	json_t *other = get_by(arg, m->udiag_ino);
@@ -81,16 +81,16 @@ static void find_pairs(json_t *entries)
 	*rq = (struct unix_diag_req){
 		.sdiag_family = AF_UNIX, .udiag_states = ~0U, .udiag_show = UDIAG_SHOW_PEER};
 	if (json_object_size(others) && nl_open(NETLINK_SOCK_DIAG, 0, 0, &nl) == 0)
-		nl_dump(nl, nlh, NULL, take_pair, others);
+		nl_dump(nl, nlh, NULL, record_unix_peer, others);
 	nl_close(nl);
 	json_decref(others);
 }
 
-/* ---- TCP: who has it ------------------------------------------------------------------------------------- */
+/* ---- TCP: find the owning processes ---- */
 
 struct search {
-	json_t *by_name;  /* "OWN OTHER" -> end */
-	json_t *by_inode; /* the same ends */
+	json_t *by_name;  /* "LOCAL REMOTE" addresses -> endpoint */
+	json_t *by_inode; /* socket inode -> endpoint */
 };
 
 static void name_address(const struct ipaddr *a, uint16_t port, char out[ADDRESS])
@@ -101,7 +101,7 @@ static void name_address(const struct ipaddr *a, uint16_t port, char out[ADDRESS
 	snprintf(out, ADDRESS, a->family == DIP_INET6 ? "[%s]:%u" : "%s:%u", text, port);
 }
 
-static void take_socket(void *arg, const struct sockdiag_sock *s)
+static void index_tcp_socket(void *arg, const struct sockdiag_sock *s)
 {
 	char own[ADDRESS], other[ADDRESS], name[2 * ADDRESS];
 	struct search *search = arg;
@@ -117,7 +117,7 @@ static void take_socket(void *arg, const struct sockdiag_sock *s)
 		set_by(search->by_inode, s->inode, end);
 }
 
-static void take_holder(void *arg, int pid, uint32_t inode)
+static void record_owner_pid(void *arg, int pid, uint32_t inode)
 {
 	const struct search *search = arg;
 	json_t *end = get_by(search->by_inode, inode);
@@ -126,7 +126,7 @@ static void take_holder(void *arg, int pid, uint32_t inode)
 		json_object_set_new(end, "pid", json_integer(pid));
 }
 
-/* One look at all processes, if there is any such connection. */
+/* Scan all processes once, and only if the list has a TCP connection. */
 static void find_holders(json_t *entries)
 {
 	struct search s = {json_object(), json_object()};
@@ -142,17 +142,17 @@ static void find_holders(json_t *entries)
 		json_object_set(s.by_name, name, end_of(entry, e));
 	}
 	if (json_object_size(s.by_name) && sockdiag_open(&diag) == 0)
-		sockdiag_dump(diag, IPPROTO_TCP, SOCKDIAG_ALL & ~SOCKDIAG_LISTEN, take_socket, &s);
+		sockdiag_dump(diag, IPPROTO_TCP, SOCKDIAG_ALL & ~SOCKDIAG_LISTEN, index_tcp_socket, &s);
 	if (json_object_size(s.by_inode) && cgroup_root())
-		sockdiag_holders(cgroup_root(), take_holder, &s);
+		sockdiag_holders(cgroup_root(), record_owner_pid, &s);
 	sockdiag_close(diag);
 	json_decref(s.by_name);
 	json_decref(s.by_inode);
 }
 
-/* ---- names ------------------------------------------------------------------------------------------------ */
+/* ---- program and application names ---- */
 
-/* The first line that begins so; "": there is none. */
+/* Read the first line of /proc/PID/`file` that starts with `begin`, or "" if there is none. */
 static void read_line(int pid, const char *file, const char *begin, char *out, int size)
 {
 	char path[64];
@@ -189,7 +189,10 @@ static void name_end(json_t *end)
 	}
 }
 
-/* Two applications that have left the same node: each of both sockets is the first end of an entry. */
+/*
+ * Build a key that does not depend on the order of the endpoints. If two connected applications have left
+ * the same node, each socket is the first endpoint of one entry.
+ */
 static void set_key(json_t *entry)
 {
 	json_t *a = end_of(entry, 0), *b = end_of(entry, 1), *key;
@@ -220,7 +223,7 @@ void held_names(json_t *entries)
 	{
 		name_end(end_of(entry, 0));
 		name_end(end_of(entry, 1));
-		if (!json_object_get(entry, "key")) /* of a pipe ssi-streams knows it */
+		if (!json_object_get(entry, "key")) /* ssi-streams provides the key for pipes */
 			set_key(entry);
 	}
 }

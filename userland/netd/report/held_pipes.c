@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Who has the ends of pipes that are on this node. */
+/* Finds the local processes that have the ends of relayed pipes open. */
 #include <ctype.h>
 #include <dirent.h>
 #include <fcntl.h>
@@ -30,8 +30,8 @@ static json_t *find(json_t *pipes, const struct statx *sx)
 	return NULL;
 }
 
-/* An end that we hold for an application is that one's. */
-static void take(json_t *entry, bool writes, int pid)
+/* Record the PID for one end, unless ssi-streams holds that end on behalf of an application. */
+static void record_pipe_owner(json_t *entry, bool writes, int pid)
 {
 	json_t *end = json_array_get(json_object_get(entry, "ends"), !writes);
 
@@ -39,32 +39,33 @@ static void take(json_t *entry, bool writes, int pid)
 		json_object_set_new(end, "pid", json_integer(pid));
 }
 
-/* Among them are files of servers that do not answer any more: these are not asked. */
-static bool look(DIR *fds, const char *name, int flags, struct statx *sx)
+/* Use cached attributes only, because some fds may refer to files on an unresponsive server. */
+static bool stat_fd_cached(DIR *fds, const char *name, int flags, struct statx *sx)
 {
 	return statx(dirfd(fds), name, AT_STATX_DONT_SYNC | AT_NO_AUTOMOUNT | flags, STATX_BASIC_STATS, sx) ==
 	       0;
 }
 
-/* A link to an open file has the rights that it was opened with. */
-static void look_at(json_t *pipes, DIR *fds, int pid)
+/* The mode of a /proc/PID/fd symlink reflects the access mode of the open file. */
+static void scan_process_fds(json_t *pipes, DIR *fds, int pid)
 {
 	struct statx sx, link;
 	struct dirent *e;
 	json_t *entry;
 
 	while ((e = readdir(fds))) {
-		entry = look(fds, e->d_name, 0, &sx) && S_ISFIFO(sx.stx_mode) ? find(pipes, &sx) : NULL;
-		if (!entry || !look(fds, e->d_name, AT_SYMLINK_NOFOLLOW, &link))
+		entry = stat_fd_cached(fds, e->d_name, 0, &sx) && S_ISFIFO(sx.stx_mode) ? find(pipes, &sx)
+											: NULL;
+		if (!entry || !stat_fd_cached(fds, e->d_name, AT_SYMLINK_NOFOLLOW, &link))
 			continue;
 		if (link.stx_mode & S_IWUSR)
-			take(entry, true, pid);
+			record_pipe_owner(entry, true, pid);
 		if (link.stx_mode & S_IRUSR)
-			take(entry, false, pid);
+			record_pipe_owner(entry, false, pid);
 	}
 }
 
-static void look_at_all(json_t *pipes, int but)
+static void scan_processes(json_t *pipes, int but)
 {
 	DIR *all = opendir("/proc"), *fds;
 	char path[32 + NAME_MAX];
@@ -74,7 +75,7 @@ static void look_at_all(json_t *pipes, int but)
 		snprintf(path, sizeof(path), "/proc/%s/fd", e->d_name);
 		fds = isdigit(*e->d_name) && atoi(e->d_name) != but ? opendir(path) : NULL;
 		if (fds) {
-			look_at(pipes, fds, atoi(e->d_name));
+			scan_process_fds(pipes, fds, atoi(e->d_name));
 			closedir(fds);
 		}
 	}
@@ -89,7 +90,7 @@ void held_pipes(json_t *entries)
 
 	json_array_foreach(entries, i, entry) if (is_pipe(entry)) json_array_append(pipes, entry);
 	if (json_array_size(pipes))
-		look_at_all(pipes,
-			    (int)json_integer_value(json_object_get(json_array_get(pipes, 0), "holder")));
+		scan_processes(pipes,
+			       (int)json_integer_value(json_object_get(json_array_get(pipes, 0), "holder")));
 	json_decref(pipes);
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The HTTP side of the metrics: libmicrohttpd on netd's loop, by its epoll descriptor. */
+/* HTTP server for the metrics. libmicrohttpd is driven from netd's event loop through its epoll fd. */
 #include "metrics.h"
 
 #include <errno.h>
@@ -44,27 +44,31 @@ static enum MHD_Result answer(struct MHD_Connection *c, unsigned int status, con
 	return done;
 }
 
-static enum MHD_Result say(struct MHD_Connection *c, unsigned int status, char *text)
+static enum MHD_Result reply_text(struct MHD_Connection *c, unsigned int status, char *text)
 {
 	return answer(c, status, "text/plain; charset=utf-8", text, strlen(text), MHD_RESPMEM_PERSISTENT);
 }
 
-/* /readyz: may this node answer on the cluster's addresses, so that a load balancer can send it clients? */
-static enum MHD_Result say_ready(struct netd *n, struct MHD_Connection *c)
+/*
+ * /readyz reports whether this node may respond on the VIPs, so that a load balancer can send clients to
+ * it.
+ */
+static enum MHD_Result reply_readiness(struct netd *n, struct MHD_Connection *c)
 {
 	json_t *status, *problem;
 	bool ready;
 
 	if (member_status(n->member) != MEMBER_LIVE)
-		return say(c, MHD_HTTP_SERVICE_UNAVAILABLE, "without a lease\n");
+		return reply_text(c, MHD_HTTP_SERVICE_UNAVAILABLE, "this node holds no lease\n");
 	if (member_witness(n->member, member_self(n->member)))
-		return say(c, MHD_HTTP_SERVICE_UNAVAILABLE, "a witness only votes\n");
+		return reply_text(c, MHD_HTTP_SERVICE_UNAVAILABLE,
+				  "this node is a witness and serves no traffic\n");
 	status = n->datapath ? datapath_status(n->datapath) : NULL;
 	problem = json_object_get(status, "problem");
 	ready = status && !json_string_length(problem);
 	json_decref(status);
-	return ready ? say(c, MHD_HTTP_OK, "ready\n")
-		     : say(c, MHD_HTTP_SERVICE_UNAVAILABLE, "the data path does not stand\n");
+	return ready ? reply_text(c, MHD_HTTP_OK, "ready\n")
+		     : reply_text(c, MHD_HTTP_SERVICE_UNAVAILABLE, "the data path is not ready\n");
 }
 
 static enum MHD_Result on_request(void *arg, struct MHD_Connection *c, const char *url, const char *method,
@@ -75,20 +79,20 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *c, const cha
 	char *text;
 
 	if (strcmp(method, MHD_HTTP_METHOD_GET) && strcmp(method, MHD_HTTP_METHOD_HEAD))
-		return say(c, MHD_HTTP_METHOD_NOT_ALLOWED, "only GET\n");
+		return reply_text(c, MHD_HTTP_METHOD_NOT_ALLOWED, "only GET and HEAD are supported\n");
 	if (!strcmp(url, "/healthz"))
-		return say(c, MHD_HTTP_OK, "ok\n"); /* netd goes on, or nobody would say so */
+		return reply_text(c, MHD_HTTP_OK, "ok\n"); /* any reply shows that the event loop is alive */
 	if (!strcmp(url, "/readyz"))
-		return say_ready(m->netd, c);
+		return reply_readiness(m->netd, c);
 	if (strcmp(url, "/metrics"))
-		return say(c, MHD_HTTP_NOT_FOUND, "there are /metrics, /healthz and /readyz\n");
+		return reply_text(c, MHD_HTTP_NOT_FOUND, "not found; use /metrics, /healthz or /readyz\n");
 	text = metrics_text(m->netd, &len);
 	if (!text)
-		return say(c, MHD_HTTP_SERVICE_UNAVAILABLE, "out of memory\n");
+		return reply_text(c, MHD_HTTP_SERVICE_UNAVAILABLE, "out of memory\n");
 	return answer(c, MHD_HTTP_OK, CONTENT_TYPE, text, len, MHD_RESPMEM_MUST_FREE);
 }
 
-/* ---- on the loop ---- */
+/* ---- event loop integration ---- */
 
 static void on_timer(uv_timer_t *timer);
 
@@ -113,7 +117,7 @@ static void on_readable(uv_poll_t *poll, int status, int events)
 	run(poll->data);
 }
 
-/* ---- life ---- */
+/* ---- startup and shutdown ---- */
 
 /* "ADDR:PORT", "[ADDR6]:PORT" or ":PORT". */
 static int parse_address(const char *text, struct sockaddr_storage *out)
@@ -142,7 +146,7 @@ static int parse_address(const char *text, struct sockaddr_storage *out)
 	return uv_ip6_addr(host, (int)port, (struct sockaddr_in6 *)out) ? -EINVAL : 0;
 }
 
-static void http_says(void *arg, const char *fmt, va_list ap)
+static void log_http_error(void *arg, const char *fmt, va_list ap)
 {
 	char text[256];
 
@@ -151,7 +155,10 @@ static void http_says(void *arg, const char *fmt, va_list ap)
 	log_debug("metrics: %s", text);
 }
 
-/* Ours, so that what stands against the address is known. */
+/*
+ * Create the socket here rather than in libmicrohttpd, so that the errno of a failed bind() can be
+ * reported.
+ */
 static int listen_at(const struct sockaddr_storage *at)
 {
 	socklen_t len = at->ss_family == AF_INET6 ? sizeof(struct sockaddr_in6) : sizeof(struct sockaddr_in);
@@ -167,15 +174,15 @@ static int listen_at(const struct sockaddr_storage *at)
 	return err;
 }
 
-/* Takes the socket in any case. */
+/* Takes ownership of `fd`, even on failure. */
 static int serve(struct metrics *m, int fd)
 {
 	const union MHD_DaemonInfo *info;
 	int err;
 
 	m->http = MHD_start_daemon(MHD_USE_EPOLL | MHD_USE_ERROR_LOG, 0, NULL, NULL, on_request, m,
-				   MHD_OPTION_EXTERNAL_LOGGER, http_says, NULL, MHD_OPTION_LISTEN_SOCKET, fd,
-				   MHD_OPTION_CONNECTION_LIMIT, CONNECTIONS_MAX,
+				   MHD_OPTION_EXTERNAL_LOGGER, log_http_error, NULL, MHD_OPTION_LISTEN_SOCKET,
+				   fd, MHD_OPTION_CONNECTION_LIMIT, CONNECTIONS_MAX,
 				   MHD_OPTION_CONNECTION_TIMEOUT, TIMEOUT_S,
 				   MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)8192, MHD_OPTION_END);
 	if (!m->http) {
@@ -204,7 +211,8 @@ int metrics_start(struct netd *n)
 	if (!n->conf.metrics[0])
 		return 0;
 	if (parse_address(n->conf.metrics, &at)) {
-		log_err("netd.conf: metrics = %s: write ADDR:PORT, such as 127.0.0.1:9478", n->conf.metrics);
+		log_err("netd.conf: metrics = %s: expected ADDR:PORT, such as 127.0.0.1:9478",
+			n->conf.metrics);
 		return -EINVAL;
 	}
 	m = calloc(1, sizeof(*m));
@@ -215,8 +223,8 @@ int metrics_start(struct netd *n)
 	if (err >= 0)
 		err = serve(m, err);
 	if (err) {
-		log_err("no metrics at %s: %s; choose another address in netd.conf", n->conf.metrics,
-			strerror(-err));
+		log_err("cannot serve metrics at %s: %s; choose another address in netd.conf",
+			n->conf.metrics, strerror(-err));
 		free(m);
 		return 0;
 	}

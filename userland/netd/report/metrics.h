@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Metrics of this node for Prometheus and whoever reads its text format, by HTTP on
- * the address of netd.conf (`metrics = ADDR:PORT`); off without one. What it tells is
- * what `netctl status`, `nodes` and `stats` tell. One thread: the loop.
+ * This node's metrics in the Prometheus text format, served over HTTP at the address in netd.conf (`metrics
+ * = ADDR:PORT`). The endpoint is disabled if no address is set. It exposes the same data as `netctl
+ * status`, `nodes` and `stats`. Runs on the event loop thread.
  */
 #ifndef SSI_METRICS_H
 #define SSI_METRICS_H
@@ -11,11 +11,14 @@
 
 struct netd;
 
-/* Fills n->metrics. An address that cannot be used is logged and does not keep netd from starting. */
+/*
+ * Start the endpoint and set n->metrics. A failure to listen is logged and does not prevent netd from
+ * starting.
+ */
 int metrics_start(struct netd *n);
 void metrics_stop(struct netd *n);
 
-/* The text (malloc), or NULL without memory. */
+/* Returns the metrics as a malloc()ed string, or NULL if out of memory. */
 char *metrics_text(struct netd *n, size_t *len);
 
 #endif

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * What the metrics say, in the text format of Prometheus: one family after the other,
- * each with its help and type, named netssi_*, in base units.
+ * Renders the metrics in the Prometheus text format. Each family has HELP and TYPE lines, is named netssi_*
+ * and uses base units.
  */
 #include "metrics.h"
 
@@ -30,7 +30,7 @@ static void gauge(FILE *f, const char *name, const char *help, double value)
 	fprintf(f, "netssi_%s %.15g\n", name, value);
 }
 
-/* A label's value: quotes, backslashes and line ends are escaped. */
+/* Write a label, escaping quotes, backslashes and newlines in its value. */
 static void label(FILE *f, const char *name, const char *value, bool first)
 {
 	fprintf(f, "%s%s=\"", first ? "" : ",", name);
@@ -49,7 +49,8 @@ static void put_state(FILE *f, struct netd *n)
 {
 	static const enum member_status all[] = {MEMBER_IDLE, MEMBER_JOINING, MEMBER_LIVE, MEMBER_FENCED};
 
-	family(f, "state", "gauge", "Of this node, 1 for the one it is in: idle, joining, up, fenced");
+	family(f, "state", "gauge",
+	       "State of this node (idle, joining, up or fenced); 1 for the current state");
 	for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
 		fprintf(f, "netssi_state{state=\"%s\"} %d\n", member_status_name(all[i]),
 			member_status(n->member) == all[i]);
@@ -74,12 +75,13 @@ static void put_nodes(FILE *f, struct netd *n)
 	struct node_counts c = {};
 
 	member_each(n->member, count_node, &c);
-	family(f, "nodes", "gauge", "Nodes of the cluster by state, as this node knows them");
+	family(f, "nodes", "gauge", "Number of cluster nodes by state, as seen from this node");
 	fprintf(f,
 		"netssi_nodes{state=\"up\"} %u\nnetssi_nodes{state=\"joining\"} "
 		"%u\nnetssi_nodes{state=\"dead\"} %u\n",
 		c.up, c.joining, c.dead);
-	gauge(f, "nodes_unheard", "Nodes that the leader does not hear; known on the leader", c.suspect);
+	gauge(f, "nodes_unheard", "Number of nodes that the leader cannot reach; valid only on the leader",
+	      c.suspect);
 }
 
 static void put_member(FILE *f, struct netd *n)
@@ -91,24 +93,28 @@ static void put_member(FILE *f, struct netd *n)
 		return;
 	member_cluster(n->member, &c);
 	put_nodes(f, n);
-	gauge(f, "quorum", "1 when this node holds a lease, 0 when it is cut off and silent", c.quorum);
-	gauge(f, "leader", "1 on the node that leads", member_is_leader(n->member));
-	gauge(f, "witness", "1 on a node that only votes, and serves no address",
+	gauge(f, "quorum", "1 if this node holds a lease, 0 if it is cut off and fenced", c.quorum);
+	gauge(f, "leader", "1 if this node is the Raft leader", member_is_leader(n->member));
+	gauge(f, "witness", "1 if this node is a witness, which only votes and serves no VIP",
 	      member_witness(n->member, member_self(n->member)));
-	gauge(f, "lease_left_seconds", "How long this node may still answer without a renewal",
+	gauge(f, "lease_left_seconds", "Time until this node's lease expires unless it is renewed",
 	      c.lease_left_ms / 1e3);
-	gauge(f, "lease_seconds", "A whole lease", c.lease_ms / 1e3);
-	gauge(f, "voters", "Members that vote", c.voters);
-	gauge(f, "voters_up", "Those of them that are up", c.voters_up);
-	gauge(f, "one_death_from_loss", "1 when one more death loses the quorum", c.one_death_from_loss);
-	gauge(f, "secure", "0 when the cluster talks in clear text", !c.insecure);
-	gauge(f, "raft_term", "Term of the leader", c.term);
-	gauge(f, "raft_commit_index", "Last entry known to be committed", c.commit_index);
-	gauge(f, "raft_applied_index", "Last entry applied here", c.applied_index);
-	gauge(f, "generation", "How often the cluster was rebuilt", c.generation);
+	gauge(f, "lease_seconds", "Full duration of a lease", c.lease_ms / 1e3);
+	gauge(f, "voters", "Number of voting members", c.voters);
+	gauge(f, "voters_up", "Number of voting members that are up", c.voters_up);
+	gauge(f, "one_death_from_loss", "1 if one more node failure would lose the quorum",
+	      c.one_death_from_loss);
+	gauge(f, "secure", "1 if cluster traffic is encrypted, 0 if not", !c.insecure);
+	gauge(f, "raft_term", "Current Raft term", c.term);
+	gauge(f, "raft_commit_index", "Index of the last Raft log entry known to be committed",
+	      c.commit_index);
+	gauge(f, "raft_applied_index", "Index of the last Raft log entry applied on this node",
+	      c.applied_index);
+	gauge(f, "generation", "Number of times that the cluster was rebuilt with netctl recover",
+	      c.generation);
 }
 
-/* ---- what status says ---- */
+/* ---- health, as in `netctl status` ---- */
 
 static void put_health(FILE *f, json_t *status)
 {
@@ -124,10 +130,10 @@ static void put_health(FILE *f, json_t *status)
 		for (size_t k = 0; k < 3; k++)
 			count[k] += !strcmp(severity, severities[k]);
 	}
-	gauge(f, "healthy",
-	      "0 when somebody should look after the cluster now; what is planned does not count",
+	gauge(f, "healthy", "0 if the cluster needs attention now; planned conditions do not count",
 	      !count[0] && !count[1]);
-	family(f, "problems", "gauge", "What status says, notice: planned or by design");
+	family(f, "problems", "gauge",
+	       "Number of problems in netctl status by severity; a notice is planned or by design");
 	for (i = 0; i < 3; i++)
 		fprintf(f, "netssi_problems{severity=\"%s\"} %d\n", severities[i], count[i]);
 }
@@ -142,12 +148,12 @@ static void put_objects(FILE *f, struct netd *n)
 		{"moves", n->sets.moves}, {"blocks", n->sets.blocks},
 	};
 
-	family(f, "objects", "gauge", "Objects of the replicated sets");
+	family(f, "objects", "gauge", "Number of objects in each replicated table");
 	for (size_t i = 0; i < sizeof(sets) / sizeof(sets[0]); i++)
 		fprintf(f, "netssi_objects{set=\"%s\"} %zu\n", sets[i].set, (size_t)kddm_count(sets[i].kddm));
 }
 
-/* Told by the node where it runs, as ports are. */
+/* As with ports, each node reports only its own applications. */
 static void put_apps(FILE *f, struct netd *n)
 {
 	const struct kddm_object *obj;
@@ -155,7 +161,8 @@ static void put_apps(FILE *f, struct netd *n)
 	struct app_value v;
 
 	family(f, "app_serves", "gauge",
-	       "Applications of this node that `ssi-run --health` asks: 0 when the last answer was no");
+	       "Health check result (ssi-run --health) of each application on this node: 1 if "
+	       "healthy, 0 if failing");
 	kddm_for_each(n->sets.apps, obj)
 	{
 		object_read(obj, &v, sizeof(v));
@@ -177,7 +184,7 @@ static void put_packets(FILE *f, json_t *rows)
 	json_t *row;
 	size_t i;
 
-	family(f, "packets_total", "counter", "Packets by the reason of their fate");
+	family(f, "packets_total", "counter", "Packets by verdict and reason");
 	json_array_foreach(rows, i, row)
 	{
 		long long packets = json_integer_value(json_object_get(row, "packets"));
@@ -191,7 +198,8 @@ static void put_packets(FILE *f, json_t *rows)
 			label(f, keys[k], json_string_value(json_object_get(row, keys[k])), !k);
 		fprintf(f, "} %lld\n", packets);
 	}
-	family(f, "socket_events_lost_total", "counter", "Socket events that found the ring full");
+	family(f, "socket_events_lost_total", "counter",
+	       "Socket events lost because the ring buffer was full");
 	fprintf(f, "netssi_socket_events_lost_total %lld\n", lost);
 }
 
@@ -211,13 +219,13 @@ static void put_ports(FILE *f, json_t *rows)
 	json_t *row;
 	size_t i;
 
-	family(f, "port_packets_total", "counter", "Packets of a port that this node answers on");
+	family(f, "port_packets_total", "counter", "Packets on each port that this node serves");
 	json_array_foreach(rows, i, row)
 	{
 		put_port(f, "port_packets_total", "in", "packets_in", row);
 		put_port(f, "port_packets_total", "out", "packets_out", row);
 	}
-	family(f, "port_bytes_total", "counter", "Bytes of frames of a port that this node answers on");
+	family(f, "port_bytes_total", "counter", "Frame bytes on each port that this node serves");
 	json_array_foreach(rows, i, row)
 	{
 		put_port(f, "port_bytes_total", "in", "bytes_in", row);
@@ -235,21 +243,21 @@ static void put_datapath(FILE *f, struct netd *n)
 
 		exposed += v && v->exposed;
 	}
-	gauge(f, "vips_exposed", "Cluster addresses that this node serves", exposed);
+	gauge(f, "vips_exposed", "Number of VIPs that this node serves", exposed);
 	put_packets(f, reasons);
 	put_ports(f, ports);
 	json_decref(reasons);
 	json_decref(ports);
 }
 
-/* ---- all ---- */
+/* ---- complete output ---- */
 
 static void put_self(FILE *f, struct netd *n)
 {
 	unsigned long pages = 0;
 	FILE *statm = fopen("/proc/self/statm", "re");
 
-	family(f, "info", "gauge", "This netd");
+	family(f, "info", "gauge", "Node name and version of this netd");
 	fputs("netssi_info{", f);
 	label(f, "node", member_self_name(n->member), true);
 	label(f, "version", SSI_VERSION, false);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See processes.h. */
+/* Collects the application processes of all nodes for `netctl ps`. */
 #include "processes.h"
 
 #include <dirent.h>
@@ -26,16 +26,16 @@
 #include "userland/netd/peers/peer.h"
 
 #define ASK_MS	      5000
-#define PROCESSES_MAX 2000 /* of a node: its answer is one message */
+#define PROCESSES_MAX 2000 /* per node, so that the reply fits into one message */
 #define COMMAND_SHOWN 200
-#define OWN	      "ssi-run-init" /* holds the namespaces, and is no part of the application */
+#define INIT_COMM     "ssi-run-init" /* holds the namespaces and is not part of the application */
 
-/* ---- this node's ------------------------------------------------------------------------------------ */
+/* ---- local scan ---- */
 
 struct look {
 	uv_work_t work;
 	struct peer_call *call;
-	json_t *apps; /* names */
+	json_t *apps; /* application names */
 	json_t *found;
 	size_t left_out;
 };
@@ -62,7 +62,7 @@ static ssize_t read_file(pid_t pid, const char *name, char *out, size_t size)
 	return n;
 }
 
-/* With its arguments, as it may have changed them; a process without any is named by the kernel. */
+/* Returns the current command line, which the process may have rewritten, or `comm` if it is empty. */
 static json_t *command_of(pid_t pid, const char *comm)
 {
 	char text[COMMAND_SHOWN];
@@ -95,7 +95,7 @@ static const char *state_name(char c)
 	case 'R':
 		return "running";
 	case 'D':
-		return "waiting"; /* for a disk */
+		return "waiting"; /* uninterruptible sleep, usually for disk I/O */
 	case 'T':
 	case 't':
 		return "stopped";
@@ -105,7 +105,7 @@ static const char *state_name(char c)
 	return "sleeping";
 }
 
-/* NULL: it is ours, or has ended. */
+/* Returns NULL for netssi's own init process and for a process that has exited. */
 static json_t *process_json(const char *app, pid_t pid)
 {
 	unsigned long long user_ticks, system_ticks, start;
@@ -116,7 +116,7 @@ static json_t *process_json(const char *app, pid_t pid)
 
 	read_file(pid, "stat", stat, sizeof(stat));
 	comm = strchr(stat, '(');
-	end = strrchr(stat, ')'); /* its name may hold any character */
+	end = strrchr(stat, ')'); /* comm may contain any character */
 	if (!comm || !end ||
 	    sscanf(end + 1,
 		   " %c %d %*d %*d %*d %*d %*u %*u %*u %*u %*u %llu %llu %*d %*d %*d %*d %ld %*d %llu %*u "
@@ -124,7 +124,7 @@ static json_t *process_json(const char *app, pid_t pid)
 		   &state, &parent, &user_ticks, &system_ticks, &threads, &start, &pages) != 7)
 		return NULL;
 	*end = '\0';
-	if (!strcmp(++comm, OWN))
+	if (!strcmp(++comm, INIT_COMM))
 		return NULL;
 	o = json_pack("{ss si si so ss sI sI si so}", "app", app, "pid", pid, "parent", parent, "user",
 		      user_of(pid), "state", state_name(state), "cpu_ms",
@@ -135,7 +135,7 @@ static json_t *process_json(const char *app, pid_t pid)
 	return o;
 }
 
-static void look_at_group(struct look *l, const char *app, const char *dir)
+static void scan_cgroup(struct look *l, const char *app, const char *dir)
 {
 	char path[PATH_MAX + 64];
 	json_t *o;
@@ -157,7 +157,7 @@ static void look_at_group(struct look *l, const char *app, const char *dir)
 		fclose(f);
 }
 
-static void look_work(uv_work_t *work)
+static void scan_worker(uv_work_t *work)
 {
 	_behind_ struct behind behind = behind_begin();
 	char dir[PATH_MAX], frozen[PATH_MAX + 32];
@@ -170,13 +170,13 @@ static void look_work(uv_work_t *work)
 		const char *name = json_string_value(app);
 
 		app_cgroup_path(name, dir);
-		look_at_group(l, name, dir);
+		scan_cgroup(l, name, dir);
 		snprintf(frozen, sizeof(frozen), "%s/" KEEPER_FROZEN_GROUP, dir);
-		look_at_group(l, name, frozen);
+		scan_cgroup(l, name, frozen);
 	}
 }
 
-static void looked(uv_work_t *work, int status)
+static void on_scan_done(uv_work_t *work, int status)
 {
 	struct look *l = work->data;
 
@@ -210,11 +210,11 @@ static void peer_processes(void *arg, uint32_t from, json_t *request, struct pee
 		if (v.node == member_self(n->member))
 			json_array_append_new(l->apps, json_stringn(obj->key, obj->key_len));
 	}
-	if (uv_queue_work(n->loop, &l->work, look_work, looked) < 0)
-		looked(&l->work, 0);
+	if (uv_queue_work(n->loop, &l->work, scan_worker, on_scan_done) < 0)
+		on_scan_done(&l->work, 0);
 }
 
-/* ---- all nodes together --------------------------------------------------------------------------------- */
+/* ---- cluster-wide query ---- */
 
 static void add_node(json_t *list, const char *node, json_t *answer)
 {
@@ -229,13 +229,13 @@ static void add_node(json_t *list, const char *node, json_t *answer)
 		json_object_set_new(o, "node", json_string(node));
 		json_array_append(list, o);
 	}
-	snprintf(text, sizeof(text), "%lld more are not listed", (long long)left_out);
+	snprintf(text, sizeof(text), "%lld more processes are not listed", (long long)left_out);
 	if (!processes || left_out)
 		json_array_append_new(list, json_pack("{ss ss}", "node", node, "error",
-						      left_out ? text : error ?: "it does not know the question"));
+						      left_out ? text : error ?: "unsupported request"));
 }
 
-static void answered(void *request, json_t *answers)
+static void on_nodes_replied(void *request, json_t *answers)
 {
 	json_t *list = json_array(), *answer;
 	const char *node;
@@ -250,7 +250,7 @@ static void cmd_ps(void *arg, struct ctl_request *r, json_t *args)
 	json_t *request = json_object();
 
 	(void)args;
-	datapath_ask(n->datapath, 0, "processes", request, ASK_MS, answered, r);
+	datapath_ask(n->datapath, 0, "processes", request, ASK_MS, on_nodes_replied, r);
 	json_decref(request);
 }
 

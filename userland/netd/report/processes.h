@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* `ps`: the processes of all applications, with what they use. Each node looks at its own, off the loop. */
+/*
+ * The `ps` command, which lists the processes of all applications and their resource usage. Each node scans
+ * its own processes in a worker thread.
+ */
 #ifndef SSI_PROCESSES_H
 #define SSI_PROCESSES_H
 

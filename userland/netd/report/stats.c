@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* `stats`: packets by address and by the reason of their fate, with a sentence each; what each port had. */
+/*
+ * The `stats` command: packet counters per VIP and verdict reason, each with an explanation, and traffic
+ * counters per port.
+ */
 #include "stats.h"
 
 #include <netinet/in.h>
@@ -64,10 +67,11 @@ json_t *stats_reasons(struct netd *n)
 		return list;
 	add_reasons(list, "", &s);
 	if (s.events_lost)
-		json_array_append_new(
-			list, json_pack("{ss,ss,ss,ss,sI,ss}", "dir", "", "vip", "", "reason", "EVENTS_LOST",
-					"verdict", "", "packets", (json_int_t)s.events_lost, "text",
-					"socket events that found the ring full: sockets are read anew"));
+		json_array_append_new(list, json_pack("{ss,ss,ss,ss,sI,ss}", "dir", "", "vip", "", "reason",
+						      "EVENTS_LOST", "verdict", "", "packets",
+						      (json_int_t)s.events_lost, "text",
+						      "socket events lost because the ring buffer was full; "
+						      "the sockets are rescanned"));
 	return list;
 }
 
@@ -78,7 +82,7 @@ static json_t *port_row(struct netd *n, struct dip_bpf *bpf, const struct kddm_o
 	struct dip_port_stats s;
 	struct port_value pv;
 
-	/* This node counts what came for its own server, not for the others of a shared port. */
+	/* For a load-balanced port, a node counts only the traffic of its own backend. */
 	if (!v || !v->exposed || port_is_ring(obj) ||
 	    (port_is_member(obj) && obj->owner != datapath_self(n->datapath)) ||
 	    dip_bpf_port_stats(bpf, (unsigned int)v->slot, k->proto == IPPROTO_UDP, k->port, &s))
@@ -118,10 +122,10 @@ static void on_stats(void *arg, uint32_t from, json_t *request, struct peer_call
 
 struct stats_request {
 	struct ctl_request *ctl;
-	bool one; /* a single node was asked for */
+	bool one; /* the request named a single node */
 };
 
-static void answered(void *arg, json_t *answers)
+static void on_nodes_replied(void *arg, json_t *answers)
 {
 	struct stats_request *r = arg;
 	json_t *list = json_array(), *answer, *item;
@@ -158,8 +162,8 @@ static void cmd_stats(void *arg, struct ctl_request *ctl, json_t *args)
 	json_t *req;
 
 	if (bad || (node && !only)) {
-		ctl_fail(ctl, CTL_FAILED, "`netctl nodes` lists them", "there is no node %s",
-			 node ? node : "of that kind");
+		ctl_fail(ctl, CTL_FAILED, "`netctl nodes` lists the nodes", "there is no node %s",
+			 node ? node : "with that name");
 		return;
 	}
 	r = calloc(1, sizeof(*r));
@@ -170,7 +174,7 @@ static void cmd_stats(void *arg, struct ctl_request *ctl, json_t *args)
 	r->ctl = ctl;
 	r->one = only;
 	req = json_pack("{sb}", "ports", ctl_arg_bool(args, "ports", &bad));
-	datapath_ask(n->datapath, only, "stats", req, STATS_MS, answered, r);
+	datapath_ask(n->datapath, only, "stats", req, STATS_MS, on_nodes_replied, r);
 	json_decref(req);
 }
 

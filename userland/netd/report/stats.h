@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The command `stats`: packets by what became of them, and by port. One thread. */
+/* The `stats` command, which shows packet counters by verdict and by port. Runs on the event loop thread. */
 #ifndef SSI_STATS_H
 #define SSI_STATS_H
 
@@ -7,9 +7,9 @@
 
 struct netd;
 
-int stats_start(struct netd *n); /* after datapath_start() */
+int stats_start(struct netd *n); /* call after datapath_start() */
 
-/* What was counted on this node, as the command shows it. New references. */
+/* Return this node's counters in the command's format, as new references. */
 json_t *stats_reasons(struct netd *n);
 json_t *stats_ports(struct netd *n);
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Watched flows of this node: the programs tell of each of their packets, the last
- * ones are kept for whoever asks (trace_cmd.c, on any node), and a watch that nobody
- * asks for any more ends by itself. The ring buffer is read only while one is on.
+ * Flows traced on this node. The BPF programs emit an event for each packet of such a flow. The latest
+ * events are buffered for trace_cmd.c, which may poll from any node. A trace expires when it is no longer
+ * polled. The ring buffer is read only while a trace is active.
  */
 #include "trace.h"
 
@@ -25,13 +25,13 @@
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
 
-#define TRACE_EVENTS	2048 /* kept of a watch; a power of two */
-#define TRACE_ANSWER	512  /* told at once, so that an answer stays small */
+#define TRACE_EVENTS	2048 /* events buffered per trace; a power of two */
+#define TRACE_ANSWER	512  /* events per reply, to keep replies small */
 #define TRACE_EXPIRE_MS 5000
 
 struct watched {
-	struct dip_want want; /* want.on 0: free */
-	uint64_t first, next; /* numbers of the events kept */
+	struct dip_want want; /* the slot is free if want.on is 0 */
+	uint64_t first, next; /* sequence numbers of the buffered events */
 	uint64_t asked_ms;
 	struct dip_trace event[TRACE_EVENTS];
 };
@@ -39,7 +39,7 @@ struct watched {
 struct trace {
 	struct netd *netd;
 	struct ring_buffer *ring;
-	struct nl *module; /* what the module dip tells; NULL: it is not loaded */
+	struct nl *module; /* trace events from the dip module; NULL if it is not loaded */
 	struct watched *watched[DIP_WANTS_MAX];
 	uv_poll_t poll;
 	uv_timer_t timer;
@@ -79,7 +79,7 @@ static void on_readable(uv_poll_t *poll, int status, int events)
 	ring_buffer__consume(t->ring);
 }
 
-/* ---- life ---- */
+/* ---- starting and stopping traces ---- */
 
 static void on_closed(uv_handle_t *handle)
 {
@@ -150,7 +150,7 @@ static int trace_open(struct netd *n)
 		free(t);
 		return err;
 	}
-	ring_buffer__consume(t->ring); /* of an earlier watch: nobody knows it any more */
+	ring_buffer__consume(t->ring); /* discard stale events of an earlier trace */
 	uv_timer_init(n->loop, &t->timer);
 	t->handles = 2;
 	t->poll.data = t->timer.data = t;
@@ -178,9 +178,9 @@ static int watch(struct netd *n, const struct dip_want *want, struct watched **o
 	return err ? err : -EBUSY;
 }
 
-/* ---- a question of a peer ---- */
+/* ---- peer requests ---- */
 
-/* Unix time in µs of a moment of CLOCK_MONOTONIC. */
+/* Convert a CLOCK_MONOTONIC timestamp to Unix time in µs. */
 static int64_t unix_us(uint64_t monotonic_ns)
 {
 	struct timespec real, mono;
@@ -214,10 +214,10 @@ static json_t *answer(struct netd *n, const struct watched *w, uint64_t since)
 			 (json_int_t)(from - since));
 }
 
-static const char *why(int err)
+static const char *trace_error_text(int err)
 {
-	return err == -EBUSY	? "four flows are watched there already"
-	       : err == -ENODEV ? "no cluster address is exposed there"
+	return err == -EBUSY	? "four flows are already being traced on this node"
+	       : err == -ENODEV ? "no VIP is configured on this node"
 				: strerror(-err);
 }
 
@@ -242,7 +242,8 @@ static void on_trace(void *arg, uint32_t from, json_t *request, struct peer_call
 	if (!err && !w)
 		err = datapath_bpf(n->datapath) ? watch(n, &want, &w) : -ENODEV;
 	if (err) {
-		peer_call_answer(call, json_pack("{ss,si}", "error", why(err), "code", CTL_FAILED));
+		peer_call_answer(call,
+				 json_pack("{ss,si}", "error", trace_error_text(err), "code", CTL_FAILED));
 		return;
 	}
 	w->asked_ms = uv_now(n->loop);

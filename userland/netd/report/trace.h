@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Watched flows: those of a node (trace.c), and the command, which asks all nodes (trace_cmd.c). One thread. */
+/*
+ * Flow tracing. trace.c records the traced flows on this node, and trace_cmd.c implements the command,
+ * which polls all nodes. Runs on the event loop thread.
+ */
 #ifndef SSI_TRACE_H
 #define SSI_TRACE_H
 
@@ -9,14 +12,16 @@
 
 struct netd;
 
-int trace_start(struct netd *n); /* after datapath_start() */
-/* No flow is watched any more: while the programs are still loaded. */
+int trace_start(struct netd *n); /* call after datapath_start() */
+/* Stop all traces. Must be called while the BPF programs are still loaded. */
 void trace_stop(struct netd *n);
 
-/* A flow as arguments of the command and of the question to the peers have it, with `id`, a
- * number that the watch is known by. 0, or -EINVAL with *out partly filled. */
+/*
+ * Parse a flow from the arguments of the command or the peer request, including `id`, which identifies the
+ * trace. Returns 0, or -EINVAL with *out partly filled.
+ */
 int trace_want(json_t *args, struct dip_want *out);
-/* For trace.c. */
+/* Called by trace.c. */
 void trace_cmd_start(struct netd *n);
 
 #endif

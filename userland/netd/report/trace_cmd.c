@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * `trace`: asks all nodes again and again what became of a flow's packets, and tells
- * the client in the order of time, until it hangs up or the time is over. The clocks are
- * the nodes' own.
+ * The `trace` command. Polls all nodes for the verdicts on a flow's packets and streams them to the client
+ * in time order, until the client disconnects or the time is up. The timestamps come from each node's own
+ * clock.
  */
 #include "trace.h"
 
@@ -26,11 +26,11 @@
 #define SECONDS_MAX    86400
 
 struct trace_request {
-	struct netd *netd; /* its data path may go meanwhile */
+	struct netd *netd; /* n->datapath may become NULL while the trace runs */
 	struct ctl_request *ctl;
-	json_t *ask;	 /* to the peers; "since" is an object by node */
-	json_t *seen;	 /* by node: packets, lost, error */
-	uint64_t end_ms; /* of the loop's clock; 0: none */
+	json_t *ask;	 /* the peer request; "since" holds one cursor per node */
+	json_t *seen;	 /* per node: packets, lost, error */
+	uint64_t end_ms; /* event loop time, 0 for no limit */
 	bool over;
 	uv_timer_t timer;
 };
@@ -87,7 +87,7 @@ static json_int_t number(json_t *o, const char *key)
 	return json_integer_value(json_object_get(o, key));
 }
 
-/* What a peer said in numbers, in words. */
+/* Convert a peer's numeric trace event to its textual form. */
 static json_t *packet(const char *node, json_t *e)
 {
 	char tcp[32];
@@ -112,8 +112,8 @@ static int by_time(const void *a, const void *b)
 	return x < y ? -1 : x > y;
 }
 
-/* [event, node] of all answers, in the order of time. */
-static void tell(struct trace_request *r, json_t *pairs)
+/* Sort the [event, node] pairs of all replies by time and send them to the client. */
+static void send_sorted_events(struct trace_request *r, json_t *pairs)
 {
 	size_t n = json_array_size(pairs);
 	json_t **list = calloc(n ? n : 1, sizeof(json_t *));
@@ -128,8 +128,8 @@ static void tell(struct trace_request *r, json_t *pairs)
 	free(list);
 }
 
-/* Takes an answer in; false: that node watches nothing. */
-static bool note(struct trace_request *r, const char *node, json_t *answer, json_t *pairs)
+/* Process one node's reply. Returns false if that node is not tracing the flow. */
+static bool record_reply(struct trace_request *r, const char *node, json_t *answer, json_t *pairs)
 {
 	json_t *since = json_object_get(r->ask, "since"), *seen = json_object_get(r->seen, node), *e;
 	size_t i;
@@ -182,15 +182,15 @@ static void finish(struct trace_request *r)
 
 static void ask(uv_timer_t *timer);
 
-static void answered(void *arg, json_t *answers)
+static void on_nodes_replied(void *arg, json_t *answers)
 {
 	struct trace_request *r = arg;
 	json_t *pairs = json_array(), *answer;
 	const char *node;
 	bool any = false;
 
-	json_object_foreach(answers, node, answer) any |= note(r, node, answer, pairs);
-	tell(r, pairs);
+	json_object_foreach(answers, node, answer) any |= record_reply(r, node, answer, pairs);
+	send_sorted_events(r, pairs);
 	json_decref(pairs);
 	if (r->over || !any || (r->end_ms && uv_now(r->netd->loop) >= r->end_ms))
 		finish(r);
@@ -205,10 +205,10 @@ static void ask(uv_timer_t *timer)
 	if (r->over || !r->netd->datapath)
 		finish(r);
 	else
-		datapath_ask(r->netd->datapath, 0, "trace", r->ask, ASK_TIMEOUT_MS, answered, r);
+		datapath_ask(r->netd->datapath, 0, "trace", r->ask, ASK_TIMEOUT_MS, on_nodes_replied, r);
 }
 
-static void hung_up(void *arg)
+static void on_client_closed(void *arg)
 {
 	struct trace_request *r = arg;
 
@@ -229,7 +229,7 @@ static void cmd_trace(void *arg, struct ctl_request *ctl, json_t *args)
 		;
 	json_object_set_new(args, "id", json_integer(id ? id : 1));
 	if (bad) {
-		ctl_fail(ctl, CTL_USAGE, usage, "the seconds are 1 to %d", SECONDS_MAX);
+		ctl_fail(ctl, CTL_USAGE, usage, "the duration must be 1 to %d seconds", SECONDS_MAX);
 		return;
 	}
 	if (!flow_arg_take(n->datapath, ctl, args, usage, &f))
@@ -245,7 +245,7 @@ static void cmd_trace(void *arg, struct ctl_request *ctl, json_t *args)
 	r->end_ms = seconds ? uv_now(n->loop) + (uint64_t)seconds * 1000 : 0;
 	uv_timer_init(n->loop, &r->timer);
 	r->timer.data = r;
-	ctl_on_close(ctl, hung_up, r);
+	ctl_on_close(ctl, on_client_closed, r);
 	ask(&r->timer);
 }
 

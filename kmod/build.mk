@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0
-# The kernel modules, built against $(KDIR) below $(O)/kmod: the kernel's build writes beside its sources,
-# so there they are links.
+# Build the kernel modules against $(KDIR) in $(O)/kmod. Kbuild writes its output next to the sources, so
+# the sources are symlinked into that directory.
 KMODS := $(basename $(shell sed -n 's/^obj-m += //p' kmod/Kbuild))
 KMOD_SRC := kmod/Kbuild $(wildcard kmod/*/*.[ch])
 KMOD_DIR := $(abspath $(O))/kmod
@@ -8,7 +8,8 @@ KMOD_KO := $(KMODS:%=$(O)/kmod/%.ko)
 ALL += $(KMOD_KO)
 LINT += kmod-lint
 
-# Our O, V and W are not the kernel's. $1: the kernel's build folder, $2: ours.
+# Unset O, V and W, which mean something else to Kbuild. $1 is the kernel's build directory and $2 is the
+# modules' directory.
 kmod_make = env -u MAKEFLAGS -u MFLAGS -u MAKELEVEL -u O -u V -u W make -j$(JOBS) -C $1 M=$2 SSI_TOP=$(CURDIR) W=1 $(if $(filter 1,$(V)),V=1,-s) \
 	$(if $(filter error,$(W)),KCFLAGS=-Werror)
 KMOD_MAKE = $(call kmod_make,$(KDIR),$(KMOD_DIR))
@@ -21,11 +22,11 @@ $(KMOD_KO) &: $(KMOD_SRC) $(KMOD_HEADERS) $(O)/flags
 	+$(Q)$(KMOD_MAKE) modules
 	@touch $(KMOD_KO)
 
-# Out of the tree, into the kernel that it was built for; depmod is run by scripts/install.
+# Install as out-of-tree modules of the kernel that they were built for. scripts/install runs depmod.
 KMOD_VERSION = $(file <$(KDIR)/include/config/kernel.release)
 INSTALL_OTHER += $(foreach k,$(KMODS),0644:$(O)/kmod/$k.ko:/usr/lib/modules/$(KMOD_VERSION)/updates/$k.ko)
 
-# The same for the kernel of check-debug, and the staged installation with it.
+# Build the modules for the kernel of check-debug and stage an installation with them.
 DEBUG := $(abspath $(O))/debug-kernel
 .PHONY: debug-kernel debug-stage
 debug-kernel:
@@ -42,7 +43,7 @@ debug-stage: stage $(DEBUG)/kmod/ssi_core.ko
 		cp $(DEBUG)/build/modules.builtin $(DEBUG)/build/modules.builtin.modinfo $$dir && : >$$dir/modules.order && \
 		depmod -b $(DEBUG)/stage/usr $$(cat $(DEBUG)/release)
 
-# What sparse has to say of the modules: nothing.
+# Fail if sparse reports any warning for the modules.
 .PHONY: kmod-lint
 kmod-lint: $(KMOD_KO)
 	$(Q)out=$$($(KMOD_MAKE) C=2 CF=-D__CHECK_ENDIAN__ CHECK=sparse modules 2>&1 | grep -E '(warning|error):' || :); \

@@ -1,33 +1,33 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * A cluster address with a front: what the adapters (tc, the module) need beside dip_steer().  As pure as that.
+ * Helpers for VIPs in director mode (--mode front), used with dip_steer() by the tc programs and the dip
+ * module. Like dip_steer(), they are pure functions.
  *
- * The front tells the segment its own MAC for the address, so frames come to it alone, and dip_steer() has it send
- * them on.  Every node does so with what comes to its own MAC, front or not: nothing is lost while neighbours still
- * know the one before.  An adapter
+ * The director advertises its own MAC for the VIP, so only the director receives client frames, and
+ * dip_steer() tells it where to forward them. Every node, director or not, forwards frames addressed to its
+ * own MAC, so nothing is lost while neighbours still cache the MAC of the previous director. The caller
+ * must handle these cases:
  *
- *   for DIP_FORWARD      sends the frame by dip_hop() of result.node
- *   for result.also      sends a copy by dip_hop() of that, before it does what the verdict says
- *   for a frame that a program of this node sends to a VIP
- *                        calls dip_call() before dip_steer(), and then does the same
- *   for ARP and neighbour discovery of a VIP on their way out
- *                        does what dip_voice() says
- *   for a SYN from a VIP lowers its MSS to dip_net.mss, unless that is 0
+ * - DIP_FORWARD: send the frame to the dip_hop() of result.node.
+ * - result.also is set: send a copy to that node's dip_hop(), then apply the verdict.
+ * - A local program sends to a VIP: call dip_call() before dip_steer(), then proceed as above.
+ * - Outgoing ARP or neighbour discovery for a VIP: act as dip_voice() specifies.
+ * - A SYN from a VIP: clamp its MSS to dip_net.mss, unless that is 0.
  *
- * A frame that is sent on has this node's MAC as its source, and is not decided about again on its way out.
+ * A forwarded frame has this node's MAC as its source and is not steered again on egress.
  */
 #ifndef SSI_DIP_FRONT_H
 #define SSI_DIP_FRONT_H
 
 #include <ssi/dip_steer.h>
 
-/* The way to another node. */
+/* Next-hop information for forwarding a frame to another node. */
 struct dip_hop {
-	struct dip_peer to, from; /* the MACs of the frame */
-	__u32 tunnel;		  /* the device to send it by; 0: the interface of the VIP */
+	struct dip_peer to, from; /* destination and source MAC */
+	__u32 tunnel;		  /* ifindex of the tunnel device; 0 to use the VIP's interface */
 };
 
-/* 0: there is none. */
+/* Fill in *hop for the given node. Returns 0 if there is no path to that node. */
 DIP_INLINE int dip_hop(const struct dip_conf *c, __u32 vip, __u32 node, struct dip_hop *hop)
 {
 	const struct dip_net *net = dip_net_of(c, vip);
@@ -38,7 +38,11 @@ DIP_INLINE int dip_hop(const struct dip_conf *c, __u32 vip, __u32 node, struct d
 	return hop->to.word && hop->from.word && (hop->tunnel || !(hop->to.flags & DIP_PEER_TUNNEL));
 }
 
-/* Nobody hears the shared MAC, so each node is the front for its own programs: as if a client had sent it here. */
+/*
+ * Prepare a packet from a local program to a VIP. In director mode no node receives the shared MAC, so each
+ * node acts as the director for its own programs: treat the packet as if a client had sent it to this
+ * node's MAC.
+ */
 DIP_INLINE void dip_call(const struct dip_tables *t, struct dip_flow *f)
 {
 	const struct dip_vip *vip = dip_vip_find(t, f->family, &f->laddr);
@@ -50,15 +54,18 @@ DIP_INLINE void dip_call(const struct dip_tables *t, struct dip_flow *f)
 	f->smac = 0;
 }
 
-/* How this node speaks as a VIP to its neighbours. */
+/* How to treat an outgoing ARP or neighbour discovery packet whose sender is a VIP. */
 enum dip_voice {
-	DIP_VOICE_SHARED, /* it names the shared MAC */
-	DIP_VOICE_FRONT,  /* it names its own: the kernel's frame stays as it is */
-	DIP_VOICE_NODE,	  /* it asks as dip_net.own, for the answer must come back to this node */
-	DIP_VOICE_NONE,	  /* another node is the front: the frame is dropped */
+	DIP_VOICE_SHARED, /* advertise the MAC that all nodes share */
+	DIP_VOICE_FRONT,  /* advertise this node's MAC: leave the frame unchanged */
+	DIP_VOICE_NODE,	  /* use dip_net.own as the sender, so that the reply reaches this node */
+	DIP_VOICE_NONE,	  /* drop the frame, because another node is the director */
 };
 
-/* asks: an ARP request for another address, or a solicitation; else the frame tells where the VIP is. */
+/*
+ * `asks` is true for an ARP request for another address or a neighbour solicitation, and false for a packet
+ * that advertises the VIP.
+ */
 DIP_INLINE enum dip_voice dip_voice(const struct dip_vip *vip, int asks)
 {
 	if (!(vip->flags & DIP_VIP_FRONT))
@@ -68,7 +75,7 @@ DIP_INLINE enum dip_voice dip_voice(const struct dip_vip *vip, int asks)
 	return vip->flags & DIP_VIP_SPEAKS ? DIP_VOICE_FRONT : DIP_VOICE_NONE;
 }
 
-/* Is a MAC that somebody tells for a VIP the cluster's? */
+/* Return true if a MAC advertised for a VIP is the shared MAC or the MAC of a cluster node. */
 DIP_INLINE int dip_told_by_node(const struct dip_conf *c, const struct dip_vip *vip, __u64 mac)
 {
 	return mac == dip_mac(vip->word) || dip_peer_find(dip_net_of(c, vip->index), mac);

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * A port that several nodes serve: who takes this packet?  A part of dip_steer.h, as pure as the rest of it.
+ * Packet steering for load-balanced ports. This file is part of dip_steer.h and has only pure functions. A
+ * group is the set of backends (members) of a port, and a share is one of its hash buckets.
  *
- * A connection stays with its member, whatever the group becomes.  No node keeps a list of connections: a member
- * that may have the one that a packet belongs to is told to look for its socket (DIP_LOOK), and dip_group_found()
- * decides with what it found.
+ * A connection stays with its backend when the group changes. No node tracks connections. Instead, each
+ * backend that may have the connection gets the verdict DIP_LOOK and does a socket lookup, and
+ * dip_group_found() turns the result into the final verdict.
  */
 #ifndef SSI_DIP_GROUP_H
 #define SSI_DIP_GROUP_H
@@ -15,7 +16,10 @@
 
 DIP_ABI_ASSERT(DIP_GROUP_SHARES == 1 << (64 - 54));
 
-/* Into which share of a group a client falls: the highest bits of one product, for every packet pays for it. */
+/*
+ * Map a client to a hash bucket. This runs for every packet, so the hash is just the top bits of one
+ * multiplication.
+ */
 DIP_INLINE __u32 dip_group_hash(__u64 seed, const struct dip_flow *f, int by_client)
 {
 	__u64 x = f->family == DIP_INET ? (__force __u32)f->raddr.a4
@@ -26,7 +30,7 @@ DIP_INLINE __u32 dip_group_hash(__u64 seed, const struct dip_flow *f, int by_cli
 	return (__u32)((x ^ seed) * 0x9e3779b97f4a7c15ULL >> 54);
 }
 
-/* The lowest member of a set that is not empty. */
+/* Return the lowest backend index in a non-empty bitmap. */
 DIP_INLINE __u32 dip_group_lowest(__u32 set)
 {
 	__u32 bit = set & -set;
@@ -35,25 +39,31 @@ DIP_INLINE __u32 dip_group_lowest(__u32 set)
 	       (bit & 0xcccccccc ? 2 : 0) + (bit & 0xaaaaaaaa ? 1 : 0);
 }
 
-/* The node of a member. */
+/* Return the node on which the backend with the given index runs. */
 DIP_INLINE __u16 dip_group_at(const struct dip_group *g, __u32 place)
 {
 	return DIP_LOAD(g->node[place & (DIP_GROUP_MEMBERS - 1)]);
 }
 
-/* ... of the lowest of a set. */
+/* Return the node of the lowest backend in a bitmap, or DIP_NOBODY if the bitmap is empty. */
 DIP_INLINE __u16 dip_group_node(const struct dip_group *g, __u32 set)
 {
 	return set ? dip_group_at(g, dip_group_lowest(set)) : DIP_NOBODY;
 }
 
-/* May another node have connections in this one's shares that the table does not tell of? */
+/*
+ * Return true if another node may have considered this one failed, and so may have connections in this
+ * node's hash buckets that the table does not show.
+ */
 DIP_INLINE int dip_group_doubts(const struct dip_ctx *x, const struct dip_group *g)
 {
-	return x->now > DIP_LOAD(g->doubt_at) - 1; /* 0 wraps round: never */
+	return x->now > DIP_LOAD(g->doubt_at) - 1; /* a doubt_at of 0 wraps around and means never */
 }
 
-/* Of a set, the lowest member that is heard is sent the packet.  One that is silent may live, and is sent a copy. */
+/*
+ * Choose the next hop from a bitmap of backends: the lowest one that answers heartbeats. A backend that
+ * does not answer may still be alive, so it gets a copy.
+ */
 DIP_INLINE struct dip_result dip_group_to(const struct dip_group *g, __u32 set, struct dip_result r)
 {
 	__u32 heard = set & ~DIP_LOAD(g->silent);
@@ -63,7 +73,7 @@ DIP_INLINE struct dip_result dip_group_to(const struct dip_group *g, __u32 set, 
 	return r;
 }
 
-/* It is for one of a set that does not have this node. */
+/* Steer a packet that belongs to one of the backends in `set`, which does not include this node. */
 DIP_INLINE struct dip_result dip_group_pass_on(const struct dip_ctx *x, const struct dip_flow *f,
 					       const struct dip_group *g, __u32 set, __u8 reason)
 {
@@ -74,13 +84,19 @@ DIP_INLINE struct dip_result dip_group_pass_on(const struct dip_ctx *x, const st
 	return r;
 }
 
-/* Who takes the datagrams of a share: its first member, and the stand-in while that is silent. */
+/*
+ * Return the bitmap of backends that accept a hash bucket's datagrams: the primary, plus the backup while
+ * the primary misses heartbeats.
+ */
 DIP_INLINE __u32 dip_group_takers(const struct dip_group *g, struct dip_share s)
 {
 	return 1U << (s.first & 31) | (DIP_LOAD(g->silent) >> (s.first & 31) & 1) << (s.also & 31);
 }
 
-/* What is not here goes to the `rest`.  The last one resets it, unless it doubts: then not all may have been asked. */
+/*
+ * Request a socket lookup; on a miss the packet is forwarded to the backends in `rest`. The last backend
+ * resets the connection, unless dip_group_doubts() says that an unlisted backend may have it.
+ */
 DIP_INLINE struct dip_result dip_group_ask(const struct dip_ctx *x, const struct dip_group *g, __u8 reason,
 					   __u32 rest)
 {
@@ -90,9 +106,10 @@ DIP_INLINE struct dip_result dip_group_ask(const struct dip_ctx *x, const struct
 }
 
 /*
- * Several members may have the connection.  Who takes new clients and has no socket for it asks the others: it passes
- * the packet to the lowest, and each to the next above it, also where they disagree for a moment on who is `first`.
- * So it goes in no circle, and the last one resets.  node: who comes next.
+ * Steer a packet whose connection may be on one of several backends. If the backend that accepts new
+ * clients has no socket for it, that backend forwards the packet to the lowest other one, and each backend
+ * forwards it to the next higher one. The order holds even while nodes briefly disagree about `first`, so
+ * the packet cannot loop. The last backend resets the connection. result.node is the next backend.
  */
 DIP_INLINE struct dip_result dip_group_look(const struct dip_ctx *x, const struct dip_flow *f,
 					    const struct dip_group *g, struct dip_share s, __u32 me)
@@ -101,11 +118,11 @@ DIP_INLINE struct dip_result dip_group_look(const struct dip_ctx *x, const struc
 	__u8 reason = DIP_R_GROUP_FIRST;
 	__u16 from;
 
-	if (f->flags & DIP_F_ERROR) /* of the stack, which answers no error */
+	if (f->flags & DIP_F_ERROR) /* the stack never replies to an ICMP error */
 		return dip_say(x, DIP_ACCEPT, DIP_R_GROUP_HERE, x->self);
-	if (DIP_UNLIKELY(dip_unicast(x->vip, f))) { /* nobody else heard it */
+	if (DIP_UNLIKELY(dip_unicast(x->vip, f))) { /* no other node received the frame */
 		from = dip_sender(x, f);
-		if (from == x->self) /* on its way to who is asked */
+		if (from == x->self) /* this node is forwarding it to another backend */
 			return dip_say(x, DIP_DROP, DIP_R_GROUP_ELSEWHERE, DIP_NOBODY);
 		if (from)
 			rest &= ~(own - 1);
@@ -115,14 +132,16 @@ DIP_INLINE struct dip_result dip_group_look(const struct dip_ctx *x, const struc
 		return dip_say(x, DIP_LOOK, me == s.also ? DIP_R_GROUP_ALSO : DIP_R_GROUP_EARLIER,
 			       DIP_NOBODY);
 	} else if (dip_group_doubts(x, g)) {
-		rest = 0; /* all have heard it, and to ask them is only to know whether to reset */
+		rest = 0; /* every backend received it; forwarding only serves to decide on a reset */
 	}
 	return dip_group_ask(x, g, reason, rest);
 }
 
 /*
- * With a front nobody hears a packet but those that it is passed to, one after the other as in dip_group_look().  So a member
- * that moves passes on the new clients of others, and sends what it holds to the node that it moves to; an error goes on to all.
+ * Steer an ICMP error, or a packet for a migrating backend, in director mode. Backends see a packet only
+ * when it is forwarded to them, in the order of dip_group_look(). A migrating backend therefore forwards
+ * the new clients of other backends, and copies the packets that it queues to its target node. An ICMP
+ * error is forwarded to all backends.
  */
 DIP_INLINE struct dip_result dip_group_fronted(const struct dip_ctx *x, const struct dip_flow *f,
 					       const struct dip_group *g, struct dip_share s,
@@ -132,7 +151,7 @@ DIP_INLINE struct dip_result dip_group_fronted(const struct dip_ctx *x, const st
 	__u32 rest = f->proto != DIP_PROTO_TCP ? 0 : s.may & ~(dip_sender(x, f) ? own | (own - 1) : own);
 	struct dip_result r = dip_say(x, DIP_HOLD, DIP_R_GROUP_HOLD, dip_group_at(g, me));
 
-	if (r.node != x->self) { /* it is about to come here */
+	if (r.node != x->self) { /* the backend is migrating to this node */
 		if (dip_sender(x, f))
 			return r;
 		return dip_elsewhere(x, f, DIP_R_GROUP_ELSEWHERE, rest ? dip_group_node(g, s.may) : r.node);
@@ -154,12 +173,15 @@ DIP_INLINE int dip_fronted(const struct dip_ctx *x, const struct dip_flow *f)
 	return x->vip->flags & DIP_VIP_FRONT && dip_unicast(x->vip, f);
 }
 
-/* The share's packet is not for this node. */
+/* Steer a packet whose hash bucket belongs to other nodes. */
 DIP_INLINE struct dip_result dip_group_other(const struct dip_ctx *x, const struct dip_flow *f,
 					     const struct dip_group *g, struct dip_share s, __u8 reason)
 {
 #ifndef DIP_DROPS_ONLY
-	/* Nobody else heard it: all that may have the connection are asked, from the lowest on. */
+	/*
+	 * No other node received the frame, so query every backend that may have the connection, starting
+	 * with the lowest.
+	 */
 	if (DIP_UNLIKELY(s.may & (s.may - 1)) && dip_unicast(x->vip, f))
 		return dip_group_pass_on(x, f, g, f->proto == DIP_PROTO_TCP ? s.may : dip_group_takers(g, s),
 					 reason);
@@ -167,7 +189,7 @@ DIP_INLINE struct dip_result dip_group_other(const struct dip_ctx *x, const stru
 	return dip_elsewhere(x, f, reason, dip_group_at(g, s.first));
 }
 
-/* This node's member may have connections in the share. */
+/* Steer a packet in a hash bucket in which the local backend may have connections. */
 DIP_INLINE struct dip_result dip_group_member(const struct dip_ctx *x, const struct dip_flow *f,
 					      const struct dip_group *g, struct dip_share s,
 					      struct dip_slot slot)
@@ -177,10 +199,13 @@ DIP_INLINE struct dip_result dip_group_member(const struct dip_ctx *x, const str
 	if (DIP_UNLIKELY(f->proto != DIP_PROTO_TCP && me != s.first) &&
 	    !(dip_group_takers(g, s) >> (me & 31) & 1))
 		return dip_group_other(x, f, g, s, DIP_R_GROUP_FORMER);
-	/* A switch floods a question to a member that is dead: from here it would go round. */
+	/*
+	 * A switch floods a packet that was forwarded to a failed backend. Forwarding it again from here
+	 * would create a loop.
+	 */
 	if (DIP_UNLIKELY(s.may & (s.may - 1)) && dip_overheard(x, f) && dip_sender(x, f))
 		return dip_say(x, DIP_DROP, DIP_R_GROUP_ELSEWHERE, DIP_NOBODY);
-#ifndef DIP_DROPS_ONLY /* XDP leaves the rest to tc, and has little stack */
+#ifndef DIP_DROPS_ONLY /* XDP has little stack and leaves these cases to tc */
 	if (DIP_UNLIKELY(slot.flags & DIP_SLOT_HELD || f->flags & DIP_F_ERROR) && dip_fronted(x, f))
 		return dip_group_fronted(x, f, g, s, slot);
 	if (DIP_UNLIKELY(slot.flags & DIP_SLOT_HELD) && !(f->flags & DIP_F_QUEUED))
@@ -198,25 +223,29 @@ DIP_INLINE struct dip_result dip_steer_group(const struct dip_ctx *x, const stru
 	__u32 share = dip_group_hash(g->seed, f, slot.flags & DIP_SLOT_CLIENT);
 	struct dip_share s = {.word = DIP_LOAD(g->share[share].word)};
 
-	if ((__u64)s.may << 1 >> (slot.next & 63) & 1) /* without a place: the bit that was shifted in */
+	/* slot.next == 0 (no local backend) selects the zero bit that was shifted in */
+	if ((__u64)s.may << 1 >> (slot.next & 63) & 1)
 		return dip_group_member(x, f, g, s, slot);
-	/* From a front that does not know yet that the member has left. */
+	/* The packet comes from a director that does not know yet that the backend has migrated away. */
 	if (DIP_UNLIKELY(dip_fronted(x, f)) && !slot.next && DIP_LOAD(g->moves_to) && dip_sender(x, f))
 		return dip_say(x, DIP_FORWARD, DIP_R_FORWARD, DIP_LOAD(g->moves_to));
 	return dip_group_other(x, f, g, s, DIP_R_GROUP_ELSEWHERE);
 }
 
-/* What a member found for a packet. */
+/* Result of a backend's socket lookup. */
 enum dip_found {
 	DIP_FOUND_NONE, /* no socket, or a listener that has never seen the client */
 	DIP_FOUND_OVER, /* a connection in TIME_WAIT */
 	DIP_FOUND_CONN,
 };
 
-/* The end of the decision for a member that moves: what it would take waits, the rest goes on. */
+/* Final verdict for a migrating backend: queue the packets that it would accept and forward the others. */
 DIP_INLINE struct dip_result dip_group_found_held(struct dip_result r, int begins, enum dip_found found)
 {
-	/* Also without a socket: what waited for accept() has none until the move is over. */
+	/*
+	 * Queue non-SYN packets even without a socket: connections from the accept queue have none until
+	 * the migration ends.
+	 */
 	int own = !begins || found == DIP_FOUND_CONN || r.reason == DIP_R_GROUP_HELD_FIRST;
 
 	r.verdict = own ? DIP_HOLD : DIP_FORWARD;
@@ -225,7 +254,7 @@ DIP_INLINE struct dip_result dip_group_found_held(struct dip_result r, int begin
 	return r;
 }
 
-/* The end of the decision DIP_LOOK.  begins: the packet asks for a new connection. */
+/* Turn DIP_LOOK into the final verdict. `begins` is true if the packet opens a new connection (a SYN). */
 DIP_INLINE struct dip_result dip_group_found(struct dip_result r, int begins, enum dip_found found)
 {
 	int first = r.reason == DIP_R_GROUP_FIRST || r.reason == DIP_R_GROUP_ASKED_FIRST;
@@ -241,7 +270,10 @@ DIP_INLINE struct dip_result dip_group_found(struct dip_result r, int begins, en
 		r.verdict = DIP_FORWARD;
 		r.reason = DIP_R_GROUP_ASKS;
 	} else {
-		/* Two nodes that disagree for a moment refuse no new client: it asks again. */
+		/*
+		 * Drop a SYN instead of refusing it while two nodes briefly disagree. The client will
+		 * retransmit.
+		 */
 		r.verdict = asked && !begins ? DIP_ACCEPT : DIP_DROP;
 		r.reason = asked && !begins ? DIP_R_GROUP_NOBODY : DIP_R_GROUP_ELSEWHERE;
 	}

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * From a frame to a struct dip_flow, for XDP, tc, both hold queues and the unit tests.
+ * Parse an Ethernet frame into a struct dip_flow. Used by XDP, tc, both hold queues and the unit tests.
  *
- * Every function returns DIP_R_NONE or the reason why the packet cannot be read
- * further; nothing is read at or behind `end`.  len is the length of the frame
- * on the wire, 0 when the lengths in its headers need no check (a GSO packet of
- * this machine); it is more than end - data where the rest is not linear.
+ * The parsing functions return DIP_R_NONE, or the reason why the packet cannot be parsed further. Nothing
+ * is read at or beyond `end`. `len` is the length of the frame on the wire, or 0 to skip checking the
+ * length fields in the headers (for a local GSO packet). It exceeds end - data if part of the packet is
+ * non-linear.
  */
 #ifndef SSI_DIP_PARSE_H
 #define SSI_DIP_PARSE_H
@@ -17,7 +17,7 @@
 #define ETHER_IPV6  0x86dd
 #define ETHER_VLAN  0x8100
 #define ETHER_QINQ  0x88a8
-#define EXT_MAX	    4 /* IPv6 extension headers, and what ends them */
+#define EXT_MAX	    4 /* maximum IPv6 header chain: extension headers plus the upper-layer header */
 #define EXT_HBH	    0
 #define EXT_ROUTING 43
 #define EXT_FRAG    44
@@ -30,13 +30,13 @@
 #define DIP_UNROLL _Pragma("GCC unroll 8")
 #endif
 
-/* where we are in the frame */
+/* Current parsing position in the frame. */
 struct dip_cursor {
 	const __u8 *p;
 	const __u8 *end;
-	__u32 left;  /* bytes of the frame from p on */
-	__u32 check; /* do they come from len? */
-	__u32 out;   /* DIP_OUT: the source is the VIP's side */
+	__u32 left;  /* bytes left in the frame, counted from p */
+	__u32 check; /* `left` derives from `len`, so the length fields are checked */
+	__u32 out;   /* set for DIP_OUT, where the VIP is the source address */
 };
 
 #ifdef __bpf__
@@ -86,7 +86,7 @@ DIP_INLINE int addr_equal(const union dip_addr *a, const union dip_addr *b)
 	return a->a64[0] == b->a64[0] && a->a64[1] == b->a64[1];
 }
 
-/* Ports of a header whose sender is the remote side, or the local one. */
+/* Load the ports of a transport header. `from_local` is true if its sender is the VIP's side. */
 DIP_INLINE void load_ports(struct dip_flow *f, const __u8 *p, __u32 from_local)
 {
 	f->rport = load_be16(from_local ? p + 2 : p);
@@ -94,8 +94,8 @@ DIP_INLINE void load_ports(struct dip_flow *f, const __u8 *p, __u32 from_local)
 }
 
 /*
- * What an ICMP error quotes is a packet of the opposite direction; the error
- * belongs to that packet's connection.  src and dst are the quoted addresses.
+ * An ICMP error quotes a packet that travelled in the opposite direction, and belongs to that packet's
+ * connection. src and dst are the quoted addresses.
  */
 DIP_INLINE int quote_sides(const struct dip_cursor *c, struct dip_flow *f, const union dip_addr *src,
 			   const union dip_addr *dst)
@@ -143,19 +143,19 @@ DIP_INLINE int parse_quote4(const struct dip_cursor *c, struct dip_flow *f, cons
 	return quote_l4(c, f, p + hlen, p[9], DIP_PROTO_ICMP);
 }
 
-/* One comparison: the verifier follows each way on. */
+/* Use a bitmap test instead of several comparisons, because the BPF verifier explores every branch. */
 DIP_INLINE int is_ext(__u8 proto)
 {
 	return proto < 64 && EXT_SET >> proto & 1;
 }
 
-/* Of the extension header at p, of which 8 bytes are there. */
+/* Return the size of the extension header at p. The caller has checked that 8 bytes are readable. */
 DIP_INLINE __u32 ext_size(__u8 proto, const __u8 *p)
 {
 	return proto == EXT_FRAG ? 8 : 8 + p[1] * 8;
 }
 
-/* The quoted packet may have an extension header, too; what was sent in fragments has. */
+/* The quoted packet may have one extension header, for example if it was fragmented. */
 DIP_INLINE int quote_ext(const struct dip_cursor *c, struct dip_flow *f, const __u8 *p, __u8 proto)
 {
 	if (is_ext(proto)) {
@@ -213,7 +213,7 @@ DIP_INLINE int parse_icmp6(const struct dip_cursor *c, struct dip_flow *f)
 		return DIP_R_ICMP_SHORT;
 	if (p[0] >= 1 && p[0] <= 4)
 		return parse_quote6(c, f, p + 8);
-	/* multicast listeners, then routers and neighbours */
+	/* multicast listener, router and neighbour discovery messages */
 	if ((p[0] >= 130 && p[0] <= 137) || p[0] == 143)
 		f->flags |= DIP_F_ND;
 	else
@@ -295,8 +295,8 @@ DIP_INLINE int parse_ipv4(struct dip_cursor *c, struct dip_flow *f)
 }
 
 /*
- * One extension header: 1 when there may be more, 0 when the upper layer has
- * been reached, or a negative reason.
+ * Parse one extension header. Returns 1 if more may follow, 0 when the upper layer has been reached, or a
+ * negative reason.
  */
 DIP_INLINE int parse_ext(struct dip_cursor *c, struct dip_flow *f)
 {
@@ -395,8 +395,9 @@ DIP_INLINE int parse_frame(struct dip_cursor *c, struct dip_flow *f)
 }
 
 /*
- * Fill *f (zeroed by the caller) from the frame at *c.  What could not be read stands in f->malformed.  When nothing does,
- * *c is at the transport header then, with the bytes of the packet from there on; of a later fragment, at what it carries.
+ * Fill *f, which the caller has zeroed, from the frame at *c. A parse error is stored in f->malformed. On
+ * success *c points to the transport header (for a non-first fragment, to the payload) and counts the
+ * remaining bytes of the packet.
  */
 DIP_INLINE void dip_parse_at(struct dip_flow *f, struct dip_cursor *c)
 {
@@ -405,7 +406,10 @@ DIP_INLINE void dip_parse_at(struct dip_flow *f, struct dip_cursor *c)
 		f->dmac = f->smac = 0;
 }
 
-/* The same, where only the flow matters.  dir says on which side the VIP is. */
+/*
+ * Like dip_parse_at(), for callers that need only the flow. `dir` says whether the VIP is the destination
+ * or the source.
+ */
 DIP_INLINE void dip_parse(struct dip_flow *f, const void *data, const void *end, __u32 len, enum dip_dir dir)
 {
 	struct dip_cursor c = {
@@ -420,10 +424,10 @@ DIP_INLINE void dip_parse(struct dip_flow *f, const void *data, const void *end,
 }
 
 /*
- * The packets that nearly all packets are: untagged, IPv4 without options or
- * fragments or IPv6 without extension headers, TCP or UDP, complete.  1 when it is
- * one, and then *f is what dip_parse() makes of it, but for the MACs, which few
- * will ask for; the compiler sees most of the rest as constants.
+ * Fast path for the common case: a complete, untagged TCP or UDP packet, either IPv4 without options or
+ * fragmentation or IPv6 without extension headers. These functions return 1 for such a packet and fill in
+ * *f as dip_parse() would, except for the MACs, which are rarely needed. Most other fields become
+ * compile-time constants.
  */
 DIP_INLINE int parse_common_l4(struct dip_flow *f, const __u8 *l4, __u32 total, __u32 len, enum dip_dir dir)
 {

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * What a TCP segment is to a hold queue: one of a connection or a stranger's, and the same as another one or not.
+ * Identify TCP segments for the hold queues, which tell handshakes from established traffic and drop
+ * retransmissions of queued segments.
  */
 #ifndef SSI_DIP_SEGMENT_H
 #define SSI_DIP_SEGMENT_H
@@ -10,16 +11,19 @@
 #define DIP_SEG_FIN 1
 #define DIP_SEG_SYN 2
 
-/* Of one port two segments with the same words are the same. Without padding: to be compared and hashed as memory. */
+/*
+ * Two segments for the same port are duplicates if all fields match. The struct has no padding, so it can
+ * be compared and hashed as raw memory.
+ */
 struct dip_segment {
-	__u32 source; /* the address, or a hash of it that nobody outside can choose */
+	__u32 source; /* source address, or a keyed hash of it */
 	__be32 seq;
 	__be16 sport;
-	__u16 len;   /* of the data */
+	__u16 len;   /* payload length */
 	__u32 flags; /* DIP_SEG_* */
 };
 
-/* c: at a TCP header, where dip_parse_at() has left it. */
+/* `c` must point to a TCP header, as left by dip_parse_at(). */
 DIP_INLINE struct dip_segment dip_segment_at(const struct dip_cursor *c, __u32 source)
 {
 	__u32 head = (c->p[12] >> 4) * 4;
@@ -33,7 +37,10 @@ DIP_INLINE struct dip_segment dip_segment_at(const struct dip_cursor *c, __u32 s
 	};
 }
 
-/* Bare acknowledgements may well look alike: each counts. */
+/*
+ * Return true if duplicates of this segment may be dropped. Distinct pure ACKs can look identical, so all
+ * of them are kept.
+ */
 DIP_INLINE int dip_segment_counts_once(const struct dip_segment *s)
 {
 	return s->len || s->flags;

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Who takes this packet?  The one decision of the distributed IP.
+ * The steering decision of the distributed IP (dip): which node accepts a packet for a VIP.
  *
- * Pure: reads a flow, the tables of <ssi/dip.h> and the time, returns verdict,
- * reason and node.  Compiled into XDP, tc and sk_lookup programs, the kernel
- * module, netctl and the unit tests: no helpers, loops, division, allocation.
- * Lock-free reader; tables are power-of-two so that a mask is the bound.
+ * The functions are pure: they read a flow, the tables of <ssi/dip.h> and the time, and return a verdict, a
+ * reason and a node. They are compiled into the XDP, tc and sk_lookup programs, the kernel module, netctl
+ * and the unit tests, so they use no helpers, loops, division or allocation. Readers take no locks. Table
+ * sizes are powers of two, so a mask serves as the bounds check.
  */
 #ifndef SSI_DIP_STEER_H
 #define SSI_DIP_STEER_H
@@ -18,7 +18,7 @@
 #define DIP_LIKELY(x)	__builtin_expect(!!(x), 1)
 #define DIP_UNLIKELY(x) __builtin_expect(!!(x), 0)
 
-#ifndef __force /* the kernel's, for sparse */
+#ifndef __force /* the kernel's sparse annotation */
 #define __force
 #endif
 
@@ -40,44 +40,41 @@ struct dip_tables {
 	const struct dip_slot *ports;
 	const struct dip_bucket *flows;
 	__u32 flow_mask;
-	const struct dip_group *groups; /* DIP_GROUPS of them */
+	const struct dip_group *groups; /* array of DIP_GROUPS entries */
 };
 
-#define DIP_F_ADDR   0x01 /* addresses are known (malformed only later) */
-#define DIP_F_FRAG   0x02 /* a fragment, frag_id names the packet */
-#define DIP_F_LATER  0x04 /* not the first one: no ports */
-#define DIP_F_ICMP   0x08 /* ICMP that quotes nothing */
+#define DIP_F_ADDR   0x01 /* addresses are valid, even if the rest is malformed */
+#define DIP_F_FRAG   0x02 /* IP fragment; frag_id identifies the datagram */
+#define DIP_F_LATER  0x04 /* non-first fragment, which has no ports */
+#define DIP_F_ICMP   0x08 /* ICMP message that does not quote a packet */
 #define DIP_F_ND     0x10 /* neighbour discovery */
 #define DIP_F_ERROR  0x20 /* ICMP error: fields are those of the quoted packet */
-#define DIP_F_QUEUED 0x40 /* set by who takes it out of the hold queue, see dip_moved_on() */
+#define DIP_F_QUEUED 0x40 /* packet was released from the hold queue; see dip_moved_on() */
 
-/*
- * A packet seen from the cluster: local is the VIP's side, remote the client's,
- * whichever way the packet goes.
- */
+/* A parsed packet. In both directions, "local" is the VIP's side and "remote" is the client's side. */
 struct dip_flow {
 	union dip_addr raddr, laddr;
-	__u64 dmac, smac; /* as in memory, zero extended; 0: do not matter */
-	const __u8 *eth;  /* where they are still to be read, or NULL */
+	__u64 dmac, smac; /* MACs in memory order, zero-extended; 0 to ignore them */
+	const __u8 *eth;  /* Ethernet header if the MACs have not been loaded, else NULL */
 	__be16 rport, lport;
 	__u8 family; /* DIP_INET, DIP_INET6 */
 	__u8 proto;
 	__u8 flags;	 /* DIP_F_* */
 	__u8 malformed;	 /* enum dip_reason or DIP_R_NONE */
 	__u8 frag_known; /* 1 + verdict of the first fragment */
-	__u16 frag_node; /* and its node */
+	__u16 frag_node; /* node chosen for the first fragment */
 	__u32 frag_id;
 };
 
 struct dip_result {
 	__u8 verdict; /* enum dip_verdict */
 	__u8 reason;  /* enum dip_reason */
-	__u16 node;   /* who takes it, as far as known */
-	__u16 vip;    /* index, when it is a VIP's */
-	__u16 also;   /* this node is sent a copy, for it did not hear the frame; 0: none */
+	__u16 node;   /* node that accepts the packet, if known */
+	__u16 vip;    /* index of the VIP, if the packet is for one */
+	__u16 also;   /* node that did not receive the frame and needs a copy, or 0 */
 };
 
-/* ---- hashes: equal on all nodes, so never change one alone ---- */
+/* ---- hash functions: these must be identical on all nodes ---- */
 
 DIP_INLINE __u32 dip_hash32(__u32 x)
 {
@@ -97,7 +94,7 @@ DIP_INLINE __u64 dip_hash64(__u64 x)
 	return x ^ x >> 32;
 }
 
-/* Place of an address in the perfect hash of VIPs. */
+/* Return the slot of an address in the perfect hash table of VIPs. */
 DIP_INLINE __u32 dip_vip_hash(__u8 family, const union dip_addr *a, __u32 seed)
 {
 	__u64 x;
@@ -122,7 +119,7 @@ DIP_INLINE __u32 dip_home_hash_addr(__u8 family, const union dip_addr *a)
 	return dip_hash64(a->a64[0] ^ dip_hash64(a->a64[1])) & (DIP_HOMES - 1);
 }
 
-/* What stands for the remote address in a way of the flow table. */
+/* Return the value that represents a remote address in a flow table entry. */
 DIP_INLINE __u64 dip_flow_addr(__u8 family, const union dip_addr *a, __u64 key)
 {
 	if (family == DIP_INET)
@@ -130,7 +127,7 @@ DIP_INLINE __u64 dip_flow_addr(__u8 family, const union dip_addr *a, __u64 key)
 	return dip_hash64(dip_hash64(a->a64[0] ^ key) ^ a->a64[1]) ^ (key << 7 | key >> 57);
 }
 
-/* The part of way.word that names the flow; the rest is state and node. */
+/* Return the part of dip_way.word that identifies the flow. The other bits hold the state and the node. */
 DIP_INLINE __u64 dip_flow_word(__be16 rport, __be16 lport, __u8 key)
 {
 	struct dip_way w = {.word = 0};
@@ -146,7 +143,7 @@ DIP_INLINE __u64 dip_flow_word_mask(void)
 	return dip_flow_word((__force __be16)0xffff, (__force __be16)0xffff, 0xff);
 }
 
-/* Low half chooses the first bucket, high half the second. */
+/* The low 32 bits of the hash select the first bucket and the high 32 bits select the second. */
 DIP_INLINE __u64 dip_flow_hash(__u64 addr, __u64 word, __u64 key)
 {
 	__u64 x = (addr ^ key) * 0x9e3779b97f4a7c15ULL;
@@ -157,7 +154,7 @@ DIP_INLINE __u64 dip_flow_hash(__u64 addr, __u64 word, __u64 key)
 	return x ^ x >> 32;
 }
 
-/* Place of a MAC (in the low six bytes of peer.word) in peer_slots. */
+/* Return an index into peer_slots for a MAC (the low six bytes of dip_peer.word). */
 DIP_INLINE __u32 dip_peer_hash(__u64 mac, __u32 seed, __u32 which)
 {
 	__u64 h = dip_hash64(mac ^ (__u64)seed << 32);
@@ -167,11 +164,14 @@ DIP_INLINE __u32 dip_peer_hash(__u64 mac, __u32 seed, __u32 which)
 
 /* ---- lookups ---- */
 
-/* An index into a table of `size`, a power of two. */
+/* Mask an index to fit a table of `size` entries. `size` must be a power of two. */
 DIP_INLINE __u32 dip_below(__u32 index, __u32 size)
 {
 #ifdef __bpf__
-	/* The verifier forgets bounds that clang knows: mask where clang cannot see that it is idle. */
+	/*
+	 * The verifier loses bounds that clang knows. Hide the value so that clang cannot optimize the mask
+	 * away.
+	 */
 	__asm__ volatile("" : "+r"(index));
 #endif
 	return index & (size - 1);
@@ -199,7 +199,7 @@ DIP_INLINE struct dip_slot dip_slot_find(const struct dip_tables *t, __u32 vip, 
 	return s;
 }
 
-/* The MAC in the first six bytes of a word. */
+/* Extract the MAC from the first six bytes of a word. */
 DIP_INLINE __u64 dip_mac(__u64 word)
 {
 	struct dip_peer m = {.word = word};
@@ -221,7 +221,7 @@ DIP_INLINE struct dip_peer dip_peer_of(const struct dip_net *net, __u32 node)
 	return p;
 }
 
-/* The node that has this MAC, 0 when it is no node's. */
+/* Return the node that has this MAC, or 0 if there is none. */
 DIP_INLINE __u16 dip_peer_find(const struct dip_net *net, __u64 mac)
 {
 	__u32 seed = net->peer_seed;
@@ -234,8 +234,8 @@ DIP_INLINE __u16 dip_peer_find(const struct dip_net *net, __u64 mac)
 }
 
 /*
- * One way of a bucket.  The word is read again after the address: a way that
- * is being reused for another flow never matches half and half.
+ * Match one entry (way) of a flow bucket. The word is read again after the address, so an entry that is
+ * being reused for another flow cannot produce a torn match.
  */
 DIP_INLINE int dip_way_match(const struct dip_way *w, __u64 addr, __u64 word, __u64 mask, struct dip_way *hit)
 {
@@ -258,7 +258,7 @@ DIP_INLINE int dip_bucket_match(const struct dip_bucket *b, __u64 addr, __u64 wo
 	       dip_way_match(&b->way[3], addr, word, mask, hit);
 }
 
-/* 1 and *hit when the exact flow has an exception. */
+/* Look up the exact flow in the exception table. Returns 1 and fills in *hit if it is found. */
 DIP_INLINE int dip_flow_find(const struct dip_tables *t, const struct dip_flow *f, __u32 vip, __u32 udp,
 			     struct dip_way *hit)
 {
@@ -279,14 +279,14 @@ DIP_INLINE int dip_flow_find(const struct dip_tables *t, const struct dip_flow *
 	return dip_bucket_match(b, addr, word, mask, hit);
 }
 
-/* ---- the decision ---- */
+/* ---- steering decision ---- */
 
-/* The decision in the making: everything but the packet. */
+/* All inputs of a steering decision except the packet. */
 struct dip_ctx {
 	const struct dip_tables *t;
 	const struct dip_conf *c;
 	const struct dip_vip *vip;
-	__u32 index; /* of the VIP */
+	__u32 index; /* index of the VIP */
 	__u16 self;
 	__u64 now; /* jiffies64 */
 };
@@ -303,7 +303,7 @@ DIP_INLINE int dip_lease_valid(const struct dip_conf *c, __u64 now)
 	return now < DIP_LOAD(c->lease_expiry);
 }
 
-/* Two bytes more are read: in an Ethernet header something always follows. */
+/* Load a MAC. This reads two bytes past it, which is safe within an Ethernet header. */
 DIP_INLINE __u64 dip_mac_at(const __u8 *p)
 {
 #ifdef __bpf__
@@ -316,7 +316,7 @@ DIP_INLINE __u64 dip_mac_at(const __u8 *p)
 #endif
 }
 
-#ifndef DIP_ETH /* 0 where an adapter has always read the MACs before */
+#ifndef DIP_ETH /* defined as 0 by callers that always load the MACs first */
 #define DIP_ETH(f) ((f)->eth)
 #endif
 
@@ -330,7 +330,7 @@ DIP_INLINE __u64 dip_smac(const struct dip_flow *f)
 	return DIP_ETH(f) ? dip_mac_at(f->eth + 6) : f->smac;
 }
 
-/* Did the frame come to one node's own MAC (and not to the one all share)? */
+/* Return true if the frame was addressed to a single node's MAC rather than to the shared MAC. */
 DIP_INLINE int dip_unicast(const struct dip_vip *v, const struct dip_flow *f)
 {
 	struct dip_peer mac = {.word = dip_dmac(f)};
@@ -338,13 +338,16 @@ DIP_INLINE int dip_unicast(const struct dip_vip *v, const struct dip_flow *f)
 	return mac.word && !(mac.mac[0] & 1) && mac.word != dip_mac(v->word);
 }
 
-/* The node that sent the frame, 0: a client did. */
+/* Return the node that sent the frame, or 0 if a client sent it. */
 DIP_INLINE __u16 dip_sender(const struct dip_ctx *x, const struct dip_flow *f)
 {
 	return dip_peer_find(dip_net_of(x->c, x->index), dip_smac(f));
 }
 
-/* Is it for another node's MAC?  A switch floods that while it does not know where the node is. */
+/*
+ * Return true if the frame is addressed to another node's MAC. A switch floods such frames until it has
+ * learned that node's port.
+ */
 DIP_INLINE int dip_overheard(const struct dip_ctx *x, const struct dip_flow *f)
 {
 	return dip_unicast(x->vip, f) &&
@@ -352,9 +355,10 @@ DIP_INLINE int dip_overheard(const struct dip_ctx *x, const struct dip_flow *f)
 }
 
 /*
- * Another node has it.  Everyone received a frame to the shared MAC, so silence is right; one that came by unicast
- * would be lost, so it is sent on.  Not so what a node of the cluster sent: then the two disagree for a moment, and
- * nobody passes it round in circles.  But the node that the port has `left` knows more than who sends it there.
+ * Steer a packet that belongs to another node. All nodes receive a frame to the shared MAC, so it is
+ * dropped. A unicast frame would be lost, so it is forwarded, unless a cluster node sent it: then the two
+ * nodes briefly disagree, and forwarding could loop. The exception is a node that the port has just `left`,
+ * whose information is newer than the sender's.
  */
 DIP_INLINE struct dip_result dip_pass_on(const struct dip_ctx *x, const struct dip_flow *f, __u8 reason,
 					 __u16 node, int left)
@@ -377,7 +381,10 @@ DIP_INLINE struct dip_result dip_elsewhere(const struct dip_ctx *x, const struct
 	return dip_pass_on(x, f, reason, node, 0);
 }
 
-/* Both nodes of a move queue it: the `other` one gets a copy of what came here alone, unless it came from there. */
+/*
+ * Queue a packet during a migration. Both the source and the target node must queue it, so the `other` node
+ * gets a copy of a unicast frame unless that node sent it.
+ */
 DIP_INLINE struct dip_result dip_hold(const struct dip_ctx *x, const struct dip_flow *f, __u8 reason,
 				      __u16 node, __u16 other)
 {
@@ -402,13 +409,13 @@ DIP_INLINE struct dip_result dip_steer_home(const struct dip_ctx *x, const struc
 	return dip_pass_on(x, f, other, node, left);
 }
 
-/* What is to be remembered of a first fragment as dip_flow.frag_node. */
+/* Return the node to record in dip_flow.frag_node for a first fragment. */
 DIP_INLINE __u16 dip_frag_node(const struct dip_result *r)
 {
 	return r->verdict == DIP_HOLD && r->also ? r->also : r->node;
 }
 
-/* A later fragment goes where the first one went. */
+/* A non-first fragment follows the verdict of the first fragment. */
 DIP_INLINE struct dip_result dip_steer_later(const struct dip_ctx *x, const struct dip_flow *f)
 {
 	switch (f->frag_known) {
@@ -461,7 +468,10 @@ DIP_INLINE struct dip_result dip_steer_slot(const struct dip_ctx *x, const struc
 			      s.flags & DIP_SLOT_LEFT);
 }
 
-/* TCP and UDP: exact flow, then port, then home. */
+/*
+ * Steer TCP and UDP: check the flow exceptions, then the port's slot, then fall back to the default
+ * responder.
+ */
 DIP_INLINE struct dip_result dip_steer_port(const struct dip_ctx *x, const struct dip_flow *f)
 {
 	__u32 udp = f->proto == DIP_PROTO_UDP;
@@ -473,7 +483,7 @@ DIP_INLINE struct dip_result dip_steer_port(const struct dip_ctx *x, const struc
 	return dip_steer_slot(x, f, s);
 }
 
-/* What a packet between a VIP and its remote side means to this node. */
+/* Decide what this node does with a packet between a VIP and a remote address. */
 DIP_INLINE struct dip_result dip_decide(const struct dip_ctx *x, const struct dip_flow *f)
 {
 	if (DIP_UNLIKELY(!dip_lease_valid(x->c, x->now)))
@@ -494,7 +504,7 @@ DIP_INLINE struct dip_result dip_decide(const struct dip_ctx *x, const struct di
 	return dip_steer_home(x, f, dip_home_hash(f->proto, 0), DIP_R_PROTO_HOME, DIP_R_PROTO_NOT_HOME, 0);
 }
 
-/* A packet that came in for a VIP.  now is jiffies64. */
+/* Steer an incoming packet. `now` is the current jiffies64. */
 DIP_INLINE struct dip_result dip_steer(const struct dip_tables *t, const struct dip_flow *f, __u64 now)
 {
 	struct dip_ctx x = {t, t->conf, (const struct dip_vip *)0, 0, (__u16)t->conf->self, now};
@@ -509,9 +519,8 @@ DIP_INLINE struct dip_result dip_steer(const struct dip_tables *t, const struct 
 }
 
 /*
- * A packet of this node's stack from a VIP.  It may leave exactly when what
- * comes back would be this node's: accepted here, or queued here (the owner
- * finishes a sentence while its port moves).
+ * Convert an ingress verdict into the verdict for an outgoing packet from a VIP. The packet may leave only
+ * if this node would accept or queue the reply. The owner can thus finish sending while its port migrates.
  */
 DIP_INLINE struct dip_result dip_outward(struct dip_result r)
 {
@@ -528,8 +537,9 @@ DIP_INLINE struct dip_result dip_egress(const struct dip_tables *t, const struct
 }
 
 /*
- * A packet out of the hold queue is decided again, with DIP_F_QUEUED and to the end of DIP_LOOK.  1: it is dropped, for
- * another node has it, too, and no socket here would know it.
+ * A packet released from the hold queue is steered again, with DIP_F_QUEUED set and DIP_LOOK resolved.
+ * Returns 1 if it must be dropped because it belongs to another node, which has its own copy, and no local
+ * socket would match it.
  */
 DIP_INLINE int dip_moved_on(struct dip_result r)
 {
@@ -537,9 +547,9 @@ DIP_INLINE int dip_moved_on(struct dip_result r)
 }
 
 /*
- * May a socket of this node be found for this flow?  (sk_lookup: no lease
- * needed, what arrives was steered before and local clients never left.)
- * 2: only one that a program called from.
+ * For sk_lookup: return 1 if this flow may be delivered to a local socket, 2 if only to a socket that has
+ * sent from this port, and 0 otherwise. The lease is not checked, because packets from the network were
+ * already steered and packets of local clients never left the node.
  */
 DIP_INLINE int dip_local(const struct dip_tables *t, const struct dip_flow *f, __u32 vip)
 {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Kernels that take only trusted arguments for kfuncs have no flag for it (7.x). */
+/* Since 7.x, kfunc arguments are always trusted and KF_TRUSTED_ARGS no longer exists. */
 #ifndef SSI_COMPAT_KFUNC_H
 #define SSI_COMPAT_KFUNC_H
 

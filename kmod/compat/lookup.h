@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The connection or else the listener that a segment is for. Newer kernels find the table of sockets themselves. */
+/*
+ * Look up the connection, or else the listener, for a TCP segment. Newer kernels do not take the hashinfo
+ * argument.
+ */
 #ifndef SSI_COMPAT_LOOKUP_H
 #define SSI_COMPAT_LOOKUP_H
 

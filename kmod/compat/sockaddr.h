@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* What bind and connect take inside the kernel has a name of its own since 6.19. */
+/* Since 6.19, the in-kernel bind and connect functions take a struct sockaddr_unsized. */
 #ifndef SSI_COMPAT_SOCKADDR_H
 #define SSI_COMPAT_SOCKADDR_H
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* What newer kernels have changed in TCP. */
+/* Compatibility wrappers for TCP internals that differ between kernel versions. */
 #ifndef SSI_COMPAT_TCP_H
 #define SSI_COMPAT_TCP_H
 
@@ -7,13 +7,14 @@
 #include <net/inet_hashtables.h>
 #include <net/tcp.h>
 
-#ifndef TCP_ECN_OK /* "negotiated as RFC 3168 says", among others since 6.18 */
+#ifndef TCP_ECN_OK /* replaced in 6.18 by ECN modes, of which RFC 3168 is one */
 #define TCP_ECN_OK TCP_ECN_MODE_RFC3168
 #endif
 
 /*
- * What comes is judged by the furthest window that was offered.  Newer kernels keep its end; others have the present window
- * only, and know nothing of what they took back when a buffer was full.
+ * Get the highest right edge of the receive window ever advertised, against which incoming segments are
+ * checked. Returns false on older kernels, which track only the current window and forget how far they
+ * shrank it when the buffer was full.
  */
 static inline bool ssi_tcp_offered_end(const struct tcp_sock *tp, u32 *end)
 {
@@ -26,8 +27,9 @@ static inline bool ssi_tcp_offered_end(const struct tcp_sock *tp, u32 *end)
 }
 
 /*
- * Where it is not kept it must not be offered once more: who believes to have offered enough does not tell the peer when there is
- * room again.
+ * Set the highest advertised window edge. On kernels that do not track it, the current window must not be
+ * enlarged instead: TCP would assume that it had advertised enough, and would send no window update when
+ * space becomes free.
  */
 static inline void ssi_tcp_set_offered_end(struct tcp_sock *tp, u32 end)
 {
@@ -38,7 +40,10 @@ static inline void ssi_tcp_set_offered_end(struct tcp_sock *tp, u32 end)
 #endif
 }
 
-/* Whose a segment is, by NET and its addresses and ports. Newer kernels find the table of connections themselves. */
+/*
+ * Look up an established socket by namespace, addresses and ports. Newer kernels do not take the hashinfo
+ * argument.
+ */
 #ifdef SSI_TCP_LOOKUP_WANTS_TABLE
 #define ssi_tcp_lookup(net, ...) \
 	__inet_lookup_established(net, (net)->ipv4.tcp_death_row.hashinfo, __VA_ARGS__)
@@ -49,7 +54,7 @@ static inline void ssi_tcp_set_offered_end(struct tcp_sock *tp, u32 end)
 #define ssi_tcp_lookup6(net, ...) __inet6_lookup_established(net, __VA_ARGS__)
 #endif
 
-/* What has come is acknowledged now, and with this time: tcp_mstamp_refresh() is not exported. */
+/* Send an ACK now. Refresh the socket's clock by hand first, because tcp_mstamp_refresh() is not exported. */
 static inline void ssi_tcp_send_ack(struct sock *sk)
 {
 	tcp_sk(sk)->tcp_clock_cache = tcp_clock_ns();
@@ -61,7 +66,7 @@ static inline void ssi_tcp_send_ack(struct sock *sk)
 #endif
 }
 
-/* Of CLOCK_MONOTONIC. */
+/* Initialize an hrtimer on CLOCK_MONOTONIC. */
 static inline void ssi_hrtimer_setup(struct hrtimer *timer,
 				     enum hrtimer_restart (*function)(struct hrtimer *),
 				     enum hrtimer_mode mode)

@@ -23,11 +23,11 @@ void dip_count_port(const struct dip_packet *p, struct dip_result r, enum dip_di
 	stats->bytes[dir] += dip_frame_len(p);
 }
 
-/* The number of the watch that wants this flow, 0: none. */
-static u32 wanted(const struct dip_wants *wants, const struct dip_flow *f)
+/* Return the ID of the trace that matches this flow, or 0. */
+static u32 find_trace(const struct dip_wants *wants, const struct dip_flow *f)
 {
 	for (const struct dip_want *w = wants->want; w < wants->want + DIP_WANTS_MAX; w++) {
-		u32 on = smp_load_acquire(&w->on); /* netd writes it last */
+		u32 on = smp_load_acquire(&w->on); /* netd writes this field last */
 
 		if (on && w->family == f->family && w->proto == f->proto && w->lport == f->lport &&
 		    (!w->rport || w->rport == f->rport) && addr_equal(&w->raddr, &f->raddr) &&
@@ -37,7 +37,8 @@ static u32 wanted(const struct dip_wants *wants, const struct dip_flow *f)
 	return 0;
 }
 
-static noinline void tell(const struct dip_packet *p, struct dip_result r, enum dip_where where, u32 want)
+static noinline void emit_trace(const struct dip_packet *p, struct dip_result r, enum dip_where where,
+				u32 want)
 {
 	const struct tcphdr *th = dip_tcp(p);
 	struct dip_trace trace = {
@@ -61,10 +62,10 @@ static noinline void tell(const struct dip_packet *p, struct dip_result r, enum 
 
 void dip_tell(const struct dip_packet *p, struct dip_result r, enum dip_where where)
 {
-	u32 want = dip_is_watching(dip_conf_of(p)) ? wanted(p->maps->wants, &p->flow) : 0;
+	u32 want = dip_is_watching(dip_conf_of(p)) ? find_trace(p->maps->wants, &p->flow) : 0;
 
 	if (want)
-		tell(p, r, where, want);
+		emit_trace(p, r, where, want);
 }
 
 void dip_account(const struct dip_packet *p, struct dip_result r, enum dip_where where)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* What became of a packet is counted, and told where its flow is watched. */
+/* Packet counters and trace events of the netfilter data path. */
 #ifndef DIP_ACCOUNT_H
 #define DIP_ACCOUNT_H
 
@@ -10,9 +10,9 @@ static __always_inline bool dip_is_watching(const struct dip_conf *c)
 	return unlikely(READ_ONCE(c->vip_pick) & DIP_PICK_TRACE);
 }
 
-/* By its reason, by its port, and told. */
+/* Count the packet by reason and by port, and emit a trace event if its flow is traced. */
 void dip_account(const struct dip_packet *p, struct dip_result r, enum dip_where where);
-/* What reaches a socket, now or out of the queue, and what that answers; else nothing. */
+/* Update the port's counters. Only TCP and UDP packets that are accepted, queued or sent are counted. */
 void dip_count_port(const struct dip_packet *p, struct dip_result r, enum dip_dir dir);
 void dip_tell(const struct dip_packet *p, struct dip_result r, enum dip_where where);
 

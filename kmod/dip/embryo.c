@@ -7,8 +7,8 @@
 
 #if DIP_EMBRYOS_BEGIN
 
-/* What the option of timestamps says; false: there is none. */
-static bool read_times(struct dip_packet *p, u32 *value, u32 *echo)
+/* Read the TCP timestamp option. Returns false if the segment has none. */
+static bool read_timestamps(struct dip_packet *p, u32 *value, u32 *echo)
 {
 	u32 at = p->transport + sizeof(struct tcphdr), end = p->transport + dip_tcp(p)->doff * 4;
 	const u8 *frame;
@@ -29,8 +29,8 @@ static bool read_times(struct dip_packet *p, u32 *value, u32 *echo)
 	return false;
 }
 
-/* Does this machine's TCP do all that was agreed upon? */
-static bool may_agree(const struct sock *listener, const struct dip_embryo *e)
+/* Return true if the local TCP configuration supports all options that the handshake negotiated. */
+static bool options_supported(const struct sock *listener, const struct dip_embryo *e)
 {
 	const struct netns_ipv4 *tcp = &sock_net(listener)->ipv4;
 
@@ -42,7 +42,8 @@ static bool may_agree(const struct sock *listener, const struct dip_embryo *e)
 	       (!(e->flags & DIP_EMBRYO_TIMES) || READ_ONCE(tcp->sysctl_tcp_timestamps));
 }
 
-static void agree(struct request_sock *req, const struct dip_embryo *e, u32 ts_value, u32 ts_echo)
+static void set_request_options(struct request_sock *req, const struct dip_embryo *e, u32 ts_value,
+				u32 ts_echo)
 {
 	struct inet_request_sock *inet = inet_rsk(req);
 	bool usec = e->flags & DIP_EMBRYO_USEC;
@@ -59,21 +60,25 @@ static void agree(struct request_sock *req, const struct dip_embryo *e, u32 ts_v
 	tcp_rsk(req)->ts_off = inet->tstamp_ok ? ts_echo - tcp_ns_to_ts(usec, tcp_clock_ns()) : 0;
 }
 
-/* The request holds no reference to its listener, which outlives the RCU section in which TCP takes the segment. */
-static unsigned int begin(struct dip_packet *p, struct sock *listener, const struct dip_embryo *e)
+/*
+ * Attach a request socket to the segment. The request needs no reference to the listener, which outlives
+ * the RCU section in which TCP processes the segment.
+ */
+static unsigned int attach_request(struct dip_packet *p, struct sock *listener, const struct dip_embryo *e)
 {
 	const struct proto *tcp = p->flow.family == DIP_INET ? &tcp_prot : &tcpv6_prot;
 	u32 ts_value = 0, ts_echo = 0;
 	struct request_sock *req;
 
-	if (!may_agree(listener, e) || (e->flags & DIP_EMBRYO_TIMES && !read_times(p, &ts_value, &ts_echo)))
+	if (!options_supported(listener, e) ||
+	    (e->flags & DIP_EMBRYO_TIMES && !read_timestamps(p, &ts_value, &ts_echo)))
 		return NF_DROP;
 	req = inet_reqsk_alloc(tcp->rsk_prot, listener, false);
 	if (!req)
 		return NF_DROP;
 	req->rsk_listener = listener;
 	req->syncookie = 1;
-	agree(req, e, ts_value, ts_echo);
+	set_request_options(req, e, ts_value, ts_echo);
 	skb_orphan(p->skb);
 	p->skb->sk = req_to_sk(req);
 	p->skb->destructor = sock_pfree;
@@ -88,7 +93,7 @@ static const struct dip_embryo *embryo_of(const struct dip_packet *p, struct dip
 	return dip_tcp(p) ? dip_map_lookup(p->maps, SSI_DIP_A_EMBRYOS, key) : NULL;
 }
 
-static bool confirms(const struct tcphdr *th, const struct dip_embryo *e)
+static bool acks_handshake(const struct tcphdr *th, const struct dip_embryo *e)
 {
 	return th->ack && ntohl(th->ack_seq) == e->snt_isn + 1;
 }
@@ -98,7 +103,7 @@ bool dip_embryo_is_confirmed(const struct dip_packet *p)
 	struct dip_embryo_key key;
 	const struct dip_embryo *e = READ_ONCE(*p->maps->expects) ? embryo_of(p, &key) : NULL;
 
-	return e && confirms(dip_tcp(p), e);
+	return e && acks_handshake(dip_tcp(p), e);
 }
 
 unsigned int dip_embryo(struct dip_packet *p)
@@ -115,13 +120,13 @@ unsigned int dip_embryo(struct dip_packet *p)
 		return NF_ACCEPT;
 	e = *found;
 	if (th->syn && ntohl(th->seq) == e.rcv_isn)
-		return NF_DROP; /* sent again; so is the answer to it */
+		return NF_DROP; /* retransmitted SYN; the SYN-ACK is retransmitted separately */
 	sk = dip_socket_get(p, &counted);
 	if (th->syn || th->rst || (sk && READ_ONCE(sk->sk_state) != TCP_LISTEN)) {
-		dip_map_delete(p->maps, SSI_DIP_A_EMBRYOS, &key); /* given up, or born */
+		dip_map_delete(p->maps, SSI_DIP_A_EMBRYOS, &key); /* aborted, or already established */
 		verdict = NF_ACCEPT;
-	} else if (sk && !counted && confirms(th, &e) && ntohl(th->seq) == e.rcv_isn + 1) {
-		verdict = begin(p, sk, &e);
+	} else if (sk && !counted && acks_handshake(th, &e) && ntohl(th->seq) == e.rcv_isn + 1) {
+		verdict = attach_request(p, sk, &e);
 	}
 	dip_socket_put(sk, counted);
 	return verdict;

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Connections of a listener that came to this node before its program had accepted them, or before the peer had confirmed
- * them (struct dip_embryo). The peer's next segment carries a request to the listener, as if it answered a SYN cookie.
+ * Restore the pending connections (struct dip_embryo) of a migrated listener: those that the program had
+ * not accepted yet or whose handshake was incomplete. A request socket is attached to the peer's next
+ * segment, which the listener then handles like the ACK of a SYN cookie.
  */
 #ifndef DIP_EMBRYO_H
 #define DIP_EMBRYO_H
@@ -10,9 +11,12 @@
 
 #if defined(SSI_TCP_TAKES_REQUESTS) && defined(CONFIG_SYN_COOKIES)
 #define DIP_EMBRYOS_BEGIN 1
-/* A packet that was accepted for this node, and read. NF_DROP: it comes again when its connection is there. */
+/*
+ * Handle a parsed packet that this node has accepted. Returns NF_DROP if the connection cannot be created
+ * yet; the peer will retransmit.
+ */
 unsigned int dip_embryo(struct dip_packet *p);
-/* Does the packet acknowledge the handshake of one? */
+/* Return true if the packet acknowledges the SYN-ACK of a pending connection. */
 bool dip_embryo_is_confirmed(const struct dip_packet *p);
 #else
 #define DIP_EMBRYOS_BEGIN 0

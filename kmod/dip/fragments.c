@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Fragments wait in the kernel's own queues, within their limits of memory and time (net.ipv4.ipfrag_*,
- * net.netfilter.nf_conntrack_frag6_*). Nothing there points to this module.
+ * IP reassembly and refragmentation. Fragments are kept in the kernel's own queues, subject to their memory
+ * and time limits (net.ipv4.ipfrag_*, net.netfilter.nf_conntrack_frag6_*). Those queues hold no pointers
+ * into this module.
  */
 #include <linux/if_vlan.h>
 #include <net/dst.h>
@@ -11,12 +12,15 @@
 
 #include "fragments.h"
 
-/* Keep our queues apart from those of the kernel's users, which have small numbers, and those of both directions. */
+/*
+ * Defragmentation user IDs. They differ per direction and from the kernel's own IDs, which are small
+ * numbers.
+ */
 #define USER_IN	 0x64697000
 #define USER_OUT 0x64697001
 
-/* The stack is to drop a header that is damaged: reassembly would mend its checksum. */
-static bool can_gather(const struct dip_packet *p)
+/* Leave a corrupt header for the stack to drop, because reassembly would recompute its checksum. */
+static bool can_reassemble(const struct dip_packet *p)
 {
 	const u8 *ip = dip_frame(p) + ETH_HLEN;
 
@@ -28,7 +32,7 @@ static bool can_gather(const struct dip_packet *p)
 	return ip + (ip[0] & 15) * 4 <= skb_tail_pointer(p->skb) && !ip_fast_csum(ip, ip[0] & 15);
 }
 
-static unsigned int gather4(struct dip_packet *p, u32 user)
+static unsigned int reassemble4(struct dip_packet *p, u32 user)
 {
 	struct sk_buff *skb = p->skb;
 
@@ -42,7 +46,7 @@ static unsigned int gather4(struct dip_packet *p, u32 user)
 	return NF_ACCEPT;
 }
 
-static unsigned int gather6(struct dip_packet *p, u32 user)
+static unsigned int reassemble6(struct dip_packet *p, u32 user)
 {
 #if IS_ENABLED(CONFIG_NF_DEFRAG_IPV6)
 	struct sk_buff *skb = p->skb;
@@ -60,7 +64,7 @@ static unsigned int gather6(struct dip_packet *p, u32 user)
 	return NF_ACCEPT;
 }
 
-/* What is on its way out is made like what came in. */
+/* Make an outgoing skb look like a received one. */
 static void as_received(struct sk_buff *skb)
 {
 	skb_orphan(skb);
@@ -77,13 +81,14 @@ unsigned int dip_reassemble(struct dip_packet *p)
 	u32 user = p->head ? USER_IN : USER_OUT;
 	unsigned int verdict;
 
-	if (!can_gather(p))
+	if (!can_reassemble(p))
 		return NF_ACCEPT;
-	if (skb_orphan_frags_rx(p->skb, GFP_ATOMIC)) /* memory that its sender waits for does not wait here */
+	/* do not queue zero-copy pages that a sender waits for */
+	if (skb_orphan_frags_rx(p->skb, GFP_ATOMIC))
 		return NF_DROP;
 	if (user == USER_OUT)
 		as_received(p->skb);
-	verdict = p->flow.family == DIP_INET ? gather4(p, user) : gather6(p, user);
+	verdict = p->flow.family == DIP_INET ? reassemble4(p, user) : reassemble6(p, user);
 	if (verdict != NF_ACCEPT)
 		return verdict;
 	if (user == USER_OUT)
@@ -93,14 +98,14 @@ unsigned int dip_reassemble(struct dip_packet *p)
 	return NF_ACCEPT;
 }
 
-/* ---- and apart again ---- */
+/* ---- refragmentation ---- */
 struct cut {
 	u32 headers; /* bytes of the frame that each fragment repeats */
-	u32 added;   /* IPv6: the fragment header behind them */
-	u32 next_at; /* IPv6: where in the frame it is named */
+	u32 added;   /* IPv6: size of the fragment header that follows them */
+	u32 next_at; /* IPv6: frame offset of the nexthdr field that precedes it */
 };
 
-static int cut_of(const struct dip_packet *p, struct cut *cut)
+static int get_fragment_layout(const struct dip_packet *p, struct cut *cut)
 {
 	u8 *next;
 	int len;
@@ -116,7 +121,7 @@ static int cut_of(const struct dip_packet *p, struct cut *cut)
 	return 0;
 }
 
-static void name_fragment4(struct sk_buff *skb, u32 offset, bool more)
+static void set_fragment_header4(struct sk_buff *skb, u32 offset, bool more)
 {
 	struct iphdr *ip = ip_hdr(skb);
 
@@ -125,7 +130,7 @@ static void name_fragment4(struct sk_buff *skb, u32 offset, bool more)
 	ip_send_check(ip);
 }
 
-static void name_fragment6(struct sk_buff *skb, const struct cut *cut, __be32 id, u32 offset, bool more)
+static void set_fragment_header6(struct sk_buff *skb, const struct cut *cut, __be32 id, u32 offset, bool more)
 {
 	struct frag_hdr header = {
 		.nexthdr = skb->data[cut->next_at],
@@ -138,8 +143,8 @@ static void name_fragment6(struct sk_buff *skb, const struct cut *cut, __be32 id
 	ipv6_hdr(skb)->payload_len = htons(skb->len - ETH_HLEN - sizeof(struct ipv6hdr));
 }
 
-static struct sk_buff *fragment_of(const struct dip_packet *p, const struct net_device *dev,
-				   const struct cut *cut, u32 offset, u32 len)
+static struct sk_buff *build_fragment(const struct dip_packet *p, const struct net_device *dev,
+				      const struct cut *cut, u32 offset, u32 len)
 {
 	u32 size = cut->headers + cut->added + len;
 	bool more = cut->headers + offset + len < p->skb->len;
@@ -160,19 +165,19 @@ static struct sk_buff *fragment_of(const struct dip_packet *p, const struct net_
 	skb->priority = p->skb->priority;
 	__vlan_hwaccel_copy_tag(skb, p->skb);
 	if (p->flow.family == DIP_INET)
-		name_fragment4(skb, offset, more);
+		set_fragment_header4(skb, offset, more);
 	else
-		name_fragment6(skb, cut, p->fragment_id, offset, more);
+		set_fragment_header6(skb, cut, p->fragment_id, offset, more);
 	return skb;
 }
 
-/* No larger than they came: who sent them may know of a narrow way. */
+/* Fragments are no larger than the original ones, because the sender may know of a smaller path MTU. */
 int dip_fragment(const struct dip_packet *p, const struct net_device *dev, struct sk_buff_head *out)
 {
 	int room, left, err;
 	struct cut cut;
 
-	err = cut_of(p, &cut);
+	err = get_fragment_layout(p, &cut);
 	if (err)
 		return err;
 	room = round_down(
@@ -181,7 +186,7 @@ int dip_fragment(const struct dip_packet *p, const struct net_device *dev, struc
 	if (room <= 0)
 		return -EMSGSIZE;
 	for (int offset = 0; offset < left; offset += room) {
-		struct sk_buff *skb = fragment_of(p, dev, &cut, offset, min(room, left - offset));
+		struct sk_buff *skb = build_fragment(p, dev, &cut, offset, min(room, left - offset));
 
 		if (!skb) {
 			__skb_queue_purge(out);

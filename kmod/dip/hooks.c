@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Verdicts of dip_steer() become what netfilter does with a packet: the twin of bpf/dip_tc.bpf.c. While the data path of an
- * interface is changed a packet meets both, so whatever one lets pass the other decides the same way again.
+ * Translate the verdicts of dip_steer() into netfilter verdicts. This file is the counterpart of
+ * bpf/dip_tc.bpf.c. While an interface changes its data path, a packet passes through both, so they must
+ * always reach the same decision.
  */
 #include <linux/netdevice.h>
 
@@ -39,8 +40,11 @@ static const struct dip_vip *vip_of(const struct dip_packet *p, const union dip_
 	return p->flow.flags & DIP_F_ADDR ? dip_vip_find(&p->maps->tables, p->flow.family, addr) : NULL;
 }
 
-/* Without a lease nothing is kept. Nor is what was overheard: the copy that the front sends would be taken for a duplicate. */
-static bool is_to_be_reassembled(const struct dip_packet *p)
+/*
+ * Do not queue fragments without a lease. Do not queue flooded fragments either, or the copy that the
+ * director forwards would be treated as a duplicate.
+ */
+static bool needs_reassembly(const struct dip_packet *p)
 {
 	u8 reason;
 
@@ -50,22 +54,22 @@ static bool is_to_be_reassembled(const struct dip_packet *p)
 	return reason != DIP_R_LEASE_EXPIRED && reason != DIP_R_OVERHEARD;
 }
 
-static bool is_ending_here(const struct dip_packet *p, struct dip_result r)
+static bool is_syn_without_socket(const struct dip_packet *p, struct dip_result r)
 {
 	return (r.reason == DIP_R_FLOW_HERE || r.reason == DIP_R_GROUP_HERE) && dip_begins_anew(p);
 }
 
-/* ---- an interface, in ---- */
+/* ---- interface ingress ---- */
 
-/* For the stack of this node. */
-static unsigned int take(struct dip_packet *p)
+/* Deliver the packet to the local stack. */
+static unsigned int deliver_local(struct dip_packet *p)
 {
 	p->skb->pkt_type = PACKET_HOST;
 	return unlikely(READ_ONCE(*p->maps->expects)) ? dip_embryo(p) : NF_ACCEPT;
 }
 
-/* Decided when it was queued, or sent; the lease must still hold. */
-static unsigned int released(struct dip_packet *p)
+/* Handle a marked packet, which was steered when it was queued or sent. Only the lease is checked again. */
+static unsigned int accept_released(struct dip_packet *p)
 {
 	p->skb->mark = 0;
 	if (!dip_lease_valid(dip_conf_of(p), get_jiffies_64())) {
@@ -74,11 +78,11 @@ static unsigned int released(struct dip_packet *p)
 	}
 	dip_count(p->maps, DIP_IN, DIP_R_RELEASED, DIP_STATS_NO_VIP);
 	dip_read(p, DIP_IN);
-	return take(p);
+	return deliver_local(p);
 }
 
-/* What the tables do not know: sockets, and whether there is a queue. */
-static struct dip_result last_word(const struct dip_packet *p, struct dip_result r)
+/* Refine the verdict with state that is not in the tables: local sockets, and whether a hold queue exists. */
+static struct dip_result finalize_verdict(const struct dip_packet *p, struct dip_result r)
 {
 	if (r.verdict == DIP_LOOK)
 		r = dip_look(p, r);
@@ -86,22 +90,22 @@ static struct dip_result last_word(const struct dip_packet *p, struct dip_result
 		r.verdict = DIP_DROP;
 		r.reason = DIP_R_NO_QUEUE;
 	}
-	if (is_ending_here(p, r)) {
+	if (is_syn_without_socket(p, r)) {
 		r.verdict = DIP_DROP;
 		r.reason = r.reason == DIP_R_FLOW_HERE ? DIP_R_FLOW_OVER : DIP_R_GROUP_LEFT;
 	}
 	return r;
 }
 
-static unsigned int act(struct dip_packet *p, struct dip_result r)
+static unsigned int apply_verdict(struct dip_packet *p, struct dip_result r)
 {
-	r = last_word(p, r);
+	r = finalize_verdict(p, r);
 	dip_account(p, r, DIP_WHERE_TC_IN);
 	if (r.also)
 		dip_send_copy(p, r.vip, r.also);
 	switch (r.verdict) {
 	case DIP_ACCEPT:
-		return take(p);
+		return deliver_local(p);
 	case DIP_DROP:
 		return NF_DROP;
 	case DIP_HOLD:
@@ -112,7 +116,7 @@ static unsigned int act(struct dip_packet *p, struct dip_result r)
 	return NF_ACCEPT;
 }
 
-static noinline unsigned int in_any(const struct dip_link *link, struct sk_buff *skb)
+static noinline unsigned int ingress_slow(const struct dip_link *link, struct sk_buff *skb)
 {
 	struct dip_packet p = packet_in(link, skb);
 	unsigned int verdict;
@@ -120,33 +124,37 @@ static noinline unsigned int in_any(const struct dip_link *link, struct sk_buff 
 	if (skb->protocol == htons(ETH_P_ARP))
 		dip_arp_in(&p);
 	if (dip_is_marked(&p))
-		return released(&p);
+		return accept_released(&p);
 	dip_read(&p, DIP_IN);
-	if (is_to_be_reassembled(&p) && (verdict = dip_reassemble(&p)) != NF_ACCEPT)
+	if (needs_reassembly(&p) && (verdict = dip_reassemble(&p)) != NF_ACCEPT)
 		return verdict;
 	if (p.flow.flags & DIP_F_ND && dip_nd_of_other(&p)) {
 		dip_count(p.maps, DIP_IN, DIP_R_ND_OTHER, DIP_STATS_NO_VIP);
 		return NF_DROP;
 	}
-	return act(&p, steer(&p));
+	return apply_verdict(&p, steer(&p));
 }
 
-static noinline unsigned int in_decided(const struct dip_maps *maps, struct sk_buff *skb, struct dip_result r)
+static noinline unsigned int ingress_apply(const struct dip_maps *maps, struct sk_buff *skb,
+					   struct dip_result r)
 {
 	struct dip_packet p = {.skb = skb, .maps = maps, .head = skb->data - skb_mac_header(skb)};
 
-	/* Most packets of a front. */
+	/* Fast path for a director, which forwards most packets. */
 	if (r.verdict == DIP_FORWARD && !r.also && !dip_is_watching(maps->tables.conf)) {
 		dip_count(maps, DIP_IN, r.reason, r.vip);
 		return dip_send_on(&p, r.vip, r.node);
 	}
 	dip_read(&p, DIP_IN);
-	return act(&p, r);
+	return apply_verdict(&p, r);
 }
 
-/* Most packets of a node are another's, or not the cluster's: their flow stays in registers, and they are only counted. */
-static __always_inline unsigned int in_common(const struct dip_maps *maps, struct sk_buff *skb,
-					      const struct dip_flow *f)
+/*
+ * Fast path. Most packets belong to another node or are not cluster traffic. They are only counted, and
+ * their flow stays in registers.
+ */
+static __always_inline unsigned int ingress_fast(const struct dip_maps *maps, struct sk_buff *skb,
+						 const struct dip_flow *f)
 {
 	struct dip_result r = dip_steer(&maps->tables, f, get_jiffies_64());
 
@@ -155,7 +163,7 @@ static __always_inline unsigned int in_common(const struct dip_maps *maps, struc
 		return NF_ACCEPT;
 	}
 	if (r.verdict != DIP_DROP || dip_is_watching(maps->tables.conf))
-		return in_decided(maps, skb, r);
+		return ingress_apply(maps, skb, r);
 	dip_count(maps, DIP_IN, r.reason, r.vip);
 	return NF_DROP;
 }
@@ -167,18 +175,18 @@ unsigned int dip_hook_in(void *link, struct sk_buff *skb, const struct nf_hook_s
 	struct dip_flow f4 = {}, f6 = {};
 
 	if (unlikely(skb->mark))
-		return in_any(link, skb);
+		return ingress_slow(link, skb);
 	if (dip_parse_common4(&f4, frame, end, len, DIP_IN))
-		return in_common(maps_of(link), skb, &f4);
+		return ingress_fast(maps_of(link), skb, &f4);
 	if (dip_parse_common6(&f6, frame, end, len, DIP_IN))
-		return in_common(maps_of(link), skb, &f6);
-	return in_any(link, skb);
+		return ingress_fast(maps_of(link), skb, &f6);
+	return ingress_slow(link, skb);
 }
 
-/* ---- an interface, out ---- */
+/* ---- interface egress ---- */
 
-/* May what a program of this node sends leave? */
-static bool leaves(struct dip_packet *p)
+/* Return true if a packet from the local stack may be sent. */
+static bool egress_allowed(struct dip_packet *p)
 {
 	struct dip_result r = dip_outward(steer(p));
 	u16 mss;
@@ -192,23 +200,23 @@ static bool leaves(struct dip_packet *p)
 	return r.verdict == DIP_ACCEPT;
 }
 
-static unsigned int goes_out(struct dip_packet *p)
+static unsigned int transmit_local(struct dip_packet *p)
 {
 	return p->fragment_size ? dip_transmit(p, p->skb->dev) : NF_ACCEPT;
 }
 
 /*
- * A program of this node calls a cluster address. Where this node is the one that answers, the packet turns round, for the
- * wire never brings it back. In a move both sides queue it. Otherwise the nodes hear it like a client's; with a front,
- * the one that answers.
+ * Steer a packet from a local program to a VIP. If this node serves the port, loop the packet back to
+ * ingress, because the network would not return it. During a migration both nodes queue it. Otherwise it is
+ * sent like a client's packet: to all nodes or, in director mode, to the serving node.
  */
-static unsigned int own_call(struct dip_packet *p)
+static unsigned int steer_local_to_vip(struct dip_packet *p)
 {
 	unsigned int verdict;
 	struct dip_result r;
 
 	dip_read(p, DIP_IN);
-	if (is_to_be_reassembled(p) && (verdict = dip_reassemble(p)) != NF_ACCEPT)
+	if (needs_reassembly(p) && (verdict = dip_reassemble(p)) != NF_ACCEPT)
 		return verdict;
 	dip_call(&p->maps->tables, &p->flow);
 	r = steer(p);
@@ -223,45 +231,48 @@ static unsigned int own_call(struct dip_packet *p)
 	if (r.verdict == DIP_FORWARD || (r.verdict == DIP_HOLD && r.also))
 		return dip_send_on(p, r.vip, r.verdict == DIP_HOLD ? r.also : r.node);
 	if (r.verdict != DIP_ACCEPT || r.reason == DIP_R_FRAG_UNKNOWN)
-		return goes_out(p);
-	return is_ending_here(p, r) ? NF_DROP : dip_turn_in(p, p->skb->dev, dip_conf_of(p)->mark);
+		return transmit_local(p);
+	return is_syn_without_socket(p, r) ? NF_DROP : dip_turn_in(p, p->skb->dev, dip_conf_of(p)->mark);
 }
 
-static unsigned int out(const struct dip_link *link, struct sk_buff *skb)
+static unsigned int handle_egress(const struct dip_link *link, struct sk_buff *skb)
 {
 	struct dip_packet p = packet_out(link, skb);
 	unsigned int verdict;
 
-	if (dip_is_marked(&p)) /* dip_tc_in has sent it on */
+	if (dip_is_marked(&p)) /* forwarded by dip_tc_in */
 		return NF_ACCEPT;
 	if (skb->protocol == htons(ETH_P_ARP))
 		return dip_arp_out(&p);
 	dip_read(&p, DIP_OUT);
 	if (p.flow.flags & DIP_F_ND && dip_nd_out(&p, &verdict))
 		return verdict;
-	if (!leaves(&p))
+	if (!egress_allowed(&p))
 		return NF_DROP;
-	/* What a cluster address asked of this node: whoever asked hears the answer, as all do. */
+	/* A packet from a VIP to a VIP reaches all nodes, including the one that sent the request. */
 	if (p.flow.flags & DIP_F_ND || !vip_of(&p, &p.flow.raddr))
 		return NF_ACCEPT;
-	return own_call(&p);
+	return steer_local_to_vip(&p);
 }
 
-/* What a packet socket sends past the queueing discipline comes with bottom halves on. */
+/* Bottom halves are enabled here if a packet socket bypasses the qdisc. */
 unsigned int dip_hook_out(void *link, struct sk_buff *skb, const struct nf_hook_state *state)
 {
 	unsigned int verdict;
 
 	local_bh_disable();
-	verdict = out(link, skb);
+	verdict = handle_egress(link, skb);
 	local_bh_enable();
 	return verdict;
 }
 
-/* ---- the hold queue ---- */
+/* ---- hold queue ---- */
 
-/* Not queued: netd has made it, for a socket of this node. */
-static unsigned int give_back(struct dip_packet *p, bool queued)
+/*
+ * Reinject a packet on its VIP's interface. `queued` is false for a packet that netd built for a local
+ * socket.
+ */
+static unsigned int reinject_packet(struct dip_packet *p, bool queued)
 {
 	const struct dip_vip *vip;
 	struct net_device *dev;
@@ -273,7 +284,7 @@ static unsigned int give_back(struct dip_packet *p, bool queued)
 	if (!dev)
 		return NF_DROP;
 	p->flow.flags |= DIP_F_QUEUED;
-	p->flow.dmac = 0; /* whoever else was to get it has it */
+	p->flow.dmac = 0; /* other nodes already have their copies, so do not forward */
 	r = steer(p);
 	if (r.verdict == DIP_LOOK && queued)
 		r = dip_look_own(p, r);
@@ -290,10 +301,13 @@ unsigned int dip_hook_queue_in(void *link, struct sk_buff *skb, const struct nf_
 {
 	struct dip_packet p = packet_in(link, skb);
 
-	return give_back(&p, true);
+	return reinject_packet(&p, true);
 }
 
-/* What netd sends itself on this device never waits; all else does, and has no mark. */
+/*
+ * Packets that netd sends on this device are marked and skip the queue. All other packets are unmarked and
+ * are queued.
+ */
 unsigned int dip_hook_queue_out(void *link, struct sk_buff *skb, const struct nf_hook_state *state)
 {
 	struct dip_packet p = packet_out(link, skb);
@@ -302,14 +316,14 @@ unsigned int dip_hook_queue_out(void *link, struct sk_buff *skb, const struct nf
 	if (!dip_is_marked(&p))
 		return NF_ACCEPT;
 	local_bh_disable(); /* as in dip_hook_out() */
-	verdict = give_back(&p, false);
+	verdict = reinject_packet(&p, false);
 	local_bh_enable();
 	return verdict;
 }
 
-/* ---- the tunnel between nodes ---- */
+/* ---- tunnel between nodes ---- */
 
-/* Nothing but frames of nodes for a cluster address, whoever reaches the tunnel's port. */
+/* Any host may reach the tunnel's port, so accept only frames from cluster nodes to a VIP. */
 unsigned int dip_hook_tunnel_in(void *link, struct sk_buff *skb, const struct nf_hook_state *state)
 {
 	struct dip_packet p = packet_in(link, skb);

@@ -1,15 +1,21 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The hooks of a device; their argument is its struct dip_link. */
+/* The netfilter hooks of a device. Their private argument is the device's struct dip_link. */
 #ifndef DIP_HOOKS_H
 #define DIP_HOOKS_H
 
 #include <linux/netfilter.h>
 
-/* An interface. In: accept, drop, send on, hold. Out: only who may answer answers; calls of this node's programs. */
+/*
+ * Hooks of a VIP interface. Ingress accepts, drops, forwards or queues packets. Egress drops packets that
+ * this node may not send from a VIP, and steers packets from local programs to a VIP.
+ */
 nf_hookfn dip_hook_in, dip_hook_out;
-/* The device of the hold queue. In: what it gives back. Out: what netd gives back that never was in the queue. */
+/*
+ * Hooks of the hold queue device. Ingress handles released packets. Egress handles packets that netd
+ * injects without queueing them.
+ */
 nf_hookfn dip_hook_queue_in, dip_hook_queue_out;
-/* The tunnel: what a node sent on comes in by the interface of its cluster address. */
+/* Hook of the tunnel device. It reinjects packets forwarded by another node on the interface of their VIP. */
 nf_hookfn dip_hook_tunnel_in;
 
 #endif

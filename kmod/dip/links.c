@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Hooks come onto a device and leave it. Each link holds the module, which so cannot go from under the traffic. */
+/*
+ * Attach hooks to devices and detach them. Each link holds a module reference, so the module cannot be
+ * unloaded while it handles traffic.
+ */
 #include <linux/if_arp.h>
 #include <linux/module.h>
 #include <linux/netdevice.h>
@@ -11,7 +14,7 @@
 
 static unsigned int dip_net_id __read_mostly;
 
-/* By interface index. */
+/* Return the namespace's list of links, which is sorted by ifindex. */
 static struct list_head *links_of(struct net *net)
 {
 	ASSERT_RTNL();
@@ -43,12 +46,15 @@ static nf_hookfn *const hooks_of[][2] = {
 	[SSI_DIP_TUNNEL] = {dip_hook_tunnel_in},
 };
 
-static unsigned int hooks_in(const struct dip_link *link)
+static unsigned int hook_count(const struct dip_link *link)
 {
 	return link->hooks[DIP_OUT].hook ? 2 : 1;
 }
 
-/* Nearest to the wire, as tc is: a firewall's chains of the device see what they would see beside the BPF programs. */
+/*
+ * Use the priorities closest to the wire, like tc, so that a firewall's netdev chains see the same packets
+ * as with the BPF data path.
+ */
 static void set_hooks(struct dip_link *link, struct net_device *dev)
 {
 	link->hooks[DIP_IN] = (struct nf_hook_ops){
@@ -69,7 +75,7 @@ static void set_hooks(struct dip_link *link, struct net_device *dev)
 	};
 }
 
-static int link_begin(struct net_device *dev, enum ssi_dip_role role, struct dip_maps *maps)
+static int link_create(struct net_device *dev, enum ssi_dip_role role, struct dip_maps *maps)
 {
 	struct dip_link *link = kzalloc(sizeof(*link), GFP_KERNEL), *next;
 	int err = -ENODEV;
@@ -81,9 +87,9 @@ static int link_begin(struct net_device *dev, enum ssi_dip_role role, struct dip
 	link->role = role;
 	RCU_INIT_POINTER(link->maps, maps);
 	set_hooks(link, dev);
-	err = nf_register_net_hooks(dev_net(dev), link->hooks, hooks_in(link));
+	err = nf_register_net_hooks(dev_net(dev), link->hooks, hook_count(link));
 	if (err) {
-		synchronize_net(); /* packets may have met the first of the two */
+		synchronize_net(); /* packets may have entered the first of the two hooks */
 		module_put(THIS_MODULE);
 		goto free;
 	}
@@ -95,14 +101,14 @@ free:
 	return err;
 }
 
-static void link_end(struct dip_link *link)
+static void link_destroy(struct dip_link *link)
 {
 	list_del(&link->list);
-	nf_unregister_net_hooks(dev_net(dip_link_dev(link)), link->hooks, hooks_in(link));
+	nf_unregister_net_hooks(dev_net(dip_link_dev(link)), link->hooks, hook_count(link));
 	synchronize_net();
 	dip_maps_put(rtnl_dereference(link->maps));
 	kfree(link);
-	module_put(THIS_MODULE); /* dip_links_exit() waits for RTNL */
+	module_put(THIS_MODULE); /* safe, because dip_links_exit() waits for RTNL */
 }
 
 int dip_link_attach(struct net_device *dev, enum ssi_dip_role role, struct dip_maps *maps,
@@ -112,11 +118,11 @@ int dip_link_attach(struct net_device *dev, enum ssi_dip_role role, struct dip_m
 	int err;
 
 	if (dev->type != ARPHRD_ETHER) {
-		NL_SET_ERR_MSG(extack, "the device is not Ethernet");
+		NL_SET_ERR_MSG(extack, "the device is not an Ethernet device");
 		return -EINVAL;
 	}
 	if (link && link->role != role) {
-		NL_SET_ERR_MSG(extack, "the device is hooked in another role; detach it first");
+		NL_SET_ERR_MSG(extack, "the device is attached in another role; detach it first");
 		return -EBUSY;
 	}
 	if (link) {
@@ -125,11 +131,12 @@ int dip_link_attach(struct net_device *dev, enum ssi_dip_role role, struct dip_m
 		dip_maps_put(maps);
 		return 0;
 	}
-	if (!IS_ENABLED(CONFIG_NETFILTER_SKIP_EGRESS)) { /* what a hook sends would come to it again */
+	/* without it, packets sent by a hook would re-enter the hook */
+	if (!IS_ENABLED(CONFIG_NETFILTER_SKIP_EGRESS)) {
 		NL_SET_ERR_MSG(extack, "the kernel lacks CONFIG_NETFILTER_SKIP_EGRESS");
 		return -EOPNOTSUPP;
 	}
-	err = link_begin(dev, role, maps);
+	err = link_create(dev, role, maps);
 	if (err == -EOPNOTSUPP)
 		NL_SET_ERR_MSG(extack,
 			       "the kernel lacks CONFIG_NETFILTER_INGRESS or CONFIG_NETFILTER_EGRESS");
@@ -143,11 +150,11 @@ void dip_link_detach(struct net *net, int ifindex)
 	list_for_each_entry_safe(link, next, links_of(net), list)
 	{
 		if (!ifindex || dip_link_dev(link)->ifindex == ifindex)
-			link_end(link);
+			link_destroy(link);
 	}
 }
 
-/* UNREGISTER is also told of a device that goes into another namespace, while it is still in this one. */
+/* NETDEV_UNREGISTER is also sent when a device changes its namespace, while it is still in the old one. */
 static int on_device(struct notifier_block *nb, unsigned long event, void *info)
 {
 	struct net_device *dev = netdev_notifier_info_to_dev(info);
@@ -165,7 +172,7 @@ static int __net_init dip_net_init(struct net *net)
 	return 0;
 }
 
-/* Nothing is left to end with a namespace: its devices go first. */
+/* No exit handler is needed, because a namespace's devices are unregistered first. */
 static struct pernet_operations dip_net_ops = {
 	.init = dip_net_init,
 	.id = &dip_net_id,

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* A link: the hooks of one device, and their maps. RTNL guards all links; packets see one under RCU. */
+/*
+ * A link consists of the hooks of one device and their maps. RTNL protects all links, and the packet path
+ * reads them under RCU.
+ */
 #ifndef DIP_LINKS_H
 #define DIP_LINKS_H
 
@@ -9,9 +12,10 @@
 
 struct dip_link {
 	struct dip_maps __rcu *maps;
-	struct list_head list; /* of its network namespace */
+	struct list_head list; /* in the network namespace's list */
 	enum ssi_dip_role role;
-	struct nf_hook_ops hooks[2]; /* by enum dip_dir; their device is not held: the link ends before it */
+	/* indexed by enum dip_dir; no device reference, as the link is removed first */
+	struct nf_hook_ops hooks[2];
 };
 
 static inline struct net_device *dip_link_dev(const struct dip_link *link)
@@ -19,11 +23,14 @@ static inline struct net_device *dip_link_dev(const struct dip_link *link)
 	return link->hooks[DIP_IN].dev;
 }
 
-/* All with RTNL. `maps` become the link's on success, and stay the caller's otherwise. */
+/*
+ * These functions require RTNL. On success the link takes ownership of `maps`; on failure the caller keeps
+ * it.
+ */
 int dip_link_attach(struct net_device *dev, enum ssi_dip_role role, struct dip_maps *maps,
 		    struct netlink_ext_ack *extack);
-void dip_link_detach(struct net *net, int ifindex); /* 0: all */
-/* That of the lowest interface index above this one, or NULL. */
+void dip_link_detach(struct net *net, int ifindex); /* ifindex 0 detaches all devices */
+/* Return the link with the lowest ifindex greater than the given one, or NULL. */
 struct dip_link *dip_link_after(struct net *net, int ifindex);
 
 int dip_links_init(void);

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* dip: the data path of the distributed IP in netfilter's hooks. See ssi/dip_netfilter.h. */
+/*
+ * The dip (distributed IP) module steers VIP traffic in netfilter hooks. Its interface is described in
+ * ssi/dip_netfilter.h.
+ */
 #include <linux/module.h>
 #include <linux/stringify.h>
 #include <net/genetlink.h>
@@ -28,8 +31,8 @@ static void __exit dip_exit(void)
 module_init(dip_init);
 module_exit(dip_exit);
 
-MODULE_DESCRIPTION("netssi: one address on many machines, in netfilter's hooks");
+MODULE_DESCRIPTION("netssi: netfilter data path for cluster-wide virtual IPs");
 MODULE_LICENSE("GPL");
-MODULE_VERSION(__stringify(DIP_ABI)); /* of the tables that it reads */
+MODULE_VERSION(__stringify(DIP_ABI)); /* version of the table layout */
 MODULE_ALIAS_GENL_FAMILY(SSI_DIP_FAMILY);
-MODULE_INFO(import_ns, "BPF_INTERNAL"); /* bpf_map_get(); MODULE_IMPORT_NS() differs between kernels */
+MODULE_INFO(import_ns, "BPF_INTERNAL"); /* for bpf_map_get(); MODULE_IMPORT_NS() differs between kernels */

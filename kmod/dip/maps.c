@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* BPF maps are taken by their file descriptors, when they are what the hooks will take them for. */
+/* Get BPF maps by file descriptor and check that they have the type and layout that the hooks expect. */
 #include <linux/log2.h>
 #include <linux/slab.h>
 #include <net/netlink.h>
@@ -29,31 +29,34 @@ static const struct shape shapes[SSI_DIP_A_MAX + 1] = {
 	[SSI_DIP_A_ASKED] = {"dip_asked", BPF_MAP_TYPE_LRU_HASH, sizeof(u64), sizeof(u64), ANY},
 	[SSI_DIP_A_EMBRYOS] = {"dip_embryos", BPF_MAP_TYPE_HASH, sizeof(struct dip_embryo_key),
 			       sizeof(struct dip_embryo), ANY},
-	[SSI_DIP_A_EXPECTS] = TABLE("the flag of dip_embryos", ANY),
+	[SSI_DIP_A_EXPECTS] = TABLE("the dip_embryos flag", ANY),
 };
 
-/* Plain memory in this machine's kernel: no lock, timer or pointer in a value, nothing that a program relies on. */
+/*
+ * The map must be plain host memory: its values contain no locks, timers or pointers, and BPF programs do
+ * not rely on them being constant.
+ */
 static bool is_plain(const struct bpf_map *map)
 {
 	return IS_ERR_OR_NULL(map->record) && !(map->map_flags & BPF_F_RDONLY_PROG) &&
-	       map->ops->map_lookup_elem; /* one in a card has none */
+	       map->ops->map_lookup_elem; /* a map offloaded to a NIC has no lookup function */
 }
 
-static bool fits(const struct bpf_map *map, const struct shape *s)
+static bool matches_shape(const struct bpf_map *map, const struct shape *s)
 {
 	return map->map_type == s->type && map->key_size == s->key_size &&
 	       (s->value_size == ANY || map->value_size == s->value_size) &&
 	       (s->entries == ANY || map->max_entries == s->entries) && is_plain(map);
 }
 
-static int misfit(struct netlink_ext_ack *extack, enum ssi_dip_attr which)
+static int report_mismatch(struct netlink_ext_ack *extack, enum ssi_dip_attr which)
 {
-	NL_SET_ERR_MSG_FMT(extack, "%s is not that of tables of version %d", shapes[which].name, DIP_ABI);
+	NL_SET_ERR_MSG_FMT(extack, "%s does not match table version %d", shapes[which].name, DIP_ABI);
 	return -EPROTO;
 }
 
-static int take(struct dip_maps *m, enum ssi_dip_attr which, struct nlattr **attrs,
-		struct netlink_ext_ack *extack)
+static int get_map(struct dip_maps *m, enum ssi_dip_attr which, struct nlattr **attrs,
+		   struct netlink_ext_ack *extack)
 {
 	struct bpf_map *map;
 
@@ -63,14 +66,14 @@ static int take(struct dip_maps *m, enum ssi_dip_attr which, struct nlattr **att
 	}
 	map = bpf_map_get(nla_get_u32(attrs[which]));
 	if (IS_ERR(map)) {
-		NL_SET_ERR_MSG_FMT(extack, "%s is no file descriptor of a BPF map", shapes[which].name);
+		NL_SET_ERR_MSG_FMT(extack, "%s is not a BPF map file descriptor", shapes[which].name);
 		return PTR_ERR(map);
 	}
 	m->map[which] = map;
-	return fits(map, &shapes[which]) ? 0 : misfit(extack, which);
+	return matches_shape(map, &shapes[which]) ? 0 : report_mismatch(extack, which);
 }
 
-/* The values of an array stay where they are. */
+/* The values of an array map never change their address, so pointers to them can be cached. */
 static struct bpf_array *array_of(const struct dip_maps *m, enum ssi_dip_attr which)
 {
 	return container_of(m->map[which], struct bpf_array, map);
@@ -87,11 +90,11 @@ static int find_tables(struct dip_maps *m, u32 expects_at, struct netlink_ext_ac
 
 	m->tables.conf = table_of(m, SSI_DIP_A_CONF);
 	if (READ_ONCE(m->tables.conf->abi) != DIP_ABI)
-		return misfit(extack, SSI_DIP_A_CONF);
+		return report_mismatch(extack, SSI_DIP_A_CONF);
 	if (flows < sizeof(struct dip_bucket) || !is_power_of_2(flows))
-		return misfit(extack, SSI_DIP_A_FLOWS);
+		return report_mismatch(extack, SSI_DIP_A_FLOWS);
 	if (expects_at % sizeof(u32) || (u64)expects_at + sizeof(u32) > m->map[SSI_DIP_A_EXPECTS]->value_size)
-		return misfit(extack, SSI_DIP_A_EXPECTS);
+		return report_mismatch(extack, SSI_DIP_A_EXPECTS);
 	m->tables.ports = table_of(m, SSI_DIP_A_PORTS);
 	m->tables.flows = table_of(m, SSI_DIP_A_FLOWS);
 	m->tables.flow_mask = flows / sizeof(struct dip_bucket) - 1;
@@ -111,7 +114,7 @@ struct dip_maps *dip_maps_get(struct nlattr **attrs, struct netlink_ext_ack *ext
 	if (!m)
 		return ERR_PTR(-ENOMEM);
 	for (int which = SSI_DIP_A_FIRST_MAP; which <= SSI_DIP_A_MAX && !err; which++)
-		err = take(m, which, attrs, extack);
+		err = get_map(m, which, attrs, extack);
 	if (!err)
 		err = find_tables(m, nla_get_u32(attrs[SSI_DIP_A_EXPECTS_AT]), extack);
 	if (!err)

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The BPF maps that the hooks of one device work on. A set never changes; netd writes into the maps without a lock, by the
- * rules of ssi/dip.h. Whatever stands there, an index is masked before it is used.
+ * The BPF maps used by the hooks of one device. A struct dip_maps is immutable. netd writes to the maps
+ * without locks, following the rules in ssi/dip.h. Their contents are not trusted: every index is masked
+ * before use.
  */
 #ifndef DIP_MAPS_H
 #define DIP_MAPS_H
@@ -16,16 +17,19 @@ struct dip_maps {
 	struct dip_tables tables;
 	struct dip_stats __percpu *stats[DIP_STATS];
 	const struct dip_wants *wants;
-	const u32 *expects;			/* not 0: dip_embryos may have an entry */
-	struct bpf_map *map[SSI_DIP_A_MAX + 1]; /* by attribute; each is held */
+	const u32 *expects;			/* non-zero if dip_embryos may have entries */
+	struct bpf_map *map[SSI_DIP_A_MAX + 1]; /* indexed by attribute; a reference to each is held */
 };
 
-/* Out of the attributes of a request, whose file descriptors are those of the current task. Sleeps. */
+/* Get the maps from a request's attributes, which are file descriptors of the current task. May sleep. */
 struct dip_maps *dip_maps_get(struct nlattr **attrs, struct netlink_ext_ack *extack);
-/* When no packet can see them any more. */
+/* Release the maps. Call this only when no packet can still be using them. */
 void dip_maps_put(struct dip_maps *m);
 
-/* Under RCU with BH off, as a BPF program would; of a map with a value for each CPU, this CPU's. */
+/*
+ * Call under RCU with BH disabled, like a BPF program. For a per-CPU map, this returns the current CPU's
+ * value.
+ */
 static inline void *dip_map_lookup(const struct dip_maps *m, enum ssi_dip_attr which, void *key)
 {
 	return m->map[which]->ops->map_lookup_elem(m->map[which], key);
@@ -41,7 +45,7 @@ static inline void dip_map_delete(const struct dip_maps *m, enum ssi_dip_attr wh
 	m->map[which]->ops->map_delete_elem(m->map[which], key);
 }
 
-/* vip: its index, or DIP_STATS_NO_VIP */
+/* `vip` is the index of the VIP, or DIP_STATS_NO_VIP. */
 static __always_inline void dip_count(const struct dip_maps *m, enum dip_dir dir, u32 reason, u32 vip)
 {
 	if (likely(vip < DIP_STATS))

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Only the message changes. The Ethernet source stays, or switches would learn the shared MAC at one port. */
+/*
+ * ARP and neighbour discovery for VIPs. Only the payload is rewritten. The Ethernet source is left alone,
+ * or switches would learn the shared MAC on one port.
+ */
 #include <linux/if_arp.h>
 #include <net/checksum.h>
 #include <net/ndisc.h>
@@ -15,7 +18,7 @@ struct arp_frame {
 	__be32 target;
 } __packed;
 
-/* As the kernel writes it: no extension headers. Options follow. */
+/* A neighbour discovery frame as the kernel builds it, without extension headers. Options follow. */
 struct nd_frame {
 	struct ethhdr eth;
 	struct ipv6hdr ip;
@@ -28,26 +31,26 @@ struct nd_mac_option {
 	u8 mac[ETH_ALEN];
 };
 
-#define ND_OPTIONS 4 /* that are looked at */
+#define ND_OPTIONS 4 /* maximum number of options examined */
 
 static bool has_lease(const struct dip_packet *p)
 {
 	return dip_lease_valid(dip_conf_of(p), get_jiffies_64());
 }
 
-static const union dip_addr *own_of(const struct dip_packet *p, const struct dip_vip *vip)
+static const union dip_addr *node_address(const struct dip_packet *p, const struct dip_vip *vip)
 {
 	return &dip_net_of(dip_conf_of(p), vip->index)->own;
 }
 
-static unsigned int spoke(const struct dip_packet *p, const struct dip_vip *vip, enum dip_reason reason,
-			  unsigned int verdict)
+static unsigned int count_verdict(const struct dip_packet *p, const struct dip_vip *vip,
+				  enum dip_reason reason, unsigned int verdict)
 {
 	dip_count(p->maps, DIP_OUT, reason, vip->index);
 	return verdict;
 }
 
-/* Into a frame on its way out. */
+/* Write bytes into an outgoing frame. */
 static int store(struct dip_packet *p, u32 at, const void *what, u32 len)
 {
 	return skb_ensure_writable(p->skb, at + len) ?: skb_store_bits(p->skb, at, what, len);
@@ -75,7 +78,7 @@ void dip_arp_in(struct dip_packet *p)
 		p->skb->pkt_type = PACKET_HOST;
 }
 
-/* Requests, too: whoever is asked learns from them. */
+/* Requests are rewritten too, because their receivers cache the sender's MAC. */
 unsigned int dip_arp_out(struct dip_packet *p)
 {
 	const struct arp_frame *a = arp_of(p);
@@ -90,23 +93,24 @@ unsigned int dip_arp_out(struct dip_packet *p)
 		return NF_ACCEPT;
 	voice = dip_voice(vip, a->arp.ar_op == htons(ARPOP_REQUEST) && a->sender != a->target);
 	if (voice == DIP_VOICE_NONE)
-		return spoke(p, vip, DIP_R_TELLS_NOT, NF_DROP);
+		return count_verdict(p, vip, DIP_R_TELLS_NOT, NF_DROP);
 	if (voice == DIP_VOICE_NODE) {
-		if (store(p, offsetof(struct arp_frame, sender), &own_of(p, vip)->a4, sizeof(a->sender)))
+		if (store(p, offsetof(struct arp_frame, sender), &node_address(p, vip)->a4,
+			  sizeof(a->sender)))
 			return NF_DROP;
-		return spoke(p, vip, DIP_R_ASKS_AS_NODE, NF_ACCEPT);
+		return count_verdict(p, vip, DIP_R_ASKS_AS_NODE, NF_ACCEPT);
 	}
 	if (!has_lease(p))
-		return spoke(p, vip, DIP_R_ARP_LEASE, NF_DROP);
+		return count_verdict(p, vip, DIP_R_ARP_LEASE, NF_DROP);
 	if (voice == DIP_VOICE_FRONT)
-		return spoke(p, vip, DIP_R_TELLS_FRONT, NF_ACCEPT);
+		return count_verdict(p, vip, DIP_R_TELLS_FRONT, NF_ACCEPT);
 	if (store(p, offsetof(struct arp_frame, sender_mac), vip->mac, ETH_ALEN))
 		return NF_DROP;
-	return spoke(p, vip, DIP_R_ARP_VIP, NF_ACCEPT);
+	return count_verdict(p, vip, DIP_R_ARP_VIP, NF_ACCEPT);
 }
 
-/* The cluster address that it is about, or NULL: a solicitation's source, an advertisement's target. */
-static const struct dip_vip *nd_about(struct dip_packet *p, u8 *type)
+/* Return the VIP that is a solicitation's source or an advertisement's target, or NULL. */
+static const struct dip_vip *nd_find_vip(struct dip_packet *p, u8 *type)
 {
 	const struct nd_frame *nd;
 	union dip_addr about;
@@ -124,7 +128,9 @@ static const struct dip_vip *nd_about(struct dip_packet *p, u8 *type)
 	return dip_vip_find(&p->maps->tables, DIP_INET6, &about);
 }
 
-/* Where in the frame the option of this type is, and linear; 0: there is none. */
+/*
+ * Return the frame offset of the option of this type and make it linear. Returns 0 if the option is absent.
+ */
 static u32 nd_option(struct dip_packet *p, u8 type)
 {
 	u32 at = sizeof(struct nd_frame);
@@ -142,7 +148,7 @@ static u32 nd_option(struct dip_packet *p, u8 type)
 bool dip_nd_of_other(struct dip_packet *p)
 {
 	u8 type;
-	const struct dip_vip *vip = nd_about(p, &type);
+	const struct dip_vip *vip = nd_find_vip(p, &type);
 	u32 at = vip && type == NDISC_NEIGHBOUR_ADVERTISEMENT ? nd_option(p, ND_OPT_TARGET_LL_ADDR) : 0;
 	struct dip_peer told = {.word = 0};
 
@@ -152,7 +158,10 @@ bool dip_nd_of_other(struct dip_packet *p)
 	return dip_told_by_node(dip_conf_of(p), vip, told.word);
 }
 
-/* The same with its checksum. pseudo: these bytes are of the IP header. */
+/*
+ * Like store(), but also update the ICMPv6 checksum. `pseudo` is true if the bytes are part of the IP
+ * header.
+ */
 static int nd_store(struct dip_packet *p, u32 at, const u8 *what, u32 len, bool pseudo)
 {
 	__sum16 *sum;
@@ -166,35 +175,35 @@ static int nd_store(struct dip_packet *p, u32 at, const u8 *what, u32 len, bool 
 	return store(p, at, what, len);
 }
 
-static unsigned int nd_speak(struct dip_packet *p, const struct dip_vip *vip, bool asks)
+static unsigned int nd_rewrite(struct dip_packet *p, const struct dip_vip *vip, bool asks)
 {
 	enum dip_voice voice = dip_voice(vip, asks);
 	u32 at;
 
 	if (voice == DIP_VOICE_NONE)
-		return spoke(p, vip, DIP_R_TELLS_NOT, NF_DROP);
+		return count_verdict(p, vip, DIP_R_TELLS_NOT, NF_DROP);
 	if (voice == DIP_VOICE_NODE) {
-		if (nd_store(p, offsetof(struct nd_frame, ip.saddr), own_of(p, vip)->a8,
+		if (nd_store(p, offsetof(struct nd_frame, ip.saddr), node_address(p, vip)->a8,
 			     sizeof(struct in6_addr), true))
 			return NF_DROP;
-		return spoke(p, vip, DIP_R_ASKS_AS_NODE, NF_ACCEPT);
+		return count_verdict(p, vip, DIP_R_ASKS_AS_NODE, NF_ACCEPT);
 	}
 	if (!has_lease(p))
-		return spoke(p, vip, DIP_R_ND_LEASE, NF_DROP);
+		return count_verdict(p, vip, DIP_R_ND_LEASE, NF_DROP);
 	if (voice == DIP_VOICE_FRONT)
-		return spoke(p, vip, DIP_R_TELLS_FRONT, NF_ACCEPT);
+		return count_verdict(p, vip, DIP_R_TELLS_FRONT, NF_ACCEPT);
 	at = nd_option(p, asks ? ND_OPT_SOURCE_LL_ADDR : ND_OPT_TARGET_LL_ADDR);
 	if (at && nd_store(p, at + offsetof(struct nd_mac_option, mac), vip->mac, ETH_ALEN, false))
 		return NF_DROP;
-	return spoke(p, vip, DIP_R_ND_VIP, NF_ACCEPT);
+	return count_verdict(p, vip, DIP_R_ND_VIP, NF_ACCEPT);
 }
 
 bool dip_nd_out(struct dip_packet *p, unsigned int *verdict)
 {
 	u8 type;
-	const struct dip_vip *vip = nd_about(p, &type);
+	const struct dip_vip *vip = nd_find_vip(p, &type);
 
 	if (vip)
-		*verdict = nd_speak(p, vip, type == NDISC_NEIGHBOUR_SOLICITATION);
+		*verdict = nd_rewrite(p, vip, type == NDISC_NEIGHBOUR_SOLICITATION);
 	return vip;
 }

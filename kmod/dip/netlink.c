@@ -36,14 +36,14 @@ static int attach(struct genl_info *info)
 	if (dev)
 		err = dip_link_attach(dev, nla_get_u8(info->attrs[SSI_DIP_A_ROLE]), maps, info->extack);
 	else
-		GENL_SET_ERR_MSG(info, "there is no such device");
+		GENL_SET_ERR_MSG(info, "no such device");
 	rtnl_unlock();
 	if (err)
 		dip_maps_put(maps);
 	return err;
 }
 
-/* The answer is made first: a request that fails has changed nothing. */
+/* Build the reply first, so that a failed request has no effect. */
 static int cmd_attach(struct sk_buff *skb, struct genl_info *info)
 {
 	struct sk_buff *msg;
@@ -88,7 +88,7 @@ static int put_link(struct sk_buff *msg, const struct genl_info *info, const str
 	return 0;
 }
 
-/* args[0]: the last device that was told. */
+/* cb->args[0] is the ifindex of the last device dumped. */
 static int dump_links(struct sk_buff *msg, struct netlink_callback *cb)
 {
 	const struct genl_info *info = genl_info_dump(cb);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The requests of ssi/dip_netfilter.h, and what is told without one. */
+/* The generic netlink requests and trace notifications defined in ssi/dip_netfilter.h. */
 #ifndef DIP_NETLINK_H
 #define DIP_NETLINK_H
 
@@ -7,7 +7,7 @@
 
 #include <ssi/dip.h>
 
-/* In any context. Lost when nobody listens, or memory is short. */
+/* May be called in any context. The event is dropped if there is no listener or no memory. */
 void dip_netlink_trace(struct net *net, const struct dip_trace *trace);
 
 int dip_netlink_init(void);

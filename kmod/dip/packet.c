@@ -8,12 +8,11 @@
 #include "fragments.h"
 #include "packet.h"
 
-#define HEADERS 128u /* enough for all but the oddest packets */
+#define HEADERS 128u /* bytes to pull; covers the headers of almost all packets */
 
 static void parse(struct dip_packet *p, enum dip_dir dir)
 {
-	bool check = !skb_is_gso(
-		p->skb); /* the length of what is to be cut into segments need not fit into its headers */
+	bool check = !skb_is_gso(p->skb); /* a GSO packet may exceed the length in its headers */
 	struct dip_cursor c = {
 		.p = dip_frame(p),
 		.end = skb_tail_pointer(p->skb),
@@ -27,7 +26,10 @@ static void parse(struct dip_packet *p, enum dip_dir dir)
 	p->transport = c.p - dip_frame(p);
 }
 
-/* Read where it lies, if that will do: a pull on the way out copies the headers, which TCP shares with what it keeps. */
+/*
+ * Try to parse without pulling first. On egress a pull copies the headers, which are shared with TCP's
+ * retransmit queue.
+ */
 void dip_read(struct dip_packet *p, enum dip_dir dir)
 {
 	parse(p, dir);
@@ -36,7 +38,7 @@ void dip_read(struct dip_packet *p, enum dip_dir dir)
 		parse(p, dir);
 }
 
-/* From here on the frame begins at skb->data. */
+/* Push the Ethernet header, so that the frame starts at skb->data. */
 static struct sk_buff *as_frame(struct dip_packet *p)
 {
 	skb_push_rcsum(p->skb, p->head);
@@ -51,7 +53,7 @@ struct net_device *dip_other_device(const struct dip_packet *p, u32 ifindex)
 	return dev && dev != p->skb->dev && dev->type == ARPHRD_ETHER ? dev : NULL;
 }
 
-/* The stack writes the MSS as the first option. */
+/* The local stack always writes the MSS as the first option. */
 void dip_lower_mss(struct dip_packet *p, u16 most)
 {
 	const struct tcphdr *syn = dip_tcp(p);
@@ -108,7 +110,10 @@ unsigned int dip_send_on(struct dip_packet *p, u32 vip, u16 node)
 		return NF_DROP;
 	memcpy(dip_frame(p), hop.to.mac, ETH_ALEN);
 	memcpy(dip_frame(p) + ETH_ALEN, hop.from.mac, ETH_ALEN);
-	/* As in bpf/send_on.h: the mark lets it pass dip_tc_out; in a tunnel any would choose the route. */
+	/*
+	 * As in bpf/send_on.h, the mark lets the packet pass dip_tc_out. For a tunnel, clear the mark,
+	 * because it would affect routing.
+	 */
 	p->skb->mark = hop.tunnel ? 0 : dip_conf_of(p)->mark;
 	return dip_transmit(p, dev);
 }
@@ -122,7 +127,7 @@ void dip_send_copy(const struct dip_packet *p, u32 vip, u16 node)
 		kfree_skb(copy.skb);
 }
 
-/* The queue takes a datagram of any size: it waits whole. */
+/* The hold queue accepts datagrams of any size, so a reassembled one is not fragmented again. */
 unsigned int dip_enqueue(struct dip_packet *p)
 {
 	struct net_device *queue = dip_other_device(p, READ_ONCE(dip_conf_of(p)->hold_ifindex));
@@ -142,7 +147,7 @@ void dip_enqueue_copy(const struct dip_packet *p)
 		kfree_skb(copy.skb);
 }
 
-/* By the backlog, as the loopback does: the sender may hold the lock of a socket. */
+/* Go through the backlog queue, as the loopback device does, because the sender may hold a socket lock. */
 unsigned int dip_turn_in(struct dip_packet *p, struct net_device *dev, u32 mark)
 {
 	struct sk_buff *skb = as_frame(p);

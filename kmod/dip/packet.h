@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * A packet in a hook, and the ways on for it. Everything that takes one runs under RCU with BH off. What returns a verdict of
- * netfilter has consumed the packet when that is NF_STOLEN, and else has not.
+ * Parse, forward, queue and loop back packets in a hook. All functions run under RCU with BH disabled. A
+ * function that returns a netfilter verdict has consumed the packet if and only if the verdict is
+ * NF_STOLEN.
  */
 #ifndef DIP_PACKET_H
 #define DIP_PACKET_H
@@ -19,9 +20,9 @@ struct dip_packet {
 	struct sk_buff *skb;
 	const struct dip_maps *maps;
 	struct dip_flow flow;
-	u32 head;      /* bytes of the frame before skb->data: on the way in its Ethernet header, else 0 */
-	u32 transport; /* where in the frame the transport header is */
-	u32 fragment_size; /* it was reassembled of fragments of at most so many bytes of IP; 0: it was not */
+	u32 head;	   /* frame bytes before skb->data: the Ethernet header on ingress, else 0 */
+	u32 transport;	   /* frame offset of the transport header */
+	u32 fragment_size; /* if reassembled, the IP length of the largest fragment; else 0 */
 	__be32 fragment_id;
 };
 
@@ -35,7 +36,7 @@ static __always_inline u32 dip_frame_len(const struct dip_packet *p)
 	return p->skb->len + p->head;
 }
 
-/* Are so many bytes of the frame linear, now? */
+/* Make the first `len` bytes of the frame linear. Returns false on failure. */
 static inline bool dip_frame_pull(struct dip_packet *p, u32 len)
 {
 	return len <= p->head || pskb_may_pull(p->skb, len - p->head);
@@ -46,16 +47,25 @@ static __always_inline const struct dip_conf *dip_conf_of(const struct dip_packe
 	return p->maps->tables.conf;
 }
 
-/* Was it decided before, and given back by the hold queue or turned round on its way out? */
+/*
+ * Return true if the packet was already steered, and then released from the hold queue or looped back from
+ * egress.
+ */
 static __always_inline bool dip_is_marked(const struct dip_packet *p)
 {
 	return unlikely(p->skb->mark) && p->skb->mark == dip_conf_of(p)->mark;
 }
 
-/* Fills flow and transport. dir says on which side the cluster address is. */
+/*
+ * Parse the packet into p->flow and p->transport. `dir` says whether the VIP is the destination or the
+ * source.
+ */
 void dip_read(struct dip_packet *p, enum dip_dir dir);
 
-/* The header of a segment that was read and is whole, without its options; else NULL. Until the next pull. */
+/*
+ * Return the TCP header of a parsed, unfragmented segment, or NULL. The options need not be linear. The
+ * pointer is valid until the next pull.
+ */
 static inline const struct tcphdr *dip_tcp(const struct dip_packet *p)
 {
 	const struct dip_flow *f = &p->flow;
@@ -65,20 +75,23 @@ static inline const struct tcphdr *dip_tcp(const struct dip_packet *p)
 	return (const struct tcphdr *)(dip_frame(p) + p->transport);
 }
 
-/* An Ethernet device of the packet's namespace that is not the one it is on, or NULL. */
+/*
+ * Look up an Ethernet device in the packet's namespace. Returns NULL if there is none or it is the packet's
+ * current device.
+ */
 struct net_device *dip_other_device(const struct dip_packet *p, u32 ifindex);
-/* Of a SYN of this node's stack, which was read. */
+/* Clamp the MSS option of a parsed SYN from the local stack. */
 void dip_lower_mss(struct dip_packet *p, u16 most);
 
-/* To another node, by the network of this cluster address: the packet, or a copy. */
+/* Forward the packet, or a copy of it, to another node on the network of the given VIP. */
 unsigned int dip_send_on(struct dip_packet *p, u32 vip, u16 node);
 void dip_send_copy(const struct dip_packet *p, u32 vip, u16 node);
-/* Out of a device, past its netfilter hooks; as fragments when it came so. */
+/* Transmit on a device, skipping its netfilter hooks. A reassembled packet is fragmented again. */
 unsigned int dip_transmit(struct dip_packet *p, struct net_device *dev);
-/* Into the hold queue: the packet, or a copy. */
+/* Put the packet, or a copy of it, into the hold queue. */
 unsigned int dip_enqueue(struct dip_packet *p);
 void dip_enqueue_copy(const struct dip_packet *p);
-/* As if the device had received it, with this mark. */
+/* Inject the packet with the given mark as if the device had received it. */
 unsigned int dip_turn_in(struct dip_packet *p, struct net_device *dev, u32 mark);
 
 #endif

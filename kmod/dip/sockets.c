@@ -31,7 +31,7 @@ void dip_socket_put(struct sock *sk, bool counted)
 		sock_gen_put(sk);
 }
 
-static bool begins(const struct tcphdr *th)
+static bool is_syn(const struct tcphdr *th)
 {
 	return th && th->syn && !th->ack;
 }
@@ -41,15 +41,15 @@ bool dip_begins_anew(const struct dip_packet *p)
 	struct sock *sk;
 	bool counted;
 
-	if (!begins(dip_tcp(p)))
+	if (!is_syn(dip_tcp(p)))
 		return false;
 	sk = dip_socket_get(p, &counted);
 	dip_socket_put(sk, counted);
 	return !sk;
 }
 
-/* Has this listener asked the client with a SYN cookie? */
-static bool answers_cookie(const struct dip_flow *f, const struct tcphdr *th, const struct sock *listener)
+/* Return true if the segment acknowledges a SYN cookie from this listener. */
+static bool acks_syncookie(const struct dip_flow *f, const struct tcphdr *th, const struct sock *listener)
 {
 #ifdef CONFIG_SYN_COOKIES
 	struct iphdr ip = {.saddr = f->raddr.a4, .daddr = f->laddr.a4};
@@ -64,14 +64,14 @@ static bool answers_cookie(const struct dip_flow *f, const struct tcphdr *th, co
 #endif
 }
 
-static enum dip_found found_in(const struct dip_flow *f, const struct tcphdr *th, struct sock *sk)
+static enum dip_found classify_socket(const struct dip_flow *f, const struct tcphdr *th, struct sock *sk)
 {
 	switch (READ_ONCE(sk->sk_state)) {
 	case TCP_LISTEN:
-		return th && answers_cookie(f, th, sk) ? DIP_FOUND_CONN : DIP_FOUND_NONE;
+		return th && acks_syncookie(f, th, sk) ? DIP_FOUND_CONN : DIP_FOUND_NONE;
 	case TCP_TIME_WAIT:
 		return DIP_FOUND_OVER;
-	case TCP_NEW_SYN_RECV: /* another member may have answered the client, too */
+	case TCP_NEW_SYN_RECV: /* another backend may also have answered the SYN */
 		if (th && th->ack && ntohl(th->ack_seq) != tcp_rsk(inet_reqsk(sk))->snt_isn + 1)
 			return DIP_FOUND_NONE;
 	}
@@ -83,16 +83,19 @@ struct dip_result dip_look_own(const struct dip_packet *p, struct dip_result r)
 	const struct tcphdr *th = dip_tcp(p);
 	bool counted;
 	struct sock *sk = dip_socket_get(p, &counted);
-	enum dip_found found = sk ? found_in(&p->flow, th, sk) : DIP_FOUND_NONE;
+	enum dip_found found = sk ? classify_socket(&p->flow, th, sk) : DIP_FOUND_NONE;
 
 	dip_socket_put(sk, counted);
 	if (found == DIP_FOUND_NONE && dip_embryo_is_confirmed(p))
 		found = DIP_FOUND_CONN;
-	return dip_group_found(r, begins(th), found);
+	return dip_group_found(r, is_syn(th), found);
 }
 
-/* All that may have the connection heard the packet, too: once a second is enough to find out that nobody has it. */
-static bool asks_now(const struct dip_packet *p, u32 vip)
+/*
+ * Rate-limit forwarding to once a second per flow. All candidate backends received the packet too, so
+ * forwarding only serves to find out that none has the connection.
+ */
+static bool may_forward_lookup(const struct dip_packet *p, u32 vip)
 {
 	const struct dip_flow *f = &p->flow;
 	u64 flow = dip_flow_addr(f->family, &f->raddr, 0) * 0x9e3779b97f4a7c15ULL ^
@@ -112,7 +115,7 @@ struct dip_result dip_look(const struct dip_packet *p, struct dip_result r)
 	bool first = r.reason == DIP_R_GROUP_FIRST;
 
 	r = dip_look_own(p, r);
-	if (r.verdict == DIP_FORWARD && first && flooded && !asks_now(p, r.vip)) {
+	if (r.verdict == DIP_FORWARD && first && flooded && !may_forward_lookup(p, r.vip)) {
 		r.verdict = DIP_DROP;
 		r.reason = DIP_R_GROUP_ELSEWHERE;
 		r.also = DIP_NOBODY;

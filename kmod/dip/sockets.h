@@ -1,17 +1,26 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* What this machine's TCP has for a segment that was read with DIP_IN. */
+/* Local TCP socket lookups for segments that were parsed with DIP_IN. */
 #ifndef DIP_SOCKETS_H
 #define DIP_SOCKETS_H
 
 #include "packet.h"
 
-/* Its connection, in any state, or else a listener; NULL. dip_socket_put() afterwards, within the hook. */
+/*
+ * Return the segment's connection in any state, else a listener, else NULL. Call dip_socket_put() before
+ * the hook returns.
+ */
 struct sock *dip_socket_get(const struct dip_packet *p, bool *counted);
 void dip_socket_put(struct sock *sk, bool counted);
 
-/* A SYN for which there is nothing here: met with silence, its client asks again, and finds the node that has the server. */
+/*
+ * Return true for a SYN that matches no local socket. If the SYN is dropped, the client retransmits it and
+ * reaches the node that has the server.
+ */
 bool dip_begins_anew(const struct dip_packet *p);
-/* The end of the verdict DIP_LOOK (ssi/dip_group.h): for what a program of this node sends, and for what came in. */
+/*
+ * Resolve the verdict DIP_LOOK (ssi/dip_group.h), for a packet from a local program and for a received
+ * packet respectively.
+ */
 struct dip_result dip_look_own(const struct dip_packet *p, struct dip_result r);
 struct dip_result dip_look(const struct dip_packet *p, struct dip_result r);
 

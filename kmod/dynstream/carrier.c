@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See carrier.h. */
+/* A carrier's I/O loop: multiplex the frames of the streams and of the holder over one kTLS connection. */
 #include <linux/bvec.h>
 #include <linux/file.h>
 #include <linux/highmem.h>
@@ -14,9 +14,9 @@
 
 #define FRAME_HEAD sizeof(struct ssi_carrier_frame)
 #define FRAME_MAX  (FRAME_HEAD + SSI_CARRIER_PAYLOAD)
-#define TX_SIZE	   (64 << 10) /* four whole records */
+#define TX_SIZE	   (64 << 10) /* four full TLS records */
 #define RX_SIZE	   (128 << 10)
-#define QUEUE_SIZE (512 << 10) /* a queue that has so much takes no more */
+#define QUEUE_SIZE (512 << 10) /* memory limit of a frame queue */
 
 struct queued_frame {
 	struct list_head entry;
@@ -28,9 +28,9 @@ static struct workqueue_struct *carrier_wq;
 static LIST_HEAD(carriers);
 static DEFINE_MUTEX(carriers_lock);
 
-/* ---- frames ----------------------------------------------------------------------------------------- */
+/* ---- frames ---- */
 
-/* Of the frame that begins with these FRAME_HEAD bytes; 0: it is none. */
+/* Return the total length of the frame whose header is at `data`, or 0 if the header is invalid. */
 static size_t frame_len(const void *data)
 {
 	const struct ssi_carrier_frame *head = data;
@@ -90,7 +90,7 @@ static void queue_purge(struct frame_queue *q)
 		queue_drop(q, f);
 }
 
-/* ---- buffers ---------------------------------------------------------------------------------------- */
+/* ---- buffers ---- */
 
 static bool buffer_alloc(struct wire_buffer *b, size_t size)
 {
@@ -120,9 +120,9 @@ static void buffer_iter(const struct wire_buffer *b, struct iov_iter *iter, unsi
 	iov_iter_advance(iter, from);
 }
 
-/* ---- a turn ----------------------------------------------------------------------------------------- */
+/* ---- work item ---- */
 
-static int pass_up(struct carrier *c, const u8 *data, size_t len)
+static int queue_for_holder(struct carrier *c, const u8 *data, size_t len)
 {
 	struct queued_frame *f = frame_alloc(len);
 
@@ -134,8 +134,8 @@ static int pass_up(struct carrier *c, const u8 *data, size_t len)
 	return 0;
 }
 
-/* Each whole frame in `rx` goes to its stream, or to the holder. */
-static int sort_frames(struct carrier *c)
+/* Dispatch each complete frame in `rx` to its stream or to the holder. */
+static int dispatch_frames(struct carrier *c)
 {
 	struct wire_buffer *rx = &c->rx;
 
@@ -149,7 +149,7 @@ static int sort_frames(struct carrier *c)
 		if (len > rx->len - rx->at)
 			break;
 		s = stream_find(c, frame_number(data));
-		if (!(s && offer_frame(s, data, len)) && pass_up(c, data, len))
+		if (!(s && offer_frame(s, data, len)) && queue_for_holder(c, data, len))
 			return -ENOMEM;
 		rx->at += len;
 	}
@@ -159,7 +159,7 @@ static int sort_frames(struct carrier *c)
 	return 0;
 }
 
-/* -ESHUTDOWN: the other node has closed it. */
+/* Returns -ESHUTDOWN if the other node has closed the connection. */
 static int read_wire(struct carrier *c)
 {
 	struct msghdr msg = {};
@@ -174,10 +174,10 @@ static int read_wire(struct carrier *c)
 	invalidate_kernel_vmap_range(c->rx.data + c->rx.len, n);
 	WRITE_ONCE(c->received, c->received + n);
 	c->rx.len += n;
-	return sort_frames(c);
+	return dispatch_frames(c);
 }
 
-/* One that is due again comes in the next turn. */
+/* Serve each ready stream once. A stream that becomes ready again is served in the next run. */
 static void serve_streams(struct carrier *c)
 {
 	struct stream *s;
@@ -195,7 +195,7 @@ static void serve_streams(struct carrier *c)
 	spin_unlock_irq(&c->due_lock);
 }
 
-/* The holder's frames come first: they may be older bytes of a stream that was attached since. */
+/* Send the holder's frames first, because they may contain older data of a stream that was attached later. */
 static void fill_tx(struct carrier *c)
 {
 	struct wire_buffer *tx = &c->tx;
@@ -237,14 +237,14 @@ static int write_wire(struct carrier *c)
 	return 0;
 }
 
-static void leave_wire(struct carrier *c, enum carrier_state state)
+static void release_wire(struct carrier *c, enum carrier_state state)
 {
 	watch_end(&c->wire);
 	c->state = state;
 	wake_up_interruptible_all(&c->wait);
 }
 
-static void carrier_turn(struct work_struct *work)
+static void carrier_work(struct work_struct *work)
 {
 	struct carrier *c = container_of(work, struct carrier, work);
 	__poll_t wanted = 0;
@@ -260,7 +260,7 @@ static void carrier_turn(struct work_struct *work)
 	}
 	if (err) {
 		c->error = err == -ESHUTDOWN ? 0 : err;
-		leave_wire(c, CARRIER_BROKEN);
+		release_wire(c, CARRIER_BROKEN);
 		return;
 	}
 	if (queue_has_room(&c->up))
@@ -280,7 +280,7 @@ static void wire_ready(struct watch *w)
 	carrier_kick(container_of(w, struct carrier, wire));
 }
 
-/* ---- the holder ------------------------------------------------------------------------------------- */
+/* ---- calls from the holder ---- */
 
 int carrier_attach(struct carrier *c, const struct ssi_carrier_stream *arg)
 {
@@ -290,7 +290,7 @@ int carrier_attach(struct carrier *c, const struct ssi_carrier_stream *arg)
 	lockdep_assert_held(&c->lock);
 	if (c->state != CARRIER_RUNS)
 		return -EPIPE;
-	s = stream_attach(c, arg); /* a turn follows, which also sees the room in `up` */
+	s = stream_attach(c, arg); /* schedules the work item, which also notices the space freed in `up` */
 	if (IS_ERR(s))
 		return PTR_ERR(s);
 	list_for_each_entry_safe(f, next, &c->up.frames, entry) if (frame_number(f->data) == s->number &&
@@ -308,13 +308,13 @@ int carrier_stop(struct carrier *c)
 		return -EBUSY;
 	if (has_unsent(c))
 		return -EAGAIN;
-	if (c->rx.len && pass_up(c, c->rx.data, c->rx.len))
+	if (c->rx.len && queue_for_holder(c, c->rx.data, c->rx.len))
 		return -ENOMEM;
-	leave_wire(c, CARRIER_STOPPED);
+	release_wire(c, CARRIER_STOPPED);
 	return 0;
 }
 
-/* Its length, or -errno. */
+/* Queue one frame from user space. Returns its length or -errno. */
 static ssize_t send_frame(struct carrier *c, const u8 __user *from, size_t most)
 {
 	struct ssi_carrier_frame head;
@@ -394,9 +394,9 @@ __poll_t carrier_events(const struct carrier *c)
 	return events;
 }
 
-/* ---- life ------------------------------------------------------------------------------------------- */
+/* ---- creation and destruction ---- */
 
-/* A socket never loses kTLS again. */
+/* Check that the socket has kTLS in both directions. One check suffices, because kTLS cannot be disabled. */
 static int check_wire(struct file *file)
 {
 	struct socket *sock = sock_from_file(file);
@@ -431,7 +431,7 @@ static struct carrier *carrier_alloc(void)
 
 	if (!c)
 		return NULL;
-	INIT_WORK(&c->work, carrier_turn);
+	INIT_WORK(&c->work, carrier_work);
 	init_waitqueue_head(&c->wait);
 	spin_lock_init(&c->due_lock);
 	mutex_init(&c->lock);
@@ -446,7 +446,7 @@ static struct carrier *carrier_alloc(void)
 	return NULL;
 }
 
-static int take_begun(struct carrier *c, const struct ssi_carrier_create *arg)
+static int copy_partial_frame(struct carrier *c, const struct ssi_carrier_create *arg)
 {
 	if (arg->begun_len > FRAME_MAX)
 		return -EINVAL;
@@ -456,7 +456,7 @@ static int take_begun(struct carrier *c, const struct ssi_carrier_create *arg)
 	return c->rx.len >= FRAME_HEAD && frame_len(c->rx.data) <= c->rx.len ? -EINVAL : 0;
 }
 
-static struct carrier *carrier_on(struct file *wire, const struct ssi_carrier_create *arg)
+static struct carrier *carrier_create_on_socket(struct file *wire, const struct ssi_carrier_create *arg)
 {
 	struct carrier *c;
 	int err = check_wire(wire);
@@ -466,7 +466,7 @@ static struct carrier *carrier_on(struct file *wire, const struct ssi_carrier_cr
 	c = carrier_alloc();
 	if (!c)
 		return ERR_PTR(-ENOMEM);
-	err = take_begun(c, arg) ?: owner_init(&c->owner, arg->name);
+	err = copy_partial_frame(c, arg) ?: owner_init(&c->owner, arg->name);
 	if (err) {
 		carrier_free(c);
 		return ERR_PTR(err);
@@ -489,7 +489,7 @@ struct carrier *carrier_create(const struct ssi_carrier_create *arg)
 	wire = fget(arg->wire);
 	if (!wire)
 		return ERR_PTR(-EBADF);
-	c = carrier_on(wire, arg);
+	c = carrier_create_on_socket(wire, arg);
 	fput(wire);
 	return c;
 }
@@ -503,10 +503,10 @@ void carrier_destroy(struct carrier *c)
 	scoped_guard(mutex, &carriers_lock) list_del(&c->entry);
 	scoped_guard(mutex, &c->lock)
 	{
-		leave_wire(c, CARRIER_STOPPED);
+		release_wire(c, CARRIER_STOPPED);
 		hash_for_each_safe(c->streams, bucket, next, s, by_number) stream_free(s);
 	}
-	cancel_work_sync(&c->work); /* nothing is watched that could queue it again */
+	cancel_work_sync(&c->work); /* no watch is left that could requeue the work */
 	owner_release(&c->owner);
 	carrier_free(c);
 }
@@ -528,7 +528,7 @@ void carriers_show(struct seq_file *seq, const struct net *net)
 
 int __init carriers_init(void)
 {
-	/* Unbound: a program and the encryption of what it writes run side by side. */
+	/* Use an unbound workqueue, so that a program and the encryption of its data can run in parallel. */
 	carrier_wq = alloc_workqueue("ssi_carrier", WQ_UNBOUND | WQ_SYSFS, 0);
 	return carrier_wq ? 0 : -ENOMEM;
 }

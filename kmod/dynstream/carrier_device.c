@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See carrier_device.h. */
+/* File operations and ioctls of /dev/ssi-carrier, and the list in /proc/net. */
 #include <linux/miscdevice.h>
 #include <linux/module.h>
 #include <linux/proc_fs.h>
@@ -16,9 +16,13 @@
 
 static bool carry = true;
 module_param(carry, bool, 0644);
-MODULE_PARM_DESC(carry, "Carry streams to other nodes; N: their holders take them back (default Y)");
+MODULE_PARM_DESC(carry,
+		 "Relay streams to other nodes in the kernel; N returns them to user space (default Y)");
 
-/* An open file becomes one of the two, once: set under `lock` with a release, read with an acquire. */
+/*
+ * An open file becomes either a carrier or a filter, once. The pointer is set under `lock` with a
+ * store-release and read with a load-acquire.
+ */
 struct device_file {
 	struct mutex lock;
 	struct carrier *carrier;
@@ -33,7 +37,8 @@ static struct carrier *carrier_of(const struct file *file)
 }
 
 /*
- * Takes the carrier's lock, when one of the events is there or the file does not wait. 0, or -errno without the lock.
+ * Wait for one of the events, unless the file is non-blocking. Returns 0 with the carrier's lock held, or
+ * -errno without the lock.
  */
 static int lock_when(const struct file *file, struct carrier *c, __poll_t events)
 {
@@ -54,7 +59,7 @@ static int lock_when(const struct file *file, struct carrier *c, __poll_t events
 	return err ? -ERESTARTSYS : 0;
 }
 
-/* ---- send, receive, wait ---------------------------------------------------------------------------- */
+/* ---- send, receive, wait ---- */
 
 static ssize_t device_write(struct file *file, const char __user *from, size_t len, loff_t *pos)
 {
@@ -106,7 +111,7 @@ static int ioctl_wait(const struct file *file, struct carrier *c, void __user *u
 	return err ?: copy_to_user(user, &arg, sizeof(arg)) ? -EFAULT : 0;
 }
 
-/* ---- streams: the carrier is locked ----------------------------------------------------------------- */
+/* ---- stream ioctls, called with the carrier locked ---- */
 
 static int ioctl_attach(struct carrier *c, const void __user *user)
 {
@@ -191,7 +196,7 @@ static int ioctl_carrier(struct carrier *c, unsigned int cmd, void __user *user)
 	}
 }
 
-/* ---- what a file becomes ---------------------------------------------------------------------------- */
+/* ---- creating a carrier or a filter ---- */
 
 static int ioctl_create(struct device_file *d, const void __user *user)
 {
@@ -300,7 +305,7 @@ static struct miscdevice device = {
 	.mode = 0600,
 };
 
-/* ---- who keeps the module --------------------------------------------------------------------------- */
+/* ---- /proc list of the module's users ---- */
 
 static int proc_show(struct seq_file *seq, void *unused)
 {

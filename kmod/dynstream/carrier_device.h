@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The device whose files are carriers and filters, and their list in /proc/net; see ssi/carrier.h. */
+/*
+ * The character device whose open files are carriers or filters, and their list in /proc/net. See
+ * ssi/carrier.h.
+ */
 #ifndef DYNSTREAM_CARRIER_DEVICE_H
 #define DYNSTREAM_CARRIER_DEVICE_H
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See carrier_end.h. */
+/* Non-blocking reads and writes on the UNIX socket or pipe of a stream. */
 #include <linux/fs.h>
 #include <linux/fsnotify.h>
 #include <linux/net.h>
@@ -25,7 +25,10 @@ int end_kind_of(struct file *end, unsigned int flags)
 	return sock->type == SOCK_SEQPACKET ? END_MESSAGES : -EOPNOTSUPP;
 }
 
-/* MSG_PEEK would move SO_PEEK_OFF, and could not tell an empty message from the end of file. */
+/*
+ * Inspect the queue directly. MSG_PEEK would advance SO_PEEK_OFF and could not distinguish an empty message
+ * from EOF.
+ */
 ssize_t end_next_message(struct file *end)
 {
 	struct sk_buff_head *queue = &sock_from_file(end)->sk->sk_receive_queue;
@@ -50,7 +53,7 @@ static ssize_t pipe_io(struct file *end, unsigned int direction, struct span *sp
 	iov_iter_kvec(&iter, direction, span->part, ARRAY_SIZE(span->part), span->len);
 	if (direction == ITER_DEST)
 		return vfs_iocb_iter_read(end, &iocb, &iter);
-	/* vfs_iocb_iter_write() would wait for a frozen file system, which write() to a named pipe does not. */
+	/* vfs_iocb_iter_write() would block on a frozen file system, unlike write() on a named pipe. */
 	n = end->f_op->write_iter(&iocb, &iter);
 	if (n > 0)
 		fsnotify_modify(end);
@@ -69,7 +72,7 @@ ssize_t end_read(struct file *end, struct span *to)
 	return n >= 0 && msg.msg_flags & MSG_CTRUNC ? -EXDEV : n;
 }
 
-/* Without credentials of its own a message would be from the worker, who is root. */
+/* Pass explicit credentials. Otherwise the message would carry those of the kernel worker, which is root. */
 ssize_t end_write(struct file *end, struct span *from, pid_t sender)
 {
 	struct socket *sock = sock_from_file(end);

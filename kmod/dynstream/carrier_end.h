@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The end of a stream: a UNIX socket or a pipe, read and written without waiting for its peer. All may sleep. */
+/*
+ * Non-blocking I/O on the local end of a stream, which is a UNIX socket or a pipe. These functions never
+ * wait for the peer, but may sleep.
+ */
 #ifndef DYNSTREAM_CARRIER_END_H
 #define DYNSTREAM_CARRIER_END_H
 
@@ -10,13 +13,22 @@ struct span;
 
 enum end_kind { END_BYTES, END_MESSAGES, END_PIPE };
 
-/* flags: SSI_CARRIER_READS, _WRITES. Its kind, or -EBADF, -EOPNOTSUPP. */
+/*
+ * Returns an enum end_kind, -EBADF or -EOPNOTSUPP. `flags` contains SSI_CARRIER_READS and
+ * SSI_CARRIER_WRITES.
+ */
 int end_kind_of(struct file *end, unsigned int flags);
-/* END_MESSAGES: the length of the next one, or -EAGAIN. */
+/* For END_MESSAGES: return the length of the next message, or -EAGAIN. */
 ssize_t end_next_message(struct file *end);
-/* Bytes or -errno; 0: the end of file, or an empty message. -EXDEV: they came with control data, and all is dropped. */
+/*
+ * Returns the byte count or -errno, and 0 for EOF or an empty message. -EXDEV means that the data came with
+ * control data and both were discarded.
+ */
 ssize_t end_read(struct file *end, struct span *to);
-/* Bytes or -errno. sender: the process that a reader is told who asks, in the first pid namespace. */
+/*
+ * Returns the byte count or -errno. `sender` is the PID, in the initial namespace, that the reader sees in
+ * SCM_CREDENTIALS.
+ */
 ssize_t end_write(struct file *end, struct span *from, pid_t sender);
 
 #endif

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See carrier_filter.h. */
+/* Count, checksum and mirror the data of relayed streams. */
 #include <linux/crc32.h>
 #include <linux/file.h>
 #include <linux/fs.h>
@@ -13,7 +13,7 @@
 
 struct filter_direction {
 	struct ssi_carrier_seen seen;
-	u64 next; /* the number of the byte behind the last that was seen */
+	u64 next; /* stream offset just after the last observed byte */
 	struct file *mirror;
 	loff_t at;
 };
@@ -23,13 +23,13 @@ struct carrier_filter {
 	struct carrier_owner owner;
 	u64 number, mirror_max;
 	bool checksum;
-	struct mutex lock; /* of `ways`; inside of filters_lock */
+	struct mutex lock; /* protects `ways`; nests inside filters_lock */
 	struct filter_direction ways[FILTER_WAYS];
 };
 
-static LIST_HEAD(filters);	    /* changed under both locks, read under either */
-static DECLARE_RWSEM(filters_lock); /* inside of a carrier's lock */
-static DEFINE_MUTEX(shown_lock);    /* innermost, for /proc: see carrier.h */
+static LIST_HEAD(filters);	    /* modified under both locks below, read under either */
+static DECLARE_RWSEM(filters_lock); /* nests inside a carrier's lock */
+static DEFINE_MUTEX(shown_lock);    /* innermost lock, for /proc; see carrier.h */
 
 static int mirror_open(struct filter_direction *d, int fd)
 {
@@ -38,7 +38,7 @@ static int mirror_open(struct filter_direction *d, int fd)
 	d->mirror = fget(fd);
 	if (!d->mirror || !(d->mirror->f_mode & FMODE_WRITE))
 		return -EBADF;
-	/* kernel_write() takes no file that has the old write(), as those of /proc do. */
+	/* kernel_write() rejects files that have a ->write() method, such as those in /proc. */
 	if (!S_ISREG(file_inode(d->mirror)->i_mode) || !d->mirror->f_op->write_iter ||
 	    d->mirror->f_op->write || d->mirror->f_flags & O_DIRECT)
 		return -EOPNOTSUPP;
@@ -100,7 +100,7 @@ void filter_result(struct carrier_filter *f, struct ssi_carrier_result *result)
 	result->in = f->ways[FILTER_IN].seen;
 }
 
-/* 0, or the errno that ends the mirror. */
+/* Returns 0, or the positive errno that stops the mirror. */
 static int mirror_write(struct filter_direction *d, const u8 *data, size_t len, u64 room)
 {
 	size_t left = min_t(u64, len, room);
@@ -116,8 +116,8 @@ static int mirror_write(struct filter_direction *d, const u8 *data, size_t len, 
 	return len > room ? EFBIG : 0;
 }
 
-static void filter_see(struct carrier_filter *f, struct filter_direction *d, u64 first,
-		       const struct span *bytes)
+static void filter_observe(struct carrier_filter *f, struct filter_direction *d, u64 first,
+			   const struct span *bytes)
 {
 	struct ssi_carrier_seen *seen = &d->seen;
 	const struct kvec *part;
@@ -143,13 +143,13 @@ void filters_see(const struct carrier_owner *carrier, u64 number, enum filter_wa
 {
 	struct carrier_filter *f;
 
-	if (list_empty(&filters)) /* one that comes just now begins with the next bytes */
+	if (list_empty(&filters)) /* lockless; a filter added concurrently starts with the next bytes */
 		return;
 	guard(rwsem_read)(&filters_lock);
 	list_for_each_entry(f, &filters, entry) if (f->number == number &&
 						    net_eq(f->owner.net, carrier->net) &&
 						    !strcmp(f->owner.name, carrier->name))
-		filter_see(f, &f->ways[way], first, bytes);
+		filter_observe(f, &f->ways[way], first, bytes);
 }
 
 void filters_show(struct seq_file *seq, const struct net *net)

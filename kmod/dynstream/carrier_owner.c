@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See carrier_owner.h. */
+/* Record and print the process that owns a carrier or filter. */
 #include <linux/ctype.h>
 #include <linux/nsproxy.h>
 #include <linux/pid.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Who has made a carrier or a filter, and so keeps the module. Constant. */
+/* The process that created a carrier or filter and thus pins the module. The record is immutable. */
 #ifndef DYNSTREAM_CARRIER_OWNER_H
 #define DYNSTREAM_CARRIER_OWNER_H
 
@@ -16,10 +16,10 @@ struct carrier_owner {
 	char name[SSI_CARRIER_NAME];
 };
 
-/* It is the caller. name: as user space gave it. 0 or -EINVAL. */
+/* Record the current task as the owner. `name` is unvalidated user input. Returns 0 or -EINVAL. */
 int owner_init(struct carrier_owner *o, const char name[SSI_CARRIER_NAME]);
 void owner_release(struct carrier_owner *o);
-/* The beginning of its line in /proc. */
+/* Print the start of the owner's line in /proc. */
 void owner_show(struct seq_file *seq, const char *what, const struct carrier_owner *o);
 
 #endif

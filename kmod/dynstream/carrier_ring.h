@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The bytes of one direction of a stream that are kept, found by their numbers. The caller locks, and keeps within the window. */
+/*
+ * Ring buffer for one direction of a stream, addressed by stream offset. The caller provides locking and
+ * must stay within the window.
+ */
 #ifndef DYNSTREAM_CARRIER_RING_H
 #define DYNSTREAM_CARRIER_RING_H
 
@@ -8,12 +11,12 @@
 #include <ssi/carrier.h>
 
 struct ring {
-	u8 *data; /* a window; NULL: this direction does not flow */
-	u64 base; /* the number of the first byte */
+	u8 *data; /* one window in size; NULL if this direction is not relayed */
+	u64 base; /* stream offset of the first byte */
 	u32 len;
 };
 
-/* A run of bytes, which may wrap. */
+/* A byte range of the ring, in two parts if it wraps around. */
 struct span {
 	struct kvec part[2];
 	size_t len;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See carrier_stream.h. */
+/* Buffering, acknowledgement and halting of the streams attached to a carrier. */
 #include <linux/file.h>
 #include <linux/slab.h>
 #include <linux/uaccess.h>
@@ -10,18 +10,21 @@
 #include "carrier_stream.h"
 
 #define MESSAGE_HEAD sizeof(__be32)
-/* There is room for such a one in the end, though the other side keeps silent about the last bytes. */
-#define MESSAGE_MAX	(SSI_CARRIER_WINDOW - SSI_CARRIER_TELL - MESSAGE_HEAD)
-#define MESSAGES_A_TURN 64
-#define READ_MAX	(64 << 10) /* in one turn: the other node works on that while more is read */
-#define END_TROUBLE	(EPOLLHUP | EPOLLERR | EPOLLPRI)
+/*
+ * A message of this size eventually fits into the window, even if the other node delays its last
+ * acknowledgement.
+ */
+#define MESSAGE_MAX	 (SSI_CARRIER_WINDOW - SSI_CARRIER_TELL - MESSAGE_HEAD)
+#define MESSAGES_PER_RUN 64
+#define READ_MAX	 (64 << 10) /* per run, so that the other node can process data while more is read */
+#define END_EXCEPTIONS	 (EPOLLHUP | EPOLLERR | EPOLLPRI)
 
 static bool has_halted(const struct stream *s)
 {
 	return s->state != SSI_CARRIER_FLOWS && s->state != SSI_CARRIER_SUSPENDED;
 }
 
-/* ---- its end ---------------------------------------------------------------------------------------- */
+/* ---- local end ---- */
 
 static void make_due(struct stream *s)
 {
@@ -41,8 +44,11 @@ static void end_ready(struct watch *w)
 	carrier_kick(s->carrier);
 }
 
-/* Its kind, or -errno. kind: that it must have, or -1. */
-static int take_end(struct stream *s, int fd, int kind)
+/*
+ * Use `fd` as the stream's end. `kind` is the required enum end_kind, or -1 for any. Returns the actual
+ * kind or -errno.
+ */
+static int attach_end(struct stream *s, int fd, int kind)
 {
 	struct file *file = fget(fd);
 	int is = file ? end_kind_of(file, s->flags) : -EBADF;
@@ -75,7 +81,7 @@ static void stream_halt(struct stream *s, enum ssi_carrier_state why)
 	wake_up_interruptible_poll(&s->carrier->wait, EPOLLPRI);
 }
 
-/* ---- life ------------------------------------------------------------------------------------------- */
+/* ---- attach, query, suspend ---- */
 
 static int ring_fill(struct ring *r, const struct ssi_carrier_flow *flow, bool flows)
 {
@@ -139,7 +145,7 @@ struct stream *stream_attach(struct carrier *c, const struct ssi_carrier_stream 
 	s->told = arg->in.mark;
 	err = ring_fill(&s->out, &arg->out, s->flags & SSI_CARRIER_READS);
 	err = err ?: ring_fill(&s->in, &arg->in, s->flags & SSI_CARRIER_WRITES);
-	err = err ?: take_end(s, arg->end, -1);
+	err = err ?: attach_end(s, arg->end, -1);
 	if (err < 0) {
 		release(s);
 		return ERR_PTR(err);
@@ -199,12 +205,12 @@ int stream_wake(struct stream *s, const struct ssi_carrier_handle *arg)
 {
 	if (s->state != SSI_CARRIER_SUSPENDED || s->handle != arg->handle)
 		return -ESTALE;
-	return min(take_end(s, arg->end, s->kind), 0);
+	return min(attach_end(s, arg->end, s->kind), 0);
 }
 
-/* ---- from the wire to the end ----------------------------------------------------------------------- */
+/* ---- receiving: from the connection to the local end ---- */
 
-static bool take_data(struct stream *s, const void *payload, size_t len)
+static bool receive_data(struct stream *s, const void *payload, size_t len)
 {
 	if (!s->in.data || len > ring_room(&s->in))
 		return false;
@@ -212,7 +218,7 @@ static bool take_data(struct stream *s, const void *payload, size_t len)
 	return true;
 }
 
-static bool take_taken(struct stream *s, const void *payload, size_t len)
+static bool receive_ack(struct stream *s, const void *payload, size_t len)
 {
 	u64 upto;
 
@@ -229,8 +235,8 @@ bool stream_take(struct stream *s, u8 kind, const void *payload, size_t len)
 {
 	if (has_halted(s))
 		return false;
-	if (!(kind == SSI_CARRIER_DATA ? take_data(s, payload, len)
-				       : kind == SSI_CARRIER_TAKEN && take_taken(s, payload, len))) {
+	if (!(kind == SSI_CARRIER_DATA ? receive_data(s, payload, len)
+				       : kind == SSI_CARRIER_TAKEN && receive_ack(s, payload, len))) {
 		stream_halt(s, SSI_CARRIER_HALT_FRAME);
 		return false;
 	}
@@ -239,7 +245,10 @@ bool stream_take(struct stream *s, u8 kind, const void *payload, size_t len)
 	return true;
 }
 
-/* How much of `in` can go to the end by one call: of a message all, with its head, or nothing. */
+/*
+ * Return how many bytes of `in` one call can write to the end. For messages this is one complete message
+ * with its header, or 0.
+ */
 static u32 writable(const struct stream *s)
 {
 	__be32 head;
@@ -252,15 +261,14 @@ static u32 writable(const struct stream *s)
 	return be32_to_cpu(head) <= s->in.len - MESSAGE_HEAD ? MESSAGE_HEAD + be32_to_cpu(head) : 0;
 }
 
-static void show_filters(const struct stream *s, enum filter_way way, const struct ring *r, u64 first,
-			 u32 len)
+static void run_filters(const struct stream *s, enum filter_way way, const struct ring *r, u64 first, u32 len)
 {
 	struct span bytes = ring_span(r, first, len);
 
 	filters_see(&s->carrier->owner, s->number, way, first, &bytes);
 }
 
-/* 0, also when the end is full, or -errno. */
+/* Returns 0, even if the end is full, or -errno. */
 static int write_end(struct stream *s)
 {
 	u32 head = s->kind == END_MESSAGES ? MESSAGE_HEAD : 0, len;
@@ -271,7 +279,7 @@ static int write_end(struct stream *s)
 
 		if (n < 0)
 			return n == -EAGAIN ? 0 : n;
-		show_filters(s, FILTER_IN, &s->in, s->in.base, head + n);
+		run_filters(s, FILTER_IN, &s->in, s->in.base, head + n);
 		ring_drop(&s->in, head + n);
 		if (head + n < len)
 			break;
@@ -279,9 +287,12 @@ static int write_end(struct stream *s)
 	return 0;
 }
 
-/* ---- from the end to the wire ----------------------------------------------------------------------- */
+/* ---- sending: from the local end to the connection ---- */
 
-/* These two: 0, -ENOBUFS: more waits than there is room for, or -errno. */
+/*
+ * This function and the next return 0, -ENOBUFS if the window has no space for the pending data, or another
+ * -errno.
+ */
 static int read_bytes(struct stream *s)
 {
 	struct span to = ring_span(&s->out, ring_next(&s->out), min_t(u32, ring_room(&s->out), READ_MAX));
@@ -289,7 +300,7 @@ static int read_bytes(struct stream *s)
 
 	if (n <= 0)
 		return n == -EAGAIN ? 0 : n ?: -ENODATA;
-	show_filters(s, FILTER_OUT, &s->out, ring_next(&s->out), n);
+	run_filters(s, FILTER_OUT, &s->out, ring_next(&s->out), n);
 	s->out.len += n;
 	return 0;
 }
@@ -298,13 +309,13 @@ static int read_messages(struct stream *s)
 {
 	int i;
 
-	for (i = 0; i < MESSAGES_A_TURN; i++) {
+	for (i = 0; i < MESSAGES_PER_RUN; i++) {
 		ssize_t len = end_next_message(s->end.file);
 		u64 first = ring_next(&s->out);
 		struct span to;
 		__be32 head;
 
-		if (len < 0) /* it was readable without a message: the end of file */
+		if (len < 0) /* readable without a message means EOF */
 			return i ? 0 : -ENODATA;
 		if (len > MESSAGE_MAX)
 			return -EMSGSIZE;
@@ -317,13 +328,16 @@ static int read_messages(struct stream *s)
 		head = cpu_to_be32(len);
 		ring_add(&s->out, &head, sizeof(head));
 		s->out.len += len;
-		show_filters(s, FILTER_OUT, &s->out, first, MESSAGE_HEAD + len);
+		run_filters(s, FILTER_OUT, &s->out, first, MESSAGE_HEAD + len);
 	}
 	return 0;
 }
 
-/* A TAKEN of its own would double the packets of request and answer. But the rest of a message may wait for one. */
-static bool must_tell(const struct stream *s)
+/*
+ * Return true if a TAKEN frame must be sent now. It is normally delayed, because a separate one would
+ * double the packets of a request and reply. However, the rest of a partial message may be waiting for it.
+ */
+static bool must_ack(const struct stream *s)
 {
 	u64 untold = s->in.base - s->told;
 
@@ -332,8 +346,8 @@ static bool must_tell(const struct stream *s)
 
 void stream_serve(struct stream *s)
 {
-	__poll_t ready = watch_poll(&s->end), wanted = END_TROUBLE;
-	int err = ready & END_TROUBLE ? -EPIPE : write_end(s);
+	__poll_t ready = watch_poll(&s->end), wanted = END_EXCEPTIONS;
+	int err = ready & END_EXCEPTIONS ? -EPIPE : write_end(s);
 
 	lockdep_assert_held(&s->carrier->lock);
 	if (!err && s->out.data && ready & EPOLLIN)
@@ -342,16 +356,16 @@ void stream_serve(struct stream *s)
 		stream_halt(s, err == -EXDEV ? SSI_CARRIER_HALT_CONTROL : SSI_CARRIER_HALT_END);
 		return;
 	}
-	if (list_empty(&s->queue) && (s->sent != ring_next(&s->out) || must_tell(s)))
+	if (list_empty(&s->queue) && (s->sent != ring_next(&s->out) || must_ack(s)))
 		list_add_tail(&s->queue, &s->carrier->speaking);
-	if (s->out.data && !err) /* else a TAKEN makes it due */
+	if (s->out.data && !err) /* if the window is full, the next TAKEN reschedules the stream */
 		wanted |= EPOLLIN;
 	if (writable(s))
 		wanted |= EPOLLOUT;
 	watch_for(&s->end, wanted);
 }
 
-/* Returns where its payload goes. */
+/* Write a frame header and return the address of the payload. */
 static u8 *put_head(const struct stream *s, u8 *to, u8 kind, size_t len)
 {
 	struct ssi_carrier_frame *head = (struct ssi_carrier_frame *)to;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See carrier_watch.h. */
+/* Readiness callbacks for sockets and pipes, built on their wait queues. */
 #include <linux/file.h>
 #include <linux/fs.h>
 
@@ -16,7 +16,7 @@ static int woken(wait_queue_entry_t *entry, unsigned int mode, int sync, void *k
 	struct watch *w = entry->private;
 	__poll_t events = READ_ONCE(w->events);
 
-	/* A change of state has no key. */
+	/* Wakeups for socket state changes have no key. */
 	if (key ? key_to_poll(key) & events : events)
 		w->ready(w);
 	return 0;
@@ -60,7 +60,10 @@ void watch_end(struct watch *w)
 void watch_for(struct watch *w, __poll_t events)
 {
 	WRITE_ONCE(w->events, events);
-	/* Either woken() sees the events or the poll sees the file's state: pairs with the barrier of who wakes. */
+	/*
+	 * Pairs with the waker's barrier: either woken() sees the new events or the poll sees the file's
+	 * new state.
+	 */
 	smp_mb();
 	if (watch_poll(w) & events)
 		w->ready(w);

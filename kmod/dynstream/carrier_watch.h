@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Tells when a socket or a pipe is ready, as level-triggered epoll does. The owner serializes all calls. */
+/*
+ * Level-triggered readiness notification for a socket or pipe, similar to epoll. The owner must serialize
+ * all calls.
+ */
 #ifndef DYNSTREAM_CARRIER_WATCH_H
 #define DYNSTREAM_CARRIER_WATCH_H
 
@@ -9,9 +12,9 @@
 #define WATCH_QUEUES 2 /* a pipe has one for each direction */
 
 struct watch {
-	struct file *file; /* a reference; NULL: nothing is watched */
-	__poll_t events;   /* read without a lock by who wakes */
-	/* In any context, with the lock of a wait queue held; also when nothing is ready. */
+	struct file *file; /* a reference is held; NULL if nothing is watched */
+	__poll_t events;   /* read locklessly by the wakeup callback */
+	/* Called in any context, with a wait queue lock held. Spurious calls are possible. */
 	void (*ready)(struct watch *w);
 	struct {
 		wait_queue_head_t *head;
@@ -19,11 +22,11 @@ struct watch {
 	} queues[WATCH_QUEUES];
 };
 
-/* Takes a reference. The wait queues of `file` must live as long as it does. */
+/* Takes a reference to `file`. The file's wait queues must live as long as the file. */
 void watch_begin(struct watch *w, struct file *file, void (*ready)(struct watch *w));
-/* When it returns `ready` does not run, and will not. Also for one that watches nothing. */
+/* On return, `ready` is not running and will not be called again. Safe to call on an inactive watch. */
 void watch_end(struct watch *w);
-/* From now on these events are told; at once, if one is there. */
+/* Set the events to report. `ready` is called immediately if one of them is already pending. */
 void watch_for(struct watch *w, __poll_t events);
 
 static inline __poll_t watch_poll(const struct watch *w)

@@ -26,7 +26,10 @@ void end_offer(struct sock *sk, u32 window)
 		tp->pred_flags = 0;
 }
 
-/* Never more than the largest that TCP has heard of itself (max_window): nobody restores a connection that has more. */
+/*
+ * Cap the window at max_window, the largest that TCP itself has seen, because a connection with a larger
+ * one cannot be restored.
+ */
 void ends_tell_window(const struct sock *from, struct sock *to)
 {
 	struct tcp_sock *tp = tcp_sk(to);

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The two sockets of a pair: their locks, their state and their windows.
+ * Locking, state checks and window handling for the two sockets of a bypassed connection.
  *
- * Nobody owns a socket here (lock_sock()), so nobody sleeps or waits for one who does.  A socket is changed under its spinlock while
- * nobody owns it, as by a segment that comes in; else the call is TCP's.  The second spinlock is only ever tried.
+ * The bypass never takes socket ownership (lock_sock()), so it never sleeps or waits for an owner. Like
+ * softirq input, it modifies a socket under its spinlock, and only while the socket is not owned; otherwise
+ * the call falls back to TCP. The second spinlock is only taken with trylock.
  */
 #ifndef DYNSTREAM_ENDS_H
 #define DYNSTREAM_ENDS_H
@@ -11,7 +12,7 @@
 #include <net/tcp.h>
 #include <net/transp_v6.h>
 
-/* Bottom halves are off. */
+/* Lock both sockets. Bottom halves must be disabled. */
 static inline void ends_lock(struct sock *a, struct sock *b)
 {
 	bh_lock_sock(a);
@@ -22,7 +23,10 @@ static inline void ends_lock(struct sock *a, struct sock *b)
 	}
 }
 
-/* No TLS, sockmap, user in the kernel, filter or timestamps: what a program turns on holds for its very next call, so this is asked at each. */
+/*
+ * Return true if the socket has no TLS, sockmap, in-kernel user, filter or timestamping. This is checked on
+ * every call, because such options must take effect immediately.
+ */
 static inline bool end_is_bare(const struct sock *sk)
 {
 	const struct proto *prot = READ_ONCE(sk->sk_prot);
@@ -32,7 +36,10 @@ static inline bool end_is_bare(const struct sock *sk)
 	       !READ_ONCE(sk->sk_tsflags) && !sock_flag(sk, SOCK_RCVTSTAMP);
 }
 
-/* Established both ways, without an error or urgent data, and nobody is at work on it. */
+/*
+ * Return true if the socket is established in both directions, is not owned, and has no error or urgent
+ * data.
+ */
 static inline bool end_is_open(const struct sock *sk)
 {
 	const struct tcp_sock *tp = tcp_sk(sk);
@@ -41,14 +48,17 @@ static inline bool end_is_open(const struct sock *sk)
 	       !sk->sk_shutdown && !tp->urg_data && !tp->repair;
 }
 
-/* They are each other's still, and each has got all that the other has written. */
+/*
+ * Return true if the sockets are still connected to each other and each has received everything that the
+ * other has written.
+ */
 static inline bool ends_are_level(const struct sock *a, const struct sock *b)
 {
 	return tcp_sk(a)->write_seq == tcp_sk(b)->rcv_nxt && tcp_sk(b)->write_seq == tcp_sk(a)->rcv_nxt &&
 	       a->sk_dport == inet_sk(b)->inet_sport;
 }
 
-/* It knows that all has arrived. */
+/* Return true if all data written to the socket has been acknowledged. */
 static inline bool end_is_acked(const struct sock *sk)
 {
 	const struct tcp_sock *tp = tcp_sk(sk);
@@ -56,23 +66,29 @@ static inline bool end_is_acked(const struct sock *sk)
 	return tp->snd_una == tp->write_seq && inet_csk(sk)->icsk_ca_state == TCP_CA_Open;
 }
 
-/* Neither has anything to send, or to send again. */
+/* Return true if neither socket has anything to send or retransmit. */
 static inline bool ends_are_quiet(const struct sock *a, const struct sock *b)
 {
 	return end_is_open(a) && end_is_open(b) && ends_are_level(a, b) && end_is_acked(a) && end_is_acked(b);
 }
 
-/* Little waits to be read: a window need not close, and a writer that waits for room has it. */
+/*
+ * Return true if the receive buffer is at most a quarter full. The window then need not shrink, and a
+ * blocked writer can continue.
+ */
 static inline bool end_has_little(const struct sock *sk)
 {
 	return atomic_read(&sk->sk_rmem_alloc) <= READ_ONCE(sk->sk_rcvbuf) >> 2;
 }
 
-/* What TCP would offer: see __tcp_select_window(). */
+/* Return the receive window that TCP would advertise; see __tcp_select_window(). */
 u32 end_free_window(const struct sock *sk);
-/* The window of `sk` begins at what comes next, and is that large. Its spinlock is held. */
+/* Set the receive window of `sk` to `window` bytes from rcv_nxt. The socket's spinlock must be held. */
 void end_offer(struct sock *sk, u32 window);
-/* `to` hears of the window of `from`, as from a segment. Both are locked and quiet. */
+/*
+ * Update the send window of `to` as if it had received a segment from `from`. Both sockets must be locked
+ * and satisfy ends_are_quiet().
+ */
 void ends_tell_window(const struct sock *from, struct sock *to);
 
 #endif

@@ -14,9 +14,9 @@ struct counts {
 };
 
 struct groups {
-	struct mutex lock;    /* of who changes them */
-	struct xarray named;  /* id: struct group */
-	unsigned long depths; /* a bit for each level that one is at */
+	struct mutex lock;    /* serializes updates */
+	struct xarray named;  /* maps a cgroup ID to its struct group */
+	unsigned long depths; /* bitmap of the hierarchy levels that have a registered cgroup */
 	struct counts __percpu *counts;
 };
 
@@ -27,7 +27,10 @@ static struct groups *groups_of(const struct net *net)
 	return net_generic(net, groups_net_id);
 }
 
-/* Not by its id: whoever asks may be in a cgroup namespace that does not have it. */
+/*
+ * Do not test this by looking up the ID, because the cgroup may be invisible in the caller's cgroup
+ * namespace.
+ */
 static bool is_gone(const struct cgroup *cgrp)
 {
 	return !(cgrp->self.flags & CSS_ONLINE);
@@ -41,7 +44,7 @@ static void free_group(struct group *group)
 	kfree_rcu(group, rcu);
 }
 
-static void forget_gone(struct groups *g)
+static void prune_deleted(struct groups *g)
 {
 	unsigned long id, depths = 0;
 	struct group *group;
@@ -89,7 +92,7 @@ int groups_add(struct net *net, u64 id, unsigned int spin_us)
 	before = xa_store(&g->named, id, group, GFP_KERNEL);
 	err = xa_err(before);
 	free_group(err ? group : before);
-	forget_gone(g);
+	prune_deleted(g);
 	mutex_unlock(&g->lock);
 	return err;
 }
@@ -100,7 +103,7 @@ void groups_remove(struct net *net, u64 id)
 
 	mutex_lock(&g->lock);
 	free_group(xa_erase(&g->named, id));
-	forget_gone(g);
+	prune_deleted(g);
 	mutex_unlock(&g->lock);
 }
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The control groups that user space has named, and what is counted, of each network namespace. */
+/* The cgroups registered for the TCP bypass, and the bypass counters, per network namespace. */
 #ifndef DYNSTREAM_GROUPS_H
 #define DYNSTREAM_GROUPS_H
 
@@ -12,15 +12,15 @@ struct sock;
 
 struct group {
 	struct cgroup *cgrp;  /* a reference is held */
-	unsigned int spin_us; /* see spin.h */
+	unsigned int spin_us; /* busy-poll time; see spin.h */
 	struct rcu_head rcu;
 };
 
-/* May sleep. -ENOENT: there is no such control group; -ENOMEM. */
+/* May sleep. Returns 0, -ENOENT if the cgroup does not exist, or -ENOMEM. */
 int groups_add(struct net *net, u64 id, unsigned int spin_us);
 /* May sleep. */
 void groups_remove(struct net *net, u64 id);
-/* The topmost named one that the socket was made in, or below; or NULL. Under RCU. */
+/* Return the topmost registered cgroup that contains the socket's cgroup, or NULL. Call under RCU. */
 const struct group *groups_find(struct sock *sk);
 
 void groups_count(struct net *net, enum ssi_dynstream_way way);

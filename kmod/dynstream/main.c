@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * dynstream: TCP between two programs of one machine, past the network stack (ssi/dynstream.h), and carriers of streams
- * between two machines (ssi/carrier.h).
+ * The dynstream module provides the TCP bypass between programs on one machine (ssi/dynstream.h) and relays
+ * streams between machines (ssi/carrier.h).
  */
 #include <linux/module.h>
 #include <linux/stringify.h>
@@ -24,7 +24,7 @@ static int __init dynstream_init(void)
 	err = carrier_device_init();
 	if (err)
 		goto undo_sockets;
-	/* Last: from here on sockets get our operations. */
+	/* Register netlink last, because from then on sockets can be given this module's proto_ops. */
 	err = dynstream_netlink_init();
 	if (err)
 		goto undo_carriers;
@@ -50,6 +50,6 @@ static void __exit dynstream_exit(void)
 module_init(dynstream_init);
 module_exit(dynstream_exit);
 
-MODULE_DESCRIPTION("netssi: local TCP past the network stack, and carriers of streams between nodes");
+MODULE_DESCRIPTION("netssi: local TCP bypass and stream relay between nodes");
 MODULE_LICENSE("GPL");
-MODULE_VERSION(__stringify(SSI_DYNSTREAM_VERSION)); /* of its protocol */
+MODULE_VERSION(__stringify(SSI_DYNSTREAM_VERSION)); /* netlink protocol version */

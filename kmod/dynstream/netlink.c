@@ -17,12 +17,12 @@ static const struct nla_policy empty_policy[SSI_DYNSTREAM_A_PAD + 1];
 
 static struct genl_family dynstream_family;
 
-/* 0: it is missing. */
+/* Return the cgroup ID of a request, or 0 if the attribute is missing. */
 static u64 group_of(struct genl_info *info)
 {
 	if (!GENL_REQ_ATTR_CHECK(info, SSI_DYNSTREAM_A_GROUP))
 		return nla_get_u64(info->attrs[SSI_DYNSTREAM_A_GROUP]);
-	GENL_SET_ERR_MSG(info, "GROUP is missing: the id of a control group");
+	GENL_SET_ERR_MSG(info, "the GROUP attribute (a cgroup ID) is missing");
 	return 0;
 }
 
@@ -36,7 +36,7 @@ static int cmd_add(struct sk_buff *skb, struct genl_info *info)
 		return -EINVAL;
 	err = groups_add(genl_info_net(info), id, spin ? nla_get_u32(spin) : 0);
 	if (err == -ENOENT)
-		GENL_SET_ERR_MSG(info, "there is no such control group");
+		GENL_SET_ERR_MSG(info, "no such cgroup");
 	if (!err)
 		recent_forget();
 	return err;

@@ -8,7 +8,7 @@
 #include "pair.h"
 #include "route.h"
 
-/* ---- what a socket may have ------------------------------------------------------------- */
+/* ---- socket features that prevent the bypass ---- */
 static bool has_keys(const struct tcp_sock *tp)
 {
 #ifdef CONFIG_TCP_MD5SIG
@@ -22,7 +22,10 @@ static bool has_keys(const struct tcp_sock *tp)
 	return false;
 }
 
-/* Programs that hear of a connection's end see nothing of its data. */
+/*
+ * Return true if BPF programs would see the socket's packets. sockops programs that only watch state
+ * changes see no data and are allowed.
+ */
 static bool has_programs(struct sock *sk)
 {
 #ifdef CONFIG_BPF
@@ -55,7 +58,7 @@ static bool has_policy(const struct sock *sk)
 #endif
 }
 
-/* Nothing that TCP does with segments of this socket is left undone when there are none. */
+/* Return true if the socket has no feature that depends on real segments being sent. */
 static bool is_simple(struct sock *sk)
 {
 	return end_is_bare(sk) && !READ_ONCE(sk->sk_bound_dev_if) &&
@@ -63,8 +66,8 @@ static bool is_simple(struct sock *sk)
 	       !has_policy(sk) && !has_programs(sk);
 }
 
-/* ---- the pair ---------------------------------------------------------------------------- */
-/* Who would get its segments; a reference is held. */
+/* ---- peer lookup ---- */
+/* Return the socket that would receive this socket's segments, with a reference held. */
 static struct sock *other_end(const struct sock *sk, int ifindex)
 {
 	const struct inet_sock *inet = inet_sk(sk);
@@ -79,7 +82,7 @@ static struct sock *other_end(const struct sock *sk, int ifindex)
 			      ntohs(inet->inet_dport), ifindex, 0);
 }
 
-static enum ssi_dynstream_way way_to(struct pair *p, struct sock *peer, const struct net_device *dev)
+static enum ssi_dynstream_way choose_path(struct pair *p, struct sock *peer, const struct net_device *dev)
 {
 	const struct group *group = groups_find(p->sk);
 
@@ -91,7 +94,7 @@ static enum ssi_dynstream_way way_to(struct pair *p, struct sock *peer, const st
 	return route_way(p->sk, dev, &p->ports);
 }
 
-static enum ssi_dynstream_way find(struct pair *p)
+static enum ssi_dynstream_way resolve_pair(struct pair *p)
 {
 	const struct net_device *dev = route_device(p->sk);
 	enum ssi_dynstream_way way;
@@ -102,7 +105,7 @@ static enum ssi_dynstream_way find(struct pair *p)
 	peer = other_end(p->sk, dev->ifindex);
 	if (!peer)
 		return SSI_DYNSTREAM_PEER;
-	way = way_to(p, peer, dev);
+	way = choose_path(p, peer, dev);
 	if (way == SSI_DYNSTREAM_SHORT)
 		p->peer = peer;
 	else
@@ -115,11 +118,11 @@ void pair_find(struct pair *p, struct sock *sk)
 	*p = (struct pair){.sk = sk, .tick = tcp_jiffies32};
 	sock_hold(sk);
 	rcu_read_lock();
-	p->way = find(p);
+	p->way = resolve_pair(p);
 	rcu_read_unlock();
 }
 
-/* A reader leaves memory charged for the next message. */
+/* The receive path leaves memory charged to the socket for the next message. */
 bool pair_idle(struct pair *p)
 {
 	struct sock *sk = p->sk;

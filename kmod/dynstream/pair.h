@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The other end of a connection, and whether anything stands between the two that would see, change or refuse their segments.  Such
- * things come and go without notice, so what was found holds for one tick of the clock.
+ * Find the local peer socket of a connection, and check whether anything on the path could observe, modify
+ * or drop its segments. Such hooks can be added without notification, so the result is valid for one jiffy
+ * only.
  */
 #ifndef DYNSTREAM_PAIR_H
 #define DYNSTREAM_PAIR_H
@@ -13,23 +14,26 @@
 
 struct sock;
 
-/* As `sk` sees it. References to both sockets are held. */
+/* A connection as seen from `sk`. References to both sockets are held. */
 struct pair {
 	struct sock *sk;
-	struct sock *peer; /* NULL unless `way` is the short one */
-	u32 tick;	   /* jiffies when it was found */
-	u32 heard;	   /* what had come from the peer when `sk` sent last: a sequence number */
+	struct sock *peer; /* NULL unless `way` is SSI_DYNSTREAM_SHORT */
+	u32 tick;	   /* jiffies at the time of the lookup */
+	u32 heard;	   /* rcv_nxt of `sk` at its last send */
 	u16 spin_us;
 	u8 way;	       /* enum ssi_dynstream_way */
-	u8 unanswered; /* writes in a row, up to a few */
+	u8 unanswered; /* consecutive writes without a reply; saturates */
 	struct vip_ports ports;
 };
 
-/* In a call on `sk`, which is established; no spinlock is held. */
+/* Call from a system call on the established socket `sk`, with no spinlock held. */
 void pair_find(struct pair *p, struct sock *sk);
-/* Gives back the memory that the socket keeps charged while it is busy; false: not now, it is owned. Bottom halves are off. */
+/*
+ * Reclaim the forward-allocated memory that a busy socket keeps. Returns false if the socket is owned.
+ * Bottom halves must be disabled.
+ */
 bool pair_idle(struct pair *p);
-/* Bottom halves are off. `sk` is NULL afterwards. */
+/* Drop the references and set p->sk to NULL. Bottom halves must be disabled. */
 void pair_put(struct pair *p);
 
 #endif

@@ -10,11 +10,11 @@
 #include "spares.h"
 #include "spin.h"
 
-#define READ_MOST   SZ_512K /* bytes that are copied under a spinlock */
-#define CHARGE_MOST SZ_256K /* that a socket keeps while it is busy: see pair_idle() */
+#define READ_MAX   SZ_512K /* maximum bytes copied under the spinlock */
+#define CHARGE_MAX SZ_256K /* maximum forward allocation of a busy socket; see pair_idle() */
 
-/* ---- under the lock of the socket --------------------------------------------------------------- */
-/* The next `len` bytes, which are there, stay in the queue; or `to` is as it was. */
+/* ---- called with the socket's spinlock held ---- */
+/* Copy the next `len` queued bytes without dequeuing them. On failure, `to` is left unchanged. */
 static bool copy_out(struct sock *sk, struct iov_iter *to, u32 len)
 {
 	u32 seq = tcp_sk(sk)->copied_seq, done = 0;
@@ -39,14 +39,17 @@ static bool copy_out(struct sock *sk, struct iov_iter *to, u32 len)
 	return false;
 }
 
-/* The memory stays charged: else each message would charge a page to the control group, and give it back. */
+/*
+ * Dequeue `len` bytes but keep the memory charged. Otherwise every message would charge and uncharge a page
+ * in the cgroup.
+ */
 static void consume(struct sock *sk, u32 len)
 {
 	struct tcp_sock *tp = tcp_sk(sk);
 	struct sk_buff *skb;
 
 	WRITE_ONCE(tp->copied_seq, tp->copied_seq + len);
-	tp->rcvq_space.seq += len; /* TCP tunes its buffer by what segments bring */
+	tp->rcvq_space.seq += len; /* exclude bypassed data from TCP's receive buffer autotuning */
 	while ((skb = skb_peek(&sk->sk_receive_queue)) && !after(TCP_SKB_CB(skb)->end_seq, tp->copied_seq)) {
 		__skb_unlink(skb, &sk->sk_receive_queue);
 		atomic_sub(skb->truesize, &sk->sk_rmem_alloc);
@@ -55,11 +58,14 @@ static void consume(struct sock *sk, u32 len)
 		skb->sk = NULL;
 		spare_give(skb);
 	}
-	if (unlikely(sk->sk_forward_alloc > CHARGE_MOST))
+	if (unlikely(sk->sk_forward_alloc > CHARGE_MAX))
 		sk_mem_reclaim(sk);
 }
 
-/* TCP has nothing to do at this read: it owes no acknowledgement, and the peer has nothing that waits for a window. */
+/*
+ * Return true if this read needs no action from TCP: no ACK is pending, and the peer has no data waiting
+ * for the window to open.
+ */
 static bool is_plain(const struct sock *sk, const struct sock *peer)
 {
 	const struct tcp_sock *tp = tcp_sk(sk);
@@ -75,7 +81,7 @@ static int read_locked(struct sock *sk, struct iov_iter *to, size_t want)
 
 	if (!len)
 		return -EAGAIN;
-	if (len > READ_MOST)
+	if (len > READ_MAX)
 		return 0;
 	pagefault_disable();
 	copied = copy_out(sk, to, len);
@@ -86,8 +92,8 @@ static int read_locked(struct sock *sk, struct iov_iter *to, size_t want)
 	return len;
 }
 
-/* ---- room again ------------------------------------------------------------------------------------ */
-/* When TCP tells of a window: see tcp_cleanup_rbuf(). */
+/* ---- window updates ---- */
+/* This is TCP's condition for sending a window update; see tcp_cleanup_rbuf(). */
 static bool window_has_doubled(const struct sock *sk)
 {
 	const u32 offered = tcp_receive_window(tcp_sk(sk));
@@ -95,8 +101,11 @@ static bool window_has_doubled(const struct sock *sk)
 	return 2 * offered <= tcp_sk(sk)->window_clamp && 2 * offered <= end_free_window(sk);
 }
 
-/* The peer's lock comes second, so it is only tried: else a segment tells. */
-static noinline void tell_of_room(struct sock *sk, struct sock *peer)
+/*
+ * Update the peer's send window directly. Its lock is the second one and can only be tried; if that fails,
+ * send a real ACK.
+ */
+static noinline void send_window_update(struct sock *sk, struct sock *peer)
 {
 	bool told = false;
 
@@ -124,21 +133,24 @@ static int read_from(struct sock *sk, struct sock *peer, struct iov_iter *to, si
 
 		ret = read_locked(sk, to, want);
 		if (ret > 0 && end_has_little(sk) && (had_much || window_has_doubled(sk)))
-			tell_of_room(sk, peer);
+			send_window_update(sk, peer);
 	}
 	bh_unlock_sock(sk);
 	return ret;
 }
 
-/* ---- waiting ----------------------------------------------------------------------------------------- */
-static bool has_news(const struct sock *sk)
+/* ---- waiting for data ---- */
+static bool is_readable(const struct sock *sk)
 {
 	return !skb_queue_empty_lockless(&sk->sk_receive_queue) || READ_ONCE(sk->sk_err) ||
 	       READ_ONCE(sk->sk_shutdown) || READ_ONCE(sk->sk_state) != TCP_ESTABLISHED;
 }
 
-/* 0 when there is something, or what a read returns that waits in vain. */
-static int wait_for_news(struct sock *sk)
+/*
+ * Returns 0 once there is data or a state change, or the error for a read that timed out or was
+ * interrupted.
+ */
+static int wait_until_readable(struct sock *sk)
 {
 	long timeo = sock_rcvtimeo(sk, false);
 	DEFINE_WAIT(wait);
@@ -146,14 +158,14 @@ static int wait_for_news(struct sock *sk)
 
 	recent_wake();
 	spin_if_expected(sk);
-	while (!has_news(sk) && !err) {
+	while (!is_readable(sk) && !err) {
 		if (!timeo) {
 			err = -EAGAIN;
 		} else if (signal_pending(current)) {
 			err = sock_intr_errno(timeo);
 		} else {
 			prepare_to_wait(sk_sleep(sk), &wait, TASK_INTERRUPTIBLE);
-			if (!has_news(sk))
+			if (!is_readable(sk))
 				timeo = schedule_timeout(timeo);
 			finish_wait(sk_sleep(sk), &wait);
 		}
@@ -170,8 +182,8 @@ int receive_short(struct sock *sk, struct msghdr *msg, size_t len, int flags)
 		     !user_backed_iter(&msg->msg_iter) || READ_ONCE(sk->sk_rcvlowat) != 1 ||
 		     sock_flag(sk, SOCK_FASYNC) || !end_is_bare(sk) || tcp_sk(sk)->repair))
 		return 0;
-	if (!(flags & MSG_DONTWAIT) && !has_news(sk)) {
-		ret = wait_for_news(sk);
+	if (!(flags & MSG_DONTWAIT) && !is_readable(sk)) {
+		ret = wait_until_readable(sk);
 		if (ret)
 			return ret;
 	}
@@ -180,6 +192,6 @@ int receive_short(struct sock *sk, struct msghdr *msg, size_t len, int flags)
 	recent_put();
 	if (ret > 0)
 		msg->msg_namelen = 0;
-	/* Another reader was quicker: TCP waits on. */
+	/* If another reader took the data first, let TCP continue the wait. */
 	return ret == -EAGAIN && !(flags & MSG_DONTWAIT) ? 0 : ret;
 }

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The plain case of a read, of what came the short way. TCP reads the same queue, and does in all other cases. */
+/*
+ * Fast path for reading data that arrived through the bypass. TCP reads the same queue and handles all
+ * other cases.
+ */
 #ifndef DYNSTREAM_RECEIVE_H
 #define DYNSTREAM_RECEIVE_H
 
@@ -8,7 +11,10 @@
 struct msghdr;
 struct sock;
 
-/* Bytes, or -errno of a wait, as from TCP; 0: nothing was done, it is for TCP. The socket is established; no lock is held. */
+/*
+ * Returns the byte count, -errno from waiting (as TCP would), or 0 if nothing was done and TCP must handle
+ * the call. The socket must be established, and no lock may be held.
+ */
 int receive_short(struct sock *sk, struct msghdr *msg, size_t len, int flags);
 
 #endif

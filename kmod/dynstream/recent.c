@@ -10,27 +10,27 @@
 #include "../compat/tcp.h"
 #include "spares.h"
 
-#define SET_BITS 6
-#define WAYS	 4
-#define LINGER	 (HZ / 25)	       /* jiffies until a pair that nobody uses is dropped, at least */
-#define MOMENT	 (100 * NSEC_PER_USEC) /* that a reader is left asleep */
+#define SET_BITS   6
+#define WAYS	   4
+#define LINGER	   (HZ / 25)		 /* minimum jiffies before an unused pair is evicted */
+#define WAKE_DELAY (100 * NSEC_PER_USEC) /* delay of a deferred wakeup */
 
 struct recent {
 	spinlock_t lock;
-	struct pair *late;	       /* its peer is still to be woken */
-	void (*wake)(struct sock *sk); /* ... by this */
+	struct pair *late;	       /* pair whose peer has a deferred wakeup */
+	void (*wake)(struct sock *sk); /* callback for that wakeup */
 	struct hrtimer waker;
-	struct timer_list sweeper; /* pending while there are pairs */
+	struct timer_list sweeper; /* pending while the cache is not empty */
 	struct pair sets[1 << SET_BITS][WAYS];
 };
 
 static struct recent __percpu *recents;
-static atomic_t forgotten; /* calls of recent_forget() */
+static atomic_t flush_count; /* number of recent_forget() calls */
 
 #define for_each_pair(p, r) for (p = (r)->sets[0]; p < (r)->sets[0] + (WAYS << SET_BITS); p++)
 
-/* ---- readers that are woken later ------------------------------------------------------------ */
-static void wake_late(struct recent *r)
+/* ---- deferred wakeups ---- */
+static void run_deferred_wakeup(struct recent *r)
 {
 	struct sock *peer = r->late ? r->late->peer : NULL;
 
@@ -44,12 +44,12 @@ static void wake_late(struct recent *r)
 	bh_unlock_sock(peer);
 }
 
-static enum hrtimer_restart moment_is_over(struct hrtimer *timer)
+static enum hrtimer_restart wake_timer_expired(struct hrtimer *timer)
 {
 	struct recent *r = container_of(timer, struct recent, waker);
 
 	spin_lock(&r->lock);
-	wake_late(r);
+	run_deferred_wakeup(r);
 	spin_unlock(&r->lock);
 	return HRTIMER_NORESTART;
 }
@@ -60,11 +60,11 @@ void recent_wake_later(struct pair *p, void (*wake)(struct sock *sk))
 
 	if (r->late == p)
 		return;
-	wake_late(r);
+	run_deferred_wakeup(r);
 	r->wake = wake;
 	WRITE_ONCE(r->late, p);
 	if (!hrtimer_is_queued(&r->waker))
-		hrtimer_start(&r->waker, MOMENT, HRTIMER_MODE_REL_PINNED_SOFT);
+		hrtimer_start(&r->waker, WAKE_DELAY, HRTIMER_MODE_REL_PINNED_SOFT);
 }
 
 void recent_wake(void)
@@ -74,18 +74,18 @@ void recent_wake(void)
 	if (likely(!READ_ONCE(r->late)))
 		return;
 	spin_lock_bh(&r->lock);
-	wake_late(r);
+	run_deferred_wakeup(r);
 	spin_unlock_bh(&r->lock);
 }
 
-/* ---- pairs go ---------------------------------------------------------------------------------- */
-/* `next`: the socket whose pair takes the place, or NULL. */
+/* ---- eviction ---- */
+/* `next` is the socket whose pair replaces this one, or NULL. */
 static void drop(struct recent *r, struct pair *p, const struct sock *next)
 {
 	if (!p->sk)
 		return;
 	if (r->late == p)
-		wake_late(r);
+		run_deferred_wakeup(r);
 	if (p->sk != next)
 		pair_idle(p);
 	pair_put(p);
@@ -116,8 +116,8 @@ void recent_forget(void)
 	struct pair *p;
 	int cpu;
 
-	/* Ordered: who reads the new number sees what the caller has changed. */
-	atomic_inc_return(&forgotten);
+	/* Fully ordered, so that a reader of the new count also sees the caller's earlier changes. */
+	atomic_inc_return(&flush_count);
 	for_each_possible_cpu(cpu)
 	{
 		struct recent *r = per_cpu_ptr(recents, cpu);
@@ -128,8 +128,8 @@ void recent_forget(void)
 	}
 }
 
-/* ---- pairs come ---------------------------------------------------------------------------------- */
-static struct recent *lock_here(void) __acquires(recents)
+/* ---- lookup ---- */
+static struct recent *lock_this_cpu(void) __acquires(recents)
 {
 	struct recent *r;
 
@@ -150,8 +150,8 @@ static struct pair *set_of(struct recent *r, const struct sock *sk)
 	return r->sets[hash_ptr(sk, SET_BITS)];
 }
 
-/* The place that the socket has, or a free one, or that of the oldest. */
-static struct pair *place_of(struct recent *r, const struct sock *sk)
+/* Return the socket's cache entry, else a free one, else the oldest. */
+static struct pair *choose_entry(struct recent *r, const struct sock *sk)
 {
 	struct pair *set = set_of(r, sk), *best = set;
 
@@ -164,22 +164,22 @@ static struct pair *place_of(struct recent *r, const struct sock *sk)
 	return best;
 }
 
-static noinline struct pair *find_anew(struct sock *sk) __acquires(recents)
+static noinline struct pair *refresh_pair(struct sock *sk) __acquires(recents)
 {
 	struct pair found, *p;
 	struct recent *r;
 
 	for (;;) {
-		const int before = atomic_read_acquire(&forgotten);
+		const int before = atomic_read_acquire(&flush_count);
 
 		pair_find(&found, sk);
-		r = lock_here();
-		if (atomic_read(&forgotten) == before)
+		r = lock_this_cpu();
+		if (atomic_read(&flush_count) == before)
 			break;
 		pair_put(&found);
 		recent_put();
 	}
-	p = place_of(r, sk);
+	p = choose_entry(r, sk);
 	drop(r, p, found.peer ? sk : NULL);
 	*p = found;
 	if (!timer_pending(&r->sweeper))
@@ -189,16 +189,16 @@ static noinline struct pair *find_anew(struct sock *sk) __acquires(recents)
 
 struct pair *recent_get(struct sock *sk) __acquires(recents)
 {
-	struct pair *set = set_of(lock_here(), sk);
+	struct pair *set = set_of(lock_this_cpu(), sk);
 
 	for (struct pair *p = set; p < set + WAYS; p++)
 		if (p->sk == sk && p->tick == tcp_jiffies32)
 			return p;
 	recent_put();
-	return find_anew(sk);
+	return refresh_pair(sk);
 }
 
-/* ---- life ------------------------------------------------------------------------------------------ */
+/* ---- init and exit ---- */
 int __init recent_init(void)
 {
 	int cpu;
@@ -212,7 +212,7 @@ int __init recent_init(void)
 
 		spin_lock_init(&r->lock);
 		timer_setup(&r->sweeper, sweep, TIMER_PINNED);
-		ssi_hrtimer_setup(&r->waker, moment_is_over, HRTIMER_MODE_REL_PINNED_SOFT);
+		ssi_hrtimer_setup(&r->waker, wake_timer_expired, HRTIMER_MODE_REL_PINNED_SOFT);
 	}
 	spares_init();
 	return 0;

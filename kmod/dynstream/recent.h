@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The pairs that a processor has used lately.  A socket has no room for one, and needs none: a pair is found anew in each tick in
- * which it is used, and is dropped a few ticks later.  So an idle connection costs nothing here.
+ * A per-CPU cache of recently used socket pairs. struct sock has no field for the pair and needs none: a
+ * pair is looked up again in each jiffy in which it is used, and is evicted a few jiffies later. An idle
+ * connection therefore costs nothing.
  *
- * Each processor's have a lock, which is held, with bottom halves off, for as long as a pair is used.  Those of sockets come after it.
+ * Each CPU's cache has a lock, which is held with bottom halves disabled while a pair is in use. Socket
+ * locks nest inside it.
  */
 #ifndef DYNSTREAM_RECENT_H
 #define DYNSTREAM_RECENT_H
@@ -12,23 +14,27 @@
 
 #include "pair.h"
 
-/* The pair of an established socket, as of this tick: good until recent_put(). In a call on that socket; does not sleep. */
+/*
+ * Return the pair of an established socket, looked up in the current jiffy and valid until recent_put().
+ * Call from a system call on that socket. Does not sleep.
+ */
 struct pair *recent_get(struct sock *sk);
 void recent_put(void);
 
 /*
- * Its peer is woken in a moment, not now: more is about to come.  wake: its sk_data_ready while it was bare; a later one may want to own
- * the socket.  Between recent_get() and recent_put(); no socket is locked.
+ * Defer waking the peer briefly, because more data is expected. `wake` is the peer's sk_data_ready from
+ * when end_is_bare() held; a callback installed later might need socket ownership. Call between
+ * recent_get() and recent_put(), with no socket locked.
  */
 void recent_wake_later(struct pair *p, void (*wake)(struct sock *sk));
-/* Whoever was to be woken so by this processor is woken now: the writer is going to wait. No lock is held. */
+/* Perform this CPU's deferred wakeup now, because the writer is about to wait. No lock may be held. */
 void recent_wake(void);
 
-/* When it returns nobody uses a pair that was found before it was called. */
+/* Flush the caches. On return, no pair that was looked up before the call is in use. */
 void recent_forget(void);
 
 int __init recent_init(void);
-/* Nobody calls any more. May sleep. */
+/* Call only when no other function of this file can be called any more. May sleep. */
 void recent_exit(void);
 
 #endif

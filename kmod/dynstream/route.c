@@ -12,15 +12,15 @@
 #include "vip.h"
 
 /*
- * What netssi itself has on the way does nothing to a connection whose ends are both here and running, but for what vip_way() asks.
- * It is known by its names, which only root gives.
+ * netssi's own hooks do not affect a connection whose two ends are local and running, apart from the cases
+ * that vip_way() checks. They are recognized by name, which only root can set.
  */
-#define OWN_TABLE      "netssi"	      /* of nftables: keeps plain TIPC out */
-#define OWN_LOOPBACK   "loopback_out" /* on lo: takes segments for ends that have left */
+#define OWN_TABLE      "netssi"	      /* nftables table that drops unencrypted TIPC */
+#define OWN_LOOPBACK   "loopback_out" /* on lo; intercepts segments for migrated sockets */
 #define OWN_STEERS_IN  "dip_tc_in"
 #define OWN_STEERS_OUT "dip_tc_out"
 
-/* ---- netfilter ---------------------------------------------------------------------------- */
+/* ---- netfilter ---- */
 #ifdef CONFIG_NETFILTER
 static bool is_harmless(const struct nf_hook_ops *ops, bool of_device)
 {
@@ -29,7 +29,7 @@ static bool is_harmless(const struct nf_hook_ops *ops, bool of_device)
 
 		return table->family == NFPROTO_NETDEV && !strcmp(table->name, OWN_TABLE);
 	}
-	/* Hooks of security modules look at marks only, which other hooks would have set. */
+	/* The hooks of security modules only look at marks, which would have been set by other hooks. */
 	return ops->hook_ops_type == NF_HOOK_OP_UNDEFINED &&
 	       (ops->priority == NF_IP_PRI_SELINUX_FIRST || ops->priority == NF_IP_PRI_SELINUX_LAST);
 }
@@ -37,7 +37,10 @@ static bool is_harmless(const struct nf_hook_ops *ops, bool of_device)
 static bool has_rules(const struct nf_hook_entries *e, bool of_device)
 {
 	for (int i = 0; e && i < e->num_hook_entries; i++)
-		/* RCU does not cover the operations of NAT, which have private data: those are not looked at. */
+		/*
+		 * NAT hook ops are not protected by RCU. They have private data, so do not dereference the
+		 * ops of any hook that has it.
+		 */
 		if ((!of_device && e->hooks[i].priv) ||
 		    !is_harmless(nf_hook_entries_get_hook_ops(e)[i], of_device))
 			return true;
@@ -71,9 +74,9 @@ static bool is_filtered(const struct net_device *dev, bool ipv4)
 }
 #endif
 
-/* ---- tc ------------------------------------------------------------------------------------- */
+/* ---- tc ---- */
 struct programs {
-	const struct bpf_prog *own; /* or NULL */
+	const struct bpf_prog *own; /* netssi's own program, or NULL */
 	bool foreign;
 };
 
@@ -104,8 +107,11 @@ static struct programs programs_of(const struct net_device *dev, bool ingress, c
 }
 #endif
 
-/* ---- the device ------------------------------------------------------------------------------ */
-/* Others listen for types of their own: TIPC does on lo, netd for ARP. */
+/* ---- device ---- */
+/*
+ * Return true if a packet socket would see IP packets. Handlers for other protocols do not count, such as
+ * TIPC on lo or netd's ARP socket.
+ */
 static bool is_captured(const struct net_device *dev, bool ipv4)
 {
 	const struct packet_type *pt;
@@ -117,7 +123,7 @@ static bool is_captured(const struct net_device *dev, bool ipv4)
 
 static enum ssi_dynstream_way loopback_way(const struct net_device *dev)
 {
-	/* A queue: netem's delays, a rate. Without one nothing is put in. */
+	/* A qdisc with an enqueue function may delay or shape packets. The default, noqueue, has none. */
 	if (rcu_dereference(netdev_get_tx_queue(dev, 0)->qdisc)->enqueue ||
 	    rcu_access_pointer(dev->xdp_prog) || programs_of(dev, true, NULL).foreign ||
 	    programs_of(dev, false, OWN_LOOPBACK).foreign)
@@ -125,7 +131,7 @@ static enum ssi_dynstream_way loopback_way(const struct net_device *dev)
 	return SSI_DYNSTREAM_SHORT;
 }
 
-/* What is for the address of a cluster turns round at tc, before the queue; XDP does not see it come in. */
+/* Packets to a VIP are looped back at tc egress, so they pass neither the qdisc nor XDP. */
 static enum ssi_dynstream_way interface_way(const struct sock *sk, const struct net_device *dev,
 					    struct vip_ports *ports)
 {
@@ -147,7 +153,7 @@ enum ssi_dynstream_way route_way(const struct sock *sk, const struct net_device 
 	return dev->flags & IFF_LOOPBACK ? loopback_way(dev) : interface_way(sk, dev, ports);
 }
 
-/* The socket is not ours to change: TCP takes a route away that is out of date, with its next segment. */
+/* The socket is not locked, so leave a stale route in place. TCP drops it when it sends the next segment. */
 const struct net_device *route_device(struct sock *sk)
 {
 	struct dst_entry *dst = rcu_dereference(sk->sk_dst_cache);

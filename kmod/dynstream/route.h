@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The way that the segments of a socket would take, and who looks at them there. All but route_may_be_here() under RCU. */
+/*
+ * Check the path that a socket's segments would take for hooks that would see them. All functions except
+ * route_may_be_here() require RCU.
+ */
 #ifndef DYNSTREAM_ROUTE_H
 #define DYNSTREAM_ROUTE_H
 
@@ -18,11 +21,17 @@ static inline bool route_is_ipv4(const struct sock *sk)
 #endif
 }
 
-/* Is the address of the other end one of this machine? That of a cluster is one of each node. */
+/* Return true if the peer's address is local to this machine. A VIP is local on every node. */
 bool route_may_be_here(const struct sock *sk);
-/* The device that they leave by. NULL: TCP has to look for a route first, or it is no plain one. */
+/*
+ * Return the socket's output device, or NULL if the cached route is missing or stale, or uses IPsec or a
+ * tunnel.
+ */
 const struct net_device *route_device(struct sock *sk);
-/* SHORT, ROUTE or WATCHED. With SHORT `ports` may be taken: vip_ports_put(). No spinlock is held. */
+/*
+ * Returns SSI_DYNSTREAM_SHORT, _ROUTE or _WATCHED. After SHORT, release `ports` with vip_ports_put(). No
+ * spinlock may be held.
+ */
 enum ssi_dynstream_way route_way(const struct sock *sk, const struct net_device *dev,
 				 struct vip_ports *ports);
 

@@ -11,29 +11,29 @@
 #include "spares.h"
 #include "spin.h"
 
-#define PORTION	     SZ_64K
-#define LARGE_FROM   SZ_16K /* bytes that are worth a large buffer, and are copied before any lock is taken */
-#define BUFFER_MOST  SZ_512K /* that the peer's grows to here: more would only leave the processor's cache */
-#define PATIENCE     2L	     /* jiffies that a writer waits for room before its data is queued */
-#define ROW	     4	     /* unanswered writes from which on more are expected */
-#define WORTH_WAKING SZ_32K
+#define PORTION		   SZ_64K
+#define LARGE_FROM	   SZ_16K  /* from this size on, data is copied to large buffers before locking */
+#define RCVBUF_MAX	   SZ_512K /* limit for growing the peer's rcvbuf; more would overflow the CPU cache */
+#define SPACE_WAIT_JIFFIES 2L	   /* jiffies that a writer waits for space before falling back to TCP */
+#define BURST_WRITES	   4	   /* after this many writes without a reply, more are expected */
+#define WAKE_THRESHOLD	   SZ_32K
 
-/* A part of a message on its way. */
+/* A chunk of a message that is being sent. */
 struct portion {
 	struct iov_iter *from;
 	u32 len;
-	u32 copied; /* into `buffers` */
+	u32 copied; /* bytes already copied into `buffers` */
 	struct sk_buff_head buffers;
 };
 
-/* What has come of an attempt: an enum ssi_dynstream_way, or one of these. */
+/* The result of a send attempt is an enum ssi_dynstream_way or one of these values. */
 enum {
-	ACKS_SENT = SSI_DYNSTREAM_WAYS, /* TCP has been hurried: it may be quiet now */
-	ROOM_SOON,			/* FULL, until the reader has read */
+	ACKS_SENT = SSI_DYNSTREAM_WAYS, /* delayed ACKs were flushed, so a retry may succeed */
+	ROOM_SOON,			/* the peer's buffer is full until the reader drains it */
 };
 
-/* ---- buffers ---------------------------------------------------------------------------------- */
-/* To the end of the buffer, which has the room; or `from` is as it was. */
+/* ---- buffers ---- */
+/* Append to the skb, which must have enough tailroom. On failure, `from` is left unchanged. */
 static __always_inline bool copy_in(struct sk_buff *skb, struct iov_iter *from, u32 len)
 {
 	const size_t done = _copy_from_iter(skb_tail_pointer(skb), len, from);
@@ -60,7 +60,7 @@ static __always_inline bool fill(struct portion *po, struct sk_buff *skb)
 	return true;
 }
 
-/* The reader reads meanwhile. */
+/* No locks are held during this copy, so the reader can run in parallel. */
 static bool fill_large(struct portion *po)
 {
 	while (po->len - po->copied >= LARGE_FROM) {
@@ -83,7 +83,7 @@ static bool fill_small(struct portion *po)
 	return true;
 }
 
-static void take_back(struct portion *po)
+static void undo_copy(struct portion *po)
 {
 	struct sk_buff *skb;
 
@@ -95,7 +95,7 @@ static void take_back(struct portion *po)
 	local_bh_enable();
 }
 
-/* Of the buffers that so many bytes are put into. */
+/* Return the total truesize of the buffers needed for `len` bytes. */
 static u32 truesize_of(u32 len)
 {
 	u32 size = 0;
@@ -105,22 +105,22 @@ static u32 truesize_of(u32 len)
 	return size + DIV_ROUND_UP(len, (u32)SPARE_ROOM(SPARE_SMALL)) * SPARE_TRUESIZE(SPARE_SMALL);
 }
 
-/* ---- room ----------------------------------------------------------------------------------------- */
-/* Memory decides, not the window: that is a promise about segments. */
+/* ---- receive buffer space ---- */
+/* The limit is the receive buffer's memory. The advertised window applies only to real segments. */
 static bool has_room(const struct sock *peer, u32 truesize)
 {
 	return atomic_read(&peer->sk_rmem_alloc) + truesize <= READ_ONCE(peer->sk_rcvbuf);
 }
 
-/* As TCP tunes the buffer of a reader that takes much. */
-static bool grow(struct sock *sk)
+/* Grow the receive buffer of a busy reader, as TCP's autotuning would. */
+static bool grow_rcvbuf(struct sock *sk)
 {
 	const struct net *net = sock_net(sk);
-	const int size = min3(2 * sk->sk_rcvbuf, BUFFER_MOST, READ_ONCE(net->ipv4.sysctl_tcp_rmem[2]));
+	const int size = min3(2 * sk->sk_rcvbuf, RCVBUF_MAX, READ_ONCE(net->ipv4.sysctl_tcp_rmem[2]));
 	struct tcp_sock *tp = tcp_sk(sk);
 	const u64 read = tp->bytes_received - (tp->rcv_nxt - tp->copied_seq);
 
-	if (sk->sk_rcvbuf >= BUFFER_MOST || size <= sk->sk_rcvbuf || read < sk->sk_rcvbuf ||
+	if (sk->sk_rcvbuf >= RCVBUF_MAX || size <= sk->sk_rcvbuf || read < sk->sk_rcvbuf ||
 	    sk->sk_userlocks & SOCK_RCVBUF_LOCK || !READ_ONCE(net->ipv4.sysctl_tcp_moderate_rcvbuf) ||
 	    tcp_under_memory_pressure(sk))
 		return false;
@@ -130,15 +130,18 @@ static bool grow(struct sock *sk)
 	return true;
 }
 
-/* The reader tells when a quarter is left to be read: for more than the rest one would wait in vain. */
-static noinline int without_room(struct sock *peer, u32 truesize)
+/*
+ * The reader wakes the writer when its buffer drains to a quarter, so waiting for more than three quarters
+ * of the buffer would never succeed.
+ */
+static noinline int handle_full_buffer(struct sock *peer, u32 truesize)
 {
-	if (grow(peer) && has_room(peer, truesize))
+	if (grow_rcvbuf(peer) && has_room(peer, truesize))
 		return SSI_DYNSTREAM_SHORT;
 	return truesize <= peer->sk_rcvbuf / 4 * 3 ? ROOM_SOON : SSI_DYNSTREAM_FULL;
 }
 
-/* ---- both ends, as if a segment and its acknowledgement had travelled ------------------------------- */
+/* ---- update both sockets as if a segment and its ACK had been exchanged ---- */
 static void enqueue(struct sock *sk, struct sk_buff_head *buffers)
 {
 	u32 seq = tcp_sk(sk)->rcv_nxt;
@@ -149,18 +152,20 @@ static void enqueue(struct sock *sk, struct sk_buff_head *buffers)
 		seq += skb->len;
 		TCP_SKB_CB(skb)->end_seq = seq;
 		TCP_SKB_CB(skb)->tcp_flags = TCPHDR_ACK;
-		TCP_SKB_CB(skb)->has_rxtstamp = false; /* of a segment that TCP once joined to it */
+		/* may be stale from a segment that TCP coalesced into this skb */
+		TCP_SKB_CB(skb)->has_rxtstamp = false;
 		skb_set_owner_r(skb, sk);
 		__skb_queue_tail(&sk->sk_receive_queue, skb);
 	}
 }
 
 /*
- * While little waits to be read the window moves along; else it is what there is room for.  That may end before what was offered, for
- * buffers that are half empty take more than their bytes, and segments that find no room are dropped.  To take it back is safe here alone:
- * no data is on its way, the peer hears of it at once, and an acknowledgement that is on its way counts no more.
+ * Update the receiver. While little data is unread, the window slides at its current size. Otherwise it is
+ * set to the free space. That may shrink the window, because partly filled buffers use more memory than
+ * their payload, and segments that do not fit would be dropped. Shrinking is safe only here: no data is in
+ * flight, the peer is updated immediately, and any ACK in flight is already obsolete.
  */
-static void received(struct sock *sk, u32 len)
+static void update_receiver(struct sock *sk, u32 len)
 {
 	struct inet_connection_sock *icsk = inet_csk(sk);
 	struct tcp_sock *tp = tcp_sk(sk);
@@ -176,7 +181,7 @@ static void received(struct sock *sk, u32 len)
 									      : end_free_window(sk));
 }
 
-static void sent(struct sock *sk, u32 len)
+static void update_sender(struct sock *sk, u32 len)
 {
 	struct tcp_sock *tp = tcp_sk(sk);
 	const u32 end = tp->write_seq + len;
@@ -191,13 +196,13 @@ static void sent(struct sock *sk, u32 len)
 	tp->data_segs_out++;
 	tp->delivered++;
 	tp->lsndtime = tp->rcv_tstamp = tcp_jiffies32;
-	/* An answer: TCP holds acknowledgements back for the next one. */
+	/* This write is a reply, so count it towards pingpong mode, in which TCP delays ACKs. */
 	if (tcp_jiffies32 - inet_csk(sk)->icsk_ack.lrcvtime < inet_csk(sk)->icsk_ack.ato)
 		inet_csk_inc_pingpong_cnt(sk);
 }
 
-/* ---- under the locks of both ------------------------------------------------------------------------- */
-/* The last buffer of the queue, when all fits into it. */
+/* ---- called with both sockets locked ---- */
+/* Return the last skb of the peer's receive queue if the whole chunk fits into it, else NULL. */
 static struct sk_buff *open_tail(struct sock *peer, const struct portion *po)
 {
 	struct sk_buff *tail = skb_peek_tail(&peer->sk_receive_queue);
@@ -221,7 +226,7 @@ static int put_in_buffers(struct sock *peer, struct portion *po)
 	u32 truesize = 0;
 
 	if (unlikely(!has_room(peer, guess))) {
-		const int way = without_room(peer, guess);
+		const int way = handle_full_buffer(peer, guess);
 
 		if (way != SSI_DYNSTREAM_SHORT)
 			return way;
@@ -235,8 +240,11 @@ static int put_in_buffers(struct sock *peer, struct portion *po)
 	return SSI_DYNSTREAM_SHORT;
 }
 
-/* Segments that have arrived count as on their way until they are acknowledged, and TCP takes its time for that. */
-static noinline int hurry_acks(struct sock *sk, struct sock *peer)
+/*
+ * Flush delayed ACKs. Delivered segments count as in flight, and prevent the bypass, until they are
+ * acknowledged.
+ */
+static noinline int flush_delayed_acks(struct sock *sk, struct sock *peer)
 {
 	int way = SSI_DYNSTREAM_BUSY;
 
@@ -252,14 +260,17 @@ static noinline int hurry_acks(struct sock *sk, struct sock *peer)
 	return way;
 }
 
-/* Memory that is not there is for TCP to fetch, or to complain of. */
-static int pass_locked(struct sock *sk, struct sock *peer, struct portion *po)
+/*
+ * Page faults are disabled during the copy. If user memory is not resident, TCP faults it in or reports the
+ * error.
+ */
+static int deliver_locked(struct sock *sk, struct sock *peer, struct portion *po)
 {
 	struct sk_buff *tail;
 	int way;
 
 	if (unlikely(!ends_are_quiet(sk, peer)))
-		return hurry_acks(sk, peer);
+		return flush_delayed_acks(sk, peer);
 	if (unlikely(!end_is_bare(sk) || !end_is_bare(peer)))
 		return SSI_DYNSTREAM_SOCKET;
 	if (unlikely(tcp_sk(sk)->nonagle & TCP_NAGLE_CORK))
@@ -270,16 +281,17 @@ static int pass_locked(struct sock *sk, struct sock *peer, struct portion *po)
 	pagefault_enable();
 	if (way != SSI_DYNSTREAM_SHORT)
 		return way;
-	received(peer, po->len);
-	sent(sk, po->len);
+	update_receiver(peer, po->len);
+	update_sender(sk, po->len);
 	ends_tell_window(peer, sk);
-	ends_tell_window(sk, peer); /* a segment that tells of it may be on its way, and counts no more */
+	ends_tell_window(sk, peer); /* a window update may be in flight and is now obsolete */
 	return way;
 }
 
 /*
- * Nagle's rule in another form: the data is there at once, but the reader sleeps on for a moment while small writes follow each other.
- * On one processor it would else take the writer's place for each of them.
+ * Return true if the reader's wakeup should be deferred. Similar to Nagle's algorithm, this batches a
+ * series of small writes, although the data is queued immediately. On a shared CPU the reader would
+ * otherwise preempt the writer after every write.
  */
 static bool more_follows(struct pair *p)
 {
@@ -290,23 +302,26 @@ static bool more_follows(struct pair *p)
 		p->heard = heard;
 		p->unanswered = 0;
 	}
-	if (p->unanswered < ROW) {
+	if (p->unanswered < BURST_WRITES) {
 		p->unanswered++;
 		return false;
 	}
 	return !(tp->nonagle & TCP_NAGLE_OFF) &&
-	       READ_ONCE(reader->rcv_nxt) - READ_ONCE(reader->copied_seq) < WORTH_WAKING;
+	       READ_ONCE(reader->rcv_nxt) - READ_ONCE(reader->copied_seq) < WAKE_THRESHOLD;
 }
 
-static bool has_enough(const struct sock *sk)
+static bool reaches_rcvlowat(const struct sock *sk)
 {
 	const int least = READ_ONCE(sk->sk_rcvlowat);
 
 	return likely(least == 1) || tcp_epollin_ready(sk, least);
 }
 
-/* The reader is woken when the locks are free, for it wants one at once. That of a bare socket needs none for it. */
-static int pass(struct pair *p, struct portion *po)
+/*
+ * Wake the reader only after unlocking, because it needs its socket's lock immediately. The default
+ * sk_data_ready does not require the lock.
+ */
+static int deliver_portion(struct pair *p, struct portion *po)
 {
 	struct sock *sk = p->sk, *peer = p->peer;
 	void (*wake)(struct sock *sk);
@@ -314,8 +329,8 @@ static int pass(struct pair *p, struct portion *po)
 	int way;
 
 	ends_lock(sk, peer);
-	way = pass_locked(sk, peer, po);
-	enough = has_enough(peer);
+	way = deliver_locked(sk, peer, po);
+	enough = reaches_rcvlowat(peer);
 	wake = READ_ONCE(peer->sk_data_ready);
 	bh_unlock_sock(peer);
 	bh_unlock_sock(sk);
@@ -331,8 +346,8 @@ static int pass(struct pair *p, struct portion *po)
 	return way;
 }
 
-/* ---- a call -------------------------------------------------------------------------------------------- */
-/* A guess without the locks of the sockets, which saves copying what would not be taken. */
+/* ---- sendmsg ---- */
+/* Check without the socket locks whether the send is likely to succeed, to avoid a useless copy. */
 static bool looks_open(struct sock *sk, u32 len)
 {
 	const struct pair *p = recent_get(sk);
@@ -343,7 +358,7 @@ static bool looks_open(struct sock *sk, u32 len)
 	return open;
 }
 
-static int attempt(struct sock *sk, struct iov_iter *from, u32 len)
+static int try_send(struct sock *sk, struct iov_iter *from, u32 len)
 {
 	struct portion po;
 	int way = SSI_DYNSTREAM_CALL;
@@ -355,21 +370,21 @@ static int attempt(struct sock *sk, struct iov_iter *from, u32 len)
 	if (len < LARGE_FROM || !looks_open(sk, len) || fill_large(&po)) {
 		struct pair *p = recent_get(sk);
 
-		way = p->peer ? pass(p, &po) : p->way;
+		way = p->peer ? deliver_portion(p, &po) : p->way;
 		recent_put();
 	}
 	if (unlikely(!skb_queue_empty(&po.buffers)))
-		take_back(&po);
+		undo_copy(&po);
 	return way;
 }
 
 /*
- * A writer that may wait does so for a moment, until the reader has made room: in the queue of its own socket the data would be TCP's, and
- * so would all that follows.  It hears of room as TCP's writers do.
+ * Let a blocking writer wait briefly for the reader to free space. Data queued on the writer's own socket
+ * would go through TCP, and so would all later data. The writer is woken through SOCK_NOSPACE, as in TCP.
  */
-static int attempt_when_room(struct sock *sk, struct iov_iter *from, u32 len)
+static int wait_and_send(struct sock *sk, struct iov_iter *from, u32 len)
 {
-	long patience = min(sock_sndtimeo(sk, false), PATIENCE);
+	long patience = min(sock_sndtimeo(sk, false), SPACE_WAIT_JIFFIES);
 	DEFINE_WAIT_FUNC(wait, woken_wake_function);
 	int way = ROOM_SOON;
 
@@ -378,7 +393,7 @@ static int attempt_when_room(struct sock *sk, struct iov_iter *from, u32 len)
 	for (;;) {
 		set_bit(SOCK_NOSPACE, &sk->sk_socket->flags);
 		smp_mb__after_atomic();
-		way = attempt(sk, from, len);
+		way = try_send(sk, from, len);
 		if (way != ROOM_SOON || !patience || signal_pending(current))
 			break;
 		patience = wait_woken(&wait, TASK_INTERRUPTIBLE, patience);
@@ -387,12 +402,12 @@ static int attempt_when_room(struct sock *sk, struct iov_iter *from, u32 len)
 	return way;
 }
 
-static noinline enum ssi_dynstream_way attempt_again(struct sock *sk, struct msghdr *msg, u32 len, int way)
+static noinline enum ssi_dynstream_way retry_send(struct sock *sk, struct msghdr *msg, u32 len, int way)
 {
 	if (way == ACKS_SENT)
-		way = attempt(sk, &msg->msg_iter, len);
+		way = try_send(sk, &msg->msg_iter, len);
 	if (way == ROOM_SOON && !(msg->msg_flags & MSG_DONTWAIT))
-		way = attempt_when_room(sk, &msg->msg_iter, len);
+		way = wait_and_send(sk, &msg->msg_iter, len);
 	if (way == ACKS_SENT)
 		return SSI_DYNSTREAM_BUSY;
 	return way == ROOM_SOON ? SSI_DYNSTREAM_FULL : way;
@@ -408,9 +423,9 @@ size_t send_short(struct sock *sk, struct msghdr *msg)
 		do {
 			const u32 len = min_t(size_t, msg_data_left(msg), PORTION);
 
-			way = attempt(sk, &msg->msg_iter, len);
+			way = try_send(sk, &msg->msg_iter, len);
 			if (unlikely(way >= SSI_DYNSTREAM_WAYS))
-				way = attempt_again(sk, msg, len, way);
+				way = retry_send(sk, msg, len, way);
 			if (unlikely(msg_data_left(msg)))
 				cond_resched();
 		} while (way == SSI_DYNSTREAM_SHORT && msg_data_left(msg));

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Data of one end goes into the receive queue of the other. */
+/* Send path of the TCP bypass: copy data directly into the peer socket's receive queue. */
 #ifndef DYNSTREAM_SEND_H
 #define DYNSTREAM_SEND_H
 
@@ -9,8 +9,9 @@ struct msghdr;
 struct sock;
 
 /*
- * As much of the message as the other end takes: how many bytes, 0 for none.  What is left, and why, is TCP's to find out.  A call
- * that may wait does so for a moment.  Up to 64 KiB go as a whole or not at all.  The socket is established; no lock is held.
+ * Send as much of the message as the peer accepts and return the byte count, which may be 0. TCP handles
+ * the remainder and any error. A blocking call may wait briefly. Chunks of up to 64 KiB are sent completely
+ * or not at all. The socket must be established, and no lock may be held.
  */
 size_t send_short(struct sock *sk, struct msghdr *msg);
 

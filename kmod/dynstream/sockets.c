@@ -14,12 +14,15 @@
 #include "sockets.h"
 #include "spin.h"
 
-/* The operations of one family. All but `plain` are copies of it that are ours. */
+/*
+ * The proto_ops of one address family. `plain` is the kernel's; the others are modified copies owned by
+ * this module.
+ */
 struct family {
-	const struct proto_ops *plain; /* NULL: the kernel does not have the family */
-	struct proto_ops fresh;	       /* until it is known where the other end is */
-	struct proto_ops near;	       /* its address is one of this machine */
-	struct proto_ops afar;	       /* it is not: data goes straight to TCP */
+	const struct proto_ops *plain; /* NULL if the kernel lacks this family */
+	struct proto_ops fresh;	       /* used until the peer's location is known */
+	struct proto_ops near;	       /* the peer's address is local */
+	struct proto_ops afar;	       /* the peer is remote, so data goes straight to TCP */
 };
 
 static struct family family4 __ro_after_init;
@@ -40,8 +43,11 @@ static bool is_established(const struct sock *sk)
 	return READ_ONCE(sk->sk_state) == TCP_ESTABLISHED;
 }
 
-/* ---- data ----------------------------------------------------------------------------------- */
-/* An error after some data is told at the next call, and so is the signal that goes with it. */
+/* ---- send, receive and poll ---- */
+/*
+ * Send the remainder through TCP. After a partial send, an error and its SIGPIPE are deferred to the next
+ * call.
+ */
 static int send_rest(struct socket *sock, struct msghdr *msg, size_t done)
 {
 	int rest;
@@ -78,8 +84,8 @@ static __poll_t near_poll(struct file *file, struct socket *sock, struct poll_ta
 	return tcp_poll(file, sock, wait);
 }
 
-/* The operations for this call, and for all that follow once it is connected. */
-static const struct proto_ops *placed(struct socket *sock)
+/* Return the proto_ops for this call. Once the socket is connected, also install them for later calls. */
+static const struct proto_ops *select_ops(struct socket *sock)
 {
 	const struct family *f = family_of(sock->sk);
 	const struct proto_ops *ops;
@@ -93,27 +99,30 @@ static const struct proto_ops *placed(struct socket *sock)
 
 static int fresh_sendmsg(struct socket *sock, struct msghdr *msg, size_t size)
 {
-	return placed(sock)->sendmsg(sock, msg, size);
+	return select_ops(sock)->sendmsg(sock, msg, size);
 }
 
 static int fresh_recvmsg(struct socket *sock, struct msghdr *msg, size_t len, int flags)
 {
-	return placed(sock)->recvmsg(sock, msg, len, flags);
+	return select_ops(sock)->recvmsg(sock, msg, len, flags);
 }
 
-/* ---- sockets that were given back -------------------------------------------------------------- */
-/* Other threads may be in a call of ours still, for any time: so the module stays until the socket is closed, as for all others. */
+/* ---- sockets whose original proto_ops were restored ---- */
+/*
+ * Other threads may remain inside this module's functions indefinitely, so the module stays pinned until
+ * the socket is closed.
+ */
 struct given_back {
 	struct list_head link;
-	struct sock *sk; /* references to it and to the module are held */
+	struct sock *sk; /* references to the socket and to this module are held */
 };
 
 static LIST_HEAD(given_back);
 static DEFINE_MUTEX(given_back_lock);
-static void forget_closed(struct work_struct *work);
-static DECLARE_DELAYED_WORK(forgetter, forget_closed);
+static void release_closed(struct work_struct *work);
+static DECLARE_DELAYED_WORK(release_work, release_closed);
 
-static void forget_closed(struct work_struct *work)
+static void release_closed(struct work_struct *work)
 {
 	struct given_back *g, *next;
 
@@ -129,11 +138,11 @@ static void forget_closed(struct work_struct *work)
 		module_put(THIS_MODULE);
 	}
 	if (!list_empty(&given_back))
-		schedule_delayed_work(&forgetter, HZ);
+		schedule_delayed_work(&release_work, HZ);
 	mutex_unlock(&given_back_lock);
 }
 
-static int give_back(struct socket *sock)
+static int restore_plain_ops(struct socket *sock)
 {
 	struct given_back *g = kmalloc(sizeof(*g), GFP_KERNEL_ACCOUNT);
 	const struct proto_ops *ops = READ_ONCE(sock->ops);
@@ -146,21 +155,25 @@ static int give_back(struct socket *sock)
 			return 0;
 		}
 	} while (!try_cmpxchg(&sock->ops, &ops, family_of(sock->sk)->plain));
-	__module_get(family_of(sock->sk)->plain->owner); /* to close a socket puts that of its operations */
+	/* closing the socket drops a reference to the owner of its proto_ops */
+	__module_get(family_of(sock->sk)->plain->owner);
 	g->sk = sock->sk;
 	sock_hold(g->sk);
 	mutex_lock(&given_back_lock);
 	list_add(&g->link, &given_back);
-	schedule_delayed_work(&forgetter, HZ);
+	schedule_delayed_work(&release_work, HZ);
 	mutex_unlock(&given_back_lock);
 	return 0;
 }
 
-/* TLS and its like take the operations that they find for those of TCP, and keep copies of them. */
+/*
+ * ULPs such as TLS assume that a socket has TCP's proto_ops and keep copies of them, so restore the
+ * original ones first.
+ */
 static int own_setsockopt(struct socket *sock, int level, int name, sockptr_t value, unsigned int len)
 {
 	if ((level == SOL_TCP && name == TCP_ULP) || (level == SOL_IPV6 && name == IPV6_ADDRFORM)) {
-		const int err = give_back(sock);
+		const int err = restore_plain_ops(sock);
 
 		if (err)
 			return err;
@@ -168,8 +181,8 @@ static int own_setsockopt(struct socket *sock, int level, int name, sockptr_t va
 	return sock_common_setsockopt(sock, level, name, value, len);
 }
 
-/* ---- whose sockets are ours ------------------------------------------------------------------- */
-static bool is_named(struct sock *sk)
+/* ---- installing the module's proto_ops ---- */
+static bool in_registered_cgroup(struct sock *sk)
 {
 	bool named;
 
@@ -180,10 +193,10 @@ static bool is_named(struct sock *sk)
 }
 
 /*
- * Of connect() and listen(), by whom the socket is owned: so its file is open, and cannot be closed meanwhile.  Sockets of the kernel
- * have none.
+ * Probe for the inet_sock_set_state tracepoint. It acts only within connect() and listen(), where the
+ * caller owns the socket and keeps its file open. Kernel sockets have no file and are skipped.
  */
-static void state_changes(void *unused, const struct sock *sk, int old, int state)
+static void on_state_change(void *unused, const struct sock *sk, int old, int state)
 {
 	struct socket *sock = sk->sk_socket;
 	const struct proto_ops *ops;
@@ -194,21 +207,21 @@ static void state_changes(void *unused, const struct sock *sk, int old, int stat
 		return;
 	f = family_of(sk);
 	ops = READ_ONCE(sock->ops);
-	if (ops == &f->near || ops == &f->afar) /* it had another connection */
+	if (ops == &f->near || ops == &f->afar) /* the socket is being reused for a new connection */
 		cmpxchg(&sock->ops, ops, &f->fresh);
-	if (ops != f->plain || !is_named(sock->sk) || !try_module_get(THIS_MODULE))
+	if (ops != f->plain || !in_registered_cgroup(sock->sk) || !try_module_get(THIS_MODULE))
 		return;
 	module_put(cmpxchg(&sock->ops, ops, &f->fresh) == ops ? ops->owner : THIS_MODULE);
 }
 
-/* ---- life --------------------------------------------------------------------------------------- */
-static struct tracepoint *states;
+/* ---- init and exit ---- */
+static struct tracepoint *state_tracepoint;
 
-/* It is not exported by name. */
-static void look(struct tracepoint *tp, void *unused)
+/* The tracepoint is not exported, so find it by name. */
+static void find_state_tracepoint(struct tracepoint *tp, void *unused)
 {
 	if (!strcmp(tp->name, "inet_sock_set_state"))
-		states = tp;
+		state_tracepoint = tp;
 }
 
 static void __init make_family(struct family *f, const struct proto_ops *plain)
@@ -226,17 +239,18 @@ static void __init make_family(struct family *f, const struct proto_ops *plain)
 }
 
 /*
- * TLS copies the operations of the first socket that asks for it, even in vain, for all its sockets of that family.  That must never be one
- * with ours, and a thread that is in setsockopt() already while another connects gets past own_setsockopt().  So a plain one asks first.
+ * TLS copies the proto_ops of the first socket that requests it, even if the request fails, and uses them
+ * for all TLS sockets of that family. They must never be this module's, but a setsockopt() that races with
+ * connect() can get past own_setsockopt(). So request TLS on a plain socket first.
  */
-static void __init show_to_tls(struct socket *sock)
+static void __init prime_tls(struct socket *sock)
 {
 	static char name[] __initdata = "tls";
 
 	sock->ops->setsockopt(sock, SOL_TCP, TCP_ULP, KERNEL_SOCKPTR(name), sizeof(name));
 }
 
-/* Those of IPv6 are not exported by name: any socket has them. */
+/* The IPv6 proto_ops are not exported, so take them from a temporary socket. */
 static int __init find_family(struct family *f, int af)
 {
 	struct socket *sock;
@@ -245,7 +259,7 @@ static int __init find_family(struct family *f, int af)
 	if (err)
 		return err;
 	make_family(f, sock->ops);
-	show_to_tls(sock);
+	prime_tls(sock);
 	sock_release(sock);
 	return 0;
 }
@@ -257,14 +271,14 @@ int __init sockets_init(void)
 	err = find_family(&family4, AF_INET);
 	if (err)
 		return err;
-	find_family(&family6, AF_INET6); /* a kernel may lack it */
-	for_each_kernel_tracepoint(look, NULL);
-	if (!states)
+	find_family(&family6, AF_INET6); /* may fail on a kernel without IPv6 */
+	for_each_kernel_tracepoint(find_state_tracepoint, NULL);
+	if (!state_tracepoint)
 		return -ENOENT;
 	err = recent_init();
 	if (err)
 		return err;
-	err = tracepoint_probe_register(states, state_changes, NULL);
+	err = tracepoint_probe_register(state_tracepoint, on_state_change, NULL);
 	if (err)
 		recent_exit();
 	return err;
@@ -272,8 +286,8 @@ int __init sockets_init(void)
 
 void sockets_exit(void)
 {
-	tracepoint_probe_unregister(states, state_changes, NULL);
+	tracepoint_probe_unregister(state_tracepoint, on_state_change, NULL);
 	tracepoint_synchronize_unregister();
-	cancel_delayed_work_sync(&forgetter);
+	cancel_delayed_work_sync(&release_work);
 	recent_exit();
 }

@@ -1,15 +1,17 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Which sockets take the short way: those that connect or listen while their control group is named, and what the latter accept.
+ * Enable the TCP bypass on sockets that connect or listen while their cgroup is registered, and on the
+ * sockets that such listeners accept.
  *
- * Such a socket has operations of ours (struct proto_ops), whose owner is this module: the kernel holds a reference for each, and
- * drops it when the last file of the socket is closed and no call is in it any more.  struct sock stays as TCP has made it.
+ * These sockets get a struct proto_ops owned by this module. The kernel holds a module reference for each
+ * socket, and drops it when the socket's last file is closed and no call is in progress. struct sock itself
+ * is not modified.
  */
 #ifndef DYNSTREAM_SOCKETS_H
 #define DYNSTREAM_SOCKETS_H
 
 int __init sockets_init(void);
-/* Nobody has a socket of ours. May sleep. */
+/* Call only when no socket uses this module's proto_ops. May sleep. */
 void sockets_exit(void);
 
 #endif

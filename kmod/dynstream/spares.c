@@ -3,12 +3,12 @@
 
 #include <linux/percpu.h>
 
-#define AT_HAND	 8     /* of a kind, for each processor */
-#define IN_DEPOT SZ_1M /* bytes of a kind */
+#define CPU_CACHE_MAX	8     /* cached skbs per size and CPU */
+#define DEPOT_BYTES_MAX SZ_1M /* depot limit in bytes per size */
 
 struct hand {
 	unsigned int n;
-	struct sk_buff *skb[AT_HAND];
+	struct sk_buff *skb[CPU_CACHE_MAX];
 };
 
 static DEFINE_PER_CPU(struct hand[SPARE_KINDS], hands);
@@ -39,15 +39,15 @@ void spare_give(struct sk_buff *skb)
 	lockdep_assert_in_softirq();
 	skb->len = 0;
 	skb_reset_tail_pointer(skb);
-	if (likely(hand->n < AT_HAND))
+	if (likely(hand->n < CPU_CACHE_MAX))
 		hand->skb[hand->n++] = skb;
-	else if (skb_queue_len_lockless(&depots[kind]) < IN_DEPOT / SPARE_BYTES(kind))
+	else if (skb_queue_len_lockless(&depots[kind]) < DEPOT_BYTES_MAX / SPARE_BYTES(kind))
 		skb_queue_head(&depots[kind], skb);
 	else
 		consume_skb(skb);
 }
 
-static void free_of(int cpu)
+static void free_cpu_cache(int cpu)
 {
 	for (int kind = 0; kind < SPARE_KINDS; kind++) {
 		struct hand *hand = per_cpu_ptr(&hands[kind], cpu);
@@ -61,7 +61,7 @@ static void free_of(int cpu)
 void spares_free(void)
 {
 	lockdep_assert_in_softirq();
-	free_of(smp_processor_id());
+	free_cpu_cache(smp_processor_id());
 }
 
 void __init spares_init(void)
@@ -74,5 +74,5 @@ void spares_exit(void)
 {
 	int cpu;
 
-	for_each_possible_cpu(cpu) free_of(cpu);
+	for_each_possible_cpu(cpu) free_cpu_cache(cpu);
 }

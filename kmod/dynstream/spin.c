@@ -10,7 +10,7 @@
 
 DEFINE_PER_CPU(struct spin, spins);
 
-/* The other end may be among them: it would answer when the time is over. */
+/* The peer may be one of the runnable tasks, in which case spinning would only delay its reply. */
 static bool others_want_to_run(void)
 {
 	bool alone;

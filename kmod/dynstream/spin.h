@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Busy polling, for control groups that ask for it.  Who has sent and then would wait on that socket, in a read or in poll(), select()
- * or level-triggered epoll, looks for the answer for a while first: once for each time that it has sent.
+ * Optional busy polling, enabled per cgroup. A task that has sent on a socket and would then block on it,
+ * in a read, poll(), select() or level-triggered epoll, first spins briefly for the reply. It spins at most
+ * once per send.
  */
 #ifndef DYNSTREAM_SPIN_H
 #define DYNSTREAM_SPIN_H
@@ -11,13 +12,13 @@
 struct sock;
 
 struct spin {
-	const struct sock *sk; /* that this processor has sent on last; only compared */
+	const struct sock *sk; /* socket of this CPU's last send; compared, never dereferenced */
 	unsigned int us;
 };
 
 DECLARE_PER_CPU(struct spin, spins);
 
-/* Bottom halves are off. */
+/* Arm busy polling for this socket. Bottom halves must be disabled. */
 static inline void spin_expect(const struct sock *sk, unsigned int us)
 {
 	*this_cpu_ptr(&spins) = (struct spin){sk, us};
@@ -25,7 +26,7 @@ static inline void spin_expect(const struct sock *sk, unsigned int us)
 
 void spin_until_data(const struct sock *sk);
 
-/* Returns when there is something to read, the time is over or another task wants the processor. */
+/* If armed, spin until the socket is readable, the time is up or another task needs the CPU. */
 static inline void spin_if_expected(const struct sock *sk)
 {
 	if (unlikely(this_cpu_read(spins.sk) == sk))

@@ -8,7 +8,7 @@
 
 #define NO_SLOT U32_MAX
 
-/* ---- the tables ------------------------------------------------------------------------------ */
+/* ---- steering tables ---- */
 static struct bpf_map *map_of(const struct bpf_prog *prog, const char *name, enum bpf_map_type type,
 			      size_t least)
 {
@@ -30,7 +30,10 @@ static const void *value_of(struct bpf_map *array)
 
 #define TABLE(prog, name, type) map_of(prog, name, BPF_MAP_TYPE_ARRAY, sizeof(type))
 
-/* They live as long as the program. false: they are of another release, or somebody changes which it has. */
+/*
+ * Find the program's tables, which live as long as the program. Returns false if they belong to another
+ * release or the program's list of maps is being modified.
+ */
 static bool tables_of(const struct bpf_prog *prog, struct dip_tables *t, struct bpf_map **stats)
 {
 	struct bpf_map *flows;
@@ -50,8 +53,8 @@ static bool tables_of(const struct bpf_prog *prog, struct dip_tables *t, struct 
 	return t->conf && t->ports && t->groups && t->flows && *stats && t->conf->abi == DIP_ABI;
 }
 
-/* ---- the decision ------------------------------------------------------------------------------ */
-/* The connection as the cluster sees it when its side is that of the other end (DIP_IN), or that of this one. */
+/* ---- steering decision ---- */
+/* Build the connection's flow, with the peer (DIP_IN) or this socket (DIP_OUT) as the VIP's side. */
 static struct dip_flow flow_of(const struct sock *sk, enum dip_dir dir)
 {
 	const struct inet_sock *inet = inet_sk(sk);
@@ -76,8 +79,11 @@ static struct dip_flow flow_of(const struct sock *sk, enum dip_dir dir)
 	return f;
 }
 
-/* Is that side this node's, and which port is it? A member of a group that looks for the socket would find it. */
-static bool is_here(const struct dip_tables *t, const struct sock *sk, enum dip_dir dir, u32 *slot)
+/*
+ * Return true if this node serves that side of the connection, and store its port's slot. DIP_LOOK counts
+ * as local, because the lookup would find the socket.
+ */
+static bool is_served_locally(const struct dip_tables *t, const struct sock *sk, enum dip_dir dir, u32 *slot)
 {
 	const struct dip_flow f = flow_of(sk, dir);
 	const struct dip_result r = dip_steer(t, &f, get_jiffies_64());
@@ -95,8 +101,8 @@ enum ssi_dynstream_way vip_way(const struct sock *sk, const struct bpf_prog *ste
 	struct bpf_map *stats;
 	struct dip_tables t;
 
-	if (!tables_of(steers, &t, &stats) || !is_here(&t, sk, DIP_IN, &ports->slot[DIP_IN]) ||
-	    !is_here(&t, sk, DIP_OUT, &ports->slot[DIP_OUT]))
+	if (!tables_of(steers, &t, &stats) || !is_served_locally(&t, sk, DIP_IN, &ports->slot[DIP_IN]) ||
+	    !is_served_locally(&t, sk, DIP_OUT, &ports->slot[DIP_OUT]))
 		return SSI_DYNSTREAM_ROUTE;
 	if (READ_ONCE(t.conf->vip_pick) & DIP_PICK_TRACE)
 		return SSI_DYNSTREAM_WATCHED;
@@ -105,8 +111,8 @@ enum ssi_dynstream_way vip_way(const struct sock *sk, const struct bpf_prog *ste
 	return SSI_DYNSTREAM_SHORT;
 }
 
-/* ---- counters ------------------------------------------------------------------------------------ */
-static void count(struct vip_ports *ports, enum dip_dir dir)
+/* ---- counters ---- */
+static void add_port_counts(struct vip_ports *ports, enum dip_dir dir)
 {
 	struct dip_port_stats *s;
 
@@ -125,8 +131,8 @@ void vip_ports_put(struct vip_ports *ports)
 {
 	if (!ports->stats)
 		return;
-	count(ports, DIP_IN);
-	count(ports, DIP_OUT);
+	add_port_counts(ports, DIP_IN);
+	add_port_counts(ports, DIP_OUT);
 	bpf_map_put(ports->stats);
 	ports->stats = NULL;
 }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Connections to the address of a cluster.  They take the short way when netssi's program on the interface would turn their segments
- * round: its own tables are asked, so a lease that ends or a port that moves stops them as it stops segments.
+ * TCP bypass for connections to a VIP. They use the bypass if netssi's tc program would loop their segments
+ * back. That program's own tables are consulted, so an expired lease or a migrating port stops the bypass
+ * just as it stops segments.
  */
 #ifndef DYNSTREAM_VIP_H
 #define DYNSTREAM_VIP_H
@@ -13,15 +14,18 @@ struct bpf_map;
 struct bpf_prog;
 struct sock;
 
-/* What is still to be counted for the ports of a connection. */
+/* Traffic that has not yet been added to the counters of a connection's ports. */
 struct vip_ports {
-	struct bpf_map *stats; /* dip_port_stats, a reference is held; NULL: nothing is counted */
-	u32 slot[2];	       /* by enum dip_dir: the port that it goes to, and that it comes from */
+	struct bpf_map *stats; /* dip_port_stats, with a reference held; NULL disables counting */
+	u32 slot[2];	       /* indexed by enum dip_dir: the destination and the source port */
 	u32 writes;
 	u32 bytes;
 };
 
-/* `steers` is dip_tc_out. SHORT, and `ports` is taken; ROUTE; WATCHED. Under RCU; no spinlock is held. */
+/*
+ * `steers` is the dip_tc_out program. Returns SSI_DYNSTREAM_ROUTE, _WATCHED, or _SHORT with a reference
+ * held in `ports`. Call under RCU with no spinlock held.
+ */
 enum ssi_dynstream_way vip_way(const struct sock *sk, const struct bpf_prog *steers, struct vip_ports *ports);
 
 static inline void vip_ports_count(struct vip_ports *ports, u32 bytes)
@@ -30,7 +34,10 @@ static inline void vip_ports_count(struct vip_ports *ports, u32 bytes)
 	ports->bytes += bytes;
 }
 
-/* Adds them to the counters of `netctl stats --ports`. Bottom halves are off. */
+/*
+ * Flush the counts to the counters of `netctl stats --ports` and drop the reference. Bottom halves must be
+ * disabled.
+ */
 void vip_ports_put(struct vip_ports *ports);
 
 #endif

@@ -1,17 +1,15 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Claims that programs wait for. A BPF LSM program calls the kfuncs at the end of
- * this file in the context of listen() or bind(); they tell the server of the
- * socket's network namespace and sleep until it has answered. See ssi/core.h.
+ * Synchronous port claims. A BPF LSM program calls the kfuncs at the end of this file in the context of
+ * listen() or bind(). They notify the server (netd) of the socket's network namespace and sleep until it
+ * answers. See ssi/core.h.
  *
- * Locking: claims_net.lock guards all of struct claims_net, and what of a waiter
- * is marked so. A waiter lies on the stack of the task that waits. It is in the
- * list from before it is told to anybody until its own task takes it out, so who
- * finds it there, with the lock held, may touch it and wake its task. Nothing
- * sleeps and nothing is sent with the lock held.
+ * Locking: claims_net.lock protects all of struct claims_net and the waiter fields marked below. A waiter
+ * lives on the stack of the waiting task. It is added to the list before the server is notified, and only
+ * its own task removes it. Code that finds it on the list with the lock held may therefore access it and
+ * wake its task. Nothing sleeps or sends a message with the lock held.
  *
- * The caller keeps its namespace by the socket and this module by the BPF program
- * that it runs in: neither can go while somebody waits.
+ * A waiting caller pins its namespace through the socket and this module through the running BPF program.
  */
 #include <linux/btf.h>
 #include <linux/btf_ids.h>
@@ -35,24 +33,24 @@
 #include "netlink.h"
 #include "trace.h"
 
-#define CLAIM_AGAIN (HZ / 10) /* a server's queue is full: try again */
+#define CLAIM_RETRY (HZ / 10) /* retry interval when the server's receive queue is full */
 
 struct claims_net {
 	spinlock_t lock;
 	struct list_head waiting;
-	u32 server; /* netlink port, 0: none */
+	u32 server; /* netlink port ID, or 0 if there is no server */
 	u32 limit_ms;
 	u32 last_id;
 	u64 reasons[SSI_CLAIM_REASON_COUNT];
 };
 
 struct claim_waiter {
-	struct list_head node; /* lock */
+	struct list_head node; /* protected by claims_net.lock, like the last three fields */
 	struct task_struct *task;
 	struct claim claim;
-	bool asked;    /* lock: of the server of now */
-	bool answered; /* lock */
-	int answer;    /* lock */
+	bool asked; /* the claim was sent to the current server */
+	bool answered;
+	int answer; /* 0 or -EADDRINUSE */
 };
 
 static unsigned int claims_net_id;
@@ -69,7 +67,7 @@ static void claim_count(struct claims_net *cn, const struct claim *claim, enum s
 	trace_ssi_claim(claim, reason);
 }
 
-/* ---- the server ------------------------------------------------------------- */
+/* ---- server side ---- */
 int claim_serve(struct net *net, u32 portid, u32 limit_ms, struct netlink_ext_ack *extack)
 {
 	struct claims_net *cn = claims_net(net);
@@ -78,7 +76,7 @@ int claim_serve(struct net *net, u32 portid, u32 limit_ms, struct netlink_ext_ac
 
 	spin_lock(&cn->lock);
 	if (cn->server && cn->server != portid) {
-		NL_SET_ERR_MSG(extack, "another socket answers for this network namespace; stop that netd");
+		NL_SET_ERR_MSG(extack, "another netd already serves this network namespace; stop it first");
 		err = -EBUSY;
 	} else {
 		cn->limit_ms = limit_ms;
@@ -113,10 +111,10 @@ int claim_answer(struct net *net, u32 portid, u32 id, int answer, struct netlink
 	spin_lock(&cn->lock);
 	w = waiter_find(cn, id);
 	if (cn->server != portid) {
-		NL_SET_ERR_MSG(extack, "only the socket that serves may answer; SERVE first");
+		NL_SET_ERR_MSG(extack, "only the serving socket may answer; send SERVE first");
 		err = -EPERM;
 	} else if (!w || w->answered) {
-		NL_SET_ERR_MSG(extack, "nobody waits for this claim");
+		NL_SET_ERR_MSG(extack, "no task is waiting for this claim");
 		err = -ENOENT;
 	} else {
 		w->answer = answer;
@@ -127,7 +125,9 @@ int claim_answer(struct net *net, u32 portid, u32 id, int answer, struct netlink
 	return err;
 }
 
-/* A netlink socket was closed. Who waits goes on waiting: for the next server. */
+/*
+ * Unregister the server when its netlink socket is closed. Pending claims keep waiting for the next server.
+ */
 static int claims_notify(struct notifier_block *nb, unsigned long event, void *data)
 {
 	const struct netlink_notify *n = data;
@@ -157,11 +157,11 @@ void claims_get(struct net *net, struct claims_info *out)
 	spin_unlock(&cn->lock);
 }
 
-/* ---- who waits ----------------------------------------------------------------- */
+/* ---- waiting side ---- */
 /*
- * A signal, and so the freezer, may end the wait where the call is made anew after it.
- * Requests of io_uring have no such way back: only their end ends the wait. Nobody is
- * frozen in here: the BPF program around it holds up grace periods, and io_uring a lock.
+ * Signals, and therefore the freezer, may interrupt the wait only in system calls that are restarted
+ * afterwards. io_uring requests cannot be restarted, so their wait is only killable. The wait is never
+ * freezable, because the calling BPF program delays grace periods and io_uring holds a lock.
  */
 static unsigned int claim_wait_state(void)
 {
@@ -187,7 +187,7 @@ static u32 claim_begin(struct claims_net *cn, struct claim_waiter *w)
 	return limit_ms;
 }
 
-/* Whom to ask now; 0: nobody, or he knows. */
+/* Return the server to send the claim to, or 0 if there is none or it already has the claim. */
 static u32 claim_next_server(struct claims_net *cn, struct claim_waiter *w, bool *again)
 {
 	u32 server = 0;
@@ -195,7 +195,7 @@ static u32 claim_next_server(struct claims_net *cn, struct claim_waiter *w, bool
 	spin_lock(&cn->lock);
 	if (!w->answered && !w->asked && cn->server) {
 		server = cn->server;
-		/* Before it is sent: a server that comes meanwhile takes it back. */
+		/* Set this before sending, so that a new server that registers meanwhile can clear it. */
 		w->asked = true;
 		if (*again)
 			claim_count(cn, &w->claim, SSI_CLAIM_R_ASKED_AGAIN);
@@ -205,8 +205,8 @@ static u32 claim_next_server(struct claims_net *cn, struct claim_waiter *w, bool
 	return server;
 }
 
-/* Tells whoever serves; false: it has no room, try again soon. */
-static bool claim_ask(struct net *net, struct claim_waiter *w, bool *again)
+/* Send the claim to the server, if needed. Returns false if sending failed and should be retried soon. */
+static bool claim_send(struct net *net, struct claim_waiter *w, bool *again)
 {
 	struct claims_net *cn = claims_net(net);
 	u32 server = claim_next_server(cn, w, again);
@@ -231,7 +231,7 @@ static bool claim_answered(struct claims_net *cn, const struct claim_waiter *w, 
 	return answered;
 }
 
-/* Until there is an answer: 0; or a signal: -ERESTARTSYS; or the time is over: -EAGAIN. */
+/* Wait for the answer. Returns 0 when it has arrived, -ERESTARTSYS on a signal, or -EAGAIN on timeout. */
 static int claim_sleep(struct net *net, struct claim_waiter *w, unsigned long left)
 {
 	struct claims_net *cn = claims_net(net);
@@ -241,8 +241,8 @@ static int claim_sleep(struct net *net, struct claim_waiter *w, unsigned long le
 	int err = 0;
 
 	for (;;) {
-		room = claim_ask(net, w, &again);
-		/* Whoever changes what is looked at below wakes this task after that. */
+		room = claim_send(net, w, &again);
+		/* Code that changes the conditions checked below wakes this task afterwards. */
 		set_current_state(state);
 		if (claim_answered(cn, w, &asked))
 			break;
@@ -258,7 +258,7 @@ static int claim_sleep(struct net *net, struct claim_waiter *w, unsigned long le
 			__set_current_state(TASK_RUNNING);
 			continue;
 		}
-		turn = room ? left : min_t(unsigned long, left, CLAIM_AGAIN);
+		turn = room ? left : min_t(unsigned long, left, CLAIM_RETRY);
 		left -= turn - schedule_timeout(turn);
 	}
 	__set_current_state(TASK_RUNNING);
@@ -278,7 +278,7 @@ static enum ssi_claim_reason claim_reason(int err)
 	return SSI_CLAIM_R_IN_USE;
 }
 
-/* Off the list, with what is known by now: the answer may have come just in time. */
+/* Remove the waiter from the list. An answer that arrived at the last moment overrides `err`. */
 static int claim_end(struct net *net, struct claim_waiter *w, int err)
 {
 	struct claims_net *cn = claims_net(net);
@@ -315,8 +315,8 @@ static int claim_wait(struct net *net, struct claim_waiter *w)
 	return err;
 }
 
-/* ---- what is asked for ------------------------------------------------------------ */
-/* False: nobody outside this machine could reach it. */
+/* ---- building a claim ---- */
+/* Returns false for a loopback address, which other machines cannot reach. */
 static bool claim_set_addr4(struct claim *c, __be32 addr)
 {
 	ipv6_addr_set_v4mapped(addr, &c->addr);
@@ -339,8 +339,8 @@ static bool claim_is_inet(const struct sock *sk, int type, int protocol)
 }
 
 /*
- * Without the socket's lock: a bind() that another thread makes at the same time may
- * or may not be seen, and the socket event that follows puts it right.
+ * The socket is not locked, so a concurrent bind() in another thread may be missed. The socket event that
+ * follows corrects this.
  */
 static bool claim_of_listener(struct claim *c, const struct sock *sk)
 {
@@ -364,7 +364,7 @@ static bool claim_of_bind(struct claim *c, const struct sock *sk, const struct s
 
 	if (!claim_is_inet(sk, SOCK_DGRAM, IPPROTO_UDP) || len < (int)sizeof(*sin))
 		return false;
-	c->port = ntohs(sin->sin_port); /* sin6_port lies at the same place */
+	c->port = ntohs(sin->sin_port); /* sin6_port has the same offset */
 	c->proto = IPPROTO_UDP;
 	if (!c->port)
 		return false;
@@ -373,13 +373,13 @@ static bool claim_of_bind(struct claim *c, const struct sock *sk, const struct s
 	return len >= SIN6_LEN_RFC2133 && claim_set_addr6(c, &sin6->sin6_addr, sk);
 }
 
-/* ---- for BPF programs ---------------------------------------------------------------- */
+/* ---- kfuncs ---- */
 __bpf_kfunc_start_defs();
 
 /*
- * Wait until the port that `sock` is bound to is claimed for it. `cookie` and `cgroup`
- * are told to the server. 0, -EADDRINUSE, -EAGAIN, -ERESTARTSYS; 0 at once for what is no matter
- * of the cluster.
+ * Claim the port that `sock` is bound to and wait for the result. `cookie` and `cgroup` are passed to the
+ * server. Returns 0, -EADDRINUSE, -EAGAIN or -ERESTARTSYS. Returns 0 immediately for a socket that needs no
+ * claim.
  */
 __bpf_kfunc int bpf_ssi_claim_listen(struct socket *sock, u64 cookie, u64 cgroup)
 {
@@ -391,7 +391,7 @@ __bpf_kfunc int bpf_ssi_claim_listen(struct socket *sock, u64 cookie, u64 cgroup
 	return claim_wait(sock_net(sk), &w);
 }
 
-/* The same for a UDP socket that is about to be bound to `uaddr`. */
+/* Like bpf_ssi_claim_listen(), for a UDP socket that is about to be bound to `uaddr`. */
 __bpf_kfunc int bpf_ssi_claim_bind(struct socket *sock, struct sockaddr *uaddr, int addrlen, u64 cookie,
 				   u64 cgroup)
 {
@@ -415,7 +415,7 @@ static const struct btf_kfunc_id_set claim_kfunc_set = {
 	.set = &claim_kfuncs,
 };
 
-/* ---- life ------------------------------------------------------------------------------ */
+/* ---- init and exit ---- */
 static int __net_init claims_net_init(struct net *net)
 {
 	struct claims_net *cn = claims_net(net);

@@ -1,31 +1,31 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The three operations on the TCP connections of processes.  Sockets are taken one after
- * the other, each under its own lock only; that nothing changes meanwhile is up to who stopped
- * the processes and holds the packets, and harms nobody else when it is not so.
+ * The EXPORT, IMPORT and RUN operations on the TCP connections of processes. Sockets are handled one at a
+ * time, each under its own lock only. The caller keeps them consistent by stopping the processes and
+ * holding their packets; failing to do so affects only those connections.
  */
 #include <linux/sched/signal.h>
 #include <net/sock.h>
 
 #include "conn.h"
 
-#define CONN_FLUSH (32u << 10) /* bytes in memory that are worth a write */
+#define CONN_FLUSH (32u << 10) /* flush the buffer to the file at this size */
 
-/* Which socket it was that an operation stopped at. */
-static int stopped_at(const struct conn_request *rq, u32 task, u32 fd, int err, const char *why)
+/* Report an error together with the process and fd of the socket that caused it. */
+static int socket_error(const struct conn_request *rq, u32 task, u32 fd, int err, const char *why)
 {
 	NL_SET_ERR_MSG_FMT(rq->extack, "%u fd %u: %s", task, fd, why);
 	return err;
 }
 
-static int failed(const struct conn_request *rq, int err)
+static int file_error(const struct conn_request *rq, int err)
 {
 	if (err == -EPROTONOSUPPORT)
-		NL_SET_ERR_MSG(rq->extack, "the file is of another format than this module's");
+		NL_SET_ERR_MSG(rq->extack, "the connection file's format is not supported by this module");
 	else if (err == -EINVAL || err == -EMSGSIZE)
-		NL_SET_ERR_MSG(rq->extack, "the file is damaged or no file of connections");
+		NL_SET_ERR_MSG(rq->extack, "the file is damaged or is not a connection file");
 	else if (err != -ENOMEM)
-		NL_SET_ERR_MSG(rq->extack, "the file cannot be read or written");
+		NL_SET_ERR_MSG(rq->extack, "the connection file cannot be read or written");
 	return err;
 }
 
@@ -34,13 +34,13 @@ static struct sock *sk_of(const struct conn_fd *fd)
 	return sock_from_file(fd->file)->sk;
 }
 
-static int may_go_on(void)
+static int check_killed(void)
 {
 	cond_resched();
 	return fatal_signal_pending(current) ? -EINTR : 0;
 }
 
-/* ---- export --------------------------------------------------------------------------- */
+/* ---- export ---- */
 static int export_all(const struct conn_request *rq, struct conn_socks *s, struct conn_file *f, u32 *done)
 {
 	struct ssi_conn_end end = {};
@@ -50,9 +50,9 @@ static int export_all(const struct conn_request *rq, struct conn_socks *s, struc
 	for (*done = 0; ret >= 0 && *done < s->n; ++*done) {
 		struct conn_fd *fd = &s->fds[*done];
 
-		ret = may_go_on() ?: conn_export_one(sk_of(fd), fd, f, &why);
+		ret = check_killed() ?: conn_export_one(sk_of(fd), fd, f, &why);
 		if (ret < 0)
-			return why ? stopped_at(rq, fd->task, fd->fd, ret, why) : ret;
+			return why ? socket_error(rq, fd->task, fd->fd, ret, why) : ret;
 		fd->exported = ret;
 		end.connections += ret;
 		if (f->len >= CONN_FLUSH)
@@ -60,7 +60,7 @@ static int export_all(const struct conn_request *rq, struct conn_socks *s, struc
 	}
 	if (ret >= 0)
 		ret = conn_put(f, SSI_CONN_END, &end, sizeof(end)) ?: conn_flush(f);
-	return ret < 0 ? failed(rq, ret) : (int)end.connections;
+	return ret < 0 ? file_error(rq, ret) : (int)end.connections;
 }
 
 int conn_export(const struct conn_request *rq)
@@ -99,32 +99,32 @@ int conn_try(const struct conn_request *rq)
 		return ret;
 	conn_socks_unique(&s);
 	for (i = 0; ret >= 0 && i < s.n; i++) {
-		ret = may_go_on() ?: conn_try_one(sk_of(&s.fds[i]), &why);
+		ret = check_killed() ?: conn_try_one(sk_of(&s.fds[i]), &why);
 		if (ret < 0 && why)
-			stopped_at(rq, s.fds[i].task, s.fds[i].fd, ret, why);
+			socket_error(rq, s.fds[i].task, s.fds[i].fd, ret, why);
 		n += ret;
 	}
 	conn_socks_put(&s);
 	return ret < 0 ? ret : n;
 }
 
-/* ---- import --------------------------------------------------------------------------- */
+/* ---- import ---- */
 static int import_connection(const struct conn_request *rq, const struct conn_socks *s,
 			     const struct conn_part *part)
 {
-	const char *why = "what the file has of it cannot be read";
+	const char *why = "the saved connection cannot be parsed";
 	struct ssi_conn_ident id;
 	struct socket *sock;
 	int err;
 
 	err = conn_ident(&id, *part);
 	if (err)
-		return failed(rq, err);
+		return file_error(rq, err);
 	sock = conn_socks_find(s, id.task, id.fd);
 	if (!sock)
-		return stopped_at(rq, id.task, id.fd, -ENOENT, "there is no TCP socket");
+		return socket_error(rq, id.task, id.fd, -ENOENT, "there is no TCP socket at this fd");
 	err = conn_import_one(sock, &id, *part, &why);
-	return err ? stopped_at(rq, id.task, id.fd, err, why) : 0;
+	return err ? socket_error(rq, id.task, id.fd, err, why) : 0;
 }
 
 static int import_end(const struct conn_request *rq, const struct conn_part *part, u32 count)
@@ -132,7 +132,7 @@ static int import_end(const struct conn_request *rq, const struct conn_part *par
 	struct ssi_conn_end end;
 
 	conn_read(&end, sizeof(end), part);
-	return end.connections == count ? (int)count : failed(rq, -EINVAL);
+	return end.connections == count ? (int)count : file_error(rq, -EINVAL);
 }
 
 static int import_all(const struct conn_request *rq, const struct conn_socks *s, struct conn_file *f)
@@ -143,9 +143,9 @@ static int import_all(const struct conn_request *rq, const struct conn_socks *s,
 
 	err = conn_get_head(f);
 	if (err)
-		return failed(rq, err);
+		return file_error(rq, err);
 	for (;;) {
-		err = may_go_on();
+		err = check_killed();
 		if (err)
 			return err;
 		err = conn_get(f, &part);
@@ -154,14 +154,14 @@ static int import_all(const struct conn_request *rq, const struct conn_socks *s,
 		if (!err && part.type != SSI_CONN_CONNECTION && part.flags & SSI_CONN_NEEDED)
 			err = -EPROTONOSUPPORT;
 		if (err)
-			return failed(rq, err);
+			return file_error(rq, err);
 		if (part.type != SSI_CONN_CONNECTION)
 			continue;
 		err = import_connection(rq, s, &part);
 		if (err)
 			return err;
 		if (++count > s->n)
-			return failed(rq, -EINVAL);
+			return file_error(rq, -EINVAL);
 	}
 }
 
@@ -185,7 +185,7 @@ put:
 	return ret;
 }
 
-/* ---- run ------------------------------------------------------------------------------ */
+/* ---- run ---- */
 int conn_run(const struct conn_request *rq, u32 advance_ms)
 {
 	struct conn_socks s;

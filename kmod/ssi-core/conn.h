@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * TCP connections that move; see ssi/core.h for what user space is promised and
- * ssi/conn.h for the file.
+ * Export and import of TCP connections for migration. ssi/core.h describes the interface and ssi/conn.h the
+ * file format.
  *
- *   conn.c         the three operations: whose sockets, which file
- *   conn_socks.c   the TCP sockets of processes
- *   conn_file.c    reading and writing
- *   conn_export.c  one socket into the file
- *   conn_plain.c   has it anything that is not in there?
- *   conn_import.c  and out of it
+ *   conn.c         the EXPORT, IMPORT and RUN operations
+ *   conn_socks.c   collects the TCP sockets of processes
+ *   conn_file.c    reads and writes the file
+ *   conn_export.c  saves one socket
+ *   conn_plain.c   checks a socket for options that the file does not store
+ *   conn_import.c  restores one socket
  */
 #ifndef SSI_CORE_CONN_H
 #define SSI_CORE_CONN_H
@@ -22,28 +22,28 @@
 struct net;
 struct sk_buff;
 
-/* ---- the operations: may sleep, in the context of who asks ----------------------- */
+/* ---- operations: called in the requester's context, may sleep ---- */
 struct conn_request {
-	const struct sk_buff *skb; /* whose sender's rights count */
+	const struct sk_buff *skb; /* the request; its sender's capabilities are checked */
 	struct net *net;
 	const struct ssi_conn_task *tasks;
 	u32 ntasks;
-	u32 fd; /* of current; for conn_export() and conn_import() */
+	u32 fd; /* fd of the current task, for conn_export() and conn_import() */
 	struct netlink_ext_ack *extack;
 };
 
-/* How many connections, or an error with a text. */
+/* These return the number of connections, or -errno with an extack message. */
 int conn_export(const struct conn_request *rq);
 int conn_import(const struct conn_request *rq);
 int conn_try(const struct conn_request *rq);
 int conn_run(const struct conn_request *rq, u32 advance_ms);
 
-/* ---- the TCP sockets of processes -------------------------------------------------- */
+/* ---- collecting the TCP sockets of processes ---- */
 struct conn_fd {
-	struct file *file; /* a reference */
-	u32 task;	   /* its name */
+	struct file *file; /* a reference is held */
+	u32 task;	   /* ssi_conn_task.name of the process */
 	u32 fd;
-	bool exported; /* by this request */
+	bool exported; /* exported by this request */
 };
 
 struct conn_socks {
@@ -52,29 +52,33 @@ struct conn_socks {
 	u32 room;
 };
 
-/* All fds; then each socket once; then all, for conn_socks_find(). */
+/*
+ * conn_socks_get() collects all TCP socket fds. conn_socks_unique() keeps one fd per socket, and
+ * conn_socks_index() sorts the fds for conn_socks_find().
+ */
 int conn_socks_get(struct conn_socks *s, const struct conn_request *rq);
 void conn_socks_unique(struct conn_socks *s);
 void conn_socks_index(struct conn_socks *s);
 struct socket *conn_socks_find(const struct conn_socks *s, u32 task, u32 fd);
 void conn_socks_put(struct conn_socks *s);
 
-/* ---- the file ---------------------------------------------------------------------- */
+/* ---- file I/O ---- */
 struct conn_file {
-	struct file *file; /* a reference */
+	struct file *file; /* a reference is held */
 	loff_t pos;
 	u8 *buf;
 	size_t room;
-	size_t at;  /* reading: what of it was used */
-	size_t len; /* what of it is valid */
+	size_t at;  /* when reading: bytes of buf already consumed */
+	size_t len; /* valid bytes in buf */
 };
 
 int conn_file_open(struct conn_file *f, u32 fd, fmode_t mode, struct netlink_ext_ack *extack);
 void conn_file_close(struct conn_file *f);
 
 /*
- * Writing is to memory, so that it may be done under a socket's lock; flush is not. Begin
- * gives room for len bytes, end fixes the length of the part that begin began.
+ * The conn_put functions write to memory, so they may be called under a socket's lock; conn_flush() may
+ * not. conn_put_room() reserves `len` bytes. conn_put_begin() opens a nested part and conn_put_end() sets
+ * its length.
  */
 int conn_put(struct conn_file *f, u16 type, const void *data, u32 len);
 void *conn_put_room(struct conn_file *f, u16 type, u32 len);
@@ -83,7 +87,7 @@ void conn_put_end(struct conn_file *f, size_t at);
 int conn_put_head(struct conn_file *f);
 int conn_flush(struct conn_file *f);
 
-/* A part in memory, until the next one is read from the file. */
+/* A part of the file in memory. `data` is valid until the next part is read from the file. */
 struct conn_part {
 	const u8 *data;
 	u32 len;
@@ -92,27 +96,35 @@ struct conn_part {
 };
 
 int conn_get_head(struct conn_file *f);
-/* The next part of the file, whole. -EINVAL, -EMSGSIZE, -ENOMEM, -EIO. */
+/* Read the next complete part. Returns 0, -EINVAL, -EMSGSIZE, -ENOMEM or -EIO. */
 int conn_get(struct conn_file *f, struct conn_part *part);
-/* The next part inside of another: true, moves on; false at the end; -EINVAL in *err. */
+/*
+ * Get the next part nested in `outer` and advance `outer`. Returns false at the end, or with -EINVAL in
+ * *err if the part is malformed.
+ */
 bool conn_inside(struct conn_part *outer, struct conn_part *part, int *err);
-/* As much as both know, zeros for the rest. */
+/* Copy a part into a struct, truncating or zero-filling it to `size`. */
 void conn_read(void *to, size_t size, const struct conn_part *part);
 
-/* ---- one socket ---------------------------------------------------------------------- */
-/* 1: exported and silent; 0: there is no connection; an error with *why. Takes the socket's lock. */
+/* ---- single sockets ---- */
+/*
+ * Returns 1 if the socket was exported and silenced, 0 if it has no connection, or -errno with *why set.
+ * Takes the socket's lock.
+ */
 int conn_export_one(struct sock *sk, const struct conn_fd *fd, struct conn_file *f, const char **why);
-/* Under the socket's lock. */
+/* Return true if the socket has no options besides those in the file. Call with the socket locked. */
 bool conn_plain(const struct sock *sk);
-/* conn_export_one() without doing it. */
+/* A dry run of conn_export_one(). */
 int conn_try_one(struct sock *sk, const char **why);
-/* It sends nothing until conn_run_one(). Under the socket's lock. */
+/* Stop the socket from sending anything until conn_run_one(). Call with the socket locked. */
 void conn_silence(struct sock *sk);
-/* `part`: a connection. An error with *why: the socket is none again, or silent. */
+/*
+ * `part` is an SSI_CONN_CONNECTION. On error, *why is set and the socket is either unconnected or silenced.
+ */
 int conn_import_one(struct socket *sock, const struct ssi_conn_ident *id, struct conn_part part,
 		    const char **why);
 int conn_ident(struct ssi_conn_ident *id, struct conn_part part);
-/* 1: it was silent. */
+/* Resume a silenced socket. Returns 1 if it was silenced, else 0. */
 int conn_run_one(struct sock *sk, u32 advance_ms);
 
 #endif

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * One TCP connection into the file.  All of it is read under the socket's lock, after which
- * the socket is in repair mode: whatever ends it, no packet says so.
+ * Save one TCP connection to the file. All state is read under the socket's lock. The socket is then left
+ * in repair mode, so closing it sends no FIN or RST.
  */
 #include <linux/sockptr.h>
 #include <linux/skbuff.h>
@@ -14,8 +14,8 @@
 
 #define EXPORTED \
 	(TCPF_ESTABLISHED | TCPF_FIN_WAIT1 | TCPF_FIN_WAIT2 | TCPF_CLOSE_WAIT | TCPF_LAST_ACK | TCPF_CLOSING)
-#define FIN_UNACKED (TCPF_FIN_WAIT1 | TCPF_CLOSING | TCPF_LAST_ACK)
-#define FIN_CAME    (TCPF_CLOSE_WAIT | TCPF_CLOSING | TCPF_LAST_ACK)
+#define FIN_UNACKED  (TCPF_FIN_WAIT1 | TCPF_CLOSING | TCPF_LAST_ACK)
+#define FIN_RECEIVED (TCPF_CLOSE_WAIT | TCPF_CLOSING | TCPF_LAST_ACK)
 
 static bool in_state(const struct sock *sk, int states)
 {
@@ -35,7 +35,7 @@ static bool has_signatures(const struct tcp_sock *tp)
 	return has;
 }
 
-/* The program has not read all.  A FIN takes a number, too. */
+/* Return true if the program has unread data. A FIN also consumes a sequence number. */
 static bool has_unread(const struct sock *sk)
 {
 	const struct tcp_sock *tp = tcp_sk(sk);
@@ -44,39 +44,39 @@ static bool has_unread(const struct sock *sk)
 }
 
 /*
- * Nothing to export.  When both sides have closed, the kernel keeps what the program has not read in a socket that is closed
- * otherwise; what was reset holds nothing that anybody answers for.
+ * Return true if there is nothing to export. A socket that both sides have closed is in TCP_CLOSE but may
+ * still have unread data. The data of a connection that was reset need not be preserved.
  */
-static bool is_none(const struct sock *sk)
+static bool has_no_connection(const struct sock *sk)
 {
 	return in_state(sk, TCPF_LISTEN) || (in_state(sk, TCPF_CLOSE) && (sk->sk_err || !has_unread(sk)));
 }
 
-/* Why it cannot be exported, or NULL. */
-static const char *refusal(const struct sock *sk)
+/* Return the reason why the socket cannot be exported, or NULL. */
+static const char *export_blocker(const struct sock *sk)
 {
 	const struct tcp_sock *tp = tcp_sk(sk);
 
 	if (in_state(sk, TCPF_CLOSE))
-		return "is finished, and has data that the program has not read";
+		return "closed, with data the program has not read";
 	if (!in_state(sk, EXPORTED))
-		return "a handshake is under way";
+		return "the TCP handshake is in progress";
 	if (tp->repair)
-		return "is in repair mode already";
+		return "the socket is in repair mode already";
 	if (sk_is_mptcp(sk) || inet_csk(sk)->icsk_ulp_ops || has_signatures(tp))
-		return "has MPTCP, an upper layer protocol or signatures";
+		return "the socket uses MPTCP, a ULP, TCP MD5 or TCP-AO";
 	if (READ_ONCE(sk->sk_user_data))
-		return "is used by something in the kernel (sockmap ...)";
+		return "the socket has a kernel user such as sockmap";
 	if (tp->urg_data || before(tp->snd_una, tp->snd_up))
-		return "has urgent data on its way";
+		return "the socket has urgent data pending";
 	if (!skb_queue_empty_lockless(&sk->sk_error_queue))
-		return "has an error queue that nobody has read";
+		return "the socket's error queue is not empty";
 	if (tp->fastopen_req || rcu_access_pointer(tp->fastopen_rsk))
-		return "is a Fast Open under way";
+		return "TCP Fast Open is in progress";
 	return NULL;
 }
 
-/* ---- what is known of it ------------------------------------------------------------ */
+/* ---- connection state ---- */
 static int put_ident(const struct sock *sk, const struct conn_fd *fd, struct conn_file *f)
 {
 	struct ssi_conn_ident id = {
@@ -137,7 +137,7 @@ static int put_path(const struct sock *sk, struct conn_file *f)
 		.mdev_us = tp->mdev_us,
 		.mdev_max_us = tp->mdev_max_us,
 		.rttvar_us = tp->rttvar_us,
-		/* without what it was put off by while the answers were held */
+		/* Exclude the backoff that built up while the peer's ACKs were held. */
 		.rto_us = jiffies_to_usecs(icsk->icsk_backoff && tp->srtt_us ? __tcp_set_rto(tp)
 									     : icsk->icsk_rto),
 		.cwnd = tcp_snd_cwnd(tp),
@@ -195,14 +195,14 @@ static int put_settings(const struct sock *sk, struct conn_file *f)
 	return conn_put(f, SSI_CONN_SETTINGS, &s, sizeof(s));
 }
 
-/* ---- what waits ----------------------------------------------------------------------- */
+/* ---- queued data ---- */
 struct queue {
-	u32 seq; /* of the first byte */
+	u32 seq; /* sequence number of the first byte */
 	u32 len;
-	bool fin; /* after the last one */
+	bool fin; /* a FIN follows the last byte */
 };
 
-/* Bytes of one segment that are not before q->seq + done: appended at `to`. */
+/* Append the segment's bytes from q->seq + *done onwards to the buffer at `to`. */
 static int copy_segment(struct sk_buff *skb, const struct queue *q, u8 *to, u32 *done)
 {
 	const struct tcp_skb_cb *cb = TCP_SKB_CB(skb);
@@ -210,7 +210,7 @@ static int copy_segment(struct sk_buff *skb, const struct queue *q, u8 *to, u32 
 	u32 skip = from - data, n;
 
 	if (after(data, from))
-		return -EIO; /* a hole */
+		return -EIO; /* gap in the sequence space */
 	if (skip >= skb->len)
 		return 0;
 	n = min(skb->len - skip, q->len - *done);
@@ -220,7 +220,7 @@ static int copy_segment(struct sk_buff *skb, const struct queue *q, u8 *to, u32 
 	return 0;
 }
 
-/* Of a queue of the socket, under its lock. */
+/* Save one of the socket's skb queues. The socket must be locked. */
 static int put_list(struct sk_buff_head *list, u16 type, const struct queue *q, struct conn_file *f)
 {
 	struct sk_buff *skb;
@@ -268,13 +268,13 @@ static bool ends_with_fin(const struct sk_buff *skb)
 	return skb && TCP_SKB_CB(skb)->tcp_flags & TCPHDR_FIN;
 }
 
-/* What waits in the queues, without FINs, which take a sequence number each. */
-static void measure(struct sock *sk, struct queue *received, struct queue *sent, struct queue *unsent)
+/* Compute the range of each queue, excluding the sequence number that a FIN consumes. */
+static void measure_queues(struct sock *sk, struct queue *received, struct queue *sent, struct queue *unsent)
 {
 	const struct tcp_sock *tp = tcp_sk(sk);
 
 	*received = (struct queue){.seq = tp->copied_seq, .len = tp->rcv_nxt - tp->copied_seq};
-	if (in_state(sk, FIN_CAME) && received->len) {
+	if (in_state(sk, FIN_RECEIVED) && received->len) {
 		received->len--;
 		received->fin = true;
 	}
@@ -297,7 +297,7 @@ static int put_stream(struct sock *sk, struct conn_file *f)
 	struct ssi_conn_stream s;
 	u64 all;
 
-	measure(sk, &received, &sent, &unsent);
+	measure_queues(sk, &received, &sent, &unsent);
 	all = (u64)sent.len + unsent.len;
 	if (received.len > SSI_CONN_QUEUE_MAX || all > SSI_CONN_QUEUE_MAX)
 		return -EMSGSIZE;
@@ -315,15 +315,15 @@ static int put_stream(struct sock *sk, struct conn_file *f)
 		s.flags |= SSI_CONN_OFFERED;
 	if (sent.fin || sk->sk_state == TCP_FIN_WAIT2)
 		s.flags |= SSI_CONN_FIN_SENT;
-	if (in_state(sk, FIN_CAME) && !received.fin)
+	if (in_state(sk, FIN_RECEIVED) && !received.fin)
 		s.flags |= SSI_CONN_EOF_READ;
-	if (!in_state(sk, FIN_CAME) && sk->sk_shutdown & RCV_SHUTDOWN)
+	if (!in_state(sk, FIN_RECEIVED) && sk->sk_shutdown & RCV_SHUTDOWN)
 		s.flags |= SSI_CONN_READ_END;
 	return conn_put(f, SSI_CONN_STREAM, &s, sizeof(s)) ?: put_list(&sk->sk_receive_queue, SSI_CONN_RECEIVED, &received, f) ?:
 	       put_sent(sk, &sent, f) ?: put_list(&sk->sk_write_queue, SSI_CONN_UNSENT, &unsent, f);
 }
 
-/* ---- all of it -------------------------------------------------------------------------- */
+/* ---- exporting a socket ---- */
 static int put_connection(struct sock *sk, const struct conn_fd *fd, struct conn_file *f)
 {
 	size_t at;
@@ -337,17 +337,17 @@ static int put_connection(struct sock *sk, const struct conn_fd *fd, struct conn
 	return err;
 }
 
-static const char *why_not(int err)
+static const char *export_error_text(int err)
 {
 	switch (err) {
 	case -EMSGSIZE:
-		return "has more data waiting than is taken";
+		return "the socket has too much queued data";
 	case -EOPNOTSUPP:
-		return "has data that lies in memory of others (zero-copy)";
+		return "the socket has zero-copy data queued";
 	case -EIO:
-		return "has queues that do not fit its numbers";
+		return "the queues do not match the sequence numbers";
 	}
-	return "no memory";
+	return "out of memory";
 }
 
 int conn_try_one(struct sock *sk, const char **why)
@@ -355,8 +355,8 @@ int conn_try_one(struct sock *sk, const char **why)
 	int ret = 0;
 
 	lock_sock(sk);
-	if (!is_none(sk)) {
-		*why = refusal(sk);
+	if (!has_no_connection(sk)) {
+		*why = export_blocker(sk);
 		ret = *why ? -EOPNOTSUPP : 1;
 	}
 	release_sock(sk);
@@ -364,9 +364,10 @@ int conn_try_one(struct sock *sk, const char **why)
 }
 
 /*
- * Nobody answers it any more: it would give up, and reset the connection that goes on elsewhere, or send what the file says
- * has not been sent. Repair mode does not keep it from that: a packet that has left the device and the clock of a pace ask for
- * the next one. Without a window of congestion none goes.
+ * The socket will receive no more ACKs. Stop its timers, or it would time out and reset the connection that
+ * continues on another node. It must also not send data that the file records as unsent. Repair mode does
+ * not prevent that, because TX completion and the pacing timer still trigger transmission, so set the
+ * congestion window to 0.
  */
 void conn_silence(struct sock *sk)
 {
@@ -374,7 +375,7 @@ void conn_silence(struct sock *sk)
 
 	tp->repair = 1;
 	tp->repair_queue = TCP_NO_QUEUE;
-	tp->prior_cwnd = tcp_snd_cwnd(tp); /* for conn_run_one() */
+	tp->prior_cwnd = tcp_snd_cwnd(tp); /* restored by conn_run_one() */
 	tp->snd_cwnd = 0;
 	inet_csk_clear_xmit_timer(sk, ICSK_TIME_RETRANS);
 	sk->sk_prot->keepalive(sk, 0);
@@ -385,11 +386,11 @@ int conn_export_one(struct sock *sk, const struct conn_fd *fd, struct conn_file 
 	int ret = 0;
 
 	lock_sock(sk);
-	if (!is_none(sk)) {
-		*why = refusal(sk);
+	if (!has_no_connection(sk)) {
+		*why = export_blocker(sk);
 		ret = *why ? -EOPNOTSUPP : put_connection(sk, fd, f);
 		if (ret && !*why)
-			*why = why_not(ret);
+			*why = export_error_text(ret);
 		if (!ret) {
 			conn_silence(sk);
 			ret = 1;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Reading and writing the file of ssi/conn.h.  No locks: a file belongs to one request.
+ * Buffered reading and writing of the file format in ssi/conn.h. No locking is needed, because a struct
+ * conn_file belongs to one request.
  */
 #include <linux/align.h>
 #include <linux/capability.h>
@@ -19,10 +20,10 @@ static size_t padded(size_t len)
 }
 
 /*
- * All of generic netlink stands behind a request that waits. A user can mount a file system that never answers; what root
- * mounts is root's.
+ * A request that blocks stalls all of generic netlink, and an unprivileged user can mount a file system
+ * that never responds. Allow only tmpfs, unless the caller is root.
  */
-static bool waits_for_nobody(const struct inode *inode)
+static bool is_safe_file(const struct inode *inode)
 {
 	return S_ISREG(inode->i_mode) && (inode->i_sb->s_magic == TMPFS_MAGIC || capable(CAP_SYS_ADMIN));
 }
@@ -34,10 +35,10 @@ int conn_file_open(struct conn_file *f, u32 fd, fmode_t mode, struct netlink_ext
 		NL_SET_ERR_MSG(extack, "FD is not open");
 		return -EBADF;
 	}
-	if (!waits_for_nobody(file_inode(f->file)) || !(f->file->f_mode & mode)) {
+	if (!is_safe_file(file_inode(f->file)) || !(f->file->f_mode & mode)) {
 		NL_SET_ERR_MSG(
 			extack,
-			"FD is to be a regular file, open for this, and in memory unless you are root");
+			"FD must be a regular file with the right access mode, on tmpfs unless you are root");
 		fput(f->file);
 		return -EINVAL;
 	}
@@ -55,8 +56,8 @@ void conn_file_close(struct conn_file *f)
 	fput(f->file);
 }
 
-/* Room for so many bytes from the beginning; what is in the buffer stays. */
-static int make_room(struct conn_file *f, size_t need)
+/* Grow the buffer to at least `need` bytes, keeping its contents. */
+static int grow_buffer(struct conn_file *f, size_t need)
 {
 	size_t room = max(2 * f->room, PAGE_ALIGN(need));
 	u8 *buf;
@@ -73,12 +74,12 @@ static int make_room(struct conn_file *f, size_t need)
 	return 0;
 }
 
-/* ---- writing ------------------------------------------------------------------------ */
+/* ---- writing ---- */
 static void *append(struct conn_file *f, size_t len)
 {
 	size_t at = f->len;
 
-	if (make_room(f, at + padded(len)))
+	if (grow_buffer(f, at + padded(len)))
 		return NULL;
 	memset(f->buf + at + len, 0, padded(len) - len);
 	f->len += padded(len);
@@ -144,8 +145,8 @@ int conn_flush(struct conn_file *f)
 	return 0;
 }
 
-/* ---- reading ------------------------------------------------------------------------ */
-/* The next `need` bytes are in the buffer. -EINVAL: the file ends before. */
+/* ---- reading ---- */
+/* Make the next `need` bytes available in the buffer. Returns -EINVAL if the file ends first. */
 static int fill(struct conn_file *f, size_t need)
 {
 	ssize_t n;
@@ -156,7 +157,7 @@ static int fill(struct conn_file *f, size_t need)
 	memmove(f->buf, f->buf + f->at, f->len - f->at);
 	f->len -= f->at;
 	f->at = 0;
-	err = make_room(f, need);
+	err = grow_buffer(f, need);
 	if (err)
 		return err;
 	while (f->len < need) {
@@ -192,7 +193,7 @@ int conn_get(struct conn_file *f, struct conn_part *part)
 	memcpy(&head, f->buf + f->at, sizeof(head));
 	if (head.len > SSI_CONN_RECORD_MAX)
 		return -EMSGSIZE;
-	/* Memory is for what is there, not for what is said to be. */
+	/* Check the length against the file size before allocating memory for it. */
 	if (i_size_read(file_inode(f->file)) - f->pos + (loff_t)(f->len - f->at) <
 	    (loff_t)(sizeof(head) + padded(head.len)))
 		return -EINVAL;

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * One TCP connection out of the file, into a socket that has none.  The kernel's own way of
- * making a connection without a handshake, repair mode, from the inside: bind, connect, and then,
- * under one hold of the socket's lock, options, queues, FINs and what was learned of the path.
+ * Restore one TCP connection from the file into an unconnected socket. This uses TCP repair mode from
+ * inside the kernel: bind, connect, and then set the options, queues, FIN state and path metrics without
+ * releasing the socket's lock.
  *
- * What comes from the file is checked before the socket is touched.
+ * The file's contents are validated before the socket is touched.
  */
 #include <linux/inet.h>
 #include <net/inet_common.h>
@@ -18,7 +18,7 @@
 #define CONN_WINDOW_MAX	    (65535u << TCP_MAX_WSCALE)
 #define CONN_BUF_MIN	    2048u
 #define CONN_BUF_MAX	    (1u << 30)
-#define CONN_TIME_MAX	    32767u /* seconds: of keepalive's options */
+#define CONN_TIME_MAX	    32767u /* maximum of the keepalive options, in seconds */
 #define CONN_CWND_MAX	    (1u << 20)
 #define CONN_USEC_MAX	    (1u << 30)
 #define CONN_REORDERING_MAX 1000u
@@ -37,7 +37,7 @@ struct connection {
 	struct bytes received, sent, unsent;
 };
 
-/* ---- what the file says ---------------------------------------------------------------- */
+/* ---- parsing and validation ---- */
 static int parse(struct connection *c, struct conn_part outer)
 {
 	struct conn_part p;
@@ -113,18 +113,21 @@ static bool is_state(const struct connection *c, int states)
 	return c->stream.state < TCP_MAX_STATES && (1 << c->stream.state) & states;
 }
 
-static bool fin_went(const struct connection *c)
+static bool has_local_fin(const struct connection *c)
 {
 	return is_state(c, TCPF_FIN_WAIT1 | TCPF_CLOSING | TCPF_LAST_ACK);
 }
 
-static bool fin_came(const struct connection *c)
+static bool has_peer_fin(const struct connection *c)
 {
 	return is_state(c, TCPF_CLOSE_WAIT | TCPF_CLOSING | TCPF_LAST_ACK);
 }
 
-/* After the FIN nothing can have been sent, so a FIN that went leaves nothing that did not. */
-static bool stream_sensible(const struct connection *c)
+/*
+ * Check the sequence state for consistency. For example, no unsent data can remain once the FIN has been
+ * sent.
+ */
+static bool stream_is_valid(const struct connection *c)
 {
 	const struct ssi_conn_stream *s = &c->stream;
 	u32 rcv_nxt = s->rcv_seq + c->received.len;
@@ -136,25 +139,25 @@ static bool stream_sensible(const struct connection *c)
 		return false;
 	if (is_state(c, TCPF_FIN_WAIT2) && (c->sent.len || c->unsent.len))
 		return false;
-	if (fin_went(c) && s->flags & SSI_CONN_FIN_SENT && c->unsent.len)
+	if (has_local_fin(c) && s->flags & SSI_CONN_FIN_SENT && c->unsent.len)
 		return false;
 	if (s->flags & SSI_CONN_EOF_READ && c->received.len)
 		return false;
 	if (s->snd_wnd > s->max_window || s->max_window > CONN_WINDOW_MAX || s->rcv_wnd > CONN_WINDOW_MAX)
 		return false;
-	/* (rcv_seq of a FIN that was read is after it) */
-	rcv_nxt += fin_came(c) && !(s->flags & SSI_CONN_EOF_READ);
+	/* If the FIN was read, rcv_seq already includes it. */
+	rcv_nxt += has_peer_fin(c) && !(s->flags & SSI_CONN_EOF_READ);
 	return !after(s->rcv_wup, rcv_nxt) && !after(rcv_nxt, s->rcv_wup + CONN_WINDOW_MAX) &&
-	       !after(s->snd_wl1, rcv_nxt + CONN_WINDOW_MAX); /* the window may have been closed since */
+	       !after(s->snd_wl1, rcv_nxt + CONN_WINDOW_MAX); /* the window may have closed since then */
 }
 
-static bool options_sensible(const struct ssi_conn_options *o)
+static bool options_are_valid(const struct ssi_conn_options *o)
 {
 	return o->snd_wscale <= TCP_MAX_WSCALE && o->rcv_wscale <= TCP_MAX_WSCALE && o->mss_clamp &&
 	       fits_or_default(o->user_mss, TCP_MIN_MSS, MAX_TCP_WINDOW) && o->ts_age <= S32_MAX;
 }
 
-static bool settings_sensible(const struct ssi_conn_settings *s)
+static bool settings_are_valid(const struct ssi_conn_settings *s)
 {
 	return fits_or_default(s->sndbuf, CONN_BUF_MIN, INT_MAX) &&
 	       fits_or_default(s->rcvbuf, CONN_BUF_MIN, INT_MAX) && s->keep_time <= CONN_TIME_MAX &&
@@ -168,10 +171,10 @@ static u32 bounded(u32 value, u32 max)
 }
 
 /*
- * What was measured depends on the peer, and may be any number: one that is odd is made one that does no harm.  A
- * refusal would let a peer keep an application where it is.
+ * Clamp the measured values instead of rejecting them. The peer can influence them, so rejecting them would
+ * let a peer block the migration.
  */
-static void bound(struct ssi_conn_path *p, struct ssi_conn_settings *s)
+static void clamp_metrics(struct ssi_conn_path *p, struct ssi_conn_settings *s)
 {
 	p->srtt_us = bounded(p->srtt_us, CONN_USEC_MAX);
 	p->mdev_us = bounded(p->mdev_us, CONN_USEC_MAX);
@@ -190,20 +193,20 @@ static void bound(struct ssi_conn_path *p, struct ssi_conn_settings *s)
 	s->rcvq_space = bounded(s->rcvq_space, CONN_WINDOW_MAX);
 }
 
-static const char *nonsense(const struct connection *c)
+static const char *validate_connection(const struct connection *c)
 {
 	if (!c->id.sport || !c->id.dport)
-		return "the file has no ports for it";
-	if (!stream_sensible(c))
-		return "the file has impossible numbers for it";
-	if (!options_sensible(&c->options))
-		return "the file has impossible options for it";
-	if (!settings_sensible(&c->settings))
-		return "the file has impossible settings for it";
+		return "the saved connection has no ports";
+	if (!stream_is_valid(c))
+		return "the saved state or sequence numbers are invalid";
+	if (!options_are_valid(&c->options))
+		return "the saved TCP options are invalid";
+	if (!settings_are_valid(&c->settings))
+		return "the saved socket settings are invalid";
 	return NULL;
 }
 
-/* ---- addresses -------------------------------------------------------------------------- */
+/* ---- addresses ---- */
 static int make_addr(struct sockaddr_storage *to, const struct sock *sk, const u8 addr[16], __be16 port)
 {
 	struct sockaddr_in *sin = (void *)to;
@@ -235,17 +238,17 @@ static bool family_fits(const struct sock *sk, const struct ssi_conn_ident *id)
 	       (sk->sk_family == AF_INET6 || ipv6_addr_v4mapped(&daddr));
 }
 
-/* ---- the socket, under its lock --------------------------------------------------------- */
-static const char *unfit(const struct socket *sock, const struct ssi_conn_ident *id)
+/* ---- socket state, set with the socket locked ---- */
+static const char *check_socket(const struct socket *sock, const struct ssi_conn_ident *id)
 {
 	const struct sock *sk = sock->sk;
 
 	if (sock->state != SS_UNCONNECTED || sk->sk_state != TCP_CLOSE)
-		return "the socket has a connection";
+		return "the socket has a connection already";
 	if (inet_csk(sk)->icsk_ulp_ops || READ_ONCE(sk->sk_user_data) || tcp_sk(sk)->fastopen_connect)
-		return "the socket is no plain one";
+		return "the socket uses a ULP, sockmap or Fast Open";
 	if (!family_fits(sk, id))
-		return "the socket is of another family";
+		return "the socket belongs to another family";
 	return NULL;
 }
 
@@ -265,7 +268,7 @@ static void set_ip(struct sock *sk, const struct ssi_conn_settings *s)
 	}
 }
 
-/* What a fresh connection takes its first numbers from. */
+/* Enter repair mode and set the sequence numbers that connect() will start from. */
 static void begin_repair(struct sock *sk, const struct connection *c)
 {
 	struct tcp_sock *tp = tcp_sk(sk);
@@ -276,7 +279,7 @@ static void begin_repair(struct sock *sk, const struct connection *c)
 	WRITE_ONCE(tp->rcv_nxt, c->stream.rcv_seq);
 	WRITE_ONCE(tp->copied_seq, c->stream.rcv_seq);
 	WRITE_ONCE(sk->sk_shutdown, 0);
-	/* Before the congestion control begins, which may not do without. */
+	/* Set ECN before congestion control is initialized, because some algorithms require it. */
 	if (c->options.flags & SSI_CONN_ECN)
 		tp->ecn_flags |= TCP_ECN_OK;
 	set_ip(sk, &c->settings);
@@ -313,14 +316,18 @@ static void set_options(struct sock *sk, const struct ssi_conn_options *o)
 	icsk->icsk_mtup.search_high =
 		o->mss_clamp + sizeof(struct tcphdr) + icsk->icsk_af_ops->net_header_len;
 	tp->pred_flags = 0;
-	/* connect() knew nothing of the peer's and took the smallest; the peer's window bounds it, too. */
+	/*
+	 * Recompute the MSS. connect() did not know the peer's MSS and used the minimum. The peer's window
+	 * also limits it.
+	 */
 	if (dst)
 		icsk->icsk_sync_mss(sk, dst_mtu(dst));
 }
 
 /*
- * Whose kernel did not keep it may have had a full buffer, and have closed the window before the peer had used it.  None was ever
- * larger than the buffer.
+ * Return the highest advertised window edge. If the source kernel did not track it, a full buffer may have
+ * closed the window after the peer had sent into it. In that case use the buffer size, which no window
+ * exceeded.
  */
 static u32 offered_end(const struct ssi_conn_stream *s, const struct ssi_conn_settings *settings)
 {
@@ -337,7 +344,7 @@ static void set_windows(struct sock *sk, const struct ssi_conn_stream *s,
 	tp->snd_wl1 = s->snd_wl1;
 	tp->snd_wnd = s->snd_wnd;
 	tp->max_window = s->max_window;
-	tp->bytes_acked = s->max_window; /* so old may an acknowledgement be that comes late */
+	tp->bytes_acked = s->max_window; /* TCP accepts old ACKs only up to bytes_acked behind snd_una */
 	tp->rcv_wnd = s->rcv_wnd;
 	tp->rcv_wup = s->rcv_wup;
 	ssi_tcp_set_offered_end(tp, offered_end(s, settings));
@@ -394,17 +401,19 @@ static void set_path(struct sock *sk, const struct ssi_conn_path *p)
 		tp->reordering = p->reordering;
 }
 
-/* ---- its queues -------------------------------------------------------------------------- */
+/* ---- queues ---- */
 /*
- * Room for `len` bytes more.  TCP's memory (tcp_mem) may be used up here, as it was where these bytes were taken.  The kernel never
- * refuses it to a socket whose buffer is full, so this one's is for a moment.  An eighth more is enough for what belongs to large
- * segments.  A peer with a small window gets small ones, which need more than that: then only some is queued, and this called again.
+ * Charge memory for `len` more bytes. tcp_mem may be exhausted here, as it may have been on the source
+ * node. The kernel always grants the charge to a socket whose send buffer is full, so shrink the buffer
+ * temporarily. An extra eighth covers the overhead of large segments. The small segments for a peer with a
+ * small window need more; then only part of the data is queued and this function is called again.
  */
 static void reserve(struct sock *sk, size_t len)
 {
 	WRITE_ONCE(sk->sk_sndbuf, SOCK_MIN_SNDBUF);
 	sk_wmem_schedule(sk, (int)(len + len / 8 + SOCK_MIN_SNDBUF + 2 * PAGE_SIZE));
-	WRITE_ONCE(sk->sk_sndbuf, CONN_BUF_MAX); /* as in fill_queues(), whatever the kernel has made of it */
+	/* restore the value from fill_queues(), which the kernel may have changed */
+	WRITE_ONCE(sk->sk_sndbuf, CONN_BUF_MAX);
 }
 
 static int put_bytes(struct sock *sk, const struct bytes *bytes)
@@ -433,26 +442,26 @@ static int put_queue(struct sock *sk, int queue, const struct bytes *bytes)
 	return err;
 }
 
-static void shut(struct sock *sk)
+static void queue_fin(struct sock *sk)
 {
 	WRITE_ONCE(sk->sk_shutdown, sk->sk_shutdown | SEND_SHUTDOWN);
 	sk->sk_prot->shutdown(sk, SEND_SHUTDOWN);
 }
 
-/* Sent, as far as the socket knows. */
+/* Queue data in repair mode, so that the socket treats it as already sent. */
 static int queue_sent(struct sock *sk, const struct connection *c)
 {
 	int err = put_queue(sk, TCP_SEND_QUEUE, &c->sent);
 
-	if (!err && fin_went(c) && c->stream.flags & SSI_CONN_FIN_SENT) {
+	if (!err && has_local_fin(c) && c->stream.flags & SSI_CONN_FIN_SENT) {
 		tcp_sk(sk)->repair_queue = TCP_SEND_QUEUE;
-		shut(sk);
+		queue_fin(sk);
 		tcp_sk(sk)->repair_queue = TCP_NO_QUEUE;
 	}
 	return err;
 }
 
-/* Queued as by a program, but without a window of congestion nothing leaves. */
+/* Queue data like a normal write, with a congestion window of 0 so that nothing is transmitted. */
 static int queue_unsent(struct sock *sk, const struct connection *c)
 {
 	struct tcp_sock *tp = tcp_sk(sk);
@@ -462,8 +471,8 @@ static int queue_unsent(struct sock *sk, const struct connection *c)
 	tp->repair = 0;
 	tp->snd_cwnd = 0;
 	err = put_bytes(sk, &c->unsent);
-	if (!err && fin_went(c) && !(c->stream.flags & SSI_CONN_FIN_SENT))
-		shut(sk);
+	if (!err && has_local_fin(c) && !(c->stream.flags & SSI_CONN_FIN_SENT))
+		queue_fin(sk);
 	tp->snd_cwnd = cwnd;
 	tp->repair = 1;
 	return err;
@@ -474,7 +483,7 @@ static int fill_queues(struct sock *sk, const struct connection *c)
 	int sndbuf = sk->sk_sndbuf, rcvbuf = sk->sk_rcvbuf, err;
 	u32 lowat = tcp_sk(sk)->notsent_lowat;
 
-	/* They have fitted once, and do not wait for room here. */
+	/* The data fitted on the source node, so lift the buffer limits while it is queued. */
 	sk->sk_sndbuf = sk->sk_rcvbuf = CONN_BUF_MAX;
 	WRITE_ONCE(tcp_sk(sk)->notsent_lowat, U32_MAX);
 	err = put_queue(sk, TCP_RECV_QUEUE, &c->received) ?: queue_sent(sk, c) ?: queue_unsent(sk, c);
@@ -485,7 +494,7 @@ static int fill_queues(struct sock *sk, const struct connection *c)
 	return err;
 }
 
-/* As tcp_set_state(), which newer kernels keep for themselves, but no program of sockops is told. */
+/* Like tcp_set_state(), which newer kernels do not export, but without notifying sockops programs. */
 static void set_state(struct sock *sk, int state)
 {
 	if (sk->sk_state == TCP_ESTABLISHED && state != TCP_CLOSE_WAIT)
@@ -497,7 +506,7 @@ static void half_close(struct sock *sk, const struct connection *c)
 {
 	struct tcp_sock *tp = tcp_sk(sk);
 
-	if (fin_came(c)) {
+	if (has_peer_fin(c)) {
 		if (!(c->stream.flags & SSI_CONN_EOF_READ))
 			WRITE_ONCE(tp->rcv_nxt, tp->rcv_nxt + 1);
 		WRITE_ONCE(sk->sk_shutdown, sk->sk_shutdown | RCV_SHUTDOWN);
@@ -511,7 +520,7 @@ static void half_close(struct sock *sk, const struct connection *c)
 		set_state(sk, c->stream.state);
 }
 
-/* ---- from none to one ---------------------------------------------------------------------- */
+/* ---- restoring a socket ---- */
 static int establish(struct socket *sock, const struct connection *c)
 {
 	struct sockaddr_storage to;
@@ -521,7 +530,7 @@ static int establish(struct socket *sock, const struct connection *c)
 	return err ?: (sock->sk->sk_state == TCP_ESTABLISHED ? 0 : -EPROTO);
 }
 
-static int revive(struct socket *sock, const struct connection *c, const char **why)
+static int restore_connection(struct socket *sock, const struct connection *c, const char **why)
 {
 	struct sock *sk = sock->sk;
 	int err;
@@ -529,8 +538,8 @@ static int revive(struct socket *sock, const struct connection *c, const char **
 	sock_owned_by_me(sk);
 	err = establish(sock, c);
 	if (err) {
-		*why = err == -EADDRNOTAVAIL ? "the connection is here already"
-					     : "cannot be connected; is there a route?";
+		*why = err == -EADDRNOTAVAIL ? "the connection already exists on this node"
+					     : "cannot connect; check the route to the peer";
 		return err;
 	}
 	set_windows(sk, &c->stream, &c->settings);
@@ -538,18 +547,21 @@ static int revive(struct socket *sock, const struct connection *c, const char **
 	set_settings(sk, &c->settings);
 	err = fill_queues(sk, c);
 	if (err) {
-		*why = "no memory for what waits in its queues";
-		sk->sk_prot->disconnect(sk, 0); /* in repair mode, so without a packet */
+		*why = "out of memory for the queued data";
+		sk->sk_prot->disconnect(sk, 0); /* sends no packet in repair mode */
 		sock->state = SS_UNCONNECTED;
 		return err;
 	}
 	half_close(sk, c);
 	set_path(sk, &c->path);
-	conn_silence(sk); /* what was queued has started timers */
+	conn_silence(sk); /* queueing the data has started timers */
 	return 0;
 }
 
-/* Before the lock is taken: it takes it itself. The node may not have the algorithm. */
+/*
+ * Call this without the socket's lock, which setsockopt() takes. Errors are ignored, because the node may
+ * lack the algorithm.
+ */
 static void set_congestion(struct sock *sk, const char *name)
 {
 	if (*name && strcmp(inet_csk(sk)->icsk_ca_ops->name, name))
@@ -566,8 +578,8 @@ static int bind_socket(struct socket *sock, const struct connection *c)
 }
 
 /*
- * bind() takes the lock itself. Whoever uses the socket in between finds one that is bound, in repair
- * mode, and may make it unfit: then there is no connection.
+ * The lock is dropped around bind(), which takes it. Another user of the socket could change it in that
+ * interval, so the socket is checked again and the import fails if it is no longer suitable.
  */
 static int import(struct socket *sock, const struct connection *c, const char **why)
 {
@@ -576,7 +588,7 @@ static int import(struct socket *sock, const struct connection *c, const char **
 	int err;
 
 	lock_sock(sk);
-	*why = unfit(sock, &c->id);
+	*why = check_socket(sock, &c->id);
 	if (*why) {
 		release_sock(sk);
 		return -EISCONN;
@@ -588,13 +600,13 @@ static int import(struct socket *sock, const struct connection *c, const char **
 	err = bind_socket(sock, c);
 	lock_sock(sk);
 	sk->sk_reuse = reuse;
-	*why = err ? "its address cannot be bound; is it one of this node's?" : unfit(sock, &c->id);
+	*why = err ? "cannot bind; is the address on this node?" : check_socket(sock, &c->id);
 	if (!*why && !tcp_sk(sk)->repair)
-		*why = "the socket is being used";
+		*why = "the socket was modified during the import";
 	if (*why)
 		err = err ?: -EISCONN;
 	else
-		err = revive(sock, c, why);
+		err = restore_connection(sock, c, why);
 	if (err)
 		end_repair(sk);
 	release_sock(sk);
@@ -608,11 +620,11 @@ int conn_import_one(struct socket *sock, const struct ssi_conn_ident *id, struct
 	int err = c ? parse(c, part) : -ENOMEM;
 
 	if (!err) {
-		*why = nonsense(c);
+		*why = validate_connection(c);
 		err = *why ? -EINVAL : 0;
 	}
 	if (!err) {
-		bound(&c->path, &c->settings);
+		clamp_metrics(&c->path, &c->settings);
 		set_congestion(sock->sk, c->path.congestion);
 		err = import(sock, c, why);
 	}
@@ -620,15 +632,18 @@ int conn_import_one(struct socket *sock, const struct ssi_conn_ident *id, struct
 	return err;
 }
 
-/* ---- silent no longer ------------------------------------------------------------------------ */
-/* What waits is sent as if the last packet had just left the device: when the lock is released. */
+/* ---- resuming a socket ---- */
+/*
+ * Transmit the pending data when the lock is released, through the deferred TSQ work that TX completion
+ * uses.
+ */
 static void send_soon(struct sock *sk)
 {
 	if (tcp_send_head(sk) && !test_and_set_bit(TCP_TSQ_DEFERRED, &sk->sk_tsq_flags))
 		sock_hold(sk);
 }
 
-/* The protocol starts the timer only for who has not asked yet. */
+/* The keepalive() callback starts the timer only if SOCK_KEEPOPEN is not set yet. */
 static void start_keepalive(struct sock *sk)
 {
 	if (!sock_flag(sk, SOCK_KEEPOPEN))

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Has a connection an option that the file does not carry?  Who has set none need not be asked for each of them, by
- * some fifty calls.  So the answer is "yes" wherever it is not known to be "no".
+ * Check whether a connection has socket options that the file does not store. If it has none, user space
+ * can skip about fifty getsockopt() calls. When in doubt, the socket is reported as having such options.
  */
 #include <linux/bits.h>
 #include <linux/ipv6.h>
@@ -13,10 +13,13 @@
 
 #include "conn.h"
 
-/* Newer kernels have more of them. */
+/* Newer kernels have options that this file does not check. */
 #if LINUX_VERSION_CODE < KERNEL_VERSION(6, 13, 0)
-/* The kernel's own, what the restore of a process carries, and what means nothing for a stream. */
-#define OTHERS                                                                           \
+/*
+ * Flags to ignore: kernel-internal ones, those that the process restore handles, and those that do not
+ * affect a stream socket.
+ */
+#define IGNORED_FLAGS                                                                    \
 	(BIT(INET_FLAGS_IS_ICSK) | BIT(INET_FLAGS_MC_LOOP) | BIT(INET_FLAGS_MC_ALL) |    \
 	 BIT(INET_FLAGS_MC6_LOOP) | BIT(INET_FLAGS_MC6_ALL) | BIT(INET_FLAGS_FREEBIND) | \
 	 BIT(INET_FLAGS_REPFLOW))
@@ -47,7 +50,7 @@ static bool plain_ip(const struct sock *sk)
 
 	if (sk->sk_family == AF_INET6 && (inet->tos || inet->uc_ttl != -1))
 		return false;
-	return !(READ_ONCE(inet->inet_flags) & ~OTHERS) && inet->pmtudisc == IP_PMTUDISC_WANT &&
+	return !(READ_ONCE(inet->inet_flags) & ~IGNORED_FLAGS) && inet->pmtudisc == IP_PMTUDISC_WANT &&
 	       !inet->min_ttl && !inet->local_port_range;
 }
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The TCP sockets of processes.  References to the files are taken under the lock of each table
- * of fds; what memory that needs is taken outside of it, and then the walk goes on where it was.
+ * Collect the TCP sockets of processes. File references are taken under the lock of each fd table. When the
+ * array is full, the lock is dropped to grow it, and the walk resumes at the same fd.
  */
 #include <linux/bsearch.h>
 #include <linux/cred.h>
@@ -24,7 +24,7 @@ struct conn_walk {
 	struct conn_socks *socks;
 	struct net *net;
 	u32 name;
-	bool foreign; /* a socket of another network namespace was met */
+	bool foreign; /* a socket from another network namespace was found */
 };
 
 static bool is_tcp(const struct sock *sk)
@@ -33,7 +33,10 @@ static bool is_tcp(const struct sock *sk)
 	       sk->sk_protocol == IPPROTO_TCP;
 }
 
-/* Under task_lock() and the table's lock. Where to go on, when there is no room; else 0. */
+/*
+ * Called under task_lock() and the fd table's lock. Returns 0, or fd + 1 to stop the walk when the array is
+ * full.
+ */
 static int get_socket(const void *arg, struct file *file, unsigned int fd)
 {
 	struct conn_walk *w = (void *)arg;
@@ -52,7 +55,7 @@ static int get_socket(const void *arg, struct file *file, unsigned int fd)
 	return 0;
 }
 
-static int make_room(struct conn_socks *s)
+static int grow_fd_array(struct conn_socks *s)
 {
 	u32 room = s->room ? s->room * 2 : CONN_SOCKS_ROOM;
 	struct conn_fd *fds;
@@ -77,7 +80,7 @@ static int walk_task(struct conn_walk *w, struct task_struct *task)
 	do {
 		if (fatal_signal_pending(current))
 			return -EINTR;
-		err = w->socks->n == w->socks->room ? make_room(w->socks) : 0;
+		err = w->socks->n == w->socks->room ? grow_fd_array(w->socks) : 0;
 		if (err)
 			return err;
 		task_lock(task);
@@ -113,9 +116,10 @@ static int get_task(struct conn_walk *w, const struct conn_request *rq, const st
 	err = may_trace(rq->skb, task) ? walk_task(w, task) : -EPERM;
 	put_task_struct(task);
 	if (err == -EPERM)
-		NL_SET_ERR_MSG_FMT(rq->extack, "process %u needs CAP_SYS_PTRACE over it", t->pid);
+		NL_SET_ERR_MSG_FMT(rq->extack, "CAP_SYS_PTRACE over process %u is required", t->pid);
 	else if (err == -EXDEV)
-		NL_SET_ERR_MSG_FMT(rq->extack, "process %u has TCP in another network namespace", t->pid);
+		NL_SET_ERR_MSG_FMT(rq->extack, "process %u has a TCP socket in another network namespace",
+				   t->pid);
 	else if (err == -EMFILE)
 		NL_SET_ERR_MSG(rq->extack, "too many TCP sockets");
 	return err;

@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The hold queue: a network device whose transmit side queues packets by port
- * and whose receive side gives them back. See ssi/core.h for the states.
+ * The hold queue is a network device that queues transmitted packets by port and later reinjects them as
+ * received packets. See ssi/core.h for the port states.
  *
- * Locking: hold_dev.lock (BH off) guards ports, queues and figures; packets take
- * it on their way in. hold_dev.control (sleeps, outside of lock) makes the four
- * operations of user space exclude each other and teardown; with it held a port
- * stays in the table. Packets are given back with neither lock but control held,
- * so that the stack may send into the queue again.
+ * Locking: hold_dev.lock (BH disabled) protects the ports, queues and counters, and is taken on the
+ * transmit path. The mutex hold_dev.control is taken before it and serializes the four user-space
+ * operations and teardown. While control is held, no port leaves the table. Packets are reinjected with
+ * only control held, so the stack may transmit into the queue again.
  */
 #include <linux/etherdevice.h>
 #include <linux/hashtable.h>
@@ -33,31 +32,31 @@
 #define CREATE_TRACE_POINTS
 #include "trace.h"
 
-#define HOLD_MTU	65500 /* whatever the interfaces have */
+#define HOLD_MTU	65500 /* large enough for any interface */
 #define HOLD_TICK	(HZ / 2)
 #define HOLD_PORTS_BITS 10
-#define HOLD_HEADERS	128u /* enough for all but the oddest packets */
-#define HOLD_TRAILS	32u  /* datagrams of which more fragments may come */
-#define HOLD_BATCH	32   /* given back at a time: few beside the backlog of a CPU */
-#define HOLD_SEEN_BITS	14   /* for the segments that fit into a queue: some eighty thousand */
+#define HOLD_HEADERS	128u /* bytes to pull; covers the headers of almost all packets */
+#define HOLD_TRAILS	32u  /* fragmented datagrams that are tracked at a time */
+#define HOLD_BATCH	32   /* packets per reinjection batch; small relative to a CPU's backlog */
+#define HOLD_SEEN_BITS	14   /* sized for a full queue, about 80,000 segments */
 
-/* Whose memory a packet takes. */
+/* The memory limit that a packet counts against: established connections, or handshakes and datagrams. */
 enum hold_share { HOLD_KNOWN, HOLD_STRANGER, HOLD_SHARES };
 static const size_t hold_share_max[HOLD_SHARES] = {SSI_HOLD_BYTES_MAX, SSI_HOLD_STRANGERS_MAX};
 
 struct hold_port;
 
-/* In skb->cb while it waits. */
+/* Stored in skb->cb while a packet is queued. */
 struct hold_cb {
-	struct hlist_node seen; /* unhashed: no segment */
+	struct hlist_node seen; /* in hold_dev.seen; unhashed if the packet is exempt from deduplication */
 	const struct hold_port *port;
-	struct dip_segment segment; /* all zero: not of TCP */
-	u32 since;		    /* jiffies */
+	struct dip_segment segment; /* all zero for non-TCP packets */
+	u32 since;		    /* jiffies when queued */
 	u8 share;
-	bool users; /* counts in hold_users_bytes */
+	bool users; /* counted in hold_users_bytes */
 };
 
-/* Of the fragments of a datagram only the first has the ports; the later ones go where it went. */
+/* Maps a fragmented datagram to the port of its first fragment, because later fragments have no ports. */
 struct hold_trail {
 	union dip_addr from;
 	u32 id;
@@ -66,37 +65,37 @@ struct hold_trail {
 
 struct hold_port {
 	struct hlist_node node;
-	struct list_head passing; /* in state PASSING: hold_dev.passing */
+	struct list_head passing; /* on hold_dev.passing in state PASSING */
 	struct hold_key key;
 	enum ssi_hold_state state;
-	struct sk_buff_head queue; /* its own lock is not used */
-	u32 since;		   /* jiffies, of HOLD */
-	u32 held_max;		   /* jiffies */
+	struct sk_buff_head queue; /* protected by hold_dev.lock; its own lock is unused */
+	u32 since;		   /* jiffies at the HOLD request */
+	u32 held_max;		   /* longest queueing time, in jiffies */
 	u64 reasons[SSI_HOLD_REASON_COUNT];
 };
 
 struct hold_dev {
 	struct net_device *dev;
 	struct mutex control;
-	bool dead; /* control */
+	bool dead; /* protected by `control` */
 	spinlock_t lock;
 	DECLARE_HASHTABLE(ports, HOLD_PORTS_BITS);
-	DECLARE_HASHTABLE(seen, HOLD_SEEN_BITS); /* segments that wait, of all ports */
-	struct list_head passing;		 /* oldest first */
+	DECLARE_HASHTABLE(seen, HOLD_SEEN_BITS); /* queued segments of all ports, for deduplication */
+	struct list_head passing;		 /* ports in state PASSING, oldest first */
 	unsigned int nports;
 	struct hold_trail trails[HOLD_TRAILS];
-	unsigned int ntrails; /* made; the next one replaces the oldest */
+	unsigned int ntrails; /* total ever added; a new entry replaces the oldest */
 	size_t bytes[HOLD_SHARES];
 	struct delayed_work tick;
 };
 
 /*
- * What waits in all queues of namespaces that belong to users: nobody is charged for it, and who may make
- * one queue may make any number.
+ * Bytes queued in all namespaces of unprivileged users. This needs a global limit, because the memory is
+ * not charged to anyone and a user can create any number of queues.
  */
 static atomic_long_t hold_users_bytes;
 
-/* Who sends chooses what is hashed, and must not choose where it lands. */
+/* A random seed, so that senders cannot provoke hash collisions. */
 static u32 hold_seed __ro_after_init;
 
 static struct hold_cb *hold_cb(struct sk_buff *skb)
@@ -105,8 +104,11 @@ static struct hold_cb *hold_cb(struct sk_buff *skb)
 	return (struct hold_cb *)skb->cb;
 }
 
-/* ---- what a packet is ------------------------------------------------------ */
-/* As far as its headers are linear. What is to be cut into segments has no padding, and its length need not fit into its headers. */
+/* ---- packet classification ---- */
+/*
+ * Parse the linear part of the packet. Skip the length checks for GSO packets, which have no padding and
+ * may exceed the length in their headers.
+ */
 static bool parse(const struct sk_buff *skb, struct dip_flow *f, struct dip_cursor *c)
 {
 	memset(f, 0, sizeof(*f));
@@ -137,14 +139,17 @@ static u32 source_of(const struct dip_flow *f)
 				     : jhash(&f->raddr, sizeof(f->raddr), hold_seed);
 }
 
-/* To whom the packet goes, and what stands in its cb while it waits; false: it is nothing that can be held. */
+/* Parse the packet's flow and initialize its cb. Returns false if the packet cannot be held. */
 static bool classify(struct sk_buff *skb, struct dip_flow *f, struct hold_cb *cb)
 {
 	struct dip_cursor c;
 
 	if (!parse(skb, f, &c) && (!pskb_may_pull(skb, min(skb->len, HOLD_HEADERS)) || !parse(skb, f, &c)))
 		return false;
-	/* Of IPv6 only the first fragment knows what follows its headers. */
+	/*
+	 * Accept later fragments of any protocol, because in IPv6 only the first fragment shows the
+	 * upper-layer protocol.
+	 */
 	if (f->flags & DIP_F_ERROR ||
 	    (!(f->flags & DIP_F_LATER) && f->proto != IPPROTO_TCP && f->proto != IPPROTO_UDP))
 		return false;
@@ -157,7 +162,7 @@ static bool classify(struct sk_buff *skb, struct dip_flow *f, struct hold_cb *cb
 	return true;
 }
 
-/* ---- ports ------------------------------------------------------------------ */
+/* ---- ports ---- */
 static struct hold_port *port_find(struct hold_dev *d, const struct hold_key *key)
 {
 	struct hold_port *p;
@@ -171,8 +176,8 @@ static struct hold_port *port_find(struct hold_dev *d, const struct hold_key *ke
 	return NULL;
 }
 
-/* The key of a later fragment has the address only. */
-static bool trail_follow(const struct hold_dev *d, const struct dip_flow *f, struct hold_key *key)
+/* Complete the key of a later fragment, which has only the address, from its first fragment. */
+static bool find_fragment_key(const struct hold_dev *d, const struct dip_flow *f, struct hold_key *key)
 {
 	lockdep_assert_held(&d->lock);
 	for (unsigned int back = 1; back <= min(d->ntrails, HOLD_TRAILS); back++) {
@@ -187,14 +192,14 @@ static bool trail_follow(const struct hold_dev *d, const struct dip_flow *f, str
 	return false;
 }
 
-/* The port of a packet; of a fragment, too. */
+/* Find the held port of a packet or fragment. A first fragment is recorded for the later ones. */
 static struct hold_port *port_of(struct hold_dev *d, const struct dip_flow *f)
 {
 	struct hold_key key = key_of(f);
 	struct hold_port *p;
 
 	lockdep_assert_held(&d->lock);
-	if (f->flags & DIP_F_LATER && !trail_follow(d, f, &key))
+	if (f->flags & DIP_F_LATER && !find_fragment_key(d, f, &key))
 		return NULL;
 	p = port_find(d, &key);
 	if (p && (f->flags & (DIP_F_FRAG | DIP_F_LATER)) == DIP_F_FRAG)
@@ -218,7 +223,7 @@ static void port_set_state(struct hold_dev *d, struct hold_port *p, enum ssi_hol
 		list_add_tail(&p->passing, &d->passing);
 }
 
-/* ---- a port's queue ----------------------------------------------------------- */
+/* ---- per-port queues ---- */
 static u32 segment_hash(const struct dip_segment *s)
 {
 	return jhash_3words(s->source, (__force u32)s->seq, (__force u32)s->sport << 16 | s->len, hold_seed);
@@ -271,7 +276,7 @@ static struct sk_buff *queue_take(struct hold_dev *d, struct hold_port *p)
 	return skb;
 }
 
-/* Takes out all that waits, to be freed when the lock is free. */
+/* Move all queued packets to `freed`, which the caller purges after unlocking. */
 static void queue_clear(struct hold_dev *d, struct hold_port *p, struct sk_buff_head *freed)
 {
 	struct sk_buff *skb;
@@ -292,7 +297,7 @@ static void port_remove(struct hold_dev *d, struct hold_port *p, struct sk_buff_
 	kfree(p);
 }
 
-/* ---- packets in ------------------------------------------------------------------ */
+/* ---- enqueueing ---- */
 static bool has_room(const struct hold_dev *d, const struct hold_port *p, const struct hold_cb *cb,
 		     unsigned int truesize)
 {
@@ -318,8 +323,8 @@ static enum ssi_hold_reason admit(const struct hold_dev *d, const struct hold_po
 	return SSI_HOLD_R_QUEUED;
 }
 
-/* Back out of the device, as if received by it: what is still to be done is to hand it to the stack. */
-static struct sk_buff *given_back(struct hold_dev *d, struct sk_buff *skb)
+/* Make the skb look as if the device had received it. The caller passes it to the stack. */
+static struct sk_buff *prepare_reinject(struct hold_dev *d, struct sk_buff *skb)
 {
 	memset(skb->cb, 0, sizeof(skb->cb));
 	skb->protocol = eth_type_trans(skb, d->dev);
@@ -329,8 +334,8 @@ static struct sk_buff *given_back(struct hold_dev *d, struct sk_buff *skb)
 }
 
 /*
- * What the way here has left on the packet means nothing on the way back; memory that
- * somebody waits for does not wait here.
+ * Clear metadata that must not survive reinjection, and copy zero-copy pages so that their owner does not
+ * wait for the queue.
  */
 static int scrub(struct sk_buff *skb)
 {
@@ -340,7 +345,7 @@ static int scrub(struct sk_buff *skb)
 	return skb_orphan_frags_rx(skb, GFP_ATOMIC);
 }
 
-/* The stack calls it with BH off. */
+/* Called with BH disabled. */
 static netdev_tx_t hold_xmit(struct sk_buff *skb, struct net_device *dev)
 {
 	struct hold_dev *d = netdev_priv(dev);
@@ -353,8 +358,8 @@ static netdev_tx_t hold_xmit(struct sk_buff *skb, struct net_device *dev)
 
 	skb = skb_share_check(skb, GFP_ATOMIC);
 	/*
-	 * No socket takes what lies in the emergency reserve: better its sender's next one waits. And the linear part has
-	 * to hold the header that eth_type_trans() will take off.
+	 * Drop pfmemalloc packets, which no socket would accept; it is better to queue the retransmission.
+	 * The Ethernet header must be linear for eth_type_trans().
 	 */
 	if (!skb || skb_pfmemalloc(skb) || !pskb_may_pull(skb, ETH_HLEN) || scrub(skb))
 		goto drop;
@@ -371,7 +376,7 @@ static netdev_tx_t hold_xmit(struct sk_buff *skb, struct net_device *dev)
 	port_count(d, p, len, reason);
 	if (reason == SSI_HOLD_R_QUEUED) {
 		queue_put(d, p, skb, hash);
-		/* With the lock held: who takes the last port out ends the work after that. */
+		/* Schedule under the lock, because teardown cancels the work after removing the last port. */
 		if (!delayed_work_pending(&d->tick))
 			schedule_delayed_work(&d->tick, HOLD_TICK);
 	}
@@ -382,7 +387,7 @@ static netdev_tx_t hold_xmit(struct sk_buff *skb, struct net_device *dev)
 		return NETDEV_TX_OK;
 	case SSI_HOLD_R_PASSED:
 		dev_sw_netstats_tx_add(dev, 1, len);
-		netif_rx(given_back(d, skb));
+		netif_rx(prepare_reinject(d, skb));
 		return NETDEV_TX_OK;
 	default:
 		goto drop;
@@ -396,7 +401,7 @@ drop:
 	return NETDEV_TX_OK;
 }
 
-/* ---- what waited too long --------------------------------------------------------- */
+/* ---- expiry ---- */
 static void port_age(struct hold_dev *d, struct hold_port *p, struct sk_buff_head *freed)
 {
 	u32 ms = p->key.proto == IPPROTO_UDP ? SSI_HOLD_DATAGRAM_MS : SSI_HOLD_SEGMENT_MS;
@@ -424,13 +429,13 @@ static void hold_tick(struct work_struct *work)
 	waiting = d->bytes[HOLD_KNOWN] || d->bytes[HOLD_STRANGER];
 	spin_unlock_bh(&d->lock);
 	__skb_queue_purge(&freed);
-	/* What came since is late by one tick at most: the next packet starts it again. */
+	/* A packet queued since the check restarts the work, so expiry is late by at most one tick. */
 	if (waiting)
 		schedule_delayed_work(&d->tick, HOLD_TICK);
 }
 
-/* ---- what user space asks ------------------------------------------------------------ */
-/* Makes room by forgetting the port that passes for the longest time. */
+/* ---- user-space operations ---- */
+/* Add a port. If the table is full, evict the port that has been in state PASSING the longest. */
 static int port_add(struct hold_dev *d, struct hold_port *p, struct sk_buff_head *freed)
 {
 	if (d->nports >= SSI_HOLD_PORTS_MAX) {
@@ -499,19 +504,25 @@ static void port_info(const struct hold_port *p, struct hold_info *out)
 	memcpy(out->reasons, p->reasons, sizeof(out->reasons));
 }
 
-/* The stack takes them before the next ones: its backlog is not for thousands, nor shared with a flood. */
-static void give_back(struct hold_dev *d, struct list_head *list)
+/*
+ * Deliver the batch synchronously. The backlog queue is too small for thousands of packets and may be
+ * filled by a flood.
+ */
+static void reinject_batch(struct hold_dev *d, struct list_head *list)
 {
 	struct sk_buff *skb;
 
 	local_bh_disable();
-	list_for_each_entry(skb, list, list) given_back(d, skb);
+	list_for_each_entry(skb, list, list) prepare_reinject(d, skb);
 	netif_receive_skb_list(list);
 	local_bh_enable();
 	cond_resched();
 }
 
-/* Gives back up to `max` packets, and says how many; 0: none waits, the port passes. */
+/*
+ * Reinject up to `max` packets and return their number. If the queue is empty, return 0 and switch the port
+ * to PASSING.
+ */
 static u32 release_some(struct hold_dev *d, struct hold_port *p, u32 max)
 {
 	struct sk_buff *skb;
@@ -528,7 +539,7 @@ static u32 release_some(struct hold_dev *d, struct hold_port *p, u32 max)
 		port_set_state(d, p, SSI_HOLD_PASSING);
 	spin_unlock_bh(&d->lock);
 	if (n)
-		give_back(d, &list);
+		reinject_batch(d, &list);
 	return n;
 }
 
@@ -543,7 +554,10 @@ int hold_release(struct net_device *dev, const struct hold_key *key, u32 budget,
 	p = port_find(d, key);
 	if (p && p->state == SSI_HOLD_HELD)
 		port_set_state(d, p, SSI_HOLD_RELEASING);
-	/* And one to find it empty. It ends however fast more arrives: others wait for control. */
+	/*
+	 * Add one to detect the empty queue. Bounding the budget guarantees that `control` is released
+	 * however fast packets arrive.
+	 */
 	if (p)
 		budget = min(budget, skb_queue_len(&p->queue) + 1);
 	spin_unlock_bh(&d->lock);
@@ -610,12 +624,12 @@ int hold_get_nth(struct net_device *dev, unsigned long n, struct hold_info *out)
 	return err;
 }
 
-/* ---- the device ------------------------------------------------------------------------ */
+/* ---- network device ---- */
 static int hold_dev_init(struct net_device *dev)
 {
 	struct hold_dev *d = netdev_priv(dev);
 
-	/* A queue in use keeps the module. */
+	/* Each queue device pins the module. */
 	if (!try_module_get(THIS_MODULE))
 		return -ENODEV;
 	d->dev = dev;
@@ -643,7 +657,10 @@ static void hold_dev_uninit(struct net_device *dev)
 	hash_for_each_safe(d->ports, i, next, p, node) port_remove(d, p, &freed);
 	spin_unlock_bh(&d->lock);
 	mutex_unlock(&d->control);
-	/* A packet may still come, past the qdisc, but finds no port: nothing starts it again. */
+	/*
+	 * A packet that bypasses the qdisc may still arrive, but it finds no port and cannot restart the
+	 * work.
+	 */
 	cancel_delayed_work_sync(&d->tick);
 	__skb_queue_purge(&freed);
 }
@@ -673,12 +690,15 @@ static void hold_setup(struct net_device *dev)
 	dev->priv_flags |= IFF_NO_QUEUE;
 	dev->priv_flags &= ~IFF_TX_SKB_SHARING;
 	dev->lltx = true;
-	/* Packets wait as they came: merged, scattered, without checksum. */
+	/*
+	 * Advertise offloads so that packets are queued unchanged: as GSO, non-linear, or without a
+	 * checksum.
+	 */
 	dev->features |= NETIF_F_SG | NETIF_F_FRAGLIST | NETIF_F_HW_CSUM | NETIF_F_HIGHDMA |
 			 NETIF_F_GSO_SOFTWARE | NETIF_F_GSO_ENCAP_ALL;
 	dev->hw_features |= dev->features;
 	dev->hw_enc_features |= dev->features;
-	/* With the tag beside the frame, where the kernel keeps it: inside nothing would find the ports. */
+	/* Keep VLAN tags in the skb metadata. A tag inserted into the frame would hide the ports. */
 	dev->vlan_features |= dev->features;
 	dev->features |= NETIF_F_HW_VLAN_CTAG_TX | NETIF_F_HW_VLAN_STAG_TX;
 	dev->mtu = HOLD_MTU;
@@ -698,12 +718,12 @@ struct net_device *hold_dev_get(struct net *net, u32 ifindex, struct netlink_ext
 
 	if (!dev) {
 		NL_SET_ERR_MSG(extack,
-			       "no such device; make the queue first: ip link add NAME type ssi_hold");
+			       "no such device; create the queue first: ip link add NAME type ssi_hold");
 		return ERR_PTR(-ENODEV);
 	}
 	if (dev->netdev_ops != &hold_netdev_ops) {
 		NL_SET_ERR_MSG(extack,
-			       "the device is no hold queue; make one: ip link add NAME type ssi_hold");
+			       "the device is not a hold queue; create one: ip link add NAME type ssi_hold");
 		dev_put(dev);
 		return ERR_PTR(-EINVAL);
 	}

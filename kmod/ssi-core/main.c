@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * ssi_core: the part of netssi that belongs in the kernel. Nothing happens here
- * until netd asks for it; see ssi/core.h.
+ * The ssi_core module provides netssi's hold queue, port claims and TCP connection migration. It is idle
+ * until netd uses it. See ssi/core.h.
  */
 #include <linux/module.h>
 #include <linux/stringify.h>
@@ -44,8 +44,8 @@ static void __exit ssi_core_exit(void)
 module_init(ssi_core_init);
 module_exit(ssi_core_exit);
 
-MODULE_DESCRIPTION("netssi: hold queue and connections of moving sockets, claims that programs wait for");
+MODULE_DESCRIPTION("netssi: packet hold queue, TCP connection migration and synchronous port claims");
 MODULE_LICENSE("GPL");
-MODULE_VERSION(__stringify(SSI_CORE_VERSION)); /* of its protocol: netctl check compares it */
+MODULE_VERSION(__stringify(SSI_CORE_VERSION)); /* netlink protocol version, which `netctl check` compares */
 MODULE_ALIAS_RTNL_LINK(SSI_HOLD_KIND);
 MODULE_ALIAS_GENL_FAMILY(SSI_CORE_FAMILY);

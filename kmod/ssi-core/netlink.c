@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The generic netlink family "ssi_core": turns messages into calls of the hold queue, of the claims and of
- * what moves connections, and what these have to say into messages. Holds no state and no locks of its own.
+ * The generic netlink family "ssi_core". It translates between netlink messages and the hold queue, port
+ * claims and connection migration. This file has no state or locks of its own.
  */
 #include <linux/in.h>
 #include <linux/netdevice.h>
@@ -18,7 +18,7 @@ static const struct netlink_range_validation port_range = {.min = 1, .max = 6553
 static const struct netlink_range_validation limit_range = {.min = SSI_CLAIM_LIMIT_MS_MIN,
 							    .max = SSI_CLAIM_LIMIT_MS_MAX};
 
-/* Each command takes what it needs and refuses the rest. */
+/* Each command has its own policy, so attributes that it does not use are rejected. */
 #define POLICY_IFINDEX [SSI_CORE_A_IFINDEX] = NLA_POLICY_MIN(NLA_U32, 1)
 #define POLICY_TARGET                                                                       \
 	POLICY_IFINDEX, [SSI_CORE_A_ADDR4] = NLA_POLICY_EXACT_LEN(sizeof(struct in_addr)),  \
@@ -67,13 +67,13 @@ static const struct nla_policy empty_policy[SSI_CORE_A_PAD + 1];
 
 static struct genl_family ssi_core_family;
 
-/* ---- what is asked -------------------------------------------------------------- */
+/* ---- parsing requests ---- */
 static int read_addr(const struct genl_info *info, struct hold_key *key)
 {
 	const struct nlattr *v4 = info->attrs[SSI_CORE_A_ADDR4], *v6 = info->attrs[SSI_CORE_A_ADDR6];
 
 	if (!v4 == !v6) {
-		GENL_SET_ERR_MSG(info, "a port needs one address: ADDR4 or ADDR6");
+		GENL_SET_ERR_MSG(info, "a port needs exactly one address: ADDR4 or ADDR6");
 		return -EINVAL;
 	}
 	if (v6)
@@ -93,13 +93,14 @@ static int read_key(const struct genl_info *info, struct hold_key *key)
 	key->proto = nla_get_u8(info->attrs[SSI_CORE_A_PROTO]);
 	key->port = nla_get_u16(info->attrs[SSI_CORE_A_PORT]);
 	if (key->proto != IPPROTO_TCP && key->proto != IPPROTO_UDP) {
-		NL_SET_ERR_MSG_ATTR(info->extack, info->attrs[SSI_CORE_A_PROTO], "TCP and UDP can be held");
+		NL_SET_ERR_MSG_ATTR(info->extack, info->attrs[SSI_CORE_A_PROTO],
+				    "only TCP and UDP ports can be held");
 		return -EOPNOTSUPP;
 	}
 	return read_addr(info, key);
 }
 
-/* Queue and port of a request. The device is to be put. */
+/* Get the queue device and port of a request. The caller must dev_put() the device. */
 static struct net_device *read_target(const struct genl_info *info, struct hold_key *key)
 {
 	int err = read_key(info, key);
@@ -113,7 +114,7 @@ static struct net_device *read_target(const struct genl_info *info, struct hold_
 	return hold_dev_get(genl_info_net(info), nla_get_u32(info->attrs[SSI_CORE_A_IFINDEX]), info->extack);
 }
 
-static int refuse(const struct genl_info *info, int err)
+static int explain_error(const struct genl_info *info, int err)
 {
 	switch (err) {
 	case -ENOENT:
@@ -123,13 +124,13 @@ static int refuse(const struct genl_info *info, int err)
 		GENL_SET_ERR_MSG(info, "too many ports are held; RELEASE or DISCARD some");
 		break;
 	case -ENODEV:
-		GENL_SET_ERR_MSG(info, "the hold queue is going away");
+		GENL_SET_ERR_MSG(info, "the hold queue is being removed");
 		break;
 	}
 	return err;
 }
 
-/* ---- what is answered ------------------------------------------------------------ */
+/* ---- building replies ---- */
 static int put_addr(struct sk_buff *msg, const struct in6_addr *addr)
 {
 	if (ipv6_addr_v4mapped(addr))
@@ -172,7 +173,7 @@ static int put_port(struct sk_buff *msg, u32 portid, u32 seq, int flags, u8 cmd,
 	return 0;
 }
 
-/* Takes `msg`. */
+/* Consumes `msg`. */
 static int reply_port(struct genl_info *info, struct sk_buff *msg, u32 ifindex, const struct hold_info *port)
 {
 	int err = put_port(msg, info->snd_portid, info->snd_seq, 0, info->genlhdr->cmd, ifindex, port);
@@ -184,9 +185,9 @@ static int reply_port(struct genl_info *info, struct sk_buff *msg, u32 ifindex, 
 	return genlmsg_reply(msg, info);
 }
 
-/* ---- requests -------------------------------------------------------------------- */
-/* HOLD and DISCARD: no answer but the acknowledgement. */
-static int cmd_begin_or_end(struct sk_buff *skb, struct genl_info *info)
+/* ---- hold queue commands ---- */
+/* Handle HOLD and DISCARD, whose only reply is the netlink ACK. */
+static int cmd_hold_or_discard(struct sk_buff *skb, struct genl_info *info)
 {
 	struct net_device *dev;
 	struct hold_key key;
@@ -200,7 +201,7 @@ static int cmd_begin_or_end(struct sk_buff *skb, struct genl_info *info)
 	else
 		err = hold_discard(dev, &key);
 	dev_put(dev);
-	return refuse(info, err);
+	return explain_error(info, err);
 }
 
 static u32 read_budget(const struct genl_info *info)
@@ -210,7 +211,7 @@ static u32 read_budget(const struct genl_info *info)
 	return budget ? nla_get_u32(budget) : SSI_HOLD_BUDGET;
 }
 
-/* RELEASE, and GET of one port. */
+/* Handle RELEASE, and GET for a single port. */
 static int cmd_port(struct sk_buff *skb, struct genl_info *info)
 {
 	struct net_device *dev;
@@ -224,7 +225,7 @@ static int cmd_port(struct sk_buff *skb, struct genl_info *info)
 	if (IS_ERR(dev))
 		return PTR_ERR(dev);
 	ifindex = dev->ifindex;
-	/* First: what is released cannot be taken back when there is no memory to say so. */
+	/* Allocate the reply first, because a release cannot be undone if the allocation fails. */
 	msg = genlmsg_new(GENLMSG_DEFAULT_SIZE, GFP_KERNEL);
 	if (!msg)
 		err = -ENOMEM;
@@ -236,7 +237,7 @@ static int cmd_port(struct sk_buff *skb, struct genl_info *info)
 	if (!err)
 		return reply_port(info, msg, ifindex, &port);
 	nlmsg_free(msg);
-	return refuse(info, err);
+	return explain_error(info, err);
 }
 
 static int cmd_dump(struct sk_buff *msg, struct netlink_callback *cb)
@@ -263,11 +264,11 @@ static int cmd_dump(struct sk_buff *msg, struct netlink_callback *cb)
 	return msg->len;
 }
 
-/* ---- claims ------------------------------------------------------------------------ */
+/* ---- port claims ---- */
 static int cmd_serve(struct sk_buff *skb, struct genl_info *info)
 {
 	if (GENL_REQ_ATTR_CHECK(info, SSI_CORE_A_LIMIT_MS)) {
-		GENL_SET_ERR_MSG(info, "LIMIT_MS is missing: how long a program waits");
+		GENL_SET_ERR_MSG(info, "LIMIT_MS (the claim timeout) is missing");
 		return -EINVAL;
 	}
 	return claim_serve(genl_info_net(info), info->snd_portid,
@@ -284,7 +285,8 @@ static int cmd_answer(struct sk_buff *skb, struct genl_info *info)
 	}
 	err = nla_get_u32(info->attrs[SSI_CORE_A_ERROR]);
 	if (err && err != EADDRINUSE) {
-		NL_SET_ERR_MSG_ATTR(info->extack, info->attrs[SSI_CORE_A_ERROR], "ERROR is 0 or EADDRINUSE");
+		NL_SET_ERR_MSG_ATTR(info->extack, info->attrs[SSI_CORE_A_ERROR],
+				    "ERROR must be 0 or EADDRINUSE");
 		return -EINVAL;
 	}
 	return claim_answer(genl_info_net(info), info->snd_portid, nla_get_u32(info->attrs[SSI_CORE_A_ID]),
@@ -356,12 +358,12 @@ void ssi_netlink_ended(struct net *net, u32 portid, u32 id, enum ssi_claim_reaso
 		return;
 	}
 	genlmsg_end(msg, hdr);
-	/* A server that does not hear of it sees no listener, and gives the port up. */
+	/* Losing this message is harmless: the server finds no listener and releases the port. */
 	genlmsg_unicast(net, msg, portid);
 }
 
-/* ---- connections ------------------------------------------------------------------- */
-/* `msg` is taken. */
+/* ---- connection migration ---- */
+/* Consumes `msg`. */
 static int reply_u32(struct genl_info *info, struct sk_buff *msg, int attr, u32 value)
 {
 	void *hdr = genlmsg_put_reply(msg, info, &ssi_core_family, 0, info->genlhdr->cmd);
@@ -386,7 +388,7 @@ static int read_tasks(const struct genl_info *info, struct conn_request *rq)
 	const struct nlattr *tasks = info->attrs[SSI_CORE_A_TASKS];
 
 	if (!tasks || !nla_len(tasks) || nla_len(tasks) % sizeof(*rq->tasks)) {
-		GENL_SET_ERR_MSG(info, "TASKS is missing: whose connections, struct ssi_conn_task each");
+		GENL_SET_ERR_MSG(info, "TASKS is missing or is not an array of struct ssi_conn_task");
 		return -EINVAL;
 	}
 	rq->tasks = nla_data(tasks);
@@ -401,7 +403,7 @@ static u32 read_advance(const struct genl_info *info)
 	return advance ? nla_get_u32(advance) : 0;
 }
 
-/* (attrs[] is as long as the command's policy) */
+/* info->attrs[] is only as long as the command's policy, so check the command before indexing it. */
 static int do_conns(const struct genl_info *info, struct conn_request *rq)
 {
 	const u8 cmd = info->genlhdr->cmd;
@@ -411,14 +413,14 @@ static int do_conns(const struct genl_info *info, struct conn_request *rq)
 	if (cmd == SSI_CORE_CMD_EXPORT && nla_get_flag(info->attrs[SSI_CORE_A_TRY]))
 		return conn_try(rq);
 	if (GENL_REQ_ATTR_CHECK(info, SSI_CORE_A_FD)) {
-		GENL_SET_ERR_MSG(info, "FD is missing: the file of the connections");
+		GENL_SET_ERR_MSG(info, "FD is missing: pass the descriptor of the connection file");
 		return -EINVAL;
 	}
 	rq->fd = nla_get_u32(info->attrs[SSI_CORE_A_FD]);
 	return cmd == SSI_CORE_CMD_EXPORT ? conn_export(rq) : conn_import(rq);
 }
 
-/* EXPORT, IMPORT, RUN. */
+/* Handle EXPORT, IMPORT and RUN. */
 static int cmd_conns(struct sk_buff *skb, struct genl_info *info)
 {
 	struct conn_request rq = {.skb = skb, .net = genl_info_net(info), .extack = info->extack};
@@ -428,7 +430,7 @@ static int cmd_conns(struct sk_buff *skb, struct genl_info *info)
 	ret = read_tasks(info, &rq);
 	if (ret)
 		return ret;
-	/* First: what is done cannot be taken back when there is no memory to say so. */
+	/* Allocate the reply first, because the operation cannot be undone if the allocation fails. */
 	msg = genlmsg_new(GENLMSG_DEFAULT_SIZE, GFP_KERNEL);
 	if (!msg)
 		return -ENOMEM;
@@ -446,18 +448,19 @@ static int cmd_conns(struct sk_buff *skb, struct genl_info *info)
 	 .policy = takes,                           \
 	 .maxattr = ARRAY_SIZE(takes) - 1}
 
-/* Of a network namespace, by its root. */
+/* Commands that the root of a network namespace may use. */
 #define SSI_CORE_OP(name, how, does, takes) SSI_CORE_OP_OF(GENL_UNS_ADMIN_PERM, name, how, does, takes)
 /*
- * Only by the machine's root: these wait for the locks of sockets, which a program can hold for as long as it likes (it sends
- * from memory that a file system of its own never brings), and all of generic netlink waits behind them.
+ * Commands restricted to root in the initial user namespace. They wait for socket locks, which a program
+ * can hold indefinitely (by sending from memory backed by its own unresponsive file system), and that would
+ * stall all of generic netlink.
  */
 #define SSI_CORE_CONNS(name, takes) SSI_CORE_OP_OF(GENL_ADMIN_PERM, name, DO, .doit = cmd_conns, takes)
 
 static const struct genl_split_ops ssi_core_ops[] = {
-	SSI_CORE_OP(HOLD, DO, .doit = cmd_begin_or_end, target_policy),
+	SSI_CORE_OP(HOLD, DO, .doit = cmd_hold_or_discard, target_policy),
 	SSI_CORE_OP(RELEASE, DO, .doit = cmd_port, release_policy),
-	SSI_CORE_OP(DISCARD, DO, .doit = cmd_begin_or_end, target_policy),
+	SSI_CORE_OP(DISCARD, DO, .doit = cmd_hold_or_discard, target_policy),
 	SSI_CORE_OP(GET, DO, .doit = cmd_port, target_policy),
 	SSI_CORE_OP(GET, DUMP, .dumpit = cmd_dump, dump_policy),
 	SSI_CORE_OP(SERVE, DO, .doit = cmd_serve, serve_policy),
@@ -474,7 +477,7 @@ static struct genl_family ssi_core_family __ro_after_init = {
 	.version = SSI_CORE_VERSION,
 	.maxattr = SSI_CORE_A_MAX,
 	.netnsok = true,
-	.parallel_ops = true, /* other families do not wait while a queue is given back */
+	.parallel_ops = true, /* do not block other families while a queue is released */
 	.module = THIS_MODULE,
 	.split_ops = ssi_core_ops,
 	.n_split_ops = ARRAY_SIZE(ssi_core_ops),

@@ -9,8 +9,8 @@ struct claim;
 struct net;
 
 /*
- * To the netlink port that serves. May sleep. 0; -ECONNREFUSED: it is closed; -EAGAIN: its queue
- * is full; -ENOMEM.
+ * Send a claim to the server's netlink port. May sleep. Returns 0, -ECONNREFUSED if the socket is closed,
+ * -EAGAIN if its queue is full, or -ENOMEM.
  */
 int ssi_netlink_claim(struct net *net, u32 portid, const struct claim *claim);
 void ssi_netlink_ended(struct net *net, u32 portid, u32 id, enum ssi_claim_reason reason);

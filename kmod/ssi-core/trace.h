@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* What becomes of a packet in the hold queue and of a claim, with the reason. */
+/* Tracepoints for the outcome of held packets and of port claims. */
 #undef TRACE_SYSTEM
 #define TRACE_SYSTEM ssi_core
 

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* netctl apps, signal, freeze, thaw: what ssi-run started, wherever it is. */
+/*
+ * netctl apps, signal, freeze and thaw: list and control the applications that ssi-run started on any node.
+ */
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,7 +10,7 @@
 #include "userland/lib/print.h"
 #include "userland/tools/netctl.h"
 
-/* Of all applications the one with that name, if any. */
+/* Remove all applications from the list except the one with this name. */
 static void keep_app(json_t *apps, const char *name)
 {
 	size_t i = json_array_size(apps);
@@ -21,7 +23,10 @@ static void keep_app(json_t *apps, const char *name)
 	}
 }
 
-/* Until it is restarted it misses what an upgrade has mended. */
+/*
+ * Format the number of files that an upgrade has replaced. The application lacks their fixes until it is
+ * restarted.
+ */
 static char *outdated_text(json_t *app)
 {
 	size_t n = json_array_size(json_object_get(app, "outdated"));
@@ -37,8 +42,8 @@ static void keep_outdated(json_t *apps)
 			json_array_remove(apps, i);
 }
 
-/* The first that nobody told anything about, for its node did not answer; NULL: none. */
-static json_t *untold(json_t *apps)
+/* Return the first application whose node did not report its outdated files, or NULL. */
+static json_t *first_unreported(json_t *apps)
 {
 	json_t *app;
 	size_t i;
@@ -47,7 +52,7 @@ static json_t *untold(json_t *apps)
 	return NULL;
 }
 
-/* Of most it is where they were started. */
+/* Show the home node only if it differs from the node where the application was started. */
 static char *home_text(json_t *app)
 {
 	const char *home = json_string_value(json_object_get(app, "home"));
@@ -84,20 +89,22 @@ static int run_apps(struct netctl *c)
 	if (c->arg[0])
 		keep_app(result, c->arg[0]);
 	unknown = c->arg[0] && !json_array_size(result);
-	app = outdated ? untold(result) : NULL;
+	app = outdated ? first_unreported(result) : NULL;
 	if (outdated && !app)
 		keep_outdated(result);
 	if (unknown)
-		r = print_error(EXIT_FAILED, "`netctl apps` lists them", "no application %s", c->arg[0]);
+		r = print_error(EXIT_FAILED, "`netctl apps` lists the applications",
+				"there is no application %s", c->arg[0]);
 	else if (app)
 		r = print_error(EXIT_FAILED,
-				"`netctl nodes` tells whether it is up; an older release cannot tell",
-				"%s did not say what %s runs from",
+				"check with `netctl nodes` that the node is up; older releases do not "
+				"support this query",
+				"node %s did not report which files %s uses",
 				json_string_value(json_object_get(app, "node")),
 				json_string_value(json_object_get(app, "app")));
 	else
 		netctl_show(c, result, columns, N_COLUMNS(columns),
-			    outdated ? "all run from what is installed"
+			    outdated ? "no application uses outdated files"
 				     : "no applications; start one with `ssi-run CMD`");
 	json_decref(result);
 	return r;
@@ -105,10 +112,10 @@ static int run_apps(struct netctl *c)
 
 const struct netctl_command cmd_apps = {
 	.name = "apps",
-	.summary = "the applications that ssi-run started",
+	.summary = "list the applications started by ssi-run",
 	.args = {{.value = "APP", .kind = VALUE_APP, .optional = true}},
 	.options = {{"outdated", NULL, VALUE_NONE, NULL,
-		     "only those that run from files which an upgrade has replaced"}},
+		     "list only applications that use files replaced by an upgrade"}},
 	.run = run_apps,
 };
 
@@ -127,7 +134,7 @@ static int run_signal(struct netctl *c)
 
 const struct netctl_command cmd_signal = {
 	.name = "signal",
-	.summary = "send a signal to an application, wherever it is",
+	.summary = "send a signal to an application on any node",
 	.args = {{.value = "APP", .kind = VALUE_APP}, {.value = "SIG", .kind = VALUE_SIGNAL}},
 	.run = run_signal,
 };
@@ -139,19 +146,19 @@ static int run_freeze(struct netctl *c)
 
 const struct netctl_command cmd_freeze = {
 	.name = "freeze",
-	.summary = "all processes of an application stand still; its connections stay",
+	.summary = "freeze all processes of an application and keep its connections open",
 	.args = {{.value = "APP", .kind = VALUE_APP}},
 	.run = run_freeze,
 };
 
 static int run_thaw(struct netctl *c)
 {
-	return netctl_change(c, "thaw", json_pack("{s:s}", "app", c->arg[0]), "runs on, on", "node");
+	return netctl_change(c, "thaw", json_pack("{s:s}", "app", c->arg[0]), "thawed on", "node");
 }
 
 const struct netctl_command cmd_thaw = {
 	.name = "thaw",
-	.summary = "a frozen application goes on",
+	.summary = "resume a frozen application",
 	.args = {{.value = "APP", .kind = VALUE_APP}},
 	.run = run_thaw,
 };

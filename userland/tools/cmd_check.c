@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* netctl check: what this machine has of what netssi needs; a remedy each. Needs no netd. */
+/*
+ * netctl check: test this machine for netssi's requirements and suggest a remedy for each problem. It works
+ * without netd.
+ */
 #include <errno.h>
 #include <fcntl.h>
 #include <spawn.h>
@@ -38,7 +41,7 @@ static void add(json_t *list, const char *what, const char *ok, const char *text
 					      "remedy", fine ? "" : remedy));
 }
 
-/* "ok" or how bad it is that it is not. */
+/* Return "ok", or the severity `bad` if the check failed. */
 static const char *verdict(bool ok, const char *bad)
 {
 	return ok ? "ok" : bad;
@@ -53,13 +56,13 @@ static void check_kernel(json_t *list)
 	uname(&u);
 	sscanf(u.release, "%u.%u", &major, &minor);
 	ok = major > 6 || (major == 6 && minor >= 12);
-	/* From 6.1 on it loads, but nobody tries it there. */
+	/* netssi loads on kernels from 6.1 on, but is untested before 6.12. */
 	add(list, "kernel", verdict(ok, major == 6 && minor >= 1 ? "warn" : "fail"), u.release,
-	    "boot Linux 6.12 or newer (Debian 13's)");
+	    "boot Linux 6.12 or newer (as in Debian 13)");
 	ok = access("/sys/kernel/btf/vmlinux", R_OK) == 0;
 	add(list, "btf", verdict(ok, "fail"),
-	    ok ? "the kernel describes its types" : "no /sys/kernel/btf/vmlinux",
-	    "use a kernel with CONFIG_DEBUG_INFO_BTF, as Debian's are");
+	    ok ? "the kernel has BTF type information" : "no /sys/kernel/btf/vmlinux",
+	    "use a kernel with CONFIG_DEBUG_INFO_BTF, such as Debian's");
 }
 
 static bool is_mounted(const char *path, long magic)
@@ -75,13 +78,14 @@ static void check_mounts(json_t *list)
 	bool cgroup = is_mounted("/sys/fs/cgroup", CGROUP2_SUPER_MAGIC) ||
 		      is_mounted("/sys/fs/cgroup/unified", CGROUP2_SUPER_MAGIC);
 
-	add(list, "bpffs", verdict(bpf, "warn"), bpf ? "mounted at /sys/fs/bpf" : "nothing at /sys/fs/bpf",
-	    "mount -t bpf bpf /sys/fs/bpf (netd does it, too)");
+	add(list, "bpffs", verdict(bpf, "warn"),
+	    bpf ? "mounted at /sys/fs/bpf" : "not mounted at /sys/fs/bpf",
+	    "run `mount -t bpf bpf /sys/fs/bpf` (netd also does this)");
 	add(list, "cgroup2", verdict(cgroup, "warn"), cgroup ? "mounted" : "not mounted",
 	    "boot without systemd.unified_cgroup_hierarchy=0");
 }
 
-/* The first line of a small file, "" when there is none. */
+/* Read the first line of a small file, or "" on failure. */
 static void read_line(const char *path, char *out, size_t size)
 {
 	_close_ int fd = open(path, O_RDONLY | O_CLOEXEC);
@@ -99,10 +103,11 @@ static void check_lockdown(json_t *list)
 	read_line("/sys/kernel/security/lockdown", line, sizeof(line));
 	strict = strstr(line, "[confidentiality]") != NULL;
 	add(list, "lockdown", verdict(!strict, "fail"), *line ? line : "none",
-	    "boot without lockdown=confidentiality: it forbids BPF programs to read the kernel");
+	    "boot without lockdown=confidentiality, which prevents BPF programs from reading "
+	    "kernel memory");
 }
 
-/* Exit status of a program without a word on the screen; -1 when it cannot be run. */
+/* Run a program with its output discarded. Returns its exit status, or -1 if it cannot be run. */
 static int quiet_run(char *const argv[])
 {
 	posix_spawn_file_actions_t actions;
@@ -127,24 +132,23 @@ static void check_criu(json_t *list)
 	char *const check[] = {criu.path, "--no-default-config", "check", NULL};
 	char text[128];
 
-	/* as for a move: without what the administrator has set for other uses of it */
+	/* Ignore the administrator's CRIU configuration, as a migration does. */
 	unsetenv("CRIU_CONFIG_FILE");
 	criu_program_look(&criu);
-	snprintf(text, sizeof(text), "%s is too old for this kernel: programs with TCP sockets do not move",
-		 criu.version);
+	snprintf(text, sizeof(text),
+		 "%s is too old for this kernel: programs with TCP sockets cannot be migrated", criu.version);
 	if (!*criu.version)
-		add(list, "criu", "warn", "not installed",
-		    "apt install criu: without it nothing can be migrated");
+		add(list, "criu", "warn", "not installed", "run `apt install criu`; migration requires it");
 	else if (criu.too_old)
 		add(list, "criu", "warn", text,
-		    "use CRIU 4.2.1 or newer on all nodes: criu = PATH in netd.conf");
+		    "install CRIU 4.2.1 or newer on all nodes and set criu = PATH in netd.conf");
 	else if (geteuid() != 0)
-		add(list, "criu", "ok", "installed (run as root to try it)", "");
+		add(list, "criu", "ok", "installed (run as root to test it)", "");
 	else if (quiet_run(check) == 0)
 		add(list, "criu", "ok", "works on this kernel", "");
 	else
 		add(list, "criu", "fail", "does not work on this kernel",
-		    "see what `criu check` says; try a newer CRIU");
+		    "run `criu check` for details, or try a newer CRIU");
 }
 
 static void check_memory(json_t *list)
@@ -152,13 +156,13 @@ static void check_memory(json_t *list)
 	bool works = soft_dirty_works();
 
 	add(list, "memory", verdict(works, "warn"),
-	    works ? "the kernel tells what changes: moved in rounds"
-		  : "the kernel does not tell what changes",
-	    "none is needed: a move sends all of it while the program stands still; kernels with "
-	    "CONFIG_MEM_SOFT_DIRTY (Debian's) send most of it before");
+	    works ? "the kernel tracks dirty pages, so migration can use pre-copy"
+		  : "the kernel does not track dirty pages",
+	    "optional: use a kernel with CONFIG_MEM_SOFT_DIRTY, such as Debian's; without it, "
+	    "migration copies all memory while the program is frozen");
 }
 
-/* Whether the kernel has a module, loaded, built in or to be loaded. */
+/* Return true if a kernel module is loaded, built in or loadable. */
 static bool have_module(const char *name)
 {
 	char *const argv[] = {"modprobe", "-n", "-q", (char *)name, NULL};
@@ -168,7 +172,10 @@ static bool have_module(const char *name)
 	return access(path, F_OK) == 0 || quiet_run(argv) == 0;
 }
 
-/* Whether the kernel lists sockets of a family and protocol (and loads what it needs for that): it says so at the end. */
+/*
+ * Return true if sock_diag can dump this family and protocol. The request autoloads the diag module, and an
+ * error is reported at the end of the dump.
+ */
 static bool can_list(struct nl *nl, int family, int protocol)
 {
 	char buf[MNL_NLMSG_HDRLEN + 128] __attribute__((aligned(8)));
@@ -189,7 +196,7 @@ static bool can_list(struct nl *nl, int family, int protocol)
 	return nl_talk(nl, nlh, NULL, NULL) == 0;
 }
 
-static void check_lists(json_t *list)
+static void check_sock_diag(json_t *list)
 {
 	static const struct {
 		const char *module;
@@ -210,7 +217,8 @@ static void check_lists(json_t *list)
 	nl_close(nl);
 	snprintf(text, sizeof(text), "sockets cannot be listed: the kernel has no%s", missing);
 	snprintf(remedy, sizeof(remedy),
-		 "modprobe -a%s, or use a kernel with INET_DIAG and UNIX_DIAG, as Debian's are", missing);
+		 "run `modprobe -a%s`, or use a kernel with INET_DIAG and UNIX_DIAG, such as Debian's",
+		 missing);
 	add(list, "sock_diag", verdict(!*missing, "fail"), *missing ? text : "sockets can be listed", remedy);
 }
 
@@ -219,16 +227,16 @@ static void check_modules(json_t *list, const struct core_module *core)
 	bool tipc = have_module("tipc"), tun = access("/dev/net/tun", F_OK) == 0 || have_module("tun");
 
 	add(list, "tipc", verdict(tipc, "warn"), tipc ? "the kernel has TIPC" : "the kernel has no TIPC",
-	    "nothing to do: nodes talk TCP; for faster failure detection use a kernel with TIPC");
-	check_lists(list);
+	    "optional: nodes use TCP instead; a kernel with TIPC detects node failures faster");
+	check_sock_diag(list);
 	add(list, "tun", verdict(tun, "fail"),
-	    tun ? "packets can be held during a move" : "no TUN/TAP device",
-	    "modprobe tun, or use a kernel that has it");
+	    tun ? "packets can be queued during a migration" : "no TUN/TAP device",
+	    "run `modprobe tun`, or use a kernel with TUN/TAP support");
 	add(list, "ssi_core", verdict(core->queue && core->claims, "warn"), core->module.text,
 	    core->module.remedy);
 }
 
-/* Only a machine that has chosen the netfilter data path lacks something without it. */
+/* A missing dip module is an error only if netd.conf selects the netfilter data path. */
 static void check_dip(json_t *list)
 {
 	char datapath[16] = "", text[600];
@@ -240,11 +248,11 @@ static void check_dip(json_t *list)
 		add(list, "dip", verdict(works, "fail"), dip.text, dip.remedy);
 		return;
 	}
-	snprintf(text, sizeof(text), "no netfilter data path: %s; to have it, %s", dip.text, dip.remedy);
+	snprintf(text, sizeof(text), "no netfilter data path: %s; to enable it, %s", dip.text, dip.remedy);
 	add(list, "dip", "ok", text, "");
 }
 
-/* Without it all works, and is slower. */
+/* The dynstream module is optional and only improves performance. */
 static void check_dynstream(json_t *list)
 {
 	struct module_look m;
@@ -254,12 +262,14 @@ static void check_dynstream(json_t *list)
 		snprintf(text, sizeof(text), "%s", m.text);
 	else
 		snprintf(text, sizeof(text),
-			 "no short circuit, no carriers in the kernel: %s; to have them, %s", m.text,
-			 m.remedy);
+			 "no TCP bypass or in-kernel stream relay: %s; to enable them, %s", m.text, m.remedy);
 	add(list, "dynstream", "ok", text, "");
 }
 
-/* Where the list of LSMs cannot be read, netd finds out (`netctl status -j`, listen). */
+/*
+ * If the list of LSMs is unreadable, assume that it includes bpf. netd reports the actual state in the
+ * "listen" field of `netctl status -j`.
+ */
 static void check_listen(json_t *list, const struct core_module *core)
 {
 	bool works, lsm;
@@ -269,9 +279,10 @@ static void check_listen(json_t *list, const struct core_module *core)
 	lsm = !*line || strstr(line, "bpf");
 	works = core->queue && core->claims && lsm;
 	add(list, "listen", verdict(works, "warn"),
-	    works ? "a program that listens waits for the cluster's answer"
-		  : "a program that listens does not wait: who loses a race loses his socket, later",
-	    lsm ? "see ssi_core above" : "boot with lsm=...,bpf: the kernel runs no BPF LSM programs");
+	    works ? "listen() waits until the cluster grants the port"
+		  : "listen() does not wait for the cluster: if two nodes race for a port, the loser's "
+		    "socket is closed later",
+	    lsm ? "see ssi_core above" : "boot with lsm=...,bpf to enable BPF LSM programs");
 }
 
 static void check_log(json_t *list)
@@ -283,8 +294,11 @@ static void check_log(json_t *list)
 	add(list, "aio", verdict(d.requests, "fail"), d.requests_text, d.requests_remedy);
 }
 
-/* The last word of firewalld's configuration, which has none for what is not there. */
-static bool firewalld_filters_paths(void)
+/*
+ * Return true if firewalld's IPv6_rpfilter is enabled. The last assignment in the file counts, and the
+ * default is "strict".
+ */
+static bool firewalld_has_rpfilter(void)
 {
 	FILE *f = fopen("/etc/firewalld/firewalld.conf", "re");
 	char line[256], value[32] = "strict", other[32];
@@ -297,7 +311,10 @@ static bool firewalld_filters_paths(void)
 	return strcasecmp(value, "no") && strcasecmp(value, "false");
 }
 
-/* What this node's programs send to a cluster address comes in from outside with the node's own address. */
+/*
+ * Packets from local programs to a VIP arrive on the interface with the node's own source address, so a
+ * reverse-path filter drops them.
+ */
 static void check_firewalld(json_t *list)
 {
 	char *const state[] = {"firewall-cmd", "--state", NULL};
@@ -305,12 +322,12 @@ static void check_firewalld(json_t *list)
 
 	if (access("/etc/firewalld", F_OK) || quiet_run(state) != 0)
 		return;
-	drops = firewalld_filters_paths();
+	drops = firewalld_has_rpfilter();
 	add(list, "firewalld", verdict(!drops, "warn"),
-	    drops ? "drops what this node's programs send to cluster addresses of IPv6 (IPv6_rpfilter)"
-		  : "has no filter of reverse paths",
-	    "with a cluster address of IPv6: IPv6_rpfilter=no in /etc/firewalld/firewalld.conf, then "
-	    "systemctl restart firewalld");
+	    drops ? "IPv6_rpfilter drops packets from local programs to IPv6 VIPs"
+		  : "reverse-path filtering is off",
+	    "to use an IPv6 VIP, set IPv6_rpfilter=no in /etc/firewalld/firewalld.conf and run "
+	    "`systemctl restart firewalld`");
 }
 
 static void check_netd(json_t *list)
@@ -327,7 +344,7 @@ static void check_netd(json_t *list)
 	    r == -EACCES ? "run this as root, or join the group netssi" : "systemctl enable --now netd");
 }
 
-/* modprobe and modinfo are not on the path of everybody. */
+/* Add the sbin directories to PATH, so that modprobe and modinfo are found for all users. */
 static void find_tools(void)
 {
 	char path[4096];
@@ -372,6 +389,6 @@ static int run_check(struct netctl *c)
 
 const struct netctl_command cmd_check = {
 	.name = "check",
-	.summary = "what this machine has of what netssi needs, with a remedy each",
+	.summary = "check this machine for netssi's requirements and suggest remedies",
 	.run = run_check,
 };

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* netctl checkpoint, restart: applications in directories. */
+/* netctl checkpoint and restart: save an application to a directory and restore it from there. */
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
@@ -10,7 +10,7 @@
 #include "userland/lib/print.h"
 #include "userland/tools/netctl.h"
 
-/* As the node is told: absolute. */
+/* Return the directory as an absolute path, which netd requires. */
 static json_t *dir_json(const char *dir)
 {
 	char path[PATH_MAX] = "", whole[2 * PATH_MAX + 2];
@@ -45,8 +45,9 @@ static int run_checkpoint(struct netctl *c)
 		json_object_set_new(args, "versions", json_integer(atoll(versions)));
 	if (keep)
 		json_object_set_new(args, "keep_s", json_integer(netctl_seconds(keep)));
-	netctl_slow(c, "netctl: writing %s to %s ...", c->arg[0], c->arg[1]);
-	netctl_goes_on(c, "netctl: it goes on; the version is in %s when it is whole", c->arg[1]);
+	netctl_slow(c, "netctl: checkpointing %s to %s ...", c->arg[0], c->arg[1]);
+	netctl_goes_on(c, "netctl: the checkpoint continues and will appear in %s when it is complete",
+		       c->arg[1]);
 	r = netctl_request(c, "checkpoint", args, NULL, &result);
 	if (r != EXIT_OK)
 		return r;
@@ -54,12 +55,11 @@ static int run_checkpoint(struct netctl *c)
 	if (!netctl_json(c, result)) {
 		print_bytes((double)number_of(o, "bytes"), size, sizeof(size));
 		if (json_object_get(o, "since"))
-			snprintf(since, sizeof(since), " that changed since version %lld",
-				 number_of(o, "since"));
-		printf("%s is in %s/%lld on %s: %s%s, frozen %.0f ms; it %s", text_of(o, "app"),
-		       text_of(o, "dir"), number_of(o, "version"), text_of(o, "node"), size, since,
-		       json_number_value(json_object_get(o, "frozen_ms")),
-		       json_is_true(json_object_get(o, "running")) ? "runs on" : "has ended");
+			snprintf(since, sizeof(since), " changed since version %lld", number_of(o, "since"));
+		printf("checkpointed %s to %s/%lld on %s: %s%s, frozen %.0f ms; the application %s",
+		       text_of(o, "app"), text_of(o, "dir"), number_of(o, "version"), text_of(o, "node"),
+		       size, since, json_number_value(json_object_get(o, "frozen_ms")),
+		       json_is_true(json_object_get(o, "running")) ? "is still running" : "was stopped");
 		if (keep)
 			printf(", %lld %s kept until %s", number_of(o, "connections"),
 			       number_of(o, "connections") == 1 ? "connection is" : "connections are",
@@ -72,13 +72,12 @@ static int run_checkpoint(struct netctl *c)
 
 const struct netctl_command cmd_checkpoint = {
 	.name = "checkpoint",
-	.summary = "write a running application to a directory on its node, and end it",
+	.summary = "save a running application to a directory on its node and stop it",
 	.args = {{.value = "APP", .kind = VALUE_APP}, {.value = "DIR", .kind = VALUE_FILE}},
-	.options = {{"leave-running", NULL, VALUE_NONE, NULL, "let it run on"},
-		    {"keep", "N", VALUE_NUMBER, NULL,
-		     "remove all but the latest N versions when it is written"},
+	.options = {{"leave-running", NULL, VALUE_NONE, NULL, "keep the application running"},
+		    {"keep", "N", VALUE_NUMBER, NULL, "afterwards, delete all but the latest N versions"},
 		    {"keep-connections", "TIME", VALUE_PERIOD, NULL,
-		     "up to 10m: its clients' connections go on when it is restarted by then"}},
+		     "keep client connections for a restore within TIME (at most 10m)"}},
 	.run = run_checkpoint,
 };
 
@@ -89,33 +88,33 @@ static int run_restart(struct netctl *c)
 	int r;
 
 	if (!node && access(c->arg[0], F_OK) < 0 && errno == ENOENT)
-		return print_error(EXIT_FAILED, "it is on the node where it was written: --node NODE",
-				   "this node has no %s", c->arg[0]);
+		return print_error(EXIT_FAILED, "use --node NODE to name the node that wrote the checkpoint",
+				   "%s does not exist on this node", c->arg[0]);
 	args = json_pack("{s:o}", "dir", dir_json(c->arg[0]));
 	if (node)
 		json_object_set_new(args, "node", json_string(node));
-	netctl_slow(c, "netctl: starting what is in %s ...", c->arg[0]);
-	netctl_goes_on(c, "netctl: it goes on; `netctl apps` tells when it runs");
+	netctl_slow(c, "netctl: restoring from %s ...", c->arg[0]);
+	netctl_goes_on(c, "netctl: the restore continues; check its result with `netctl apps`");
 	r = netctl_request(c, "restart", args, NULL, &result);
 	if (r != EXIT_OK)
 		return r;
 	o = json_array_get(result, 0);
 	if (!netctl_json(c, result))
-		printf("%s runs on %s, from %s, version %lld%s\n", text_of(o, "app"), text_of(o, "node"),
+		printf("restored %s on %s from %s, version %lld%s\n", text_of(o, "app"), text_of(o, "node"),
 		       text_of(o, "dir"), number_of(o, "version"),
 		       !json_object_get(o, "connections") ? ""
 		       : number_of(o, "connections")
-			       ? ", with the connections that were kept"
-			       : ", without its connections: their time was over, or one was lost");
+			       ? ", with its saved connections"
+			       : ", without its connections: they had expired, or one was lost");
 	json_decref(result);
 	return EXIT_OK;
 }
 
 const struct netctl_command cmd_restart = {
 	.name = "restart",
-	.summary = "start an application from its checkpoint",
+	.summary = "restore an application from a checkpoint",
 	.args = {{.value = "DIR", .kind = VALUE_FILE}},
 	.options = {{"node", "NODE", VALUE_NODE, NULL,
-		     "on this node, which has the directory; default: here"}},
+		     "restore on NODE, which must have the directory (default: this node)"}},
 	.run = run_restart,
 };

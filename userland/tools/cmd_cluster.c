@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* netctl init, token, join, leave: the life of a cluster. Secrets come from files. */
+/*
+ * netctl init, token, join, leave, recover and set: cluster membership and settings. Secrets are read from
+ * files.
+ */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -34,16 +37,17 @@ static int run_init(struct netctl *c)
 	put_option(c, args, "bearer", "bearer");
 	if (nodes_min)
 		json_object_set_new(args, "nodes_min", json_integer(atoll(nodes_min)));
-	return netctl_change(c, "init", args, "this machine is a cluster of one node now:", "node");
+	return netctl_change(c, "init", args, "created a single-node cluster:", "node");
 }
 
 const struct netctl_command cmd_init = {
 	.name = "init",
-	.summary = "make a new cluster of this machine",
-	.options = {{"name", "NAME", VALUE_NODE, NULL, "this node's name, default: the host name"},
-		    {"addr", "IP", VALUE_ADDR, NULL, "this node's address on the cluster's network"},
-		    {"bearer", "IF", VALUE_IF, NULL, "the interface of the cluster's own traffic"},
-		    {"nodes-min", "N", VALUE_NUMBER, NULL, "status warns when fewer nodes are up"}},
+	.summary = "create a new cluster with this machine as its first node",
+	.options = {{"name", "NAME", VALUE_NODE, NULL, "name of this node (default: the host name)"},
+		    {"addr", "IP", VALUE_ADDR, NULL, "address of this node on the cluster network"},
+		    {"bearer", "IF", VALUE_IF, NULL, "interface for traffic between nodes"},
+		    {"nodes-min", "N", VALUE_NUMBER, NULL,
+		     "make `netctl status` warn when fewer than N nodes are up"}},
 	.run = run_init,
 };
 
@@ -64,7 +68,9 @@ static int run_token(struct netctl *c)
 	if (!netctl_json(c, result)) {
 		printf("%s\n", json_string_value(json_object_get(o, "token")) ?: "");
 		if (print_is_tty())
-			fprintf(stderr, "Until %s; on the new machine: netctl join ADDR --token-file FILE\n",
+			fprintf(stderr,
+				"Valid until %s. On the new machine, run: netctl join ADDR --token-file "
+				"FILE\n",
 				json_string_value(json_object_get(o, "expires")) ?: "it expires");
 	}
 	json_decref(result);
@@ -73,14 +79,15 @@ static int run_token(struct netctl *c)
 
 const struct netctl_command cmd_token = {
 	.name = "token",
-	.summary = "a secret that lets machines join for a while",
-	.options = {{"ttl", "TIME", VALUE_PERIOD, NULL, "how long it is good: 90s, 15m, 1h (default), 7d"}},
+	.summary = "create a temporary token that lets machines join the cluster",
+	.options = {{"ttl", "TIME", VALUE_PERIOD, NULL,
+		     "lifetime of the token, such as 90s, 15m or 7d (default: 1h)"}},
 	.run = run_token,
 };
 
 /* ---- join ---- */
 
-/* The secret in a file, or on stdin for "-"; NULL after an error was printed. */
+/* Read a secret from a file, or from stdin for "-". Prints an error and returns NULL on failure. */
 static char *read_secret(const char *path)
 {
 	bool is_stdin = !strcmp(path, "-");
@@ -91,20 +98,22 @@ static char *read_secret(const char *path)
 	ssize_t got;
 
 	if (!text || (!is_stdin && file < 0)) {
-		print_error(EXIT_FAILED, "name a file that can be read, or - for standard input", "%s: %s",
-			    path, strerror(errno));
+		print_error(EXIT_FAILED, "specify a readable file, or - for standard input", "%s: %s", path,
+			    strerror(errno));
 		free(text);
 		return NULL;
 	}
 	while ((got = read(is_stdin ? STDIN_FILENO : file, text + len, SECRET_MAX + 1 - len)) > 0)
 		len += got;
-	why = typed_foreign(text, len) ?: len > SECRET_MAX ? "it is too long for a token or key" : NULL;
+	why = typed_foreign(text, len)
+		      ?: len > SECRET_MAX ? "the input is too long for a token or key"
+					  : NULL;
 	if (!why)
 		typed_secret(text);
 	if (got == 0 && !why && *text)
 		return text;
-	print_error(EXIT_FAILED, "give the output of `netctl token`, or the cluster's key file", "%s: %s",
-		    is_stdin ? "standard input" : path, got < 0 ? strerror(errno) : why ?: "it is empty");
+	print_error(EXIT_FAILED, "provide the output of `netctl token` or the cluster's key file", "%s: %s",
+		    is_stdin ? "standard input" : path, got < 0 ? strerror(errno) : why ?: "the input is empty");
 	explicit_bzero(text, SECRET_MAX);
 	free(text);
 	return NULL;
@@ -119,8 +128,8 @@ static int run_join(struct netctl *c)
 
 	if (token && key) {
 		json_decref(args);
-		return print_error(EXIT_USAGE, "give one of them",
-				   "join: --token-file and --key-file exclude each other");
+		return print_error(EXIT_USAGE, "use only one of them",
+				   "join: --token-file and --key-file are mutually exclusive");
 	}
 	if (!netctl_put_host(args, c->arg[0])) {
 		json_decref(args);
@@ -141,22 +150,22 @@ static int run_join(struct netctl *c)
 	put_option(c, args, "bearer", "bearer");
 	if (netctl_option(c, "witness"))
 		json_object_set_new(args, "witness", json_true());
-	netctl_slow(c, "netctl: asking %s to let this machine in ...", c->arg[0]);
-	r = netctl_change(c, "join", args, "this machine is a node of the cluster now:", "node");
+	netctl_slow(c, "netctl: joining the cluster through %s ...", c->arg[0]);
+	r = netctl_change(c, "join", args, "joined the cluster as", "node");
 	return r;
 }
 
 const struct netctl_command cmd_join = {
 	.name = "join",
-	.summary = "enter a cluster that another machine belongs to",
+	.summary = "join an existing cluster through one of its nodes",
 	.args = {{.value = "ADDR[:PORT]", .kind = VALUE_PEER}},
 	.options = {{"token-file", "FILE", VALUE_FILE, NULL,
-		     "the output of `netctl token`; - is standard input"},
+		     "file with the output of `netctl token`, or - for standard input"},
 		    {"key-file", "FILE", VALUE_FILE, NULL, "a copy of the cluster's /etc/netssi/key"},
-		    {"name", "NAME", VALUE_NODE, NULL, "this node's name, default: the host name"},
-		    {"addr", "IP", VALUE_ADDR, NULL, "this node's address on the cluster's network"},
-		    {"bearer", "IF", VALUE_IF, NULL, "the interface of the cluster's own traffic"},
-		    {"witness", NULL, VALUE_NONE, NULL, "only vote: no cluster address, no applications"}},
+		    {"name", "NAME", VALUE_NODE, NULL, "name of this node (default: the host name)"},
+		    {"addr", "IP", VALUE_ADDR, NULL, "address of this node on the cluster network"},
+		    {"bearer", "IF", VALUE_IF, NULL, "interface for traffic between nodes"},
+		    {"witness", NULL, VALUE_NONE, NULL, "only vote; serve no VIPs and run no applications"}},
 	.run = run_join,
 };
 
@@ -170,17 +179,17 @@ static int run_leave(struct netctl *c)
 		json_object_set_new(args, "node", json_string(c->arg[0]));
 	if (netctl_option(c, "force"))
 		json_object_set_new(args, "force", json_true());
-	netctl_slow(c, "netctl: waiting for the cluster to confirm it ...");
+	netctl_slow(c, "netctl: waiting for the cluster to confirm the removal ...");
 	return netctl_change(c, "leave", args, "left the cluster:", "node");
 }
 
 const struct netctl_command cmd_leave = {
 	.name = "leave",
-	.summary = "take this node, or a dead one, out of the cluster",
+	.summary = "remove this node, or a failed one, from the cluster",
 	.args = {{.value = "NODE", .kind = VALUE_NODE, .optional = true}},
 	.options = {{"force", NULL, VALUE_NONE, NULL,
-		     "end what runs here, or the cluster with its last node; also take out a node that is up "
-		     "but cannot be asked"}},
+		     "also stop the node's applications, remove the last node, or remove a node that is "
+		     "up but does not respond"}},
 	.run = run_leave,
 };
 
@@ -210,9 +219,9 @@ static int run_recover(struct netctl *c)
 		return r;
 	o = json_array_get(result, 0);
 	if (!netctl_json(c, result)) {
-		printf("the cluster begins again from this node's copy\n");
-		print_names("given up:", json_object_get(o, "given_up"));
-		print_names("joining anew by themselves:", json_object_get(o, "rejoining"));
+		printf("rebuilt the cluster from this node's copy of the state\n");
+		print_names("nodes given up as lost:", json_object_get(o, "given_up"));
+		print_names("nodes that will rejoin automatically:", json_object_get(o, "rejoining"));
 	}
 	json_decref(result);
 	return EXIT_OK;
@@ -220,8 +229,9 @@ static int run_recover(struct netctl *c)
 
 const struct netctl_command cmd_recover = {
 	.name = "recover",
-	.summary = "rebuild the cluster from this node when most voters are lost for good",
-	.options = {{"force", NULL, VALUE_NONE, NULL, "do it; without, only the risk is named"}},
+	.summary = "rebuild the cluster from this node after most voters are permanently lost",
+	.options = {{"force", NULL, VALUE_NONE, NULL,
+		     "perform the recovery; without this option, only describe the risk"}},
 	.run = run_recover,
 };
 
@@ -239,7 +249,7 @@ static int list_settings(struct netctl *c)
 	return netctl_list(c, "settings", NULL, columns, N_COLUMNS(columns), "no settings");
 }
 
-/* The value alone, for scripts. */
+/* Print only the value, for use in scripts. */
 static int show_setting(struct netctl *c, const char *key)
 {
 	json_t *result = NULL, *one;
@@ -252,7 +262,8 @@ static int show_setting(struct netctl *c, const char *key)
 			json_array_remove(result, i);
 	one = json_array_get(result, 0);
 	if (!one)
-		r = print_error(EXIT_FAILED, "`netctl set` lists them", "there is no setting '%s'", key);
+		r = print_error(EXIT_FAILED, "list the settings with `netctl set`",
+				"there is no setting '%s'", key);
 	else if (!netctl_json(c, result))
 		printf("%lld\n", (long long)json_integer_value(json_object_get(one, "value")));
 	json_decref(result);
@@ -271,7 +282,7 @@ static int run_set(struct netctl *c)
 
 const struct netctl_command cmd_set = {
 	.name = "set",
-	.summary = "change a setting of the cluster, show its value, or list them all",
+	.summary = "change a cluster setting, show its value, or list all settings",
 	.args = {{.value = "KEY", .kind = VALUE_SETTING, .optional = true},
 		 {.value = "VALUE", .kind = VALUE_NUMBER, .optional = true}},
 	.run = run_set,

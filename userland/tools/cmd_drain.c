@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* netctl drain, resume: a node without applications. Progress goes to stderr, the result to stdout. */
+/*
+ * netctl drain and resume: migrate all applications off a node, and allow them again. Progress goes to
+ * stderr and the result to stdout.
+ */
 #include <stdio.h>
 #include <string.h>
 
@@ -32,25 +35,28 @@ static int print_drained(json_t *o)
 	size_t i;
 
 	json_array_foreach(json_object_get(o, "idle"), i, a)
-		printf("%s is idle: it stays, the other servers of its ports have all clients\n",
+		printf("%s stays but is idle: the other backends of its ports serve all clients\n",
 		       json_string_value(a));
 	json_array_foreach(json_object_get(o, "fronts"), i, a)
-		printf("%s is the front of %s now\n", text_of(a, "front"), text_of(a, "addr"));
+		printf("%s is now the director of %s\n", text_of(a, "front"), text_of(a, "addr"));
 	json_array_foreach(stayed, i, a)
 		printf("%s stays: %s; %s\n", text_of(a, "app"), text_of(a, "reason"), text_of(a, "remedy"));
 	if (json_array_size(stayed))
-		return print_error(EXIT_FAILED, "follow the remedies, then drain it again",
-				   "%s takes no more applications, but %zu stayed", node,
+		return print_error(EXIT_FAILED, "apply the remedies above, then drain the node again",
+				   "%s accepts no new applications, but %zu could not be migrated", node,
 				   json_array_size(stayed));
 	if (json_is_false(json_object_get(o, "changed")))
 		printf("unchanged\n");
 	else
-		printf("%s is drained: %zu %s moved away\n", node, json_array_size(moved),
+		printf("%s is drained: %zu %s migrated\n", node, json_array_size(moved),
 		       json_array_size(moved) == 1 ? "application" : "applications");
 	return EXIT_OK;
 }
 
-/* The one that is named, or our own. An exit status, after a line. */
+/*
+ * Get the name of the given node, or of the local node by default. Returns an exit status, and prints the
+ * error on failure.
+ */
 static int find_node(struct netctl *c, char node[64])
 {
 	json_t *result = NULL, *o;
@@ -61,32 +67,40 @@ static int find_node(struct netctl *c, char node[64])
 	snprintf(node, 64, "%s", c->arg[0] ?: text_of(json_array_get(result, 0), "node"));
 	json_array_foreach(result, i, o) known |= strcmp(text_of(o, "node"), node) == 0;
 	json_decref(result);
-	return r != EXIT_OK || known
-		       ? r
-		       : print_error(EXIT_FAILED, "`netctl nodes` lists them", "%s: no such node", node);
+	return r != EXIT_OK || known ? r
+				     : print_error(EXIT_FAILED, "list the nodes with `netctl nodes`",
+						   "%s: no such node", node);
 }
 
-static void print_hanging(struct netctl *c, json_t *list, const char *node)
+static void print_dependents(struct netctl *c, json_t *list, const char *node)
 {
 	if (c->json || !json_array_size(list))
 		return;
-	fprintf(stderr, "what applications elsewhere have on %s, and lose when it boots:\n", node);
+	fprintf(stderr,
+		"these applications on other nodes depend on %s and will be affected when it reboots:\n",
+		node);
 	hanging_print(list, node);
 }
 
-/* Those that leave it may have something there only now. */
-static void look_again(struct netctl *c, json_t *before, const char *node, json_t *result)
+/*
+ * Check the dependencies again, because the applications that were just migrated may now depend on the
+ * drained node.
+ */
+static void recheck_dependents(struct netctl *c, json_t *before, const char *node, json_t *result)
 {
 	json_t *now = NULL;
 
 	if (hanging_on(c, node, &now) != EXIT_OK)
 		return;
 	if (!json_equal(before, now))
-		print_hanging(c, now, node);
+		print_dependents(c, now, node);
 	json_object_set_new(json_array_get(result, 0), "hanging", now);
 }
 
-/* The addresses that had their front on the node and have another now. `before`: of `vips`. */
+/*
+ * Return the VIPs whose director has changed from this node to another. `before` is the earlier result of
+ * the `vips` request.
+ */
 static json_t *fronts_moved(struct netctl *c, json_t *before, const char *node)
 {
 	json_t *moved = json_array(), *now = NULL, *was, *is;
@@ -116,13 +130,12 @@ static int drain(struct netctl *c, json_t *vips, json_t *before, const char *nod
 		json_object_set_new(args, "node", json_string(c->arg[0]));
 	if (netctl_option(c, "until-boot"))
 		json_object_set_new(args, "until_boot", json_true());
-	netctl_goes_on(c,
-		       "netctl: the move that is under way goes on, and the node takes no applications; the "
-		       "same command moves the others");
+	netctl_goes_on(c, "netctl: the current migration continues and the node accepts no new applications; "
+			  "repeat the command to migrate the rest");
 	r = netctl_request(c, "drain", args, print_progress, &result);
 	if (r != EXIT_OK)
 		return r;
-	look_again(c, before, node, result);
+	recheck_dependents(c, before, node, result);
 	o = json_array_get(result, 0);
 	json_object_set_new(o, "fronts", fronts_moved(c, vips, node));
 	if (netctl_json(c, result))
@@ -140,7 +153,7 @@ static int run_drain(struct netctl *c)
 	int r = find_node(c, node) ?: hanging_on(c, node, &hanging) ?: netctl_request(c, "vips", NULL, NULL, &vips);
 
 	if (r == EXIT_OK) {
-		print_hanging(c, hanging, node);
+		print_dependents(c, hanging, node);
 		r = drain(c, vips, hanging, node);
 	}
 	json_decref(vips);
@@ -150,9 +163,9 @@ static int run_drain(struct netctl *c)
 
 const struct netctl_command cmd_drain = {
 	.name = "drain",
-	.summary = "move all applications away from a node and keep it free of them",
+	.summary = "migrate all applications off a node and stop it from accepting new ones",
 	.args = {{.value = "NODE", .kind = VALUE_NODE, .optional = true}},
-	.options = {{"until-boot", NULL, VALUE_NONE, NULL, "only until the node boots again"}},
+	.options = {{"until-boot", NULL, VALUE_NONE, NULL, "end the drain when the node reboots"}},
 	.run = run_drain,
 };
 
@@ -162,12 +175,12 @@ static int run_resume(struct netctl *c)
 
 	if (c->arg[0])
 		json_object_set_new(args, "node", json_string(c->arg[0]));
-	return netctl_change(c, "resume", args, "takes applications again:", "node");
+	return netctl_change(c, "resume", args, "accepting applications again:", "node");
 }
 
 const struct netctl_command cmd_resume = {
 	.name = "resume",
-	.summary = "end the drain of a node",
+	.summary = "let a drained node accept applications again",
 	.args = {{.value = "NODE", .kind = VALUE_NODE, .optional = true}},
 	.run = run_resume,
 };

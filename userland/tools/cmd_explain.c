@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* netctl explain, stats: why packets go where they go, and how many. */
+/* netctl explain and stats: show how a client's packets are steered, and the packet counters. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -38,7 +38,7 @@ static void print_verdict(json_t *o)
 	printf("%s: %s (%s)\n", text_of(o, "verdict"), text_of(o, "text"), text_of(o, "reason"));
 }
 
-/* Who owns the port, when somebody does. */
+/* Print the owner of the port, if it has one. */
 static void print_owner(json_t *o)
 {
 	const char *state = text_of(o, "state");
@@ -46,7 +46,7 @@ static void print_owner(json_t *o)
 	if (!json_object_get(o, "owner"))
 		return;
 	if (!strcmp(state, "leased")) {
-		printf("  source port of %s, for what its programs call; no server has it\n",
+		printf("  ephemeral port that %s uses for outgoing connections; no server listens on it\n",
 		       text_of(o, "owner"));
 		return;
 	}
@@ -59,16 +59,17 @@ static void print_owner(json_t *o)
 	if (!strcmp(state, "pinned"))
 		printf(", pinned");
 	else if (!strcmp(state, "down"))
-		printf(", pinned, and the node is dead; start it, or `netctl port del`");
+		printf(", pinned to a failed node; start the node or run `netctl port del`");
 	else if (*text_of(o, "addr"))
 		printf(", bound to %s", text_of(o, "addr"));
 	if (json_object_get(o, "share"))
 		printf(", which gets %d %% of the clients",
 		       (int)json_integer_value(json_object_get(o, "share")));
 	if (json_object_get(o, "share") && !json_integer_value(json_object_get(o, "client_port")))
-		printf("; without --affinity the client's port decides, too: say CLIENT:PORT");
+		printf("; without --affinity the backend also depends on the client's port, so specify "
+		       "CLIENT:PORT");
 	if (!strcmp(state, "local"))
-		printf("; let it listen on the cluster address or the wildcard");
+		printf("; make it listen on the VIP or the wildcard address");
 	printf("\n");
 }
 
@@ -96,9 +97,9 @@ static void print_explanation(json_t *o)
 	print_checks(json_object_get(o, "checks"));
 }
 
-/* ---- ... on localhost ---- */
+/* ---- explain for localhost addresses ---- */
 
-/* The port, with a colon; NULL: it is none of localhost. */
+/* If `where` is a localhost address, return its ":PORT" suffix. Otherwise return NULL. */
 static const char *local_port(const char *where)
 {
 	static const char *const names[] = {"localhost:", "127.0.0.1:", "[::1]:"};
@@ -115,7 +116,7 @@ static void print_local(json_t *o)
 
 	printf("%s%s%s%s%s%s(%s)\n", print_on(PRINT_BOLD), node, print_off(PRINT_BOLD), *app ? ": " : "", app,
 	       *node || *app ? " " : "", text_of(o, "reason"));
-	printf("  %s\n  %s runs on %s; its home is %s\n", text_of(o, "text"), text_of(o, "from"),
+	printf("  %s\n  %s runs on %s; its home node is %s\n", text_of(o, "text"), text_of(o, "from"),
 	       text_of(o, "on"), text_of(o, "home"));
 }
 
@@ -162,7 +163,7 @@ static int run_explain(struct netctl *c)
 
 const struct netctl_command cmd_explain = {
 	.name = "explain",
-	.summary = "which node gets a client's packets, and why",
+	.summary = "show which node receives a client's packets, and why",
 	.args = {{.value = "CLIENT[:PORT]", .kind = VALUE_PEER},
 		 {.value = "VIP:PORT", .kind = VALUE_PORT},
 		 {.value = "PROTO", .kind = VALUE_CHOICE, .optional = true, .choices = "tcp|udp"}},
@@ -200,15 +201,15 @@ static int run_stats(struct netctl *c)
 		json_object_set_new(args, "node", json_string(node));
 	if (netctl_option(c, "ports")) {
 		json_object_set_new(args, "ports", json_true());
-		return netctl_list(c, "stats", args, ports, N_COLUMNS(ports), "no port is served");
+		return netctl_list(c, "stats", args, ports, N_COLUMNS(ports), "no ports are being served");
 	}
 	return netctl_list(c, "stats", args, columns, N_COLUMNS(columns), "no packets yet");
 }
 
 const struct netctl_command cmd_stats = {
 	.name = "stats",
-	.summary = "how many packets were decided, by reason",
-	.options = {{"node", "NODE", VALUE_NODE, NULL, "only those of a node"},
-		    {"ports", NULL, VALUE_NONE, NULL, "packets and bytes of each port instead"}},
+	.summary = "show packet counters by verdict and reason",
+	.options = {{"node", "NODE", VALUE_NODE, NULL, "show only this node's counters"},
+		    {"ports", NULL, VALUE_NONE, NULL, "show packets and bytes per port instead"}},
 	.run = run_stats,
 };

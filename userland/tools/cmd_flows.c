@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* netctl flows: connections that stay on a node while their port is another's. */
+/* netctl flows: list the connections that remain on one node while another node owns their port. */
 #include <stdio.h>
 #include <string.h>
 
@@ -36,12 +36,11 @@ static int run_flows(struct netctl *c)
 	};
 
 	return netctl_list(c, "flows", NULL, columns, N_COLUMNS(columns),
-			   "every connection is where its port is");
+			   "all connections are on the node that owns their port");
 }
 
 const struct netctl_command cmd_flows = {
 	.name = "flows",
-	.summary = "connections that are not where their port is: closed ones that end where they were, and "
-		   "kept ones",
+	.summary = "list connections left closing after a migration or kept for a restore",
 	.run = run_flows,
 };

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* netctl key rotate: a new key for the whole cluster. The key itself never passes here. */
+/* netctl key rotate: replace the cluster key on all nodes. The key itself never passes through netctl. */
 #include <stdio.h>
 
 #include "userland/lib/print.h"
@@ -11,15 +11,15 @@ static void print_rotated(json_t *o)
 	const char *until = json_string_value(json_object_get(o, "old_until"));
 	size_t i;
 
-	printf("the cluster's key is number %lld now; the one before opens %s%s\n",
+	printf("the cluster key is now number %lld; the previous key is %s%s\n",
 	       (long long)json_integer_value(json_object_get(o, "generation")),
-	       until ? "until " : "nothing any more", until ?: "");
+	       until ? "valid until " : "no longer valid", until ?: "");
 	if (!json_array_size(without))
 		return;
-	printf("not yet on");
+	printf("the new key has not reached");
 	json_array_foreach(without, i, node) printf(" %s", json_string_value(node) ?: "-");
-	printf(until ? ": must be up once until then, else copy /etc/netssi/key there\n"
-		     : ": copy /etc/netssi/key there (mode 0600) and restart netd\n");
+	printf(until ? ": start each such node before then, or copy /etc/netssi/key to it\n"
+		     : ": copy /etc/netssi/key to each such node (mode 0600) and restart netd\n");
 }
 
 static int run_key_rotate(struct netctl *c)
@@ -41,9 +41,9 @@ static int run_key_rotate(struct netctl *c)
 
 const struct netctl_command cmd_key_rotate = {
 	.name = "key rotate",
-	.summary = "give the cluster a new key",
-	.options = {{"overlap", "TIME", VALUE_TIME, NULL,
-		     "how long nodes that are away may come back with the key before: 10s to 30d, default "
-		     "1d; 0: not at all"}},
+	.summary = "replace the cluster key on all nodes",
+	.options =
+		{{"overlap", "TIME", VALUE_TIME, NULL,
+		  "how long offline nodes may return with the previous key: 10s to 30d, or 0 (default: 1d)"}},
 	.run = run_key_rotate,
 };

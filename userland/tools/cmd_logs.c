@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* netctl logs: what a detached application wrote, and with --follow what it writes, also after moves. */
+/* netctl logs: print the output of a detached application. --follow continues across migrations. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,8 +9,8 @@
 #include "userland/lib/print.h"
 #include "userland/tools/netctl.h"
 
-#define LOOK_MS 500
-#define PATIENT 40 /* looks without an answer: a move, or a restart of netd */
+#define POLL_MS		 500
+#define MAX_FAILED_POLLS 40 /* unanswered polls to tolerate during a migration or netd restart */
 
 static const char *state_of(json_t *result)
 {
@@ -24,17 +24,20 @@ static void print_lines(json_t *lines, size_t from)
 	fflush(stdout);
 }
 
-static void say_ended(struct netctl *c, json_t *result)
+static void report_exit(struct netctl *c, json_t *result)
 {
 	if (!strcmp(state_of(result), "ended"))
-		fprintf(stderr, "netctl: %s has ended, on %s\n", c->arg[0],
+		fprintf(stderr, "netctl: %s has exited on %s\n", c->arg[0],
 			json_string_value(json_object_get(json_array_get(result, 0), "node")));
 }
 
-/* ---- --follow: the end of the log again and again ------------------------------------------------------- */
+/* ---- follow: poll the tail of the log ---- */
 
-/* A line without its end yet; a character that was cut is '?'. */
-static bool is_begin(json_t *before, json_t *now)
+/*
+ * Return true if `before` is an incomplete version of the line `now`. A truncated multibyte character
+ * appears as '?'.
+ */
+static bool is_line_prefix(json_t *before, json_t *now)
 {
 	const char *begin = json_string_value(before), *whole = json_string_value(now);
 	size_t len = begin ? strlen(begin) : 0;
@@ -46,21 +49,27 @@ static bool is_begin(json_t *before, json_t *now)
 	return !strncmp(begin, whole, len);
 }
 
-/* begun: the last of those lines is longer by now. */
-static bool goes_on(json_t *before, size_t from, json_t *lines, size_t at, bool *begun)
+/*
+ * Return true if lines[at..] starts with before[from..]. *begun is set if the last of those lines has grown
+ * since.
+ */
+static bool lines_overlap(json_t *before, size_t from, json_t *lines, size_t at, bool *begun)
 {
 	*begun = false;
 	for (; from < json_array_size(before); from++, at++) {
 		if (json_equal(json_array_get(before, from), json_array_get(lines, at)))
 			continue;
 		*begun = from + 1 == json_array_size(before) &&
-			 is_begin(json_array_get(before, from), json_array_get(lines, at));
+			 is_line_prefix(json_array_get(before, from), json_array_get(lines, at));
 		return *begun;
 	}
 	return true;
 }
 
-/* The first line that is new, or was half there. Old ones may be gone at the front, and on another node the first may be cut. */
+/*
+ * Return the index of the first line that is new or was incomplete. Old lines may have been dropped from
+ * the start, and after a migration the first line may be truncated.
+ */
 static size_t first_new(json_t *before, json_t *lines)
 {
 	size_t n = json_array_size(before);
@@ -68,7 +77,7 @@ static size_t first_new(json_t *before, json_t *lines)
 
 	for (size_t from = 0; from < n; from++)
 		for (size_t cut = 0; cut < 2 && cut <= from; cut++)
-			if (goes_on(before, from, lines, cut, &begun))
+			if (lines_overlap(before, from, lines, cut, &begun))
 				return n - from + cut - begun;
 	return 0;
 }
@@ -88,8 +97,8 @@ static void print_new(struct netctl *c, json_t *lines, size_t from)
 	fflush(stdout);
 }
 
-/* NULL while nobody answers. */
-static json_t *look_again(json_t *args)
+/* Fetch the log again. Returns NULL if there is no answer. */
+static json_t *fetch_log(json_t *args)
 {
 	json_t *answer = NULL, *result;
 
@@ -102,15 +111,15 @@ static json_t *look_again(json_t *args)
 
 static int follow(struct netctl *c, json_t *result, size_t shown)
 {
-	const struct timespec pause = {.tv_nsec = LOOK_MS * 1000000L};
+	const struct timespec pause = {.tv_nsec = POLL_MS * 1000000L};
 	json_t *args = json_pack("{s:s}", "app", c->arg[0]), *next;
 	json_t *lines = json_object_get(json_array_get(result, 0), "lines");
 	int silent = 0;
 
 	print_new(c, lines, json_array_size(lines) > shown ? json_array_size(lines) - shown : 0);
-	while (strcmp(state_of(result), "ended") && silent < PATIENT) {
+	while (strcmp(state_of(result), "ended") && silent < MAX_FAILED_POLLS) {
 		nanosleep(&pause, NULL);
-		next = look_again(args);
+		next = fetch_log(args);
 		silent = next ? 0 : silent + 1;
 		if (!next)
 			continue;
@@ -120,14 +129,14 @@ static int follow(struct netctl *c, json_t *result, size_t shown)
 		result = next;
 	}
 	json_decref(args);
-	say_ended(c, result);
+	report_exit(c, result);
 	json_decref(result);
-	return silent < PATIENT ? EXIT_OK
-				: print_error(EXIT_FAILED, "see `netctl apps` and `netctl status`",
-					      "nobody tells what %s writes any more", c->arg[0]);
+	return silent < MAX_FAILED_POLLS ? EXIT_OK
+					 : print_error(EXIT_FAILED, "see `netctl apps` and `netctl status`",
+						       "the log of %s is no longer available", c->arg[0]);
 }
 
-/* ---- the command ------------------------------------------------------------------------------------------ */
+/* ---- command ---- */
 
 static int run_logs(struct netctl *c)
 {
@@ -144,7 +153,7 @@ static int run_logs(struct netctl *c)
 		return follow(c, result, lines ? (size_t)atoll(lines) : SIZE_MAX);
 	if (r == EXIT_OK && !netctl_json(c, result)) {
 		json_array_foreach(result, i, o) print_lines(json_object_get(o, "lines"), 0);
-		say_ended(c, result);
+		report_exit(c, result);
 	}
 	json_decref(result);
 	return r;
@@ -152,9 +161,9 @@ static int run_logs(struct netctl *c)
 
 const struct netctl_command cmd_logs = {
 	.name = "logs",
-	.summary = "what a detached application wrote",
+	.summary = "print the output of a detached application",
 	.args = {{.value = "APP", .kind = VALUE_APP}},
-	.options = {{"lines", "N", VALUE_NUMBER, NULL, "at most the last N lines"},
-		    {"follow", NULL, VALUE_NONE, NULL, "go on with what it writes, wherever it moves"}},
+	.options = {{"lines", "N", VALUE_NUMBER, NULL, "print only the last N lines"},
+		    {"follow", NULL, VALUE_NONE, NULL, "keep printing new output, also after a migration"}},
 	.run = run_logs,
 };

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* netctl migrate, cancel, moves: live migration. Progress goes to stderr, the result to stdout. */
+/* netctl migrate, cancel and moves: live migration. Progress goes to stderr and the result to stdout. */
 #include <stdio.h>
 #include <string.h>
 
@@ -17,27 +17,27 @@ static int run_moves(struct netctl *c)
 		{"REASON", "reason", TABLE_HIDE | TABLE_CUT, NULL},
 	};
 
-	return netctl_list(c, "moves", NULL, columns, N_COLUMNS(columns), "no moves under way");
+	return netctl_list(c, "moves", NULL, columns, N_COLUMNS(columns), "no migrations in progress");
 }
 
 const struct netctl_command cmd_moves = {
 	.name = "moves",
-	.summary = "migrations that are under way",
+	.summary = "list the migrations in progress",
 	.run = run_moves,
 };
 
 /* ---- migrate ---- */
 
-/* What a step means to who waits for it; rounds of memory are told as they are. */
+/* Describe a migration step for the user. Other steps, such as pre-copy iterations, are shown unchanged. */
 static const char *step_text(const char *step)
 {
 	static const struct {
 		const char *step, *text;
 	} texts[] = {
 		{"prepared", "both nodes are ready"},
-		{"image-complete", "it stands still, all of it has arrived"},
-		{"flipped", "it goes on there"},
-		{"aborted", "given up"},
+		{"image-complete", "application frozen, state transferred"},
+		{"flipped", "switchover complete, running on the target node"},
+		{"aborted", "migration aborted"},
 	};
 
 	for (size_t i = 0; i < N_COLUMNS(texts); i++)
@@ -51,7 +51,7 @@ static void print_progress(struct netctl *c, json_t *event)
 	const char *what = json_string_value(json_object_get(event, "what")) ?: "move";
 	const char *step = json_string_value(json_object_get(event, "step"));
 	json_t *bytes = json_object_get(event, "bytes"), *of = json_object_get(event, "of");
-	static char last[32]; /* a step that is told twice is shown once */
+	static char last[32]; /* suppresses repeated reports of the same step */
 	char done[32], all[32];
 
 	if (c->json || !strcmp(last, step ?: ""))
@@ -89,7 +89,7 @@ static void print_count(json_t *o, const char *field, const char *one, const cha
 	*separator = ", ";
 }
 
-/* Who carries its TCP connections. */
+/* Print which mechanism migrates the TCP connections. */
 static void print_connections_by(json_t *o, const char *between)
 {
 	const char *by = json_string_value(json_object_get(o, "connections_by"));
@@ -98,7 +98,7 @@ static void print_connections_by(json_t *o, const char *between)
 		printf("%s%s", between, strcmp(by, "criu") == 0 ? "CRIU" : by);
 }
 
-/* What it runs from and the node had not. */
+/* Print the number and size of the program files that the target node lacked. */
 static void print_program(json_t *o, const char *between)
 {
 	json_t *program = json_object_get(o, "program");
@@ -108,18 +108,18 @@ static void print_program(json_t *o, const char *between)
 	if (!n)
 		return;
 	print_bytes(json_number_value(json_object_get(program, "bytes")), size, sizeof(size));
-	printf("%s%lld %s that it runs from, %s", between, n, n == 1 ? "file" : "files", size);
+	printf("%s%lld program %s missing on the target, %s", between, n, n == 1 ? "file" : "files", size);
 }
 
-/* Why it stood still for longer than it had to, if so. */
+/* If pre-copy could not shorten the downtime, print the reason. */
 static void print_rounds_end(json_t *o)
 {
 	const char *end = json_string_value(json_object_get(o, "rounds_end")) ?: "";
 
 	if (strcmp(end, "steady") == 0 || strcmp(end, "limit") == 0)
-		printf(" (it writes to its memory as fast as that is sent)");
+		printf(" (the application dirties memory as fast as it is copied)");
 	else if (strcmp(end, "untracked") == 0)
-		printf(" (this kernel does not tell what changes in memory)");
+		printf(" (this kernel does not track dirty pages)");
 }
 
 static void print_summary(json_t *o, const char *target)
@@ -128,7 +128,7 @@ static void print_summary(json_t *o, const char *target)
 	const char *separator = ": ";
 	char size[32];
 
-	printf("%s moved to %s", json_string_value(json_object_get(o, "app")) ?: "it",
+	printf("%s migrated to %s", json_string_value(json_object_get(o, "app")) ?: "the application",
 	       json_string_value(json_object_get(o, "node")) ?: target);
 	print_ms(o, "frozen_ms", "frozen", &separator);
 	print_ms(o, "stall_ms", "stall", &separator);
@@ -140,7 +140,7 @@ static void print_summary(json_t *o, const char *target)
 		printf("%s%s", separator, size);
 		separator = ", ";
 	}
-	print_count(o, "rounds", "round", "rounds", &separator);
+	print_count(o, "rounds", "pre-copy iteration", "pre-copy iterations", &separator);
 	print_rounds_end(o);
 	print_count(o, "held_packets", "packet held", "packets held", &separator);
 	print_program(o, separator);
@@ -163,17 +163,20 @@ static void print_reason(json_t *r, const char *before)
 	       json_string_value(json_object_get(r, "remedy")) ?: "");
 }
 
-/* What stands against a move, a line each; if nothing does, what is otherwise after it. */
+/*
+ * Print the result of a dry run: one line per blocker or, if there is none, notes on what the migration
+ * would change.
+ */
 static int print_refusals(json_t *o, const char *target)
 {
 	json_t *list = json_object_get(o, "refusals"), *r;
-	const char *app = json_string_value(json_object_get(o, "app")) ?: "it";
+	const char *app = json_string_value(json_object_get(o, "app")) ?: "the application";
 	const char *why = json_string_value(json_object_get(o, "connections_why")) ?: "";
 	size_t i, n = json_array_size(list);
 
 	if (!n) {
-		printf("%s can move to %s", app, target);
-		print_connections_by(o, "; its TCP connections go by ");
+		printf("%s can be migrated to %s", app, target);
+		print_connections_by(o, "; its TCP connections will be migrated by ");
 		printf("%s%s", *why ? ": " : "", why);
 		print_program(o, "; ");
 		printf("\n");
@@ -181,8 +184,9 @@ static int print_refusals(json_t *o, const char *target)
 		return EXIT_OK;
 	}
 	json_array_foreach(list, i, r) print_reason(r, "");
-	return print_error(EXIT_FAILED, "follow the remedies, then try again", "%s cannot move to %s: %zu %s",
-			   app, target, n, n == 1 ? "reason" : "reasons");
+	return print_error(EXIT_FAILED, "apply the remedies above, then try again",
+			   "%s cannot be migrated to %s: %zu %s", app, target, n,
+			   n == 1 ? "reason" : "reasons");
 }
 
 static int run_migrate(struct netctl *c)
@@ -200,7 +204,8 @@ static int run_migrate(struct netctl *c)
 		json_object_set_new(args, "dry_run", json_true());
 	else
 		netctl_goes_on(
-			c, "netctl: it goes on; `netctl moves` tells how far it is, `netctl cancel` ends it");
+			c, "netctl: the migration continues; follow it with `netctl moves` or abort it with "
+			   "`netctl cancel`");
 	r = netctl_request(c, "migrate", args, print_progress, &result);
 	if (r != EXIT_OK)
 		return r;
@@ -219,23 +224,23 @@ static int run_migrate(struct netctl *c)
 
 const struct netctl_command cmd_migrate = {
 	.name = "migrate",
-	.summary = "move a running application to another node",
+	.summary = "live-migrate a running application to another node",
 	.args = {{.value = "APP|[VIP]:PORT[/udp]|pid:[NODE/]PID", .kind = VALUE_WHAT},
 		 {.value = "NODE", .kind = VALUE_NODE}},
-	.options = {{"dry-run", NULL, VALUE_NONE, NULL, "only check whether it can move"}},
+	.options = {{"dry-run", NULL, VALUE_NONE, NULL, "only check whether the migration is possible"}},
 	.run = run_migrate,
 };
 
 static int run_cancel(struct netctl *c)
 {
-	netctl_slow(c, "netctl: its memory is being written, waiting for that ...");
+	netctl_slow(c, "netctl: waiting for the current memory dump to finish ...");
 	return netctl_change(c, "cancel", json_pack("{ss}", "app", c->arg[0]),
-			     "it runs on where it was:", "node");
+			     "migration cancelled; the application continues on", "node");
 }
 
 const struct netctl_command cmd_cancel = {
 	.name = "cancel",
-	.summary = "give up a move that is under way",
+	.summary = "abort a migration in progress",
 	.args = {{.value = "APP", .kind = VALUE_APP}},
 	.run = run_cancel,
 };

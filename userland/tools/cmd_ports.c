@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* netctl ports, port add, port del: who answers on which port. */
+/* netctl ports, weight, port add and port del: show and change which node serves each port. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -32,7 +32,7 @@ static char *process(json_t *o)
 		       : text;
 }
 
-/* Of one of several servers. */
+/* Format a backend's percentage of the clients of a load-balanced port. */
 static char *share(json_t *o)
 {
 	char *text = NULL;
@@ -44,7 +44,10 @@ static char *share(json_t *o)
 		       : NULL;
 }
 
-/* Source ports are many ranges a node: for people lines of their own below the table, taken out of `result`. */
+/*
+ * Remove the ephemeral port entries from `result` and return them. Each node has many ranges, so they are
+ * printed below the table.
+ */
 static json_t *take_leased(json_t *result)
 {
 	json_t *leased = json_array();
@@ -63,7 +66,7 @@ static json_t *take_leased(json_t *result)
 	return leased;
 }
 
-/* The address and protocol that were asked for; netd looks at the number only. */
+/* Filter by address and protocol, because netd filters only by port number. */
 static void keep_wanted(json_t *result, const char *vip, const char *proto)
 {
 	size_t i = json_array_size(result);
@@ -98,7 +101,7 @@ static void show(struct netctl *c, json_t *result, const char *none)
 	if (json_array_size(result) || !json_array_size(leased))
 		netctl_show(c, result, columns, N_COLUMNS(columns), none);
 	json_array_foreach(leased, i, o)
-		printf("source ports of %s: %s\n", json_string_value(json_object_get(o, "node")),
+		printf("ephemeral ports of %s: %s\n", json_string_value(json_object_get(o, "node")),
 		       json_string_value(json_object_get(o, "ranges")));
 	json_decref(leased);
 }
@@ -118,7 +121,7 @@ static int run_ports(struct netctl *c)
 	if (c->arg[0] && strchr(c->arg[0], '/'))
 		snprintf(proto, sizeof(proto), "%s", json_string_value(json_object_get(args, "proto")) ?: "");
 	else
-		json_object_del(args, "proto"); /* both */
+		json_object_del(args, "proto"); /* match both TCP and UDP */
 	if (node)
 		json_object_set_new(args, "node", json_string(node));
 	if (app)
@@ -134,10 +137,10 @@ static int run_ports(struct netctl *c)
 
 const struct netctl_command cmd_ports = {
 	.name = "ports",
-	.summary = "who answers on which port of the cluster's addresses",
+	.summary = "show which node serves each port of the VIPs",
 	.args = {{.value = "[VIP]:PORT[/udp]", .kind = VALUE_PORT, .optional = true}},
-	.options = {{"node", "NODE", VALUE_NODE, NULL, "only those of a node"},
-		    {"app", "APP", VALUE_APP, NULL, "only those of an application"}},
+	.options = {{"node", "NODE", VALUE_NODE, NULL, "show only this node's ports"},
+		    {"app", "APP", VALUE_APP, NULL, "show only this application's ports"}},
 	.run = run_ports,
 };
 
@@ -150,7 +153,7 @@ static int run_weight(struct netctl *c)
 
 const struct netctl_command cmd_weight = {
 	.name = "weight",
-	.summary = "which part of the clients one of several servers gets",
+	.summary = "set the weight of a backend of a load-balanced port",
 	.args = {{.value = "APP", .kind = VALUE_APP}, {.value = "N", .kind = VALUE_NUMBER}},
 	.run = run_weight,
 };
@@ -161,7 +164,7 @@ static int change_port(struct netctl *c, const char *cmd, const char *done)
 	json_t *args;
 
 	if (weight && !netctl_option(c, "share"))
-		return print_error(EXIT_USAGE, "add that", "--weight is for --share");
+		return print_error(EXIT_USAGE, "add --share", "--weight requires --share");
 	args = json_object();
 	if (!netctl_put_ports(args, c->arg[0])) {
 		json_decref(args);
@@ -183,12 +186,12 @@ static int run_port_add(struct netctl *c)
 
 const struct netctl_command cmd_port_add = {
 	.name = "port add",
-	.summary = "give a port to a node, for a server that ssi-run did not start",
+	.summary = "assign a port to a node, for a server that ssi-run did not start",
 	.args = {{.value = "[VIP]:PORT[-LAST][/udp]", .kind = VALUE_PORT},
 		 {.value = "NODE", .kind = VALUE_NODE, .keyword = "node"}},
-	.options = {{"share", NULL, VALUE_NONE, NULL, "together with other nodes"},
+	.options = {{"share", NULL, VALUE_NONE, NULL, "load-balance the port across this and other nodes"},
 		    {"weight", "N", VALUE_NUMBER, NULL,
-		     "... for so many parts of the clients (0 to 1000, default 100)"}},
+		     "with --share: this node's weight, 0 to 1000 (default: 100)"}},
 	.run = run_port_add,
 };
 
@@ -199,7 +202,7 @@ static int run_port_del(struct netctl *c)
 
 const struct netctl_command cmd_port_del = {
 	.name = "port del",
-	.summary = "take back a port given with `port add`",
+	.summary = "remove a port assignment made with `port add`",
 	.args = {{.value = "[VIP]:PORT[-LAST][/udp]", .kind = VALUE_PORT},
 		 {.value = "NODE", .kind = VALUE_NODE, .optional = true, .keyword = "node"}},
 	.run = run_port_del,

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* netctl ps: the processes of all applications, wherever they are. */
+/* netctl ps: list the processes of all applications on all nodes. */
 #include <stdio.h>
 #include <string.h>
 
@@ -11,7 +11,7 @@ static const char *text_of(json_t *o, const char *field)
 	return json_string_value(json_object_get(o, field)) ?: "";
 }
 
-/* As ps(1) has it: hours, minutes, seconds of processor. */
+/* Format CPU time as hours, minutes and seconds, like ps(1). */
 static char *cpu_text(json_t *o)
 {
 	long long s = json_integer_value(json_object_get(o, "cpu_ms")) / 1000;
@@ -20,8 +20,8 @@ static char *cpu_text(json_t *o)
 	return asprintf(&text, "%lld:%02lld:%02lld", s / 3600, s / 60 % 60, s % 60) < 0 ? NULL : text;
 }
 
-/* Nodes that did not tell are no lines of the table, but told of. */
-static int say_errors(json_t *list)
+/* Print an error for each node that did not answer, and remove its entry from the list. */
+static int report_node_errors(json_t *list)
 {
 	int r = EXIT_OK;
 
@@ -31,8 +31,10 @@ static int say_errors(json_t *list)
 		if (!json_object_get(o, "error"))
 			continue;
 		r = print_error(EXIT_FAILED,
-				"`netctl nodes` tells whether it is up; an older release cannot tell",
-				"not all processes of %s: %s", text_of(o, "node"), text_of(o, "error"));
+				"check with `netctl nodes` that the node is up; older releases do not "
+				"support this query",
+				"cannot list all processes on %s: %s", text_of(o, "node"),
+				text_of(o, "error"));
 		json_array_remove(list, i);
 	}
 	return r;
@@ -72,7 +74,7 @@ static int run_ps(struct netctl *c)
 	if (netctl_json(c, list)) {
 		json_array_foreach(list, i, o) if (json_object_get(o, "error")) r = EXIT_FAILED;
 	} else {
-		r = say_errors(list);
+		r = report_node_errors(list);
 		netctl_show(c, list, columns, N_COLUMNS(columns), "no processes");
 	}
 	json_decref(list);
@@ -81,7 +83,7 @@ static int run_ps(struct netctl *c)
 
 const struct netctl_command cmd_ps = {
 	.name = "ps",
-	.summary = "the processes of applications, on all nodes",
+	.summary = "list the processes of applications on all nodes",
 	.args = {{.value = "APP", .kind = VALUE_APP, .optional = true}},
 	.run = run_ps,
 };

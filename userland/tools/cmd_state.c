@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* netctl export and apply (-f): what was set up in a cluster, as commands that do it again. */
+/* netctl export and apply (-f): save the cluster's configuration as netctl commands, and replay them. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,7 +12,7 @@
 #include "userland/tools/netctl.h"
 #include "userland/tools/words.h"
 
-/* ---- export ------------------------------------------------------------------------------------ */
+/* ---- export ---- */
 
 static const char *text_of(json_t *o, const char *field)
 {
@@ -24,7 +24,7 @@ static int number_of(json_t *o, const char *field)
 	return (int)json_integer_value(json_object_get(o, field));
 }
 
-/* words: as they are given to netctl; steals. */
+/* `words` are the arguments for netctl. This function steals the reference. */
 static void add_command(json_t *list, json_t *words)
 {
 	json_array_append_new(list, json_pack("{so}", "words", words));
@@ -72,7 +72,7 @@ static void add_vips(json_t *list, json_t *vips)
 	}
 }
 
-/* Given by a person, not claimed by a program. */
+/* Return true if an administrator assigned the port, rather than a program claiming it. */
 static bool is_pinned(json_t *p)
 {
 	return !strcmp(text_of(p, "state"), "pinned") || !strcmp(text_of(p, "state"), "down");
@@ -80,7 +80,7 @@ static bool is_pinned(json_t *p)
 
 static bool is_next(json_t *p, json_t *before, int last)
 {
-	/* One of several servers has a weight of its own. */
+	/* Load-balanced ports have individual weights and are never merged into a range. */
 	return before && !json_object_get(p, "weight") && !json_object_get(before, "weight") &&
 	       number_of(p, "port") == last + 1 && !strcmp(text_of(p, "vip"), text_of(before, "vip")) &&
 	       !strcmp(text_of(p, "proto"), text_of(before, "proto")) &&
@@ -109,7 +109,7 @@ static void add_range(json_t *list, json_t *first, int last)
 	add_command(list, words);
 }
 
-static int by_place(const void *a, const void *b)
+static int compare_ports(const void *a, const void *b)
 {
 	json_t *x = *(json_t *const *)a, *y = *(json_t *const *)b;
 
@@ -126,7 +126,7 @@ static void add_ports(json_t *list, json_t *ports)
 
 	json_array_foreach(ports, i, p) if (pinned && is_pinned(p)) pinned[n++] = p;
 	if (n)
-		qsort(pinned, n, sizeof(*pinned), by_place);
+		qsort(pinned, n, sizeof(*pinned), compare_ports);
 	for (i = 0; i < n; i++) {
 		if (!is_next(pinned[i], first, last)) {
 			add_range(list, first, last);
@@ -179,16 +179,16 @@ static int run_export(struct netctl *c)
 
 const struct netctl_command cmd_export = {
 	.name = "export",
-	.summary = "the commands that set this cluster up: settings, addresses, pinned ports",
+	.summary = "print commands that recreate the cluster's settings, VIPs and pinned ports",
 	.run = run_export,
 };
 
-/* ---- apply --------------------------------------------------------------------------------------- */
+/* ---- apply ---- */
 
 struct step {
 	struct netctl c;
 	int line;
-	char *text; /* as it was written */
+	char *text; /* the original text of the line */
 	struct step *next;
 };
 
@@ -214,14 +214,14 @@ static char *read_all(const char *path, const char **why)
 	return text;
 }
 
-/* What leads to a state, whatever there was before. */
-static bool may_repeat(const struct netctl_command *cmd)
+/* Only idempotent commands are allowed in a file. */
+static bool is_idempotent(const struct netctl_command *cmd)
 {
 	return cmd == &cmd_set || cmd == &cmd_vip_add || cmd == &cmd_vip_del || cmd == &cmd_port_add ||
 	       cmd == &cmd_port_del;
 }
 
-/* 0 with *out NULL: an empty line. */
+/* For an empty line, returns 0 and sets *out to NULL. */
 static int parse_line(struct netctl *c, char *line, struct step **out)
 {
 	const char *words[WORDS_MAX], *why;
@@ -232,18 +232,18 @@ static int parse_line(struct netctl *c, char *line, struct step **out)
 	*out = s;
 	if (!s) {
 		free(text);
-		return n < 0 ? print_error(EXIT_USAGE, why, "this line cannot be taken apart") : EXIT_OK;
+		return n < 0 ? print_error(EXIT_USAGE, why, "cannot parse this line") : EXIT_OK;
 	}
 	s->text = text;
 	r = netctl_parse(&s->c, n - skip, words + skip);
 	if (r != EXIT_OK)
 		return r;
 	s->c.json = c->json;
-	if (s->c.help || !may_repeat(s->c.command))
-		return print_error(EXIT_USAGE, "write set, vip add, vip del, port add or port del",
-				   "'%s' is no command for a file", text);
+	if (s->c.help || !is_idempotent(s->c.command))
+		return print_error(EXIT_USAGE, "use set, vip add, vip del, port add or port del",
+				   "'%s' is not allowed in a command file", text);
 	return s->c.command == &cmd_set && !s->c.arg[1]
-		       ? print_error(EXIT_USAGE, "write set KEY VALUE", "set: no value")
+		       ? print_error(EXIT_USAGE, "use set KEY VALUE", "set: the value is missing")
 		       : EXIT_OK;
 }
 
@@ -258,7 +258,7 @@ static void free_steps(struct step *s)
 	}
 }
 
-/* All of it, before anything is changed. The words stay in `text`. */
+/* Parse the whole file before anything is changed. The parsed words point into `text`. */
 static int parse_all(struct netctl *c, const char *path, char *text, struct step **first)
 {
 	struct step **end = first;
@@ -329,9 +329,8 @@ static int run_apply(struct netctl *c)
 	int r;
 
 	if (why)
-		return print_error(EXIT_FAILED,
-				   "name a file with commands of netctl, or - for standard input", "%s: %s",
-				   path, why);
+		return print_error(EXIT_FAILED, "specify a file of netctl commands, or - for standard input",
+				   "%s: %s", path, why);
 	r = parse_all(c, path, text, &steps);
 	if (r == EXIT_OK) {
 		done = json_array();
@@ -345,7 +344,7 @@ static int run_apply(struct netctl *c)
 
 const struct netctl_command cmd_apply = {
 	.name = "apply",
-	.summary = "carry out the commands in a file, and say what changed; also -f FILE",
+	.summary = "run the commands in a file and report the changes (also: -f FILE)",
 	.args = {{.value = "FILE", .kind = VALUE_FILE}},
 	.run = run_apply,
 };

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* netctl status, nodes, sets: how the cluster is, and who is in it. */
+/* netctl status, nodes and sets: show the cluster's health, its nodes and its replicated tables. */
 #include <stdio.h>
 #include <string.h>
 
@@ -37,8 +37,8 @@ static void print_condition(json_t *o)
 	json_array_foreach(problems, i, p)
 		printf("%s%s; %s\n", i ? "  also: " : ": ", text_of(p, "problem"), text_of(p, "remedy"));
 	if (!json_array_size(problems))
-		printf(": %lld of %lld nodes up, %s leads\n", number_of(o, "nodes_up"), number_of(o, "nodes"),
-		       text_of(o, "leader"));
+		printf(": %lld of %lld nodes up, leader %s\n", number_of(o, "nodes_up"),
+		       number_of(o, "nodes"), text_of(o, "leader"));
 }
 
 static void print_details(json_t *o)
@@ -51,24 +51,23 @@ static void print_details(json_t *o)
 	       number_of(o, "lease_ms"));
 	printf("  cluster    %lld of %lld nodes up, %lld of %lld voters%s, leader %s, transport %s%s\n",
 	       number_of(o, "nodes_up"), number_of(o, "nodes"), number_of(o, "voters_up"),
-	       number_of(o, "voters"), json_is_false(json_object_get(o, "quorum")) ? " when last heard" : "",
+	       number_of(o, "voters"), json_is_false(json_object_get(o, "quorum")) ? " at last contact" : "",
 	       text_of(o, "leader"), text_of(o, "transport"),
 	       json_is_false(json_object_get(o, "secure")) ? " (CLEAR TEXT)" : "");
 	if (datapath && number_of(datapath, "exposed") < number_of(datapath, "vips"))
-		printf("  data path  %s, exposes %lld of %lld cluster addresses so far\n",
-		       text_of(datapath, "datapath"), number_of(datapath, "exposed"),
-		       number_of(datapath, "vips"));
+		printf("  data path  %s, %lld of %lld VIPs exposed so far\n", text_of(datapath, "datapath"),
+		       number_of(datapath, "exposed"), number_of(datapath, "vips"));
 	else if (datapath)
 		printf("  data path  %s, XDP %s, listen %s\n", text_of(datapath, "datapath"),
 		       text_of(datapath, "xdp"), text_of(datapath, "listen"));
 	printf("  objects    ");
-	print_count(o, "vips", "cluster address", "cluster addresses", ", ");
+	print_count(o, "vips", "VIP", "VIPs", ", ");
 	print_count(o, "ports", "port", "ports", ", ");
 	print_count(o, "apps", "application", "applications", ", ");
-	print_count(o, "moves", "move", "moves", "\n");
+	print_count(o, "moves", "migration", "migrations", "\n");
 }
 
-/* A node without a cluster is 4, one without a quorum 3, as for every command. */
+/* As with every command, the exit status is 4 if the node is not in a cluster and 3 if there is no quorum. */
 static int status_code(json_t *o, bool check)
 {
 	if (!strcmp(text_of(o, "state"), "idle") || json_is_null(json_object_get(o, "node")))
@@ -99,8 +98,9 @@ static int run_status(struct netctl *c)
 
 const struct netctl_command cmd_status = {
 	.name = "status",
-	.summary = "whether all is well, and if not, why and what to do",
-	.options = {{"check", NULL, VALUE_NONE, NULL, "only the verdict; exit status 0 when healthy"}},
+	.summary = "show the cluster's health, with the cause and remedy of each problem",
+	.options = {{"check", NULL, VALUE_NONE, NULL,
+		     "print only the health summary; exit with status 0 if healthy"}},
 	.run = run_status,
 };
 
@@ -125,7 +125,7 @@ static char *node_role(json_t *o)
 	return strdup(witness ? "witness" : text_of(o, "role"));
 }
 
-/* As people see it: what is not yet, or not only, in `state`. */
+/* Return the state to display. The flags away, suspect and drained override the `state` field. */
 static char *node_state(json_t *o)
 {
 	if (json_is_true(json_object_get(o, "away")))
@@ -181,7 +181,7 @@ static int run_nodes(struct netctl *c)
 
 const struct netctl_command cmd_nodes = {
 	.name = "nodes",
-	.summary = "the machines of the cluster",
+	.summary = "list the nodes of the cluster",
 	.run = run_nodes,
 };
 
@@ -196,11 +196,11 @@ static int run_sets(struct netctl *c)
 		{"VERSION", "version", TABLE_RIGHT, NULL},
 	};
 
-	return netctl_list(c, "sets", NULL, columns, N_COLUMNS(columns), "no sets");
+	return netctl_list(c, "sets", NULL, columns, N_COLUMNS(columns), "no replicated tables");
 }
 
 const struct netctl_command cmd_sets = {
 	.name = "sets",
-	.summary = "the replicated sets, as this node has them",
+	.summary = "list this node's copies of the replicated tables",
 	.run = run_sets,
 };

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* netctl streams: connections of applications with programs of nodes that they have left. */
+/* netctl streams: list local connections that a migration has split across nodes. */
 #include <string.h>
 
 #include "userland/lib/print.h"
@@ -15,7 +15,7 @@ static bool is_of(json_t *o, const char *app)
 	return strcmp(text_of(o, "app"), app) == 0 || strcmp(text_of(o, "peer_app"), app) == 0;
 }
 
-/* Nodes that did not tell stay: it may have some there. */
+/* Keep the error entries of nodes that did not answer, because the application may have connections there. */
 static void keep_app(json_t *list, const char *app)
 {
 	for (size_t i = json_array_size(list); i-- > 0;) {
@@ -26,8 +26,8 @@ static void keep_app(json_t *list, const char *app)
 	}
 }
 
-/* Takes them out of the list: they are no lines of a table. */
-static json_t *take_silent(json_t *list)
+/* Remove the error entries from the list and return them, since they are not table rows. */
+static json_t *take_node_errors(json_t *list)
 {
 	json_t *silent = json_array();
 
@@ -64,18 +64,17 @@ static int show(struct netctl *c, json_t *list)
 		{"STATE", "state", TABLE_STATE, NULL},
 		{"SINCE", "since", TABLE_AGE, NULL},
 	};
-	json_t *silent = take_silent(list), *o;
+	json_t *silent = take_node_errors(list), *o;
 	int r = EXIT_OK;
 	size_t i;
 
 	if (json_array_size(list) || !json_array_size(silent))
-		netctl_show(
-			c, list, columns, N_COLUMNS(columns),
-			"no connection has its ends on two nodes, but those over the cluster's addresses");
-	json_array_foreach(silent, i, o)
-		r = print_error(EXIT_FAILED,
-				"`netctl nodes` tells whether it is up; an older release cannot tell",
-				"%s did not say what it holds: %s", text_of(o, "node"), text_of(o, "error"));
+		netctl_show(c, list, columns, N_COLUMNS(columns),
+			    "no local connections are split across nodes");
+	json_array_foreach(silent, i, o) r = print_error(
+		EXIT_FAILED,
+		"check with `netctl nodes` that the node is up; older releases do not support this query",
+		"cannot list the connections on %s: %s", text_of(o, "node"), text_of(o, "error"));
 	json_decref(silent);
 	return r;
 }
@@ -100,7 +99,7 @@ static int run_streams(struct netctl *c)
 
 const struct netctl_command cmd_streams = {
 	.name = "streams",
-	.summary = "connections of applications with programs of nodes that they have left",
+	.summary = "list local connections that a migration has split across nodes",
 	.args = {{.value = "APP", .kind = VALUE_APP, .optional = true}},
 	.run = run_streams,
 };

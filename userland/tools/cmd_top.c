@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* netctl top: a live screen. What it shows: top_view.c. */
+/* netctl top: an interactive live view of the cluster. top_view.c computes the data. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,14 +14,14 @@
 #include "userland/tools/top_view.h"
 
 #define INTERVAL_S 2
-#define KEYS	   "q quit  Tab other table  Up/Down choose  Enter look into  m move  d drain  r resume"
+#define KEYS	   "q quit  Tab next table  Up/Down select  Enter details  m migrate  d drain  r resume"
 
 enum top_table { TABLE_APPS, TABLE_NODES, TABLE_PORTS, TABLES };
 
 static struct {
-	enum top_table table; /* stands first, and has the cursor */
+	enum top_table table; /* the table that is shown first and has the cursor */
 	size_t row;
-	json_t *chosen; /* borrowed from the view */
+	json_t *chosen; /* selected row; a borrowed reference into `view` */
 	json_t *view;
 } top;
 
@@ -30,7 +30,7 @@ static const char *text_of(json_t *o, const char *field)
 	return json_string_value(json_object_get(o, field)) ?: "";
 }
 
-/* ---- a look at the cluster -------------------------------------------------------------------------- */
+/* ---- sampling the cluster ---- */
 
 static int64_t now_ms(void)
 {
@@ -40,8 +40,8 @@ static int64_t now_ms(void)
 	return t.tv_sec * 1000LL + t.tv_nsec / 1000000;
 }
 
-/* NULL: an older netd does not know the question, or none answers. */
-static json_t *ask(const char *cmd, json_t *args)
+/* Returns NULL if netd does not answer or is too old to support the request. */
+static json_t *query_netd(const char *cmd, json_t *args)
 {
 	json_t *answer = NULL, *result;
 
@@ -53,22 +53,22 @@ static json_t *ask(const char *cmd, json_t *args)
 	return result;
 }
 
-static struct top_look look(void)
+static struct top_look take_sample(void)
 {
 	struct top_look l = {
-		.status = ask("status", NULL),
-		.nodes = ask("nodes", NULL),
-		.apps = ask("apps", NULL),
-		.ps = ask("ps", NULL),
-		.ports = ask("stats", json_pack("{sb}", "ports", 1)),
-		.moves = ask("moves", NULL),
+		.status = query_netd("status", NULL),
+		.nodes = query_netd("nodes", NULL),
+		.apps = query_netd("apps", NULL),
+		.ps = query_netd("ps", NULL),
+		.ports = query_netd("stats", json_pack("{sb}", "ports", 1)),
+		.moves = query_netd("moves", NULL),
 	};
 
 	l.at_ms = now_ms();
 	return l;
 }
 
-/* ---- text ---------------------------------------------------------------------------------------------- */
+/* ---- rendering ---- */
 
 static char *cursor(json_t *o)
 {
@@ -181,8 +181,9 @@ static void put_moves(FILE *f)
 	size_t i;
 
 	json_array_foreach(moves, i, m)
-		fprintf(f, "%s%s%s moves from %s to %s: %s\n", print_on(PRINT_YELLOW), text_of(m, "app"),
-			print_off(PRINT_YELLOW), text_of(m, "from"), text_of(m, "to"), text_of(m, "step"));
+		fprintf(f, "%s%s%s is migrating from %s to %s: %s\n", print_on(PRINT_YELLOW),
+			text_of(m, "app"), print_off(PRINT_YELLOW), text_of(m, "from"), text_of(m, "to"),
+			text_of(m, "step"));
 }
 
 static const struct {
@@ -200,7 +201,7 @@ static char *frame(void)
 
 	if (!f)
 		return NULL;
-	fprintf(f, "%s%s%s%s%s\n", print_on(style), *condition ? condition : "netd does not answer",
+	fprintf(f, "%s%s%s%s%s\n", print_on(style), *condition ? condition : "netd is not responding",
 		print_off(style), *problem ? ": " : "", problem);
 	put_moves(f);
 	for (int i = 0; i < TABLES; i++) {
@@ -211,9 +212,9 @@ static char *frame(void)
 	return text;
 }
 
-/* ---- keys ------------------------------------------------------------------------------------------------ */
+/* ---- key handling ---- */
 
-static void choose(void)
+static void update_selection(void)
 {
 	json_t *list = json_object_get(top.view, tables[top.table].list);
 	size_t n = json_array_size(list);
@@ -223,7 +224,7 @@ static void choose(void)
 	top.chosen = json_array_get(list, top.row);
 }
 
-/* A line that somebody types, on the screen's last one; false: he thought better of it. */
+/* Prompt for input on the last line of the screen. Returns false if the user cancels. */
 static bool read_line(const char *question, char *out, size_t size)
 {
 	_free_ char *text = frame();
@@ -254,7 +255,7 @@ static void move_app(void)
 
 	if (!*app)
 		return;
-	snprintf(question, sizeof(question), "move %s to node (Esc: not at all): ", app);
+	snprintf(question, sizeof(question), "migrate %s to node (Esc to cancel): ", app);
 	if (read_line(question, node, sizeof(node)))
 		top_job_start((const char *const[]){"migrate", app, node, NULL});
 }
@@ -271,7 +272,7 @@ static void drain_or_resume(const char *command)
 		top_job_start((const char *const[]){command, node, NULL});
 }
 
-static void look_into(void)
+static void show_details(void)
 {
 	const char *app = text_of(top.chosen, "app"), *node = text_of(top.chosen, "node");
 	const char *const of_app[] = {"ps", app, NULL}, *const log[] = {"logs", app, "--lines", "20", NULL};
@@ -283,11 +284,11 @@ static void look_into(void)
 	if (asprintf(&text, "%s\n%s", first ?: "", second ?: "") < 0)
 		return;
 	print_plain(text, "\n");
-	top_screen_draw(text, "any key: back");
+	top_screen_draw(text, "press any key to return");
 	top_screen_key(-1);
 }
 
-/* false: the end. */
+/* Returns false to quit. */
 static bool on_key(int key)
 {
 	switch (key) {
@@ -307,7 +308,7 @@ static bool on_key(int key)
 		top.row++;
 		break;
 	case TOP_ENTER:
-		look_into();
+		show_details();
 		break;
 	case 'm':
 		move_app();
@@ -322,21 +323,21 @@ static bool on_key(int key)
 	return true;
 }
 
-/* ---- the command --------------------------------------------------------------------------------------------- */
+/* ---- command ---- */
 
 static void draw(void)
 {
 	_free_ char *text = NULL;
 	const char *says = top_job_says();
 
-	choose();
+	update_selection();
 	text = frame();
 	top_screen_draw(text ?: "", *says ? says : KEYS);
 }
 
-static void look_again(struct top_look *before)
+static void refresh_view(struct top_look *before)
 {
-	struct top_look now = look();
+	struct top_look now = take_sample();
 
 	json_decref(top.view);
 	top.view = top_view(before, &now);
@@ -356,7 +357,7 @@ static void run_screen(struct top_look *before, int interval_ms)
 		goes_on = on_key(top_screen_key(left > 0 ? (int)left : 0));
 		if (now_ms() < next)
 			continue;
-		look_again(before);
+		refresh_view(before);
 		next = now_ms() + interval_ms;
 	}
 	top_screen_close();
@@ -373,7 +374,7 @@ static int run_top(struct netctl *c)
 	json_decref(result);
 	if (r != EXIT_OK)
 		return r;
-	before = look();
+	before = take_sample();
 	if (!c->json && top_screen_open()) {
 		top.view = top_view(&before, &before);
 		run_screen(&before, interval_ms < 1000 ? 1000 : interval_ms);
@@ -381,7 +382,7 @@ static int run_top(struct netctl *c)
 		_free_ char *text = NULL;
 
 		nanosleep(&(struct timespec){.tv_sec = interval_ms / 1000}, NULL);
-		look_again(&before);
+		refresh_view(&before);
 		list = json_pack("[O]", top.view);
 		if (!netctl_json(c, list))
 			fputs((text = frame()) ?: "", stdout);
@@ -394,7 +395,7 @@ static int run_top(struct netctl *c)
 
 const struct netctl_command cmd_top = {
 	.name = "top",
-	.summary = "a live screen: applications, nodes, ports with what passes, moves",
-	.options = {{"interval", "TIME", VALUE_PERIOD, NULL, "between two looks, default: 2s"}},
+	.summary = "show a live view of applications, nodes, port traffic and migrations",
+	.options = {{"interval", "TIME", VALUE_PERIOD, NULL, "refresh interval (default: 2s)"}},
 	.run = run_top,
 };

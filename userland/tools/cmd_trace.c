@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* netctl trace: what each node decided for the packets of a live flow, as they pass. */
+/* netctl trace: show each node's verdicts for the packets of a flow in real time. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -42,7 +42,7 @@ static void print_packet(struct netctl *c, json_t *e)
 	if (*text_of(e, "flags"))
 		printf(" %s seq %lld", text_of(e, "flags"), number_of(e, "seq"));
 	if (json_is_true(json_object_get(e, "icmp")))
-		printf(" ICMP error about it");
+		printf(" ICMP error for this flow");
 	printf("\n");
 	fflush(stdout);
 }
@@ -63,15 +63,15 @@ static void print_nodes(struct netctl *c, json_t *result)
 		json_array_foreach(result, i, o) print_line(o);
 }
 
-/* Nodes that could not watch: what was printed is not all. */
-static int complain(json_t *result)
+/* Report a node that could not trace the flow, because the output is then incomplete. */
+static int report_node_error(json_t *result)
 {
 	json_t *o;
 	size_t i;
 
 	json_array_foreach(result, i, o) if (*text_of(o, "error")) return print_error(
-		EXIT_FAILED, "end other traces, look at `netctl nodes` and `netctl vips`",
-		"not watched on %s: %s", text_of(o, "node"), text_of(o, "error"));
+		EXIT_FAILED, "stop other traces, and check `netctl nodes` and `netctl vips`",
+		"cannot trace on %s: %s", text_of(o, "node"), text_of(o, "error"));
 	return EXIT_OK;
 }
 
@@ -88,11 +88,11 @@ static int run_trace(struct netctl *c)
 	if (seconds)
 		json_object_set_new(args, "seconds", json_integer(atoll(seconds)));
 	if (!c->json)
-		fprintf(stderr, "watching on all nodes%s ...\n", seconds ? "" : "; end with Ctrl-C");
+		fprintf(stderr, "tracing on all nodes%s ...\n", seconds ? "" : "; press Ctrl-C to stop");
 	r = netctl_request(c, "trace", args, print_packet, &result);
 	if (r == EXIT_OK) {
 		print_nodes(c, result);
-		r = complain(result);
+		r = report_node_error(result);
 	}
 	json_decref(result);
 	return r;
@@ -100,10 +100,10 @@ static int run_trace(struct netctl *c)
 
 const struct netctl_command cmd_trace = {
 	.name = "trace",
-	.summary = "what each node decides for the packets of a live flow",
+	.summary = "show each node's verdicts for the packets of a live flow",
 	.args = {{.value = "CLIENT[:PORT]", .kind = VALUE_PEER},
 		 {.value = "VIP:PORT", .kind = VALUE_PORT},
 		 {.value = "PROTO", .kind = VALUE_CHOICE, .optional = true, .choices = "tcp|udp"}},
-	.options = {{"seconds", "N", VALUE_NUMBER, NULL, "end after so long; else with Ctrl-C"}},
+	.options = {{"seconds", "N", VALUE_NUMBER, NULL, "stop after N seconds (default: run until Ctrl-C)"}},
 	.run = run_trace,
 };

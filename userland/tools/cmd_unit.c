@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * netctl unit: a systemd drop-in by which a service's program runs under ssi-run. Made of the unit's own file: what it
- * starts, as whom, and which of its restrictions ssi-run, that makes namespaces and control groups, could not live with.
+ * netctl unit: generate a systemd drop-in that runs a service under ssi-run. It takes the command and the
+ * user from the unit file, and resets the restrictions that would stop ssi-run from creating namespaces and
+ * cgroups.
  */
 #include <fnmatch.h>
 #include <glob.h>
@@ -21,19 +22,19 @@
 #define LINE_MAX_LEN 4096
 
 struct unit {
-	const char *name; /* without .service */
+	const char *name; /* without the .service suffix */
 	char path[PATH_MAX];
 	char exec[LINE_MAX_LEN], type[32], user[64], group[64], groups[256];
-	char special[8]; /* the characters before the command: systemd.service(5) */
-	char state[128]; /* its first directory in /var/lib that systemd makes */
+	char special[8]; /* prefix characters of ExecStart=; see systemd.service(5) */
+	char state[128]; /* first entry of StateDirectory=, relative to /var/lib */
 	bool dynamic_user;
 	bool reloads;
-	char reload[16]; /* the signal that does it, "": another way */
-	bool low_ports;	 /* a user that may take those below 1024 */
-	char *resets;	 /* lines of the drop-in */
+	char reload[16]; /* reload signal; "" if the service reloads in another way */
+	bool low_ports;	 /* the unit grants CAP_NET_BIND_SERVICE */
+	char *resets;	 /* drop-in lines that reset restrictions */
 };
 
-/* What stands against ssi-run, and the value that takes it away. */
+/* Settings that conflict with ssi-run, and the value that resets each. */
 static const struct {
 	const char *key, *none;
 } restrictions[] = {
@@ -92,13 +93,16 @@ static void add_reset(struct unit *u, const char *key, const char *none)
 	strcpy(more + len, line);
 }
 
-static void take(char *to, size_t size, const char *value)
+static void copy_value(char *to, size_t size, const char *value)
 {
 	if (strlen(value) < size)
 		strcpy(to, value);
 }
 
-/* Of several lines one may check the configuration: "/bin/kill -HUP $MAINPID", "kill -s USR2 $MAINPID". */
+/*
+ * Extract the signal from an ExecReload= line such as "/bin/kill -HUP $MAINPID" or "kill -s USR2 $MAINPID".
+ * Other lines, such as a configuration check, are ignored.
+ */
 static void reload_signal(struct unit *u, const char *value)
 {
 	const char *kill = strstr(value, "kill "), *dash = kill ? strchr(kill, '-') : NULL;
@@ -110,7 +114,7 @@ static void reload_signal(struct unit *u, const char *value)
 		*u->reload = '\0';
 }
 
-/* Each such line adds to those before, but for an empty one. */
+/* Each SupplementaryGroups= line adds to the list, and an empty one resets it. */
 static void add_groups(struct unit *u, const char *value)
 {
 	size_t len = *value ? strlen(u->groups) : 0;
@@ -124,14 +128,14 @@ static void setting(struct unit *u, const char *key, const char *value)
 
 	if (strcmp(key, "ExecStart") == 0) {
 		snprintf(u->special, sizeof(u->special), "%.*s", (int)special, value);
-		take(u->exec, sizeof(u->exec), value + special);
+		copy_value(u->exec, sizeof(u->exec), value + special);
 	}
 	if (strcmp(key, "Type") == 0)
-		take(u->type, sizeof(u->type), value);
+		copy_value(u->type, sizeof(u->type), value);
 	else if (strcmp(key, "User") == 0)
-		take(u->user, sizeof(u->user), value);
+		copy_value(u->user, sizeof(u->user), value);
 	else if (strcmp(key, "Group") == 0)
-		take(u->group, sizeof(u->group), value);
+		copy_value(u->group, sizeof(u->group), value);
 	else if (strcmp(key, "SupplementaryGroups") == 0)
 		add_groups(u, value);
 	else if (strcmp(key, "DynamicUser") == 0)
@@ -153,7 +157,7 @@ static void close_unit(FILE **f)
 		fclose(*f);
 }
 
-/* With the lines that it is continued by; what is longer than there is room for is cut off. */
+/* Read a line together with its continuation lines. Text that exceeds the buffer is truncated. */
 static bool next_line(FILE *f, char *line, size_t size)
 {
 	size_t len = 0;
@@ -168,8 +172,8 @@ static bool next_line(FILE *f, char *line, size_t size)
 	return len;
 }
 
-/* Without the blanks around it. */
-static char *bare(char *text)
+/* Strip leading and trailing blanks in place. */
+static char *trim_blanks(char *text)
 {
 	size_t len;
 
@@ -186,14 +190,14 @@ static bool read_unit(struct unit *u, const char *path)
 	bool service = false;
 
 	while (f && next_line(f, line, sizeof(line))) {
-		key = bare(line);
+		key = trim_blanks(line);
 		if (*key == '[')
 			service = strcmp(key, "[Service]") == 0;
 		value = strchr(key, '=');
 		if (!service || !value || *key == '#' || *key == ';')
 			continue;
 		*value++ = '\0';
-		setting(u, bare(key), bare(value));
+		setting(u, trim_blanks(key), trim_blanks(value));
 	}
 	return f != NULL;
 }
@@ -202,7 +206,7 @@ static const char *const unit_dirs[] = {"/etc/systemd/system", "/run/systemd/sys
 					"/usr/local/lib/systemd/system", "/usr/lib/systemd/system",
 					"/lib/systemd/system"};
 
-/* A template's file serves its instances. */
+/* Find and read the unit file. An instance falls back to its template. */
 static bool find_unit(struct unit *u)
 {
 	const char *at = strchr(u->name, '@');
@@ -221,7 +225,10 @@ static bool find_unit(struct unit *u)
 	return false;
 }
 
-/* What others have changed of it, by `systemctl edit` for example; our own drop-in is to be made anew. */
+/*
+ * Read existing drop-ins, such as those from `systemctl edit`. Skip netssi's own, which is being
+ * regenerated.
+ */
 static void read_drop_ins(struct unit *u, const char *name)
 {
 	const char *at = strchr(name, '@');
@@ -229,7 +236,7 @@ static void read_drop_ins(struct unit *u, const char *name)
 	glob_t found;
 
 	if (at && at[1])
-		read_drop_ins(u, strndupa(name, at + 1 - name)); /* the template's */
+		read_drop_ins(u, strndupa(name, at + 1 - name)); /* read the template's drop-ins first */
 	for (size_t i = N_COLUMNS(unit_dirs); i-- > 0;) {
 		snprintf(pattern, sizeof(pattern), "%s/%s.service.d/*.conf", unit_dirs[i], name);
 		if (glob(pattern, 0, NULL, &found) != 0)
@@ -241,7 +248,10 @@ static void read_drop_ins(struct unit *u, const char *name)
 	}
 }
 
-/* What is known of a service is known by the name of its file. */
+/*
+ * Resolve an alias to the name of the real unit file, because the special cases below are keyed by that
+ * name.
+ */
 static void follow_alias(struct unit *u, char *name, size_t size)
 {
 	char real[PATH_MAX], *base, *end;
@@ -252,8 +262,11 @@ static void follow_alias(struct unit *u, char *name, size_t size)
 		snprintf(name, size, "%.*s", (int)(end - base), base);
 }
 
-/* Debian's own way of starting these goes into the background; theirs in the foreground instead. */
-static void foreground(struct unit *u)
+/*
+ * Debian's units start these services as background daemons. Substitute commands that run in the
+ * foreground.
+ */
+static void use_foreground_command(struct unit *u)
 {
 	char version[32], cluster[64];
 
@@ -274,10 +287,11 @@ static void foreground(struct unit *u)
 	}
 }
 
-/* What a program of the distribution keeps, and where, as it is set up: that moves with it. */
+/* Default data directories of packaged services. They are migrated with the application. */
 static const struct kept {
 	const char *unit, *dir;
-	const char *empty; /* by which a standby begins without, and leaves nothing behind; NULL: it cannot */
+	/* options that make a standby start empty and save nothing; NULL if unsupported */
+	const char *empty;
 } kept[] = {
 	{"redis-server", "/var/lib/redis", "--save '' --dbfilename none.rdb --appendonly no"},
 	{"valkey-server", "/var/lib/valkey", "--save '' --dbfilename none.rdb --appendonly no"},
@@ -309,8 +323,11 @@ static bool data_dir(const struct unit *u, bool standby, char *out, size_t size)
 	return true;
 }
 
-/* What is in a directory that moves is not systemd's to look after: it would stumble over the link that is left. */
-static void keep_state(struct unit *u, bool standby)
+/*
+ * Reset StateDirectory= if the directory is migrated. systemd would fail on the symlink that a migration
+ * leaves behind.
+ */
+static void reset_state_directory(struct unit *u, bool standby)
 {
 	char data[128];
 
@@ -332,7 +349,10 @@ static void print_exec(FILE *out, const struct unit *u, bool standby)
 	for (len = 0; app[len]; len++)
 		if (app[len] == '@')
 			app[len] = '-';
-	/* "!": as root, while the unit's directories and its other commands stay its user's. */
+	/*
+	 * The "!" prefix runs ssi-run as root, while the unit's directories and other commands keep the
+	 * unit's user.
+	 */
 	fprintf(out, "ExecStart=\nExecStart=!%s%s/ssi-run --name %s%s%s%s",
 		strchr(u->special, ':') ? ":" : "", bin, app, standby ? " --standby" : "",
 		*u->user ? " --user " : "", u->user);
@@ -343,7 +363,10 @@ static void print_exec(FILE *out, const struct unit *u, bool standby)
 		fprintf(out, "ExecReload=\n");
 	if (*u->reload)
 		fprintf(out, "ExecReload=!%s/netctl signal %s %s\n", bin, app, u->reload);
-	/* Its time is over, and systemd has killed the supervisor; the program may be on another node. */
+	/*
+	 * After a stop timeout, systemd has killed only the supervisor. Kill the program too, which may be
+	 * on another node.
+	 */
 	fprintf(out,
 		"%sExecStopPost=-!/bin/sh -c '[ \"$SERVICE_RESULT\" != timeout ] || %s/netctl signal %s "
 		"KILL'\n",
@@ -358,7 +381,7 @@ static char *drop_in(const struct unit *u, bool standby)
 
 	if (!out)
 		return NULL;
-	/* The last of the drop-ins, or another one's ExecStart= would be the one that counts. */
+	/* The file name must sort last, or the ExecStart= of another drop-in would take precedence. */
 	fprintf(out, "# netctl unit %s%s >/etc/systemd/system/%s.service.d/zz-netssi.conf\n", u->name,
 		standby ? " --standby" : "", u->name);
 	if (u->low_ports && *u->user)
@@ -370,10 +393,13 @@ static char *drop_in(const struct unit *u, bool standby)
 			"/var/lib/%s behind\n"
 			"# ssi-run, and a line StateDirectory= without a value.\n",
 			u->state, u->state);
-	/* Without a limit: as long as there is no quorum, after a power cut, it cannot be started. */
+	/*
+	 * Disable the start rate limit, because starts keep failing until the cluster has a quorum, for
+	 * example after a power failure.
+	 */
 	fprintf(out, "[Unit]\nWants=netd.service\nAfter=netd.service\nBefore=netssi-drain.service\n"
 		     "StartLimitIntervalSec=0\n\n[Service]\n");
-	/* A standby waits for the name, perhaps for ever: that is no start that lasts too long. */
+	/* A standby may wait indefinitely for its turn, so Type=notify would make its start time out. */
 	fprintf(out, "Type=%s\n", strcmp(u->type, "notify") == 0 && !standby ? "notify" : "exec");
 	fprintf(out, "NotifyAccess=main\nRestart=%s\nRestartSec=1\nRestartSteps=5\nRestartMaxDelaySec=60\n",
 		standby ? "always" : "on-failure");
@@ -382,7 +408,7 @@ static char *drop_in(const struct unit *u, bool standby)
 	return text;
 }
 
-/* ---- what cannot be ---- */
+/* ---- unsupported services ---- */
 
 static int refuse(struct netctl *c, const char *what, const char *remedy)
 {
@@ -401,8 +427,8 @@ static bool has_socket(const struct unit *u)
 	return false;
 }
 
-/* Services that belong to their node. */
-static bool of_the_node(const struct unit *u)
+/* Return true for system services that must stay on their node. */
+static bool is_node_service(const struct unit *u)
 {
 	static const char *const names[] = {"netd", "netssi-*", "systemd-*", "dbus*"};
 
@@ -412,7 +438,10 @@ static bool of_the_node(const struct unit *u)
 	return strcmp(u->type, "dbus") == 0;
 }
 
-/* ssi-run gives a program the groups that its user has, and the first of them as its own. */
+/*
+ * Return true if the unit's groups match those of its user. ssi-run gives a program only the user's primary
+ * and supplementary groups.
+ */
 static bool has_groups(struct unit *u)
 {
 	const struct passwd *pw = getpwnam(*u->user ? u->user : "root");
@@ -435,34 +464,36 @@ static bool has_groups(struct unit *u)
 	return true;
 }
 
-/* 0, or the exit status after it was said why there can be no drop-in. */
+/* Returns 0 if a drop-in can be generated. Otherwise prints the reason and returns an exit status. */
 static int check(struct netctl *c, struct unit *u, bool standby)
 {
 	char data[128];
 
-	if (of_the_node(u))
-		return refuse(c, "it is a part of its node",
-			      "what may run on any node can be an application");
+	if (is_node_service(u))
+		return refuse(c, "this system service must stay on its node",
+			      "choose a service that can run on any node");
 	if (has_socket(u))
-		return refuse(c, "systemd listens for it",
-			      "disable its .socket unit, if it can listen by itself");
+		return refuse(c, "the service uses socket activation",
+			      "disable its .socket unit if the service can open its own sockets");
 	if (strcmp(u->type, "forking") == 0 || strcmp(u->type, "oneshot") == 0 || !*u->exec)
-		return refuse(c, "its program does not stay in the foreground",
-			      "write a drop-in with an ExecStart= that does; of PostgreSQL name "
-			      "postgresql@17-main");
+		return refuse(
+			c, "the service does not run in the foreground",
+			"add a drop-in whose ExecStart= stays in the foreground; for PostgreSQL, name an "
+			"instance such as postgresql@17-main");
 	if (strchr(u->special, '@'))
-		return refuse(c, "its ExecStart=@ gives the program another name than its own",
-			      "write a drop-in with an ExecStart= that does not");
+		return refuse(c, "the service overrides argv[0] with ExecStart=@",
+			      "add a drop-in with an ExecStart= that has no @ prefix");
 	if (u->dynamic_user && (!*u->user || !getpwnam(u->user)))
-		return refuse(c, "its user exists only while it runs, and on this node",
-			      "make one on all nodes, and a drop-in with User= and DynamicUser=no");
+		return refuse(c, "the service uses a dynamic user, which exists only on this node",
+			      "create a user on all nodes, and add a drop-in with User= and DynamicUser=no");
 	if (!has_groups(u))
-		return refuse(c, "its Group= or SupplementaryGroups= are not those of its user",
-			      "make them so, with `usermod -g GROUP -aG GROUP,... USER` on all nodes");
+		return refuse(
+			c, "Group= or SupplementaryGroups= does not match the groups of the service's user",
+			"run `usermod -g GROUP -aG GROUP,... USER` on all nodes");
 	if (standby && data_dir(u, true, data, sizeof(data)))
 		return refuse(
-			c, "a standby would start with what its own node has in the database's directory",
-			"use the database's own replication for that, and the drop-in without --standby");
+			c, "a standby would start from its own node's copy of the database directory",
+			"use the database's own replication, and generate the drop-in without --standby");
 	return EXIT_OK;
 }
 
@@ -481,15 +512,16 @@ static int run_unit(struct netctl *c)
 		*end = '\0';
 	u.name = name;
 	if (!*name || strpbrk(name, "/\"\\") || !find_unit(&u))
-		return refuse(c, "there is no such service", "`systemctl list-unit-files` names them");
+		return refuse(c, "there is no such service",
+			      "list the services with `systemctl list-unit-files`");
 	if (name[strlen(name) - 1] == '@')
-		return refuse(c, "it is a template", "name one of its instances, as in postgresql@17-main");
+		return refuse(c, "the unit is a template", "specify an instance, such as postgresql@17-main");
 	follow_alias(&u, name, sizeof(name));
 	read_drop_ins(&u, name);
 	if (strpbrk(u.special, "+!"))
-		*u.user = *u.group = *u.groups = '\0'; /* it is root's, whatever they say */
-	foreground(&u);
-	keep_state(&u, standby);
+		*u.user = *u.group = *u.groups = '\0'; /* these prefixes run the command as root */
+	use_foreground_command(&u);
+	reset_state_directory(&u, standby);
 	resets = u.resets;
 	r = check(c, &u, standby);
 	if (r != EXIT_OK)
@@ -506,9 +538,9 @@ static int run_unit(struct netctl *c)
 
 const struct netctl_command cmd_unit = {
 	.name = "unit",
-	.summary = "a systemd drop-in by which a service runs under ssi-run",
+	.summary = "print a systemd drop-in that runs a service under ssi-run",
 	.args = {{.value = "NAME", .kind = VALUE_TEXT}},
 	.options = {{"standby", NULL, VALUE_NONE, NULL,
-		     "for one enabled unit on each node: one of them runs"}},
+		     "for a unit enabled on every node: run one instance, the others on standby"}},
 	.run = run_unit,
 };

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* netctl version: works without netd, and tells when the two do not fit. */
+/* netctl version: print the versions and warn if netctl and netd are incompatible. It works without netd. */
 #include <stdio.h>
 #include <string.h>
 #include <sys/utsname.h>
@@ -39,8 +39,9 @@ static int run_version(struct netctl *c)
 		printf("kernel %s\n", u.release);
 	}
 	if (netd && json_integer_value(json_object_get(netd, "protocol")) != SSI_CTL_PROTOCOL)
-		fprintf(stderr, "netctl: netctl and netd do not fit; restart netd after an upgrade: "
-				"systemctl restart netd\n");
+		fprintf(stderr,
+			"netctl: netctl and netd use different protocol versions; after an upgrade, run "
+			"`systemctl restart netd`\n");
 	json_decref(netd);
 	json_decref(list);
 	return EXIT_OK;
@@ -48,6 +49,6 @@ static int run_version(struct netctl *c)
 
 const struct netctl_command cmd_version = {
 	.name = "version",
-	.summary = "the versions of netctl and of the netd that runs",
+	.summary = "show the versions of netctl and the running netd",
 	.run = run_version,
 };

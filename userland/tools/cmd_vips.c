@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* netctl vips, vip add, vip del: the cluster's addresses. */
+/* netctl vips, vip add and vip del: list, add and remove the cluster's virtual IPs (VIPs). */
 #include <stdio.h>
 #include <string.h>
 
@@ -10,7 +10,7 @@ static const char *text_of(json_t *o, const char *field)
 	return json_string_value(json_object_get(o, field)) ?: "";
 }
 
-/* Where it is not up, and why. */
+/* List the nodes on which the VIP is not up, with their states. */
 static char *vip_trouble(json_t *o)
 {
 	json_t *node, *nodes = json_object_get(o, "nodes");
@@ -37,7 +37,7 @@ static char *vip_trouble(json_t *o)
 	return text;
 }
 
-/* What the address asks for, and the nodes that have the other one. */
+/* Format the configured data path, followed by the nodes that use the other one. */
 static char *vip_datapath(json_t *o)
 {
 	const char *asked = json_string_value(json_object_get(o, "datapath")) ?: "?";
@@ -80,7 +80,7 @@ static bool is_auto_front(json_t *o)
 	return !strcmp(text_of(o, "mode"), "auto") && !strcmp(text_of(o, "way"), "front");
 }
 
-/* With what `auto` has chosen. */
+/* Format the mode. For `auto`, append the mode that was selected. */
 static char *vip_mode(json_t *o)
 {
 	char *text;
@@ -118,12 +118,12 @@ static int run_vips(struct netctl *c)
 	};
 
 	return netctl_list(c, "vips", NULL, columns, N_COLUMNS(columns),
-			   "no cluster address yet; add one with `netctl vip add ADDR/LEN`");
+			   "no VIPs yet; add one with `netctl vip add ADDR/LEN`");
 }
 
 const struct netctl_command cmd_vips = {
 	.name = "vips",
-	.summary = "the cluster's addresses, and where they are exposed",
+	.summary = "list the virtual IPs (VIPs) and their state on the nodes",
 	.run = run_vips,
 };
 
@@ -142,9 +142,9 @@ static void print_added(json_t *o)
 		printf("exposed on all nodes: %s\n", text_of(o, "addr"));
 	free(trouble);
 	if (is_auto_front(o))
-		printf("the network does not flood: %s\n", text_of(o, "why"));
+		printf("using director mode because the network does not flood: %s\n", text_of(o, "why"));
 	if (*text_of(o, "front"))
-		printf("its front is %s\n", text_of(o, "front"));
+		printf("the director is %s\n", text_of(o, "front"));
 }
 
 static int run_vip_add(struct netctl *c)
@@ -167,7 +167,7 @@ static int run_vip_add(struct netctl *c)
 		json_object_set_new(args, "datapath", json_string(netctl_option(c, "datapath")));
 	if (netctl_option(c, "force"))
 		json_object_set_new(args, "force", json_true());
-	netctl_slow(c, "netctl: all nodes look whether they can expose %s ...", c->arg[0]);
+	netctl_slow(c, "netctl: checking whether all nodes can expose %s ...", c->arg[0]);
 	status = netctl_request(c, "vip-add", args, NULL, &result);
 	if (status == EXIT_OK && !netctl_json(c, result))
 		print_added(json_array_get(result, 0));
@@ -177,16 +177,17 @@ static int run_vip_add(struct netctl *c)
 
 const struct netctl_command cmd_vip_add = {
 	.name = "vip add",
-	.summary = "expose a cluster address on all nodes",
+	.summary = "add a virtual IP (VIP) on all nodes",
 	.args = {{.value = "ADDR/LEN", .kind = VALUE_ADDR_LEN},
 		 {.value = "[NODE:]IF", .kind = VALUE_IF, .optional = true, .keyword = "dev"}},
 	.options = {{"mode", "MODE", VALUE_CHOICE, "auto|shared|front|tunnel",
-		     "how frames reach the nodes, default: auto; changes under traffic"},
+		     "how frames reach the nodes (default: auto); can be changed live"},
 		    {"datapath", "WHICH", VALUE_CHOICE, "ebpf|netfilter",
-		     "what decides on the interface, default: ebpf; changes under traffic"},
-		    {"mac", "MAC", VALUE_MAC, NULL, "the address's MAC, default: made of the address"},
+		     "how packets are steered (default: ebpf); can be changed live"},
+		    {"mac", "MAC", VALUE_MAC, NULL,
+		     "MAC address of the VIP (default: derived from the IP address)"},
 		    {"force", NULL, VALUE_NONE, NULL,
-		     "do not ask first whether a machine outside has the address"}},
+		     "skip the check whether another machine already uses the address"}},
 	.run = run_vip_add,
 };
 
@@ -198,7 +199,7 @@ static int run_vip_del(struct netctl *c)
 
 const struct netctl_command cmd_vip_del = {
 	.name = "vip del",
-	.summary = "withdraw a cluster address from all nodes",
+	.summary = "remove a virtual IP (VIP) from all nodes",
 	.args = {{.value = "ADDR", .kind = VALUE_VIP}},
 	.run = run_vip_del,
 };

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * netctl watch: live events, one a line. When netd is started again it goes on
- * behind the last event it has seen; a gap shows as an event of kind "lost".
+ * netctl watch: print events as they occur, one per line. After a netd restart it resumes from the last
+ * event seen. A gap is reported as an event of kind "lost".
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -15,22 +15,23 @@
 #include "userland/tools/netctl.h"
 
 #define RETRY_MS 200
-#define RETRIES	 50 /* a restart of netd takes less */
+#define RETRIES	 50 /* long enough for netd to restart */
 
 struct watch {
 	struct netctl *c;
-	json_int_t seq; /* of the last event; -1 none */
+	json_int_t seq; /* sequence number of the last event, or -1 */
 };
 
-/* Nobody should have to guess what is missing. */
+/* Explain which events were lost and why. */
 static void print_lost(json_t *event)
 {
 	long long count = json_integer_value(json_object_get(event, "count"));
 
 	if (json_is_true(json_object_get(event, "restarted")))
-		printf(" netd was started anew, or the number is another node's: what was before is missing");
+		printf(" earlier events are missing: netd was restarted, or the sequence number is from "
+		       "another node");
 	if (count)
-		printf(" %lld event%s missing: netd does not keep so many", count,
+		printf(" %lld event%s missing: netd's event buffer overflowed", count,
 		       count == 1 ? " is" : "s are");
 	printf("\n");
 }
@@ -109,7 +110,7 @@ static int run_watch(struct netctl *c)
 			jsonline_close(&j);
 		}
 		json_decref(args);
-		if (r == 0) { /* only an error ends it */
+		if (r == 0) { /* netd ends a watch only with an error */
 			r = print_error(
 				(int)json_integer_value(json_object_get(answer, "code")) ?: EXIT_FAILED,
 				json_string_value(json_object_get(answer, "remedy")), "%s",
@@ -125,13 +126,12 @@ static int run_watch(struct netctl *c)
 
 const struct netctl_command cmd_watch = {
 	.name = "watch",
-	.summary = "live events, one a line (-j: one JSON object a line)",
+	.summary = "print events as they occur, one per line (with -j, as JSON objects)",
 	.args = {{.value = "KIND",
 		  .kind = VALUE_CHOICE,
 		  .optional = true,
 		  .many = true,
 		  .choices = "node|vip|port|app|app-removed|app-exited|move|status"}},
-	.options = {{"since", "SEQ", VALUE_NUMBER, NULL,
-		     "begin behind this event, as far back as netd keeps them"}},
+	.options = {{"since", "SEQ", VALUE_NUMBER, NULL, "start after this event, if netd still has it"}},
 	.run = run_watch,
 };

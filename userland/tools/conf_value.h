@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* What netd.conf says, for a tool that looks at a machine without netd. */
+/* Read a value from netd.conf, for commands that inspect a machine without netd. */
 #ifndef SSI_CONF_VALUE_H
 #define SSI_CONF_VALUE_H
 
 #include <stddef.h>
 
-/* `out` stays as it is when the key is not there, or the file may not be read. */
+/* Leaves `out` unchanged if the key is absent or the file is unreadable. */
 void conf_value(const char *key, char *out, size_t size);
 
 #endif

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* What stands between this kernel and a module of ours: release, signature, types, orders of the administrator. */
+/*
+ * Find out what would prevent a netssi module from loading: the kernel release, signatures, missing BTF or
+ * administrative policy.
+ */
 #include "core_module.h"
 
 #include <elf.h>
@@ -24,11 +27,11 @@
 #define LOADED_BTF "/sys/kernel/btf/" NAME
 #define INSTALLED  "/lib/modules/*/updates/{,dkms/}%s.ko*"
 
-/* What netssi-dkms leaves behind: the words of a build that failed, and the key that it signs with. */
+/* Files from netssi-dkms: the log of a failed build, and the signing key. */
 #define DKMS_LOG "/var/lib/dkms/netssi/*/build/make.log"
 #define DKMS_KEY "/var/lib/dkms/mok.pub"
 
-#define WITHOUT "nothing to do: packets of a move wait in netd; to have it, "
+#define OPTIONAL_PREFIX "optional: netd queues packets during a migration instead; to use the module, "
 
 static void close_file(FILE **f)
 {
@@ -49,7 +52,7 @@ static void line_of(FILE *f, char *out, size_t size)
 	out[strcspn(out, "\n")] = '\0';
 }
 
-/* The first line of a small file, "" when there is none. */
+/* Read the first line of a small file, or "" on failure. */
 static void read_line(const char *path, char *out, size_t size)
 {
 	_cleanup_(close_file) FILE *f = fopen(path, "re");
@@ -57,15 +60,15 @@ static void read_line(const char *path, char *out, size_t size)
 	line_of(f, out, size);
 }
 
-/* ... of what a command says. */
-static void ask(const char *command, char *out, size_t size)
+/* Read the first line of a command's output, or "" on failure. */
+static void read_command_line(const char *command, char *out, size_t size)
 {
 	_cleanup_(close_pipe) FILE *f = popen(command, "re");
 
 	line_of(f, out, size);
 }
 
-/* False, with why and what to do. */
+/* Record a problem and its remedy, and return false. */
 __attribute__((format(printf, 3, 4))) static bool refuse(struct module_look *m, const char *remedy,
 							 const char *fmt, ...)
 {
@@ -78,16 +81,16 @@ __attribute__((format(printf, 3, 4))) static bool refuse(struct module_look *m, 
 	return false;
 }
 
-/* The first line that this program says of the module. */
-static void ask_of(const struct module_look *m, const char *program, char *out, size_t size)
+/* Run `program` on the module and read the first line of its output. */
+static void query_module(const struct module_look *m, const char *program, char *out, size_t size)
 {
 	char command[128];
 
 	snprintf(command, sizeof(command), "%s %s 2>/dev/null", program, m->name);
-	ask(command, out, size);
+	read_command_line(command, out, size);
 }
 
-/* ---- the file -------------------------------------------------------------------------------- */
+/* ---- module file ---- */
 static bool was_built(struct module_look *m)
 {
 	char remedy[256];
@@ -107,7 +110,7 @@ static bool is_installed(struct module_look *m, const char *release)
 	char file[256], other[64] = "";
 	glob_t found;
 
-	ask_of(m, "modinfo -F filename", file, sizeof(file));
+	query_module(m, "modinfo -F filename", file, sizeof(file));
 	if (file[0] && !access(file, F_OK))
 		return true;
 	if (!was_built(m))
@@ -120,10 +123,10 @@ static bool is_installed(struct module_look *m, const char *release)
 		return refuse(m, "install netssi-dkms and this kernel's headers",
 			      "the module is not installed for this kernel");
 	return refuse(m, "boot that kernel, or run make and make install on this one",
-		      "the module is installed for kernel %s only, and %s runs", other, release);
+		      "the module is installed for kernel %s only, but %s is running", other, release);
 }
 
-/* Whoever gave such an order wants it so. */
+/* Check whether the administrator has disabled loading of the module. */
 static bool may_be_loaded(struct module_look *m)
 {
 	char line[256];
@@ -131,35 +134,37 @@ static bool may_be_loaded(struct module_look *m)
 	read_line("/proc/sys/kernel/modules_disabled", line, sizeof(line));
 	if (!strcmp(line, "1"))
 		return refuse(m, "load it before kernel.modules_disabled is set (/etc/modules-load.d)",
-			      "this kernel loads no modules any more (kernel.modules_disabled)");
-	ask_of(m, "modprobe -n -v", line, sizeof(line));
+			      "module loading is disabled (kernel.modules_disabled)");
+	query_module(m, "modprobe -n -v", line, sizeof(line));
 	if (!strncmp(line, "install ", 8))
-		return refuse(m, "take that line out of /etc/modprobe.d",
-			      "modprobe is told not to load the module: %.150s", line);
+		return refuse(m, "remove that line from /etc/modprobe.d",
+			      "modprobe is configured not to load the module: %.150s", line);
 	return true;
 }
 
-/* The kernel's own is nowhere to be read, but each of its modules has it. */
+/* The kernel does not expose its own vermagic, so compare with that of an in-tree module. */
 static bool fits_kernel(struct module_look *m, const char *release)
 {
-	static const char rebuild[] = "install this kernel's headers, then make clean, make and make install";
+	static const char rebuild[] =
+		"install this kernel's headers, then run make clean, make and make install";
 	char magic[256], other[256];
 	size_t n = strlen(release);
 
-	ask_of(m, "modinfo -F vermagic", magic, sizeof(magic));
+	query_module(m, "modinfo -F vermagic", magic, sizeof(magic));
 	if (strncmp(magic, release, n) || (magic[n] && magic[n] != ' '))
-		return refuse(m, rebuild, "the module was built for kernel %.*s, and %s runs",
+		return refuse(m, rebuild, "the module was built for kernel %.*s, but %s is running",
 			      (int)strcspn(magic, " "), magic, release);
-	ask("for m in tun veth tipc; do modinfo -F vermagic $m; done 2>/dev/null", other, sizeof(other));
+	read_command_line("for m in tun veth tipc; do modinfo -F vermagic $m; done 2>/dev/null", other,
+			  sizeof(other));
 	if (other[0] && strcmp(magic, other))
 		return refuse(m, rebuild,
-			      "the module was built for \"%.80s\", this kernel's are for \"%.80s\"", magic,
+			      "the module was built for \"%.80s\", but this kernel needs \"%.80s\"", magic,
 			      other);
 	return true;
 }
 
-/* ---- signatures ------------------------------------------------------------------------------ */
-static const char *who_wants_signatures(void)
+/* ---- signatures ---- */
+static const char *signature_policy(void)
 {
 	char line[128];
 
@@ -168,11 +173,11 @@ static const char *who_wants_signatures(void)
 		return "module.sig_enforce";
 	read_line("/sys/kernel/security/lockdown", line, sizeof(line));
 	if (strstr(line, "[integrity]") || strstr(line, "[confidentiality]"))
-		return "it is locked down, as with Secure Boot";
+		return "kernel lockdown, as with Secure Boot";
 	return NULL;
 }
 
-/* Who may not see the keys is not told that one is missing. */
+/* If the caller cannot see any keys, assume that the key is known. */
 static bool key_is_known(const char *signer)
 {
 	_cleanup_(close_file) FILE *f = fopen("/proc/keys", "re");
@@ -192,23 +197,23 @@ static bool key_is_known(const char *signer)
 static bool signature_fits(struct module_look *m)
 {
 	static const char sign[] =
-		"sign it with a key that the machine trusts (see the docs, The kernel module)";
+		"sign the module with a key that the machine trusts (see 'The kernel module' in the docs)";
 	static const char enrol[] = "run `mokutil --import " DKMS_KEY
 				    "`, reboot, and confirm the key before the system starts";
-	const char *who = who_wants_signatures();
+	const char *who = signature_policy();
 	char id[64], signer[128];
 
 	if (!who)
 		return true;
-	ask_of(m, "modinfo -F sig_id", id, sizeof(id));
+	query_module(m, "modinfo -F sig_id", id, sizeof(id));
 	if (!id[0])
 		return refuse(m, sign,
-			      "this kernel takes signed modules only (%s), and this one is not signed", who);
-	ask_of(m, "modinfo -F signer", signer, sizeof(signer));
+			      "this kernel requires signed modules (%s), and the module is not signed", who);
+	query_module(m, "modinfo -F signer", signer, sizeof(signer));
 	if (signer[0] && !key_is_known(signer))
 		return refuse(
 			m, access(DKMS_KEY, F_OK) ? sign : enrol,
-			"this kernel takes signed modules only (%s), and does not know the key of \"%.80s\"",
+			"this kernel requires signed modules (%s), and does not know the key of \"%.80s\"",
 			who, signer);
 	return true;
 }
@@ -222,7 +227,7 @@ static bool would_load(struct module_look *m)
 	       signature_fits(m);
 }
 
-/* ---- types ----------------------------------------------------------------------------------- */
+/* ---- BTF ---- */
 static bool within(size_t size, uint64_t at, uint64_t len)
 {
 	return at <= size && len <= size - at;
@@ -248,8 +253,8 @@ static bool has_section(const uint8_t *elf, size_t size, const char *name)
 	return false;
 }
 
-/* Compressed ones are somebody's package, and not looked into. */
-static bool file_has_types(const char *path)
+/* Compressed modules come from packages and are assumed to have BTF. */
+static bool file_has_btf(const char *path)
 {
 	_close_ int fd = open(path, O_RDONLY | O_CLOEXEC);
 	size_t len = strlen(path);
@@ -267,28 +272,28 @@ static bool file_has_types(const char *path)
 	return has;
 }
 
-static void look_at_types(struct core_module *m, bool loaded)
+static void check_btf(struct core_module *m, bool loaded)
 {
 	char file[256];
 
 	if (access("/sys/kernel/btf/vmlinux", F_OK)) {
-		refuse(&m->module, "use a kernel with CONFIG_DEBUG_INFO_BTF, as Debian's are",
-		       "packets of a move wait in the kernel; it does not describe its types (BTF), so no "
-		       "program waits in listen()");
+		refuse(&m->module, "use a kernel with CONFIG_DEBUG_INFO_BTF, such as Debian's",
+		       "the kernel queues packets during a migration, but it has no BTF, so listen() does "
+		       "not wait for the cluster");
 		return;
 	}
-	ask("modinfo -F filename " NAME " 2>/dev/null", file, sizeof(file));
-	m->claims = loaded ? !access(LOADED_BTF, F_OK) : file_has_types(file);
+	read_command_line("modinfo -F filename " NAME " 2>/dev/null", file, sizeof(file));
+	m->claims = loaded ? !access(LOADED_BTF, F_OK) : file_has_btf(file);
 	if (!m->claims)
 		refuse(&m->module,
-		       "build it with pahole and the kernel's headers (make deps), then rmmod ssi_core; "
-		       "systemctl restart netd",
-		       "packets of a move wait in the kernel; the module has no types (BTF), so no program "
-		       "waits in listen()");
+		       "rebuild the module with pahole and the kernel headers installed (make deps), then "
+		       "run `rmmod ssi_core; systemctl restart netd`",
+		       "the kernel queues packets during a migration, but the module has no BTF, so "
+		       "listen() does not wait for the cluster");
 }
 
-/* ---- all of it ------------------------------------------------------------------------------- */
-/* One that is loaded stays until somebody unloads it, whatever was installed since. */
+/* ---- entry points ---- */
+/* A loaded module may be older than the installed one, so check its version. */
 static bool loaded_fits(struct core_module *m)
 {
 	char version[16];
@@ -297,38 +302,38 @@ static bool loaded_fits(struct core_module *m)
 	if (atoi(version) == SSI_CORE_VERSION)
 		return true;
 	return refuse(&m->module,
-		      "until the next boot packets of a move wait in netd; to have it now: rmmod ssi_core; "
-		      "systemctl restart netd",
-		      "the module that is loaded is of another release");
+		      "netd queues packets during a migration until the next boot; to use the module now, "
+		      "run `rmmod ssi_core; systemctl restart netd`",
+		      "the loaded module is from another release");
 }
 
 void core_module_look(struct core_module *m)
 {
 	bool loaded = access(LOADED, F_OK) == 0;
 
-	*m = (struct core_module){
-		.module = {NAME, loaded ? "" : WITHOUT, .text = "packets of a move wait in the kernel"}};
+	*m = (struct core_module){.module = {NAME, loaded ? "" : OPTIONAL_PREFIX,
+					     .text = "the kernel queues packets during a migration"}};
 	m->queue = loaded ? loaded_fits(m) : would_load(&m->module);
 	m->module.without = "";
 	if (m->queue)
-		look_at_types(m, loaded);
+		check_btf(m, loaded);
 }
 
 bool dip_module_look(struct module_look *m)
 {
 	char version[16];
 
-	*m = (struct module_look){"dip", "", .text = "the netfilter data path can be chosen"};
+	*m = (struct module_look){"dip", "", .text = "the netfilter data path is available"};
 	if (access("/sys/module/dip", F_OK))
 		return would_load(m);
 	read_line("/sys/module/dip/version", version, sizeof(version));
-	return atoi(version) == DIP_ABI || refuse(m, "rmmod dip: netd loads the one that is installed",
-						  "the module that is loaded is of another release");
+	return atoi(version) == DIP_ABI || refuse(m, "run `rmmod dip`; netd then loads the installed module",
+						  "the loaded module is from another release");
 }
 
 bool dynstream_module_look(struct module_look *m)
 {
 	*m = (struct module_look){"dynstream", "",
-				  .text = "applications of this node talk past its network stack"};
+				  .text = "the TCP bypass between local applications is available"};
 	return !access("/sys/module/dynstream", F_OK) || would_load(m);
 }

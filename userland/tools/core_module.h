@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Would this kernel run the modules ssi_core and dip? Found out without loading it: that marks a kernel until its next boot. */
+/*
+ * Check whether this kernel can run netssi's modules. They are not loaded for the check, because that
+ * taints the kernel until the next boot.
+ */
 #ifndef SSI_CORE_MODULE_H
 #define SSI_CORE_MODULE_H
 
@@ -7,14 +10,14 @@
 
 struct module_look {
 	const char *name;
-	const char *without; /* what a remedy begins with */
+	const char *without; /* prefix for the remedy text */
 	char text[256];
-	char remedy[256]; /* "" when all is well */
+	char remedy[256]; /* empty if there is no problem */
 };
 
 struct core_module {
-	bool queue;  /* packets of a move wait in it */
-	bool claims; /* programs wait in listen() and bind() for it */
+	bool queue;  /* the kernel's hold queue is available */
+	bool claims; /* listen() and bind() can wait for port claims */
 	struct module_look module;
 };
 

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Which CRIU netd calls, and whether it knows this kernel. `criu check` does not notice what is missing for TCP sockets. */
+/*
+ * Find the CRIU that netd runs and check that it supports this kernel. `criu check` does not detect the
+ * incompatibility with TCP sockets.
+ */
 #include "criu_program.h"
 
 #include <stdio.h>
@@ -37,10 +40,10 @@ void criu_program_look(struct criu_program *criu)
 {
 	struct utsname u;
 
-	strcpy(criu->path, "criu"); /* the first on the path */
+	strcpy(criu->path, "criu"); /* default: search PATH */
 	conf_value("criu", criu->path, sizeof(criu->path));
 	ask_version(criu);
 	uname(&u);
-	/* Linux 6.16 has SO_PASSCRED for UNIX sockets only. */
+	/* Since Linux 6.16, only UNIX sockets support SO_PASSCRED, which breaks CRIU before 4.2. */
 	criu->too_old = !is_before(u.release, 6, 16) && is_before(criu->version, 4, 2);
 }

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The CRIU that moves programs here. */
+/* Locate the CRIU binary that this node uses for migration, and check its version. */
 #ifndef SSI_CRIU_PROGRAM_H
 #define SSI_CRIU_PROGRAM_H
 
 #include <stdbool.h>
 
 struct criu_program {
-	char path[256];	  /* as netd.conf names it */
-	char version[32]; /* "" when it cannot be run */
-	bool too_old;	  /* for this kernel: it cannot save a TCP socket */
+	char path[256];	  /* as configured in netd.conf */
+	char version[32]; /* empty if CRIU cannot be run */
+	bool too_old;	  /* this version cannot dump TCP sockets on the running kernel */
 };
 
 void criu_program_look(struct criu_program *criu);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See hanging.h. */
+/* List and print the applications that depend on a node through connections or as their home node. */
 #include "userland/tools/hanging.h"
 
 #include <stdio.h>
@@ -10,7 +10,7 @@ static const char *text_of(json_t *o, const char *field)
 	return json_string_value(json_object_get(o, field)) ?: "";
 }
 
-/* A program there that is no application stays. */
+/* Count only peers that are ordinary programs, because a drain does not migrate them. */
 static void add_streams(json_t *list, json_t *streams, const char *node)
 {
 	json_t *o;
@@ -40,7 +40,8 @@ int hanging_on(struct netctl *c, const char *node, json_t **list)
 	json_t *apps = NULL, *streams = NULL;
 	int r = netctl_request(c, "apps", NULL, NULL, &apps);
 
-	if (json_object_get(json_array_get(apps, 0), "home")) /* else nothing can hang on another node */
+	/* without home nodes, no application can depend on another node */
+	if (json_object_get(json_array_get(apps, 0), "home"))
 		r = netctl_request(c, "streams", NULL, NULL, &streams);
 	if (r == EXIT_OK) {
 		*list = json_array();
@@ -61,10 +62,10 @@ void hanging_print(json_t *list, const char *node)
 	{
 		fprintf(stderr, "  %s on %s ", text_of(o, "app"), text_of(o, "node"));
 		if (strcmp(text_of(o, "kind"), "home") == 0)
-			fprintf(stderr,
-				"has its localhost on %s: what it finds there is refused after that\n", node);
+			fprintf(stderr, "uses the localhost of %s; its connections there will be refused\n",
+				node);
 		else
-			fprintf(stderr, "is connected with %s of %s (%s)\n",
+			fprintf(stderr, "is connected to %s on %s (%s)\n",
 				*text_of(o, "program") ? text_of(o, "program") : "a program", node,
 				text_of(o, "address"));
 	}

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See log_disk.h. Tried in the directory itself: file systems differ, and so do their versions. */
+/*
+ * Check the requirements of the replicated log. O_TMPFILE is tested in the log's own directory, because
+ * support depends on the file system and its version.
+ */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -9,25 +12,25 @@
 #include "userland/lib/cleanup.h"
 
 #define LOG_DIR	    "/var/lib/netssi"
-#define AIO_NEEDED  16 /* contexts of netd, and some for who starts beside it */
+#define AIO_NEEDED  16 /* netd's AIO contexts, plus a margin for other programs */
 #define PROC_AIO(x) "/proc/sys/fs/aio-" x
 
-static void look_for_files(struct log_disk *d)
+static void check_tmpfile(struct log_disk *d)
 {
 	_close_ int fd = open(LOG_DIR, O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
 	int err = fd < 0 ? errno : 0;
 
-	d->files = !err || err == EACCES || err == ENOENT; /* not for us to see, or not there yet */
+	d->files = !err || err == EACCES || err == ENOENT; /* no permission to test, or not created yet */
 	snprintf(d->files_text, sizeof(d->files_text), "%s",
-		 !err		 ? "the replicated log can be shortened in " LOG_DIR
-		 : err == EACCES ? "run this as root to look at " LOG_DIR
+		 !err		 ? "the replicated log can be compacted in " LOG_DIR
+		 : err == EACCES ? "run this as root to check " LOG_DIR
 		 : err == ENOENT ? "there is no " LOG_DIR " yet"
-				 : "the replicated log cannot be shortened in " LOG_DIR);
+				 : "the replicated log cannot be compacted in " LOG_DIR);
 	if (!d->files && err != EOPNOTSUPP && err != EISDIR)
 		snprintf(d->files_text, sizeof(d->files_text), LOG_DIR ": %s", strerror(err));
-	d->files_remedy = "have " LOG_DIR
-			  " writable on a local disk (ext4, XFS, btrfs): the log is written anew "
-			  "into a file without a name (O_TMPFILE), which NFS does not have";
+	d->files_remedy = "make " LOG_DIR
+			  " writable on a local disk (ext4, XFS, btrfs): rewriting the log needs O_TMPFILE, "
+			  "which NFS does not support";
 }
 
 static bool read_number(const char *path, unsigned long *out)
@@ -40,21 +43,20 @@ static bool read_number(const char *path, unsigned long *out)
 	return ok;
 }
 
-static void look_for_requests(struct log_disk *d)
+static void check_aio(struct log_disk *d)
 {
 	unsigned long used = 0, max = 0;
 	bool known = read_number(PROC_AIO("nr"), &used) && read_number(PROC_AIO("max-nr"), &max);
 
 	d->requests = !known || used + AIO_NEEDED <= max;
-	snprintf(d->requests_text, sizeof(d->requests_text), "%lu of %lu asynchronous requests are taken",
-		 used, max);
+	snprintf(d->requests_text, sizeof(d->requests_text), "%lu of %lu AIO requests are in use", used, max);
 	d->requests_remedy =
-		"raise fs.aio-max-nr (`sysctl -w fs.aio-max-nr=1048576`, and in /etc/sysctl.d): without "
-		"any left netd cannot write its log";
+		"raise fs.aio-max-nr (`sysctl -w fs.aio-max-nr=1048576`, and in /etc/sysctl.d); netd "
+		"cannot write its log when none are left";
 }
 
 void log_disk_look(struct log_disk *d)
 {
-	look_for_files(d);
-	look_for_requests(d);
+	check_tmpfile(d);
+	check_aio(d);
 }

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* What the replicated log needs of this machine: files without a name where it lies, and requests of asynchronous I/O. */
+/* Check the requirements of the replicated log: O_TMPFILE support in its directory, and free AIO capacity. */
 #ifndef SSI_LOG_DISK_H
 #define SSI_LOG_DISK_H
 
 #include <stdbool.h>
 
 struct log_disk {
-	bool files, requests; /* it has them, or nobody may look */
+	bool files, requests; /* true if the requirement is met or cannot be checked */
 	char files_text[128], requests_text[128];
 	const char *files_remedy, *requests_remedy;
 };

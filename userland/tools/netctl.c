@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* netctl: finds the command, takes its words apart, runs it. See netctl.h. */
+/* The entry point of netctl: parse the command line and run the command. See netctl.h. */
 #include <locale.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -8,7 +8,7 @@
 #include "userland/lib/print.h"
 #include "userland/tools/netctl.h"
 
-/* -j decides how errors look, also those about other words. */
+/* Detect -j before parsing, because it also sets the format of usage errors. */
 static bool wants_json(int argc, char **argv)
 {
 	int i;

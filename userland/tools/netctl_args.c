@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * netctl: words to a command with its arguments and options, by the table. Every
- * mistake gets one line that says what would be right, or what was meant.
+ * Parse netctl's command line using the command table. Each mistake produces one error line with the
+ * correct usage or a suggestion.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -40,7 +40,7 @@ const char *netctl_option(const struct netctl *c, const char *name)
 	return NULL;
 }
 
-/* ---- what was meant? ---- */
+/* ---- suggestions and usage errors ---- */
 
 struct walk {
 	const struct netctl_command *cmd;
@@ -69,7 +69,7 @@ static const char *next_option(void *arg)
 	return w->i < n ? w->cmd->options[w->i++].name : common[w->i - n] ? common[w->i++ - n] : NULL;
 }
 
-/* "vip" alone: the second words that there are, "add|del"; "" when it is no first word. */
+/* Write the subcommands of `first`, such as "add|del" for "vip", or "" if it has none. */
 static void second_words(const char *first, char *out, size_t size)
 {
 	const struct netctl_command *const *p;
@@ -94,8 +94,8 @@ static bool is_help(const char *word)
 	return !strcmp(word, "-h") || !strcmp(word, "--help");
 }
 
-/* What other tools for clusters, services and containers call it. */
-static const char *other_name(const char *first)
+/* Map command names from other cluster, service and container tools to their netssi equivalents. */
+static const char *equivalent_command(const char *first)
 {
 	static const struct {
 		const char *theirs, *ours;
@@ -122,19 +122,19 @@ static int unknown_command(const char *first, const char *second)
 	if (*words && !second) {
 		if (asprintf(&remedy, "usage: netctl %s %s ...", first, words) < 0)
 			remedy = NULL;
-		return print_error(EXIT_USAGE, remedy, "%s: a word is missing", first);
+		return print_error(EXIT_USAGE, remedy, "%s: a subcommand is missing", first);
 	}
 	if (asprintf(&both, "%s%s%s", first, second ? " " : "", second ?: "") < 0)
 		both = NULL;
-	near = other_name(first) ?: netctl_nearest(both ?: first, next_command, &w);
+	near = equivalent_command(first) ?: netctl_nearest(both ?: first, next_command, &w);
 	if (!near && second) {
 		w.i = 0;
 		near = netctl_nearest(first, next_command, &w);
 	}
 	if (near && asprintf(&remedy, "did you mean '%s'?", near) < 0)
 		remedy = NULL;
-	return print_error(EXIT_USAGE, remedy ?: "`netctl help` lists them", "there is no command '%s'",
-			   *words && both && strlen(both) < 40 ? both : first);
+	return print_error(EXIT_USAGE, remedy ?: "list the commands with `netctl help`",
+			   "there is no command '%s'", *words && both && strlen(both) < 40 ? both : first);
 }
 
 static int unknown_option(const struct netctl_command *cmd, const char *word)
@@ -178,7 +178,7 @@ static bool common_option(struct netctl *c, const char *word)
 	return true;
 }
 
-/* Takes the option at words[*i], and its value. */
+/* Parse the option at argv[*i] and its value. */
 static int take_option(struct netctl *c, int argc, const char *const *argv, int *i)
 {
 	const char *word = argv[*i], *value = strchr(word, '='), *wrong;
@@ -192,12 +192,12 @@ static int take_option(struct netctl *c, int argc, const char *const *argv, int 
 		return unknown_option(c->command, word);
 	if (o->kind == VALUE_NONE) {
 		if (value)
-			return usage_error(c->command, "no value goes with", word);
+			return usage_error(c->command, "unexpected value in", word);
 		c->option[o - c->command->options] = "";
 		return EXIT_OK;
 	}
 	if (!value && *i + 1 >= argc)
-		return usage_error(c->command, "a value is missing behind", word);
+		return usage_error(c->command, "a value is missing after", word);
 	value = value ? value + 1 : argv[++*i];
 	wrong = netctl_value_wrong(o->kind, o->choices, value);
 	if (wrong)
@@ -219,7 +219,7 @@ static int take_argument(struct netctl *c, const struct netctl_arg *a, const cha
 	return EXIT_OK;
 }
 
-/* The words that are no options, in their order, by the command's list. */
+/* Match the non-option words, in order, against the command's argument list. */
 static int take_arguments(struct netctl *c, const char *const *words, int n)
 {
 	const struct netctl_arg *a;
@@ -235,24 +235,24 @@ static int take_arguments(struct netctl *c, const char *const *words, int n)
 		}
 		if (i < n && a->keyword && strcmp(words[i], a->keyword)) {
 			if (!a->optional)
-				return usage_error(c->command, "not understood:", words[i]);
+				return usage_error(c->command, "unexpected argument", words[i]);
 			continue;
 		}
 		if (i + (a->keyword != NULL) < n) {
 			i += a->keyword != NULL;
 			r = take_argument(c, a, words[i++]);
 		} else if (i < n) {
-			return usage_error(c->command, "something is missing behind", words[i]);
+			return usage_error(c->command, "a value is missing after", words[i]);
 		} else if (!a->optional) {
 			return usage_error(c->command, "missing:", a->value);
 		}
 	}
 	if (r == EXIT_OK && i < n)
-		return usage_error(c->command, "not understood:", words[i]);
+		return usage_error(c->command, "unexpected argument", words[i]);
 	return r;
 }
 
-/* The command itself; *used words were its name. */
+/* Identify the command. *used is set to the number of words consumed. */
 static int take_command(struct netctl *c, int argc, const char *const *argv, int *used)
 {
 	int i = 0;
@@ -303,7 +303,7 @@ int netctl_parse(struct netctl *c, int argc, const char *const *argv)
 	}
 	if (r == EXIT_OK && !c->help && c->command)
 		r = take_arguments(c, words, n);
-	if (!c->rest) /* else it lives as long as the program */
+	if (!c->rest) /* otherwise c->rest points into it until the program exits */
 		free(words);
 	return r;
 }

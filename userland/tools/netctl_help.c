@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* netctl: help, completion and "did you mean", all out of the table of commands. */
+/* Help, shell completion and "did you mean" suggestions for netctl, all generated from the command table. */
 #include <dirent.h>
 #include <signal.h>
 #include <stdio.h>
@@ -44,15 +44,18 @@ void netctl_help(void)
 	const struct netctl_command *const *p;
 
 	printf("Usage: netctl [-j|-p] [COMMAND [ARGUMENT]...]\n"
-	       "Shows and changes a netssi cluster. Without a command: status.\n\n");
+	       "Inspect and manage a netssi cluster. The default command is status.\n"
+	       "\n");
 	for (p = netctl_commands; *p; p++)
 		printf("  %s%-10s%s %s\n", print_on(PRINT_BOLD), (*p)->name, print_off(PRINT_BOLD),
 		       (*p)->summary);
-	printf("\n  -j, --json    objects for programs, errors as {\"error\",\"code\",\"remedy\"}\n"
-	       "  -p, --pretty  the same, indented\n"
-	       "  --color[=always|never|auto]  also where it is no terminal\n"
-	       "  -h, --help    this, or help on a command: netctl COMMAND --help\n"
-	       "\nExit status: 0 ok, 1 failed, 2 usage, 3 no quorum, 4 netd not running or not a member.\n"
+	printf("\n"
+	       "  -j, --json    print JSON; errors are {\"error\",\"code\",\"remedy\"}\n"
+	       "  -p, --pretty  print indented JSON\n"
+	       "  --color[=always|never|auto]  use colour always, never, or only on a terminal\n"
+	       "  -h, --help    show this help; for a command, use netctl COMMAND --help\n"
+	       "\n"
+	       "Exit status: 0 ok, 1 failed, 2 usage, 3 no quorum, 4 netd not running or not a member.\n"
 	       "See netctl(8).\n");
 }
 
@@ -98,7 +101,7 @@ static json_t *command_json(const struct netctl_command *cmd)
 			 "summary", cmd->summary, "options", options);
 }
 
-/* Of one command, of those that begin with its first word, or of all. */
+/* Return JSON help for one command, for all commands with the given first word, or for all commands. */
 static json_t *help_json(const struct netctl *c, const struct netctl_command *only)
 {
 	size_t len = c->n_rest ? strlen(c->rest[0]) : 0;
@@ -119,8 +122,8 @@ static int run_help(struct netctl *c)
 	json_t *list;
 
 	if (c->n_rest && !cmd && (c->n_rest > 1 || !netctl_is_group(c->rest[0])))
-		return print_error(EXIT_USAGE, "`netctl help` lists them", "there is no command '%s'",
-				   c->rest[0]);
+		return print_error(EXIT_USAGE, "list the commands with `netctl help`",
+				   "there is no command '%s'", c->rest[0]);
 	if (c->json) {
 		list = help_json(c, cmd);
 		netctl_json(c, list);
@@ -137,7 +140,7 @@ static int run_help(struct netctl *c)
 
 const struct netctl_command cmd_help = {
 	.name = "help",
-	.summary = "the commands, or one of them",
+	.summary = "list the commands, or show help for one",
 	.args = {{.value = "COMMAND", .kind = VALUE_TEXT, .optional = true, .many = true}},
 	.run = run_help,
 };
@@ -146,7 +149,7 @@ const struct netctl_command cmd_help = {
 
 #define NEAR_MAX 32
 
-/* Edits from a to b: a letter more, less or other, or two that changed places. */
+/* Return the edit distance, counting insertions, deletions, substitutions and adjacent transpositions. */
 static size_t distance(const char *a, const char *b)
 {
 	size_t la = strlen(a), lb = strlen(b), d[3][NEAR_MAX + 1], i, j;
@@ -175,13 +178,14 @@ static size_t distance(const char *a, const char *b)
 
 const char *netctl_nearest(const char *word, const char *(*next)(void *arg), void *arg)
 {
-	size_t len = strlen(word), best = len < 4 ? 2 : 3; /* at least so near */
+	/* a match must have a smaller distance than this */
+	size_t len = strlen(word), best = len < 4 ? 2 : 3;
 	const char *name, *near = NULL;
 
 	while ((name = next(arg))) {
 		size_t d = distance(word, name);
 
-		/* the beginning of one name is as good as a slip */
+		/* Treat a prefix of a name like a single typo. */
 		if (len >= 2 && !strncmp(name, word, len) && d > 1)
 			d = 1;
 		if (d < best) {
@@ -212,7 +216,7 @@ static void offer_choices(const char *choices, const char *word)
 	}
 }
 
-/* Names that netd knows; silent when it does not run. */
+/* Offer names obtained from netd, or nothing if netd is not running. */
 static void offer_names(const char *cmd, const char *field, const char *word)
 {
 	json_t *answer = NULL, *o;
@@ -277,7 +281,7 @@ static void offer_value(enum value_kind kind, const char *choices, const char *w
 	}
 }
 
-/* The command's first word, or its second behind the first. */
+/* Offer the first words of commands or, if `first` is given, its subcommands. */
 static void offer_commands(const char *first, const char *word)
 {
 	const struct netctl_command *const *p;
@@ -321,7 +325,7 @@ static const struct netctl_option *option_named(const struct netctl_command *cmd
 	return NULL;
 }
 
-/* The place of the last word among the arguments. */
+/* Work out which positional argument the last word is, and complete it. */
 static void offer_argument(const struct netctl_command *cmd, int argc, const char *const *argv)
 {
 	const struct netctl_arg *a = cmd->args;

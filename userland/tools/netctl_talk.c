@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* netctl: requests to netd, and the usual ways to show an answer. */
+/* Send netctl's requests to netd and print the replies in the common formats. */
 #include <errno.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -11,12 +11,12 @@
 #include "userland/lib/print.h"
 #include "userland/tools/netctl.h"
 
-/* ---- what takes long ---- */
+/* ---- messages during long requests ---- */
 
 #define SLOW_S 2
 
-/* Lines that a signal's handler prints: with their newline, and cut to this. */
-static char slow_text[160], left_text[160];
+/* Preformatted messages for the signal handlers. They include the newline and are truncated to fit. */
+static char slow_text[160], interrupt_text[160];
 
 static void make_line(char line[160], const char *fmt, va_list ap)
 {
@@ -25,21 +25,21 @@ static void make_line(char line[160], const char *fmt, va_list ap)
 	strcpy(line + (n < 159 ? n : 158), "\n");
 }
 
-static void say(const char *line)
+static void write_stderr(const char *line)
 {
 	if (write(STDERR_FILENO, line, strlen(line)) < 0)
-		return; /* nobody listens */
+		return; /* nothing can be done if stderr is closed */
 }
 
-static void say_slow(int sig)
+static void on_slow_alarm(int sig)
 {
 	(void)sig;
-	say(slow_text);
+	write_stderr(slow_text);
 }
 
 void netctl_slow(const struct netctl *c, const char *fmt, ...)
 {
-	const struct sigaction action = {.sa_handler = say_slow, .sa_flags = SA_RESTART};
+	const struct sigaction action = {.sa_handler = on_slow_alarm, .sa_flags = SA_RESTART};
 	va_list ap;
 
 	if (c->json)
@@ -51,16 +51,16 @@ void netctl_slow(const struct netctl *c, const char *fmt, ...)
 	alarm(SLOW_S);
 }
 
-/* But for a script that is not to be interrupted. */
-static void on_interrupt(void (*handler)(int sig))
+/* Set the SIGINT handler, unless a calling script has set SIGINT to be ignored. */
+static void set_sigint_handler(void (*handler)(int sig))
 {
 	if (signal(SIGINT, handler) == SIG_IGN)
 		signal(SIGINT, SIG_IGN);
 }
 
-static void say_left(int sig)
+static void on_sigint(int sig)
 {
-	say(left_text);
+	write_stderr(interrupt_text);
 	_exit(128 + sig);
 }
 
@@ -71,9 +71,9 @@ void netctl_goes_on(const struct netctl *c, const char *fmt, ...)
 	if (c->json)
 		return;
 	va_start(ap, fmt);
-	make_line(left_text, fmt, ap);
+	make_line(interrupt_text, fmt, ap);
 	va_end(ap);
-	on_interrupt(say_left);
+	set_sigint_handler(on_sigint);
 }
 
 /* ---- requests ---- */
@@ -88,7 +88,8 @@ static void on_event(void *arg, json_t *event)
 	struct event_arg *e = arg;
 
 	if (json_object_get(event, "waiting")) {
-		on_interrupt(SIG_DFL); /* nothing has begun that could go on */
+		set_sigint_handler(
+			SIG_DFL); /* the operation has not started, so Ctrl-C leaves nothing running */
 		if (!e->c->json)
 			fprintf(stderr, "netctl: the cluster has no quorum, waiting for one ...\n");
 	} else if (e->event) {
@@ -103,19 +104,20 @@ int netctl_no_answer(int err)
 	case -ECONNREFUSED:
 		return print_error(
 			EXIT_NO_NETD,
-			"start it with `systemctl start netd`; `journalctl -u netd` says why it ended",
+			"start it with `systemctl start netd`; see `journalctl -u netd` for why it stopped",
 			"netd is not running");
 	case -EACCES:
 	case -EPERM:
-		return print_error(EXIT_FAILED, "run it as root, or join the group netssi", "no access to %s",
-				   netdclient_path());
+		return print_error(EXIT_FAILED, "run netctl as root, or join the group netssi",
+				   "no access to %s", netdclient_path());
 	case -EPIPE:
 		return print_error(EXIT_NO_NETD,
-				   "see `journalctl -u netd`, then look at the state before you repeat it",
-				   "netd went away before it answered");
+				   "see `journalctl -u netd`, and check the cluster's state before repeating "
+				   "the command",
+				   "netd closed the connection without replying");
 	case -EPROTO:
 		return print_error(EXIT_FAILED, "compare the versions with `netctl version`",
-				   "the answer of netd was not understood");
+				   "cannot parse the reply from netd");
 	default:
 		return print_error(EXIT_NO_NETD, "see `systemctl status netd`", "cannot talk to netd: %s",
 				   strerror(-err));
@@ -129,7 +131,7 @@ int netctl_request(struct netctl *c, const char *cmd, json_t *args, netctl_event
 	int code, r = netdclient_call(cmd, args, on_event, &e, &answer);
 
 	alarm(0);
-	on_interrupt(SIG_DFL);
+	set_sigint_handler(SIG_DFL);
 	json_decref(args);
 	if (r < 0)
 		return netctl_no_answer(r);

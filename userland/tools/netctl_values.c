@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* netctl: the values that people write, checked and turned into arguments of requests. */
+/* Validate netctl's command-line values and convert them to request arguments. */
 #include <arpa/inet.h>
 #include <ctype.h>
 #include <errno.h>
@@ -20,7 +20,7 @@ static bool is_addr(const char *text)
 	return inet_pton(AF_INET, text, &a) == 1 || inet_pton(AF_INET6, text, &a) == 1;
 }
 
-/* As netd writes it: an IPv6 address can be written in many ways. */
+/* Convert an address to the canonical form that netd uses, since IPv6 addresses have many spellings. */
 static bool put_addr(char *out, socklen_t size, const char *text)
 {
 	int family = strchr(text, ':') ? AF_INET6 : AF_INET;
@@ -29,7 +29,7 @@ static bool put_addr(char *out, socklen_t size, const char *text)
 	return inet_pton(family, text, &a) == 1 && inet_ntop(family, &a, out, size);
 }
 
-/* A decimal number and nothing else; -1 otherwise. */
+/* Parse a string that consists only of a decimal number up to `max`. Returns -1 otherwise. */
 static int64_t number(const char *text, int64_t max)
 {
 	char *end;
@@ -92,7 +92,7 @@ static bool is_name(const char *text, size_t len)
 	return len > 0 && len < 64 && isalnum((unsigned char)text[0]);
 }
 
-/* NAME, or NAME@NODE of one that shares its ports. */
+/* Accept NAME, or NAME@NODE for a backend of a load-balanced port. */
 static bool is_app(const char *text)
 {
 	const char *at = strchr(text, '@');
@@ -104,12 +104,12 @@ static bool is_app(const char *text)
 /* ---- [VIP]:PORT[/udp] ---- */
 
 struct port_text {
-	char vip[64];	/* "" when there is none */
-	int port, last; /* last: 0, or the end of a range */
+	char vip[64];	/* empty if not given */
+	int port, last; /* `last` is the end of a range, or 0 */
 	const char *proto;
 };
 
-/* Text behind the host's colon: PORT[-LAST][/tcp|/udp]. */
+/* Parse the text after the host's colon: PORT[-LAST][/tcp|/udp]. */
 static bool split_port(const char *text, struct port_text *out)
 {
 	const char *slash = strchr(text, '/');
@@ -142,7 +142,7 @@ static bool split_service(const char *text, struct port_text *out)
 		host++;
 		len -= 2;
 	} else if (memchr(host, ':', len)) {
-		return false; /* IPv6 needs its brackets */
+		return false; /* an IPv6 address must be in brackets */
 	}
 	if (len >= sizeof(addr))
 		return false;
@@ -168,8 +168,8 @@ bool netctl_put_port(json_t *args, const char *text)
 
 	if (split_service(text, &p) && !p.last)
 		return put_port(args, &p);
-	print_error(EXIT_USAGE, "write :PORT, VIP:PORT or [VIP6]:PORT, with /udp for UDP", "bad port '%s'",
-		    text);
+	print_error(EXIT_USAGE, "use :PORT, VIP:PORT or [VIP6]:PORT, and append /udp for UDP",
+		    "bad port '%s'", text);
 	return false;
 }
 
@@ -181,7 +181,7 @@ bool netctl_put_ports(json_t *args, const char *text)
 		return netctl_put_port(args, text);
 	if (p.last >= p.port)
 		return put_port(args, &p);
-	print_error(EXIT_USAGE, "write the smaller port first", "the range %d-%d is upside down", p.port,
+	print_error(EXIT_USAGE, "put the lower port first", "the port range %d-%d is reversed", p.port,
 		    p.last);
 	return false;
 }
@@ -219,8 +219,8 @@ bool netctl_put_what(json_t *args, const char *text)
 	}
 	if (split_service(text, &p) && !p.last)
 		return put_port(args, &p);
-	print_error(EXIT_USAGE, "write APP, [VIP]:PORT[/udp] or pid:[NODE/]PID",
-		    "'%s' names nothing that can move", text);
+	print_error(EXIT_USAGE, "use APP, [VIP]:PORT[/udp] or pid:[NODE/]PID",
+		    "'%s' is not an application name, port or PID", text);
 	return false;
 }
 
@@ -233,8 +233,7 @@ bool netctl_put_addr_len(json_t *args, const char *text)
 	int64_t len = slash ? number(slash + 1, addr && strchr(addr, ':') ? 128 : 32) : -1;
 
 	if (!addr || !is_addr(addr) || len < 0) {
-		print_error(EXIT_USAGE, "write ADDR/LEN, for example 10.77.0.100/24", "bad address '%s'",
-			    text);
+		print_error(EXIT_USAGE, "use ADDR/LEN, for example 10.77.0.100/24", "bad address '%s'", text);
 		return false;
 	}
 	json_object_set_new(args, "addr", json_string(addr));
@@ -248,7 +247,7 @@ bool netctl_put_peer(json_t *args, const char *text)
 	bool plain = is_addr(text);
 
 	if (!plain && (!split_service(text, &p) || !*p.vip || strchr(text, '/'))) {
-		print_error(EXIT_USAGE, "write ADDR, ADDR:PORT or [ADDR6]:PORT", "bad address '%s'", text);
+		print_error(EXIT_USAGE, "use ADDR, ADDR:PORT or [ADDR6]:PORT", "bad address '%s'", text);
 		return false;
 	}
 	json_object_set_new(args, "addr", json_string(plain ? text : p.vip));
@@ -257,7 +256,7 @@ bool netctl_put_peer(json_t *args, const char *text)
 	return true;
 }
 
-/* Text that is no address: a name, with a port perhaps. */
+/* Split text that is not an IP address into a host name and an optional port. */
 static bool split_host(const char *text, char host[256], struct port_text *port)
 {
 	const char *colon = strchr(text, ':');
@@ -288,8 +287,8 @@ bool netctl_put_host(json_t *args, const char *text)
 	if (found)
 		freeaddrinfo(found);
 	if (err) {
-		print_error(EXIT_USAGE, "give its address, or see `getent hosts`", "no address of '%s': %s",
-			    host, gai_strerror(err));
+		print_error(EXIT_USAGE, "specify an IP address, or check the name with `getent hosts`",
+			    "cannot resolve '%s': %s", host, gai_strerror(err));
 		return false;
 	}
 	json_object_set_new(args, "addr", json_string(addr));
@@ -298,7 +297,7 @@ bool netctl_put_host(json_t *args, const char *text)
 	return true;
 }
 
-/* ---- one value ---- */
+/* ---- validating single values ---- */
 
 static bool is_choice(const char *choices, const char *text)
 {
@@ -323,7 +322,7 @@ static bool is_interface(const char *text)
 	return (!colon || is_name(text, colon - text)) && len > 0 && len < 16 && !strpbrk(dev, "/ \t\n:");
 }
 
-/* [NODE:]IF, several with commas */
+/* Accept a comma-separated list of [NODE:]IF. */
 static bool is_interfaces(const char *text)
 {
 	_free_ char *copy = strdup(text);
@@ -350,34 +349,36 @@ const char *netctl_value_wrong(enum value_kind kind, const char *choices, const 
 
 	switch (kind) {
 	case VALUE_NODE:
-		return is_name(text, strlen(text))
-			       ? NULL
-			       : "use letters, digits, '.', '_' and '-', as `netctl nodes` shows";
+		return is_name(text, strlen(text)) ? NULL
+						   : "node names consist of letters, digits, '.', '_' and "
+						     "'-'; see `netctl nodes`";
 	case VALUE_APP:
-		return is_app(text) ? NULL : "give the name of an application, see `netctl apps`";
+		return is_app(text) ? NULL : "specify an application name; see `netctl apps`";
 	case VALUE_VIP:
 	case VALUE_ADDR:
-		return is_addr(text) ? NULL : "give an IP address";
+		return is_addr(text) ? NULL : "specify an IP address";
 	case VALUE_IF:
-		return is_interfaces(text) ? NULL : "give an interface, or NODE:INTERFACE";
+		return is_interfaces(text) ? NULL : "specify INTERFACE or NODE:INTERFACE";
 	case VALUE_MAC:
-		return is_mac(text) ? NULL : "write it like 02:00:5e:00:00:01";
+		return is_mac(text) ? NULL : "specify a MAC address such as 02:00:5e:00:00:01";
 	case VALUE_NUMBER:
-		return number(text, INT64_MAX) >= 0 ? NULL : "give a number";
+		return number(text, INT64_MAX) >= 0 ? NULL : "specify a whole number";
 	case VALUE_TIME:
-		return netctl_seconds(text) >= 0 ? NULL : "give a time like 90s, 15m, 1h or 7d";
+		return netctl_seconds(text) >= 0 ? NULL : "specify a duration such as 90s, 15m, 1h or 7d";
 	case VALUE_PERIOD:
-		return netctl_seconds(text) > 0 ? NULL
-						: "give a time of 1s and more, like 90s, 15m, 1h or 7d";
+		return netctl_seconds(text) > 0
+			       ? NULL
+			       : "specify a duration of at least 1s, such as 90s, 15m, 1h or 7d";
 	case VALUE_SIGNAL:
-		return netctl_signal_number(text) > 0 ? NULL : "give a signal like TERM or 15, see `kill -l`";
+		return netctl_signal_number(text) > 0 ? NULL
+						      : "specify a signal such as TERM or 15; see `kill -l`";
 	case VALUE_CHOICE:
 		if (is_choice(choices, text))
 			return NULL;
-		snprintf(remedy, sizeof(remedy), "it is one of %s", choices);
+		snprintf(remedy, sizeof(remedy), "specify one of %s", choices);
 		return remedy;
 	default:
-		return *text ? NULL : "it must not be empty";
+		return *text ? NULL : "the value must not be empty";
 	}
 }
 
@@ -405,7 +406,7 @@ bool netctl_put_flow(json_t *args, const char *const *words)
 	if (!put_client(args, words[0]) || !netctl_put_port(args, words[1]))
 		return false;
 	if (!json_object_get(args, "vip")) {
-		print_error(EXIT_USAGE, "write VIP:PORT", "'%s' names no cluster address", words[1]);
+		print_error(EXIT_USAGE, "use VIP:PORT", "'%s' does not include a VIP", words[1]);
 		return false;
 	}
 	if (words[2])

@@ -2,13 +2,13 @@
 netctl_commands := $(sort $(wildcard userland/tools/cmd_*.c))
 netctl_rest := $(addprefix userland/tools/netctl_,args.c help.c talk.c values.c) userland/tools/conf_value.c userland/tools/core_module.c userland/tools/criu_program.c userland/tools/hanging.c userland/tools/log_disk.c $(addprefix userland/tools/,words.c top_view.c top_screen.c top_job.c)
 
-# A library, so that the unit tests have the table of commands, too.
+# Build the commands as a library, so that the unit tests can link the command table.
 $(call lib,netctl,$(netctl_commands) $(netctl_rest))
 $(call prog,netctl,userland/tools/netctl.c,$(O)/lib/netctl.a $(O)/lib/ssi.a -lmnl -ljansson)
 INSTALL_BIN += $(O)/bin/netctl
 INSTALL_COMPLETION += $(addprefix userland/tools/completion/,netctl ssi-run netd)
 INSTALL_MAN += $(addprefix docs/man/,netctl.8 netd.8 netd.conf.5 ssi-run.1 ssi-streams.8)
-# The same tool, for machines where another program is called netctl.
+# Install netctl as ssictl too, for systems that have another program called netctl.
 INSTALL_LINKS += netctl:$(prefix)/bin/ssictl netctl:$(prefix)/share/bash-completion/completions/ssictl
 INSTALL_LINKS += netctl.8:$(prefix)/share/man/man8/ssictl.8
 INSTALL_LINKS += netctl.fish:$(prefix)/share/fish/vendor_completions.d/ssictl.fish

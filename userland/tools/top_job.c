@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See top_job.h. */
+/* Run netctl commands as child processes of `netctl top` and capture their output. */
 #include "userland/tools/top_job.h"
 
 #include <fcntl.h>
@@ -13,13 +13,13 @@
 #include "userland/tools/words.h"
 
 static struct {
-	pid_t pid; /* 0: none */
+	pid_t pid; /* 0 if no job is running */
 	int output;
-	char says[512]; /* its last line, and what came of the next one */
+	char says[512]; /* the last line of output, which may be incomplete */
 	size_t len;
 } job = {.output = -1};
 
-static pid_t start(const char *const *words, int *output)
+static pid_t spawn_netctl(const char *const *words, int *output)
 {
 	char *argv[WORDS_MAX + 2] = {(char *)"netctl"};
 	int p[2], null;
@@ -35,9 +35,9 @@ static pid_t start(const char *const *words, int *output)
 		dup2(null, 0);
 		dup2(p[1], 1);
 		dup2(p[1], 2);
-		setsid(); /* Ctrl-C ends top, not what it has begun */
+		setsid(); /* Ctrl-C should stop top, but not the job */
 		signal(SIGWINCH, SIG_DFL);
-		setenv("NO_COLOR", "1", 1); /* its text is shown without escape sequences */
+		setenv("NO_COLOR", "1", 1); /* the output is displayed without escape sequences */
 		execv("/proc/self/exe", argv);
 		_exit(127);
 	}
@@ -53,7 +53,7 @@ bool top_job_start(const char *const *words)
 	top_job_says();
 	if (job.pid)
 		return false;
-	job.pid = start(words, &job.output);
+	job.pid = spawn_netctl(words, &job.output);
 	job.len = 0;
 	job.says[0] = '\0';
 	if (job.pid < 0) {
@@ -64,8 +64,8 @@ bool top_job_start(const char *const *words)
 	return true;
 }
 
-/* Only the last line stays. */
-static void take(const char *text, size_t n)
+/* Append output, keeping only the last line. */
+static void append_output(const char *text, size_t n)
 {
 	for (size_t i = 0; i < n; i++) {
 		if (job.len && job.says[job.len - 1] == '\n')
@@ -83,7 +83,7 @@ const char *top_job_says(void)
 	ssize_t n = 1;
 
 	while (job.pid && (n = read(job.output, text, sizeof(text))) > 0)
-		take(text, (size_t)n);
+		append_output(text, (size_t)n);
 	if (job.pid && n == 0) {
 		close(job.output);
 		waitpid(job.pid, NULL, 0);
@@ -99,7 +99,7 @@ char *top_job_output(const char *const *words)
 	size_t size;
 	FILE *all = open_memstream(&text, &size);
 	int output = -1;
-	pid_t pid = all ? start(words, &output) : -1;
+	pid_t pid = all ? spawn_netctl(words, &output) : -1;
 	ssize_t n;
 
 	while (pid > 0 && (n = read(output, part, sizeof(part))) > 0)

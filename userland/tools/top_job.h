@@ -1,15 +1,24 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* A command of netctl that runs beside `netctl top`, which shows what it says. One at a time. */
+/*
+ * Run a netctl command in the background of `netctl top`, which displays its output. Only one runs at a
+ * time.
+ */
 #ifndef SSI_TOP_JOB_H
 #define SSI_TOP_JOB_H
 
 #include <stdbool.h>
 
-/* words: without "netctl", ends with NULL. false: another one runs. */
+/*
+ * `words` is a NULL-terminated argument list without "netctl". Returns false if another job is running or
+ * the start fails.
+ */
 bool top_job_start(const char *const *words);
-/* The last line that it wrote, "" before there is one. Good until the next call. */
+/*
+ * Return the job's last line of output, or "" if there is none yet. The string is valid until the next
+ * call.
+ */
 const char *top_job_says(void);
-/* Runs it and waits: all that it writes, malloc'ed. */
+/* Run a command to completion and return all its output. The caller frees it. */
 char *top_job_output(const char *const *words);
 
 #endif

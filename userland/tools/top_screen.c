@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Plain escape sequences, which every terminal of today knows: a library for them would be a new dependency. See top_screen.h. */
+/*
+ * Terminal handling for `netctl top`. It uses plain ANSI escape sequences, which all current terminals
+ * support, to avoid depending on a curses library.
+ */
 #include "userland/tools/top_screen.h"
 
 #include <poll.h>
@@ -11,7 +14,7 @@
 #include <termios.h>
 #include <unistd.h>
 
-#define OPEN  "\033[?1049h\033[?25l\033[?7l" /* another screen, no cursor, long lines are cut */
+#define OPEN  "\033[?1049h\033[?25l\033[?7l" /* alternate screen, hidden cursor, no line wrapping */
 #define CLOSE "\033[?7h\033[?25h\033[?1049l"
 
 static struct termios usual, raw;
@@ -23,7 +26,7 @@ static void put(const char *text, size_t len)
 		ssize_t n = write(STDOUT_FILENO, text, len);
 
 		if (n <= 0)
-			return; /* the terminal is gone: the next key tells */
+			return; /* the terminal is gone; the next read detects that */
 		text += n;
 		len -= (size_t)n;
 	}
@@ -52,7 +55,7 @@ static void on_signal(int sig)
 	raise(sig);
 }
 
-/* The shell gets its terminal as it was, and we ours when we go on. */
+/* On SIGTSTP, restore the terminal for the shell, and set it up again after resuming. */
 static void on_stop(int sig)
 {
 	(void)sig;
@@ -63,7 +66,7 @@ static void on_stop(int sig)
 
 static void on_resize(int sig)
 {
-	(void)sig; /* poll() ends, and all is drawn anew */
+	(void)sig; /* the signal interrupts poll(), which causes a redraw */
 }
 
 bool top_screen_open(void)

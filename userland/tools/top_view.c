@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See top_view.h. */
+/* Aggregate two samples of the cluster into the tables of `netctl top`. */
 #include "userland/tools/top_view.h"
 
 #include <stdbool.h>
@@ -32,10 +32,10 @@ void top_look_free(struct top_look *l)
 	}
 }
 
-/* ---- what became more -------------------------------------------------------------------------------- */
+/* ---- rates ---- */
 
 struct pace {
-	json_t *before; /* key -> object of the look before */
+	json_t *before; /* maps a key to its object in the previous sample */
 	double seconds;
 };
 
@@ -65,7 +65,7 @@ static struct pace pace_of(json_t *list, double seconds, void (*key_of)(json_t *
 	return p;
 }
 
-/* A second. What was not there before, or counts anew, has no pace yet. */
+/* Return a counter's increase per second, or 0 if the object is new or its counter was reset. */
 static double pace(const struct pace *p, const char *key, json_t *o, const char *field)
 {
 	json_t *before = json_object_get(p->before, key);
@@ -74,7 +74,7 @@ static double pace(const struct pace *p, const char *key, json_t *o, const char 
 	return before && more > 0 && p->seconds > 0 ? more / p->seconds : 0;
 }
 
-/* ---- the tables ----------------------------------------------------------------------------------------- */
+/* ---- tables ---- */
 
 static json_t *find(json_t *list, const char *field, const char *name)
 {
@@ -184,7 +184,7 @@ static json_t *ports_of(const struct top_look *now, const struct pace *p, json_t
 	return list;
 }
 
-/* ---- the busiest first ------------------------------------------------------------------------------------ */
+/* ---- sorting by load ---- */
 
 static int by_load(const void *a, const void *b)
 {

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * What `netctl top` shows, out of two looks at the cluster: rates are what became more in between. No terminal here.
+ * Compute the data of `netctl top` from two samples of the cluster. Rates are derived from the difference
+ * between the samples. This code does not use the terminal.
  */
 #ifndef SSI_TOP_VIEW_H
 #define SSI_TOP_VIEW_H
@@ -8,19 +9,25 @@
 #include <jansson.h>
 #include <stdint.h>
 
-/* Answers of netd, each an array; NULL: it had none. */
+/* One sample: netd's replies, each a JSON array, or NULL if the request failed. */
 struct top_look {
-	int64_t at_ms; /* of any clock that does not jump */
+	int64_t at_ms; /* time of the sample, from any monotonic clock */
 	json_t *status, *nodes, *apps, *ps, *ports, *moves;
 };
 
 void top_look_free(struct top_look *l);
 
 /*
- * {"condition","problem","nodes":[node state role apps cpu memory bytes_in_s bytes_out_s],
- *  "apps":[app node state health? cpu memory processes], "ports":[vip port proto app node packets_in_s packets_out_s bytes_in_s bytes_out_s],
- *  "moves": as netctl moves}
- * cpu: percent of one processor. The busiest first, but nodes by name.
+ * Return a JSON object with these members:
+ *
+ * condition, problem
+ * nodes  [node state role apps cpu memory bytes_in_s bytes_out_s]
+ * apps   [app node state health? cpu memory processes]
+ * ports  [vip port proto app node packets_in_s packets_out_s bytes_in_s bytes_out_s]
+ * moves  as in `netctl moves`
+ *
+ * `cpu` is a percentage of one CPU. Nodes are sorted by name, and applications and ports by descending
+ * load.
  */
 json_t *top_view(const struct top_look *before, const struct top_look *now);
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See words.h. */
+/* Shell-like splitting and quoting of the lines that `netctl apply` reads and `netctl export` prints. */
 #include "userland/tools/words.h"
 
 #include <stdbool.h>
@@ -10,7 +10,10 @@
 #define BLANKS " \t\r\n"
 #define PLAIN  "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-:/,@%+="
 
-/* One word from *from on, to where it is written without its quotes; false: no end, or not for us. */
+/*
+ * Copy one word from *from to `to`, removing its quotes. Returns false for an unterminated quote or a shell
+ * metacharacter.
+ */
 static bool take_word(char **from, char *to, const char **why)
 {
 	char quote = '\0', c;
@@ -23,13 +26,13 @@ static bool take_word(char **from, char *to, const char **why)
 		} else if (c == '\\' && quote != '\'' && (*from)[1]) {
 			*to++ = *++*from;
 		} else if (!quote && strchr("$`;&|<>()", c)) {
-			*why = "this is no shell: quote what is meant as it is";
+			*why = "shell syntax is not supported; quote special characters";
 			return false;
 		} else {
 			*to++ = c;
 		}
 	}
-	*why = "a quote has no end";
+	*why = "a closing quote is missing";
 	*from += c != '\0';
 	*to = '\0';
 	return !quote;

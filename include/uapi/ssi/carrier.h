@@ -1,43 +1,48 @@
 /* SPDX-License-Identifier: GPL-2.0 WITH Linux-syscall-note */
 /*
- * Carriers of the module dynstream: the kernel moves the bytes of UNIX sockets and pipes to and from another node.
+ * Carriers in the dynstream module: the kernel relays the data of UNIX sockets and pipes to and from
+ * another node.
  *
- *	program === end --[ stream ]--+                     +--[ stream ]-- end === program
- *	                              +-- carrier == TLS ===+
- *	holder: write(), read() ------+                     +-- holder
+ * program === end --[ stream ]--+                     +--[ stream ]-- end === program
+ *                               +-- carrier == TLS ===+
+ * holder: write(), read() ------+                     +-- holder
  *
- * A carrier is an open file of SSI_CARRIER_DEVICE with a TCP connection, its wire, that the kernel encrypts (kTLS).  Its
- * holder is who has that file.  Frames of many streams go over the wire.  For a stream that is attached the kernel
- * makes and takes the frames DATA and TAKEN; all other frames are the holder's.  So the other node cannot tell whether
- * a stream is attached here, and each node decides that by itself, at any time.
+ * A carrier is an open file of SSI_CARRIER_DEVICE with a kTLS-encrypted TCP connection, the "wire". The
+ * "holder" is the process that has the file open. The wire multiplexes the frames of many streams, each of
+ * which has a local socket or pipe, its "end". For an attached stream the kernel produces and consumes the
+ * DATA and TAKEN (acknowledgement) frames; the holder handles all other frames. The other node cannot tell
+ * whether a stream is attached here, so each node may attach or detach a stream at any time.
  *
- * The kernel does only the steady flow.  At anything else it halts the stream, with nothing lost, and the holder
- * unattaches it and goes on.  From the halt on all frames of that stream are the holder's, in their order.
+ * The kernel handles only steady data transfer. On any other event it halts the stream without losing data,
+ * and the holder detaches the stream and continues in user space. After a halt, all frames of that stream
+ * go to the holder, in order.
  *
- *	operation	call				what it does
- *	create		SSI_CARRIER_CREATE		makes the file a carrier
- *	attach		SSI_CARRIER_ATTACH		gives it a stream, with what is on its way
- *	suspend		SSI_CARRIER_SUSPEND		lets go of the end of a stream, for a handle
- *	wake up		SSI_CARRIER_WAKE		goes on, with the handle and the same end or another one
- *	unattach	SSI_CARRIER_UNATTACH		takes a stream back, with what is on its way
- *	wait		SSI_CARRIER_WAIT, poll()	for a stream that has halted: EPOLLPRI
- *	send		write(), poll()			frames of the holder: EPOLLOUT
- *	receive		read(), poll()			frames for the holder: EPOLLIN
- *	query		SSI_CARRIER_QUERY, _STATUS	how far a stream is; the carrier
- *	stop		SSI_CARRIER_STOP		gives the wire back
+ * operation  call                        purpose
+ * create     SSI_CARRIER_CREATE          turn the file into a carrier
+ * attach     SSI_CARRIER_ATTACH          hand a stream and its in-flight data to the kernel
+ * suspend    SSI_CARRIER_SUSPEND         release the end of a stream and get a handle
+ * wake up    SSI_CARRIER_WAKE            resume by handle, with the same end or another one
+ * unattach   SSI_CARRIER_UNATTACH        take back a stream and its in-flight data
+ * wait       SSI_CARRIER_WAIT, poll()    wait for a halted stream (EPOLLPRI)
+ * send       write(), poll()             send the holder's frames (EPOLLOUT)
+ * receive    read(), poll()              receive frames for the holder (EPOLLIN)
+ * query      SSI_CARRIER_QUERY, _STATUS  get the state of a stream or of the carrier
+ * stop       SSI_CARRIER_STOP            return the TCP connection to the holder
  *
- * write() takes whole frames, as many as there is room for, and returns their length.  -EINVAL: the first is not whole,
- * or is no frame.  read() gives whole frames; -EMSGSIZE: the first does not fit.  Both wait, unless the file has
- * O_NONBLOCK.  When the wire is broken read() gives what came before, then 0 or the error, and write() says -EPIPE.  The
- * streams can still be unattached then.  close() drops them, and what they keep.
+ * write() accepts as many complete frames as fit and returns their total length, or -EINVAL if the first
+ * frame is incomplete or invalid. read() returns complete frames, or -EMSGSIZE if the first does not fit.
+ * Both block unless O_NONBLOCK is set. After the connection breaks, read() returns the frames already
+ * received and then 0 or the error, and write() returns -EPIPE. Streams can still be detached then. close()
+ * discards the streams and their buffered data.
  *
- * open() needs CAP_SYS_ADMIN: who reads an end and asks for credentials is told the holder's process and the owner of
- * the end.  Each call may say -EFAULT, -ENOMEM, -EINTR; -EINVAL for an unknown flag or a reserved field that is not 0;
- * -EBADFD when the file is not what the call is for; -ENOENT for a number that is not attached.  A call that fails has
- * changed nothing.
+ * open() requires CAP_SYS_ADMIN, because a program that asks for the credentials of relayed data gets the
+ * holder's PID and the owner of the end. Any call may return -EFAULT, -ENOMEM or -EINTR; -EINVAL for an
+ * unknown flag or a non-zero reserved field; -EBADFD if the file is of the wrong kind for the call; and
+ * -ENOENT for a stream number that is not attached. A failed call has no effect.
  *
- * The module stays as long as such a file is open; /proc/net/SSI_CARRIER_PROC says whose they are.  While its
- * parameter `carry` is N, CREATE and ATTACH say -ENODEV, and STATUS asks the holders to give up what they have.
+ * The module cannot be unloaded while such a file is open; /proc/net/SSI_CARRIER_PROC lists the holders.
+ * While the module parameter `carry` is N, CREATE and ATTACH return -ENODEV, and STATUS asks the holders to
+ * release their carriers.
  */
 #ifndef _UAPI_SSI_CARRIER_H
 #define _UAPI_SSI_CARRIER_H
@@ -47,85 +52,95 @@
 
 #define SSI_CARRIER_DEVICE  "ssi-carrier" /* in /dev */
 #define SSI_CARRIER_PROC    "ssi_carriers"
-#define SSI_CARRIER_VERSION 1 /* raised when a meaning changes; additions leave it */
+#define SSI_CARRIER_VERSION 1 /* raised for incompatible changes, not for additions */
 #define SSI_CARRIER_NAME    64
-#define SSI_CARRIER_STREAMS 1024 /* of one carrier; each takes two windows of memory */
+#define SSI_CARRIER_STREAMS 1024 /* maximum per carrier; each stream allocates two windows */
 
-/* ---- the wire ---- */
+/* ---- wire format ---- */
 
 /*
- * A byte of a stream has a number, from the first that ever went in its direction.  The sender keeps what it has sent
- * until the receiver has passed it on, and never has more than a window on its way.
+ * Bytes are numbered by their offset from the start of the stream, separately in each direction. The sender
+ * keeps sent data until the receiver has delivered it, and never has more than one window in flight.
  */
 #define SSI_CARRIER_WINDOW  (256 << 10)
-#define SSI_CARRIER_PAYLOAD (32 << 10) /* of one frame, at most */
+#define SSI_CARRIER_PAYLOAD (32 << 10) /* maximum payload of a frame */
 #define SSI_CARRIER_TELL \
-	(32 << 10) /* less than this may stay without a TAKEN, until DATA goes the other way */
+/* acknowledgement threshold: for fewer bytes, TAKEN may wait for DATA in the other direction */
+(32 << 10)
 
-struct ssi_carrier_frame {
-	__be32 len; /* of what follows this field, payload included */
+	struct ssi_carrier_frame {
+	__be32 len; /* length of the rest of the frame, including the payload */
 	__u8 kind;
-	__be64 number; /* of the stream */
+	__be64 number; /* stream number */
 } __attribute__((packed));
 
-#define SSI_CARRIER_DATA  4 /* the next bytes */
-#define SSI_CARRIER_TAKEN 6 /* __be64: all bytes before this one were passed on */
+#define SSI_CARRIER_DATA  4 /* payload: the next bytes of the stream */
+#define SSI_CARRIER_TAKEN 6 /* payload: a __be64 offset up to which all bytes were delivered */
 
 /* ---- carriers ---- */
 
 /*
- * Until STOP or close() nobody else may read or write the wire, and the holder has written whole frames to it.
- * -EPROTONOSUPPORT: another version; -ENOTSOCK; -ENOKEY: it is not TCP with kTLS in both directions.
+ * The holder must have written only complete frames to the connection, and nothing else may read or write
+ * it until STOP or close(). Errors: -EPROTONOSUPPORT for a different version, -ENOTSOCK, and -ENOKEY if the
+ * socket is not TCP with kTLS in both directions.
  */
 struct ssi_carrier_create {
 	__u32 version;
 	__s32 wire;
-	__u64 begun;	 /* address of the beginning of a frame that the holder has read already */
-	__u32 begun_len; /* at most a frame */
+	__u64 begun;	 /* address of a partial frame that the holder has already read */
+	__u32 begun_len; /* at most the size of one frame */
 	__u32 reserved;
-	char name[SSI_CARRIER_NAME]; /* for people and filters: printable, no spaces, ends with a zero */
+	char name[SSI_CARRIER_NAME]; /* for display and filters: printable, no spaces, NUL-terminated */
 };
 
 struct ssi_carrier_status {
-	__u64 sent,
-		received; /* bytes on the wire, before encryption: the holder sees to the limit of the key */
+	__u64 sent, received; /* plaintext bytes; the holder enforces the key's usage limit */
 	__u32 streams;
 	__u32 flags;
 };
 
-#define SSI_CARRIER_UNWANTED (1U << 0) /* the parameter `carry` is N */
+#define SSI_CARRIER_UNWANTED (1U << 0) /* the module parameter `carry` is N */
 
 /* ---- streams ---- */
 
-#define SSI_CARRIER_READS  (1U << 0) /* the end is read: `out` flows */
-#define SSI_CARRIER_WRITES (1U << 1) /* the end is written: `in` flows */
+#define SSI_CARRIER_READS  (1U << 0) /* the kernel reads from the end (direction `out`) */
+#define SSI_CARRIER_WRITES (1U << 1) /* the kernel writes to the end (direction `in`) */
 
 enum ssi_carrier_state {
 	SSI_CARRIER_FLOWS,
 	SSI_CARRIER_SUSPENDED,
-	/* It has halted, because of ... */
-	SSI_CARRIER_HALT_FRAME, /* a frame with its number that is not the steady flow; read() has it */
-	SSI_CARRIER_HALT_END, /* its end: end of file, hang-up, urgent data, an error, a message too long to keep */
-	/* control data that was read from its end, and is lost with its bytes: descriptors, or SO_PASSCRED is set there */
+	/* The remaining states mean that the stream has halted, and give the cause. */
+	SSI_CARRIER_HALT_FRAME, /* a frame that the kernel cannot handle; read() returns it */
+	SSI_CARRIER_HALT_END,	/* EOF, hang-up, urgent data, an error or an oversized message on the end */
+	/*
+	 * The end delivered control data (file descriptors, or credentials because of SO_PASSCRED). It is
+	 * lost together with its data bytes.
+	 */
 	SSI_CARRIER_HALT_CONTROL,
 };
 
-/* One direction.  Of an end that keeps boundaries each message is `__be32 length | data` in here. */
+/*
+ * One direction of a stream. If the end preserves message boundaries, each message is stored as `__be32
+ * length | data`.
+ */
 struct ssi_carrier_flow {
-	__u64 base; /* the number of the first byte that is kept */
-	__u64 mark; /* out: the next byte to be sent, from base to base + len.  in: the last TAKEN, at most base */
-	__u64 data; /* address of the bytes.  UNATTACH: of room for a window */
-	__u32 len;  /* at most a window */
+	__u64 base; /* offset of the first buffered byte */
+	/* out: next offset to send, in base..base + len; in: last offset acknowledged, <= base */
+	__u64 mark;
+	__u64 data; /* address of the data; for UNATTACH, of a buffer of one window */
+	__u32 len;  /* at most SSI_CARRIER_WINDOW */
 	__u32 reserved;
 };
 
 /*
- * ATTACH takes all but `state`.  The end is a connected UNIX socket, SOCK_STREAM or SOCK_SEQPACKET, or a pipe; nobody
- * else may use it in the directions that flow.  Frames of the stream that the holder has not read yet are the kernel's.
- * -EEXIST; -ENOSPC: too many; -EBADF: not open for that; -EOPNOTSUPP: another kind of file.
+ * ATTACH reads all fields except `state`. The end is a pipe or a connected UNIX socket (SOCK_STREAM or
+ * SOCK_SEQPACKET); nothing else may use it in the relayed directions. The kernel takes over the stream's
+ * frames that the holder has not read yet. Errors: -EEXIST, -ENOSPC for too many streams, -EBADF if the end
+ * is not open for the requested directions, and -EOPNOTSUPP for another file type.
  *
- * QUERY and UNATTACH take `number` and fill in the rest, in any state.  UNATTACH also takes both `data`.
- * WAIT fills in a stream that has halted, until that is unattached.  -EAGAIN with O_NONBLOCK; -EPIPE: the wire is broken.
+ * QUERY and UNATTACH read `number` and fill in the rest, in any state. UNATTACH also reads both `data`
+ * fields. WAIT reports a halted stream until it is detached. It returns -EAGAIN with O_NONBLOCK and -EPIPE
+ * if the connection is broken.
  */
 struct ssi_carrier_stream {
 	__u64 number;
@@ -136,8 +151,9 @@ struct ssi_carrier_stream {
 };
 
 /*
- * SUSPEND takes `number` and gives `handle`; -EBUSY: it does not flow.  What comes meanwhile is kept, up to the window.
- * WAKE takes all, and an end of the same kind.  A handle is good once; -ESTALE: it is not that of this suspension, or
+ * SUSPEND reads `number` and returns `handle`, or -EBUSY if the stream is not in state FLOWS. Data that
+ * arrives during the suspension is buffered, up to one window. WAKE reads all fields and needs an end of
+ * the same type. A handle is valid once: WAKE returns -ESTALE if the handle is from another suspension or
  * the stream has halted since.
  */
 struct ssi_carrier_handle {
@@ -149,29 +165,30 @@ struct ssi_carrier_handle {
 /* ---- filters ---- */
 
 /*
- * FILTER makes a file of the device a filter, until it is closed.  It sees the bytes that the kernel reads from the end
- * of a stream (out) and writes to it (in), under whichever carrier of that name in the caller's network namespace, also
- * one that comes later.  It counts in any case, and changes nothing.
+ * FILTER turns a file of the device into a filter until it is closed. The filter observes the bytes that
+ * the kernel reads from a stream's end (out) and writes to it (in), on any present or future carrier of the
+ * given name in the caller's network namespace. It always counts the bytes and never modifies them.
  *
- * A mirror is a regular file that is open for writing; it gets the bytes from its present position on.  The whole carrier waits for it, and each call of its holder.
- * It ends at the first error, or at `mirror_max` with EFBIG.  -EBADF, -EOPNOTSUPP as above.
+ * A mirror is a regular file, open for writing, that receives a copy of the bytes from its current position
+ * on. Writing to it blocks the whole carrier and all calls of the holder. Mirroring stops at the first
+ * error, or with EFBIG at `mirror_max`. -EBADF and -EOPNOTSUPP are as for ATTACH.
  */
 struct ssi_carrier_filter {
 	char name[SSI_CARRIER_NAME];
 	__u64 number;
 	__u32 flags;
 	__u32 reserved;
-	__s32 mirror_out, mirror_in; /* -1: none */
-	__u64 mirror_max;	     /* bytes in each */
+	__s32 mirror_out, mirror_in; /* file descriptors, or -1 for no mirror */
+	__u64 mirror_max;	     /* maximum bytes per mirror */
 };
 
 #define SSI_CARRIER_CHECKSUM (1U << 0)
 
 struct ssi_carrier_seen {
-	__u64 first;	    /* the number of the first byte that was seen */
-	__u64 bytes;	    /* that were seen */
-	__u64 missed;	    /* between those: they passed while the stream was not attached */
-	__u32 crc32;	    /* of the bytes, as zlib has it */
+	__u64 first;	    /* offset of the first observed byte */
+	__u64 bytes;	    /* number of bytes observed */
+	__u64 missed;	    /* bytes missed in between, while the stream was detached */
+	__u32 crc32;	    /* zlib-compatible CRC-32 of the observed bytes */
 	__u32 mirror_error; /* errno */
 };
 
@@ -190,8 +207,9 @@ struct ssi_carrier_result {
 #define SSI_CARRIER_QUERY    _IOWR(SSI_CARRIER_IOC, 7, struct ssi_carrier_stream)
 #define SSI_CARRIER_STATUS   _IOR(SSI_CARRIER_IOC, 8, struct ssi_carrier_status)
 /*
- * The wire is the holder's again.  read() gives all that the kernel has read, the beginning of a frame too, and then 0.
- * -EBUSY: streams are attached; -EAGAIN: not all is sent yet; -EPIPE: it is broken.
+ * STOP returns the TCP connection to the holder. read() then returns everything that the kernel has read,
+ * including a partial frame, and then 0. Errors: -EBUSY if streams are attached, -EAGAIN if data is still
+ * unsent, and -EPIPE if the connection is broken.
  */
 #define SSI_CARRIER_STOP   _IO(SSI_CARRIER_IOC, 9)
 #define SSI_CARRIER_FILTER _IOW(SSI_CARRIER_IOC, 10, struct ssi_carrier_filter)

@@ -1,22 +1,21 @@
 /* SPDX-License-Identifier: GPL-2.0 WITH Linux-syscall-note */
 /*
- * TCP connections in a file: what ssi_core writes for SSI_CORE_CMD_EXPORT and reads
- * for SSI_CORE_CMD_IMPORT, on this kernel or another.
+ * File format for saved TCP connections. ssi_core writes it for SSI_CORE_CMD_EXPORT and reads it for
+ * SSI_CORE_CMD_IMPORT, possibly on a different kernel.
  *
  *   struct ssi_conn_head
- *   part SSI_CONN_CONNECTION, which consists of parts:
+ *   part SSI_CONN_CONNECTION, which contains these parts:
  *     SSI_CONN_IDENT  SSI_CONN_STREAM  SSI_CONN_OPTIONS  [SSI_CONN_PATH]  [SSI_CONN_SETTINGS]
  *     [SSI_CONN_RECEIVED]  [SSI_CONN_SENT]  [SSI_CONN_UNSENT]
- *   ... the others ...
+ *   ... more connections ...
  *   part SSI_CONN_END
  *
- * Each part starts at a multiple of 8 bytes and is a struct ssi_conn_part followed by
- * `len` bytes.  A struct grows at its end only.  A reader takes what it knows of a
- * longer one, and of a shorter one zeros for what is missing; zero always means what a
- * fresh connection has.  Parts of an unknown type are skipped unless they are marked
- * SSI_CONN_NEEDED.  SSI_CONN_FORMAT is raised when an old reader would be wrong.
+ * Each part is aligned to 8 bytes and consists of a struct ssi_conn_part followed by `len` bytes. Structs
+ * may only be extended at the end. A reader ignores the excess of a longer struct and zero-fills a shorter
+ * one; zero always means the default of a new connection. Parts of unknown type are skipped unless they are
+ * marked SSI_CONN_NEEDED. SSI_CONN_FORMAT is raised when an old reader would misinterpret the file.
  *
- * All in the byte order of the machine except ports and addresses.
+ * All fields except ports and addresses are in host byte order.
  */
 #ifndef _UAPI_SSI_CONN_H
 #define _UAPI_SSI_CONN_H
@@ -26,8 +25,8 @@
 #define SSI_CONN_MAGIC	0x6e637373 /* "sscn" */
 #define SSI_CONN_FORMAT 1
 
-/* Bounds of what is read. */
-#define SSI_CONN_QUEUE_MAX   (64u << 20) /* bytes that wait, each way */
+/* Limits that the reader enforces. */
+#define SSI_CONN_QUEUE_MAX   (64u << 20) /* queued bytes per direction */
 #define SSI_CONN_RECORD_MAX  (2 * SSI_CONN_QUEUE_MAX + 65536u)
 #define SSI_CONN_SOCKETS_MAX (1u << 20)
 #define SSI_CONN_TASKS_MAX   4096
@@ -37,9 +36,9 @@ struct ssi_conn_head {
 	__u32 format;
 };
 
-/* In SSI_CORE_A_TASKS: a process, and its name in the file. */
+/* Element of SSI_CORE_A_TASKS: a process and the number that identifies it in the file. */
 struct ssi_conn_task {
-	__u32 pid; /* as the caller's pid namespace counts */
+	__u32 pid; /* in the caller's PID namespace */
 	__u32 name;
 };
 
@@ -53,16 +52,16 @@ enum ssi_conn_type {
 	SSI_CONN_SETTINGS, /* struct ssi_conn_settings */
 	SSI_CONN_RECEIVED, /* bytes that the program has not read */
 	SSI_CONN_SENT,	   /* bytes that the peer has not acknowledged */
-	SSI_CONN_UNSENT,   /* bytes after these */
+	SSI_CONN_UNSENT,   /* bytes that have not been sent yet */
 	__SSI_CONN_TYPES,
 };
 
-#define SSI_CONN_NEEDED 1 /* refuse the file when the type is unknown */
+#define SSI_CONN_NEEDED 1 /* reject the file if the part's type is unknown */
 
 struct ssi_conn_part {
 	__u16 type; /* enum ssi_conn_type */
 	__u16 flags;
-	__u32 len; /* without this struct and what fills up to 8 bytes */
+	__u32 len; /* excluding this header and the alignment padding */
 };
 
 struct ssi_conn_end {
@@ -70,11 +69,11 @@ struct ssi_conn_end {
 	__u32 pad;
 };
 
-/* Which one. A socket that several fds share stands here once, by any of them. */
+/* Identifies a connection. A socket that several fds share is recorded once, under any one of them. */
 struct ssi_conn_ident {
 	__u32 task;
 	__u32 fd;
-	__u16 family; /* of the socket; its addresses are mapped when they are of IPv4 */
+	__u16 family; /* socket family; IPv4 addresses are stored IPv4-mapped */
 	__u16 pad;
 	__be16 sport;
 	__be16 dport;
@@ -82,30 +81,34 @@ struct ssi_conn_ident {
 	__u8 daddr[16];
 };
 
-#define SSI_CONN_FIN_SENT 1 /* a FIN of ours was sent (and not acknowledged, unless FIN_WAIT2) */
+#define SSI_CONN_FIN_SENT 1 /* the local FIN was sent (and is unacknowledged, except in FIN_WAIT2) */
 #define SSI_CONN_EOF_READ 2 /* the program has seen the peer's FIN */
-#define SSI_CONN_READ_END 4 /* the program reads no more: shutdown() */
-#define SSI_CONN_OFFERED  8 /* rcv_end is known */
+#define SSI_CONN_READ_END 4 /* the program has called shutdown() for reading */
+#define SSI_CONN_OFFERED  8 /* rcv_end is valid */
 
 struct ssi_conn_stream {
-	__u8 state; /* TCP_ESTABLISHED ... of linux/tcp_states.h, with two open or half-closed ends */
+	__u8 state; /* TCP_ESTABLISHED or a half-closed state, as in linux/tcp_states.h */
 	__u8 flags;
 	__u16 pad;
-	__u32 rcv_seq; /* of the first byte not read, or after the last one */
-	__u32 snd_seq; /* of the first byte not acknowledged, or after the last one */
+	__u32 rcv_seq; /* first unread byte, or the next expected byte if all were read */
+	__u32 snd_seq; /* first unacknowledged byte, or the next byte if all were acknowledged */
 	__u32 snd_wl1;
 	__u32 snd_wnd;
 	__u32 max_window;
 	__u32 rcv_wnd;
 	__u32 rcv_wup;
-	__u32 rcv_end; /* the furthest end of a window that was offered: a full buffer takes back what the peer has used by then */
+	/*
+	 * Highest right edge of the receive window ever advertised. A full buffer can shrink the window
+	 * after the peer has sent into it.
+	 */
+	__u32 rcv_end;
 	__u32 pad2;
 };
 
 #define SSI_CONN_TIMESTAMPS 1
 #define SSI_CONN_WSCALE	    2
 #define SSI_CONN_SACK	    4
-#define SSI_CONN_USEC	    8 /* timestamps count microseconds */
+#define SSI_CONN_USEC	    8 /* timestamps are in microseconds */
 #define SSI_CONN_ECN	    16
 
 struct ssi_conn_options {
@@ -114,16 +117,16 @@ struct ssi_conn_options {
 	__u8 rcv_wscale;
 	__u16 mss_clamp;
 	__u16 user_mss;
-	__u32 tsval;	 /* at the export */
-	__u32 ts_recent; /* of the peer */
-	__u32 ts_age;	 /* seconds since that one came */
+	__u32 tsval;	 /* local timestamp at the time of the export */
+	__u32 ts_recent; /* last timestamp received from the peer */
+	__u32 ts_age;	 /* age of ts_recent in seconds */
 };
 
 #define SSI_CONN_CA_MAX 16
 
 struct ssi_conn_path {
-	__u32 srtt_us; /* times 8 */
-	__u32 mdev_us; /* times 4 */
+	__u32 srtt_us; /* scaled by 8 */
+	__u32 mdev_us; /* scaled by 4 */
 	__u32 mdev_max_us;
 	__u32 rttvar_us;
 	__u32 rto_us;
@@ -131,14 +134,14 @@ struct ssi_conn_path {
 	__u32 cwnd;
 	__u32 ssthresh;
 	__u32 reordering;
-	char congestion[SSI_CONN_CA_MAX]; /* algorithm; the node's own when it has not got this one */
+	char congestion[SSI_CONN_CA_MAX]; /* algorithm; the node's default is used if it is unavailable */
 };
 
 #define SSI_CONN_SNDBUF_LOCK 1
 #define SSI_CONN_RCVBUF_LOCK 2
 #define SSI_CONN_NODELAY     4
 #define SSI_CONN_CORK	     8
-#define SSI_CONN_PLAIN	     16 /* no option was set that is not in here; for who would ask for each */
+#define SSI_CONN_PLAIN	     16 /* no other socket options are set, so the caller need not query each one */
 
 struct ssi_conn_settings {
 	__u32 flags;
@@ -151,10 +154,10 @@ struct ssi_conn_settings {
 	__u32 keep_intvl; /* seconds */
 	__u32 keep_probes;
 	__u32 user_timeout; /* ms */
-	__s32 linger2;	    /* seconds, negative: no FIN_WAIT2 */
+	__s32 linger2;	    /* seconds; negative disables FIN_WAIT2 */
 	__u32 notsent_lowat;
-	__u8 tos; /* or traffic class */
-	__u8 ttl; /* or hop limit */
+	__u8 tos; /* IPv4 TOS or IPv6 traffic class */
+	__u8 ttl; /* IPv4 TTL or IPv6 hop limit */
 	__u8 pad[2];
 };
 

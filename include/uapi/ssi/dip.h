@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0 WITH Linux-syscall-note */
 /*
- * The tables of the distributed IP: what netd writes and every data path reads.
+ * The tables of the distributed IP (dip), which netd writes and all data paths read.
  *
- * Writer: netd alone, through mmap.  Readers: XDP, tc, sk_lookup and cgroup
- * programs, the kernel module and tools, all lock-free.  No reader ever waits:
- * whatever can change under traffic changes by ONE aligned 64-bit store, and
- * what is larger is written aside and published by such a store.
+ * netd is the only writer, through mmap. The XDP, tc, sk_lookup and cgroup programs, the kernel module and
+ * the tools read without locks and never wait. Everything that can change under traffic is updated with a
+ * single aligned 64-bit store. Larger changes are prepared separately and published with such a store.
  */
 #ifndef _UAPI_SSI_DIP_H
 #define _UAPI_SSI_DIP_H
@@ -16,96 +15,92 @@
  * Protocol manual
  * ===============
  *
- * Four BPF maps of type ARRAY, each with ONE value (key 0), BPF_F_MMAPABLE,
- * pinned in /sys/fs/bpf/netssi under the names below.  One value, because then
- * the very same C walks the table by pointer in BPF, in the kernel module, in
- * netd and in the unit tests; and because such a map is what global data of a
- * BPF program is: reached by address, without a lookup.
+ * The tables are four BPF maps of type ARRAY with BPF_F_MMAPABLE, each with a single value (key 0), pinned
+ * in /sys/fs/bpf/netssi under the names below. With a single value, the same C code can walk a table by
+ * pointer in BPF, the kernel module, netd and the unit tests, and BPF programs can address it as global
+ * data without a lookup.
  *
- *   dip_conf    struct dip_conf            who am I, lease, VIPs, homes, peers
- *   dip_ports   struct dip_ports           who owns a port
- *   dip_flows   struct dip_bucket[N]       which connections are elsewhere
- *   dip_groups  struct dip_groups          how the clients of a port are spread over several nodes
+ *   dip_conf    struct dip_conf       node number, lease, VIPs, default responders, peers
+ *   dip_ports   struct dip_ports      the owner of each port
+ *   dip_flows   struct dip_bucket[N]  connections that are not on their port's node
+ *   dip_groups  struct dip_groups     backends and hash buckets of load-balanced ports
  *
- * and next to them
+ * The other maps are:
  *
- *   dip_stats   PERCPU_ARRAY of struct dip_stats, key: index of the VIP, or DIP_STATS_NO_VIP
- *   dip_port_stats  PERCPU_HASH of struct dip_port_stats, key: index into dip_ports; netd
- *               makes an entry for each port that this node answers on
- *   dip_events  RINGBUF of struct dip_event: sockets that begin and end
- *   dip_wants   struct dip_wants: which flows are watched (a table like the three above)
- *   dip_traces  RINGBUF of struct dip_trace: what became of their packets
- *   dip_frags   LRU_HASH, private to the BPF programs
+ *   dip_stats       PERCPU_ARRAY of struct dip_stats, keyed by VIP index or DIP_STATS_NO_VIP
+ *   dip_port_stats  PERCPU_HASH of struct dip_port_stats, keyed by the index into dip_ports;
+ *                   netd creates an entry for each port that this node serves
+ *   dip_events      RINGBUF of struct dip_event: sockets that are opened and closed
+ *   dip_wants       struct dip_wants: the traced flows (a table like the four above)
+ *   dip_traces      RINGBUF of struct dip_trace: verdicts for the packets of traced flows
+ *   dip_frags       LRU_HASH, private to the BPF programs
  *
- * dip_conf.abi and the value sizes tell whether a pinned set fits a program.
- * What does not fit is left to the programs that run on it: netd makes tables of
- * its own, fills them, and swaps the programs of the pinned links one by one. So
- * whatever changes the layout of a table or the meaning of a word raises DIP_ABI.
+ * dip_conf.abi and the value sizes show whether pinned tables match a program. netd leaves incompatible
+ * tables to the programs that use them: it creates and fills new tables, then replaces the programs of the
+ * pinned links one by one. Any change to the layout or meaning of a table must therefore raise DIP_ABI.
  *
- * Numbers.  A node is its number in the cluster, 1..1023; 0 is nobody.  A VIP
- * has an index 0..15 on this node that never changes while the VIP lives.
- * Fields named __be* are in network order, all others in host order.
+ * Numbering. Nodes are numbered 1..1023, and 0 means no node. Each VIP has a node-local index 0..15 that is
+ * fixed for its lifetime. Fields of type __be* are in network byte order, all others in host byte order.
  *
- * Lease.  lease_expiry is a value of jiffies64: at now >= lease_expiry this
- * node neither accepts nor sends anything for a VIP.  0 is "no lease".
+ * Lease. lease_expiry is a jiffies64 value. Once now >= lease_expiry, this node neither accepts nor sends
+ * packets for any VIP. 0 means no lease.
  *
- * Life of a port slot.  FREE -> OWNED is direct (nobody had a socket).  Every
- * other change of owner passes HOLD:
+ * Port slots. FREE changes directly to OWNED, because no socket existed before. Every other change of owner
+ * goes through HOLD:
  *
  *   OWNED{a} -> HOLD{owner a, next b} -> OWNED{b, RELEASING} -> OWNED{b}
  *                     \-> (abort) OWNED{a, RELEASING} -> OWNED{a}
  *
- * In HOLD the owner and the next owner queue what arrives, everyone else drops
- * it.  RELEASING: the owner writes its queue back into the stack; what arrives
- * meanwhile still goes to the end of the queue, so that order is kept.
- * EXCEPTIONS says that exact flows of this port may stand in dip_flows; without
- * it that table is never looked at.  epoch counts changes of owner.
+ * In HOLD the owner and the next owner queue arriving packets, and all other nodes drop them. In RELEASING
+ * the owner reinjects its queue into the stack, and new packets are still appended to the queue to preserve
+ * their order. EXCEPTIONS means that dip_flows may have entries for this port; without the flag that table
+ * is not consulted. `epoch` counts changes of owner.
  *
- * LEASED: the port is in a block of source ports that `owner` has leased, and
- * nobody has claimed it.  A claim takes its place and gives it back.  SPARE: the
- * owner gives it to who asks, while no program of its own calls from there.
+ * LEASED marks an unclaimed port in a block of ephemeral ports that `owner` has leased. A claim overrides
+ * the lease until the claim ends. SPARE means that the owner gives up the port on request unless one of its
+ * own programs is using it as a source port.
  *
- * Groups.  GROUP: several nodes serve the port.  `epoch` numbers the group in dip_groups, `next` is 1 + this node's
- * own place in it or 0, `owner` this node when it has one.  The client (its address, without DIP_SLOT_CLIENT its
- * port, too) falls into a share of the group, which says who takes new clients, and who may have connections of
- * earlier ones.  One may have them: no look-up.  Else each that may looks for the socket (dip_group.h).
- * A member moves by one store into `node`; meanwhile the slot says HELD on the node that it leaves and on the one that
- * it comes to, and both queue the packets of all shares in which it may have connections.
- * From `doubt_at` on another node may have taken this one for dead, and its new clients: it looks for the socket in
- * every share, and resets nobody.
+ * Groups. The state GROUP marks a load-balanced port. `epoch` is the index into dip_groups. If this node
+ * has a backend (member), `next` is 1 + its index in the group and `owner` is this node; otherwise `next`
+ * is 0. The client's address, and without DIP_SLOT_CLIENT also its port, selects a hash bucket (struct
+ * dip_share). The bucket names the backend that accepts new clients and all backends that may have older
+ * connections. If there are several, each does a socket lookup (dip_group.h).
  *
- * Flow exceptions.  A bucket is one cache line with four ways of 16 bytes.
- * Both families use the same way: IPv4 puts the remote address into `addr`
- * (zero extended), IPv6 a 64-bit digest of it, keyed with flow_key.  A stranger
- * would need equal ports, equal VIP and a digest that collides (2^-64, under a
- * secret key) to be mistaken for an exception, and would only lose its own
- * connection.
- * A flow lives in its first bucket; when that is full, in its second, and the
- * first then has DIP_WAY_OVERFLOW set in way 0: a miss normally costs one cache
- * line.  When both are full netd moves a resident to its other bucket (copy
- * first, clear afterwards: readers always find it).
- * A way is valid when its state is not DIP_FLOW_NONE.  Add: addr, then word.
- * Delete: word = 0 (but for the overflow flag).  Readers load word, addr, word.
+ * A backend migrates with a single store to `node`. Meanwhile the slot is marked HELD on the source and
+ * target nodes, and both queue the packets of all hash buckets in which the backend may have connections.
+ * From `doubt_at` on, another node may consider this one failed and accept its new clients, so this node
+ * does a socket lookup in every hash bucket and sends no resets.
+ *
+ * Flow exceptions. A bucket of dip_flows is one cache line with four 16-byte entries (ways). `addr` holds
+ * the remote IPv4 address, zero-extended, or a 64-bit digest of the IPv6 address, keyed with flow_key. A
+ * false match needs the same ports, the same VIP and a digest collision (2^-64, under a secret key), and
+ * would break only the colliding client's connection.
+ *
+ * A flow is stored in its first bucket or, if that is full, in its second. The first bucket then has
+ * DIP_WAY_OVERFLOW set in way 0, so a miss normally costs one cache line. If both are full, netd relocates
+ * an entry to its alternate bucket; it copies before it clears, so readers always find the entry. An entry
+ * is valid if its state is not DIP_FLOW_NONE. To add one, write addr and then word. To delete one, clear
+ * word except for the overflow flag. Readers load word, addr, and word again.
+ *
  *   DIP_FLOW_NODE  the flow belongs to way.node
- *   DIP_FLOW_HOLD  this node queues it (source and target of a move say so)
- *   DIP_FLOW_DROP  this node keeps silent (everyone else meanwhile)
+ *   DIP_FLOW_HOLD  this node queues the flow (on the source and target of a migration)
+ *   DIP_FLOW_DROP  this node drops the flow (on all other nodes during a migration)
  *
- * Traces.  dip_wants.want[i] is written while its `on` is 0 and then shown by it;
- * DIP_PICK_TRACE in vip_pick, a word that every decision reads anyway, says
- * whether any is on.
+ * Traces. dip_wants.want[i] is written while its `on` field is 0 and is published by setting that field.
+ * DIP_PICK_TRACE in vip_pick, which every decision reads anyway, shows whether any trace is active.
  *
- * VIPs.  vips[side] is a perfect hash: netd looks for a seed under which all
- * VIPs fall into different slots, so a lookup is one masked load.  A change is
- * written into the other side and published by vip_pick (seed and side in one
- * word); the side left behind is written again only after a grace period.
+ * VIPs. vips[side] is a perfect hash table: netd searches for a seed that maps all VIPs to different slots,
+ * so a lookup is one masked load. A change is written to the inactive side and published through vip_pick,
+ * which holds both seed and side. The old side is reused only after a grace period.
  *
- * Fronts.  DIP_VIP_FRONT: the segment is not relied on to flood the shared MAC.  One node, whose entry says
- * DIP_VIP_SPEAKS, tells neighbours its own MAC and sends frames on by nets[index].peers (dip_front.h).  What a node has
- * sent is not sent on again, but by the node that has just given the port away (DIP_SLOT_LEFT): so no node has to wait
- * until the front knows of a change.  For the same reason the two nodes of a HOLD send each other what they alone got.
+ * Director mode. With DIP_VIP_FRONT, the network need not flood the shared MAC. The director, whose entry
+ * has DIP_VIP_SPEAKS, advertises its own MAC and forwards frames using nets[index].peers (dip_front.h). A
+ * frame from another node is forwarded again only by the port's previous owner (DIP_SLOT_LEFT), so no node
+ * has to wait until the director learns of a change. For the same reason, the two nodes of a HOLD copy
+ * unicast frames to each other.
  *
- * Homes.  homes[hash & 1023] is the node that answers for what nobody owns, by
- * rendezvous hashing over the live nodes, so that all nodes compute the same.
+ * Default responders. homes[hash & 1023] is the node that answers for unowned ports. It is chosen by
+ * rendezvous hashing over the live nodes, so all nodes agree.
  */
 
 #define DIP_ABI 4
@@ -119,7 +114,7 @@
 #define DIP_SLOTS      (DIP_VIPS_MAX << 17)
 #define DIP_WAYS       4
 
-/* SO_MARK of sockets whose program leaves from a VIP: routes by it name the VIP as the source */
+/* SO_MARK of sockets that send from a VIP. The routes for this mark set the VIP as the source address. */
 #define DIP_SOURCE_MARK 0x00535349
 
 #define DIP_PIN_DIR "/sys/fs/bpf/netssi"
@@ -135,21 +130,21 @@ enum dip_slot_state {
 	DIP_SLOT_GROUP = 3,
 };
 
-#define DIP_SLOT_EXCEPTIONS 0x01 /* exact flows stand in dip_flows */
-#define DIP_SLOT_RELEASING  0x02 /* the queue is being written back */
-#define DIP_SLOT_LEASED	    0x04 /* a source port: for what a program called from there, not for listeners */
-#define DIP_SLOT_SPARE	    0x08 /* ... and anybody may bind to it: the claim that follows decides */
-#define DIP_SLOT_CLIENT	    0x10 /* of a group: all connections of one client go to one member */
-#define DIP_SLOT_HELD	    0x20 /* of a group: this node's member moves, or its queue is being written back */
-#define DIP_SLOT_LEFT	    0x80 /* this node answered for the port before the present one did */
+#define DIP_SLOT_EXCEPTIONS 0x01 /* dip_flows may have entries for this port */
+#define DIP_SLOT_RELEASING  0x02 /* the hold queue is being reinjected */
+#define DIP_SLOT_LEASED	    0x04 /* ephemeral port: for outgoing connections, not for listeners */
+#define DIP_SLOT_SPARE	    0x08 /* leased port that any node may bind; the subsequent claim decides */
+#define DIP_SLOT_CLIENT	    0x10 /* group: all connections of a client go to the same backend */
+#define DIP_SLOT_HELD	    0x20 /* group: the local backend is migrating or its queue is draining */
+#define DIP_SLOT_LEFT	    0x80 /* this node was the previous owner or responder of the port */
 
-/* One port.  Changed only as a whole, by one store of `word`. */
+/* The state of one port. It is only updated as a whole, with one store to `word`. */
 struct dip_slot {
 	union {
 		__u64 word;
 		struct {
 			__u16 owner;
-			__u16 next; /* in HOLD: who gets it */
+			__u16 next; /* in HOLD: the next owner */
 			__u8 state; /* enum dip_slot_state */
 			__u8 flags; /* DIP_SLOT_* */
 			__u16 epoch;
@@ -165,14 +160,17 @@ struct dip_ports {
 #define DIP_GROUP_SHARES  1024
 #define DIP_GROUP_MEMBERS 32
 
-/* A part of the clients of a group.  Members are their places in it.  Changed as a whole. */
+/*
+ * One hash bucket of a load-balanced port. Backends are identified by their index in the group. It is only
+ * updated as a whole.
+ */
 struct dip_share {
 	union {
 		__u64 word;
 		struct {
-			__u32 may;  /* bit i: member i may have connections of them */
-			__u8 first; /* takes new ones */
-			__u8 also; /* and so does this one, until all nodes know of `first`; else equals it */
+			__u32 may;  /* bit i: backend i may have connections in this bucket */
+			__u8 first; /* backend that accepts new clients */
+			__u8 also;  /* also accepts them until all nodes know `first`; else equals `first` */
 			__u16 pad;
 		};
 	};
@@ -180,12 +178,12 @@ struct dip_share {
 
 struct dip_group {
 	__u64 seed;
-	__u64 doubt_at; /* jiffies64; 0: never */
-	__u32 silent;	/* bit i: this node does not hear member i; `also` of its shares is their stand-in */
-	__u32 stood_in; /* netd's note for the next netd; bit i: this node took new clients of member i */
-	__u16 moves_to; /* where this node's member moves, or went last; 0: it stays */
+	__u64 doubt_at; /* jiffies64 from which peers may consider this node failed; 0: never */
+	__u32 silent;	/* bit i: backend i misses heartbeats; `also` is the backup in its buckets */
+	__u32 stood_in; /* bit i: this node accepted new clients of backend i; for netd's restart */
+	__u16 moves_to; /* target of the local backend's current or last migration, or 0 */
 	__u16 pad[3];
-	__u16 node[DIP_GROUP_MEMBERS]; /* where the member is */
+	__u16 node[DIP_GROUP_MEMBERS]; /* node of each backend */
 	struct dip_share share[DIP_GROUP_SHARES];
 };
 
@@ -201,7 +199,7 @@ enum dip_flow_state {
 };
 
 #define DIP_WAY_STATE	 0x07 /* enum dip_flow_state */
-#define DIP_WAY_OVERFLOW 0x80 /* way 0: look into the other bucket too */
+#define DIP_WAY_OVERFLOW 0x80 /* in way 0: also search the second bucket */
 
 #define DIP_KEY_VIP  0x0f /* index of the VIP */
 #define DIP_KEY_UDP  0x10
@@ -212,8 +210,8 @@ struct dip_way {
 	union {
 		__u64 word;
 		struct {
-			__be16 rport; /* of the client */
-			__be16 lport; /* of the VIP */
+			__be16 rport; /* client's port */
+			__be16 lport; /* VIP's port */
 			__u8 key;     /* DIP_KEY_* */
 			__u8 state;   /* DIP_WAY_* */
 			__u16 node;
@@ -225,7 +223,7 @@ struct dip_bucket {
 	struct dip_way way[DIP_WAYS];
 };
 
-/* An address of either family; IPv4 in a4, the rest zero. */
+/* An IPv4 or IPv6 address. IPv4 uses a4, and the remaining bytes are zero. */
 union dip_addr {
 	__be32 a4;
 	__be32 a32[4];
@@ -236,27 +234,27 @@ union dip_addr {
 #define DIP_INET  4
 #define DIP_INET6 6
 
-#define DIP_VIP_FRONT  0x01 /* one node takes the frames of clients and sends them on */
-#define DIP_VIP_SPEAKS 0x02 /* ... and this one is it */
+#define DIP_VIP_FRONT  0x01 /* director mode: one node receives client frames and forwards them */
+#define DIP_VIP_SPEAKS 0x02 /* this node is the director */
 
 struct dip_vip {
 	union dip_addr addr;
 	union {
 		__u64 word;
 		struct {
-			__u8 mac[6]; /* the shared MAC, in ARP payloads */
+			__u8 mac[6]; /* the shared MAC, advertised in ARP payloads */
 			__u8 family; /* DIP_INET, DIP_INET6; 0: empty slot */
 			__u8 index;  /* 0..15 */
 		};
 	};
-	__u32 ifindex; /* where it is exposed on this node */
+	__u32 ifindex; /* interface that has the VIP on this node */
 	__u32 flags;   /* DIP_VIP_* */
 };
 
 #define DIP_PEER_PRESENT 0x01
-#define DIP_PEER_TUNNEL	 0x02 /* it is reached by dip_net.tunnel_ifindex */
+#define DIP_PEER_TUNNEL	 0x02 /* the peer is reached through dip_net.tunnel_ifindex */
 
-/* A node's MAC on the interface of a VIP.  Changed as a whole. */
+/* A node's MAC on the interface of a VIP. It is only updated as a whole. */
 struct dip_peer {
 	union {
 		__u64 word;
@@ -268,40 +266,40 @@ struct dip_peer {
 	};
 };
 
-/* The network of one VIP: how this node reaches the others there. */
+/* How this node reaches the other nodes on the network of one VIP. */
 struct dip_net {
 	union dip_addr own;   /* this node's address on the interface */
-	__u32 tunnel_ifindex; /* takes Ethernet frames to peers behind a router; 0: none */
+	__u32 tunnel_ifindex; /* Ethernet tunnel to peers behind a router, or 0 */
 	__u32 peer_seed;
-	__u16 mss; /* the most that SYNs from the VIP name, for answers come through the tunnel; 0: any */
+	__u16 mss; /* MSS clamp for SYNs from the VIP, so that replies fit the tunnel; 0: none */
 	__u16 pad[3];
 	struct dip_peer peers[DIP_NODES_MAX];
-	/* which node has this MAC: node numbers at two hashes of the MAC */
+	/* Maps a MAC to a node: the node's number is stored at one of two hashes of its MAC. */
 	__u16 peer_slots[DIP_PEER_SLOTS];
 };
 
 #define DIP_PICK_TRACE (1ULL << 33)
 
 struct dip_conf {
-	/* what every packet reads: one cache line */
+	/* The fields that every packet reads share one cache line. */
 	__u32 abi;	    /* DIP_ABI */
 	__u32 self;	    /* this node's number */
 	__u64 lease_expiry; /* jiffies64 */
 	__u64 vip_pick;	    /* DIP_PICK_TRACE | side << 32 | seed */
 	__u64 flow_key;	    /* secret, set once before traffic */
-	__u64 generation;   /* of vips, homes and peers */
-	__u32 hold_ifindex; /* device of the hold queue, 0: none */
-	__u32 mark;	    /* of released packets, random, not 0 */
-	__u64 netns_cookie; /* only sockets of this namespace count */
-	__u32 vip_used;	    /* bit i: index i is a VIP; bit 16 + i: of IPv6 */
+	__u64 generation;   /* incremented when vips, homes or peers change */
+	__u32 hold_ifindex; /* hold queue device, or 0 */
+	__u32 mark;	    /* skb mark of released packets; random and non-zero */
+	__u64 netns_cookie; /* only sockets in this network namespace are handled */
+	__u32 vip_used;	    /* bit i: VIP index i is in use; bit 16 + i: that VIP is IPv6 */
 	__u32 pad;
 
 	struct dip_vip vips[2][DIP_VIP_SLOTS];
 	__u16 homes[DIP_HOMES];
-	struct dip_net nets[DIP_VIPS_MAX]; /* by the index of the VIP */
+	struct dip_net nets[DIP_VIPS_MAX]; /* indexed by VIP index */
 };
 
-/* Which way a packet goes; index into dip_stats.reason. */
+/* Direction of a packet; the first index into dip_stats.reason. */
 enum dip_dir {
 	DIP_IN = 0,
 	DIP_OUT = 1,
@@ -312,21 +310,25 @@ enum dip_dir {
 #define DIP_STATS_NO_VIP DIP_VIPS_MAX
 #define DIP_STATS	 (DIP_VIPS_MAX + 1)
 
-/* Per CPU and VIP.  A packet is counted once, where its fate is decided. */
+/* Counters per CPU and VIP. A packet is counted once, at the hook that gives its final verdict. */
 struct dip_stats {
 	__u64 reason[2][DIP_REASONS_MAX];
-	__u64 events_lost; /* of DIP_STATS_NO_VIP; ring was full: dump the sockets again */
-};
-
-/* Per CPU: what this node accepted or queued for a port, and what it answered. By enum dip_dir. */
-struct dip_port_stats {
-	__u64 packets[2]; /* segments: one offloaded packet counts as those on the wire */
-	__u64 bytes[2];	  /* frames */
+	__u64 events_lost; /* in DIP_STATS_NO_VIP only: the ring was full, so netd must rescan sockets */
 };
 
 /*
- * A connection that a listener of this node is to have, when the peer's next packet comes: what the handshake has
- * agreed upon. The map of these, dip_embryos (HASH), is private to the BPF programs that netd has loaded.
+ * Per-CPU counters of the traffic that this node accepted, queued or sent for a port, indexed by enum
+ * dip_dir.
+ */
+struct dip_port_stats {
+	__u64 packets[2]; /* wire segments: a GSO or GRO packet counts as several */
+	__u64 bytes[2];	  /* including the Ethernet header */
+};
+
+/*
+ * A pending connection: the negotiated handshake parameters from which a local listener creates the
+ * connection when the peer's next packet arrives. The map dip_embryos (HASH) is private to the BPF programs
+ * that netd has loaded.
  */
 #define DIP_EMBRYOS_MAX 4096
 
@@ -334,7 +336,7 @@ struct dip_port_stats {
 #define DIP_EMBRYO_SACK	  0x02
 #define DIP_EMBRYO_TIMES  0x04 /* timestamps */
 #define DIP_EMBRYO_ECN	  0x08
-#define DIP_EMBRYO_USEC	  0x10 /* ... of microseconds */
+#define DIP_EMBRYO_USEC	  0x10 /* timestamps are in microseconds */
 
 struct dip_embryo_key {
 	union dip_addr raddr, laddr;
@@ -344,9 +346,9 @@ struct dip_embryo_key {
 };
 
 struct dip_embryo {
-	__u32 snt_isn, rcv_isn; /* sequence numbers of the SYNs */
-	__u16 mss;		/* that the peer takes */
-	__u8 snd_wscale;	/* by which the peer scales its window */
+	__u32 snt_isn, rcv_isn; /* initial sequence numbers, sent and received */
+	__u16 mss;		/* the peer's MSS */
+	__u8 snd_wscale;	/* the peer's window scale */
 	__u8 rcv_wscale;
 	__u8 flags; /* DIP_EMBRYO_* */
 	__u8 pad[3];
@@ -354,14 +356,14 @@ struct dip_embryo {
 
 #define DIP_WANTS_MAX 4
 
-/* A flow to be watched. rport 0: all of that client's. */
+/* A flow to trace. An rport of 0 matches all ports of the client. */
 struct dip_want {
 	union dip_addr raddr, laddr;
 	__be16 rport, lport;
 	__u8 family;
 	__u8 proto;
 	__u8 pad[2];
-	__u32 on; /* written last; a number that comes back in dip_trace.want */
+	__u32 on; /* non-zero trace ID, reported in dip_trace.want; written last */
 	__u32 pad2;
 };
 
@@ -369,13 +371,13 @@ struct dip_wants {
 	struct dip_want want[DIP_WANTS_MAX];
 };
 
-/* Where a decision was taken. */
-#define DIP_WHERES(W)                                                 \
-	W(XDP, "xdp", "first filter, before the stack")               \
-	W(TC_IN, "in", "interface, ingress")                          \
-	W(TC_TAP, "queue", "given back by the hold queue")            \
-	W(TC_OUT, "out", "interface, egress: an answer of this node") \
-	W(TO_VIP, "inside", "interface, egress: a program of this node calls")
+/* The hook at which a verdict was made. */
+#define DIP_WHERES(W)                                                \
+	W(XDP, "xdp", "first filter, before the stack")              \
+	W(TC_IN, "in", "interface ingress")                          \
+	W(TC_TAP, "queue", "released from the hold queue")           \
+	W(TC_OUT, "out", "interface egress: a reply from this node") \
+	W(TO_VIP, "inside", "interface egress: a local program sends to a VIP")
 
 enum dip_where {
 #define DIP_WHERE_ENUM(name, text, help) DIP_WHERE_##name,
@@ -387,30 +389,30 @@ enum dip_where {
 struct dip_trace {
 	__u64 time; /* CLOCK_MONOTONIC, ns */
 	__u32 want; /* dip_want.on */
-	__u32 len;  /* of the frame, several segments when offloaded */
+	__u32 len;  /* frame length; covers several segments with GSO or GRO */
 	__u32 ifindex;
 	__u32 seq; /* TCP, host order */
 	__be16 rport, lport;
-	__u16 node;	/* who takes it, as far as known */
+	__u16 node;	/* node that accepts the packet, if known */
 	__u8 where;	/* enum dip_where */
 	__u8 verdict;	/* enum dip_verdict */
 	__u8 reason;	/* enum dip_reason */
-	__u8 tcp_flags; /* as on the wire; 0 where they cannot be read */
+	__u8 tcp_flags; /* as on the wire, or 0 if unavailable */
 	__u8 flags;	/* DIP_F_* of the flow */
 	__u8 pad[5];
 };
 
 /*
- * Events: life of the sockets of applications (cgroup ssi.slice and below).
- * A socket is known by `cookie`.  LISTEN and BIND are told once per success,
- * the end once, however it comes (close, shutdown, kill -9, last holder).
+ * Socket events of applications (cgroup ssi.slice and below). A socket is identified by `cookie`. LISTEN
+ * and BIND are reported once per successful call. The end of a socket is reported once, whatever its cause
+ * (close, shutdown, SIGKILL, last reference dropped).
  */
 enum dip_event_type {
-	DIP_EV_LISTEN = 1,   /* TCP listens */
-	DIP_EV_UNLISTEN = 2, /* TCP listens no more */
-	DIP_EV_BIND = 3,     /* UDP bound */
-	DIP_EV_UNBIND = 4,   /* UDP socket gone */
-	DIP_EV_REFUSED = 5,  /* bind answered EADDRINUSE */
+	DIP_EV_LISTEN = 1,   /* a TCP socket started listening */
+	DIP_EV_UNLISTEN = 2, /* a TCP socket stopped listening */
+	DIP_EV_BIND = 3,     /* a UDP socket was bound */
+	DIP_EV_UNBIND = 4,   /* a UDP socket was closed */
+	DIP_EV_REFUSED = 5,  /* bind() failed with EADDRINUSE */
 };
 
 #define DIP_EV_EPHEMERAL 0x01 /* the program asked for port 0 */
@@ -421,12 +423,12 @@ struct dip_event {
 	__u8 proto;  /* IPPROTO_TCP, IPPROTO_UDP */
 	__u8 flags;  /* DIP_EV_* */
 	__u16 port;
-	__u16 owner;	     /* REFUSED: the node that owns it */
-	union dip_addr addr; /* zero: wildcard */
-	__u64 cookie;	     /* of the socket */
+	__u16 owner;	     /* for REFUSED: the node that owns the port */
+	union dip_addr addr; /* zero for the wildcard address */
+	__u64 cookie;	     /* socket cookie */
 	__u64 netns_cookie;
-	__u64 cgroup; /* id of the cgroup that made the socket */
-	__u32 pid;    /* who did it; 0 at an end */
+	__u64 cgroup; /* ID of the cgroup that created the socket */
+	__u32 pid;    /* calling process; 0 for UNLISTEN and UNBIND */
 	char comm[16];
 	__u32 pad;
 };

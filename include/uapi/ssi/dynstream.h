@@ -1,28 +1,29 @@
 /* SPDX-License-Identifier: GPL-2.0 WITH Linux-syscall-note */
 /*
- * dynstream: two programs of one machine that talk TCP to each other do so past the network stack.
+ * The generic netlink interface of the dynstream module's TCP bypass, which lets TCP connections between
+ * programs on one machine skip the network stack.
  *
- * What one of them sends lies in the receive queue of the other when the call returns, and both
- * sockets are as if segments had travelled: so TCP can go on at any moment, with the next byte, and
- * does for whatever is not the simple case.  See kmod/dynstream/README.md for what that is.
+ * When a send call returns, the data is in the peer's receive queue, and both sockets are updated as if
+ * segments had been exchanged. Regular TCP can therefore take over at any byte, and it handles everything
+ * except the simple case described in kmod/dynstream/README.md.
  *
- * Nothing happens before control groups are named, in each network namespace by itself.  A
- * connection takes the short way when the sockets of both ends were made in named ones, or below them;
- * a socket that was there before its group was named, and connected or listening, never sends by it.
+ * The bypass is enabled for individual cgroups, separately in each network namespace. A connection uses it
+ * if both sockets were created in or below registered cgroups. A socket that was connected or listening
+ * before its cgroup was registered never sends through the bypass.
  *
- * ADD     names a control group, or changes its SPIN.  Those that are gone are forgotten.
- * REMOVE  when it returns, no data of its sockets takes the short way any more, and none is on it.
- *         Their connections go on, and take it again after the next ADD.  0 for one that is not named.
- * GET     how often it was taken and why not, since the namespace began.
+ * ADD     Registers a cgroup or changes its SPIN. Entries of deleted cgroups are removed.
+ * REMOVE  Unregisters a cgroup, and succeeds if it is not registered. On return, no data of its
+ *         sockets is in the bypass. They continue over regular TCP until the next ADD.
+ * GET     Returns how many sends in the namespace used the bypass, and why the others did not.
  *
- * Requests need CAP_NET_ADMIN, as root of the machine.  The module is in use, and stays, as long as a
- * program has a socket that connected or listened while its control group was named.
+ * Requests need CAP_NET_ADMIN in the initial user namespace. The module cannot be unloaded while a program
+ * has a socket that connected or listened while its cgroup was registered.
  */
 #ifndef _UAPI_SSI_DYNSTREAM_H
 #define _UAPI_SSI_DYNSTREAM_H
 
 #define SSI_DYNSTREAM_FAMILY  "dynstream"
-#define SSI_DYNSTREAM_VERSION 2 /* raised when a meaning changes; additions leave it */
+#define SSI_DYNSTREAM_VERSION 2 /* raised for incompatible changes, not for additions */
 
 #define SSI_DYNSTREAM_SPIN_MAX 2000 /* microseconds */
 
@@ -30,29 +31,32 @@ enum ssi_dynstream_cmd {
 	SSI_DYNSTREAM_CMD_UNSPEC,
 	SSI_DYNSTREAM_CMD_ADD,	  /* GROUP [SPIN] */
 	SSI_DYNSTREAM_CMD_REMOVE, /* GROUP */
-	SSI_DYNSTREAM_CMD_GET,	  /* answers COUNTS */
+	SSI_DYNSTREAM_CMD_GET,	  /* replies with COUNTS */
 };
 
 enum ssi_dynstream_attr {
 	SSI_DYNSTREAM_A_UNSPEC,
 	SSI_DYNSTREAM_A_PAD,
-	SSI_DYNSTREAM_A_GROUP,	/* u64: the id of a control group, the inode of its directory */
-	SSI_DYNSTREAM_A_COUNTS, /* nest of u64: attribute = enum ssi_dynstream_way + 1 */
-	SSI_DYNSTREAM_A_SPIN,	/* u32: microseconds that who has sent looks for an answer before it sleeps */
+	SSI_DYNSTREAM_A_GROUP,	/* u64: cgroup ID, which is the inode number of its directory */
+	SSI_DYNSTREAM_A_COUNTS, /* nested u64, type = enum ssi_dynstream_way + 1 */
+	SSI_DYNSTREAM_A_SPIN,	/* u32: microseconds that a sender busy-polls for a reply before sleeping */
 	__SSI_DYNSTREAM_A_MAX,
 };
 #define SSI_DYNSTREAM_A_MAX (__SSI_DYNSTREAM_A_MAX - 1)
 
-/* Which way a call that sends has taken: the short one, or TCP's and why. Calls to other machines are not counted. */
-#define SSI_DYNSTREAM_WAY_LIST(W)                                                                      \
-	W(SHORT, "short", "past the network stack")                                                    \
-	W(CALL, "call", "the call asks for more: urgent data, zero copy, more to come")                \
-	W(SOCKET, "socket", "a socket has TLS, a filter, timestamps, a rate or a BPF program")         \
-	W(ROUTE, "route", "the route does not end on this node, or the port is moving")                \
-	W(WATCHED, "watched", "a firewall, capture, trace, tc program or the module dip sees packets") \
-	W(PEER, "peer", "the other end is not here, or in no application that takes the short way")    \
-	W(BUSY, "busy", "segments are on their way, a half is closed, or an end is at work")           \
-	W(FULL, "full", "the other end has no room")
+/*
+ * The path of a send call: the bypass (SHORT), or regular TCP for one of these reasons. Sends to other
+ * machines are not counted.
+ */
+#define SSI_DYNSTREAM_WAY_LIST(W)                                                                   \
+	W(SHORT, "short", "bypassed the network stack")                                             \
+	W(CALL, "call", "the call uses urgent data, zero copy, MSG_MORE or the like")               \
+	W(SOCKET, "socket", "a socket has TLS, a filter, timestamps, pacing or a BPF program")      \
+	W(ROUTE, "route", "the route does not end on this node, or the port is migrating")          \
+	W(WATCHED, "watched", "a firewall, capture, trace, tc program or the dip module is active") \
+	W(PEER, "peer", "the peer is remote or its application does not use the TCP bypass")        \
+	W(BUSY, "busy", "segments are in flight, or a socket is half-closed or locked")             \
+	W(FULL, "full", "the peer's receive buffer is full")
 
 enum ssi_dynstream_way {
 #define SSI_DYNSTREAM_WAY_ENUM(name, word, help) SSI_DYNSTREAM_##name,

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0
-# fish completion for netctl of netssi: netctl itself knows its commands, options and names.
+# fish completion for netssi's netctl. The candidates come from `netctl --complete`.
 
-# Another program of this name has one, too
+# Remove the completions of the unrelated program that is also called netctl.
 complete -e -c netctl
 
 function __netctl_complete

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0
-# The reasons of verdicts as a page, out of the one list that has them.
+# Installs the manual, and generates REASONS.md from the list of verdict reasons.
 ALL += $(O)/docs/REASONS.md
-INSTALL_OTHER += $(foreach p,INSTALL NETWORKS SERVICES LOCALHOST OPERATIONS TROUBLESHOOTING SECURITY,0644:docs/$p.md:$(prefix)/share/doc/netssi/$p.md)
+DOC_PAGES := $(sort $(wildcard docs/*.md docs/how-to/*.md docs/reference/*.md docs/internals/*.md))
+INSTALL_OTHER += $(foreach p,$(DOC_PAGES),0644:$p:$(prefix)/share/doc/netssi/$(p:docs/%=%))
 INSTALL_OTHER += 0644:$(O)/docs/REASONS.md:$(prefix)/share/doc/netssi/REASONS.md
 INSTALL_OTHER += 0644:docs/examples/takeover-aws:$(prefix)/share/doc/netssi/examples/takeover-aws
 $(O)/docs/REASONS.md: include/ssi/dip_reasons.h docs/reasons.awk

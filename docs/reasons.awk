@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0
-# dip_reasons.h -> a table for people
+# Converts dip_reasons.h into a Markdown table.
 BEGIN {
-	print "# Why a packet met its fate\n"
-	print "`netctl stats` counts these reasons on every node; `netctl explain` names one.\n"
-	print "| reason | verdict | meaning |"
+	print "# Packet verdicts\n"
+	print "`netctl stats` counts these reasons on every node; `netctl explain` reports the reason for one flow.\n"
+	print "| Reason | Verdict | Meaning |"
 	print "|---|---|---|"
 }
 match($0, /^\tR\(/) {

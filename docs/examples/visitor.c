@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * A server that knows where it is: answers each datagram on a port with the name of its node, and gets ready before it is
- * moved. Run it as
+ * A libnetssi example: a UDP server that replies with the name of its current node and prepares
+ * for each migration. Install it at the same path on every node and start it:
  *
  *	cc -o /usr/local/bin/visitor visitor.c $(pkg-config --cflags --libs libnetssi)
  *	ssi-run visitor 7777
  *
- * with the program at the same place on every node, and ask it, from a client, while `netctl migrate visitor NODE` moves it.
+ * Then send it datagrams from a client while `netctl migrate visitor NODE` runs.
  */
 #include <errno.h>
 #include <netinet/in.h>
@@ -38,7 +38,7 @@ static void answer(int fd)
 		sendto(fd, here, strlen(here), 0, (struct sockaddr *)&from, len);
 }
 
-static void take(struct netssi_watch *watch, const struct netssi_notice *n)
+static void on_notice(struct netssi_watch *watch, const struct netssi_notice *n)
 {
 	static const char *const words[] = {
 		"?",	    "here, on",	    "about to move to", "about to be saved on",
@@ -47,7 +47,7 @@ static void take(struct netssi_watch *watch, const struct netssi_notice *n)
 	printf("%s %s\n", n->what <= NETSSI_STAYED ? words[n->what] : "?", n->node);
 	fflush(stdout);
 	if (n->what == NETSSI_MOVING || n->what == NETSSI_SAVING)
-		netssi_watch_ready(watch); /* here it would write out what it has cached */
+		netssi_watch_ready(watch); /* A real server would flush its caches first. */
 	else
 		snprintf(here, sizeof(here), "%s", n->node);
 }
@@ -69,9 +69,9 @@ int main(int argc, char **argv)
 		return 1;
 	}
 	fds[1].fd = netssi_watch_fd(watch);
-	while (poll(fds, 2, -1) >= 0 || errno == EINTR) { /* a move may interrupt it */
+	while (poll(fds, 2, -1) >= 0 || errno == EINTR) { /* A migration may cause EINTR. */
 		while (netssi_watch_next(watch, &notice) > 0)
-			take(watch, &notice);
+			on_notice(watch, &notice);
 		answer(fds[0].fd);
 	}
 	return 1;

@@ -5,12 +5,12 @@
 cluster_up
 tmpdir
 
-# One that lets nothing in, with the openings of docs/INSTALL.md. The table is filled at once: a packet that passes
+# One that lets nothing in, with the openings of docs/how-to/install.md. The table is filled at once: a packet that passes
 # half of it would be dropped.
 firewall()
 {
 	local rules
-	rules=$(documented 'nft add rule inet filter input') || fail "docs/INSTALL.md names no openings"
+	rules=$(documented 'nft add rule inet filter input') || fail "docs/how-to/install.md names no openings"
 	on "$1" nft -f - <<-EOF
 	table inet filter {
 		chain input {

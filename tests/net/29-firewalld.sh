@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# firewalld with the openings of docs/INSTALL.md, on all nodes: it is reloaded, restarted, flushed while clients
+# firewalld with the openings of docs/how-to/install.md, on all nodes: it is reloaded, restarted, flushed while clients
 # outside and inside count on connections that they keep; what it is not told to let in stays out.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 layer firewalld
@@ -18,7 +18,7 @@ firewalld_ends() { on "$1" sh -c 'pid=$(cat /tmp/firewalld.pid); kill -TERM $pid
 stays_out() { { on client nc -v -n -z -w 20 "10.77.0.${1#n}" 6379 2>&1 || :; } | has 'No route to host'; }
 
 step "the documented openings make a cluster"
-commands=$(documented firewall-cmd) || fail "docs/INSTALL.md names no openings"
+commands=$(documented firewall-cmd) || fail "docs/how-to/install.md names no openings"
 echo "$commands"
 for n in n1 n2 n3; do
 	on $n sh -c 'mkdir -p /run/dbus && dbus-daemon --system --fork'

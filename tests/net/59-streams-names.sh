@@ -88,7 +88,7 @@ on n2 sh -c 'pkill -f "[s]erve /run/db/x.sock"; rm -r /run/db'
 serve n2 /run/db/x.sock
 wait_for "its home answers" 5 tells /run/db/x.sock "n1 0 0"
 others() { log n2 | grep -c n2 || :; }
-until_then=$(others) # docs/LOCALHOST.md: for some milliseconds
+until_then=$(others) # docs/reference/migration-limits.md: for some milliseconds
 
 step "that of its home is, too, and ssi-streams"
 on n1 pkill -f '[s]erve /run/db/x.sock'

@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Nodes of the released version become this one, one after the other, as docs/OPERATIONS.md says, with programs running that the
+# Nodes of the released version become this one, one after the other, as docs/how-to/operate.md says, with programs running that the
 # released ssi-run started. In between both versions are one cluster: claims, packets, moves in every direction, checkpoints.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 export STAGE=$TEST_O/released/build/stage

@@ -132,7 +132,7 @@ calls_line()
 	elif [ -n "$differs" ] && [ "$differs" = "$plain" ]; then
 		echo "^^^^ the table names a difference that is none"
 		calls_wrong=$((calls_wrong + 1))
-	elif [ -n "$why" ] && ! has "^- \*\*$why\*\*" <"$TEST_TOP/docs/SERVICES.md"; then
+	elif [ -n "$why" ] && ! has "^- \*\*$why\*\*" <"$TEST_TOP/docs/reference/limits.md"; then
 		echo "^^^^ the manual does not say why: $why"
 		calls_wrong=$((calls_wrong + 1))
 	fi

@@ -18,7 +18,7 @@
 #	count_end			... ends; it noticed nothing but pauses
 #	refused PORT [FROM]		a connection from the client (FROM) to $VIP is refused, not met with silence
 #	refused_at_once PORT		... within 500 ms, measured where it happens, the best of three
-#	documented COMMAND		the lines of docs/INSTALL.md that begin with it, for $VIP
+#	documented COMMAND		the lines of docs/how-to/install.md that begin with it, for $VIP
 #	error_lines FILE		how many lines netctl wrote, but for what it says while something takes long
 #	now_ms				milliseconds of the clock
 . "${TEST_TOP:?}/tests/lib.sh"
@@ -189,7 +189,7 @@ refused_at_once()
 	return 1
 }
 
-documented() { sed -n "/^    $1/{s/^ *//;s/ *  #.*//;s/192\.0\.2\.100/$VIP/;p}" "$TEST_TOP/docs/INSTALL.md" | grep .; }
+documented() { sed -n "/^    $1/{s/^ *//;s/ *  #.*//;s/192\.0\.2\.100/$VIP/;p}" "$TEST_TOP/docs/how-to/install.md" | grep .; }
 
 counting() { [ -s "$TMP/count" ] && grep -q '^[0-9]' "$TMP/count"; }
 count_begin()

@@ -9,10 +9,10 @@ INSTALL_OTHER += 0644:packaging/netssi.modules.conf:$(prefix)/lib/modules-load.d
 INSTALL_OTHER += 0644:packaging/netssi.sysusers.conf:$(prefix)/lib/sysusers.d/netssi.conf
 # firewalld looks in /usr/lib and /etc, whatever the prefix.
 INSTALL_OTHER += 0644:packaging/firewalld/netssi.xml:/usr/lib/firewalld/services/netssi.xml
-# For who has Prometheus and Grafana
+# Alerts for Prometheus and a dashboard for Grafana.
 INSTALL_OTHER += $(foreach f,netssi.rules.yml netssi-dashboard.json,0644:packaging/monitoring/$f:$(prefix)/share/netssi/$f)
 
-# `make deb`: what is installed, below /usr, as packages in $(O)/deb.
+# `make deb`: packages the installed files, with the prefix /usr, into $(O)/deb.
 .PHONY: deb
 deb: all
 	+$(Q)mkdir -p $(O)/deb && $(MAKE) manifest prefix=/usr libdir=/usr/lib/$$(gcc -print-multiarch) MANIFEST=$(O)/deb/manifest

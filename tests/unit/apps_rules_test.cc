@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-// The rules of names: who may start under one, who waits for it, and what becomes of it when its program or node is no more.
+/*
+ * Tests the rules for application names: when a program may start under a name, when a standby waits for
+ * the name, and what happens to the name when its program exits or its node fails.
+ */
 #include <errno.h>
 #include <gtest/gtest.h>
 
@@ -16,9 +19,9 @@ namespace {
 
 constexpr uint32_t SELF = 2, OTHER = 3, THIRD = 4;
 
-/* ---- a start ---- */
+/* ---- starting an application ---- */
 
-TEST(AppsStart, NamesThatNoToolMistakes)
+TEST(AppsStart, AcceptsOnlySafeNames)
 {
 	for (const char *good : {"a", "web-1", "A.b_c", "0"})
 		EXPECT_TRUE(app_name_usable(good)) << good;
@@ -28,7 +31,7 @@ TEST(AppsStart, NamesThatNoToolMistakes)
 	EXPECT_FALSE(app_name_usable(std::string(APP_NAME_MAX, 'x').c_str()));
 }
 
-TEST(AppsStart, WhereAProgramMayStart)
+TEST(AppsStart, NodeEligibility)
 {
 	start_facts f = {};
 
@@ -40,7 +43,7 @@ TEST(AppsStart, WhereAProgramMayStart)
 	f.standby = true;
 	EXPECT_EQ(START_TWICE, start_verdict(&f));
 	f.pending = false;
-	EXPECT_EQ(START_MAY, start_verdict(&f)) << "it waits for `resume`";
+	EXPECT_EQ(START_MAY, start_verdict(&f)) << "a standby waits for `resume`";
 	f.witness = true;
 	EXPECT_EQ(START_ON_WITNESS, start_verdict(&f));
 }
@@ -48,11 +51,13 @@ TEST(AppsStart, WhereAProgramMayStart)
 constexpr start_event START_EVENTS[] = {START_TRIES,   START_GRANTED,  START_POSTPONED,
 					START_REFUSED, START_PREPARED, START_LEFT};
 
-// Where each event leads from a state, in their order; '-' cannot happen.
+/*
+ * Returns one letter per event in START_EVENTS for the state that follows `from`; '-' marks an invalid
+ * transition.
+ */
 std::string ways(start_state from)
 {
-	const char *const names =
-		"mcwavpgb."; // coMes, claims, waits, again, in vain, prepares, goes, gives back
+	const char *const names = "mcwavpgb."; /* One letter per start_state, in enum order. */
 	std::string text;
 
 	for (start_event e : START_EVENTS) {
@@ -63,7 +68,7 @@ std::string ways(start_state from)
 	return text;
 }
 
-TEST(AppsStart, WhatMayFollowWhat)
+TEST(AppsStart, ValidTransitions)
 {
 	EXPECT_EQ(ways(START_COMES), "c-w--.");
 	EXPECT_EQ(ways(START_CLAIMS), "-pw.-v");
@@ -76,7 +81,7 @@ TEST(AppsStart, WhatMayFollowWhat)
 	EXPECT_EQ(ways(START_ENDED), "------");
 }
 
-TEST(AppsStart, WhoHasTheName)
+TEST(AppsStart, StatesThatOwnTheName)
 {
 	for (int s = START_COMES; s <= START_ENDED; s++)
 		EXPECT_EQ(s == START_PREPARES || s == START_GOES || s == START_GIVES_BACK,
@@ -84,7 +89,7 @@ TEST(AppsStart, WhoHasTheName)
 			<< s;
 }
 
-TEST(AppsStart, ANameThatIsTaken)
+TEST(AppsStart, NameAlreadyClaimed)
 {
 	for (bool standby : {false, true}) {
 		start_event not_yet = standby ? START_POSTPONED : START_REFUSED;
@@ -94,16 +99,20 @@ TEST(AppsStart, ANameThatIsTaken)
 		c.status = -EEXIST;
 		EXPECT_EQ(not_yet, start_answer(&c));
 		c.ours = true;
-		EXPECT_EQ(START_GRANTED, start_answer(&c)) << "by a request that was given up";
+		EXPECT_EQ(START_GRANTED, start_answer(&c))
+			<< "this node holds the name from an abandoned request";
 		c.supervised = true;
 		EXPECT_EQ(standby ? START_POSTPONED : START_GRANTED, start_answer(&c))
-			<< "the supervisor of that name is another's than the standby's";
+			<< "the name belongs to a supervisor other than the standby's";
 		c.status = -ETIMEDOUT;
-		EXPECT_EQ(not_yet, start_answer(&c)) << "what the set says is not the answer to this claim";
+		EXPECT_EQ(not_yet, start_answer(&c)) << "the table entry is not the reply to this claim";
 	}
 }
 
-// A start with all that can happen to it, in every order: what starts.c does at each state is known here.
+/*
+ * One state in an exhaustive search over all event orders of a start request. The class Starts models what
+ * starts.c does in each state.
+ */
 struct Moment {
 	start_state state = START_COMES;
 	bool left = false, granted = false;
@@ -182,36 +191,36 @@ class Starts {
 	}
 };
 
-TEST(AppsStart, EveryOrderOfAnswersAndDepartures)
+TEST(AppsStart, AllOrdersOfRepliesAndDisconnects)
 {
 	for (bool standby : {false, true}) {
 		Starts all(standby);
 
 		EXPECT_TRUE(all.reaches(START_GOES, false));
 		EXPECT_TRUE(all.reaches(START_GIVES_BACK, true));
-		EXPECT_FALSE(all.reaches(START_PREPARES, true)) << "nobody wants it any more";
+		EXPECT_FALSE(all.reaches(START_PREPARES, true)) << "the client has disconnected";
 		EXPECT_EQ(standby, all.reaches(START_WAITS, false));
 		EXPECT_NE(standby, all.reaches(START_ENDED, false))
 			<< "only a client ends a standby that waits";
 	}
 }
 
-/* ---- a name that this node has ---- */
+/* ---- a name that this node owns ---- */
 
 constexpr name_event ENDS[] = {NAME_EXITED, NAME_ALONE, NAME_UNHEARD, NAME_FORGOTTEN};
 
-TEST(AppsName, EndsWithItsProgram)
+TEST(AppsName, ReleasedWhenProgramExits)
 {
 	for (name_event e : ENDS) {
 		name_facts f = {};
 
 		EXPECT_EQ(NAME_ENDS, name_does(e, &f)) << e;
 		f.wanted = f.waits = true;
-		EXPECT_EQ(NAME_ENDS, name_does(e, &f)) << "that is what a standby waits for";
+		EXPECT_EQ(NAME_ENDS, name_does(e, &f)) << "a standby waits for this release";
 	}
 }
 
-TEST(AppsName, IsTheMovesToDecide)
+TEST(AppsName, KeptDuringMigration)
 {
 	for (name_event e : ENDS) {
 		name_facts f = {};
@@ -221,40 +230,40 @@ TEST(AppsName, IsTheMovesToDecide)
 	}
 }
 
-TEST(AppsName, IsNotTakenFromTheStandbyThatHasIt)
+TEST(AppsName, KeptByStandbyThatOwnsIt)
 {
 	name_facts f = {};
 
 	f.wanted = f.has = true;
 	EXPECT_EQ(NAME_STAYS, name_does(NAME_ALONE, &f));
 	EXPECT_EQ(NAME_STAYS, name_does(NAME_UNHEARD, &f));
-	EXPECT_EQ(NAME_ENDS, name_does(NAME_EXITED, &f)) << "its own program did";
+	EXPECT_EQ(NAME_ENDS, name_does(NAME_EXITED, &f)) << "the standby's own program exited";
 }
 
-TEST(AppsName, ARestartAwaitsASupervisor)
+TEST(AppsName, RestoreWaitsForSupervisor)
 {
 	name_facts f = {};
 
 	f.restarts = true;
 	EXPECT_EQ(NAME_STAYS, name_does(NAME_UNHEARD, &f));
 	EXPECT_EQ(NAME_STAYS, name_does(NAME_GRANTED, &f));
-	EXPECT_EQ(NAME_ENDS, name_does(NAME_ALONE, &f)) << "it had one";
+	EXPECT_EQ(NAME_ENDS, name_does(NAME_ALONE, &f)) << "the application already had a supervisor";
 }
 
-TEST(AppsName, ComesLate)
+TEST(AppsName, LateGrant)
 {
 	name_facts f = {};
 
-	EXPECT_EQ(NAME_ENDS, name_does(NAME_GRANTED, &f)) << "nobody waits for it any more";
+	EXPECT_EQ(NAME_ENDS, name_does(NAME_GRANTED, &f)) << "no request waits for the name any more";
 	f.wanted = true;
 	EXPECT_EQ(NAME_STAYS, name_does(NAME_GRANTED, &f)) << "the answer to the claim is on its way";
 	f.waits = true;
 	EXPECT_EQ(NAME_STARTS, name_does(NAME_GRANTED, &f));
 }
 
-/* ---- a program that ran elsewhere ---- */
+/* ---- a program that ran on another node ---- */
 
-TEST(AppsElsewhere, WhoHasTakenItOver)
+TEST(AppsElsewhere, FindsNodeThatTookOver)
 {
 	move_value m = {};
 	app_value v = {};
@@ -271,14 +280,14 @@ TEST(AppsElsewhere, WhoHasTakenItOver)
 		EXPECT_EQ(gone ? OTHER : 0, name_taken_by(SELF, &m, &v)) << step;
 	}
 	v.node = THIRD;
-	EXPECT_EQ(THIRD, name_taken_by(SELF, &m, &v)) << "the move here was given up";
+	EXPECT_EQ(THIRD, name_taken_by(SELF, &m, &v)) << "the migration from this node was aborted";
 	m.step = MOVE_FLIPPED;
 	m.src = OTHER;
-	EXPECT_EQ(THIRD, name_taken_by(SELF, &m, &v)) << "another's move";
+	EXPECT_EQ(THIRD, name_taken_by(SELF, &m, &v)) << "a migration from another node";
 	EXPECT_EQ(0u, name_taken_by(0, &m, &v)) << "this node does not know its number";
 }
 
-TEST(AppsElsewhere, OnlyWhoWasLeftBehindHearsOfTheEnd)
+TEST(AppsElsewhere, OnlySupervisorLeftBehindIsToldOfLoss)
 {
 	for (int k = KEEPER_UNKNOWN; k <= KEEPER_EXITED; k++) {
 		bool told = k == KEEPER_MOVED;

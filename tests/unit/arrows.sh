@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# scripts/check-arrows lets each room of netd use those below it, and finds an include and a call that go the other way.
+# Verifies that scripts/check-arrows allows each netd subsystem to use lower subsystems, and reports an
+# include or a call that depends on a higher one.
 . "${TEST_TOP:?}/tests/lib.sh"
 tmpdir
 cp -a "$TEST_TOP"/{include,bpf,kmod,userland,ckpt,tests,scripts} "$TMP"
@@ -9,7 +10,8 @@ export O=$TMP/none
 netd=userland/netd
 arrows() { scripts/check-arrows >"$TMP/said" 2>&1; }
 
-# One room is planted with an include of another's header, and with an object that calls a function of that one.
+# plant FROM TO: add a header and a source file to subsystem FROM that include a header and call a function
+# of subsystem TO.
 plant()
 {
 	local from=$1 to=$2

@@ -1,4 +1,4 @@
 # SPDX-License-Identifier: GPL-2.0
-# Unit tests: each part has its own fragment.
+# Unit tests. Each component lists its tests in a separate makefile fragment.
 include $(filter-out tests/unit/build.mk,$(sort $(wildcard tests/unit/*.mk)))
 UNIT_TESTS += tests/unit/arrows.sh

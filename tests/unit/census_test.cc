@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* What was there against what would be, and what CRIU's images say of that. */
+/*
+ * Tests process-tree snapshots: comparing the original tree with the restored one, and reading a snapshot
+ * from CRIU images or from the kernel.
+ */
 #include <functional>
 #include <grp.h>
 #include <netinet/tcp.h>
@@ -22,7 +25,7 @@ extern "C" {
 
 using std::string;
 
-/* Two sides that say the same: a shell, a daemon of its, and a pipe and a listener that both have. */
+/* Two equivalent snapshots, each with a shell and a daemon that share a pipe and a listening socket. */
 class Census : public ::testing::Test {
       protected:
 	struct census was = {}, is = {};
@@ -57,7 +60,10 @@ class Census : public ::testing::Test {
 		census_free(&was);
 		census_free(&is);
 	}
-	/* After this change the two differ, and it says so. */
+	/*
+	 * Applies `change` to fresh snapshots and expects the comparison to fail with a message that
+	 * contains `words`.
+	 */
 	void differs(const std::function<void()> &change, const string &words)
 	{
 		TearDown();
@@ -69,7 +75,7 @@ class Census : public ::testing::Test {
 	}
 };
 
-TEST_F(Census, TheSame)
+TEST_F(Census, EquivalentSnapshotsMatch)
 {
 	EXPECT_EQ(0, census_compare(&was, &is, error)) << error;
 	std::swap(is.process[0], is.process[2]);
@@ -79,7 +85,7 @@ TEST_F(Census, TheSame)
 	EXPECT_EQ(0, census_compare(&was, &is, error)) << "after exec: " << error;
 }
 
-TEST_F(Census, Nothing)
+TEST_F(Census, EmptySnapshotsMatch)
 {
 	struct census a = {}, b = {};
 
@@ -88,7 +94,7 @@ TEST_F(Census, Nothing)
 	census_free(&b);
 }
 
-TEST_F(Census, AProcess)
+TEST_F(Census, ProcessDifferences)
 {
 	differs([&] { is.processes--; }, "process 7 (daemon), the child of 2, would be missing");
 	differs([&] { was.processes--; }, "a process 7 more, a child of 2");
@@ -99,11 +105,15 @@ TEST_F(Census, AProcess)
 	differs([&] { is.process[2].group = 2; }, "the group 6");
 	differs([&] { is.process[1].threads = 3; }, "threads: 4, and would have 3");
 	differs([&] { is.process[1].threads = 0; }, "threads: 4, and would have 0");
-	differs([&] { was.process[1].threads = 0; }, "threads: 0, and would have 4"); /* killed meanwhile */
+	/* killed in the meantime */
+	differs([&] { was.process[1].threads = 0; }, "threads: 0, and would have 4");
 }
 
-/* ssi-init, which stays behind, has not waited for it yet. */
-TEST_F(Census, NobodyOfThemWaitsForIt)
+/*
+ * Zombies that no migrated process has to reap are ignored. Their parent is ssi-init, which stays on the
+ * source node.
+ */
+TEST_F(Census, IgnoresZombiesOfInit)
 {
 	const struct census_process ended[] = {{1, 0, 1, 1, 0}, {5, 0, 5, 5, 0}, {9, 0, 9, 9, 0}};
 
@@ -120,7 +130,7 @@ TEST_F(Census, NobodyOfThemWaitsForIt)
 		"process 9, the child of 3, would be missing");
 }
 
-TEST_F(Census, AFile)
+TEST_F(Census, FileDifferences)
 {
 	differs([&] { is.files--; }, "fd 6 of process 3, a socket, would be missing");
 	differs([&] { is.file[0].fd = 9; }, "fd 0 of process 7, a file, would be missing");
@@ -132,14 +142,17 @@ TEST_F(Census, AFile)
 	differs([&] { is.file[3].peer = 1; }, "would have another port");
 }
 
-TEST_F(Census, WhoSharesAPipe)
+TEST_F(Census, PipeSharingDifferences)
 {
 	differs([&] { is.file[1].thing = 99; }, "would be cut off");
 	differs([&] { was.file[1].thing = 99; }, "would be the same as another one");
 }
 
-/* Named pipes of two file systems, in images that cannot tell one from the other. */
-TEST_F(Census, WhoSharesItIsNotKnown)
+/*
+ * The images do not distinguish FIFOs on different file systems, so an unknown identity must match any
+ * other.
+ */
+TEST_F(Census, UnknownPipeIdentityMatches)
 {
 	is.file[1].thing = is.file[5].thing = 0;
 	was.file[1].thing = 99;
@@ -147,7 +160,7 @@ TEST_F(Census, WhoSharesItIsNotKnown)
 	EXPECT_EQ(0, census_compare(&is, &was, error)) << error;
 }
 
-TEST_F(Census, MoreFilesAreCriusOwn)
+TEST_F(Census, IgnoresExtraFilesOfCriu)
 {
 	const struct census_file own = {3, 1000, CENSUS_SOCKET, 55};
 
@@ -158,8 +171,11 @@ TEST_F(Census, MoreFilesAreCriusOwn)
 	EXPECT_EQ(-EXDEV, census_compare(&was, &is, error));
 }
 
-/* The first of the image is the program, 3, or ssi-init, 2. */
-class Odd : public ::testing::Test {
+/*
+ * Tests for process trees that CRIU cannot restore. The root of the image is the program (PID 3) or
+ * ssi-init (PID 2).
+ */
+class UnsupportedTree : public ::testing::Test {
       protected:
 	static enum census_oddity odd(pid_t root, std::vector<struct census_process> more)
 	{
@@ -179,31 +195,32 @@ class Odd : public ::testing::Test {
 	}
 };
 
-TEST_F(Odd, Sessions)
+TEST_F(UnsupportedTree, Sessions)
 {
 	for (pid_t root : {2, 3}) {
 		EXPECT_EQ(CENSUS_EVEN, odd(root, {{4, 3, 4, 2, 1}, {5, 3, 5, 5, 1}, {6, 5, 6, 5, 1}}));
 		EXPECT_EQ(CENSUS_EVEN, odd(root, {{5, root, 4, 4, 1}})) << "CRIU makes the session";
 		EXPECT_EQ(CENSUS_STRAY, odd(root, {{5, 3, 5, 2, 1}, {9, 5, 8, 8, 1}}));
 	}
-	EXPECT_EQ(CENSUS_STRAY, odd(2, {{5, 3, 4, 4, 1}})) << "the program took it in, and is not the first";
+	EXPECT_EQ(CENSUS_STRAY, odd(2, {{5, 3, 4, 4, 1}}))
+		<< "the program adopted the process but is not the root";
 	EXPECT_EQ(CENSUS_EVEN, odd(2, {{5, 3, 5, 5, 1}, {9, 5, 9, 2, 1}}))
-		<< "born before its parent had a session";
+		<< "forked before its parent called setsid()";
 }
 
-TEST_F(Odd, NobodysChild)
+TEST_F(UnsupportedTree, ProcessWithoutParent)
 {
 	EXPECT_EQ(CENSUS_LOST, odd(2, {{5, 0, 4, 4, 1}}));
 	EXPECT_EQ(CENSUS_LOST, odd(3, {{5, 0, 4, 4, 1}}));
 }
 
-TEST_F(Odd, WithoutItsFirstThread)
+TEST_F(UnsupportedTree, MainThreadExited)
 {
 	EXPECT_EQ(CENSUS_HEADLESS, odd(2, {{5, 3, 5, 2, 2, true}}));
-	EXPECT_EQ(CENSUS_EVEN, odd(2, {{5, 3, 5, 2, 0}})) << "nobody waited for it";
+	EXPECT_EQ(CENSUS_EVEN, odd(2, {{5, 3, 5, 2, 0}})) << "an unreaped zombie";
 }
 
-class Written : public Images {
+class SnapshotFromImages : public Images {
       protected:
 	struct census c = {};
 
@@ -238,13 +255,13 @@ class Written : public Images {
 	}
 };
 
-TEST_F(Written, SaysWhatThereIs)
+TEST_F(SnapshotFromImages, ListsProcessesAndFiles)
 {
 	ASSERT_EQ(0, census_of_images(&c, top.c_str(), NULL, true));
 	ASSERT_EQ(2u, c.processes);
 	EXPECT_EQ(2u, c.process[0].threads);
 	EXPECT_EQ(2, c.process[0].session);
-	EXPECT_EQ(0u, c.process[1].threads) << "nobody waited for it";
+	EXPECT_EQ(0u, c.process[1].threads) << "an unreaped zombie";
 	ASSERT_EQ(5u, c.files);
 	EXPECT_EQ(CENSUS_FILE, c.file[0].kind);
 	EXPECT_EQ(CENSUS_PIPE, c.file[1].kind);
@@ -255,7 +272,7 @@ TEST_F(Written, SaysWhatThereIs)
 	EXPECT_EQ(4711, c.file[4].peer);
 }
 
-TEST_F(Written, ConnectionsThatAreElsewhere)
+TEST_F(SnapshotFromImages, ConnectionsSavedOutsideCriu)
 {
 	struct fds_set::fds_name name = {3, 6};
 	const struct fds_set but = {&name, 1};
@@ -269,8 +286,8 @@ TEST_F(Written, ConnectionsThatAreElsewhere)
 	EXPECT_EQ(CENSUS_LISTENS, c.file[3].state);
 }
 
-/* As CRIU restores them: the kernel names nobody at their other ends. */
-TEST_F(Written, NotYetOrNoLongerConnected)
+/* CRIU restores connecting and closed sockets in a state for which the kernel reports no peer. */
+TEST_F(SnapshotFromImages, NotYetOrNoLongerConnected)
 {
 	for (uint64_t state : {TCP_SYN_SENT, TCP_CLOSE}) {
 		put(top + "/files.img",
@@ -282,7 +299,7 @@ TEST_F(Written, NotYetOrNoLongerConnected)
 	}
 }
 
-TEST_F(Written, NamedPipes)
+TEST_F(SnapshotFromImages, NamedPipes)
 {
 	put(top + "/files.img",
 	    image(KIND_FILES, {fields({{2, 1}}) + inner(17, fields({{1, 1}, {2, 77}, {3, 9}})),
@@ -290,11 +307,11 @@ TEST_F(Written, NamedPipes)
 	ASSERT_EQ(0, census_of_images(&c, top.c_str(), NULL, true));
 	for (int i : {0, 1}) {
 		EXPECT_EQ(CENSUS_PIPE, c.file[i].kind);
-		EXPECT_EQ(0u, c.file[i].thing) << "of two file systems, maybe";
+		EXPECT_EQ(0u, c.file[i].thing) << "the FIFOs may be on different file systems";
 	}
 }
 
-TEST_F(Written, NothingOpen)
+TEST_F(SnapshotFromImages, NoOpenFiles)
 {
 	std::filesystem::remove(name(top, "fdinfo", 5));
 	ASSERT_EQ(0, census_of_images(&c, top.c_str(), NULL, true));
@@ -302,7 +319,7 @@ TEST_F(Written, NothingOpen)
 	EXPECT_EQ(2u, c.process[0].threads);
 }
 
-TEST_F(Written, Damaged)
+TEST_F(SnapshotFromImages, Damaged)
 {
 	put(top + "/pstree.img", "?");
 	EXPECT_GT(0, census_of_images(&c, top.c_str(), NULL, true));
@@ -322,7 +339,7 @@ static bool reads_itself(void)
 	return is;
 }
 
-/* What comes behind its groups in /proc/PID/status is found wherever it is. */
+/* The fields after Groups in /proc/PID/status must be found even if the group list is very long. */
 TEST(Kernel, AUserInThousandsOfGroups)
 {
 	std::vector<gid_t> groups(5000);

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-// How far a checkpoint and a restart are: every way through, and every failure on it, ends with the application running or gone for good.
+/*
+ * Tests the checkpoint and restore state machines. Every path, including a failure in any state, must end
+ * with the application either running or terminated for good.
+ */
 #include <gtest/gtest.h>
 
 #include <map>
@@ -13,7 +16,7 @@ namespace {
 
 using states = std::vector<enum checkpoint_state>;
 
-// As the steps take them (checkpoint.c), when all is well.
+/* The state sequences that checkpoint.c follows when no step fails. */
 const std::map<enum checkpoint_then, states> ways = {
 	{THEN_RUNS,
 	 {CHECKPOINT_LOOKS, CHECKPOINT_TELLS, CHECKPOINT_WRITES, CHECKPOINT_THAWS, CHECKPOINT_COMPLETES,
@@ -29,7 +32,7 @@ const std::map<enum checkpoint_then, states> ways = {
 	  CHECKPOINT_DISCARDS, CHECKPOINT_ENDED}},
 };
 
-TEST(CheckpointDecide, WhatBecomesOfTheApplication)
+TEST(CheckpointDecide, ApplicationOutcome)
 {
 	EXPECT_EQ(checkpoint_then(true, false, true), THEN_RUNS);
 	EXPECT_EQ(checkpoint_then(true, false, false), THEN_RUNS_LATER);
@@ -39,15 +42,15 @@ TEST(CheckpointDecide, WhatBecomesOfTheApplication)
 	EXPECT_FALSE(checkpoint_runs_on(THEN_ENDS) || checkpoint_runs_on(THEN_KEEPS));
 }
 
-TEST(CheckpointDecide, EachWayLeadsToItsEnd)
+TEST(CheckpointDecide, SuccessPathsAreValid)
 {
 	for (const auto &[then, way] : ways)
 		for (size_t i = 0; i + 1 < way.size(); i++)
 			EXPECT_TRUE(checkpoint_may_become(way[i], way[i + 1])) << then << " at " << way[i];
 }
 
-// Whatever was touched before is undone, in an order that is allowed, and only that.
-TEST(CheckpointDecide, WhatFailsIsUndone)
+/* A failure undoes exactly the steps taken so far, using only valid transitions. */
+TEST(CheckpointDecide, FailureRollsBack)
 {
 	for (const auto &[then, way] : ways) {
 		bool told = false, held = false, thaws = false;
@@ -56,7 +59,7 @@ TEST(CheckpointDecide, WhatFailsIsUndone)
 			bool gives_back = false, thawed = false;
 
 			if (s == CHECKPOINT_ENDED || (s == CHECKPOINT_SEALED && then != THEN_KEEPS))
-				continue; // no step that could fail begins there
+				continue; /* No step that can fail starts in these states. */
 			told |= s == CHECKPOINT_TELLS;
 			held |= s == CHECKPOINT_HOLDS;
 			thaws = s == CHECKPOINT_THAWS || s == CHECKPOINT_DISCARDS;
@@ -73,7 +76,7 @@ TEST(CheckpointDecide, WhatFailsIsUndone)
 	}
 }
 
-TEST(CheckpointDecide, NothingComesAfterTheEnd)
+TEST(CheckpointDecide, EndStateIsFinal)
 {
 	for (int to = CHECKPOINT_LOOKS; to <= CHECKPOINT_ENDED; to++)
 		EXPECT_FALSE(checkpoint_may_become(CHECKPOINT_ENDED, (enum checkpoint_state)to));
@@ -81,7 +84,7 @@ TEST(CheckpointDecide, NothingComesAfterTheEnd)
 		EXPECT_FALSE(restart_may_become(RESTART_ENDED, (enum restart_state)to));
 }
 
-TEST(RestartDecide, GoesOnOrEnds)
+TEST(RestartDecide, AdvancesOrEnds)
 {
 	for (int from = RESTART_READS; from < RESTART_ENDED; from++)
 		for (int to = RESTART_READS; to <= RESTART_ENDED; to++)
@@ -90,7 +93,7 @@ TEST(RestartDecide, GoesOnOrEnds)
 				<< from << " to " << to;
 }
 
-TEST(RestartDecide, GivesBackTheNameThatItTook)
+TEST(RestartDecide, StatesThatOwnTheName)
 {
 	EXPECT_FALSE(restart_has_name(RESTART_READS) || restart_has_name(RESTART_CHECKS));
 	EXPECT_TRUE(restart_has_name(RESTART_STARTS) && restart_has_name(RESTART_LOADS));

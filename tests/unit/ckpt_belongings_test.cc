@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* What is made on a target, and what must stay as it is there. The files of users, which only root can make. */
+/*
+ * Tests which runtime files are created on the target node and which existing files must stay untouched.
+ * The cases with files of other users need root.
+ */
 #include <csignal>
 #include <fcntl.h>
 #include <map>
@@ -24,7 +27,7 @@ using std::to_string;
 
 class Belongings : public Images {
       protected:
-	string there; /* a directory of everybody */
+	string there; /* a world-writable directory */
 	char why[CKPT_ERROR_MAX] = "";
 
 	void SetUp() override
@@ -52,7 +55,7 @@ class Belongings : public Images {
 		return how(S_IFREG | 0640, getuid(), getuid(),
 			   ",\"inode\":1,\"born\":1,\"at\":0,\"size\":" + to_string(size) + more);
 	}
-	/* The very file that the program had, of which the images have `size` bytes. */
+	/* Describes `path` as the same inode that the program used, with `size` bytes saved in the images. */
 	static string own(const string &path, size_t size)
 	{
 		int fd = open(path.c_str(), O_RDONLY);
@@ -96,7 +99,7 @@ class Belongings : public Images {
 	}
 };
 
-TEST_F(Belongings, AreMadeAsTheyWere)
+TEST_F(Belongings, RecreatedWithContentAndMode)
 {
 	struct stat st;
 
@@ -116,7 +119,7 @@ TEST_F(Belongings, AreMadeAsTheyWere)
 	EXPECT_FALSE(std::filesystem::exists(there + "/pipe"));
 }
 
-TEST_F(Belongings, WhatIsThereStays)
+TEST_F(Belongings, ExistingFileIsKept)
 {
 	put(there + "/file", "other");
 	EXPECT_EQ(-EEXIST, make({{"/file", file(5)}}, "hello"));
@@ -128,7 +131,7 @@ TEST_F(Belongings, WhatIsThereStays)
 	EXPECT_EQ("other", got(there + "/file"));
 }
 
-TEST_F(Belongings, AFileWithTheNumberOfItsProcessGetsAnotherName)
+TEST_F(Belongings, FileNamedAfterPidIsRenamedOnConflict)
 {
 	const string names = there + "/7" + '\0' + there + "/7.2" + '\0';
 
@@ -141,19 +144,19 @@ TEST_F(Belongings, AFileWithTheNumberOfItsProcessGetsAnotherName)
 	EXPECT_EQ(names, got(top + "/" BELONGINGS_NAMES));
 }
 
-TEST_F(Belongings, ALockThatWasLeftBehindIsUsedAgain)
+TEST_F(Belongings, StaleLockFileIsReused)
 {
 	put(there + "/pid", "123\n");
 	ASSERT_EQ(0, make({{"/pid", file(3)}}, "45\n")) << why;
 	EXPECT_EQ("45\n", got(there + "/pid"));
 
 	int held = open((there + "/pid").c_str(), O_RDONLY);
-	EXPECT_EQ(-EEXIST, make({{"/pid", file(3)}}, "67\n")) << "somebody has it open";
+	EXPECT_EQ(-EEXIST, make({{"/pid", file(3)}}, "67\n")) << "a process has the file open";
 	EXPECT_EQ("45\n", got(there + "/pid"));
 	close(held);
 }
 
-TEST_F(Belongings, WhatIsWrittenOverComesBack)
+TEST_F(Belongings, UndoRestoresOverwrittenFile)
 {
 	const string path = there + "/file";
 	struct stat was, is;
@@ -162,7 +165,7 @@ TEST_F(Belongings, WhatIsWrittenOverComesBack)
 	ASSERT_EQ(0, stat(path.c_str(), &was));
 	const string its_own = own(path, 3);
 
-	for (int i = 0; i < 2; i++) { /* it is the very file that the program had, the second time, too */
+	for (int i = 0; i < 2; i++) { /* The inode is still recognized in the second pass. */
 		ASSERT_EQ(0, make({{"/file", its_own}}, "old")) << why;
 		EXPECT_EQ("old", got(path));
 		made_files_undo(top.c_str());
@@ -175,10 +178,10 @@ TEST_F(Belongings, WhatIsWrittenOverComesBack)
 	ASSERT_EQ(0, make({{"/file", its_own}}, "old")) << why;
 	made_files_forget(top.c_str());
 	made_files_undo(top.c_str());
-	EXPECT_EQ("old", got(path)) << "the program goes on with it";
+	EXPECT_EQ("old", got(path)) << "the restored file is committed";
 }
 
-TEST_F(Belongings, NothingIsWrittenOverWhenNotAllCanBeKept)
+TEST_F(Belongings, NoOverwriteIfBackupIsTooLarge)
 {
 	const string small = there + "/a", large = there + "/b";
 	off_t rest = MADE_FILES_KEPT_MAX - 5;
@@ -204,11 +207,11 @@ TEST_F(Belongings, NothingIsWrittenOverWhenNotAllCanBeKept)
 	}
 }
 
-TEST_F(Belongings, WhatARestartMadeIsTheProgramsOwn)
+TEST_F(Belongings, FileFromEarlierRestoreIsRecognized)
 {
 	if (getuid() != 0)
 		GTEST_SKIP() << "only root can mark files";
-	for (int i = 0; i < 3; i++) { /* another inode than the one that it had */
+	for (int i = 0; i < 3; i++) { /* The restored file has a new inode. */
 		ASSERT_EQ(0, make({{"/file", file(5)}}, "hello")) << i << ": " << why;
 		made_files_forget(top.c_str());
 		EXPECT_EQ("hello", got(there + "/file"));
@@ -220,7 +223,7 @@ TEST_F(Belongings, WhatARestartMadeIsTheProgramsOwn)
 	EXPECT_EQ("newer 2", got(there + "/file"));
 }
 
-TEST_F(Belongings, WhoWasKilledInBetweenIsUndone)
+TEST_F(Belongings, InterruptedCreationIsUndone)
 {
 	put(there + "/other", "other");
 	EXPECT_EQ(-EEXIST, make({{"/a", file(5)}, {"/b", file(5)}, {"/other", file(5)}}, "hello"));
@@ -232,7 +235,7 @@ TEST_F(Belongings, WhoWasKilledInBetweenIsUndone)
 	EXPECT_EQ("other", got(there + "/other"));
 }
 
-TEST_F(Belongings, NobodyIsLedElsewhere)
+TEST_F(Belongings, UntrustedPathsAndSetuidAreIgnored)
 {
 	if (getuid() != 0)
 		GTEST_SKIP() << "only root can give files away";
@@ -244,7 +247,7 @@ TEST_F(Belongings, NobodyIsLedElsewhere)
 	const string his = how(S_IFREG | 06755, 7, 7, ",\"inode\":1,\"at\":0,\"size\":5");
 
 	ASSERT_EQ(0, make({{"/link/file", his}, {"/other/file", his}}, "hello")) << why;
-	EXPECT_FALSE(std::filesystem::exists(there + "/root/file")) << "by a user's link";
+	EXPECT_FALSE(std::filesystem::exists(there + "/root/file")) << "through a user's symlink";
 	EXPECT_FALSE(std::filesystem::exists(there + "/other/file")) << "in another user's directory";
 
 	struct stat st;
@@ -252,10 +255,10 @@ TEST_F(Belongings, NobodyIsLedElsewhere)
 		  make({{"/file", how(S_IFREG | 06755, 7, 0, ",\"inode\":1,\"at\":0,\"size\":5")}}, "hello"));
 	ASSERT_EQ(0, stat((there + "/file").c_str(), &st));
 	EXPECT_EQ(7U, st.st_uid);
-	EXPECT_EQ(0755U, st.st_mode & 07777) << "nobody becomes another by it";
+	EXPECT_EQ(0755U, st.st_mode & 07777) << "the setuid and setgid bits must be cleared";
 }
 
-TEST_F(Belongings, APlaceWhereSomebodyListensIsHis)
+TEST_F(Belongings, ListeningSocketPathIsNotReplaced)
 {
 	const string path = there + "/socket";
 	int fd = listen_at(path);
@@ -268,7 +271,7 @@ TEST_F(Belongings, APlaceWhereSomebodyListensIsHis)
 	ASSERT_EQ(0, stat(path.c_str(), &is));
 	EXPECT_EQ(was.st_ino, is.st_ino);
 
-	close(fd); /* left behind */
+	close(fd); /* leaves a stale socket file */
 	EXPECT_EQ(0, ckpt_places_take(top.c_str(), why)) << why;
 	ckpt_places_undo(top.c_str());
 	EXPECT_FALSE(std::filesystem::exists(path));

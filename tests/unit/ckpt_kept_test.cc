@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Kept images: versions that share what did not change, and still stand alone. */
+/*
+ * Tests incremental checkpoints: versions share unchanged image files, yet each can be restored without the
+ * others.
+ */
 #include <cstdio>
 #include <fstream>
 #include <gtest/gtest.h>
@@ -48,7 +51,10 @@ class Kept : public ::testing::Test {
 
 		return std::string(std::istreambuf_iterator<char>(f), {});
 	}
-	/* What a dump leaves, `name` for a round in it: memory, and what is written each time. */
+	/*
+	 * Writes fake dump output (memory and per-dump metadata) for pre-copy iteration `round`, or for the
+	 * final dump if `round` is 0.
+	 */
 	void images(unsigned int round, const std::string &memory)
 	{
 		std::string path = round ? dir + "/" + std::to_string(round) : dir;
@@ -78,7 +84,10 @@ class Kept : public ::testing::Test {
 		EXPECT_EQ(0, ckpt_dir_make(to.c_str()));
 		return ckpt_load(version(number).c_str(), to.c_str(), &rounds, &bytes, error);
 	}
-	/* A version with one round that builds upon the one before, when there is one. */
+	/*
+	 * Creates a version with one new pre-copy iteration on top of the previous version, if there is
+	 * one.
+	 */
 	void next(unsigned int number, const std::string &memory)
 	{
 		int n = number > 1 ? share(number - 1) : 0;
@@ -91,7 +100,7 @@ class Kept : public ::testing::Test {
 	}
 };
 
-TEST_F(Kept, OneWithoutRoundsIsReadByOlderReleases)
+TEST_F(Kept, FullCheckpointUsesOldFormat)
 {
 	images(0, "memory");
 	ASSERT_EQ(0, seal(1)) << error;
@@ -100,17 +109,17 @@ TEST_F(Kept, OneWithoutRoundsIsReadByOlderReleases)
 	EXPECT_EQ(0U, rounds);
 	EXPECT_EQ("memory", got(to + "/pages-1.img"));
 	EXPECT_EQ("core of memory", got(to + "/core-1.img"));
-	EXPECT_EQ(0, share(1)) << "nothing tells what changed since";
+	EXPECT_EQ(0, share(1)) << "no change tracking without pre-copy iterations";
 }
 
-TEST_F(Kept, EachStandsAlone)
+TEST_F(Kept, VersionsAreSelfContained)
 {
 	struct stat a, b;
 
 	next(1, std::string(1000, 'a'));
 	EXPECT_GT(sealed.bytes, 2000U);
 	next(2, "b");
-	EXPECT_LT(sealed.bytes, 200U) << "only what is new";
+	EXPECT_LT(sealed.bytes, 200U) << "only new data is written";
 	next(3, "c");
 	ASSERT_EQ(0, stat((version(1) + "/1/pages-1.img").c_str(), &a));
 	ASSERT_EQ(0, stat((version(3) + "/1/pages-1.img").c_str(), &b));
@@ -125,7 +134,7 @@ TEST_F(Kept, EachStandsAlone)
 	EXPECT_EQ("last c", got(to + "/pages-1.img"));
 }
 
-TEST_F(Kept, WhatIsDamagedIsNamed)
+TEST_F(Kept, ErrorNamesDamagedFile)
 {
 	next(1, std::string(1000, 'a'));
 	next(2, "b");
@@ -139,7 +148,7 @@ TEST_F(Kept, WhatIsDamagedIsNamed)
 	EXPECT_NE(0, load(2));
 }
 
-TEST_F(Kept, NothingIsSharedWithWhatIsNotTheSame)
+TEST_F(Kept, ModifiedVersionIsNotShared)
 {
 	next(1, std::string(1000, 'a'));
 	truncate((version(1) + "/1/pages-1.img").c_str(), 999);
@@ -150,7 +159,7 @@ TEST_F(Kept, NothingIsSharedWithWhatIsNotTheSame)
 	EXPECT_EQ(0, share(7)) << "removed";
 }
 
-TEST_F(Kept, NowAndThenAWholeOne)
+TEST_F(Kept, PeriodicFullCheckpoint)
 {
 	unsigned int whole = 0, number = 1;
 
@@ -164,14 +173,14 @@ TEST_F(Kept, NowAndThenAWholeOne)
 	EXPECT_LT(whole, 50U);
 }
 
-TEST_F(Kept, AWholeOneWhenMostChanges)
+TEST_F(Kept, FullCheckpointWhenMostChanges)
 {
 	next(1, std::string(1000, 'a'));
 	next(2, std::string(1100, 'b'));
 	EXPECT_EQ(0, share(2));
 }
 
-TEST_F(Kept, AnothersNumberIsLeftToIt)
+TEST_F(Kept, SkipsVersionNumberInUse)
 {
 	next(1, "a");
 	mkdir(version(2).c_str(), 0700);
@@ -182,7 +191,7 @@ TEST_F(Kept, AnothersNumberIsLeftToIt)
 	EXPECT_EQ(3U, sealed.number);
 }
 
-TEST_F(Kept, WhatIsLargeStaysOnDisk)
+TEST_F(Kept, LargeFilesAreLinkedNotCopied)
 {
 	struct stat st;
 
@@ -198,7 +207,7 @@ TEST_F(Kept, WhatIsLargeStaysOnDisk)
 	}
 }
 
-TEST_F(Kept, OnlyItsOwnAreRemoved)
+TEST_F(Kept, PruneKeepsOtherApplications)
 {
 	for (unsigned int n = 1; n <= 5; n++) {
 		ASSERT_EQ(0, ckpt_dir_make(dir.c_str()));
@@ -210,7 +219,7 @@ TEST_F(Kept, OnlyItsOwnAreRemoved)
 	ckpt_prune(top.c_str(), "app", 5, 2);
 	for (unsigned int n = 1; n <= 5; n++)
 		EXPECT_EQ(n != 2, access(version(n).c_str(), F_OK) == 0) << n;
-	EXPECT_NE(0, access(dir.c_str(), F_OK)) << "what was removed";
+	EXPECT_NE(0, access(dir.c_str(), F_OK)) << "the staging directory must be removed";
 }
 
 TEST_F(Kept, ALinkIsRemovedAndNotFollowed)

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Which memory comes later: images of rounds are marked, and each page must still be found as it was last, by CRIU or by the
- * server. CRIU is played by a reader of its own.
+ * Tests the selection of pages for lazy (post-copy) restore. After the images of the pre-copy iterations
+ * are marked, either CRIU or the lazy-page server must find the latest content of every page. An
+ * independent image reader stands in for CRIU.
  */
 #include <cerrno>
 #include <cstring>
@@ -43,7 +44,7 @@ struct Area {
 	uint64_t start, end, flags, status, advice;
 };
 
-typedef std::map<uint64_t, uint64_t> Memory; /* address: what its page begins with */
+typedef std::map<uint64_t, uint64_t> Memory; /* maps a page address to the page's first word */
 
 class Lazy : public Images {
       protected:
@@ -56,7 +57,7 @@ class Lazy : public Images {
 			std::filesystem::remove_all(e);
 	}
 
-	/* ---- images */
+	/* ---- writing images ---- */
 	static string pagemap(int pages_id, const std::vector<Entry> &entries)
 	{
 		std::vector<string> messages{fields({{1, (uint64_t)pages_id}})};
@@ -65,7 +66,7 @@ class Lazy : public Images {
 			messages.push_back(fields({{1, e.start}, {2, e.pages}, {4, e.flags}}));
 		return image(KIND_PAGEMAP, messages);
 	}
-	/* With fresh pages, as they are in `now` then. */
+	/* Writes a pagemap and fresh page contents, and records these contents in `now`. */
 	void dump(const string &dir, int pid, const std::vector<Entry> &entries, Memory &now)
 	{
 		string pages;
@@ -105,7 +106,7 @@ class Lazy : public Images {
 		EXPECT_EQ(0, symlink(to.c_str(), (dir + "/" CKPT_PARENT).c_str()));
 	}
 
-	/* ---- what became of them */
+	/* ---- reading the marked images ---- */
 	static uint64_t stamp_at(const string &path, uint64_t offset)
 	{
 		std::ifstream f(path, std::ios::binary);
@@ -125,7 +126,9 @@ class Lazy : public Images {
 				return v;
 		}
 	}
-	/* As CRIU restores it; `later`: what it leaves out. */
+	/*
+	 * Returns the memory as CRIU would restore it. The lazy pages that CRIU skips are added to `later`.
+	 */
 	static Memory restored(const string &dir, int pid, std::set<uint64_t> *later)
 	{
 		string s = got(name(dir, "pagemap", pid));
@@ -189,7 +192,7 @@ class Lazy : public Images {
 		}
 		return all;
 	}
-	/* As the server brings it. */
+	/* Returns the memory that the lazy-page server would deliver. */
 	Memory served(int pid)
 	{
 		int dir = open(top.c_str(), O_RDONLY | O_DIRECTORY);
@@ -202,7 +205,10 @@ class Lazy : public Images {
 		close(dir);
 		return all;
 	}
-	/* All of its memory is there, at once or later. Returns what comes later. */
+	/*
+	 * Checks that eager and lazy pages together equal `wanted`. Returns the addresses of the lazy
+	 * pages.
+	 */
 	std::set<uint64_t> whole(int pid, const Memory &wanted)
 	{
 		std::set<uint64_t> later;
@@ -239,7 +245,7 @@ class Lazy : public Images {
 	}
 };
 
-TEST_F(Lazy, AllOfOneImageThatMay)
+TEST_F(Lazy, AllEligiblePagesOfSingleImage)
 {
 	Memory now;
 
@@ -251,12 +257,15 @@ TEST_F(Lazy, AllOfOneImageThatMay)
 	auto later = whole(2, now);
 	EXPECT_EQ(11u, later.size());
 	EXPECT_FALSE(later.count(HEAP + 8 * PAGE));
-	/* else CRIU lets the kernel fill the places of others with one huge page */
+	/* Without a parent image, CRIU lets the kernel cover the addresses of lazy pages with a huge page. */
 	EXPECT_EQ(0, access((top + "/" CKPT_PARENT "/pagemap-2.img").c_str(), F_OK));
 }
 
-/* What changed since the round before comes at once, but not when that is all there is. */
-TEST_F(Lazy, AllOfAWholeLastImage)
+/*
+ * Pages dirtied since the previous iteration are normally restored eagerly, but not if the final image
+ * contains all pages.
+ */
+TEST_F(Lazy, AllPagesOfFullFinalImage)
 {
 	string first = round(1);
 	Memory now;
@@ -269,7 +278,7 @@ TEST_F(Lazy, AllOfAWholeLastImage)
 	EXPECT_EQ(pages(HEAP, 8), whole(2, now));
 }
 
-TEST_F(Lazy, NotWhatTheLastMappingsForbid)
+TEST_F(Lazy, ExcludesLockedAndWipeOnForkMappings)
 {
 	const uint64_t locked = HEAP + 8 * PAGE, wiped = HEAP + 16 * PAGE, rest = HEAP + 24 * PAGE;
 	string first = round(1);
@@ -290,8 +299,8 @@ TEST_F(Lazy, NotWhatTheLastMappingsForbid)
 	EXPECT_EQ(wanted, whole(2, now));
 }
 
-/* CRIU lists those of MADV_GUARD_INSTALL behind all mappings. */
-TEST_F(Lazy, GuardsAreNoMappings)
+/* CRIU lists MADV_GUARD_INSTALL regions after all real mappings. */
+TEST_F(Lazy, IgnoresGuardRegions)
 {
 	Memory now;
 
@@ -303,7 +312,7 @@ TEST_F(Lazy, GuardsAreNoMappings)
 	EXPECT_EQ(pages(HEAP, 8), whole(2, now));
 }
 
-/* Something may come to the place of one without a page, too. */
+/* The server must also track ranges without pages, because mremap() may later place pages there. */
 TEST_F(Lazy, TheServerKnowsAllMappings)
 {
 	int dir = open(top.c_str(), O_RDONLY | O_DIRECTORY);
@@ -334,8 +343,8 @@ TEST_F(Lazy, TheServerKnowsAllMappings)
 	EXPECT_EQ(pages(HEAP, 20), without);
 }
 
-/* Of a program with much memory in small pieces. */
-TEST_F(Lazy, ALongList)
+/* A program with much fragmented memory produces a very long list of runs. */
+TEST_F(Lazy, LongRunList)
 {
 	const size_t runs = (300 << 20) / sizeof(struct pagemap_run);
 	const string path = top + "/" CKPT_LAZY_RUNS "-2";
@@ -351,7 +360,7 @@ TEST_F(Lazy, ALongList)
 	close(dir);
 }
 
-TEST_F(Lazy, WhatTwoHaveComesAtOnce)
+TEST_F(Lazy, SharedPagesAreEager)
 {
 	Memory one, other;
 
@@ -368,8 +377,11 @@ TEST_F(Lazy, WhatTwoHaveComesAtOnce)
 	EXPECT_EQ(wanted, whole(3, other));
 }
 
-/* Where a server and its children share nearly all, it is not copied for the sake of the rest. */
-TEST_F(Lazy, NothingWhenMostIsShared)
+/*
+ * If a server shares nearly all memory with its children, the shared part is not copied just to make the
+ * rest lazy.
+ */
+TEST_F(Lazy, NoLazyPagesWhenMostAreShared)
 {
 	string first = round(1);
 	Memory now[2];
@@ -388,7 +400,7 @@ TEST_F(Lazy, NothingWhenMostIsShared)
 	EXPECT_NE(0, access((top + "/early").c_str(), F_OK));
 }
 
-TEST_F(Lazy, NothingWithoutRoom)
+TEST_F(Lazy, NoLazyPagesIfEagerImagesCannotBeWritten)
 {
 	Memory now;
 
@@ -399,8 +411,11 @@ TEST_F(Lazy, NothingWithoutRoom)
 	EXPECT_TRUE(whole(2, now).empty());
 }
 
-/* Rounds of a program that writes, gives back and takes memory; each way of reading them must find the same. */
-TEST_F(Lazy, RandomRounds)
+/*
+ * Simulates pre-copy iterations of a program that writes, frees and allocates memory. All readers must see
+ * the same contents.
+ */
+TEST_F(Lazy, RandomIterations)
 {
 	for (int times = 0; times < 60; times++) {
 		int rounds = 1 + (int)(random() % 5);
@@ -419,7 +434,7 @@ TEST_F(Lazy, RandomRounds)
 				bool same = old.count(a) && random() % 3;
 
 				if (random() % 8 == 0)
-					continue; /* it has none there */
+					continue; /* no page at this address */
 				if (!same)
 					changed.insert(a);
 				else
@@ -440,13 +455,17 @@ TEST_F(Lazy, RandomRounds)
 		mappings(top, 2, {{HEAP, HEAP + PAGES * PAGE, USUAL, 0, 0}});
 		ASSERT_EQ(0, ckpt_lazy_mark(top.c_str()));
 		for (uint64_t a : whole(2, now))
-			EXPECT_TRUE(rounds == 1 || !changed.count(a)) << "it will be needed soon";
+			EXPECT_TRUE(rounds == 1 || !changed.count(a))
+				<< "recently dirtied pages must be eager";
 		empty();
 	}
 }
 
-/* The source's images of a round that was sent: one that says what there is. */
-TEST_F(Lazy, FlatAfterItWent)
+/*
+ * After an iteration is sent, the source node flattens its images into one that only lists the existing
+ * pages.
+ */
+TEST_F(Lazy, SentIterationIsFlattened)
 {
 	string first = round(1), second = round(2);
 	Memory now;
@@ -461,7 +480,7 @@ TEST_F(Lazy, FlatAfterItWent)
 	ASSERT_EQ(0, ckpt_lazy_went(second.c_str()));
 	EXPECT_NE(0, access((second + "/" CKPT_PARENT).c_str(), F_OK));
 	std::set<uint64_t> there;
-	for (const auto &page : restored(second, 2, NULL)) /* their content is no longer there */
+	for (const auto &page : restored(second, 2, NULL)) /* Only the addresses remain. */
 		there.insert(page.first);
 	EXPECT_EQ(pages(HEAP, 5), there);
 }
@@ -472,13 +491,13 @@ TEST_F(Lazy, DamagedImages)
 
 	EXPECT_EQ(-ENOENT, read(top, 2));
 	dump(top, 2, {{HEAP, 3, PAGEMAP_IN_PARENT}}, now);
-	EXPECT_EQ(-EPROTO, read(top, 2)) << "no round has it";
+	EXPECT_EQ(-EPROTO, read(top, 2)) << "no parent image has the pages";
 	dump(top, 2, {{HEAP, 3, CAN_WAIT}, {HEAP + 2 * PAGE, 1, CAN_WAIT}}, now);
-	EXPECT_EQ(-EPROTO, read(top, 2)) << "twice";
+	EXPECT_EQ(-EPROTO, read(top, 2)) << "overlapping entries";
 	dump(top, 2, {{HEAP + 1, 3, 0}}, now);
-	EXPECT_EQ(-EPROTO, read(top, 2)) << "no page";
+	EXPECT_EQ(-EPROTO, read(top, 2)) << "unaligned address";
 	put(name(top, "pagemap", 2), pagemap(102, {{HEAP, UINT64_MAX / PAGE, CAN_WAIT}}));
-	EXPECT_EQ(-EPROTO, read(top, 2)) << "more than there is";
+	EXPECT_EQ(-EPROTO, read(top, 2)) << "the page count overflows";
 
 	for (const char *kind : {"mm", "pagemap"}) {
 		for (size_t i = 0, size = 1; i < 2 * size; i++) {
@@ -494,7 +513,7 @@ TEST_F(Lazy, DamagedImages)
 			else
 				bad[i - size] ^= (char)(1 << random() % 8);
 			put(name(top, kind, 2), bad);
-			ckpt_lazy_mark(top.c_str()); /* an error or not, but no more than that */
+			ckpt_lazy_mark(top.c_str()); /* may fail, but must not crash */
 		}
 	}
 }

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* What is mended in CRIU's images before a restore: what is to be, and nothing else; and nothing in damaged ones. */
+/*
+ * Tests the patches applied to CRIU images before a restore. Only the intended fields change, and truncated
+ * images are left untouched.
+ */
 #include <cerrno>
 #include <functional>
 #include <string>
@@ -16,37 +19,40 @@ extern "C" {
 
 using std::string;
 
-class Mend : public Images {
+class PatchedImages : public Images {
       protected:
-	/* Cut short anywhere, or with another byte anywhere: `mend` does not fall over it, and what is cut stays as it is. */
-	void damaged(const string &path, const std::function<void()> &mend)
+	/*
+	 * Truncates and corrupts the image at every offset. The callback must not crash and must not modify
+	 * a truncated image.
+	 */
+	void damaged(const string &path, const std::function<void()> &patch)
 	{
 		const string good = got(path);
 
 		for (size_t i = 0; i < good.size(); i++) {
 			put(path, good.substr(0, i));
-			mend();
+			patch();
 			EXPECT_EQ(good.substr(0, i), got(path)) << i << " bytes";
 			string bad = good;
 			bad[i] = (char)~bad[i];
 			put(path, bad);
-			mend();
+			patch();
 		}
 		for (const auto &e : std::filesystem::directory_iterator(top))
 			EXPECT_NE('.', e.path().filename().string()[0]) << e.path();
 	}
 };
 
-/* ---- memory that is only reserved */
+/* ---- reserved address space ---- */
 
-class Reserved : public Mend {
+class Reserved : public PatchedImages {
       protected:
 	static string mapping(uint64_t size, int prot, uint64_t flags, const Fields &more = {})
 	{
 		return inner(14, fields({{1, GB}, {2, GB + size}, {5, (uint64_t)prot}, {6, flags}, {7, 1}}) +
 					 fields(more));
 	}
-	/* mm-2.img with these mappings; returns what is in it. */
+	/* Writes mm-2.img with these mappings and returns its contents. */
 	string mm(const string &mappings)
 	{
 		put(name(top, "pagemap", 2), "");
@@ -55,7 +61,7 @@ class Reserved : public Mend {
 	}
 };
 
-TEST_F(Reserved, NoRoomForWhatCannotBeWritten)
+TEST_F(Reserved, HugeProtNoneMappingGetsNoreserve)
 {
 	const string before = mapping(4096, PROT_NONE, USUAL),
 		     after = mapping(GB, PROT_READ | PROT_WRITE, USUAL);
@@ -63,12 +69,12 @@ TEST_F(Reserved, NoRoomForWhatCannotBeWritten)
 	mm(before + mapping(8192 * GB, PROT_NONE, USUAL) + after);
 	ASSERT_EQ(0, ckpt_reserved_mark(top.c_str()));
 	string found = got(name(top, "mm", 2));
-	/* of a field that comes twice the last one counts */
+	/* If a protobuf field occurs twice, the last value wins. */
 	EXPECT_EQ(mm(before + mapping(8192 * GB, PROT_NONE, USUAL, {{6, USUAL | MAP_NORESERVE}}) + after),
 		  found);
 }
 
-TEST_F(Reserved, AllElseAsItIs)
+TEST_F(Reserved, OtherMappingsAreUnchanged)
 {
 	string all = mm(mapping(GB - 4096, PROT_NONE, USUAL) + mapping(2 * GB, PROT_WRITE, USUAL) +
 			mapping(2 * GB, PROT_NONE, USUAL | MAP_NORESERVE) +
@@ -88,7 +94,7 @@ TEST_F(Reserved, Damaged)
 	EXPECT_EQ(-EPROTO, ckpt_reserved_mark(top.c_str())) << "another kind of image";
 }
 
-/* ---- who waits in poll() */
+/* ---- threads blocked in poll() ---- */
 
 #ifdef __x86_64__
 
@@ -96,9 +102,12 @@ TEST_F(Reserved, Damaged)
 #define RESTART 219
 #define SP	0x7ffc12345678
 
-class Polls : public Mend {
+class Polls : public PatchedImages {
       protected:
-	/* core-5.img of a thread that CRIU lets return from a call. */
+	/*
+	 * Returns core-5.img for a thread that CRIU would resume with `result` as the return value of
+	 * system call `call`.
+	 */
 	static string core(uint64_t result, uint64_t call, uint64_t ip)
 	{
 		string regs = fields({{1, 1}, {11, result}, {12, 4}, {16, call}, {17, ip}, {20, SP}});
@@ -112,7 +121,10 @@ class Polls : public Mend {
 		ckpt_polls_again(top.c_str());
 		return got(name(top, "core", 5));
 	}
-	/* The same with the result in as many bytes as that of a failure. */
+	/*
+	 * Like core(), but patched to repeat poll(). The new register value is padded to the encoded length
+	 * of -EINTR.
+	 */
 	static string calls(uint64_t call, uint64_t ip)
 	{
 		string s = core((uint64_t)-EINTR, call, ip), old, fresh("\x07", 1);
@@ -124,12 +136,12 @@ class Polls : public Mend {
 	}
 };
 
-TEST_F(Polls, CallAgain)
+TEST_F(Polls, InterruptedPollIsRestarted)
 {
 	EXPECT_EQ(calls(POLL, 0x401000 - 2), again(core((uint64_t)-EINTR, POLL, 0x401000)));
 }
 
-TEST_F(Polls, OnlyThose)
+TEST_F(Polls, OtherCallsAreUnchanged)
 {
 	for (const string &other :
 	     {core(1, POLL, 0x401000), core((uint64_t)-EAGAIN, POLL, 0x401000),
@@ -137,8 +149,11 @@ TEST_F(Polls, OnlyThose)
 		EXPECT_EQ(other, again(other));
 }
 
-/* It was in poll() before it was stopped by a round; `sp` tells that it is the same call. */
-TEST_F(Polls, StoppedBefore)
+/*
+ * A pre-copy iteration has already interrupted the poll(). The saved stack pointer identifies the restarted
+ * call as the same one.
+ */
+TEST_F(Polls, PollInterruptedByPreCopy)
 {
 	const string before = core((uint64_t)-EINTR, RESTART, 0x401000);
 

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* What was restored against the names in the images: this process plays the restored one. */
+/*
+ * Tests that the files of a restored process match the paths in its images. The test process acts as the
+ * restored process.
+ */
 #include <fcntl.h>
 #include <string>
 #include <sys/stat.h>
@@ -23,13 +26,13 @@ using std::string;
 
 class Names : public Images {
       protected:
-	string user; /* a directory where others than root may write */
+	string user; /* a directory that non-root users may write to */
 	char why[CKPT_ERROR_MAX] = "";
 
 	void SetUp() override
 	{
 		Images::SetUp();
-		char dir[] = "/tmp/names-XXXXXX"; /* what is in /dev is each node's own */
+		char dir[] = "/tmp/names-XXXXXX"; /* not in /dev, which is node-local */
 		user = mkdtemp(dir);
 		chmod(user.c_str(), 0777);
 		put(name(top, "ids", getpid()), image(KIND_IDS, {fields({{2, 1}})}));
@@ -48,7 +51,7 @@ class Names : public Images {
 	{
 		return fields({{1, 1}, {2, id}}) + inner(3, fields({{1, id}, {2, 0}}) + inner(6, path));
 	}
-	/* The working directory, and more files. */
+	/* Writes images with `path` as the working directory and with the additional files in `more`. */
 	void place(const string &path, uint64_t cwd, const std::vector<string> &more = {})
 	{
 		std::vector<string> all = {file(2, path), file(3, "/")};
@@ -71,7 +74,7 @@ class Names : public Images {
 	}
 };
 
-TEST_F(Names, AFileIsTheOneThatWasMeant)
+TEST_F(Names, OpenFileMatchesPath)
 {
 	put(user + "/a", "a");
 	put(user + "/b", "b");
@@ -86,7 +89,7 @@ TEST_F(Names, AFileIsTheOneThatWasMeant)
 	close(fd);
 }
 
-TEST_F(Names, OneWithoutANameHadThatOne)
+TEST_F(Names, DeletedFileMatchesFormerPath)
 {
 	for (const char *made : {"/a", "/a.cr_link", "/secret"}) {
 		put(user + made, "a");
@@ -124,8 +127,8 @@ TEST_F(Names, ANamedPipe)
 	close(fd);
 }
 
-/* Another user's of the same name. */
-TEST_F(Names, AFileIsForWhoHadIt)
+/* A file with the same path but a different owner is rejected. */
+TEST_F(Names, FileOwnerMustMatch)
 {
 	const string mine = std::to_string(getuid()) + " " + std::to_string(getgid()) + " ";
 	const string place_of = mine + "/" + '\0';
@@ -141,9 +144,9 @@ TEST_F(Names, AFileIsForWhoHadIt)
 	EXPECT_EQ(-EPERM, verify());
 	EXPECT_NE(nullptr, strstr(why, "another user")) << why;
 	put(top + "/owners", place_of + mine + user + "/b" + '\0');
-	EXPECT_EQ(-EPERM, verify()) << "nobody had it";
+	EXPECT_EQ(-EPERM, verify()) << "the path is not in the owner list";
 
-	/* what was removed there is no reason for what is removed here */
+	/* A deleted file is accepted only if it was also deleted on the source node. */
 	unlink((user + "/a").c_str());
 	put(top + "/owners", place_of + mine + user + "/a" + '\0');
 	EXPECT_EQ(-EPERM, verify());
@@ -152,8 +155,11 @@ TEST_F(Names, AFileIsForWhoHadIt)
 	close(fd);
 }
 
-/* logrotate makes logs for the group adm, and home directories are their user's or of `users`. */
-TEST_F(Names, WhoOwnsAFileMayHaveItInAnotherGroup)
+/*
+ * The group may differ between nodes: logrotate creates logs with group adm, and home directories belong
+ * either to the user's own group or to `users`.
+ */
+TEST_F(Names, GroupMayDifferForOwner)
 {
 	struct ckpt_file had = {.fd = 3, .name = "/had", .user = 7};
 	struct stat here = {};
@@ -174,15 +180,18 @@ TEST_F(Names, WhoOwnsAFileMayHaveItInAnotherGroup)
 	EXPECT_EQ(1, owners_fit(&o, "/had", &here, true));
 	EXPECT_EQ(0, owners_fit(&o, "/had by another", &here, true));
 	here.st_mode = S_IFREG | 0660;
-	EXPECT_EQ(0, owners_fit(&o, "/had", &here, true)) << "others may have written what it has";
+	EXPECT_EQ(0, owners_fit(&o, "/had", &here, true)) << "another group can write to the file";
 	here.st_gid = 7;
-	EXPECT_EQ(1, owners_fit(&o, "/had", &here, true)) << "the same ones as there";
+	EXPECT_EQ(1, owners_fit(&o, "/had", &here, true)) << "the same group as on the source node";
 	owners_free(&o);
 	close(images);
 }
 
-/* Of a link of our own, as it is root's in a move. */
-TEST_F(Names, BeforeThatThereAreNoLinksInThem)
+/*
+ * Symlinks in paths are resolved before the restore. The link here belongs to the caller, as root's links
+ * do in a real migration.
+ */
+TEST_F(Names, SymlinksAreResolvedBeforeRestore)
 {
 	const string link = user + "/link", sock = inner(16, fields({{1, 6}}) + inner(11, string("s\0", 2)) +
 								     inner(14, link) + fields({{17, 1}}));
@@ -201,8 +210,11 @@ TEST_F(Names, BeforeThatThereAreNoLinksInThem)
 		  got(top + "/files.img"));
 }
 
-/* The user's links lead to what is his; what is another's they do not open. */
-TEST_F(Names, ASocketBehindLinksOfItsUser)
+/*
+ * A symlink of the socket's owner may lead to that user's directory. Links and directories of other users
+ * are rejected.
+ */
+TEST_F(Names, SocketPathThroughOwnersSymlink)
 {
 	const string link = user + "/current", dir = user + "/releases";
 	auto sock = [&](const string &name, uint64_t uid) {
@@ -222,14 +234,17 @@ TEST_F(Names, ASocketBehindLinksOfItsUser)
 		  got(top + "/files.img"));
 
 	place("/", 2, {sock(link + "/s", 8)});
-	EXPECT_EQ(-ELOOP, ckpt_names_check(top.c_str(), nullptr, nullptr, why)) << "another's link";
+	EXPECT_EQ(-ELOOP, ckpt_names_check(top.c_str(), nullptr, nullptr, why)) << "another user's symlink";
 	place("/", 2, {sock(link + "/s", 7)});
 	owner(dir, 0);
-	EXPECT_EQ(-ELOOP, ckpt_names_check(top.c_str(), nullptr, nullptr, why)) << "another's directory";
+	EXPECT_EQ(-ELOOP, ckpt_names_check(top.c_str(), nullptr, nullptr, why)) << "another user's directory";
 }
 
-/* By "..", or by a process's own directory, a name leads elsewhere on this node than where it was bound. */
-TEST_F(Names, ASocketWhoseNameLeadsElsewhere)
+/*
+ * Through ".." or /proc/self, a socket path can resolve to a different place on this node than where it was
+ * bound.
+ */
+TEST_F(Names, RejectsSocketPathThatEscapes)
 {
 	const string dir = user + "/d";
 	auto sock = [](const string &name) {
@@ -250,7 +265,10 @@ TEST_F(Names, ASocketWhoseNameLeadsElsewhere)
 	EXPECT_EQ(0, ckpt_names_check(top.c_str(), nullptr, nullptr, why)) << why;
 }
 
-/* Their masters are called by their numbers, which CRIU's side of it reads with their sessions. */
+/*
+ * Pty masters are renamed to include their index. The CRIU side reads the indexes together with their
+ * sessions.
+ */
 TEST_F(Names, Terminals)
 {
 	const auto info = [](uint64_t id, uint64_t session) {
@@ -276,8 +294,10 @@ TEST_F(Names, Terminals)
 	EXPECT_EQ(string::npos, names.find("/dev/pts/3."));
 }
 
-/* CRIU left out the one that was replaced, and wrote its key (field 9 says so) where others have a path. */
-TEST_F(Names, WhatTheProgramRunsFromLiesElsewhere)
+/*
+ * For a file that was replaced on disk, CRIU stores an external key (flagged by field 9) instead of a path.
+ */
+TEST_F(Names, ProgramFilesAreRedirected)
 {
 	const auto left_out = [](const string &name, bool external) {
 		return fields({{1, 1}, {2, 4}}) + inner(3, fields({{1, 4}, {2, 0}}) + inner(6, name) +

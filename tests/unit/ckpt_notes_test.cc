@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* What is noted of a process with these sockets: this one. */
+/* Tests the migration warnings that ckpt_notes() reports for UNIX sockets, using the test process itself. */
 #include <algorithm>
 #include <cstring>
 #include <gtest/gtest.h>
@@ -18,7 +18,7 @@ class Notes : public ::testing::Test {
 
 	void SetUp() override
 	{
-		struct sockaddr_un a = {AF_UNIX}; /* the kernel chooses the name */
+		struct sockaddr_un a = {AF_UNIX}; /* autobind: the kernel chooses the name */
 		socklen_t len = sizeof(a);
 
 		ASSERT_EQ(0, bind(listener, (struct sockaddr *)&a, sizeof(a.sun_family)));
@@ -31,7 +31,7 @@ class Notes : public ::testing::Test {
 		for (int fd : {listener, near, far})
 			close(fd);
 	}
-	/* The fds that are noted. */
+	/* Returns the file descriptors that have a warning. */
 	static std::string noted()
 	{
 		const pid_t pids[] = {getpid(), 0};
@@ -54,12 +54,12 @@ class Notes : public ::testing::Test {
 
 TEST_F(Notes, AnAcceptedConnection)
 {
-	EXPECT_EQ("", noted()) << "it listens, and calls";
+	EXPECT_EQ("", noted()) << "only a listener and a client socket";
 	far = accept(listener, NULL, NULL);
 	EXPECT_EQ(std::to_string(far) + " ", noted());
 }
 
-TEST_F(Notes, AnyNumberOfThemOnce)
+TEST_F(Notes, ReportedOnlyOnce)
 {
 	int pair[2];
 

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The order of a dump and of a restore: when a step fails none comes after it, and CRIU is told to undo. All steps are played. */
+/*
+ * Tests the order of the steps of a dump and a restore, with all steps stubbed. After a step fails, no
+ * further step runs and CRIU is told to roll back.
+ */
 #include <cerrno>
 #include <cstdio>
 #include <functional>
@@ -146,7 +149,7 @@ int ckpt_data_take(const char *, char *const *, bool, bool, char[CKPT_ERROR_MAX]
 }
 int ckpt_data_sync(char *const *)
 {
-	return fails == "the disk" ? -EIO : 0; /* in a process of its own */
+	return fails == "the disk" ? -EIO : 0; /* runs in a child process */
 }
 int ckpt_names_check(const char *, char *const *, json_t *, char[CKPT_ERROR_MAX])
 {
@@ -173,7 +176,7 @@ void ckpt_round_path(char *out, size_t size, const char *dir, unsigned int round
 {
 	snprintf(out, size, "%s/%u", dir, round);
 }
-/* The node's own pids and namespaces are not for a test. */
+/* The test must not touch the PID settings or namespaces of the host. */
 FILE *__wrap_fopen(const char *, const char *)
 {
 	return nullptr;
@@ -206,7 +209,7 @@ class Order : public ::testing::Test {
 		j.init = j.root = 2;
 		j.reached = reached;
 	}
-	/* As it should be, then once for each step with that step failing. */
+	/* Runs the job once without errors, then once per step with that step failing. */
 	void expect(const std::vector<std::string> &steps, int (*job)(struct ckpt_job *),
 		    const std::vector<std::string> &undo)
 	{
@@ -220,7 +223,7 @@ class Order : public ::testing::Test {
 		for (size_t i = 0; i < steps.size(); i++) {
 			std::vector<std::string> some(steps.begin(), steps.begin() + (long)i + 1);
 
-			if (steps[i] == "links again" || steps[i] == "windows") /* cannot be in the way */
+			if (steps[i] == "links again" || steps[i] == "windows") /* cannot fail the job */
 				continue;
 			done.clear();
 			fails = steps[i];
@@ -231,7 +234,7 @@ class Order : public ::testing::Test {
 	}
 };
 
-TEST_F(Order, OfADump)
+TEST_F(Order, DumpSteps)
 {
 	expect({"CRIU starts", CRIU_SET_UP, "word: ready", CRIU_ALL_STOPPED, "files", "who was called",
 		"hush", CRIU_WRITTEN, "directories", "their names", "shared memory",
@@ -239,7 +242,7 @@ TEST_F(Order, OfADump)
 	       ckpt_dump, {"speak", "CRIU undoes"});
 }
 
-TEST_F(Order, OfARestore)
+TEST_F(Order, RestoreSteps)
 {
 	expect({"CRIU starts",	  "word: ready", "shared memory",     "lazy memory", "reserved memory",
 		"timers",	  "orphans",	 "names of its home", "belongings",  "directories",
@@ -249,7 +252,7 @@ TEST_F(Order, OfARestore)
 	       ckpt_restore, {"CRIU undoes"});
 }
 
-TEST_F(Order, WhatIsNotOnTheDiskDoesNotRun)
+TEST_F(Order, SyncFailureAbortsRestore)
 {
 	done.clear();
 	fails = "the disk";
@@ -259,7 +262,7 @@ TEST_F(Order, WhatIsNotOnTheDiskDoesNotRun)
 	EXPECT_EQ(CRIU_RESTORED, done[done.size() - 2]);
 }
 
-TEST_F(Order, OfThatWhichCameInRoundsOnlyTheLastIsLeft)
+TEST_F(Order, AfterPreCopyOnlyFinalIterationRemains)
 {
 	j.rounds = 3;
 	done.clear();

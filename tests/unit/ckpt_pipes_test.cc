@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* CRIU learns from its images which pipes a plugin opens: those that ssi-streams has, and no other file. */
+/*
+ * Tests that the CRIU images are patched so that a plugin opens the pipes held by ssi-streams, and no other
+ * files.
+ */
 #include <cerrno>
 #include <string>
 #include <unistd.h>
@@ -17,7 +20,7 @@ extern "C" {
 
 using std::string;
 
-/* Nothing is dumped here. */
+/* A stub: these tests do not dump anything. */
 int streams_ask(enum streams_op, const char *, uint32_t, const int *, int, int *)
 {
 	return -ENOENT;
@@ -42,7 +45,7 @@ class Pipes : public Images {
 		       inner(3, fields({{1, id}, {2, flags}, {3, 0}}) + inner(5, signals) +
 					inner(6, "/run/named"));
 	}
-	/* What an entry gets when a plugin is to open it. */
+	/* Returns the fields that are appended to an entry that the plugin must open. */
 	string opened(unsigned int id)
 	{
 		return fields({{1, 16}}) + inner(15, fields({{1, id}}) + inner(5, signals));
@@ -64,7 +67,7 @@ class Pipes : public Images {
 	}
 };
 
-TEST_F(Pipes, WithoutAnyNothingChanges)
+TEST_F(Pipes, UnchangedWithoutProxiedPipes)
 {
 	write({pipe(1, 100, 1), file(2, 0)}, {open(1, 1, 2), open(2, 3, 1)});
 	const string files = got(top + "/files.img"), fds = got(top + "/fdinfo-2.img");
@@ -74,7 +77,7 @@ TEST_F(Pipes, WithoutAnyNothingChanges)
 	EXPECT_EQ(got(top + "/fdinfo-2.img"), fds);
 }
 
-TEST_F(Pipes, ThoseThatAreHeldAreOpenedByThePlugin)
+TEST_F(Pipes, ProxiedPipesAreOpenedByPlugin)
 {
 	const string plain = pipe(1, 100, 0), held = pipe(2, 200, 02001), again = pipe(3, 200, 0),
 		     fifo = named(4, 300, 5), name = file(5, 2);

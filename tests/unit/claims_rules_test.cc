@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-// The rules of claims: who gets a port, who keeps it, who is refused, and what
-// an event of a socket says.
+/*
+ * Tests the rules for port claims: when a node acquires, keeps or is refused a port, and how socket events
+ * are interpreted.
+ */
 #include <errno.h>
 #include <gtest/gtest.h>
 #include <netinet/in.h>
@@ -22,7 +24,7 @@ ipaddr addr(const char *text)
 	return a;
 }
 
-/* ---- a port of an address ---- */
+/* ---- a port of a VIP ---- */
 
 claims_port free_port()
 {
@@ -32,7 +34,7 @@ claims_port free_port()
 	return p;
 }
 
-/* With a socket of an application here. */
+/* Adds a local application socket that is bound to the port. */
 claims_port bound(claims_port p)
 {
 	p.bound = true;
@@ -50,7 +52,7 @@ claims_port claimed_by(uint32_t node)
 	return p;
 }
 
-/* On its way from one node to another. */
+/* Returns a port that is being migrated between two nodes. */
 claims_port held(uint32_t from, uint32_t to)
 {
 	claims_port p = claimed_by(from);
@@ -75,7 +77,7 @@ enum claims_verdict rule(const claims_port &p)
 	return claims_rule_port(&p);
 }
 
-TEST(ClaimsPort, WhoListensFirstGetsIt)
+TEST(ClaimsPort, FirstListenerWins)
 {
 	EXPECT_EQ(CLAIMS_LEAVE, rule(free_port()));
 	EXPECT_EQ(CLAIMS_TAKE, rule(bound(free_port())));
@@ -84,7 +86,7 @@ TEST(ClaimsPort, WhoListensFirstGetsIt)
 	EXPECT_EQ(CLAIMS_LEAVE, rule(claimed_by(OTHER)));
 }
 
-TEST(ClaimsPort, NobodyListensAnyMore)
+TEST(ClaimsPort, ReleasedWithoutListener)
 {
 	claims_port p = claimed_by(SELF);
 
@@ -93,10 +95,10 @@ TEST(ClaimsPort, NobodyListensAnyMore)
 	EXPECT_EQ(CLAIMS_END_CALLS, rule(p));
 	p.claim.flags = 0;
 	p.local = true;
-	EXPECT_EQ(CLAIMS_END, rule(p)) << "a loopback has no connections of others to think of";
+	EXPECT_EQ(CLAIMS_END, rule(p)) << "a loopback port has no remote connections";
 }
 
-TEST(ClaimsPort, NothingEndsUnlessTheSocketsAreKnown)
+TEST(ClaimsPort, KeptWhileSocketsAreUnknown)
 {
 	for (uint8_t flags : {0, PORT_SOURCE}) {
 		for (bool local : {false, true}) {
@@ -110,34 +112,34 @@ TEST(ClaimsPort, NothingEndsUnlessTheSocketsAreKnown)
 	}
 }
 
-TEST(ClaimsPort, WhatPeopleGaveStaysUntilTheyTakeIt)
+TEST(ClaimsPort, PinnedPortIsKept)
 {
 	EXPECT_EQ(CLAIMS_LEAVE, rule(pinned_to(SELF, false)));
 	EXPECT_EQ(CLAIMS_LEAVE, rule(bound(pinned_to(SELF, false))));
 	EXPECT_EQ(CLAIMS_LOST, rule(bound(pinned_to(OTHER, false))));
 }
 
-TEST(ClaimsPort, ANodeThatComesBackTakesWhatItWasGiven)
+TEST(ClaimsPort, RejoinedNodeReclaimsPinnedPort)
 {
 	EXPECT_EQ(CLAIMS_RETAKE, rule(pinned_to(SELF, true)));
 	EXPECT_EQ(CLAIMS_RETAKE, rule(bound(pinned_to(SELF, true))));
 	EXPECT_EQ(CLAIMS_LEAVE, rule(pinned_to(OTHER, true)));
-	EXPECT_EQ(CLAIMS_LOST, rule(bound(pinned_to(OTHER, true)))) << "it waits for its node";
+	EXPECT_EQ(CLAIMS_LOST, rule(bound(pinned_to(OTHER, true)))) << "the port is reserved for its node";
 }
 
-TEST(ClaimsPort, AMoveDecidesOnBothNodes)
+TEST(ClaimsPort, UntouchedDuringMigration)
 {
 	claims_port source = claimed_by(SELF), target = held(OTHER, SELF);
 
 	source.claim_moves = true;
-	EXPECT_EQ(CLAIMS_LEAVE, rule(source)) << "its sockets go before the claim does";
+	EXPECT_EQ(CLAIMS_LEAVE, rule(source)) << "the sockets migrate before the claim";
 	EXPECT_EQ(CLAIMS_LEAVE, rule(held(SELF, OTHER)));
 	EXPECT_EQ(CLAIMS_LEAVE, rule(bound(held(SELF, OTHER))));
 	EXPECT_EQ(CLAIMS_LEAVE, rule(bound(target))) << "restored before the port is here";
-	EXPECT_EQ(CLAIMS_LOST, rule(bound(held(OTHER, THIRD)))) << "it comes, but not here";
+	EXPECT_EQ(CLAIMS_LOST, rule(bound(held(OTHER, THIRD)))) << "the port migrates to another node";
 }
 
-TEST(ClaimsPort, WhatIsLeftOnTheSourceIsTheMovesToEnd)
+TEST(ClaimsPort, SourceSocketIsLeftToMigration)
 {
 	claims_port p = bound(claimed_by(OTHER));
 
@@ -145,7 +147,7 @@ TEST(ClaimsPort, WhatIsLeftOnTheSourceIsTheMovesToEnd)
 	EXPECT_EQ(CLAIMS_LEAVE, rule(p));
 }
 
-TEST(ClaimsPort, HeldForACheckpointUntilThatIsOver)
+TEST(ClaimsPort, HeldUntilCheckpointEnds)
 {
 	claims_port p = held(SELF, SELF);
 
@@ -159,7 +161,7 @@ TEST(ClaimsPort, HeldForACheckpointUntilThatIsOver)
 	EXPECT_EQ(CLAIMS_RENEW, rule(bound(p)));
 }
 
-/* ---- a program that waits ---- */
+/* ---- the result for a program that waits for its claim ---- */
 
 int answer(const claims_port &p, bool lent_used = false)
 {
@@ -173,18 +175,19 @@ TEST(ClaimsAnswer, WaitsUntilTheOutcomeIsKnown)
 	EXPECT_EQ(EINPROGRESS, answer(p));
 	p = bound(claimed_by(SELF));
 	p.opening = true;
-	EXPECT_EQ(EINPROGRESS, answer(p)) << "the home would still reset what comes";
+	EXPECT_EQ(EINPROGRESS, answer(p)) << "the default responder would still reset clients";
 	p.opening = false;
 	EXPECT_EQ(0, answer(p));
 }
 
-TEST(ClaimsAnswer, IsRefusedWhatAnotherHas)
+TEST(ClaimsAnswer, RefusesPortOfAnotherNode)
 {
 	EXPECT_EQ(EADDRINUSE, answer(bound(claimed_by(OTHER))));
-	EXPECT_EQ(EADDRINUSE, answer(bound(free_port()), true)) << "a program calls from there";
+	EXPECT_EQ(EADDRINUSE, answer(bound(free_port()), true))
+		<< "a program uses the port as its source port";
 }
 
-TEST(ClaimsAnswer, IsNotRefusedWhereItIsRestored)
+TEST(ClaimsAnswer, AllowsRestoredSocket)
 {
 	claims_port p = bound(claimed_by(OTHER));
 
@@ -196,8 +199,11 @@ TEST(ClaimsAnswer, IsNotRefusedWhereItIsRestored)
 	EXPECT_EQ(0, answer(p));
 }
 
-/* Whoever is told that he has the port must not lose the socket a moment later, and the other way round. */
-TEST(ClaimsAnswer, AgreesWithWhatBecomesOfThePort)
+/*
+ * A program whose claim succeeds must not lose its socket afterwards, and a refused program must not keep
+ * the port.
+ */
+TEST(ClaimsAnswer, ConsistentWithPortVerdict)
 {
 	for (unsigned int bits = 0; bits < 1 << 10; bits++) {
 		claims_port p = bound(free_port());
@@ -221,7 +227,7 @@ TEST(ClaimsAnswer, AgreesWithWhatBecomesOfThePort)
 	}
 }
 
-/* ---- the claim of a socket ---- */
+/* ---- the claim record of a socket ---- */
 
 claims_sock sock(const char *text, uint16_t port, uint8_t proto = IPPROTO_TCP)
 {
@@ -237,7 +243,7 @@ claims_sock sock(const char *text, uint16_t port, uint8_t proto = IPPROTO_TCP)
 	return s;
 }
 
-TEST(ClaimsValue, KeepsWhatIsNotTheSockets)
+TEST(ClaimsValue, KeepsFieldsUnrelatedToSocket)
 {
 	claims_sock s = sock("::", 80);
 	port_value v = {};
@@ -257,10 +263,10 @@ TEST(ClaimsValue, KeepsWhatIsNotTheSockets)
 	EXPECT_EQ(SELF, v.node);
 	EXPECT_EQ(77u, v.pid);
 	EXPECT_STREQ("web", v.app);
-	EXPECT_EQ(0u, v.flags) << "it listens where it only called from";
+	EXPECT_EQ(0u, v.flags) << "the source port has become a listening port";
 }
 
-TEST(ClaimsValue, AUdpSocketMayStillOnlyCall)
+TEST(ClaimsValue, UdpSocketKeepsSourceFlag)
 {
 	claims_sock s = sock("10.0.0.9", 5000, IPPROTO_UDP);
 	port_value v = {};
@@ -271,7 +277,7 @@ TEST(ClaimsValue, AUdpSocketMayStillOnlyCall)
 	EXPECT_EQ(0, memcmp(v.addr, s.addr.addr, 4));
 }
 
-/* ---- which ports a socket has ---- */
+/* ---- the ports that a socket covers ---- */
 
 bool covers(const claims_sock &s, const char *vip, uint16_t port = 80, uint8_t proto = IPPROTO_TCP)
 {
@@ -300,7 +306,7 @@ TEST(ClaimsSocket, CoversItsAddresses)
 	EXPECT_FALSE(covers(sock("0.0.0.0", 80, IPPROTO_UDP), "10.0.0.9"));
 }
 
-TEST(ClaimsSocket, OnALoopbackItIsThisNodesOnly)
+TEST(ClaimsSocket, LoopbackSocketIsNodeLocal)
 {
 	claims_sock s = sock("127.0.0.1", 80), all = sock("0.0.0.0", 80);
 	port_key k = {};
@@ -330,11 +336,11 @@ dip_event event(const char *text, uint8_t proto = IPPROTO_TCP, uint8_t flags = 0
 	ev.cookie = 12;
 	ev.pid = 77;
 	ev.addr = ipaddr_dip(&a);
-	memset(ev.comm, 'x', sizeof(ev.comm)); /* no end */
+	memset(ev.comm, 'x', sizeof(ev.comm)); /* not NUL-terminated */
 	return ev;
 }
 
-TEST(ClaimsSocket, BeginsWithAnEvent)
+TEST(ClaimsSocket, CreatedFromEvent)
 {
 	dip_event ev = event("10.0.0.9");
 	claims_sock s;
@@ -346,14 +352,14 @@ TEST(ClaimsSocket, BeginsWithAnEvent)
 	EXPECT_EQ(sizeof(s.comm) - 1, strlen(s.comm));
 	EXPECT_FALSE(s.resolve);
 	ASSERT_TRUE(claims_rule_begins(&ev, NULL, true, &s));
-	EXPECT_EQ(0u, s.pid) << "that number is of another namespace";
+	EXPECT_EQ(0u, s.pid) << "the PID belongs to another namespace";
 	EXPECT_TRUE(s.resolve);
 	ev = event("::1");
 	ASSERT_TRUE(claims_rule_begins(&ev, NULL, false, &s));
 	EXPECT_TRUE(s.loopback);
 }
 
-TEST(ClaimsSocket, NoIPv4BeforeItIsKnownToBeDual)
+TEST(ClaimsSocket, NoIPv4UntilKnownDualStack)
 {
 	dip_event ev = event("::");
 	claims_sock s, asked = sock("::", 80);
@@ -364,12 +370,12 @@ TEST(ClaimsSocket, NoIPv4BeforeItIsKnownToBeDual)
 	EXPECT_TRUE(s.resolve);
 	asked.expected_ms = 1;
 	ASSERT_TRUE(claims_rule_begins(&ev, &asked, false, &s));
-	EXPECT_TRUE(covers(s, "10.0.0.9")) << "the program said so when it asked";
+	EXPECT_TRUE(covers(s, "10.0.0.9")) << "the claim request showed a dual-stack socket";
 	EXPECT_FALSE(s.resolve);
 	EXPECT_EQ(0u, s.expected_ms);
 }
 
-TEST(ClaimsSocket, AClientsIsNobodysBusiness)
+TEST(ClaimsSocket, IgnoresEphemeralClientSocket)
 {
 	dip_event ev = event("0.0.0.0", IPPROTO_UDP, DIP_EV_EPHEMERAL);
 	claims_sock s;
@@ -390,7 +396,7 @@ TEST(ClaimsLent, AskedOnceThenAnswered)
 	EXPECT_EQ(EAGAIN, claims_rule_lent(NULL, OTHER, 0));
 	l.lessee = OTHER;
 	l.state = LENT_ASKED;
-	EXPECT_EQ(EINPROGRESS, claims_rule_lent(&l, OTHER, 1000000)) << "the call has a time of its own";
+	EXPECT_EQ(EINPROGRESS, claims_rule_lent(&l, OTHER, 1000000)) << "the request has its own timeout";
 	EXPECT_EQ(EINPROGRESS, claims_rule_lent(&l, THIRD, 0)) << "the answer decides";
 	claims_rule_told(&l, 0, true, 1000);
 	EXPECT_EQ(0, claims_rule_lent(&l, OTHER, 1000));
@@ -401,7 +407,7 @@ TEST(ClaimsLent, AskedOnceThenAnswered)
 	EXPECT_EQ(EINPROGRESS, claims_rule_lent(&l, OTHER, 1000));
 }
 
-TEST(ClaimsLent, AnAnswerGrowsOld)
+TEST(ClaimsLent, AnswerExpires)
 {
 	for (int status : {0, -ETIMEDOUT}) {
 		for (bool given : {false, true}) {
@@ -413,12 +419,12 @@ TEST(ClaimsLent, AnAnswerGrowsOld)
 			EXPECT_TRUE(claims_rule_forgotten(&l, l.until_ms + 1));
 			EXPECT_EQ(EAGAIN, claims_rule_lent(&l, OTHER, l.until_ms + 1));
 			EXPECT_LT(l.until_ms, 1000u + 10000)
-				<< "OUTPORTS_GIVEN_MS: programs there get it again";
+				<< "after OUTPORTS_GIVEN_MS the lessee reuses the port";
 		}
 	}
 }
 
-/* ---- sockets that share a UDP port ---- */
+/* ---- sockets that share a UDP port (SO_REUSEPORT) ---- */
 
 claims_group group(reuseport_chooser chooser, size_t n = 4)
 {
@@ -436,7 +442,7 @@ claims_group_does chosen(const claims_group &g)
 	return claims_rule_group(&g);
 }
 
-TEST(ClaimsShared, OurProgramChoosesForApplications)
+TEST(ClaimsShared, AttachesSelectorForApplications)
 {
 	claims_group g = group(REUSEPORT_KERNEL);
 
@@ -447,7 +453,7 @@ TEST(ClaimsShared, OurProgramChoosesForApplications)
 	EXPECT_EQ(GROUP_JOINS, chosen(group(REUSEPORT_OURS)));
 }
 
-TEST(ClaimsShared, WhoChoosesItselfKeepsThat)
+TEST(ClaimsShared, KeepsApplicationsOwnSelector)
 {
 	for (bool settled : {false, true}) {
 		for (bool came : {false, true}) {
@@ -460,16 +466,16 @@ TEST(ClaimsShared, WhoChoosesItselfKeepsThat)
 	}
 }
 
-TEST(ClaimsShared, MaySayThatItChoosesItself)
+TEST(ClaimsShared, WaitsForApplicationsOwnSelector)
 {
 	claims_group g = group(REUSEPORT_KERNEL), ours = group(REUSEPORT_OURS);
 
 	g.settled = ours.settled = false;
 	EXPECT_EQ(GROUP_WAITS, chosen(g));
-	EXPECT_EQ(GROUP_JOINS, chosen(ours)) << "one that joins must hear of its clients at once";
+	EXPECT_EQ(GROUP_JOINS, chosen(ours)) << "a joining socket must receive traffic immediately";
 }
 
-TEST(ClaimsShared, AfterAMoveTheOldIdsCount)
+TEST(ClaimsShared, RebuiltAfterMigration)
 {
 	claims_group g = group(REUSEPORT_OURS);
 
@@ -477,7 +483,7 @@ TEST(ClaimsShared, AfterAMoveTheOldIdsCount)
 	EXPECT_EQ(GROUP_ANEW, chosen(g));
 }
 
-TEST(ClaimsShared, ThereIsRoomForSoMany)
+TEST(ClaimsShared, GroupSizeLimit)
 {
 	for (reuseport_chooser c : {REUSEPORT_KERNEL, REUSEPORT_OURS}) {
 		EXPECT_NE(GROUP_TOO_BIG, chosen(group(c, REUSEPORT_MEMBERS)));
@@ -485,13 +491,13 @@ TEST(ClaimsShared, ThereIsRoomForSoMany)
 	}
 }
 
-TEST(ClaimsShared, LooksAtOnceAndAgainWhenItHasSettled)
+TEST(ClaimsShared, ChecksImmediatelyAndAfterSettling)
 {
 	claims_shared s = {};
 
 	EXPECT_FALSE(claims_rule_shared_look(&s, 1000)) << "nothing changed";
 	claims_rule_shared_changed(&s, 1000);
-	EXPECT_TRUE(claims_rule_shared_look(&s, 1000)) << "a group of ours has one more or less";
+	EXPECT_TRUE(claims_rule_shared_look(&s, 1000)) << "a managed group gained or lost a socket";
 	EXPECT_GT(s.settled_ms, 1000u);
 	claims_rule_shared_looked(&s, true);
 	EXPECT_FALSE(claims_rule_shared_look(&s, s.settled_ms - 1));
@@ -500,7 +506,7 @@ TEST(ClaimsShared, LooksAtOnceAndAgainWhenItHasSettled)
 	EXPECT_FALSE(claims_rule_shared_look(&s, s.settled_ms));
 }
 
-TEST(ClaimsShared, SettlesHoweverManyBind)
+TEST(ClaimsShared, SettlesDespiteContinuousBinds)
 {
 	claims_shared s = {};
 	uint64_t now = 1000;
@@ -514,7 +520,7 @@ TEST(ClaimsShared, SettlesHoweverManyBind)
 	EXPECT_LT(now, 1000u + 1000);
 	claims_rule_shared_looked(&s, false);
 	claims_rule_shared_changed(&s, now);
-	EXPECT_GT(s.settled_ms, now) << "the next ones have their time, too";
+	EXPECT_GT(s.settled_ms, now) << "later binds start a new settling period";
 }
 
 } // namespace

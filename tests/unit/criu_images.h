@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* CRIU's images, written by the tests themselves. */
+/* Helpers that let tests build CRIU image files. */
 #ifndef SSI_TESTS_CRIU_IMAGES_H
 #define SSI_TESTS_CRIU_IMAGES_H
 
@@ -16,9 +16,9 @@
 #define KIND_MM	     0x57492820
 #define KIND_PAGEMAP 0x56084025
 
-typedef std::vector<std::pair<unsigned int, uint64_t>> Fields; /* number and value */
+typedef std::vector<std::pair<unsigned int, uint64_t>> Fields; /* protobuf field numbers and values */
 
-/* A test with a directory for them. */
+/* A fixture with a temporary directory for images. */
 class Images : public ::testing::Test {
       protected:
 	std::string top;
@@ -50,7 +50,7 @@ class Images : public ::testing::Test {
 		}
 		return s;
 	}
-	/* One that lies in another. */
+	/* Encodes a nested protobuf message as field `number`. */
 	static std::string inner(unsigned int number, const std::string &message)
 	{
 		std::string s;

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* CRIU is led from point to point. A child of this test plays it; the test answers exec and what needs root. */
+/*
+ * Tests stepping CRIU from one notification point to the next. A child process emulates CRIU; exec and the
+ * calls that need root are wrapped.
+ */
 #include <cerrno>
 #include <csignal>
 #include <cstdarg>
@@ -21,8 +24,8 @@ extern "C" {
 }
 
 static std::string images;
-static std::vector<std::string> points; /* that CRIU stops at */
-static std::string dies_at;		/* killed there */
+static std::vector<std::string> points; /* the points at which CRIU stops */
+static std::string dies_at;		/* the point at which CRIU is killed */
 static bool is_missing;
 
 static void note(const std::string &text)
@@ -60,7 +63,10 @@ static void play_criu(int sock)
 		n = recv(sock, buf, sizeof(buf), 0);
 		if (n <= 0)
 			_exit(1);
-		/* The answer is a request; its third field is the word, where a response has nothing. */
+		/*
+		 * The reply is a CRIU request. Its field 3 (notify_success) does not exist in a response,
+		 * so parse it by hand.
+		 */
 		struct rpc_reader r = {(unsigned char *)buf, (unsigned char *)buf + n};
 		struct rpc_field f = {};
 		while (rpc_next(&r, &f) > 0 && f.number != CRIU_REQ_NOTIFY_SUCCESS)
@@ -85,7 +91,7 @@ extern "C" int __wrap_execlp(const char *, const char *, ...)
 
 extern "C" long __wrap_syscall(long number, ...)
 {
-	return number == SYS_clone3 ? fork() : -1; /* at a pid of its own choice */
+	return number == SYS_clone3 ? fork() : -1; /* ignores the requested PID */
 }
 
 extern "C" int __wrap_open_tree(int, const char *dir, unsigned int)
@@ -123,7 +129,7 @@ class Criu : public ::testing::Test {
 	}
 };
 
-TEST_F(Criu, StopsWhereItIsWanted)
+TEST_F(Criu, StopsAtRequestedPoints)
 {
 	ASSERT_EQ(0, criu_start(&criu, &j, CRIU_DUMP));
 	EXPECT_EQ("", heard());
@@ -135,7 +141,7 @@ TEST_F(Criu, StopsWhereItIsWanted)
 	EXPECT_EQ("pre-dump+ network-lock+ query-ext-files+ post-dump+ network-unlock+ ", heard());
 }
 
-TEST_F(Criu, BeforeAnythingIsTouchedItIsKilled)
+TEST_F(Criu, EarlyAbortKillsCriu)
 {
 	int err = criu_start(&criu, &j, CRIU_DUMP) ?: criu_until(&criu, CRIU_SET_UP);
 
@@ -146,7 +152,7 @@ TEST_F(Criu, BeforeAnythingIsTouchedItIsKilled)
 	EXPECT_STREQ("ours", j.error);
 }
 
-TEST_F(Criu, AfterThatItUndoesWhatItDid)
+TEST_F(Criu, LateAbortRollsBack)
 {
 	int err = criu_start(&criu, &j, CRIU_DUMP) ?: criu_until(&criu, CRIU_SET_UP);
 
@@ -157,7 +163,7 @@ TEST_F(Criu, AfterThatItUndoesWhatItDid)
 	EXPECT_STREQ("ours", j.error);
 }
 
-TEST_F(Criu, ItsOwnFailureIsExplainedByItsLog)
+TEST_F(Criu, ErrorMessageComesFromLog)
 {
 	std::ofstream(images + "/" CKPT_LOG_DUMP) << "(00.1) Warn  (a.c:1): no matter\n"
 						     "(00.2) Error (a.c:2): no room\n";
@@ -171,7 +177,7 @@ TEST_F(Criu, ItsOwnFailureIsExplainedByItsLog)
 	EXPECT_STREQ("CRIU was killed by signal 9: no room", j.error);
 }
 
-TEST_F(Criu, APointThatNeverCameIsAFailure)
+TEST_F(Criu, MissedPointIsAFailure)
 {
 	points = {CRIU_SET_UP};
 	ASSERT_EQ(0, criu_start(&criu, &j, CRIU_DUMP));

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * netctl's table of commands and what is made of it: arguments, suggestions,
- * completion, tables; and that the manual page says the same as the table.
+ * Tests netctl's command table and the features built on it: argument parsing, suggestions, completion and
+ * table output. Also checks that the manual page matches the table.
  */
 #include <algorithm>
 #include <fstream>
@@ -31,7 +31,7 @@ static std::string top()
 
 /* ---- the manual page ---- */
 
-/* ".It Cm vip add Ar ADDR/LEN Oo Fl -mac Ar MAC Oc" as people read it. */
+/* Converts an mdoc line such as ".It Cm vip add Ar ADDR/LEN Oo Fl -mac Ar MAC Oc" to its rendered text. */
 static std::string plain(const std::string &line)
 {
 	std::istringstream in(line);
@@ -60,7 +60,10 @@ static std::string plain(const std::string &line)
 	return out;
 }
 
-/* Commands as a page has them; false: no command of the table was found there yet. */
+/*
+ * Returns the command synopses in a manual page. Each maps to false until the caller finds it in the
+ * command table.
+ */
 static std::map<std::string, bool> commands_of(const std::string &page)
 {
 	std::ifstream man(top() + "/docs/man/" + page);
@@ -78,7 +81,7 @@ static std::map<std::string, bool> commands_of(const std::string &page)
 	return pages;
 }
 
-TEST(Netctl, ManualPageAndTableSayTheSame)
+TEST(Netctl, ManualPageMatchesCommandTable)
 {
 	std::map<std::string, bool> pages = commands_of("netctl.8");
 
@@ -106,11 +109,11 @@ TEST(Netctl, EveryCommandIsComplete)
 			EXPECT_EQ(o->kind == VALUE_CHOICE, o->choices != NULL);
 		}
 		for (const struct netctl_arg *a = (*p)->args; a->value; a++)
-			EXPECT_FALSE(a->many && a[1].value) << "only the last takes all";
+			EXPECT_FALSE(a->many && a[1].value) << "only the last argument may be variadic";
 	}
 }
 
-/* ---- words to arguments ---- */
+/* ---- argument parsing ---- */
 
 struct Parsed {
 	struct netctl c = {};
@@ -131,7 +134,7 @@ struct Parsed {
 	}
 };
 
-TEST(NetctlParse, NothingIsStatus)
+TEST(NetctlParse, DefaultCommandIsStatus)
 {
 	Parsed p({});
 
@@ -243,7 +246,7 @@ TEST(NetctlParse, HelpNeedsNothingElse)
 	EXPECT_EQ(&cmd_migrate, p.c.command);
 }
 
-TEST(NetctlParse, NoiseNeverCrashes)
+TEST(NetctlParse, SurvivesRandomArguments)
 {
 	unsigned int seed = 99;
 	static const char *const words[] = {"vip", "add",	  "--mode", "=",       "--",	"-",
@@ -297,7 +300,7 @@ TEST(NetctlValues, Ports)
 		EXPECT_EQ("error", put(netctl_put_port, bad)) << bad;
 }
 
-TEST(NetctlValues, WhatToMigrate)
+TEST(NetctlValues, MigrationSelectors)
 {
 	EXPECT_EQ("{\"app\":\"redis-server\"}", put(netctl_put_what, "redis-server"));
 	EXPECT_EQ("{\"port\":6379,\"proto\":\"tcp\"}", put(netctl_put_what, ":6379"));
@@ -380,7 +383,7 @@ TEST(NetctlComplete, CommandsOptionsValues)
 	unsetenv("NETSSI_SOCKET");
 }
 
-/* ---- against a netd that answers with what it is told ---- */
+/* ---- requests to a mock netd with canned replies ---- */
 
 class NetctlTalk : public ::testing::Test {
       protected:
@@ -503,7 +506,7 @@ TEST_F(NetctlTalk, ErrorsKeepTheirCode)
 	EXPECT_EQ("netctl: odd\n", err);
 }
 
-TEST_F(NetctlTalk, NetdGoneOrSilly)
+TEST_F(NetctlTalk, MissingNetdOrMalformedReply)
 {
 	std::string out, err;
 
@@ -524,7 +527,7 @@ TEST_F(NetctlTalk, NetdGoneOrSilly)
 	EXPECT_NE(std::string::npos, out.find("is not running"));
 }
 
-TEST_F(NetctlTalk, ChangesSayUnchanged)
+TEST_F(NetctlTalk, NoOpChangePrintsUnchanged)
 {
 	std::string out, err;
 
@@ -565,7 +568,7 @@ TEST_F(NetctlTalk, StatusVerdictAndExit)
 	EXPECT_EQ("failed: no member; netctl init\n", out);
 }
 
-TEST_F(NetctlTalk, StatusOfADataPathThatIsNotThereYet)
+TEST_F(NetctlTalk, StatusWhileDataPathStarts)
 {
 	static const struct {
 		const char *exposed, *says;
@@ -584,7 +587,7 @@ TEST_F(NetctlTalk, StatusOfADataPathThatIsNotThereYet)
 	}
 }
 
-TEST_F(NetctlTalk, MigrateTellsHowItWent)
+TEST_F(NetctlTalk, MigratePrintsProgressAndSummary)
 {
 	std::string out, err;
 
@@ -603,7 +606,7 @@ TEST_F(NetctlTalk, MigrateTellsHowItWent)
 		  out);
 }
 
-TEST_F(NetctlTalk, CtrlCTellsWhatGoesOn)
+TEST_F(NetctlTalk, CtrlCReportsThatMigrationContinues)
 {
 	const char *words[] = {"migrate", "redis", "n3"};
 	struct netctl c = {};
@@ -619,7 +622,7 @@ TEST_F(NetctlTalk, CtrlCTellsWhatGoesOn)
 		    getsockopt(j.fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) == 0)
 			kill(peer.pid, SIGINT);
 		json_decref(got);
-		jsonline_recv(&j, &got); /* until it has gone */
+		jsonline_recv(&j, &got); /* wait for the client to exit */
 		jsonline_close(&j);
 	});
 	ASSERT_EQ(EXIT_OK, netctl_parse(&c, 3, words));

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The control socket with handlers of its own, in this process: the loop runs on
- * this thread between the steps of the clients, which are nonblocking sockets.
+ * Tests the control socket server in-process, with test handlers. The clients use nonblocking I/O, and the
+ * event loop runs on the same thread between their steps.
  */
 #include <cstdarg>
 #include <errno.h>
@@ -96,7 +96,7 @@ static void cmd_detach(void *arg, struct ctl_request *r, json_t *args)
 	close(fd);
 }
 
-#define WAITING "{\"event\":{\"waiting\":\"quorum\"}}" /* before a change that has no quorum yet */
+#define WAITING "{\"event\":{\"waiting\":\"quorum\"}}" /* sent while a change waits for quorum */
 
 static bool is_member, has_quorum;
 static int quorum_asked;
@@ -114,7 +114,7 @@ static bool gate_quorum(void *arg)
 
 struct Client {
 	struct jsonline j;
-	json_t *got = NULL; /* the last line */
+	json_t *got = NULL; /* the last line received */
 
 	explicit Client(const std::string &path)
 	{
@@ -178,7 +178,7 @@ class CtlServer : public ::testing::Test {
 		unlink((path + ".lock").c_str());
 		rmdir(dir);
 	}
-	/* Run the loop until cond holds, at most some seconds. */
+	/* Runs the event loop until cond holds. Returns false after `ms` milliseconds. */
 	bool until(std::function<bool()> cond, int ms = 5000)
 	{
 		uint64_t end = uv_hrtime() + ms * 1000000ull;
@@ -192,7 +192,7 @@ class CtlServer : public ::testing::Test {
 		}
 		return true;
 	}
-	/* The next line of a client: 1, 0 at its end, -errno. */
+	/* Reads the client's next line. Returns 1, 0 at end of file, or -errno. */
 	int line(Client &c)
 	{
 		int r = 0;
@@ -238,7 +238,10 @@ class CtlServer : public ::testing::Test {
 		c.send(request + "\n");
 		return text(c);
 	}
-	/* What a user that is not root hears first; false: there is no other user here. */
+	/*
+	 * Sends a request as user nobody and stores the first reply. Returns false if the test cannot
+	 * switch to that user.
+	 */
 	bool call_as_nobody(const std::string &request, std::string *answer)
 	{
 		int result[2], status = -1;
@@ -256,7 +259,7 @@ class CtlServer : public ::testing::Test {
 			for (size_t done = 0; done < request.size();) {
 				ssize_t n = write(c.j.fd, request.data() + done, request.size() - done);
 				if (n <= 0)
-					break; /* it has heard enough */
+					break; /* The server has closed the connection. */
 				done += n;
 			}
 			ssize_t got = write(c.j.fd, "\n", 1);
@@ -318,7 +321,7 @@ TEST_F(CtlServer, OnlyTheFirstRequestCounts)
 	EXPECT_NE(1, line(c));
 }
 
-TEST_F(CtlServer, Gates)
+TEST_F(CtlServer, MembershipAndQuorumChecks)
 {
 	EXPECT_EQ("{\"result\":[{}]}", call("{\"cmd\":\"quorum\"}"));
 	has_quorum = false;
@@ -357,8 +360,10 @@ TEST_F(CtlServer, OnlyRootMayChange)
 	EXPECT_NE(std::string::npos, answer.find("root"));
 }
 
-/* A byte of JSON may take eighty of memory, and the time to make them. */
-TEST_F(CtlServer, OnlyRootMayAskAtLength)
+/*
+ * Parsing can take 80 bytes of memory per byte of JSON, plus CPU time, so only root may send long requests.
+ */
+TEST_F(CtlServer, OnlyRootMaySendLongRequests)
 {
 	std::string answer, list = "{}";
 
@@ -368,11 +373,11 @@ TEST_F(CtlServer, OnlyRootMayAskAtLength)
 		GTEST_SKIP() << "needs root and a second user id";
 	EXPECT_EQ("{\"result\":[{}]}\n", answer);
 	ASSERT_TRUE(call_as_nobody("{\"cmd\":\"keep\",\"args\":{\"x\":[" + list + "]}}", &answer));
-	EXPECT_EQ(nullptr, kept) << "it was taken apart, and run";
+	EXPECT_EQ(nullptr, kept) << "the request was parsed and executed";
 	EXPECT_NE(std::string::npos, answer.find("\"code\":2"));
 }
 
-TEST_F(CtlServer, SocketIsNotForAll)
+TEST_F(CtlServer, SocketIsNotWorldAccessible)
 {
 	struct stat st;
 
@@ -451,7 +456,7 @@ TEST_F(CtlServer, EndedRequestIsNeverClosedLater)
 	EXPECT_EQ(0, closed_calls);
 }
 
-TEST_F(CtlServer, StopEndsAll)
+TEST_F(CtlServer, StopClosesAllClients)
 {
 	struct ctl *other = NULL;
 	std::string path2 = std::string(dir) + "/other";
@@ -551,7 +556,7 @@ TEST_F(CtlServer, Detach)
 	EXPECT_EQ(0, recv(c.j.fd, buf, 3, 0));
 }
 
-TEST_F(CtlServer, TooManyClientsAreToldSo)
+TEST_F(CtlServer, ExcessClientsGetAnError)
 {
 	std::vector<Client *> all;
 	int refused = 0;
@@ -662,7 +667,7 @@ TEST_F(CtlServer, WatchResumes)
 	}
 }
 
-TEST_F(CtlServer, WatchTellsWhatIsLost)
+TEST_F(CtlServer, WatchReportsLostEvents)
 {
 	json_int_t seq = 0, count = 0;
 	int events = 0;
@@ -677,7 +682,7 @@ TEST_F(CtlServer, WatchTellsWhatIsLost)
 	count = json_integer_value(json_object_get(e, "count"));
 	seq = json_integer_value(json_object_get(e, "seq"));
 	EXPECT_EQ(3000 - 1024, count);
-	EXPECT_TRUE(json_is_true(json_object_get(e, "restarted"))) << "there is no telling what came before";
+	EXPECT_TRUE(json_is_true(json_object_get(e, "restarted"))) << "earlier events are unknown";
 	for (; events < 1024; events++) {
 		ASSERT_EQ(1, line(c));
 		e = json_object_get(c.got, "event");
@@ -719,7 +724,7 @@ TEST_F(CtlServer, BadWatchArguments)
 	EXPECT_NE(std::string::npos, call("{\"cmd\":\"watch\",\"args\":{\"since\":-5}}").find("\"code\":2"));
 }
 
-TEST_F(CtlServer, NoiseNeverHurts)
+TEST_F(CtlServer, SurvivesRandomInput)
 {
 	unsigned int seed = 4711;
 	const std::string good[] = {"{\"cmd\":\"echo\",\"args\":{\"a\":1}}\n", "{\"cmd\":\"watch\"}\n",

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Large files by their blocks: the copy is the file after each round, and a stream that nobody sent touches nothing. */
+/*
+ * Tests the block-wise transfer of large files. The copy must equal the original after each iteration, and
+ * a malformed stream must not touch files outside the target directory.
+ */
 #include <algorithm>
 #include <atomic>
 #include <cerrno>
@@ -32,7 +35,7 @@ class Blocks : public ::testing::Test {
       protected:
 	string top, from, to, images;
 	std::mt19937 random{1};
-	string noise; /* of a length that no page has */
+	string noise; /* its length is not a multiple of the page size */
 
 	void SetUp() override
 	{
@@ -100,7 +103,10 @@ class Blocks : public ::testing::Test {
 		stat((images + "/data-0.blocks").c_str(), &st);
 		return st.st_size;
 	}
-	/* What changed goes, as the names in the order of their bytes; what send() does not take is copied as tar does. */
+	/*
+	 * Transfers the changed files, with names in byte order. Files that data_blocks_send() declines are
+	 * copied whole, as tar would do. Returns the size of the block stream.
+	 */
 	off_t move(const std::vector<string> &changed, const std::vector<string> &same, bool first)
 	{
 		std::vector<string> names = changed, tar;
@@ -144,7 +150,7 @@ class Blocks : public ::testing::Test {
 	}
 };
 
-TEST_F(Blocks, OnlyWhatChanged)
+TEST_F(Blocks, SendsOnlyChangedBlocks)
 {
 	string big = from + "/big", other = from + "/sub/other";
 	struct stat st, copy;
@@ -155,7 +161,7 @@ TEST_F(Blocks, OnlyWhatChanged)
 	EXPECT_GT(round({"big", "sub/other"}, {}, true), (2 * PAGES - 51) * PAGE);
 	ASSERT_EQ(0, chmod(big.c_str(), 04751));
 	write_at(big, "x", 7 * PAGE + 5);
-	write_at(big, "y", PAGES * PAGE + 5); /* the last block is no whole one */
+	write_at(big, "y", PAGES * PAGE + 5); /* the last block is partial */
 	EXPECT_LT(round({"big"}, {"sub/other"}), PAGE + 300);
 	ASSERT_EQ(0, stat(big.c_str(), &st));
 	ASSERT_EQ(0, stat((to + "/big").c_str(), &copy));
@@ -163,13 +169,14 @@ TEST_F(Blocks, OnlyWhatChanged)
 	EXPECT_EQ(st.st_mtim.tv_nsec, copy.st_mtim.tv_nsec);
 	EXPECT_NEAR((double)st.st_blocks, (double)copy.st_blocks, 16) << "holes";
 	write_at(other, "z", 0);
-	EXPECT_LT(round({"sub/other"}, {"big"}), PAGE + 300) << "it is known from the round before last";
+	EXPECT_LT(round({"sub/other"}, {"big"}), PAGE + 300)
+		<< "the blocks are known from an earlier iteration";
 	EXPECT_LT(round({"big", "sub/other"}), 300) << "nothing changed";
-	EXPECT_GT(round({"big"}, {}, true), (PAGES - 51) * PAGE) << "another move begins with nothing";
+	EXPECT_GT(round({"big"}, {}, true), (PAGES - 51) * PAGE) << "a new migration sends all blocks";
 }
 
-/* A block of which less is there than before, and zeros after it, is not what the target has. */
-TEST_F(Blocks, ShorterAndLonger)
+/* A block that was truncated and then extended with zeros differs from the block on the target node. */
+TEST_F(Blocks, FileShrinksAndGrows)
 {
 	string big = from + "/big";
 
@@ -185,7 +192,7 @@ TEST_F(Blocks, ShorterAndLonger)
 	round({"big"});
 }
 
-TEST_F(Blocks, AnyChange)
+TEST_F(Blocks, RandomChanges)
 {
 	std::vector<string> names = {"a", "b", "sub/c"};
 
@@ -219,7 +226,7 @@ TEST_F(Blocks, AnyChange)
 				put(path + ".new", bytes(150 * PAGE));
 				ASSERT_EQ(0, rename((path + ".new").c_str(), path.c_str()));
 				break;
-			case 3: /* then it is for tar */
+			case 3: /* Files with hard links are left to tar. */
 				unlink((path + ".link").c_str());
 				ASSERT_EQ(0, link(path.c_str(), (path + ".link").c_str()));
 				break;
@@ -235,8 +242,11 @@ TEST_F(Blocks, AnyChange)
 	}
 }
 
-/* What is read of a file that becomes shorter and longer again was never there as a whole; the next round has it right. */
-TEST_F(Blocks, WhileItChanges)
+/*
+ * Reading a file while it shrinks and grows gives an inconsistent copy. The next iteration must correct the
+ * copy.
+ */
+TEST_F(Blocks, FileChangesDuringTransfer)
 {
 	string big = from + "/big";
 
@@ -260,7 +270,7 @@ TEST_F(Blocks, WhileItChanges)
 	}
 }
 
-TEST_F(Blocks, WhatIsForTar)
+TEST_F(Blocks, FilesLeftToTar)
 {
 	string big = from + "/big";
 
@@ -275,7 +285,7 @@ TEST_F(Blocks, WhatIsForTar)
 	EXPECT_EQ(0, round({"big"}));
 }
 
-/* ---- what nobody sent ------------------------------------------------------------------------------- */
+/* ---- malformed streams ---- */
 
 struct head {
 	uint64_t size = 2 * PAGE;
@@ -366,8 +376,7 @@ TEST_F(Hostile, Sizes)
 	for (const piece &p : bad)
 		EXPECT_EQ(-EBADMSG, take(stream("file", h, {p}))) << p.at << " " << p.len;
 	h.size = 1 << 30;
-	EXPECT_EQ(-EBADMSG, take(stream("file", h, {{0, (256 << 10) + 1, 0}})))
-		<< "more than there is room for";
+	EXPECT_EQ(-EBADMSG, take(stream("file", h, {{0, (256 << 10) + 1, 0}}))) << "larger than the buffer";
 	h.size = 1ULL << 63;
 	EXPECT_EQ(-EBADMSG, take(stream("file", h)));
 	h = {};
@@ -380,7 +389,7 @@ TEST_F(Hostile, Sizes)
 	}
 }
 
-TEST_F(Hostile, CutAnywhere)
+TEST_F(Hostile, TruncatedAtEveryOffset)
 {
 	string whole = stream("file", {}, {{0, 5, 0}, {100, 50, 1}, {200, 30, 0}});
 

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Directories that move: whole and in rounds, put in place or undone, in a place where a user may interfere. */
+/*
+ * Tests the migration of data directories, whole and in pre-copy iterations, including commit, rollback and
+ * interference by a user who can write to the parent directory.
+ */
 #include <cerrno>
 #include <fcntl.h>
 #include <fstream>
@@ -53,7 +56,7 @@ class Top : public ::testing::Test {
 	}
 };
 
-/* Packed in `images`, unpacked from there again, beside their places. */
+/* Directories are archived into `images` and extracted from there next to their original paths. */
 class Data : public Top {
       protected:
 	std::string one, two;
@@ -88,7 +91,7 @@ class Data : public Top {
 	}
 };
 
-TEST_F(Data, ForGood)
+TEST_F(Data, Commit)
 {
 	struct stat st;
 
@@ -101,11 +104,11 @@ TEST_F(Data, ForGood)
 	EXPECT_EQ(0, ckpt_data_sync(dirs));
 	ckpt_data_settle(dirs);
 	ckpt_data_arrived(dirs);
-	EXPECT_EQ("later", content(one + ".before/more")) << "a directory of this node is not ours to remove";
+	EXPECT_EQ("later", content(one + ".before/more")) << "a pre-existing directory must be kept";
 	EXPECT_FALSE(there(two + ".moved"));
 }
 
-TEST_F(Data, Undone)
+TEST_F(Data, Rollback)
 {
 	rmdir(two.c_str());
 	swap();
@@ -115,7 +118,7 @@ TEST_F(Data, Undone)
 	EXPECT_FALSE(there(two)) << "was not there before";
 }
 
-TEST_F(Data, NoArchive)
+TEST_F(Data, MissingArchive)
 {
 	unlink((images + "/data-1.tar").c_str());
 	EXPECT_EQ(-EIO, ckpt_data_unpack(images.c_str(), dirs, error));
@@ -123,27 +126,27 @@ TEST_F(Data, NoArchive)
 	ckpt_data_forget(dirs);
 }
 
-TEST_F(Data, CutOff)
+TEST_F(Data, InterruptedSwap)
 {
 	EXPECT_FALSE(ckpt_data_unsettled(one.c_str()));
 	swap();
 	EXPECT_TRUE(ckpt_data_unsettled(one.c_str()));
-	/* The next one that comes does not remove what was there first. */
+	/* A later migration to this node must not remove the directory that was there originally. */
 	ASSERT_EQ(0, ckpt_data_pack(images.c_str(), dirs, error)) << error;
 	ASSERT_EQ(0, ckpt_data_unpack(images.c_str(), dirs, error)) << error;
 	EXPECT_EQ("later", content(one + ".before/more"));
 	ckpt_data_forget(dirs);
-	EXPECT_TRUE(ckpt_data_unsettled(one.c_str())) << "that one was undone: the doubt stays";
+	EXPECT_TRUE(ckpt_data_unsettled(one.c_str())) << "a rollback keeps the unsettled mark";
 	ASSERT_EQ(0, ckpt_data_pack(images.c_str(), dirs, error)) << error;
 	ASSERT_EQ(0, ckpt_data_unpack(images.c_str(), dirs, error)) << error;
 	ASSERT_EQ(0, ckpt_data_swap(dirs, error)) << error;
 	ckpt_data_settle(dirs);
 	ckpt_data_arrived(dirs);
 	EXPECT_FALSE(ckpt_data_unsettled(one.c_str()));
-	EXPECT_FALSE(there(one + ".moved")) << "nobody wants what was in doubt";
+	EXPECT_FALSE(there(one + ".moved")) << "the unsettled copy must be removed";
 }
 
-TEST_F(Data, LeavesALink)
+TEST_F(Data, SourceLeavesSymlink)
 {
 	const ino_t none[] = {0, 0};
 	struct stat st[2];
@@ -152,7 +155,7 @@ TEST_F(Data, LeavesALink)
 	stat(dirs[0], &st[0]);
 	stat(dirs[1], &st[1]);
 	EXPECT_EQ(0, ckpt_data_leave(dirs, none, "n2"));
-	EXPECT_EQ("later", content(one + "/file")) << "another directory by now";
+	EXPECT_EQ("later", content(one + "/file")) << "the inode differs";
 	const ino_t inodes[] = {st[0].st_ino, st[1].st_ino};
 	EXPECT_EQ(0, ckpt_data_leave(dirs, inodes, "n2"));
 	ckpt_data_forget(dirs);
@@ -160,10 +163,10 @@ TEST_F(Data, LeavesALink)
 	EXPECT_EQ("n2:" + one, to);
 	EXPECT_EQ("later", content(one + ".moved/file"));
 	ckpt_data_point(dirs, "n3");
-	EXPECT_EQ(0, ckpt_data_went(one.c_str(), to, 2)) << "no room";
+	EXPECT_EQ(0, ckpt_data_went(one.c_str(), to, 2)) << "the buffer is too small";
 	EXPECT_TRUE(ckpt_data_went(one.c_str(), to, sizeof(to)));
 	EXPECT_STREQ("n3", to);
-	/* It comes back: neither the link nor what it left then is needed. */
+	/* When the directory migrates back, both the symlink and the old copy are removed. */
 	ASSERT_EQ(0, ckpt_data_unpack(images.c_str(), dirs, error)) << error;
 	ASSERT_EQ(0, ckpt_data_swap(dirs, error)) << error;
 	ckpt_data_arrived(dirs);
@@ -171,19 +174,18 @@ TEST_F(Data, LeavesALink)
 	EXPECT_FALSE(there(one + ".moved"));
 }
 
-TEST_F(Data, OwnersWord)
+TEST_F(Data, OperatorClearsUnsettledMark)
 {
 	swap();
-	EXPECT_EQ(0, removexattr(one.c_str(),
-				 DATA_UNSETTLED)); /* the supervisor was killed, and somebody decided */
+	EXPECT_EQ(0, removexattr(one.c_str(), DATA_UNSETTLED)); /* An operator resolves the conflict. */
 	ASSERT_EQ(0, ckpt_data_pack(images.c_str(), dirs, error)) << error;
 	ASSERT_EQ(0, ckpt_data_unpack(images.c_str(), dirs, error)) << error;
 	ckpt_data_forget(dirs);
-	EXPECT_EQ("later", content(one + ".before/more")) << "what was there first is kept all the same";
+	EXPECT_EQ("later", content(one + ".before/more")) << "the original directory must still be kept";
 }
 
-/* Whoever owns the directory above can put anything beside it. */
-TEST_F(Data, SomebodyElsesCopy)
+/* The owner of the parent directory can replace the staging directory with anything. */
+TEST_F(Data, RejectsForeignStagingDirectory)
 {
 	ASSERT_EQ(0, ckpt_data_unpack(images.c_str(), dirs, error)) << error;
 	sh("mv one.netssi mine && mkdir -m 700 one.netssi && ln -s /etc one.netssi/copy && chown 1 "
@@ -197,7 +199,7 @@ TEST_F(Data, SomebodyElsesCopy)
 	ckpt_data_forget(dirs);
 }
 
-TEST_F(Data, LinksOnTheWay)
+TEST_F(Data, SymlinksInPath)
 {
 	sh("mkdir real && ln -s real roots && ln -s real users && chown -h 1 users && ln -s round round");
 	for (const char *way : {"/roots/dir", "/roots/more/dir"}) {
@@ -212,8 +214,8 @@ TEST_F(Data, LinksOnTheWay)
 	EXPECT_EQ(-ENOTDIR, data_copy_make((top + "/one/file/dir").c_str()));
 }
 
-/* tar follows links below the directory; they lead nowhere. */
-TEST_F(Data, TarSeesNothingElse)
+/* tar follows symlinks inside the directory, but they must not reach anything outside it. */
+TEST_F(Data, TarIsConfinedToDirectory)
 {
 	int dir = open(one.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC);
 	struct data_tar t = {};
@@ -231,7 +233,7 @@ TEST_F(Data, TarSeesNothingElse)
 	close(dir);
 }
 
-/* From one directory to another, while it changes. */
+/* Copies one directory to another in several iterations while the source changes. */
 class Rounds : public Top {
       protected:
 	std::string from, to;
@@ -258,7 +260,7 @@ class Rounds : public Top {
 	}
 };
 
-TEST_F(Rounds, NamesOfOneFileStayTogether)
+TEST_F(Rounds, HardLinksArePreserved)
 {
 	pass(true, false);
 	sh("mv from/d from/e");
@@ -267,8 +269,8 @@ TEST_F(Rounds, NamesOfOneFileStayTogether)
 	sh("diff -r from to.netssi/copy");
 }
 
-/* In memory, its time stays as it was when it was read first. */
-TEST_F(Rounds, WrittenThroughAMappingThatIsGone)
+/* On tmpfs, writing through a mapping does not update the mtime if the page was read first. */
+TEST_F(Rounds, DetectsWriteThroughUnmappedMapping)
 {
 	char dir[] = "/dev/shm/data-XXXXXX";
 
@@ -288,7 +290,7 @@ TEST_F(Rounds, WrittenThroughAMappingThatIsGone)
 	sh("cmp " + from + "/file to.netssi/copy/file && rm -r " + from);
 }
 
-TEST_F(Rounds, WhatDidNotComeIsMissed)
+TEST_F(Rounds, DetectsMissingFile)
 {
 	sh("touch -d yesterday from/a; sleep 1.1");
 	pass(true, false);

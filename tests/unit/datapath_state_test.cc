@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-// How much of the data path is in the kernel: what may follow what, and every order in which it is wanted, or not, while worker
-// threads load it and take it out.
+/*
+ * Tests the load state machine of the data path: its valid transitions, and every order of load and unload
+ * requests while worker threads are loading or unloading.
+ */
 #include <gtest/gtest.h>
 
 #include <deque>
@@ -17,11 +19,13 @@ namespace {
 constexpr datapath_event EVENTS[] = {DATAPATH_WANTED,	DATAPATH_CAME,	   DATAPATH_FAILED, DATAPATH_HOOKED,
 				     DATAPATH_UNHOOKED, DATAPATH_UNWANTED, DATAPATH_GONE,   DATAPATH_STOP};
 
-// Where each event leads from a state, in their order; '-' cannot happen.
+/*
+ * Returns one letter per event in EVENTS for the state that follows `from`; '-' marks an invalid
+ * transition.
+ */
 std::string ways(datapath_state from)
 {
-	const char *const names =
-		"olLAerSE"; // out, loads, Loaded, Attached, ends, renews, Stopped, stopped and Ends
+	const char *const names = "olLAerSE"; /* One letter per datapath_state, in enum order. */
 	std::string text;
 
 	for (datapath_event e : EVENTS) {
@@ -32,7 +36,7 @@ std::string ways(datapath_state from)
 	return text;
 }
 
-TEST(DatapathState, WhatMayFollowWhat)
+TEST(DatapathState, ValidTransitions)
 {
 	EXPECT_EQ(ways(DATAPATH_OUT), "l----e-S") << "an earlier netd may have left something";
 	EXPECT_EQ(ways(DATAPATH_LOADS), "lLo--e-S");
@@ -44,7 +48,7 @@ TEST(DatapathState, WhatMayFollowWhat)
 	EXPECT_EQ(ways(DATAPATH_STOPPED_ENDS), "E-----S-");
 }
 
-TEST(DatapathState, WhenThereIsMoreToCome)
+TEST(DatapathState, TransientAndStoppedStates)
 {
 	for (int s = DATAPATH_OUT; s <= DATAPATH_STOPPED_ENDS; s++) {
 		datapath_state state = (datapath_state)s;
@@ -55,12 +59,12 @@ TEST(DatapathState, WhenThereIsMoreToCome)
 	}
 }
 
-// The kernel, the worker threads, and what was asked for last.
+/* One state of the model: the kernel, the worker thread and the latest request. */
 struct Moment {
 	datapath_state state = DATAPATH_OUT;
 	enum { IDLE, LOADING, UNLOADING } worker = IDLE;
-	bool pinned = true; // something is in the kernel: an earlier netd's, or ours
-	bool ours = false;  // ... of the programs that are loaded
+	bool pinned = true; /* Programs of this or an earlier netd are in the kernel. */
+	bool ours = false;  /* This netd has its own programs loaded. */
 	bool wanted = false, unwanted = false;
 
 	auto all() const
@@ -104,26 +108,26 @@ class Netd {
 		return m;
 	}
 
-	// datapath_load()
+	/* Models datapath_load(). */
 	static Moment load(Moment m)
 	{
 		if (m.state == DATAPATH_OUT) {
-			EXPECT_EQ(Moment::IDLE, m.worker) << "one is at it already";
+			EXPECT_EQ(Moment::IDLE, m.worker) << "a worker is already running";
 			m.worker = Moment::LOADING;
 		}
 		return step(m, DATAPATH_WANTED);
 	}
 
-	// datapath_unload()
+	/* Models datapath_unload(). */
 	static Moment unload(Moment m)
 	{
-		EXPECT_EQ(Moment::IDLE, m.worker) << "one is at it already";
+		EXPECT_EQ(Moment::IDLE, m.worker) << "a worker is already running";
 		m.worker = Moment::UNLOADING;
 		m.ours = false;
 		return m;
 	}
 
-	// What netd wants.
+	/* Queues the states that each possible request from netd leads to. */
 	void asks(const Moment &m)
 	{
 		Moment next = load(m);
@@ -148,7 +152,7 @@ class Netd {
 			todo.push_back(step(m, DATAPATH_UNHOOKED));
 	}
 
-	// What worker threads end with: load_done() and unload_done().
+	/* Models the completion of a worker thread: load_done() and unload_done(). */
 	void works(Moment m)
 	{
 		bool loaded = m.worker == Moment::LOADING;
@@ -159,7 +163,7 @@ class Netd {
 		if (loaded && m.state == DATAPATH_LOADS) {
 			Moment failed = step(m, DATAPATH_FAILED);
 
-			failed.wanted = false; // it is tried again by a timer
+			failed.wanted = false; /* A timer retries the load. */
 			todo.push_back(failed);
 			m = step(m, DATAPATH_CAME);
 			m.pinned = m.ours = true;
@@ -185,14 +189,14 @@ class Netd {
 		EXPECT_EQ(loaded, m.ours) << "state " << m.state;
 		if (m.worker != Moment::IDLE)
 			return;
-		EXPECT_FALSE(datapath_state_changes(m.state)) << "nobody is at it";
-		EXPECT_NE(DATAPATH_STOPPED_ENDS, m.state) << "nobody is at it";
+		EXPECT_FALSE(datapath_state_changes(m.state)) << "no worker is running";
+		EXPECT_NE(DATAPATH_STOPPED_ENDS, m.state) << "no worker is running";
 		EXPECT_FALSE(m.unwanted && m.pinned) << "state " << m.state;
 		EXPECT_TRUE(!m.wanted || loaded || datapath_state_stopped(m.state)) << "state " << m.state;
 	}
 };
 
-TEST(DatapathState, WhatIsWantedLastIsWhatComes)
+TEST(DatapathState, LatestRequestWins)
 {
 	Netd all;
 

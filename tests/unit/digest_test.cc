@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* What is in a file: right, read once, and never remembered when it may have changed. */
+/*
+ * Tests file digests: the values are correct, a file is read only once, and a digest is never cached if the
+ * file may have changed.
+ */
 #include <cerrno>
 #include <ctime>
 #include <fcntl.h>
@@ -19,9 +22,9 @@ extern "C" {
 #define OF_ABC	   "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad"
 #define OF_NOTHING "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
 
-static time_t later;			/* so many seconds the clock is ahead */
-static thread_local ssize_t bytes;	/* read */
-static std::function<void()> meanwhile; /* happens once, at the first read */
+static time_t later;			/* seconds added to the clock */
+static thread_local ssize_t bytes;	/* bytes read by pread() */
+static std::function<void()> meanwhile; /* called once, at the first read */
 
 extern "C" {
 ssize_t __real_pread(int fd, void *data, size_t size, off_t at);
@@ -60,7 +63,7 @@ class Digest : public ::testing::Test {
 	{
 		EXPECT_EQ(0, system(("rm -rf " + top).c_str()));
 	}
-	/* Open for reading and writing. */
+	/* Creates a file and returns a read-write descriptor. */
 	int file(const std::string &name, const std::string &text)
 	{
 		int fd = open((top + "/" + name).c_str(), O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
@@ -105,8 +108,8 @@ TEST_F(Digest, AFileIsReadOnce)
 	close(fd);
 }
 
-/* The next change may come in the same tick of the file system's clock. */
-TEST_F(Digest, WhatHasJustChangedIsReadAgain)
+/* A recently changed file is not cached, because the next change may get the same timestamp. */
+TEST_F(Digest, RecentlyChangedFileIsNotCached)
 {
 	int fd = file("a", "abd");
 
@@ -119,7 +122,7 @@ TEST_F(Digest, WhatHasJustChangedIsReadAgain)
 	close(fd);
 }
 
-TEST_F(Digest, WhatChangesWhileItIsReadIsReadAgain)
+TEST_F(Digest, FileChangedDuringReadIsNotCached)
 {
 	int fd = file("a", "abcd");
 
@@ -158,7 +161,7 @@ TEST_F(Digest, ManyFilesAndThreads)
 		close(f.first);
 }
 
-TEST_F(Digest, OnlyOfPlainFiles)
+TEST_F(Digest, RegularFilesOnly)
 {
 	int dir = open(top.c_str(), O_RDONLY | O_DIRECTORY), name = open("/proc/self/exe", O_PATH);
 	char text[DIGEST_SIZE];
@@ -170,7 +173,7 @@ TEST_F(Digest, OnlyOfPlainFiles)
 	close(name);
 }
 
-TEST(DigestText, IsPartOfAPath)
+TEST(DigestText, SafeAsPathComponent)
 {
 	std::string abc = OF_ABC;
 

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The store of files that programs take along: what comes and does not, who may see it, and what a sweep leaves. */
+/*
+ * Tests the store for the executables and libraries of migrated programs: which files are accepted, their
+ * permissions, and which files survive a sweep (garbage collection).
+ */
 #include <atomic>
 #include <cerrno>
 #include <csignal>
@@ -29,8 +32,8 @@ extern "C" {
 #define LIBRARY "/usr/lib/x86_64-linux-gnu/libc.so.6"
 #define HOUR	3600
 
-static std::function<bool()>
-	meanwhile; /* happens when a sweep has seen all processes; false: it could not see all */
+/* Called once after a sweep has scanned all processes. Returning false simulates an incomplete scan. */
+static std::function<bool()> meanwhile;
 
 extern "C" {
 bool __real_file_users_each(file_users_fn *fn, void *arg);
@@ -44,8 +47,8 @@ bool __wrap_file_users_each(file_users_fn *fn, void *arg)
 }
 
 /*
- * In a PID and a mount namespace of their own the tests see no processes but theirs, and mount where nobody else sees it. All that
- * they started ends with them.
+ * The tests run in private PID and mount namespaces, so they see only their own processes and their mounts
+ * stay invisible to others. All child processes exit with them.
  */
 static bool is_alone;
 
@@ -56,7 +59,7 @@ static bool be_alone()
 	       mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL) == 0;
 }
 
-/* In a user namespace it may not look at what others have mapped. */
+/* Root in a user namespace does not count, because it cannot inspect the mappings of other processes. */
 static bool is_root()
 {
 	unsigned long inside = 0, outside = 0, users = 0;
@@ -78,9 +81,8 @@ int main(int argc, char **argv)
 	if (!pid)
 		return RUN_ALL_TESTS();
 	waitpid(pid, &status, 0);
-	_exit(WIFEXITED(status)
-		      ? WEXITSTATUS(status)
-		      : 1); /* no search for leaks: it would need a child, and that namespace has ended */
+	/* _exit() skips the leak check, which cannot fork once the PID namespace is gone. */
+	_exit(WIFEXITED(status) ? WEXITSTATUS(status) : 1);
 }
 
 static std::string content(const std::string &path)
@@ -134,7 +136,7 @@ class FileStore : public ::testing::Test {
 		if (!is_alone)
 			GTEST_SKIP() << "needs root, and namespaces of its own";
 		top = mkdtemp(name);
-		dir = top + "/var/files"; /* not there yet */
+		dir = top + "/var/files"; /* does not exist yet */
 	}
 	void TearDown() override
 	{
@@ -166,7 +168,7 @@ class FileStore : public ::testing::Test {
 		close(from);
 		return err;
 	}
-	/* Files, directories and all else in there. */
+	/* Returns the number of entries of any type below the store directory. */
 	int left() const
 	{
 		int n = 0;
@@ -180,7 +182,7 @@ class FileStore : public ::testing::Test {
 	{
 		return file_store_sweep(dir.c_str(), idle_s);
 	}
-	/* A process that does this and waits. */
+	/* Starts a process that runs `does` and then sleeps. */
 	void user(const std::function<void()> &does)
 	{
 		int ready[2];
@@ -201,9 +203,9 @@ class FileStore : public ::testing::Test {
 	}
 };
 
-/* ---- names ------------------------------------------------------------------------------------------ */
+/* ---- paths ---- */
 
-TEST(FileStoreNames, ThereAndBack)
+TEST(FileStoreNames, RoundTrip)
 {
 	const std::string is = digest("x");
 
@@ -219,7 +221,7 @@ TEST(FileStoreNames, ThereAndBack)
 	}
 }
 
-TEST(FileStoreNames, NothingLeadsElsewhere)
+TEST(FileStoreNames, RejectsPathTraversal)
 {
 	const std::string is = digest("x"), deep(PATH_MAX - 70, 'x');
 	const char *origin;
@@ -237,7 +239,7 @@ TEST(FileStoreNames, NothingLeadsElsewhere)
 		EXPECT_FALSE(file_store_origin("/store", other.c_str(), out, &origin)) << other;
 }
 
-TEST(FileStoreNames, Rights)
+TEST(FileStoreNames, Permissions)
 {
 	const struct {
 		mode_t had;
@@ -251,9 +253,9 @@ TEST(FileStoreNames, Rights)
 		EXPECT_EQ(m.has, file_store_mode(m.had, m.closed)) << std::oct << m.had << m.closed;
 }
 
-/* ---- put -------------------------------------------------------------------------------------------- */
+/* ---- adding files ---- */
 
-TEST_F(FileStore, ComesWholeAndIsRoots)
+TEST_F(FileStore, StoresContentWithSafePermissions)
 {
 	const std::string big(3000001, 'x');
 	mode_t old = umask(077);
@@ -271,7 +273,7 @@ TEST_F(FileStore, ComesWholeAndIsRoots)
 	EXPECT_TRUE(has("", "/empty"));
 }
 
-TEST_F(FileStore, OtherContentHasAnotherPlace)
+TEST_F(FileStore, DifferentContentGetsDifferentPath)
 {
 	struct stat first;
 
@@ -285,7 +287,7 @@ TEST_F(FileStore, OtherContentHasAnotherPlace)
 	EXPECT_FALSE(has("one", "/usr/lib/other"));
 }
 
-TEST_F(FileStore, NamesOfAllKinds)
+TEST_F(FileStore, UnusualPaths)
 {
 	for (std::string path : {"/opt/my app/a b", "/opt/new\nline", "/opt/%s \\012", "/a"}) {
 		EXPECT_EQ(0, put("x", path));
@@ -300,7 +302,7 @@ TEST_F(FileStore, NamesOfAllKinds)
 	EXPECT_EQ(0, left());
 }
 
-TEST_F(FileStore, WhatWasClosedIsForRootOnly)
+TEST_F(FileStore, RestrictedFileIsRootOnly)
 {
 	ASSERT_EQ(0, put("one", LIBRARY, 0755, true));
 	ASSERT_EQ(0, put("two", LIBRARY, 0640));
@@ -308,14 +310,14 @@ TEST_F(FileStore, WhatWasClosedIsForRootOnly)
 	EXPECT_EQ(0400u, rights(stored("two")));
 }
 
-TEST_F(FileStore, NothingIsLeftOfWhatIsWrong)
+TEST_F(FileStore, FailedPutLeavesNothing)
 {
 	const std::string is = digest("right");
 	struct file_store_new f = {is.c_str(), LIBRARY, 0755, 5, false};
 	int wrong = holds("wrong"), ends[2];
 
 	EXPECT_EQ(-EBADMSG, file_store_put(dir.c_str(), &f, wrong));
-	EXPECT_EQ(-EPIPE, file_store_put(dir.c_str(), &f, wrong)) << "it is at its end";
+	EXPECT_EQ(-EPIPE, file_store_put(dir.c_str(), &f, wrong)) << "the input is at end of file";
 	ASSERT_EQ(0, pipe(ends));
 	ASSERT_EQ(4, write(ends[1], "righ", 4));
 	close(ends[1]);
@@ -330,8 +332,8 @@ TEST_F(FileStore, NothingIsLeftOfWhatIsWrong)
 	close(wrong);
 }
 
-/* By a power cut, or a disk. */
-TEST_F(FileStore, WhatIsDamagedIsPutAgain)
+/* A power failure or a disk error can damage a stored file. */
+TEST_F(FileStore, DamagedFileIsReplaced)
 {
 	ASSERT_EQ(0, put("right"));
 	ASSERT_EQ(0, truncate(stored("right").c_str(), 2));
@@ -341,7 +343,7 @@ TEST_F(FileStore, WhatIsDamagedIsPutAgain)
 	EXPECT_EQ("right", content(stored("right")));
 }
 
-TEST_F(FileStore, TheSameFromManyAtOnce)
+TEST_F(FileStore, ConcurrentPutsOfSameFile)
 {
 	const std::string text(300000, 'x');
 	std::vector<std::thread> threads;
@@ -357,8 +359,8 @@ TEST_F(FileStore, TheSameFromManyAtOnce)
 	EXPECT_TRUE(content(stored(text)) == text);
 }
 
-/* No program runs from a file that is open for writing. */
-TEST_F(FileStore, NobodyWritesToWhatCanBeSeen)
+/* A file must be closed before it becomes visible, because exec fails on a file that is open for writing. */
+TEST_F(FileStore, VisibleFileHasNoWriters)
 {
 	for (int i = 0; i < 50; i++) {
 		const std::string text = std::to_string(i), path = stored(text);
@@ -381,9 +383,9 @@ TEST_F(FileStore, NobodyWritesToWhatCanBeSeen)
 	}
 }
 
-/* ---- the place -------------------------------------------------------------------------------------- */
+/* ---- the store directory ---- */
 
-TEST_F(FileStore, NotWhereOthersMayWrite)
+TEST_F(FileStore, RejectsStoreWritableByOthers)
 {
 	char why[FILE_STORE_ERROR] = "", remedy[FILE_STORE_ERROR] = "";
 
@@ -402,7 +404,7 @@ TEST_F(FileStore, NotWhereOthersMayWrite)
 	EXPECT_EQ(-EPERM, put("two"));
 }
 
-TEST_F(FileStore, LinksLeadNowhere)
+TEST_F(FileStore, SymlinksAreNotFollowed)
 {
 	const std::string out = top + "/outside", in = stored("x", "");
 
@@ -456,7 +458,7 @@ class FileStoreMounted : public FileStore {
 	}
 };
 
-TEST_F(FileStoreMounted, LeavesRoom)
+TEST_F(FileStoreMounted, ReservesFreeSpace)
 {
 	tmpfs(0, "100m");
 	EXPECT_EQ(0, refuse(36)) << why;
@@ -465,7 +467,7 @@ TEST_F(FileStoreMounted, LeavesRoom)
 	ASSERT_EQ(0, umount((top + "/mnt").c_str()));
 	tmpfs(0, "10m");
 	EXPECT_EQ(-ENOSPC, refuse(1));
-	EXPECT_EQ(0, refuse(0)) << "what is there already needs none: " << why;
+	EXPECT_EQ(0, refuse(0)) << "stored files need no space: " << why;
 	ASSERT_EQ(0, umount((top + "/mnt").c_str()));
 	tmpfs(0, "100m");
 	EXPECT_EQ(-ENOSPC, file_store_refuse(dir.c_str(), UINT64_MAX, why, remedy));
@@ -475,10 +477,10 @@ TEST_F(FileStoreMounted, LeavesRoom)
 	EXPECT_EQ(-ENOSPC, refuse(3801));
 }
 
-TEST_F(FileStoreMounted, ProgramsMustRunThere)
+TEST_F(FileStoreMounted, RejectsNoexecAndReadOnlyMounts)
 {
 	tmpfs(MS_NOEXEC, "100m");
-	EXPECT_EQ(-EACCES, refuse(0)) << "what is there already, too";
+	EXPECT_EQ(-EACCES, refuse(0)) << "also applies to files that are already stored";
 	EXPECT_EQ(-EACCES, refuse(1));
 	EXPECT_TRUE(strstr(why, "noexec")) << why;
 	EXPECT_STRNE("", remedy);
@@ -492,10 +494,10 @@ TEST_F(FileStoreMounted, AFullDisk)
 	tmpfs(0, "1m");
 	EXPECT_EQ(-ENOSPC, put(std::string(2000000, 'x')));
 	EXPECT_EQ(0, left());
-	EXPECT_EQ(0, put(std::string(500000, 'x'))) << "all is free again";
+	EXPECT_EQ(0, put(std::string(500000, 'x'))) << "the space must be free again";
 }
 
-TEST_F(FileStoreMounted, WhatIsMountedInThereIsNotTheStores)
+TEST_F(FileStoreMounted, SweepDoesNotCrossMounts)
 {
 	const std::string out = top + "/mnt/outside", at = stored("x", "/opt");
 
@@ -531,7 +533,7 @@ static bool is_used(const std::string &path)
 
 /* ---- sweeps ----------------------------------------------------------------------------------------- */
 
-TEST_F(FileStore, WhatIsInUseStays)
+TEST_F(FileStore, SweepKeepsFilesInUse)
 {
 	const std::string sleeps = content("/bin/sleep");
 	int ready[2];
@@ -548,7 +550,7 @@ TEST_F(FileStore, WhatIsInUseStays)
 		close(fd);
 	});
 	user([&] { open(stored("open").c_str(), O_RDONLY); });
-	/* The first thread ends, and the process lives on. */
+	/* The main thread exits while the process keeps running. */
 	ASSERT_EQ(0, pipe2(ready, O_CLOEXEC));
 	users.push_back(fork());
 	if (!users.back()) {
@@ -561,7 +563,7 @@ TEST_F(FileStore, WhatIsInUseStays)
 		}).detach();
 		mmap(NULL, 6, PROT_READ, MAP_PRIVATE,
 		     open(stored("by a thread").c_str(), O_RDONLY | O_CLOEXEC), 0);
-		syscall(SYS_exit, 0); /* this thread */
+		syscall(SYS_exit, 0); /* exits only this thread */
 	}
 	close(ready[1]);
 	ASSERT_EQ(1, read(ready[0], &c, 1));
@@ -594,7 +596,7 @@ TEST_F(FileStore, WhatIsInUseStays)
 	EXPECT_EQ(0, left());
 }
 
-TEST_F(FileStore, WhatWasAskedForStaysAWhile)
+TEST_F(FileStore, SweepKeepsRecentlyRequestedFiles)
 {
 	const struct timespec old[2] = {{time(NULL) - HOUR, 0}, {time(NULL) - HOUR, 0}};
 
@@ -609,8 +611,8 @@ TEST_F(FileStore, WhatWasAskedForStaysAWhile)
 	EXPECT_FALSE(has("old"));
 }
 
-/* After the sweep has looked at all processes, and before it removes anything. */
-TEST_F(FileStore, WhatIsAskedForDuringASweepStays)
+/* The requests arrive after the sweep has scanned all processes and before it removes anything. */
+TEST_F(FileStore, SweepKeepsFilesRequestedMeanwhile)
 {
 	int fd = -1;
 
@@ -630,8 +632,8 @@ TEST_F(FileStore, WhatIsAskedForDuringASweepStays)
 	close(fd);
 }
 
-/* What has() promises holds whatever the sweeps do at the time. */
-TEST_F(FileStore, SweepsAndPutsAtOnce)
+/* A file that has() reports must remain available despite concurrent sweeps. */
+TEST_F(FileStore, ConcurrentSweepsAndPuts)
 {
 	std::atomic<bool> ends{false};
 	std::thread sweeps([&] {
@@ -650,7 +652,7 @@ TEST_F(FileStore, SweepsAndPutsAtOnce)
 	sweeps.join();
 }
 
-TEST_F(FileStore, AllStaysWhenNotAllProcessesCanBeRead)
+TEST_F(FileStore, SweepKeepsAllAfterIncompleteScan)
 {
 	ASSERT_EQ(0, put("unused"));
 	meanwhile = [] { return false; };
@@ -658,12 +660,12 @@ TEST_F(FileStore, AllStaysWhenNotAllProcessesCanBeRead)
 	EXPECT_TRUE(has("unused"));
 }
 
-TEST_F(FileStore, ASweepRemovesOnlyWhatIsTheStores)
+TEST_F(FileStore, SweepKeepsForeignEntries)
 {
 	ASSERT_EQ(0, put("x"));
 	ASSERT_EQ(0, mkdir((dir + "/lost+found").c_str(), 0700));
 	std::ofstream(dir + "/notes") << "x";
-	ASSERT_EQ(0, mkdir(stored("killed", "").c_str(), 0711)); /* while it was put */
+	ASSERT_EQ(0, mkdir(stored("killed", "").c_str(), 0711)); /* left by an interrupted put */
 	ASSERT_EQ(0, mkdir(stored("killed", "/usr").c_str(), 0711));
 	EXPECT_EQ(0u, sweep());
 	EXPECT_EQ(2, left());

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-// Who is the front of which address, and when `auto` changes its mind.
+/*
+ * Tests which node becomes the director of each VIP, and when mode `auto` switches between flooding and a
+ * director.
+ */
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -27,7 +30,7 @@ struct Seats : std::vector<front_seat> {
 			s.holder = s.holder == node && fit == FIT_NONE ? 0 : s.holder;
 		}
 	}
-	// One takeover at a time, until none is due: how many.
+	/* Applies one takeover at a time until none is due. Returns the number of takeovers. */
 	int settle()
 	{
 		for (int n = 0; n < 100; n++) {
@@ -46,16 +49,16 @@ struct Seats : std::vector<front_seat> {
 	}
 };
 
-TEST(FrontPlan, AddressesAreSpreadAndStay)
+TEST(FrontPlan, DirectorsAreBalancedAndStable)
 {
 	Seats s(3, 3);
 
 	EXPECT_EQ(s.settle(), 3);
 	EXPECT_TRUE(s.of(1) == 1 && s.of(2) == 1 && s.of(3) == 1);
 	s.set(4, FIT_GOOD);
-	EXPECT_EQ(s.settle(), 0) << "a new node is no reason";
+	EXPECT_EQ(s.settle(), 0) << "a new node must not cause a takeover";
 	s.set(1, FIT_AWAY);
-	EXPECT_EQ(s.settle(), 0) << "nor is a netd that restarts";
+	EXPECT_EQ(s.settle(), 0) << "a netd restart must not cause a takeover";
 	s.set(1, FIT_NONE);
 	EXPECT_EQ(s.settle(), 1);
 	EXPECT_EQ(s.of(4), 1);
@@ -80,7 +83,7 @@ TEST(FrontPlan, ADrainedNodeIsTheLastResort)
 	EXPECT_EQ(s[0].deputy, 0);
 }
 
-TEST(FrontPlan, WhateverNodesDoItSettlesEvenly)
+TEST(FrontPlan, ConvergesAfterRandomChanges)
 {
 	std::mt19937 rnd(7);
 
@@ -106,7 +109,7 @@ TEST(FrontPlan, WhateverNodesDoItSettlesEvenly)
 	}
 }
 
-// A judge, and a switch that floods up to `limit` frames a second.
+/* Models a node that probes for flooding, and a switch that floods at most `limit` frames per second. */
 struct Segment {
 	flood_record r{};
 	unsigned limit = UINT32_MAX, traffic = 0, failed_at = 0, changes = 0;
@@ -142,7 +145,7 @@ TEST(Flood, AQuietSegmentIsHardlyDisturbed)
 	EXPECT_LT(s.frames, 3600u * 5000 / 15) << "a small part of what clients send";
 }
 
-TEST(Flood, OneBadRoundIsNoReason)
+TEST(Flood, SingleFailedProbeIsIgnored)
 {
 	flood_record r{};
 
@@ -150,7 +153,7 @@ TEST(Flood, OneBadRoundIsNoReason)
 		EXPECT_FALSE(flood_tried(&r, 0, FLOOD_FEW, i % 2, 1000 + i));
 }
 
-TEST(Flood, StormControlIsFoundAndNotForgottenAtNight)
+TEST(Flood, StormControlIsDetectedAndRememberedWhenIdle)
 {
 	Segment s;
 

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
-// A port that several nodes serve: the decision of each node on its own tables, with random members, weights and
-// changes that some nodes know of earlier than others. No connection is lost but a dead member's.
+/*
+ * Tests load-balanced ports. Each simulated node steers packets by its own tables while backends and
+ * weights change at random and updates reach the nodes at different times. Only connections to a failed
+ * backend may be lost.
+ */
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -39,7 +42,7 @@ struct Mac {
 	}
 };
 
-// The i-th client.
+/* Returns the flow of the i-th client. */
 dip_flow client(uint32_t i)
 {
 	dip_flow f{};
@@ -59,7 +62,7 @@ dip_flow client(uint32_t i)
 // A node and its tables.
 struct Node : steer::World {
 	uint16_t number;
-	uint16_t silent = 0; // it stands in for this node
+	uint16_t silent = 0; /* the unreachable node that this node is backup for */
 	port_ring known{};
 
 	explicit Node(uint16_t n) : number(n)
@@ -76,7 +79,7 @@ struct Node : steer::World {
 		for (uint16_t i = 1; i <= NODES; i++)
 			dip_peer_set(&mem, 0, i, Mac(i).b, false);
 	}
-	// Members stay where they began.
+	/* Installs `r` in this node's tables. Backends never migrate in this model. */
 	void learn(const port_ring &r)
 	{
 		ring_view view{};
@@ -108,12 +111,12 @@ struct Node : steer::World {
 struct Cluster {
 	std::vector<std::unique_ptr<Node>> node;
 	std::vector<ring_member> members;
-	std::vector<uint16_t> server; // of the i-th client, 0: nobody any more
+	std::vector<uint16_t> server; /* the backend of each client; 0 if none */
 	port_ring ring{};
 	std::mt19937 rnd;
-	uint16_t front = 0;   // 0: all hear the clients
-	uint16_t dead = 0;    // the ring does not know yet
-	unsigned unheard = 0; // new clients that have to ask again
+	uint16_t front = 0;   /* the director; 0 if all nodes receive every packet */
+	uint16_t dead = 0;    /* a failed node that is still in the ring */
+	unsigned unheard = 0; /* new clients that must retransmit their SYN */
 
 	explicit Cluster(unsigned seed) : rnd(seed)
 	{
@@ -127,7 +130,10 @@ struct Cluster {
 		return std::any_of(members.begin(), members.end(),
 				   [=](const ring_member &m) { return m.node == n; });
 	}
-	// Which node takes the packet in the end, by itself or after it was passed from member to member; 0: none.
+	/*
+	 * Returns the node that finally accepts the packet, directly or after forwarding between backends,
+	 * or 0 if none does.
+	 */
 	uint16_t taken_by(uint32_t i, uint16_t at, uint16_t server)
 	{
 		auto found = [=](uint16_t n) { return n == server ? DIP_FOUND_CONN : DIP_FOUND_NONE; };
@@ -136,7 +142,7 @@ struct Cluster {
 
 		for (int hops = 0; r.verdict == DIP_FORWARD; hops++) {
 			if (hops > 2 * NODES || !lives(r.node))
-				return 0; // the kernel passes a packet of one connection on once a second
+				return 0; /* The kernel forwards one packet per connection and second. */
 			f.dmac = mac_word(Mac(r.node).b);
 			f.smac = mac_word(Mac(at).b);
 			at = r.node;
@@ -144,11 +150,14 @@ struct Cluster {
 		}
 		return r.verdict == DIP_ACCEPT ? at : 0;
 	}
-	// Behind a front: all that take a frame which `at` is sent, or a copy of it.
+	/*
+	 * With a director: collects in `takers` all nodes that accept a frame sent to `at`, or a copy of
+	 * that frame.
+	 */
 	void sent_to(uint16_t at, dip_flow f, bool begins, uint16_t server, std::set<uint16_t> &takers,
 		     int hops = 0)
 	{
-		ASSERT_LE(hops, NODES + 1) << "it goes round";
+		ASSERT_LE(hops, NODES + 1) << "forwarding loop";
 		if (!at || at == dead)
 			return;
 		f.dmac = mac_word(Mac(at).b);
@@ -169,7 +178,7 @@ struct Cluster {
 		if (front)
 			sent_to(front, client(i), true, 0, takers);
 		for (auto &m : members)
-			if (m.ends) // nobody listens there: silence
+			if (m.ends) /* Without a listener, the node does not reply. */
 				takers.erase(m.node);
 			else if (!front &&
 				 node[m.node - 1]->decide(client(i), true, DIP_FOUND_NONE).verdict ==
@@ -183,11 +192,14 @@ struct Cluster {
 
 		for (uint16_t taker : takers_of_new(i))
 			if (rnd() % ++n == 0)
-				taken = taker; // whoever the client hears first
+				taken = taker; /* the backend whose reply arrives first */
 		unheard += !taken;
 		server.push_back(taken);
 	}
-	// A packet of a connection: its server takes it, and nobody else, who would reset it.
+	/*
+	 * Checks that a packet of an established connection is accepted only by its backend. Any other node
+	 * would reset the connection.
+	 */
 	bool goes_on(uint32_t i)
 	{
 		if (front) {
@@ -206,7 +218,7 @@ struct Cluster {
 		}
 		return true;
 	}
-	// Of a connection whose server died: somebody says so.
+	/* Checks that exactly one node resets a connection whose backend has failed. */
 	bool is_reset(uint32_t i)
 	{
 		unsigned resets = 0;
@@ -215,7 +227,7 @@ struct Cluster {
 			resets += taken_by(i, m.node, 0) != 0;
 		return resets == 1;
 	}
-	// What each node believes of a client.
+	/* Describes each node's steering decision for a client, for failure messages. */
 	std::string why(uint32_t i)
 	{
 		std::ostringstream s;
@@ -248,14 +260,14 @@ struct Cluster {
 			}
 		}
 	}
-	// All steps of the change.
+	/* Runs all steps of the pending change. */
 	void settle()
 	{
 		spread();
 		while (ring_settle(&ring) || ring_balance(&ring, members.data(), members.size()))
 			spread();
 	}
-	// The entry reaches one node after the other.
+	/* Delivers the current ring to one node after another, with traffic in between. */
 	void spread()
 	{
 		std::vector<Node *> order;
@@ -283,7 +295,7 @@ struct Cluster {
 		for (auto &s : server)
 			s = s == n ? 0 : s;
 	}
-	// A server comes, changes its weight, ends, or dies with its node.
+	/* Makes a random change: a backend joins, changes its weight, exits, or fails with its node. */
 	void change()
 	{
 		uint16_t n = 1 + rnd() % NODES, weight = 100 + rnd() % 200;
@@ -299,7 +311,7 @@ struct Cluster {
 			if (rnd() % 2) {
 				end_of(n);
 				dip_slot_free(&node[n - 1]->mem, 0, false,
-					      PORT); // it comes back with fresh tables
+					      PORT); /* The node returns with fresh tables. */
 			} else {
 				m->ends = true;
 			}
@@ -308,7 +320,10 @@ struct Cluster {
 		}
 		ring_balance(&ring, members.data(), members.size());
 	}
-	// This node misses that one, and says so to nobody: the others lack its promise.
+	/*
+	 * Node `at` considers node `silent` unreachable but has not announced it. The other nodes only
+	 * notice that its heartbeat promise has expired.
+	 */
 	void alarm(uint16_t at, uint16_t silent)
 	{
 		for (auto &n : node)
@@ -316,7 +331,10 @@ struct Cluster {
 		node[at - 1]->silent = silent;
 		node[at - 1]->learn(node[at - 1]->known);
 	}
-	// It tells what it took, and promises again.
+	/*
+	 * Node `at` publishes the hash buckets in which it acted as backup, and renews its heartbeat
+	 * promise.
+	 */
 	void alarm_ends(uint16_t at)
 	{
 		spread();
@@ -339,7 +357,7 @@ struct Cluster {
 				if (server[i] == m.node)
 					has[dip_group_hash(ring.seed, &f, false)] = true;
 			}
-			if (place >= 0) // else it ended, and all know that
+			if (place >= 0) /* Otherwise the backend has already left the ring. */
 				ring_forget(&ring, place, has);
 		}
 	}
@@ -356,7 +374,7 @@ TEST(Group, NoConnectionIsLostWhateverChanges)
 			n->learn(c.ring);
 		for (int i = 0; i < 60 && !HasFatalFailure(); i++) {
 			c.change();
-			if (c.rnd() % 3 == 0) // the next change comes before all know of this one
+			if (c.rnd() % 3 == 0) /* Start the next change before this one has propagated. */
 				continue;
 			c.spread();
 			if (c.rnd() % 2 && ring_settle(&c.ring))
@@ -390,7 +408,7 @@ TEST(Group, AFalseAlarmBreaksNoConnection)
 	}
 }
 
-TEST(Group, StandInsTakeAllNewClientsOfASilentMemberByWeight)
+TEST(Group, BackupsTakeNewClientsOfUnreachableBackendByWeight)
 {
 	Cluster c(1);
 	unsigned has[NODES + 1] = {};
@@ -404,13 +422,13 @@ TEST(Group, StandInsTakeAllNewClientsOfASilentMemberByWeight)
 	EXPECT_NEAR(1.0 * has[2] / (has[1] + has[2]), 0.75, 0.06);
 	EXPECT_EQ(has[3] + has[4], 0u);
 
-	c.end_of(4); // the ring does not know
+	c.end_of(4); /* The ring is not updated. */
 	for (uint16_t n = 1; n <= 3; n++)
 		c.alarm(n, 4);
 	c.unheard = 0;
 	c.traffic(5000, 0);
 	EXPECT_EQ(c.unheard, 0u);
-	ring_balance(&c.ring, c.members.data(), 3); // declared dead before anybody told of them
+	ring_balance(&c.ring, c.members.data(), 3); /* Node 4 is declared dead before the backups report. */
 	for (auto &n : c.node) {
 		n->silent = 0;
 		n->learn(c.ring);
@@ -420,7 +438,10 @@ TEST(Group, StandInsTakeAllNewClientsOfASilentMemberByWeight)
 		ASSERT_TRUE(c.goes_on(i)) << c.why(i);
 }
 
-// Four members, of which each may have connections in shares of others. Node 5 is none.
+/*
+ * Sets up four backends, each of which may have connections in the hash buckets of the others. Node 5 is
+ * not a backend.
+ */
 void grow_behind(Cluster &c, uint16_t front)
 {
 	c.front = front;
@@ -434,7 +455,7 @@ void grow_behind(Cluster &c, uint16_t front)
 	}
 }
 
-TEST(Group, BehindAFrontPacketsGoPastADeadMember)
+TEST(Group, DirectorBypassesFailedBackend)
 {
 	for (uint16_t front = 1; front <= 5; front++) {
 		for (uint16_t dead = 1; dead <= 4; dead++) {
@@ -455,7 +476,7 @@ TEST(Group, BehindAFrontPacketsGoPastADeadMember)
 	}
 }
 
-TEST(Group, BehindAFrontAFalseAlarmOfAnyNodesBreaksNoConnection)
+TEST(Group, FalseAlarmsWithDirectorBreakNoConnection)
 {
 	for (unsigned seed = 1; seed <= 40 && !HasFatalFailure(); seed++) {
 		Cluster c(seed);
@@ -466,7 +487,8 @@ TEST(Group, BehindAFrontAFalseAlarmOfAnyNodesBreaksNoConnection)
 			if (n == missed || c.rnd() % 2)
 				continue;
 			c.alarm(n, missed);
-			dip_group_doubt(&c.node[n - 1]->mem, 5, NOW); // it lacks the promise of who is missed
+			/* The unreachable node's heartbeat promise has expired. */
+			dip_group_doubt(&c.node[n - 1]->mem, 5, NOW);
 		}
 		c.unheard = 0;
 		c.traffic(1000, 4000);
@@ -474,7 +496,7 @@ TEST(Group, BehindAFrontAFalseAlarmOfAnyNodesBreaksNoConnection)
 	}
 }
 
-TEST(Group, AMemberThatMovesToWhereAnotherEndedStandsForBoth)
+TEST(Group, MigratedBackendTakesOverExitedBackendOnSameNode)
 {
 	ring_member members[] = {{1, 1, 100, false}, {2, 2, 100, false}};
 	ring_view view = {
@@ -489,7 +511,7 @@ TEST(Group, AMemberThatMovesToWhereAnotherEndedStandsForBoth)
 		ASSERT_TRUE(s.may == 2 && s.first == 1 && s.also == 1);
 }
 
-TEST(Group, ConnectionsOfADeadMemberAreReset)
+TEST(Group, ConnectionsOfFailedBackendAreReset)
 {
 	Cluster c(1);
 	uint32_t n = 5000;
@@ -498,7 +520,7 @@ TEST(Group, ConnectionsOfADeadMemberAreReset)
 	ring_balance(&c.ring, c.members.data(), 3);
 	c.settle();
 	c.traffic(n, 0);
-	c.members.push_back({4, 4, 300, false}); // many shares have two members that may have connections
+	c.members.push_back({4, 4, 300, false}); /* Many hash buckets now have two possible backends. */
 	ring_balance(&c.ring, c.members.data(), 4);
 	c.settle();
 	c.end_of(2);
@@ -511,7 +533,7 @@ TEST(Group, ConnectionsOfADeadMemberAreReset)
 		}
 }
 
-// The server of each of a million new clients, by the decision of a node that is no member.
+/* Returns the backend for each of a million new clients, as chosen by a node that is not a backend. */
 std::vector<uint16_t> servers(Node &watcher, const port_ring &ring)
 {
 	std::vector<uint16_t> of(1000000);
@@ -526,7 +548,7 @@ std::vector<uint16_t> servers(Node &watcher, const port_ring &ring)
 	return of;
 }
 
-TEST(Group, AMillionClientsByWeightAndFewGetAnotherServer)
+TEST(Group, WeightedDistributionWithMinimalRemapping)
 {
 	Node watcher(NODES + 2);
 	std::vector<uint16_t> was;
@@ -541,7 +563,7 @@ TEST(Group, AMillionClientsByWeightAndFewGetAnotherServer)
 			;
 		for (auto &m : c.members)
 			all += part[m.node] = m.ends ? 0 : m.weight;
-		if (!all) // all are equal then
+		if (!all) /* If all weights are 0, the backends count as equal. */
 			continue;
 		std::vector<uint16_t> is = servers(watcher, c.ring);
 
@@ -560,7 +582,7 @@ TEST(Group, AMillionClientsByWeightAndFewGetAnotherServer)
 	}
 }
 
-TEST(Group, AChangeMovesNoMoreThanItMust)
+TEST(Group, ChangeRemapsFewestBuckets)
 {
 	ring_member members[] = {
 		{1, 1, 100, false}, {2, 2, 100, false}, {3, 3, 100, false}, {4, 4, 100, false}};
@@ -581,7 +603,7 @@ TEST(Group, AChangeMovesNoMoreThanItMust)
 	EXPECT_EQ(moved(), RING_SHARES / 4u);
 	ring_settle(&ring);
 	ring_balance(&ring, members, 3);
-	EXPECT_LE(moved(), 2u) << "what it had goes back";
+	EXPECT_LE(moved(), 2u) << "the buckets return to their previous backends";
 	was = ring;
 	members[2].weight = 0;
 	ring_balance(&ring, members, 3);
@@ -589,7 +611,7 @@ TEST(Group, AChangeMovesNoMoreThanItMust)
 	EXPECT_NEAR(moved(), RING_SHARES / 3, 1);
 	members[0].weight = members[1].weight = 0;
 	ring_balance(&ring, members, 3);
-	EXPECT_GT(ring_has(&ring, ring_place(&ring, 3)), 300u) << "somebody has to answer";
+	EXPECT_GT(ring_has(&ring, ring_place(&ring, 3)), 300u) << "backends still serve if all weights are 0";
 }
 
 TEST(Group, MoreThanThirtyTwoServersAndNone)

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The TCP connections of this network namespace, by a question of their own and out of a list of all sockets. */
+/*
+ * Tests listing the TCP connections of this network namespace, both with a dedicated sock_diag query and
+ * from an existing list of all sockets.
+ */
 #include <arpa/inet.h>
 #include <gtest/gtest.h>
 #include <map>
@@ -20,7 +23,7 @@ static ino_t inode(int fd)
 	return fstat(fd, &st) == 0 ? st.st_ino : 0;
 }
 
-/* Both ends of a connection over the loopback. */
+/* Both ends of a loopback connection. */
 struct Pair {
 	int listener, caller, accepted;
 
@@ -46,7 +49,7 @@ struct Pair {
 	}
 };
 
-/* By inode, what waits in them. */
+/* Returns the number of queued bytes of each connection, by inode. */
 static std::map<ino_t, uint32_t> connections(const struct peers *node)
 {
 	std::map<ino_t, uint32_t> found;

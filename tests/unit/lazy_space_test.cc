@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Memory that comes later, while threads change its mappings: what they do is told in any order, and each page must be found
- * where it went. The test plays the kernel's part, userfaultfd(2), so that every order can be had.
+ * Tests lazy (post-copy) page delivery while threads change their mappings. The events arrive in any order,
+ * and each page must end up at its new address. The test emulates userfaultfd(2) so that it can produce
+ * every order.
  */
 #include <cerrno>
 #include <cstring>
@@ -30,18 +31,18 @@ extern "C" {
 #define PAGE 4096ULL
 #define PID  2
 
-typedef std::deque<struct uffd_msg> Words; /* what one thread has to tell */
+typedef std::deque<struct uffd_msg> Words; /* the pending events of one thread */
 
-/* ---- the kernel ---------------------------------------------------------------------------- */
+/* ---- the emulated kernel ---- */
 
 struct Kernel {
-	std::map<uint64_t, uint64_t> there, wanted; /* address of a page: what it begins with */
+	std::map<uint64_t, uint64_t> there, wanted; /* page address to the page's first word */
 	std::set<uint64_t> mapped;
-	std::deque<uint64_t> faults;	 /* of threads, not read yet */
-	std::set<uint64_t> waiting;	 /* ... read, and not woken */
-	Words told;			 /* by threads, which wait until it is read */
-	int changing = 0;		 /* so much was done, and is not read yet */
-	std::function<void()> meanwhile; /* happens once, before it looks for a mapping */
+	std::deque<uint64_t> faults;	 /* page faults that have not been read yet */
+	std::set<uint64_t> waiting;	 /* faults that were read but not yet woken */
+	Words told;			 /* events whose threads block until they are read */
+	int changing = 0;		 /* the number of mapping changes not yet read */
+	std::function<void()> meanwhile; /* called once, before the mapping lookup */
 
 	void touch(uint64_t a)
 	{
@@ -60,7 +61,7 @@ struct Kernel {
 			touch(a);
 		}
 	}
-	/* from: NULL: zeros. 0 or an errno. */
+	/* Installs pages from `from`, or zero pages if it is NULL. Returns 0 or a positive errno. */
 	int install(uint64_t start, uint64_t len, const char *from, int64_t *done)
 	{
 		if (changing)
@@ -105,7 +106,7 @@ struct Kernel {
 		case UFFDIO_ZEROPAGE:
 			return install(z->range.start, z->range.len, NULL, &done);
 		case UFFDIO_CONTINUE:
-			return look(r->start); /* its range comes first */
+			return look(r->start); /* The range is the first member of the argument. */
 		case UFFDIO_WAKE:
 			wake(r->start, r->len);
 			return 0;
@@ -113,7 +114,7 @@ struct Kernel {
 			return ENOTTY;
 		}
 	}
-	/* Who waits for memory comes first. */
+	/* Returns the next message. Page faults come before other events. */
 	bool read(struct uffd_msg *m)
 	{
 		if (!faults.empty()) {
@@ -132,7 +133,7 @@ struct Kernel {
 		return true;
 	}
 
-	/* ---- what threads do; they tell it later */
+	/* ---- mapping changes, whose events are delivered later ---- */
 	static struct uffd_msg gone(uint64_t start, uint64_t len)
 	{
 		struct uffd_msg m = {};
@@ -178,7 +179,7 @@ struct Kernel {
 	}
 };
 
-static std::map<int, Kernel> &kernels() /* by userfaultfd */
+static std::map<int, Kernel> &kernels() /* indexed by userfaultfd */
 {
 	static std::map<int, Kernel> all;
 
@@ -212,7 +213,7 @@ ssize_t __wrap_read(int fd, void *buffer, size_t size)
 }
 }
 
-/* -------------------------------------------------------------------------------------------- */
+/* ---- the fixture ---- */
 
 class LazySpace : public Images {
       protected:
@@ -228,7 +229,10 @@ class LazySpace : public Images {
 		kernels()[fd] = k;
 		return fd;
 	}
-	/* All of `mapped` is; the pages of `in_images` have content, which is missing. */
+	/*
+	 * Sets up an address space with all of `mapped`. The pages in `in_images` have content that is not
+	 * restored yet.
+	 */
 	void begin(const std::set<uint64_t> &mapped, const std::set<uint64_t> &in_images)
 	{
 		int dir = open(top.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC), fd;
@@ -289,7 +293,7 @@ class LazySpace : public Images {
 	{
 		kernel->told.insert(kernel->told.end(), words.begin(), words.end());
 	}
-	/* As the server does. False: nothing is missing any more. */
+	/* Runs one iteration of the lazy-page server's loop. Returns false when no pages are missing. */
 	bool turn()
 	{
 		bool left = false;
@@ -311,12 +315,12 @@ class LazySpace : public Images {
 
 		while (turn() && turns < 1000)
 			turns++;
-		EXPECT_GT(1000, turns) << "something never comes";
+		EXPECT_GT(1000, turns) << "some pages are never delivered";
 		for (const auto &k : kernels()) {
 			std::map<uint64_t, uint64_t> found;
 
 			for (const auto &page : k.second.there)
-				if (page.second) /* else it was touched, and has nothing */
+				if (page.second) /* Skip zero pages, which were only touched. */
 					found.insert(page);
 			EXPECT_EQ(k.second.wanted, found);
 		}
@@ -342,8 +346,11 @@ class LazySpace : public Images {
 #define SIZE  8 /* pages */
 #define LEN   (SIZE * PAGE)
 
-/* The kernel tells of who waits before it tells of changes, and takes nothing before it has told of those. */
-TEST_F(LazySpace, ChangesAreHeardWhileAllAsk)
+/*
+ * The kernel reports page faults before mapping changes, but accepts no pages until the changes have been
+ * read.
+ */
+TEST_F(LazySpace, EventsAreReadWhileFaultsArePending)
 {
 	begin(both(pages(HERE, 64), pages(THERE, SIZE)));
 	tell(kernel->unmap(THERE, LEN));
@@ -359,7 +366,7 @@ TEST_F(LazySpace, ChangesAreHeardWhileAllAsk)
 	finish();
 }
 
-TEST_F(LazySpace, OnePageThatMovesWhileItIsCopied)
+TEST_F(LazySpace, PageRemappedDuringCopy)
 {
 	Words later;
 
@@ -370,7 +377,7 @@ TEST_F(LazySpace, OnePageThatMovesWhileItIsCopied)
 	finish();
 }
 
-TEST_F(LazySpace, APlaceWithFewPagesIsFilledBeforeItIsSaidToBeFree)
+TEST_F(LazySpace, SparseRangeReusedBeforeUnmapEvent)
 {
 	for (uint64_t in_images : {0, 1, SIZE}) {
 		Words late;
@@ -386,8 +393,8 @@ TEST_F(LazySpace, APlaceWithFewPagesIsFilledBeforeItIsSaidToBeFree)
 	}
 }
 
-/* A smaller one came to where it lay: the rest is still there. */
-TEST_F(LazySpace, APlaceIsFilledInPartBeforeItMoved)
+/* A smaller mapping takes over the old address of a remapped one. The remaining pages must not be lost. */
+TEST_F(LazySpace, RangePartlyReusedBeforeRemapEvent)
 {
 	Words late;
 
@@ -399,7 +406,7 @@ TEST_F(LazySpace, APlaceIsFilledInPartBeforeItMoved)
 	finish();
 }
 
-TEST_F(LazySpace, ThreadsTellInAnyOrder)
+TEST_F(LazySpace, EventsInAnyOrder)
 {
 	for (int times = 0; times < 100; times++) {
 		std::set<uint64_t> mapped, in_images;
@@ -413,7 +420,10 @@ TEST_F(LazySpace, ThreadsTellInAnyOrder)
 					in_images.insert(a);
 			}
 		begin(mapped, in_images);
-		/* one leaves its place, and each of the others goes to the one that is free */
+		/*
+		 * The first mapping vacates its address, and each of the others is remapped to the address
+		 * just freed.
+		 */
 		threads.push_back(random() % 2 ? kernel->unmap(HERE, LEN) : kernel->move(HERE, ELSE, LEN));
 		for (int i = 1; i < places; i++)
 			threads.push_back(kernel->move(HERE + i * LEN, HERE + (i - 1) * LEN, LEN));
@@ -433,8 +443,8 @@ TEST_F(LazySpace, ThreadsTellInAnyOrder)
 	}
 }
 
-/* A child has what moved before the fork where it went, also when that is told after the fork. */
-TEST_F(LazySpace, AForkIsToldBeforeTheMove)
+/* A child sees an mremap() that preceded the fork, even if its event arrives after the fork event. */
+TEST_F(LazySpace, ForkEventBeforeRemapEvent)
 {
 	for (bool before : {true, false}) {
 		struct uffd_msg fork = {};
@@ -463,8 +473,8 @@ TEST_F(LazySpace, AForkIsToldBeforeTheMove)
 	}
 }
 
-/* Who was killed before it could tell does not need its memory. */
-TEST_F(LazySpace, WhatIsNeverTold)
+/* A process that is killed before its event is delivered no longer needs its memory. */
+TEST_F(LazySpace, EventIsNeverDelivered)
 {
 	begin(both(pages(HERE, SIZE), pages(THERE, SIZE)), pages(THERE, SIZE));
 	kernel->move(THERE, ELSE, LEN);

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The checker itself: histories that are right, histories that are wrong in the smallest way, and random ones. */
+/*
+ * Tests the linearizability checker with valid histories, minimally invalid histories and random histories.
+ */
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -41,54 +43,55 @@ linear_verdict check(const History &h)
 #define RIGHT(...) EXPECT_EQ(check(History{__VA_ARGS__}), LINEAR_YES)
 #define WRONG(...) EXPECT_EQ(check(History{__VA_ARGS__}), LINEAR_NO)
 
-TEST(Linear, OneAfterTheOther)
+TEST(Linear, SequentialOperations)
 {
 	RIGHT();
 	RIGHT(read(1, 2, 0), write(3, 4, 1), read(5, 6, 1));
 	WRONG(read(1, 2, 7));
 	WRONG(write(1, 2, 1), read(3, 4, 0));
-	WRONG(write(1, 2, 1), write(3, 4, 2), read(5, 6, 1)); // stale
-	RIGHT(write(1, 2, 1), write(3, 4, 0), read(5, 6, 0)); // removed
+	WRONG(write(1, 2, 1), write(3, 4, 2), read(5, 6, 1)); /* stale read */
+	RIGHT(write(1, 2, 1), write(3, 4, 0), read(5, 6, 0)); /* value removed */
 }
 
-TEST(Linear, AtTheSameTime)
+TEST(Linear, ConcurrentOperations)
 {
 	RIGHT(write(1, 10, 1), read(2, 3, 0), read(4, 5, 1));
-	WRONG(write(1, 10, 1), read(2, 3, 1), read(4, 5, 0)); // seen, then not
+	/* The write is visible and then disappears. */
+	WRONG(write(1, 10, 1), read(2, 3, 1), read(4, 5, 0));
 	RIGHT(write(1, 10, 1), write(1, 10, 2), read(11, 12, 1));
 	RIGHT(write(1, 10, 1), write(1, 10, 2), read(11, 12, 2));
 	WRONG(write(1, 10, 1), write(1, 10, 2), read(11, 12, 1), read(13, 14, 2));
-	RIGHT(write(1, 5, 1), read(5, 6, 0)); // the same moment
+	RIGHT(write(1, 5, 1), read(5, 6, 0)); /* equal timestamps overlap */
 }
 
-TEST(Linear, OneWinner)
+TEST(Linear, CasHasOneWinner)
 {
 	RIGHT(cas(1, 10, 0, 1, true), cas(1, 10, 0, 2, false));
 	WRONG(cas(1, 10, 0, 1, true), cas(1, 10, 0, 2, true));
-	WRONG(cas(1, 10, 0, 1, false)); // it was absent
+	WRONG(cas(1, 10, 0, 1, false)); /* The key was absent, so the CAS had to succeed. */
 	RIGHT(cas(1, 2, 0, 1, true), cas(3, 4, 1, 2, true), read(5, 6, 2));
 	WRONG(cas(1, 2, 0, 1, true), cas(3, 4, 1, 2, true), read(5, 6, 1));
 }
 
-TEST(Linear, UnknownIsDoneOrNot)
+TEST(Linear, UnknownOutcomeMayOrMayNotApply)
 {
 	RIGHT(unknown(write(1, 0, 1)), read(2, 3, 0), read(4, 5, 0));
 	RIGHT(unknown(write(1, 0, 1)), read(2, 3, 0), read(4, 5, 1));
-	WRONG(unknown(write(4, 0, 1)), read(2, 3, 1));		      // before it began
-	WRONG(unknown(write(1, 0, 1)), read(2, 3, 1), read(4, 5, 0)); // done, then undone
+	WRONG(unknown(write(4, 0, 1)), read(2, 3, 1));		      /* read before the write began */
+	WRONG(unknown(write(1, 0, 1)), read(2, 3, 1), read(4, 5, 0)); /* applied, then reverted */
 	RIGHT(unknown(cas(1, 0, 0, 1, true)), read(2, 3, 1));
-	WRONG(write(1, 2, 5), unknown(cas(3, 0, 0, 1, true)), read(4, 5, 1)); // cannot have been done
+	WRONG(write(1, 2, 5), unknown(cas(3, 0, 0, 1, true)), read(4, 5, 1)); /* The CAS cannot succeed. */
 	RIGHT(unknown(read(1, 0, 9)), read(2, 3, 0));
 }
 
-TEST(Linear, DoneTwice)
+TEST(Linear, WriteAppliedTwice)
 {
-	/* A request that was repeated and not recognised: 1 comes back after 2. */
+	/* A retried request was not recognized as a duplicate, so value 1 reappears after 2. */
 	WRONG(unknown(write(1, 0, 1)), read(2, 3, 1), write(4, 5, 2), read(6, 7, 2), read(8, 9, 1));
 	WRONG(write(1, 2, 1), write(3, 4, 2), read(5, 6, 2), read(7, 8, 1));
 }
 
-TEST(Linear, TooHardIsSaid)
+TEST(Linear, ReportsExhaustedBudget)
 {
 	History h;
 
@@ -98,7 +101,10 @@ TEST(Linear, TooHardIsSaid)
 	EXPECT_EQ(linear_check(h.data(), h.size(), 1000), LINEAR_TOO_HARD);
 }
 
-/* Histories of a real register: each operation takes effect at some moment between begin and end. */
+/*
+ * Generates histories of a correct register: each operation takes effect at some moment between its begin
+ * and end.
+ */
 struct Made {
 	linear_op op;
 	uint64_t moment;
@@ -134,7 +140,7 @@ History make(std::mt19937 &random, size_t n)
 	return h;
 }
 
-TEST(Linear, RealHistoriesAreRight)
+TEST(Linear, AcceptsValidRandomHistories)
 {
 	std::mt19937 random(1);
 
@@ -142,8 +148,11 @@ TEST(Linear, RealHistoriesAreRight)
 		EXPECT_EQ(check(make(random, 5 + random() % 60)), LINEAR_YES) << "history " << i;
 }
 
-/* A read is made to see what nobody wrote, or what was gone for long. */
-TEST(Linear, PlantedErrorsAreFound)
+/*
+ * Appends a read that returns the initial value or an overwritten one. The checker must reject every such
+ * history.
+ */
+TEST(Linear, FindsInjectedErrors)
 {
 	std::mt19937 random(2);
 	int found = 0;
@@ -156,7 +165,7 @@ TEST(Linear, PlantedErrorsAreFound)
 			end = std::max(end, op.end);
 		h.push_back(write(end + 1, end + 2, 1001));
 		h.push_back(write(end + 3, end + 4, 1002));
-		for (auto &op : h) /* what is unknown may come at any time */
+		for (auto &op : h) /* Unknown operations could take effect at any later time. */
 			if (op.outcome == LINEAR_UNKNOWN)
 				op.outcome = LINEAR_DONE;
 		h.push_back(read(end + 5, end + 6, i % 2 ? 1001 : 0));

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Connections over the loopback whose ends are on two nodes, without any packet on any wire: who is where, and what goes which way. */
+/*
+ * Tests loopback connections whose ends are on different nodes: tracking where each end is, and routing its
+ * packets. No real packets are sent.
+ */
 #include <arpa/inet.h>
 #include <gtest/gtest.h>
 #include <map>
@@ -20,7 +23,7 @@ extern "C" {
 #include "userland/run/streams/packets/tunnel.h"
 }
 
-static std::set<std::string> taken; /* from lo */
+static std::set<std::string> taken; /* flows diverted from lo */
 
 extern "C" int loopback_take(const loopback_pair *p, bool on)
 {
@@ -38,7 +41,7 @@ extern "C" int loopback_room(size_t)
 	return 0;
 }
 
-/* What the tc program does with a direction, and whether the kernel reaches a node. */
+/* Mock state: the tc program's entry for each direction, and the kernel tunnel to each node. */
 static std::map<std::string, struct loopback_way> ways;
 static std::map<std::string, tunnel_way> tunnels;
 
@@ -89,7 +92,7 @@ static packet packet_of(const char *from, const char *to, uint8_t flags, uint32_
 	return p;
 }
 
-TEST(Packet, SaysWhatWasWritten)
+TEST(Packet, RoundTrip)
 {
 	for (const char *addr : {"127.0.0.1", "[::1]"}) {
 		const std::string own = addr + std::string(":40000"), other = addr + std::string(":5432");
@@ -110,7 +113,7 @@ TEST(Packet, SaysWhatWasWritten)
 	}
 }
 
-TEST(Packet, WhoIsResetExpectsJustThat)
+TEST(Packet, ResetUsesExpectedSequenceNumber)
 {
 	const packet p = packet_of("127.0.0.1:1", "127.0.0.1:2", TH_ACK, 100, 200), r = packet_reset(&p);
 
@@ -120,8 +123,8 @@ TEST(Packet, WhoIsResetExpectsJustThat)
 	EXPECT_EQ(memcmp(&r.pair.to, &p.pair.from, sizeof(r.pair.to)), 0);
 }
 
-/* Who calls has acknowledged nothing yet. */
-TEST(Packet, WhoCallsIsRefusedByItsOwnNumber)
+/* A SYN carries no ACK, so the reset must acknowledge the sequence number of the SYN. */
+TEST(Packet, ResetOfSynAcknowledgesIt)
 {
 	const packet p = packet_of("127.0.0.1:1", "127.0.0.1:2", TH_SYN, 100, 0);
 	char data[PACKET_SHORT];
@@ -135,7 +138,7 @@ TEST(Packet, WhoCallsIsRefusedByItsOwnNumber)
 
 /* ---- datagrams ---- */
 
-/* What the kernel would have written before it. */
+/* Writes a UDP datagram with the headers that the kernel would add. */
 static size_t write_datagram(const loopback_pair &p, char *out)
 {
 	const uint16_t udp[] = {p.from.port, p.to.port, htons(12), 0, 0x6161, 0x6161};
@@ -145,7 +148,7 @@ static size_t write_datagram(const loopback_pair &p, char *out)
 	return at + sizeof(udp);
 }
 
-TEST(Datagram, IsReadAndRefusedToWhoSentIt)
+TEST(Datagram, ParsedAndRefusedToSender)
 {
 	for (bool four : {true, false}) {
 		char text[256] = {}, answer[DATAGRAM_REFUSAL];
@@ -175,7 +178,7 @@ TEST(Datagram, IsReadAndRefusedToWhoSentIt)
 	}
 }
 
-TEST(Datagram, IsForWhoHasTheSameHomeButForServicesOfTheNode)
+TEST(Datagram, DeliveredByHomeNodeExceptNodeServices)
 {
 	const loopback_listener none = {}, ours = {true, true, 0}, guest = {true, true, 1},
 				other = {true, false, 2};
@@ -185,15 +188,17 @@ TEST(Datagram, IsForWhoHasTheSameHomeButForServicesOfTheNode)
 	EXPECT_FALSE(loopback_datagram_here(0, 40000, 5300, guest));
 	EXPECT_TRUE(loopback_datagram_here(1, 40000, 5300, guest));
 	EXPECT_FALSE(loopback_datagram_here(1, 40000, 5300, other));
-	EXPECT_TRUE(loopback_datagram_here(1, 40000, 514, ours)) << "a guest logs here";
-	EXPECT_TRUE(loopback_datagram_here(0, 53, 40000, guest)) << "a guest is answered";
+	EXPECT_TRUE(loopback_datagram_here(1, 40000, 514, ours))
+		<< "a migrated application uses the local syslog";
+	EXPECT_TRUE(loopback_datagram_here(0, 53, 40000, guest))
+		<< "a migrated application receives DNS replies";
 	EXPECT_TRUE(loopback_datagram_here(1, 40000, 8125, none))
-		<< "figures that nobody takes are not for its home";
+		<< "StatsD datagrams are not forwarded to the home node";
 }
 
 /* ---- frames ---- */
 
-TEST(PacketFrame, ComesAsItWasSent)
+TEST(PacketFrame, RoundTrip)
 {
 	packet_frame f = {3, "n1", "home", "packet", 6}, is;
 	char text[PACKET_FRAME_MAX];
@@ -208,14 +213,14 @@ TEST(PacketFrame, ComesAsItWasSent)
 	EXPECT_EQ(std::string(is.data, is.len), "packet");
 }
 
-TEST(PacketFrame, LengthsThatCannotBe)
+TEST(PacketFrame, RejectsInvalidLengths)
 {
 	char text[256] = {};
 	packet_frame f;
 
-	EXPECT_EQ(packet_frame_read(text, sizeof(text), &f), -EPROTO); /* shorter than its head */
+	EXPECT_EQ(packet_frame_read(text, sizeof(text), &f), -EPROTO); /* shorter than the header */
 	text[3] = 10;
-	text[5] = 9; /* an origin that is longer than all of it */
+	text[5] = 9; /* an origin name longer than the frame */
 	EXPECT_EQ(packet_frame_read(text, sizeof(text), &f), -EPROTO);
 	text[3] = 100;
 	text[5] = STREAMS_NODE_MAX;
@@ -224,7 +229,7 @@ TEST(PacketFrame, LengthsThatCannotBe)
 	EXPECT_EQ(packet_frame_read(text, sizeof(text), &f), -EPROTO);
 }
 
-/* ---- places ---- */
+/* ---- endpoint locations ---- */
 
 static end_place after(end_place p, std::initializer_list<streams_op> ops)
 {
@@ -233,7 +238,7 @@ static end_place after(end_place p, std::initializer_list<streams_op> ops)
 	return p;
 }
 
-TEST(End, GoesWhereItsApplicationRuns)
+TEST(End, FollowsItsApplication)
 {
 	EXPECT_EQ(after(END_FROZEN, {STREAMS_STAYS}), END_HERE);
 	EXPECT_EQ(after(END_FROZEN, {STREAMS_WENT}), END_ELSEWHERE);
@@ -241,7 +246,7 @@ TEST(End, GoesWhereItsApplicationRuns)
 	EXPECT_EQ(after(END_COMES, {STREAMS_UNDONE}), END_ELSEWHERE);
 }
 
-TEST(End, HearsWhatIsNotForItWithoutHarm)
+TEST(End, IgnoresIrrelevantOperations)
 {
 	EXPECT_EQ(after(END_HERE, {STREAMS_WENT, STREAMS_UNDONE, STREAMS_STAYS, STREAMS_RUNS}), END_HERE);
 	EXPECT_EQ(after(END_ELSEWHERE, {STREAMS_RUNS, STREAMS_STAYS, STREAMS_UNDONE}), END_ELSEWHERE);
@@ -260,8 +265,11 @@ TEST(End, PacketsGoWhereTheReceiverIs)
 	}
 }
 
-/* A frozen socket's kernel goes on; what it says is true only if the application runs here in the end. */
-TEST(End, WhatAnEndSaysThatMovesCountsLater)
+/*
+ * The kernel keeps sending for a frozen socket. These packets are valid only if the application ends up
+ * running on this node.
+ */
+TEST(End, PacketsFromMigratingEndAreQueued)
 {
 	for (end_place p : {END_FROZEN, END_COMES})
 		EXPECT_EQ(packet_way(p, END_ELSEWHERE, true), WAY_WAITS);
@@ -269,14 +277,14 @@ TEST(End, WhatAnEndSaysThatMovesCountsLater)
 	EXPECT_EQ(packet_way(END_ELSEWHERE, END_HERE, false), WAY_HERE);
 }
 
-/* ---- the table ---- */
+/* ---- the table of split connections ---- */
 
-struct Parted : testing::Test {
+struct SplitConnection : testing::Test {
 	loopback_pair forth = pair_of("127.0.0.1:40000", "127.0.0.1:5432"), back = {forth.to, forth.from};
 	end *own = nullptr, *other = nullptr;
 	parted *c = parted_get(&forth, &own, &other);
 
-	~Parted()
+	~SplitConnection()
 	{
 		if (parted_find(&forth, &own, &other))
 			parted_forget(c);
@@ -286,7 +294,7 @@ struct Parted : testing::Test {
 	}
 };
 
-TEST_F(Parted, IsOneInBothDirections)
+TEST_F(SplitConnection, OneEntryForBothDirections)
 {
 	end *a, *b;
 
@@ -296,7 +304,7 @@ TEST_F(Parted, IsOneInBothDirections)
 	EXPECT_EQ(parted_count(), 1U);
 }
 
-TEST_F(Parted, IsTakenFromLoWhileItsEndsAreApart)
+TEST_F(SplitConnection, DivertedFromLoWhileEndsAreApart)
 {
 	other->place = END_HERE;
 	own->place = END_FROZEN;
@@ -308,7 +316,7 @@ TEST_F(Parted, IsTakenFromLoWhileItsEndsAreApart)
 	parted_settle(c);
 	EXPECT_EQ(taken.size(), 2U);
 	other->place = END_ELSEWHERE;
-	parted_settle(c); /* no end is here, but others may still look for one */
+	parted_settle(c); /* No end is local, but other nodes may still look one up. */
 	EXPECT_EQ(taken.size(), 0U);
 	EXPECT_EQ(parted_count(), 1U);
 	EXPECT_EQ(parted_taken(), 0U);
@@ -317,8 +325,8 @@ TEST_F(Parted, IsTakenFromLoWhileItsEndsAreApart)
 	EXPECT_EQ(parted_count(), 0U);
 }
 
-/* Only from an end that is here and stays to one that is where packets arrive. */
-TEST_F(Parted, IsCarriedByTheKernelWhileNothingMoves)
+/* The kernel tunnel is used only from a local end that is not migrating to an end on a reachable node. */
+TEST_F(SplitConnection, UsesKernelTunnelUnlessMigrating)
 {
 	const auto by = [](const loopback_pair &p) {
 		struct loopback_way way = {};
@@ -343,18 +351,18 @@ TEST_F(Parted, IsCarriedByTheKernelWhileNothingMoves)
 	}
 	strcpy(other->node, "n3");
 	parted_settle(c);
-	EXPECT_EQ(by(forth), 0U) << "n3 is not reached";
+	EXPECT_EQ(by(forth), 0U) << "there is no tunnel to n3";
 	tunnels["n3"] = {8, 1300};
 	carry_way_changed("n3");
 	EXPECT_EQ(by(forth), 8U);
 	other->place = END_SOUGHT;
 	parted_settle(c);
-	EXPECT_EQ(by(forth), 0U) << "nobody knows who answers";
+	EXPECT_EQ(by(forth), 0U) << "the location of the other end is unknown";
 	ways.clear();
 	tunnels.clear();
 }
 
-TEST_F(Parted, CountsWhatTheKernelCarriedOnce)
+TEST_F(SplitConnection, CountsTunneledBytesOnce)
 {
 	const std::string key((const char *)&forth, sizeof(forth));
 
@@ -385,7 +393,7 @@ static void note(const packet_frame *f, bool by_lo)
 	came += std::string(f->data, f->len) + (by_lo ? "." : " ");
 }
 
-TEST_F(Parted, WhatWaitsComesInOrderAndHasAnEnd)
+TEST_F(SplitConnection, QueueIsOrderedAndBounded)
 {
 	packet_frame f = {0, "n2", "", "a", 1};
 
@@ -404,15 +412,15 @@ TEST_F(Parted, WhatWaitsComesInOrderAndHasAnEnd)
 	EXPECT_EQ(came, "");
 }
 
-/* ---- the list ---- */
+/* ---- the JSON list of connections ---- */
 
-TEST(PartedList, NamesEndsAsSupervisorsDo)
+TEST(SplitConnectionList, ParsesSupervisorAddressFormat)
 {
 	loopback_pair p = pair_of("[::1]:1", "[::ffff:127.0.0.1]:65535"),
 		      four = pair_of("127.0.0.1:65535", "127.0.0.1:1");
 
 	EXPECT_EQ(p.from.addr[15], 1);
-	EXPECT_EQ(memcmp(&p.to, &four.from, sizeof(p.to)), 0); /* a socket of IPv6 that speaks IPv4 */
+	EXPECT_EQ(memcmp(&p.to, &four.from, sizeof(p.to)), 0); /* an IPv4-mapped IPv6 socket */
 	for (const char *bad : {"", "127.0.0.1", "127.0.0.1:0", "127.0.0.1:65536", "127.0.0.1:1x", "[::1]",
 				"::1:5", "localhost:1"}) {
 		json_t *entry = json_pack("{ss ss}", "own", "127.0.0.1:1", "other", bad);
@@ -422,7 +430,7 @@ TEST(PartedList, NamesEndsAsSupervisorsDo)
 	}
 }
 
-TEST(PartedList, HasAnEnd)
+TEST(SplitConnectionList, LengthIsBounded)
 {
 	json_t *list = json_array(), *is;
 	int file = memfd_create("list", MFD_CLOEXEC), err;

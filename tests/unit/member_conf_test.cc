@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: GPL-2.0
-// Settings of the cluster that are changed while others change them, and without a leader.
+/* Tests changes to cluster settings, including concurrent changes and changes without a leader. */
 #include <cstdlib>
 #include <memory>
 
 #include "tests/unit/kddm_played_core.h"
 
-// raft.h asserts in a way that C++ does not know.
+/* raft.h uses static_assert in a form that is not valid C++. */
 #define static_assert(...)
 extern "C" {
 #include <raft.h>
@@ -56,12 +56,12 @@ class Conf : public PlayedCore {
 	}
 };
 
-TEST_F(Conf, WhoeverIsSecondIsNotToldOfTheFirst)
+TEST_F(Conf, ConcurrentChangesBothSucceed)
 {
 	Told first, second;
 
 	set("nodes_min", "3", &first);
-	set("nodes_min", "4", &second); // made from what stood before the first
+	set("nodes_min", "4", &second); /* based on the state before the first change */
 	for (int i = 0; i < 4; i++)
 		turn();
 	EXPECT_EQ(first.times, 1);
@@ -70,7 +70,7 @@ TEST_F(Conf, WhoeverIsSecondIsNotToldOfTheFirst)
 	EXPECT_EQ(second.text, "");
 }
 
-TEST_F(Conf, ALongerLeaseIsKeptInMindWhoeverChangesItMeanwhile)
+TEST_F(Conf, LongestLeaseSurvivesConcurrentChange)
 {
 	Told longer, shorter;
 
@@ -83,7 +83,7 @@ TEST_F(Conf, ALongerLeaseIsKeptInMindWhoeverChangesItMeanwhile)
 	EXPECT_EQ(member_lease_held_ms(m), 9000u);
 }
 
-TEST_F(Conf, WhatStandsIsNotWrittenAgain)
+TEST_F(Conf, UnchangedValueIsNotRewritten)
 {
 	Told first, again;
 
@@ -98,7 +98,7 @@ TEST_F(Conf, WhatStandsIsNotWrittenAgain)
 	EXPECT_EQ(index, before);
 }
 
-TEST_F(Conf, WithoutALeaderItIsGivenUp)
+TEST_F(Conf, TimesOutWithoutLeader)
 {
 	Told told;
 
@@ -111,10 +111,10 @@ TEST_F(Conf, WithoutALeaderItIsGivenUp)
 	EXPECT_EQ(told.code, 3) << told.text;
 	leader = 1;
 	pass(1000);
-	EXPECT_EQ(is("nodes_min"), "") << "whoever was told so does not find it made later";
+	EXPECT_EQ(is("nodes_min"), "") << "a failed change must not be applied later";
 }
 
-TEST_F(Conf, WhatCannotBeIsRefusedAtOnce)
+TEST_F(Conf, InvalidSettingIsRejectedImmediately)
 {
 	Told range, key, value;
 

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-// The states of a node's membership: which follow each other, and what they say of the node.
+/*
+ * Tests the membership state machines of a node: their valid transitions and the node status derived from
+ * them.
+ */
 #include <gtest/gtest.h>
 #include <string>
 
@@ -12,10 +15,13 @@ namespace {
 constexpr member_engine_event ENGINE_EVENTS[] = {ENGINE_BELONGS, ENGINE_START, ENGINE_HALT, ENGINE_HALTED,
 						 ENGINE_LEFT};
 
-// Where each event leads from a state, in their order; '-' cannot happen.
+/*
+ * Returns one letter per event in ENGINE_EVENTS for the state that follows `from`; '-' marks an invalid
+ * transition.
+ */
 std::string ways(member_engine from)
 {
-	const char *const names = "orRE"; // out, rests, runs, ends
+	const char *const names = "orRE"; /* One letter per member_engine state, in enum order. */
 	std::string text;
 
 	for (member_engine_event e : ENGINE_EVENTS) {
@@ -26,15 +32,15 @@ std::string ways(member_engine from)
 	return text;
 }
 
-TEST(MemberLife, WhatCanHappenToTheEngine)
+TEST(MemberLife, EngineTransitions)
 {
 	EXPECT_EQ(ways(ENGINE_OUT), "rR---");
 	EXPECT_EQ(ways(ENGINE_RESTS), "rRE-o");
-	EXPECT_EQ(ways(ENGINE_RUNS), "--E--") << "it ends before anything else may happen";
+	EXPECT_EQ(ways(ENGINE_RUNS), "--E--") << "a running engine must halt first";
 	EXPECT_EQ(ways(ENGINE_ENDS), "---r-");
 }
 
-TEST(MemberLife, TheSetsAreThePresentOnlyAfterALeaseWasGranted)
+TEST(MemberLife, TablesAreCurrentOnlyAfterLeaseGrant)
 {
 	EXPECT_EQ(member_life_next(LIFE_COMES_UP, LIFE_CAUGHT_UP), -1);
 	EXPECT_EQ(member_life_next(LIFE_COMES_UP, LIFE_GRANTED), LIFE_CATCHES_UP);
@@ -55,7 +61,7 @@ struct Node {
 	}
 };
 
-TEST(MemberLife, FromTheStartToTheLeaseAndBackAfterACut)
+TEST(MemberLife, StatusThroughJoinPartitionAndRecovery)
 {
 	Node n;
 
@@ -64,12 +70,12 @@ TEST(MemberLife, FromTheStartToTheLeaseAndBackAfterACut)
 	n.f.engine = ENGINE_RUNS;
 	EXPECT_EQ(n.look(), MEMBER_JOINING);
 	n.f.leased = true;
-	EXPECT_EQ(n.look(), MEMBER_JOINING) << "it does not know the present yet";
+	EXPECT_EQ(n.look(), MEMBER_JOINING) << "the node has not caught up yet";
 	n.f.life = LIFE_TAKES_PART;
 	EXPECT_EQ(n.look(), MEMBER_LIVE);
 	n.f.leased = false;
 	EXPECT_EQ(n.look(), MEMBER_FENCED);
-	n.f.life = LIFE_COMES_UP; // it was declared dead meanwhile
+	n.f.life = LIFE_COMES_UP; /* The node was declared dead in the meantime. */
 	EXPECT_EQ(n.look(), MEMBER_FENCED) << "a node that was cut off does not look like a newcomer";
 	n.f.leased = true;
 	n.f.life = LIFE_TAKES_PART;
@@ -86,7 +92,7 @@ TEST(MemberLife, ALeaseOutlivesTheEngine)
 	EXPECT_EQ(n.look(), MEMBER_FENCED);
 }
 
-TEST(MemberLife, WhoLeavesIsNotCutOff)
+TEST(MemberLife, LeavingNodeIsNotFenced)
 {
 	Node n;
 
@@ -102,7 +108,7 @@ TEST(MemberLife, WhoLeavesIsNotCutOff)
 	EXPECT_EQ(n.look(), MEMBER_IDLE);
 }
 
-TEST(MemberLife, APlannedEndHasItsSteps)
+TEST(MemberLife, PlannedShutdownSteps)
 {
 	using F = member_stop_facts;
 	const F waits = {}, held = {true}, alone = {false, true}, handed_on = {false, false, true},
@@ -120,7 +126,7 @@ TEST(MemberLife, APlannedEndHasItsSteps)
 		EXPECT_EQ(member_stop_next(s, &broken), STOP_HALTS);
 }
 
-TEST(MemberLife, OneTroubleOfTheLogIsToldAtATime)
+TEST(MemberLife, OneLogProblemIsReportedAtATime)
 {
 	for (member_trouble t : {TROUBLE_STALLED, TROUBLE_UNCOMMITTED}) {
 		EXPECT_TRUE(member_trouble_may(TROUBLE_NONE, t));
@@ -130,7 +136,8 @@ TEST(MemberLife, OneTroubleOfTheLogIsToldAtATime)
 		     {TROUBLE_WAITS, TROUBLE_BROKEN, TROUBLE_DAMAGED, TROUBLE_DIVERGED})
 			EXPECT_FALSE(member_trouble_may(worse, t)) << worse;
 	}
-	EXPECT_TRUE(member_trouble_may(TROUBLE_DAMAGED, TROUBLE_WAITS)) << "no room for an empty one either";
+	EXPECT_TRUE(member_trouble_may(TROUBLE_DAMAGED, TROUBLE_WAITS))
+		<< "no disk space for an empty log either";
 	EXPECT_TRUE(member_trouble_may(TROUBLE_WAITS, TROUBLE_DAMAGED));
 	EXPECT_FALSE(member_trouble_may(TROUBLE_DIVERGED, TROUBLE_DAMAGED));
 	EXPECT_TRUE(member_trouble_may(TROUBLE_DIVERGED, TROUBLE_NONE)) << "this machine left that cluster";

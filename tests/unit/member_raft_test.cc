@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
-// The connections that carry raft's messages, with a peer that does not play along: how many of one node there may be, half
-// a message and silence, a node that does not read. Connections and the clock are played; messages are real.
+/*
+ * Tests the Raft transport against misbehaving peers: too many connections from one node, a partial message
+ * followed by silence, and a peer that does not read. Connections and the clock are mocked; the messages
+ * are real.
+ */
 #include <gtest/gtest.h>
 #include <cstdarg>
 #include <cstring>
@@ -31,7 +34,7 @@ struct secure_conn {
 	secure_stream stream;
 	struct secure_connect connect;
 	bool streams, ended, refused;
-	size_t sent, stuck; // of what was sent the other end does not read
+	size_t sent, stuck; /* bytes that the peer has read and has not read */
 	bool reads;
 };
 
@@ -50,9 +53,9 @@ secure_conn *conn_new()
 
 extern "C" {
 
-size_t __sanitizer_get_current_allocated_bytes(); // gcc comes without the header
+size_t __sanitizer_get_current_allocated_bytes(); /* GCC does not ship the header. */
 
-// The linker takes these before those of netd.
+/* Mocks that the linker uses instead of netd's functions. */
 int __wrap_clock_gettime(clockid_t, struct timespec *t)
 {
 	t->tv_sec = static_cast<time_t>(clock_ms / 1000);
@@ -122,7 +125,7 @@ class Links : public testing::Test {
 
 	Links()
 	{
-		m->raft = reinterpret_cast<struct kddm_raft *>(m); // there is one
+		m->raft = reinterpret_cast<struct kddm_raft *>(m); /* any non-NULL value */
 		member_raft_new(m);
 		received = connects = 0;
 		complaint.clear();
@@ -152,7 +155,7 @@ class Links : public testing::Test {
 			member_raft_tick(m);
 		}
 	}
-	// Entries with so many bytes, to node 2.
+	/* Returns an AppendEntries message for node 2 with `data` as its only entry. */
 	static raft_message entries(std::string &data, raft_entry &e)
 	{
 		raft_message a = {};
@@ -191,7 +194,7 @@ class Links : public testing::Test {
 	}
 };
 
-TEST_F(Links, OfTenThousandConnectionsOfOneNodeTwoStay)
+TEST_F(Links, KeepsTwoConnectionsPerNode)
 {
 	secure_conn *other = incoming(3);
 	size_t open = 0;
@@ -201,14 +204,14 @@ TEST_F(Links, OfTenThousandConnectionsOfOneNodeTwoStay)
 	for (auto &c : conns)
 		open += !c->ended;
 	EXPECT_EQ(open, 3u);
-	EXPECT_FALSE(other->ended) << "another node has to pay for it";
-	EXPECT_FALSE(conns.back()->ended) << "the newest is the one that is good";
+	EXPECT_FALSE(other->ended) << "the connection of another node was closed";
+	EXPECT_FALSE(conns.back()->ended) << "the newest connection must be kept";
 	say(other, bytes_of(64));
 	say(conns.back().get(), bytes_of(64));
 	EXPECT_EQ(received, 2u);
 }
 
-TEST_F(Links, NoMoreThanTheClusterCanHaveStayOfAnyNumberOfNames)
+TEST_F(Links, TotalConnectionsAreBounded)
 {
 	size_t open = 0;
 
@@ -220,7 +223,7 @@ TEST_F(Links, NoMoreThanTheClusterCanHaveStayOfAnyNumberOfNames)
 	EXPECT_FALSE(conns.back()->ended);
 }
 
-TEST_F(Links, HalfAMessageAndSilenceIsCutAfterTenSeconds)
+TEST_F(Links, PartialMessageTimesOutAfterTenSeconds)
 {
 	std::string message = bytes_of(4096);
 
@@ -238,11 +241,11 @@ TEST_F(Links, HalfAMessageAndSilenceIsCutAfterTenSeconds)
 	secure_conn *idle = incoming(2);
 	say(idle, message);
 	pass(60000);
-	EXPECT_FALSE(idle->ended) << "who has nothing to say may be silent";
+	EXPECT_FALSE(idle->ended) << "an idle connection must stay open";
 	EXPECT_EQ(received, 1u);
 }
 
-TEST_F(Links, WhatIsAnnouncedAndDoesNotComeTakesNoMemory)
+TEST_F(Links, AnnouncedLengthIsNotPreallocated)
 {
 	std::string message = bytes_of(200 * MEGABYTE);
 	secure_conn *c = incoming(2);
@@ -266,7 +269,7 @@ TEST_F(Links, GarbageEndsTheConnection)
 	EXPECT_FALSE(member_raft_linked(m, 2));
 }
 
-TEST_F(Links, WhoDoesNotReadMissesMessagesInsteadOfFillingMemory)
+TEST_F(Links, DropsMessagesForPeerThatDoesNotRead)
 {
 	secure_conn *c = link_up();
 	std::string data(MEGABYTE, 'x');
@@ -280,7 +283,7 @@ TEST_F(Links, WhoDoesNotReadMissesMessagesInsteadOfFillingMemory)
 	}
 	EXPECT_GE(c->stuck, 16 * MEGABYTE);
 	EXPECT_LE(c->stuck, 18 * MEGABYTE);
-	c->reads = true; // again
+	c->reads = true; /* The peer resumes reading. */
 	c->stuck = 0;
 	size_t before = c->sent;
 	member_raft_send(m, &a);
@@ -288,7 +291,7 @@ TEST_F(Links, WhoDoesNotReadMissesMessagesInsteadOfFillingMemory)
 	EXPECT_GT(c->sent, before + MEGABYTE);
 }
 
-TEST_F(Links, WhileALinkIsMadeOnlySoMuchWaitsAndOfThatTheNewestIsKept)
+TEST_F(Links, QueueWhileConnectingIsBoundedAndKeepsNewest)
 {
 	std::string data(MEGABYTE, 'x'), last(64, 'y');
 	raft_entry e, f;
@@ -307,7 +310,7 @@ TEST_F(Links, WhileALinkIsMadeOnlySoMuchWaitsAndOfThatTheNewestIsKept)
 	EXPECT_EQ(c->sent, bytes_of(last.size()).size());
 }
 
-TEST_F(Links, MemoryOfALargeMessageIsGivenBackAndThatOfSmallOnesKept)
+TEST_F(Links, FreesLargeBuffersAndReusesSmallOnes)
 {
 	secure_conn *c = link_up();
 	std::string large(8 * MEGABYTE, 'x'), small(64, 'x');
@@ -329,7 +332,7 @@ TEST_F(Links, MemoryOfALargeMessageIsGivenBackAndThatOfSmallOnesKept)
 	EXPECT_GT(c->sent, 8 * MEGABYTE);
 }
 
-TEST_F(Links, ANodeThatIsGoneIsCalledForAWhileAndThenForgotten)
+TEST_F(Links, StopsRetryingUnreachableNode)
 {
 	std::string data(8, 'x');
 	raft_entry e;
@@ -346,7 +349,7 @@ TEST_F(Links, ANodeThatIsGoneIsCalledForAWhileAndThenForgotten)
 	}
 	EXPECT_EQ(connects, 50u);
 	member_raft_send(m, &a);
-	EXPECT_EQ(connects, 51u) << "and begun with anew";
+	EXPECT_EQ(connects, 51u) << "a new message restarts the connection attempts";
 }
 
 } // namespace

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
-// What both sides of a move decide, tried against each other: every order in which record, copies, deaths and restarts can
-// follow each other. There is one copy that runs, or may run on, in each of them.
+/*
+ * Model-checks the decisions of the source and target node of a migration in every order of record updates,
+ * failures and netd restarts. In each order, the two copies must never both run, and the source copy may be
+ * discarded only after the target copy has run.
+ */
 #include <gtest/gtest.h>
 
 #include <deque>
@@ -16,18 +19,21 @@ namespace {
 
 enum Program { NONE, STANDS, RUNS, ENDED };
 
-// One moment of a move: what is so, and what each side knows. The program is frozen on the source, the last images are on their way.
+/*
+ * One state of a migration: the facts, and each node's view of them. Initially the program is frozen on the
+ * source node and the final images are in transit.
+ */
 struct Moment {
 	enum move_step record = MOVE_PREPARED;
 	enum source_state source = SOURCE_MOVES;
 	enum move_copy copy = COPY_AWAITED;
 	Program here = STANDS;
 	enum target_state target = TARGET_RECEIVES;
-	enum move_step seen = MOVE_PREPARED; // of the record, by the target
+	enum move_step seen = MOVE_PREPARED; /* the record as last seen by the target node */
 	Program there = NONE;
-	bool permit = false, withdrawn = false; // the file of move_copy.c, by its two names
-	bool ran = false;			// something of the copy there did
-	int restarts = 0;			// of either netd
+	bool permit = false, withdrawn = false; /* the two names of the resume token file (move_copy.c) */
+	bool ran = false;			/* The copy on the target node has run. */
+	int restarts = 0;			/* netd restarts on either node */
 
 	auto all() const
 	{
@@ -59,7 +65,7 @@ class Moves {
 	{
 		return from.size();
 	}
-	// Some way leads to an end like that.
+	/* Returns true if some path ends with the source and target copies in these states. */
 	bool ends(Program here, Program there) const
 	{
 		for (const auto &i : from)
@@ -113,7 +119,7 @@ class Moves {
 			return;
 		switch (source_does(was.record, was.copy)) {
 		case SOURCE_GOES_ON:
-		case SOURCE_TAKES_BACK: // at any time: it is overdue, or cancelled
+		case SOURCE_TAKES_BACK: /* possible at any time, by timeout or cancellation */
 			if (m.source == SOURCE_MOVES)
 				become(m, SOURCE_ABORTS);
 			next(m, "the source aborts", &was);
@@ -143,7 +149,7 @@ class Moves {
 		}
 	}
 
-	// As move_copy_fail() does.
+	/* Models move_copy_fail(). */
 	void give_up(Moment &m)
 	{
 		if (m.target == TARGET_PERMITTED && (m.permit || m.withdrawn)) {
@@ -188,7 +194,7 @@ class Moves {
 			break;
 		}
 		m = was;
-		// Its supervisor says nothing for too long, or that the copy is dead.
+		/* The target's supervisor times out, or reports that the copy has died. */
 		if (target_takes(was.target) && !(was.target == TARGET_PERMITTED && was.there == RUNS)) {
 			give_up(m);
 			next(m, "the target gives it up", &was);
@@ -249,7 +255,7 @@ class Moves {
 		}
 	}
 
-	// To the source, which asks for the copy until it knows.
+	/* Models the target's reply to the source node, which polls until it knows the state of the copy. */
 	void answer(const Moment &was)
 	{
 		Moment m = was;
@@ -267,7 +273,10 @@ class Moves {
 		}
 	}
 
-	// One that outlives the copy: it started the application, which was to come home.
+	/*
+	 * Returns the state of a supervisor that outlives the copy. This is the case when an application
+	 * migrates back to the node that started it.
+	 */
 	static enum keeper_state supervisor(const Moment &m)
 	{
 		switch (m.there) {
@@ -283,7 +292,7 @@ class Moves {
 		return m.ran ? KEEPER_EXITED : KEEPER_MOVED;
 	}
 
-	// As move_target_reconcile() does.
+	/* Models move_target_reconcile(). */
 	void restart(Moment &m, enum keeper_state k)
 	{
 		m.target = target_found(k, m.record);
@@ -295,7 +304,7 @@ class Moves {
 	}
 };
 
-TEST(MoveDecide, ThereIsOneCopyInEveryOrder)
+TEST(MoveDecide, OneCopyInEveryOrder)
 {
 	Moves moves(0);
 
@@ -305,7 +314,7 @@ TEST(MoveDecide, ThereIsOneCopyInEveryOrder)
 	EXPECT_TRUE(moves.ends(RUNS, ENDED));
 }
 
-TEST(MoveDecide, AlsoWhenNetdIsRestarted)
+TEST(MoveDecide, OneCopyAcrossNetdRestarts)
 {
 	Moves moves(2);
 

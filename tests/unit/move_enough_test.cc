@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-// When the rounds of a move end: programs are played that write at a rate while a round lasts.
+/* Tests when pre-copy iterations stop, with simulated programs that dirty memory at a constant rate. */
 #include <gtest/gtest.h>
 
 #include <vector>
@@ -15,10 +15,13 @@ const uint64_t MiB = 1 << 20;
 struct Outcome {
 	enum enough end;
 	std::vector<uint64_t> sent;
-	uint64_t left; // to be sent while it stands still
+	uint64_t left; /* bytes to send while the program is frozen */
 };
 
-// `hot` of its memory is written to, at `rate` bytes a second; the network carries `speed`, a round's start takes `start` seconds.
+/*
+ * Simulates a program that dirties up to `hot` bytes at `rate` bytes per second. The network transfers
+ * `speed` bytes per second, and each iteration takes `start` seconds to begin.
+ */
 Outcome play(uint64_t memory, uint64_t hot, double rate, double speed, double start = 0.2)
 {
 	Outcome o{};
@@ -34,7 +37,7 @@ Outcome play(uint64_t memory, uint64_t hot, double rate, double speed, double st
 	return o;
 }
 
-TEST(MoveEnough, LittleMemoryIsNotWorthARound)
+TEST(MoveEnough, SmallProgramSkipsPreCopy)
 {
 	Outcome o = play(10 * MiB, 10 * MiB, 1e6, 1e8);
 
@@ -42,7 +45,7 @@ TEST(MoveEnough, LittleMemoryIsNotWorthARound)
 	EXPECT_TRUE(o.sent.empty());
 }
 
-TEST(MoveEnough, AProgramAtRestTakesOneRound)
+TEST(MoveEnough, IdleProgramConvergesQuickly)
 {
 	Outcome o = play(1000 * MiB, 1000 * MiB, 0, 1e8);
 
@@ -52,7 +55,7 @@ TEST(MoveEnough, AProgramAtRestTakesOneRound)
 	EXPECT_EQ(o.left, 0u);
 }
 
-TEST(MoveEnough, WhatShrinksIsSentUntilItIsSmall)
+TEST(MoveEnough, IteratesWhileDirtySetShrinks)
 {
 	Outcome o = play(200 * MiB, 200 * MiB, 4e6, 2e7);
 
@@ -61,7 +64,7 @@ TEST(MoveEnough, WhatShrinksIsSentUntilItIsSmall)
 	EXPECT_LE(o.sent.size(), 6u);
 }
 
-TEST(MoveEnough, WritingFasterThanTheNetworkEndsAtOnce)
+TEST(MoveEnough, StopsWhenDirtyRateExceedsBandwidth)
 {
 	Outcome o = play(500 * MiB, 500 * MiB, 1e9, 1e8);
 
@@ -69,7 +72,7 @@ TEST(MoveEnough, WritingFasterThanTheNetworkEndsAtOnce)
 	EXPECT_EQ(o.sent.size(), 2u);
 }
 
-TEST(MoveEnough, AHotPartThatStaysHotEndsWhenOnlyItIsLeft)
+TEST(MoveEnough, StopsWhenOnlyHotSetRemains)
 {
 	Outcome o = play(500 * MiB, 60 * MiB, 1e9, 1e8);
 
@@ -78,7 +81,7 @@ TEST(MoveEnough, AHotPartThatStaysHotEndsWhenOnlyItIsLeft)
 	EXPECT_EQ(o.left, 60 * MiB);
 }
 
-TEST(MoveEnough, ThereIsALimit)
+TEST(MoveEnough, IterationLimit)
 {
 	std::vector<uint64_t> sent;
 	uint64_t bytes = 1ULL << 50;
@@ -92,7 +95,7 @@ TEST(MoveEnough, ThereIsALimit)
 	EXPECT_EQ(sent.size(), (size_t)ROUNDS_MAX);
 }
 
-TEST(MoveEnough, WhateverIsSentItEnds)
+TEST(MoveEnough, AlwaysTerminates)
 {
 	srand(1);
 	for (int i = 0; i < 10000; i++) {

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-// The order of a move's steps on its source, and what their engine is told of a move. The steps are played.
+/*
+ * Tests the order of the migration steps on the source node and how the step engine handles failures and
+ * cancellation. The steps are stubs.
+ */
 #include <gtest/gtest.h>
 
 #include <cerrno>
@@ -13,7 +16,7 @@ extern "C" {
 
 namespace {
 
-std::vector<std::string> begun; // the names of steps, as they are asked for
+std::vector<std::string> begun; /* the names of the steps, in the order they started */
 bool undone;
 
 bool note(const char *name)
@@ -86,7 +89,7 @@ void move_source_fail(struct move_source *s, const char *fmt, ...)
 	move_source_undo(s);
 }
 
-// Not called here.
+/* Stubs for the linker; the tests never call them. */
 struct keepers *apps_keepers(struct apps *)
 {
 	return nullptr;
@@ -134,7 +137,7 @@ class MoveSteps : public testing::Test {
 
 	void SetUp() override
 	{
-		netd.apps = reinterpret_cast<struct apps *>(this); // netd does not end
+		netd.apps = reinterpret_cast<struct apps *>(this); /* non-NULL: netd is not shutting down */
 		s.netd = &netd;
 		s.pending = 1;
 		begun.clear();
@@ -157,7 +160,7 @@ class MoveSteps : public testing::Test {
 	}
 };
 
-TEST_F(MoveSteps, FollowEachOther)
+TEST_F(MoveSteps, RunInOrder)
 {
 	answer_until("send");
 	answer(0);
@@ -168,7 +171,7 @@ TEST_F(MoveSteps, FollowEachOther)
 	EXPECT_EQ(s.state, SOURCE_MOVES) << "from then on the record decides";
 }
 
-TEST_F(MoveSteps, EndTheMoveWithTheOneThatFails)
+TEST_F(MoveSteps, FailedStepEndsMigration)
 {
 	answer_until("stream");
 	answer(-EIO);
@@ -176,20 +179,20 @@ TEST_F(MoveSteps, EndTheMoveWithTheOneThatFails)
 	EXPECT_STREQ(s.why, "no stream: Input/output error");
 }
 
-TEST_F(MoveSteps, NameTheTargetWhereItWasAsked)
+TEST_F(MoveSteps, RemoteErrorNamesTargetNode)
 {
 	answer_until("prepare");
 	answer(-EIO);
 	EXPECT_STREQ(s.why, "n3: Input/output error");
 }
 
-TEST_F(MoveSteps, BeginNothingWhenTheMoveIsOver)
+TEST_F(MoveSteps, NoStepStartsAfterAbort)
 {
 	answer_until("rounds");
-	s.state = SOURCE_ABORTS; // cancelled while they were sent
+	s.state = SOURCE_ABORTS; /* cancelled during pre-copy */
 	answer(0);
 	EXPECT_EQ(begun.back(), "rounds");
-	EXPECT_TRUE(undone) << "what was answered, too";
+	EXPECT_TRUE(undone) << "the completed step must be undone too";
 }
 
 } // namespace

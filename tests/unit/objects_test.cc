@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * What the death of a node means for ports, applications and moves, at each
- * step of a move: the real sets and the real log entries, no network.
+ * Tests how a node failure affects ports, applications and migrations at each step of a migration. The
+ * tests use the real replicated tables and log entries, without a network.
  */
 #include <gtest/gtest.h>
 #include <netinet/in.h>
@@ -105,7 +105,7 @@ class Objects : public ::testing::Test {
 	{
 		node_op(KDDM_OP_NODE_DEAD, node);
 	}
-	/* As `owner` would write it. */
+	/* Applies a log entry in which node `owner` writes the object and takes ownership of it. */
 	void own(uint16_t type, const void *key, size_t key_len, const void *value, size_t len,
 		 uint32_t owner)
 	{
@@ -201,7 +201,7 @@ class Objects : public ::testing::Test {
 	}
 };
 
-TEST_F(Objects, DeathTakesWhatTheNodeOwned)
+TEST_F(Objects, NodeFailureRemovesItsObjects)
 {
 	set_port(PORT_OWNED);
 	set_app(APP_RUNNING);
@@ -210,8 +210,8 @@ TEST_F(Objects, DeathTakesWhatTheNodeOwned)
 	EXPECT_EQ(nullptr, app_object());
 }
 
-/* Nodes of two releases apply the same entry. */
-TEST_F(Objects, ARuleWritesOfAMoveWhatOlderNodesDo)
+/* Nodes of different releases apply the same log entry and must get the same value. */
+TEST_F(Objects, FailoverWritesMigrationInOldFormat)
 {
 	moving(MOVE_IMAGE_COMPLETE);
 	die(SRC);
@@ -219,7 +219,7 @@ TEST_F(Objects, ARuleWritesOfAMoveWhatOlderNodesDo)
 	EXPECT_EQ(offsetof(struct move_value, still_ms), kddm_find(sets.moves, app, strlen(app))->value_len);
 }
 
-TEST_F(Objects, ARuleWritesOfAnApplicationWhatOlderNodesDo)
+TEST_F(Objects, FailoverWritesApplicationInOldFormat)
 {
 	moving(MOVE_IMAGE_COMPLETE);
 	die(SRC);
@@ -237,7 +237,7 @@ TEST_F(Objects, AnApplicationOfAnOlderNodeHasNoHome)
 	expect_app(SRC, APP_RUNNING);
 }
 
-TEST_F(Objects, APinWaitsForItsNode)
+TEST_F(Objects, PinnedPortSurvivesNodeFailure)
 {
 	struct port_value v = {};
 	const struct kddm_object *obj;
@@ -253,12 +253,12 @@ TEST_F(Objects, APinWaitsForItsNode)
 	object_read(obj, &v, sizeof(v));
 	EXPECT_EQ(v.node, SRC);
 	die(DST);
-	EXPECT_TRUE(kddm_find(sets.ports, &port_key, sizeof(port_key))) << "another's death";
+	EXPECT_TRUE(kddm_find(sets.ports, &port_key, sizeof(port_key))) << "another node failed";
 	node_op(KDDM_OP_NODE_LEAVE, SRC);
 	EXPECT_FALSE(kddm_find(sets.ports, &port_key, sizeof(port_key))) << "it left for good";
 }
 
-TEST_F(Objects, DeathOfAnotherTakesNothing)
+TEST_F(Objects, UnrelatedNodeFailureChangesNothing)
 {
 	moving(MOVE_IMAGE_COMPLETE);
 	uint64_t version = port()->version;
@@ -270,7 +270,7 @@ TEST_F(Objects, DeathOfAnotherTakesNothing)
 	EXPECT_EQ(MOVE_IMAGE_COMPLETE, step());
 }
 
-TEST_F(Objects, TargetDiesThenTheSourceGoesOn)
+TEST_F(Objects, SourceResumesWhenTargetFails)
 {
 	moving(MOVE_PREPARED);
 	die(DST);
@@ -279,7 +279,7 @@ TEST_F(Objects, TargetDiesThenTheSourceGoesOn)
 	EXPECT_EQ(MOVE_ABORTED, step());
 }
 
-TEST_F(Objects, TargetDiesWithAWholeImage)
+TEST_F(Objects, TargetFailsAfterImageIsComplete)
 {
 	moving(MOVE_IMAGE_COMPLETE);
 	die(DST);
@@ -288,7 +288,7 @@ TEST_F(Objects, TargetDiesWithAWholeImage)
 	EXPECT_EQ(MOVE_ABORTED, step());
 }
 
-TEST_F(Objects, SourceDiesBeforeTheImageIsWhole)
+TEST_F(Objects, SourceFailsBeforeImageIsComplete)
 {
 	moving(MOVE_PREPARED);
 	die(SRC);
@@ -297,7 +297,7 @@ TEST_F(Objects, SourceDiesBeforeTheImageIsWhole)
 	EXPECT_EQ(0, step());
 }
 
-TEST_F(Objects, SourceDiesAfterwardsThenTheTargetInherits)
+TEST_F(Objects, TargetInheritsWhenSourceFailsAfterImageIsComplete)
 {
 	moving(MOVE_IMAGE_COMPLETE);
 	uint64_t epoch = port()->epoch;
@@ -309,7 +309,7 @@ TEST_F(Objects, SourceDiesAfterwardsThenTheTargetInherits)
 	EXPECT_GT(port()->epoch, epoch) << "the old owner must be fenced off";
 }
 
-TEST_F(Objects, BothDie)
+TEST_F(Objects, SourceAndTargetFail)
 {
 	moving(MOVE_IMAGE_COMPLETE);
 	die(SRC);
@@ -319,7 +319,7 @@ TEST_F(Objects, BothDie)
 	EXPECT_EQ(0, step());
 }
 
-TEST_F(Objects, AnAbortedMoveIsNotInherited)
+TEST_F(Objects, AbortedMigrationIsNotInherited)
 {
 	moving(MOVE_ABORTED);
 	die(SRC);

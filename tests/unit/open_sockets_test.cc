@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-// What the kernel lists of a process's sockets is what calls tell of each. Needs root; run by check-net.
+/*
+ * Checks that the kernel's list of a process's sockets matches what system calls report for each socket.
+ * The test needs root and is run by check-net.
+ */
 #include <gtest/gtest.h>
 
 #include <arpa/inet.h>
@@ -29,7 +32,7 @@ int option(int fd, int name)
 
 using Name = int (*)(int, sockaddr *, socklen_t *);
 
-// 0: it has none
+/* Returns the port, or 0 if the socket has none. */
 uint16_t port(int fd, Name name)
 {
 	sockaddr_in6 a = {};
@@ -45,7 +48,7 @@ void note(void *all, const open_socket *s)
 	(*static_cast<std::map<int, open_socket> *>(all))[s->fd] = *s;
 }
 
-// Bound to a port of the loopback
+/* Returns a socket that is bound to a loopback port. */
 int bound(int family, int type)
 {
 	int fd = socket(family, type, 0);
@@ -72,7 +75,7 @@ int connected(int to, int type)
 	return fd;
 }
 
-TEST(OpenSockets, AreWhatCallsTellOfThem)
+TEST(OpenSockets, MatchSystemCallResults)
 {
 	std::map<int, open_socket> all;
 	int pair[2], files[2];
@@ -84,7 +87,7 @@ TEST(OpenSockets, AreWhatCallsTellOfThem)
 
 		ASSERT_EQ(0, listen(server, 600));
 		connected(datagrams, SOCK_DGRAM);
-		for (int i = 0; i < 400; i++) // more than one read brings
+		for (int i = 0; i < 400; i++) /* more than one read() returns */
 			connected(server, SOCK_STREAM);
 		socket(family, SOCK_STREAM, 0);
 	}

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-// What operators use every day, without a cluster: lines of commands, the rates of `netctl top`, what a health check may be.
+/*
+ * Tests operator features that need no cluster: command-line splitting, the rates in `netctl top`, and the
+ * syntax of health checks.
+ */
 #include <gtest/gtest.h>
 
 #include <string>
@@ -16,7 +19,7 @@ namespace {
 
 using Words = std::vector<std::string>;
 
-/* {"?why"}: it cannot be taken apart. */
+/* Splits a line into words. On a syntax error, returns one word: '?' followed by the reason. */
 Words split(std::string line)
 {
 	const char *words[WORDS_MAX], *why = "";
@@ -25,7 +28,7 @@ Words split(std::string line)
 	return n < 0 ? Words{std::string("?") + why} : Words(words, words + n);
 }
 
-TEST(Words, AreThoseOfAShell)
+TEST(Words, SplitLikeAShell)
 {
 	EXPECT_EQ(split("  vip add\t10.0.0.1/24 # mine\r"), (Words{"vip", "add", "10.0.0.1/24"}));
 	EXPECT_EQ(split("a 'b c' \"d 'e'\" f\\ g h''i ''"), (Words{"a", "b c", "d 'e'", "f g", "hi", ""}));
@@ -36,7 +39,7 @@ TEST(Words, AreThoseOfAShell)
 	EXPECT_EQ(split("a '$(id);'"), (Words{"a", "$(id);"}));
 }
 
-TEST(Words, ComeBackAsTheyWere)
+TEST(Words, QuotingRoundTrip)
 {
 	for (const char *word :
 	     {"n1", "", "a b", "it's", "$(id)", "a\"b\\c", "#x", "*", "\033[31m", "~root"}) {
@@ -61,7 +64,7 @@ double number(json_t *view, const char *list, size_t i, const char *field)
 	return json_number_value(json_object_get(json_array_get(json_object_get(view, list), i), field));
 }
 
-TEST(TopView, ShowsWhatBecameMoreInASecond)
+TEST(TopView, ComputesRatesPerSecond)
 {
 	struct top_look before = {1000}, now = {3000};
 
@@ -73,7 +76,10 @@ TEST(TopView, ShowsWhatBecameMoreInASecond)
 		R"([{"node":"n1","state":"up","leader":true},{"node":"n2","state":"up","drained":true}])");
 	now.apps = parse(
 		R"([{"app":"idle","node":"n1","state":"running"},{"app":"a","node":"n1","state":"running"}])");
-	/* 300 ms of processor in 2 s; a process that is new counts from the next look on */
+	/*
+	 * PID 7 uses 300 ms of CPU time in 2 s. The CPU time of a new process counts only from the next
+	 * sample.
+	 */
 	now.ps = parse(R"([{"app":"a","node":"n1","pid":7,"cpu_ms":400,"memory":5},
 			   {"app":"a","node":"n1","pid":8,"cpu_ms":9000,"memory":6}])");
 	now.ports = parse(
@@ -94,14 +100,14 @@ TEST(TopView, ShowsWhatBecameMoreInASecond)
 	top_look_free(&now);
 }
 
-TEST(Print, TextOfOthersSteersNoTerminal)
+TEST(Print, ReplacesTerminalControlCharacters)
 {
 	char text[] = "a\033[31mb\x7f\xc2\x9b\xc3\xa4\nc";
 
 	EXPECT_STREQ(print_plain(text, "\n"), "a?[31mb???\xc3\xa4\nc");
 }
 
-TEST(Health, WhatACheckMayBe)
+TEST(Health, CheckSyntax)
 {
 	const char *path = "", *why = "";
 	int port = 0;

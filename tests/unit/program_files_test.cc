@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* What a program runs from: which of its files count, and that they can be read though an upgrade, or the end of the program, comes between. */
+/*
+ * Tests which files count as a program's executables and libraries, and that they stay readable after a
+ * package upgrade or after the program exits.
+ */
 #include <cerrno>
 #include <csignal>
 #include <cstring>
@@ -59,7 +62,10 @@ class ProgramFiles : public ::testing::Test {
 		rename((path + ".new").c_str(), path.c_str());
 		return path;
 	}
-	/* The second process of a pid namespace, as an application's are, in a control group that is played. */
+	/*
+	 * Runs `does` in the second process of a new PID namespace, like an application, and lists that
+	 * process in a fake cgroup.
+	 */
 	void program(const std::function<void()> &does)
 	{
 		int ready[2];
@@ -71,7 +77,7 @@ class ProgramFiles : public ::testing::Test {
 			prctl(PR_SET_PDEATHSIG, SIGKILL);
 			if (unshare(CLONE_NEWPID) < 0)
 				_exit(1);
-			if (fork()) { /* its first process: all end with it */
+			if (fork()) { /* The child is PID 1; its exit kills the namespace. */
 				for (;;)
 					pause();
 			}
@@ -149,7 +155,7 @@ class ProgramFiles : public ::testing::Test {
 	}
 };
 
-TEST_F(ProgramFiles, WhatIsMappedOrOnlyRead)
+TEST_F(ProgramFiles, ListsMappedAndReadOnlyFiles)
 {
 	const string mapped = package("mapped", "m"), read = package("read", "r"),
 		     written = package("written", "w"), shared = package("shared", "s"),
@@ -172,7 +178,7 @@ TEST_F(ProgramFiles, WhatIsMappedOrOnlyRead)
 	EXPECT_EQ(0, program_files_digest(&files));
 }
 
-TEST_F(ProgramFiles, WhatAnUpgradeReplaced)
+TEST_F(ProgramFiles, FileReplacedBeforeScan)
 {
 	const string path = package("library", "old");
 
@@ -185,8 +191,8 @@ TEST_F(ProgramFiles, WhatAnUpgradeReplaced)
 	EXPECT_EQ("old", content(find(path)));
 }
 
-/* As those of a database's processes, which end with their clients. */
-TEST_F(ProgramFiles, AProcessThatEndedMeanwhile)
+/* A process may exit after the scan, as a database worker does when its client disconnects. */
+TEST_F(ProgramFiles, ProcessExitsAfterScan)
 {
 	const string path = package("library", "lib"), replaced = package("replaced", "old");
 
@@ -203,8 +209,8 @@ TEST_F(ProgramFiles, AProcessThatEndedMeanwhile)
 	EXPECT_EQ(0, program_files_digest(&files));
 }
 
-/* A supervisor saw it before. */
-TEST_F(ProgramFiles, AProcessThatHadEndedBefore)
+/* The process exited before the scan, but a supervisor had recorded its files. */
+TEST_F(ProgramFiles, ProcessExitedBeforeScan)
 {
 	const string
 		path = package(
@@ -218,7 +224,7 @@ TEST_F(ProgramFiles, AProcessThatHadEndedBefore)
 	program([] {});
 	look();
 	program_files_add(&files, store.c_str(), path.c_str(), st.st_ino + 1);
-	EXPECT_EQ(nullptr, find(path)) << "another one has its name";
+	EXPECT_EQ(nullptr, find(path)) << "the path refers to another inode";
 	for (int i = 0; i < 2; i++)
 		program_files_add(&files, store.c_str(), path.c_str(), st.st_ino);
 	ASSERT_TRUE(find(path));
@@ -229,12 +235,12 @@ TEST_F(ProgramFiles, AProcessThatHadEndedBefore)
 	EXPECT_EQ(nullptr, find(users));
 }
 
-TEST_F(ProgramFiles, ProcessesThatComeAndGo)
+TEST_F(ProgramFiles, RescanFindsNewProcesses)
 {
 	const string path = package("library", "lib"), called = package("called", "c");
 
 	program([&] { maps(path); });
-	EXPECT_FALSE(more()) << "all has just begun";
+	EXPECT_FALSE(more()) << "the process has only just started";
 	const size_t n = files.n;
 	usleep(300000);
 	EXPECT_FALSE(more());
@@ -244,7 +250,7 @@ TEST_F(ProgramFiles, ProcessesThatComeAndGo)
 	EXPECT_TRUE(find(called));
 }
 
-TEST_F(ProgramFiles, AnUpgradeMeanwhile)
+TEST_F(ProgramFiles, FileReplacedAfterScan)
 {
 	const string path = package("library", "old");
 

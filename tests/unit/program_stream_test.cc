@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Program files between two nodes, here the ends of a socket pair: what breaks on one side, and what the other one says of it. */
+/*
+ * Tests the transfer of program files between two nodes, represented by a socket pair: failures on one
+ * side, and how the other side reports them.
+ */
 #include <cerrno>
 #include <csignal>
 #include <cstring>
@@ -50,7 +53,7 @@ class ProgramStream : public ::testing::Test {
 		close(target);
 	}
 
-	/* A file that a program runs from. */
+	/* Adds an executable or library to the program's file list. */
 	void runs_from(const string &path, const string &content)
 	{
 		const string at = top + "/" + std::to_string(files.n);
@@ -85,7 +88,7 @@ class ProgramStream : public ::testing::Test {
 		return string(std::istreambuf_iterator<char>(f), {});
 	}
 
-	/* Both sides; the source's result, with `why`. */
+	/* Runs sender and receiver. Returns the sender's result and stores its error message in `why`. */
 	int send()
 	{
 		std::vector<uint32_t> which;
@@ -103,7 +106,7 @@ class ProgramStream : public ::testing::Test {
 		takes.join();
 		return err;
 	}
-	/* What the target says to this, and to nothing behind it. */
+	/* Sends `bytes` followed by end of file, and returns the result of the target side. */
 	int says(const string &bytes)
 	{
 		int err;
@@ -166,11 +169,11 @@ TEST_F(ProgramStream, AFileThatShrinks)
 	EXPECT_EQ(-ESTALE, send());
 	EXPECT_NE(nullptr, strstr(why, LIBRARY)) << why;
 	EXPECT_EQ(nullptr, strstr(why, store.c_str())) << "the target is not to blame: " << why;
-	EXPECT_EQ("program", content(stored(0))) << "what came before is good";
+	EXPECT_EQ("program", content(stored(0))) << "earlier files are kept";
 	EXPECT_FALSE(std::filesystem::exists(stored(1)));
 }
 
-TEST_F(ProgramStream, AFileThatIsAnotherOneNow)
+TEST_F(ProgramStream, FileContentChanged)
 {
 	runs_from(LIBRARY, "library");
 	std::ofstream(files.list[0].link) << "LIBRARY";
@@ -179,8 +182,11 @@ TEST_F(ProgramStream, AFileThatIsAnotherOneNow)
 	EXPECT_TRUE(is_empty());
 }
 
-/* A connection between nodes ends with who reads it: what was answered has to be there before, and all that was sent read. */
-TEST_F(ProgramStream, TheAnswerExplainsAStreamThatBroke)
+/*
+ * A connection between nodes closes when its reader exits. The reader must therefore reply and drain all
+ * input first.
+ */
+TEST_F(ProgramStream, ReplyExplainsBrokenStream)
 {
 	runs_from(LIBRARY, string(3000001, 'x'));
 	runs_from("/usr/bin/x", string(3000001, 'y'));
@@ -190,14 +196,14 @@ TEST_F(ProgramStream, TheAnswerExplainsAStreamThatBroke)
 	EXPECT_NE(nullptr, strstr(why, strerror(ENOTDIR))) << why;
 }
 
-TEST_F(ProgramStream, WhatComesAfterAnErrorIsReadOver)
+TEST_F(ProgramStream, InputIsDrainedAfterError)
 {
 	runs_from(LIBRARY, string(3000001, 'x'));
 	std::ofstream(store) << "no directory";
 	EXPECT_EQ(-ENOTDIR, says(header(0, LIBRARY, 3000001) + string(3000001, 'x') + end()));
 }
 
-TEST_F(ProgramStream, AnEarlyEnd)
+TEST_F(ProgramStream, TruncatedStream)
 {
 	runs_from(LIBRARY, "library");
 	const string all = header(0, LIBRARY, 7) + "library" + end();
@@ -216,7 +222,7 @@ TEST_F(ProgramStream, AnEarlyEnd)
 	EXPECT_EQ(0, says(all));
 }
 
-TEST_F(ProgramStream, APathThatLeadsOut)
+TEST_F(ProgramStream, RejectsPathTraversal)
 {
 	const string path = "/usr/../../../x";
 
@@ -233,7 +239,7 @@ TEST_F(ProgramStream, APathWithANulInIt)
 	EXPECT_TRUE(is_empty());
 }
 
-TEST_F(ProgramStream, WhoSaysNothing)
+TEST_F(ProgramStream, TargetClosesWithoutReply)
 {
 	runs_from(LIBRARY, "library");
 	close(target);

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-// Slots of sockets that share a port, with real sockets in a network namespace of its own. Needs root; run by check-net.
+/*
+ * Tests slot allocation for SO_REUSEPORT sockets, with real sockets in a private network namespace. The
+ * test needs root and is run by check-net.
+ */
 #include <gtest/gtest.h>
 
 #include <arpa/inet.h>
@@ -77,7 +80,7 @@ class Reuseport : public ::testing::Test {
 	}
 };
 
-TEST_F(Reuseport, JoinsAgainWhereItIs)
+TEST_F(Reuseport, RejoinKeepsSlot)
 {
 	reuseport_member first, again;
 	Shared s;
@@ -89,8 +92,8 @@ TEST_F(Reuseport, JoinsAgainWhereItIs)
 	EXPECT_EQ(first.id, again.id);
 }
 
-// Its own slot was taken when it came, and is free since.
-TEST_F(Reuseport, JoinsAgainAtALaterSlot)
+/* The socket's preferred slot was occupied at the first join and has been freed since. */
+TEST_F(Reuseport, RejoinKeepsFallbackSlot)
 {
 	reuseport_member first, again;
 	Shared s, other;

@@ -13,14 +13,14 @@ $(call gtest,steps_test,tests/unit/steps_test.cc userland/netd/apps/steps.c,-lja
 $(call gtest,checkpoint_decide_test,tests/unit/checkpoint_decide_test.cc userland/netd/checkpoints/checkpoint_decide.c,)
 $(call gtest,ckpt_lazy_test,tests/unit/ckpt_lazy_test.cc ckpt/lazy.c ckpt/pagemap.c ckpt/areas.c ckpt/criu_image.c ckpt/criu_rpc.c,)
 $(call gtest,ckpt_mend_test,tests/unit/ckpt_mend_test.cc ckpt/reserved.c ckpt/polls.c ckpt/criu_image.c ckpt/criu_rpc.c ckpt/pagemap.c ckpt/fds.c,-ljansson)
-# The test answers userfaultfd's calls.
+# The test emulates userfaultfd by wrapping ioctl() and read().
 $(call gtest,lazy_space_test,tests/unit/lazy_space_test.cc ckpt/lazy_space.c ckpt/pagemap.c ckpt/criu_image.c ckpt/criu_rpc.c,-Xlinker --wrap=ioctl -Xlinker --wrap=read)
 $(call gtest,ckpt_names_test,tests/unit/ckpt_names_test.cc ckpt/names.c ckpt/terminals.c ckpt/owners.c ckpt/files.c ckpt/criu_files.c ckpt/criu_image.c ckpt/criu_rpc.c ckpt/fds.c userland/lib/safe_path.c,-ljansson)
 $(call gtest,ckpt_belongings_test,tests/unit/ckpt_belongings_test.cc ckpt/belong_make.c ckpt/places.c ckpt/criu_files.c ckpt/criu_image.c ckpt/criu_rpc.c $(addprefix userland/lib/,jsonline.c log.c made_files.c pid_mark.c safe_path.c unix_name.c),-ljansson)
 $(call gtest,ckpt_pipes_test,tests/unit/ckpt_pipes_test.cc ckpt/pipes.c ckpt/open.c ckpt/conns.c ckpt/criu_files.c ckpt/criu_image.c ckpt/criu_rpc.c ckpt/fds.c $(addprefix userland/lib/,conns.c genl.c nl.c open_sockets.c),-lmnl -lbpf -lelf -lz)
 $(call gtest,ckpt_notes_test,tests/unit/ckpt_notes_test.cc ckpt/notes.c ckpt/fds.c,-ljansson)
 $(call gtest,census_test,tests/unit/census_test.cc ckpt/census.c ckpt/census_images.c ckpt/census_kernel.c ckpt/open.c ckpt/conns.c ckpt/criu_files.c ckpt/criu_image.c ckpt/criu_rpc.c ckpt/fds.c $(addprefix userland/lib/,conns.c genl.c nl.c open_sockets.c),-lmnl -lbpf -lelf -lz)
-# The test plays CRIU, and answers what needs root.
+# The test emulates CRIU and wraps the calls that need root.
 $(call gtest,criu_test,tests/unit/criu_test.cc ckpt/criu.c ckpt/criu_rpc.c,-ljansson -Xlinker --wrap=execlp -Xlinker --wrap=syscall -Xlinker --wrap=open_tree)
 $(call gtest,holding_test,tests/unit/holding_test.cc ckpt/holding.c ckpt/diag.c ckpt/peers.c userland/lib/nl.c,-lmnl)
 $(call gtest,ckpt_order_test,tests/unit/ckpt_order_test.cc ckpt/dump.c ckpt/restore.c,-ljansson -Xlinker --wrap=fopen -Xlinker --wrap=unshare)

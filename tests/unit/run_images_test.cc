@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Images over a stream, and CRIU's messages: whole, cut, damaged, hostile. */
+/*
+ * Tests the image transfer stream and the CRIU RPC parser with valid, truncated, corrupted and malicious
+ * input.
+ */
 #include <cerrno>
 #include <cstring>
 #include <endian.h>
@@ -57,7 +60,7 @@ class Images : public ::testing::Test {
 
 		return std::string(std::istreambuf_iterator<char>(f), {});
 	}
-	/* What a hostile sender sends; the answer of the receiver. */
+	/* Feeds a crafted stream to the receiver and returns the receiver's result. */
 	int receive(const std::string &stream)
 	{
 		int r;
@@ -92,7 +95,7 @@ class Images : public ::testing::Test {
 	}
 };
 
-TEST_F(Images, ArriveAsTheyWere)
+TEST_F(Images, RoundTrip)
 {
 	std::string big(3000001, 'x');
 	int sent = -1;
@@ -118,7 +121,7 @@ TEST_F(Images, ArriveAsTheyWere)
 	EXPECT_NE(0, access((to + "/" CKPT_LOG_DUMP).c_str(), F_OK));
 }
 
-TEST_F(Images, WithoutTheWordThereIsNoEnd)
+TEST_F(Images, CancelledSendNeverCompletes)
 {
 	int sent = 0;
 
@@ -134,19 +137,21 @@ TEST_F(Images, WithoutTheWordThereIsNoEnd)
 	EXPECT_EQ(-ECANCELED, sent);
 }
 
-TEST_F(Images, DamageIsSeen)
+TEST_F(Images, DetectsCorruption)
 {
 	EXPECT_EQ(-EBADMSG,
 		  receive(head(3) + file("a.img", block("abc"), 3, ckpt_crc32c(0, "abd", 3)) + be32(0)));
 }
 
-TEST_F(Images, CutShort)
+TEST_F(Images, TruncatedStream)
 {
 	EXPECT_EQ(-EPIPE, receive(head(10) + be32(5) + "a.img" + be64(10) + be32(10) + "abc"));
 	EXPECT_STRNE("", error);
 }
 
-/* Blocks that are not what they say; the first bit of a length says that it is packed. */
+/*
+ * The content of these blocks contradicts their length. The top bit of the length marks a compressed block.
+ */
 TEST_F(Images, WrongBlocks)
 {
 	const uint32_t packed = 1u << 31;
@@ -159,8 +164,8 @@ TEST_F(Images, WrongBlocks)
 		{be32(packed | (1u << 30)), -EPROTO},
 		{block("", packed), -EBADMSG},
 		{block("no LZ4", packed), -EBADMSG},
-		{block(std::string("\x40much", 5), packed), -EBADMSG}, /* more than there is room for */
-		{block(std::string("\x10m", 2), packed), -EBADMSG},    /* less than was said */
+		{block(std::string("\x40much", 5), packed), -EBADMSG}, /* decompresses to too many bytes */
+		{block(std::string("\x10m", 2), packed), -EBADMSG},    /* decompresses to too few bytes */
 	};
 
 	for (const auto &w : wrong) {
@@ -170,12 +175,12 @@ TEST_F(Images, WrongBlocks)
 	}
 }
 
-TEST_F(Images, NothingAtAll)
+TEST_F(Images, EmptyStream)
 {
 	EXPECT_EQ(-EPIPE, receive(""));
 }
 
-TEST_F(Images, NotImages)
+TEST_F(Images, WrongMagic)
 {
 	EXPECT_EQ(-EPROTO, receive("GET / HTTP/1.0\r\n\r\n"));
 }
@@ -207,13 +212,16 @@ TEST_F(Images, LongNamesAndHugeSizes)
 	EXPECT_EQ(-ENOSPC, receive(head(~0ull)));
 }
 
-TEST_F(Images, TwiceTheSameName)
+TEST_F(Images, DuplicateName)
 {
 	EXPECT_EQ(-EEXIST, receive(head(0) + file("a", "", 0, 0) + file("a", "", 0, 0) + be32(0)));
 }
 
-/* What was sent can still be a parent, and goes with the rest. */
-TEST_F(Images, RoundsHangTogether)
+/*
+ * An iteration that was already sent can still serve as a parent image, and is removed with the other
+ * images.
+ */
+TEST_F(Images, IterationsAreChained)
 {
 	char target[64] = "";
 	struct stat st;

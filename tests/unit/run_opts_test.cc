@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* ssi-run's options and the description that travels between nodes. */
+/* Tests ssi-run's option parsing and the JSON description of an application that nodes exchange. */
 #include <cerrno>
 #include <cstdlib>
 #include <gtest/gtest.h>
@@ -54,7 +54,7 @@ TEST(RunOpts, NameIsTheLastPartOfTheCommand)
 	EXPECT_TRUE(o.standby && o.detach && o.ipc_host);
 }
 
-TEST(RunOpts, OptionsBehindTheCommandAreTheCommands)
+TEST(RunOpts, OptionsAfterCommandArePassedThrough)
 {
 	struct run_opts o;
 

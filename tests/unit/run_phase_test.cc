@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The phases of a move on one node: what may follow what. */
+/* Tests the valid transitions between the migration phases of one node. */
 #include <gtest/gtest.h>
 #include <queue>
 #include <set>
@@ -25,7 +25,7 @@ static void expect_way(const std::vector<carry_phase> &way)
 			<< carry_phase_name(way[i - 1]) << " -> " << carry_phase_name(way[i]);
 }
 
-TEST(Phase, AMove)
+TEST(Phase, SuccessfulMigration)
 {
 	expect_way({CARRY_NONE, SOURCE_ROUND, CARRY_NONE, SOURCE_ROUND, CARRY_NONE, SOURCE_STARTS,
 		    SOURCE_READY, SOURCE_FREEZES, SOURCE_FROZEN, SOURCE_WRITTEN, SOURCE_SENDS, CARRY_NONE});
@@ -45,7 +45,7 @@ TEST(Phase, CriuOfTheTargetEndsTooEarlyAndIsStartedAgain)
 		    TARGET_REBUILDS});
 }
 
-TEST(Phase, AMoveIsUndone)
+TEST(Phase, MigrationRollback)
 {
 	expect_way({SOURCE_SENDS, SOURCE_UNDOES, CARRY_NONE});
 	for (auto writes : {SOURCE_STARTS, SOURCE_STARTS_ON, SOURCE_FREEZES})
@@ -53,14 +53,14 @@ TEST(Phase, AMoveIsUndone)
 	expect_way({SOURCE_ROUND, SOURCE_GIVEN_UP, CARRY_NONE});
 }
 
-TEST(Phase, ACheckpointRunsOnBeforeItsImagesAreSealed)
+TEST(Phase, ApplicationResumesBeforeCheckpointIsSealed)
 {
 	expect_way({SOURCE_WRITTEN, SOURCE_UNDOES, SOURCE_KEPT, CARRY_NONE});
 	EXPECT_TRUE(carry_is_written(SOURCE_KEPT));
 	EXPECT_FALSE(carry_is_written(SOURCE_UNDOES));
 }
 
-TEST(Phase, WhoeverHasTheWordToRunIsNeverTakenBack)
+TEST(Phase, NoRollbackAfterTargetResumes)
 {
 	for (auto next : all())
 		EXPECT_EQ(next == CARRY_NONE || next == TARGET_RESUMES,
@@ -102,8 +102,8 @@ TEST(Phase, EachIsReachedAndHasAName)
 		EXPECT_TRUE(carry_phase_name(phase));
 }
 
-/* The application outlives our mistakes. */
-TEST(Phase, AWrongStepIsLoggedAndTaken)
+/* An invalid transition is only logged, so that a bug in the supervisor does not kill the application. */
+TEST(Phase, InvalidTransitionIsLoggedAndApplied)
 {
 	carry_phase phase = SOURCE_ROUND;
 

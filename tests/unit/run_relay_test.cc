@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The stream of stdio between two supervisors, each in a process of its own. */
+/* Tests the stream that relays stdio between two supervisors, each of which runs in its own process. */
 #include <cerrno>
 #include <cstring>
 #include <endian.h>
@@ -43,7 +43,10 @@ static void on_notify(const char *, size_t)
 
 static const struct relay_events events = {on_lost, on_exited, on_signal, on_notify};
 
-/* A keeper's, whose netd finds that there is no supervisor any more. */
+/*
+ * Hangup handler of the application-side supervisor, for the case that netd finds the user-side supervisor
+ * gone.
+ */
 static void on_hung_up(bool)
 {
 	relay_user_log();
@@ -56,7 +59,7 @@ static void prepare(void *)
 	relay_prepare();
 }
 
-/* Runs in a child, so that each scenario has fresh state. Its exit status. */
+/* Runs `fn` in a child process, so that each scenario has fresh state. Returns the exit status. */
 static int in_child(std::function<int()> fn)
 {
 	pid_t pid = fork();
@@ -84,7 +87,10 @@ static std::string have(uint64_t a, uint64_t b, uint64_t c)
 	return frame(KEEPER_FRAME_HAVE, std::string((char *)be, sizeof(be)));
 }
 
-/* A keeper (user elsewhere) that gets these bytes; the loop ends when the stream is given up. */
+/*
+ * Feeds `bytes` to an application-side supervisor whose user is on another node. The loop ends when the
+ * supervisor drops the stream.
+ */
 static int keeper_gets(const std::string &bytes)
 {
 	return in_child([&] {
@@ -104,7 +110,7 @@ static int keeper_gets(const std::string &bytes)
 	});
 }
 
-TEST(RunStdio, GivesUpWhatIsNoStream)
+TEST(RunStdio, DropsMalformedStream)
 {
 	EXPECT_EQ(10, keeper_gets(""));
 	EXPECT_EQ(10, keeper_gets(frame(KEEPER_FRAME_STDIN, "before the hello")));
@@ -118,14 +124,14 @@ TEST(RunStdio, GivesUpWhatIsNoStream)
 	EXPECT_EQ(10, keeper_gets(std::string("\xff\xff\xff\xff\0", 5)));
 }
 
-TEST(RunStdio, TakesSignals)
+TEST(RunStdio, ReceivesSignals)
 {
 	EXPECT_EQ(15, keeper_gets(have(0, 0, 0) + frame(KEEPER_FRAME_SIGNAL, std::string("\0\0\0\x05", 4))));
 }
 
 static int user_end;
 
-/* Until now the keeper was frozen; the next time its user goes. */
+/* The first call thaws the supervisor. The second call disconnects the user side. */
 static void thaw(struct timer *t)
 {
 	static bool thawed;
@@ -141,7 +147,7 @@ static void thaw(struct timer *t)
 	loop_timer(t, 50);
 }
 
-TEST(RunStdio, FrozenTakesNothing)
+TEST(RunStdio, ReadsNothingWhileFrozen)
 {
 	EXPECT_EQ(15, in_child([] {
 			  std::string bytes =
@@ -164,7 +170,7 @@ TEST(RunStdio, FrozenTakesNothing)
 			  loop_timer(&timer, 50);
 			  if (loop_run() == 99)
 				  return 97;
-			  /* only then did it say what it has */
+			  /* The supervisor sends its HAVE frame only after the thaw. */
 			  if (recv(fds[1], hello, sizeof(hello), MSG_DONTWAIT) != sizeof(hello))
 				  return 96;
 			  return lost_count * 10 + got_signal;
@@ -192,7 +198,10 @@ TEST(RunStdio, SurvivesGarbage)
 	}
 }
 
-/* A keeper whose application wrote `text` before any stream came, and ended with status 7. */
+/*
+ * Runs an application-side supervisor whose application wrote `text` before a stream was connected and
+ * exited with status 7.
+ */
 static int finished(int fd, const std::string &text)
 {
 	int child[3];
@@ -210,7 +219,10 @@ static int finished(int fd, const std::string &text)
 	return loop_run();
 }
 
-/* A keeper whose application writes `size` bytes, reads nothing, and ends with status 7. */
+/*
+ * Runs an application-side supervisor whose application writes `size` bytes, reads nothing and exits with
+ * status 7.
+ */
 static int writes_only(int fd, size_t size)
 {
 	int child[3];
@@ -231,7 +243,10 @@ static int writes_only(int fd, size_t size)
 	return loop_run();
 }
 
-/* What a supervisor with this input writes for the keeper that is at the other end of its stream. Both end with 7. */
+/*
+ * Connects a user-side supervisor, with stdin from `input`, to `keeper_main` and returns its output. Both
+ * must exit with status 7.
+ */
 static std::string supervised(const char *input, std::function<int(int)> keeper_main)
 {
 	int fds[2], out[2], status;
@@ -298,7 +313,7 @@ static void say(int fd, const std::string &bytes)
 	EXPECT_EQ((ssize_t)bytes.size(), write(fd, bytes.data(), bytes.size()));
 }
 
-/* The payload of the next frame of this kind; "": it hung up. */
+/* Returns the payload of the next frame of this kind, or "" if the peer hung up. */
 static std::string next_frame(int fd, uint8_t kind)
 {
 	char head[5], payload[64];
@@ -315,7 +330,7 @@ static std::string next_frame(int fd, uint8_t kind)
 	return "";
 }
 
-/* The next signal that a supervisor sends; -1: it hung up. */
+/* Returns the next signal that the supervisor sends, or -1 if it hung up. */
 static int next_signal(int fd)
 {
 	std::string payload = next_frame(fd, KEEPER_FRAME_SIGNAL);
@@ -323,7 +338,10 @@ static int next_signal(int fd)
 	return payload.size() == 4 ? payload[3] : -1;
 }
 
-/* A supervisor that is signalled while it has one stream, and gets another when that broke. */
+/*
+ * Runs a user-side supervisor that sends signals on the first stream and switches to the second when the
+ * first breaks.
+ */
 static int signalled(int first, int second)
 {
 	dup2(open("/dev/null", O_RDWR), 0);
@@ -366,8 +384,11 @@ TEST(RunStdio, SignalsArriveOnce)
 	EXPECT_EQ(7 << 8, status);
 }
 
-/* What is for the service manager waits for the stream to it: of each kind the last. */
-TEST(RunStdio, NotesWaitForAStream)
+/*
+ * sd_notify() messages are queued until a stream is connected. Only the latest message of each kind is
+ * kept.
+ */
+TEST(RunStdio, NotificationsAreQueuedUntilConnected)
 {
 	int fds[2], status;
 

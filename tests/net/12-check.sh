@@ -1,12 +1,13 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# `netctl check` looks at the CRIU that netd calls, and says when it is too old for the kernel.
+# Verify that `netctl check` inspects the CRIU binary that netd is configured to use, and warns if it is too
+# old for the kernel.
 . "${TEST_TOP:?}/tests/lib.sh"
 tmpdir
 cat >"$TMP/inside" <<'END'
 . "${TEST_TOP:?}/tests/lib.sh"
 criu() { { netctl check -j || :; } | jq -r '.[] | select(.what == "criu") | "\(.ok) \(.text)"'; }
-# A CRIU of version $1
+# Install a fake CRIU that reports version $1.
 have() { printf '#!/bin/sh\n[ "$2" != --version ] || echo "Version: %s"\n' "$1" >'/opt/my criu'; }
 mkdir -p /etc/netssi
 echo 'Criu = "/opt/my criu" # mine' >/etc/netssi/netd.conf

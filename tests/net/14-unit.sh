@@ -1,12 +1,13 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# What `netctl unit` prints: systemd reads it, and the command in it works.
+# Verify that systemd accepts the drop-in files that `netctl unit` generates, and that the commands in them
+# work.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 2
 cluster_vip 2
 tmpdir
 
-# printed NAME [OPTION...]: systemd finds nothing wrong with the unit and the drop-in
+# printed NAME [OPTION...]: generate and install the drop-in, then check the unit with systemd-analyze.
 printed()
 {
 	local name=$1
@@ -16,7 +17,7 @@ printed()
 	! grep "$name" "$TMP/verify" || fail "$name: $(cat "$TMP/verify")"
 }
 
-step "redis-server: what Debian's unit forbids is taken away"
+step "redis-server: the drop-in lifts the sandboxing restrictions of Debian's unit"
 printed redis-server
 for line in Type=notify RestrictNamespaces=no PrivateTmp=no "CapabilityBoundingSet=~" ProtectSystem=no NoExecPaths= ExecPaths= PIDFile=; do
 	grep -qx -- "$line" "$TMP/redis-server" || fail "no $line: $(cat "$TMP/redis-server")"
@@ -24,16 +25,16 @@ done
 assert_eq "$(grep -c ^ExecStart= "$TMP/redis-server")" 2 "lines ExecStart="
 grep -q '^ExecStart=!.*--user redis --data /var/lib/redis -- ' "$TMP/redis-server"
 printed redis-server --standby
-! grep -e --data "$TMP/redis-server" || fail "a standby cannot have it"
-grep -q "^ExecStart=.*redis.conf .*--save '' --dbfilename none.rdb --appendonly no$" "$TMP/redis-server" || fail "it begins with what its node has"
-on n1 ln -s /usr/lib/systemd/system/redis-server.service /etc/systemd/system/redis.service # as when it is enabled
+! grep -e --data "$TMP/redis-server" || fail "the standby unit uses --data"
+grep -q "^ExecStart=.*redis.conf .*--save '' --dbfilename none.rdb --appendonly no$" "$TMP/redis-server" || fail "the standby would load its node's stale data"
+on n1 ln -s /usr/lib/systemd/system/redis-server.service /etc/systemd/system/redis.service # `systemctl enable` creates this alias.
 on n1 netctl unit redis >"$TMP/alias"
 grep -q 'ssi-run --name redis-server .*--data /var/lib/redis' "$TMP/alias" || fail "by an alias: $(cat "$TMP/alias")"
 for line in Type=exec Restart=always; do
 	grep -qx -- "$line" "$TMP/redis-server" || fail "no $line: $(cat "$TMP/redis-server")"
 done
 
-step "its command, as systemd would call it"
+step "the generated ExecStart command works"
 command=$(sed -n 's/^ExecStart=!//p' "$TMP/redis-server" | sed 's/--user redis //; s#/etc/redis/redis.conf.*#--port 6379 --protected-mode no --save ""#')
 on n1 sh -c "$command" >"$TMP/out" 2>&1 &
 wait_for "an answer" 10 answers
@@ -41,7 +42,7 @@ wait_get n2 apps '.[0] | "\(.app) \(.flags | join(" "))"' "redis-server standby"
 on n2 netctl signal redis-server TERM
 wait $! || :
 
-step "nginx and PostgreSQL: in the foreground"
+step "nginx and PostgreSQL run in the foreground"
 printed nginx
 grep -q "^ExecStart=.*/ssi-run --name nginx -- /usr/sbin/nginx -g 'daemon off" "$TMP/nginx"
 grep -qx KillSignal=SIGQUIT "$TMP/nginx"
@@ -51,7 +52,7 @@ on n1 netctl unit postgresql@17-main >"$TMP/pg"
 grep -q '^ExecStart=.*/ssi-run --name postgresql-17-main --user postgres --data /var/lib/postgresql/17/main -- /usr/lib/postgresql/17/bin/postgres -D' "$TMP/pg"
 on n1 netctl unit redis-server -j | jq -e '.[0] | .unit == "redis-server" and (.text | contains("ssi-run"))' >/dev/null
 
-step "a command in several lines, and whatever way it reloads"
+step "multi-line ExecStart and different forms of ExecReload"
 on n1 sh -c 'printf "%s\n" "[Service]" "ExecStart=/bin/sh -c \"exec \\" "  sleep 1000\"" "ExecReload=/bin/true -c" "ExecReload=/bin/kill -USR2 \$MAINPID" >/etc/systemd/system/lines.service
 	printf "%s\n" "[Service]" "ExecStart=/bin/sleep 1000" "ExecReload=/bin/sleep 0" >/etc/systemd/system/reloads.service
 	printf "%s\n" "[Service]" "User=daemon" "ExecStart=/bin/sleep 1000" "AmbientCapabilities=CAP_NET_BIND_SERVICE" >/etc/systemd/system/low.service'
@@ -63,13 +64,14 @@ assert_eq "$(grep ^ExecReload "$TMP/reloads")" "ExecReload="
 printed low
 grep -q '^# .*daemon.*below 1024' "$TMP/low" || fail "$(cat "$TMP/low")"
 
-step "as whom a service runs, it runs under ssi-run, too"
-# service NAME LINE...: there is such a service, which sleeps
+step "a service keeps its user and groups under ssi-run"
+# service NAME LINE...: create a service that sleeps, with the given extra lines in its unit file.
 service()
 {
 	on n1 sh -c 'printf "%s\n" "[Service]" "ExecStart=/bin/sleep 1000" "$@" >/etc/systemd/system/$0.service' "$@"
 }
-# refuses NAME PATTERN LINE...
+# refuses NAME PATTERN LINE...: create a service and expect `netctl unit` to reject it with an error that
+# matches PATTERN.
 refuses()
 {
 	local name=$1 pattern=$2
@@ -81,7 +83,7 @@ refuses()
 }
 refuses dynamic 'User=' DynamicUser=yes StateDirectory=dynamic
 on n1 useradd -r dynamic
-# as by `systemctl edit`
+# Add an override, as `systemctl edit` would.
 on n1 sh -c 'cd /etc/systemd/system; mkdir dynamic.service.d; printf "%s\n" "[Service]" " User = dynamic" >dynamic.service.d/override.conf'
 printed dynamic
 grep -q '^ExecStart=!.*--user dynamic -- /bin/sleep' "$TMP/dynamic" || fail "$(cat "$TMP/dynamic")"
@@ -94,7 +96,7 @@ service own User=daemon Group=daemon ExecStart= 'ExecStart=+:/bin/sleep $HOME'
 printed own
 grep -q '^ExecStart=!:.*--name own -- /bin/sleep' "$TMP/own" || fail "$(cat "$TMP/own")"
 
-step "what cannot be"
+step "unsupported units are rejected"
 refuses named 'another name' ExecStart= 'ExecStart=@/bin/sleep sleeper 1000'
 refuses bus 'part of its node' Type=dbus
 refuses netd 'part of its node'

@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Debian's Prometheus takes the shipped alerts, gets an answer to each question of the dashboard, and raises the alarm when a node dies.
+# Verify that Debian's Prometheus loads the shipped alert rules, returns data for every dashboard query, and
+# raises alerts when a node fails.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 monitoring=$TEST_TOP/packaging/monitoring
 layer prometheus
@@ -31,15 +32,15 @@ on client prometheus --config.file=/share/prometheus.yml --storage.tsdb.path=/tm
 # api PATH JQ-FILTER [CURL-ARGUMENT...]
 api() { on client curl -sf --max-time 10 "${@:3}" "http://127.0.0.1:9090/api/v1/$1" | jq -r "$2"; }
 
-step "the alerts: all can be asked for, none is raised"
+step "all alert rules evaluate, and none is active"
 alerts=$(grep -c 'alert:' "$monitoring/netssi.rules.yml")
 calm()
 {
 	[ "$(api rules '[.data.groups[].rules[] | "\(.health) \(.state)"] | unique[], length')" = "ok inactive"$'\n'"$alerts" ]
 }
-wait_for "$alerts calm alerts" 20 calm
+wait_for "$alerts inactive alerts" 20 calm
 
-step "the dashboard"
+step "every dashboard query returns data"
 has_data() { [ "$(api query '.data.result != []' --data-urlencode "query=$1")" = true ]; }
 jq -r '.panels[].targets[].expr' "$monitoring/netssi-dashboard.json" >"$TMP/asked"
 [ -s "$TMP/asked" ]
@@ -48,7 +49,7 @@ while read -r expr <&3; do
 done 3<"$TMP/asked"
 count_end
 
-step "a node dies"
+step "a node failure raises alerts"
 raised() { api alerts '.data.alerts[].labels.alertname' | sort -u | tr '\n' ' '; }
 cluster kill n3
 alarm() { [[ $(raised) = *NetssiNetdGone*NetssiNodeDead* ]]; }

@@ -1,13 +1,14 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# A cluster address: ARP answers carry its MAC, all nodes know it, it survives reboots and goes with vip del.
+# Verify that ARP replies for a VIP carry the VIP's MAC address, that all nodes can reach the VIP, that it
+# survives a reboot, and that `vip del` removes it.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
 mac=$(get n1 vips '.[0].mac')
 assert_match "$mac" '^([0-9a-f]{2}:){5}[0-9a-f]{2}$'
 
-step "ARP: whoever answers names the VIP's MAC, and sends from its own"
+step "ARP replies advertise the VIP's MAC but use the node's MAC as Ethernet source"
 cluster capture start
 on client arping -c 3 -w 20 -I eth0 $VIP >/dev/null
 arps() { tcpdump -e -n -r "$NETDIR/capture.pcap" arp 2>/dev/null | grep "Reply $VIP is-at"; }
@@ -17,19 +18,19 @@ arps=$(arps)
 assert_eq "$(grep -o 'is-at [0-9a-f:]*' <<<"$arps" | sort -u)" "is-at $mac"
 grep -q "^[0-9:.]* $mac >" <<<"$arps" && fail "a frame left with the VIP's MAC as its source" || :
 
-step "ping"
+step "exactly one node answers a ping"
 on client ping -q -c 3 -i 0.2 -W 1 $VIP
 assert_eq "$(on client ip neigh show $VIP | grep -oi 'lladdr [0-9a-f:]*')" "lladdr $mac"
 on client ping -c 3 -i 0.2 -W 1 $VIP | grep -c DUP && fail "several nodes answered one ping" || :
 
-step "nodes that resolve the client again do not spoil its neighbour entry"
+step "ARP requests from nodes do not overwrite the client's neighbour entry for the VIP"
 for n in n1 n2 n3; do
 	on $n ip neigh flush all
 	on $n ping -q -c 1 -W 10 10.77.0.250
 done
 assert_eq "$(on client ip neigh show $VIP | grep -oi 'lladdr [0-9a-f:]*')" "lladdr $mac"
 
-step "an unowned port answers with a refusal from exactly one node"
+step "exactly one node refuses connections to an unowned port"
 for port in 1 22 80 6379 65535; do
 	assert refused $port
 done
@@ -38,7 +39,7 @@ for port in 5000 5001 5002 5003; do
 	assert_match "$out" refused "UDP port $port"
 done
 
-step "within the cluster"
+step "the VIP is reachable from the nodes"
 for n in n1 n2 n3; do
 	on $n ping -q -c 1 -W 10 $VIP
 	assert refused 80 $n
@@ -50,7 +51,7 @@ cluster start n2
 wait_get n2 vips '.[0].state' up 20
 wait_for "n2 has the address again" 10 on n2 sh -c "ip route show table local | grep -q $VIP"
 
-step "vip del takes everything away"
+step "vip del removes all routes and rules for the VIP"
 on n3 netctl vip del $VIP
 for n in n1 n2 n3; do
 	wait_get $n vips length 0

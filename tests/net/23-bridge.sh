@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# A node's network moves to a bridge, without native XDP: tc decides alone, and everything works as elsewhere.
+# Verify that a node keeps working when its address is transferred to a bridge. A bridge has no native XDP,
+# so only tc steers packets.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
@@ -11,14 +12,14 @@ wait_get n2 vips '.[0].nodes[] | select(.node == "n1") | "\(.dev) \(.xdp) \(.sta
 on n1 sh -c 'bpftool net show dev br0 | grep -q dip_tc_in'
 on n1 sh -c 'bpftool net show dev eth0 | grep -q dip_' && fail "programs are left on eth0" || :
 
-step "the server is behind the bridge"
+step "a server on the bridged node is reachable"
 redis n1
 wait_for "an answer" 5 answers
 for n in client n1 n2 n3; do
 	assert_eq "$(on $n timeout 20 redis-cli -h $VIP PING)" PONG "from $n"
 done
 
-step "it moves away and back under a client"
+step "the server migrates away and back while a client is connected"
 tmpdir
 count_begin -i 10
 for to in n2 n1; do
@@ -30,7 +31,7 @@ for to in n2 n1; do
 done
 count_end
 
-step "unowned ports and echo requests"
+step "unowned ports are refused, and pings are answered"
 for port in 1 2 3 4 5 6; do
 	assert refused $port
 done

@@ -1,13 +1,14 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# A cluster address of IPv6 beside one of IPv4: neighbour discovery, who answers, sockets of both families, and its end.
+# Test an IPv6 VIP next to an IPv4 VIP: neighbour discovery, packet steering, sockets of both families, and
+# removal.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
 tmpdir
 VIP6=fd77::100
 
-step "an address that is somebody's, or nobody's, is refused"
+step "addresses that are in use or invalid are rejected"
 refused()
 {
 	local status=$1 addr=$2 regex=$3
@@ -28,7 +29,7 @@ refused 1 $VIP6/48 'is fd77::/64, not /48'
 refused 2 $VIP6/129 'bad address'
 assert_eq "$(get n1 vips length)" 1 "addresses"
 
-step "all nodes have it, with one MAC, and nobody sends from it by chance"
+step "all nodes have the VIP, and none selects it as the default source address"
 on n1 netctl vip add $VIP6/64
 wait_get n2 vips '.[] | select(.addr == "fd77::100") | "\(.prefix) \(.state) \([.nodes[].state] | join(","))"' "64 up up,up,up"
 mac=$(get n1 vips '.[] | select(.addr == "fd77::100").mac')
@@ -38,13 +39,13 @@ for n in n1 n2 n3; do
 	on $n ip -6 maddr show dev eth0 | has ff02::1:ff00:100
 done
 
-step "neighbours: whoever answers or asks names the VIP's MAC, and sends from its own"
+step "neighbour discovery advertises the VIP's MAC but uses the node's MAC as Ethernet source"
 cluster capture start
 on client ip neigh flush all
 on client ping -q -c 3 -i 0.2 -W 1 $VIP6
 assert_eq "$(on client ip neigh show $VIP6 | grep -oi 'lladdr [0-9a-f:]*')" "lladdr $mac"
 on n2 ip neigh flush all
-on n2 ping -q -c 1 -W 1 -I $VIP6 fd77::250 || : # the answer may be another node's
+on n2 ping -q -c 1 -W 1 -I $VIP6 fd77::250 || : # The reply may be steered to another node.
 cluster capture stop
 tcpdump -e -n -v -r "$NETDIR/capture.pcap" icmp6 >"$TMP/nd" 2>/dev/null
 grep -A 3 "tgt is $VIP6" "$TMP/nd" | grep -o 'destination link-address.*: .*' | sort -u >"$TMP/told"
@@ -57,7 +58,7 @@ for n in n1 n2 n3; do
 	on $n ping -q -c 1 -W 10 $VIP6
 done
 
-# at_once FUNCTION: on the client and on all nodes
+# at_once FUNCTION: run FUNCTION in parallel for the client and all nodes.
 at_once()
 {
 	local node pids=()
@@ -70,7 +71,7 @@ at_once()
 	done
 }
 
-step "an unowned port: refused by one node, from outside and inside"
+step "an unowned port is refused, for the client and for the nodes"
 unowned()
 {
 	local port out
@@ -82,10 +83,11 @@ unowned()
 }
 at_once unowned
 
-# answer NODE ADDRESS PORT: what a server there says
+# answer NODE ADDRESS PORT: connect from NODE and print the server's response.
 answer() { on "$1" timeout 30 socat -u "tcp:$2:$3,connect-timeout=20" - 2>/dev/null; }
 serve() { on "$1" ssi-run --detach --name "$2" socat "$3" "system:echo $2"; }
-# ... as every node sees it: one that does not yet would refuse, if the port is at home there
+# claimed PORT CLAIMS: wait until every node lists these claims. Until then, the port's default responder
+# could refuse connections.
 claimed()
 {
 	local n
@@ -94,7 +96,7 @@ claimed()
 	done
 }
 
-step "a wildcard listener of both families, one of IPv6 only, one of IPv4 only, one on the address"
+step "dual-stack, IPv6-only and IPv4-only wildcard listeners, and a listener bound to the VIP"
 serve n1 both tcp6-listen:8001,ipv6only=0,fork
 serve n2 six tcp6-listen:8002,ipv6only=1,fork
 serve n3 four tcp4-listen:8003,fork
@@ -116,7 +118,7 @@ reached()
 }
 at_once reached
 
-step "what one machine would refuse, the cluster refuses"
+step "bind conflicts across the cluster match those on a single host"
 taken()
 {
 	local out rc=0
@@ -136,7 +138,7 @@ claimed 8002 "$VIP 0.0.0.0 n1, $VIP6 :: n2"
 claimed 8003 "$VIP 0.0.0.0 n3, $VIP6 :: n1"
 assert_eq "$(answer client $VIP 8002) $(answer client "[$VIP6]" 8002)" "four2 six"
 
-step "UDP, also in fragments"
+step "UDP, including fragmented datagrams"
 on n2 ssi-run --detach --name echo socat -b 9000 udp6-recvfrom:5353,bind=[$VIP6],fork exec:cat
 wait_get n3 "ports :5353/udp" '.[0] | "\(.vip) \(.node)"' "$VIP6 n2"
 on client sh -c "head -c 5000 /dev/urandom | base64 -w 0 | head -c 4000" >"$TMP/long"
@@ -148,7 +150,7 @@ echoed()
 }
 at_once echoed
 
-step "shown with brackets where a port follows"
+step "netctl prints and parses [address]:port"
 on n1 netctl ports | has -F "[$VIP6]:8001"
 assert_eq "$(get n1 "ports [$VIP6]:8001" '.[] | "\(.vip) \(.port)"')" "$VIP6 8001"
 assert_eq "$(get n1 "explain [fd77::250]:1234 [$VIP6]:8002" '.[0] | "\(.node) \(.reason) \(.client) \(.addr)"')" "n2 OWNED fd77::250 ::"
@@ -159,13 +161,13 @@ on n3 netctl port add "[$VIP6]:22" node n2
 assert_eq "$(get n1 "ports :22" '.[] | "\(.vip) \(.node) \(.state)"')" "$VIP6 n2 pinned"
 on n3 netctl port del "[$VIP6]:22"
 
-step "what others take away comes back"
+step "a deleted address, rule, route and neighbour entry are restored"
 on n2 sh -c "ip -6 addr del $VIP6/128 dev eth0; ip -6 rule del pref 50; ip -6 route flush table 7946; ip -6 neigh del $VIP6 dev eth0; :"
 back() { on n2 sh -c "ip -6 addr show dev eth0 | grep $VIP6/128 && ip -6 rule | grep $VIP6 && ip -6 route show table 7946 | grep $VIP6 && ip -6 neigh | grep $VIP6.*PERM" >/dev/null; }
-wait_for "it is back" 5 back
+wait_for "the previous state is restored" 5 back
 assert_eq "$(answer n2 "[$VIP6]" 8001)" both
 
-step "without a lease a node keeps silent, neighbours included"
+step "a node without a lease is fenced, including neighbour discovery"
 cluster cut n2
 wait_get n1 nodes '.[] | select(.node == "n2") | .state' dead 20
 cluster capture start
@@ -176,7 +178,7 @@ at=$(on n2 netctl stats -j | jq '[.[] | select(.node == "n2" and .reason == "ND_
 cluster heal n2
 wait_get n1 nodes '.[] | select(.node == "n2") | .state' up 30
 
-step "vip del takes it away, and the IPv4 address stays"
+step "vip del removes the IPv6 VIP and keeps the IPv4 VIP"
 on n3 netctl vip del $VIP6
 trace() { on "$1" sh -c "{ ip -6 addr; ip -6 route show table all; ip -6 rule; ip -6 neigh; } | grep -e $VIP6 -e 'pref 100' -e '^100:'"; }
 for n in n1 n2 n3; do

@@ -1,8 +1,10 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Source ports of a node that died are leased again, but not those of connections that had moved away before.
+# Verify that the ephemeral ports of a failed node are leased again, except for those of connections that
+# migrated before the failure.
 #
-#	n3 leases 45184-45247; `out` calls from one of them, P, and moves to n1; n3 dies; n2 leases 45184-45247 without P
+# n3 leases 45184-45247. The application `out` connects from port P in that range and migrates to n1. After
+# n3 fails, n2 leases the range but must not use P.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 RANGE=45184-45247
 cluster_up
@@ -13,13 +15,13 @@ leases() { [[ ,$(leased "$1"), = *,$2,* ]]; }
 in_use() { on "$1" ss -Htn state established src $VIP dport = :6379 | awk '{ sub(/.*:/, "", $3); print $3 }'; }
 one_in_use() { [[ $(in_use "$1") =~ ^45[0-9]+$ ]]; }
 port_range() { on "$1" sysctl -qw net.ipv4.ip_local_port_range="$2"; }
-# The ports of RANGE that NODE's programs are not given, as numbers.
+# Print the ports in RANGE that are reserved on node $1, one per line.
 kept() { on "$1" sysctl -n net.ipv4.ip_local_reserved_ports | tr , '\n' | awk -F- '{ for (p = $1; p <= ($2 ? $2 : $1); p++) if (p >= 45184 && p <= 45247) print p }'; }
 kept_is() { [ "$(kept "$1")" = "$2" ]; }
 counted() { on n1 netctl logs out --lines 1 | cut -d, -f1; }
 counts_beyond() { local now; now=$(counted); [[ $now =~ ^[0-9]+$ ]] && [ "$now" -gt "$1" ]; }
 
-# Opens connections until none can be had; prints how many and why.
+# fill.py opens connections until connect() fails, then prints the count, the error and the ports used.
 cat >"$NETDIR/share/fill.py" <<'EOF'
 import errno, socket, sys
 held = []
@@ -30,7 +32,7 @@ except OSError as e:
     print(len(held), errno.errorcode.get(e.errno, str(e)), *sorted(s.getsockname()[1] for s in held))
 EOF
 
-step "each node has a block of its own"
+step "each node leases its own block"
 port_range n1 "45120 45183"
 port_range n2 "45056 45119"
 port_range n3 "${RANGE/-/ }"
@@ -42,33 +44,33 @@ for lease in n1:45120-45183 n2:45056-45119 n3:$RANGE; do
 done
 wait_for "n3 uses its ports" 20 kept_is n3 ""
 
-step "a connection of n3 moves to n1, and n3 dies"
+step "a connection migrates from n3 to n1, and n3 fails"
 on client redis-server --port 6379 --protected-mode no --save '' --daemonize yes >/dev/null
 wait_for "the server outside answers" 5 on client redis-cli ping
 on n3 ssi-run --detach --name out count-client -i 20 -t 900 10.77.0.250
-wait_for "it has its connection" 20 one_in_use n3
+wait_for "the client is connected" 20 one_in_use n3
 port=$(in_use n3)
-[ "$port" -ge 45184 ] && [ "$port" -le 45247 ] || fail "it calls from $port"
+[ "$port" -ge 45184 ] && [ "$port" -le 45247 ] || fail "unexpected source port $port"
 on n1 netctl migrate out n1
 wait_get n2 "ports :$port" '[.[] | select(.state == "connection").node] | join(" ")' n1
 cluster kill n3
 wait_get n1 'ports --node n3' length 0 20
 was=$(counted)
-wait_for "it counts on" 10 counts_beyond $((was + 3))
+wait_for "the client makes progress" 10 counts_beyond $((was + 3))
 
-step "n2 gets the block, all but this port"
+step "n2 leases the block but does not use the migrated connection's port"
 port_range n2 "${RANGE/-/ }"
 wait_for "n2 leases $RANGE" 20 leases n2 $RANGE
-wait_for "n2 keeps away from $port only" 20 kept_is n2 "$port"
+wait_for "n2 reserves only port $port" 20 kept_is n2 "$port"
 on n2 ssi-run --name fill python3 /share/fill.py 10.77.0.250 6379 >"$TMP/filled"
 read -r n why ports <"$TMP/filled"
 assert_eq "$n $why" "63 EADDRNOTAVAIL"
 [[ " $ports " != *" $port "* ]] || fail "$port was given out again"
 was=$(counted)
-wait_for "the connection that moved counts on" 10 counts_beyond $((was + 3))
+wait_for "the migrated connection makes progress" 10 counts_beyond $((was + 3))
 
-step "it ends, and its port is like the others"
+step "the port becomes available when the connection closes"
 on n2 netctl signal out TERM
 logged() { on n1 sh -c "cat /run/netssi/log/out.log" | has '^summary .*resets=0 reconnects=0 wrong=0'; }
-wait_for "it says that nothing broke" 5 logged
+wait_for "the client reports no errors" 5 logged
 wait_for "n2 may use its port" 20 kept_is n2 ""

@@ -1,13 +1,14 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# A machine behind a hop of small MTU: "packet too big" finds the node that has the connection, in both families.
+# Verify path MTU discovery for IPv4 and IPv6. When the peer is behind a link with a small MTU, the ICMP
+# "packet too big" error must reach the node that has the connection.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
 VIP6=fd77::100
 on n1 netctl vip add $VIP6/64
 
-# far -- (takes 1300 bytes) client -- nodes
+# Topology: far -- (MTU 1300) -- client, acting as router -- nodes
 on client sh -ec '
 	ip netns add far
 	ip link add r0 type veth peer name eth0 netns far
@@ -37,7 +38,7 @@ for owner in n1 n2 n3; do
 	done
 done
 
-step "what programs call from the cluster's addresses, too"
+step "path MTU discovery also works for outgoing connections from the VIPs"
 leads() { on "$1" ip route get 10.79.0.2 mark 0x535349 | has "src $VIP " && on "$1" ip -6 route get fd79::2 mark 0x535349 | has "src $VIP6 "; }
 cat >"$NETDIR/share/take.py" <<'EOF'
 import socket, zlib
@@ -59,9 +60,9 @@ c.shutdown(socket.SHUT_WR)
 print(c.recv(100).decode() == '%s %d' % (sys.argv[2], zlib.crc32(data)))
 EOF
 on client ip netns exec far python3 /share/take.py &
-wait_for "the machine there listens" 5 on client ip netns exec far sh -c 'ss -Htln | grep -q :9000'
+wait_for "the remote host listens" 5 on client ip netns exec far sh -c 'ss -Htln | grep -q :9000'
 for n in n1 n2 n3; do
-	wait_for "$n calls from the addresses" 10 leads $n
+	wait_for "$n uses the VIPs as source addresses" 10 leads $n
 	assert_eq "$(on $n ssi-run --name give4 python3 /share/give.py 10.79.0.2 ::ffff:$VIP)" True "from $VIP on $n"
 	assert_eq "$(on $n ssi-run --name give6 python3 /share/give.py fd79::2 $VIP6)" True "from $VIP6 on $n"
 done

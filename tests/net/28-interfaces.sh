@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Nodes with two interfaces, one named like a VLAN, cluster addresses of both families on each: reached from outside and inside, whoever has the port.
+# Test nodes with two interfaces, one with a VLAN-style name, and an IPv4 and an IPv6 VIP on each. Every VIP
+# must be reachable from the client and from all nodes.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 # shellcheck disable=SC2016
@@ -25,18 +26,18 @@ all="$VIP [fd77::100] $OTHER [fd78::100]"
 assert_eq "$(get n2 vips '[.[] | "\(.addr) \(.dev) \(.state)"] | sort | join(", ")')" \
 	"$VIP eth0 up, $OTHER eth1.7 up, fd77::100 eth0 up, fd78::100 eth1.7 up"
 
-# answer NODE ADDRESS: what the servers there say, by TCP and UDP
+# answer NODE ADDRESS: connect from NODE and print the responses of the TCP and UDP servers.
 answer()
 {
 	local try
 	on "$1" timeout 30 socat -u "tcp:$2:8001,connect-timeout=20" -
-	# A second is much, but the machine may be busy.
+	# One second is normally enough, but the machine may be busy.
 	for try in 1 5; do
 		! echo "$1" | on "$1" timeout 10 socat -t $try - "udp:$2:5353" | grep . || return 0
 	done
 } 2>/dev/null
 
-step "servers of TCP and UDP on all addresses"
+step "TCP and UDP servers answer on all VIPs"
 on n1 ssi-run --detach --name tcp socat tcp6-listen:8001,ipv6only=0,fork exec:hostname
 for vip in $all; do
 	family=4
@@ -46,7 +47,7 @@ done
 wait_get n3 "ports :8001" '[.[].node] | join(" ")' "n1 n1 n1 n1"
 wait_get n3 "ports :5353/udp" '[.[].node] | join(" ")' "n1 n1 n1 n1"
 
-# answered NODE ADDRESS...
+# answered NODE ADDRESS...: check TCP, UDP and ping from NODE to each address.
 answered()
 {
 	local node=$1 vip
@@ -56,7 +57,7 @@ answered()
 		on $node ping -q -c 1 -W 1 "$(tr -d '[]' <<<"$vip")" >/dev/null || fail "no echo of $vip to $node"
 	done
 }
-# from all machines at once
+# Run the checks from the client and all nodes in parallel.
 answered_all()
 {
 	local node pids=()
@@ -70,18 +71,18 @@ answered_all()
 }
 answered_all $all
 
-step "refused everywhere"
+step "an unowned port is refused on every VIP"
 for node in client n1 n2 n3; do
 	for vip in $all; do
 		assert_fails 1 on $node timeout 3 nc -z -w 2 "$(tr -d '[]' <<<"$vip")" 22
 	done
 done
 
-step "one address goes, the others stay"
+step "removing one VIP does not affect the others"
 on n2 netctl vip del fd78::100
 answered_all $VIP "[fd77::100]" $OTHER
 
-step "a front on the second network, where the nodes have other MACs; its cable is pulled"
+step "the director on the second network, where the nodes have different MACs, fails over on link loss"
 for node in n1 n2 n3; do
 	cluster segment bridge link set dev w$node flood off
 done
@@ -92,6 +93,6 @@ answered_all $OTHER
 [ "$was" != n1 ] || on n1 netctl migrate tcp n2
 cluster segment ip link set "w$was" down
 another() { [ -n "$(front)" ] && [ "$(front)" != "$was" ]; }
-wait_for "another front" 5 another
+wait_for "a new director" 5 another
 wait_for "an answer" 5 on client nc -z -w 1 $OTHER 8001
 { on n1 netctl status || :; } | has "node $was does not work with the front of $OTHER"

@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Cards that take their link down for seconds when XDP begins or ends: one node after the other, and none loses its lease.
+# Some NICs drop their link for seconds when an XDP program is attached or detached. Verify that with "xdp =
+# turns" the nodes do this one at a time, and that none loses its lease.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 tmpdir
@@ -11,7 +12,8 @@ for node in n1 n2 n3; do
 done
 cluster_form
 
-# The cards, played on the other end of each node's cable: the link goes down when the program of the interface is another.
+# Emulate such NICs at the peer end of each node's veth pair: take the link down for 3 s whenever the XDP
+# program changes.
 # shellcheck disable=SC2016
 cluster segment bash -c '
 	program() { nsenter -t "$(cat "/mnt/$1/init")" -n ip -o link show eth0 | grep -o "prog/xdp id [0-9]*"; }
@@ -37,7 +39,7 @@ cluster segment bash -c '
 	wait' >"$TMP/cards" 2>/dev/null &
 cards=$!
 
-# one_by_one N: N times a link went down, each after the one before was up again
+# one_by_one N: check that there were N link outages and that none overlapped.
 one_by_one()
 {
 	assert_eq "$(grep -c down "$TMP/cards")" "$1" "links that went down: $(tr '\n' ' ' <"$TMP/cards")"
@@ -53,7 +55,7 @@ nobody_died()
 	done
 }
 
-step "an address is added"
+step "adding a VIP attaches XDP on one node at a time"
 expose
 assert_eq "$(get n2 vips '.[0].nodes | map("\(.node) \(.state) \(.xdp)") | join(", ")')" \
 	"n1 up native, n2 up native, n3 up native"
@@ -61,25 +63,25 @@ one_by_one 3
 nobody_died
 on client ping -q -c 2 -i 0.2 -W 2 $VIP
 
-step "... and nobody led while its link was down"
+step "no node was the leader while its link was down"
 for node in n1 n2 n3; do
 	turn=$(grep -o 'in the turn of this node; .* leads' "$NETDIR/log/$node/netd.log")
 	assert_match "$turn" '; n[1-3] leads'
-	[[ $turn != *"; $node leads" ]] || fail "$node led"
+	[[ $turn != *"; $node leads" ]] || fail "$node was the leader while its link was down"
 done
 
-step "another one, and a new netd, change nothing there"
+step "adding a second VIP and restarting netd cause no link outage"
 on n1 netctl vip add 10.77.0.101/24
 cluster netd n2 stop
 cluster netd n2 start
 wait_get n2 vips '.[0].nodes[] | select(.node == "n2") | "\(.state) \(.xdp)"' "up native"
 one_by_one 3
 
-step "leases are short again"
+step "leases return to their normal length"
 short_lease() { [ "$(get n3 status '.. | objects | .lease_left_ms // empty' | head -n 1)" -le 2000 ]; }
 wait_for "n3 has the cluster's lease" 20 short_lease
 
-step "the last address is removed"
+step "removing the last VIP detaches XDP on one node at a time"
 on n1 netctl vip del 10.77.0.101
 on n1 netctl vip del $VIP
 no_programs()
@@ -94,7 +96,7 @@ wait_for "the last link is up" 5 sh -c "tail -n 1 '$TMP/cards' | grep -q up"
 one_by_one 6
 nobody_died
 
-step "without XDP"
+step "xdp = off disables XDP on one node"
 on n1 sed -i 's/^xdp.*/xdp = off/' /etc/netssi/netd.conf
 cluster netd n1 stop
 cluster netd n1 start

@@ -1,16 +1,17 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Firewalls: one that drops what it is not told to let in, and all that connection tracking calls invalid.
+# Verify that the cluster works behind a default-drop nftables firewall that also drops packets that
+# conntrack classifies as invalid.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 tmpdir
 
-# One that lets nothing in, with the openings of docs/how-to/install.md. The table is filled at once: a packet that passes
-# half of it would be dropped.
+# Install a default-drop firewall with the exceptions listed in docs/how-to/install.md. Load the table
+# atomically, because a partially loaded table would drop packets.
 firewall()
 {
 	local rules
-	rules=$(documented 'nft add rule inet filter input') || fail "docs/how-to/install.md names no openings"
+	rules=$(documented 'nft add rule inet filter input') || fail "docs/how-to/install.md lists no firewall rules"
 	on "$1" nft -f - <<-EOF
 	table inet filter {
 		chain input {
@@ -39,7 +40,7 @@ none_invalid()
 	done
 }
 
-step "nodes behind such a firewall make a cluster"
+step "nodes behind the firewall form a cluster"
 on n1 test -e /proc/sys/net/netfilter/nf_conntrack_count || skip "nf_conntrack"
 for n in n1 n2 n3; do
 	firewall $n
@@ -47,29 +48,29 @@ done
 cluster_vip
 redis n1
 wait_get n2 "ports :6379" '.[0].node' n1
-wait_for "it answers" 5 answers
+wait_for "the server answers" 5 answers
 
-step "a server moves away and back under a client that counts"
+step "a server migrates away and back while count-client is connected"
 count_begin -i 5
 for node in n2 n3 n1 n2 n1; do
 	on n1 netctl migrate redis-server $node
-	sleep 0.3 # so that the connection is far from where the node saw it last
+	sleep 0.3 # Let the sequence numbers advance well past those that the next node last saw.
 done
 count_end
 none_invalid
 
-step "a client that is an application moves, too"
+step "an application with an outgoing connection migrates"
 on client redis-server --port 6390 --protected-mode no --save '' --daemonize yes >/dev/null
 ready() { [ "$(get n1 ports '[.[] | select(.state == "leased")] | length')" = 3 ]; }
 wait_for "source ports" 10 ready
 on n1 ssi-run --detach --name out count-client -i 5 -t 600 10.77.0.250 6390
 counted() { on "$1" netctl logs out --lines 1 | cut -d, -f1; }
 beyond() { local now; now=$(counted "$1"); [[ $now =~ ^[0-9]+$ ]] && [ "$now" -gt "$2" ]; }
-wait_for "it counts" 10 beyond n1 5
+wait_for "the client makes progress" 10 beyond n1 5
 for node in n3 n1 n2 n1; do
 	was=$(counted n1)
 	on n1 netctl migrate out $node
-	wait_for "it goes on on $node" 20 beyond $node $((was + 5))
+	wait_for "the client makes progress on $node" 20 beyond $node $((was + 5))
 done
 on n1 netctl signal out TERM
 logged() { on n1 sh -c "cat /run/netssi/log/out.log" | has '^summary .*resets=0 reconnects=0 wrong=0'; }
@@ -77,7 +78,7 @@ wait_for "nothing broke" 10 logged
 on n1 sh -c "grep ^summary /run/netssi/log/out.log"
 none_invalid
 
-step "the ruleset is flushed and comes back under traffic"
+step "the ruleset is flushed and reloaded under traffic"
 count_begin -i 5
 for n in n1 n2 n3; do
 	on $n nft flush ruleset
@@ -85,6 +86,6 @@ for n in n1 n2 n3; do
 done
 was=$(on client redis-cli -h $VIP get count)
 more() { [ "$(on client redis-cli -h $VIP get count)" -gt $((was + 20)) ]; }
-wait_for "the client counts on" 10 more
+wait_for "the client makes progress" 10 more
 count_end
 none_invalid

@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# systemd-networkd starts: it takes away all routes, rules and neighbours that are not its own, and they come back.
+# At startup, systemd-networkd deletes all routes, rules and neighbour entries that it does not manage.
+# Verify that netd restores its own.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 NETWORKD=/usr/lib/systemd/systemd-networkd
 cluster_up
@@ -8,7 +9,8 @@ on n1 test -x $NETWORKD || skip "systemd-networkd"
 cluster_vip
 tmpdir
 
-# Without udev it wants a /sys that nobody writes. Ends after 4 s; what it did stays in /tmp/networkd.
+# Run systemd-networkd on node $1 for 4 s and log to /tmp/networkd. Without udev, it requires a read-only
+# /sys.
 networkd()
 {
 	on "$1" sh -c 'mkdir -p /etc/systemd/network /run/systemd/netif/links /run/systemd/netif/leases /run/systemd/netif/lldp
@@ -27,17 +29,17 @@ uses_source_ports() { [ -n "$(on "$1" sysctl -n net.ipv4.ip_local_reserved_ports
 
 redis n1
 wait_get n2 "ports :6379" '.[0].node' n1
-wait_for "it answers" 5 answers
+wait_for "the server answers" 5 answers
 for n in n1 n2; do
 	wait_for "$n uses source ports" 10 uses_source_ports $n
 done
 count_begin -i 5
 
-step "it starts on the node that serves, and on another, under a client that counts"
+step "systemd-networkd starts on the server's node and on another node while count-client is connected"
 for n in n1 n2; do
 	networkd $n
 	on $n cat /tmp/networkd | has "Removing foreign routing policy rule.*10.77.0.100" || skip "a systemd-networkd that removes foreign rules"
-	wait_for "all is back on $n" 10 all_there $n
+	wait_for "the VIP's kernel state is restored on $n" 10 all_there $n
 	has 'were taken away; putting them back' <"$NETDIR/log/$n/netd.log"
 done
 count_end

@@ -1,17 +1,18 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# NetworkManager has the interface of the cluster: it starts, is reloaded and restarted, takes its connection down and up,
-# while clients outside and inside count on connections that they keep.
+# Let NetworkManager manage the cluster interface. Verify that connections from outside and inside the
+# cluster survive when NetworkManager starts, reloads, restarts, and takes the interface down and up.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 layer network-manager
 cluster_up
 cluster_vip
-# Down is as long as the machine is busy; nobody shall die of it.
+# On a busy machine the interface can stay down for a long time. Use a long lease so that the node is not
+# declared dead.
 on n1 netctl set lease_ms 20000
 on n1 netctl vip add fd77::100/64
 tmpdir
 
-# Without udev it wants a /sys that nobody writes.
+# Without udev, NetworkManager requires a read-only /sys.
 on n1 sh -c 'mkdir -p /run/dbus && dbus-daemon --system --fork'
 on n1 sh -c 'umask 077; cat >/etc/NetworkManager/conf.d/test.conf; cat >/etc/NetworkManager/system-connections/cluster.nmconnection <<-EOF
 	[connection]
@@ -51,61 +52,62 @@ all_there()
 
 redis n1
 wait_get n2 "ports :6379" '[.[].node] | join(" ")' "n1 n1"
-wait_for "it answers" 5 answers
+wait_for "the server answers" 5 answers
 on n2 count-client -i 5 -k inside $VIP >"$TMP/inside" 2>&1 &
 inside=$!
 on client count-client -i 5 -k six fd77::100 >"$TMP/six" 2>&1 &
 six=$!
 count_begin -i 5
-count_goes_on()
+expect_progress()
 {
 	local was
 	was=$(on client redis-cli -h $VIP get count)
-	wait_for "the client counts on after: $1" 10 more $((was + 10))
+	wait_for "the client makes progress after: $1" 10 more $((was + 10))
 }
 more() { [ "$(on client timeout 2 redis-cli -h $VIP get count)" -gt "$1" ] 2>/dev/null; }
 
-step "it starts, and is restarted"
+step "NetworkManager starts and restarts"
 manager
-wait_for "all is there" 10 all_there
+wait_for "the VIP's kernel state is complete" 10 all_there
 manager_ends
 manager
-wait_for "all is there" 10 all_there
-count_goes_on restart
+wait_for "the VIP's kernel state is complete" 10 all_there
+expect_progress restart
 
 step "reload and reapply"
 for verb in "general reload" "connection reload" "device reapply eth0"; do
 	# shellcheck disable=SC2086
 	on n1 nmcli $verb
-	wait_for "all is there" 10 all_there
-	count_goes_on "$verb"
+	wait_for "the VIP's kernel state is complete" 10 all_there
+	expect_progress "$verb"
 done
 
-step "the connection is made anew: what it took away is back within a tenth of a second"
+step "the connection is reactivated, and netd restores its state within 100 ms"
 on n1 sh -c 'setsid ip -ts monitor address route >/tmp/monitor 2>&1 & echo $! >/tmp/monitor.pid'
 for i in 1 2 3 4 5; do
 	on n1 nmcli connection up cluster
-	wait_for "all is there" 10 all_there
-	count_goes_on "connection up"
+	wait_for "the VIP's kernel state is complete" 10 all_there
+	expect_progress "connection up"
 done
 has '10.77.0.100 exposed on eth0' <"$NETDIR/log/n1/netd.log"
 
-step "down, and up again"
+step "the connection is taken down and up"
 for i in 1 2 3; do
 	on n1 nmcli connection down cluster
 	on n1 nmcli connection up cluster
-	wait_for "all is there" 10 all_there
-	count_goes_on "connection down and up"
+	wait_for "the VIP's kernel state is complete" 10 all_there
+	expect_progress "connection down and up"
 done
-# From the node's address to the cluster's, in ms: the machine may be busy, so the quickest counts.
+# Measure the time in ms from the return of the node's address to the return of the VIP. Use the shortest
+# time, because the machine may be busy.
 # shellcheck disable=SC2016
 back=$(on n1 sh -c 'kill $(cat /tmp/monitor.pid); cat /tmp/monitor' | awk '
 	{ split(substr($1, 13), t, /[:\]]/); ms = ((t[1] * 60 + t[2]) * 60 + t[3]) * 1000 }
 	/inet 10\.77\.0\.1\/24 brd/ { from = ms }
 	/\] local 10\.77\.0\.100 dev lo/ && from { printf "%d\n", ms - from; from = 0 }' | sort -n)
 [ -n "$back" ] || fail "nothing was taken away"
-echo "the cluster's address was back after the node's own by" $back ms
-[ "${back%%[!0-9]*}" -le 100 ] || fail "too late"
+echo "delay from the node's address to the VIP:" $back ms
+[ "${back%%[!0-9]*}" -le 100 ] || fail "the VIP took more than 100 ms to return"
 
 count_end
 on n2 pkill -TERM -x count-client

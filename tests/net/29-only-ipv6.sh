@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# A cluster without any IPv4 address: formed, used while each netd is killed, and a node that dies and comes back.
+# Verify that an IPv6-only cluster forms, keeps serving while each netd is killed in turn, and recovers from
+# a node failure.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 tmpdir
@@ -21,8 +22,8 @@ on n1 netctl vip add $VIP/64
 redis n2
 wait_for "an answer" 10 answers
 
-on n1 netctl set lease_ms 6000 # for a machine that is busy
-step "every netd is killed and comes back: the client notices nothing"
+on n1 netctl set lease_ms 6000 # Allow for a busy machine.
+step "killing and restarting each netd does not affect the client"
 count_begin
 for n in n2 n1 n3; do
 	cluster netd $n kill
@@ -32,7 +33,7 @@ for n in n2 n1 n3; do
 done
 count_end
 
-step "the owner dies: refused, and served by a new server; it comes back"
+step "the port's owner fails: the port is refused, a new server takes it, and the node rejoins"
 cluster kill n2
 wait_get n1 "ports :6379" length 0 30
 assert_fails 1 on client timeout 10 nc -z -w 8 $VIP 6379

@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# A port that is given to several nodes by hand, for servers that nobody started with ssi-run: over TCP and UDP, IPv4 and IPv6.
+# Test a load-balanced port that is assigned to several nodes with `netctl port add --share`, for servers
+# that run outside ssi-run. The test covers TCP, UDP, IPv4 and IPv6.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
@@ -12,7 +13,7 @@ for node in n1 n2 n3; do
 	on $node setsid -f socat UDP4-RECVFROM:8080,fork,bind=$VIP SYSTEM:hostname </dev/null >/dev/null 2>&1
 done
 shares() { wait_get n1 "ports $1" '[.[] | select(.vip == "10.77.0.100" and .proto == "'"$2"'") | "\(.node):\(.share)"] | sort | join(" ")' "$3" 20; }
-# Who answers sixty clients.
+# `ask` makes 60 requests and prints the names of the nodes that answered.
 cat >"$NETDIR/share/ask" <<'END'
 import socket, sys
 kind = socket.SOCK_DGRAM if sys.argv[1] == "udp" else socket.SOCK_STREAM
@@ -27,7 +28,7 @@ print(*sorted(who))
 END
 all_answer() { [ "$(on client python3 /share/ask "$1" "$2")" = "$3" ]; }
 
-step "given to three nodes: each answers its part"
+step "a port assigned to three nodes is served by all of them"
 for node in n1 n2 n3; do
 	on $node netctl port add :8080 node $node --share
 	on $node netctl port add :8080/udp node $node --share
@@ -39,7 +40,7 @@ for how in "tcp $VIP" "tcp fd77::100" "udp $VIP"; do
 	wait_for "all to answer: $how" 20 all_answer $how "n1 n2 n3"
 done
 
-step "another weight; and one node alone is refused"
+step "change a weight; an exclusive assignment and invalid weights are rejected"
 on n2 netctl port add :8080 node n1 --share --weight 0
 shares :8080 tcp "n1:0 n2:50 n3:50"
 wait_for "n1 to have no new clients" 20 all_answer tcp $VIP "n2 n3"
@@ -50,7 +51,7 @@ assert_match "$(cat "$TMP/err")" 'is for --share'
 assert_fails 2 on n2 netctl port add :8081 node n2 --share --weight 1001 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" '0 to 1000'
 
-step "taken back: from one, from all"
+step "remove the port from one node, then from all nodes"
 on n1 netctl port del :8080 node n2
 wait_for "n3 alone" 20 all_answer tcp $VIP n3
 on n1 netctl port del :8080

@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# A port that several nodes serve: IPv6, datagrams, idle connections, health, one client on one server, and how many there can be.
+# Test load-balanced ports with IPv6, UDP, idle connections, health checks and client affinity, and test the
+# limit on the number of such ports.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
@@ -16,7 +17,7 @@ end_all()
 	wait_get n1 ports '[.[] | select(.port == 8000)] | length' 0 20
 }
 
-step "TCP and UDP of both families are spread"
+step "TCP and UDP are load-balanced over IPv4 and IPv6"
 UDP="$VIP $VIP6"
 serve n1
 shares n1:100
@@ -29,7 +30,7 @@ for address in $VIP $VIP6; do
 	assert_eq "$(clients hold "$address")" "n1 n2 n3"
 done
 
-step "a server that fails its check gets no new clients, and keeps those that it has"
+step "a backend that fails its health check gets no new clients but keeps its connections"
 on n3 touch /tmp/ill
 shares "n1:50 n2:50 n3:0"
 wait_for "n3 to have no new clients" 10 clients_say "n1 n2" who $VIP6
@@ -38,10 +39,11 @@ assert_eq "$(clients check)" "on: n1 n2 n3"
 on n3 rm /tmp/ill
 shares "n1:33 n2:33 n3:33"
 
-step "idle connections outlast the time after which a server forgets the shares that it had"
+step "idle connections survive when a backend forgets its former hash buckets (share_forget_ms)"
 on n1 netctl weight web@n1 0
 shares "n1:0 n2:50 n3:50"
-# For how many of thirty clients that never came is a socket looked for? The connections of n1 are in an eighth of the shares.
+# Count how many of 30 unused client ports would need a socket lookup. The connections of n1 occupy one
+# eighth of the hash buckets.
 looks()
 {
 	local port
@@ -52,13 +54,13 @@ looks()
 few_look() { [ "$(looks)" -le 12 ]; }
 assert_fails 1 few_look
 on n1 netctl set share_forget_ms 1000
-wait_for "n1 to forget" 30 few_look
+wait_for "n1 forgets its former hash buckets" 30 few_look
 assert_eq "$(clients check)" "on: n1 n2 n3"
 assert_eq "$(get n2 "explain 10.77.0.250:$(clients port_of n1) $VIP:8000" '.[0] | "\(.node) \(.app)"')" "n1 web@n1"
 clients release
 end_all
 
-step "--affinity client: all connections of a client come to one server, those of others to others"
+step "--affinity client sends all connections of a client to one backend and spreads the clients"
 UDP=
 for node in n1 n2 n3; do serve $node --affinity client; done
 shares "n1:33 n2:33 n3:33"
@@ -71,7 +73,7 @@ spread()
 wait_for "one server for each client" 20 spread
 end_all
 
-step "the 65th port is refused, to a program as to a person"
+step "a 65th load-balanced port is refused, both for a program and for netctl port add"
 on n1 netctl port add $VIP:9001-9063 node n1 --share
 on n2 ssi-run --detach --share --name last socat TCP4-LISTEN:9064,fork /dev/null
 shares n2:100 9064

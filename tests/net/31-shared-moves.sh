@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# One of several servers of a port moves: whole, with its connections, and nothing that its clients send is lost. Drains.
+# Verify that a backend of a load-balanced port migrates with its connections and without losing client
+# data, and that its node can be drained.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
@@ -12,7 +13,7 @@ for node in n1 n2 n3; do wait_get $node vips 'length' 2 20; done
 UDP=$VIP
 hold_both() { clients hold $VIP && clients hold $VIP6; }
 
-step "round and round, while both have connections in each other's shares"
+step "two backends migrate repeatedly while each has connections in the other's hash buckets"
 serve n1
 shares n1:100
 wait_for "n1" 10 clients_say n1 who $VIP6
@@ -32,32 +33,32 @@ for move in "web@n1 n3" "web@n2 n1" "web@n1 n2" "web@n2 n3" "web@n1 n1"; do
 	assert_eq "$(clients check)" "on: n1 n2" "after $move"
 done
 shares "n1:50 n3:50"
-assert_eq "$(clients end)" "" "what went wrong"
+assert_eq "$(clients end)" "" "client errors"
 assert_eq "$(get n2 "explain 10.77.0.250:$(clients port_of n2) $VIP:8000" '.[0] | "\(.node) \(.app)"')" "n3 web@n2"
 
-step "a port does not say which of them is to move; a node has one of them"
+step "a port number is ambiguous for migrate, and a node can have only one backend per port"
 assert_fails 1 on n1 netctl migrate :8000 n2 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" 'several'
 assert_fails 1 on n1 netctl port add :8000 node n3 --share 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" 'belongs to web@n2 on node n3'
 
-step "a move that fails after the pause: it goes on where it was"
+step "if a migration fails after the freeze, the backend resumes on the source node"
 clients load $VIP
 on n2 sh -c 'socat TCP4-LISTEN:8000,fork,reuseaddr /dev/null </dev/null >/dev/null 2>&1 & echo $! >/run/rival'
-wait_for "a server of the host there" 5 on n2 nc -z 127.0.0.1 8000
+wait_for "the host server on n2 listens" 5 on n2 nc -z 127.0.0.1 8000
 assert_fails 1 on n1 netctl migrate web@n2 n2 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" 'it runs on where it was: .*in use'
 on n2 sh -c 'kill $(cat /run/rival)'
 assert_eq "$(clients check)" "on: n1 n2"
 
-step "a drain takes it along, to the node that has none"
+step "drain migrates the backend to the node that has none"
 on n1 netctl drain n3
 shares "n1:50 n2:50"
 assert_eq "$(clients check)" "on: n1 n2"
 on n1 netctl resume n3
-assert_eq "$(clients end)" "" "whose connections broke"
+assert_eq "$(clients end)" "" "backends with broken connections"
 
-step "where every node has one, it stays without new clients, and the drain is done when its connections are"
+step "if all nodes have a backend, drain stops new clients and completes when the connections close"
 serve n3
 shares "n1:33 n2:33 n3:33"
 assert_fails 1 on n2 netctl drain n1 >"$TMP/out"
@@ -70,7 +71,7 @@ wait_for "the drain to be done" 10 drained
 assert_match "$(cat "$TMP/out")" 'web@n1 is idle'
 on n1 netctl resume n1
 
-step "one moves to where another has just ended, and begins anew there as a server of that node"
+step "a backend migrates to a node whose backend just exited, and is later restarted under that node's name"
 wait_for "n1 to have clients again" 10 clients_say "n1 n2 n3" hold $VIP
 on n1 netctl signal web@n3 KILL
 shares "n1:50 n2:50"
@@ -83,7 +84,7 @@ on n3 rm /tmp/ill
 wait_get n1 apps '[.[].app] | sort | join(" ")' "web@n1 web@n3" 20
 shares "n1:25 n3:75"
 
-step "its node dies when all of it has arrived: it goes on at the target, with its connections"
+step "the source node fails after the image is transferred, and the backend resumes on the target with its connections"
 wait_for "clients for both" 10 clients_say "n1 n2" who $VIP
 assert_eq "$(clients hold $VIP)" "n1 n2"
 cat >"$NETDIR/share/criu" <<'END'

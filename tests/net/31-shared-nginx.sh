@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# nginx on three of four nodes under wrk and with long downloads, while servers join, change their weights, move, are drained, leave
-# and die. Errors are counted: there are none but those of the dead one.
+# Run nginx on three of four nodes under load from wrk and long downloads. Backends join, change weight,
+# migrate, are drained, exit and fail. Verify that only connections to the failed node see errors.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 NODES=4
 cluster_up
@@ -13,8 +13,9 @@ share=$NETDIR/share
 head -c 3M /dev/urandom >"$share/big"
 echo hello >"$share/small"
 
-# As root: a container may lack CAP_SYS_RESOURCE, which CRIU wants for others. It closes no idle connection when it ends, for
-# wrk may be asking just then: a connection has five requests.
+# Start nginx on node $1. Run it as root, because CRIU needs CAP_SYS_RESOURCE for other users' processes and
+# a container may lack it. Limit connections to five requests so that they close on their own. At shutdown,
+# nginx could otherwise close an idle connection just as wrk sends a request.
 nginx()
 {
 	cat >"$share/$1.conf" <<END
@@ -24,7 +25,8 @@ http { access_log off; keepalive_requests 5; server { listen 8000; root /share; 
 END
 	on "$1" ssi-run --detach --share --name web nginx -c "/share/$1.conf"
 }
-# Thirty downloads, which read slowly until /run/TAG.over is there. A line for each: its server, and `whole` or `broke`.
+# `downloads` runs 30 downloads, which read slowly until /run/TAG.over exists. For each, it prints the
+# server's name and `whole` or `broke`.
 cat >"$share/downloads" <<'END'
 import http.client, os, socket, sys, time
 want, over, all = open("/share/big", "rb").read(), f"/run/{sys.argv[2]}.over", []
@@ -33,7 +35,7 @@ for _ in range(30):
     c.sock = socket.socket()
     c.sock.settimeout(60)
     c.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 16384)
-    c.sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1) # who only reads hears of no death otherwise
+    c.sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1) # Keepalives detect a failed server.
     c.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, 3)
     c.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, 3)
     c.sock.connect((sys.argv[1], 8000))
@@ -75,7 +77,7 @@ wrk_begin()
 	job[wrk]=$!
 	wait_for "wrk" 10 on client test -s /run/wrk.pid
 }
-# Sets $errors.
+# Stop wrk and set $errors to its error count.
 wrk_end()
 {
 	on client sh -c 'kill -INT $(cat /run/wrk.pid); rm /run/wrk.pid'
@@ -85,7 +87,7 @@ wrk_end()
 	errors=$(awk '/Socket errors/ { n += $4 + $6 + $8 + $10 } /Non-2xx/ { n += $NF } END { print n + 0 }' "$TMP/wrk")
 }
 
-step "they join"
+step "backends join"
 nginx n1
 shares n1:100
 wait_for "an answer" 10 on client nc -z $VIP 8000
@@ -96,7 +98,7 @@ nginx n3
 shares "n1:33 n2:33 n3:33"
 downloads second
 
-step "weights change, one moves, one is drained and moves, one is drained and stays"
+step "weights change, one backend migrates, one is drained and migrates, and one is drained in place"
 on n1 sh -c 'for weight in 500 0 20 300 100; do netctl weight web@n1 $weight; done'
 on n1 netctl migrate web@n2 n4
 shares "n1:33 n3:33 n4:33"
@@ -106,7 +108,7 @@ assert_fails 1 on n1 netctl drain n3
 shares "n2:50 n3:0 n4:50"
 downloads third
 
-step "that one leaves, with its downloads under way"
+step "the drained backend shuts down gracefully with downloads in progress"
 on n1 netctl signal web@n3 QUIT
 downloads_end second "n1 whole,n2 whole,n3 whole"
 shares "n2:50 n4:50"
@@ -117,7 +119,7 @@ downloads_end first "n1 whole"
 wrk_end
 assert_eq "$errors" 0 "errors of wrk"
 
-step "one dies"
+step "the node of one backend fails"
 wrk_begin
 downloads fourth
 cluster kill n4

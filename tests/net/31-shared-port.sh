@@ -1,14 +1,15 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# A port that several nodes serve: its clients are spread over them, and a connection stays with its server whatever becomes of the
-# others. Servers come, move, change their weights and die under load: only the connections of the dead one end.
+# Verify that a load-balanced port spreads clients over its backends and that each connection stays with its
+# backend. Backends start, migrate, change weight and fail under load. Only the connections of the failed
+# backend may break.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
 tmpdir
 . "$TEST_TOP/tests/net/shared.sh"
 
-step "one server, then another beside it, under load; who wants the port for itself does not get it"
+step "a second backend joins under load, and an exclusive claim of the port is refused"
 serve n1
 shares n1:100
 assert_eq "$(clients hold $VIP)" n1
@@ -25,7 +26,7 @@ assert_fails 1 on n1 netctl weight web 10 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" 'like web@n[12]'
 assert_fails 2 on n1 netctl weight web@n1 4294967301
 
-step "one moves with its connections, but not to where the other is"
+step "a backend migrates with its connections, but not to a node that already has a backend"
 assert_fails 1 on n1 netctl migrate web@n2 n1 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" 'web@n1 serves port 8000 on n1 already'
 clients murmur
@@ -37,16 +38,16 @@ serve n3 --weight 200
 shares "n1:25 n2:25 n3:50"
 assert_eq "$(clients hold $VIP)" "n1 n2 n3"
 
-step "weights change, several times within a second; a server that gets no new clients keeps those that it has"
+step "weights change several times per second, and a backend with weight 0 keeps its connections"
 on n3 sh -c 'netctl weight web@n3 100; for weight in 0 300 50 1000 1 0; do netctl weight web@n2 $weight; done'
 shares "n1:50 n2:0 n3:50"
 wait_for "n2 to have no new clients" 10 clients_say "n1 n3" who $VIP
 assert_eq "$(clients check)" "on: n1 n2 n3"
 on n1 netctl weight web@n2 100
 shares "n1:33 n2:33 n3:33"
-assert_eq "$(clients end)" "" "whose connections broke"
+assert_eq "$(clients end)" "" "backends with broken connections"
 
-step "a node dies: its connections are reset, and no other"
+step "a node failure resets only the connections of that node"
 cluster kill n3
 shares "n1:50 n2:50"
 assert_eq "$(clients who $VIP)" "n1 n2"

@@ -1,7 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 600
-# Socket calls of two programs on two nodes go as they would on one machine; what differs is in the manual.
+# Verify that socket calls of two programs on different nodes behave as they would on a single host, except
+# for the differences listed in the manual.
 . "${TEST_TOP:?}/tests/net/calls.sh"
 cluster_up 2
 cluster_vip 2

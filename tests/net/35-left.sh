@@ -1,13 +1,14 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# A server that stops listening keeps the connections that it has, wherever the home of its port is. New clients are refused,
-# and when the last one ends the port is free. What it had still to send when it ended arrives, whoever has the port by then.
+# Verify that a server keeps its connections after closing its listener, whichever node is the port's
+# default responder. New clients are refused, and the port is released when the last connection closes. Data
+# still queued when the server exits is delivered, even if the port has a new owner by then.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
 tmpdir
 
-PORTS='7101 7102 7103 7104 7105 7106' # some have their home elsewhere
+PORTS='7101 7102 7103 7104 7105 7106' # Use several ports, so that some have another node as default responder.
 cat >"$NETDIR/share/once" <<'END_ONCE'
 import socket, sys
 listener = socket.create_server(("", int(sys.argv[1])))
@@ -40,24 +41,24 @@ all()
 }
 nobody_listens() { [ -z "$(on n1 ss -Htln 'sport >= :7101 and sport <= :7106')" ]; }
 
-step "they go on when nobody listens any more"
+step "connections continue after the listeners are closed"
 all first
-wait_for "the end of the listeners" 5 nobody_listens
+wait_for "the listeners are closed" 5 nobody_listens
 for i in 1 2 3 4 5 6 7 8; do
 	all "$i"
-	sleep 0.2 # a claim that is given up is given up in this time
+	sleep 0.2 # Allow time for a claim to be released by mistake.
 done
 for port in $PORTS; do
 	refused "$port"
 done
 
-step "the last one ends: the ports are free"
+step "the ports are released when the last connection closes"
 eval "exec ${CLIENTS[1]}>&-"
 for port in $PORTS; do
 	wait_get n3 "ports :$port" length 0 3
 done
 
-step "what a server had to send when it ended arrives; its port is free at once"
+step "queued data is delivered after the server exits, and the port is released immediately"
 cat >"$NETDIR/share/last" <<'END_LAST'
 import socket, sys
 SNDBUFFORCE = 32
@@ -96,7 +97,7 @@ wait_get n3 apps length 0
 wait_get n3 ports '[.[] | select(.app != "")] | length' 0
 assert_eq "$(get n3 flows '[.[] | select(.node == "n1").port] | unique | length')" 6 "ports whose connections stay"
 refused 7101
-for node in n1 n2; do # again where it was, and elsewhere
+for node in n1 n2; do # Start new servers on the same node and on a different node.
 	port=710${node#n}
 	on $node ssi-run --detach --name "s$port" nc -lk "$port"
 	wait_get n3 "ports :$port" '.[0].node' $node

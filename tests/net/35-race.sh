@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Two nodes listen on one port at the same moment: exactly one keeps it, and nobody else's socket stays.
+# Verify that when two nodes listen on the same port simultaneously, exactly one gets the port and the
+# other's socket is closed.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
@@ -17,7 +18,7 @@ settled()
 	esac
 }
 
-# Binds at a moment of the clock that all nodes share, so that neither knows of the other.
+# race.py binds at a given wall-clock time, so that neither node has seen the other's claim yet.
 cat >"$NETDIR/share/race.py" <<'EOF2'
 import socket, sys, time
 at, port = float(sys.argv[1]), int(sys.argv[2])
@@ -50,8 +51,8 @@ told()
 wait_for "each loser to be told" 5 told
 echo "$refused refused at once, $lost ended after the race"
 
-# The end of such a program overtakes the entry that publishes its pid.
-step "a program that ends at once leaves nothing"
+# Such a program exits before the log entry that publishes its PID is applied.
+step "a program that exits immediately leaves no application record"
 for i in {1..30}; do
 	assert on n1 ssi-run --name "brief-$i" true
 done

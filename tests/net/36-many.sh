@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Thousands of listeners at once: all are claimed, survive netd, and go together; the node stays alive throughout.
+# Verify that 3000 listeners are all claimed, survive a netd restart and are released together, and that the
+# node never loses its lease under this load.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
@@ -23,13 +24,13 @@ assert_eq "$(get n3 "ports --app many" '[.[].pid] | unique | length')" 1 "proces
 assert on client nc -z -w 20 $VIP 20000
 assert on client nc -z -w 20 $VIP 22999
 
-step "netd is killed and comes back"
+step "the claims survive when netd is killed and restarted"
 cluster netd n1 kill
 cluster netd n1 start
 wait_get n1 nodes '[.[] | select(.state == "up")] | length' 3 20
 wait_get n2 "ports --app many" length 3000 5
 
-step "the program is killed"
+step "killing the program releases all claims"
 on n1 pkill -KILL -f many.py
 wait_get n3 ports '[.[] | select(.app == "many")] | length' 0 10
 assert refused 20000

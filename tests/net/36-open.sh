@@ -1,13 +1,13 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# A server that starts under clients which try all the time: they are refused until they are answered, never left
-# in silence, and who gets a connection keeps it.
+# Start a server while clients retry continuously. Verify that every attempt is either refused or accepted,
+# that none times out, and that no accepted connection is reset.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
 tmpdir
 
-# Every port has another home, every node is the claimant once.
+# Vary the port, and with it the default responder, and let each node make the claim in turn.
 for round in 0 1 2 3 4 5 6 7 8; do
 	port=$((7000 + round)) node=n$((round % 3 + 1))
 	for client in 1 2 3 4; do

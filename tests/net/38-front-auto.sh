@@ -1,7 +1,9 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 600
-# `auto` follows the switch under a client: a port that floods no more, storm control, and back. A cut between nodes is no reason.
+# Verify that `--mode auto` adapts to the switch while a client is connected. netd selects a director when a
+# switch port stops flooding or storm control drops frames, and returns to the shared MAC afterwards. A
+# partition between two nodes must not trigger a change.
 . "${TEST_TOP:?}/tests/net/networks.sh"
 cluster_up
 cluster_vip
@@ -15,7 +17,7 @@ wait_for "an answer" 5 answers
 count_begin -i 100
 
 for deaf in n2 n1; do
-	step "$deaf hears nothing"
+	step "$deaf receives no flooded frames"
 	flooding off $deaf
 	way_is front 5
 	assert_match "$(get n1 vips '.[0].why')" "^$deaf heard 0 of 20 frames"
@@ -26,7 +28,7 @@ for deaf in n2 n1; do
 	wait_get n1 vips '.[0].front' ''
 done
 
-step "the operator chooses, under traffic"
+step "the operator changes the mode under traffic"
 on client count-udp -i 5 $VIP 5354 >"$TMP/udp" &
 datagrams=$!
 wait_for "answers" 10 grep -q , "$TMP/udp"
@@ -37,28 +39,28 @@ done
 on client pkill -TERM -x count-udp
 wait $datagrams || fail "$(tail -n 1 "$TMP/udp")"
 
-step "two nodes do not reach each other"
+step "a partition between two nodes does not change the mode"
 changes() { cluster log n1 | grep -c 'gets a front'; }
 before=$(changes)
 cluster cut n2 n3
-on n3 timeout 60 tcpdump -qni eth0 -c 80 ether proto 0x88b5 and ether src "$(mac_of n1)" >/dev/null # four rounds
+on n3 timeout 60 tcpdump -qni eth0 -c 80 ether proto 0x88b5 and ether src "$(mac_of n1)" >/dev/null # Wait for four rounds of probes.
 cluster heal n2 n3
-assert_eq "$(changes)" "$before" "changes to a front"
+assert_eq "$(changes)" "$before" "switches to director mode"
 
-step "storm control lets a few frames through, and not the clients'"
+step "storm control passes the probes but drops client traffic"
 storm_control "$mac" 300
 on client count-udp -i 1 $VIP 5354 >/dev/null &
 datagrams=$!
 way_is front 10
 assert_match "$(get n1 vips '.[0].why')" 'heard [1-9][0-9]* of [0-9]* frames a second'
 on client pkill -TERM -x count-udp
-wait $datagrams || : # it has lost some
+wait $datagrams || : # The client has lost datagrams, so it fails.
 
-step "with the front none are lost"
-wait_for "the client knows the front" 2 client_knows "$(mac_of "$(front)")"
+step "no datagrams are lost in director mode"
+wait_for "the client learns the director's MAC" 2 client_knows "$(mac_of "$(front)")"
 on client timeout --preserve-status 2 count-udp -i 1 $VIP 5354 | tail -n 1
 
-step "storm control is taken away"
+step "the VIP returns to the shared MAC when storm control is removed"
 storm_control "$mac"
 way_is shared 45
 count_end

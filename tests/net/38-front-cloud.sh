@@ -1,13 +1,14 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# A network as clouds have it: it delivers by IP address, and an address moves by a command. The shipped takeover hook does that,
-# with a stand-in for the cloud's command line.
+# Emulate a cloud network, which delivers packets by IP address and reassigns addresses through an API.
+# Verify the shipped AWS takeover hook against a mock of the aws command.
 . "${TEST_TOP:?}/tests/net/networks.sh"
 cluster_up
 tmpdir
 cloud=$NETDIR/share
 
-# The switch gives packets for the address to the interface that has it, whatever MAC they were sent to, and no ARP of it passes.
+# Make the switch deliver packets for the VIP to the interface with MAC $1, whatever their destination MAC,
+# and drop ARP packets from the VIP.
 assigned_to()
 {
 	cluster segment nft -f - <<-EOT
@@ -49,7 +50,7 @@ for node in n1 n2 n3; do
 done
 cluster_form
 
-step "the address is there when vip add returns, and each node is reached"
+step "the VIP is assigned when vip add returns, and a server is reachable on each node"
 on n1 netctl vip add $VIP/24 --mode tunnel
 first=$(front)
 assert_eq "$(cat "$cloud/takeovers")" ">$first"
@@ -62,19 +63,19 @@ for to in n1 n2 n3; do
 	assert_eq "$(on n1 timeout 20 redis-cli -h $VIP PING)" PONG
 done
 
-step "a drain returns when the cloud has moved it"
+step "drain returns after the cloud has reassigned the VIP"
 on n1 netctl drain "$first"
 second=$(front)
 assert_eq "$(tail -n 1 "$cloud/takeovers")" "$first>$second"
 on n1 netctl resume "$first"
 
-step "a netd that is restarted does not ask the cloud again"
+step "a restarted netd does not run the hook again"
 cluster netd "$second" stop
 cluster netd "$second" start
 wait_get "$second" vips '.[0] | "\(.state) \(.front)"' "up $second" 20
 assert_eq "$(wc -l <"$cloud/takeovers")" 2
 
-step "a hook that fails: the drain and status say so, the front before goes on, and it is tried again"
+step "a failing hook is reported by drain and status and is retried, while the old director keeps forwarding"
 touch "$cloud/broken"
 assert_fails 1 on n1 netctl drain "$second" >"$TMP/out"
 has "$VIP stays: a takeover hook fails" <"$TMP/out"

@@ -1,13 +1,14 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# A node behind a router, with a smaller MTU on the way: it gets packets through the tunnel, and answers directly.
+# Test a node behind a router with a smaller path MTU. The node receives packets through the director's
+# tunnel and replies directly.
 . "${TEST_TOP:?}/tests/net/networks.sh"
 cluster_up
 tmpdir
 behind_router n3 1300
 cluster_form
 
-step "without a front it is refused, with the remedy; so is an address on no node's network"
+step "vip add suggests a mode if a director is needed or the VIP is on no node's network"
 assert_fails 1 on n1 netctl vip add $VIP/24 2>"$TMP/err"
 has -e '--mode front' <"$TMP/err"
 assert_fails 1 on n1 netctl vip add 10.79.0.100/24 --mode front 2>"$TMP/err"
@@ -24,7 +25,7 @@ there_and_back()
 		timeout 30 redis-cli -h $2 get large | head -c 1000000 | cmp - /share/value" || fail "a large value from $1 to $2"
 }
 
-step "a connection that moves there keeps its MSS, and is fragmented"
+step "a connection that migrates to the routed node keeps its MSS, and its packets are fragmented"
 redis n1
 wait_for "an answer" 5 answers
 count_begin -i 5 -c 10
@@ -34,7 +35,7 @@ on n1 netctl migrate redis-server n3
 assert_eq "$(in_session set long "$(printf %060000d 0)")" OK
 assert_eq "$(in_session strlen long)" 60000
 
-step "new connections name an MSS that fits into the tunnel"
+step "new connections advertise an MSS that fits the tunnel"
 on client ip route flush cache
 for address in $VIP:1410 $VIP6:1390; do
 	assert_eq "$(on client python3 -c 'import socket, sys
@@ -45,26 +46,26 @@ print(s.getsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG) + 12)' "${address%:*}"
 	done
 done
 
-step "its programs call from the cluster's address"
+step "programs on the routed node connect from the VIP"
 on client socat tcp-listen:7000 system:'echo $SOCAT_PEERADDR' &
 wait_for "the client listens" 5 on client sh -c 'ss -Hltn | grep -q :7000'
 assert_eq "$(on n3 ssi-run --name caller socat -u tcp:10.77.0.250:7000 -)" $VIP
 
-step "the tunnel is made again when somebody takes it away"
+step "a deleted tunnel device is re-created"
 on n3 ip link del ssi-front
 wait_for "an answer" 5 answers
 
-step "the server goes back, and is reached from there"
+step "the server migrates back and is reachable from the routed node"
 on n1 netctl migrate redis-server n2
 there_and_back n3 $VIP
 count_end
 
-step "the last node on the network stays the front"
+step "the last node on the VIP's network remains the director when drained"
 on n1 netctl drain n1
 assert_fails 1 on n1 netctl drain n2 >"$TMP/out"
 has 'stays: no other node can be its front' <"$TMP/out"
 
-step "the tunnel goes with the addresses"
+step "the tunnel device is removed with the last VIP"
 on n1 netctl vip del $VIP
 on n1 netctl vip del $VIP6
 for node in n1 n2 n3; do

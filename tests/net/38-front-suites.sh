@@ -1,8 +1,9 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 3600
-# The tests of addresses, ports, groups and moves once more, on a switch that does not flood: so with a front. Left out are those
-# that look at the shared MAC itself. SUITES="30-redis ..." for others.
+# Run the VIP, port, load-balancing and migration tests again on a switch that does not flood, which forces
+# director mode. Tests that inspect the shared MAC are omitted. Set SUITES="30-redis ..." to select other
+# tests.
 . "${TEST_TOP:?}/tests/lib.sh"
 
 failed=()

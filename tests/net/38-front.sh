@@ -1,19 +1,20 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# A switch that does not flood: one node takes the address and sends packets on. Servers move, the front is drained and dies.
+# Test director mode on a switch that does not flood unknown unicast frames. One node, the director,
+# receives the VIP's packets and forwards them. Servers migrate, and the director is drained and fails.
 . "${TEST_TOP:?}/tests/net/networks.sh"
 cluster_up
 tmpdir
 flooding off
 cluster_form
 
-step "auto finds that out, and says why"
+step "auto mode detects the missing flooding and reports the reason"
 on n1 netctl vip add $VIP/24 | has 'front'
 assert_match "$(get n1 vips '.[0] | "\(.mode) \(.way) \(.state) \(.why)"')" '^auto front up n. heard 0 of 20 frames'
 on n1 netctl vip add $VIP6/64 --mode front
-[ "$(front)" != "$(front $VIP6)" ] || fail "one node is the front of both addresses"
+[ "$(front)" != "$(front $VIP6)" ] || fail "one node is the director of both VIPs"
 
-step "only the front answers neighbours, and one node each client"
+step "only the director answers ARP and neighbour discovery, and one node answers each client"
 assert_eq "$(on client arping -c 2 -W 0.1 -r -I eth0 $VIP | sort | uniq -c | xargs)" "2 $(mac_of "$(front)")"
 for address in $VIP $VIP6; do
 	on client ping -c 2 -i 0.1 -w 20 "$address" | tee "$TMP/ping" | has ' 2 received, 0%'
@@ -23,7 +24,7 @@ for port in 1 22 80 65535; do
 	assert refused $port
 done
 
-step "a server on each node in turn, for clients and for nodes; a move loses no datagram"
+step "servers are reachable on each node in turn, and migration loses no datagrams"
 redis n1
 on n1 ssi-run --detach --name echo count-udp -l $VIP 5354
 wait_for "an answer" 5 answers
@@ -48,15 +49,15 @@ for to in n2 n3 n1; do
 	done
 done
 for address in $VIP $VIP6; do
-	client_knows "$(mac_of "$(front "$address")")" "$address" || fail "an owner has told the client its own MAC"
+	client_knows "$(mac_of "$(front "$address")")" "$address" || fail "a port owner advertised its own MAC to the client"
 done
 
-step "a front that is drained hands over without a lost packet"
+step "a drained director hands over without packet loss"
 was=$(front)
 on n1 netctl drain "$was" >"$TMP/drain"
 assert_match "$(cat "$TMP/drain")" "$(front) is the front of $VIP now"
-[ "$(front)" != "$was" ] && [ "$(front $VIP6)" != "$was" ] || fail "$was is still a front"
-wait_for "the client knows the next one" 2 client_knows "$(mac_of "$(front)")"
+[ "$(front)" != "$was" ] && [ "$(front $VIP6)" != "$was" ] || fail "$was is still a director"
+wait_for "the client learns the new director's MAC" 2 client_knows "$(mac_of "$(front)")"
 on n1 netctl resume "$was"
 for from in client n3; do
 	on $from pkill -TERM -xf "count-udp -i.*"
@@ -66,7 +67,7 @@ for pid in "${datagrams[@]}"; do
 done
 tail -qn 1 "$TMP"/udp.*
 
-step "a front whose netd is stopped stays it, also under a lease that is long enough by itself"
+step "the director keeps its role while netd is stopped, even if the lease needs no extension"
 on n1 netctl set lease_ms 20000
 was=$(front)
 ASK=$(printf 'n%s\n' 1 2 3 | grep -vx "$was" | head -n 1)
@@ -77,15 +78,15 @@ cluster netd "$was" start
 wait_get "$ASK" nodes 'any(.[]; .away)' false 20
 assert_eq "$(front)" "$was"
 
-step "a front without power: its deputy takes over before its death is declared"
+step "the director loses power, and the backup director takes over before the node is declared dead"
 dead=$(front)
 ASK=$(printf 'n%s\n' 1 2 3 | grep -vx "$dead" | head -n 1)
 on "$ASK" netctl migrate redis-server "$ASK"
 cluster kill "$dead"
 taken() { [ -n "$(front)" ] && [ "$(front)" != "$dead" ] && client_knows "$(mac_of "$(front)")"; }
-wait_for "another front" 3 taken
+wait_for "a new director" 3 taken
 assert_eq "$(get "$ASK" nodes ".[] | select(.node == \"$dead\").state")" up
 lines=$(wc -l <"$TMP/count")
 counts_on() { [ "$(wc -l <"$TMP/count")" -gt $((lines + 20)) ]; }
-wait_for "the client counts on" 5 counts_on
+wait_for "the client makes progress" 5 counts_on
 count_end

@@ -1,7 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# The cluster has no quorum while an application starts, for longer than its user is left waiting; then the claim of its
-# name is committed after all. Nobody waits for it any more: the name is free again. A standby gets what it waited for.
+# Start an application while the cluster has no quorum, so that ssi-run times out and the claim of the name
+# is committed afterwards. Verify that the abandoned name is released, and that a standby started at the
+# same time gets its name and runs.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_form
@@ -10,7 +11,7 @@ tmpdir
 leader=$(get n1 status '.[0].leader')
 others=$(printf '%s\n' n1 n2 n3 | grep -vx "$leader")
 
-step "the others' netd are stopped; one program and one standby are started on $leader"
+step "netd is stopped on the other nodes, and a program and a standby start on $leader"
 for n in $others; do
 	on "$n" pkill -STOP -x netd
 done
@@ -21,7 +22,7 @@ cat "$TMP/err"
 assert_eq $rc 125 "status of ssi-run"
 assert_match "$(cat "$TMP/err")" 'outcome is unknown'
 
-step "the others go on"
+step "netd resumes on the other nodes, and only the standby runs"
 for n in $others; do
 	on "$n" pkill -CONT -x netd
 done
@@ -33,6 +34,6 @@ done
 wait $! || fail "the standby: $(cat "$TMP/waits")"
 assert_eq "$(on "$leader" pgrep -c -x sleep)" 1 "programs"
 
-step "the name is free"
+step "the abandoned name can be used again"
 on "$leader" ssi-run --detach --name late sleep 1000
 wait_get n2 apps length 2

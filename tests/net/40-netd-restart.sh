@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# netd killed and started again within the lease, under a client that sends all the time: nothing breaks.
+# Verify that killing netd and restarting it within the lease does not disturb a client that sends
+# continuously.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
@@ -12,7 +13,7 @@ wait_for "an answer" 5 answers
 count_begin -i 2 -c 5
 for round in 1 2 3; do
 	for n in n2 n1; do
-		step "netd on $n killed, round $round"
+		step "kill and restart netd on $n, round $round"
 		cluster netd $n kill
 		cluster netd $n start
 		wait_get $n nodes '[.[] | select(.state == "up")] | length' 3
@@ -20,7 +21,7 @@ for round in 1 2 3; do
 		wait_get n3 "ports :6379" '.[0].node' n2
 	done
 done
-step "a planned restart"
+step "stop and restart netd gracefully"
 cluster netd n2 stop
 cluster netd n2 start
 wait_get n2 "ports :6379" '.[0].node' n2
@@ -28,7 +29,7 @@ assert_eq "$(get n2 apps '.[0] | "\(.app) \(.node) \(.state)"')" "redis-server n
 
 count_end
 
-step "claims made while netd was away are found"
+step "netd releases the claim of a server that exited while netd was down"
 cluster netd n2 kill
 on n2 netctl version 2>/dev/null || :
 on n2 pkill -KILL -x redis-server

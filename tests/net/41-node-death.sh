@@ -1,13 +1,14 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# A node loses its power: its claims go within a second of detection, clients are refused, a standby takes over.
+# Verify that when a node loses power, its claims are removed within one second of detection, clients are
+# refused, and a standby takes over.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
 tmpdir
 
 best=100000
-# death NODE: power off and wait until all that it owned is gone on n2
+# death NODE: power NODE off and wait until n2 lists none of its claims.
 death()
 {
 	local at dead gone
@@ -21,7 +22,7 @@ death()
 	[ $gone -ge $best ] || best=$gone
 }
 
-step "no standby: refusal, not silence"
+step "without a standby, connections are refused and do not time out"
 redis n3
 wait_for "an answer" 5 answers
 death n3
@@ -30,7 +31,7 @@ wait_get n1 apps length 0
 cluster start n3
 wait_get n1 nodes '[.[] | select(.state == "up")] | length' 3 20
 
-step "the leader dies, a standby on n3 takes over"
+step "the leader fails, and a standby on n3 takes over"
 redis n1
 on n3 ssi-run --detach --standby redis-server --port 6379 --protected-mode no --save ''
 wait_for "an answer" 5 answers
@@ -47,11 +48,12 @@ on client pkill -TERM -x count-client
 wait || :
 summary=$(tail -n 1 "$TMP/count")
 echo "$summary"
-# The connection that died with n1 was reset, not left in silence; until the standby is there others are refused.
-assert_match "$summary" ' resets=1 reconnects=1 .* silent=0' "what the client met"
+# The connection to n1 must be reset and not time out. New connections are refused until the standby
+# listens.
+assert_match "$summary" ' resets=1 reconnects=1 .* silent=0' "client summary"
 
-step "the old node comes back and takes nothing"
+step "the failed node rejoins and does not reclaim the port"
 cluster start n1
 wait_get n2 nodes '[.[] | select(.state == "up")] | length' 3 20
 assert_eq "$(get n1 "ports :6379" '.[0].node')" n3
-wait_for "an answer still" 2 answers
+wait_for "the server still answers" 2 answers

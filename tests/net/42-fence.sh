@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# A node that is cut off falls silent by itself; when it returns, nothing of its former life speaks for the address.
+# Verify that a partitioned node fences itself, and that after it rejoins, no process or socket of its
+# previous incarnation uses the VIP.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
@@ -15,22 +16,22 @@ wait_for "an answer" 5 answers
 count_begin -w -i 10
 assert [ "$(vip_sockets)" -gt 0 ]
 
-step "n2 is cut off from the other nodes only: the client still reaches it, it must not answer"
+step "n2 is partitioned from the other nodes but not from the client, and must not answer"
 for n in n1 n3; do
 	cluster cut n2 $n
 done
 wait_for "n2 holds no lease" 10 silent
 wait_for "n2 is declared dead" 10 dead
-wait_for "its claim is gone" 5 no_owner n1
+wait_for "the node's claim is removed" 5 no_owner n1
 assert refused 6379
 
-step "the name and the port go to n3"
+step "n3 takes over the application name and the port"
 redis n3
 wait_for "an answer of n3" 5 answers
 assert_eq "$(on client redis-cli -h $VIP config set maxclients 777)" OK
-wait_for "the client counts on with n3" 20 sh -c "[ \"\$(tail -n 1 '$TMP/count' | cut -d, -f1)\" -ge 1 ]"
+wait_for "the client makes progress with n3" 20 sh -c "[ \"\$(tail -n 1 '$TMP/count' | cut -d, -f1)\" -ge 1 ]"
 
-step "n2 comes back: its old server and sockets are gone, the new owner is unharmed"
+step "n2 rejoins: its old server and sockets are gone, and the new owner is unaffected"
 for n in n1 n3; do
 	cluster heal n2 $n
 done
@@ -44,13 +45,13 @@ wait || :
 tail -n 1 "$TMP/count"
 assert_match "$(tail -n 1 "$TMP/count")" ' wrong=0 '
 
-step "n2 works as before"
-wait_get n2 status '.[0].state' up # the others know of its new life before it does
+step "n2 can run applications again"
+wait_get n2 status '.[0].state' up # The other nodes see the new incarnation before n2 does.
 on n2 ssi-run --detach --name again nc -lk 0.0.0.0 7003
 wait_get n1 "ports :7003" '.[0].node' n2
-wait_for "its new server answers" 5 on client timeout 3 nc -z -w 2 $VIP 7003
+wait_for "the new server on n2 answers" 5 on client timeout 3 nc -z -w 2 $VIP 7003
 
-step "cut off again, while the supervisor hangs: the application ends all the same"
+step "after another partition, the application is killed even though its supervisor hangs"
 on n2 pkill -STOP -x ssi-run
 for n in n1 n3; do
 	cluster cut n2 $n
@@ -60,5 +61,5 @@ for n in n1 n3; do
 	cluster heal n2 $n
 done
 has_ended() { ! on n2 pgrep -x nc >/dev/null; }
-wait_for "its end" 20 has_ended
+wait_for "the application exits" 20 has_ended
 on n2 pkill -KILL -x ssi-run

@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# A node leaves while another is dead: the dead one's vote goes first, so the last node goes on.
+# Let a node leave while another node is dead. Verify that the dead node loses its vote first, so that the
+# remaining node keeps the quorum.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip

@@ -1,10 +1,10 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# What netd set in the kernel can be taken out without netd: nothing is left of it, and nothing else is touched.
+# Verify that `netd --cleanup` removes all kernel state that netd created, and nothing else.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 
-# All that netd can have set, in words.
+# Print all kernel state that netd may have changed on node $1.
 kernel()
 {
 	on "$1" sh -c 'ip rule; ip -6 rule; ip addr show dev eth0 | grep inet; ip -N -6 route show table all; ip -N route show table all | sort; ip neigh show nud permanent; bridge fdb show dev eth0 | sort
@@ -23,27 +23,27 @@ wait_for "an answer" 5 answers
 kernel n2 | has fd77::100
 kernel n2 | has ssi-redis-server || fail "nothing to clean up?"
 
-step "while netd runs it is refused"
+step "cleanup is refused while netd runs"
 assert_fails 1 on n2 netd --cleanup 2>"$TEST_O/net/err"
 assert_match "$(cat "$TEST_O/net/err")" 'netd runs on this machine; .*systemctl stop netd'
 answers || fail "the refusal touched something"
 
-step "an application that runs keeps its control group, and is named"
+step "cleanup keeps and reports the cgroup of a running application"
 cluster netd n2 kill
 assert_fails 1 on n2 netd --cleanup 2>"$TEST_O/net/err"
 assert_match "$(cat "$TEST_O/net/err")" 'ssi-redis-server.scope is still in use'
 on n2 pkill -KILL -x ssi-run
 
-step "then nothing is left"
+step "after the application exits, cleanup removes everything"
 gone() { ! on n2 pgrep -x redis-server >/dev/null; }
 wait_for "the server is gone" 5 gone
 on n2 netd --cleanup
 on n2 netd --cleanup | has 'nothing of netssi is left'
-assert_eq "$(kernel n2)" "$before" "what is in the kernel"
+assert_eq "$(kernel n2)" "$before" "kernel state"
 rm -f "$TEST_O/net/err"
 
-step "the control group of a supervisor that was killed goes, too"
+step "the cgroup of a killed supervisor is removed"
 on n1 ssi-run --detach --name other sleep 1000
 on n1 pkill -KILL -x ssi-run
 no_scope() { [ -z "$(on n1 find /sys/fs/cgroup -name 'ssi-other*')" ]; }
-wait_for "its control group is gone" 5 no_scope
+wait_for "the cgroup is removed" 5 no_scope

@@ -1,13 +1,14 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Two nodes and a witness survive the loss of one; the witness only votes.
+# Verify that a cluster of two nodes and a witness survives the loss of one member, and that the witness
+# only votes.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 tmpdir
 
 up_is() { wait_get "$1" nodes '[.[] | select(.state == "up")] | length' "$2" "${3:-20}"; }
 
-step "n3 joins as witness"
+step "n3 joins as a witness"
 cluster_form 2
 assert_match "$(on n1 netctl status)" 'add a third, which may be a witness'
 on n1 netctl token | on n3 netctl join 10.77.0.1 --witness --token-file -
@@ -17,7 +18,7 @@ wait_get n2 nodes '[.[] | select(.witness) | .node] | join(" ")' n3
 assert_match "$(on n1 netctl nodes | grep n3)" 'witness' "netctl nodes"
 wait_get n1 status '.[0].healthy' true
 
-step "it exposes nothing, runs nothing, owns nothing"
+step "the witness has no VIPs, applications or ports"
 on n1 netctl vip add $VIP/24
 wait_get n2 vips '.[0].state' up
 wait_get n1 vips '[.[0].nodes[].node] | sort | join(" ")' "n1 n2"
@@ -32,22 +33,22 @@ wait_for "an answer" 5 answers
 assert_fails 1 on n1 netctl migrate redis-server n3 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" 'n3 is a witness'
 
-step "who serves: only those are home for ports"
+step "only the two regular nodes act as default responders"
 wait_get n3 nodes '[.[] | select(.serving) | .node] | sort | join(" ")' "n1 n2" 10
 
-step "no port has its home there: all that nobody owns are refused, at once"
+step "all unowned ports are refused immediately, so none is assigned to the witness"
 for port in 6380 6381 6382 6383 6384 6385 6386 6387 6388 6389; do
 	assert refused_at_once $port
 done
 
-step "it does not keep leadership while a node could lead"
+step "the witness hands leadership to a regular node"
 for n in n1 n2; do cluster netd $n stop; done
 for n in n1 n2; do cluster netd $n start; done
 up_is n1 3
 no_witness_leads() { [[ $(get n1 status '.[0].leader') == n[12] ]]; }
 wait_for "n1 or n2 leads" 15 no_witness_leads
 
-step "one node dies: the other goes on, with the votes of two"
+step "one node fails, and the other keeps the quorum with the witness"
 on n2 ssi-run --detach --standby redis-server --port 6379 --protected-mode no --save ''
 cluster kill n1
 wait_get n2 nodes '.[] | select(.node == "n1").state' dead 10
@@ -56,15 +57,15 @@ wait_get n2 "ports :6379" '.[0].node' n2 10
 wait_for "n2 answers" 10 answers
 assert_match "$(on n2 netctl status || :)" 'one more death loses the quorum'
 
-step "it comes back"
+step "the failed node rejoins"
 cluster start n1
 up_is n2 3
 wait_get n1 status '.[0].healthy' true 20
 
-step "the witness dies: nothing is lost, status says what that means"
+step "the witness fails: service continues, and status reports the problem"
 cluster kill n3
 wait_get n1 nodes '.[] | select(.node == "n3").state' dead 10
-wait_for "an answer still" 2 answers
+wait_for "the server still answers" 2 answers
 assert_fails 1 on n1 netctl status --check
 cluster start n3
 up_is n1 3

@@ -1,7 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# An application moves between nodes by the keepers' protocol alone, without netd: connections, stdio,
-# signals, exit status, the way back home, the undone move. The address 10.77.0.50 goes along by hand.
+# Migrate applications using only the supervisor protocol, without netd. The test covers connections, stdio,
+# signals, exit status, return to the home node and rollback. The test itself transfers the address
+# 10.77.0.50 between the nodes.
 export NETD=0
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 3
@@ -24,8 +25,12 @@ take_address()
 	on client ip neigh flush dev eth0
 }
 
-# carry APP FROM TO: up to restored and stopped on TO. There must be a keeper on TO. With `early`, CRIU is
-# started on both before it is needed. With `alone`, its ssi-init stays. bring: only its images.
+# bring APP FROM TO: dump APP and transfer its images to TO, where a supervisor must be running.
+#
+# carry APP FROM TO: do the same, then restore APP on TO and leave it stopped.
+#
+# If `early` is set, CRIU is started in advance on both nodes. If `alone` is set, ssi-init is not migrated
+# with the application.
 early='' alone=''
 bring()
 {
@@ -47,7 +52,7 @@ carry()
 
 keeper_on() { call "$2" "$1" hello | on "$3" ssi-run --keeper; }
 
-# The stdio of APP, which is on TO, goes to its supervisor on HOME.
+# reconnect APP HOME TO: connect the stdio of APP, now on TO, to its supervisor on HOME.
 reconnect()
 {
 	local app=$1 home=$2 to=$3
@@ -57,7 +62,8 @@ reconnect()
 	wait $! || fail "moved: $(cat "$TMP/moved")"
 }
 
-# What netd finds out for a keeper that has lost its supervisor; by itself it would wait for half a minute.
+# Tell the supervisor of application $2 on node $1 that the home supervisor is gone, as netd would.
+# Otherwise it waits for 30 s.
 nobody_there() { call "$1" "$2" stdio >/dev/null; }
 nothing_on() { [ -z "$(left "$1")" ]; }
 left() { on "$1" sh -c 'ls -A /run/netssi/apps /run/netssi/images 2>/dev/null | grep -v :; ls -d /sys/fs/cgroup/ssi.slice/*.scope 2>/dev/null' || :; }
@@ -65,10 +71,10 @@ left() { on "$1" sh -c 'ls -A /run/netssi/apps /run/netssi/images 2>/dev/null | 
 for n in n1 n2 n3; do
 	on $n keeper-call netd $n >"$TMP/netd.$n" 2>&1 &
 	at_exit "kill $!"
-	wait_for "the one who grants names" 5 on $n test -S /run/netssi/netd.sock
+	wait_for "the mock netd listens" 5 on $n test -S /run/netssi/netd.sock
 done
 
-step "a server with a connected client goes n1 -> n2"
+step "a server with a connected client migrates from n1 to n2"
 on n1 ip addr add $ADDR/24 dev eth0
 on n1 ssi-run --name rd redis-server --save '' --protected-mode no </dev/null >"$TMP/rd" 2>&1 &
 supervisor=$!
@@ -97,67 +103,67 @@ count 2
 reconnect rd n1 n2
 assert_eq "$(left n2 | grep -v 'rd$\|ssi-rd.scope' || :)" '' "left on n2"
 
-step "CRIU made ready, and not needed"
+step "CRIU is started in advance and exits when it is not needed"
 call n2 rd ready dir=/run/netssi/images/rd criu=$CRIU
 on n2 pgrep -x criu >/dev/null || fail "CRIU does not wait"
 call n2 rd thaw
 no_criu() { ! on n2 pgrep -x criu >/dev/null; }
-wait_for "CRIU goes" 5 no_criu
+wait_for "CRIU exits" 5 no_criu
 early=1
 
-step "a move that is undone: n2 keeps it, the connection goes on"
+step "a migration is rolled back, and the connection continues on n2"
 keeper_on rd n2 n3
 carry rd n2 n3
 call n3 rd discard
 take_address n3 n2
-wait_for "nothing of it on n3" 5 nothing_on n3
+wait_for "the application is cleaned up on n3" 5 nothing_on n3
 call n2 rd thaw
 assert_eq "$(state n2 rd)" running
 count 3
 
-step "what restores is killed when it has begun: that is said at once"
+step "killing the restore process is reported immediately"
 keeper_on rd n2 n3
 early='' bring rd n2 n3
-# It is told to begin, and does nothing.
+# This fake CRIU reads the start of the request and then hangs.
 on n3 sh -c 'ln -s "$(command -v sleep)" /run/criu-waits
 	printf "%s\n" "#!/bin/sh" "head -c 1 <&3 >/dev/null" "exec /run/criu-waits 1000" >/run/criu; chmod +x /run/criu'
 call n3 rd restore dir=/run/netssi/images/rd criu=/run/criu >"$TMP/restore" &
 restore=$!
 begun() { on n3 pgrep -x criu-waits >/dev/null; }
-wait_for "it has begun" 5 begun
+wait_for "the restore starts" 5 begun
 # shellcheck disable=SC2016
 on n3 sh -c 'kill -KILL $(ps -o ppid= -p $(pgrep -x criu-waits))'
 wait_for "an answer" 5 test -s "$TMP/restore"
 assert_fails 1 wait $restore
 call n3 rd discard
-wait_for "nothing of it on n3" 5 nothing_on n3
+wait_for "the application is cleaned up on n3" 5 nothing_on n3
 call n2 rd thaw
 assert_eq "$(state n2 rd)" running
 
-step "an undone move whose CRIU was killed"
+step "a migration is rolled back after CRIU was killed"
 call n2 rd dump dir=/run/netssi/images/rd criu=$CRIU
 on n2 pkill -KILL -x criu
 count_stopped() { [ "$(on n2 ps -o stat= -C redis-server | cut -c1)" = T ]; }
-wait_for "it stays stopped" 5 count_stopped
+wait_for "the server stays stopped" 5 count_stopped
 call n2 rd thaw
 count 4
 
-step "written for a checkpoint, and who asked for it is gone: it runs on"
+step "the application resumes after a checkpoint dump if the requester has disconnected"
 call n2 rd dump dir=/run/netssi/images/rd criu=$CRIU save=true
 running() { [ "$(state n2 rd)" = running ]; }
-wait_for "it runs" 5 running
+wait_for "the application runs" 5 running
 assert_eq "$(on n2 ls -A /run/netssi/images)" '' "images"
 
-step "a failing dump leaves it running"
+step "a failed dump leaves the application running"
 assert_fails 1 call n2 rd dump dir=/run/netssi/images/rd criu=/bin/false
 assert_fails 1 call n2 rd dump dir=/run/netssi/images/rd criu=/no/criu
 count 5
 
-step "on to n3, and home to n1"
+step "the server migrates to n3 and back to its home node n1"
 keeper_on rd n2 n3
 carry rd n2 n3
 call n2 rd discard
-wait_for "nothing of it on n2" 5 nothing_on n2
+wait_for "the application is cleaned up on n2" 5 nothing_on n2
 call n3 rd resume
 reconnect rd n1 n3
 count 6
@@ -172,7 +178,7 @@ grep -q 'ready to exit' "$TMP/rd"
 exec 6>&-
 wait $client || :
 
-step "stdio, signals and status of an application that moves"
+step "stdio, signals and exit status follow a migrated application"
 mkfifo "$TMP/in"
 # shellcheck disable=SC2016
 on n1 ssi-run --name echo sh -c 'trap "echo caught" USR1; echo ready; while read -r line; do echo "got $line"; done; exit 5' <"$TMP/in" >"$TMP/out" 2>"$TMP/err" &
@@ -190,21 +196,21 @@ echo three >&7
 reconnect echo n1 n2
 wait_for "an answer from n2" 5 grep -q 'got three' "$TMP/out"
 
-step "the stream between them breaks and is replaced"
+step "a broken stdio connection between the supervisors is replaced"
 on n2 socat TCP-LISTEN:8999,reuseaddr TCP:10.77.0.1:8998 2>/dev/null &
 call n1 echo moved node=n2 listen=8998 >"$TMP/moved" &
 moved=$!
 listens() { on "$1" ss -ltnH "sport = :$2" | has .; }
 wait_for "the supervisor waits for the stream" 5 listens n1 8998
-wait_for "the middleman is there" 5 listens n2 8999
+wait_for "the relay listens" 5 listens n2 8999
 call n2 echo stdio connect=10.77.0.2:8999 >/dev/null
 wait $moved
 call n1 echo watch >"$TMP/events" &
 wait_for "a watcher" 5 grep -q hello "$TMP/events"
 echo 4 >&7
-wait_for "an answer by way of the middleman" 5 grep -q 'got 4' "$TMP/out"
+wait_for "an answer through the relay" 5 grep -q 'got 4' "$TMP/out"
 on n2 pkill -KILL -x socat
-wait_for "word of the loss" 5 grep -q stdio-lost "$TMP/events"
+wait_for "the stdio-lost event" 5 grep -q stdio-lost "$TMP/events"
 for i in 5 6; do echo $i >&7; done
 reconnect echo n1 n2
 wait_for "all answers" 5 grep -q 'got 6' "$TMP/out"
@@ -214,10 +220,10 @@ exec 7>&-
 assert_fails 5 wait $supervisor
 assert_eq "$(grep ^got "$TMP/out" | tr '\n' ' ')" "got one got two got three got 4 got 5 got 6 "
 nobody_there n2 echo
-wait_for "nothing of it on n2" 5 nothing_on n2
+wait_for "the application is cleaned up on n2" 5 nothing_on n2
 
-step "a lot of output and input across moves: nothing lost, nothing doubled"
-# Nobody reads yet: every buffer on the way is full when it moves.
+step "bulk input and output are neither lost nor duplicated across migrations"
+# The output is not read yet, so all buffers are full during the migrations.
 mkfifo "$TMP/full"
 exec 8<>"$TMP/full"
 on n1 ssi-run --name pump cat < <(seq 200000) >"$TMP/full" &
@@ -244,7 +250,7 @@ exec 9<&-
 wait $supervisor
 cmp "$TMP/seq" <(seq 200000)
 
-step "directories that go along"
+step "--data directories are migrated"
 on n1 sh -c 'mkdir -p /var/tmp/d1 /var/tmp/d2/deep; echo n1 >/var/tmp/d2/deep/file; chown 7:8 /var/tmp/d2/deep/file'
 on n2 sh -c 'mkdir -p /var/tmp/d1; echo before >/var/tmp/d1/old'
 # shellcheck disable=SC2016
@@ -277,14 +283,14 @@ tidy() { [ "$(on n2 ls /var/tmp | tr '\n' ' ')" = "d1 d1.before d2 " ]; }
 wait_for "nothing left but what n2 had itself" 5 tidy
 assert_eq "$(on n2 ls /var/tmp/d1.before)" old
 exec 7>&-
-wait $supervisor || fail "it ended with $?"
+wait $supervisor || fail "the program exited with $?"
 nobody_there n2 data
 
-step "an ssi-init that was there before the program has its namespaces before that runs: a process that it leaves behind can move"
+step "an ssi-init started in advance joins the program's namespaces, so that orphaned processes can migrate"
 on n1 ssi-run --detach --name alone sleep 1000 >/dev/null
 keeper_on alone n1 n2
 early='' alone=1 carry alone n1 n2
-# spaces PID
+# spaces FIELD: print the time and IPC namespaces of the process whose PID is in FIELD of the restore reply.
 spaces() { on n2 readlink "/proc/$(field "$1" <"$TMP/restore")/ns/time" "/proc/$(field "$1" <"$TMP/restore")/ns/ipc"; }
 joined() { [ "$(spaces pid)" = "$(spaces main)" ]; }
 wait_for "the same namespaces" 5 joined
@@ -292,7 +298,7 @@ call n1 alone discard >/dev/null
 call n2 alone resume >/dev/null
 call n2 alone signal sig=9 >/dev/null
 
-step "what cannot move is refused before anything is frozen"
+step "an application that cannot migrate is refused before it is frozen"
 on n1 mkfifo /share/fifo
 on n1 ssi-run --name held sh -c 'exec 5>/share/fifo; echo ready; sleep 1000' >"$TMP/out" &
 supervisor=$!

@@ -1,7 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Every netd is restarted: one after the other, all at once, and all at once without warning. No claim of a living
-# process goes, no connection breaks. One that is stopped and stays so is shown, then given up.
+# Restart netd on all nodes: one at a time, all at once, and all at once with SIGKILL. Verify that no claim
+# of a running process is lost and no connection breaks. A node whose netd stays stopped is reported and
+# eventually declared dead.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
@@ -33,41 +34,41 @@ done
 counting() { grep -q '^[0-9]' "$TMP/count.$1"; }
 for n in $NODES; do wait_for "the client of $n counts" 5 counting $n; done
 was=$(claims)
-# On and on, on all nodes
-going_on()
+# Wait until the clients of all nodes make progress.
+all_progress()
 {
 	local n
 	for n in $NODES; do
 		lines=$(wc -l <"$TMP/count.$n")
-		wait_for "the client of $n counts on" 10 more $n
+		wait_for "the client of $n makes progress" 10 more $n
 	done
 }
 more() { [ "$(wc -l <"$TMP/count.$1")" -gt $((lines + 5)) ]; }
 
-step "one after the other, announced"
+step "graceful restart, one node at a time"
 for n in $NODES; do
 	cluster netd $n stop
 	cluster netd $n start
 	all_up
 	for m in $NODES; do kept $m; done
 done
-going_on
+all_progress
 
-step "all at once, announced"
+step "graceful restart of all nodes at once"
 each stop
 each start
 all_up
 for m in $NODES; do kept $m; done
-going_on
+all_progress
 
-step "all at once, killed"
+step "netd is killed and restarted on all nodes at once"
 each kill
 each start
 all_up
 for m in $NODES; do kept $m; done
-going_on
+all_progress
 
-step "twice in a row, the second time before the first long lease is over"
+step "two restarts in a row, the second before the extended lease of the first expires"
 for round in 1 2; do
 	each stop
 	each start
@@ -83,12 +84,12 @@ for n in $NODES; do
 	tail -n 1 "$TMP/count.$n"
 	assert_match "$(tail -n 1 "$TMP/count.$n")" ' resets=0 reconnects=0 wrong=0 ' "the client of $n"
 	longest=$(tail -n 1 "$TMP/count.$n" | sed 's/.*longest_ms=\([0-9]*\).*/\1/')
-	[ "$longest" -lt 3000 ] || fail "the client of $n waited $longest ms: a restart is no silence"
+	[ "$longest" -lt 3000 ] || fail "a restart stalled the client of $n for $longest ms"
 	[ "$longest" -ge $best ] || best=$longest
 done
-[ $best -lt 1000 ] || fail "all clients waited $best ms and longer: a restart is no silence"
+[ $best -lt 1000 ] || fail "the restarts stalled all clients for at least $best ms"
 
-step "a netd that is stopped and stays so is shown, and given up in the end"
+step "a node whose netd stays stopped is reported and then declared dead"
 wait_get n1 status '.[0].healthy' true 20
 cluster netd n3 stop
 wait_get n1 nodes '.[] | select(.node == "n3").away' true 5
@@ -96,12 +97,12 @@ assert_fails 1 on n1 netctl status --check >"$TMP/out"
 assert_match "$(cat "$TMP/out")" 'netd on n3 was stopped'
 wait_get n1 nodes '.[] | select(.node == "n3").state' dead 30
 no_claim() { same_value n1 "ports :6381" length 0; }
-wait_for "its claim goes" 5 no_claim
+wait_for "the node's claim is removed" 5 no_claim
 assert refused 6381
 
-step "it comes back as a new life: what it ran has ended"
+step "the node rejoins as a new incarnation, and its old applications are terminated"
 cluster netd n3 start
 all_up
 assert_eq "$(get n1 apps '[.[] | select(.node == "n3")] | length')" 0
 gone() { ! on n3 pgrep -x redis-server >/dev/null; }
-wait_for "the server of the life that was given up ends" 10 gone
+wait_for "the server of the old incarnation exits" 10 gone

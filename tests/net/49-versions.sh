@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Nodes of neighbouring versions work together, others are told so; tables of another version are replaced while
-# traffic goes on.
+# Verify that nodes with adjacent protocol versions interoperate, that other combinations get a clear error,
+# and that BPF maps with a different ABI are replaced without interrupting traffic.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
@@ -9,7 +9,7 @@ tmpdir
 cp "$TEST_O/bin/netd-next" "$TEST_O/bin/netd-far" "$NETDIR/share/"
 
 up_is() { wait_get "$1" nodes '[.[] | select(.state == "up")] | length' "$2" "${3:-20}"; }
-# as VERSION NODE: netd there becomes that of VERSION
+# as VERSION NODE: restart NODE with the netd binary of VERSION.
 as()
 {
 	cluster netd "$2" stop
@@ -23,7 +23,7 @@ redis n2
 wait_for "an answer" 5 answers
 count_begin -i 2 -c 5
 
-step "one node after the other becomes the next version"
+step "rolling upgrade to the next version"
 for n in n3 n2 n1; do
 	as next $n
 	up_is n1 3
@@ -35,15 +35,15 @@ for n in n3 n2 n1; do
 done
 
 if full; then
-	step "two versions apart: one clear line, on both sides of the connection"
+	step "nodes two versions apart each log a clear error"
 	cp "$TEST_O/stage/usr/local/sbin/netd" "$NETDIR/share/netd-now"
 	for n in n1 n2; do as far $n; done
 	cluster netd n3 stop
 	on n3 cp /share/netd-now /usr/local/sbin/netd
 	cluster netd n3 start
 	told() { grep -qE 'refuse.*this node speaks protocol [0-9]+ to [0-9]+, the other [0-9]+ to [0-9]+; run neighbouring versions' "$NETDIR/log/$1/netd.log"; }
-	wait_for "n3 says why it gets no connection" 15 told n3
-	wait_for "n1 says why it gets none" 15 told n1
+	wait_for "n3 logs the version mismatch" 15 told n3
+	wait_for "n1 logs the version mismatch" 15 told n1
 	[ "$(grep -c 'speaks protocol' "$NETDIR/log/n3/netd.log")" -le 3 ] || fail "the line is repeated: $(grep 'speaks protocol' "$NETDIR/log/n3/netd.log")"
 	assert_fails 3 on n3 netctl status --check >/dev/null
 	up_is n1 2
@@ -53,7 +53,7 @@ if full; then
 	for n in n1 n2 n3; do as next $n; done
 	up_is n1 3
 
-	step "joining a cluster of another version says so"
+	step "joining a cluster with an incompatible version gives a clear error"
 	on n3 netctl leave
 	on n3 cp /share/netd-now /usr/local/sbin/netd.new
 	on n3 mv /usr/local/sbin/netd.new /usr/local/sbin/netd
@@ -68,10 +68,10 @@ if full; then
 	up_is n1 3
 fi
 
-step "tables of another ABI are replaced, traffic goes on"
+step "BPF maps with a different ABI are replaced while traffic continues"
 foreign()
 {
-	# The tables are mapped by their pin; another number goes into their first byte.
+	# Map the pinned dip_conf and overwrite the ABI number in its first byte.
 	on "$1" python3 -c '
 import ctypes, mmap
 path = ctypes.create_string_buffer(b"/sys/fs/bpf/netssi/dip_conf")
@@ -90,16 +90,16 @@ for n in n2 n1; do
 	wait_for "$n replaced the tables" 10 log_says $n
 done
 wait_get n2 "ports :6379" '.[0].node' n2
-wait_for "an answer still" 2 answers
+wait_for "the server still answers" 2 answers
 lines=$(wc -l <"$TMP/count")
 more() { [ "$(wc -l <"$TMP/count")" -gt $((lines + 10)) ]; }
-wait_for "the client counts on" 5 more
+wait_for "the client makes progress" 5 more
 assert_eq "$(get n2 explain\ 10.77.0.250\ $VIP:6379 '.[0].node')" n2
 
 count_end
 assert_match "$(tail -n 1 "$TMP/count")" ' resets=0 reconnects=0 .*wrong=0 '
 
-step "what happens to sockets is seen by the new programs: a UDP claim ends with its server"
+step "the new BPF programs report socket events: a UDP claim is released when its server exits"
 on n2 ssi-run --detach --name udp socat UDP-RECVFROM:7005,fork EXEC:cat
 wait_get n1 "ports :7005/udp" '.[0].node' n2
 on n2 netctl signal udp KILL

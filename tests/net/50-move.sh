@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# The move: a server goes from node to node under its clients, on the same connections.
+# Verify that a server is live-migrated from node to node and that its clients keep their connections.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
@@ -9,17 +9,19 @@ redis n2
 wait_for "an answer" 5 answers
 cli set kept value
 
-step "what cannot be done is refused before anything is frozen"
+step "--dry-run checks the migration and leaves the server in place"
 on n1 netctl migrate redis-server n3 --dry-run
 assert_eq "$(get n1 "ports :6379" '.[0].node')" n2
 
 count_begin -i 10 -c 50
 sent_again() { on client ss -Htin state established dst $VIP | sed -n 's|.* retrans:[0-9]*/\([0-9]*\).*|\1|p' | awk '{n += $1} END {print n + 0}'; }
 
-# What stood still goes ahead of others for a moment more.
+# Succeed if all threads of the programs $2 on node $1 use the normal scheduling class. Their priority stays
+# raised briefly after a freeze.
 usual() { [ "$(on "$1" ps -L -o cls= -C "$2" | sort -u)" = " TS" ]; }
 
-# What a host's program gets that would share the server's port, which CRIU bound with SO_REUSEPORT.
+# Print the result when a host program tries to bind the server's port with SO_REUSEPORT, an option that
+# CRIU sets during restore.
 share()
 {
 	on "$1" python3 -c 'import errno, socket, sys
@@ -33,10 +35,10 @@ except OSError as e:
 
 from=n2
 for to in n3 n1 n2 n3; do
-	step "$from -> $to"
+	step "migrate from $from to $to"
 	before=$(sent_again)
 	on n1 netctl migrate redis-server $to -j | tee "$TMP/move"
-	# What waits for less than the peers' timeout of 200 ms nobody sends again.
+	# A stall shorter than the peers' 200 ms retransmission timeout must cause no retransmissions.
 	! full || [ "$(jq '.[0].stall_ms' "$TMP/move")" -ge 150 ] || assert_eq "$(sent_again)" "$before" "segments sent again"
 	for n in n1 n2 n3; do
 		wait_get $n "ports :6379" '.[0].node' $to
@@ -45,24 +47,24 @@ for to in n3 n1 n2 n3; do
 	wait_get n1 moves length 0
 	assert_eq "$(on $from pgrep -c -x redis-server || :)" 0 "copies left on $from"
 	assert_eq "$(cli get kept)" value
-	wait_for "its threads are as urgent as before" 5 usual $to redis-server,ssi-init
+	wait_for "the server's threads return to normal priority" 5 usual $to redis-server,ssi-init
 	# shellcheck disable=SC2016
-	on $to sh -c '! [ /proc/$(pgrep -x redis-server)/ns/ipc -ef /proc/self/ns/ipc ]' || fail "it shares the node's IPC namespace"
-	wait_for "its supervisor is as urgent as any program again" 5 usual $to ssi-run,ssi-run-init
+	on $to sh -c '! [ /proc/$(pgrep -x redis-server)/ns/ipc -ef /proc/self/ns/ipc ]' || fail "the server shares the node's IPC namespace"
+	wait_for "the supervisor returns to normal priority" 5 usual $to ssi-run,ssi-run-init
 	on $to ss -Htein state established src $VIP >"$TMP/socks"
 	grep -qw ts "$TMP/socks" || fail "connections without timestamps: $(cat "$TMP/socks")"
-	! grep -m 3 usec_ts "$TMP/socks" || fail "connections whose clock counts in another unit now"
+	! grep -m 3 usec_ts "$TMP/socks" || fail "the TCP timestamp unit changed to microseconds"
 	from=$to
 done
 
-step "its port is its own, as before"
+step "other programs still cannot bind the server's port"
 for address in 0.0.0.0 :: $VIP; do
-	assert_eq "$(share n3 $address)" EADDRINUSE "who listens at $address, too"
+	assert_eq "$(share n3 $address)" EADDRINUSE "second listener on $address"
 done
 
-step "the clients noticed nothing but a pause"
+step "the clients saw only a pause"
 count_end
 
-step "a move to where it is already changes nothing"
+step "migrating to the current node changes nothing"
 on n2 netctl migrate :6379 n3 | has unchanged
 wait_for "an answer" 5 answers

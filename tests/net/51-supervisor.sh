@@ -1,12 +1,12 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# ssi-run in the foreground: stdio, signals and exit status, before and after a move.
+# Test stdio, signals and exit status of ssi-run in the foreground, before and after a migration.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
 tmpdir
 
-step "streams and exit status"
+step "standard streams and exit status"
 assert_eq "$(echo word | on n1 ssi-run cat)" word
 assert_eq "$(on n1 ssi-run sh -c 'echo out; echo err >&2' 2>/dev/null)" out
 assert_eq "$(on n1 ssi-run sh -c 'echo out; echo err >&2' 2>&1 >/dev/null)" err
@@ -14,21 +14,21 @@ assert_fails 42 on n1 ssi-run sh -c 'exit 42'
 assert_fails 137 on n1 ssi-run --name killed sh -c 'kill -KILL $$'
 assert_eq "$(on n1 sh -c 'head -c 1000000 /dev/zero | ssi-run cat | wc -c')" 1000000
 
-step "signals"
+step "signals are forwarded to the application"
 on n1 ssi-run --name trap sh -c 'trap "echo caught; exit 9" TERM; echo ready; while :; do sleep 0.05; done' >"$TMP/out" &
 wait_for "the program" 5 grep -q ready "$TMP/out"
 on n1 pkill -TERM -o -f 'ssi-run --name trap'
 assert_fails 9 wait $!
 grep -q caught "$TMP/out" || fail "the signal did not arrive"
 
-step "the log of a detached program outlives it"
+step "the log of a detached program is kept after it exits"
 assert_fails 3 on n1 ssi-run --name ended --detach sh -c 'echo broken; exit 3'
 wait_get n1 apps 'length' 0
-on n1 netctl logs ended | has broken || fail "its last words are lost"
+on n1 netctl logs ended | has broken || fail "the program's final output is lost"
 assert_eq "$(on n2 netctl logs ended -j | jq -r '.[0] | "\(.state) \(.node)"')" "ended n1"
 assert_fails 1 on n2 netctl logs never
 
-step "a move: the supervisor stays, stdio follows"
+step "after a migration, stdio stays connected to the supervisor on the home node"
 mkfifo "$TMP/in"
 on n1 ssi-run --name echo sh -c 'trap "echo caught" USR1; echo ready; while read -r line; do echo "got $line"; done; exit 5' <"$TMP/in" >"$TMP/out" 2>"$TMP/err" &
 supervisor=$!
@@ -49,7 +49,7 @@ exec 7>&-
 assert_fails 5 wait $supervisor
 assert_eq "$(grep -c '^got' "$TMP/out")" 3 "lines"
 
-step "a signal that comes while it is frozen is not lost"
+step "a signal sent while the application is frozen is delivered"
 gate='[ "$2" = swrk ] && while [ ! -e /run/gate ]; do sleep 0.05; done; exec /opt/criu-testing/criu "$@"'
 on n3 sh -c 'printf "%s\n" "#!/bin/sh" "$1" >/etc/netssi/criu && chmod +x /etc/netssi/criu &&
 	echo "criu = /etc/netssi/criu" >/etc/netssi/netd.conf' sh "$gate"
@@ -69,7 +69,7 @@ wait $move || fail "$(cat "$TMP/move")"
 assert_fails 7 wait $supervisor
 has caught <"$TMP/late"
 
-step "nor one that comes while it moves on from another node"
+step "a signal sent during a migration between two other nodes is delivered"
 on n3 rm /run/gate
 on n1 ssi-run --name later sh -c 'trap "echo caught" USR1; trap "exit 7" TERM; echo ready; while :; do sleep 0.05; done' >"$TMP/later" &
 supervisor=$!
@@ -83,13 +83,13 @@ on n3 touch /run/gate
 wait $move || fail "$(cat "$TMP/move")"
 wait_for "the signal on n3" 5 grep -q caught "$TMP/later"
 
-step "who ends its supervisor thaws it, wherever it is"
+step "SIGTERM to the supervisor thaws a frozen application on another node"
 on n2 netctl freeze later
 on n1 pkill -TERM -o -f 'ssi-run --name later'
 assert_fails 7 wait $supervisor
 assert_eq "$(grep -c caught "$TMP/later")" 1 "times that the signal came"
 
-step "what a service says while no stream leads to its manager arrives"
+step "an sd_notify message sent while the home node's netd is down reaches the service manager"
 on n1 python3 -c '
 import socket
 s = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
@@ -107,19 +107,19 @@ tell(b"READY=1")
 os.remove("/run/speak")
 time.sleep(1000)' &
 supervisor=$!
-wait_for "its word" 10 has STATUS=starts "$TMP/manager"
+wait_for "the program sends its notification" 10 has STATUS=starts "$TMP/manager"
 on n1 netctl migrate tells n2
 cluster netd n1 stop
 on n2 touch /run/speak
 spoke() { on n2 test ! -e /run/speak; }
-wait_for "its word" 5 spoke
+wait_for "the program sends its notification" 5 spoke
 cluster netd n1 start
-wait_for "its word on n1" 10 has READY=1 "$TMP/manager"
+wait_for "the notification arrives on n1" 10 has READY=1 "$TMP/manager"
 on n1 pkill -f /run/manager
 on n2 netctl signal tells KILL
 assert_fails 137 wait $supervisor
 
-step "input without a pause while netd is restarted on both nodes, it moves on and comes home: every byte arrives"
+step "no input is lost across netd restarts on both nodes, another migration and the return home"
 feed()
 {
 	local i=0
@@ -132,8 +132,8 @@ on n1 ssi-run --name copy sh -c 'cat; exit 3' < <(feed | tee "$TMP/fed") >"$TMP/
 supervisor=$!
 copied() { stat -c %s "$TMP/copied"; }
 copied_past() { [ "$(copied)" -gt "$1" ]; }
-goes_on() { wait_for "more of what it copies" 20 copied_past $(($(copied) + 20000)); }
-goes_on
+makes_progress() { wait_for "more copied output" 20 copied_past $(($(copied) + 20000)); }
+makes_progress
 on n1 netctl migrate copy n2
 on n1 ssi-run --name brief sh -c 'trap "echo last; exit 6" TERM; echo ready; while :; do sleep 0.05; done' >"$TMP/brief" &
 brief=$!
@@ -144,10 +144,10 @@ back()
 	cluster netd "$1" start
 	wait_get "$1" status '.[0].state' up
 	wait_get "$1" vips '.[0].nodes[] | select(.node == "'"$1"'") | .state' up
-	goes_on
+	makes_progress
 }
 cluster netd n1 stop
-on n2 netctl signal brief TERM # what ends meanwhile has its say, too
+on n2 netctl signal brief TERM # The output and status of a program that exits now must also arrive.
 wait_get n2 apps length 1
 back n1
 assert_fails 6 wait $brief
@@ -156,14 +156,14 @@ cluster netd n2 stop
 back n2
 for node in n3 n1; do
 	on n2 netctl migrate copy $node
-	goes_on
+	makes_progress
 done
 touch "$TMP/enough"
 assert_fails 3 wait $supervisor
 cmp "$TMP/fed" "$TMP/copied"
 
 if full; then
-	step "it has ended, and its reader stops for longer than its last keeper waits for a supervisor"
+	step "the application exits, and its output is not read until after the remote supervisor's timeout"
 	mkfifo "$TMP/slow"
 	on n1 ssi-run --name much sh -c 'echo ready; read -r word; seq 27000; exit 4' <"$TMP/in" >"$TMP/slow" &
 	supervisor=$!
@@ -172,7 +172,7 @@ if full; then
 	on n1 netctl migrate much n2
 	echo go >&7
 	wait_get n1 apps length 0 20
-	sleep 130 # longer than any keeper waits
+	sleep 130 # Exceed every supervisor timeout.
 	cmp <(cat <&8) <(seq 27000)
 	exec 7>&- 8<&-
 	assert_fails 4 wait $supervisor
@@ -180,11 +180,11 @@ fi
 
 last() { on n2 netctl logs "$app" -j | jq -r '.[0].lines[-1]' | sed 's/^0*//'; }
 logs_past() { local n; n=$(last) && [ "${n:-0}" -gt "$1" ]; }
-# More than the pipe and every buffer on the way hold.
-logs_on() { wait_for "lines in the log" 20 logs_past 1; wait_for "it goes on" 20 logs_past $(($(last) + 500)); }
+# Wait for more log output than the pipe and all other buffers can hold.
+logs_on() { wait_for "lines in the log" 20 logs_past 1; wait_for "the log grows" 20 logs_past $(($(last) + 500)); }
 counts() { on n1 ssi-run --name "$app" sh -c 'i=0; while :; do i=$((i + 1)); printf "%0999d\n" $i; sleep 0.002; done'; }
 
-step "its supervisor is killed: the application goes on, its output to the log, also where it moves then"
+step "the home supervisor is killed: the application continues and writes to the log, also after migrating"
 app=left
 counts >"$TMP/left" &
 supervisor=$!
@@ -197,7 +197,7 @@ on n1 netctl migrate left n3
 logs_on
 on n1 netctl signal left KILL
 
-step "the supervisor's node dies: the application goes on, its output to the log"
+step "the home node fails: the application continues and writes to the log"
 app="talk"
 counts >"$TMP/talk" &
 wait_for "the program" 5 test -s "$TMP/talk"

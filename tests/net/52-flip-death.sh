@@ -1,13 +1,16 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# The target, its CRIU, or its netd dies when the application is its own already, but before anybody heard that it runs there: it may
-# have run, so the frozen copy must not, unless it is known that it has not. Nothing is left of it, and its name and port are free at once.
-# Then the frozen copy dies: that is nobody's end.
+# Kill the target node, its CRIU or its netd after the switchover, but before the target has confirmed that
+# the application runs. The application may already have run there, so the frozen source copy may resume
+# only if it is certain that it has not. Otherwise, all its state must be removed and its name and port
+# released immediately.
+#
+# Also verify that killing the frozen source copy does not terminate the migrated application.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
 tmpdir
-on n1 netctl set lease_ms 20000 # longer than we cut n3 off, and than a busy machine takes to start a netd
+on n1 netctl set lease_ms 20000 # The lease must outlast the partition of n3 and a netd restart on a busy machine.
 
 step_is() { same_value n2 moves '.[0].step' "$1"; }
 
@@ -19,7 +22,7 @@ on n1 sh -c 'ssi-run --name front sleep 1000 >/run/front 2>&1; echo $? >/run/fro
 wait_get n1 apps 'length' 2
 
 while read -r app dies; do
-	step "$app: the flip waits for the network, CRIU's end for us"
+	step "$app: delay the switchover with a partition, and keep CRIU from finishing"
 	on n3 sh -c "printf '%s\n' '#!/bin/sh' 'while [ -e /run/shut ]; do sleep 0.05; done' 'exec /opt/criu-testing/criu \"\$@\"' >/etc/netssi/criu
 		chmod +x /etc/netssi/criu; echo 'criu = /etc/netssi/criu' >/etc/netssi/netd.conf; touch /run/shut"
 	cluster netd n3 stop
@@ -32,14 +35,14 @@ while read -r app dies; do
 	cluster cut n3
 	on n3 rm /run/shut
 	restored() { on n3 keeper-call $app hello 2>/dev/null | has '"state": *"restored"'; }
-	wait_for "the copy, which stands still" 4 restored
+	wait_for "the restored, still frozen copy" 4 restored
 	if [[ $dies = @(copy|late|both|all) ]]; then
-		step "$app: the copy is killed before the flip, or before it heard of it, maybe with netd, and its supervisor: it goes on where it was"
+		step "$app: the restored copy (and possibly netd and the supervisor) is killed before it runs, and the source resumes"
 		[ "$dies" = copy ] || on n3 pkill -STOP -x ssi-run
 		[ "$dies" != copy ] || on n3 pkill -KILL -x $app
 		cluster heal n3
 		if [ "$dies" != copy ]; then
-			wait_for "the flip" 20 step_is flipped
+			wait_for "the switchover" 20 step_is flipped
 			[ "$dies" = late ] || cluster netd n3 kill
 			on n3 pkill -KILL -x $app
 			if [ "$dies" = all ]; then on n3 pkill -KILL -x ssi-run; else on n3 pkill -CONT -x ssi-run; fi
@@ -54,11 +57,11 @@ while read -r app dies; do
 	fi
 	on n3 pkill -STOP -f 'criu.*( swrk|--rpc)'
 	cluster heal n3
-	wait_for "the flip" 20 step_is flipped
+	wait_for "the switchover" 20 step_is flipped
 
 	case $dies in
 	netd)
-		step "$app: netd is killed there, and started again: the source waits for what it says"
+		step "$app: netd on the target is killed and restarted, and the source waits for its report"
 		cluster netd n3 kill
 		cluster netd n3 start
 		wait_get n3 status '.[0].state' up 20
@@ -84,39 +87,39 @@ while read -r app dies; do
 		continue
 		;;
 	criu)
-		step "$app: CRIU is killed there: it runs where it was, or, when it may have run here, nowhere"
+		step "$app: CRIU is killed on the target; the source resumes unless the restored copy may have run"
 		on n3 pkill -KILL -f 'criu.*( swrk|--rpc)'
 		assert_fails 1 wait $move
 		wait_get n2 moves length 0 20
 		one_or_none() { [[ $(get n2 apps ".[] | select(.app == \"$app\") | \"\(.node) \(.state)\"") = @(|n1 running) ]]; }
-		wait_for "an end" 20 one_or_none
+		wait_for "the application runs on n1 or is gone" 20 one_or_none
 		assert_eq "$(on n3 pgrep -c -x $app || :)" 0 "copies on n3"
 		answers || redis n1
 		wait_for "an answer" 20 answers
 		continue
 		;;
 	original)
-		step "$app: the frozen original is killed: its supervisor goes on for what runs there"
+		step "$app: the frozen source process is killed, and its supervisor keeps serving the migrated copy"
 		on n1 kill -KILL "$(on n1 keeper-call $app hello | sed -n 's/.*"pid": *\([0-9]*\).*/\1/p')"
 		exited() { on n1 keeper-call $app hello 2>/dev/null | has '"undecided": *true'; }
-		wait_for "its end" 10 exited
+		wait_for "the application exits" 10 exited
 		on n3 pkill -CONT -f 'criu.*( swrk|--rpc)'
 		wait $move || fail "$(cat "$TMP/move")"
 		wait_get n2 apps ".[] | select(.app == \"$app\") | \"\(.node) \(.state)\"" "n3 running" 20
 		wait_get n2 moves length 0 20
-		on n1 test ! -e /run/front.rc || fail "its supervisor ended: $(on n1 cat /run/front)"
+		on n1 test ! -e /run/front.rc || fail "the supervisor exited: $(on n1 cat /run/front)"
 		on n1 netctl migrate $app n1 >/dev/null
 		continue
 		;;
 	node)
-		step "$app: the node dies"
+		step "$app: the target node fails"
 		cluster kill n3
 		;;
 	esac
 	assert_fails 1 wait $move
 	wait_get n2 "apps" "[.[] | select(.app == \"$app\")] | length" 0 20
 	no_copy() { on n1 sh -c "! [ -e /run/netssi/apps/$app ] && ! [ -e /run/netssi/images/$app ]"; }
-	wait_for "nothing of it on n1" 20 no_copy
+	wait_for "the application is cleaned up on n1" 20 no_copy
 	cluster start n3
 	wait_get n2 nodes '.[] | select(.node == "n3").state' up 20
 done <<'END'
@@ -131,9 +134,9 @@ front original
 front node
 END
 
-step "who waited for it is told; it can be started again where it was"
+step "the home supervisor reports the loss, and the application can be started again on the source"
 ended() { on n1 test -e /run/front.rc; }
-wait_for "the end of its supervisor" 10 ended
+wait_for "the supervisor exits" 10 ended
 assert_match "$(on n1 cat /run/front)" 'n3'
 on n1 ssi-run --detach --name front sleep 1000
 wait_get n2 apps '[.[] | "\(.app) \(.node) \(.state)"] | sort | join(", ")' "front n1 running, redis-server n1 running" 20

@@ -1,14 +1,16 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Sockets that share a UDP port by SO_REUSEPORT, each with clients of its own (coturn, QUIC servers, nginx's streams): a client comes to
-# the same one after moves, after netd was restarted, and when others join, leave or are connected. A program that chooses itself keeps that,
-# and is neither moved nor written to a checkpoint without it.
+# Test UDP sockets that share a port with SO_REUSEPORT and keep per-client state, as coturn, QUIC servers
+# and the nginx stream module do. Each client must reach the same socket after migrations, after a netd
+# restart, and when other sockets are added, closed or connected. An application with its own reuseport BPF
+# program keeps that program, and cannot be migrated or checkpointed.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
 tmpdir
 
-# Says which of its sockets got a question. "join", "leave N" and "connect N" change who is there.
+# The server replies with the index of the socket that received the request. The requests "join", "leave N"
+# and "connect N" add, close and connect a socket.
 cat >"$NETDIR/share/shared" <<'END'
 import ctypes, select, socket, struct, sys
 port, family, own = int(sys.argv[1]), socket.AF_INET6 if "six" in sys.argv else socket.AF_INET, "own" in sys.argv
@@ -50,7 +52,7 @@ for at in [19999] if word != "?" else range(20000, 20100):
 END
 ask() { on client python3 /share/ask "$@"; }
 
-# same OLD NEW SOCKET: every client is where it was, but for those that are or were at SOCKET
+# same OLD NEW SOCKET: check that no client changed sockets, except to or from SOCKET.
 same()
 {
 	local old new i
@@ -67,14 +69,15 @@ on n1 ssi-run --detach --name six python3 /share/shared 7201 six
 for port in 7200 7201; do
 	wait_get n3 "ports :$port/udp" '.[0].node' n1
 done
-# netd has told the program of all sockets some milliseconds after the port is in the table: this answer comes after that.
+# netd registers the sockets with its BPF program a few milliseconds after the port is claimed. The dry runs
+# return only after that.
 on n1 netctl migrate --dry-run four n2 >"$TMP/dry"
 on n1 netctl migrate --dry-run six n2 >"$TMP/dry"
 four=$(ask 7200) six=$(ask 7201)
 echo "$four"
 [ "$(tr ' ' '\n' <<<"$four" | sort -u | grep -c .)" = 4 ] || fail "not all sockets have clients: $four"
 
-step "moves"
+step "clients reach the same sockets after migrations"
 for node in n2 n3; do
 	on n1 netctl migrate four $node
 	on n1 netctl migrate six $node
@@ -82,9 +85,9 @@ for node in n2 n3; do
 	assert_eq "$(ask 7201)" "$six" "sockets of IPv6 that clients reach on $node"
 done
 
-step "one joins, one leaves, one is connected"
+step "one socket is added, one is closed and one is connected"
 ask 7200 join >/dev/null
-# Of a hundred clients some go to each of five sockets: that none does happens once in 10^9 runs.
+# The probability that one of five sockets gets none of 100 clients is about 10^-9.
 has_fifth() { [[ " $(ask 7200)" = *" 4 "* ]]; }
 wait_for "clients of the fifth" 10 has_fifth
 five=$(ask 7200)
@@ -97,23 +100,23 @@ connected=$(ask 7200)
 same "$left" "$connected" 0
 [[ " $connected" != *" 0 "* ]] || fail "a connected socket got other clients: $connected"
 
-step "netd is killed, and it moves again"
-on n1 netctl set lease_ms 20000 # a busy machine may take longer than a lease to start it again
+step "clients reach the same sockets after a netd restart and another migration"
+on n1 netctl set lease_ms 20000 # Restarting netd on a busy machine may take longer than the default lease.
 cluster netd n3 kill
 cluster netd n3 start
 wait_for "n1 to reach the new netd" 20 on n1 netctl migrate --dry-run four n1
 on n1 netctl migrate four n1
 assert_eq "$(ask 7200)" "$connected" "sockets that clients reach afterwards"
 
-step "a program that chooses itself"
+step "an application with its own reuseport program cannot be migrated or checkpointed"
 on n1 ssi-run --detach --name own python3 /share/shared 7202 own
 wait_get n3 "ports :7202/udp" '.[0].node' n1
 assert_eq "$(ask 7202 | tr ' ' '\n' | sort -u | xargs)" 2
-! on n1 netctl migrate --dry-run own n2 >"$TMP/dry" 2>&1 || fail "--dry-run would move it"
+! on n1 netctl migrate --dry-run own n2 >"$TMP/dry" 2>&1 || fail "--dry-run allowed the migration"
 assert_match "$(cat "$TMP/dry")" "chooses between its sockets at UDP port 7202"
-! on n1 netctl migrate own n2 2>"$TMP/err" || fail "it moved, without its program"
+! on n1 netctl migrate own n2 2>"$TMP/err" || fail "the application migrated without its reuseport program"
 assert_match "$(cat "$TMP/err")" "chooses between its sockets at UDP port 7202"
-! on n1 netctl checkpoint own /share/own 2>"$TMP/err" || fail "a checkpoint was written, without its program"
+! on n1 netctl checkpoint own /share/own 2>"$TMP/err" || fail "a checkpoint was written without the reuseport program"
 assert_match "$(cat "$TMP/err")" "chooses between its sockets at UDP port 7202"
-[ ! -e "$NETDIR/share/own" ] || fail "something of it is left"
+[ ! -e "$NETDIR/share/own" ] || fail "a partial checkpoint is left"
 assert_eq "$(ask 7202 | tr ' ' '\n' | sort -u | xargs)" 2

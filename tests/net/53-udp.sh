@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# A UDP server moves from node to node: every question is answered, by whoever has it.
+# Verify that a UDP server answers every request while it migrates from node to node.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
@@ -14,7 +14,7 @@ for node in n2 n3 n1; do
 	wait_get n3 "ports :5353/udp" '.[0].node' $node
 	assert_eq "$(echo "on $node" | on client nc -u -W 1 -w 20 $VIP 5353)" "on $node"
 done
-step "datagrams in fragments, that come while it moves"
+step "fragmented datagrams that arrive during a migration are delivered"
 on n1 ssi-run --detach --name large count-udp -l $VIP 5354
 wait_get n3 "ports :5354/udp" '.[0].node' n1
 on client count-udp -s 4000 $VIP 5354 >"$TMP/large" &
@@ -27,7 +27,7 @@ on client pkill -TERM -x count-udp
 wait $clients || fail "$(tail -n 1 "$TMP/large")"
 tail -n 1 "$TMP/large"
 
-step "its end: port unreachable, from one node"
+step "after the server exits, one node replies with ICMP port unreachable"
 on n1 netctl signal echo TERM
 wait_get n2 "ports :5353/udp" length 0
 out=$(on client sh -c "echo x | timeout 3 socat -t 2 - udp:$VIP:5353" 2>&1 || :)

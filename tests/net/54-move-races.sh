@@ -1,12 +1,13 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Others want something of an application while it moves: a second move, its end, a node that leaves. It runs in one
-# place or nowhere, and nothing stands in the way of what comes next.
+# Race a migration against a second migration, the application's exit, a stopped netd and a node that
+# leaves. Verify that the application runs on at most one node and that no leftover state blocks later
+# operations.
 . "${TEST_TOP:?}/tests/net/lib.sh"
-export NETD_BIN=$TEST_O/bin/netd-probe # for many entries
+export NETD_BIN=$TEST_O/bin/netd-probe # This build lets kddm-bench write many log entries.
 cluster_up
 cp "$TEST_O/bin/kddm-bench" "$NETDIR/share/"
-# On n3 every restore takes a while, and waits for as long as /run/shut is there, so that something can come in between.
+# Slow down restores on n3, and block them while /run/shut exists, so that other events can intervene.
 on n3 sh -c 'printf "%s\n" "#!/bin/sh" "sleep 0.5" "while [ -e /run/shut ]; do sleep 0.05; done" "exec /opt/criu-testing/criu \"\$@\"" >/etc/netssi/criu
 	chmod +x /etc/netssi/criu; echo "criu = /etc/netssi/criu" >/etc/netssi/netd.conf'
 cluster netd n3 stop
@@ -20,44 +21,44 @@ moving() { same_value n1 moves length 1; }
 redis n1
 wait_for "an answer" 5 answers
 
-step "two moves at once, to different nodes: one goes, the other is told"
+step "of two simultaneous migrations to different nodes, at least one succeeds and one copy remains"
 failed=0
 on n1 netctl migrate redis-server n2 >"$TMP/1" 2>&1 &
 on n3 netctl migrate redis-server n3 >"$TMP/2" 2>&1 || failed=1
 wait $! || failed=$((failed + 1))
 [ $failed -lt 2 ] || fail "both failed: $(cat "$TMP/1" "$TMP/2")"
-wait_for "no move is left" 10 settled
+wait_for "no migration is in progress" 10 settled
 assert_eq "$(copies)" 1 "copies"
 wait_for "an answer" 5 answers
 
-step "it ends in the middle of its move, at various moments"
+step "the application is killed at various points of a migration"
 for ms in 001 050 150 300 450; do
 	[ "$(get n1 apps '.[0].node')" = n1 ] || on n1 netctl migrate redis-server n1
 	on n1 netctl migrate redis-server n3 >"$TMP/move" 2>&1 &
-	wait_for "the move began" 5 moving
-	sleep 0.$ms # a moment, not a wait: any will do
+	wait_for "the migration starts" 5 moving
+	sleep 0.$ms # Vary the timing; the test must pass with any delay.
 	on n3 netctl signal redis-server KILL >/dev/null 2>"$TMP/err" || :
 	wait $! || :
-	if ! same_value n1 apps length 0; then # the signal met nobody who could take it
-		wait_for "no move is left" 10 settled
+	if ! same_value n1 apps length 0; then # No process was able to receive the signal.
+		wait_for "no migration is in progress" 10 settled
 		on n3 netctl signal redis-server KILL >/dev/null 2>&1 || :
 	fi
 	wait_get n1 apps length 0
 	wait_get n1 "ports :6379" length 0
-	wait_for "no move is left" 10 settled
+	wait_for "no migration is in progress" 10 settled
 	none() { [ "$(copies)" = 0 ]; }
 	wait_for "no copy is left" 5 none
 	redis n1 >/dev/null
 	wait_for "an answer" 5 answers
 done
 
-step "the source's netd is stopped until it is declared dead, and goes on: only the copy on the target lives"
+step "netd on the source is stopped until the node is declared dead, then resumes: only the target's copy survives"
 [ "$(get n1 apps '.[0].node')" = n1 ] || on n1 netctl migrate redis-server n1
 count_begin -i 5
 on n3 touch /run/shut
 on n2 netctl migrate redis-server n3 >"$TMP/move" 2>&1 &
 image_complete() { same_value n2 moves '.[0].step' image-complete; }
-wait_for "the image is there" 10 image_complete
+wait_for "the image is complete" 10 image_complete
 on n1 pkill -STOP -x netd
 on n3 rm /run/shut
 wait_get n2 nodes '.[] | select(.node == "n1") | .state' dead 20
@@ -70,17 +71,17 @@ wait_for "the frozen copy is gone" 10 one
 assert_eq "$(on n3 pgrep -c -x redis-server)" 1 "copies on n3"
 lines=$(wc -l <"$TMP/count")
 more() { [ "$(wc -l <"$TMP/count")" -gt $((lines + 20)) ]; }
-wait_for "the client counts on" 10 more
+wait_for "the client makes progress" 10 more
 count_end
 on n2 netctl migrate redis-server n1
 
-step "the source is stopped for so long that it hears of the flip by a snapshot only: its frozen copy ends all the same"
+step "the source learns of the switchover only from a Raft snapshot, and still kills its frozen copy"
 on n2 netctl set lease_ms 54000 >/dev/null
 long() { [ "$(get n1 status '.[0].lease_left_ms')" -gt 50000 ]; }
 wait_for "a long lease" 20 long
 on n3 touch /run/shut
 on n2 netctl migrate redis-server n3 >"$TMP/move" 2>&1 &
-wait_for "the image is there" 10 image_complete
+wait_for "the image is complete" 10 image_complete
 on n1 pkill -STOP -x netd
 on n3 rm /run/shut
 wait_get n2 apps '.[0] | "\(.node) \(.state)"' "n3 running"
@@ -88,40 +89,40 @@ on client /share/kddm-bench batch /share/n2.probe 400000 1000 4
 on n1 pkill -CONT -x netd
 wait $! || :
 wait_for "the frozen copy is gone" 10 one
-wait_for "no move is left" 10 settled
+wait_for "no migration is in progress" 10 settled
 wait_for "an answer" 5 answers
 on n2 netctl set lease_ms 3000 >/dev/null
 on n2 netctl migrate redis-server n1
 
-step "the target leaves the cluster meanwhile"
+step "the target leaves the cluster during the migration"
 on n1 netctl migrate redis-server n3 >"$TMP/move" 2>&1 &
-wait_for "the move began" 5 moving
+wait_for "the migration starts" 5 moving
 on n3 netctl leave --force
 wait $! || :
 wait_get n1 nodes length 2 20
-wait_for "no move is left" 20 settled
+wait_for "no migration is in progress" 20 settled
 if same_value n1 apps length 1; then
 	assert_eq "$(copies)" 1 "copies"
 	wait_for "an answer" 5 answers
-else # it had arrived: leaving ended it
+else # The migration had completed, so the leave terminated the application.
 	assert_eq "$(copies)" 0 "copies"
 	redis n1
 fi
 
-step "and the next move goes"
+step "the next migration succeeds"
 on n1 netctl migrate redis-server n2
 wait_for "an answer" 5 answers
 
-step "it ends as soon as it is there: whoever started it hears how"
+step "a program exits right after its migration, and ssi-run returns its output and status"
 for i in 1 2 3; do
 	on n1 rm -f /run/brief /run/brief.rc
 	# shellcheck disable=SC2016
 	on n1 sh -c 'ssi-run --name brief sh -c "echo up; read -r host </proc/sys/kernel/hostname
 		while read -r now </proc/sys/kernel/hostname && [ \$now = \$host ]; do :; done; echo on \$now; exit 7" >/run/brief 2>&1; echo $? >/run/brief.rc' &
 	up() { on n1 grep -qs up /run/brief; }
-	wait_for "it runs" 10 up
+	wait_for "the application runs" 10 up
 	on n1 netctl migrate brief n2 >"$TMP/move" 2>&1 || :
 	ended() { on n1 test -s /run/brief.rc; }
-	wait_for "the end of its supervisor" 10 ended
+	wait_for "the supervisor exits" 10 ended
 	assert_eq "$(on n1 cat /run/brief.rc) $(on n1 grep -c 'on n2' /run/brief)" "7 1" "status, and lines from there"
 done

@@ -1,12 +1,13 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 900
-# netd is stopped while an application moves, on either node and at either step: it ends at once and without a fault, and the
-# server runs in one place when all are back. Then what a move leaves on its target when its source is slow, fails or dies.
+# Stop netd on the source or the target at different steps of a migration. Verify that netd exits promptly
+# and cleanly, and that the server runs on exactly one node afterwards. Also test cancelled migrations, and
+# the state left on the target when the source is slow or fails.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 
-# netd of n1 and n3 is a child of this script, which hears how it ends.
+# Run netd on n1 and n3 as children of this script, so that their exit status is available.
 declare -A netd
 listens() { on "$1" test -S /run/netssi/netd.sock; }
 begin_netd()
@@ -20,12 +21,12 @@ end_netd()
 {
 	local rc=0
 	on "$1" pkill -"${2:-TERM}" -x netd
-	wait_for "the end of netd on $1" 10 is_over "$1"
+	wait_for "netd on $1 exits" 10 is_over "$1"
 	wait "${netd[$1]}" || rc=$?
 	[ "${2-}" = KILL ] || assert_eq $rc 0 "exit status of netd on $1"
 }
 
-# CRIU on n1 and n3 waits for as long as /run/shut is there.
+# CRIU on n1 and n3 waits while /run/shut exists.
 for n in n1 n3; do
 	# shellcheck disable=SC2016
 	on $n sh -c 'printf "%s\n" "#!/bin/sh" "while [ -e /run/shut ]; do sleep 0.05; done" "exec /opt/criu-testing/criu \"\$@\"" \
@@ -44,7 +45,7 @@ settled() { for n in n1 n2 n3; do same_value $n moves length 0 && same_value $n 
 gated() { on "$1" pgrep -f 'criu.*( swrk|--rpc)' >/dev/null; }
 count() { sed -n 's/^\([0-9]*\),.*/\1/p' "$TMP/count" | tail -n 1; }
 counts_past() { [ "$(count)" -gt "$1" ]; }
-# The server moves from n1 to n3, as $move, and stands at this step.
+# begin STEP: start migrating the server from n1 to n3 as job $move, and hold the migration at STEP.
 begin()
 {
 	local gate=n1
@@ -53,15 +54,15 @@ begin()
 	on n2 netctl migrate redis-server n3 >"$TMP/move" 2>&1 &
 	move=$!
 	wait_get n2 moves '.[0].step' "$1" 20
-	wait_for "CRIU at its gate" 20 gated $gate
+	wait_for "CRIU blocks on the gate file" 20 gated $gate
 }
 open_gates() { on n1 rm -f /run/shut; on n3 rm -f /run/shut; }
-# Wherever it is: one copy, and its clients go on. Then it is on n1.
+# Check that exactly one copy runs and that the client makes progress, then migrate the server back to n1.
 one_place()
 {
-	wait_for "the move is over" 20 settled
+	wait_for "the migration ends" 20 settled
 	wait_for "one copy" 20 one_copy
-	wait_for "the client counts on" 20 counts_past "$(($(count) + 20))"
+	wait_for "the client makes progress" 20 counts_past "$(($(count) + 20))"
 	exposed n1
 	exposed n3
 	[ "$(get n2 apps '.[0].node')" = n1 ] || on n2 netctl migrate redis-server n1
@@ -72,7 +73,7 @@ wait_for "an answer" 5 answers
 count_begin -i 5
 
 while read -r at node; do
-	step "netd is stopped on $node, the move is $at"
+	step "netd is stopped on $node at migration step $at"
 	begin "$at"
 	end_netd "$node"
 	begin_netd "$node"
@@ -88,18 +89,18 @@ done <<-EOT
 EOT
 
 for at in prepared image-complete; do
-	step "the move is cancelled, it is $at"
+	step "the migration is cancelled at step $at"
 	begin $at
 	on n2 netctl cancel redis-server >"$TMP/cancel" 2>&1 || fail "$(cat "$TMP/cancel")"
 	assert_eq "$(tail -n 1 "$TMP/cancel")" "it runs on where it was: n1"
-	wait $move && fail "it moved? $(cat "$TMP/move")"
+	wait $move && fail "the migration unexpectedly succeeded: $(cat "$TMP/move")"
 	has "runs on where it was: its move was cancelled" <"$TMP/move"
 	open_gates
 	one_place
 done
 assert_eq "$(on n3 netctl cancel redis-server)" unchanged
 
-step "the move is cancelled while its directories are written down"
+step "the migration is cancelled while the data directories are being archived"
 # shellcheck disable=SC2016
 on n1 sh -ec 'mkdir /var/tmp/much; echo all >/var/tmp/much/file; mv /usr/bin/tar /usr/bin/tar-open; touch /usr/shut
 	printf "%s\n" "#!/bin/sh" "while [ -e /usr/shut ]; do sleep 0.05; done" "exec tar-open \"\$@\"" >/usr/bin/tar; chmod +x /usr/bin/tar'
@@ -110,15 +111,15 @@ move=$!
 packs() { on n1 pgrep -f '/usr/bin/tar --create' >/dev/null; }
 wait_for "tar" 20 packs
 assert_eq "$(on n2 timeout 20 netctl cancel much)" "it runs on where it was: n1"
-wait $move && fail "it moved? $(cat "$TMP/move")"
-packs && fail "tar works on"
+wait $move && fail "the migration unexpectedly succeeded: $(cat "$TMP/move")"
+packs && fail "tar is still running"
 on n1 rm /usr/shut
 on n2 netctl migrate much n3 >/dev/null
 assert_eq "$(on n3 cat /var/tmp/much/file)" all
 on n2 netctl signal much KILL
 assert_fails 1 on n3 netctl cancel nothing
 
-step "it is cancelled too late: the target has it, the source has not cleaned up yet"
+step "cancel comes too late: the application runs on the target, but the source has not cleaned up yet"
 begin image-complete
 on n1 pkill -STOP -x ssi-run
 open_gates
@@ -130,58 +131,58 @@ cancel=$!
 hears() { [ "$(asked)" -gt "$before" ]; }
 wait_for "the request" 5 hears
 on n1 pkill -CONT -x ssi-run
-wait $cancel && fail "it was cancelled? $(cat "$TMP/cancel")"
+wait $cancel && fail "cancel unexpectedly succeeded: $(cat "$TMP/cancel")"
 has "too late: it is on n3" <"$TMP/cancel" || fail "$(cat "$TMP/cancel")"
 wait $move || fail "$(cat "$TMP/move")"
 one_place
 
-step "netd is stopped while it drains its node"
+step "netd is stopped while draining its node"
 on n1 touch /run/shut
 on n1 netctl drain >"$TMP/drain" 2>&1 &
 drain=$!
 wait_get n2 moves '.[0].step' prepared 20
 end_netd n1
-wait $drain && fail "it is drained? $(cat "$TMP/drain")"
+wait $drain && fail "drain unexpectedly succeeded: $(cat "$TMP/drain")"
 begin_netd n1
 exposed n1
 open_gates
 one_place
 on n2 netctl resume n1
 
-step "netd was killed on the source, and the supervisor there is slow to speak to the next one"
+step "netd is killed on the source, and the supervisor is slow to reconnect to the new netd"
 begin prepared
 end_netd n1 KILL
 on n1 pkill -STOP -x ssi-run
 begin_netd n1
 exposed n1
 for ms in 2000 3000 4000; do
-	on n1 netctl set notice_ms $ms # each an entry after those by which the move would be over
+	on n1 netctl set notice_ms $ms # Commit entries after any that would end the migration.
 done
-assert_eq "$(get n2 apps '.[0].node')" n1 "who has it"
+assert_eq "$(get n2 apps '.[0].node')" n1 "the application's node"
 on n1 pkill -CONT -x ssi-run
 open_gates
 wait $move || :
 one_place
 
-step "a second try waits until the copy of the first is gone"
+step "a retry waits until the target has cleaned up the first attempt"
 begin prepared
 on n3 pkill -STOP -x ssi-run
 on n1 pkill -KILL -f 'criu.*( swrk|--rpc)'
 open_gates
-wait $move && fail "it moved? $(cat "$TMP/move")"
-wait_for "the move is over" 20 settled
+wait $move && fail "the migration unexpectedly succeeded: $(cat "$TMP/move")"
+wait_for "the migration ends" 20 settled
 on n2 netctl migrate redis-server n3 >"$TMP/move" 2>&1 &
 move=$!
-on client sleep 0.5 # so that n3 was asked before
+on client sleep 0.5 # Let the request reach n3 first.
 on n3 pkill -CONT -x ssi-run
 wait $move || fail "$(cat "$TMP/move")"
-assert_eq "$(get n2 apps '.[0].node')" n3 "where it is"
+assert_eq "$(get n2 apps '.[0].node')" n3 "the application's node"
 one_place
 count_end
 
 nobody() { [ -z "$(on "$1" ls /run/netssi/apps)" ]; }
 
-step "the source is cut off when the images are complete: what it had is not in its place any more"
+step "the source is partitioned after the images are complete, and later moves its stale data directory aside"
 on n1 sh -c 'mkdir /var/tmp/keeps; echo past >/var/tmp/keeps/file'
 on n1 ssi-run --detach --name keeps --data /var/tmp/keeps sleep 1000
 wait_get n2 apps '.[] | select(.app == "keeps").state' running
@@ -201,17 +202,17 @@ wait $move || :
 on n2 netctl signal keeps KILL
 wait_get n2 nodes '[.[] | select(.state == "up")] | length' 3 20
 exposed n1
-wait_for "nobody is left on n1" 10 nobody n1
-wait_for "nobody is left on n3" 10 nobody n3
+wait_for "no supervisor is left on n1" 10 nobody n1
+wait_for "no supervisor is left on n3" 10 nobody n3
 
-step "a datagram with a priority (802.1p) that comes while it moves"
+step "a datagram with an 802.1p priority tag that arrives during a migration is delivered"
 on n1 ssi-run --detach --name prior socat -u udp-recv:5355,bind=$VIP -
 wait_get n3 "ports :5355/udp" '.[0].node' n1
 on n3 touch /run/shut
 on n1 netctl migrate prior n3 >"$TMP/move" 2>&1 &
 move=$!
 wait_get n2 moves '.[0].step' image-complete 20
-on client ping -c 1 $VIP >/dev/null # it knows the address
+on client ping -c 1 $VIP >/dev/null # Fill the client's neighbour entry for the VIP.
 on client python3 -c '
 import socket, struct, sys
 mac, vip = bytes.fromhex(sys.argv[1].replace(":", "")), socket.inet_aton(sys.argv[2])
@@ -226,12 +227,12 @@ s.send(mac + s.getsockname()[4] + struct.pack("!HHH", 0x8100, 3 << 13, 0x0800) +
 on n3 rm /run/shut
 wait $move || fail "$(cat "$TMP/move")"
 got() { on n3 netctl logs prior | has '^prior$'; }
-wait_for "it" 10 got
+wait_for "the tagged datagram" 10 got
 on n3 netctl signal prior KILL
 wait_get n2 apps length 0
 on n1 netctl logs prior | has '^prior$' || fail "not the log of the node where it ended"
 
-step "the source's node dies before the images are complete: its application can be started on the target"
+step "the source node fails before the images are complete, and the application can be started on the target"
 redis n1
 wait_for "an answer" 5 answers
 begin prepared

@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Connections that an application opened itself move with it: to a server outside, and to other applications.
+# Verify that an application's outgoing connections migrate with it, both to an external server and to other
+# applications.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
@@ -11,27 +12,27 @@ have_source_ports() { [ "$(source_ports n1)" = 3 ]; }
 wait_for "all have source ports" 10 have_source_ports
 uses_them() { [ -n "$(on "$1" sysctl -n net.ipv4.ip_local_reserved_ports)" ]; }
 for n in n1 n2 n3; do
-	wait_for "$n uses them" 10 uses_them $n
+	wait_for "$n uses its leased ports" 10 uses_them $n
 done
 
 counted() { on "$1" netctl logs "$2" --lines 1 | cut -d, -f1; }
-# APP goes on counting on NODE.
+# counts_on APP NODE: wait until the counter of APP advances on NODE.
 counts_on()
 {
 	local was
 	was=$(counted "$2" "$1")
-	wait_for "$1 goes on on $2" 10 counts_beyond "$1" "$2" "$was"
+	wait_for "$1 makes progress on $2" 10 counts_beyond "$1" "$2" "$was"
 }
 counts_beyond() { local now; now=$(counted "$2" "$1"); [[ $now =~ ^[0-9]+$ ]] && [ "$now" -gt $(($3 + 3)) ]; }
 moved_connections() { get n2 "ports --app $1" '[.[] | select(.state == "connection")] | length'; }
 calls_from() { [ "$(on client ss -Htn state established sport = :6379 | grep -c "$VIP:")" = 1 ]; }
 
-step "a client of a server outside the cluster, there and back"
+step "a client of an external server migrates away and back"
 on client redis-server --port 6379 --protected-mode no --save '' --daemonize yes >/dev/null
 wait_for "the server outside answers" 5 on client redis-cli ping
 on n1 ssi-run --detach --name out count-client -i 5 -t 600 10.77.0.250
-wait_for "it counts" 5 counts_beyond out n1 0
-wait_for "from the cluster's address" 5 calls_from
+wait_for "the client makes progress" 5 counts_beyond out n1 0
+wait_for "a connection from the VIP" 5 calls_from
 for node in n3 n2 n1; do
 	on n2 netctl migrate out $node
 	counts_on out $node
@@ -42,10 +43,11 @@ assert_eq "$(on client redis-cli info stats | tr -d '\r' | sed -n 's/^total_conn
 on n1 netctl ports --app out
 on n2 netctl signal out TERM
 logged() { on n1 sh -c "cat /run/netssi/log/out.log" | has '^summary .*resets=0 reconnects=0 wrong=0'; }
-wait_for "it says that nothing broke" 5 logged
+wait_for "the client reports no errors" 5 logged
 
-step "a program that calls all the time"
-# Three of four let the server end the call first: one that the caller ends keeps its port for a minute.
+step "a program that opens connections continuously migrates"
+# Three of the four threads let the server close first, because closing on the client side keeps the port in
+# TIME_WAIT for a minute.
 cat >"$NETDIR/share/calls" <<'X'
 import socket, threading, time
 n = [0] * 4
@@ -77,7 +79,7 @@ while True:
     print(sum(n), flush=True)
 X
 on n1 ssi-run --detach --name calls python3 /share/calls
-wait_for "it calls" 10 counts_beyond calls n1 100
+wait_for "the program connects" 10 counts_beyond calls n1 100
 for node in n3 n2 n1 n3 n2 n1; do
 	on n2 netctl migrate calls $node
 	counts_on calls $node
@@ -88,7 +90,7 @@ wait_get n1 apps '[.[] | select(.app == "calls")] | length' 0
 on n1 ssi-run --detach --name calls sleep 1000
 assert_eq "$(on n1 netctl migrate calls n3 -j | jq '.[0].held_packets')" 0 "packets held for a program without sockets"
 
-step "a replica and its master, both of them applications"
+step "a Redis replica and its master both migrate"
 redis n2
 wait_get n1 "ports :6379" '.[0].node' n2
 on n1 ssi-run --detach --name replica redis-server --port 6390 --protected-mode no --save '' --repl-timeout 3600 \
@@ -105,21 +107,21 @@ for node in n3 n2; do
 done
 on n1 netctl migrate redis-server n3
 on client redis-cli -h $VIP set at master-on-n3 >/dev/null
-wait_for "the replica follows the master that moved" 10 copied at master-on-n3
+wait_for "the replica follows the migrated master" 10 copied at master-on-n3
 assert_eq "$(on client redis-cli -h $VIP info stats | tr -d '\r' | sed -n 's/^sync_full://p;s/^sync_partial_ok://p' | paste -sd' ')" "1 0" "synchronisations"
 
-step "the claim of a connection goes with it"
+step "the port claim of a connection is released when the connection closes"
 assert_eq "$(moved_connections replica)" 1
 on n1 netctl signal redis-server KILL
 wait_get n2 "ports --app replica" '[.[] | select(.state == "connection")] | length' 0 20
 
-step "so does that of a socket that sends datagrams"
+step "the port claim of a connected UDP socket is also released"
 on n1 ssi-run --detach --name sends python3 -c 'import socket, time
 s = socket.socket(type=socket.SOCK_DGRAM)
 s.connect(("10.77.0.250", 9))
 time.sleep(1000)'
 sends() { [ -n "$(on n1 ss -Hun dst 10.77.0.250)" ]; }
-wait_for "its socket" 5 sends
+wait_for "the UDP socket is connected" 5 sends
 on n1 netctl migrate sends n2
 assert_eq "$(moved_connections sends)" 1
 on n1 netctl signal sends KILL

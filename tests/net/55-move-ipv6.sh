@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Servers move from node to node with clients of both families connected: on a listener of each, and on one for both.
+# Migrate servers while IPv4 and IPv6 clients are connected. One server has a listener for each family, and
+# the other has a dual-stack listener.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
@@ -8,7 +9,7 @@ VIP6=fd77::100
 on n1 netctl vip add $VIP6/64
 tmpdir
 
-step "redis has a listener of each family; beside it a counter with one for both"
+step "start Redis with a listener per family, and a counter with a dual-stack listener"
 redis n1
 cat >"$NETDIR/share/count" <<'END'
 #!/bin/bash
@@ -20,7 +21,7 @@ for port in 6379 6380; do
 	wait_get n3 "ports :$port" '[.[].vip] | join(" ")' "$VIP $VIP6"
 done
 
-# count NAME ADDRESS PORT: a client that counts in the background
+# count NAME ADDRESS PORT: start count-client in the background.
 declare -A counter
 counts() { grep -q '^[0-9]' "$TMP/$1"; }
 count()
@@ -35,12 +36,12 @@ on n2 count-client -k inside6 -i 10 $VIP6 6379 >"$TMP/inside6" 2>"$TMP/inside6.e
 counter[inside6]=$!
 wait_for "inside6 counts" 10 counts inside6
 
-# goes_on NAME: from now on, at least ten more
-goes_on()
+# makes_progress NAME: wait until client NAME has received at least ten more replies.
+makes_progress()
 {
 	local from
 	from=$(grep -c '^[0-9]' "$TMP/$1")
-	wait_for "$1 goes on" 20 eval "[ \$(grep -c '^[0-9]' '$TMP/$1') -gt $((from + 10)) ]"
+	wait_for "$1 makes progress" 20 eval "[ \$(grep -c '^[0-9]' '$TMP/$1') -gt $((from + 10)) ]"
 }
 
 # move APP PORT NODE
@@ -51,17 +52,17 @@ move()
 	[ "$(jq .held_packets "$TMP/move")" -gt 0 ] || fail "nothing was held"
 }
 
-step "to n2, with clients of IPv6 only"
+step "migrate to n2 with IPv6 clients only"
 move redis-server 6379 n2
 move both 6380 n2
 count redis4 $VIP 6379
 count both4 $VIP 6380
 for node in n3 n1; do
-	step "to $node"
+	step "migrate to $node"
 	move redis-server 6379 $node
 	move both 6380 $node
 	for name in "${!counter[@]}"; do
-		goes_on "$name"
+		makes_progress "$name"
 	done
 done
 
@@ -72,7 +73,7 @@ for name in "${!counter[@]}"; do
 	echo "$name: $(tail -n 1 "$TMP/$name")"
 done
 
-step "the end of the servers: refused, in both families"
+step "after the servers exit, connections are refused in both families"
 on n1 netctl signal redis-server TERM
 on n1 netctl signal both TERM
 for port in 6379 6380; do

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# The kernel lets two applications call from one port, to different addresses. Each of them moves, in any order, and all
-# connections go on.
+# The kernel lets two applications use the same source port for different destinations. Verify that all
+# connections survive when such applications migrate in any order.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
@@ -19,7 +19,8 @@ async def main():
     await asyncio.sleep(100000)
 asyncio.run(main())
 END_ECHO
-# calls N FIRST LAST [PORT MB]: connections to these ports of the client, from PORT, each asked again and again; with so much memory
+# calls N FIRST LAST [PORT MB]: open N connections to ports FIRST to LAST on the client host, and exchange
+# data on them in a loop. Optionally bind to source port PORT and allocate MB megabytes of memory.
 cat >"$NETDIR/share/calls" <<'END_CALLS'
 import itertools, socket, sys, time
 n, first, last, port, mb = map(int, (sys.argv[1:] + [0, 0])[:5])
@@ -53,37 +54,37 @@ leased() { [ "$(get "$1" ports '[.[] | select(.state == "leased")] | length')" =
 uses_them() { [ -n "$(on "$1" sysctl -n net.ipv4.ip_local_reserved_ports)" ]; }
 for n in n1 n2 n3; do
 	wait_for "$n has source ports" 10 leased $n
-	wait_for "$n uses them" 10 uses_them $n
+	wait_for "$n uses its leased ports" 10 uses_them $n
 done
 
 mover=()
 round() { on n1 netctl logs "$1" --lines 1; }
 beyond() { local now; now=$(round "$1"); [[ $now != broken* ]] || fail "$1: $now"; [[ $now =~ ^[0-9]+$ ]] && [ "$now" -gt "$2" ]; }
-# All connections of both were asked after this.
-go_on()
+# Wait until both applications have used all their connections again.
+both_progress()
 {
 	local app was
 	for app in a b; do
 		was=$(round $app)
-		wait_for "$app goes on" 30 beyond $app $((was + 1))
+		wait_for "$app makes progress" 30 beyond $app $((was + 1))
 	done
 }
 ports_of() { on client ss -Htn state established "( $1 )" | awk '{print $4}' | sort -u; }
 shared=0
-# both N: two applications with so many calls each, to other addresses but for one
+# both N: start two applications with N connections each. They have only one destination port in common.
 both()
 {
 	local app ports
 	on n1 ssi-run --detach --name a python3 /share/calls "$1" 9001 9005
 	on n1 ssi-run --detach --name b python3 /share/calls "$1" 9005 9010
 	for app in a b; do
-		wait_for "$app calls" 20 beyond $app 1
+		wait_for "$app connects" 20 beyond $app 1
 	done
 	ports=$(comm -12 <(ports_of 'sport >= :9001 and sport <= :9004') <(ports_of 'sport >= :9006 and sport <= :9010') | wc -l)
 	echo "$ports ports that both call from"
 	shared=$((shared + ports))
 }
-# What they leave is over a minute later, or now.
+# Kill both applications and remove their TIME_WAIT sockets, which would otherwise last a minute.
 end_both()
 {
 	local n
@@ -95,74 +96,74 @@ end_both()
 	done
 }
 
-step "the port of one that has just come there goes with a third"
+step "a third application migrates with the source port of one that has just migrated"
 port=$(on n1 python3 -c 'kept = set()
 for r in open("/proc/sys/net/ipv4/ip_local_reserved_ports").read().split(","):
     kept |= set(range(int(r.split("-")[0]), int(r.split("-")[-1]) + 1))
 print([p for p in range(32768, 61000) if p not in kept][20])')
 on n1 ssi-run --detach --name c python3 /share/calls 1 9001 9001 "$port"
-on n1 ssi-run --detach --name a python3 /share/calls 1 9002 9002 "$port" 400 # its first node has to do with it for a while
+on n1 ssi-run --detach --name a python3 /share/calls 1 9002 9002 "$port" 400 # 400 MB keep the source node busy for a while.
 on n1 ssi-run --detach --name b python3 /share/calls 1 9003 9003 "$port"
-go_on
+both_progress
 on n1 netctl migrate c n2
 for try in 1 2 3; do
 	on n1 netctl migrate a n2 >"$TMP/a" 2>&1 &
 	first=$!
 	sleep 0.$((2 * try))
 	on n1 netctl migrate b n3
-	wait "$first" || fail "not moved: $(cat "$TMP/a")"
-	go_on
+	wait "$first" || fail "migration failed: $(cat "$TMP/a")"
+	both_progress
 	on n1 netctl migrate a n1
 	on n1 netctl migrate b n1
-	go_on
+	both_progress
 done
 on n1 netctl signal c KILL
 end_both
 
 for n in 5 30 100; do
-	step "$n connections each: one after the other, there, on, back, and away from a node that is drained"
+	step "$n connections each: migrate one application at a time between all nodes, then drain a node"
 	both $n
 	for move in 'a n2' 'b n3' 'a n3' 'b n2' 'a n1' 'b n1' 'b n2' 'b n1'; do
 		# shellcheck disable=SC2086
 		on n2 netctl migrate $move
-		go_on
+		both_progress
 	done
 	on n2 netctl drain n1
 	assert_eq "$(get n2 apps '[.[] | select(.node == "n1")] | length')" 0 "applications on n1"
-	go_on
+	both_progress
 	on n2 netctl resume n1
 	[ $n = 100 ] || end_both
 done
 [ $shared -gt 0 ] || fail "no port was shared"
 
-step "both at the same time"
+step "both applications migrate at the same time"
 for node in n1 n2 n3 n1; do
 	for app in a b; do
 		on n2 netctl migrate $app $node >"$TMP/$app" 2>&1 &
 		mover[${#mover[@]}]=$!
 	done
 	for i in "${!mover[@]}"; do
-		wait "${mover[i]}" || fail "not moved: $(cat "$TMP/a" "$TMP/b")"
+		wait "${mover[i]}" || fail "migration failed: $(cat "$TMP/a" "$TMP/b")"
 	done
 	mover=()
-	go_on
+	both_progress
 done
 
-step "a move that is undone"
+step "failed migrations are rolled back"
 on n2 sh -c 'printf "%s\n" "#!/bin/sh" "exit 1" >/etc/netssi/criu && chmod +x /etc/netssi/criu && echo "criu = /etc/netssi/criu" >/etc/netssi/netd.conf'
 cluster netd n2 stop
 cluster netd n2 start
 wait_get n2 vips '.[0].nodes[] | select(.node == "n2") | .state' up
 for app in a b; do
 	assert_fails 1 on n1 netctl migrate $app n2
-	go_on
+	both_progress
 done
 on n1 netctl migrate b n3
-go_on
+both_progress
 on n1 netctl migrate a n3
-go_on
+both_progress
 
-step "nothing is left"
+step "no claims or flows remain after both exit"
 end_both
 wait_get n1 ports '[.[] | select(.state == "connection")] | length' 0
 wait_get n1 flows length 0

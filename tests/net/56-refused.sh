@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# What cannot be moved is refused before the program is touched, with the reason, the place and a remedy.
+# Verify that a migration that cannot succeed is refused before the program is disturbed, and that the error
+# gives the reason, the affected resource and a remedy.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 2
 cluster_vip 2
@@ -15,7 +16,8 @@ at_exit "kill $! 2>/dev/null"
 wait_for "a server outside" 5 on n1 test -S /var/tmp/held/socket
 on n2 sh -c 'mkdir /var/tmp/held && echo another >/var/tmp/held/other && mkfifo /var/tmp/held/pipe'
 
-# A line each: what `held` opens, what is said of it
+# Each line has an argument for `held`, which names the resource to open, and a pattern for the expected
+# refusal.
 cat >"$TMP/kinds" <<'END'
 uring;io_uring
 bpf;BPF maps
@@ -60,7 +62,7 @@ start()
 	shift
 	on n1 ssi-run --detach --calls all --name "$name" held "$@"
 	wait_for "$name" 5 ready "$name"
-	# Who is asked next is the other node.
+	# The next command runs on n2, so wait until n2 sees the application.
 	wait_get n2 apps '.[] | select(.app == "'"$name"'").state' running
 }
 asleep() { [ "$(on n1 sh -c 'ps -o stat= -p '"$1"' | cut -c1')" = S ]; }
@@ -73,26 +75,26 @@ untouched()
 }
 pid_of() { get n1 apps '.[] | select(.app == "'"$1"'") | .pid'; }
 
-step "nothing stands against it"
+step "--dry-run succeeds if nothing blocks the migration"
 start plain
 on n2 netctl migrate plain n2 --dry-run | has 'plain can move to n2'
 untouched plain "$(pid_of plain)"
 
-step "a named pipe that the target does not have"
+step "a named pipe that is missing on the target blocks migration"
 on n1 ssi-run --detach --name named sh -c 'exec 3<>/var/tmp/held/named; exec sleep 1000'
-wait_for "it" 5 on n1 pgrep -x sleep
+wait_for "the program is ready" 5 on n1 pgrep -x sleep
 cannot migrate named n2
 assert_match "$(cat "$TMP/err")" '/var/tmp/held/named: n2: .*is not there; make it: mkfifo /var/tmp/held/named'
 on n1 netctl signal named KILL
 
-step "processes that have ended share nothing"
+step "zombie processes are not mistaken for processes that share resources"
 on n1 ssi-run --detach --name ended sh -c 'sleep 0 & sleep 0 & exec sleep 1000'
 ended() { [ "$(on n1 ps -e -o comm=,stat= | grep -c '^sleep .*Z')" = 2 ]; }
-wait_for "their end" 5 ended
+wait_for "both children are zombies" 5 ended
 on n2 netctl migrate ended n2 --dry-run | has 'ended can move to n2'
 on n1 netctl signal ended KILL
 
-step "processes that come and go while it is looked at"
+step "processes that start and exit during the check do not block migration"
 on n1 ssi-run --detach --name forks sh -c 'while :; do echo x | cat | cat >/dev/null; done'
 wait_get n2 apps '.[] | select(.app == "forks").state' running
 for ((i = 0; i < 20; i++)); do
@@ -100,7 +102,7 @@ for ((i = 0; i < 20; i++)); do
 done
 on n1 netctl signal forks KILL
 
-step "programs that are being started share the memory of who starts them, for a moment"
+step "children that briefly share their parent's memory before exec do not block migration"
 start starts starts
 for n in n2 n1 n2; do
 	on n1 netctl migrate starts $n --dry-run | has "starts can move to $n"
@@ -108,9 +110,9 @@ for n in n2 n1 n2; do
 done
 on n2 netctl signal starts KILL
 
-step "limits that CRIU would run into"
+step "resource limits that would make CRIU fail block migration"
 on n1 ssi-run --detach --name few sh -c 'ulimit -n 4; exec sleep 1000'
-wait_for "its limit" 5 on n1 pgrep -x sleep
+wait_for "the program has set its limit" 5 on n1 pgrep -x sleep
 cannot migrate few n2
 assert_match "$(cat "$TMP/err")" 'as many open files as it may have.*raise its limit'
 on n1 netctl signal few KILL
@@ -123,7 +125,7 @@ else
 fi
 on n1 netctl signal nobody KILL
 
-step "memory that is only reserved needs no room on the target; who waits in poll() does not notice"
+step "reserved but unused memory needs no space on the target, and poll() is not interrupted"
 start same reserved poll
 for n in n2 n1 n2; do
 	on n1 netctl migrate same $n | has "moved to $n"
@@ -131,9 +133,9 @@ for n in n2 n1 n2; do
 done
 on n1 netctl signal same KILL
 
-step "what programs can do without is not there for them"
+step "optional features that would block migration are disabled by default"
 on n1 ssi-run --detach --name without held uring protocol=262 protocol=6
-wait_for "it" 5 ready without
+wait_for "the program is ready" 5 ready without
 assert_eq "$(on n1 netctl logs without | cut -d: -f1 | xargs)" "no uring no protocol=262 held protocol=6 ready"
 for n in n2 n1 n2; do
 	on n1 netctl migrate without $n | has "moved to $n"
@@ -142,7 +144,7 @@ for n in n2 n1 n2; do
 done
 on n1 netctl signal without KILL
 
-step "all at once: each is named"
+step "all blockers of one program are reported together"
 mapfile -t all < <(cut -d';' -f1 "$TMP/kinds")
 start all "${all[@]}"
 pid=$(pid_of all)
@@ -154,7 +156,7 @@ while IFS=';' read -r kind words; do
 	grep -E "$words" "$TMP/out" | has '; .' || fail "$kind: nothing of '$words' in: $(cat "$TMP/out")"
 done <"$TMP/kinds"
 assert_eq "$(wc -l <"$TMP/out")" "$(grep -c '^held' "$TMP/held")" "reasons: $(cat "$TMP/out")"
-[ "$(grep -c '^held' "$TMP/held")" -ge 14 ] || fail "this kernel has too little: $(cat "$TMP/held")"
+[ "$(grep -c '^held' "$TMP/held")" -ge 14 ] || fail "this kernel supports too few of the tested features: $(cat "$TMP/held")"
 rc=0
 on n2 netctl migrate all n2 --dry-run -j >"$TMP/json" || rc=$?
 assert_eq $rc 1 "exit status with -j"
@@ -165,22 +167,22 @@ assert_match "$(cat "$TMP/err")" "pid [0-9]+ fd [0-9]+ .*and [0-9]+ more"
 untouched all "$pid"
 on n1 netctl signal all KILL
 
-step "a processor that has less"
+step "a target CPU with fewer features blocks migration"
 on n2 sh -c 'sed "s/^\(flags.*\) sse2/\1/; s/^\(Features.*\) fp/\1/" /proc/cpuinfo >/run/cpuinfo && mount --bind /run/cpuinfo /proc/cpuinfo'
 cannot migrate plain n2
 assert_match "$(cat "$TMP/err")" 'n2: its processor lacks .*: (sse2|fp); .*'
 untouched plain "$(pid_of plain)"
 on n2 ssi-run --detach --name less sleep 1000
 on n2 netctl migrate less n1 | has 'moved to n1'
-on n1 netctl migrate less n2 | has 'moved to n2' # it has looked at the processor once, here
+on n1 netctl migrate less n2 | has 'moved to n2' # The program detected CPU features only once, on n2.
 on n2 ssi-run --detach --name looks sh -c 'while sleep 0.2; do :; done'
 on n2 netctl migrate looks n1 | has 'moved to n1'
 looked() { { on n1 netctl migrate looks n2 --dry-run 2>&1 || :; } | has 'its processor lacks'; }
-wait_for "it executed a program on n1" 5 looked
+wait_for "the application has executed a program on n1" 5 looked
 on n2 umount /proc/cpuinfo
 on n2 netctl migrate plain n2 | has 'moved to n2'
 
-step "a port that was given to the node by hand"
+step "a port pinned to the source node blocks migration"
 on n1 netctl port add :7100 node n1 >/dev/null
 on n1 ssi-run --detach --name pinned nc -lk 7100
 wait_get n1 apps '.[] | select(.app == "pinned").state' running
@@ -191,12 +193,12 @@ wait_get n1 'ports :7100' '.[0].app' pinned
 on n1 netctl migrate pinned n2 | has 'moved to n2'
 on n1 netctl signal pinned KILL
 
-step "sockets of a socket unit"
+step "ssi-run rejects systemd socket activation"
 # shellcheck disable=SC2016
 assert_fails 125 on n1 sh -c 'LISTEN_FDS=1 LISTEN_PID=$$ exec ssi-run --name unit sleep 1000' 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" 'socket unit.*disable'
 
-step "a user who has another number on the target"
+step "a user with a different UID on the target blocks migration"
 on n1 ssi-run --detach --name user --user daemon sleep 1000
 on n2 sed -i 's/^daemon:x:[0-9]*:/daemon:x:4242:/' /etc/passwd
 wait_get n2 apps '.[] | select(.app == "user").state' running
@@ -205,7 +207,7 @@ assert_match "$(cat "$TMP/out")" 'user daemon is number 4242 there, not 1'
 on n1 netctl signal user KILL
 
 full || exit 0
-step "each alone"
+step "each blocker is also reported on its own"
 i=0
 while IFS=';' read -r kind words <&3; do
 	if grep -q "^no $kind:" "$TMP/held"; then continue; fi

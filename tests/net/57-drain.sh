@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# A node is drained: its applications move away, spread over the others, none come until it is resumed.
+# Verify that draining a node spreads its applications over the other nodes, and that the node accepts no
+# applications until it is resumed.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
@@ -27,7 +28,7 @@ on n2 ssi-run --name front sleep 100000 </dev/null >"$TMP/front" 2>&1 &
 front=$!
 wait_get n1 apps '[.[] | select(.state == "running")] | length' 4
 
-step "all go, half of them to each of the others, and the supervisor that stays behind ends with 0"
+step "all applications migrate, half to each other node, and the home supervisor exits with status 0"
 on n1 netctl drain n2 2>"$TMP/progress" | tee "$TMP/out"
 grep -q 'n2 is drained: 4 applications moved away' "$TMP/out"
 grep -q 'redis-server moved, . left' "$TMP/progress"
@@ -37,7 +38,7 @@ grep -q 'goes on on n[13]' "$TMP/front"
 wait_get n3 apps '.[] | select(.app == "front").state' running
 count_end
 
-step "it is shown, and takes none"
+step "a drained node is shown as drained and accepts no applications"
 drained n1 n2
 drained n3 n2
 assert_match "$(on n3 netctl)" 'node n2 is drained.*netctl resume n2' "status"
@@ -52,7 +53,7 @@ standby=$!
 at_exit "kill $standby 2>/dev/null || :"
 on n2 netctl migrate redis-server "$(get n2 apps '.[] | select(.app == "redis-server").node')" | has unchanged
 
-step "resumed, it takes them again; the standby that waited comes up"
+step "after resume, the node accepts applications and the waiting standby starts"
 assert_eq "$(get n1 apps '[.[] | select(.app == "waiting")] | length')" 0
 on n3 netctl resume n2 | has n2
 on n3 netctl resume n2 | has unchanged
@@ -62,7 +63,7 @@ on n1 netctl migrate redis-server n2 | has 'moved to n2'
 cannot n1 netctl drain nobody
 assert_match "$(cat "$TMP/err")" 'nobody.*netctl nodes'
 
-step "what is on its way there when the drain begins does not stay"
+step "an application that is migrating to the node when the drain begins does not stay there"
 for ((i = 0; i < 4; i++)); do
 	on n1 netctl migrate redis-server n1 >/dev/null
 	on n1 netctl migrate redis-server n2 >"$TMP/out" 2>&1 &
@@ -74,18 +75,18 @@ for ((i = 0; i < 4; i++)); do
 	on n1 netctl resume n2
 done
 
-step "what is frozen stays, and is not tried on each node"
+step "a frozen application stays, and no migration is attempted"
 on n1 netctl migrate echo1 n2 >/dev/null
 on n1 netctl freeze echo1
 cannot n1 netctl drain n2
 assert_match "$(cat "$TMP/out")" '^echo1 stays: it is frozen; .netctl thaw.'
-! grep 'echo1 to ' "$TMP/err" || fail "a move was tried"
+! grep 'echo1 to ' "$TMP/err" || fail "a migration was attempted"
 on n1 netctl thaw echo1
 on n1 netctl resume n2
 
-step "what is being written to a checkpoint goes when that is done"
+step "an application that is being checkpointed migrates when the checkpoint completes"
 on n2 sh -c 'mkdir /var/tmp/job; : >/usr/shut
-	mv /usr/bin/tar /usr/bin/tar.real # which sees nothing outside of /usr
+	mv /usr/bin/tar /usr/bin/tar.real # tar can only see files under /usr.
 	printf "%s\n" "#!/bin/sh" "while [ -e /usr/shut ]; do sleep 0.02; done" "exec /usr/bin/tar.real \"\$@\"" >/usr/bin/tar; chmod +x /usr/bin/tar
 	exec ssi-run --detach --name job --data /var/tmp/job sleep 1000'
 wait_get n2 apps '.[] | select(.app == "job").state' running
@@ -96,17 +97,17 @@ wait_for "tar" 20 packs
 on n2 netctl drain >"$TMP/out" 2>"$TMP/progress" &
 drain=$!
 tried() { grep -q 'job to ' "$TMP/progress"; }
-wait_for "that it is its turn" 20 tried
+wait_for "drain reaches the application" 20 tried
 on n2 rm /usr/shut
 wait $kept || fail "$(cat "$TMP/kept")"
 wait $drain || fail "$(cat "$TMP/out" "$TMP/progress")"
 assert_eq "$(on_node n2)" 0 "applications on n2"
-[ "$(grep -c 'job to ' "$TMP/progress")" -le 2 ] || fail "told again and again: $(cat "$TMP/progress")"
+[ "$(grep -c 'job to ' "$TMP/progress")" -le 2 ] || fail "the progress message is repeated: $(cat "$TMP/progress")"
 on n1 netctl signal job KILL
 wait_get n1 apps '[.[] | select(.app == "job")] | length' 0
 on n1 netctl resume n2
 
-step "a node that cannot take an application is tried once, then another"
+step "if migration to one node fails, drain tries another node"
 for app in $(get n1 apps '.[] | select(.node == "n3").app'); do
 	on n1 netctl migrate "$app" n1
 done
@@ -130,17 +131,17 @@ exposed n3
 on n1 netctl resume n2
 
 full || exit 0
-step "what cannot move stays, and is named"
+step "an application that cannot migrate stays and is reported"
 on n2 ssi-run --detach --name stuck held group=239.77.1.2
 wait_get n1 apps '.[] | select(.app == "stuck").state' running
 cannot n1 netctl drain n2
 grep -q '^stuck stays: .*multicast.*; ' "$TMP/out"
 assert_eq "$(get n1 apps '[.[] | select(.node == "n2").app] | join(" ")')" stuck
-on n1 netctl drain n2 -j >"$TMP/json" 2>/dev/null && fail "it worked" || :
+on n1 netctl drain n2 -j >"$TMP/json" 2>/dev/null && fail "the command unexpectedly succeeded" || :
 jq -e '.[0] | .node == "n2" and .changed == false and .stayed[0].app == "stuck" and .stayed[0].remedy' "$TMP/json" >/dev/null
 on n1 netctl signal stuck KILL
 
-step "the drain lasts over a reboot"
+step "a node stays drained across a reboot"
 cluster kill n2
 wait_get n1 nodes '.[] | select(.node == "n2").state' dead 20
 cluster start n2
@@ -149,14 +150,14 @@ drained n2 n2
 cannot n2 ssi-run --name new sleep 1000
 on n1 netctl resume n2
 
-step "who leaves takes it along"
+step "leaving the cluster clears the drained state"
 on n2 netctl drain >/dev/null
 on n2 netctl leave
 wait_get n1 nodes '[.[] | select(.node == "n2" and .state != "left")] | length' 0
 on n1 netctl token | on n2 netctl join 10.77.0.1 --token-file -
 wait_get n1 nodes '.[] | select(.node == "n2") | "\(.state) \(.drained)"' "up false" 20
 
-step "one that is until the next boot does not"
+step "drain --until-boot ends at the next boot"
 exposed n2
 on n1 netctl migrate redis-server n2
 on n2 netctl drain --until-boot | has 'n2 is drained: 1 application moved away'
@@ -167,7 +168,7 @@ cluster start n2
 wait_get n1 nodes '.[] | select(.node == "n2").state' up 20
 drained n1 ''
 
-step "Ctrl-C: the move that is under way is the last"
+step "after Ctrl-C, drain finishes the current migration and starts no more"
 exposed n2
 for app in redis-server echo1 echo2 front; do
 	on n1 netctl migrate $app n2

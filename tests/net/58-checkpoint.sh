@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# An application is written to a directory and started from it, here and on another node; what is damaged or
-# foreign is refused before anything starts.
+# Verify that an application can be checkpointed to a directory and restored on the same or another node.
+# Damaged or foreign checkpoints must be rejected before anything starts.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 2
 cluster_vip 2
@@ -10,7 +10,7 @@ tmpdir
 D=/var/tmp/kept
 runs() { get n1 apps '[.[] | select(.app == "redis-server") | "\(.node) \(.state)"] | join(" ")'; }
 gone() { [ -z "$(runs)" ]; }
-# bad WORDS NODE CMD...: one line that says WORDS, exit status 1
+# bad WORDS NODE CMD...: expect exit status 1 and one error line that matches WORDS and has a remedy.
 bad()
 {
 	local rc=0 words=$1
@@ -31,29 +31,30 @@ nothing_left()
 	assert_eq "$(get n1 apps length)" 0 "applications"
 }
 
-# Before it starts: a node of this cluster has no shared mounts, so that it would not see this one later.
+# Mount this before the server starts. Test nodes have no shared mounts, so the server would not see a later
+# mount.
 on n1 sh -c 'mkdir /var/tmp/full; mount -t tmpfs -o size=1m,mode=700 none /var/tmp/full'
 redis n1
 wait_for "an answer" 5 answers
 cli set kept one
 
-step "it is written and ends; its connections are closed, its port is refused"
+step "a checkpoint terminates the application, closes its connections and releases its port"
 cli set kept three
 on client sh -c 'python3 -c "import socket
 socket.create_connection((\"$0\", 6379)).recv(1)"; : >/run/closed' $VIP 2>/dev/null &
 client=$!
 at_exit "kill $client 2>/dev/null || :"
 clients() { [ "$(cli client list | wc -l)" = "$1" ]; }
-wait_for "its connection" 5 clients 2
+wait_for "the client connects" 5 clients 2
 on n1 netctl checkpoint redis-server $D | has "$D/1 on n1: .* has ended"
-wait_for "the end" 5 gone
+wait_for "the application exits" 5 gone
 wait_get n2 "ports :6379" length 0
 assert refused 6379
 nothing_left
 closed() { on client test -e /run/closed; }
-wait_for "the client hears of it" 5 closed
+wait_for "the client sees the connection close" 5 closed
 
-step "from there: as it was, without the connections"
+step "a restore brings back the application's state, but not its connections"
 on n1 netctl restart $D | has "redis-server runs on n1, from $D, version 1"
 wait_for "an answer" 5 answers
 assert_eq "$(cli get kept)" three
@@ -62,16 +63,16 @@ wait_get n2 "ports :6379" '.[0] | "\(.node) \(.app) \(.state)"' "n1 redis-server
 assert_eq "$(get n2 apps '.[0].flags | join(" ")')" detached
 bad 'redis-server runs already, on n1' n1 netctl restart $D
 
-step "its supervisor, on the node where it was started, ends well: a service manager would start it anew"
+step "the home supervisor exits with status 0, so that a service manager does not restart the application"
 on n1 ssi-run --name fore sleep 1000 >"$TMP/fore" 2>&1 &
 fore=$!
 wait_get n1 apps '.[] | select(.app == "fore").state' running
 on n1 netctl migrate fore n2
 on n1 netctl checkpoint fore /var/tmp/fore | has 'has ended'
-wait $fore || fail "it ended with $?: $(cat "$TMP/fore")"
+wait $fore || fail "the program exited with $?: $(cat "$TMP/fore")"
 has 'its checkpoint is /var/tmp/fore/1 on n2' <"$TMP/fore"
 
-step "others could put another directory in the place of this one: neither written nor read"
+step "checkpoint and restore reject a path that a non-root user could replace"
 on n1 sh -c "mkdir /var/tmp/theirs /var/tmp/ours; cp -a $D /var/tmp/theirs/kept; chown 65534 /var/tmp/theirs
 	ln -s theirs /var/tmp/way; ln -s ours /var/tmp/led; chown -h 65534 /var/tmp/led"
 for way in theirs way; do
@@ -81,18 +82,18 @@ done
 bad 'others than root .*/var/tmp/led' n1 netctl checkpoint redis-server /var/tmp/led/new
 assert_eq "$(on n1 ls -A /var/tmp/ours)" "" "made there"
 on n1 netctl signal redis-server TERM
-wait_for "the end" 5 gone
+wait_for "the application exits" 5 gone
 
-step "damaged: nothing starts"
+step "a damaged checkpoint is rejected"
 image=$(on n1 sh -c "ls $D/1/pages-*.img | head -n 1")
 on n1 cp "$image" /var/tmp/whole
 on n1 sh -c "printf X | dd of=$image bs=1 seek=5000 conv=notrunc 2>/dev/null"
 bad 'damaged: pages' n1 netctl restart $D
 nothing_left
 
-step "netd goes away while it is being written: it runs on"
+step "the application resumes if netd is killed during a checkpoint"
 on n1 sh -c 'mkdir /var/tmp/slow; touch /usr/shut
-	mv /usr/bin/tar /usr/bin/tar.real # which sees nothing outside of /usr
+	mv /usr/bin/tar /usr/bin/tar.real # tar can only see files under /usr.
 	printf "%s\n" "#!/bin/sh" "while [ -e /usr/shut ]; do sleep 0.02; done" "exec /usr/bin/tar.real \"\$@\"" >/usr/bin/tar; chmod +x /usr/bin/tar
 	exec ssi-run --detach --name slow --data /var/tmp/slow sh -c "while sleep 0.01; do echo; done >>/var/tmp/slow/log"'
 lines() { on n1 sh -c 'wc -l </var/tmp/slow/log'; }
@@ -111,19 +112,19 @@ assert_eq "$(lines)" "$was" "lines while it is frozen"
 on n1 rm /usr/shut
 wait_for "more lines" 10 more "$was"
 assert_eq "$(get n1 apps '.[0] | "\(.app) \(.state)"')" "slow running"
-assert_eq "$(on n1 ls -A /var/tmp/none)" "" "left of what was not written"
+assert_eq "$(on n1 ls -A /var/tmp/none)" "" "files left by the aborted checkpoint"
 on n1 netctl signal slow KILL
 wait_get n1 apps length 0
 
-step "a move has begun to look at it: it is neither written nor frozen"
-wait_get n1 vips '.[0].state' up 20 # a move begins only when the new netd has loaded its programs
+step "checkpoint and freeze are refused once a migration has begun its checks"
+wait_get n1 vips '.[0].state' up 20 # A migration needs the restarted netd to have loaded its BPF programs.
 on n1 ssi-run --detach --name seen sleep 1000
 wait_get n1 apps '.[0].state' running
 on n1 pkill -STOP -x ssi-run
 on n1 netctl drain >"$TMP/drain" 2>&1 &
 drain=$!
 begun() { grep -q 'seen to n2' "$TMP/drain"; }
-wait_for "the move" 5 begun
+wait_for "the migration starts" 5 begun
 bad 'being moved' n1 netctl checkpoint seen /var/tmp/seen --leave-running
 bad 'being moved' n1 netctl freeze seen
 on n1 pkill -CONT -x ssi-run
@@ -133,13 +134,13 @@ on n1 netctl signal seen KILL
 wait_get n1 apps length 0
 
 full || exit 0
-step "whole again"
+step "the repaired checkpoint can be restored"
 on n1 cp /var/tmp/whole "$image"
 on n1 netctl restart $D
 wait_for "an answer" 5 answers
 cli set kept four
 
-step "it is written, and its clients go on on the same connections"
+step "with --leave-running, clients keep their connections"
 count_begin -i 5 -c 5
 on n2 netctl checkpoint redis-server $D --leave-running | has "$D/2 on n1: .* runs on"
 on n1 netctl checkpoint redis-server $D --leave-running -j >"$TMP/json"
@@ -147,9 +148,9 @@ jq -e '.[0] | .version == 3 and .running and .bytes > 100000 and .frozen_ms > 0'
 count_end
 assert_eq "$(runs)" "n1 running"
 
-step "an earlier version, on another node"
+step "an earlier version is restored on another node"
 on n1 netctl signal redis-server TERM
-wait_for "the end" 5 gone
+wait_for "the application exits" 5 gone
 on n1 tar -C /var/tmp -c kept | on n2 tar -C /var/tmp -xp
 on n1 netctl restart $D/2 --node n2 | has "redis-server runs on n2, from $D/2, version 2"
 wait_for "an answer" 5 answers
@@ -158,7 +159,7 @@ wait_get n1 "ports :6379" '.[0].node' n2
 on n1 netctl migrate redis-server n1 | has 'moved to n1'
 assert_eq "$(cli get kept)" four
 
-step "where it cannot be written"
+step "unusable checkpoint directories are rejected"
 on n1 sh -c 'mkdir -m 777 /var/tmp/open; mkdir /var/tmp/used; touch /var/tmp/used/mine /var/tmp/file'
 bad 'others than root' n1 netctl checkpoint redis-server /var/tmp/open
 bad 'not empty: mine' n1 netctl checkpoint redis-server /var/tmp/used
@@ -170,9 +171,9 @@ assert_eq "$(on n1 sh -c 'ls -A /var/tmp/full; ls -A /var/tmp/open; ls /var/tmp/
 assert_eq "$(runs)" "n1 running"
 assert_eq "$(cli get kept)" four
 on n1 netctl signal redis-server TERM
-wait_for "the end" 5 gone
+wait_for "the application exits" 5 gone
 
-step "incomplete, foreign: nothing starts"
+step "incomplete and foreign checkpoints are rejected"
 image=$(on n1 sh -c "ls $D/3/pages-*.img | head -n 1")
 on n1 sh -c "truncate -s -1 $image"
 bad 'damaged: pages' n1 netctl restart $D
@@ -190,41 +191,41 @@ bad 'others than root' n1 netctl restart $D/2
 bad 'n9' n1 netctl restart $D --node n9
 nothing_left
 
-step "with more files open than a line to its supervisor tells of"
+step "checkpoint with more open files than fit in one supervisor message"
 on n1 bash -c 'mkdir /var/tmp/many && cd /var/tmp/many && for ((i = 0; i < 400; i++)); do echo $i >a-name-that-is-long-enough-to-fill-the-list-$i; done'
 on n1 ssi-run --detach --name many python3 -c 'import os, time
 files = [open("/var/tmp/many/" + name) for name in os.listdir("/var/tmp/many")]
 print(len(files), flush=True)
 time.sleep(1000)'
 opened() { on n1 netctl logs many | has '^400$'; }
-wait_for "it has them open" 10 opened
+wait_for "the program has opened the files" 10 opened
 on n1 netctl checkpoint many /var/tmp/kept-many | has 'has ended'
 on n1 netctl restart /var/tmp/kept-many
 assert_eq "$(on n1 sh -c 'ls -l /proc/$(pgrep -x python3)/fd | grep -c a-name')" 400 "files that it has open"
 on n1 netctl signal many KILL
 
-step "what was stopped stays so; an option that is wrong is named"
+step "a stopped process stays stopped, and invalid options are reported"
 on n1 ssi-run --detach --name still sleep 1000
 wait_get n1 apps '.[0].state' running
 sleeper() { on n1 ps -o stat= -C sleep; }
 stopped() { [[ $(sleeper) == T* ]]; }
 on n1 netctl signal still STOP
-wait_for "it to be stopped" 5 stopped
+wait_for "the process is stopped" 5 stopped
 on n1 netctl checkpoint still /var/tmp/still --leave-running
-stopped || fail "it runs: $(sleeper)"
+stopped || fail "the process is not stopped: $(sleeper)"
 assert_fails 2 on n1 netctl checkpoint still /var/tmp/still --leave-running --keep 0 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" '1 to .* versions.*--keep 5'
 bad 'no /nope.*mkdir -p /nope' n1 netctl checkpoint still /nope/x
-on n1 sh -c 'mkdir /var/tmp/any && mount -t tmpfs -o size=0,mode=700 none /var/tmp/any' # without a limit: 0 of 0 blocks are free
+on n1 sh -c 'mkdir /var/tmp/any && mount -t tmpfs -o size=0,mode=700 none /var/tmp/any' # An unlimited tmpfs reports 0 of 0 blocks free.
 on n1 netctl checkpoint still /var/tmp/any --leave-running
 on n1 netctl signal still KILL
 wait_get n1 apps length 0
 
-step "its port is another's meanwhile, on another node: one has it"
+step "a restore fails if an application on another node has taken the port"
 on n2 ssi-run --detach --name other redis-server --port 6379 --protected-mode no --save ''
 wait_get n1 "ports :6379" '.[0] | "\(.node) \(.app)"' "n2 other"
 bad 'Address already in use' n1 netctl restart $D/1
 assert_match "$(cat "$TMP/err")" 'netctl ports'
 assert_eq "$(get n1 apps '.[] | "\(.app) \(.node) \(.state)"')" "other n2 running"
 wait_get n1 "ports :6379" '.[0] | "\(.node) \(.app)"' "n2 other"
-assert_eq "$(cli get kept)" "" "of the other"
+assert_eq "$(cli get kept)" "" "value in the other server"

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# What a program made for itself in /run and /tmp goes along. What others have on the target under the same names stays theirs: sockets,
-# named pipes and files.
+# Verifies that the runtime files of an application in /run and /tmp are migrated with it, and that sockets,
+# named pipes and files of other programs with the same names on the target node are left alone.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 2
 cluster_vip 2
@@ -31,36 +31,37 @@ refused()
 	has -E "$2.*" <"$TMP/err" || fail "$(cat "$TMP/err")"
 	assert_eq "$(get n1 moves length)" 0
 }
-# looks APP: the program has looked at what it has since it was asked; it makes the directory when it has
+# looks APP: wait until APP has checked its files again. APP creates the directory APP.looked after each
+# check.
 looks()
 {
 	local i
-	for i in 1 2; do # the first time it may have looked before
+	for i in 1 2; do # the first check may have started before this call
 		rmdir "$NETDIR/share/$1.looked" 2>/dev/null || :
-		wait_for "$1 to look" 10 test -d "$NETDIR/share/$1.looked"
+		wait_for "$1 checks its files" 10 test -d "$NETDIR/share/$1.looked"
 	done
 }
 over() { on "$1" netctl signal "$2" KILL; wait_get n1 apps "map(select(.app == \"$2\")) | length" 0; }
 criu_is() { on "$1" sh -c "echo 'criu = $2' >/etc/netssi/netd.conf"; cluster netd "$1" stop; cluster netd "$1" start; wait_get n1 nodes '[.[] | select(.state == "up")] | length' 2 20; }
 
-step "a server of the target keeps its socket"
+step "a server on the target node keeps its UNIX socket"
 background n2 python3 /share/server host /run/db.sock
 on n1 ssi-run --detach --name db python3 /share/server application /run/db.sock
 wait_for "the host's server" 10 says n2 /run/db.sock host
 wait_for "the application" 10 says n1 /run/db.sock application
 refused db '/run/db.sock.*n2: another program has its socket there'
-says n2 /run/db.sock host || fail "at the host's socket answers another"
+says n2 /run/db.sock host || fail "another program answers on the host's socket"
 
-step "... one that has ended does not need it any more"
+step "... but the stale socket of a server that has exited is replaced"
 on n2 pkill -f 'server host'
 for to in n2 n1 n2 n1; do
 	on n1 netctl migrate db $to | has "moved to $to"
-	wait_for "it answers on $to" 5 says $to /run/db.sock application
+	wait_for "the application answers on $to" 5 says $to /run/db.sock application
 done
 
 over n1 db
 
-step "... also where the names are abstract: each network namespace has its own"
+step "... the same holds for abstract names, which are per network namespace"
 cat >"$NETDIR/share/abstract" <<'X'
 import socket, sys
 s = socket.socket(socket.AF_UNIX)
@@ -81,15 +82,15 @@ on n1 ssi-run --detach --name db python3 /share/abstract application
 wait_for "the host's server" 10 abstract n2 host
 wait_for "the application" 10 abstract n1 application
 refused db '@db.*n2: another program has its socket there'
-abstract n2 host || fail "at the host's socket answers another"
+abstract n2 host || fail "another program answers on the host's socket"
 on n2 pkill -f 'abstract host'
 for to in n2 n1; do
 	on n1 netctl migrate db $to | has "moved to $to"
-	wait_for "it answers on $to" 5 abstract $to application
+	wait_for "the application answers on $to" 5 abstract $to application
 done
 over n1 db
 
-step "a temporary file goes along, and back"
+step "a temporary file is migrated in both directions"
 cat >"$NETDIR/share/temp" <<'X'
 import os, tempfile, time
 os.umask(0o077)
@@ -119,7 +120,7 @@ for where in /tmp /var/tmp; do
 	on n2 sh -c "rm $where/own-*"
 done
 
-step "... also those that come all the time"
+step "... also while the application keeps creating temporary files"
 on n1 ssi-run --detach --name comes python3 -c '
 import tempfile
 while True:
@@ -131,7 +132,7 @@ for to in n2 n1 n2 n1 n2; do
 done
 over n2 comes
 
-step "each Java program maps /tmp/hsperfdata_USER/PID, and all have the same PID"
+step "two Java programs with the same PID both map /tmp/hsperfdata_USER/PID and still migrate"
 cat >"$NETDIR/share/java" <<'X'
 import mmap, os, sys, time
 os.makedirs("/tmp/hsperfdata_root", exist_ok=True)
@@ -147,8 +148,8 @@ X
 on n1 ssi-run --detach --name one python3 /share/java one
 on n2 ssi-run --detach --name two python3 /share/java two
 mapped() { on "$1" grep -a "$2" -r -l /tmp/hsperfdata_root; }
-wait_for "both" 10 mapped n1 one
-wait_for "both" 10 mapped n2 two
+wait_for "both programs are ready" 10 mapped n1 one
+wait_for "both programs are ready" 10 mapped n2 two
 for to in n2 n1 n2; do
 	on n1 netctl migrate one $to | has "moved to $to"
 done
@@ -159,7 +160,7 @@ assert_eq "$(get n1 apps '[.[] | "\(.app) \(.node) \(.state)"] | sort | join(", 
 over n2 one
 over n1 two
 
-step "a named pipe with both ends goes along; what others have there stays theirs"
+step "a named pipe with both ends in the application is migrated; another program's pipe on the target node is left alone"
 on n1 ssi-run --detach --name pipe python3 -c '
 import os, time
 os.mkfifo("/run/own.pipe")
@@ -171,7 +172,7 @@ while True:
     os.write(fd, b"%08d" % n)
     assert os.read(fd, 8) == b"%08d" % n
     time.sleep(0.001)'
-wait_for "it" 5 on n1 test -p /run/own.pipe
+wait_for "the application is ready" 5 on n1 test -p /run/own.pipe
 on n2 mkfifo /run/own.pipe
 background n2 sh -c 'exec cat <>/run/own.pipe'
 wait_for "a reader" 5 on n2 pgrep -x cat
@@ -183,7 +184,7 @@ for to in n2 n1; do
 done
 over n1 pipe
 
-step "... files, too, in whatever directory"
+step "... and so is another program's file, in any directory"
 on n1 ssi-run --detach --name fixed sh -c 'umask 022; mkdir /tmp/fixed; exec 3<>/tmp/fixed/state; echo mine >&3; exec sleep 1000'
 wait_for "its file" 5 on n1 test -s /tmp/fixed/state
 on n2 sh -c 'mkdir /tmp/fixed; echo host >/tmp/fixed/state'
@@ -191,26 +192,26 @@ refused fixed "/tmp/fixed/state.*n2: another program's file has this name there;
 assert_eq "$(on n2 cat /tmp/fixed/state)" host
 on n2 rm /tmp/fixed/state
 background n1 sh -c 'exec 3<>/tmp/fixed/state; exec sleep 1001'
-wait_for "another program with it" 5 on n1 pgrep -f 'sleep 1001'
+wait_for "another program opens the file" 5 on n1 pgrep -f 'sleep 1001'
 refused fixed '/tmp/fixed/state.*n2: .*is not there.*process [0-9]*, outside the application, works with it, too'
 on n1 pkill -f 'sleep 1001'
 
-step "a working directory that was removed is there no more on the target, either; also on storage that the nodes share"
+step "a deleted working directory is also deleted on the target node, including on shared storage"
 in_gone() { on "$1" sh -c 'readlink /proc/[0-9]*/cwd' | has "^$2.* (deleted)$"; }
 for dir in /srv/gone /share/gone /tmp/gone /share/above/gone; do
 	on n1 ssi-run --detach --name gone sh -c "mkdir -p $dir; cd $dir; rmdir $dir; rmdir /share/above; exec sleep 1000" 2>/dev/null
-	wait_for "it" 5 in_gone n1 "$dir"
+	wait_for "the application is ready" 5 in_gone n1 "$dir"
 	for to in n2 n1 n2; do
 		on n1 netctl migrate gone $to --dry-run | has "gone can move to $to"
 		on n1 netctl migrate gone $to | has "moved to $to"
-		in_gone $to "$dir" || fail "it works in $(on $to sh -c 'readlink /proc/[0-9]*/cwd')"
+		in_gone $to "$dir" || fail "unexpected working directory: $(on $to sh -c 'readlink /proc/[0-9]*/cwd')"
 	done
 	over n2 gone
 	assert_eq "$(on n2 find "${dir%/*}" -name '*gone*' 2>/dev/null)" ""
 done
 
 full || exit 0
-step "a server that came when it was looked already does not lose its socket"
+step "a server that starts on the target node after the check does not lose its socket"
 on n1 ssi-run --detach --name db python3 /share/server application /run/db.sock
 wait_for "the application" 10 says n1 /run/db.sock application
 on n2 sh -c 'cat >/etc/netssi/criu; chmod 755 /etc/netssi/criu' <<'X'
@@ -223,13 +224,13 @@ background n2 sh -c 'until [ -e /run/starts ]; do :; done; rm /run/db.sock; exec
 background n2 sh -c 'until socat -u unix:/run/db.sock - | grep host; do :; done; : >/run/listens'
 assert_fails 1 on n1 netctl migrate db n2 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" '/run/db.sock: another program has its socket there'
-says n2 /run/db.sock host || fail "at the host's socket answers another"
+says n2 /run/db.sock host || fail "another program answers on the host's socket"
 wait_for "the application" 5 says n1 /run/db.sock application
 criu_is n2 /opt/criu-testing/criu
 on n2 pkill -f 'server host'
 over n1 db
 
-step "an undone move leaves nothing there"
+step "an aborted migration leaves no files on the target node"
 on n2 sh -c 'printf "%s\n" "#!/bin/sh" "[ \$2 != swrk ] || exit 1" "exec /opt/criu-testing/criu \"\$@\"" >/etc/netssi/criu'
 criu_is n2 /etc/netssi/criu
 assert_fails 1 on n1 netctl migrate fixed n2 2>/dev/null
@@ -239,7 +240,7 @@ criu_is n2 /opt/criu-testing/criu
 on n1 netctl migrate fixed n2 | has 'moved to n2'
 assert_eq "$(on n2 cat /tmp/fixed/state)" mine
 
-step "who opened its file when it was looked already keeps it"
+step "a program that opens the application's file after the check keeps that file"
 on n1 ssi-run --detach --name opened sh -c 'exec 3<>/tmp/opened; echo both >&3; exec sleep 1000'
 wait_for "its file" 5 on n1 test -s /tmp/opened
 on n1 sh -c 'rm -f /run/starts; cat >/etc/netssi/criu; chmod 755 /etc/netssi/criu' <<'X'
@@ -251,31 +252,31 @@ criu_is n1 /etc/netssi/criu
 background n1 sh -c 'until [ -e /run/starts ]; do :; done; exec 3>>/tmp/opened; : >/run/opened; exec sleep 1001'
 on n1 netctl migrate opened n2 | has 'moved to n2'
 assert_eq "$(on n2 cat /tmp/opened)" both
-assert_eq "$(on n1 cat /tmp/opened)" both "what the other has"
+assert_eq "$(on n1 cat /tmp/opened)" both "the other program's file"
 on n1 pkill -f 'sleep 1001'
 criu_is n1 /opt/criu-testing/criu
 over n2 opened
 
-step "a checkpoint has them"
+step "a checkpoint contains the runtime files"
 on n2 netctl checkpoint fixed /var/tmp/kept | has 'has ended'
 on n2 rm -r /tmp/fixed
 on n2 netctl restart /var/tmp/kept >/dev/null
 assert_eq "$(on n2 cat /tmp/fixed/state)" mine
 over n2 fixed
 
-step "a restart that fails, or is killed, leaves what has come into its files since"
+step "a restore that fails or is killed preserves data written to the runtime files since the checkpoint"
 on n1 ssi-run --detach --name later sh -c 'exec 3<>/tmp/later; echo old >&3; exec sleep 1000'
 wait_for "its file" 5 on n1 test -s /tmp/later
 on n1 netctl checkpoint later /var/tmp/later | has 'has ended'
-# As CRIU: the first image comes when its files are made. By then no links are followed, and without /lib64 no program starts: what it
-# does from there on the shell does itself.
+# A mock CRIU. The first image arrives after the runtime files have been created. From then on symlinks are
+# not followed, so no program can start (/lib64 is a symlink) and the script uses only shell builtins.
 on n1 sh -c 'echo what is newer >/tmp/later; cat >/etc/netssi/criu; chmod 755 /etc/netssi/criu' <<'X'
 #!/bin/sh
 [ "$2" = swrk ] || exec /opt/criu-testing/criu "$@"
 read -r image </run/netssi/images/later/inventory.img
 read -r had </tmp/later
 echo "$had" >/run/had
-[ ! -p /run/stall ] || : </run/stall # nobody writes into it
+[ ! -p /run/stall ] || : </run/stall # blocks, because the pipe has no writer
 exit 1
 X
 criu_is n1 /etc/netssi/criu
@@ -287,15 +288,15 @@ ended() { ! on "$1" pgrep -x ssi-run >/dev/null; }
 wait_for "the end of its supervisor" 10 ended n1
 on n1 netctl restart /var/tmp/later >/dev/null 2>&1 &
 restart=$!
-wait_for "its files" 20 on n1 test -s /run/had # until then nobody else may have them open
+wait_for "its files" 20 on n1 test -s /run/had # no other process may open the files before that
 assert_eq "$(on n1 cat /tmp/later)" old
 on n1 pkill -KILL -x ssi-run
 newer() { [ "$(on n1 cat /tmp/later)" = "what is newer" ]; }
-wait_for "what was newer" 10 newer
-! wait $restart || fail "it runs, and was killed"
+wait_for "the newer content is back" 10 newer
+! wait $restart || fail "the restore reported success although it was killed"
 criu_is n1 /opt/criu-testing/criu
 
-step "... one whose file has grown to more than can be kept is refused, and succeeds when that was moved away"
+step "... a restore is refused if a file has grown too large to preserve, and succeeds once the file is moved away"
 on n1 truncate -s 65M /tmp/later
 assert_fails 1 on n1 netctl restart /var/tmp/later 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" '/tmp/later: there is too much in it by now to be written over; nothing was started; move it elsewhere'
@@ -306,7 +307,7 @@ assert_eq "$(on n1 cat /tmp/later)" old
 over n1 later
 wait_for "the end of its supervisor" 10 ended n1
 
-step "... one that succeeds has its own, again and again, also when the first one is gone or was another node's"
+step "... every successful restore gets the checkpoint's file, also if the original was deleted or was on another node"
 on n1 tar c -C /var/tmp later | on n2 tar x -C /var/tmp
 for at in n1 n1 n1 gone n1 n1 n2 n2; do
 	if [ $at = gone ]; then
@@ -321,14 +322,14 @@ for at in n1 n1 n1 gone n1 n1 n2 n2; do
 done
 on n2 rm /tmp/later
 
-step "... and takes it along from there"
+step "... and the restored file is migrated with the application"
 on n1 netctl restart /var/tmp/later >/dev/null
 on n1 netctl migrate later n2 | has 'moved to n2'
 assert_eq "$(on n2 cat /tmp/later)" old
-on n1 test ! -e /tmp/later || fail "it is on n1, too"
+on n1 test ! -e /tmp/later || fail "the file is still on n1"
 over n2 later
 
-step "the queue of a mail server, with a socket in it"
+step "a mail server's queue directory that contains a socket is migrated"
 cat >"$NETDIR/share/queue" <<'X'
 import os, socket
 s = socket.socket(socket.AF_UNIX)
@@ -351,7 +352,7 @@ for to in n2 n1 n2; do
 done
 over n2 queue
 
-step "for a database of SQLite no remedy is named that does not help"
+step "the refusal for an SQLite database does not suggest --data, which would not help"
 on n1 mkdir /srv/small
 on n1 ssi-run --detach --name small python3 -c '
 import time
@@ -361,5 +362,5 @@ files[0].flush()
 time.sleep(1000)'
 wait_for "its database" 5 on n1 test -s /srv/small/db
 refused small '/srv/small/db.*n2: .*is not there.*end the program, copy /srv/small there'
-! grep -e --data "$TMP/out" || fail "--data does not help"
+! grep -e --data "$TMP/out" || fail "the error suggests --data, which does not help"
 over n1 small

@@ -1,14 +1,15 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Clients call a server all the time, some hundred times a second, while it goes round the nodes. None is refused, and none is
-# answered wrong: neither whose call comes in the pause, nor who calls from a port whose last connection has ended on another node.
+# Verifies that no client is refused or gets a wrong reply while a server migrates between the nodes under
+# several hundred new connections per second. This includes clients that connect during the downtime and
+# clients that reuse a port whose previous connection ended on another node.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 : "${MOVES:=30}"
 cluster_up
 cluster_vip
 tmpdir
 
-# It closes a connection before its client does, so what is left of that is here.
+# The server closes each connection first, so the TIME_WAIT sockets are on its node.
 cat >"$NETDIR/share/serve" <<'END'
 import socketserver
 class Answer(socketserver.StreamRequestHandler):

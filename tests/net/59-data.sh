@@ -1,14 +1,15 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# A program's directories go to the target in rounds while it changes them in every way; what is there when it runs on is
-# exactly what it left. An undone move leaves nothing.
+# Verifies that --data directories are copied to the target node in pre-copy iterations while the
+# application modifies them in many ways. The application must resume with exactly the content that it left,
+# and an aborted migration must leave nothing behind.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 2
 cluster_vip 2
 tmpdir
 
 D=/var/tmp/d
-# Where /var/tmp/go is missing it changes nothing.
+# The workload modifies the directory only while /var/tmp/go exists.
 cat >"$TMP/busy" <<'X'
 #!/bin/bash
 cd /var/tmp/d || exit
@@ -44,7 +45,7 @@ on n1 sh -c "cd $D; head -c 30000000 /dev/urandom >big; head -c 100000 big >inpl
 	mkfifo fifo; mkdir -m 2750 sub; seq 5000 | (cd sub && xargs touch); touch mode ./-n 'a
 b' ' c'; chown 65534 sub/7"
 
-# The directory, line by line.
+# content NODE: print the metadata and checksum of every file in the directory.
 content()
 {
 	on "$1" sh -c "cd $D && find . -type d -printf '%p %y %m %U %G\n' -o -printf '%p %y %m %U %G %s %Ts %n %l\n' | LC_ALL=C sort; find . -type f -print0 | LC_ALL=C sort -z | xargs -0 sha256sum"
@@ -56,15 +57,15 @@ on n1 touch /var/tmp/go
 on n1 ssi-run --detach --name busy --data $D /var/tmp/busy
 wait_for "changes" 10 grows 50
 
-# The target's CRIU fails for as long as there is /run/fail, and stands still when the directory is in place, until there is
-# /run/gate: nothing runs there yet.
+# A CRIU wrapper for the target node. It fails while /run/fail exists. Otherwise it pauses with the
+# directory installed, before the application resumes, until /run/gate exists.
 cat >"$TMP/criu" <<'X'
 #!/bin/bash
 [ ! -e /run/fail ] || exit 1
 [ "$2" != swrk ] || [ -e /run/gate ] || ( (
-	# no program can be started meanwhile: where it restores no link is followed
+	# Use only builtins: symlinks are not followed during a restore, so no program can start.
 	exec 3>&- 4>&- 5>&- 6>&- 9<> <(:)
-	image="/run/netssi/images/*/inventory.img" # a pipe, until CRIU waits in it for the image
+	image="/run/netssi/images/*/inventory.img" # a FIFO until CRIU waits on it for the image
 	until [ -p $image ]; do read -rt 0.002 <&9; done
 	while [ -p $image ]; do read -rt 0.002 <&9; done
 	kill -STOP $$
@@ -82,36 +83,36 @@ cluster netd n2 start
 wait_get n2 status '.[0].state' up
 wait_get n1 vips '.[0].nodes[] | select(.node == "n2") | .state' up
 
-step "a move that is undone"
+step "an aborted migration leaves the target directory unchanged"
 assert_fails 1 on n1 netctl migrate busy n2
 wait_get n1 apps '.[0] | "\(.node) \(.state)"' "n1 running"
 assert_eq "$(on n2 cat $D/old)" before
 nothing_left() { [ "$(on n2 ls /var/tmp | xargs)" = "busy d" ]; }
-wait_for "nothing left on n2" 10 nothing_left # nobody waits for what is removed
+wait_for "nothing left on n2" 10 nothing_left # the removal is asynchronous
 wait_for "changes" 10 grows "$(($(size) + 100))"
 
-step "while it changes everything"
+step "migrate while the application modifies the directory"
 on n2 rm /run/fail
 on n1 netctl migrate busy n2 -j >"$TMP/json" 2>"$TMP/err" &
 move=$!
 in_place() { on n2 test -e /run/stands; }
 wait_for "the directory" 20 in_place
-assert_eq "$(get n1 moves length)" 1 "moves under way"
+assert_eq "$(get n1 moves length)" 1 "migrations in progress"
 content n1 >"$TMP/n1"
 content n2 >"$TMP/n2"
-diff "$TMP/n1" "$TMP/n2" || fail "it is not what it was"
-[ "$(wc -l <"$TMP/n2")" -gt 10000 ] || fail "nothing there"
+diff "$TMP/n1" "$TMP/n2" || fail "the directory differs on the target node"
+[ "$(wc -l <"$TMP/n2")" -gt 10000 ] || fail "the target directory is incomplete"
 on n2 touch /run/gate /var/tmp/go
 wait $move || fail "$(cat "$TMP/err")"
 cat "$TMP/json"
 jq -e '.[0] | .rounds >= 2 and .frozen_bytes * 4 < .bytes and .bytes > 30000000' "$TMP/json" >/dev/null
-goes_on() { [ "$(on n2 sh -c "cat $D/log | wc -c")" -gt "$1" ]; }
-wait_for "changes on n2" 10 goes_on "$(($(size) + 100))"
+check_progress() { [ "$(on n2 sh -c "cat $D/log | wc -c")" -gt "$1" ]; }
+wait_for "changes on n2" 10 check_progress "$(($(size) + 100))"
 only_it() { [ "$(on n2 ls /var/tmp | xargs)" = "busy d d.before go" ]; }
-wait_for "nothing left beside it but what was there" 10 only_it
+wait_for "temporary directories are removed" 10 only_it
 assert_eq "$(on n2 ls $D.before)" old
 
-step "what stays behind is not taken for the directory"
+step "the stale copy on the source node is not mistaken for the directory"
 assert_eq "$(on n1 readlink $D)" "n2:$D"
 on n1 test -e $D.moved/big
 assert_fails 125 on n1 ssi-run --name late --data $D true 2>"$TMP/err"
@@ -122,10 +123,10 @@ assert_match "$(cat "$TMP/err")" "$D: n1: a program works in this directory.*end
 on n1 sh -c "kill \$(cat /run/mine); rm -r $D; ln -s n2:$D $D"
 on n1 netctl migrate busy n1
 only_it1() { [ "$(on n1 ls /var/tmp | xargs)" = "busy d go" ] && on n1 test -d $D; }
-wait_for "nothing left beside it on n1" 10 only_it1
+wait_for "temporary directories on n1 are removed" 10 only_it1
 assert_eq "$(on n2 readlink $D)" "n1:$D"
 
-step "a node that dies while the content is in place does not take it for its own"
+step "a target node whose supervisor is killed after installing the directory does not treat the copy as valid"
 on n2 rm -f /run/gate /run/stands
 only_it2() { [ "$(on n2 ls /var/tmp | xargs)" = "busy d d.before go" ]; }
 on n1 netctl migrate busy n2 >/dev/null 2>&1 &
@@ -138,10 +139,10 @@ assert_fails 125 on n2 ssi-run --name late --data $D true 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" 'cut off.*setfattr'
 on n2 touch /run/gate
 on n1 netctl migrate busy n2
-wait_for "changes on n2" 10 goes_on 1
-wait_for "nothing left beside it" 10 only_it2
+wait_for "changes on n2" 10 check_progress 1
+wait_for "temporary directories are removed" 10 only_it2
 
-step "a large file of which little changes is not what the program stands still for"
+step "a large file with few changes is copied before the freeze"
 cat >"$NETDIR/share/pages" <<'X'
 import os, random, time
 fd = os.open("/var/tmp/pages/file", os.O_RDWR)
@@ -159,7 +160,7 @@ jq -e '.[0] | .frozen_bytes < 10000000 and .bytes > 50000000' "$TMP/json" >/dev/
 wait_for "more pages" 10 written n2 "$((10#$(on n1 head -c 8 /var/tmp/pages.moved/file) + 20))"
 on n2 netctl signal pages KILL
 
-step "a file that is mapped and has two names is one file there, and as it was"
+step "a mapped file with two hard links remains one file and keeps its content"
 cat >"$NETDIR/share/names" <<'X'
 import mmap, os, time
 os.chdir("/var/tmp/names")
@@ -176,15 +177,15 @@ X
 on n1 mkdir /var/tmp/names
 on n1 ssi-run --detach --name names --data /var/tmp/names python3 /share/names
 named() { local n same; read -r n same <<<"$(on "$1" cat /var/tmp/names/named 2>/dev/null)"; [ "${n:-0}" -gt "$2" ] && assert_eq "$same" 1 "the same by both names"; }
-wait_for "it writes" 5 named n1 150
+wait_for "the application writes" 5 named n1 150
 on n1 netctl migrate names n2
-wait_for "it writes on" 5 named n2 200
+wait_for "the application keeps writing" 5 named n2 200
 on n2 netctl signal names KILL
 
-step "started again on the first node it goes on where its directory is"
+step "an application restarted on its first node runs on the node that has its directory"
 on n2 netctl signal busy KILL
 wait_get n1 apps length 0
-# shellcheck disable=SC2016 # there
+# shellcheck disable=SC2016 # expanded on the node
 assert_fails 5 on n1 sh -c 'echo word | ssi-run --name again --data $0 sh -c "read -r word; read -r host </proc/sys/kernel/hostname
 	echo \$word \$host \$(ls -d $0/big); exit 5"' $D >"$TMP/out" 2>"$TMP/err"
 assert_eq "$(cat "$TMP/out")" "word n2 $D/big"
@@ -196,7 +197,7 @@ assert_eq "$(on n2 readlink $D)" "n1:$D"
 on n1 test -e $D/big
 on n1 netctl signal again KILL
 
-step "what is mounted in it would stay behind"
+step "a mount inside the directory blocks migration"
 on n1 mkdir -p /var/tmp/outer/inner
 on n1 mount -t tmpfs none /var/tmp/outer/inner
 on n1 ssi-run --detach --name outer --data /var/tmp/outer sleep 1000
@@ -207,7 +208,7 @@ on n1 umount /var/tmp/outer/inner
 assert_fails 125 on n1 ssi-run --data /var/tmp/outer --data /var/tmp/outer/inner true 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" 'name each once'
 
-step "a file that it has locked, and one that has no name any more"
+step "locked files and an unlinked file are migrated"
 cat >"$NETDIR/share/locks" <<'X'
 import fcntl, os, time
 os.chdir("/var/tmp/locks")
@@ -235,10 +236,10 @@ assert_fails 1 on n2 python3 -c 'import fcntl; fcntl.lockf(open("/var/tmp/locks/
 on n2 python3 -c 'import fcntl; fcntl.lockf(open("/var/tmp/locks/part", "r+"), fcntl.LOCK_EX | fcntl.LOCK_NB, 1, 15)'
 on n2 touch /var/tmp/locks/ask
 said() { [ "$(on n2 cat /var/tmp/locks/said 2>/dev/null)" = kept ]; }
-wait_for "what is in the nameless file" 5 said
+wait_for "the content of the unlinked file" 5 said
 on n2 netctl signal locks KILL
 
-step "two applications cannot have one directory, nor one in the other's"
+step "two applications cannot use the same or nested directories"
 for n in n1 n2; do
 	on $n mkdir -p /var/tmp/two/inner
 done
@@ -248,16 +249,16 @@ assert_match "$(cat "$TMP/err")" '/var/tmp/two/inner: application one works with
 on n2 ssi-run --detach --name other --data /var/tmp/two/inner sleep 1000
 assert_fails 1 on n1 netctl migrate one n2 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" '/var/tmp/two: n2: application other works with this directory'
-on n2 pkill -KILL -x ssi-run # its lock stays
+on n2 pkill -KILL -x ssi-run # the directory lock is left behind
 wait_get n1 apps 'map(select(.app == "other")) | length' 0
 on n1 netctl migrate one n2
 on n1 netctl signal one KILL
 
-step "a mount point cannot be replaced"
+step "a mount point is refused as a data directory"
 assert_fails 125 on n1 sh -c 'mkdir /var/tmp/mounted && mount -t tmpfs none /var/tmp/mounted && ssi-run --data /var/tmp/mounted true' 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" 'mount point.*below it'
 
-step "... neither on the target, which is said before"
+step "... also on the target node, which --dry-run reports"
 on n1 mkdir /var/tmp/there
 on n2 sh -c 'mkdir /var/tmp/there && mount -t tmpfs none /var/tmp/there'
 on n1 ssi-run --detach --name there --data /var/tmp/there sleep 1000
@@ -265,7 +266,7 @@ assert_fails 1 on n1 netctl migrate there n2 --dry-run >"$TMP/out" 2>"$TMP/err"
 assert_match "$(cat "$TMP/out")" '^/var/tmp/there: n2: .*mount point'
 on n1 netctl signal there KILL
 
-step "... nor a place that is full, read-only or no directory"
+step "... and so is a target location that is full, read-only or not a directory"
 on n2 sh -c 'mkdir -p /srv/full /srv/fixed; touch /srv/file; mount -t tmpfs -o size=4k none /srv/full; mount -t tmpfs -o ro none /srv/fixed
 	echo >/srv/full/all'
 for place in "full: n2: No space left.*free space" "fixed: n2: Read-only.*writable" "file: n2: Not a directory"; do
@@ -283,7 +284,7 @@ on n1 netctl migrate place n2 --dry-run | has 'can move to n2'
 on n1 netctl signal place KILL
 wait_get n1 apps 'map(select(.app == "place")) | length' 0
 
-step "a link that CRIU made, and was killed before it removed it, does not stay"
+step "a temporary link left by a killed CRIU is removed"
 cat >"$NETDIR/share/nameless" <<'X'
 import os, time
 os.chdir("/var/tmp/nameless")
@@ -314,11 +315,11 @@ on n1 netctl migrate nameless n2 | has 'moved to n2'
 assert_eq "$(on n2 ls /var/tmp/nameless)" b
 on n2 netctl signal nameless KILL
 
-step "of a link only what it leads to goes along"
+step "for a symlink, ssi-run warns that only the link's target is migrated"
 on n1 sh -c 'mkdir /var/tmp/real && ln -s real /var/tmp/link && ssi-run --data /var/tmp/link true' 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" 'link to /var/tmp/real.*other nodes'
 
-step "a log goes on in the target's own, which is made when there is none"
+step "a log file continues in the target node's own file, which is created if missing"
 on n1 sh -c 'mkdir -m 755 /var/log/logs; cd /var/log/logs; install -m 640 -o 7 -g 8 /dev/null log
 	echo conf >/srv/conf; chmod 640 /srv/conf
 	exec ssi-run --detach --name logs sh -c "exec >>log </srv/conf; while sleep 0.01; do echo \$((n += 1)); done"'
@@ -326,17 +327,17 @@ logged() { [ "$(on "$1" sh -c 'cat /var/log/logs/log | wc -l')" -gt "$2" ]; }
 wait_for "lines" 5 logged n1 20
 assert_fails 1 on n1 netctl migrate logs n2 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" '/var/log/logs.*not there'
-on n2 sh -c 'mkdir -m 700 /var/log/logs; echo conf >/srv/conf' # another mode is no other file
+on n2 sh -c 'mkdir -m 700 /var/log/logs; echo conf >/srv/conf' # a different mode is not a mismatch
 on n2 sh -c 'cp /etc/netssi/criu /run/criu
 	sed -i "2i (until [ -e /var/log/logs/log ]; do :; done; kill -KILL \$\$) &" /etc/netssi/criu'
 assert_fails 1 on n1 netctl migrate logs n2
-assert_eq "$(on n2 ls /var/log/logs)" "" "left by a move that was undone"
+assert_eq "$(on n2 ls /var/log/logs)" "" "files left by an aborted migration"
 on n2 cp /run/criu /etc/netssi/criu
 on n1 netctl migrate logs n2
 wait_for "lines on n2" 5 logged n2 20
 assert_eq "$(on n2 stat -c '%a %u %g' /var/log/logs/log)" "640 7 8"
 kept=$(on n1 sh -c 'cat /var/log/logs/log | wc -l')
-on n2 chown 9 /var/log/logs/log # as who rotates logs may
+on n2 chown 9 /var/log/logs/log # as log rotation might do
 on n1 chmod 600 /var/log/logs/log
 on n1 netctl migrate logs n1
 wait_for "lines on n1" 5 logged n1 $((kept + 20))
@@ -346,7 +347,7 @@ for n in n1 n2; do
 	on $n cat /var/log/logs/log
 done | sort -n | awk '$1 != NR { exit 1 }' || fail "a line is missing, or there twice"
 
-step "... also one that it could read; what it has in /run is made there: a PID file, a lock, the directory of a socket"
+step "... also a log opened read-write; a PID file, a lock file and a socket directory are created on the target node"
 on n1 ssi-run --detach --name marks python3 -c '
 import fcntl, os, socket, time
 os.makedirs("/run/marks/in", 0o750)
@@ -374,7 +375,7 @@ assert_eq "$(marks n2)" "$was"
 on n1 netctl migrate marks n1
 on n1 netctl signal marks KILL
 
-step "... but not what others have there: a PID file that it only reads, a directory that is not its user's"
+step "... but other programs' files are left alone: a PID file that is only read, and another user's directory"
 on n1 sh -c 'echo 1111 >/run/other.pid'
 on n2 sh -c 'echo 2222 >/run/other.pid; mkdir /tmp/theirs'
 on n1 ssi-run --detach --name reader python3 -c '
@@ -396,7 +397,7 @@ assert_fails 1 on n1 netctl migrate planter n2
 assert_eq "$(on n2 ls /tmp/theirs)" ""
 on n1 netctl signal planter KILL
 
-step "... but to a database's file, too, is only appended"
+step "... and an append-only database file is not treated as a log"
 on n1 mkdir /srv/aof
 on n2 sh -c 'mkdir /srv/aof; seq 100 >/srv/aof/file'
 on n1 ssi-run --detach --name aof sh -c 'exec 3>>/srv/aof/file; echo 1 >&3; exec sleep 1000'
@@ -405,17 +406,17 @@ assert_fails 1 on n1 netctl migrate aof n2 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" '/srv/aof/file: n2: a file that it writes is another there.*--data /srv/aof'
 on n1 netctl signal aof KILL
 
-step "a database of SQLite, which knows it by its inode, has to be closed"
+step "an SQLite database must be closed first, because SQLite identifies it by inode"
 on n1 sh -c 'mkdir /srv/lite; printf "SQLite format 3\0more" >/srv/lite/db'
 on n1 ssi-run --detach --name lite --data /srv/lite sh -c 'exec 3<>/srv/lite/db; until [ -e /srv/lite/close ]; do sleep 0.1; done; exec 3>&- sleep 1000'
 sleep 0.2
 assert_fails 1 on n1 netctl migrate lite n2 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" '/srv/lite/db: SQLite would not know.*close it'
 on n1 touch /srv/lite/close
-wait_for "it is closed" 5 on n1 netctl migrate lite n2
+wait_for "the database is closed" 5 on n1 netctl migrate lite n2
 on n1 netctl signal lite KILL
 
-step "POSIX shared memory goes along, and is nobody else's"
+step "POSIX shared memory is migrated and is private to the application"
 cat >"$NETDIR/share/shm" <<'X'
 import mmap, os, sys, time
 fd = os.open("/dev/shm/" + sys.argv[1], os.O_RDWR | os.O_CREAT, 0o600)
@@ -434,12 +435,12 @@ sed -i 's/int(m\[0:8\] or b"0")/int(m[0:8].strip(b"\\0") or b"0")/' "$NETDIR/sha
 on n1 sh -c 'echo host >/dev/shm/one'
 on n1 ssi-run --detach --name shm python3 /share/shm one
 counted() { local n; n=$(on "$1" cat /var/tmp/counted); [ "${n:-0}" -gt "$2" ]; }
-wait_for "it counts" 5 counted n1 20
+wait_for "the counter advances" 5 counted n1 20
 assert_eq "$(on n1 cat /dev/shm/one)" host
 on n1 netctl migrate shm n2
-wait_for "it counts on" 5 counted n2 40
+wait_for "the counter advances after the migration" 5 counted n2 40
 on n1 ssi-run --detach --name host --ipc host python3 /share/shm two
 host_shm() { on n1 test -e /dev/shm/two; }
-wait_for "the node's own" 5 host_shm
+wait_for "the file in the host's /dev/shm" 5 host_shm
 assert_fails 1 on n1 netctl migrate host n2 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" '/dev/shm/two.*without --ipc host'

@@ -1,24 +1,26 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Who is whose child, in which session and group, with how many threads, and what each has open: after three moves and two
-# checkpoints as before, with daemons and orphans whose session has lost its leader.
+# Verifies that parents, sessions, process groups, thread counts and open files are unchanged after three
+# migrations and two checkpoints. The process tree includes daemons and orphans whose session leader has
+# exited.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
 tmpdir
 cp "$TEST_TOP/tests/net/shapes.py" "$NETDIR/share/"
-# What an administrator has set for other uses of CRIU is nothing to ours.
+# netssi must ignore the administrator's CRIU configuration.
 for n in n1 n2 n3; do
 	on $n sh -c 'mkdir -p /etc/criu; echo "work-dir /var/log/criu" >/etc/criu/default.conf'
 done
 
-# family NODE: a line for each process of the one application there, with the pids that they have for themselves
+# family NODE: print one line per process of the only application on NODE, with the PIDs of its own
+# namespace.
 family()
 {
 	# shellcheck disable=SC2016
 	on "$1" bash -c '
 	say() { sed -n "s/^$2:.*\t//p" "/proc/$1/status"; }
-	# who has one pid more than we have; not process 1, nor CRIU, which has high ones
+	# Select processes one PID namespace below this one, except PID 1 and CRIU (high PIDs).
 	own=$(grep NSpid: /proc/self/status | wc -w)
 	for p in $(grep -lE "^NSpid:([[:space:]][0-9]+){$own}$" /proc/[0-9]*/status | cut -d/ -f3); do
 		[ "$(say $p NSpid)" -gt 1 ] && [ "$(say $p NSpid)" -lt 1000 ] || continue
@@ -28,27 +30,27 @@ family()
 	done 2>/dev/null | sort -n'
 }
 
-# shaped APP SHAPE...: runs on n1
+# shaped APP SHAPE...: start APP on n1 with the given process-tree shapes.
 shaped()
 {
 	on n1 env CRIU_CONFIG_FILE=/etc/criu/default.conf ssi-run --detach --name "$1" python3 /share/shapes.py "${@:2}" >/dev/null
-	wait_for "$* to rest" 5 rests "$1"
+	wait_for "$* is idle" 5 rests "$1"
 	was=$(family n1)
 }
 rests() { family n1 | has '^3 main'; }
 killed()
 {
 	on n1 netctl signal "$1" KILL
-	wait_for "its end" 5 gone
+	wait_for "the process exits" 5 gone
 }
 gone() { [ "$(get n1 apps length)" = 0 ]; }
 
-# same NODE APP
+# same NODE APP: fail unless the process tree is unchanged.
 same()
 {
 	local is
 	is=$(family "$1")
-	[ "$is" = "$was" ] || fail "$2 is another one on $1: $(diff <(echo "$was") <(echo "$is"))"
+	[ "$is" = "$was" ] || fail "the process tree of $2 differs on $1: $(diff <(echo "$was") <(echo "$is"))"
 }
 moves()
 {
@@ -59,13 +61,13 @@ moves()
 	done
 }
 
-step "what ssi-init has taken in"
+step "processes reparented to ssi-init are migrated"
 shaped many lost daemon orphan group inner zombie early threads bare
 echo "$was"
 assert_eq "$(grep -c 'lost, child of 2' <<<"$was")" 1 "daemons without a session leader"
 moves many
 
-step "what would arrive as something else undoes the move, and is named"
+step "a process that would be restored with another parent aborts the migration and is named in the error"
 so=/usr/local/libexec/netssi/ssi-adopt.so
 on n2 mv $so $so.away
 assert_fails 1 on n1 netctl migrate many n2 2>"$TMP/err"
@@ -73,22 +75,22 @@ has 'process 5 (lost) had the parent 2, and would have 0' <"$TMP/err" || fail "$
 on n2 mv $so.away $so
 same n1 many
 
-step "twice out of a checkpoint"
+step "checkpoint and restore twice"
 for node in n1 n2; do
 	on $node netctl checkpoint many /share/kept
-	wait_for "its end" 5 gone
+	wait_for "the process exits" 5 gone
 	on n2 netctl restart /share/kept
 	same n2 many
 done
 killed many
 
-step "what the program itself has taken in"
+step "processes reparented to the application itself are migrated"
 shaped adopter adopt lost daemon orphan
 assert_eq "$(grep -c 'lost, child of 3' <<<"$was")" 1 "daemons without a session leader"
 moves adopter
 killed adopter
 
-step "what CRIU cannot restore is refused before anything is frozen"
+step "process trees that CRIU cannot restore are refused before the freeze"
 for shape in stray headless; do
 	shaped $shape $shape
 	for dry in --dry-run ''; do
@@ -106,7 +108,7 @@ done
 
 full || exit 0
 for shape in lost daemon orphan group inner zombie early threads bare tty; do
-	step "only: $shape"
+	step "a single process-tree shape: $shape"
 	shaped $shape $shape
 	moves $shape
 	killed $shape

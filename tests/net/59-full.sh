@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# A connection on which neither end reads moves with all that waits in it.
+# Verifies that a connection on which neither end reads is migrated with all its queued data.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 . "$TEST_TOP/tests/net/full.sh"
 cluster_up

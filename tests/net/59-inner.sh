@@ -1,19 +1,20 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# A program that is connected with itself, over the loopback of both families and by the cluster's address: in whatever state its
-# connections are, nothing that is on its way is lost in a move or a checkpoint, and those that are open go on.
+# Verifies TCP connections from an application to itself, over IPv4 loopback, IPv6 loopback and the VIP. In
+# every connection state, migration and checkpoint lose no data in flight, and open connections keep
+# working.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
 tmpdir
 
 cat >"$NETDIR/share/pairs" <<'END'
-# Connections of a program with itself, in each state in which both or one of their ends can be. "make" makes them, "check" reads what is
-# on its way in each, in both directions, and goes on with those that are open; tells which broke.
+# "make" creates connections to this program in every state. "check" reads the data in flight in both
+# directions, uses the connections that are still open, and reports the broken ones.
 import hashlib, os, socket, sys, time
 
 def fill(s, n):
-    """Sends n bytes, or as many as the kernel takes; what was sent."""
+    """Send up to n bytes without blocking and return the hash of the sent data."""
     sent = hashlib.md5()
     s.setblocking(False)
     while n:
@@ -28,7 +29,7 @@ def fill(s, n):
     return sent
 
 LIMIT = 20  # seconds
-SHAPES = {  # what each end sends, who says that this was all, who has closed: c, s; a: is not accepted
+SHAPES = {  # client bytes, server bytes, flags (c, s: that end shuts down; C: client closes; a: not accepted)
     "idle": (0, 0, ""),
     "unread": (2000, 3000, ""),
     "full": (1 << 30, 1 << 30, ""),
@@ -62,7 +63,7 @@ class Pair:
             self.client.close()
 
     def drain(self, ends):
-        """Reads both until nothing comes, or their end."""
+        """Read both ends until the expected data or EOF has arrived."""
         got, quiet = {s: hashlib.md5() for s in ends}, {s: False for s in ends}
         until = time.time() + LIMIT
         while not all(quiet.values()):
@@ -147,12 +148,12 @@ all_whole()
 }
 
 ask make
-all_whole "without a move"
+all_whole "without a migration"
 ask make
 on n1 netctl checkpoint pairs /share/kept --leave-running
-all_whole "it runs on after a checkpoint"
+all_whole "after a checkpoint with --leave-running"
 
-step "moves that are undone when all was written: a little more comes each time to what waits, and its buffer was full before"
+step "migrations are aborted after the dump; each one adds a little data to buffers that were already full"
 on n3 python3 -c 'import socket, time; s = socket.create_server(("", 7001)); time.sleep(1000)' &
 has_port() { on n3 ss -Htln sport = :7001 | has 7001; }
 wait_for "a program of the target's own has the port" 5 has_port
@@ -161,13 +162,13 @@ for _ in 1 2 3 4 5; do
 	assert_fails 1 on n1 netctl migrate pairs n3
 done
 on n3 pkill -KILL -f '[c]reate_server'
-all_whole "it runs on where it was"
+all_whole "after aborted migrations"
 
 nodes=n2
 ! full || nodes='n2 n1 n2'
 for node in $nodes; do
-	step "to $node"
+	step "migrate to $node"
 	ask make
 	on n1 netctl migrate pairs "$node"
-	all_whole "after the move to $node"
+	all_whole "after the migration to $node"
 done

@@ -1,12 +1,13 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# The IPC namespace of a program moves when there is something in it, and is a fresh one where there is nothing.
+# Verifies that an application's IPC namespace is migrated if it is in use, and that a new one is created if
+# it is empty.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 2
 cluster_vip 2
 tmpdir
 
-# ipc NODE CMD...: in the program's namespace
+# ipc NODE CMD...: run CMD in the application's IPC namespace.
 # shellcheck disable=SC2016
 ipc() { on "$1" sh -c 'exec nsenter --ipc -t "$(pgrep -x -f "sleep 1234")" "$@"' - "${@:2}"; }
 queues() { ipc "$1" ipcs -q | grep -c '^0x' || :; }
@@ -14,15 +15,15 @@ own() { ! [ "$(ipc "$1" readlink /proc/self/ns/ipc)" = "$(on "$1" readlink /proc
 move() { on n1 netctl migrate still "$1" >/dev/null; }
 
 on n1 ssi-run --detach --name still sleep 1234 >/dev/null
-step "nothing in it"
+step "an empty IPC namespace"
 move n2
-own n2 || fail "it is in the node's namespace"
+own n2 || fail "the application is in the host's IPC namespace"
 assert_eq "$(queues n2)" 0
 
-step "a message queue, and a limit that somebody changed"
+step "an IPC namespace with a message queue, then with a modified limit"
 ipc n2 ipcmk -Q >/dev/null
 move n1
-own n1 || fail "it is in the node's namespace"
+own n1 || fail "the application is in the host's IPC namespace"
 assert_eq "$(queues n1)" 1
 ipc n1 ipcrm --all=msg
 ipc n1 sysctl -qw kernel.msgmax=12345

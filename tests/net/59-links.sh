@@ -1,12 +1,14 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# A user whose program moves has put links on the target, where its files are: root must not be led by them to what is not his.
+# Verifies that symlinks which a user creates on the target node, in the paths of an application's files,
+# cannot make root access files that the user does not own.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 2
 cluster_vip 2
 tmpdir
 
-# Of a program as root, which can be moved in containers, too; whose the links are counts.
+# The application runs as root so that it can also be migrated in containers. Only the owner of the symlinks
+# matters.
 for n in n1 n2; do
 	on $n sh -c 'mkdir -p /var/log/alice && chown nobody /var/log/alice'
 done
@@ -20,18 +22,18 @@ writer()
 }
 refused_by() { assert_fails 1 on n1 netctl migrate "$1" n2 2>"$TMP/err"; has "$2" <"$TMP/err" || fail "$(cat "$TMP/err")"; }
 
-step "a log that would be made in a directory of root's"
+step "a user's symlink cannot redirect a new log file into root's directory"
 writer new new.log
 as_link /srv/root
 refused_by new "a user's link is on the way"
 assert_eq "$(on n2 ls /srv/root)" there "what is in root's directory"
 
-step "... and one that is there"
+step "... nor redirect a log to an existing file of root"
 writer old there
 refused_by old "a user's link is on the way"
 assert_eq "$(on n2 cat /srv/root/there)" secret
 
-step "... and a socket, whose place CRIU clears first"
+step "... nor redirect a socket, whose path CRIU unlinks first"
 for how in /var/log/alice/d/there there; do
 	on n1 sh -c 'mv /var/log/alice/d/there /var/log/alice/d/log' 2>/dev/null || :
 	on n1 ssi-run --detach --name socket python3 -c 'import os, socket, sys, time
@@ -40,7 +42,7 @@ s = socket.socket(socket.AF_UNIX)
 s.bind(sys.argv[1])
 s.listen()
 time.sleep(1000)' $how
-	wait_for "it listens" 10 on n1 test -S /var/log/alice/d/there
+	wait_for "the application listens" 10 on n1 test -S /var/log/alice/d/there
 	refused_by socket "a user's link is on the way"
 	assert_eq "$(on n2 cat /srv/root/there)" secret
 	on n1 netctl signal socket KILL
@@ -51,8 +53,8 @@ on n1 mv /var/log/alice/d/log /var/log/alice/d/there
 wait_get n1 apps '[.[] | "\(.app) \(.node) \(.state)"] | sort | join(", ")' "new n1 running, old n1 running"
 
 criu_is() { on "$1" sh -c "echo 'criu = $2' >/etc/netssi/netd.conf"; cluster netd "$1" stop; cluster netd "$1" start; wait_get n1 nodes '[.[] | select(.state == "up")] | length' 2 20; }
-step "a file whose name goes when it was looked at: CRIU, which gives it another, is not led away"
-# A CRIU that tells the program when it is time.
+step "CRIU does not follow a symlink when it relinks a file that was unlinked after the check"
+# A CRIU wrapper that tells the application when the dump starts.
 for n in n1 n2; do
 	on $n sh -c 'mkdir -p /srv/root /var/log/alice/r; echo "echo mine" >/var/log/alice/r/f; chown -R nobody /var/log/alice/r'
 done
@@ -72,10 +74,10 @@ assert_eq "$(on n1 ls /srv/root)" "" "what CRIU put there"
 on n1 netctl signal gone KILL
 criu_is n1 /opt/criu-testing/criu
 
-step "a link that comes when it was looked already is not followed"
+step "a symlink created after the check is not followed"
 on n2 sh -c 'rm /var/log/alice/d; mkdir /var/log/alice/d; ln -s /srv/root /var/log/alice/l; chown -h nobody /var/log/alice/d /var/log/alice/l'
-# A CRIU that waits for the images, and does not see them before the user has exchanged the directory. Who stops it must be as
-# urgent as it is.
+# A CRIU wrapper that stops CRIU while it waits for the images, until the user has swapped the directory for
+# a symlink. The helper that stops CRIU needs real-time priority, as CRIU has.
 on n2 sh -c 'cat >/etc/netssi/criu; chmod 755 /etc/netssi/criu' <<'EOF2'
 #!/bin/sh
 image="/run/netssi/images/*/inventory.img"
@@ -87,7 +89,7 @@ image="/run/netssi/images/*/inventory.img"
 	kill -STOP $$
 	until [ -L /var/log/alice/d ]; do :; done
 	kill -CONT $$
-} &) # no child of CRIU's
+} &) # the helper must not be a child of CRIU
 [ "$2" != swrk ] || until [ -e /run/looks ]; do :; done
 exec /opt/criu-testing/criu "$@"
 EOF2
@@ -97,13 +99,13 @@ refused_by old "Too many levels of symbolic links"
 assert_eq "$(on n2 cat /srv/root/there)" secret
 wait_get n1 apps '[.[] | "\(.app) \(.node) \(.state)"] | sort | join(", ")' "new n1 running, old n1 running"
 
-step "... nor is a file of root's that has the name, the size and the mode of a user's"
+step "... and a file of root with the name, size and mode of the user's file is not opened"
 on n1 sh -c 'echo mine >/tmp/ticket; chmod 600 /tmp/ticket; chown nobody /tmp/ticket'
 on n2 sh -c 'echo root >/tmp/ticket; chmod 600 /tmp/ticket; chown root /tmp/ticket'
 on n1 ssi-run --detach --name ticket sh -c 'exec 3</tmp/ticket; exec sleep 1000'
 wait_for "its file" 5 on n1 pgrep -x sleep
 refused_by ticket "/tmp/ticket: n2: .*another user's there: 0:0, not 65534"
-# It comes when it was looked already.
+# The owner changes after the check.
 on n2 sh -c 'chown nobody /tmp/ticket; cat >/etc/netssi/criu' <<'EOF2'
 #!/bin/sh
 [ "$2" != swrk ] || chown root /tmp/ticket
@@ -113,15 +115,15 @@ refused_by ticket "/tmp/ticket: it belongs to another user here"
 criu_is n2 /opt/criu-testing/criu
 on n1 netctl signal ticket KILL
 
-step "without links they move"
+step "without symlinks, the applications migrate"
 on n2 sh -c 'rm -rf /var/log/alice/*; mkdir /var/log/alice/d; chown nobody /var/log/alice/d'
 for app in new old; do
 	on n1 netctl migrate $app n2
 done
 lines() { [ "$(on n2 cat /var/log/alice/d/there | wc -l)" -gt "$1" ]; }
-wait_for "it writes on" 10 lines "$(on n2 cat /var/log/alice/d/there | wc -l)"
+wait_for "the application keeps writing" 10 lines "$(on n2 cat /var/log/alice/d/there | wc -l)"
 
-step "links of root's lead where they lead there"
+step "symlinks owned by root are resolved on the target node"
 on n1 mkdir /srv/work
 on n2 sh -c 'mkdir /srv/elsewhere; ln -s elsewhere /srv/work'
 on n1 ssi-run --detach --name led python3 -c 'import os, socket
@@ -136,7 +138,7 @@ wait_for "an answer" 5 asked n1 /srv/work
 on n1 netctl migrate led n2
 wait_for "an answer on n2" 5 asked n2 /srv/elsewhere
 
-step "... also to a directory that goes along, and comes back"
+step "... also for a --data directory, in both directions"
 on n2 sh -c 'mkdir /srv/disk; ln -s disk /srv/data'
 on n1 sh -c 'mkdir -p /srv/data/d; cd /srv/data/d
 	exec ssi-run --detach --name along --data . sh -c "exec 3>>file; while sleep 0.05; do echo line >&3; done"'
@@ -147,7 +149,7 @@ for n in n2 n1; do
 	wait_for "lines on $n" 5 grows $n "$(on $n sh -c 'cat /srv/data/d/file | wc -l')"
 done
 
-step "a user's own links lead to what is his, as from one release of a program to the next"
+step "a user's symlinks to the user's own files are followed, such as current -> releases/1"
 for n in n1 n2; do
 	on $n sh -c 'mkdir -p /srv/app/releases/1; ln -s releases/1 /srv/app/current; chown -hR nobody /srv/app'
 done
@@ -163,11 +165,11 @@ wait_for "an answer" 5 answers n1
 on n1 netctl migrate release n2
 wait_for "an answer on n2" 5 answers n2
 
-step "a directory that it has open, and that was removed"
+step "an open directory that was deleted is migrated"
 for n in n1 n2; do
 	on $n sh -c 'mkdir -p /var/log/alice/gone; chown -R nobody /var/log/alice'
 done
 on n2 rmdir /var/log/alice/gone
 on n1 ssi-run --detach --name gone sh -c 'exec 3</var/log/alice/gone; rmdir /var/log/alice/gone; exec sleep 1234'
-wait_for "it" 5 on n1 pgrep -x -f "sleep 1234"
+wait_for "the application is ready" 5 on n1 pgrep -x -f "sleep 1234"
 on n1 netctl migrate gone n2

@@ -1,13 +1,14 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Who is at the other end: another process of the application, also when that has not read the message with it; or a program of the
-# node, without which it cannot move, and is told what helps.
+# Verifies how the peer of a local connection affects migration. A peer inside the application is migrated,
+# even if its descriptor is in an unread SCM_RIGHTS message. A peer outside the application blocks
+# migration, and the error names a remedy.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
 tmpdir
 
-step "ends that are on their way from one process to another"
+step "descriptors in flight in SCM_RIGHTS messages are migrated"
 cat >"$NETDIR/share/way" <<'END'
 import array, os, socket
 a, b = socket.socketpair()
@@ -34,7 +35,7 @@ assert_fails 1 grep note: "$TMP/dry"
 on n1 netctl migrate way n2
 assert_eq "$(on client nc -w 30 $VIP 7403 </dev/null | xargs)" "pipe tcp unix"
 
-step "a UNIX connection that one process has accepted from another: who that was is forgotten, which stands against nothing"
+step "an accepted UNIX connection inside the application loses SO_PEERCRED, which does not block migration"
 on n1 ssi-run --detach --name peer python3 -c 'import socket, time
 s = socket.socket(socket.AF_UNIX); s.bind("\0peer"); s.listen()
 near = socket.socket(socket.AF_UNIX); near.connect("\0peer"); far, _ = s.accept()
@@ -47,7 +48,7 @@ jq -e '.[0] | .refusals == [] and (.notes | length == 1)' "$TMP/json" >/dev/null
 on n1 netctl migrate peer n2
 on n1 netctl signal peer KILL
 
-step "a connection with a program of the node that is no part of the application stands against a move"
+step "a connection to a local program outside the application blocks migration"
 cat >"$NETDIR/share/web" <<'END'
 import socket, sys
 db = socket.create_connection((sys.argv[1], 6399), 20)
@@ -65,13 +66,13 @@ while True:
     c.close()
 END
 answers_web() { [ "$(on client nc -w 30 $VIP 7400 </dev/null | tr -d '\r')" = +PONG ]; }
-cannot_go() # TO TEXT: says so before, and when it is to go
+cannot_go() # NODE PATTERN: both --dry-run and the migration fail with PATTERN
 {
 	assert_fails 1 on n1 netctl migrate web "$1" --dry-run >"$TMP/dry" 2>&1
 	assert_fails 1 on n1 netctl migrate web "$1" >"$TMP/out" 2>&1
 	assert_match "$(cat "$TMP/dry")" "$2"
 	assert_match "$(cat "$TMP/out")" "$2"
-	answers_web || fail "it does not go on"
+	answers_web || fail "the application does not answer"
 }
 over() { on n1 netctl signal "$1" KILL; wait_get n1 apps "[.[] | select(.app == \"$1\")] | length" 0; }
 on n1 sh -c 'redis-server --protected-mode no --port 6399 --save "" >/dev/null 2>&1 &'
@@ -81,48 +82,48 @@ addresses='127.0.0.1 fd77::1'
 ! full || addresses='127.0.0.1 ::1 ::ffff:127.0.0.1 10.77.0.1 fd77::1'
 for address in $addresses; do
 	on n1 ssi-run --detach --name web python3 /share/web $address
-	wait_for "it answers" 10 answers_web
+	wait_for "the application answers" 10 answers_web
 	cannot_go n2 "${address#::ffff:}\]?:6399: .*redis-server \(pid [0-9]+\), outside the application.*ssi-run sh -c"
 	over web
 done
 on n1 pkill redis-server
 has_ended() { ! on n1 pgrep -x redis-server >/dev/null; }
-wait_for "its end" 5 has_ended
+wait_for "the process exits" 5 has_ended
 
-step "as an application the database may be elsewhere, or in the same one"
+step "migration works if the database is another application or part of the same one"
 on n1 ssi-run --detach --name db redis-server --protected-mode no --port 6399 --save ''
 wait_get n1 "ports :6399" length 1
 on n1 ssi-run --detach --name web python3 /share/web $VIP
-wait_for "it answers" 10 answers_web
+wait_for "the application answers" 10 answers_web
 on n1 netctl migrate web n2
-answers_web || fail "it has lost its database"
+answers_web || fail "the application lost its database connection"
 on n1 netctl migrate db n3
-answers_web || fail "it has lost its database, which moved"
+answers_web || fail "the application lost its connection when the database migrated"
 over web
 over db
 on n1 ssi-run --detach --name web sh -c 'redis-server --port 6399 --save "" &
 	until redis-cli -p 6399 PING; do sleep 0.1; done; exec python3 /share/web 127.0.0.1'
-wait_for "it answers" 10 answers_web
+wait_for "the application answers" 10 answers_web
 on n1 netctl migrate web n2
-answers_web || fail "it has lost its database, which moved with it"
+answers_web || fail "the application lost its connection when both migrated"
 
-step "who calls it over the loopback, and who takes its datagrams there"
+step "an outside loopback client or datagram receiver blocks migration"
 on n2 sh -c 'sleep 1000 | nc 127.0.0.1 7401 &'
 called() { on n2 ss -Htn "sport = :7401" | has 7401; }
-wait_for "it is called" 5 called
+wait_for "the client connects" 5 called
 cannot_go n1 "127.0.0.1:7401: .* nc \(pid [0-9]+\), outside the application"
 on n2 pkill -x nc
 takes() { on "$1" python3 -c 'import socket, time; s = socket.socket(socket.AF_INET, socket.SOCK_DGRAM); s.bind(("", 7402)); time.sleep(1000)' & }
 taken() { on "$1" ss -Huln "sport = :7402" | has 7402; }
 takes n2
-wait_for "that its datagrams are taken" 5 taken n2
+wait_for "the datagram receiver on n2" 5 taken n2
 cannot_go n1 '127.0.0.1:7402: n1: it sends datagrams there, to python3.*start the same service on that node'
 takes n1
-wait_for "that n1 takes them, too" 5 taken n1
+wait_for "the datagram receiver on n1" 5 taken n1
 on n1 netctl migrate web n1
-answers_web || fail "it does not go on"
+answers_web || fail "the application does not answer"
 
-step "a connection with a program of the node that is made when all was looked at undoes the move, and says the same"
+step "a connection to a local program made after the check aborts the migration with the same error"
 over web
 cat >"$NETDIR/share/later" <<'END'
 import socket
@@ -153,13 +154,13 @@ gated() { on n1 pgrep -f 'netssi/criu .*swrk' >/dev/null; }
 wait_for "CRIU at its gate" 20 gated
 assert_eq "$(ask call)" +PONG
 on n1 rm /run/shut
-wait $move && fail "that move worked?"
+wait $move && fail "the migration succeeded unexpectedly"
 assert_match "$(cat "$TMP/out")" '127.0.0.1:6399: .*redis-server \(pid [0-9]+\), outside the application.*ssi-run sh -c'
 assert_eq "$(ask call)" +PONG
 assert_fails 1 on n1 netctl checkpoint later /var/tmp/later >"$TMP/out" 2>&1
 assert_match "$(cat "$TMP/out")" 'have it close that first'
 
-step "who calls it for a moment, as health checks do, is waited for"
+step "migration waits for short-lived local connections, such as health checks"
 cat >"$NETDIR/share/checked" <<'END'
 import socket, threading
 def serve(port):
@@ -183,5 +184,5 @@ health=$!
 wait_for "its answer" 10 grep -q healthy "$TMP/health"
 on n1 rm /run/shut
 wait $move || fail "not moved: $(cat "$TMP/out")"
-wait $health || fail "who called it noticed"
+wait $health || fail "the health check failed"
 assert_eq "$(get n1 apps '.[] | select(.app == "checked").node')" n2

@@ -1,14 +1,15 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Each node has its own server on the same port of localhost. An application that is away still reaches that of its home, and programs of its
-# home reach what it listens on; nobody else does.
+# Verifies localhost routing when every node has its own server on the same port. A migrated application
+# still reaches the server on its home node, and only programs on its home node reach the application's own
+# listeners.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 streams_follow
 cluster_vip
 tmpdir
 
-# `name PORT NAME`: says NAME to who connects.
+# `name PORT NAME`: send NAME to every client.
 cat >"$NETDIR/share/name" <<'END'
 import socket, sys
 s = socket.socket(); s.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
@@ -16,7 +17,8 @@ s.bind(("127.0.0.1", int(sys.argv[1]))); s.listen(64)
 while True:
     c, _ = s.accept(); c.sendall(sys.argv[2].encode()); c.close()
 END
-# `ask PORT`: writes what it is told there, each time anew, to /share/told.
+# `ask PORT`: print the reply from PORT. `ask PORT NAME`: reconnect continuously and print every reply other
+# than NAME.
 cat >"$NETDIR/share/ask" <<'END'
 import os, socket, sys, time
 def ask():
@@ -33,18 +35,18 @@ while True:
     time.sleep(0.001)
 END
 ask() { on "$1" python3 /share/ask "$2"; }
-tells() { [ "$(ask "$1" "$2")" = "$3" ]; } # NODE PORT WHAT
+tells() { [ "$(ask "$1" "$2")" = "$3" ]; } # NODE PORT REPLY
 for node in n1 n2 n3; do
 	on $node python3 /share/name 5432 $node &
 	wait_for "the server of $node" 5 tells $node 5432 $node
 done
 
-step "an application asks without a pause, and is told the same wherever it is"
+step "an application that reconnects continuously reaches the same server from every node"
 on n1 ssi-run --detach --name asks python3 /share/ask 5432 n1
 asks_on()
 {
 	touch "$NETDIR/share/look"
-	wait_for "it goes on" 10 test -e "$NETDIR/share/asked"
+	wait_for "the application makes progress" 10 test -e "$NETDIR/share/asked"
 	rm "$NETDIR/share/asked"
 	assert_eq "$(on "$1" cat /run/netssi/log/asks.log 2>/dev/null)" ""
 }
@@ -56,7 +58,7 @@ for to in n2 n3 n2 n1 n3; do
 done
 on n1 netctl signal asks KILL
 
-step "programs of its home reach a server that is away; others do not"
+step "a migrated server is reachable from its home node only"
 on n1 ssi-run --detach --name server python3 /share/name 8080 server
 wait_for "the server" 5 tells n1 8080 server
 for to in n2 n3 n1 n2; do
@@ -65,9 +67,9 @@ for to in n2 n3 n1 n2; do
 	[ $to = n1 ] || assert_eq "$(ask $to 8080)" ConnectionRefusedError
 done
 on n1 netctl signal server KILL
-wait_for "its end" 5 tells n1 8080 ConnectionRefusedError
+wait_for "the process exits" 5 tells n1 8080 ConnectionRefusedError
 
-step "without netd a port where nobody listens is refused as ever"
+step "without netd, connections to a port without a listener are still refused"
 on n1 ssi-run --detach --name server python3 /share/name 8080 server
 wait_for "the server" 5 tells n1 8080 server
 on n1 netctl migrate server n2
@@ -77,7 +79,7 @@ assert_eq "$(ask n1 5432)" n1
 cluster netd n1 start
 wait_for "the server again" 10 tells n1 8080 server
 
-step "ssi-streams is killed under an application that is away: its localhost is there again, and nobody else's answers for long"
+step "after ssi-streams is killed, a migrated application soon reaches its home node's localhost again"
 on n1 ssi-run --detach --name asks python3 /share/ask 5432 n1
 on n1 netctl migrate asks n2
 asks_on n2
@@ -89,9 +91,9 @@ is_told_right()
 	before=$(wrong)
 	for _ in 1 2 3 4 5; do
 		touch "$NETDIR/share/look"
-		wait_for "it goes on" 10 test -e "$NETDIR/share/asked"
+		wait_for "the application makes progress" 10 test -e "$NETDIR/share/asked"
 		rm "$NETDIR/share/asked"
 	done
 	[ "$(wrong)" = "$before" ]
 }
-wait_for "its home answers again" 10 is_told_right
+wait_for "the home node answers again" 10 is_told_right

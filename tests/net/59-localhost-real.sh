@@ -1,9 +1,11 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 1200
-# A program uses PostgreSQL and redis on localhost, by TCP and by UNIX sockets, and connects anew all the time. First these two are services of n1,
-# and the program moves round and round the nodes; one of them has a redis of its own at the same places. Then all three are applications, and each
-# moves. Every answer counts what was asked before: nothing is lost, done twice, or done elsewhere. MOVES=3 for less.
+# Verifies an application that uses PostgreSQL and Redis on localhost, over TCP and UNIX sockets, and
+# reconnects frequently. First the databases are host services of n1 and only the application migrates; n2
+# runs a decoy Redis at the same addresses. Then all three are applications and each migrates. Every request
+# increments a counter, which reveals lost, duplicated or misdirected requests. Set MOVES=3 for a shorter
+# run.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 layer postgresql python3-psycopg2
 : "${MOVES:=9}"
@@ -13,7 +15,7 @@ cluster_vip
 tmpdir
 bin=/usr/lib/postgresql/17/bin
 
-# `shop`: a thread for each way to a database, until /share/over appears
+# `shop`: run one thread per database and transport until /share/over exists.
 cat >"$NETDIR/share/shop" <<'END'
 import os, socket, sys, threading, time
 import psycopg2
@@ -69,19 +71,19 @@ PG=("$bin/postgres" -D /srv/db -c listen_addresses=localhost -c unix_socket_dire
 sql() { on n1 "$bin/psql" -X -h /run/postgresql -U postgres -At -c "$1" postgres; }
 answers() { sql 'select 1' >/dev/null 2>&1 && [ "$(on n1 redis-cli -s /run/redis/redis.sock PING 2>/dev/null)" = PONG ]; }
 done_so_far() { cat "$NETDIR/share/done" 2>/dev/null || echo 0; }
-shop() # begins it
+shop() # start the application
 {
 	wait_for "both databases" 20 answers
 	sql 'create table counts (way text primary key, n bigint)'
 	rm -f "$NETDIR"/share/{done,over}
 	on n1 ssi-run --detach --name shop python3 /share/shop
-	goes_on
+	check_progress
 }
-goes_on()
+check_progress()
 {
 	local until=$(($(done_so_far) + 20))
 	more() { [ "$(done_so_far)" -ge $until ] || [ "$(get n1 apps 'map(select(.app == "shop")) | length')" = 0 ]; }
-	wait_for "it goes on" 60 more
+	wait_for "the application makes progress" 60 more
 	[ "$(done_so_far)" -ge $until ] || shop_log
 }
 shop_log()
@@ -90,18 +92,18 @@ shop_log()
 	for node in n1 n2 n3; do on $node cat /run/netssi/log/shop.log 2>/dev/null || :; done >"$TMP/shop"
 	fail "$(cat "$TMP/shop")"
 }
-shop_over() # NODE: where it is
+shop_over() # NODE: the application's current node
 {
 	touch "$NETDIR/share/over"
 	wait_get n1 apps 'map(select(.app == "shop")) | length' 0 60
 	on "$1" cat /run/netssi/log/shop.log | tee "$TMP/shop"
-	grep -q '^answers: ' "$TMP/shop" || fail "it broke"
+	grep -q '^answers: ' "$TMP/shop" || fail "the application failed"
 }
 move() # APP NODE
 {
 	on n1 netctl migrate "$1" "$2" -j 2>"$TMP/err" >"$TMP/move" || fail "$1 to $2: $(cat "$TMP/err")"
-	jq -r '.[0] | "'"$1"' -> \(.node): stood still \(.frozen_ms | floor) ms"' "$TMP/move"
-	goes_on
+	jq -r '.[0] | "'"$1"' -> \(.node): frozen for \(.frozen_ms | floor) ms"' "$TMP/move"
+	check_progress
 }
 
 for node in n1 n2; do
@@ -110,7 +112,7 @@ done
 on n1 install -d -o postgres -g postgres -m 2775 /run/postgresql /srv/db
 on n1 setpriv --reuid postgres --regid postgres --clear-groups "$bin/initdb" -D /srv/db -A trust >/dev/null
 
-step "the databases are services of its home"
+step "the databases are host services on the home node"
 on n1 "${REDIS[@]}" >/dev/null &
 redis=$!
 on n2 "${REDIS[@]}" >/dev/null &
@@ -124,14 +126,15 @@ for ((i = 1; i <= MOVES; i++)); do
 done
 shop_over n$at
 
-step "they are applications, too"
+step "the databases are applications, too"
 sql 'drop table counts'
 on n1 pkill -INT -x postgres
 on n1 pkill -x redis-server
 on n2 pkill -x redis-server
 wait $redis $pg || :
 on n1 ssi-run --detach --name cache "${REDIS[@]}"
-# PostgreSQL refuses to be root, and a container may lack CAP_SYS_RESOURCE, which CRIU wants for others: so it does not know.
+# PostgreSQL refuses to run as root, but CRIU needs CAP_SYS_RESOURCE for other users, and a container may
+# lack it. Run as root and fake the UID.
 gcc -shared -fPIC -o "$NETDIR/share/user.so" -xc - <<<'unsigned int getuid(void) { return 1000; } unsigned int geteuid(void) { return 1000; }'
 on n1 chown 1000 /srv/db
 on n1 ssi-run --detach --name db --data /srv/db env LD_PRELOAD=/share/user.so "${PG[@]}" ||

@@ -1,25 +1,27 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# An application and a program of its node have connections over the loopback in every state: silent, with data that was not read or not even
-# sent, closed on one side. Either has called, and the application itself. All follow when it leaves its node, and when the two ends were
-# apart before: no byte is lost, comes twice or in another order, and every end is seen.
+# Verifies loopback TCP connections between an application and a host program in every state: idle, with
+# unread or unsent data, and half-closed. Connections are opened in both directions and from the application
+# to itself. All must survive migration, whether the ends start on one node or on two. No byte may be lost,
+# duplicated or reordered, and every EOF must arrive.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 streams_follow
 cluster_vip
 tmpdir
 
-# `ends app`, `ends peer`: each listens, and calls the other one. For each name of STEPS that is in /share it does that, and says what came of it.
+# `ends app`, `ends peer`: listen and connect to the other side. Run each of STEPS when a file of that name
+# appears in /share, and write the result.
 cat >"$NETDIR/share/ends" <<'END'
 import json, os, socket, sys, threading, time
 me = sys.argv[1]
 other = {"app": "peer", "peer": "app"}[me]
 PORT = {"app": 6001, "peer": 6002}
 ADDRESSES = "127.0.0.1", "::1"
-STATES = "nobody nobody", "both nobody", "both app", "both peer", "peer peer", "app app"  # who sends, and who ends its side then
+STATES = "nobody nobody", "both nobody", "both app", "both peer", "peer peer", "app app"  # which end sends, and which end then shuts down
 STEPS = "connect-together", "look-apart", "connect-apart", "look-together"
 TEXT = bytes(i % 251 for i in range(251 * 4000))
-BEFORE, AFTER = 300000, 5000  # bytes: more than the other side takes unread
+BEFORE, AFTER = 300000, 5000  # bytes; BEFORE exceeds the peer's receive buffer
 
 class Connection:
     def __init__(self, name, socket):
@@ -29,7 +31,7 @@ class Connection:
         self.ended = ends == me
         if self.ended: socket.shutdown(1)
     def fill(self):
-        """Until it has no room, or all is on its way."""
+        """Send BEFORE bytes, or until the send buffer is full."""
         self.socket.setblocking(False)
         try:
             while self.sent < BEFORE: self.sent += self.socket.send(TEXT[self.sent:BEFORE])
@@ -84,7 +86,7 @@ for step in STEPS:
     with open(f"/share/{me}.new", "w") as f: json.dump([[c.name, c.sent, c.came] for c in all], f)
     os.rename(f"/share/{me}.new", f"/share/{me}-{step}")
 END
-# What one has sent the other one has read.
+# Check that each end received exactly what the other end sent.
 cat >"$TMP/compare" <<'END'
 import collections, json, sys
 ends = collections.defaultdict(list)
@@ -96,7 +98,7 @@ for c, ((sent, came), back) in ends.items(): assert back == (came, sent), (c, se
 assert sum(sent for two in ends.values() for sent, _ in two) > 5000000, ends
 END
 
-both() # STEP: the application and the program do it
+both() # STEP: run STEP in the application and in the host program
 {
 	touch "$NETDIR/share/$1"
 	for who in app peer; do
@@ -109,14 +111,14 @@ at_exit "rm -f '$NETDIR/share/'{ends,{,app-,peer-}{connect,look}-{together,apart
 on n1 python3 /share/ends peer &
 on n1 ssi-run --detach --name app python3 /share/ends app
 listen() { on n1 ss -Hltn | grep -c ':600[12] ' | has 4; }
-wait_for "both" 20 listen
+wait_for "both programs are ready" 20 listen
 
-step "it leaves the program that it is connected with"
+step "the application migrates away from its peer"
 both connect-together
 on n1 netctl migrate app n2
 both look-apart
 
-step "they are apart when it moves on, and comes home"
+step "connections opened across nodes survive further migrations, including back to the home node"
 both connect-apart
 on n1 netctl migrate app n3
 on n1 netctl migrate app n1

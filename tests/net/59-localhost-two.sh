@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Two applications that are connected over the loopback, each of which moves, also both at once. Then one of them is killed elsewhere.
+# Verifies that two applications connected over loopback can migrate separately and simultaneously, and that
+# one sees the connection close when the other's node fails.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 streams_follow
@@ -12,7 +13,7 @@ import socket
 s = socket.create_server(("127.0.0.1", 5432)); c, _ = s.accept(); s.close()
 while d := c.recv(65536): c.sendall(d)
 END
-# One question after the other, or none while `quiet` is there.
+# The client sends one request after another, and stays idle while /share/quiet exists.
 cat >"$NETDIR/share/ask" <<'END'
 import os, socket, time
 c = socket.create_connection(("127.0.0.1", 5432))
@@ -39,35 +40,35 @@ for app in echo ask; do
 	on n1 ssi-run --detach --name $app python3 /share/$app
 	wait_get n1 apps ".[] | select(.app == \"$app\").state" running
 	listens() { on n1 ss -Htan "sport = :5432" | has .; }
-	wait_for "who is called" 5 listens
+	wait_for "the server listens" 5 listens
 done
-goes_on()
+check_progress()
 {
 	touch "$NETDIR/share/look"
-	wait_for "they go on" 10 test -e "$NETDIR/share/came"
+	wait_for "the applications make progress" 10 test -e "$NETDIR/share/came"
 	rm "$NETDIR/share/came"
 }
-goes_on
+check_progress
 
-step "one after the other"
+step "the applications migrate one at a time"
 for move in "echo n2" "ask n3" "echo n3" "ask n2" "echo n1" "ask n1"; do
 	# shellcheck disable=SC2086
 	on n1 netctl migrate $move
-	goes_on
+	check_progress
 done
 
-step "both at once"
+step "the applications migrate simultaneously"
 for moves in "n2 n3" "n3 n2" "n1 n1" "n2 n2" "n3 n1"; do
 	on n1 netctl migrate echo "${moves% *}" &
 	one=$!
 	on n1 netctl migrate ask "${moves#* }"
 	wait $one
-	goes_on
+	check_progress
 done
 
-step "both are silent, and one is killed with all that would tell the other"
+step "an idle connection is closed when the peer's node fails"
 touch "$NETDIR/share/quiet"
 on n1 netctl migrate ask n2
 cluster kill n3
 ended() { on n2 netctl logs ask | has '^the end$'; }
-wait_for "the end" 40 ended
+wait_for "the connection ends" 40 ended

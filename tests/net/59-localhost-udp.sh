@@ -1,14 +1,15 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Datagrams over localhost follow an application round the nodes, as connections do: with whom it is connected, whom it asks, who asks it.
+# Verifies that UDP over localhost keeps working when an application migrates: on connected sockets, as a
+# client and as a server.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 streams_follow
 cluster_vip
 tmpdir
 
-# `talk ADDRESS OWN OTHER`: two of them are connected with each other. Each asks the other one and answers it, again when something is lost;
-# also with datagrams that are larger than any packet on the wire.
+# `talk ADDRESS OWN OTHER`: two instances connect to each other and exchange requests and replies, retrying
+# after a loss. Some datagrams exceed the network's MTU.
 cat >"$NETDIR/share/talk" <<'END'
 import os, socket, sys, time
 address, own, other = sys.argv[1], int(sys.argv[2]), int(sys.argv[3])
@@ -29,7 +30,7 @@ while True:
         if os.path.exists("/share/look%d" % own): os.rename("/share/look%d" % own, "/share/came%d" % own)
     except OSError: pass
 END
-# `name ADDRESS PORT NAME [DEVICE]`: says NAME to who asks.
+# `name ADDRESS PORT NAME [DEVICE]`: reply to every datagram with NAME.
 cat >"$NETDIR/share/name" <<'END'
 import socket, sys
 s = socket.socket(socket.AF_INET6 if ":" in sys.argv[1] else socket.AF_INET, socket.SOCK_DGRAM)
@@ -37,8 +38,8 @@ if len(sys.argv) > 4: s.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, sy
 s.bind((sys.argv[1], int(sys.argv[2])))
 while True: s.sendto(sys.argv[3].encode(), s.recvfrom(99)[1])
 END
-# `ask ADDRESS PORT...`: writes what it is told there. `ask ADDRESS PORT NAME` asks without a pause, by one socket and by new ones, connected and
-# not, and writes what else it is told.
+# `ask ADDRESS PORT...`: print the replies. `ask ADDRESS PORT NAME`: query continuously from one long-lived
+# socket and from new connected and unconnected ones, and print every reply other than NAME.
 cat >"$NETDIR/share/ask" <<'END'
 import os, socket, sys, time
 def new(connected):
@@ -46,7 +47,7 @@ def new(connected):
     if connected: s.connect(at)
     return s
 def ask(s, connected):
-    for _ in range(5): # as programs do, for datagrams may be lost
+    for _ in range(5): # retry, because datagrams may be lost
         try:
             s.send(b"who?") if connected else s.sendto(b"who?", at)
             return s.recv(99).decode()
@@ -65,8 +66,8 @@ while True:
     time.sleep(0.01)
 END
 ask() { on "$1" python3 /share/ask "${@:2}"; }
-tells() { [ "$(ask "$1" "$2" "$3")" = "$4 " ]; } # NODE ADDRESS PORT WHAT
-goes_on() # PORT...: who looks there still gets answers
+tells() { [ "$(ask "$1" "$2" "$3")" = "$4 " ]; } # NODE ADDRESS PORT REPLY
+check_progress() # PORT...: wait until the client for each PORT gets another reply
 {
 	local port
 	for port; do
@@ -78,7 +79,7 @@ goes_on() # PORT...: who looks there still gets answers
 	done
 }
 
-step "each node has its own server on a port, and its own for the log"
+step "every node runs its own servers on the same ports, including syslog"
 for node in n1 n2 n3; do
 	on $node python3 /share/name 127.0.0.1 5300 $node &
 	on $node python3 /share/name ::1 5301 $node lo &
@@ -89,8 +90,9 @@ for node in n1 n2 n3; do
 	wait_for "the servers of $node" 5 have_begun $node
 done
 
-step "an application is connected with programs, asks them, and is asked"
-# Writes to its log, and says whose that was when it is asked. In between it sends to a port that nobody has.
+step "an application with connected sockets, clients and servers migrates"
+# `log` writes to the syslog port and reports on request which node answered. It also sends to an unused
+# port, which must be refused.
 cat >"$NETDIR/share/log" <<'END'
 import os, socket, time
 s = socket.socket(socket.AF_INET, socket.SOCK_DGRAM); s.connect(("127.0.0.1", 514)); s.settimeout(1)
@@ -102,7 +104,7 @@ while True:
     except OSError: pass
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as c:
         c.connect(("127.0.0.1", 5402)); c.settimeout(0.5)
-        for _ in range(10): # an error that a socket has not told is lost when it moves
+        for _ in range(10): # a pending socket error is lost in a migration
             try:
                 c.send(b"nobody?"); print("told", c.recv(99), flush=True)
             except TimeoutError: continue
@@ -124,12 +126,12 @@ END
 on n1 python3 /share/talk 127.0.0.1 5001 5002 &
 on n1 python3 /share/talk ::1 5003 5004 &
 on n1 ssi-run --detach --name all sh /share/all
-all_well() # NODE: where it is
+all_well() # NODE: the application's current node
 {
-	goes_on 5001 5002 5003 5004 5300 5301
+	check_progress 5001 5002 5003 5004 5300 5301
 	assert_eq "$(ask n1 127.0.0.1 5400 127.0.0.1 5401 ::1 5401 127.0.0.1 5403)" "server server server bound "
 	touch "$NETDIR/share/look514"
-	wait_for "it logs on $1" 5 test -e "$NETDIR/share/log-of-$1"
+	wait_for "the application logs on $1" 5 test -e "$NETDIR/share/log-of-$1"
 	rm "$NETDIR/share/log-of-$1"
 	assert_eq "$(on n1 netctl logs all)" ""
 }
@@ -140,11 +142,11 @@ for to in n2 n1 n3; do
 	all_well $to
 done
 
-step "others do not reach it, and a port that nobody has is refused, wherever the question comes from"
+step "other nodes cannot reach the application, and an unused port is refused on every node"
 refused=ConnectionRefusedError
 for node in n2 n3; do
 	assert_eq "$(ask $node 127.0.0.1 5400 127.0.0.1 5401 127.0.0.1 5300)" "$refused $refused $node "
 done
 assert_eq "$(ask n1 127.0.0.1 5402)" "$refused "
 on n1 netctl signal all KILL
-wait_for "its end is known at home" 5 tells n1 127.0.0.1 5400 $refused
+wait_for "the home node sees the exit" 5 tells n1 127.0.0.1 5400 $refused

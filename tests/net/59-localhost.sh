@@ -1,14 +1,15 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# An application and a server of its node are connected over the loopback, and write to each other without a pause. The application goes
-# round the nodes, home again and away again. Neither notices: no byte is lost, comes twice or in another order.
+# Verifies a loopback TCP connection between an application and a server on its home node while both write
+# continuously. The application migrates between the nodes, including back home and away again. No byte may
+# be lost, duplicated or reordered.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 streams_follow
 cluster_vip
 tmpdir
 
-# `serve ADDRESS PORT`: gives back what comes, on any number of connections, and says how much that was.
+# `serve ADDRESS PORT`: echo data on any number of connections and print the byte count of each.
 cat >"$NETDIR/share/serve" <<'END'
 import socket, sys, threading
 family = socket.AF_INET6 if ":" in sys.argv[1] else socket.AF_INET
@@ -23,7 +24,7 @@ def serve(c):
     print("served", n, flush=True)
 while True: threading.Thread(target=serve, args=(s.accept()[0],)).start()
 END
-# `talk ADDRESS PORT NAME`: numbers what it sends, and compares what comes back, until NAME.stop is there.
+# `talk ADDRESS PORT NAME`: send sequence numbers and check the echo until NAME.stop exists.
 cat >"$NETDIR/share/talk" <<'END'
 import os, socket, struct, sys, threading
 name = "/share/" + sys.argv[3]
@@ -56,20 +57,21 @@ begin() # NAME ADDRESS PORT
 	on n1 ssi-run --detach --name "$1" python3 /share/talk "$2" "$3" "$1"
 	wait_get n1 apps ".[] | select(.app == \"$1\").state" running
 }
-goes_on() # NAME: bytes still come back
+check_progress() # NAME: wait until more data is echoed
 {
 	touch "$NETDIR/share/$1.look"
-	wait_for "$1 goes on" 10 test -e "$NETDIR/share/$1.came"
+	wait_for "$1 makes progress" 10 test -e "$NETDIR/share/$1.came"
 	rm "$NETDIR/share/$1.came"
 }
-end() # NAME NODE: where it is
+end() # NAME NODE: NODE is the application's current node
 {
 	touch "$NETDIR/share/$1.stop"
 	wait_get n1 apps "[.[] | select(.app == \"$1\")] | length" 0
 	assert_eq "$(on "$2" cat "/run/netssi/log/$1.log")" all
 }
 
-# Another program calls the server from the port of the one that is away: the server would take it for that.
+# Connect to the server from the source port of the migrated application. This must fail, because the server
+# could not tell the two clients apart.
 from_its_port()
 {
 	on n1 python3 -c 'import os, socket, sys
@@ -85,19 +87,19 @@ for address in 127.0.0.1 ::1; do
 	on n1 python3 /share/serve $address 5432 >"$TMP/served-$address" &
 	listens() { on n1 ss -Hltn | has "$address.*:5432 "; }
 	wait_for "the server" 5 listens
-	step "both write without a pause over $address"
+	step "both ends write continuously over $address"
 	name=talk${address%%[.:]*}
 	begin "$name" $address 5432
 	for to in n2 n3 n1 n2 n1 n3 n2 n1 n3; do
-		goes_on "$name"
+		check_progress "$name"
 		on n1 netctl migrate "$name" $to
 	done
 	assert_eq "$(from_its_port $address)" "Cannot assign requested address"
-	goes_on "$name"
+	check_progress "$name"
 	end "$name" n3
 done
 
-step "a connection within the node has the ports of an earlier one between two: it follows, too"
+step "a local connection that reuses the ports of an earlier cross-node connection also survives migration"
 cat >"$NETDIR/share/ports" <<'END'
 import os, socket, struct, time
 def call():
@@ -109,7 +111,7 @@ def wait(name):
     while not os.path.exists("/share/" + name): time.sleep(0.01)
 wait("apart")
 c = call()
-c.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0)); c.close()  # no TIME_WAIT: the port is free at once
+c.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0)); c.close()  # skip TIME_WAIT to free the port immediately
 print("called", flush=True)
 wait("together")
 c = call()

@@ -1,13 +1,14 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# A move that takes long: clients that ask and clients that write all the time go on when it is over, not when their next
-# timeout comes, which by then is many seconds away. No byte is missing.
+# Verifies that after a long downtime, request/reply and streaming clients resume immediately instead of at
+# their next retransmission timeout, which is many seconds away by then. No data may be lost.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 2
 cluster_vip 2
 tmpdir
 
-# On each connection the first byte says what is wanted: each line back, or how many bytes came in all, and their sum.
+# The first byte of a connection selects the service: echo each line, or return the total byte count and
+# checksum.
 cat >"$NETDIR/share/server" <<'END_SERVER'
 import hashlib, socket, threading
 def serve(c):
@@ -50,7 +51,8 @@ if sys.argv[1] == "writes" and f.readline() != b"%d %s\n" % (n, h.hexdigest().en
 print(int(longest * 1000))
 END_CLIENT
 
-# The target's CRIU waits at a gate: the image is there, and nothing runs yet.
+# CRIU on the target node waits for /run/gate, so the migration pauses between the image transfer and the
+# restore.
 on n2 sh -c 'cd /etc/netssi; real=$(sed -n "s/^criu = //p" netd.conf 2>/dev/null); printf "%s\n" "#!/bin/sh" \
 	"while [ ! -e /run/gate ]; do sleep 0.05; done" "exec ${real:-criu} \"\$@\"" >criu; chmod +x criu; echo "criu = /etc/netssi/criu" >netd.conf'
 cluster netd n2 stop
@@ -67,12 +69,12 @@ done
 connected() { [ "$(on n1 ss -Htn state established sport = :7000 | wc -l)" = 2 ]; }
 wait_for "both are served" 10 connected
 
-step "a hold that outlasts all but the seventh timeout"
+step "the downtime outlasts six retransmission timeouts"
 on n1 netctl migrate server n2 -j >"$TMP/json" 2>"$TMP/err" &
 move=$!
 image_complete() { same_value n1 moves '.[0].step' image-complete; }
 wait_for "the image is there" 20 image_complete
-sleep 16 # the timeouts come after 0.2, 0.6, 1.4, 3, 6.2, 12.6 and 25.4 s
+sleep 16 # retransmissions occur after 0.2, 0.6, 1.4, 3, 6.2, 12.6 and 25.4 s
 on n2 touch /run/gate
 wait $move || fail "$(cat "$TMP/err")"
 on client touch /tmp/over
@@ -80,6 +82,6 @@ for what in asks writes; do
 	wait "${!what}" || fail "the client that $what: $(cat "$TMP/$what")"
 done
 held=$(jq '.[0].stall_ms' "$TMP/json")
-echo "held for $held ms; the longest wait of who asks: $(cat "$TMP/asks") ms"
-[ "$held" -ge 16000 ] || fail "it was not held: $(cat "$TMP/json")"
-[ $(($(cat "$TMP/asks") - held)) -lt 2000 ] || fail "the client went on with its next timeout"
+echo "held for $held ms; the longest request took: $(cat "$TMP/asks") ms"
+[ "$held" -ge 16000 ] || fail "the downtime was too short: $(cat "$TMP/json")"
+[ $(($(cat "$TMP/asks") - held)) -lt 2000 ] || fail "the client resumed only at its next retransmission"

@@ -1,7 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# The packets of TCP connections over the loopback whose ends are on two nodes. A program of n1 and another one write to each other; the
-# end of that one is taken by TCP_REPAIR and made anew on other nodes, as a restore does, and ssi-streams is told what supervisors say.
+# Verifies packet forwarding for loopback TCP connections that are split across two nodes. A program on n1
+# exchanges data with an echo client. The client's socket is saved with TCP_REPAIR and recreated on other
+# nodes, as in a restore, and the test sends ssi-streams the requests that supervisors would send.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
@@ -12,8 +13,8 @@ for n in n1 n2 n3; do
 	wait_for "ssi-streams of $n" 5 on $n test -S /run/netssi/streams.sock
 done
 
-# `peer ADDRESS PORT NAME`: numbers what it sends, and compares what comes back. When NAME.stop is there it ends its side, and reads on.
-# With NAME.idle it sends nothing.
+# `peer ADDRESS PORT NAME`: send sequence numbers and check the echo. When NAME.stop exists, shut down
+# writing and keep reading. Send nothing while NAME.idle exists.
 cat >"$NETDIR/share/peer" <<'END'
 import os, socket, struct, sys, threading, time
 addr, port, name = sys.argv[1], int(sys.argv[2]), "/share/" + sys.argv[3]
@@ -31,7 +32,7 @@ def write():
         sent += 500
     c.shutdown(socket.SHUT_WR)
 def ended(of):
-    if of.exc_type is BrokenPipeError: return # the other thread was told why
+    if of.exc_type is BrokenPipeError: return # the other thread received the real error
     print(of.exc_type.__name__, flush=True)
     os._exit(1)
 threading.excepthook = ended
@@ -52,13 +53,14 @@ while d := c.recv(1 << 20):
         with open(name + ".new", "w") as f: print(came, file=f)
         os.rename(name + ".new", name + ".came")
         os.unlink(name + ".look")
-writer.join() # of an error the kernel tells one of both only
+writer.join() # the kernel reports a socket error to only one thread
 print("all" if came == sent and not rest else "the end after %d of %d" % (came, sent), flush=True)
 os._exit(0)
 END
 
-# `echo NAME ADDRESS PORT`, `echo NAME`: sends back what comes, on a new connection, or on the one that was left in NAME.state. When
-# NAME.leave is there it leaves its connection in that file and ends; NAME.leave says to which node.
+# `echo NAME ADDRESS PORT` echoes data on a new connection, and `echo NAME` on the connection saved in
+# NAME.state. When NAME.leave appears, which names the target node, save the connection in NAME.state and
+# exit.
 cat >"$NETDIR/share/echo" <<'END'
 import array, fcntl, json, os, pickle, select, socket, struct, sys, tempfile, termios, time
 TCP, REPAIR, QUEUE, SEQ, OPTIONS, TIMESTAMP, WINDOW = socket.IPPROTO_TCP, 19, 20, 21, 22, 24, 29
@@ -66,7 +68,7 @@ STAYS, WENT, RUNS, UNDONE, PART, MEET = 4, 5, 6, 7, 10, 11
 app, name = sys.argv[1], "/share/" + sys.argv[1]
 
 def ask(op, entries=None, node=""):
-    """A request to ssi-streams. Returns the entries as it leaves them."""
+    """Send a request to ssi-streams and return the updated entries."""
     s = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     s.connect("/run/netssi/streams.sock")
     with tempfile.TemporaryFile() as f:
@@ -163,28 +165,28 @@ begin() # NAME ADDRESS PORT
 	on n1 python3 /share/peer "$2" "$3" "$1" >"$TMP/$1" 2>&1 &
 	wait_for "the program of n1" 5 listens "$3"
 	on n1 python3 /share/echo "$1" "$2" "$3" >"$TMP/$1.echo" 2>&1 &
-	wait_for "it is connected" 5 grep -q here "$TMP/$1.echo"
+	wait_for "the application is connected" 5 grep -q here "$TMP/$1.echo"
 }
 listens() { on n1 ss -Htln "sport = :$1" | has .; }
 came() { [ ! -s "$TMP/$1" ] || fail "$(cat "$TMP/$1")"; [ -e "$NETDIR/share/$1.came" ]; }
-goes_on() # NAME: bytes still come back
+check_progress() # NAME: wait until more data is echoed
 {
 	touch "$NETDIR/share/$1.look"
-	wait_for "$1 goes on" 5 came "$1"
+	wait_for "$1 makes progress" 5 came "$1"
 	rm "$NETDIR/share/$1.came"
 }
 left() { [ ! -e "$NETDIR/share/$1.leave" ]; }
 move() # NAME FROM TO
 {
 	echo "$3" >"$NETDIR/share/$1.new" && mv "$NETDIR/share/$1.new" "$NETDIR/share/$1.leave"
-	wait_for "it left $2" 5 left "$1"
+	wait_for "the client leaves $2" 5 left "$1"
 	rm "$TMP/$1.echo"
 	on "$3" python3 /share/echo "$1" >"$TMP/$1.echo" 2>&1 &
-	wait_for "it is on $3" 5 test -s "$TMP/$1.echo"
+	wait_for "the client runs on $3" 5 test -s "$TMP/$1.echo"
 	assert_eq "$(cat "$TMP/$1.echo")" here
 }
 
-# Of connections, in either direction, whose packets ssi-streams of this node gets.
+# taken NODE: count the flows (one per direction) whose packets are redirected to ssi-streams on NODE.
 taken()
 {
 	# shellcheck disable=SC2016
@@ -192,7 +194,7 @@ taken()
 		xargs bpftool -j map dump id' | jq length
 }
 same_taken() { [ "$(taken "$1")" = "$2" ]; }
-# Does the program on lo leave all packets alone?
+# Succeed if the BPF program on lo is idle, that is, passes all packets untouched.
 rests()
 {
 	# shellcheck disable=SC2016
@@ -206,52 +208,52 @@ programs() { on "$1" bpftool -j net show dev lo | jq '[.[].tc[] | select(.name =
 
 others=0
 for addr in 127.0.0.1 ::1; do
-	step "both write without a pause over $addr"
+	step "both ends write continuously over $addr"
 	begin "busy$addr" $addr 5000
-	goes_on "busy$addr"
-	[ $addr != 127.0.0.1 ] || assert_eq "$(devices n1)" 0 "nothing is parted"
+	check_progress "busy$addr"
+	[ $addr != 127.0.0.1 ] || assert_eq "$(devices n1)" 0 "devices before any connection is split"
 	at=n1
 	for to in n2 n3 n1 n3 n2; do
 		move "busy$addr" $at $to
 		at=$to
-		goes_on "busy$addr"
-		[ $to != n1 ] || assert_eq "$(taken n1)" $others "at home it is a connection like any other"
-		[ $to$others != n10 ] || wait_for "packets on lo of n1 cost nothing more" 5 rests n1
-		[ $to = n1 ] || ! rests n1 || fail "the program on lo of n1 rests, and a connection is parted"
+		check_progress "busy$addr"
+		[ $to != n1 ] || assert_eq "$(taken n1)" $others "redirected flows after returning home"
+		[ $to$others != n10 ] || wait_for "the BPF program on lo of n1 is idle" 5 rests n1
+		[ $to = n1 ] || ! rests n1 || fail "the BPF program on lo of n1 is idle although a connection is split"
 	done
 	before=$(resets n2)
-	goes_on "busy$addr"
+	check_progress "busy$addr"
 	assert_eq "$(resets n2)" "$before" "resets for packets that went past ssi-streams"
 	others=2
 done
 
-step "netd is started again on either side: they write on"
+step "the transfer continues across a netd restart on either node"
 for n in n1 n2; do
 	cluster netd $n stop
 	cluster netd $n start
 done
 for addr in 127.0.0.1 ::1; do
-	goes_on "busy$addr"
+	check_progress "busy$addr"
 	touch "$NETDIR/share/busy$addr.stop"
-	wait_for "the end" 10 grep -q . "$TMP/busy$addr"
+	wait_for "the connection ends" 10 grep -q . "$TMP/busy$addr"
 	assert_eq "$(cat "$TMP/busy$addr")" all
 done
 
-step "what cannot be is refused, and changes nothing"
+step "invalid requests are refused and change nothing"
 begin kept 127.0.0.1 5001
 ends=$(on n1 ss -Htn "sport = :5001" | awk '{print $4, $5}')
 # shellcheck disable=SC2086
 assert_eq "$(on n1 python3 /share/echo refused $ends)" "Address already in use|Argument list too long|Invalid argument|Invalid argument"
-goes_on kept
+check_progress kept
 
-step "a node dies, or its ssi-streams: the other end is reset, whether it writes or is silent"
+step "when a node or its ssi-streams fails, the peer is reset, whether it is writing or idle"
 touch "$NETDIR/share/silent.idle" "$NETDIR/share/mute.idle"
 begin silent 127.0.0.1 5002
 begin mute 127.0.0.1 5003
 move kept n1 n2
 move mute n1 n2
 move silent n1 n3
-goes_on kept
+check_progress kept
 on n2 pkill -KILL -x ssi-streams
 wait_for "netd has replaced it, and nothing is left behind" 10 one_each n2
 cluster kill n3
@@ -260,5 +262,5 @@ for name in kept mute silent; do
 	assert_eq "$(cat "$TMP/$name")" ConnectionResetError
 done
 
-step "connections that are no more are forgotten"
-wait_for "that there is none" 65 same_taken n1 0
+step "entries of closed connections are removed"
+wait_for "no flows remain" 65 same_taken n1 0

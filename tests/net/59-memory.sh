@@ -1,13 +1,15 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Much memory comes when its program runs already. Whatever the program does with what is not there yet, it finds what was there,
-# and the next move waits until it has all. When nobody brings it any more the program ends; it never finds zeros instead.
+# Verifies lazy (post-copy) restore of large memory. Whatever the application does with pages that have not
+# arrived yet, it sees their original content, and the next migration waits for all pages. If the lazy-page
+# server dies, the application is killed instead of reading zeros.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 2
 cluster_vip 2
 tmpdir
 
-# Five regions, each page with its own number. As soon as it is on another node it forks, gives back, moves and reads them.
+# The server fills five regions with numbered pages. As soon as it runs on another node, it forks and
+# discards, remaps, unmaps and reads them.
 cat >"$NETDIR/share/server" <<'END_SERVER'
 import mmap, os, socket, struct, threading, time
 MIB, PAGE = 1 << 20, 4096
@@ -62,23 +64,23 @@ on n1 ssi-run --detach --name server python3 /share/server
 wait_get n2 "ports :7000" length 1
 said() { [ "$(on client nc -d -w 5 $VIP 7000 </dev/null)" = "$1 " ]; }
 memory() { [ "$(on "$1" ps -o rss= -C python3 | sort -n | tail -n 1)" -gt $((220 << 10)) ]; }
-# moves NODE: and tells how long it stood still
+# moves NODE: migrate the server and print the downtime.
 moves()
 {
 	on n1 netctl migrate server "$1" -j >"$TMP/json"
 	jq -c '.[0] | {stall_ms, frozen_ms, bytes}' "$TMP/json"
 }
 
-step "it does all at once with what it has not yet"
-wait_for "its memory" 20 memory n1
+step "the application forks, discards, remaps and reads memory that has not arrived yet"
+wait_for "the application fills its memory" 20 memory n1
 moves n2
-wait_for "it has done all" 20 said 1 || fail "$(on client nc -d -w 5 $VIP 7000)"
+wait_for "the application completes its checks" 20 said 1 || fail "$(on client nc -d -w 5 $VIP 7000)"
 
-step "home, and away again at once"
-wait_for "its memory" 20 memory n2
+step "migrate back and immediately away again"
+wait_for "the application fills its memory" 20 memory n2
 moves n1
 moves n2
-wait_for "it has done all" 20 said 2 || fail "$(on client nc -d -w 5 $VIP 7000)"
+wait_for "the application completes its checks" 20 said 2 || fail "$(on client nc -d -w 5 $VIP 7000)"
 on n2 pkill -KILL -x python3
 wait_get n1 apps length 0
 
@@ -86,25 +88,26 @@ says() { on "$1" cat /run/netssi/log/late.log | has "^$2"; }
 left() { on n2 sh -c 'ls -A /run/netssi/apps /run/netssi/images 2>/dev/null | grep -v :; ls -d /sys/fs/cgroup/ssi.slice/*.scope 2>/dev/null; pgrep -l ssi-run' || :; }
 nothing_left() { [ -z "$(left)" ]; }
 
-# What brings the memory is one process, and another that only guards what that one holds: it can be missed.
-step "threads that read, give back and fill each other's places, what is wiped in a child, what is locked and grows"
+# One process serves the pages. A second one only guards that server's descriptors, so the restore must
+# survive its death.
+step "threads read, discard and refill each other's pages; wipe-on-fork, locked and growing mappings"
 on n1 ssi-run --detach --name late late-memory 200
-wait_for "its memory" 20 says n1 ready
-# TERM: as who wants the program to end, which takes a while
+wait_for "the application fills its memory" 20 says n1 ready
+# The page server must survive a SIGTERM meant for the application, which takes a while to exit.
 on n2 sh -c 'until pkill -TERM -x ssi-run-memory; do sleep 0.01; done; pkill -KILL -x ssi-run-guard' &
 on n1 netctl migrate late n2 -j | jq -c '.[0] | {stall_ms, frozen_ms, bytes}'
 wait "$!"
-wait_for "it has done all" 20 says n2 'done' || fail "$(on n2 netctl logs late)"
+wait_for "the application completes its checks" 20 says n2 'done' || fail "$(on n2 netctl logs late)"
 ! says n2 wrong || fail "$(on n2 netctl logs late)"
-on n1 netctl migrate late n1 --dry-run # waits until all memory is there; and it runs
+on n1 netctl migrate late n1 --dry-run # waits for all pages and proves that the application runs
 on n2 pkill -KILL -x late-memory
 wait_for "nothing is left" 5 nothing_left || fail "$(left)"
 
-step "who brings its memory is killed: it ends, and nothing is left"
-# at once, when it runs there; a machine that brought all before that is asked again
+step "killing the lazy-page server terminates the application and leaves nothing behind"
+# Kill the server as soon as the application resumes. Retry if all pages arrived before that.
 for ((killed = 0, try = 0; !killed && try < 5; try++)); do
 	on n1 ssi-run --detach --name late late-memory 500 idle
-	wait_for "its memory" 20 says n1 ready
+	wait_for "the application fills its memory" 20 says n1 ready
 	on n2 sh -c 'rm -f /run/netssi/log/late.log; until grep -qs ^here /run/netssi/log/late.log; do :; done; pkill -KILL -x ssi-run-memory' &
 	on n1 netctl migrate late n2
 	! wait "$!" || killed=1

@@ -1,10 +1,10 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 1500
-# More real servers that move round and round the nodes under load, each built in another way: Node.js (processes that share a
-# listener), HAProxy (calls all the time, logs nothing of its own), Varnish (a worker that ends when anything is odd), memcached
-# (threads), MariaDB (reserves 8 TB, a data directory). Clients keep their connections and check each answer.
-# PROGRAMS="varnish mariadb" MOVES=3 for less.
+# Verifies that more real servers, each with a different design, migrate repeatedly under load: Node.js
+# (processes share a listener), HAProxy (constant outgoing connections, no log file), Varnish (a worker that
+# exits on any anomaly), memcached (threads) and MariaDB (an 8 TB reservation and a data directory). Clients
+# keep their connections and check every reply. Set PROGRAMS="varnish mariadb" MOVES=3 for a shorter run.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 layer nodejs haproxy varnish memcached mariadb-server
 : "${PROGRAMS:=node haproxy varnish memcached mariadb}" "${MOVES:=9}"
@@ -13,7 +13,7 @@ cluster_up
 cluster_vip
 tmpdir
 
-# asks KIND PORT, on the client: four connections that are never made anew, until /run/over appears
+# asks KIND PORT: on the client, send requests on four persistent connections until /run/over exists.
 cat >"$NETDIR/share/asks" <<'X'
 import os, socket, subprocess, sys, threading, time
 kind, port, n, longest = sys.argv[1], int(sys.argv[2]), [0] * 4, [0] * 4
@@ -89,7 +89,7 @@ asks()
 	wait_for "answers of $1" 20 test -e "$NETDIR/share/asking"
 }
 
-# It is what the two behind it ask.
+# The Node.js server is also the backend for HAProxy and Varnish.
 cat >"$NETDIR/share/node.js" <<'X'
 const cluster = require('cluster')
 if (cluster.isPrimary)

@@ -1,9 +1,10 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 1500
-# Every step of a move x everything that may break then. n1 moves its server to n3; CRIU on either waits at a gate (a
-# file), so that the record stands at a known step when the fault comes. Whatever becomes of the move: the server runs in
-# one place, its clients go on on the same connections, nothing is left behind. CASES="prepared kill-netd n1" for some, a line each.
+# Injects every kind of fault at each step of a migration from n1 to n3. CRIU on either node waits on a gate
+# file, so the migration is at a known step when the fault occurs. Whether the migration completes or
+# aborts, exactly one copy of the server must run, its clients must keep their connections, and nothing may
+# be left behind. Set CASES="prepared kill-netd n1" (one case per line) to select cases.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 for n in n1 n3; do
@@ -14,11 +15,11 @@ for n in n1 n3; do
 	cluster netd $n start
 done
 cluster_vip
-# A fault that passes is no death.
+# Use a long lease so that a transient fault does not count as a node failure.
 on n1 netctl set lease_ms 20000
 tmpdir
 
-# step: on whose gate it waits, so far
+# Each case names the migration step, the fault and the fault's argument.
 table="
 prepared       kill-netd n1
 prepared       kill-netd n3
@@ -51,10 +52,10 @@ image-complete leader-dies 0.06
 image-complete leader-dies 0.1
 "
 
-# ---- faults: the fault, then what ends it -----------------------------------------------------------
+# ---- Fault injection and recovery. ----
 leader() { get n2 nodes '.[] | select(.leader) | .node'; }
 other_leader() { local l; l=$(leader 2>/dev/null) && [ -n "$l" ] && [ "$l" != "$was" ]; }
-# What comes late has mostly been sent again.
+# Simulate delay with short outages: late packets are usually retransmissions.
 stutter() { local i; for i in 1 2 3 4 5 6; do cluster cut "$1"; on client sleep 0.2; cluster heal "$1"; on client sleep 0.1; done; }
 fault()
 {
@@ -64,9 +65,9 @@ fault()
 	stop-netd) on "$2" pkill -STOP -x netd ;;
 	cut) cluster cut "$2" ;;
 	delay) stutter "$2" & stutter=$! ;;
-	full) # shellcheck disable=SC2016 # there
+	full) # shellcheck disable=SC2016 # expanded on the node
 		on "$2" sh -c 'mount -o remount,size=$(($(df --output=used -k /run/netssi/images | tail -n 1) + 4))k /run/netssi/images' ;;
-	leader-dies) was=$(leader) ;; # so long after the gate opens: before, while and after the flip is decided
+	leader-dies) was=$(leader) ;; # killed $2 s after the gate opens: before, during or after the switchover
 	new-leader)
 		was=$(leader)
 		on "$was" pkill -STOP -x netd
@@ -74,7 +75,7 @@ fault()
 		;;
 	esac
 }
-mend()
+repair()
 {
 	case $1 in
 	kill-netd) cluster netd "$2" start ;;
@@ -87,13 +88,13 @@ mend()
 	esac
 }
 
-# ---- what must be so afterwards ------------------------------------------------------------------------
+# ---- Invariants after each case. ----
 count() { sed -n 's/^\([0-9]*\),.*/\1/p' "$TMP/count" | tail -n 1; }
 counts_past() { [ "$(count)" -gt "$1" ]; }
-goes_on()
+check_progress()
 {
 	kill -0 "$COUNTER" 2>/dev/null || fail "connections broke: $(cat "$TMP/count.err") $(tail -n 1 "$TMP/count")"
-	wait_for "the client counts on" 40 counts_past "$(($(count) + 20))"
+	wait_for "the client makes progress" 40 counts_past "$(($(count) + 20))"
 }
 settled() { for n in n1 n2 n3; do same_value $n moves length 0 && same_value $n apps '.[0].state' running || return 1; done; }
 copies() { local n sum=0; for n in n1 n2 n3; do sum=$((sum + $(on $n pgrep -c -x redis-server || :))); done; echo $sum; }
@@ -127,27 +128,27 @@ try()
 	fault "$@"
 	on $gate rm -f /run/shut
 	case $1 in
-	stop-netd | cut | new-leader) goes_or_waits ;;
+	stop-netd | cut | new-leader) hold_fault ;;
 	leader-dies)
 		on client sleep "$2"
 		cluster netd "$was" kill
 		;;
 	esac
-	[ "$1" = full ] || mend "$@"
+	[ "$1" = full ] || repair "$@"
 	wait $! || :
-	[ "$1" != full ] || mend "$@"
+	[ "$1" != full ] || repair "$@"
 	wait_for "all nodes" 40 all_up
-	wait_for "the move is over" 40 settled
+	wait_for "the migration ends" 40 settled
 	wait_for "one copy" 20 one_copy
-	goes_on
-	[ "$step $1" != "prepared full" ] || assert_eq "$(at)" n1 "where it is: nothing goes through a full file system"
+	check_progress
+	[ "$step $1" != "prepared full" ] || assert_eq "$(at)" n1 "the application's node after a full file system"
 	wait_for "nothing is left" 20 clean
 	echo "it is on $(at): $(tail -n 1 "$TMP/move")"
-	[ "$(at)" = n1 ] || on n1 netctl migrate redis-server n1 >"$TMP/back" 2>&1 || fail "it does not move back: $(cat "$TMP/back")"
-	wait_for "it is over" 20 settled
+	[ "$(at)" = n1 ] || on n1 netctl migrate redis-server n1 >"$TMP/back" 2>&1 || fail "migrating back failed: $(cat "$TMP/back")"
+	wait_for "the migration ends" 20 settled
 }
-# The fault lasts while the move could go on without what it took away.
-goes_or_waits() { on client sleep 1; }
+# Keep the fault active long enough for the migration to proceed, if it can.
+hold_fault() { on client sleep 1; }
 
 redis n1
 wait_for "an answer" 5 answers
@@ -157,5 +158,5 @@ while read -r line; do
 	# shellcheck disable=SC2086
 	try $line
 done <<<"${CASES:-$table}"
-step "the clients noticed nothing but pauses"
+step "the clients saw only pauses"
 count_end

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# What a program has set on its sockets, what they negotiated and what they hold is the same after a move: each option
-# that the kernel has, in both families, on listeners, connections and datagram sockets.
+# Verifies that socket options, negotiated TCP parameters and queued data are unchanged after a migration.
+# It covers the kernel's options for IPv4 and IPv6 on listeners, connections and datagram sockets.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
@@ -9,11 +9,12 @@ VIP6=fd77::100
 on n1 netctl vip add $VIP6/64
 tmpdir
 
-# Sets an unusual value of every option on each socket, and tells at "?" on its control connection what they are.
+# The probe sets every option to a non-default value on each socket, and reports the values on the "tell"
+# command.
 cat >"$NETDIR/share/probe" <<'END_PROBE'
 import socket, struct, time
 SOL, TCP, IP, IP6 = socket.SOL_SOCKET, 6, 0, 41
-#      level option name value
+# (level, option, name, value)
 ALL = [(SOL, 2, "REUSEADDR", 1), (SOL, 15, "REUSEPORT", 1), (SOL, 9, "KEEPALIVE", 1), (SOL, 10, "OOBINLINE", 1),
        (SOL, 7, "SNDBUF", 55555), (SOL, 8, "RCVBUF", 66666), (SOL, 18, "RCVLOWAT", 3), (SOL, 12, "PRIORITY", 5),
        (SOL, 36, "MARK", 0x77), (SOL, 13, "LINGER", (1, 7)), (SOL, 66, "RCVTIMEO", (11, 500000)),
@@ -84,7 +85,7 @@ for line in f:
     if word[0] == "accept":
         s, _ = known[word[1] + "-listen"].accept()
         known[word[1]] = s
-    elif word[0] == "read": # to its end, into a file, and answers
+    elif word[0] == "read": # read to EOF into a file, then reply
         with open("/share/read-" + word[1], "wb") as out:
             while d := known[word[1]].recv(65536): out.write(d)
         known[word[1]].sendall(b"thanks\n")
@@ -99,7 +100,8 @@ END_PROBE
 on n1 ssi-run --detach --name probe python3 /share/probe
 wait_get n3 "ports :7001" length 1
 talk_to probe 7001
-# More than its buffer holds, then the client says that this was all: unread data here, unacknowledged there, half closed.
+# The client sends more than the receive buffer holds and shuts down. This leaves unread data on the server,
+# unacknowledged data on the client, and a half-closed connection.
 head -c 400000 /dev/urandom >"$NETDIR/share/sent"
 for name in four six; do
 	[ $name = six ] && to=[$VIP6] || to=$VIP
@@ -107,9 +109,10 @@ for name in four six; do
 	ask accept $name
 done
 ask change
-# The clock of a connection's timestamps goes on, ahead a little: a peer drops what is older than the newest that it saw.
+# The TCP timestamp clock must continue, slightly ahead, because the peer drops segments with older
+# timestamps (PAWS).
 clock() { sed -n "s/^# clock $1 //p" "$TMP/$2"; }
-clock_goes_on()
+check_clock()
 {
 	local was is ahead
 	read -r -a was <<<"$(clock "$1" before)"
@@ -119,18 +122,18 @@ clock_goes_on()
 }
 full && nodes='n2 n3 n1' || nodes=n2
 for node in $nodes; do
-	step "to $node"
+	step "migrate to $node"
 	ask tell >"$TMP/before"
 	on n1 netctl migrate probe "$node"
 	ask tell >"$TMP/after"
 	grep '^#' "$TMP/before" "$TMP/after"
-	clock_goes_on four
-	clock_goes_on six
-	diff <(grep -v '^#' "$TMP/before") <(grep -v '^#' "$TMP/after") || fail "a move has changed sockets"
+	check_clock four
+	check_clock six
+	diff <(grep -v '^#' "$TMP/before") <(grep -v '^#' "$TMP/after") || fail "the migration changed socket options"
 	grep -c -v ' errno ' "$TMP/after"
 done
 
-step "what was sent is there, and its end"
+step "all sent data and the EOF arrive"
 for name in four six; do
 	ask read $name
 	cmp "$NETDIR/share/sent" "$NETDIR/share/read-$name"

@@ -1,13 +1,14 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# A program moves with its parent left behind, and never sees another one; what it put into the background goes along, and then
-# the parent does, too.
+# Verifies that an application migrates without its parent, ssi-init, and never sees its parent PID change.
+# If it has orphaned background processes, they are migrated together with ssi-init.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
 tmpdir
 
-# Ends when its parent is another one, dies with it; USR1: one more process that nobody waits for, USR2: such all the time.
+# The program exits if its parent changes or dies. SIGUSR1 creates one orphan; SIGUSR2 creates short-lived
+# orphans continuously.
 program='
 import ctypes, os, signal, time
 ctypes.CDLL(None).prctl(1, signal.SIGKILL, 0, 0, 0)
@@ -29,10 +30,10 @@ while os.getppid() == parent:
     time.sleep(0 if not again else 0.01)
 '
 on n1 ssi-run --detach --name busy python3 -c "$program" >/dev/null
-# its NODE PID-FIELD: of the program
+# its NODE FIELD: print a ps field of the program.
 its() { on "$1" ps -o "$2=" -p "$(on "$1" pgrep -o -x python3)" | tr -d ' '; }
 orphans() { on "$1" pgrep -c -f 'sleep 7777' || :; }
-# there NODE ORPHANS
+# there NODE ORPHANS: check that the program runs on NODE with ORPHANS orphans.
 there()
 {
 	assert_eq "$(get n1 apps '.[0] | "\(.node) \(.state)"')" "$1 running"
@@ -42,21 +43,21 @@ there()
 }
 there n1 0
 
-step "alone"
+step "migrate without orphans"
 for to in n2 n3 n1; do
 	on n1 netctl migrate busy $to
 	there $to 0
 done
 
-step "with what is in the background"
+step "migrate with an orphan"
 on n1 netctl signal busy USR1
-wait_for "it is there" 5 there n1 1
+wait_for "the orphan exists" 5 there n1 1
 for to in n2 n3; do
 	on n1 netctl migrate busy $to
 	there $to 1
 done
 
-step "with what comes and goes"
+step "migrate with short-lived orphans"
 on n3 pkill -f 'sleep 7777'
 on n1 netctl migrate busy n1
 on n1 netctl signal busy USR2
@@ -65,7 +66,7 @@ for to in n2 n3 n1 n2 n3 n1; do
 	there $to 0
 done
 
-step "it ends as soon as it runs there, and its user hears how"
+step "ssi-run returns the exit status of a program that exits immediately on the target node"
 on n2 touch /run/there
 on n1 ssi-run --name brief python3 -c '
 import os

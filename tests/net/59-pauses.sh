@@ -1,10 +1,12 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# No pause is without an end. What a move or a checkpoint waits for hangs, on either node and at each step; within the limit one
-# copy runs again, its clients go on, and `netctl status` said meanwhile who stands still and for what.
+# Verifies that downtime is bounded. At each step of a migration or checkpoint, a component hangs on either
+# node. Within pause_ms one copy must run again and its clients must continue. Meanwhile `netctl status`
+# must show which application is frozen and what it waits for.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
-# As CRIU: it waits at a gate (/run/shut), or finds places for its images that hang (in /run/hangs: pipes that nobody reads).
+# A CRIU wrapper that waits while /run/shut exists. It also replaces the image files listed in /run/hangs
+# with FIFOs that have no reader.
 for n in n1 n3; do
 	# shellcheck disable=SC2016
 	on $n sh -c 'cat >/etc/netssi/criu; chmod +x /etc/netssi/criu; echo "criu = /etc/netssi/criu" >/etc/netssi/netd.conf' <<-'END'
@@ -17,8 +19,8 @@ for n in n1 n3; do
 	cluster netd $n start
 done
 cluster_vip
-on n1 netctl set lease_ms 60000 # what hangs is no death
-on n1 netctl set pause_ms 12000 # time to look at it
+on n1 netctl set lease_ms 60000 # a hang must not count as a node failure
+on n1 netctl set pause_ms 12000 # leaves time to query the status
 tmpdir
 
 count() { sed -n 's/^\([0-9]*\),.*/\1/p' "$TMP/count" | tail -n 1; }
@@ -27,16 +29,16 @@ copies() { local n sum=0; for n in n1 n2 n3; do sum=$((sum + $(on $n pgrep -c -x
 one_copy() { [ "$(copies)" = 1 ]; }
 settled() { for n in n1 n2 n3; do same_value $n moves length 0 && same_value $n apps '.[0].state' running || return 1; done; }
 step_is() { same_value n2 moves '.[0].step' "$1"; }
-# One copy, on that node, with its clients; nothing stands still any more.
+# runs_on NODE: check that one copy runs on NODE, its clients continue and nothing is frozen.
 runs_on()
 {
-	wait_for "the move is over" 30 settled
+	wait_for "the migration ends" 30 settled
 	wait_for "one copy" 10 one_copy
-	assert_eq "$(get n2 apps '.[0].node')" "$1" "where it is"
-	wait_for "the client counts on" 20 counts_past "$(($(count) + 20))"
-	assert_eq "$(get n1 status '.[0].pauses | length')" 0 "what stands still"
+	assert_eq "$(get n2 apps '.[0].node')" "$1" "the application's node"
+	wait_for "the client makes progress" 20 counts_past "$(($(count) + 20))"
+	assert_eq "$(get n1 status '.[0].pauses | length')" 0 "frozen applications"
 }
-# $TMP/move has the answer.
+# Start a migration in the background, with its output in $TMP/move.
 move()
 {
 	on n2 netctl migrate redis-server n3 >"$TMP/move" 2>&1 &
@@ -44,7 +46,7 @@ move()
 }
 undone()
 {
-	wait $move && fail "it moved? $(cat "$TMP/move")"
+	wait $move && fail "the migration succeeded unexpectedly: $(cat "$TMP/move")"
 	assert_match "$(cat "$TMP/move")" "$1"
 	runs_on n1
 }
@@ -56,11 +58,11 @@ redis n1
 wait_for "an answer" 5 answers
 count_begin -i 5
 
-step "CRIU there never restores it; every node tells"
+step "CRIU on the target node never restores; every node reports the freeze"
 on n3 touch /run/shut
 move
-wait_for "n1 tells" 20 shown n1 'redis-server move n3 has restored it'
-wait_for "n2 tells" 20 shown n2 'redis-server move n3 has it'
+wait_for "n1 reports the freeze" 20 shown n1 'redis-server move n3 has restored it'
+wait_for "n2 reports the freeze" 20 shown n2 'redis-server move n3 has it'
 assert_fails 1 on n2 netctl status --check >"$TMP/status"
 assert_match "$(cat "$TMP/status")" 'redis-server on n1 has stood still for [0-9]+ s'
 undone 'runs on where it was: it stood still for [0-9]+ s without progress until n3 has restored it'
@@ -70,19 +72,19 @@ on n1 netctl set pause_ms 4000
 pages=/run/netssi/images/redis-server/pages-1.img
 held() { on n1 sh -c 'grep -q "^TracerPid:[^0-9]*[1-9]" /proc/$(pgrep -x redis-server)/status'; }
 on n1 sh -c "echo $pages >/run/hangs"
-step "the images go where nothing is written any more"
+step "writing the images blocks forever"
 move
 undone 'runs on where it was: it stood still for [0-9]+ s without progress until CRIU has written it'
 
-step "CRIU is stopped while it holds the server"
+step "CRIU is stopped while it traces the server"
 move
-wait_for "CRIU holds it" 20 held
+wait_for "CRIU traces the server" 20 held
 signal n1 STOP -f "$CRIU"
-on n1 sh -c "setsid cat $pages >/dev/null 2>&1 &" # it could go on
+on n1 sh -c "setsid cat $pages >/dev/null 2>&1 &" # unblock the image write
 undone 'runs on where it was: it stood still for [0-9]+ s without progress until CRIU has written it'
 on n1 rm /run/hangs
 
-step "the supervisor is stopped, here or there, or CRIU when it has written all"
+step "the source or target supervisor is stopped, or CRIU is stopped after the dump"
 on n3 touch /run/shut
 while read -r n how what; do
 	move
@@ -97,20 +99,20 @@ done <<-END
 END
 on n3 rm /run/shut
 
-step "the network to n3 takes all and brings nothing, or its netd hangs"
+step "the network to n3 drops all packets, or netd on n3 hangs"
 on n3 touch /run/shut
 for how in cut netd; do
 	move
 	wait_for "the images" 20 step_is image-complete
 	if [ $how = cut ]; then cluster cut n3; else signal n3 STOP -x netd; fi
-	wait $move && fail "it moved? $(cat "$TMP/move")"
+	wait $move && fail "the migration succeeded unexpectedly: $(cat "$TMP/move")"
 	assert_match "$(cat "$TMP/move")" 'runs on where it was'
-	wait_for "the client counts on" 20 counts_past "$(($(count) + 20))"
+	wait_for "the client makes progress" 20 counts_past "$(($(count) + 20))"
 	if [ $how = cut ]; then cluster heal n3; else signal n3 CONT -x netd; fi
 	runs_on n1
 done
 
-step "n1 is cut off: without a quorum the pause lasts, and it says so"
+step "n1 is partitioned: without a quorum the application stays frozen, and the status says why"
 move
 wait_for "the images" 20 step_is image-complete
 cluster cut n1
@@ -118,13 +120,13 @@ alone() { get n1 status '.[0].pauses[0].remedy' | has 'without a quorum it can n
 wait_for "the reason" 15 alone
 at=$(count)
 on n1 sleep 5
-[ "$(count)" = "$at" ] || fail "it runs on without a word from the cluster"
+[ "$(count)" = "$at" ] || fail "the application resumed without a quorum"
 cluster heal n1
-wait $move && fail "it moved? $(cat "$TMP/move")"
+wait $move && fail "the migration succeeded unexpectedly: $(cat "$TMP/move")"
 runs_on n1
 on n3 rm /run/shut
 
-step "the restored copy hangs when it is n3's already: it has not run, and n1 has it back"
+step "the restored copy hangs after the switchover without having run, so the application resumes on n1"
 on n1 netctl set pause_ms 8000
 while read -r how what; do
 	on n3 touch /run/shut
@@ -136,7 +138,7 @@ while read -r how what; do
 	wait_for "the copy" 20 restored
 	signal n3 STOP "$how" "$what"
 	cluster heal n3
-	wait_for "the flip" 20 step_is flipped
+	wait_for "the switchover" 20 step_is flipped
 	undone 'until it runs on n3'
 	signal n3 CONT "$how" "$what" || :
 done <<-END
@@ -144,7 +146,7 @@ done <<-END
 	-x ssi-run
 END
 
-step "a checkpoint goes where nothing is written any more, and waits for a CRIU that does nothing"
+step "a checkpoint times out when CRIU blocks on writing the images"
 on n1 netctl set pause_ms 4000
 on n1 mkdir /var/saved
 on n1 sh -c 'echo /var/saved/.redis-server/pages-1.img >/run/hangs'
@@ -156,7 +158,7 @@ on n2 netctl checkpoint redis-server /var/saved --leave-running
 runs_on n1
 count_end
 
-step "a large checkpoint comes from a slow disk, which shows no progress: it has the time"
+step "a large checkpoint gets extra time to load from a slow disk that shows no progress"
 cli setrange large 100000000 x
 on n2 netctl checkpoint redis-server /var/saved
 wait_get n2 apps length 0
@@ -164,16 +166,16 @@ on n1 touch /run/shut
 on n1 netctl restart /var/saved 2>"$TMP/err" &
 restart=$!
 reads() { on n1 test -d /run/netssi/images/redis-server; }
-wait_for "it is read" 20 reads
+wait_for "the restore reads the checkpoint" 20 reads
 signal n1 STOP -x ssi-run
-on n1 sleep 8 # twice the limit
+on n1 sleep 8 # twice pause_ms
 signal n1 CONT -x ssi-run
 on n1 rm /run/shut
 wait $restart || fail "$(cat "$TMP/err")"
 wait_for "an answer" 10 answers
 cli del large
 
-step "a restart hangs: nothing of it is left, and the next one works"
+step "a restore that hangs is cleaned up, and the next one succeeds"
 on n2 netctl checkpoint redis-server /var/saved
 wait_get n2 apps length 0
 on n1 touch /run/shut

@@ -1,14 +1,15 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Pipes between an application and programs outside of it: the application goes round the nodes, and home again, and neither end notices.
+# Verifies that pipes between an application and outside programs keep working while the application
+# migrates between the nodes and back home.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 streams_follow
 cluster_vip
 tmpdir
-rm -f "$NETDIR"/share/{written,one,named,number,tried,came,go,late,end}{,.full,.look,.at} # guests keep /share from test to test
+rm -f "$NETDIR"/share/{written,one,named,number,tried,came,go,late,end}{,.full,.look,.at} # VMs keep /share between tests
 
-# Numbers, until PATH is there; how many it was goes into PATH.
+# `write PATH`: write sequence numbers until PATH exists, then store their count in PATH.
 cat >"$NETDIR/share/write" <<'END'
 import os, struct, sys
 n = 0
@@ -18,7 +19,7 @@ while not os.path.exists(sys.argv[1]):
 sys.stdout.close()
 with open(sys.argv[1], "w") as f: print(n, file=f)
 END
-# Compares them. PATH.look: says how far it is, in PATH.at.
+# `read PATH`: check the sequence numbers. When PATH.look appears, store the current count in PATH.at.
 cat >"$NETDIR/share/read" <<'END'
 import os, struct, sys
 at, rest = 0, b""
@@ -35,7 +36,7 @@ while d := os.read(0, 65536):
         os.unlink(sys.argv[1] + ".look")
 with open(sys.argv[1], "w") as f: print(at, file=f)
 END
-# The same as `write`, without waiting: PATH.full says that there was no room.
+# `try PATH`: like `write`, but non-blocking. Create PATH.full when the pipe is full.
 cat >"$NETDIR/share/try" <<'END'
 import os, select, struct, sys
 os.set_blocking(1, False)
@@ -52,17 +53,17 @@ while rest or not os.path.exists(sys.argv[1]):
 os.close(1)
 with open(sys.argv[1], "w") as f: print(n, file=f)
 END
-# CMD..., when PATH is there.
+# `later PATH CMD...`: run CMD once PATH exists.
 printf '#!/bin/sh\nuntil [ -e "$1" ]; do sleep 0.02; done\nshift\nexec "$@"\n' >"$NETDIR/share/later"
 chmod +x "$NETDIR/share/later"
-goes_on() # NAME: bytes still come
+check_progress() # NAME: wait until more data arrives
 {
 	touch "$NETDIR/share/$1.look"
-	wait_for "$1 goes on" 10 test -e "$NETDIR/share/$1.at"
+	wait_for "$1 makes progress" 10 test -e "$NETDIR/share/$1.at"
 	rm "$NETDIR/share/$1.at"
 }
 
-# Both are on n1, with one pipe from the one to the other, of which ssi-streams has no end.
+# Succeed if both programs are on n1 and share one ordinary pipe, of which ssi-streams holds no end.
 # shellcheck disable=SC2016
 native()
 {
@@ -71,52 +72,53 @@ native()
 }
 runs() { same_value n1 apps ".[] | select(.app == \"$1\").state" running; }
 
-# What `netctl streams` has of pipes, a line for each. In a guest the output of a command is a pipe, too.
+# Print one line per pipe from `netctl streams`. Skip vm-agent, because in a VM the output of a command is
+# also a pipe.
 pipes() { get "$1" streams '.[] | select(.kind == "pipe" and .peer_program != "vm-agent") | "\(.app) \(.node) \(if .peer_app == "" then .peer_program else .peer_app end) \(.peer_node) \(.peer_address)"'; }
 
-step "two applications of a pipeline: each moves, both apart and together again"
+step "two applications in a pipeline migrate apart and back together"
 on n1 sh -c 'ssi-run --name writes python3 /share/write /share/written | ssi-run --name reads python3 /share/read /share/one; echo $?' >"$TMP/out" 2>&1 &
 shell=$!
 wait_for "both run" 10 runs writes
 wait_for "both run" 10 runs reads
-goes_on one
+check_progress one
 declare -A at=([writes]=n1 [reads]=n1)
 for move in "writes n2" "reads n3" "writes n3" "reads n2" "writes n1" "reads n1"; do
 	# shellcheck disable=SC2086
 	on n1 netctl migrate $move
-	goes_on one
+	check_progress one
 	at[${move% *}]=${move#* }
 	case "${at[writes]} ${at[reads]}" in
 	"n1 n1") assert_eq "$(pipes n2)" "" ;;
-	"n1 "*) assert_eq "$(pipes n2)" "reads ${at[reads]} writes n1 " ;; # who has left comes first
+	"n1 "*) assert_eq "$(pipes n2)" "reads ${at[reads]} writes n1 " ;; # the migrated end is listed first
 	*) assert_eq "$(pipes n2)" "writes ${at[writes]} reads ${at[reads]} " ;;
 	esac
 done
 assert native
-goes_on one
+check_progress one
 touch "$NETDIR/share/written"
 wait $shell
 assert_eq "$(tail -n 1 "$TMP/out")" 0 "$(cat "$TMP/out")"
 assert_eq "$(cat "$NETDIR/share/one")" "$(cat "$NETDIR/share/written")"
 
-step "a named pipe, that the other nodes do not have"
+step "a named pipe that exists only on the home node"
 on n1 mkfifo /run/named
 on n1 sh -c 'exec python3 /share/read /share/named </run/named' 2>"$TMP/err" &
 shell=$!
 on n1 ssi-run --detach --name named sh -c 'exec python3 /share/write /share/number >/run/named'
-goes_on named
+check_progress named
 on n1 netctl migrate named n2 --dry-run | tee "$TMP/dry"
 assert_match "$(cat "$TMP/dry")" 'connection with python3 .*, which stays, goes along'
 for to in n2 n1 n3; do
 	on n1 netctl migrate named $to
-	goes_on named
+	check_progress named
 	[ $to = n1 ] || assert_eq "$(pipes n1)" "named $to python3 n1 /run/named"
 done
 touch "$NETDIR/share/number"
 wait $shell || fail "$(cat "$TMP/err")"
 assert_eq "$(cat "$NETDIR/share/named")" "$(cat "$NETDIR/share/number")"
 
-step "nobody reads: who writes without waiting hears that there is no room, wherever it is, and all comes in the end"
+step "a non-blocking writer gets EAGAIN from a full pipe on every node, and all data eventually arrives"
 on n1 sh -c 'ssi-run --name full python3 /share/try /share/tried | /share/later /share/go python3 /share/read /share/came' 2>"$TMP/err" &
 shell=$!
 for to in n2 n3 n1; do
@@ -125,15 +127,15 @@ for to in n2 n3 n1; do
 	rm "$NETDIR/share/tried.full"
 done
 touch "$NETDIR/share/go"
-goes_on came
+check_progress came
 touch "$NETDIR/share/tried"
 wait $shell || fail "$(cat "$TMP/err")"
 assert_eq "$(cat "$NETDIR/share/came")" "$(cat "$NETDIR/share/tried")"
 
-step "an application does not read: what waits goes along, the end of it, too"
+step "unread data and EOF are migrated with an application that is not reading"
 on n1 sh -c 'head -c 3000000 /usr/bin/python3 | tee /share/sent | ssi-run --name late /share/later /share/late sha1sum' >"$TMP/sum" &
 shell=$!
-wait_for "it runs" 10 runs late
+wait_for "the application runs" 10 runs late
 for to in n2 n3 n1; do
 	on n1 netctl migrate late $to
 done
@@ -141,11 +143,11 @@ touch "$NETDIR/share/late"
 wait $shell
 assert_eq "$(cat "$TMP/sum")" "$(sha1sum <"$NETDIR/share/sent")"
 
-step "who read has ended: the next write is the end of who writes, and ssi-run's"
+step "after the reader exits, the next write raises SIGPIPE and ssi-run exits with 141"
 # shellcheck disable=SC2016
 on n1 bash -c 'ssi-run --name ends yes | /share/later /share/end head -c 100000 >/run/head; echo ${PIPESTATUS[*]}' >"$TMP/status" &
 shell=$!
-wait_for "it runs" 10 runs ends
+wait_for "the application runs" 10 runs ends
 on n1 netctl migrate ends n2
 touch "$NETDIR/share/end"
 wait $shell

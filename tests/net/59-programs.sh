@@ -1,8 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 1500
-# Real servers with real clients: each moves round and round the nodes under load. No connection is reset, no byte is wrong,
-# no request is lost. PROGRAMS="redis nginx" MOVES=6 for less.
+# Verifies that real servers migrate repeatedly under load from real clients, without connection resets,
+# corrupt data or lost requests. Set PROGRAMS="redis nginx" MOVES=6 for a shorter run.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 . "$TEST_TOP/tests/net/programs.sh"
 : "${PROGRAMS:=redis nginx iperf udp python}"
@@ -27,7 +27,7 @@ redis_moves()
 nginx_moves()
 {
 	local n
-	for n in n1 n2 n3; do # all as root: a container may lack CAP_SYS_RESOURCE, which CRIU wants for others
+	for n in n1 n2 n3; do # run as root: CRIU needs CAP_SYS_RESOURCE for other users, and a container may lack it
 		on $n sh -c 'printf "%s\n" "user root; worker_processes 2; daemon off; pid /run/web.pid; error_log stderr;" \
 			"events { }" "http { access_log off; server { listen 8080; root /srv/www; } }" >/etc/web.conf; chmod -R a+rX /srv'
 	done
@@ -76,7 +76,7 @@ udp_moves()
 		while [ ! -e /run/over ]; do kill -0 $c || exit 1; sleep 0.1; done; kill $c; wait $c; exit 0'
 	round echo
 	over
-	# the network may deliver a datagram twice, and so may a move: an answer that nobody waits for any more
+	# Ignore duplicate replies: like the network, a migration may deliver a datagram twice.
 	assert_match "$(tail -n 1 "$TMP/udp.out")" 'lost=0 refused=0'
 	end echo
 }

@@ -1,8 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# What a program has not taken when it is moved is there afterwards: datagrams in the order in which they came, of both
-# families, from several peers, empty and large ones, in sockets that are connected and that are not; and connections
-# that wait for accept(), with what their clients have sent.
+# Verifies that input which an application has not yet consumed survives migration. Queued datagrams keep
+# their order: IPv4 and IPv6, from several peers, empty and large, on connected and unconnected sockets.
+# Connections in the accept queue keep the data that their clients sent.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
@@ -10,7 +10,8 @@ VIP6=fd77::100
 on n1 netctl vip add $VIP6/64
 tmpdir
 
-# Reads nothing before it is told to on its control connection; then tells all there is, with where it came from.
+# The server reads nothing until its control connection asks. It then reports all queued data and the
+# senders.
 cat >"$NETDIR/share/late" <<'END_LATE'
 import hashlib, socket
 known = {}
@@ -37,7 +38,7 @@ c, _ = control.accept()
 f = c.makefile("rw")
 for line in f:
     word = line.split()
-    if word[0] == "accept": # each says how many bytes it sends, and is told which came, and is read to its end
+    if word[0] == "accept": # each client announces a length; reply with length and checksum, then read to EOF
         for i in range(int(word[2])):
             s, peer = known[word[1]].accept()
             g = s.makefile("rwb")
@@ -68,9 +69,10 @@ END_LATE
 on n1 ssi-run --detach --name late python3 /share/late
 wait_get n3 "ports :7001" length 1
 talk_to late 7001
-# All in one line; a pipe of bash has no fds of a coprocess.
+# Print all datagrams on one line. A file is needed because bash pipelines do not inherit coprocess
+# descriptors.
 read_all() { ask read "$1" >"$TMP/$1"; tr '\n' ' ' <"$TMP/$1"; }
-# send FROM-NODE TO PORT DATA...: one datagram each, in order, from one socket
+# send NODE ADDRESS PORT DATA...: send one datagram per DATA, in order, from one socket.
 send()
 {
 	on "$1" python3 -c 'import socket, sys
@@ -79,7 +81,8 @@ s = socket.socket(socket.AF_INET6 if ":" in to else socket.AF_INET, socket.SOCK_
 if port == "7004": s.bind(("0.0.0.0", 5004))
 for data in sys.argv[3:]: s.sendto(b"x" * int(data[1:]) if data[:1] == "*" else data.encode(), (to, int(port)))' "${@:2}"
 }
-# client_begin NAME ADDRESS PORT BYTES [later|half]: sends at once, or when told to; says that this was all before or after the answer
+# client_begin NAME ADDRESS PORT BYTES [later|half]: start a client. With "later" it waits for a trigger
+# before sending. With "half" it shuts down writing before the reply instead of after it.
 client_begin()
 {
 	on client python3 -c 'import os, socket, sys, time, hashlib
@@ -117,7 +120,7 @@ nodes=n2
 # Fair queueing, the default on real interfaces, lets a small datagram overtake the fragments of a large one.
 on client tc qdisc replace dev eth0 root pfifo
 for node in $nodes; do
-	step "to $node, with datagrams in four sockets"
+	step "migrate to $node with datagrams queued in four sockets"
 	send client $VIP 7002 one two '' three '*3000' '*60000' last
 	send n3 $VIP 7002 other
 	send client $VIP6 7002 six-one '' six-two '*20000' six-last
@@ -153,8 +156,8 @@ backlog()
 	client_begin c-map $VIP 7006 6000 half
 	wait_for "connections wait" 5 waiting "$at" 7005 4
 	wait_for "connections wait" 5 waiting "$at" 7006 2
-	wait_for "and what they sent" 5 arrived "$at" 7005 60000
-	wait_for "and what they sent" 5 arrived "$at" 7006 11000
+	wait_for "the clients' data is queued" 5 arrived "$at" 7005 60000
+	wait_for "the clients' data is queued" 5 arrived "$at" 7006 11000
 }
 served()
 {
@@ -168,15 +171,15 @@ served()
 on client mkfifo /tmp/c-later
 for node in $nodes; do
 	[ "$node" != "$(get n3 apps '.[0].node')" ] || node=n3
-	step "to $node, with connections that nobody accepted"
+	step "migrate to $node with connections in the accept queue"
 	backlog
 	on n1 netctl migrate late "$node"
-	wait_for "they wait there" 5 waiting "$node" 7005 4
-	wait_for "they wait there" 5 waiting "$node" 7006 2
+	wait_for "the connections are queued on the target node" 5 waiting "$node" 7005 4
+	wait_for "the connections are queued on the target node" 5 waiting "$node" 7006 2
 	served
 done
 
-step "handshakes that are not confirmed: the clients are there at once, or with one SYN more"
+step "incomplete handshakes finish on the target node, immediately or after one more SYN"
 half_open() { [ "$(on "$1" ss -Htan state syn-recv "( sport = :7005 or sport = :7006 )" | wc -l)" = "$2" ]; }
 at=$(get n3 apps '.[0].node')
 to=n3
@@ -190,8 +193,8 @@ client_begin c-map $VIP 7006 6000 half
 wait_for "four handshakes" 5 half_open "$at" 4
 on n1 netctl migrate late "$to"
 on client nft delete table inet t
-wait_for "they are there" 5 waiting "$to" 7005 2
-wait_for "they are there" 5 waiting "$to" 7006 2
+wait_for "the handshakes complete" 5 waiting "$to" 7005 2
+wait_for "the handshakes complete" 5 waiting "$to" 7006 2
 on client sh -c 'echo go >/tmp/c-later'
 ask accept four-listen 2 >/dev/null
 ask accept any-listen 2 >/dev/null
@@ -199,25 +202,25 @@ for name in c-small c-later c-six c-map; do
 	client_end $name
 done
 
-step "over a checkpoint that keeps its connections, to another node"
+step "queued input survives a checkpoint with --keep-connections and a restore on another node"
 at=$(get n3 apps '.[0].node')
 to=n3
 [ "$at" != n3 ] || to=n2
 no_app() { [ "$(get n1 apps length)" = 0 ]; }
 send client $VIP 7002 kept '*3000' last
-wait_for "they wait" 5 queued_on "$at" 7002
+wait_for "the datagrams are queued" 5 queued_on "$at" 7002
 backlog
 on n1 netctl checkpoint late /share/kept --keep-connections 5m
-wait_for "its end" 10 no_app
+wait_for "the process exits" 10 no_app
 on "$to" netctl restart /share/kept | tee "$TMP/out"
 has 'with the connections' <"$TMP/out"
-wait_for "they wait there" 5 waiting "$to" 7005 4
-wait_for "they wait there" 5 waiting "$to" 7006 2
+wait_for "the connections are queued on the target node" 5 waiting "$to" 7005 4
+wait_for "the connections are queued on the target node" 5 waiting "$to" 7006 2
 read_all four >"$TMP/four.line"
 assert_eq "$(sed 's/10.77.0.250 //; s/ [0-9a-f]*]/]/' "$TMP/four" | tr '\n' ' ')" "[kept] [3000] [last] "
 served
 
-step "a kernel that may not make connections: it does not move, and they are served where they are"
+step "a target node without SYN cookies blocks the migration, and the source node serves the pending connections"
 at=$(get n3 apps '.[0].node')
 to=n3
 [ "$at" != n3 ] || to=n2
@@ -228,13 +231,13 @@ assert_match "$(cat "$TMP/err")" 'does not accept connections'
 on $to sysctl -qw net.ipv4.tcp_syncookies=1
 served
 
-step "a move that comes to nothing leaves them where they were"
+step "an aborted migration leaves queued input in place"
 at=$(get n3 apps '.[0].node')
 to=n3
 [ "$at" != n3 ] || to=n1
 on $to sh -c 'mkdir -p /run/netssi/images; mount -t tmpfs -o size=100k none /run/netssi/images'
 send client $VIP 7002 stays twice
-wait_for "they wait" 5 queued_on "$at" 7002
+wait_for "the datagrams are queued" 5 queued_on "$at" 7002
 backlog
 assert_fails 1 on n2 netctl migrate late $to
 on $to umount -l /run/netssi/images
@@ -242,7 +245,7 @@ read_all four >"$TMP/four.line"
 assert_eq "$(cat "$TMP/four.line")" "10.77.0.250 [stays] 10.77.0.250 [twice] "
 served
 
-step "a timer that expires again and again while it moves goes on"
+step "a periodic timerfd that expires during the migration keeps firing"
 on n1 ssi-run --detach --name ticks python3 -c '
 import os
 t = os.timerfd_create(1)
@@ -251,6 +254,6 @@ while os.read(t, 8):
     os.path.exists("/run/tick") or os.mkdir("/run/tick")'
 wait_for "a tick" 5 on n1 test -e /run/tick
 on n1 netctl migrate ticks n2
-wait_for "the one from before" 5 on n2 test -e /run/tick
+wait_for "the tick that expired during the migration" 5 on n2 test -e /run/tick
 on n2 sh -c 'sleep 0.2; rmdir /run/tick'
-wait_for "one more" 5 on n2 test -e /run/tick
+wait_for "another tick" 5 on n2 test -e /run/tick

@@ -1,8 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 1500
-# An OpenSSH server moves round and round the nodes, and with it the sessions that are open: one with a terminal and a shell
-# in it, one that sends a file, one with a command that counts. No session breaks, no byte is wrong.
+# Verifies that an OpenSSH server migrates repeatedly with three open sessions: an interactive shell on a
+# terminal, a bulk transfer and a command that counts. No session may break and no data may be corrupted.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 layer openssh-server openssh-client
 cluster_up
@@ -10,7 +10,7 @@ cluster_vip
 tmpdir
 . "$TEST_TOP/tests/net/programs.sh"
 
-step "sshd on n1"
+step "start sshd on n1"
 on client ssh-keygen -q -t ed25519 -N '' -f /run/id
 on n1 ssh-keygen -q -t ed25519 -N '' -f /run/host
 for n in n1 n2 n3; do
@@ -32,7 +32,7 @@ wait_for "port 2222" 10 port_open 2222
 ssh="ssh -q -p 2222 -i /run/id -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null -o ServerAliveInterval=0 root@$VIP"
 wait_for "a session" 10 on client $ssh true
 
-step "sessions are open while it moves"
+step "migrate sshd with open sessions"
 # shellcheck disable=SC2016
 load shell python3 -c '
 import os, pty, sys
@@ -83,7 +83,7 @@ if p.wait() != 0:
 	sys.exit("it ended with %d" % p.returncode)
 print(n * 50000, "bytes there and back")
 ' "$ssh"
-# A session that is being opened has a process in a sandbox, which nobody can look into.
+# Wait for the logins to finish. Until then, each session has a sandboxed process that cannot be inspected.
 three_are_open() { [ "$(on n1 pgrep -c -f '^sshd(-session)?: root@')" = 3 ]; }
 wait_for "three sessions" 10 three_are_open
 round sshd

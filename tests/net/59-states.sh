@@ -1,12 +1,13 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 1800
-# Programs in many states go round the nodes, and are restarted from checkpoints: each finds all as it was. What cannot move is
-# refused before, with the same words by --dry-run and by the move, and moves when its remedy is followed. The states: states.table.
-# STATES="daemon job" for these only.
+# Verifies that each process state in states.table is preserved by migration and by checkpoint and restore.
+# A state that cannot be migrated must be refused up front, with the same message from --dry-run and from
+# the migration, and must migrate once the suggested remedy is applied. Set STATES="daemon job" to select
+# states.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
-# CRIU on n1 waits for as long as /run/shut is there.
+# CRIU on n1 waits while /run/shut exists.
 if full; then
 	on n1 sh -c 'printf "%s\n" "#!/bin/sh" "while [ -e /run/shut ]; do sleep 0.05; done" "exec /opt/criu-testing/criu \"\$@\"" \
 		>/etc/netssi/criu; chmod +x /etc/netssi/criu; echo "criu = /etc/netssi/criu" >/etc/netssi/netd.conf'
@@ -20,13 +21,13 @@ DIR=$NETDIR/share/states
 mkdir "$DIR"
 
 said() { [ -e "$DIR/$case.said" ] && [ "$(cut -d' ' -f1 "$DIR/$case.said")" = "$1" ]; }
-# look [WORD]: is all as it was?
+# look [WORD]: ask the program to verify that its state is unchanged.
 look()
 {
 	asked=$((${asked:-0} + 1))
 	local word=${1:-look$asked}
 	echo "$word" >"$DIR/$case.ask"
-	wait_for "what $case says" 30 said "$word"
+	wait_for "the reply of $case" 30 said "$word"
 	assert_eq "$(cut -d' ' -f2- "$DIR/$case.said")" ok "$case, $at"
 }
 
@@ -73,7 +74,8 @@ restarts()
 	done
 }
 
-# In --dry-run and by the move, which leaves it as it is.
+# refused_as PATTERN: check that --dry-run and the migration both fail with PATTERN and leave the program
+# intact.
 refused_as()
 {
 	local words
@@ -131,28 +133,28 @@ done 3<"$TEST_TOP/tests/net/states.table"
 [ ${#failed[@]} = 0 ] || fail "${#failed[@]} states: $(printf '%s; ' "${failed[@]}")"
 
 [ -z "${STATES-}" ] || exit 0
-step "somebody else has taken its lock when it is restarted"
+step "a restore fails while another program holds the application's file lock"
 case=lock-flock
 start
 on n1 netctl checkpoint $case /share/locked >/dev/null
-wait_for "its end" 20 gone
+wait_for "the process exits" 20 gone
 on n1 flock /run/state-lock sh -c 'touch /run/taken; exec sleep 1000' &
-wait_for "the other one" 10 on n1 test -e /run/taken
+wait_for "another program takes the lock" 10 on n1 test -e /run/taken
 assert_fails 1 on n1 timeout 60 netctl restart /share/locked >/dev/null 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" '/run/state-lock: it has locked this file, and another program has a lock on it there; end the program'
 on n1 pkill -x sleep
-wait_for "its end" 10 on n1 flock -n /run/state-lock true
+wait_for "the process exits" 10 on n1 flock -n /run/state-lock true
 on n1 netctl restart /share/locked >/dev/null
 look
 end
 
 full || exit 0
-step "a mount that is made after the check: the move is undone, and says which"
+step "a mount made after the check aborts the migration and is named in the error"
 case=alone
 start
 at="after a mount"
 gated() { on n1 pgrep -f 'criu.*( swrk|--rpc)' >/dev/null; }
-# in its mounts
+# Run a command in the application's mount namespace.
 inside() { on n1 nsenter --target "$(on n1 pgrep -x python3)" --mount "$@"; }
 on n1 mkdir -p /mnt/late
 on n1 touch /run/shut
@@ -162,7 +164,7 @@ wait_for "CRIU at its gate" 20 gated
 inside mount -t tmpfs late /mnt/late
 inside touch /mnt/late/file
 on n1 rm /run/shut
-! wait $move || fail "it moved, and left its mount behind"
+! wait $move || fail "the application migrated without its mount"
 assert_match "$(cat "$TMP/err")" '/mnt/late: the program has mounted this itself'
 inside test -e /mnt/late/file
 look
@@ -171,7 +173,7 @@ inside umount /mnt/late
 moves
 end
 
-step "a lock on a shared file that comes and goes, also after the check"
+step "a lock on a shared file is taken and released repeatedly, also after the check"
 on n1 ssi-run --detach --name often sh -c 'while :; do flock /share/often sleep 0.03; date +%s%N >/share/alive; done' >/dev/null
 lives() { [ "$(cat "$NETDIR/share/alive" 2>/dev/null)" != "$was" ]; }
 moved=0 refused=0 undone=0
@@ -187,6 +189,6 @@ for i in {1..12}; do
 		fail "move $i: $(cat "$TMP/err")"
 	fi
 	was=$(cat "$NETDIR/share/alive")
-	wait_for "it goes on after move $i" 5 lives
+	wait_for "the application continues after migration $i" 5 lives
 done
 echo "$moved moves, $refused refused, $undone undone"

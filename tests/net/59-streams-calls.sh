@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Calls on connected sockets go as on one node when the application has moved away from the program that it is connected with: pairs.table.
+# Verifies that system calls on a connected socket behave as on a single node after the application has
+# migrated away from its peer. The cases are in pairs.table.
 . "${TEST_TOP:?}/tests/net/calls.sh"
 cluster_up
 streams_follow
@@ -15,16 +16,16 @@ calls_start plain-b on n1 python3 /share/pairs.py
 calls_start moved-a on n1 ssi-run --name moved python3 /share/pairs.py
 calls_start moved-b on n1 python3 /share/pairs.py
 
-place() { [ "$kind" = tcp ] && echo "$1" || echo "$1$kind"; } # ports are numbers, paths differ
+place() { [ "$kind" = tcp ] && echo "$1" || echo "$1$kind"; } # TCP uses a port number; other kinds use a path per kind
 connected() { tell "$1" "$2"; [ "$REPLY" = ok ] || fail "$1: $2: $REPLY"; }
-pair() # WHERE NAME KIND PLACE
+pair() # GROUP NAME KIND ADDRESS
 {
 	connected "$1-b" "listener listen $3 $4"
 	connected "$1-a" "$2 connect $3 $4"
 	connected "$1-b" "listener accept $2"
 }
 
-step "pairs are connected, and the application moves"
+step "connect the socket pairs and migrate the application"
 mapfile -t lines < <(sed 's/#.*//' "$TEST_TOP/tests/net/pairs.table")
 n=0
 for line in "${lines[@]}"; do
@@ -38,7 +39,8 @@ for line in "${lines[@]}"; do
 done
 on n1 netctl migrate moved n2
 
-# want KIND PLAIN [!= KIND RESULT WHY]...: what is to come from those that are apart is in $REPLY
+# want KIND PLAIN [!= KIND RESULT WHY]...: set $REPLY to the expected result for a pair that is split across
+# nodes.
 want()
 {
 	local kind=$1
@@ -46,7 +48,7 @@ want()
 	shift 2
 	while [ $# -gt 0 ]; do
 		if [ "$2" = "$kind" ]; then
-			[ "${3//_/ }" != "$REPLY" ] || fail "the table names a difference that is none: $*"
+			[ "${3//_/ }" != "$REPLY" ] || fail "the table lists an exception that equals the normal result: $*"
 			[ -n "${why[$4]-}" ] || fail "the table does not say why: $4"
 			REPLY=${3//_/ }
 		fi
@@ -54,7 +56,7 @@ want()
 	done
 }
 
-step "each call is made by those that are together and by those that are apart"
+step "run each call on a local pair and on a split pair, and compare the results"
 n=0 calls=0 wrong=0
 for line in "${lines[@]}"; do
 	read -r -a words <<<"$line"
@@ -84,5 +86,5 @@ for line in "${lines[@]}"; do
 		;;
 	esac
 done
-[ $wrong = 0 ] || fail "$wrong of $calls calls went otherwise than the table says"
+[ $wrong = 0 ] || fail "$wrong of $calls calls differ from the table"
 echo "$calls calls compared"

@@ -1,13 +1,14 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# UNIX connections follow an application, and somebody ends at the worst moment: nothing is lost, and nobody waits for ever.
+# Verifies that no data is lost and no process hangs on a migrated UNIX connection when a supervisor is
+# killed or a socket is closed at the worst moment.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 streams_follow
 cluster_vip
 tmpdir
 
-# A program of n1 answers what the application says; /share/NAME.count tells how often that went well.
+# A program on n1 echoes the application's requests. /share/NAME.count holds the number of correct replies.
 cat >"$NETDIR/share/answers" <<'END'
 import socket, sys
 s = socket.socket(socket.AF_UNIX); s.bind(sys.argv[1]); s.listen(); c, _ = s.accept()
@@ -35,54 +36,55 @@ begin() # NAME
 	wait_for "the program of n1" 5 on n1 test -S "/run/$1"
 	on n1 ssi-run --detach --name "$1" python3 /share/asks "$1"
 	wait_for "$1 runs" 10 runs "$1"
-	goes_on "$1"
+	check_progress "$1"
 }
 count() { cat "$NETDIR/share/$1.count" 2>/dev/null || echo 0; }
 more() { [ "$(count "$1")" -gt "$2" ]; }
-goes_on() { wait_for "$1 goes on" 10 more "$1" $(($(count "$1") + 3)); }
+check_progress() { wait_for "$1 makes progress" 10 more "$1" $(($(count "$1") + 3)); }
 
-# How many requests to ssi-streams wait there
+# Print the number of requests pending on the control socket of ssi-streams.
 requests() { on "$1" ss -Hxl src /run/netssi/streams.sock | awk '{print $3}'; }
-# netd has one, too: it looks whether ssi-streams runs.
+# One pending request comes from netd, which checks whether ssi-streams is running.
 is_restored() { [ "$(requests "$1")" -ge 2 ]; }
 is_answered() { [ "$(requests "$1")" = 0 ]; }
-# move_and_kill NAME NODE: its supervisor on NODE is killed when the application stands there restored, and was not told to run
+# move_and_kill NAME NODE: migrate NAME and kill its supervisor on NODE after the restore, before the
+# application resumes.
 move_and_kill()
 {
 	on "$2" pkill -STOP -x ssi-streams
 	on n1 netctl migrate "$1" "$2" >/dev/null 2>&1 &
-	wait_for "it is being restored" 4 is_restored "$2"
+	wait_for "the restore starts" 4 is_restored "$2"
 	on "$2" pkill -STOP -o -f '^ssi-run --keeper'
 	on "$2" pkill -CONT -x ssi-streams
-	wait_for "it has its connection" 4 is_answered "$2"
+	wait_for "ssi-streams restores the connection" 4 is_answered "$2"
 	on "$2" pkill -KILL -o -f '^ssi-run --keeper'
 	wait $! || :
 }
-# Ends of connections that ssi-streams holds on a node
+# Print the number of sockets that ssi-streams holds on a node.
 held() { on "$1" sh -c 'ls -l /proc/$(pgrep -o -x ssi-streams)/fd' | grep -c 'socket:' || :; }
 
-step "the target's supervisor is killed when it has restored: the application goes on where it was"
+step "the target supervisor is killed after the restore: the application resumes on the source node"
 begin away
 on n1 netctl migrate away n3
 on n1 netctl migrate away n2
-goes_on away
+check_progress away
 before=$(held n3)
 move_and_kill away n3
-goes_on away
+check_progress away
 as_before() { [ "$(held n3)" = "$before" ]; }
-wait_for "n3 holds nothing of it" 10 as_before
+wait_for "n3 releases the connection" 10 as_before
 move_and_kill away n1
-goes_on away
+check_progress away
 on n1 netctl migrate away n1
 on n1 netctl signal away KILL
-wait_for "the end" 10 grep -q 'the end' "$TMP/away"
+wait_for "the connection ends" 10 grep -q 'the end' "$TMP/away"
 
-step "both supervisors are killed when it stands still: what it wrote last comes, and then the end"
+step "both supervisors are killed during the freeze: the peer receives the final data and then EOF"
 cat >"$NETDIR/share/says" <<'END'
 import os, socket, sys, time
 c = socket.socket(socket.AF_UNIX); c.connect("/run/" + sys.argv[1])
 while not os.path.exists("/share/say"): time.sleep(0.01)
-c.sendall(b"last word" * 40000)  # more than is on its way at a time
+c.sendall(b"last word" * 40000)  # exceeds the in-flight window
 open("/share/said", "w")
 time.sleep(1000)
 END
@@ -95,29 +97,29 @@ print(said == b"last word" * 40000)' >"$TMP/says" &
 wait_for "the program of n1" 5 on n1 test -S /run/says
 on n1 ssi-run --detach --name says python3 /share/says says
 connected() { on n1 ss -Hx | has "ESTAB.* /run/says "; }
-wait_for "it is connected" 10 connected
+wait_for "the application is connected" 10 connected
 on n1 netctl migrate says n3
 on n1 netctl migrate says n2
 touch "$NETDIR/share/say"
-wait_for "it has said it" 10 test -e "$NETDIR/share/said"
+wait_for "the application writes its final data" 10 test -e "$NETDIR/share/said"
 on n3 pkill -STOP -x ssi-streams
 on n1 netctl migrate says n3 >/dev/null 2>&1 &
-wait_for "it is being restored" 4 is_restored n3
+wait_for "the restore starts" 4 is_restored n3
 on n2 pkill -KILL -o -f '^ssi-run --keeper'
 on n3 pkill -KILL -o -f '^ssi-run --keeper'
 on n3 pkill -CONT -x ssi-streams
 wait $! || :
 touch "$NETDIR/share/hear"
-wait_for "the end" 20 grep -q . "$TMP/says"
+wait_for "the connection ends" 20 grep -q . "$TMP/says"
 assert_eq "$(cat "$TMP/says")" True
 
-step "it closes one of two connections and moves at once: what it wrote there comes all the same"
+step "data written to a connection that is closed just before a migration still arrives"
 cat >"$NETDIR/share/closes" <<'END'
 import os, socket, sys, time
 a = socket.socket(socket.AF_UNIX); a.connect("/run/closes")
 b = socket.socket(socket.AF_UNIX); b.connect("/run/closes")
 while not os.path.exists("/share/close"): time.sleep(0.01)
-a.sendall(b"last word" * 40000)  # more than is on its way at a time
+a.sendall(b"last word" * 40000)  # exceeds the in-flight window
 a.close()
 open("/share/closed", "w")
 print(b.recv(99), flush=True)
@@ -136,15 +138,15 @@ both() { [ "$(on n1 ss -Hx | grep -c "ESTAB.* /run/closes ")" = 2 ]; }
 wait_for "both are connected" 10 both
 on n1 netctl migrate closes n2
 touch "$NETDIR/share/close"
-wait_for "it has closed one" 10 test -e "$NETDIR/share/closed"
+wait_for "the application closes one connection" 10 test -e "$NETDIR/share/closed"
 on n1 netctl migrate closes n3
 touch "$NETDIR/share/read"
-wait_for "its last word" 10 grep -q . "$TMP/closes"
+wait_for "the final data" 10 grep -q . "$TMP/closes"
 assert_eq "$(cat "$TMP/closes")" True
 heard() { on n3 netctl logs closes | has "b'heard'"; }
-wait_for "the other one goes on" 10 heard
+wait_for "the second connection still works" 10 heard
 
-step "it connects when the move has begun: that goes along"
+step "a connection opened after the migration has started is migrated"
 # shellcheck disable=SC2016
 on n1 sh -c 'real=$(sed -n "s/^criu = //p" /etc/netssi/netd.conf); printf "%s\n" "#!/bin/sh" "touch /share/connect" \
 	"until [ -e /share/late.count ]; do sleep 0.05; done" "exec ${real:-criu} \"\$@\"" >/etc/netssi/criu
@@ -157,4 +159,4 @@ wait_for "the program of n1" 5 on n1 test -S /run/late
 on n1 ssi-run --detach --name late sh -c 'until [ -e /share/connect ]; do sleep 0.01; done; exec python3 /share/asks late'
 wait_for "late runs" 10 runs late
 on n1 netctl migrate late n2
-goes_on late
+check_progress late

@@ -1,14 +1,16 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# What a program has not read when it is written to a checkpoint is there when it is started from that, on another node, too: from its other processes,
-# by UNIX sockets, pipes and datagrams. (TCP connections are closed by a checkpoint that is not told to keep them.)
+# Verifies that unread data between an application's processes, in UNIX sockets, pipes and datagram sockets,
+# survives checkpoint and restore, also on another node. TCP is not covered: a checkpoint closes TCP
+# connections unless --keep-connections is given.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 streams_follow
 cluster_vip
 tmpdir
 
-# Two processes. One writes all it has to say, the other one reads nothing until /share/read is there; then it writes down what came by each way.
+# One process writes to every channel. The other reads only once /share/read exists, and records what it
+# received on each.
 cat >"$NETDIR/share/pair" <<'END'
 import os, socket, time
 def fifo():
@@ -44,15 +46,15 @@ END
 all="word-0word-1word-2word-3word-4"
 came()
 {
-	wait_for "it reads" 10 test -e "$NETDIR/share/came"
+	wait_for "the reader receives data" 10 test -e "$NETDIR/share/came"
 	assert_eq "$(cut -d ' ' -f 2 "$NETDIR/share/came" | sort -u)" $all
 	assert_eq "$(wc -l <"$NETDIR/share/came")" 7
 	rm "$NETDIR/share/"{came,read}
 }
 
-step "it is written with what nobody has read, and started from that on other nodes"
+step "checkpoint with unread data, then restore on two different nodes"
 on n1 ssi-run --detach --name kept python3 /share/pair
-wait_for "all is said" 10 test -e "$NETDIR/share/said"
+wait_for "all data is written" 10 test -e "$NETDIR/share/said"
 on n1 netctl checkpoint kept /share/checkpoint
 for node in n2 n1; do
 	on n1 netctl restart /share/checkpoint --node $node

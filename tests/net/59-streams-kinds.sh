@@ -1,19 +1,20 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# UNIX sockets that keep the boundaries of messages follow an application: each message comes once, whole and in order, also empty ones and the
-# largest that a socket takes.
+# Verifies that message-oriented UNIX sockets survive migration. Every message must arrive once, intact and
+# in order, including empty and maximum-size messages.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 streams_follow
 cluster_vip
 tmpdir
 
-# `peer PATH`: numbers what it sends, and compares what comes back. When PATH.stop is there it says so, and reads on.
+# `peer PATH`: send numbered messages and check the echo. When PATH.stop exists, send "stop" and keep
+# reading.
 cat >"$NETDIR/share/messages.py" <<'END'
 import itertools, os, socket, struct
 LARGEST = int(open("/proc/sys/net/core/wmem_default").read()) - 32
 SIZES = [8, 0, 1, 3000, 8, LARGEST, 100, 0, 0, 70000, 9]
-def message(i): # the number i, as far as there is room, and a pattern
+def message(i): # i repeated as 64-bit words, cut to the message size
     n = SIZES[i % len(SIZES)]
     return (struct.pack(">Q", i) * (n // 8 + 1))[:n]
 END
@@ -64,10 +65,10 @@ begin() # NAME
 	wait_get n1 apps ".[] | select(.app == \"$1\").state" running
 }
 came() { [ ! -s "$TMP/$1" ] || fail "$(cat "$TMP/$1")"; on n1 test -e "/run/$1.came"; }
-goes_on() # NAME: messages still come back
+check_progress() # NAME: wait until more messages are echoed
 {
 	on n1 touch "/run/$1.look"
-	wait_for "$1 goes on" 10 came "$1"
+	wait_for "$1 makes progress" 10 came "$1"
 	on n1 rm "/run/$1.came"
 }
 end() # NAME
@@ -78,15 +79,15 @@ end() # NAME
 	wait_get n1 apps "[.[] | select(.app == \"$1\")] | length" 0
 }
 
-step "a connection of packets: both write without a pause"
+step "both ends of a SOCK_SEQPACKET connection write continuously"
 begin packets
 for to in n2 n3 n1; do
 	on n1 netctl migrate packets $to
-	goes_on packets
+	check_progress packets
 done
 end packets
 
-step "a server of packets: who connects while it is away, or has just left a node, reaches it as ever"
+step "a SOCK_SEQPACKET server is reachable from its home node right after each migration"
 cat >"$NETDIR/share/serve" <<'END'
 import socket, sys, threading
 s = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET); s.bind(sys.argv[1]); s.listen()
@@ -111,7 +112,7 @@ for to in n2 n3 n2 n3 n2 n3 n1; do
 done
 on n1 netctl signal served KILL
 
-step "it calls a server of packets at home while it is away"
+step "a migrated application connects to a SOCK_SEQPACKET server on its home node"
 on n1 mkdir /run/calls
 on n1 python3 /share/serve /run/calls/server &
 wait_for "the server" 10 on n1 test -S /run/calls/server
@@ -123,8 +124,9 @@ told() { on n1 netctl logs calls | has '^True$'; }
 wait_for "its answers" 20 told
 on n1 netctl signal calls KILL
 
-# `passes PATH [named]` passes one end of three pairs to `passed PATH [named]`, and asks by the other ones what it is told to. named: there is a socket more,
-# with a name of its own, that is connected with the program's.
+# `passes PATH [named]` passes one end of three socket pairs to `passed PATH [named]`, and sends each line
+# of its input through the other ends. With "named", the application also has a bound datagram socket that
+# is connected to one of `passes`.
 cat >"$NETDIR/share/passes" <<'END'
 import os, socket, sys, time
 path, named = sys.argv[1], len(sys.argv) > 2
@@ -151,7 +153,7 @@ def ask(text):
     return "%s from %s" % by_name.recvfrom(99)
 def how(own):
     if own.type != socket.SOCK_DGRAM: return own.recv(99)
-    try: # only who sends is told
+    try: # a datagram socket reports a closed peer only on send
         while True:
             own.send(b"?")
             time.sleep(0.01)
@@ -174,7 +176,7 @@ while True:
     for s in select.select(socks, [], [])[0]: s.send(s.recv(99))
 END
 asked=0
-pass_pairs() # PATH [named] -- CMD...: what runs the program that passes them; the other one is the application `passed`
+pass_pairs() # PATH [named] -- CMD...: run `passes` under CMD, and `passed` as an application
 {
 	local path=$1 named=''
 	[ "$2" = -- ] || { named=$2; shift; }
@@ -187,7 +189,7 @@ pass_pairs() # PATH [named] -- CMD...: what runs the program that passes them; t
 	on n1 ssi-run --detach --name passed python3 /share/passed "$path" $named
 	asked=0
 }
-ask() # WHAT ANSWER
+ask() # REQUEST REPLY
 {
 	asked=$((asked + 1))
 	echo "$1" >&7
@@ -196,7 +198,7 @@ ask() # WHAT ANSWER
 	assert_eq "$(tail -n 1 "$TMP/said")" "$2"
 }
 
-step "pairs with a program of the node, and a socket with a name of its own"
+step "socket pairs shared with a host program, and a bound datagram socket, survive migration"
 pass_pairs /run/passes named -- on n1
 ask first "b'first' from /run/passes-app"
 for to in n3 n1 n2; do
@@ -206,7 +208,7 @@ done
 on n1 netctl signal passed KILL
 ask end "[b'', b'', 'ConnectionRefusedError']"
 
-step "pairs between two applications, each of which moves"
+step "socket pairs between two applications survive the migration of both"
 wait_get n1 apps '[.[] | select(.app == "passed")] | length' 0
 pass_pairs /run/pairs -- on n1 ssi-run --name passes
 ask first first

@@ -1,14 +1,14 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# A server has a UNIX datagram socket with a name, which is not connected, as a log has: who sends something at its home reaches it wherever it runs, and
-# hears its answer.
+# Verifies a server with a bound, unconnected UNIX datagram socket, such as a syslog daemon. Senders on its
+# home node must reach it on any node and receive its replies.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 streams_follow
 cluster_vip
 tmpdir
 
-# `serve PATH`: answers what comes, if the sender has a name, and writes it down. @ begins an abstract name.
+# `serve PATH`: log every datagram and reply if the sender is bound. A leading @ marks an abstract name.
 cat >"$NETDIR/share/serve" <<'END_SERVE'
 import os, socket, sys
 s = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM); s.bind(sys.argv[1].replace("@", "\0"))
@@ -23,7 +23,8 @@ while True:
     print(d[:20].decode(), len(d), flush=True)
     if who: s.sendto(d.upper(), who)
 END_SERVE
-# `ask PATH OWN WORD...`: sends each word, and prints the answers. OWN: -: it has no name, and hears none.
+# `ask PATH OWN WORD...`: bind to OWN, send each word and print the replies. If OWN is "-", stay unbound and
+# expect no replies.
 cat >"$NETDIR/share/ask" <<'END_ASK'
 import os, socket, sys
 path, own = [a.replace("@", "\0") for a in sys.argv[1:3]]
@@ -41,10 +42,10 @@ heard() { on n1 netctl logs "$1" | has "^$2 "; }
 
 for name in /run/box @box; do
 	app=${name#?run/} app=${app/@/abstract-}
-	step "$name: with and without a name of one's own, wherever it is"
+	step "$name: bound and unbound senders reach the server on every node"
 	on n1 ssi-run --detach --name "$app" python3 /share/serve $name
 	bound() { on n1 ss -Hxa | has "$name "; }
-	wait_for "it has its socket" 10 bound
+	wait_for "the server binds its socket" 10 bound
 	for to in n1 n2 n3 n1 n2; do
 		[ $to = n1 ] && [ "${at-}" != n3 ] || on n1 netctl migrate "$app" $to
 		at=$to
@@ -52,12 +53,12 @@ for name in /run/box @box; do
 SECOND"
 		assert_eq "$(ask $name @client third)" THIRD
 		ask $name - "silent-$to"
-		wait_for "it hears who has no name" 10 heard "$app" "silent-$to"
+		wait_for "the server receives from an unbound sender" 10 heard "$app" "silent-$to"
 	done
 	at=
 done
 
-step "who is connected with it, and sends without a pause: all comes, once and in order"
+step "all datagrams of a connected, continuous sender arrive once and in order"
 cat >"$NETDIR/share/flood" <<'END_FLOOD'
 import os, socket
 s = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM); s.connect("/run/box")
@@ -77,7 +78,7 @@ wait $flood
 wait_for "the last one" 20 heard box all
 assert_eq "$(on n1 netctl logs box | grep wrong | head)" ""
 
-step "it ends: who sends something is refused"
+step "senders are refused after the server exits"
 on n1 netctl signal box KILL
 refused() { [ "$(ask /run/box @client last)" = ConnectionRefusedError ] || [ "$(ask /run/box @client last)" = FileNotFoundError ]; }
-wait_for "nobody is there" 10 refused
+wait_for "senders are refused" 10 refused

@@ -1,14 +1,14 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# A program writes to syslog and to the journal, each of the ways that there are, while it goes round the nodes. No line is lost or comes twice, and
-# each node's log has what was written there.
+# Verifies that an application can log through all syslog and journal sockets while it migrates. No line may
+# be lost or duplicated, and each node's log must contain the lines written on that node.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 streams_follow
 cluster_vip
 tmpdir
 
-# `log NODE`: as the journal has its sockets; writes down what comes, with the way that it came.
+# `log NODE`: a mock journald that records every line and the socket on which it arrived.
 cat >"$NETDIR/share/log" <<'END'
 import os, selectors, socket, sys
 os.makedirs("/run/systemd/journal", exist_ok=True)
@@ -34,8 +34,9 @@ while True:
         for line in whole:
             if b"number-" in line: out.write("%s %d\n" % (name, int(line.split(b"number-")[1].split()[0])))
 END
-# As syslog(3), which connects once; the journal's own way, which does not; and a stream, as standard output of a service has one. Not by syslog(3)
-# itself: /dev is the machine's, and so would be its log.
+# The writer uses a connected datagram socket like syslog(3), an unconnected one like the native journal
+# protocol, and a stream like a service's stdout. It avoids syslog(3) itself because /dev/log belongs to the
+# test machine.
 cat >"$NETDIR/share/writes" <<'END'
 import os, socket, time
 syslog = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM); syslog.connect("/run/systemd/journal/dev-log")
@@ -55,29 +56,29 @@ for node in n1 n2 n3; do
 	on $node python3 /share/log $node &
 	wait_for "the log of $node" 10 test -e "$NETDIR/share/logs-$node"
 done
-goes_on()
+check_progress()
 {
 	touch "$NETDIR/share/look"
-	wait_for "it goes on" 10 test -e "$NETDIR/share/went-on"
+	wait_for "the application makes progress" 10 test -e "$NETDIR/share/went-on"
 	rm "$NETDIR/share/went-on"
 }
 
-step "it goes round while it writes"
+step "the application migrates while it logs"
 on n1 ssi-run --detach --name writes python3 /share/writes
-goes_on
+check_progress
 for to in n2 n3 n1 n2 n1 n3; do
 	on n1 netctl migrate writes $to
-	goes_on
+	check_progress
 done
 touch "$NETDIR/share/stop"
-wait_for "its end" 10 test -s "$NETDIR/share/written"
+wait_for "the process exits" 10 test -s "$NETDIR/share/written"
 
-step "all of it is in the logs, once, and in the order of its way round"
+step "the nodes' logs together contain every line exactly once"
 written=$(cat "$NETDIR/share/written")
 numbers() { cat "$NETDIR/share/"log-n? | awk -v way="$1" '$1 == way {print $2}' | sort -n; }
 for way in dev-log socket stream; do
 	complete() { [ "$(numbers $way | wc -l)" -ge "$written" ]; }
-	wait_for "all that came by $way" 10 complete
+	wait_for "all lines sent through $way" 10 complete
 	numbers $way | awk -v all="$written" '$1 != NR - 1 {print "line", NR - 1, "is", $1; exit 1} END {exit NR != all}' || fail "$way: not each of $written lines once"
 done
 for node in n1 n2 n3; do

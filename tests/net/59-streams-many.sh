@@ -1,8 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Thousands of connections between two ssi-streams, as many as there may be, cost next to nothing while nobody writes, and do not slow the one where
-# somebody does. Ten times as many take ten times as long.
-# Without a cluster: each has a /run of its own, and the test brings them together as netd does.
+# Verifies that thousands of idle connections between two ssi-streams processes, up to the limit, use almost
+# no CPU or memory and do not slow down an active one. Migration time must grow linearly with their number.
+# The test needs no cluster: each process has a private /run, and the test connects them as netd would.
 . "${TEST_TOP:?}/tests/lib.sh"
 tmpdir
 
@@ -12,12 +12,12 @@ many() # KIND N
 	rm -rf "${TMP:?}/${1:?}"
 	mkdir "$TMP/$1"
 	python3 "$TEST_TOP/tests/net/$1_many.py" "$TEST_O/bin/ssi-streams" "$TMP/$1" "$2" | tee "$TMP/measured"
-	[ "$(value idle_cpu_ms)" -le 20 ] || fail "$(value idle_cpu_ms) ms of a processor in a second, for nothing"
+	[ "$(value idle_cpu_ms)" -le 20 ] || fail "idle connections use $(value idle_cpu_ms) ms of CPU per second"
 	[ "$(value bytes_each)" -lt 2048 ] || fail "an idle connection has $(value bytes_each) bytes"
 	[ "$(value round_trips)" -gt 500 ] || fail "only $(value round_trips) round trips a second beside those that are idle"
 }
 value() { awk -v name="$1" '$1 == name {print $2}' "$TMP/measured"; }
-# What it takes for each connection, of the processor's time, is not more than three times as much when there are ten times as many.
+# With ten times as many connections, the CPU time per connection may at most triple.
 grows() # KIND FEW MANY
 {
 	local what few
@@ -33,7 +33,7 @@ grows() # KIND FEW MANY
 grows tcp 10000 100000
 [ "$(value listed)" -gt 100000 ] || fail "only $(value listed) are listed"
 grows streams 1000 "${CONNECTIONS:-10000}"
-# What an application did not read in time before is not waited for once more.
+# The freeze must not wait again for data that the application already failed to read in time.
 more=$(($(value leaves_unread_ms) - $(value leaves_ms)))
-[ $more -lt 40 ] || fail "frozen $more ms later, for what it does not read"
+[ $more -lt 40 ] || fail "unread data delayed the freeze by $more ms"
 [ "$(value leaves_elsewhere_ms)" -lt 15 ] || fail "frozen only after $(value leaves_elsewhere_ms) ms, though its home is elsewhere"

@@ -1,8 +1,9 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Connections on one node, of every kind and in every state, whose ends move as the seed says: SEED=N tests/net/59-streams-matrix.sh.
-# Every message is numbered, in both directions. None may be lost, come twice or out of order, whoever moves, and when; but that datagrams may overtake
-# each other when both of their ends move at once.
+# Verifies local connections of every kind and in every state while their ends migrate at random. Set SEED=N
+# to choose the sequence. Messages are numbered in both directions, and none may be lost, duplicated or
+# reordered. The only exception is that UDP datagrams may be reordered when both ends migrate
+# simultaneously.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 SEED=${SEED:-1}
 ROUNDS=${ROUNDS:-24}
@@ -11,8 +12,13 @@ streams_follow
 cluster_vip
 tmpdir
 
-# `end KIND NAME serve|call`: writes numbered messages and compares what comes. Files beside /share/NAME.ROLE tell it what to do:
-# .both: both have moved at once; .quiet: it does not write; .deaf: it does not read; .stop: it ends its side and reads on to the end; .look: it says in .came how much came.
+# `end KIND NAME serve|call`: write numbered messages and check the received ones. Files named
+# /share/NAME.ROLE.FLAG control it:
+#   .both   both ends have migrated simultaneously
+#   .quiet  do not write
+#   .deaf   do not read
+#   .stop   shut down writing and read to EOF
+#   .look   write the number of received messages to .came
 cat >"$NETDIR/share/end" <<'END'
 import os, socket, struct, sys, threading, time
 kind, name, role = sys.argv[1:4]
@@ -25,7 +31,7 @@ FAMILY = {"tcp4": (socket.AF_INET, socket.SOCK_STREAM, ("127.0.0.1", PORT)),
           "seqpacket": (socket.AF_UNIX, socket.SOCK_SEQPACKET, "/run/%s.sock" % name),
           "datagram": (socket.AF_UNIX, socket.SOCK_DGRAM, "/run/%s.sock" % name),
           "udp": (socket.AF_INET, socket.SOCK_DGRAM, ("127.0.0.1", PORT))}
-WHOLE = ("seqpacket", "datagram", "udp")  # who reads gets a message, and not bytes
+WHOLE = ("seqpacket", "datagram", "udp")  # kinds that preserve message boundaries
 
 def told(what):
     return os.path.exists(me + what)
@@ -39,7 +45,7 @@ def wrong(*why):
     say(".result", "wrong: " + " ".join(map(str, why)))
     os._exit(1)
 
-# Two named pipes, as if they were a socket.
+# A socket-like wrapper for two named pipes.
 class Pipes:
     def __init__(self):
         names = ["/run/%s.%s" % (name, way) for way in ("there", "back")]
@@ -85,12 +91,12 @@ def connect():
     s.close()
     return c
 
-# Of lengths that differ, so that a boundary which is not kept is seen.
+# Message lengths vary so that a lost message boundary is detected.
 def message(n):
     return struct.pack(">QI", n, n * 7919 % 3000) + bytes([n % 251]) * (n * 7919 % 3000)
 
 c = connect()
-sent = came = heard = 0  # heard: so many of ours have come there. Only 20 datagrams are on the way at a time, so none may be lost
+sent = came = heard = 0  # heard: messages that the peer acknowledged; at most 20 are in flight, so UDP must lose none
 def write():
     global sent
     try:
@@ -112,7 +118,7 @@ def write():
 writer = threading.Thread(target=write)
 writer.start()
 
-# One after the other, whole.
+# Yield complete messages in the order of arrival.
 def messages():
     global heard
     rest = b""
@@ -140,7 +146,7 @@ def messages():
 
 early = set()
 def is_next(m):
-    """A datagram may be one of the 20 that are on the way."""
+    """Check the order. After simultaneous migrations, UDP may deliver any of the 20 datagrams in flight."""
     n = struct.unpack_from(">Q", m)[0]
     if kind != "udp" or not told(".both"):
         return not early and m == message(came)
@@ -169,13 +175,13 @@ say(".result", "%d %d" % (sent, came))
 END
 
 RANDOM=$SEED
-# Sets `picked`: a subshell would not change the seed.
+# Set `picked` instead of printing it, because a subshell would not advance the random sequence.
 pick() { local all=("$@"); picked=${all[RANDOM % $#]}; }
 flag() { touch "$NETDIR/share/$name.$1"; }
 unflag() { rm -f "$NETDIR/share/$name.$1"; }
 is_there() { test -e "$NETDIR/share/$name.$1"; }
 
-# What it serves is an application, too, or a program of the node: that stays.
+# The server is either an application or a host program, which does not migrate.
 start() # ROLE KIND
 {
 	if [ "$1" = serve ] && [ $host = program ]; then
@@ -190,19 +196,19 @@ move() # ROLE NODE
 	on "$VIA" netctl migrate "$name-$1" "$2" >"$TMP/$1.move" 2>&1 || fail "round $round (SEED=$SEED): $(cat "$TMP/$1.move")"
 }
 
-# All connections between the nodes break, those of netd as well.
+# Break all connections between the nodes, including netd's.
 cut() { on n1 ss -K state established dst 10.77.0.0/24 >"$TMP/cut" 2>&1 || :; }
 
-# Both ends go on: what they may read comes.
-goes_on()
+# Wait until each end that is able to receive has received another message.
+check_progress()
 {
 	local role other
 	for role in serve call; do
 		other=$([ $role = serve ] && echo call || echo serve)
 		! is_there $role.deaf && ! is_there "$other.quiet" && ! is_there "$other.stop" || continue
-		[ "$kind" != udp ] || ! is_there "$other.deaf" || continue # it does not hear what has come, so it waits
+		[ "$kind" != udp ] || ! is_there "$other.deaf" || continue # the UDP sender waits for acknowledgements
 		flag $role.look
-		wait_for "$role of round $round (SEED=$SEED) goes on: $what" 15 came $role
+		wait_for "$role of round $round (SEED=$SEED) makes progress: $what" 15 came $role
 		unflag $role.came
 	done
 }
@@ -219,7 +225,7 @@ for ((round = 1; round <= ROUNDS; round++)); do
 	wait_for "the server" 10 is_there serve.listens
 	start call $kind
 	what="before any move"
-	goes_on
+	check_progress
 	for ((i = 0; i < 6; i++)); do
 		pick serve call
 		side=$picked
@@ -227,7 +233,7 @@ for ((round = 1; round <= ROUNDS; round++)); do
 		[ $i -lt 4 ] || [ "$kind" = udp ] || states+=(stop stop)
 		pick "${states[@]}"
 		state=$picked
-		[ "$state" != stop ] || side=serve # when both have ended, so has the application
+		[ "$state" != stop ] || side=serve # the application exits once both ends have shut down
 		[ $state = none ] || flag "$side.$state"
 		pick call serve both
 		who=$picked
@@ -250,9 +256,9 @@ for ((round = 1; round <= ROUNDS; round++)); do
 			;;
 		*) move $who $to ;;
 		esac
-		# What is on the way in a connection that breaks is lost to datagrams, as on any wire.
+		# UDP datagrams in flight are lost when the inter-node connection breaks, as on any network.
 		[ $picked = no ] || [ $kind = udp ] || cut
-		goes_on
+		check_progress
 		unflag "$side.quiet"
 		unflag "$side.deaf"
 	done

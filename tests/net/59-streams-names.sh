@@ -1,14 +1,15 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# An application of n1 connects to UNIX sockets of programs there, anew each time, wherever it is. Programs of other nodes listen at the same paths:
-# it never reaches one of them, but for the services that each node has for itself.
+# Verifies that an application whose home node is n1 reaches the UNIX sockets of n1 with every new
+# connection, from any node. It must never reach programs that listen on the same paths on other nodes,
+# except for per-node services such as the journal.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 streams_follow
 cluster_vip
 tmpdir
 
-# `serve PATH NAME`: tells who connects who answers, and for whom it takes him
+# `serve PATH NAME`: send NAME and the client's UID and GID to every client.
 cat >"$NETDIR/share/serve" <<'END'
 import os, socket, struct, sys
 path, name = sys.argv[1:3]
@@ -20,7 +21,8 @@ while True:
     _, uid, gid = struct.unpack("3i", c.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))
     c.sendall(b"%s %d %d" % (name.encode(), uid, gid)); c.close()
 END
-# `ask PATH WHAT`: connects without a pause, and writes what it is told, if that is not WHAT. /share/question has the path, user and group of one more.
+# `ask PATH REPLY`: reconnect continuously and print every reply other than REPLY. /share/question requests
+# one extra connection with a given path, UID and GID.
 cat >"$NETDIR/share/ask" <<'END'
 import os, socket, sys, time
 def ask(path):
@@ -49,12 +51,12 @@ serve() # NODE PATH
 	listens() { on "$1" ss -Hxl | has " $2 "; }
 	wait_for "the server of $1" 5 listens "$1" "$2"
 }
-told() # PATH [USER GROUP]: what the application is told there
+told() # PATH [UID GID]: print the reply that the application gets from PATH
 {
 	echo "$1 ${2-0} ${3-0}" >"$NETDIR/share/new"
 	mv "$NETDIR/share/new" "$NETDIR/share/question"
 	answered() { [ ! -e "$NETDIR/share/question" ]; }
-	wait_for "it asks" 20 answered
+	wait_for "the application connects" 20 answered
 	cat "$NETDIR/share/told"
 }
 tells() { [ "$(told "$1")" = "$2" ]; }
@@ -64,7 +66,7 @@ nothing_left() # NODE
 	on "$1" sh -c '! ls -d /run/db /run/y.sock /run/late* 2>/dev/null && ! grep ssi-names /proc/[0-9]*/mounts'
 }
 
-step "it is told the same wherever it is"
+step "the application reaches the same server from every node"
 for path in /run/db/x.sock /run/y.sock /run/systemd/journal/stdout; do
 	serve n1 $path
 	serve n2 $path
@@ -78,28 +80,28 @@ for to in n2 n3 n1 n2; do
 	[ $to = n3 ] || wait_for "nothing is left on n3" 5 nothing_left n3
 done
 
-step "who may not connect there may not from elsewhere; services of a node are those of where it is"
+step "socket permissions also apply from other nodes; per-node services are those of the current node"
 assert_eq "$(told /run/db/x.sock 1000 33)" "n1 1000 1000"
 assert_eq "$(told /run/db/x.sock 1000 34)" PermissionError
 assert_eq "$(told /run/systemd/journal/stdout)" "n2 0 0"
 
-step "the other server is started anew, with its directory"
+step "the current node's server is restarted and recreates its directory"
 on n2 sh -c 'pkill -f "[s]erve /run/db/x.sock"; rm -r /run/db'
 serve n2 /run/db/x.sock
-wait_for "its home answers" 5 tells /run/db/x.sock "n1 0 0"
+wait_for "the home node answers" 5 tells /run/db/x.sock "n1 0 0"
 others() { log n2 | grep -c n2 || :; }
-until_then=$(others) # docs/reference/migration-limits.md: for some milliseconds
+until_then=$(others) # the local server is briefly reachable, see docs/reference/migration-limits.md
 
-step "that of its home is, too, and ssi-streams"
+step "the home node's server is restarted, and then ssi-streams"
 on n1 pkill -f '[s]erve /run/db/x.sock'
 serve n1 /run/db/x.sock
-wait_for "its home answers" 5 tells /run/db/x.sock "n1 0 0"
+wait_for "the home node answers" 5 tells /run/db/x.sock "n1 0 0"
 on n2 pkill -KILL -x ssi-streams
-wait_for "its home answers again" 10 tells /run/db/x.sock "n1 0 0"
-wait_for "its home answers there, too" 10 tells /run/y.sock "n1 0 0"
+wait_for "the home node answers again" 10 tells /run/db/x.sock "n1 0 0"
+wait_for "the home node answers on the second path" 10 tells /run/y.sock "n1 0 0"
 assert_eq "$(others)" "$until_then" "calls that the server of n2 got"
 
-step "servers that begin at its home while it is away, in a new directory, in one that this node has, too, and in none"
+step "servers started later on the home node are found: in a new directory, in one that both nodes have, and directly in /run"
 on n2 mkdir /run/both
 for path in /run/late/x.sock /run/both/x.sock /run/late.sock; do
 	assert_eq "$(told $path)" FileNotFoundError
@@ -107,20 +109,20 @@ for path in /run/late/x.sock /run/both/x.sock /run/late.sock; do
 	wait_for "$path is found" 5 tells $path "n1 0 0"
 done
 
-step "who ends there is not called any more, and who begins again is"
+step "a server that exits on the home node is unreachable until it restarts"
 on n1 pkill -f '[s]erve /run/late/x.sock'
 wait_for "nobody answers" 5 tells /run/late/x.sock ConnectionRefusedError
 assert_eq "$(told /run/both/x.sock)" "n1 0 0"
 serve n1 /run/late/x.sock
-wait_for "it answers again" 5 tells /run/late/x.sock "n1 0 0"
+wait_for "the server answers again" 5 tells /run/late/x.sock "n1 0 0"
 
-step "one that was started on another node than its home finds all from the start"
+step "an application started away from its home node reaches that node's sockets from the start"
 on n3 ssi-run --detach --home n1 --name first sh -c 'exec python3 /share/ask /run/db/x.sock first >/share/first'
 wait_for "its first answer" 10 grep -q . "$NETDIR/share/first"
 assert_eq "$(head -n 1 "$NETDIR/share/first")" "was told n1 0 0"
 on n3 netctl signal first KILL
 
-step "it ends on a node that has none of these"
+step "an application that exits on a node without these paths leaves nothing behind"
 on n1 netctl migrate asks n3
 assert_eq "$(told /run/db/x.sock)" "n1 0 0"
 on n1 netctl signal asks KILL

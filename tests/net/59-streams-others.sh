@@ -1,7 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# A server listens on localhost and on UNIX sockets, and goes round the nodes. Whoever reached it before, from whatever node and with whatever rights,
-# does so, and nobody else. On the node where it is root and the owner of a socket reach that, and who may send it datagrams.
+# Verifies access control for a migrating server that listens on localhost and on UNIX sockets. Exactly the
+# clients that could reach it before, by node and by credentials, must reach it afterwards. On its current
+# node, root and the socket's owner may also reach its UNIX sockets, as may permitted datagram senders.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 streams_follow
@@ -35,7 +36,7 @@ while True:
         else:
             c, _ = key.fileobj.accept(); c.sendall(b"served"); c.close()
 END
-# `try UID GID`: a line for each of them: what somebody with these rights gets.
+# `try UID GID`: connect to each socket with these credentials and print one result per line.
 cat >"$NETDIR/share/try" <<'END'
 import os, socket, sys
 uid, gid = map(int, sys.argv[1:])
@@ -60,7 +61,7 @@ for name, *how in (("tcp4", socket.AF_INET, socket.SOCK_STREAM, ("127.0.0.1", 80
 END
 tries() { for who in "0 0" "1000 33" "1000 34"; do on "$1" python3 /share/try $who; done | sort; }
 
-step "who gets what before"
+step "record which clients have access before the migration"
 on n1 ssi-run --detach --name server python3 /share/serve
 serves() { tries n1 | has "'0'.*letters served"; }
 wait_for "the server" 10 serves
@@ -72,10 +73,10 @@ assert_eq "$(grep -c served "$TMP/n1")" $((7 + 6 + 3))
 assert_eq "$(cat "$TMP/n2" "$TMP/n3" | grep served || :)" ""
 
 served() { grep served || :; }
-# What somebody may reach on the node where it is; GUARDED=1: on a kernel with BPF LSM.
+# Print the access that is allowed on the server's current node. Set GUARDED=1 on a kernel with BPF LSM.
 more() { grep -v "tcp\|udp" "$TMP/n1" | served | if [ "${GUARDED-}" = 1 ]; then grep "^\['0'\|letters"; else cat; fi; }
 
-step "it goes round, and the same reach it"
+step "the same clients have access after each migration"
 for to in ${TO-n2 n3 n1 n2}; do
 	on n1 netctl migrate server $to
 	for node in n1 n2 n3; do

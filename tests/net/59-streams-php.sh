@@ -1,8 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 900
-# nginx on n1 has PHP-FPM behind a UNIX socket, and connects anew for each request. PHP-FPM moves round and round the nodes under load: each
-# request is answered, by a PHP that knows what it has counted. MOVES=3 for less.
+# Verifies that PHP-FPM migrates repeatedly under load while nginx on n1 opens a new UNIX connection to it
+# for each request. Every request must get the correct reply. Set MOVES=3 for a shorter run.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 layer php8.4-fpm
 : "${MOVES:=9}"
@@ -12,7 +12,7 @@ streams_follow
 cluster_vip
 tmpdir
 
-# As root: a container may lack CAP_SYS_RESOURCE, which CRIU wants for others.
+# Run as root: CRIU needs CAP_SYS_RESOURCE for other users, and a container may lack it.
 cat >"$NETDIR/share/fpm.conf" <<'X'
 [global]
 error_log = /dev/stderr
@@ -49,7 +49,7 @@ http {
 	}
 }
 X
-# Small and large ones, each compared, until /run/over appears
+# Send small and large requests and check each reply until /run/over exists.
 cat >"$NETDIR/share/requests" <<'X'
 import hashlib, http.client, os, sys, threading, time
 n, longest = [0] * 4, [0] * 4
@@ -80,7 +80,7 @@ on n1 nginx -c /share/nginx.conf
 on n1 python3 /share/requests >"$TMP/requests.out" 2>"$TMP/requests.err" &
 LOADS+=("requests:$!")
 
-step "$MOVES moves"
+step "$MOVES migrations"
 round php
 on n1 netctl migrate php n1
 load_lives

@@ -1,14 +1,15 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# A server listens on a UNIX socket of n1 and goes round the nodes, while programs of n1 connect to it all the time. None of them is refused,
-# none waits for longer than the pause, and when it is home again nothing of ours is between.
+# Verifies that a server with a UNIX listener on n1 migrates while programs on n1 connect continuously. No
+# client may be refused or wait much longer than the downtime, and no proxy may remain once the server is
+# back on n1.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 streams_follow
 cluster_vip
 tmpdir
 
-# `server PATH`: gives back what it is sent, with who sent it, to each caller in a thread of its own
+# `server PATH`: echo each client's data followed by its UID and GID, with one thread per client.
 cat >"$NETDIR/share/server" <<'END'
 import os, socket, struct, sys, threading
 path = "\0" + sys.argv[1][1:] if sys.argv[1][0] == "@" else sys.argv[1]
@@ -23,7 +24,7 @@ def serve(c):
 while True:
     threading.Thread(target=serve, args=s.accept()[:1]).start()
 END
-# `callers PATH N`: N threads connect anew for each number, as users of different rights, and tell how long the longest waited
+# `callers PATH N`: N threads open a new connection for each request and report the longest wait.
 cat >"$NETDIR/share/callers" <<'END'
 import os, socket, sys, threading, time
 path = "\0" + sys.argv[1][1:] if sys.argv[1][0] == "@" else sys.argv[1]
@@ -67,17 +68,17 @@ begin() # NAME PATH
 	callers=$!
 }
 asked() { on n1 cut -d ' ' -f 1 /run/asked 2>/dev/null | grep . || echo 0; }
-goes_on() # as many again are answered
+check_progress() # wait for 20 more replies per thread
 {
 	local until=$(($(asked) + 20))
 	more() { kill -0 $callers 2>/dev/null || fail "$(cat "$TMP/callers")"; [ "$(asked)" -ge $until ]; }
 	wait_for "callers are answered" 20 more
 }
 inode() { on n1 stat -c %i "$1"; }
-# Who has the socket that listens at this path on n1?
+# Print the process that listens on this path on n1.
 listener() { on n1 ss -Hxlp | awk -v name="$1" '$5 == name'; }
 
-# Moves it, and remembers the longest pause.
+# Migrate the server and record the longest downtime.
 paused=0
 move()
 {
@@ -86,7 +87,7 @@ move()
 	ms=$(sed -n 's/.*frozen \([0-9]*\) ms.*/\1/p' "$TMP/move")
 	[ "$ms" -le $paused ] || paused=$ms
 }
-# None of them waited for longer than that and a second.
+# Stop the clients and check that none waited longer than that downtime plus SLACK seconds.
 over()
 {
 	local longest
@@ -96,7 +97,7 @@ over()
 	echo "$(cat "$TMP/callers") ms, the longest pause $paused ms"
 	[ "$longest" -le $((paused + 1000 * ${SLACK:-5})) ] || fail "somebody waited for $longest ms"
 }
-# `call PATH UID GROUP`: what a program with these rights is told, or the error
+# `call PATH UID GID`: connect with these credentials and print the reply or the error.
 cat >"$NETDIR/share/call" <<'END'
 import os, socket, sys
 c = socket.socket(socket.AF_UNIX)
@@ -111,42 +112,42 @@ except OSError as e:
 END
 call() { on n1 python3 /share/call "$@"; }
 
-step "it goes round while programs connect"
+step "the server migrates while clients connect"
 begin server /run/x.sock
-goes_on
+check_progress
 inode=$(inode /run/x.sock)
 for to in n2 n3 n1 n2 n1 n3; do
 	move $to
-	goes_on
+	check_progress
 	assert_eq "$(inode /run/x.sock)" "$inode"
 	[ $to != n1 ] || assert_match "$(listener /run/x.sock)" python3
 done
 over
 
-step "away, too, it is told who calls, and who may not call is refused"
+step "a migrated server sees its clients' credentials, and clients without permission are refused"
 assert_eq "$(call /run/x.sock 1000 33)" "it is 1000 1000"
 assert_eq "$(call /run/x.sock 1000 34)" PermissionError
 
-step "it ends there: at home its name is free again"
+step "when the server exits on another node, its socket path on the home node is released"
 on n1 netctl signal server KILL
 wait_get n1 apps length 0
 gone() { ! on n1 test -e /run/x.sock; }
 wait_for "the path is gone" 5 gone
 begin server /run/x.sock
-goes_on
+check_progress
 over
 on n1 netctl signal server KILL
 wait_get n1 apps length 0
 
-step "an abstract name"
+step "a server with an abstract socket name migrates"
 begin server @x
 for to in n2 n3 n1 n2; do
 	move $to
-	goes_on
+	check_progress
 done
 over
 
-step "its node dies: who calls is refused"
+step "clients are refused after the server's node fails"
 cluster kill n2
 wait_get n1 apps length 0 30
 assert_match "$(on n1 python3 -c 'import socket

@@ -1,15 +1,16 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# What joins two nodes for streams that follow is between the two ssi-streams alone: netd may be dead on both nodes, and what an application
-# has with programs of its node goes on without a pause.
+# Verifies that the inter-node connection for split streams depends only on the two ssi-streams processes.
+# An application's connections to its home node must continue without a pause while netd is down on both
+# nodes.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 streams_follow
 cluster_vip
-on n1 netctl set lease_ms 60000 # for so long a node may be without its netd
+on n1 netctl set lease_ms 60000 # a node may be without netd for this long
 tmpdir
 
-# `serve`: gives back what comes, over TCP and over a UNIX socket.
+# `serve`: echo data over TCP and over a UNIX socket.
 cat >"$NETDIR/share/serve" <<'END'
 import socket, threading
 def serve(c):
@@ -22,7 +23,8 @@ threading.Thread(target=listen, args=(u,)).start()
 t = socket.socket(); t.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1); t.bind(("127.0.0.1", 5432))
 listen(t)
 END
-# `talk KIND`: one numbered word after the other goes there and back. KIND.count says how many have, until KIND.stop is there.
+# `talk KIND`: send sequence numbers one at a time and check each echo until KIND.stop exists. KIND.count
+# holds the number of round trips.
 cat >"$NETDIR/share/talk" <<'END'
 import os, socket, struct, sys, time
 name = "/share/" + sys.argv[1]
@@ -51,11 +53,11 @@ END
 
 count() { cat "$NETDIR/share/$1.count" 2>/dev/null || echo 0; }
 is_beyond() { [ "$(count "$1")" -gt "$2" ]; }
-go_on()
+check_progress()
 {
 	local kind
 	for kind in unix tcp; do
-		wait_for "$kind goes on" 5 is_beyond $kind $(($(count $kind) + 100))
+		wait_for "$kind makes progress" 5 is_beyond $kind $(($(count $kind) + 100))
 	done
 }
 
@@ -67,41 +69,41 @@ for kind in unix tcp; do
 	wait_for "$kind is connected" 10 is_beyond $kind 0
 	on n1 netctl migrate $kind n2
 done
-go_on
+check_progress
 
-step "netd is killed on one node, then on both, and nobody notices"
+step "traffic continues when netd is killed on one node and then on both"
 cluster netd n1 kill
-go_on
+check_progress
 cluster netd n2 kill
-go_on
-go_on
+check_progress
+check_progress
 cluster netd n1 start
 cluster netd n2 start
 for n in n1 n2; do
 	wait_get $n nodes '[.[] | select(.state == "up")] | length' 3 20
 done
-go_on
+check_progress
 
-step "the key of the cluster is another one: what joins them is made anew, and they go on"
+step "a key rotation replaces the inter-node connection, and traffic continues"
 joined() { on n1 ss -Htnp state established | awk '/ssi-streams/ && $3 !~ /^127/ {print $3, $4}' | sort; }
 was=$(joined)
-[ -n "$was" ] || fail "nothing joins them"
+[ -n "$was" ] || fail "there is no inter-node connection"
 wait_get n1 status '.[0].state' up 20
 on n1 netctl key rotate --overlap 0
-is_joined_anew() { [ -n "$(joined)" ] && [ -z "$(comm -12 <(echo "$was") <(joined))" ]; }
-wait_for "they are joined anew" 15 is_joined_anew
-go_on
+is_reconnected() { [ -n "$(joined)" ] && [ -z "$(comm -12 <(echo "$was") <(joined))" ]; }
+wait_for "the inter-node connection is replaced" 15 is_reconnected
+check_progress
 
-step "all are at home again"
+step "the applications return to their home node"
 for kind in unix tcp; do
 	on n1 netctl migrate $kind n1
-	wait_for "$kind goes on" 5 is_beyond $kind $(($(count $kind) + 100))
+	wait_for "$kind makes progress" 5 is_beyond $kind $(($(count $kind) + 100))
 	touch "$NETDIR/share/$kind.stop"
 	wait_get n1 apps "[.[] | select(.app == \"$kind\")] | length" 0
 	assert_eq "$(on n1 cat /run/netssi/log/$kind.log)" all
 done
 
-step "ssi-streams is killed while there is no netd: who calls localhost waits, and then reaches its home, never the node where it is"
+step "ssi-streams is killed while netd is down: localhost clients wait, then reach the home node and never the current node"
 for n in n1 n2; do
 	on $n python3 -c 'import socket, sys
 s = socket.create_server(("127.0.0.1", 6000))
@@ -111,7 +113,8 @@ while True:
     except OSError: pass
     c.close()' $n &
 done
-# `calls`: says who answers. How often it was n1 stands in calls.count, how often it has called in tries.count.
+# `calls`: print which node answers. calls.count holds the number of replies from n1, and tries.count the
+# number of attempts.
 cat >"$NETDIR/share/calls" <<'END'
 import os, socket
 def note(name, n):
@@ -130,21 +133,21 @@ while True:
 END
 is_answered() { wait_for "$1" 15 is_beyond calls $(($(count calls) + 10)); }
 on n1 ssi-run --detach --name calls python3 /share/calls
-is_answered "it is answered at home"
+is_answered "the application gets replies on its home node"
 on n1 netctl migrate calls n2
-is_answered "it is answered from n1"
+is_answered "the migrated application gets replies from n1"
 cluster netd n2 kill
 on n2 pkill -KILL -x ssi-streams
-wait_for "it calls in vain" 15 is_beyond tries $(($(count tries) + 5))
+wait_for "the application's connections fail" 15 is_beyond tries $(($(count tries) + 5))
 cluster netd n2 start
-is_answered "netd has started another one"
+is_answered "netd restarts ssi-streams"
 for _ in 1 2; do
 	on n2 pkill -KILL -x ssi-streams
-	is_answered "... and again"
+	is_answered "netd restarts ssi-streams again"
 done
 assert_eq "$(on n2 netctl logs calls | sort -u)" n1
 
-step "... and when no netd comes back either, nothing is left"
+step "... and if netd does not return, netd --cleanup removes all state"
 settings() { on n2 cat /proc/sys/net/ipv4/conf/lo/{accept_local,route_localnet} | tr '\n' ' '; }
 assert_eq "$(settings)" "1 1 "
 on n2 netctl signal calls KILL

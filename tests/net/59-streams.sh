@@ -1,14 +1,16 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# A program of n1 and an application are connected by a UNIX socket, and write to each other without a pause. The application goes round
-# the nodes, home again and away again. Neither notices: no byte is lost, comes twice or in another order.
+# Verifies a UNIX stream connection between an application and a host program on n1 while both write
+# continuously. The application migrates between the nodes, including back home and away again. No byte may
+# be lost, duplicated or reordered.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 streams_follow
 cluster_vip
 tmpdir
 
-# `peer PATH [idle]`: numbers what it sends, and compares what comes back. When PATH.stop is there it ends its side, and reads on.
+# `peer PATH [idle]`: send sequence numbers and check the echo. When PATH.stop exists, shut down writing and
+# keep reading.
 cat >"$NETDIR/share/peer" <<'END'
 import os, socket, struct, sys, threading, time
 path, idle = sys.argv[1], len(sys.argv) > 2
@@ -57,7 +59,7 @@ while d := c.recv(65536):
 c.sendall(b"\xff" * 8)
 log.send(b"over")
 END
-# Each node has its own log, to which the application is connected, too.
+# Every node has its own syslog socket, to which the application is also connected.
 for n in n1 n2 n3; do
 	on $n mkdir -p /run/systemd/journal
 	on $n python3 -c 'import socket
@@ -74,10 +76,10 @@ begin() # NAME [idle]
 	wait_get n1 apps ".[] | select(.app == \"$1\").state" running
 }
 came() { [ ! -s "$TMP/$1" ] || fail "$(cat "$TMP/$1")"; on n1 test -e "/run/$1.came"; }
-goes_on() # NAME: bytes still come back
+check_progress() # NAME: wait until more data is echoed
 {
 	on n1 touch "/run/$1.look" "/run/$1.go"
-	wait_for "$1 goes on" 10 came "$1"
+	wait_for "$1 makes progress" 10 came "$1"
 	on n1 rm "/run/$1.came"
 }
 end() # NAME
@@ -87,28 +89,28 @@ end() # NAME
 	assert_eq "$(cat "$TMP/$1")" all
 	wait_get n1 apps "[.[] | select(.app == \"$1\")] | length" 0
 }
-# Who is at the other end of the program's socket?
+# Print the process at the other end of the host program's socket.
 other_end() { on n1 ss -Hxp | awk -v name="/run/$1" '$5 == name && $2 == "ESTAB" {peer = $8} {has[$6] = $NF} END {print has[peer]}'; }
 
 VIA=n2
 
-step "both write without a pause"
+step "both ends write continuously"
 begin busy
 for to in n2 n3 n1 n2 n1 n3 n2 n1 n3 n1; do
 	on n1 netctl migrate busy $to
-	goes_on busy
+	check_progress busy
 	[ $to != n1 ] || assert_match "$(other_end busy)" python3
 done
 
-step "netd is started again on either side, and a move is undone: they write on"
+step "the transfer continues across a netd restart on either node and across an aborted migration"
 on n1 netctl migrate busy $VIA
 for n in n1 $VIA; do
 	cluster netd $n stop
 	cluster netd $n start
 	wait_get $n nodes '[.[] | select(.state == "up")] | length' 3 20
-	goes_on busy
+	check_progress busy
 done
-# A CRIU without our plugin notices in the middle of the restore that the other end is missing.
+# Without the netssi plugin, CRIU fails in the middle of the restore because the socket's peer is missing.
 # shellcheck disable=SC2016
 on n3 sh -c 'real=$(sed -n "s/^criu = //p" /etc/netssi/netd.conf 2>/dev/null); mkdir -p /var/empty; touch /run/bare
 	printf "%s\n" "#!/bin/sh" "while [ -e /run/shut ]; do sleep 0.05; done" "[ ! -e /run/bare ] || export CRIU_LIBS_DIR=/var/empty" "exec ${real:-criu} \"\$@\"" >/etc/netssi/criu
@@ -117,27 +119,27 @@ cluster netd n3 stop
 cluster netd n3 start
 wait_get n3 vips '.[0].nodes[] | select(.node == "n3").state' up 20
 assert_fails 1 on n1 netctl migrate busy n3
-goes_on busy
+check_progress busy
 on n1 netctl migrate busy n1
 assert_match "$(other_end busy)" python3
 assert_fails 1 on n1 netctl migrate busy n3
-goes_on busy
+check_progress busy
 on n3 rm /run/bare
 on n1 netctl migrate busy $VIA
 end busy
-wait_for "its last word in the log of $VIA" 5 grep -q over "$TMP/log-$VIA"
+wait_for "the final message in the log of $VIA" 5 grep -q over "$TMP/log-$VIA"
 
-step "one is silent: home again it has its own socket back, and nothing of ours is on the way"
+step "an idle connection is direct again, without a proxy, when the application returns home"
 begin idle idle
 for to in n2 n3 n1 n2 n1; do
-	goes_on idle
+	check_progress idle
 	on n1 netctl migrate idle $to
 	[ $to != n1 ] || assert_match "$(other_end idle)" python3
 done
-goes_on idle
+check_progress idle
 end idle
 
-step "an application that does not read: what waits for it goes along, whoever writes has to wait, and all comes in order"
+step "if the application does not read, queued data is migrated, the writer blocks, and all data arrives in order"
 cat >"$NETDIR/share/slow" <<'END'
 import os, socket, sys, time
 c = socket.socket(socket.AF_UNIX); c.connect(sys.argv[1])
@@ -153,17 +155,17 @@ on n1 ssi-run --detach --name slow python3 /share/slow /run/slow
 wait_get n1 apps '.[] | select(.app == "slow").state' running
 waits() { [ "$(on n1 sh -c 'cat /proc/$(pgrep -f "^python3 /share/peer /run/slow")/task/*/wchan' | grep -c sock_alloc_send)" = 1 ]; }
 for to in n2 n3 n1 n2 n1; do
-	wait_for "who writes has to wait" 10 waits
+	wait_for "the writer blocks" 10 waits
 	on n1 netctl migrate slow $to
 done
 touch "$NETDIR/share/read"
-goes_on slow
+check_progress slow
 on n1 netctl migrate slow n3
 on n1 netctl migrate slow n1
 assert_match "$(other_end slow)" python3
 end slow
 
-step "who has gone is gone on the other node, too; who it was can still be asked"
+step "a peer's exit is seen on the other node, and SO_PEERCRED still returns its credentials"
 cat >"$NETDIR/share/ends" <<'END'
 import socket, struct, sys, time
 c = socket.socket(socket.AF_UNIX); c.connect(sys.argv[1])
@@ -188,25 +190,25 @@ wait_for "EPIPE" 10 told
 on n1 netctl migrate ends n3
 on n1 netctl signal ends KILL
 
-step "two applications that are connected, each of which moves"
+step "two connected applications both migrate"
 for two in peer echo; do
 	on n1 ssi-run --detach --name $two python3 /share/$two /share/two
 	wait_get n1 apps ".[] | select(.app == \"$two\").state" running
 	listens() { on n1 ss -Hxa | has '@two'; }
-	wait_for "who is called" 5 listens
+	wait_for "the server listens" 5 listens
 done
 for move in "echo n2" "peer n3" "echo n3" "peer n2" "echo n1" "peer n1"; do
 	# shellcheck disable=SC2086
 	on n1 netctl migrate $move
 	touch "$NETDIR/share/two.look"
-	wait_for "they go on after $move" 10 test -e "$NETDIR/share/two.came"
+	wait_for "the applications make progress after $move" 10 test -e "$NETDIR/share/two.came"
 	rm "$NETDIR/share/two.came"
 done
 touch "$NETDIR/share/two.stop"
 both_read() { on n1 cat /run/netssi/log/peer.log | has '^all$'; }
-wait_for "that both have read all" 10 both_read
+wait_for "both ends have read all data" 10 both_read
 
-# Home is n2.
+# In the following steps the home node is n2.
 cat >"$NETDIR/share/waits" <<'END'
 import socket, sys, time
 c = socket.socket(socket.AF_UNIX); c.connect(sys.argv[1])
@@ -217,18 +219,18 @@ print("the end", flush=True)
 time.sleep(1000)
 END
 connected() { on "$1" ss -Hx | has "ESTAB.* /run/$2 " && same_value "$1" apps ".[] | select(.app == \"$2\").state" running; }
-leave() # NAME: it waits on n3 for a program of n2
+leave() # NAME: connect an application to a program on n2 and migrate it to n3
 {
 	on n2 python3 -c 'import socket, sys, time
 s = socket.socket(socket.AF_UNIX); s.bind(sys.argv[1]); s.listen(); c, _ = s.accept(); time.sleep(1000)' "/run/$1" >/dev/null &
 	wait_for "the program of n2" 5 on n2 test -S "/run/$1"
 	on n2 ssi-run --detach --name "$1" python3 /share/waits "/run/$1"
-	wait_for "it is connected" 5 connected n2 "$1"
+	wait_for "the application is connected" 5 connected n2 "$1"
 	on n2 netctl migrate "$1" n3
 }
 saw_end() { on "$1" netctl logs "$2" | has '^the end$'; }
 
-step "a supervisor of an older release, to which it would come home: refused while it runs"
+step "migrating back to a supervisor of an older release is refused without stopping the application"
 on n1 python3 -c 'import os
 text = open("/usr/local/bin/ssi-run", "rb").read()
 assert text.count(b"\0streams\0") == 1
@@ -240,13 +242,13 @@ on n1 ssi-run-old --name old sh -c 'until [ -e /share/call ]; do sleep 0.05; don
 wait_get n1 apps '.[] | select(.app == "old").state' running
 on n1 netctl migrate old n2
 touch "$NETDIR/share/call"
-wait_for "it is connected" 10 connected n2 old
+wait_for "the application is connected" 10 connected n2 old
 assert_fails 1 on n1 netctl migrate old n1 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" 'UNIX socket is connected with a process outside'
 on n1 netctl migrate old n3
 on n1 netctl signal old KILL
 
-step "it moves on and ends before its home has found it: its last word comes all the same"
+step "final data arrives if the application migrates again and exits before its home node reconnects"
 cat >"$NETDIR/share/last" <<'END'
 import os, socket, sys, time
 c = socket.socket(socket.AF_UNIX); c.connect(sys.argv[1])
@@ -259,17 +261,17 @@ while d := c.recv(99): print(d.decode())
 print("the end")' >"$TMP/last" &
 wait_for "the program of n1" 5 on n1 test -S /run/last
 on n1 ssi-run --detach --name last python3 /share/last /run/last
-wait_for "it is connected" 5 connected n1 last
+wait_for "the application is connected" 5 connected n1 last
 on n1 netctl migrate last n2
 on n1 pkill -STOP -x ssi-streams
 on n1 netctl migrate last n3
 touch "$NETDIR/share/say"
 wait_get n1 apps '[.[] | select(.app == "last")] | length' 0
 on n1 pkill -CONT -x ssi-streams
-wait_for "the end" 10 grep -q 'the end' "$TMP/last"
+wait_for "the connection ends" 10 grep -q 'the end' "$TMP/last"
 assert_eq "$(head -n 1 "$TMP/last")" "last word"
 
-step "a supervisor is killed while its application stands still: that goes on elsewhere, or the program sees the end"
+step "if the supervisor is killed during the freeze, the application resumes on the target node or its peer gets EOF"
 taken() { on n1 sh -c 'ls /run/netssi/images/*/stream-*' >/dev/null 2>&1; }
 for app in moved lost; do
 	on n1 python3 -c 'import socket, sys
@@ -278,32 +280,32 @@ while c.recv(99): pass
 print("the end")' /run/$app >"$TMP/$app" &
 	wait_for "the program of n1" 5 on n1 test -S /run/$app
 	on n1 ssi-run --detach --name $app python3 /share/waits /run/$app
-	wait_for "it is connected" 5 connected n1 $app
+	wait_for "the application is connected" 5 connected n1 $app
 	on n3 touch /run/shut
 	on n1 netctl migrate $app n3 >/dev/null 2>&1 &
 	move=$!
-	wait_for "it stands still" 10 taken
+	wait_for "the application is frozen" 10 taken
 	on n1 pkill -KILL -f "^ssi-run --detach --name $app"
-	[ $app = moved ] || on n3 touch /run/bare # it cannot be restored
+	[ $app = moved ] || on n3 touch /run/bare # make the restore fail
 	on n3 rm /run/shut
 	wait $move || :
 	if [ $app = moved ]; then
-		[ ! -s "$TMP/moved" ] || fail "the end, though it runs on n3"
+		[ ! -s "$TMP/moved" ] || fail "the peer got EOF although the application runs on n3"
 		on n1 netctl signal moved KILL
 	fi
-	wait_for "the end" 10 grep -q 'the end' "$TMP/$app"
+	wait_for "the connection ends" 10 grep -q 'the end' "$TMP/$app"
 done
 on n3 rm /run/bare
 
-step "ssi-streams of the program's node is killed: the application sees the end"
+step "the application gets EOF when ssi-streams on its peer's node is killed"
 leave killed
 on n2 pkill -KILL -x ssi-streams
-wait_for "the end" 10 saw_end n3 killed
+wait_for "the connection ends" 10 saw_end n3 killed
 
-step "the program's node dies before it has found the application where that is now"
+step "the application gets EOF when its peer's node fails before reconnecting to the new node"
 leave dead
 on n2 pkill -STOP -x ssi-streams
 on n3 netctl migrate dead n1
-! saw_end n1 dead || fail "the end, though the program is there"
+! saw_end n1 dead || fail "the application got EOF although its peer is running"
 cluster kill n2
-wait_for "the end" 20 saw_end n1 dead
+wait_for "the connection ends" 20 saw_end n1 dead

@@ -1,12 +1,13 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 600
-# A program of Debian 12 goes round nodes of Debian 13, which have nothing of what it runs from: Python, with its own loader and
-# libraries. What it loads later is there only where its packages are, and is missing elsewhere without harm; `--dry-run` says so.
+# Verifies that Python from Debian 12, with its own loader and libraries, migrates between Debian 13 nodes
+# that have none of its files. Modules imported later are available only on the node that has the packages;
+# elsewhere the import fails cleanly. `--dry-run` warns about this.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 packages="libc6 libgcc-s1 libssl3 libffi8 libexpat1 zlib1g libuuid1 python3.11-minimal libpython3.11-minimal libpython3.11-stdlib"
 
-# The packages of an older release, unpacked and nothing more.
+# Download and unpack the older release's packages without installing them.
 unpack()
 {
 	local apt=$TMP/apt log=$TEST_O/log/layer.log f
@@ -33,7 +34,7 @@ on n1 mkdir /opt/bookworm
 tar -C "$old" -c . | on n1 tar -C /opt/bookworm -x
 on n1 sh -c 'sed "s/13 (trixie)/12 (bookworm)/" /etc/os-release >/etc/os; rm /etc/os-release; mv /etc/os /etc/os-release'
 
-# Answers a line with the value of an expression.
+# The server evaluates each line as an expression and returns the value.
 cat >"$NETDIR/share/calc.py" <<'X'
 import socketserver, sys
 
@@ -57,19 +58,19 @@ talk_to calc 7000
 loads() { local m; for m; do ask "__import__('$m').__name__"; done; }
 assert_match "$(ask "sys.version")" "^3\.11"
 
-step "what is said before"
+step "--dry-run warns about the different release"
 on n2 netctl migrate calc n2 --dry-run | tee "$TMP/dry-run"
 assert_match "$(cat "$TMP/dry-run")" 'from Debian GNU/Linux 12 .* n2.s, of Debian GNU/Linux 13 .*may not fit; restart it'
 
-step "round the nodes"
+step "migrate between all nodes"
 loads _ssl hashlib >"$TMP/out"
 for to in n2 n3 n1 n3 n2 n1; do
 	on n2 netctl migrate calc $to -j >"$TMP/move"
 	assert_eq "$(ask '6 * 7')" 42 "on $to"
 	assert_match "$(ask '__import__("_ssl").OPENSSL_VERSION')" '^OpenSSL 3\.0\.'
 	assert_eq "$(ask "__import__('hashlib').sha256(b'x').hexdigest()")" "$(printf x | sha256sum | cut -d' ' -f1)"
-	[ $to = n1 ] || assert_eq "$(loads _lsprof)" ModuleNotFoundError "what only n1 has, on $to"
+	[ $to = n1 ] || assert_eq "$(loads _lsprof)" ModuleNotFoundError "importing a module of n1 on $to"
 done
-assert_eq "$(loads _decimal)" decimal "what it loads where its packages are"
+assert_eq "$(loads _decimal)" decimal "a module imported on the node with the packages"
 on n2 netctl migrate calc n2
 assert_eq "$(ask "__import__('_decimal').Decimal('0.1') + 1")" 1.1 "... stays"

@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Programs move though an upgrade replaced what they run from, and between nodes that differ: they take it along.
+# Verifies that an application migrates after a package upgrade has replaced its executable or libraries,
+# and between nodes with different versions. The mapped files are migrated with it.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
@@ -11,16 +12,17 @@ cli set kept value
 count_begin -i 5 -c 20
 
 pid_of() { on "$1" pgrep -x redis-server; }
-# What a program has mapped by a name that ends so, whatever has that name now.
+# mapped NODE PID SUFFIX: print the checksum of the mapped file whose name ends in SUFFIX, even if it has
+# been replaced.
 mapped() { on "$1" sh -c 'for f in /proc/$1/map_files/*; do case $(readlink $f) in *"$2"|*"$2 (deleted)") sha256sum <$f; exit;; esac; done' - "$2" "$3"; }
-# As a package's upgrade does it: another file takes the name. Bytes behind its end do no harm to a library, nor to a program.
+# Replace files by rename, as a package upgrade does. Appended bytes do not harm a library or an executable.
 upgrade()
 {
 	local node=$1
 	shift
 	on "$node" sh -c 'for f; do f=$(readlink -f "$f"); cp -p "$f" "$f.new" && echo "$(hostname) $$" >>"$f.new" && mv "$f.new" "$f"; done' - "$@"
 }
-# The same size, and another content: two bytes of the last section of text, which nobody reads.
+# Replace a file with one of the same size but different content, by changing an unused string.
 touch_up() { on "$1" python3 -c 'import os, sys
 path = os.path.realpath(sys.argv[1])
 old = open(path, "rb").read()
@@ -41,10 +43,10 @@ go()
 	assert_eq "$(mapped "$1" "$(pid_of "$1")" /redis-check-rdb)" "$server" "its program on $1"
 }
 
-step "what was replaced on its node"
+step "migrate after files were replaced on the source node"
 upgrade n1 $libc /usr/bin/redis-server
 outdated() { get n3 "apps --outdated" "map(.app, .outdated[]) | join(\" \")"; }
-assert_eq "$(outdated)" "redis-server /usr/bin/redis-check-rdb /usr/lib/x86_64-linux-gnu/libc.so.6" "what runs from replaced files"
+assert_eq "$(outdated)" "redis-server /usr/bin/redis-check-rdb /usr/lib/x86_64-linux-gnu/libc.so.6" "applications with replaced files"
 on n2 netctl apps | has '2 files'
 assert_fails 1 on n2 netctl apps nobody --outdated 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" 'no application nobody'
@@ -52,18 +54,18 @@ on n1 netctl migrate redis-server n2 --dry-run | tee "$TMP/dry-run"
 ! grep -q note "$TMP/dry-run" || fail "a note between nodes of one release"
 go n2
 assert_eq "$(outdated)" "" "on a node that has the same files it is up to date"
-assert_eq "$(on n2 sh -c 'ls /var/lib/netssi-files 2>/dev/null | wc -l')" 0 "files that nobody needed to send"
+assert_eq "$(on n2 sh -c 'ls /var/lib/netssi-files 2>/dev/null | wc -l')" 0 "files sent unnecessarily"
 
-step "nodes that all differ, there and back"
+step "migrate back and forth between nodes that all have different versions"
 upgrade n2 $libc /usr/bin/redis-server
 touch_up n3 $libc
 for to in n3 n1 n2 n3 n1 n2 n1 n3; do
 	go $to
 done
 
-step "a store that takes nothing, or from which nothing can run, is no reason to stand still"
-# stands_against MOUNT-OPTIONS REASON REMEDY, on n1, which has nothing that fits
-stands_against()
+step "a full, read-only or noexec file store is refused before the freeze"
+# assert_blocked MOUNT-OPTIONS REASON REMEDY: the target is n1, which has no matching files.
+assert_blocked()
 {
 	on n1 mount -t tmpfs -o "mode=755,$1" store /var/lib/netssi-files
 	assert_fails 1 on n2 netctl migrate redis-server n1 2>"$TMP/err"
@@ -74,30 +76,30 @@ stands_against()
 	assert_match "$(cat "$TMP/dry-run")" "$2"
 	assert_eq "$(get n2 apps '.[0] | "\(.node) \(.state)"')" "n3 running"
 }
-stands_against size=65m 'too full for' 'remove files there'
-stands_against noexec 'mounted noexec' 'without noexec'
-stands_against ro 'read-only' 'mount it writable'
+assert_blocked size=65m 'too full for' 'remove files there'
+assert_blocked noexec 'mounted noexec' 'without noexec'
+assert_blocked ro 'read-only' 'mount it writable'
 on n1 mount --bind /var/lib/netssi-files /var/lib/netssi-files
 on n1 mount -o remount,bind,noexec /var/lib/netssi-files
 assert_fails 1 on n2 netctl migrate redis-server n1 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" 'mounted noexec' "a store that has all"
+assert_match "$(cat "$TMP/err")" 'mounted noexec' "a store that already has all files"
 on n1 umount /var/lib/netssi-files
 go n1
 
-step "what was closed to users stays so, and they put nothing there"
+step "users can neither read private files in the file store nor add files to it"
 on n1 sh -c 'mkdir -m 700 /opt/closed && cp /usr/bin/sleep /opt/closed/pause && exec ssi-run --detach /opt/closed/pause 100000' >"$TMP/out"
 on n1 netctl migrate pause n2
 closed=$(on n2 find /var/lib/netssi-files -name pause)
 on n2 test -s "$closed"
 as_user() { on n2 setpriv --reuid 65534 --regid 65534 --clear-groups "$@" 2>/dev/null; }
 assert_fails 1 as_user head -c 1 "$closed"
-assert_fails 126 as_user sh -c "exec $closed 0" # by itself setpriv would have the rights of root still
+assert_fails 126 as_user sh -c "exec $closed 0" # without sh, the exec would still have root's capabilities
 assert_fails 2 as_user ls /var/lib/netssi-files
 assert_fails 1 as_user touch "${closed%/*}/planted"
 assert_fails 1 as_user touch /var/lib/netssi-files/planted
 on n1 netctl signal pause KILL
 
-step "a shell that calls programs all the time, also one that only runs when it is to stand still"
+step "a shell that keeps running programs migrates, even if one of them starts just before the freeze"
 for n in n1 n2 n3; do
 	on $n cp /usr/bin/sleep /usr/bin/rare
 done
@@ -108,7 +110,7 @@ for to in n2 n3 n1 n2 n3 n1; do
 done
 on n1 netctl signal calls KILL
 
-step "many programs of one kind leave an upgraded node at once, and the store has each file once"
+step "many identical applications leave an upgraded node at once, and each file is stored once"
 many=16
 on n1 netctl migrate redis-server n3
 upgrade n1 $libc /usr/bin/sleep
@@ -125,7 +127,7 @@ on n2 netctl resume n1
 go n1
 go n3
 
-step "what a program writes is no file of a package, wherever it lies"
+step "a file that the application writes is not treated as a package file, whatever its path"
 on n1 sh -c 'mkdir -m 755 /opt/db; printf "%0100d" 0 >/opt/db/x'
 on n1 ssi-run --detach --name db --data /opt/db python3 -c 'import mmap, os, time
 f = os.open("/opt/db/x", os.O_RDWR)
@@ -139,20 +141,20 @@ more() { [ "$(written "$1")" -gt "$2" ]; }
 wait_for "its first writes" 5 more n1 1
 for to in n2 n3; do
 	on n1 netctl migrate db $to
-	wait_for "it writes on in its own directory on $to" 5 more $to "$(written $to)"
+	wait_for "the application writes to its directory on $to" 5 more $to "$(written $to)"
 done
 on n1 netctl signal db KILL
 
-step "another release of the distribution"
+step "--dry-run warns about a different distribution release"
 on n1 sh -c 'sed "s/13/14/" /etc/os-release >/etc/os; rm /etc/os-release; mv /etc/os /etc/os-release'
 on n2 netctl migrate redis-server n1 --dry-run | tee "$TMP/dry-run"
 assert_match "$(cat "$TMP/dry-run")" 'may not fit; restart it'
 
-step "what differs by a byte is another file"
+step "a file that differs by a few bytes counts as a different file"
 on n3 find /var/lib/netssi-files -name libc.so.6 | has libc
 count_end
 
-step "a checkpoint has what its program runs from"
+step "a checkpoint contains the executable and its libraries"
 kept=/var/tmp/kept
 on n3 netctl checkpoint redis-server $kept
 on n3 sh -c "rm -r /var/lib/netssi-files; tar -C $kept -c 1" | on n2 sh -c "mkdir -m 700 $kept; tar -C $kept -x"

@@ -1,18 +1,19 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# What an application has in its memory crosses the network encrypted when it moves. In a cluster in clear text the same
-# capture shows it.
+# Verifies that an application's memory is encrypted on the network during a migration. As a control, the
+# same capture must reveal the memory in a cleartext cluster.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 tmpdir
 
-# How many of a hundred pieces of the secret stand in the capture.
+# Count how many of 100 samples of the secret appear in the capture.
 cat >"$TMP/seen" <<'EOF2'
 import sys
 secret, frames = open(sys.argv[1], 'rb').read(), open(sys.argv[2], 'rb').read()
 print(sum(frames.count(secret[i * 640:][:16]) > 0 for i in range(100)))
 EOF2
 
-# OPTION of netd: moves a server with a secret to the other node, and prints how much of it was seen and how much was sent.
+# seen_with NETD-OPTION: migrate a server that holds a secret. Set `seen` to the number of samples found in
+# the capture and `sent` to its size.
 seen_with()
 {
 	export NETD_ARGS=$1
@@ -26,7 +27,7 @@ seen_with()
 	on n1 redis-cli -x set secret <"$TMP/secret" >&2
 	cluster capture start >&2
 	on n1 netctl migrate redis-server n2 >&2
-	[ "$(on n2 redis-cli get secret)" = "$(cat "$TMP/secret")" ] || fail "the secret did not come along"
+	[ "$(on n2 redis-cli get secret)" = "$(cat "$TMP/secret")" ] || fail "the secret was not migrated"
 	cluster capture stop >&2
 	seen=$(python3 "$TMP/seen" "$TMP/secret" "$NETDIR/capture.pcap")
 	sent=$(stat -c %s "$NETDIR/capture.pcap")
@@ -34,12 +35,12 @@ seen_with()
 	unset CLUSTER
 }
 
-step "in clear text"
+step "a cleartext cluster exposes the secret"
 seen_with --insecure
 echo "$seen of 100 pieces seen in $sent bytes"
 [ "$seen" -ge 90 ] || fail "the capture does not show what is sent"
 
-step "encrypted"
+step "an encrypted cluster does not"
 seen_with ''
 echo "$seen of 100 pieces seen in $sent bytes"
 [ "$sent" -ge 64000 ] || fail "nothing was captured"

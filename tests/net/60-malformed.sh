@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Malformed packets to the VIP, made by hand: counted with the name of what is wrong, nothing else happens.
+# Verifies that malformed packets sent to the VIP are counted under the right drop reason and have no other
+# effect.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
@@ -14,7 +15,7 @@ tcp="9c40 18eb 00000001 00000000 5002 ffff 0000 0000"
 packets() { get "$1" stats "[.[] | select((.reason | ascii_upcase) == \"$2\").packets] | add // 0"; }
 more() { [ "$(packets "$1" "$2")" -gt "$3" ]; }
 
-# sent REASON FRAME: some node counts REASON after FRAME crossed the wire
+# sent REASON FRAME: send FRAME and wait until n1 counts REASON.
 sent()
 {
 	local reason=$1 before
@@ -24,22 +25,22 @@ sent()
 	echo "$reason: counted"
 }
 
-step "headers of IP"
+step "malformed IP headers"
 sent IP_SHORT "$eth 0800 4500 0028 0000 4000 40"
 sent IP_HLEN "$eth 0800 4400 0028 0000 4000 4006 0000 $src $dst $tcp"
 sent IP_LEN "$eth 0800 4500 0010 0000 4000 4006 0000 $src $dst $tcp"
 sent IP_TRUNCATED "$eth 0800 4500 0100 0000 4000 4006 0000 $src $dst $tcp"
 sent IP_VERSION "$eth 0800 6500 0028 0000 4000 4006 0000 $src $dst $tcp"
 
-step "headers of TCP and UDP"
+step "malformed TCP and UDP headers"
 sent TCP_SHORT "$eth 0800 4500 0020 0000 4000 4006 0000 $src $dst 9c40 18eb 00000001 00000000"
 sent TCP_OFFSET "$eth 0800 4500 0028 0000 4000 4006 0000 $src $dst 9c40 18eb 00000001 00000000 1002 ffff 0000 0000"
 sent UDP_SHORT "$eth 0800 4500 0018 0000 4000 4011 0000 $src $dst 9c40 18eb"
 
-step "VLANs too deep (a bridge and a card each may take one tag off before it counts)"
+step "too many VLAN tags (the bridge and the NIC may each strip one first)"
 sent VLAN_DEEP "$eth 8100 0001 8100 0001 8100 0001 8100 0002 8100 0003 0800 4500 0028 0000 4000 4006 0000 $src $dst $tcp"
 
-step "noise: 2,000 frames cut and bent anywhere"
+step "2,000 randomly truncated and corrupted frames"
 frame=$(tr -d ' ' <<<"$eth 0800 4500 0028 0000 4000 4006 0000 $src $dst $tcp")
 awk -v frame="$frame" 'BEGIN {
 	srand(77)

@@ -1,14 +1,15 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Who does not play along keeps nobody from working: strangers that hold connections, a supervisor that is stopped.
+# Verifies that the cluster keeps working while unauthenticated peers hold connections open, and when a
+# supervisor is stopped or killed.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_form 2
 on n1 netctl vip add $VIP/24
 tmpdir
 
-# Opens connections and says nothing, or half of something, until it is killed.
-cat >"$NETDIR/share/strangers.py" <<'EOF2'
+# Open connections and send nothing or a partial TLS handshake, until killed.
+cat >"$NETDIR/share/hold_open.py" <<'EOF2'
 import socket, sys
 held = []
 while True:
@@ -27,9 +28,9 @@ while True:
         held.pop(0).close()
 EOF2
 
-step "strangers hold connections: a node joins, an application moves"
+step "a node joins and an application migrates while unauthenticated peers hold connections"
 for n in 1 2; do
-	on client timeout 600 python3 /share/strangers.py 10.77.0.$n >"$TMP/held.$n" &
+	on client timeout 600 python3 /share/hold_open.py 10.77.0.$n >"$TMP/held.$n" &
 done
 for n in 1 2; do
 	wait_for "300 connections to n$n" 20 grep -q held "$TMP/held.$n"
@@ -43,13 +44,13 @@ on n3 netctl migrate walker n1
 on client pkill -x python3
 wait
 
-step "a supervisor is stopped: its node goes on"
+step "a stopped supervisor does not block its node"
 cat >"$NETDIR/share/ask.py" <<'EOF2'
 import socket
 for i in range(1000):
     s = socket.socket(socket.AF_UNIX)
     s.connect("/run/netssi/netd.sock")
-    try: # it is told to come again, and hung up on, when there are too many
+    try: # netd asks the client to retry and closes the connection if there are too many
         s.sendall(b'{"cmd":"logs","args":{"app":"walker"}}\n')
     except OSError:
         pass
@@ -64,7 +65,7 @@ on n1 pkill -CONT -x ssi-run
 on n3 netctl migrate walker n2
 wait_get n1 apps '.[0].node' n2
 
-step "a supervisor is killed in the middle of a move, at any moment: its name is free again"
+step "killing the supervisor at any point of a migration releases the application's name"
 gone() { same_value n3 apps length 0 && same_value n3 moves length 0; }
 on n2 netctl signal walker KILL
 wait_for "no application" 10 gone
@@ -73,7 +74,7 @@ for ms in 1 2 3 5 8 13 20 30 50 80 130; do
 	on n3 netctl migrate walker n2 >"$TMP/move" 2>&1 &
 	on n1 sh -c "sleep $(printf '0.%03d' $ms); pkill -KILL -x ssi-run" || :
 	wait
-	on n2 pkill -KILL -x ssi-run || : # it was there already
+	on n2 pkill -KILL -x ssi-run || : # in case the migration had already completed
 	wait_for "no application after $ms ms: $(tail -n 1 "$TMP/move")" 10 gone
 done
 for node in n1 n2; do

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# What nodes say to each other, checked where it can be written by hand: in a cluster in clear text. It says of itself
-# that it is one. The same code reads what comes out of TLS.
+# Verifies input validation of the peer protocol with crafted messages in a cleartext cluster, and that such
+# a cluster reports itself as insecure. The same code parses messages received over TLS.
 export NETD_ARGS=--insecure
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 3
@@ -11,7 +11,7 @@ wait_get n1 nodes '[.[] | select(.state == "up")] | length' 2 20
 tmpdir
 log1=$NETDIR/log/n1/netd.log
 
-step "clear text is shown"
+step "netctl reports cleartext mode"
 on n1 netctl nodes | has 'clear text'
 assert_eq "$(get n1 nodes '[.[].secure] | unique | join(" ")')" false
 assert_eq "$(get n1 status '.[0].secure')" false
@@ -20,7 +20,7 @@ assert_fails 1 on n1 netctl token 2>/dev/null
 assert_fails 1 on n1 netctl key rotate 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" 'clear text has no key'
 
-step "a netd that wants TLS does not talk to it, nor it to that one"
+step "a netd that requires TLS cannot join a cleartext cluster"
 NETD_ARGS='' cluster netd n3 stop
 NETD_ARGS='' cluster netd n3 start
 on n3 sh -c 'head -c 32 /dev/urandom | od -An -v -tx1 | tr -d " \n" >/tmp/key'
@@ -84,11 +84,11 @@ expect("a frame of 3 MB", say(hello(), frame(1, length=3 << 20)))
 expect("a frame of another version", say(hello(), frame(1, version=9)))
 expect("a frame with padding that is not zero", say(hello(), frame(1, pad=1)))
 expect("half a frame, then silence", say(hello(), frame(1, b"x" * 64)[:30]))
-# What is well-formed but means nothing is passed over.
+# Well-formed frames with meaningless content are ignored.
 junk = [frame(t, os.urandom(n)) for t in range(1, 60) for n in (0, 1, 7, 8, 9, 40, 4000)]
 print("junk of all types and lengths", say(hello(), *junk, limit=0.5)[0])
 EOF2
-step "messages that are wrong in every field"
+step "messages with an invalid value in each field are rejected"
 id=$(on n1 sh -c 'sed -n "s/.*\"cluster\": \"\(.*\)\".*/\1/p" /var/lib/netssi/identity')
 raft=$(on n2 cat /var/lib/netssi/raft/id)
 assert on client timeout 200 python3 /share/say.py "$id" "$raft"
@@ -96,10 +96,10 @@ assert_eq "$(get n1 nodes '[.[] | select(.state == "up")] | length')" 2 "nodes t
 assert_eq "$(get n1 nodes '[.[].node] | join(" ")')" "n1 n2"
 [ "$(grep -c -e 10.77.0.250 -e 'n2 sends' -e 'node 2' "$log1")" -lt 40 ] || fail "the log is flooded"
 on n1 netctl sets >/dev/null
-! grep -q -i -e sanitizer -e 'declared dead' "$log1" || fail "n1 suffered"
+! grep -q -i -e sanitizer -e 'declared dead' "$log1" || fail "n1 logged an error or a node failure"
 
 cat >"$NETDIR/share/raft.py" <<'EOF2'
-# Connections that carry raft's messages, to n1, as node 2 and as nodes that there are not.
+# Open Raft connections to n1, as node 2 and under Raft IDs that do not exist.
 import json, resource, select, socket, struct, sys, time
 resource.setrlimit(resource.RLIMIT_NOFILE, (4000, 4000))
 cluster, own = sys.argv[1:3]
@@ -133,9 +133,9 @@ expect("a head of 4 GB", message(1, heartbeat, length=1 << 32))
 expect("a head that is cut short", message(1, heartbeat[:24]))
 expect("an index beyond all logs", message(1, struct.pack("<6Q", 1, 1 << 63, 1, 1, 0, 0)))
 expect("an entry of a term to come", message(1, struct.pack("<8Q", 1, 1, 1, 1, 1, 2, 1 | 8 << 32, 0)))
-if sys.argv[3]: # ten seconds
+if sys.argv[3]: # takes ten seconds
     expect("half a message, then silence", message(1, struct.pack("<8Q", 1, 1, 1, 1, 1, 1, 1 | 1 << 52, 0)) + b"x" * 4096)
-# One id has a new connection and an old one, whoever it is.
+# netd keeps at most two connections per Raft ID, a new one and an old one.
 held = []
 for i in range(2000):
     held.append(link(own if i % 2 else "7"))
@@ -152,7 +152,7 @@ while len(held) > 4 and time.monotonic() < end:
 print("of 2000 connections of two ids %d stay" % len(held))
 assert len(held) <= 4
 EOF2
-step "raft's connections: messages that are none, half of one, two thousand of one node"
+step "Raft connections: invalid messages, a partial message, and 2,000 connections from one node"
 netd=$(on n1 pgrep -o -x netd)
 fds() { on n1 sh -c "ls /proc/$netd/fd | wc -l"; }
 rss_kb() { on n1 sed -n 's/^VmRSS:[[:space:]]*\([0-9]*\).*/\1/p' "/proc/$netd/status"; }
@@ -162,13 +162,13 @@ now=$(rss_kb)
 echo "descriptors $before_fds -> $(fds), memory $before_kb -> $now KiB"
 [ "$now" -lt $((before_kb + 16384)) ] || fail "$now KiB"
 [ "$(grep -c 'no message of raft' "$log1")" -ge 1 ] || fail "nothing in the log of n1"
-! full || [ "$(grep -c 'half a message of raft' "$log1")" = 1 ] || fail "half a message is not told of once"
+! full || [ "$(grep -c 'half a message of raft' "$log1")" = 1 ] || fail "the partial message was not logged exactly once"
 [ "$(grep -c 10.77.0.250 "$log1")" -lt 60 ] || fail "the log is flooded"
 wait_get n1 nodes '[.[] | select(.state == "up")] | length' 2 20
-assert on n2 netctl set lease_ms 1500 # through n1's log, on n2's link
-! grep -q 'declared dead' "$log1" || fail "n1 suffered"
+assert on n2 netctl set lease_ms 1500 # needs n1's Raft log and n2's connection
+! grep -q 'declared dead' "$log1" || fail "n1 logged an error or a node failure"
 
-step "a node in clear text does not enter a secure cluster, and is told why"
+step "a cleartext node cannot join a secure cluster and is told why"
 on n3 netctl init
 on n2 netctl leave
 assert_fails 1 on n2 netctl join 10.77.0.3 2>"$TMP/err"

@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# The control socket: who may ask, who may change, and that nobody keeps the others out. Users are real ones.
+# Verifies access control on the control socket with real UIDs: which users may query, which may make
+# changes, and that no user can lock out the others.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 2
 cluster_form 2
@@ -9,23 +10,23 @@ group=$(on n1 sh -c 'grep ^netssi: /etc/group | cut -d: -f3')
 nobody() { on n1 setpriv --reuid 65534 --regid 65534 --clear-groups "$@"; }
 member() { on n1 setpriv --reuid 65534 --regid 65534 --groups "$group" "$@"; }
 
-step "the socket is root's and the group's"
+step "the socket belongs to root and the netssi group"
 assert_eq "$(on n1 stat -c '%a %u %g' /run/netssi/netd.sock)" "660 0 $group"
 assert_eq "$(on n1 stat -c '%a %u' /etc/netssi/key)" "600 0"
 assert_eq "$(on n1 stat -c '%a %u' /var/lib/netssi/raft)" "700 0"
 
-step "a user outside the group may not even ask"
+step "a user outside the group cannot run queries"
 assert_fails 1 nobody netctl status 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" 'run it as root, or join the group netssi'
 
-step "the group may ask"
+step "a group member can run queries"
 for command in status nodes vips ports apps moves flows sets stats version; do
 	assert member netctl -j $command >/dev/null
 done
 member timeout 2 netctl watch >/dev/null || [ $? = 124 ]
 
-# Each command that changes something, by its name on the socket, past netctl.
-step "the group may change nothing"
+# Send every modifying command directly to the socket, bypassing netctl.
+step "a group member cannot change anything"
 cat >"$NETDIR/share/ask.py" <<'EOF2'
 import json, os, socket, sys
 allowed = []
@@ -39,7 +40,7 @@ for cmd in sys.argv[1:]:
         allowed.append("%s: %s" % (cmd, answer))
 print("\n".join(allowed))
 EOF2
-# What netd has, taken from its source, so that no new command is forgotten.
+# Extract the commands from netd's source so that new ones are covered automatically.
 changes=$(sed -n 's/.*ctl_register([^,]*, "\([a-z-]*\)", [A-Z_| ]*CTL_ROOT.*/\1/p' "$TEST_TOP"/userland/netd/{,*/}*.c | sort)
 questions=$(sed -n 's/.*ctl_register([^,]*, "\([a-z-]*\)", \(0\|CTL_MEMBER\|CTL_MEMBER | CTL_QUORUM\), .*/\1/p' \
 	"$TEST_TOP"/userland/netd/{,*/}*.c | sort)
@@ -51,9 +52,9 @@ echo "questions:" $questions
 [[ " $(echo $questions) " != *" key-rotate "* ]]
 # shellcheck disable=SC2086
 assert_eq "$(member python3 /share/ask.py $changes)" "" "changes that the group could make"
-[ "$(on n1 python3 /share/ask.py vip-add port-add signal | wc -l)" = 3 ] || fail "root may change nothing either"
+[ "$(on n1 python3 /share/ask.py vip-add port-add signal | wc -l)" = 3 ] || fail "root's changes are refused, too"
 
-step "ten thousand connections from a user of the group: root is served"
+step "root is served while a group member opens 10,000 connections"
 cat >"$NETDIR/share/flood.py" <<'EOF2'
 import resource, socket, sys, time
 resource.setrlimit(resource.RLIMIT_NOFILE, (4000, 4000))
@@ -63,7 +64,7 @@ for i in range(10000):
     s.setblocking(False)
     try:
         s.connect("/run/netssi/netd.sock")
-        s.send(b'{"cmd":') # half a request
+        s.send(b'{"cmd":') # an incomplete request
     except OSError:
         pass
     held.append(s)

@@ -1,10 +1,10 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# The filter against plain TIPC frames, on a pair of interfaces of its own:
+# Verifies the filter that drops unencrypted TIPC frames, on a private veth pair:
 #
-#	va (frames are sent here) ---- vb (a socket that hears what TIPC would hear)
+#   va (sender) ---- vb (receiver)
 #
-# No TIPC is needed: a packet socket of the protocol sits where TIPC's bearer would.
+# TIPC itself is not needed: a packet socket for its EtherType takes the place of the bearer.
 . "${TEST_TOP:?}/tests/lib.sh"
 need nft python3
 if [ -z "${FILTER_NETNS-}" ]; then
@@ -17,7 +17,7 @@ ip link add va type veth peer name vb
 ip link set va up
 ip link set vb up
 
-# Prints the payload's first byte of each TIPC frame that gets through, as two hex digits.
+# Print the last byte, in hex, of each TIPC frame that passes the filter.
 cat >"$TMP/hear.py" <<'EOF2'
 import socket, sys
 s = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(0x88ca))
@@ -25,7 +25,7 @@ s.bind(("vb", 0x88ca))
 print("listening", flush=True)
 while True:
     data, addr = s.recvfrom(2048)
-    if addr[2] <= 2 and data[-1:] != b"\0": # TIPC takes host, broadcast and multicast only
+    if addr[2] <= 2 and data[-1:] != b"\0": # TIPC accepts only host, broadcast and multicast frames
         print("%02x" % data[-1], flush=True)
 EOF2
 python3 "$TMP/hear.py" >>"$TMP/heard" &
@@ -33,7 +33,8 @@ hear=$!
 at_exit "kill $hear"
 wait_for "the listener" 5 grep -q listening "$TMP/heard"
 
-# Frames that carry TIPC in all the ways that the kernel unpacks by itself; the last byte tells them apart.
+# Print TIPC frames in every VLAN encapsulation that the kernel strips automatically. The last byte
+# identifies each frame.
 mac() { ip -j link show "$1" | jq -r '.[0].address'; }
 dst=$(mac vb) src=$(mac va)
 eth=${dst//:/}${src//:/}
@@ -51,7 +52,7 @@ frames()
 	echo "$eth 8100 0000 88a8 0000 8100 0000 8100 0000 88ca $plain $(pad 100) $8"
 	echo "$eth 88ca $9"
 }
-# An encrypted one comes last: when it is there all before it were there or dropped.
+# Encrypted frames are sent last. Once they arrive, all earlier frames have been delivered or dropped.
 send()
 {
 	: >"$TMP/heard"
@@ -61,11 +62,11 @@ send()
 }
 all="a1 a2 a3 a4 a5 a6 a7 a8 a9"
 
-step "without the filter the attack works"
+step "without the filter, unencrypted frames get through"
 # shellcheck disable=SC2086
 assert_eq "$(send $all)" "$all " "plain frames heard"
 
-step "the obvious rule lets tagged ones in"
+step "a naive EtherType rule lets VLAN-tagged frames through"
 nft 'table netdev obvious { chain c { type filter hook ingress device vb priority 0; ether type 0x88ca @nh,0,3 != 7 drop; }; }'
 # shellcheck disable=SC2086
 assert_match "$(send $all)" "a2"
@@ -85,19 +86,19 @@ release()
 	wait "$holder" || :
 }
 
-step "the filter keeps all of them out"
+step "the filter drops all unencrypted frames"
 hold owned vb
 # shellcheck disable=SC2086
 assert_eq "$(send $all)" "" "plain frames heard"
 
-step "nobody else can take it away: nft flush ruleset, delete table"
+step "other processes cannot remove the filter with nft flush ruleset or delete table"
 nft flush ruleset
 nft delete table netdev netssi 2>/dev/null || :
 # shellcheck disable=SC2086
 assert_eq "$(send $all)" "" "plain frames heard"
 assert nft list table netdev netssi >"$TMP/list"
 
-step "it outlives its owner, and the next one takes it over"
+step "the filter outlives its owner, and the next owner takes it over"
 release
 # shellcheck disable=SC2086
 assert_eq "$(send $all)" "" "plain frames heard without a netd"
@@ -110,7 +111,7 @@ nft delete table netdev netssi
 # shellcheck disable=SC2086
 assert_eq "$(send $all)" "$all " "plain frames heard"
 
-step "without owners of tables it is put back, and that is logged"
+step "without nftables table ownership, a removed filter is reinstalled and the event is logged"
 hold shared --shared vb
 best=100000
 for change in 'flush ruleset' 'delete table netdev netssi' 'flush chain netdev netssi vb' \
@@ -125,5 +126,5 @@ for change in 'flush ruleset' 'delete table netdev netssi' 'flush chain netdev n
 	assert_eq "$(send $all)" "" "plain frames heard after: $change"
 done
 echo "put back within $best ms, the best of four"
-[ $best -lt 100 ] || fail "it was never back in 100 ms"
+[ $best -lt 100 ] || fail "the filter was never reinstalled within 100 ms"
 release

@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# A new key for the cluster: nothing stops meanwhile; who was away gets it on return; who was away too long is told so.
+# Verifies cluster key rotation. Service is not interrupted, a node that was down receives the new key when
+# it returns, and a node that missed two rotations is told how to recover.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
@@ -14,7 +15,7 @@ same_key() { [ "$(key_of "$1")" = "$(key_of "$2")" ]; }
 up_count() { wait_get "$1" nodes '[.[] | select(.state == "up")] | length' "$2" 20; }
 leases() { cat "$NETDIR"/log/n[123]/netd.log | grep -c -e 'no lease' -e 'declared dead' || :; }
 
-step "all nodes have it, and nobody noticed"
+step "all nodes get the new key without disturbing clients"
 first=$(key_of n1)
 on n1 netctl token | on n3 sh -c 'cat >/tmp/old-token'
 on n1 sh -c 'cp /etc/netssi/key /tmp/first'
@@ -36,7 +37,7 @@ for n in n1 n2 n3; do
 	done
 done
 
-step "after the overlap the old key opens nothing, and what it had opened is made anew"
+step "after the overlap, the old key is rejected and its connections are re-established"
 over() { [ "$(grep -l 'good no more' "$NETDIR"/log/n[123]/netd.log | wc -l)" = 3 ]; }
 wait_for "the end of the old key" 30 over
 count_end
@@ -50,7 +51,7 @@ on n1 netctl token | on n3 netctl join 10.77.0.1 --token-file -
 up_count n1 3
 same_key n1 n3 || fail "n3 has another key"
 
-step "a node that was away takes it over when it comes back"
+step "a node that was down adopts the new key when it returns"
 cluster kill n3
 wait_get n1 nodes '.[] | select(.node == "n3").state' dead
 on n1 netctl key rotate --overlap 5m | tee "$TMP/rotated"
@@ -60,7 +61,7 @@ cluster start n3
 up_count n3 3
 wait_for "the key on n3" 10 same_key n1 n3
 
-step "the whole cluster loses its power while one node has the old key"
+step "the whole cluster loses power while one node still has the old key"
 cluster kill n3
 wait_get n1 nodes '.[] | select(.node == "n3").state' dead
 on n1 netctl key rotate --overlap 5m
@@ -70,7 +71,7 @@ for n in n1 n2 n3; do cluster start $n; done
 for n in n1 n2 n3; do up_count $n 3; done
 wait_for "the key on n3" 10 same_key n1 n3
 
-step "a node that missed two rotations is refused, and told what to do"
+step "a node that missed two rotations is refused and shows the remedy"
 cluster kill n3
 wait_get n1 nodes '.[] | select(.node == "n3").state' dead
 on n1 netctl key rotate
@@ -87,9 +88,10 @@ up_count n3 3
 on n1 netctl key rotate --overlap 10s
 wait_for "the key on n3" 10 same_key n1 n3
 
-step "the key is stolen: without overlap it opens nothing at once, nor for who knocked before, and what runs on it ends"
+step "a rotation without overlap immediately revokes a stolen key, including its open and pending connections"
 cat >"$NETDIR/share/thief.py" <<'EOF2'
-# Knocks at n1 with a stolen key. Says that it is n2 as soon as /share/go.$1 is there, listens, tells what becomes of it.
+# Complete a TLS handshake with n1 using a stolen key. Once /share/go.$1 exists, claim to be n2, then report
+# the reply and the end of the connection.
 import hashlib, json, os, socket, ssl, struct, sys, time
 me, identity, key, hello = sys.argv[1:]
 psk = hashlib.sha256(b"netssi tls psk 1\0" + bytes.fromhex(key)).digest()
@@ -112,7 +114,8 @@ except OSError as e:
     print("error", e)
 print("ended", flush=True)
 EOF2
-# A stream of raft from n2: heard, and never ended for saying nothing.
+# The attacker opens a Raft stream as n2, because netd accepts such a stream and never closes it for being
+# idle.
 cluster_id=$(on n2 jq -r .cluster /var/lib/netssi/identity)
 thief()
 {
@@ -127,22 +130,22 @@ thief inside
 go inside
 wait_for "the thief is in" 10 grep -q answer "$TMP/inside"
 assert_match "$(cat "$TMP/inside")" 'answer \{\}'
-# That overlap is not over when the next key comes, and the thief has that, too.
+# The next rotation happens during this overlap, and the attacker steals this key, too.
 on n2 netctl key rotate
 thief knocking
-assert_eq "$(cat "$TMP/inside" "$TMP/knocking" | grep -c ended || :)" 0 "thieves that are gone too early"
+assert_eq "$(cat "$TMP/inside" "$TMP/knocking" | grep -c ended || :)" 0 "connections closed too early"
 on n1 netctl key rotate --overlap 0 | tee "$TMP/rotated"
 go knocking
 assert_match "$(cat "$TMP/rotated")" 'opens nothing any more'
-wait_for "the end of who knocked" 10 grep -q ended "$TMP/knocking"
-wait_for "the end of who was in" 10 grep -q ended "$TMP/inside"
+wait_for "the pending connection is closed" 10 grep -q ended "$TMP/knocking"
+wait_for "the established connection is closed" 10 grep -q ended "$TMP/inside"
 cat "$TMP/inside" "$TMP/knocking"
 assert_match "$(cat "$TMP/knocking")" 'answer .*was replaced'
 wait
 for n in n2 n3; do same_key n1 $n || fail "$n has another key"; done
 up_count n1 3
 
-step "bad input"
+step "invalid requests are refused"
 assert_fails 2 on n1 netctl key rotate --overlap 1s
 assert_fails 1 on n1 netctl set cluster_key 7
 assert_fails 1 on n1 setpriv --reuid 65534 --clear-groups netctl key rotate

@@ -1,7 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Who has no key gets nothing and stops nothing: garbage, half of a handshake and silence, a recorded conversation said
-# again, an expired token, ten thousand connections. One line in the log each, memory and descriptors bounded.
+# Verifies that unauthenticated peers gain no access and cause no outage with garbage, a stalled handshake,
+# a replayed session, an expired token or 10,000 connections. Each attempt is logged once, and memory and
+# descriptor use stay bounded.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_form 2
@@ -14,29 +15,29 @@ rss_kb() { on "$1" sed -n 's/^VmRSS:[[:space:]]*\([0-9]*\).*/\1/p' "/proc/$(netd
 lines() { grep -c "10.77.0.250.*$1" "$log1" || :; }
 fenced() { cat "$NETDIR"/log/n[123]/netd.log | grep -c -e 'no lease' -e 'declared dead' || :; }
 
-step "a connection that only listens notices, too, when the other end is gone"
+step "every peer connection has a TCP timer, so that even a receive-only one detects a dead peer"
 unguarded() { on n1 ss -tnoH state established '( sport = :7946 or dport = :7946 )' | grep -vc timer: || :; }
-assert_eq "$(unguarded)" 0 "connections that nobody looks after"
+assert_eq "$(unguarded)" 0 "connections without a timer"
 
-step "garbage is hung up on, and told of once"
+step "connections that send garbage are closed and logged once"
 cat >"$NETDIR/share/garbage.py" <<'EOF2'
 import os, socket
 for i in range(60):
     s = socket.create_connection(("10.77.0.1", 7946))
     s.settimeout(5)
-    s.sendall(b"\x7f\xff" + os.urandom(998)) # no length that it would wait for
+    s.sendall(b"\x7f\xff" + os.urandom(998)) # an invalid length, so netd does not wait for more
     try:
         while s.recv(4096):
             pass
     except ConnectionError:
-        pass # with what it had not read
+        pass # reset because of unread data
     s.close()
 EOF2
 on client timeout 300 python3 /share/garbage.py
 assert_eq "$(lines 'no message of netssi')" 1 "lines for 60 times garbage"
 wait_for "the count" 15 grep -q '10.77.0.250: .*59 times more in 10 s' "$log1"
 
-step "half of a handshake and then silence is timed out"
+step "a stalled handshake times out"
 cat >"$NETDIR/share/half.py" <<'EOF2'
 import socket, time
 s = socket.create_connection(("10.77.0.1", 7946))
@@ -51,9 +52,9 @@ EOF2
 on client python3 /share/half.py
 assert_eq "$(lines 'did not say in time')" 1
 
-step "a recorded conversation that is said again"
+step "a replayed session is rejected"
 cat >"$NETDIR/share/proxy.py" <<'EOF2'
-# Between n3 and n1: keeps what n3 said on each connection.
+# A proxy between n3 and n1 that records what n3 sends on each connection.
 import os, select, socket
 listener = socket.socket()
 listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
@@ -84,7 +85,7 @@ while True:
     open("/share/heard.%d" % (n - 1), "w").write(str(heard))
 EOF2
 cat >"$NETDIR/share/replay.py" <<'EOF2'
-# Says all of it again; prints how much the node answered beyond the handshake's first flight, at most.
+# Replay a recorded connection and print how many bytes the node sent in response.
 import socket, sys
 data = open(sys.argv[1], "rb").read()
 s = socket.create_connection(("10.77.0.1", 7946))
@@ -119,12 +120,12 @@ for f in "$NETDIR"/share/said.*; do
 	answer=$(on client python3 /share/replay.py "/share/${f##*/}")
 	whole=$(cat "${f/said/heard}" 2>/dev/null || echo 0)
 	echo "${f##*/}: $answer bytes again, $whole at first"
-	[ "${answer%% *}" -lt "$whole" ] || [ "$whole" = 0 ] || fail "the conversation was answered again"
+	[ "${answer%% *}" -lt "$whole" ] || [ "$whole" = 0 ] || fail "the replayed session was answered"
 done
 assert_eq "$(get n1 nodes '[.[] | "\(.node) \(.id) \(.state) \(.incarnation)"] | join(",")')" "$before" "nodes"
 [ "$(lines 'wrong key or token')" -ge 1 ] || fail "nothing in the log of n1"
 
-step "a token that has expired"
+step "an expired token is rejected"
 on n3 netctl leave
 on n1 netctl token --ttl 1s >"$TMP/token"
 end=$((EPOCHSECONDS + 2))
@@ -135,7 +136,7 @@ assert_match "$(cat "$TMP/err")" 'refuses this key or token.*netctl token'
 grep -q '10.77.0.3: refused, a token that has expired' "$log1"
 ! grep -q "$(sed 's/.*:\([0-9a-f]*\)@.*/\1/' "$TMP/token")" "$log1" || fail "the secret of the token is in the log"
 
-step "a peer that hangs up, or has a fault of its own, is not one that refuses the key"
+step "a disconnect or an internal TLS error is not reported as a rejected key"
 cat >"$NETDIR/share/hangup.py" <<'EOF2'
 import socket
 l = socket.socket()
@@ -165,7 +166,7 @@ assert_match "$(cat "$TMP/err")" 'no netd'
 on client pkill -x python3
 wait
 
-step "ten thousand connections to the cluster's port"
+step "10,000 connections to the cluster port"
 cat >"$NETDIR/share/flood.py" <<'EOF2'
 import resource, select, socket, sys, time
 resource.setrlimit(resource.RLIMIT_NOFILE, (12000, 12000))
@@ -173,7 +174,7 @@ held, start = [], time.monotonic()
 for i in range(10000):
     s = socket.socket()
     s.setblocking(False)
-    # from addresses of its own: no limit for one address helps
+    # Use several source addresses to get around the per-address limit.
     s.bind(("10.77.0.%d" % (200 + i % int(sys.argv[1])), 0))
     s.connect_ex(("10.77.0.1", 7946))
     held.append(s)
@@ -190,7 +191,7 @@ for addresses in 1 50; do
 	: >"$TMP/flood"
 	on client timeout 500 python3 /share/flood.py $addresses 3 >"$TMP/flood" &
 	flood=$!
-	# a member comes in and goes meanwhile
+	# A node joins during the flood and leaves afterwards.
 	on n3 netctl join 10.77.0.1 --token-file /tmp/token
 	most_fds=0 most_kb=0
 	until grep -q opened "$TMP/flood"; do
@@ -204,7 +205,7 @@ for addresses in 1 50; do
 	assert timeout 20 "$CLUSTER" exec n1 -- netctl status --check
 	cat "$TMP/flood"
 	echo "from $addresses addresses: descriptors $before_fds -> $most_fds, memory $before_kb -> $most_kb KiB"
-	# 16 for an address, 128 in all, and a few for the member that comes in
+	# The limits are 16 per address and 128 in total. Allow a few more for the joining node.
 	[ $most_fds -lt $((before_fds + (addresses == 1 ? 48 : 160))) ] || fail "$most_fds descriptors"
 	[ $most_kb -lt $((before_kb + 32768)) ] || fail "$most_kb KiB"
 	wait

@@ -1,7 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Connections that are kept while their application is in a checkpoint: they go on after a restart on another node, also
-# after one that failed, and are reset when their time is over. What no time was asked for is not kept.
+# Verifies checkpoint --keep-connections. Kept connections continue after a restore on another node, even
+# after a failed attempt, and are reset when their time limit expires. Without the option, no connections
+# are kept.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 3
 cluster_vip 3
@@ -11,52 +12,52 @@ D=/var/tmp/kept
 kept() { get n1 flows '[.[] | select(.node == "" and .app == "redis-server" and .until)] | length'; }
 kept_are() { [ "$(kept)" = "$1" ]; }
 no_app() { [ "$(get n1 apps length)" = 0 ]; }
-carry_to() { on "$1" sh -c "rm -rf $D"; on n1 tar -C /var/tmp -c kept | on "$1" tar -C /var/tmp -xp; }
-# Its connections are counted by those who opened them: the client's side.
+copy_to() { on "$1" sh -c "rm -rf $D"; on n1 tar -C /var/tmp -c kept | on "$1" tar -C /var/tmp -xp; }
+# Count the established connections on the client's side.
 client_has() { [ "$(on client ss -Htn state established dst $VIP | wc -l)" = "$1" ]; }
 
 redis n1
 wait_for "an answer" 5 answers
 
-step "checkpoint and restart on another node under clients that count"
+step "checkpoint and restore on another node while clients are active"
 count_begin -i 5 -c 5
 on n1 netctl checkpoint redis-server $D --keep-connections 5m | tee "$TMP/out"
 has '5 connections are kept until' <"$TMP/out"
-wait_for "its end" 5 no_app
+wait_for "the process exits" 5 no_app
 kept_are 5 || fail "kept: $(on n1 netctl flows)"
 assert_eq "$(get n2 'ports :6379' length)" 0 "ports"
 assert refused 6379
-carry_to n2
+copy_to n2
 on n2 netctl restart $D | has 'with the connections that were kept'
-wait_for "that nothing is kept any more" 5 kept_are 0
+wait_for "no connections are kept" 5 kept_are 0
 sees() { tail -n 1 "$TMP/count" | has "^[0-9]"; wc -l <"$TMP/count"; }
 before=$(sees)
-goes_on() { [ "$(sees)" -gt $((before + 100)) ]; }
-wait_for "that they count on" 20 goes_on
+check_progress() { [ "$(sees)" -gt $((before + 100)) ]; }
+wait_for "the clients make progress" 20 check_progress
 client_has 5 || fail "connections: $(on client ss -tn)"
 
-step "one that fails keeps them for another try"
+step "a failed restore keeps the connections for another attempt"
 on n2 netctl checkpoint redis-server $D --keep-connections 5m -j | jq -e '.[0] | .connections == 5 and .kept_until and (.running | not)'
-wait_for "its end" 5 no_app
+wait_for "the process exits" 5 no_app
 on n2 tar -C /var/tmp -c kept | on n3 tar -C /var/tmp -xp
 on n3 sh -c "image=\$(ls $D/2/pages-*.img | head -n 1) && cp -a \$image /var/tmp/whole && printf X | dd of=\$image bs=1 seek=5000 conv=notrunc 2>/dev/null"
 assert_fails 1 on n3 netctl restart $D
 kept_are 5 || fail "kept: $(on n1 netctl flows)"
-step "... and the node that wrote it is gone"
+step "... even if the node that wrote the checkpoint has failed"
 cluster kill n2
 wait_get n1 nodes '.[] | select(.node == "n2") | .state' dead 20
 kept_are 5 || fail "kept: $(on n1 netctl flows)"
 on n3 sh -c "cat /var/tmp/whole >\$(ls $D/2/pages-*.img | head -n 1)"
 on n3 netctl restart $D | has 'with the connections that were kept'
 before=$(sees)
-wait_for "that they count on" 20 goes_on
+wait_for "the clients make progress" 20 check_progress
 count_end
 
-step "its time is over: they are reset, nothing is left"
+step "when the time limit expires, the connections are reset and their state is removed"
 count_begin -i 5
 on n3 netctl checkpoint redis-server $D --keep-connections 2s | has '1 connection is kept until'
-wait_for "its end" 5 no_app
-wait_for "that its time is over" 10 kept_are 0
+wait_for "the process exits" 5 no_app
+wait_for "the time limit expires" 10 kept_are 0
 on n3 netctl restart $D | has 'without its connections: their time was over'
 wait_for "an answer" 5 answers
 rc=0
@@ -67,17 +68,17 @@ has 'resets=1 .*silent=0' <"$TMP/out"
 assert_eq "$(cli client list | wc -l)" 1 "connections"
 assert_eq "$(get n1 flows length)" 0 "flows"
 
-step "without the option they end at once, as before"
+step "without --keep-connections, connections are closed immediately"
 on client sh -c 'sleep 1000 | nc -w 1000 '$VIP' 6379 >/dev/null' &
 nc=$!
 at_exit "kill $nc 2>/dev/null || :"
 two() { [ "$(cli client list | wc -l)" = 2 ]; }
 wait_for "its connection" 5 two
 on n3 netctl checkpoint redis-server $D | has 'has ended$'
-wait_for "its end" 5 no_app
+wait_for "the process exits" 5 no_app
 assert_eq "$(kept)" 0 "connections that are kept"
 
-step "netd ends while it is being written: it goes on, nothing is held or kept"
+step "netd is killed during the checkpoint: clients continue, and no port stays held"
 cluster start n2
 wait_get n1 nodes '[.[] | select(.state == "up")] | length' 3 20
 on n3 netctl restart $D | has 'redis-server runs on n3'
@@ -85,22 +86,22 @@ wait_for "an answer" 5 answers
 count_begin -i 5 -c 2
 on n3 sh -c 'netctl checkpoint redis-server $0 --keep-connections 5m' $D >/dev/null 2>&1 &
 held() { [ "$(get n1 'ports :6379' '.[0].state' 2>/dev/null)" != owned ]; }
-wait_for "that its port is held" 5 held
+wait_for "the port is held" 5 held
 cluster netd n3 kill
-# From here on CRIU waits at a gate when it is told to.
-# shellcheck disable=SC2016 # there
+# From here on, CRIU waits while /run/shut exists.
+# shellcheck disable=SC2016 # expanded on the node
 on n3 sh -c 'cd /etc/netssi; real=$(sed -n "s/^criu = //p" netd.conf 2>/dev/null); printf "%s\n" "#!/bin/sh" ": >/run/at-gate" \
 	"while [ -e /run/shut ]; do sleep 0.05; done" "exec ${real:-criu} \"\$@\"" >criu; chmod +x criu; echo "criu = /etc/netssi/criu" >netd.conf'
 cluster netd n3 start
 wait_get n3 nodes '[.[] | select(.state == "up")] | length' 3 20
 owned_or_kept() { kept_are 2 || same_value n1 'ports :6379' '.[0].state' owned; }
-wait_for "that it is settled" 20 owned_or_kept
-kept_are 0 || { wait_for "its end" 10 no_app; on n3 netctl restart $D | has "with the connections"; }
+wait_for "the port is owned or the connections are kept" 20 owned_or_kept
+kept_are 0 || { wait_for "the process exits" 10 no_app; on n3 netctl restart $D | has "with the connections"; }
 before=$(sees)
-wait_for "that they count on" 20 goes_on
+wait_for "the clients make progress" 20 check_progress
 count_end
 
-step "no quorum when they are to be kept: it goes on, and its clients with it as soon as there is one"
+step "without a quorum the checkpoint fails, and the clients continue once the quorum returns"
 wait_get n3 apps '.[0].state' running
 on client sh -c 'sleep 1000 | nc -w 1000 '$VIP' 6379 >/dev/null' &
 at_exit "kill $! 2>/dev/null || :"
@@ -112,17 +113,17 @@ wait_for "CRIU" 20 on n3 test -e /run/at-gate
 wait_get n1 'ports :6379' '.[0].state == "owned"' false
 for n in n1 n2; do cluster netd $n kill; done
 on n3 rm /run/shut
-! wait $asked || fail "it worked: $(cat "$TMP/out")"
+! wait $asked || fail "the command succeeded unexpectedly: $(cat "$TMP/out")"
 has 'could not be kept' <"$TMP/out"
 for n in n1 n2; do cluster netd $n start; done
 wait_get n1 nodes '[.[] | select(.state == "up")] | length' 3 20
 wait_get n1 'ports :6379' '.[0].state' owned 20
-wait_for "that nothing is kept" 10 kept_are 0
+wait_for "no connections are kept" 10 kept_are 0
 wait_for "its client" 20 two
 
-step "a node that is drained while a restart there waits for the ports does not get it"
+step "a restore that is waiting for its ports fails when the node is drained"
 on n3 netctl checkpoint redis-server $D --keep-connections 5m >/dev/null
-wait_for "its end" 5 no_app
+wait_for "the process exits" 5 no_app
 on n1 ssi-run --detach --name other nc -lk 6379
 wait_get n3 'ports :6379' '.[0].app' other
 restarts() { cluster log n3 | grep -c ': restart$' || :; }
@@ -132,14 +133,14 @@ asked=$!
 asks() { [ "$(restarts)" -gt "$before" ]; }
 wait_for "the restart" 5 asks
 on n1 netctl drain n3 >/dev/null
-! wait $asked || fail "it worked: $(cat "$TMP/out")"
+! wait $asked || fail "the command succeeded unexpectedly: $(cat "$TMP/out")"
 has 'this node is drained' <"$TMP/out"
 on n1 netctl resume n3
 on n1 netctl signal other KILL
-wait_for "its end" 5 no_app
+wait_for "the process exits" 5 no_app
 on n3 netctl restart $D >/dev/null
 
-step "refused"
+step "invalid options are refused"
 assert_fails 2 on n1 netctl checkpoint redis-server $D --keep-connections 11m 2>"$TMP/err"
 assert_fails 2 on n1 netctl checkpoint redis-server $D --keep-connections 1m --leave-running 2>"$TMP/err"
 has 'take one of the two' <"$TMP/err"

@@ -1,7 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Nodes of the released version become this one, one after the other, as docs/how-to/operate.md says, with programs running that the
-# released ssi-run started. In between both versions are one cluster: claims, packets, moves in every direction, checkpoints.
+# Verifies a rolling upgrade from the released version to this one, as described in docs/how-to/operate.md,
+# with applications started by the released ssi-run. At each stage, the mixed cluster must handle port
+# claims, traffic, migrations in every direction and checkpoints.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 export STAGE=$TEST_O/released/build/stage
 [ -x "$STAGE/usr/local/sbin/netd" ] || skip "the git history, for the source of the released version"
@@ -10,12 +11,12 @@ cluster_vip
 tmpdir
 NODES='n1 n2 n3'
 
-# Another compiler makes another ssi-init of the same source.
+# Alter ssi-init, as a build with another compiler would.
 init=$(sed -n 's/^[^:]*:\([^:]*\):.*\/ssi-init$/\1/p' "$TEST_O/manifest")
 (cat "$TEST_TOP/$init"; echo) >"$TMP/ssi-init"
 sed "s|:$init:|:$TMP/ssi-init:|" "$TEST_O/manifest" >"$TMP/manifest"
 
-# `make install` and `systemctl restart netd`.
+# The equivalent of `make install` and `systemctl restart netd`.
 upgrade()
 {
 	local root
@@ -28,8 +29,8 @@ upgrade()
 	wait_get "$1" vips '.[0].state' up 20
 }
 
-# ---- programs --------------------------------------------------------------------------------------
-# A number that it keeps, over TCP and UDP: each question gets the next. One end of the connection stays with the client.
+# The server answers each TCP or UDP request with the next value of a counter. The client keeps one TCP
+# connection open throughout.
 cat >"$NETDIR/share/numbers" <<'END'
 import select, socket, sys
 port = int(sys.argv[1])
@@ -69,7 +70,7 @@ done
 talk_to numbers 7500
 counts
 
-# ---- at each stage ----------------------------------------------------------------------------------
+# ---- Checks that run at each stage. ----
 alike()
 {
 	local first
@@ -80,7 +81,7 @@ all_agree()
 {
 	local node
 	for node in $NODES; do
-		wait_for "$node is content" 20 on "$node" netctl status --check
+		wait_for "$node is healthy" 20 on "$node" netctl status --check
 	done
 	same_everywhere nodes '[.[] | "\(.node) \(.state) \(.role) \(.epoch)"] | sort | join(", ")'
 	same_everywhere vips '[.[] | "\(.addr) \(.nodes | map("\(.node) \(.state)") | sort)"] | sort | join(", ")'
@@ -106,7 +107,7 @@ claims()
 	done
 }
 
-# Both programs go every way that there is between two nodes.
+# Migrate both applications in both directions between every pair of nodes.
 moves()
 {
 	local node app
@@ -119,7 +120,7 @@ moves()
 	done
 }
 
-# Saved on each node in turn, and started on the next.
+# Checkpoint on each node in turn and restore on the next.
 checkpoints()
 {
 	local from to
@@ -133,7 +134,7 @@ checkpoints()
 		on "$from" netctl checkpoint kept /share/kept
 		on "$to" netctl restart /share/kept
 		wait_get "$from" "ports --app kept" length 2
-		assert_eq "$(datagram 7520)" 2 "what it knew when it was saved on $from and started on $to"
+		assert_eq "$(datagram 7520)" 2 "the counter after a checkpoint on $from and a restore on $to"
 		on "$to" netctl signal kept KILL
 		wait_get "$from" apps '[.[] | select(.app == "kept")] | length' 0
 	done
@@ -149,18 +150,18 @@ stage()
 	all_agree
 }
 
-stage "all have the released version"
+stage "all nodes run the released version"
 on n1 ssi-run --detach --name before python3 /share/numbers 7530
 wait_get n1 "ports --app before" length 2
 mkdir -m 700 "$NETDIR/share/before"
 on n1 netctl checkpoint before /share/before
 for node in n3 n1 n2; do
 	upgrade $node
-	stage "$node has this one"
+	stage "$node is upgraded"
 done
 
-step "what the released version has saved, and its log"
-on n1 netctl set lease_ms 20000 # a busy machine may take longer than a lease to start netd again
+step "the released version's checkpoint and Raft log remain usable"
+on n1 netctl set lease_ms 20000 # on a busy machine, a netd restart may outlast the default lease
 on n2 netctl restart /share/before
 wait_get n1 "ports --app before" length 2
 assert_eq "$(datagram 7530)" 1

@@ -1,9 +1,9 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# A checkpoint again and again into one directory: a version holds what changed since the one before, and can be started
-# whichever others are gone. What fails in the middle leaves the application running, the versions there are, and no half
-# one. Here it is directories (--data) that are told apart; tests/vm/increments.sh has memory, for which the kernel must
-# be able to.
+# Verifies incremental checkpoints into one directory. Each version stores the changes since the previous
+# one and can be restored even if other versions are deleted. A failed checkpoint leaves the application
+# running, the existing versions intact and no partial version. This test covers --data directories.
+# Incremental memory dumps need kernel support and are covered by tests/vm/increments.sh.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 3
 cluster_vip 3
@@ -17,21 +17,21 @@ versions() { on n1 sh -c "ls -A $D | sort -n" | xargs; }
 save() { on n1 netctl checkpoint job "${1:-$D}" --leave-running "${@:2}" -j >"$TMP/json" && jq -c '.[0]' "$TMP/json"; }
 saved() { jq -e ".[0] | $1" "$TMP/json" >/dev/null || fail "$1: $(cat "$TMP/json")"; }
 state() { on n1 sh -c "cd $DATA && find . -type f | LC_ALL=C sort | xargs sha256sum"; }
-finish() { on n1 netctl signal job KILL; wait_for "its end" 5 gone; }
-# refused WORDS CMD...: on n1, with status 1 and one line that has a remedy
+finish() { on n1 netctl signal job KILL; wait_for "the process exits" 5 gone; }
+# refused_with WORDS CMD...: expect CMD on n1 to exit with status 1 and an error that includes a remedy.
 refused_with()
 {
 	assert_fails 1 on n1 "${@:2}" >"$TMP/out" 2>"$TMP/err"
 	assert_match "$(grep -v ' \.\.\.$' "$TMP/err")" "$1.*; ."
 }
 
-# Each line that comes to the pipe is a command for the job, in its directory.
+# The job runs each line written to the FIFO as a command in its data directory.
 on n1 sh -c "mkdir -p $DATA; mkfifo /var/tmp/orders; head -c 20000000 /dev/urandom >$DATA/big; seq 100 >$DATA/small; sleep 1.2"
 on n1 ssi-run --detach --name job --data $DATA sh -c "cd $DATA; exec 3<>/var/tmp/orders; while read -r line <&3; do eval \"\$line\"; echo \$line >>log; done"
-wait_for "it" 5 runs
+wait_for "the application is ready" 5 runs
 order() { on n1 sh -c "echo '$1' >/var/tmp/orders"; wait_for "'$1'" 5 on n1 sh -c "tail -n 1 $DATA/log | grep -Fqx '$1'"; }
 
-step "three versions"
+step "write three versions"
 save
 saved '.version == 1 and .running and (has("since") | not) and .bytes > 20000000'
 state >"$TMP/1"
@@ -46,7 +46,7 @@ assert_eq "$(versions)" "1 2 3"
 [ "$(on n1 du -sm $D | cut -f1)" -lt 35 ] || fail "$(on n1 du -am $D)"
 finish
 
-step "each is what it was, without the others, too"
+step "each version restores its own content, even without the others"
 for v in 2 1 3; do
 	[ $v != 3 ] || on n1 rm -r $D/1 $D/2
 	on n1 sh -c "rm -rf $DATA; mkdir $DATA; echo other >$DATA/other"
@@ -56,7 +56,7 @@ for v in 2 1 3; do
 done
 order 'echo four >four'
 
-step "it was started anew: a whole one; and so after a move, or one that went elsewhere"
+step "the first checkpoint after a restore, or after a checkpoint to another directory, is a full one"
 save
 saved '.version == 4 and (has("since") | not) and .bytes > 20000000'
 save
@@ -66,24 +66,24 @@ saved '.version == 1 and (has("since") | not)'
 save
 saved '.version == 6 and (has("since") | not)'
 
-step "only the latest are to stay"
+step "--keep retains only the latest versions"
 save $D --keep 2
 saved '.version == 7 and .since == 6'
 assert_eq "$(versions)" "6 7"
 assert_fails 2 on n1 netctl checkpoint job $D --leave-running --keep 0 2>/dev/null
 
-step "damaged in what it shares: nothing starts, and it is said whose it is"
+step "corrupt data shared with an earlier version prevents the restore, and the error names that version"
 order 'echo five >five'
 finish
 on n1 sh -c "f=\$(ls $D/7/1/data-0.blocks) && cp -a \$f /var/tmp/whole && printf X | dd of=\$f bs=1 seek=100000 conv=notrunc 2>/dev/null"
 refused_with 'damaged: data-0.blocks of version 6' netctl restart $D
 on n1 mv $D/7/1/data-0.blocks /var/tmp/damaged
 refused_with 'incomplete: data-0.blocks of version 6' netctl restart $D
-wait_for "nothing" 5 gone
+wait_for "no application remains" 5 gone
 on n1 sh -c "cat /var/tmp/whole >/var/tmp/damaged && mv /var/tmp/damaged $D/7/1/data-0.blocks"
 on n1 netctl restart $D | has 'version 7'
 
-# From here on CRIU waits at a gate when it is told to.
+# From here on, CRIU waits while /run/shut exists.
 on n1 sh -c 'cd /etc/netssi; real=$(sed -n "s/^criu = //p" netd.conf 2>/dev/null); printf "%s\n" "#!/bin/sh" ": >/run/at-gate" \
 	"while [ -e /run/shut ]; do sleep 0.05; done" "exec ${real:-criu} \"\$@\"" >criu; chmod +x criu; echo "criu = /etc/netssi/criu" >netd.conf'
 netd_again()
@@ -91,7 +91,7 @@ netd_again()
 	cluster netd n1 "$1"
 	cluster netd n1 start
 	wait_get n1 status '.[0].state' up
-	wait_for "it" 10 runs
+	wait_for "the application is ready" 10 runs
 }
 netd_again stop
 half()
@@ -103,7 +103,7 @@ half()
 }
 open_gate() { on n1 rm /run/shut; }
 
-step "two at once"
+step "concurrent operations are refused during a checkpoint"
 half --leave-running
 refused_with 'another checkpoint' netctl checkpoint job /var/tmp/elsewhere --leave-running
 refused_with 'a checkpoint of it' netctl migrate job n2
@@ -112,42 +112,42 @@ open_gate
 wait $half || fail "$(cat "$TMP/half")"
 assert_eq "$(versions)" "6 7 8"
 
-step "netd is killed in the middle: it runs on, the next one is whole and right"
+step "netd is killed during a checkpoint: the application continues, and the next checkpoint is correct"
 half --leave-running
 cluster netd n1 kill
 open_gate
 cluster netd n1 start
-! wait $half || fail "it worked?"
+! wait $half || fail "the command succeeded unexpectedly"
 wait_get n1 status '.[0].state' up
-wait_for "it" 10 runs
+wait_for "the application is ready" 10 runs
 order 'echo six >six'
 state >"$TMP/now"
 wait_for "a checkpoint" 10 save
 assert_eq "$(versions)" "6 7 8 9"
 
-step "the directory is full in the middle"
+step "the file system fills up during a checkpoint"
 on n1 sh -c 'mkdir /var/tmp/little; mount -t tmpfs -o size=21m,mode=700 none /var/tmp/little'
 on n1 sh -c "head -c 3000000 /dev/urandom >$DATA/more"
 refused_with 'room|free' netctl checkpoint job /var/tmp/little --leave-running
 assert_eq "$(on n1 ls -A /var/tmp/little)" "" "left there"
 order 'rm more'
 
-step "its supervisor is killed in the middle: it ends with it, the versions stay"
+step "the supervisor is killed during a checkpoint: the application exits, and existing versions remain"
 half
 on n1 sh -c 'kill -9 $(pgrep -x ssi-run)'
 open_gate
-! wait $half || fail "it worked?"
-wait_for "its end" 10 gone
+! wait $half || fail "the command succeeded unexpectedly"
+wait_for "the process exits" 10 gone
 on n1 sh -c "rm -rf $DATA"
 on n1 netctl restart $D | has 'version 9'
-state | diff "$TMP/now" - || fail "not what it was"
+state | diff "$TMP/now" - || fail "the restored directory differs"
 assert_eq "$(on n1 sh -c "ls $D | sort -n" | xargs)" "6 7 8 9"
 
-step "what a crash left there is gone with the next"
+step "the next checkpoint removes the leftovers of the crash"
 save
 assert_eq "$(versions)" "6 7 8 9 10"
 
-step "no quorum when it is restored: that it runs is known as soon as there is one"
+step "an application restored without a quorum is reported as running once the quorum returns"
 finish
 on n1 sh -c 'rm -f /run/at-gate; : >/run/shut'
 on n1 netctl restart $D >"$TMP/half" 2>&1 &

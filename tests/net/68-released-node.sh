@@ -1,7 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Nodes of the released version get today's package, one after the other, while a client counts on a server that the released
-# ssi-run started. At each stage the server goes every way that there is between two nodes.
+# Verifies a rolling upgrade from the released version to the current package while a client uses a server
+# started by the released ssi-run. At each stage, the server migrates in both directions between every pair
+# of nodes.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 export STAGE=$TEST_O/released/build/stage
 [ -x "$STAGE/usr/local/sbin/netd" ] || skip "the git history, for the source of the released version"
@@ -17,9 +18,9 @@ redis n1
 wait_for "an answer" 5 answers
 count_begin -i 2 -c 5
 for node in n2 n3 n1; do
-	step "$node: the package instead of what make installed"
+	step "$node: replace the make installation with the package"
 	on $node sh -c 'dpkg --install --force-unsafe-io /share/netssi_*.deb && cd /share && bash install uninstall manifest ""'
-	# (the cluster of this test starts it by that name)
+	# The test cluster starts netd from this path.
 	on $node ln -s /usr/sbin/netd /usr/local/sbin/netd
 	cluster netd $node stop
 	cluster netd $node start

@@ -1,7 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# The released version as a package, with the maintainer scripts of today, is upgraded to today's package on one node after the
-# other, while a client counts on a server there. What is started afterwards moves.
+# Verifies a rolling package upgrade while a client uses a server. The old package contains the released
+# version with the current maintainer scripts. An application started after the upgrade must be able to
+# migrate.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 released=$TEST_O/released/build/stage/usr/local
 [ -x "$released/sbin/netd" ] || skip "the git history, for the source of the released version"
@@ -9,7 +10,7 @@ released=$TEST_O/released/build/stage/usr/local
 packages netssi
 tmpdir
 
-# Today's package with the programs and units of then.
+# Repack the current package with the released programs and systemd units.
 pack_released()
 {
 	local root=$TMP/root unit
@@ -38,7 +39,7 @@ wait_for "an answer" 5 answers
 count_begin -i 2 -c 5
 
 for node in n1 n2 n3; do
-	step "$node: today's package"
+	step "$node: upgrade to the current package"
 	install_on $node new
 	cluster netd $node stop
 	cluster netd $node start
@@ -47,7 +48,7 @@ for node in n1 n2 n3; do
 done
 count_end
 
-step "started by today's"
+step "an application started by the current version migrates"
 on n1 netctl signal redis-server TERM
 wait_for "the server has ended" 10 no_owner n1
 redis n1

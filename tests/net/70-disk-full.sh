@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# A disk that is full, read-only, or fails: said clearly, nothing wrong, and all goes on when that is over.
+# Verifies that netd clearly reports a full, read-only or failing disk, does no harm meanwhile, and recovers
+# when the disk works again.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 for n in n1 n2 n3; do
@@ -11,7 +12,7 @@ cluster_vip
 fill() { on "$1" sh -c 'dd if=/dev/zero of=/var/lib/netssi/fill bs=64k 2>/dev/null || :'; }
 says() { local text; text=$(on "$1" netctl status 2>&1) || :; [[ $text =~ $2 ]]; }
 
-step "a full disk when netd starts"
+step "the disk is full when netd starts"
 cluster netd n2 kill
 fill n2
 cluster netd n2 start
@@ -21,18 +22,18 @@ assert_match "$(get n2 status '.[0].problems[0].remedy')" 'free space'
 assert_match "$(cluster log n2)" 'the replicated log cannot be written: .*not enough space'
 assert_eq "$(get n1 status '.[0].leader' | grep -c n2 || :)" 0 "n2 leads"
 
-step "... holds the others up in nothing"
+step "... which does not affect the other nodes"
 redis n1
 wait_for "an answer" 5 answers
 assert cli SET fruit apple >/dev/null
 
-step "... and comes back by itself when there is room"
+step "... and the node recovers automatically when space is freed"
 on n2 rm /var/lib/netssi/fill
 wait_get n2 status '.[0].state' up 15
 wait_get n2 "ports :6379" '.[0].node' n1
 assert says n2 healthy
 
-step "a read-only disk"
+step "the disk is read-only when netd starts"
 cluster netd n3 kill
 on n3 mount -o remount,ro /var/lib/netssi
 cluster netd n3 start
@@ -43,13 +44,13 @@ on n3 mount -o remount,rw /var/lib/netssi
 wait_get n3 status '.[0].state' up 15
 wait_get n1 nodes '[.[] | select(.state == "up" and .role == "voter")] | length' 3 15
 
-step "it stays so after a restart"
+step "the node stays healthy after another netd restart"
 cluster netd n3 kill
 cluster netd n3 start
 wait_get n3 status '.[0].state' up 15
 wait_get n3 "ports :6379" '.[0].node' n1
 
-step "writes that fail while netd runs: it begins anew and waits for the disk"
+step "writes fail while netd runs: netd re-executes itself and waits for the disk"
 id=$(on n2 cat /var/lib/netssi/raft/id) pid=$(on n2 pgrep -o -x netd)
 on n2 prlimit --fsize=0: --pid "$pid"
 on n1 netctl port add :7001 node n1
@@ -63,8 +64,9 @@ wait_get n2 status '.[0].state' up 15
 wait_get n2 "ports :7001" '.[0].node' n1
 assert_eq "$(on n2 cat /var/lib/netssi/raft/id)" "$id" "the raft id"
 
-step "what the log needs is looked at by netctl check"
-# checked WHAT: what it says about that, where a file system and a number are others for it alone
+step "netctl check verifies the requirements of the Raft log"
+# checked CHECK: print the result of CHECK in a private mount namespace with an unsuitable file system and
+# an almost exhausted AIO limit.
 checked()
 {
 	on n1 unshare -m sh -c 'echo 65530 >/tmp/nr; mount --bind /tmp/nr /proc/sys/fs/aio-nr

@@ -1,7 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# A log that is damaged while netd is down. The node must never go on as if it still knew what it had
-# acknowledged: it comes back with an empty log under a fresh raft id, and the cluster loses nothing.
+# Verifies recovery from a Raft log that was corrupted while netd was down. The node must never act as if it
+# still had the entries that it acknowledged. It rejoins with an empty log and a new Raft ID, and the
+# cluster loses nothing.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
@@ -14,7 +15,7 @@ raft_id() { on "$1" cat $raft/id; }
 log_lines() { cluster log n3 | wc -l; }
 log_since() { cluster log n3 | tail -n +$(($1 + 1)); }
 voters() { get n1 nodes '[.[] | select(.state == "up" and .role == "voter")] | length'; }
-# The newest segment in which entries stand.
+# Print the newest segment that contains entries.
 in_segment() { on n3 sh -c "cd $raft; for f in \$(ls -r | grep -e ^open -e '^0'); do
 	[ \$(head -c 64 \$f | tr -d '\\0' | wc -c) -lt 8 ] || { echo \$f; break; }; done"; }
 flip() # FILE OFFSET
@@ -23,7 +24,7 @@ flip() # FILE OFFSET
 		dd of=$1 bs=1 seek=$2 conv=notrunc status=none"
 }
 size() { on n3 stat -c %s "$raft/$1"; }
-# The last byte of the last entry: what is cut off there is one entry, as after a write that was cut short.
+# Print the offset at which the last entry ends. Damage there affects one entry, like a torn write.
 last_byte() { on n3 sh -c "tr '\\0' ' ' <$raft/$1 | sed 's/ *\$//' | wc -c"; }
 
 damage()
@@ -41,11 +42,11 @@ damage()
 	[ "$(raft_id n3)" != "$before" ] || fail "n3 kept its raft id"
 	wait_for "three voters" 15 three_voters
 	wait_get n3 "ports :6379" '.[0].node' n1
-	assert_eq "$(on n3 ls /var/lib/netssi | grep -c damaged || :)" 0 "what was set aside"
+	assert_eq "$(on n3 ls /var/lib/netssi | grep -c damaged || :)" 0 "leftover copies of the damaged log"
 }
 three_voters() { [ "$(voters)" = 3 ]; }
 
-# A restart closes the segments that were open.
+# A restart closes the open segments.
 cluster netd n3 kill
 cluster netd n3 start
 wait_get n3 status '.[0].state' up 15
@@ -70,7 +71,7 @@ fi
 damage "the mark cannot be read" on n3 dd if=/dev/urandom of=$raft/mark bs=4160 count=1 status=none
 damage "the whole log is gone" on n3 rm -r $raft
 
-step "nothing was damaged: the node keeps its id"
+step "with an intact log, the node keeps its Raft ID"
 id=$(raft_id n3)
 cluster netd n3 kill
 cluster netd n3 start
@@ -78,7 +79,7 @@ wait_get n3 status '.[0].state' up 15
 assert_eq "$(raft_id n3)" "$id" "raft id"
 
 if full; then
-	step "the others are set back to a backup and go on without a node that knows more"
+	step "the majority is restored from a backup and diverges from a node that has newer entries"
 	state=/var/lib/netssi
 	for n in n1 n2; do
 		cluster netd $n kill
@@ -90,7 +91,7 @@ if full; then
 		on n1 netctl set lease_ms $((3000 + i)) >/dev/null
 	done
 	known() { on n3 netctl set | has 3024; }
-	wait_for "n3 knows the last of it" 10 known
+	wait_for "n3 has the latest entry" 10 known
 	cluster cut n3
 	for n in n1 n2; do
 		cluster netd $n kill
@@ -100,7 +101,7 @@ if full; then
 		cluster netd $n start
 	done
 	wait_get n1 status '.[0].state' up 20
-	# Their disks forgot terms, too: into one that n3 has not seen.
+	# The backup also reset the Raft term, so force elections until it exceeds n3's term.
 	while [ "$(get n1 status '.[0].term')" -le "$(get n3 status '.[0].term')" ]; do
 		leader=$(get n1 status '.[0].leader')
 		cluster netd "$leader" kill
@@ -110,9 +111,9 @@ if full; then
 	on n1 netctl set lease_ms 3100 >/dev/null
 	cluster heal n3
 	other_history() { local text; text=$(on n3 netctl status 2>&1) || :; [[ $text =~ 'another history than the cluster' ]]; }
-	wait_for "n3 says that its history is another" 15 other_history
+	wait_for "n3 reports a diverged log" 15 other_history
 	assert_fails 3 on n3 netctl status --check
-	! get n3 status '.[0].problems[].problem' | has 'no quorum' || fail "what follows from it is told, too"
+	! get n3 status '.[0].problems[].problem' | has 'no quorum' || fail "the status also reports a secondary problem"
 	cluster netd n3 kill
 	cluster netd n3 start
 	wait_for "n3 says so after a restart" 15 other_history
@@ -122,7 +123,7 @@ if full; then
 	wait_for "three voters" 30 three_voters
 fi
 
-step "the same for the leader"
+step "the leader also recovers from a corrupt log"
 cluster netd n1 kill
 on n1 rm $raft/mark
 cluster netd n1 start
@@ -131,7 +132,7 @@ wait_for "three voters" 15 three_voters
 on n2 netctl vip del $VIP --force >/dev/null || on n2 netctl vip del $VIP >/dev/null
 wait_get n1 vips length 0
 
-step "the last one says so and does not pretend"
+step "the last remaining node reports that its log is lost"
 on n2 netctl leave
 on n3 netctl leave
 wait_for "n1 notes that it is alone" 5 on n1 sh -c '! [ -s /var/lib/netssi/peers ]'

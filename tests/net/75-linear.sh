@@ -1,11 +1,12 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 7200
+# Verifies that operations on the replicated tables of five nodes are linearizable while nodes are killed,
+# stopped, powered off or partitioned in one or both directions, and while the network drops and delays
+# packets.
 #
-# What clients of five nodes are told agrees with one order of all operations (linearizable), while nodes are
-# killed, stopped, cut off in one and in both directions, lose power, and the network loses and delays.
-#
-#	SEED (1) chooses the faults and the operations; SECONDS_LONG (15, in check-full 120) how long
+# SEED (default 1) selects the faults and operations. SECONDS_LONG sets the duration (default 15, or 120 in
+# check-full).
 . "${TEST_TOP:?}/tests/net/lib.sh"
 
 seed=${SEED:-1} length=${SECONDS_LONG:-$(full && echo 120 || echo 15)}
@@ -16,7 +17,7 @@ cp "$TEST_O"/bin/{linear-load,linear-check,kddm-bench} "$NETDIR/share/"
 cluster_form 5
 on client /share/kddm-bench conf /share/n1.probe voters 5
 
-# of NODE FIELD
+# of NODE FIELD: print a field of the node's replication state.
 of()
 {
 	on client /share/kddm-bench state "/share/$1.probe" |
@@ -28,12 +29,12 @@ wait_for "five voters" 20 is n1 voters 5
 load() { on client /share/linear-load "$@" /share/n{1,2,3,4,5}.probe; }
 judge() { on client /share/linear-check "/share/$1"; }
 
-# ---- faults: each begins, lasts a while, and is undone --------------------------------------------
+# ---- Each fault is injected, held for a while and then reverted. ----
 bad() { cluster segment nft "$@"; }
 netd_pid() { on "$1" head -n 1 /sys/fs/cgroup/netd.service/cgroup.procs; }
 delays() { cluster segment tc qdisc add dev "$1" root netem delay 15ms 10ms 2>/dev/null; }
 
-# A queue that fills delays, where the kernel has no netem.
+# If the kernel has no netem, a rate-limited queue provides the delay.
 if delays v1; then
 	cluster segment tc qdisc del dev v1 root
 else
@@ -80,7 +81,7 @@ fault_cut_pair()
 	cluster heal "$1" "$2"
 }
 
-# one_way iifname NODE: what it says is heard by nobody; oifname: it hears nothing
+# one_way iifname|oifname NODE: drop all packets from NODE (iifname) or to NODE (oifname).
 one_way()
 {
 	bad -f - <<-EOT
@@ -100,7 +101,7 @@ fault_mute()
 	bad delete table bridge "one_way_$1"
 }
 
-# Its requests arrive and are done, it asks again, and others go on writing meanwhile.
+# The node's requests are applied but the replies are lost, so it retries while other nodes keep writing.
 fault_deaf()
 {
 	one_way oifname "$1"
@@ -142,7 +143,7 @@ fault_everybody()
 
 kinds=(kill stop power cut cut_pair mute deaf loss delay kill stop)
 
-# Two of them at a time, at different nodes; once, all netd at the same time.
+# Inject two faults at a time on different nodes, and occasionally kill every netd at once.
 trouble()
 {
 	local end=$((SECONDS + length)) first second third kind other n=0
@@ -172,7 +173,7 @@ trouble()
 	done
 }
 
-step "the judge notices reads of the past: a node that hears nothing is asked for what it knows"
+step "the checker detects stale reads from a node that receives no packets"
 load -t 2 -s 1001 -l -k -o /share/stale &
 clients=$!
 one_way oifname n5
@@ -182,7 +183,7 @@ assert wait $clients
 assert_fails 1 judge stale >"$NETDIR/stale"
 tail -n 1 "$NETDIR/stale"
 
-step "$length s of trouble, seed $seed"
+step "inject faults for $length s with seed $seed"
 load -t "$length" -s "$seed" -k -o /share/history &
 clients=$!
 trouble
@@ -192,14 +193,14 @@ for n in "${nodes[@]}"; do
 	wait_for "$n sees all five again" 40 is "$n" live 5
 done
 
-step "the verdict"
+step "the history is linearizable"
 judge history >"$NETDIR/verdict" || { cp "$NETDIR/share/history" "$NETDIR/log/"; tail -n 60 "$NETDIR/verdict"; fail "seed $seed: the history is in $NETDIR/log/history"; }
 tail -n 1 "$NETDIR/verdict"
-# It has to be about something.
+# The history must be large enough to be meaningful.
 read -r asked _ _ keys _ <"$NETDIR/verdict"
 [ "$asked" -gt $((length * 50)) ] && [ "$keys" -gt "$length" ] || fail "only $asked operations on $keys keys"
 
-step "all nodes agree in the end"
+step "all nodes converge to the same state"
 same()
 {
 	local n objects applied

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# A node fails in every way it can: one entry declares its death, it is silent before anybody else answers, and
-# when it is back nothing of its former life speaks.
+# Verifies every kind of node failure. The failure is declared exactly once, the node is fenced before
+# another node answers in its place, and nothing from its previous incarnation answers after it returns.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
@@ -11,12 +11,14 @@ up_is() { wait_get "$1" nodes '[.[] | select(.state == "up")] | length' "$2" "${
 incarnation() { get n1 nodes '.[] | select(.node == "n2").incarnation'; }
 vip_sockets() { on n2 ss -Htan "src $VIP" | wc -l; }
 
-# Who answers whom, every few milliseconds: a second server with other contents must never alternate with the first.
+# maxclients identifies which server answers. Once the second server has taken over, the first must never
+# answer again.
 run_at() { on "$1" ssi-run --detach --name redis-server redis-server --port 6379 --protected-mode no --save '' --maxclients "$2"; }
 who() { on client timeout 20 redis-cli -h $VIP config get maxclients 2>/dev/null | tail -n 1; }
 
 best=100000
-# fails BREAK MEND: n2, that runs the server, fails by BREAK; n3 takes over; MEND lets n2 go on.
+# fails BREAK REPAIR: run the server on n2, fail n2 with BREAK, let n3 take over, then bring n2 back with
+# REPAIR.
 fails()
 {
 	local at dead old deaths
@@ -35,7 +37,7 @@ fails()
 	wait_get n1 nodes '.[] | select(.node == "n2").state' dead 15
 	dead=$(($(now_ms) - at))
 	echo "declared dead after $dead ms"
-	[ $dead -lt 10000 ] || fail "its death took $dead ms, the lease is 2000"
+	[ $dead -lt 10000 ] || fail "detecting the failure took $dead ms with a lease of 2000 ms"
 	[ $dead -ge $best ] || best=$dead
 	[ $dead -ge 1500 ] || fail "declared dead after $dead ms, before its lease could have ended"
 	wait_get n3 "ports :6379" length 0 2
@@ -46,10 +48,10 @@ fails()
 	for i in 1 2 3 4 5 6 7 8 9 10; do assert_eq "$(who)" 200 "the server that answers while n2 returns"; done
 	up_is n1 3 30
 	wait_get n2 status '.[0].state' up 20
-	[ "$(incarnation)" != "$old" ] || fail "it came back as the same life"
+	[ "$(incarnation)" != "$old" ] || fail "n2 returned with the same incarnation"
 	on n1 sh -c 'kill $(cat /tmp/watch.pid)'
 	deaths=$(on n1 cat /tmp/watch.json | jq -s '[.[] | select(.node == "n2" and .state == "dead")] | length')
-	assert_eq "$deaths" 1 "how often its death was declared"
+	assert_eq "$deaths" 1 "failure declarations for n2"
 	wait_get n2 "ports :6379" '.[0].node' n3
 	wait_get n2 apps '[.[] | select(.node == "n2")] | length' 0
 	assert_eq "$(vip_sockets)" 0 "sockets of the address on n2"
@@ -65,7 +67,8 @@ fails()
 stop_netd() { on n2 pkill -STOP -x netd; }
 cont_netd() { on n2 pkill -CONT -x netd; }
 kill_netd() { cluster netd n2 kill; }
-# On a busy machine: a new life begins while the programs are still being loaded, and the tables are those of the old one.
+# Start netd under CPU load, so that the new incarnation begins while the BPF programs are still loading and
+# the tables are still the old ones.
 start_netd()
 {
 	on n2 sh -c 'for i in 1 2 3 4; do nice -n -20 timeout 20 sh -c "while :; do :; done" & echo $! >>/tmp/hogs; done'
@@ -79,11 +82,11 @@ cont_node() { cluster cont n2; }
 pull_cable() { cluster cut n2; }
 plug_cable()
 {
-	# A node that is cut off says so, in netctl, by its exit status and in the log.
+	# A partitioned node reports its state in the output and exit status of netctl and in its log.
 	assert_fails 3 on n2 netctl status --check >"$TMP/out"
 	assert_match "$(cat "$TMP/out")" 'no quorum as seen from this node: .* silent on the cluster addresses'
 	assert_fails 3 on n2 netctl port add :7000 node n2 2>/dev/null
-	grep -q 'no lease: this node is cut off' "$NETDIR/log/n2/netd.log" || fail "its log does not say so"
+	grep -q 'no lease: this node is cut off' "$NETDIR/log/n2/netd.log" || fail "n2 did not log the partition"
 	cluster heal n2
 }
 
@@ -91,9 +94,9 @@ fails stop_netd cont_netd
 fails stop_node cont_node
 fails kill_netd start_netd
 fails pull_cable plug_cable
-[ $best -lt 3000 ] || fail "no death was declared within a second after its lease of 2000 ms"
+[ $best -lt 3000 ] || fail "no failure was declared within a second after the lease of 2000 ms"
 
-step "a shorter lease counts only when the longer ones have run out"
+step "a shorter lease takes effect only after the longer leases have expired"
 on n1 netctl set lease_ms 6000
 assert_match "$(on n1 netctl set lease_ms 6000)" unchanged
 on n2 sh -c 'netctl set | grep -q "lease_ms *6000"'
@@ -116,7 +119,7 @@ cluster kill n2
 wait_get n1 nodes '.[] | select(.node == "n2").state' dead 5
 echo "with a lease of 500 ms: dead after $(($(now_ms) - at)) ms"
 
-step "a longer lease costs nobody the one that is held"
+step "increasing the lease time does not make any node lose its lease"
 on n1 netctl set lease_ms 2000
 fences() { { cluster log n1; cluster log n3; } | grep -c 'no lease' || :; }
 before=$(fences)
@@ -126,16 +129,16 @@ wait_for "n1 holds the longer lease" 10 long n1
 wait_for "n3 holds the longer lease" 10 long n3
 assert_eq "$(fences)" "$before" "leases lost"
 
-step "a lease that nobody renews is no health"
+step "a node whose lease is not being renewed reports a problem"
 follower=n1
 [ "$(get n1 status '.[0].leader')" = n3 ] || follower=n3
 cluster cut $follower
 unheard() { [ "$(get $follower status '[.[0].problems[].problem | select(startswith("no leader"))] | length')" = "$1" ]; }
 wait_for "$follower says that it hears no leader" 20 unheard 1
 cluster heal $follower
-wait_for "$follower hears one" 20 unheard 0
+wait_for "$follower reaches the leader" 20 unheard 0
 
-step "settings that are none"
+step "invalid settings are refused"
 assert_fails 2 on n1 netctl set lease_ms 5 2>/dev/null
 assert_fails 1 on n1 netctl set nonsense 5 2>/dev/null
 assert_fails 2 on n1 netctl set voters 2 2>/dev/null

@@ -1,7 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# All nodes lose their power at the same moment, in the middle of changes, and come back: addresses, settings and all
-# that was acknowledged stand; what the dead lives owned does not.
+# Verifies recovery after all nodes lose power simultaneously during updates. VIPs, settings and all
+# acknowledged changes must survive. Port claims and applications of the previous incarnations must be
+# removed.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 4
 cluster_vip 4
@@ -15,7 +16,7 @@ claims() { get "$1" ports '[.[] | select(.state != "leased")] | length'; }
 on n1 netctl vip add 10.77.0.101/24
 on n1 netctl set nodes_min 3
 for round in $(full && echo 1) 2; do
-	step "round $round: all off at once while settings change"
+	step "round $round: all nodes lose power while settings are being changed"
 	redis n2
 	wait_for "an answer" 5 answers
 	lives=$(get n1 nodes '[.[].incarnation] | join(" ")')
@@ -29,7 +30,7 @@ for round in $(full && echo 1) 2; do
 	last=$(tail -n 1 "$NETDIR/share/acknowledged")
 	rm "$NETDIR/share/acknowledged"
 	[ "$round" = 2 ] || all start
-	# The second time one node stays off for good: the others are a quorum.
+	# In the second round one node stays off, and the others form a quorum.
 	[ "$round" = 1 ] || all start "n1 n2 n4"
 	up_is n1 $((5 - round))
 	for n in n1 n2 n4; do
@@ -38,11 +39,11 @@ for round in $(full && echo 1) 2; do
 		now=$(on $n netctl set -j | jq '.[] | select(.key == "lease_ms").value')
 		[ "$now" -ge "$last" ] && [ "$now" -le $((last + 1)) ] ||
 			fail "lease_ms is $now on $n, $last was the last that was acknowledged"
-		assert_eq "$(claims $n)" 0 "claims of lives that ended"
-		assert_eq "$(get $n apps length)" 0 "applications of lives that ended"
+		assert_eq "$(claims $n)" 0 "claims of previous incarnations"
+		assert_eq "$(get $n apps length)" 0 "applications of previous incarnations"
 	done
 	for life in $(get n1 nodes '[.[] | select(.state == "up").incarnation] | join(" ")'); do
-		[[ " $lives " != *" $life "* ]] || fail "a life goes on over the power cut"
+		[[ " $lives " != *" $life "* ]] || fail "an incarnation survived the power loss"
 	done
 	assert refused 6379
 	redis n1
@@ -51,13 +52,13 @@ for round in $(full && echo 1) 2; do
 	wait_get n2 apps length 0
 done
 
-step "the one that stayed off is dead, not waited for, and comes back"
+step "the node that stayed off is declared dead and can rejoin"
 wait_get n1 nodes '.[] | select(.node == "n3").state' dead 15
 cluster start n3
 up_is n2 4
 wait_get n3 vips '[.[].state] | unique | join(" ")' up 20
 
-step "netd killed everywhere at once, in the middle of a change: the lives go on"
+step "netd is killed on all nodes during an update: port claims survive"
 redis n2
 wait_for "an answer" 5 answers
 was=$(get n1 ports '.[0] | "\(.node) \(.epoch) \(.since)"')

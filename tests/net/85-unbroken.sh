@@ -1,17 +1,17 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Long-lived clients through every change of the cluster around them: of each node's servers, by TCP and UDP, from
-# outside and from the other nodes. Nothing is reset, refused or lost; the longest pause of each change is printed.
+# Verifies that long-lived TCP and UDP clients, outside and inside the cluster, survive every kind of
+# cluster change. Nothing may be reset, refused or lost. The test prints the longest pause for each change.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 NETWORKD=/usr/lib/systemd/systemd-networkd
 cluster_up 4
 cluster_vip 3
 tmpdir
-# For changes, not for a machine that is busy.
+# Use a long lease so that a busy machine does not cause false node failures.
 on n1 netctl set lease_ms 8000
 
 pids=() names=()
-# flow NAME NODE CMD...: a client there
+# flow NAME NODE CMD...: start the client CMD on NODE.
 flow()
 {
 	local name=$1 node=$2
@@ -21,7 +21,8 @@ flow()
 	names+=("$name")
 	wait_for "$name counts" 10 grep -q '^[0-9]' "$TMP/$name"
 }
-# The flows of a node's servers: TCP from the client and from node $2, UDP from the client.
+# serve NODE PEER: start servers on NODE, with TCP flows from the client and from PEER and a UDP flow from
+# the client.
 serve()
 {
 	local i=${1#n}
@@ -39,20 +40,21 @@ serve n1 n2
 serve n2 n3
 serve n3 n1
 
-# Where each flow was when a change began.
+# The output position of each flow at the start of the current change.
 declare -A at=()
 lines() { wc -l <"$TMP/$1"; }
 mark() { local f; for f in "${names[@]}"; do at[$f]=$(lines "$f"); done; }
 since() { tail -qn "+$((at[$1] + 1))" "$TMP/$1"; }
 over() { ! kill -0 "$1" 2>/dev/null; }
-went_on() { over "$3" || [ "$(lines "$1")" -ge "$2" ]; }
-# changed WHAT: all flows go on; how long they paused. LOSSY is what datagrams may be lost in.
+has_progressed() { over "$3" || [ "$(lines "$1")" -ge "$2" ]; }
+# changed WHAT: check that all flows continue and print the longest pause. Only the change named in LOSSY
+# may lose datagrams.
 changed()
 {
 	local i f ms worst=0 which='' lost
 	for i in "${!names[@]}"; do
 		f=${names[i]}
-		wait_for "$f goes on after: $1" 20 went_on "$f" $(($(lines "$f") + 5)) "${pids[i]}"
+		wait_for "$f continues after: $1" 20 has_progressed "$f" $(($(lines "$f") + 5)) "${pids[i]}"
 		! over "${pids[i]}" || fail "$1 broke $f: $(cat "$TMP/$f.err") $(tail -n 1 "$TMP/$f")"
 		ms=$(since "$f" | awk -F ', ' '/^[0-9]/ && $2 > max { max = $2 } END { printf "%d", max }')
 		[ "$ms" -lt $worst ] || { worst=$ms; which=$f; }
@@ -74,7 +76,7 @@ on n1 netctl vip add fd77::100/64
 changed "two more addresses"
 on n1 netctl vip del 10.77.0.101
 on n1 netctl vip del fd77::100
-changed "they go"
+changed "the two addresses are removed"
 
 for n in n1 n2 n3; do
 	on n1 netctl port add :2300-2310 node $n
@@ -104,18 +106,18 @@ all_up 4
 changed "a node joins"
 on n4 netctl leave
 wait_get n1 nodes length 3 20
-changed "it leaves"
+changed "the node leaves"
 on n1 netctl token | on n4 netctl join 10.77.0.1 --token-file -
 all_up 4
 cluster kill n4
 wait_get n1 nodes '.[] | select(.node == "n4").state' dead 30
-changed "it joins and loses its power"
+changed "the node joins and loses power"
 on n1 netctl leave n4
 
 on n1 ssi-run --detach --name other redis-server --port 7200 --protected-mode no --save '' >/dev/null
 for n in n2 n3 n1; do
 	on n1 netctl migrate other $n 2>/dev/null
-	changed "another application moves to $n"
+	changed "another application migrates to $n"
 done
 on n1 netctl signal other TERM
 
@@ -140,7 +142,8 @@ key_over() { [ "$(grep -l 'good no more' "$NETDIR"/log/n[123]/netd.log | wc -l)"
 wait_for "the end of the old key" 30 key_over
 changed "the old key ends"
 
-# Without the routes of the address nothing comes in for some ten milliseconds: TCP waits, a datagram is gone.
+# systemd-networkd removes the VIP's routes for some tens of milliseconds. TCP retransmits, but datagrams
+# are lost.
 LOSSY="systemd-networkd starts everywhere"
 networkd()
 {
@@ -157,7 +160,7 @@ if on n1 test -x $NETWORKD; then
 	changed "$LOSSY"
 fi
 
-step "the end"
+step "stop the clients and check their totals"
 on client sh -c 'pkill -TERM -x count-client; pkill -TERM -x count-udp'
 for n in n1 n2 n3; do
 	on $n pkill -TERM -x count-client

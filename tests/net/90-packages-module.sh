@@ -1,8 +1,9 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 900
-# The packages on a Debian 13 that has nothing else, installed by apt without a network: the modules are built and signed, a kernel
-# for which they do not build is installed all the same, a node is not removed by mistake, and purge leaves nothing.
+# Verifies the packages on a minimal Debian 13, installed offline by apt. The modules are built and signed,
+# a kernel for which they fail to build still installs, a cluster node cannot be uninstalled by accident,
+# and purge leaves nothing behind.
 . "${TEST_TOP:?}/tests/lib.sh"
 . "$TEST_TOP/tests/net/packages.sh"
 packages netssi netssi-dkms libnetssi1

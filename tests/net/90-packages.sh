@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Nodes that are a Debian 13 with nothing but our package, installed by apt without a network, do the main job. The modules build
-# from the source that is packed.
+# Verifies that live migration works on minimal Debian 13 nodes with only the netssi package, installed
+# offline by apt, and that the modules build from the packaged source.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 . "$TEST_TOP/tests/net/packages.sh"
 tmpdir
@@ -10,12 +10,12 @@ packages netssi-dkms
 modules=${DEBS[0]}
 packages netssi
 bare bare redis-server procps
-step "installed by apt"
+step "install the package with apt"
 install_bare "${DEBS[@]}" redis-server procps
 
-step "two nodes of it"
+step "migrate a server between two such nodes"
 packaged_stage
-cp -a /opt/criu-testing "$STAGE/opt" # (the running kernel may be newer than what Debian 13's CRIU understands)
+cp -a /opt/criu-testing "$STAGE/opt" # the running kernel may be too new for Debian 13's CRIU
 BASE=$BARE cluster_up 2
 cluster_vip 2
 redis n1
@@ -26,7 +26,7 @@ for node in n2 n1; do
 done
 count_end
 
-step "the modules"
+step "build the modules from the DKMS source"
 dpkg-deb -x "$modules" "$TMP/root"
 (
 	PACKAGE_VERSION='' MAKE=() BUILT_MODULE_NAME=()

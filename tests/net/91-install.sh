@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# `make install`: refused before it copies a file where the programs could not run; beside another program called netctl.
+# Verifies that `make install` fails before copying any file if a required library is missing, and that it
+# coexists with an unrelated program named netctl.
 . "${TEST_TOP:?}/tests/lib.sh"
 tmpdir
 cat >"$TMP/inside" <<'END'
@@ -8,14 +9,14 @@ cat >"$TMP/inside" <<'END'
 files() { find /usr/local /usr/lib/firewalld ! -type d 2>/dev/null || :; }
 before=$(files)
 
-step "a library is missing"
+step "installation is refused if a library is missing"
 mkdir /tmp/away && mv /usr/lib/*/libraft.so* /tmp/away
 assert_fails 1 scripts/install install "$1" '' 2>/tmp/err
 assert_match "$(cat /tmp/err)" 'nothing was installed: .* libraft.so.*make deps'
-[ ! -e /usr/local/sbin/netd ] || fail "it was installed"
+[ ! -e /usr/local/sbin/netd ] || fail "netd was installed"
 for dir in /usr/lib/*/libraft.a; do mv /tmp/away/* "${dir%/*}"; done
 
-step "the name netctl is taken"
+step "install while another program is named netctl"
 printf '#!/bin/sh\necho profiles\n' >/usr/bin/netctl
 chmod 755 /usr/bin/netctl
 scripts/install install "$1" ''
@@ -24,16 +25,16 @@ assert_eq "$(/usr/bin/netctl)" profiles
 grep -q bin/ssictl /usr/local/lib/systemd/system/netssi-drain.service
 rm /usr/bin/netctl
 
-step "and is free"
+step "install while the name netctl is free"
 scripts/install install "$1" ''
 /usr/local/bin/netctl version | has netctl
 /usr/local/bin/ssictl version | has netctl
 
-step "uninstalled"
+step "uninstall removes every file"
 scripts/install uninstall "$1" ''
 assert_eq "$(files)" "$before" "what is left"
 END
 cd "$TEST_TOP" || exit
-# (without the module: depmod would read all of the kernel's)
+# Leave out the modules, because depmod would scan all of the kernel's modules.
 grep -v :/usr/lib/modules/ "$TEST_O/manifest" >"$TMP/manifest"
 scripts/tree run --net --pid --bind "$TMP" bash "$TMP/inside" "$TMP/manifest"

@@ -1,35 +1,37 @@
 # SPDX-License-Identifier: GPL-2.0
 #
-# netssi: one network identity for a cluster of Linux machines. `make help` lists the targets.
+# netssi: single-system-image networking for Linux clusters. `make help` lists the targets.
 #
-# Everything is built inside a Debian 13 tree (build/tree, see scripts/tree): outside of it, make
-# makes the tree (root) and runs itself inside. A Debian 13 machine with all build packages of
-# mk/packages.txt builds `all` and `install` natively. All that is generated lies under $(O).
+# Everything is built in a Debian 13 root file system, called the tree (build/tree, see scripts/tree). When
+# run outside the tree, make creates it (as root) and re-executes itself inside. A Debian 13 machine with
+# all build packages from mk/packages.txt builds `all` and `install` natively. All output goes to $(O).
 #
-# There is one make; every directory adds a fragment DIR/build.mk that may use:
+# The build is non-recursive. Each directory adds a fragment DIR/build.mk, which may use these macros:
 #
-#   $(call prog,NAME,SRCS,LIBS)		program $(O)/bin/NAME from C files; LIBS: -lfoo or $(O)/lib/foo.a
-#   $(call prog_static,NAME,SRCS,LIBS)	the same, linked statically
-#   $(call lib,NAME,SRCS)		static library $(O)/lib/NAME.a
-#   $(call bpf_obj,SRC.bpf.c)		$(O)/bpf/SRC.bpf.o and the skeleton $(O)/bpf/SRC.skel.h
-#					(in C: #include "SRC.skel.h"); skeletons are made before any C object
-#   $(call gtest,NAME,SRCS,LIBS)	unit test $(O)/tests/NAME from .c and .cc files, with ASan and
-#					UBSan and gtest's main; adds itself to UNIT_TESTS. A LIBS archive
-#					$(O)/asan/NAME.a is the instrumented twin of $(O)/lib/NAME.a
+#   $(call prog,NAME,SRCS,LIBS)         program $(O)/bin/NAME; LIBS: -lfoo or $(O)/lib/foo.a
+#   $(call prog_static,NAME,SRCS,LIBS)  statically linked program
+#   $(call lib,NAME,SRCS)               static library $(O)/lib/NAME.a
+#   $(call bpf_obj,SRC.bpf.c)           $(O)/bpf/SRC.bpf.o and the skeleton $(O)/bpf/SRC.skel.h
+#                                       (#include "SRC.skel.h"), built before any C object
+#   $(call gtest,NAME,SRCS,LIBS)        unit test $(O)/tests/NAME from .c and .cc files, with ASan,
+#                                       UBSan and gtest's main(); added to UNIT_TESTS. In LIBS, use
+#                                       $(O)/asan/NAME.a, the instrumented $(O)/lib/NAME.a
 #
-# Paths in the calls are relative to the top. Headers are found from the top, include/,
-# include/uapi/, and $(O)/bpf; header dependencies are automatic. More flags for one object:
+# Paths are relative to the top directory. The include path is the top directory, include/, include/uapi/
+# and $(O)/bpf. Header dependencies are tracked automatically. To add flags for one object:
 #   $(O)/obj/userland/netd/foo.o: CFLAGS += -DBAR
 #
-# Lists that fragments append to (+=):
-#   ALL						more targets of `make all` (prog and lib add themselves)
-#   INSTALL_BIN INSTALL_SBIN INSTALL_LIBEXEC	files that go to $(prefix)/bin, sbin, libexec/netssi
-#   INSTALL_UNITS INSTALL_MAN INSTALL_COMPLETION	units, man pages (name.8), bash completions
-#   INSTALL_OTHER				MODE:FILE:DESTINATION for what fits nowhere above
-#   INSTALL_LINKS				TARGET:DESTINATION, symbolic links
-#   NET_TESTS VM_TESTS DEBUG_TESTS		test scripts, run by `check-net`, `check-vm`, `check-debug`
-#   BENCH_SUITES				names; `make bench SUITE=x` runs the executable tests/bench/x
-#   LINT					more targets of `make lint`
+# Fragments append (+=) to these lists:
+#   ALL                                 targets of `make all` (prog and lib add theirs)
+#   INSTALL_BIN INSTALL_SBIN INSTALL_LIBEXEC
+#                                       files for $(prefix)/bin, sbin and libexec/netssi
+#   INSTALL_UNITS INSTALL_MAN INSTALL_COMPLETION
+#                                       systemd units, man pages (name.8) and bash completions
+#   INSTALL_OTHER                       any other file, as MODE:FILE:DESTINATION
+#   INSTALL_LINKS                       symbolic links, as TARGET:DESTINATION
+#   NET_TESTS VM_TESTS DEBUG_TESTS      scripts for `check-net`, `check-vm` and `check-debug`
+#   BENCH_SUITES                        suite names; `make bench SUITE=x` runs tests/bench/x
+#   LINT                                additional targets of `make lint`
 
 O ?= build
 override O := $(patsubst %/,%,$(O))
@@ -54,12 +56,13 @@ CHECKS := check check-full check-unit check-fuzz check-net check-vm check-debug
 HOST_GOALS := help deps tree clean distclean install uninstall
 GOALS := $(or $(MAKECMDGOALS),all)
 
-# Is the release before this one needed, for nodes of both (tests/net/66-upgrade.sh, 68-released-*.sh)?
+# Non-empty if a selected test needs the previous release to build a mixed-version cluster
+# (tests/net/66-upgrade.sh, 68-released-*.sh).
 released := $(or $(filter %66-upgrade %68-released-node %68-released-package,$(TESTS)),$(if $(TESTS),,$(filter check-full,$(GOALS))))
 
 .PHONY: all $(HOST_GOALS) $(CHECKS) demo bench lint format manifest stage
 
-# ---- where we are: in the tree, on a machine that is as good, or outside ------------------------
+# ---- Detect the environment: inside the tree, native Debian 13, or outside ----
 INSIDE := $(wildcard /.netssi-tree)
 ifeq ($(INSIDE),)
 ifeq ($(filter-out all install uninstall,$(GOALS)),)
@@ -69,24 +72,24 @@ endif
 
 help:
 	@echo 'make                 build everything'
-	@echo 'sudo make demo       the main job on guests: one IP, a real server, a live move (KEEP=1 leaves it up)'
-	@echo 'sudo make check      one representative of every test, lint included, under 25 minutes'
-	@echo 'sudo make check-full that, and what takes hours: thousands of simulated schedules (SEED=N SCHEDULES=N), resumed'
-	@echo 'make check-unit      unit tests, without root, seconds'
-	@echo 'sudo make check-net  cluster in network namespaces on the running kernel'
-	@echo 'sudo make check-vm   cluster of guests on the stock Debian 13 kernel'
-	@echo 'sudo make check-debug the module on a kernel that finds its faults (KASAN, lockdep, kmemleak), built on the first call'
-	@echo 'make check-fuzz      fuzzers of what comes from peers, programs and disks (FUZZ_SECONDS=4 each)'
-	@echo 'sudo make bench      benchmarks; SUITE=NAME for one of: steer kddm dip migrate stream'
-	@echo 'make lint            format, static checks, dependency arrows; make format FILES="..." mends the format'
-	@echo 'sudo make deps       install the packages that a machine of a cluster builds and runs with (Debian 13)'
-	@echo 'sudo make install    install under DESTDIR and prefix ($(prefix)); uninstall removes it again'
-	@echo 'sudo make deb        the same as Debian packages, in $(O)/deb'
-	@echo 'sudo make tree       only make or refresh the Debian 13 tree ($(TREE))'
-	@echo 'make clean           remove what was built, keep the tree; distclean removes both'
+	@echo 'sudo make demo       live-migrate a server behind a virtual IP, in VMs (KEEP=1 leaves them running)'
+	@echo 'sudo make check      run lint and the standard tests of every suite (at most 15 minutes)'
+	@echo 'sudo make check-full run check and the long tests (hours); SEED=N SCHEDULES=N control the simulation'
+	@echo 'make check-unit      run the unit tests (seconds)'
+	@echo 'sudo make check-net  run the cluster tests in network namespaces on the host kernel'
+	@echo 'sudo make check-vm   run the cluster tests in VMs on the stock Debian 13 kernel'
+	@echo 'sudo make check-debug test the modules on a kernel with KASAN, lockdep and kmemleak (built on first use)'
+	@echo 'make check-fuzz      fuzz the input from peers, programs and disk (FUZZ_SECONDS=4 per fuzzer)'
+	@echo 'sudo make bench      run the benchmarks, or one with SUITE=steer|kddm|dip|migrate|stream|groups|idle|short_circuit'
+	@echo 'make lint            run the formatting, static and layering checks; make format FILES="..." reformats files'
+	@echo 'sudo make deps       install the build and runtime dependencies (Debian 13)'
+	@echo 'sudo make install    install under DESTDIR and prefix ($(prefix)); uninstall removes the files'
+	@echo 'sudo make deb        build Debian packages in $(O)/deb'
+	@echo 'sudo make tree       create or update the Debian 13 root file system used for builds and tests ($(TREE))'
+	@echo 'make clean           remove the build output; distclean also removes the Debian 13 root file system'
 	@echo
-	@echo 'V=1 shows commands and all test output; O=DIR builds elsewhere; TESTS="a b" runs just these tests;'
-	@echo 'KDIR=DIR names the kernel headers; W=error turns warnings into errors'
+	@echo 'V=1 shows commands and all test output; O=DIR sets the output directory; TESTS="a b" selects tests;'
+	@echo 'KDIR=DIR selects the kernel headers; W=error turns warnings into errors'
 
 deps:
 	@scripts/native install
@@ -101,7 +104,7 @@ clean:
 distclean: clean
 	$(Q)rm -rf --one-file-system $(TREE) $(TREE).* $(O)
 
-# ---- outside: forward every other goal into the tree --------------------------------------------
+# ---- Outside the tree: run all other goals inside it ----
 ifeq ($(INSIDE),)
 
 FORWARD := $(filter-out $(HOST_GOALS),$(GOALS)) $(if $(filter install uninstall,$(GOALS)),manifest)
@@ -118,12 +121,13 @@ forward: tree $(if $(released),$(O)/released/Makefile)
 		make --no-print-directory -j$(JOBS) $(flags) $(MAKEOVERRIDES) $(FORWARD); rc=$$?; \
 		scripts/give-back $(O); exit $$rc
 
-# The source of the release before this one, out of the history: git is out here, the compiler inside.
+# Extract the source of the previous release from the git history. This runs outside the tree because the
+# tree has no git; the source is compiled inside.
 $(O)/released/Makefile: mk/released
 	$(Q)rm -rf $(@D) && mkdir -p $(@D)
-	$(Q)git archive "$$(cat $<)" | tar -x -m -C $(@D) || echo "no history with the released version: 66-upgrade is skipped"
+	$(Q)git archive "$$(cat $<)" | tar -x -m -C $(@D) || echo "the git history does not contain the previous release; skipping 66-upgrade"
 
-else # ---- inside: the real rules ----------------------------------------------------------------
+else # ---- Inside the tree, or native: the build rules ----
 
 CC := gcc
 CXX := g++
@@ -136,9 +140,10 @@ WARN := -Wall -Wextra -Wmissing-prototypes -Wstrict-prototypes -Wno-unused-param
 INCLUDES := -I. -Iinclude -Iinclude/uapi -I$(O)/bpf
 CPPFLAGS := $(INCLUDES) -D_GNU_SOURCE -MMD -MP
 CFLAGS := -O2 -g -std=gnu11 -fno-strict-aliasing $(WARN)
-# Debian's, for what is installed. What a call answers is not looked at where that changes nothing.
+# Debian's hardening flags, for installed programs. The unused-result warning is disabled because the code
+# ignores return values where they make no difference.
 HARDEN := -D_FORTIFY_SOURCE=2 -fstack-protector-strong -fstack-clash-protection -fcf-protection -Wformat -Werror=format-security -Wno-unused-result
-# Nothing of where it was built: the same source gives the same bytes everywhere.
+# Keep the build path out of the binaries so that builds are reproducible.
 ANYWHERE := -ffile-prefix-map=$(CURDIR)=.
 CXXFLAGS := -O1 -g -std=gnu++17 $(filter-out -Wmissing-prototypes -Wstrict-prototypes,$(WARN))
 SANITIZE := -fsanitize=address,undefined -fno-sanitize-recover=undefined -fno-omit-frame-pointer
@@ -146,10 +151,11 @@ LDFLAGS := -g -Wl,-z,relro,-z,now
 BPF_CFLAGS := -O2 -g -target bpf -mcpu=v3 -D__TARGET_ARCH_x86 -Wall -Wno-missing-declarations \
 	-Wno-address-of-packed-member $(if $(filter error,$(W)),-Werror) -MMD -MP \
 	$(INCLUDES) -Ibpf -I/usr/include/$(shell gcc -print-multiarch)
-# The headers of the running kernel, or else (in the tree, which runs on any) the newest there are.
+# Use the headers of the running kernel if installed, otherwise the newest ones (the tree may run on any
+# host kernel).
 KDIR ?= $(or $(wildcard /lib/modules/$(shell uname -r)/build),$(shell ls -dv /lib/modules/*/build 2>/dev/null | tail -n 1))
 
-# What has the prefix in it: several live side by side.
+# Directory for generated files that embed $(prefix), so that builds for several prefixes can coexist.
 AT := $(O)/at$(prefix)
 
 ALL :=
@@ -238,7 +244,7 @@ $(O)/asan/%.o: %.cc $(O)/flags | $$(SKELS)
 	@mkdir -p $(@D)
 	$(Q)$(CXX) $(CPPFLAGS) $(CXXFLAGS) $(SANITIZE) -c -o $@ $<
 
-# Other flags rebuild everything; the same flags rebuild nothing.
+# Record the flags in a file, so that everything is rebuilt exactly when they change.
 flags_now := $(strip $(CPPFLAGS) $(HARDEN) $(CFLAGS) $(CXXFLAGS) $(SANITIZE) $(BPF_CFLAGS) $(KDIR))
 ifneq ($(flags_now),$(strip $(file <$(O)/flags)))
 $(shell mkdir -p $(O))
@@ -252,7 +258,7 @@ $(O)/flags: ;
 
 all: $$(sort $$(ALL)) manifest
 
-# ---- what gets installed: MODE FILE DESTINATION, a line each ------------------------------------
+# ---- Installation manifest: one MODE:FILE:DESTINATION per line ----
 entries = $(foreach f,$2,$1:$f:$3/$(notdir $f))
 manifest_now = $(call entries,0755,$(INSTALL_BIN),$(prefix)/bin) \
 	$(call entries,0755,$(INSTALL_SBIN),$(prefix)/sbin) \
@@ -266,14 +272,15 @@ manifest: $$(INSTALL_BIN) $$(INSTALL_SBIN) $$(INSTALL_LIBEXEC) $$(INSTALL_UNITS)
 		$$(INSTALL_COMPLETION) $$(other_files) $$(sort $$(ALL))
 	@printf '%s\n' $(manifest_now) | cmp -s - $(MANIFEST) || printf '%s\n' $(manifest_now) >$(MANIFEST)
 
-# The installation that the guests see as a layer over the tree.
+# Stage an installation that test nodes mount as an overlay on the tree.
 stage: manifest
 	$(Q)scripts/install stage $(MANIFEST) $(O)/stage
 
-# ---- tests --------------------------------------------------------------------------------------
+# ---- Tests ----
 export O TREE V FUZZ_SECONDS SEED SCHEDULES
 RUN = tests/run --log $(O)/log
-# Of these tests, or of those that only check-full runs, the ones that TESTS names; else all of these.
+# $(call pick,TESTS1,TESTS2) selects the tests named in $(TESTS) from both lists, or all of the first list
+# if TESTS is empty. The second list holds the tests that only check-full runs by default.
 pick = $(if $(TESTS),$(foreach t,$(TESTS),$(filter $t %/$t %/$t.sh,$(sort $1 $2))),$1)
 need_root = @[ "$$(cat /proc/self/uid_map | awk '{ print $$3; exit }')" -gt 1 ] && [ $$EUID = 0 ] || \
 	{ echo "make $@: needs root; run: sudo make $@" >&2; exit 1; }
@@ -288,16 +295,18 @@ check-fuzz: $$(FUZZERS)
 check-vm: all stage
 	$(need_root)
 	@$(RUN) vm $(call pick,$(VM_TESTS),$(FULL_VM_TESTS))
-# On a kernel with KASAN, lockdep and the like, emulated: two nodes are enough for the module, and as much as two cores carry.
+# Run on an emulated kernel with KASAN, lockdep and other debug options. Two nodes are enough to test the
+# module, and a two-core host cannot handle more.
 check-debug: all debug-stage
 	$(need_root)
-	@echo "check-debug: guests on $$(cat $(DEBUG)/release) with KASAN, UBSAN, lockdep, kmemleak, fault injection; any report fails"
+	@echo "check-debug: VMs running $$(cat $(DEBUG)/release) with KASAN, UBSAN, lockdep, kmemleak, fault injection; any kernel report fails the test"
 	@SLOW=6 SLACK=30 NODES=2 KERNEL_DIR=$(DEBUG) STAGE=$(DEBUG)/stage NODE_MEMORY=1600 CLIENT_MEMORY=1200 CLIENT_CPUS=2 BOOT_SECONDS=900 \
 		$(RUN) vm $(call pick,$(DEBUG_TESTS))
 check: all stage $$(UNIT_TESTS) $$(LINT) $$(FUZZERS)
 	$(need_root)
 	@$(RUN) lint scripts/lint unit $(UNIT_TESTS) fuzz tests/fuzz/run.sh net $(NET_TESTS) vm $(VM_TESTS)
-# Some of them again in their full size, and what takes hours. TESTS="a b" runs just these, without `check`.
+# Run `check`, then repeat some tests at full size and run the long ones. With TESTS="a b", run only those
+# tests and skip `check`.
 check-full: $$(if $$(TESTS),all stage $$(UNIT_TESTS) $$(FUZZERS),check) $(if $(released),$(O)/released/built)
 	$(need_root)
 	@FULL=1 $(RUN) fuzz $(call pick,$(FULL_FUZZ_TESTS)) net $(call pick,$(FULL_NET_TESTS)) \
@@ -309,17 +318,17 @@ bench: all stage
 	$(need_root)
 	@mkdir -p $(O)/bench
 	$(Q)set -e; for s in $(or $(SUITE),$(BENCH_SUITES)); do \
-		[ -x tests/bench/$$s ] || { echo "no bench suite '$$s'; there are: $(BENCH_SUITES)" >&2; exit 2; }; \
+		[ -x tests/bench/$$s ] || { echo "unknown benchmark suite '$$s'; available suites: $(BENCH_SUITES)" >&2; exit 2; }; \
 		tests/bench/$$s; done
 lint: $$(LINT)
 	@scripts/lint
 format:
-	$(if $(FILES),,@echo 'make format: name the files: make format FILES="a.c b.h"' >&2; exit 2)
+	$(if $(FILES),,@echo 'make format: no files given; run: make format FILES="a.c b.h"' >&2; exit 2)
 	$(Q)clang-format -i $(FILES)
 
 endif
 
-# ---- installation runs on the machine itself ----------------------------------------------------
+# ---- Installation runs on the host, not in the tree ----
 install: manifest
 	$(Q)scripts/install install $(MANIFEST) '$(DESTDIR)'
 uninstall: manifest

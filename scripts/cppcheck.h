@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Macros of system headers that cppcheck, which does not read those, cannot guess. */
+/* Definitions of system header macros for cppcheck, which does not read system headers. */
 #define json_array_foreach(array, index, value) \
 	for (index = 0; index < json_array_size(array) && (value = json_array_get(array, index)); index++)
 #define json_object_foreach(object, key, value) \

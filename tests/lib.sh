@@ -1,26 +1,26 @@
 # shellcheck shell=bash
 # SPDX-License-Identifier: GPL-2.0
 #
-# For test scripts: . "${TEST_TOP:?}/tests/lib.sh"
+# Helpers for test scripts. Load them with: . "${TEST_TOP:?}/tests/lib.sh"
 #
-#	assert CMD...			fails unless CMD succeeds
-#	assert_fails STATUS CMD...	fails unless CMD ends with STATUS
-#	assert_eq GOT WANTED [WHAT]	fails with both values
-#	assert_match STRING REGEX [WHAT]
-#	CMD | has GREP-ARGUMENTS	succeeds if the output has such a line
-#	wait_for WHAT SECONDS CMD...	runs CMD again and again until it succeeds; SECONDS are enough on an idle
-#					machine, on a loaded one it is SLACK (5) times as long before it fails
-#	fail MESSAGE			prints the message and the place, ends the test
-#	skip WHAT			ends the test as skipped; WHAT names the missing prerequisite
-#	full				succeeds in `make check-full`, where a test is to have its full size
-#	need PROGRAM...			skips without them
-#	layer PACKAGE...		lays what only `make check-full` uses (mk/packages.txt) over the tree of the
-#					nodes that are made afterwards
-#	step MESSAGE			a headline in the log
-#	at_exit CMD			runs CMD when the test ends, the latest first
-#	tmpdir				a directory of the test's own, removed at its end, in $TMP
+#   assert CMD...                    fail unless CMD succeeds
+#   assert_fails STATUS CMD...       fail unless CMD exits with STATUS
+#   assert_eq GOT WANTED [WHAT]      fail unless the values are equal, and print both
+#   assert_match STRING REGEX [WHAT] fail unless STRING matches REGEX
+#   CMD | has GREP-ARGUMENTS         succeed if the output has a matching line
+#   wait_for WHAT SECONDS CMD...     retry CMD until it succeeds. SECONDS should suffice on an idle
+#                                    machine; the timeout is SLACK (default 5) times that
+#   fail MESSAGE                     print the message and source location, and end the test
+#   skip WHAT                        skip the test; WHAT names the missing prerequisite
+#   full                             succeed under `make check-full`, where tests run at full size
+#   need PROGRAM...                  skip the test unless these programs are installed
+#   layer PACKAGE...                 add check-full packages (mk/packages.txt) as an overlay to
+#                                    the nodes that are created afterwards
+#   step MESSAGE                     write a headline to the log
+#   at_exit CMD                      run CMD when the test exits, in reverse order of registration
+#   tmpdir                           create the private directory $TMP and remove it on exit
 #
-# The script stops at the first failing command; the place is printed.
+# The script stops at the first failing command and prints its location.
 set -euo pipefail
 
 TEST_NAME=$(basename "$0" .sh)
@@ -45,9 +45,9 @@ _ended()
 {
 	local rc=$? command=$BASH_COMMAND i
 	trap - EXIT ERR
-	# Within a function a command that fails ends the script unnamed: ERR is not inherited, or its words would
-	# stand in what tests capture.
-	case $rc in 0 | 77 | 130) ;; *) [ -n "$_said" ] || echo "FAIL near $(_place): '$command' ended with $rc" >&2 ;; esac
+	# Report commands that fail inside a function here. Functions do not inherit the ERR trap, because
+	# its message would end up in output that tests capture.
+	case $rc in 0 | 77 | 130) ;; *) [ -n "$_said" ] || echo "FAIL near $(_place): '$command' exited with $rc" >&2 ;; esac
 	set +e
 	for ((i = ${#_at_exit[@]} - 1; i >= 0; i--)); do
 		eval "${_at_exit[i]}"
@@ -69,25 +69,26 @@ need()
 	done
 }
 
-# What apt-get changes is what is newer than its beginning: / is a layer of memory, and seldom written otherwise.
+# Install packages and copy the changed files to $LAYER. Every file that changed after the start is taken to
+# come from apt-get: / is a temporary overlay that little else writes to.
 layer()
 {
 	local package dir=$TEST_O/layer/$* log=$TEST_O/log/layer.log lock
 	export LAYER=${dir// /+}
 	[ ! "$LAYER" -nt /.netssi-tree ] || return 0
-	# Another test may install something just now, perhaps the same.
+	# Another test may be installing packages, possibly the same ones.
 	exec {lock}>"$TEST_O/layer.lock"
 	flock "$lock"
 	[ ! "$LAYER" -nt /.netssi-tree ] || { exec {lock}>&- && return 0; }
 	for package; do
-		grep -Eq "^${package}[[:space:]]+full[[:space:]]" "$TEST_TOP/mk/packages.txt" || fail "mk/packages.txt has no $package"
+		grep -Eq "^${package}[[:space:]]+full[[:space:]]" "$TEST_TOP/mk/packages.txt" || fail "mk/packages.txt does not list $package as full"
 	done
 	rm -rf --one-file-system "$LAYER" "$LAYER.new"
-	# the tree has no manual pages, and packages that link theirs fail without the directory
+	# The tree has no man pages, and packages that create links to theirs fail without this directory.
 	mkdir -p "$LAYER.new" "${log%/*}" /usr/share/man/man1
 	touch "$LAYER.begin"
 	{ apt-get -qq update && DEBIAN_FRONTEND=noninteractive apt-get -qq install -y --no-install-recommends "$@"; } >"$log" 2>&1 ||
-		fail "apt-get could not install $*, see $log; is there a network?"
+		fail "apt-get could not install $*; see $log and check the network"
 	(cd / && find etc usr var -xdev \( -path var/cache/apt -o -path var/lib/apt \) -prune -o -cnewer "$LAYER.begin" -print0) |
 		tar -C / -c --null --no-recursion -T - | tar -x -C "$LAYER.new"
 	mv "$LAYER.new" "$LAYER"
@@ -101,21 +102,22 @@ tmpdir()
 	at_exit "rm -rf --one-file-system '$TMP'"
 }
 
-assert() { "$@" || fail "'$*' ended with $?"; }
+assert() { "$@" || fail "'$*' exited with $?"; }
 
 assert_fails()
 {
 	local want=$1 rc=0
 	shift
 	"$@" || rc=$?
-	[ "$rc" = "$want" ] || fail "'$*' ended with $rc, not with $want"
+	[ "$rc" = "$want" ] || fail "'$*' exited with $rc, expected $want"
 }
 
-assert_eq() { [ "$1" = "$2" ] || fail "${3:-value}: got '$1', wanted '$2'"; }
+assert_eq() { [ "$1" = "$2" ] || fail "${3:-value}: got '$1', expected '$2'"; }
 
 assert_match() { [[ $1 =~ $2 ]] || fail "${3:-value}: '$1' does not match '$2'"; }
 
-# Reads to the end, where grep -q would leave CMD to be killed by SIGPIPE: a failure under pipefail.
+# Read all input. grep -q would exit early and kill the writer with SIGPIPE, which is a failure under
+# pipefail.
 has() { [ "$(grep -c "$@")" != 0 ]; }
 
 wait_for()
@@ -124,12 +126,12 @@ wait_for()
 	deadline=$((${EPOCHREALTIME//[!0-9]/} + seconds * 1000000))
 	shift 2
 	until "$@"; do
-		[ "${EPOCHREALTIME//[!0-9]/}" -lt $deadline ] || fail "not within $seconds s: $what"
+		[ "${EPOCHREALTIME//[!0-9]/}" -lt $deadline ] || fail "timed out after $seconds s waiting for: $what"
 		sleep 0.05
 	done
 }
 
-_failed() { _said=1; echo "FAIL $(_place): '$2' ended with $1" >&2; }
+_failed() { _said=1; echo "FAIL $(_place): '$2' exited with $1" >&2; }
 
 trap _ended EXIT
 trap '_failed $? "$BASH_COMMAND"' ERR

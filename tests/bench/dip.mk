@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0
-# The cluster address against plain addresses.
+# Overhead of the VIP compared with the nodes' own addresses.
 BENCH_SUITES += dip
 $(call prog_static,rtt,tests/bench/rtt.c)
 $(call prog,hold-bench,tests/bench/hold_bench.c $(addprefix userland/netd/,host/hold.c host/hold_core.c host/hold_ports.c host/hold_tap.c host/rtnl.c),$(O)/lib/dip.a $(O)/lib/ssi.a -luv -lmnl -lbpf -lelf -lz -ljansson)

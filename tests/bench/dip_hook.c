@@ -1,15 +1,18 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * What a frame costs that comes in through a TAP, in nanoseconds, which are instructions in a guest that counts them:
+ * Measure the cost of receiving a frame on a TAP device, in nanoseconds. In a VM whose clock counts
+ * instructions, the result is an instruction count.
  *
  *   dip-hook TAP WHAT[:PATH]...
  *
- * WHAT: nothing	a frame of a protocol that nobody has: the cost of making one, and of dropping it
- *       remote		UDP to the MAC that all share, for a port of another node
- *       front		the same to this node's own MAC, to be sent on
- * PATH: tc, netfilter, or ipvs, which gets that port for node 3 by direct routing. Without one whatever the caller
- * has set up decides. A line each: the median of many rounds, and how many frames were sent and came out again.
- * Node 2 is 10.77.0.2, the cluster address 10.77.0.100, MACs end with the node's number.
+ * WHAT: nothing  a frame with an unused EtherType; the base cost of generating and dropping one
+ *       remote   UDP to the VIP's shared MAC, for a port that another node owns
+ *       front    the same packet to this node's own MAC, which the node forwards as director
+ *
+ * PATH is tc, netfilter or ipvs (direct routing of the port to node 3). Without PATH, the caller's setup
+ * handles the frames. Each argument prints one line: the median cost, the number of frames sent and the
+ * number forwarded. This node is node 2 (10.77.0.2), the VIP is 10.77.0.100, and each MAC address ends in
+ * the node number.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -87,7 +90,7 @@ static struct frame frame_of(const char *what, unsigned int flow)
 	return f;
 }
 
-/* Loaded once: the kernel takes its time to check the programs. */
+/* Set up the tables. The BPF programs are loaded only once because verification is slow. */
 static struct dip_bpf *tables(int ifindex, bool front)
 {
 	struct dip_vip_spec vip = {.family = DIP_INET, .addr.a4 = htonl(VIP), .ifindex = ifindex};
@@ -95,11 +98,11 @@ static struct dip_bpf *tables(int ifindex, bool front)
 	static struct dip_bpf *d;
 	struct dip_mem *m;
 
-	need(d || !dip_bpf_load(&d, &opts, 2, NULL), "the programs");
+	need(d || !dip_bpf_load(&d, &opts, 2, NULL), "cannot load the BPF programs");
 	m = dip_bpf_mem(d);
 	vip.flags = front ? DIP_VIP_FRONT | DIP_VIP_SPEAKS : 0;
 	memcpy(vip.mac, vip_mac, 6);
-	need(dip_vip_add(m, &vip) == 0, "the address");
+	need(dip_vip_add(m, &vip) == 0, "cannot add the VIP");
 	for (uint8_t node = 1; node <= 3; node++)
 		dip_peer_set(m, 0, node, (uint8_t[]){2, 0, 0, 0, 0, node}, false);
 	dip_slot_own(m, 0, true, PORT, 3, 1, false);
@@ -110,7 +113,7 @@ static struct dip_bpf *tables(int ifindex, bool front)
 static void attach(struct dip_bpf *d, int ifindex, const char *path, int links[2])
 {
 	if (!strcmp(path, "netfilter")) {
-		need(!dip_module_attach(d, ifindex, SSI_DIP_INTERFACE), "the module");
+		need(!dip_module_attach(d, ifindex, SSI_DIP_INTERFACE), "cannot attach the dip module");
 		return;
 	}
 	links[0] = bpf_link_create(dip_bpf_prog_fd(d, DIP_PROG_TC_IN), ifindex, BPF_TCX_INGRESS, NULL);
@@ -118,11 +121,11 @@ static void attach(struct dip_bpf *d, int ifindex, const char *path, int links[2
 	need(links[0] >= 0 && links[1] >= 0, "tc");
 }
 
-static uint64_t left_to_others(const struct dip_bpf *d)
+static uint64_t count_remote_frames(const struct dip_bpf *d)
 {
 	struct dip_stats stats;
 
-	need(!dip_bpf_stats(d, &stats), "the counters");
+	need(!dip_bpf_stats(d, &stats), "cannot read the counters");
 	return stats.reason[DIP_IN][DIP_R_REMOTE] + stats.reason[DIP_IN][DIP_R_FORWARD];
 }
 
@@ -159,7 +162,7 @@ static int by_value(const void *a, const void *b)
 	return (*(const double *)a > *(const double *)b) - (*(const double *)a < *(const double *)b);
 }
 
-/* *out: frames of the client that came out of the interface. */
+/* Returns the median cost per frame. Adds the number of forwarded client frames to *out. */
 static double measure(int tap, const char *what, unsigned int *out)
 {
 	struct frame frames[FLOWS], got;
@@ -183,7 +186,7 @@ static double measure(int tap, const char *what, unsigned int *out)
 static void run(int tap, int ifindex, const char *what, const char *path)
 {
 	struct dip_bpf *d = path && strcmp(path, "ipvs") ? tables(ifindex, !strcmp(what, "front")) : NULL;
-	uint64_t before = d ? left_to_others(d) : 0;
+	uint64_t before = d ? count_remote_frames(d) : 0;
 	int links[2] = {-1, -1};
 	unsigned int out = 0;
 	double each;
@@ -193,7 +196,8 @@ static void run(int tap, int ifindex, const char *what, const char *path)
 	else if (path)
 		ipvs();
 	each = measure(tap, what, &out);
-	need(!d || left_to_others(d) - before == FLOWS * ROUNDS, "not all frames were left to another node");
+	need(!d || count_remote_frames(d) - before == FLOWS * ROUNDS,
+	     "not all frames were classified as belonging to another node");
 	printf("%.1f %d %u\n", each, FLOWS * ROUNDS, out);
 	if (path && !d)
 		need(!setsockopt(socket(AF_INET, SOCK_DGRAM, 0), IPPROTO_IP, IP_VS_SO_SET_FLUSH, NULL, 0),

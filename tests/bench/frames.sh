@@ -1,11 +1,12 @@
 # shellcheck shell=bash
 # SPDX-License-Identifier: GPL-2.0
 #
-# Frames that another node takes, rejected in three ways, for suites that source this: on a veth, on one CPU,
-# generator included. by_steer, by_cluster and by_jhash make one run and set `pps`; of IPv6 where six=6.
+# Shared code that compares three ways of dropping frames that belong to another node. The generator and the
+# receiver run on one CPU, connected by a veth pair. by_steer, by_cluster and by_jhash each do one run and
+# set `pps`. Set six=6 for IPv6.
 #
-#	netns tx                      netns node, 10.77.0.100 and fd77::64 are cluster IPs
-#	steer-bench send --- v0 === v1   steer (XDP)  |  xt_cluster + conntrack  |  nft jhash
+#   netns tx                      netns node, with the VIPs 10.77.0.100 and fd77::64
+#   steer-bench send --- v0 === v1   steer (XDP)  |  xt_cluster + conntrack  |  nft jhash
 seconds=${SECONDS_EACH:-2}
 six=
 tx=steer-tx-$$ node=steer-node-$$
@@ -30,19 +31,19 @@ network()
 	ip -n "$node" route add local fd77::64 dev lo
 	ip -n "$node" route add default dev v1
 	ip -n "$node" -6 route add default dev v1
-	# frames from XDP reach a veth only through NAPI, as they reach a real card
-	ip netns exec "$node" ethtool -K v1 gro on >/dev/null || die "veth without GRO: no NAPI"
+	# A veth device receives XDP-redirected frames only through NAPI, like a real NIC. GRO enables NAPI.
+	ip netns exec "$node" ethtool -K v1 gro on >/dev/null || die "cannot enable GRO on the veth device, which NAPI needs"
 }
 
-# Some kernels let nobody send frames by BPF_PROG_TEST_RUN. What does not need that is measured all the same.
+# Some kernels cannot send frames with BPF_PROG_TEST_RUN. The other measurements still run on them.
 frames_possible()
 {
 	local why
 
-	why=$("$bench" send - 0.001 2>&1 >/dev/null) || { echo "NOT MEASURED, frames from one node to another: $why"; return 1; }
+	why=$("$bench" send - 0.001 2>&1 >/dev/null) || { echo "NOT MEASURED: cannot send frames between namespaces: $why"; return 1; }
 }
 
-# by_*: one run, sets pps
+# Each by_* function does one run and sets pps.
 send() { ip netns exec "$tx" "$bench" send v0 "$seconds" $six; }
 vip() { [ -z "$six" ] && echo 10.77.0.100 || echo fd77::64; }
 mangle() { in_node "ip${six}tables-legacy" -t mangle "$@"; }
@@ -54,8 +55,8 @@ by_steer()
 	coproc receiver { ip netns exec "$node" "$bench" receive v1 $six; }
 	to_receiver=${receiver[1]}
 	local from=${receiver[0]} pid=${receiver_PID:?}
-	read -r line <&"$from" || die "XDP does not attach to a veth"
-	[ "$line" = ready ] || die "XDP does not attach to a veth"
+	read -r line <&"$from" || die "cannot attach XDP to the veth device"
+	[ "$line" = ready ] || die "cannot attach XDP to the veth device"
 	read -r sent took < <(send)
 	exec {to_receiver}>&-
 	read -r count <&"$from"
@@ -72,7 +73,7 @@ by_cluster()
 	mangle -A PREROUTING -d "$(vip)" -j DROP
 	read -r sent took < <(send)
 	count=$(mangle -nvxL PREROUTING | awk '/DROP/ { n += $1 } END { print n }')
-	[ "$(in_node sysctl -n net.netfilter.nf_conntrack_buckets)" -gt 0 ] || die "no conntrack under xt_cluster"
+	[ "$(in_node sysctl -n net.netfilter.nf_conntrack_buckets)" -gt 0 ] || die "conntrack is not active for xt_cluster"
 	mangle -F
 	mangle -X
 	rate "$count" "$took" "$sent"
@@ -102,6 +103,6 @@ in_node() { ip netns exec "$node" "$@"; }
 
 rate()
 {
-	[ "${1:-0}" -gt 0 ] || die "no frame was decided (of $3 sent)"
+	[ "${1:-0}" -gt 0 ] || die "none of the $3 frames sent was counted"
 	pps=$(calc %.0f "$1 / $2")
 }

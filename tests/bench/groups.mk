@@ -1,3 +1,4 @@
 # SPDX-License-Identifier: GPL-2.0
-# How soon new clients are served after a power cut, and what that costs while nobody dies.
+# Failover time for new clients after a power failure, and the cost of failure detection on a healthy
+# cluster.
 BENCH_SUITES += groups

@@ -1,11 +1,15 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * hold-bench tap|ssi_core PACKETS ROUNDS STRAIGHT: frames to a held port go into netd's hold queue of that kind and
- * come back in order. Prints how many packets a second, the median of the rounds, and how many of the same frames a
- * second reach the stack through STRAIGHT, a device whose peer hands them on at once: what making and receiving them
- * takes is not the queue's, of whatever kind, and is taken off.
+ * Measure the throughput of netd's hold queue.
  *
- * What comes back is to a MAC that nobody has here: the stack drops it first thing.
+ *   hold-bench tap|ssi_core PACKETS ROUNDS STRAIGHT
+ *
+ * Frames for a held port are queued in the given kind of hold queue and reinjected in order. STRAIGHT is a
+ * veth device that delivers the same frames directly to the stack. That time is the cost of generating and
+ * receiving frames, and is subtracted from the queue's time. The program prints the median packets per
+ * second for the queue and for STRAIGHT.
+ *
+ * The frames have a foreign destination MAC, so the stack drops them immediately after reinjection.
  */
 #include <errno.h>
 #include <net/ethernet.h>
@@ -34,7 +38,7 @@ struct segment {
 
 static uv_loop_t loop;
 static struct hold *hold;
-static uv_timer_t alive; /* the queue's own handles do not keep the loop going */
+static uv_timer_t alive; /* keeps the loop running; the queue's handles do not */
 static uint32_t seq;
 static bool over;
 
@@ -71,13 +75,13 @@ static void send_frames(int sock, int ifindex, unsigned int count)
 	}
 }
 
-static unsigned long came_back(void)
+static unsigned long reinjected_packets(void)
 {
 	FILE *f = fopen("/sys/class/net/" HOLD_DEVICE "/statistics/rx_packets", "re");
 	unsigned long n = 0;
 
 	if (!f || fscanf(f, "%lu", &n) != 1)
-		die("cannot read the device's figures", errno);
+		die("cannot read the device statistics", errno);
 	fclose(f);
 	return n;
 }
@@ -91,12 +95,12 @@ static void on_opened(void *arg, struct hold_key key)
 	over = true;
 }
 
-/* In seconds. */
+/* Queue and release `packets` frames. Returns the elapsed time in seconds. */
 static double one_round(int sock, unsigned int packets)
 {
 	uint32_t addr = htonl(0xc6336401);
 	struct hold_key key = {ipaddr_of(DIP_INET, &addr), IPPROTO_TCP, 80};
-	unsigned long before = came_back();
+	unsigned long before = reinjected_packets();
 	uint64_t began = uv_hrtime();
 	int err = hold_begin(hold, key, "bench");
 
@@ -111,14 +115,15 @@ static double one_round(int sock, unsigned int packets)
 	while (!over)
 		uv_run(&loop, UV_RUN_NOWAIT);
 	began = uv_hrtime() - began;
-	if (came_back() - before != packets) {
-		fprintf(stderr, "hold-bench: %lu of %u packets came back\n", came_back() - before, packets);
+	if (reinjected_packets() - before != packets) {
+		fprintf(stderr, "hold-bench: only %lu of %u packets were reinjected\n",
+			reinjected_packets() - before, packets);
 		exit(1);
 	}
 	return began / 1e9;
 }
 
-static double making(int sock, int straight, unsigned int packets)
+static double time_direct_send(int sock, int straight, unsigned int packets)
 {
 	uint64_t began = uv_hrtime();
 
@@ -161,9 +166,9 @@ int main(int argc, char **argv)
 	err = *argv[1] == 't' ? hold_tap_open(&hold, &loop) : hold_core_open(&hold, &loop);
 	if (err)
 		die(argv[1], -err);
-	one_round(sock, packets); /* warms up */
+	one_round(sock, packets); /* warm-up */
 	for (unsigned int i = 0; i < rounds; i++) {
-		made[i] = making(sock, straight, packets);
+		made[i] = time_direct_send(sock, straight, packets);
 		took[i] = one_round(sock, packets) - made[i];
 	}
 	printf("%.0f %.0f\n", packets / median(took, rounds), packets / median(made, rounds));

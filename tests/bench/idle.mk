@@ -1,3 +1,3 @@
 # SPDX-License-Identifier: GPL-2.0
-# What netd costs on nodes where nothing happens.
+# CPU usage of netd on an idle cluster.
 BENCH_SUITES += idle

@@ -1,19 +1,23 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Measures netd by netd-probe (tests/linear/probe.h), and etcd by gRPC:
+ * Benchmark client for netd-probe (tests/linear/probe.h) and etcd. Latencies are printed as "p50 p99" in
+ * microseconds.
  *
- *   kddm-bench state SOCKET			self leader live voters objects applied lease_ms ready
- *   kddm-bench conf SOCKET KEY VALUE
- *   kddm-bench claims SOCKET N KEY		inside netd: p50 and p99, us: applied here, by another, by all
- *   kddm-bench call SOCKET N KEY		by this program through the socket: p50 p99 of a claim, us
- *   kddm-bench batch SOCKET N PER IN-FLIGHT	operations a second
- *   kddm-bench fill SOCKET N			N objects that look like flows, of that node
- *   kddm-bench clear SOCKET
- *   kddm-bench now				CLOCK_MONOTONIC, ns
- *   kddm-bench purged SINCE-NS SOCKET...	waits until no object is left; ms from SINCE to the last removal,
- *						and to the last of a change of leader
- *   kddm-bench listen N PORT			as an application: listen() until packets are let in: p50 p99, us
- *   kddm-bench etcd ADDRESS PORT N KEY		"create if absent" by gRPC on one connection: p50 p99, us
+ *   kddm-bench state SOCKET                  print: self leader live voters objects applied
+ *                                            lease_ms ready
+ *   kddm-bench conf SOCKET KEY VALUE         change a cluster setting
+ *   kddm-bench claims SOCKET N KEY           claim latency inside netd, until applied locally, by
+ *                                            one other node and by all nodes
+ *   kddm-bench call SOCKET N KEY             claim latency as seen by a client of the socket
+ *   kddm-bench batch SOCKET N PER IN-FLIGHT  operations per second
+ *   kddm-bench fill SOCKET N                 create N flow-like objects owned by that node
+ *   kddm-bench clear SOCKET                  remove all objects
+ *   kddm-bench now                           print CLOCK_MONOTONIC in ns
+ *   kddm-bench purged SINCE-NS SOCKET...     wait until no object is left; print the ms from SINCE
+ *                                            to the last removal and to the last leader change
+ *   kddm-bench listen N PORT                 latency from listen() until packets are accepted
+ *   kddm-bench etcd ADDRESS PORT N KEY       latency of "create if absent" on one gRPC connection
+ *   kddm-bench etcd-json ADDRESS PORT N KEY  the same through etcd's JSON gateway
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -46,7 +50,7 @@ static int by_value(const void *a, const void *b)
 	return x < y ? -1 : x > y;
 }
 
-/* Microseconds of the smallest value that `share` of all do not exceed. */
+/* Returns the `share` quantile (0 to 1) of the sorted nanosecond values, in microseconds. */
 static double quantile(const uint64_t *sorted, size_t n, double share)
 {
 	size_t at = (size_t)(share * (double)n);
@@ -206,7 +210,7 @@ static int purged(char **w)
 		do {
 			usleep(2000);
 			if (probe_call(fd, &req, &a) < 0 || probe_now_ns() - since > PURGE_LIMIT_NS)
-				die("the objects of the dead node stay");
+				die("the failed node's objects were not removed");
 		} while (a.state.objects);
 		last = a.state.removed_ns > last ? a.state.removed_ns : last;
 		leader = a.state.leader_ns > leader ? a.state.leader_ns : leader;
@@ -226,8 +230,8 @@ static int listen_at(uint16_t port)
 	return fd;
 }
 
-/* Looks into the tables that the kernel decides by. */
-static int listens(char **w)
+/* Time listen() by polling the data path's BPF maps until the port is owned. */
+static int measure_listen(char **w)
 {
 	size_t n = (size_t)atol(w[0]);
 	uint64_t *ns = calloc(n + 1, sizeof(*ns));
@@ -235,7 +239,7 @@ static int listens(char **w)
 	struct dip_mem *mem;
 
 	if (dip_bpf_open(&bpf, NULL) < 0)
-		die("the tables of netd");
+		die("cannot open netd's BPF maps");
 	mem = dip_bpf_mem(bpf);
 	for (size_t i = 0; i < n; i++) {
 		uint16_t port = (uint16_t)(atoi(w[1]) + (int)i);
@@ -246,9 +250,9 @@ static int listens(char **w)
 			die("listen");
 		while (dip_slot_get(mem, 0, false, port).state != DIP_SLOT_OWNED)
 			if (probe_now_ns() - begin > OPEN_LIMIT_NS)
-				die("the port does not open");
+				die("timed out waiting for the port to open");
 		ns[i] = probe_now_ns() - begin;
-		usleep(500); /* what the claim leaves to do is not part of the next */
+		usleep(500); /* keep this claim's follow-up work out of the next sample */
 	}
 	print_quantiles(ns, n);
 	free(ns);
@@ -256,7 +260,7 @@ static int listens(char **w)
 	return 0;
 }
 
-static int etcd_by(char **w, struct etcd *e)
+static int measure_etcd(char **w, struct etcd *e)
 {
 	size_t n = (size_t)atol(w[2]);
 	uint64_t *ns = calloc(n + 1, sizeof(*ns));
@@ -269,7 +273,7 @@ static int etcd_by(char **w, struct etcd *e)
 
 		snprintf(key, sizeof(key), "%s-%zu", w[3], i);
 		if (etcd_create(e, key, "n1/4711") != 1)
-			die("claim by etcd");
+			die("etcd transaction failed");
 		ns[i] = probe_now_ns() - begin;
 	}
 	print_quantiles(ns, n);
@@ -280,30 +284,32 @@ static int etcd_by(char **w, struct etcd *e)
 
 static int etcd(char **w)
 {
-	return etcd_by(w, etcd_connect(w[0], (uint16_t)atoi(w[1])));
+	return measure_etcd(w, etcd_connect(w[0], (uint16_t)atoi(w[1])));
 }
 
 static int etcd_json(char **w)
 {
-	return etcd_by(w, etcd_connect_json(w[0], (uint16_t)atoi(w[1])));
+	return measure_etcd(w, etcd_connect_json(w[0], (uint16_t)atoi(w[1])));
 }
 
 int main(int argc, char **argv)
 {
 	static const struct {
 		const char *name;
-		int args; /* at least */
+		int args; /* minimum number of arguments */
 		int (*fn)(char **w);
 	} cmds[] = {
-		{"state", 1, state},	{"conf", 3, conf},   {"claims", 3, claims},
-		{"call", 3, call},	{"batch", 4, batch}, {"fill", 2, fill},
-		{"clear", 1, clear},	{"now", 0, now},     {"purged", 2, purged},
-		{"listen", 2, listens}, {"etcd", 4, etcd},   {"etcd-json", 4, etcd_json},
+		{"state", 1, state},   {"conf", 3, conf},
+		{"claims", 3, claims}, {"call", 3, call},
+		{"batch", 4, batch},   {"fill", 2, fill},
+		{"clear", 1, clear},   {"now", 0, now},
+		{"purged", 2, purged}, {"listen", 2, measure_listen},
+		{"etcd", 4, etcd},     {"etcd-json", 4, etcd_json},
 	};
 
 	for (size_t i = 0; argc > 1 && i < sizeof(cmds) / sizeof(cmds[0]); i++)
 		if (!strcmp(argv[1], cmds[i].name) && argc - 2 >= cmds[i].args)
 			return cmds[i].fn(argv + 2);
-	fputs("kddm-bench: see the top of its source for the commands\n", stderr);
+	fputs("kddm-bench: invalid command; see the header of tests/bench/kddm_bench.c for usage\n", stderr);
 	return 2;
 }

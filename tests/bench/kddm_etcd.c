@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * A claim by etcd's gRPC; see kddm_etcd.h. Headers are sent as literals that nobody indexes, so no
- * table is kept for either direction; of what is received only data counts.
+ * Minimal etcd client for the benchmark. HTTP/2 headers are sent as non-indexed literals and received
+ * headers are ignored, so no HPACK table is needed in either direction.
  */
 #include "kddm_etcd.h"
 
@@ -25,11 +25,11 @@ enum { END_STREAM = 1, ACK = 1, END_HEADERS = 4 };
 struct etcd {
 	int fd;
 	bool json;
-	uint32_t stream; /* of the next call */
-	uint32_t taken;	 /* bytes of data since the window was last opened */
+	uint32_t stream; /* stream ID of the next call */
+	uint32_t taken;	 /* data bytes received since the last WINDOW_UPDATE */
 	size_t n_headers;
 	unsigned char headers[512];
-	size_t have; /* read, not yet taken */
+	size_t have; /* unconsumed bytes in `in` */
 	unsigned char in[2 * (FRAME_MAX + FRAME_HEAD)];
 };
 
@@ -73,7 +73,7 @@ static void add_frame(struct out *o, size_t len, unsigned int type, unsigned int
 
 static void add_bytes(struct out *o, unsigned int field, const void *data, size_t n)
 {
-	if (n > 127) /* a length of one byte is enough for what is said here */
+	if (n > 127) /* only one-byte lengths are needed here */
 		abort();
 	add_byte(o, field << 3 | 2);
 	add_byte(o, (unsigned int)n);
@@ -86,7 +86,7 @@ static void add_number(struct out *o, unsigned int field, unsigned int value)
 	add_byte(o, value);
 }
 
-/* TxnRequest: if create_revision(key) = 0 then put(key, value). */
+/* Encode a TxnRequest: if create_revision(key) == 0, then put(key, value). */
 static void make_txn(struct out *o, const char *key, const char *value)
 {
 	struct out compare = {0}, put = {0}, op = {0};
@@ -114,7 +114,7 @@ static bool skip_varint(const unsigned char **p, const unsigned char *end, uint6
 	return false;
 }
 
-/* TxnResponse: field 2 says whether the comparison held. */
+/* Parse a TxnResponse. Returns field 2 (`succeeded`), or -1 if the message is malformed. */
 static int txn_succeeded(const unsigned char *p, size_t n)
 {
 	const unsigned char *end = p + n;
@@ -150,7 +150,7 @@ static void add_header(struct out *o, const char *name, const char *value)
 	add(o, value, strlen(value));
 }
 
-/* The next whole frame; its payload is valid until the next call. */
+/* Read the next complete frame. The payload is valid until the next call. */
 static int next_frame(struct etcd *e, size_t *used, unsigned int *type, unsigned int *flags, uint32_t *stream,
 		      const unsigned char **payload, size_t *len)
 {
@@ -185,9 +185,9 @@ static int next_frame(struct etcd *e, size_t *used, unsigned int *type, unsigned
 	return -1;
 }
 
-/* Frames that are about the connection. */
-static int take_control(struct etcd *e, unsigned int type, unsigned int flags, const unsigned char *payload,
-			size_t len)
+/* Handle connection-level frames: SETTINGS, PING and GOAWAY. */
+static int handle_control_frame(struct etcd *e, unsigned int type, unsigned int flags,
+				const unsigned char *payload, size_t len)
 {
 	struct out o = {0};
 
@@ -215,8 +215,11 @@ static int open_window(struct etcd *e, size_t len)
 	return send_all(e, &o);
 }
 
-/* Until the stream ends. The answer's message, at most `size` of it, or -1. */
-static ssize_t take_answer(struct etcd *e, uint32_t call, unsigned char *out, size_t size)
+/*
+ * Read the response into `out` until the stream ends. Returns its length, or -1 on error or if it exceeds
+ * `size`.
+ */
+static ssize_t read_response(struct etcd *e, uint32_t call, unsigned char *out, size_t size)
 {
 	unsigned int type, flags;
 	const unsigned char *payload;
@@ -227,7 +230,7 @@ static ssize_t take_answer(struct etcd *e, uint32_t call, unsigned char *out, si
 	while (!ended) {
 		if (next_frame(e, &used, &type, &flags, &stream, &payload, &len) < 0)
 			return -1;
-		if (take_control(e, type, flags, payload, len) < 0)
+		if (handle_control_frame(e, type, flags, payload, len) < 0)
 			return -1;
 		if (type == DATA) {
 			if (open_window(e, len) < 0 || n + len > size)
@@ -242,7 +245,7 @@ static ssize_t take_answer(struct etcd *e, uint32_t call, unsigned char *out, si
 	return (ssize_t)n;
 }
 
-/* ---- the JSON gateway ---- */
+/* ---- JSON gateway ---- */
 
 static void base64(const char *text, char *out)
 {
@@ -317,15 +320,15 @@ int etcd_create(struct etcd *e, const char *key, const char *value)
 	e->stream += 2;
 	if (send_all(e, &o) < 0)
 		return -1;
-	n = take_answer(e, call, answer, sizeof(answer));
-	if (n < 5) { /* no message: the call failed */
+	n = read_response(e, call, answer, sizeof(answer));
+	if (n < 5) { /* a response without a message means that the call failed */
 		errno = EPROTO;
 		return -1;
 	}
 	return txn_succeeded(answer + 5, (size_t)n - 5);
 }
 
-static int greet(struct etcd *e, const char *address)
+static int send_preface(struct etcd *e, const char *address)
 {
 	static const char preface[] = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 	struct out o = {0}, h = {0};
@@ -333,7 +336,7 @@ static int greet(struct etcd *e, const char *address)
 	add(&o, preface, sizeof(preface) - 1);
 	add_frame(&o, 6, SETTINGS, 0, 0);
 	add_byte(&o, 0);
-	add_byte(&o, 4); /* window of each stream */
+	add_byte(&o, 4); /* SETTINGS_INITIAL_WINDOW_SIZE */
 	add_u32(&o, WINDOW);
 	add_frame(&o, 4, WINDOW_UPDATE, 0, 0);
 	add_u32(&o, WINDOW);
@@ -362,7 +365,7 @@ static struct etcd *connect_to(const char *address, uint16_t port, bool json)
 	if (e->fd < 0 || inet_pton(AF_INET, address, &a.sin_addr) != 1 ||
 	    connect(e->fd, (struct sockaddr *)&a, sizeof(a)) < 0 ||
 	    setsockopt(e->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on)) < 0 ||
-	    (!json && greet(e, address) < 0)) {
+	    (!json && send_preface(e, address) < 0)) {
 		etcd_close(e);
 		return NULL;
 	}

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The little of gRPC that a claim by etcd needs: unary calls, one after the other, on one HTTP/2 connection
- * in clear text. No library between: the baseline shall not be slower than it can be.
+ * A minimal gRPC client for etcd: sequential unary calls on one unencrypted HTTP/2 connection. It uses no
+ * gRPC library, so that client overhead does not slow down the baseline.
  */
 #ifndef SSI_BENCH_KDDM_ETCD_H
 #define SSI_BENCH_KDDM_ETCD_H
@@ -10,11 +10,14 @@
 
 struct etcd;
 
-struct etcd *etcd_connect(const char *address, uint16_t port); /* NULL with errno */
-/* The same through its JSON gateway, by HTTP/1.1 on one connection. */
+struct etcd *etcd_connect(const char *address, uint16_t port); /* Returns NULL and sets errno on failure. */
+/* Like etcd_connect(), but uses etcd's JSON gateway over one HTTP/1.1 connection. */
 struct etcd *etcd_connect_json(const char *address, uint16_t port);
 void etcd_close(struct etcd *e);
-/* A transaction: create `key` unless it exists. 1 created, 0 it exists, -1 with errno. */
+/*
+ * Create `key` in a transaction unless it exists. Returns 1 if created, 0 if it exists, or -1 with errno
+ * set.
+ */
 int etcd_create(struct etcd *e, const char *key, const char *value);
 
 #endif

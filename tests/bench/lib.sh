@@ -1,13 +1,16 @@
 # shellcheck shell=bash
 # SPDX-License-Identifier: GPL-2.0
 #
-# For bench suites: a table on standard output and $O/bench/SUITE.json of the same rows.
+# Helpers for benchmark suites. Results go to a table on stdout and to $O/bench/SUITE.json.
 #
-#	bench_begin SUITE	reads O; prints the head
-#	row NAME VALUE UNIT BASELINE-NAME BASELINE RATIO TARGET MET	TARGET and MET may be null
-#	bench_end		writes the file
-#	calc FORMAT EXPRESSION	holds CONDITION (true, false)	median VALUE...
-#	die MESSAGE		what cannot be measured is an error
+#   bench_begin SUITE       print the table header; $O must be set
+#   row NAME VALUE UNIT BASELINE-NAME BASELINE RATIO TARGET MET
+#                           add a result; TARGET and MET may be null
+#   bench_end               write the JSON file
+#   calc FORMAT EXPRESSION  evaluate and print an awk expression
+#   holds CONDITION         print true or false
+#   median VALUE...         print the median
+#   die MESSAGE             exit with an error; use it when a measurement fails
 rows=''
 
 die() { printf 'bench %s: error: %s\n' "$suite" "$*" >&2; exit 1; }
@@ -17,7 +20,7 @@ bench_begin()
 	suite=$1
 	json=$O/bench/$suite.json
 	mkdir -p "$(dirname "$json")"
-	printf '%-44s %12s %-9s %-34s %12s %8s\n' 'what' 'value' 'unit' 'against' 'value' 'ratio'
+	printf '%-44s %12s %-9s %-34s %12s %8s\n' 'benchmark' 'value' 'unit' 'baseline' 'value' 'ratio'
 }
 
 row()

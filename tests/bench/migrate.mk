@@ -1,3 +1,3 @@
 # SPDX-License-Identifier: GPL-2.0
-# What a client waits while its server moves, against CRIU alone.
+# Downtime of live migration as seen by a client, compared with plain CRIU.
 BENCH_SUITES += migrate

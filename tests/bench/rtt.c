@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * rtt serve PORT		answers each byte with a byte, on all addresses
- * rtt call COUNT ADDR:PORT...	round trips of one byte over one connection to each, some to this and some to that
- *				in turn: prints their medians in µs
+ * Measure TCP round-trip times.
  *
- * All on one CPU, before everybody else: waking another CPU takes longer, and varies more, than what is measured.
+ *   rtt serve PORT               echo each byte; listens on all addresses
+ *   rtt call COUNT ADDR:PORT...  time COUNT one-byte round trips on one connection per address,
+ *                                alternating between them, and print the medians in µs
+ *
+ * Both ends run on one CPU with real-time priority, because waking another CPU takes longer and varies more
+ * than the path being measured.
  */
 #include <arpa/inet.h>
 #include <netinet/tcp.h>
@@ -27,7 +30,7 @@ static void die(const char *what)
 	exit(1);
 }
 
-static void at_once(int fd)
+static void set_nodelay(int fd)
 {
 	int on = 1;
 
@@ -44,7 +47,7 @@ static int serve(const char *port)
 	if (s < 0 || bind(s, (struct sockaddr *)&at, sizeof(at)) || listen(s, 16))
 		die("listen");
 	while ((c = accept(s, NULL, NULL)) >= 0) {
-		at_once(c);
+		set_nodelay(c);
 		while (read(c, &byte, 1) == 1)
 			if (write(c, &byte, 1) != 1)
 				break;
@@ -73,7 +76,7 @@ struct target {
 	double *took;
 };
 
-/* 0 or an exit status */
+/* Returns 0, or an exit status on error. */
 static int target_open(struct target *t, const char *at, int count)
 {
 	struct sockaddr_in to = {.sin_family = AF_INET};
@@ -90,7 +93,7 @@ static int target_open(struct target *t, const char *at, int count)
 		return 2;
 	if (t->fd < 0 || connect(t->fd, (struct sockaddr *)&to, sizeof(to)))
 		die("connect");
-	at_once(t->fd);
+	set_nodelay(t->fd);
 	return 0;
 }
 
@@ -100,11 +103,11 @@ static double round_trip(int fd)
 	char byte = 'x';
 
 	if (write(fd, &byte, 1) != 1 || read(fd, &byte, 1) != 1)
-		die("the server");
+		die("round trip to the server");
 	return now_us() - start;
 }
 
-/* Calls first..first + BLOCK, after some that do not count. */
+/* Time up to BLOCK round trips, starting at index `first`, after a warm-up. */
 static void call_block(struct target *t, int first, int count)
 {
 	for (int i = 0; i < WARM_UP; i++)
@@ -135,7 +138,7 @@ static int call(int count, int n, char **at)
 	return 0;
 }
 
-static void alone(void)
+static void pin_realtime(void)
 {
 	struct sched_param before = {.sched_priority = 1};
 	cpu_set_t one;
@@ -143,17 +146,17 @@ static void alone(void)
 	CPU_ZERO(&one);
 	CPU_SET(0, &one);
 	if (sched_setaffinity(0, sizeof(one), &one) || sched_setscheduler(0, SCHED_FIFO, &before))
-		die("one CPU");
+		die("cannot set CPU affinity and real-time priority");
 }
 
 int main(int argc, char **argv)
 {
 	if (argc == 3 && !strcmp(argv[1], "serve")) {
-		alone();
+		pin_realtime();
 		return serve(argv[2]);
 	}
 	if (argc > 3 && !strcmp(argv[1], "call")) {
-		alone();
+		pin_realtime();
 		return call(atoi(argv[2]), argc - 3, argv + 3);
 	}
 	fprintf(stderr, "usage: rtt serve PORT | call COUNT ADDR:PORT...\n");

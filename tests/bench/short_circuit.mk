@@ -1,3 +1,3 @@
 # SPDX-License-Identifier: GPL-2.0
-# TCP past the network stack, against plain TCP over the loopback.
+# The TCP bypass compared with plain loopback TCP.
 BENCH_SUITES += short_circuit

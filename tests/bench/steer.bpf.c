@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The steering decision with packets that differ: each run takes the next of
- * `flows` clients in random order, writes it into the frame and decides.
- * steer_floor_* do the same without deciding: what is measured against them is
- * the decision alone.  steer_gen sends such frames to an interface.
+ * BPF programs for benchmarking the steering decision. In the *_random programs, each run picks one of
+ * steer_flows clients at random and writes it into the frame. The steer_floor_* programs do the same work
+ * without the decision, so the difference is the cost of the decision alone. steer_gen transmits such
+ * frames on an interface.
  */
 #define DIP_MAPS_DEFINE
 #include "vmlinux.h"
@@ -12,18 +12,21 @@
 #define IPSUM  24
 #define SADDR  26
 #define SPORT  34
-#define SADDR6 34 /* the last of four words */
+#define SADDR6 34 /* last 32-bit word of the IPv6 source address */
 #define SPORT6 54
 
-/* one CPU runs this at a time */
+/* PRNG state. Only one CPU runs these programs at a time. */
 __u64 steer_seed = 88172645463325252ULL;
 const volatile __u32 steer_flows = 1; /* a power of two */
 const volatile __u32 steer_first = 0; /* number of the first flow */
 const volatile __u32 steer_ifindex = 0;
-const volatile __u32 steer_sum = 0; /* of the IP header but for the source */
+const volatile __u32 steer_sum = 0; /* IP header sum without the source address */
 const volatile __u32 steer_six = 0; /* frames are IPv6 */
 
-/* Flow number n is 11.0.0.0 + n (fd00::b00:0 + n), port 1024 + n % 32768. */
+/*
+ * Write a random flow into the frame. Flow n has the source 11.0.0.0 + n (or fd00::b00:0 + n), port 1024 +
+ * n % 32768.
+ */
 static __always_inline int next_flow(struct xdp_md *ctx)
 {
 	__u8 *data = (__u8 *)(long)ctx->data;
@@ -69,7 +72,7 @@ int steer_random(struct xdp_md *ctx)
 	return xdp_steer(ctx);
 }
 
-/* Stacks look at the header's checksum; the decision does not. */
+/* Fix the IPv4 header checksum. The network stack verifies it, although the steering decision does not. */
 static __always_inline void header_sum(struct xdp_md *ctx)
 {
 	__u8 *data = (__u8 *)(long)ctx->data;
@@ -92,7 +95,7 @@ int steer_gen(struct xdp_md *ctx)
 	return bpf_redirect(steer_ifindex, 0);
 }
 
-/* The same, and it goes nowhere: what making a frame costs. */
+/* Like steer_gen, but drops the frame. This measures the cost of generating frames. */
 SEC("xdp")
 int steer_make(struct xdp_md *ctx)
 {

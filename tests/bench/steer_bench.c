@@ -1,12 +1,17 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * steer-bench decide		ns of a decision, net of a floor, a line each
- * steer-bench groups [RUNS]	the same of a settled share of a group: NAME NS, and NS of a port with one owner
- * steer-bench send IF SECONDS [6]	frames to IF, as fast as one CPU makes them; IF -: they are only made
- * steer-bench receive IF [6]	decide on IF by XDP until stdin ends
+ * Benchmark driver for the steering decision.
  *
- * 6: of IPv6. decide prints NAME NS FLOOR; send prints the number sent and the seconds;
- * receive prints the number of decisions that dropped a frame.
+ *   steer-bench decide               print NAME NS FLOOR per case; NS excludes the floor, which is
+ *                                    the cost of a program that makes no decision
+ *   steer-bench groups [RUNS]        print NAME NS OWNED-NS: a hash bucket with a single backend
+ *                                    compared with a port that has one owner
+ *   steer-bench send IF SECONDS [6]  send frames to IF as fast as one CPU can, and print the count
+ *                                    and the seconds; with IF "-", only generate them
+ *   steer-bench receive IF [6]       run the XDP program on IF until EOF on stdin, and print the
+ *                                    number of frames dropped
+ *
+ * The argument 6 selects IPv6.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -35,7 +40,7 @@
 #define RANDOM_RUNS 2000000
 #define SEND_RUNS   (1 << 19)
 #define ROUNDS	    15
-#define FLOW_BITS   19 /* 2M ways for 1M flows */
+#define FLOW_BITS   19 /* 2M table entries for 1M flows */
 #define BATCH	    64
 
 static const unsigned char vip6[16] = {0xfd, 0x77, [15] = 0x64};
@@ -47,8 +52,9 @@ static void die(const char *what)
 }
 
 /*
- * Decisions: TCP to a unicast MAC that all share, netd's default.  Frames for stacks:
- * UDP to a multicast one, which they take without a program's help.
+ * Build an IPv4 frame. TCP frames, used to time decisions, go to the shared unicast MAC, which is netd's
+ * default. UDP frames go to a multicast MAC, which the network stack accepts without help from a BPF
+ * program.
  */
 static size_t frame(unsigned char f[64], int udp, unsigned short port)
 {
@@ -72,7 +78,7 @@ static size_t frame(unsigned char f[64], int udp, unsigned short port)
 	return 60;
 }
 
-/* The same to the IPv6 VIP. */
+/* Like frame(), for the IPv6 VIP. */
 static size_t frame6(unsigned char f[96], int udp, unsigned short port)
 {
 	static const unsigned char head[] = {2, 0x53, 0x53, 0x49, 0, 0x64, 2, 0, 0,  0, 0,
@@ -97,7 +103,7 @@ static size_t frame6(unsigned char f[96], int udp, unsigned short port)
 	return 74;
 }
 
-/* Sum of the IP header's words, the source left out: steer_gen adds it. */
+/* Sum the words of the IP header except the source address, which steer_gen adds. */
 static __u32 header_sum(void)
 {
 	unsigned char f[64];
@@ -129,7 +135,7 @@ static void *map_value(struct bpf_map *map)
 	return p;
 }
 
-/* Programs for flows [first, first + flows), over fresh tables. */
+/* Load the programs for the flows [first, first + flows), with empty tables. */
 static struct bench bench_new(unsigned int flows, unsigned int first, unsigned int ifindex, int six)
 {
 	struct dip_vip_spec vip = {.family = DIP_INET, .mac = {2, 0x53, 0x53, 0x49, 0, 0x64}};
@@ -138,7 +144,7 @@ static struct bench bench_new(unsigned int flows, unsigned int first, unsigned i
 	__u32 buckets = 1U << FLOW_BITS;
 
 	if (!b.skel)
-		die("BPF object");
+		die("cannot open the BPF object");
 	b.skel->rodata->steer_flows = flows;
 	b.skel->rodata->steer_first = first;
 	b.skel->rodata->steer_ifindex = ifindex;
@@ -147,7 +153,7 @@ static struct bench bench_new(unsigned int flows, unsigned int first, unsigned i
 	b.skel->rodata->dip_flow_mask = buckets - 1;
 	bpf_map__set_value_size(b.skel->maps.bss_flows, buckets * sizeof(struct dip_bucket));
 	if (steer__load(b.skel))
-		die("BPF programs do not load");
+		die("cannot load the BPF programs");
 	b.mem.conf = map_value(b.skel->maps.bss_conf);
 	b.mem.ports = map_value(b.skel->maps.bss_ports);
 	b.mem.flows = map_value(b.skel->maps.bss_flows);
@@ -170,7 +176,7 @@ static void bench_free(struct bench *b)
 	steer__destroy(b->skel);
 }
 
-/* As the programs make it. */
+/* Returns flow n as next_flow() in steer.bpf.c generates it. */
 static struct dip_flow_spec flow(unsigned int n, unsigned short port)
 {
 	struct dip_flow_spec f = {.family = DIP_INET, .lport = port};
@@ -200,12 +206,12 @@ static double now(clockid_t clock)
 	return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
 }
 
-/* ns of one run; want is what it must return */
+/* Returns the nanoseconds per run of `prog`. Exits unless the program returns `want`. */
 static double run(struct bpf_program *prog, const unsigned char *f, size_t size, int repeat,
 		  unsigned int want)
 {
 	LIBBPF_OPTS(bpf_test_run_opts, o, .data_in = f, .data_size_in = (__u32)size, .repeat = repeat);
-	double start = now(CLOCK_THREAD_CPUTIME_ID); /* others may run in between */
+	double start = now(CLOCK_THREAD_CPUTIME_ID); /* excludes time used by other tasks */
 
 	if (bpf_prog_test_run_opts(bpf_program__fd(prog), &o))
 		die("BPF_PROG_TEST_RUN");
@@ -224,8 +230,8 @@ static double least(double a, double b)
 }
 
 /*
- * Many short rounds, program and floor in turn.  The best of each are compared:
- * whatever else the machine does only adds.
+ * Alternate many short runs of the program and the floor, and compare the fastest of each. Other activity
+ * on the machine can only add time.
  */
 static void measure(struct bench *b, const char *name, int random, unsigned short port, unsigned int want)
 {
@@ -245,7 +251,7 @@ static void measure(struct bench *b, const char *name, int random, unsigned shor
 	fflush(stdout);
 }
 
-/* The port has exceptions, but not for these clients. */
+/* Add a flow exception to the port that matches none of the benchmark's clients. */
 static void set_exceptions(struct bench *b, unsigned short port)
 {
 	struct dip_flow_spec other = flow(1 << 24, port);
@@ -254,7 +260,10 @@ static void set_exceptions(struct bench *b, unsigned short port)
 		die("flows");
 }
 
-/* Ports: 1 owned, 2 another node's, 3 nobody's, 4 and 5 owned with exceptions. */
+/*
+ * Port 1 is local, port 2 belongs to another node, port 3 is unowned, and ports 4 and 5 are local with flow
+ * exceptions.
+ */
 static void decide_ports(void)
 {
 	struct bench b = bench_new(1, 0, 0, 0);
@@ -273,7 +282,7 @@ static void decide_ports(void)
 	bench_free(&b);
 }
 
-/* A port of two servers, this node and another, of which one has all shares. */
+/* Set up a load-balanced port with one local and one remote backend. Backend `place` has all hash buckets. */
 static void share_port(struct bench *b, unsigned short port, int place)
 {
 	struct dip_group g = {.seed = 4711, .node = {2, 3}};
@@ -285,7 +294,10 @@ static void share_port(struct bench *b, unsigned short port, int place)
 	dip_slot_group(&b->mem, 0, false, port, port, 0, 2, 0);
 }
 
-/* The port `shared` against the port `owned`, in turn like program and floor. */
+/*
+ * Compare the load-balanced port `shared` with the single-owner port `owned`, alternating runs as measure()
+ * does.
+ */
 static void compare(struct bench *b, const char *name, unsigned short shared, unsigned short owned,
 		    unsigned int want, int runs)
 {
@@ -316,7 +328,7 @@ static int groups(int runs)
 	return 0;
 }
 
-/* The IPv6 VIP beside the other; its number. */
+/* Add the IPv6 VIP and return its index. */
 static unsigned int vip6_add(struct bench *b)
 {
 	struct dip_vip_spec vip = {.family = DIP_INET6, .mac = {2, 0x53, 0x53, 0x49, 0, 0x64}};
@@ -352,7 +364,7 @@ static void decide_flows(const char *label, unsigned int flows)
 	snprintf(name, sizeof(name), "exception-hit-%s", label);
 	measure(&b, name, 1, 4, XDP_DROP);
 	bench_free(&b);
-	/* the table is as full, but other flows come */
+	/* Fill the table equally, but look up flows that are not in it. */
 	b = bench_new(flows, flows, 0, 0);
 	dip_slot_own(&b.mem, 0, false, 4, 2, 1, false);
 	add_flows(&b, flows, 4);
@@ -372,8 +384,8 @@ static int decide(void)
 }
 
 /*
- * The time is that of the kernel's loop, in which the receiver's softirqs run
- * too; making and freeing its pages once per call is not what is measured.
+ * Only the time in the kernel's test loop is counted. It includes the receiver's softirqs and excludes the
+ * page allocation and freeing done once per call.
  */
 static int send_frames(const char *dev, double seconds, int six)
 {
@@ -400,7 +412,7 @@ static int send_frames(const char *dev, double seconds, int six)
 	return 0;
 }
 
-/* Decisions of both kinds: port 2 is another node's. */
+/* Attach the XDP program and count the frames that it drops. UDP port 2 belongs to another node. */
 static int receive(const char *dev, int six)
 {
 	struct bench b = bench_new(1, 0, 0, six);
@@ -428,8 +440,8 @@ static int receive(const char *dev, int six)
 	return 0;
 }
 
-/* One CPU, before everybody else: what is measured is the work, not the neighbours. */
-static void alone(void)
+/* Run on one CPU with real-time priority, so that other tasks do not affect the results. */
+static void pin_realtime(void)
 {
 	struct sched_param first = {.sched_priority = 1};
 	cpu_set_t one;
@@ -445,7 +457,7 @@ int main(int argc, char **argv)
 	int six = argc > 3 && !strcmp(argv[argc - 1], "6") && argc == (strcmp(argv[1], "send") ? 4 : 5);
 
 	argc -= six;
-	alone();
+	pin_realtime();
 	if (argc == 2 && !strcmp(argv[1], "decide"))
 		return decide();
 	if ((argc == 2 || argc == 3) && !strcmp(argv[1], "groups"))

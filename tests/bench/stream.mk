@@ -1,4 +1,4 @@
 # SPDX-License-Identifier: GPL-2.0
-# Connections over localhost whose program is elsewhere, against plain ones and against TLS.
+# Localhost connections split across nodes, compared with plain loopback and with TLS.
 BENCH_SUITES += stream
 $(call prog_static,stream-ends,tests/bench/stream_ends.c,)

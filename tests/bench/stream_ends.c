@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Both ends of a connection that is measured, as stream_peer.py has them, but with next to no work of their own. ADDRESS is the path of a
- * UNIX socket, or an IPv4 address: then it is TCP with the encryption of a carrier, TLS 1.3 with AES-128-GCM by the kernel.
+ * Benchmark client and server like stream_peer.py, but with minimal overhead. ADDRESS is either a UNIX
+ * socket path or an IPv4 address. The latter selects TCP with the encryption that dynstream carriers use:
+ * kernel TLS 1.3 with AES-128-GCM.
  *
- *	stream-ends serve ADDRESS	for one caller
- *	stream-ends call ADDRESS DIR	when DIR/go is there measures, and writes DIR/result: "us MB/s"
+ *   stream-ends serve ADDRESS     serve one client
+ *   stream-ends call ADDRESS DIR  whenever DIR/go appears, measure and write "us MB/s" to DIR/result
  */
 #include <arpa/inet.h>
 #include <err.h>
@@ -20,13 +21,13 @@
 #include <unistd.h>
 
 #define PORT	7002
-#define WARM	300 /* trips that do not count: a silent stream is not with the kernel */
+#define WARM	300 /* warm-up round trips; idle streams are not relayed in the kernel */
 #define TRIPS	500
 #define SECONDS 1.5
 #define SHORT	64
 #define BLOCK	(64 << 10)
 
-/* The first byte of a message says what it is. */
+/* The first byte of a message is its type. */
 enum { ECHO = 'e', BULK = 'b' };
 
 static char buffer[BLOCK];
@@ -39,7 +40,7 @@ static double now(void)
 	return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
 }
 
-static void give_key(int fd, int direction, int key)
+static void set_tls_key(int fd, int direction, int key)
 {
 	struct tls12_crypto_info_aes_gcm_128 info = {.info = {TLS_1_3_VERSION, TLS_CIPHER_AES_GCM_128}};
 
@@ -65,44 +66,44 @@ static int connection(const char *address, bool serves)
 		return fd;
 	setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
 	setsockopt(fd, IPPROTO_TCP, TCP_ULP, "tls", sizeof("tls"));
-	give_key(fd, TLS_TX, serves);
-	give_key(fd, TLS_RX, !serves);
+	set_tls_key(fd, TLS_TX, serves);
+	set_tls_key(fd, TLS_RX, !serves);
 	return fd;
 }
 
-static void put(int fd, char what, ssize_t len)
+static void send_message(int fd, char what, ssize_t len)
 {
 	*buffer = what;
 	if (write(fd, buffer, (size_t)len) != len)
 		err(1, "write");
 }
 
-static void take(int fd, size_t at, size_t len)
+static void read_full(int fd, size_t at, size_t len)
 {
 	for (ssize_t n; at < len; at += (size_t)n)
 		if ((n = read(fd, buffer + at, len - at)) <= 0)
-			errx(1, "the connection has ended");
+			errx(1, "the peer closed the connection");
 }
 
 static void serve(int fd)
 {
 	for (;;) {
-		ssize_t n = read(fd, buffer, BLOCK); /* nothing comes behind what is to be echoed */
+		ssize_t n = read(fd, buffer, BLOCK); /* no data follows an echo request */
 
 		if (n <= 0)
 			return;
-		take(fd, (size_t)n, *buffer == BULK ? BLOCK : SHORT);
+		read_full(fd, (size_t)n, *buffer == BULK ? BLOCK : SHORT);
 		if (*buffer == ECHO)
-			put(fd, ECHO, SHORT);
+			send_message(fd, ECHO, SHORT);
 	}
 }
 
-static double trip(int fd)
+static double round_trip(int fd)
 {
 	double begun = now();
 
-	put(fd, ECHO, SHORT);
-	take(fd, 0, SHORT);
+	send_message(fd, ECHO, SHORT);
+	read_full(fd, 0, SHORT);
 	return now() - begun;
 }
 
@@ -116,16 +117,16 @@ static void measure(int fd, FILE *result)
 	double trips[TRIPS], begun, sent = 0;
 
 	for (int i = 0; i < WARM; i++)
-		trip(fd);
+		round_trip(fd);
 	for (int i = 0; i < TRIPS; i++)
-		trips[i] = trip(fd);
+		trips[i] = round_trip(fd);
 	qsort(trips, TRIPS, sizeof(*trips), by_value);
 	begun = now();
 	while (now() - begun < SECONDS) {
-		put(fd, BULK, BLOCK);
+		send_message(fd, BULK, BLOCK);
 		sent += BLOCK;
 	}
-	trip(fd);
+	round_trip(fd);
 	fprintf(result, "%.1f %.2f\n", trips[TRIPS / 2] * 1e6, sent / (now() - begun) / 1e6);
 }
 

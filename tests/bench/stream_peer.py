@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0
-"""Both ends of a connection that is measured: round trips of 64 bytes, and bytes sent in a row.
+"""Benchmark client and server that measure 64-byte round trips and bulk throughput.
 
-stream_peer.py serve ADDRESS PORT [tls]          echoes the first kind, and counts the second
-stream_peer.py call ADDRESS PORT DIR [tls] [N]   connects once; when DIR/go is there measures, and writes DIR/result: "us MB/s".
-                                                 N: so many silent connections more
+stream_peer.py serve ADDRESS PORT [tls]          echo short messages and acknowledge bulk data
+stream_peer.py call ADDRESS PORT DIR [tls] [N]   connect once, plus N idle connections; whenever
+                                                 DIR/go appears, write "us MB/s" to DIR/result
 """
 import os
 import socket
@@ -19,7 +19,7 @@ BLOCK = bytes(1 << 18)
 
 
 def take(s: socket.socket, n: int) -> bytes:
-    """Exactly n bytes, or less at the end."""
+    """Read exactly n bytes, or fewer at EOF."""
     got = b""
     while len(got) < n and (d := s.recv(n - len(got))):
         got += d
@@ -27,7 +27,7 @@ def take(s: socket.socket, n: int) -> bytes:
 
 
 def answer(s: socket.socket) -> None:
-    """A head says how much comes; what is short comes back, of the rest only the end is confirmed."""
+    """Serve length-prefixed messages: echo short ones and acknowledge long ones with one byte."""
     with s:
         while len(head := take(s, 8)) == 8:
             (n,) = struct.unpack(">Q", head)
@@ -40,7 +40,7 @@ def answer(s: socket.socket) -> None:
 
 
 def secure(side: int) -> ssl.SSLContext:
-    """AES-GCM with a key that both know: no certificate is needed."""
+    """Return a TLS context with AES-GCM and a pre-shared key, which needs no certificate."""
     tls = ssl.SSLContext(side)
     tls.check_hostname = False
     tls.verify_mode = ssl.CERT_NONE
@@ -54,7 +54,7 @@ def secure(side: int) -> ssl.SSLContext:
 
 
 def serve(address: str, port: str, kind: str = "plain") -> None:
-    """For ever."""
+    """Accept connections forever."""
     tls = secure(ssl.PROTOCOL_TLS_SERVER) if kind == "tls" else None
     with socket.create_server((address, int(port)), backlog=256) as listener:
         while True:
@@ -65,7 +65,7 @@ def serve(address: str, port: str, kind: str = "plain") -> None:
 
 
 def measure(s: socket.socket) -> str:
-    """The median round trip in microseconds, and megabytes in a second."""
+    """Return the median round trip in microseconds and the throughput in MB/s."""
     trips = []
     for _ in range(TRIPS):
         begun = time.perf_counter()
@@ -83,7 +83,7 @@ def measure(s: socket.socket) -> str:
 
 
 def call(address: str, port: str, where: str, kind: str = "plain", more: str = "0") -> None:
-    """Until it is killed."""
+    """Run a measurement on each request until killed."""
     silent = [socket.create_connection((address, int(port))) for _ in range(int(more))]
     s = socket.create_connection((address, int(port)))
     s.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)

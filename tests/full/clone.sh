@@ -1,19 +1,20 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 1800
-# A clone of this repository builds, and installs, elsewhere. Without it, what was installed does the main job; and its programs
-# are the same as those that were built here of the same source, byte by byte, but for what debuggers read: that names O.
+# Verify that a fresh clone of the repository builds and installs in another directory, and that the
+# installation passes the demo after the clone is gone. The binaries must be identical to those built here,
+# except for debug information, which contains the path $O.
 . "${TEST_TOP:?}/tests/lib.sh"
 from=$TEST_O/layer/clone
 
-# PROGRAM COPY: as packages have it
+# strip_to PROGRAM COPY: strip a binary as the packages do.
 strip_to() { objcopy -S -R .note.gnu.build-id "$1" "$2"; }
 
 build()
 {
 	{ apt-get -qq update && apt-get -qq -y install --no-install-recommends git; } >/tmp/git.log 2>&1 </dev/null ||
-		fail "no git: $(tail -n 5 /tmp/git.log)"
-	# (it may be somebody else's)
+		fail "cannot install git: $(tail -n 5 /tmp/git.log)"
+	# The repository may belong to another user.
 	git config --global --add safe.directory '*'
 	git -C "$TEST_TOP" rev-parse -q --verify HEAD >/dev/null 2>&1 || skip "a git repository"
 	git clone -q "file://$TEST_TOP" /srv/netssi
@@ -21,7 +22,7 @@ build()
 	unset O V TREE MAKEFLAGS MFLAGS MAKELEVEL MAKEOVERRIDES
 	make -j"$(nproc)"
 	make install DESTDIR="$from"
-	# (unless something is changed here that is not committed)
+	# Skip the comparison if there are uncommitted changes.
 	git -C "$TEST_TOP" diff --quiet HEAD -- bpf ckpt include userland || return 0
 	for program in bin/netctl bin/ssi-run sbin/netd libexec/netssi/ssi-init; do
 		strip_to "$from/usr/local/$program" /tmp/there
@@ -36,7 +37,8 @@ case ${1-} in
 	at_exit "rm -rf --one-file-system '$from'"
 	rm -rf --one-file-system "$from"
 	"$TEST_TOP/scripts/tree" run --bind "$TEST_O" "$0" .build
-	# (what is in the default NETDIR goes when a cluster begins there: those of other tests, too)
+	# Do not use the default NETDIR. Starting a cluster there would delete the state of other tests'
+	# clusters.
 	NETDIR=$TEST_O/net/$TEST_NAME STAGE=$from CLUSTER=$TEST_TOP/tests/net/cluster "$TEST_TOP/tests/vm/demo"
 	;;
 esac

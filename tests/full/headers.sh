@@ -1,8 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 900
-# The modules build without a warning against the newest kernel headers that Debian has for this release. They come
-# into a layer over the tree that ends with the build. With KEEP=DIR the modules are copied there.
+# Verify that the modules build without warnings against the newest kernel headers in Debian's backports.
+# The headers are installed into a temporary overlay on the tree. KEEP=DIR copies the modules to DIR.
 . "${TEST_TOP:?}/tests/lib.sh"
 
 build()

@@ -1,16 +1,16 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # alone
-# The packages are the same when they are packed again, and lintian has nothing to say of them, but for one override.
+# Verify that the packages build reproducibly and that lintian reports nothing except one known override.
 . "${TEST_TOP:?}/tests/lib.sh"
 . "$TEST_TOP/tests/net/packages.sh"
 
 look()
 {
 	{ apt-get -qq update && apt-get -qq -y install --no-install-recommends lintian; } >/tmp/lintian.log 2>&1 </dev/null ||
-		fail "no lintian: $(tail -n 5 /tmp/lintian.log)"
+		fail "cannot install lintian: $(tail -n 5 /tmp/lintian.log)"
 	lintian --allow-root --show-overrides "$TEST_O"/deb/*.deb | tee /tmp/said
-	assert_eq "$(grep -v '^N:' /tmp/said)" 'O: netssi: statically-linked-binary [usr/libexec/netssi/ssi-init]' "what it says"
+	assert_eq "$(grep -v '^N:' /tmp/said)" 'O: netssi: statically-linked-binary [usr/libexec/netssi/ssi-init]' "lintian output"
 }
 
 case ${1-} in
@@ -20,7 +20,7 @@ case ${1-} in
 	before=$(sha256sum "$TEST_O"/deb/*.deb)
 	rm "$TEST_O/deb/packages"
 	packages netssi
-	assert_eq "$(sha256sum "$TEST_O"/deb/*.deb)" "$before" "packed again"
+	assert_eq "$(sha256sum "$TEST_O"/deb/*.deb)" "$before" "checksums of the rebuilt packages"
 	exec "$TEST_TOP/scripts/tree" run --bind "$TEST_O" "$0" .look
 	;;
 esac

@@ -1,8 +1,9 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 14400
-# Thousands of random schedules of the simulation (tests/unit/kddm_world.h): SCHEDULES of them (5000) from
-# SEED (1000) on. A run that was interrupted goes on where it was; SEED=N begins elsewhere.
+# Run the cluster simulation (tests/unit/kddm_world.h) with SCHEDULES (default 5000) random schedules,
+# starting at seed SEED (default 1000). An interrupted run resumes where it stopped, unless these settings
+# change.
 . "${TEST_TOP:?}/tests/lib.sh"
 first=${SEED:-1000} count=${SCHEDULES:-5000} step=50
 state=$TEST_O/full/simulation

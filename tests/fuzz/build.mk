@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0
-# Fuzzers of what comes from peers, programs and disks (libFuzzer): tests/fuzz/NAME.c with what it tries out,
-# inputs to begin with in tests/fuzz/corpus/NAME. FUZZ_SECONDS for each (4).
+# libFuzzer targets for input from peers, local programs and disk. Each target consists of tests/fuzz/NAME.c
+# and the code under test, with seed inputs in tests/fuzz/corpus/NAME. Each runs for FUZZ_SECONDS (default
+# 4).
 FUZZ_CFLAGS := -O1 -g -std=gnu11 -fno-strict-aliasing -fsanitize=fuzzer,address,undefined -fno-sanitize-recover=undefined
 define fuzzer_rules
 FUZZERS += $(O)/fuzz/$1
@@ -9,7 +10,7 @@ $(O)/fuzz/$1: tests/fuzz/$1.c $2 $$(wildcard tests/fuzz/*.h userland/*/*.h userl
 	@mkdir -p $$(@D)
 	$$(Q)$$(CLANG) $$(INCLUDES) -D_GNU_SOURCE $$(FUZZ_CFLAGS) -o $$@ tests/fuzz/$1.c $2 $3
 endef
-# $(call fuzzer,NAME,SOURCES,LIBS,SOURCE): the last is taken in by NAME.c itself
+# $(call fuzzer,NAME,SOURCES,LIBS,INCLUDED): INCLUDED lists the files that NAME.c #includes directly.
 fuzzer = $(eval $(call fuzzer_rules,$1,$2,$3,$4))
 FSM_SRCS := $(addprefix userland/netd/,sets/kddm.c sets/kddm_fsm.c sets/kddm_op.c sets/kddm_set.c sets/kddm_snapshot.c sets/nodes.c) userland/lib/log.c
 $(call fuzzer,entry,$(FSM_SRCS),)

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Images of who is there and what each has open, from another node, see criu.h: what they say is counted, and compared with itself. */
+/*
+ * Fuzz the process-tree snapshot that is built from another node's CRIU images (input format: criu.h). The
+ * images are parsed twice and the results are compared.
+ */
 #include "ckpt/census.h"
 #include "ckpt/images.h"
 #include "criu.h"

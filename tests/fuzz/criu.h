@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * For fuzzers of CRIU's images. The input is three lengths, then the messages of an image of their own, of those of open files and of their
- * names, and the rest.
+ * Helpers for fuzzers of CRIU images. The input starts with three length bytes, which give the sizes of the
+ * fuzzer's own image, the fdinfo image and the ids image that follow. The rest of the input is the files
+ * image.
  */
 #ifndef SSI_FUZZ_CRIU_H
 #define SSI_FUZZ_CRIU_H
@@ -34,7 +35,10 @@ static const uint8_t *fuzz_image(const char *dir, const char *name, uint32_t kin
 	return data + len;
 }
 
-/* `name`, of this kind: their own one. False: the input is too short. ckpt_dir_remove() it afterwards. */
+/*
+ * Write the images into a new directory `dir`. `name` and `kind` describe the fuzzer's own image. Returns
+ * false if the input is too short. Otherwise the caller must call ckpt_dir_remove().
+ */
 static bool fuzz_images(char dir[64], const char *name, uint32_t kind, const uint8_t *data, size_t size)
 {
 	const uint8_t *at = data + 3, *end = data + size;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The control socket: whatever a program of this machine writes to it, in pieces, and when it hangs up.
+ * Fuzz netd's control socket with arbitrary input from a local client, delivered in pieces and followed by
+ * a hangup.
  */
 #include "fuzz.h"
 #include "userland/netd/ctl/ctl.h"
@@ -35,7 +36,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	uv_loop_init(&loop);
 	c.loop = &loop;
 	c.ready = true;
-	c.commands = malloc(sizeof(commands)); /* grows */
+	c.commands = malloc(sizeof(commands)); /* on the heap, because the array may be reallocated */
 	memcpy(c.commands, commands, sizeof(commands));
 	c.n_commands = sizeof(commands) / sizeof(commands[0]);
 	LIST_INIT(&c.requests);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * What stands in the log, or comes from a peer as requests, is applied to a state machine; then its snapshot
- * is read back. Refused input changes nothing; two replicas agree; a state survives its snapshot.
+ * Fuzz the replicated state machine with log entries, which come from disk or from peers. Rejected entries
+ * must not change the state, two replicas must agree, and a snapshot must restore to the same state.
  */
 #include <stdint.h>
 #include <stdlib.h>
@@ -36,7 +36,7 @@ static void add_node_op(struct kddm_buf *entry, uint8_t kind)
 	kddm_buf_free(&ops);
 }
 
-/* A node that is up, so that requests of node 1 in life 1 are heard. */
+/* Bring node 1 up with incarnation 1, so that its requests are accepted. */
 static void node_up(struct kddm_fsm *f)
 {
 	struct kddm_buf entry = {0};
@@ -55,7 +55,7 @@ static void check(int ok)
 		abort();
 }
 
-/* The input is entries, each after its length in eight bytes. */
+/* The input is a sequence of entries, each preceded by an 8-byte length. */
 static void replay(struct kddm_fsm *f, const uint8_t *data, size_t size)
 {
 	uint64_t len, index = 1;

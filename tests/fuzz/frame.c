@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Frames from the network, as the data path sees them: the parser and the decision, the XDP program around them
- * (which must come to the same), the hold queue's and the address probe's own reading of frames. Each frame ends
- * where its memory does. The first byte says what the tables know.
+ * Fuzz the data path with Ethernet frames. This covers the parser, the steering decision, the XDP program
+ * (which must reach the same verdict), and the separate parsers in the hold queue and the address probe.
+ * Each frame ends at a guard page. The first input byte selects the lease state and the local node number.
  */
 #include <linux/bpf.h>
 #include <stdlib.h>
@@ -16,7 +16,7 @@
 #define __always_inline inline __attribute__((always_inline))
 #define __noinline	__attribute__((noinline))
 
-/* What dip_maps.h and dip_trace.h give to the programs. */
+/* Userspace replacements for dip_maps.h and dip_trace.h. */
 #define SSI_BPF_DIP_MAPS_H
 #define SSI_BPF_DIP_TRACE_H
 #define DIP_WHERE_XDP	     0
@@ -69,7 +69,7 @@ static void add_vip(const char *text, int shared)
 	expect(dip_vip_add(&mem, &s) >= 0);
 }
 
-/* Ports below 64 in all states, on all addresses. */
+/* Put ports 0 to 63 of every VIP into a mix of all states. */
 static void fill_tables(void)
 {
 	static const uint16_t live[] = {1, 2, 3};
@@ -102,8 +102,11 @@ static void make_tables(void)
 	fill_tables();
 }
 
-/* A copy at whose end nothing can be read, where a program's context can point to: below 4 GB. */
-static uint8_t *at_the_edge(const uint8_t *data, size_t size)
+/*
+ * Copy the frame so that it ends at a guard page. The copy is below 4 GB because struct xdp_md holds 32-bit
+ * pointers.
+ */
+static uint8_t *copy_before_guard_page(const uint8_t *data, size_t size)
 {
 	static uint8_t *room;
 	static const size_t page = 4096, pages = 17;
@@ -128,8 +131,8 @@ static struct dip_result decide(const uint8_t *frame, size_t size, enum dip_dir 
 	return r;
 }
 
-/* XDP drops what is another node's, for the same reason, and leaves the rest to tc. */
-static void same_by_xdp(const uint8_t *frame, size_t size, const struct dip_flow *f, struct dip_result r)
+/* XDP must drop other nodes' packets with the same reason as dip_steer(), and pass everything else to tc. */
+static void check_xdp_agrees(const uint8_t *frame, size_t size, const struct dip_flow *f, struct dip_result r)
 {
 	struct xdp_md ctx = {.data = (__u32)(uintptr_t)frame, .data_end = (__u32)(uintptr_t)(frame + size)};
 	bool drops = r.verdict == DIP_DROP && !(f->flags & DIP_F_FRAG) && r.reason != f->malformed;
@@ -139,8 +142,9 @@ static void same_by_xdp(const uint8_t *frame, size_t size, const struct dip_flow
 	expect(counted == (drops ? r.reason : DIP_R_NONE));
 }
 
-/* What is held finds its port's queue. */
-static void same_by_queue(const uint8_t *frame, size_t size, const struct dip_flow *f, struct dip_result r)
+/* The hold queue must assign each held packet to the right port. */
+static void check_queue_agrees(const uint8_t *frame, size_t size, const struct dip_flow *f,
+			       struct dip_result r)
 {
 	static struct tap tap;
 	struct frame probe = {};
@@ -168,13 +172,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	make_tables();
 	dip_lease_set(&mem, data[0] & 1 ? 0 : 2000);
 	dip_tables_set_self(&mem, 1 + (data[0] >> 1 & 3));
-	frame = at_the_edge(data + 1, --size);
+	frame = copy_before_guard_page(data + 1, --size);
 	r = decide(frame, size, DIP_OUT, &f);
 	expect(r.verdict != DIP_HOLD && r.verdict != DIP_FORWARD);
 	r = decide(frame, size, DIP_IN, &f);
-	same_by_xdp(frame, size, &f, r);
+	check_xdp_agrees(frame, size, &f, r);
 	if (size >= ETH_HLEN)
-		same_by_queue(frame, size, &f, r);
+		check_queue_agrees(frame, size, &f, r);
 	for (int i = 0; i < 2; i++)
 		vips_frame_says(frame, size, &addr[i]);
 	return 0;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * What fuzzers of streams share; it defines libFuzzer's initialization, so it is included once in a program.
+ * Helpers for fuzzers that read from a stream socket. This header defines LLVMFuzzerInitialize(), so
+ * include it only once per program.
  *
  *	struct fuzz_stream s;
  *
@@ -21,8 +22,8 @@
 #include <unistd.h>
 
 struct fuzz_stream {
-	int fd;	  /* where the input comes out; the caller's to close */
-	int peer; /* where it goes in */
+	int fd;	  /* end that the code under test reads; the caller closes it */
+	int peer; /* end to which the input is written */
 	const uint8_t *at;
 	size_t left, step;
 };
@@ -30,7 +31,7 @@ struct fuzz_stream {
 int LLVMFuzzerInitialize(int *argc, char ***argv);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-/* As netd does. */
+/* Ignore SIGPIPE, as netd does. */
 int LLVMFuzzerInitialize(int *argc, char ***argv)
 {
 	(void)argc;
@@ -45,7 +46,7 @@ static inline void fuzz_check(int ok)
 		abort();
 }
 
-/* The input's first byte says how long the pieces are in which it comes, in units. */
+/* The input is delivered in pieces of data[0] * unit + 1 bytes. */
 static inline int fuzz_open(struct fuzz_stream *s, const uint8_t *data, size_t size, size_t unit)
 {
 	int fd[2];
@@ -56,7 +57,7 @@ static inline int fuzz_open(struct fuzz_stream *s, const uint8_t *data, size_t s
 	return 0;
 }
 
-/* The length of the next piece, which can be read now; 0 at the end, or when nothing more is taken. */
+/* Write the next piece and return its length. Returns 0 at the end of the input or if the write fails. */
 static inline size_t fuzz_next(struct fuzz_stream *s)
 {
 	size_t n = s->left < s->step ? s->left : s->step;
@@ -68,7 +69,7 @@ static inline size_t fuzz_next(struct fuzz_stream *s)
 	return n;
 }
 
-/* What was answered, thrown away. */
+/* Discard the replies. */
 static inline void fuzz_drain(struct fuzz_stream *s)
 {
 	char answer[4096];

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Images from another node, into an empty directory: what is taken are plain files of the sizes that were told, and
- * nothing is written elsewhere. Checksums are all 0 here, or nothing would come further.
+ * Fuzz the receiver of checkpoint images from another node. It must create only regular files of the
+ * announced sizes, and only inside the target directory. Checksums are stubbed to 0, because otherwise no
+ * input would pass them.
  */
 #include <dirent.h>
 #include <fcntl.h>
@@ -18,8 +19,8 @@ uint32_t ckpt_crc32c(uint32_t crc, const void *data, size_t len)
 	return 0;
 }
 
-/* /dev/shm/NAME/images, the one thing in its directory. */
-static const char *above(void)
+/* Returns the parent of the image directory. The image directory must remain its only entry. */
+static const char *parent_dir(void)
 {
 	static char dir[64];
 
@@ -60,7 +61,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	uint64_t bytes = 0;
 	int err;
 
-	snprintf(path, sizeof(path), "%s/images", above());
+	snprintf(path, sizeof(path), "%s/images", parent_dir());
 	fuzz_check(ckpt_dir_make(path) == 0);
 	if (fuzz_open(&s, data, size, 256) < 0)
 		return 0;
@@ -69,13 +70,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	shutdown(s.peer, SHUT_WR);
 	err = ckpt_recv(s.fd, path, NULL, NULL, &bytes, error);
 	fuzz_check(!err == !*error);
-	fuzz_check(bytes <= size * 256 /* packed as tight as LZ4 can */ &&
+	fuzz_check(bytes <= size * 256 /* maximum LZ4 compression ratio */ &&
 		   (err || ckpt_dir_bytes(path) <= bytes));
-	fuzz_check(entries(above()) == 1);
+	fuzz_check(entries(parent_dir()) == 1);
 	only_files(path);
 	close(s.fd);
 	fuzz_close(&s);
 	ckpt_dir_remove(path);
-	rmdir(above());
+	rmdir(parent_dir());
 	return 0;
 }

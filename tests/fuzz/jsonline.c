@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Lines of JSON from a program or a keeper, in pieces of every size. What was read can be written and read.
+ * Fuzz the reader of JSON lines from clients and supervisors, with input in pieces of any size. Every
+ * parsed object must survive serializing and parsing again.
  */
 #include "fuzz.h"
 #include "userland/lib/jsonline.h"

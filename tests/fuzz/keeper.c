@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * What a supervisor hears from netd, in pieces: requests of every kind in every state. The file itself is taken in, to get at
- * what it has for itself; what the requests do to the application is played.
+ * Fuzz the supervisor's handling of requests from netd, with every request type in every state. The source
+ * file is #included to reach its static symbols. The operations on the application are stubs.
  */
 #include "userland/run/keeper.c"
 
 #include "fuzz.h"
 
 struct run run;
-static unsigned int asked; /* for something of a move, and not answered yet */
+static unsigned int asked; /* request counter; selects success or failure in the stubs */
 
 void run_say(const char *fmt, ...)
 {
@@ -74,8 +74,8 @@ json_t *logfile_lines(size_t max)
 	return json_array();
 }
 
-/* Answered at once or later, as it comes. */
-static void played(struct keeper_request rq, json_t *args, int fd)
+/* Stub handler that alternates between error and success replies. */
+static void stub_request(struct keeper_request rq, json_t *args, int fd)
 {
 	(void)strlen(json_string_value(json_object_get(args, "dir")) ?: "");
 	if (fd >= 0)
@@ -89,70 +89,70 @@ static void played(struct keeper_request rq, json_t *args, int fd)
 
 void notice_tell(struct keeper_request rq, json_t *args, int fd)
 {
-	played(rq, args, fd);
+	stub_request(rq, args, fd);
 }
 
 void carry_check(struct keeper_request rq, json_t *args, int fd)
 {
-	played(rq, args, fd);
+	stub_request(rq, args, fd);
 }
 void carry_round(struct keeper_request rq, json_t *args, int fd)
 {
-	played(rq, args, fd);
+	stub_request(rq, args, fd);
 }
 void carry_ready(struct keeper_request rq, json_t *args, int fd)
 {
-	played(rq, args, fd);
+	stub_request(rq, args, fd);
 }
 void carry_dump(struct keeper_request rq, json_t *args, int fd)
 {
-	played(rq, args, fd);
+	stub_request(rq, args, fd);
 }
 void carry_send(struct keeper_request rq, json_t *args, int fd)
 {
-	played(rq, args, fd);
+	stub_request(rq, args, fd);
 }
 void carry_recv(struct keeper_request rq, json_t *args, int fd)
 {
-	played(rq, args, fd);
+	stub_request(rq, args, fd);
 }
 void carry_restore(struct keeper_request rq, json_t *args, int fd)
 {
-	played(rq, args, fd);
+	stub_request(rq, args, fd);
 }
 void carry_resume(struct keeper_request rq, json_t *args, int fd)
 {
-	played(rq, args, fd);
+	stub_request(rq, args, fd);
 }
 void carry_thaw(struct keeper_request rq, json_t *args, int fd)
 {
-	played(rq, args, fd);
+	stub_request(rq, args, fd);
 }
 void carry_discard(struct keeper_request rq, json_t *args, int fd)
 {
-	played(rq, args, fd);
+	stub_request(rq, args, fd);
 }
 void carry_stdio(struct keeper_request rq, json_t *args, int fd)
 {
-	played(rq, args, fd);
+	stub_request(rq, args, fd);
 }
 void carry_moved(struct keeper_request rq, json_t *args, int fd)
 {
-	played(rq, args, fd);
+	stub_request(rq, args, fd);
 }
 void freeze_app(struct keeper_request rq, json_t *args, int fd)
 {
 	run.state = RUN_PAUSED;
-	played(rq, args, fd);
+	stub_request(rq, args, fd);
 }
 void freeze_thaw(struct keeper_request rq, json_t *args, int fd)
 {
-	played(rq, args, fd);
+	stub_request(rq, args, fd);
 	freeze_over();
 }
 void freeze_still(struct keeper_request rq, json_t *args, int fd)
 {
-	played(rq, args, fd);
+	stub_request(rq, args, fd);
 	freeze_over();
 }
 void freeze_over(void)
@@ -161,11 +161,11 @@ void freeze_over(void)
 }
 void carry_place(struct keeper_request rq, json_t *args, int fd)
 {
-	played(rq, args, fd);
+	stub_request(rq, args, fd);
 }
 void carry_share(struct keeper_request rq, json_t *args, int fd)
 {
-	played(rq, args, fd);
+	stub_request(rq, args, fd);
 }
 void carry_asker_gone(unsigned int conn)
 {
@@ -174,11 +174,11 @@ void carry_asker_gone(unsigned int conn)
 
 void carry_seal(struct keeper_request rq, json_t *args, int fd)
 {
-	played(rq, args, fd);
+	stub_request(rq, args, fd);
 }
 void carry_load(struct keeper_request rq, json_t *args, int fd)
 {
-	played(rq, args, fd);
+	stub_request(rq, args, fd);
 }
 
 static void connected(int fd)

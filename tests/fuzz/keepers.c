@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * What netd hears from a supervisor, in pieces: hello, answers, events. The file itself is taken in, to get at what it
- * has for itself.
+ * Fuzz netd's handling of a supervisor's hello, replies and events, delivered in pieces. The source file is
+ * #included to reach its static symbols.
  */
 #include "userland/netd/apps/keepers.c"
 
 #include "fuzz.h"
 
-static int told; /* who asked must be told, once, unless we end */
+static int n_completed; /* completed calls; each must complete once, unless netd stops */
 
 static void on_hello(void *arg, struct keeper *k)
 {
@@ -29,12 +29,12 @@ static void on_gone(void *arg, struct keeper *k)
 static void on_done(void *arg, int status, json_t *ok, json_t *error)
 {
 	fuzz_check(!status == (ok || error));
-	told++;
+	n_completed++;
 }
 
 static void on_unheard(void *arg, const char *name)
 {
-	fuzz_check(!arg && !name); /* nobody is looked for */
+	fuzz_check(!arg && !name); /* no search for a supervisor is pending */
 }
 
 static struct keeper *supervisor(struct keepers *ks, int fd)
@@ -67,10 +67,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	ks->netd = &netd;
 	ks->events = &events;
 	ks->arg = ks;
-	ks->stopping = true; /* no other of its name is looked for */
+	ks->stopping = true; /* do not search for another supervisor with this name */
 	uv_fs_event_init(&loop, &ks->dir);
 	ks->dir.data = ks;
-	told = 0;
+	n_completed = 0;
 	for (int i = 0; i < 3; i++)
 		keeper_call(i ? ks->list : supervisor(ks, s.fd), json_object(), -1, 100000, on_done, NULL);
 	while (ks->list && fuzz_next(&s)) {
@@ -78,8 +78,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		fuzz_drain(&s);
 	}
 	gone = !ks->list;
-	keepers_stop(ks); /* who waits then is told nothing any more */
-	fuzz_check(gone ? told == 3 : told <= 3);
+	keepers_stop(ks); /* pending calls are dropped without a callback */
+	fuzz_check(gone ? n_completed == 3 : n_completed <= 3);
 	fuzz_close(&s);
 	uv_run(&loop, UV_RUN_DEFAULT);
 	fuzz_check(uv_loop_close(&loop) == 0);

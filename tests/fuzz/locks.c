@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Images of a program's locks, from another node, see criu.h: whatever they say, only names that are in there are looked at. */
+/*
+ * Fuzz the parser of file lock images from another node (input format: criu.h). It must check only
+ * well-formed paths from the images.
+ */
 #include <limits.h>
 
 #include "ckpt/check.h"
@@ -22,7 +25,7 @@ json_t *file_lock_json(const struct file_lock *l)
 	return NULL;
 }
 
-/* No file of this machine is touched. */
+/* Stub, so that the fuzzer touches no real file. */
 bool file_lock_taken(const char *path, const struct file_lock *l)
 {
 	fuzz_check(strlen(path) < PATH_MAX);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Raft's messages from another node, in pieces. What is taken is written again: it must be what was read, and
- * no byte of it may be missing from the input.
+ * Fuzz the decoder of Raft messages from another node, with input in pieces. Encoding each accepted message
+ * again must reproduce exactly the input bytes.
  */
 #include <raft.h>
 #include <stdlib.h>

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* What another node says about connections over the loopback: frames, each with a packet. What is taken is written the same way. */
+/*
+ * Fuzz the frames in which another node tunnels loopback packets. Encoding an accepted frame again must
+ * reproduce the input.
+ */
 #include "fuzz.h"
 #include "userland/run/streams/packets/datagram.h"
 #include "userland/run/streams/packets/packet_frame.h"

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Frames from another node, as they come out of the encrypted stream, in pieces: calls, answers, pings and the
- * engine's own messages. The file itself is taken in, to get at what it has for itself.
+ * Fuzz the decrypted frame stream from another node, delivered in pieces: calls, replies, pings and
+ * consensus messages. The source file is #included to reach its static symbols.
  */
 #include "userland/netd/peers/peer.c"
 
@@ -10,7 +10,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-/* The only stream there is; what it is told goes nowhere. */
+/* The only stream. Data sent on it is discarded. */
 static struct secure_stream stream;
 
 int secure_accept(struct secure_conn *c, int *fd)
@@ -56,7 +56,7 @@ static void on_link_state(void *arg, uint32_t node, bool up)
 {
 }
 
-/* As member.c does it: sizes are checked before anything is looked at. */
+/* Validate the sizes before reading anything, as member.c does. */
 static void on_message(void *arg, uint32_t from, uint8_t type, uint64_t id, const void *data, size_t len)
 {
 	if (type == PEER_KDDM_REQUESTS && !kddm_entry_check(data, len))
@@ -87,7 +87,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	peers_identify(p, 1);
 	peer_handle(p, "f", answer_now, NULL);
 	link_new(p, 2, NULL);
-	p->next_id = 1; /* so that the input can answer it */
+	p->next_id = 1; /* a predictable call ID lets the input reply to the call */
 	peer_call(p, 2, "f", json_null(), 1000, ignore_answer, NULL);
 	for (size_t at = 0; at < size && stream.data; at += step) {
 		size_t n = size - at < step ? size - at : step;

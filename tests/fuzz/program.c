@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Program files as another node sends them: whatever comes, it is answered, and what is put lies in the store by its content. */
+/*
+ * Fuzz the receiver of program files from another node. It must always reply, and must store each file
+ * under the digest of its content.
+ */
 #include <fcntl.h>
 #include <fts.h>
 #include <stdio.h>
@@ -11,7 +14,7 @@
 #include "userland/netd/host/file_store.h"
 #include "userland/netd/moves/program_stream.h"
 
-#define SIZE_MAX_PUT (1 << 20) /* a file may say that it takes the whole memory */
+#define SIZE_MAX_PUT (1 << 20) /* file size limit; the input may claim a huge size */
 
 static char top[] = "/dev/shm/fuzz-XXXXXX";
 static char store[sizeof(top) + 8];
@@ -44,7 +47,10 @@ static void check_file(const char *path)
 	fuzz_check(digest_of(fd, is) == 0 && strcmp(is, digest) == 0);
 }
 
-/* Nothing lies beside the store, and nothing in there that has no name by its content. Then it is empty again. */
+/*
+ * Check that nothing was written outside the store and that every file is named after its digest. Then
+ * empty the store.
+ */
 static void check_and_remove(void)
 {
 	char *const roots[] = {top, NULL};

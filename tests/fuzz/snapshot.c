@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * A snapshot from a disk or a peer. Its length and checksum are made right first, or nothing would come
- * further. Refused: the state is as it was. Taken: it can be written and read again.
+ * Fuzz the loading of a snapshot from disk or from a peer. The length and checksum are fixed up first,
+ * because otherwise no input would pass them. A rejected snapshot must leave the state unchanged. An
+ * accepted one must survive being saved and loaded again.
  */
 #include <stdint.h>
 #include <stdlib.h>
@@ -14,7 +15,7 @@ static const struct kddm_type types[] = {
 	{.id = 41, .name = "fixed", .key_len = 4},
 };
 
-#define WORD_BYTES 3 /* of the header in kddm_snapshot.c: where all bytes are counted, and the checksum */
+#define WORD_BYTES 3 /* indices of the length and checksum in kddm_snapshot.c's header */
 #define WORD_SUM   5
 #define WORDS	   6
 

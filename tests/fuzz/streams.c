@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * What another node says about connections that follow an application. The first byte chooses: the file that comes with the images, or
- * frames, which act on the two directions of one half.
+ * Fuzz the data that another node sends about connections split across nodes. The first byte selects either
+ * the saved connection state that accompanies the images, or frames, which are applied to both directions
+ * of one proxy endpoint.
  */
 #include "fuzz.h"
 #include "userland/run/streams/halves/caller.h"
 #include "userland/run/streams/halves/frame.h"
 #include "userland/run/streams/halves/passport.h"
 
-/* What is taken is written the same way. */
+/* Encoding an accepted caller record again must reproduce the input. */
 static void call(const struct frame *f)
 {
 	char text[CALLER_MAX];
@@ -59,7 +60,7 @@ static void frames(const char *at, size_t len)
 	bytes_free(&out.kept);
 }
 
-/* What is taken is written the same way. */
+/* Encoding an accepted saved state again must give the same length. */
 static void passport(const char *data, size_t len)
 {
 	struct bytes text = {0};

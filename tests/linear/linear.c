@@ -1,33 +1,36 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The search; see linear.h. */
+/* Backtracking search for a linearization of a register's history. */
 #include "linear.h"
 
 #include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 
-/* Calls and returns in the order of time; a call is taken out, with its return, when it is given its place. */
+/*
+ * A call or return in a list sorted by time. When an operation is linearized, both of its events are
+ * unlinked.
+ */
 struct event {
 	struct event *prev, *next;
-	struct event *ret; /* of a call: its return, NULL when the outcome is unknown */
+	struct event *ret; /* a call's return event; NULL if the outcome is unknown */
 	const struct linear_op *op;
 	size_t number;
 	uint64_t time;
 	bool is_call;
 };
 
-struct step { /* to be undone */
+struct step { /* undo record for backtracking */
 	struct event *call;
 	uint64_t state;
 };
 
 struct search {
 	struct event head, *events;
-	uint64_t *done; /* bits */
+	uint64_t *done; /* bitmap of linearized operations */
 	size_t words;
 	struct step *stack;
 	size_t depth;
-	/* what was tried: {state, bits} each, in a hash table of indices + 1 */
+	/* Visited {state, bitmap} pairs, and a hash table that holds their indices + 1. */
 	uint64_t *tried;
 	size_t n_tried, tried_size;
 	uint32_t *table;
@@ -41,7 +44,7 @@ static void *must(void *p)
 	return p;
 }
 
-/* Does the operation fit here? Then what it leaves behind. */
+/* Returns true if `op` is valid in `state`, and stores the resulting state in *after. */
 static bool step(const struct linear_op *op, uint64_t state, uint64_t *after)
 {
 	*after = state;
@@ -59,7 +62,7 @@ static bool step(const struct linear_op *op, uint64_t state, uint64_t *after)
 	}
 }
 
-/* ---- the memory ---- */
+/* ---- Visited states ---- */
 
 static uint64_t hash(const uint64_t *words, size_t n)
 {
@@ -90,7 +93,7 @@ static void grow_table(struct search *s)
 		*slot_of(s, s->tried + i * (s->words + 1)) = (uint32_t)i + 1;
 }
 
-/* True: this state with these operations done is new. */
+/* Record `state` with the current set of linearized operations. Returns true if the combination is new. */
 static bool remember(struct search *s, uint64_t state)
 {
 	size_t n = s->words + 1;
@@ -113,16 +116,16 @@ static bool remember(struct search *s, uint64_t state)
 	return true;
 }
 
-/* ---- the list ---- */
+/* ---- Event list ---- */
 
-static void take_out(struct event *e)
+static void unlink_event(struct event *e)
 {
 	e->prev->next = e->next;
 	if (e->next)
 		e->next->prev = e->prev;
 }
 
-static void put_back(struct event *e)
+static void relink_event(struct event *e)
 {
 	e->prev->next = e;
 	if (e->next)
@@ -135,7 +138,7 @@ static int by_time(const void *a, const void *b)
 
 	if (x->time != y->time)
 		return x->time < y->time ? -1 : 1;
-	/* at the same moment: at the same time */
+	/* On equal timestamps, sort calls first so that the operations count as concurrent. */
 	return y->is_call - x->is_call;
 }
 
@@ -167,31 +170,32 @@ static void make_events(struct search *s, const struct linear_op *ops, size_t n)
 	free(sorted);
 }
 
-/* ---- the search ---- */
+/* ---- Search ---- */
 
 /*
- * What expects a certain value fits at most once, as values do not come back: whether it was done or can
- * never be done makes no difference to the future. Remembering it would double the states each time.
+ * Toggle an operation's bit in `done`. A CAS with an unknown outcome that expects a specific value is not
+ * tracked. Values never recur, so it can apply at most once, and later steps do not depend on whether it
+ * did. Tracking it would double the number of states.
  */
-static void flip(struct search *s, const struct event *e)
+static void toggle_done(struct search *s, const struct event *e)
 {
 	if (e->ret || e->op->kind != LINEAR_CAS || !e->op->expect)
 		s->done[e->number / 64] ^= 1ull << e->number % 64;
 }
 
-/* Gives the call its place next. False: that was tried. */
+/* Linearize the call `e` next. Returns false if the resulting state was already visited. */
 static bool choose(struct search *s, struct event *e, uint64_t *state, uint64_t after)
 {
-	flip(s, e);
+	toggle_done(s, e);
 	if (!remember(s, after)) {
-		flip(s, e);
+		toggle_done(s, e);
 		return false;
 	}
 	s->stack[s->depth++] = (struct step){e, *state};
 	*state = after;
-	take_out(e);
+	unlink_event(e);
 	if (e->ret)
-		take_out(e->ret);
+		unlink_event(e->ret);
 	return true;
 }
 
@@ -200,21 +204,21 @@ static struct event *undo(struct search *s, uint64_t *state)
 	struct event *e = s->stack[--s->depth].call;
 
 	*state = s->stack[s->depth].state;
-	flip(s, e);
+	toggle_done(s, e);
 	if (e->ret)
-		put_back(e->ret);
-	put_back(e);
+		relink_event(e->ret);
+	relink_event(e);
 	return e;
 }
 
 /*
- * First those whose outcome is known; what may as well never have been done is
- * tried where they do not get on.
+ * Try operations with a known outcome first. Try those with an unknown outcome, which may never have taken
+ * effect, only when no known one leads further.
  */
 static enum linear_verdict run(struct search *s, size_t limit)
 {
 	struct event *e = s->head.next;
-	bool unknown = false; /* which are tried now */
+	bool unknown = false; /* whether operations with an unknown outcome are being tried */
 	uint64_t state = 0, after;
 
 	while (e) {
@@ -229,7 +233,7 @@ static enum linear_verdict run(struct search *s, size_t limit)
 			}
 			continue;
 		}
-		/* It returned before anything that fits began. */
+		/* This operation returned before any remaining valid candidate began. */
 		if (!unknown) {
 			unknown = true;
 			e = s->head.next;
@@ -237,11 +241,11 @@ static enum linear_verdict run(struct search *s, size_t limit)
 		}
 		if (!s->depth)
 			return LINEAR_NO;
-		e = undo(s, &state); /* what was chosen last was wrong */
+		e = undo(s, &state); /* backtrack */
 		unknown = !e->ret;
 		e = e->next;
 	}
-	/* All that returned has its place, or, on the way through the known ones, nothing returned any more. */
+	/* The list has no return event left, so every completed operation has been linearized. */
 	return LINEAR_YES;
 }
 

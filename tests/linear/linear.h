@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Is a history of one register linearizable? Search for an order of its operations that agrees with time
- * and with what each returned (Wing and Gong), never twice from the same set of operations done and the same
- * state (Lowe). Registers are independent of each other, so each key is checked alone. Pure.
+ * Linearizability checker for the history of one register. It searches for an order of the operations that
+ * is consistent with real time and with their results (Wing and Gong), and never revisits a combination of
+ * completed operations and register state (Lowe). Registers are independent, so each key is checked
+ * separately. The checker has no side effects.
  *
- * Values are numbers, each written at most once in a history; 0: absent.
+ * Values are numbers, and each is written at most once in a history. The value 0 means absent.
  */
 #ifndef SSI_TEST_LINEAR_H
 #define SSI_TEST_LINEAR_H
@@ -17,19 +18,19 @@ extern "C" {
 #endif
 
 enum linear_kind {
-	LINEAR_READ,  /* saw value */
-	LINEAR_WRITE, /* value, whatever was there */
-	LINEAR_CAS,   /* value, if `expect` was there */
+	LINEAR_READ,  /* returned `value` */
+	LINEAR_WRITE, /* wrote `value` unconditionally */
+	LINEAR_CAS,   /* wrote `value` if the register held `expect` */
 };
 
 enum linear_outcome {
 	LINEAR_DONE,
-	LINEAR_REFUSED, /* CAS: something else was there */
-	LINEAR_UNKNOWN, /* done at some time after `begin`, or never */
+	LINEAR_REFUSED, /* CAS only: the register held another value */
+	LINEAR_UNKNOWN, /* took effect at some time after `begin`, or never */
 };
 
 struct linear_op {
-	uint64_t begin, end; /* end: of no meaning when the outcome is unknown */
+	uint64_t begin, end; /* `end` is meaningless if the outcome is unknown */
 	uint32_t kind, outcome;
 	uint64_t expect, value;
 };
@@ -37,10 +38,10 @@ struct linear_op {
 enum linear_verdict {
 	LINEAR_YES,
 	LINEAR_NO,
-	LINEAR_TOO_HARD, /* more than `limit` states */
+	LINEAR_TOO_HARD, /* the search exceeded `limit` states */
 };
 
-/* The register is absent at first. Reads of unknown outcome say nothing. */
+/* The register is initially absent. Reads with an unknown outcome are ignored. */
 enum linear_verdict linear_check(const struct linear_op *ops, size_t n, size_t limit);
 
 #ifdef __cplusplus

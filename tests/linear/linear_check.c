@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Judges a history that linear-load wrote:
+ * Check a history written by linear-load:
  *
- *   linear-check FILE		exit status 0: linearizable; 1: not, with the operations of the key; 2: cannot tell
+ *   linear-check FILE
  *
- * A line an operation: KEY BEGIN END KIND OUTCOME EXPECT VALUE WHO; times in ns.
+ * The exit status is 0 if the history is linearizable, 1 if it is not (the offending key's operations are
+ * printed) and 2 if the check is inconclusive. Each input line is one operation, "KEY BEGIN END KIND
+ * OUTCOME EXPECT VALUE WHO", with times in ns.
  */
 #include <inttypes.h>
 #include <stdbool.h>
@@ -67,7 +69,7 @@ static void show(const struct line *l, size_t n)
 		       kinds[l[i].op.kind], l[i].op.value, l[i].op.expect, outcomes[l[i].op.outcome]);
 }
 
-/* How much of it can be told: the shortest beginning that is wrong by itself. */
+/* Returns the length of the shortest non-linearizable prefix, to keep the report short. */
 static size_t shortest_wrong(const struct linear_op *ops, size_t n)
 {
 	size_t lo = 0, hi = n;
@@ -95,10 +97,10 @@ static enum linear_verdict check_key(const struct line *l, size_t n)
 	v = linear_check(ops, n, LIMIT);
 	if (v == LINEAR_NO) {
 		n = shortest_wrong(ops, n);
-		printf("%s: not linearizable; no order of these agrees with what they returned:\n", l->key);
+		printf("%s: not linearizable; no order of these operations matches their results:\n", l->key);
 		show(l, n);
 	} else if (v == LINEAR_TOO_HARD) {
-		printf("%s: too many orders of %zu operations to tell\n", l->key, n);
+		printf("%s: inconclusive; %zu operations have too many possible orders\n", l->key, n);
 	}
 	free(ops);
 	return v;
@@ -110,7 +112,7 @@ int main(int argc, char **argv)
 	FILE *f = argc == 2 ? fopen(argv[1], "r") : NULL;
 
 	if (!f || !read_history(f)) {
-		fputs("linear-check FILE: no history can be read\n", stderr);
+		fputs("linear-check FILE: cannot read the history\n", stderr);
 		return 2;
 	}
 	fclose(f);

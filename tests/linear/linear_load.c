@@ -1,17 +1,18 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Clients of netd-probe on several nodes at once, and the history of what they were told:
+ * Run concurrent clients against netd-probe on several nodes and record the history for linear-check:
  *
  *   linear-load [-s SEED] [-t SECONDS] [-c CLIENTS] [-k] [-l] -o FILE SOCKET...
  *
- * Each of CLIENTS (4) a socket reads, writes, compares-and-sets and removes, one operation at a time, on a few
- * keys, half of which belong to whoever wrote last (grab). New keys every three seconds, so that no history is
- * long; what comes to the old ones later is still seen. An answer that does not come is an unknown outcome, and
- * the client goes on after a second. -k: nodes may be declared dead, and what is theirs goes with them. -l: the
- * clients of the last socket only read, and what that node knows, perhaps of the past: for showing that this is
- * noticed.
+ * Each socket has CLIENTS (default 4) clients. Each client issues one read, write, compare-and-set or
+ * remove at a time on a small set of keys. Half of the keys are owned by their last writer (grab). New keys
+ * are used every three seconds to keep histories short, but old keys are still read to detect late writes.
+ * A missing reply counts as an unknown outcome, and the client continues after one second.
  *
- * One thread and one clock, so "before" in the history is before. Lines as linear-check wants them.
+ * -k allows for node failures, which remove the objects that the node owned. -l makes the clients of the
+ * last socket do only local, possibly stale reads, to show that the checker detects them.
+ *
+ * The program has one thread and one clock, so the order in the history is the real-time order.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -33,20 +34,20 @@
 #define PATIENCE_NS   1000000000ull
 #define THINK_NS      4000000u
 #define RETRY_NS      20000000ull
-#define LAST_NS	      12000000000ull /* longer than netd itself waits for an outcome */
+#define LAST_NS	      12000000000ull /* longer than netd's own timeout for an outcome */
 #define NODES_AT_MOST 16
 
-enum { OPEN, ANSWERED, NEVER }; /* NEVER: certainly not done */
+enum { OPEN, ANSWERED, NEVER }; /* NEVER: definitely did not take effect */
 
 struct record {
 	struct linear_op op;
 	uint32_t epoch;
 	uint16_t key, node;
-	uint8_t kind, state; /* enum probe_op; OPEN ... */
+	uint8_t kind, state; /* kind: enum probe_op; state: OPEN, ANSWERED or NEVER */
 };
 
 struct client {
-	size_t record; /* + 1; 0: none under way */
+	size_t record; /* index of the pending record + 1, or 0 if none */
 	uint64_t due_ns;
 };
 
@@ -79,7 +80,7 @@ static void on_signal(int sig)
 	stopped = 1;
 }
 
-static uint32_t any(uint32_t n)
+static uint32_t random_below(uint32_t n)
 {
 	load.random ^= load.random << 13;
 	load.random ^= load.random >> 7;
@@ -99,7 +100,7 @@ static struct record *record_new(void)
 	return &load.record[load.n++];
 }
 
-/* ---- questions ---- */
+/* ---- Requests ---- */
 
 static void new_epoch(uint64_t now)
 {
@@ -111,15 +112,15 @@ static void new_epoch(uint64_t now)
 	memset(load.known, 0, sizeof(load.known));
 }
 
-/* What to do, and how that looks to the checker. */
+/* Pick a random operation and fill in the request and its history record. */
 static void choose(struct record *r, struct probe_request *q, bool local)
 {
-	uint64_t version, value = load.n; /* its own place: written once */
-	uint32_t dice = any(100);
+	uint64_t version, value = load.n; /* the record number is a unique value */
+	uint32_t dice = random_below(100);
 
-	r->key = (uint16_t)any(KEYS);
-	if (dice >= 95) { /* nothing may come back where it was quiet */
-		uint32_t back = 1 + any(LOOK_BACK);
+	r->key = (uint16_t)random_below(KEYS);
+	if (dice >= 95) { /* read an old key, to detect late or resurrected writes */
+		uint32_t back = 1 + random_below(LOOK_BACK);
 
 		r->epoch -= back < r->epoch ? back : r->epoch;
 	}
@@ -152,7 +153,7 @@ static void choose(struct record *r, struct probe_request *q, bool local)
 	snprintf(q->value, sizeof(q->value), "%" PRIu64, r->op.value);
 }
 
-static void ask(struct node *nd, struct client *c, uint64_t now)
+static void issue_request(struct node *nd, struct client *c, uint64_t now)
 {
 	struct record *r = record_new();
 	struct probe_request q = {.id = load.n - 1};
@@ -171,17 +172,17 @@ static void ask(struct node *nd, struct client *c, uint64_t now)
 	c->due_ns = now + PATIENCE_NS;
 }
 
-/* ---- answers ---- */
+/* ---- Replies ---- */
 
-static void note(struct record *r, const struct probe_answer *a)
+static void record_outcome(struct record *r, const struct probe_answer *a)
 {
 	if (a->status == -EAGAIN || a->status == -ENOTCONN || (a->status && r->op.kind == LINEAR_READ) ||
 	    a->result == -EHOSTDOWN || (a->result == -ESTALE && r->op.kind == LINEAR_WRITE)) {
-		r->state = NEVER; /* the last: one entry gives an object to one owner */
+		r->state = NEVER; /* -ESTALE: one log entry gives an object only one owner */
 		return;
 	}
 	if (a->status)
-		return; /* nobody knows */
+		return; /* unknown outcome */
 	if (r->op.kind == LINEAR_READ)
 		r->op.value = strtoull(a->value, NULL, 10);
 	r->op.outcome = r->op.kind == LINEAR_CAS && a->result ? LINEAR_REFUSED : LINEAR_DONE;
@@ -191,7 +192,7 @@ static void note(struct record *r, const struct probe_answer *a)
 	}
 }
 
-static void answer(struct node *nd, const struct probe_answer *a)
+static void handle_reply(struct node *nd, const struct probe_answer *a)
 {
 	struct record *r = a->id < load.n ? &load.record[a->id] : NULL;
 
@@ -200,19 +201,19 @@ static void answer(struct node *nd, const struct probe_answer *a)
 	r->op.end = probe_now_ns();
 	r->state = ANSWERED;
 	load.open--;
-	note(r, a);
+	record_outcome(r, a);
 	for (size_t i = 0; i < load.clients; i++) {
 		struct client *c = &nd->client[i];
 
 		if (c->record != a->id + 1)
 			continue;
 		c->record = 0;
-		c->due_ns = r->op.end + any(THINK_NS);
+		c->due_ns = r->op.end + random_below(THINK_NS);
 	}
 }
 
-/* What was asked there has no answer for ever. */
-static void lose(struct node *nd, uint64_t now)
+/* Handle a lost connection. The outcomes of its pending requests remain unknown. */
+static void drop_connection(struct node *nd, uint64_t now)
 {
 	close(nd->fd);
 	nd->fd = -1;
@@ -230,21 +231,21 @@ static void lose(struct node *nd, uint64_t now)
 		nd->client[i].record = 0;
 }
 
-static void take_answers(struct node *nd, uint64_t now)
+static void read_replies(struct node *nd, uint64_t now)
 {
 	struct probe_answer a;
 	ssize_t n;
 
 	while ((n = recv(nd->fd, &a, sizeof(a), MSG_DONTWAIT)) == sizeof(a))
-		answer(nd, &a);
+		handle_reply(nd, &a);
 	if (n < 0 && (errno == EAGAIN || errno == EINTR))
 		return;
-	lose(nd, now);
+	drop_connection(nd, now);
 }
 
-/* ---- the loop ---- */
+/* ---- Main loop ---- */
 
-static void go_on(struct node *nd, uint64_t now, bool ask_more)
+static void drive_clients(struct node *nd, uint64_t now, bool ask_more)
 {
 	if (nd->fd < 0) {
 		if (now < nd->due_ns)
@@ -257,12 +258,12 @@ static void go_on(struct node *nd, uint64_t now, bool ask_more)
 
 		if (now < c->due_ns)
 			continue;
-		c->record = 0; /* its answer may still come */
-		ask(nd, c, now);
+		c->record = 0; /* the old reply may still arrive */
+		issue_request(nd, c, now);
 	}
 }
 
-static void turn(bool ask_more)
+static void poll_once(bool ask_more)
 {
 	struct pollfd fds[NODES_AT_MOST];
 	uint64_t now;
@@ -274,8 +275,8 @@ static void turn(bool ask_more)
 	new_epoch(now);
 	for (size_t i = 0; i < load.nodes; i++) {
 		if (load.node[i].fd >= 0 && fds[i].fd == load.node[i].fd && fds[i].revents)
-			take_answers(&load.node[i], now);
-		go_on(&load.node[i], now, ask_more);
+			read_replies(&load.node[i], now);
+		drive_clients(&load.node[i], now, ask_more);
 	}
 }
 
@@ -358,15 +359,15 @@ int main(int argc, char **argv)
 	load.begin_ns = probe_now_ns();
 	end = load.begin_ns + seconds * 1000000000u;
 	while (!stopped && probe_now_ns() < end)
-		turn(true);
+		poll_once(true);
 	end = probe_now_ns() + LAST_NS;
 	while (load.open && probe_now_ns() < end)
-		turn(false);
+		poll_once(false);
 	if (save(out)) {
 		fprintf(stderr, "linear-load: %s: %s\n", out, strerror(errno));
 		return 1;
 	}
-	printf("%zu operations asked, %zu lost with their node, %zu never answered\n", load.n, load.lost,
+	printf("%zu operations issued, %zu lost with their node, %zu never answered\n", load.n, load.lost,
 	       load.open);
 	return 0;
 }

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * What netd-probe is asked: netd itself with one set more, `probe`, and a socket by which programs of
- * the tests write to it and measure it. The product has neither.
+ * Protocol of netd-probe, a test build of netd. It adds a replicated table named `probe` and a socket
+ * through which tests write to that table and take measurements. The production netd has neither.
  *
- * The socket is /share/NODE.probe (SOCK_SEQPACKET); a packet is one struct, answers come in any order. Reads
- * are linearizable: netd puts a write that changes nothing into the log and looks when it is applied.
+ * The socket is /share/NODE.probe (SOCK_SEQPACKET). Each packet is one struct, and replies may arrive in
+ * any order. Reads are linearizable: netd appends a no-op write to the log and reads the object when that
+ * write is applied.
  */
 #ifndef SSI_TEST_PROBE_H
 #define SSI_TEST_PROBE_H
@@ -16,16 +17,16 @@
 #define PROBE_TEXT    40
 
 enum probe_op {
-	PROBE_PUT = 1, /* key value expect */
-	PROBE_GRAB,    /* the same, and become the owner */
-	PROBE_REMOVE,  /* key expect */
-	PROBE_READ,    /* key */
-	PROBE_LOCAL,   /* key: what this node knows, perhaps of the past */
-	PROBE_CLAIMS,  /* n claims, each after the last: acknowledged by another node, by all others */
-	PROBE_BATCH,   /* n operations, per_entry in each batch, in_flight batches at a time */
-	PROBE_FILL,    /* as BATCH: n objects that look like flows and are this node's */
-	PROBE_STATE,   /* how things stand */
-	PROBE_CONF,    /* key value: a setting of the cluster */
+	PROBE_PUT = 1, /* uses key, value and expect */
+	PROBE_GRAB,    /* like PROBE_PUT, and takes ownership */
+	PROBE_REMOVE,  /* uses key and expect */
+	PROBE_READ,    /* linearizable read of key */
+	PROBE_LOCAL,   /* local, possibly stale read of key */
+	PROBE_CLAIMS,  /* time n sequential claims; see struct probe_claim */
+	PROBE_BATCH,   /* n operations, per_entry per batch, in_flight batches at a time */
+	PROBE_FILL,    /* like PROBE_BATCH; creates n flow-like objects owned by this node */
+	PROBE_STATE,   /* return a struct probe_state */
+	PROBE_CONF,    /* set the cluster setting `key` to `value` */
 	PROBE_CLEAR,   /* remove all objects */
 };
 
@@ -40,32 +41,32 @@ struct probe_request {
 struct probe_state {
 	uint32_t self, leader, live, voters;
 	uint64_t objects, applied;
-	uint64_t removed_ns; /* CLOCK_MONOTONIC of the last removal of an object */
-	uint64_t leader_ns;  /* since when `leader` leads, as seen here */
+	uint64_t removed_ns; /* CLOCK_MONOTONIC time of the last object removal */
+	uint64_t leader_ns;  /* time at which this node saw the last leader change */
 	uint32_t lease_ms, ready;
 };
 
 struct probe_answer {
 	uint64_t id;
-	int32_t status;		   /* as in kddm.h */
-	int32_t result;		   /* of the operation */
-	uint64_t version, took_ns; /* version: of the object, after the operation and perhaps later ones */
+	int32_t status;		   /* request status, as in kddm.h */
+	int32_t result;		   /* result of the operation */
+	uint64_t version, took_ns; /* the object's version may include later writes */
 	struct probe_state state;
-	char value[PROBE_TEXT]; /* the object's, together with `version` */
+	char value[PROBE_TEXT]; /* the object's value at `version` */
 };
 
-/* /share/NODE.claims after PROBE_CLAIMS: one for each. */
+/* Latencies of one claim. PROBE_CLAIMS writes an array of these to /share/NODE.claims. */
 struct probe_claim {
-	uint64_t applied_ns; /* committed, and applied where it was made */
-	uint64_t home_ns;    /* another node (each in turn) has acknowledged that it applied it, too */
-	uint64_t all_ns;     /* every node has */
+	uint64_t applied_ns; /* until committed and applied locally */
+	uint64_t home_ns;    /* until one other node (each in turn) has confirmed applying it */
+	uint64_t all_ns;     /* until all nodes have confirmed applying it */
 };
 
-/* ---- the client's side (probe_call.c) ---- */
+/* ---- Client side (probe_call.c) ---- */
 uint64_t probe_now_ns(void);
-/* A connected socket, nonblocking when asked; -1 with errno. */
+/* Returns a connected socket, or -1 with errno set. */
 int probe_connect(const char *path, int nonblocking);
-/* One question, one answer. 0, or -1: the connection is gone. */
+/* Send a request and wait for the reply. Returns 0, or -1 if the connection is lost. */
 int probe_call(int fd, const struct probe_request *req, struct probe_answer *out);
 
 #endif

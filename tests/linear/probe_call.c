@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Asking netd-probe; see probe.h. */
+/* Client side of the netd-probe socket protocol. */
 #include "probe.h"
 
 #include <errno.h>

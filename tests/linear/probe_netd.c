@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The part that makes netd a netd-probe; see probe.h. It is linked around two
- * calls of netd's start (--wrap), so that nothing of netd itself is different.
- * One thread: the loop's.
+ * Server side of the netd-probe protocol (probe.h). It hooks into two of netd's startup calls with the
+ * linker's --wrap option, so netd's own code is unchanged. Everything runs in the event loop thread.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -34,25 +33,25 @@ static struct probe {
 struct conn {
 	uv_poll_t poll;
 	int fd;
-	unsigned int refs; /* the handle and requests under way */
+	unsigned int refs; /* one for the handle and one per pending request */
 	bool closed;
 };
 
-struct ask { /* one request under way */
+struct ask { /* a pending request */
 	struct conn *conn;
 	struct probe_request req;
 	struct probe_answer answer;
 	uint64_t begin_ns, step_ns;
-	/* claims */
+	/* PROBE_CLAIMS */
 	struct probe_claim *claims;
 	uint32_t done;
-	/* batches */
+	/* PROBE_BATCH and PROBE_FILL */
 	uint32_t submitted, under_way;
 };
 
 static const struct kddm_type probe_type = {.id = PROBE_TYPE_ID, .name = "probe"};
 
-/* ---- answers ---- */
+/* ---- Replies ---- */
 
 static void conn_put(struct conn *c)
 {
@@ -104,7 +103,7 @@ static void look_up(struct ask *a)
 	memcpy(a->answer.value, obj->value, obj->value_len < PROBE_TEXT ? obj->value_len : PROBE_TEXT);
 }
 
-/* ---- single operations ---- */
+/* ---- Single operations ---- */
 
 static void on_written(void *arg, const struct kddm_result *r)
 {
@@ -131,7 +130,7 @@ static int add_one(struct kddm_batch *b, const struct probe_request *q)
 				 member_self(probe.netd->member));
 	case PROBE_REMOVE:
 		return kddm_remove(b, probe.set, q->key, key, q->expect);
-	default: /* no version is like that: it only takes its place in the order */
+	default: /* PROBE_READ: no version matches, so this no-op only orders the read */
 		return kddm_remove(b, probe.set, q->key, key, UINT64_MAX - 1);
 	}
 }
@@ -150,7 +149,7 @@ static void write_one(struct ask *a)
 	kddm_submit(b, on_written, a);
 }
 
-/* ---- claims, one after the other ---- */
+/* ---- Sequential claims ---- */
 
 static void next_claim(struct ask *a);
 
@@ -198,8 +197,8 @@ static void on_home(void *arg, int status)
 	kddm_wait_applied(probe.netd->kddm, a->answer.version, NULL, 0, WAIT_MS, on_all, a);
 }
 
-/* Each of the others in turn. */
-static uint32_t a_home(struct ask *a)
+/* Pick the node that acts as default responder, rotating through the other nodes. */
+static uint32_t pick_responder(struct ask *a)
 {
 	struct kddm_set *nodes = kddm_nodes(probe.netd->kddm);
 	uint32_t self = member_self(probe.netd->member), n = 0, which;
@@ -225,7 +224,7 @@ static uint32_t a_home(struct ask *a)
 static void on_claimed(void *arg, const struct kddm_result *r)
 {
 	struct ask *a = arg;
-	uint32_t home = a_home(a);
+	uint32_t home = pick_responder(a);
 
 	if (r->status || r->op[0]) {
 		claims_end(a, r->status ? r->status : r->op[0]);
@@ -252,7 +251,7 @@ static void next_claim(struct ask *a)
 	kddm_submit(b, on_claimed, a);
 }
 
-/* ---- batches ---- */
+/* ---- Batches ---- */
 
 static void submit_batches(struct ask *a);
 
@@ -265,12 +264,12 @@ static void on_batch(void *arg, const struct kddm_result *r)
 	for (size_t i = 0; i < r->n_ops && !a->answer.status; i++)
 		a->answer.status = r->status ? r->status : r->op[i];
 	if (a->answer.status)
-		a->submitted = a->req.n; /* no more of them */
+		a->submitted = a->req.n; /* submit no more batches */
 	submit_batches(a);
 }
 
-/* Flows: two addresses, two ports, a protocol; where it is, since when. */
-static int add_of_many(struct kddm_batch *b, struct ask *a, uint32_t i)
+/* Add one operation whose key and value have the size of a flow table entry. */
+static int add_flow_op(struct kddm_batch *b, struct ask *a, uint32_t i)
 {
 	struct {
 		uint32_t vip, client;
@@ -287,7 +286,7 @@ static int add_of_many(struct kddm_batch *b, struct ask *a, uint32_t i)
 		return kddm_grab(b, probe.set, &key, sizeof(key), value, sizeof(value), KDDM_ANY,
 				 member_self(probe.netd->member));
 	key.vip = member_self(probe.netd->member);
-	key.cport = (uint16_t)(i % 8192); /* writes over what was written */
+	key.cport = (uint16_t)(i % 8192); /* overwrite existing keys */
 	key.client = 0;
 	return kddm_put(b, probe.set, &key, sizeof(key), value, 8, KDDM_ANY);
 }
@@ -301,7 +300,7 @@ static void submit_batches(struct ask *a)
 		uint32_t end = a->submitted + per < n ? a->submitted + per : n;
 
 		while (a->submitted < end)
-			if (add_of_many(b, a, a->submitted++) < 0)
+			if (add_flow_op(b, a, a->submitted++) < 0)
 				a->answer.status = -E2BIG;
 		a->under_way++;
 		kddm_submit(b, on_batch, a);
@@ -343,9 +342,9 @@ static void on_cleared(void *arg, const struct kddm_result *r)
 		clear_some(a);
 }
 
-/* ---- the rest ---- */
+/* ---- Other requests ---- */
 
-static void tell_state(struct ask *a)
+static void reply_state(struct ask *a)
 {
 	struct probe_state *s = &a->answer.state;
 	struct member_cluster c;
@@ -372,7 +371,7 @@ static void on_conf(void *arg, const struct member_error *error)
 	ask_end(a);
 }
 
-static void take_request(struct conn *c, const struct probe_request *req)
+static void handle_request(struct conn *c, const struct probe_request *req)
 {
 	struct ask *a = calloc(1, sizeof(*a));
 	char key[PROBE_TEXT + 1], value[PROBE_TEXT + 1];
@@ -405,7 +404,7 @@ static void take_request(struct conn *c, const struct probe_request *req)
 		submit_batches(a);
 		break;
 	case PROBE_STATE:
-		tell_state(a);
+		reply_state(a);
 		break;
 	case PROBE_CONF:
 		snprintf(key, sizeof(key), "%.*s", PROBE_TEXT, req->key);
@@ -421,7 +420,7 @@ static void take_request(struct conn *c, const struct probe_request *req)
 	}
 }
 
-/* ---- the socket ---- */
+/* ---- Socket ---- */
 
 static void on_request(uv_poll_t *p, int status, int events)
 {
@@ -435,7 +434,7 @@ static void on_request(uv_poll_t *p, int status, int events)
 		if (n < 0 && errno == EAGAIN)
 			return;
 		if (n == sizeof(req))
-			take_request(c, &req);
+			handle_request(c, &req);
 		else
 			conn_close(c);
 	}
@@ -478,7 +477,7 @@ static int listen_here(struct netd *n)
 	return uv_poll_start(&probe.listener, UV_READABLE, on_client);
 }
 
-/* ---- events ---- */
+/* ---- Events ---- */
 
 static void on_remove(void *arg, const struct kddm_object *old)
 {
@@ -489,7 +488,7 @@ static void on_remove(void *arg, const struct kddm_object *old)
 
 static const struct kddm_linker linker = {.remove = on_remove};
 
-static void look_for_leader(uv_timer_t *t)
+static void poll_leader(uv_timer_t *t)
 {
 	struct member_cluster c;
 
@@ -501,7 +500,7 @@ static void look_for_leader(uv_timer_t *t)
 	probe.leader_ns = probe_now_ns();
 }
 
-/* ---- around netd's start ---- */
+/* ---- Wrappers for netd's startup calls ---- */
 
 int __real_objects_register(struct kddm *k, struct objects *out);
 int __wrap_objects_register(struct kddm *k, struct objects *out);
@@ -520,7 +519,7 @@ int __wrap_ctl_cluster_start(struct netd *n)
 {
 	probe.netd = n;
 	uv_timer_init(n->loop, &probe.timer);
-	uv_timer_start(&probe.timer, look_for_leader, LEADER_MS, LEADER_MS);
+	uv_timer_start(&probe.timer, poll_leader, LEADER_MS, LEADER_MS);
 	uv_unref((uv_handle_t *)&probe.timer);
 	if (listen_here(n) < 0)
 		return -EIO;

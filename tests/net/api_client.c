@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Requests of libnetssi from a shell: one that is waited for, or, with -l, from a poll loop. Prints `ok` and the JSON of
- * the result, or `STATUS error; remedy`; progress as `step NAME`.
+ * Make a libnetssi request from the shell, synchronously or (-l) from a poll loop. Prints `ok` and the
+ * result as JSON, or `STATUS error; remedy`. Progress is printed as `step NAME`.
  */
 #include <errno.h>
 #include <netinet/in.h>
@@ -12,7 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
-static int told; /* how often `done` was called */
+static int n_completed; /* number of completion callbacks so far */
 
 static void step(void *arg, const struct netssi_result *s)
 {
@@ -25,7 +25,7 @@ static void show(void *arg, int status, const struct netssi_result *r)
 	char *json = netssi_result_json(r);
 
 	(void)arg;
-	told++;
+	n_completed++;
 	if (status < 0)
 		printf("%s %s; %s\n", strerrorname_np(-status), netssi_result_error(r),
 		       netssi_result_remedy(r));
@@ -34,7 +34,7 @@ static void show(void *arg, int status, const struct netssi_result *r)
 	free(json);
 }
 
-static int ask(struct netssi *h, char **a, netssi_done_fn *done)
+static int submit_request(struct netssi *h, char **a, netssi_done_fn *done)
 {
 	const char *what = a[0];
 
@@ -56,15 +56,18 @@ static int ask(struct netssi *h, char **a, netssi_done_fn *done)
 static int in_loop(struct netssi *h, char **a)
 {
 	struct pollfd p = {.fd = netssi_fd(h), .events = POLLIN};
-	/* beside others: what is cancelled is not told, what fails at once is told like the rest */
+	/*
+	 * Run two more requests concurrently. A cancelled request must get no callback, and one that fails
+	 * immediately must still complete through its callback.
+	 */
 	int other = netssi_status(h, NULL, show, NULL), bad = netssi_claim(h, NULL, 0, 0, NULL, show, NULL);
-	int id = ask(h, a, show);
+	int id = submit_request(h, a, show);
 
-	if (id < 0 || bad < 0 || netssi_cancel(h, other) < 0 || told)
+	if (id < 0 || bad < 0 || netssi_cancel(h, other) < 0 || n_completed)
 		return 1;
-	while (told < 2 && poll(&p, 1, 60000) == 1)
+	while (n_completed < 2 && poll(&p, 1, 60000) == 1)
 		netssi_dispatch(h);
-	return told != 2;
+	return n_completed != 2;
 }
 
 int main(int argc, char **argv)
@@ -78,7 +81,7 @@ int main(int argc, char **argv)
 	if (!strcmp(argv[1], "-l")) {
 		failed = argc < 3 || in_loop(h, argv + 2);
 	} else {
-		id = ask(h, argv + 1, NULL);
+		id = submit_request(h, argv + 1, NULL);
 		status = netssi_wait(h, id, 60000, &r);
 		show(NULL, status, r);
 		netssi_result_free(r);

@@ -1,20 +1,22 @@
 # shellcheck shell=bash
 # SPDX-License-Identifier: GPL-2.0
 #
-# Makes the calls of calls.table on one plain machine and on the cluster, and compares what programs see, line by line:
+# Make the socket calls in calls.table on a single machine and on the cluster, and compare the results line
+# by line:
 #
-#	calls_compare synchronous|asynchronous	does listen() wait for the cluster?
+#   calls_compare synchronous|asynchronous PROGRAM
 #
-# The plain machine is a network namespace of the client's with all the addresses, in which both programs run. On the
-# cluster they run as applications on n1 and n2, with $VIP and $VIP6. Before each call the nodes know what the last one
-# changed; what two nodes do in the same moment is tested elsewhere.
+# The first argument says whether listen() waits for the cluster. The single machine is a network namespace
+# on the client that has all the addresses and runs both programs. On the cluster, the programs run as
+# applications on n1 and n2, with $VIP and $VIP6. Each call waits until both nodes have seen the effect of
+# the previous one; races between nodes are tested elsewhere.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 
 VIP6=fd77::100
 CALLS_PORT=21000
 declare -A calls_in calls_out
 
-# calls_start NAME CMD...: a program that is told what to do
+# calls_start NAME CMD...: start a program that reads commands from a FIFO.
 calls_start()
 {
 	local name=$1 in out
@@ -25,11 +27,11 @@ calls_start()
 	calls_in[$name]=$in calls_out[$name]=$out
 }
 
-# tell NAME CALL: its answer is in $REPLY
+# tell NAME CALL: send a command and store the response in $REPLY.
 tell()
 {
 	echo "$2" >&"${calls_in[$1]}"
-	read -r -t $((60 * ${SLACK:-5})) REPLY <&"${calls_out[$1]}" || fail "$1 does not answer to '$2': $(cat "$TMP/$1.err")"
+	read -r -t $((60 * ${SLACK:-5})) REPLY <&"${calls_out[$1]}" || fail "$1 does not respond to '$2': $(cat "$TMP/$1.err")"
 }
 
 calls_plain_machine()
@@ -44,7 +46,7 @@ calls_plain_machine()
 			done"' $VIP $VIP6
 }
 
-# Names for addresses, and addresses for names, as program a or b sees them.
+# Print the symbolic addresses and ports with their values for program a or b.
 calls_names()
 {
 	local own=1 other=2
@@ -54,7 +56,7 @@ calls_names()
 	echo "P $CALLS_PORT Q $((CALLS_PORT + 1)) R $((CALLS_PORT + 2)) S $((CALLS_PORT + 3))"
 }
 
-# translate PROGRAM WORD...: names to what they stand for
+# translate PROGRAM WORD...: replace symbolic names with their values; the result is in $REPLY.
 translate()
 {
 	local who=$1 word out='' i names
@@ -69,7 +71,7 @@ translate()
 	REPLY=${out% }
 }
 
-# ... and back, in one word
+# name_of PROGRAM WORD: translate an address back to its symbolic name; the result is in $REPLY.
 name_of()
 {
 	local i names mapped='' word=$2
@@ -81,7 +83,7 @@ name_of()
 	REPLY=$mapped$word
 }
 
-# What the programs have is what all nodes know.
+# Succeed if the port table on both nodes matches the ports that the programs hold.
 calls_settled()
 {
 	local who node want='' port
@@ -127,16 +129,16 @@ calls_line()
 	[ "$cluster" != "$plain" ] || [ -n "$raced" ] || why=''
 	printf '%-40s %-14s %-14s %s\n' "$who ${call[*]}" "$plain" "$cluster" "$why"
 	if [ "$cluster" != "$want" ]; then
-		echo "^^^^ wanted from the cluster: $want"
+		echo "^^^^ expected from the cluster: $want"
 		calls_wrong=$((calls_wrong + 1))
 	elif [ -n "$differs" ] && [ "$differs" = "$plain" ]; then
-		echo "^^^^ the table names a difference that is none"
+		echo "^^^^ the table lists a difference, but the single machine gives the same result"
 		calls_wrong=$((calls_wrong + 1))
 	elif [ -n "$why" ] && ! has "^- \*\*$why\*\*" <"$TEST_TOP/docs/reference/limits.md"; then
-		echo "^^^^ the manual does not say why: $why"
+		echo "^^^^ the manual does not document this difference: $why"
 		calls_wrong=$((calls_wrong + 1))
 	fi
-	! changes "${call[0]}" || [ "$cluster" != ok ] || wait_for "the nodes to know: $who ${call[*]}" 20 calls_settled
+	! changes "${call[0]}" || [ "$cluster" != ok ] || wait_for "the nodes to see the effect of: $who ${call[*]}" 20 calls_settled
 }
 
 calls_case()
@@ -145,7 +147,7 @@ calls_case()
 	for name in plain-a plain-b cluster-a cluster-b; do
 		tell $name reset
 	done
-	wait_for "nobody to have a port" 20 calls_settled
+	wait_for "all ports to be released" 20 calls_settled
 	CALLS_PORT=$((CALLS_PORT + 4))
 	echo "---- $*"
 }
@@ -161,7 +163,7 @@ calls_compare()
 	local mode=$1 program=$2 lines line words calls_wrong=0 n=0 node
 	calls_plain_machine
 	for node in n1 n2; do
-		wait_for "$node calls from the cluster's addresses" 20 calls_ready $node
+		wait_for "$node uses the VIPs as source addresses" 20 calls_ready $node
 	done
 	calls_start plain-a on client ip netns exec plain "$program"
 	calls_start plain-b on client ip netns exec plain "$program"
@@ -177,6 +179,6 @@ calls_compare()
 		*) n=$((n + 1)); calls_line "$mode" "${words[@]}" ;;
 		esac
 	done
-	[ $calls_wrong = 0 ] || fail "$calls_wrong of $n calls went otherwise than the table says"
+	[ $calls_wrong = 0 ] || fail "$calls_wrong of $n calls did not match the table"
 	echo "$n calls compared"
 }

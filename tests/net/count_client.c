@@ -1,21 +1,23 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Counts on one connection to a redis server, as a client that notices everything:
+ * A Redis client that increments a counter and detects every disruption:
  *
- *   count-client [-k KEY] [-i INTERVAL_MS] [-n COUNT] [-t SECONDS] [-c CONNECTIONS] [-w] [-s MS] ADDRESS [PORT]
+ *   count-client [-k KEY] [-i INTERVAL_MS] [-n COUNT] [-t SECONDS] [-c CONNECTIONS] [-w] [-s MS]
+ *                ADDRESS [PORT]
  *
- * INCR KEY every INTERVAL_MS (20) on each of CONNECTIONS (1; each its own key) connections. A line
- * "value, ms" a round trip on a pipe or file; on a terminal the line is rewritten in place. Ends at
- * SIGTERM or SIGINT, after COUNT rounds or SECONDS, or when a connection breaks; with -w it then connects
- * anew until that works, with a line "refused" or "silent" for every attempt that does not (-s: silent is what is
- * not answered in MS, 250).
- * The last line is for programs:
+ * The client sends INCR KEY every INTERVAL_MS (default 20) on each of CONNECTIONS (default 1) connections,
+ * each with its own key. It prints "value, ms" for each round trip; on a terminal the line is updated in
+ * place. It exits on SIGTERM or SIGINT, after COUNT rounds or SECONDS, or when a connection breaks. With -w
+ * it reconnects instead and prints "refused" or "silent" for each failed attempt. An attempt is silent if
+ * it gets no response within MS (default 250). The last line is machine-readable:
  *
- *   summary rounds=N last=V resets=N reconnects=N wrong=N longest_ms=X longest_at=V refused=N silent=N down_ms=X
+ *   summary rounds=N last=V resets=N reconnects=N wrong=N longest_ms=X longest_at=V refused=N
+ *           silent=N down_ms=X
  *
- * wrong: answers that were not the value before plus one; longest: the longest round trip; down: from the last
- * answer on a connection that broke to the first on the next, at worst. Exit status: 0 when there was no
- * reset, reconnect or wrong answer, 1 otherwise, 2 usage, 3 when it never connected.
+ * `wrong` counts replies that were not the previous value plus one. `longest_ms` is the longest round trip.
+ * `down_ms` is the longest time from the last reply on a broken connection to the first reply on its
+ * successor. The exit status is 0 if there was no reset, reconnect or wrong reply, 1 if there was, 2 for a
+ * usage error and 3 if the client never connected.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -32,13 +34,13 @@
 #include <unistd.h>
 
 #define MAX_CONNECTIONS 1024
-#define ANSWER_MS	30000 /* longer silence is a broken connection */
+#define ANSWER_MS	30000 /* a connection is broken after this long without a reply */
 #define ATTEMPT_MS	20
 
 struct conn {
 	int fd;
 	long value;
-	double answered; /* time of the last answer, ms */
+	double answered; /* time of the last reply, in ms */
 };
 
 static struct {
@@ -84,11 +86,11 @@ static socklen_t parse_address(struct sockaddr_storage *ss)
 		in6->sin6_port = htons(atoi(opt.port));
 		return sizeof(*in6);
 	}
-	fprintf(stderr, "count-client: '%s' is no IP address\n", opt.address);
+	fprintf(stderr, "count-client: '%s' is not an IP address\n", opt.address);
 	exit(2);
 }
 
-/* A connected socket, or a negative errno. */
+/* Returns a connected socket or a negative errno. */
 static int open_conn(int timeout_ms)
 {
 	struct sockaddr_storage ss;
@@ -115,7 +117,7 @@ static int open_conn(int timeout_ms)
 	return fd;
 }
 
-/* One INCR; the new value, or -1 when the connection is broken (errno says how). */
+/* Send one INCR. Returns the new value, or -1 with errno set if the connection is broken. */
 static long incr(struct conn *c, long number)
 {
 	char buf[256], *end;
@@ -164,7 +166,7 @@ static void show(long value, double ms)
 	fflush(stdout);
 }
 
-/* Tries until there is a connection; false when that is not wanted. */
+/* Connect, retrying if -w was given. Returns false on failure or when the client is stopped. */
 static bool connect_conn(struct conn *c)
 {
 	while (!stop) {
@@ -184,8 +186,8 @@ static bool connect_conn(struct conn *c)
 	return false;
 }
 
-/* The connection of `c` broke. Connects anew with -w; false when it is over. */
-static bool broken(struct conn *c)
+/* Handle a broken connection, reconnecting if -w was given. Returns false if the client should exit. */
+static bool handle_broken_conn(struct conn *c)
 {
 	if (stop)
 		return false;
@@ -207,7 +209,7 @@ static bool round_trip(struct conn *c, long number)
 	long value = incr(c, number);
 
 	if (value < 0)
-		return broken(c);
+		return handle_broken_conn(c);
 	took = now_ms() - start;
 	if (c->value < 0 && c->answered && start + took - c->answered > sum.down_ms)
 		sum.down_ms = start + took - c->answered;

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * A server that is as small as one can be, for count-client: one connection at a time, one number.
+ * A minimal server for count-client. It keeps one counter and serves one connection at a time.
  *
- *	count-server PORT
+ *   count-server PORT
  */
 #include <netinet/in.h>
 #include <netinet/tcp.h>

@@ -1,18 +1,21 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Counts by UDP, as a client that notices everything:
+ * A UDP echo client that detects every lost or wrong reply, and its server:
  *
- *   count-udp [-i INTERVAL_MS] [-s BYTES] ADDRESS PORT	sends numbered datagrams of BYTES (8) every INTERVAL_MS (10)
- *						until SIGTERM or SIGINT
- *   count-udp -l ADDRESS PORT			answers each with itself, from ADDRESS
+ *   count-udp [-i INTERVAL_MS] [-s BYTES] ADDRESS PORT
+ *       Send a numbered datagram of BYTES (8) every INTERVAL_MS (10) until SIGTERM or SIGINT.
+ *   count-udp -l ADDRESS PORT
+ *       Echo each datagram, with ADDRESS as the source.
  *
- * A line "number, ms" an answer, "lost NUMBER" for one that a later answer overtook. The last line is for programs:
+ * The client prints "number, ms" for each reply, and "lost NUMBER" when the reply to a later request
+ * arrives first. The last line is machine-readable:
  *
  *   summary sent=N answered=N lost=N refused=N wrong=N twice=N longest_ms=X
  *
- * lost: no answer within ANSWER_MS of the last one sent; refused: ICMP errors; wrong: answers to nothing that was asked;
- * twice: more answers to one question, which UDP allows; longest: the longest round trip.
- * Exit status: 0 when nothing was lost, refused or wrong, 1 otherwise, 2 usage.
+ * `lost` counts requests still unanswered ANSWER_MS after the last was sent, `refused` counts ICMP errors,
+ * `wrong` counts replies that match no request, and `twice` counts duplicates, which UDP allows.
+ * `longest_ms` is the longest round trip. The exit status is 0 if nothing was lost, refused or wrong, 1
+ * otherwise and 2 for a usage error.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -28,11 +31,11 @@
 #include <unistd.h>
 
 #define ANSWER_MS 5000
-#define WAITING	  65536 /* questions that may wait for their answers */
+#define WAITING	  65536 /* maximum number of outstanding requests */
 
 struct question {
-	uint64_t number; /* 0: answered, or told lost */
-	double sent;	 /* ms */
+	uint64_t number; /* 0 once answered */
+	double sent;	 /* send time in ms */
 };
 
 static struct question waiting[WAITING];
@@ -98,7 +101,7 @@ static void serve(int fd)
 	}
 }
 
-static void ask(int fd)
+static void send_datagram(int fd)
 {
 	uint64_t number = ++sum.sent;
 
@@ -108,8 +111,8 @@ static void ask(int fd)
 		sum.refused++;
 }
 
-/* What was asked before `number` and has no answer yet. */
-static void overtaken(uint64_t number)
+/* Report the unanswered requests that were sent before `number`. */
+static void report_overtaken(uint64_t number)
 {
 	static uint64_t told;
 
@@ -120,7 +123,7 @@ static void overtaken(uint64_t number)
 		told = number;
 }
 
-static void take(int fd)
+static void receive_reply(int fd)
 {
 	struct question *q;
 	ssize_t n = recv(fd, &datagram, sizeof(datagram), MSG_DONTWAIT);
@@ -146,7 +149,7 @@ static void take(int fd)
 	sum.answered++;
 	if (ms > sum.longest_ms)
 		sum.longest_ms = ms;
-	overtaken(number);
+	report_overtaken(number);
 	printf("%llu, %.2f\n", (unsigned long long)number, ms);
 	fflush(stdout);
 }
@@ -162,11 +165,11 @@ static void count(int fd, long interval_ms)
 		if (stop && !end)
 			end = now + ANSWER_MS;
 		if (!end && now >= next) {
-			ask(fd);
+			send_datagram(fd);
 			next = now > next + 10 * interval_ms ? now : next + interval_ms;
 		}
 		if (poll(&p, 1, 1) == 1)
-			take(fd);
+			receive_reply(fd);
 	}
 	sum.lost = sum.sent - sum.answered;
 }

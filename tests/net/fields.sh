@@ -1,9 +1,10 @@
 # shellcheck shell=bash
 # SPDX-License-Identifier: GPL-2.0
-# For tests that hold the keys of `netctl -j` against netctl(8): `same`. After tmpdir.
+# Provides `same`, which checks the keys printed by `netctl -j` against netctl(8). Call tmpdir first.
 
-# KEY lines of a command's "Fields:" in the manual page, with their parent: "checks.what". A key whose parenthesis
-# says "only" gets a '?', it need not be there. `watch` has a list for each kind of event.
+# Print the keys in a command's "Fields:" paragraph in the man page, one per line and qualified by their
+# parent ("checks.what"). A key whose parenthetical says "only" is optional and gets a '?' suffix. `watch`
+# has a separate list for each event kind.
 documented()
 {
 	awk -v want="$1" -v kind="${2-}" '
@@ -49,7 +50,7 @@ documented()
 	}' "$TEST_TOP"/docs/man/netctl*.8 | sort -u
 }
 
-# The keys of all objects, and of the objects in them.
+# Print the keys of all JSON objects on stdin and of the objects nested in them.
 printed()
 {
 	jq -r '.[] | to_entries[] | .key as $k | $k, (.value |
@@ -57,19 +58,20 @@ printed()
 		elif type == "array" then .[] | objects | keys[] | "\($k).\(.)" else empty end)' | sort -u
 }
 
-# same WHAT <JSON: netctl(8) and the printed keys agree; keys in $2 belong to another list.
+# same COMMAND [KIND] [MORE] <JSON: fail unless the printed keys match netctl(8). KIND selects an event
+# kind. MORE names another command whose top-level keys are expected too.
 same()
 {
 	local what=$1 kind=${2-} more=${3-}
 	printed >"$TMP/printed"
 	{ documented "$what" "$kind"; [ -z "$more" ] || documented "$more" | grep -v '[.]'; } | sort -u >"$TMP/documented"
-	[ -s "$TMP/documented" ] || fail "netctl(8) has no fields of $what $kind"
+	[ -s "$TMP/documented" ] || fail "netctl(8) lists no fields for $what $kind"
 	[ -s "$TMP/printed" ] || fail "nothing was printed by $what $kind"
 	undocumented=$(grep -vxF -f <(tr -d '?' <"$TMP/documented") "$TMP/printed" || :)
-	assert_eq "$(echo $undocumented)" "" "$what $kind prints what netctl(8) does not have"
-	# A list that is empty has no keys.
+	assert_eq "$(echo $undocumented)" "" "$what $kind prints keys that netctl(8) does not document"
+	# An empty list has no nested keys, so do not require them.
 	empty=$(sed -n 's/?$//; s/[.].*//p' "$TMP/documented" | sort -u |
 		while read -r list; do grep -q "^${list}[.]" "$TMP/printed" || echo "^${list}[.]"; done)
 	missing=$(grep -v '?$' "$TMP/documented" | grep -vxF -f "$TMP/printed" | grep -v "${empty:-^$}" || :)
-	assert_eq "$(echo $missing)" "" "netctl(8) has of $what $kind what is not printed"
+	assert_eq "$(echo $missing)" "" "$what $kind omits keys that netctl(8) documents"
 }

@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Guards interfaces with netd's filter against plain TIPC frames, without netd and without TIPC: `filter_hold
- * [--shared] INTERFACE...` until its standard input ends. --shared: without an owner of the table, as on kernels that
- * have none, so that others can take it away.
+ * Install netd's filter for unencrypted TIPC frames, without running netd or TIPC:
+ *
+ *   filter_hold [--shared] INTERFACE...
+ *
+ * The program runs until EOF on stdin. With --shared the nftables table has no owner, as on kernels without
+ * table ownership, so other processes can delete it.
  */
 #include <stdio.h>
 #include <stdlib.h>

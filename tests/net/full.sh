@@ -1,17 +1,18 @@
 # shellcheck shell=bash
 # SPDX-License-Identifier: GPL-2.0
 #
-# A connection on which neither end reads: the buffers of both are full, and the windows closed. For scripts that have a cluster with
-# $VIP and $TMP:
+# Helpers to migrate a connection on which neither end reads, so that both buffers are full and both windows
+# are zero. The caller must have a cluster, $VIP and $TMP.
 #
-#	full_begin NODE			a server for such connections, as application "full"
-#	full_move NODE...		moves it from one to the next, each time with a connection that nothing is lost of
+#   full_begin NODE    start the server as the application "full"
+#   full_move NODE...  migrate it to each node in turn with such a connection, and check the data
 
 full_begin()
 {
 	local share=$NETDIR/share
 	at_exit "rm -rf '$share'/{full.py,full-server,full-client}"
-	# One end: sends at once, in small pieces first, which fill a buffer before its window is used up; reads when it is told to.
+	# Code for both ends. Each sends immediately, starting with small writes, which fill the buffer
+	# before the window is used up. It reads only on command.
 	cat >"$share/full.py" <<'END_FULL'
 import random, socket, threading
 SIZE, SMALL, BUFFER = 1000000, 100000, 60000
@@ -77,8 +78,8 @@ END_CLIENT
 	talk_to full 7001
 }
 
-# The client has data to send and no window for it (persist), or sends again what had no room (on), in `left` seconds: late enough to tell
-# whether it is told before.
+# Succeed if the client's zero-window probe timer (persist) or retransmission timer (on) is far enough away
+# to tell whether a window update arrives first. Sets `timer` and `left` (seconds).
 _waits()
 {
 	read -r timer left < <(on client ss -Htno "dport = :7002" |
@@ -87,11 +88,12 @@ _waits()
 
 _arrived() { on client ss -Htin "dport = :7002" | sed -nE 's/.*bytes_acked:([0-9]+).*/\1/p'; }
 
-# What CRIU restored takes less memory, so there is room, and the client has to hear of it: the kernel believes that it has.
+# Wait for the client to resume sending. Data restored by CRIU takes less memory, so the window opens. The
+# client needs a window update, although the restored socket assumes that it has already sent one.
 _told()
 {
 	until [ "$(_arrived)" != "$1" ]; do
-		[ "$(now_ms)" -lt "$2" ] || fail "the client was not told that there is room, and goes on only when it asks"
+		[ "$(now_ms)" -lt "$2" ] || fail "the client got no window update and resumes only after its zero-window probe"
 		sleep 0.05
 	done
 }
@@ -100,7 +102,7 @@ full_move()
 {
 	local node client go timer left before at
 	for node; do
-		step "to $node, with full buffers"
+		step "migrate to $node with full buffers"
 		rm -f "$TMP/go" "$TMP/client"
 		mkfifo "$TMP/go"
 		on client python3 -B /share/full-client $VIP <"$TMP/go" >"$TMP/client" 2>&1 &
@@ -114,10 +116,10 @@ full_move()
 		if [ "$timer" = persist ] && has "by CRIU" "$TMP/move"; then
 			_told "$before" $((at + (left - 1) * 1000))
 		fi
-		assert_eq "$(ask read)" whole "what the client sent"
+		assert_eq "$(ask read)" whole "data sent by the client"
 		echo >&"$go"
 		wait_for "the client has read" 20 test -s "$TMP/client"
-		assert_eq "$(cat "$TMP/client")" whole "what the server sent"
+		assert_eq "$(cat "$TMP/client")" whole "data sent by the server"
 		exec {go}>&-
 		wait "$client"
 	done

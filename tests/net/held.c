@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * held KIND[=ARG]...: opens things that cannot be moved, says "held KIND" or "no KIND" (this kernel has none)
- * for each, then "ready", and waits.
+ * held KIND[=ARG]...: acquire resources that block or complicate migration. For each one, print "held
+ * KIND", or "no KIND" if this kernel does not support it. Then print "ready" and sleep.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -87,7 +87,7 @@ static int hold_md5(const char *port)
 	return setsockopt(fd, IPPROTO_TCP, TCP_MD5SIG, &key, sizeof(key)) < 0 ? -1 : fd;
 }
 
-/* One end of a connection with itself, the other in *peer. */
+/* Create a loopback connection. Returns one end and stores the other in *peer. */
 static int connection(const char *port, int *peer)
 {
 	struct sockaddr_in sa = {.sin_family = AF_INET,
@@ -101,7 +101,7 @@ static int connection(const char *port, int *peer)
 	return fd;
 }
 
-/* One that the kernel is to encrypt. */
+/* Hold a connection with the kernel TLS ULP. */
 static int hold_tls(const char *port)
 {
 	int peer, fd = connection(port, &peer);
@@ -125,7 +125,7 @@ static int hold_zerocopy(const char *arg)
 	return setsockopt(fd, SOL_SOCKET, SO_ZEROCOPY, &on, sizeof(on)) < 0 ? -1 : fd;
 }
 
-/* Nobody listens there: an ICMP message comes back. */
+/* Send to a closed port, so that an ICMP error lands in the socket's error queue. */
 static int hold_errors(const char *arg)
 {
 	struct sockaddr_in sa = {
@@ -186,7 +186,7 @@ static int hold_map(const char *path)
 	return at == MAP_FAILED ? -1 : 0;
 }
 
-/* It has another name. */
+/* Hold an unlinked file that still has another hard link. */
 static int hold_removed(const char *path)
 {
 	int fd = open(path, O_RDWR | O_CREAT, 0600);
@@ -229,7 +229,7 @@ static int wait_for_ever(void *arg)
 	return pause();
 }
 
-/* A process that is no thread, and shares its memory (vm) or its working directory (fs) with this one. */
+/* Create a process (not a thread) that shares our address space (vm) or working directory (fs). */
 static int hold_shared(const char *what)
 {
 	static char stack[2][16384] __attribute__((aligned(16)));
@@ -239,7 +239,7 @@ static int hold_shared(const char *what)
 		     NULL);
 }
 
-/* Starts programs all the time, each of which takes a while to be there: as from a slow disk. */
+/* Keep spawning programs with vfork() and delay each exec, as a slow disk would. */
 static int hold_starts(const char *arg)
 {
 	pid_t pid = fork();
@@ -269,7 +269,7 @@ static int hold_secret(const char *arg)
 	return close(fd);
 }
 
-/* The answer to a question is not read. */
+/* Hold a netlink socket with an unread reply. */
 static int hold_netlink(const char *arg)
 {
 	struct {
@@ -295,7 +295,7 @@ static int hold_credentials(const char *arg)
 	return (int)write(p[1], "x", 1);
 }
 
-/* As PHP has it for what it compiles: below the program. */
+/* Map shared executable memory below the program text, as PHP does for JIT code. */
 static int hold_code(const char *arg)
 {
 	(void)arg;
@@ -305,7 +305,7 @@ static int hold_code(const char *arg)
 		       : 0;
 }
 
-/* As MariaDB does: more than any machine has, and no page of it can be used. */
+/* Reserve a huge inaccessible mapping, larger than any machine's memory, as MariaDB does. */
 static int hold_reserved(const char *arg)
 {
 	(void)arg;
@@ -320,7 +320,7 @@ static int hold_address(const char *text)
 	return bind(fd, (struct sockaddr *)&sa, sizeof(sa)) < 0 || listen(fd, 1) < 0 ? -1 : fd;
 }
 
-/* Nothing comes and no signal; it has enough memory for a move in rounds. */
+/* Fork a child that blocks in poll() forever and has enough memory to trigger pre-copy iterations. */
 static int hold_poll(const char *arg)
 {
 	static char memory[24 << 20];

@@ -1,16 +1,17 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * keeper-call: speaks to ssi-run as netd would.
+ * Talk to an ssi-run supervisor in place of netd.
  *
- *	keeper-call netd [NODE]			listens as netd.sock; grants every name, prints each request
- *	keeper-call NAME OP [KEY=VALUE...] [connect=ADDR:PORT | listen=PORT]
- *						one operation; prints the answer; 0 when it is "ok"
- *	keeper-call NAME hello			prints what `ssi-run --keeper` on the next node wants
- *	keeper-call NAME watch			prints hello and events until the keeper hangs up
+ *   keeper-call netd [NODE]  listen on netd.sock, print each request and grant every name that does
+ *                            not start with "refused"
+ *   keeper-call NAME OP [KEY=VALUE...] [connect=ADDR:PORT | listen=PORT]
+ *                            send one operation and print the reply; exit with 0 if it is "ok"
+ *   keeper-call NAME hello   print the hello message, which `ssi-run --keeper` needs on the target
+ *   keeper-call NAME watch   print the hello and all events until the supervisor disconnects
  *
- * With connect or listen the keeper gets a TCP stream with the operation. A VALUE of digits is sent
- * as a number, "true" as that. With keep=1 the stream is left to the keeper and events are awaited until one of
- * kind "exited" or the end.
+ * With connect or listen, a TCP socket is passed to the supervisor with the operation. A numeric VALUE is
+ * sent as a number and "true" as a boolean. With keep=1 the program then prints events until an "exited"
+ * event or EOF.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -100,8 +101,8 @@ static json_t *value_of(const char *text)
 	return *text && !*end ? json_integer(n) : json_string(text);
 }
 
-/* Reads up to the answer, or the end. Events are printed when asked for. */
-static json_t *answer(struct jsonline *j, bool events)
+/* Returns the next reply, or NULL at EOF. Prints the events before it if `events` is set. */
+static json_t *read_reply(struct jsonline *j, bool events)
 {
 	json_t *o;
 
@@ -168,7 +169,7 @@ static int call(const char *name, const char *op, char **args)
 		die(name);
 	if (fd >= 0)
 		close(fd);
-	o = answer(&j, keep);
+	o = read_reply(&j, keep);
 	if (!o)
 		die("no answer");
 	print(o);
@@ -178,7 +179,7 @@ static int call(const char *name, const char *op, char **args)
 	return !ok;
 }
 
-/* ---- as netd ------------------------------------------------------------------------------------ */
+/* ---- Mock netd ---- */
 
 static void grant(struct jsonline *client, json_t *args, const char *node)
 {
@@ -192,7 +193,7 @@ static void grant(struct jsonline *client, json_t *args, const char *node)
 	o = json_pack("{si ss ss}", "id", 1, "op", "go", "node", node);
 	jsonline_send(&k, o, NULL, 0);
 	json_decref(o);
-	o = answer(&k, false);
+	o = read_reply(&k, false);
 	if (o)
 		print(o);
 	json_decref(o);

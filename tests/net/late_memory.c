@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * late-memory MIB [idle]: fills memory and says "ready". As soon as /run/node says another name it says "here" and does what is
- * hard for whoever brings the memory later; or nothing, for a second. Then it looks at all of it, says "wrong ..." for what is
- * not as it should be, and "done".
+ * late-memory MIB [idle]: stress test for lazy (post-copy) memory restore.
+ *
+ * The program fills its memory and prints "ready". When the node name in /run/node changes, it prints
+ * "here" and runs memory operations that are hard for the lazy-page server to handle; with `idle` it sleeps
+ * for a second instead. It then verifies all memory, prints "wrong: ..." for each mismatch, and prints
+ * "done".
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -22,7 +25,7 @@
 #define PART	(4 * MIB)
 #define PAIRS	6
 #define READERS 8
-#define SHARE	(2 * MIB) /* of a reader */
+#define SHARE	(2 * MIB) /* bytes per reader thread */
 
 static char *map(size_t size, int prot)
 {
@@ -35,7 +38,10 @@ static char *map(size_t size, int prot)
 	return m;
 }
 
-/* Each page of what is used begins with its number. What lies before it cannot grow into it, nor the other way round. */
+/*
+ * Map a region and write `first` plus the offset to the start of each used page. A guard page keeps the
+ * region from merging with or growing into its neighbour.
+ */
 static char *region_for(size_t size, size_t used, uint64_t first)
 {
 	char *m = map(size + PAGE, PROT_READ | PROT_WRITE);
@@ -85,7 +91,7 @@ static void wait_for_move(void)
 	} while (!*now || strcmp(here, now) == 0);
 }
 
-/* ---- many read while one gives back -------------------------------------------------------- */
+/* ---- Concurrent reads and MADV_DONTNEED ---- */
 
 struct reader {
 	const char *m;
@@ -99,13 +105,16 @@ static void *read_share(void *arg)
 {
 	const struct reader *r = arg;
 
-	check("what many read", r->m, SHARE, r->first, false);
+	check("concurrently read pages", r->m, SHARE, r->first, false);
 	reading--;
 	return NULL;
 }
 
-/* The kernel tells of those who wait for memory first, and takes none for them before it has told what was given back. */
-static void read_and_give_back(char *many, char *given)
+/*
+ * userfaultfd reports page faults before other events, but refuses to fill pages until the pending remove
+ * event has been read.
+ */
+static void read_and_discard(char *many, char *given)
 {
 	struct reader reader[READERS];
 	size_t at = 0;
@@ -117,37 +126,37 @@ static void read_and_give_back(char *many, char *given)
 	}
 	for (; reading && at < PART; at += 2 * PAGE) {
 		if (madvise(given + at, PAGE, MADV_DONTNEED) < 0)
-			puts("wrong: it cannot be given back");
-		check("what was not given back", given + at + PAGE, PAGE, 13 + at + PAGE, false);
+			puts("wrong: MADV_DONTNEED failed");
+		check("kept pages", given + at + PAGE, PAGE, 13 + at + PAGE, false);
 	}
 	for (int i = 0; i < READERS; i++)
 		pthread_join(reader[i].thread, NULL);
 	while (at) {
 		at -= 2 * PAGE;
-		check("what was given back", given + at, PAGE, 0, true);
+		check("discarded pages", given + at, PAGE, 0, true);
 	}
 }
 
-/* ---- a place is left, and something else moves in at once ---------------------------------- */
+/* ---- Remapping into an address range that was just vacated ---- */
 
 struct pair {
 	char *old, *other;
-	char *empty; /* where the old one goes; NULL: it ends */
+	char *empty; /* destination of `old`; NULL to unmap it */
 	pthread_t leaves, comes;
 };
 
-static void *leave(void *arg)
+static void *vacate_range(void *arg)
 {
 	struct pair *p = arg;
 
 	if (!p->empty)
 		munmap(p->old, PART);
 	else if (mremap(p->old, PART, PART, MREMAP_MAYMOVE | MREMAP_FIXED, p->empty) == MAP_FAILED)
-		puts("wrong: it does not leave");
+		puts("wrong: mremap out of the range failed");
 	return NULL;
 }
 
-static void *come(void *arg)
+static void *remap_into_range(void *arg)
 {
 	unsigned char there[PART / PAGE];
 	struct pair *p = arg;
@@ -155,56 +164,56 @@ static void *come(void *arg)
 	while (mincore(p->old, PART, there) == 0 || errno != ENOMEM)
 		;
 	if (mremap(p->other, PART, PART, MREMAP_MAYMOVE | MREMAP_FIXED, p->old) == MAP_FAILED)
-		puts("wrong: it does not come");
+		puts("wrong: mremap into the range failed");
 	return NULL;
 }
 
 static void exchange(struct pair *pair)
 {
 	for (int i = 0; i < PAIRS; i++) {
-		pthread_create(&pair[i].comes, NULL, come, &pair[i]);
-		pthread_create(&pair[i].leaves, NULL, leave, &pair[i]);
+		pthread_create(&pair[i].comes, NULL, remap_into_range, &pair[i]);
+		pthread_create(&pair[i].leaves, NULL, vacate_range, &pair[i]);
 	}
 	for (int i = 0; i < PAIRS; i++) {
 		pthread_join(pair[i].comes, NULL);
 		pthread_join(pair[i].leaves, NULL);
 		if (pair[i].empty)
-			check("what left", pair[i].empty, PART, (uint64_t)i << 32, false);
-		check("what came", pair[i].old, PART, (uint64_t)i << 32 | 1, false);
+			check("region moved out", pair[i].empty, PART, (uint64_t)i << 32, false);
+		check("region moved in", pair[i].old, PART, (uint64_t)i << 32 | 1, false);
 	}
 }
 
-/* -------------------------------------------------------------------------------------------- */
+/* ---- Other cases ---- */
 
-static void child_finds_nothing(const char *wiped)
+static void check_wipe_on_fork(const char *wiped)
 {
 	pid_t pid = fork();
 	int status = -1;
 
 	if (pid == 0) {
-		bool good = check("what a child must not see", wiped, PART, 0, true);
+		bool good = check("MADV_WIPEONFORK region in the child", wiped, PART, 0, true);
 
 		fflush(stdout);
 		_exit(good ? 0 : 1);
 	}
 	if (waitpid(pid, &status, 0) < 0 || status)
-		puts("wrong: the child");
+		puts("wrong: the child failed");
 }
 
-/* The kernel fills the new part before it tells anybody of the move. */
-static void locked_grows(char *locked)
+/* When a locked mapping grows, the kernel faults in the new part before it reports the mremap() event. */
+static void grow_locked_mapping(char *locked)
 {
 	char *m;
 
 	if (mlock(locked, PART) < 0)
-		puts("wrong: not locked");
+		puts("wrong: mlock failed");
 	m = mremap(locked, PART, 2 * PART, MREMAP_MAYMOVE);
 	if (m == MAP_FAILED || m == locked) {
-		puts("wrong: it does not grow");
+		puts("wrong: the locked mapping did not grow and move");
 		return;
 	}
-	check("what was locked", m, PART, 7, false);
-	check("what is new", m + PART, PART, 0, true);
+	check("locked pages", m, PART, 7, false);
+	check("new pages", m + PART, PART, 0, true);
 }
 
 int main(int argc, char **argv)
@@ -217,25 +226,25 @@ int main(int argc, char **argv)
 	setvbuf(stdout, NULL, _IOLBF, 0);
 	madvise(wiped, PART, MADV_WIPEONFORK);
 	for (int i = 0; i < PAIRS; i++) {
-		/* every other one ends, and has little in it */
+		/* Every second region will be unmapped and has only one page in use. */
 		pair[i].old = region_for(PART, i % 2 ? PAGE : PART, (uint64_t)i << 32);
 		pair[i].other = region(PART, (uint64_t)i << 32 | 1);
 		pair[i].empty = i % 2 ? NULL : map(PART, PROT_NONE);
 	}
-	rest = region(size, 9); /* at the lowest address: it comes first */
+	rest = region(size, 9); /* at the lowest address, so it is transferred first */
 	puts("ready");
 	wait_for_move();
 	puts("here");
 	if (argc > 2) {
 		sleep(1);
 	} else {
-		child_finds_nothing(wiped);
-		read_and_give_back(many, given);
+		check_wipe_on_fork(wiped);
+		read_and_discard(many, given);
 		exchange(pair);
-		locked_grows(locked);
+		grow_locked_mapping(locked);
 	}
-	check("the parent's", wiped, PART, 5, false);
-	check("the rest", rest, size, 9, false);
+	check("MADV_WIPEONFORK region in the parent", wiped, PART, 5, false);
+	check("remaining memory", rest, size, 9, false);
 	puts("done");
 	pause();
 	return 0;

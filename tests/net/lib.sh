@@ -1,26 +1,28 @@
 # shellcheck shell=bash
 # SPDX-License-Identifier: GPL-2.0
 #
-# For test scripts that want a cluster of nodes, on top of tests/lib.sh. A script in tests/net gets one
-# of namespaces for itself; one that finds CLUSTER set uses those nodes (tests/vm, the demo).
+# Cluster helpers for test scripts, on top of tests/lib.sh. A script in tests/net gets its own cluster in
+# namespaces. If CLUSTER is set (tests/vm, the demo), the script uses those nodes instead.
 #
-#	cluster_up [N]			nodes n1..nN (NODES, 3) and client, in no cluster yet
-#	cluster_form [N]		netd on n1..nN is one cluster: init, token, join
-#	cluster_vip			... and exposes $VIP
-#	expose				only that
-#	on NODE CMD...			runs CMD there
-#	get NODE CMD JQ-FILTER		one value out of `netctl CMD -j`
-#	wait_get NODE CMD JQ-FILTER VALUE [SECONDS]	until that value is VALUE
-#	redis NODE [SSI-RUN-OPTION...]	a redis server as application, reachable on $VIP
-#	cli ARG...			redis-cli on the client through $VIP
-#	session [PORT]			... that stays: `in_session ARG...` asks by this one connection
-#	count_begin OPTION...		count-client on the client, in the background as $COUNTER, told by $TMP/count
-#	count_end			... ends; it noticed nothing but pauses
-#	refused PORT [FROM]		a connection from the client (FROM) to $VIP is refused, not met with silence
-#	refused_at_once PORT		... within 500 ms, measured where it happens, the best of three
-#	documented COMMAND		the lines of docs/how-to/install.md that begin with it, for $VIP
-#	error_lines FILE		how many lines netctl wrote, but for what it says while something takes long
-#	now_ms				milliseconds of the clock
+#   cluster_up [N]          start n1..nN (default NODES or 3) and the client, not yet joined
+#   cluster_form [N]        join n1..nN into one cluster (init, token, join)
+#   cluster_vip             cluster_form, then add $VIP
+#   expose                  only add $VIP
+#   on NODE CMD...          run CMD on NODE
+#   get NODE CMD JQ-FILTER  extract a value from `netctl CMD -j`
+#   wait_get NODE CMD JQ-FILTER VALUE [SECONDS]
+#                           wait until that value equals VALUE
+#   redis NODE [OPTION...]  start Redis on $VIP under ssi-run, with these ssi-run options
+#   cli ARG...              run redis-cli on the client against $VIP
+#   session [PORT]          open a persistent redis-cli connection for `in_session ARG...`
+#   count_begin OPTION...   start count-client on the client (PID $COUNTER, output $TMP/count)
+#   count_end               stop it, and fail if it saw anything worse than delays
+#   refused PORT [FROM]     succeed if a connection from the client (or FROM) to $VIP is refused
+#                           rather than timing out
+#   refused_at_once PORT    the same within 500 ms, timed on the client, best of three
+#   documented COMMAND      print COMMAND's example lines from docs/how-to/install.md, using $VIP
+#   error_lines FILE        count the lines of netctl output, except progress messages
+#   now_ms                  print the current time in milliseconds
 . "${TEST_TOP:?}/tests/lib.sh"
 
 VIP=10.77.0.100
@@ -39,7 +41,7 @@ cluster_up()
 	fi
 }
 
-# Nodes that other tests used are as new.
+# Reset nodes that earlier tests have used.
 cluster_fresh()
 {
 	local i
@@ -56,7 +58,7 @@ cluster_fresh()
 	wait
 }
 
-# Shows what netd said when the test failed; then all is gone.
+# Print netd's logs if the test failed, then shut the cluster down.
 cluster_over()
 {
 	local node
@@ -90,7 +92,8 @@ same_value() { [ "$(get "$1" "$2" "$3" 2>/dev/null)" = "$4" ]; }
 
 wait_get() { wait_for "netctl $2 on $1: $3 = $4" "${5:-10}" same_value "$1" "$2" "$3" "$4"; }
 
-# talk_to APP PORT: from then on `ask WORD...` says a line to it, and prints what it answers, until a line "."
+# talk_to APP PORT: connect to APP. `ask WORD...` then sends a line and prints the response up to a line
+# with a single dot.
 talk_to()
 {
 	asked=$1
@@ -107,7 +110,7 @@ ask()
 	[ "$line" = . ] || fail "no answer to '$*': $(on n1 netctl logs "$asked")"
 }
 
-# BEARER=eth0: over TIPC
+# Set BEARER=eth0 to form the cluster over TIPC.
 cluster_form()
 {
 	local n=${1:-${NODES:-3}} i
@@ -120,7 +123,8 @@ cluster_form()
 	done
 }
 
-# On a slow kernel (SLOW) the data path loads for longer than a lease lasts, and than netctl waits for it.
+# On a slow kernel (SLOW), loading the data path outlasts both the lease and netctl's timeout, so extend the
+# lease and retry.
 expose()
 {
 	if [ "${SLOW:-1}" = 1 ]; then
@@ -131,7 +135,7 @@ expose()
 	wait_for "$VIP is exposed" 20 on n1 netctl vip add $VIP/24
 }
 
-# After cluster_up: what an application is connected with on localhost may stay behind.
+# Allow applications to migrate away from their localhost peers. Call this after cluster_up.
 streams_follow()
 {
 	local node

@@ -1,17 +1,19 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * A program that listens, and says how that went:
+ * Listen on ports and report the results:
  *
- *	listen-try [-u] [-6] [-i] [-s] [-a ADDR] [-t START_MS [-g GAP_MS]] [-l SECONDS] PORT [COUNT]
+ *   listen-try [-u] [-6] [-i] [-s] [-a ADDR] [-t START_MS [-g GAP_MS]] [-l SECONDS] PORT [COUNT]
  *
- * Takes COUNT ports from PORT on. Sockets are bound first (TCP); then one after the other
- * listens, or is bound (-u), each at its time: START_MS, a time of day in ms, and GAP_MS later each.
- * One line a port: PORT RESULT MICROSECONDS, with RESULT ok or the name of the error. Then
- * it stays for SECONDS (or until a signal) and ends with a line "lost N": how many of its sockets
- * listen no more though nobody closed them.
+ * The program uses COUNT ports starting at PORT. TCP sockets are all bound first. It then calls listen()
+ * (or bind() for UDP) on each socket in turn, the first at the Unix time START_MS and the others GAP_MS
+ * apart. For each port it prints "PORT RESULT MICROSECONDS", where RESULT is ok or an errno name. It then
+ * sleeps for SECONDS or until a signal, and prints "lost N", the number of sockets that stopped listening
+ * although the program did not close them.
  *
- *	-u  UDP		-6  a dual-stack socket		-i  by io_uring
- *	-s  first waits for SIGUSR1
+ *   -u  use UDP
+ *   -6  use a dual-stack socket
+ *   -i  listen through io_uring
+ *   -s  wait for SIGUSR1 first
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -30,7 +32,7 @@
 #include <unistd.h>
 
 #define PORTS_MAX	  1024
-#define IORING_OP_LISTEN_ 57 /* newer than the headers */
+#define IORING_OP_LISTEN_ 57 /* not yet in the system headers */
 
 static bool udp, six, uring, on_signal;
 static const char *address;
@@ -50,7 +52,7 @@ static uint64_t now_us(clockid_t clock)
 	return (uint64_t)t.tv_sec * 1000000 + (uint64_t)t.tv_nsec / 1000;
 }
 
-/* ---- io_uring, of which one request is needed ------------------------------ */
+/* ---- Minimal io_uring support, one request at a time ---- */
 static struct {
 	int fd;
 	struct io_uring_params p;
@@ -90,7 +92,7 @@ static int ring_listen(int fd)
 	return errno ? -1 : 0;
 }
 
-/* ---- sockets ------------------------------------------------------------------ */
+/* ---- Sockets ---- */
 static int make_socket(void)
 {
 	int fd = socket(six ? AF_INET6 : AF_INET, udp ? SOCK_DGRAM : SOCK_STREAM, 0), off = 0;
@@ -109,7 +111,7 @@ static int bind_socket(int fd, uint16_t port)
 
 	if (address && !inet_pton(six ? AF_INET6 : AF_INET, address,
 				  six ? (void *)&sin6.sin6_addr : (void *)&sin.sin_addr)) {
-		fprintf(stderr, "listen-try: %s is no address\n", address);
+		fprintf(stderr, "listen-try: %s is not an IP address\n", address);
 		exit(2);
 	}
 	return six ? bind(fd, (struct sockaddr *)&sin6, sizeof(sin6))
@@ -123,8 +125,8 @@ static int take_port(int fd, uint16_t port)
 	return uring ? ring_listen(fd) : listen(fd, 16);
 }
 
-/* False: it was not had, or it is lost. */
-static bool still_has(int fd, bool had)
+/* Returns false if a TCP socket was listening (`had`) and no longer is. */
+static bool still_listening(int fd, bool had)
 {
 	int listens = 0;
 	socklen_t len = sizeof(listens);
@@ -239,7 +241,7 @@ int main(int argc, char **argv)
 	}
 	stay(seconds);
 	for (unsigned int i = 0; i < n; i++)
-		lost += !still_has(fd[i], !error[i]);
+		lost += !still_listening(fd[i], !error[i]);
 	printf("lost %u\n", lost);
 	return 0;
 }

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0
-"""loopback_many.py SSI-STREAMS: lets as many connections over the loopback be parted as there may be, and prints what each takes.
+"""loopback_many.py SSI-STREAMS: print the memory cost per loopback connection split across nodes.
 
-Who asks for that is believed that there are such connections: none is made.
+The script registers the maximum number of connections. ssi-streams trusts the request, so no real
+connections are needed.
 """
 import array
 import atexit
@@ -16,7 +17,7 @@ import tempfile
 import time
 
 PROGRAM = sys.argv[1]
-PART, AT_ONCE = 10, 4096  # of STREAMS_PART
+PART, AT_ONCE = 10, 4096  # STREAMS_PART and the entries per request
 BEGIN = """mount -t tmpfs run /run && mkdir /run/netssi && mount -t bpf bpf /sys/fs/bpf && ip link set lo up && exec "$@" """
 
 with open(os.path.dirname(__file__) + "/../../bpf/loopback_pair.h", encoding="ascii") as header:
@@ -27,12 +28,12 @@ atexit.register(process.kill)
 at = f"/proc/{process.pid}/root/run/netssi/streams.sock"
 while not os.path.exists(at):
     if process.poll() is not None:
-        sys.exit("ssi-streams has ended")
+        sys.exit("ssi-streams has exited")
     time.sleep(0.01)
 
 
 def memory():
-    """Its own, and that of its maps in the kernel, in bytes."""
+    """Return the bytes used by ssi-streams and its BPF maps."""
     maps = {}
     with open(f"/proc/{process.pid}/status", encoding="ascii") as f:
         own = next(int(line.split()[1]) for line in f if line.startswith("RssAnon")) * 1024
@@ -45,7 +46,7 @@ def memory():
 
 
 def part(app, entries):
-    """As a supervisor does whose application stands still."""
+    """Send STREAMS_PART, as a supervisor does while its application is frozen."""
     with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as s, tempfile.TemporaryFile() as f:
         f.write(json.dumps(entries).encode())
         f.flush()

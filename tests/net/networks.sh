@@ -1,15 +1,17 @@
 # shellcheck shell=bash
 # SPDX-License-Identifier: GPL-2.0
 #
-# Networks that are no plain segment, for the cluster in namespaces; after cluster_up.
+# Helpers that simulate networks other than a flat segment in the namespace cluster. Use them after
+# cluster_up.
 #
-#	flooding on|off [NODE]		the switch sends frames to an unknown unicast MAC to the nodes, or to one; or not
-#	storm_control MAC [RATE]	it lets RATE frames a second to MAC in by each port; without RATE any number
-#	behind_router NODE [MTU]	that node nN is 10.78.0.N and fd78::N, and the way there has this MTU
-#	front [ADDRESS]			the front of $VIP, or of ADDRESS, as $ASK (n1) knows it
-#	mac_of NODE
-#	client_knows MAC [ADDRESS]	... as that of $VIP
-#	sent_again			segments that the client's connections with $VIP have sent again
+#   flooding on|off [NODE]      set unknown-unicast flooding to all nodes or to NODE
+#   storm_control MAC [RATE]    limit each switch port to RATE frames per second addressed to MAC;
+#                               without RATE, remove the limit
+#   behind_router NODE [MTU]    put node nN behind a router, as 10.78.0.N and fd78::N, with this MTU
+#   front [ADDRESS]             print the director of $VIP or ADDRESS, according to $ASK (n1)
+#   mac_of NODE                 print the node's MAC address
+#   client_knows MAC [ADDRESS]  succeed if the client's neighbour entry for $VIP or ADDRESS is MAC
+#   sent_again                  print the retransmissions on the client's connections to $VIP
 . "${TEST_TOP:?}/tests/net/lib.sh"
 
 VIP6=fd77::100
@@ -36,7 +38,7 @@ storm_control()
 	EOT
 }
 
-# The router is the switch's own stack.
+# The network stack of the bridge's namespace acts as the router.
 behind_router()
 {
 	local number=${1#n} node

@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The processes that hold a cluster of namespaces together (tests/net/cluster):
+ * Process helpers for the namespace cluster (tests/net/cluster):
  *
  *   nsrun init
- *	first process of a pid namespace: reaps, and its end ends all the rest
+ *       Act as init of a PID namespace: reap children. Exiting kills the whole namespace.
  *   nsrun watch [-o PID] [-c NAME] -- CMD...
- *	runs CMD; kills it when process PID ends or on SIGTERM, and removes the
- *	control groups below NAME when it is over
+ *       Run CMD and kill it when process PID exits or on SIGTERM. Then remove the cgroups
+ *       under NAME.
  *   nsrun exec [-d] [-g GROUP] PROC -- CMD...
- *	runs CMD in all namespaces of the process whose /proc directory is PROC and
- *	in its control group GROUP; CMD dies with its caller, signals are passed on
- *	and the exit status is CMD's. With -d it stays, in a session of its own.
+ *       Run CMD in all namespaces of the process whose /proc directory is PROC, in the cgroup
+ *       GROUP. CMD is killed if nsrun dies, signals are forwarded, and the exit status is CMD's.
+ *       With -d, CMD is detached into its own session.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -118,7 +118,7 @@ static void remove_groups(const char *name)
 
 	for (size_t i = 0; i < sizeof(mounts) / sizeof(mounts[0]); i++) {
 		snprintf(path, sizeof(path), "%s/%s", mounts[i], name);
-		/* The last process of a group leaves it a moment after its end. */
+		/* A cgroup stays busy for a moment after its last process exits. */
 		for (int n = 0; n < 100 && !access(path, F_OK); n++) {
 			nftw(path, remove_group, 16, FTW_DEPTH | FTW_PHYS);
 			usleep(n ? 10000 : 0);
@@ -167,7 +167,7 @@ static int watch(int argc, char **argv)
 	return 0;
 }
 
-/* Enters the namespaces of `proc` except the control group's, whose fd is given. */
+/* Enter all namespaces of `proc` except the cgroup namespace, whose fd is stored in *cgroup_ns. */
 static int enter(const char *proc, int *cgroup_ns)
 {
 	static const struct {

@@ -1,21 +1,23 @@
 # shellcheck shell=bash
 # SPDX-License-Identifier: GPL-2.0
 #
-# For tests of our packages:
+# Helpers for testing the Debian packages:
 #
-#	packages PACKAGE...	their files in $TEST_O/deb, which are made anew if need be, are $DEBS
-#	bare NAME [MORE...]	$BARE is a Debian 13 that has nothing else, so that they have to name what they need: apt, and in its
-#				cache what $DEBS and MORE want. It stays, as NAME below $TEST_O/layer
-#	install_bare PACKAGE...	apt-get installs them on $BARE, without a network; what that changes is $LAYER until the test ends
-#	packaged_stage		nodes that are made afterwards have nothing of `make install`, and run the package's netd
+#   packages PACKAGE...      build the packages in $TEST_O/deb if needed and list them in $DEBS
+#   bare NAME [MORE...]      create $BARE, a minimal Debian 13 that exposes missing dependencies.
+#                            Its apt cache holds the dependencies of $DEBS and the packages MORE.
+#                            It is kept in $TEST_O/layer/NAME
+#   install_bare PACKAGE...  install them on $BARE with apt-get, offline. The changed files form
+#                            $LAYER until the test ends
+#   packaged_stage           make later nodes run the packaged netd, without `make install` files
 
-# As make says it, before cluster_up says it otherwise: to make that would be another build.
+# Save O as make passed it. cluster_up makes it absolute, which make would treat as a different build.
 made_in=${O:-build}
 
 packages()
 {
 	local name
-	# (other tests want them at the same time, and dpkg)
+	# Take a lock, because other tests may build the packages and run dpkg concurrently.
 	env -u MAKEFLAGS -u MFLAGS -u MAKELEVEL O="$made_in" flock "$TEST_O/deb.lock" "$TEST_TOP/scripts/tree" run --bind "$TEST_O" \
 		make -C "$TEST_TOP" --no-print-directory deb
 	DEBS=()
@@ -24,7 +26,8 @@ packages()
 	done
 }
 
-# Names that they depend on or recommend, the first of each choice, without themselves.
+# Print the packages that $DEBS depend on or recommend, using the first of each alternative and omitting our
+# own.
 needed()
 {
 	local deb
@@ -33,7 +36,7 @@ needed()
 	done | sed 's/^[A-Za-z-]*: //' | tr ',' '\n' | sed 's/[(|].*//; s/ //g' | sort -u | grep -v netssi
 }
 
-# (the cluster of the tests starts netd by this name)
+# The test cluster starts netd as /usr/local/sbin/netd, so put a wrapper there.
 packaged_stage()
 {
 	export STAGE=$TEST_O/layer/$TEST_NAME.stage
@@ -56,12 +59,12 @@ bare()
 		apt-get -qq update && apt-get -qq -y install --no-install-recommends mmdebstrap
 		mmdebstrap --mode=root --variant=apt --include=mount,passwd --skip=cleanup/apt --dpkgopt=force-unsafe-io \
 			--customize-hook="chroot \"\$1\" apt-get -qq -y --no-install-recommends --download-only install $2" trixie "$1"' \
-		- "$BARE.new" "$names" >"$log" 2>&1 </dev/null || fail "no bare Debian, see $log; is there a network?"
+		- "$BARE.new" "$names" >"$log" 2>&1 </dev/null || fail "cannot create the minimal Debian system; see $log and check the network"
 	echo "$names" >"$BARE.new/.netssi-tree"
 	mv "$BARE.new" "$BARE"
 }
 
-# (an initramfs would take a minute, and nobody boots from it)
+# INITRD=No skips the initramfs, which would take a minute to build and is never booted.
 install_bare()
 {
 	export LAYER=$BARE.$TEST_NAME

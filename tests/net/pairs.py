@@ -1,29 +1,30 @@
 # SPDX-License-Identifier: GPL-2.0
-"""
-Makes calls on connected sockets as it is told, a line of stdin each, and says in a line of stdout how each went: a word, a number, a text, or the
-name of the error. Sockets have names.
+"""Run the socket calls read from stdin, one per line, and print one result line for each: a word, a
+number, the received text or an errno name. NAME identifies a socket.
 
-	NAME listen KIND PLACE		NAME connect KIND PLACE		NAME accept NEW
-	NAME send TEXT ("-": nothing)	NAME receive [SIZE [FLAG]]	FLAG: peek, all, urgent
-	NAME urgent TEXT		NAME pass, NAME take		a descriptor
-	NAME shutdown rd|wr|both	NAME close
-	NAME nonblocking		NAME unread			FIONREAD
-	NAME poll|epoll|select EVENT	waits for it; "none": what there is now
-	NAME has N			waits until so many bytes can be read
-	NAME refused			sends until that fails
-	NAME fill, NAME drain		sends numbered parts until nobody takes any more; reads what there is, and compares
-	NAME largest, NAME larger	a message of the largest size, and of one byte more
-	NAME type, NAME user, NAME process, NAME error
+NAME listen KIND PLACE, NAME connect KIND PLACE, NAME accept NEW
+NAME send TEXT                  "-" sends an empty message
+NAME receive [SIZE [FLAG]]      FLAG is peek, all or urgent
+NAME urgent TEXT                send out-of-band data
+NAME pass, NAME take            send or receive a file descriptor
+NAME shutdown rd|wr|both, NAME close, NAME nonblocking
+NAME unread                     FIONREAD
+NAME poll|epoll|select EVENT    wait for EVENT; "poll none" returns the current events
+NAME has N                      wait until N bytes are readable
+NAME refused                    send until an error occurs
+NAME fill, NAME drain           send numbered blocks until the socket is full; read and verify them
+NAME largest, NAME larger       send a message of the maximum size, or one byte more
+NAME type, NAME user, NAME process, NAME error
 """
 import array, errno, fcntl, os, select, signal, socket, struct, sys, termios, time
 
 KINDS = {"stream": (socket.AF_UNIX, socket.SOCK_STREAM), "packet": (socket.AF_UNIX, socket.SOCK_SEQPACKET),
          "datagram": (socket.AF_UNIX, socket.SOCK_DGRAM), "tcp": (socket.AF_INET, socket.SOCK_STREAM)}
-PATIENCE = 20   # seconds, for what has to come
-QUIET = 0.1     # so long nothing happens: nothing will
+PATIENCE = 20   # seconds to wait for an expected event
+QUIET = 0.1     # seconds of inactivity after which no more progress is expected
 PART = 1000
 SO_PEERPIDFD = 77
-ENDLESS = 50000  # parts: nobody holds so many
+ENDLESS = 50000  # number of blocks that exceeds any socket buffer
 FLAGS = {"peek": socket.MSG_PEEK, "all": socket.MSG_WAITALL, "urgent": socket.MSG_OOB}
 EVENTS = {"in": select.POLLIN, "out": select.POLLOUT, "urgent": select.POLLPRI, "hup": select.POLLHUP}
 
@@ -65,7 +66,7 @@ def connect(name, kind, place):
     s.connect(address(kind, place))
 
 
-def accept(name, new_name):  # datagrams: each is connected with the other
+def accept(name, new_name):  # for datagrams, connect the two sockets to each other
     s = socks.pop(name)
     if s.type == socket.SOCK_DGRAM:
         s.connect(s.getsockname() + "-other")
@@ -203,7 +204,7 @@ def user(name):
     return "%d %d" % struct.unpack("3i", creds)[1:]
 
 
-def process(name):  # by a pidfd, which some kernels refuse for one that has ended
+def process(name):  # uses a pidfd, which some kernels refuse for an exited process
     try:
         fd = array.array("i", socks[name].getsockopt(socket.SOL_SOCKET, SO_PEERPIDFD, 4))[0]
         signal.pidfd_send_signal(fd, 0)
@@ -226,6 +227,6 @@ for line in sys.stdin:
     try:
         answer = CALLS[call](who, *args) or "ok"
     except OSError as e:
-        time.sleep(0)  # now it hears of signals
+        time.sleep(0)  # let Python run pending signal handlers
         answer = errno.errorcode[e.errno] + (" SIGPIPE" if pipes else "")
     print(answer, flush=True)

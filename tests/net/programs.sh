@@ -1,21 +1,23 @@
 # shellcheck shell=bash
 # SPDX-License-Identifier: GPL-2.0
 #
-# For tests that move real programs round and round the nodes under load, on top of tests/net/lib.sh, `cluster_up` and
-# `tmpdir`. MOVES=6 for less than 20. UPGRADES=1: packages are upgraded all the time, each node's to something else.
+# Helpers for tests that repeatedly migrate real programs under load. They need tests/net/lib.sh,
+# `cluster_up` and `tmpdir`. MOVES sets the number of migrations (default 20). UPGRADES=1 simulates a
+# package upgrade before each migration, with different file contents on each node.
 #
-#	round APP [HOOK]		to each node in turn, MOVES times; HOOK after each move
-#	load NAME CMD...		on the client until `over` (the file /run/over appears); it must not end before
-#	over				until now the loads have been without an error; they end well, too
-#	end APP [SIGNAL]		nothing is left behind
-#	port_open PORT
-#	files				/srv/www/large and small, random, the same everywhere
-#	web_loads PORT			downloads of them, compared
+#   round APP [HOOK]  migrate APP to the next node MOVES times, running HOOK after each migration
+#   load NAME CMD...  run CMD on the client; it must keep running until /run/over exists
+#   over              create /run/over and check that all loads ran and exited without errors
+#   end APP [SIGNAL]  stop APP and check that it leaves nothing behind
+#   port_open PORT    succeed if PORT on $VIP accepts connections
+#   files             create the random files /srv/www/large and small, identical on all nodes
+#   web_loads PORT    download those files in a loop and verify them
 : "${MOVES:=20}" "${UPGRADES:=}"
 LOADS=()
 
-# upgrade NODE APP: files of other content take the names of what it has mapped from packages, also of what it brought along and has from
-# the store. Bytes behind their ends do no harm.
+# upgrade NODE APP: replace every packaged file that APP has mapped with a modified copy. This includes the
+# original paths of files that were migrated with APP and are mapped from the file store. Appending bytes to
+# them is harmless.
 upgrade()
 {
 	# shellcheck disable=SC2016
@@ -25,7 +27,7 @@ upgrade()
 				case $f in /usr/local/*) continue; esac
 				cp -p "$f" "$f.new" && echo "$2 $$" >>"$f.new" && mv "$f.new" "$f" && echo "$f"
 			done' - "$2" "$1" >"$TMP/upgraded"
-	[ -s "$TMP/upgraded" ] || fail "nothing of $2 was upgraded on $1"
+	[ -s "$TMP/upgraded" ] || fail "no file of $2 was upgraded on $1"
 }
 
 round()
@@ -34,8 +36,8 @@ round()
 	for ((i = 1; i <= MOVES; i++)); do
 		from=n$at at=$((at % 3 + 1)) to=n$at
 		[ -z "$UPGRADES" ] || upgrade $from "$1"
-		on n1 netctl migrate "$1" $to -j 2>"$TMP/err" >"$TMP/move" || fail "move $i of $1: $(cat "$TMP/err")"
-		jq -r '.[0] | "'"$i $from"' -> \(.node): stood still \(.frozen_ms | floor) ms, \(.sockets) connections, \(.bytes / 1024 | floor) KiB\(if .program then ", \(.program.files) files" else "" end)"' "$TMP/move"
+		on n1 netctl migrate "$1" $to -j 2>"$TMP/err" >"$TMP/move" || fail "migration $i of $1 failed: $(cat "$TMP/err")"
+		jq -r '.[0] | "'"$i $from"' -> \(.node): frozen \(.frozen_ms | floor) ms, \(.sockets) connections, \(.bytes / 1024 | floor) KiB\(if .program then ", \(.program.files) files" else "" end)"' "$TMP/move"
 		wait_get $to "apps" '.[] | select(.app == "'"$1"'") | "\(.node) \(.state)"' "$to running"
 		load_lives
 		"${@:2}"
@@ -54,7 +56,7 @@ load_lives()
 {
 	local l
 	for l in "${LOADS[@]}"; do
-		kill -0 "${l#*:}" 2>/dev/null || fail "${l%:*} ended: $(tail -n 5 "$TMP/${l%:*}.out" "$TMP/${l%:*}.err")"
+		kill -0 "${l#*:}" 2>/dev/null || fail "${l%:*} exited early: $(tail -n 5 "$TMP/${l%:*}.out" "$TMP/${l%:*}.err")"
 	done
 }
 
@@ -66,7 +68,7 @@ over()
 	for l in "${LOADS[@]}"; do
 		rc=0
 		wait "${l#*:}" || rc=$?
-		[ $rc = 0 ] || fail "${l%:*} ended with $rc: $(tail -n 5 "$TMP/${l%:*}.out" "$TMP/${l%:*}.err")"
+		[ $rc = 0 ] || fail "${l%:*} exited with $rc: $(tail -n 5 "$TMP/${l%:*}.out" "$TMP/${l%:*}.err")"
 		tr '\r' '\n' <"$TMP/${l%:*}.out" | tail -n 1
 	done
 	on client rm -f /run/over
@@ -77,7 +79,7 @@ end()
 {
 	on n1 netctl signal "$1" "${2-TERM}"
 	ended() { [ "$(get n1 apps 'map(select(.app == "'"$1"'")) | length')" = 0 ]; }
-	wait_for "the end of $1" 20 ended "$1"
+	wait_for "$1 to exit" 20 ended "$1"
 	for n in n1 n2 n3; do
 		no_images() { [ "$(on $n sh -c 'ls /run/netssi/images 2>/dev/null | wc -l')" = 0 ]; }
 		wait_for "no images on $n" 5 no_images
@@ -86,7 +88,6 @@ end()
 
 port_open() { on client nc -z -w 2 $VIP "$1"; }
 
-# Files of random bytes, the same on all nodes.
 files()
 {
 	local n
@@ -98,7 +99,8 @@ files()
 		tar -C "$TMP" -c www | on $n tar -C /srv -xp
 	done
 }
-# Downloads, compared; as many at once as there are words: "NAME FILE CURL-OPTION..." each
+# Print a script that downloads a file in a loop and verifies its checksum. Its arguments are URL FILE
+# CURL-OPTION...
 downloads()
 {
 	cat <<-'END'

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Sends frames as they are: `rawsend INTERFACE` reads lines of hexadecimal digits (blanks are skipped, the rest
- * behind '#' too) and sends each as one Ethernet frame. For malformed packets that no tool would make.
+ * Send raw Ethernet frames, for malformed packets that normal tools cannot produce. `rawsend INTERFACE`
+ * reads one frame per line in hexadecimal. Whitespace and comments starting with '#' are ignored.
  */
 #include <ctype.h>
 #include <linux/if_packet.h>
@@ -18,7 +18,7 @@ static int digit(int c)
 	return isdigit(c) ? c - '0' : tolower(c) - 'a' + 10;
 }
 
-/* Bytes in `line`, or -1 when it is no frame. */
+/* Decode `line` into `frame`. Returns the length in bytes, or -1 if the line is invalid. */
 static int parse(const char *line, unsigned char *frame)
 {
 	int n = 0;
@@ -54,7 +54,7 @@ int main(int argc, char **argv)
 		lines++;
 		len = parse(line, frame);
 		if (len < 0) {
-			fprintf(stderr, "rawsend: line %d is no frame\n", lines);
+			fprintf(stderr, "rawsend: line %d is not a valid frame\n", lines);
 			return 2;
 		}
 		if (len && sendto(fd, frame, len, 0, (struct sockaddr *)&to, sizeof(to)) != len) {

@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: GPL-2.0
-"""A program of processes in odd relations: shapes.py SHAPE..., see below. They do nothing; what counts is who is whose."""
+"""shapes.py SHAPE...: build an unusual process tree from the functions below. All processes only sleep."""
 import ctypes
 import os
 import pty
@@ -34,39 +34,39 @@ def adopt():
     libc.prctl(SUBREAPER, 1, 0, 0, 0)
 
 
-# Processes whose parent has ended: in its session, ...
+# An orphan in its former parent's session.
 def orphan():
     ended(child, rest, "orphan")
 
 
-def daemon():  # ... in one of their own, ...
+def daemon():  # an orphan in its own session
     ended(child, lambda: (os.setsid(), rest("daemon")))
 
 
-def lost():  # ... in one whose leader has ended, too
+def lost():  # an orphan whose session leader has exited
     ended(lambda: (os.setsid(), child(rest, "lost")))
 
 
-def group():  # The leader of its group has ended
+def group():  # a process whose group leader has exited
     leader = child(lambda: (os.setpgid(0, 0), time.sleep(0.5)))
     time.sleep(0.2)
     child(lambda: (os.setpgid(0, leader), rest("member")))
     os.waitpid(leader, 0)
 
 
-def inner():  # A child takes in orphans, with one
+def inner():  # a child subreaper with adopted orphans
     child(lambda: (adopt(), orphan(), daemon(), rest("adopter")))
 
 
-def stray():  # ... that CRIU cannot restore
+def stray():  # a child subreaper with an orphan that CRIU cannot restore
     child(lambda: (adopt(), lost(), rest("adopter")))
 
 
-def zombie():  # Nobody waits for it
+def zombie():  # a child that is never reaped
     child(os._exit, 7)
 
 
-def early():  # It was there before its parent had a session of its own
+def early():  # a child forked before its parent called setsid()
     child(lambda: (child(rest, "early"), os.setsid(), child(rest, "late"), rest("leader")))
 
 
@@ -75,18 +75,18 @@ def threads():
         threading.Thread(target=rest, args=("thread",)).start()
 
 
-def bare():  # Without any descriptor
+def bare():  # a process without file descriptors
     child(lambda: (os.closerange(0, 100), rest("bare")))
 
 
-def tty():  # With a terminal of its own, and that by its other name
+def tty():  # a process with its own terminal, also opened as /dev/tty
     pid, _ = pty.fork()
     if pid == 0:
         os.open("/dev/tty", os.O_RDWR)
         rest("tty")
 
 
-def headless():  # Its first thread ends
+def headless():  # a process whose main thread has exited
     child(lambda: (threading.Thread(target=rest, args=("other",)).start(), libc.syscall(60, 0)))
 
 

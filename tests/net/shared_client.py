@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0
-"""Clients of shared_server.py. Reads a command a line, a function of COMMANDS and its arguments, and answers with a line."""
+"""Clients for shared_server.py. Each input line names a function in COMMANDS and its arguments. The
+result is printed as one line.
+"""
 import collections
 import os
 import random
@@ -10,11 +12,11 @@ import threading
 import time
 
 PORT = 8000
-PATIENCE = 30 * int(os.environ.get("SLOW", 1))  # an emulated move takes that long
+PATIENCE = 30 * int(os.environ.get("SLOW", 1))  # seconds; a migration in an emulated VM can take this long
 TCP_REPAIR = 19
-CALLERS = int(os.environ.get("CALLERS", 10))  # fewer for nodes that are emulated
+CALLERS = int(os.environ.get("CALLERS", 10))  # client threads; use fewer with emulated nodes
 held = []  # (connection, its server)
-jobs = []  # threads that run until `over`
+jobs = []  # threads that run until `over` is set
 over = threading.Event()
 faults = []
 served = []
@@ -44,7 +46,7 @@ def datagram_socket(address):
 
 
 def who(address, source=None):
-    """The servers of a hundred new connections."""
+    """Open 100 connections and return the names of the backends that served them."""
     def one():
         with call(address, source) as c:
             return ask(c)
@@ -59,7 +61,7 @@ def who_udp(address):
 
 
 def strays(address):
-    """Of a hundred segments of connections that never were, "all", "some" or "none" are reset."""
+    """Send segments of 100 nonexistent connections. Return whether "all", "some" or "none" were reset."""
     def one():
         s = socket.socket()
         s.setsockopt(socket.IPPROTO_TCP, TCP_REPAIR, 1)
@@ -67,16 +69,16 @@ def strays(address):
         s.setsockopt(socket.IPPROTO_TCP, TCP_REPAIR, 0)  # sends a window probe
         return s
     socks = [one() for _ in range(100)]
-    who(address)  # what was sent before these has been decided
+    who(address)  # by now the earlier segments have been processed
     reset = sum(s.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) != 0 for s in socks)
     for s in socks:
-        s.setsockopt(socket.IPPROTO_TCP, TCP_REPAIR, 1)  # it is closed without a word
+        s.setsockopt(socket.IPPROTO_TCP, TCP_REPAIR, 1)  # close without sending FIN or RST
         s.close()
     return {0: "none", 100: "all"}.get(reset, "some")
 
 
 def hold(address):
-    """A hundred more connections that stay, and are idle: their servers."""
+    """Open 100 more idle connections, keep them, and return the names of their backends."""
     new = [call(address) for _ in range(100)]
     held.extend((c, ask(c)) for c in new)
     return names(server for _, server in held[-100:])
@@ -87,7 +89,7 @@ def port_of(server):
 
 
 def check():
-    """Each of them asks: whose go on, and whose do not. These are forgotten."""
+    """Send a request on each held connection and list the backends by outcome. Drop broken connections."""
     fate = collections.defaultdict(list)
     for c, server in list(held):
         try:
@@ -109,7 +111,7 @@ def begin(job, *args):
 
 
 def load(address):
-    """Until `end`: CALLERS threads make connections that ask five times."""
+    """Until `end`, run CALLERS threads that keep opening connections with five requests each."""
     def client():
         while not over.is_set():
             server = "refused"
@@ -129,7 +131,9 @@ def load(address):
 
 
 def murmur():
-    """Until `end`: connections that stay send what gets no answer. So a reset of it counts, however late."""
+    """Until `end`, send data that needs no reply on held connections, so that even a late reset is
+    detected.
+    """
     def client():
         while not over.wait(0.03 / CALLERS):
             try:
@@ -140,7 +144,9 @@ def murmur():
 
 
 def load_udp(address):
-    """Until `end`: twenty clients send without waiting. Each datagram is to be answered, always by the same server."""
+    """Until `end`, send datagrams from 20 clients without waiting. Every datagram must be answered, and
+    each client must stay with one backend.
+    """
     def clients():
         socks, sent, got = [datagram_socket(address) for _ in range(20)], 0, collections.defaultdict(list)
         def read(seconds):
@@ -164,7 +170,9 @@ def load_udp(address):
 
 
 def attempts(address):
-    """Until `end`: a new attempt every 2 ms, for `unheard`. One that has no answer before its SYN is repeated is given up."""
+    """Until `end`, start a connection every 2 ms and record the result for `unheard`. An attempt fails
+    if it gets no response before its SYN is retransmitted.
+    """
     def client():
         waiting = collections.deque()
         while not over.wait(0.002):
@@ -184,7 +192,9 @@ def attempts(address):
 
 
 def attempts_udp(address):
-    """The same with datagrams, each from a new client. A program answers these, which may have to wait for a processor."""
+    """Like `attempts`, with one datagram per new client. The timeout is longer because the replies come
+    from a process, which may have to wait for a CPU.
+    """
     def client():
         waiting = collections.deque()
         while not over.wait(0.005):
@@ -205,17 +215,19 @@ def attempts_udp(address):
     begin(client)
 
 
-tried = {}  # by protocol: (when, was it answered)
+tried = {}  # per protocol: a list of (start time, answered)
 
 
 def unheard(since):
-    """Milliseconds from the Unix time `since` to the last attempt without an answer; when a second has passed without any."""
+    """Wait for one second without failed attempts. Return the milliseconds from the Unix time `since` to
+    the last failed attempt.
+    """
     while True:
         missed = [(proto, at) for proto, all_of in tried.items() for at, answered in all_of if not answered]
         last = max((at for _, at in missed), default=float(since))
         if all(all_of and all_of[-1][0] > last + 1 for all_of in tried.values()):
             by_time = collections.Counter((proto, round(at - float(since), 1)) for proto, at in missed)
-            print("without an answer, by seconds since:", dict(by_time), file=sys.stderr)
+            print("unanswered attempts by seconds since the power cut:", dict(by_time), file=sys.stderr)
             return round((last - float(since)) * 1000)
         if time.time() > float(since) + PATIENCE:
             return PATIENCE * 1000
@@ -223,14 +235,14 @@ def unheard(since):
 
 
 def flows():
-    """Waits until the load has had a hundred more connections."""
+    """Wait until `load` has completed 100 more connections."""
     want = len(served) + 100
     while len(served) < want and not faults:
         time.sleep(0.02)
 
 
 def end():
-    """The servers whose connections of the load broke, and what else went wrong."""
+    """Stop all jobs. Return the backends whose connections broke under load, and any other faults."""
     over.set()
     while jobs:
         jobs.pop().join()

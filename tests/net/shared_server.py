@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0
-"""shared_server.py NAME [ADDRESS...]: says NAME to "?" on TCP port 8000, and to all on the UDP port 8000 of each ADDRESS."""
+"""shared_server.py NAME [ADDRESS...]: a backend that replies with NAME to "?" on TCP port 8000, and to
+every datagram on UDP port 8000 of each ADDRESS.
+"""
 import socket
 import sys
 import threading

@@ -1,22 +1,21 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * A program that makes socket calls as it is told, a line of stdin each, and says how each went in a line of
- * stdout: ok, a number, a text, or the name of the error. Sockets are named by one letter.
+ * Run the socket calls read from stdin, one per line, and print one result line for each: ok, a number, a
+ * text or an errno name. Each socket is named by one letter.
  *
- *	socket S tcp4|tcp6|udp4|udp6	option S reuseaddr|reuseport|v6only|dual
- *	bind S ADDR PORT		listen S
- *	connect S ADDR PORT		accept S NEW
- *	sendto S ADDR PORT TEXT		send S TEXT
- *	receive S			the text that comes
- *	from S				the address that S has here
- *	peer S				... and at its other end
- *	listens S			yes or no
- *	close S				shutdown S
- *	io_bind, io_listen, io_connect	by io_uring
- *	reset				closes all sockets
- *	claims				the ports that belong to its sockets wherever others might want them
+ *   socket S tcp4|tcp6|udp4|udp6    option S reuseaddr|reuseport|v6only|dual
+ *   bind S ADDR PORT                listen S
+ *   connect S ADDR PORT             accept S NEW
+ *   sendto S ADDR PORT TEXT         send S TEXT
+ *   close S                         shutdown S
+ *   receive S                       print the received text
+ *   from S, peer S                  print the local or the remote address
+ *   listens S                       print yes or no
+ *   io_bind, io_listen, io_connect  the same calls through io_uring
+ *   reset                           close all sockets
+ *   claims                          print the ports that the cluster should have claimed for us
  *
- * What has to wait (connect, accept, receive) does so for PATIENCE seconds at most.
+ * Blocking calls (connect, accept, receive) time out after PATIENCE seconds.
  */
 #include <arpa/inet.h>
 #include <ctype.h>
@@ -37,7 +36,7 @@
 #define PATIENCE 20
 #define WORDS	 5
 
-/* newer than the headers */
+/* These opcodes are not yet in the system headers. */
 #define IORING_OP_BIND_	  56
 #define IORING_OP_LISTEN_ 57
 
@@ -52,7 +51,7 @@ struct addr {
 	socklen_t len;
 };
 
-/* ---- io_uring, of which one request at a time is needed ---------------------- */
+/* ---- Minimal io_uring support, one request at a time ---- */
 static struct {
 	int fd;
 	struct io_uring_params p;
@@ -116,8 +115,8 @@ static int ring_listen(int fd)
 	return ring_call((struct io_uring_sqe){.opcode = IORING_OP_LISTEN_, .fd = fd, .len = 16});
 }
 
-/* ---- sockets ------------------------------------------------------------------ */
-static void say(int rc)
+/* ---- Sockets ---- */
+static void print_result(int rc)
 {
 	puts(rc < 0 ? strerrorname_np(errno) : "ok");
 }
@@ -187,7 +186,7 @@ static void receive(int fd)
 	ssize_t n = recv(fd, buf, sizeof(buf) - 1, 0);
 
 	if (n < 0) {
-		say(-1);
+		print_result(-1);
 		return;
 	}
 	buf[n] = '\0';
@@ -199,7 +198,7 @@ static void show(int rc, const struct addr *a)
 	char text[INET6_ADDRSTRLEN] = "?";
 
 	if (rc < 0) {
-		say(rc);
+		print_result(rc);
 		return;
 	}
 	inet_ntop(a->sa.sa_family,
@@ -216,7 +215,7 @@ static int option_of(int fd, int name)
 	return getsockopt(fd, SOL_SOCKET, name, &value, &len) ? 0 : value;
 }
 
-/* Of every machine itself: nobody elsewhere can want it. */
+/* Returns true for loopback and node addresses, whose ports cannot conflict with other nodes. */
 static bool is_private(const struct addr *a)
 {
 	static const char *const nodes[] = {"10.77.0.1", "10.77.0.2", "fd77::1", "fd77::2"};
@@ -237,7 +236,7 @@ static bool is_private(const struct addr *a)
 	return false;
 }
 
-/* "tcp/21000 udp/21001", below the range of source ports. */
+/* Print the listening TCP and bound UDP ports below the ephemeral range, as in "tcp/21000 udp/21001". */
 static void claims(void)
 {
 	const char *space = "";
@@ -258,7 +257,7 @@ static void claims(void)
 	puts("");
 }
 
-/* ---- lines ----------------------------------------------------------------------- */
+/* ---- Command parsing ---- */
 static void call_addr(int fd, char **w)
 {
 	struct addr a;
@@ -268,20 +267,20 @@ static void call_addr(int fd, char **w)
 		return;
 	}
 	if (!strcmp(w[0], "bind"))
-		say(bind(fd, &a.sa, a.len));
+		print_result(bind(fd, &a.sa, a.len));
 	else if (!strcmp(w[0], "connect"))
-		say(connect(fd, &a.sa, a.len));
+		print_result(connect(fd, &a.sa, a.len));
 	else if (!strcmp(w[0], "io_bind"))
-		say(ring_bind(fd, &a));
+		print_result(ring_bind(fd, &a));
 	else if (!strcmp(w[0], "io_connect"))
-		say(ring_connect(fd, &a));
+		print_result(ring_connect(fd, &a));
 	else
-		say((int)sendto(fd, w[4], strlen(w[4]), 0, &a.sa, a.len));
+		print_result((int)sendto(fd, w[4], strlen(w[4]), 0, &a.sa, a.len));
 }
 
 static void close_socket(char name)
 {
-	say(close(sock[(int)name]));
+	print_result(close(sock[(int)name]));
 	sock[(int)name] = -1;
 }
 
@@ -304,17 +303,17 @@ static void call(int n, char **w)
 	else if (!strcmp(w[0], "reset"))
 		reset();
 	else if (!strcmp(w[0], "socket") && n > 2)
-		say(make_socket(w));
+		print_result(make_socket(w));
 	else if (!strcmp(w[0], "option") && n > 2)
-		say(set_option(fd, w[2]));
+		print_result(set_option(fd, w[2]));
 	else if (!strcmp(w[0], "listen"))
-		say(listen(fd, 16));
+		print_result(listen(fd, 16));
 	else if (!strcmp(w[0], "io_listen"))
-		say(ring_listen(fd));
+		print_result(ring_listen(fd));
 	else if (!strcmp(w[0], "accept") && n > 2)
-		say(accept_socket(fd, *w[2]));
+		print_result(accept_socket(fd, *w[2]));
 	else if (!strcmp(w[0], "send") && n > 2)
-		say((int)send(fd, w[2], strlen(w[2]), MSG_NOSIGNAL));
+		print_result((int)send(fd, w[2], strlen(w[2]), MSG_NOSIGNAL));
 	else if (!strcmp(w[0], "receive"))
 		receive(fd);
 	else if (!strcmp(w[0], "from"))
@@ -324,7 +323,7 @@ static void call(int n, char **w)
 	else if (!strcmp(w[0], "listens"))
 		puts(option_of(fd, SO_ACCEPTCONN) ? "yes" : "no");
 	else if (!strcmp(w[0], "shutdown"))
-		say(shutdown(fd, SHUT_RDWR));
+		print_result(shutdown(fd, SHUT_RDWR));
 	else if (!strcmp(w[0], "close") && n > 1)
 		close_socket(*w[1]);
 	else if (n > 3 + !strcmp(w[0], "sendto"))

@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0
-"""
-states.py CASE DIR: a program in one of the states that programs are in, which looks now and then whether all is as it was.
+"""states.py CASE DIR: put a process into a given state and verify on request that the state is intact.
 
-A case is a generator: up to its first `yield` it gets into that state, from each `yield` to the next it looks. When the file
-DIR/CASE.ask has another word than before, the case goes on, and DIR/CASE.said has the word with "ok", or with what is wrong. The
-word "remedy" is the value of that `yield`: the case does what netctl says that stands in the way of a move.
+Each case is a generator. It sets up the state before its first `yield` and verifies it between one
+`yield` and the next. When the word in DIR/CASE.ask changes, the case resumes, and the word is written
+to DIR/CASE.said followed by "ok" or the error. The word is also the value of the `yield`. On
+"remedy", the case removes the migration blocker as netctl advises.
 """
 import array, ctypes, errno, fcntl, mmap, os, pty, resource, select, signal, socket, struct, subprocess, sys, termios, threading, time
 
@@ -26,7 +26,7 @@ def same(got, wanted, what="value"):
 
 
 def sleeper(*before):
-    """A child that waits; before: called in it."""
+    """Fork a child that calls the `before` functions and then sleeps."""
     pid = os.fork()
     if pid == 0:
         for fn in before:
@@ -37,7 +37,7 @@ def sleeper(*before):
 
 
 def stat(pid):
-    """State, parent, group, session, terminal."""
+    """Return the state, parent PID, process group, session and terminal of a process."""
     with open("/proc/%d/stat" % pid) as f:
         f = f.read().rsplit(")", 1)[1].split()
     return [f[0]] + [int(x) for x in f[1:5]]
@@ -46,18 +46,20 @@ def stat(pid):
 def until(fn, seconds=20):
     end = time.monotonic() + seconds
     while not fn():
-        assert time.monotonic() < end, "it does not come"
+        assert time.monotonic() < end, "timed out waiting for the condition"
         time.sleep(0.01)
 
 
 def asleep(pid):
-    """stat() of a sleeper. One that was just made or restored is runnable until it has had its turn."""
+    """Return stat() once the process sleeps. A new or restored process is runnable until it has been
+    scheduled.
+    """
     until(lambda: stat(pid)[0] == "S")
     return stat(pid)
 
 
 def unchanged(fn, change=None):
-    """What fn() tells stays as it is."""
+    """Verify that the result of fn() never changes. On "remedy", call change() first."""
     was = fn()
     while True:
         if (yield) == "remedy":
@@ -70,7 +72,7 @@ def unchanged(fn, change=None):
         same(now, was)
 
 
-# ---- processes -------------------------------------------------------------------------------------
+# ---- Processes ----
 
 
 def alone():
@@ -84,7 +86,7 @@ def children():
     while True:
         yield
         for p in pids:
-            same(stat(p)[1], os.getpid(), "its parent")
+            same(stat(p)[1], os.getpid(), "parent PID")
         os.kill(pids[0], signal.SIGTERM)
         same(os.waitpid(pids[0], 0), (pids[0], signal.SIGTERM))
         pids = pids[1:] + [sleeper()]
@@ -97,7 +99,7 @@ def session():
 
 
 def orphan(*before):
-    """A process that waits, whose parent has ended; before: called in that."""
+    """Create a sleeping orphan. Its parent calls the `before` functions before it forks and exits."""
     r, w = os.pipe()
     parent = os.fork()
     if parent == 0:
@@ -113,20 +115,20 @@ def orphan(*before):
 
 
 def daemon():
-    """Forks twice, with a session of its own whose leader has ended."""
+    """A double-forked daemon in its own session, whose leader has exited."""
     pid = orphan(os.setsid)
     until(lambda: stat(pid)[1] != os.getpid())
     yield from unchanged(lambda: asleep(pid))
 
 
 def late_daemon():
-    """It has moved without its ssi-init before it puts something into the background."""
+    """Create the daemon only after a first migration, which took place without ssi-init."""
     yield
     yield from daemon()
 
 
 def adopted():
-    """A supervisor that takes in what its children leave, and waits for it."""
+    """A subreaper that adopts and reaps an orphan."""
     PR_SET_CHILD_SUBREAPER = 36
     call("prctl", PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
 
@@ -134,20 +136,20 @@ def adopted():
         pid = orphan()
         until(lambda: stat(pid)[1] == os.getpid())
         yield
-        same(stat(pid)[1], os.getpid(), "its parent")
+        same(stat(pid)[1], os.getpid(), "parent PID")
         os.kill(pid, signal.SIGTERM)
         same(os.waitpid(pid, 0), (pid, signal.SIGTERM))
 
 
 def job():
-    """A group of its own, stopped."""
+    """A stopped child in its own process group."""
     child = sleeper(lambda: os.setpgid(0, 0))
     while True:
         until(lambda: stat(child)[2] == child)
         os.kill(child, signal.SIGSTOP)
         os.waitpid(child, os.WUNTRACED)
         yield
-        same(stat(child)[0], "T", "its state")
+        same(stat(child)[0], "T", "process state")
         os.kill(child, signal.SIGCONT)
         until(lambda: stat(child)[0] == "S")
 
@@ -182,7 +184,7 @@ def threads():
 
 
 def attributes():
-    """What a process has beside memory and files."""
+    """Process attributes other than memory and files."""
     os.nice(3)
     os.umask(0o27)
     os.chdir("/usr/share")
@@ -214,11 +216,11 @@ def attributes():
     yield from unchanged(all)
 
 
-# ---- signals, timers -------------------------------------------------------------------------------
+# ---- Signals and timers ----
 
 
 def pending():
-    """Signals that wait, with values."""
+    """Pending signals, including real-time signals with values."""
     rt = signal.SIGRTMIN + 3
     signal.pthread_sigmask(signal.SIG_BLOCK, [rt, signal.SIGUSR1])
 
@@ -237,7 +239,7 @@ def pending():
 
 
 def timers():
-    """Each goes on."""
+    """An interval timer, a POSIX timer and a timerfd must all keep firing."""
     n = {"real": 0, "posix": 0}
 
     def count(sig, frame):
@@ -258,15 +260,15 @@ def timers():
         until(lambda: n["real"] > before["real"] + 1)
         until(lambda: n["posix"] > before["posix"] + 1)
         for _ in range(2):
-            assert select.select([fd], [], [], 20)[0], "the timer's fd is silent"
+            assert select.select([fd], [], [], 20)[0], "the timerfd does not fire"
             os.read(fd, 8)
 
 
-# ---- files -----------------------------------------------------------------------------------------
+# ---- Files ----
 
 
 def deleted():
-    """A file without a name, and one that lost one of two."""
+    """An open file that has been unlinked."""
     f = open("/run/state-deleted", "w+")
     f.write("precious" * 1000)
     f.flush()
@@ -322,7 +324,7 @@ def lock_ofd():
 
 
 def held_shared(take):
-    """On a file that all nodes have."""
+    """Hold a lock on a file on shared storage."""
     f = open("/share/state-lock-%d" % os.getpid(), "a+")
     take(f.fileno())
     while True:
@@ -378,7 +380,7 @@ def binds():
 
 
 def memory():
-    """Shared with a child, a memfd with seals, and one that is mapped."""
+    """Anonymous memory shared with a child, and a sealed, mapped memfd."""
     both = mmap.mmap(-1, 8192)
     fd = os.memfd_create("state", os.MFD_ALLOW_SEALING)
     os.write(fd, b"x" * 8192)
@@ -397,7 +399,7 @@ def memory():
         until(lambda: both[0:8] != before)
         mapped[0:3] = b"abc"
         same(os.pread(fd, 4, 0), b"abcx", "the memfd")
-        same(fcntl.fcntl(fd, fcntl.F_GET_SEALS), fcntl.F_SEAL_SHRINK | fcntl.F_SEAL_GROW, "its seals")
+        same(fcntl.fcntl(fd, fcntl.F_GET_SEALS), fcntl.F_SEAL_SHRINK | fcntl.F_SEAL_GROW, "memfd seals")
         mapped[0:3] = b"xxx"
 
 
@@ -416,7 +418,7 @@ def watches():
         ep.register(fd, select.EPOLLIN)
     while True:
         yield
-        same(ep.poll(0), [], "what is ready before")
+        same(ep.poll(0), [], "events that are ready too early")
         os.write(event, struct.pack("Q", 5))
         same(ep.poll(20), [(event, select.EPOLLIN)])
         os.read(event, 8)
@@ -430,11 +432,11 @@ def watches():
         os.read(sigfd, 128)
 
 
-# ---- pipes, sockets, terminals ---------------------------------------------------------------------
+# ---- Pipes, sockets and terminals ----
 
 
 def pipes():
-    """Full, half closed, and one with a name."""
+    """A full pipe, and a pipe with unread data whose write end is closed."""
     r, w = os.pipe2(os.O_NONBLOCK)
     sent = 0
     try:
@@ -462,7 +464,7 @@ def pipes():
 
 
 def thousands():
-    """Named pipes, and files that are locked: more than one message can tell of."""
+    """More FIFOs and locked files than fit into one protocol message."""
     number, top = 5000, "/run/state-thousands"
     resource.setrlimit(resource.RLIMIT_NOFILE, (3 * number, resource.getrlimit(resource.RLIMIT_NOFILE)[1]))
     os.makedirs(top)
@@ -490,7 +492,7 @@ def thousands():
 
 
 def pairs():
-    """UNIX sockets with what was not read, an open file among it."""
+    """UNIX socket pairs with unread data, including a file descriptor in flight."""
     stream, packets = socket.socketpair(), socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     while True:
         r, w = os.pipe()
@@ -512,7 +514,7 @@ def pairs():
 
 
 def unix():
-    """A server with a name, and who is connected with it."""
+    """A listening UNIX socket with a path, and a connected client."""
     os.makedirs("/run/state-unix", exist_ok=True)
     server = socket.socket(socket.AF_UNIX)
     server.bind("/run/state-unix/socket")
@@ -531,7 +533,7 @@ def unix():
 
 
 def terminal():
-    """A shell's: a session with a terminal, and a group in front."""
+    """A session with a controlling terminal and a foreground process group, like a shell's."""
     pid, fd = pty.fork()
     if pid == 0:
         while True:
@@ -542,17 +544,17 @@ def terminal():
 
 
 def typed(fd):
-    """What comes when a line is typed into a terminal, up to a bracket."""
+    """Type a line into the terminal and return the output up to the closing bracket."""
     os.write(fd, b"x\n")
     got = b""
     while not got.endswith(b"]"):
-        assert select.select([fd], [], [], 20)[0], "it is silent after %r" % got
+        assert select.select([fd], [], [], 20)[0], "no terminal output after %r" % got
         got += os.read(fd, 100)
     return got
 
 
 def pager():
-    """A shell in a shell, which reads from /dev/tty and puts others in front; its terminal is not the first one."""
+    """A nested shell that reads /dev/tty and changes the foreground group. Its pty is not the first one."""
     other, unused = pty.openpty()
     pid, fd = pty.fork()
     if pid == 0:
@@ -574,7 +576,7 @@ def shell():
         child = sleeper()
         os.setpgid(child, child)
         os.tcsetpgrp(again, child)
-        same(os.tcgetpgrp(again), child, "who is in front")
+        same(os.tcgetpgrp(again), child, "foreground process group")
         os.tcsetpgrp(again, os.getpid())
         os.kill(child, signal.SIGKILL)
         os.waitpid(child, 0)
@@ -590,7 +592,7 @@ def no_descriptors():
 
 
 def tcp(state):
-    """Both ends of a connection."""
+    """Return a listener and both ends of a loopback connection, after calling state() on the ends."""
     server = socket.create_server(("127.0.0.1", 0))
     client = socket.create_connection(server.getsockname())
     accepted, _ = server.accept()
@@ -634,7 +636,7 @@ def tcp_half_closed():
 
 
 def tcp_waiting():
-    """Connected, and not accepted."""
+    """An established connection that is still in the accept queue."""
     server = socket.create_server(("127.0.0.1", 0))
     while True:
         client = socket.create_connection(server.getsockname())
@@ -659,7 +661,9 @@ def udp():
 
 
 def groups():
-    """Datagrams to groups, of one from this sender only, by the interface that has another number on each node."""
+    """Multicast memberships, one of them source-specific, on an interface whose index differs between
+    nodes.
+    """
     four = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
     four.bind(("", 0))
     index = socket.if_nametoindex("eth0")
@@ -671,7 +675,7 @@ def groups():
     six.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_JOIN_GROUP, socket.inet_pton(socket.AF_INET6, "ff05::1:77") + struct.pack("@I", index))
 
     def sources(s, address):
-        """MCAST_MSFILTER: the mode and the number of sources."""
+        """Return the filter mode and the number of sources (MCAST_MSFILTER)."""
         index = socket.if_nametoindex("eth0")
         what = struct.pack("@I4x", index) + struct.pack("=HH4s", socket.AF_INET, 0, socket.inet_aton(address)).ljust(128, b"\0")
         buf = ctypes.create_string_buffer(what + struct.pack("@II", 0, 0))
@@ -693,11 +697,11 @@ def groups():
     yield from unchanged(look)
 
 
-# ---- what processes share --------------------------------------------------------------------------
+# ---- Inter-process communication ----
 
 
 def ipc():
-    """System V: shared memory, a semaphore, a queue with a message."""
+    """System V shared memory, a semaphore and a message queue with one message."""
     shm = call("shmget", 0x5555, 4096, 0o1600)
     libc.shmat.restype = ctypes.c_void_p
     at = libc.shmat(shm, None, 0)
@@ -722,7 +726,7 @@ def posix_shm():
     yield from unchanged(lambda: (os.pread(fd, 10, 0), open("/dev/shm/state").read()))
 
 
-# ---- sandboxes -------------------------------------------------------------------------------------
+# ---- Sandboxes ----
 
 
 def sandbox(flags):
@@ -740,13 +744,13 @@ def sandbox_user():
 
 
 def sandbox_ipc():
-    """Of a child."""
+    """A child that tries to enter its own IPC namespace."""
     child = sleeper(lambda: libc.unshare(0x08000000))
     yield from unchanged(lambda: asleep(child))
 
 
 def many():
-    """Those that show most, in one program."""
+    """The most revealing cases, combined in one program."""
     cases = [case() for case in (daemon, adopted, job, pending, deleted_directory, lock_flock, pairs, terminal, pager, no_descriptors, udp,
                                  groups, ipc, sandbox_network)]
     for case in cases:

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0
-"""streams_many.py SSI-STREAMS DIR N: N connections whose ends are held by two ssi-streams; prints what they cost.
+"""streams_many.py SSI-STREAMS DIR N: measure the cost of N connections relayed by two ssi-streams.
 
-The sockets of an application are taken on the one, as when it is dumped, and given on the other, as when it is restored. What netd
-does, a carrier from the one to the other, is done here.
+One instance takes over an application's sockets, as in a dump, and the other hands them out, as in a
+restore. This script replaces netd and provides the transport between the two.
 """
 import os
 import socket
@@ -13,18 +13,18 @@ import time
 from streams_nodes import GIVE, LEAVES, RUNS, STAYS, TAKE, WENT, Node, be_netd, may_open, round_trips
 
 PROGRAM, DIR = sys.argv[1:3]
-N = min(int(sys.argv[3]), may_open(2 * int(sys.argv[3]) + 100) // 2 - 50)  # both ends are ours
+N = min(int(sys.argv[3]), may_open(2 * int(sys.argv[3]) + 100) // 2 - 50)  # this process holds both ends
 
 
 def leaving(to):
-    """How long the application waits before it is frozen, in ms, the best of three."""
+    """Return the delay in ms before the application can be frozen, as the best of three."""
     best = 1000
     for _ in range(3):
         begin = time.monotonic()
         away.ask(LEAVES, node=to)
         best = min(best, int((time.monotonic() - begin) * 1000))
         away.ask(STAYS)
-        round_trips(programs[-1], apps[-1], 0.01)  # there is a new carrier
+        round_trips(programs[-1], apps[-1], 0.01)  # wait for the new transport connection
     return best
 
 
@@ -63,7 +63,7 @@ home.ask(WENT, node=b"n2")
 print("give_ms", int((time.monotonic() - begin) * 1000))
 print("come_cpu_ms", int((away.cpu() - spent) * 1000))
 be_netd(DIR + "/netd", (home, away))
-# Each has been used once, so that it has the memory that this takes.
+# Use each connection once, so that its buffers are allocated.
 begin = time.monotonic()
 for program, app in zip(programs, apps):
     program.send(b"x" * 1000)
@@ -74,7 +74,7 @@ for program in programs:
 print("once_ms", int((time.monotonic() - begin) * 1000), flush=True)
 
 idle = home.cpu() + away.cpu()
-time.sleep(1)  # a second of nothing is what is measured
+time.sleep(1)  # measure one idle second
 print("idle_cpu_ms", int((home.cpu() + away.cpu() - idle) * 1000))
 print("bytes_each", (home.memory() + away.memory() - before) // (2 * N))
 print("round_trips", round_trips(programs[N // 2], apps[N // 2]))

@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0
-"""Two ssi-streams without a cluster: each has a /run and a network of its own, and what netd does for them is done here."""
+"""Run two ssi-streams instances without a cluster. Each has its own /run and network namespace, and this
+module replaces netd.
+"""
 import array
 import atexit
 import json
@@ -18,7 +20,7 @@ BEGIN = """mount -t tmpfs run /run && mkdir /run/netssi && mount -t bpf bpf /sys
 
 
 def may_open(files):
-    """This process opens so many at a time, if the kernel lets it. Returns how many it may."""
+    """Try to raise RLIMIT_NOFILE to `files`, and return the resulting limit."""
     had = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     try:
         resource.setrlimit(resource.RLIMIT_NOFILE, (max(had, files), max(had, files)))
@@ -49,17 +51,17 @@ class Node:
             return struct.unpack("=i", came[0][2])[0] if came else None
 
     def enter(self):
-        """Sockets that this thread makes from now on are in its network."""
+        """Switch this thread to the node's network namespace."""
         with open(f"/proc/{self.process.pid}/ns/net") as net:
             os.setns(net.fileno(), os.CLONE_NEWNET)
 
     def cpu(self):
-        """Seconds."""
+        """Return the CPU time of ssi-streams in seconds."""
         with open(f"/proc/{self.process.pid}/stat") as f:
             return sum(map(int, f.read().rsplit(")", 1)[1].split()[11:13])) / os.sysconf("SC_CLK_TCK")
 
     def memory(self):
-        """Bytes: its own, and those of its maps in the kernel."""
+        """Return the bytes used by ssi-streams and its BPF maps."""
         with open(f"/proc/{self.process.pid}/status") as f:
             own = next(int(line.split()[1]) for line in f if line.startswith("RssAnon")) * 1024
         return own + sum(self.maps())
@@ -73,7 +75,9 @@ class Node:
 
 
 def be_netd(path, nodes):
-    """Answers whoever asks for a stream: to an application with one that leads to the last node, to a node with one to that."""
+    """Serve stream requests in place of netd. A stream for an application leads to the last node, and a
+    stream for a node leads to that node.
+    """
     listener = socket.socket(socket.AF_UNIX)
     listener.bind(path)
     listener.listen(100)

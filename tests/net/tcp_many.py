@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0
-"""tcp_many.py SSI-STREAMS DIR N: N connections over localhost of programs of a node with servers that have left it; prints what they cost.
+"""tcp_many.py SSI-STREAMS DIR N: measure the cost of N localhost TCP connections whose servers have
+migrated to another node.
 
-The sockets are made by TCP_REPAIR, as by a restore: those of the programs on the one node, those of the servers on the other.
+The sockets are created with TCP_REPAIR, as in a restore: the client ends on one node and the server
+ends on the other.
 """
 import json
 import os
@@ -15,7 +17,7 @@ from streams_nodes import LIST, MEET, PART, RUNS, WENT, Node, be_netd, round_tri
 
 PROGRAM, DIR = sys.argv[1:3]
 N = int(sys.argv[3])
-OF_ONE = 4096  # connections of an application, and of a process
+OF_ONE = 4096  # connections per application and per holder process
 TCP, REPAIR, QUEUE, SEQ, WINDOW = socket.IPPROTO_TCP, 19, 20, 21, 29
 SERVER = ("127.0.0.1", 5432)
 
@@ -38,7 +40,9 @@ def connected(own, other, sent, came):
 
 
 class Holder:
-    """A process that has its own ends of OF_ONE connections from `first` on, once it is told to make them. It ends with us."""
+    """A child process that, on request, creates and holds one end of OF_ONE connections starting at
+    `first`. It exits when this script does.
+    """
 
     life = os.pipe()
 
@@ -73,7 +77,7 @@ def text(at):
 
 
 def entries(node, op, app, entries):
-    """What ssi-streams makes of them."""
+    """Send the entries to ssi-streams and return its updated list."""
     with tempfile.TemporaryFile() as f:
         f.write(json.dumps(entries).encode())
         f.flush()
@@ -93,7 +97,7 @@ nodes = home, away = Node(PROGRAM, "n1", DIR + "/netd"), Node(PROGRAM, "n2", DIR
 programs, servers = ([Holder(node, first, end) for first in range(0, N, OF_ONE)] for node, end in ((home, program_end), (away, server_end)))
 be_netd(DIR + "/netd", nodes)
 before = home.memory() + away.memory()
-# The last ones are ours, to speak on.
+# This process holds both ends of the last connection and uses it to measure round trips.
 home.enter()
 program = connected(*program_end(N))
 for holder in programs:
@@ -121,9 +125,9 @@ for app in lists:
 print("come_ms", int((time.monotonic() - begin) * 1000))
 print("come_cpu_ms", int((away.cpu() - spent) * 1000), flush=True)
 
-round_trips(program, server)  # what the moves have left to do is done then
+round_trips(program, server)  # let the work left over from the migrations finish
 idle = home.cpu() + away.cpu()
-time.sleep(2)  # two seconds of nothing are what is measured
+time.sleep(2)  # measure two idle seconds
 print("idle_cpu_ms", int((home.cpu() + away.cpu() - idle) * 500))
 print("round_trips", round_trips(program, server))
 print("bytes_each", (home.memory() + away.memory() - before) // (2 * N))

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The protocols that the next release would speak: for tests. */
+/* Protocol versions of the next release, for compatibility tests. */
 #include "userland/netd/member/member_version.h"
 
 const unsigned int member_protocol = MEMBER_PROTOCOL + 1;

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * vm-agent: runs commands in a guest for vmexec on the host, see frame.h.
+ * vm-agent runs commands in a guest on behalf of vmexec on the host. See frame.h for the protocol.
  *
- * One process serves each virtio-serial port whose name begins with "netssi.": one session at a time. When the
- * host's end goes, the command is killed with its process group. What a command leaves running when
- * it ends by itself goes on.
+ * The agent forks one process for each virtio-serial port whose name starts with "netssi.". Each process
+ * serves one session at a time. If the host disconnects, the command's process group is killed. If the
+ * command exits normally, its background processes keep running.
  */
 #include <dirent.h>
 #include <fcntl.h>
@@ -19,25 +19,25 @@
 
 struct session {
 	uint32_t id;
-	bool live;	  /* said hello */
-	pid_t pid;	  /* 0: no command now */
-	int in, out, err; /* our ends of its pipes, -1 when closed */
+	bool live;	  /* a hello frame was received */
+	pid_t pid;	  /* 0 if no command is running */
+	int in, out, err; /* agent's ends of the stdio pipes, -1 if closed */
 	bool ended, end_of_input;
 	int status;
-	size_t pending_start, pending_end; /* input that the command has not taken yet */
+	size_t pending_start, pending_end; /* input not yet written to the command */
 	uint8_t pending[2 * FRAME_PAYLOAD];
 };
 
 static int port = -1;
 static struct frame_out to_host;
 static struct frame_in from_host;
-static uint8_t chunk[4096]; /* read from the port, not yet looked at */
+static uint8_t chunk[4096]; /* data read from the port but not yet parsed */
 static size_t chunk_start, chunk_end;
 static struct session session = {.in = -1, .out = -1, .err = -1};
 
 static void on_signal(int sig)
 {
-	(void)sig; /* only wakes ppoll */
+	(void)sig; /* The handler exists only to interrupt ppoll(). */
 }
 
 static void close_fd(int *fd)
@@ -47,7 +47,7 @@ static void close_fd(int *fd)
 	*fd = -1;
 }
 
-/* Forgets the session, killing what it runs. */
+/* Resets the session and kills its command if it is still running. */
 static void session_end(void)
 {
 	if (session.pid > 0 && !session.ended) {
@@ -148,7 +148,7 @@ static void handle_frame(void)
 	}
 }
 
-/* There is room for the input of one more frame. */
+/* Returns true if the buffers have space to handle one more frame. */
 static bool wants_frames(void)
 {
 	return session.pending_end - session.pending_start <= FRAME_PAYLOAD &&
@@ -156,8 +156,8 @@ static bool wants_frames(void)
 }
 
 /*
- * Reads the port until it is dry or a frame fills the buffers; what must wait stays in @chunk.
- * False when the host's end is closed.
+ * Reads from the port until no data is left or the buffers are full. Unparsed data stays in @chunk. Returns
+ * false if the host has disconnected.
  */
 static bool read_port(void)
 {
@@ -190,7 +190,7 @@ static void feed_command(void)
 		if (n < 0 && errno == EAGAIN)
 			return;
 		if (n < 0) {
-			close_fd(&session.in); /* it does not read any more: the rest is dropped */
+			close_fd(&session.in); /* stdin was closed; drop the remaining input */
 			break;
 		}
 		session.pending_start += (size_t)n;
@@ -223,7 +223,7 @@ static bool output_waits(int fd)
 	return fd >= 0 && poll(&p, 1, 0) > 0 && (p.revents & POLLIN);
 }
 
-/* The command has ended and all that it wrote is queued: say so. */
+/* Sends the exit status once the command has exited and all its output is queued. */
 static void report_end(void)
 {
 	uint8_t end[2];
@@ -257,7 +257,7 @@ static void serve_once(void)
 	fds[3] = (struct pollfd){.fd = session.err, .events = POLLIN};
 	if (frame_room(&to_host) < frame_worst(FRAME_PAYLOAD) + frame_worst(2))
 		fds[2].fd = fds[3].fd = -1;
-	/* SIGCHLD and the port's SIGIO (the host came or went) end the wait. */
+	/* SIGCHLD, or SIGIO when the host connects or disconnects, interrupts the wait. */
 	ppoll(fds, 4, chunk_start < chunk_end && wants_frames() ? &at_once : NULL, &open);
 
 	if (fds[0].revents & POLLHUP || !read_port()) {
@@ -312,7 +312,7 @@ static void serve(const char *device)
 	}
 }
 
-/* The name of a port, from sysfs; empty when it has none. */
+/* Reads the name of a port from sysfs. The result is empty if the port has no name. */
 static void port_name(const char *device, char *name, size_t size)
 {
 	char path[300];

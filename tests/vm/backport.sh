@@ -1,10 +1,10 @@
 # shellcheck shell=bash
 # SPDX-License-Identifier: GPL-2.0
-#
-# The newest kernel of Debian's backports: after fetch_kernel a guest that is started with LAYER=$BACKPORT boots it.
+# Fetches the newest kernel from Debian backports. After fetch_kernel, a guest started with LAYER=$BACKPORT
+# boots that kernel.
 BACKPORT=$TEST_O/layer/kernel-backport
 
-# Only unpacked: nothing of this release is to be replaced.
+# The packages are unpacked, not installed, so that they replace no package of the stable release.
 fetch_kernel()
 {
 	local state=$BACKPORT.new/apt options version

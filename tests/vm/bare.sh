@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 900
 # nodes: 0
-# Three guests that are a Debian 13 with nothing but our packages, installed by apt without a network, do the main job, with the
-# module that dkms built there.
+# Verifies that the netssi packages are sufficient on a minimal Debian 13. They are installed offline with
+# apt, DKMS builds the module, and a server is migrated between three guests that boot this installation.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
 . "$TEST_TOP/tests/net/packages.sh"
@@ -11,13 +11,14 @@ tmpdir
 others=(systemd-sysv procps redis-server)
 packages netssi netssi-dkms
 bare bare-guest "${others[@]}"
-step "installed by apt, the module built by dkms"
+step "install the packages with apt and build the module with DKMS"
 install_bare "${DEBS[@]}" linux-headers-amd64 "${others[@]}"
-# The guests boot the kernel that they find there. Their redis is to be an application.
+# Move the kernel to where the guests boot it from. Disable the redis unit, because the test starts redis
+# under ssi-run.
 mv "$LAYER"/boot/vmlinuz-* "$(echo "$LAYER"/usr/lib/modules/*)/vmlinuz"
 rm "$LAYER/etc/systemd/system/multi-user.target.wants/redis-server.service"
 
-step "three guests of it"
+step "boot three guests from the installation and migrate a server"
 export STAGE=$TEST_O/layer/$TEST_NAME.stage
 at_exit "cluster down; rm -rf '$STAGE'"
 install -D "$TEST_O/bin/count-client" "$STAGE/usr/local/bin/count-client"

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0
-# What the guests need, static: the two ends of the exec channel, and their network segment.
+# Static helper programs for the VM tests, including both ends of the exec channel and the virtual switch.
 $(call prog_static,vm-agent,tests/vm/agent.c)
 $(call prog_static,vmexec,tests/vm/vmexec.c)
 $(call prog_static,vmswitch,tests/vm/switch.c)
@@ -10,7 +10,7 @@ $(call prog_static,listen-try,tests/net/listen_try.c,)
 VM_TESTS += $(addprefix tests/vm/,guests.sh member.sh steps.sh)
 FULL_VM_TESTS += $(addprefix tests/vm/,secure.sh web.sh failure.sh precopy.sh increments.sh service.sh moved.sh postgres.sh cpu.sh kernels.sh newest.sh localhost.sh others.sh bare.sh)
 
-# The tests of the modules, run by scripts in a guest.
+# Test programs for the kernel modules. The test scripts run them in a guest.
 define guest_test
 ALL += $(O)/tests/$1
 DEPFILES += $(patsubst %.o,%.d,$(call objs,asan,$2))

@@ -1,7 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 900
-# The socket calls of tests/net/32-calls.sh where listen() and bind() wait for the cluster: nothing is left to a race.
+# Runs the socket call checks of tests/net/32-calls.sh in synchronous mode. listen() and bind() block until
+# the cluster has decided the port claim, so no result depends on a race.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/calls.sh"
 tmpdir
@@ -17,5 +18,5 @@ for node in n1 n2; do
 done
 calls_compare synchronous /share/socket-calls
 for node in n1 n2; do
-	on $node journalctl -u netd | has 'is ended' && fail "netd on $node ended a socket" || :
+	on $node journalctl -u netd | has 'is ended' && fail "netd on $node closed an application's socket" || :
 done

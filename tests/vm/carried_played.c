@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Two ssi-streams in one machine, each with a /run of its own. This process is all else: both netd, the supervisor, CRIU, and the
- * application. So a move takes no time, and the slowest kernel gets through many.
+ * Simulates migrations on one machine. Two ssi-streams processes run, each with a private /run. This
+ * process plays all other roles: netd on both nodes, the supervisor, CRIU and the application. A migration
+ * is therefore almost instantaneous, and even a slow debug kernel completes many.
  */
 #include <err.h>
 #include <errno.h>
@@ -29,10 +30,10 @@
 #include "userland/lib/streams.h"
 
 #define PATIENCE_S 120
-#define BEYOND	   (3 * SSI_CARRIER_WINDOW) /* more than was on its way */
+#define BEYOND	   (3 * SSI_CARRIER_WINDOW) /* more than can be in flight */
 #define ENDS	   4
 
-#define MUST(is) ((is) ? (void)0 : err(1, "line %d: not so: %s", __LINE__, #is))
+#define MUST(is) ((is) ? (void)0 : err(1, "line %d: check failed: %s", __LINE__, #is))
 #define UNTIL(is)                                                 \
 	for (time_t end = time(NULL) + PATIENCE_S; !(is); echo()) \
 	MUST(time(NULL) < end)
@@ -41,7 +42,7 @@ enum node { HOME, AWAY };
 
 static const char *const names[] = {"n1", "n2"};
 static pid_t holders[2];
-static int ends[ENDS]; /* of the application: those of the ways, then the pipe that it writes */
+static int ends[ENDS]; /* the application's fds: one per channel, then its output pipe */
 
 /* ---- the application -------------------------------------------------------------------------------- */
 
@@ -74,7 +75,7 @@ static void echo(void)
 	poll(fds, WAYS, 10);
 }
 
-static void goes_on(void)
+static void wait_for_progress(void)
 {
 	size_t was[WAYS];
 
@@ -98,8 +99,8 @@ static void start_holder(enum node at)
 	err(1, "ssi-streams");
 }
 
-/* -1: it is not there yet. */
-static int reach(enum node at)
+/* Connects to the control socket of ssi-streams. Returns -1 if it is not listening yet. */
+static int connect_to_holder(enum node at)
 {
 	struct sockaddr_un name = {AF_UNIX};
 	int fd = socket(AF_UNIX, SOCK_SEQPACKET, 0);
@@ -111,13 +112,13 @@ static int reach(enum node at)
 	return -1;
 }
 
-/* Returns the connection, for hear(). */
+/* Sends a request to ssi-streams. Returns the connection from which read_reply() reads the reply. */
 static int say(enum node at, enum streams_op op, uint32_t inode, const int *fds, int n)
 {
 	struct streams_request rq = {STREAMS_VERSION, op, inode, "talk"};
 	struct msghdr m = {.msg_iov = &(struct iovec){&rq, sizeof(rq)}, .msg_iovlen = 1};
 	FDPASS_BUFFER(control, 2);
-	int fd = reach(at);
+	int fd = connect_to_holder(at);
 
 	strcpy(rq.node, names[!at]);
 	fdpass_put(&m, control.buf, fds, n);
@@ -125,8 +126,8 @@ static int say(enum node at, enum streams_op op, uint32_t inode, const int *fds,
 	return fd;
 }
 
-/* Returns the descriptor that came with the answer, or -1. */
-static int hear(int fd)
+/* Reads a reply and closes the connection. Returns the fd passed with the reply, or -1. */
+static int read_reply(int fd)
 {
 	FDPASS_BUFFER(control, 1);
 	int32_t answer = 0;
@@ -141,7 +142,7 @@ static int hear(int fd)
 	return got;
 }
 
-/* How many streams the kernel has of it; -1: no carrier. */
+/* Returns the number of streams attached to the node's kernel carrier, or -1 if it has no carrier. */
 static int attached(enum node at)
 {
 	FILE *f = fopen("/proc/net/" SSI_CARRIER_PROC, "r");
@@ -174,13 +175,16 @@ static void join(void)
 		int handed = handed_wrap(&(struct handed){"secret", at == HOME}, wire[at]);
 
 		setsockopt(wire[at], IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
-		hear(say(at, at == HOME ? STREAMS_CALLS : STREAMS_CARRIER, 0, &handed, 1));
+		read_reply(say(at, at == HOME ? STREAMS_CALLS : STREAMS_CARRIER, 0, &handed, 1));
 		close(handed);
 		close(wire[at]);
 	}
 }
 
-/* Of a pipe it gets any end, and opens its own by that. */
+/*
+ * Returns the fd that the restored application would use. For a pipe, @given may be either end, so reopen
+ * it through /proc with the required access mode.
+ */
 static int restored(int end, int given)
 {
 	char path[32];
@@ -194,7 +198,10 @@ static int restored(int end, int given)
 	return own;
 }
 
-/* undone: the restore fails in the end, and it runs on where it was. */
+/*
+ * Simulates a migration. If @undone is set, the restore fails at the last step and the application resumes
+ * on the source node.
+ */
 static void move(enum node to, bool undone)
 {
 	struct pollfd leaves = {say(!to, STREAMS_LEAVES, 0, NULL, 0), POLLIN};
@@ -202,31 +209,32 @@ static void move(enum node to, bool undone)
 	struct stat st[ENDS];
 
 	UNTIL(poll(&leaves, 1, 0) == 1);
-	hear(leaves.fd);
+	read_reply(leaves.fd);
 	for (int i = 0; i < ENDS; i++) {
 		passports[i] = memfd_create("passport", 0);
 		MUST(!fstat(ends[i], &st[i]));
-		hear(say(!to, STREAMS_TAKE, (uint32_t)st[i].st_ino, (int[]){ends[i], passports[i]}, 2));
+		read_reply(say(!to, STREAMS_TAKE, (uint32_t)st[i].st_ino, (int[]){ends[i], passports[i]}, 2));
 	}
 	for (int i = 0; i < ENDS; i++) {
-		fresh[i] = restored(i, hear(say(to, STREAMS_GIVE, (uint32_t)st[i].st_ino, &passports[i], 1)));
+		fresh[i] = restored(
+			i, read_reply(say(to, STREAMS_GIVE, (uint32_t)st[i].st_ino, &passports[i], 1)));
 		MUST(!fcntl(fresh[i], F_SETFL, O_NONBLOCK));
 		close(passports[i]);
 		close(undone ? fresh[i] : ends[i]);
 		ends[i] = undone ? ends[i] : fresh[i];
 	}
-	hear(say(to, undone ? STREAMS_UNDONE : STREAMS_RUNS, 0, NULL, 0));
-	hear(say(!to, undone ? STREAMS_STAYS : STREAMS_WENT, 0, NULL, 0));
+	read_reply(say(to, undone ? STREAMS_UNDONE : STREAMS_RUNS, 0, NULL, 0));
+	read_reply(say(!to, undone ? STREAMS_STAYS : STREAMS_WENT, 0, NULL, 0));
 	if ((to == AWAY) != undone)
 		join();
 }
 
-/* ---- what happens ----------------------------------------------------------------------------------- */
+/* ---- scenarios -------------------------------------------------------------------------------------- */
 
 static void by_kernel(void)
 {
 	UNTIL(attached(HOME) == ENDS && attached(AWAY) == ENDS);
-	goes_on();
+	wait_for_progress();
 }
 
 static void set_carry(const char *value)
@@ -257,20 +265,20 @@ static void disturb(int round)
 {
 	switch (round % 3) {
 	case 0:
-		puts("back to the pump, and to the kernel again");
+		puts("switch to user-space relaying and back to the kernel");
 		set_carry("N");
 		UNTIL(attached(HOME) < 0 && attached(AWAY) < 0);
-		goes_on();
+		wait_for_progress();
 		set_carry("Y");
 		break;
 	case 1:
-		puts("the wire breaks");
+		puts("break the inter-node connection");
 		cut(holders[round % 2]);
 		UNTIL(attached(HOME) < 0 && attached(AWAY) < 0);
 		join();
 		break;
 	default:
-		puts("a move is undone");
+		puts("roll back a migration");
 		move(HOME, true);
 	}
 	by_kernel();
@@ -281,7 +289,7 @@ void played(int moves)
 	setlinebuf(stdout);
 	for (enum node at = HOME; at <= AWAY; at++) {
 		start_holder(at);
-		for (time_t end = time(NULL) + PATIENCE_S; close(reach(at)) < 0; usleep(100000))
+		for (time_t end = time(NULL) + PATIENCE_S; close(connect_to_holder(at)) < 0; usleep(100000))
 			MUST(time(NULL) < end);
 	}
 	begin();
@@ -289,9 +297,9 @@ void played(int moves)
 	by_kernel();
 	for (int i = 0; i < moves; i++) {
 		disturb(i);
-		puts("home and away");
+		puts("migrate to the home node and away again");
 		move(HOME, false);
-		goes_on();
+		wait_for_progress();
 		move(AWAY, false);
 		by_kernel();
 	}

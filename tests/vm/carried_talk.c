@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * A program and the application `talk`, which echoes what it gets over a UNIX stream, a socket of packets and two pipes.
+ * A traffic generator and the application `talk`, which echoes data over three channels: a UNIX stream
+ * socket, a UNIX seqpacket socket and a pair of pipes.
  *
- *	carried-talk run DIR	starts the application, writes without a pause, and compares what comes back. DIR/state has the bytes that
- *				came back by each way, and "quiet" when all that was sent has. While DIR/quiet is there nothing is written;
- *				with DIR/stop all ends. DIR/bytes is what each way carries, over and over.
- *	carried-talk cut PID	breaks the connections of this process that the kernel encrypts
- *	carried-talk played N	all in one machine, with N moves there and back: carried_played.c
+ * carried-talk run DIR   Start the application, write continuously and verify the echoed data.
+ * carried-talk cut PID   Shut down the kTLS connections of process PID.
+ * carried-talk played N  Simulate N round-trip migrations on one machine (carried_played.c).
+ *
+ * In `run` mode, DIR/state holds the number of bytes echoed on each channel, followed by "quiet" once
+ * writing is paused and all data has returned. Writing pauses while DIR/quiet exists and ends when DIR/stop
+ * exists. DIR/bytes holds the pattern that each channel repeats.
  */
 #include <err.h>
 #include <fcntl.h>
@@ -64,7 +67,7 @@ static pthread_t start(void *(*does)(void *), struct way *w)
 	pthread_t thread;
 
 	if (pthread_create(&thread, NULL, does, w))
-		errx(1, "no thread");
+		errx(1, "cannot create a thread");
 	return thread;
 }
 
@@ -97,9 +100,9 @@ static void application(void)
 		pthread_join(threads[i], NULL);
 }
 
-/* ---- the program ------------------------------------------------------------------------------------ */
+/* ---- traffic generator ------------------------------------------------------------------------------ */
 
-/* The length of the write that begins with this byte: short and long ones. */
+/* Returns the length of the write at this stream offset. Short and long writes are mixed. */
 static size_t piece(size_t at)
 {
 	return 1 + at * 7919 % (at % 5 ? 3001 : PIECE_MAX);
@@ -130,9 +133,9 @@ static void *reads(void *way)
 	for (ssize_t n; (n = read(w->from, buf, sizeof(buf))) > 0; w->came += (size_t)n)
 		if (memcmp(buf, text + w->came % PERIOD, (size_t)n) != 0 ||
 		    (w == &ways[PACKETS] && (size_t)n != piece(w->came)))
-			errx(1, "way %td: wrong bytes behind %zu", w - ways, w->came);
+			errx(1, "channel %td: wrong data after byte %zu", w - ways, w->came);
 	if (order != STOP)
-		errx(1, "way %td: the end behind %zu", w - ways, w->came);
+		errx(1, "channel %td: unexpected EOF after byte %zu", w - ways, w->came);
 	w->ended = true;
 	return NULL;
 }
@@ -159,7 +162,7 @@ void talk_check(void)
 {
 	for (const struct way *w = ways; w < ways + WAYS; w++)
 		if (pthread_join(w->writer, NULL) || pthread_join(w->reader, NULL) || w->sent != w->came)
-			errx(1, "way %td: %zu of %zu came back", w - ways, w->came, w->sent);
+			errx(1, "channel %td: %zu of %zu bytes echoed", w - ways, w->came, w->sent);
 }
 
 static void start_application(const char *self)
@@ -201,8 +204,8 @@ static void write_file(int dir, const char *name, const char *data, size_t len)
 	renameat(dir, "new", dir, name);
 }
 
-/* False: all ways have ended. */
-static bool look(int dir)
+/* Checks the control files and updates DIR/state. Returns false once all channels have closed. */
+static bool update_state(int dir)
 {
 	bool quiet = true, ended = true;
 	char line[128];
@@ -224,14 +227,14 @@ static void run(const char *self, const char *where)
 
 	write_file(dir, "bytes", text, PERIOD);
 	start_application(self);
-	while (look(dir))
+	while (update_state(dir))
 		usleep(500000);
 	talk_check();
 	if (wait(&status) < 0 || status)
-		errx(1, "the application has ended with %#x", status);
+		errx(1, "the application exited with status %#x", status);
 }
 
-/* ---- the wire --------------------------------------------------------------------------------------- */
+/* ---- breaking the inter-node connection ------------------------------------------------------------- */
 
 void cut(pid_t pid)
 {
@@ -247,7 +250,7 @@ void cut(pid_t pid)
 		close(fd);
 	}
 	if (!found)
-		errx(1, "process %d has no such connection", pid);
+		errx(1, "process %d has no kTLS connection", pid);
 }
 
 int main(int argc, char **argv)

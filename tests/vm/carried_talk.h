@@ -1,22 +1,22 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The program of carried_talk.c, for carried_played.c. What fails ends the process. */
+/* Traffic generator in carried_talk.c, shared with carried_played.c. Any failure exits the process. */
 #ifndef CARRIED_TALK_H
 #define CARRIED_TALK_H
 
 #include <stddef.h>
 #include <sys/types.h>
 
-#define PERIOD 100003 /* of the bytes; no write is longer */
+#define PERIOD 100003 /* length of the repeating data pattern; also the maximum write size */
 
 enum { STREAM, PACKETS, PIPES, WAYS };
 
-/* From now on it writes to `to`, and compares what comes from `from`. */
+/* Starts threads that write to `to` and verify the data echoed on `from`. */
 void talk_begin(int way, int from, int to);
 size_t talk_came(int way);
-/* It ends its side; then, that all has come back. */
+/* talk_stop() shuts down the sending side. talk_check() then verifies that all data was echoed. */
 void talk_stop(void);
 void talk_check(void);
-/* Breaks the connections of a process that the kernel encrypts. */
+/* Shuts down all kTLS connections of a process. */
 void cut(pid_t pid);
 
 void played(int moves);

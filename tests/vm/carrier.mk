@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0
-# Carriers in the kernel: the module by itself, and under ssi-streams.
+# Tests of the in-kernel stream relay (carriers), both standalone and driven by ssi-streams.
 $(call prog_static,carrier-try,$(sort $(wildcard tests/vm/carrier/*.c)),-lpthread -lz)
 VM_TESTS += tests/vm/carrier.sh
 DEBUG_TESTS += tests/vm/carrier.sh

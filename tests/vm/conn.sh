@@ -2,7 +2,8 @@
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 600
 # nodes: 1
-# TCP connections that the kernel module moves: each by itself, from process to process in one guest.
+# Tests the export and import of TCP connections by the ssi_core module, between processes in a single
+# guest.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
 tmpdir
@@ -11,10 +12,10 @@ cluster_up 1
 cp "$TEST_O/tests/conn_test" "$share/"
 at_exit "rm -f '$share/conn_test'"
 
-step "connections from process to process"
+step "transfer connections between processes"
 on client modprobe ssi_core
 on client /share/conn_test --gtest_filter="${CONN_FILTER:--*TheLargest*}"
 
-step "the largest queue, where there is more memory"
+step "transfer the largest allowed queue, on a guest with more memory"
 on n1 modprobe ssi_core
 on n1 /share/conn_test --gtest_filter='*TheLargest*'

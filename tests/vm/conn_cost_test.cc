@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-// What it costs to move a connection, beside the calls of TCP_REPAIR that CRIU makes; tests/bench/migrate reads it.
+/*
+ * Measures the cost of exporting and importing a connection with ssi_core, compared with the TCP_REPAIR
+ * calls that CRIU makes. tests/bench/migrate parses the output.
+ */
 #include <ctime>
 
 #include "tests/vm/conn_module.h"
@@ -19,7 +22,7 @@ struct Repaired {
 	tcp_repair_window window;
 };
 
-// One connection by the calls that CRIU makes for it.
+/* Saves one connection with the same system calls as CRIU. */
 static void repair_out(int fd, Repaired *r)
 {
 	int on = 1, queue;
@@ -68,7 +71,7 @@ static void repair_in(int fd, const Repaired *r)
 	setsockopt(fd, IPPROTO_TCP, TCP_REPAIR, &off, sizeof(off));
 }
 
-// Side by side, nothing judged: who reads the output judges.
+/* Prints the timings of both methods. This test sets no threshold. */
 TEST_F(Conn, Cost)
 {
 	const int n = 250;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-// The file that connections move in: of another version, and damaged.
+/* Tests the import of connection files that have another format version or are corrupted. */
 #include <algorithm>
 #include <cstdlib>
 #include <cstring>
@@ -40,7 +40,7 @@ TEST_F(Conn, FilesOfOthersAreRead)
 	}
 	file_of_others = head;
 	put_part(file_of_others, 1000, 0, "of tomorrow");
-	// A connection with a part more, and one that is longer.
+	/* Build a connection record with an additional unknown part and an extended options part. */
 	ssi_conn_part part;
 	memcpy(&part, rest.data(), sizeof(part));
 	std::string inside = rest.substr(sizeof(part), part.len), longer;
@@ -62,7 +62,7 @@ TEST_F(Conn, FilesOfOthersAreRead)
 	exchange(p, 1000);
 }
 
-// Whatever stands in the file: an error or a connection, and never anything else. What is made runs and is closed.
+/* Importing a corrupted file must either fail or produce a connection that can be resumed and closed. */
 TEST_F(Conn, DamagedFiles)
 {
 	unsigned int seed = getenv("CONN_SEED") ? (unsigned int)atoi(getenv("CONN_SEED"))
@@ -105,5 +105,5 @@ TEST_F(Conn, DamagedFiles)
 		}
 		p.server.end();
 	}
-	printf("%d of %d were connections\n", made, rounds);
+	printf("%d of %d files were imported\n", made, rounds);
 }

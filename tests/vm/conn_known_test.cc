@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-// What a connection that moves has agreed with its peer, learned of the path, and been set to.
+/* Tests that a migrated connection keeps its negotiated TCP options, path metrics and socket options. */
 #include <cstdlib>
 #include <cstring>
 
@@ -61,7 +61,7 @@ TEST_F(Conn, KeepsWhatItKnows)
 	EXPECT_EQ(ends_well(p), "");
 }
 
-// More waits than the program would be let write at once.
+/* The send queue holds more unsent data than TCP_NOTSENT_LOWAT would let the application write. */
 TEST_F(Conn, MoreThanTheLowWaterMark)
 {
 	const std::string out = bytes(300000, 7);
@@ -78,7 +78,7 @@ TEST_F(Conn, MoreThanTheLowWaterMark)
 	EXPECT_EQ(ends_well(p), "");
 }
 
-// A peer that says it takes segments of 20 bytes.
+/* The peer has advertised an MSS of only 20 bytes. */
 TEST_F(Conn, PeersMaySayWhatTheyLike)
 {
 	tcp_repair_opt small = {2 /* MSS */, 20};
@@ -93,7 +93,10 @@ TEST_F(Conn, PeersMaySayWhatTheyLike)
 	EXPECT_EQ(ends_well(p), "");
 }
 
-// In /proc/net/tcp: until its timer ends, in hundredths of a second; -1: it has none.
+/*
+ * Returns the time left on the socket's timer according to /proc/net/tcp, in units of 10 ms, or -1 if no
+ * timer is pending.
+ */
 static long timer_of(int fd)
 {
 	sockaddr_in at = {}, to = {};
@@ -115,7 +118,10 @@ static long timer_of(int fd)
 	return kind ? when : -1;
 }
 
-// What is lost around a move is sent again by the timeout that was learned; that of a fresh connection is 1 to 3 s.
+/*
+ * Segments lost during a migration are retransmitted after the measured RTO, not after the initial RTO of 1
+ * to 3 s.
+ */
 TEST_F(Conn, TheTimeoutIsTheOldOne)
 {
 	const std::string out = bytes(1000, 8);
@@ -128,7 +134,7 @@ TEST_F(Conn, TheTimeoutIsTheOldOne)
 	p.server.end();
 	p.server.hold(fresh(AF_INET));
 	ASSERT_EQ(import_to(p.server), 1) << genl_why(genl);
-	EXPECT_EQ(timer_of(p.server.fd()), -1) << "it is silent";
+	EXPECT_EQ(timer_of(p.server.fd()), -1) << "a timer is pending before RUN";
 	ASSERT_EQ(run(p.server), 1);
 	long when = timer_of(p.server.fd());
 	EXPECT_GE(when, 0);
@@ -142,7 +148,9 @@ struct Other {
 	int family, level, name, value;
 };
 
-// Each that is carried besides the file; those that a kernel does not have are left out.
+/*
+ * Socket options that are migrated outside the connection file. The test skips those that the kernel lacks.
+ */
 static const Other others[] = {
 	{AF_INET, SOL_SOCKET, 29, 1},
 	{AF_INET, SOL_SOCKET, 35, 1},
@@ -199,7 +207,10 @@ static unsigned int settings_flags(const std::string &image)
 	}
 }
 
-// What is not marked is asked for each option, what is marked is not: a mark must not be wrong.
+/*
+ * User space skips querying the other socket options if SSI_CONN_PLAIN is set, so the flag must be clear
+ * whenever one of them is in use.
+ */
 TEST_F(Conn, PlainIsWhatHasNoOtherOption)
 {
 	for (const char *addr : {"127.0.0.1", "::1"}) {

@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: GPL-2.0
-// What had room in a connection's queues where it came from has room here, too, whatever others have taken; and the memory is
-// given back.
+/*
+ * Tests that a connection's queues can be restored even if the target has no free TCP memory, and that the
+ * memory is released afterwards.
+ */
 #include <fstream>
 
 #include "tests/vm/conn_module.h"
 
-// The limits of TCP's memory, until the end of a block.
+/* Overrides net.ipv4.tcp_mem for the lifetime of the object. */
 struct TcpMemory {
 	static constexpr const char *path = "/proc/sys/net/ipv4/tcp_mem";
 	std::string was;
@@ -21,7 +23,10 @@ struct TcpMemory {
 	}
 };
 
-// Pages that all sockets have. Each processor has up to 256 that may count or not.
+/*
+ * Returns the pages allocated to all TCP sockets. Per-CPU caching makes this inexact by up to 256 pages per
+ * CPU.
+ */
 static long tcp_pages()
 {
 	std::ifstream f("/proc/net/sockstat");
@@ -40,7 +45,7 @@ static void send_buffer(int fd, int size)
 }
 
 struct ConnMemory : Conn {
-	// To a fresh process, where nothing is free.
+	/* Transfers the connection to a new process while tcp_mem is exhausted. */
 	void move_to_none(Pair &p)
 	{
 		ASSERT_EQ(export_of(p.server), 1) << genl_why(genl);
@@ -72,7 +77,10 @@ TEST_F(ConnMemory, NeedsNoneThatIsFree)
 	EXPECT_EQ(ends_well(p), "");
 }
 
-// The segments are small, and the kernel has more to keep for them than data. It lowers a buffer whose size nobody has set.
+/*
+ * With small segments, the skb overhead exceeds the payload. Under memory pressure the kernel also shrinks
+ * a send buffer whose size was not set explicitly.
+ */
 TEST_F(ConnMemory, NeedsNoneForAPeerWithASmallWindow)
 {
 	const std::string out = bytes(200000, 23);
@@ -86,7 +94,7 @@ TEST_F(ConnMemory, NeedsNoneForAPeerWithASmallWindow)
 	EXPECT_EQ(ends_well(p), "");
 }
 
-// As much as a file may have of one connection. Needs 400 MB of memory.
+/* Uses the maximum queue size that the file format allows per connection. Needs 400 MB of memory. */
 TEST_F(ConnMemory, TheLargestQueueIsGivenBack)
 {
 	const size_t piece = 1 << 20, pieces = SSI_CONN_QUEUE_MAX / piece;
@@ -104,7 +112,7 @@ TEST_F(ConnMemory, TheLargestQueueIsGivenBack)
 		}
 		ASSERT_EQ(int_ioctl(p.server.fd(), SIOCOUTQ), (int)SSI_CONN_QUEUE_MAX);
 		ASSERT_NO_FATAL_FAILURE(move_to_none(p));
-		EXPECT_GT(tcp_pages(), before + (long)(SSI_CONN_QUEUE_MAX / 4096)) << "where is it?";
+		EXPECT_GT(tcp_pages(), before + (long)(SSI_CONN_QUEUE_MAX / 4096)) << "the queue is not accounted";
 		deaf(p.client, false);
 		for (size_t i = 0; i < pieces; i++)
 			ASSERT_TRUE(read_some(p.client, piece) == bytes(piece, (unsigned int)i)) << i;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-// What the tests of moved connections ask the kernel module for, and the file that the connections are in.
+/* Fixture for the connection migration tests: ssi_core netlink requests and the connection file. */
 #pragma once
 
 #include <linux/genetlink.h>
@@ -44,7 +44,7 @@ struct Conn : ::testing::Test {
 		close(file);
 		genl_close(genl);
 	}
-	// How many connections, or the error.
+	/* Sends a request. Returns the number of connections, or a negative errno. */
 	int ask(uint8_t cmd, const std::vector<ssi_conn_task> &tasks, int fd = -1, uint32_t advance = 0,
 		bool only_try = false)
 	{
@@ -77,7 +77,7 @@ struct Conn : ::testing::Test {
 	{
 		return ask(SSI_CORE_CMD_EXPORT, {{(uint32_t)h.pid, 7}}, -1, 0, true);
 	}
-	// From its process to another, in which it goes on.
+	/* Transfers the server end to a new process and resumes the connection there. */
 	void move(Pair &p)
 	{
 		ASSERT_EQ(export_of(p.server), 1) << genl_why(genl);

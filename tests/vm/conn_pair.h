@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-// A TCP connection whose server's end another process holds, stopped: it can be moved, and is used from here.
+/*
+ * A TCP connection for tests. A paused child process holds the server end so that it can be exported, and
+ * the test accesses that end through pidfd_getfd().
+ */
 #pragma once
 
 #include <gtest/gtest.h>
@@ -97,7 +100,7 @@ static inline int listener(int family, const char *addr)
 	return fd;
 }
 
-// buffer: what may wait to be read, and so the window; 0: as usual
+/* `buffer` sets SO_RCVBUF and thus the receive window; 0 keeps the default. */
 static inline int connect_to(int l, int buffer = 0)
 {
 	sockaddr_storage to = {};
@@ -113,12 +116,12 @@ static inline int connect_to(int l, int buffer = 0)
 	return fd;
 }
 
-// A process that has nothing but these sockets, from fd 200 on.
+/* A child process that holds only the given sockets, starting at fd 200. */
 struct Holder {
 	enum { FIRST = 200 };
 	pid_t pid = 0;
 	int pidfd = -1;
-	std::vector<int> here; // the same, for the test; index as in hold()
+	std::vector<int> here; /* the test's copies of the fds, indexed as in hold() */
 
 	void hold(const std::vector<int> &fds, bool close_them)
 	{
@@ -166,7 +169,7 @@ struct Holder {
 		EXPECT_GE(here[i], 0) << strerror(errno);
 		return here[i];
 	}
-	// Nothing of it is left.
+	/* Kills the process and closes all copies of its sockets. */
 	void end()
 	{
 		for (int fd : here)
@@ -249,7 +252,7 @@ static inline std::string read_some(int fd, size_t n)
 	return s;
 }
 
-// What comes for this socket is dropped.
+/* Attaches or detaches a socket filter that drops all incoming packets. */
 static inline void deaf(int fd, bool on)
 {
 	sock_filter code[] = {BPF_STMT(BPF_RET | BPF_K, 0)};
@@ -278,7 +281,10 @@ static inline void exchange(Pair &p, size_t n)
 	waitpid(writer, nullptr, 0);
 }
 
-// Both ends are closed in turn: "" when each reads the other's end and no reset.
+/*
+ * Shuts down both ends in turn. Returns "" if each end reads EOF rather than a reset, otherwise the error
+ * text.
+ */
 static inline std::string ends_well(Pair &p)
 {
 	timeval limit = {60, 0};

@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: GPL-2.0
-// TCP connections through a file: exported from one process, imported into a fresh socket of another, in every state
-// and with all that waits in them. Needs root and the module; conn.sh runs it in a guest without netd.
+/*
+ * Exports TCP connections from one process to a file and imports them into new sockets of another process,
+ * in every TCP state and with queued data. Needs root and ssi_core. conn.sh runs it in a guest without
+ * netd.
+ */
 #include <cstring>
 
 #include "tests/vm/conn_module.h"
 
-// ---- bytes ---------------------------------------------------------------------------------------
+// ---- data ----------------------------------------------------------------------------------------
 static const struct Family {
 	const char *name, *addr;
 	int family;
@@ -44,7 +47,10 @@ TEST_P(ConnOf, WhatWaitsComes)
 	EXPECT_EQ(int_ioctl(p.server.fd(), SIOCINQ), (int)in.size());
 	EXPECT_EQ(int_ioctl(p.server.fd(), SIOCOUTQ), waiting);
 	deaf(p.client, false);
-	// More than a fresh connection has room for, and the window that was offered still counts.
+	/*
+	 * The receive queue exceeds the buffer of a new socket, but the advertised window must still be
+	 * honoured.
+	 */
 	const unsigned int again = info(p.client).tcpi_total_retrans;
 	ASSERT_EQ(write_all(p.client, "!"), 1u);
 	wait_for([&] { return int_ioctl(p.server.fd(), SIOCINQ) == (int)in.size() + 1; });
@@ -58,7 +64,7 @@ TEST_P(ConnOf, WhatWaitsComes)
 INSTANTIATE_TEST_SUITE_P(Families, ConnOf, ::testing::ValuesIn(families),
 			 [](const auto &i) { return i.param.name; });
 
-// What is unsent leaves by RUN, and not before.
+/* Unsent data must not be transmitted before SSI_CORE_CMD_RUN. */
 TEST_F(Conn, IsSilentUntilItRuns)
 {
 	Pair p;
@@ -75,24 +81,27 @@ TEST_F(Conn, IsSilentUntilItRuns)
 	EXPECT_EQ(int_ioctl(p.server.fd(), SIOCOUTQNSD), unsent);
 	deaf(p.client, false);
 	ASSERT_EQ(run(p.server), 1);
-	EXPECT_EQ(run(p.server), 0) << "it ran already";
+	EXPECT_EQ(run(p.server), 0) << "the connection was already resumed";
 	EXPECT_EQ(read_some(p.client, out.size()), out);
 	EXPECT_EQ(ends_well(p), "");
 }
 
-// What was leaving at a pace does so no more, until the move is undone.
+/*
+ * A paced connection stops transmitting when it is exported, and continues when the migration is rolled
+ * back.
+ */
 TEST_F(Conn, IsSilentOnceExported)
 {
 	const std::string out = bytes(200000, 8);
-	const unsigned int pace = 150000; // bytes a second
+	const unsigned int pace = 150000; /* bytes per second */
 	Pair moved, other;
 
 	for (Pair *p : {&moved, &other}) {
-		exchange(*p, 1000000); // the first ones are sent at any pace
+		exchange(*p, 1000000); /* the first segments are not paced */
 		ASSERT_EQ(setsockopt(p->server.fd(), SOL_SOCKET, SO_MAX_PACING_RATE, &pace, sizeof(pace)), 0);
 		ASSERT_EQ(write_all(p->server.fd(), out), out.size());
 	}
-	deaf(moved.server.fd(), true); // what comes is held
+	deaf(moved.server.fd(), true); /* a real migration holds incoming packets */
 	ASSERT_EQ(export_of(moved.server), 1) << genl_why(genl);
 	const int unsent = int_ioctl(moved.server.fd(), SIOCOUTQNSD);
 	EXPECT_GT(unsent, 0);
@@ -114,7 +123,7 @@ TEST_F(Conn, GoesOnWhereItWas)
 	EXPECT_EQ(export_of(p.server), -EOPNOTSUPP);
 	EXPECT_NE(why(genl).find("is in repair mode already"), std::string::npos) << genl_why(genl);
 	ASSERT_EQ(run(p.server), 1);
-	EXPECT_GE(info(p.server.fd()).tcpi_snd_cwnd, cwnd) << "it goes on slower";
+	EXPECT_GE(info(p.server.fd()).tcpi_snd_cwnd, cwnd) << "the congestion window shrank";
 	exchange(p, 1000);
 	EXPECT_EQ(ends_well(p), "");
 }
@@ -124,14 +133,17 @@ TEST_F(Conn, TryTouchesNothing)
 	Pair p;
 
 	EXPECT_EQ(would_export(p.server), 1) << genl_why(genl);
-	EXPECT_EQ(run(p.server), 0) << "it was made silent";
+	EXPECT_EQ(run(p.server), 0) << "the dry run put the socket in repair mode";
 	exchange(p, 1000);
 	ASSERT_EQ(send(p.client, "!", 1, MSG_OOB), 1);
 	wait_for([&] { return would_export(p.server) == -EOPNOTSUPP; });
 	EXPECT_NE(why(genl).find("has urgent data"), std::string::npos) << genl_why(genl);
 }
 
-// The other copy may have sent since; a peer takes nothing that is older.
+/*
+ * RUN can advance the TCP timestamp clock. Another copy of the connection may have sent segments since the
+ * export, and the peer rejects older timestamps (PAWS).
+ */
 TEST_F(Conn, ClocksCanBeAhead)
 {
 	const uint32_t ahead = 1000000;
@@ -146,12 +158,12 @@ TEST_F(Conn, ClocksCanBeAhead)
 	ASSERT_EQ(run(p.server, ahead), 1);
 	uint32_t after = (uint32_t)int_option(p.server.fd(), IPPROTO_TCP, TCP_TIMESTAMP);
 	EXPECT_GE(after - before, ahead);
-	EXPECT_LT(after - before, ahead + 300000) << "seconds of this test";
+	EXPECT_LT(after - before, ahead + 300000) << "the clock advanced too far";
 	exchange(p, 1000);
 	EXPECT_EQ(ends_well(p), "");
 }
 
-// ---- states ----------------------------------------------------------------------------------------
+// ---- TCP states ------------------------------------------------------------------------------------
 struct Half {
 	const char *name;
 	int state;
@@ -238,7 +250,7 @@ TEST_F(Conn, WhatAFinishedOneBroughtIsNotLost)
 	EXPECT_EQ(export_of(p.server), 0) << genl_why(genl);
 }
 
-// ... but its end alone is none: the program has only not asked for it.
+/* An unread FIN does not count as unread data, so it does not block the export. */
 TEST_F(Conn, AnEndThatNobodyReadIsNoData)
 {
 	Pair p;
@@ -264,7 +276,7 @@ TEST_F(Conn, WhoReadsNoMoreDoesNotAgain)
 	EXPECT_EQ(read_some(p.client, 1), "x");
 }
 
-// ---- many ------------------------------------------------------------------------------------------
+// ---- many connections ------------------------------------------------------------------------------
 TEST_F(Conn, AllOfAProcessEachOnce)
 {
 	const int n = 300;
@@ -276,11 +288,11 @@ TEST_F(Conn, AllOfAProcessEachOnce)
 		servers.push_back(accept(l, nullptr, nullptr));
 		ASSERT_GE(servers.back(), 0);
 	}
-	servers.push_back(dup(servers[0])); // two fds of one socket
+	servers.push_back(dup(servers[0])); /* two fds refer to the same socket */
 	servers.push_back(l);
 	Holder h, other;
 	h.hold(servers, false);
-	other.hold(servers, true); // and two processes
+	other.hold(servers, true); /* two processes share the sockets */
 	ASSERT_EQ(ask(SSI_CORE_CMD_EXPORT, {{(uint32_t)h.pid, 1}, {(uint32_t)other.pid, 2}}, file), n)
 		<< genl_why(genl);
 	h.end();
@@ -303,7 +315,10 @@ TEST_F(Conn, AllOfAProcessEachOnce)
 	}
 }
 
-// One that is refused has the others go on, and what was silent before stays so.
+/*
+ * If one connection is rejected, the others resume. Sockets that were already in repair mode stay in repair
+ * mode.
+ */
 TEST_F(Conn, AllOrNone)
 {
 	std::vector<int> clients, sockets;
@@ -330,7 +345,7 @@ TEST_F(Conn, AllOrNone)
 	close(l);
 }
 
-// ---- refusals ----------------------------------------------------------------------------------------
+// ---- errors ------------------------------------------------------------------------------------------
 TEST_F(Conn, RefusesWithAReason)
 {
 	Pair p;

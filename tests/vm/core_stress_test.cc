@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-// ssi_core where it hurts, for a kernel that finds its faults: mutated messages, memory that runs out at every
-// place where it can, and all operations at once. What is looked for is said by the kernel's log.
+/*
+ * Stress tests for ssi_core, meant for a debug kernel: fuzzed messages, failure of each allocation, and
+ * concurrent operations. Bugs are detected through the kernel log.
+ */
 #include <gtest/gtest.h>
 
 #include <fcntl.h>
@@ -46,7 +48,7 @@ static unsigned int seed()
 	return n;
 }
 
-// ---- one request, whatever comes of it ------------------------------------------------------------
+// ---- netlink helpers ------------------------------------------------------------------------------
 struct Netlink {
 	mnl_socket *nl;
 	char buf[8192];
@@ -62,14 +64,14 @@ struct Netlink {
 		if (nl)
 			mnl_socket_close(nl);
 	}
-	// 0, -errno of the kernel or of the way there.
+	/* Sends a request. Returns 0, or a negative errno from the kernel's reply or from the socket call. */
 	int talk(const void *data, size_t len)
 	{
 		ssize_t n;
 
 		if (!nl)
 			return -ENOMEM;
-		drain(); // an answer that was not taken is none to this
+		drain(); /* discard unread replies to earlier requests */
 		if (mnl_socket_sendto(nl, data, len) < 0)
 			return -errno;
 		n = recv(mnl_socket_get_fd(nl), buf, sizeof(buf), MSG_DONTWAIT);
@@ -78,7 +80,7 @@ struct Netlink {
 		const nlmsghdr *nlh = (nlmsghdr *)buf;
 		return nlh->nlmsg_type == NLMSG_ERROR ? ((nlmsgerr *)mnl_nlmsg_get_payload(nlh))->error : 0;
 	}
-	// (an error that the socket has to tell does not end it)
+	/* Discards all queued messages. A pending socket error does not stop the loop. */
 	void drain()
 	{
 		while (recv(mnl_socket_get_fd(nl), buf, sizeof(buf), MSG_DONTWAIT) >= 0 || errno != EAGAIN)
@@ -155,7 +157,7 @@ struct Stress : ::testing::Test {
 
 		return gen.talk(nlh, nlh->nlmsg_len);
 	}
-	// After all that: does it still do what it is for?
+	/* Checks that the module still works after the stress. */
 	void works()
 	{
 		gen.drain();
@@ -166,7 +168,7 @@ struct Stress : ::testing::Test {
 	}
 };
 
-// ---- messages --------------------------------------------------------------------------------------
+// ---- fuzzed messages -------------------------------------------------------------------------------
 struct Fuzzer {
 	std::mt19937 rnd;
 
@@ -191,7 +193,7 @@ struct Fuzzer {
 				     size, junk);
 		}
 	}
-	// Bytes after the netlink header are anybody's; lengths lie now and then.
+	/* Corrupts random bytes after the netlink header, and occasionally truncates the message. */
 	void damage(nlmsghdr *nlh)
 	{
 		uint8_t *p = (uint8_t *)nlh;
@@ -234,7 +236,7 @@ TEST_F(Stress, MutatedMessages)
 	fuzz_for(this, gen, f, seconds());
 }
 
-// In a process of its own: what it does must not hold for the others.
+/* Runs in a child process so that the UID change does not affect other tests. */
 TEST_F(Stress, MutatedMessagesOfStrangers)
 {
 	Fuzzer f(seed());
@@ -263,8 +265,11 @@ TEST_F(Stress, MutatedMessagesOfAnotherNamespace)
 	});
 }
 
-// ---- memory ------------------------------------------------------------------------------------------
-// Fails the N-th allocation that `fn` makes, for each N that there is.
+// ---- allocation failures -----------------------------------------------------------------------------
+/*
+ * Calls `fn` repeatedly, failing its first allocation, then its second, and so on. Returns the number of
+ * errors.
+ */
 static int fail_each(const char *what, const std::function<int()> &fn)
 {
 	std::string path = "/proc/self/task/" + std::to_string(syscall(SYS_gettid)) + "/fail-nth";
@@ -278,7 +283,7 @@ static int fail_each(const char *what, const std::function<int()> &fn)
 		failed += fn() < 0;
 		EXPECT_GT(pread(fd, left, sizeof(left) - 1, 0), 0);
 		EXPECT_GT(pwrite(fd, "0", 1, 0), 0);
-		if (atoi(left)) { // it was never reached
+		if (atoi(left)) { /* `fn` made fewer than n allocations */
 			printf("%s: %d places, %d errors\n", what, n - 1, failed);
 			break;
 		}
@@ -290,7 +295,7 @@ static int fail_each(const char *what, const std::function<int()> &fn)
 TEST_F(Stress, NoMemory)
 {
 	if (access("/proc/self/fail-nth", F_OK))
-		GTEST_SKIP() << "a kernel with fault injection";
+		GTEST_SKIP() << "needs a kernel with fault injection";
 	EXPECT_GT(fail_each("device",
 			    [&] {
 				    int err = link_change(route, RTM_NEWLINK, "f");
@@ -327,7 +332,7 @@ TEST_F(Stress, NoMemory)
 	EXPECT_EQ(ask(SSI_CORE_CMD_DISCARD), 0);
 }
 
-// ---- all at once ---------------------------------------------------------------------------------------
+// ---- concurrent operations -----------------------------------------------------------------------------
 TEST_F(Stress, EverythingAtOnce)
 {
 	std::atomic<bool> over{false};
@@ -339,7 +344,7 @@ TEST_F(Stress, EverythingAtOnce)
 		});
 	};
 
-	// Some go past the qdisc: a device that ends does not wait for these.
+	/* Also send packets that bypass the qdisc, because unregistering a device does not wait for those. */
 	int direct = socket(AF_PACKET, SOCK_RAW, 0), on = 1;
 	ASSERT_EQ(setsockopt(direct, SOL_PACKET, PACKET_QDISC_BYPASS, &on, sizeof(on)), 0);
 	for (int from : {sock, direct})

@@ -2,8 +2,9 @@
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 600
 # nodes: 2
-# Two nodes whose processors differ. What was started where there is more is refused where there is less, by name, and runs on
-# untouched; what was started where there is less moves there and back.
+# Tests migration between nodes with different CPU features. Migration to a node that lacks features of the
+# start node is refused with a list of those features, and the application keeps running. An application
+# started on the node with fewer features migrates in both directions.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 2
@@ -16,7 +17,7 @@ flags n2 | { ! has -w -e avx2 -e rdseed; }
 cluster_vip 2
 tmpdir
 
-step "started on n1, which has more"
+step "an application started on n1, which has more CPU features, cannot migrate"
 redis n1
 wait_for "an answer" 20 answers
 cli set kept one
@@ -31,7 +32,7 @@ assert_eq "$(cli get kept)" one
 on n1 netctl signal redis-server KILL
 wait_get n2 apps length 0 20
 
-step "started on n2, which has less"
+step "an application started on n2, which has fewer CPU features, migrates both ways"
 redis n2
 wait_for "an answer" 20 answers
 cli set kept two

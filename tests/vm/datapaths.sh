@@ -1,9 +1,10 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 1500
-# Nodes of both data paths in one cluster, under clients that notice everything: servers move between them, the data path of a node
-# changes by the address and by netd.conf, the module comes, goes and is missing. n1 has netfilter by its netd.conf, n2 what the address
-# asks for, and n3, where there is one, BPF programs.
+# Tests a cluster that mixes the BPF and netfilter data paths, with clients that detect any loss. Servers
+# migrate between the two, a node's data path is changed per VIP and in netd.conf, and the dip module is
+# loaded, unloaded and made unavailable. n1 selects netfilter in netd.conf, n2 follows the VIP's setting,
+# and n3, if present, selects BPF.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
 tmpdir
@@ -20,20 +21,20 @@ programs() { on "$1" bpftool -j net show | jq '[.[0].xdp[], .[0].tc[]] | length'
 check_dip() { on "$1" sh -c 'netctl check -j || :' | jq -r '.[] | select(.what == "dip") | "\(.ok): \(.text)"'; }
 rows() { grep -c '^[0-9]' "$1" || :; }
 rows_past() { [ "$(rows "$1")" -gt "$2" ]; }
-goes_on()
+wait_for_progress()
 {
 	local client
 	for client in count large inside; do
-		wait_for "$client goes on" 30 rows_past "$TMP/$client" $(($(rows "$TMP/$client") + 3))
+		wait_for "$client makes progress" 30 rows_past "$TMP/$client" $(($(rows "$TMP/$client") + 3))
 	done
 }
-move() { on n1 netctl migrate redis-server "$1" -j | jq -e '.[0].held_packets > 0' >/dev/null && goes_on; }
+move() { on n1 netctl migrate redis-server "$1" -j | jq -e '.[0].held_packets > 0' >/dev/null && wait_for_progress; }
 
-step "a node that has chosen netfilter has no BPF program on any interface"
+step "a node configured for netfilter has no BPF program on any interface"
 choose n1 netfilter
 [ "$last" = n2 ] || choose n3 ebpf
 cluster_vip
-on n1 netctl set lease_ms 60000 # netd is stopped below, and the data path is to go on
+on n1 netctl set lease_ms 60000 # the data path must keep working while netd is stopped below
 has_path n1 netfilter
 has_path n2 ebpf
 assert_eq "$(programs n1)" 0
@@ -42,9 +43,10 @@ on n2 netctl vips | has 'ebpf; netfilter on n1'
 assert_match "$(check_dip n1)" '^ok: the netfilter data path can be chosen'
 assert_fails 1 on n1 rmmod dip
 
-step "it serves, and is looked at"
+step "the netfilter data path serves clients and supports trace, stats and explain"
 redis n1
-# What a move holds comes at once, and an emulated one holds for seconds: more than a socket takes by default.
+# Packets held during a migration are released in one burst. Under emulation the hold lasts seconds, which
+# would overflow the default socket buffer.
 for node in n1 "$last"; do
 	on "$node" sysctl -qw net.core.rmem_default=4194304 net.core.rmem_max=4194304
 done
@@ -57,8 +59,8 @@ on client /share/count-udp -i 200 -s 4000 $VIP 5354 >"$TMP/large" &
 large=$!
 on n2 /share/count-client -k inside -i 100 $VIP >"$TMP/inside" &
 inside=$!
-goes_on
-assert_eq "$(on n1 redis-cli -h $VIP PING)" PONG "a call of the node itself"
+wait_for_progress
+assert_eq "$(on n1 redis-cli -h $VIP PING)" PONG "a connection from the node itself"
 on n2 netctl trace 10.77.0.250 $VIP:6379 --seconds 5 -j >"$TMP/trace"
 for where in in out; do
 	jq -se "any(.[]; .node == \"n1\" and .where == \"$where\" and .reason == \"OWNED\")" "$TMP/trace" >/dev/null
@@ -66,39 +68,39 @@ done
 on n1 netctl stats | has OWNED
 on n1 netctl explain 10.77.0.250:4000 $VIP:6379 | has OWNED
 
-step "servers move from one data path to the other, and back"
+step "servers migrate from one data path to the other and back"
 move "$last"
 on n1 netctl migrate large "$last"
 move n1
 on n1 netctl migrate large n1
 
-step "the address asks for netfilter: the module is loaded under traffic"
+step "switching the VIP to netfilter loads the module under traffic"
 move n2
 assert_fails 1 on n2 test -e /sys/module/dip
 on n1 netctl vip add $VIP/24 --datapath netfilter
 has_path n2 netfilter
 [ "$last" = n2 ] || has_path n3 ebpf
 assert_eq "$(programs n2)" 0
-assert_eq "$(on n1 netctl vip add $VIP/24 -j | jq -r '.[0] | "\(.datapath) \(.changed)"')" "netfilter false" "when none is named"
+assert_eq "$(on n1 netctl vip add $VIP/24 -j | jq -r '.[0] | "\(.datapath) \(.changed)"')" "netfilter false" "vip add without --datapath"
 on n1 netctl export | has -e '--datapath netfilter'
-goes_on
+wait_for_progress
 move n1
 move n2
 
-step "it goes on without netd"
+step "the netfilter data path keeps working while netd is stopped"
 on n2 systemctl stop netd
-goes_on
+wait_for_progress
 on n2 systemctl start netd
 has_path n2 netfilter
 assert_eq "$(programs n2)" 0
 
-step "and back: the module is unloaded under traffic"
+step "after switching back to BPF, the module can be unloaded under traffic"
 on n1 netctl vip add $VIP/24 --datapath ebpf
 has_path n2 ebpf
 on n2 rmmod dip
-goes_on
+wait_for_progress
 
-step "without the module the address is refused, and a node that chooses it keeps what it has until the module is there"
+step "without the module, the VIP change is refused and a node configured for netfilter keeps BPF until the module is available"
 on n2 sh -c 'mkdir -p /etc/modprobe.d; echo "install dip /bin/false" >/etc/modprobe.d/none.conf'
 assert_fails 1 on n1 netctl vip add $VIP/24 --datapath netfilter 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" 'node n2: .* needs the module dip.*netctl check'
@@ -106,19 +108,19 @@ assert_eq "$(get n1 vips '.[0].datapath')" ebpf
 choose n2 netfilter
 wait_get n2 status 'any(.[0].problems[]; .problem | test("eth0 keeps its BPF programs"))' true 30
 assert_match "$(check_dip n2)" '^fail: modprobe is told not to load'
-goes_on
+wait_for_progress
 on n2 rm /etc/modprobe.d/none.conf
 has_path n2 netfilter
-goes_on
+wait_for_progress
 
-step "nobody noticed"
+step "no client saw an error"
 count_end
 on n2 pkill -TERM -x count-client
 wait $inside || fail "the node's own connection broke"
 on client pkill -TERM -x count-udp
 wait $large || fail "datagrams were lost"
 
-step "with the address, or with netd --cleanup, the hooks go"
+step "netd --cleanup and deleting the VIP both remove the netfilter hooks"
 on n2 systemctl stop netd
 on n2 sh -c 'netd --cleanup || :' | has 'removed: module dip'
 on n2 systemctl start netd
@@ -126,6 +128,6 @@ has_path n2 netfilter
 on n1 netctl vip del $VIP
 unloaded() { on "$1" rmmod dip 2>/dev/null; }
 for node in n1 n2; do
-	wait_for "the module goes on $node" 30 unloaded $node
+	wait_for "the module on $node can be unloaded" 30 unloaded $node
 	on $node rm /etc/netssi/netd.conf
 done

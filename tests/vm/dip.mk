@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0
-# The netfilter data path. The verdicts of XDP and tc need no module, and are compared on any kernel.
+# Tests of the netfilter data path. The comparison of XDP and tc verdicts needs no module and runs on any
+# kernel.
 define dip_test
 ALL += $(O)/tests/$1
 DEPFILES += $(patsubst %.o,%.d,$(call objs,asan,$2))

@@ -1,8 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 900
-# Machines fail as machines do: a kernel that panics, a guest that stands still and goes on, all power at once.
-# Over TIPC, under the shipped unit.
+# Tests recovery from a kernel panic, from a node that is paused and later resumed, and from a simultaneous
+# power loss on all nodes. The nodes use TIPC and the shipped systemd unit.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 BEARER=eth0
 . "${TEST_TOP:?}/tests/net/lib.sh"
@@ -22,7 +22,7 @@ answers_as() { [ "$(who)" = "$1" ]; }
 ended() { on n1 netctl signal redis-server KILL 2>/dev/null || :; wait_get n1 apps length 0 20; }
 serve_on() { run_at "$1" "$2"; wait_get n1 "ports :6379" '.[0].node' "$1" 30; wait_for "$1 answers" 30 answers_as "$2"; }
 
-step "the kernel of n2 panics: TIPC says that it is gone long before its lease is over"
+step "n2 panics: TIPC reports it unreachable long before its lease expires"
 serve_on n2 100
 on n1 netctl set tolerance_ms 50
 on n1 netctl set lease_ms 8000
@@ -37,7 +37,7 @@ state_is n2 dead
 echo "dead after $(($(now_ms) - at)) ms"
 crashed() { cluster log n2 | has -a 'sysrq triggered crash'; }
 assert crashed
-cluster check >/dev/null || : # that panic was asked for
+cluster check >/dev/null || : # the panic was intentional
 on n1 netctl set lease_ms 2000
 on n1 netctl set tolerance_ms 500
 wait_get n3 "ports :6379" length 0 5
@@ -46,7 +46,7 @@ cluster start n2
 up_is n1 3
 assert_eq "$(get n1 apps length)" 0
 
-step "the guest n2 stands still, n3 takes over, n2 goes on where it was"
+step "n2 is paused, n3 takes over its port, then n2 resumes"
 serve_on n2 100
 on client /share/count-client -w -t 300 -i 20 $VIP >"$TMP/count" 2>"$TMP/err" </dev/null &
 counter=$!
@@ -57,11 +57,11 @@ state_is n2 dead
 wait_get n1 "ports :6379" length 0 5
 serve_on n3 200
 cluster cont n2
-for i in 1 2 3 4 5 6 7 8 9 10; do assert_eq "$(who)" 200 "the server that answers while n2 goes on"; done
+for i in 1 2 3 4 5 6 7 8 9 10; do assert_eq "$(who)" 200 "the server that responds while n2 resumes"; done
 up_is n1 3
 wait_get n2 "ports :6379" '.[0].node' n3 30
 wait_get n2 apps '[.[] | select(.node == "n2")] | length' 0
-assert_eq "$(on n2 ss -Htan "src $VIP" | wc -l)" 0 "sockets of the address on n2"
+assert_eq "$(on n2 ss -Htan "src $VIP" | wc -l)" 0 "VIP sockets on n2"
 assert_eq "$(who)" 200
 on client pkill -TERM -x count-client
 wait $counter || :
@@ -70,7 +70,7 @@ assert_match "$(tail -n 1 "$TMP/count")" ' wrong=0 '
 ended
 
 full || exit 0
-step "all lose their power at once, and return"
+step "all nodes lose power at the same time and reboot"
 serve_on n1 100
 on n3 sh -c 'i=2000; while netctl set lease_ms $i >/dev/null; do echo $i >>/share/acknowledged; i=$((i + 1)); done' 2>/dev/null &
 writer=$!
@@ -88,7 +88,7 @@ wait "${pids[@]}"
 for n in $NODES; do
 	up_is $n 3
 	wait_get $n vips '.[0] | "\(.addr) \(.state)"' "$VIP up" 60
-	assert_eq "$(get $n ports '[.[] | select(.state != "leased")] | length')" 0 "claims of lives that ended"
+	assert_eq "$(get $n ports '[.[] | select(.state != "leased")] | length')" 0 "port claims from before the power loss"
 	now=$(on $n netctl set -j | jq '.[] | select(.key == "lease_ms").value')
 	[ "$now" -ge "$last" ] && [ "$now" -le $((last + 1)) ] || fail "lease_ms is $now on $n, $last was acknowledged"
 	assert_eq "$(on $n systemctl --failed --plain --no-legend)" "" "failed units on $n"

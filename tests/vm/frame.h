@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Frames of the exec channel between vmexec (host) and vm-agent (guest), over a virtio-serial port.
+ * Framing for the exec channel between vmexec (host) and vm-agent (guest), over a virtio-serial port.
  *
- * A frame is MARK, then escaped bytes: type, session (4), payload; then MARK. MARK never occurs inside, so
- * either side finds its feet after the other one died in the middle. A session number is drawn by the
- * host; frames of another session are stale and dropped.
+ * A frame consists of FRAME_MARK, the escaped type (1 byte), session (4 bytes) and payload, and another
+ * FRAME_MARK. The mark never occurs inside a frame, so either side can resynchronize if the other dies in
+ * mid-frame. The host picks a random session number. Frames of other sessions are stale and are dropped.
  *
- * host -> guest: 'H' hello, 'X' run (argv, each ended by a NUL), 'I' stdin, 'E' end of stdin
- * guest -> host: 'R' ready, 'o' stdout, 'e' stderr, 'x' end (1 byte: exit status, 1 byte: signal)
+ * host -> guest: 'H' hello, 'X' run (NUL-terminated arguments), 'I' stdin, 'E' end of stdin
+ * guest -> host: 'R' ready, 'o' stdout, 'e' stderr, 'x' exit (1 byte status, 1 byte signal)
  *
- * One thread each: nothing is locked.
+ * Both programs are single-threaded, so there is no locking.
  */
 #ifndef TESTS_VM_FRAME_H
 #define TESTS_VM_FRAME_H
@@ -26,13 +26,13 @@
 #define FRAME_PAYLOAD 16384
 #define FRAME_HEAD    5
 
-/* Bytes on their way to the channel. */
+/* Output buffer of the channel. */
 struct frame_out {
 	size_t start, end;
 	uint8_t buf[8 * FRAME_PAYLOAD];
 };
 
-/* The frame that is being received: complete when frame_get() says so. */
+/* The frame being received. It is complete when frame_get() returns true. */
 struct frame_in {
 	size_t len;
 	bool open, escaped, too_long;
@@ -44,7 +44,7 @@ static inline size_t frame_room(const struct frame_out *out)
 	return sizeof(out->buf) - out->end;
 }
 
-/* What one frame takes at most, all of it escaped. */
+/* Returns the worst-case size of a frame, with every byte escaped. */
 static inline size_t frame_worst(size_t payload)
 {
 	return 2 * (FRAME_HEAD + payload) + 2;
@@ -59,7 +59,7 @@ static inline void frame_put_byte(struct frame_out *out, uint8_t byte)
 	out->buf[out->end++] = byte;
 }
 
-/* Queues a frame; the caller has made sure of frame_worst(len) bytes of room. */
+/* Queues a frame. The caller must ensure that frame_worst(len) bytes are free. */
 static inline void frame_put(struct frame_out *out, char type, uint32_t session, const void *payload,
 			     size_t len)
 {
@@ -75,7 +75,7 @@ static inline void frame_put(struct frame_out *out, char type, uint32_t session,
 	out->buf[out->end++] = FRAME_MARK;
 }
 
-/* Writes what the channel takes now. 0, or a negative errno other than -EAGAIN. */
+/* Writes as much as possible without blocking. Returns 0, or a negative errno other than -EAGAIN. */
 static inline int frame_flush(struct frame_out *out, int fd)
 {
 	while (out->start < out->end) {
@@ -91,7 +91,7 @@ static inline int frame_flush(struct frame_out *out, int fd)
 	return 0;
 }
 
-/* Feeds one byte; true when it completes a frame in @in. */
+/* Parses one byte. Returns true if it completes a frame in @in. */
 static inline bool frame_get(struct frame_in *in, uint8_t byte)
 {
 	if (byte == FRAME_MARK) {
@@ -120,7 +120,7 @@ static inline bool frame_get(struct frame_in *in, uint8_t byte)
 	return false;
 }
 
-/* Makes room for the next frame after a complete one was used. */
+/* Resets @in after a complete frame has been handled. */
 static inline void frame_done(struct frame_in *in)
 {
 	in->len = 0;

@@ -1,3 +1,3 @@
 # SPDX-License-Identifier: GPL-2.0
-# A port that several nodes serve, under systemd and with the module.
+# Test of load-balanced ports with systemd and the ssi_core module.
 FULL_VM_TESTS += tests/vm/shared.sh

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-// What the tests of ssi_core share: frames to held ports, and processes that are somebody else.
+/* Helpers for the ssi_core tests: building frames for held ports, and running code in a child process. */
 #ifndef SSI_TESTS_HOLD_FRAME_H
 #define SSI_TESTS_HOLD_FRAME_H
 
@@ -34,7 +34,7 @@ struct Frame {
 	uint32_t seq = 1;
 	size_t payload = 100;
 	bool syn = false;
-	uint16_t frag_off = 0; // as in IPv4's header: 8 bytes each, IP_MF
+	uint16_t frag_off = 0; /* IPv4 format: offset in 8-byte units, plus IP_MF */
 	uint16_t id = 0;
 };
 
@@ -104,7 +104,7 @@ static std::string frame(const Frame &f)
 	return out + l4;
 }
 
-// In a process of its own, which ends with what `fn` says: 0, or it failed.
+/* Runs `fn` in a child process and fails the test unless it returns 0. */
 static inline void in_child(const std::function<int()> &fn)
 {
 	pid_t pid = fork();

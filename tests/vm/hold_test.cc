@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-// The hold queue of ssi_core, asked by netlink and fed with frames through packet sockets: states, order,
-// bounds, duplicates, refusals. Needs root and the module; hold.sh runs it in a guest without netd.
+/*
+ * Tests the hold queue of ssi_core through netlink and packet sockets: states, ordering, limits, duplicates
+ * and invalid requests. Needs root and the module. hold.sh runs it in a guest without netd.
+ */
 #include <gtest/gtest.h>
 
 #include <linux/filter.h>
@@ -144,7 +146,7 @@ struct Hold : ::testing::Test {
 			  (ssize_t)data.size())
 			<< strerror(errno);
 	}
-	// What the device gave back, in order.
+	/* Returns the packets that the device has released, in order. */
 	std::vector<std::string> given_back()
 	{
 		std::vector<std::string> all;
@@ -203,7 +205,7 @@ struct Hold : ::testing::Test {
 	}
 };
 
-// Fills a queue: one frame, made once, with another number each time.
+/* Fills a queue by sending one prebuilt frame repeatedly with increasing sequence numbers. */
 struct Filler {
 	Hold *t;
 	std::string data;
@@ -234,7 +236,7 @@ TEST_F(Hold, GivesBackInOrder)
 	full = look({});
 	ASSERT_EQ(given_back().size(), 0u);
 	ASSERT_EQ(ask(SSI_CORE_CMD_RELEASE, {}, &first, 1000), 0);
-	send({.seq = n + 1}); // joins the end
+	send({.seq = n + 1}); /* is appended to the queue */
 	do
 		ASSERT_EQ(ask(SSI_CORE_CMD_RELEASE, {}, &p), 0);
 	while (p.state == SSI_HOLD_RELEASING);
@@ -242,7 +244,7 @@ TEST_F(Hold, GivesBackInOrder)
 	EXPECT_EQ(first.state, SSI_HOLD_RELEASING);
 	EXPECT_EQ(first.waiting, n - 1000);
 	EXPECT_EQ(p.state, SSI_HOLD_PASSING);
-	send({.seq = n + 2}); // given back at once
+	send({.seq = n + 2}); /* passes through immediately */
 	auto all = given_back();
 	ASSERT_EQ(all.size(), n + 2);
 	for (uint32_t i = 0; i < all.size(); i++)
@@ -287,7 +289,7 @@ TEST_F(Hold, DropsWhatItHasAlready)
 	send({.from = "192.0.2.8", .seq = 7});
 	send({.seq = 7, .payload = 50});
 	for (int i = 0; i < 3; i++)
-		send({.seq = 9, .payload = 0}); // acknowledgements: each counts
+		send({.seq = 9, .payload = 0}); /* pure ACKs are never treated as duplicates */
 	p = look({});
 	EXPECT_EQ(p.reasons[SSI_HOLD_R_DUPLICATE], 2u);
 	EXPECT_EQ(p.waiting, 6u);
@@ -321,11 +323,11 @@ TEST_F(Hold, StrangersDoNotCrowdOut)
 	EXPECT_EQ(look({}).reasons[SSI_HOLD_R_FULL], 0u);
 	EXPECT_EQ(ask(SSI_CORE_CMD_DISCARD, {}), 0);
 	ASSERT_EQ(ask(SSI_CORE_CMD_HOLD, {}), 0);
-	send({.syn = true}); // room again
+	send({.syn = true}); /* DISCARD has freed the SYN quota */
 	EXPECT_EQ(look({}).waiting, 1u);
 }
 
-// Handshakes without end, from a thread of its own.
+/* Sends a continuous SYN flood from a separate thread. */
 struct Flood {
 	std::atomic<bool> over{false};
 	std::atomic<uint32_t> sent{0};
@@ -357,7 +359,7 @@ TEST_F(Hold, ConnectionsLoseNothingInAFlood)
 	std::vector<uint32_t> seen;
 	Port p;
 
-	// What the flood gets back would fill this socket instead of the queue.
+	/* Filter out the released SYNs, which would otherwise overflow this socket's receive buffer. */
 	only_from("192.0.2.9");
 	hold_anew();
 	Flood flood(this);
@@ -365,18 +367,18 @@ TEST_F(Hold, ConnectionsLoseNothingInAFlood)
 		poll(nullptr, 0, 100);
 	for (uint32_t i = 1; i <= n; i++)
 		send({.seq = i});
-	// As often as the flood can need that waits before them, and somewhat more.
+	/* Allow enough RELEASE calls to drain the SYNs queued ahead of the segments, with some margin. */
 	for (int i = 0; seen.size() < n && i < 50; i++) {
 		if (i == 3)
 			for (uint32_t k = n + 1; k <= n + 100; k++)
-				send({.seq = k}); // behind all the others
+				send({.seq = k}); /* must be queued behind all earlier segments */
 		ASSERT_EQ(ask(SSI_CORE_CMD_RELEASE, {}, &p), 0);
 		for (const std::string &packet : given_back())
 			seen.push_back(seq_of(packet));
 	}
 	for (size_t i = 0; i < seen.size(); i++)
 		ASSERT_EQ(seen[i], i + 1) << "out of order";
-	EXPECT_GE(seen.size(), n) << "connections lost something";
+	EXPECT_GE(seen.size(), n) << "segments of established connections were lost";
 	EXPECT_EQ(look({}).reasons[SSI_HOLD_R_FULL], 0u);
 	printf("%u handshakes sent, %lu of them dropped\n", flood.sent.load(),
 	       (unsigned long)look({}).reasons[SSI_HOLD_R_STRANGERS_FULL]);
@@ -398,11 +400,14 @@ TEST_F(Hold, IsBounded)
 	EXPECT_STREQ(genl_why(genl), "too many ports are held; RELEASE or DISCARD some");
 	Port p;
 	EXPECT_EQ(ask(SSI_CORE_CMD_RELEASE, {.port = 1001}, &p), 0);
-	EXPECT_EQ(ask(SSI_CORE_CMD_HOLD, {.port = 999}), 0) << "a port that passes gives way";
+	EXPECT_EQ(ask(SSI_CORE_CMD_HOLD, {.port = 999}), 0) << "a released port must be evicted";
 	EXPECT_EQ(dump(), SSI_HOLD_PORTS_MAX);
 }
 
-// Who may make one queue in a namespace of his own may make many.
+/*
+ * An unprivileged user can create any number of queues in a user namespace, so those queues must share one
+ * limit.
+ */
 TEST_F(Hold, QueuesOfUsersAreBoundedTogether)
 {
 	in_child([&] {
@@ -420,12 +425,13 @@ TEST_F(Hold, QueuesOfUsersAreBoundedTogether)
 			ifindex = if_nametoindex(name);
 			open_socket();
 			EXPECT_EQ(ask(SSI_CORE_CMD_HOLD, {}), 0);
-			poll(nullptr, 0, 2 * SSI_HOLD_FLIGHT_MS); // all of it is to be had
+			/* wait until the full limit is available */
+			poll(nullptr, 0, 2 * SSI_HOLD_FLIGHT_MS);
 			for (int i = 0; i < 30 && !look({}).reasons[SSI_HOLD_R_FULL]; i++)
 				segment.send(100);
 			EXPECT_GT(look({}).reasons[SSI_HOLD_R_FULL], 0u) << name;
 		}
-		EXPECT_LE(look({}).waiting, 1u) << "the second queue has room of its own";
+		EXPECT_LE(look({}).waiting, 1u) << "the queues do not share one limit";
 		return HasFailure() ? 1 : 0;
 	});
 }
@@ -438,11 +444,11 @@ TEST_F(Hold, ForgetsDatagramsThatAreTooOld)
 		ASSERT_EQ(ask(SSI_CORE_CMD_HOLD, k), 0);
 		send({.to = k});
 	}
-	while (!look(udp).reasons[SSI_HOLD_R_AGED]) // or else the test's time is up
+	while (!look(udp).reasons[SSI_HOLD_R_AGED]) /* the test runner's timeout bounds this loop */
 		poll(nullptr, 0, 500);
 	EXPECT_EQ(look(udp).waiting, 0u);
 	EXPECT_GE(look(udp).held_ms, (uint32_t)SSI_HOLD_DATAGRAM_MS);
-	EXPECT_EQ(look(tcp).waiting, 1u) << "its connection would wait for the next timeout";
+	EXPECT_EQ(look(tcp).waiting, 1u) << "TCP segments must not expire this early";
 }
 
 TEST_F(Hold, HasRoomForWhatIsSentAgain)
@@ -462,7 +468,7 @@ TEST_F(Hold, HasRoomForWhatIsSentAgain)
 	poll(nullptr, 0, 2 * SSI_HOLD_FLIGHT_MS);
 	segment.send(all * 15 / 16);
 	ASSERT_EQ(look({}).reasons[SSI_HOLD_R_FULL], 0u);
-	do { // again, when this machine stood still between the two
+	do { /* retry if the machine stalled between HOLD and the send */
 		ASSERT_EQ(ask(SSI_CORE_CMD_DISCARD, other), 0);
 		began = clock::now();
 		ASSERT_EQ(ask(SSI_CORE_CMD_HOLD, other), 0);
@@ -485,10 +491,10 @@ TEST_F(Hold, LaterFragmentsGoWhereTheFirstWent)
 		ASSERT_EQ(ask(SSI_CORE_CMD_HOLD, other), 0);
 		send({.to = udp, .frag_off = IP_MF, .id = 7});
 		send({.to = other, .frag_off = IP_MF, .id = 8});
-		// Their ports are payload, and lie.
+		/* Later fragments have no L4 header, so payload that looks like a port must be ignored. */
 		send({.to = other, .frag_off = 100 | IP_MF, .id = 7});
 		send({.to = other, .frag_off = 200, .id = 7});
-		send({.to = udp, .frag_off = 100, .id = 9}); // of nobody
+		send({.to = udp, .frag_off = 100, .id = 9}); /* has no first fragment */
 		EXPECT_EQ(look(udp).waiting, 3u) << addr;
 		EXPECT_EQ(look(other).waiting, 1u) << addr;
 		ASSERT_EQ(ask(SSI_CORE_CMD_RELEASE, udp, &p), 0);
@@ -498,7 +504,7 @@ TEST_F(Hold, LaterFragmentsGoWhereTheFirstWent)
 	}
 }
 
-// Frames with a priority (802.1p) come with a tag, of no VLAN.
+/* Priority-tagged frames (802.1p) carry a VLAN tag with VID 0. */
 TEST_F(Hold, APriorityIsNoHindrance)
 {
 	int queue = ifindex;
@@ -534,7 +540,10 @@ TEST_F(Hold, WhatIsNoPacketOfAPortIsDropped)
 	EXPECT_EQ(given_back().size(), 0u);
 }
 
-// Tracing of the module's events as long as it lives; lines() is what was traced, without what stands before the text.
+/*
+ * Enables the module's tracepoints for the lifetime of the object. lines() returns the ssi_hold events
+ * without their trace prefix.
+ */
 struct Trace {
 	std::string dir = "/sys/kernel/tracing/";
 
@@ -571,7 +580,7 @@ struct Trace {
 TEST_F(Hold, TracesEachPacketWithTheReason)
 {
 	if (access("/sys/kernel/tracing", F_OK))
-		GTEST_SKIP() << "a kernel with tracefs";
+		GTEST_SKIP() << "needs a kernel with tracefs";
 	Trace trace;
 	std::vector<std::string> wanted;
 	auto expect = [&](const char *addr, int proto, size_t len, const char *reason) {
@@ -638,7 +647,7 @@ TEST_F(Hold, RefusesWithAReason)
 	refused(nlh, -EINVAL, "PROTO and PORT");
 	nlh = genl_message(genl, SSI_CORE_CMD_GET, NLM_F_DUMP);
 	refused(nlh, -EINVAL, "IFINDEX");
-	EXPECT_EQ(dump(), 0) << "a refused request left something";
+	EXPECT_EQ(dump(), 0) << "a rejected request left state behind";
 }
 
 TEST_F(Hold, OnlyForAdministrators)

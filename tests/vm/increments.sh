@@ -2,8 +2,9 @@
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 1800
 # nodes: 2
-# Checkpoints of a program with 64 MB of memory that changes little: after the first each holds what changed. What
-# somebody else marks clean, and a move, lead to a whole one, never to a wrong one.
+# Tests incremental checkpoints of a program with 64 MB of mostly unchanged memory. Each checkpoint after
+# the first contains only the changed pages. If another process clears the soft-dirty bits, or after a
+# migration, the next checkpoint must be a full one.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
 share=$TEST_O/vm/share
@@ -17,10 +18,10 @@ D=/var/tmp/kept
 save() { on n1 netctl checkpoint redis-server $D --leave-running -j >"$TMP/json" && jq -c '.[0]' "$TMP/json"; }
 saved() { jq -e ".[0] | $1" "$TMP/json" >/dev/null || fail "$1: $(cat "$TMP/json")"; }
 gone() { [ "$(get n1 apps length)" = 0 ]; }
-finish() { on n1 netctl signal redis-server KILL; wait_for "its end" 20 gone; }
+finish() { on n1 netctl signal redis-server KILL; wait_for "the application exits" 20 gone; }
 LITTLE=12000000
-KEYS=8000 # of 8 kB
-# A few of the keys get new values; the others keep what `populate` gave them.
+KEYS=8000 # 8 kB each
+# Changes a few keys. The others keep the values from `debug populate`.
 CHANGE='for i = 1, 5 do redis.call("SETRANGE", "key:" .. i * 777, 0, "changed for " .. ARGV[1]) end'
 # shellcheck disable=SC2016
 WRONG='local wrong = 0
@@ -40,7 +41,7 @@ on n1 ssi-run --detach redis-server --port 6379 --protected-mode no --save '' --
 wait_for "an answer" 20 answers
 slowly debug populate $KEYS key 8192
 
-step "three versions"
+step "take one full and two incremental checkpoints"
 change 1
 save
 saved '.version == 1 and .bytes > 64000000 and (has("since") | not)'
@@ -51,7 +52,7 @@ change 3
 save
 saved ".version == 3 and .bytes < $LITTLE and .since == 2"
 
-step "each has its memory, without the others, too"
+step "each version restores correctly, even after the others are deleted"
 finish
 for v in 3 1 2; do
 	[ $v != 2 ] || on n1 rm -r $D/1 $D/3
@@ -60,7 +61,7 @@ for v in 3 1 2; do
 	[ $v = 2 ] || finish
 done
 
-step "it was started anew, or somebody else marked its memory clean: a whole one"
+step "the checkpoint is full after a restore, or after another process clears the soft-dirty bits"
 save
 saved '.version == 3 and .bytes > 64000000 and (has("since") | not)'
 change 4
@@ -71,13 +72,13 @@ on n1 sh -c 'echo 4 >/proc/$(pgrep -x redis-server)/clear_refs'
 save
 saved '.version == 5 and .bytes > 64000000 and (has("since") | not)'
 
-step "the last one, with which it ends"
+step "a final incremental checkpoint terminates the application"
 change 6
 on n1 netctl checkpoint redis-server $D | tee "$TMP/out"
 has "$D/6 on n1: .* that changed since version 5, .* has ended" <"$TMP/out"
-wait_for "its end" 20 gone
+wait_for "the application exits" 20 gone
 
-step "damaged: nothing starts"
+step "a corrupted checkpoint is not restored"
 on n1 sh -c "f=\$(ls $D/6/1/pages-*.img | head -n 1); cp \$f /var/tmp/whole; printf X | dd of=\$f bs=1 seek=5000 conv=notrunc 2>/dev/null"
 assert_fails 1 on n1 netctl restart $D 2>"$TMP/err"
 has 'damaged: pages-.* of version 5' <"$TMP/err"
@@ -86,7 +87,7 @@ on n1 sh -c "cat /var/tmp/whole >\$(ls $D/6/1/pages-*.img | head -n 1); rm -r /v
 on n1 netctl restart $D
 is 6
 
-step "a move in between: a whole one"
+step "the checkpoint is full after a migration"
 save
 saved '.version == 7'
 change 8
@@ -99,19 +100,19 @@ on n1 netctl restart $D
 is 8
 finish
 
-step "memory that moved to other addresses since: a whole one"
-on n1 rm -r $D # the disk of a guest is memory
+step "the checkpoint is full after mremap() has relocated memory"
+on n1 rm -r $D # the guest's root file system is in RAM
 on n1 cp -p /share/moved-memory /var/tmp/
 on n1 ssi-run --detach --name places /var/tmp/moved-memory
 says() { on n1 cat /run/netssi/log/places.log | has "^$1"; }
-wait_for "its memory" 20 says ready
+wait_for "moved-memory is ready" 20 says ready
 for v in 1 2; do
 	on n1 netctl checkpoint places /var/tmp/places --leave-running -j >"$TMP/json"
 	saved ".version == $v and .bytes > 64000000 and (has(\"since\") | not)"
 done
 on n1 netctl signal places KILL
-wait_for "its end" 20 gone
+wait_for "the application exits" 20 gone
 on n1 netctl restart /var/tmp/places
 on n1 netctl signal places USR1
-wait_for "it has looked" 20 says '[rw][a-z]*, '
+wait_for "moved-memory has verified its memory" 20 says '[rw][a-z]*, '
 says 'right, [1-9]' || fail "$(on n1 cat /run/netssi/log/places.log)"

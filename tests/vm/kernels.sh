@@ -2,8 +2,9 @@
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 900
 # nodes: 2
-# Two nodes with different kernels, as in the middle of an upgrade: Debian 13's own, with the module, and the one of its
-# backports with the CRIU that it wants, without. A server with connections moves there and back.
+# Migrates a server with an open connection between nodes with different kernels, as during a rolling
+# upgrade. n1 runs the Debian 13 kernel with ssi_core. n2 runs the backports kernel, which needs a newer
+# CRIU, without the module.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
 . "$TEST_TOP/tests/vm/backport.sh"
@@ -26,7 +27,7 @@ cli set kept one
 session
 id=$(in_session client id)
 for node in n2 n1 n2; do
-	step "to $node, $(on $node uname -r)"
+	step "migrate to $node, $(on $node uname -r)"
 	on n1 netctl migrate redis-server $node
 	wait_get n1 apps '.[0] | "\(.node) \(.state)"' "$node running"
 	assert_eq "$(in_session client id)" "$id" "the connection"

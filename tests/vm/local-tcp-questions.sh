@@ -2,24 +2,25 @@
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 3600
 # nodes: 2
-# The questions of `same`, asked by applications: over the cluster's address, and of connections that have moved with unread data.
+# Runs the TCP conformance checks of the `same` program under ssi-run: over the VIP, and on connections that
+# were migrated with unread data.
 . "${TEST_TOP:?}/tests/vm/same/lib.sh"
 VIP6=fd77::100
 tmpdir
 cluster_up 2
 cluster_vip 2
-on n1 netctl set lease_ms 60000 # an emulated node may stand still for longer than a lease
+on n1 netctl set lease_ms 60000 # an emulated node may stall for longer than the default lease
 on n1 netctl vip add $VIP6/64
 wait_get n1 vips length 2
 same_share
 at_exit "rm -f '$share/go'"
 
 for address in $VIP $VIP6; do
-	step "over $address"
+	step "run the checks over $address"
 	on n1 ssi-run --name asks --local-tcp plain /share/same ask $address
 done
 
-step "across a move"
+step "run the checks on migrated connections"
 says() { on n2 netctl logs "$1" | has "^$2"; }
 for way in plain auto; do
 	rm -f "$share/go"
@@ -30,7 +31,7 @@ for way in plain auto; do
 	touch "$share/go"
 	wait_for "the answers of $way" 200 says $way "done"
 	on n2 netctl logs $way | grep ^answer >"$TMP/$way"
-	echo "$way: $(wc -l <"$TMP/$way") answers, $(($(calls n2) - before)) calls the short way"
+	echo "$way: $(wc -l <"$TMP/$way") answers, $(($(calls n2) - before)) calls used the bypass"
 done
 assert more_calls n2 short $((before + 200))
 assert test "$(wc -l <"$TMP/plain")" -ge 45

@@ -3,20 +3,22 @@
 # timeout: 14400
 # nodes: 1
 # layer: postgresql default-jre-headless nodejs gunicorn
-# Real servers and their clients, applications of one node, past the network stack and by TCP in turns: no error, and what the clients get
-# has the same checksum. SOAK_SECONDS (3600) in all, shared by PROGRAMS; each has at least one turn of each kind.
+# Soak test of the TCP bypass. Real servers and their clients run on one node, alternately with the bypass
+# and with plain TCP. There must be no errors, and the data received by the clients must have the same
+# checksum in both modes. SOAK_SECONDS (default 3600) is divided among PROGRAMS. Each program runs at least
+# once in each mode.
 . "${TEST_TOP:?}/tests/vm/same/lib.sh"
 : "${SOAK_SECONDS:=3600}" "${PROGRAMS:=redis nginx iperf postgres java node gunicorn}"
 cluster_up 1
 cluster_vip 1
-on n1 netctl set lease_ms 60000 # an emulated node may stand still for longer than a lease
+on n1 netctl set lease_ms 60000 # an emulated node may stall for longer than the default lease
 same_share
 cp "$TEST_TOP/tests/vm/same/programs" "$share/"
 at_exit "rm -f '$share/programs'"
 on n1 modprobe dynstream
 on n1 /share/programs prepare
 
-# turn PROGRAM WAY: its checksum is in $sum
+# turn PROGRAM MODE: runs the server and its client once, and stores the checksum in $sum.
 turn()
 {
 	local before short
@@ -27,7 +29,7 @@ turn()
 	on n1 netctl signal "$1" TERM
 	wait_get n1 apps length 0 60
 	short=$(($(calls n1) - before))
-	echo "$1, $2: $short calls the short way; $sum"
+	echo "$1, $2: $short calls used the bypass; $sum"
 	if [ "$2" = plain ]; then assert_eq $short 0; else assert test $short -ge 20; fi
 }
 

@@ -2,8 +2,10 @@
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 2400
 # nodes: 2
-# Applications of a node talk TCP past the network stack, by themselves, over the loopback and the cluster's address: not while somebody
-# looks at packets or the node has no lease, plain before a checkpoint and a move, short-circuited again when they meet. No answer is lost.
+# Verifies that TCP between applications on the same node automatically bypasses the network stack, over
+# loopback and over the VIP. The bypass must be off while a netfilter hook inspects packets, while the node
+# has no lease, and during a checkpoint or migration. It must resume when both ends are on one node again.
+# No reply may be lost.
 . "${TEST_TOP:?}/tests/vm/same/lib.sh"
 tmpdir
 cluster_up 2
@@ -11,10 +13,10 @@ for node in n1 n2; do
 	on $node sh -c 'echo "streams = follow" >>/etc/netssi/netd.conf; systemctl restart netd'
 done
 cluster_vip 2
-on n1 netctl set lease_ms 60000 # an emulated node may stand still for longer than a lease
+on n1 netctl set lease_ms 60000 # an emulated node may stall for longer than the default lease
 same_share count-client count-server
 
-# caller NAME ADDRESS PORT [OPTION...]: an application that counts there
+# caller NAME ADDRESS PORT [OPTION...]: runs count-client under ssi-run against ADDRESS and PORT.
 caller()
 {
 	on n1 ssi-run --detach --name "$1" "${@:4}" sh -c \
@@ -22,7 +24,7 @@ caller()
 	counts() { on n1 netctl logs "$1" | has '^[0-9]*, [0-9.]*$'; }
 	wait_for "$1 counts" 30 counts "$1"
 }
-# ends NAME: every answer was right, on one connection
+# ends NAME: stops the client and checks that all replies were correct and that it never reconnected.
 ends()
 {
 	on n1 pkill -TERM -x count-client
@@ -30,17 +32,17 @@ ends()
 	wait_for "the summary of $1" 20 summary "$1"
 	assert_match "$(cat "$TMP/summary")" 'resets=0 reconnects=0 wrong=0'
 }
-# only NODE WAY: calls go that way, and none the short one
+# only NODE WAY: checks that the counter for path WAY increases while the bypass counter does not.
 only()
 {
 	local before
 	goes "$1" "$2"
 	before=$(calls "$1")
 	goes "$1" "$2"
-	assert_eq "$(calls "$1")" "$before" "calls the short way"
+	assert_eq "$(calls "$1")" "$before" "calls that used the bypass"
 }
 
-step "the module is loaded for the first application; one that does not want it"
+step "the first application loads the module; --local-tcp plain disables the bypass"
 on n1 ssi-run --detach --name server /share/count-server 7100
 on n1 test -e /sys/module/dynstream
 on n1 sh -c 'netctl check || :' | has 'dynstream.* talk past'
@@ -48,12 +50,12 @@ caller plain 127.0.0.1 7100 --local-tcp plain
 only n1 peer
 ends plain
 
-step "... and one of a node whose setting says so"
+step "local_tcp = plain in netd.conf keeps the module unloaded"
 on n2 sh -c 'echo "local_tcp = plain" >>/etc/netssi/netd.conf; systemctl restart netd'
 wait_for "an application on n2" 60 on n2 ssi-run true
 assert_fails 1 on n2 test -e /sys/module/dynstream
 
-step "over the loopback, but not past a firewall"
+step "the bypass works over loopback, but never skips a firewall"
 caller near 127.0.0.1 7100
 goes n1
 on n1 nft 'add table ip seen; add chain ip seen in { type filter hook input priority 0; }'
@@ -61,14 +63,14 @@ only n1 watched
 on n1 nft delete table ip seen
 goes n1
 
-step "the client leaves, and comes back"
+step "the client migrates away and back"
 on n1 netctl migrate near n2
 only n1 peer
 on n1 netctl migrate near n1
 goes n1
 ends near
 
-step "over the cluster's address: counted, explained and traced"
+step "the bypass works over the VIP and shows up in stats, explain and trace"
 caller far $VIP 7100
 goes n1
 packets() { get n1 "stats --ports --node n1" '.[] | select(.port == 7100 and .vip == "'$VIP'") | .packets_in'; }
@@ -81,11 +83,11 @@ on n1 netctl trace $VIP $VIP:7100 --seconds 5 -j >"$TMP/trace"
 assert test "$(wc -l <"$TMP/trace")" -ge 10
 goes n1
 
-step "a checkpoint that leaves it running"
+step "the bypass resumes after a checkpoint with --leave-running"
 on n1 netctl checkpoint server /var/tmp/server --leave-running
 goes n1
 
-step "the server leaves, and its client follows"
+step "the server migrates, then the client migrates to the same node"
 on n1 netctl migrate server n2
 only n1 peer
 on n1 netctl migrate far n2
@@ -94,16 +96,16 @@ on n1 netctl migrate far n1
 on n1 netctl migrate server n1
 goes n1
 
-step "a node without a lease does not answer on that address, to its own programs either"
+step "a node without a lease does not answer on the VIP, even to local programs"
 on n1 netctl set lease_ms 10000
 cluster stop n2
 on n1 pkill -STOP -x netd
-# A segment that is dropped on its way out counts as not sent.
+# ss reports a segment that was dropped on egress as not sent.
 unanswered() { on n1 ss -Htni state established "( sport = :7100 or dport = :7100 )" | has 'notsent:'; }
-wait_for "the lease ends, and it is not answered" 120 unanswered
+wait_for "the lease expires and requests go unanswered" 120 unanswered
 before=$(calls n1)
 assert_fails 124 on n1 timeout 5 nc -z $VIP 7100
 assert unanswered
-assert_eq "$(calls n1)" "$before" "calls the short way"
+assert_eq "$(calls n1)" "$before" "calls that used the bypass"
 cluster cont n2
 on n1 pkill -CONT -x netd

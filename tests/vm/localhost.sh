@@ -2,8 +2,9 @@
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 900
 # nodes: 2
-# A program and its server on localhost are on two nodes, and the kernel carries their packets by itself. When it cannot any more nobody
-# notices, and `netd --cleanup` leaves nothing of it.
+# Verifies that the kernel tunnels a localhost connection over ESP after the client migrates away from its
+# server. If ESP is blocked, traffic must fall back to ssi-streams transparently. `netd --cleanup` must
+# remove all tunnel state.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
 tmpdir
@@ -15,7 +16,8 @@ for n in n1 n2; do
 done
 cluster_vip 2
 
-# `talk/program NAME ADDRESS PORT`: numbered words that come back, one after the other; of all sizes while `talk/large` is there.
+# `talk/program NAME ADDRESS PORT` sends numbered messages and verifies each echo. The message size varies
+# while `talk/large` exists.
 mkdir -p "$share/talk"
 cat >"$share/talk/serve" <<'END'
 import socket, sys
@@ -34,7 +36,7 @@ while True:
     word = b"%08d" % n * (n * 977 % 9000 if os.path.exists("/share/talk/large") else 8)
     c.sendall(word)
     back = b""
-    while len(back) < len(word): back += c.recv(1 << 20) or exit("the end")
+    while len(back) < len(word): back += c.recv(1 << 20) or exit("unexpected EOF")
     assert back == word, n
     if n % 16 == 0:
         with open(name + ".new", "w") as f: print(n, file=f)
@@ -42,29 +44,30 @@ while True:
 END
 count() { cat "$share/talk/$1.count" 2>/dev/null || echo 0; }
 is_beyond() { [ "$(count "$1")" -gt "$2" ]; }
-goes_on() { wait_for "$1 goes on" 30 is_beyond "$1" $(($(count "$1") + ${2:-100})); }
-# sent NODE INTERFACE: packets
+wait_for_progress() { wait_for "$1 makes progress" 30 is_beyond "$1" $(($(count "$1") + ${2:-100})); }
+# sent NODE INTERFACE: prints the number of transmitted packets.
 sent() { on "$1" sh -c "cat /sys/class/net/$2*/statistics/tx_packets"; }
 carried_by() { wait_get n1 "streams $1" '.[0].way' "$2" 60; }
 listens() { on n1 ss -Hltn | has ":$1 "; }
 start() # NAME ADDRESS PORT
 {
-	# as services are that need nothing else: their rules are not for what goes between the nodes
+	# Restrict the server to localhost, like a hardened service. The restriction must not affect the
+	# tunnelled packets.
 	on n1 systemd-run -q -p IPAddressDeny=any -p IPAddressAllow=localhost python3 /share/talk/serve "$2" "$3"
 	wait_for "the server" 20 listens "$3"
 	on n1 ssi-run --detach --name "$1" python3 /share/talk/program "$@"
-	goes_on "$1"
+	wait_for_progress "$1"
 	on n1 netctl migrate "$1" n2
 	carried_by "$1" kernel
 }
 
-step "what is short goes past ssi-streams"
+step "small packets are tunnelled by the kernel, not by ssi-streams"
 past() # NAME
 {
 	local n esp lo
 	for n in n1 n2; do
 		esp=$(sent $n ssi-esp) lo=$(sent $n ssi-lo)
-		goes_on "$1" 300
+		wait_for_progress "$1" 300
 		esp=$(($(sent $n ssi-esp) - esp)) lo=$(($(sent $n ssi-lo) - lo))
 		[ $esp -ge 200 ] && [ $((lo * 10)) -lt $esp ] || fail "$n: $esp packets by the kernel, $lo by ssi-streams"
 	done
@@ -75,26 +78,26 @@ on n1 netctl signal six KILL
 start four 127.0.0.1 7000
 past four
 
-step "words of all sizes, round the nodes"
+step "messages of all sizes survive migrations in both directions"
 touch "$share/talk/large"
 for to in n1 n2; do
-	goes_on four
+	wait_for_progress four
 	on n1 netctl migrate four $to
 done
-goes_on four
+wait_for_progress four
 rm "$share/talk/large"
 carried_by four kernel
 
-step "a firewall lets nothing of it through, on one side"
+step "traffic falls back to ssi-streams while a firewall on one node drops ESP"
 on n1 nft 'add table inet t; add chain inet t in { type filter hook input priority 0; }; add rule inet t in meta l4proto esp drop'
-goes_on four
+wait_for_progress four
 carried_by four ssi-streams
-goes_on four
+wait_for_progress four
 on n1 nft delete table inet t
 carried_by four kernel
-goes_on four
+wait_for_progress four
 
-step "nothing of it is left"
+step "netd --cleanup removes all tunnel state"
 on n1 netctl signal four KILL
 for n in n1 n2; do
 	on $n systemctl stop netd

@@ -1,13 +1,14 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 600
-# The shipped unit on Debian 13's kernel: nodes join over TIPC, netd is restarted by systemd, a reboot comes back.
+# Tests cluster membership with the shipped systemd unit on the Debian 13 kernel: nodes join over TIPC,
+# systemd restarts a crashed netd, and a rebooted node rejoins.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 BEARER=eth0
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 
-step "the unit runs, idle"
+step "netd.service is active before a cluster exists"
 for n in n1 n2 n3; do
 	assert_eq "$(on $n systemctl is-active netd)" active "netd.service on $n"
 	assert_fails 4 on $n netctl status 2>/dev/null
@@ -18,13 +19,14 @@ cluster_form
 assert_eq "$(get n2 nodes '[.[].transport] | unique | join(" ")')" tipc
 on n2 tipc link list
 
-step "netd killed: systemd starts it again, the same member"
-on n1 netctl set lease_ms 8000 # an emulated machine starts it slowly
+step "systemd restarts a crashed netd, and the node keeps its incarnation"
+on n1 netctl set lease_ms 8000 # netd starts slowly under emulation
 incarnation=$(get n1 nodes '.[] | select(.node == "n2").incarnation')
-# By what leaves a core file of others: netd has the cluster's key in memory.
+# netd holds the cluster key in memory, so it must not dump core under settings that make other processes do
+# so.
 assert_eq "$(on n2 systemctl show -P LimitCORE netd)" 0
 on n2 sysctl -qw kernel.core_pattern=/run/core.%e
-# (not before it is itself: until then it has another name)
+# Wait for the exec of sleep. Before that, the core file would be named after the shell.
 on n2 sh -c 'ulimit -c unlimited; sleep 1000 & until grep -qx sleep /proc/$!/comm; do :; done; kill -ABRT $!; wait' || :
 pid_of_netd() { on n2 systemctl show -P MainPID netd; }
 before=$(pid_of_netd)
@@ -44,7 +46,7 @@ cluster start n3
 wait_get n1 nodes '.[] | select(.node == "n3").state' up 60
 assert_eq "$(on n3 systemctl --failed --plain --no-legend)" "" "failed units on n3"
 
-step "netd is stopped for good: --cleanup takes all of it out of the kernel"
+step "after netd is stopped, --cleanup removes all of its kernel state"
 kernel()
 {
 	on n3 sh -c 'ip rule; ip -N route show table all | sort; ip neigh show nud permanent; bridge fdb show dev eth0 | sort
@@ -60,7 +62,7 @@ on n3 netctl signal nap KILL
 wait_get n3 apps length 0
 on n3 systemctl stop netd
 on n3 netd --cleanup
-kernel | tee /dev/stderr | grep -E '7946|netssi|ssi-|proto 77|eth:eth0' && fail "that was left"
+kernel | tee /dev/stderr | grep -E '7946|netssi|ssi-|proto 77|eth:eth0' && fail "netd --cleanup left the state shown above"
 assert_eq "$(on n3 sh -c 'lsmod | grep -c "^ssi_core" || :')" 0 "modules"
 assert_eq "$(on n3 ip -o link show ssi-hold 2>/dev/null)" "" "hold device"
 assert_eq "$(on n3 cat /proc/sys/net/ipv4/conf/eth0/accept_local)" 0 accept_local

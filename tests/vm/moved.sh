@@ -1,8 +1,9 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 2400
-# TCP connections that move through the kernel module: the tests of moves that tests/net has for CRIU's way, and what
-# becomes of a connection when the module refuses it, here or there, or is not to be used. MOVED="" for the latter only.
+# Tests the migration of TCP connections by ssi_core. First runs the migration tests from tests/net, which
+# otherwise use CRIU for connections. Then checks the cases where the module rejects a connection on the
+# source or target node, or is disabled. MOVED="" skips the first part.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
 NETDIR=$TEST_O/vm
@@ -14,21 +15,21 @@ tmpdir
 
 went_by() { has -i "by $1\|_by\": *\"$1" <"$TMP/out"; }
 
-# run_moved HOW TEST: every move of it went so
+# run_moved METHOD TEST: runs TEST and checks that all its migrations used METHOD for their connections.
 run_moved()
 {
 	local other=criu
 	[ "$1" = ssi_core ] || other=ssi_core
-	step "$2, by $1"
+	step "run $2 with connections migrated by $1"
 	FULL='' CLUSTER=$CLUSTER NETDIR=$NETDIR "$TEST_TOP/tests/net/$2.sh" | tee "$TMP/out"
-	went_by "$1" || fail "$2: nothing went by $1"
-	! went_by "$other" || fail "$2: something went by $other"
+	went_by "$1" || fail "$2: no connection was migrated by $1"
+	! went_by "$other" || fail "$2: a connection was migrated by $other"
 }
 
 for test in ${MOVED-50-move 59-options 59-closed 59-queued 59-inner 59-full 59-localhost-states}; do
 	run_moved ssi_core "$test"
 done
-# What only this kernel does with the windows of full buffers, CRIU has to get right, too.
+# This kernel handles the receive window of a full buffer differently, so test that case with CRIU as well.
 case " ${MOVED-59-full} " in *" 59-full "*)
 	for node in n1 n2 n3; do
 		on $node sh -c 'echo "connections = criu" >/etc/netssi/netd.conf; sync'
@@ -40,7 +41,7 @@ case " ${MOVED-59-full} " in *" 59-full "*)
 	;;
 esac
 
-step "a server and a client that can be told to send urgent data"
+step "start an echo server and a client that can send urgent data"
 cluster_up
 cluster_vip
 cat >"$share/echo" <<'END_ECHO'
@@ -51,7 +52,7 @@ s.bind(("", 7001))
 s.listen(8)
 c, _ = s.accept()
 while True:
-    select.select([c], [], []) # what is urgent waits until more comes
+    select.select([c], [], []) # urgent data stays unread until normal data arrives
     d = c.recv(4096)
     if not d: break
     if d.endswith(b"\n"): c.sendall(d)
@@ -69,7 +70,8 @@ for line in sys.stdin:
         s.sendall(line.encode())
         print(f.readline(), end="", flush=True)
 END_TALK
-# The connection of a client's port, made here, without a packet: nobody else can have it on this node.
+# `take` uses TCP_REPAIR to occupy the client's 4-tuple without sending a packet, so that a restore on that
+# node fails.
 cat >"$share/take" <<'END_TAKE'
 import socket, sys, time
 s = socket.socket()
@@ -85,7 +87,7 @@ coproc TALK { on client python3 -u /share/talk $VIP; }
 read -r -t 60 port <&"${TALK[0]}" || fail "no connection"
 said=0
 says() { echo "$1" >&"${TALK[1]}"; read -r -t 60 answer <&"${TALK[0]}" || fail "no answer to '$1'"; }
-goes_on() { says "line $((said += 1))"; assert_eq "$answer" "line $said"; }
+wait_for_progress() { says "line $((said += 1))"; assert_eq "$answer" "line $said"; }
 is_on()
 {
 	wait_get n2 "ports :7001" '.[0] | "\(.node) \(.state)"' "$1 owned" 20
@@ -95,21 +97,21 @@ is_on()
 	for node in n1 n3; do
 		assert_eq "$(on $node sh -c 'ls /run/netssi/images 2>/dev/null | wc -l')" 0 "images on $node"
 	done
-	goes_on
+	wait_for_progress
 }
 is_exposed() { wait_get "$1" vips ".[0].nodes[] | select(.node == \"$1\") | .state" up 20; }
-# move NODE: its lines in $TMP/out, even when it fails
+# move NODE: migrates the server to NODE. The output is in $TMP/out, even on failure.
 move() { on n2 netctl migrate echo "$1" >"$TMP/out" 2>&1; }
-goes_on
+wait_for_progress
 
-step "urgent data is refused until it is read"
+step "unread urgent data blocks migration"
 says urgent
 urgent_is_seen() { { on n2 netctl migrate echo n3 --dry-run 2>&1 || :; } | has 'urgent data that was not read'; }
 wait_for "the urgent byte" 20 urgent_is_seen
-goes_on
+wait_for_progress
 on n2 netctl migrate echo n3 --dry-run | has 'by ssi_core$'
 
-step "what it refuses in the freeze runs on where it was"
+step "if the export fails after the freeze, the server resumes on the source node"
 # shellcheck disable=SC2016
 on n1 sh -c 'printf "%s\n" "#!/bin/sh" "while [ -e /run/shut ]; do sleep 0.05; done" "exec criu \"\$@\"" >/etc/netssi/criu
 	chmod +x /etc/netssi/criu; echo "criu = /etc/netssi/criu" >/etc/netssi/netd.conf; systemctl restart netd'
@@ -118,29 +120,29 @@ on n1 touch /run/shut
 on n2 netctl migrate echo n3 >"$TMP/out" 2>&1 &
 move=$!
 gated() { on n1 pgrep -f 'netssi/criu .*swrk' >/dev/null; }
-wait_for "CRIU at its gate" 20 gated
+wait_for "the CRIU wrapper is waiting" 20 gated
 says urgent
 on n1 rm /run/shut
-wait $move && fail "that move worked?"
+wait $move && fail "the migration succeeded unexpectedly"
 has 'not moved, it runs on where it was: .*has urgent data' <"$TMP/out" || fail "$(cat "$TMP/out")"
 is_on n1 "1 0"
 
-step "what cannot be made on the target runs on where it was"
+step "if the import fails on the target node, the server resumes on the source node"
 : >"$TMP/take"
 on n3 python3 -u /share/take $VIP "$port" >"$TMP/take" 2>&1 &
 taken() { has taken <"$TMP/take"; }
-wait_for "the connection is taken" 20 taken
-move n3 && fail "that move worked?"
+wait_for "the 4-tuple is occupied" 20 taken
+move n3 && fail "the migration succeeded unexpectedly"
 has 'not moved, it runs on where it was: .*the connection is here already' <"$TMP/out" || fail "$(cat "$TMP/out")"
 on n3 pkill -KILL -f /share/take
 is_on n1 "1 0"
 
-step "it moves"
+step "the migration succeeds"
 move n3 || fail "$(cat "$TMP/out")"
 has 'by ssi_core' <"$TMP/out"
 is_on n3 "0 1"
 
-step "netd.conf can do without, on either end"
+step "netd.conf on either node can select CRIU instead of the module"
 on n1 sh -c 'echo "connections = criu" >/etc/netssi/netd.conf; systemctl restart netd'
 is_exposed n1
 on n2 netctl migrate echo n1 --dry-run | has 'by CRIU: n1 has no module ssi_core, or is not to use it'

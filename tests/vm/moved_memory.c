@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * moved-memory: whenever its memory was marked clean (soft-dirty), which is when a round or a dump has written it, some pieces of it
- * change places; by whole page tables, for these lie at multiples of 2 MB. Says "ready", and at each SIGUSR1 "right" or
- * "wrong" and how often they did.
+ * moved-memory rotates several memory regions with mremap() whenever its soft-dirty bits are cleared, which
+ * happens after each pre-copy iteration or dump. The regions are aligned to 2 MB, so the kernel moves whole
+ * page tables.
+ *
+ * The program prints "ready" after startup. On each SIGUSR1 it verifies the regions and prints "right" or
+ * "wrong" with the number of rotations.
  */
 #include <fcntl.h>
 #include <signal.h>
@@ -17,8 +20,8 @@
 #define TABLE	(2UL << 20)
 #define PIECE	(2 * TABLE)
 #define PIECES	5
-#define REST	(64UL << 20) /* so that it is worth a round */
-#define CHANGED (1ULL << 55) /* of an entry in /proc/PID/pagemap */
+#define REST	(64UL << 20) /* enough memory to trigger pre-copy */
+#define CHANGED (1ULL << 55) /* soft-dirty bit in /proc/PID/pagemap */
 
 static volatile sig_atomic_t asked;
 
@@ -44,7 +47,7 @@ static uint64_t number(unsigned int piece, size_t at)
 	return ((uint64_t)piece + 1) << 32 | at;
 }
 
-/* Each page of a piece begins with its number. */
+/* Writes the region number and page offset at the start of each page. */
 static void fill(char *m, unsigned int piece)
 {
 	madvise(m, PIECE, MADV_NOHUGEPAGE);
@@ -65,11 +68,11 @@ static void move(char *from, char *to)
 {
 	if (mremap(from, PIECE, PIECE, MREMAP_MAYMOVE | MREMAP_FIXED, to) == to)
 		return;
-	puts("wrong: it does not move");
+	puts("wrong: mremap() failed");
 	exit(1);
 }
 
-/* Each goes to the place of the one before it. */
+/* Moves each region to the address of the previous one. */
 static void rotate(char *place[PIECES], char *spare)
 {
 	move(place[0], spare);
@@ -94,7 +97,7 @@ int main(void)
 {
 	char *place[PIECES], *spare, *rest = map(REST, PROT_READ | PROT_WRITE);
 	volatile char *mark = map(PAGE, PROT_READ | PROT_WRITE);
-	/* each with room behind it, so that they stay apart */
+	/* Leave a gap after each region so that the VMAs are not merged. */
 	char *all = map((PIECES + 1) * 2 * PIECE + TABLE, PROT_NONE);
 	unsigned int times = 0;
 

@@ -1,7 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 3600
-# Tests of the data path from tests/net, with the module dip on n1 and n2 and BPF programs on n3. SUITES="20-vip ..." for others.
+# Runs the data path tests from tests/net with the dip module on n1 and n2 and with BPF on n3.
+# SUITES="20-vip ..." selects other tests.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
 NETDIR=${VMDIR:-$TEST_O/vm}
@@ -17,6 +18,6 @@ for test in ${SUITES:-20-vip 30-redis 31-shared-port 50-move 59-queued}; do
 	step "$test"
 	SLOW=${SLOW:-3} CALLERS=1 FULL='' CLUSTER=$CLUSTER NETDIR=$NETDIR "$TEST_TOP/tests/net/$test.sh"
 	for node in n1 n2; do
-		on $node journalctl -u netd | has 'exposed on eth0, netfilter' || fail "$test: $node did without the module"
+		on $node journalctl -u netd | has 'exposed on eth0, netfilter' || fail "$test: $node did not use the module"
 	done
 done

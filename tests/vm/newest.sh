@@ -2,7 +2,8 @@
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 3600
 # nodes: client
-# The tests of the modules dynstream and dip, on the newest kernel of Debian's backports. SUITES="same ..." for some of them.
+# Runs the tests of the dynstream and dip modules on the newest kernel from Debian backports. SUITES="same
+# ..." selects a subset.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
 . "$TEST_TOP/tests/vm/backport.sh"

@@ -1,7 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 900
-# Who reaches a server of another home, on a kernel that can say so by BPF LSM: not the users of the node that it visits.
+# Verifies that, on a kernel with the BPF LSM, local users of a node cannot connect to a localhost server
+# that has migrated there from another home node.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
 export NETDIR=$TEST_O/vm

@@ -2,8 +2,9 @@
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 900
 # nodes: 2
-# Under systemd: both nodes go from `make install` to the package, and to a new one, while a client counts on a server that runs
-# there. netssi-drain, which is enabled, does not drain them. A node that has left the cluster is purged, and nothing stays.
+# Tests package upgrades under systemd. While a client uses a server, both nodes switch from `make install`
+# to the package and then upgrade the package. An enabled netssi-drain.service must not drain a node during
+# the upgrade. Purging the package from a node that has left the cluster must leave nothing behind.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
 . "$TEST_TOP/tests/net/packages.sh"
@@ -23,7 +24,7 @@ COUNTER=$!
 wait_for "the client counts" 20 counting
 on n1 systemctl -q enable --now netssi-drain
 
-# On the node where it was, of the package's netd.
+# Checks that the node runs the packaged netd and that the server is still on n1.
 undisturbed()
 {
 	wait_get "$1" status '.[0].state' up 20
@@ -32,14 +33,14 @@ undisturbed()
 }
 
 for node in n1 n2; do
-	step "$node: the package, then without what make installed"
+	step "$node: install the package and remove the files from make install"
 	on $node sh -c 'dpkg --install --force-unsafe-io /share/netssi_*.deb && cd /share && bash install uninstall manifest ""'
 	undisturbed $node
 	assert_eq "$(on $node systemctl is-enabled netd)" enabled
 	on $node getent group netssi
 done
 for node in n1 n2; do
-	step "$node: the next package"
+	step "$node: upgrade the package"
 	before=$(on $node systemctl show -P MainPID netd)
 	on $node sh -c 'dpkg --install --force-unsafe-io /share/netssi_*.deb'
 	undisturbed $node
@@ -51,16 +52,16 @@ inactive"
 on n2 netctl migrate redis-server n2
 wait_get n1 apps '.[0] | "\(.node) \(.state)"' "n2 running" 20
 
-step "a node is not removed by mistake"
+step "purging the package from a cluster member is refused"
 assert_fails 1 on n1 dpkg --purge netssi 2>"$TMP/err"
-grep -q 'netctl leave' "$TMP/err" || fail "no remedy: $(cat "$TMP/err")"
+grep -q 'netctl leave' "$TMP/err" || fail "the error does not suggest netctl leave: $(cat "$TMP/err")"
 undisturbed_there() { assert_eq "$(get n2 apps '.[0] | "\(.node) \(.state)"')" "n2 running"; }
 undisturbed_there
 
-step "one that has left is"
+step "purging succeeds after the node has left the cluster"
 on n1 netctl leave
 on n1 dpkg --purge netssi
 assert_eq "$(on n1 sh -c 'find /etc/netssi /var/lib/netssi /run/netssi /sys/fs/bpf/netssi -mindepth 1 2>/dev/null; getent group netssi
-	ls /etc/systemd/system/*/ | grep -E "netd|netssi"')" "" "what is left"
+	ls /etc/systemd/system/*/ | grep -E "netd|netssi"')" "" "leftover files"
 undisturbed_there
 count_end

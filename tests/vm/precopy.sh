@@ -1,8 +1,9 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 900
-# A server whose memory goes on changing moves in rounds: only what changed last is sent while it stands still, and what
-# arrives is what it was. What fails in a round leaves it running, and nothing behind.
+# Tests pre-copy migration of a server whose memory keeps changing. Only the most recently dirtied pages may
+# be sent while the server is frozen, and the memory must arrive intact. A failure during pre-copy must
+# leave the server running and no images behind.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 BEARER=eth0
 . "${TEST_TOP:?}/tests/net/lib.sh"
@@ -13,8 +14,9 @@ cluster_up
 cluster_vip
 tmpdir
 
-KEYS=20000 # of 1000 bytes; of them 300 change all the time
-# Change number i writes i into key i % 300; `writer` counts them. So each key has one right value at any time.
+KEYS=20000 # 1000 bytes each; 300 of them change continuously
+# Update number i writes i to key i % 300, and the key `writer` counts the updates. The expected value of
+# each key is therefore known at any time.
 CHANGE='for i = 1, 5 do local n = redis.call("INCR", "writer") redis.call("SETRANGE", "key:" .. n % 300, 0, string.format("%012d", n)) end'
 # shellcheck disable=SC2016
 WRONG='local last, wrong = tonumber(redis.call("GET", "writer")), 0
@@ -38,13 +40,14 @@ runs_on() { wait_get n3 apps '.[0] | "\(.node) \(.state)"' "$1 running" 20; }
 count() { sed -n 's/^\([0-9]*\),.*/\1/p' "$TMP/count" | tail -n 1; }
 counts_past()
 {
-	kill -0 "$COUNTER" 2>/dev/null || fail "the client ended: $(tail -n 1 "$TMP/count") $(cat "$TMP/count.err")"
+	kill -0 "$COUNTER" 2>/dev/null || fail "the client exited: $(tail -n 1 "$TMP/count") $(cat "$TMP/count.err")"
 	[ "$(count)" -gt "$1" ]
 }
-goes_on() { wait_for "the client counts on" 20 counts_past "$(($(count) + 10))"; }
+wait_for_progress() { wait_for "the client continues counting" 20 counts_past "$(($(count) + 10))"; }
 in_a_round() { [ -n "$(on n2 find /run/netssi/images -name 'pages-*')" ]; }
 
-# Huge pages count as changed as a whole: they are split for it, and for nobody else.
+# Huge pages are dirtied as a whole, so they are split for the migrating application. The system-wide
+# setting must not change.
 huge=$(on n1 cat /sys/kernel/mm/transparent_hugepage/enabled)
 on n1 ssi-run --detach redis-server --port 6379 --protected-mode no --save '' --enable-debug-command yes --disable-thp no
 wait_for "an answer" 20 answers
@@ -58,65 +61,65 @@ at_exit "kill $writer $COUNTER 2>/dev/null || :"
 changed() { [ "$(cli get writer)" -ge 300 ]; }
 wait_for "changes" 20 changed
 
-step "no room for a round on the target"
+step "the target node runs out of space during pre-copy"
 on n2 mount -o remount,size=12m /run/netssi/images
-on n3 netctl migrate redis-server n2 >"$TMP/out" 2>&1 && fail "that move worked?"
+on n3 netctl migrate redis-server n2 >"$TMP/out" 2>&1 && fail "the migration succeeded unexpectedly"
 cat "$TMP/out"
 has 'not moved, it runs on where it was: .*n2: no room' <"$TMP/out"
 on n2 mount -o remount,size=75% /run/netssi/images
-goes_on
+wait_for_progress
 runs_on n1
 nothing_left n1 n2
 
-step "in rounds"
+step "migrate with pre-copy"
 on n3 netctl migrate redis-server n2 >"$TMP/out" 2>&1 || fail "$(cat "$TMP/out")"
 cat "$TMP/out"
 has 'round 1: ' <"$TMP/out"
 has 'round 2: ' <"$TMP/out"
 runs_on n2
 assert_eq "$(wrong)" 0 "wrong values"
-goes_on
+wait_for_progress
 nothing_left n1 n2
 
-step "and home"
+step "migrate back to the home node"
 on n3 netctl migrate redis-server n1 -j >"$TMP/json"
 cat "$TMP/json"
 jq -e '.[0] | .rounds >= 3 and .frozen_bytes * 2 < .bytes and .rounds_end != "untracked"' "$TMP/json" >/dev/null
 runs_on n1
 assert_eq "$(wrong)" 0 "wrong values"
-goes_on
+wait_for_progress
 nothing_left n1 n2
 
 assert_eq "$(on n1 cat /sys/kernel/mm/transparent_hugepage/enabled)" "$huge"
 
-# To the kernel this is no change.
-step "memory that moves to other addresses between rounds"
+# The kernel does not mark the relocated pages as soft-dirty.
+step "memory is relocated with mremap() between pre-copy iterations"
 for n in n1 n2; do on $n cp -p /share/moved-memory /var/tmp/; done
 on n1 ssi-run --detach --name places /var/tmp/moved-memory
 says() { on "$1" cat /run/netssi/log/places.log | has "^$2"; }
-wait_for "its memory" 20 says n1 ready
+wait_for "moved-memory is ready" 20 says n1 ready
 on n3 netctl migrate places n2 -j >"$TMP/json"
 cat "$TMP/json"
 jq -e '.[0] | .rounds >= 1 and .rounds_end != "untracked"' "$TMP/json" >/dev/null
 on n2 netctl signal places USR1
-wait_for "it has looked" 20 says n2 '[rw][a-z]*, '
+wait_for "moved-memory has verified its memory" 20 says n2 '[rw][a-z]*, '
 says n2 'right, [1-9]' || fail "$(on n2 cat /run/netssi/log/places.log)"
 on n2 netctl signal places KILL
 wait_get n3 apps length 1 20
 
-step "the target dies in a round"
+step "the target node fails during pre-copy"
 on n3 netctl migrate redis-server n2 >"$TMP/out" 2>&1 &
 move=$!
-wait_for "a round" 20 in_a_round
+wait_for "a pre-copy iteration" 20 in_a_round
 cluster kill n2
 assert_fails 1 wait $move
 has 'not moved, it runs on where it was' <"$TMP/out"
 runs_on n1
-goes_on
+wait_for_progress
 nothing_left n1
 assert_eq "$(wrong)" 0 "wrong values"
 
-step "the client noticed nothing but pauses"
+step "the client saw pauses but no errors"
 on client pkill -TERM -x count-client
 wait $COUNTER || fail "connections broke: $(cat "$TMP/count.err") $(tail -n 1 "$TMP/count")"
 tail -n 1 "$TMP/count"

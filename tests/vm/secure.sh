@@ -1,15 +1,13 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 900
-# Attacks on a cluster that talks over TIPC, on the stock kernel. The client, on the same segment, is the attacker:
-# it sees what passes, can send what it likes, and has no key.
-#
-#	n1 --- n2 --- n3	members, encrypted TIPC
-#	    client		forges, replays, joins in with no key and with its own
+# Tests the security of a cluster that uses encrypted TIPC, on the stock kernel. The client guest plays an
+# attacker on the same segment who can capture and send any frame but lacks the cluster key. It forges and
+# replays frames, and tries to establish links without a key and with a wrong key.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 BEARER=eth0
 . "${TEST_TOP:?}/tests/net/lib.sh"
-# What netd said, when the test failed.
+# Prints the netd logs if the test failed.
 tell()
 {
 	local n
@@ -27,7 +25,8 @@ share=$TEST_O/vm/share
 cp "$TEST_O/bin/tipc_attack" "$share/"
 cluster_form
 
-# A service on n2 that has nothing to do with netssi: what it hears is counted. And one that speaks to it from n1.
+# hear.py is a TIPC service on n2, unrelated to netssi, that logs each message it receives. say.py sends to
+# it from n1.
 cat >"$share/hear.py" <<'EOF2'
 import socket
 s = socket.socket(socket.AF_TIPC, socket.SOCK_RDM)
@@ -54,7 +53,7 @@ forge() { on client /share/tipc_attack forge eth0 "$mac" "$from" "$to" 4711 1 "$
 forge_in_vain() { forge "$@"; say "after-$RANDOM$RANDOM"; }
 up_all() { wait_get n1 nodes '[.[] | select(.state == "up")] | length' 3 "${1:-30}"; }
 
-step "what passes is encrypted"
+step "all TIPC traffic is encrypted"
 record_begin()
 {
 	on n1 /share/tipc_attack record eth0 /share/passed 600 >"$share/record" &
@@ -69,9 +68,9 @@ record_end
 cat "$share/record"
 assert_match "$(cat "$share/record")" "frames [0-9]+[0-9] plain 0"
 
-assert_eq "$(on n1 cat /proc/sys/net/tipc/key_exchange_enabled)" 0 "the kernel's own exchange of keys"
+assert_eq "$(on n1 cat /proc/sys/net/tipc/key_exchange_enabled)" 0 "the kernel's TIPC key exchange"
 
-step "a forged plain frame reaches no socket, not even right after nft flush ruleset"
+step "a forged cleartext frame reaches no socket, even right after nft flush ruleset"
 forge_in_vain
 assert_eq "$(heard forged)" 0 "forged messages"
 on n2 nft flush ruleset
@@ -80,13 +79,14 @@ forge_in_vain priority
 assert_eq "$(heard forged)" 0 "forged messages"
 on n2 nft list table netdev netssi | has 'counter packets [1-9][0-9]* .*drop'
 
-# It also brings the link of n1 and n2 out of step: with the bearer it begins anew.
-step "without the filter the attack works"
+# The attack also desynchronizes the link between n1 and n2. Disabling the bearer resets the link.
+step "control: the attack succeeds without the filter"
 on n2 systemctl stop netd
 on n2 nft delete table netdev netssi
-# What was forged before may have cost the link, and one that is only coming up takes no message.
+# Retry, because earlier forged frames may have reset the link, and a link accepts no messages until it is
+# up.
 many_heard() { [ "$(heard forged)" -gt 10 ] || { forge; false; }; }
-wait_for "forged messages arrive: else this tests nothing" 20 many_heard
+wait_for "forged messages arrive without the filter" 20 many_heard
 echo "forged messages that arrived: $(heard forged)"
 on n2 tipc bearer disable media eth device eth0
 on n2 systemctl start netd
@@ -94,22 +94,22 @@ wait_get n2 nodes '[.[] | select(.state == "up")] | length' 3 60
 say again
 count=$(heard forged)
 forge_in_vain
-assert_eq "$(heard forged)" "$count" "forged messages, the filter being back"
+assert_eq "$(heard forged)" "$count" "forged messages with the filter restored"
 
-step "a recorded frame that is sent again is not heard again"
+step "a replayed frame is not delivered twice"
 record_begin
 say only-once
 record_end
 on client /share/tipc_attack replay eth0 /share/passed "$mac" 5
 say after-replay
-assert_eq "$(heard only-once)" 1 "times that the message was heard"
+assert_eq "$(heard only-once)" 1 "deliveries of the message"
 up_all
 
-step "neighbours without the key, and with another, get no link"
+step "a host with no key or a wrong key gets no link"
 links=$(on n1 tipc link list | grep -c eth0)
 plain() { on client sh -c 'modprobe tipc; tipc bearer enable media eth device eth0'; }
 plain
-sleep_until=$((SECONDS + 5)) # longer than discovery takes
+sleep_until=$((SECONDS + 5)) # longer than TIPC neighbour discovery takes
 while [ $SECONDS -lt $sleep_until ]; do
 	assert_eq "$(on client tipc link list | grep -c eth0 || :)" 0 "links of the client"
 done
@@ -123,17 +123,17 @@ done
 assert_eq "$(on n1 tipc link list | grep -c eth0)" "$links" "links of n1"
 on client sh -c 'tipc bearer disable media eth device eth0; rmmod tipc || :'
 
-step "a token that has expired"
+step "an expired token is rejected"
 on n3 netctl leave
 on n1 netctl token --ttl 1s >"$share/token"
 ended() { [ "$(on n1 date +%s)" -ge $(($1 + 2)) ]; }
-wait_for "the end of the token" 10 ended "$(on n1 date +%s)"
+wait_for "the token expires" 10 ended "$(on n1 date +%s)"
 assert_fails 1 on n3 netctl join 10.77.0.1 --bearer eth0 --token-file /share/token
 on n1 journalctl -u netd | has 'token that has expired'
 on n1 netctl token | on n3 netctl join 10.77.0.1 --bearer eth0 --token-file -
 up_all 40
 
-step "a new key: no link is lost, the kernel turns to it"
+step "the kernel switches to a rotated key without losing a link"
 lost() { on "$1" dmesg | grep -c 'Lost link' || :; }
 before="$(lost n1) $(lost n2) $(lost n3)"
 on n3 netctl key rotate --overlap 10s
@@ -146,7 +146,7 @@ say under-the-new-key
 assert_eq "$(lost n1) $(lost n2) $(lost n3)" "$before" "lost links"
 up_all
 
-step "a node that was away during a rotation has no link; it takes the key by TCP"
+step "a node that was down during a key rotation has no link and fetches the key over TCP"
 cluster kill n3
 wait_get n1 nodes '.[] | select(.node == "n3").state' dead 20
 on n1 netctl key rotate

@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 900
 # nodes: 2
-# A port that several nodes serve, on the stock kernel: systemd has the servers' control groups, listen() waits for the claim, and
-# what comes for a server that moves waits in ssi_core.
+# Tests a load-balanced port on the stock kernel, where systemd manages the backends' cgroups, listen()
+# blocks until the port is claimed, and ssi_core holds the packets of a migrating backend.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 NODES=2
 . "${TEST_TOP:?}/tests/net/lib.sh"
@@ -13,7 +13,7 @@ tmpdir
 serve() { redis "$1" --share --name web; }
 shares() { wait_get n1 "ports :6379" '[.[] | "\(.node):\(.share)"] | sort | join(" ")' "$1" 20; }
 
-step "a server moves with its connection"
+step "a backend migrates with its connection"
 serve n1
 shares n1:100
 wait_for "an answer" 20 answers
@@ -24,7 +24,7 @@ shares n2:100
 assert_eq "$(in_session GET kept)" one
 on n1 netctl migrate web@n1 n1
 
-step "another one gets all new clients, and the connection stays"
+step "a second backend gets all new clients, and the existing connection survives"
 serve n2
 on n1 netctl weight web@n1 0
 shares "n1:0 n2:100"
@@ -32,7 +32,7 @@ is_new() { [ "$(cli exists kept)" = 0 ]; }
 wait_for "n2 to have new clients" 20 is_new
 assert_eq "$(in_session GET kept)" one
 
-step "listen() on the 65th such port fails"
+step "listen() fails on the 65th load-balanced port"
 on n1 netctl port add :9001-9063 node n1 --share
 assert_fails 1 on n2 ssi-run --share --name over socat TCP4-LISTEN:9064 /dev/null 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" 'Address already in use'

@@ -1,7 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 900
-# The demo's steps, each checked, on the guests that are up; then two nodes in listen() at the same moment.
+# Runs the demo, which verifies each of its steps, on the running guests. Then tests simultaneous listen()
+# calls on two nodes.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
 tmpdir
@@ -9,8 +10,9 @@ cluster_up
 export CLUSTER
 REUSE=1 "$TEST_TOP/tests/vm/demo"
 
-# n1 has lost its power. The calls themselves answer: nobody's socket is taken away afterwards (listen.sh has more).
-step "n2 and n3 listen on one port at the same moment: one gets it, the other EADDRINUSE"
+# The demo has powered off n1. listen() itself must report the result, and no socket may be closed by netd
+# afterwards. listen.sh has more cases.
+step "n2 and n3 listen on the same port simultaneously: one succeeds, the other gets EADDRINUSE"
 cp "$TEST_O/bin/listen-try" "$TEST_O/vm/share/"
 at_exit 'rm -f "$TEST_O/vm/share/listen-try"'
 for node in n2 n3; do

@@ -1,8 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 7200
-# Tests of connections that follow their application, from tests/net, on nodes that have the module dynstream: it carries them, and
-# short-circuits TCP. SUITES="59-pipes ..." for others.
+# Runs the tests from tests/net for local connections that survive a migration, on nodes where the dynstream
+# module relays the streams and provides the TCP bypass. SUITES="59-pipes ..." selects other tests.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
 NETDIR=${VMDIR:-$TEST_O/vm}
@@ -11,5 +11,5 @@ at_exit 'for node in n1 n2 n3; do cluster start $node; on $node rm -f /etc/netss
 for test in ${SUITES:-59-streams-calls 59-pipes}; do
 	step "$test"
 	FULL='' CLUSTER=$CLUSTER NETDIR=$NETDIR "$TEST_TOP/tests/net/$test.sh"
-	on n1 test -e /sys/module/dynstream || fail "$test: n1 did without the module"
+	on n1 test -e /sys/module/dynstream || fail "$test: n1 did not load the module"
 done

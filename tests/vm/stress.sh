@@ -2,9 +2,9 @@
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 900
 # nodes: 1
-# ssi_core on the kernel that finds its faults: mutated messages, memory that runs out, all at once, loaded and
-# unloaded under traffic, and at the end a look for what was never freed. The kernel's log decides (tests/run).
-# On a stock kernel the same, without what that one cannot.
+# Stress tests for ssi_core on the debug kernel: fuzzed messages, allocation failures, concurrent
+# operations, and loading and unloading under traffic. tests/run then checks the kernel log and scans for
+# memory leaks. On a stock kernel, the parts that need debug options are skipped.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 1
@@ -16,13 +16,13 @@ on n1 sh -c 'mountpoint -q /sys/kernel/debug || mount -t debugfs debugfs /sys/ke
 debugfs() { on n1 test -e /sys/kernel/debug/"$1"; }
 on n1 modprobe ssi_core
 
-step "mutated messages, no memory, all at once"
+step "fuzzed messages, allocation failures and concurrent operations"
 if debugfs failslab; then
 	on n1 sh -c 'cd /sys/kernel/debug; for f in failslab fail_page_alloc; do echo 0 >$f/verbose; echo N >$f/ignore-gfp-wait; done'
 fi
 on n1 env STRESS_SECONDS="${STRESS_SECONDS:-20}" ${STRESS_SEED:+STRESS_SEED=$STRESS_SEED} /share/core_stress_test
 
-step "it comes and goes under traffic and under programs that listen"
+step "unload and reload the module between bursts of traffic and listen() calls"
 on n1 netctl init
 expose
 for ((i = 1; i <= (${SLOW:-1} > 1 ? 2 : 5); i++)); do
@@ -32,7 +32,7 @@ for ((i = 1; i <= (${SLOW:-1} > 1 ? 2 : 5); i++)); do
 	on n1 systemctl stop netd
 	on n1 sh -c 'rm /sys/fs/bpf/netssi/links/dip_claim_*; ip link del ssi-hold'
 	unloaded() { on n1 rmmod ssi_core 2>/dev/null; }
-	wait_for "the module goes" 20 unloaded
+	wait_for "the module can be unloaded" 20 unloaded
 	on n1 modprobe ssi_core
 	on n1 systemctl start netd
 done

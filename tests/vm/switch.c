@@ -1,15 +1,16 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * vmswitch: the segment that the guests share, a learning Ethernet switch between QEMU's dgram sockets.
+ * vmswitch is a learning Ethernet switch that connects the guests through QEMU's datagram sockets.
  *
- *	vmswitch NAME...	run in a directory that holds one directory per guest
+ * Run `vmswitch NAME...` in a directory that has one subdirectory per guest. Port NAME consists of
+ * NAME/switch.sock (the switch's end) and NAME/net.sock (QEMU's end). Multicast and unknown unicast frames
+ * are flooded to all ports except the ingress port.
  *
- * Port NAME is the pair NAME/switch.sock (ours) and NAME/net.sock (QEMU's). Frames to multicast and to unlearned
- * addresses go to all other ports, never back to the one they came from. Orders come a line each on stdin;
- * state files tell that one was carried out:
- *	cut A B		no frame passes between A and B ("*": all others); creates A/cut or A/cut.B
- *	heal A B	undoes that cut
- *	capture FILE	writes what the ports send to a pcap file; FILE "-" ends it; creates or removes "capturing"
+ * Commands are read from stdin, one per line. A state file signals that a command has taken effect.
+ *
+ * cut A B       Drop all frames between A and B ("*": all ports). Creates A/cut or A/cut.B.
+ * heal A B      Undo the cut and remove its file.
+ * capture FILE  Write all frames to a pcap file ("-": stop). Creates or removes "capturing".
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -33,7 +34,7 @@ struct port {
 	const char *name;
 	int fd;
 	struct sockaddr_un peer;
-	bool cut[PORTS]; /* [i]: cut off from port i; [itself]: from all */
+	bool cut[PORTS]; /* [i]: isolated from port i; own index: from all ports */
 };
 
 struct learned {
@@ -86,7 +87,7 @@ static void learn(const uint8_t *mac, int port)
 	table[i].port = port;
 }
 
-/* The port behind an address, -1 when it is not known. */
+/* Returns the port on which a MAC address was learned, or -1. */
 static int find(const uint8_t *mac)
 {
 	int i;
@@ -125,7 +126,7 @@ static void forward(int from, const uint8_t *frame, size_t len)
 		record(frame, (uint32_t)len);
 	for (i = 0; i < port_count; i++)
 		if (i != from && (to < 0 || to == i) && connected(from, i))
-			/* A guest that is off or does not keep up loses frames, as on a real wire. */
+			/* Frames for a guest that is off or too slow are dropped. */
 			sendto(ports[from].fd, frame, len, 0, (struct sockaddr *)&ports[i].peer,
 			       sizeof(ports[i].peer));
 }
@@ -155,8 +156,8 @@ static int port_by_name(const char *name)
 	return -1;
 }
 
-/* Says that an order was carried out: the state file is there, or gone. */
-static void tell(const char *path, bool there)
+/* Signals that a command has taken effect by creating or removing its state file. */
+static void set_state_file(const char *path, bool there)
 {
 	if (!there)
 		unlink(path);
@@ -176,7 +177,7 @@ static void order_cut(const char *name, const char *other, bool cut)
 		snprintf(path, sizeof(path), "%s/cut", name);
 	else
 		snprintf(path, sizeof(path), "%s/cut.%s", name, other);
-	tell(path, cut);
+	set_state_file(path, cut);
 }
 
 static void order_capture(const char *file)
@@ -191,7 +192,7 @@ static void order_capture(const char *file)
 		if (pcap)
 			fwrite(head, sizeof(head), 1, pcap);
 	}
-	tell("capturing", pcap != NULL);
+	set_state_file("capturing", pcap != NULL);
 }
 
 static void handle_order(void)

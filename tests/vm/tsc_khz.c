@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * tsc-khz: prints how fast this machine's time stamp counter runs, which an emulated guest reads as its own.
- * Nothing when there is none that runs evenly. The best of several short measurements: between the two
- * readings of one clock nothing may have come in between.
+ * tsc-khz prints the host's TSC frequency in kHz, which is also the TSC frequency of an emulated guest. It
+ * prints nothing if the CPU has no constant-rate TSC. Each sample is the best of several attempts, so that
+ * an interruption between the clock reads does not distort the result.
  */
 #include <stdio.h>
 #include <string.h>
@@ -21,7 +21,7 @@ static long long now_ns(void)
 	return t.tv_sec * 1000000000ll + t.tv_nsec;
 }
 
-/* Both clocks at one moment: of many pairs the one that was read fastest. */
+/* Samples the monotonic clock and the TSC together, keeping the attempt that took the least time. */
 static void read_both(long long *ns, unsigned long long *tsc)
 {
 	unsigned long long best = ~0ull;
@@ -39,7 +39,7 @@ static void read_both(long long *ns, unsigned long long *tsc)
 	}
 }
 
-static int even(void)
+static int has_constant_tsc(void)
 {
 	FILE *f = fopen("/proc/cpuinfo", "re");
 	char line[8192];
@@ -58,7 +58,7 @@ int main(void)
 	unsigned long long c0 = 0, c1 = 0;
 	long long t0 = 0, t1 = 0;
 
-	if (!even())
+	if (!has_constant_tsc())
 		return 0;
 	read_both(&t0, &c0);
 	nanosleep(&span, NULL);

@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * vmexec: the host's end of a guest's channels.
+ * vmexec is the host side of a guest's exec and QMP channels.
  *
- *	vmexec run DIR SECONDS CMD...	runs CMD in the guest whose sockets netssi.*.sock are in DIR; stdin, stdout,
- *					stderr and exit status are CMD's (128 + signal when one killed it);
- *					255 when the guest does not answer within SECONDS
- *	vmexec qmp DIR JSON...		gives QEMU (DIR/qmp.sock) commands one after the other, prints the answers
+ * vmexec run DIR SECONDS CMD...
+ *     Run CMD in the guest whose netssi.*.sock sockets are in DIR, and relay its stdin, stdout and
+ *     stderr. Exit with CMD's status, with 128 + the signal that killed it, or with 255 if the
+ *     guest does not respond within SECONDS.
+ * vmexec qmp DIR JSON...
+ *     Send the commands to QEMU (DIR/qmp.sock) in order and print the replies.
  *
- * A channel carries one command at a time: the lock on netssi.N.lock is held meanwhile.
+ * Each channel runs one command at a time. The lock on netssi.N.lock is held while the command runs.
  */
 #include <fcntl.h>
 #include <poll.h>
@@ -57,7 +59,9 @@ static int connect_to(const char *name)
 	return fd;
 }
 
-/* A free channel of the guest, locked until we exit; waits for one until @deadline. */
+/*
+ * Connects to a free channel and locks it until this process exits. Waits until @deadline, then returns -1.
+ */
 static int open_channel(long long deadline)
 {
 	char name[32];
@@ -82,7 +86,7 @@ static int open_channel(long long deadline)
 	return -1;
 }
 
-/* Writes all of @len bytes to one of our own streams. */
+/* Writes all @len bytes to stdout or stderr. */
 static void write_all(int fd, const uint8_t *bytes, size_t len)
 {
 	while (len) {
@@ -101,7 +105,9 @@ static void write_all(int fd, const uint8_t *bytes, size_t len)
 	}
 }
 
-/* One frame from the guest. True when it is 'R'; exits at 'x'. */
+/*
+ * Handles one frame from the guest. Returns true for a ready frame ('R'), and exits on an exit frame ('x').
+ */
 static bool handle_frame(void)
 {
 	const uint8_t *payload = from_guest.buf + FRAME_HEAD;
@@ -124,7 +130,7 @@ static bool handle_frame(void)
 	return false;
 }
 
-/* Takes what the guest sent. True when an 'R' was among it. */
+/* Reads and handles frames from the guest. Returns true if one of them was a ready frame. */
 static bool read_channel(void)
 {
 	uint8_t bytes[65536];
@@ -134,7 +140,7 @@ static bool read_channel(void)
 	if (n < 0 && (errno == EAGAIN || errno == EINTR))
 		return false;
 	if (n <= 0)
-		die("the guest is gone");
+		die("lost the connection to the guest");
 	for (i = 0; i < n; i++)
 		if (frame_get(&from_guest, bytes[i])) {
 			ready |= handle_frame();
@@ -146,10 +152,12 @@ static bool read_channel(void)
 static void flush_channel(void)
 {
 	if (frame_flush(&to_guest, channel) < 0)
-		die("the guest is gone");
+		die("lost the connection to the guest");
 }
 
-/* Says hello until the guest answers: what it takes before its agent is up may be lost. */
+/*
+ * Repeats the hello frame until the guest replies, because frames sent before the agent starts may be lost.
+ */
 static void greet(long long deadline)
 {
 	struct pollfd p = {.events = POLLIN};
@@ -158,7 +166,7 @@ static void greet(long long deadline)
 	p.fd = channel;
 	for (;;) {
 		if (now_ms() > deadline)
-			die("the guest does not answer");
+			die("the guest does not respond");
 		if (now_ms() >= again && to_guest.end == 0) {
 			frame_put(&to_guest, 'H', session, NULL, 0);
 			again = now_ms() + 1000;
@@ -230,7 +238,7 @@ static void run(long long seconds, char **argv)
 	relay();
 }
 
-/* Gives one command and reads until its answer; events in between are dropped. */
+/* Sends one QMP command and waits for its reply. Asynchronous events are ignored. */
 static int qmp_command(FILE *stream, const char *json, bool show)
 {
 	char *line = NULL;
@@ -269,7 +277,7 @@ static int qmp(char **commands)
 
 int main(int argc, char **argv)
 {
-	/* Into the directory: a socket's path has at most 107 bytes. */
+	/* Use relative socket paths, because sun_path is limited to 107 bytes. */
 	if (argc >= 4 && chdir(argv[2]) < 0)
 		die("the guest is not running");
 	if (argc >= 5 && !strcmp(argv[1], "run"))

@@ -1,8 +1,9 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 900
-# Debian's nginx.service by what `netctl unit` prints, with its processes of several users: it moves and comes home while a client
-# downloads, and systemctl goes on being about it. On the stock kernel with the distribution's CRIU.
+# Runs Debian's nginx.service, whose processes have different UIDs, with the drop-in from `netctl unit`. The
+# service migrates away and back during a download, and systemctl on the home node must keep controlling it.
+# Uses the stock kernel and Debian's CRIU.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 BEARER=eth0
 . "${TEST_TOP:?}/tests/net/lib.sh"
@@ -19,7 +20,7 @@ for node in n1 n2 n3; do
 done
 want=$(seq 400000 | sha256sum)
 
-step "it starts"
+step "start the service"
 on n1 sh -c 'mkdir -p /etc/systemd/system/nginx.service.d && netctl unit nginx >/etc/systemd/system/nginx.service.d/netssi.conf
 	systemctl daemon-reload && systemctl start nginx' || fail "$(on n1 journalctl -u nginx -n 20 --no-pager)"
 wait_for "the page" 20 page
@@ -27,21 +28,21 @@ assert says active
 many=$(workers n1)
 
 for node in n2 n1; do
-	step "to $node, in the middle of a download"
+	step "migrate to $node during a download"
 	on client curl -s --limit-rate 300k "http://$VIP/numbers" >"$TMP/got" &
 	download=$!
 	some() { [ "$(stat -c %s "$TMP/got")" -gt 100000 ]; }
-	wait_for "a part of it" 20 some
+	wait_for "the download has started" 20 some
 	on n3 netctl migrate nginx $node
-	kill -0 $download 2>/dev/null || fail "the download was over before the move"
+	kill -0 $download 2>/dev/null || fail "the download finished before the migration"
 	wait_get n3 "ports :80" '.[0].node' $node
 	assert page
 	assert_eq "$(workers $node)" "$many" "workers on $node"
 	wait $download
-	assert_eq "$(sha256sum <"$TMP/got")" "$want" "what was downloaded"
+	assert_eq "$(sha256sum <"$TMP/got")" "$want" "checksum of the download"
 	assert says active
 
-	step "a reload reaches it on $node"
+	step "systemctl reload on n1 reaches the service on $node"
 	was=$(on $node pgrep -u www-data -x nginx | sort)
 	on n1 systemctl reload nginx
 	others() { [ "$(on $node pgrep -u www-data -x nginx | sort)" != "$was" ]; }
@@ -49,7 +50,7 @@ for node in n2 n1; do
 	wait_for "the page" 10 page
 done
 
-step "stopped from n1 while it is on n2"
+step "systemctl stop on n1 stops the service on n2"
 on n3 netctl migrate nginx n2
 on n1 systemctl stop nginx
 assert says inactive

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* What ssi/carrier.h promises, a function for each matter. */
+/* Functional tests of the API in ssi/carrier.h, with one function per topic. */
 #include <endian.h>
 #include <fcntl.h>
 #include <linux/tls.h>
@@ -28,7 +28,7 @@ static pid_t writer(int fd, size_t len)
 	return pid;
 }
 
-static void ends_well(pid_t pid)
+static void expect_exit_success(pid_t pid)
 {
 	int status;
 
@@ -47,7 +47,7 @@ static struct ssi_carrier_stream query(int carrier, uint64_t number)
 	for (int64_t end = now_ms() + 60000; !(is); usleep(1000)) \
 	CHECK(now_ms() < end)
 
-/* All that was put on the wire before has been dealt with. */
+/* Waits until the carrier has processed all frames written to the wire so far. */
 static void settle(const struct rig *r)
 {
 	char text[HEAD];
@@ -65,14 +65,14 @@ static void sockets_and_pipes_flow(void)
 	struct held *to = attached(r.carrier[1], 2, 0, SSI_CARRIER_WRITES);
 	pid_t writers[] = {writer(a->program, MUCH), writer(b->program, MUCH), writer(from->program, MUCH)};
 
-	/* One that nobody reads keeps a window, and stops no other. */
+	/* A stream that is not being read buffers one window of data and does not block other streams. */
 	SOON(query(r.carrier[0], 2).out.len > SSI_CARRIER_WINDOW - SSI_CARRIER_TELL);
 	expect_numbered(b->program, 0, MUCH);
 	expect_numbered(a->program, 0, MUCH);
 	CHECK(waitpid(writers[2], NULL, WNOHANG) == 0);
 	expect_numbered(to->program, 0, MUCH);
 	for (int i = 0; i < 3; i++)
-		ends_well(writers[i]);
+		expect_exit_success(writers[i]);
 	CHECK(query(r.carrier[1], 2).in.base == MUCH && query(r.carrier[0], 2).out.mark == MUCH);
 	rig_down(&r);
 }
@@ -93,7 +93,7 @@ static void messages_keep_their_boundaries(void)
 		CHECK(recv(b->program, came, sizeof(came), 0) == (ssize_t)lens[i] &&
 		      !memcmp(came, text, lens[i]));
 	}
-	/* One that is too long stays where it is. */
+	/* An oversized message halts the stream and stays in the socket's queue. */
 	CHECK(!setsockopt(a->program, SOL_SOCKET, SO_SNDBUFFORCE, &room, sizeof(room)));
 	put(a->program, text, sizeof(text));
 	halts(r.carrier[0], a, SSI_CARRIER_HALT_END);
@@ -101,15 +101,16 @@ static void messages_keep_their_boundaries(void)
 	rig_down(&r);
 }
 
-static void what_is_on_its_way_changes_hands(void)
+static void in_flight_data_survives_attach_and_detach(void)
 {
-	const uint64_t base = SSI_CARRIER_WINDOW - 2, upto = htobe64(base + 4); /* where the memory wraps */
+	/* spans the ring buffer's wraparound */
+	const uint64_t base = SSI_CARRIER_WINDOW - 2, upto = htobe64(base + 4);
 	struct rig r = rig_up(1);
 	struct held *h = held_new(7, SOCK_STREAM, BOTH);
 	char text[64];
 	size_t len;
 
-	put_frame(r.wire[1], SSI_CARRIER_DATA, 7, "cd", 2); /* the holder has not read it */
+	put_frame(r.wire[1], SSI_CARRIER_DATA, 7, "cd", 2); /* unread by the holder before the attach */
 	await(r.carrier[0], POLLIN);
 	h->is.out = (struct ssi_carrier_flow){base, base + 3, (uintptr_t)strcpy(h->out, "123456"), 6};
 	h->is.in = (struct ssi_carrier_flow){base, base, (uintptr_t)strcpy(h->in, "ab"), 2};
@@ -126,7 +127,7 @@ static void what_is_on_its_way_changes_hands(void)
 	rig_down(&r);
 }
 
-static void other_frames_halt_it_and_keep_their_order(void)
+static void other_frames_halt_the_stream_in_order(void)
 {
 	const uint64_t never_sent = htobe64(1);
 	struct rig r = rig_up(1);
@@ -159,7 +160,7 @@ static void send_descriptor(int sock)
 	CHECK(sendmsg(sock, &m, 0) == 1);
 }
 
-static void trouble_at_the_end_halts_it(void)
+static void endpoint_events_halt_the_stream(void)
 {
 	struct rig r = rig_up(1);
 	int c = r.carrier[0];
@@ -191,7 +192,7 @@ static void trouble_at_the_end_halts_it(void)
 	rig_down(&r);
 }
 
-static void a_reader_is_told_the_owner_of_the_end(void)
+static void reader_gets_credentials_of_endpoint_owner(void)
 {
 	struct rig r = rig_up(1);
 	struct held *h = attached(r.carrier[0], 1, SOCK_STREAM, BOTH);
@@ -223,7 +224,7 @@ static void a_handle_is_good_once(void)
 	CHECK(!ioctl(c, SSI_CARRIER_SUSPEND, &first) && query(c, 1).state == SSI_CARRIER_SUSPENDED);
 	REFUSED(ioctl(c, SSI_CARRIER_SUSPEND, &second), EBUSY);
 	close(h->is.end);
-	await(h->program, POLLHUP); /* the kernel has let go of it */
+	await(h->program, POLLHUP); /* the kernel has dropped its reference */
 	put_frame(r.wire[1], SSI_CARRIER_DATA, 1, "meanwhile", 9);
 	settle(&r);
 
@@ -249,7 +250,7 @@ static void a_handle_is_good_once(void)
 	rig_down(&other);
 }
 
-static void the_wire_changes_hands_in_the_middle_of_a_frame(void)
+static void wire_is_handed_over_in_mid_frame(void)
 {
 	char text[64];
 	size_t len = frame(text, OTHER, 3, "payload", 7);
@@ -357,11 +358,11 @@ static void filters_count_sum_and_mirror(void)
 	CHECK(!ioctl(filter, SSI_CARRIER_FILTER, &how));
 	pid = writer(a->program, MUCH);
 	expect_numbered(b->program, 0, MUCH);
-	ends_well(pid);
+	expect_exit_success(pid);
 	put(b->program, "ab", 2);
 	expect(a->program, "ab", 2);
 	unattach(r.carrier[0], a);
-	a->is.in.base += 10; /* as if the holder had carried these */
+	a->is.in.base += 10; /* as if user space had relayed 10 bytes */
 	a->is.in.mark = a->is.in.base;
 	CHECK(!ioctl(r.carrier[0], SSI_CARRIER_ATTACH, &a->is));
 	put(b->program, "c", 1);
@@ -378,7 +379,7 @@ static void filters_count_sum_and_mirror(void)
 	rig_down(&r);
 }
 
-/* Each in a process of its own, whose end closes what it has left open. */
+/* Runs a test in a child process, so that any fds it leaves open are closed on exit. */
 static void run(const char *name, void (*test)(void))
 {
 	pid_t pid;
@@ -389,7 +390,7 @@ static void run(const char *name, void (*test)(void))
 		test();
 		_exit(0);
 	}
-	ends_well(pid);
+	expect_exit_success(pid);
 }
 
 #define RUN(test) run(#test, test)
@@ -398,12 +399,12 @@ void cases(void)
 {
 	RUN(sockets_and_pipes_flow);
 	RUN(messages_keep_their_boundaries);
-	RUN(what_is_on_its_way_changes_hands);
-	RUN(other_frames_halt_it_and_keep_their_order);
-	RUN(trouble_at_the_end_halts_it);
-	RUN(a_reader_is_told_the_owner_of_the_end);
+	RUN(in_flight_data_survives_attach_and_detach);
+	RUN(other_frames_halt_the_stream_in_order);
+	RUN(endpoint_events_halt_the_stream);
+	RUN(reader_gets_credentials_of_endpoint_owner);
 	RUN(a_handle_is_good_once);
-	RUN(the_wire_changes_hands_in_the_middle_of_a_frame);
+	RUN(wire_is_handed_over_in_mid_frame);
 	RUN(a_broken_wire_loses_nothing);
 	RUN(wrong_calls_are_refused);
 	RUN(filters_count_sum_and_mirror);

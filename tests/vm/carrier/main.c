@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Carriers of the module dynstream by themselves, in one guest:
+ * Standalone tests of the in-kernel stream relay (carriers) of the dynstream module, run in one guest.
  *
- *	carrier-try cases			what ssi/carrier.h promises
- *	carrier-try mutated SEED SECONDS	calls and frames with wrong bytes
- *	carrier-try at-once SEED SECONDS	streams change hands under traffic, and both sides close at once
- *	carrier-try no-memory			an allocation fails in each call; the kernel has fault injection
- *	carrier-try speed			against a connection with the same encryption
+ * carrier-try cases                 Test the API in ssi/carrier.h.
+ * carrier-try mutated SEED SECONDS  Fuzz ioctls and frames.
+ * carrier-try at-once SEED SECONDS  Detach and attach under traffic, then close both sides at once.
+ * carrier-try no-memory             Fail allocations in each call (needs fault injection).
+ * carrier-try speed                 Compare the speed with a direct kTLS connection.
  */
 #include <signal.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See rig.h. */
+/* Helpers for the carrier tests: setting up connections, carriers and streams, and verifying data. */
 #include "rig.h"
 
 #include <endian.h>
@@ -16,11 +16,11 @@
 #include <unistd.h>
 
 #define PATIENCE_MS 60000
-#define CHUNK	    50000 /* no divisor of a window */
+#define CHUNK	    50000 /* deliberately not a divisor of the window size */
 
 void failed(const char *file, int line, const char *what)
 {
-	fprintf(stderr, "%s:%d: not so: %s (errno: %m)\n", file, line, what);
+	fprintf(stderr, "%s:%d: check failed: %s (errno: %m)\n", file, line, what);
 	_exit(1);
 }
 
@@ -152,7 +152,7 @@ void halts(int carrier, struct held *h, enum ssi_carrier_state why)
 	REFUSED(ioctl(carrier, SSI_CARRIER_WAIT, &which), EAGAIN);
 }
 
-/* ---- bytes ------------------------------------------------------------------------------------------ */
+/* ---- frames and test data --------------------------------------------------------------------------- */
 
 size_t frame(char *to, int kind, uint64_t number, const void *payload, size_t len)
 {

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* What carriers cost: a UNIX socket through two of them, against a connection like their wire, both over the loopback. */
+/*
+ * Measures the latency and throughput of a UNIX socket relayed through two carriers, compared with a direct
+ * kTLS connection. Both run over loopback.
+ */
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>

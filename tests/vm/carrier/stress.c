@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* What is hard for the module. Its faults are for the kernel's log to tell, and wrong bytes for these checks. */
+/*
+ * Stress tests for carriers. This program detects corrupted data; kernel bugs are detected through the
+ * kernel log.
+ */
 #include <endian.h>
 #include <fcntl.h>
 #include <pthread.h>
@@ -25,7 +28,10 @@ static void mutate(void *data, size_t len, unsigned int *seed)
 			rand_r(seed) % 2 ? edges[(size_t)rand_r(seed) % COUNT(edges)] : (uint8_t)rand_r(seed);
 }
 
-/* Returns whether it was taken. The kernel writes only to `h`, and mirrors only to `mirror`. */
+/*
+ * Issues a fuzzed ioctl and returns true if it succeeded. Pointers and fds are restricted so that the
+ * kernel writes only to `h` and `mirror`.
+ */
 static bool mutated_call(const struct rig *r, struct held *h, int mirror, unsigned int *seed)
 {
 	static const unsigned long calls[] = {SSI_CARRIER_ATTACH, SSI_CARRIER_ATTACH, SSI_CARRIER_UNATTACH,
@@ -61,7 +67,7 @@ static bool mutated_call(const struct rig *r, struct held *h, int mirror, unsign
 	return !err;
 }
 
-/* The length of a frame is seldom wrong: that ends the carrier. */
+/* Sends a fuzzed frame. The length field is rarely mutated, because a bad length shuts down the carrier. */
 static void mutated_frame(const struct rig *r, const struct held *h, unsigned int *seed)
 {
 	uint64_t payload[8] = {htobe64((uint64_t)(rand_r(seed) % 8))};
@@ -102,7 +108,7 @@ void mutated(unsigned int seed, int seconds)
 		for (size_t i = 0; i < COUNT(h); i++)
 			held_free(h[i]);
 	} while (now_ms() < end);
-	printf("%d calls and as many frames; %d calls were taken\n", all, taken);
+	printf("%d calls and as many frames; %d calls succeeded\n", all, taken);
 	CHECK(taken && taken < all);
 }
 
@@ -116,10 +122,11 @@ static void fail_at(int nth)
 }
 
 /*
- * The first allocation of the call fails, then the second, until it gets through: so one that has failed has changed nothing. A failure
- * that the kernel makes up for, as kvmalloc() does, ends that early.
+ * Retries a call, failing its first allocation, then its second, and so on until it succeeds. This verifies
+ * that a failed call has no side effects. The loop ends early if the kernel recovers from a failure, as
+ * kvmalloc() does.
  */
-#define IN_THE_END(call)                                               \
+#define RETRY_WITH_FAULTS(call)                                        \
 	for (int nth = 1;; nth++, failures++) {                        \
 		long result;                                           \
 		int err;                                               \
@@ -145,25 +152,25 @@ void no_memory(void)
 	fail_nth = open("/proc/thread-self/fail-nth", O_WRONLY);
 	wire_pair(wire);
 	how = creation(wire[0]);
-	IN_THE_END(c = open("/dev/" SSI_CARRIER_DEVICE, O_RDWR));
-	IN_THE_END(ioctl(c, SSI_CARRIER_CREATE, &how));
-	IN_THE_END(ioctl(f, SSI_CARRIER_FILTER, &filter));
-	IN_THE_END(ioctl(c, SSI_CARRIER_ATTACH, &h->is));
-	IN_THE_END(write(c, text, frame(text, SSI_CARRIER_DATA, 1, "x", 1)));
+	RETRY_WITH_FAULTS(c = open("/dev/" SSI_CARRIER_DEVICE, O_RDWR));
+	RETRY_WITH_FAULTS(ioctl(c, SSI_CARRIER_CREATE, &how));
+	RETRY_WITH_FAULTS(ioctl(f, SSI_CARRIER_FILTER, &filter));
+	RETRY_WITH_FAULTS(ioctl(c, SSI_CARRIER_ATTACH, &h->is));
+	RETRY_WITH_FAULTS(write(c, text, frame(text, SSI_CARRIER_DATA, 1, "x", 1)));
 	expect(wire[1], text, sizeof(text));
 	put(wire[1], text, sizeof(text));
 	expect(h->program, "x", 1);
-	IN_THE_END(ioctl(c, SSI_CARRIER_UNATTACH, &h->is));
+	RETRY_WITH_FAULTS(ioctl(c, SSI_CARRIER_UNATTACH, &h->is));
 	put(wire[1], text, 1);
 	while (status.received <= sizeof(text))
 		CHECK(!ioctl(c, SSI_CARRIER_STATUS, &status));
-	IN_THE_END(ioctl(c, SSI_CARRIER_STOP));
+	RETRY_WITH_FAULTS(ioctl(c, SSI_CARRIER_STOP));
 	expect(c, text, 1);
-	printf("%d calls failed for want of memory\n", failures);
-	CHECK(failures >= 6); /* one of each call that allocates */
+	printf("%d calls failed with an injected fault\n", failures);
+	CHECK(failures >= 6); /* at least one for each call that allocates */
 }
 
-/* ---- all at once ------------------------------------------------------------------------------------ */
+/* ---- concurrent operations -------------------------------------------------------------------------- */
 
 struct side {
 	int carrier;
@@ -198,7 +205,10 @@ static void *reads(void *arg)
 	return NULL;
 }
 
-/* The stream changes hands while it flows. Then its program and its holder go, at the same time as those of the other side. */
+/*
+ * Suspends, resumes, detaches and reattaches the stream under traffic. Then closes the carrier and the
+ * application's socket at the same time as the other side does.
+ */
 static void *holds(void *arg)
 {
 	struct side *s = arg;
@@ -233,7 +243,7 @@ static uint64_t one_round(unsigned int *seed)
 	for (int i = 0; i < 2; i++) {
 		sides[i] = (struct side){r.carrier[i], attached(r.carrier[i], 1, SOCK_STREAM, BOTH),
 					 (unsigned int)rand_r(seed), &closing};
-		close(r.wire[i]); /* the carrier has the last reference */
+		close(r.wire[i]); /* the carrier now holds the last reference */
 	}
 	for (size_t i = 0; i < COUNT(threads); i++)
 		CHECK(!pthread_create(&threads[i], NULL, roles[i / 2], &sides[i % 2]));

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-// What only the module has: reassembly, its requests, and the life of its hooks. In a guest, with DIP_MODULE=1.
+/*
+ * Tests specific to the dip module: fragment reassembly, netlink requests and the lifetime of its hooks.
+ * They run in a guest with DIP_MODULE=1.
+ */
 #include <gtest/gtest.h>
 
 #include <arpa/inet.h>
@@ -66,7 +69,7 @@ struct Datagram {
 	Frames fragments;
 };
 
-// Of 3,000 bytes, in three.
+/* Builds a 3,000-byte UDP datagram and its three fragments. */
 Datagram datagram(bool six, int port, const std::string &options = "")
 {
 	static unsigned id = 100;
@@ -162,7 +165,7 @@ TEST_F(Module, ADatagramOfThisNodesOwn)
 	});
 }
 
-// The kernel's log decides, and that a sound one is still decided afterwards.
+/* Corrupted fragments must cause no kernel warning, and a valid datagram must still be steered afterwards. */
 TEST_F(Module, DamagedFragments)
 {
 	std::mt19937 rnd(4);
@@ -180,14 +183,14 @@ TEST_F(Module, DamagedFragments)
 			rig.put(from, frame);
 	}
 	sh("cd /proc/sys/net; for f in ipv4/ipfrag_high_thresh netfilter/nf_conntrack_frag6_high_thresh; do "
-	   "echo 64000000 >$f; done"); // what never became whole waits for half a minute
+	   "echo 64000000 >$f; done"); /* incomplete datagrams stay queued for 30 s */
 	for (bool six : {false, true})
 		EXPECT_EQ(rig.run(From::WIRE, datagram(six, 53).fragments), fate("in OWNED", 1));
 }
 
 // ---- behind a router ----
 
-// The hold queue's device stands in for the tunnel.
+/* The hold queue device is used as the tunnel device. */
 TEST_F(Module, ThroughATunnel)
 {
 	const std::string to_80 = "tcp 10.77.0.250:1 > 10.77.0.100:80 ",
@@ -208,7 +211,7 @@ TEST_F(Module, ThroughATunnel)
 	EXPECT_EQ(rig.run(From::QUEUE, {frame(to_us + own + node)}), fate("in OWNED", 1));
 	EXPECT_EQ(rig.run(From::QUEUE, {frame(to_us + own)}), fate("in TUNNEL_STRANGER", 0));
 	std::copy_n("\x02\x04\x05\xb4", 4, syn.end() - 4);
-	syn[14 + 20 + 16] = 0x10; // of the checksum
+	syn[14 + 20 + 16] = 0x10; /* high byte of the TCP checksum */
 	lower = syn;
 	lower.back() = 0;
 	lower[14 + 20 + 17] = 0xb4;
@@ -234,7 +237,10 @@ TEST_F(Module, NoMarkGoesIntoATunnel)
 	dip_net_set(rig.mem, 0, &none, 0, 0);
 }
 
-// Its source is a port of the cluster that is another node's: as this node's own it might not leave.
+/*
+ * The packet's source is a VIP port owned by another node, so the egress check would drop it if it were
+ * treated as locally generated.
+ */
 TEST_F(Module, WhatTcSendsOnIsNotDecidedAgain)
 {
 	const Bytes frame =
@@ -372,7 +378,7 @@ TEST_F(Module, TellsOfAWatchedFlow)
 		  std::make_tuple(7u, DIP_R_REMOTE, 3, 1u, 0x10));
 }
 
-// ---- life ----
+// ---- hook lifetime ----
 
 TEST_F(Module, HooksEndWithTheirDevice)
 {
@@ -405,16 +411,19 @@ TEST_F(Module, EachNamespaceHasItsOwn)
 		EXPECT_EQ(dip_module_devices(SSI_DIP_INTERFACE, ifindex, 4), 0);
 		EXPECT_EQ(dip_module_detach(0), 0);
 		EXPECT_EQ(dip_module_attach(rig.bpf, rig.wire, SSI_DIP_INTERFACE), 0)
-			<< "the same number, here";
+			<< "same ifindex in another namespace";
 		EXPECT_EQ(users(), 3);
 	}).join();
-	for (int ms = 0; users() != 2 && ms < 60000; ms += 10) // a worker ends the namespace
+	for (int ms = 0; users() != 2 && ms < 60000; ms += 10) /* namespace cleanup is asynchronous */
 		usleep(10000);
 	EXPECT_EQ(users(), 2);
 	EXPECT_TRUE(steers());
 }
 
-// Maps are swapped and the module comes and goes beside tc: of the frames meanwhile none is lost, none taken twice.
+/*
+ * Replaces the maps and reloads the module while the tc programs are attached. No frame may be lost or
+ * delivered twice.
+ */
 TEST_F(Module, ComesAndGoesUnderTraffic)
 {
 	Frames frames;
@@ -423,7 +432,7 @@ TEST_F(Module, ComesAndGoesUnderTraffic)
 
 	for (int i = 0; i < 20; i++)
 		frames.push_back(frame_for(i & 1 ? 6379 : 80));
-	EXPECT_NE(system("rmmod dip 2>/dev/null"), 0) << "it is in use";
+	EXPECT_NE(system("rmmod dip 2>/dev/null"), 0) << "rmmod must fail while in use";
 	rig.use(TC);
 	std::thread changes([&] {
 		for (int i = 0; i < 3; i++) {
@@ -441,13 +450,13 @@ TEST_F(Module, ComesAndGoesUnderTraffic)
 	EXPECT_EQ(users(), 0);
 }
 
-// Each allocation fails in turn; needs a kernel with fault injection.
+/* Fails each allocation in turn. Needs a kernel with fault injection. */
 TEST_F(Module, NoMemory)
 {
 	auto fail_each = [](const std::function<void()> &fn) {
 		int fd = open("/proc/thread-self/fail-nth", O_RDWR), n = 0;
 
-		fn(); // the sanitizer has its own memory now, without which it would end
+		fn(); /* let ASan allocate first; it aborts if its own allocation fails */
 		for (char left[16] = "0"; left[0] == '0' && fd >= 0;) {
 			std::string text = std::to_string(++n);
 
@@ -471,7 +480,7 @@ TEST_F(Module, NoMemory)
 				try {
 					for (auto &f : datagram(six, 54, " dmac=02:00:00:00:00:02").fragments)
 						rig.put(from, f);
-				} catch (const std::runtime_error &) { // the frame itself
+				} catch (const std::runtime_error &) { /* allocating the frame failed */
 				}
 			});
 	EXPECT_TRUE(steers());

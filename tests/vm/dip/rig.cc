@@ -20,7 +20,7 @@
 
 namespace dip_rig {
 
-static const size_t BATCH = 256; // less than a TAP keeps
+static const size_t BATCH = 256; /* less than the queue length of a TAP device */
 
 static int must(int result, const std::string &what)
 {
@@ -87,7 +87,10 @@ static int tap(const char *name)
 	return fd;
 }
 
-// With a protocol it gets what has passed the hooks of the device; without, nothing.
+/*
+ * With a protocol, the socket receives packets that passed the device's ingress hooks. With 0, it only
+ * sends.
+ */
 static int packet_socket(int ifindex, uint16_t protocol)
 {
 	int fd = must(socket(AF_PACKET, (protocol ? SOCK_DGRAM : SOCK_RAW) | SOCK_NONBLOCK | SOCK_CLOEXEC, 0),
@@ -165,7 +168,10 @@ void Rig::forget()
 			bpf_map_delete_elem(bpf_map__fd(map), key);
 }
 
-// Most vectors have the tables of the one before, and clearing them takes an emulated machine long.
+/*
+ * Reloads the tables only if they differ from the previous vector's, because clearing them is slow under
+ * emulation.
+ */
 void Rig::tables(const steer::Vector &v)
 {
 	static std::vector<std::string> standing;
@@ -193,7 +199,8 @@ void Rig::put(From from, const Bytes &frame)
 {
 	int fd = from == From::WIRE ? wire_fd_ : from == From::QUEUE ? queue_fd_ : out_fd_;
 
-	if (write(fd, frame.data(), frame.size()) < 0 && errno != ENOBUFS) // the sender's word for a drop
+	/* ENOBUFS means that a hook dropped the frame */
+	if (write(fd, frame.data(), frame.size()) < 0 && errno != ENOBUFS)
 		must(-1, "a frame");
 }
 
@@ -205,7 +212,10 @@ static void drain(int fd, Frames &to)
 		to.emplace_back(frame, frame + n);
 }
 
-// Since the last call; also those for which it had no room.
+/*
+ * Returns the number of packets received since the last call, including those dropped for lack of buffer
+ * space.
+ */
 static unsigned packets_of(int fd)
 {
 	tpacket_stats stats{};

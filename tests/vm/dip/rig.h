@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
-// A node without a stack to speak of, in a network namespace of its own: tables, the TAP "wire" as its interface, the TAP
-// "queue" as its hold queue, and one data path after the other on both.
+/*
+ * A minimal node in a private network namespace. It has the steering tables, the TAP device "wire" as its
+ * interface and the TAP device "queue" as its hold queue. Each data path can be attached to both devices in
+ * turn.
+ */
 #ifndef DIP_RIG_H
 #define DIP_RIG_H
 
@@ -17,13 +20,13 @@ namespace dip_rig {
 using steer::Bytes;
 using Frames = std::vector<Bytes>;
 
-enum Part { XDP = 1, TC = 2, MODULE = 4 }; // a data path is some of them
+enum Part { XDP = 1, TC = 2, MODULE = 4 }; /* a data path is a combination of these */
 enum class From { WIRE, STACK, QUEUE };
 
-// All that can be seen of what became of some frames.
+/* The observable outcome of sending a set of frames. */
 struct Fate {
-	std::map<std::string, uint64_t> counted; // "in OWNED"
-	unsigned taken = 0;			 // went on to the stack
+	std::map<std::string, uint64_t> counted; /* by direction and reason, e.g. "in OWNED" */
+	unsigned taken = 0;			 /* frames delivered to the local stack */
 	Frames sent, held;
 
 	bool operator==(const Fate &o) const
@@ -33,17 +36,23 @@ struct Fate {
 };
 std::ostream &operator<<(std::ostream &s, const Fate &f);
 
-// Throws std::runtime_error.
+/* All methods throw std::runtime_error on failure. */
 class Rig {
       public:
 	static Rig &get();
 	void use(int parts);
-	// Those of a vector, with the devices of this rig, and no memory of earlier packets.
+	/*
+	 * Loads the tables of a test vector, substitutes this rig's devices, and clears state from earlier
+	 * packets.
+	 */
 	void tables(const steer::Vector &v);
 	void forget();
 	struct dip_tables view() const;
 	Fate run(From from, const Frames &frames);
-	// The last frame that was taken, from its network header on; was it this machine's?
+	/*
+	 * Returns the last packet delivered to the stack, from its network header. Sets *host if its type
+	 * was PACKET_HOST.
+	 */
 	Bytes last_taken(bool *host = nullptr);
 	void put(From from, const Bytes &frame);
 
@@ -57,10 +66,10 @@ class Rig {
 	std::vector<int> stack_fds_, links_;
 };
 
-const steer::Vector &vector_of(const std::string &file); // its first
-bool with_module();					 // DIP_MODULE=1: this is a guest
+const steer::Vector &vector_of(const std::string &file); /* returns the first vector in the file */
+bool with_module();					 /* true if DIP_MODULE is set (in a guest) */
 void sh(const std::string &command);
-Bytes summed(Bytes frame); // with the checksum of its IPv4 header, if it has one
+Bytes summed(Bytes frame); /* fills in the IPv4 header checksum, if any */
 
 } // namespace dip_rig
 

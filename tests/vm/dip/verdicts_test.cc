@@ -1,7 +1,12 @@
 // SPDX-License-Identifier: GPL-2.0
-// The same frames through the C function and through each data path, on a real device: the same reason is counted, the same
-// frames go on to the stack, out of the interface and into the queue. PACKETS=N SEED=N for the random ones.
-// Without DIP_MODULE=1 the paths are tc, and XDP before it; with it those two together, the module, and all of them at once.
+/*
+ * Sends the same frames through dip_steer() and through each data path on a real device. All must count the
+ * same reason and deliver, transmit and hold the same frames. PACKETS=N and SEED=N control the random
+ * packets.
+ *
+ * By default the test compares XDP plus tc with tc alone. With DIP_MODULE=1 it compares XDP plus tc with
+ * the module, and with tc and the module attached together.
+ */
 #include <gtest/gtest.h>
 
 #include <arpa/inet.h>
@@ -28,7 +33,10 @@ bool is_tagged(const Bytes &f)
 	return (f[12] == 0x81 && f[13] == 0) || (f[12] == 0x88 && f[13] == 0xa8);
 }
 
-// A device takes no less than a header, and the kernel drops a frame whose tag has nothing behind it.
+/*
+ * A device rejects frames shorter than an Ethernet header, and the kernel drops frames that end at the VLAN
+ * tag.
+ */
 bool can_travel(const Bytes &f)
 {
 	return f.size() >= 14 && (!is_tagged(f) || f.size() >= 20);
@@ -39,7 +47,7 @@ struct Decision {
 	dip_flow flow;
 };
 
-// Of what comes in the kernel has taken off the outer tag.
+/* On ingress, the kernel strips the outer VLAN tag before the hooks run. */
 Decision decide(const Rig &rig, dip_dir dir, Bytes frame)
 {
 	Decision d;
@@ -50,7 +58,10 @@ Decision decide(const Rig &rig, dip_dir dir, Bytes frame)
 	return d;
 }
 
-// The function leaves the rest to who knows this machine's sockets, or its neighbours' messages.
+/*
+ * Returns false if the final verdict depends on a socket lookup or on neighbour discovery handling in the
+ * data path.
+ */
 bool is_final(const Decision &d, dip_dir dir)
 {
 	if (dir == DIP_OUT)
@@ -74,7 +85,7 @@ struct Seen {
 	bool host;
 };
 
-// The module decides a datagram when it is whole: module_test.cc.
+/* The module steers a fragmented datagram only after reassembly, which module_test.cc covers. */
 bool is_reassembled(const Rig &rig, const steer::Step &s)
 {
 	Decision d = decide(rig, DIP_IN, s.frame);
@@ -129,8 +140,11 @@ TEST(Verdicts, Vectors)
 	printf("%zu frames of vectors\n", first.size());
 	if (!with_module())
 		return;
-	// While the data path is changed a packet meets both. It is counted twice, and an ICMP error that goes
-	// on to other servers of a port does so twice; nothing else.
+	/*
+	 * While the data path is being switched, a packet passes through both. The only allowed differences
+	 * are that it is counted twice, and that an ICMP error forwarded to the other backends of a port is
+	 * sent twice.
+	 */
 	other = run_vectors(rig, TC | MODULE);
 	for (size_t i = 0; i < first.size(); i++) {
 		Frames &sent = other[i].fate.sent;
@@ -147,18 +161,18 @@ TEST(Verdicts, Vectors)
 // ---- random tables, random frames ----
 
 constexpr unsigned PORTS = 400, ROUND = 50000;
-constexpr unsigned GROUP_PORT = 8001, GROUP_PORTS = 7; // vectors/groups.txt
+constexpr unsigned GROUP_PORT = 8001, GROUP_PORTS = 7; /* as in vectors/groups.txt */
 
 unsigned long setting(const char *name, unsigned long otherwise)
 {
 	return getenv(name) ? strtoul(getenv(name), nullptr, 0) : otherwise;
 }
 
-// A frame as the vectors write one, and where its client and ports are.
+/* A frame template in test vector syntax, with the offsets of the client address and the ports. */
 struct Mould {
 	dip_dir dir;
 	Bytes frame;
-	std::vector<size_t> client; // the last byte of the address
+	std::vector<size_t> client; /* offsets of the address's last byte */
 	size_t rport = 0, lport = 0;
 };
 
@@ -192,7 +206,7 @@ void add_moulds(std::vector<Mould> &all, const std::string &vip, const std::stri
 			all.push_back(mould(DIP_IN, kind + in + more));
 			all.push_back(mould(DIP_OUT, kind + out + more));
 		}
-		all.push_back(mould(DIP_OUT, kind + in)); // a program of this node calls
+		all.push_back(mould(DIP_OUT, kind + in)); /* a local program connects to the VIP */
 		all.push_back(mould(DIP_OUT, kind + in + " syn"));
 		all.push_back(mould(DIP_IN, "icmp-error " + client + " > " + vip + " quote " + kind + out));
 		all.push_back(mould(DIP_OUT, "icmp-error " + vip + " > " + client + " quote " + kind + in));
@@ -264,7 +278,7 @@ Bytes random_frame(const Mould &m, std::mt19937 &rnd)
 	return summed(f);
 }
 
-// Frames of which the C function says the same go together: the counters then tell of each of them.
+/* A batch of frames with the same dip_steer() result, so that the counters verify every frame in it. */
 struct Heap {
 	Decision decision;
 	Frames frames;
@@ -283,7 +297,10 @@ Heaps random_heaps(const Rig &rig, const std::vector<Mould> &moulds, std::mt1993
 		Decision d = decide(rig, m.dir, f);
 		std::string flow((const char *)&d.flow.raddr, 16);
 
-		// Fragments, and how often a flow is passed on in its group, depend on what came before, and when.
+		/*
+		 * Skip fragments and repeated backend lookups for a flow, whose handling depends on earlier
+		 * packets and on timing.
+		 */
 		if (d.flow.flags & DIP_F_FRAG ||
 		    (m.dir == DIP_IN && d.r.reason == DIP_R_GROUP_FIRST &&
 		     !asked.insert(flow + std::to_string(d.flow.rport << 16 | d.flow.lport)).second))
@@ -349,7 +366,7 @@ TEST(Verdicts, RandomPackets)
 			}
 		}
 	}
-	EXPECT_GT(reasons.size(), 35u) << "the random packets see too little";
+	EXPECT_GT(reasons.size(), 35u) << "the random packets cover too few reasons";
 	printf("%lu packets, %zu reasons\n", packets, reasons.size());
 }
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Connections of this program with itself, and bytes that can be checked. */
+/* Helpers for creating connections within this process and for generating and verifying test data. */
 #include <arpa/inet.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
@@ -88,7 +88,7 @@ static socklen_t address(const char *text, struct sockaddr_storage *out)
 		return v4->sin_family = AF_INET, sizeof(*v4);
 	if (inet_pton(AF_INET6, text, &v6->sin6_addr) == 1)
 		return v6->sin6_family = AF_INET6, sizeof(*v6);
-	fprintf(stderr, "same: %s is no address\n", text);
+	fprintf(stderr, "same: %s is not an IP address\n", text);
 	exit(2);
 }
 
@@ -101,7 +101,7 @@ void server_open(struct server *s, const char *text)
 		perror("same: server"), exit(2);
 }
 
-/* Without TCP_NODELAY what follows a write that was TCP's would wait for its acknowledgement. */
+/* Sets TCP_NODELAY. Otherwise a write that follows a plain TCP write would wait for its ACK. */
 void connect_pair(const struct server *s, struct pair *p)
 {
 	char early[6] = "";
@@ -114,7 +114,7 @@ void connect_pair(const struct server *s, struct pair *p)
 	p->callee = accept(s->fd, NULL, NULL);
 	read_all(p->callee, early, 5);
 	if (strcmp(early, "early"))
-		fprintf(stderr, "FAIL what was sent before accept(): '%s'\n", early), exit(1);
+		fprintf(stderr, "FAIL wrong data sent before accept(): '%s'\n", early), exit(1);
 	setsockopt(p->caller, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
 	setsockopt(p->callee, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* What is written comes, all of it, in order, and no sooner than there is room. */
+/* Checks of data transfer: all data arrives in order, and writers are subject to flow control. */
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/in.h>
@@ -70,7 +70,7 @@ static void both_at_once(struct pair *p)
 	pthread_join(other, NULL);
 }
 
-/* Neither reads before both have written. */
+/* Both ends write before either one reads. */
 static void write_first(struct pair *p)
 {
 	static unsigned char data[200000];
@@ -82,7 +82,10 @@ static void write_first(struct pair *p)
 	say("%d", read_checked(p->callee, sizeof(data), 0));
 }
 
-/* What fits until EAGAIN stays, in calls of `size`: an acknowledgement that was held back makes room once more. */
+/*
+ * Writes `size` bytes at a time until EAGAIN persists, since a delayed ACK can free more space. Returns the
+ * number of bytes written.
+ */
 static size_t write_full(int fd, size_t size)
 {
 	static unsigned char data[60000];
@@ -95,7 +98,7 @@ static size_t write_full(int fd, size_t size)
 		n = send(fd, data, size, MSG_DONTWAIT);
 		at += n > 0 ? (size_t)n : 0;
 		if (n > 0 && at % SOME_WRITES < size)
-			goes_on();
+			restart_timeout();
 	} while (n > 0 || (errno == EAGAIN && poll(&room, 1, 100) > 0));
 	say_result("full", n < 0 ? -errno : n);
 	return at;
@@ -151,7 +154,10 @@ static void two_writers(struct pair *p)
 	char record[RECORD];
 	pthread_t t[2];
 
-	/* Room for all: TCP lets the other writer in while one waits for it. */
+	/*
+	 * Make the buffer large enough for all records. TCP lets the other writer interleave if one blocks
+	 * for space.
+	 */
 	setsockopt(p->caller, SOL_SOCKET, SO_SNDBUFFORCE, &(int){4 << 20}, sizeof(int));
 	for (int i = 0; i < 2; i++)
 		pthread_create(&t[i], NULL, write_records, &w[i]);
@@ -330,9 +336,9 @@ static void many_small(struct pair *p)
 const struct question about_data[] = {
 	{"a hundred exchanges", exchange},
 	{"writes of all sizes", sizes},
-	{"much both ways at once", both_at_once},
+	{"bulk data in both directions", both_at_once},
 	{"both write before they read", write_first},
-	{"a full connection, and room again", full},
+	{"full buffers, then drained", full},
 	{"small buffers", small_buffers},
 	{"two writers on one socket", two_writers},
 	{"two readers on one socket", two_readers},
@@ -341,7 +347,7 @@ const struct question about_data[] = {
 	{"writev and readv", vectors},
 	{"splice in and out", spliced},
 	{"sendfile, then a write", from_file},
-	{"memory that is not there", bad_memory},
+	{"unmapped memory", bad_memory},
 	{"cork and MSG_MORE", corked},
 	{"many small writes", many_small},
 	{NULL, NULL},

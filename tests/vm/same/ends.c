@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* How a connection ends, by one half or by both. */
+/* Checks of connection teardown: close, half-close, reset and keepalive. */
 #include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -112,7 +112,7 @@ static void lingering(struct pair *p)
 	say_read(p->callee);
 }
 
-/* What waits in both buffers comes after the end of who wrote it. */
+/* Data queued in the send and receive buffers is still delivered after the writer closes. */
 static void closed_full(struct pair *p)
 {
 	static unsigned char data[50000];
@@ -167,7 +167,7 @@ static void kept_alive(struct pair *p)
 	}
 	say_write(p->caller);
 	say_read(p->callee);
-	usleep(3500000); /* who got no answer would have given up */
+	usleep(3500000); /* long enough for unanswered keepalives to time out */
 	say_events(p->caller, POLLERR | POLLHUP, false);
 	say_events(p->callee, POLLERR | POLLHUP, false);
 	say_write(p->callee);
@@ -176,13 +176,13 @@ static void kept_alive(struct pair *p)
 
 const struct question about_ends[] = {
 	{"closed", closed},
-	{"one half closed, the other goes on", half_closed},
+	{"half-close", half_closed},
 	{"closed with unread data", closed_unread},
 	{"writes after the other end has closed", write_after_close},
 	{"reset by SO_LINGER", reset},
 	{"SO_LINGER waits", lingering},
-	{"closed while it is full", closed_full},
-	{"nobody reads any more", reading_ended},
+	{"closed with full buffers", closed_full},
+	{"shutdown(SHUT_RD)", reading_ended},
 	{"both halves closed", both_ended},
 	{"keepalive", kept_alive},
 	{NULL, NULL},

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* What others do with a connection: the kernel's TLS, filters, zero copy, and who reads the state of a socket to carry it elsewhere. */
+/*
+ * Checks of the interaction with other kernel features: TCP_INFO, kTLS, socket filters, packet capture,
+ * zero-copy and TCP_REPAIR.
+ */
 #include <errno.h>
 #include <linux/filter.h>
 #include <linux/if_ether.h>
@@ -43,7 +46,7 @@ static struct tcp_info info_of(int fd)
 	return info;
 }
 
-static void told(struct pair *p)
+static void check_tcp_info(struct pair *p)
 {
 	struct tcp_info a, b;
 
@@ -72,7 +75,7 @@ static void encrypted(struct pair *p)
 	exchange(p);
 }
 
-/* One that lets nothing through: TCP sends again until it is gone. */
+/* A socket filter drops everything, and TCP retransmits until the filter is removed. */
 static void filtered(struct pair *p)
 {
 	struct sock_filter none = BPF_STMT(BPF_RET | BPF_K, 0);
@@ -87,7 +90,7 @@ static void filtered(struct pair *p)
 	say_events(p->callee, POLLIN, true);
 }
 
-/* One that begins while the connection runs. */
+/* A packet capture that starts on an established connection must see its data. */
 static void captured(struct pair *p)
 {
 	static const char word[] = "for the capture";
@@ -98,7 +101,7 @@ static void captured(struct pair *p)
 
 	exchange(p);
 	fd = socket(AF_PACKET, SOCK_RAW, htons(ETH_P_ALL));
-	usleep(20000); /* more than a tick */
+	usleep(20000); /* longer than one jiffy */
 	write_all(p->caller, word, sizeof(word));
 	read_all(p->callee, got, sizeof(word));
 	while (!seen && (n = recv(fd, frame, sizeof(frame), MSG_DONTWAIT)) > 0)
@@ -135,7 +138,7 @@ static unsigned int sequence(int fd, int queue)
 	return seq;
 }
 
-/* As CRIU looks at it. */
+/* Reads the socket state in repair mode, as CRIU does. */
 static void repaired(struct pair *p)
 {
 	int on = 1, off = TCP_REPAIR_OFF_NO_WP;
@@ -146,7 +149,7 @@ static void repaired(struct pair *p)
 	exchange(p);
 	write_all(p->caller, "abc", 3);
 	say_events(p->callee, POLLIN, true);
-	usleep(50000); /* the last acknowledgement may be held back for 40 ms */
+	usleep(50000); /* the last ACK may be delayed by 40 ms */
 	setsockopt(p->caller, SOL_TCP, TCP_REPAIR, &on, sizeof(on));
 	setsockopt(p->callee, SOL_TCP, TCP_REPAIR, &on, sizeof(on));
 	say("there %d", (int)(sequence(p->caller, TCP_SEND_QUEUE) - sequence(p->callee, TCP_RECV_QUEUE)));
@@ -164,7 +167,10 @@ static void repaired(struct pair *p)
 	exchange(p);
 }
 
-/* Large segments, which MSG_EOR asks for, make the window as large as the buffer. Records of TLS fill half of what holds them. */
+/*
+ * Large segments, forced with MSG_EOR, grow the window to the size of the receive buffer. Writes of the
+ * size of a TLS record then use only half of the memory that they are charged for.
+ */
 bool offers_too_much(struct pair *p)
 {
 	static unsigned char data[60000];
@@ -187,7 +193,7 @@ bool offers_too_much(struct pair *p)
 }
 
 const struct question about_kernel[] = {
-	{"TCP_INFO", told},
+	{"TCP_INFO", check_tcp_info},
 	{"TLS in the kernel", encrypted},
 	{"a socket filter", filtered},
 	{"a capture", captured},

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Is a connection past the network stack one of TCP? Names the control group that it runs in, and takes that back. */
+/*
+ * `same` tests that a connection using the TCP bypass behaves like plain TCP. It enables and disables the
+ * bypass for its own cgroup.
+ */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,20 +12,17 @@
 #include "tests/vm/same/same.h"
 
 static const char usage[] =
-	"usage: same ask ADDRESS [SPIN]   all questions, plain and short-circuited: 0 when the answers are "
-	"the same\n"
-	"       same later ADDRESS FILE   connects, and answers them when FILE is there; asks nothing of the "
-	"module\n"
+	"usage: same ask ADDRESS [SPIN]   compare all checks between plain TCP and the bypass\n"
+	"       same later ADDRESS FILE   connect, then run the checks once FILE exists\n"
 	"       same stress PAIRS SECONDS [CMD...]\n"
-	"                                 both ends write and check, and close together; CMD runs meanwhile\n"
-	"       same memory CONNECTIONS   what idle ones cost, and who pays for unread data\n"
-	"       same messages COUNT SEED  requests to the module that are mutated\n"
-	"       same starved              each allocation fails in turn\n"
-	"       same blocked FILE         a writer waits on a socket that was given back to TCP, until FILE "
-	"is there\n"
-	"       same speed [SPIN]         how long calls take: WHAT|PLAIN|SHORT, in microseconds\n"
-	"       same named CMD...         runs a command while its control group is named\n"
-	"       same ways                 how many calls have taken which way in this network namespace\n";
+	"                                 write, verify and close concurrently while CMD runs\n"
+	"       same memory CONNECTIONS   measure the memory of idle connections and unread data\n"
+	"       same messages COUNT SEED  send fuzzed netlink requests to the module\n"
+	"       same starved              fail each allocation in turn\n"
+	"       same blocked FILE         block a writer on a kTLS socket until FILE exists\n"
+	"       same speed [SPIN]         print NAME|PLAIN|BYPASS timings in microseconds\n"
+	"       same named CMD...         run CMD with the bypass enabled for its cgroup\n"
+	"       same ways                 print the send path counters of this network namespace\n";
 
 int run_command(char **cmd)
 {
@@ -56,7 +56,7 @@ static int run_stress(int pairs, int seconds, char **cmd)
 	name_group(true);
 	failed = stress(pairs, seconds, cmd);
 	name_group(false);
-	printf("%d calls the short way\n", (int)(short_calls() - before));
+	printf("%d calls used the bypass\n", (int)(short_calls() - before));
 	return failed || short_calls() == before;
 }
 

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* What connections cost, as the control group of this program is charged for them. It has to have the controller of memory. */
+/*
+ * Measures the memory cost of connections, as charged to this program's cgroup. The cgroup must have the
+ * memory controller enabled.
+ */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,8 +13,8 @@
 
 #include "tests/vm/same/same.h"
 
-#define IDLE_MORE 1024	     /* bytes that an idle connection may cost more than TCP's */
-#define UNREAD	  (48 << 10) /* on each of FEW connections */
+#define IDLE_MORE 1024	     /* allowed overhead per idle connection, in bytes */
+#define UNREAD	  (48 << 10) /* unread bytes on each of FEW connections */
 #define FEW	  100
 #define PATIENCE  60 /* seconds */
 
@@ -37,13 +40,16 @@ static long buffers(void)
 	return number_in(own_group(), "memory.stat", "sock ");
 }
 
-/* What sockets are charged, and all small things of the kernel, whoever pays for them. */
+/* Returns the cgroup's socket buffer memory plus the system-wide unreclaimable slab memory. */
 static long taken(void)
 {
 	return buffers() + 1024 * number_in("/proc", "meminfo", "SUnreclaim:");
 }
 
-/* Counters of a control group lag, and what is idle is given back a moment later. */
+/*
+ * Polls until the socket memory is in range, because cgroup counters lag and idle buffers are freed after a
+ * delay.
+ */
 static bool buffers_come_to(long least, long most)
 {
 	const time_t end = time(NULL) + PATIENCE;
@@ -57,7 +63,10 @@ static bool buffers_come_to(long least, long most)
 	return true;
 }
 
-/* For each. They stay open, or the next would take their memory. */
+/*
+ * Returns the memory per idle connection, or -1. The connections stay open so that the next measurement
+ * cannot reuse their memory.
+ */
 static long idle_cost(struct pair *pairs, int n)
 {
 	const long before = taken();
@@ -81,10 +90,10 @@ static bool unread_is_charged(struct pair *pairs)
 	for (int i = 0; i < FEW; i++)
 		write_all(pairs[i].caller, data, sizeof(data));
 	if (short_calls() - before < FEW)
-		return printf("FAIL the data did not take the short way\n"), false;
+		return printf("FAIL the data did not use the bypass\n"), false;
 	if (!buffers_come_to(FEW * UNREAD, 2 * FEW * UNREAD))
 		return false;
-	printf("%d bytes that nobody has read are charged as %ld\n", FEW * UNREAD, buffers());
+	printf("%d unread bytes are charged as %ld\n", FEW * UNREAD, buffers());
 	for (int i = 0; i < FEW; i++)
 		if (!read_checked(pairs[i].callee, sizeof(data), 0))
 			return printf("FAIL wrong bytes\n"), false;
@@ -99,13 +108,13 @@ int memory(int connections)
 	bool good;
 
 	if (connections < FEW || !pairs || setrlimit(RLIMIT_NOFILE, &files))
-		return fprintf(stderr, "same: %d connections: at least %d, and room for them\n", connections,
+		return fprintf(stderr, "same: %d connections: need at least %d, and enough fds\n", connections,
 			       FEW),
 		       2;
 	plain = idle_cost(pairs, connections);
 	name_group(true);
 	passed = idle_cost(pairs + connections, connections);
-	printf("an idle connection takes %ld bytes, one of TCP %ld\n", passed, plain);
+	printf("an idle connection uses %ld bytes, plain TCP %ld\n", passed, plain);
 	good = plain > 0 && passed > 0 && passed <= plain + IDLE_MORE &&
 	       unread_is_charged(pairs + connections);
 	name_group(false);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* What is asked of the module, for the control group that this program runs in. */
+/* Netlink requests to the dynstream module for this program's cgroup. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,7 +14,7 @@ static struct genl *module;
 void module_open(void)
 {
 	if (genl_open(SSI_DYNSTREAM_FAMILY, SSI_DYNSTREAM_VERSION, &module))
-		fprintf(stderr, "same: no module dynstream\n"), exit(2);
+		fprintf(stderr, "same: the dynstream module is not loaded\n"), exit(2);
 }
 
 const char *own_group(void)
@@ -57,7 +57,7 @@ void name_group(bool on)
 	int err = module_talk(group_message(on ? SSI_DYNSTREAM_CMD_ADD : SSI_DYNSTREAM_CMD_REMOVE));
 
 	if (err)
-		fprintf(stderr, "same: the module refuses: %s %s\n", strerror(-err), genl_why(module)),
+		fprintf(stderr, "same: dynstream request failed: %s %s\n", strerror(-err), genl_why(module)),
 			exit(2);
 }
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* All questions are asked, and their answers compared. */
+/* Runs every check with plain TCP and with the bypass, and compares the results. */
 #include <errno.h>
 #include <poll.h>
 #include <signal.h>
@@ -11,12 +11,12 @@
 
 #include "tests/vm/same/same.h"
 
-#define PATIENCE  120 /* seconds without progress: a question that hangs is a wrong answer */
-#define QUESTIONS 100 /* at most */
+#define PATIENCE  120 /* seconds without progress before a check fails */
+#define QUESTIONS 100 /* maximum number of checks */
 
 static char answer[4096];
 
-/* ---- answers ------------------------------------------------------------------------ */
+/* ---- results ------------------------------------------------------------------------ */
 void say(const char *fmt, ...)
 {
 	size_t len = strlen(answer);
@@ -45,10 +45,10 @@ void say_events(int fd, short events, bool wait)
 	say("poll %d %x", n, n > 0 ? p.revents : 0);
 }
 
-/* ---- questions ------------------------------------------------------------------------------------ */
+/* ---- running the checks --------------------------------------------------------------------------- */
 static const struct question *now;
 
-/* The n-th of all, or NULL. */
+/* Returns the n-th check across all tables, or NULL. */
 static const struct question *question(int n)
 {
 	static const struct question *const matters[] = {about_data, about_reading, about_ends, about_kernel};
@@ -66,12 +66,12 @@ static void too_long(int sig)
 	_exit(1);
 }
 
-void goes_on(void)
+void restart_timeout(void)
 {
 	alarm(PATIENCE);
 }
 
-/* The connection is closed afterwards. */
+/* Runs a check, closes the connection and returns the result text. */
 static const char *ask(const struct question *q, struct pair *p)
 {
 	now = q;
@@ -98,15 +98,15 @@ static bool differs(const struct server *plain, const struct server *named, cons
 	wrong = strcmp(wanted, ask(q, &p));
 	name_group(false);
 	calls = short_calls() - calls;
-	printf("%s %s: %s (%d calls the short way)\n", wrong || !calls ? "FAIL" : "same", q->text, wanted,
+	printf("%s %s: %s (%d bypassed calls)\n", wrong || !calls ? "FAIL" : "same", q->text, wanted,
 	       (int)calls);
 	if (wrong)
-		printf("     but: %s\n", answer);
+		printf("     with the bypass: %s\n", answer);
 	fflush(stdout);
 	return wrong || !calls;
 }
 
-/* How many calls of 20 on a connection take the short way. */
+/* Makes 20 writes and returns how many of them used the bypass, or -1 on error. */
 static int short_of_20(struct pair *p)
 {
 	uint64_t before = short_calls();
@@ -117,7 +117,10 @@ static int short_of_20(struct pair *p)
 	return (int)(short_calls() - before);
 }
 
-/* A connection goes back to plain TCP when its control group is taken back, as before a dump, and returns. */
+/*
+ * A connection must revert to plain TCP when the bypass is disabled for its cgroup, as before a checkpoint,
+ * and use the bypass again when it is re-enabled.
+ */
 static bool stays_short(const struct server *named)
 {
 	struct pair p;
@@ -132,7 +135,7 @@ static bool stays_short(const struct server *named)
 	again = short_of_20(&p);
 	name_group(false);
 	close_pair(&p);
-	printf("%s on request: %d calls of 20 the short way, then %d, then %d\n",
+	printf("%s bypassed calls of 20: %d when on, %d when off, %d when on again\n",
 	       on < 18 || off || again < 15 ? "FAIL" : "same", on, off, again);
 	return on < 18 || off || again < 15;
 }
@@ -147,7 +150,7 @@ static bool window_is_wrong(const struct server *named)
 	wrong = offers_too_much(&p);
 	name_group(false);
 	close_pair(&p);
-	printf("%s there is room for the window\n", wrong ? "FAIL" : "same");
+	printf("%s the window fits the receive buffer\n", wrong ? "FAIL" : "same");
 	return wrong;
 }
 
@@ -165,7 +168,7 @@ int compare_answers(const char *address)
 		failed += differs(&plain, &named, question(n));
 	failed += stays_short(&named);
 	failed += window_is_wrong(&named);
-	printf("%d answers differ\n", failed);
+	printf("%d results differ\n", failed);
 	return !!failed;
 }
 

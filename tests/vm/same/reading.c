@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The ways to read, to wait, and to be told. */
+/* Checks of receive flags, timeouts, polling and notifications. */
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/in.h>
@@ -116,7 +116,7 @@ static void amounts(struct pair *p)
 	say("%d", number(p->callee, FIONREAD));
 	say_recv(p->callee, 4, 0);
 	say("%d", number(p->callee, FIONREAD));
-	/* An answer tells the writer that all has come. */
+	/* The reply acknowledges all of the writer's data. */
 	write_all(p->callee, "x", 1);
 	say_recv(p->caller, 1, 0);
 	say("%d", number(p->caller, SIOCOUTQ));
@@ -139,7 +139,7 @@ static void amount_told(struct pair *p)
 	say("%d left", left);
 }
 
-/* The kernel begins to take the time a moment after somebody wants it. */
+/* The kernel enables timestamping asynchronously, so retry until a timestamp appears. */
 static void stamped(struct pair *p)
 {
 	char room[256], got[8];
@@ -250,9 +250,9 @@ const struct question about_reading[] = {
 	{"TCP_INQ", amount_told},
 	{"SO_TIMESTAMP", stamped},
 	{"urgent data", urgent},
-	{"edges of epoll", edges},
+	{"edge-triggered epoll", edges},
 	{"SIGIO", asynchronous},
-	{"a signal while it reads", interrupted},
+	{"a signal during recv()", interrupted},
 	{"nothing to read, nothing to write", nothing},
 	{NULL, NULL},
 };

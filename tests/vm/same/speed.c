@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* How long the common ways to use a connection take. The other end is a process of its own. */
+/* Benchmarks common traffic patterns with and without the bypass. The server runs in a separate process. */
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <netinet/tcp.h>
@@ -28,7 +28,7 @@ static double now_us(void)
 	return (double)t.tv_sec * 1e6 + (double)t.tv_nsec / 1e3;
 }
 
-/* ---- the other end ---------------------------------------------------------------------- */
+/* ---- server ----------------------------------------------------------------------------- */
 static void answer_each(int fd, size_t size)
 {
 	while (read_all(fd, data, size) && write_all(fd, data, size))
@@ -45,7 +45,7 @@ static void answer_events(int fd, size_t size)
 		;
 }
 
-/* One answer for all, when they have come. */
+/* Discards the stream and replies once, after its final byte. */
 static void take_all(int fd, size_t size)
 {
 	ssize_t n;
@@ -56,7 +56,7 @@ static void take_all(int fd, size_t size)
 			write_all(fd, data, 1);
 }
 
-/* Such reads are TCP's own, also of what came the short way. */
+/* MSG_WAITALL reads go through the regular TCP receive code, even for data sent through the bypass. */
 static void take_whole(int fd, size_t size)
 {
 	while (recv(fd, data, size, MSG_WAITALL) > 0)
@@ -64,7 +64,7 @@ static void take_whole(int fd, size_t size)
 			write_all(fd, data, 1);
 }
 
-/* ---- this end ----------------------------------------------------------------------------- */
+/* ---- client ------------------------------------------------------------------------------- */
 static void ask_each(int fd, size_t size, int times)
 {
 	for (int i = 0; i < times; i++) {
@@ -86,7 +86,7 @@ static void send_all(int fd, size_t size, int times)
 static const struct speed {
 	const char *text;
 	void (*server)(int fd, size_t size);
-	void (*client)(int fd, size_t size, int times); /* NULL: a connection for each request */
+	void (*client)(int fd, size_t size, int times); /* NULL: one connection per request */
 	size_t size;
 	int times;
 } speeds[] = {
@@ -111,7 +111,7 @@ static int connect_to(const struct sockaddr_in *at)
 	return fd;
 }
 
-/* With two processors each end has its own. */
+/* Pins the process so that client and server use different CPUs, if there are two. */
 static void stay_on(int cpu)
 {
 	cpu_set_t set;
@@ -188,7 +188,7 @@ static double median(double *values, int n)
 
 void speed(void)
 {
-	/* Busy polling is measured by a real clock, which is noisy. */
+	/* Busy polling is measured in wall-clock time, which is noisy, so take the median of several runs. */
 	const int rounds = spin_us ? ROUNDS : 1;
 
 	stay_on(0);

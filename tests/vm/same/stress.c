@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Each pair is a process with four threads: both ends write a known stream and check the other's, in calls of random size and kind. */
+/*
+ * Stress test of the TCP bypass. Each connection has a process with four threads. Both ends write a known
+ * pattern and verify the other's, with random sizes and flags.
+ */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <poll.h>
@@ -102,7 +105,7 @@ static void connect_ends(int fd[2])
 	close(server);
 }
 
-/* Both streams came whole. */
+/* Returns true if the data arrived intact in both directions. */
 static bool one_pair(unsigned int seed, time_t end)
 {
 	struct flow f[4] = {0};
@@ -130,7 +133,7 @@ static void *close_now(void *fd)
 	return NULL;
 }
 
-/* Connections that both ends write to and close at the same time, read or not. */
+/* Repeatedly closes both ends of a connection at the same time, with or without unread data. */
 static void many_ends(unsigned int seed, time_t end)
 {
 	while (time(NULL) < end) {
@@ -146,7 +149,10 @@ static void many_ends(unsigned int seed, time_t end)
 	}
 }
 
-/* A connection of this process is open for as long as the command runs, however soon the others end. */
+/*
+ * Runs a command while keeping a connection open, so that the module stays in use even if the workers
+ * finish first.
+ */
 static int beside(char **cmd)
 {
 	int fd[2], failed;

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The module in trouble. What the kernel has to say of that is in its log, which the test reads. */
+/*
+ * Fuzzing, fault injection and unload tests for the TCP bypass. The test runner checks the kernel log for
+ * bugs.
+ */
 #include <errno.h>
 #include <fcntl.h>
 #include <libmnl/libmnl.h>
@@ -15,7 +18,7 @@
 
 #define GENL_HEAD 4 /* struct genlmsghdr */
 
-/* A new connection takes the short way, and its bytes are right. */
+/* Checks that a new connection uses the bypass and transfers data correctly. */
 static bool still_works(void)
 {
 	const uint64_t before = short_calls();
@@ -31,7 +34,7 @@ static bool still_works(void)
 	close(server.fd);
 	name_group(false);
 	if (!good)
-		printf("FAIL the module does not work any more\n");
+		printf("FAIL the bypass no longer works\n");
 	return good;
 }
 
@@ -58,7 +61,10 @@ static void mutate(struct nlmsghdr *nlh, unsigned int *seed)
 	}
 }
 
-/* Others than our own control group may be named by chance: so in a network namespace of its own. */
+/*
+ * Run this in a private network namespace, because a fuzzed message may enable the bypass for another
+ * cgroup.
+ */
 int mutated_messages(int count, unsigned int seed)
 {
 	int taken = 0;
@@ -71,10 +77,10 @@ int mutated_messages(int count, unsigned int seed)
 			mutate(nlh, &seed);
 		taken += !module_talk(nlh);
 	}
-	printf("%d of %d were taken\n", taken, count);
+	printf("%d of %d messages were accepted\n", taken, count);
 	spin_us = SSI_DYNSTREAM_SPIN_MAX + 1;
 	if (module_talk(group_message(SSI_DYNSTREAM_CMD_ADD)) != -ERANGE)
-		return printf("FAIL a spin that is too long was not refused\n"), 1;
+		return printf("FAIL an excessive busy-poll time was accepted\n"), 1;
 	spin_us = 0;
 	return !taken || taken == count || !still_works();
 }
@@ -87,7 +93,7 @@ static void fail_nth(int n)
 	dprintf(nth_fd, "%d", n);
 }
 
-/* Did the n-th allocation come? None fails from here on. */
+/* Turns off fault injection. Returns true if an allocation was made to fail. */
 static bool has_failed(void)
 {
 	char left[16] = "";
@@ -113,7 +119,10 @@ static bool name_starved(int n, bool *good)
 	return failed;
 }
 
-/* What a write says that it has sent comes, once. The spare buffers are gone after a rest. */
+/*
+ * The bytes that write() reports as sent must arrive exactly once. The sleep lets the module free its
+ * cached buffers, so that the write has to allocate.
+ */
 static bool send_starved(const struct server *server, size_t len, int n, bool *good)
 {
 	static unsigned char data[40000];
@@ -159,7 +168,7 @@ int starved(void)
 		return perror("same: fail-nth"), 2;
 	for (n = 1; good && name_starved(n, &good); n++) {
 		all++;
-		module_open(); /* an answer may have been lost */
+		module_open(); /* reconnect, because a reply may have been lost */
 	}
 	server_open(&server, "127.0.0.1");
 	for (size_t i = 0; i < sizeof(sizes) / sizeof(*sizes); i++)
@@ -167,11 +176,11 @@ int starved(void)
 			all++;
 	for (n = 1; good && give_back_starved(&server, n, &good); n++)
 		all++;
-	printf("%s %d allocations have failed\n", good && all >= 10 ? "well:" : "FAIL", all);
+	printf("%s %d allocations have failed\n", good && all >= 10 ? "ok:" : "FAIL", all);
 	return !good || all < 10 || !still_works();
 }
 
-/* ---- a writer that is in the module ------------------------------------------------------------- */
+/* ---- a writer blocked in the module ------------------------------------------------------------- */
 #define MUCH (16 << 20)
 
 static void *write_much(void *fd)

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Lines over a socket pair: cut anywhere, too long, garbage, file descriptors. */
+/*
+ * Tests JSON lines over a socket pair: lines split at any byte, oversized lines, invalid input and file
+ * descriptor passing.
+ */
 #include <errno.h>
 #include <fcntl.h>
 #include <gtest/gtest.h>
@@ -34,7 +37,7 @@ class Jsonline : public ::testing::Test {
 	{
 		ASSERT_EQ((ssize_t)s.size(), write(a.fd, s.data(), s.size()));
 	}
-	/* The next object as text, "" when there is none yet, "error" otherwise. */
+	/* Return the next object as text, "" if none is complete yet, or "error". */
 	std::string next()
 	{
 		json_t *obj = NULL;
@@ -53,7 +56,7 @@ class Jsonline : public ::testing::Test {
 	}
 };
 
-TEST_F(Jsonline, LinesCutAnywhere)
+TEST_F(Jsonline, LinesSplitAtAnyByte)
 {
 	const std::string all = "{\"a\":1}\n{\"b\":[2,3]}\n{\"c\":\"\\n\"}\n";
 
@@ -84,7 +87,7 @@ TEST_F(Jsonline, ByteByByte)
 	EXPECT_EQ("", next());
 }
 
-TEST_F(Jsonline, GarbageEndsIt)
+TEST_F(Jsonline, InvalidInputIsAPermanentError)
 {
 	const std::string bad[] = {"\n",
 				   "[1]\n",
@@ -101,7 +104,7 @@ TEST_F(Jsonline, GarbageEndsIt)
 		raw(s);
 		ASSERT_LT(0, jsonline_fill(&b));
 		EXPECT_EQ("error", next()) << s;
-		EXPECT_EQ("error", next()) << "an error stays one: " << s;
+		EXPECT_EQ("error", next()) << "the error must persist: " << s;
 		TearDown();
 		SetUp();
 	}
@@ -116,10 +119,10 @@ TEST_F(Jsonline, DeepNestingIsAnErrorNotACrash)
 	writer.join();
 }
 
-TEST_F(Jsonline, LongestLineAndOneMore)
+TEST_F(Jsonline, LineLengthLimit)
 {
 	for (int more = 0; more < 2; more++) {
-		/* {"s":"…"} and the newline are JSONLINE_MAX bytes, or one more */
+		/* The line {"s":"…"} and its newline total JSONLINE_MAX bytes, or one more. */
 		std::string s(JSONLINE_MAX - 9 + more, 'x');
 		json_t *obj = NULL;
 		std::thread writer([&] {
@@ -167,7 +170,7 @@ TEST_F(Jsonline, EndlessLineIsBounded)
 	EXPECT_LE(b.size, (size_t)2 * JSONLINE_MAX);
 }
 
-TEST_F(Jsonline, FillBeforeTakingIsBounded)
+TEST_F(Jsonline, UnconsumedInputIsBounded)
 {
 	ssize_t got = 0;
 
@@ -179,7 +182,7 @@ TEST_F(Jsonline, FillBeforeTakingIsBounded)
 	EXPECT_LE(b.size, (size_t)2 * JSONLINE_MAX);
 }
 
-TEST_F(Jsonline, SendRefusesWhatIsTooLong)
+TEST_F(Jsonline, SendRejectsOversizedLine)
 {
 	json_t *obj = json_pack("{s:o}", "s", json_string(std::string(JSONLINE_MAX, 'x').c_str()));
 
@@ -214,7 +217,7 @@ TEST_F(Jsonline, EndOfStream)
 	EXPECT_EQ(0, jsonline_fill(&b));
 }
 
-TEST_F(Jsonline, EndInsideALine)
+TEST_F(Jsonline, EofInsideALine)
 {
 	json_t *obj;
 
@@ -229,7 +232,7 @@ TEST_F(Jsonline, PeerGone)
 
 	close(b.fd);
 	b.fd = -1;
-	EXPECT_EQ(-EPIPE, jsonline_send(&a, obj, NULL, 0)) << "and no SIGPIPE";
+	EXPECT_EQ(-EPIPE, jsonline_send(&a, obj, NULL, 0)) << "must not raise SIGPIPE";
 	json_decref(obj);
 }
 
@@ -326,7 +329,7 @@ TEST_F(Jsonline, TooManyFds)
 	close(p[1]);
 }
 
-TEST_F(Jsonline, TheRestIsRaw)
+TEST_F(Jsonline, RemainingBytesAreAvailableRaw)
 {
 	const char *rest;
 	json_t *got = NULL;
@@ -339,7 +342,7 @@ TEST_F(Jsonline, TheRestIsRaw)
 	EXPECT_EQ("raw \n bytes", std::string(rest, n));
 }
 
-TEST(JsonlineString, CleansWhatNobodyVouchesFor)
+TEST(JsonlineString, SanitizesUntrustedText)
 {
 	const char *pairs[][2] = {
 		{"redis-server", "redis-server"},

@@ -19,11 +19,12 @@ $(call gtest,member_raft_test,tests/unit/member_raft_test.cc userland/lib/log.c,
 $(call gtest,secure_stream_test,tests/unit/secure_stream_test.cc userland/lib/log.c,$(KDDM_TEST_LIBS))
 $(call gtest,kddm_history_test,tests/unit/kddm_history_test.cc,$(KDDM_TEST_LIBS))
 $(call gtest,kddm_tell_test,tests/unit/kddm_tell_test.cc userland/lib/log.c,$(KDDM_TEST_LIBS))
-# The simulation plays the machine: its functions come before those of libuv, libraft and netd.
+# The cluster simulation overrides functions of libuv, libraft and netd at link time.
 WORLD_SRCS := $(addprefix tests/unit/,kddm_world_loop.cc kddm_world_net.cc kddm_world_letters.cc kddm_world_disk.cc kddm_played_log.cc kddm_world_run.cc kddm_world_faults.cc kddm_world_test.cc) userland/lib/log.c
 WORLD_LIBS := $(KDDM_TEST_LIBS) -Wl,-z,muldefs -Wl,--wrap=clock_gettime -Wl,--wrap=kddm_apply
 $(call gtest,kddm_world_test,$(WORLD_SRCS),$(WORLD_LIBS))
-# It must find bugs in the engine: the same with a changed source. $(call world_mutant,NAME,SOURCE,WHAT,SED)
+# Build the simulation with one product source modified by sed, to verify that it finds the injected bug.
+# Usage: $(call world_mutant,NAME,SOURCE,DESCRIPTION,SED)
 define world_mutant_rules
 $(O)/mutant/$1.c: userland/netd/$2 tests/unit/kddm.mk
 	@mkdir -p $$(@D)
@@ -35,4 +36,4 @@ $(call gtest,kddm_world_$1_test,$(WORLD_SRCS) $(O)/mutant/$1.c,$(WORLD_LIBS))
 endef
 world_mutant = $(eval $(call world_mutant_rules,$1,$2,$3,$4))
 $(call world_mutant,received,member/lease.c,leases counted from when they arrive,s/uint64_t expiry = g->sent_ns +/uint64_t expiry = world_mutant_now() +/)
-$(call world_mutant,twice,sets/kddm_fsm.c,requests are not known again,s/known = outcomes_find(o$(comma) req->seq)/known = NULL/;s/if (req->seq < o->low)/if (0)/)
+$(call world_mutant,twice,sets/kddm_fsm.c,duplicate requests are not detected,s/known = outcomes_find(o$(comma) req->seq)/known = NULL/;s/if (req->seq < o->low)/if (0)/)

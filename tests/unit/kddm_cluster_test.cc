@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-// Real engines in real processes on loopback addresses: forming a cluster, one
-// winner of a race, death, restart, power loss of all, wrong keys, leaving.
+/*
+ * Tests a cluster of real Raft processes on loopback addresses: cluster formation, racing claims, node
+ * failure, restart, power loss on all nodes, wrong keys and leaving.
+ */
 #include <gtest/gtest.h>
 #include <chrono>
 #include <fcntl.h>
@@ -24,9 +26,9 @@ extern "C" {
 namespace {
 
 using Clock = std::chrono::steady_clock;
-constexpr int PATIENCE_MS = 60000; // a long log takes its time to load, with ASan on a busy machine
+constexpr int PATIENCE_MS = 60000; /* Loading a long log is slow with ASan on a busy machine. */
 
-// Loopback addresses of this run alone: others may run beside it.
+/* Derive the loopback address from the PID, so that several test runs can execute in parallel. */
 std::string address_of(int number)
 {
 	static const pid_t pid = getpid();
@@ -42,7 +44,7 @@ int left_ms(Clock::time_point end)
 	return static_cast<int>(std::max<long long>(0, left.count()));
 }
 
-// A node: its own process, commands in, one answer line each out.
+/* A node in its own process. It reads commands from a pipe and replies with one line per command. */
 class Node {
       public:
 	std::string name, dir, address;
@@ -83,7 +85,7 @@ class Node {
 		::kill(pid_, SIGKILL);
 		reap();
 	}
-	// End of input: a planned stop. The exit status.
+	/* Request a planned stop by closing the node's input, and return its exit status. */
 	int stop()
 	{
 		begin_to_stop();
@@ -94,14 +96,14 @@ class Node {
 		close(to_);
 		to_ = -1;
 	}
-	// It ends by itself.
+	/* Wait for the node to exit and return its exit status. */
 	int end()
 	{
 		while (!read_line(PATIENCE_MS).empty())
 			;
 		return reap();
 	}
-	// From now on each write to a file fails, as on a disk that is broken.
+	/* Make all further file writes of the node fail, to simulate a broken disk. */
 	void break_disk()
 	{
 		const struct rlimit none = {0, 0};
@@ -169,7 +171,7 @@ class Node {
 		dup2(in, 0);
 		dup2(out, 1);
 		dup2(log, 2);
-		/* the pipes of other nodes: held open here they would never end */
+		/* Close the pipes of other nodes; those nodes would otherwise never see EOF. */
 		close_range(3, ~0U, 0);
 		for (auto &o : options_)
 			argv.push_back(const_cast<char *>(o.c_str()));
@@ -339,7 +341,7 @@ TEST_F(Cluster, BigBatchIsOneEntryAndIsAppliedEverywhere)
 		EXPECT_EQ(n->ask("count"), "ok 5000");
 }
 
-TEST_F(Cluster, DeadNodeIsPurgedAndComesBackAsANewLife)
+TEST_F(Cluster, DeadNodeIsPurgedAndReturnsAsNewIncarnation)
 {
 	form(3);
 	Node &n1 = (*this)[1], &n3 = (*this)[3];
@@ -378,7 +380,7 @@ TEST_F(Cluster, PlannedStopGetsALongLeaseFirst)
 	ASSERT_EQ(n2.ask("many m 10").substr(0, 2), "ok");
 	ASSERT_TRUE(soon([&] { return n1.ask("count") == "ok 10"; }));
 	ASSERT_EQ(n2.stop(), 0);
-	poll(nullptr, 0, 2500); // longer than a lease
+	poll(nullptr, 0, 2500); /* longer than the lease time */
 	EXPECT_EQ(n1.ask("count"), "ok 10");
 	n2.start();
 	EXPECT_TRUE(n2.event("ready"));
@@ -421,7 +423,7 @@ TEST_F(Cluster, StoppedNodeIsFencedWhenItWakes)
 	EXPECT_EQ(frozen.ask("get f"), "error absent");
 }
 
-TEST_F(Cluster, MinorityLosesItsLeaseAndRefuses)
+TEST_F(Cluster, MinorityLosesLeaseAndRejectsWrites)
 {
 	form(3);
 	(*this)[2].kill();
@@ -442,7 +444,7 @@ TEST_F(Cluster, AllPowerLostAtOnce)
 	for (auto &n : nodes)
 		n->kill();
 	for (auto &n : nodes)
-		n->start(); // each is alone until a quorum is back
+		n->start(); /* no node is ready until a quorum is back */
 	for (auto &n : nodes)
 		EXPECT_TRUE(n->event("ready"));
 	for (auto &n : nodes)
@@ -450,7 +452,7 @@ TEST_F(Cluster, AllPowerLostAtOnce)
 	EXPECT_TRUE(agree());
 }
 
-TEST_F(Cluster, StandbyReplacesADeadVoter)
+TEST_F(Cluster, NonVoterReplacesDeadVoter)
 {
 	form(4);
 	Node &n1 = (*this)[1], &n4 = (*this)[4];
@@ -465,7 +467,7 @@ TEST_F(Cluster, StandbyReplacesADeadVoter)
 TEST_F(Cluster, SnapshotBringsALateNodeUpToDate)
 {
 	form(1);
-	EXPECT_EQ((*this)[1].ask("serial k 6000").substr(0, 2), "ok"); // past the threshold
+	EXPECT_EQ((*this)[1].ask("serial k 6000").substr(0, 2), "ok"); /* exceeds the snapshot threshold */
 	Node &late = add();
 	EXPECT_EQ(join(late, 1, base + "/token"), "ok");
 	EXPECT_EQ(late.ask("get k").substr(0, 4), "ok x");
@@ -476,7 +478,7 @@ TEST_F(Cluster, SnapshotBringsALateNodeUpToDate)
 	EXPECT_EQ(late.ask("get k").substr(0, 4), "ok x");
 }
 
-TEST_F(Cluster, MachineMadeAnewTakesItsPlaceAgain)
+TEST_F(Cluster, WipedNodeRejoinsWithSameNumber)
 {
 	form(3);
 	Node &n1 = (*this)[1], &n3 = (*this)[3];
@@ -491,8 +493,8 @@ TEST_F(Cluster, MachineMadeAnewTakesItsPlaceAgain)
 	EXPECT_TRUE(soon([&] { return n1.ask("nodes").find("n3:3:up:voter") != std::string::npos; }));
 }
 
-// The engine would try again with a structure that is none: a crash, a second later.
-TEST_F(Cluster, WriteThatFailsEndsInANewStart)
+/* After a failed write, libraft would retry with an invalid structure and crash a second later. */
+TEST_F(Cluster, FailedWriteTriggersRestart)
 {
 	form(3);
 	size_t lead = leader((*this)[1]);
@@ -513,8 +515,11 @@ TEST_F(Cluster, WriteThatFailsEndsInANewStart)
 	EXPECT_TRUE(agree());
 }
 
-// Nobody can grant the longer lease that a planned stop waits for, longer than the engine may live after a failed write.
-TEST_F(Cluster, StopWhileAllDisksFailIsInOrder)
+/*
+ * A planned stop waits for an extended lease, which no node can grant here. That wait is longer than
+ * libraft may safely run after a failed write.
+ */
+TEST_F(Cluster, StopIsCleanWhileAllDisksFail)
 {
 	form(3);
 	for (size_t i = 1; i <= 3; i++)
@@ -525,16 +530,17 @@ TEST_F(Cluster, StopWhileAllDisksFailIsInOrder)
 		EXPECT_EQ((*this)[i].end(), 0) << "n" << i;
 }
 
-// A segment that the log is done with, and that cannot get its name: the next start would take the log for a damaged one, whenever
-// that is, and on as many nodes as it happened to.
+/*
+ * If a finished log segment cannot be renamed and this goes unnoticed, the next start treats the log as
+ * corrupt. That start may come much later, and on several nodes at once.
+ */
 TEST_F(Cluster, SegmentThatCannotBeRenamedIsNoticed)
 {
 	form(3);
 	Node &n1 = (*this)[1], &n3 = (*this)[3];
 
 	ASSERT_EQ(system(("rm " + n3.dir + "/raft/open-*").c_str()), 0);
-	ASSERT_EQ(n1.ask("serial k 6000").substr(0, 2),
-		  "ok"); // past the threshold of snapshots, which end segments
+	ASSERT_EQ(n1.ask("serial k 6000").substr(0, 2), "ok"); /* a snapshot closes the open segment */
 	EXPECT_TRUE(n3.event("restart"));
 	EXPECT_EQ(n3.end(), 0);
 	n3.start();
@@ -542,7 +548,7 @@ TEST_F(Cluster, SegmentThatCannotBeRenamedIsNoticed)
 	EXPECT_TRUE(agree());
 }
 
-// A byte in the middle of each file of n's log whose name is like this.
+/* Flip a bit in the middle of each Raft file of n that matches `pattern`. Return the number of files. */
 int spoil(const Node &n, const std::string &pattern)
 {
 	int spoiled = 0;
@@ -575,7 +581,7 @@ TEST_F(Cluster, DamagedLogsAreNeverUsedAgain)
 	form(3);
 	Node &n1 = (*this)[1], &n3 = (*this)[3];
 
-	ASSERT_EQ(n1.ask("serial k 6000").substr(0, 2), "ok"); // past the threshold of snapshots
+	ASSERT_EQ(n1.ask("serial k 6000").substr(0, 2), "ok"); /* exceeds the snapshot threshold */
 	for (const char *file : {"snapshot-*[0-9]", "snapshot-*.meta", "0000*", "metadata?"}) {
 		std::string old = raft_id(n3);
 
@@ -584,12 +590,13 @@ TEST_F(Cluster, DamagedLogsAreNeverUsedAgain)
 		n3.kill();
 		ASSERT_GT(spoil(n3, file), 0) << file;
 		n3.start();
-		EXPECT_TRUE(n3.event("fenced")) << file; // what ran under the old log ends
+		/* everything started under the old log is stopped */
+		EXPECT_TRUE(n3.event("fenced")) << file;
 		EXPECT_TRUE(n3.event("ready")) << file;
 		EXPECT_NE(raft_id(n3), old) << file;
 		EXPECT_NE(n3.ask("get a").find(std::string("ok ") + file), std::string::npos);
 		EXPECT_TRUE(soon([&] { return n1.ask("nodes").find("n3:3:up:voter") != std::string::npos; }));
-		// The next round has the same files again.
+		/* Recreate all kinds of files for the next iteration. */
 		ASSERT_EQ(n1.ask("serial k 5000").substr(0, 2), "ok");
 		n3.kill();
 		n3.start();
@@ -610,7 +617,7 @@ TEST_F(Cluster, ClearTextOnlyWhenAskedFor)
 	EXPECT_EQ(n1.ask("get a").substr(0, 4), "ok 1");
 }
 
-TEST_F(Cluster, StrangersStayOutside)
+TEST_F(Cluster, InvalidJoinsAreRejected)
 {
 	form(1);
 	Node &n2 = add();
@@ -630,7 +637,7 @@ TEST_F(Cluster, StrangersStayOutside)
 		  std::string::npos);
 	EXPECT_EQ(n2.ask("join n2 192.0.2.1 " + address_of(1) + " " + base + "/token").substr(0, 7),
 		  "error 1");
-	// Nothing is left of all that, and the right way still works.
+	/* The failed attempts leave no state behind, and a valid join still works. */
 	EXPECT_EQ((*this)[1].ask("nodes"), "ok n1:1:up:voter:leader");
 	EXPECT_EQ(join(n2, 1, base + "/token"), "ok");
 	EXPECT_EQ(join(n2, 1, base + "/token").substr(0, 7), "error 1");
@@ -642,7 +649,7 @@ TEST_F(Cluster, LeavingOneByOneAndReturning)
 	Node &n1 = (*this)[1], &n2 = (*this)[2], &n3 = (*this)[3];
 
 	EXPECT_EQ(n1.ask("put a 1").substr(0, 2), "ok");
-	EXPECT_EQ(n1.ask("leave 3").substr(0, 7), "error 1"); // it is up
+	EXPECT_EQ(n1.ask("leave 3").substr(0, 7), "error 1"); /* node 3 is up */
 	EXPECT_EQ(n1.ask("leave"), "ok");
 	EXPECT_EQ(n3.ask("get a").substr(0, 4), "ok 1");
 	EXPECT_EQ(n2.ask("leave"), "ok");
@@ -652,7 +659,7 @@ TEST_F(Cluster, LeavingOneByOneAndReturning)
 	n1.kill();
 	EXPECT_EQ(n3.ask("leave 1 force"), "ok");
 	EXPECT_EQ(n3.ask("nodes"), "ok n3:3:up:voter:leader");
-	EXPECT_EQ(n3.ask("leave").substr(0, 7), "error 1"); // the last one
+	EXPECT_EQ(n3.ask("leave").substr(0, 7), "error 1"); /* n3 is the last node */
 	EXPECT_EQ(n3.ask("leave 3 force"), "ok");
 	EXPECT_EQ(n3.ask("status").substr(0, 7), "ok idle");
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-// A set that the product does not have, as kddm.h tells how to make one, and what a request is told of its fate.
+/*
+ * Tests the KDDM request core with a test-only replicated table, defined as kddm.h describes, and checks
+ * the status that each request reports.
+ */
 #include <cerrno>
 
 #include "tests/unit/kddm_played_core.h"
@@ -25,7 +28,7 @@ class Core : public PlayedCore {
 	}
 };
 
-TEST_F(Core, ASetOfItsOwn)
+TEST_F(Core, CustomTable)
 {
 	Fate first, second, again;
 	uint32_t number = 4;
@@ -51,8 +54,11 @@ TEST_F(Core, ASetOfItsOwn)
 	EXPECT_EQ(kddm_count(lamps), 1u);
 }
 
-// The first is due again and the way is closed just then: the second, which was sent, is not unsent by that.
-TEST_F(Core, WhatWasSentStaysSent)
+/*
+ * The link to the leader fails just when the first request is due for retransmission. The second request
+ * was already sent and must not be reported as unsent.
+ */
+TEST_F(Core, SentRequestIsNeverReportedAsUnsent)
 {
 	Fate first, second;
 
@@ -63,24 +69,24 @@ TEST_F(Core, WhatWasSentStaysSent)
 	grab(2, &second);
 	kddm_flush(k);
 	ASSERT_EQ(sent.size(), 2u);
-	now += 600; // past the first one's patience
+	now += 600; /* past the first request's retransmit timeout */
 	kddm_tick(k);
 	way = -ENOTCONN;
 	kddm_flush(k);
 	pass(10000);
 	EXPECT_EQ(first.status, -ETIMEDOUT);
-	EXPECT_EQ(second.status, -ETIMEDOUT); // -EAGAIN would say that it was never sent
+	EXPECT_EQ(second.status, -ETIMEDOUT); /* -EAGAIN would mean that it was never sent */
 }
 
-// A death that was decided as the leader of one term, and not agreed on, is not for the leader of another.
-TEST_F(Core, WhatALeaderDecidedEndsWithItsTerm)
+/* A leader's uncommitted decision to declare a node dead must not be proposed in a later term. */
+TEST_F(Core, FailureDecisionExpiresWithLeaderTerm)
 {
 	node_info info = *nodes_get(kddm_nodes(k), 1), other = {};
 	Fate fate, newcomer;
 
 	other.raft_id = 8;
 	snprintf(other.name, sizeof(other.name), "n2");
-	leader = 2; // not us: nothing is proposed
+	leader = 2; /* another node leads, so nothing is proposed */
 	kddm_submit_node_op(k, KDDM_OP_NODE_DEAD, &info, done, &fate);
 	kddm_submit_node_op(k, KDDM_OP_NODE_JOIN, &other, done, &newcomer);
 	kddm_flush(k);
@@ -93,11 +99,14 @@ TEST_F(Core, WhatALeaderDecidedEndsWithItsTerm)
 	kddm_flush(k);
 	kddm_reap(k);
 	EXPECT_EQ(nodes_get(kddm_nodes(k), 1)->state, NODE_UP);
-	EXPECT_EQ(newcomer.status, 0); // it still waits for its name
+	EXPECT_EQ(newcomer.status, 0); /* the join request survives the change of term */
 }
 
-// Who asked is gone when this machine leaves the cluster, and the next cluster is none of its business.
-TEST_F(Core, NothingOfOneClusterIsSaidInTheNext)
+/*
+ * Leaving a cluster cancels pending requests. They must not be submitted to the next cluster that the node
+ * joins.
+ */
+TEST_F(Core, PendingRequestsDoNotReachNextCluster)
 {
 	node_info info = {};
 	Fate fate;
@@ -116,7 +125,7 @@ TEST_F(Core, NothingOfOneClusterIsSaidInTheNext)
 	EXPECT_EQ(kddm_count(kddm_nodes(k)), 0u);
 }
 
-TEST_F(Core, WhatWasNeverSentSaysSo)
+TEST_F(Core, UnsentRequestFailsWithEagain)
 {
 	Fate fate;
 

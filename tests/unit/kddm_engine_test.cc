@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
-// netd's use of libraft where the disk fails, is slow, or has no room: the engine, the log's guards and the mark are the real ones,
-// the disk under them is played, so that each request can be answered with any status at any time. What libraft does wrong then
-// ends here with a report of ASan, memory that grows, or a test that waits in vain.
+/*
+ * Tests how netd uses libraft when the disk fails, is slow or is full. libraft, the log wrapper and the log
+ * mark (kddm_mark.h) are real. The disk is simulated, so a test can complete each request with any status
+ * at any time. Misbehaviour in libraft shows up as an ASan report, growing memory use or a timeout.
+ */
 #include <gtest/gtest.h>
 #include <cstring>
 #include <deque>
@@ -16,7 +18,7 @@ extern "C" {
 #include "userland/netd/sets/kddm_message.h"
 #include "userland/netd/sets/kddm_raft_int.h"
 
-// gcc comes without the headers
+/* gcc does not ship the headers for these sanitizer functions. */
 size_t __sanitizer_get_current_allocated_bytes();
 void __lsan_disable();
 void __lsan_enable();
@@ -28,12 +30,12 @@ constexpr size_t MEGABYTE = 1u << 20;
 constexpr uint64_t OTHER = 2;
 const char *const ADDRESS[] = {"", "10.0.0.1:7946", "10.0.0.2:7946"};
 
-// What the disk was asked for and has not answered; what stands on it at the start.
+/* The simulated disk: its initial contents and the requests that it has not completed yet. */
 struct Disk : PlayedLog {
 	std::deque<std::function<void(int)>> appends, puts;
 	std::deque<std::function<void(raft_snapshot *, int)>> gets;
 	std::string conf;
-	int refuses = 0; // each write, with that
+	int refuses = 0; /* if nonzero, every write fails with this error */
 	unsigned writes = 0;
 	uint64_t now_ms = 1000;
 	raft_io_tick_cb tick = nullptr;
@@ -187,8 +189,8 @@ struct Engine : testing::Test {
 	uv_loop_t loop;
 	std::string dir;
 	struct kddm_raft *kr = nullptr;
-	std::vector<raft_message> sent; // without what they point at
-	std::vector<int> changes;	// how they ended
+	std::vector<raft_message> sent; /* shallow copies; do not follow their pointers */
+	std::vector<int> changes;	/* results of the configuration changes */
 	raft_index restored = 0;
 
 	Engine()
@@ -208,7 +210,7 @@ struct Engine : testing::Test {
 		std::filesystem::remove_all(dir);
 	}
 
-	// Node 1, with another one that votes or only has a copy.
+	/* Start node 1 in a cluster whose second node is a voter or a non-voter. */
 	void start(int other_role, raft_index snapshot = 0, int result = 0)
 	{
 		static const kddm_raft_events events = {
@@ -245,7 +247,7 @@ struct Engine : testing::Test {
 			prepare_mark();
 		ASSERT_EQ(kddm_raft_start(&c, false, &kr), result);
 	}
-	// As if it had been there before: a log without one is damaged.
+	/* Create the mark as an earlier run would have. A log without a mark counts as corrupt. */
 	void prepare_mark()
 	{
 		struct kddm_mark *m;
@@ -268,7 +270,7 @@ struct Engine : testing::Test {
 		m.server_address = ADDRESS[OTHER];
 		kddm_raft_receive(kr, &m);
 	}
-	// The other one leads, and has these entries after `prev`.
+	/* Receive an AppendEntries from the other node, as the leader, with `n` entries after `prev`. */
 	void hear_entries(raft_term term, raft_index prev, raft_term prev_term, unsigned n, raft_index commit,
 			  size_t bytes = 8)
 	{
@@ -312,7 +314,10 @@ struct Engine : testing::Test {
 				return &sent[i];
 		return nullptr;
 	}
-	// It wrote until now, and never again: nothing leaves it, and its end is in order.
+	/*
+	 * Check that the log has failed for reason `why` and that the node neither writes nor sends
+	 * anything more. It must still shut down cleanly.
+	 */
 	void expect_broken(const char *why)
 	{
 		unsigned writes = d.writes;
@@ -331,18 +336,18 @@ struct Engine : testing::Test {
 	}
 };
 
-// ---- writes that fail ----
+/* failed writes */
 
-TEST_F(Engine, EntryThatIsNotTaken)
+TEST_F(Engine, EntryAppendFails)
 {
 	start(RAFT_STANDBY);
 	ASSERT_TRUE(kddm_raft_leads(kr));
-	d.refuses = RAFT_TOOMANY; // fs.aio-max-nr is used up
+	d.refuses = RAFT_TOOMANY; /* fs.aio-max-nr is exhausted */
 	EXPECT_EQ(kddm_raft_propose(kr, "entry..", 8), 0);
 	expect_broken("append: the disk fails");
 }
 
-TEST_F(Engine, BarrierThatIsNotTaken)
+TEST_F(Engine, BarrierAppendFails)
 {
 	start(RAFT_STANDBY);
 	d.refuses = RAFT_IOERR;
@@ -350,7 +355,7 @@ TEST_F(Engine, BarrierThatIsNotTaken)
 	expect_broken("append: the disk fails");
 }
 
-TEST_F(Engine, EntriesOfALeaderThatAreNotTaken)
+TEST_F(Engine, FollowerAppendFails)
 {
 	start(RAFT_VOTER);
 	hear_entries(1, 1, 1, 0, 1);
@@ -359,7 +364,7 @@ TEST_F(Engine, EntriesOfALeaderThatAreNotTaken)
 	expect_broken("append: the disk fails");
 }
 
-TEST_F(Engine, EntryThatFailsLater)
+TEST_F(Engine, AppendFailsAsynchronously)
 {
 	start(RAFT_VOTER);
 	hear_entries(1, 1, 1, 5, 1);
@@ -369,8 +374,8 @@ TEST_F(Engine, EntryThatFailsLater)
 	expect_broken("entries are not written");
 }
 
-// libraft does not say it, and would try again with a structure that is none.
-TEST_F(Engine, FailureThatIsOnlyATextIsNoticed)
+/* libraft reports this failure only in errmsg, and would retry with an invalid structure. */
+TEST_F(Engine, FailureReportedOnlyInErrmsgIsDetected)
 {
 	start(RAFT_VOTER);
 	hear_entries(1, 1, 1, 5, 1);
@@ -378,18 +383,18 @@ TEST_F(Engine, FailureThatIsOnlyATextIsNoticed)
 	expect_broken("Input/output error");
 }
 
-TEST_F(Engine, TermThatIsNotWritten)
+TEST_F(Engine, TermWriteFails)
 {
 	start(RAFT_VOTER);
 	d.refuses = RAFT_IOERR;
-	hear_entries(7, 90, 7, 5, 1); // does not fit our log either
+	hear_entries(7, 90, 7, 5, 1); /* also does not match the local log */
 	EXPECT_EQ(d.term, 1u);
 	EXPECT_TRUE(sent.empty());
 	expect_broken("term 7 is not written");
 }
 
-// A vote in the term before would make the next start take the log for a damaged one.
-TEST_F(Engine, VoteIsNotGivenInATermThatIsNotWritten)
+/* The vote would be stored under the previous term, and the next start would treat the log as corrupt. */
+TEST_F(Engine, NoVoteAfterFailedTermWrite)
 {
 	raft_message m = {};
 
@@ -412,8 +417,11 @@ TEST_F(Engine, VoteIsNotGivenInATermThatIsNotWritten)
 	EXPECT_EQ(kddm_raft_failure(kr), nullptr);
 }
 
-// What libraft does in its threads it tells only its tracer (in these words: kddm_log_test).
-TEST_F(Engine, LogThatCouldNotBeCutIsNeverUsedAgain)
+/*
+ * libraft reports the results of its worker threads only to its tracer. kddm_log_test verifies the wording
+ * used here.
+ */
+TEST_F(Engine, LogIsNeverReusedAfterFailedTruncation)
 {
 	raft_tracer_info info = {};
 	auto say = [&](const char *text) {
@@ -440,23 +448,23 @@ TEST_F(Engine, LogThatCouldNotBeCutIsNeverUsedAgain)
 
 // ---- snapshots ----
 
-TEST_F(Engine, SnapshotWhileOneIsTaken)
+TEST_F(Engine, SnapshotArrivesDuringLocalSnapshot)
 {
 	start(RAFT_VOTER);
-	hear_entries(1, 1, 1, 5000, 5001); // more than are kept
+	hear_entries(1, 1, 1, 5000, 5001); /* exceeds the snapshot threshold */
 	ASSERT_TRUE(answer(d.appends, 0));
 	hear_entries(1, 5001, 1, 0, 5001);
 	ASSERT_EQ(d.puts.size(), 1u);
 	hear_snapshot(2, 9000, 1000);
 	ASSERT_TRUE(answer(d.puts, 0));
 	EXPECT_EQ(restored, 0u);
-	hear_snapshot(2, 9000, 1000); // the leader says it again
+	hear_snapshot(2, 9000, 1000); /* the leader sends it again */
 	ASSERT_TRUE(answer(d.puts, 0));
 	EXPECT_EQ(restored, 1u);
 	EXPECT_EQ(kddm_raft_commit_index(kr), 9000u);
 }
 
-TEST_F(Engine, SnapshotsWhileOneIsInstalledTakeNoMemory)
+TEST_F(Engine, SnapshotsDuringInstallDoNotLeak)
 {
 	start(RAFT_VOTER);
 	hear_snapshot(2, 9000, MEGABYTE);
@@ -469,7 +477,7 @@ TEST_F(Engine, SnapshotsWhileOneIsInstalledTakeNoMemory)
 	EXPECT_EQ(restored, 1u);
 }
 
-TEST_F(Engine, SnapshotOfALeaderThatFailsInTheEndIsWrittenAgain)
+TEST_F(Engine, FailedWriteOfReceivedSnapshotIsRetried)
 {
 	uint64_t done;
 
@@ -478,8 +486,8 @@ TEST_F(Engine, SnapshotOfALeaderThatFailsInTheEndIsWrittenAgain)
 	EXPECT_FALSE(kddm_raft_writes(kr, &done));
 	for (int i = 0; i < 3; i++) {
 		ASSERT_TRUE(answer(d.puts, RAFT_IOERR));
-		EXPECT_TRUE(kddm_raft_writes(kr, &done)); // `netctl status` says that the disk takes nothing
-		EXPECT_TRUE(d.puts.empty());		  // not at once
+		EXPECT_TRUE(kddm_raft_writes(kr, &done)); /* `netctl status` reports the stalled disk */
+		EXPECT_TRUE(d.puts.empty());		  /* the retry is delayed */
 		pass(KDDM_LOG_AGAIN_MS);
 		ASSERT_EQ(d.puts.size(), 1u);
 	}
@@ -494,8 +502,11 @@ TEST_F(Engine, SnapshotOfALeaderThatFailsInTheEndIsWrittenAgain)
 	EXPECT_EQ(last_sent(RAFT_APPEND_ENTRIES_RESULT)->append_entries_result.last_log_index, 9001u);
 }
 
-// Because of the bytes in the log, not of the number of entries; others come while it is written.
-TEST_F(Engine, OwnSnapshotThatFailsInTheEndIsWrittenAgain)
+/*
+ * The size of the log in bytes, not the number of entries, triggers this snapshot. More entries arrive
+ * while it is written.
+ */
+TEST_F(Engine, FailedWriteOfLocalSnapshotIsRetried)
 {
 	start(RAFT_VOTER);
 	hear_entries(1, 1, 1, 20, 21, MEGABYTE);
@@ -510,14 +521,14 @@ TEST_F(Engine, OwnSnapshotThatFailsInTheEndIsWrittenAgain)
 	EXPECT_TRUE(answer(d.puts, 0));
 }
 
-TEST_F(Engine, EndWhileASnapshotWaits)
+TEST_F(Engine, StopWhileSnapshotRetryIsPending)
 {
 	start(RAFT_VOTER);
 	hear_snapshot(2, 9000, 1000);
 	ASSERT_TRUE(answer(d.puts, RAFT_IOERR));
 }
 
-// A leader whose log begins where the other one's does not reach.
+/* A leader that must send a snapshot, because its log starts after the end of the follower's log. */
 struct Sender : Engine {
 	void want_snapshot()
 	{
@@ -536,7 +547,7 @@ struct Sender : Engine {
 	}
 };
 
-TEST_F(Sender, NewerSnapshotGoesWithItsOwnTerm)
+TEST_F(Sender, NewerSnapshotIsSentWithItsOwnTerm)
 {
 	want_snapshot();
 	ASSERT_TRUE(got(snapshot_from(snapshot_at(6000, 4)), 0));
@@ -553,20 +564,23 @@ TEST_F(Sender, SnapshotThatCannotBeReadIsNotSent)
 	EXPECT_FALSE(kddm_raft_broken(kr));
 }
 
-// ---- changes of the members ----
+/* configuration changes */
 
 void on_change(void *arg, int status)
 {
 	static_cast<Engine *>(arg)->changes.push_back(status);
 }
 
-// Most disks have no room. Whoever was refused is not called later, and may ask as often as it likes.
-TEST_F(Engine, RefusedChangesLeaveNothingBehind)
+/*
+ * The disks of a majority are full. A rejected change must not invoke its callback later, and repeated
+ * attempts must not leak memory.
+ */
+TEST_F(Engine, RejectedChangesDoNotLeak)
 {
 	start(RAFT_STANDBY);
 	d.io->capacity = 0;
 	pass(100);
-	__lsan_disable(); // libraft keeps the first one
+	__lsan_disable(); /* libraft leaks the first rejected change */
 	EXPECT_EQ(kddm_raft_assign(kr, OTHER, RAFT_SPARE, on_change, this), -ENOSPC);
 	__lsan_enable();
 	size_t before = __sanitizer_get_current_allocated_bytes();
@@ -578,15 +592,15 @@ TEST_F(Engine, RefusedChangesLeaveNothingBehind)
 	}
 	EXPECT_LT(__sanitizer_get_current_allocated_bytes(), before + 1000);
 	d.io->capacity = UINT16_MAX;
-	EXPECT_TRUE(kddm_raft_kick(kr)); // as netd asks while this lasts
+	EXPECT_TRUE(kddm_raft_kick(kr)); /* netd does this while the disks are full */
 	EXPECT_EQ(kddm_raft_assign(kr, OTHER, RAFT_SPARE, on_change, this), 0);
 	kddm_raft_stop(kr, nullptr, nullptr);
 	kr = nullptr;
-	EXPECT_EQ(changes.size(), 1u); // the one that was begun
+	EXPECT_EQ(changes.size(), 1u); /* only the accepted change calls back */
 }
 
-// There was room when the other one began to catch up, and none when it had.
-TEST_F(Engine, PromotionThatFindsNoRoomEnds)
+/* The disk had free space when the other node began to catch up, but is full when it has caught up. */
+TEST_F(Engine, PromotionFailsWhenDiskIsFull)
 {
 	raft_message m = {};
 
@@ -598,7 +612,7 @@ TEST_F(Engine, PromotionThatFindsNoRoomEnds)
 	m.type = RAFT_APPEND_ENTRIES_RESULT;
 	m.append_entries_result.term = kddm_raft_term(kr);
 	m.append_entries_result.last_log_index = kddm_raft_last_index(kr);
-	__lsan_disable(); // libraft keeps it
+	__lsan_disable(); /* libraft leaks the rejected change */
 	receive(m);
 	__lsan_enable();
 	pass(300);

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-// The replicated state machine: expectations, atomic batches, exactly once,
-// death, snapshots, and agreement of replicas fed with the same entries.
+/*
+ * Tests the replicated state machine: compare-and-set, atomic batches, exactly-once requests, node failure,
+ * snapshots, and agreement between replicas that apply the same entries.
+ */
 #include <gtest/gtest.h>
 #include <random>
 #include <string>
@@ -15,7 +17,7 @@ namespace {
 
 const kddm_type plain = {40, "plain", 0, nullptr, false, nullptr};
 
-// A dead owner's objects go to node 1 instead of away.
+/* Transfer the objects of a failed owner to node 1 instead of removing them. */
 void inherit(kddm *k, const kddm_object *obj, uint32_t node)
 {
 	if (obj->owner == node)
@@ -29,7 +31,7 @@ struct Outcome {
 	std::vector<int> errors;
 };
 
-// The request core with an environment that proposes nothing by itself.
+/* A request core whose environment only records proposals. The test applies entries explicitly. */
 struct Replica {
 	kddm *k;
 	kddm_fsm *f;
@@ -98,7 +100,7 @@ struct Replica {
 	}
 };
 
-// Builds entries by hand.
+/* A builder for log entries. */
 struct Entry {
 	kddm_buf buf = {}, ops = {};
 	kddm_wire_request req = {};
@@ -221,12 +223,12 @@ TEST_F(KddmFsm, RaceHasOneWinner)
 	r.apply(e.done());
 	EXPECT_EQ(errors_of(1, 1), std::vector<int>{0});
 	EXPECT_EQ(errors_of(2, 1), std::vector<int>{EEXIST});
-	// one entry, one epoch, one owner
+	/* A log entry is one epoch, and an object can have only one owner per epoch. */
 	EXPECT_EQ(errors_of(3, 1), std::vector<int>{ESTALE});
 	EXPECT_EQ(r.find("port")->owner, 1u);
 }
 
-TEST_F(KddmFsm, EpochRisesWithOwnerAlsoOverRemoval)
+TEST_F(KddmFsm, EpochIncreasesWithNewOwnerEvenAfterRemoval)
 {
 	uint64_t epoch;
 
@@ -260,7 +262,7 @@ TEST_F(KddmFsm, AtomicBatchAppliesWhollyOrNot)
 	EXPECT_EQ(memcmp(r.find("b")->value, "1", 1), 0);
 	EXPECT_EQ(r.find("c"), nullptr);
 	EXPECT_EQ(kddm_count(r.set), 2u);
-	EXPECT_NE(kddm_fsm_digest(r.f), before); // the outcome itself is state
+	EXPECT_NE(kddm_fsm_digest(r.f), before); /* the recorded outcome is part of the state */
 }
 
 TEST_F(KddmFsm, RepeatedRequestIsAppliedOnce)
@@ -271,7 +273,10 @@ TEST_F(KddmFsm, RepeatedRequestIsAppliedOnce)
 	r.apply(Entry(2, 1).op(KDDM_OP_PUT, "a", "2").done());
 	r.apply(put);
 	EXPECT_EQ(memcmp(r.find("a")->value, "2", 1), 0);
-	// the origin knows: outcomes below `low` are dropped, late duplicates too
+	/*
+	 * The sender has seen all outcomes below `low`, so they are discarded. Late duplicates are still
+	 * ignored.
+	 */
 	r.apply(Entry(1, 2, 2).op(KDDM_OP_PUT, "b", "1").done());
 	EXPECT_EQ(kddm_fsm_outcome(r.f, 1, 100, 1), nullptr);
 	r.apply(put);
@@ -285,7 +290,7 @@ TEST_F(KddmFsm, OutcomesAreBounded)
 	EXPECT_EQ(kddm_count(r.set), static_cast<size_t>(KDDM_WINDOW));
 }
 
-TEST_F(KddmFsm, DeathRemovesWhatItOwnedAndFencesItsRequests)
+TEST_F(KddmFsm, NodeFailureRemovesItsObjectsAndFencesItsRequests)
 {
 	r.apply(Entry(2, 1)
 			.op(KDDM_OP_GRAB, "a", "", KDDM_ANY, 2)
@@ -293,7 +298,7 @@ TEST_F(KddmFsm, DeathRemovesWhatItOwnedAndFencesItsRequests)
 			.op(KDDM_OP_GRAB, "h", "", KDDM_ANY, 2, 41)
 			.done());
 	r.apply(Entry(1, 1).op(KDDM_OP_GRAB, "mine", "", KDDM_ANY, 1).done());
-	r.apply(Entry().node(KDDM_OP_NODE_DEAD, 2, "", 999).done()); // another life: nothing
+	r.apply(Entry().node(KDDM_OP_NODE_DEAD, 2, "", 999).done()); /* other incarnation: no effect */
 	EXPECT_NE(r.find("a"), nullptr);
 	r.apply(Entry().node(KDDM_OP_NODE_DEAD, 2).done());
 	EXPECT_EQ(r.find("a"), nullptr);
@@ -303,7 +308,7 @@ TEST_F(KddmFsm, DeathRemovesWhatItOwnedAndFencesItsRequests)
 	EXPECT_EQ(nodes_get(r.f->nodes, 2)->state, NODE_DEAD);
 	r.apply(Entry(2, 2).op(KDDM_OP_PUT, "late", "").done());
 	EXPECT_EQ(r.find("late"), nullptr);
-	// nobody can be given to the dead, and the same life never returns
+	/* A dead node cannot become an owner, and a dead incarnation never comes up again. */
 	r.apply(Entry(1, 2).op(KDDM_OP_GRAB, "x", "", KDDM_ANY, 2).done());
 	EXPECT_EQ(errors_of(1, 2), std::vector<int>{EHOSTDOWN});
 	r.apply(Entry().node(KDDM_OP_NODE_UP, 2).done());
@@ -312,16 +317,16 @@ TEST_F(KddmFsm, DeathRemovesWhatItOwnedAndFencesItsRequests)
 	EXPECT_EQ(nodes_get(r.f->nodes, 2)->state, NODE_UP);
 }
 
-TEST_F(KddmFsm, NewLifeDropsWhatTheOldOneOwned)
+TEST_F(KddmFsm, NewIncarnationDropsOldObjects)
 {
 	r.apply(Entry(2, 1).op(KDDM_OP_GRAB, "a", "", KDDM_ANY, 2).done());
-	r.apply(Entry().node(KDDM_OP_NODE_UP, 2).done()); // netd restarted: nothing changes
+	r.apply(Entry().node(KDDM_OP_NODE_UP, 2).done()); /* netd restarted: no change */
 	EXPECT_NE(r.find("a"), nullptr);
-	r.apply(Entry().node(KDDM_OP_NODE_UP, 2, "", 250).done()); // machine restarted
+	r.apply(Entry().node(KDDM_OP_NODE_UP, 2, "", 250).done()); /* the machine rebooted */
 	EXPECT_EQ(r.find("a"), nullptr);
 }
 
-TEST_F(KddmFsm, FlagsOfANodeBelongToItsLife)
+TEST_F(KddmFsm, NodeFlagsArePerIncarnation)
 {
 	auto flags = [&] { return nodes_get(r.f->nodes, 2)->flags; };
 
@@ -329,32 +334,33 @@ TEST_F(KddmFsm, FlagsOfANodeBelongToItsLife)
 	EXPECT_EQ(flags(), NODE_SERVES);
 	r.apply(Entry().node(KDDM_OP_NODE_LEASE, 2, "", 0, NODE_AWAY).done());
 	EXPECT_EQ(flags(), NODE_SERVES | NODE_AWAY);
-	r.apply(Entry().node(KDDM_OP_NODE_UP, 2).done()); // the same life says that it does not serve
+	r.apply(Entry().node(KDDM_OP_NODE_UP, 2).done()); /* the same incarnation clears NODE_SERVES */
 	EXPECT_EQ(flags(), NODE_AWAY);
-	r.apply(Entry().node(KDDM_OP_NODE_UP, 2, "", 250, NODE_SERVES).done()); // rebooted: not yet
+	/* a reboot clears the flags */
+	r.apply(Entry().node(KDDM_OP_NODE_UP, 2, "", 250, NODE_SERVES).done());
 	EXPECT_EQ(flags(), 0);
 	r.apply(Entry().node(KDDM_OP_NODE_UP, 2, "", 250, NODE_SERVES).done());
 	r.apply(Entry().node(KDDM_OP_NODE_DEAD, 2, "", 250).done());
 	EXPECT_EQ(flags(), 0);
-	// nobody becomes a witness but by joining as one, and stays one
+	/* A node can become a witness only by joining as one. */
 	r.apply(Entry().node(KDDM_OP_NODE_UP, 2, "", 251, NODE_WITNESS).done());
 	EXPECT_EQ(flags(), 0);
 	r.apply(Entry().node(KDDM_OP_NODE_JOIN, 9, "w", 0, NODE_WITNESS | NODE_SERVES).done());
 	EXPECT_EQ(nodes_by_name(r.f->nodes, "w")->flags, NODE_WITNESS);
 }
 
-TEST_F(KddmFsm, NamesAreUniqueAndNumbersStay)
+TEST_F(KddmFsm, NamesAreUniqueAndNumbersAreStable)
 {
 	kddm_set *nodes = r.f->nodes;
 
 	r.apply(Entry().node(KDDM_OP_NODE_JOIN, 9, "n2").done());
-	EXPECT_EQ(kddm_count(nodes), 3u); // n2 is up: refused
+	EXPECT_EQ(kddm_count(nodes), 3u); /* rejected because n2 is up */
 	r.apply(Entry().node(KDDM_OP_NODE_LEAVE, 2).done());
 	r.apply(Entry().node(KDDM_OP_NODE_JOIN, 9, "n2").done());
 	EXPECT_EQ(nodes_by_name(nodes, "n2")->number, 2u);
 	EXPECT_EQ(nodes_by_name(nodes, "n2")->raft_id, 1009u);
 	r.apply(Entry().node(KDDM_OP_NODE_JOIN, 9, "n9").done());
-	EXPECT_EQ(nodes_by_name(nodes, "n9"), nullptr); // n2 votes under that id
+	EXPECT_EQ(nodes_by_name(nodes, "n9"), nullptr); /* n2 already has this Raft ID */
 	r.apply(Entry().node(KDDM_OP_NODE_JOIN, 11, "n9").done());
 	EXPECT_EQ(nodes_by_name(nodes, "n9")->number, 4u);
 	r.apply(Entry().node(KDDM_OP_NODE_JOIN, 10, "../evil name").done());
@@ -390,7 +396,7 @@ struct Log {
 	}
 };
 
-TEST_F(KddmFsm, LinkersSeeEachChangeOnceAndNothingThatWasUndone)
+TEST_F(KddmFsm, CallbacksSeeEachChangeOnceAndNoRolledBackChange)
 {
 	static const kddm_linker linker = {Log::insert, Log::update, Log::remove, Log::reset,
 					   Log::entry_done};
@@ -418,7 +424,7 @@ TEST_F(KddmFsm, SnapshotRestoresTheSameState)
 	ASSERT_EQ(kddm_fsm_restore(other.f, snap.data, snap.len), 0);
 	other.index = r.index;
 	EXPECT_EQ(kddm_fsm_digest(other.f), kddm_fsm_digest(r.f));
-	// and goes on alike, duplicates included
+	/* Both replicas stay identical after further entries, including a duplicate request. */
 	for (Replica *x : {&r, &other}) {
 		x->apply(Entry(2, 5).op(KDDM_OP_REMOVE, "b").done());
 		x->apply(Entry().node(KDDM_OP_NODE_DEAD, 2).done());
@@ -427,8 +433,11 @@ TEST_F(KddmFsm, SnapshotRestoresTheSameState)
 	kddm_buf_free(&snap);
 }
 
-// Whoever sends a snapshot is a member, and may be broken all the same: what no entry could have brought is refused.
-TEST_F(KddmFsm, SnapshotWithWhatNoEntryCouldBring)
+/*
+ * Only cluster members send snapshots, but a member may be faulty. A snapshot with state that no log entry
+ * could have produced is rejected.
+ */
+TEST_F(KddmFsm, SnapshotWithImpossibleStateIsRejected)
 {
 	for (uint32_t number : {0u, 2u, NODES_MAX + 1u, UINT32_MAX}) {
 		kddm_fsm f, into;
@@ -500,11 +509,11 @@ TEST_F(KddmFsm, OutcomeComesFromTheLogAndFromSnapshots)
 	kddm_put(b, r.set, "a", 1, "2", 1, KDDM_ABSENT);
 	kddm_submit(b, Done::cb, &second);
 	kddm_flush(r.k);
-	ASSERT_EQ(r.proposed.size(), 1u); // both in one message
+	ASSERT_EQ(r.proposed.size(), 1u); /* both requests share one message */
 	kddm_reap(r.k);
 	EXPECT_EQ(first.calls, 0);
 
-	// The entry is applied elsewhere, and comes here as part of a snapshot.
+	/* Another replica applies the entry, and this one receives the result in a snapshot. */
 	kddm_buf base = {};
 	kddm_fsm_snapshot(r.f, &base);
 	ASSERT_EQ(kddm_fsm_restore(other.f, base.data, base.len), 0);
@@ -553,11 +562,11 @@ TEST_F(KddmFsm, TimeLimits)
 		kddm_reap(r.k);
 	}
 	EXPECT_EQ(sent.status, -ETIMEDOUT);
-	EXPECT_GT(r.proposed.size(), 2u); // it was asked again
+	EXPECT_GT(r.proposed.size(), 2u); /* the request was retransmitted */
 }
 
-// Random entries into two replicas, one of which restarts from snapshots.
-TEST(KddmReplicas, AgreeWhateverHappens)
+/* Apply random entries to two replicas, one of which repeatedly restarts from a snapshot. */
+TEST(KddmReplicas, AgreeOnRandomEntries)
 {
 	std::mt19937 rng(42);
 	Replica a;

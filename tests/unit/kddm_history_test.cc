@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
-// What a leader says against what is committed here.
+/* Tests the detection of conflicts between a leader's messages and the locally committed log entries. */
 #include <gtest/gtest.h>
 #include <vector>
 
-// raft.h asserts in a way that C++ does not know.
+/* raft.h uses static_assert in a form that is not valid C++. */
 #define static_assert(...)
 extern "C" {
 #include "userland/netd/sets/kddm_history.h"
@@ -12,8 +12,10 @@ extern "C" {
 
 namespace {
 
-// Entries 5-6 of term 2, 7-9 of term 4 and 10 of term 5, after a snapshot up to 4 (term 2); 8 are committed.
-// The engine's ring of them has wrapped.
+/*
+ * The log follows a snapshot up to index 4 (term 2). Entries 5-6 have term 2, entries 7-9 term 4 and entry
+ * 10 term 5. The commit index is 8. libraft's ring buffer of terms has wrapped around.
+ */
 class History : public testing::Test {
       protected:
 	struct raft r = {};
@@ -61,7 +63,7 @@ class History : public testing::Test {
 	}
 };
 
-TEST_F(History, TheSameIsNoConflict)
+TEST_F(History, MatchingEntriesDoNotConflict)
 {
 	EXPECT_EQ(append(0, 0, {1, 1, 2}), 0u);
 	EXPECT_EQ(append(4, 2, {2, 2, 4, 4, 4, 5}), 0u);
@@ -70,7 +72,7 @@ TEST_F(History, TheSameIsNoConflict)
 	EXPECT_EQ(snapshot(8, 4), 0u);
 }
 
-TEST_F(History, WhatIsNotCommittedMayBeAnother)
+TEST_F(History, UncommittedEntriesMayDiffer)
 {
 	EXPECT_EQ(append(8, 4, {6, 6, 6}), 0u);
 	EXPECT_EQ(append(9, 6, {6}), 0u);
@@ -79,19 +81,22 @@ TEST_F(History, WhatIsNotCommittedMayBeAnother)
 	EXPECT_EQ(snapshot(100, 6), 0u);
 }
 
-TEST_F(History, AnotherCommittedEntryIsTold)
+TEST_F(History, DifferingCommittedEntryIsReported)
 {
 	EXPECT_EQ(append(8, 6), 8u);
 	EXPECT_EQ(append(8, 6, {6}), 8u);
 	EXPECT_EQ(append(4, 2, {2, 3, 4}), 6u);
 	EXPECT_EQ(append(6, 2, {4, 6, 6}), 8u);
-	EXPECT_EQ(append(4, 1), 4u); // of the snapshot
+	EXPECT_EQ(append(4, 1), 4u); /* conflicts with the snapshot */
 	EXPECT_EQ(append(3, 1, {3, 2}), 4u);
 	EXPECT_EQ(snapshot(7, 6), 7u);
 }
 
-// A leader that looks for the end of our log says what is committed, and sends less than that.
-TEST_F(History, WhatWasAppliedStaysAgreedOn)
+/*
+ * A leader that probes for the end of the local log can lower the commit index, because it sends fewer
+ * entries than are committed. Applied entries must still count as committed.
+ */
+TEST_F(History, AppliedEntriesCountAsCommitted)
 {
 	r.commit_index = 6;
 	EXPECT_EQ(append(8, 6), 0u);
@@ -100,7 +105,7 @@ TEST_F(History, WhatWasAppliedStaysAgreedOn)
 	EXPECT_EQ(append(6, 2, {6}), 7u);
 }
 
-TEST_F(History, WhatIsNotKnownAnyMoreIsNotJudged)
+TEST_F(History, CompactedEntriesAreNotCompared)
 {
 	EXPECT_EQ(append(2, 9, {9}), 0u);
 	EXPECT_EQ(snapshot(3, 9), 0u);
@@ -108,8 +113,8 @@ TEST_F(History, WhatIsNotKnownAnyMoreIsNotJudged)
 	EXPECT_EQ(append(8, 6, {6}), 0u);
 }
 
-// It was deposed, and does not know yet.
-TEST_F(History, WhoLedInAnOlderTermIsNotJudged)
+/* The sender is a deposed leader that has not yet noticed the new term. */
+TEST_F(History, StaleLeaderIsIgnored)
 {
 	EXPECT_EQ(append(8, 3, {3}, 4), 0u);
 	EXPECT_EQ(snapshot(8, 3, 4), 0u);

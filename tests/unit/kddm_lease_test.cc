@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-// Leases on simulated time: the keeper never calls a node overdue while that
-// node may still believe in its lease; and the voters that the raft
-// configuration should have.
+/*
+ * Tests leases in simulated time: the leader must never consider a node overdue while that node may still
+ * regard its lease as valid. Also tests which nodes are chosen as Raft voters.
+ */
 #include <gtest/gtest.h>
 #include <memory>
 #include <queue>
@@ -58,10 +59,10 @@ TEST(Lease, GrantNeedsAMajorityOfOurTermInALaterRound)
 	EXPECT_FALSE(lease_keeper_grant(keeper.k.get(), &n, LEASE, &g));
 	ASSERT_TRUE(keeper.round(13 * MS));
 	EXPECT_FALSE(lease_keeper_ack(keeper.k.get(), 1, keeper.k->round, 5));
-	EXPECT_FALSE(lease_keeper_ack(keeper.k.get(), 2, keeper.k->round, 6)); // another term
+	EXPECT_FALSE(lease_keeper_ack(keeper.k.get(), 2, keeper.k->round, 6)); /* wrong term */
 	EXPECT_FALSE(lease_keeper_ack(keeper.k.get(), 2, keeper.k->round - 1, 5));
-	EXPECT_FALSE(lease_keeper_ack(keeper.k.get(), 9, keeper.k->round, 5)); // no voter
-	// arrives during the round: waits for the next one
+	EXPECT_FALSE(lease_keeper_ack(keeper.k.get(), 9, keeper.k->round, 5)); /* node 9 is not a voter */
+	/* A renewal that arrives during a confirmation round waits for the next round. */
 	r = lease_holder_renew(&h, 14 * MS);
 	node_info other = up(3);
 	lease_keeper_renew(keeper.k.get(), &other, &r, 15 * MS);
@@ -71,14 +72,14 @@ TEST(Lease, GrantNeedsAMajorityOfOurTermInALaterRound)
 	EXPECT_EQ(g.sent_ns, 10 * MS);
 }
 
-TEST(Lease, LongLeaseEndsWhenItsHolderHasWrittenAnother)
+TEST(Lease, ExtendedLeaseEndsWhenHolderReplacesIt)
 {
 	Keeper keeper(0);
 	node_info n = up(2);
 	lease_renew r = {7, 5 * MS, 0, 0, 10000, 0};
 	lease_grant g;
 
-	EXPECT_EQ(lease_keeper_away(keeper.k.get(), &n), -1); // nothing heard
+	EXPECT_EQ(lease_keeper_away(keeper.k.get(), &n), -1); /* no renewal received yet */
 	n.lease_ms = 10000;
 	lease_keeper_renew(keeper.k.get(), &n, &r, 6 * MS);
 	EXPECT_EQ(lease_keeper_away(keeper.k.get(), &n), 1);
@@ -87,13 +88,16 @@ TEST(Lease, LongLeaseEndsWhenItsHolderHasWrittenAnother)
 	lease_keeper_ack(keeper.k.get(), 2, keeper.k->round, 5);
 	ASSERT_TRUE(lease_keeper_grant(keeper.k.get(), &n, LEASE, &g));
 	ASSERT_EQ(g.lease_ms, 10000u);
-	// its netd is back, the tables still have the long lease: not yet
+	/*
+	 * The node's netd is back, but its BPF tables still hold the extended lease, so that lease stays in
+	 * force.
+	 */
 	r = {7, 100 * MS, 0, 0, 0, 0};
 	lease_keeper_renew(keeper.k.get(), &n, &r, 101 * MS);
 	EXPECT_EQ(lease_keeper_away(keeper.k.get(), &n), 0);
 	EXPECT_EQ(lease_keeper_wanted(keeper.k.get(), &n, LEASE, 102 * MS), 10000u);
 	EXPECT_FALSE(lease_keeper_overdue(keeper.k.get(), &n, LEASE, 9000 * MS));
-	// a settled renewal of before the stop, late: means nothing
+	/* A delayed LEASE_SETTLED renewal from before the stop has no effect. */
 	r = {7, 4 * MS, 0, 0, 0, LEASE_SETTLED};
 	lease_keeper_renew(keeper.k.get(), &n, &r, 103 * MS);
 	EXPECT_EQ(lease_keeper_wanted(keeper.k.get(), &n, LEASE, 104 * MS), 10000u);
@@ -105,8 +109,11 @@ TEST(Lease, LongLeaseEndsWhenItsHolderHasWrittenAnother)
 	EXPECT_TRUE(lease_keeper_overdue(keeper.k.get(), &n, LEASE, 700 * MS));
 }
 
-// Two of before the stop, late and one after the other: the second is not newer than what came in between.
-TEST(Lease, RenewalsThatWereOvertakenSayNothing)
+/*
+ * Two renewals from before the stop arrive late, one after the other. The second is newer than the first,
+ * but must still be ignored because it is older than the request for the extended lease.
+ */
+TEST(Lease, ReorderedRenewalsAreIgnored)
 {
 	Keeper keeper(0);
 	node_info n = up(2);
@@ -128,15 +135,15 @@ TEST(Lease, RenewalsThatWereOvertakenSayNothing)
 	EXPECT_EQ(lease_keeper_wanted(keeper.k.get(), &n, LEASE, 60 * MS), 10000u);
 }
 
-// The entry that says so is under way, and the node is heard again before it is applied.
-TEST(Lease, NobodyGetsALeaseWhoseDeathIsDecided)
+/* The node sends a renewal after the leader has proposed its failure, but before that entry is applied. */
+TEST(Lease, NoGrantAfterFailureIsDecided)
 {
 	Keeper keeper(0);
 	node_info n = up(2);
 	lease_renew r = {7, 1 * MS, 0, 0, 0, 0};
 	lease_grant g;
 
-	ASSERT_TRUE(lease_keeper_renew(keeper.k.get(), &n, &r, 2 * MS)); // waits for its round
+	ASSERT_TRUE(lease_keeper_renew(keeper.k.get(), &n, &r, 2 * MS)); /* awaits a confirmation round */
 	ASSERT_TRUE(lease_keeper_overdue(keeper.k.get(), &n, LEASE, (LEASE + 100) * MS));
 	lease_keeper_doom(keeper.k.get(), &n);
 	keeper.round((LEASE + 101) * MS);
@@ -162,18 +169,21 @@ TEST(Lease, HolderCountsFromSending)
 	EXPECT_TRUE(lease_holder_granted(&h, &g));
 	EXPECT_TRUE(lease_holder_valid(&h, (100 + LEASE - 1) * MS));
 	EXPECT_FALSE(lease_holder_valid(&h, (100 + LEASE) * MS));
-	g.sent_ns = 50 * MS; // an old one never shortens
+	g.sent_ns = 50 * MS; /* an older grant never shortens the lease */
 	EXPECT_FALSE(lease_holder_granted(&h, &g));
-	g.incarnation = 8; // of another life
+	g.incarnation = 8; /* grant for another incarnation */
 	g.sent_ns = 100 * MS;
 	EXPECT_FALSE(lease_holder_granted(&h, &g));
 	g.incarnation = 7;
-	g.sent_ns = 200 * MS; // never sent
+	g.sent_ns = 200 * MS; /* no such renewal was sent */
 	EXPECT_FALSE(lease_holder_granted(&h, &g));
 }
 
-// Leases become longer by a setting: until the first of the longer ones is here the short one has to be renewed.
-TEST(Lease, LongerLeasesCostNobodyTheShortOne)
+/*
+ * After the lease time is raised, the short lease must be renewed at the old rate until the first long one
+ * is granted.
+ */
+TEST(Lease, ShortLeaseIsRenewedAfterLeaseTimeIsRaised)
 {
 	lease_holder h;
 	lease_grant g = {};
@@ -192,7 +202,7 @@ TEST(Lease, LongerLeasesCostNobodyTheShortOne)
 	g.lease_ms = 100 * LEASE;
 	ASSERT_TRUE(lease_holder_granted(&h, &g));
 	EXPECT_FALSE(lease_holder_due(&h, (200 + LEASE) * MS, 100 * LEASE));
-	EXPECT_TRUE(lease_holder_due(&h, (200 + LEASE) * MS, LEASE)); // and shorter ones at once
+	EXPECT_TRUE(lease_holder_due(&h, (200 + LEASE) * MS, LEASE)); /* a decrease applies at once */
 }
 
 TEST(Lease, NewLeaderWaitsAWholeLease)
@@ -205,9 +215,9 @@ TEST(Lease, NewLeaderWaitsAWholeLease)
 	EXPECT_TRUE(lease_keeper_overdue(keeper.k.get(), &n, LEASE, (1001 + LEASE + 50) * MS));
 }
 
-TEST(Lease, TheLeaderBeforeIsCountedFromItsLastRound)
+TEST(Lease, PreviousLeadersLeaseCountsFromItsLastRound)
 {
-	// When it is overdue, in ms after an election at 5000.
+	/* Return the time in ms from an election at 5000 ms until the node is overdue. */
 	auto overdue_after = [](uint64_t since_ms, uint32_t own_lease_ms, bool heard) {
 		Keeper keeper(5000 * MS);
 		node_info n = up(2);
@@ -227,10 +237,10 @@ TEST(Lease, TheLeaderBeforeIsCountedFromItsLastRound)
 	const uint64_t margin = 17;
 
 	EXPECT_EQ(overdue_after(4900, 0, false), LEASE - 100 + margin);
-	EXPECT_EQ(overdue_after(4650, 0, false), LEASE_GRACE_MS + margin) << "it may live";
+	EXPECT_EQ(overdue_after(4650, 0, false), LEASE_GRACE_MS + margin) << "the node may still be alive";
 	EXPECT_EQ(overdue_after(4500, 0, false), LEASE + margin) << "all may have been cut off";
 	EXPECT_EQ(overdue_after(4900, 0, true), LEASE + margin);
-	EXPECT_GT(overdue_after(4900, 15000, false), 15000u) << "its netd is away on purpose";
+	EXPECT_GT(overdue_after(4900, 15000, false), 15000u) << "the node has an extended lease";
 }
 
 TEST(Lease, NodeThatComesUpLateIsNotOverdueAtOnce)
@@ -243,7 +253,7 @@ TEST(Lease, NodeThatComesUpLateIsNotOverdueAtOnce)
 	EXPECT_FALSE(lease_keeper_overdue(keeper.k.get(), &n, LEASE, 200000 * MS));
 }
 
-TEST(Lease, JoiningTakesAsLongAsItTakes)
+TEST(Lease, JoiningNodeIsNeverOverdue)
 {
 	Keeper keeper(0);
 	node_info n = up(2);
@@ -255,7 +265,7 @@ TEST(Lease, JoiningTakesAsLongAsItTakes)
 	EXPECT_FALSE(lease_keeper_overdue(keeper.k.get(), &n, LEASE, 9000 * MS));
 }
 
-TEST(Lease, RenewalOfTheDeadDoesNotKeepRoundsRunning)
+TEST(Lease, RenewalOfDeadNodeStartsNoFurtherRounds)
 {
 	Keeper keeper(0);
 	node_info n = up(2);
@@ -271,7 +281,7 @@ TEST(Lease, RenewalOfTheDeadDoesNotKeepRoundsRunning)
 	EXPECT_FALSE(keeper.round(3 * MS));
 }
 
-TEST(Lease, StoppedKeeperBlamesNobody)
+TEST(Lease, PausedLeaderDeclaresNoNodeOverdue)
 {
 	Keeper keeper(0);
 	node_info n = up(2);
@@ -299,7 +309,7 @@ TEST(Lease, LongLeaseIsCommittedBeforeItIsGiven)
 	lease_keeper_ack(keeper.k.get(), 1, keeper.k->round, 5);
 	lease_keeper_ack(keeper.k.get(), 2, keeper.k->round, 5);
 	ASSERT_TRUE(lease_keeper_grant(keeper.k.get(), &n, LEASE, &g));
-	EXPECT_EQ(g.lease_ms, LEASE); // not yet in the log
+	EXPECT_EQ(g.lease_ms, LEASE); /* the extension is not committed yet */
 	n.lease_ms = 10000;
 	r.sent_ns = 8 * MS;
 	lease_keeper_renew(keeper.k.get(), &n, &r, 9 * MS);
@@ -310,12 +320,12 @@ TEST(Lease, LongLeaseIsCommittedBeforeItIsGiven)
 	EXPECT_EQ(g.lease_ms, 10000u);
 	EXPECT_FALSE(lease_keeper_overdue(keeper.k.get(), &n, LEASE, 10000 * MS));
 	EXPECT_TRUE(lease_keeper_overdue(keeper.k.get(), &n, LEASE, 10400 * MS));
-	// the next leader knows it from the log, and counts it from its election
+	/* The next leader finds the extended lease in the log and counts it from its own election. */
 	Keeper next(5000 * MS);
 	EXPECT_FALSE(lease_keeper_overdue(next.k.get(), &n, LEASE, 5000 * MS));
 	EXPECT_FALSE(lease_keeper_overdue(next.k.get(), &n, LEASE, 15000 * MS));
 	EXPECT_TRUE(lease_keeper_overdue(next.k.get(), &n, LEASE, 15400 * MS));
-	// back: normal again only after the long one must have ended
+	/* The node is back. It returns to normal leases only after the extended one must have expired. */
 	r.want_ms = 0;
 	r.sent_ns = 6000 * MS;
 	lease_keeper_renew(next.k.get(), &n, &r, 6000 * MS);
@@ -324,10 +334,10 @@ TEST(Lease, LongLeaseIsCommittedBeforeItIsGiven)
 }
 
 /*
- * One holder, leaders that change, a network that delays and loses, processes
- * that stop. Checked at every step: a leader calls the holder overdue only when
- * the holder's own lease has run out. With `from_receipt` the holder counts from
- * the receipt of the grant: the check must then fail.
+ * Simulate one lease holder with changing leaders, a network that delays and drops messages, and processes
+ * that are paused. Return how often a leader considered the holder overdue while its lease was still valid.
+ * `from_receipt` injects a bug that must cause such violations: the holder counts its lease from the
+ * arrival of the grant.
  */
 int violations(unsigned seed, bool from_receipt)
 {
@@ -357,7 +367,7 @@ int violations(unsigned seed, bool from_receipt)
 	lease_holder_init(&h, 7);
 	lease_keeper_elected(keeper[0].get(), term, 0);
 	for (uint64_t t = 1 * MS; t < 20000 * MS; t += 1 * MS) {
-		if (rng() % 3000 == 0) { // election; the old leader may not notice at once
+		if (rng() % 3000 == 0) { /* the old leader may notice the election late */
 			leader = !leader;
 			lease_keeper_elected(keeper[leader].get(), ++term, t);
 		}
@@ -388,7 +398,7 @@ int violations(unsigned seed, bool from_receipt)
 			else
 				lease_holder_granted(&h, &m.grant);
 		}
-		// Only who leads now gets its round through.
+		/* Only the current leader can complete a confirmation round. */
 		lease_keeper *k = keeper[leader].get();
 		if (lease_keeper_round(k, voters, 1, LEASE, t) && lease_keeper_ack(k, 1, k->round, term)) {
 			Message m = {t + rng() % 300 * MS, 1, leader, {}, {}};
@@ -398,7 +408,7 @@ int violations(unsigned seed, bool from_receipt)
 		}
 		if (lease_keeper_overdue(k, &n, LEASE, t)) {
 			bad += lease_holder_valid(&h, t);
-			n.incarnation++; // declared dead; the holder starts a new life
+			n.incarnation++; /* declared dead; the holder starts a new incarnation */
 			lease_holder_init(&h, n.incarnation);
 		}
 	}
@@ -411,7 +421,7 @@ TEST(Lease, SimulatedSchedules)
 		EXPECT_EQ(violations(seed, false), 0) << "seed " << seed;
 }
 
-TEST(Lease, SimulationFindsThePlantedBug)
+TEST(Lease, SimulationFindsInjectedBug)
 {
 	int found = 0;
 
@@ -485,7 +495,7 @@ struct Voters : testing::Test {
 	unsigned fewest = 99;
 };
 
-TEST_F(Voters, GrowOddly)
+TEST_F(Voters, CountStaysOdd)
 {
 	unsigned want[] = {1, 1, 3, 3, 3, 3};
 
@@ -499,10 +509,10 @@ TEST_F(Voters, GrowOddly)
 	EXPECT_EQ(count(MEMBER_VOTER), 5u);
 	settle(3);
 	EXPECT_EQ(count(MEMBER_VOTER), 3u);
-	EXPECT_EQ(role(1), MEMBER_VOTER); // who decides does not demote itself
+	EXPECT_EQ(role(1), MEMBER_VOTER); /* the leader does not demote itself */
 }
 
-TEST_F(Voters, DeadOneIsReplacedFirstAndStaysWithoutReplacement)
+TEST_F(Voters, DeadVoterIsDemotedOnlyAfterReplacement)
 {
 	for (uint32_t n = 1; n <= 4; n++)
 		node(n, NODE_UP);
@@ -517,14 +527,14 @@ TEST_F(Voters, DeadOneIsReplacedFirstAndStaysWithoutReplacement)
 	settle();
 	EXPECT_EQ(role(3), MEMBER_VOTER);
 	EXPECT_EQ(count(MEMBER_VOTER), 3u);
-	node(2, NODE_UP); // a standby comes back
+	node(2, NODE_UP); /* a non-voter comes back */
 	settle();
 	EXPECT_EQ(role(2), MEMBER_VOTER);
 	EXPECT_EQ(role(3), MEMBER_STANDBY);
 }
 
-// Its log was lost: until it is up again the others must not become fewer as well.
-TEST_F(Voters, AreKeptWhileOneIsMadeAnew)
+/* A voter lost its log and is rejoining. The remaining voters must not be demoted in the meantime. */
+TEST_F(Voters, AreKeptWhileOneRejoins)
 {
 	for (uint32_t n = 1; n <= 3; n++)
 		node(n, NODE_UP);
@@ -540,7 +550,10 @@ TEST_F(Voters, AreKeptWhileOneIsMadeAnew)
 	EXPECT_EQ(count(MEMBER_VOTER), 3u);
 }
 
-// Its own death was declared by the leader before, and it is not up yet when another leaves.
+/*
+ * The previous leader declared the current leader dead, and another node leaves before the current leader
+ * is marked up again.
+ */
 TEST_F(Voters, TheLeaderDoesNotDemoteItself)
 {
 	for (uint32_t n = 1; n <= 3; n++)
@@ -552,7 +565,7 @@ TEST_F(Voters, TheLeaderDoesNotDemoteItself)
 	EXPECT_EQ(role(1), MEMBER_VOTER);
 }
 
-TEST_F(Voters, WitnessVotesBeforeOthers)
+TEST_F(Voters, WitnessIsPreferredAsVoter)
 {
 	node(1, NODE_UP);
 	node(2, NODE_UP);
@@ -577,7 +590,7 @@ TEST_F(Voters, WitnessVotesBeforeOthers)
 	EXPECT_EQ(count(MEMBER_VOTER), 3u);
 }
 
-TEST_F(Voters, ThoseThatLeftAreRemovedAndSuccessorsFound)
+TEST_F(Voters, DepartedNodesAreRemovedAndReplaced)
 {
 	for (uint32_t n = 1; n <= 4; n++)
 		node(n, NODE_UP);
@@ -601,7 +614,7 @@ TEST_F(Voters, LeavingLeaderGetsASuccessorBeforeItGoes)
 	node(1, NODE_LEFT);
 	settle();
 	EXPECT_EQ(role(2), MEMBER_VOTER);
-	EXPECT_EQ(role(1), MEMBER_VOTER); // the new leader removes it
+	EXPECT_EQ(role(1), MEMBER_VOTER); /* the next leader removes node 1 */
 }
 
 } // namespace

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-// The replicated log on a real disk, written by libraft itself: what it does in its threads is known here whether it worked or not.
+/*
+ * Tests the replicated log with libraft's own I/O backend on a real disk. netd must detect whether the
+ * operations in libraft's worker threads succeeded.
+ */
 #include <gtest/gtest.h>
 #include <cstring>
 #include <filesystem>
@@ -65,7 +68,7 @@ struct Log : testing::Test {
 			  }};
 		raft_uv_set_tracer(&log.io, &tracer);
 		log.io.data = this;
-		log.io.version = 0; // no engine is told of each turn of the loop
+		log.io.version = 0; /* there is no Raft instance to notify in each loop iteration */
 		ASSERT_EQ(log.io.init(&log.io, 1, "10.0.0.1:7946"), 0);
 		raft_configuration_init(&conf);
 		raft_configuration_add(&conf, 1, "10.0.0.1:7946", RAFT_VOTER);
@@ -105,17 +108,17 @@ struct Log : testing::Test {
 	}
 };
 
-TEST_F(Log, EntriesThatAreCutOffMakeRoomForOthers)
+TEST_F(Log, AppendAfterTruncation)
 {
 	append_now();
 	append_now();
 	ASSERT_EQ(log.io.truncate(&log.io, 3), 0);
-	append_now(); // when that is done
+	append_now(); /* completes after the truncation */
 	EXPECT_EQ(kddm_log_broken(&log), nullptr);
 	EXPECT_EQ(log.last, 3u);
 }
 
-TEST_F(Log, EntriesThatAreNotCutOffSpoilIt)
+TEST_F(Log, FailedTruncationMarksLogDamaged)
 {
 	append_now();
 	append_now();
@@ -123,10 +126,10 @@ TEST_F(Log, EntriesThatAreNotCutOffSpoilIt)
 	ASSERT_EQ(log.io.truncate(&log.io, 3), 0);
 	EXPECT_TRUE(until([this] { return log.damaged; }));
 	EXPECT_NE(kddm_log_broken(&log), nullptr);
-	EXPECT_EQ(kddm_mark_index(log.mark), UINT64_MAX); // as the next start will find
+	EXPECT_EQ(kddm_mark_index(log.mark), UINT64_MAX); /* the next start will detect the damage */
 }
 
-TEST_F(Log, SegmentThatDoesNotGetItsNameBreaksIt)
+TEST_F(Log, FailedSegmentRenameMarksLogBroken)
 {
 	raft_configuration conf;
 	raft_buffer buf = {data, sizeof(data)};

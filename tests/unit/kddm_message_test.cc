@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-// The engine's messages on the wire: every type there and back, byte for byte what libraft's own transport
-// writes, cut at every byte, wrong in every byte, and counts that promise more than comes.
+/*
+ * Tests the wire format of Raft messages: a round trip of every type, byte-for-byte equality with libraft's
+ * own transport, truncation and corruption at every byte, and counts that exceed the data.
+ */
 #include <gtest/gtest.h>
 #include <cstring>
 #include <functional>
@@ -37,7 +39,7 @@ void poke(std::string &bytes, size_t at, uint64_t v, size_t len = 8)
 	memcpy(&bytes[at], &v, len);
 }
 
-// One of each type, and what they point to.
+/* One message of each type, with the buffers that the messages point to. */
 struct Messages {
 	raft_message vote = {}, vote_result = {}, heartbeat = {}, entries = {}, result = {}, snapshot = {},
 		     now = {};
@@ -87,7 +89,7 @@ struct Messages {
 	}
 };
 
-// Reads, and writes again what it read: nothing of a message may be lost on the way.
+/* Decodes messages and encodes them again, so that tests can verify that no field is lost. */
 struct Reader {
 	kddm_message_reader r = {};
 	std::string again;
@@ -126,7 +128,7 @@ int read_alone(const std::string &bytes, unsigned *n = nullptr)
 	return rc;
 }
 
-TEST(Message, EveryTypeComesBackInPiecesOfAnySize)
+TEST(Message, EveryTypeRoundTripsInChunksOfAnySize)
 {
 	Messages messages;
 	std::string stream;
@@ -143,7 +145,7 @@ TEST(Message, EveryTypeComesBackInPiecesOfAnySize)
 	}
 }
 
-TEST(Message, NothingIsReadBeyondWhatTheTakerWants)
+TEST(Message, CallbackCanStopReading)
 {
 	Messages messages;
 	std::string one = encode(messages.heartbeat);
@@ -154,7 +156,7 @@ TEST(Message, NothingIsReadBeyondWhatTheTakerWants)
 	EXPECT_EQ(r.n, 2u);
 }
 
-TEST(Message, CutAtEveryByteItIsNoMessageYet)
+TEST(Message, TruncatedMessageIsIncomplete)
 {
 	Messages messages;
 
@@ -172,8 +174,8 @@ TEST(Message, CutAtEveryByteItIsNoMessageYet)
 	}
 }
 
-// The engine adds to terms and indices, and ends the program on entries that no log can have.
-TEST(Message, TermsAndIndicesThatNoLogHasAreRefused)
+/* libraft increments terms and indices, and aborts on entries that cannot occur in a valid log. */
+TEST(Message, ImpossibleTermsAndIndicesAreRejected)
 {
 	auto refused = [](const raft_message &m) { return read_alone(encode(m)) == -EPROTO; };
 	auto with = [&](auto change) {
@@ -202,7 +204,7 @@ TEST(Message, TermsAndIndicesThatNoLogHasAreRefused)
 	EXPECT_TRUE(with([](Messages &m) { m.e[0].term = 0; }));
 	EXPECT_TRUE(with([](Messages &m) { m.e[1].term = 8, m.e[0].term = 9; }));
 	EXPECT_TRUE(with([](Messages &m) { m.e[2].term = 10; }));
-	/* this one libraft itself says, so it is not sent */
+	/* libraft itself produces this value, so the encoder replaces it. */
 	EXPECT_FALSE(with([](Messages &m) { m.result.append_entries_result.last_log_index = 1ull << 63; }));
 	EXPECT_TRUE(with([](Messages &m) { m.snapshot.install_snapshot.last_term = 10; }));
 	EXPECT_TRUE(with([](Messages &m) { m.snapshot.install_snapshot.conf_index = 4712; }));
@@ -213,8 +215,11 @@ TEST(Message, TermsAndIndicesThatNoLogHasAreRefused)
 	EXPECT_TRUE(with([](Messages &m) { m.now.timeout_now.last_log_term = 10; }));
 }
 
-// Whatever is taken is what was sent; what cannot be is refused, and nothing is touched that is not there.
-TEST(Message, WrongInEveryByteItIsRefusedOrAnotherMessage)
+/*
+ * A message with a flipped bit is either rejected or encodes back to the same bytes. The decoder never
+ * reads out of bounds.
+ */
+TEST(Message, BitFlipIsRejectedOrDecodedExactly)
 {
 	Messages messages;
 
@@ -237,7 +242,7 @@ TEST(Message, WrongInEveryByteItIsRefusedOrAnotherMessage)
 	}
 }
 
-TEST(Message, CountsThatLieAreRefusedAtOnce)
+TEST(Message, InvalidCountsAreRejectedImmediately)
 {
 	Messages messages;
 	auto wrong = [](const raft_message &m, size_t at, uint64_t v, size_t len = 8) {
@@ -257,7 +262,7 @@ TEST(Message, CountsThatLieAreRefusedAtOnce)
 	EXPECT_EQ(wrong(messages.entries, 16 + 40 + 9, 1, 1), -EPROTO) << "unused bytes";
 	EXPECT_EQ(wrong(messages.snapshot, 16 + 32, 8), -EPROTO) << "a short configuration";
 	EXPECT_EQ(wrong(messages.snapshot, 16 + 40 + 1, 3), -EPROTO) << "a server too many";
-	EXPECT_EQ(wrong(messages.snapshot, 16 + 40 + 1, UINT64_MAX), -EPROTO) << "servers without end";
+	EXPECT_EQ(wrong(messages.snapshot, 16 + 40 + 1, UINT64_MAX), -EPROTO) << "a huge server count";
 	size_t data = encode(messages.snapshot).size() - messages.image.size() - 16;
 	for (uint64_t len : {uint64_t(0), uint64_t(KDDM_MESSAGE_PAYLOAD_MAX) + 1, UINT64_MAX})
 		EXPECT_EQ(wrong(messages.snapshot, data, len), -EPROTO) << "a snapshot of " << len;
@@ -266,7 +271,7 @@ TEST(Message, CountsThatLieAreRefusedAtOnce)
 	EXPECT_EQ(wrong(messages.result, 16 + 16, UINT64_MAX), -EPROTO) << "an index that overflows";
 }
 
-TEST(Message, AnEntryThatIsNoConfigurationIsRefused)
+TEST(Message, InvalidConfigurationEntryIsRejected)
 {
 	Messages messages;
 
@@ -277,7 +282,7 @@ TEST(Message, AnEntryThatIsNoConfigurationIsRefused)
 	EXPECT_EQ(read_alone(encode(messages.entries)), -EPROTO);
 }
 
-TEST(Message, WhatIsAnnouncedCostsNothingBeforeItComes)
+TEST(Message, AnnouncedLengthIsNotPreallocated)
 {
 	Messages messages;
 	std::string bytes = encode(messages.snapshot);
@@ -290,7 +295,7 @@ TEST(Message, WhatIsAnnouncedCostsNothingBeforeItComes)
 	EXPECT_LE(r.r.room, 2 * messages.image.size());
 }
 
-TEST(Message, WhatDoesNotKeepToTheLimitsIsNotSent)
+TEST(Message, OversizedMessageIsNotEncoded)
 {
 	Messages messages;
 	kddm_buf out = {};
@@ -305,7 +310,7 @@ TEST(Message, WhatDoesNotKeepToTheLimitsIsNotSent)
 	kddm_buf_free(&out);
 }
 
-// ---- against libraft's own transport ----
+/* comparison with libraft's own transport */
 
 struct Peer {
 	uv_loop_t loop;

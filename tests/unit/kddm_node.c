@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * A node that is nothing but membership and sets, for tests of many processes:
+ * A minimal node with only membership and replicated tables, for multi-process tests.
+ *
  *	kddm_node STATE_DIR [--insecure]
- * Commands come as lines on stdin, each gives one line on stdout in the end
- * ("ok ...", "error ..."); events are lines that begin with "event".
- * End of stdin is a planned stop.
+ *
+ * The node reads one command per line from stdin. When a command completes, it prints one line ("ok ..." or
+ * "error ...") to stdout. Event lines begin with "event". EOF on stdin triggers a planned stop.
  */
 #include <errno.h>
 #include <signal.h>
@@ -132,7 +133,7 @@ static void write_one(const char *op, const char *key, const char *value)
 	kddm_submit(b, on_result, NULL);
 }
 
-/* N claims in one batch: KEY-0 … */
+/* Claim the `n` keys KEY-0, KEY-1, ... in one batch. */
 static void write_many(const char *key, unsigned int n)
 {
 	struct kddm_batch *b = kddm_batch_new(node.kddm, false);
@@ -168,7 +169,10 @@ static void on_serial(void *arg, const struct kddm_result *r)
 	next_serial();
 }
 
-/* N writes, each after the last is done: mean microseconds. */
+/*
+ * Submit the next of a series of sequential writes. After the last one, print the mean latency in
+ * microseconds.
+ */
 static void next_serial(void)
 {
 	static unsigned int total;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* A node of membership and sets only, driven by lines; see kddm_node.c. */
+/* A minimal test node with only membership and replicated tables, controlled by text commands. */
 #ifndef SSI_TEST_KDDM_NODE_H
 #define SSI_TEST_KDDM_NODE_H
 

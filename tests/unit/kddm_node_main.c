@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* kddm_node as a program of its own, for trying things by hand. */
+/* Runs kddm_node as a standalone program, for manual experiments. */
 #include "kddm_node.h"
 
 int main(int argc, char **argv)

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-// The request core of one node over a log that is here: what this node proposes as the leader is applied at once. The test plays the time,
-// who leads, and the way to the leader. The set is one that the product does not have, as kddm.h tells how to make one.
+/*
+ * A test fixture for the request core of one node with a simulated log: entries that the node proposes as
+ * the leader are applied immediately. The test controls the time, the current leader and the link to the
+ * leader. The replicated table is test-only and is defined as kddm.h describes.
+ */
 #ifndef KDDM_PLAYED_CORE_H
 #define KDDM_PLAYED_CORE_H
 
@@ -20,10 +23,10 @@ inline const kddm_type lamps_type = {50, "lamps", sizeof(uint32_t), nullptr, fal
 
 class PlayedCore : public testing::Test {
       public:
-	uint64_t now = 1000, index = 0; // index: of the last entry
-	uint32_t leader = 1;		// 1: this node
-	int way = 0;			// what sending to another leader says
-	std::vector<std::string> sent;	// to it
+	uint64_t now = 1000, index = 0; /* index of the last entry */
+	uint32_t leader = 1;		/* 1 is this node */
+	int way = 0;			/* result of sending to a remote leader */
+	std::vector<std::string> sent;	/* entries sent to a remote leader */
 	kddm *k = nullptr;
 	kddm_set *lamps = nullptr;
 
@@ -54,7 +57,7 @@ class PlayedCore : public testing::Test {
 		kddm_free(k);
 	}
 
-	// Once round netd's loop.
+	/* Simulate one iteration of netd's event loop. */
 	void turn()
 	{
 		kddm_tick(k);

@@ -65,7 +65,7 @@ int load_from(const PlayedLog &d, raft_term *term, raft_id *vote, raft_snapshot 
 	return 0;
 }
 
-// The linker takes these before those of libraft.
+/* These definitions override libraft's at link time. */
 extern "C" {
 
 int raft_uv_init(raft_io *io, uv_loop_s *, const char *, raft_uv_transport *)

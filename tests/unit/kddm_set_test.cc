@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-// A set in memory against std::map, and the codec of entries against damage.
+/* Compares an in-memory replicated table with std::map, and tests the log entry codec with corrupt input. */
 #include <gtest/gtest.h>
 #include <map>
 #include <random>
@@ -64,7 +64,7 @@ void on_insert(void *arg, const kddm_object *obj)
 	static_cast<Seen *>(arg)->log += "+" + text(obj->key, obj->key_len);
 }
 
-TEST(KddmSet, LinkReportsWhatIsThere)
+TEST(KddmSet, NewCallbackSeesExistingObjects)
 {
 	static const kddm_linker linker = {on_insert, nullptr, nullptr, nullptr, nullptr};
 	kddm_set *set = kddm_set_alloc(&any_type);
@@ -77,7 +77,7 @@ TEST(KddmSet, LinkReportsWhatIsThere)
 	kddm_set_free(set);
 }
 
-// An entry of `requests` requests with `ops` operations each.
+/* Build an entry with `requests` requests of `ops` operations each. */
 kddm_buf make_entry(unsigned requests, unsigned ops)
 {
 	kddm_buf entry = {};
@@ -152,7 +152,7 @@ TEST(KddmOp, FutureVersionHasItsOwnError)
 	kddm_buf_free(&entry);
 }
 
-TEST(KddmOp, MembershipOnlyFromTheClusterItself)
+TEST(KddmOp, MembershipOperationInNodeRequestIsRejected)
 {
 	kddm_buf entry = make_entry(1, 1);
 	auto *op = reinterpret_cast<kddm_wire_op *>(entry.data + sizeof(kddm_wire_entry) +
@@ -163,9 +163,11 @@ TEST(KddmOp, MembershipOnlyFromTheClusterItself)
 	kddm_buf_free(&entry);
 }
 
-// Every length cut off and thousands of damaged bytes: either refused, or
-// walked without leaving the buffer (the sanitizer watches).
-TEST(KddmOp, DamageIsNeverReadPastTheEnd)
+/*
+ * Truncate an entry at every length and corrupt thousands of random bytes. Each result must be rejected or
+ * be parsed without an out-of-bounds access, which ASan would report.
+ */
+TEST(KddmOp, CorruptEntryIsNeverReadOutOfBounds)
 {
 	kddm_buf entry = make_entry(4, 12);
 	std::mt19937 rng(11);

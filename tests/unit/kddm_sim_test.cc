@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: GPL-2.0
-// Whole nodes on simulated time, without sockets: request core, state machine
-// and linkers of several nodes over a network that delays, loses, repeats and
-// reorders, a log whose leader changes in the middle of everything, and nodes
-// that restart from a snapshot or come back as a new life. Checked:
-//   - each request is answered exactly once, and its effect is there once
-//   - an acknowledged write is in the log at the index that was told
-//   - replicas agree when all is quiet
-// A seed reproduces a run. A planted bug (requests sent again under another
-// name) must be found.
+/*
+ * Simulates the request core, state machine and apply callbacks of several nodes, without sockets or real
+ * time. The network delays, drops, duplicates and reorders messages, the leader changes at arbitrary
+ * moments, and nodes restart from a snapshot or return as a new incarnation. The test verifies that:
+ *   - each request completes exactly once and takes effect at most once;
+ *   - an acknowledged write is in the log at the reported index;
+ *   - the replicas agree once the faults stop.
+ * A seed reproduces a run. The simulation must also detect an injected bug: duplicate requests that carry a
+ * different sequence number.
+ */
 #include <gtest/gtest.h>
 #include <deque>
 #include <functional>
@@ -41,9 +42,9 @@ struct Node {
 	uint64_t incarnation;
 	kddm *k = nullptr;
 	kddm_set *set = nullptr;
-	uint64_t applied = 0;		   // entries of the log
-	uint64_t due = 0;		   // when the next entry may be applied
-	std::map<std::string, int> mirror; // kept by a linker
+	uint64_t applied = 0;		   /* number of log entries applied */
+	uint64_t due = 0;		   /* earliest time to apply the next entry */
+	std::map<std::string, int> mirror; /* maintained by the apply callbacks */
 
 	void create();
 	void destroy();
@@ -62,10 +63,10 @@ struct Sim {
 	std::mt19937 rng;
 	uint64_t now = 1, order = 0;
 	std::priority_queue<Event> events;
-	std::vector<std::string> log; // committed
+	std::vector<std::string> log; /* committed entries */
 	uint32_t leader = 1, term = 1;
 	std::vector<std::unique_ptr<Node>> nodes;
-	std::deque<Pending> requests; // stable addresses
+	std::deque<Pending> requests; /* a deque keeps element addresses stable */
 	bool quiet = false, rename = false;
 	int faults = 0;
 
@@ -97,7 +98,7 @@ struct Sim {
 	{
 		return *nodes[number - 1];
 	}
-	// Membership straight into the log, as if some leader had done it.
+	/* Append a membership operation directly to the log, as a leader would. */
 	void member_op(uint8_t kind, const Node &n)
 	{
 		node_info info = {};
@@ -127,7 +128,7 @@ struct Sim {
 
 		leader = static_cast<uint32_t>(dice(NODES)) + 1;
 		term++;
-		// Everybody hears of it at another time; see who_leads().
+		/* Each node learns of the election at a different time; see also env_leader(). */
 		for (auto &n : nodes) {
 			Node *p = n.get();
 			later(dice(60), [p] {
@@ -151,7 +152,7 @@ uint64_t env_now(void *arg)
 	return static_cast<Node *>(arg)->sim->now;
 }
 
-// Now and then a node believes in the leader of yesterday.
+/* Return the leader. Occasionally return a wrong one, to simulate outdated information. */
 uint32_t env_leader(void *arg)
 {
 	auto *n = static_cast<Node *>(arg);
@@ -176,7 +177,7 @@ void copy_aligned(const std::string &bytes, const std::function<void(void *)> &u
 	free(copy);
 }
 
-// The planted bug: what is sent again is not known again.
+/* The injected bug: change the sequence numbers, so that duplicates are not recognized. */
 void rename_requests(std::string &bytes)
 {
 	const kddm_wire_request *req = nullptr;
@@ -209,8 +210,10 @@ int env_forward(void *arg, uint32_t to, const void *entry, size_t len)
 	return 0;
 }
 
-// Into the log after a while, if the proposer still leads then; when it does
-// not, the entry may have been saved by the successor all the same.
+/*
+ * Commit the entry after a delay if the term has not changed. Otherwise the next leader may or may not
+ * commit it.
+ */
 int env_propose(void *arg, const void *entry, size_t len)
 {
 	auto *n = static_cast<Node *>(arg);
@@ -314,8 +317,7 @@ void on_done(void *arg, const kddm_result *r)
 	p->index = r->index;
 }
 
-// Each request creates a key of its own: if it were applied twice, the second
-// time would say EEXIST. Some of the keys are removed again by others.
+/* Each request creates a unique key, so applying it a second time would fail with EEXIST. */
 void Sim::submit(Node &n)
 {
 	kddm_batch *b = kddm_batch_new(n.k, dice(2));
@@ -328,12 +330,14 @@ void Sim::submit(Node &n)
 		kddm_wait_applied(n.k, n.applied, nullptr, 0, 1000, [](void *, int) {}, nullptr);
 }
 
-// The process dies and comes back: with its log, or from another's snapshot;
-// often as the same life (netd was restarted), sometimes declared dead.
+/*
+ * Crash and restart a node, which recovers from its log or from another node's snapshot. It usually keeps
+ * its incarnation, as after a netd restart, but is sometimes declared dead.
+ */
 void Sim::crash(Node &n)
 {
 	faults++;
-	n.destroy(); // its unanswered requests end as not sent or unknown
+	n.destroy(); /* pending requests complete as unsent or with an unknown outcome */
 	n.create();
 	if (dice(3) == 0) {
 		member_op(KDDM_OP_NODE_DEAD, n);
@@ -401,7 +405,7 @@ void Sim::settle()
 
 int Sim::violations()
 {
-	std::map<std::string, uint64_t> at; // key -> index of the entry that made it
+	std::map<std::string, uint64_t> at; /* key -> index of the entry that created it */
 	int bad = 0;
 
 	for (size_t i = 0; i < log.size(); i++) {
@@ -420,7 +424,7 @@ int Sim::violations()
 	}
 	for (const Pending &p : requests) {
 		bad += p.answers != 1;
-		// Whoever creates its own key can never find it there already.
+		/* Keys are unique, so a request must never find that its key already exists. */
 		bad += p.status == 0 && p.op != 0;
 		bad += p.status == 0 && (!at.count(p.key) || at[p.key] > p.index);
 		bad += p.status == 0 && !kddm_find(nodes[0]->set, p.key.data(), p.key.size());
@@ -454,7 +458,7 @@ TEST(KddmSim, RandomSchedules)
 	printf("%zu requests in %zu entries, %zu restarts\n", answered, entries, faults);
 }
 
-TEST(KddmSim, FindsThePlantedBug)
+TEST(KddmSim, FindsInjectedBug)
 {
 	int found = 0;
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Whom the leader tells of a commit, and of which. */
+/* Tests which followers the leader notifies of a commit, and up to which index. */
 #include <gtest/gtest.h>
 
 extern "C" {
@@ -12,7 +12,7 @@ class Tell : public ::testing::Test {
       protected:
 	void SetUp() override
 	{
-		kddm_tell_term(&t, 5, 3); // entries up to 3 are of unknown terms
+		kddm_tell_term(&t, 5, 3); /* the terms of entries up to 3 are unknown */
 	}
 
 	void stored(uint64_t id, uint64_t last)
@@ -30,19 +30,19 @@ class Tell : public ::testing::Test {
 	kddm_tell t = {};
 };
 
-TEST_F(Tell, WhoStoredItIsToldOnce)
+TEST_F(Tell, FollowerIsNotifiedOnce)
 {
 	stored(2, 7);
 	EXPECT_EQ(due(2, 3), 0u);
 	EXPECT_EQ(due(2, 7), 7u);
 	EXPECT_EQ(due(2, 7), 0u);
 	EXPECT_EQ(due(3, 7), 0u);
-	stored(3, 7); // slower
+	stored(3, 7); /* a slower follower */
 	EXPECT_EQ(due(3, 7), 7u);
 	EXPECT_EQ(due(3, 7), 0u);
 }
 
-TEST_F(Tell, NobodyIsToldMoreThanHeStored)
+TEST_F(Tell, NotificationIsLimitedToStoredEntries)
 {
 	stored(2, 7);
 	stored(3, 9);
@@ -50,29 +50,29 @@ TEST_F(Tell, NobodyIsToldMoreThanHeStored)
 	EXPECT_EQ(due(3, 8), 8u);
 }
 
-TEST_F(Tell, WhoFindsOutByItselfIsNotTold)
+TEST_F(Tell, FollowerThatDetectsCommitIsNotNotified)
 {
 	stored(2, 7);
 	kddm_tell_finds_out(&t, 2, 7);
 	EXPECT_EQ(due(2, 7), 0u);
 	stored(2, 9);
 	EXPECT_EQ(due(2, 9), 9u);
-	kddm_tell_finds_out(&t, 2, 8); // less than it knows
+	kddm_tell_finds_out(&t, 2, 8); /* below the index that it already knows */
 	EXPECT_EQ(due(2, 9), 0u);
 }
 
-TEST_F(Tell, WhatAnotherMessageToldIsNotRepeated)
+TEST_F(Tell, PiggybackedCommitIsNotRepeated)
 {
 	stored(2, 7);
 	kddm_tell_sent(&t, 2, 7, 1, 7);
 	EXPECT_EQ(due(2, 7), 0u);
-	/* It came before the entry was stored: it told nothing. */
+	/* This message arrived before the follower had stored the entry, so it did not convey the commit. */
 	kddm_tell_sent(&t, 3, 6, 1, 7);
 	stored(3, 7);
 	EXPECT_EQ(due(3, 7), 7u);
 }
 
-TEST_F(Tell, WhoRefusedIsToldAgain)
+TEST_F(Tell, FollowerIsNotifiedAgainAfterRejection)
 {
 	stored(2, 7);
 	EXPECT_EQ(due(2, 9), 7u);
@@ -80,7 +80,7 @@ TEST_F(Tell, WhoRefusedIsToldAgain)
 	EXPECT_EQ(due(2, 9), 7u);
 }
 
-TEST_F(Tell, ARefusalOfWhatWasStoredSinceIsOldNews)
+TEST_F(Tell, RejectionOfAcknowledgedEntryIsStale)
 {
 	EXPECT_TRUE(kddm_tell_stored(&t, 2, 5, 7, 6));
 	stored(2, 7);
@@ -88,23 +88,23 @@ TEST_F(Tell, ARefusalOfWhatWasStoredSinceIsOldNews)
 	EXPECT_TRUE(kddm_tell_stored(&t, 2, 5, 8, 7));
 	EXPECT_EQ(due(2, 7), 7u);
 	kddm_tell_term(&t, 6, 7);
-	EXPECT_TRUE(kddm_tell_stored(&t, 2, 6, 7, 6)) << "another leader knows nothing of it";
+	EXPECT_TRUE(kddm_tell_stored(&t, 2, 6, 7, 6)) << "a new term resets the state";
 }
 
-TEST_F(Tell, AnotherTermBeginsAnew)
+TEST_F(Tell, NewTermResetsState)
 {
-	kddm_tell_stored(&t, 2, 4, 0, 7); // an answer to a former leader
+	kddm_tell_stored(&t, 2, 4, 0, 7); /* a reply from an earlier term */
 	EXPECT_EQ(due(2, 7), 0u);
 	stored(2, 7);
 	kddm_tell_term(&t, 6, 8);
 	EXPECT_EQ(due(2, 8), 0u);
-	kddm_tell_stored(&t, 2, 6, 0, 8); // of an older term: a heartbeat tells
+	kddm_tell_stored(&t, 2, 6, 0, 8); /* entries of older terms are left to the heartbeat */
 	EXPECT_EQ(due(2, 8), 0u);
 	kddm_tell_stored(&t, 2, 6, 0, 9);
 	EXPECT_EQ(due(2, 9), 9u);
 }
 
-TEST_F(Tell, OnlyTheLeaderTells)
+TEST_F(Tell, OnlyTheLeaderNotifies)
 {
 	stored(2, 7);
 	kddm_tell_term(&t, 0, 7);

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-// A world of nodes on simulated time, without sockets or disks: membership, leases, requests, state
-// machine and libraft are the real ones; only what touches the machine is played (kddm_world_machine.h): clocks,
-// the event loop, connections, files. Everything happens in one thread and follows from the seed.
+/*
+ * A deterministic cluster simulation without sockets or disks. Membership, leases, requests, the state
+ * machine and libraft are the real code. Only clocks, the event loop, connections and files are simulated
+ * (kddm_world_machine.h). Everything runs in one thread and is determined by the seed.
+ */
 #ifndef KDDM_WORLD_H
 #define KDDM_WORLD_H
 
@@ -27,24 +29,24 @@ constexpr uint32_t PORTS = 6;
 struct World;
 struct Node;
 
-// What a planted bug changes; the two in the engine's code are builds of their own, see kddm.mk.
+/* Injected bugs. Two more require modified product sources and are separate builds; see kddm.mk. */
 struct Bugs {
-	bool fresh_id = false;	  // a new raft id on each boot
-	bool old_id = false;	  // the old raft id though the log was wiped
-	bool mark_unread = false; // a log that lost its end is taken for a shorter one
+	bool fresh_id = false;	  /* use a new Raft ID on each boot */
+	bool old_id = false;	  /* keep the old Raft ID after the log was wiped */
+	bool mark_unread = false; /* accept a log that lost its tail as a shorter valid log */
 };
 
 struct Mark {
 	uint64_t index = 0, term = 0, vote = 0, old_term = 0, old_vote = 0;
 };
 
-// Outlives the process and the power.
+/* Persistent state, which survives process exit and power loss. */
 struct Disk : PlayedLog {
 	bool has_id = false, has_mark = false;
 	raft_id id = 0, lost_id = 0;
 	Mark mark, mark_synced;
 	std::vector<std::string> peers;
-	struct generation generation = {}; // of STATE_DIR/identity
+	struct generation generation = {}; /* as stored in STATE_DIR/identity */
 	bool recover = false;
 	std::string diverged;
 };
@@ -59,11 +61,11 @@ struct DiskOp {
 	std::function<void(int)> done;
 };
 
-// A netd.
+/* One simulated netd process. */
 struct Process {
 	Node *node;
 	uint64_t serial;
-	bool muted = false; // it was killed: nothing of it has an effect any more
+	bool muted = false; /* the process was killed; its actions have no effect */
 	struct member *m = nullptr;
 	struct kddm_set *set = nullptr;
 	bool synced = false;
@@ -74,15 +76,15 @@ struct Process {
 	uv_check_t *check = nullptr;
 	uv_check_cb on_check = nullptr;
 	std::deque<std::function<void()>> closing;
-	// raft
+	/* Raft state */
 	raft_io *io = nullptr;
 	raft_io_tick_cb tick = nullptr;
 	raft_io_recv_cb recv = nullptr;
 	std::deque<DiskOp> writes;
 	bool writing = false;
-	uint64_t log_life = 0; // how often it was closed
+	uint64_t log_life = 0; /* number of times the log was closed */
 	bool log_broken = false;
-	// peers
+	/* peer connection state */
 	peers_params pp = {};
 	uint32_t self = 0;
 	std::map<std::string, std::pair<peer_handler_fn *, void *>> handlers;
@@ -98,21 +100,21 @@ struct Socket {
 
 struct Node {
 	World *w;
-	uint32_t n; // and its address is 10.0.0.n
+	uint32_t n; /* the node's address is 10.0.0.n */
 	Disk disk;
 	std::unique_ptr<Process> p;
 	bool power = true, stopped = false;
-	bool out = false;	    // it was asked to leave
-	uint64_t stop_ms = 0;	    // to be stopped with its next renewal under way, for so long
-	uint64_t disk_ms = 0;	    // its disk takes as long for a write, and longer
-	bool disk_fails = false;    // each write to the log
-	uint64_t log_failed_ms = 0; // said to the netd that begins anew
-	int listens = 0;	    // or why it cannot
+	bool out = false;	    /* the node was asked to leave */
+	uint64_t stop_ms = 0;	    /* pause for this long after sending the next renewal */
+	uint64_t disk_ms = 0;	    /* minimum latency of a disk write */
+	bool disk_fails = false;    /* every log write fails */
+	uint64_t log_failed_ms = 0; /* passed to the restarted netd */
+	int listens = 0;	    /* result of secure_listen(): 0 or -errno */
 	std::deque<std::function<void()>> deferred;
 	double rate = 1;
 	uint64_t offset_ns = 0, boot = 1, generation = 1;
 	int64_t unix_ms = 0;
-	// The kernel's: survives netd, not the power
+	/* Kernel state, which survives a netd restart but not a power loss. */
 	uint64_t lease_ns = 0;
 	std::map<uint32_t, uint32_t> table; // port -> node
 	std::map<uint32_t, Socket> sockets;
@@ -122,7 +124,7 @@ struct Node {
 	bool answers(uint32_t port) const;
 };
 
-// Asked for: this life of the machine is to be out.
+/* A pending request to remove the node with this Raft ID from the cluster. */
 struct Leave {
 	Node *n;
 	raft_id id;
@@ -145,13 +147,15 @@ struct World {
 	std::deque<Node> nodes; // nodes[i].n == i + 1
 	std::deque<Leave> leaves;
 	std::set<std::pair<uint32_t, uint32_t>> cuts, late;
-	std::deque<std::function<void()>> waiting; // what is on its way where the network is late
-	bool greedy = false;			   // no port is left free
+	std::deque<std::function<void()>> waiting; /* messages held back on the `late` links */
+	bool greedy = false;			   /* nodes claim every free port */
 	double loss = 0, twice = 0, slow = 0;
-	bool whole = true; // since the last disk was lost, or a node left, all were well at once
+	bool whole = true; /* the cluster has fully recovered since the last disk loss or departure */
 	std::vector<std::string> violations;
-	std::map<raft_index, uint64_t> entries;			  // what was applied there
-	std::map<uint64_t, raft_index> effects;			  // id of a write -> where it took effect
+	/* log index -> hash of the applied entry */
+	std::map<raft_index, uint64_t> entries;
+	/* write ID -> log index at which it took effect */
+	std::map<uint64_t, raft_index> effects;
 	std::map<std::pair<uint32_t, uint64_t>, uint32_t> owners; // port, epoch -> node
 	std::map<std::string, unsigned> did;
 
@@ -170,25 +174,30 @@ struct World {
 		return nodes[n - 1];
 	}
 	void at(uint64_t delay_ns, std::function<void()> run);
-	// For this process; later while it is stopped, never when it is gone.
+	/* Schedule `run` in process `p`. It is deferred while `p` is paused and dropped if `p` has exited. */
 	void at(Process *p, uint64_t delay_ns, std::function<void()> run);
-	// From one process to another, if the network lets it through. A stream (libraft's) may lose and delay
-	// with its connection, but says nothing twice.
+	/*
+	 * Send a message to another process, subject to network faults. With `stream` (libraft's
+	 * connections), a message may be lost or delayed but is never duplicated.
+	 */
 	void carry(Process *from, uint32_t to, const std::function<void(Process *)> &deliver,
 		   bool stream = false);
 	void run(uint64_t ms);
 	void inside(Process *p, const std::function<void()> &run);
-	enum member_status status(Node &n); // what its process would say now; it must have one
+	enum member_status status(Node &n); /* current status; the node must have a process */
 	void start(Node &n);
-	void kill(Node &n); // the process
+	void kill(Node &n); /* kill the node's netd process */
 	void power_off(Node &n);
 	void wipe(Node &n);
 	void lose_end(Node &n);
-	void forget(Node &n, size_t lost); // its last entries, and that it had them
+	void forget(Node &n, size_t lost); /* drop the last log entries and their record in the mark */
 	void leave_somehow();
 	void enter_anew(Node &n, raft_id was);
 	void look_for_left();
-	void leave(Node &n, Node &by); // out for good, asked for by itself or by another; then it enters anew
+	/*
+	 * Have `by` remove `n` from the cluster; both may be the same node. `n` then rejoins as a new node.
+	 */
+	void leave(Node &n, Node &by);
 	void stop(Node &n, bool stopped);
 	void renewed(Node &n);
 	void look();
@@ -207,7 +216,7 @@ struct World {
 	void violation(const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 };
 
-// A whole life of one seed: faults, then healing. Empty: nothing was wrong.
+/* Run the simulation for one seed: inject faults, then repair them. Return the violations, if any. */
 std::vector<std::string> world_run(uint64_t seed, Bugs bugs, std::map<std::string, unsigned> *did);
 extern World *the_world;
 

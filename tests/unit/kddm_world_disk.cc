@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
-// The disk: libraft's log, term and vote, and what netd keeps beside it. What a process wrote reaches it later,
-// in order, and in part when it is killed.
+/*
+ * The simulated disk of kddm_world.h: libraft's log, term and vote, and netd's own state files. Log writes
+ * complete asynchronously and in order. When a process is killed, only some of its pending writes reach the
+ * disk.
+ */
 #include "kddm_world_machine.h"
 
 struct kddm_mark {
@@ -18,7 +21,7 @@ static void write_next(Process *p)
 	the_world->at(p, 50000 + slow + the_world->dice(the_world->chance(0.02) ? 80 * MS : 2 * MS),
 		      [p, life = p->log_life] {
 			      if (life != p->log_life)
-				      return; // closed meanwhile
+				      return; /* the log was closed in the meantime */
 			      DiskOp op = std::move(p->writes.front());
 
 			      p->writes.pop_front();
@@ -36,7 +39,10 @@ static void write_later(std::function<void(Disk &)> write, std::function<void(in
 	write_next(cur);
 }
 
-// After the first entries that do not get there none of this process do: they would stand in the wrong place.
+/*
+ * After one failed write, all later writes of the process fail too. Their entries would otherwise be stored
+ * at the wrong index.
+ */
 static bool is_broken(Process *p)
 {
 	p->log_broken |= p->node->disk_fails;
@@ -98,7 +104,7 @@ static int io_append(raft_io *, raft_io_append *req, const raft_entry entries[],
 	std::vector<Entry> copy;
 	Process *p = cur;
 
-	if (is_broken(p)) { // known at once, or later
+	if (is_broken(p)) { /* fail either immediately or asynchronously */
 		if (the_world->dice(2))
 			return RAFT_TOOMANY;
 		the_world->at(p, the_world->dice(50) * MS, [p, req, cb, life = p->log_life] {
@@ -119,7 +125,7 @@ static int io_truncate(raft_io *, raft_index index)
 {
 	if (is_broken(cur))
 		return 0;
-	// Asked before each append, mostly for nothing.
+	/* This is called before each append, usually with nothing to truncate. */
 	write_later([index](Disk &d) { d.log.resize(index - d.first); }, nullptr);
 	return 0;
 }
@@ -232,9 +238,9 @@ void play_disk(raft_io *io)
 
 extern "C" {
 
-// ---- netd's own files ----
+/* netd's state files */
 
-// The real file is tested on real disks; here counts what it promises.
+/* The mark file itself is tested on real disks. This mock only models its guarantees. */
 int kddm_mark_open(uv_loop_t *, const char *, bool, kddm_mark **out)
 {
 	Disk &d = cur->node->disk;
@@ -367,7 +373,7 @@ int keys_file_write(const char *, const char *text)
 		peers.emplace_back(at, strcspn(at, "\n"));
 	return 0;
 }
-// Whom the machine knew is on its disk.
+/* Load the addresses of known peers from the simulated disk. */
 void member_known_load(struct member *m)
 {
 	for (const std::string &a : cur->node->disk.peers)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-// What breaks in the world of kddm_world.h, and a whole life of it.
+/* Fault injection for the cluster simulation (kddm_world.h), and the main loop of a run. */
 #include "kddm_world.h"
 
 void World::fault()
@@ -39,7 +39,7 @@ void World::fault()
 		if (dice(2))
 			renewed(n);
 		break;
-	case 6: // cut off, one way or both
+	case 6: /* isolate the node in one or both directions */
 	case 7:
 		did["cut off"]++;
 		for (Node &each : nodes) {
@@ -84,8 +84,11 @@ void World::fault()
 	}
 }
 
-// Of what a quorum stored, a lost disk may take one copy, and the next one only when all are whole again. The
-// worst moment: another node lags behind, and comes back when the third is away.
+/*
+ * Destroy a node's log or its tail. A quorum tolerates the loss of one copy, so the next loss is allowed
+ * only after the cluster has fully recovered. In the worst case, the node `late` lags behind and returns
+ * while the third node is down.
+ */
 void World::lose_disk(Node &n, Node &late)
 {
 	bool lags = &n != &late && dice(4);
@@ -152,7 +155,10 @@ void World::heal()
 	}
 }
 
-// Netd begins anew at the first write that fails, and again until the disk takes what it has to say.
+/*
+ * Make log writes fail for a while. netd restarts at the first failure, and keeps restarting until the disk
+ * works again.
+ */
 void World::break_disk(Node &n)
 {
 	did["disk fails"]++;
@@ -160,7 +166,10 @@ void World::break_disk(Node &n)
 	at(dice(4000) * MS, [&n] { n.disk_fails = false; });
 }
 
-// What is decided about a lease takes time to be agreed on, and renewals do not wait for disks.
+/*
+ * Slow down all disks. Decisions about leases then take long to commit, while renewals, which need no disk,
+ * continue.
+ */
 void World::slow_disks(uint64_t ms)
 {
 	did["slow disks"]++;
@@ -172,8 +181,10 @@ void World::slow_disks(uint64_t ms)
 	});
 }
 
-// The worst moment for a lease: who answers for ports has asked, and the answer waits until it goes on or its
-// network does, while it is given up and others take its ports.
+/*
+ * Create the worst case for a lease. A node that owns a port sends a renewal, and the grant is delayed by a
+ * process pause or by the network. Meanwhile the node is declared dead and other nodes claim its ports.
+ */
 void World::late_answers()
 {
 	uint32_t port = static_cast<uint32_t>(dice(PORTS));
@@ -208,11 +219,11 @@ void World::late_answers()
 	}
 }
 
-// A machine that has left: made anew, it asks to be taken in.
+/* Wipe a node that has left the cluster, and let it join again. */
 void World::enter_anew(Node &n, raft_id was)
 {
 	if (!n.out || n.disk.id != was)
-		return; // it did already
+		return; /* the node has already rejoined */
 	n.out = false;
 	kill(n);
 	wipe(n);
@@ -231,7 +242,7 @@ static void on_left(void *arg, const member_error *e)
 		l->n->w->at(MS, [l] { l->n->w->enter_anew(*l->n, l->id); });
 }
 
-// What runs there ends with its lease, not with the word of another.
+/* A node that was removed by another keeps serving until its lease expires, so wait before wiping it. */
 static void on_taken_out(void *arg, const member_error *e)
 {
 	auto *l = static_cast<Leave *>(arg);
@@ -240,7 +251,7 @@ static void on_taken_out(void *arg, const member_error *e)
 		l->n->w->at((4000 + l->n->w->dice(3000)) * MS, [l] { l->n->w->enter_anew(*l->n, l->id); });
 }
 
-// Those who are out though who asked for it was told of no success.
+/* Rejoin the nodes that have left although their leave request did not report success. */
 void World::look_for_left()
 {
 	const node_info *info;
@@ -269,14 +280,17 @@ void World::leave(Node &n, Node &by)
 	if (!own && !number)
 		return;
 	did[own ? "left" : "taken out"]++;
-	whole = false; // one copy less
+	whole = false; /* the log has one copy fewer */
 	n.out = true;
 	leaves.push_back({&n, n.disk.id});
 	inside(by.p.get(),
 	       [&] { member_leave(by.p->m, number, !own, own ? on_left : on_taken_out, &leaves.back()); });
 }
 
-// The worst moment: who leaves, or is taken out, is cut off or stands still while others take its ports.
+/*
+ * Create the worst case for leaving: the departing node is partitioned or paused while other nodes claim
+ * its ports.
+ */
 void World::leave_somehow()
 {
 	Node &n = nodes[dice(nodes.size())];
@@ -304,7 +318,7 @@ void World::leave_somehow()
 std::vector<std::string> world_run(uint64_t seed, Bugs bugs, std::map<std::string, unsigned> *did)
 {
 	World w(seed, 3 + static_cast<unsigned>(seed % 3), bugs);
-	// Where leases are lost and won: every port is taken at once by whoever may, and answers come too late.
+	/* These seeds stress leases: every free port is claimed immediately, and grants arrive too late. */
 	bool around_renewals = seed % 4 == 0;
 	bool leaving = seed % 8 == 5, failing_disks = seed % 8 == 3;
 
@@ -323,7 +337,7 @@ std::vector<std::string> world_run(uint64_t seed, Bugs bugs, std::map<std::strin
 		else if (w.dice(around_renewals ? 40 : 8) == 0)
 			w.fault();
 	}
-	// Events that mend what is broken are still to come.
+	/* Run the scheduled events that undo the faults. */
 	w.run(6500);
 	w.heal();
 	for (int i = 0; i < 200 && !w.settled() && w.violations.empty(); i++) {
@@ -331,8 +345,8 @@ std::vector<std::string> world_run(uint64_t seed, Bugs bugs, std::map<std::strin
 		w.run(200);
 	}
 	if (w.violations.empty() && !w.settled())
-		w.violation("healed 40 s ago and not yet whole: %s", w.state().c_str());
-	for (Node &n : w.nodes) { // all that was granted and not given back is there, everywhere
+		w.violation("cluster not recovered 40 s after the last fault: %s", w.state().c_str());
+	for (Node &n : w.nodes) { /* each port that was granted and not released must still be owned */
 		for (auto &s : n.sockets) {
 			auto *o = n.p ? kddm_find(n.p->set, &s.first, sizeof(s.first)) : nullptr;
 

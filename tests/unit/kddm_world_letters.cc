@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-// libraft's messages between nodes.
+/* Delivers libraft's messages between the nodes of the cluster simulation (kddm_world.h). */
 #include "kddm_world_machine.h"
 
 struct Letter {

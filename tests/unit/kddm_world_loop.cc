@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-// Clocks that run apart, and the event loop.
+/* The drifting clocks and the event loop of the cluster simulation (kddm_world.h). */
 #include <ctime>
 
 #include "kddm_world_machine.h"
@@ -66,7 +66,10 @@ void World::at(Process *p, uint64_t delay_ns, std::function<void()> run)
 	});
 }
 
-// libraft tells of finished requests from the event loop; its own way there is not open to others.
+/*
+ * Invoke the callbacks of completed requests. libraft normally does this from the event loop, with a
+ * function that it does not export.
+ */
 static void raft_fire(Process *p)
 {
 	while (p->io) {
@@ -89,7 +92,7 @@ static void raft_fire(Process *p)
 	}
 }
 
-// One turn of the event loop.
+/* Execute `run` in process `p` as one iteration of its event loop. */
 void World::inside(Process *p, const std::function<void()> &run)
 {
 	Process *before = cur;
@@ -117,7 +120,7 @@ enum member_status World::status(Node &n)
 	Process *before = cur;
 	enum member_status s;
 
-	cur = n.p.get(); // not inside(): to look must not let the process go on
+	cur = n.p.get(); /* avoid inside(), which would let the process run */
 	s = member_status(n.p->m);
 	cur = before;
 	return s;

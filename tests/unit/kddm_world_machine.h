@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-// The parts of the machine that netd runs on, as kddm_world.h plays it, among each other: the event loop, the network,
-// the disk. The linker takes their functions before those of libuv, libraft and netd.
+/*
+ * Declarations shared by the simulated event loop, network and disk of kddm_world.h. Their functions
+ * override those of libuv, libraft and netd at link time.
+ */
 #ifndef KDDM_WORLD_MACHINE_H
 #define KDDM_WORLD_MACHINE_H
 
@@ -9,11 +11,11 @@
 
 #include "kddm_world.h"
 
-extern Process *cur; // whose code is running
+extern Process *cur; /* the process that is currently running */
 
-// The number in an address, 0 for none.
+/* Return the node number in an address, or 0 if there is none. */
 uint32_t node_of(const char *address);
-// For a connection of `cur`, as far as it can know at once.
+/* Return true if a connection from `cur` to node `to` would fail immediately. */
 bool unreachable(uint32_t to);
 
 #endif

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-// Connections between nodes: netd's (peer.c) and those of joining (secure.c).
+/*
+ * Simulated connections between nodes. They replace netd's peer links (peer.c) and the connections used for
+ * joining (secure.c).
+ */
 #include "kddm_world_machine.h"
 
 struct secure {
@@ -11,7 +14,7 @@ struct secure_listener {
 struct peers {
 	Process *p;
 };
-// Both ends know it by process and id.
+/* Both ends identify a connection by the initiating process and an ID. */
 struct secure_conn {
 	uint32_t node;
 	uint64_t serial, id;
@@ -35,7 +38,7 @@ void World::carry(Process *from, uint32_t to, const std::function<void(Process *
 		if (chance(slow))
 			delay += dice(400) * MS;
 		auto arrive = [this, to, from = from->node->n, deliver] {
-			if (!cuts.count({from, to})) // cut meanwhile
+			if (!cuts.count({from, to})) /* the link may have been cut in the meantime */
 				deliver(cur);
 		};
 		if (late.count({from->node->n, to}))
@@ -48,7 +51,7 @@ void World::carry(Process *from, uint32_t to, const std::function<void(Process *
 	}
 }
 
-// The network is late no more.
+/* Deliver the messages that were held back on delayed links. */
 void World::arrive()
 {
 	auto now_there = std::move(waiting);
@@ -122,7 +125,10 @@ int64_t peers_latency_us(struct peers *, uint32_t)
 	return -1;
 }
 
-// Node numbers are given by the cluster, in the order of joining: found by the address.
+/*
+ * Map a cluster node number to a simulated node by its address. The cluster assigns numbers in join order,
+ * so the two can differ.
+ */
 static uint32_t whom(struct peers *p, uint32_t number)
 {
 	const char *address = p->p->pp.address(p->p->pp.arg, number);
@@ -214,7 +220,7 @@ void member_raft_hello(struct member *, struct secure_conn *c, uint64_t, const c
 	delete c;
 }
 
-// ---- connections of their own: joining ----
+/* dedicated connections for joining */
 
 int secure_new(const struct secure_params *, struct secure **out)
 {

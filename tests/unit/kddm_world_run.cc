@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-// What happens in the world of kddm_world.h, and what must never: applications that open and close ports on
-// nodes, and after each step the question whether two nodes answer for one port.
+/*
+ * The workload and the invariants of the cluster simulation (kddm_world.h). Applications open and close
+ * ports, and after each event the simulation checks that no two nodes answer for the same port.
+ */
 #include <cstring>
 #include <utility>
 
@@ -9,7 +11,7 @@
 static const kddm_type port_type = {40, "port", 4, nullptr, false, nullptr};
 static const kddm_type note_type = {41, "note", 0, nullptr, false, nullptr};
 
-// Who wrote it, in which life, and which write it was: no two are alike.
+/* A unique value that identifies the writing node, its incarnation and the write. */
 struct Value {
 	uint64_t incarnation, id;
 	uint32_t node, pad;
@@ -35,7 +37,7 @@ bool Node::answers(uint32_t port) const
 	return power && clock() < lease_ns && t != table.end() && t->second == n && sockets.count(port);
 }
 
-// ---- what the engine tells ----
+/* callbacks from KDDM and membership */
 
 static void retable(Process *p)
 {
@@ -50,7 +52,10 @@ static void retable(Process *p)
 	}
 }
 
-// Everything that takes effect: once, by a life that is not over, one owner an epoch.
+/*
+ * Check that a write takes effect only once, that it comes from a live incarnation, and that a port has one
+ * owner per epoch.
+ */
 static void on_effect(void *arg, const kddm_object *o)
 {
 	auto *p = static_cast<Process *>(arg);
@@ -67,7 +72,7 @@ static void on_effect(void *arg, const kddm_object *o)
 			     (unsigned long long)at, (unsigned long long)o->version);
 	info = nodes_get(kddm_nodes(member_kddm(p->m)), v.node);
 	if (!info || info->state != NODE_UP || info->incarnation != v.incarnation)
-		w->violation("n%u sees a write of node %u from a life that is over", p->node->n, v.node);
+		w->violation("n%u sees a write from a dead incarnation of node %u", p->node->n, v.node);
 	if (o->owner && o->key_len == 4) {
 		auto owner = w->owners.emplace(std::make_pair(port_of(o), o->epoch), o->owner).first->second;
 		if (owner != o->owner)
@@ -91,7 +96,7 @@ static void on_gone(Process *p, const kddm_object *old)
 	memcpy(&v, old->value, sizeof(v));
 	if (p->synced && s != p->node->sockets.end() && s->second.acked && s->second.id == v.id &&
 	    own_life(p))
-		p->node->w->violation("n%u lost port %u, which it was told is its own", p->node->n,
+		p->node->w->violation("n%u lost port %u although its claim was acknowledged", p->node->n,
 				      port_of(old));
 }
 
@@ -154,7 +159,7 @@ static void on_lease(void *arg, uint64_t expiry_ns)
 		p->node->lease_ns = expiry_ns;
 }
 
-// A new netd finds the sockets that live: theirs are the claims.
+/* After a restart, netd reconciles its port claims with the sockets that are still open. */
 static void on_ready(void *arg)
 {
 	auto *p = static_cast<Process *>(arg);
@@ -213,7 +218,7 @@ static void on_restart(void *arg)
 
 static member_events events = {};
 
-// The log is the same everywhere.
+/* Check that all nodes apply the same entry at each log index. */
 extern "C" int __real_kddm_apply(struct kddm *k, uint64_t index, const void *data, size_t len);
 extern "C" int __wrap_kddm_apply(struct kddm *k, uint64_t index, const void *data, size_t len)
 {
@@ -225,7 +230,7 @@ extern "C" int __wrap_kddm_apply(struct kddm *k, uint64_t index, const void *dat
 	return __real_kddm_apply(k, index, data, len);
 }
 
-// ---- life and death ----
+/* starting and stopping nodes */
 
 World::World(uint64_t seed, unsigned n_nodes, Bugs bugs) : rng(seed), bugs(bugs)
 {
@@ -241,7 +246,8 @@ World::World(uint64_t seed, unsigned n_nodes, Bugs bugs) : rng(seed), bugs(bugs)
 
 		n.w = this;
 		n.n = i;
-		n.rate = 1 + (static_cast<double>(dice(600)) - 300) / 100000; // 0.3 %
+		/* clock drift of up to 0.3 % */
+		n.rate = 1 + (static_cast<double>(dice(600)) - 300) / 100000;
 		n.offset_ns = dice(100000) * MS;
 		for (uint32_t j = 1; j < i; j++)
 			n.disk.peers.push_back("10.0.0." + std::to_string(j) + ":7946");
@@ -306,7 +312,7 @@ void World::start(Node &n)
 	});
 }
 
-// What the disk was given reaches it in part; the rest of the process is taken down without effect.
+/* Kill netd. Only some of its pending writes reach the disk, and its teardown has no visible effect. */
 void World::kill(Node &n)
 {
 	std::unique_ptr<Process> p = std::move(n.p);
@@ -352,7 +358,7 @@ void World::wipe(Node &n)
 	n.disk.lost_id = id;
 }
 
-// A bit fell over near the end: what follows cannot be read.
+/* Simulate a bit flip near the end of the log, which makes the following entries unreadable. */
 void World::lose_end(Node &n)
 {
 	size_t lost = 1 + dice(20);
@@ -383,7 +389,10 @@ void World::stop(Node &n, bool stopped)
 		at(1000, run);
 }
 
-// The worst moment to be stopped: the answer waits until it goes on.
+/*
+ * Pause the node, if requested, right after it has sent a renewal. This is the worst moment, because the
+ * grant is delivered only when the node resumes.
+ */
 void World::renewed(Node &n)
 {
 	if (!n.stop_ms)
@@ -435,7 +444,7 @@ static void on_claimed(void *arg, const kddm_result *r)
 	if ((r->status == -EAGAIN || r->status == -ENOTCONN) && w->effects.count(c->id))
 		w->violation("write %llu was refused and took effect", (unsigned long long)c->id);
 	if (s == n->sockets.end() || s->second.id != c->id)
-		return; /* closed meanwhile, or the life is over */
+		return; /* the socket was closed or the node was fenced */
 	s->second.asking = false;
 	if (!r->status && !r->op[0]) {
 		s->second.acked = true;
@@ -487,7 +496,7 @@ void World::act(Node &n)
 		} else if (!s->second.asking) {
 			const kddm_object *o = kddm_find(p->set, &port, sizeof(port));
 
-			n.sockets.erase(s); /* closed first, given back then */
+			n.sockets.erase(s); /* close the socket before releasing the claim */
 			if (o && o->owner == p->m->self) {
 				kddm_batch *b = kddm_batch_new(member_kddm(p->m), false);
 
@@ -498,7 +507,7 @@ void World::act(Node &n)
 	});
 }
 
-// ---- watching ----
+/* invariants and diagnostics */
 
 void World::look()
 {
@@ -541,7 +550,7 @@ static std::string servers(struct member *m)
 	return text;
 }
 
-// For the person who has to find out.
+/* Describe the state of all nodes for failure messages. */
 std::string World::state()
 {
 	std::string text;

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: GPL-2.0
-// Random schedules of faults in a world of simulated time (kddm_world.h). A seed gives a schedule:
-//	WORLD_SEED=4711 kddm_world_test		that one again
-//	WORLD_SEEDS=1-5000 kddm_world_test	these
-// The simulation must find planted bugs: those that are switched on here, and those in builds of their own.
+/*
+ * Runs random fault schedules in the cluster simulation (kddm_world.h). The seed determines the schedule:
+ *	WORLD_SEED=4711 kddm_world_test		repeat one schedule
+ *	WORLD_SEEDS=1-5000 kddm_world_test	run a range of schedules
+ * The simulation must also detect injected bugs, both those enabled here and those in separate builds.
+ */
 #include <cerrno>
 #include <cstdlib>
 #include <gtest/gtest.h>
@@ -13,10 +15,10 @@ extern "C" {
 #include "userland/lib/log.h"
 }
 
-// A build with a bug in the engine's own code names it (kddm_world_mutants.c).
+/* A build with a bug injected into the product code defines this description of the bug (see kddm.mk). */
 extern "C" const char *world_mutant __attribute__((weak));
 
-// libraft keeps some of a change that is under way when it is closed.
+/* libraft leaks memory if it is closed during a configuration change. */
 extern "C" const char *__lsan_default_suppressions(void);
 extern "C" const char *__lsan_default_suppressions(void)
 {
@@ -46,7 +48,7 @@ std::string run_one(unsigned long seed, Bugs bugs, std::map<std::string, unsigne
 	return text;
 }
 
-// How many schedules it takes to find the bug; 0: not found.
+/* Return the number of schedules needed to find the bug, or 0 if it was not found. */
 unsigned long found_after(Bugs bugs, unsigned long most)
 {
 	for (unsigned long seed = 1; seed <= most; seed++) {
@@ -79,7 +81,7 @@ TEST_F(World_, RandomSchedules)
 	for (unsigned long seed = first; seed <= last; seed++) {
 		std::string what = run_one(seed, Bugs(), &did);
 
-		ASSERT_EQ(what, "") << "again with: WORLD_SEED=" << seed << " "
+		ASSERT_EQ(what, "") << "reproduce with: WORLD_SEED=" << seed << " "
 				    << testing::internal::GetArgvs()[0];
 	}
 	for (auto &d : did)
@@ -93,7 +95,7 @@ TEST_F(World_, RandomSchedules)
 	}
 }
 
-// Schedules that found something once.
+/* These seeds exposed bugs in the past. */
 TEST_F(World_, SchedulesThatOnceFailed)
 {
 	if (&world_mutant)
@@ -110,8 +112,8 @@ Node *leader_of(World &w, const Node *but)
 	return nullptr;
 }
 
-// What a leader that was cut off wrote alone is longer than what the others agreed on since.
-TEST_F(World_, TheCopyToRecoverFromIsTheOneOfTheLaterTerm)
+/* A partitioned leader has a longer log than the other nodes, but theirs has a later term. */
+TEST_F(World_, RecoveryPrefersLogWithLaterTerm)
 {
 	World w(2, 5, Bugs());
 	Node *was = leader_of(w, nullptr), *survivor = nullptr;
@@ -129,7 +131,7 @@ TEST_F(World_, TheCopyToRecoverFromIsTheOneOfTheLaterTerm)
 	for (int i = 0; i < 1000 && !leader_of(w, was); i++)
 		w.run(10);
 	ASSERT_NE(leader_of(w, was), nullptr);
-	w.run(200); // the standbys hear of it
+	w.run(200); /* let the non-voters learn of the new term */
 	for (Node &n : w.nodes) {
 		int role = kddm_raft_role(was->p->m->raft, n.p->m->id.raft_id);
 
@@ -140,7 +142,7 @@ TEST_F(World_, TheCopyToRecoverFromIsTheOneOfTheLaterTerm)
 	}
 	ASSERT_NE(survivor, nullptr);
 	ASSERT_GT(kddm_raft_last_index(was->p->m->raft), kddm_raft_last_index(survivor->p->m->raft));
-	w.run(3000); // all leases are over
+	w.run(3000); /* let all leases expire */
 	w.cut(*was, *survivor, false);
 	w.inside(was->p.get(), [&] {
 		member_recover(
@@ -154,8 +156,8 @@ TEST_F(World_, TheCopyToRecoverFromIsTheOneOfTheLaterTerm)
 	EXPECT_EQ(told, std::string(survivor->p->m->id.name) + " has a newer copy than this node");
 }
 
-// The mark was not on the disk yet when the power went, and with it the end of the log.
-TEST_F(World_, ALogThatLostItsEndWithItsMarkIsNotWaitedFor)
+/* A power failure loses the tail of the log before the mark (kddm_mark.h) has been synced. */
+TEST_F(World_, NodeRejoinsAfterLosingLogTailAndMark)
 {
 	World w(5, 3, Bugs());
 	Node *leader = leader_of(w, nullptr), *n = nullptr;
@@ -181,8 +183,8 @@ TEST_F(World_, ALogThatLostItsEndWithItsMarkIsNotWaitedFor)
 	EXPECT_NE(n->disk.id, was);
 }
 
-// Two of three disks lose entries that were agreed on; the third node saw that they were.
-TEST_F(World_, WhoKnowsAnotherHistoryServesNothingUntilAPersonComes)
+/* Two of three nodes lose committed entries. The third node knows that they were committed. */
+TEST_F(World_, DivergedNodeStaysFencedUntilOperatorActs)
 {
 	World w(6, 3, Bugs());
 	Node &n = w.node(3);
@@ -207,7 +209,7 @@ TEST_F(World_, WhoKnowsAnotherHistoryServesNothingUntilAPersonComes)
 		w.power_off(each);
 		w.forget(each, 20);
 	}
-	w.run(5000); // its lease is over
+	w.run(5000); /* let the lease of n expire */
 	w.entries.clear();
 	w.effects.clear();
 	w.owners.clear();
@@ -256,8 +258,8 @@ TEST_F(World_, WhoKnowsAnotherHistoryServesNothingUntilAPersonComes)
 	EXPECT_TRUE(w.violations.empty()) << w.violations[0];
 }
 
-// Of two voters one has the longer log, the other a higher term from an election that came to nothing.
-TEST_F(World_, TheLongerLogLeadsThoughItsTermIsOld)
+/* One voter has the longer log. The other has a higher term from a failed election. */
+TEST_F(World_, LongerLogWinsElectionDespiteOlderTerm)
 {
 	World w(4, 3, Bugs());
 	Node &longer = w.node(1), &later = w.node(3);
@@ -288,7 +290,7 @@ TEST_F(World_, TheLongerLogLeadsThoughItsTermIsOld)
 	EXPECT_EQ(leader_of(w, nullptr), &longer) << w.state();
 }
 
-// A node that answers for a port, and one that wants it as soon as it is free.
+/* Run until `n` answers for port 0. From now on, nodes claim every port as soon as it is free. */
 void serve_port(World &w, Node &n)
 {
 	w.greedy = true;
@@ -310,8 +312,8 @@ void others_claim(World &w, const Node &but, uint64_t ms)
 	EXPECT_TRUE(w.violations.empty()) << w.violations[0];
 }
 
-// It cannot hear that it was taken out; its lease runs on.
-TEST_F(World_, ANodeThatIsTakenOutAnswersForNothingThatOthersGot)
+/* The node is partitioned, so it does not learn of its removal while its lease is still valid. */
+TEST_F(World_, RemovedNodeNeverServesReassignedPorts)
 {
 	World w(7, 3, Bugs());
 	Node *leader = leader_of(w, nullptr), *n = nullptr;
@@ -337,8 +339,8 @@ bool is_asked_out(World &w, Node &leader, Node &n)
 	return asked;
 }
 
-// It hangs after it has asked.
-TEST_F(World_, ANodeThatLeavesIsSilentFirst)
+/* The node hangs after it has asked to leave. */
+TEST_F(World_, LeavingNodeStopsServingFirst)
 {
 	World w(8, 3, Bugs());
 	Node *leader = leader_of(w, nullptr), *n = nullptr;
@@ -355,8 +357,11 @@ TEST_F(World_, ANodeThatLeavesIsSilentFirst)
 	others_claim(w, *n, 6000);
 }
 
-// Most clusters change nothing most of the time: whoever listens then is answered as fast as any other.
-TEST_F(World_, WhatComesAfterAPauseWaitsForNoHeartbeat)
+/*
+ * Most clusters are idle most of the time. A claim after an idle period must not have to wait for a
+ * heartbeat.
+ */
+TEST_F(World_, WriteAfterIdlePeriodDoesNotWaitForHeartbeat)
 {
 	World w(9, 3, Bugs());
 	Node *leader = leader_of(w, nullptr);
@@ -376,8 +381,11 @@ TEST_F(World_, WhatComesAfterAPauseWaitsForNoHeartbeat)
 	}
 }
 
-// That it had left a moment ago says nothing of the life that it began anew.
-TEST_F(World_, WhoEntersAgainAndDiesIsDead)
+/*
+ * A node that has just left and rejoined must be declared dead when it fails. Its earlier departure is
+ * irrelevant.
+ */
+TEST_F(World_, RejoinedNodeIsDeclaredDeadOnFailure)
 {
 	World w(9, 3, Bugs());
 	Node *leader = leader_of(w, nullptr), *n = nullptr;
@@ -403,7 +411,7 @@ TEST_F(World_, WhoEntersAgainAndDiesIsDead)
 	EXPECT_EQ(state(), NODE_DEAD);
 }
 
-TEST_F(World_, ADeadLeaderIsWaitedForNoLongerThanAnotherNode)
+TEST_F(World_, LeaderFailureIsDetectedWithinOneLease)
 {
 	if (&world_mutant)
 		GTEST_SKIP();
@@ -424,8 +432,8 @@ TEST_F(World_, ADeadLeaderIsWaitedForNoLongerThanAnotherNode)
 	}
 }
 
-// Each netd that begins anew finds a disk that fails its first write, until it works again within the lease.
-TEST_F(World_, ALogThatFailsAgainAndAgainForAMomentCostsNoLife)
+/* The first write of each restarted netd fails, until the disk recovers within the lease time. */
+TEST_F(World_, BriefRepeatedLogFailuresKeepIncarnation)
 {
 	World w(10, 3, Bugs());
 	Node *leader = leader_of(w, nullptr), *n = nullptr;
@@ -450,8 +458,8 @@ TEST_F(World_, ALogThatFailsAgainAndAgainForAMomentCostsNoLife)
 	EXPECT_TRUE(n->answers(0));
 }
 
-// A lease ends by the clock, not by the timer that looks at the clock.
-TEST_F(World_, WhoWasStoppedBeyondItsLeaseDoesNotSayThatItIsUp)
+/* Lease expiry depends on the clock alone, even if the timer that checks it has not run. */
+TEST_F(World_, NodePausedBeyondItsLeaseReportsFenced)
 {
 	World w(3, 3, Bugs());
 	Node &n = w.node(2);
@@ -484,8 +492,8 @@ std::string other_of(Node &n)
 	return text ? text : "";
 }
 
-// Both count one generation more. They hold each other for dead, and must meet nevertheless.
-TEST_F(World_, TwoRebuildsOfOneClusterNoticeEachOther)
+/* Both nodes advance to generation 1 and consider each other dead. They must still detect each other. */
+TEST_F(World_, TwoForcedRecoveriesDetectEachOther)
 {
 	World w(3, 3, Bugs());
 	std::string told[2];
@@ -506,15 +514,15 @@ TEST_F(World_, TwoRebuildsOfOneClusterNoticeEachOther)
 	}
 	w.cut(w.node(1), w.node(2), false);
 	for (int i = 0; i < 100 && (other_of(w.node(1)).empty() || other_of(w.node(2)).empty()); i++) {
-		w.violations.clear(); // they are two clusters
+		w.violations.clear(); /* two separate clusters violate the invariants */
 		w.run(100);
 	}
 	EXPECT_NE(other_of(w.node(1)).find("10.0.0.2:7946"), std::string::npos) << other_of(w.node(1));
 	EXPECT_NE(other_of(w.node(2)).find("10.0.0.1:7946"), std::string::npos) << other_of(w.node(2));
 }
 
-// The address of this machine comes late, and by then another program has the port.
-TEST_F(World_, WhoCannotStartTriesAgainWhateverComesNext)
+/* The node's address is configured late, and by then another program has bound the port. */
+TEST_F(World_, StartupIsRetriedWhenTheErrorChanges)
 {
 	World w(10, 3, Bugs());
 	Node *leader = leader_of(w, nullptr), *n = nullptr;
@@ -546,7 +554,7 @@ struct generation generation_of(uint32_t number, const std::string &lineage)
 	return g;
 }
 
-TEST(Generation, IsComparedByWhatBothDescendFrom)
+TEST(Generation, IsComparedByLineage)
 {
 	std::string a(32, 'a'), b(32, 'b'), c(32, 'c');
 	auto is = [](const struct generation &theirs, const struct generation &ours) {
@@ -562,13 +570,13 @@ TEST(Generation, IsComparedByWhatBothDescendFrom)
 	EXPECT_EQ(is(generation_of(1, b), one), GENERATION_OTHER);
 	EXPECT_EQ(is(generation_of(2, c + b), one), GENERATION_OTHER);
 	EXPECT_EQ(is(one, generation_of(2, c + b)), GENERATION_OTHER);
-	// From a netd that knows only numbers, or from before what is kept.
+	/* The lineage is missing (an older netd sends only the number) or does not reach back far enough. */
 	EXPECT_EQ(is(generation_of(1, ""), one), GENERATION_SAME);
 	EXPECT_EQ(is(generation_of(1, ""), two), GENERATION_OLDER);
 	EXPECT_EQ(is(generation_of(20, c), one), GENERATION_NEWER);
 }
 
-TEST(Generation, KeepsTheLastOnes)
+TEST(Generation, KeepsMostRecentAncestors)
 {
 	struct generation g = {}, back;
 	json_t *obj = json_object();
@@ -593,15 +601,15 @@ TEST(Generation, KeepsTheLastOnes)
 	json_decref(obj);
 }
 
-// Each planted bug is found by the same schedules, and soon.
+/* The standard schedules must find each injected bug within a small number of seeds. */
 struct Planted {
 	const char *name;
-	bool Bugs::*bug; // none: this build has it
+	bool Bugs::*bug; /* nullptr if the bug is compiled into this build */
 };
 
 class Finds : public World_, public testing::WithParamInterface<Planted> {};
 
-TEST_P(Finds, ThePlantedBug)
+TEST_P(Finds, InjectedBug)
 {
 	Bugs bugs;
 
@@ -613,10 +621,10 @@ TEST_P(Finds, ThePlantedBug)
 }
 
 INSTANTIATE_TEST_SUITE_P(World_, Finds,
-			 testing::Values(Planted{"AFreshRaftIdOnEachBoot", &Bugs::fresh_id},
+			 testing::Values(Planted{"NewRaftIdOnEachBoot", &Bugs::fresh_id},
 					 Planted{"TheOldRaftIdWithAWipedLog", &Bugs::old_id},
-					 Planted{"ALogThatIsTakenForAShorterOne", &Bugs::mark_unread},
-					 Planted{"ThatOfThisBuild", nullptr}),
+					 Planted{"TruncatedLogAccepted", &Bugs::mark_unread},
+					 Planted{"CompiledIn", nullptr}),
 			 [](const testing::TestParamInfo<Planted> &i) { return std::string(i.param.name); });
 
 } // namespace

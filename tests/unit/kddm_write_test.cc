@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-// What is asked for again and again: the pace and the end of that, and changes of the sets that are made until they stand,
-// over a log that is here.
+/*
+ * Tests retry intervals and deadlines, and writes to replicated tables that are retried until they take
+ * effect. The log is simulated.
+ */
 #include <cerrno>
 
 #include "tests/unit/kddm_played_core.h"
@@ -12,7 +14,7 @@ extern "C" {
 
 namespace {
 
-// When it is tried within `ms`, looked at every 50 ms as the ticks do.
+/* Poll every 50 ms for `ms`, as netd's tick does, and return the times of the attempts. */
 std::vector<uint64_t> tries(struct retry *r, unsigned int every, uint64_t from, uint64_t ms, bool *given_up)
 {
 	std::vector<uint64_t> at;
@@ -32,13 +34,13 @@ std::vector<uint64_t> tries(struct retry *r, unsigned int every, uint64_t from, 
 	return at;
 }
 
-TEST(Retry, AtOnceThenAtItsPaceUntilItsTimeIsOver)
+TEST(Retry, TriesImmediatelyThenPeriodicallyUntilDeadline)
 {
 	struct retry r = {};
 	bool given_up;
 
 	EXPECT_EQ(tries(&r, 300, 5000, 1000, &given_up), (std::vector<uint64_t>{0, 300, 600, 900}));
-	EXPECT_FALSE(given_up) << "it has no limit";
+	EXPECT_FALSE(given_up) << "there is no deadline";
 	retry_now(&r);
 	EXPECT_EQ(tries(&r, 300, 6050, 100, &given_up), (std::vector<uint64_t>{0}));
 	r = {};
@@ -51,10 +53,10 @@ constexpr uint32_t NUMBER = 4;
 
 class Write : public PlayedCore {
       public:
-	// the change: this lamp is to be on, if it is there
+	/* The write under test turns lamp NUMBER on, if that lamp exists. */
 	int fills = 0, told = 0, status = 99;
 	uint64_t changed = 99;
-	int (*before)(Write *) = nullptr; // what happens between a look at the set and the log
+	int (*before)(Write *) = nullptr; /* simulates a race by returning the version to expect */
 
 	void SetUp() override
 	{
@@ -66,7 +68,7 @@ class Write : public PlayedCore {
 		PlayedCore::TearDown();
 		EXPECT_EQ(told, 1) << "exactly once";
 	}
-	// Somebody else's.
+	/* Simulate a write by another party. */
 	void put(uint32_t on)
 	{
 		kddm_batch *b = kddm_batch_new(k, true);
@@ -110,7 +112,7 @@ class Write : public PlayedCore {
 	}
 };
 
-TEST_F(Write, IsToldWhenItStands)
+TEST_F(Write, CompletesWhenApplied)
 {
 	static const kddm_write how = {fill, done, 0};
 
@@ -120,10 +122,10 @@ TEST_F(Write, IsToldWhenItStands)
 	EXPECT_EQ(on(), 1u);
 	EXPECT_EQ(status, 0);
 	EXPECT_EQ(changed, index);
-	EXPECT_EQ(fills, 2) << "the sets say that it stands, not the answer";
+	EXPECT_EQ(fills, 2) << "success must be confirmed from the tables, not from the reply";
 }
 
-TEST_F(Write, HasNothingToDoWhenItStandsAlready)
+TEST_F(Write, CompletesImmediatelyIfAlreadyApplied)
 {
 	static const kddm_write how = {fill, done, 0};
 
@@ -134,7 +136,7 @@ TEST_F(Write, HasNothingToDoWhenItStandsAlready)
 	EXPECT_EQ(changed, 0u);
 }
 
-TEST_F(Write, IsMadeAnewWhenSomebodyElseWasFirst)
+TEST_F(Write, IsRetriedAfterVersionConflict)
 {
 	static const kddm_write how = {fill, done, 0};
 
@@ -150,7 +152,7 @@ TEST_F(Write, IsMadeAnewWhenSomebodyElseWasFirst)
 	EXPECT_EQ(fills, 5);
 }
 
-TEST_F(Write, OutlastsTheTimeWithoutALeader)
+TEST_F(Write, SurvivesPeriodWithoutLeader)
 {
 	static const kddm_write how = {fill, done, 0};
 
@@ -164,7 +166,7 @@ TEST_F(Write, OutlastsTheTimeWithoutALeader)
 	EXPECT_EQ(status, 0);
 }
 
-TEST_F(Write, IsGivenUpWhenItsTimeIsOver)
+TEST_F(Write, FailsAtDeadline)
 {
 	static const kddm_write how = {fill, done, 5000};
 
@@ -176,10 +178,10 @@ TEST_F(Write, IsGivenUpWhenItsTimeIsOver)
 	EXPECT_EQ(status, -EAGAIN);
 	leader = 1;
 	pass(1000);
-	EXPECT_EQ(on(), 0u) << "whoever was told so does not find it made later";
+	EXPECT_EQ(on(), 0u) << "a write that was reported as failed must not be applied later";
 }
 
-TEST_F(Write, EndsWithMembership)
+TEST_F(Write, FailsWhenNodeLeavesCluster)
 {
 	static const kddm_write how = {fill, done, 0};
 
@@ -191,7 +193,7 @@ TEST_F(Write, EndsWithMembership)
 	EXPECT_EQ(status, -ENOTCONN);
 }
 
-TEST_F(Write, SaysWhatCannotBeHad)
+TEST_F(Write, ReportsErrorOfFillCallback)
 {
 	static const kddm_write how = {[](void *, kddm_batch *) { return -E2BIG; }, done, 0};
 

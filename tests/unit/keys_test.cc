@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-// The cluster's key: derivation, wrapping, the keyring on disk; and log lines that strangers cause.
+/*
+ * Tests the cluster key (derivation, wrapping and the keyring on disk) and the rate limit for log messages
+ * caused by unauthenticated peers.
+ */
 #include <gtest/gtest.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -55,11 +58,14 @@ TEST(Keys, DerivedKeysDifferByUseAndByKey)
 	EXPECT_EQ(a, again);
 	EXPECT_NE(a, b);
 	EXPECT_NE(a, c);
-	/* HKDF-SHA256 of 32 bytes 0x01, no salt: what goes on the wire may never change. */
+	/*
+	 * This is HKDF-SHA256 of 32 bytes of 0x01 without salt. It is part of the wire protocol and must
+	 * never change.
+	 */
 	EXPECT_EQ(hex(a), "53ec976e4ccaf0f6a8d13e942807e0cb4ee93d181c8a7e7d7c482225b7bff62cad87439d");
 }
 
-TEST(Keys, NameSaysNothingAndIsStable)
+TEST(Keys, NameDoesNotRevealKeyAndIsStable)
 {
 	EXPECT_EQ(name_of(key_of(1)).size(), 16u);
 	EXPECT_NE(name_of(key_of(1)), name_of(key_of(2)));
@@ -73,7 +79,7 @@ TEST(Keys, OnlyTheRightKeyUnwraps)
 
 	ASSERT_EQ(keys_wrap(key_of(1).data(), key_of(7).data(), text), 0);
 	ASSERT_EQ(keys_wrap(key_of(1).data(), key_of(7).data(), other), 0);
-	EXPECT_STRNE(text, other); /* never the same nonce */
+	EXPECT_STRNE(text, other); /* each call uses a new nonce */
 	ASSERT_EQ(keys_unwrap(key_of(1).data(), text, out.data()), 0);
 	EXPECT_EQ(out, key_of(7));
 	out = key_of(0);
@@ -146,7 +152,7 @@ TEST_F(Ring, KeepsKeyAndGenerationForRootOnly)
 	EXPECT_EQ(name_of(key_of(1)), again.name);
 }
 
-TEST_F(Ring, RotationKeepsTheOldKeyUntilItsEnd)
+TEST_F(Ring, RotationKeepsOldKeyUntilItExpires)
 {
 	Key found(KEYS_BYTES);
 	bool old;
@@ -174,11 +180,11 @@ TEST_F(Ring, PowerLostBetweenTheTwoFiles)
 {
 	ASSERT_EQ(keyring_store(&ring, key_of(1).data(), 1), 0);
 	ASSERT_EQ(keyring_rotate(&ring, key_of(2).data(), 2, 5000), 0);
-	write("/key", hex(key_of(1)) + "\n"); /* the ring was written, the key not yet */
+	write("/key", hex(key_of(1)) + "\n"); /* the keyring was written, but not the key file */
 	fresh(again);
 	ASSERT_EQ(keyring_load(&again), 1);
 	EXPECT_EQ(name_of(key_of(1)), again.name);
-	EXPECT_EQ(again.generation, 0u) << "what belongs to another key is not believed";
+	EXPECT_EQ(again.generation, 0u) << "the keyring of another key must be ignored";
 	EXPECT_EQ(again.old_until_ms, 0u);
 }
 
@@ -237,7 +243,8 @@ TEST(SecureLog, OneLineForEachCauseAndAddress)
 	secure_log_tick(&l, 40000);
 	secure_log_tick(&l, 60000);
 	secure_log_say(&l, 60000, "10.9.8.7:1", "cause one", nullptr);
-	EXPECT_EQ(log_lines("10.9.8.7: cause one"), 3u) << "over, so it is told again";
+	EXPECT_EQ(log_lines("10.9.8.7: cause one"), 3u)
+		<< "the message must be logged again after the rate limit has expired";
 }
 
 TEST(SecureLog, ManyAddressesAreBounded)

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-// Streams of messages: both ways at once, under TLS and in clear text, against an end that does not read, and
-// how they end.
+/*
+ * Tests message streams between nodes, with TLS and in clear text: simultaneous traffic in both directions,
+ * a peer that does not read, and the ways in which a stream is closed.
+ */
 #include <gtest/gtest.h>
 #include <arpa/inet.h>
 #include <chrono>
@@ -18,7 +20,7 @@ extern "C" {
 
 namespace {
 
-// Loopback addresses of this run alone: others may run beside it.
+/* Derive the loopback address from the PID, so that several test runs can execute in parallel. */
 std::string own_address()
 {
 	static const pid_t pid = getpid();
@@ -31,13 +33,13 @@ struct End {
 	secure_conn *conn = nullptr;
 	std::string got;
 	bool closed = false, echo = false;
-	size_t end_at = SIZE_MAX; // end it when so much came
+	size_t end_at = SIZE_MAX; /* close the stream after receiving this many bytes */
 
 	static void on_data(void *arg, const void *data, size_t len)
 	{
 		auto *e = static_cast<End *>(arg);
 
-		EXPECT_NE(e->conn, nullptr) << "data after the end";
+		EXPECT_NE(e->conn, nullptr) << "data after close";
 		EXPECT_EQ(reinterpret_cast<uintptr_t>(data) % 8, 0u);
 		e->got.append(static_cast<const char *>(data), len);
 		if (e->echo)
@@ -79,7 +81,7 @@ struct Stream : testing::TestWithParam<bool> {
 	secure_listener *listener = nullptr;
 	secure_conn *connecting = nullptr;
 	End server, client;
-	bool take = true, rotate = false; // the key changes when a server has looked it up
+	bool take = true, rotate = false; /* rotate: change the key after the server's lookup */
 	int status = 1, fd = -1, bulk_fd = -1;
 	bool bulk = false;
 	long threads_before = 0;
@@ -130,7 +132,10 @@ struct Stream : testing::TestWithParam<bool> {
 		for (int f : {fd, bulk_fd})
 			if (f >= 0)
 				close(f);
-		/* Threads of bulk streams end by themselves; what they hold is no leak. */
+		/*
+		 * Wait for the threads of bulk streams to exit, so that their memory is not reported as
+		 * leaked.
+		 */
 		for (int i = 0; i < 6000 && threads() > threads_before; i++)
 			usleep(10000);
 		EXPECT_EQ(threads(), threads_before);
@@ -205,7 +210,7 @@ TEST_P(Stream, SmallAndLargeBothWaysAtOnce)
 	EXPECT_TRUE(until([&] { return client.got == small; }));
 	client.got.clear();
 	client.send(large);
-	EXPECT_GT(secure_queued(client.conn), 0u) << "more than a socket takes at once";
+	EXPECT_GT(secure_queued(client.conn), 0u) << "the data must exceed the socket buffer";
 	client.send(small);
 	EXPECT_TRUE(until([&] { return client.got.size() == large.size() + small.size(); }));
 	EXPECT_TRUE(client.got == large + small);
@@ -237,13 +242,13 @@ struct Renewals {
 	}
 };
 
-TEST_P(Stream, KeysAreRenewedOnTheWay)
+TEST_P(Stream, KeysAreUpdatedDuringTransfer)
 {
 	std::string large = pattern(20 << 20);
 	Renewals at_server(5), at_client(5);
 
 	if (GetParam())
-		return; // clear text has none
+		return; /* clear text has no keys */
 	connected();
 	at_server.listen(server.conn);
 	at_client.listen(client.conn);
@@ -253,20 +258,20 @@ TEST_P(Stream, KeysAreRenewedOnTheWay)
 	EXPECT_TRUE(client.got == large);
 	EXPECT_GT(at_server.heard, 100u);
 	EXPECT_GT(at_client.heard, 100u);
-	for (int i = 0; i < 100; i++) // small ones count, too
+	for (int i = 0; i < 100; i++) /* small records count too */
 		client.send("x");
 	size_t before = at_server.heard;
 	EXPECT_TRUE(until([&] { return at_server.heard > before; }));
 }
 
-TEST_P(Stream, WhatComesWithTheAnswerIsNotLost)
+TEST_P(Stream, DataSentWithHandshakeReplyIsNotLost)
 {
 	greeting = pattern(3000);
 	connected();
 	EXPECT_TRUE(until([&] { return client.got == greeting; }));
 }
 
-TEST_P(Stream, WhatWaitsIsSentThoughTheOwnerEndsIt)
+TEST_P(Stream, QueuedDataIsSentAfterClose)
 {
 	connected();
 	client.send("last words");
@@ -275,7 +280,7 @@ TEST_P(Stream, WhatWaitsIsSentThoughTheOwnerEndsIt)
 	EXPECT_EQ(server.got, "last words");
 }
 
-TEST_P(Stream, TheOwnerMayEndItWhileItIsRead)
+TEST_P(Stream, OwnerMayCloseFromDataCallback)
 {
 	connected();
 	server.end_at = 100000;
@@ -285,11 +290,11 @@ TEST_P(Stream, TheOwnerMayEndItWhileItIsRead)
 	EXPECT_FALSE(server.closed);
 }
 
-// The other end's process stands still: its loop does not run, so its half is played by a socket of its own.
-TEST_P(Stream, WhoReadsNothingIsLeft)
+/* A raw socket that is never read simulates a peer process that hangs. */
+TEST_P(Stream, StalledPeerIsDisconnected)
 {
 	if (!GetParam())
-		return; // all that follows is the same code
+		return; /* the code under test is the same with TLS */
 	const char hello[] = "\2\0\0\0{}";
 	int raw = transport_connect(own_address().c_str());
 
@@ -306,7 +311,7 @@ TEST_P(Stream, WhoReadsNothingIsLeft)
 	close(raw);
 }
 
-TEST_P(Stream, ItEndsWithItsKey)
+TEST_P(Stream, ClosesWhenItsKeyIsRevoked)
 {
 	uint8_t other[SECURE_KEY_BYTES] = "another";
 
@@ -320,17 +325,17 @@ TEST_P(Stream, ItEndsWithItsKey)
 	EXPECT_TRUE(until([&] { return server.closed; }));
 }
 
-TEST_P(Stream, AHandshakeThatIsOlderThanTheKeyIsNotHeard)
+TEST_P(Stream, HandshakeWithRotatedKeyIsRejected)
 {
 	if (GetParam())
 		return;
 	rotate = true;
 	connect();
-	EXPECT_EQ(status, -EREMOTEIO) << "told so";
+	EXPECT_EQ(status, -EREMOTEIO) << "the client must get an error reply";
 	EXPECT_EQ(server.conn, nullptr);
 }
 
-TEST_P(Stream, WhatAClientBeginsEndsWithItsKey)
+TEST_P(Stream, PendingConnectFailsWhenItsKeyIsRevoked)
 {
 	std::string address = "127.0.0.1:";
 	sockaddr_in silent = {
@@ -358,7 +363,7 @@ TEST_P(Stream, WhatAClientBeginsEndsWithItsKey)
 	EXPECT_EQ(status, -ECONNRESET);
 }
 
-TEST_P(Stream, AnAnswerIsNoStream)
+TEST_P(Stream, OneShotReplyOpensNoStream)
 {
 	take = false;
 	connect();
@@ -377,7 +382,7 @@ TEST_P(Stream, BulkGoesThroughAnFd)
 	ASSERT_EQ(status, 0);
 	ASSERT_TRUE(until([&] { return bulk_fd >= 0; }));
 	ASSERT_GE(fd, 0);
-	uv_run(&loop, UV_RUN_NOWAIT); /* the loop lets go of both, threads take over */
+	uv_run(&loop, UV_RUN_NOWAIT); /* the loop hands both connections to threads */
 	ASSERT_EQ(write(fd, data.data(), data.size()), static_cast<ssize_t>(data.size()));
 	shutdown(fd, SHUT_WR);
 	while ((n = read(bulk_fd, chunk, sizeof(chunk))) > 0)

@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0
-# The steering decision: in plain memory without root, and the loaded programs as root.
+# Tests of packet steering: unprivileged tests on tables in ordinary memory, and tests of the loaded BPF
+# programs that need root.
 
 $(call gtest,steer_test,tests/unit/steer_test.cc tests/unit/steer_vectors.cc,$(O)/asan/dip.a $(O)/asan/ssi.a)
 $(call gtest,steer_tables_test,tests/unit/steer_tables_test.cc tests/unit/steer_vectors.cc,$(O)/asan/dip.a $(O)/asan/ssi.a)
 $(call gtest,group_test,tests/unit/group_test.cc tests/unit/steer_vectors.cc userland/netd/sets/port_ring.c,$(O)/asan/dip.a $(O)/asan/ssi.a)
 
-# A gtest that needs root: built by `make all`, run by check-net.
+# Define a gtest that needs root. `make all` builds it and check-net runs it.
 define steer_root_test
 ALL += $(O)/tests/$1
 NET_TESTS += $(O)/tests/$1

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
-// The loaded programs against the C function: every vector and 20,000 random
-// flows through BPF_PROG_TEST_RUN give the same verdict for the same reason.
-// And the handle on them: pins, links, restart.  Needs root; run by check-net.
+/*
+ * Compares the loaded BPF programs with the user-space build of the steering function. Under
+ * BPF_PROG_TEST_RUN, all test vectors and 20,000 random flows must yield the same verdict and reason. Also
+ * tests the loader: pinning, links and restarts. Needs root; run by check-net.
+ */
 #include <gtest/gtest.h>
 
 #include <arpa/inet.h>
@@ -27,7 +29,7 @@ using namespace steer;
 
 static const uint64_t FOREVER = ~0ull;
 
-// Programs over private maps.
+/* The BPF programs, loaded with private, unpinned maps. */
 struct Loaded {
 	dip_bpf *d = nullptr;
 
@@ -62,7 +64,7 @@ static dip_stats stats(Loaded &l)
 	return s;
 }
 
-// The one reason that was counted between two readings, and how often.
+/* Return the reason whose counter changed between two readings, and store the increase in *times. */
 static int counted(const dip_stats &a, const dip_stats &b, dip_dir dir, unsigned *times)
 {
 	int reason = DIP_R_NONE;
@@ -132,7 +134,7 @@ static uint32_t tc_action(int verdict, dip_dir dir)
 	return (uint32_t)TC_ACT_UNSPEC;
 }
 
-// What XDP may drop by itself; the rest is for tc.
+/* Return true if XDP drops the packet. All other packets are left to tc. */
 static bool xdp_drops(const dip_result &r, const dip_flow &f)
 {
 	return r.verdict == DIP_DROP && !(f.flags & DIP_F_FRAG) && r.reason != f.malformed;
@@ -152,7 +154,7 @@ static void expect_xdp(Loaded &l, const Bytes &frame, const dip_result &r, const
 		EXPECT_EQ(times, 1u);
 	} else {
 		EXPECT_EQ(x.retval, (uint32_t)XDP_PASS);
-		EXPECT_EQ(times, 0u) << "tc counts what passes";
+		EXPECT_EQ(times, 0u) << "passed packets are counted by tc";
 	}
 }
 
@@ -166,13 +168,13 @@ static void expect_tc(Loaded &l, dip_dir dir, const Bytes &frame, int verdict, i
 	ASSERT_EQ(t.err, 0);
 	EXPECT_EQ(t.retval, tc_action(verdict, dir));
 	if (dir == DIP_OUT && verdict == DIP_PASS) {
-		EXPECT_EQ(times, 0u) << "not ours, not counted";
+		EXPECT_EQ(times, 0u) << "non-VIP traffic must not be counted";
 		return;
 	}
 	EXPECT_STREQ(reason_name(said), reason_name(reason));
 	EXPECT_EQ(times, 1u);
 	if (mark) {
-		EXPECT_EQ(t.mark, 0u) << "the mark ends here";
+		EXPECT_EQ(t.mark, 0u) << "the mark must be cleared";
 	}
 	if (dir == DIP_IN && verdict == DIP_FORWARD) {
 		EXPECT_EQ(t.frame[11], 2) << "from this node";
@@ -180,8 +182,10 @@ static void expect_tc(Loaded &l, dip_dir dir, const Bytes &frame, int verdict, i
 	}
 }
 
-// The kernel takes no test frame that ends inside the Ethernet header, and as an
-// skb none that ends inside the IP header that its type promises.
+/*
+ * BPF_PROG_TEST_RUN rejects frames that end within the Ethernet header. For skb programs, it also rejects
+ * frames that end within the IP header.
+ */
 static bool runnable(const Bytes &f, bool skb)
 {
 	if (f.size() < 15)
@@ -193,7 +197,7 @@ static bool runnable(const Bytes &f, bool skb)
 	return true;
 }
 
-// Of a port that several nodes serve: this kernel has none of the connections.
+/* Return the expected result for a load-balanced port, given that the socket lookup finds nothing. */
 static dip_result looked(Loaded &l, const Step &s)
 {
 	bool begins = (s.frame[14 + 20 + 13] & 0x12) == 0x02;
@@ -202,7 +206,7 @@ static dip_result looked(Loaded &l, const Step &s)
 
 	if (r.verdict == DIP_LOOK)
 		r = dip_group_found(r, begins, DIP_FOUND_NONE);
-	if (r.reason == DIP_R_GROUP_HERE && begins && s.dir == DIP_IN) // nobody listens there
+	if (r.reason == DIP_R_GROUP_HERE && begins && s.dir == DIP_IN) /* there is no listener */
 		r = {DIP_DROP, DIP_R_GROUP_LEFT, 0, 0};
 	return r;
 }
@@ -241,12 +245,12 @@ TEST(Bpf, VectorsAndEveryReasonIsReached)
 			}
 		}
 	}
-	seen.insert(DIP_R_TUNNEL_STRANGER); // by a program of its own, see below
+	seen.insert(DIP_R_TUNNEL_STRANGER); /* the tunnel program is tested separately below */
 	for (int r = 1; r < DIP_REASON_COUNT; r++)
 		EXPECT_TRUE(seen.count(r)) << "no vector reaches " << reason_name(r);
 }
 
-TEST(Bpf, ArpOfAVipNamesItsMacAndNothingElseChanges)
+TEST(Bpf, ArpFromVipGetsOnlyItsMacRewritten)
 {
 	Loaded l;
 	auto all = load_all();
@@ -273,8 +277,8 @@ TEST(Bpf, ArpOfAVipNamesItsMacAndNothingElseChanges)
 	}
 }
 
-// The frame is as if the kernel had written the VIP's MAC, checksum included.
-TEST(Bpf, NeighbourDiscoveryOfAVipNamesItsMacAndNothingElseChanges)
+/* The rewritten frame, including its checksum, must equal one that was built with the VIP's MAC. */
+TEST(Bpf, NeighbourDiscoveryFromVipGetsOnlyItsMacRewritten)
 {
 	const std::string own = "02:00:00:00:00:02", vip = "03:53:53:49:00:64";
 	Loaded l;
@@ -299,25 +303,25 @@ TEST(Bpf, NeighbourDiscoveryOfAVipNamesItsMacAndNothingElseChanges)
 				 "nd [fd77::2] > [fd77::100] target=fd77::2 tells ll="}) {
 		Ran r = run_skb(l, DIP_PROG_TC_OUT, build_frame(text + own));
 
-		EXPECT_EQ(r.retval, (uint32_t)TC_ACT_UNSPEC) << text << ": and out, for all to hear";
+		EXPECT_EQ(r.retval, (uint32_t)TC_ACT_UNSPEC) << text << ": must be transmitted";
 		EXPECT_EQ(r.frame, build_frame(text + own)) << text;
 	}
 }
 
-struct Behind : testing::Test {
+struct DirectorMode : testing::Test {
 	Loaded l;
 
 	void SetUp() override
 	{
 		for (auto &v : load_all())
-			if (v.name.rfind("the others do not answer", 0) == 0)
+			if (v.name.rfind("other nodes do not reply", 0) == 0)
 				setup(l.mem(), v);
 		dip_lease_set(l.mem(), FOREVER);
 	}
 };
 
-// The frame is as if the kernel had asked from the node's address, checksum included.
-TEST_F(Behind, NeighboursAreAskedAsTheNode)
+/* The rewritten frame, including its checksum, must equal a request sent from the node's own address. */
+TEST_F(DirectorMode, NeighbourRequestsUseNodeAddress)
 {
 	const std::string nd = " > [ff02::1:ff00:250] target=fd77::250 ll=02:00:00:00:00:02";
 
@@ -327,7 +331,7 @@ TEST_F(Behind, NeighboursAreAskedAsTheNode)
 		  build_frame("nd [fd77::2]" + nd));
 }
 
-TEST_F(Behind, ANodeIsTheFrontOfItsOwnPrograms)
+TEST_F(DirectorMode, NodeActsAsDirectorForLocalClients)
 {
 	Ran r = run_skb(l, DIP_PROG_TC_OUT,
 			build_frame("tcp 10.77.0.2:40000 > 10.77.0.100:80 smac=02:00:00:00:00:02"));
@@ -337,7 +341,7 @@ TEST_F(Behind, ANodeIsTheFrontOfItsOwnPrograms)
 				       "dmac=02:00:00:00:00:03"));
 }
 
-TEST_F(Behind, TheTunnelLetsInWhatNodesSendToAVipAndNothingElse)
+TEST_F(DirectorMode, TunnelAcceptsOnlyVipTrafficFromNodes)
 {
 	const std::string node = " smac=02:00:00:00:00:01";
 
@@ -352,7 +356,7 @@ TEST_F(Behind, TheTunnelLetsInWhatNodesSendToAVipAndNothingElse)
 	EXPECT_EQ(stats(l).reason[DIP_IN][DIP_R_TUNNEL_STRANGER], 4u);
 }
 
-TEST(Bpf, AForeignMarkIsNoKey)
+TEST(Bpf, ForeignMarkDoesNotBypassSteering)
 {
 	Loaded l;
 	auto all = load_all();
@@ -364,7 +368,7 @@ TEST(Bpf, AForeignMarkIsNoKey)
 	EXPECT_EQ(run_skb(l, DIP_PROG_TC_IN, f, l.mem()->conf->mark + 1).retval, (uint32_t)TC_ACT_SHOT);
 }
 
-TEST(Bpf, TheQueueGivesBackOnlyWhatIsForAVip)
+TEST(Bpf, HoldQueueReinjectsOnlyVipTraffic)
 {
 	Loaded l;
 	auto all = load_all();
@@ -378,7 +382,7 @@ TEST(Bpf, TheQueueGivesBackOnlyWhatIsForAVip)
 	EXPECT_EQ(run_skb(l, DIP_PROG_TC_TAP, f).retval, (uint32_t)TC_ACT_SHOT);
 	f = build_frame("arp 10.77.0.250 > 10.77.0.100");
 	EXPECT_EQ(run_skb(l, DIP_PROG_TC_TAP, f).retval, (uint32_t)TC_ACT_SHOT);
-	// a VIP that is on no interface of this node
+	/* This VIP is not assigned to any local interface. */
 	dip_vip_spec nowhere{};
 	nowhere.family = DIP_INET;
 	nowhere.addr.a4 = htonl(0x0a4d0066);
@@ -387,8 +391,11 @@ TEST(Bpf, TheQueueGivesBackOnlyWhatIsForAVip)
 	EXPECT_EQ(run_skb(l, DIP_PROG_TC_TAP, f).retval, (uint32_t)TC_ACT_SHOT);
 }
 
-// What this node sends to a VIP: ours turns round, the rest goes out to be heard.
-TEST(Bpf, ANodesOwnCallsToAVip)
+/*
+ * A local packet to a VIP is redirected to ingress if this node answers for the port. Otherwise it is
+ * transmitted.
+ */
+TEST(Bpf, LocalConnectionsToVip)
 {
 	Loaded l;
 	auto all = load_all();
@@ -402,15 +409,15 @@ TEST(Bpf, ANodesOwnCallsToAVip)
 	Ran here = ran("6379");
 	EXPECT_EQ(here.retval, (uint32_t)TC_ACT_REDIRECT);
 	EXPECT_EQ(here.mark, l.mem()->conf->mark);
-	EXPECT_EQ(ran("81").retval, (uint32_t)TC_ACT_REDIRECT) << "the home answers";
+	EXPECT_EQ(ran("81").retval, (uint32_t)TC_ACT_REDIRECT) << "this node is the default responder";
 	EXPECT_EQ(ran("80").retval, (uint32_t)TC_ACT_UNSPEC);
 	EXPECT_EQ(ran("82").retval, (uint32_t)TC_ACT_UNSPEC);
 	EXPECT_EQ(ran("80").mark, 0u);
 	dip_lease_set(l.mem(), 0);
-	EXPECT_EQ(ran("6379").retval, (uint32_t)TC_ACT_UNSPEC) << "without a lease it is not ours";
+	EXPECT_EQ(ran("6379").retval, (uint32_t)TC_ACT_UNSPEC) << "no local delivery without a lease";
 }
 
-// ---- random tables, random flows ----
+/* random tables and flows */
 
 static std::string random_addr(std::mt19937 &rnd)
 {
@@ -473,7 +480,7 @@ static std::string random_packet(std::mt19937 &rnd, dip_dir dir)
 	return kind + there + macopts;
 }
 
-TEST(Bpf, TwentyThousandRandomFlowsNoDisagreement)
+TEST(Bpf, RandomFlowsMatchUserSpace)
 {
 	auto all = load_all();
 	std::mt19937 rnd(2026);
@@ -494,9 +501,9 @@ TEST(Bpf, TwentyThousandRandomFlowsNoDisagreement)
 			frame[14 + rnd() % (frame.size() - 14)] ^= 1 << rnd() % 8;
 		dip_result r = a.decide(l.view(), dir, frame.data(), frame.size(), 1, &f);
 		if (f.flags & DIP_F_FRAG)
-			continue; // has a memory, tested above
+			continue; /* fragments are stateful and are tested above */
 		if (r.verdict == DIP_FORWARD && r.node != 3)
-			continue; // MACs are looked at for node 3
+			continue; /* expect_tc() assumes the MAC of node 3 */
 		SCOPED_TRACE(text);
 		expect_tc(l, dir, frame, r.verdict, r.reason, 0);
 		if (dir == DIP_IN)
@@ -505,10 +512,10 @@ TEST(Bpf, TwentyThousandRandomFlowsNoDisagreement)
 		if (HasFailure())
 			return;
 	}
-	EXPECT_GT(seen.size(), 20u) << "the random flows see too little";
+	EXPECT_GT(seen.size(), 20u) << "the random flows cover too few reasons";
 }
 
-TEST(Bpf, CutFramesNeverStopAProgram)
+TEST(Bpf, TruncatedFramesCauseNoError)
 {
 	auto all = load_all();
 	std::mt19937 rnd(5);
@@ -533,7 +540,7 @@ TEST(Bpf, CutFramesNeverStopAProgram)
 
 // ---- clock ----
 
-TEST(Bpf, JiffiesOfAMomentAreNeverLate)
+TEST(Bpf, JiffiesConversionIsNeverLate)
 {
 	Loaded l;
 	timespec t, res;
@@ -547,7 +554,7 @@ TEST(Bpf, JiffiesOfAMomentAreNeverLate)
 	EXPECT_LE(second - now, 1000000000ull / res.tv_nsec);
 	EXPECT_GE(second - now, 1000000000ull / res.tv_nsec - 5);
 
-	// a lease that ends in the past, then one that ends in a second
+	/* Test with an expired lease, then with one that expires in a second. */
 	auto all = load_all();
 	Bytes f = build_frame("tcp 10.77.0.250:40000 > 10.77.0.100:6379");
 	setup(l.mem(), all.front());
@@ -594,7 +601,7 @@ struct Pinned : ::testing::Test {
 	}
 };
 
-TEST_F(Pinned, ARestartFindsTablesAndLeavesTheSameProgram)
+TEST_F(Pinned, RestartReusesTablesAndAttachedProgram)
 {
 	bool reused = true;
 	int v0 = if_nametoindex("v0");
@@ -611,16 +618,16 @@ TEST_F(Pinned, ARestartFindsTablesAndLeavesTheSameProgram)
 
 	dip_bpf_close(d);
 	d = nullptr;
-	EXPECT_EQ(xdp_on_v0(), first) << "the data path goes on without netd";
+	EXPECT_EQ(xdp_on_v0(), first) << "the data path must keep running without netd";
 
 	ASSERT_EQ(load(&reused, 9), 0) << dip_bpf_error();
 	EXPECT_TRUE(reused);
-	EXPECT_EQ(dip_bpf_mem(d)->flow_mask, 63u) << "the size of the pinned table counts";
+	EXPECT_EQ(dip_bpf_mem(d)->flow_mask, 63u) << "the pinned table's size takes precedence";
 	EXPECT_EQ(dip_lease_get(dip_bpf_mem(d)), 4711u);
 	EXPECT_EQ(dip_slot_get(dip_bpf_mem(d), 1, true, 53).owner, 3);
 	EXPECT_EQ(xdp_on_v0(), first);
 	ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_XDP, v0, 0, "xdp-v0"), 0) << dip_bpf_error();
-	EXPECT_EQ(xdp_on_v0(), first) << "an exchange takes the link of some cards down";
+	EXPECT_EQ(xdp_on_v0(), first) << "replacing the program takes the link down on some NICs";
 
 	EXPECT_EQ(dip_bpf_detach(d, "xdp-v0"), 0) << dip_bpf_error();
 	EXPECT_EQ(xdp_on_v0(), 0u);
@@ -638,7 +645,7 @@ TEST_F(Pinned, ALinkFollowsItsInterface)
 	EXPECT_EQ(dip_bpf_attach(d, DIP_PROG_XDP, 9999, 0, "none"), -ENODEV);
 }
 
-// How many filters with this program stand on v0.
+/* Return the number of tc filters on v0 that run this program. */
 static int filters(const char *where, const char *prog)
 {
 	std::string cmd =
@@ -663,7 +670,8 @@ TEST_F(Pinned, KernelsWithoutTcxGetFilters)
 		if (!restart) {
 			dip_bpf_close(d);
 			d = nullptr;
-			EXPECT_EQ(filters("ingress", "dip_tc_in"), 1) << "goes on without netd";
+			EXPECT_EQ(filters("ingress", "dip_tc_in"), 1)
+				<< "the filter must remain without netd";
 		}
 	}
 	EXPECT_EQ(dip_bpf_detach(d, "in-v0"), 0) << dip_bpf_error();
@@ -690,7 +698,7 @@ TEST_F(Pinned, ToolsReadWithoutNetd)
 	dip_bpf_close(ro);
 }
 
-TEST_F(Pinned, TablesOfAnotherVersionGiveWayToFreshOnes)
+TEST_F(Pinned, TablesOfAnotherAbiAreReplaced)
 {
 	bool reused = true;
 	dip_bpf *old, *ro;
@@ -703,7 +711,9 @@ TEST_F(Pinned, TablesOfAnotherVersionGiveWayToFreshOnes)
 	dip_bpf_mem(old)->conf->abi = DIP_ABI - 1;
 	dip_lease_set(dip_bpf_mem(old), 4711);
 	d = nullptr;
-	// who only reads says so, and the lease of other tables is not written
+	/*
+	 * A read-only open reports the ABI mismatch, and the lease is not written to tables of another ABI.
+	 */
 	EXPECT_EQ(dip_bpf_open(&ro, dir.c_str()), -EPROTO);
 	EXPECT_NE(strstr(dip_bpf_error(), "another netssi version"), nullptr);
 	dip_bpf_lease(dir.c_str(), 0);
@@ -712,16 +722,16 @@ TEST_F(Pinned, TablesOfAnotherVersionGiveWayToFreshOnes)
 	EXPECT_FALSE(reused);
 	EXPECT_TRUE(dip_bpf_foreign(d));
 	EXPECT_EQ(dip_bpf_mem(d)->conf->abi, (unsigned)DIP_ABI);
-	EXPECT_EQ(dip_bpf_mem(old)->conf->lease_expiry, 4711u); // its programs go on with it
+	EXPECT_EQ(dip_bpf_mem(old)->conf->lease_expiry, 4711u); /* the old programs keep their lease */
 	EXPECT_EQ(xdp_on_v0(), first);
 	ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_XDP, if_nametoindex("v0"), 0, "xdp-v0"), 0) << dip_bpf_error();
-	EXPECT_NE(xdp_on_v0(), first) << "the program of the fresh tables runs";
+	EXPECT_NE(xdp_on_v0(), first) << "the program for the new tables must be attached";
 	dip_bpf_close(old);
-	ASSERT_EQ(dip_bpf_open(&ro, dir.c_str()), 0) << dip_bpf_error(); // ours are pinned
+	ASSERT_EQ(dip_bpf_open(&ro, dir.c_str()), 0) << dip_bpf_error(); /* the new tables are pinned */
 	dip_bpf_close(ro);
 }
 
-TEST_F(Pinned, LeftoversOfACrashAreMadeAnew)
+TEST_F(Pinned, IncompletePinsAreRecreated)
 {
 	bool reused = true;
 
@@ -733,7 +743,7 @@ TEST_F(Pinned, LeftoversOfACrashAreMadeAnew)
 	EXPECT_FALSE(reused);
 }
 
-TEST(Bpf, AMapThatCannotBePinnedIsSaidSo)
+TEST(Bpf, PinFailureIsReported)
 {
 	dip_bpf_opts o{};
 	dip_bpf *d = nullptr;
@@ -743,10 +753,13 @@ TEST(Bpf, AMapThatCannotBePinnedIsSaidSo)
 	o.pin_dir = dir;
 	EXPECT_NE(dip_bpf_load(&d, &o, 2, nullptr), 0);
 	EXPECT_NE(strstr(dip_bpf_error(), "mount -t bpf"), nullptr) << dip_bpf_error();
-	EXPECT_NE(access(dir, F_OK), 0) << "nothing half done";
+	EXPECT_NE(access(dir, F_OK), 0) << "the pin directory must be removed";
 }
 
-// In a child without privileges: exit status 0 when it is told to become root.
+/*
+ * Drop privileges and try to load the programs. Return 0 if the error tells the user to run as root. Call
+ * this in a child process.
+ */
 static int load_as_nobody(const char *dir)
 {
 	dip_bpf_opts o{};
@@ -759,9 +772,9 @@ static int load_as_nobody(const char *dir)
 	return strstr(dip_bpf_error(), "run as root") ? 0 : 2;
 }
 
-TEST(Bpf, WithoutPrivilegesItSaysSoAndLeavesNothing)
+TEST(Bpf, UnprivilegedLoadFailsCleanly)
 {
-	// any bpf file system lets everybody make directories; /sys/fs does not
+	/* Any user may create directories in a BPF file system, but not in /sys/fs. */
 	for (const char *dir :
 	     {"/sys/fs/bpf/netssi-nobody", "/sys/fs/netssi-nobody", (const char *)nullptr}) {
 		pid_t child = fork();

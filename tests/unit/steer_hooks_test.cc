@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
-// The socket hooks with real sockets: what begins and ends is told once, with
-// port, address and program; what another node owns answers EADDRINUSE.
-// In a cgroup and a network namespace of its own.  Needs root; run by check-net.
+/*
+ * Tests the socket hooks with real sockets. Opening and closing a port is reported once, with port, address
+ * and program name. Binding a port that another node owns fails with EADDRINUSE. The test uses its own
+ * cgroup and network namespace. Needs root; run by check-net.
+ */
 #include <gtest/gtest.h>
 
 #include <arpa/inet.h>
@@ -57,8 +59,10 @@ struct Fd {
 	}
 };
 
-// The kernel tells pids as the machine counts them. In a pid namespace (a container) a process cannot
-// know that number of its own; there, any other number than none is right.
+/*
+ * Events carry PIDs of the initial PID namespace. A process in a container cannot know that PID, so any
+ * nonzero value is accepted there.
+ */
 static bool is_me(uint32_t pid)
 {
 	const ino_t machine = 0xeffffffc; // PROC_PID_INIT_INO
@@ -108,7 +112,7 @@ static sockaddr_in6 in6(const char *addr, uint16_t port)
 	return a;
 }
 
-// 0 or errno; the socket stays open in *out.
+/* Return 0 or an errno value. On success, the socket stays open in *out if `out` is given. */
 template <class A> static int bind_to(int type, const A &a, Fd *out = nullptr)
 {
 	Fd s(socket(((const sockaddr *)&a)->sa_family, type, 0));
@@ -199,7 +203,7 @@ struct Hooks : ::testing::Test {
 	{
 		return dip_bpf_mem(d);
 	}
-	// What happened since the last call; it must be just one thing, or nothing.
+	/* Return the events since the last call. */
 	std::vector<dip_event> news()
 	{
 		events.clear();
@@ -218,7 +222,7 @@ struct Hooks : ::testing::Test {
 	}
 };
 
-TEST_F(Hooks, TcpListensAndEnds)
+TEST_F(Hooks, TcpListenAndCloseAreReported)
 {
 	Fd s;
 	ASSERT_EQ(bind_to(SOCK_STREAM, in4(0, 7000), &s), 0);
@@ -264,16 +268,16 @@ TEST_F(Hooks, AddressesOfBothFamilies)
 	EXPECT_EQ(e.addr.a4, htonl(VIP));
 }
 
-TEST_F(Hooks, EveryWayToEnd)
+TEST_F(Hooks, ShutdownAndLastCloseAreReportedOnce)
 {
 	Fd s = listening(in4(0, 7010));
 	one(DIP_EV_LISTEN);
 	shutdown(s.fd, SHUT_RD);
 	one(DIP_EV_UNLISTEN);
 	s.end();
-	EXPECT_TRUE(news().empty()) << "told once";
+	EXPECT_TRUE(news().empty()) << "the event must be reported only once";
 
-	// the last holder of a forked socket
+	/* A socket that is shared after fork() is reported only when its last holder closes it. */
 	s = listening(in4(0, 7011));
 	one(DIP_EV_LISTEN);
 	pid_t child = fork();
@@ -288,7 +292,7 @@ TEST_F(Hooks, EveryWayToEnd)
 	one(DIP_EV_UNLISTEN);
 }
 
-TEST_F(Hooks, ConnectionsHaveNothingToTell)
+TEST_F(Hooks, ConnectedSocketsProduceNoEvents)
 {
 	Fd s = listening(in4(0x7f000001, 7020));
 	one(DIP_EV_LISTEN);
@@ -302,7 +306,7 @@ TEST_F(Hooks, ConnectionsHaveNothingToTell)
 	EXPECT_TRUE(news().empty());
 }
 
-TEST_F(Hooks, UdpBindsAndEnds)
+TEST_F(Hooks, UdpBindAndCloseAreReported)
 {
 	Fd s;
 	ASSERT_EQ(bind_to(SOCK_DGRAM, in4(VIP, 5300), &s), 0);
@@ -327,7 +331,7 @@ TEST_F(Hooks, UdpBindsAndEnds)
 	one(DIP_EV_UNBIND);
 }
 
-TEST_F(Hooks, PortsThatNobodyAskedForAreMarked)
+TEST_F(Hooks, EphemeralPortsAreFlagged)
 {
 	Fd s;
 	ASSERT_EQ(bind_to(SOCK_DGRAM, in4(0, 0), &s), 0);
@@ -338,7 +342,7 @@ TEST_F(Hooks, PortsThatNobodyAskedForAreMarked)
 	EXPECT_EQ(one(DIP_EV_LISTEN).flags, DIP_EV_EPHEMERAL);
 }
 
-TEST_F(Hooks, ALeasedPortIsInUseUnlessItsNodeGivesIt)
+TEST_F(Hooks, LeasedPortIsInUseUnlessSpare)
 {
 	dip_slot_lease(mem(), 0, false, 40000, 3);
 	EXPECT_EQ(bind_to(SOCK_STREAM, in4(0, 40000)), EADDRINUSE);
@@ -365,7 +369,7 @@ TEST_F(Hooks, APortOfAnotherNodeIsInUse)
 	EXPECT_EQ(bind_to(SOCK_DGRAM, in4(0, 80)), 0) << "UDP is another port";
 	EXPECT_EQ(bind_to(SOCK_STREAM, in4(0x7f000001, 80)), 0) << "the host's own address";
 	EXPECT_EQ(bind_to(SOCK_STREAM, in4(0x0a4d0002, 80)), 0) << "the node's own address";
-	EXPECT_EQ(bind_to(SOCK_STREAM, in4(0, 81)), 0) << "nobody's port";
+	EXPECT_EQ(bind_to(SOCK_STREAM, in4(0, 81)), 0) << "an unowned port";
 
 	dip_slot_own(mem(), 1, true, 53, 4, 1, false);
 	EXPECT_EQ(bind_to(SOCK_DGRAM, in6("fd77::100", 53)), EADDRINUSE);
@@ -373,7 +377,7 @@ TEST_F(Hooks, APortOfAnotherNodeIsInUse)
 	EXPECT_EQ(bind_to(SOCK_DGRAM, in4(VIP, 53)), 0);
 }
 
-// 0 or errno of binding to [::]:port with IPV6_V6ONLY.
+/* Bind to [::]:port with IPV6_V6ONLY. Return 0 or an errno value. */
 static int bind_only6(int type, uint16_t port)
 {
 	Fd s(socket(AF_INET6, type, 0));
@@ -384,7 +388,7 @@ static int bind_only6(int type, uint16_t port)
 	return bind(s.fd, (const sockaddr *)&a, sizeof(a)) ? errno : 0;
 }
 
-TEST_F(Hooks, AWildcardMeansTheFamiliesOfItsSocket)
+TEST_F(Hooks, WildcardCoversTheSocketsAddressFamilies)
 {
 	for (int type : {SOCK_STREAM, SOCK_DGRAM}) {
 		bool udp = type == SOCK_DGRAM;
@@ -401,7 +405,7 @@ TEST_F(Hooks, AWildcardMeansTheFamiliesOfItsSocket)
 	}
 }
 
-TEST_F(Hooks, MovingPorts)
+TEST_F(Hooks, MigratingPorts)
 {
 	dip_slot_own(mem(), 0, false, 80, 2, 1, false);
 	EXPECT_EQ(bind_to(SOCK_STREAM, in4(0, 80)), 0) << "this node's port";
@@ -413,7 +417,7 @@ TEST_F(Hooks, MovingPorts)
 	EXPECT_EQ(bind_to(SOCK_STREAM, in4(0, 80)), 0);
 }
 
-TEST_F(Hooks, AnotherNamespaceIsAnotherWorld)
+TEST_F(Hooks, OtherNetworkNamespacesAreIgnored)
 {
 	dip_slot_own(mem(), 0, false, 80, 3, 1, false);
 	ASSERT_EQ(unshare(CLONE_NEWNET), 0);
@@ -424,7 +428,7 @@ TEST_F(Hooks, AnotherNamespaceIsAnotherWorld)
 	EXPECT_TRUE(news().empty());
 }
 
-TEST_F(Hooks, OutsideTheGroupNothingIsTold)
+TEST_F(Hooks, ProcessesOutsideTheCgroupAreIgnored)
 {
 	ASSERT_EQ(into_cgroup(home), 0);
 	dip_slot_own(mem(), 0, false, 80, 3, 1, false);
@@ -435,7 +439,7 @@ TEST_F(Hooks, OutsideTheGroupNothingIsTold)
 	ASSERT_EQ(into_cgroup(group), 0);
 }
 
-TEST_F(Hooks, AFullRingIsCounted)
+TEST_F(Hooks, RingBufferOverflowIsCounted)
 {
 	dip_stats st;
 	std::vector<Fd> keep;
@@ -447,7 +451,10 @@ TEST_F(Hooks, AFullRingIsCounted)
 	EXPECT_GT(news().size(), 1000u);
 }
 
-// A host's own listener is not reached through the VIP; what this node owns is.
+/*
+ * Connect and return 0 or an errno value. Through the VIP, only ports that this node owns must be
+ * reachable, not other listeners of the host.
+ */
 static int connect_to(uint32_t addr, uint16_t port)
 {
 	Fd c(socket(AF_INET, SOCK_STREAM, 0));

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: GPL-2.0
-// The attached programs with real frames on a veth:
-//
-//	netns client                 netns node 2
-//	c0 10.77.0.250  <-- veth -->  e0 10.77.0.2, VIP 10.77.0.100 (local), hold0 (TAP)
-//
-// What is accepted reaches sockets whatever MAC it came to, what is held waits
-// in the TAP and comes back in order, what may not leave does not.
-// Needs root; run by check-net.
+/*
+ * Tests the attached BPF programs with real frames on a veth pair:
+ *
+ *	netns client                 netns node 2
+ *	c0 10.77.0.250  <-- veth -->  e0 10.77.0.2, VIP 10.77.0.100 (local), hold0 (TAP)
+ *
+ * Accepted packets reach sockets regardless of their destination MAC. Held packets wait in the TAP device
+ * and are reinjected in order. Packets that the node may not send are dropped on egress. Needs root; run by
+ * check-net.
+ */
 #include <gtest/gtest.h>
 
 #include <arpa/inet.h>
@@ -34,8 +36,8 @@ using namespace steer;
 static const uint32_t VIP = 0x0a4d0064, CLIENT = 0x0a4d00fa;
 static const char VIP_MAC[] = "03:53:53:49:00:64";
 static const uint64_t FOREVER = ~0ull;
-static const int SOON = 2000; // ms until something must have come
-static const int QUIET = 200; // ms in which nothing may come
+static const int SOON = 2000; /* ms to wait for an expected packet */
+static const int QUIET = 200; /* ms to wait to confirm that nothing arrives */
 
 static void sh(const std::string &cmd)
 {
@@ -59,7 +61,7 @@ static sockaddr_in in4(uint32_t addr, uint16_t port)
 	return a;
 }
 
-// A frame with the checksum that stacks look at.
+/* Return the frame with a valid IPv4 header checksum. */
 static Bytes summed(Bytes f)
 {
 	uint32_t sum = 0;
@@ -73,7 +75,7 @@ static Bytes summed(Bytes f)
 	return f;
 }
 
-// A UDP frame with a text.
+/* Build a UDP frame with `text` as its payload. */
 static Bytes datagram(const std::string &text, uint16_t port, const std::string &more = "")
 {
 	Bytes f = build_frame("udp 10.77.0.250:4000 > 10.77.0.100:" + std::to_string(port) +
@@ -196,7 +198,7 @@ struct Path : ::testing::Test {
 		ssize_t n = recv(s, b, sizeof(b), 0);
 		return n < 0 ? strerror(errno) : std::string(b, n);
 	}
-	// The next frame at the client that leaves the node and is of this type.
+	/* Return the next frame with this EtherType that the client receives from the node. */
 	Bytes seen(uint16_t ether, int ms)
 	{
 		Bytes f(2048);
@@ -231,7 +233,7 @@ struct Path : ::testing::Test {
 	}
 };
 
-TEST_F(Path, WhateverMacItCameTo)
+TEST_F(Path, AcceptsAnyDestinationMac)
 {
 	int s = udp(VIP, 53);
 
@@ -243,7 +245,7 @@ TEST_F(Path, WhateverMacItCameTo)
 	close(s);
 }
 
-TEST_F(Path, AnotherNodesPortStaysSilent)
+TEST_F(Path, PacketForAnotherNodeIsSilentlyDropped)
 {
 	int s = udp(INADDR_ANY, 53);
 
@@ -272,7 +274,7 @@ TEST_F(Path, WithoutALeaseNothingComesInOrOut)
 	close(s);
 }
 
-TEST_F(Path, HeldAndGivenBackInOrder)
+TEST_F(Path, HeldPacketsAreReinjectedInOrder)
 {
 	int s = udp(VIP, 53);
 	std::vector<Bytes> queue;
@@ -307,7 +309,7 @@ TEST_F(Path, FragmentsInAnyOrder)
 		return summed(build_frame("udp 10.77.0.250:0 > 10.77.0.100:0 frag=9 payload=16 id=" +
 					  std::to_string(id)));
 	};
-	// 8 bytes of header and 64 of data, then 16 more
+	/* The first fragment has 8 bytes of header and 64 of data; the second has 16 more. */
 	auto first = [&](int id) {
 		Bytes f = datagram(half, 53, "mf id=" + std::to_string(id));
 		uint16_t len = htons(8 + 64 + 16);
@@ -335,13 +337,13 @@ TEST_F(Path, FragmentsInAnyOrder)
 	close(s);
 }
 
-TEST_F(Path, ArpOfTheVipNamesTheSharedMac)
+TEST_F(Path, ArpFromVipCarriesSharedMac)
 {
 	int s = udp(VIP, 53);
 	const uint8_t vip_mac[] = {3, 0x53, 0x53, 0x49, 0, 0x64}, own[] = {2, 0, 0, 0, 0, 2};
 	sockaddr_in to = in4(0x0a4d00f9, 4000);
 
-	// a request of the node, because its VIP wants to talk to 10.77.0.249
+	/* Sending from the VIP to 10.77.0.249 triggers an ARP request. */
 	dip_slot_own(mem(), 0, true, 53, 2, 1, false);
 	sendto(s, "x", 1, 0, (sockaddr *)&to, sizeof(to));
 	Bytes f = seen(ETH_P_ARP, SOON);
@@ -349,7 +351,7 @@ TEST_F(Path, ArpOfTheVipNamesTheSharedMac)
 	EXPECT_EQ(f[21], 1) << "request";
 	EXPECT_EQ(memcmp(f.data() + 22, vip_mac, 6), 0);
 	EXPECT_EQ(memcmp(f.data() + 6, own, 6), 0) << "switches never learn the shared MAC";
-	// a reply
+	/* An ARP reply for the VIP also carries the VIP's MAC. */
 	send_frame(build_frame("arp 10.77.0.250 > 10.77.0.100 dmac=ff:ff:ff:ff:ff:ff"));
 	do
 		f = seen(ETH_P_ARP, SOON);
@@ -357,7 +359,7 @@ TEST_F(Path, ArpOfTheVipNamesTheSharedMac)
 	ASSERT_EQ(f.size(), 42u);
 	EXPECT_EQ(memcmp(f.data() + 22, vip_mac, 6), 0);
 	EXPECT_EQ(memcmp(f.data() + 6, own, 6), 0);
-	// and the node's own address keeps its own
+	/* A reply for the node's own address carries the node's MAC. */
 	send_frame(build_frame("arp 10.77.0.250 > 10.77.0.2 dmac=ff:ff:ff:ff:ff:ff"));
 	do
 		f = seen(ETH_P_ARP, SOON);
@@ -367,9 +369,11 @@ TEST_F(Path, ArpOfTheVipNamesTheSharedMac)
 	close(s);
 }
 
-// The answer to the VIP's own ARP request comes to the MAC that all share; with
-// a unicast one the card says that it is another host's.
-TEST_F(Path, ArpAnswersToTheSharedMacAreHeard)
+/*
+ * The reply to an ARP request from the VIP is addressed to the shared MAC. If that MAC is unicast, the
+ * frame arrives as PACKET_OTHERHOST, but must still be processed.
+ */
+TEST_F(Path, ArpRepliesToSharedMacAreAccepted)
 {
 	const uint8_t asked[] = {2, 0, 0, 0, 0, 0xf9};
 	sockaddr_in to = in4(0x0a4d00f9, 4000);
@@ -387,12 +391,12 @@ TEST_F(Path, ArpAnswersToTheSharedMacAreHeard)
 	send_frame(build_frame("arp 10.77.0.249 > 10.77.0.100 op=2 smac=02:00:00:00:00:f9 "
 			       "dmac=02:53:53:49:00:64"));
 	Bytes f = seen(ETH_P_IP, SOON);
-	ASSERT_GE(f.size(), 42u) << "still waiting for an answer";
+	ASSERT_GE(f.size(), 42u) << "the ARP reply was not processed";
 	EXPECT_EQ(memcmp(f.data(), asked, 6), 0);
 	close(s);
 }
 
-TEST_F(Path, StaleUnicastIsSentOnOnce)
+TEST_F(Path, StaleUnicastIsForwardedOnce)
 {
 	const uint8_t own[6] = {2, 0, 0, 0, 0, 2}, three[6] = {2, 0, 0, 0, 0, 3};
 
@@ -410,7 +414,7 @@ TEST_F(Path, StaleUnicastIsSentOnOnce)
 	EXPECT_EQ(count(DIP_IN, DIP_R_FORWARD_AGAIN), 1u);
 }
 
-// ---- TCP, from a socket of the client ----
+/* TCP, with a real client socket */
 
 struct Tcp : Path {
 	int listener(uint32_t addr, uint16_t port)
@@ -423,7 +427,7 @@ struct Tcp : Path {
 		EXPECT_EQ(listen(s, 8), 0);
 		return s;
 	}
-	// A connected socket, or minus errno.
+	/* Return a connected socket or -errno. */
 	int dial(uint16_t port, int ms)
 	{
 		sockaddr_in a = in4(VIP, port);
@@ -446,7 +450,7 @@ struct Tcp : Path {
 	}
 };
 
-TEST_F(Tcp, OwnedAnswersUnownedRefusesForeignIsSilent)
+TEST_F(Tcp, OwnedPortAcceptsUnownedResetsRemoteDrops)
 {
 	int l = listener(INADDR_ANY, 6379), host = listener(INADDR_ANY, 22);
 
@@ -462,7 +466,7 @@ TEST_F(Tcp, OwnedAnswersUnownedRefusesForeignIsSilent)
 	close(host);
 }
 
-// Writes TOTAL bytes in which each says where it belongs.
+/* Write `total` bytes whose values are derived from their offsets. */
 static void pour(int fd, size_t total)
 {
 	std::vector<char> b(65536);
@@ -481,7 +485,7 @@ static void pour(int fd, size_t total)
 	}
 }
 
-// Reads what is there; false when nothing came in time.
+/* Read and verify the available data. Return false if none arrives in time. */
 static bool drink(int fd, int ms, size_t *got, size_t *wrong)
 {
 	char b[65536];
@@ -502,7 +506,7 @@ TEST_F(Tcp, AStreamSurvivesHolds)
 	size_t got = 0, wrong = 0;
 	uint16_t epoch = 1;
 
-	// so that there is always more to come than fits into the receiver
+	/* Use a small receive buffer, so that the sender always has more data pending. */
 	setsockopt(l, SOL_SOCKET, SO_RCVBUF, &small, sizeof(small));
 	dip_slot_own(mem(), 0, false, 6379, 2, 1, false);
 	int c = dial(6379, SOON);
@@ -517,13 +521,16 @@ TEST_F(Tcp, AStreamSurvivesHolds)
 			;
 		std::vector<Bytes> queue = {held(10 * SOON)};
 		EXPECT_FALSE(queue[0].empty()) << "nothing was held";
-		// what was on its way before that frame has arrived by now
+		/* All packets that were in flight before that frame have arrived by now. */
 		while (drink(s, 0, &got, &wrong))
 			;
 		for (Bytes f; !(f = held(20)).empty();)
 			queue.push_back(f);
-		EXPECT_FALSE(drink(s, 0, &got, &wrong)) << "something came past the hold";
-		// first those, then what came meanwhile, then what comes after
+		EXPECT_FALSE(drink(s, 0, &got, &wrong)) << "data bypassed the hold queue";
+		/*
+		 * Reinject the held frames first, then those queued during the release, then any
+		 * stragglers.
+		 */
 		dip_slot_own(mem(), 0, false, 6379, 2, epoch, true);
 		for (auto &f : queue)
 			give_back(f);

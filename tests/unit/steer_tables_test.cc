@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-// The writer's side of the tables: what is written is found again by the
-// reader's functions, whatever order it came in.
+/*
+ * Tests the functions that write the steering tables. The data path's lookup functions must find every
+ * entry, regardless of the order of insertion.
+ */
 #include <gtest/gtest.h>
 
 #include <arpa/inet.h>
@@ -55,7 +57,7 @@ struct Fresh : World {
 	}
 };
 
-TEST(Tables, FreshTablesBelongToNobody)
+TEST(Tables, NewTablesAreEmpty)
 {
 	Fresh w;
 
@@ -72,7 +74,7 @@ TEST(Tables, FreshTablesBelongToNobody)
 	EXPECT_EQ(dip_tables_check(&w.mem), -EPROTO);
 }
 
-TEST(Tables, VipsAreFoundWhateverTheirNumber)
+TEST(Tables, VipLookupWorksUpToTheMaximum)
 {
 	Fresh w;
 	std::map<int, dip_vip_spec> by_index;
@@ -98,7 +100,7 @@ TEST(Tables, VipsAreFoundWhateverTheirNumber)
 	EXPECT_EQ(dip_vip_del(&w.mem, more.family, &more.addr), -ENOENT);
 }
 
-TEST(Tables, NoOtherAddressIsTakenForAVip)
+TEST(Tables, VipLookupHasNoFalsePositives)
 {
 	Fresh w;
 	dip_vip_spec six = vip6(1), four = vip4(1);
@@ -119,7 +121,7 @@ TEST(Tables, NoOtherAddressIsTakenForAVip)
 	EXPECT_EQ(dip_vip_get(&w.mem, DIP_INET6, &four.addr, nullptr), -ENOENT);
 }
 
-TEST(Tables, AVipKeepsItsIndexAndItsNeighboursPorts)
+TEST(Tables, VipChangesPreserveIndicesAndOtherVipsPorts)
 {
 	Fresh w;
 	dip_vip_spec a = vip4(1), b = vip4(2), none{};
@@ -153,7 +155,7 @@ TEST(Tables, AVipKeepsItsIndexAndItsNeighboursPorts)
 
 static int graces;
 
-TEST(Tables, TheSideThatIsReadIsNeverWritten)
+TEST(Tables, ActiveVipTableIsNeverWritten)
 {
 	Fresh w;
 	dip_vip_spec a = vip4(1), b = vip4(2);
@@ -166,7 +168,7 @@ TEST(Tables, TheSideThatIsReadIsNeverWritten)
 	ASSERT_EQ(dip_vip_add(&w.mem, &b), 1);
 	EXPECT_NE(w.mem.conf->vip_pick >> 32, side);
 	EXPECT_EQ(memcmp(before.data(), w.mem.conf->vips[side], before.size()), 0);
-	EXPECT_EQ(graces, 1) << "and the other one only after a grace period";
+	EXPECT_EQ(graces, 1) << "the inactive table is written only after a grace period";
 }
 
 TEST(Tables, SlotsKeepTheExceptionsFlag)
@@ -195,7 +197,7 @@ TEST(Tables, SlotsKeepTheExceptionsFlag)
 	EXPECT_EQ(dip_slot_get(&w.mem, 0, false, 80).flags, DIP_SLOT_LEFT);
 }
 
-TEST(Tables, HomesAreEvenStableAndTheSameEverywhere)
+TEST(Tables, DefaultRespondersAreBalancedStableAndDeterministic)
 {
 	Fresh a, b;
 	std::vector<uint16_t> live = {1, 2, 3, 4, 5}, other = {5, 3, 1, 2, 4}, less = {1, 2, 4, 5};
@@ -215,7 +217,8 @@ TEST(Tables, HomesAreEvenStableAndTheSameEverywhere)
 		if (before[i] == 3) {
 			EXPECT_NE(a.mem.conf->homes[i], 3);
 		} else {
-			EXPECT_EQ(a.mem.conf->homes[i], before[i]) << "only the dead node's share moves";
+			EXPECT_EQ(a.mem.conf->homes[i], before[i])
+				<< "only the failed node's slots are reassigned";
 		}
 	}
 	dip_homes_set(&a.mem, nullptr, 0);
@@ -263,7 +266,7 @@ TEST(Tables, ATableFullOfPeers)
 	for (uint16_t n = 1; n < DIP_NODES_MAX; n++) {
 		uint8_t mac[6] = {2, 0, 0, 0, (uint8_t)(n >> 8), (uint8_t)n};
 
-		// only the last one pays for the whole index
+		/* Write the entries directly, so that only the last peer triggers a rebuild of the index. */
 		memcpy(w.mem.conf->nets[3].peers[n].mac, mac, 6);
 		w.mem.conf->nets[3].peers[n].flags = DIP_PEER_PRESENT;
 	}
@@ -302,7 +305,7 @@ TEST(Tables, FlowsAreFoundByReaderAndWriter)
 
 	dip_flow_spec zero{};
 	zero.family = DIP_INET;
-	EXPECT_FALSE(reader_finds(w, zero, &node)) << "an empty way is no flow";
+	EXPECT_FALSE(reader_finds(w, zero, &node)) << "an empty bucket entry must not match";
 	EXPECT_EQ(dip_flow_get(&w.mem, &f, &state, &node), -ENOENT);
 	EXPECT_EQ(dip_flow_del(&w.mem, &f), -ENOENT);
 	EXPECT_EQ(dip_flow_put(&w.mem, &f, DIP_FLOW_NONE, 3), -EINVAL);
@@ -332,7 +335,7 @@ TEST(Tables, FlowsAreFoundByReaderAndWriter)
 	EXPECT_EQ(dip_flow_count(&w.mem), 0u);
 }
 
-TEST(Tables, Ipv6FlowsStandAsDigests)
+TEST(Tables, Ipv6FlowsAreStoredAsDigests)
 {
 	Fresh w(8);
 	uint16_t node;
@@ -349,7 +352,7 @@ TEST(Tables, Ipv6FlowsStandAsDigests)
 	}
 }
 
-// 90 % of all ways are usable, and residents that make room stay findable.
+/* The flow table can be filled to 90 %, and entries that an insertion displaces can still be found. */
 TEST(Tables, FillsUpToNinetyPercent)
 {
 	Fresh w(10);
@@ -370,7 +373,7 @@ TEST(Tables, FillsUpToNinetyPercent)
 		ASSERT_FALSE(reader_finds(w, flow4(i), &node));
 }
 
-TEST(Tables, AFullTableSaysSo)
+TEST(Tables, FullTableReturnsEnospc)
 {
 	Fresh w(1);
 	std::vector<dip_flow_spec> in;
@@ -391,7 +394,7 @@ TEST(Tables, AFullTableSaysSo)
 		EXPECT_TRUE(reader_finds(w, f, &node));
 }
 
-TEST(Tables, RandomlyInAndOutLikeAMap)
+TEST(Tables, RandomOperationsMatchStdMap)
 {
 	Fresh w(6);
 	std::map<unsigned, uint16_t> model;
@@ -427,7 +430,7 @@ TEST(Tables, RandomlyInAndOutLikeAMap)
 	EXPECT_EQ(dip_flow_count(&w.mem), model.size() - odd);
 }
 
-TEST(Tables, FlowsAreListedWithAllTheyHave)
+TEST(Tables, FlowsAreListedWithAllFields)
 {
 	Fresh w;
 	dip_flow_spec f = flow4(5, 443), seen{};
@@ -448,7 +451,7 @@ TEST(Tables, FlowsAreListedWithAllTheyHave)
 	EXPECT_EQ(seen.lport, 443);
 	EXPECT_EQ(seen.rport, f.rport);
 	EXPECT_EQ(seen.raddr.a4, f.raddr.a4);
-	// a VIP that takes the index over inherits nothing
+	/* A new VIP that reuses the index does not inherit its flows. */
 	for (unsigned i = 1; i < 5; i++) {
 		dip_vip_spec v = vip4(i);
 

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-// The decision itself, in plain memory: every vector, every reason, and bytes
-// that nobody meant to be a packet.
+/*
+ * Tests the steering function on tables in ordinary memory, with all test vectors, all verdict reasons, and
+ * truncated and random frames.
+ */
 #include <gtest/gtest.h>
 
 #include <cstring>
@@ -57,7 +59,7 @@ TEST(Steer, VectorsAndEveryReasonIsReached)
 	}
 }
 
-// The table of reasons promises one verdict each (on the way in).
+/* On ingress, each reason must come with the verdict that DIP_REASONS lists for it. */
 TEST(Steer, ReasonsKeepTheirVerdict)
 {
 	static const int promised[] = {-1,
@@ -93,7 +95,7 @@ TEST(Steer, LeaseEndsAtItsExpiry)
 	EXPECT_EQ(reason(0), DIP_R_LEASE_EXPIRED);
 }
 
-TEST(Steer, SocketsAreFoundOnlyForWhatIsHere)
+TEST(Steer, SocketLookupIsAllowedOnlyForLocalPorts)
 {
 	auto all = load_all();
 	Steered w(all.front());
@@ -110,25 +112,25 @@ TEST(Steer, SocketsAreFoundOnlyForWhatIsHere)
 	};
 
 	EXPECT_TRUE(local(6, 6379, 1));
-	EXPECT_FALSE(local(6, 6379, 4001)) << "moved away";
+	EXPECT_FALSE(local(6, 6379, 4001)) << "the flow has migrated away";
 	EXPECT_TRUE(local(6, 6379, 4002)) << "in HOLD, the port decides";
 	EXPECT_FALSE(local(6, 80, 1));
-	EXPECT_TRUE(local(6, 80, 4001)) << "moved here";
+	EXPECT_TRUE(local(6, 80, 4001)) << "the flow has migrated here";
 	EXPECT_TRUE(local(6, 6380, 1)) << "releasing";
-	EXPECT_TRUE(local(6, 7000, 1)) << "source of a move";
-	EXPECT_TRUE(local(6, 7001, 1)) << "target of a move";
+	EXPECT_TRUE(local(6, 7000, 1)) << "source of a migration";
+	EXPECT_TRUE(local(6, 7001, 1)) << "target of a migration";
 	EXPECT_FALSE(local(6, 7002, 1));
-	EXPECT_FALSE(local(6, 22, 1)) << "nobody's";
-	EXPECT_FALSE(local(6, 81, 1)) << "home answers RST, not with a socket";
+	EXPECT_FALSE(local(6, 22, 1)) << "an unowned port";
+	EXPECT_FALSE(local(6, 81, 1)) << "the default responder sends RST and uses no socket";
 	EXPECT_TRUE(local(17, 53, 1));
 	EXPECT_FALSE(local(17, 6379, 1));
-	EXPECT_FALSE(local(6, 40000, 1)) << "nobody listens at a source port";
-	EXPECT_EQ(local(17, 40000, 1), 2) << "whoever called";
-	EXPECT_FALSE(local(6, 40001, 1)) << "another node's source port";
+	EXPECT_FALSE(local(6, 40000, 1)) << "no listener is allowed on an ephemeral port";
+	EXPECT_EQ(local(17, 40000, 1), 2) << "only sockets that have sent";
+	EXPECT_FALSE(local(6, 40001, 1)) << "another node's ephemeral port";
 }
 
-// ASan watches: nothing is read past the end of a frame cut anywhere.
-TEST(Steer, EveryFrameCutAtEveryByte)
+/* Truncate every frame at every byte. ASan reports any read past the end. */
+TEST(Steer, EveryFrameTruncatedAtEveryByte)
 {
 	for (auto &v : load_all()) {
 		Steered w(v);
@@ -145,8 +147,10 @@ TEST(Steer, EveryFrameCutAtEveryByte)
 	}
 }
 
-// The same where the frame goes on behind what can be read (tc: the rest is not
-// linear), and where its lengths are not to be looked at (GSO).
+/*
+ * The parser must also stay in bounds if the frame continues beyond the readable part (a non-linear skb in
+ * tc), and if length checks are disabled (GSO).
+ */
 TEST(Steer, OnlyTheReadablePartIsRead)
 {
 	for (auto &v : load_all()) {
@@ -165,8 +169,8 @@ TEST(Steer, OnlyTheReadablePartIsRead)
 	}
 }
 
-// The short way for common packets says what the long way says, or nothing.
-TEST(Steer, TheShortParserAgreesWithTheLongOne)
+/* The fast-path parser must either decline a packet or produce the same result as the full parser. */
+TEST(Steer, FastParserAgreesWithFullParser)
 {
 	auto all = load_all();
 	std::mt19937 rnd(2);
@@ -183,7 +187,7 @@ TEST(Steer, TheShortParserAgreesWithTheLongOne)
 		if (b.size() > 14 && rnd() % 2)
 			b[12 + rnd() % (b.size() - 12)] ^= 1 << rnd() % 8;
 		const uint8_t *p = b.data(), *end = p + b.size();
-		size_t len = rnd() % 4 ? b.size() : 0; // 0: of a packet that the card will cut
+		size_t len = rnd() % 4 ? b.size() : 0; /* length 0 denotes a GSO packet */
 		if (!dip_parse_common4(&f, p, end, len, dir)) {
 			six = dip_parse_common6(&f6, p, end, len, dir);
 			if (!six)

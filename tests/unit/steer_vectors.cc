@@ -214,7 +214,10 @@ static uint16_t icmp6_checksum(const Spec &s, const Bytes &b)
 
 static std::string option(const Spec &s, const std::string &k, const std::string &dflt);
 
-// Neighbour discovery: asks for, or (tells) says where, `target` is.  Options: a nonce, then the MAC.
+/*
+ * Build a neighbour solicitation for `target`, or an advertisement if `tells` is set. The nonce option
+ * precedes the MAC option.
+ */
 static Bytes build_nd(const Spec &s)
 {
 	bool tells = s.has("tells");
@@ -307,7 +310,7 @@ static Bytes build_ipv4(const Spec &s)
 	return b;
 }
 
-// Extension headers, first to last, each of 8 bytes: hbh dst rt frag.
+/* Build the IPv6 extension headers (hbh, dst, rt, frag) in the given order. Each is 8 bytes long. */
 static Bytes build_ext(const Spec &s, unsigned proto, unsigned *first)
 {
 	static const std::map<std::string, unsigned> number_of = {
@@ -361,7 +364,7 @@ static Bytes build_ip(const Spec &s)
 	return s.src.family == DIP_INET ? build_ipv4(s) : build_ipv6(s);
 }
 
-// ARP: sender is SRC, target is DST.
+/* Build an ARP packet with SRC as the sender and DST as the target. */
 static Bytes build_arp(const Spec &s, const std::array<uint8_t, 6> &sender)
 {
 	Bytes b;
@@ -684,7 +687,7 @@ static std::string frag_key(const dip_flow &f)
 dip_result Adapter::decide(const struct dip_tables &t, dip_dir dir, const uint8_t *frame, size_t len,
 			   uint64_t now, dip_flow *out)
 {
-	// a copy of exactly this size, so that reading past its end is seen
+	/* Use an exact-size copy, so that ASan detects reads past the end. */
 	Bytes exact(frame, frame + len);
 	dip_flow f{};
 	dip_result r;

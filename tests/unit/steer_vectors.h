@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-// The vectors of tests/unit/vectors/*.txt: tables, frames, expected decisions.
-// The format is described at the top of vectors/ipv4.txt.
+/*
+ * Loads the test vectors in tests/unit/vectors, which consist of table contents, frames and expected
+ * verdicts. The format is described at the top of vectors/ipv4.txt.
+ */
 #ifndef STEER_VECTORS_H
 #define STEER_VECTORS_H
 
@@ -18,7 +20,7 @@ namespace steer {
 
 using Bytes = std::vector<uint8_t>;
 
-// Tables in plain memory, as large as the maps.
+/* Steering tables in ordinary memory, with the same sizes as the BPF maps. */
 struct World {
 	explicit World(unsigned flow_bits = 4);
 	struct dip_tables view() const;
@@ -34,9 +36,9 @@ struct Step {
 	std::string text;
 	int line = 0;
 	dip_dir dir = DIP_IN;
-	bool released = false; // carries the mark of the hold queue
+	bool released = false; /* the frame carries the mark of the hold queue */
 	Bytes frame;
-	int verdict = 0, reason = 0, node = -1; // -1: not said
+	int verdict = 0, reason = 0, node = -1; /* node is -1 if the vector does not specify it */
 	int also = 0;
 };
 
@@ -48,11 +50,13 @@ struct Vector {
 	bool lease = true;
 };
 
-// All vectors; throws std::runtime_error("file:line: why").
+/* Load all vectors. Throws std::runtime_error("file:line: reason") on errors. */
 std::vector<Vector> load_all();
 
-// Bring tables (initialised, self 2) into the state a vector wants; the lease
-// is for the caller, who knows the clock.
+/*
+ * Fill the tables as the vector specifies. They must be initialised for node 2. The caller sets the lease,
+ * because its value depends on the caller's clock.
+ */
 void setup(dip_mem *m, const Vector &v);
 
 Bytes build_frame(const std::string &spec);
@@ -60,10 +64,13 @@ Bytes build_frame(const std::string &spec);
 const char *verdict_name(int v);
 const char *reason_name(int r);
 int reason_by_name(const std::string &s);
-// Said by the BPF adapters, never by dip_steer() itself.
+/* Return true for reasons that only the BPF programs produce, never dip_steer() itself. */
 bool adapter_reason(int r);
 
-// The user-space adapter: parse, remember first fragments, decide.
+/*
+ * The user-space equivalent of the BPF programs: parses a frame, tracks first fragments and returns the
+ * verdict.
+ */
 struct Adapter {
 	dip_result decide(const struct dip_tables &t, dip_dir dir, const uint8_t *frame, size_t len,
 			  uint64_t now, dip_flow *out = nullptr);

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-// Steps in their order, and what an answer does: on to the next, once more, or the end. Whoever is asked is played.
+/*
+ * Tests the step sequencer: steps run in order, and each reply advances to the next step, retries the
+ * current one or ends the sequence. The supervisor, peers and KDDM are mocked.
+ */
 #include <gtest/gtest.h>
 
 #include <cerrno>
@@ -20,14 +23,14 @@ namespace {
 struct request {
 	struct steps steps;
 	std::vector<std::string> begun;
-	std::string end; // "": none yet
-	bool over;	 // by others
+	std::string end; /* the result; empty while running */
+	bool over;	 /* the request was ended externally */
 	int references;
 };
 
-bool there;		      // has it a supervisor?
-std::function<void(int)> ask; // answers what was asked last, with that status
-size_t nodes;		      // that were to apply it
+bool there;		      /* whether the application has a supervisor */
+std::function<void(int)> ask; /* completes the last request with the given status */
+size_t nodes;		      /* number of nodes passed to kddm_wait_applied() */
 
 } // namespace
 
@@ -76,7 +79,7 @@ int kddm_result_error(const struct kddm_result *r)
 void kddm_wait_applied(struct kddm *, uint64_t index, const uint32_t *, size_t n, unsigned int,
 		       void (*done)(void *arg, int status), void *arg)
 {
-	EXPECT_EQ(index, 4711u) << "what was submitted last";
+	EXPECT_EQ(index, 4711u) << "the index of the last submission";
 	nodes = n;
 	ask = [=](int status) { done(arg, status); };
 }
@@ -117,7 +120,7 @@ bool tell(void *arg)
 	return steps_peer(&of(arg, "tell")->steps, 2, "hear", json_object(), 1);
 }
 
-// The third time works.
+/* Retry twice, then fail. */
 enum step_failure again(void *arg, int, json_t *)
 {
 	return static_cast<struct request *>(arg)->steps.tries < 2 ? STEP_AGAIN : STEP_FAILS;
@@ -154,7 +157,7 @@ void tick(uv_timer_t *)
 class Steps : public testing::Test {
       protected:
 	uv_loop_t loop;
-	uv_timer_t netd_lives; // the timers of steps keep no loop alive
+	uv_timer_t netd_lives; /* step timers do not keep the loop alive */
 	struct netd netd = {};
 	struct request r = {};
 
@@ -164,7 +167,7 @@ class Steps : public testing::Test {
 		uv_timer_init(&loop, &netd_lives);
 		uv_timer_start(&netd_lives, tick, 10, 10);
 		netd.loop = &loop;
-		netd.apps = reinterpret_cast<struct apps *>(this); // netd does not end
+		netd.apps = reinterpret_cast<struct apps *>(this); /* non-NULL: netd is not shutting down */
 		r.steps.netd = &netd;
 		r.steps.app = "redis";
 		r.steps.arg = &r;
@@ -181,11 +184,11 @@ class Steps : public testing::Test {
 	{
 		auto last = ask;
 
-		ASSERT_TRUE(last) << "nothing was asked";
+		ASSERT_TRUE(last) << "no request is pending";
 		ask = nullptr;
 		last(status);
 	}
-	// Until something is asked, or all is over.
+	/* Run the loop until a request is pending or the sequence has ended. */
 	void wait()
 	{
 		while (!ask && r.end.empty())
@@ -195,7 +198,7 @@ class Steps : public testing::Test {
 
 using names = std::vector<std::string>;
 
-TEST_F(Steps, FollowEachOther)
+TEST_F(Steps, RunInOrder)
 {
 	steps_run(&r.steps, &way);
 	for (int i = 0; i < 4; i++) {
@@ -207,7 +210,7 @@ TEST_F(Steps, FollowEachOther)
 	EXPECT_EQ(r.end, "done");
 }
 
-TEST_F(Steps, EndWithTheOneThatFails)
+TEST_F(Steps, StopAtFirstFailure)
 {
 	steps_run(&r.steps, &way);
 	answer(0);
@@ -217,14 +220,14 @@ TEST_F(Steps, EndWithTheOneThatFails)
 	EXPECT_EQ(r.begun.back(), "applied");
 }
 
-TEST_F(Steps, EndWhereNobodyIsThereToBeAsked)
+TEST_F(Steps, FailWithoutSupervisor)
 {
 	there = false;
 	steps_run(&r.steps, &way);
 	EXPECT_EQ(r.end, std::string("not looked: ") + strerror(ENOTCONN));
 }
 
-TEST_F(Steps, AreBegunAgainInAMomentAndGivenUpSomeTime)
+TEST_F(Steps, AreRetriedAndEventuallyFail)
 {
 	steps_run(&r.steps, &way);
 	answer(0);
@@ -237,7 +240,7 @@ TEST_F(Steps, AreBegunAgainInAMomentAndGivenUpSomeTime)
 	EXPECT_EQ(r.end, std::string("not written: ") + strerror(EBUSY));
 }
 
-TEST_F(Steps, GoOnWithoutWhatIsNotNeeded)
+TEST_F(Steps, ContinueAfterOptionalStepFails)
 {
 	steps_run(&r.steps, &way);
 	for (int i = 0; i < 3; i++)
@@ -246,7 +249,7 @@ TEST_F(Steps, GoOnWithoutWhatIsNotNeeded)
 	EXPECT_EQ(r.end, "done");
 }
 
-TEST_F(Steps, TakeNoAnswerWhenNetdEnds)
+TEST_F(Steps, IgnoreRepliesDuringShutdown)
 {
 	steps_run(&r.steps, &way);
 	netd.apps = nullptr;
@@ -255,7 +258,7 @@ TEST_F(Steps, TakeNoAnswerWhenNetdEnds)
 	EXPECT_EQ(r.end, "");
 }
 
-// ---- what comes from elsewhere, or does not
+/* steps that wait for an external event */
 
 bool wait_for_hello(void *arg)
 {
@@ -272,7 +275,7 @@ const struct step until_step = {look_until, nullptr, nullptr, "not yet", 1};
 const struct step *const waits[] = {&until_step, &hello_step, nullptr};
 const struct steps_way waiting = {waits, all_done, failed, nullptr, nullptr};
 
-TEST_F(Steps, WaitUntilItIsTime)
+TEST_F(Steps, PollUntilConditionHolds)
 {
 	steps_run(&r.steps, &waiting);
 	while (r.begun.back() != "hello")
@@ -282,14 +285,14 @@ TEST_F(Steps, WaitUntilItIsTime)
 	EXPECT_EQ(r.end, "done");
 }
 
-TEST_F(Steps, WaitForAnAnswerNoLongerThanThat)
+TEST_F(Steps, TimeOutWithoutReply)
 {
 	steps_run(&r.steps, &waiting);
 	wait();
 	EXPECT_EQ(r.end, std::string("no hello: ") + strerror(ETIMEDOUT));
 }
 
-// ---- what is done in a worker thread
+/* steps that run in a worker thread */
 
 int number;
 
@@ -310,7 +313,7 @@ const struct step halve_step = {let_halve, nullptr, nullptr, "odd", 0};
 const struct step *const works[] = {&halve_step, &halve_step, &halve_step, nullptr};
 const struct steps_way working = {works, all_done, failed, nullptr, nullptr};
 
-TEST_F(Steps, GoOnByWhatAWorkerReturns)
+TEST_F(Steps, UseResultOfWorkerThread)
 {
 	number = 6;
 	steps_run(&r.steps, &working);
@@ -320,7 +323,7 @@ TEST_F(Steps, GoOnByWhatAWorkerReturns)
 	EXPECT_EQ(r.end, std::string("odd: ") + strerror(EDOM));
 }
 
-// ---- what can end between two answers
+/* sequences that can be ended between two replies */
 
 bool is_over(void *arg)
 {
@@ -352,14 +355,14 @@ class StepsWithReference : public Steps {
 	}
 };
 
-TEST_F(StepsWithReference, GiveItBackAfterTheLast)
+TEST_F(StepsWithReference, ReleaseAfterLastStep)
 {
 	run();
 	answers(4);
 	EXPECT_EQ(r.references, 0);
 }
 
-TEST_F(StepsWithReference, GiveItBackWhenOneFails)
+TEST_F(StepsWithReference, ReleaseOnFailure)
 {
 	run();
 	answers(2);
@@ -368,7 +371,7 @@ TEST_F(StepsWithReference, GiveItBackWhenOneFails)
 	EXPECT_EQ(r.references, 0);
 }
 
-TEST_F(StepsWithReference, GiveItBackOnceWhenTheAnswerComesAtOnce)
+TEST_F(StepsWithReference, ReleaseOnceOnSynchronousFailure)
 {
 	there = false;
 	run();
@@ -376,19 +379,19 @@ TEST_F(StepsWithReference, GiveItBackOnceWhenTheAnswerComesAtOnce)
 	EXPECT_EQ(r.references, 0);
 }
 
-TEST_F(StepsWithReference, TakeNoAnswerWhenItIsOver)
+TEST_F(StepsWithReference, IgnoreReplyAfterCancellation)
 {
 	run();
 	answers(1);
 	r.over = true;
-	EXPECT_EQ(r.references, 1) << "the answer is still to come";
+	EXPECT_EQ(r.references, 1) << "the reply is still pending";
 	answer(-EIO);
 	EXPECT_EQ(r.begun.back(), "write");
-	EXPECT_EQ(r.end, "") << "who ended it has told why";
+	EXPECT_EQ(r.end, "") << "the canceller reports the reason";
 	EXPECT_EQ(r.references, 0);
 }
 
-TEST_F(StepsWithReference, BeginNothingAgainWhenItIsOver)
+TEST_F(StepsWithReference, DoNotRetryAfterCancellation)
 {
 	run();
 	answers(1);

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-// Who has connected to an application that is elsewhere: what one node writes another one reads, and nothing else.
+/*
+ * Tests the encoding of the identity of a client that connects to an application on another node. Valid
+ * encodings survive a round trip, and malformed ones are rejected.
+ */
 #include <cerrno>
 #include <cstring>
 #include <gtest/gtest.h>
@@ -29,7 +32,7 @@ class Caller : public ::testing::Test {
 	}
 };
 
-TEST_F(Caller, ComesAsItIs)
+TEST_F(Caller, RoundTrip)
 {
 	c.uid = 33;
 	c.gid = 0x01020304;
@@ -41,7 +44,7 @@ TEST_F(Caller, ComesAsItIs)
 	comes();
 }
 
-TEST_F(Caller, HasAnyName)
+TEST_F(Caller, AnySocketNameRoundTrips)
 {
 	char longest[STREAMS_NAME_MAX + 1];
 
@@ -54,7 +57,7 @@ TEST_F(Caller, HasAnyName)
 	EXPECT_FALSE(streams_name(&c.name, longest, 0));
 }
 
-TEST_F(Caller, OfADatagramSaysWhoHasSentIt)
+TEST_F(Caller, DatagramIncludesSender)
 {
 	size_t len;
 
@@ -62,26 +65,26 @@ TEST_F(Caller, OfADatagramSaysWhoHasSentIt)
 	c.name.type = SOCK_DGRAM;
 	c.from.uid = 1000;
 	c.from.mode = 0755;
-	comes(); /* his socket has no name */
+	comes(); /* the sender's socket is unnamed */
 	ASSERT_TRUE(streams_name(&c.from.name, "\0own", 4));
 	comes();
 	len = caller_write(text, &c);
 	for (size_t i = 0; i < len - 7; i++)
 		EXPECT_EQ(caller_read(text, i, &got), -EPROTO) << i;
-	text[28] = 1; /* a name of some million bytes */
+	text[28] = 1; /* sets the name length to millions of bytes */
 	EXPECT_EQ(caller_read(text, len, &got), -EPROTO);
 }
 
-TEST_F(Caller, WhatIsCutOffOrTooLongIsRefused)
+TEST_F(Caller, TruncatedOrOversizedInputIsRejected)
 {
 	size_t len;
 
 	c.n_groups = 2;
 	name("/x", 2);
 	len = caller_write(text, &c);
-	for (size_t i = 0; i < len - 1; i++) /* with one byte less the name is shorter */
+	for (size_t i = 0; i < len - 1; i++) /* len - 1 is valid, with a shorter name */
 		EXPECT_EQ(caller_read(text, i, &got), -EPROTO) << i;
-	text[12] = 1; /* some millions of groups */
+	text[12] = 1; /* sets the group count to millions */
 	EXPECT_EQ(caller_read(text, len, &got), -EPROTO);
 	c.n_groups = 0;
 	EXPECT_EQ(caller_read(text, sizeof(text), &got), -EPROTO);

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Pipes that ssi-streams has an end of: what is in them is seen and stays, and what has to go in does. */
+/*
+ * Tests pipes of which ssi-streams holds one end. Unread data can be inspected without consuming it, and
+ * data can be forced into a full pipe.
+ */
 #include <cerrno>
 #include <fcntl.h>
 #include <gtest/gtest.h>
@@ -29,7 +32,7 @@ class Pipe : public ::testing::Test {
 	{
 		close(pair[0]);
 	}
-	/* Whether who has the other end is told that nobody is here any more. */
+	/* Return the poll events of the application's end, which show whether the other end was closed. */
 	short seen()
 	{
 		pollfd other = {pair[0], 0, 0};
@@ -38,7 +41,7 @@ class Pipe : public ::testing::Test {
 	}
 };
 
-TEST_F(Pipe, WhatIsUnreadIsSeenAndStays)
+TEST_F(Pipe, UnreadDataIsCopiedWithoutConsumingIt)
 {
 	bytes is = {};
 	char buf[16];
@@ -58,7 +61,7 @@ TEST_F(Pipe, WhatIsUnreadIsSeenAndStays)
 	close(pair[1]);
 }
 
-TEST_F(Pipe, ThereIsRoomForAllThatHasToGoIn)
+TEST_F(Pipe, DataCanBeForcedIntoFullPipe)
 {
 	std::string more(300000, 'm');
 	bytes b = {}, is = {};
@@ -78,11 +81,11 @@ TEST_F(Pipe, ThereIsRoomForAllThatHasToGoIn)
 	close(pair[1]);
 }
 
-TEST_F(Pipe, OnlyTheWayThatItIsOpenForCanEnd)
+TEST_F(Pipe, ShutdownAffectsOnlyTheOpenDirection)
 {
 	half h = {};
 
-	make(PIPE_READ); /* the application reads: we write */
+	make(PIPE_READ); /* the application reads and ssi-streams writes */
 	h.state = HALF_APP;
 	h.pipe = PIPE_READ;
 	h.watch.fd = pair[1];
@@ -90,7 +93,7 @@ TEST_F(Pipe, OnlyTheWayThatItIsOpenForCanEnd)
 	EXPECT_EQ(seen(), 0);
 	half_pipe_shut(&h, SHUT_WR);
 	EXPECT_EQ(seen(), POLLHUP);
-	int again = pipe_again(h.watch.fd, PIPE_WRITTEN, false); /* it is still known */
+	int again = pipe_again(h.watch.fd, PIPE_WRITTEN, false); /* the pipe can still be reopened */
 	EXPECT_EQ(write(again, "more", 4), 4);
 	close(again);
 	close(h.watch.fd);

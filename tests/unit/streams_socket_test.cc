@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-// What a held half takes from a UNIX socket, and gives it: messages with their boundaries, the end, whose they are.
+/*
+ * Tests how a proxy endpoint reads from and writes to a UNIX socket: message boundaries, EOF and sender
+ * credentials.
+ */
 #include <cerrno>
 #include <cstring>
 #include <gtest/gtest.h>
@@ -12,7 +15,7 @@ extern "C" {
 #include "userland/run/streams/halves/messages.h"
 #include "userland/run/streams/halves/unix_io.h"
 
-/* Asks the kernel, which wants root. */
+/* Stub: the real function queries the kernel, which requires root. */
 int empty_messages(int, uint32_t *, size_t, uint32_t *)
 {
 	return -EOPNOTSUPP;
@@ -49,7 +52,7 @@ class Socket : public ::testing::TestWithParam<int> {
 	}
 };
 
-TEST_P(Socket, GivesMessagesOneByOne)
+TEST_P(Socket, PreservesMessageBoundaries)
 {
 	EXPECT_EQ(next(), "none");
 	send(other, "one", 3, 0);
@@ -61,7 +64,7 @@ TEST_P(Socket, GivesMessagesOneByOne)
 	EXPECT_EQ(next(), "none");
 }
 
-TEST_P(Socket, AnEmptyMessageIsNotTheEnd)
+TEST_P(Socket, EmptyMessageIsNotEof)
 {
 	send(other, "", 0, 0);
 	shutdown(other, SHUT_WR);
@@ -69,7 +72,7 @@ TEST_P(Socket, AnEmptyMessageIsNotTheEnd)
 	EXPECT_EQ(next(), GetParam() == SOCK_SEQPACKET ? "ENODATA" : "none");
 }
 
-TEST_P(Socket, StaysAsItsProgramHasSetIt)
+TEST_P(Socket, SocketOptionsArePreserved)
 {
 	int on = 1, is = 0;
 	socklen_t len = sizeof(is);
@@ -84,7 +87,7 @@ TEST_P(Socket, StaysAsItsProgramHasSetIt)
 	EXPECT_EQ(is, 1);
 }
 
-TEST_P(Socket, TakesWhatALargerOneHasSent)
+TEST_P(Socket, SendsMessageLargerThanSendBuffer)
 {
 	int small = 4096;
 
@@ -94,12 +97,12 @@ TEST_P(Socket, TakesWhatALargerOneHasSent)
 	ssize_t n = messages_send(other, &b, 0);
 
 	if (n == -EMSGSIZE)
-		GTEST_SKIP() << "larger buffers want root";
+		GTEST_SKIP() << "larger buffers require root";
 	EXPECT_GE(n, MESSAGE_HEAD + 100000);
 	EXPECT_EQ(next().size(), 100002U);
 }
 
-TEST_P(Socket, TellsWhoseItIs)
+TEST_P(Socket, PassesSenderCredentials)
 {
 	char text[8], control[CMSG_SPACE(sizeof(ucred))];
 	iovec iov = {text, sizeof(text)};

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Connections that follow an application, without any descriptor: what is on its way, what the next node is told, who holds what. */
+/*
+ * Tests the I/O-free logic of connections that follow a migrating application: framing, data in flight, the
+ * saved state for the target node, and the states of proxy endpoints.
+ */
 #include <deque>
 #include <gtest/gtest.h>
 #include <random>
@@ -16,7 +19,7 @@ extern "C" {
 
 /* ---- frames ---- */
 
-TEST(Frame, ComesAsItWasSent)
+TEST(Frame, RoundTrip)
 {
 	const frame data = {FRAME_DATA_IS, 7, 0, "bytes", 5},
 		    have = {FRAME_HAVE, ~0ULL, 1ULL << 40, nullptr, 0};
@@ -35,7 +38,7 @@ TEST(Frame, ComesAsItWasSent)
 	EXPECT_EQ(f.value, 1ULL << 40);
 }
 
-TEST(Frame, LengthsThatCannotBe)
+TEST(Frame, InvalidLengthsAreRejected)
 {
 	char text[FRAME_HEAD + 8] = {};
 	frame f;
@@ -45,9 +48,9 @@ TEST(Frame, LengthsThatCannotBe)
 	EXPECT_EQ(frame_read(text, sizeof(text), &f), -EPROTO);
 }
 
-/* ---- the file that goes along ---- */
+/* ---- saved connection state ---- */
 
-TEST(Passport, SaysAllOrNothing)
+TEST(Passport, RoundTripsAndRejectsTruncation)
 {
 	passport p = {}, is;
 	bytes text = {};
@@ -88,20 +91,20 @@ TEST(Passport, APipeFlowsOneWay)
 	EXPECT_EQ(is.pipe, PIPE_READ);
 	EXPECT_TRUE(is.out.closed && !is.in.closed);
 	bytes_free(&text);
-	p.pipe = PIPE_WRITTEN; /* what it writes would go nowhere */
+	p.pipe = PIPE_WRITTEN; /* invalid: the only open direction is closed */
 	ASSERT_EQ(passport_write(&text, &p), 0);
 	EXPECT_EQ(passport_read(text.data, text.len, &is), -EPROTO);
 	bytes_free(&text);
 }
 
-/* ---- one direction, with a carrier that breaks and a reader that moves ---- */
+/* ---- one direction of a connection, with a failing transport and a migrating reader ---- */
 
 class Way {
 	flow_out out = {};
 	flow_in in = {};
-	flow_in back = {};	       /* of the writer's node: nothing comes */
-	flow_out forth = {};	       /* ... and of the reader's */
-	std::deque<std::string> there; /* data, "" is the end */
+	flow_in back = {};	       /* unused reverse direction on the writer's node */
+	flow_out forth = {};	       /* unused reverse direction on the reader's node */
+	std::deque<std::string> there; /* data in flight; "" marks EOF */
 	std::deque<uint64_t> taken;
 	uint8_t next_in = 0, next_out = 0;
 
@@ -195,7 +198,7 @@ class Way {
 	}
 };
 
-TEST(Flow, NothingIsLostOrDoubled)
+TEST(Flow, NothingIsLostOrDuplicated)
 {
 	for (unsigned int seed = 0; seed < 60; seed++) {
 		std::mt19937 random(seed);
@@ -248,7 +251,7 @@ TEST(Flow, AReaderThatDoesNotReadStopsTheWriter)
 	EXPECT_EQ(w.wrote, (size_t)FLOW_WINDOW);
 }
 
-TEST(Flow, NobodyReadsAnyMore)
+TEST(Flow, DataIsDiscardedAfterReaderCloses)
 {
 	flow_out o = {};
 	const char *data;
@@ -275,8 +278,11 @@ TEST(Messages, KeepTheirLengths)
 	bytes_free(&b);
 }
 
-/* One that is larger than the window comes whole, though the program there takes no part of it; those behind it wait. */
-TEST(Messages, TheLargestGoesThrough)
+/*
+ * A message larger than the window must arrive in full, because the receiver cannot consume part of it.
+ * Later messages wait.
+ */
+TEST(Messages, MaximumSizeMessageIsDelivered)
 {
 	const std::string large(MESSAGE_MAX, 'x');
 	flow_out o = {};
@@ -294,13 +300,13 @@ TEST(Messages, TheLargestGoesThrough)
 		size_t whole = messages_first(i.waits.data, i.waits.len);
 		ASSERT_LE(whole, i.waits.len) << "message " << n;
 		flow_in_gone(&i, whole);
-		ASSERT_TRUE(flow_in_tell(&i, &upto)) << "what is left waits for that";
+		ASSERT_TRUE(flow_in_tell(&i, &upto)) << "the remaining data needs this acknowledgement";
 		ASSERT_EQ(flow_out_gone(&o, upto), 0);
 	}
 	EXPECT_EQ(o.kept.len + i.waits.len, 0U);
 }
 
-/* ---- who holds what ---- */
+/* ---- proxy endpoint states ---- */
 
 static half_state after(half_state s, std::initializer_list<streams_op> ops)
 {
@@ -309,7 +315,7 @@ static half_state after(half_state s, std::initializer_list<streams_op> ops)
 	return s;
 }
 
-TEST(Half, GoesAwayAndComesHome)
+TEST(Half, StatesWhenApplicationLeavesAndReturns)
 {
 	EXPECT_EQ(after(HALF_TAKEN, {STREAMS_STAYS}), HALF_OVER);
 	EXPECT_EQ(after(HALF_TAKEN, {STREAMS_WENT, STREAMS_WENT, STREAMS_RUNS}), HALF_HOME);
@@ -317,7 +323,7 @@ TEST(Half, GoesAwayAndComesHome)
 	EXPECT_EQ(after(HALF_LENT, {STREAMS_RUNS}), HALF_OVER);
 }
 
-TEST(Half, IsMadeForAsLongAsTheApplicationIsHere)
+TEST(Half, StatesWhileApplicationRunsOnThisNode)
 {
 	EXPECT_EQ(after(HALF_MADE, {STREAMS_UNDONE}), HALF_OVER);
 	EXPECT_EQ(after(HALF_MADE, {STREAMS_RUNS, STREAMS_STAYS}), HALF_APP);
@@ -328,9 +334,9 @@ TEST(Half, IsMadeForAsLongAsTheApplicationIsHere)
 	EXPECT_TRUE(half_undecided(HALF_TAKEN) && half_undecided(HALF_MADE) && !half_undecided(HALF_HOME));
 }
 
-/* ---- the table ---- */
+/* ---- hash table ---- */
 
-TEST(Map, FindsWhatIsInIt)
+TEST(Map, AddRemoveAndFind)
 {
 	constexpr uint64_t n = 5000;
 	std::vector<map_entry> all(2 * n);

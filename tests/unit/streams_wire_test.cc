@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Two ends of a connection that netd handed on: who has not its secret hears nothing and is told nothing. */
+/*
+ * Tests a connection that netd has handed over to ssi-streams. A peer without the connection's secret can
+ * neither send nor receive data.
+ */
 #include <cerrno>
 #include <cstring>
 #include <fcntl.h>
@@ -35,7 +38,7 @@ class Wire : public ::testing::Test {
 	{
 	}
 
-	/* netd hands over one end. */
+	/* Hand over one end of the connection, as netd does. */
 	void begin(struct wire *w, int end, bool speaks_first, char secret)
 	{
 		struct handed is = {};
@@ -44,7 +47,10 @@ class Wire : public ::testing::Test {
 		is.client = speaks_first;
 		ASSERT_EQ(0, wire_begin(w, handed_wrap(&is, ends[end]), ready, nullptr));
 	}
-	/* What comes at `to` when `from` says it; each gets some turns. */
+	/*
+	 * Send `text` from `from` and return the data that arrives at `to`. Both ends are polled
+	 * repeatedly.
+	 */
 	static string said(struct wire *from, struct wire *to, const string &text)
 	{
 		size_t sent = 0;
@@ -64,7 +70,7 @@ class Wire : public ::testing::Test {
 	}
 };
 
-TEST_F(Wire, BothHaveTheSecret)
+TEST_F(Wire, MatchingSecretsCarryData)
 {
 	const string much(100000, 'x');
 
@@ -75,7 +81,7 @@ TEST_F(Wire, BothHaveTheSecret)
 	EXPECT_EQ(much, said(&client, &server, much));
 }
 
-TEST_F(Wire, AnotherSecret)
+TEST_F(Wire, MismatchedSecretsCarryNoData)
 {
 	char buf[16];
 
@@ -86,8 +92,11 @@ TEST_F(Wire, AnotherSecret)
 	EXPECT_NE(-EAGAIN, wire_read(&server, buf, sizeof(buf)));
 }
 
-/* The kernel encrypts with it: both have the same, and no other connection has, even if netd had given it the same secret. */
-TEST_F(Wire, GivesASecretToBothEndsAlone)
+/*
+ * The secret exported for kTLS is the same at both ends. It differs between connections, even if netd gave
+ * them the same initial secret.
+ */
+TEST_F(Wire, ExportedSecretIsSharedAndUnique)
 {
 	char ours[48] = "", theirs[48] = "", before[48];
 
@@ -106,8 +115,8 @@ TEST_F(Wire, GivesASecretToBothEndsAlone)
 	}
 }
 
-/* As somebody in between would. */
-TEST_F(Wire, ClearText)
+/* Send clear text, as a man in the middle would. */
+TEST_F(Wire, ClearTextIsRejected)
 {
 	char buf[256] = "";
 	ssize_t n;
@@ -122,7 +131,7 @@ TEST_F(Wire, ClearText)
 	EXPECT_EQ(nullptr, memmem(buf, n > 0 ? static_cast<size_t>(n) : 0, "secret", 6));
 }
 
-TEST_F(Wire, BothEndsAreOurs)
+TEST_F(Wire, LocalConnectionNeedsNoSecret)
 {
 	ASSERT_EQ(0, wire_begin(&client, dup(ends[0]), ready, nullptr));
 	ASSERT_EQ(0, wire_begin(&server, dup(ends[1]), ready, nullptr));

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-// Files as people type them: netd.conf, tokens and keys with what editors and clipboards put there.
+/*
+ * Tests the parsing of hand-edited files (netd.conf, tokens and keys) that contain characters added by
+ * editors and clipboards.
+ */
 #include <gtest/gtest.h>
 #include <unistd.h>
 
@@ -33,7 +36,7 @@ struct Conf {
 	}
 };
 
-TEST(Conf, WhatAnEditorAddsDoesNotCount)
+TEST(Conf, EditorArtifactsAreIgnored)
 {
 	for (const std::string &text : {
 		     "name = rack3\nport = 7000\ntransport = tcp\n"s,
@@ -51,7 +54,7 @@ TEST(Conf, WhatAnEditorAddsDoesNotCount)
 	EXPECT_STREQ(Conf("criu = \"/opt/My #1/criu\"\n").c.criu, "/opt/My #1/criu");
 }
 
-TEST(Conf, WhatCannotBeMeantIsNamed)
+TEST(Conf, SyntaxErrorsAreExplained)
 {
 	const struct {
 		std::string text, said;
@@ -74,7 +77,7 @@ TEST(Conf, WhatCannotBeMeantIsNamed)
 	}
 }
 
-TEST(Typed, ASecretIsWholeAgain)
+TEST(Typed, PastedSecretIsCleanedUp)
 {
 	for (const char *text :
 	     {"t1-5f-ab:00ff@[fd00::1]:7946", "\xef\xbb\xbft1-5f-ab:00ff@[fd00::1]:7946\r\n",

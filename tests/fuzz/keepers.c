@@ -37,7 +37,7 @@ static void on_unheard(void *arg, const char *name)
 	fuzz_check(!arg && !name); /* no search for a supervisor is pending */
 }
 
-static struct keeper *supervisor(struct keepers *ks, int fd)
+static struct keeper *connect_supervisor(struct keepers *ks, int fd)
 {
 	struct keeper *k = calloc(1, sizeof(*k));
 
@@ -72,7 +72,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	ks->dir.data = ks;
 	n_completed = 0;
 	for (int i = 0; i < 3; i++)
-		keeper_call(i ? ks->list : supervisor(ks, s.fd), json_object(), -1, 100000, on_done, NULL);
+		keeper_call(i ? ks->list : connect_supervisor(ks, s.fd), json_object(), -1, 100000, on_done,
+			    NULL);
 	while (ks->list && fuzz_next(&s)) {
 		uv_run(&loop, UV_RUN_NOWAIT);
 		fuzz_drain(&s);

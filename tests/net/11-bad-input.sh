@@ -38,13 +38,13 @@ for bytes in 1 31 33; do
 	on n3 sh -c "head -c $bytes /dev/urandom | od -An -v -tx1 | tr -d ' \n' >/tmp/length"
 	bad 2 n3 'netctl token' netctl join 10.77.0.1 --key-file /tmp/length
 done
-bad 2 n1 'time of 1s and more' netctl token --ttl 0
-bad 2 n1 'time of 1s and more' netctl token --ttl 0h
+bad 2 n1 'duration of at least 1s' netctl token --ttl 0
+bad 2 n1 'duration of at least 1s' netctl token --ttl 0h
 wait_get n1 nodes length 2
 
 step "join on a node that is already a member"
 on n3 cat /tmp/wrong | on n2 sh -c 'cat >/tmp/wrong'
-bad 1 n2 'another cluster already, as n2.*netctl leave' netctl join 10.77.0.3 --key-file /tmp/wrong
+bad 1 n2 'already a member of another cluster, as n2.*netctl leave' netctl join 10.77.0.3 --key-file /tmp/wrong
 on n2 netctl join 10.77.0.1 --key-file /tmp/wrong | has unchanged
 on n2 netctl join 10.77.0.3 --key-file /etc/netssi/key | has unchanged
 on n1 netctl token | on n2 netctl join 10.77.0.3 --token-file - | has unchanged

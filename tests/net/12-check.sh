@@ -15,7 +15,7 @@ touch '/opt/my criu' && chmod 755 '/opt/my criu'
 have 4.2.1
 assert_eq "$(criu)" "ok works on this kernel"
 have 4.1.1
-old='warn 4.1.1 is too old for this kernel: programs with TCP sockets do not move'
+old='warn 4.1.1 is too old for this kernel: programs with TCP sockets cannot be migrated'
 [ "$(printf '%s\n' 6.16 "$(uname -r)" | sort -V | head -n 1)" = 6.16 ] || old='ok works on this kernel'
 assert_eq "$(criu)" "$old"
 rm '/opt/my criu'

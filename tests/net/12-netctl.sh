@@ -39,24 +39,24 @@ step "check reports why the kernel module cannot be loaded, and the consequences
 check_says() { on n1 sh -c 'netctl check -j || :' | jq -r ".[] | select(.what == \"$1\") | \"\(.ok): \(.text)\""; }
 if ! on n1 modprobe -n -q ssi_core; then
 	release=$(uname -r)
-	assert_match "$(check_says ssi_core)" "^warn: the module is installed for kernel .* only, and $release runs"
-	assert_eq "$(check_says listen)" "warn: a program that listens does not wait: who loses a race loses his socket, later"
+	assert_match "$(check_says ssi_core)" "^warn: the module is installed for kernel .* only, but $release is running"
+	assert_eq "$(check_says listen)" "warn: listen() does not wait for the cluster: if two nodes race for a port, the loser's socket is closed later"
 	# shellcheck disable=SC2016
 	on n1 sh -ec 'mkdir -p /lib/modules/$0/updates; cp /lib/modules/*/updates/ssi_core.ko /lib/modules/$0/updates; depmod $0 2>/dev/null' "$release"
-	assert_match "$(check_says ssi_core)" "^warn: the module was built for kernel .*, and $release runs"
+	assert_match "$(check_says ssi_core)" "^warn: the module was built for kernel .*, but $release is running"
 	on n1 sh -c 'mkdir -p /etc/modprobe.d; echo "install ssi_core /bin/false" >/etc/modprobe.d/none.conf'
-	assert_match "$(check_says ssi_core)" "^warn: modprobe is told not to load the module: install /bin/false"
+	assert_match "$(check_says ssi_core)" "^warn: modprobe is configured not to load the module: install /bin/false"
 	on n1 rm /etc/modprobe.d/none.conf
 fi
 
 step "an unknown application or node is an error; a filter without matches gives an empty list"
 assert_fails 1 on n1 netctl ports --app nobody 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" 'no application nobody; .netctl apps. lists them'
+assert_match "$(cat "$TMP/err")" 'no application nobody; .netctl apps. lists the applications'
 assert_fails 1 on n1 netctl ports --node n9 2>"$TMP/err"
 assert_eq "$(get n1 "ports :9" length)" 0
 assert_fails 1 on n1 netctl logs nobody 2>"$TMP/err"
 assert_fails 1 on n1 netctl apps nobody 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" 'no application nobody; .netctl apps. lists them'
+assert_match "$(cat "$TMP/err")" 'no application nobody; .netctl apps. lists the applications'
 
 step "read and change a setting"
 assert_eq "$(on n1 netctl set nodes_min)" 0
@@ -84,7 +84,7 @@ on n1 netctl signal talker KILL
 gone() { same_value n1 apps length 0; }
 wait_for "the application exits" 5 gone
 assert_eq "$(on n2 netctl logs talker --lines 1 2>"$TMP/err")" three
-assert_eq "$(cat "$TMP/err")" "netctl: talker has ended, on n1"
+assert_eq "$(cat "$TMP/err")" "netctl: talker has exited on n1"
 
 step "members of the netssi group have read-only access"
 asgroup() { on n1 setpriv --reuid 65534 --regid "$(on n1 getent group netssi | cut -d: -f3)" --clear-groups "$@"; }
@@ -130,7 +130,7 @@ for number in 5 $((last + 1000000)); do
 	jq -se '.[0] | .kind == "lost" and .restarted' "$TMP/since" >/dev/null || fail "watch --since $number did not report lost events"
 done
 since 5
-has 'what was before is missing' <"$TMP/since"
+has 'earlier events are missing' <"$TMP/since"
 on n1 netctl port add :7778 node n2
 on n1 netctl port del :7778
 
@@ -181,7 +181,7 @@ other=n1
 cluster cut "$leader"
 wait_get "$other" status '.[0].quorum' false 15
 assert_fails 3 on "$other" netctl status --check
-{ on "$other" netctl status || :; } | has 'nodes up, .* when last heard'
+{ on "$other" netctl status || :; } | has 'nodes up, .* at last contact'
 rc=0
 on "$other" netctl vip del $VIP -j >"$TMP/out" 2>"$TMP/err" || rc=$?
 assert_eq $rc 3 "exit status without a quorum"

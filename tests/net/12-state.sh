@@ -13,7 +13,7 @@ on n2 sh -c 'echo "10.77.0.1 first first.example" >>/etc/hosts'
 on n1 netctl token | on n2 netctl join first --token-file -
 on n3 sh -c 'echo "10.77.0.1 first" >>/etc/hosts'
 assert_fails 2 on n3 netctl join nobody.invalid --token-file - </dev/null 2>"$TMP/err"
-has "no address of 'nobody.invalid'" <"$TMP/err"
+has "cannot resolve 'nobody.invalid'" <"$TMP/err"
 # Wrap the token and add CRLF line endings, as a mail client would.
 on n1 netctl token | fold -w 40 | sed 's/$/\r/' | on n3 netctl join first:7946 --token-file -
 wait_get n1 nodes '[.[] | select(.state == "up")] | length' 3 20
@@ -72,7 +72,7 @@ step "interactive top: switch tables, open an application's details, quit"
 on n1 sh -c 'printf "\t\t\t\rxq" | TERM=xterm script -qec "netctl top --interval 1s" /tmp/screen >/dev/null'
 on n1 sh -c "tr '\\033' '~' </tmp/screen" >"$TMP/screen"
 has -F 'q quit' <"$TMP/screen"
-has 'any key: back' <"$TMP/screen" || fail "the application details were not shown"
+has 'press any key to return' <"$TMP/screen" || fail "the application details were not shown"
 has -F '~[?1049l' <"$TMP/screen" || fail "the terminal is not as it was"
 
 step "logs --follow loses no lines when the application migrates"
@@ -82,5 +82,5 @@ on n1 netctl migrate talker n1
 now=$(on n1 tail -n 1 /tmp/follow)
 wait_for "more log lines" 5 on n1 grep -q "^line $((${now#line } + 5))\$" /tmp/follow
 on n1 netctl signal talker KILL
-wait_for "logs reports the exit" 10 on n1 grep -q 'talker has ended' /tmp/follow.err
+wait_for "logs reports the exit" 10 on n1 grep -q 'talker has exited' /tmp/follow.err
 on n1 awk '$2 != NR { print "line " NR " is: " $0; exit 1 }' /tmp/follow

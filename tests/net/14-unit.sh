@@ -97,11 +97,11 @@ printed own
 grep -q '^ExecStart=!:.*--name own -- /bin/sleep' "$TMP/own" || fail "$(cat "$TMP/own")"
 
 step "unsupported units are rejected"
-refuses named 'another name' ExecStart= 'ExecStart=@/bin/sleep sleeper 1000'
-refuses bus 'part of its node' Type=dbus
-refuses netd 'part of its node'
-refuses systemd-any 'part of its node'
-refuses many@ 'instances'
+refuses named 'overrides argv' ExecStart= 'ExecStart=@/bin/sleep sleeper 1000'
+refuses bus 'must stay on its node' Type=dbus
+refuses netd 'must stay on its node'
+refuses systemd-any 'must stay on its node'
+refuses many@ 'specify an instance'
 on n1 sh -c 'cd /etc/systemd/system; mkdir -p sockets.target.wants; touch sockets.target.wants/listened.socket'
 refuses listened '[.]socket'
 assert_fails 1 on n1 netctl unit postgresql@17-main --standby 2>"$TMP/err"

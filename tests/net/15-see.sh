@@ -62,7 +62,7 @@ jq -se 'map(select(.time)) as $told | map(select(.time | not)) | length == 3 and
 
 step "at most four traces run at once, and a terminated trace frees its slot"
 port=0
-room() { { on n2 netctl trace 10.77.0.250:9 $VIP:6379 --seconds 1 || :; } 2>"$TMP/err" >&2; ! has 'four flows are watched' <"$TMP/err"; }
+room() { { on n2 netctl trace 10.77.0.250:9 $VIP:6379 --seconds 1 || :; } 2>"$TMP/err" >&2; ! has 'four flows are already being traced' <"$TMP/err"; }
 fill()
 {
 	port=$((port + 1))

@@ -90,4 +90,4 @@ on n2 sh -c 'sed -i "s/^metrics.*/metrics = 192.0.2.1:9478/" /etc/netssi/netd.co
 cluster netd n2 stop
 cluster netd n2 start
 wait_get n2 nodes '[.[] | select(.state == "up")] | length' 3 20
-has 'no metrics at 192.0.2.1:9478: Cannot assign requested address' <"$NETDIR/log/n2/netd.log" || fail "netd did not log the unusable address"
+has 'cannot serve metrics at 192.0.2.1:9478: Cannot assign requested address' <"$NETDIR/log/n2/netd.log" || fail "netd did not log the unusable address"

@@ -46,7 +46,7 @@ on n1 pkill -TERM -x count-client
 wait $inside || fail "the connection of a program here broke: $(tail -n 2 "$TMP/inside")"
 echo "the rule was back after $ms ms"
 [ "$ms" -le 100 ] || fail "the rule was back only after $ms ms"
-has 'were taken away; putting them back' <"$NETDIR/log/n1/netd.log"
+has 'were deleted; restoring them' <"$NETDIR/log/n1/netd.log"
 
 step "deleted routes are restored"
 on n1 ip route flush table local proto 77

@@ -51,8 +51,8 @@ ask_both
 step "--dry-run lists connections that will be split across nodes as notes, not as blockers"
 on n1 netctl migrate asks n2 --dry-run -j >"$TMP/dry"
 assert_eq "$(jq -r '.[0].refusals | length' "$TMP/dry")" 0
-assert_eq "$(jq -r '.[0].notes[].reason' "$TMP/dry" | grep -c 'with python3 (pid [0-9]*), which stays, goes along')" 2
-on n1 netctl migrate asks n2 --dry-run | has 'note: .*127.0.0.1:5432: its connection with python3'
+assert_eq "$(jq -r '.[0].notes[].reason' "$TMP/dry" | grep -c 'with python3 (pid [0-9]*), which stays on this node, is preserved')" 2
+on n1 netctl migrate asks n2 --dry-run | has 'note: .*127.0.0.1:5432: the connection with python3'
 assert_eq "$(ends n1)" ""
 
 step "every node lists both connections, with byte counts for each direction"
@@ -79,7 +79,7 @@ assert_eq "$(ends n2)" "$(both n3)"
 step "drain lists the programs on the drained node that the application is still connected to"
 on n2 netctl drain n1 2>"$TMP/hanging"
 for address in 127.0.0.1:5432 /run/answers; do
-	assert_match "$(cat "$TMP/hanging")" "asks on n3 is connected with python3 of n1 .$address"
+	assert_match "$(cat "$TMP/hanging")" "asks on n3 is connected to python3 on n1 .$address"
 done
 on n2 netctl resume n1
 
@@ -87,13 +87,13 @@ step "an unresponsive node is named in the error"
 on n1 pkill -STOP -x ssi-streams
 assert_fails 1 on n2 netctl streams 2>"$TMP/err"
 on n1 pkill -CONT -x ssi-streams
-assert_match "$(cat "$TMP/err")" 'n1 did not say what it holds'
+assert_match "$(cat "$TMP/err")" 'cannot list the connections on n1'
 
 step "no connections are listed after the application returns to its home node"
 on n1 netctl migrate asks n1
 ask_both
 assert_eq "$(ends n3)" ""
-on n3 netctl streams | has 'no connection'
+on n3 netctl streams | has 'no local connections'
 
 step "a connection between two migrated applications is listed once"
 on n1 ssi-run --detach --name called python3 -c 'import socket, time

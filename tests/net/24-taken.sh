@@ -21,7 +21,7 @@ refused()
 step "an address used by a host outside the cluster requires --force"
 on client ip addr add $VIP/24 dev eth0
 mac=$(on client cat /sys/class/net/eth0/address)
-refused $VIP/24 "a machine outside the cluster has this address already: $mac answers on eth0; .*--force"
+refused $VIP/24 "a host outside the cluster already uses this address: $mac replies on eth0; .*--force"
 on n1 netctl vip add $VIP/24 --force
 wait_get n3 vips '.[0].state' up
 on n1 netctl vip del $VIP
@@ -45,10 +45,10 @@ on n1 netctl vip del $VIP
 step "addresses of gateways, nodes (even failed ones), the network and broadcast are rejected"
 on n2 ip route add 192.0.2.0/24 via 10.77.0.99
 refused 10.77.0.99/24 'node n2: 10.77.0.99 is the gateway'
-refused 10.77.0.3/24 '10.77.0.3 is the address of node n3 itself'
+refused 10.77.0.3/24 '10.77.0.3 is the address of node n3'
 cluster kill n3
 wait_get n1 nodes '.[] | select(.node == "n3") | .state' dead 15
-refused 10.77.0.3/24 '10.77.0.3 is the address of node n3 itself'
-refused 10.77.0.255/32 '10.77.0.255 is no address of a host'
-refused 10.77.0.255/24 '10.77.0.255 is no address of a host'
-refused 10.77.0.0/32 '10.77.0.0 is no address of a host'
+refused 10.77.0.3/24 '10.77.0.3 is the address of node n3'
+refused 10.77.0.255/32 '10.77.0.255 is not a host address'
+refused 10.77.0.255/24 '10.77.0.255 is not a host address'
+refused 10.77.0.0/32 '10.77.0.0 is not a host address'

@@ -17,14 +17,14 @@ refused()
 	assert_match "$(cat "$TMP/err")" "$regex"
 }
 on client ip addr add $VIP6/64 dev eth0 nodad
-refused 1 $VIP6/64 "a machine outside the cluster has this address already: $(on client cat /sys/class/net/eth0/address) answers"
+refused 1 $VIP6/64 "a host outside the cluster already uses this address: $(on client cat /sys/class/net/eth0/address) replies"
 on client ip addr del $VIP6/64 dev eth0
-refused 1 fd77::1/64 'node n1: fd77::1 is an address of that node itself'
-refused 1 fd77::2/64 '(node n2|a machine outside the cluster) has this address already'
-refused 1 fd77::/64 'fd77:: is no address of a host'
-refused 1 fe80::100/64 'fe80::100 is no address of a host'
-refused 1 ff02::1/64 'is no address of a host'
-refused 1 fd78::100/64 'no interface is on the network of fd78::100'
+refused 1 fd77::1/64 'node n1: fd77::1 is already configured on that node'
+refused 1 fd77::2/64 '(node n2|a host outside the cluster) already uses this address'
+refused 1 fd77::/64 'fd77:: is not a host address'
+refused 1 fe80::100/64 'fe80::100 is not a host address'
+refused 1 ff02::1/64 'is not a host address'
+refused 1 fd78::100/64 'no interface is in the subnet of fd78::100'
 refused 1 $VIP6/48 'is fd77::/64, not /48'
 refused 2 $VIP6/129 'bad address'
 assert_eq "$(get n1 vips length)" 1 "addresses"

@@ -45,8 +45,8 @@ wait_get n3 "ports :$port" '.[] | "\(.state) \(.node)"' "leased n2"
 wait_for "n2 uses $port again" 10 given_back "$port"
 assert_eq "$(explained '"\(.owner) \(.state)"')" "n2 leased"
 assert_eq "$(explained '.checks[] | select(.what == "listener") | "\(.ok) \(.remedy)"')" \
-	"false start it with ssi-run on any node, or see \`netctl port add\`"
-on n3 netctl explain 10.77.0.250 "$VIP:$port" | has "source port of n2, for what its programs call; no server has it"
+	"false start the server with ssi-run on any node, or see \`netctl port add\`"
+on n3 netctl explain 10.77.0.250 "$VIP:$port" | has "ephemeral port that n2 uses for outgoing connections; no server listens on it"
 
 step "a range of leased ports is pinned for a server that runs outside ssi-run"
 pins=$((port + 10))
@@ -78,7 +78,7 @@ refused_here() { grep -q "port $used .* n2" "$NETDIR/log/n1/netd.log"; }
 wait_for "n1 refuses it" 10 refused_here
 assert_eq "$(get n3 "ports :$used" '.[] | "\(.state) \(.node)"')" "leased n2"
 assert_fails 1 on n1 netctl port add ":$used-$((used + 2))" node n3 2>"$TMP/err"
-has "port $used is a source port of node n2, and a program calls from there" <"$TMP/err"
+has "port $used is in use by an outgoing connection on node n2" <"$TMP/err"
 assert_eq "$(get n3 ports '[.[] | select(.state == "pinned")] | length')" 0 "pinned ports"
 wait_for "n2 uses the rest" 10 given_back $((used + 1))
 assert_eq "$(get n3 "explain 10.77.0.250:5000 $VIP:$used" '.[0].checks[] | select(.what == "listener").ok')" true

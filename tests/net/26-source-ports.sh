@@ -130,7 +130,7 @@ for n in n2 n3; do
 	within "$own" "$(leased n1 $n)" && fail "a port has two owners" || :
 done
 assert_eq "$(get n3 "ports :$own" '.[] | "\(.state) \(.node)"')" "leased n1"
-on n2 netctl ports | has "^source ports of n1: "
+on n2 netctl ports | has "^ephemeral ports of n1: "
 assert_eq "$(get n2 sets '.[] | select(.set == "blocks").objects')" "$(get n1 sets '.[] | select(.set == "blocks").objects')"
 
 step "an application uses the VIP as source address with every kind of socket"
@@ -211,7 +211,7 @@ for n in n1 n2 n3; do
 	on $n sysctl -qw net.ipv4.ip_local_port_range="45056 45631" # Nine blocks of 64 ports.
 done
 assert_fails 1 on n1 netctl set source_block 1024 2>"$TMP/err"
-has "larger than the range of this node, 45056 to 45631" <"$TMP/err"
+has "larger than this node's ephemeral port range, 45056 to 45631" <"$TMP/err"
 for n in n1 n2 n3; do
 	wait_for "$n leases a block in the new range" 20 leased_share $n
 done
@@ -227,9 +227,9 @@ had=$(inside n1)
 [ "$n" -ge $((had - 20)) ] && [ "$n" -le "$had" ] || fail "$n connections with $had source ports"
 free_for_others() { [ $((576 - $(inside n1) - $(inside n2) - $(inside n3))) -ge 64 ]; }
 free_for_others || fail "$had, $(inside n2) and $(inside n3) ports are leased: none are free"
-wait_get n1 status '[.[0].problems[] | select(.problem | test("source ports of this node are in use"))] | length' 1
+wait_get n1 status '[.[0].problems[] | select(.problem | test("ephemeral ports are in use"))] | length' 1
 get n1 status '.[0].problems[].problem'
-assert_eq "$(get n2 status '[.[0].problems[] | select(.problem | test("source ports"))] | length')" 0
+assert_eq "$(get n2 status '[.[0].problems[] | select(.problem | test("ephemeral ports"))] | length')" 0
 
 step "the blocks of a failed node are leased again"
 cluster kill n3

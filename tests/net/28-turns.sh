@@ -65,7 +65,7 @@ on client ping -q -c 2 -i 0.2 -W 2 $VIP
 
 step "no node was the leader while its link was down"
 for node in n1 n2 n3; do
-	turn=$(grep -o 'in the turn of this node; .* leads' "$NETDIR/log/$node/netd.log")
+	turn=$(grep -o 'set in this node.s turn; .* leads' "$NETDIR/log/$node/netd.log")
 	assert_match "$turn" '; n[1-3] leads'
 	[[ $turn != *"; $node leads" ]] || fail "$node was the leader while its link was down"
 done

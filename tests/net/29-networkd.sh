@@ -40,7 +40,7 @@ for n in n1 n2; do
 	networkd $n
 	on $n cat /tmp/networkd | has "Removing foreign routing policy rule.*10.77.0.100" || skip "a systemd-networkd that removes foreign rules"
 	wait_for "the VIP's kernel state is restored on $n" 10 all_there $n
-	has 'were taken away; putting them back' <"$NETDIR/log/$n/netd.log"
+	has 'were deleted; restoring them' <"$NETDIR/log/$n/netd.log"
 done
 count_end
 wait_for "n2 reaches the address" 5 on n2 ping -q -c 1 -W 1 $VIP

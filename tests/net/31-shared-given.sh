@@ -47,7 +47,7 @@ wait_for "n1 to have no new clients" 20 all_answer tcp $VIP "n2 n3"
 assert_fails 1 on n2 netctl port add :8080 node n2 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" 'already|several nodes'
 assert_fails 2 on n2 netctl port add :8081 node n2 --weight 5 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" 'is for --share'
+assert_match "$(cat "$TMP/err")" 'requires --share'
 assert_fails 2 on n2 netctl port add :8081 node n2 --share --weight 1001 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" '0 to 1000'
 

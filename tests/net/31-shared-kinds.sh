@@ -78,7 +78,7 @@ on n1 netctl port add $VIP:9001-9063 node n1 --share
 on n2 ssi-run --detach --share --name last socat TCP4-LISTEN:9064,fork /dev/null
 shares n2:100 9064
 on n2 ssi-run --detach --share --name over socat TCP4-LISTEN:9065,fork /dev/null || :
-told() { cluster log n2 | has 'port 9065 cannot be shared: 64 ports are shared already'; }
+told() { cluster log n2 | has 'cannot load-balance port 9065: 64 ports are already load-balanced'; }
 wait_for "netd to say why" 10 told
 wait_get n1 apps '[.[].app] | join(" ")' last@n2
 assert_fails 1 on n1 netctl port add $VIP:9065 node n1 --share

@@ -47,7 +47,7 @@ clients load $VIP
 on n2 sh -c 'socat TCP4-LISTEN:8000,fork,reuseaddr /dev/null </dev/null >/dev/null 2>&1 & echo $! >/run/rival'
 wait_for "the host server on n2 listens" 5 on n2 nc -z 127.0.0.1 8000
 assert_fails 1 on n1 netctl migrate web@n2 n2 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" 'it runs on where it was: .*in use'
+assert_match "$(cat "$TMP/err")" 'still running on the source node: .*in use'
 on n2 sh -c 'kill $(cat /run/rival)'
 assert_eq "$(clients check)" "on: n1 n2"
 
@@ -62,13 +62,13 @@ step "if all nodes have a backend, drain stops new clients and completes when th
 serve n3
 shares "n1:33 n2:33 n3:33"
 assert_fails 1 on n2 netctl drain n1 >"$TMP/out"
-assert_match "$(cat "$TMP/out")" 'web@n1 stays: .*gets no new clients, and has [1-9][0-9]* connections'
+assert_match "$(cat "$TMP/out")" 'web@n1 stays: .*gets no new clients and has [1-9][0-9]* connections'
 shares "n1:0 n2:50 n3:50"
 assert_eq "$(clients check)" "on: n1 n2"
 clients release
 drained() { on n2 netctl drain n1 >"$TMP/out" 2>&1; }
 wait_for "the drain to be done" 10 drained
-assert_match "$(cat "$TMP/out")" 'web@n1 is idle'
+assert_match "$(cat "$TMP/out")" 'web@n1 stays but is idle'
 on n1 netctl resume n1
 
 step "a backend migrates to a node whose backend just exited, and is later restarted under that node's name"

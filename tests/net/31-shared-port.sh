@@ -21,14 +21,14 @@ wait_get n1 apps '[.[].app] | sort | join(" ")' "web@n1 web@n2"
 assert_eq "$(clients hold $VIP)" "n1 n2"
 assert_eq "$(get n1 status '.[0].ports')" 1 "ports that status counts"
 assert_match "$(on n1 netctl ports)" 'WEIGHT.* 100 +50 %'
-assert_match "$(on n1 netctl explain 10.77.0.250 $VIP:8000)" 'say CLIENT:PORT'
+assert_match "$(on n1 netctl explain 10.77.0.250 $VIP:8000)" 'specify CLIENT:PORT'
 assert_fails 1 on n1 netctl weight web 10 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" 'like web@n[12]'
 assert_fails 2 on n1 netctl weight web@n1 4294967301
 
 step "a backend migrates with its connections, but not to a node that already has a backend"
 assert_fails 1 on n1 netctl migrate web@n2 n1 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" 'web@n1 serves port 8000 on n1 already'
+assert_match "$(cat "$TMP/err")" 'web@n1 already serves port 8000 on n1'
 clients murmur
 on n1 netctl migrate web@n2 n3
 shares "n1:50 n3:50"

@@ -9,7 +9,7 @@ tmpdir
 UDP=$VIP
 . "$TEST_TOP/tests/net/shared.sh"
 on n1 netctl set lease_ms 10000 # With this long lease, only heartbeats can detect a failure in time.
-alarms() { cluster log "$1" | grep -c "$2 is silent" || :; }
+alarms() { cluster log "$1" | grep -c "$2 is unreachable: other backends" || :; }
 alarmed() { [ "$(alarms "$1" "$2")" -gt "$3" ]; }
 netd_signal() { on "$1" sh -c "kill -$2 \$(pidof netd)"; }
 

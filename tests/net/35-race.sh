@@ -44,7 +44,7 @@ for port in 7101 7102 7103 7104 7105 7106; do
 done
 told()
 {
-	lost=$(cat "$NETDIR"/log/n[13]/netd.log | grep -c 'the socket of race-.* is ended' || :)
+	lost=$(cat "$NETDIR"/log/n[13]/netd.log | grep -c 'closing the socket of race-' || :)
 	refused=$(cat "$NETDIR"/log/n[13]/netd.log | grep -c 'race-.* address in use' || :)
 	[ $((lost + refused)) = 6 ]
 }

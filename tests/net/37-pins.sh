@@ -25,7 +25,7 @@ wait_for "UDP answers" 5 echoes
 
 step "invalid ranges and conflicting ports are rejected"
 assert_fails 2 on n1 netctl port add :2302-2300 node n2 2>"$TMP/err"
-has "upside down" <"$TMP/err"
+has "is reversed" <"$TMP/err"
 assert_fails 1 on n1 netctl port add :1000-2000 node n2 2>"$TMP/err"
 has "at most" <"$TMP/err"
 assert_fails 2 on n1 netctl port add :0-5 node n2
@@ -60,7 +60,7 @@ refused() { (on client timeout 2 nc -v -z -w 2 $VIP 2222 2>&1 || :) | has refuse
 wait_for "clients are refused" 5 refused
 # The default responder refuses the connection, and explain names the owner.
 assert_eq "$(get n3 "explain 10.77.0.250 $VIP:2222" '.[0] | "\(.reason) \(.owner) \(.state)"')" "HOME n2 down"
-on n3 netctl explain 10.77.0.250 $VIP:2222 | has 'owner n2, pinned, and the node is dead; start it, or `netctl port del`'
+on n3 netctl explain 10.77.0.250 $VIP:2222 | has 'owner n2, pinned to a failed node; start the node or run `netctl port del`'
 cluster start n2
 wait_get n1 "ports :2222/tcp" '.[0] | "\(.node) \(.state)"' "n2 pinned" 30
 has_vip() { on n2 ip route show table local | has "^local $VIP "; }

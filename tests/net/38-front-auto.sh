@@ -9,7 +9,7 @@ cluster_up
 cluster_vip
 tmpdir
 way_is() { wait_get n1 vips '.[0].way' "$1" "$2"; }
-assert_eq "$(get n1 vips '.[0] | "\(.way), \(.why), \(.front)"')" "shared, all nodes hear frames to the shared MAC, "
+assert_eq "$(get n1 vips '.[0] | "\(.way), \(.why), \(.front)"')" "shared, all nodes receive frames sent to the shared MAC, "
 mac=$(get n1 vips '.[0].mac')
 redis n2
 on n2 ssi-run --detach --name echo count-udp -l $VIP 5354
@@ -20,7 +20,7 @@ for deaf in n2 n1; do
 	step "$deaf receives no flooded frames"
 	flooding off $deaf
 	way_is front 5
-	assert_match "$(get n1 vips '.[0].why')" "^$deaf heard 0 of 20 frames"
+	assert_match "$(get n1 vips '.[0].why')" "^$deaf received 0 of 20 frames"
 	wait_for "an answer" 5 answers
 	flooding on $deaf
 	way_is shared 15
@@ -40,7 +40,7 @@ on client pkill -TERM -x count-udp
 wait $datagrams || fail "$(tail -n 1 "$TMP/udp")"
 
 step "a partition between two nodes does not change the mode"
-changes() { cluster log n1 | grep -c 'gets a front'; }
+changes() { cluster log n1 | grep -c 'switches to director mode'; }
 before=$(changes)
 cluster cut n2 n3
 on n3 timeout 60 tcpdump -qni eth0 -c 80 ether proto 0x88b5 and ether src "$(mac_of n1)" >/dev/null # Wait for four rounds of probes.
@@ -52,7 +52,7 @@ storm_control "$mac" 300
 on client count-udp -i 1 $VIP 5354 >/dev/null &
 datagrams=$!
 way_is front 10
-assert_match "$(get n1 vips '.[0].why')" 'heard [1-9][0-9]* of [0-9]* frames a second'
+assert_match "$(get n1 vips '.[0].why')" 'received [1-9][0-9]* of [0-9]* frames a second'
 on client pkill -TERM -x count-udp
 wait $datagrams || : # The client has lost datagrams, so it fails.
 

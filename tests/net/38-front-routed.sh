@@ -63,7 +63,7 @@ count_end
 step "the last node on the VIP's network remains the director when drained"
 on n1 netctl drain n1
 assert_fails 1 on n1 netctl drain n2 >"$TMP/out"
-has 'stays: no other node can be its front' <"$TMP/out"
+has 'stays: no other node can be the director' <"$TMP/out"
 
 step "the tunnel device is removed with the last VIP"
 on n1 netctl vip del $VIP

@@ -11,7 +11,7 @@ UDP=$VIP
 . "$TEST_TOP/tests/net/shared.sh"
 on n1 netctl set lease_ms 10000 # With this long lease, only heartbeats can detect a failure in time.
 netd_signal() { on "$1" sh -c "kill -$2 \$(pidof netd)"; }
-misses() { cluster log "$1" | has "$2 is silent"; }
+misses() { cluster log "$1" | has "$2 is unreachable: other backends"; }
 
 FRONT=$(front)
 mapfile -t servers < <(printf 'n%s\n' 1 2 3 4 5 | grep -vx "$FRONT")

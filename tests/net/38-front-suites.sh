@@ -12,6 +12,6 @@ for test in ${SUITES:-21-repair 22-refusal 26-source-ports 26-moved-ports 27-mtu
 	52-move-faults 53-udp 55-calls-move 55-move-ipv6 57-drain 58-checkpoint 59-closed 59-queued}; do
 	step "$test"
 	FULL='' FLOOD=0 "$TEST_TOP/tests/net/$test.sh" || failed+=("$test")
-	cat "$TEST_O/net/$test"/log/*/netd.log | has 'is the front of' || failed+=("$test had no front")
+	cat "$TEST_O/net/$test"/log/*/netd.log | has 'is the director of' || failed+=("$test had no front")
 done
 assert_eq "${failed[*]}" "" "what failed"

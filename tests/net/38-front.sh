@@ -9,8 +9,8 @@ flooding off
 cluster_form
 
 step "auto mode detects the missing flooding and reports the reason"
-on n1 netctl vip add $VIP/24 | has 'front'
-assert_match "$(get n1 vips '.[0] | "\(.mode) \(.way) \(.state) \(.why)"')" '^auto front up n. heard 0 of 20 frames'
+on n1 netctl vip add $VIP/24 | has 'director'
+assert_match "$(get n1 vips '.[0] | "\(.mode) \(.way) \(.state) \(.why)"')" '^auto front up n. received 0 of 20 frames'
 on n1 netctl vip add $VIP6/64 --mode front
 [ "$(front)" != "$(front $VIP6)" ] || fail "one node is the director of both VIPs"
 
@@ -55,7 +55,7 @@ done
 step "a drained director hands over without packet loss"
 was=$(front)
 on n1 netctl drain "$was" >"$TMP/drain"
-assert_match "$(cat "$TMP/drain")" "$(front) is the front of $VIP now"
+assert_match "$(cat "$TMP/drain")" "$(front) is now the director of $VIP"
 [ "$(front)" != "$was" ] && [ "$(front $VIP6)" != "$was" ] || fail "$was is still a director"
 wait_for "the client learns the new director's MAC" 2 client_knows "$(mac_of "$(front)")"
 on n1 netctl resume "$was"

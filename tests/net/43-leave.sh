@@ -13,7 +13,7 @@ on n3 ssi-run --standby --detach --name redis-server redis-server --protected-mo
 
 step "leave is refused while an application runs on the node"
 assert_fails 1 on n1 netctl leave 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" 'redis-server runs on this node; .*--force'
+assert_match "$(cat "$TMP/err")" 'redis-server is running on this node; .*--force'
 wait_for "the port to stay" 5 owner_is n2 n1
 
 step "leave --force terminates the application, and the standby takes over"
@@ -34,7 +34,7 @@ step "the last node needs --force to leave, because that destroys the cluster"
 on n1 netctl init
 on n1 netctl vip add $VIP/24
 assert_fails 1 on n1 netctl leave 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" 'the cluster, its addresses and settings end with this one; .*--force'
+assert_match "$(cat "$TMP/err")" 'leaving would destroy the cluster with its VIPs and settings; .*--force'
 wait_get n1 vips '.[0].addr' $VIP
 on n1 netctl leave --force
 assert_fails 4 on n1 netctl nodes 2>/dev/null

@@ -25,7 +25,7 @@ kernel n2 | has ssi-redis-server || fail "nothing to clean up?"
 
 step "cleanup is refused while netd runs"
 assert_fails 1 on n2 netd --cleanup 2>"$TEST_O/net/err"
-assert_match "$(cat "$TEST_O/net/err")" 'netd runs on this machine; .*systemctl stop netd'
+assert_match "$(cat "$TEST_O/net/err")" 'netd is running on this machine; .*systemctl stop netd'
 answers || fail "the refusal touched something"
 
 step "cleanup keeps and reports the cgroup of a running application"
@@ -38,7 +38,7 @@ step "after the application exits, cleanup removes everything"
 gone() { ! on n2 pgrep -x redis-server >/dev/null; }
 wait_for "the server is gone" 5 gone
 on n2 netd --cleanup
-on n2 netd --cleanup | has 'nothing of netssi is left'
+on n2 netd --cleanup | has 'no netssi state is left'
 assert_eq "$(kernel n2)" "$before" "kernel state"
 rm -f "$TEST_O/net/err"
 

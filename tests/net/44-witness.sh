@@ -10,7 +10,7 @@ up_is() { wait_get "$1" nodes '[.[] | select(.state == "up")] | length' "$2" "${
 
 step "n3 joins as a witness"
 cluster_form 2
-assert_match "$(on n1 netctl status)" 'add a third, which may be a witness'
+assert_match "$(on n1 netctl status)" 'add a third node, which may be a witness'
 on n1 netctl token | on n3 netctl join 10.77.0.1 --witness --token-file -
 up_is n1 3
 wait_get n1 nodes '[.[] | select(.role == "voter")] | length' 3 10
@@ -55,7 +55,7 @@ wait_get n2 nodes '.[] | select(.node == "n1").state' dead 10
 wait_get n2 status '.[0].quorum' true 5
 wait_get n2 "ports :6379" '.[0].node' n2 10
 wait_for "n2 answers" 10 answers
-assert_match "$(on n2 netctl status || :)" 'one more death loses the quorum'
+assert_match "$(on n2 netctl status || :)" 'one more node failure would lose the quorum'
 
 step "the failed node rejoins"
 cluster start n1

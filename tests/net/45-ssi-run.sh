@@ -22,12 +22,12 @@ wait_for "the mock netd listens" 5 on n1 test -S /run/netssi/netd.sock
 
 step "invalid input"
 assert_fails 125 on n1 ssi-run 2>"$TMP/err"
-grep -q 'which command' "$TMP/err"
+grep -q 'no command given' "$TMP/err"
 assert_fails 125 on n1 ssi-run --nmae x true 2>"$TMP/err"
 grep -q 'unknown option --nmae' "$TMP/err"
 assert_fails 125 on n1 ssi-run --name 'a/b' true 2>"$TMP/err"
 assert_fails 125 on n1 ssi-run --user nobody-here true 2>"$TMP/err"
-grep -q "no user 'nobody-here'" "$TMP/err"
+grep -q "unknown user 'nobody-here'" "$TMP/err"
 assert_fails 125 on n1 ssi-run --data /no/such true 2>"$TMP/err"
 assert_fails 125 on n1 ssi-run --name refused true 2>"$TMP/err"
 grep -q 'runs on n9; choose another with --name' "$TMP/err"
@@ -91,7 +91,7 @@ on n1 ssi-run --name one sleep 1000 &
 first=$!
 wait_for "the application runs" 5 on n1 sh -c 'keeper-call one check | grep -q ok'
 assert_fails 125 on n1 ssi-run --name one true 2>"$TMP/err"
-grep -q 'kept on this node' "$TMP/err"
+grep -q 'already has a supervisor on this node' "$TMP/err"
 on n1 sh -c 'kill -KILL $(pgrep -o -f "ssi-run --name one")'
 wait $first || :
 wait_for "the application exits with its supervisor" 5 on n1 sh -c '! pgrep -x sleep'
@@ -105,11 +105,11 @@ on n1 keeper-call bg signal sig=15
 wait_for "the application exits" 5 nothing_left
 assert_fails 127 on n1 ssi-run --detach no-such-program 2>/dev/null
 assert_fails 7 on n1 ssi-run --detach --name brief sh -c 'exit 7' 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" 'ended at once; its output: /run/netssi/log/brief.log'
+assert_match "$(cat "$TMP/err")" 'exited immediately; see its output in /run/netssi/log/brief.log'
 assert_fails 125 on n1 ssi-run --detach --name daemon sh -c 'setsid sh -c "touch /run/there; sleep 1000" & until [ -e /run/there ]; do :; done' 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" 'put into the background; start it so that it stays in the foreground'
+assert_match "$(cat "$TMP/err")" 'background processes were killed; run it in the foreground'
 on n1 ssi-run --name twice sh -c 'setsid sh -c "(sleep 0.1; touch /run/twice; exec sleep 1000) &"; until [ -e /run/twice ]; do sleep 0.01; done' 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" 'twice ended, and with it what it had put into the background'
+assert_match "$(cat "$TMP/err")" 'twice exited, and its background processes were killed'
 
 step "sd_notify readiness is forwarded to the service manager"
 on n1 sh -c 'socat -u UNIX-RECV:/run/notified OPEN:/run/notified.txt,creat & echo $! >/run/socat.pid'

@@ -9,7 +9,7 @@ cluster_vip
 tmpdir
 
 problems() { get "$1" status '[.[0].problems[] | .problem + "; " + .remedy] | join("\n")'; }
-tells() { problems "$1" | has 'rebuilt twice.*answers at 10.77.0.'"$2"':.*leave --force.*netctl join'; }
+tells() { problems "$1" | has 'rebuilt on both sides.*other cluster is at 10.77.0.'"$2"':.*leave --force.*netctl join'; }
 
 step "n3 is off, n1 and n2 are partitioned, and both are recovered"
 cluster kill n3

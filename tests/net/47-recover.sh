@@ -26,7 +26,7 @@ wait_for "an answer" 5 answers
 
 step "recover is refused while a quorum exists"
 assert_fails 1 on n1 netctl recover --force 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" 'a quorum is alive'
+assert_match "$(cat "$TMP/err")" 'the cluster still has a quorum'
 
 step "two voters are lost and two non-voters remain: without --force, recover only explains the risk"
 for n in "${lost[@]}"; do cluster kill "$n"; done
@@ -35,15 +35,15 @@ no_leader() { same_value n1 status '.[0].leader' -; }
 wait_for "n1 knows no leader" 10 no_leader
 assert_fails 1 on n1 netctl recover 2>"$TMP/err"
 cat "$TMP/err"
-assert_match "$(cat "$TMP/err")" "gives up ${lost[0]}, ${lost[1]}: "'.*both clusters answer.*recover --force'
+assert_match "$(cat "$TMP/err")" "abandons ${lost[0]}, ${lost[1]}: "'.*both clusters will answer.*recover --force'
 wait_get n1 status '.[0].quorum' false 5
 assert_fails 3 on n1 netctl status --check >"$TMP/out"
 assert_match "$(cat "$TMP/out")" 'netctl recover'
 
 step "recover --force: n1 leads a new generation, keeps the replicated tables and drops the lost nodes' claims"
 on n1 netctl recover --force | tee "$TMP/out"
-assert_match "$(cat "$TMP/out")" "given up: ${lost[*]}"
-assert_match "$(cat "$TMP/out")" "joining anew by themselves: ${stay[*]}"
+assert_match "$(cat "$TMP/out")" "nodes given up as lost: ${lost[*]}"
+assert_match "$(cat "$TMP/out")" "nodes that will rejoin automatically: ${stay[*]}"
 wait_get n1 status '.[0].quorum' true 20
 assert_eq "$(get n1 status '.[0].generation')" 1 "generation"
 wait_get n1 vips '.[0].addr' $VIP 10

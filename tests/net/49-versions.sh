@@ -41,10 +41,10 @@ if full; then
 	cluster netd n3 stop
 	on n3 cp /share/netd-now /usr/local/sbin/netd
 	cluster netd n3 start
-	told() { grep -qE 'refuse.*this node speaks protocol [0-9]+ to [0-9]+, the other [0-9]+ to [0-9]+; run neighbouring versions' "$NETDIR/log/$1/netd.log"; }
+	told() { grep -qE 'refuse.*the contacted node supports protocol [0-9]+ to [0-9]+, the connecting node [0-9]+ to [0-9]+; run the same or adjacent versions' "$NETDIR/log/$1/netd.log"; }
 	wait_for "n3 logs the version mismatch" 15 told n3
 	wait_for "n1 logs the version mismatch" 15 told n1
-	[ "$(grep -c 'speaks protocol' "$NETDIR/log/n3/netd.log")" -le 3 ] || fail "the line is repeated: $(grep 'speaks protocol' "$NETDIR/log/n3/netd.log")"
+	[ "$(grep -c 'supports protocol' "$NETDIR/log/n3/netd.log")" -le 3 ] || fail "the line is repeated: $(grep 'supports protocol' "$NETDIR/log/n3/netd.log")"
 	assert_fails 3 on n3 netctl status --check >/dev/null
 	up_is n1 2
 	assert_fails 1 on n1 netctl migrate redis-server n3 2>"$TMP/err"
@@ -62,7 +62,7 @@ if full; then
 	for n in n1 n2; do as far $n; done
 	on n1 netctl token >"$TMP/token"
 	assert_fails 1 on n3 netctl join 10.77.0.1 --token-file - <"$TMP/token" 2>"$TMP/err2"
-	assert_match "$(cat "$TMP/err2")" 'speaks protocol .*neighbouring versions'
+	assert_match "$(cat "$TMP/err2")" 'supports protocol .*adjacent versions'
 	for n in n1 n2; do as next $n; done
 	on n1 netctl token | on n3 netctl join 10.77.0.1 --token-file -
 	up_is n1 3
@@ -86,7 +86,7 @@ for n in n2 n1; do
 	cluster netd $n start
 	wait_get $n status '.[0].state' up 20
 	wait_get $n vips "[.[0].nodes[] | select(.node == \"$n\").state] | first" up 20
-	log_says() { tail -n "+$((was + 1))" "$NETDIR/log/$1/netd.log" | has "in place of another version's"; }
+	log_says() { tail -n "+$((was + 1))" "$NETDIR/log/$1/netd.log" | has "replacing another version"; }
 	wait_for "$n replaced the tables" 10 log_says $n
 done
 wait_get n2 "ports :6379" '.[0].node' n2

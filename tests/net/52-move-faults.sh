@@ -61,7 +61,7 @@ count_begin -i 2
 step "the restore fails on the target"
 criu_is n3 'exit 1'
 if on n2 netctl migrate redis-server n3 2>"$TMP/err"; then fail "the migration unexpectedly succeeded"; fi
-grep -q 'it runs on where it was' "$TMP/err"
+grep -q 'still running on the source node' "$TMP/err"
 makes_progress
 one_copy_on n1 n1 n2 n3
 on n3 test ! -e /run/netssi/log/redis-server.log || fail "n3 has a log of an application that never ran there"
@@ -78,7 +78,7 @@ time.sleep(1000)" &
 }
 taken False
 assert_fails 1 on n2 netctl migrate redis-server n3 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" 'it runs on where it was: .*in use'
+assert_match "$(cat "$TMP/err")" 'still running on the source node: .*in use'
 on n3 pkill -f time.sleep.1000
 makes_progress
 one_copy_on n1 n1 n2 n3
@@ -96,10 +96,10 @@ criu_is n3 "$gate"
 on n1 netctl set pause_ms 10000
 move n3
 stands() { get "$1" status '.[0].pauses[] | "\(.app) \(.node) \(.until)"' | has "redis-server n1 n3 has $2"; }
-wait_for "n1 reports the freeze" 20 stands n1 'restored it'
-wait_for "n2 reports the freeze" 20 stands n2 it
+wait_for "n1 reports the freeze" 20 stands n1 'restored the application'
+wait_for "n2 reports the freeze" 20 stands n2 'received the application'
 assert_fails 1 wait $!
-assert_match "$(cat "$TMP/move")" 'runs on where it was: it stood still for [0-9]+ s without progress until n3 has restored it'
+assert_match "$(cat "$TMP/move")" 'still running on the source node: frozen for [0-9]+ s without progress, waiting until n3 has restored the application'
 makes_progress
 one_copy_on n1 n1 n2 n3
 on n1 netctl set pause_ms 30000

@@ -113,10 +113,10 @@ on n1 ssi-run --detach --name own python3 /share/shared 7202 own
 wait_get n3 "ports :7202/udp" '.[0].node' n1
 assert_eq "$(ask 7202 | tr ' ' '\n' | sort -u | xargs)" 2
 ! on n1 netctl migrate --dry-run own n2 >"$TMP/dry" 2>&1 || fail "--dry-run allowed the migration"
-assert_match "$(cat "$TMP/dry")" "chooses between its sockets at UDP port 7202"
+assert_match "$(cat "$TMP/dry")" "selects among its sockets on UDP port 7202"
 ! on n1 netctl migrate own n2 2>"$TMP/err" || fail "the application migrated without its reuseport program"
-assert_match "$(cat "$TMP/err")" "chooses between its sockets at UDP port 7202"
+assert_match "$(cat "$TMP/err")" "selects among its sockets on UDP port 7202"
 ! on n1 netctl checkpoint own /share/own 2>"$TMP/err" || fail "a checkpoint was written without the reuseport program"
-assert_match "$(cat "$TMP/err")" "chooses between its sockets at UDP port 7202"
+assert_match "$(cat "$TMP/err")" "selects among its sockets on UDP port 7202"
 [ ! -e "$NETDIR/share/own" ] || fail "a partial checkpoint is left"
 assert_eq "$(ask 7202 | tr ' ' '\n' | sort -u | xargs)" 2

@@ -31,12 +31,12 @@ for standby in runs starts; do
 	redis n2 --standby
 	begin redis-server
 	assert_fails 1 on n2 netctl migrate redis-server n2 2>"$TMP/err"
-	assert_match "$(cat "$TMP/err")" 'it is being moved already'
+	assert_match "$(cat "$TMP/err")" 'is already being migrated'
 	[ $standby = runs ] || on n2 pkill -STOP -x ssi-run
 	on n1 pkill -KILL -x redis-server
 	wait_for "no migration is in progress" 10 settled
 	wait $! && fail "the migration unexpectedly succeeded: $(cat "$TMP/move")"
-	has 'it ended where it was' <"$TMP/move" || fail "$(cat "$TMP/move")"
+	has 'exited on the source node' <"$TMP/move" || fail "$(cat "$TMP/move")"
 	[ $standby = runs ] || on n2 pkill -CONT -x ssi-run
 	wait_get n1 apps '[.[] | "\(.app) \(.node) \(.state)"] | join(",")' "redis-server n2 running"
 	wait_for "an answer" 5 answers

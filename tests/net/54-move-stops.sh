@@ -92,9 +92,9 @@ for at in prepared image-complete; do
 	step "the migration is cancelled at step $at"
 	begin $at
 	on n2 netctl cancel redis-server >"$TMP/cancel" 2>&1 || fail "$(cat "$TMP/cancel")"
-	assert_eq "$(tail -n 1 "$TMP/cancel")" "it runs on where it was: n1"
+	assert_eq "$(tail -n 1 "$TMP/cancel")" "migration cancelled; the application continues on n1"
 	wait $move && fail "the migration unexpectedly succeeded: $(cat "$TMP/move")"
-	has "runs on where it was: its move was cancelled" <"$TMP/move"
+	has "still running on the source node: the migration was cancelled" <"$TMP/move"
 	open_gates
 	one_place
 done
@@ -110,7 +110,7 @@ on n2 netctl migrate much n3 >"$TMP/move" 2>&1 &
 move=$!
 packs() { on n1 pgrep -f '/usr/bin/tar --create' >/dev/null; }
 wait_for "tar" 20 packs
-assert_eq "$(on n2 timeout 20 netctl cancel much)" "it runs on where it was: n1"
+assert_eq "$(on n2 timeout 20 netctl cancel much)" "migration cancelled; the application continues on n1"
 wait $move && fail "the migration unexpectedly succeeded: $(cat "$TMP/move")"
 packs && fail "tar is still running"
 on n1 rm /usr/shut
@@ -132,7 +132,7 @@ hears() { [ "$(asked)" -gt "$before" ]; }
 wait_for "the request" 5 hears
 on n1 pkill -CONT -x ssi-run
 wait $cancel && fail "cancel unexpectedly succeeded: $(cat "$TMP/cancel")"
-has "too late: it is on n3" <"$TMP/cancel" || fail "$(cat "$TMP/cancel")"
+has "too late: the application is already on n3" <"$TMP/cancel" || fail "$(cat "$TMP/cancel")"
 wait $move || fail "$(cat "$TMP/move")"
 one_place
 

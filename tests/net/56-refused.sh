@@ -27,23 +27,23 @@ protocol=262;MPTCP
 protocol=132;SCTP
 md5=7101;MD5
 tls=7102;tls
-zerocopy;zero copy
+zerocopy;zero-copy
 urgent=7103;urgent data
 errors;error queue
 open=/dev/net/tun;/dev/net/tun.*device
-unix=/var/tmp/held/socket;UNIX socket is connected with a process outside
+unix=/var/tmp/held/socket;UNIX socket is connected to a process outside
 written=/var/tmp/held/pipe;other end of this pipe
-open=/var/tmp/held/here;/var/tmp/held/here.*n2: .*is not there
-map=/var/tmp/held/other;/var/tmp/held/other.*n2: .*is another there
-removed=/var/tmp/held/users/file;/var/tmp/held/users/file.*removed, but has other names
+open=/var/tmp/held/here;/var/tmp/held/here.*n2: .*is missing on the target node
+map=/var/tmp/held/other;/var/tmp/held/other.*n2: .*differs on the target node
+removed=/var/tmp/held/users/file;/var/tmp/held/users/file.*deleted file has other hard links
 packets;pipe in packet mode
 shared=vm;CLONE_VM
 shared=fs;CLONE_FS
 secret;memfd_secret
-netlink;netlink socket has messages
+netlink;netlink socket has unread messages
 credentials;SO_PASSCRED
 watch=/var/tmp/held;overlay
-code;lowest executable memory is shared
+code;lowest executable mapping of this process is shared
 address=10.77.0.1;^10.77.0.1: n2: .*socket with this address
 space;network namespace of its own
 END
@@ -77,36 +77,36 @@ pid_of() { get n1 apps '.[] | select(.app == "'"$1"'") | .pid'; }
 
 step "--dry-run succeeds if nothing blocks the migration"
 start plain
-on n2 netctl migrate plain n2 --dry-run | has 'plain can move to n2'
+on n2 netctl migrate plain n2 --dry-run | has 'plain can be migrated to n2'
 untouched plain "$(pid_of plain)"
 
 step "a named pipe that is missing on the target blocks migration"
 on n1 ssi-run --detach --name named sh -c 'exec 3<>/var/tmp/held/named; exec sleep 1000'
 wait_for "the program is ready" 5 on n1 pgrep -x sleep
 cannot migrate named n2
-assert_match "$(cat "$TMP/err")" '/var/tmp/held/named: n2: .*is not there; make it: mkfifo /var/tmp/held/named'
+assert_match "$(cat "$TMP/err")" '/var/tmp/held/named: n2: .*is missing on the target node; create it: mkfifo /var/tmp/held/named'
 on n1 netctl signal named KILL
 
 step "zombie processes are not mistaken for processes that share resources"
 on n1 ssi-run --detach --name ended sh -c 'sleep 0 & sleep 0 & exec sleep 1000'
 ended() { [ "$(on n1 ps -e -o comm=,stat= | grep -c '^sleep .*Z')" = 2 ]; }
 wait_for "both children are zombies" 5 ended
-on n2 netctl migrate ended n2 --dry-run | has 'ended can move to n2'
+on n2 netctl migrate ended n2 --dry-run | has 'ended can be migrated to n2'
 on n1 netctl signal ended KILL
 
 step "processes that start and exit during the check do not block migration"
 on n1 ssi-run --detach --name forks sh -c 'while :; do echo x | cat | cat >/dev/null; done'
 wait_get n2 apps '.[] | select(.app == "forks").state' running
 for ((i = 0; i < 20; i++)); do
-	on n2 netctl migrate forks n2 --dry-run | has 'forks can move to n2'
+	on n2 netctl migrate forks n2 --dry-run | has 'forks can be migrated to n2'
 done
 on n1 netctl signal forks KILL
 
 step "children that briefly share their parent's memory before exec do not block migration"
 start starts starts
 for n in n2 n1 n2; do
-	on n1 netctl migrate starts $n --dry-run | has "starts can move to $n"
-	on n1 netctl migrate starts $n | has "moved to $n"
+	on n1 netctl migrate starts $n --dry-run | has "starts can be migrated to $n"
+	on n1 netctl migrate starts $n | has "migrated to $n"
 done
 on n2 netctl signal starts KILL
 
@@ -114,7 +114,7 @@ step "resource limits that would make CRIU fail block migration"
 on n1 ssi-run --detach --name few sh -c 'ulimit -n 4; exec sleep 1000'
 wait_for "the program has set its limit" 5 on n1 pgrep -x sleep
 cannot migrate few n2
-assert_match "$(cat "$TMP/err")" 'as many open files as it may have.*raise its limit'
+assert_match "$(cat "$TMP/err")" 'reached its open file limit.*raise its open file limit'
 on n1 netctl signal few KILL
 on n1 ssi-run --detach --name nobody --user nobody sleep 1000
 if [ $((0x$(on n1 sed -n 's/^CapEff:\t*//p' /proc/self/status) >> 24 & 1)) = 1 ]; then
@@ -128,7 +128,7 @@ on n1 netctl signal nobody KILL
 step "reserved but unused memory needs no space on the target, and poll() is not interrupted"
 start same reserved poll
 for n in n2 n1 n2; do
-	on n1 netctl migrate same $n | has "moved to $n"
+	on n1 netctl migrate same $n | has "migrated to $n"
 	assert_eq "$(on n1 netctl logs same | xargs)" "held reserved held poll ready"
 done
 on n1 netctl signal same KILL
@@ -138,7 +138,7 @@ on n1 ssi-run --detach --name without held uring protocol=262 protocol=6
 wait_for "the program is ready" 5 ready without
 assert_eq "$(on n1 netctl logs without | cut -d: -f1 | xargs)" "no uring no protocol=262 held protocol=6 ready"
 for n in n2 n1 n2; do
-	on n1 netctl migrate without $n | has "moved to $n"
+	on n1 netctl migrate without $n | has "migrated to $n"
 	wait_get n1 apps '.[] | select(.app == "without") | "\(.node) \(.state)"' "$n running"
 	assert_eq "$(on $n sed -n 's/^Seccomp_filters:\t*//p' "/proc/$(on $n pgrep -P "$(pid_of without)")/status")" 1 "filters on $n"
 done
@@ -170,40 +170,40 @@ on n1 netctl signal all KILL
 step "a target CPU with fewer features blocks migration"
 on n2 sh -c 'sed "s/^\(flags.*\) sse2/\1/; s/^\(Features.*\) fp/\1/" /proc/cpuinfo >/run/cpuinfo && mount --bind /run/cpuinfo /proc/cpuinfo'
 cannot migrate plain n2
-assert_match "$(cat "$TMP/err")" 'n2: its processor lacks .*: (sse2|fp); .*'
+assert_match "$(cat "$TMP/err")" 'n2: the target.s CPU lacks .*: (sse2|fp); .*'
 untouched plain "$(pid_of plain)"
 on n2 ssi-run --detach --name less sleep 1000
-on n2 netctl migrate less n1 | has 'moved to n1'
-on n1 netctl migrate less n2 | has 'moved to n2' # The program detected CPU features only once, on n2.
+on n2 netctl migrate less n1 | has 'migrated to n1'
+on n1 netctl migrate less n2 | has 'migrated to n2' # The program detected CPU features only once, on n2.
 on n2 ssi-run --detach --name looks sh -c 'while sleep 0.2; do :; done'
-on n2 netctl migrate looks n1 | has 'moved to n1'
-looked() { { on n1 netctl migrate looks n2 --dry-run 2>&1 || :; } | has 'its processor lacks'; }
+on n2 netctl migrate looks n1 | has 'migrated to n1'
+looked() { { on n1 netctl migrate looks n2 --dry-run 2>&1 || :; } | has 'CPU lacks'; }
 wait_for "the application has executed a program on n1" 5 looked
 on n2 umount /proc/cpuinfo
-on n2 netctl migrate plain n2 | has 'moved to n2'
+on n2 netctl migrate plain n2 | has 'migrated to n2'
 
 step "a port pinned to the source node blocks migration"
 on n1 netctl port add :7100 node n1 >/dev/null
 on n1 ssi-run --detach --name pinned nc -lk 7100
 wait_get n1 apps '.[] | select(.app == "pinned").state' running
 cannot migrate pinned n2
-assert_match "$(cat "$TMP/err")" 'port 7100, which is pinned to n1; .netctl port del :7100.'
+assert_match "$(cat "$TMP/err")" 'port 7100, which is pinned to n1; run .netctl port del :7100.'
 on n1 netctl port del :7100 >/dev/null
 wait_get n1 'ports :7100' '.[0].app' pinned
-on n1 netctl migrate pinned n2 | has 'moved to n2'
+on n1 netctl migrate pinned n2 | has 'migrated to n2'
 on n1 netctl signal pinned KILL
 
 step "ssi-run rejects systemd socket activation"
 # shellcheck disable=SC2016
 assert_fails 125 on n1 sh -c 'LISTEN_FDS=1 LISTEN_PID=$$ exec ssi-run --name unit sleep 1000' 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" 'socket unit.*disable'
+assert_match "$(cat "$TMP/err")" 'socket activation.*disable'
 
 step "a user with a different UID on the target blocks migration"
 on n1 ssi-run --detach --name user --user daemon sleep 1000
 on n2 sed -i 's/^daemon:x:[0-9]*:/daemon:x:4242:/' /etc/passwd
 wait_get n2 apps '.[] | select(.app == "user").state' running
 assert_fails 1 on n1 netctl migrate user n2 --dry-run >"$TMP/out" 2>"$TMP/err"
-assert_match "$(cat "$TMP/out")" 'user daemon is number 4242 there, not 1'
+assert_match "$(cat "$TMP/out")" 'user daemon has UID 4242 on the target node, not 1'
 on n1 netctl signal user KILL
 
 full || exit 0

@@ -30,11 +30,11 @@ wait_get n1 apps '[.[] | select(.state == "running")] | length' 4
 
 step "all applications migrate, half to each other node, and the home supervisor exits with status 0"
 on n1 netctl drain n2 2>"$TMP/progress" | tee "$TMP/out"
-grep -q 'n2 is drained: 4 applications moved away' "$TMP/out"
+grep -q 'n2 is drained: 4 applications migrated' "$TMP/out"
 grep -q 'redis-server moved, . left' "$TMP/progress"
 assert_eq "$(on_node n1) $(on_node n2) $(on_node n3)" "2 0 2" "applications on n1, n2, n3"
 wait $front || fail "the supervisor ended with $?: $(cat "$TMP/front")"
-grep -q 'goes on on n[13]' "$TMP/front"
+grep -q 'continues to run on n[13]' "$TMP/front"
 wait_get n3 apps '.[] | select(.app == "front").state' running
 count_end
 
@@ -59,7 +59,7 @@ on n3 netctl resume n2 | has n2
 on n3 netctl resume n2 | has unchanged
 drained n1 ''
 wait_get n1 apps '.[] | select(.app == "waiting") | "\(.node) \(.state)"' "n2 running"
-on n1 netctl migrate redis-server n2 | has 'moved to n2'
+on n1 netctl migrate redis-server n2 | has 'migrated to n2'
 cannot n1 netctl drain nobody
 assert_match "$(cat "$TMP/err")" 'nobody.*netctl nodes'
 
@@ -79,7 +79,7 @@ step "a frozen application stays, and no migration is attempted"
 on n1 netctl migrate echo1 n2 >/dev/null
 on n1 netctl freeze echo1
 cannot n1 netctl drain n2
-assert_match "$(cat "$TMP/out")" '^echo1 stays: it is frozen; .netctl thaw.'
+assert_match "$(cat "$TMP/out")" '^echo1 stays: the application is frozen; run .netctl thaw.'
 ! grep 'echo1 to ' "$TMP/err" || fail "a migration was attempted"
 on n1 netctl thaw echo1
 on n1 netctl resume n2
@@ -160,7 +160,7 @@ wait_get n1 nodes '.[] | select(.node == "n2") | "\(.state) \(.drained)"' "up fa
 step "drain --until-boot ends at the next boot"
 exposed n2
 on n1 netctl migrate redis-server n2
-on n2 netctl drain --until-boot | has 'n2 is drained: 1 application moved away'
+on n2 netctl drain --until-boot | has 'n2 is drained: 1 application migrated'
 drained n1 n2
 cluster kill n2
 wait_get n1 nodes '.[] | select(.node == "n2").state' dead 20
@@ -191,4 +191,4 @@ for n in n1 n3; do on $n touch /run/gate; done
 wait_get n1 moves length 0 20
 wait_get n1 'apps' '[.[] | select(.node == "n2")] | length' 3
 drained n1 n2
-on n1 netctl drain n2 | has 'n2 is drained: 3 applications moved away'
+on n1 netctl drain n2 | has 'n2 is drained: 3 applications migrated'

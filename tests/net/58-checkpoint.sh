@@ -46,7 +46,7 @@ client=$!
 at_exit "kill $client 2>/dev/null || :"
 clients() { [ "$(cli client list | wc -l)" = "$1" ]; }
 wait_for "the client connects" 5 clients 2
-on n1 netctl checkpoint redis-server $D | has "$D/1 on n1: .* has ended"
+on n1 netctl checkpoint redis-server $D | has "$D/1 on n1: .* was stopped"
 wait_for "the application exits" 5 gone
 wait_get n2 "ports :6379" length 0
 assert refused 6379
@@ -55,31 +55,31 @@ closed() { on client test -e /run/closed; }
 wait_for "the client sees the connection close" 5 closed
 
 step "a restore brings back the application's state, but not its connections"
-on n1 netctl restart $D | has "redis-server runs on n1, from $D, version 1"
+on n1 netctl restart $D | has "restored redis-server on n1 from $D, version 1"
 wait_for "an answer" 5 answers
 assert_eq "$(cli get kept)" three
 wait_for "no connections but ours" 5 clients 1
 wait_get n2 "ports :6379" '.[0] | "\(.node) \(.app) \(.state)"' "n1 redis-server owned"
 assert_eq "$(get n2 apps '.[0].flags | join(" ")')" detached
-bad 'redis-server runs already, on n1' n1 netctl restart $D
+bad 'redis-server is already running on n1' n1 netctl restart $D
 
 step "the home supervisor exits with status 0, so that a service manager does not restart the application"
 on n1 ssi-run --name fore sleep 1000 >"$TMP/fore" 2>&1 &
 fore=$!
 wait_get n1 apps '.[] | select(.app == "fore").state' running
 on n1 netctl migrate fore n2
-on n1 netctl checkpoint fore /var/tmp/fore | has 'has ended'
+on n1 netctl checkpoint fore /var/tmp/fore | has 'was stopped'
 wait $fore || fail "the program exited with $?: $(cat "$TMP/fore")"
-has 'its checkpoint is /var/tmp/fore/1 on n2' <"$TMP/fore"
+has 'checkpointed to /var/tmp/fore/1 on n2' <"$TMP/fore"
 
 step "checkpoint and restore reject a path that a non-root user could replace"
 on n1 sh -c "mkdir /var/tmp/theirs /var/tmp/ours; cp -a $D /var/tmp/theirs/kept; chown 65534 /var/tmp/theirs
 	ln -s theirs /var/tmp/way; ln -s ours /var/tmp/led; chown -h 65534 /var/tmp/led"
 for way in theirs way; do
-	bad 'others than root .*/var/tmp/theirs' n1 netctl checkpoint redis-server /var/tmp/$way/kept --leave-running
-	bad 'others than root .*/var/tmp/theirs' n1 netctl restart /var/tmp/$way/kept
+	bad ': /var/tmp/theirs[^ ]* is writable by users other than root' n1 netctl checkpoint redis-server /var/tmp/$way/kept --leave-running
+	bad ': /var/tmp/theirs[^ ]* is writable by users other than root' n1 netctl restart /var/tmp/$way/kept
 done
-bad 'others than root .*/var/tmp/led' n1 netctl checkpoint redis-server /var/tmp/led/new
+bad ': /var/tmp/led[^ ]* is writable by users other than root' n1 netctl checkpoint redis-server /var/tmp/led/new
 assert_eq "$(on n1 ls -A /var/tmp/ours)" "" "made there"
 on n1 netctl signal redis-server TERM
 wait_for "the application exits" 5 gone
@@ -125,8 +125,8 @@ on n1 netctl drain >"$TMP/drain" 2>&1 &
 drain=$!
 begun() { grep -q 'seen to n2' "$TMP/drain"; }
 wait_for "the migration starts" 5 begun
-bad 'being moved' n1 netctl checkpoint seen /var/tmp/seen --leave-running
-bad 'being moved' n1 netctl freeze seen
+bad 'being migrated' n1 netctl checkpoint seen /var/tmp/seen --leave-running
+bad 'being migrated' n1 netctl freeze seen
 on n1 pkill -CONT -x ssi-run
 wait $drain || fail "$(cat "$TMP/drain")"
 on n1 netctl resume n1
@@ -142,7 +142,7 @@ cli set kept four
 
 step "with --leave-running, clients keep their connections"
 count_begin -i 5 -c 5
-on n2 netctl checkpoint redis-server $D --leave-running | has "$D/2 on n1: .* runs on"
+on n2 netctl checkpoint redis-server $D --leave-running | has "$D/2 on n1: .* is still running"
 on n1 netctl checkpoint redis-server $D --leave-running -j >"$TMP/json"
 jq -e '.[0] | .version == 3 and .running and .bytes > 100000 and .frozen_ms > 0' "$TMP/json" >/dev/null || fail "$(cat "$TMP/json")"
 count_end
@@ -152,21 +152,21 @@ step "an earlier version is restored on another node"
 on n1 netctl signal redis-server TERM
 wait_for "the application exits" 5 gone
 on n1 tar -C /var/tmp -c kept | on n2 tar -C /var/tmp -xp
-on n1 netctl restart $D/2 --node n2 | has "redis-server runs on n2, from $D/2, version 2"
+on n1 netctl restart $D/2 --node n2 | has "restored redis-server on n2 from $D/2, version 2"
 wait_for "an answer" 5 answers
 assert_eq "$(cli get kept)" four
 wait_get n1 "ports :6379" '.[0].node' n2
-on n1 netctl migrate redis-server n1 | has 'moved to n1'
+on n1 netctl migrate redis-server n1 | has 'migrated to n1'
 assert_eq "$(cli get kept)" four
 
 step "unusable checkpoint directories are rejected"
 on n1 sh -c 'mkdir -m 777 /var/tmp/open; mkdir /var/tmp/used; touch /var/tmp/used/mine /var/tmp/file'
-bad 'others than root' n1 netctl checkpoint redis-server /var/tmp/open
+bad 'users other than root' n1 netctl checkpoint redis-server /var/tmp/open
 bad 'not empty: mine' n1 netctl checkpoint redis-server /var/tmp/used
-bad 'no directory' n1 netctl checkpoint redis-server /var/tmp/file
-bad 'there is no /var/tmp/missing' n1 netctl checkpoint redis-server /var/tmp/missing/none
+bad 'not a directory' n1 netctl checkpoint redis-server /var/tmp/file
+bad '/var/tmp/missing does not exist' n1 netctl checkpoint redis-server /var/tmp/missing/none
 bad 'nobody' n1 netctl checkpoint nobody /var/tmp/new
-bad 'No space left.*; it runs on' n1 netctl checkpoint redis-server /var/tmp/full
+bad 'No space left.*; the application continues to run' n1 netctl checkpoint redis-server /var/tmp/full
 assert_eq "$(on n1 sh -c 'ls -A /var/tmp/full; ls -A /var/tmp/open; ls /var/tmp/used')" mine "left there"
 assert_eq "$(runs)" "n1 running"
 assert_eq "$(cli get kept)" four
@@ -180,14 +180,14 @@ bad 'damaged: pages' n1 netctl restart $D
 on n1 rm "$image"
 bad 'incomplete: pages' n1 netctl restart $D
 on n1 sh -c "echo '{\"netssi\": 99}' >$D/3/manifest.json"
-bad 'another format' n1 netctl restart $D
+bad 'unsupported checkpoint format' n1 netctl restart $D
 on n1 sh -c "echo foreign >$D/3/manifest.json"
-bad 'no checkpoint of netssi' n1 netctl restart $D
-bad 'there is no checkpoint in it' n1 netctl restart /var/tmp/used
+bad 'not a netssi checkpoint' n1 netctl restart $D
+bad 'contains no checkpoint' n1 netctl restart /var/tmp/used
 bad 'this node has no /var/tmp/nothing' n1 netctl restart /var/tmp/nothing
-bad 'others than root' n1 netctl restart /var/tmp/open
+bad 'users other than root' n1 netctl restart /var/tmp/open
 on n1 chown -R 65534 $D/2
-bad 'others than root' n1 netctl restart $D/2
+bad 'users other than root' n1 netctl restart $D/2
 bad 'n9' n1 netctl restart $D --node n9
 nothing_left
 
@@ -199,7 +199,7 @@ print(len(files), flush=True)
 time.sleep(1000)'
 opened() { on n1 netctl logs many | has '^400$'; }
 wait_for "the program has opened the files" 10 opened
-on n1 netctl checkpoint many /var/tmp/kept-many | has 'has ended'
+on n1 netctl checkpoint many /var/tmp/kept-many | has 'was stopped'
 on n1 netctl restart /var/tmp/kept-many
 assert_eq "$(on n1 sh -c 'ls -l /proc/$(pgrep -x python3)/fd | grep -c a-name')" 400 "files that it has open"
 on n1 netctl signal many KILL

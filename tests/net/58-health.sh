@@ -32,7 +32,7 @@ assert_eq "$(get n1 'apps two' '.[0].node')" n2
 on n2 redis-cli -p 6380 ping | has PONG
 assert_eq "$(get n1 'apps two' '.[0].home')" n1 "home node"
 on n2 pgrep -af 'ssi-run --again' | has -e '--calls all'
-on n1 netctl logs two | has 'two does not serve: no answer within 2 s, 2 times in a row'
+on n1 netctl logs two | has 'two is unhealthy: no response within 2 s, 2 times in a row'
 on n3 jq -se 'any(.[]; .app == "two" and .health == "failing")' /tmp/watch.json >/dev/null || fail "watch did not report the failed check"
 
 step "a missing page fails the HTTP check"
@@ -64,7 +64,7 @@ at_exit "rm -f /tmp/three.$$"
 wait_get n1 'apps three' '.[0].health' ok
 on n1 touch /tmp/ill
 assert_fails 125 wait $!
-has 'three does not serve: its check ended with 75, 1 times in a row' </tmp/three.$$
+has 'three is unhealthy: the health check exited with status 75, 1 times in a row' </tmp/three.$$
 
 step "invalid health checks are rejected"
 for what in tcp:0 tcp:x http:70000/ 'http:80/a b' ''; do

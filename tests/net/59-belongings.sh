@@ -49,13 +49,13 @@ background n2 python3 /share/server host /run/db.sock
 on n1 ssi-run --detach --name db python3 /share/server application /run/db.sock
 wait_for "the host's server" 10 says n2 /run/db.sock host
 wait_for "the application" 10 says n1 /run/db.sock application
-refused db '/run/db.sock.*n2: another program has its socket there'
+refused db '/run/db.sock.*n2: another program.s socket has this name'
 says n2 /run/db.sock host || fail "another program answers on the host's socket"
 
 step "... but the stale socket of a server that has exited is replaced"
 on n2 pkill -f 'server host'
 for to in n2 n1 n2 n1; do
-	on n1 netctl migrate db $to | has "moved to $to"
+	on n1 netctl migrate db $to | has "migrated to $to"
 	wait_for "the application answers on $to" 5 says $to /run/db.sock application
 done
 
@@ -81,11 +81,11 @@ background n2 python3 /share/abstract host
 on n1 ssi-run --detach --name db python3 /share/abstract application
 wait_for "the host's server" 10 abstract n2 host
 wait_for "the application" 10 abstract n1 application
-refused db '@db.*n2: another program has its socket there'
+refused db '@db.*n2: another program.s socket has this name'
 abstract n2 host || fail "another program answers on the host's socket"
 on n2 pkill -f 'abstract host'
 for to in n2 n1; do
-	on n1 netctl migrate db $to | has "moved to $to"
+	on n1 netctl migrate db $to | has "migrated to $to"
 	wait_for "the application answers on $to" 5 abstract $to application
 done
 over n1 db
@@ -111,7 +111,7 @@ for where in /tmp /var/tmp; do
 	was=$(own n1)
 	assert_match "$was" ' 600 0 10240$'
 	for to in n2 n1 n2; do
-		on n1 netctl migrate temp $to | has "moved to $to"
+		on n1 netctl migrate temp $to | has "migrated to $to"
 		assert_eq "$(own $to)" "$was"
 		[ $to != n2 ] || assert_eq "$(own n1)" "" "left on n1"
 	done
@@ -128,7 +128,7 @@ while True:
     f.write(b"x" * 5000)
     f.flush()'
 for to in n2 n1 n2 n1 n2; do
-	on n1 netctl migrate comes $to | has "moved to $to"
+	on n1 netctl migrate comes $to | has "migrated to $to"
 done
 over n2 comes
 
@@ -151,9 +151,9 @@ mapped() { on "$1" grep -a "$2" -r -l /tmp/hsperfdata_root; }
 wait_for "both programs are ready" 10 mapped n1 one
 wait_for "both programs are ready" 10 mapped n2 two
 for to in n2 n1 n2; do
-	on n1 netctl migrate one $to | has "moved to $to"
+	on n1 netctl migrate one $to | has "migrated to $to"
 done
-on n1 netctl migrate two n1 | has 'moved to n1'
+on n1 netctl migrate two n1 | has 'migrated to n1'
 looks one
 looks two
 assert_eq "$(get n1 apps '[.[] | "\(.app) \(.node) \(.state)"] | sort | join(", ")')" "one n2 running, two n1 running"
@@ -176,10 +176,10 @@ wait_for "the application is ready" 5 on n1 test -p /run/own.pipe
 on n2 mkfifo /run/own.pipe
 background n2 sh -c 'exec cat <>/run/own.pipe'
 wait_for "a reader" 5 on n2 pgrep -x cat
-refused pipe '/run/own.pipe.*n2: another program uses this named pipe there'
+refused pipe '/run/own.pipe.*n2: process [0-9]* on the target node uses this named pipe'
 on n2 sh -c 'pkill -x cat; rm /run/own.pipe'
 for to in n2 n1; do
-	on n1 netctl migrate pipe $to | has "moved to $to"
+	on n1 netctl migrate pipe $to | has "migrated to $to"
 	assert_eq "$(on $to stat -c '%F %a' /run/own.pipe)" "fifo 620"
 done
 over n1 pipe
@@ -188,12 +188,12 @@ step "... and so is another program's file, in any directory"
 on n1 ssi-run --detach --name fixed sh -c 'umask 022; mkdir /tmp/fixed; exec 3<>/tmp/fixed/state; echo mine >&3; exec sleep 1000'
 wait_for "its file" 5 on n1 test -s /tmp/fixed/state
 on n2 sh -c 'mkdir /tmp/fixed; echo host >/tmp/fixed/state'
-refused fixed "/tmp/fixed/state.*n2: another program's file has this name there; .rm /tmp/fixed/state. there"
+refused fixed "/tmp/fixed/state.*n2: another program's file has this name on the target node; run .rm /tmp/fixed/state. on the target node"
 assert_eq "$(on n2 cat /tmp/fixed/state)" host
 on n2 rm /tmp/fixed/state
 background n1 sh -c 'exec 3<>/tmp/fixed/state; exec sleep 1001'
 wait_for "another program opens the file" 5 on n1 pgrep -f 'sleep 1001'
-refused fixed '/tmp/fixed/state.*n2: .*is not there.*process [0-9]*, outside the application, works with it, too'
+refused fixed '/tmp/fixed/state.*n2: .*is missing on the target node.*process [0-9]* outside the application also uses this file'
 on n1 pkill -f 'sleep 1001'
 
 step "a deleted working directory is also deleted on the target node, including on shared storage"
@@ -202,8 +202,8 @@ for dir in /srv/gone /share/gone /tmp/gone /share/above/gone; do
 	on n1 ssi-run --detach --name gone sh -c "mkdir -p $dir; cd $dir; rmdir $dir; rmdir /share/above; exec sleep 1000" 2>/dev/null
 	wait_for "the application is ready" 5 in_gone n1 "$dir"
 	for to in n2 n1 n2; do
-		on n1 netctl migrate gone $to --dry-run | has "gone can move to $to"
-		on n1 netctl migrate gone $to | has "moved to $to"
+		on n1 netctl migrate gone $to --dry-run | has "gone can be migrated to $to"
+		on n1 netctl migrate gone $to | has "migrated to $to"
 		in_gone $to "$dir" || fail "unexpected working directory: $(on $to sh -c 'readlink /proc/[0-9]*/cwd')"
 	done
 	over n2 gone
@@ -223,7 +223,7 @@ criu_is n2 /etc/netssi/criu
 background n2 sh -c 'until [ -e /run/starts ]; do :; done; rm /run/db.sock; exec python3 /share/server host /run/db.sock'
 background n2 sh -c 'until socat -u unix:/run/db.sock - | grep host; do :; done; : >/run/listens'
 assert_fails 1 on n1 netctl migrate db n2 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" '/run/db.sock: another program has its socket there'
+assert_match "$(cat "$TMP/err")" '/run/db.sock: another program uses this socket path'
 says n2 /run/db.sock host || fail "another program answers on the host's socket"
 wait_for "the application" 5 says n1 /run/db.sock application
 criu_is n2 /opt/criu-testing/criu
@@ -237,7 +237,7 @@ assert_fails 1 on n1 netctl migrate fixed n2 2>/dev/null
 assert_eq "$(on n2 ls /tmp/fixed)" ""
 assert_eq "$(on n1 cat /tmp/fixed/state)" mine
 criu_is n2 /opt/criu-testing/criu
-on n1 netctl migrate fixed n2 | has 'moved to n2'
+on n1 netctl migrate fixed n2 | has 'migrated to n2'
 assert_eq "$(on n2 cat /tmp/fixed/state)" mine
 
 step "a program that opens the application's file after the check keeps that file"
@@ -250,7 +250,7 @@ exec /opt/criu-testing/criu "$@"
 X
 criu_is n1 /etc/netssi/criu
 background n1 sh -c 'until [ -e /run/starts ]; do :; done; exec 3>>/tmp/opened; : >/run/opened; exec sleep 1001'
-on n1 netctl migrate opened n2 | has 'moved to n2'
+on n1 netctl migrate opened n2 | has 'migrated to n2'
 assert_eq "$(on n2 cat /tmp/opened)" both
 assert_eq "$(on n1 cat /tmp/opened)" both "the other program's file"
 on n1 pkill -f 'sleep 1001'
@@ -258,7 +258,7 @@ criu_is n1 /opt/criu-testing/criu
 over n2 opened
 
 step "a checkpoint contains the runtime files"
-on n2 netctl checkpoint fixed /var/tmp/kept | has 'has ended'
+on n2 netctl checkpoint fixed /var/tmp/kept | has 'was stopped'
 on n2 rm -r /tmp/fixed
 on n2 netctl restart /var/tmp/kept >/dev/null
 assert_eq "$(on n2 cat /tmp/fixed/state)" mine
@@ -267,7 +267,7 @@ over n2 fixed
 step "a restore that fails or is killed preserves data written to the runtime files since the checkpoint"
 on n1 ssi-run --detach --name later sh -c 'exec 3<>/tmp/later; echo old >&3; exec sleep 1000'
 wait_for "its file" 5 on n1 test -s /tmp/later
-on n1 netctl checkpoint later /var/tmp/later | has 'has ended'
+on n1 netctl checkpoint later /var/tmp/later | has 'was stopped'
 # A mock CRIU. The first image arrives after the runtime files have been created. From then on symlinks are
 # not followed, so no program can start (/lib64 is a symlink) and the script uses only shell builtins.
 on n1 sh -c 'echo what is newer >/tmp/later; cat >/etc/netssi/criu; chmod 755 /etc/netssi/criu' <<'X'
@@ -299,7 +299,7 @@ criu_is n1 /opt/criu-testing/criu
 step "... a restore is refused if a file has grown too large to preserve, and succeeds once the file is moved away"
 on n1 truncate -s 65M /tmp/later
 assert_fails 1 on n1 netctl restart /var/tmp/later 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" '/tmp/later: there is too much in it by now to be written over; nothing was started; move it elsewhere'
+assert_match "$(cat "$TMP/err")" '/tmp/later: the existing file has grown too large to be overwritten safely; nothing was started; move the file away'
 assert_eq "$(on n1 stat -c %s /tmp/later)" $((65 << 20))
 on n1 mv /tmp/later /tmp/grown
 on n1 netctl restart /var/tmp/later >/dev/null
@@ -324,7 +324,7 @@ on n2 rm /tmp/later
 
 step "... and the restored file is migrated with the application"
 on n1 netctl restart /var/tmp/later >/dev/null
-on n1 netctl migrate later n2 | has 'moved to n2'
+on n1 netctl migrate later n2 | has 'migrated to n2'
 assert_eq "$(on n2 cat /tmp/later)" old
 on n1 test ! -e /tmp/later || fail "the file is still on n1"
 over n2 later
@@ -348,7 +348,7 @@ on n1 ssi-run --detach --data /srv/queue --name queue python3 /share/queue
 queued() { [ "$(on n1 ls /srv/queue | wc -l)" -gt 200 ]; }
 wait_for "its queue" 10 queued
 for to in n2 n1 n2; do
-	on n1 netctl migrate queue $to | has "moved to $to"
+	on n1 netctl migrate queue $to | has "migrated to $to"
 done
 over n2 queue
 
@@ -361,6 +361,6 @@ files[0].write(b"SQLite format 3\0" + bytes(4080))
 files[0].flush()
 time.sleep(1000)'
 wait_for "its database" 5 on n1 test -s /srv/small/db
-refused small '/srv/small/db.*n2: .*is not there.*end the program, copy /srv/small there'
+refused small '/srv/small/db.*n2: .*is missing on the target node.*stop the program, copy /srv/small to the target node'
 ! grep -e --data "$TMP/out" || fail "the error suggests --data, which does not help"
 over n1 small

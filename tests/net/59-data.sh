@@ -116,10 +116,10 @@ step "the stale copy on the source node is not mistaken for the directory"
 assert_eq "$(on n1 readlink $D)" "n2:$D"
 on n1 test -e $D.moved/big
 assert_fails 125 on n1 ssi-run --name late --data $D true 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" "went to n2.*$D: n2: application busy works with this directory"
+assert_match "$(cat "$TMP/err")" "was migrated to n2.*$D: n2: application busy uses this directory"
 on n1 sh -c "rm $D; mkdir $D; touch $D/mine; cd $D; sleep 1000 & echo \$! >/run/mine"
 assert_fails 1 on n1 netctl migrate busy n1 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" "$D: n1: a program works in this directory.*end it"
+assert_match "$(cat "$TMP/err")" "$D: n1: this is the working directory of process.*stop that process"
 on n1 sh -c "kill \$(cat /run/mine); rm -r $D; ln -s n2:$D $D"
 on n1 netctl migrate busy n1
 only_it1() { [ "$(on n1 ls /var/tmp | xargs)" = "busy d go" ] && on n1 test -d $D; }
@@ -136,7 +136,7 @@ on n2 pkill -KILL -x ssi-run
 assert_fails 1 wait $move
 wait_get n1 apps '.[0] | "\(.node) \(.state)"' "n1 running"
 assert_fails 125 on n2 ssi-run --name late --data $D true 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" 'cut off.*setfattr'
+assert_match "$(cat "$TMP/err")" 'interrupted.*setfattr'
 on n2 touch /run/gate
 on n1 netctl migrate busy n2
 wait_for "changes on n2" 10 check_progress 1
@@ -202,11 +202,11 @@ on n1 mkdir -p /var/tmp/outer/inner
 on n1 mount -t tmpfs none /var/tmp/outer/inner
 on n1 ssi-run --detach --name outer --data /var/tmp/outer sleep 1000
 assert_fails 1 on n1 netctl migrate outer n2 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" '/var/tmp/outer/inner: another file system'
+assert_match "$(cat "$TMP/err")" '/var/tmp/outer/inner: a file system mounted inside a data directory'
 on n1 netctl signal outer KILL
 on n1 umount /var/tmp/outer/inner
 assert_fails 125 on n1 ssi-run --data /var/tmp/outer --data /var/tmp/outer/inner true 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" 'name each once'
+assert_match "$(cat "$TMP/err")" 'specify each directory once'
 
 step "locked files and an unlinked file are migrated"
 cat >"$NETDIR/share/locks" <<'X'
@@ -245,10 +245,10 @@ for n in n1 n2; do
 done
 on n1 ssi-run --detach --name one --data /var/tmp/two sleep 1000
 assert_fails 125 on n1 ssi-run --detach --name other --data /var/tmp/two/inner true 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" '/var/tmp/two/inner: application one works with it'
+assert_match "$(cat "$TMP/err")" '/var/tmp/two/inner: overlaps a data directory of application one'
 on n2 ssi-run --detach --name other --data /var/tmp/two/inner sleep 1000
 assert_fails 1 on n1 netctl migrate one n2 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" '/var/tmp/two: n2: application other works with this directory'
+assert_match "$(cat "$TMP/err")" '/var/tmp/two: n2: application other uses this directory'
 on n2 pkill -KILL -x ssi-run # the directory lock is left behind
 wait_get n1 apps 'map(select(.app == "other")) | length' 0
 on n1 netctl migrate one n2
@@ -269,7 +269,7 @@ on n1 netctl signal there KILL
 step "... and so is a target location that is full, read-only or not a directory"
 on n2 sh -c 'mkdir -p /srv/full /srv/fixed; touch /srv/file; mount -t tmpfs -o size=4k none /srv/full; mount -t tmpfs -o ro none /srv/fixed
 	echo >/srv/full/all'
-for place in "full: n2: No space left.*free space" "fixed: n2: Read-only.*writable" "file: n2: Not a directory"; do
+for place in "full: n2: No space left.*free some space" "fixed: n2: Read-only.*read-write" "file: n2: Not a directory"; do
 	on n1 mkdir -p "/srv/${place%%:*}/d/e"
 	on n1 ssi-run --detach --name place --data "/srv/${place%%:*}/d/e" sleep 1000
 	assert_fails 1 on n1 netctl migrate place n2 --dry-run >"$TMP/out" 2>"$TMP/err"
@@ -280,7 +280,7 @@ done
 on n2 sh -c 'mkdir /srv/endless; mount -t tmpfs -o size=0 none /srv/endless'
 on n1 mkdir -p /srv/endless/d
 on n1 ssi-run --detach --name place --data /srv/endless/d sleep 1000
-on n1 netctl migrate place n2 --dry-run | has 'can move to n2'
+on n1 netctl migrate place n2 --dry-run | has 'can be migrated to n2'
 on n1 netctl signal place KILL
 wait_get n1 apps 'map(select(.app == "place")) | length' 0
 
@@ -311,7 +311,7 @@ assert_fails 1 wait $move
 assert_eq "$(on n1 ls /var/tmp/nameless)" b "after a dump that failed"
 on n1 ln /var/tmp/nameless/b "$link" # as if the supervisor had been killed, too
 on n2 rm /run/fail
-on n1 netctl migrate nameless n2 | has 'moved to n2'
+on n1 netctl migrate nameless n2 | has 'migrated to n2'
 assert_eq "$(on n2 ls /var/tmp/nameless)" b
 on n2 netctl signal nameless KILL
 
@@ -326,7 +326,7 @@ on n1 sh -c 'mkdir -m 755 /var/log/logs; cd /var/log/logs; install -m 640 -o 7 -
 logged() { [ "$(on "$1" sh -c 'cat /var/log/logs/log | wc -l')" -gt "$2" ]; }
 wait_for "lines" 5 logged n1 20
 assert_fails 1 on n1 netctl migrate logs n2 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" '/var/log/logs.*not there'
+assert_match "$(cat "$TMP/err")" '/var/log/logs.*missing on the target node'
 on n2 sh -c 'mkdir -m 700 /var/log/logs; echo conf >/srv/conf' # a different mode is not a mismatch
 on n2 sh -c 'cp /etc/netssi/criu /run/criu
 	sed -i "2i (until [ -e /var/log/logs/log ]; do :; done; kill -KILL \$\$) &" /etc/netssi/criu'
@@ -403,7 +403,7 @@ on n2 sh -c 'mkdir /srv/aof; seq 100 >/srv/aof/file'
 on n1 ssi-run --detach --name aof sh -c 'exec 3>>/srv/aof/file; echo 1 >&3; exec sleep 1000'
 wait_for "a line" 5 on n1 test -s /srv/aof/file
 assert_fails 1 on n1 netctl migrate aof n2 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" '/srv/aof/file: n2: a file that it writes is another there.*--data /srv/aof'
+assert_match "$(cat "$TMP/err")" '/srv/aof/file: n2: a file that the application writes differs on the target node.*--data /srv/aof'
 on n1 netctl signal aof KILL
 
 step "an SQLite database must be closed first, because SQLite identifies it by inode"
@@ -411,7 +411,7 @@ on n1 sh -c 'mkdir /srv/lite; printf "SQLite format 3\0more" >/srv/lite/db'
 on n1 ssi-run --detach --name lite --data /srv/lite sh -c 'exec 3<>/srv/lite/db; until [ -e /srv/lite/close ]; do sleep 0.1; done; exec 3>&- sleep 1000'
 sleep 0.2
 assert_fails 1 on n1 netctl migrate lite n2 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" '/srv/lite/db: SQLite would not know.*close it'
+assert_match "$(cat "$TMP/err")" '/srv/lite/db: SQLite would not recognise.*close the database'
 on n1 touch /srv/lite/close
 wait_for "the database is closed" 5 on n1 netctl migrate lite n2
 on n1 netctl signal lite KILL

@@ -71,7 +71,7 @@ step "a process that would be restored with another parent aborts the migration 
 so=/usr/local/libexec/netssi/ssi-adopt.so
 on n2 mv $so $so.away
 assert_fails 1 on n1 netctl migrate many n2 2>"$TMP/err"
-has 'process 5 (lost) had the parent 2, and would have 0' <"$TMP/err" || fail "$(cat "$TMP/err")"
+has 'process 5 (lost) had parent PID 2 but would be restored with 0' <"$TMP/err" || fail "$(cat "$TMP/err")"
 on n2 mv $so.away $so
 same n1 many
 
@@ -97,8 +97,8 @@ for shape in stray headless; do
 		# shellcheck disable=SC2086
 		assert_fails 1 on n1 netctl migrate $dry $shape n2 >"$TMP/out" 2>&1
 		case $shape in
-		stray) words='its session has lost its leader.*setsid -f' ;;
-		headless) words='its first thread has ended.*wait for the others' ;;
+		stray) words='the session leader of this process has exited.*setsid -f' ;;
+		headless) words='the main thread of this process has exited.*wait for the other threads' ;;
 		esac
 		tr '\n' ' ' <"$TMP/out" | has "$words" || fail "$(cat "$TMP/out")"
 	done

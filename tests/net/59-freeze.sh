@@ -36,7 +36,7 @@ assert_fails 124 on client timeout 1 redis-cli -h $VIP PING
 assert_eq "$(ticks)" "$before" "CPU time"
 wait_get n2 "ports :6379" '.[0] | "\(.node) \(.app) \(.state)"' "n1 redis-server owned"
 
-{ on n1 netctl explain 10.77.0.250 $VIP:6379 || :; } | has 'stands still.*netctl thaw redis-server'
+{ on n1 netctl explain 10.77.0.250 $VIP:6379 || :; } | has 'was frozen.*netctl thaw redis-server'
 
 step "a second freeze changes nothing; migration and checkpoint are refused"
 assert_eq "$(on n1 netctl freeze redis-server)" unchanged
@@ -54,7 +54,7 @@ assert_eq "$(get n1 apps '.[0].state')" frozen
 assert_eq "$(ticks)" "$before" "CPU time"
 
 step "after the thaw, the client continues on the same connections"
-on n2 netctl thaw redis-server | has 'runs on, on n1'
+on n2 netctl thaw redis-server | has 'thawed on n1'
 is running
 assert_eq "$(on n1 netctl thaw redis-server)" unchanged
 check_progress
@@ -66,7 +66,7 @@ for i in 1 2 3 4 5; do
 	on n1 netctl thaw redis-server
 done
 check_progress
-on n1 netctl migrate redis-server n2 | has 'moved to n2'
+on n1 netctl migrate redis-server n2 | has 'migrated to n2'
 on n1 netctl freeze redis-server | has 'frozen on n2'
 on n1 netctl thaw redis-server
 check_progress

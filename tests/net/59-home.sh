@@ -71,7 +71,7 @@ assert_eq "$(why n1 web 5433)" "  NOBODY"
 
 step "draining a node reports remote applications that depend on it"
 on n2 netctl drain n1 2>"$TMP/hanging"
-assert_match "$(cat "$TMP/hanging")" "kept on n2 has its localhost on n1"
+assert_match "$(cat "$TMP/hanging")" "kept on n2 uses the localhost of n1"
 assert_eq "$(on n2 netctl drain n1 -j | jq -r '.[0].hanging[] | "\(.app) \(.kind)"')" "kept home"
 on n2 netctl resume n1
 

@@ -25,12 +25,12 @@ refused_by() { assert_fails 1 on n1 netctl migrate "$1" n2 2>"$TMP/err"; has "$2
 step "a user's symlink cannot redirect a new log file into root's directory"
 writer new new.log
 as_link /srv/root
-refused_by new "a user's link is on the way"
+refused_by new "contains a user's symlink"
 assert_eq "$(on n2 ls /srv/root)" there "what is in root's directory"
 
 step "... nor redirect a log to an existing file of root"
 writer old there
-refused_by old "a user's link is on the way"
+refused_by old "contains a user's symlink"
 assert_eq "$(on n2 cat /srv/root/there)" secret
 
 step "... nor redirect a socket, whose path CRIU unlinks first"
@@ -43,7 +43,7 @@ s.bind(sys.argv[1])
 s.listen()
 time.sleep(1000)' $how
 	wait_for "the application listens" 10 on n1 test -S /var/log/alice/d/there
-	refused_by socket "a user's link is on the way"
+	refused_by socket "contains a user's symlink"
 	assert_eq "$(on n2 cat /srv/root/there)" secret
 	on n1 netctl signal socket KILL
 	wait_get n1 apps '[.[] | select(.app == "socket")] | length' 0
@@ -69,7 +69,7 @@ EOF2
 criu_is n1 /etc/netssi/criu
 on n1 ssi-run --detach --name gone sh -c 'exec 3</var/log/alice/r/f; cd /var/log/alice; until [ -e go ]; do :; done
 	rm -r r; ln -s /srv/root r; sleep 1000'
-refused_by gone "removed, but has other names"
+refused_by gone "deleted file has other hard links"
 assert_eq "$(on n1 ls /srv/root)" "" "what CRIU put there"
 on n1 netctl signal gone KILL
 criu_is n1 /opt/criu-testing/criu
@@ -104,14 +104,14 @@ on n1 sh -c 'echo mine >/tmp/ticket; chmod 600 /tmp/ticket; chown nobody /tmp/ti
 on n2 sh -c 'echo root >/tmp/ticket; chmod 600 /tmp/ticket; chown root /tmp/ticket'
 on n1 ssi-run --detach --name ticket sh -c 'exec 3</tmp/ticket; exec sleep 1000'
 wait_for "its file" 5 on n1 pgrep -x sleep
-refused_by ticket "/tmp/ticket: n2: .*another user's there: 0:0, not 65534"
+refused_by ticket "/tmp/ticket: n2: .*different owner on the target node: 0:0, not 65534"
 # The owner changes after the check.
 on n2 sh -c 'chown nobody /tmp/ticket; cat >/etc/netssi/criu' <<'EOF2'
 #!/bin/sh
 [ "$2" != swrk ] || chown root /tmp/ticket
 exec /opt/criu-testing/criu "$@"
 EOF2
-refused_by ticket "/tmp/ticket: it belongs to another user here"
+refused_by ticket "/tmp/ticket: this file has a different owner here"
 criu_is n2 /opt/criu-testing/criu
 on n1 netctl signal ticket KILL
 

@@ -117,7 +117,7 @@ takes() { on "$1" python3 -c 'import socket, time; s = socket.socket(socket.AF_I
 taken() { on "$1" ss -Huln "sport = :7402" | has 7402; }
 takes n2
 wait_for "the datagram receiver on n2" 5 taken n2
-cannot_go n1 '127.0.0.1:7402: n1: it sends datagrams there, to python3.*start the same service on that node'
+cannot_go n1 '127.0.0.1:7402: n1: the application sends datagrams to python3.*start the same service on the target node'
 takes n1
 wait_for "the datagram receiver on n1" 5 taken n1
 on n1 netctl migrate web n1
@@ -158,7 +158,7 @@ wait $move && fail "the migration succeeded unexpectedly"
 assert_match "$(cat "$TMP/out")" '127.0.0.1:6399: .*redis-server \(pid [0-9]+\), outside the application.*ssi-run sh -c'
 assert_eq "$(ask call)" +PONG
 assert_fails 1 on n1 netctl checkpoint later /var/tmp/later >"$TMP/out" 2>&1
-assert_match "$(cat "$TMP/out")" 'have it close that first'
+assert_match "$(cat "$TMP/out")" 'make the application close it first'
 
 step "migration waits for short-lived local connections, such as health checks"
 cat >"$NETDIR/share/checked" <<'END'

@@ -61,11 +61,11 @@ count_begin -i 5
 step "CRIU on the target node never restores; every node reports the freeze"
 on n3 touch /run/shut
 move
-wait_for "n1 reports the freeze" 20 shown n1 'redis-server move n3 has restored it'
-wait_for "n2 reports the freeze" 20 shown n2 'redis-server move n3 has it'
+wait_for "n1 reports the freeze" 20 shown n1 'redis-server move n3 has restored the application'
+wait_for "n2 reports the freeze" 20 shown n2 'redis-server move n3 has received the application'
 assert_fails 1 on n2 netctl status --check >"$TMP/status"
-assert_match "$(cat "$TMP/status")" 'redis-server on n1 has stood still for [0-9]+ s'
-undone 'runs on where it was: it stood still for [0-9]+ s without progress until n3 has restored it'
+assert_match "$(cat "$TMP/status")" 'redis-server on n1 has been frozen for [0-9]+ s'
+undone 'still running on the source node: frozen for [0-9]+ s without progress, waiting until n3 has restored the application'
 on n3 rm /run/shut
 on n1 netctl set pause_ms 4000
 
@@ -74,14 +74,14 @@ held() { on n1 sh -c 'grep -q "^TracerPid:[^0-9]*[1-9]" /proc/$(pgrep -x redis-s
 on n1 sh -c "echo $pages >/run/hangs"
 step "writing the images blocks forever"
 move
-undone 'runs on where it was: it stood still for [0-9]+ s without progress until CRIU has written it'
+undone 'still running on the source node: frozen for [0-9]+ s without progress, waiting until CRIU has dumped the application'
 
 step "CRIU is stopped while it traces the server"
 move
 wait_for "CRIU traces the server" 20 held
 signal n1 STOP -f "$CRIU"
 on n1 sh -c "setsid cat $pages >/dev/null 2>&1 &" # unblock the image write
-undone 'runs on where it was: it stood still for [0-9]+ s without progress until CRIU has written it'
+undone 'still running on the source node: frozen for [0-9]+ s without progress, waiting until CRIU has dumped the application'
 on n1 rm /run/hangs
 
 step "the source or target supervisor is stopped, or CRIU is stopped after the dump"
@@ -90,7 +90,7 @@ while read -r n how what; do
 	move
 	wait_for "the images" 20 step_is image-complete
 	signal "$n" STOP "$how" "$what"
-	undone 'runs on where it was: it stood still'
+	undone 'still running on the source node: frozen'
 	signal "$n" CONT "$how" "$what" || :
 done <<-END
 	n1 -x ssi-run
@@ -106,7 +106,7 @@ for how in cut netd; do
 	wait_for "the images" 20 step_is image-complete
 	if [ $how = cut ]; then cluster cut n3; else signal n3 STOP -x netd; fi
 	wait $move && fail "the migration succeeded unexpectedly: $(cat "$TMP/move")"
-	assert_match "$(cat "$TMP/move")" 'runs on where it was'
+	assert_match "$(cat "$TMP/move")" 'still running on the source node'
 	wait_for "the client makes progress" 20 counts_past "$(($(count) + 20))"
 	if [ $how = cut ]; then cluster heal n3; else signal n3 CONT -x netd; fi
 	runs_on n1
@@ -116,7 +116,7 @@ step "n1 is partitioned: without a quorum the application stays frozen, and the 
 move
 wait_for "the images" 20 step_is image-complete
 cluster cut n1
-alone() { get n1 status '.[0].pauses[0].remedy' | has 'without a quorum it can neither go on nor be undone'; }
+alone() { get n1 status '.[0].pauses[0].remedy' | has 'without a quorum the operation can be neither completed nor rolled back'; }
 wait_for "the reason" 15 alone
 at=$(count)
 on n1 sleep 5
@@ -139,7 +139,7 @@ while read -r how what; do
 	signal n3 STOP "$how" "$what"
 	cluster heal n3
 	wait_for "the switchover" 20 step_is flipped
-	undone 'until it runs on n3'
+	undone 'until the restored application resumes on n3'
 	signal n3 CONT "$how" "$what" || :
 done <<-END
 	-f $CRIU
@@ -151,7 +151,7 @@ on n1 netctl set pause_ms 4000
 on n1 mkdir /var/saved
 on n1 sh -c 'echo /var/saved/.redis-server/pages-1.img >/run/hangs'
 assert_fails 1 on n2 netctl checkpoint redis-server /var/saved --leave-running 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" 'could not be written: it stood still for [0-9]+ s without progress until CRIU has written it to /var/saved'
+assert_match "$(cat "$TMP/err")" 'cannot dump the application: frozen for [0-9]+ s without progress, waiting until CRIU has dumped the application to /var/saved'
 runs_on n1
 on n1 rm /run/hangs
 on n2 netctl checkpoint redis-server /var/saved --leave-running
@@ -180,7 +180,7 @@ on n2 netctl checkpoint redis-server /var/saved
 wait_get n2 apps length 0
 on n1 touch /run/shut
 assert_fails 1 on n1 netctl restart /var/saved 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" 'could not be restored: it stood still for [0-9]+ s without progress until CRIU has restored it'
+assert_match "$(cat "$TMP/err")" 'cannot restore the application: frozen for [0-9]+ s without progress, waiting until CRIU has restored the application'
 wait_get n2 apps length 0
 on n1 rm /run/shut
 on n1 netctl restart /var/saved

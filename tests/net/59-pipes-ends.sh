@@ -88,7 +88,7 @@ step "a named pipe that a server created stays on the node of its clients"
 on n1 ssi-run --detach --name own bash -c 'mkfifo /run/own; exec 3<>/run/own; while read -r line <&3; do echo "$line"; done'
 made() { on n1 sh -c 'ls -l /proc/[0-9]*/fd/3 2>&1 || :' | has /run/own; }
 wait_for "the server creates the pipe" 10 made
-on n1 netctl migrate own n2 --dry-run | has 'connection with whoever opens it, which stays, goes along'
+on n1 netctl migrate own n2 --dry-run | has 'connection with any program that opens the pipe, which stays on this node, is preserved'
 for to in n2 n3 n1; do
 	on n1 netctl migrate own $to
 	says own "at-$to"

@@ -108,7 +108,7 @@ shell=$!
 on n1 ssi-run --detach --name named sh -c 'exec python3 /share/write /share/number >/run/named'
 check_progress named
 on n1 netctl migrate named n2 --dry-run | tee "$TMP/dry"
-assert_match "$(cat "$TMP/dry")" 'connection with python3 .*, which stays, goes along'
+assert_match "$(cat "$TMP/dry")" 'connection with python3 .*, which stays on this node, is preserved'
 for to in n2 n1 n3; do
 	on n1 netctl migrate named $to
 	check_progress named

@@ -213,7 +213,7 @@ backlog
 on n1 netctl checkpoint late /share/kept --keep-connections 5m
 wait_for "the process exits" 10 no_app
 on "$to" netctl restart /share/kept | tee "$TMP/out"
-has 'with the connections' <"$TMP/out"
+has 'with its saved connections' <"$TMP/out"
 wait_for "the connections are queued on the target node" 5 waiting "$to" 7005 4
 wait_for "the connections are queued on the target node" 5 waiting "$to" 7006 2
 read_all four >"$TMP/four.line"
@@ -227,7 +227,7 @@ to=n3
 on $to sysctl -qw net.ipv4.tcp_syncookies=0
 backlog
 assert_fails 1 on n1 netctl migrate late "$to" 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" 'does not accept connections'
+assert_match "$(cat "$TMP/err")" 'does not accept its pending connections'
 on $to sysctl -qw net.ipv4.tcp_syncookies=1
 served
 

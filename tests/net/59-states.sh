@@ -141,7 +141,7 @@ wait_for "the process exits" 20 gone
 on n1 flock /run/state-lock sh -c 'touch /run/taken; exec sleep 1000' &
 wait_for "another program takes the lock" 10 on n1 test -e /run/taken
 assert_fails 1 on n1 timeout 60 netctl restart /share/locked >/dev/null 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" '/run/state-lock: it has locked this file, and another program has a lock on it there; end the program'
+assert_match "$(cat "$TMP/err")" '/run/state-lock: the application has locked this file, and another program holds a lock on it on the target node; stop the program'
 on n1 pkill -x sleep
 wait_for "the process exits" 10 on n1 flock -n /run/state-lock true
 on n1 netctl restart /share/locked >/dev/null
@@ -165,10 +165,10 @@ inside mount -t tmpfs late /mnt/late
 inside touch /mnt/late/file
 on n1 rm /run/shut
 ! wait $move || fail "the application migrated without its mount"
-assert_match "$(cat "$TMP/err")" '/mnt/late: the program has mounted this itself'
+assert_match "$(cat "$TMP/err")" '/mnt/late: the program mounted this file system itself'
 inside test -e /mnt/late/file
 look
-refused_as '/mnt/late: the program has mounted this itself'
+refused_as '/mnt/late: the program mounted this file system itself'
 inside umount /mnt/late
 moves
 end
@@ -181,9 +181,9 @@ for i in {1..12}; do
 	[ "$(get n1 apps '.[0].node')" = n1 ] && to=n2 || to=n1
 	if on n1 timeout 30 netctl migrate often $to >/dev/null 2>"$TMP/err"; then
 		moved=$((moved + 1))
-	elif grep -q 'cannot be moved: .*has locked this file' "$TMP/err"; then
+	elif grep -q 'cannot be migrated: .*has locked this file' "$TMP/err"; then
 		refused=$((refused + 1))
-	elif grep -q 'has locked this file, and here somebody else has the lock' "$TMP/err"; then
+	elif grep -q 'has locked this file, but another process holds the lock' "$TMP/err"; then
 		undone=$((undone + 1))
 	else
 		fail "move $i: $(cat "$TMP/err")"

@@ -244,7 +244,7 @@ on n1 netctl migrate old n2
 touch "$NETDIR/share/call"
 wait_for "the application is connected" 10 connected n2 old
 assert_fails 1 on n1 netctl migrate old n1 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" 'UNIX socket is connected with a process outside'
+assert_match "$(cat "$TMP/err")" 'UNIX socket is connected to a process outside'
 on n1 netctl migrate old n3
 on n1 netctl signal old KILL
 

@@ -60,7 +60,7 @@ assert_match "$(ask "sys.version")" "^3\.11"
 
 step "--dry-run warns about the different release"
 on n2 netctl migrate calc n2 --dry-run | tee "$TMP/dry-run"
-assert_match "$(cat "$TMP/dry-run")" 'from Debian GNU/Linux 12 .* n2.s, of Debian GNU/Linux 13 .*may not fit; restart it'
+assert_match "$(cat "$TMP/dry-run")" 'from Debian GNU/Linux 12 .* n2, which runs Debian GNU/Linux 13 .*may be incompatible; restart it'
 
 step "migrate between all nodes"
 loads _ssl hashlib >"$TMP/out"

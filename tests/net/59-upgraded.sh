@@ -148,7 +148,7 @@ on n1 netctl signal db KILL
 step "--dry-run warns about a different distribution release"
 on n1 sh -c 'sed "s/13/14/" /etc/os-release >/etc/os; rm /etc/os-release; mv /etc/os /etc/os-release'
 on n2 netctl migrate redis-server n1 --dry-run | tee "$TMP/dry-run"
-assert_match "$(cat "$TMP/dry-run")" 'may not fit; restart it'
+assert_match "$(cat "$TMP/dry-run")" 'may be incompatible; restart it'
 
 step "a file that differs by a few bytes counts as a different file"
 on n3 find /var/lib/netssi-files -name libc.so.6 | has libc

@@ -18,14 +18,14 @@ assert_eq "$(get n1 status '.[0].secure')" false
 { on n1 netctl status || :; } | has 'neither authenticated nor encrypted'
 assert_fails 1 on n1 netctl token 2>/dev/null
 assert_fails 1 on n1 netctl key rotate 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" 'clear text has no key'
+assert_match "$(cat "$TMP/err")" 'unencrypted cluster has no key'
 
 step "a netd that requires TLS cannot join a cleartext cluster"
 NETD_ARGS='' cluster netd n3 stop
 NETD_ARGS='' cluster netd n3 start
 on n3 sh -c 'head -c 32 /dev/urandom | od -An -v -tx1 | tr -d " \n" >/tmp/key'
 assert_fails 1 on n3 netctl join 10.77.0.1 --key-file /tmp/key 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" 'no netd, or one in clear text|hung up before it answered'
+assert_match "$(cat "$TMP/err")" 'is not netd, or is a netd that runs with --insecure|closed the connection before replying'
 
 cat >"$NETDIR/share/say.py" <<'EOF2'
 import json, os, socket, struct, sys, time
@@ -67,17 +67,17 @@ expect("a hello that is no JSON", say(struct.pack("<I", 4) + b"abcd"))
 expect("a hello that is no object", say(struct.pack("<I", 2) + b"[]"))
 expect("a hello nested 30,000 deep", say(struct.pack("<I", 60000) + b"[" * 30000 + b"]" * 30000))
 expect("a key twice in a hello", say(struct.pack("<I", 15) + b'{"v":1,"v":1}  '))
-expect("another version", say(hello(v=99)), b"neighbouring versions")
-expect("a version that is no number", say(hello(v="one")), b"neighbouring versions")
+expect("another version", say(hello(v=99)), b"adjacent versions")
+expect("a version that is no number", say(hello(v="one")), b"adjacent versions")
 expect("no purpose", say(hello(purpose=None)), b"error")
 expect("an unknown purpose", say(hello(purpose="frobnicate")), b"error")
 expect("another cluster", say(hello(cluster="0" * 32)), b"another cluster")
-expect("a node number out of range", say(hello(node=4000000000)), b"bad node number")
-expect("a negative node number", say(hello(node=-1)), b"bad node number")
-expect("the number of the node itself", say(hello(node=1)), b"bad node number")
-expect("a stream without a name", say(hello(purpose="stream")), b"no such stream")
-expect("a join without an entry", say(hello(purpose="join")), b"cannot be read")
-expect("a join with half an entry", say(hello(purpose="join", info="00ff")), b"cannot be read")
+expect("a node number out of range", say(hello(node=4000000000)), b"invalid node number")
+expect("a negative node number", say(hello(node=-1)), b"invalid node number")
+expect("the number of the node itself", say(hello(node=1)), b"invalid node number")
+expect("a stream without a name", say(hello(purpose="stream")), b"does not support this stream type")
+expect("a join without an entry", say(hello(purpose="join")), b"malformed join request")
+expect("a join with half an entry", say(hello(purpose="join", info="00ff")), b"malformed join request")
 expect("half a hello, then silence", say(hello()[:40]))
 expect("a frame of 4 GB", say(hello(), frame(1, length=0xffffffff)))
 expect("a frame of 3 MB", say(hello(), frame(1, length=3 << 20)))
@@ -161,8 +161,8 @@ assert on client timeout 300 python3 /share/raft.py "$id" "$raft" "$(full && ech
 now=$(rss_kb)
 echo "descriptors $before_fds -> $(fds), memory $before_kb -> $now KiB"
 [ "$now" -lt $((before_kb + 16384)) ] || fail "$now KiB"
-[ "$(grep -c 'no message of raft' "$log1")" -ge 1 ] || fail "nothing in the log of n1"
-! full || [ "$(grep -c 'half a message of raft' "$log1")" = 1 ] || fail "the partial message was not logged exactly once"
+[ "$(grep -c 'invalid Raft message' "$log1")" -ge 1 ] || fail "nothing in the log of n1"
+! full || [ "$(grep -c 'incomplete Raft message' "$log1")" = 1 ] || fail "the partial message was not logged exactly once"
 [ "$(grep -c 10.77.0.250 "$log1")" -lt 60 ] || fail "the log is flooded"
 wait_get n1 nodes '[.[] | select(.state == "up")] | length' 2 20
 assert on n2 netctl set lease_ms 1500 # needs n1's Raft log and n2's connection
@@ -172,4 +172,4 @@ step "a cleartext node cannot join a secure cluster and is told why"
 on n3 netctl init
 on n2 netctl leave
 assert_fails 1 on n2 netctl join 10.77.0.3 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" 'clear text; start netd here without --insecure'
+assert_match "$(cat "$TMP/err")" 'runs with --insecure; start netd here without --insecure'

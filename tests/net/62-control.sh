@@ -17,7 +17,7 @@ assert_eq "$(on n1 stat -c '%a %u' /var/lib/netssi/raft)" "700 0"
 
 step "a user outside the group cannot run queries"
 assert_fails 1 nobody netctl status 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" 'run it as root, or join the group netssi'
+assert_match "$(cat "$TMP/err")" 'run netctl as root, or join the group netssi'
 
 step "a group member can run queries"
 for command in status nodes vips ports apps moves flows sets stats version; do
@@ -41,9 +41,9 @@ for cmd in sys.argv[1:]:
 print("\n".join(allowed))
 EOF2
 # Extract the commands from netd's source so that new ones are covered automatically.
-changes=$(sed -n 's/.*ctl_register([^,]*, "\([a-z-]*\)", [A-Z_| ]*CTL_ROOT.*/\1/p' "$TEST_TOP"/userland/netd/{,*/}*.c | sort)
+changes=$(sed -n 's/.*ctl_register([^,]*, "\([a-z-]*\)", [A-Z_| ]*CTL_ROOT.*/\1/p' "$TEST_TOP"/userland/netd/{,*/,*/*/}*.c | sort)
 questions=$(sed -n 's/.*ctl_register([^,]*, "\([a-z-]*\)", \(0\|CTL_MEMBER\|CTL_MEMBER | CTL_QUORUM\), .*/\1/p' \
-	"$TEST_TOP"/userland/netd/{,*/}*.c | sort)
+	"$TEST_TOP"/userland/netd/{,*/,*/*/}*.c | sort)
 # shellcheck disable=SC2086
 echo "changes:" $changes
 # shellcheck disable=SC2086

@@ -119,7 +119,7 @@ for change in 'flush ruleset' 'delete table netdev netssi' 'flush chain netdev n
 	: >"$TMP/hold.err.shared"
 	nft "$change"
 	sent=${EPOCHREALTIME//[!0-9]/}
-	wait_for "the filter to be back after: $change" 1 grep -q "in place again" "$TMP/hold.err.shared"
+	wait_for "the filter to be back after: $change" 1 grep -q "has been restored" "$TMP/hold.err.shared"
 	ms=$(((${EPOCHREALTIME//[!0-9]/} - sent) / 1000))
 	[ $ms -ge $best ] || best=$ms
 	# shellcheck disable=SC2086

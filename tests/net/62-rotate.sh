@@ -21,7 +21,7 @@ on n1 netctl token | on n3 sh -c 'cat >/tmp/old-token'
 on n1 sh -c 'cp /etc/netssi/key /tmp/first'
 count_begin -i 2
 on n2 netctl key rotate --overlap 10s | tee "$TMP/rotated"
-assert_match "$(cat "$TMP/rotated")" "number 2 now"
+assert_match "$(cat "$TMP/rotated")" "now number 2"
 for n in n1 n2 n3; do
 	assert_eq "$(key_of $n | wc -c)" 65 "bytes of the key of $n"
 	[ "$(key_of $n)" != "$first" ] || fail "$n still has the first key"
@@ -38,7 +38,7 @@ for n in n1 n2 n3; do
 done
 
 step "after the overlap, the old key is rejected and its connections are re-established"
-over() { [ "$(grep -l 'good no more' "$NETDIR"/log/n[123]/netd.log | wc -l)" = 3 ]; }
+over() { [ "$(grep -l 'previous cluster key has expired' "$NETDIR"/log/n[123]/netd.log | wc -l)" = 3 ]; }
 wait_for "the end of the old key" 30 over
 count_end
 up_count n1 3
@@ -55,7 +55,7 @@ step "a node that was down adopts the new key when it returns"
 cluster kill n3
 wait_get n1 nodes '.[] | select(.node == "n3").state' dead
 on n1 netctl key rotate --overlap 5m | tee "$TMP/rotated"
-assert_match "$(cat "$TMP/rotated")" "not yet on n3"
+assert_match "$(cat "$TMP/rotated")" "has not reached n3"
 ! same_key n1 n3 2>/dev/null || fail "n3 is not away"
 cluster start n3
 up_count n3 3
@@ -77,10 +77,10 @@ wait_get n1 nodes '.[] | select(.node == "n3").state' dead
 on n1 netctl key rotate
 on n1 netctl key rotate
 cluster start n3
-told() { { on n3 netctl status || :; } 2>&1 | has 'refuse this node.s key.*copy /etc/netssi/key'; }
+told() { { on n3 netctl status || :; } 2>&1 | has 'reject this node.s key.*copy /etc/netssi/key'; }
 wait_for "the remedy" 20 told
-grep -q "refuse this node's key" "$NETDIR/log/n3/netd.log"
-! grep -q "refuse this node's key" "$NETDIR"/log/n[12]/netd.log || fail "n1 or n2 think that their key is old"
+grep -q "reject this node's key" "$NETDIR/log/n3/netd.log"
+! grep -q "reject this node's key" "$NETDIR"/log/n[12]/netd.log || fail "n1 or n2 think that their key is old"
 cluster netd n3 stop
 on n1 cat /etc/netssi/key | on n3 sh -c 'umask 077; cat >/etc/netssi/key'
 cluster netd n3 start
@@ -136,7 +136,7 @@ thief knocking
 assert_eq "$(cat "$TMP/inside" "$TMP/knocking" | grep -c ended || :)" 0 "connections closed too early"
 on n1 netctl key rotate --overlap 0 | tee "$TMP/rotated"
 go knocking
-assert_match "$(cat "$TMP/rotated")" 'opens nothing any more'
+assert_match "$(cat "$TMP/rotated")" 'is no longer valid'
 wait_for "the pending connection is closed" 10 grep -q ended "$TMP/knocking"
 wait_for "the established connection is closed" 10 grep -q ended "$TMP/inside"
 cat "$TMP/inside" "$TMP/knocking"

@@ -34,8 +34,8 @@ for i in range(60):
     s.close()
 EOF2
 on client timeout 300 python3 /share/garbage.py
-assert_eq "$(lines 'no message of netssi')" 1 "lines for 60 times garbage"
-wait_for "the count" 15 grep -q '10.77.0.250: .*59 times more in 10 s' "$log1"
+assert_eq "$(lines 'not a netssi message')" 1 "lines for 60 times garbage"
+wait_for "the count" 15 grep -q '10.77.0.250: .*repeated 59 times in 10 s' "$log1"
 
 step "a stalled handshake times out"
 cat >"$NETDIR/share/half.py" <<'EOF2'
@@ -50,7 +50,7 @@ print("ended after", time.monotonic() - start)
 assert 4 < time.monotonic() - start < 20
 EOF2
 on client python3 /share/half.py
-assert_eq "$(lines 'did not say in time')" 1
+assert_eq "$(lines 'no hello received in time')" 1
 
 step "a replayed session is rejected"
 cat >"$NETDIR/share/proxy.py" <<'EOF2'
@@ -133,7 +133,7 @@ until [ $EPOCHSECONDS -ge $end ]; do on n3 sleep 0.2; done
 on n3 sh -c 'cat >/tmp/token' <"$TMP/token"
 assert_fails 1 on n3 netctl join 10.77.0.1 --token-file /tmp/token 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" 'refuses this key or token.*netctl token'
-grep -q '10.77.0.3: refused, a token that has expired' "$log1"
+grep -q '10.77.0.3: refused, the token has expired' "$log1"
 ! grep -q "$(sed 's/.*:\([0-9a-f]*\)@.*/\1/' "$TMP/token")" "$log1" || fail "the secret of the token is in the log"
 
 step "a disconnect or an internal TLS error is not reported as a rejected key"
@@ -159,10 +159,10 @@ on n1 netctl token >"$TMP/token"
 on n3 sh -c 'cat >/tmp/token' <"$TMP/token"
 assert_fails 1 on n3 netctl join 10.77.0.250 --token-file /tmp/token 2>"$TMP/err"
 cat "$TMP/err"
-assert_match "$(cat "$TMP/err")" 'hung up before it answered'
+assert_match "$(cat "$TMP/err")" 'closed the connection before replying'
 assert_fails 1 on n3 netctl join 10.77.0.250 --token-file /tmp/token 2>"$TMP/err"
 cat "$TMP/err"
-assert_match "$(cat "$TMP/err")" 'no netd'
+assert_match "$(cat "$TMP/err")" 'is not netd'
 on client pkill -x python3
 wait
 
@@ -212,4 +212,4 @@ for addresses in 1 50; do
 	on n3 netctl leave
 	assert_eq "$(fenced)" 0 "lost leases"
 done
-[ "$(grep -c 'too many connections' "$log1")" -lt 150 ] || fail "the log is flooded: $(grep -c 'too many' "$log1") lines"
+[ "$(grep -c 'too many unauthenticated connections' "$log1")" -lt 150 ] || fail "the log is flooded: $(grep -c 'too many' "$log1") lines"

@@ -26,15 +26,15 @@ step "a clone without the original's address waits and reports why"
 on n2 tar cf - -C / var/lib/netssi etc/netssi/key | on n4 tar xf - -C /
 cluster netd n4 stop
 cluster netd n4 start
-wait_for "n4 says what is missing" 20 says n4 'does not have 10.77.0.2:7946, the address of node n2'
+wait_for "n4 says what is missing" 20 says n4 'does not have the address 10.77.0.2:7946, with which it joined as node n2'
 undisturbed
 
 step "a clone with the original's address is told that it is a duplicate"
 on n4 sh -c 'echo 1 >/proc/sys/net/ipv4/conf/all/arp_ignore'
 on n4 ip addr add 10.77.0.2/32 dev lo
-wait_for "n4 reports that it is a clone" 40 says n4 'another machine runs as n2: it answers at 10.77.0.2:7946, this one was heard from 10.77.0.4'
-said() { says n1 'two machines run as node n2: one answers at 10.77.0.2:7946, another one was heard from 10.77.0.4' ||
-	says n3 'two machines run as node n2: one answers at 10.77.0.2:7946, another one was heard from 10.77.0.4'; }
+wait_for "n4 reports that it is a clone" 40 says n4 'another machine runs as n2: it answers at 10.77.0.2:7946, and this machine connected from 10.77.0.4'
+said() { says n1 'two machines run as node n2: one answers at 10.77.0.2:7946, another connected from 10.77.0.4' ||
+	says n3 'two machines run as node n2: one answers at 10.77.0.2:7946, another connected from 10.77.0.4'; }
 wait_for "the other nodes report the clone" 20 said
 says n4 'netctl leave' || fail "no remedy"
 [ "$(get n4 status .[0].state)" != up ] || fail "the clone is up"

@@ -67,7 +67,7 @@ says 5 "moved to n1"
 step "after a failed migration, the server is notified that it stays"
 on n2 touch /run/fail
 { api migrate visitor n2 || :; } | tee "$TMP/out"
-has '^ECANCELED .*runs on where it was' <"$TMP/out"
+has '^ECANCELED .*still running on the source node' <"$TMP/out"
 says 6 "about to move to n2"
 says 7 "stayed on n1"
 on n2 rm /run/fail
@@ -95,7 +95,7 @@ caller_heard() { get n1 'logs caller' '.[0].lines | join(" ")' | has "$1"; }
 wait_for "the server registers for notifications" 5 caller_heard 'here, on n1'
 calls() { on client ss -Htn state established 'sport = :4000' | has .; }
 wait_for "the outgoing connection" 5 calls
-{ on n1 netctl checkpoint caller /var/tmp/called --keep-connections 1m 2>&1 || :; } | has 'opened itself'
+{ on n1 netctl checkpoint caller /var/tmp/called --keep-connections 1m 2>&1 || :; } | has 'has outgoing connections'
 wait_for "the notifications" 5 caller_heard 'about to be saved on n1 .*stayed on n1'
 on n1 netctl signal caller KILL
 
@@ -121,4 +121,4 @@ has '^EAGAIN .*quorum' <"$TMP/out"
 ! grep '^step' "$TMP/out" || fail "an event without a step"
 
 step "requests fail with ENOTCONN without netd"
-{ api status || :; } | has '^ENOTCONN netd does not run.*; .'
+{ api status || :; } | has '^ENOTCONN netd is not running.*; .'

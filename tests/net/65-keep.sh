@@ -28,7 +28,7 @@ kept_are 5 || fail "kept: $(on n1 netctl flows)"
 assert_eq "$(get n2 'ports :6379' length)" 0 "ports"
 assert refused 6379
 copy_to n2
-on n2 netctl restart $D | has 'with the connections that were kept'
+on n2 netctl restart $D | has 'with its saved connections'
 wait_for "no connections are kept" 5 kept_are 0
 sees() { tail -n 1 "$TMP/count" | has "^[0-9]"; wc -l <"$TMP/count"; }
 before=$(sees)
@@ -48,7 +48,7 @@ cluster kill n2
 wait_get n1 nodes '.[] | select(.node == "n2") | .state' dead 20
 kept_are 5 || fail "kept: $(on n1 netctl flows)"
 on n3 sh -c "cat /var/tmp/whole >\$(ls $D/2/pages-*.img | head -n 1)"
-on n3 netctl restart $D | has 'with the connections that were kept'
+on n3 netctl restart $D | has 'with its saved connections'
 before=$(sees)
 wait_for "the clients make progress" 20 check_progress
 count_end
@@ -58,7 +58,7 @@ count_begin -i 5
 on n3 netctl checkpoint redis-server $D --keep-connections 2s | has '1 connection is kept until'
 wait_for "the process exits" 5 no_app
 wait_for "the time limit expires" 10 kept_are 0
-on n3 netctl restart $D | has 'without its connections: their time was over'
+on n3 netctl restart $D | has 'without its connections: they had expired'
 wait_for "an answer" 5 answers
 rc=0
 wait $COUNTER || rc=$?
@@ -74,14 +74,14 @@ nc=$!
 at_exit "kill $nc 2>/dev/null || :"
 two() { [ "$(cli client list | wc -l)" = 2 ]; }
 wait_for "its connection" 5 two
-on n3 netctl checkpoint redis-server $D | has 'has ended$'
+on n3 netctl checkpoint redis-server $D | has 'was stopped$'
 wait_for "the process exits" 5 no_app
 assert_eq "$(kept)" 0 "connections that are kept"
 
 step "netd is killed during the checkpoint: clients continue, and no port stays held"
 cluster start n2
 wait_get n1 nodes '[.[] | select(.state == "up")] | length' 3 20
-on n3 netctl restart $D | has 'redis-server runs on n3'
+on n3 netctl restart $D | has 'restored redis-server on n3'
 wait_for "an answer" 5 answers
 count_begin -i 5 -c 2
 on n3 sh -c 'netctl checkpoint redis-server $0 --keep-connections 5m' $D >/dev/null 2>&1 &
@@ -96,7 +96,7 @@ cluster netd n3 start
 wait_get n3 nodes '[.[] | select(.state == "up")] | length' 3 20
 owned_or_kept() { kept_are 2 || same_value n1 'ports :6379' '.[0].state' owned; }
 wait_for "the port is owned or the connections are kept" 20 owned_or_kept
-kept_are 0 || { wait_for "the process exits" 10 no_app; on n3 netctl restart $D | has "with the connections"; }
+kept_are 0 || { wait_for "the process exits" 10 no_app; on n3 netctl restart $D | has "with its saved connections"; }
 before=$(sees)
 wait_for "the clients make progress" 20 check_progress
 count_end
@@ -114,7 +114,7 @@ wait_get n1 'ports :6379' '.[0].state == "owned"' false
 for n in n1 n2; do cluster netd $n kill; done
 on n3 rm /run/shut
 ! wait $asked || fail "the command succeeded unexpectedly: $(cat "$TMP/out")"
-has 'could not be kept' <"$TMP/out"
+has 'cannot keep the connections' <"$TMP/out"
 for n in n1 n2; do cluster netd $n start; done
 wait_get n1 nodes '[.[] | select(.state == "up")] | length' 3 20
 wait_get n1 'ports :6379' '.[0].state' owned 20
@@ -143,4 +143,4 @@ on n3 netctl restart $D >/dev/null
 step "invalid options are refused"
 assert_fails 2 on n1 netctl checkpoint redis-server $D --keep-connections 11m 2>"$TMP/err"
 assert_fails 2 on n1 netctl checkpoint redis-server $D --keep-connections 1m --leave-running 2>"$TMP/err"
-has 'take one of the two' <"$TMP/err"
+has 'use only one of the two' <"$TMP/err"

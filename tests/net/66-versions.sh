@@ -40,7 +40,7 @@ save
 saved '.version == 2 and .since == 1 and .bytes < 19000000'
 state >"$TMP/2"
 order 'echo three >three; rm two; printf 3 | dd of=big bs=1 seek=9000000 conv=notrunc'
-on n1 netctl checkpoint job $D --leave-running | tee "$TMP/out" | has "job is in $D/3 on n1: .* that changed since version 2, .*runs on"
+on n1 netctl checkpoint job $D --leave-running | tee "$TMP/out" | has "checkpointed job to $D/3 on n1: .* changed since version 2, .*is still running"
 state >"$TMP/3"
 assert_eq "$(versions)" "1 2 3"
 [ "$(on n1 du -sm $D | cut -f1)" -lt 35 ] || fail "$(on n1 du -am $D)"
@@ -50,7 +50,7 @@ step "each version restores its own content, even without the others"
 for v in 2 1 3; do
 	[ $v != 3 ] || on n1 rm -r $D/1 $D/2
 	on n1 sh -c "rm -rf $DATA; mkdir $DATA; echo other >$DATA/other"
-	on n1 netctl restart $D/$v | has "job runs on n1, from $D/$v, version $v"
+	on n1 netctl restart $D/$v | has "restored job on n1 from $D/$v, version $v"
 	state | diff "$TMP/$v" - || fail "version $v is not what it was"
 	[ $v = 3 ] || finish
 done
@@ -106,8 +106,8 @@ open_gate() { on n1 rm /run/shut; }
 step "concurrent operations are refused during a checkpoint"
 half --leave-running
 refused_with 'another checkpoint' netctl checkpoint job /var/tmp/elsewhere --leave-running
-refused_with 'a checkpoint of it' netctl migrate job n2
-refused_with 'a checkpoint of it' netctl freeze job
+refused_with 'a checkpoint of it|being checkpointed' netctl migrate job n2
+refused_with 'a checkpoint of it|being checkpointed' netctl freeze job
 open_gate
 wait $half || fail "$(cat "$TMP/half")"
 assert_eq "$(versions)" "6 7 8"

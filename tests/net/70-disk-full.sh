@@ -76,5 +76,5 @@ checked()
 }
 assert_eq "$(on n1 sh -c 'netctl check -j || :' | jq -r '.[] | select(.what == "log" or .what == "aio").ok' | xargs)" \
 	"ok ok"
-assert_match "$(checked log)" 'warn: .*cannot be shortened.*; .*local disk'
+assert_match "$(checked log)" 'warn: .*cannot be compacted.*; .*local disk'
 assert_match "$(checked aio)" 'fail: 65530 of 65536 .*; raise fs.aio-max-nr'

@@ -110,7 +110,7 @@ if full; then
 	done
 	on n1 netctl set lease_ms 3100 >/dev/null
 	cluster heal n3
-	other_history() { local text; text=$(on n3 netctl status 2>&1) || :; [[ $text =~ 'another history than the cluster' ]]; }
+	other_history() { local text; text=$(on n3 netctl status 2>&1) || :; [[ $text =~ 'has diverged from the cluster' ]]; }
 	wait_for "n3 reports a diverged log" 15 other_history
 	assert_fails 3 on n3 netctl status --check
 	! get n3 status '.[0].problems[].problem' | has 'no quorum' || fail "the status also reports a secondary problem"
@@ -139,7 +139,7 @@ wait_for "n1 notes that it is alone" 5 on n1 sh -c '! [ -s /var/lib/netssi/peers
 cluster netd n1 kill
 on n1 sh -c "rm -f $raft/open-* $raft/0*"
 cluster netd n1 start
-no_copy() { local text; text=$(on n1 netctl status 2>&1) || :; [[ $text =~ 'no other node is known that has a copy' ]]; }
+no_copy() { local text; text=$(on n1 netctl status 2>&1) || :; [[ $text =~ 'no other node is known to have a copy' ]]; }
 wait_for "n1 says that its log is lost" 10 no_copy
 assert_fails 3 on n1 netctl status --check
 assert_eq "$(get n1 vips length)" 0

@@ -22,7 +22,7 @@ raft_id() { on "$1" cat /var/lib/netssi/raft/id; }
 says() { local text; text=$(on "$1" netctl status 2>&1) || :; [[ $text =~ $2 ]]; }
 # work NODE: submit Raft entries through NODE to use up the preallocated log segments.
 work() { on client timeout 6 /share/kddm-bench batch "/share/$1.probe" 100000 1000 4 >/dev/null 2>&1 || :; }
-noticed() { says "$2" '(has not taken|no room for) the replicated log' || { work "$1"; false; }; }
+noticed() { says "$2" '(writes to|no disk space for) the replicated log' || { work "$1"; false; }; }
 leader() { get "$1" status '.[0].leader'; }
 a_leader_but() { local l; l=$(leader "$1" 2>/dev/null); [ "$l" != - ] && [ "$l" != "$2" ]; }
 all_well() { for n in $NODES; do says "$n" '^healthy' || return 1; done; }
@@ -54,11 +54,11 @@ EOF2
 
 step "a voter's disk fills up: the node reports it, and port claims still succeed"
 fill n2
-full_text='failed: the disk has not taken the replicated log for 2 s: it is full; free space in /var/lib/netssi'
+full_text='failed: writes to the replicated log have been stalled for 2 s: the disk is full; free space in /var/lib/netssi'
 wait_for "n2 says that something is wrong" 10 noticed n1 n2
 assert says n2 "$full_text"
 assert_match "$(get n2 status '.[0].problems[0].remedy')" 'free space'
-assert_match "$(cluster log n2)" 'the disk has not taken the replicated log for 2 s: it is full; free space'
+assert_match "$(cluster log n2)" 'writes to the replicated log have been stalled for 2 s: the disk is full; free space'
 wait_get n1 nodes '.[] | select(.node == "n2") | "\(.state) \(.serving)"' 'up false' 10
 wait_for "n1 reports the problem" 15 says n1 'node n2 takes no part in the data path'
 on n1 netctl port add :7001 node n1
@@ -72,7 +72,7 @@ on n2 rm /var/lib/netssi/fill
 wait_for "all nodes are healthy" 20 all_well
 wait_get n2 "ports :7001" '.[0].node' n1
 wait_get n2 nodes '.[] | select(.node == "n2").serving' true
-assert_match "$(cluster log n2)" 'the disk takes the log again'
+assert_match "$(cluster log n2)" 'the disk accepts log writes again'
 
 step "the leader's disk fills up: another node becomes leader"
 was=$(leader n1)
@@ -95,7 +95,7 @@ full=("${full[@]:0:$((many / 2 + 1))}")
 echo "$was leads, full: ${full[*]}"
 for n in "${full[@]}"; do fill "$n"; done
 wait_for "$was to notice" 20 noticed "$was" "$was"
-assert says "$was" 'nothing can be changed: the disks of most voters have no room .*other voters'
+assert says "$was" 'the cluster state cannot be changed: most voters have no disk space .*other voters'
 ports=$(get "$was" ports '[.[] | "\(.port) \(.node) \(.epoch)"] | sort | join(",")')
 rc=0
 on "$was" netctl port add :7003 node n1 >"$TMP/out" 2>"$TMP/err" || rc=$?

@@ -84,9 +84,9 @@ plug_cable()
 {
 	# A partitioned node reports its state in the output and exit status of netctl and in its log.
 	assert_fails 3 on n2 netctl status --check >"$TMP/out"
-	assert_match "$(cat "$TMP/out")" 'no quorum as seen from this node: .* silent on the cluster addresses'
+	assert_match "$(cat "$TMP/out")" 'no quorum as seen from this node: .* does not respond on the VIPs'
 	assert_fails 3 on n2 netctl port add :7000 node n2 2>/dev/null
-	grep -q 'no lease: this node is cut off' "$NETDIR/log/n2/netd.log" || fail "n2 did not log the partition"
+	grep -q 'no lease: this node is partitioned' "$NETDIR/log/n2/netd.log" || fail "n2 did not log the partition"
 	cluster heal n2
 }
 

@@ -138,7 +138,7 @@ for n in n1 n2 n3; do
 done
 changed "firewalls come and are flushed"
 
-key_over() { [ "$(grep -l 'good no more' "$NETDIR"/log/n[123]/netd.log | wc -l)" = 3 ]; }
+key_over() { [ "$(grep -l 'previous cluster key has expired' "$NETDIR"/log/n[123]/netd.log | wc -l)" = 3 ]; }
 wait_for "the end of the old key" 30 key_over
 changed "the old key ends"
 

@@ -96,17 +96,18 @@ TEST_F(Census, EmptySnapshotsMatch)
 
 TEST_F(Census, ProcessDifferences)
 {
-	differs([&] { is.processes--; }, "process 7 (daemon), the child of 2, would be missing");
-	differs([&] { was.processes--; }, "a process 7 more, a child of 2");
-	differs([&] { is.process[1].pid = 4; }, "process 3 (sh), the child of 2, would be missing");
-	differs([&] { is.process[1].pid = 1; }, "a process 1 more");
-	differs([&] { is.process[2].parent = 0; }, "process 7 (daemon) had the parent 2, and would have 0");
-	differs([&] { is.process[2].session = 2; }, "the session 6");
-	differs([&] { is.process[2].group = 2; }, "the group 6");
-	differs([&] { is.process[1].threads = 3; }, "threads: 4, and would have 3");
-	differs([&] { is.process[1].threads = 0; }, "threads: 4, and would have 0");
+	differs([&] { is.processes--; }, "process 7 (daemon), a child of 2, would be missing");
+	differs([&] { was.processes--; }, "an extra process 7, a child of 2");
+	differs([&] { is.process[1].pid = 4; }, "process 3 (sh), a child of 2, would be missing");
+	differs([&] { is.process[1].pid = 1; }, "an extra process 1,");
+	differs([&] { is.process[2].parent = 0; },
+		"process 7 (daemon) had parent PID 2 but would be restored with 0");
+	differs([&] { is.process[2].session = 2; }, "session ID 6");
+	differs([&] { is.process[2].group = 2; }, "process group 6");
+	differs([&] { is.process[1].threads = 3; }, "thread count 4 but would be restored with 3");
+	differs([&] { is.process[1].threads = 0; }, "thread count 4 but would be restored with 0");
 	/* killed in the meantime */
-	differs([&] { was.process[1].threads = 0; }, "threads: 0, and would have 4");
+	differs([&] { was.process[1].threads = 0; }, "thread count 0 but would be restored with 4");
 }
 
 /*
@@ -127,25 +128,26 @@ TEST_F(Census, IgnoresZombiesOfInit)
 
 			census_add_process(&was, &waited);
 		},
-		"process 9, the child of 3, would be missing");
+		"process 9, a child of 3, would be missing");
 }
 
 TEST_F(Census, FileDifferences)
 {
-	differs([&] { is.files--; }, "fd 6 of process 3, a socket, would be missing");
-	differs([&] { is.file[0].fd = 9; }, "fd 0 of process 7, a file, would be missing");
-	differs([&] { is.file[0].kind = CENSUS_PIPE; }, "a file, would be something else");
+	differs([&] { is.files--; }, "fd 6 of process 3 (a socket) would be missing");
+	differs([&] { is.file[0].fd = 9; }, "fd 0 of process 7 (a file) would be missing");
+	differs([&] { is.file[0].kind = CENSUS_PIPE; },
+		"(a file) would be restored as a different file type");
 	differs([&] { is.file[2].state = CENSUS_OTHER; },
-		"fd 5 of process 7, a socket, would not listen any more");
-	differs([&] { is.file[2].port = 81; }, "would have another port");
-	differs([&] { is.file[3].state = CENSUS_OTHER; }, "would have lost its connection");
-	differs([&] { is.file[3].peer = 1; }, "would have another port");
+		"fd 5 of process 7 (a socket) would no longer be listening");
+	differs([&] { is.file[2].port = 81; }, "would be restored with a different port");
+	differs([&] { is.file[3].state = CENSUS_OTHER; }, "would lose its connection");
+	differs([&] { is.file[3].peer = 1; }, "would be restored with a different port");
 }
 
 TEST_F(Census, PipeSharingDifferences)
 {
-	differs([&] { is.file[1].thing = 99; }, "would be cut off");
-	differs([&] { was.file[1].thing = 99; }, "would be the same as another one");
+	differs([&] { is.file[1].thing = 99; }, "would no longer be shared");
+	differs([&] { was.file[1].thing = 99; }, "would be shared with an unrelated fd");
 }
 
 /*

@@ -140,7 +140,8 @@ TEST_F(Kept, ErrorNamesDamagedFile)
 	next(2, "b");
 	put(version(2) + "/1/pages-1.img", std::string(1000, 'x'));
 	EXPECT_EQ(-EBADMSG, load(2));
-	EXPECT_STREQ("the checkpoint is damaged: pages-1.img of version 1 is not what it was", error);
+	EXPECT_STREQ("the checkpoint is damaged: pages-1.img of version 1 has the wrong size or checksum",
+		     error);
 	unlink((version(2) + "/1/pages-1.img").c_str());
 	EXPECT_EQ(-ENOENT, load(2));
 	EXPECT_STREQ("the checkpoint is incomplete: pages-1.img of version 1 is missing", error);

@@ -142,7 +142,7 @@ TEST_F(Names, FileOwnerMustMatch)
 	put(top + "/owners", place_of + "4711 4711 " + user + "/a" + '\0');
 	chmod((user + "/a").c_str(), 0600);
 	EXPECT_EQ(-EPERM, verify());
-	EXPECT_NE(nullptr, strstr(why, "another user")) << why;
+	EXPECT_NE(nullptr, strstr(why, "different owner")) << why;
 	put(top + "/owners", place_of + mine + user + "/b" + '\0');
 	EXPECT_EQ(-EPERM, verify()) << "the path is not in the owner list";
 

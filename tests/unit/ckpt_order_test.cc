@@ -257,7 +257,7 @@ TEST_F(Order, SyncFailureAbortsRestore)
 	done.clear();
 	fails = "the disk";
 	EXPECT_NE(0, ckpt_restore(&j));
-	EXPECT_STREQ("its directories cannot be written to the disk", j.error);
+	EXPECT_STREQ("cannot sync the data directories to disk", j.error);
 	EXPECT_EQ("CRIU undoes", done.back());
 	EXPECT_EQ(CRIU_RESTORED, done[done.size() - 2]);
 }

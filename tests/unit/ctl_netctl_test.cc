@@ -206,14 +206,14 @@ TEST(NetctlParse, MistakesAreNamed)
 		{{"--bogus"}, "--help"},
 		{{"nodes", "--node=n1"}, "unknown option '--node'"},
 		{{"ports", "--node"}, "missing"},
-		{{"status", "--check=1"}, "no value"},
+		{{"status", "--check=1"}, "unexpected value"},
 		{{"migrate"}, "usage: netctl migrate"},
 		{{"migrate", "redis"}, "missing: 'NODE'"},
-		{{"migrate", "redis", "n1", "n2"}, "not understood: 'n2'"},
+		{{"migrate", "redis", "n1", "n2"}, "unexpected argument 'n2'"},
 		{{"migrate", "redis", "no/node"}, "netctl nodes"},
 		{{"port", "add", ":80", "n1"}, "usage: netctl port add"},
-		{{"port", "add", ":80", "node"}, "behind 'node'"},
-		{{"vip", "add", "10.0.0.1/24", "eth0"}, "not understood: 'eth0'"},
+		{{"port", "add", ":80", "node"}, "after 'node'"},
+		{{"vip", "add", "10.0.0.1/24", "eth0"}, "unexpected argument 'eth0'"},
 		{{"vip", "add", "10.0.0.1/24", "dev", "an/interface"}, "interface"},
 		{{"vip", "add", "10.0.0.1/24", "--mode", "fast"}, "auto|shared"},
 		{{"vip", "del", "nowhere"}, "IP address"},
@@ -557,7 +557,7 @@ TEST_F(NetctlTalk, StatusVerdictAndExit)
 
 	answer(healthy);
 	EXPECT_EQ(EXIT_OK, run({"status", "--check"}, &out, &err));
-	EXPECT_EQ("healthy: 3 of 3 nodes up, n2 leads\n", out);
+	EXPECT_EQ("healthy: 3 of 3 nodes up, leader n2\n", out);
 	answer(cut);
 	EXPECT_EQ(EXIT_NO_QUORUM, run({"status", "--check"}, &out, &err));
 	EXPECT_EQ("failed: no lease; check the network\n", out);
@@ -573,7 +573,7 @@ TEST_F(NetctlTalk, StatusWhileDataPathStarts)
 	static const struct {
 		const char *exposed, *says;
 	} cases[] = {
-		{"0", "data path  ebpf, exposes 0 of 1 cluster addresses so far\n"},
+		{"0", "data path  ebpf, 0 of 1 VIPs exposed so far\n"},
 		{"1", "data path  ebpf, XDP native, listen synchronous\n"},
 	};
 	std::string out, err;
@@ -600,8 +600,11 @@ TEST_F(NetctlTalk, MigratePrintsProgressAndSummary)
 	EXPECT_EQ(EXIT_OK, run({"migrate", ":6379", "n3"}, &out, &err));
 	EXPECT_EQ("{\"args\":{\"node\":\"n3\",\"port\":6379,\"proto\":\"tcp\"},\"cmd\":\"migrate\"}",
 		  request);
-	EXPECT_EQ("  both nodes are ready\n  it goes on there\n  image: 2.0 MB of 4.0 MB\n", err);
-	EXPECT_EQ("redis moved to n3: frozen 34 ms, stall 41 ms, total 912 ms, 1 socket, 4.0 MB, 2 rounds, "
+	EXPECT_EQ("  both nodes are ready\n  switchover complete, running on the target node\n  image: 2.0 "
+		  "MB of 4.0 MB\n",
+		  err);
+	EXPECT_EQ("redis migrated to n3: frozen 34 ms, stall 41 ms, total 912 ms, 1 socket, 4.0 MB, 2 "
+		  "pre-copy iterations, "
 		  "5 packets held\n",
 		  out);
 }
@@ -626,7 +629,8 @@ TEST_F(NetctlTalk, CtrlCReportsThatMigrationContinues)
 		jsonline_close(&j);
 	});
 	ASSERT_EQ(EXIT_OK, netctl_parse(&c, 3, words));
-	EXPECT_EXIT(c.command->run(&c), testing::ExitedWithCode(130), "^netctl: it goes on; .*netctl moves");
+	EXPECT_EXIT(c.command->run(&c), testing::ExitedWithCode(130),
+		    "^netctl: the migration continues; .*netctl moves");
 }
 
 TEST_F(NetctlTalk, SecretsComeFromFilesOnly)

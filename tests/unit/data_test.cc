@@ -297,5 +297,5 @@ TEST_F(Rounds, DetectsMissingFile)
 	unlink((copy() + "/large").c_str());
 	ASSERT_EQ(0, ckpt_data_round(images.c_str(), images.c_str(), source, false, true, error)) << error;
 	EXPECT_EQ(-EIO, ckpt_data_take(images.c_str(), target, false, true, error));
-	EXPECT_NE(nullptr, strstr(error, "large did not come")) << error;
+	EXPECT_NE(nullptr, strstr(error, "large is missing from the transferred data")) << error;
 }

@@ -463,7 +463,7 @@ TEST_F(FileStoreMounted, ReservesFreeSpace)
 	tmpfs(0, "100m");
 	EXPECT_EQ(0, refuse(36)) << why;
 	EXPECT_EQ(-ENOSPC, refuse(37));
-	EXPECT_STREQ("remove files there: 1 MiB are missing", remedy);
+	EXPECT_STREQ("free at least 1 MiB on it", remedy);
 	ASSERT_EQ(0, umount((top + "/mnt").c_str()));
 	tmpfs(0, "10m");
 	EXPECT_EQ(-ENOSPC, refuse(1));

@@ -633,7 +633,7 @@ TEST_F(Cluster, InvalidJoinsAreRejected)
 			  .find("a node named n1 is up"),
 		  std::string::npos);
 	EXPECT_NE(n2.ask("join n2 " + n2.address + " " + address_of(9) + " " + base + "/token")
-			  .find("no netd listens at " + address_of(9) + ":7946"),
+			  .find("no netd is listening at " + address_of(9) + ":7946"),
 		  std::string::npos);
 	EXPECT_EQ(n2.ask("join n2 192.0.2.1 " + address_of(1) + " " + base + "/token").substr(0, 7),
 		  "error 1");

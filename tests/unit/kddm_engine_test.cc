@@ -371,7 +371,7 @@ TEST_F(Engine, AppendFailsAsynchronously)
 	sent.clear();
 	ASSERT_TRUE(answer(d.appends, RAFT_IOERR));
 	EXPECT_TRUE(sent.empty());
-	expect_broken("entries are not written");
+	expect_broken("cannot store entries");
 }
 
 /* libraft reports this failure only in errmsg, and would retry with an invalid structure. */
@@ -390,7 +390,7 @@ TEST_F(Engine, TermWriteFails)
 	hear_entries(7, 90, 7, 5, 1); /* also does not match the local log */
 	EXPECT_EQ(d.term, 1u);
 	EXPECT_TRUE(sent.empty());
-	expect_broken("term 7 is not written");
+	expect_broken("cannot store term 7");
 }
 
 /* The vote would be stored under the previous term, and the next start would treat the log as corrupt. */
@@ -438,7 +438,7 @@ TEST_F(Engine, LogIsNeverReusedAfterFailedTruncation)
 	say("uv truncate work cb");
 	say("uv truncate after work cb status:0");
 	EXPECT_TRUE(kddm_raft_damaged(kr));
-	expect_broken("not cut off");
+	expect_broken("cannot truncate");
 	kddm_raft_stop(kr, nullptr, nullptr);
 	uv_run(&loop, UV_RUN_DEFAULT);
 	kr = nullptr;

@@ -153,7 +153,7 @@ TEST_F(World_, RecoveryPrefersLogWithLaterTerm)
 			&told);
 	});
 	w.run(3000);
-	EXPECT_EQ(told, std::string(survivor->p->m->id.name) + " has a newer copy than this node");
+	EXPECT_EQ(told, std::string(survivor->p->m->id.name) + " has a newer copy of the log than this node");
 }
 
 /* A power failure loses the tail of the log before the mark (kddm_mark.h) has been synced. */
@@ -229,7 +229,8 @@ TEST_F(World_, DivergedNodeStaysFencedUntilOperatorActs)
 	w.cuts.clear();
 	for (int i = 0; i < 100 && failure().empty(); i++)
 		w.run(100);
-	EXPECT_NE(failure().find("this node has another history than the cluster: entry "), std::string::npos)
+	EXPECT_NE(failure().find("the log of this node has diverged from the cluster's: entry "),
+		  std::string::npos)
 		<< failure();
 	w.run(1000);
 	EXPECT_EQ(w.status(n), MEMBER_FENCED);
@@ -238,7 +239,7 @@ TEST_F(World_, DivergedNodeStaysFencedUntilOperatorActs)
 	w.kill(n);
 	w.start(n);
 	w.run(5000);
-	EXPECT_NE(failure().find("another history"), std::string::npos) << failure();
+	EXPECT_NE(failure().find("has diverged"), std::string::npos) << failure();
 	EXPECT_NE(w.status(n), MEMBER_LIVE);
 	w.inside(n.p.get(), [&] {
 		member_leave(

@@ -237,9 +237,9 @@ TEST(SecureLog, OneLineForEachCauseAndAddress)
 	EXPECT_EQ(log_lines("10.9.8.7: cause two, and how"), 1u);
 	EXPECT_EQ(log_lines("fd00::7: cause one"), 1u);
 	secure_log_tick(&l, 5000);
-	EXPECT_EQ(log_lines("times more"), 0u);
+	EXPECT_EQ(log_lines("(repeated"), 0u);
 	secure_log_tick(&l, 11000);
-	EXPECT_EQ(log_lines("10.9.8.7: cause one (999 times more in 10 s)"), 1u);
+	EXPECT_EQ(log_lines("10.9.8.7: cause one (repeated 999 times in 10 s)"), 1u);
 	secure_log_tick(&l, 40000);
 	secure_log_tick(&l, 60000);
 	secure_log_say(&l, 60000, "10.9.8.7:1", "cause one", nullptr);

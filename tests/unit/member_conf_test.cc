@@ -122,8 +122,8 @@ TEST_F(Conf, InvalidSettingIsRejectedImmediately)
 	set("", "1", &key);
 	set("other", std::string(300, 'x').c_str(), &value);
 	EXPECT_EQ(range.code, 2);
-	EXPECT_EQ(key.text, "bad key or value");
-	EXPECT_EQ(value.text, "bad key or value");
+	EXPECT_EQ(key.text, "invalid setting name or value");
+	EXPECT_EQ(value.text, "invalid setting name or value");
 }
 
 } // namespace

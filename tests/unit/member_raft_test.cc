@@ -235,7 +235,7 @@ TEST_F(Links, PartialMessageTimesOutAfterTenSeconds)
 		EXPECT_FALSE(c->ended) << half;
 		pass(50);
 		EXPECT_TRUE(c->ended) << half;
-		EXPECT_NE(complaint.find("half a message"), std::string::npos);
+		EXPECT_NE(complaint.find("incomplete Raft message"), std::string::npos);
 	}
 	EXPECT_EQ(received, 0u);
 	secure_conn *idle = incoming(2);
@@ -265,7 +265,7 @@ TEST_F(Links, GarbageEndsTheConnection)
 
 	say(c, std::string(64, '\x7f'));
 	EXPECT_TRUE(c->ended);
-	EXPECT_NE(complaint.find("no message of raft"), std::string::npos);
+	EXPECT_NE(complaint.find("invalid Raft message"), std::string::npos);
 	EXPECT_FALSE(member_raft_linked(m, 2));
 }
 

@@ -33,7 +33,7 @@ TEST(Words, SplitLikeAShell)
 	EXPECT_EQ(split("  vip add\t10.0.0.1/24 # mine\r"), (Words{"vip", "add", "10.0.0.1/24"}));
 	EXPECT_EQ(split("a 'b c' \"d 'e'\" f\\ g h''i ''"), (Words{"a", "b c", "d 'e'", "f g", "hi", ""}));
 	EXPECT_EQ(split("# nothing"), Words{});
-	EXPECT_EQ(split("a 'b"), Words{"?a quote has no end"});
+	EXPECT_EQ(split("a 'b"), Words{"?a closing quote is missing"});
 	for (const char *line : {"a $(id)", "a `id`", "a; b", "a | b", "a > b", "a & b"})
 		EXPECT_EQ(split(line)[0][0], '?') << line;
 	EXPECT_EQ(split("a '$(id);'"), (Words{"a", "$(id);"}));

@@ -112,6 +112,6 @@ TEST(Phase, InvalidTransitionIsLoggedAndApplied)
 	EXPECT_EQ("", testing::internal::GetCapturedStderr());
 	testing::internal::CaptureStderr();
 	carry_phase_go(&phase, TARGET_RESUMES);
-	EXPECT_NE(std::string::npos, testing::internal::GetCapturedStderr().find("'given up' to 'resumes'"));
+	EXPECT_NE(std::string::npos, testing::internal::GetCapturedStderr().find("'aborted' to 'resumes'"));
 	EXPECT_EQ(TARGET_RESUMES, phase);
 }

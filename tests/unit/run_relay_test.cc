@@ -265,8 +265,8 @@ static std::string supervised(const char *input, std::function<int(int)> keeper_
 		_exit(keeper_main(fds[0]));
 	}
 	close(fds[0]);
-	pid_t supervisor = fork();
-	if (supervisor == 0) {
+	pid_t frontend = fork();
+	if (frontend == 0) {
 		alarm(20);
 		dup2(out[1], 1);
 		dup2(open(input, O_RDONLY), 0);
@@ -281,7 +281,7 @@ static std::string supervised(const char *input, std::function<int(int)> keeper_
 	close(out[1]);
 	while ((n = read(out[0], buf, sizeof(buf))) > 0)
 		got.append(buf, (size_t)n);
-	waitpid(supervisor, &status, 0);
+	waitpid(frontend, &status, 0);
 	EXPECT_EQ(7 << 8, status);
 	waitpid(keeper, &status, 0);
 	EXPECT_EQ(7 << 8, status);
@@ -362,8 +362,8 @@ TEST(RunStdio, SignalsArriveOnce)
 
 	ASSERT_EQ(0, socketpair(AF_UNIX, SOCK_STREAM, 0, a));
 	ASSERT_EQ(0, socketpair(AF_UNIX, SOCK_STREAM, 0, b));
-	pid_t supervisor = fork();
-	if (supervisor == 0) {
+	pid_t frontend = fork();
+	if (frontend == 0) {
 		alarm(20);
 		close(a[1]);
 		close(b[1]);
@@ -380,7 +380,7 @@ TEST(RunStdio, SignalsArriveOnce)
 	say(b[1], arrived(2) + frame(KEEPER_FRAME_EXIT, std::string("\0\0\7\0", 4)));
 	EXPECT_EQ(-1, next_signal(b[1]));
 	close(b[1]);
-	waitpid(supervisor, &status, 0);
+	waitpid(frontend, &status, 0);
 	EXPECT_EQ(7 << 8, status);
 }
 

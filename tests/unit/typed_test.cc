@@ -59,12 +59,12 @@ TEST(Conf, SyntaxErrorsAreExplained)
 	const struct {
 		std::string text, said;
 	} cases[] = {
-		{"\xff\xfen\0a\0m\0e\0=\0x\0\n\0"s, ":1: it is no text in UTF-8"},
+		{"\xff\xfen\0a\0m\0e\0=\0x\0\n\0"s, ":1: the text is not UTF-8"},
 		{"port = 7000\nname = “rack3”\n", ":2: typographic quotes"},
 		{"name =\xc2\xa0rack3\n", "U+00A0"},
-		{"# mine\rname = rack3\r", "CR alone"},
-		{"name = \"rack3\n", "a quote has no end"},
-		{"name = \"rack3\" 4\n", "behind the quotes"},
+		{"# mine\rname = rack3\r", "CR only"},
+		{"name = \"rack3\n", "the closing quote is missing"},
+		{"name = \"rack3\" 4\n", "after the closing quote"},
 		{"nmae = rack3\n", "unknown key; see netd.conf(5), there are: name address"},
 		{"name: rack3\n", "key = value"},
 	};

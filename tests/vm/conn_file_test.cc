@@ -31,7 +31,7 @@ TEST_F(Conn, FilesOfOthersAreRead)
 	put_part(file_of_others, 1000, SSI_CONN_NEEDED, "of tomorrow");
 	set_image(file_of_others + rest);
 	EXPECT_EQ(import_to(p.server), -EPROTONOSUPPORT);
-	EXPECT_NE(why(genl).find("another format"), std::string::npos) << genl_why(genl);
+	EXPECT_NE(why(genl).find("format is not supported"), std::string::npos) << genl_why(genl);
 	set_image(all.substr(0, 4) + std::string("\2\0\0\0", 4) + rest);
 	EXPECT_EQ(import_to(p.server), -EPROTONOSUPPORT);
 	for (size_t cut : {all.size() / 2, head.size() + 4, head.size(), (size_t)3}) {

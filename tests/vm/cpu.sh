@@ -24,8 +24,8 @@ cli set kept one
 pid=$(get n1 apps '.[0].pid')
 for dry in --dry-run ''; do
 	assert_fails 1 on n1 netctl migrate redis-server n2 $dry >"$TMP/said" 2>&1
-	has 'n2: its processor lacks what the program may use: .*avx2.*rdseed' <"$TMP/said" || fail "$(cat "$TMP/said")"
-	has 'start it on this one' <"$TMP/said" || fail "$(cat "$TMP/said")"
+	has 'n2: the target.s CPU lacks features that the application may use: .*avx2.*rdseed' <"$TMP/said" || fail "$(cat "$TMP/said")"
+	has 'start it on the target node' <"$TMP/said" || fail "$(cat "$TMP/said")"
 done
 assert_eq "$(get n2 apps '.[0] | "\(.node) \(.state) \(.pid)"')" "n1 running $pid"
 assert_eq "$(cli get kept)" one

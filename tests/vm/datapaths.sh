@@ -40,7 +40,7 @@ has_path n2 ebpf
 assert_eq "$(programs n1)" 0
 assert_eq "$(get n1 status '.[0].datapath | "\(.datapath) \(.xdp)"')" "netfilter none"
 on n2 netctl vips | has 'ebpf; netfilter on n1'
-assert_match "$(check_dip n1)" '^ok: the netfilter data path can be chosen'
+assert_match "$(check_dip n1)" '^ok: the netfilter data path is available'
 assert_fails 1 on n1 rmmod dip
 
 step "the netfilter data path serves clients and supports trace, stats and explain"
@@ -106,8 +106,8 @@ assert_fails 1 on n1 netctl vip add $VIP/24 --datapath netfilter 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" 'node n2: .* needs the module dip.*netctl check'
 assert_eq "$(get n1 vips '.[0].datapath')" ebpf
 choose n2 netfilter
-wait_get n2 status 'any(.[0].problems[]; .problem | test("eth0 keeps its BPF programs"))' true 30
-assert_match "$(check_dip n2)" '^fail: modprobe is told not to load'
+wait_get n2 status 'any(.[0].problems[]; .problem | test("eth0 still uses its BPF programs"))' true 30
+assert_match "$(check_dip n2)" '^fail: modprobe is configured not to load'
 wait_for_progress
 on n2 rm /etc/modprobe.d/none.conf
 has_path n2 netfilter

@@ -31,8 +31,8 @@ on n2 sh -c 'sync; echo 1 >/proc/sys/kernel/sysrq; (sleep 0.2; echo c >/proc/sys
 at=$(now_ms)
 wait_get n1 nodes '.[] | select(.node == "n2") | "\(.state) \(.suspect)"' 'up true' 6
 echo "suspected after $(($(now_ms) - at)) ms"
-assert_match "$(on n1 netctl status || :)" 'node n2 is not heard'
-assert_match "$(on n1 journalctl -u netd -o cat)" 'n2 is not reached over TIPC any more'
+assert_match "$(on n1 netctl status || :)" 'node n2 is unreachable'
+assert_match "$(on n1 journalctl -u netd -o cat)" 'n2 is no longer reachable over TIPC'
 state_is n2 dead
 echo "dead after $(($(now_ms) - at)) ms"
 crashed() { cluster log n2 | has -a 'sysrq triggered crash'; }

@@ -622,12 +622,12 @@ TEST_F(Hold, RefusesWithAReason)
 
 	EXPECT_EQ(ask(SSI_CORE_CMD_RELEASE, {}, &p), -ENOENT);
 	EXPECT_STREQ(genl_why(genl), "this port is not held; HOLD it first");
-	refused(message(SSI_CORE_CMD_HOLD, {}, 1), -EINVAL, "the device is no hold queue");
+	refused(message(SSI_CORE_CMD_HOLD, {}, 1), -EINVAL, "the device is not a hold queue");
 	refused(message(SSI_CORE_CMD_HOLD, {}, 9999), -ENODEV, "no such device");
 	refused(message(SSI_CORE_CMD_HOLD, {}, 0), -ERANGE, "integer out of range");
 	refused(message(SSI_CORE_CMD_HOLD, {.port = 0}, ifindex), -ERANGE, "integer out of range");
 	refused(message(SSI_CORE_CMD_HOLD, {.proto = IPPROTO_ICMP}, ifindex), -EOPNOTSUPP,
-		"TCP and UDP can be held");
+		"only TCP and UDP ports can be held");
 	nlh = message(SSI_CORE_CMD_HOLD, {}, ifindex);
 	mnl_attr_put_u32(nlh, SSI_CORE_A_MAX + 1, 1);
 	refused(nlh, -EINVAL, "Unknown attribute type");

@@ -75,7 +75,7 @@ saved '.version == 5 and .bytes > 64000000 and (has("since") | not)'
 step "a final incremental checkpoint terminates the application"
 change 6
 on n1 netctl checkpoint redis-server $D | tee "$TMP/out"
-has "$D/6 on n1: .* that changed since version 5, .* has ended" <"$TMP/out"
+has "$D/6 on n1: .* changed since version 5, .* was stopped" <"$TMP/out"
 wait_for "the application exits" 20 gone
 
 step "a corrupted checkpoint is not restored"

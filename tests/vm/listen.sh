@@ -71,7 +71,7 @@ race io_uring 10 -i -6
 step "the same race with UDP"
 race udp 10 -u
 for node in n1 n2; do
-	on $node journalctl -u netd | has 'is ended' && fail "netd on $node closed an application's socket"
+	on $node journalctl -u netd | has 'closing the socket of' && fail "netd on $node closed an application's socket"
 done
 
 step "measure the latency of listen()"
@@ -96,7 +96,7 @@ begin()
 	on n1 pkill -USR1 -x listen-try
 	wait_for "$1 waits" 20 waits_or_waited "$1"
 }
-limit_known() { on n1 journalctl -u netd | grep 'ms at most' | tail -n 1 | has "claim, $1 ms"; }
+limit_known() { on n1 journalctl -u netd | grep 'ms for the port claim' | tail -n 1 | has "up to $1 ms"; }
 # With a short timeout, the call may already have returned when this check runs.
 waits_or_waited() { waiting || has_said "$1" 1 EAGAIN; }
 waiting() { on n1 sh -c 'grep -q ssi_core /proc/$(pgrep -x listen-try)/stack' 2>/dev/null; }

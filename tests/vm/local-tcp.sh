@@ -45,7 +45,7 @@ only()
 step "the first application loads the module; --local-tcp plain disables the bypass"
 on n1 ssi-run --detach --name server /share/count-server 7100
 on n1 test -e /sys/module/dynstream
-on n1 sh -c 'netctl check || :' | has 'dynstream.* talk past'
+on n1 sh -c 'netctl check || :' | has 'dynstream.* TCP bypass between local applications'
 caller plain 127.0.0.1 7100 --local-tcp plain
 only n1 peer
 ends plain
@@ -78,7 +78,7 @@ before=$(packets)
 goes n1
 goes n1
 assert test "$(packets)" -ge $((before + 10))
-assert_match "$(get n1 "explain $VIP $VIP:7100" '.[0].checks[] | select(.what == "local-tcp").text')" 'past the network stack'
+assert_match "$(get n1 "explain $VIP $VIP:7100" '.[0].checks[] | select(.what == "local-tcp").text')" 'bypassed the network stack'
 on n1 netctl trace $VIP $VIP:7100 --seconds 5 -j >"$TMP/trace"
 assert test "$(wc -l <"$TMP/trace")" -ge 10
 goes n1

@@ -49,8 +49,8 @@ assert_fails 1 unload
 on n1 systemctl start netd
 mode_is tap asynchronous
 assert_eq "$(check_says)" warn
-on n1 netctl check | has 'of another release'
-on n1 journalctl -u netd | has 'of another release, holding in netd'
+on n1 netctl check | has 'from another release'
+on n1 journalctl -u netd | has 'from another release, queueing packets in netd'
 try_listen 7001
 
 step "replace it with the matching module"
@@ -68,10 +68,10 @@ on n1 systemctl stop netd
 on n1 sh -c 'rm /sys/fs/bpf/netssi/links/dip_claim_*; ip link del ssi-hold'
 wait_for "the module can be unloaded" 20 unload
 put
-assert_match "$(check_of ssi_core text)" 'has no types'
+assert_match "$(check_of ssi_core text)" 'has no BTF'
 on n1 systemctl start netd
 mode_is ssi_core asynchronous
-assert_match "$(check_of ssi_core text)" 'has no types'
+assert_match "$(check_of ssi_core text)" 'has no BTF'
 assert_match "$(check_of listen text)" 'does not wait'
 
 # boot OPTION...: reboots n1 with the given kernel options.
@@ -84,8 +84,8 @@ boot()
 
 step "a kernel that requires signed modules, as with Secure Boot"
 boot lockdown=integrity
-assert_match "$(check_of ssi_core text)" 'takes signed modules only .*, and this one is not signed'
-assert_match "$(check_of ssi_core remedy)" 'sign it'
+assert_match "$(check_of ssi_core text)" 'requires signed modules .*, and the module is not signed'
+assert_match "$(check_of ssi_core remedy)" 'sign the module'
 assert_fails 1 on n1 modprobe ssi_core
 mode_is tap asynchronous
 # Substitute a module signed by Debian, then alter the signer's name to simulate an unknown key.

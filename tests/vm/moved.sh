@@ -106,7 +106,7 @@ wait_for_progress
 
 step "unread urgent data blocks migration"
 says urgent
-urgent_is_seen() { { on n2 netctl migrate echo n3 --dry-run 2>&1 || :; } | has 'urgent data that was not read'; }
+urgent_is_seen() { { on n2 netctl migrate echo n3 --dry-run 2>&1 || :; } | has 'unread TCP urgent data'; }
 wait_for "the urgent byte" 20 urgent_is_seen
 wait_for_progress
 on n2 netctl migrate echo n3 --dry-run | has 'by ssi_core$'
@@ -124,7 +124,7 @@ wait_for "the CRIU wrapper is waiting" 20 gated
 says urgent
 on n1 rm /run/shut
 wait $move && fail "the migration succeeded unexpectedly"
-has 'not moved, it runs on where it was: .*has urgent data' <"$TMP/out" || fail "$(cat "$TMP/out")"
+has 'not migrated, still running on the source node: .*has urgent data' <"$TMP/out" || fail "$(cat "$TMP/out")"
 is_on n1 "1 0"
 
 step "if the import fails on the target node, the server resumes on the source node"
@@ -133,7 +133,7 @@ on n3 python3 -u /share/take $VIP "$port" >"$TMP/take" 2>&1 &
 taken() { has taken <"$TMP/take"; }
 wait_for "the 4-tuple is occupied" 20 taken
 move n3 && fail "the migration succeeded unexpectedly"
-has 'not moved, it runs on where it was: .*the connection is here already' <"$TMP/out" || fail "$(cat "$TMP/out")"
+has 'not migrated, still running on the source node: .*the connection already exists on this node' <"$TMP/out" || fail "$(cat "$TMP/out")"
 on n3 pkill -KILL -f /share/take
 is_on n1 "1 0"
 
@@ -145,8 +145,8 @@ is_on n3 "0 1"
 step "netd.conf on either node can select CRIU instead of the module"
 on n1 sh -c 'echo "connections = criu" >/etc/netssi/netd.conf; systemctl restart netd'
 is_exposed n1
-on n2 netctl migrate echo n1 --dry-run | has 'by CRIU: n1 has no module ssi_core, or is not to use it'
+on n2 netctl migrate echo n1 --dry-run | has 'by CRIU: n1 does not have the ssi_core module, or is configured not to use it'
 move n1 || fail "$(cat "$TMP/out")"
 has 'by CRIU' <"$TMP/out"
 is_on n1 "1 0"
-on n2 netctl migrate echo n3 --dry-run | has 'by CRIU: netd.conf says so'
+on n2 netctl migrate echo n3 --dry-run | has 'by CRIU: netd.conf selects CRIU'

@@ -65,7 +65,7 @@ step "the target node runs out of space during pre-copy"
 on n2 mount -o remount,size=12m /run/netssi/images
 on n3 netctl migrate redis-server n2 >"$TMP/out" 2>&1 && fail "the migration succeeded unexpectedly"
 cat "$TMP/out"
-has 'not moved, it runs on where it was: .*n2: no room' <"$TMP/out"
+has 'not migrated, still running on the source node: .*n2: not enough space' <"$TMP/out"
 on n2 mount -o remount,size=75% /run/netssi/images
 wait_for_progress
 runs_on n1
@@ -113,7 +113,7 @@ move=$!
 wait_for "a pre-copy iteration" 20 in_a_round
 cluster kill n2
 assert_fails 1 wait $move
-has 'not moved, it runs on where it was' <"$TMP/out"
+has 'not migrated, still running on the source node' <"$TMP/out"
 runs_on n1
 wait_for_progress
 nothing_left n1

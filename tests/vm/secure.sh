@@ -129,7 +129,7 @@ on n1 netctl token --ttl 1s >"$share/token"
 ended() { [ "$(on n1 date +%s)" -ge $(($1 + 2)) ]; }
 wait_for "the token expires" 10 ended "$(on n1 date +%s)"
 assert_fails 1 on n3 netctl join 10.77.0.1 --bearer eth0 --token-file /share/token
-on n1 journalctl -u netd | has 'token that has expired'
+on n1 journalctl -u netd | has 'the token has expired'
 on n1 netctl token | on n3 netctl join 10.77.0.1 --bearer eth0 --token-file -
 up_all 40
 

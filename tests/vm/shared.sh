@@ -36,4 +36,4 @@ step "listen() fails on the 65th load-balanced port"
 on n1 netctl port add :9001-9063 node n1 --share
 assert_fails 1 on n2 ssi-run --share --name over socat TCP4-LISTEN:9064 /dev/null 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" 'Address already in use'
-on n2 journalctl -u netd | has 'port 9064 cannot be shared'
+on n2 journalctl -u netd | has 'cannot load-balance port 9064'

@@ -64,11 +64,10 @@
  */
 #define SSI_CARRIER_WINDOW  (256 << 10)
 #define SSI_CARRIER_PAYLOAD (32 << 10) /* maximum payload of a frame */
-#define SSI_CARRIER_TELL \
 /* acknowledgement threshold: for fewer bytes, TAKEN may wait for DATA in the other direction */
-(32 << 10)
+#define SSI_CARRIER_TELL (32 << 10)
 
-	struct ssi_carrier_frame {
+struct ssi_carrier_frame {
 	__be32 len; /* length of the rest of the frame, including the payload */
 	__u8 kind;
 	__be64 number; /* stream number */

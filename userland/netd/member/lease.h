@@ -27,14 +27,13 @@
 #define LEASE_MS_MAX	   60000
 #define LEASE_VOTERS_MAX   16
 #define RENEWALS_PER_LEASE 6
-#define LEASE_ELECTION_MS \
 /* if an election takes longer than this or than a lease, all nodes may have been disconnected */
-1300
-#define LEASE_GRACE_MS 100 /* time for a deposed but running leader to renew with its successor */
-#define LEASE_STALL_MS 200 /* a longer gap between ticks (normally 100 ms) is a stall */
+#define LEASE_ELECTION_MS 1300
+#define LEASE_GRACE_MS	  100 /* time for a deposed but running leader to renew with its successor */
+#define LEASE_STALL_MS	  200 /* a longer gap between ticks (normally 100 ms) is a stall */
 
-	/* Wire format. */
-	struct lease_renew {
+/* Wire format. */
+struct lease_renew {
 	uint64_t incarnation;
 	uint64_t sent_ns; /* sender's clock, echoed in the grant */
 	uint64_t applied; /* last applied log index, for display */

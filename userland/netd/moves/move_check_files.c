@@ -24,11 +24,11 @@
 #include "userland/lib/streams.h"
 #include "userland/lib/unix_name.h"
 
-#define OWN_DIRECTORY "the application writes to this file: have it use a directory of its own, and pass "
-"that to ssi-run --data"
+#define OWN_DIRECTORY                                                                                        \
+	"the application writes to this file: have it use a directory of its own, and pass that to ssi-run " \
+	"--data"
 
-	static void
-	dir_of(const char *path, char dir[PATH_MAX])
+static void dir_of(const char *path, char dir[PATH_MAX])
 {
 	snprintf(dir, PATH_MAX, "%.*s", (int)(strrchr(path, '/') - path) ?: 1, path);
 }

@@ -57,8 +57,8 @@ HOST_GOALS := help deps tree clean distclean install uninstall
 GOALS := $(or $(MAKECMDGOALS),all)
 
 # Non-empty if a selected test needs the previous release to build a mixed-version cluster
-# (tests/net/66-upgrade.sh, 68-released-*.sh).
-released := $(or $(filter %66-upgrade %68-released-node %68-released-package,$(TESTS)),$(if $(TESTS),,$(filter check-full,$(GOALS))))
+# (tests/net/upgrade/from-release.sh, released-*.sh).
+released := $(or $(filter %upgrade/from-release %upgrade/released-node %upgrade/released-package,$(TESTS)),$(if $(TESTS),,$(filter check-full,$(GOALS))))
 
 .PHONY: all $(HOST_GOALS) $(CHECKS) demo bench lint format manifest stage
 
@@ -125,7 +125,7 @@ forward: tree $(if $(released),$(O)/released/Makefile)
 # tree has no git; the source is compiled inside.
 $(O)/released/Makefile: mk/released
 	$(Q)rm -rf $(@D) && mkdir -p $(@D)
-	$(Q)git archive "$$(cat $<)" | tar -x -m -C $(@D) || echo "the git history does not contain the previous release; skipping 66-upgrade"
+	$(Q)git archive "$$(cat $<)" | tar -x -m -C $(@D) || echo "the git history does not contain the previous release; skipping upgrade/from-release"
 
 else # ---- Inside the tree, or native: the build rules ----
 
@@ -223,10 +223,10 @@ bpf_obj = $(eval $(call bpf_rules,$1,$(patsubst %.bpf.c,%,$(notdir $1))))
 define gtest_rules
 UNIT_TESTS += $(O)/tests/$1
 DEPFILES += $(patsubst %.o,%.d,$(call objs,asan,$2))
-$(O)/tests/$1: $(call objs,asan,$2) $(filter %.a %.o,$3)
+$(O)/tests/$1: $(call objs,asan,$2) $(filter %.a %.o,$3) $(O)/asan/ssi.a
 	$$(call say,LD,$$@)
 	@mkdir -p $$(@D)
-	$$(Q)$$(CXX) $$(LDFLAGS) $$(SANITIZE) -o $$@ $(call objs,asan,$2) $3 -lgtest -lgtest_main -lpthread
+	$$(Q)$$(CXX) $$(LDFLAGS) $$(SANITIZE) -o $$@ $(call objs,asan,$2) $3 $(O)/asan/ssi.a -lgtest -lgtest_main -lpthread
 endef
 gtest = $(eval $(call gtest_rules,$1,$2,$3))
 
@@ -281,7 +281,7 @@ export O TREE V FUZZ_SECONDS SEED SCHEDULES
 RUN = tests/run --log $(O)/log
 # $(call pick,TESTS1,TESTS2) selects the tests named in $(TESTS) from both lists, or all of the first list
 # if TESTS is empty. The second list holds the tests that only check-full runs by default.
-pick = $(if $(TESTS),$(foreach t,$(TESTS),$(filter $t %/$t %/$t.sh,$(sort $1 $2))),$1)
+pick = $(if $(TESTS),$(foreach t,$(TESTS),$(or $(filter $t %/$t %/$t.sh,$(sort $1 $2)),$(filter tests/net/$t/%,$1))),$1)
 need_root = @[ "$$(cat /proc/self/uid_map | awk '{ print $$3; exit }')" -gt 1 ] && [ $$EUID = 0 ] || \
 	{ echo "make $@: needs root; run: sudo make $@" >&2; exit 1; }
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0
 # The data path programs: several objects that share their maps, linked into one skeleton, dip.skel.h.
 
-DIP_BPF := dip_xdp dip_tc dip_sk port_hooks source_ports dip_tables
+DIP_BPF := datapath/dip_xdp datapath/dip_tc datapath/dip_sk ports/port_hooks ports/source_ports datapath/dip_tables
 DIP_BPF_OBJS := $(DIP_BPF:%=$(O)/bpf/%.tmp.o)
 DEPFILES += $(DIP_BPF_OBJS:.o=.d)
 SKELS += $(O)/bpf/dip.skel.h
@@ -19,28 +19,28 @@ $(O)/bpf/dip.skel.h: $(O)/bpf/dip.bpf.o
 	$(Q)$(BPFTOOL) gen skeleton $< name dip >$@.new && mv $@.new $@
 
 # LSM programs for port claims. They need ssi_core and BPF LSM.
-$(call bpf_obj,bpf/claim_hooks.bpf.c)
+$(call bpf_obj,bpf/ports/claim_hooks.bpf.c)
 
 # Socket selection for SO_REUSEPORT groups.
-$(call bpf_obj,bpf/choose_sock.bpf.c)
+$(call bpf_obj,bpf/ports/choose_sock.bpf.c)
 
 # Iterator over TCP handshakes in progress.
-$(call bpf_obj,bpf/handshakes.bpf.c)
+$(call bpf_obj,bpf/migrate/handshakes.bpf.c)
 
 # Probe that detects memory moved by mremap().
-$(call bpf_obj,bpf/remapped.bpf.c)
+$(call bpf_obj,bpf/migrate/remapped.bpf.c)
 
 # Blocks the loopback connections of an application during a migration.
-$(call bpf_obj,bpf/hush.bpf.c)
+$(call bpf_obj,bpf/migrate/lo_block.bpf.c)
 
 # Redirects loopback connections whose ends are on two nodes.
-$(call bpf_obj,bpf/loopback.bpf.c)
+$(call bpf_obj,bpf/loopback/loopback.bpf.c)
 
 # Access control for UNIX sockets of applications away from their home node.
-$(call bpf_obj,bpf/visitors.bpf.c)
+$(call bpf_obj,bpf/loopback/unix_access.bpf.c)
 
 # Iterator over zero-length messages queued in a UNIX socket.
-$(call bpf_obj,bpf/empty_messages.bpf.c)
+$(call bpf_obj,bpf/migrate/empty_messages.bpf.c)
 
 # Iterator over the open sockets of a process.
-$(call bpf_obj,bpf/open_sockets.bpf.c)
+$(call bpf_obj,bpf/migrate/open_sockets.bpf.c)

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0
-$(call lib,ckpt,$(sort $(wildcard ckpt/*.c)))
+$(call lib,ckpt,$(filter-out ckpt/preload/%,$(sort $(wildcard ckpt/*.c ckpt/*/*.c))))
 
 # This library is preloaded into CRIU.
 ADOPT := $(O)/bin/ssi-adopt.so
-ADOPT_OBJS := $(patsubst %.c,$(O)/pic/%.o,$(sort $(wildcard ckpt/preload/*.c)) userland/lib/node_names.c userland/lib/streams.c)
+ADOPT_OBJS := $(patsubst %.c,$(O)/pic/%.o,$(sort $(wildcard ckpt/preload/*.c)) userland/lib/proto/local_services.c userland/lib/proto/streams.c)
 ALL += $(ADOPT)
 DEPFILES += $(ADOPT_OBJS:.o=.d)
 $(ADOPT): $(ADOPT_OBJS)

@@ -7,16 +7,16 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "ckpt/called.h"
-#include "ckpt/criu.h"
-#include "ckpt/data.h"
+#include "ckpt/external/unix_unaccepted.h"
+#include "ckpt/criu/criu.h"
+#include "ckpt/datadir/data.h"
 #include "ckpt/job.h"
-#include "ckpt/names.h"
+#include "ckpt/files/paths.h"
 #include "ckpt/processes.h"
-#include "ckpt/spaces.h"
-#include "userland/lib/cleanup.h"
-#include "userland/lib/grow.h"
-#include "userland/lib/hush.h"
+#include "ckpt/proc/namespaces.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/grow.h"
+#include "userland/lib/loaders/lo_block.h"
 
 static char *const *migrated_dirs(const struct ckpt_job *j)
 {
@@ -60,13 +60,13 @@ static int recheck_frozen(struct ckpt_job *j)
 {
 	_free_ pid_t *pids = list_dumped_pids(j);
 
-	if (j->root != j->init && !ckpt_goes_without_init(pids, j->init, j->root)) {
+	if (j->root != j->init && !ckpt_can_omit_init(pids, j->init, j->root)) {
 		j->needs_init = true;
 		snprintf(j->error, sizeof(j->error),
 			 "the application started a background process just before the freeze");
 		return -EAGAIN;
 	}
-	return ckpt_still(pids, ckpt_data_real(j->data), j->dir, j->error)
+	return ckpt_check_frozen(pids, ckpt_data_real(j->data), j->dir, j->error)
 		       ?: (j->streams ? called_accept(pids, j->error) : 0);
 }
 
@@ -96,22 +96,22 @@ int ckpt_dump(struct ckpt_job *j)
 
 	/* CRIU initialises while the application is still running. */
 	err = criu_start(&criu, j, CRIU_DUMP) ?: criu_until(&criu, CRIU_SET_UP);
-	ckpt_warm();
+	ckpt_prefault();
 	err = err ?: j->reached(j, CKPT_READY);
 	if (!err) {
-		criu_ahead(&criu);
+		criu_raise_priority(&criu);
 		j->frozen_at_ms = unix_ms();
 	}
 	/* CRIU freezes all processes. The downtime begins here. */
 	err = err ?: criu_until(&criu, CRIU_ALL_STOPPED);
-	err = err ?: recheck_frozen(j) ?: hush_set(j->hush, HUSH_BOTH);
+	err = err ?: recheck_frozen(j) ?: lo_block_set(j->lo_block, LO_BLOCK_BOTH);
 	/* CRIU dumps the processes, and then we add the data directories. */
 	err = err ?: criu_until(&criu, CRIU_WRITTEN);
 	err = err ?: pack_directories(j) ?: (ipc_left_out ? check_ipc_still_empty(j) : 0);
 	/* The processes stay frozen until it is decided on which node the application resumes. */
 	err = err ?: j->reached(j, CKPT_HELD);
 	if (err)
-		hush_set(j->hush, HUSH_NOT);
+		lo_block_set(j->lo_block, LO_BLOCK_OFF);
 	return criu_end(&criu, err);
 }
 

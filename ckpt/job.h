@@ -20,7 +20,7 @@
 /*
  * Where TCP connections are saved: in CRIU's images, in a separate file written by ssi_core, or not at all.
  */
-enum ckpt_tcp { CKPT_TCP_IMAGES, CKPT_TCP_APART, CKPT_TCP_CLOSED };
+enum ckpt_tcp { CKPT_TCP_IMAGES, CKPT_TCP_MODULE, CKPT_TCP_CLOSED };
 
 /* Points at which a job reports progress or waits for permission to continue. */
 enum ckpt_point {
@@ -41,7 +41,7 @@ struct ckpt_pipe {
 struct ckpt_job {
 	const char *criu;    /* CRIU executable; searched in PATH if it has no '/' */
 	const char *preload; /* path of ssi-adopt.so (see ckpt/preload), or NULL */
-	const char *streams; /* the application's name in ssi-streams (lib/streams.h), or NULL */
+	const char *streams; /* the application's name in ssi-streams (lib/proto/streams.h), or NULL */
 	const char *dir;     /* directory for the images and CRIU's log */
 	const char *parent;  /* dump: previous images, relative to dir, for an incremental dump; or NULL */
 	char *const *data;   /* NULL-terminated list of data directories */
@@ -53,7 +53,7 @@ struct ckpt_job {
 	bool own_ipc;		   /* the application has a private IPC namespace and /dev/shm */
 	bool fresh_ipc;		   /* dump: the restore will use a fresh IPC namespace */
 	bool lazy;		   /* restore: load memory on demand; see lazy.h */
-	int hush;		   /* dump: fd that controls the loopback block (lib/hush.h) */
+	int lo_block;		   /* dump: fd that controls the loopback block (lib/loaders/lo_block.h) */
 	json_t *external;	   /* dump: array of CRIU's keys for external files, or NULL */
 	json_t *program;	   /* restore: {name: path} of files that have another path here, or NULL */
 	struct ckpt_pipe pipes[3]; /* restore: replacements for the stdio pipes */
@@ -76,7 +76,7 @@ struct ckpt_job {
 int ckpt_dump(struct ckpt_job *j);
 int ckpt_restore(struct ckpt_job *j);
 /*
- * Writes one pre-copy iteration. If `memory` is set, which requires ckpt_tracks(), dumps the memory and
+ * Writes one pre-copy iteration. If `memory` is set, which requires ckpt_can_track_dirty(), dumps the memory and
  * clears the soft-dirty bits; the processes pause only briefly. Also writes the changes to the data
  * directories since the previous iteration, whose listing is in `base`. Returns 0, or -errno with a message
  * in j->error.
@@ -86,7 +86,7 @@ int ckpt_write_round(struct ckpt_job *j, const char *base, bool memory);
  * On the target, applies the data directory changes of iterations j->rounds + 1 to `upto` to the staging
  * copies. Errors are as above.
  */
-int ckpt_take_rounds(struct ckpt_job *j, unsigned int upto);
+int ckpt_apply_rounds(struct ckpt_job *j, unsigned int upto);
 /*
  * Called from `reached` during a restore. Waits until `fd` is readable. Returns -ECHILD with a message in
  * j->error if CRIU or a restored process exits first.
@@ -98,6 +98,6 @@ int ckpt_restored_wait(struct ckpt_job *j, int fd);
  * process `init`. That is impossible once init has adopted an orphan. PIDs are as seen in the caller's
  * /proc.
  */
-bool ckpt_goes_without_init(const pid_t *pids, pid_t init, pid_t cmd);
+bool ckpt_can_omit_init(const pid_t *pids, pid_t init, pid_t cmd);
 
 #endif

@@ -7,21 +7,21 @@
 #include <string.h>
 #include <time.h>
 
-#include "ckpt/home_names.h"
+#include "ckpt/external/home_names.h"
 #include "ckpt/job.h"
-#include "ckpt/listeners.h"
-#include "ckpt/loopback.h"
-#include "ckpt/mend.h"
-#include "ckpt/names.h"
-#include "ckpt/pipes.h"
+#include "ckpt/external/listeners.h"
+#include "ckpt/external/loopback.h"
+#include "ckpt/criu/fixups.h"
+#include "ckpt/files/paths.h"
+#include "ckpt/external/pipes.h"
 #include "ckpt/processes.h"
 #include "ckpt/refusals.h"
-#include "ckpt/sockets.h"
-#include "ckpt/whole.h"
-#include "userland/lib/cleanup.h"
-#include "userland/lib/hush.h"
-#include "userland/lib/manifest.h"
-#include "userland/lib/open_sockets.h"
+#include "ckpt/sockets/sockets.h"
+#include "ckpt/check/verify.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/loaders/lo_block.h"
+#include "userland/lib/proto/manifest.h"
+#include "userland/lib/loaders/open_sockets.h"
 
 #define CLOCK_SLACK_MS 100 /* allowance for clock skew between nodes */
 #define CLOCK_AHEAD_MS 500 /* margin until the resume; setting thousands of TCP clocks is slow */
@@ -49,7 +49,7 @@ static void inspect_peers(const struct ckpt_outside *o, const pid_t *pids)
  */
 static const char *exported_conns_dir(const struct ckpt_outside *o)
 {
-	return o->tcp == CKPT_TCP_APART ? o->dir : NULL;
+	return o->tcp == CKPT_TCP_MODULE ? o->dir : NULL;
 }
 
 /* ---- dump ----------------------------------------------------------------------------------------- */
@@ -68,12 +68,12 @@ int ckpt_dump_prepare(const struct ckpt_outside *o, const pid_t *pids, char *con
 	return 0;
 }
 
-void ckpt_dump_look(const struct ckpt_outside *o, const pid_t *pids)
+void ckpt_dump_inspect(const struct ckpt_outside *o, const pid_t *pids)
 {
 	struct ckpt_open *all;
 
 	inspect_peers(o, pids);
-	if (o->tcp == CKPT_TCP_APART)
+	if (o->tcp == CKPT_TCP_MODULE)
 		return;
 	all = ckpt_open_read(pids, NULL);
 	ckpt_options_streams(all);
@@ -88,7 +88,7 @@ int ckpt_dump_recheck(const struct ckpt_outside *o, const pid_t *pids, char erro
 	if (!late_peers)
 		inspect_peers(o, pids);
 	if (json_array_size(late_peers) == 0)
-		return ckpt_mounts_still(pids, error);
+		return ckpt_mounts_recheck(pids, error);
 	remedy = ckpt_refusal(late_peers, text, sizeof(text));
 	snprintf(error, CKPT_ERROR_MAX, "%s: %s", text, remedy);
 	return -EISCONN;
@@ -108,9 +108,9 @@ static int keep_pipes(const struct ckpt_outside *o, const struct ckpt_open *all,
 static int save_extra_state(const struct ckpt_outside *o, const struct ckpt_open *all,
 			    const uint64_t stdio[3], char error[CKPT_ERROR_MAX])
 {
-	int err = o->tcp == CKPT_TCP_APART ? ckpt_conns_whole(all, error) : 0, lost;
+	int err = o->tcp == CKPT_TCP_MODULE ? ckpt_conns_check_in_flight(all, error) : 0, lost;
 
-	err = err ?: loopback_part(relayed_conns, o->streams, o->dir, error) ?: keep_pipes(o, all, stdio, error);
+	err = err ?: loopback_detach(relayed_conns, o->streams, o->dir, error) ?: keep_pipes(o, all, stdio, error);
 	if (!err && (lost = listeners_keep(all, o->streams, o->home, o->dir)) < 0)
 		o->lost("programs on this node cannot connect to the application's UNIX sockets while it "
 			"runs elsewhere",
@@ -121,18 +121,18 @@ static int save_extra_state(const struct ckpt_outside *o, const struct ckpt_open
 	return -ENOSPC;
 }
 
-int ckpt_dump_rest(const struct ckpt_outside *o, const pid_t *pids, const uint64_t pipes[3], int users[3],
-		   char error[CKPT_ERROR_MAX])
+int ckpt_dump_finish(const struct ckpt_outside *o, const pid_t *pids, const uint64_t pipes[3], int users[3],
+		     char error[CKPT_ERROR_MAX])
 {
-	int n = o->tcp == CKPT_TCP_APART ? ckpt_conns_export(pids, o->dir, error) : 0, err;
+	int n = o->tcp == CKPT_TCP_MODULE ? ckpt_conns_export(pids, o->dir, error) : 0, err;
 	struct ckpt_open *all;
 
 	if (n < 0)
 		return n;
 	all = ckpt_open_read(pids, exported_conns_dir(o));
-	if (o->tcp != CKPT_TCP_APART)
+	if (o->tcp != CKPT_TCP_MODULE)
 		n = ckpt_connections(all, error);
-	err = n < 0 ? n : ckpt_whole(CKPT_LEAVES, pids, all, o->dir, o->tcp, error);
+	err = n < 0 ? n : ckpt_verify(CKPT_AFTER_DUMP, pids, all, o->dir, o->tcp, error);
 	err = err ?: save_extra_state(o, all, pipes, error);
 	ckpt_pipe_users(all, pipes, users);
 	ckpt_open_free(all);
@@ -149,9 +149,9 @@ static void unblock_loopback(const struct ckpt_outside *o, const pid_t *pids)
 	int err;
 
 	if (ckpt_inner_waits(o->dir))
-		waiting = ckpt_inner_leave(pids ?: (own = o->pids()), o->dir);
-	hush_set(hush_fd(), HUSH_NOT);
-	err = waiting ? ckpt_inner_again(waiting) : 0;
+		waiting = ckpt_inner_disconnect(pids ?: (own = o->pids()), o->dir);
+	lo_block_set(lo_block_fd(), LO_BLOCK_OFF);
+	err = waiting ? ckpt_inner_reconnect(waiting) : 0;
 	if (err < 0)
 		o->lost("a connection from the application to itself was lost while waiting for accept()",
 			err);
@@ -163,7 +163,7 @@ void ckpt_dump_undo(const struct ckpt_outside *o, const pid_t *pids)
 
 	ckpt_queues_drop(true);
 	unblock_loopback(o, pids);
-	if (o->tcp != CKPT_TCP_APART || ckpt_conns_run(pids, 0, error) >= 0)
+	if (o->tcp != CKPT_TCP_MODULE || ckpt_conns_run(pids, 0, error) >= 0)
 		return;
 	o->lost(error, 0);
 	ckpt_repair_off(pids);
@@ -198,20 +198,20 @@ static void advance_clocks(const struct ckpt_outside *o, const struct ckpt_open 
 int ckpt_restore_check(const struct ckpt_outside *o, const pid_t *pids, const struct ckpt_open *all,
 		       char error[CKPT_ERROR_MAX])
 {
-	int err = ckpt_whole(CKPT_ARRIVES, pids, all, o->dir, o->tcp, error);
+	int err = ckpt_verify(CKPT_AFTER_RESTORE, pids, all, o->dir, o->tcp, error);
 
 	err = err ?: ckpt_names_verify(pids, o->dir, error);
-	if (err < 0 || o->tcp != CKPT_TCP_APART)
+	if (err < 0 || o->tcp != CKPT_TCP_MODULE)
 		return err;
 	err = ckpt_conns_import(pids, o->dir, error);
 	return err < 0 ? err : 0;
 }
 
-void ckpt_restore_rest(const struct ckpt_outside *o, const pid_t *pids, const struct ckpt_open *all)
+void ckpt_restore_finish(const struct ckpt_outside *o, const pid_t *pids, const struct ckpt_open *all)
 {
 	ckpt_options_load(all, pids, o->dir);
 	caught_up_ms = 0;
-	if (o->tcp != CKPT_TCP_APART)
+	if (o->tcp != CKPT_TCP_MODULE)
 		advance_clocks(o, all);
 }
 
@@ -239,17 +239,17 @@ void ckpt_restore_connect(const struct ckpt_outside *o)
 	int err;
 
 	unblock_loopback(o, NULL);
-	err = ckpt_datagrams_again(o->dir);
+	err = ckpt_datagrams_replay(o->dir);
 	if (err < 0)
 		o->lost("unread datagrams from local senders were lost", err);
-	if (o->tcp == CKPT_TCP_APART)
+	if (o->tcp == CKPT_TCP_MODULE)
 		activate_connections(o);
 	else if (frozen_ms(o) + CLOCK_SLACK_MS > caught_up_ms)
 		advance_clocks_again(o);
 }
 
-void ckpt_runs(const pid_t *pids, const char *dir)
+void ckpt_resumed(const pid_t *pids, const char *dir)
 {
-	ckpt_ahead(pids, false);
+	ckpt_rt_priority(pids, false);
 	ckpt_threads_load(pids, dir);
 }

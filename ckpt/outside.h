@@ -6,14 +6,14 @@
  *            processes         worker      supervisor
  *   dump     running                       ckpt_dump_prepare()
  *                              CKPT_READY
- *            stopped by CRIU               ckpt_dump_look(), as soon as all are stopped
+ *            stopped by CRIU               ckpt_dump_inspect(), as soon as all are stopped
  *                              CKPT_HELD
- *            frozen                        ckpt_dump_recheck(), ckpt_dump_rest()
+ *            frozen                        ckpt_dump_recheck(), ckpt_dump_finish()
  *            resume on abort               ckpt_dump_undo()
- *   restore  restored, frozen  CKPT_HELD   ckpt_restore_check(), ckpt_restore_rest()
+ *   restore  restored, frozen  CKPT_HELD   ckpt_restore_check(), ckpt_restore_finish()
  *            about to resume               ckpt_restore_connect()
  *                              CKPT_RUNS
- *   both     running                       ckpt_runs()
+ *   both     running                       ckpt_resumed()
  *
  * Errors are negative errnos, with a message in `error` where that parameter exists. PID lists hold host
  * PIDs and are 0-terminated.
@@ -23,7 +23,7 @@
 
 #include "ckpt/job.h"
 #include "ckpt/refusals.h"
-#include "ckpt/sockets.h"
+#include "ckpt/sockets/sockets.h"
 
 /* All pointers are borrowed. */
 struct ckpt_outside {
@@ -44,7 +44,7 @@ struct ckpt_outside {
  */
 int ckpt_dump_prepare(const struct ckpt_outside *o, const pid_t *pids, char *const *data);
 /* Does the slow inspections of the frozen processes while CRIU is writing the images. */
-void ckpt_dump_look(const struct ckpt_outside *o, const pid_t *pids);
+void ckpt_dump_inspect(const struct ckpt_outside *o, const pid_t *pids);
 /*
  * Checks whether the processes have connected to an outside program (-EISCONN) or mounted a file system
  * since ckpt_check(). On error, the dump must be aborted.
@@ -55,8 +55,8 @@ int ckpt_dump_recheck(const struct ckpt_outside *o, const pid_t *pids, char erro
  * number of TCP connections or -errno, with -ENOSPC if the image directory is full. `users` receives the
  * number of fds that refer to each of `pipes`.
  */
-int ckpt_dump_rest(const struct ckpt_outside *o, const pid_t *pids, const uint64_t pipes[3], int users[3],
-		   char error[CKPT_ERROR_MAX]);
+int ckpt_dump_finish(const struct ckpt_outside *o, const pid_t *pids, const uint64_t pipes[3], int users[3],
+		     char error[CKPT_ERROR_MAX]);
 /*
  * After an aborted dump, resumes the connections that were exported or accepted on the application's
  * behalf.
@@ -70,11 +70,11 @@ void ckpt_dump_undo(const struct ckpt_outside *o, const pid_t *pids);
 int ckpt_restore_check(const struct ckpt_outside *o, const pid_t *pids, const struct ckpt_open *all,
 		       char error[CKPT_ERROR_MAX]);
 /* Does the restore steps that cannot fail. They overlap with the cluster's agreement on the switchover. */
-void ckpt_restore_rest(const struct ckpt_outside *o, const pid_t *pids, const struct ckpt_open *all);
+void ckpt_restore_finish(const struct ckpt_outside *o, const pid_t *pids, const struct ckpt_open *all);
 /* Activates the connections once this node owns the processes, just before they resume. */
 void ckpt_restore_connect(const struct ckpt_outside *o);
 
 /* Restores the scheduling attributes of the threads once the processes are running. */
-void ckpt_runs(const pid_t *pids, const char *dir);
+void ckpt_resumed(const pid_t *pids, const char *dir);
 
 #endif

@@ -29,12 +29,12 @@ bool ckpt_all_stopped(const pid_t *pids);
  * Real-time priorities during the freeze. The frozen processes get the lower one so that they cannot delay
  * CRIU and the worker.
  */
-#define CKPT_AHEAD_STILL 1
-#define CKPT_AHEAD	 2
-/* Boosts all threads to CKPT_AHEAD_STILL, or removes the boost. */
-void ckpt_ahead(const pid_t *pids, bool on);
+#define CKPT_RT_PRIORITY_FROZEN 1
+#define CKPT_RT_PRIORITY	2
+/* Boosts all threads to CKPT_RT_PRIORITY_FROZEN, or removes the boost. */
+void ckpt_rt_priority(const pid_t *pids, bool on);
 /* Prefaults the caller's stack and heap before the downtime begins. */
-void ckpt_warm(void);
+void ckpt_prefault(void);
 /*
  * Preserve timer slack and I/O priority, which threads would otherwise lose. ckpt_threads_save() writes
  * them to `dir` before the freeze and returns 0 or -errno. ckpt_threads_load() restores them when the

@@ -48,7 +48,7 @@ json_t *ckpt_notes(const pid_t *pids);
  *       "inode", "written" (mtime in ns)
  *       "log"      the target may create it: [mode, uid, gid] for a log; a lock file, a PID file
  *                  or their directory also has its content and the owner of its parent
- *       "locks"    locks held on the file; see lib/file_lock.h
+ *       "locks"    locks held on the file; see lib/appfiles/file_lock.h
  *       "made"     a runtime file that is copied: {"above": owner of its parent,
  *                  "numbered": named after its process's PID}
  *   |PATH          a named pipe: {"grows", "owner", "own", "made"}
@@ -56,7 +56,7 @@ json_t *ckpt_notes(const pid_t *pids);
  *   =@THEX         an abstract socket of type T with the name HEX: {"name": printable name}
  *   ADDRESS        an IP address that a socket is bound to: {}
  *   :ADDRESS:PORT  a loopback UDP service: {"taker": the program that serves it here}
- *   %NAME          an interface used for multicast: {"name", "networks"}; see lib/interface.h
+ *   %NAME          an interface used for multicast: {"name", "networks"}; see lib/kernel/interface.h
  *   ~NAME          a user who must have the same UID: {"uid"}
  */
 json_t *ckpt_files(const pid_t *pids, char *const *data);
@@ -66,12 +66,12 @@ json_t *ckpt_files(const pid_t *pids, char *const *data);
  *
  * ckpt_peers() returns the ckpt_check() refusals for connections to outside programs that cannot be
  * relayed; the caller frees them. If `follow` is not NULL, it receives the relayable connections in the
- * format of loopback_part().
+ * format of loopback_detach().
  *
- * ckpt_mounts_still() returns -errno with a message in `error` if the program has mounted a file system
+ * ckpt_mounts_recheck() returns -errno with a message in `error` if the program has mounted a file system
  * since ckpt_check(), because that mount would be lost.
  */
 json_t *ckpt_peers(const pid_t *pids, json_t *follow);
-int ckpt_mounts_still(const pid_t *pids, char error[CKPT_ERROR_MAX]);
+int ckpt_mounts_recheck(const pid_t *pids, char error[CKPT_ERROR_MAX]);
 
 #endif

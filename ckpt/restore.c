@@ -13,20 +13,20 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "ckpt/adopt.h"
-#include "ckpt/criu.h"
-#include "ckpt/data.h"
-#include "ckpt/home_names.h"
-#include "ckpt/images.h"
+#include "ckpt/criu/adopt.h"
+#include "ckpt/criu/criu.h"
+#include "ckpt/datadir/data.h"
+#include "ckpt/external/home_names.h"
+#include "ckpt/images/images.h"
 #include "ckpt/job.h"
-#include "ckpt/lazy.h"
-#include "ckpt/listeners.h"
-#include "ckpt/mend.h"
-#include "ckpt/names.h"
-#include "ckpt/pipes.h"
+#include "ckpt/memory/lazy.h"
+#include "ckpt/external/listeners.h"
+#include "ckpt/criu/fixups.h"
+#include "ckpt/files/paths.h"
+#include "ckpt/external/pipes.h"
 #include "ckpt/processes.h"
-#include "ckpt/windows.h"
-#include "userland/lib/cleanup.h"
+#include "ckpt/sockets/windows.h"
+#include "userland/lib/util/cleanup.h"
 
 static char *const *migrated_dirs(const struct ckpt_job *j)
 {
@@ -77,7 +77,7 @@ static int patch_images(struct ckpt_job *j)
 	if (err < 0)
 		snprintf(j->error, sizeof(j->error), "cannot read the process images: %s", strerror(-err));
 	else
-		ckpt_polls_again(j->dir);
+		ckpt_polls_patch(j->dir);
 	return err;
 }
 
@@ -91,7 +91,7 @@ static int place_directories(struct ckpt_job *j, pid_t *syncs)
 
 	if (!j->data_goes || !*j->data)
 		return 0;
-	err = j->rounds ? ckpt_data_take(j->dir, j->data, false, true, j->error)
+	err = j->rounds ? ckpt_data_apply_round(j->dir, j->data, false, true, j->error)
 			: ckpt_data_unpack(j->dir, j->data, j->error);
 	err = err ?: j->reached(j, CKPT_UNPACKED);
 	if (err)
@@ -110,7 +110,7 @@ static int fix_names(struct ckpt_job *j)
 	if (!err && j->streams && (err = listeners_mark(j->dir, j->streams) ?: pipes_mark(j->dir)) < 0)
 		snprintf(j->error, sizeof(j->error), "cannot update the sockets and pipes in the images: %s",
 			 strerror(-err));
-	err = err ?: ckpt_places_take(j->dir, j->error);
+	err = err ?: ckpt_socket_paths_reserve(j->dir, j->error);
 
 	if (!err && (err = ckpt_nofollow(true)) < 0)
 		snprintf(j->error, sizeof(j->error), "cannot disable symbolic links for the restore: %s",
@@ -218,7 +218,7 @@ int ckpt_restore(struct ckpt_job *j)
 	last_pid = skip_pids_past_self();
 	/* CRIU proceeds as far as it can without images. */
 	err = criu_start(&criu, j, CRIU_RESTORE);
-	ckpt_warm();
+	ckpt_prefault();
 	err = err ?: j->reached(j, CKPT_READY);
 	/*
 	 * The images have arrived. Prepare everything that the processes need, and then give CRIU its first
@@ -227,10 +227,10 @@ int ckpt_restore(struct ckpt_job *j)
 	if (!err && j->own_ipc)
 		err = ckpt_shm_unpack(j->dir, j->error);
 	err = err ?: patch_images(j) ?: home_names_place(j->dir, j->streams, j->error);
-	err = err ?: ckpt_belongings_make(j->dir, j->error);
-	err = err ?: place_directories(j, &syncs) ?: fix_names(j) ?: ckpt_locks_free(j->dir, j->error);
+	err = err ?: ckpt_runfiles_make(j->dir, j->error);
+	err = err ?: place_directories(j, &syncs) ?: fix_names(j) ?: ckpt_locks_available(j->dir, j->error);
 	if (!err)
-		criu_ahead(&criu);
+		criu_raise_priority(&criu);
 	err = err ?: criu_until(&criu, CRIU_RESTORED);
 	/*
 	 * The processes are restored and stopped. Once their data is on disk, they wait until this node
@@ -249,19 +249,19 @@ int ckpt_restore(struct ckpt_job *j)
 		ckpt_nofollow(false);
 	err = err ?: j->reached(j, CKPT_COULD_RUN);
 	if (!err && j->tcp == CKPT_TCP_IMAGES)
-		windows_tell(j->dir);
+		windows_announce(j->dir);
 	err = err ?: criu_until(&criu, CRIU_RUNS) ?: j->reached(j, CKPT_RUNS);
 	return criu_end(&criu, err);
 }
 
-int ckpt_take_rounds(struct ckpt_job *j, unsigned int upto)
+int ckpt_apply_rounds(struct ckpt_job *j, unsigned int upto)
 {
 	char path[PATH_MAX];
 	int err = 0;
 
 	for (unsigned int i = j->rounds; !err && i < upto; i++) {
 		ckpt_round_path(path, sizeof(path), j->dir, i + 1);
-		err = ckpt_data_take(path, j->data, i == 0, false, j->error);
+		err = ckpt_data_apply_round(path, j->data, i == 0, false, j->error);
 	}
 	return err;
 }

@@ -17,7 +17,5 @@ INSTALL_OTHER += $(foreach f,netssi.rules.yml netssi-dashboard.json,0644:packagi
 deb: all
 	+$(Q)mkdir -p $(O)/deb && $(MAKE) manifest prefix=/usr libdir=/usr/lib/$$(gcc -print-multiarch) MANIFEST=$(O)/deb/manifest
 	$(Q)scripts/pack $(O)/deb
-NET_TESTS += $(addprefix tests/net/,90-packages.sh 91-install.sh)
-FULL_NET_TESTS += $(addprefix tests/net/,16-prometheus.sh 67-to-package.sh 68-released-node.sh 68-released-package.sh 90-packages-module.sh)
 FULL_VM_TESTS += tests/vm/packages.sh
 FULL_TESTS += $(addprefix tests/full/,clone.sh lintian.sh)

@@ -24,6 +24,7 @@
 set -euo pipefail
 
 TEST_NAME=$(basename "$0" .sh)
+case $0 in *tests/net/*/*) TEST_NAME=$(basename "$(dirname "$0")")-$TEST_NAME ;; esac
 TEST_TOP=${TEST_TOP:-$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)}
 TEST_O=${O:-build}
 case $TEST_O in /*) ;; *) TEST_O=$TEST_TOP/$TEST_O ;; esac

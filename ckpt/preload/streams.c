@@ -16,9 +16,9 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "userland/lib/cleanup.h"
-#include "userland/lib/node_names.h"
-#include "userland/lib/streams.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/proto/local_services.h"
+#include "userland/lib/proto/streams.h"
 
 #define EXPORTED       __attribute__((visibility("default")))
 #define PLUGIN_VERSION 0x200
@@ -101,7 +101,7 @@ static void restore_closed(const char *app)
 
 /*
  * Runs in the process that receives the socket. If there is no saved state, it is a listening socket that
- * was held on this node (ckpt/listeners.c).
+ * was held on this node (ckpt/external/listeners.c).
  */
 static int restore_unix(int id)
 {
@@ -134,7 +134,7 @@ static int open_end(int any, int flags)
 	return fd >= 0 && fcntl(fd, F_SETFL, flags) == 0 ? fd : -errno;
 }
 
-/* Restores a pipe end that ckpt/pipes.c has marked. */
+/* Restores a pipe end that ckpt/external/pipes.c has marked. */
 static int restore_file(int id)
 {
 	int dir = criu_get_image_dir ? criu_get_image_dir() : -1;

@@ -7,7 +7,7 @@
  * restored program has it open under that name.
  *
  * Restore: a session leader gets its terminal before it forks, so that its children inherit it; see
- * ckpt/terminals.c. The first leader creates all terminals and puts them into CRIU's fd store, from which
+ * ckpt/criu/terminals.c. The first leader creates all terminals and puts them into CRIU's fd store, from which
  * opens of PATH.NUMBER are served. If CRIU has no fd store, its behaviour is unchanged.
  */
 #include "ckpt/preload/terminal.h"
@@ -26,7 +26,7 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
-#include "ckpt/terminals.h"
+#include "ckpt/criu/terminals.h"
 
 #define EXPORTED __attribute__((visibility("default")))
 #define TTY	 makedev(5, 0)

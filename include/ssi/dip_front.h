@@ -76,7 +76,7 @@ DIP_INLINE enum dip_voice dip_voice(const struct dip_vip *vip, int asks)
 }
 
 /* Return true if a MAC advertised for a VIP is the shared MAC or the MAC of a cluster node. */
-DIP_INLINE int dip_told_by_node(const struct dip_conf *c, const struct dip_vip *vip, __u64 mac)
+DIP_INLINE int dip_is_cluster_mac(const struct dip_conf *c, const struct dip_vip *vip, __u64 mac)
 {
 	return mac == dip_mac(vip->word) || dip_peer_find(dip_net_of(c, vip->index), mac);
 }

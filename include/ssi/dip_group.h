@@ -74,10 +74,10 @@ DIP_INLINE struct dip_result dip_group_to(const struct dip_group *g, __u32 set, 
 }
 
 /* Steer a packet that belongs to one of the backends in `set`, which does not include this node. */
-DIP_INLINE struct dip_result dip_group_pass_on(const struct dip_ctx *x, const struct dip_flow *f,
+DIP_INLINE struct dip_result dip_group_forward(const struct dip_ctx *x, const struct dip_flow *f,
 					       const struct dip_group *g, __u32 set, __u8 reason)
 {
-	struct dip_result to = dip_group_to(g, set, dip_say(x, DIP_DROP, reason, DIP_NOBODY));
+	struct dip_result to = dip_group_to(g, set, dip_make_result(x, DIP_DROP, reason, DIP_NOBODY));
 	struct dip_result r = dip_elsewhere(x, f, reason, to.node);
 
 	r.also = r.verdict == DIP_FORWARD ? to.also : DIP_NOBODY;
@@ -88,7 +88,7 @@ DIP_INLINE struct dip_result dip_group_pass_on(const struct dip_ctx *x, const st
  * Return the bitmap of backends that accept a hash bucket's datagrams: the primary, plus the backup while
  * the primary misses heartbeats.
  */
-DIP_INLINE __u32 dip_group_takers(const struct dip_group *g, struct dip_share s)
+DIP_INLINE __u32 dip_group_udp_backends(const struct dip_group *g, struct dip_share s)
 {
 	return 1U << (s.first & 31) | (DIP_LOAD(g->silent) >> (s.first & 31) & 1) << (s.also & 31);
 }
@@ -102,7 +102,7 @@ DIP_INLINE struct dip_result dip_group_ask(const struct dip_ctx *x, const struct
 {
 	if (!rest && dip_group_doubts(x, g))
 		reason = reason == DIP_R_GROUP_ASKED ? DIP_R_GROUP_EARLIER : DIP_R_GROUP_DOUBT;
-	return dip_group_to(g, rest, dip_say(x, DIP_LOOK, reason, DIP_NOBODY));
+	return dip_group_to(g, rest, dip_make_result(x, DIP_LOOK, reason, DIP_NOBODY));
 }
 
 /*
@@ -119,18 +119,19 @@ DIP_INLINE struct dip_result dip_group_look(const struct dip_ctx *x, const struc
 	__u16 from;
 
 	if (f->flags & DIP_F_ERROR) /* the stack never replies to an ICMP error */
-		return dip_say(x, DIP_ACCEPT, DIP_R_GROUP_HERE, x->self);
+		return dip_make_result(x, DIP_ACCEPT, DIP_R_GROUP_HERE, x->self);
 	if (DIP_UNLIKELY(dip_unicast(x->vip, f))) { /* no other node received the frame */
 		from = dip_sender(x, f);
 		if (from == x->self) /* this node is forwarding it to another backend */
-			return dip_say(x, DIP_DROP, DIP_R_GROUP_ELSEWHERE, DIP_NOBODY);
+			return dip_make_result(x, DIP_DROP, DIP_R_GROUP_ELSEWHERE, DIP_NOBODY);
 		if (from)
 			rest &= ~(own - 1);
 		if (from || me != s.first)
-			reason = dip_group_takers(g, s) & own ? DIP_R_GROUP_ASKED_FIRST : DIP_R_GROUP_ASKED;
+			reason = dip_group_udp_backends(g, s) & own ? DIP_R_GROUP_ASKED_FIRST
+								    : DIP_R_GROUP_ASKED;
 	} else if (me != s.first) {
-		return dip_say(x, DIP_LOOK, me == s.also ? DIP_R_GROUP_ALSO : DIP_R_GROUP_EARLIER,
-			       DIP_NOBODY);
+		return dip_make_result(x, DIP_LOOK, me == s.also ? DIP_R_GROUP_ALSO : DIP_R_GROUP_EARLIER,
+				       DIP_NOBODY);
 	} else if (dip_group_doubts(x, g)) {
 		rest = 0; /* every backend received it; forwarding only serves to decide on a reset */
 	}
@@ -149,7 +150,7 @@ DIP_INLINE struct dip_result dip_group_fronted(const struct dip_ctx *x, const st
 {
 	__u32 me = slot.next - 1U, own = 1U << (me & 31);
 	__u32 rest = f->proto != DIP_PROTO_TCP ? 0 : s.may & ~(dip_sender(x, f) ? own | (own - 1) : own);
-	struct dip_result r = dip_say(x, DIP_HOLD, DIP_R_GROUP_HOLD, dip_group_at(g, me));
+	struct dip_result r = dip_make_result(x, DIP_HOLD, DIP_R_GROUP_HOLD, dip_group_at(g, me));
 
 	if (r.node != x->self) { /* the backend is migrating to this node */
 		if (dip_sender(x, f))
@@ -157,13 +158,13 @@ DIP_INLINE struct dip_result dip_group_fronted(const struct dip_ctx *x, const st
 		return dip_elsewhere(x, f, DIP_R_GROUP_ELSEWHERE, rest ? dip_group_node(g, s.may) : r.node);
 	}
 	if (f->flags & DIP_F_ERROR) {
-		r = dip_say(x, DIP_ACCEPT, DIP_R_GROUP_HERE, x->self);
+		r = dip_make_result(x, DIP_ACCEPT, DIP_R_GROUP_HERE, x->self);
 		r.also = dip_group_node(g, rest);
 		return r;
 	}
 	if (rest)
-		r = dip_say(x, DIP_LOOK, me == s.first ? DIP_R_GROUP_HELD_FIRST : DIP_R_GROUP_HELD,
-			    dip_group_node(g, rest));
+		r = dip_make_result(x, DIP_LOOK, me == s.first ? DIP_R_GROUP_HELD_FIRST : DIP_R_GROUP_HELD,
+				    dip_group_node(g, rest));
 	r.also = DIP_LOAD(g->moves_to);
 	return r;
 }
@@ -183,8 +184,8 @@ DIP_INLINE struct dip_result dip_group_other(const struct dip_ctx *x, const stru
 	 * with the lowest.
 	 */
 	if (DIP_UNLIKELY(s.may & (s.may - 1)) && dip_unicast(x->vip, f))
-		return dip_group_pass_on(x, f, g, f->proto == DIP_PROTO_TCP ? s.may : dip_group_takers(g, s),
-					 reason);
+		return dip_group_forward(
+			x, f, g, f->proto == DIP_PROTO_TCP ? s.may : dip_group_udp_backends(g, s), reason);
 #endif
 	return dip_elsewhere(x, f, reason, dip_group_at(g, s.first));
 }
@@ -197,23 +198,23 @@ DIP_INLINE struct dip_result dip_group_member(const struct dip_ctx *x, const str
 	__u32 me = slot.next - 1U;
 
 	if (DIP_UNLIKELY(f->proto != DIP_PROTO_TCP && me != s.first) &&
-	    !(dip_group_takers(g, s) >> (me & 31) & 1))
+	    !(dip_group_udp_backends(g, s) >> (me & 31) & 1))
 		return dip_group_other(x, f, g, s, DIP_R_GROUP_FORMER);
 	/*
 	 * A switch floods a packet that was forwarded to a failed backend. Forwarding it again from here
 	 * would create a loop.
 	 */
-	if (DIP_UNLIKELY(s.may & (s.may - 1)) && dip_overheard(x, f) && dip_sender(x, f))
-		return dip_say(x, DIP_DROP, DIP_R_GROUP_ELSEWHERE, DIP_NOBODY);
+	if (DIP_UNLIKELY(s.may & (s.may - 1)) && dip_is_flooded(x, f) && dip_sender(x, f))
+		return dip_make_result(x, DIP_DROP, DIP_R_GROUP_ELSEWHERE, DIP_NOBODY);
 #ifndef DIP_DROPS_ONLY /* XDP has little stack and leaves these cases to tc */
 	if (DIP_UNLIKELY(slot.flags & DIP_SLOT_HELD || f->flags & DIP_F_ERROR) && dip_fronted(x, f))
 		return dip_group_fronted(x, f, g, s, slot);
 	if (DIP_UNLIKELY(slot.flags & DIP_SLOT_HELD) && !(f->flags & DIP_F_QUEUED))
-		return dip_say(x, DIP_HOLD, DIP_R_GROUP_HOLD, dip_group_at(g, me));
+		return dip_make_result(x, DIP_HOLD, DIP_R_GROUP_HOLD, dip_group_at(g, me));
 	if (DIP_UNLIKELY(s.may & (s.may - 1) || dip_group_doubts(x, g)) && f->proto == DIP_PROTO_TCP)
 		return dip_group_look(x, f, g, s, me);
 #endif
-	return dip_say(x, DIP_ACCEPT, DIP_R_GROUP_HERE, x->self);
+	return dip_make_result(x, DIP_ACCEPT, DIP_R_GROUP_HERE, x->self);
 }
 
 DIP_INLINE struct dip_result dip_steer_group(const struct dip_ctx *x, const struct dip_flow *f,
@@ -228,7 +229,7 @@ DIP_INLINE struct dip_result dip_steer_group(const struct dip_ctx *x, const stru
 		return dip_group_member(x, f, g, s, slot);
 	/* The packet comes from a director that does not know yet that the backend has migrated away. */
 	if (DIP_UNLIKELY(dip_fronted(x, f)) && !slot.next && DIP_LOAD(g->moves_to) && dip_sender(x, f))
-		return dip_say(x, DIP_FORWARD, DIP_R_FORWARD, DIP_LOAD(g->moves_to));
+		return dip_make_result(x, DIP_FORWARD, DIP_R_FORWARD, DIP_LOAD(g->moves_to));
 	return dip_group_other(x, f, g, s, DIP_R_GROUP_ELSEWHERE);
 }
 

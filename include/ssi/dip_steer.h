@@ -49,7 +49,7 @@ struct dip_tables {
 #define DIP_F_ICMP   0x08 /* ICMP message that does not quote a packet */
 #define DIP_F_ND     0x10 /* neighbour discovery */
 #define DIP_F_ERROR  0x20 /* ICMP error: fields are those of the quoted packet */
-#define DIP_F_QUEUED 0x40 /* packet was released from the hold queue; see dip_moved_on() */
+#define DIP_F_QUEUED 0x40 /* packet was released from the hold queue; see dip_owned_elsewhere() */
 
 /* A parsed packet. In both directions, "local" is the VIP's side and "remote" is the client's side. */
 struct dip_flow {
@@ -291,7 +291,7 @@ struct dip_ctx {
 	__u64 now; /* jiffies64 */
 };
 
-DIP_INLINE struct dip_result dip_say(const struct dip_ctx *x, __u8 verdict, __u8 reason, __u16 node)
+DIP_INLINE struct dip_result dip_make_result(const struct dip_ctx *x, __u8 verdict, __u8 reason, __u16 node)
 {
 	struct dip_result r = {verdict, reason, node, (__u16)x->index, DIP_NOBODY};
 
@@ -348,7 +348,7 @@ DIP_INLINE __u16 dip_sender(const struct dip_ctx *x, const struct dip_flow *f)
  * Return true if the frame is addressed to another node's MAC. A switch floods such frames until it has
  * learned that node's port.
  */
-DIP_INLINE int dip_overheard(const struct dip_ctx *x, const struct dip_flow *f)
+DIP_INLINE int dip_is_flooded(const struct dip_ctx *x, const struct dip_flow *f)
 {
 	return dip_unicast(x->vip, f) &&
 	       dip_dmac(f) != dip_mac(dip_peer_of(dip_net_of(x->c, x->index), x->self).word);
@@ -360,25 +360,25 @@ DIP_INLINE int dip_overheard(const struct dip_ctx *x, const struct dip_flow *f)
  * nodes briefly disagree, and forwarding could loop. The exception is a node that the port has just `left`,
  * whose information is newer than the sender's.
  */
-DIP_INLINE struct dip_result dip_pass_on(const struct dip_ctx *x, const struct dip_flow *f, __u8 reason,
-					 __u16 node, int left)
+DIP_INLINE struct dip_result dip_drop_or_forward(const struct dip_ctx *x, const struct dip_flow *f,
+						 __u8 reason, __u16 node, int left)
 {
 	__u16 from;
 
 	if (DIP_LIKELY(!dip_unicast(x->vip, f)) || !node)
-		return dip_say(x, DIP_DROP, reason, node);
+		return dip_make_result(x, DIP_DROP, reason, node);
 	from = dip_sender(x, f);
 	if (from && from != x->self && (!left || from == node))
-		return dip_say(x, DIP_DROP, DIP_R_FORWARD_AGAIN, node);
+		return dip_make_result(x, DIP_DROP, DIP_R_FORWARD_AGAIN, node);
 	if (!dip_peer_of(dip_net_of(x->c, x->index), node).word)
-		return dip_say(x, DIP_DROP, DIP_R_NO_PEER, node);
-	return dip_say(x, DIP_FORWARD, DIP_R_FORWARD, node);
+		return dip_make_result(x, DIP_DROP, DIP_R_NO_PEER, node);
+	return dip_make_result(x, DIP_FORWARD, DIP_R_FORWARD, node);
 }
 
 DIP_INLINE struct dip_result dip_elsewhere(const struct dip_ctx *x, const struct dip_flow *f, __u8 reason,
 					   __u16 node)
 {
-	return dip_pass_on(x, f, reason, node, 0);
+	return dip_drop_or_forward(x, f, reason, node, 0);
 }
 
 /*
@@ -388,7 +388,7 @@ DIP_INLINE struct dip_result dip_elsewhere(const struct dip_ctx *x, const struct
 DIP_INLINE struct dip_result dip_hold(const struct dip_ctx *x, const struct dip_flow *f, __u8 reason,
 				      __u16 node, __u16 other)
 {
-	struct dip_result r = dip_say(x, DIP_HOLD, reason, node);
+	struct dip_result r = dip_make_result(x, DIP_HOLD, reason, node);
 
 #ifndef DIP_DROPS_ONLY
 	if (other != x->self && dip_unicast(x->vip, f) && dip_sender(x, f) != other)
@@ -403,10 +403,10 @@ DIP_INLINE struct dip_result dip_steer_home(const struct dip_ctx *x, const struc
 	__u16 node = DIP_LOAD(x->c->homes[home & (DIP_HOMES - 1)]);
 
 	if (!node)
-		return dip_say(x, DIP_DROP, DIP_R_NO_HOME, 0);
+		return dip_make_result(x, DIP_DROP, DIP_R_NO_HOME, 0);
 	if (node == x->self)
-		return dip_say(x, DIP_ACCEPT, mine, node);
-	return dip_pass_on(x, f, other, node, left);
+		return dip_make_result(x, DIP_ACCEPT, mine, node);
+	return dip_drop_or_forward(x, f, other, node, left);
 }
 
 /* Return the node to record in dip_flow.frag_node for a first fragment. */
@@ -420,15 +420,15 @@ DIP_INLINE struct dip_result dip_steer_later(const struct dip_ctx *x, const stru
 {
 	switch (f->frag_known) {
 	case 1 + DIP_ACCEPT:
-		return dip_say(x, DIP_ACCEPT, DIP_R_FRAG_HERE, f->frag_node);
+		return dip_make_result(x, DIP_ACCEPT, DIP_R_FRAG_HERE, f->frag_node);
 	case 1 + DIP_DROP:
-		return dip_say(x, DIP_DROP, DIP_R_FRAG_ELSEWHERE, f->frag_node);
+		return dip_make_result(x, DIP_DROP, DIP_R_FRAG_ELSEWHERE, f->frag_node);
 	case 1 + DIP_FORWARD:
-		return dip_say(x, DIP_FORWARD, DIP_R_FRAG_FORWARD, f->frag_node);
+		return dip_make_result(x, DIP_FORWARD, DIP_R_FRAG_FORWARD, f->frag_node);
 	case 1 + DIP_HOLD:
 		return dip_hold(x, f, DIP_R_FRAG_HOLD, f->frag_node, f->frag_node);
 	}
-	return dip_say(x, DIP_ACCEPT, DIP_R_FRAG_UNKNOWN, 0);
+	return dip_make_result(x, DIP_ACCEPT, DIP_R_FRAG_UNKNOWN, 0);
 }
 
 DIP_INLINE struct dip_result dip_steer_flow(const struct dip_ctx *x, const struct dip_flow *f,
@@ -436,12 +436,12 @@ DIP_INLINE struct dip_result dip_steer_flow(const struct dip_ctx *x, const struc
 {
 	switch (w->state & DIP_WAY_STATE) {
 	case DIP_FLOW_HOLD:
-		return dip_say(x, DIP_HOLD, DIP_R_FLOW_HOLD, w->node);
+		return dip_make_result(x, DIP_HOLD, DIP_R_FLOW_HOLD, w->node);
 	case DIP_FLOW_DROP:
-		return dip_say(x, DIP_DROP, DIP_R_FLOW_DROP, w->node);
+		return dip_make_result(x, DIP_DROP, DIP_R_FLOW_DROP, w->node);
 	}
 	if (w->node == x->self)
-		return dip_say(x, DIP_ACCEPT, DIP_R_FLOW_HERE, w->node);
+		return dip_make_result(x, DIP_ACCEPT, DIP_R_FLOW_HERE, w->node);
 	return dip_elsewhere(x, f, DIP_R_FLOW_ELSEWHERE, w->node);
 }
 
@@ -452,10 +452,10 @@ DIP_INLINE struct dip_result dip_steer_slot(const struct dip_ctx *x, const struc
 {
 	if (DIP_LIKELY(s.state == DIP_SLOT_OWNED)) {
 		if (s.owner != x->self)
-			return dip_pass_on(x, f, DIP_R_REMOTE, s.owner, s.flags & DIP_SLOT_LEFT);
+			return dip_drop_or_forward(x, f, DIP_R_REMOTE, s.owner, s.flags & DIP_SLOT_LEFT);
 		if (DIP_UNLIKELY(s.flags & DIP_SLOT_RELEASING))
-			return dip_say(x, DIP_HOLD, DIP_R_RELEASING, s.owner);
-		return dip_say(x, DIP_ACCEPT, DIP_R_OWNED, s.owner);
+			return dip_make_result(x, DIP_HOLD, DIP_R_RELEASING, s.owner);
+		return dip_make_result(x, DIP_ACCEPT, DIP_R_OWNED, s.owner);
 	}
 	if (s.state == DIP_SLOT_HOLD) {
 		if (s.owner == x->self || s.next == x->self)
@@ -487,17 +487,17 @@ DIP_INLINE struct dip_result dip_steer_port(const struct dip_ctx *x, const struc
 DIP_INLINE struct dip_result dip_decide(const struct dip_ctx *x, const struct dip_flow *f)
 {
 	if (DIP_UNLIKELY(!dip_lease_valid(x->c, x->now)))
-		return dip_say(x, DIP_DROP, DIP_R_LEASE_EXPIRED, 0);
+		return dip_make_result(x, DIP_DROP, DIP_R_LEASE_EXPIRED, 0);
 	if (DIP_UNLIKELY(f->malformed))
-		return dip_say(x, DIP_DROP, f->malformed, 0);
-	if (DIP_UNLIKELY(x->vip->flags & DIP_VIP_FRONT) && dip_overheard(x, f))
-		return dip_say(x, DIP_DROP, DIP_R_OVERHEARD, 0);
+		return dip_make_result(x, DIP_DROP, f->malformed, 0);
+	if (DIP_UNLIKELY(x->vip->flags & DIP_VIP_FRONT) && dip_is_flooded(x, f))
+		return dip_make_result(x, DIP_DROP, DIP_R_OVERHEARD, 0);
 	if (DIP_UNLIKELY(f->flags & DIP_F_LATER))
 		return dip_steer_later(x, f);
 	if (DIP_LIKELY(f->proto == DIP_PROTO_TCP || f->proto == DIP_PROTO_UDP))
 		return dip_steer_port(x, f);
 	if (f->flags & DIP_F_ND)
-		return dip_say(x, DIP_ACCEPT, DIP_R_NEIGHBOUR, x->self);
+		return dip_make_result(x, DIP_ACCEPT, DIP_R_NEIGHBOUR, x->self);
 	if (f->flags & DIP_F_ICMP)
 		return dip_steer_home(x, f, dip_home_hash_addr(f->family, &f->raddr), DIP_R_ICMP_HOME,
 				      DIP_R_ICMP_NOT_HOME, 0);
@@ -510,10 +510,10 @@ DIP_INLINE struct dip_result dip_steer(const struct dip_tables *t, const struct 
 	struct dip_ctx x = {t, t->conf, (const struct dip_vip *)0, 0, (__u16)t->conf->self, now};
 
 	if (DIP_UNLIKELY(!(f->flags & DIP_F_ADDR)))
-		return dip_say(&x, DIP_PASS, f->malformed, 0);
+		return dip_make_result(&x, DIP_PASS, f->malformed, 0);
 	x.vip = dip_vip_find(t, f->family, &f->laddr);
 	if (!x.vip)
-		return dip_say(&x, DIP_PASS, DIP_R_NOT_VIP, 0);
+		return dip_make_result(&x, DIP_PASS, DIP_R_NOT_VIP, 0);
 	x.index = x.vip->index & (DIP_VIPS_MAX - 1);
 	return dip_decide(&x, f);
 }
@@ -541,7 +541,7 @@ DIP_INLINE struct dip_result dip_egress(const struct dip_tables *t, const struct
  * Returns 1 if it must be dropped because it belongs to another node, which has its own copy, and no local
  * socket would match it.
  */
-DIP_INLINE int dip_moved_on(struct dip_result r)
+DIP_INLINE int dip_owned_elsewhere(struct dip_result r)
 {
 	return r.reason == DIP_R_REMOTE || r.reason == DIP_R_GROUP_ELSEWHERE || r.reason == DIP_R_GROUP_ASKS;
 }

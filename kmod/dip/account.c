@@ -60,9 +60,9 @@ static noinline void emit_trace(const struct dip_packet *p, struct dip_result r,
 	dip_netlink_trace(dev_net(p->skb->dev), &trace);
 }
 
-void dip_tell(const struct dip_packet *p, struct dip_result r, enum dip_where where)
+void dip_trace_packet(const struct dip_packet *p, struct dip_result r, enum dip_where where)
 {
-	u32 want = dip_is_watching(dip_conf_of(p)) ? find_trace(p->maps->wants, &p->flow) : 0;
+	u32 want = dip_is_tracing(dip_conf_of(p)) ? find_trace(p->maps->wants, &p->flow) : 0;
 
 	if (want)
 		emit_trace(p, r, where, want);
@@ -74,5 +74,5 @@ void dip_account(const struct dip_packet *p, struct dip_result r, enum dip_where
 
 	dip_count(p->maps, dir, r.reason, r.verdict == DIP_PASS ? DIP_STATS_NO_VIP : r.vip);
 	dip_count_port(p, r, dir);
-	dip_tell(p, r, where);
+	dip_trace_packet(p, r, where);
 }

@@ -5,7 +5,7 @@
 
 #include "packet.h"
 
-static __always_inline bool dip_is_watching(const struct dip_conf *c)
+static __always_inline bool dip_is_tracing(const struct dip_conf *c)
 {
 	return unlikely(READ_ONCE(c->vip_pick) & DIP_PICK_TRACE);
 }
@@ -14,6 +14,6 @@ static __always_inline bool dip_is_watching(const struct dip_conf *c)
 void dip_account(const struct dip_packet *p, struct dip_result r, enum dip_where where);
 /* Update the port's counters. Only TCP and UDP packets that are accepted, queued or sent are counted. */
 void dip_count_port(const struct dip_packet *p, struct dip_result r, enum dip_dir dir);
-void dip_tell(const struct dip_packet *p, struct dip_result r, enum dip_where where);
+void dip_trace_packet(const struct dip_packet *p, struct dip_result r, enum dip_where where);
 
 #endif

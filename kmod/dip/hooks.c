@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Translate the verdicts of dip_steer() into netfilter verdicts. This file is the counterpart of
- * bpf/dip_tc.bpf.c. While an interface changes its data path, a packet passes through both, so they must
+ * bpf/datapath/dip_tc.bpf.c. While an interface changes its data path, a packet passes through both, so they must
  * always reach the same decision.
  */
 #include <linux/netdevice.h>
@@ -56,7 +56,7 @@ static bool needs_reassembly(const struct dip_packet *p)
 
 static bool is_syn_without_socket(const struct dip_packet *p, struct dip_result r)
 {
-	return (r.reason == DIP_R_FLOW_HERE || r.reason == DIP_R_GROUP_HERE) && dip_begins_anew(p);
+	return (r.reason == DIP_R_FLOW_HERE || r.reason == DIP_R_GROUP_HERE) && dip_is_unmatched_syn(p);
 }
 
 /* ---- interface ingress ---- */
@@ -111,7 +111,7 @@ static unsigned int apply_verdict(struct dip_packet *p, struct dip_result r)
 	case DIP_HOLD:
 		return dip_enqueue(p);
 	case DIP_FORWARD:
-		return dip_send_on(p, r.vip, r.node);
+		return dip_forward_frame(p, r.vip, r.node);
 	}
 	return NF_ACCEPT;
 }
@@ -128,7 +128,7 @@ static noinline unsigned int ingress_slow(const struct dip_link *link, struct sk
 	dip_read(&p, DIP_IN);
 	if (needs_reassembly(&p) && (verdict = dip_reassemble(&p)) != NF_ACCEPT)
 		return verdict;
-	if (p.flow.flags & DIP_F_ND && dip_nd_of_other(&p)) {
+	if (p.flow.flags & DIP_F_ND && dip_nd_from_peer(&p)) {
 		dip_count(p.maps, DIP_IN, DIP_R_ND_OTHER, DIP_STATS_NO_VIP);
 		return NF_DROP;
 	}
@@ -141,9 +141,9 @@ static noinline unsigned int ingress_apply(const struct dip_maps *maps, struct s
 	struct dip_packet p = {.skb = skb, .maps = maps, .head = skb->data - skb_mac_header(skb)};
 
 	/* Fast path for a director, which forwards most packets. */
-	if (r.verdict == DIP_FORWARD && !r.also && !dip_is_watching(maps->tables.conf)) {
+	if (r.verdict == DIP_FORWARD && !r.also && !dip_is_tracing(maps->tables.conf)) {
 		dip_count(maps, DIP_IN, r.reason, r.vip);
-		return dip_send_on(&p, r.vip, r.node);
+		return dip_forward_frame(&p, r.vip, r.node);
 	}
 	dip_read(&p, DIP_IN);
 	return apply_verdict(&p, r);
@@ -162,7 +162,7 @@ static __always_inline unsigned int ingress_fast(const struct dip_maps *maps, st
 		dip_count(maps, DIP_IN, r.reason, DIP_STATS_NO_VIP);
 		return NF_ACCEPT;
 	}
-	if (r.verdict != DIP_DROP || dip_is_watching(maps->tables.conf))
+	if (r.verdict != DIP_DROP || dip_is_tracing(maps->tables.conf))
 		return ingress_apply(maps, skb, r);
 	dip_count(maps, DIP_IN, r.reason, r.vip);
 	return NF_DROP;
@@ -223,16 +223,17 @@ static unsigned int steer_local_to_vip(struct dip_packet *p)
 	if (r.verdict == DIP_LOOK)
 		r = dip_look_own(p, r);
 	dip_count_port(p, r, DIP_IN);
-	dip_tell(p, r, DIP_WHERE_TO_VIP);
+	dip_trace_packet(p, r, DIP_WHERE_TO_VIP);
 	if (r.verdict == DIP_HOLD)
 		dip_enqueue_copy(p);
 	if (r.verdict == DIP_FORWARD && r.also)
 		dip_send_copy(p, r.vip, r.also);
 	if (r.verdict == DIP_FORWARD || (r.verdict == DIP_HOLD && r.also))
-		return dip_send_on(p, r.vip, r.verdict == DIP_HOLD ? r.also : r.node);
+		return dip_forward_frame(p, r.vip, r.verdict == DIP_HOLD ? r.also : r.node);
 	if (r.verdict != DIP_ACCEPT || r.reason == DIP_R_FRAG_UNKNOWN)
 		return transmit_local(p);
-	return is_syn_without_socket(p, r) ? NF_DROP : dip_turn_in(p, p->skb->dev, dip_conf_of(p)->mark);
+	return is_syn_without_socket(p, r) ? NF_DROP
+					   : dip_inject_ingress(p, p->skb->dev, dip_conf_of(p)->mark);
 }
 
 static unsigned int handle_egress(const struct dip_link *link, struct sk_buff *skb)
@@ -288,13 +289,14 @@ static unsigned int reinject_packet(struct dip_packet *p, bool queued)
 	r = steer(p);
 	if (r.verdict == DIP_LOOK && queued)
 		r = dip_look_own(p, r);
-	if (dip_moved_on(r)) {
+	if (dip_owned_elsewhere(r)) {
 		dip_count(p->maps, DIP_IN, r.reason == DIP_R_REMOTE ? r.reason : DIP_R_GROUP_ELSEWHERE,
 			  r.vip);
 		return NF_DROP;
 	}
-	dip_tell(p, (struct dip_result){DIP_ACCEPT, DIP_R_RELEASED, dip_conf_of(p)->self}, DIP_WHERE_TC_TAP);
-	return dip_turn_in(p, dev, dip_conf_of(p)->mark);
+	dip_trace_packet(p, (struct dip_result){DIP_ACCEPT, DIP_R_RELEASED, dip_conf_of(p)->self},
+			 DIP_WHERE_TC_TAP);
+	return dip_inject_ingress(p, dev, dip_conf_of(p)->mark);
 }
 
 unsigned int dip_hook_queue_in(void *link, struct sk_buff *skb, const struct nf_hook_state *state)
@@ -337,5 +339,5 @@ unsigned int dip_hook_tunnel_in(void *link, struct sk_buff *skb, const struct nf
 		return NF_DROP;
 	}
 	dev = dip_other_device(&p, READ_ONCE(vip->ifindex));
-	return dev ? dip_turn_in(&p, dev, 0) : NF_DROP;
+	return dev ? dip_inject_ingress(&p, dev, 0) : NF_DROP;
 }

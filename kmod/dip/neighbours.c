@@ -145,7 +145,7 @@ static u32 nd_option(struct dip_packet *p, u8 type)
 	return 0;
 }
 
-bool dip_nd_of_other(struct dip_packet *p)
+bool dip_nd_from_peer(struct dip_packet *p)
 {
 	u8 type;
 	const struct dip_vip *vip = nd_find_vip(p, &type);
@@ -155,7 +155,7 @@ bool dip_nd_of_other(struct dip_packet *p)
 	if (!at)
 		return false;
 	memcpy(told.mac, dip_frame(p) + at + offsetof(struct nd_mac_option, mac), ETH_ALEN);
-	return dip_told_by_node(dip_conf_of(p), vip, told.word);
+	return dip_is_cluster_mac(dip_conf_of(p), vip, told.word);
 }
 
 /*

@@ -19,7 +19,7 @@ unsigned int dip_arp_out(struct dip_packet *p);
  * The following functions take a packet with DIP_F_ND. This one returns true if another cluster node
  * advertises a VIP, which the kernel would report as a duplicate address.
  */
-bool dip_nd_of_other(struct dip_packet *p);
+bool dip_nd_from_peer(struct dip_packet *p);
 /* Returns false, without setting *verdict, if the message does not concern a VIP. */
 bool dip_nd_out(struct dip_packet *p, unsigned int *verdict);
 

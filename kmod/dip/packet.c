@@ -98,7 +98,7 @@ unsigned int dip_transmit(struct dip_packet *p, struct net_device *dev)
 	return NF_STOLEN;
 }
 
-unsigned int dip_send_on(struct dip_packet *p, u32 vip, u16 node)
+unsigned int dip_forward_frame(struct dip_packet *p, u32 vip, u16 node)
 {
 	struct net_device *dev;
 	struct dip_hop hop;
@@ -111,7 +111,7 @@ unsigned int dip_send_on(struct dip_packet *p, u32 vip, u16 node)
 	memcpy(dip_frame(p), hop.to.mac, ETH_ALEN);
 	memcpy(dip_frame(p) + ETH_ALEN, hop.from.mac, ETH_ALEN);
 	/*
-	 * As in bpf/send_on.h, the mark lets the packet pass dip_tc_out. For a tunnel, clear the mark,
+	 * As in bpf/datapath/forward.h, the mark lets the packet pass dip_tc_out. For a tunnel, clear the mark,
 	 * because it would affect routing.
 	 */
 	p->skb->mark = hop.tunnel ? 0 : dip_conf_of(p)->mark;
@@ -123,7 +123,7 @@ void dip_send_copy(const struct dip_packet *p, u32 vip, u16 node)
 	struct dip_packet copy = *p;
 
 	copy.skb = skb_clone(p->skb, GFP_ATOMIC);
-	if (copy.skb && dip_send_on(&copy, vip, node) != NF_STOLEN)
+	if (copy.skb && dip_forward_frame(&copy, vip, node) != NF_STOLEN)
 		kfree_skb(copy.skb);
 }
 
@@ -148,7 +148,7 @@ void dip_enqueue_copy(const struct dip_packet *p)
 }
 
 /* Go through the backlog queue, as the loopback device does, because the sender may hold a socket lock. */
-unsigned int dip_turn_in(struct dip_packet *p, struct net_device *dev, u32 mark)
+unsigned int dip_inject_ingress(struct dip_packet *p, struct net_device *dev, u32 mark)
 {
 	struct sk_buff *skb = as_frame(p);
 

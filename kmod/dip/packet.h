@@ -84,7 +84,7 @@ struct net_device *dip_other_device(const struct dip_packet *p, u32 ifindex);
 void dip_lower_mss(struct dip_packet *p, u16 most);
 
 /* Forward the packet, or a copy of it, to another node on the network of the given VIP. */
-unsigned int dip_send_on(struct dip_packet *p, u32 vip, u16 node);
+unsigned int dip_forward_frame(struct dip_packet *p, u32 vip, u16 node);
 void dip_send_copy(const struct dip_packet *p, u32 vip, u16 node);
 /* Transmit on a device, skipping its netfilter hooks. A reassembled packet is fragmented again. */
 unsigned int dip_transmit(struct dip_packet *p, struct net_device *dev);
@@ -92,6 +92,6 @@ unsigned int dip_transmit(struct dip_packet *p, struct net_device *dev);
 unsigned int dip_enqueue(struct dip_packet *p);
 void dip_enqueue_copy(const struct dip_packet *p);
 /* Inject the packet with the given mark as if the device had received it. */
-unsigned int dip_turn_in(struct dip_packet *p, struct net_device *dev, u32 mark);
+unsigned int dip_inject_ingress(struct dip_packet *p, struct net_device *dev, u32 mark);
 
 #endif

@@ -36,7 +36,7 @@ static bool is_syn(const struct tcphdr *th)
 	return th && th->syn && !th->ack;
 }
 
-bool dip_begins_anew(const struct dip_packet *p)
+bool dip_is_unmatched_syn(const struct dip_packet *p)
 {
 	struct sock *sk;
 	bool counted;

@@ -16,7 +16,7 @@ void dip_socket_put(struct sock *sk, bool counted);
  * Return true for a SYN that matches no local socket. If the SYN is dropped, the client retransmits it and
  * reaches the node that has the server.
  */
-bool dip_begins_anew(const struct dip_packet *p);
+bool dip_is_unmatched_syn(const struct dip_packet *p);
 /*
  * Resolve the verdict DIP_LOOK (ssi/dip_group.h), for a packet from a local program and for a received
  * packet respectively.

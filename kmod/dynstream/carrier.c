@@ -209,9 +209,9 @@ static void fill_tx(struct carrier *c)
 	}
 	if (tx->len && queue_has_room(&c->down))
 		wake_up_interruptible_poll(&c->wait, EPOLLOUT | EPOLLWRNORM);
-	while (!f && !list_empty(&c->speaking) && TX_SIZE - tx->len >= STREAM_SPEECH_MIN)
-		tx->len += stream_speak(list_first_entry(&c->speaking, struct stream, queue),
-					tx->data + tx->len, TX_SIZE - tx->len);
+	while (!f && !list_empty(&c->speaking) && TX_SIZE - tx->len >= STREAM_TX_MIN)
+		tx->len += stream_build_frames(list_first_entry(&c->speaking, struct stream, queue),
+					       tx->data + tx->len, TX_SIZE - tx->len);
 }
 
 static bool has_unsent(const struct carrier *c)

@@ -138,8 +138,8 @@ static void filter_observe(struct carrier_filter *f, struct filter_direction *d,
 	}
 }
 
-void filters_see(const struct carrier_owner *carrier, u64 number, enum filter_way way, u64 first,
-		 const struct span *bytes)
+void filters_observe(const struct carrier_owner *carrier, u64 number, enum filter_way way, u64 first,
+		     const struct span *bytes)
 {
 	struct carrier_filter *f;
 

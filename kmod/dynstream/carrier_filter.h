@@ -22,8 +22,8 @@ void filter_result(struct carrier_filter *f, struct ssi_carrier_result *result);
  * Pass data that was read from or written to the end of stream `number` to the matching filters. `first` is
  * the stream offset of the data.
  */
-void filters_see(const struct carrier_owner *carrier, u64 number, enum filter_way way, u64 first,
-		 const struct span *bytes);
+void filters_observe(const struct carrier_owner *carrier, u64 number, enum filter_way way, u64 first,
+		     const struct span *bytes);
 /* Print one line for each filter in this network namespace. */
 void filters_show(struct seq_file *seq, const struct net *net);
 

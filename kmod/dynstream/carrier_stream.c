@@ -265,7 +265,7 @@ static void run_filters(const struct stream *s, enum filter_way way, const struc
 {
 	struct span bytes = ring_span(r, first, len);
 
-	filters_see(&s->carrier->owner, s->number, way, first, &bytes);
+	filters_observe(&s->carrier->owner, s->number, way, first, &bytes);
 }
 
 /* Returns 0, even if the end is full, or -errno. */
@@ -376,7 +376,7 @@ static u8 *put_head(const struct stream *s, u8 *to, u8 kind, size_t len)
 	return to + sizeof(*head);
 }
 
-size_t stream_speak(struct stream *s, u8 *to, size_t room)
+size_t stream_build_frames(struct stream *s, u8 *to, size_t room)
 {
 	size_t len = min_t(u64, ring_next(&s->out) - s->sent, SSI_CARRIER_PAYLOAD);
 	u8 *at = to;

@@ -55,9 +55,9 @@ bool stream_take(struct stream *s, u8 kind, const void *payload, size_t len);
 void stream_serve(struct stream *s);
 /*
  * Build frames for the first stream on the `speaking` list and return their length. `room` must be at least
- * STREAM_SPEECH_MIN.
+ * STREAM_TX_MIN.
  */
-size_t stream_speak(struct stream *s, u8 *to, size_t room);
-#define STREAM_SPEECH_MIN (2 * sizeof(struct ssi_carrier_frame) + sizeof(__be64) + 1)
+size_t stream_build_frames(struct stream *s, u8 *to, size_t room);
+#define STREAM_TX_MIN (2 * sizeof(struct ssi_carrier_frame) + sizeof(__be64) + 1)
 
 #endif

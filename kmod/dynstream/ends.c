@@ -30,7 +30,7 @@ void end_offer(struct sock *sk, u32 window)
  * Cap the window at max_window, the largest that TCP itself has seen, because a connection with a larger
  * one cannot be restored.
  */
-void ends_tell_window(const struct sock *from, struct sock *to)
+void ends_update_window(const struct sock *from, struct sock *to)
 {
 	struct tcp_sock *tp = tcp_sk(to);
 	u32 window = round_down(tcp_receive_window(tcp_sk(from)), 1 << tp->rx_opt.snd_wscale);

@@ -52,7 +52,7 @@ static inline bool end_is_open(const struct sock *sk)
  * Return true if the sockets are still connected to each other and each has received everything that the
  * other has written.
  */
-static inline bool ends_are_level(const struct sock *a, const struct sock *b)
+static inline bool ends_are_in_sync(const struct sock *a, const struct sock *b)
 {
 	return tcp_sk(a)->write_seq == tcp_sk(b)->rcv_nxt && tcp_sk(b)->write_seq == tcp_sk(a)->rcv_nxt &&
 	       a->sk_dport == inet_sk(b)->inet_sport;
@@ -69,14 +69,15 @@ static inline bool end_is_acked(const struct sock *sk)
 /* Return true if neither socket has anything to send or retransmit. */
 static inline bool ends_are_quiet(const struct sock *a, const struct sock *b)
 {
-	return end_is_open(a) && end_is_open(b) && ends_are_level(a, b) && end_is_acked(a) && end_is_acked(b);
+	return end_is_open(a) && end_is_open(b) && ends_are_in_sync(a, b) && end_is_acked(a) &&
+	       end_is_acked(b);
 }
 
 /*
  * Return true if the receive buffer is at most a quarter full. The window then need not shrink, and a
  * blocked writer can continue.
  */
-static inline bool end_has_little(const struct sock *sk)
+static inline bool end_rcvbuf_is_low(const struct sock *sk)
 {
 	return atomic_read(&sk->sk_rmem_alloc) <= READ_ONCE(sk->sk_rcvbuf) >> 2;
 }
@@ -89,6 +90,6 @@ void end_offer(struct sock *sk, u32 window);
  * Update the send window of `to` as if it had received a segment from `from`. Both sockets must be locked
  * and satisfy ends_are_quiet().
  */
-void ends_tell_window(const struct sock *from, struct sock *to);
+void ends_update_window(const struct sock *from, struct sock *to);
 
 #endif

@@ -38,7 +38,7 @@ static int cmd_add(struct sk_buff *skb, struct genl_info *info)
 	if (err == -ENOENT)
 		GENL_SET_ERR_MSG(info, "no such cgroup");
 	if (!err)
-		recent_forget();
+		recent_flush();
 	return err;
 }
 
@@ -49,7 +49,7 @@ static int cmd_remove(struct sk_buff *skb, struct genl_info *info)
 	if (!id)
 		return -EINVAL;
 	groups_remove(genl_info_net(info), id);
-	recent_forget();
+	recent_flush();
 	return 0;
 }
 

@@ -113,7 +113,7 @@ static noinline void send_window_update(struct sock *sk, struct sock *peer)
 		told = ends_are_quiet(sk, peer);
 		if (told) {
 			end_offer(sk, max(end_free_window(sk), tcp_receive_window(tcp_sk(sk))));
-			ends_tell_window(sk, peer);
+			ends_update_window(sk, peer);
 			if (peer->sk_socket && test_bit(SOCK_NOSPACE, &peer->sk_socket->flags))
 				READ_ONCE(peer->sk_write_space)(peer);
 		}
@@ -129,10 +129,10 @@ static int read_from(struct sock *sk, struct sock *peer, struct iov_iter *to, si
 
 	bh_lock_sock(sk);
 	if (likely(is_plain(sk, peer))) {
-		const bool had_much = !end_has_little(sk);
+		const bool had_much = !end_rcvbuf_is_low(sk);
 
 		ret = read_locked(sk, to, want);
-		if (ret > 0 && end_has_little(sk) && (had_much || window_has_doubled(sk)))
+		if (ret > 0 && end_rcvbuf_is_low(sk) && (had_much || window_has_doubled(sk)))
 			send_window_update(sk, peer);
 	}
 	bh_unlock_sock(sk);
@@ -173,7 +173,7 @@ static int wait_until_readable(struct sock *sk)
 	return err;
 }
 
-int receive_short(struct sock *sk, struct msghdr *msg, size_t len, int flags)
+int bypass_receive(struct sock *sk, struct msghdr *msg, size_t len, int flags)
 {
 	struct sock *peer;
 	int ret;

@@ -15,6 +15,6 @@ struct sock;
  * Returns the byte count, -errno from waiting (as TCP would), or 0 if nothing was done and TCP must handle
  * the call. The socket must be established, and no lock may be held.
  */
-int receive_short(struct sock *sk, struct msghdr *msg, size_t len, int flags);
+int bypass_receive(struct sock *sk, struct msghdr *msg, size_t len, int flags);
 
 #endif

@@ -25,7 +25,7 @@ struct recent {
 };
 
 static struct recent __percpu *recents;
-static atomic_t flush_count; /* number of recent_forget() calls */
+static atomic_t flush_count; /* number of recent_flush() calls */
 
 #define for_each_pair(p, r) for (p = (r)->sets[0]; p < (r)->sets[0] + (WAYS << SET_BITS); p++)
 
@@ -111,7 +111,7 @@ static void sweep(struct timer_list *timer)
 	spin_unlock(&r->lock);
 }
 
-void recent_forget(void)
+void recent_flush(void)
 {
 	struct pair *p;
 	int cpu;
@@ -227,7 +227,7 @@ void recent_exit(void)
 		timer_shutdown_sync(&per_cpu_ptr(recents, cpu)->sweeper);
 		hrtimer_cancel(&per_cpu_ptr(recents, cpu)->waker);
 	}
-	recent_forget();
+	recent_flush();
 	spares_exit();
 	free_percpu(recents);
 }

@@ -31,7 +31,7 @@ void recent_wake_later(struct pair *p, void (*wake)(struct sock *sk));
 void recent_wake(void);
 
 /* Flush the caches. On return, no pair that was looked up before the call is in use. */
-void recent_forget(void);
+void recent_flush(void);
 
 int __init recent_init(void);
 /* Call only when no other function of this file can be called any more. May sleep. */

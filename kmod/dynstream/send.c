@@ -177,8 +177,8 @@ static void update_receiver(struct sock *sk, u32 len)
 	if (unlikely(!icsk->icsk_ack.ato))
 		icsk->icsk_ack.ato = TCP_ATO_MIN;
 	WRITE_ONCE(tp->rcv_nxt, tp->rcv_nxt + len);
-	end_offer(sk, likely(end_has_little(sk) && has_room(sk, tp->rcv_wnd)) ? tp->rcv_wnd
-									      : end_free_window(sk));
+	end_offer(sk, likely(end_rcvbuf_is_low(sk) && has_room(sk, tp->rcv_wnd)) ? tp->rcv_wnd
+										 : end_free_window(sk));
 }
 
 static void update_sender(struct sock *sk, u32 len)
@@ -248,7 +248,7 @@ static noinline int flush_delayed_acks(struct sock *sk, struct sock *peer)
 {
 	int way = SSI_DYNSTREAM_BUSY;
 
-	if (!end_is_open(sk) || !end_is_open(peer) || !ends_are_level(sk, peer))
+	if (!end_is_open(sk) || !end_is_open(peer) || !ends_are_in_sync(sk, peer))
 		return way;
 	for (int i = 0; i < 2; i++) {
 		if (inet_csk_ack_scheduled(sk)) {
@@ -283,8 +283,8 @@ static int deliver_locked(struct sock *sk, struct sock *peer, struct portion *po
 		return way;
 	update_receiver(peer, po->len);
 	update_sender(sk, po->len);
-	ends_tell_window(peer, sk);
-	ends_tell_window(sk, peer); /* a window update may be in flight and is now obsolete */
+	ends_update_window(peer, sk);
+	ends_update_window(sk, peer); /* a window update may be in flight and is now obsolete */
 	return way;
 }
 
@@ -351,7 +351,7 @@ static int deliver_portion(struct pair *p, struct portion *po)
 static bool looks_open(struct sock *sk, u32 len)
 {
 	const struct pair *p = recent_get(sk);
-	const bool open = p->peer && data_race(ends_are_level(sk, p->peer)) &&
+	const bool open = p->peer && data_race(ends_are_in_sync(sk, p->peer)) &&
 			  has_room(p->peer, truesize_of(len));
 
 	recent_put();
@@ -413,7 +413,7 @@ static noinline enum ssi_dynstream_way retry_send(struct sock *sk, struct msghdr
 	return way == ROOM_SOON ? SSI_DYNSTREAM_FULL : way;
 }
 
-size_t send_short(struct sock *sk, struct msghdr *msg)
+size_t bypass_send(struct sock *sk, struct msghdr *msg)
 {
 	const size_t all = msg_data_left(msg);
 	int way = SSI_DYNSTREAM_CALL;

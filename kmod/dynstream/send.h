@@ -13,6 +13,6 @@ struct sock;
  * the remainder and any error. A blocking call may wait briefly. Chunks of up to 64 KiB are sent completely
  * or not at all. The socket must be established, and no lock may be held.
  */
-size_t send_short(struct sock *sk, struct msghdr *msg);
+size_t bypass_send(struct sock *sk, struct msghdr *msg);
 
 #endif

@@ -62,7 +62,7 @@ static int send_rest(struct socket *sock, struct msghdr *msg, size_t done)
 static int near_sendmsg(struct socket *sock, struct msghdr *msg, size_t size)
 {
 	struct sock *sk = sock->sk;
-	const size_t done = likely(is_established(sk)) ? send_short(sk, msg) : 0;
+	const size_t done = likely(is_established(sk)) ? bypass_send(sk, msg) : 0;
 
 	if (unlikely(!done))
 		return family_of(sk)->plain->sendmsg(sock, msg, size);
@@ -72,7 +72,7 @@ static int near_sendmsg(struct socket *sock, struct msghdr *msg, size_t size)
 static int near_recvmsg(struct socket *sock, struct msghdr *msg, size_t len, int flags)
 {
 	struct sock *sk = sock->sk;
-	const int ret = likely(is_established(sk)) ? receive_short(sk, msg, len, flags) : 0;
+	const int ret = likely(is_established(sk)) ? bypass_receive(sk, msg, len, flags) : 0;
 
 	return ret ?: family_of(sk)->plain->recvmsg(sock, msg, len, flags);
 }

@@ -102,7 +102,7 @@ int conn_get(struct conn_file *f, struct conn_part *part);
  * Get the next part nested in `outer` and advance `outer`. Returns false at the end, or with -EINVAL in
  * *err if the part is malformed.
  */
-bool conn_inside(struct conn_part *outer, struct conn_part *part, int *err);
+bool conn_next_nested(struct conn_part *outer, struct conn_part *part, int *err);
 /* Copy a part into a struct, truncating or zero-filling it to `size`. */
 void conn_read(void *to, size_t size, const struct conn_part *part);
 

@@ -208,7 +208,7 @@ int conn_get(struct conn_file *f, struct conn_part *part)
 	return 0;
 }
 
-bool conn_inside(struct conn_part *outer, struct conn_part *part, int *err)
+bool conn_next_nested(struct conn_part *outer, struct conn_part *part, int *err)
 {
 	const struct ssi_conn_part *head = (const void *)outer->data;
 	size_t size;

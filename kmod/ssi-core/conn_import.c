@@ -44,7 +44,7 @@ static int parse(struct connection *c, struct conn_part outer)
 	u32 seen = 0;
 	int err;
 
-	while (conn_inside(&outer, &p, &err)) {
+	while (conn_next_nested(&outer, &p, &err)) {
 		if (p.type < __SSI_CONN_TYPES)
 			seen |= BIT(p.type);
 		switch (p.type) {
@@ -89,7 +89,7 @@ int conn_ident(struct ssi_conn_ident *id, struct conn_part outer)
 	struct conn_part p;
 	int err;
 
-	while (conn_inside(&outer, &p, &err)) {
+	while (conn_next_nested(&outer, &p, &err)) {
 		if (p.type != SSI_CONN_IDENT)
 			continue;
 		conn_read(id, sizeof(*id), &p);

@@ -34,8 +34,8 @@
 
 #include <ssi/dip_reasons.h>
 
-#include "userland/netd/host/dip_module.h"
-#include "userland/netd/host/dip_nets.h"
+#include "userland/netd/host/bpf/dip_module.h"
+#include "userland/netd/host/bpf/dip_nets.h"
 
 #define FLOWS  256
 #define ROUNDS 41

@@ -22,8 +22,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "userland/lib/log.h"
-#include "userland/netd/host/hold_int.h"
+#include "userland/lib/util/log.h"
+#include "userland/netd/host/hold/hold_int.h"
 
 #define BURST	   1024
 #define PAYLOAD	   100

@@ -32,7 +32,7 @@
 
 #include "kddm_etcd.h"
 #include "tests/linear/probe.h"
-#include "userland/netd/host/dip_bpf.h"
+#include "userland/netd/host/bpf/dip_bpf.h"
 
 #define PURGE_LIMIT_NS 60000000000ull
 #define OPEN_LIMIT_NS  2000000000ull

@@ -7,7 +7,7 @@
  */
 #define DIP_MAPS_DEFINE
 #include "vmlinux.h"
-#include "dip_xdp.h"
+#include "bpf/datapath/dip_xdp.h"
 
 #define IPSUM  24
 #define SADDR  26

@@ -30,8 +30,8 @@
 
 #include <ssi/dip_reasons.h>
 
-#include "userland/netd/host/dip_groups.h"
-#include "userland/netd/host/dip_tables.h"
+#include "userland/netd/host/bpf/dip_groups.h"
+#include "userland/netd/host/bpf/dip_tables.h"
 
 #include "steer.skel.h"
 

@@ -3,7 +3,7 @@
 # alone
 # Verify that the packages build reproducibly and that lintian reports nothing except one known override.
 . "${TEST_TOP:?}/tests/lib.sh"
-. "$TEST_TOP/tests/net/packages.sh"
+. "$TEST_TOP/tests/net/support/packages.sh"
 
 look()
 {

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 14400
-# Run the cluster simulation (tests/unit/kddm_world.h) with SCHEDULES (default 5000) random schedules,
+# Run the cluster simulation (tests/unit/kddm/kddm_world.h) with SCHEDULES (default 5000) random schedules,
 # starting at seed SEED (default 1000). An interrupted run resumes where it stopped, unless these settings
 # change.
 . "${TEST_TOP:?}/tests/lib.sh"

@@ -5,26 +5,26 @@
 FUZZ_CFLAGS := -O1 -g -std=gnu11 -fno-strict-aliasing -fsanitize=fuzzer,address,undefined -fno-sanitize-recover=undefined
 define fuzzer_rules
 FUZZERS += $(O)/fuzz/$1
-$(O)/fuzz/$1: tests/fuzz/$1.c $2 $$(wildcard tests/fuzz/*.h userland/*/*.h userland/netd/*/*.h) $4 $(O)/flags
+$(O)/fuzz/$1: tests/fuzz/$1.c $2 $$(wildcard tests/fuzz/*.h userland/*/*.h userland/*/*/*.h userland/*/*/*/*.h ckpt/*.h ckpt/*/*.h) $4 $(O)/flags
 	$$(call say,FUZZ,$$@)
 	@mkdir -p $$(@D)
 	$$(Q)$$(CLANG) $$(INCLUDES) -D_GNU_SOURCE $$(FUZZ_CFLAGS) -o $$@ tests/fuzz/$1.c $2 $3
 endef
 # $(call fuzzer,NAME,SOURCES,LIBS,INCLUDED): INCLUDED lists the files that NAME.c #includes directly.
 fuzzer = $(eval $(call fuzzer_rules,$1,$2,$3,$4))
-FSM_SRCS := $(addprefix userland/netd/,sets/kddm.c sets/kddm_fsm.c sets/kddm_op.c sets/kddm_set.c sets/kddm_snapshot.c sets/nodes.c) userland/lib/log.c
+FSM_SRCS := userland/netd/sets/kddm.c userland/netd/sets/kddm_fsm.c userland/netd/sets/kddm_op.c userland/netd/sets/kddm_set.c userland/netd/sets/kddm_snapshot.c userland/netd/sets/nodes.c userland/lib/util/log.c
 $(call fuzzer,entry,$(FSM_SRCS),)
 $(call fuzzer,snapshot,$(FSM_SRCS),)
-$(call fuzzer,jsonline,userland/lib/jsonline.c userland/lib/log.c,-ljansson)
-$(call fuzzer,message,$(addprefix userland/netd/,sets/kddm_message.c sets/kddm_op.c),-lraft)
-$(call fuzzer,peer,userland/netd/sets/kddm_op.c userland/netd/peers/secure_log.c userland/lib/log.c,-ljansson,userland/netd/peers/peer.c)
-$(call fuzzer,ctl,$(ctl_srcs) userland/lib/jsonline.c userland/lib/log.c,-ljansson -luv)
-$(call fuzzer,keepers,userland/lib/jsonline.c userland/lib/log.c,-ljansson -luv,userland/netd/apps/keepers.c)
-$(call fuzzer,keeper,userland/run/loop.c userland/lib/data_dirs.c userland/lib/jsonline.c userland/lib/log.c,-ljansson,userland/run/keeper.c)
-$(call fuzzer,images,ckpt/images.c ckpt/pack.c,-ljansson -llz4)
-$(call fuzzer,locks,$(addprefix ckpt/,locks.c criu_files.c criu_image.c criu_rpc.c images.c pack.c crc32c.c),-ljansson -llz4)
-$(call fuzzer,census,$(addprefix ckpt/,census.c census_images.c fds.c criu_files.c criu_image.c criu_rpc.c images.c pack.c crc32c.c),-ljansson -llz4)
-$(call fuzzer,program,$(addprefix userland/netd/,moves/program_stream.c host/digest.c host/file_store.c host/program_files.c) userland/lib/safe_path.c userland/lib/data_dirs.c,-lcrypto)
-$(call fuzzer,frame,userland/netd/host/dip_tables.c userland/netd/host/dip_nets.c userland/netd/host/ipaddr.c userland/lib/log.c userland/netd/host/vips_frame.c userland/netd/host/hold_ports.c,-luv,userland/netd/host/hold_tap.c bpf/dip_xdp.h include/ssi/dip_parse.h include/ssi/dip_segment.h include/ssi/dip_steer.h)
-$(call fuzzer,streams,$(addprefix userland/run/streams/halves/,caller.c flow.c frame.c messages.c passport.c) userland/lib/streams.c,)
-$(call fuzzer,packets,$(addprefix userland/run/streams/packets/,datagram.c packet.c packet_frame.c),)
+$(call fuzzer,jsonline,userland/lib/util/jsonline.c userland/lib/util/log.c,-ljansson)
+$(call fuzzer,message,userland/netd/sets/kddm_message.c userland/netd/sets/kddm_op.c,-lraft)
+$(call fuzzer,peer,userland/netd/sets/kddm_op.c userland/netd/peers/secure_log.c userland/lib/util/log.c,-ljansson,userland/netd/peers/peer.c)
+$(call fuzzer,ctl,$(ctl_srcs) userland/lib/util/jsonline.c userland/lib/util/log.c,-ljansson -luv)
+$(call fuzzer,supervisors,userland/lib/util/jsonline.c userland/lib/util/log.c,-ljansson -luv,userland/netd/apps/supervisors.c)
+$(call fuzzer,supervisor,userland/run/base/loop.c userland/lib/appfiles/data_dirs.c userland/lib/util/jsonline.c userland/lib/util/log.c,-ljansson,userland/run/control.c)
+$(call fuzzer,images,ckpt/images/images.c ckpt/images/compress.c,-ljansson -llz4)
+$(call fuzzer,locks,ckpt/files/locks.c ckpt/criu/criu_files.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c ckpt/images/images.c ckpt/images/compress.c ckpt/images/crc32c.c,-ljansson -llz4)
+$(call fuzzer,proctree,ckpt/check/proctree.c ckpt/check/proctree_images.c ckpt/proc/fds.c ckpt/criu/criu_files.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c ckpt/images/images.c ckpt/images/compress.c ckpt/images/crc32c.c,-ljansson -llz4)
+$(call fuzzer,program,userland/netd/moves/program/program_stream.c userland/netd/host/store/digest.c userland/netd/host/store/file_store.c userland/netd/host/store/program_files.c userland/lib/util/safe_path.c userland/lib/appfiles/data_dirs.c,-lcrypto)
+$(call fuzzer,frame,userland/netd/host/bpf/dip_tables.c userland/netd/host/bpf/dip_nets.c userland/netd/host/ipaddr.c userland/lib/util/log.c userland/netd/host/vips_frame.c userland/netd/host/hold/hold_ports.c,-luv,userland/netd/host/hold/hold_tap.c bpf/datapath/dip_xdp.h include/ssi/dip_parse.h include/ssi/dip_segment.h include/ssi/dip_steer.h)
+$(call fuzzer,streams,userland/streams/protocol/caller.c userland/streams/protocol/flow.c userland/streams/protocol/frame.c userland/streams/protocol/messages.c userland/streams/protocol/saved_state.c userland/lib/proto/streams.c,)
+$(call fuzzer,packets,userland/streams/protocol/datagram.c userland/streams/protocol/packet.c userland/streams/protocol/packet_frame.c,)

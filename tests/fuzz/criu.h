@@ -12,9 +12,9 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "ckpt/criu_files.h"
-#include "ckpt/criu_image.h"
-#include "ckpt/images.h"
+#include "ckpt/criu/criu_files.h"
+#include "ckpt/criu/criu_image.h"
+#include "ckpt/images/images.h"
 #include "fuzz.h"
 
 static const uint8_t *fuzz_image(const char *dir, const char *name, uint32_t kind, const uint8_t *data,

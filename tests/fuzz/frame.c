@@ -10,7 +10,7 @@
 
 #include <ssi/dip_steer.h>
 
-#include "userland/netd/host/dip_tables.h"
+#include "userland/netd/host/bpf/dip_tables.h"
 
 #undef __always_inline
 #define __always_inline inline __attribute__((always_inline))
@@ -42,8 +42,8 @@ static __u64 bpf_jiffies64(void)
 	return now;
 }
 
-#include "bpf/dip_xdp.h"
-#include "userland/netd/host/hold_tap.c"
+#include "bpf/datapath/dip_xdp.h"
+#include "userland/netd/host/hold/hold_tap.c"
 #include "userland/netd/host/vips_frame.h"
 
 void hold_device_quiet(void)
@@ -180,6 +180,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if (size >= ETH_HLEN)
 		check_queue_agrees(frame, size, &f, r);
 	for (int i = 0; i < 2; i++)
-		vips_frame_says(frame, size, &addr[i]);
+		vips_frame_owner(frame, size, &addr[i]);
 	return 0;
 }

@@ -10,8 +10,8 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "ckpt/crc32c.h"
-#include "ckpt/images.h"
+#include "ckpt/images/crc32c.h"
+#include "ckpt/images/images.h"
 #include "fuzz.h"
 
 uint32_t ckpt_crc32c(uint32_t crc, const void *data, size_t len)

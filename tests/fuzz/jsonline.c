@@ -4,7 +4,7 @@
  * parsed object must survive serializing and parsing again.
  */
 #include "fuzz.h"
-#include "userland/lib/jsonline.h"
+#include "userland/lib/util/jsonline.h"
 
 static void take_objects(struct jsonline *j)
 {

@@ -5,11 +5,11 @@
  */
 #include <limits.h>
 
-#include "ckpt/check.h"
-#include "ckpt/images.h"
-#include "ckpt/names.h"
+#include "ckpt/check/check.h"
+#include "ckpt/images/images.h"
+#include "ckpt/files/paths.h"
 #include "criu.h"
-#include "userland/lib/file_lock.h"
+#include "userland/lib/appfiles/file_lock.h"
 
 void check_refuse_fd(struct check *c, const struct ckpt_fd *f, const char *reason, const char *remedy)
 {
@@ -39,7 +39,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	if (!fuzz_images(dir, "filelocks.img", 0x54323616, data, size))
 		return 0;
-	err = ckpt_locks_free(dir, error);
+	err = ckpt_locks_available(dir, error);
 	fuzz_check(!err == !*error);
 	ckpt_dir_remove(dir);
 	return 0;

@@ -4,8 +4,8 @@
  * reproduce the input.
  */
 #include "fuzz.h"
-#include "userland/run/streams/packets/datagram.h"
-#include "userland/run/streams/packets/packet_frame.h"
+#include "userland/streams/protocol/datagram.h"
+#include "userland/streams/protocol/packet_frame.h"
 
 static void check_datagram(const struct packet_frame *f)
 {

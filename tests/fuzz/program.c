@@ -10,9 +10,9 @@
 #include <sys/stat.h>
 
 #include "fuzz.h"
-#include "userland/lib/cleanup.h"
-#include "userland/netd/host/file_store.h"
-#include "userland/netd/moves/program_stream.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/netd/host/store/file_store.h"
+#include "userland/netd/moves/program/program_stream.h"
 
 #define SIZE_MAX_PUT (1 << 20) /* file size limit; the input may claim a huge size */
 
@@ -83,7 +83,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		return 0;
 	fuzz_check(!size || write(ends[0], data, size) == (ssize_t)size);
 	shutdown(ends[0], SHUT_WR);
-	err = program_stream_take(ends[1], store);
+	err = program_stream_receive(ends[1], store);
 	fuzz_check(read(ends[0], &answer, sizeof(answer)) == sizeof(answer));
 	fuzz_check(answer.error == -err && !err == !*answer.text &&
 		   memchr(answer.text, 0, sizeof(answer.text)));

@@ -5,9 +5,9 @@
  * of one proxy endpoint.
  */
 #include "fuzz.h"
-#include "userland/run/streams/halves/caller.h"
-#include "userland/run/streams/halves/frame.h"
-#include "userland/run/streams/halves/passport.h"
+#include "userland/streams/protocol/caller.h"
+#include "userland/streams/protocol/frame.h"
+#include "userland/streams/protocol/saved_state.h"
 
 /* Encoding an accepted caller record again must reproduce the input. */
 static void call(const struct frame *f)
@@ -26,7 +26,7 @@ static void act(struct flow_in *in, struct flow_out *out, const struct frame *f)
 	else if (f->kind == FRAME_END)
 		flow_in_end(in);
 	else if (f->kind == FRAME_TAKEN)
-		flow_out_gone(out, f->value);
+		flow_out_acked(out, f->value);
 	else if (f->kind == FRAME_HAVE)
 		flow_out_resume(out, f->value);
 	else if (f->kind == FRAME_CLOSED)
@@ -34,7 +34,7 @@ static void act(struct flow_in *in, struct flow_out *out, const struct frame *f)
 	else if (f->kind == FRAME_CALL)
 		call(f);
 	else if (f->kind == FRAME_GONE)
-		flow_in_gone(in, in->waits.len / 2);
+		flow_in_delivered(in, in->waits.len / 2);
 }
 
 static void frames(const char *at, size_t len)
@@ -61,16 +61,16 @@ static void frames(const char *at, size_t len)
 }
 
 /* Encoding an accepted saved state again must give the same length. */
-static void passport(const char *data, size_t len)
+static void saved_state(const char *data, size_t len)
 {
 	struct bytes text = {0};
-	struct passport p;
+	struct saved_state p;
 
-	if (passport_read(data, len, &p) == 0) {
-		fuzz_check(passport_write(&text, &p) == 0 && text.len == len);
+	if (saved_state_read(data, len, &p) == 0) {
+		fuzz_check(saved_state_write(&text, &p) == 0 && text.len == len);
 		fuzz_check(p.unread.len <= p.in.base);
 	}
-	passport_free(&p);
+	saved_state_free(&p);
 	bytes_free(&text);
 }
 
@@ -79,6 +79,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if (size && *data % 2)
 		frames((const char *)data + 1, size - 1);
 	else if (size)
-		passport((const char *)data + 1, size - 1);
+		saved_state((const char *)data + 1, size - 1);
 	return 0;
 }

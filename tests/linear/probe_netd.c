@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "probe.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/log.h"
 #include "userland/netd/sets/kddm_core.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"

@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 extern "C" {
-#include "userland/lib/jsonline.h"
+#include "userland/lib/util/jsonline.h"
 }
 
 class Jsonline : public ::testing::Test {

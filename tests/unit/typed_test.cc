@@ -11,7 +11,7 @@
 #include <string>
 
 extern "C" {
-#include "userland/lib/typed.h"
+#include "userland/lib/util/trim.h"
 #include "userland/netd/conf.h"
 }
 

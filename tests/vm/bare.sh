@@ -6,7 +6,7 @@
 # apt, DKMS builds the module, and a server is migrated between three guests that boot this installation.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
-. "$TEST_TOP/tests/net/packages.sh"
+. "$TEST_TOP/tests/net/support/packages.sh"
 tmpdir
 others=(systemd-sysv procps redis-server)
 packages netssi netssi-dkms

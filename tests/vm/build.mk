@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0
 # Static helper programs for the VM tests, including both ends of the exec channel and the virtual switch.
-$(call prog_static,vm-agent,tests/vm/agent.c)
-$(call prog_static,vmexec,tests/vm/vmexec.c)
-$(call prog_static,vmswitch,tests/vm/switch.c)
-$(call prog_static,tsc-khz,tests/vm/tsc_khz.c)
-$(call prog_static,moved-memory,tests/vm/moved_memory.c)
-$(call prog_static,tipc_attack,tests/vm/tipc_attack.c,)
-$(call prog_static,listen-try,tests/net/listen_try.c,)
+$(call prog_static,vm-agent,tests/vm/support/agent.c)
+$(call prog_static,vmexec,tests/vm/support/vmexec.c)
+$(call prog_static,vmswitch,tests/vm/support/switch.c)
+$(call prog_static,tsc-khz,tests/vm/support/tsc_khz.c)
+$(call prog_static,moved-memory,tests/vm/support/moved_memory.c)
+$(call prog_static,tipc_attack,tests/vm/support/tipc_attack.c,)
+$(call prog_static,listen-try,tests/net/support/listen_try.c,)
 VM_TESTS += $(addprefix tests/vm/,guests.sh member.sh steps.sh)
 FULL_VM_TESTS += $(addprefix tests/vm/,secure.sh web.sh failure.sh precopy.sh increments.sh service.sh moved.sh postgres.sh cpu.sh kernels.sh newest.sh localhost.sh others.sh bare.sh)
 
@@ -19,9 +19,9 @@ $(O)/tests/$1: $(call objs,asan,$2) $(O)/asan/ssi.a
 	@mkdir -p $$(@D)
 	$$(Q)$$(CXX) $$(LDFLAGS) $$(SANITIZE) -o $$@ $$^ -lgtest -lgtest_main -lpthread -lmnl
 endef
-$(eval $(call guest_test,hold_test,tests/vm/hold_test.cc))
-$(eval $(call guest_test,conn_test,$(wildcard tests/vm/conn_*test.cc)))
-$(eval $(call guest_test,core_stress_test,tests/vm/core_stress_test.cc))
+$(eval $(call guest_test,hold_test,tests/vm/support/hold_test.cc))
+$(eval $(call guest_test,conn_test,$(wildcard tests/vm/support/conn_*test.cc)))
+$(eval $(call guest_test,core_stress_test,tests/vm/support/core_stress_test.cc))
 VM_TESTS += tests/vm/conn.sh
 FULL_VM_TESTS += $(addprefix tests/vm/,listen.sh calls.sh module.sh hold.sh)
 DEBUG_TESTS += $(addprefix tests/vm/,planted.sh stress.sh hold.sh listen.sh conn.sh)

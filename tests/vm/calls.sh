@@ -1,10 +1,10 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 900
-# Runs the socket call checks of tests/net/32-calls.sh in synchronous mode. listen() and bind() block until
+# Runs the socket call checks of tests/net/ports/socket-calls.sh in synchronous mode. listen() and bind() block until
 # the cluster has decided the port claim, so no result depends on a race.
 CLUSTER=$TEST_TOP/tests/vm/cluster
-. "${TEST_TOP:?}/tests/net/calls.sh"
+. "${TEST_TOP:?}/tests/net/support/calls.sh"
 tmpdir
 cluster_up
 share=$TEST_O/vm/share

@@ -4,14 +4,13 @@
 define dip_test
 ALL += $(O)/tests/$1
 DEPFILES += $(patsubst %.o,%.d,$(call objs,asan,$2))
-$(O)/tests/$1: $(call objs,asan,$2 tests/unit/steer_vectors.cc) $(O)/asan/dip.a $(O)/asan/ssi.a
+$(O)/tests/$1: $(call objs,asan,$2 tests/unit/steer/steer_vectors.cc) $(O)/asan/dip.a $(O)/asan/ssi.a
 	$$(call say,LD,$$@)
 	@mkdir -p $$(@D)
 	$$(Q)$$(CXX) $$(LDFLAGS) $$(SANITIZE) -o $$@ $$^ -lgtest -lgtest_main -lpthread -lbpf -lelf -lz -lmnl
 endef
 $(eval $(call dip_test,dip_verdicts_test,$(addprefix tests/vm/dip/,rig.cc verdicts_test.cc)))
 $(eval $(call dip_test,dip_module_test,$(addprefix tests/vm/dip/,rig.cc verdicts_test.cc module_test.cc)))
-NET_TESTS += $(O)/tests/dip_verdicts_test
 VM_TESTS += tests/vm/dip.sh
 FULL_VM_TESTS += $(addprefix tests/vm/,dip.sh datapaths.sh netfilter-suites.sh)
 DEBUG_TESTS += tests/vm/dip.sh

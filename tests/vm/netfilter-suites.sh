@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 3600
 # Runs the data path tests from tests/net with the dip module on n1 and n2 and with BPF on n3.
-# SUITES="20-vip ..." selects other tests.
+# SUITES="vip/basic ..." selects other tests.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
 NETDIR=${VMDIR:-$TEST_O/vm}
@@ -14,7 +14,7 @@ for node in n1 n2; do
 	on $node sh -c 'echo "datapath = netfilter" >/etc/netssi/netd.conf; sync; systemctl restart netd'
 	at_exit "cluster start $node; on $node rm /etc/netssi/netd.conf"
 done
-for test in ${SUITES:-20-vip 30-redis 31-shared-port 50-move 59-queued}; do
+for test in ${SUITES:-20-vip ports/redis balancing/basic migration/basic state/queued-data}; do
 	step "$test"
 	SLOW=${SLOW:-3} CALLERS=1 FULL='' CLUSTER=$CLUSTER NETDIR=$NETDIR "$TEST_TOP/tests/net/$test.sh"
 	for node in n1 n2; do

@@ -7,7 +7,7 @@
 # the upgrade. Purging the package from a node that has left the cluster must leave nothing behind.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
-. "$TEST_TOP/tests/net/packages.sh"
+. "$TEST_TOP/tests/net/support/packages.sh"
 packages netssi
 cluster_up 2
 cluster_vip 2

@@ -10,7 +10,7 @@
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
 : "${MOVES:=21}"
-. "$TEST_TOP/tests/net/programs.sh"
+. "$TEST_TOP/tests/net/support/programs.sh"
 unit=postgresql@17-main app=postgresql-17-main
 conf=/etc/postgresql/17/main data=/var/lib/postgresql/17/main bin=/usr/lib/postgresql/17/bin
 cluster_up 2

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0
 # libnetssi, the C API as a shared library. Bump the soname when the ABI in include/netssi.h changes.
 API_SONAME := libnetssi.so.1
-API_SRCS := $(sort $(wildcard userland/api/*.c)) $(addprefix userland/lib/,jsonline.c netdclient.c)
+API_SRCS := $(sort $(wildcard userland/api/*.c)) userland/lib/util/jsonline.c userland/lib/proto/netdclient.c
 API_OBJS := $(call objs,pic,$(API_SRCS))
 API := $(O)/lib/$(API_SONAME)
 ALL += $(API) $(AT)/libnetssi.pc
@@ -16,14 +16,13 @@ $(API): $(API_OBJS) userland/api/netssi.map
 	@mkdir -p $(@D)
 	$(Q)$(CC) $(LDFLAGS) -shared -Wl,-soname,$(API_SONAME) -Wl,--version-script=userland/api/netssi.map -Wl,-z,defs \
 		-o $@ $(API_OBJS) -ljansson
-$(AT)/libnetssi.pc: userland/api/libnetssi.pc.in userland/lib/version.h
+$(AT)/libnetssi.pc: userland/api/libnetssi.pc.in userland/lib/util/version.h
 	@mkdir -p $(@D)
 	$(Q)sed -e 's|@prefix@|$(prefix)|g' -e 's|@libdir@|$(libdir:$(prefix)/%=$${prefix}/%)|' \
-		-e "s|@version@|$$(sed -n 's/.*SSI_VERSION[[:space:]]*"\(.*\)"/\1/p' userland/lib/version.h)|" $< >$@
+		-e "s|@version@|$$(sed -n 's/.*SSI_VERSION[[:space:]]*"\(.*\)"/\1/p' userland/lib/util/version.h)|" $< >$@
 
 INSTALL_OTHER += 0644:include/netssi.h:$(prefix)/include/netssi.h 0644:$(API):$(libdir)/$(API_SONAME) \
 	0644:$(AT)/libnetssi.pc:$(libdir)/pkgconfig/libnetssi.pc
 INSTALL_LINKS += $(API_SONAME):$(libdir)/libnetssi.so
 INSTALL_MAN += docs/man/libnetssi.3
-FULL_NET_TESTS += tests/net/64-api.sh
 INSTALL_OTHER += 0644:docs/examples/visitor.c:$(prefix)/share/doc/netssi/visitor.c

@@ -16,8 +16,8 @@
 #include <unistd.h>
 
 #include "userland/api/api.h"
-#include "userland/lib/cleanup.h"
-#include "userland/lib/netdclient.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/proto/netdclient.h"
 
 #define EVENTS_AT_ONCE 16
 

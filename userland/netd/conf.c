@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Parser for netd.conf. A table maps each key to its field in struct netd_conf. lib/typed.h defines the
+ * Parser for netd.conf. A table maps each key to its field in struct netd_conf. lib/util/trim.h defines the
  * line syntax.
  */
 #include "conf.h"
@@ -13,9 +13,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "userland/lib/cleanup.h"
-#include "userland/lib/log.h"
-#include "userland/lib/typed.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/log.h"
+#include "userland/lib/util/trim.h"
 
 #define DEFAULT_PORT 7946
 

@@ -12,7 +12,7 @@
 
 #include "ctl_cluster.h"
 #include "netd.h"
-#include "userland/lib/version.h"
+#include "userland/lib/util/version.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/host/source_reserved.h"
 #include "userland/netd/member/member.h"

@@ -21,9 +21,9 @@
 #include "leftovers.h"
 #include "ctl_cluster.h"
 #include "netd.h"
-#include "userland/lib/cleanup.h"
-#include "userland/lib/log.h"
-#include "userland/lib/version.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/log.h"
+#include "userland/lib/util/version.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/freeze.h"
 #include "userland/netd/checkpoints/checkpoint.h"
@@ -190,14 +190,14 @@ static void on_claim_known(struct netd *n)
 
 static void on_settle(struct netd *n, const char *app)
 {
-	claims_settle(n->claims, app);
+	claims_prepare_delivery(n->claims, app);
 }
 
 static const struct datapath_events datapath_events = {
 	.resync = on_resync,
 	.claim_known = on_claim_known,
 	.settle = on_settle,
-	.kept_over = checkpoint_kept_over,
+	.kept_over = checkpoint_kept_obsolete,
 	.unload = trace_stop,
 };
 
@@ -218,17 +218,17 @@ static const struct claims_events claims_events = {.local = warn_loopback_only, 
 
 /* ---- application events ---- */
 
-static void on_keeper_hello(struct netd *n, struct keeper *k)
+static void on_supervisor_hello(struct netd *n, struct supervisor *k)
 {
 	if (!restart_hello(n, k))
-		moves_keeper_hello(n, k);
+		moves_supervisor_hello(n, k);
 }
 
 static const struct apps_events apps_events = {
-	.hello = on_keeper_hello,
-	.event = moves_keeper_event,
-	.gone = moves_keeper_gone,
-	.unheard = moves_keeper_unheard,
+	.hello = on_supervisor_hello,
+	.event = moves_supervisor_event,
+	.gone = moves_supervisor_gone,
+	.unheard = moves_supervisor_unheard,
 	.reconcile = moves_reconcile,
 };
 

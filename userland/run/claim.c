@@ -8,10 +8,10 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "userland/lib/jsonline.h"
-#include "userland/lib/keeper.h"
-#include "userland/lib/log.h"
-#include "userland/lib/netdclient.h"
+#include "userland/lib/util/jsonline.h"
+#include "userland/lib/proto/supervisor.h"
+#include "userland/lib/util/log.h"
+#include "userland/lib/proto/netdclient.h"
 #include "userland/run/run.h"
 
 #define NETD_SOCKET    RUN_DIR "/netd.sock"
@@ -97,7 +97,8 @@ static void refused(json_t *answer)
 
 	run_say("error: %s%s%s", error ? error : "netd refused the request", remedy && *remedy ? "; " : "",
 		remedy ? remedy : "");
-	run_end(json_integer_value(json_object_get(answer, "code")) == KEEPER_TAKEN ? RUN_TAKEN : RUN_EXIT);
+	run_end(json_integer_value(json_object_get(answer, "code")) == SUPERVISOR_TAKEN ? RUN_TAKEN
+											: RUN_EXIT);
 }
 
 static void handle_reply(json_t *answer)
@@ -197,7 +198,7 @@ static void on_grace_timeout(struct timer *t)
 		run_report();
 }
 
-void claim_went(void)
+void claim_started(void)
 {
 	static struct timer look = {.fn = on_grace_timeout};
 

@@ -7,7 +7,7 @@
  *
  * ssi-init reaps orphans, forwards signals, and exits with the status of CMD. If $SSI_AWAIT is set, CMD
  * starts only once those directories exist, which gives time to migrate the application to the node that
- * has them (follow.c). ssi-init may be migrated too, so it is small, statically linked and keeps no file
+ * has them (remote_start.c). ssi-init may be migrated too, so it is small, statically linked and keeps no file
  * open except /dev/null.
  */
 #include <errno.h>
@@ -26,7 +26,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "userland/lib/keeper.h"
+#include "userland/lib/proto/supervisor.h"
 
 #define MAX_GROUPS 1024
 

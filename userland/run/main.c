@@ -18,22 +18,22 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "userland/lib/cleanup.h"
-#include "userland/lib/data_dirs.h"
-#include "userland/lib/jsonline.h"
-#include "userland/lib/keeper.h"
-#include "userland/lib/log.h"
-#include "userland/run/again.h"
-#include "userland/run/carry.h"
-#include "userland/run/cgroup.h"
-#include "userland/run/freeze.h"
-#include "userland/run/health.h"
-#include "userland/run/keeper.h"
-#include "userland/run/logfile.h"
-#include "userland/run/notice.h"
-#include "userland/run/relay.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/appfiles/data_dirs.h"
+#include "userland/lib/util/jsonline.h"
+#include "userland/lib/proto/supervisor.h"
+#include "userland/lib/util/log.h"
+#include "userland/run/app/restart.h"
+#include "userland/run/migrate/migrate.h"
+#include "userland/run/base/cgroup.h"
+#include "userland/run/app/freeze.h"
+#include "userland/run/app/health.h"
+#include "userland/run/control.h"
+#include "userland/run/base/logfile.h"
+#include "userland/run/app/migration_events.h"
+#include "userland/run/stdio/relay.h"
 #include "userland/run/run.h"
-#include "userland/run/worker.h"
+#include "userland/run/base/worker.h"
 
 #define DESC_MAX	 (256 << 10)
 #define STREAM_RETRY_MS	 1000
@@ -49,7 +49,7 @@ static struct watch signals = {.fd = -1};
 const char *run_state_name(enum run_state s)
 {
 #define X(state, name) [state] = name,
-	static const char *const names[] = {KEEPER_STATES(X)};
+	static const char *const names[] = {SUPERVISOR_STATES(X)};
 #undef X
 
 	return names[s == RUN_KILLED ? RUN_EXITED : s];
@@ -74,9 +74,9 @@ void run_say(const char *fmt, ...)
 
 void run_end(int code)
 {
-	carry_ended();
+	migrate_ended();
 	space_close(&run.space);
-	keeper_close();
+	supervisor_close();
 	notify_close();
 	notice_close();
 	loop_quit(code);
@@ -176,7 +176,7 @@ static void stop_self(void)
 /* Forwards a signal sent to this process or relayed by the user's supervisor on another node. */
 static void pass_signal(int sig)
 {
-	if (run.state == RUN_PAUSED && app_ends_by(sig))
+	if (run.state == RUN_PAUSED && app_is_term_signal(sig))
 		freeze_over(); /* a paused application could not exit */
 	app_signal(sig);
 }
@@ -188,7 +188,7 @@ static void take_signal(int sig)
 		return;
 	}
 	if (run.state == RUN_STARTING || run.state == RUN_WAITING) {
-		if (app_ends_by(sig))
+		if (app_is_term_signal(sig))
 			run_end(-sig);
 		return;
 	}
@@ -248,7 +248,7 @@ static void on_image_timeout(struct timer *t)
 {
 	if (run.state != RUN_WAITING)
 		return;
-	if (keeper_heard()) {
+	if (supervisor_has_client()) {
 		loop_timer(t, IMAGE_TIMEOUT_MS);
 		return;
 	}
@@ -263,7 +263,7 @@ static void relay_lost(bool spoke)
 	/* A migration is in progress. The node that runs the application afterwards gets a new stream. */
 	if (run.state == RUN_FROZEN || run.state == RUN_RESTORED)
 		return;
-	keeper_event(json_pack("{ss ss}", "kind", "stdio-lost", "node", run.place));
+	supervisor_event(json_pack("{ss ss}", "kind", "stdio-lost", "node", run.place));
 }
 
 static void on_stream_retry(struct timer *t)
@@ -339,7 +339,7 @@ void run_report(void)
 		log_debug("the parent process no longer waits for the start");
 	close(run.report);
 	run.report = -1;
-	if (run.opts.detach && !run.opts.keeper)
+	if (run.opts.detach && !run.opts.supervisor)
 		to_null(0, 2);
 }
 
@@ -367,7 +367,7 @@ static void daemonise(void)
 	}
 	close(p[1]);
 	if (read(p[0], &c, 1) == 1) {
-		if (!run.opts.keeper)
+		if (!run.opts.supervisor)
 			printf("%s " LOGFILE_DIR "/%s.log\n", run.opts.name, run.opts.name);
 		fflush(stdout);
 		_exit(0);
@@ -448,7 +448,7 @@ static int run_command(void)
 	if (run.opts.detach)
 		daemonise();
 	catch_signals();
-	if (keeper_listen() < 0)
+	if (supervisor_listen() < 0)
 		return RUN_EXIT;
 	if (data_taken()) {
 		run_end(RUN_EXIT);
@@ -487,7 +487,7 @@ static json_t *read_description(void)
 	return desc;
 }
 
-static int run_keeper(void)
+static int run_supervisor(void)
 {
 	json_t *desc = read_description();
 	const char *origin = json_string_value(json_object_get(desc, "origin"));
@@ -505,7 +505,7 @@ static int run_keeper(void)
 	to_null(0, 1);
 	daemonise();
 	catch_signals();
-	if (cgroup_leave(run.opts.name) < 0 || keeper_listen() < 0)
+	if (cgroup_leave(run.opts.name) < 0 || supervisor_listen() < 0)
 		return RUN_EXIT;
 	relay_init(run.opts.detach ? RELAY_LOG : RELAY_AWAY, &relay_events);
 	loop_prepare(prepare, NULL);
@@ -546,7 +546,7 @@ int main(int argc, char **argv)
 			"yourself");
 		return RUN_EXIT;
 	}
-	code = run.opts.keeper ? run_keeper() : run_command();
-	again_start();
+	code = run.opts.supervisor ? run_supervisor() : run_command();
+	restart_start();
 	return code;
 }

@@ -13,14 +13,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "ckpt/data.h"
-#include "userland/lib/cleanup.h"
-#include "userland/lib/data_dirs.h"
-#include "userland/lib/jsonline.h"
-#include "userland/lib/keeper.h"
-#include "userland/lib/log.h"
-#include "userland/lib/safe_path.h"
-#include "userland/lib/version.h"
+#include "ckpt/datadir/data.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/appfiles/data_dirs.h"
+#include "userland/lib/util/jsonline.h"
+#include "userland/lib/proto/supervisor.h"
+#include "userland/lib/util/log.h"
+#include "userland/lib/util/safe_path.h"
+#include "userland/lib/util/version.h"
 
 #define LINKS	       16 /* maximum length of a symlink chain */
 #define WEIGHT_MAX     1000
@@ -237,7 +237,7 @@ static bool data_was_migrated(const char *dir, char path[PATH_MAX], char *node, 
 		len--;
 	snprintf(path, PATH_MAX, "%.*s", (int)len, dir);
 	for (int i = 0; i < LINKS; i++) {
-		if (ckpt_data_went(path, node, size))
+		if (ckpt_data_migrated_to(path, node, size))
 			return true;
 		n = lstat(path, &st) < 0 || st.st_uid != geteuid() ? -1 : readlink(path, to, sizeof(to) - 1);
 		if (n <= 0)
@@ -484,7 +484,7 @@ static int one_option(struct run_opts *o, int c, const char **name, char *arg)
 		o->detach = true;
 		return 1;
 	case 'k':
-		o->keeper = true;
+		o->supervisor = true;
 		return 1;
 	case 'h':
 		fputs(usage, stdout);
@@ -527,7 +527,7 @@ enum opts_result opts_parse(struct run_opts *o, int argc, char **argv)
 		r = one_option(o, c, &name, argv[optind - 1]);
 	if (r < 1)
 		return r == 0 ? OPTS_DONE : OPTS_ERROR;
-	if (o->keeper)
+	if (o->supervisor)
 		return OPTS_RUN;
 	health_defaults(&o->health);
 	o->cmd = argv + optind;

@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-#include "userland/run/health_spec.h"
+#include "userland/run/app/health_spec.h"
 
 #define OPTS_NAME_MAX 63
 
@@ -29,13 +29,13 @@ struct run_opts {
 	bool share;			   /* --share: load-balanced ports; the name becomes NAME@NODE */
 	bool by_client;			   /* --affinity client */
 	int weight;			   /* --weight */
-	bool standby, detach, ipc_host, source_node, calls_all, keeper;
+	bool standby, detach, ipc_host, source_node, calls_all, supervisor;
 	enum local_tcp local_tcp;
 	char **data; /* absolute paths, NULL-terminated */
 	int n_data;
 	/*
 	 * Node that has the --data directories while the application does not run there yet, or "" for this
-	 * node. See follow.c.
+	 * node. See remote_start.c.
 	 */
 	char data_node[64];
 	char **cmd; /* NULL-terminated */

@@ -6,19 +6,19 @@
  *   opts.c       options and the application description
  *   main.c       run modes: foreground, --detach, --keeper
  *   claim.c      claims the application's name from netd
- *   keeper.c     socket for netd, request dispatch
+ *   control.c     socket for netd, request dispatch
  *   app.c        application start, signals and exit
- *   calls.c      seccomp filter for features that block migration
+ *   seccomp.c      seccomp filter for features that block migration
  *   carry*.c     migration and checkpoint requests
- *   follow.c     start on the node that has the data directories
+ *   remote_start.c     start on the node that has the data directories
  *   init.c       ssi-init, the application's first process
  *   local_tcp.c  TCP stack bypass within the node
  *   freeze.c     pause and unpause
  *   worker.c     child processes for long-running work
- *   notify.c     sd_notify proxy
- *   notice.c     migration notices for subscribed processes
+ *   sd_notify.c     sd_notify proxy
+ *   migration_events.c     migration notices for subscribed processes
  *
- * space.c, cgroup.c, manager.c, relay*.c, logfile.c and loop.c provide the underlying infrastructure.
+ * namespaces.c, cgroup.c, systemd.c, relay*.c, logfile.c and loop.c provide the underlying infrastructure.
  */
 #ifndef SSI_RUN_H
 #define SSI_RUN_H
@@ -28,20 +28,20 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "userland/lib/keeper.h"
+#include "userland/lib/proto/supervisor.h"
 #include "userland/run/opts.h"
-#include "userland/run/space.h"
+#include "userland/run/base/namespaces.h"
 
 /* The states reported to netd, plus the internal RUN_KILLED. */
 enum run_state {
-	RUN_STARTING = KEEPER_STARTING,
-	RUN_RUNNING = KEEPER_RUNNING,
-	RUN_PAUSED = KEEPER_PAUSED, /* after `netctl freeze` */
-	RUN_FROZEN = KEEPER_FROZEN, /* after a dump */
-	RUN_WAITING = KEEPER_WAITING,
-	RUN_RESTORED = KEEPER_RESTORED,
-	RUN_MOVED = KEEPER_MOVED,
-	RUN_EXITED = KEEPER_EXITED,
+	RUN_STARTING = SUPERVISOR_STARTING,
+	RUN_RUNNING = SUPERVISOR_RUNNING,
+	RUN_PAUSED = SUPERVISOR_PAUSED, /* after `netctl freeze` */
+	RUN_FROZEN = SUPERVISOR_FROZEN, /* after a dump */
+	RUN_WAITING = SUPERVISOR_WAITING,
+	RUN_RESTORED = SUPERVISOR_RESTORED,
+	RUN_MOVED = SUPERVISOR_MOVED,
+	RUN_EXITED = SUPERVISOR_EXITED,
 	RUN_KILLED, /* killed while frozen for a migration; netd knows whether it runs elsewhere */
 };
 
@@ -89,7 +89,7 @@ const char *app_libexec(const char *name);
 int app_prepare(void); /* creates namespaces and cgroup; returns 0, or -errno after printing an error */
 int app_start(void);
 void app_signal(int sig);
-bool app_ends_by(int sig); /* true for SIGTERM, SIGINT, SIGHUP and SIGQUIT */
+bool app_is_term_signal(int sig); /* true for SIGTERM, SIGINT, SIGHUP and SIGQUIT */
 /*
  * Signals are held until it is known where the application resumes, because a signal sent to a frozen copy
  * may be lost with it. They are also held while a restored application is not running yet.
@@ -102,22 +102,22 @@ void app_ended(int status);
 void app_killed_here(void); /* in RUN_KILLED: confirms that the application is dead */
 void app_lost(struct space *s);
 /* A space_fn that becomes ssi-init for an application whose program CRIU restores as its child. */
-int app_root_again(const char *blob, const int *fds, int n_fds);
+int app_root_for_restore(const char *blob, const int *fds, int n_fds);
 void app_child_ended(struct space *s, pid_t pid, int status);
 
-/* calls.c: installs the seccomp filter for this process and its descendants. */
+/* seccomp.c: installs the seccomp filter for this process and its descendants. */
 void calls_hide(void);
 
 /* claim.c */
 /* For --share, appends @NODE to the name. Returns 0, or an exit code after printing an error. */
 int claim_share_name(void);
-int claim_begin(void); /* returns 0, or an exit code after printing an error */
-void claim_went(void); /* call after the `go` request has started the application */
+int claim_begin(void);	  /* returns 0, or an exit code after printing an error */
+void claim_started(void); /* call after the `go` request has started the application */
 
-/* follow.c: migrates the started application to its data directories if they are on another node. */
+/* remote_start.c: migrates the started application to its data directories if they are on another node. */
 void follow_begin(void);
 
-/* notify.c */
+/* sd_notify.c */
 int notify_open(bool relay);
 void notify_pass(const char *text, size_t len);
 void notify_close(void);

@@ -5,8 +5,8 @@
 #include <string.h>
 #include <strings.h>
 
-#include "userland/lib/cleanup.h"
-#include "userland/lib/typed.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/trim.h"
 
 static void close_file(FILE **f)
 {

@@ -20,7 +20,7 @@
 #include <ssi/core.h>
 #include <ssi/dip.h>
 
-#include "userland/lib/cleanup.h"
+#include "userland/lib/util/cleanup.h"
 
 #define NAME	   "ssi_core"
 #define LOADED	   "/sys/module/" NAME
@@ -307,7 +307,7 @@ static bool loaded_fits(struct core_module *m)
 		      "the loaded module is from another release");
 }
 
-void core_module_look(struct core_module *m)
+void core_module_probe(struct core_module *m)
 {
 	bool loaded = access(LOADED, F_OK) == 0;
 
@@ -319,7 +319,7 @@ void core_module_look(struct core_module *m)
 		check_btf(m, loaded);
 }
 
-bool dip_module_look(struct module_look *m)
+bool dip_module_probe(struct module_look *m)
 {
 	char version[16];
 
@@ -331,7 +331,7 @@ bool dip_module_look(struct module_look *m)
 						  "the loaded module is from another release");
 }
 
-bool dynstream_module_look(struct module_look *m)
+bool dynstream_module_probe(struct module_look *m)
 {
 	*m = (struct module_look){"dynstream", "",
 				  .text = "the TCP bypass between local applications is available"};

@@ -21,8 +21,8 @@ struct core_module {
 	struct module_look module;
 };
 
-void core_module_look(struct core_module *m);
-bool dip_module_look(struct module_look *m);
-bool dynstream_module_look(struct module_look *m);
+void core_module_probe(struct core_module *m);
+bool dip_module_probe(struct module_look *m);
+bool dynstream_module_probe(struct module_look *m);
 
 #endif

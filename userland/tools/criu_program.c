@@ -11,7 +11,7 @@
 #include <sys/utsname.h>
 
 #include "conf_value.h"
-#include "userland/lib/cleanup.h"
+#include "userland/lib/util/cleanup.h"
 
 static void close_pipe(FILE **f)
 {
@@ -36,7 +36,7 @@ static bool is_before(const char *version, unsigned int major, unsigned int mino
 	return sscanf(version, "%u.%u", &a, &b) == 2 && (a < major || (a == major && b < minor));
 }
 
-void criu_program_look(struct criu_program *criu)
+void criu_program_probe(struct criu_program *criu)
 {
 	struct utsname u;
 

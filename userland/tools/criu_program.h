@@ -11,6 +11,6 @@ struct criu_program {
 	bool too_old;	  /* this version cannot dump TCP sockets on the running kernel */
 };
 
-void criu_program_look(struct criu_program *criu);
+void criu_program_probe(struct criu_program *criu);
 
 #endif

@@ -35,7 +35,7 @@ static void add_homes(json_t *list, json_t *apps, const char *node)
 						      text_of(o, "node"), "kind", "home"));
 }
 
-int hanging_on(struct netctl *c, const char *node, json_t **list)
+int dependents_find(struct netctl *c, const char *node, json_t **list)
 {
 	json_t *apps = NULL, *streams = NULL;
 	int r = netctl_request(c, "apps", NULL, NULL, &apps);
@@ -53,7 +53,7 @@ int hanging_on(struct netctl *c, const char *node, json_t **list)
 	return r;
 }
 
-void hanging_print(json_t *list, const char *node)
+void dependents_print(json_t *list, const char *node)
 {
 	json_t *o;
 	size_t i;

@@ -15,7 +15,7 @@
  * {"app","node","kind": "tcp" or "unix","program","address"}  a connection to a program on `node`
  * {"app","node","kind": "home"}                               the application's home node is `node`
  */
-int hanging_on(struct netctl *c, const char *node, json_t **list);
-void hanging_print(json_t *list, const char *node);
+int dependents_find(struct netctl *c, const char *node, json_t **list);
+void dependents_print(json_t *list, const char *node);
 
 #endif

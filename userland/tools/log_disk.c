@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "log_disk.h"
-#include "userland/lib/cleanup.h"
+#include "userland/lib/util/cleanup.h"
 
 #define LOG_DIR	    "/var/lib/netssi"
 #define AIO_NEEDED  16 /* netd's AIO contexts, plus a margin for other programs */
@@ -55,7 +55,7 @@ static void check_aio(struct log_disk *d)
 		"cannot write its log when none are left";
 }
 
-void log_disk_look(struct log_disk *d)
+void log_disk_probe(struct log_disk *d)
 {
 	check_tmpfile(d);
 	check_aio(d);

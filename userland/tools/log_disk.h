@@ -11,6 +11,6 @@ struct log_disk {
 	const char *files_remedy, *requests_remedy;
 };
 
-void log_disk_look(struct log_disk *d);
+void log_disk_probe(struct log_disk *d);
 
 #endif

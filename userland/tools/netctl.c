@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "userland/lib/print.h"
+#include "userland/lib/util/print.h"
 #include "userland/tools/netctl.h"
 
 /* Detect -j before parsing, because it also sets the format of usage errors. */

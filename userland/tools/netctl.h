@@ -12,7 +12,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "userland/lib/table.h"
+#include "userland/lib/util/table.h"
 
 /* Exit statuses. netd uses the same codes in its error replies. */
 enum { EXIT_OK = 0, EXIT_FAILED = 1, EXIT_USAGE = 2, EXIT_NO_QUORUM = 3, EXIT_NO_NETD = 4 };
@@ -118,7 +118,7 @@ bool netctl_put_host(json_t *args, const char *text);
 /* Parse CLIENT[:PORT] VIP:PORT [tcp|udp] into the fields client, client_port?, vip, port and proto. */
 bool netctl_put_flow(json_t *args, const char *const *words);
 /* Validate a value without contacting netd. Returns NULL if it is valid, or a hint for the user. */
-const char *netctl_value_wrong(enum value_kind kind, const char *choices, const char *text);
+const char *netctl_validate_value(enum value_kind kind, const char *choices, const char *text);
 int netctl_signal_number(const char *text); /* -1 if invalid */
 int64_t netctl_seconds(const char *text);   /* -1 if invalid */
 
@@ -135,7 +135,8 @@ __attribute__((format(printf, 2, 3))) void netctl_slow(const struct netctl *c, c
  * Print this message on Ctrl-C during the next request, to tell the user that the operation continues in
  * netd.
  */
-__attribute__((format(printf, 2, 3))) void netctl_goes_on(const struct netctl *c, const char *fmt, ...);
+__attribute__((format(printf, 2, 3))) void netctl_notice_on_interrupt(const struct netctl *c, const char *fmt,
+								      ...);
 /* Print the error for a request that got no reply, and return the exit status. */
 int netctl_no_answer(int err);
 /* Print a result as JSON or as a table. Instead of an empty table, print the text `none`. */

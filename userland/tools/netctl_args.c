@@ -7,8 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "userland/lib/cleanup.h"
-#include "userland/lib/print.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/print.h"
 #include "userland/tools/netctl.h"
 
 #define COMMAND_POINTER(name) &cmd_##name,
@@ -199,7 +199,7 @@ static int take_option(struct netctl *c, int argc, const char *const *argv, int 
 	if (!value && *i + 1 >= argc)
 		return usage_error(c->command, "a value is missing after", word);
 	value = value ? value + 1 : argv[++*i];
-	wrong = netctl_value_wrong(o->kind, o->choices, value);
+	wrong = netctl_validate_value(o->kind, o->choices, value);
 	if (wrong)
 		return print_error(EXIT_USAGE, wrong, "%s: --%s: bad value '%s'", c->command->name, o->name,
 				   value);
@@ -211,7 +211,7 @@ static int take_option(struct netctl *c, int argc, const char *const *argv, int 
 
 static int take_argument(struct netctl *c, const struct netctl_arg *a, const char *word)
 {
-	const char *wrong = netctl_value_wrong(a->kind, a->choices, word);
+	const char *wrong = netctl_validate_value(a->kind, a->choices, word);
 
 	if (wrong)
 		return print_error(EXIT_USAGE, wrong, "%s: bad %s '%s'", c->command->name, a->value, word);

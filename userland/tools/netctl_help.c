@@ -6,9 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "userland/lib/cleanup.h"
-#include "userland/lib/netdclient.h"
-#include "userland/lib/print.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/proto/netdclient.h"
+#include "userland/lib/util/print.h"
 #include "userland/tools/netctl.h"
 
 /* ---- help ---- */

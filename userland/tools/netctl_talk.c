@@ -7,8 +7,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "userland/lib/netdclient.h"
-#include "userland/lib/print.h"
+#include "userland/lib/proto/netdclient.h"
+#include "userland/lib/util/print.h"
 #include "userland/tools/netctl.h"
 
 /* ---- messages during long requests ---- */
@@ -64,7 +64,7 @@ static void on_sigint(int sig)
 	_exit(128 + sig);
 }
 
-void netctl_goes_on(const struct netctl *c, const char *fmt, ...)
+void netctl_notice_on_interrupt(const struct netctl *c, const char *fmt, ...)
 {
 	va_list ap;
 

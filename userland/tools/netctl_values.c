@@ -9,8 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "userland/lib/cleanup.h"
-#include "userland/lib/print.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/print.h"
 #include "userland/tools/netctl.h"
 
 static bool is_addr(const char *text)
@@ -343,7 +343,7 @@ static bool is_mac(const char *text)
 	       sscanf(text, "%2x:%2x:%2x:%2x:%2x:%2x%c", &b[0], &b[1], &b[2], &b[3], &b[4], &b[5], &end) == 6;
 }
 
-const char *netctl_value_wrong(enum value_kind kind, const char *choices, const char *text)
+const char *netctl_validate_value(enum value_kind kind, const char *choices, const char *text)
 {
 	static char remedy[160];
 

@@ -50,7 +50,7 @@ static pid_t spawn_netctl(const char *const *words, int *output)
 
 bool top_job_start(const char *const *words)
 {
-	top_job_says();
+	top_job_last_line();
 	if (job.pid)
 		return false;
 	job.pid = spawn_netctl(words, &job.output);
@@ -76,7 +76,7 @@ static void append_output(const char *text, size_t n)
 	job.says[job.len] = '\0';
 }
 
-const char *top_job_says(void)
+const char *top_job_last_line(void)
 {
 	static char line[sizeof(job.says)];
 	char text[1024];

@@ -17,7 +17,7 @@ bool top_job_start(const char *const *words);
  * Return the job's last line of output, or "" if there is none yet. The string is valid until the next
  * call.
  */
-const char *top_job_says(void);
+const char *top_job_last_line(void);
 /* Run a command to completion and return all its output. The caller frees it. */
 char *top_job_output(const char *const *words);
 

@@ -22,7 +22,7 @@ static void add(json_t *o, const char *field, double more)
 	json_object_set_new(o, field, json_real(number_of(o, field) + more));
 }
 
-void top_look_free(struct top_look *l)
+void top_sample_free(struct top_sample *l)
 {
 	json_t **all[] = {&l->status, &l->nodes, &l->apps, &l->ps, &l->ports, &l->moves};
 
@@ -85,7 +85,7 @@ static json_t *find(json_t *list, const char *field, const char *name)
 	return NULL;
 }
 
-static json_t *nodes_of(const struct top_look *now)
+static json_t *nodes_of(const struct top_sample *now)
 {
 	json_t *list = json_array(), *o;
 	size_t i;
@@ -106,7 +106,7 @@ static json_t *nodes_of(const struct top_look *now)
 	return list;
 }
 
-static json_t *apps_of(const struct top_look *now, json_t *nodes)
+static json_t *apps_of(const struct top_sample *now, json_t *nodes)
 {
 	json_t *list = json_array(), *o, *node;
 	size_t i;
@@ -126,7 +126,7 @@ static json_t *apps_of(const struct top_look *now, json_t *nodes)
 	return list;
 }
 
-static void add_processes(const struct top_look *now, const struct pace *p, json_t *nodes, json_t *apps)
+static void add_processes(const struct top_sample *now, const struct pace *p, json_t *nodes, json_t *apps)
 {
 	char key[256];
 	json_t *o;
@@ -154,7 +154,7 @@ static void add_processes(const struct top_look *now, const struct pace *p, json
 	}
 }
 
-static json_t *ports_of(const struct top_look *now, const struct pace *p, json_t *nodes)
+static json_t *ports_of(const struct top_sample *now, const struct pace *p, json_t *nodes)
 {
 	static const char *const fields[][2] = {{"packets_in", "packets_in_s"},
 						{"packets_out", "packets_out_s"},
@@ -214,7 +214,7 @@ static json_t *sorted(json_t *list)
 	return out;
 }
 
-json_t *top_view(const struct top_look *before, const struct top_look *now)
+json_t *top_view(const struct top_sample *before, const struct top_sample *now)
 {
 	double seconds = (double)(now->at_ms - before->at_ms) / 1000;
 	struct pace cpu = pace_of(before->ps, seconds, process_key);

@@ -10,12 +10,12 @@
 #include <stdint.h>
 
 /* One sample: netd's replies, each a JSON array, or NULL if the request failed. */
-struct top_look {
+struct top_sample {
 	int64_t at_ms; /* time of the sample, from any monotonic clock */
 	json_t *status, *nodes, *apps, *ps, *ports, *moves;
 };
 
-void top_look_free(struct top_look *l);
+void top_sample_free(struct top_sample *l);
 
 /*
  * Return a JSON object with these members:
@@ -29,6 +29,6 @@ void top_look_free(struct top_look *l);
  * `cpu` is a percentage of one CPU. Nodes are sorted by name, and applications and ports by descending
  * load.
  */
-json_t *top_view(const struct top_look *before, const struct top_look *now);
+json_t *top_view(const struct top_sample *before, const struct top_sample *now);
 
 #endif

@@ -21,10 +21,10 @@
 #include <thread>
 
 #include "tests/vm/dip/rig.h"
-#include "userland/lib/nl.h"
-#include "userland/netd/host/dip_bpf_int.h"
+#include "userland/lib/kernel/nl.h"
+#include "userland/netd/host/bpf/dip_bpf_int.h"
 extern "C" {
-#include "userland/lib/genl.h"
+#include "userland/lib/kernel/genl.h"
 }
 
 using namespace dip_rig;

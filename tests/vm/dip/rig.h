@@ -12,8 +12,8 @@
 #include <string>
 #include <vector>
 
-#include "tests/unit/steer_vectors.h"
-#include "userland/netd/host/dip_module.h"
+#include "tests/unit/steer/steer_vectors.h"
+#include "userland/netd/host/bpf/dip_module.h"
 
 namespace dip_rig {
 

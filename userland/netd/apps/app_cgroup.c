@@ -15,12 +15,12 @@
 #include <unistd.h>
 
 #include "apps.h"
-#include "keepers.h"
-#include "userland/lib/app_scope.h"
-#include "userland/lib/cleanup.h"
-#include "userland/lib/keeper.h"
-#include "userland/lib/log.h"
-#include "userland/lib/cgroup_root.h"
+#include "supervisors.h"
+#include "userland/lib/proto/app_scope.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/proto/supervisor.h"
+#include "userland/lib/util/log.h"
+#include "userland/lib/kernel/cgroup_root.h"
 
 #define RETRY_MS 50
 #define TRIES	 200
@@ -48,8 +48,8 @@ static void try_remove_cgroup(uv_timer_t *t)
 	const char *root = cgroup_root();
 	char dir[PATH_MAX + 128];
 
-	if (d->netd->apps && root && !keepers_find(apps_keepers(d->netd->apps), d->name)) {
-		snprintf(dir, sizeof(dir), "%s/" NETD_CGROUP "/%s/" KEEPER_FROZEN_GROUP, root,
+	if (d->netd->apps && root && !supervisors_find(apps_supervisors(d->netd->apps), d->name)) {
+		snprintf(dir, sizeof(dir), "%s/" NETD_CGROUP "/%s/" SUPERVISOR_FROZEN_GROUP, root,
 			 app_scope(d->name).name);
 		rmdir(dir);
 		app_cgroup_path(d->name, dir);

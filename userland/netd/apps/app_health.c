@@ -8,8 +8,8 @@
 #include <string.h>
 
 #include "apps.h"
-#include "keepers.h"
-#include "userland/lib/log.h"
+#include "supervisors.h"
+#include "userland/lib/util/log.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/sets/kddm_write.h"
@@ -21,14 +21,14 @@ struct settle {
 	char app[APP_NAME_MAX];
 };
 
-static uint8_t health_flags(const struct keeper_said *said)
+static uint8_t health_flags(const struct supervisor_said *said)
 {
 	switch (said->health) {
-	case KEEPER_SERVES:
+	case SUPERVISOR_SERVES:
 		return APP_CHECKED;
-	case KEEPER_FAILS:
+	case SUPERVISOR_FAILS:
 		return APP_CHECKED | APP_FAILING;
-	case KEEPER_UNASKED:
+	case SUPERVISOR_UNASKED:
 		break;
 	}
 	return 0;
@@ -41,14 +41,15 @@ static uint8_t health_flags(const struct keeper_said *said)
 static bool health_needs_update(struct netd *n, const char *app, struct app_value *v,
 				const struct kddm_object **obj)
 {
-	struct keeper *k = n->apps ? keepers_find(apps_keepers(n->apps), app) : NULL;
+	struct supervisor *k = n->apps ? supervisors_find(apps_supervisors(n->apps), app) : NULL;
 	uint8_t flags;
 
 	if (!k || !objects_app(&n->sets, app, v, obj) || v->node != member_self(n->member) ||
 	    v->state != APP_RUNNING)
 		return false;
 	/* Right after a migration no check has run yet, so keep the previous result. */
-	flags = keeper_said(k)->health == KEEPER_UNASKED ? v->flags & FLAGS : health_flags(keeper_said(k));
+	flags = supervisor_said(k)->health == SUPERVISOR_UNASKED ? v->flags & FLAGS
+								 : health_flags(supervisor_said(k));
 	if ((v->flags & FLAGS) == flags)
 		return false;
 	v->flags = (uint8_t)((v->flags & ~FLAGS) | flags);
@@ -62,7 +63,7 @@ static int fill_health_update(void *arg, struct kddm_batch *b)
 	struct app_value v;
 
 	if (!health_needs_update(s->netd, s->app, &v, &obj))
-		return KDDM_STANDS;
+		return KDDM_NO_CHANGE;
 	return kddm_put(b, s->netd->sets.apps, s->app, strlen(s->app), &v, sizeof(v), obj->version);
 }
 

@@ -11,8 +11,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "userland/lib/cleanup.h"
-#include "userland/lib/jsonline.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/jsonline.h"
 #include "apps.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member.h"

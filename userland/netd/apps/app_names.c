@@ -57,7 +57,7 @@ static int release_fill(void *arg, struct kddm_batch *b)
 
 	/* If a migration has started in the meantime, its outcome decides who owns the name. */
 	if (!run_is_current(l, NULL, &obj) || (l->tried && objects_move(&n->sets, l->name, NULL, NULL)))
-		return KDDM_STANDS;
+		return KDDM_NO_CHANGE;
 	l->tried = true;
 	return kddm_remove(b, n->sets.apps, l->name, strlen(l->name), obj->version)
 		       ?: claims_remove_app(n->claims, b, l->name);
@@ -84,7 +84,7 @@ static int publish_fill(void *arg, struct kddm_batch *b)
 	struct app_value v;
 
 	if (!run_is_current(l, &v, &obj) || v.state != APP_STARTING)
-		return KDDM_STANDS;
+		return KDDM_NO_CHANGE;
 	return kddm_put(b, l->netd->sets.apps, l->name, strlen(l->name), &l->value, sizeof(l->value),
 			obj->version);
 }

@@ -32,7 +32,7 @@ static int fill_weight_update(void *arg, struct kddm_batch *b)
 	if (!objects_app(&w->netd->sets, w->app, &v, &obj) || !v.share)
 		return -ENOENT;
 	if (v.share == w->share)
-		return KDDM_STANDS;
+		return KDDM_NO_CHANGE;
 	v.share = w->share;
 	return kddm_put(b, w->netd->sets.apps, obj->key, obj->key_len, &v, sizeof(v), obj->version);
 }

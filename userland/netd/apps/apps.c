@@ -13,12 +13,12 @@
 #include "app_cgroup.h"
 #include "app_health.h"
 #include "freeze.h"
-#include "keepers.h"
+#include "supervisors.h"
 #include "underway.h"
-#include "userland/lib/cleanup.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/log.h"
 #include "userland/netd/ctl/ctl.h"
-#include "userland/netd/datapath/outports.h"
+#include "userland/netd/datapath/ephemeral_ports.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
 
@@ -27,26 +27,26 @@ bool apps_settled(const struct netd *n)
 	return n->apps && n->apps->settled;
 }
 
-struct keepers *apps_keepers(struct apps *a)
+struct supervisors *apps_supervisors(struct apps *a)
 {
-	return a->keepers;
+	return a->supervisors;
 }
 
 void apps_say(struct netd *n, const char *name, const char *text)
 {
-	struct keeper *k = n->apps ? keepers_find(n->apps->keepers, name) : NULL;
+	struct supervisor *k = n->apps ? supervisors_find(n->apps->supervisors, name) : NULL;
 
 	if (k)
-		keeper_call(k, json_pack("{ssss}", "op", "say", "text", text), -1, KEEPER_MS, keeper_ignore,
-			    NULL);
+		supervisor_call(k, json_pack("{ssss}", "op", "say", "text", text), -1, SUPERVISOR_MS,
+				supervisor_ignore, NULL);
 }
 
-void apps_tell_source(struct netd *n, struct keeper *k, bool node)
+void apps_tell_source(struct netd *n, struct supervisor *k, bool node)
 {
-	const struct keeper_said *said = keeper_said(k);
+	const struct supervisor_said *said = supervisor_said(k);
 
 	if (said->source_node && said->cgroup_id)
-		outports_group(n->datapath, said->cgroup_id, node);
+		ephemeral_ports_group(n->datapath, said->cgroup_id, node);
 }
 
 /* A node running an older release may have left the home field empty or cleared it. */
@@ -70,13 +70,13 @@ static enum name_does decide_name_action(struct netd *n, const char *name, enum 
 
 void apps_release_ended(struct netd *n, const char *name)
 {
-	if (decide_name_action(n, name, NAME_ALONE) == NAME_ENDS)
+	if (decide_name_action(n, name, NAME_SUPERVISOR_GONE) == NAME_ENDS)
 		apps_release(n, name);
 }
 
 /* ---- supervisor events ---- */
 
-static void on_supervisor_hello(void *arg, struct keeper *k)
+static void on_supervisor_hello(void *arg, struct supervisor *k)
 {
 	struct netd *n = arg;
 
@@ -84,56 +84,56 @@ static void on_supervisor_hello(void *arg, struct keeper *k)
 	if (!starts_hello(n, k))
 		n->apps->events->hello(n, k);
 	if (apps_settled(n))
-		app_health_settle(n, keeper_name(k));
+		app_health_settle(n, supervisor_name(k));
 }
 
-static void keeper_event(void *arg, struct keeper *k, enum keeper_event what, json_t *event)
+static void supervisor_event(void *arg, struct supervisor *k, enum supervisor_event what, json_t *event)
 {
 	struct netd *n = arg;
 
-	if (what == KEEPER_SAYS_EXITED) {
+	if (what == SUPERVISOR_SAYS_EXITED) {
 		json_t *publish = json_copy(event);
 
-		json_object_set_new(publish, "app", json_string(keeper_name(k)));
+		json_object_set_new(publish, "app", json_string(supervisor_name(k)));
 		ctl_publish(n->ctl, "app-exited", publish);
-		if (decide_name_action(n, keeper_name(k), NAME_EXITED) == NAME_ENDS)
-			apps_release(n, keeper_name(k));
+		if (decide_name_action(n, supervisor_name(k), NAME_EXITED) == NAME_ENDS)
+			apps_release(n, supervisor_name(k));
 	}
-	if (what == KEEPER_SAYS_HEALTH)
-		app_health_changed(n, keeper_name(k), event);
-	else if (what == KEEPER_SAYS_UNPAUSED)
-		freeze_settle(n, keeper_name(k));
+	if (what == SUPERVISOR_SAYS_HEALTH)
+		app_health_changed(n, supervisor_name(k), event);
+	else if (what == SUPERVISOR_SAYS_UNPAUSED)
+		freeze_settle(n, supervisor_name(k));
 	else
 		n->apps->events->event(n, k, what, event);
 }
 
-static void keeper_gone(void *arg, struct keeper *k)
+static void supervisor_gone(void *arg, struct supervisor *k)
 {
 	struct netd *n = arg;
 
 	apps_tell_source(n, k, false);
 	n->apps->events->gone(n, k);
-	apps_release_ended(n, keeper_name(k));
-	app_cgroup_drop(n, keeper_name(k));
+	apps_release_ended(n, supervisor_name(k));
+	app_cgroup_drop(n, supervisor_name(k));
 }
 
 /* The supervisor exited before it sent its hello. Stop waiting for it. */
-static void keeper_unheard(void *arg, const char *name)
+static void supervisor_unheard(void *arg, const char *name)
 {
 	struct netd *n = arg;
 
 	if (!apps_settled(n))
 		return; /* apps_reconcile() will handle it */
 	n->apps->events->unheard(n, name);
-	if (decide_name_action(n, name, NAME_UNHEARD) == NAME_ENDS)
+	if (decide_name_action(n, name, NAME_NO_HELLO) == NAME_ENDS)
 		apps_release(n, name);
 }
 
-static const struct keeper_events keeper_events = {
+static const struct supervisor_events supervisor_events = {
 	.hello = on_supervisor_hello,
-	.event = keeper_event,
-	.gone = keeper_gone,
-	.unheard = keeper_unheard,
+	.event = supervisor_event,
+	.gone = supervisor_gone,
+	.unheard = supervisor_unheard,
 };
 
 /* ---- changes to the `apps` table ---- */
@@ -195,11 +195,11 @@ bool apps_started_here(struct netd *n, const char *name, struct app_value *out)
 
 void apps_lost(struct netd *n, const char *name, uint32_t node)
 {
-	struct keeper *k = keepers_find(n->apps->keepers, name);
+	struct supervisor *k = supervisors_find(n->apps->supervisors, name);
 	char text[128] = "it exited on another node";
 
-	switch (name_loss(keeper_state(k), node, node && member_alive(n->member, node))) {
-	case LOSS_UNTOLD:
+	switch (name_loss(supervisor_state(k), node, node && member_alive(n->member, node))) {
+	case LOSS_UNREPORTED:
 		return;
 	case LOSS_ELSEWHERE:
 		break;
@@ -210,7 +210,8 @@ void apps_lost(struct netd *n, const char *name, uint32_t node)
 		snprintf(text, sizeof(text), "it was running on %s, which failed",
 			 member_name(n->member, node));
 	}
-	keeper_call(k, json_pack("{ss ss}", "op", "lost", "text", text), -1, KEEPER_MS, keeper_ignore, NULL);
+	supervisor_call(k, json_pack("{ss ss}", "op", "lost", "text", text), -1, SUPERVISOR_MS,
+			supervisor_ignore, NULL);
 }
 
 static void app_removed(void *arg, const struct kddm_object *old)
@@ -253,7 +254,8 @@ void apps_reconcile(struct netd *n)
 		object_read(obj, &v, sizeof(v));
 		objects_name(obj, name);
 		app_health_settle(n, name);
-		if (v.node != member_self(n->member) || keepers_connect(n->apps->keepers, name) == 0 ||
+		if (v.node != member_self(n->member) ||
+		    supervisors_connect(n->apps->supervisors, name) == 0 ||
 		    decide_name_action(n, name, NAME_FORGOTTEN) != NAME_ENDS)
 			continue;
 		log_notice("application %s exited while netd was down", name);
@@ -289,20 +291,20 @@ static void on_fence_reply(void *arg, int status, json_t *ok, json_t *error)
 
 static void fence_one(struct netd *n, const char *name)
 {
-	struct keeper *k = keepers_find(n->apps->keepers, name);
+	struct supervisor *k = supervisors_find(n->apps->supervisors, name);
 
 	if (!k)
 		return;
 	log_err("terminating application %s: this node was cut off or left the cluster, and another "
 		"node may have taken it over",
 		name);
-	keeper_call(k, json_pack("{ss ss*}", "op", "discard", "node", new_owner_name(n, name)), -1, KEEPER_MS,
-		    on_fence_reply, strdup(name));
+	supervisor_call(k, json_pack("{ss ss*}", "op", "discard", "node", new_owner_name(n, name)), -1,
+			SUPERVISOR_MS, on_fence_reply, strdup(name));
 }
 
 void apps_fence(struct netd *n)
 {
-	keepers_each(n->apps->keepers, n, fence_one);
+	supervisors_each(n->apps->supervisors, n, fence_one);
 }
 
 int apps_start(struct netd *n, const struct apps_events *events)
@@ -314,7 +316,7 @@ int apps_start(struct netd *n, const struct apps_events *events)
 		return -ENOMEM;
 	a->events = events;
 	n->apps = a;
-	err = keepers_start(n, &keeper_events, n, &a->keepers);
+	err = supervisors_start(n, &supervisor_events, n, &a->supervisors);
 	if (err < 0)
 		return err;
 	starts_start(n);
@@ -328,7 +330,7 @@ void apps_stop(struct netd *n)
 {
 	if (!n->apps)
 		return;
-	keepers_stop(n->apps->keepers);
+	supervisors_stop(n->apps->supervisors);
 	starts_stop(n);
 	free(n->apps);
 	n->apps = NULL;

@@ -11,21 +11,21 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "userland/lib/keeper.h"
+#include "userland/lib/proto/supervisor.h"
 #include "userland/netd/sets/objects.h"
 
 struct apps;
 struct ctl_request;
-struct keeper;
-struct keepers;
+struct supervisor;
+struct supervisors;
 struct netd;
 
-/* Callbacks that pass events from this node's supervisors (keepers.h) to higher subsystems. */
+/* Callbacks that pass events from this node's supervisors (supervisors.h) to higher subsystems. */
 struct apps_events {
 	/* A supervisor connected that no pending app-start request is waiting for. */
-	void (*hello)(struct netd *n, struct keeper *k);
-	void (*event)(struct netd *n, struct keeper *k, enum keeper_event what, json_t *event);
-	void (*gone)(struct netd *n, struct keeper *k);
+	void (*hello)(struct netd *n, struct supervisor *k);
+	void (*event)(struct netd *n, struct supervisor *k, enum supervisor_event what, json_t *event);
+	void (*gone)(struct netd *n, struct supervisor *k);
 	void (*unheard)(struct netd *n, const char *name);
 	/*
 	 * Called by apps_reconcile() after it releases the names of exited applications and before standbys
@@ -59,7 +59,7 @@ void apps_release_ended(struct netd *n, const char *name);
  * Make the application's outgoing connections use the node's address (`node` is true), or undo that.
  * Applies only if the application was started with `--source node` and has a cgroup.
  */
-void apps_tell_source(struct netd *n, struct keeper *k, bool node);
+void apps_tell_source(struct netd *n, struct supervisor *k, bool node);
 
 /*
  * Change a local application from starting to running, retrying until the change is committed. Does nothing
@@ -79,7 +79,7 @@ void apps_lost(struct netd *n, const char *name, uint32_t node);
  * matches.
  */
 bool apps_started_here(struct netd *n, const char *name, struct app_value *out);
-struct keepers *apps_keepers(struct apps *a);
+struct supervisors *apps_supervisors(struct apps *a);
 
 /*
  * Returns the application's home node, whose localhost the application sees wherever it runs. This is the

@@ -12,7 +12,7 @@
 #include "app_log.h"
 #include "app_weight.h"
 #include "ask.h"
-#include "keepers.h"
+#include "supervisors.h"
 #include "outdated.h"
 #include "userland/netd/ctl/answer.h"
 #include "userland/netd/ctl/ctl.h"
@@ -143,7 +143,7 @@ static void peer_app_op(void *arg, uint32_t from, json_t *request, struct peer_c
 {
 	struct netd *n = arg;
 	const char *name = json_string_value(json_object_get(request, "app"));
-	struct keeper *k = name ? keepers_find(n->apps->keepers, name) : NULL;
+	struct supervisor *k = name ? supervisors_find(n->apps->supervisors, name) : NULL;
 	const char *op = json_string_value(json_object_get(request, "op"));
 
 	(void)from;
@@ -151,7 +151,7 @@ static void peer_app_op(void *arg, uint32_t from, json_t *request, struct peer_c
 		peer_call_answer(call, answer_error(NULL, "the application is not running on this node"));
 		return;
 	}
-	keeper_call(k, json_copy(request), -1, KEEPER_MS, relay_answer, call);
+	supervisor_call(k, json_copy(request), -1, SUPERVISOR_MS, relay_answer, call);
 }
 
 static void ctl_app_op(struct netd *n, struct ctl_request *r, json_t *args, const char *op)

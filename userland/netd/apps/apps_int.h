@@ -17,7 +17,7 @@ struct kddm_object;
 struct start;
 
 struct apps {
-	struct keepers *keepers;
+	struct supervisors *supervisors;
 	struct start *starts;
 	const struct apps_events *events;
 	bool settled;
@@ -27,7 +27,7 @@ struct apps {
 void starts_start(struct netd *n);
 void starts_stop(struct netd *n);
 /* A supervisor has connected. Returns true if a pending start was waiting for it. */
-bool starts_hello(struct netd *n, struct keeper *k);
+bool starts_hello(struct netd *n, struct supervisor *k);
 /* Fill in the fields of `f` that describe a pending local start of this name. */
 void starts_facts(struct netd *n, const char *name, struct name_facts *f);
 /* This node was granted a name that a local standby is waiting for. */

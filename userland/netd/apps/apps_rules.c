@@ -41,37 +41,39 @@ int start_next(enum start_state state, enum start_event event)
 
 	switch (event) {
 	case START_TRIES:
-		return state == START_COMES ? START_CLAIMS : state == START_WAITS ? START_CLAIMS_AGAIN : -1;
+		return state == START_AWAITS_HELLO ? START_CLAIMS
+		       : state == START_WAITS	   ? START_CLAIMS_AGAIN
+						   : -1;
 	case START_GRANTED:
-		if (state == START_CLAIMS_IN_VAIN)
-			return START_GIVES_BACK;
+		if (state == START_CLAIM_ABANDONED)
+			return START_RELEASES;
 		/* A waiting standby may learn late that a claim with an unknown outcome succeeded. */
 		return claims || state == START_WAITS ? START_PREPARES : -1;
 	case START_POSTPONED:
-		if (state == START_CLAIMS_IN_VAIN)
+		if (state == START_CLAIM_ABANDONED)
 			return START_ENDED;
 		/* On a drained node a standby is postponed without making a claim. */
-		return claims || state == START_COMES || state == START_WAITS ? START_WAITS : -1;
+		return claims || state == START_AWAITS_HELLO || state == START_WAITS ? START_WAITS : -1;
 	case START_REFUSED:
-		return state == START_CLAIMS || state == START_CLAIMS_IN_VAIN ? START_ENDED : -1;
+		return state == START_CLAIMS || state == START_CLAIM_ABANDONED ? START_ENDED : -1;
 	case START_PREPARED:
-		return state == START_PREPARES ? START_GOES : state == START_GIVES_BACK ? (int)state : -1;
+		return state == START_PREPARES ? START_LAUNCHES : state == START_RELEASES ? (int)state : -1;
 	case START_LEFT:
 		if (claims)
-			return START_CLAIMS_IN_VAIN;
+			return START_CLAIM_ABANDONED;
 		if (state == START_PREPARES)
-			return START_GIVES_BACK;
+			return START_RELEASES;
 		/* the program may already be running, so the supervisor's reply decides */
-		if (state == START_GOES)
-			return START_GOES;
-		return state == START_COMES || state == START_WAITS ? START_ENDED : -1;
+		if (state == START_LAUNCHES)
+			return START_LAUNCHES;
+		return state == START_AWAITS_HELLO || state == START_WAITS ? START_ENDED : -1;
 	}
 	return -1;
 }
 
 bool start_has_name(enum start_state state)
 {
-	return state == START_PREPARES || state == START_GOES || state == START_GIVES_BACK;
+	return state == START_PREPARES || state == START_LAUNCHES || state == START_RELEASES;
 }
 
 /*
@@ -97,11 +99,11 @@ enum name_does name_does(enum name_event event, const struct name_facts *f)
 		if (f->restarts)
 			return NAME_STAYS;
 		return !f->wanted ? NAME_ENDS : f->waits ? NAME_STARTS : NAME_STAYS;
-	case NAME_UNHEARD:
+	case NAME_NO_HELLO:
 		if (f->restarts)
 			return NAME_STAYS;
 		/* fall through */
-	case NAME_ALONE:
+	case NAME_SUPERVISOR_GONE:
 		if (f->has) /* a standby's supervisor uses a different socket until the program runs */
 			return NAME_STAYS;
 		/* fall through */
@@ -127,9 +129,9 @@ uint32_t name_taken_by(uint32_t self, const struct move_value *m, const struct a
 	return v && v->node != self ? v->node : 0;
 }
 
-enum name_loss name_loss(enum keeper_state left, uint32_t node, bool alive)
+enum name_loss name_loss(enum supervisor_state left, uint32_t node, bool alive)
 {
-	if (left != KEEPER_MOVED)
-		return LOSS_UNTOLD;
+	if (left != SUPERVISOR_MOVED)
+		return LOSS_UNREPORTED;
 	return !node ? LOSS_ELSEWHERE : alive ? LOSS_ENDED : LOSS_DIED;
 }

@@ -10,7 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "userland/lib/keeper.h"
+#include "userland/lib/proto/supervisor.h"
 #include "userland/netd/sets/objects.h"
 
 /* ---- application start: a local supervisor requests a name ---- */
@@ -50,14 +50,14 @@ enum start_verdict start_verdict(const struct start_facts *f);
  *   CLAIMS --LEFT--> CLAIMS_IN_VAIN --GRANTED--> GIVES_BACK
  */
 enum start_state {
-	START_COMES,	      /* waiting for the supervisor's hello */
-	START_CLAIMS,	      /* claiming the name */
-	START_WAITS,	      /* a standby waits for the name, a quorum or `netctl resume` */
-	START_CLAIMS_AGAIN,   /* a standby retries its claim */
-	START_CLAIMS_IN_VAIN, /* the claim is pending, but the client has disconnected */
-	START_PREPARES,	      /* name granted; the supervisor creates the cgroup */
-	START_GOES,	      /* the supervisor starts the program */
-	START_GIVES_BACK,     /* name granted, but the client disconnected before the program started */
+	START_AWAITS_HELLO,    /* waiting for the supervisor's hello */
+	START_CLAIMS,	       /* claiming the name */
+	START_WAITS,	       /* a standby waits for the name, a quorum or `netctl resume` */
+	START_CLAIMS_AGAIN,    /* a standby retries its claim */
+	START_CLAIM_ABANDONED, /* the claim is pending, but the client has disconnected */
+	START_PREPARES,	       /* name granted; the supervisor creates the cgroup */
+	START_LAUNCHES,	       /* the supervisor starts the program */
+	START_RELEASES,	       /* name granted, but the client disconnected before the program started */
 	START_ENDED,
 };
 
@@ -88,11 +88,11 @@ enum start_event start_answer(const struct start_claim *c);
 /* ---- names owned by this node ---- */
 
 enum name_event {
-	NAME_GRANTED,  /* the cluster granted the name, possibly long after the request */
-	NAME_EXITED,   /* the supervisor reported that the program exited */
-	NAME_ALONE,    /* the supervisor is gone */
-	NAME_UNHEARD,  /* the supervisor exited before it sent its hello */
-	NAME_FORGOTTEN /* a restarted netd found no supervisor */
+	NAME_GRANTED,	      /* the cluster granted the name, possibly long after the request */
+	NAME_EXITED,	      /* the supervisor reported that the program exited */
+	NAME_SUPERVISOR_GONE, /* the supervisor is gone */
+	NAME_NO_HELLO,	      /* the supervisor exited before it sent its hello */
+	NAME_FORGOTTEN	      /* a restarted netd found no supervisor */
 };
 
 struct name_facts {
@@ -121,13 +121,13 @@ uint32_t name_taken_by(uint32_t self, const struct move_value *m, const struct a
 
 /* How the supervisor that stayed on this node reports the end of its migrated application. */
 enum name_loss {
-	LOSS_UNTOLD, /* no report: there is no supervisor, or its application is local */
+	LOSS_UNREPORTED, /* no report: there is no supervisor, or its application is local */
 	LOSS_ELSEWHERE,
 	LOSS_ENDED, /* the application exited on a live node */
 	LOSS_DIED,  /* the application's node failed */
 };
 
 /* `node` is the node where the application last ran, or 0 if unknown. */
-enum name_loss name_loss(enum keeper_state left, uint32_t node, bool alive);
+enum name_loss name_loss(enum supervisor_state left, uint32_t node, bool alive);
 
 #endif

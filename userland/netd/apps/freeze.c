@@ -12,7 +12,7 @@
 
 #include "apps.h"
 #include "ask.h"
-#include "keepers.h"
+#include "supervisors.h"
 #include "underway.h"
 #include "userland/netd/ctl/answer.h"
 #include "userland/netd/ctl/ctl.h"
@@ -27,9 +27,9 @@ struct freeze {
 	char app[APP_NAME_MAX];
 };
 
-static bool is_paused(struct keeper *k)
+static bool is_paused(struct supervisor *k)
 {
-	return keeper_state(k) == KEEPER_PAUSED;
+	return supervisor_state(k) == SUPERVISOR_PAUSED;
 }
 
 static void freeze_end(struct freeze *f, json_t *answer)
@@ -49,23 +49,23 @@ static json_t *freeze_answer(struct netd *n, const char *app, bool frozen, bool 
 
 /* ---- updating the `apps` table ---- */
 
-static struct keeper *freeze_keeper(const struct freeze *f)
+static struct supervisor *freeze_supervisor(const struct freeze *f)
 {
-	return f->netd->apps ? keepers_find(apps_keepers(f->netd->apps), f->app) : NULL;
+	return f->netd->apps ? supervisors_find(apps_supervisors(f->netd->apps), f->app) : NULL;
 }
 
 static int freeze_fill(void *arg, struct kddm_batch *b)
 {
 	struct freeze *f = arg;
 	struct netd *n = f->netd;
-	struct keeper *k = freeze_keeper(f);
+	struct supervisor *k = freeze_supervisor(f);
 	const struct kddm_object *obj;
 	struct app_value v;
 
 	if (!k || !objects_app(&n->sets, f->app, &v, &obj) || v.node != member_self(n->member))
 		return -ESRCH;
 	if (!(v.flags & APP_FROZEN) == !is_paused(k))
-		return KDDM_STANDS;
+		return KDDM_NO_CHANGE;
 	v.flags ^= APP_FROZEN;
 	return kddm_put(b, n->sets.apps, f->app, strlen(f->app), &v, sizeof(v), obj->version);
 }
@@ -76,7 +76,7 @@ static void freeze_written(void *arg, int status, uint64_t index)
 
 	(void)index;
 	if (status == 0)
-		freeze_end(f, freeze_answer(f->netd, f->app, is_paused(freeze_keeper(f)), true));
+		freeze_end(f, freeze_answer(f->netd, f->app, is_paused(freeze_supervisor(f)), true));
 	else if (status == -ESRCH)
 		freeze_end(f, answer_error("`netctl apps` shows its current node",
 					   "the application is no longer running on this node"));
@@ -98,7 +98,7 @@ static void freeze_write(struct freeze *f)
 
 void freeze_settle(struct netd *n, const char *name)
 {
-	struct keeper *k = keepers_find(apps_keepers(n->apps), name);
+	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), name);
 	struct app_value v;
 	struct freeze *f;
 
@@ -129,7 +129,7 @@ static void freeze_done(void *arg, int status, json_t *ok, json_t *error)
 static json_t *freeze_refuse(struct netd *n, const char *app, struct app_value *v)
 {
 	if (!objects_app(&n->sets, app, v, NULL) || v->node != member_self(n->member) ||
-	    !keepers_find(apps_keepers(n->apps), app))
+	    !supervisors_find(apps_supervisors(n->apps), app))
 		return answer_error("`netctl apps` shows its current node",
 				    "the application is no longer running on this node");
 	if (underway_is(n, app, UNDERWAY_MOVE))
@@ -148,7 +148,7 @@ static void peer_freeze(void *arg, uint32_t from, json_t *request, struct peer_c
 	const char *app = "";
 	struct freeze *f;
 	struct app_value v;
-	struct keeper *k;
+	struct supervisor *k;
 	json_t *refused;
 	int frozen = 0;
 
@@ -159,7 +159,7 @@ static void peer_freeze(void *arg, uint32_t from, json_t *request, struct peer_c
 		return;
 	}
 	refused = freeze_refuse(n, app, &v);
-	k = refused ? NULL : keepers_find(apps_keepers(n->apps), app);
+	k = refused ? NULL : supervisors_find(apps_supervisors(n->apps), app);
 	if (k && is_paused(k) == frozen && !(v.flags & APP_FROZEN) == !frozen)
 		refused = freeze_answer(n, app, frozen, false);
 	f = refused ? NULL : calloc(1, sizeof(*f));
@@ -170,7 +170,8 @@ static void peer_freeze(void *arg, uint32_t from, json_t *request, struct peer_c
 	f->netd = n;
 	f->call = call;
 	snprintf(f->app, sizeof(f->app), "%s", app);
-	keeper_call(k, json_pack("{ss}", "op", frozen ? "pause" : "unpause"), -1, KEEPER_MS, freeze_done, f);
+	supervisor_call(k, json_pack("{ss}", "op", frozen ? "pause" : "unpause"), -1, SUPERVISOR_MS,
+			freeze_done, f);
 }
 
 static void freeze_or_thaw(struct netd *n, struct ctl_request *r, json_t *args, bool frozen)

@@ -10,14 +10,14 @@
 #include <string.h>
 
 #include "app_cgroup.h"
-#include "keepers.h"
-#include "userland/lib/cleanup.h"
-#include "userland/lib/jsonline.h"
+#include "supervisors.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/jsonline.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/ctl/answer.h"
 #include "userland/netd/datapath/datapath_ask.h"
 #include "userland/netd/host/behind.h"
-#include "userland/netd/host/program_files.h"
+#include "userland/netd/host/store/program_files.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
@@ -92,7 +92,7 @@ static void scan_app(const char *app, json_t *names)
 
 static void scan_worker(uv_work_t *work)
 {
-	_behind_ struct behind behind = behind_begin();
+	_low_priority_ struct low_priority behind = low_priority_begin();
 	struct look *l = work->data;
 	const char *app;
 	json_t *names;

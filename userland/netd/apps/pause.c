@@ -19,7 +19,7 @@
 #include <unistd.h>
 #include <uv.h>
 
-#include "userland/lib/log.h"
+#include "userland/lib/util/log.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
@@ -53,7 +53,7 @@ struct pause {
 	struct look *look; /* NULL until the first tick, or without a thread */
 	char *images;
 	char until[200];
-	pause_over_fn *over; /* NULL once called or disabled */
+	pause_timeout_fn *over; /* NULL once called or disabled */
 	void *arg;
 };
 
@@ -125,7 +125,7 @@ static uint64_t limit_ms(const struct pause *p)
 static void tick(uv_timer_t *t)
 {
 	struct pause *p = t->data;
-	pause_over_fn *over = p->netd->apps ? p->over : NULL; /* n->apps is NULL during shutdown */
+	pause_timeout_fn *over = p->netd->apps ? p->over : NULL; /* n->apps is NULL during shutdown */
 	uint64_t now = uv_now(p->netd->loop), ms = now - p->ticked_ms;
 	unsigned long long bytes;
 	char why[sizeof(p->until) + 64];
@@ -148,7 +148,7 @@ static void tick(uv_timer_t *t)
 }
 
 struct pause *pause_begin(struct netd *n, const char *app, enum pause_for what, const char *images,
-			  pause_over_fn *over, void *arg)
+			  pause_timeout_fn *over, void *arg)
 {
 	struct pause *p = calloc(1, sizeof(*p));
 
@@ -200,7 +200,7 @@ void pause_decided(struct pause *p, const char *fmt, ...)
 	va_end(ap);
 }
 
-void pause_becomes(struct pause *p, enum pause_for what)
+void pause_set_kind(struct pause *p, enum pause_for what)
 {
 	if (!p || p->what == what)
 		return;
@@ -217,7 +217,7 @@ static struct pause *pause_find(const char *app)
 	return p;
 }
 
-void pause_goes_on(const char *app)
+void pause_note_progress(const char *app)
 {
 	struct pause *p = pause_find(app);
 

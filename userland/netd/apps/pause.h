@@ -30,7 +30,7 @@ enum pause_for {
  * Called once when the timeout expires. `why` describes the timeout without naming the application and is
  * valid only during the call.
  */
-typedef void pause_over_fn(void *arg, const char *why);
+typedef void pause_timeout_fn(void *arg, const char *why);
 
 unsigned int pause_limit_ms(struct netd *n);
 
@@ -39,7 +39,7 @@ unsigned int pause_limit_ms(struct netd *n);
  * NULL if out of memory, in which case there is no timeout.
  */
 struct pause *pause_begin(struct netd *n, const char *app, enum pause_for what, const char *images,
-			  pause_over_fn *over, void *arg);
+			  pause_timeout_fn *over, void *arg);
 /*
  * Set the condition that the operation waits for next, phrased to follow "waiting until". Restarts the
  * timeout and extends it by the time needed to restore `bytes`.
@@ -48,9 +48,9 @@ __attribute__((format(printf, 3, 4))) void pause_until(struct pause *p, uint64_t
 /* Like pause_until(), but the operation can no longer be aborted on this node, so no timeout applies. */
 __attribute__((format(printf, 2, 3))) void pause_decided(struct pause *p, const char *fmt, ...);
 /* Record that the application is now frozen, or running again (PAUSE_NONE). */
-void pause_becomes(struct pause *p, enum pause_for what);
+void pause_set_kind(struct pause *p, enum pause_for what);
 /* The supervisor reported progress; restart the timeout. */
-void pause_goes_on(const char *app);
+void pause_note_progress(const char *app);
 /* Stop the watchdog because the application is running or gone. *p may be NULL, and is set to NULL. */
 void pause_end(struct pause **p);
 

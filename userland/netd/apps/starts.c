@@ -12,14 +12,14 @@
 #include <string.h>
 #include <time.h>
 
-#include "keepers.h"
+#include "supervisors.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
 #include "userland/netd/netd.h"
 
-#define PREPARE_MS 70000 /* systemd may take a minute to create the cgroup; see run/cgroup.c */
+#define PREPARE_MS 70000 /* systemd may take a minute to create the cgroup; see run/base/cgroup.c */
 
 #define SUPERVISOR_GONE "the supervisor disconnected"
 
@@ -84,12 +84,12 @@ static void on_start_reply(void *arg, int status, json_t *ok, json_t *error)
 	start_free(s);
 }
 
-static void start_call_supervisor(struct start *s, json_t *request, unsigned int ms, keeper_done_fn *done)
+static void start_call_supervisor(struct start *s, json_t *request, unsigned int ms, supervisor_done_fn *done)
 {
-	struct keeper *k = keepers_find(s->netd->apps->keepers, s->socket);
+	struct supervisor *k = supervisors_find(s->netd->apps->supervisors, s->socket);
 
-	if (k && s->state != START_GIVES_BACK) {
-		keeper_call(k, request, -1, ms, done, s);
+	if (k && s->state != START_RELEASES) {
+		supervisor_call(k, request, -1, ms, done, s);
 		return;
 	}
 	json_decref(request);
@@ -101,7 +101,7 @@ static void start_prepared(void *arg, int status, json_t *ok, json_t *error)
 	struct start *s = arg;
 
 	(void)ok;
-	apps_tell_source(s->netd, keepers_find(s->netd->apps->keepers, s->socket), true);
+	apps_tell_source(s->netd, supervisors_find(s->netd->apps->supervisors, s->socket), true);
 	if (status < 0 || error) {
 		on_start_reply(s, status, ok, error);
 		return;
@@ -112,7 +112,7 @@ static void start_prepared(void *arg, int status, json_t *ok, json_t *error)
 					member_self_name(s->netd->member), "home", s->value.home, "streams",
 					strcmp(s->netd->conf.streams, "follow") == 0, "local_tcp",
 					strcmp(s->netd->conf.local_tcp, "auto") == 0),
-			      KEEPER_MS, on_start_reply);
+			      SUPERVISOR_MS, on_start_reply);
 }
 
 static void start_prepare(struct start *s)
@@ -152,8 +152,8 @@ static void start_refuse(struct start *s, int status)
 		return;
 	}
 	snprintf(text, sizeof(text), "an application with this name is already running on %s", name_owner(s));
-	start_fail(s, KEEPER_TAKEN, "choose another name with --name, or wait for the name with --standby",
-		   text);
+	start_fail(s, SUPERVISOR_TAKEN,
+		   "choose another name with --name, or wait for the name with --standby", text);
 }
 
 static struct start_claim claim_facts(struct start *s, int status)
@@ -165,7 +165,7 @@ static struct start_claim claim_facts(struct start *s, int status)
 		return c;
 	c.ours = objects_app(&s->netd->sets, s->name, &v, NULL) && v.node == member_self(s->netd->member) &&
 		 v.state == APP_STARTING;
-	c.supervised = keepers_find(s->netd->apps->keepers, s->name);
+	c.supervised = supervisors_find(s->netd->apps->supervisors, s->name);
 	return c;
 }
 
@@ -178,7 +178,7 @@ static void start_claimed(void *arg, const struct kddm_result *result)
 
 	switch (start_step(s, start_answer(&c))) {
 	case START_PREPARES:
-	case START_GIVES_BACK:
+	case START_RELEASES:
 		start_prepare(s);
 		break;
 	case START_WAITS:
@@ -191,7 +191,7 @@ static void start_claimed(void *arg, const struct kddm_result *result)
 			ctl_event(s->request, json_pack("{s{ss}}", "waiting", "node", name_owner(s)));
 		break;
 	default:
-		if (was == START_CLAIMS_IN_VAIN)
+		if (was == START_CLAIM_ABANDONED)
 			start_fail(s, CTL_FAILED, NULL, SUPERVISOR_GONE);
 		else
 			start_refuse(s, status);
@@ -234,10 +234,10 @@ static void start_claim(struct start *s)
 
 /* ---- events for pending starts ---- */
 
-bool starts_hello(struct netd *n, struct keeper *k)
+bool starts_hello(struct netd *n, struct supervisor *k)
 {
 	for (struct start *s = n->apps->starts; s; s = s->next) {
-		if (s->state == START_COMES && strcmp(s->socket, keeper_name(k)) == 0) {
+		if (s->state == START_AWAITS_HELLO && strcmp(s->socket, supervisor_name(k)) == 0) {
 			start_claim(s);
 			return true;
 		}
@@ -341,7 +341,7 @@ static void start_begin(struct netd *n, struct ctl_request *r, const char *socke
 	s->next = n->apps->starts;
 	n->apps->starts = s;
 	ctl_on_close(r, on_client_closed, s);
-	if (keepers_find(n->apps->keepers, socket))
+	if (supervisors_find(n->apps->supervisors, socket))
 		start_claim(s); /* otherwise the name is claimed when the hello arrives */
 }
 
@@ -413,7 +413,7 @@ static void ctl_app_start(void *arg, struct ctl_request *r, json_t *args)
 		return;
 	}
 	snprintf(socket, sizeof(socket), "%s%s", name, standby ? "@" : "");
-	err = keepers_connect(n->apps->keepers, socket);
+	err = supervisors_connect(n->apps->supervisors, socket);
 	if (err < 0) {
 		ctl_fail(r, CTL_FAILED, "start programs with ssi-run",
 			 "%s: cannot connect to the supervisor: %s", name, strerror(-err));

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "apps.h"
-#include "keepers.h"
+#include "supervisors.h"
 #include "userland/netd/host/behind.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
@@ -33,7 +33,7 @@ static bool is_over(const struct steps *s)
  * Called when no reply is pending. The caller saved `way` and `arg` beforehand, because a context without
  * release() has been freed by now.
  */
-static void release(const struct steps_way *way, void *arg)
+static void release(const struct steps_sequence *way, void *arg)
 {
 	if (way->release)
 		way->release(arg);
@@ -41,14 +41,14 @@ static void release(const struct steps_way *way, void *arg)
 
 static void run_current_step(struct steps *s)
 {
-	const struct steps_way *way = s->way;
+	const struct steps_sequence *way = s->way;
 	void *arg = s->arg;
 
 	if (is_over(s) || !begin(s))
 		release(way, arg);
 }
 
-void steps_run(struct steps *s, const struct steps_way *way)
+void steps_run(struct steps *s, const struct steps_sequence *way)
 {
 	s->way = way;
 	s->at = s->tries = 0;
@@ -111,13 +111,13 @@ static void on_reply_timeout(uv_timer_t *t)
 static bool handle_reply(struct steps *s, int status, json_t *ok, json_t *error)
 {
 	const struct step *step = s->way->steps[s->at];
-	enum step_failure then = STEP_GOES_ON;
+	enum step_failure then = STEP_CONTINUES;
 
 	if (status < 0 || error)
 		then = step->failed ? step->failed(s->arg, status, error) : STEP_FAILS;
 	if (then == STEP_AGAIN && schedule_retry(s))
 		return true;
-	if (then != STEP_GOES_ON) {
+	if (then != STEP_CONTINUES) {
 		s->way->fail(s->arg, step->what, status, error);
 		return false;
 	}
@@ -130,7 +130,7 @@ static bool handle_reply(struct steps *s, int status, json_t *ok, json_t *error)
 
 void steps_answer(struct steps *s, int status, json_t *ok, json_t *error)
 {
-	const struct steps_way *way = s->way;
+	const struct steps_sequence *way = s->way;
 	void *arg = s->arg;
 
 	timer_end(s);
@@ -140,17 +140,17 @@ void steps_answer(struct steps *s, int status, json_t *ok, json_t *error)
 		release(way, arg);
 }
 
-static void keeper_answered(void *arg, int status, json_t *ok, json_t *error)
+static void supervisor_answered(void *arg, int status, json_t *ok, json_t *error)
 {
 	steps_answer(arg, status, ok, error);
 }
 
-bool steps_keeper_fd(struct steps *s, json_t *request, int fd, unsigned int ms)
+bool steps_supervisor_fd(struct steps *s, json_t *request, int fd, unsigned int ms)
 {
-	struct keeper *k = keepers_find(apps_keepers(s->netd->apps), s->app);
+	struct supervisor *k = supervisors_find(apps_supervisors(s->netd->apps), s->app);
 
 	if (k) {
-		keeper_call(k, request, fd, ms, keeper_answered, s);
+		supervisor_call(k, request, fd, ms, supervisor_answered, s);
 	} else {
 		json_decref(request);
 		steps_answer(s, -ENOTCONN, NULL, NULL);
@@ -158,9 +158,9 @@ bool steps_keeper_fd(struct steps *s, json_t *request, int fd, unsigned int ms)
 	return true;
 }
 
-bool steps_keeper(struct steps *s, json_t *request, unsigned int ms)
+bool steps_supervisor(struct steps *s, json_t *request, unsigned int ms)
 {
-	return steps_keeper_fd(s, request, -1, ms);
+	return steps_supervisor_fd(s, request, -1, ms);
 }
 
 static void peer_answered(void *arg, int status, json_t *answer)
@@ -218,7 +218,7 @@ struct steps_job {
 
 static void work(uv_work_t *work)
 {
-	_behind_ struct behind behind = behind_begin();
+	_low_priority_ struct low_priority behind = low_priority_begin();
 	struct steps_job *job = work->data;
 
 	job->err = job->fn(job->arg);

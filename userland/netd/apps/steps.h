@@ -8,7 +8,7 @@
  *	{
  *		struct checkpoint *c = arg;
  *
- *		return steps_keeper(&c->steps, json_pack("{ss}", "op", "seal"), KEEPER_MS);
+ *		return steps_supervisor(&c->steps, json_pack("{ss}", "op", "seal"), SUPERVISOR_MS);
  *	}
  *	const struct step checkpoint_seal = {.begin = seal, .what = "cannot complete the checkpoint"};
  *
@@ -28,9 +28,9 @@ struct kddm_batch;
 struct netd;
 
 enum step_failure {
-	STEP_FAILS,   /* fail the whole operation */
-	STEP_GOES_ON, /* ignore the failure and continue */
-	STEP_AGAIN,   /* retry after again_ms */
+	STEP_FAILS,	/* fail the whole operation */
+	STEP_CONTINUES, /* ignore the failure and continue */
+	STEP_AGAIN,	/* retry after again_ms */
 };
 
 /* `arg` is the operation's context. */
@@ -52,7 +52,7 @@ struct step {
 };
 
 /* A sequence of steps and its completion callbacks. */
-struct steps_way {
+struct steps_sequence {
 	const struct step *const *steps; /* NULL-terminated */
 	/* Called when all steps are done. NULL if other code decides what follows. */
 	void (*end)(void *arg);
@@ -75,7 +75,7 @@ struct steps {
 	struct netd *netd;
 	const char *app; /* borrowed; selects the supervisor for requests */
 	void *arg;
-	const struct steps_way *way;
+	const struct steps_sequence *way;
 	unsigned int at;    /* index of the current step */
 	unsigned int tries; /* previous attempts at the current step */
 	uint64_t entry;	    /* Raft log index of the last submitted batch */
@@ -86,7 +86,7 @@ struct steps {
  * Start at the first step. `netd`, `app` and `arg` must be set. A step may also call this to switch to
  * another sequence.
  */
-void steps_run(struct steps *s, const struct steps_way *way);
+void steps_run(struct steps *s, const struct steps_sequence *way);
 
 /*
  * Requests that a step can issue. Each returns true. The reply may already have been handled by then, and
@@ -94,9 +94,9 @@ void steps_run(struct steps *s, const struct steps_way *way);
  */
 
 /* Send a request to the supervisor. All of these functions steal the reference to `request`. */
-bool steps_keeper(struct steps *s, json_t *request, unsigned int ms);
+bool steps_supervisor(struct steps *s, json_t *request, unsigned int ms);
 /* Also passes `fd`, which the caller still owns. */
-bool steps_keeper_fd(struct steps *s, json_t *request, int fd, unsigned int ms);
+bool steps_supervisor_fd(struct steps *s, json_t *request, int fd, unsigned int ms);
 bool steps_peer(struct steps *s, uint32_t node, const char *op, json_t *request, unsigned int ms);
 /*
  * Submit a batch. If `err` is negative, building the batch failed (`b` may be NULL) and `err` becomes the

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "userland/lib/manifest.h"
+#include "userland/lib/proto/manifest.h"
 #include "userland/netd/apps/ask.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/member/member.h"
@@ -81,8 +81,8 @@ static json_t *check_preconditions(struct netd *n, const char *app)
 	if (underway_is(n, app, UNDERWAY_CHECKPOINT))
 		return answer_error("wait for that checkpoint to finish",
 				    "another checkpoint of the application is in progress");
-	if (claims_own_choice(n->claims, app, why, sizeof(why)))
-		return answer_error(CLAIMS_OWN_CHOICE_REMEDY, "%s", why);
+	if (claims_has_reuseport_prog(n->claims, app, why, sizeof(why)))
+		return answer_error(CLAIMS_REUSEPORT_PROG_REMEDY, "%s", why);
 	return NULL;
 }
 
@@ -103,16 +103,16 @@ static const struct step *const steps[] = {
 	&checkpoint_copies, /* copy executables and libraries (checkpoint_copies.c) */
 	&checkpoint_seal,   /* sync to disk and assign the version number */
 	/* With an older supervisor, the application resumes only now. */
-	&checkpoint_run_on,
+	&checkpoint_resume_late,
 	/* The remaining steps terminate an application that is not left running. */
-	&checkpoint_reserve,  /* mark its connections as ownerless (checkpoint_keep.c) */
-	&checkpoint_reserved, /* wait until all nodes have applied that */
-	&checkpoint_tell,     /* tell the original supervisor on another node why */
+	&checkpoint_reserve,	   /* mark its connections as ownerless (checkpoint_keep.c) */
+	&checkpoint_reserved,	   /* wait until all nodes have applied that */
+	&checkpoint_notify_origin, /* tell the original supervisor on another node why */
 	&checkpoint_discard,
 	NULL,
 };
 
-static const struct steps_way checkpoint_sequence = {steps, checkpoint_done, checkpoint_step_failed};
+static const struct steps_sequence checkpoint_sequence = {steps, checkpoint_done, checkpoint_step_failed};
 
 static void peer_checkpoint(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
@@ -137,8 +137,8 @@ static void peer_checkpoint(void *arg, uint32_t from, json_t *request, struct pe
 	}
 	c->netd = n;
 	c->call = call;
-	c->then =
-		checkpoint_then(leave, keep_s, keeper_said(keepers_find(apps_keepers(n->apps), app))->share);
+	c->then = checkpoint_then(leave, keep_s,
+				  supervisor_said(supervisors_find(apps_supervisors(n->apps), app))->share);
 	c->keep_s = (unsigned int)keep_s;
 	c->versions = versions;
 	snprintf(c->app, sizeof(c->app), "%s", app);

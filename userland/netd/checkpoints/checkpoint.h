@@ -9,7 +9,7 @@
 
 #include <stdbool.h>
 
-struct keeper;
+struct supervisor;
 struct netd;
 
 /* checkpoint.c */
@@ -21,7 +21,7 @@ int checkpoint_start(struct netd *n);
  */
 bool checkpoint_busy(struct netd *n, const char *app);
 /* True if the application is running on this node, which makes connections kept for its restore obsolete. */
-bool checkpoint_kept_over(struct netd *n, const char *app);
+bool checkpoint_kept_obsolete(struct netd *n, const char *app);
 
 /* restart.c */
 int restart_start(struct netd *n);
@@ -29,6 +29,6 @@ int restart_start(struct netd *n);
  * Handle the hello of a supervisor that waits for images. Returns false if the supervisor does not belong
  * to a restore.
  */
-bool restart_hello(struct netd *n, struct keeper *k);
+bool restart_hello(struct netd *n, struct supervisor *k);
 
 #endif

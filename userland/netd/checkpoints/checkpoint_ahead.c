@@ -4,7 +4,7 @@
  */
 #include "checkpoint_int.h"
 
-#include "userland/lib/log.h"
+#include "userland/lib/util/log.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/moves/move_check.h"
 
@@ -20,7 +20,7 @@ static bool request_place(void *arg)
 {
 	struct checkpoint *c = arg;
 
-	return steps_keeper(&c->steps, json_pack("{ss ss}", "op", "place", "dir", c->dir), KEEPER_MS);
+	return steps_supervisor(&c->steps, json_pack("{ss ss}", "op", "place", "dir", c->dir), SUPERVISOR_MS);
 }
 
 static bool on_place_reply(void *arg, json_t *answer)
@@ -40,7 +40,7 @@ static bool request_check(void *arg)
 {
 	struct checkpoint *c = arg;
 
-	return steps_keeper(&c->steps, json_pack("{ss}", "op", "check"), MOVE_CHECK_MS);
+	return steps_supervisor(&c->steps, json_pack("{ss}", "op", "check"), MOVE_CHECK_MS);
 }
 
 static bool on_check_reply(void *arg, json_t *answer)
@@ -67,9 +67,9 @@ static bool request_share(void *arg)
 {
 	struct checkpoint *c = arg;
 
-	if (!keeper_said(checkpoint_keeper(c))->share)
+	if (!supervisor_said(checkpoint_supervisor(c))->share)
 		return false;
-	return steps_keeper(&c->steps, checkpoint_request(c, "share"), MOVE_BULK_MS);
+	return steps_supervisor(&c->steps, checkpoint_request(c, "share"), MOVE_BULK_MS);
 }
 
 static bool on_share_reply(void *arg, json_t *answer)
@@ -94,13 +94,13 @@ static bool request_predump(void *arg)
 	json_t *request;
 
 	if (c->then != THEN_RUNS || !json_is_true(json_object_get(c->shared, "links")) ||
-	    (!tracks && !keeper_said(checkpoint_keeper(c))->data))
+	    (!tracks && !supervisor_said(checkpoint_supervisor(c))->data))
 		return false;
 	request = checkpoint_request(c, "round");
 	json_object_set_new(request, "keep", json_true());
 	json_object_set_new(request, "memory", json_boolean(tracks));
 	json_object_set_new(request, "limit_ms", json_integer(pause_limit_ms(c->netd)));
-	return steps_keeper(&c->steps, request, MOVE_ROUND_MS);
+	return steps_supervisor(&c->steps, request, MOVE_ROUND_MS);
 }
 
 static bool on_predump_done(void *arg, json_t *answer)
@@ -126,11 +126,11 @@ static bool send_notice(void *arg)
 	unsigned int ms;
 	json_t *request;
 
-	checkpoint_becomes(c, CHECKPOINT_TELLS);
+	checkpoint_set_state(c, CHECKPOINT_NOTIFIES);
 	if (json_integer_value(json_object_get(c->checked, "notices")) <= 0)
 		return false;
 	request = move_notice_request(c->netd, "saving", member_self(c->netd->member), &ms);
-	return steps_keeper(&c->steps, request, ms);
+	return steps_supervisor(&c->steps, request, ms);
 }
 
 /* A missing reply does not abort the checkpoint. */
@@ -139,7 +139,7 @@ static enum step_failure on_notice_failed(void *arg, int status, json_t *error)
 	struct checkpoint *c = arg;
 
 	log_warn("checkpoint of %s: cannot notify the application: %s", c->app, answer_why(status, error));
-	return STEP_GOES_ON;
+	return STEP_CONTINUES;
 }
 
 const struct step checkpoint_notice = {.begin = send_notice, .failed = on_notice_failed};

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "userland/lib/cleanup.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/netd/apps/app_cgroup.h"
 
 /* ---- before the freeze: list the files ---- */
@@ -21,7 +21,7 @@ static int read_program(void *arg)
 
 	app_cgroup_path(c->app, cgroup);
 	program_files_read(cgroup, NETD_FILES_DIR, &c->program);
-	json_array_foreach(c->data, i, dir) program_files_leave(&c->program, json_string_value(dir));
+	json_array_foreach(c->data, i, dir) program_files_exclude(&c->program, json_string_value(dir));
 	return program_files_digest(&c->program);
 }
 
@@ -29,7 +29,7 @@ static bool start_file_scan(void *arg)
 {
 	struct checkpoint *c = arg;
 
-	c->data = json_deep_copy(json_object_get(keeper_hello(checkpoint_keeper(c)), "data"));
+	c->data = json_deep_copy(json_object_get(supervisor_hello(checkpoint_supervisor(c)), "data"));
 	return steps_work(&c->steps, read_program, c);
 }
 

@@ -13,25 +13,24 @@ enum checkpoint_then checkpoint_then(bool leave, bool keep, bool completes)
 	return keep ? THEN_KEEPS : THEN_ENDS;
 }
 
-bool checkpoint_runs_on(enum checkpoint_then then)
+bool checkpoint_leaves_running(enum checkpoint_then then)
 {
 	return then == THEN_RUNS || then == THEN_RUNS_LATER;
 }
 
-bool checkpoint_may_become(enum checkpoint_state from, enum checkpoint_state to)
+bool checkpoint_transition_valid(enum checkpoint_state from, enum checkpoint_state to)
 {
 	static const unsigned int next[] = {
-		[CHECKPOINT_LOOKS] = TO(CHECKPOINT_TELLS) | TO(CHECKPOINT_ENDED),
-		[CHECKPOINT_TELLS] = TO(CHECKPOINT_HOLDS) | TO(CHECKPOINT_WRITES) | TO(CHECKPOINT_THAWS),
-		[CHECKPOINT_HOLDS] = TO(CHECKPOINT_WRITES) | TO(CHECKPOINT_GIVES_BACK),
-		[CHECKPOINT_WRITES] = TO(CHECKPOINT_SEALED) | TO(CHECKPOINT_GIVES_BACK) |
-				      TO(CHECKPOINT_THAWS),
+		[CHECKPOINT_INSPECTS] = TO(CHECKPOINT_NOTIFIES) | TO(CHECKPOINT_ENDED),
+		[CHECKPOINT_NOTIFIES] = TO(CHECKPOINT_HOLDS) | TO(CHECKPOINT_WRITES) | TO(CHECKPOINT_THAWS),
+		[CHECKPOINT_HOLDS] = TO(CHECKPOINT_WRITES) | TO(CHECKPOINT_RELEASES),
+		[CHECKPOINT_WRITES] = TO(CHECKPOINT_SEALED) | TO(CHECKPOINT_RELEASES) | TO(CHECKPOINT_THAWS),
 		/* A thaw request also makes the supervisor discard images that could not be finalized. */
 		[CHECKPOINT_COMPLETES] = TO(CHECKPOINT_SEALED) | TO(CHECKPOINT_THAWS),
-		[CHECKPOINT_SEALED] = TO(CHECKPOINT_DISCARDS) | TO(CHECKPOINT_GIVES_BACK) |
+		[CHECKPOINT_SEALED] = TO(CHECKPOINT_DISCARDS) | TO(CHECKPOINT_RELEASES) |
 				      TO(CHECKPOINT_THAWS) | TO(CHECKPOINT_ENDED),
 		[CHECKPOINT_DISCARDS] = TO(CHECKPOINT_ENDED),
-		[CHECKPOINT_GIVES_BACK] = TO(CHECKPOINT_THAWS),
+		[CHECKPOINT_RELEASES] = TO(CHECKPOINT_THAWS),
 		[CHECKPOINT_THAWS] = TO(CHECKPOINT_COMPLETES) | TO(CHECKPOINT_ENDED),
 		[CHECKPOINT_ENDED] = 0,
 	};
@@ -42,15 +41,15 @@ bool checkpoint_may_become(enum checkpoint_state from, enum checkpoint_state to)
 enum checkpoint_state checkpoint_fails(enum checkpoint_state s, enum checkpoint_then then)
 {
 	switch (s) {
-	case CHECKPOINT_TELLS:
+	case CHECKPOINT_NOTIFIES:
 	case CHECKPOINT_COMPLETES:
-	case CHECKPOINT_GIVES_BACK:
+	case CHECKPOINT_RELEASES:
 		return CHECKPOINT_THAWS;
 	case CHECKPOINT_WRITES:
-		return then == THEN_KEEPS ? CHECKPOINT_GIVES_BACK : CHECKPOINT_THAWS;
+		return then == THEN_KEEPS ? CHECKPOINT_RELEASES : CHECKPOINT_THAWS;
 	case CHECKPOINT_HOLDS:
 	case CHECKPOINT_SEALED: /* the connections could not be kept */
-		return CHECKPOINT_GIVES_BACK;
+		return CHECKPOINT_RELEASES;
 	default: /* nothing to roll back, or nothing more can be done */
 		return CHECKPOINT_ENDED;
 	}
@@ -58,7 +57,7 @@ enum checkpoint_state checkpoint_fails(enum checkpoint_state s, enum checkpoint_
 
 /* ---- restore ---- */
 
-bool restart_may_become(enum restart_state from, enum restart_state to)
+bool restart_transition_valid(enum restart_state from, enum restart_state to)
 {
 	return to == from + 1 || (to == RESTART_ENDED && from != RESTART_ENDED);
 }

@@ -23,22 +23,22 @@ enum checkpoint_then {
  * supervisor can finalize the images while the application runs.
  */
 enum checkpoint_then checkpoint_then(bool leave, bool keep, bool completes);
-bool checkpoint_runs_on(enum checkpoint_then then);
+bool checkpoint_leaves_running(enum checkpoint_then then);
 
 enum checkpoint_state {
-	CHECKPOINT_LOOKS,      /* inspecting the running application; nothing to roll back */
-	CHECKPOINT_TELLS,      /* processes are being notified and must be told the outcome */
-	CHECKPOINT_HOLDS,      /* the ports are on hold, or about to be */
-	CHECKPOINT_WRITES,     /* the application is frozen */
-	CHECKPOINT_COMPLETES,  /* dumped; the application has resumed */
-	CHECKPOINT_SEALED,     /* the checkpoint is on disk under its version number */
-	CHECKPOINT_DISCARDS,   /* sealed; the application is being terminated */
-	CHECKPOINT_GIVES_BACK, /* releasing the held ports */
-	CHECKPOINT_THAWS,      /* resuming the application, whether or not the dump succeeded */
+	CHECKPOINT_INSPECTS,  /* inspecting the running application; nothing to roll back */
+	CHECKPOINT_NOTIFIES,  /* processes are being notified and must be told the outcome */
+	CHECKPOINT_HOLDS,     /* the ports are on hold, or about to be */
+	CHECKPOINT_WRITES,    /* the application is frozen */
+	CHECKPOINT_COMPLETES, /* dumped; the application has resumed */
+	CHECKPOINT_SEALED,    /* the checkpoint is on disk under its version number */
+	CHECKPOINT_DISCARDS,  /* sealed; the application is being terminated */
+	CHECKPOINT_RELEASES,  /* releasing the held ports */
+	CHECKPOINT_THAWS,     /* resuming the application, whether or not the dump succeeded */
 	CHECKPOINT_ENDED,
 };
 
-bool checkpoint_may_become(enum checkpoint_state from, enum checkpoint_state to);
+bool checkpoint_transition_valid(enum checkpoint_state from, enum checkpoint_state to);
 /*
  * Returns the state to enter when the current step fails. CHECKPOINT_ENDED means that the error is only
  * reported.
@@ -55,7 +55,7 @@ enum restart_state {
 	RESTART_ENDED,
 };
 
-bool restart_may_become(enum restart_state from, enum restart_state to);
+bool restart_transition_valid(enum restart_state from, enum restart_state to);
 /* True if the restore owns the application name and must release it on failure. */
 bool restart_has_name(enum restart_state s);
 

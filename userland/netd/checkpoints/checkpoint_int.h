@@ -56,26 +56,26 @@ extern const struct step checkpoint_place, checkpoint_check, checkpoint_share, c
 json_t *checkpoint_request(const struct checkpoint *c, const char *op);
 
 /* checkpoint_pause.c */
-extern const struct step checkpoint_dump, checkpoint_resume, checkpoint_seal, checkpoint_run_on,
-	checkpoint_tell, checkpoint_discard, checkpoint_thaw;
+extern const struct step checkpoint_dump, checkpoint_resume, checkpoint_seal, checkpoint_resume_late,
+	checkpoint_notify_origin, checkpoint_discard, checkpoint_thaw;
 
 /* checkpoint_copies.c */
 extern const struct step checkpoint_program, checkpoint_copies;
 
 /* checkpoint_keep.c */
 extern const struct step checkpoint_hold, checkpoint_held, checkpoint_reserve, checkpoint_reserved,
-	checkpoint_give_back;
+	checkpoint_release_ports;
 /* Returns the number of connections to keep, or -errno. */
 int checkpoint_keep_count(struct checkpoint *c);
 
 /* checkpoint_outcome.c */
 
 /* Returns the application's supervisor, or NULL if it is gone. */
-struct keeper *checkpoint_keeper(const struct checkpoint *c);
-void checkpoint_becomes(struct checkpoint *c, enum checkpoint_state state);
+struct supervisor *checkpoint_supervisor(const struct checkpoint *c);
+void checkpoint_set_state(struct checkpoint *c, enum checkpoint_state state);
 /* Roll back the checkpoint, then report `error` (stolen). */
 void checkpoint_fail(struct checkpoint *c, json_t *error);
-/* The `fail` and `end` callbacks of struct steps_way. */
+/* The `fail` and `end` callbacks of struct steps_sequence. */
 void checkpoint_step_failed(void *arg, const char *what, int status, json_t *error);
 void checkpoint_done(void *arg);
 

@@ -7,8 +7,8 @@
 
 #include <errno.h>
 
-#include "userland/lib/log.h"
-#include "userland/lib/queued.h"
+#include "userland/lib/util/log.h"
+#include "userland/lib/proto/queued.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
@@ -34,7 +34,7 @@ static bool hold_ports(void *arg)
 						"opened by clients can be kept"));
 		return true;
 	}
-	checkpoint_becomes(c, CHECKPOINT_HOLDS);
+	checkpoint_set_state(c, CHECKPOINT_HOLDS);
 	b = kddm_batch_new(n->kddm, true);
 	datapath_hold_defer(n->datapath, c->app);
 	return steps_submit(&c->steps, b,
@@ -85,7 +85,7 @@ static bool reserve_connections(void *arg)
 	b = kddm_batch_new(n->kddm, true);
 	err = b ? move_ports_give(b, n, c->app, member_self(n->member)) : -ENOMEM;
 	if (!err)
-		err = datapath_flows_stay(n->datapath, b, c->app);
+		err = datapath_flows_add_orphans(n->datapath, b, c->app);
 	if (err >= 0)
 		err = datapath_kept_add(n->datapath, b, c->app, c->since_ms,
 					c->since_ms + c->keep_s * 1000ULL);
@@ -113,7 +113,7 @@ static enum step_failure on_reservation_unconfirmed(void *arg, int status, json_
 	(void)status;
 	(void)error;
 	log_warn("checkpoint of %s: not all nodes confirmed that they keep its connections", c->app);
-	return STEP_GOES_ON;
+	return STEP_CONTINUES;
 }
 
 const struct step checkpoint_reserved = {.begin = wait_for_reservation, .failed = on_reservation_unconfirmed};
@@ -126,7 +126,7 @@ static bool release_ports(void *arg)
 	struct netd *n = c->netd;
 	struct kddm_batch *b = kddm_batch_new(n->kddm, false);
 
-	checkpoint_becomes(c, CHECKPOINT_GIVES_BACK);
+	checkpoint_set_state(c, CHECKPOINT_RELEASES);
 	move_images_queued(n->datapath, c->app, c->images, QUEUED_CONNECTION);
 	return steps_submit(&c->steps, b,
 			    b ? move_ports_give(b, n, c->app, member_self(n->member)) : -ENOMEM);
@@ -138,10 +138,10 @@ static enum step_failure on_release_failed(void *arg, int status, json_t *error)
 
 	log_warn("checkpoint of %s: its ports stay on hold until the cluster is available again: %s", c->app,
 		 answer_why(status, error));
-	return STEP_GOES_ON;
+	return STEP_CONTINUES;
 }
 
-const struct step checkpoint_give_back = {.begin = release_ports, .failed = on_release_failed};
+const struct step checkpoint_release_ports = {.begin = release_ports, .failed = on_release_failed};
 
 /* ---- queries about held ports and kept connections ---- */
 
@@ -150,9 +150,10 @@ bool checkpoint_busy(struct netd *n, const char *app)
 	return underway_is(n, app, UNDERWAY_CHECKPOINT | UNDERWAY_RESTART);
 }
 
-bool checkpoint_kept_over(struct netd *n, const char *app)
+bool checkpoint_kept_obsolete(struct netd *n, const char *app)
 {
-	struct keeper *k = checkpoint_busy(n, app) ? NULL : keepers_find(apps_keepers(n->apps), app);
+	struct supervisor *k = checkpoint_busy(n, app) ? NULL
+						       : supervisors_find(apps_supervisors(n->apps), app);
 
-	return keeper_state(k) == KEEPER_RUNNING;
+	return supervisor_state(k) == SUPERVISOR_RUNNING;
 }

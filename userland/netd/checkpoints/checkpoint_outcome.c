@@ -5,25 +5,25 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "userland/lib/cleanup.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
 
-struct keeper *checkpoint_keeper(const struct checkpoint *c)
+struct supervisor *checkpoint_supervisor(const struct checkpoint *c)
 {
-	return keepers_find(apps_keepers(c->netd->apps), c->app);
+	return supervisors_find(apps_supervisors(c->netd->apps), c->app);
 }
 
-void checkpoint_becomes(struct checkpoint *c, enum checkpoint_state state)
+void checkpoint_set_state(struct checkpoint *c, enum checkpoint_state state)
 {
-	assert(checkpoint_may_become(c->state, state));
+	assert(checkpoint_transition_valid(c->state, state));
 	c->state = state;
 }
 
 static void finish_checkpoint(struct checkpoint *c, json_t *answer)
 {
-	checkpoint_becomes(c, CHECKPOINT_ENDED);
+	checkpoint_set_state(c, CHECKPOINT_ENDED);
 	/* Queued packets of kept connections are dropped silently, like all later ones. */
 	if (c->then == THEN_KEEPS)
 		datapath_hold_release(c->netd->datapath, c->app);
@@ -49,8 +49,8 @@ void checkpoint_done(void *arg)
 	json_t *since = json_object_get(c->shared, "since");
 	json_t *o = json_pack("{s:s s:s s:s s:i s:b s:f s:I}", "app", c->app, "node",
 			      member_self_name(c->netd->member), "dir", c->dir, "version", (int)c->number,
-			      "running", checkpoint_runs_on(c->then), "frozen_ms", c->frozen_ms, "bytes",
-			      c->bytes);
+			      "running", checkpoint_leaves_running(c->then), "frozen_ms", c->frozen_ms,
+			      "bytes", c->bytes);
 
 	if (json_integer_value(since))
 		json_object_set(o, "since", since);
@@ -72,9 +72,9 @@ static void on_rolled_back(void *arg)
 
 void checkpoint_fail(struct checkpoint *c, json_t *error)
 {
-	static const struct step *const steps[] = {&checkpoint_give_back, &checkpoint_thaw, NULL};
-	static const struct steps_way give_back = {steps, on_rolled_back, checkpoint_step_failed};
-	static const struct steps_way thaw = {steps + 1, on_rolled_back, checkpoint_step_failed};
+	static const struct step *const steps[] = {&checkpoint_release_ports, &checkpoint_thaw, NULL};
+	static const struct steps_sequence give_back = {steps, on_rolled_back, checkpoint_step_failed};
+	static const struct steps_sequence thaw = {steps + 1, on_rolled_back, checkpoint_step_failed};
 	enum checkpoint_state next = checkpoint_fails(c->state, c->then);
 
 	if (next == CHECKPOINT_ENDED) {
@@ -82,7 +82,7 @@ void checkpoint_fail(struct checkpoint *c, json_t *error)
 		return;
 	}
 	c->error = error;
-	steps_run(&c->steps, next == CHECKPOINT_GIVES_BACK ? &give_back : &thaw);
+	steps_run(&c->steps, next == CHECKPOINT_RELEASES ? &give_back : &thaw);
 }
 
 void checkpoint_step_failed(void *arg, const char *what, int status, json_t *error)

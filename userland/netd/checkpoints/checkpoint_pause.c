@@ -26,13 +26,13 @@ static double frozen_ms(const struct checkpoint *c)
 static void on_pause_timeout(void *arg, const char *why)
 {
 	struct checkpoint *c = arg;
-	struct keeper *k = checkpoint_keeper(c);
+	struct supervisor *k = checkpoint_supervisor(c);
 
 	snprintf(c->overdue, sizeof(c->overdue), "%s", why);
 	if (!k)
 		return;
-	keeper_signal(k, SIGCONT);
-	keeper_call(k, json_pack("{ss}", "op", "thaw"), -1, MOVE_BULK_MS, keeper_ignore, NULL);
+	supervisor_signal(k, SIGCONT);
+	supervisor_call(k, json_pack("{ss}", "op", "thaw"), -1, MOVE_BULK_MS, supervisor_ignore, NULL);
 }
 
 static bool dump(void *arg)
@@ -41,26 +41,26 @@ static bool dump(void *arg)
 	bool keeps = c->then == THEN_KEEPS;
 	json_t *request = checkpoint_request(c, "dump");
 
-	checkpoint_becomes(c, CHECKPOINT_WRITES);
+	checkpoint_set_state(c, CHECKPOINT_WRITES);
 	c->pause = pause_begin(c->netd, c->app, PAUSE_CHECKPOINT, c->images, on_pause_timeout, c);
-	pause_until(c->pause, keeper_said(checkpoint_keeper(c))->data ? DATA_MAX : 0,
+	pause_until(c->pause, supervisor_said(checkpoint_supervisor(c))->data ? DATA_MAX : 0,
 		    "CRIU has dumped the application to %s", c->dir);
 	json_object_set_new(request, "save", json_true());
 	json_object_set_new(request, "close", json_boolean(!keeps));
 	json_object_set_new(request, "queues", json_boolean(keeps && datapath_embryos(c->netd->datapath)));
 	c->t_freeze = uv_hrtime();
 	c->since_ms = datapath_unix_ms();
-	return steps_keeper(&c->steps, request, MOVE_ROUND_MS);
+	return steps_supervisor(&c->steps, request, MOVE_ROUND_MS);
 }
 
 /*
  * Build the description from which a new supervisor is spawned, as after a migration. The application is
  * marked as detached because no user will be attached to it.
  */
-static json_t *build_description(struct keeper *k)
+static json_t *build_description(struct supervisor *k)
 {
 	static const char *const fields[] = {"name", "cmd", "cwd", "uid", "gid", "data", "since", "health"};
-	json_t *hello = keeper_hello(k), *desc = json_object(), *flags = json_array(), *flag, *home;
+	json_t *hello = supervisor_hello(k), *desc = json_object(), *flags = json_array(), *flag, *home;
 	size_t i;
 
 	for (i = 0; i < sizeof(fields) / sizeof(fields[0]); i++)
@@ -90,7 +90,7 @@ static json_t *build_manifest_info(struct checkpoint *c, json_t *dumped)
 	o = json_pack("{s:s s:s s:I s:s s:o s:O? s:o}", "app", c->app, "node",
 		      member_self_name(c->netd->member), "time_ms",
 		      (json_int_t)json_integer_value(json_object_get(dumped, "frozen_at_ms")), "kernel",
-		      u.release, "desc", build_description(checkpoint_keeper(c)), "cpu",
+		      u.release, "desc", build_description(checkpoint_supervisor(c)), "cpu",
 		      json_object_get(c->checked, "cpu"), "files",
 		      files ? json_incref(files) : json_object());
 	if (c->then == THEN_KEEPS)
@@ -127,9 +127,9 @@ const struct step checkpoint_dump = {.begin = dump, .done = dumped, .what = "can
 /* `keep` preserves the images, which are not finalized yet. */
 static bool request_thaw(struct checkpoint *c, bool keep)
 {
-	checkpoint_becomes(c, CHECKPOINT_THAWS);
+	checkpoint_set_state(c, CHECKPOINT_THAWS);
 	pause_until(c->pause, 0, "the supervisor resumes the application");
-	return steps_keeper(&c->steps, json_pack("{ss sb}", "op", "thaw", "keep", keep), MOVE_BULK_MS);
+	return steps_supervisor(&c->steps, json_pack("{ss sb}", "op", "thaw", "keep", keep), MOVE_BULK_MS);
 }
 
 static bool on_app_running(void *arg, json_t *answer)
@@ -137,7 +137,7 @@ static bool on_app_running(void *arg, json_t *answer)
 	struct checkpoint *c = arg;
 
 	(void)answer;
-	pause_becomes(c->pause, PAUSE_NONE);
+	pause_set_kind(c->pause, PAUSE_NONE);
 	c->frozen_ms = frozen_ms(c);
 	return true;
 }
@@ -151,7 +151,7 @@ static bool resume(void *arg)
 
 static bool resumed(void *arg, json_t *answer)
 {
-	checkpoint_becomes(arg, CHECKPOINT_COMPLETES);
+	checkpoint_set_state(arg, CHECKPOINT_COMPLETES);
 	return on_app_running(arg, answer);
 }
 
@@ -165,7 +165,7 @@ static bool resume_late(void *arg)
 	return c->then == THEN_RUNS_LATER && request_thaw(c, false);
 }
 
-const struct step checkpoint_run_on = {
+const struct step checkpoint_resume_late = {
 	.begin = resume_late, .done = on_app_running, .what = "cannot resume the application"};
 
 /* Resume the application after a failure and discard the images. */
@@ -203,10 +203,10 @@ static bool seal(void *arg)
 	snprintf(to, sizeof(to), "%s/%u", c->dir, c->number);
 	pause_until(c->pause, ((uint64_t)c->bytes + dirty_bytes()) * PAUSE_DISK,
 		    "the checkpoint is synced to disk");
-	return steps_keeper(&c->steps,
-			    json_pack("{ss ss sO si}", "op", "seal", "to", to, "about", c->about, "versions",
-				      c->versions),
-			    MOVE_ROUND_MS);
+	return steps_supervisor(&c->steps,
+				json_pack("{ss ss sO si}", "op", "seal", "to", to, "about", c->about,
+					  "versions", c->versions),
+				MOVE_ROUND_MS);
 }
 
 static bool sealed(void *arg, json_t *answer)
@@ -214,7 +214,7 @@ static bool sealed(void *arg, json_t *answer)
 	struct checkpoint *c = arg;
 	json_t *number = json_object_get(answer, "number");
 
-	checkpoint_becomes(c, CHECKPOINT_SEALED);
+	checkpoint_set_state(c, CHECKPOINT_SEALED);
 	c->bytes = json_integer_value(json_object_get(answer, "bytes")) + (json_int_t)c->copied;
 	if (number)
 		c->number = (unsigned int)json_integer_value(number);
@@ -238,10 +238,11 @@ static bool notify_origin(void *arg)
 {
 	struct checkpoint *c = arg;
 	struct member *m = c->netd->member;
-	const char *name = keeper_said(checkpoint_keeper(c))->origin;
+	const char *name = supervisor_said(checkpoint_supervisor(c))->origin;
 	uint32_t origin = *name ? member_find(m, name) : 0;
 
-	if (checkpoint_runs_on(c->then) || !origin || origin == member_self(m) || !member_alive(m, origin))
+	if (checkpoint_leaves_running(c->then) || !origin || origin == member_self(m) ||
+	    !member_alive(m, origin))
 		return false;
 	return steps_peer(&c->steps, origin, "handover",
 			  json_pack("{s:s s:o}", "app", c->app, "text",
@@ -255,41 +256,41 @@ static enum step_failure on_notify_failed(void *arg, int status, json_t *error)
 	(void)arg;
 	(void)status;
 	(void)error;
-	return STEP_GOES_ON;
+	return STEP_CONTINUES;
 }
 
-const struct step checkpoint_tell = {.begin = notify_origin, .failed = on_notify_failed};
+const struct step checkpoint_notify_origin = {.begin = notify_origin, .failed = on_notify_failed};
 
 static bool discard(void *arg)
 {
 	struct checkpoint *c = arg;
 
-	if (checkpoint_runs_on(c->then))
+	if (checkpoint_leaves_running(c->then))
 		return false;
-	checkpoint_becomes(c, CHECKPOINT_DISCARDS);
-	return steps_keeper(&c->steps, json_pack("{ss}", "op", "discard"), KEEPER_MS);
+	checkpoint_set_state(c, CHECKPOINT_DISCARDS);
+	return steps_supervisor(&c->steps, json_pack("{ss}", "op", "discard"), SUPERVISOR_MS);
 }
 
 /* A lost connection is not an error: the supervisor may have exited with the application. */
 static enum step_failure on_discard_failed(void *arg, int status, json_t *error)
 {
 	(void)arg;
-	return status == -ETIMEDOUT || error ? STEP_FAILS : STEP_GOES_ON;
+	return status == -ETIMEDOUT || error ? STEP_FAILS : STEP_CONTINUES;
 }
 
 /* Tell a foreground supervisor to exit, since it has nothing left to supervise. */
 static bool discarded(void *arg, json_t *answer)
 {
 	struct checkpoint *c = arg;
-	struct keeper *k = checkpoint_keeper(c);
+	struct supervisor *k = checkpoint_supervisor(c);
 	char text[sizeof(c->images) + 64];
 
 	(void)answer;
 	c->frozen_ms = frozen_ms(c);
 	snprintf(text, sizeof(text), "terminated after being checkpointed to %s", c->images);
-	if (keeper_state(k) == KEEPER_MOVED)
-		keeper_call(k, json_pack("{ss ss}", "op", "handover", "text", text), -1, KEEPER_MS,
-			    keeper_ignore, NULL);
+	if (supervisor_state(k) == SUPERVISOR_MOVED)
+		supervisor_call(k, json_pack("{ss ss}", "op", "handover", "text", text), -1, SUPERVISOR_MS,
+				supervisor_ignore, NULL);
 	return true;
 }
 

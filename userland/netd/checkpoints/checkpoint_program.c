@@ -10,10 +10,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "userland/lib/cleanup.h"
-#include "userland/lib/copy_range.h"
-#include "userland/lib/jsonline.h"
-#include "userland/netd/host/file_store.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/copy_range.h"
+#include "userland/lib/util/jsonline.h"
+#include "userland/netd/host/store/file_store.h"
 #include "userland/netd/paths.h"
 
 /* the manifest must fit into one request; files beyond this limit must exist unchanged at restore */

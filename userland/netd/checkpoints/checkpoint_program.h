@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * A checkpoint contains copies of the application's executables and libraries (host/program_files.h),
+ * A checkpoint contains copies of the application's executables and libraries (host/store/program_files.h),
  * because it may be restored after an upgrade or on another node. They are stored as DIR/N/program/DIGEST,
  * hard-linked to the previous version where possible. The manifest lists them under "program" as {"name"
  * (as in the CRIU images),"path","digest","size","mode","closed"}. Unlinked files are stored in the CRIU
@@ -12,7 +12,7 @@
 #include <jansson.h>
 #include <stdint.h>
 
-#include "userland/netd/host/program_files.h"
+#include "userland/netd/host/store/program_files.h"
 
 #define CHECKPOINT_PROGRAM "program"
 
@@ -23,7 +23,7 @@
 json_t *checkpoint_program_save(const struct program_files *files, const char *images, const char *before,
 				uint64_t *bytes);
 /*
- * checkpoint_program_wanted() converts a manifest's list for move_program_look() and returns NULL if an
+ * checkpoint_program_wanted() converts a manifest's list for move_program_locate() and returns NULL if an
  * older manifest has none. checkpoint_program_names() returns {name: path} for the files that have a
  * different path on this node.
  */

@@ -66,7 +66,7 @@ static const struct step *const steps[] = {
 	NULL,
 };
 
-static const struct steps_way restart_sequence = {steps, restart_done, restart_step_failed};
+static const struct steps_sequence restart_sequence = {steps, restart_done, restart_step_failed};
 
 static void peer_restart(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {

@@ -8,7 +8,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "userland/lib/log.h"
+#include "userland/lib/util/log.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/moves/move_check.h"
@@ -62,7 +62,7 @@ static bool examined(void *arg, json_t *answer)
 		return false;
 	}
 	snprintf(r->app, sizeof(r->app), "%s", app);
-	restart_becomes(r, RESTART_CHECKS);
+	restart_set_state(r, RESTART_CHECKS);
 	underway_begin(&r->underway, UNDERWAY_RESTART, r->app);
 	move_locks_ended(json_object_get(r->dir.manifest, "files"));
 	return true;
@@ -86,7 +86,7 @@ static bool check(void *arg)
 	json_t *m = r->dir.manifest;
 	json_t *program = checkpoint_program_wanted(json_object_get(m, "program"));
 
-	if (keepers_find(apps_keepers(r->netd->apps), r->app))
+	if (supervisors_find(apps_supervisors(r->netd->apps), r->app))
 		restart_fail(r, answer_error("try again in a moment",
 					     "a supervisor with this name is still running"));
 	else
@@ -213,7 +213,7 @@ static enum step_failure on_renew_failed(void *arg, int status, json_t *error)
 		return STEP_AGAIN;
 	log_warn("restore of %s: its ports are in use, continuing without its connections", r->app);
 	datapath_hold_release(r->netd->datapath, r->app);
-	return STEP_GOES_ON;
+	return STEP_CONTINUES;
 }
 
 const struct step restart_renew = {
@@ -291,7 +291,7 @@ static bool claim(void *arg)
 static bool claimed(void *arg, json_t *answer)
 {
 	(void)answer;
-	restart_becomes(arg, RESTART_STARTS);
+	restart_set_state(arg, RESTART_STARTS);
 	return true;
 }
 

@@ -14,8 +14,8 @@
 #include <unistd.h>
 
 #include "userland/netd/sets/objects.h"
-#include "userland/lib/manifest.h"
-#include "userland/lib/safe_path.h"
+#include "userland/lib/proto/manifest.h"
+#include "userland/lib/util/safe_path.h"
 
 __attribute__((format(printf, 3, 4))) static bool reject(struct restart_dir *d, const char *remedy,
 							 const char *fmt, ...)

@@ -23,7 +23,7 @@ struct restart {
 	struct peer_call *call;
 	struct restart_dir dir;
 	/*
-	 * local paths of the executables and libraries (move_program_look()); NULL if the manifest lists
+	 * local paths of the executables and libraries (move_program_locate()); NULL if the manifest lists
 	 * none
 	 */
 	json_t *program;
@@ -52,10 +52,10 @@ json_t *restart_refuse(struct netd *n);
 void restart_add(struct restart *r);
 /* Find a restore by application name. A restore has a name only after it has read its manifest. */
 struct restart *restart_find(const char *app);
-void restart_becomes(struct restart *r, enum restart_state state);
+void restart_set_state(struct restart *r, enum restart_state state);
 /* Roll back the restore completely and report `error` (stolen). */
 void restart_fail(struct restart *r, json_t *error);
-/* The `fail` and `end` callbacks of struct steps_way. */
+/* The `fail` and `end` callbacks of struct steps_sequence. */
 void restart_step_failed(void *arg, const char *what, int status, json_t *error);
 void restart_done(void *arg);
 

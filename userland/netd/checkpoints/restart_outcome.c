@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "userland/lib/cleanup.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
@@ -31,9 +31,9 @@ void restart_add(struct restart *r)
 	restarts = r;
 }
 
-void restart_becomes(struct restart *r, enum restart_state state)
+void restart_set_state(struct restart *r, enum restart_state state)
 {
-	assert(restart_may_become(r->state, state));
+	assert(restart_transition_valid(r->state, state));
 	r->state = state;
 }
 
@@ -41,7 +41,7 @@ static void finish_restore(struct restart *r, json_t *answer)
 {
 	struct restart **p = &restarts;
 
-	restart_becomes(r, RESTART_ENDED);
+	restart_set_state(r, RESTART_ENDED);
 	while (*p != r)
 		p = &(*p)->next;
 	*p = r->next;
@@ -81,7 +81,7 @@ static void return_kept_connections(struct restart *r)
 	struct kddm_batch *b = kddm_batch_new(n->kddm, false);
 
 	if (b && datapath_kept_renew(n->datapath, b, r->app, r->kept_since_ms, r->kept_until_ms) +
-				 datapath_kept_ports_back(n->datapath, b, r->app) >
+				 datapath_kept_ports_release(n->datapath, b, r->app) >
 			 0)
 		kddm_submit(b, NULL, NULL);
 	else if (b)
@@ -91,10 +91,11 @@ static void return_kept_connections(struct restart *r)
 
 static void release_name(struct restart *r)
 {
-	struct keeper *k = keepers_find(apps_keepers(r->netd->apps), r->app);
+	struct supervisor *k = supervisors_find(apps_supervisors(r->netd->apps), r->app);
 
 	if (k)
-		keeper_call(k, json_pack("{ss}", "op", "discard"), -1, KEEPER_MS, keeper_ignore, NULL);
+		supervisor_call(k, json_pack("{ss}", "op", "discard"), -1, SUPERVISOR_MS, supervisor_ignore,
+				NULL);
 	apps_release(r->netd, r->app);
 }
 

@@ -8,9 +8,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "userland/lib/cleanup.h"
-#include "userland/lib/log.h"
-#include "userland/lib/queued.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/log.h"
+#include "userland/lib/proto/queued.h"
 #include "userland/netd/apps/app_cgroup.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
@@ -23,7 +23,8 @@
 static bool spawn_supervisor(void *arg)
 {
 	struct restart *r = arg;
-	int err = keepers_spawn(apps_keepers(r->netd->apps), json_object_get(r->dir.manifest, "desc"));
+	int err =
+		supervisors_spawn(apps_supervisors(r->netd->apps), json_object_get(r->dir.manifest, "desc"));
 
 	if (err == 0)
 		return steps_await(&r->steps, HELLO_MS);
@@ -31,12 +32,12 @@ static bool spawn_supervisor(void *arg)
 	return true;
 }
 
-bool restart_hello(struct netd *n, struct keeper *k)
+bool restart_hello(struct netd *n, struct supervisor *k)
 {
-	struct restart *r = restart_find(keeper_name(k));
+	struct restart *r = restart_find(supervisor_name(k));
 
 	(void)n;
-	if (r && r->state == RESTART_STARTS && keeper_state(k) == KEEPER_WAITING)
+	if (r && r->state == RESTART_STARTS && supervisor_state(k) == SUPERVISOR_WAITING)
 		steps_answer(&r->steps, 0, NULL, NULL);
 	return r != NULL;
 }
@@ -44,7 +45,7 @@ bool restart_hello(struct netd *n, struct keeper *k)
 static bool on_supervisor_hello(void *arg, json_t *answer)
 {
 	(void)answer;
-	restart_becomes(arg, RESTART_LOADS);
+	restart_set_state(arg, RESTART_LOADS);
 	return true;
 }
 
@@ -68,26 +69,27 @@ static void on_discard_reply(void *arg, int status, json_t *ok, json_t *error)
 {
 	_free_ char *app = arg;
 	struct restart *r = app ? restart_find(app) : NULL;
-	struct keeper *k = r && r->netd->apps ? keepers_find(apps_keepers(r->netd->apps), app) : NULL;
+	struct supervisor *k = r && r->netd->apps ? supervisors_find(apps_supervisors(r->netd->apps), app)
+						  : NULL;
 
 	(void)ok;
 	(void)error;
 	if (status != -ETIMEDOUT || !k)
 		return;
 	app_cgroup_kill(app);
-	keeper_signal(k, SIGKILL);
+	supervisor_signal(k, SIGKILL);
 }
 
 /* Timeout handler. Asks the supervisor to discard the application, which makes the pending request fail. */
 static void on_pause_timeout(void *arg, const char *why)
 {
 	struct restart *r = arg;
-	struct keeper *k = keepers_find(apps_keepers(r->netd->apps), r->app);
+	struct supervisor *k = supervisors_find(apps_supervisors(r->netd->apps), r->app);
 
 	snprintf(r->overdue, sizeof(r->overdue), "%s", why);
 	if (k)
-		keeper_call(k, json_pack("{ss}", "op", "discard"), -1, KEEPER_MS, on_discard_reply,
-			    strdup(r->app));
+		supervisor_call(k, json_pack("{ss}", "op", "discard"), -1, SUPERVISOR_MS, on_discard_reply,
+				strdup(r->app));
 }
 
 /* The pause timeout applies from this step on. */
@@ -103,7 +105,7 @@ static bool load(void *arg)
 	json_object_set_new(request, "program",
 			    checkpoint_program_names(json_object_get(r->dir.manifest, "program"),
 						     json_object_get(r->program, "there")));
-	return steps_keeper(&r->steps, request, MOVE_ROUND_MS);
+	return steps_supervisor(&r->steps, request, MOVE_ROUND_MS);
 }
 
 static bool loaded(void *arg, json_t *answer)
@@ -127,7 +129,7 @@ static bool restore(void *arg)
 	json_object_set_new(request, "connect", json_boolean(r->renewed));
 	json_object_set_new(request, "criu", json_string(r->netd->conf.criu));
 	pause_until(r->pause, (uint64_t)r->dir.bytes * PAUSE_DISK, "CRIU has restored the application");
-	return steps_keeper(&r->steps, request, MOVE_ROUND_MS);
+	return steps_supervisor(&r->steps, request, MOVE_ROUND_MS);
 }
 
 const struct step restart_restore = {.begin = restore, .what = "cannot restore the application"};
@@ -142,9 +144,9 @@ static bool resume(void *arg)
 	 */
 	move_images_queued(r->netd->datapath, r->app, NULL, r->renewed ? 0 : QUEUED_DATAGRAM);
 	pause_until(r->pause, 0, "the application is running");
-	return steps_keeper(&r->steps,
-			    json_pack("{ss ss}", "op", "resume", "node", member_self_name(r->netd->member)),
-			    MOVE_BULK_MS);
+	return steps_supervisor(
+		&r->steps, json_pack("{ss ss}", "op", "resume", "node", member_self_name(r->netd->member)),
+		MOVE_BULK_MS);
 }
 
 static bool resumed(void *arg, json_t *answer)
@@ -196,7 +198,7 @@ static enum step_failure on_release_failed(void *arg, int status, json_t *error)
 
 	log_warn("restore of %s: its connections will resume when the cluster is available again: %s", r->app,
 		 answer_why(status, error));
-	return STEP_GOES_ON;
+	return STEP_CONTINUES;
 }
 
 const struct step restart_release = {.begin = release, .failed = on_release_failed};

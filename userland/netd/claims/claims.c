@@ -16,9 +16,9 @@
 #include <string.h>
 #include <time.h>
 
-#include "userland/lib/cleanup.h"
-#include "userland/lib/log.h"
-#include "userland/netd/datapath/outports.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/log.h"
+#include "userland/netd/datapath/ephemeral_ports.h"
 #include "userland/netd/sets/port_ring.h"
 
 #define RETRY_MS	 500
@@ -243,7 +243,7 @@ static const char *describe_owner(const struct port_value *v, const struct kddm_
  */
 static void lost_race(struct claims *c, const struct port_key *k, const struct kddm_object *obj)
 {
-	struct port_value v = {.node = (uint16_t)outports_lessee(c->netd->datapath, k->port)};
+	struct port_value v = {.node = (uint16_t)ephemeral_ports_lessee(c->netd->datapath, k->port)};
 	struct claims_sock *s;
 
 	if (obj)
@@ -334,8 +334,8 @@ static int end(struct claims *c, struct kddm_batch *b, const struct kddm_object 
 {
 	int told;
 
-	if (how == CLAIMS_END_CALLS && claims_outgoing_alive(c, obj->key)) {
-		told = claims_outgoing_tell(c, b, obj);
+	if (how == CLAIMS_END_OUTGOING && claims_outgoing_alive(c, obj->key)) {
+		told = claims_outgoing_publish(c, b, obj);
 		return told ? told < 0 ? told : 0 : keep(c, b, obj, p);
 	}
 	if (how == CLAIMS_END_SERVED && claims_outgoing_held(c, obj->key)) {
@@ -379,7 +379,7 @@ static int reconcile_key(struct claims *c, struct kddm_batch *b, const struct po
 		lost_race(c, k, obj);
 		return 1;
 	case CLAIMS_END:
-	case CLAIMS_END_CALLS:
+	case CLAIMS_END_OUTGOING:
 	case CLAIMS_END_SERVED:
 		return end(c, b, obj, &p, verdict);
 	}
@@ -518,12 +518,12 @@ static void on_reconcile_timer(uv_timer_t *timer)
 {
 	struct claims *c = timer->data;
 
-	if (claims_outgoing_look(c, mark))
+	if (claims_outgoing_poll(c, mark))
 		claims_schedule(c, OUTGOING_POLL_MS);
 	mark_rechecks(c);
 	refresh_sockets(c);
 	submit(c);
-	claims_reuseport_look(c);
+	claims_reuseport_update(c);
 	if (c->left.n)
 		claims_schedule(c, (unsigned int)(c->left_at - uv_now(timer->loop)) + 1);
 	claims_ask_check(c);
@@ -594,7 +594,7 @@ void claims_resync(struct claims *c)
 	}
 	c->rescan = true;
 	claims_schedule(c, 0);
-	claims_group_look(c); /* changes made before the data path was ready were skipped */
+	claims_group_update(c); /* changes made before the data path was ready were skipped */
 }
 
 /* ---- apply callbacks ---- */

@@ -69,8 +69,8 @@ uint16_t claims_pinned(struct claims *c, const char *app, bool *udp);
  * Returns true, with an explanation in `why`, if the application attached its own reuseport BPF program
  * (SO_ATTACH_REUSEPORT_*). CRIU cannot preserve such a program.
  */
-bool claims_own_choice(struct claims *c, const char *app, char *why, size_t size);
-#define CLAIMS_OWN_CHOICE_REMEDY                                                                        \
+bool claims_has_reuseport_prog(struct claims *c, const char *app, char *why, size_t size);
+#define CLAIMS_REUSEPORT_PROG_REMEDY                                                                    \
 	"start the application without that program (nginx: quic_bpf off); UDP clients reach the same " \
 	"socket "                                                                                       \
 	"after a migration anyway"
@@ -78,7 +78,7 @@ bool claims_own_choice(struct claims *c, const char *app, char *why, size_t size
  * Adds flow exceptions for connections that other processes opened since claims_outgoing_hold(). Returns
  * the number added or -errno.
  */
-int claims_outgoing_stay(struct claims *c, struct kddm_batch *b, const char *app);
+int claims_outgoing_add_exceptions(struct claims *c, struct kddm_batch *b, const char *app);
 /* Returns true if the application has connections or sockets that claims_outgoing_hold() did not cover. */
 bool claims_outgoing_unheld(struct claims *c, const char *app);
 
@@ -98,7 +98,7 @@ void claims_recheck_app(struct claims *c, const char *app);
  * Called by the data path just before it delivers queued packets to an application that migrated to this
  * node.
  */
-void claims_settle(struct claims *c, const char *app);
+void claims_prepare_delivery(struct claims *c, const char *app);
 /*
  * Called by the data path once a port's default responder has applied this node's claim. A process may be
  * waiting for that.
@@ -108,7 +108,7 @@ void claims_answer(struct claims *c);
 void claims_resync(struct claims *c);
 
 /* A conflicting backend. A node can run only one backend of each load-balanced port. */
-struct claims_rival {
+struct claims_conflict {
 	uint16_t port;
 	char name[APP_NAME_MAX];
 };
@@ -116,7 +116,8 @@ struct claims_rival {
  * Returns true if another backend of one of the application's load-balanced ports runs on `node` or is
  * migrating there.
  */
-bool claims_group_rival(const struct claims *c, const char *app, uint32_t node, struct claims_rival *out);
+bool claims_group_conflict(const struct claims *c, const char *app, uint32_t node,
+			   struct claims_conflict *out);
 /*
  * Returns the number of connections that a local backend has on its load-balanced ports, -EBUSY if it still
  * receives new clients, or another -errno.

@@ -15,8 +15,8 @@
 
 #include <ssi/core.h>
 
-#include "userland/lib/genl.h"
-#include "userland/lib/log.h"
+#include "userland/lib/kernel/genl.h"
+#include "userland/lib/util/log.h"
 #include "userland/netd/host/beat.h"
 #include "userland/netd/member/member.h"
 

@@ -9,8 +9,8 @@
 #include <string.h>
 #include <time.h>
 
-#include "userland/lib/log.h"
-#include "userland/netd/datapath/outports.h"
+#include "userland/lib/util/log.h"
+#include "userland/netd/datapath/ephemeral_ports.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/sets/kddm_write.h"
 #include "userland/netd/sets/port_ring.h"
@@ -136,7 +136,7 @@ static void add_lessee(void *arg, const struct member_node *node)
 
 	if (l->node && l->node != number)
 		return;
-	ranges = outports_ranges(l->n->datapath, number, l->port);
+	ranges = ephemeral_ports_ranges(l->n->datapath, number, l->port);
 	if (!ranges)
 		return;
 	o = json_pack("{ss,sn,ss,si,ss,ss,si,ss,ss,si,si,sn,ss}", "proto", "any", "vip", "addr", "", "port",
@@ -343,12 +343,12 @@ static int pin_remove(struct pin *p, struct kddm_batch *b, const struct port_key
 	struct port_value v;
 
 	if (!obj)
-		return KDDM_STANDS;
+		return KDDM_NO_CHANGE;
 	object_read(obj, &v, sizeof(v));
 	if (p->node && v.node != p->node) /* the command named a different node */
-		return KDDM_STANDS;
+		return KDDM_NO_CHANGE;
 	return v.flags & PORT_PINNED ? kddm_remove(b, p->c->netd->sets.ports, k, sizeof(*k), obj->version)
-				     : KDDM_STANDS;
+				     : KDDM_NO_CHANGE;
 }
 
 static int pin_put(struct pin *p, struct kddm_batch *b, const struct port_key *k)
@@ -359,7 +359,7 @@ static int pin_put(struct pin *p, struct kddm_batch *b, const struct port_key *k
 
 	p->refused |= conflict < 0;
 	if (conflict)
-		return conflict < 0 ? -EBUSY : KDDM_STANDS;
+		return conflict < 0 ? -EBUSY : KDDM_NO_CHANGE;
 	v.share = p->share;
 	return kddm_grab(b, p->c->netd->sets.ports, k, sizeof(*k), &v, sizeof(v),
 			 p->share ? KDDM_ANY : KDDM_ABSENT, p->node);
@@ -367,7 +367,7 @@ static int pin_put(struct pin *p, struct kddm_batch *b, const struct port_key *k
 
 static int pin_fill(void *arg, struct kddm_batch *b)
 {
-	int err = KDDM_STANDS, rc;
+	int err = KDDM_NO_CHANGE, rc;
 	struct pin *p = arg;
 
 	for (size_t i = 0; i < p->n; i++) {
@@ -394,7 +394,7 @@ static void pin_submit(struct pin *p)
 /* Returns the node that must release the port, or 0 if there is none. */
 static uint32_t lessee_to_ask(const struct pin *p, unsigned int port)
 {
-	uint32_t lessee = port > p->last ? 0 : outports_lessee(p->c->netd->datapath, (uint16_t)port);
+	uint32_t lessee = port > p->last ? 0 : ephemeral_ports_lessee(p->c->netd->datapath, (uint16_t)port);
 
 	for (size_t i = 0; i < p->n && lessee && lessee != p->node; i++)
 		if (p->key[i].port == port &&
@@ -408,7 +408,7 @@ static void report_not_released(struct pin *p, int status, json_t *answer)
 {
 	uint16_t used = (uint16_t)json_integer_value(json_object_get(answer, "used"));
 	struct netd *n = p->c->netd;
-	const char *lessee = used ? member_name(n->member, outports_lessee(n->datapath, used)) : "";
+	const char *lessee = used ? member_name(n->member, ephemeral_ports_lessee(n->datapath, used)) : "";
 
 	if (p->refused)
 		return;

@@ -127,7 +127,7 @@ static void ring_new(struct port_ring *r, const struct members *m)
 		r->seed = r->port.since_ms;
 }
 
-/* Adds the pending ring update for this port to the batch. Returns 0, KDDM_STANDS or -errno. */
+/* Adds the pending ring update for this port to the batch. Returns 0, KDDM_NO_CHANGE or -errno. */
 static int ring_write(struct claims_groups *g, struct kddm_batch *b, const struct port_key *k)
 {
 	struct kddm_set *ports = netd_of(g)->sets.ports;
@@ -138,10 +138,10 @@ static int ring_write(struct claims_groups *g, struct kddm_batch *b, const struc
 	bool changed;
 
 	if (obj && !port_is_ring(obj)) /* the port has an exclusive owner */
-		return KDDM_STANDS;
+		return KDDM_NO_CHANGE;
 	members_of(netd_of(g), k, &m);
 	if (!m.n)
-		return obj ? kddm_remove(b, ports, k, sizeof(*k), obj->version) : KDDM_STANDS;
+		return obj ? kddm_remove(b, ports, k, sizeof(*k), obj->version) : KDDM_NO_CHANGE;
 	if (obj)
 		object_read(obj, &r, sizeof(r));
 	else
@@ -150,7 +150,7 @@ static int ring_write(struct claims_groups *g, struct kddm_batch *b, const struc
 	add_exited_backends(netd_of(g), &r, &m);
 	changed = ring_balance(&r, m.of, m.n);
 	if (!changed && (!obj || obj->version > g->applied || !ring_settle(&r)))
-		return KDDM_STANDS;
+		return KDDM_NO_CHANGE;
 	r.changed_ms = datapath_unix_ms();
 	r.port.node = first;
 	return kddm_put(b, ports, k, sizeof(*k), &r, sizeof(r), obj ? obj->version : KDDM_ABSENT);
@@ -161,10 +161,10 @@ static int fill(void *arg, struct kddm_batch *b)
 	struct claims_groups *g = arg;
 	struct kddm_set *ports = netd_of(g)->sets.ports;
 	const struct kddm_object *obj;
-	int rc, all = KDDM_STANDS;
+	int rc, all = KDDM_NO_CHANGE;
 
 	if (g->stopped)
-		return KDDM_STANDS;
+		return KDDM_NO_CHANGE;
 	kddm_for_each(ports, obj)
 	{
 		struct port_key k = *(const struct port_key *)obj->key;
@@ -240,7 +240,7 @@ static void on_tables_synced(void *arg, const char *without)
 	if (!without)
 		g->applied = g->asked;
 	if (!without && !g->stopped)
-		claims_group_look(g->claims);
+		claims_group_update(g->claims);
 	put(g);
 }
 
@@ -333,7 +333,7 @@ static int forget_fill(void *arg, struct kddm_batch *b)
 
 	/* If the ring has changed since the scan, leave it to the next scan. */
 	if (!obj || obj->version != h->version || !ring_forget(&h->ring, h->place, h->has))
-		return KDDM_STANDS;
+		return KDDM_NO_CHANGE;
 	return kddm_put(b, n->sets.ports, &h->port, sizeof(h->port), &h->ring, sizeof(h->ring), h->version);
 }
 
@@ -453,7 +453,7 @@ static void on_rings_written(void *arg, int status, uint64_t index)
 	if (!g->stopped) {
 		advance_rings(g);
 		if (g->again)
-			claims_group_look(g->claims);
+			claims_group_update(g->claims);
 	}
 	put(g);
 }
@@ -476,7 +476,7 @@ static void on_update_timer(uv_timer_t *t)
 	kddm_write_begin(n->kddm, &write, g);
 }
 
-void claims_group_look(struct claims *c)
+void claims_group_update(struct claims *c)
 {
 	if (!c->groups->stopped)
 		uv_timer_start(&c->groups->look, on_update_timer, 0, 0);
@@ -489,7 +489,7 @@ static void port_changed(void *arg, const struct kddm_object *obj)
 	struct claims_groups *g = arg;
 
 	if (port_is_shared(obj))
-		claims_group_look(g->claims);
+		claims_group_update(g->claims);
 }
 
 static void port_inserted(void *arg, const struct kddm_object *obj)
@@ -512,7 +512,7 @@ static void any_reset(void *arg)
 {
 	struct claims_groups *g = arg;
 
-	claims_group_look(g->claims);
+	claims_group_update(g->claims);
 }
 
 static const struct kddm_linker port_linker = {
@@ -535,7 +535,7 @@ static void app_updated(void *arg, const struct kddm_object *old, const struct k
 	objects_name(obj, app);
 	if (was.share != is.share)
 		claims_recheck_app(g->claims, app);
-	claims_group_look(g->claims);
+	claims_group_update(g->claims);
 }
 
 static const struct kddm_linker app_linker = {.update = app_updated};

@@ -27,7 +27,7 @@
 #include "userland/netd/datapath/datapath_flows.h"
 #include "userland/netd/datapath/datapath_opening.h"
 #include "userland/netd/datapath/vips.h"
-#include "userland/netd/host/dip_bpf.h"
+#include "userland/netd/host/bpf/dip_bpf.h"
 #include "userland/netd/host/sockdiag.h"
 #include "userland/netd/host/sockevents.h"
 #include "userland/netd/host/source_reserved.h"
@@ -116,7 +116,7 @@ bool claims_sock_covers(const struct claims *c, const struct claims_sock *s, con
 
 /* claims_outgoing.c */
 /* Periodically marks this node's source port claims for a recheck. Returns true if there are any. */
-bool claims_outgoing_look(struct claims *c, void (*mark)(struct claims *c, const struct port_key *k));
+bool claims_outgoing_poll(struct claims *c, void (*mark)(struct claims *c, const struct port_key *k));
 /* Returns true if a socket still uses the port. */
 bool claims_outgoing_alive(struct claims *c, const struct port_key *k);
 /* Returns true if a process has an open connection on the port. */
@@ -131,7 +131,7 @@ int claims_outgoing_end(struct claims *c, struct kddm_batch *b, const struct kdd
  * For a source port that other processes also use, adds flow exceptions for its connections, or sets
  * PORT_TOLD once all have one. Returns the number of changes or -errno.
  */
-int claims_outgoing_tell(struct claims *c, struct kddm_batch *b, const struct kddm_object *port);
+int claims_outgoing_publish(struct claims *c, struct kddm_batch *b, const struct kddm_object *port);
 /*
  * Returns 0 if the socket may use the port, EADDRINUSE if it may not, or EINPROGRESS if that is still
  * undecided.
@@ -157,7 +157,7 @@ int claims_lent_ask(struct claims *c, const struct port_key *k);
 /*
  * Asks `lessee` to release the ports `first` to `last`, all or none. The reply is {"given": true} on
  * success; otherwise "used" may name a port in use. The caller must claim the ports within
- * OUTPORTS_GIVEN_MS.
+ * EPHEMERAL_PORTS_GIVEN_MS.
  */
 void claims_lent_take(struct claims *c, uint32_t lessee, uint8_t proto, uint16_t first, uint16_t last,
 		      peer_answer_fn *done, void *arg);
@@ -168,7 +168,7 @@ bool claims_lent_used(struct claims *c, const struct port_key *k);
 int claims_group_start(struct claims *c);
 void claims_group_stop(struct claims *c);
 /* Schedules a ring update because the backends or their properties may have changed. */
-void claims_group_look(struct claims *c);
+void claims_group_update(struct claims *c);
 /* Returns true once the default responders have the port's ring. The backend's listen() may then return. */
 bool claims_group_open(const struct claims *c, const struct port_key *k);
 /* Returns true if this is the first claim of a load-balanced port that has no ring yet. */
@@ -203,7 +203,7 @@ void claims_share_synced(struct claims *c, claims_share_fn *done, void *arg);
 /* Called when a socket enters or leaves the socket table. */
 void claims_reuseport_changed(struct claims *c, const struct claims_sock *s);
 /* Passes pending changes to the reuseport BPF program. */
-void claims_reuseport_look(struct claims *c);
+void claims_reuseport_update(struct claims *c);
 
 /* claims_cmd.c */
 void claims_cmd_start(struct claims *c);

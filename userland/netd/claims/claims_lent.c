@@ -20,8 +20,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "userland/lib/log.h"
-#include "userland/netd/datapath/outports.h"
+#include "userland/lib/util/log.h"
+#include "userland/netd/datapath/ephemeral_ports.h"
 #include "userland/netd/peers/peer.h"
 
 #define ASK_MS	       2000
@@ -42,7 +42,7 @@ static struct claims_lent **lent_at(struct claims *c, const struct port_key *k)
 	struct claims_lent **at = &c->lent, *l;
 
 	while ((l = *at) && (l->port != k->port || l->proto != k->proto)) {
-		if (claims_rule_forgotten(&l->loan, uv_now(c->netd->loop))) {
+		if (claims_rule_lent_expired(&l->loan, uv_now(c->netd->loop))) {
 			*at = l->next;
 			free(l);
 		} else {
@@ -72,8 +72,8 @@ static void on_reply(void *arg, int status, json_t *answer)
 		free(l);
 		return;
 	}
-	claims_rule_told(&l->loan, status, json_is_true(json_object_get(answer, "given")),
-			 uv_now(c->netd->loop));
+	claims_rule_lent_reply(&l->loan, status, json_is_true(json_object_get(answer, "given")),
+			       uv_now(c->netd->loop));
 	if (status)
 		return;
 	for (s = c->by_port[l->port % CLAIMS_CHAINS]; s; s = s->next_port)
@@ -110,7 +110,7 @@ void claims_lent_take(struct claims *c, uint32_t lessee, uint8_t proto, uint16_t
 
 int claims_lent_ask(struct claims *c, const struct port_key *k)
 {
-	uint32_t lessee = k->vip == PORT_VIP_LOCAL ? 0 : outports_lessee(c->netd->datapath, k->port);
+	uint32_t lessee = k->vip == PORT_VIP_LOCAL ? 0 : ephemeral_ports_lessee(c->netd->datapath, k->port);
 	struct claims_lent *l;
 	int rc;
 
@@ -186,7 +186,7 @@ static void check_and_reply(uv_timer_t *t)
 	if (!g->c->stopped)
 		err = sockdiag_dump(datapath_diag(dp), g->proto, SOCKDIAG_ALL, find_used_port, g);
 	if (err || g->used)
-		outports_keep(dp, g->first, g->last);
+		ephemeral_ports_keep(dp, g->first, g->last);
 	if (!g->c->stopped)
 		peer_call_answer(g->call, json_pack("{sb,si}", "given", !err && !g->used, "used", g->used));
 	if (!--g->c->refs)
@@ -199,7 +199,7 @@ static bool all_ours(const struct datapath *dp, int first, int last)
 	if (first < 1 || last < first || last > 65535)
 		return false;
 	for (int port = first; port <= last; port++)
-		if (outports_lessee(dp, (uint16_t)port) != datapath_self(dp))
+		if (ephemeral_ports_lessee(dp, (uint16_t)port) != datapath_self(dp))
 			return false;
 	return true;
 }
@@ -216,7 +216,7 @@ static void on_give(void *arg, uint32_t from, json_t *request, struct peer_call 
 	if (json_unpack(request, "{si}", "last", &last))
 		last = first;
 	g = (proto == IPPROTO_TCP || proto == IPPROTO_UDP) && all_ours(dp, first, last) &&
-			    !outports_give(dp, (uint16_t)first, (uint16_t)last)
+			    !ephemeral_ports_give(dp, (uint16_t)first, (uint16_t)last)
 		    ? calloc(1, sizeof(*g))
 		    : NULL;
 	if (!g) {

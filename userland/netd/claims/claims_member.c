@@ -114,7 +114,8 @@ bool claims_group_any(const struct claims *c, const struct port_key *k)
 	return false;
 }
 
-bool claims_group_rival(const struct claims *c, const char *app, uint32_t node, struct claims_rival *out)
+bool claims_group_conflict(const struct claims *c, const char *app, uint32_t node,
+			   struct claims_conflict *out)
 {
 	const struct kddm_object *obj, *rival;
 	struct port_value v;

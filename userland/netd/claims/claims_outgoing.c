@@ -17,10 +17,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "userland/lib/grow.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/grow.h"
+#include "userland/lib/util/log.h"
 #include "userland/netd/datapath/datapath_groups.h"
-#include "userland/netd/datapath/outports.h"
+#include "userland/netd/datapath/ephemeral_ports.h"
 
 #define POLL_MS	   1000
 #define CLOSED_MAX 4096 /* maximum closing connections that are tracked */
@@ -121,7 +121,7 @@ static void add_wildcard_port(struct calls *s, const struct sockdiag_sock *d)
 	const struct datapath *dp = s->c->netd->datapath;
 	struct port_key k = {.proto = d->proto, .port = d->port};
 
-	if (d->rport || !ipaddr_any(&d->addr) || outports_lessee(dp, d->port) != datapath_self(dp))
+	if (d->rport || !ipaddr_any(&d->addr) || ephemeral_ports_lessee(dp, d->port) != datapath_self(dp))
 		return;
 	for (k.vip = 0; k.vip < DATAPATH_VIPS; k.vip++) {
 		const struct vip *v = vips_at(dp, k.vip);
@@ -190,7 +190,7 @@ static int add_exception(struct claims *c, struct kddm_batch *b, const struct cl
 	char app[APP_NAME_MAX] = "";
 
 	claims_procs_app(conn->cgroup, app);
-	return datapath_flow_stay(c->netd->datapath, b, &conn->key, app, conn->held);
+	return datapath_flow_add_exception(c->netd->datapath, b, &conn->key, app, conn->held);
 }
 
 /* Returns true if the application has source port claims from an earlier migration. */
@@ -219,7 +219,7 @@ static int add_other_exceptions(struct calls *s, struct kddm_batch *b, char *why
 			s->datagrams);
 		return -EADDRINUSE;
 	}
-	if (s->n_other && !datapath_flows_room(dp, s->n_other + s->n_calls)) {
+	if (s->n_other && !datapath_flows_have_space(dp, s->n_other + s->n_calls)) {
 		snprintf(why, size,
 			 "too many connections use source ports that are shared with other processes");
 		return -EADDRINUSE;
@@ -232,7 +232,7 @@ static int add_other_exceptions(struct calls *s, struct kddm_batch *b, char *why
 /*
  * Checks whether the application can take over a source port that migrated with another application
  * earlier. That requires flow exceptions for the other application's connections, which its node adds in
- * claims_outgoing_tell().
+ * claims_outgoing_publish().
  */
 static int check_takeover(const struct calls *s, const struct kddm_object *obj, char *why, size_t size)
 {
@@ -287,7 +287,7 @@ int claims_outgoing_hold(struct claims *c, struct kddm_batch *b, const char *app
 	return err;
 }
 
-int claims_outgoing_stay(struct claims *c, struct kddm_batch *b, const char *app)
+int claims_outgoing_add_exceptions(struct claims *c, struct kddm_batch *b, const char *app)
 {
 	struct calls s = {.c = c, .app = app};
 	int rc = any_claimed(&s) ? dump(c, scan_other_socket, &s) : 0, added = 0;
@@ -391,12 +391,12 @@ int claims_outgoing_end(struct claims *c, struct kddm_batch *b, const struct kdd
 		const struct claims_conn *conn = &c->calls.conn[i];
 
 		if (!conn->held && is_from(conn, k))
-			err = datapath_flow_stay(c->netd->datapath, b, &conn->key, app, false);
+			err = datapath_flow_add_exception(c->netd->datapath, b, &conn->key, app, false);
 	}
 	return err < 0 ? err : kddm_remove(b, c->netd->sets.ports, k, sizeof(*k), port->version);
 }
 
-int claims_outgoing_tell(struct claims *c, struct kddm_batch *b, const struct kddm_object *port)
+int claims_outgoing_publish(struct claims *c, struct kddm_batch *b, const struct kddm_object *port)
 {
 	const struct port_key *k = port->key;
 	bool all = datapath_flows_any(c->netd->datapath, k);
@@ -419,7 +419,7 @@ int claims_outgoing_tell(struct claims *c, struct kddm_batch *b, const struct kd
 	return kddm_put(b, c->netd->sets.ports, k, sizeof(*k), &v, sizeof(v), port->version) ?: 1;
 }
 
-bool claims_outgoing_look(struct claims *c, void (*mark)(struct claims *c, const struct port_key *k))
+bool claims_outgoing_poll(struct claims *c, void (*mark)(struct claims *c, const struct port_key *k))
 {
 	uint64_t now = uv_now(c->netd->loop);
 	const struct kddm_object *obj;

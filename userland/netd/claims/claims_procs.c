@@ -14,9 +14,9 @@
 #include <sys/stat.h>
 #include <time.h>
 
-#include "userland/lib/app_scope.h"
-#include "userland/lib/cleanup.h"
-#include "userland/lib/cgroup_root.h"
+#include "userland/lib/proto/app_scope.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/kernel/cgroup_root.h"
 
 #define LIST_MS	     2 /* sock_diag lists a listener shortly after its event */
 #define DEPTH_MAX    8

@@ -3,7 +3,7 @@
  * Manages application sockets that share a UDP port with SO_REUSEPORT.
  *
  * A BPF program selects the socket so that a client reaches the same one after a migration
- * (lib/reuseport.h). netd tells the program about sockets that join a group; the program itself notices
+ * (lib/loaders/reuseport.h). netd tells the program about sockets that join a group; the program itself notices
  * when one is closed or connected. Groups that have their own BPF program are left alone.
  */
 #include "claims_int.h"
@@ -19,12 +19,12 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "userland/lib/app_scope.h"
-#include "userland/lib/cleanup.h"
-#include "userland/lib/grow.h"
-#include "userland/lib/log.h"
-#include "userland/lib/reuseport.h"
-#include "userland/lib/cgroup_root.h"
+#include "userland/lib/proto/app_scope.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/grow.h"
+#include "userland/lib/util/log.h"
+#include "userland/lib/loaders/reuseport.h"
+#include "userland/lib/kernel/cgroup_root.h"
 
 struct listed {
 	struct reuseport_sock sock;
@@ -196,13 +196,13 @@ static void update_group(struct list *l, struct listed *s, size_t n)
 		.settled = l->settled,
 		.came = app && l->came && !strcmp(l->came, app),
 	};
-	enum claims_group_does does = claims_rule_group(&g);
+	enum claims_group_action does = claims_rule_group(&g);
 	int err;
 
 	l->waits |= does == GROUP_WAITS;
 	if (does == GROUP_LEAVE || does == GROUP_WAITS)
 		return;
-	err = does == GROUP_TOO_BIG ? -E2BIG : register_group(l, s, n, app, does == GROUP_ANEW);
+	err = does == GROUP_TOO_BIG ? -E2BIG : register_group(l, s, n, app, does == GROUP_REBUILD);
 	/*
 	 * Unregistered sockets would receive nothing, so fall back to the kernel's selection until all are
 	 * known.
@@ -269,20 +269,21 @@ static bool update_groups(struct claims *c, const struct reuseport *r, const cha
 	return l.waits;
 }
 
-void claims_reuseport_look(struct claims *c)
+void claims_reuseport_update(struct claims *c)
 {
 	const struct reuseport *r = c->bpf ? dip_bpf_reuseport(c->bpf) : NULL;
 	uint64_t now = uv_now(c->netd->loop);
 
 	if (!r)
 		return;
-	if (claims_rule_shared_look(&c->shared, now))
-		claims_rule_shared_looked(&c->shared, update_groups(c, r, NULL, now >= c->shared.settled_ms));
+	if (claims_rule_shared_due(&c->shared, now))
+		claims_rule_shared_checked(&c->shared,
+					   update_groups(c, r, NULL, now >= c->shared.settled_ms));
 	if (c->shared.state == SHARED_SETTLES)
 		claims_schedule(c, (unsigned int)(c->shared.settled_ms - now));
 }
 
-void claims_settle(struct claims *c, const char *app)
+void claims_prepare_delivery(struct claims *c, const char *app)
 {
 	const struct reuseport *r = c && c->bpf ? dip_bpf_reuseport(c->bpf) : NULL;
 	const struct claims_sock *s;
@@ -312,7 +313,7 @@ static void find_own_program(void *arg, const struct reuseport_sock *s)
 		o->port = known->port;
 }
 
-bool claims_own_choice(struct claims *c, const char *app, char *why, size_t size)
+bool claims_has_reuseport_prog(struct claims *c, const char *app, char *why, size_t size)
 {
 	const struct reuseport *r = c->bpf ? dip_bpf_reuseport(c->bpf) : NULL;
 	struct own_choice o = {.c = c, .app = app};

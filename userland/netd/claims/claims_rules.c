@@ -6,7 +6,7 @@
 #include <string.h>
 
 #define RETRY_MS 500
-#define GIVEN_MS 3000 /* must be less than OUTPORTS_GIVEN_MS */
+#define GIVEN_MS 3000 /* must be less than EPHEMERAL_PORTS_GIVEN_MS */
 #define USED_MS	 500  /* cache an "in use" reply for immediate retries */
 
 #define SETTLE_MS     5	  /* applications attach their own program right after bind() */
@@ -14,8 +14,8 @@
 
 /* ---- sockets ---- */
 
-bool claims_rule_begins(const struct dip_event *ev, const struct claims_sock *known, bool foreign,
-			struct claims_sock *out)
+bool claims_rule_sock_from_event(const struct dip_event *ev, const struct claims_sock *known, bool foreign,
+				 struct claims_sock *out)
 {
 	struct claims_sock s = {
 		.cookie = ev->cookie,
@@ -73,7 +73,7 @@ static enum claims_verdict verdict_without_socket(const struct claims_port *p)
 		return CLAIMS_END;
 	if (p->claim_moves) /* during a migration, the claim temporarily has no sockets */
 		return CLAIMS_LEAVE;
-	return p->claim.flags & PORT_SOURCE ? CLAIMS_END_CALLS : CLAIMS_END_SERVED;
+	return p->claim.flags & PORT_SOURCE ? CLAIMS_END_OUTGOING : CLAIMS_END_SERVED;
 }
 
 /*
@@ -126,14 +126,14 @@ void claims_rule_value(struct port_value *v, const struct claims_sock *s, uint32
 
 /* ---- a port leased by another node ---- */
 
-bool claims_rule_forgotten(const struct claims_loan *l, uint64_t now_ms)
+bool claims_rule_lent_expired(const struct claims_loan *l, uint64_t now_ms)
 {
 	return l->state != LENT_ASKED && l->until_ms < now_ms;
 }
 
 int claims_rule_lent(const struct claims_loan *l, uint32_t lessee, uint64_t now_ms)
 {
-	if (!l || claims_rule_forgotten(l, now_ms) || (l->state != LENT_ASKED && l->lessee != lessee))
+	if (!l || claims_rule_lent_expired(l, now_ms) || (l->state != LENT_ASKED && l->lessee != lessee))
 		return EAGAIN;
 	switch (l->state) {
 	case LENT_GIVEN:
@@ -145,7 +145,7 @@ int claims_rule_lent(const struct claims_loan *l, uint32_t lessee, uint64_t now_
 	}
 }
 
-void claims_rule_told(struct claims_loan *l, int status, bool given, uint64_t now_ms)
+void claims_rule_lent_reply(struct claims_loan *l, int status, bool given, uint64_t now_ms)
 {
 	/* A node of the previous release does not know this request and never releases the port. */
 	l->state = status ? LENT_AWAY : given ? LENT_GIVEN : LENT_USED;
@@ -163,17 +163,17 @@ void claims_rule_shared_changed(struct claims_shared *s, uint64_t now_ms)
 		s->settled_ms = now_ms + SETTLE_MS;
 }
 
-bool claims_rule_shared_look(const struct claims_shared *s, uint64_t now_ms)
+bool claims_rule_shared_due(const struct claims_shared *s, uint64_t now_ms)
 {
 	return s->state == SHARED_CHANGED || (s->state == SHARED_SETTLES && now_ms >= s->settled_ms);
 }
 
-void claims_rule_shared_looked(struct claims_shared *s, bool waits)
+void claims_rule_shared_checked(struct claims_shared *s, bool waits)
 {
 	s->state = waits ? SHARED_SETTLES : SHARED_KNOWN;
 }
 
-enum claims_group_does claims_rule_group(const struct claims_group *g)
+enum claims_group_action claims_rule_group(const struct claims_group *g)
 {
 	bool fresh = g->chooser == REUSEPORT_KERNEL;
 
@@ -183,5 +183,5 @@ enum claims_group_does claims_rule_group(const struct claims_group *g)
 		return GROUP_WAITS;
 	if (g->n > REUSEPORT_MEMBERS)
 		return GROUP_TOO_BIG;
-	return fresh || g->came ? GROUP_ANEW : GROUP_JOINS;
+	return fresh || g->came ? GROUP_REBUILD : GROUP_JOINS;
 }

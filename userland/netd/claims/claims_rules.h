@@ -10,7 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "bpf/reuseport.h"
+#include "bpf/ports/reuseport.h"
 #include "userland/netd/host/ipaddr.h"
 #include "userland/netd/sets/objects.h"
 
@@ -39,8 +39,8 @@ struct claims_sock {
  * entry or NULL. `foreign` means that the event's PID is from another namespace. Returns false for a client
  * socket, which needs no claim.
  */
-bool claims_rule_begins(const struct dip_event *ev, const struct claims_sock *known, bool foreign,
-			struct claims_sock *out);
+bool claims_rule_sock_from_event(const struct dip_event *ev, const struct claims_sock *known, bool foreign,
+				 struct claims_sock *out);
 /*
  * Returns true if the socket uses the port `k`. `vip` is the key's address, or NULL for a loopback port or
  * an unknown VIP.
@@ -66,14 +66,14 @@ struct claims_port {
 };
 
 enum claims_verdict {
-	CLAIMS_LEAVE,	   /* do nothing */
-	CLAIMS_TAKE,	   /* unclaimed: claim it, unless the leasing node uses it */
-	CLAIMS_RETAKE,	   /* pinned to this node, which has failed since: take it back */
-	CLAIMS_RENEW,	   /* already owned by this node: refresh the socket details */
-	CLAIMS_LOST,	   /* owned by another node: destroy the socket */
-	CLAIMS_END,	   /* unused: release it */
-	CLAIMS_END_CALLS,  /* release it unless outgoing connections use it */
-	CLAIMS_END_SERVED, /* release it unless accepted connections remain */
+	CLAIMS_LEAVE,	     /* do nothing */
+	CLAIMS_TAKE,	     /* unclaimed: claim it, unless the leasing node uses it */
+	CLAIMS_RETAKE,	     /* pinned to this node, which has failed since: take it back */
+	CLAIMS_RENEW,	     /* already owned by this node: refresh the socket details */
+	CLAIMS_LOST,	     /* owned by another node: destroy the socket */
+	CLAIMS_END,	     /* unused: release it */
+	CLAIMS_END_OUTGOING, /* release it unless outgoing connections use it */
+	CLAIMS_END_SERVED,   /* release it unless accepted connections remain */
 };
 
 enum claims_verdict claims_rule_port(const struct claims_port *p);
@@ -106,14 +106,14 @@ struct claims_loan {
 	uint64_t until_ms; /* expiry time; ignored in state LENT_ASKED */
 };
 
-bool claims_rule_forgotten(const struct claims_loan *l, uint64_t now_ms);
+bool claims_rule_lent_expired(const struct claims_loan *l, uint64_t now_ms);
 /*
  * Decides whether a port leased by `lessee` may be claimed. Returns 0, EADDRINUSE, EINPROGRESS, or EAGAIN
  * if the node must be asked first. `l` is NULL if it has not been asked.
  */
 int claims_rule_lent(const struct claims_loan *l, uint32_t lessee, uint64_t now_ms);
 /* Records the node's reply. `status` is the result of the peer request. */
-void claims_rule_told(struct claims_loan *l, int status, bool given, uint64_t now_ms);
+void claims_rule_lent_reply(struct claims_loan *l, int status, bool given, uint64_t now_ms);
 
 /* ---- sockets that share a UDP port ---- */
 
@@ -131,9 +131,9 @@ struct claims_shared {
 
 void claims_rule_shared_changed(struct claims_shared *s, uint64_t now_ms);
 /* Returns true if the reuseport groups are due for a check. */
-bool claims_rule_shared_look(const struct claims_shared *s, uint64_t now_ms);
+bool claims_rule_shared_due(const struct claims_shared *s, uint64_t now_ms);
 /* Records a finished check. `waits` means that a group may still attach its own program. */
-void claims_rule_shared_looked(struct claims_shared *s, bool waits);
+void claims_rule_shared_checked(struct claims_shared *s, bool waits);
 
 /* The unconnected sockets of one reuseport group. Input for deciding who selects among them. */
 struct claims_group {
@@ -144,14 +144,14 @@ struct claims_group {
 	bool came;    /* the application migrated here, and its sockets kept their IDs */
 };
 
-enum claims_group_does {
+enum claims_group_action {
 	GROUP_LEAVE,   /* do nothing */
 	GROUP_WAITS,   /* wait for the grace period to end */
 	GROUP_TOO_BIG, /* too many sockets: the kernel selects */
 	GROUP_JOINS,   /* netd's program selects; register the new sockets */
-	GROUP_ANEW,    /* netd's program selects; register all sockets */
+	GROUP_REBUILD, /* netd's program selects; register all sockets */
 };
 
-enum claims_group_does claims_rule_group(const struct claims_group *g);
+enum claims_group_action claims_rule_group(const struct claims_group *g);
 
 #endif

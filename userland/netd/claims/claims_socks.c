@@ -11,8 +11,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "userland/lib/cleanup.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/log.h"
 
 static struct claims_sock **sock_at(struct claims *c, uint64_t cookie)
 {
@@ -137,7 +137,7 @@ static void sock_begin(struct claims *c, const struct dip_event *ev)
 	struct claims_sock s;
 	bool fresh = !known;
 
-	if (!claims_rule_begins(ev, known, claims_procs_foreign(), &s) ||
+	if (!claims_rule_sock_from_event(ev, known, claims_procs_foreign(), &s) ||
 	    !claims_procs_app(ev->cgroup, s.app))
 		return;
 	/* Ignore the sockets that CRIU creates to probe kernel features. */

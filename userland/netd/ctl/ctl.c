@@ -12,8 +12,8 @@
 #include <sys/un.h>
 
 #include "ctl_internal.h"
-#include "userland/lib/cleanup.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/log.h"
 
 #define GROUP "netssi"
 

@@ -11,9 +11,9 @@
 #include <string.h>
 
 #include "ctl_internal.h"
-#include "userland/lib/cleanup.h"
-#include "userland/lib/fdpass.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/fdpass.h"
+#include "userland/lib/util/log.h"
 
 static void on_poll(uv_poll_t *poll, int status, int events);
 

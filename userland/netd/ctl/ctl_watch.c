@@ -9,7 +9,7 @@
 #include <time.h>
 
 #include "ctl_internal.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/log.h"
 
 #define PUMP_BYTES (64 << 10) /* maximum bytes queued per watcher */
 

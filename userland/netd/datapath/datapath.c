@@ -12,11 +12,11 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "front.h"
-#include "group_pulse.h"
-#include "outports.h"
-#include "userland/lib/cleanup.h"
-#include "userland/lib/log.h"
+#include "userland/netd/datapath/director/front.h"
+#include "group_heartbeat.h"
+#include "ephemeral_ports.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/log.h"
 #include "userland/netd/member/member.h"
 
 #define SETTLE_MS 50
@@ -74,7 +74,7 @@ void datapath_write_lease(struct datapath *dp)
 		return;
 	if (!dp->bpf) {
 		/* The previous netd's programs keep running while the new ones load. */
-		if (dp->state == DATAPATH_LOADS || !lease_ns)
+		if (dp->state == DATAPATH_LOADING || !lease_ns)
 			dip_bpf_lease(NULL, lease_ns);
 		return;
 	}
@@ -156,7 +156,7 @@ static void on_watch(uv_poll_t *poll, int status, int events)
 		seen = true;
 		gone |= what == 2;
 	}
-	if (gone && dp->synced && !vips_any_rests(dp) && !uv_is_active((uv_handle_t *)&dp->settle))
+	if (gone && dp->synced && !vips_any_in_backoff(dp) && !uv_is_active((uv_handle_t *)&dp->settle))
 		log_notice("VIP routes, rules or neighbour entries were deleted; restoring them");
 	if (seen && !uv_is_active((uv_handle_t *)&dp->settle))
 		datapath_settle(dp);
@@ -184,10 +184,10 @@ void datapath_leave(struct datapath *dp)
 {
 	dp->synced = false;
 	datapath_opening_stop(dp);
-	outports_withdraw(dp);
+	ephemeral_ports_withdraw(dp);
 	vips_withdraw(dp);
 	datapath_detach(dp);
-	front_look_soon(dp);
+	front_schedule_update(dp);
 	datapath_set_error(dp, "%s", "");
 }
 
@@ -282,9 +282,9 @@ int datapath_start(struct netd *n, const struct datapath_events *events)
 	datapath_nodes_start(dp);
 	datapath_flows_start(dp);
 	datapath_ports_start(dp);
-	if (outports_start(dp))
+	if (ephemeral_ports_start(dp))
 		datapath_set_error(dp, "cannot track the cluster's ephemeral port leases");
-	if (group_pulse_start(dp))
+	if (group_heartbeat_start(dp))
 		datapath_set_error(dp, "cannot start heartbeats for load-balanced ports");
 	vips_cmd_start(dp);
 	vips_xdp_start(dp);
@@ -309,9 +309,9 @@ void datapath_stop(struct netd *n)
 	datapath_step(dp, DATAPATH_STOP);
 	datapath_opening_stop(dp);
 	datapath_flows_stop(dp);
-	group_pulse_stop(dp);
+	group_heartbeat_stop(dp);
 	front_stop(dp);
-	outports_stop(dp);
+	ephemeral_ports_stop(dp);
 	hold_close(dp->hold, false);
 	if (dp->bpf)
 		dip_bpf_close(dp->bpf);
@@ -352,14 +352,14 @@ json_t *datapath_status(struct datapath *dp)
 		hooks = v->exposed ? v->hooks : hooks;
 		if (v->exposed)
 			xdp = v->xdp;
-		else if (v->used && !problem && !datapath_state_changes(dp->state))
+		else if (v->used && !problem && !datapath_state_busy(dp->state))
 			problem = v->state;
 	}
 	o = json_pack("{ss,ss,ss,ss,si,si,ss*}", "datapath", vips_hooks_name(hooks), "xdp", xdp, "hold",
 		      dp->hold ? hold_name(dp->hold) : "none", "listen",
 		      dp->state == DATAPATH_ATTACHED && dp->lsm ? "synchronous" : "asynchronous", "vips",
 		      used, "exposed", exposed, "problem", problem);
-	json_array_append_new(problems, outports_problem(dp));
+	json_array_append_new(problems, ephemeral_ports_problem(dp));
 	json_array_append_new(problems, vips_hooks_problem(dp));
 	front_problems(dp, problems);
 	json_object_set_new(o, "problems", problems);

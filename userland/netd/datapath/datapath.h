@@ -18,7 +18,7 @@
 
 struct netd;
 struct datapath;
-struct dip_bpf;	   /* host/dip_bpf.h */
+struct dip_bpf;	   /* host/bpf/dip_bpf.h */
 struct hold_stats; /* hold.h */
 struct kddm_batch;
 struct rtnl;
@@ -105,17 +105,17 @@ void datapath_hold_now(struct datapath *dp, const char *app);
 void datapath_hold_defer(struct datapath *dp, const char *app);
 void datapath_hold_release(struct datapath *dp, const char *app);
 /*
- * Returns the TCP handshakes in progress on the application's ports, as lib/queued.h records. The caller
+ * Returns the TCP handshakes in progress on the application's ports, as lib/proto/queued.h records. The caller
  * frees them.
  */
 uint8_t *datapath_half_open(struct datapath *dp, const char *app, size_t *size);
 /* Returns true if this kernel can recreate pending connections, which wait in the accept queue. */
 bool datapath_embryos(const struct datapath *dp);
 /*
- * Sets saved socket data (a lib/queued.h file) to inject on release, ahead of the queued packets. Takes
+ * Sets saved socket data (a lib/proto/queued.h file) to inject on release, ahead of the queued packets. Takes
  * ownership of `queued`.
  */
-void datapath_hold_before(struct datapath *dp, const char *app, uint8_t *queued, size_t size);
+void datapath_hold_set_saved(struct datapath *dp, const char *app, uint8_t *queued, size_t size);
 
 /* Returns the statistics of the current or most recent hold of the application's ports on this node. */
 void datapath_hold_stats(struct datapath *dp, const char *app, struct hold_stats *out);
@@ -124,13 +124,13 @@ void datapath_hold_stats(struct datapath *dp, const char *app, struct hold_stats
  * Adds flow exceptions to the batch for orphaned connections on the application's ports, which stay on this
  * node. Skips those already in the table `flows`. Returns the number added or -errno.
  */
-int datapath_flows_stay(struct datapath *dp, struct kddm_batch *b, const char *app);
+int datapath_flows_add_orphans(struct datapath *dp, struct kddm_batch *b, const char *app);
 /*
  * Prepares for an application that migrates back to this node. The kernel keeps a closed connection for a
  * minute, and would refuse to restore a connection that reuses its source port. This destroys such
  * leftovers (Linux 6.5 and later).
  */
-void datapath_flows_make_way(struct datapath *dp, const char *app);
+void datapath_flows_clear_time_wait(struct datapath *dp, const char *app);
 
 /*
  * Connections that are kept while their application is checkpointed. No node responds to them until
@@ -147,10 +147,10 @@ int datapath_kept_renew(struct datapath *dp, struct kddm_batch *b, const char *a
 int datapath_kept_remove(struct datapath *dp, struct kddm_batch *b, const char *app, uint64_t since_ms);
 /*
  * For a restore: datapath_kept_ports() claims and holds the ports of the kept connections on this node
- * (-E2BIG if there are too many), and datapath_kept_ports_back() releases them.
+ * (-E2BIG if there are too many), and datapath_kept_ports_release() releases them.
  */
 int datapath_kept_ports(struct datapath *dp, struct kddm_batch *b, const char *app, uint64_t since_ms);
-int datapath_kept_ports_back(struct datapath *dp, struct kddm_batch *b, const char *app);
+int datapath_kept_ports_release(struct datapath *dp, struct kddm_batch *b, const char *app);
 uint64_t datapath_unix_ms(void);
 
 /* Returns true if the VIPs of all the application's ports are exposed on this node. */

@@ -11,9 +11,9 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "userland/lib/cleanup.h"
-#include "userland/lib/log.h"
-#include "userland/lib/cgroup_root.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/log.h"
+#include "userland/lib/kernel/cgroup_root.h"
 #include "userland/netd/host/tunnel.h"
 
 void datapath_open_hold(struct datapath *dp)
@@ -135,7 +135,7 @@ void datapath_keep_hold(struct datapath *dp)
 void datapath_detach(struct datapath *dp)
 {
 	struct dip_bpf *bpf = dp->bpf;
-	bool under_way = datapath_state_changes(dp->state);
+	bool under_way = datapath_state_busy(dp->state);
 
 	datapath_step(dp, DATAPATH_UNWANTED);
 	dp->bpf = NULL;

@@ -18,9 +18,9 @@
 #include <string.h>
 #include <time.h>
 
-#include "outports.h"
-#include "userland/lib/grow.h"
-#include "userland/lib/log.h"
+#include "ephemeral_ports.h"
+#include "userland/lib/util/grow.h"
+#include "userland/lib/util/log.h"
 #include "userland/netd/member/member.h"
 
 #define POLL_MS		  500
@@ -57,7 +57,7 @@ bool datapath_flows_any(const struct datapath *dp, const struct port_key *k)
 	return flow_port(dp, k);
 }
 
-bool datapath_flows_room(const struct datapath *dp, size_t n)
+bool datapath_flows_have_space(const struct datapath *dp, size_t n)
 {
 	return kddm_count(dp->netd->sets.flows) + n <= EXCEPTIONS_TOTAL;
 }
@@ -255,7 +255,7 @@ bool datapath_flow_key(struct datapath *dp, const struct sockdiag_sock *s, struc
 	return true;
 }
 
-bool datapath_flows_stays(void *arg, const struct sockdiag_sock *s)
+bool datapath_flow_is_exception(void *arg, const struct sockdiag_sock *s)
 {
 	struct datapath *dp = arg;
 	const struct kddm_object *obj;
@@ -283,7 +283,7 @@ bool datapath_moves_with(const struct datapath *dp, const struct port_key *k, co
 /*
  * Returns true for a closed outgoing connection that only waits for the peer's FIN. An exception for it
  * would prevent the application from reusing the source port on its new node. This does not apply to leased
- * ephemeral ports, which the leasing node keeps reserved meanwhile (outports.c).
+ * ephemeral ports, which the leasing node keeps reserved meanwhile (ephemeral_ports.c).
  */
 static bool is_closed_outgoing(const struct datapath *dp, const struct port_key *k,
 			       const struct sockdiag_sock *s)
@@ -293,7 +293,7 @@ static bool is_closed_outgoing(const struct datapath *dp, const struct port_key 
 
 	if (obj)
 		object_read(obj, &v, sizeof(v));
-	return s->state == FIN_WAIT2 && v.flags & PORT_SOURCE && !outports_lessee(dp, k->port);
+	return s->state == FIN_WAIT2 && v.flags & PORT_SOURCE && !ephemeral_ports_lessee(dp, k->port);
 }
 
 /* A socket without an inode is orphaned: no process has it open. */
@@ -390,7 +390,7 @@ static void gather_time_wait(void *arg, const struct sockdiag_sock *s)
 	w->sock[w->n++] = *s;
 }
 
-void datapath_flows_make_way(struct datapath *dp, const char *app)
+void datapath_flows_clear_time_wait(struct datapath *dp, const char *app)
 {
 	struct waits w = {.dp = dp, .app = app};
 
@@ -410,27 +410,27 @@ uint64_t datapath_unix_ms(void)
 	return (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
 }
 
-int datapath_flow_stay(struct datapath *dp, struct kddm_batch *b, const struct flow_key *k, const char *app,
-		       bool held)
+int datapath_flow_add_exception(struct datapath *dp, struct kddm_batch *b, const struct flow_key *k,
+				const char *app, bool held)
 {
 	struct kddm_set *flows = dp->netd->sets.flows;
 	const struct kddm_object *obj = kddm_find(flows, k, sizeof(*k));
 	uint32_t self = datapath_self(dp);
 	struct flow_value v = {.node = (uint16_t)self, .held = held, .since_ms = datapath_unix_ms()};
 
-	if (obj ? obj->owner == self : !datapath_flows_room(dp, 1))
+	if (obj ? obj->owner == self : !datapath_flows_have_space(dp, 1))
 		return 0;
 	strncpy(v.app, app, sizeof(v.app) - 1);
 	return kddm_grab(b, flows, k, sizeof(*k), &v, sizeof(v), KDDM_ANY, self) ?: 1;
 }
 
-int datapath_flows_stay(struct datapath *dp, struct kddm_batch *b, const char *app)
+int datapath_flows_add_orphans(struct datapath *dp, struct kddm_batch *b, const char *app)
 {
 	struct closed c = {.dp = dp, .app = app};
 	int rc = gather_all(&c), added = 0;
 
 	for (size_t i = 0; i < c.n && rc >= 0; i++) {
-		rc = datapath_flow_stay(dp, b, &c.key[i], app, false);
+		rc = datapath_flow_add_exception(dp, b, &c.key[i], app, false);
 		added += rc > 0;
 	}
 	free(c.key);

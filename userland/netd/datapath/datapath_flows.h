@@ -17,10 +17,10 @@ bool datapath_flow_key(struct datapath *dp, const struct sockdiag_sock *s, struc
  * Adds an exception that keeps the connection on this node to a batch. `held` means that a process has it
  * open. Returns 1 if added, 0 if it exists or the table is full, or -errno.
  */
-int datapath_flow_stay(struct datapath *dp, struct kddm_batch *b, const struct flow_key *k, const char *app,
-		       bool held);
+int datapath_flow_add_exception(struct datapath *dp, struct kddm_batch *b, const struct flow_key *k,
+				const char *app, bool held);
 /* Returns true if `n` more exceptions fit into the table. */
-bool datapath_flows_room(const struct datapath *dp, size_t n);
+bool datapath_flows_have_space(const struct datapath *dp, size_t n);
 /* Returns true if the port has exceptions on any node. */
 bool datapath_flows_any(const struct datapath *dp, const struct port_key *k);
 

@@ -7,10 +7,10 @@
 #include "datapath_groups.h"
 
 #include "datapath_int.h"
-#include "front.h"
-#include "group_pulse.h"
-#include "userland/lib/log.h"
-#include "userland/netd/host/dip_groups.h"
+#include "userland/netd/datapath/director/front.h"
+#include "group_heartbeat.h"
+#include "userland/lib/util/log.h"
+#include "userland/netd/host/bpf/dip_groups.h"
 #include "userland/netd/sets/kddm_write.h"
 #include "userland/netd/sets/port_ring.h"
 
@@ -86,7 +86,7 @@ static const struct kddm_object *view_members(const struct datapath *dp, const s
 
 bool datapath_groups_current(const struct datapath *dp)
 {
-	return dp->state != DATAPATH_LOADS && !datapath_exposing(dp);
+	return dp->state != DATAPATH_LOADING && !datapath_exposing(dp);
 }
 
 /*
@@ -190,7 +190,7 @@ static bool group_update_backup(const struct datapath *dp, struct group *g)
 		return false;
 	now = g->view.stands_in ? g->view.silent : 0;
 	g->view.stood_in |= now;
-	untold = ring_stood_in(&told, g->view.place, g->view.stood_in) ||
+	untold = ring_note_backup_used(&told, g->view.place, g->view.stood_in) ||
 		 (g->view.stood_in && dp->groups.forgets);
 	if (!untold)
 		g->view.stood_in = now;
@@ -245,14 +245,14 @@ static void group_write(struct datapath *dp, struct group *g, bool held)
 	int place;
 
 	for (int i = 0; i < RING_MEMBERS && pulses; i++)
-		g->view.silent |= group_pulse_silent(dp, g->view.node[i]) ? 1u << i : 0;
+		g->view.silent |= group_heartbeat_silent(dp, g->view.node[i]) ? 1u << i : 0;
 	untold = group_update_backup(dp, g);
 	place = ring_table(&g->ring, &g->view, &table);
 	dp->groups.untold = (dp->groups.untold & ~bit) | (untold ? bit : 0);
 	dp->groups.pulsed = (dp->groups.pulsed & ~bit) | (pulses ? bit : 0);
 	table.moves_to = group_moves_to(dp, g);
 	dip_group_set(mem, (unsigned int)g->number, &table);
-	group_pulse_follow(dp);
+	group_heartbeat_follow(dp);
 	dip_slot_group(mem, g->vip->slot, port_is_udp(g->key), g->key->port, (unsigned int)g->number, place,
 		       place < 0 ? g->ring.port.node : (uint16_t)datapath_self(dp),
 		       (g->ring.port.flags & PORT_CLIENT ? DIP_SLOT_CLIENT : 0) | (held ? DIP_SLOT_HELD : 0));
@@ -265,11 +265,11 @@ static void on_queue_drained(void *arg, struct hold_key key)
 	const struct vip *v = vips_find(dp, &key.addr);
 
 	if (v)
-		datapath_group_look(
+		datapath_group_update(
 			dp, &(struct port_key){.vip = v->value.index, .proto = key.proto, .port = key.port});
 }
 
-void datapath_group_look(struct datapath *dp, const struct port_key *k)
+void datapath_group_update(struct datapath *dp, const struct port_key *k)
 {
 	const struct kddm_object *ring = claim_at(dp, k, 0);
 	struct hold_key key;
@@ -282,19 +282,19 @@ void datapath_group_look(struct datapath *dp, const struct port_key *k)
 	group_write(dp, &g, held);
 	key = datapath_hold_key(g.vip, g.key);
 	if (!g.own.state && dp->hold && hold_is_held(dp->hold, key))
-		datapath_ports_hold_over(dp, g.vip, g.key);
+		datapath_ports_end_hold(dp, g.vip, g.key);
 	else if (held && g.own.state == PORT_OWNED && !datapath_hold_is_deferred(dp, g.own.app))
 		hold_release(dp->hold, key, on_queue_drained, dp);
 }
 
-void datapath_groups_look(struct datapath *dp)
+void datapath_groups_update(struct datapath *dp)
 {
 	const struct kddm_object *obj;
 
 	kddm_for_each(dp->netd->sets.ports, obj)
 	{
 		if (port_is_ring(obj))
-			datapath_group_look(dp, obj->key);
+			datapath_group_update(dp, obj->key);
 	}
 }
 
@@ -306,7 +306,7 @@ void datapath_group_ended(struct datapath *dp, const struct port_key *k)
 		return;
 	dp->groups.pulsed &= ~(1ull << number);
 	dp->groups.untold &= ~(1ull << number);
-	group_pulse_follow(dp);
+	group_heartbeat_follow(dp);
 }
 
 void datapath_groups_withdraw(struct datapath *dp, const struct vip *v)
@@ -322,7 +322,7 @@ void datapath_groups_withdraw(struct datapath *dp, const struct vip *v)
 
 /* ---- buckets served as a backup backend ---- */
 
-int datapath_groups_tell(struct datapath *dp, struct kddm_batch *b)
+int datapath_groups_record_backup(struct datapath *dp, struct kddm_batch *b)
 {
 	const struct kddm_object *obj;
 	struct group g;
@@ -330,18 +330,18 @@ int datapath_groups_tell(struct datapath *dp, struct kddm_batch *b)
 	kddm_for_each(dp->netd->sets.ports, obj)
 	{
 		if (!port_is_ring(obj) || !group_read(dp, obj, &g) || g.view.place < 0 ||
-		    !ring_stood_in(&g.ring, g.view.place, g.view.stood_in))
+		    !ring_note_backup_used(&g.ring, g.view.place, g.view.stood_in))
 			continue;
 		g.ring.changed_ms = datapath_unix_ms();
 		return kddm_put(b, dp->netd->sets.ports, g.key, sizeof(*g.key), &g.ring, sizeof(g.ring),
 				obj->version);
 	}
-	return KDDM_STANDS;
+	return KDDM_NO_CHANGE;
 }
 
 bool datapath_group_forget_begin(struct datapath *dp, uint64_t ms)
 {
-	if (dp->groups.untold || group_pulse_missed(dp, ms))
+	if (dp->groups.untold || group_heartbeat_missed(dp, ms))
 		return false;
 	dp->groups.forgets++;
 	return true;
@@ -350,5 +350,5 @@ bool datapath_group_forget_begin(struct datapath *dp, uint64_t ms)
 void datapath_group_forget_end(struct datapath *dp)
 {
 	dp->groups.forgets--;
-	datapath_groups_look(dp);
+	datapath_groups_update(dp);
 }

@@ -8,8 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "userland/lib/log.h"
-#include "userland/netd/host/give_back.h"
+#include "userland/lib/util/log.h"
+#include "userland/netd/host/hold/reinject.h"
 
 struct deferred {
 	struct deferred *next;
@@ -63,7 +63,7 @@ void datapath_hold_now(struct datapath *dp, const char *app)
 	{
 		object_read(obj, &pv, sizeof(pv));
 		if (pv.state == PORT_HOLD && pv.node == datapath_self(dp) && !strcmp(pv.app, app))
-			datapath_ports_look(dp, obj->key);
+			datapath_port_update(dp, obj->key);
 	}
 }
 
@@ -83,7 +83,7 @@ void datapath_hold_defer(struct datapath *dp, const char *app)
 	dp->deferred = d;
 }
 
-void datapath_hold_before(struct datapath *dp, const char *app, uint8_t *queued, size_t size)
+void datapath_hold_set_saved(struct datapath *dp, const char *app, uint8_t *queued, size_t size)
 {
 	struct deferred *d;
 
@@ -155,7 +155,7 @@ void datapath_hold_release(struct datapath *dp, const char *app)
 	{
 		object_read(obj, &pv, sizeof(pv));
 		if (!strcmp(pv.app, app) && pv.state == PORT_OWNED && pv.node == datapath_self(dp))
-			datapath_ports_look(dp, obj->key);
+			datapath_port_update(dp, obj->key);
 	}
 }
 

@@ -9,12 +9,12 @@
  *   datapath_nodes.c    table `nodes` -> default responders and peer MACs
  *   datapath_ports.c    tables `ports` and `blocks` -> port slots
  *   datapath_groups.c   BPF tables of load-balanced ports
- *   group_pulse.c       heartbeats between backends
+ *   group_heartbeat.c       heartbeats between backends
  *   datapath_opening.c  new claims, until the default responder has applied them
  *   datapath_hold.c     packet queueing for migrating applications
  *   datapath_flows.c    table `flows` -> per-connection exceptions
  *   half_open.c         TCP handshakes in progress during a migration
- *   outports.h          table `blocks` -> this node's ephemeral ports
+ *   ephemeral_ports.h          table `blocks` -> this node's ephemeral ports
  *   vips.c              table `vips` -> addresses, routes and interface hooks
  *   vips_hooks.h        attaches BPF programs or the dip module to interfaces
  *   vips_xdp.c          enables native XDP, one node at a time
@@ -36,13 +36,13 @@
 #include "datapath_flows.h"
 #include "datapath_groups.h"
 #include "datapath_state.h"
-#include "front.h"
+#include "userland/netd/datapath/director/front.h"
 #include "vips.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/host/beat.h"
-#include "userland/netd/host/claim_lsm.h"
-#include "userland/netd/host/dip_bpf.h"
-#include "userland/netd/host/hold.h"
+#include "userland/netd/host/bpf/claim_lsm.h"
+#include "userland/netd/host/bpf/dip_bpf.h"
+#include "userland/netd/host/hold/hold.h"
 #include "userland/netd/host/ipaddr.h"
 #include "userland/netd/host/rtnl.h"
 #include "userland/netd/host/sockdiag.h"
@@ -92,11 +92,11 @@ struct datapath {
 		uint64_t untold;
 		unsigned int forgets; /* see datapath_group_forget_begin() */
 		struct front_pair fronts[DIP_GROUPS];
-		struct group_pulse *pulse;
+		struct group_heartbeat *pulse;
 	} groups;
 	bool comers;	/* ports are about to migrate to this node */
 	bool postponed; /* a kernel query about a VIP failed and must be retried */
-	struct outports *outports;
+	struct ephemeral_ports *ephemeral_ports;
 	struct front *front;
 	struct flood *flood;
 	/* -errno if the tunnel to nodes behind a router failed, else 0 */
@@ -175,25 +175,25 @@ void datapath_ports_start(struct datapath *dp);
 const struct vip *datapath_ports_vip(struct datapath *dp, const struct port_key *k);
 /* Rewrite the slots of all ports of one VIP (of all VIPs if `only` is NULL), or the slot of one port. */
 void datapath_ports_apply(struct datapath *dp, const struct vip *only);
-void datapath_ports_look(struct datapath *dp, const struct port_key *k);
+void datapath_port_update(struct datapath *dp, const struct port_key *k);
 /* Marks the port as owned by pv->node. `releasing` means that queued packets are still being delivered. */
 void datapath_ports_own(struct datapath *dp, const struct vip *v, const struct port_key *k,
 			const struct port_value *pv, uint16_t epoch, bool releasing);
 /* Ends the hold of a port that now belongs to another node. */
-void datapath_ports_hold_over(struct datapath *dp, const struct vip *v, const struct port_key *k);
+void datapath_ports_end_hold(struct datapath *dp, const struct vip *v, const struct port_key *k);
 
 /* datapath_groups.c */
 /*
  * Rewrite the BPF table of one load-balanced port, or of all, from the replicated state and the heartbeats.
  */
-void datapath_group_look(struct datapath *dp, const struct port_key *k);
-void datapath_groups_look(struct datapath *dp);
+void datapath_group_update(struct datapath *dp, const struct port_key *k);
+void datapath_groups_update(struct datapath *dp);
 /* Call before the port's slot is reused. */
 void datapath_group_ended(struct datapath *dp, const struct port_key *k);
 /* Does the same for all ports of a VIP. Call before the VIP is withdrawn. */
 void datapath_groups_withdraw(struct datapath *dp, const struct vip *v);
 /* A kddm_write.h fill function that records the buckets this node served as a backup backend. */
-int datapath_groups_tell(struct datapath *dp, struct kddm_batch *b);
+int datapath_groups_record_backup(struct datapath *dp, struct kddm_batch *b);
 
 static inline bool port_is_udp(const struct port_key *k)
 {
@@ -230,13 +230,13 @@ void datapath_flows_apply(struct datapath *dp, const struct vip *only);
  * Return true if any connection of the port, or this particular socket, stays on this node by an exception.
  */
 bool datapath_flows_here(const struct datapath *dp, const struct port_key *k);
-bool datapath_flows_stays(void *dp, const struct sockdiag_sock *s);
+bool datapath_flow_is_exception(void *dp, const struct sockdiag_sock *s);
 
 /* Returns true if this node owns the port and it migrates with the application. */
 bool datapath_moves_with(const struct datapath *dp, const struct port_key *k, const char *app);
 
 /* half_open.c */
-/* Tells the kernel to expect the connections in a lib/queued.h file, until they arrive or time out. */
+/* Tells the kernel to expect the connections in a lib/proto/queued.h file, until they arrive or time out. */
 void datapath_half_open_expect(struct datapath *dp, const uint8_t *file, size_t size);
 void datapath_half_open_stop(void);
 
@@ -244,7 +244,7 @@ void datapath_half_open_stop(void);
 void vips_start(struct datapath *dp);
 void vips_apply(struct datapath *dp);
 /* Returns true if a VIP was withdrawn a moment ago because it could not be exposed. */
-bool vips_any_rests(const struct datapath *dp);
+bool vips_any_in_backoff(const struct datapath *dp);
 void vips_withdraw(struct datapath *dp); /* withdraws all VIPs, regardless of the replicated table */
 /* Updates the VIP's entry in the BPF tables. Returns 0, or -errno with v->state set. */
 int vips_set_table(struct datapath *dp, struct vip *v);
@@ -294,13 +294,13 @@ typedef void vips_probe_fn(void *arg, const uint8_t *holder);
 int vips_probe(struct datapath *dp, const struct vip *v, vips_probe_fn *done, void *arg);
 
 /* vips_check.c: a peer_handler_fn whose `arg` is the data path. */
-void vips_check_asked(void *arg, uint32_t from, json_t *request, struct peer_call *call);
+void vips_check_handler(void *arg, uint32_t from, json_t *request, struct peer_call *call);
 
 /* vips_cmd.c: commands */
 void vips_cmd_start(struct datapath *dp);
 
 /* datapath_kept.c: called when an entry of the table `flows` is added or changed. */
 void datapath_kept_seen(struct datapath *dp, const struct kddm_object *obj);
-void datapath_kept_look(uv_timer_t *t);
+void datapath_kept_expire(uv_timer_t *t);
 
 #endif

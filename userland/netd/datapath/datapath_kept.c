@@ -13,8 +13,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "userland/lib/grow.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/grow.h"
+#include "userland/lib/util/log.h"
 #include "userland/netd/member/member.h"
 
 #define POLL_MS	 200
@@ -45,7 +45,7 @@ static void gather(void *arg, const struct sockdiag_sock *s)
 	if (!s->inode || !datapath_flow_key(g->dp, s, &k))
 		return;
 	port = port_of(&k);
-	if (!datapath_moves_with(g->dp, &port, g->app) || datapath_flows_stays(g->dp, s))
+	if (!datapath_moves_with(g->dp, &port, g->app) || datapath_flow_is_exception(g->dp, s))
 		return;
 	g->key = grow(g->key, &g->size, g->n * sizeof(k), sizeof(k));
 	g->key[g->n++] = k;
@@ -139,7 +139,7 @@ int datapath_kept_ports(struct datapath *dp, struct kddm_batch *b, const char *a
 	return err;
 }
 
-int datapath_kept_ports_back(struct datapath *dp, struct kddm_batch *b, const char *app)
+int datapath_kept_ports_release(struct datapath *dp, struct kddm_batch *b, const char *app)
 {
 	const struct kddm_object *obj;
 	struct port_value pv;
@@ -159,7 +159,7 @@ int datapath_kept_ports_back(struct datapath *dp, struct kddm_batch *b, const ch
 void datapath_kept_seen(struct datapath *dp, const struct kddm_object *obj)
 {
 	if (!obj->owner && !uv_is_active((uv_handle_t *)&dp->kept_look))
-		uv_timer_start(&dp->kept_look, datapath_kept_look, POLL_MS, POLL_MS);
+		uv_timer_start(&dp->kept_look, datapath_kept_expire, POLL_MS, POLL_MS);
 }
 
 /* The leader removes expired entries. The node that restored the application removes the others. */
@@ -170,7 +170,7 @@ static bool should_remove(struct datapath *dp, const struct flow_value *v, uint6
 }
 
 /* The version check prevents removing an entry that a restore renews at the same time. */
-void datapath_kept_look(uv_timer_t *t)
+void datapath_kept_expire(uv_timer_t *t)
 {
 	struct datapath *dp = t->data;
 	uint64_t now = datapath_unix_ms();

@@ -17,10 +17,10 @@
 #include <sys/stat.h>
 #include <sys/vfs.h>
 
-#include "outports.h"
-#include "userland/lib/cleanup.h"
-#include "userland/lib/log.h"
-#include "userland/netd/host/dip_module.h"
+#include "ephemeral_ports.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/log.h"
+#include "userland/netd/host/bpf/dip_module.h"
 
 /* A callback for the end of loading. The result is in dp->bpf or dp->error. */
 struct load_waiter {
@@ -111,7 +111,7 @@ static void finish_load(struct datapath *dp, struct load_job *job)
 		datapath_set_error(dp, "%s", job->error);
 		return;
 	}
-	datapath_step(dp, DATAPATH_CAME);
+	datapath_step(dp, DATAPATH_LOAD_DONE);
 	dp->bpf = take_ptr(job->bpf);
 	dp->lsm = take_ptr(job->lsm);
 	memcpy(dp->lsm_error, job->lsm_error, sizeof(dp->lsm_error));
@@ -119,7 +119,7 @@ static void finish_load(struct datapath *dp, struct load_job *job)
 		dip_tables_set_self(dip_bpf_mem(dp->bpf), datapath_self(dp));
 	dip_tables_set_netns(dip_bpf_mem(dp->bpf), netns_cookie());
 	datapath_open_hold(dp);
-	outports_loaded(dp);
+	ephemeral_ports_loaded(dp);
 	datapath_write_lease(dp);
 	datapath_set_error(dp, "%s", "");
 	log_info("data path loaded%s", job->reused		  ? ", reusing the existing tables"
@@ -148,7 +148,7 @@ static void load_done(uv_work_t *work, int status)
 	struct load_job *job = work->data;
 	struct datapath *dp = job->dp;
 
-	if (dp->state == DATAPATH_LOADS) {
+	if (dp->state == DATAPATH_LOADING) {
 		finish_load(dp, job);
 	} else if (dp->state != DATAPATH_STOPPED) { /* an unload was requested during the load */
 		dp->bpf = take_ptr(job->bpf);
@@ -158,7 +158,7 @@ static void load_done(uv_work_t *work, int status)
 		dip_bpf_close(job->bpf);
 	claim_lsm_close(job->lsm);
 	free(job);
-	if (!datapath_state_changes(dp->state))
+	if (!datapath_state_busy(dp->state))
 		notify_waiters(dp);
 	datapath_put(dp);
 }
@@ -176,7 +176,7 @@ int datapath_load_wait(struct datapath *dp, void (*fn)(void *arg), void *arg)
 
 bool datapath_loading(struct datapath *dp, void (*fn)(void *arg), void *arg)
 {
-	return (dp->state == DATAPATH_LOADS || dp->state == DATAPATH_RENEWS) &&
+	return (dp->state == DATAPATH_LOADING || dp->state == DATAPATH_RELOADING) &&
 	       !datapath_load_wait(dp, fn, arg);
 }
 
@@ -234,9 +234,9 @@ static void unload_work(uv_work_t *work)
 
 static void finish_unload(struct datapath *dp)
 {
-	bool again = dp->state == DATAPATH_RENEWS;
+	bool again = dp->state == DATAPATH_RELOADING;
 
-	datapath_step(dp, DATAPATH_GONE);
+	datapath_step(dp, DATAPATH_UNLOAD_DONE);
 	if (!again || datapath_load(dp) != -EINPROGRESS)
 		notify_waiters(dp);
 }

@@ -11,8 +11,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "front_tunnel.h"
-#include "userland/lib/log.h"
+#include "userland/netd/datapath/director/front_tunnel.h"
+#include "userland/lib/util/log.h"
 #include "userland/netd/host/mac.h"
 
 #define PUSH_MS 2000

@@ -99,7 +99,7 @@ void datapath_opening_decided(struct datapath *dp, const struct port_key *k)
 	if (!o || o->waits)
 		return;
 	end(dp, o);
-	datapath_ports_look(dp, k);
+	datapath_port_update(dp, k);
 }
 
 bool datapath_opening_pending(const struct datapath *dp, const struct port_key *k)
@@ -119,7 +119,7 @@ static void on_responder_applied(void *arg, int status)
 		return;
 	}
 	end(dp, o);
-	datapath_ports_look(dp, &k);
+	datapath_port_update(dp, &k);
 	dp->events->claim_known(dp->netd);
 }
 

@@ -15,7 +15,7 @@
 #include <string.h>
 
 #include "datapath_opening.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/log.h"
 #include "userland/netd/host/conntrack.h"
 #include "userland/netd/sets/port_ring.h"
 
@@ -155,7 +155,7 @@ static void shared_changed(struct datapath *dp, const struct vip *v, const struc
 {
 	dip_bpf_port_count(dp->bpf, v->slot, port_is_udp(k), k->port,
 			   datapath_group_member_on(dp, k, datapath_self(dp), 0));
-	datapath_group_look(dp, k);
+	datapath_group_update(dp, k);
 }
 
 static void port_freed(struct datapath *dp, const struct port_key *k)
@@ -183,7 +183,7 @@ static void on_reinjected(void *arg, struct hold_key key)
  * If connections of the port stay on this node, the queue may contain their packets. Reinject everything in
  * that case; the stack's replies to the other packets are not sent.
  */
-void datapath_ports_hold_over(struct datapath *dp, const struct vip *v, const struct port_key *k)
+void datapath_ports_end_hold(struct datapath *dp, const struct vip *v, const struct port_key *k)
 {
 	if (dp->hold && datapath_flows_here(dp, k))
 		hold_release(dp->hold, datapath_hold_key(v, k), on_reinjected, dp);
@@ -216,11 +216,11 @@ static void apply(struct datapath *dp, const struct kddm_object *obj)
 		apply_own(dp, v, k, &pv, obj->epoch);
 	} else {
 		datapath_ports_own(dp, v, k, &pv, obj->epoch, false);
-		datapath_ports_hold_over(dp, v, k);
+		datapath_ports_end_hold(dp, v, k);
 	}
 }
 
-void datapath_ports_look(struct datapath *dp, const struct port_key *k)
+void datapath_port_update(struct datapath *dp, const struct port_key *k)
 {
 	const struct kddm_object *obj = kddm_find(dp->netd->sets.ports, k, sizeof(*k));
 
@@ -410,7 +410,7 @@ void datapath_sweep(struct datapath *dp, const char *app)
 		    (k->node && datapath_group_member_on(dp, k, datapath_self(dp), k->node)))
 			continue;
 		addr = vips_addr(v);
-		n = sockdiag_destroy_addr(dp->diag, &addr, k->port, datapath_flows_stays, dp);
+		n = sockdiag_destroy_addr(dp->diag, &addr, k->port, datapath_flow_is_exception, dp);
 		if (n < 0)
 			log_err("cannot destroy the leftover sockets of %s: %s", app, strerror(-n));
 	}

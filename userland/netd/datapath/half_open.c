@@ -2,18 +2,18 @@
 /*
  * Migrates TCP handshakes in progress: the SYN reached the source node, and the final ACK reaches the
  * target. The negotiated parameters are stored with the checkpoint images, and the target passes them to
- * the kernel (bpf/embryo.h). Like the kernel, netd retransmits the SYN-ACK in case the peer missed it.
+ * the kernel (bpf/datapath/pending_conn.h). Like the kernel, netd retransmits the SYN-ACK in case the peer missed it.
  */
 #include "datapath_int.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "bpf/half_open.h"
-#include "userland/lib/grow.h"
-#include "userland/lib/log.h"
-#include "userland/lib/queued.h"
-#include "userland/netd/host/give_back.h"
+#include "bpf/migrate/half_open.h"
+#include "userland/lib/util/grow.h"
+#include "userland/lib/util/log.h"
+#include "userland/lib/proto/queued.h"
+#include "userland/netd/host/hold/reinject.h"
 
 #define TICK_MS	       1000
 #define TICKS	       32 /* ticks before a handshake is abandoned */
@@ -106,7 +106,7 @@ static bool tick(struct datapath *dp, struct half *h)
 	if (h->ticks++ >= TICKS)
 		return true;
 	if (!(h->ticks & (h->ticks - 1))) /* exponential backoff: after 1, 2, 4, ... ticks */
-		give_answer(&h->q);
+		resend_synack(&h->q);
 	return false;
 }
 

@@ -13,10 +13,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "front.h"
-#include "outports.h"
-#include "userland/lib/cleanup.h"
-#include "userland/lib/log.h"
+#include "userland/netd/datapath/director/front.h"
+#include "ephemeral_ports.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/log.h"
 #include "userland/netd/host/undo.h"
 #include "userland/netd/member/member.h"
 
@@ -364,7 +364,7 @@ static bool in_backoff(const struct datapath *dp, const struct vip *v)
 	return uv_now(dp->netd->loop) < v->rests_until_ms;
 }
 
-bool vips_any_rests(const struct datapath *dp)
+bool vips_any_in_backoff(const struct datapath *dp)
 {
 	for (int i = 0; i < DATAPATH_VIPS; i++)
 		if (in_backoff(dp, &dp->vips[i]))
@@ -452,7 +452,7 @@ static bool keep_config(void *arg, const struct ipaddr *addr)
 	const struct datapath *dp = arg;
 	const struct vip *v = vips_find(arg, addr);
 
-	return v && (v->exposed || dp->state == DATAPATH_LOADS);
+	return v && (v->exposed || dp->state == DATAPATH_LOADING);
 }
 
 /* Deletes BPF table entries of a previous netd that are no longer in the replicated table. */
@@ -496,7 +496,7 @@ static void report_serving(struct datapath *dp)
 {
 	bool serving = true;
 
-	if (datapath_state_changes(dp->state))
+	if (datapath_state_busy(dp->state))
 		return;
 	for (int i = 0; i < DATAPATH_VIPS; i++)
 		serving &= !dp->vips[i].used || dp->vips[i].exposed;
@@ -510,7 +510,7 @@ void vips_apply(struct datapath *dp)
 	if (!dp->synced || member_witness(dp->netd->member, datapath_self(dp)))
 		return;
 	dp->postponed = false;
-	front_look_soon(dp);
+	front_schedule_update(dp);
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
 		was |= dp->vips[i].exposed;
 		any |= dp->vips[i].used;
@@ -526,7 +526,7 @@ void vips_apply(struct datapath *dp)
 				expose(dp, &dp->vips[i]);
 	report_serving(dp);
 	rtnl_purge(dp->rtnl, keep_config, dp);
-	outports_apply(dp);
+	ephemeral_ports_apply(dp);
 	restore_rules(dp, false);
 	datapath_keep_hold(dp);
 	if (any) {

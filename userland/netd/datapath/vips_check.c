@@ -92,7 +92,7 @@ static bool check_parse(json_t *request, struct vip *v, bool *force)
 	return true;
 }
 
-void vips_check_asked(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+void vips_check_handler(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct check *c = calloc(1, sizeof(*c));
 	struct datapath *dp = arg;

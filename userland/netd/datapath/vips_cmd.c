@@ -13,9 +13,9 @@
 #include <string.h>
 #include <time.h>
 
-#include "front.h"
-#include "userland/lib/cleanup.h"
-#include "userland/lib/log.h"
+#include "userland/netd/datapath/director/front.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/log.h"
 #include "userland/netd/host/mac.h"
 #include "userland/netd/member/member.h"
 
@@ -133,7 +133,7 @@ static json_t *vip_json(struct datapath *dp, const struct vip_key *key, const st
 			state = "degraded";
 		json_array_append_new(nodes, one);
 	}
-	if (here && front_trouble(dp, here))
+	if (here && front_has_problem(dp, here))
 		state = "degraded";
 	if (!dev[0] && v->index < DATAPATH_VIPS)
 		dev = dp->vips[v->index].link.name;
@@ -279,10 +279,10 @@ static bool mode_pending(const struct request *r)
 	const struct vip *v = vips_at(r->dp, r->value.index);
 	uint64_t waited_ms = uv_now(r->dp->netd->loop) - (r->until_ms - TURNS_MS);
 
-	if (!v || !front_settles(r->dp, v))
+	if (!v || !front_pending(r->dp, v))
 		return false;
 	/* A VIP that this node cannot expose may never get a director, so wait only briefly. */
-	if (!front_wanted(r->dp, v) || (!v->exposed && front_trouble(r->dp, v)))
+	if (!front_wanted(r->dp, v) || (!v->exposed && front_has_problem(r->dp, v)))
 		return waited_ms < FLOOD_TEST_MS;
 	return waited_ms < HOOKS_MS;
 }
@@ -740,7 +740,7 @@ void vips_cmd_start(struct datapath *dp)
 	ctl_register(n->ctl, "vips", CTL_MEMBER, cmd_vips, dp);
 	ctl_register(n->ctl, "vip-add", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, cmd_add, dp);
 	ctl_register(n->ctl, "vip-del", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, cmd_del, dp);
-	if (peer_handle(n->peers, "vip-check", vips_check_asked, dp) ||
+	if (peer_handle(n->peers, "vip-check", vips_check_handler, dp) ||
 	    peer_handle(n->peers, "vip-state", on_state, dp))
 		log_err("cannot register the peer handlers for VIPs");
 }

@@ -14,8 +14,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "userland/lib/log.h"
-#include "userland/netd/host/dip_module.h"
+#include "userland/lib/util/log.h"
+#include "userland/netd/host/bpf/dip_module.h"
 
 #define LOAD_RETRY_MS 10000
 

@@ -10,8 +10,8 @@
 #include <sys/socket.h>
 
 #include "datapath_int.h"
-#include "userland/lib/cleanup.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/log.h"
 #include "userland/netd/host/vips_frame.h"
 
 #define PROBES	3
@@ -29,7 +29,7 @@ void vips_announce(const struct vip *v)
 		return;
 	fd = vips_frame_socket(addr.family, v->link.index);
 	for (int i = 0; i < 2 && fd >= 0; i++) {
-		struct vips_frame f = vips_frame_tell(&addr, mac, v->link.mac, i);
+		struct vips_frame f = vips_frame_announce(&addr, mac, v->link.mac, i);
 
 		if (send(fd, f.data, f.len, MSG_DONTWAIT) < 0)
 			log_debug("cannot announce %s: %m", ipaddr_text(&addr));
@@ -74,7 +74,7 @@ static void probe_readable(uv_poll_t *poll, int status, int events)
 	(void)status;
 	(void)events;
 	while ((n = recv(p->fd, data, sizeof(data), MSG_DONTWAIT)) >= 0) {
-		mac = vips_frame_says(data, n, &p->addr);
+		mac = vips_frame_owner(data, n, &p->addr);
 		if (!mac || !memcmp(mac, p->own, sizeof(p->own)))
 			continue;
 		probe_end(p, mac);
@@ -112,7 +112,7 @@ int vips_probe(struct datapath *dp, const struct vip *v, vips_probe_fn *done, vo
 	p->arg = arg;
 	memcpy(p->own, v->value.mac, sizeof(p->own));
 	p->addr = vips_addr(v);
-	p->frame = vips_frame_ask(&p->addr, v->link.mac);
+	p->frame = vips_frame_probe(&p->addr, v->link.mac);
 	uv_poll_init(dp->netd->loop, &p->poll, fd);
 	uv_timer_init(dp->netd->loop, &p->timer);
 	p->poll.data = p->timer.data = p;

@@ -27,8 +27,8 @@
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 
-#include "userland/lib/cleanup.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/log.h"
 #include "userland/netd/member/member.h"
 
 #define TURN	  "xdp_turn"
@@ -355,7 +355,7 @@ static bool advance_turn(struct datapath *dp)
 			return true;
 		}
 		if (now - t->granted_ms < GRANT_MS ||
-		    (member_leads_needlessly(dp->netd->member) && now - t->granted_ms < LEAD_MS))
+		    (member_yield_leadership(dp->netd->member) && now - t->granted_ms < LEAD_MS))
 			return false;
 		do_work(dp);
 		uv_update_time(dp->netd->loop);

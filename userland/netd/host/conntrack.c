@@ -12,8 +12,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "userland/lib/grow.h"
-#include "userland/lib/nl.h"
+#include "userland/lib/util/grow.h"
+#include "userland/lib/kernel/nl.h"
 
 #define IN_USE "/proc/sys/net/netfilter/nf_conntrack_count"
 

@@ -10,7 +10,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#include "userland/lib/cleanup.h"
+#include "userland/lib/util/cleanup.h"
 
 struct probe {
 	struct ethhdr eth;
@@ -57,7 +57,7 @@ int flood_probe_listen(int fd, const uint8_t mac[6], enum flood_kind kind)
 	return set_filter(fd, code, sizeof(code) / sizeof(code[0]));
 }
 
-unsigned int flood_probe_heard(int fd)
+unsigned int flood_probe_received(int fd)
 {
 	struct tpacket_stats stats = {};
 	socklen_t len = sizeof(stats);

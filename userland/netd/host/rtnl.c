@@ -15,7 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "userland/lib/cleanup.h"
+#include "userland/lib/util/cleanup.h"
 
 static int open_groups(struct rtnl **out, unsigned int groups, int flags)
 {

@@ -17,9 +17,9 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "userland/lib/cleanup.h"
-#include "userland/lib/grow.h"
-#include "userland/lib/nl.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/grow.h"
+#include "userland/lib/kernel/nl.h"
 
 struct sockdiag {
 	struct nl *nl;

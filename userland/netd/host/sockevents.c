@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 #include "beat.h"
-#include "dip_bpf.h"
+#include "userland/netd/host/bpf/dip_bpf.h"
 
 #define LOST_MS 1000
 

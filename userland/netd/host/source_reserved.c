@@ -13,8 +13,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "userland/lib/cleanup.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/log.h"
 #include "userland/netd/paths.h"
 
 #define RESERVED      "/proc/sys/net/ipv4/ip_local_reserved_ports"

@@ -16,8 +16,8 @@
 #include <ssi/dip.h>
 
 #include "rtnl_int.h"
-#include "userland/lib/grow.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/grow.h"
+#include "userland/lib/util/log.h"
 
 #define SOURCE_TABLE_VIP  7947
 #define SOURCE_TABLE_MAIN 7948

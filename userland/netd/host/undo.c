@@ -17,8 +17,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "userland/lib/cleanup.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/log.h"
 #include "userland/netd/paths.h"
 
 #define UNDO_DIR NETD_RUN_DIR "/undo"

@@ -10,7 +10,7 @@
 #include <netpacket/packet.h>
 #include <sys/socket.h>
 
-#include "userland/lib/cleanup.h"
+#include "userland/lib/util/cleanup.h"
 
 struct arp_frame {
 	struct ether_header eth;
@@ -131,7 +131,7 @@ static const uint8_t *nd_owner(const struct nd_frame *f, const struct ipaddr *ad
 }
 
 /* ---- both families ---- */
-struct vips_frame vips_frame_ask(const struct ipaddr *addr, const uint8_t from[6])
+struct vips_frame vips_frame_probe(const struct ipaddr *addr, const uint8_t from[6])
 {
 	struct arp_frame arp;
 
@@ -141,8 +141,8 @@ struct vips_frame vips_frame_ask(const struct ipaddr *addr, const uint8_t from[6
 	return frame_of(&arp, sizeof(arp));
 }
 
-struct vips_frame vips_frame_tell(const struct ipaddr *addr, const uint8_t mac[6], const uint8_t from[6],
-				  bool answer)
+struct vips_frame vips_frame_announce(const struct ipaddr *addr, const uint8_t mac[6], const uint8_t from[6],
+				      bool answer)
 {
 	struct arp_frame arp;
 
@@ -156,7 +156,7 @@ struct vips_frame vips_frame_tell(const struct ipaddr *addr, const uint8_t mac[6
 	return frame_of(&arp, sizeof(arp));
 }
 
-const uint8_t *vips_frame_says(const uint8_t *data, size_t len, const struct ipaddr *addr)
+const uint8_t *vips_frame_owner(const uint8_t *data, size_t len, const struct ipaddr *addr)
 {
 	if (addr->family == DIP_INET6)
 		return len >= sizeof(struct nd_frame) ? nd_owner((const struct nd_frame *)data, addr) : NULL;

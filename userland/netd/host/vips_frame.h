@@ -23,15 +23,15 @@ struct vips_frame {
  * Builds a probe. As RFC 5227 and RFC 4862 require, the sender address is zero, so neighbour caches are not
  * affected.
  */
-struct vips_frame vips_frame_ask(const struct ipaddr *addr, const uint8_t from[6]);
+struct vips_frame vips_frame_probe(const struct ipaddr *addr, const uint8_t from[6]);
 /*
  * Builds an unsolicited announcement of `mac` with Ethernet source `from`. For ARP, `answer` selects a
  * reply instead of a request.
  */
-struct vips_frame vips_frame_tell(const struct ipaddr *addr, const uint8_t mac[6], const uint8_t from[6],
-				  bool answer);
+struct vips_frame vips_frame_announce(const struct ipaddr *addr, const uint8_t mac[6], const uint8_t from[6],
+				      bool answer);
 /* If the frame's sender uses `addr`, returns the MAC that it advertises. Otherwise returns NULL. */
-const uint8_t *vips_frame_says(const uint8_t *data, size_t len, const struct ipaddr *addr);
+const uint8_t *vips_frame_owner(const uint8_t *data, size_t len, const struct ipaddr *addr);
 /*
  * Returns a packet socket on the interface that receives only ARP or neighbour discovery frames, or -errno.
  */

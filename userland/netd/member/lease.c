@@ -54,7 +54,7 @@ bool lease_holder_valid(const struct lease_holder *h, uint64_t now_ns)
 
 /* ---- grantor ---- */
 
-void lease_keeper_elected(struct lease_keeper *k, uint64_t term, uint64_t now_ns)
+void lease_grantor_elected(struct lease_grantor *k, uint64_t term, uint64_t now_ns)
 {
 	uint64_t round = k->round;
 
@@ -65,14 +65,14 @@ void lease_keeper_elected(struct lease_keeper *k, uint64_t term, uint64_t now_ns
 	k->tick_ns = now_ns;
 }
 
-void lease_keeper_resigned(struct lease_keeper *k)
+void lease_grantor_resigned(struct lease_grantor *k)
 {
 	k->leading = false;
 	k->round_begun_ns = 0;
 }
 
 /* The leader cannot receive renewals while it is stalled, so do not count that time against any node. */
-void lease_keeper_tick(struct lease_keeper *k, uint64_t now_ns)
+void lease_grantor_tick(struct lease_grantor *k, uint64_t now_ns)
 {
 	uint64_t gap = now_ns - k->tick_ns;
 
@@ -87,7 +87,7 @@ void lease_keeper_tick(struct lease_keeper *k, uint64_t now_ns)
  * Returns the state for the node's current incarnation. The lease of an incarnation seen for the first time
  * is counted from now, which is never earlier than the election.
  */
-static struct lease_node *node_of(struct lease_keeper *k, const struct node_info *info, uint64_t now_ns)
+static struct lease_node *node_of(struct lease_grantor *k, const struct node_info *info, uint64_t now_ns)
 {
 	struct lease_node *n = &k->node[info->number];
 
@@ -105,8 +105,8 @@ static struct lease_node *node_of(struct lease_keeper *k, const struct node_info
 	return n;
 }
 
-bool lease_keeper_renew(struct lease_keeper *k, const struct node_info *info, const struct lease_renew *r,
-			uint64_t now_ns)
+bool lease_grantor_renew(struct lease_grantor *k, const struct node_info *info, const struct lease_renew *r,
+			 uint64_t now_ns)
 {
 	struct lease_node *n;
 
@@ -129,8 +129,8 @@ bool lease_keeper_renew(struct lease_keeper *k, const struct node_info *info, co
 	return true;
 }
 
-bool lease_keeper_round(struct lease_keeper *k, const uint32_t *voters, size_t n, uint32_t lease_ms,
-			uint64_t now_ns)
+bool lease_grantor_round(struct lease_grantor *k, const uint32_t *voters, size_t n, uint32_t lease_ms,
+			 uint64_t now_ns)
 {
 	if (!k->leading || !n || n > LEASE_VOTERS_MAX || !k->waiting)
 		return false;
@@ -144,7 +144,7 @@ bool lease_keeper_round(struct lease_keeper *k, const uint32_t *voters, size_t n
 	return true;
 }
 
-bool lease_keeper_ack(struct lease_keeper *k, uint32_t voter, uint64_t round, uint64_t term)
+bool lease_grantor_ack(struct lease_grantor *k, uint32_t voter, uint64_t round, uint64_t term)
 {
 	size_t acks = 0;
 
@@ -170,8 +170,8 @@ static uint32_t lease_to_give(const struct lease_node *n, const struct node_info
 	return n->want_ms;
 }
 
-bool lease_keeper_grant(struct lease_keeper *k, const struct node_info *info, uint32_t lease_ms,
-			struct lease_grant *out)
+bool lease_grantor_grant(struct lease_grantor *k, const struct node_info *info, uint32_t lease_ms,
+			 struct lease_grant *out)
 {
 	struct lease_node *n = &k->node[info->number];
 	bool live = info->state == NODE_UP && info->incarnation == n->incarnation && !n->doomed;
@@ -208,8 +208,8 @@ static uint64_t latest_expiry_ns(const struct lease_node *n, const struct node_i
 	return until + margin_ns(longest * MS);
 }
 
-void lease_keeper_backdate(struct lease_keeper *k, const struct node_info *info, uint64_t since_ns,
-			   uint32_t lease_ms, uint64_t now_ns)
+void lease_grantor_backdate(struct lease_grantor *k, const struct node_info *info, uint64_t since_ns,
+			    uint32_t lease_ms, uint64_t now_ns)
 {
 	struct lease_node *n = node_of(k, info, now_ns);
 	uint64_t spared_ns = now_ns + LEASE_GRACE_MS * MS;
@@ -222,23 +222,23 @@ void lease_keeper_backdate(struct lease_keeper *k, const struct node_info *info,
 		n->basis_ns = since_ns;
 }
 
-bool lease_keeper_overdue(struct lease_keeper *k, const struct node_info *info, uint32_t lease_ms,
-			  uint64_t now_ns)
+bool lease_grantor_overdue(struct lease_grantor *k, const struct node_info *info, uint32_t lease_ms,
+			   uint64_t now_ns)
 {
 	if (!k->leading || info->state != NODE_UP)
 		return false;
 	return now_ns > latest_expiry_ns(node_of(k, info, now_ns), info, lease_ms);
 }
 
-void lease_keeper_doom(struct lease_keeper *k, const struct node_info *info)
+void lease_grantor_stop_granting(struct lease_grantor *k, const struct node_info *info)
 {
 	struct lease_node *n = &k->node[info->number];
 
 	n->doomed = n->incarnation == info->incarnation;
 }
 
-uint32_t lease_keeper_wanted(struct lease_keeper *k, const struct node_info *info, uint32_t lease_ms,
-			     uint64_t now_ns)
+uint32_t lease_grantor_wanted(struct lease_grantor *k, const struct node_info *info, uint32_t lease_ms,
+			      uint64_t now_ns)
 {
 	struct lease_node *n;
 
@@ -250,7 +250,7 @@ uint32_t lease_keeper_wanted(struct lease_keeper *k, const struct node_info *inf
 	return now_ns > n->long_until_ns ? 0 : info->lease_ms;
 }
 
-int lease_keeper_away(const struct lease_keeper *k, const struct node_info *info)
+int lease_grantor_away(const struct lease_grantor *k, const struct node_info *info)
 {
 	const struct lease_node *n = &k->node[info->number];
 
@@ -259,8 +259,8 @@ int lease_keeper_away(const struct lease_keeper *k, const struct node_info *info
 	return n->want_ms > 0 && !n->here;
 }
 
-uint64_t lease_keeper_left_ms(const struct lease_keeper *k, const struct node_info *info, uint32_t lease_ms,
-			      uint64_t now_ns)
+uint64_t lease_grantor_left_ms(const struct lease_grantor *k, const struct node_info *info, uint32_t lease_ms,
+			       uint64_t now_ns)
 {
 	const struct lease_node *n = &k->node[info->number];
 	uint64_t until = latest_expiry_ns(n, info, lease_ms);

@@ -10,7 +10,7 @@
  * term in a round that began after the renewal arrived. This proves that there was no other leader when it
  * arrived. A node is overdue when the time since its last renewal arrived (or since the election, or since
  * the node came up) exceeds the longest lease it can hold. A renewal arrives after it was sent, so the
- * lease expires on the holder first. For the previous leader's lease, see lease_keeper_backdate(). Time
+ * lease expires on the holder first. For the previous leader's lease, see lease_grantor_backdate(). Time
  * during which the grantor itself was stalled is not counted.
  */
 #ifndef SSI_LEASE_H
@@ -90,7 +90,7 @@ struct lease_node {
 	bool doomed;
 };
 
-struct lease_keeper {
+struct lease_grantor {
 	bool leading;
 	uint64_t term;
 	uint64_t tick_ns;
@@ -103,61 +103,61 @@ struct lease_keeper {
 	struct lease_node node[NODES_MAX + 1];
 };
 
-void lease_keeper_elected(struct lease_keeper *k, uint64_t term, uint64_t now_ns);
-void lease_keeper_resigned(struct lease_keeper *k);
-/* Call about every 50 ms, before lease_keeper_overdue(). */
-void lease_keeper_tick(struct lease_keeper *k, uint64_t now_ns);
+void lease_grantor_elected(struct lease_grantor *k, uint64_t term, uint64_t now_ns);
+void lease_grantor_resigned(struct lease_grantor *k);
+/* Call about every 50 ms, before lease_grantor_overdue(). */
+void lease_grantor_tick(struct lease_grantor *k, uint64_t now_ns);
 
 /*
  * Record a renewal. `info` is the sender's entry in the `nodes` table. Returns false if the renewal is
  * ignored: the node is unknown or dead, or the incarnation differs.
  */
-bool lease_keeper_renew(struct lease_keeper *k, const struct node_info *info, const struct lease_renew *r,
-			uint64_t now_ns);
+bool lease_grantor_renew(struct lease_grantor *k, const struct node_info *info, const struct lease_renew *r,
+			 uint64_t now_ns);
 
 /*
  * Start a confirmation round if a renewal is pending and no round is in progress, or the current round has
  * timed out. On true, the caller sends `k->round` to the other voters and passes its own vote to
- * lease_keeper_ack().
+ * lease_grantor_ack().
  */
-bool lease_keeper_round(struct lease_keeper *k, const uint32_t *voters, size_t n, uint32_t lease_ms,
-			uint64_t now_ns);
+bool lease_grantor_round(struct lease_grantor *k, const uint32_t *voters, size_t n, uint32_t lease_ms,
+			 uint64_t now_ns);
 /* Returns true when a majority has confirmed the round. The caller then collects the grants. */
-bool lease_keeper_ack(struct lease_keeper *k, uint32_t voter, uint64_t round, uint64_t term);
+bool lease_grantor_ack(struct lease_grantor *k, uint32_t voter, uint64_t round, uint64_t term);
 /*
- * Call after lease_keeper_ack() returned true. If the node has a confirmed renewal, consumes it, fills
+ * Call after lease_grantor_ack() returned true. If the node has a confirmed renewal, consumes it, fills
  * `out` and returns true.
  */
-bool lease_keeper_grant(struct lease_keeper *k, const struct node_info *info, uint32_t lease_ms,
-			struct lease_grant *out);
+bool lease_grantor_grant(struct lease_grantor *k, const struct node_info *info, uint32_t lease_ms,
+			 struct lease_grant *out);
 
 /*
  * Count the node's lease from `since_ns` rather than from the election. The caller guarantees that no lease
  * of an earlier term started after `since_ns`. Has no effect if the node has renewed in this term.
  */
-void lease_keeper_backdate(struct lease_keeper *k, const struct node_info *info, uint64_t since_ns,
-			   uint32_t lease_ms, uint64_t now_ns);
+void lease_grantor_backdate(struct lease_grantor *k, const struct node_info *info, uint64_t since_ns,
+			    uint32_t lease_ms, uint64_t now_ns);
 /* Returns true if every lease of this incarnation has certainly expired. */
-bool lease_keeper_overdue(struct lease_keeper *k, const struct node_info *info, uint32_t lease_ms,
-			  uint64_t now_ns);
+bool lease_grantor_overdue(struct lease_grantor *k, const struct node_info *info, uint32_t lease_ms,
+			   uint64_t now_ns);
 /*
  * Grant no more leases to this incarnation in this term. Used once the leader has decided to remove the
  * node or declare it dead, while it waits for the lease to expire or the entry to commit.
  */
-void lease_keeper_doom(struct lease_keeper *k, const struct node_info *info);
+void lease_grantor_stop_granting(struct lease_grantor *k, const struct node_info *info);
 /*
  * Returns the lease_ms that the node's table entry should have, to start or end an extended lease. Equals
  * info->lease_ms if no change is needed.
  */
-uint32_t lease_keeper_wanted(struct lease_keeper *k, const struct node_info *info, uint32_t lease_ms,
-			     uint64_t now_ns);
+uint32_t lease_grantor_wanted(struct lease_grantor *k, const struct node_info *info, uint32_t lease_ms,
+			      uint64_t now_ns);
 /*
  * Returns 1 if the node requested an extended lease because its netd is stopping, 0 if not, and -1 if the
  * node has not renewed in this term.
  */
-int lease_keeper_away(const struct lease_keeper *k, const struct node_info *info);
+int lease_grantor_away(const struct lease_grantor *k, const struct node_info *info);
 /* Returns the maximum remaining time of the node's lease, in ms. */
-uint64_t lease_keeper_left_ms(const struct lease_keeper *k, const struct node_info *info, uint32_t lease_ms,
-			      uint64_t now_ns);
+uint64_t lease_grantor_left_ms(const struct lease_grantor *k, const struct node_info *info, uint32_t lease_ms,
+			       uint64_t now_ns);
 
 #endif

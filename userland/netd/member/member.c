@@ -10,7 +10,7 @@
 
 #include "member_drain.h"
 #include "member_int.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/log.h"
 
 /* Log state changes, and drop the connections to a node that was declared dead. */
 static void nodes_update(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
@@ -68,7 +68,7 @@ int member_new(const struct member_params *p, struct member **out)
 	kddm_link(m->nodes, &nodes_linker, m);
 	member_raft_new(m);
 	member_generation_new(m);
-	r = member_twin_new(m);
+	r = member_clone_new(m);
 	if (r < 0)
 		return r;
 	member_self_new(m);

@@ -196,7 +196,7 @@ void member_lease_longer(struct member *m, unsigned int ms);
  * Returns true if this node is the leader and another node could take over. In that case, also starts or
  * retries a leadership transfer.
  */
-bool member_leads_needlessly(struct member *m);
+bool member_yield_leadership(struct member *m);
 /*
  * Report whether this node's data path is ready. Only then can the node be the default responder for ports.
  */

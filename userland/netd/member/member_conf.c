@@ -9,7 +9,7 @@
 #include <ssi/core.h>
 
 #include "member_int.h"
-#include "userland/lib/notice.h"
+#include "userland/lib/proto/notice.h"
 #include "userland/netd/sets/kddm_write.h"
 
 #define CONF_KEY_SIZE	64 /* includes the NUL, which is not stored in the table */
@@ -196,7 +196,7 @@ static int change_fill(void *arg, struct kddm_batch *b)
 	char value[CONF_VALUE_SIZE];
 
 	if (member_conf(c->m, c->key, value, sizeof(value)) && !strcmp(value, c->value))
-		return KDDM_STANDS;
+		return KDDM_NO_CHANGE;
 	return strcmp(c->key, "lease_ms") ? put_conf(c->m, b, c->key, c->value)
 					  : put_lease(c->m, b, c->value);
 }

@@ -23,7 +23,7 @@
 #include <unistd.h>
 
 #include "member_int.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/log.h"
 
 #define RETRY_MS      3000
 #define FAST_RETRY_MS 200
@@ -81,7 +81,7 @@ uint64_t member_log_failed_ms(const struct member *m)
 /* ---- error reporting ---- */
 
 static void __attribute__((format(printf, 4, 5))) set_trouble(struct member *m, enum member_trouble trouble,
-							  const char *remedy, const char *fmt, ...)
+							      const char *remedy, const char *fmt, ...)
 {
 	struct member_disk *d = m->disk;
 	char text[sizeof(d->failure)];
@@ -122,7 +122,7 @@ static void rejoin(struct member *m)
 
 	m->disk->rejoining = true;
 	/* End the incarnation that ran with the old log. */
-	member_disown(m);
+	member_self_fence(m);
 	member_log_set_aside(m);
 	r = member_raft_dir(m, true);
 	if (!r && !strcmp(m->id.transport, "tipc"))
@@ -170,7 +170,7 @@ static void rejoin_tick(struct member *m, uint64_t now)
 {
 	if (member_ready(m)) {
 		m->disk->rejoining = false;
-		member_log_forget_aside(m);
+		member_log_remove_damaged(m);
 		clear_trouble(m, TROUBLE_DAMAGED, NULL);
 		log_notice("readmitted to the cluster with a complete log");
 	} else if (member_runs(m) && !member_own(m)) {
@@ -189,10 +189,10 @@ static bool can_wait(int r)
 static void report_missing_address(struct member *m)
 {
 	set_trouble(m, TROUBLE_WAITS,
-		"configure the address and netd retries automatically; if this machine is a clone, "
-		"run `netctl leave` here, then `netctl join`",
-		"this machine does not have the address %s, with which it joined as node %s", m->id.tcp,
-		m->id.name);
+		    "configure the address and netd retries automatically; if this machine is a clone, "
+		    "run `netctl leave` here, then `netctl join`",
+		    "this machine does not have the address %s, with which it joined as node %s", m->id.tcp,
+		    m->id.name);
 }
 
 /* Returns the remedy for libraft's error `text` if the kernel has run out of AIO contexts, else `disk`. */
@@ -213,9 +213,10 @@ static void schedule_retry(struct member *m, int r)
 		report_missing_address(m);
 	else
 		set_trouble(m, TROUBLE_WAITS,
-			remedy_for(text, "free space in /var/lib/netssi or make it writable; netd retries "
-					 "automatically"),
-			"the replicated log cannot be written: %s", text);
+			    remedy_for(text,
+				       "free space in /var/lib/netssi or make it writable; netd retries "
+				       "automatically"),
+			    "the replicated log cannot be written: %s", text);
 }
 
 static void on_halted(struct member *m)
@@ -230,7 +231,8 @@ static int damaged(struct member *m, const char *why)
 {
 	member_known_load(m);
 	if (member_known(m, 0))
-		set_trouble(m, TROUBLE_DAMAGED,
+		set_trouble(
+			m, TROUBLE_DAMAGED,
 			"wait until the other nodes have declared its old incarnation dead; see `netctl "
 			"status` there",
 			"the log of this node is damaged (%s); the node is asking to be readmitted with an "
@@ -238,9 +240,9 @@ static int damaged(struct member *m, const char *why)
 			why);
 	else
 		set_trouble(m, TROUBLE_DAMAGED,
-			"run `netctl leave` and create a new cluster; the cluster state is lost",
-			"the log of this node is damaged (%s) and no other node is known to have a copy",
-			why);
+			    "run `netctl leave` and create a new cluster; the cluster state is lost",
+			    "the log of this node is damaged (%s) and no other node is known to have a copy",
+			    why);
 	member_halt(m, on_halted);
 	return 0;
 }
@@ -250,9 +252,9 @@ static int damaged(struct member *m, const char *why)
 static void report_diverged(struct member *m)
 {
 	set_trouble(m, TROUBLE_DIVERGED,
-		"most voters lost acknowledged entries, check their disks; to discard what only this "
-		"node has, run `netctl leave` here, then `netctl join`",
-		"the log of this node has diverged from the cluster's: %s", m->id.diverged);
+		    "most voters lost acknowledged entries, check their disks; to discard what only this "
+		    "node has, run `netctl leave` here, then `netctl join`",
+		    "the log of this node has diverged from the cluster's: %s", m->id.diverged);
 }
 
 static void halt_diverged(struct member *m)
@@ -262,7 +264,7 @@ static void halt_diverged(struct member *m)
 	if (member_state_save(m) < 0)
 		log_err("cannot write to %s: the divergence will be forgotten when netd restarts",
 			m->state_dir);
-	member_disown(m);
+	member_self_fence(m);
 	member_halt(m, NULL);
 }
 
@@ -336,18 +338,18 @@ static void check_write_stall(struct member *m, uint64_t now)
 		return;
 	}
 	if (m->disk->trouble == TROUBLE_STALLED)
-		kddm_raft_kick(m->raft); /* test whether the disk has space again */
+		kddm_raft_barrier(m->raft); /* test whether the disk has space again */
 	if (m->disk->trouble != TROUBLE_NONE || now - m->disk->written_ms < STALLED_MS)
 		return;
 	if (!member_disk_full(m) && kddm_raft_refused(m->raft)) {
 		set_trouble(m, TROUBLE_STALLED, REMEDY_CHECK_VOTERS,
-			"the cluster state cannot be changed: most voters have no disk space for the "
-			"replicated log");
+			    "the cluster state cannot be changed: most voters have no disk space for the "
+			    "replicated log");
 		return;
 	}
 	set_trouble(m, TROUBLE_STALLED, "free space in /var/lib/netssi; netd resumes automatically",
-		"writes to the replicated log have been stalled for %d s%s", STALLED_MS / 1000,
-		member_disk_full(m) ? ": the disk is full" : "");
+		    "writes to the replicated log have been stalled for %d s%s", STALLED_MS / 1000,
+		    member_disk_full(m) ? ": the disk is full" : "");
 	if (member_is_leader(m) && others_vote(m))
 		member_hand_over(m);
 }
@@ -372,8 +374,8 @@ static void check_commit_stall(struct member *m, uint64_t now)
 	if (m->disk->trouble != TROUBLE_NONE || now - m->disk->commit_ms < STALLED_MS)
 		return;
 	set_trouble(m, TROUBLE_UNCOMMITTED, REMEDY_CHECK_VOTERS,
-		"the cluster state cannot be changed: most voters have not stored log entries for %d s",
-		STALLED_MS / 1000);
+		    "the cluster state cannot be changed: most voters have not stored log entries for %d s",
+		    STALLED_MS / 1000);
 }
 
 /* ---- acknowledged entries lost by the disk ---- */
@@ -390,7 +392,7 @@ static void on_forgot_reply(void *arg, int status, json_t *answer)
  * written immediately but synced slightly later. If a power failure in between also truncates the log, the
  * follower cannot detect the loss, and the leader would wait for those entries forever.
  */
-void member_disk_tell_forgot(struct member *m, uint64_t raft_id, uint64_t stored)
+void member_disk_report_lost_entries(struct member *m, uint64_t raft_id, uint64_t stored)
 {
 	const struct node_info *info = nodes_by_raft_id(m->nodes, raft_id);
 	json_t *request;
@@ -460,7 +462,7 @@ static void retry_start(struct member *m)
 	r = member_disk_boot(m);
 	if (r < 0) { /* a different error, for example the port is in use */
 		set_trouble(m, TROUBLE_WAITS, "see netd's log; netd retries automatically",
-			"this node cannot participate in the cluster: %s", strerror(-r));
+			    "this node cannot participate in the cluster: %s", strerror(-r));
 		member_halt(m, NULL);
 	} else if (member_runs(m)) {
 		clear_trouble(m, TROUBLE_WAITS, NULL);
@@ -479,7 +481,8 @@ static void halt_broken(struct member *m, uint64_t now)
 		damaged(m, text);
 		return;
 	}
-	set_trouble(m, TROUBLE_BROKEN,
+	set_trouble(
+		m, TROUBLE_BROKEN,
 		remedy_for(text,
 			   "netd is restarting; if this recurs, check the disk that holds /var/lib/netssi"),
 		"the replicated log cannot be written: %s", text);
@@ -524,8 +527,8 @@ void member_disk_tick(struct member *m)
 	text = member_runs(m) && m->raft ? kddm_raft_failure(m->raft) : NULL;
 	if (text && m->disk->trouble == TROUBLE_NONE) {
 		set_trouble(m, TROUBLE_BROKEN,
-			"netd is restarting; if this recurs, check the disk that holds /var/lib/netssi",
-			"the replicated log has failed: %s", text);
+			    "netd is restarting; if this recurs, check the disk that holds /var/lib/netssi",
+			    "the replicated log has failed: %s", text);
 		m->disk->next_ms = next_try_ms(m);
 	}
 	/* Read the clock again: next_ms may just have been set to a time after `now`. */

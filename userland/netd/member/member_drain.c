@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "userland/lib/log.h"
+#include "userland/lib/util/log.h"
 
 #define ALWAYS "1"
 #define NEVER  "0"

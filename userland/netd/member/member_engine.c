@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "member_int.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/log.h"
 
 struct member_parts {
 	enum member_engine engine; /* changed only by engine_transition() */
@@ -149,7 +149,7 @@ static void on_send(void *arg, const struct raft_message *message)
 
 static void on_forgot(void *arg, uint64_t id, uint64_t stored)
 {
-	member_disk_tell_forgot(arg, id, stored);
+	member_disk_report_lost_entries(arg, id, stored);
 }
 
 static void on_engine_tick(void *arg)
@@ -246,7 +246,7 @@ int member_run(struct member *m, bool bootstrap)
 	m->self = 0;
 	peers_start(m->peers, m->secure);
 	kddm_start(m->kddm);
-	member_new_life(m, false);
+	member_new_incarnation(m, false);
 	r = start_listening(m);
 	if (!r)
 		r = start_raft(m, bootstrap);
@@ -288,7 +288,7 @@ void member_halt(struct member *m, void (*halted)(struct member *m))
 	engine_transition(m, ENGINE_HALT);
 	member_rotate_stop(m);
 	member_suspect_stop(m);
-	member_twin_forget(m);
+	member_clone_forget(m);
 	m->parts->halted = halted;
 	member_lead_resign(m);
 	member_voters_stop(m);
@@ -309,7 +309,7 @@ static void after_leaving(struct member *m)
 	 * Use a new incarnation next time, or a leader that remembers this one's last renewal would
 	 * consider the rejoined node overdue.
 	 */
-	member_life_end(m);
+	member_end_incarnation(m);
 	bearer_stop(m->bearer, true);
 	m->bearer = NULL;
 	member_state_wipe(m);
@@ -318,7 +318,7 @@ static void after_leaving(struct member *m)
 	memset(&m->id, 0, sizeof(m->id));
 	member_leave_over(m);
 	member_disk_left(m);
-	member_twin_left(m);
+	member_clone_left(m);
 	kddm_forget(m->kddm);
 	member_update_status(m);
 	log_notice("%s; netd is idle", member_job_undone(m) ? "the failed init or join was rolled back"
@@ -330,7 +330,7 @@ void member_leave_now(struct member *m)
 {
 	if (member_stops(m))
 		return;
-	if (member_engine(m) == ENGINE_RESTS) {
+	if (member_engine(m) == ENGINE_STOPPED) {
 		after_leaving(m); /* the engine was not running */
 	} else if (member_runs(m)) {
 		member_lease_end(m);

@@ -17,7 +17,7 @@
 #include <sys/random.h>
 
 #include "member_int.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/log.h"
 
 #define DIGITS	   (2 * GENERATION_BYTES)
 #define REJOIN_MS  3000
@@ -122,7 +122,7 @@ static void note_conflicting_cluster(struct member *m, const char *address)
 
 	snprintf(o->text, sizeof(o->text), OTHER_TEXT, address ?: "an unknown address");
 	o->seen_ms = member_now_ms();
-	if (member_says_anew(m, o->text))
+	if (member_log_once(m, o->text))
 		log_err("%s; " OTHER_REMEDY, o->text);
 }
 

@@ -28,7 +28,7 @@
  *   member_key.c         authenticates connections by cluster key or token
  *   member_rotate.c      key rotation
  *   member_generation.c  tells the generations of a rebuilt cluster apart
- *   member_twin.c        detects cloned nodes
+ *   member_clone.c        detects cloned nodes
  * State
  *   member_ask.c         queries about the cluster and its nodes
  *   member_conf.c        cluster settings
@@ -121,7 +121,7 @@ struct member {
 	struct member_former_lease *former_lease; /* member_conf.c */
 	struct member_generations *generations;	  /* member_generation.c */
 	struct member_recovery *recovery;	  /* member_recover.c */
-	struct member_twins *twins;		  /* member_twin.c */
+	struct member_clones *twins;		  /* member_clone.c */
 	struct member_job *job;			  /* member_job.h; NULL if no job is running */
 	struct member_departure *departure;	  /* member_leave.c */
 	struct member_ending *ending;		  /* member_stop.c */
@@ -181,16 +181,16 @@ bool member_leased(const struct member *m); /* holds a lease, which implies a qu
 const struct lease_holder *member_lease(const struct member *m);
 void member_lease_renew(struct member *m); /* renew as soon as possible */
 /* renew along with another node, unless just renewed */
-void member_lease_join(struct member *m);
+void member_lease_renew_early(struct member *m);
 void member_lease_last(struct member *m, unsigned int ms); /* request a lease that covers a netd restart */
 /* Stop answering on the VIPs immediately, regardless of any granted lease. */
 void member_lease_end(struct member *m);
 uint32_t member_named(const struct member *m); /* number in the request core, else KDDM_LEADER_UNNUMBERED */
 void member_unname(struct member *m);	       /* no longer a live member: fail its pending requests */
 void member_update_status(struct member *m);
-void member_new_life(struct member *m, bool next); /* `next`: use a new incarnation */
-void member_life_end(struct member *m);		   /* the next start uses a new incarnation */
-void member_disown(struct member *m);		   /* the same, and fence this node now */
+void member_new_incarnation(struct member *m, bool next); /* `next`: use a new incarnation */
+void member_end_incarnation(struct member *m);		  /* the next start uses a new incarnation */
+void member_self_fence(struct member *m);		  /* the same, and fence this node now */
 void member_take_grant(struct member *m, const struct lease_grant *g);
 void member_self_tick(struct member *m);
 void member_self_check(struct member *m); /* each loop iteration: check for catch-up */
@@ -221,9 +221,9 @@ void member_lead_stored(struct member *m); /* each loop iteration */
  * Leader: remove a node permanently. If `silent`, the node has already stopped answering and is removed
  * now; otherwise it is removed after its lease has expired.
  */
-void member_lead_take_out(struct member *m, const struct node_info *info, bool silent);
+void member_lead_remove_node(struct member *m, const struct node_info *info, bool silent);
 /* Returns true if the removal of this node was requested recently. */
-bool member_lead_lets_go(const struct member *m, const struct node_info *info);
+bool member_lead_removal_requested(const struct member *m, const struct node_info *info);
 /* The leader's view of a node: applied index, remaining lease time, and whether renewals are missing. */
 uint64_t member_lead_applied(const struct member *m, uint32_t node);
 bool member_lead_hears(const struct member *m, uint32_t node); /* has renewed in this term */
@@ -261,7 +261,7 @@ void member_hello_join(struct member *m, struct secure_conn *c, json_t *hello);
 
 /* member_leave.c */
 void member_leave_new(struct member *m);
-void member_leave_told(struct member *m);	 /* another node reports that this node was removed */
+void member_leave_confirmed(struct member *m);	 /* another node reports that this node was removed */
 bool member_leave_asked(const struct member *m); /* a leave is pending and may already have committed */
 /* leave committed; the engine runs while its vote is needed */
 bool member_left(const struct member *m);
@@ -296,19 +296,19 @@ bool member_generation_refused(struct member *m, json_t *reply);
 const char *member_generation_failure(const struct member *m, const char **remedy);
 void member_generation_tick(struct member *m);
 
-/* member_twin.c */
-int member_twin_new(struct member *m); /* -EIO if getrandom() fails */
-void member_twin_pack(const struct member *m, json_t *obj);
+/* member_clone.c */
+int member_clone_new(struct member *m); /* -EIO if getrandom() fails */
+void member_clone_pack(const struct member *m, json_t *obj);
 /* If the hello comes from a known or suspected clone, refuses it and returns true. */
-bool member_twin_differs(struct member *m, struct secure_conn *c, json_t *hello);
-void member_twin_answer(const struct member *m, struct secure_conn *c); /* reply with the instance ID */
+bool member_clone_differs(struct member *m, struct secure_conn *c, json_t *hello);
+void member_clone_answer(const struct member *m, struct secure_conn *c); /* reply with the instance ID */
 /* Handle a refusal of this node's hello, which may say that this machine is a clone. */
-void member_twin_refused(struct member *m, json_t *reply);
+void member_clone_refused(struct member *m, json_t *reply);
 /* Returns an error message if two machines run as the same node (possibly this one), else NULL. */
-const char *member_twin_failure(const struct member *m, const char **remedy);
-void member_twin_tick(struct member *m);
-void member_twin_forget(struct member *m); /* the engine stops: forget all instance IDs */
-void member_twin_left(struct member *m);   /* this machine has left the cluster */
+const char *member_clone_failure(const struct member *m, const char **remedy);
+void member_clone_tick(struct member *m);
+void member_clone_forget(struct member *m); /* the engine stops: forget all instance IDs */
+void member_clone_left(struct member *m);   /* this machine has left the cluster */
 
 /* member_link.c */
 int member_link_new(struct member *m);
@@ -324,7 +324,7 @@ void member_shares_pack(json_t *hello);
 bool member_shares_lacks(struct member *m, json_t *hello);
 /* Refuse a hello. The sender keeps retrying, so each reason is logged only once. */
 void member_refuse(struct member *m, struct secure_conn *c, const char *remedy, const char *text);
-bool member_says_anew(struct member *m, const char *text);
+bool member_log_once(struct member *m, const char *text);
 /* Handle the refusal of an outgoing connection. */
 void member_refused(struct member *m, json_t *reply);
 
@@ -368,7 +368,7 @@ void member_state_wipe(struct member *m);
 int member_raft_dir(struct member *m, bool fresh); /* create the directory; read or generate the Raft ID */
 bool member_disk_full(struct member *m);
 void member_log_set_aside(struct member *m);
-void member_log_forget_aside(struct member *m);
+void member_log_remove_damaged(struct member *m);
 uint64_t member_incarnation(struct member *m, bool next);
 void member_hex(const void *data, size_t len, char *out);
 int member_unhex(const char *text, void *out, size_t len);
@@ -379,7 +379,7 @@ void member_disk_new(struct member *m);
 void member_disk_left(struct member *m);	  /* the log has been removed */
 bool member_disk_rejoins(const struct member *m); /* waiting for readmission with an empty log */
 /* Leader: notify a node that it has lost entries that it had acknowledged. */
-void member_disk_tell_forgot(struct member *m, uint64_t raft_id, uint64_t stored);
+void member_disk_report_lost_entries(struct member *m, uint64_t raft_id, uint64_t stored);
 /* Handle a failure of member_run() or its preparation. Returns 0 if handled, else `r`. */
 int member_disk_failed(struct member *m, int r);
 void member_disk_tick(struct member *m);

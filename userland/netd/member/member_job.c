@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "member_job.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/log.h"
 #include "userland/netd/sets/kddm_write.h"
 
 #define NODES_MIN "nodes_min"
@@ -138,7 +138,7 @@ static int fill_nodes_min(void *arg, struct kddm_batch *b)
 	struct nodes_min *n = arg;
 
 	if (kddm_find(n->m->conf, NODES_MIN, strlen(NODES_MIN)))
-		return KDDM_STANDS; /* already set, possibly to another value */
+		return KDDM_NO_CHANGE; /* already set, possibly to another value */
 	return kddm_put(b, n->m->conf, NODES_MIN, strlen(NODES_MIN), n->text, strlen(n->text), KDDM_ABSENT);
 }
 

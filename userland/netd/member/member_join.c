@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "member_job.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/log.h"
 
 #define INIT_MS 15000
 #define JOIN_MS 30000
@@ -52,7 +52,7 @@ static void start_init(struct member *m, const struct member_machine *machine)
 
 	memset(&m->id, 0, sizeof(m->id));
 	if (member_set_name(m, machine->name) < 0 || member_set_address(m, machine, NULL) < 0 ||
-	    member_choose_transport(m, machine) < 0 || prepare_key(m) < 0 || member_make_place(m) < 0)
+	    member_choose_transport(m, machine) < 0 || prepare_key(m) < 0 || member_prepare_raft_dir(m) < 0)
 		return;
 	if (getrandom(cluster, sizeof(cluster), 0) != sizeof(cluster)) {
 		member_job_fail(m, 1, "try again", "cannot get random numbers from the kernel");
@@ -163,7 +163,7 @@ static void join_cluster(struct member *m, json_t *reply)
 				m->job->peer);
 		return;
 	}
-	if (member_choose_transport(m, &none) < 0 || member_make_place(m) < 0)
+	if (member_choose_transport(m, &none) < 0 || member_prepare_raft_dir(m) < 0)
 		return;
 	if (store_received_key(m, reply) < 0) {
 		member_job_fail(m, 1, "make its directory writable", "the key cannot be stored in %s",

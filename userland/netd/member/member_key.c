@@ -13,7 +13,7 @@
 #include <sys/random.h>
 
 #include "member_int.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/log.h"
 
 #define TOKEN_PREFIX "t1-"
 #define KEY_PREFIX   "key-"

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "member_int.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/log.h"
 
 struct member_known {
 	char address[NODES_MAX][TRANSPORT_ADDRESS_MAX]; /* TCP addresses */

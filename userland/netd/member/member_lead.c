@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "member_int.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/log.h"
 
 #define END_RETRY_MS	   500
 #define REMOVAL_REQUEST_MS 5000 /* lifetime of a removal request; requesters repeat it more often */
@@ -40,7 +40,7 @@ struct member_leadership {
 	/* Valid on the leader only. */
 	uint64_t elected_index; /* last log index at election */
 	uint64_t elected_ms;
-	struct lease_keeper grantor;
+	struct lease_grantor grantor;
 	struct charge charge[NODES_MAX + 1];
 	struct retry lease; /* rate limit for changes to a node's lease_ms */
 	struct asker askers[2];
@@ -79,7 +79,7 @@ void member_lead_resign(struct member *m)
 	m->lead->ours = false;
 	m->lead->number = 0;
 	m->lead->raft_id = 0;
-	lease_keeper_resigned(&m->lead->grantor);
+	lease_grantor_resigned(&m->lead->grantor);
 }
 
 /* Map the leader's Raft ID to its node number, which requests and leases use. */
@@ -132,10 +132,10 @@ static void note_leadership(struct member *m)
 	l->ours = leads;
 	kddm_resigned(m->kddm);
 	if (!leads) {
-		lease_keeper_resigned(&l->grantor);
+		lease_grantor_resigned(&l->grantor);
 		return;
 	}
-	lease_keeper_elected(&l->grantor, kddm_raft_term(m->raft), member_now_ns());
+	lease_grantor_elected(&l->grantor, kddm_raft_term(m->raft), member_now_ns());
 	memset(l->charge, 0, sizeof(l->charge));
 	l->elected_index = kddm_raft_last_index(m->raft);
 	l->elected_ms = member_now_ms();
@@ -143,7 +143,7 @@ static void note_leadership(struct member *m)
 		member_succession_ask(m, voters, list_voters(m, voters));
 	kddm_resend(m->kddm);
 	/* Entries from earlier terms are committed only together with an entry of this term. */
-	kddm_raft_kick(m->raft);
+	kddm_raft_barrier(m->raft);
 }
 
 /* ---- leases ---- */
@@ -152,7 +152,7 @@ static void give_grant(struct member *m, const struct node_info *info)
 {
 	struct lease_grant g;
 
-	if (!lease_keeper_grant(&m->lead->grantor, info, member_lease_ms(m), &g))
+	if (!lease_grantor_grant(&m->lead->grantor, info, member_lease_ms(m), &g))
 		return;
 	g.applied = kddm_fsm_of(m->kddm)->index;
 	if (info->number == m->self)
@@ -165,7 +165,7 @@ void member_lead_ack(struct member *m, uint32_t from, uint64_t round, uint64_t t
 {
 	const struct kddm_object *obj;
 
-	if (!member_is_leader(m) || !lease_keeper_ack(&m->lead->grantor, from, round, term))
+	if (!member_is_leader(m) || !lease_grantor_ack(&m->lead->grantor, from, round, term))
 		return;
 	kddm_for_each(m->nodes, obj) give_grant(m, obj->value);
 }
@@ -186,7 +186,7 @@ static void run_round(struct member *m)
 	uint64_t term = m->lead->grantor.term, round;
 
 	if (!member_lead_may_grant(m) ||
-	    !lease_keeper_round(&m->lead->grantor, voters, n, member_lease_ms(m), member_now_ns()))
+	    !lease_grantor_round(&m->lead->grantor, voters, n, member_lease_ms(m), member_now_ns()))
 		return;
 	round = m->lead->grantor.round;
 	for (size_t i = 0; i < n; i++)
@@ -201,7 +201,7 @@ void member_lead_renew(struct member *m, uint32_t from, const struct lease_renew
 	if (!member_is_leader(m))
 		return;
 	m->lead->finds_out[from] = r->flags & LEASE_STORED;
-	lease_keeper_renew(&m->lead->grantor, nodes_get(m->nodes, from), r, member_now_ns());
+	lease_grantor_renew(&m->lead->grantor, nodes_get(m->nodes, from), r, member_now_ns());
 }
 
 static void adjust_lease(struct member *m, const struct node_info *info, uint64_t now_ns)
@@ -212,8 +212,8 @@ static void adjust_lease(struct member *m, const struct node_info *info, uint64_
 
 	if (info->state != NODE_UP)
 		return;
-	wanted = lease_keeper_wanted(&m->lead->grantor, info, member_lease_ms(m), now_ns);
-	away = lease_keeper_away(&m->lead->grantor, info);
+	wanted = lease_grantor_wanted(&m->lead->grantor, info, member_lease_ms(m), now_ns);
+	away = lease_grantor_away(&m->lead->grantor, info);
 	if (away < 0)
 		away = !!(info->flags & NODE_AWAY);
 	if (wanted == info->lease_ms && away == !!(info->flags & NODE_AWAY))
@@ -242,7 +242,7 @@ uint64_t member_lead_applied(const struct member *m, uint32_t node)
 
 uint64_t member_lead_left_ms(struct member *m, const struct node_info *info)
 {
-	return lease_keeper_left_ms(&m->lead->grantor, info, member_lease_held_ms(m), member_now_ns());
+	return lease_grantor_left_ms(&m->lead->grantor, info, member_lease_held_ms(m), member_now_ns());
 }
 
 bool member_lead_misses(struct member *m, const struct node_info *info)
@@ -262,7 +262,8 @@ static void declare_dead(struct member *m, const struct node_info *info, uint64_
 		return;
 	log_warn("%s did not renew its lease in time: declared dead", info->name);
 	dead.changed_ms = member_unix_ms();
-	lease_keeper_doom(&m->lead->grantor, info); /* a renewal could arrive before the entry commits */
+	lease_grantor_stop_granting(&m->lead->grantor,
+				    info); /* a renewal could arrive before the entry commits */
 	kddm_submit_node_op(m->kddm, KDDM_OP_NODE_DEAD, &dead, NULL, NULL);
 }
 
@@ -280,19 +281,19 @@ static void submit_leave(struct member *m, const struct node_info *info, uint64_
  * Removing a node releases its resources immediately, so the node must have stopped answering: either it
  * has said so or its lease has expired. Until then it gets no new lease.
  */
-void member_lead_take_out(struct member *m, const struct node_info *info, bool silent)
+void member_lead_remove_node(struct member *m, const struct node_info *info, bool silent)
 {
 	uint64_t now = member_now_ms();
 
 	m->lead->charge[info->number].out_ms = now;
 	m->lead->charge[info->number].out_id = info->raft_id;
 	if (info->state == NODE_UP)
-		lease_keeper_doom(&m->lead->grantor, info);
+		lease_grantor_stop_granting(&m->lead->grantor, info);
 	if (info->state != NODE_UP || silent)
 		submit_leave(m, info, now);
 }
 
-bool member_lead_lets_go(const struct member *m, const struct node_info *info)
+bool member_lead_removal_requested(const struct member *m, const struct node_info *info)
 {
 	const struct charge *c = &m->lead->charge[info->number];
 
@@ -301,7 +302,7 @@ bool member_lead_lets_go(const struct member *m, const struct node_info *info)
 
 static void remove_or_declare_dead(struct member *m, const struct node_info *info, uint64_t now_ms)
 {
-	if (member_lead_lets_go(m, info))
+	if (member_lead_removal_requested(m, info))
 		submit_leave(m, info, now_ms);
 	else
 		declare_dead(m, info, now_ms);
@@ -335,7 +336,7 @@ static void backdate_former_leader(struct member *m, uint64_t now_ns)
 	if (!info || !since_ns)
 		return;
 	if (info->state == NODE_UP && info->incarnation == l->former.incarnation)
-		lease_keeper_backdate(&l->grantor, info, since_ns, member_lease_held_ms(m), now_ns);
+		lease_grantor_backdate(&l->grantor, info, since_ns, member_lease_held_ms(m), now_ns);
 	l->former.number = 0;
 }
 
@@ -344,7 +345,7 @@ static void check_node_leases(struct member *m)
 	uint64_t now = member_now_ns();
 	const struct kddm_object *obj;
 
-	lease_keeper_tick(&m->lead->grantor, now);
+	lease_grantor_tick(&m->lead->grantor, now);
 	if (!member_lead_caught_up(m)) /* entries from earlier terms may still extend a lease */
 		return;
 	backdate_former_leader(m, now);
@@ -356,7 +357,7 @@ static void check_node_leases(struct member *m)
 			expire_join(m, info, now / 1000000);
 		if (info->state != NODE_UP || info->number == m->self)
 			continue;
-		if (lease_keeper_overdue(&m->lead->grantor, info, member_lease_held_ms(m), now))
+		if (lease_grantor_overdue(&m->lead->grantor, info, member_lease_held_ms(m), now))
 			remove_or_declare_dead(m, info, now / 1000000);
 	}
 	kddm_for_each(m->nodes, obj) adjust_lease(m, obj->value, now);
@@ -404,7 +405,7 @@ void member_lead_check(struct member *m)
 	if (!member_is_leader(m))
 		return;
 	run_round(m);
-	kddm_raft_tell(m->raft);
+	kddm_raft_notify_commits(m->raft);
 }
 
 /* The first node of a cluster registers itself. Later nodes are registered by member_join.c. */
@@ -423,7 +424,7 @@ void member_lead_tick(struct member *m)
 	if (!member_is_leader(m))
 		return;
 	if (!member_lead_may_grant(m))
-		kddm_raft_kick(m->raft);
+		kddm_raft_barrier(m->raft);
 	register_first_node(m);
 	check_node_leases(m);
 	member_lease_settle(m);

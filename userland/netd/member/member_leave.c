@@ -50,7 +50,7 @@ static json_t *take_out(struct member *m, uint32_t from, const struct take_out *
 	if (info->state != NODE_LEFT) {
 		if (t->node == m->self)
 			member_lease_end(m);
-		member_lead_take_out(m, info, t->node == m->self || (t->silent && from == t->node));
+		member_lead_remove_node(m, info, t->node == m->self || (t->silent && from == t->node));
 		return json_pack("{sb}", "gone", 0);
 	}
 	return json_pack("{sb}", "gone", kddm_raft_role(m->raft, info->raft_id) < 0);
@@ -80,7 +80,7 @@ static void leave_answered(struct member *m, json_t *answer)
 	else if (json_is_true(json_object_get(answer, "gone")) && j->node != m->self)
 		member_job_end(m, NULL);
 	else if (json_is_true(json_object_get(answer, "gone")))
-		member_leave_told(m); /* removed before the leave entry arrived, so it never will */
+		member_leave_confirmed(m); /* removed before the leave entry arrived, so it never will */
 }
 
 static void on_leave_answer(void *arg, int status, json_t *answer)
@@ -264,7 +264,7 @@ void member_leave_progress(struct member *m)
  * Accept another node's report that this node has left. The leave entry may never arrive once this node is
  * outside the Raft configuration.
  */
-void member_leave_told(struct member *m)
+void member_leave_confirmed(struct member *m)
 {
 	if (member_leave_asked(m))
 		m->job->step = JOB_ACCEPTED;

@@ -6,15 +6,15 @@ int member_engine_next(enum member_engine engine, enum member_engine_event event
 {
 	switch (event) {
 	case ENGINE_BELONGS:
-		return engine == ENGINE_OUT || engine == ENGINE_RESTS ? ENGINE_RESTS : -1;
+		return engine == ENGINE_OUT || engine == ENGINE_STOPPED ? ENGINE_STOPPED : -1;
 	case ENGINE_START:
-		return engine == ENGINE_OUT || engine == ENGINE_RESTS ? ENGINE_RUNS : -1;
+		return engine == ENGINE_OUT || engine == ENGINE_STOPPED ? ENGINE_RUNS : -1;
 	case ENGINE_HALT:
-		return engine == ENGINE_RUNS || engine == ENGINE_RESTS ? ENGINE_ENDS : -1;
+		return engine == ENGINE_RUNS || engine == ENGINE_STOPPED ? ENGINE_STOPPING : -1;
 	case ENGINE_HALTED:
-		return engine == ENGINE_ENDS ? ENGINE_RESTS : -1;
+		return engine == ENGINE_STOPPING ? ENGINE_STOPPED : -1;
 	case ENGINE_LEFT:
-		return engine == ENGINE_RESTS ? ENGINE_OUT : -1;
+		return engine == ENGINE_STOPPED ? ENGINE_OUT : -1;
 	}
 	return -1;
 }
@@ -27,7 +27,7 @@ int member_life_next(enum member_life life, enum member_life_event event)
 	case LIFE_GRANTED: /* occurs with each renewal */
 		return life == LIFE_COMES_UP ? LIFE_CATCHES_UP : (int)life;
 	case LIFE_CAUGHT_UP:
-		return life == LIFE_CATCHES_UP ? LIFE_TAKES_PART : -1;
+		return life == LIFE_CATCHES_UP ? LIFE_ACTIVE : -1;
 	}
 	return -1;
 }
@@ -38,7 +38,7 @@ enum member_status member_status_next(enum member_status status, const struct me
 		return MEMBER_IDLE;
 	if (f->out || (!f->leased && f->wants_out))
 		return MEMBER_JOINING; /* the node released its lease on purpose, so it is not fenced */
-	if (f->life == LIFE_TAKES_PART)
+	if (f->life == LIFE_ACTIVE)
 		return f->leased ? MEMBER_LIVE : MEMBER_FENCED;
 	/* A fenced node stays fenced until it has caught up again, possibly as a new incarnation. */
 	return status == MEMBER_FENCED || status == MEMBER_LIVE ? MEMBER_FENCED : MEMBER_JOINING;
@@ -51,8 +51,8 @@ enum member_stop member_stop_next(enum member_stop stop, const struct member_sto
 	if (f->broken)
 		return STOP_HALTS;
 	if (stop == STOP_HOLDS && (f->held || f->alone || f->late))
-		return STOP_HANDS_ON;
-	if (stop == STOP_HANDS_ON && (f->handed_on || f->late))
+		return STOP_TRANSFERS;
+	if (stop == STOP_TRANSFERS && (f->handed_on || f->late))
 		return STOP_HALTS;
 	return stop;
 }

@@ -18,10 +18,10 @@
  *   RESTS --HALT--> ENDS   the engine failed to start
  */
 enum member_engine {
-	ENGINE_OUT,   /* this machine is not in a cluster */
-	ENGINE_RESTS, /* a member, but stopped: waiting for its disk or address, or excluded */
+	ENGINE_OUT,	/* this machine is not in a cluster */
+	ENGINE_STOPPED, /* a member, but stopped: waiting for its disk or address, or excluded */
 	ENGINE_RUNS,
-	ENGINE_ENDS, /* the connections are being closed */
+	ENGINE_STOPPING, /* the connections are being closed */
 };
 enum member_engine_event { ENGINE_BELONGS, ENGINE_START, ENGINE_HALT, ENGINE_HALTED, ENGINE_LEFT };
 int member_engine_next(enum member_engine engine, enum member_engine_event event);
@@ -35,7 +35,7 @@ int member_engine_next(enum member_engine engine, enum member_engine_event event
 enum member_life {
 	LIFE_COMES_UP,	 /* no lease has been granted yet */
 	LIFE_CATCHES_UP, /* a lease was granted; the replicated tables are still stale */
-	LIFE_TAKES_PART, /* the tables have reached the log index of the first grant */
+	LIFE_ACTIVE,	 /* the tables have reached the log index of the first grant */
 };
 enum member_life_event { LIFE_BEGINS, LIFE_GRANTED, LIFE_CAUGHT_UP };
 int member_life_next(enum member_life life, enum member_life_event event);
@@ -68,9 +68,9 @@ bool member_trouble_may(enum member_trouble trouble, enum member_trouble next);
 /* Steps of a planned netd shutdown: STOP_NOT --(request)--> HOLDS --> HANDS_ON --> HALTS. */
 enum member_stop {
 	STOP_NOT,
-	STOP_HOLDS,    /* waiting for a lease that covers the restart */
-	STOP_HANDS_ON, /* transferring leadership */
-	STOP_HALTS,    /* stopping the engine */
+	STOP_HOLDS,	/* waiting for a lease that covers the restart */
+	STOP_TRANSFERS, /* transferring leadership */
+	STOP_HALTS,	/* stopping the engine */
 };
 struct member_stop_facts {
 	bool held;	/* all nodes that are stopping together have their extended lease */

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "member_int.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/log.h"
 
 #define N_SAID 8
 
@@ -37,7 +37,7 @@ json_t *member_make_hello(void *arg, const char *purpose)
 			  (int)member_protocol_min, "cluster", m->id.cluster, "purpose", purpose, "raft_id",
 			  raft_id, "address", m->id.address, "node", (int)m->self, "tcp", m->id.tcp);
 	generation_pack(hello, &m->id.generation);
-	member_twin_pack(m, hello);
+	member_clone_pack(m, hello);
 	member_shares_pack(hello);
 	return hello;
 }
@@ -52,7 +52,7 @@ static uint64_t hash_of(const char *text)
 }
 
 /* Returns true if `text` was not logged recently. Refusals repeat with every connection attempt. */
-bool member_says_anew(struct member *m, const char *text)
+bool member_log_once(struct member *m, const char *text)
 {
 	uint64_t h = hash_of(text);
 
@@ -65,7 +65,7 @@ bool member_says_anew(struct member *m, const char *text)
 
 void member_refuse(struct member *m, struct secure_conn *c, const char *remedy, const char *text)
 {
-	if (member_says_anew(m, text))
+	if (member_log_once(m, text))
 		log_warn("refused a connection from %s: %s; %s", secure_peer(c), text, remedy);
 	secure_answer(c, json_pack("{ss si ss}", "error", text, "code", 1, "remedy", remedy));
 }
@@ -78,8 +78,8 @@ void member_refused(struct member *m, json_t *reply)
 	if (!error)
 		return;
 	member_generation_refused(m, reply);
-	member_twin_refused(m, reply);
-	if (member_says_anew(m, error))
+	member_clone_refused(m, reply);
+	if (member_log_once(m, error))
 		log_warn("another node refused this node's connection: %s; %s", error,
 			 remedy ? remedy : "see netd's log on that node");
 }
@@ -115,7 +115,7 @@ static void hello_member(struct member *m, struct secure_conn *c, const char *pu
 {
 	uint32_t from = (uint32_t)json_integer_value(json_object_get(hello, "node"));
 
-	if (member_twin_differs(m, c, hello))
+	if (member_clone_differs(m, c, hello))
 		return;
 	/* Raft filters messages by its own configuration. */
 	if (!strcmp(purpose, "raft")) {
@@ -131,7 +131,7 @@ static void hello_member(struct member *m, struct secure_conn *c, const char *pu
 	if (!strcmp(purpose, "key"))
 		member_hello_key(m, c);
 	else if (!strcmp(purpose, "generation")) /* a probe, and the generations match */
-		member_twin_answer(m, c);
+		member_clone_answer(m, c);
 	else if (!strcmp(purpose, "peer"))
 		peers_hello_link(m->peers, c, from);
 	else if (!strcmp(purpose, "stream"))
@@ -241,12 +241,12 @@ static void on_message(void *arg, uint32_t from, uint8_t type, uint64_t id, cons
 		kddm_told_applied(m->kddm, from, id);
 	} else if (type == PEER_LEASE_RENEW && len == sizeof(struct lease_renew)) {
 		member_lead_renew(m, from, data);
-		member_lease_join(m);
+		member_lease_renew_early(m);
 	} else if (type == PEER_LEASE_GRANT && len == sizeof(struct lease_grant)) {
 		member_take_grant(m, data);
 	} else if (type == PEER_ROUND && word) {
 		answer_round(m, from, id);
-		member_lease_join(m);
+		member_lease_renew_early(m);
 	} else if (type == PEER_ROUND_ACK && word) {
 		member_lead_ack(m, from, id, *word);
 	}
@@ -264,7 +264,7 @@ static void on_refused(void *arg, uint32_t node, json_t *reply)
 {
 	(void)node;
 	if (json_integer_value(json_object_get(reply, "code")) == 4)
-		member_leave_told(arg);
+		member_leave_confirmed(arg);
 	member_refused(arg, reply);
 }
 

@@ -3,7 +3,7 @@
 #include <sys/param.h>
 
 #include "member_int.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/log.h"
 #include "userland/netd/host/beat.h"
 
 #define STALL_MS      500
@@ -93,7 +93,7 @@ static void on_tick(uv_timer_t *t)
 	member_update_status(m);
 	member_job_tick(m);
 	member_generation_tick(m);
-	member_twin_tick(m);
+	member_clone_tick(m);
 	member_disk_tick(m);
 	member_self_watch(m);
 	member_stop_tick(m);

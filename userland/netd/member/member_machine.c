@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "member_job.h"
-#include "userland/lib/cleanup.h"
+#include "userland/lib/util/cleanup.h"
 
 static bool ip_text(const struct sockaddr *sa, char out[INET6_ADDRSTRLEN])
 {
@@ -150,7 +150,7 @@ int member_choose_transport(struct member *m, const struct member_machine *machi
 	return 0;
 }
 
-int member_make_place(struct member *m)
+int member_prepare_raft_dir(struct member *m)
 {
 	int r = member_raft_dir(m, true);
 

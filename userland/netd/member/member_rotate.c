@@ -18,7 +18,7 @@
 #include <unistd.h>
 
 #include "member_int.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/log.h"
 
 #define ENTRY		"cluster_key"
 #define NO_LEASE_MS	1500 /* after this long without a lease, check whether the key is outdated */
@@ -32,8 +32,8 @@
 #define ERROR_REFUSED                                                                              \
 	"the other nodes reject this node's key: the cluster key was rotated while this node was " \
 	"offline, and the old key has expired"
-#define REMEDY_REFUSED                                                                                  \
-	"copy /etc/netssi/key from a member (mode 0600) and restart netd, or rejoin with "              \
+#define REMEDY_REFUSED                                                                     \
+	"copy /etc/netssi/key from a member (mode 0600) and restart netd, or rejoin with " \
 	"`netctl leave --force` and `netctl join`"
 
 struct entry {
@@ -373,7 +373,7 @@ static void on_key(void *arg, int status, json_t *reply, int fd)
 	if (!status)
 		handle_key_reply(m, reply);
 	if (status == -EREMOTEIO && json_integer_value(json_object_get(reply, "code")) == 4)
-		member_leave_told(m);
+		member_leave_confirmed(m);
 	if (status != -EACCES)
 		return;
 	if (!s->refused)

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "member_int.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/log.h"
 
 #define CATCH_UP_MS 15000
 #define BEHIND_MS   500
@@ -44,7 +44,7 @@ static void life_transition(struct member *m, enum member_life_event event)
 
 bool member_ready(const struct member *m)
 {
-	return m->own->life == LIFE_TAKES_PART;
+	return m->own->life == LIFE_ACTIVE;
 }
 
 const struct lease_holder *member_lease(const struct member *m)
@@ -272,20 +272,20 @@ void member_take_grant(struct member *m, const struct lease_grant *g)
 	member_update_status(m);
 }
 
-void member_life_end(struct member *m)
+void member_end_incarnation(struct member *m)
 {
 	member_incarnation(m, true);
 	life_transition(m, LIFE_BEGINS);
 }
 
-void member_disown(struct member *m)
+void member_self_fence(struct member *m)
 {
-	member_life_end(m);
+	member_end_incarnation(m);
 	member_lease_end(m);
 	m->params.events->fenced(m->params.arg);
 }
 
-void member_new_life(struct member *m, bool next)
+void member_new_incarnation(struct member *m, bool next)
 {
 	m->incarnation = member_incarnation(m, next);
 	lease_holder_init(&m->own->holder, m->incarnation);
@@ -301,7 +301,7 @@ static void fence_self(struct member *m)
 	member_unname(m);
 	member_lease_end(m);
 	m->params.events->fenced(m->params.arg);
-	member_new_life(m, true);
+	member_new_incarnation(m, true);
 	member_update_status(m);
 }
 
@@ -395,7 +395,7 @@ static void renew_lease(struct member *m, uint64_t early_ms)
  * that arrive together. Skip this while a renewal is pending: a newer one would replace it and wait for the
  * next round, possibly forever.
  */
-void member_lease_join(struct member *m)
+void member_lease_renew_early(struct member *m)
 {
 	const struct lease_holder *h = &m->own->holder;
 
@@ -446,7 +446,7 @@ void member_self_watch(struct member *m)
 	check_lagging(m);
 }
 
-/* Allocate this file's state. member_new_life() starts an incarnation. */
+/* Allocate this file's state. member_new_incarnation() starts an incarnation. */
 void member_self_new(struct member *m)
 {
 	m->own = member_part(sizeof(*m->own));

@@ -22,8 +22,8 @@
 #include <unistd.h>
 
 #include "member_int.h"
-#include "userland/lib/cleanup.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/log.h"
 
 #define METADATA_BYTES 32
 
@@ -176,7 +176,7 @@ void member_state_wipe(struct member *m)
 	unlink(path);
 	path_of(m->state_dir, "raft", path);
 	remove_files(path);
-	member_log_forget_aside(m);
+	member_log_remove_damaged(m);
 }
 
 /*
@@ -248,7 +248,7 @@ void member_log_set_aside(struct member *m)
 		log_warn("cannot rename %s to raft.damaged: %s", dir, strerror(errno));
 }
 
-void member_log_forget_aside(struct member *m)
+void member_log_remove_damaged(struct member *m)
 {
 	char aside[256];
 

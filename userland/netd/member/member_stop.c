@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Shutdown of netd. A planned shutdown first obtains an extended lease and transfers leadership. */
 #include "member_int.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/log.h"
 
 #define STOP_TIMEOUT_MS 3000
 #define TOGETHER_MS	300
@@ -104,11 +104,11 @@ void member_stop_tick(struct member *m)
 	uint64_t now = member_now_ms();
 	enum member_stop next;
 
-	if (e->waits && member_engine(m) != ENGINE_ENDS) {
+	if (e->waits && member_engine(m) != ENGINE_STOPPING) {
 		e->waits = false;
 		close_loop(m);
 	}
-	while (e->step == STOP_HOLDS || e->step == STOP_HANDS_ON) {
+	while (e->step == STOP_HOLDS || e->step == STOP_TRANSFERS) {
 		const struct member_stop_facts facts = gather_facts(m, now);
 
 		next = member_stop_next(e->step, &facts);
@@ -126,7 +126,7 @@ void member_stop(struct member *m, bool planned, unsigned int hold_ms, void (*st
 	e->arg = arg;
 	if (!member_runs(m)) {
 		e->step = STOP_HALTS;
-		e->waits = member_engine(m) == ENGINE_ENDS;
+		e->waits = member_engine(m) == ENGINE_STOPPING;
 		if (!e->waits)
 			close_loop(m);
 	} else if (!planned || member_status(m) != MEMBER_LIVE) {

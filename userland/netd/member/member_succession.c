@@ -95,7 +95,7 @@ void member_succession_ask(struct member *m, const uint32_t *voters, size_t n)
 	s->term = kddm_raft_term(m->raft);
 	s->missing = n / 2 + 1;
 	s->latest_ns = confirmed_before(&s->confirmed, s->term);
-	note_ago(s, kddm_raft_unled_ms(m->raft));
+	note_ago(s, kddm_raft_leaderless_ms(m->raft));
 	for (size_t i = 0; i < n; i++)
 		if (voters[i] != UINT32_MAX)
 			peer_call(m->peers, voters[i], "member.confirmed", request, ASK_MS, on_answer, m);

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "member_int.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/log.h"
 
 struct member_suspicion {
 	struct topology *topology; /* TIPC only */

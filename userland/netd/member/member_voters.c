@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "member_int.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/log.h"
 
 #define HAND_OVER_MS 2000
 
@@ -108,7 +108,7 @@ static bool another_could_lead(struct member *m)
 	return other;
 }
 
-bool member_leads_needlessly(struct member *m)
+bool member_yield_leadership(struct member *m)
 {
 	if (!member_is_leader(m) || !another_could_lead(m))
 		return false;
@@ -123,5 +123,5 @@ void member_voters_tick(struct member *m)
 	if (member_recover_settled(m))
 		change_configuration(m);
 	if (m->id.witness) /* a witness leads only while no other node can */
-		member_leads_needlessly(m);
+		member_yield_leadership(m);
 }

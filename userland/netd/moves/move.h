@@ -6,7 +6,7 @@
 #include <stdbool.h>
 
 #include "userland/netd/apps/apps.h"
-#include "userland/netd/apps/keepers.h"
+#include "userland/netd/apps/supervisors.h"
 #include "userland/netd/ctl/answer.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/netd.h"
@@ -94,7 +94,7 @@ void move_sources_unrecorded(struct netd *n);
  * too.
  */
 void move_source_exited(struct netd *n, const char *app);
-void move_source_keeper_gone(struct netd *n, const char *app);
+void move_source_supervisor_gone(struct netd *n, const char *app);
 
 /* move_target.c */
 int move_target_start(struct netd *n);
@@ -104,7 +104,7 @@ void move_target_reconcile(struct netd *n, const char *app, const struct move_va
 /* Finish all incoming migrations whose records were removed without a notification. */
 void move_targets_unrecorded(struct netd *n);
 /* The application's supervisor is ready for the images. Returns false if no migration is waiting for it. */
-bool move_target_keeper_ready(struct netd *n, const char *app);
+bool move_target_supervisor_ready(struct netd *n, const char *app);
 /* CRIU has started on this node and is waiting for the images. */
 void move_target_restorer(struct netd *n, const char *app);
 /*
@@ -114,7 +114,7 @@ void move_target_restorer(struct netd *n, const char *app);
 void move_target_unrestored(struct netd *n, const char *app, const char *why);
 /* The application exited. It may have run, if it had already been told to resume. */
 void move_target_exited(struct netd *n, const char *app);
-void move_target_keeper_gone(struct netd *n, const char *app);
+void move_target_supervisor_gone(struct netd *n, const char *app);
 
 /* move_stdio.c: relays stdio and signals between a supervisor and its migrated application */
 int move_stdio_start(struct netd *n);

@@ -10,11 +10,11 @@
 #include <string.h>
 
 #include "move_check.h"
-#include "move_enough.h"
+#include "move_converge.h"
 #include "move_groups.h"
-#include "move_parted.h"
+#include "move_split.h"
 #include "move_source.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/log.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
@@ -26,10 +26,10 @@ static bool check_source(void *arg)
 {
 	struct move_source *s = arg;
 
-	return steps_keeper(&s->steps,
-			    json_pack("{ss sb sb}", "op", "check", "notes", s->how == MOVE_DRY_RUN, "streams",
-				      strcmp(s->netd->conf.streams, "follow") == 0),
-			    MOVE_CHECK_MS);
+	return steps_supervisor(&s->steps,
+				json_pack("{ss sb sb}", "op", "check", "notes", s->how == MOVE_DRY_RUN,
+					  "streams", strcmp(s->netd->conf.streams, "follow") == 0),
+				MOVE_CHECK_MS);
 }
 
 static void add_local_refusal(struct move_source *s, json_t *reason, json_t *remedy)
@@ -41,7 +41,7 @@ static void add_local_refusal(struct move_source *s, json_t *reason, json_t *rem
 /* An application that is waiting for its --data directories may migrate only to the node that has them. */
 static void check_data(struct move_source *s)
 {
-	const char *node = keeper_said(move_source_keeper(s))->data_node;
+	const char *node = supervisor_said(move_source_supervisor(s))->data_node;
 
 	if (*node && member_find(s->netd->member, node) != s->dst)
 		add_local_refusal(s,
@@ -70,8 +70,8 @@ static void check_ports(struct move_source *s)
 					       udp ? "/udp" : ""));
 		return;
 	}
-	if (claims_own_choice(n->claims, s->app, why, sizeof(why))) {
-		add_local_refusal(s, json_string(why), json_string(CLAIMS_OWN_CHOICE_REMEDY));
+	if (claims_has_reuseport_prog(n->claims, s->app, why, sizeof(why))) {
+		add_local_refusal(s, json_string(why), json_string(CLAIMS_REUSEPORT_PROG_REMEDY));
 		return;
 	}
 	b = kddm_batch_new(n->kddm, true);
@@ -97,7 +97,7 @@ static bool on_source_checked(void *arg, json_t *answer)
 	json_t *refusals = json_object_get(answer, "refusals");
 
 	s->checked = json_incref(answer);
-	move_own_init(json_object_get(answer, "files"));
+	move_omit_init(json_object_get(answer, "files"));
 	s->refusals = json_is_array(refusals) ? json_incref(refusals) : json_array();
 	s->memory = (uint64_t)json_integer_value(json_object_get(answer, "memory"));
 	s->notices = json_integer_value(json_object_get(answer, "notices")) > 0;
@@ -123,13 +123,13 @@ static bool check_target(void *arg)
 {
 	struct move_source *s = arg;
 	json_t *request = json_pack("{ss sI sb sO? sO? sO?}", "app", s->app, "id", (json_int_t)s->id,
-				    "dry_run", 1, "desc", keeper_hello(move_source_keeper(s)), "cpu",
+				    "dry_run", 1, "desc", supervisor_hello(move_source_supervisor(s)), "cpu",
 				    json_object_get(s->checked, "cpu"), "files",
 				    json_object_get(s->checked, "files"));
 
 	json_object_set_new(request, "program", move_program_list(s->program));
 	return steps_peer(&s->steps, s->dst, "move-prepare", request,
-			  MOVE_PEER_MS + move_program_look_ms(s->program));
+			  MOVE_PEER_MS + move_program_locate_ms(s->program));
 }
 
 /*
@@ -156,7 +156,7 @@ static enum step_failure on_target_check_failed(void *arg, int status, json_t *e
 	if (status < 0)
 		return STEP_FAILS;
 	add_target_refusal(s, json_object_get(error, "error"), NULL, json_object_get(error, "remedy"));
-	return STEP_GOES_ON;
+	return STEP_CONTINUES;
 }
 
 static json_t *dry_run_answer(struct move_source *s)
@@ -169,7 +169,7 @@ static json_t *dry_run_answer(struct move_source *s)
 	json_array_append_new(json_object_get(answer, "notes"),
 			      move_program_note(s->program, move_source_target(s)));
 	if (s->streams)
-		move_parted_note(json_object_get(s->checked, "parted"), json_object_get(answer, "notes"));
+		move_split_note(json_object_get(s->checked, "parted"), json_object_get(answer, "notes"));
 	move_conns_show(&s->conns, answer);
 	return answer;
 }
@@ -198,7 +198,7 @@ static bool on_target_checked(void *arg, json_t *answer)
 		/* true even if the list is still empty */
 		s->streams = json_object_get(s->checked, "parted");
 	else
-		move_parted_refuse(json_object_get(s->checked, "parted"), s->refusals);
+		move_split_refuse(json_object_get(s->checked, "parted"), s->refusals);
 	move_program_answered(s->program, json_object_get(answer, "program"));
 	lost = move_groups_lost(json_object_get(s->checked, "files"), answer);
 	if (lost)
@@ -250,7 +250,7 @@ static bool recorded(void *arg, json_t *answer)
 	struct move_source *s = arg;
 
 	(void)answer;
-	move_source_becomes(s, SOURCE_MOVES);
+	move_source_set_state(s, SOURCE_MOVES);
 	return true;
 }
 
@@ -277,7 +277,7 @@ static bool prepare(void *arg)
 {
 	struct move_source *s = arg;
 	json_t *request = json_pack("{ss sI sb sO?}", "app", s->app, "id", (json_int_t)s->id, "dry_run", 0,
-				    "desc", keeper_hello(move_source_keeper(s)));
+				    "desc", supervisor_hello(move_source_supervisor(s)));
 
 	json_object_set_new(request, "program", move_program_names(s->program));
 	json_object_set_new(request, "streams", json_boolean(s->streams));
@@ -290,12 +290,12 @@ static bool prepare(void *arg)
 static bool prepared(void *arg, json_t *answer)
 {
 	struct move_source *s = arg;
-	const struct keeper_said *here = keeper_said(move_source_keeper(s));
+	const struct supervisor_said *here = supervisor_said(move_source_supervisor(s));
 
 	move_conns_confirm(&s->conns, here->conns && json_is_true(json_object_get(answer, "conns")));
 	s->rounds = here->rounds && json_is_true(json_object_get(answer, "rounds"));
 	s->awaits = json_is_true(json_object_get(answer, "awaits"));
-	/* an application that keeps opening ports probably forks too; see move_again.c */
+	/* an application that keeps opening ports probably forks too; see move_retry.c */
 	s->alone = s->awaits && s->how != MOVE_STILL && json_is_true(json_object_get(answer, "alone"));
 	s->queues = json_is_true(json_object_get(answer, "queues")) && datapath_embryos(s->netd->datapath);
 	return true;
@@ -311,21 +311,21 @@ const struct step source_prepare = {.begin = prepare, .done = prepared};
  */
 static bool is_untracked(const struct move_source *s)
 {
-	return !s->tracks && move_enough(s->memory, NULL, 0) == ENOUGH_NOT;
+	return !s->tracks && move_converge(s->memory, NULL, 0) == ENOUGH_NOT;
 }
 
 /* Memory can be pre-copied only if this kernel tracks dirty pages. --data directories always can. */
 static bool rounds(void *arg)
 {
 	struct move_source *s = arg;
-	const struct keeper_said *here = keeper_said(move_source_keeper(s));
+	const struct supervisor_said *here = supervisor_said(move_source_supervisor(s));
 	bool data = here->data && !*here->data_node;
 
 	s->to_undo = true; /* from here on an abort must roll back the supervisor's work */
 	if (is_untracked(s))
 		s->sent.end = "untracked";
 	else if (!s->tracks && !data)
-		s->sent.end = move_enough_name(ENOUGH_SMALL); /* there is too little to pre-copy */
+		s->sent.end = move_converge_name(ENOUGH_SMALL); /* there is too little to pre-copy */
 	if ((!s->tracks && !data) || !s->rounds)
 		return false;
 	return move_steps_rounds(s, s->tracks ? s->memory : 0, data);
@@ -362,7 +362,7 @@ static bool notice(void *arg)
 	if (!s->notices)
 		return false;
 	request = move_notice_request(s->netd, "moving", s->dst, &ms);
-	return steps_keeper(&s->steps, request, ms);
+	return steps_supervisor(&s->steps, request, ms);
 }
 
 static bool on_notice_reply(void *arg, json_t *answer)
@@ -379,7 +379,7 @@ static enum step_failure on_notice_failed(void *arg, int status, json_t *error)
 	struct move_source *s = arg;
 
 	log_warn("migration of %s: cannot notify the application: %s", s->app, answer_why(status, error));
-	return STEP_GOES_ON;
+	return STEP_CONTINUES;
 }
 
 const struct step source_notice = {
@@ -397,10 +397,10 @@ const struct step source_notice = {
 static void on_pause_timeout(void *arg, const char *why)
 {
 	struct move_source *s = arg;
-	struct keeper *k = move_source_keeper(s);
+	struct supervisor *k = move_source_supervisor(s);
 
 	if (k)
-		keeper_signal(k, SIGCONT);
+		supervisor_signal(k, SIGCONT);
 	move_source_fail(s, "%s", why);
 }
 
@@ -413,7 +413,7 @@ static bool ready(void *arg)
 	snprintf(images, sizeof(images), MOVE_IMAGE_DIR "/%s", s->app);
 	s->pause = pause_begin(s->netd, s->app, PAUSE_NONE, images, on_pause_timeout, s);
 	pause_until(s->pause, 0, "CRIU is ready");
-	return steps_keeper(&s->steps, move_source_images(s, "ready"), MOVE_BULK_MS);
+	return steps_supervisor(&s->steps, move_source_images(s, "ready"), MOVE_BULK_MS);
 }
 
 static bool on_criu_ready(void *arg, json_t *answer)
@@ -458,7 +458,7 @@ static enum step_failure on_await_failed(void *arg, int status, json_t *error)
 {
 	(void)arg;
 	(void)error;
-	return status == -ETIMEDOUT ? STEP_GOES_ON : STEP_FAILS; /* a timeout only lengthens the downtime */
+	return status == -ETIMEDOUT ? STEP_CONTINUES : STEP_FAILS; /* a timeout only lengthens the downtime */
 }
 
 const struct step source_await = {.begin = await, .failed = on_await_failed};
@@ -469,7 +469,7 @@ const struct step source_await = {.begin = await, .failed = on_await_failed};
 static json_t *refuse_start(struct netd *n, const char *app, uint32_t dst)
 {
 	uint32_t self = member_self(n->member);
-	struct claims_rival rival;
+	struct claims_conflict rival;
 	struct app_value v;
 	json_t *busy;
 
@@ -489,7 +489,7 @@ static json_t *refuse_start(struct netd *n, const char *app, uint32_t dst)
 		json_object_set_new(busy, "busy", json_true());
 		return busy;
 	}
-	if (claims_group_rival(n->claims, app, dst, &rival))
+	if (claims_group_conflict(n->claims, app, dst, &rival))
 		return answer_error(
 			"choose a node that does not serve the port, or stop one of the two backends",
 			"%s already serves port %u on %s", rival.name, rival.port,

@@ -46,7 +46,7 @@ static void peer_cancel(void *arg, uint32_t from, json_t *request, struct peer_c
 	}
 	s = move_source_find(n, app);
 	if (!s || s->how == MOVE_DRY_RUN) {
-		bool waited = move_again_cancel(app);
+		bool waited = move_retry_cancel(app);
 
 		peer_call_answer(call, cancel_outcome(n, app, waited));
 	} else if (s->cancel) {

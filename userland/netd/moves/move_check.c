@@ -20,12 +20,12 @@
 
 #include "move.h"
 #include "move_groups.h"
-#include "move_program.h"
+#include "userland/netd/moves/program/move_program.h"
 #include "move_service.h"
-#include "userland/lib/cleanup.h"
-#include "userland/lib/cpu.h"
-#include "userland/lib/data_dirs.h"
-#include "userland/lib/keeper.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/kernel/cpu.h"
+#include "userland/lib/appfiles/data_dirs.h"
+#include "userland/lib/proto/supervisor.h"
 
 #define REFUSALS_MAX 64
 /* concurrent checks; a file system may hang, and the same thread pool writes the Raft log */
@@ -247,7 +247,7 @@ static void check_work(uv_work_t *work)
 	if (job->cpu)
 		check_cpu(job->refusals, job->cpu);
 	if (job->program)
-		job->there = move_program_look(job->program, job->files, job->refusals);
+		job->there = move_program_locate(job->program, job->files, job->refusals);
 	json_object_foreach(job->files, path, file)
 	{
 		if (strlen(path) < PATH_MAX && strchr("/|=", *path))
@@ -281,7 +281,7 @@ static void on_check_done(uv_work_t *work, int status)
 	free(job);
 }
 
-void move_own_init(json_t *files)
+void move_omit_init(json_t *files)
 {
 	static const char own[] = "/netssi/ssi-init";
 	const char *path;

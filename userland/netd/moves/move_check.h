@@ -27,12 +27,12 @@ struct move_needs {
 	 * move_follows_data().
 	 */
 	json_t *desc;
-	json_t *program; /* see move_program_look() */
+	json_t *program; /* see move_program_locate() */
 };
 
 /*
  * Check `needs` (borrowed) in a worker thread, because files may be on a slow network file system. `done`
- * receives an array of refusals and the result of move_program_look(), both borrowed.
+ * receives an array of refusals and the result of move_program_locate(), both borrowed.
  */
 typedef void move_check_fn(void *arg, json_t *refusals, json_t *program);
 void move_check(struct netd *n, const struct move_needs *needs, move_check_fn *done, void *arg);
@@ -41,7 +41,7 @@ void move_check(struct netd *n, const struct move_needs *needs, move_check_fn *d
  * Remove ssi-init from the ckpt_files() list. It normally stays on its node, and its binary differs between
  * releases and compilers. If it has to migrate, it is either sent as a program file or rejected by CRIU.
  */
-void move_own_init(json_t *files);
+void move_omit_init(json_t *files);
 
 /* Append a refusal to the list. For use by the individual checks. */
 void move_refuse(json_t *list, const char *path, const char *remedy, const char *reason);

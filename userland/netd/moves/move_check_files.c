@@ -15,14 +15,14 @@
 
 #include "move_check.h"
 #include "move_locks.h"
-#include "userland/lib/cleanup.h"
-#include "userland/lib/data_dirs.h"
-#include "userland/lib/made_mark.h"
-#include "userland/lib/owner.h"
-#include "userland/lib/pid_mark.h"
-#include "userland/lib/safe_path.h"
-#include "userland/lib/streams.h"
-#include "userland/lib/unix_name.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/appfiles/data_dirs.h"
+#include "userland/lib/appfiles/made_mark.h"
+#include "userland/lib/util/owner.h"
+#include "userland/lib/appfiles/pid_mark.h"
+#include "userland/lib/util/safe_path.h"
+#include "userland/lib/proto/streams.h"
+#include "userland/lib/kernel/unix_name.h"
 
 #define OWN_DIRECTORY                                                                                        \
 	"the application writes to this file: have it use a directory of its own, and pass that to ssi-run " \
@@ -130,7 +130,7 @@ static bool mark_is_free(const char *path, const char *text)
 /*
  * True if a runtime file, which migrates with the application, conflicts with an existing file here. The
  * existing file is never replaced. A file named after a PID gets a new name instead (see
- * ckpt/belong_make.c).
+ * ckpt/files/runfiles_restore.c).
  */
 static bool is_taken(const char *path, json_t *file)
 {
@@ -144,7 +144,7 @@ static bool is_taken(const char *path, json_t *file)
 
 /*
  * True if a checkpoint is being restored and this is the very file that the application created here. The
- * restore then rewrites its content (see ckpt/belong_make.c).
+ * restore then rewrites its content (see ckpt/files/runfiles_restore.c).
  */
 static bool is_own_runtime_file(const char *path, json_t *file, const struct stat *st)
 {
@@ -272,7 +272,7 @@ static void check_pipe(json_t *refusals, json_t *files, const char *path, json_t
 
 /*
  * Open the parent directory of a socket owned by `uid`, resolving the path as CRIU's helpers do
- * (ckpt/places.c). Returns an fd or -errno.
+ * (ckpt/files/unix_paths.c). Returns an fd or -errno.
  */
 static int open_parent(const char *path, const char **last, uid_t uid)
 {

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "userland/lib/conns.h"
+#include "userland/lib/kernel/conns.h"
 #include "userland/netd/netd.h"
 
 static bool switched_off(const struct netd *n)

@@ -14,11 +14,11 @@
 
 #include "move_images.h"
 #include "move_target.h"
-#include "userland/lib/cleanup.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/log.h"
 #include "userland/netd/apps/app_cgroup.h"
 #include "userland/netd/datapath/datapath.h"
-#include "userland/netd/host/hold.h"
+#include "userland/netd/host/hold/hold.h"
 #include "userland/netd/member/member.h"
 
 #define RETURN_STEP_MS 100
@@ -57,7 +57,7 @@ void move_copy_permit(struct move_target *t)
 	struct permit p = permit_of(t);
 	_close_ int fd = -1;
 
-	if (!keeper_said(move_target_keeper(t))->permits)
+	if (!supervisor_said(move_target_supervisor(t))->permits)
 		return;
 	fd = open(p.path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
 	if (fd < 0)
@@ -83,7 +83,7 @@ static bool withdraw_token(struct move_target *t)
 {
 	if (t->state == TARGET_PERMITTED && (rename(permit_of(t).path, permit_withdrawn(t).path) == 0 ||
 					     access(permit_withdrawn(t).path, F_OK) == 0))
-		move_target_becomes(t, TARGET_STANDS);
+		move_target_set_state(t, TARGET_SUSPENDED);
 	return t->state < TARGET_PERMITTED;
 }
 
@@ -146,7 +146,7 @@ static bool return_to_source(struct move_target *t)
 		return false;
 	objects_app(&t->netd->sets, t->app, &v, NULL);
 	t->since_ms = v.since_ms;
-	move_target_becomes(t, TARGET_RETURNED);
+	move_target_set_state(t, TARGET_RETURNED);
 	if (t->restore) /* otherwise the source will ask again */
 		move_target_answer(t, returned_answer(t));
 	uv_timer_init(t->netd->loop, timer);
@@ -177,17 +177,17 @@ static void copy_discarded(void *arg, int status, json_t *ok, json_t *error)
 
 void move_copy_discard(struct move_target *t)
 {
-	if (!target_takes(t->state))
+	if (!target_is_active(t->state))
 		return;
-	move_target_becomes(t, target_gives_up(t->state));
-	move_target_ask(t, json_pack("{ss}", "op", "discard"), -1, KEEPER_MS, copy_discarded);
+	move_target_set_state(t, target_abandon_state(t->state));
+	move_target_ask(t, json_pack("{ss}", "op", "discard"), -1, SUPERVISOR_MS, copy_discarded);
 }
 
 void move_copy_fail(struct move_target *t, const char *fmt, ...)
 {
 	va_list ap;
 
-	if (!target_takes(t->state))
+	if (!target_is_active(t->state))
 		return;
 	va_start(ap, fmt);
 	vsnprintf(t->why, sizeof(t->why), fmt, ap);
@@ -260,9 +260,9 @@ static void copy_resumed(void *arg, int status, json_t *ok, json_t *error)
 static void on_resume_timeout(void *arg, const char *why)
 {
 	struct move_target *t = arg;
-	struct keeper *k = move_target_keeper(t);
+	struct supervisor *k = move_target_supervisor(t);
 
-	if (target_takes(t->state) && member_alive(t->netd->member, t->src) && withdraw_token(t)) {
+	if (target_is_active(t->state) && member_alive(t->netd->member, t->src) && withdraw_token(t)) {
 		move_copy_fail(t, "%s", why);
 	} else if (t->state == TARGET_PERMITTED && !copy_has_permit(t)) {
 		log_warn("%s: the supervisor does not respond, but has resumed the application", t->app);
@@ -270,7 +270,7 @@ static void on_resume_timeout(void *arg, const char *why)
 		on_copy_running(t);
 	}
 	if (k)
-		keeper_signal(k, SIGCONT);
+		supervisor_signal(k, SIGCONT);
 }
 
 void move_copy_run(struct move_target *t)
@@ -280,7 +280,7 @@ void move_copy_run(struct move_target *t)
 
 	if (target_does(t->state, t->step) != TARGET_RUNS)
 		return;
-	move_target_becomes(t, copy_has_permit(t) ? TARGET_PERMITTED : TARGET_MAY_RUN);
+	move_target_set_state(t, copy_has_permit(t) ? TARGET_PERMITTED : TARGET_MAY_RUN);
 	t->pause = pause_begin(n, t->app, PAUSE_MOVE, NULL, on_resume_timeout, t);
 	pause_until(t->pause, 0, "the restored application resumes on %s", member_self_name(n->member));
 	move_images_queued(n->datapath, t->app, NULL, 0);
@@ -301,9 +301,9 @@ void move_target_unrestored(struct netd *n, const char *app, const char *why)
 	/* The resume request came too late, so withdraw the token. */
 	rename(permit_of(t).path, permit_withdrawn(t).path);
 	if (t->state == TARGET_PERMITTED || t->state == TARGET_MAY_RUN)
-		move_target_becomes(t, TARGET_STANDS);
+		move_target_set_state(t, TARGET_SUSPENDED);
 	else if (t->state == TARGET_LOSES)
-		move_target_becomes(t, TARGET_UNDOES);
+		move_target_set_state(t, TARGET_UNDOES);
 	move_copy_fail(t, "the restored copy failed before it ran: %s", why);
 }
 
@@ -315,7 +315,7 @@ void move_target_exited(struct netd *n, const char *app)
 		move_copy_fail(t, "the restored copy exited before it ran");
 }
 
-void move_target_keeper_gone(struct netd *n, const char *app)
+void move_target_supervisor_gone(struct netd *n, const char *app)
 {
 	struct move_target *t = move_target_find(n, app);
 
@@ -329,18 +329,18 @@ void move_target_keeper_gone(struct netd *n, const char *app)
  */
 static json_t *copy_outcome(struct netd *n, const char *app, uint64_t id)
 {
-	struct keeper *k = keepers_find(apps_keepers(n->apps), app);
+	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), app);
 	json_t *answer = answer_error(NULL, "this node has no such migration");
 	struct move_value m;
 
 	if (apps_settled(n) &&
 	    (!objects_move(&n->sets, app, &m, NULL) || m.id != id || m.step != MOVE_FLIPPED))
 		return answer;
-	if (apps_settled(n) && keeper_state(k) == KEEPER_RUNNING) {
+	if (apps_settled(n) && supervisor_state(k) == SUPERVISOR_RUNNING) {
 		json_decref(answer);
 		return json_object();
 	}
-	if (!apps_settled(n) || (!k && keepers_connect(apps_keepers(n->apps), app) == 0))
+	if (!apps_settled(n) || (!k && supervisors_connect(apps_supervisors(n->apps), app) == 0))
 		json_object_set_new(answer, "later", json_true());
 	return answer;
 }

@@ -6,7 +6,7 @@
 
 /* ---- source ---- */
 
-bool source_may_become(enum source_state from, enum source_state to)
+bool source_transition_valid(enum source_state from, enum source_state to)
 {
 	static const unsigned int next[] = {
 		/*
@@ -31,33 +31,33 @@ enum source_does source_does(enum move_step step, enum move_copy copy)
 {
 	static const enum source_does flipped[] = {
 		[COPY_AWAITED] = SOURCE_WAITS,
-		[COPY_UNHEARD] = SOURCE_ASKS,
-		[COPY_TOLD] = SOURCE_LETS_GO,
+		[COPY_NO_REPLY] = SOURCE_ASKS,
+		[COPY_REPORTED] = SOURCE_RELEASES,
 		[COPY_RETURNED] = SOURCE_TAKES_BACK,
 	};
 
 	if (step == MOVE_ABORTED)
 		return SOURCE_THAWS;
-	return step == MOVE_FLIPPED ? flipped[copy] : SOURCE_GOES_ON;
+	return step == MOVE_FLIPPED ? flipped[copy] : SOURCE_CONTINUES;
 }
 
 /* ---- target ---- */
 
-bool target_may_become(enum target_state from, enum target_state to)
+bool target_transition_valid(enum target_state from, enum target_state to)
 {
 	static const unsigned int next[] = {
 		[TARGET_AWAITS] = TO(TARGET_ROUND) | TO(TARGET_RECEIVES) | TO(TARGET_DISCARDS),
 		[TARGET_ROUND] = TO(TARGET_AWAITS) | TO(TARGET_DISCARDS),
 		[TARGET_RECEIVES] = TO(TARGET_READY) | TO(TARGET_RESTORES) | TO(TARGET_DISCARDS),
 		[TARGET_READY] = TO(TARGET_RESTORES) | TO(TARGET_DISCARDS),
-		[TARGET_RESTORES] = TO(TARGET_STANDS) | TO(TARGET_DISCARDS),
-		[TARGET_STANDS] = TO(TARGET_PERMITTED) | TO(TARGET_MAY_RUN) | TO(TARGET_UNDOES),
+		[TARGET_RESTORES] = TO(TARGET_SUSPENDED) | TO(TARGET_DISCARDS),
+		[TARGET_SUSPENDED] = TO(TARGET_PERMITTED) | TO(TARGET_MAY_RUN) | TO(TARGET_UNDOES),
 		/*
-		 * Going back to TARGET_STANDS requires proof that the copy never ran: the token still
+		 * Going back to TARGET_SUSPENDED requires proof that the copy never ran: the token still
 		 * existed, or the supervisor said so.
 		 */
-		[TARGET_PERMITTED] = TO(TARGET_STANDS) | TO(TARGET_LOSES) | TO(TARGET_ENDED),
-		[TARGET_MAY_RUN] = TO(TARGET_STANDS) | TO(TARGET_LOSES) | TO(TARGET_ENDED),
+		[TARGET_PERMITTED] = TO(TARGET_SUSPENDED) | TO(TARGET_LOSES) | TO(TARGET_ENDED),
+		[TARGET_MAY_RUN] = TO(TARGET_SUSPENDED) | TO(TARGET_LOSES) | TO(TARGET_ENDED),
 		[TARGET_DISCARDS] = TO(TARGET_ENDED),
 		[TARGET_UNDOES] = TO(TARGET_RETURNED) | TO(TARGET_ENDED),
 		[TARGET_LOSES] = TO(TARGET_UNDOES) | TO(TARGET_ENDED),
@@ -68,31 +68,31 @@ bool target_may_become(enum target_state from, enum target_state to)
 	return next[from] & TO(to);
 }
 
-bool target_takes(enum target_state s)
+bool target_is_active(enum target_state s)
 {
 	return s <= TARGET_MAY_RUN;
 }
 
 enum target_does target_does(enum target_state s, enum move_step step)
 {
-	if (s != TARGET_STANDS)
+	if (s != TARGET_SUSPENDED)
 		return TARGET_WAITS;
 	return step == MOVE_FLIPPED ? TARGET_RUNS : step == MOVE_IMAGE_COMPLETE ? TARGET_FLIPS : TARGET_WAITS;
 }
 
-enum target_state target_gives_up(enum target_state s)
+enum target_state target_abandon_state(enum target_state s)
 {
-	return s < TARGET_STANDS ? TARGET_DISCARDS : s < TARGET_PERMITTED ? TARGET_UNDOES : TARGET_LOSES;
+	return s < TARGET_SUSPENDED ? TARGET_DISCARDS : s < TARGET_PERMITTED ? TARGET_UNDOES : TARGET_LOSES;
 }
 
-enum target_state target_found(enum keeper_state k, enum move_step step)
+enum target_state target_found(enum supervisor_state k, enum move_step step)
 {
 	switch (k) {
-	case KEEPER_RESTORED:
-		return TARGET_STANDS;
-	case KEEPER_WAITING:
-	case KEEPER_MOVED: /* after a switchover, this means that the copy died before it ran */
-		return step == MOVE_FLIPPED ? TARGET_STANDS : TARGET_AWAITS;
+	case SUPERVISOR_RESTORED:
+		return TARGET_SUSPENDED;
+	case SUPERVISOR_WAITING:
+	case SUPERVISOR_MOVED: /* after a switchover, this means that the copy died before it ran */
+		return step == MOVE_FLIPPED ? TARGET_SUSPENDED : TARGET_AWAITS;
 	default: /* missing or in an unexpected state; the resume token shows whether the copy ran */
 		return TARGET_PERMITTED;
 	}
@@ -100,27 +100,27 @@ enum target_state target_found(enum keeper_state k, enum move_step step)
 
 /* ---- both sides, after netd restarts ---- */
 
-enum keeper_does keeper_does(enum keeper_state k, bool undecided, bool ours, bool starting)
+enum supervisor_does supervisor_does(enum supervisor_state k, bool undecided, bool ours, bool starting)
 {
 	static const struct {
-		enum keeper_does ours, other;
+		enum supervisor_does ours, other;
 	} does[] = {
-		[KEEPER_UNKNOWN] = {KEEPER_GOES_ON, KEEPER_GOES_ON},
+		[SUPERVISOR_UNKNOWN] = {SUPERVISOR_CONTINUES, SUPERVISOR_CONTINUES},
 		/* it is waiting for the result of its name claim */
-		[KEEPER_STARTING] = {KEEPER_GOES_ON, KEEPER_GOES_ON},
-		[KEEPER_RUNNING] = {KEEPER_GOES_ON, KEEPER_DISCARDS},
-		[KEEPER_PAUSED] = {KEEPER_GOES_ON, KEEPER_DISCARDS},
-		[KEEPER_FROZEN] = {KEEPER_THAWS, KEEPER_DISCARDS},
-		[KEEPER_WAITING] = {KEEPER_DISCARDS, KEEPER_DISCARDS},
-		[KEEPER_RESTORED] = {KEEPER_RUNS, KEEPER_DISCARDS},
+		[SUPERVISOR_STARTING] = {SUPERVISOR_CONTINUES, SUPERVISOR_CONTINUES},
+		[SUPERVISOR_RUNNING] = {SUPERVISOR_CONTINUES, SUPERVISOR_DISCARDS},
+		[SUPERVISOR_PAUSED] = {SUPERVISOR_CONTINUES, SUPERVISOR_DISCARDS},
+		[SUPERVISOR_FROZEN] = {SUPERVISOR_THAWS, SUPERVISOR_DISCARDS},
+		[SUPERVISOR_WAITING] = {SUPERVISOR_DISCARDS, SUPERVISOR_DISCARDS},
+		[SUPERVISOR_RESTORED] = {SUPERVISOR_RUNS, SUPERVISOR_DISCARDS},
 		/* left over from a finished migration back to this node */
-		[KEEPER_MOVED] = {KEEPER_GOES_ON, KEEPER_DISCARDS},
-		[KEEPER_EXITED] = {KEEPER_GOES_ON, KEEPER_GOES_ON},
+		[SUPERVISOR_MOVED] = {SUPERVISOR_CONTINUES, SUPERVISOR_DISCARDS},
+		[SUPERVISOR_EXITED] = {SUPERVISOR_CONTINUES, SUPERVISOR_CONTINUES},
 	};
 
 	if (undecided)
-		k = KEEPER_FROZEN;
-	if (k == KEEPER_RESTORED && starting)
-		return KEEPER_DISCARDS;
+		k = SUPERVISOR_FROZEN;
+	if (k == SUPERVISOR_RESTORED && starting)
+		return SUPERVISOR_DISCARDS;
 	return ours ? does[k].ours : does[k].other;
 }

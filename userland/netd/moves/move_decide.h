@@ -9,7 +9,7 @@
 
 #include <stdbool.h>
 
-#include "userland/lib/keeper.h"
+#include "userland/lib/proto/supervisor.h"
 #include "userland/netd/sets/objects.h"
 
 /* ---- source ---- */
@@ -23,24 +23,24 @@ enum source_state {
 	SOURCE_ENDED,	 /* finished; only waiting for outstanding replies */
 };
 
-bool source_may_become(enum source_state from, enum source_state to);
+bool source_transition_valid(enum source_state from, enum source_state to);
 
 /* What the source knows about the copy that the target restored. */
 enum move_copy {
 	COPY_AWAITED,
-	COPY_UNHEARD, /* the target was queried but did not reply */
-	COPY_TOLD,    /* the target replied: the copy is running, or is lost */
+	COPY_NO_REPLY, /* the target was queried but did not reply */
+	COPY_REPORTED, /* the target replied: the copy is running, or is lost */
 	/* the copy died without running; the source has the only copy, even after the switchover */
 	COPY_RETURNED,
 };
 
 enum source_does {
-	SOURCE_GOES_ON,	   /* the source owns the application and can still abort */
+	SOURCE_CONTINUES,  /* the source owns the application and can still abort */
 	SOURCE_THAWS,	   /* aborted: the source keeps the application */
 	SOURCE_WAITS,	   /* the target owns it and is about to resume it */
 	SOURCE_ASKS,	   /* the target owns it; query whether it is running */
 	SOURCE_TAKES_BACK, /* the target owns it but cannot run it; abort to take it back */
-	SOURCE_LETS_GO,	   /* the target keeps the application */
+	SOURCE_RELEASES,   /* the target keeps the application */
 };
 
 /* `step` is the step of the migration record, which must exist. */
@@ -55,7 +55,7 @@ enum target_state {
 	TARGET_RECEIVES,  /* receiving the final images; CRIU is starting */
 	TARGET_READY,	  /* CRIU is waiting for the final images */
 	TARGET_RESTORES,  /* all images have arrived; CRIU is restoring */
-	TARGET_STANDS,	  /* restored, but has not run */
+	TARGET_SUSPENDED, /* restored, but has not run */
 	TARGET_PERMITTED, /* told to resume; the resume token shows whether it has (move_copy.c) */
 	TARGET_MAY_RUN,	  /* told to resume, without a token (older supervisor) */
 	/* In the next three states, the supervisor has been told to discard the copy. */
@@ -66,9 +66,9 @@ enum target_state {
 	TARGET_ENDED,	 /* finished; only waiting for outstanding replies */
 };
 
-bool target_may_become(enum target_state from, enum target_state to);
+bool target_transition_valid(enum target_state from, enum target_state to);
 /* True if the local copy is still expected to run. */
-bool target_takes(enum target_state s);
+bool target_is_active(enum target_state s);
 
 enum target_does {
 	TARGET_WAITS,
@@ -79,25 +79,25 @@ enum target_does {
 /* `step` is the step of the migration record as known on this node. */
 enum target_does target_does(enum target_state s, enum move_step step);
 /* Returns the next state when a copy that was expected to run is abandoned. */
-enum target_state target_gives_up(enum target_state s);
+enum target_state target_abandon_state(enum target_state s);
 /* Derive the target's state from the state of the local supervisor after netd restarts. */
-enum target_state target_found(enum keeper_state k, enum move_step step);
+enum target_state target_found(enum supervisor_state k, enum move_step step);
 
 /* ---- both sides, after netd restarts ---- */
 
 /* What to do with a local supervisor that belongs to no operation in progress. */
-enum keeper_does {
-	KEEPER_GOES_ON,
+enum supervisor_does {
+	SUPERVISOR_CONTINUES,
 	/* resume the restored copy; the source cleaned up after the switchover, so it is the only one */
-	KEEPER_RUNS,
-	KEEPER_THAWS,	 /* thaw the frozen application */
-	KEEPER_DISCARDS, /* discard the application and its images */
+	SUPERVISOR_RUNS,
+	SUPERVISOR_THAWS,    /* thaw the frozen application */
+	SUPERVISOR_DISCARDS, /* discard the application and its images */
 };
 
 /*
- * `undecided`: see lib/keeper.h. `ours`: this node owns the application with the supervisor's name.
+ * `undecided`: see lib/proto/supervisor.h. `ours`: this node owns the application with the supervisor's name.
  * `starting`: that application has not run yet.
  */
-enum keeper_does keeper_does(enum keeper_state k, bool undecided, bool ours, bool starting);
+enum supervisor_does supervisor_does(enum supervisor_state k, bool undecided, bool ours, bool starting);
 
 #endif

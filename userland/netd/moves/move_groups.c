@@ -2,16 +2,16 @@
 /* Checks that an application's multicast memberships can be restored on the target. */
 #include "move_groups.h"
 
-#include "userland/lib/interface.h"
+#include "userland/lib/kernel/interface.h"
 #include "userland/netd/apps/apps.h"
-#include "userland/netd/apps/keepers.h"
+#include "userland/netd/apps/supervisors.h"
 #include "userland/netd/netd.h"
 
 bool move_groups_joins(struct netd *n, const char *app)
 {
-	struct keeper *k = app ? keepers_find(apps_keepers(n->apps), app) : NULL;
+	struct supervisor *k = app ? supervisors_find(apps_supervisors(n->apps), app) : NULL;
 
-	return !k || keeper_said(k)->groups;
+	return !k || supervisor_said(k)->groups;
 }
 
 const char *move_groups_refuse(json_t *on)

@@ -19,11 +19,11 @@
 #include <unistd.h>
 
 #include "move.h"
-#include "userland/lib/cleanup.h"
-#include "userland/lib/keeper.h"
-#include "userland/lib/log.h"
-#include "userland/lib/made_files.h"
-#include "userland/lib/queued.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/proto/supervisor.h"
+#include "userland/lib/util/log.h"
+#include "userland/lib/appfiles/made_files.h"
+#include "userland/lib/proto/queued.h"
 #include "userland/netd/datapath/datapath.h"
 
 #define QUEUED_BYTES (64 << 20) /* limited because the file is read into memory and reinjected at once */
@@ -58,7 +58,7 @@ static void dropped(uv_work_t *work, int status)
 
 static bool any_app_running(void)
 {
-	DIR *d = opendir(KEEPER_DIR);
+	DIR *d = opendir(SUPERVISOR_DIR);
 	struct dirent *e;
 	bool any = false;
 
@@ -164,5 +164,5 @@ void move_images_queued(struct datapath *dp, const char *app, const char *images
 	if (kind)
 		size = filter_records(kind, file, size);
 	if (size)
-		datapath_hold_before(dp, app, take_ptr(file), size);
+		datapath_hold_set_saved(dp, app, take_ptr(file), size);
 }

@@ -4,7 +4,7 @@
 
 #include <sys/stat.h>
 
-#include "userland/lib/file_lock.h"
+#include "userland/lib/appfiles/file_lock.h"
 
 /* True if one of the locks conflicts with an existing lock. */
 static bool lock_conflicts(const char *path, json_t *locks)

@@ -10,9 +10,9 @@
 
 #include "move_images.h"
 #include "move_source.h"
-#include "userland/lib/cleanup.h"
-#include "userland/lib/log.h"
-#include "userland/lib/queued.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/log.h"
+#include "userland/lib/proto/queued.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member_drain.h"
 
@@ -45,8 +45,8 @@ static void source_target_done(void *arg, int status, json_t *answer)
 		return;
 	}
 	s->copy = json_is_true(json_object_get(answer, "returned"))		 ? COPY_RETURNED
-		  : status < 0 || json_is_true(json_object_get(answer, "later")) ? COPY_UNHEARD
-										 : COPY_TOLD;
+		  : status < 0 || json_is_true(json_object_get(answer, "later")) ? COPY_NO_REPLY
+										 : COPY_REPORTED;
 	if (status == 0 && !error)
 		s->resumed = json_incref(answer);
 	else if (!*s->why || s->copy == COPY_RETURNED)
@@ -149,7 +149,7 @@ static void source_discarded(void *arg, int status, json_t *ok, json_t *error)
 	struct move_value m;
 
 	(void)ok;
-	apps_tell_source(s->netd, move_source_keeper(s), false); /* its cgroup is gone */
+	apps_tell_source(s->netd, move_source_supervisor(s), false); /* its cgroup is gone */
 	if (status == -ETIMEDOUT || error)
 		log_err("migration of %s: cannot remove the old copy: %s", s->app, answer_why(status, error));
 	datapath_sweep(s->netd->datapath, s->app);
@@ -175,9 +175,9 @@ static void source_discard(struct move_source *s)
 {
 	if (s->state == SOURCE_DISCARDS)
 		return;
-	move_source_becomes(s, SOURCE_DISCARDS);
-	move_source_ask(s, json_pack("{ss ss}", "op", "discard", "node", move_source_target(s)), KEEPER_MS,
-			source_discarded);
+	move_source_set_state(s, SOURCE_DISCARDS);
+	move_source_ask(s, json_pack("{ss ss}", "op", "discard", "node", move_source_target(s)),
+			SUPERVISOR_MS, source_discarded);
 }
 
 /* ---- rollback: resume the local copy ---- */
@@ -188,7 +188,7 @@ static void source_discard(struct move_source *s)
  */
 static bool source_has_ended(struct move_source *s, int status)
 {
-	return status == -ENOTCONN || keeper_state(move_source_keeper(s)) == KEEPER_EXITED;
+	return status == -ENOTCONN || supervisor_state(move_source_supervisor(s)) == SUPERVISOR_EXITED;
 }
 
 static void source_thawed(void *arg, int status, json_t *ok, json_t *error)
@@ -221,7 +221,7 @@ static void source_roll_back(struct move_source *s, const char *reason)
 {
 	if (s->state > SOURCE_ABORTS)
 		return; /* duplicate notification */
-	move_source_becomes(s, SOURCE_STAYS);
+	move_source_set_state(s, SOURCE_STAYS);
 	if (!*s->why)
 		snprintf(s->why, sizeof(s->why), "%s", reason);
 	pause_until(s->pause, 0, "the supervisor resumes the application");
@@ -232,7 +232,7 @@ static void source_roll_back(struct move_source *s, const char *reason)
 		move_source_ask(s, json_pack("{ss}", "op", "thaw"), MOVE_BULK_MS, source_thawed);
 	} else {
 		s->pending++;
-		source_thawed(s, move_source_keeper(s) ? 0 : -ENOTCONN, NULL, NULL);
+		source_thawed(s, move_source_supervisor(s) ? 0 : -ENOTCONN, NULL, NULL);
 	}
 }
 
@@ -248,7 +248,7 @@ static bool source_can_abort(struct move_source *s)
 	if (s->state == SOURCE_ENDED || !source_record_read(s, &m))
 		return false;
 	does = source_does(m.step, s->copy);
-	return does == SOURCE_GOES_ON || does == SOURCE_TAKES_BACK;
+	return does == SOURCE_CONTINUES || does == SOURCE_TAKES_BACK;
 }
 
 /*
@@ -257,12 +257,13 @@ static bool source_can_abort(struct move_source *s)
  */
 static void source_finish_unrecorded(struct move_source *s)
 {
-	enum keeper_state state = s->netd->apps ? keeper_state(move_source_keeper(s)) : KEEPER_UNKNOWN;
+	enum supervisor_state state = s->netd->apps ? supervisor_state(move_source_supervisor(s))
+						    : SUPERVISOR_UNKNOWN;
 	struct move_value m;
 
 	if (s->state >= SOURCE_DISCARDS || source_record_read(s, &m))
 		return;
-	if (state == KEEPER_FROZEN || state == KEEPER_MOVED) {
+	if (state == SUPERVISOR_FROZEN || state == SUPERVISOR_MOVED) {
 		source_discard(s);
 		return;
 	}
@@ -311,7 +312,7 @@ static void source_abort(struct move_source *s)
 	int err = -ENOMEM;
 
 	if (s->state == SOURCE_MOVES)
-		move_source_becomes(s, SOURCE_ABORTS);
+		move_source_set_state(s, SOURCE_ABORTS);
 	close_fd(&s->stream);
 	s->stream = -1;
 	log_warn("migration of %s: %s", s->app, s->why);
@@ -322,7 +323,7 @@ static void source_abort(struct move_source *s)
 	if (!err)
 		err = move_ports_give(b, n, s->app, member_self(n->member));
 	if (!err && s->copy == COPY_RETURNED)
-		err = move_take_back(b, n, s->app, s->dst, keeper_said(move_source_keeper(s))->pid);
+		err = move_take_back(b, n, s->app, s->dst, supervisor_said(move_source_supervisor(s))->pid);
 	if (!err && move_source_has_name(s)) /* otherwise it exited, and the name may have a new owner */
 		err = move_app_state(b, n, s->app, member_self(n->member), APP_RUNNING, 0);
 	move_source_submit(s, b, err, source_abort_committed);
@@ -373,7 +374,7 @@ static void source_settle(struct move_source *s)
 	if (!source_record_read(s, &m))
 		return;
 	switch (source_does(m.step, s->copy)) {
-	case SOURCE_GOES_ON:
+	case SOURCE_CONTINUES:
 		break;
 	case SOURCE_THAWS:
 		source_roll_back(s, m.reason);
@@ -387,7 +388,7 @@ static void source_settle(struct move_source *s)
 	case SOURCE_TAKES_BACK:
 		source_abort(s); /* also if an earlier abort lost to the switchover */
 		break;
-	case SOURCE_LETS_GO:
+	case SOURCE_RELEASES:
 		source_discard(s);
 		break;
 	}
@@ -440,18 +441,18 @@ void move_source_removed(struct netd *n, const char *app, const struct move_valu
 
 void move_source_reconcile(struct netd *n, const char *app, const struct move_value *m)
 {
-	struct keepers *ks = apps_keepers(n->apps);
+	struct supervisors *ks = apps_supervisors(n->apps);
 	struct move_source *s;
 
-	if (move_source_find(n, app) || (!keepers_find(ks, app) && keepers_connect(ks, app) == 0))
+	if (move_source_find(n, app) || (!supervisors_find(ks, app) && supervisors_connect(ks, app) == 0))
 		return; /* already handled, or the supervisor's hello must arrive first */
 	s = move_source_new(n, app, m->id, m->dst);
 	if (!s)
 		return;
-	move_source_becomes(s, SOURCE_MOVES);
+	move_source_set_state(s, SOURCE_MOVES);
 	s->how = MOVE_RUNNING;
 	s->to_undo = true;
-	s->copy = COPY_UNHEARD;
+	s->copy = COPY_NO_REPLY;
 	if (m->step >= MOVE_FLIPPED)
 		source_settle(s);
 	else
@@ -477,7 +478,7 @@ void move_source_exited(struct netd *n, const char *app)
 		move_source_fail(s, "the application exited");
 }
 
-void move_source_keeper_gone(struct netd *n, const char *app)
+void move_source_supervisor_gone(struct netd *n, const char *app)
 {
 	struct move_source *s = move_source_find(n, app);
 

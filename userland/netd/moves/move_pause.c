@@ -9,7 +9,7 @@
 
 #include "move_images.h"
 #include "move_source.h"
-#include "userland/lib/cleanup.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/host/sockdiag.h"
@@ -27,9 +27,9 @@ static bool freeze_early(void *arg)
 	if (s->how != MOVE_STILL)
 		return false;
 	s->t_freeze = uv_hrtime();
-	pause_becomes(s->pause, PAUSE_MOVE);
+	pause_set_kind(s->pause, PAUSE_MOVE);
 	pause_until(s->pause, 0, "all processes are frozen");
-	return steps_keeper(&s->steps, json_pack("{ss}", "op", "still"), KEEPER_MS);
+	return steps_supervisor(&s->steps, json_pack("{ss}", "op", "still"), SUPERVISOR_MS);
 }
 
 const struct step source_still = {.begin = freeze_early, .what = "cannot freeze the application"};
@@ -42,14 +42,14 @@ static bool hold_ports(void *arg)
 	struct netd *n = s->netd;
 	struct kddm_batch *b = kddm_batch_new(n->kddm, true);
 	int err = b ? 0 : -ENOMEM;
-	struct claims_rival rival;
+	struct claims_conflict rival;
 
-	if (claims_group_rival(n->claims, s->app, s->dst, &rival)) {
+	if (claims_group_conflict(n->claims, s->app, s->dst, &rival)) {
 		snprintf(s->why, sizeof(s->why), "%s has started to serve port %u on the target node",
 			 rival.name, rival.port);
 		err = -EADDRINUSE;
 	}
-	pause_becomes(s->pause, PAUSE_MOVE);
+	pause_set_kind(s->pause, PAUSE_MOVE);
 	pause_until(s->pause, 0, "the ports are on hold");
 	/*
 	 * If an abort from any node ends the hold, packets must not be released to the frozen application.
@@ -72,7 +72,7 @@ static bool hold_ports(void *arg)
 	if (err == -EAGAIN) /* -EAGAIN would be reported as a missing quorum */
 		err = -EBUSY;
 	if (!err)
-		err = datapath_flows_stay(n->datapath, b, s->app);
+		err = datapath_flows_add_orphans(n->datapath, b, s->app);
 	return steps_submit(&s->steps, b, err);
 }
 
@@ -114,10 +114,10 @@ static bool wait_for_hold(void *arg)
 static bool check_no_rival(void *arg, json_t *answer)
 {
 	struct move_source *s = arg;
-	struct claims_rival rival;
+	struct claims_conflict rival;
 
 	(void)answer;
-	if (!claims_group_rival(s->netd->claims, s->app, s->dst, &rival))
+	if (!claims_group_conflict(s->netd->claims, s->app, s->dst, &rival))
 		return true;
 	move_source_fail(s, "%s has started to serve port %u on the target node", rival.name, rival.port);
 	return false;
@@ -139,9 +139,9 @@ static bool dump(void *arg)
 	if (s->queues) /* no final handshake ACK can reach this node any more */
 		move_images_half_open(s->netd->datapath, s->app);
 	pause_until(s->pause, move_source_reads(s), "CRIU has dumped the application");
-	if (keeper_said(move_source_keeper(s))->early)
+	if (supervisor_said(move_source_supervisor(s))->early)
 		stream = take_fd(s->stream);
-	return steps_keeper_fd(&s->steps, move_source_images(s, "dump"), stream, MOVE_ROUND_MS);
+	return steps_supervisor_fd(&s->steps, move_source_images(s, "dump"), stream, MOVE_ROUND_MS);
 }
 
 /* The application is frozen, so pin_remaining_flows(), which runs next, can reuse this connection scan. */
@@ -171,9 +171,9 @@ static enum step_failure on_dump_failed(void *arg, int status, json_t *error)
 	json_int_t code = json_integer_value(json_object_get(error, "code"));
 
 	(void)status;
-	if (code == KEEPER_NOT_ALONE)
+	if (code == SUPERVISOR_NOT_ALONE)
 		s->again = AGAIN_OPENED;
-	else if (code == KEEPER_CALLED)
+	else if (code == SUPERVISOR_CALLED)
 		s->again = AGAIN_CALLED;
 	return STEP_FAILS;
 }
@@ -196,8 +196,8 @@ static bool pin_remaining_flows(void *arg)
 {
 	struct move_source *s = arg;
 	struct kddm_batch *b = kddm_batch_new(s->netd->kddm, false);
-	int n = datapath_flows_stay(s->netd->datapath, b, s->app);
-	int others = n < 0 ? 0 : claims_outgoing_stay(s->netd->claims, b, s->app);
+	int n = datapath_flows_add_orphans(s->netd->datapath, b, s->app);
+	int others = n < 0 ? 0 : claims_outgoing_add_exceptions(s->netd->claims, b, s->app);
 
 	sockdiag_note_closing(datapath_diag(s->netd->datapath), false);
 	n = others < 0 ? others : n + others;
@@ -219,7 +219,7 @@ static bool send_images(void *arg)
 
 	pause_until(s->pause, 0, "%s has received the images", move_source_target(s));
 	move_source_ask_target(s);
-	return steps_keeper_fd(&s->steps, move_image_request("send", s->app), stream, MOVE_ROUND_MS);
+	return steps_supervisor_fd(&s->steps, move_image_request("send", s->app), stream, MOVE_ROUND_MS);
 }
 
 const struct step source_send = {.begin = send_images, .what = "cannot send the images"};

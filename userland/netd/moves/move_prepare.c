@@ -22,10 +22,10 @@
 #define READY_STEPS  600
 #define EXITED_STEPS 100 /* an exited application's last output may have to be read first */
 
-bool move_target_keeper_ready(struct netd *n, const char *app)
+bool move_target_supervisor_ready(struct netd *n, const char *app)
 {
 	struct move_target *t = move_target_find(n, app);
-	const struct keeper_said *can = keeper_said(t ? move_target_keeper(t) : NULL);
+	const struct supervisor_said *can = supervisor_said(t ? move_target_supervisor(t) : NULL);
 
 	if (t && t->prepare)
 		move_target_answer(t, json_pack("{sb sb sb sb sb}", "rounds", can->rounds, "conns",
@@ -36,7 +36,7 @@ bool move_target_keeper_ready(struct netd *n, const char *app)
 
 static json_t *prepare_refuse(struct netd *n, const char *app)
 {
-	struct keeper *k = keepers_find(apps_keepers(n->apps), app);
+	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), app);
 	struct app_value v;
 
 	if (member_drained(n->member, member_self(n->member)))
@@ -45,10 +45,10 @@ static json_t *prepare_refuse(struct netd *n, const char *app)
 	if (move_target_find(n, app))
 		return answer_error("try again in a moment",
 				    "an earlier migration is still being cleaned up");
-	if (k && (keeper_state(k) != KEEPER_MOVED || !apps_started_here(n, app, &v)))
+	if (k && (supervisor_state(k) != SUPERVISOR_MOVED || !apps_started_here(n, app, &v)))
 		return answer_error("`netctl apps` shows its current node",
 				    "a supervisor with this name already exists on the node, in state %s",
-				    keeper_state_name(keeper_state(k)));
+				    supervisor_state_name(supervisor_state(k)));
 	if (datapath_error(n->datapath))
 		return answer_error("see `netctl status` on the target node", "%s",
 				    datapath_error(n->datapath));
@@ -77,23 +77,23 @@ static void prepare_check(struct netd *n, json_t *request, struct peer_call *cal
 {
 	struct prepare_check *check = malloc(sizeof(*check));
 	const char *app = json_string_value(json_object_get(request, "app"));
-	struct keeper *home = keepers_find(apps_keepers(n->apps), app);
+	struct supervisor *home = supervisors_find(apps_supervisors(n->apps), app);
 
 	if (!check) {
 		peer_call_answer(call, answer_error(NULL, "out of memory"));
 		return;
 	}
-	move_own_init(json_object_get(request, "files"));
+	move_omit_init(json_object_get(request, "files"));
 	if (strcmp(n->conf.streams, "follow") == 0)
 		service_keep_own(json_object_get(request, "files"));
 	*check = (struct prepare_check){n, call, move_groups_joins(n, app),
-					!home || keeper_said(home)->streams};
+					!home || supervisor_said(home)->streams};
 	move_check(n,
 		   &(struct move_needs){.cpu = json_object_get(request, "cpu"),
 					.files = json_object_get(request, "files"),
 					.desc = json_object_get(request, "desc"),
 					/* An older supervisor can open files only by their original paths. */
-					.program = home && !keeper_said(home)->program
+					.program = home && !supervisor_said(home)->program
 							   ? NULL
 							   : json_object_get(request, "program")},
 		   prepare_checked, check);
@@ -136,11 +136,11 @@ static void prepare(struct netd *n, uint32_t from, json_t *request, struct peer_
 	 * until the copy runs.
 	 */
 	datapath_hold_defer(n->datapath, app);
-	if (move_target_keeper(t)) { /* the application returns to the supervisor that started it */
-		move_target_keeper_ready(n, app);
+	if (move_target_supervisor(t)) { /* the application returns to the supervisor that started it */
+		move_target_supervisor_ready(n, app);
 		return;
 	}
-	err = keepers_spawn(apps_keepers(n->apps), desc);
+	err = supervisors_spawn(apps_supervisors(n->apps), desc);
 	if (err < 0)
 		move_copy_fail(t, "cannot start a supervisor: %s", strerror(-err));
 }
@@ -167,12 +167,12 @@ struct prepare_later {
 static bool must_wait(struct prepare_later *l)
 {
 	const char *app = json_string_value(json_object_get(l->request, "app"));
-	struct keeper *k = app ? keepers_find(apps_keepers(l->netd->apps), app) : NULL;
+	struct supervisor *k = app ? supervisors_find(apps_supervisors(l->netd->apps), app) : NULL;
 	struct datapath *dp = l->netd->datapath;
 
 	if (app && (move_target_find(l->netd, app) || (datapath_exposing(dp) && !datapath_serves(dp, app))))
 		return l->ready++ < READY_STEPS;
-	return (keeper_state(k) == KEEPER_EXITED || keeper_state(k) == KEEPER_STARTING) &&
+	return (supervisor_state(k) == SUPERVISOR_EXITED || supervisor_state(k) == SUPERVISOR_STARTING) &&
 	       l->exited++ < EXITED_STEPS;
 }
 

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "move.h"
-#include "userland/lib/notice.h"
+#include "userland/lib/proto/notice.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/sets/kddm_write.h"
@@ -18,7 +18,7 @@ json_t *move_notice_request(struct netd *n, const char *what, uint32_t node, uns
 {
 	unsigned int limit = member_conf_uint(n->member, "notice_ms", NOTICE_LIMIT_MS);
 
-	*timeout_ms = limit + KEEPER_MS;
+	*timeout_ms = limit + SUPERVISOR_MS;
 	return json_pack("{ss ss ss si}", "op", "notice", "what", what, "node", member_name(n->member, node),
 			 "limit_ms", (int)limit);
 }
@@ -162,7 +162,7 @@ static int removal_fill(void *arg, struct kddm_batch *b)
 	struct move_value m;
 
 	if (!n->moves || !objects_move(&n->sets, r->app, &m, &obj) || m.id != r->id)
-		return KDDM_STANDS;
+		return KDDM_NO_CHANGE;
 	return kddm_remove(b, n->sets.moves, r->app, strlen(r->app), obj->version);
 }
 

@@ -11,8 +11,8 @@
 #include <string.h>
 
 #include "move.h"
-#include "move_enough.h"
-#include "userland/lib/cleanup.h"
+#include "move_converge.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/netd/apps/pause.h"
 #include "userland/netd/member/member.h"
 
@@ -33,7 +33,7 @@ static void rounds_next(struct move_rounds *r);
 
 static void rounds_end(struct move_rounds *r, enum enough end)
 {
-	struct move_sent sent = {.rounds = r->n, .end = move_enough_name(end)};
+	struct move_sent sent = {.rounds = r->n, .end = move_converge_name(end)};
 	char error[sizeof(r->here) + sizeof(r->there) + 64] = "";
 
 	for (unsigned int i = 0; i < r->n; i++)
@@ -112,7 +112,7 @@ static void rounds_received(void *arg, int status, json_t *answer)
 static void rounds_stream(void *arg, int status, int fd)
 {
 	struct move_rounds *r = arg;
-	struct keeper *k = keepers_find(apps_keepers(r->netd->apps), r->app);
+	struct supervisor *k = supervisors_find(apps_supervisors(r->netd->apps), r->app);
 	json_t *request;
 	_close_ int stream = fd;
 
@@ -131,12 +131,12 @@ static void rounds_stream(void *arg, int status, int fd)
 	json_object_set_new(request, "rounds", json_integer(r->n));
 	json_object_set_new(request, "memory", json_boolean(r->memory));
 	json_object_set_new(request, "limit_ms", json_integer(pause_limit_ms(r->netd)));
-	keeper_call(k, request, stream, MOVE_ROUND_MS, rounds_sent, r);
+	supervisor_call(k, request, stream, MOVE_ROUND_MS, rounds_sent, r);
 }
 
 static void rounds_next(struct move_rounds *r)
 {
-	enum enough e = move_enough(r->data ? UINT64_MAX : r->memory, r->sent, r->n);
+	enum enough e = move_converge(r->data ? UINT64_MAX : r->memory, r->sent, r->n);
 	struct move_value m;
 	json_t *hello;
 

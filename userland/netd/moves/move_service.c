@@ -9,8 +9,8 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#include "bpf/loopback_call.h"
-#include "userland/lib/cleanup.h"
+#include "bpf/loopback/loopback_call.h"
+#include "userland/lib/util/cleanup.h"
 
 /* Probe with bind(), which fails if the port is in use. */
 static bool is_free(int family, const void *addr, socklen_t len)
@@ -49,7 +49,7 @@ void service_keep_own(json_t *files)
 	{
 		const char *port = *where == ':' ? strrchr(where, ':') + 1 : NULL;
 
-		if (port && !loopback_own_service((__u16)atoi(port), true))
+		if (port && !loopback_is_node_service((__u16)atoi(port), true))
 			json_object_del(files, where);
 	}
 }

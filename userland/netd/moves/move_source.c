@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "move_source.h"
-#include "userland/lib/cleanup.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/netd/member/member.h"
 
 #define DISK_SLOWER 5 /* factor by which a disk is slower than memory */
@@ -66,9 +66,9 @@ void move_source_unref(struct move_source *s)
 	move_source_orphan(n, app);
 }
 
-void move_source_becomes(struct move_source *s, enum source_state state)
+void move_source_set_state(struct move_source *s, enum source_state state)
 {
-	assert(source_may_become(s->state, state));
+	assert(source_transition_valid(s->state, state));
 	s->state = state;
 }
 
@@ -87,12 +87,12 @@ void move_source_end(struct move_source *s, json_t *answer)
 	s->call = NULL;
 	move_cancel_answer(s);
 	underway_end(&s->underway);
-	move_source_becomes(s, SOURCE_ENDED);
+	move_source_set_state(s, SOURCE_ENDED);
 }
 
-struct keeper *move_source_keeper(struct move_source *s)
+struct supervisor *move_source_supervisor(struct move_source *s)
 {
-	return keepers_find(apps_keepers(s->netd->apps), s->app);
+	return supervisors_find(apps_supervisors(s->netd->apps), s->app);
 }
 
 const char *move_source_target(const struct move_source *s)
@@ -110,7 +110,7 @@ bool move_source_has_name(struct move_source *s)
 
 uint64_t move_source_reads(struct move_source *s)
 {
-	return keeper_said(move_source_keeper(s))->data ? s->sent.bytes * DISK_SLOWER : 0;
+	return supervisor_said(move_source_supervisor(s))->data ? s->sent.bytes * DISK_SLOWER : 0;
 }
 
 json_t *move_source_images(struct move_source *s, const char *op)
@@ -129,13 +129,13 @@ json_t *move_source_images(struct move_source *s, const char *op)
 	return request;
 }
 
-void move_source_ask(struct move_source *s, json_t *request, unsigned int ms, keeper_done_fn *done)
+void move_source_ask(struct move_source *s, json_t *request, unsigned int ms, supervisor_done_fn *done)
 {
-	struct keeper *k = move_source_keeper(s);
+	struct supervisor *k = move_source_supervisor(s);
 
 	s->pending++;
 	if (k) {
-		keeper_call(k, request, -1, ms, done, s);
+		supervisor_call(k, request, -1, ms, done, s);
 		return;
 	}
 	json_decref(request);

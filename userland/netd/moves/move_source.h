@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * Source-side state of a migration. Private to move_source.c (object lifetime), move_steps.c (step order),
- * move_begin.c, move_program_steps.c and move_pause.c (steps), move_outcome.c (completion), move_again.c
+ * move_begin.c, move_program_steps.c and move_pause.c (steps), move_outcome.c (completion), move_retry.c
  * and move_cancel.c. Used on the event loop thread.
  */
 #ifndef SSI_MOVE_SOURCE_H
@@ -10,7 +10,7 @@
 #include "move.h"
 #include "move_conns.h"
 #include "move_decide.h"
-#include "move_program.h"
+#include "userland/netd/moves/program/move_program.h"
 #include "move_rounds.h"
 #include "userland/netd/apps/pause.h"
 #include "userland/netd/apps/steps.h"
@@ -19,11 +19,11 @@
 enum move_how {
 	MOVE_DRY_RUN,
 	MOVE_RUNNING, /* the application runs until the dump freezes it */
-	MOVE_STILL,   /* the application is frozen before its ports are put on hold; see move_again.c */
+	MOVE_STILL,   /* the application is frozen before its ports are put on hold; see move_retry.c */
 };
 
-/* Why a retry may succeed where this attempt failed; see move_again.c. */
-enum move_again {
+/* Why a retry may succeed where this attempt failed; see move_retry.c. */
+enum move_retry {
 	AGAIN_NOT,
 	AGAIN_OPENED, /* the application opened a port that was not on hold */
 	AGAIN_CALLED, /* a local program was connected to it, perhaps only briefly */
@@ -45,7 +45,7 @@ struct move_source {
 	unsigned int pending; /* references: the step engine and pending callbacks */
 	struct underway underway;
 	bool to_undo; /* an abort requires the supervisor to roll back */
-	enum move_again again;
+	enum move_retry again;
 	/* uv_hrtime() deadline for retries after transient failures, 0 if none */
 	uint64_t until_ns;
 	char why[256];			       /* reason for the failure */
@@ -86,7 +86,7 @@ struct move_source *move_source_find(struct netd *n, const char *app);
 struct move_source *move_source_new(struct netd *n, const char *app, uint64_t id, uint32_t dst);
 /* Drop a reference. A finished migration is freed with the last one. */
 void move_source_unref(struct move_source *s);
-void move_source_becomes(struct move_source *s, enum source_state state);
+void move_source_set_state(struct move_source *s, enum source_state state);
 /* True if no further step may start. */
 bool move_source_over(const struct move_source *s);
 /* Finish the migration and send `answer` (stolen) to the requester. Pending calls complete on their own. */
@@ -97,7 +97,7 @@ void move_source_end(struct move_source *s, json_t *answer);
  * may have taken it.
  */
 bool move_source_has_name(struct move_source *s);
-struct keeper *move_source_keeper(struct move_source *s);
+struct supervisor *move_source_supervisor(struct move_source *s);
 /* Returns the name of the target node. */
 const char *move_source_target(const struct move_source *s);
 /*
@@ -110,7 +110,7 @@ uint64_t move_source_reads(struct move_source *s);
 json_t *move_source_images(struct move_source *s, const char *op);
 
 /* These take a reference, which the callback must drop. */
-void move_source_ask(struct move_source *s, json_t *request, unsigned int ms, keeper_done_fn *done);
+void move_source_ask(struct move_source *s, json_t *request, unsigned int ms, supervisor_done_fn *done);
 void move_source_submit(struct move_source *s, struct kddm_batch *b, int err, kddm_done_fn *done);
 
 /* ---- move_steps.c (apps/steps.h defines a step) ---- */
@@ -154,10 +154,10 @@ void move_source_orphan(struct netd *n, const char *app);
 /* move_begin.c. `until_ns` is the retry deadline from the previous attempt, or 0 for the first. */
 void move_source_start(struct netd *n, const char *app, uint32_t dst, enum move_how how, uint64_t until_ns,
 		       struct peer_call *call);
-/* move_again.c: schedule a retry if it may help. Returns true if the retry has taken over the request. */
+/* move_retry.c: schedule a retry if it may help. Returns true if the retry has taken over the request. */
 bool move_source_again(struct move_source *s);
 /* Cancel a scheduled retry. Returns false if there is none. */
-bool move_again_cancel(const char *app);
+bool move_retry_cancel(const char *app);
 /* move_cancel.c: reply to a pending cancel request once the migration has finished. */
 void move_cancel_answer(struct move_source *s);
 

@@ -2,7 +2,7 @@
 /*
  * A foreground supervisor stays on its node when its application migrates. It gets a stream to the
  * supervisor on the application's new node, which carries stdio, signals and the exit status (frames:
- * lib/keeper.h). The stream passes through netd on both nodes and breaks when either exits, so this file
+ * lib/proto/supervisor.h). The stream passes through netd on both nodes and breaks when either exits, so this file
  * also re-establishes it.
  */
 #include <errno.h>
@@ -13,8 +13,8 @@
 #include <unistd.h>
 
 #include "move.h"
-#include "userland/lib/cleanup.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/log.h"
 #include "userland/netd/member/member.h"
 
 #define RETRY_MS	 1000
@@ -82,7 +82,8 @@ static void stdio_stream(void *arg, int status, int fd)
 {
 	struct introduction *i = arg;
 	_close_ int stream = fd;
-	struct keeper *k = i->netd->apps ? keepers_find(apps_keepers(i->netd->apps), i->app) : NULL;
+	struct supervisor *k = i->netd->apps ? supervisors_find(apps_supervisors(i->netd->apps), i->app)
+					     : NULL;
 	struct app_value v;
 	bool lives = k && apps_started_here(i->netd, i->app, &v);
 
@@ -101,17 +102,17 @@ static void stdio_stream(void *arg, int status, int fd)
 		introduction_end(i);
 		return;
 	}
-	keeper_call(k,
-		    json_pack("{ss ss*}", "op", "moved", "node",
-			      lives ? member_name(i->netd->member, i->node) : NULL),
-		    stream, KEEPER_MS, on_stream_passed, i);
+	supervisor_call(k,
+			json_pack("{ss ss*}", "op", "moved", "node",
+				  lives ? member_name(i->netd->member, i->node) : NULL),
+			stream, SUPERVISOR_MS, on_stream_passed, i);
 }
 
 /* Open the stream to the application's current node, or to its last node if it has exited. */
 static void connect_stdio(struct introduction *i)
 {
 	struct netd *n = i->netd;
-	struct keeper *k = n->apps ? keepers_find(apps_keepers(n->apps), i->app) : NULL;
+	struct supervisor *k = n->apps ? supervisors_find(apps_supervisors(n->apps), i->app) : NULL;
 	struct app_value v;
 	json_t *hello;
 
@@ -121,7 +122,7 @@ static void connect_stdio(struct introduction *i)
 	}
 	if (k && apps_started_here(n, i->app, &v))
 		i->node = v.node;
-	if (keeper_state(k) != KEEPER_MOVED || i->node == member_self(n->member)) {
+	if (supervisor_state(k) != SUPERVISOR_MOVED || i->node == member_self(n->member)) {
 		introduction_end(i);
 		return;
 	}
@@ -183,10 +184,11 @@ static void on_redirected(void *arg, int status, json_t *ok, json_t *error)
  */
 static void redirect_to_log(struct netd *n, const char *app)
 {
-	struct keeper *k = keepers_find(apps_keepers(n->apps), app);
+	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), app);
 
 	if (k)
-		keeper_call(k, json_pack("{ss}", "op", "stdio"), -1, KEEPER_MS, on_redirected, strdup(app));
+		supervisor_call(k, json_pack("{ss}", "op", "stdio"), -1, SUPERVISOR_MS, on_redirected,
+				strdup(app));
 }
 
 /*
@@ -248,36 +250,36 @@ static void question_ask(uv_timer_t *t)
 }
 
 /* Returns the node of the original supervisor. Older supervisors may not report it. */
-static uint32_t origin_of(struct netd *n, struct keeper *k)
+static uint32_t origin_of(struct netd *n, struct supervisor *k)
 {
-	const char *name = keeper_said(k)->origin;
+	const char *name = supervisor_said(k)->origin;
 	struct app_value v;
 
 	if (*name)
 		return member_find(n->member, name);
-	return objects_app(&n->sets, keeper_name(k), &v, NULL) ? v.origin : 0;
+	return objects_app(&n->sets, supervisor_name(k), &v, NULL) ? v.origin : 0;
 }
 
 /*
  * If the original supervisor still exists, its node opens a new stream. Otherwise the output goes to the
  * log.
  */
-static void ask_origin(struct netd *n, struct keeper *k)
+static void ask_origin(struct netd *n, struct supervisor *k)
 {
 	uint32_t origin = origin_of(n, k);
 	struct question *q = questions;
 
 	if (!origin || origin == member_self(n->member)) {
-		redirect_to_log(n, keeper_name(k));
+		redirect_to_log(n, supervisor_name(k));
 		return;
 	}
-	while (q && strcmp(q->app, keeper_name(k)))
+	while (q && strcmp(q->app, supervisor_name(k)))
 		q = q->next;
 	if (q || !(q = calloc(1, sizeof(*q))))
 		return;
 	q->netd = n;
 	q->origin = origin;
-	snprintf(q->app, sizeof(q->app), "%s", keeper_name(k));
+	snprintf(q->app, sizeof(q->app), "%s", supervisor_name(k));
 	uv_timer_init(n->loop, &q->again);
 	uv_unref((uv_handle_t *)&q->again); /* the timer must not delay netd's shutdown */
 	q->again.data = q;
@@ -292,10 +294,10 @@ static void ask_origin(struct netd *n, struct keeper *k)
  */
 static bool supervisor_may_exist(struct netd *n, const char *app)
 {
-	struct keeper *k = keepers_find(apps_keepers(n->apps), app);
+	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), app);
 
-	return k ? keeper_state(k) != KEEPER_STARTING && keeper_state(k) != KEEPER_EXITED
-		 : keepers_connect(apps_keepers(n->apps), app) == 0;
+	return k ? supervisor_state(k) != SUPERVISOR_STARTING && supervisor_state(k) != SUPERVISOR_EXITED
+		 : supervisors_connect(apps_supervisors(n->apps), app) == 0;
 }
 
 static void peer_stdio_again(void *arg, uint32_t from, json_t *request, struct peer_call *call)
@@ -314,16 +316,16 @@ static void peer_stdio_again(void *arg, uint32_t from, json_t *request, struct p
 void move_stdio_lost(struct netd *n, const char *app, const char *place)
 {
 	uint32_t node = place && *place ? member_find(n->member, place) : 0;
-	struct keeper *k = keepers_find(apps_keepers(n->apps), app);
+	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), app);
 	struct app_value v;
 
 	if (!k || is_connecting(n, app))
 		return;
-	if (!apps_settled(n) && keeper_state(k) != KEEPER_MOVED)
+	if (!apps_settled(n) && supervisor_state(k) != SUPERVISOR_MOVED)
 		return; /* this runs again after reconciliation */
 	if (!apps_settled(n))
 		move_stdio_from(n, app, 0);
-	else if (keeper_state(k) != KEEPER_MOVED)
+	else if (supervisor_state(k) != SUPERVISOR_MOVED)
 		ask_origin(n, k);
 	else if (apps_started_here(n, app, &v))
 		move_stdio_connect(n, app);
@@ -347,11 +349,12 @@ static void peer_stdio(void *arg, uint32_t from, json_t *hello, int fd)
 	struct netd *n = arg;
 	_close_ int stream = fd;
 	const char *app = json_string_value(json_object_get(hello, "app"));
-	struct keeper *k = app ? keepers_find(apps_keepers(n->apps), app) : NULL;
+	struct supervisor *k = app ? supervisors_find(apps_supervisors(n->apps), app) : NULL;
 
 	(void)from;
 	if (k)
-		keeper_call(k, json_pack("{ss}", "op", "stdio"), stream, KEEPER_MS, keeper_ignore, NULL);
+		supervisor_call(k, json_pack("{ss}", "op", "stdio"), stream, SUPERVISOR_MS, supervisor_ignore,
+				NULL);
 }
 
 static void signal_sent(void *arg, int status, json_t *answer)

@@ -4,7 +4,7 @@
  * the outcome; see move_outcome.c.
  */
 #include "move_source.h"
-#include "userland/lib/cleanup.h"
+#include "userland/lib/util/cleanup.h"
 
 static const struct step *const steps[] = {
 	/* move_begin.c: read-only checks while the application runs. All blockers are reported together. */
@@ -22,7 +22,7 @@ static const struct step *const steps[] = {
 	&source_stream,	   /* open the image stream, which starts CRIU on the target */
 	&source_await,	   /* wait until the target's CRIU is ready */
 	/* move_pause.c: the downtime. */
-	&source_still, /* on a retry only: freeze first, so that no more ports are opened (move_again.c) */
+	&source_still, /* on a retry only: freeze first, so that no more ports are opened (move_retry.c) */
 	&source_hold,  /* put the ports on hold in one log entry */
 	&source_held,  /* the target starts queuing their packets, then this node does */
 	&source_dump,  /* freeze and dump */
@@ -56,7 +56,7 @@ static void release(void *arg)
 
 void move_steps_run(struct move_source *s)
 {
-	static const struct steps_way way = {
+	static const struct steps_sequence way = {
 		.steps = steps,
 		.fail = on_step_failed,
 		.over = migration_is_over,

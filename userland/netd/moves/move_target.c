@@ -10,16 +10,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "move_program.h"
+#include "userland/netd/moves/program/move_program.h"
 #include "move_target.h"
-#include "userland/lib/cleanup.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/log.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/sets/kddm_write.h"
 
 /* The sequence is: pre-copy iterations, final images, restore, switchover. */
-static keeper_done_fn target_round_received, target_received, target_restored;
+static supervisor_done_fn target_round_received, target_received, target_restored;
 static void target_restore(struct move_target *t);
 static void target_may_flip(struct move_target *t);
 
@@ -50,9 +50,9 @@ struct move_target *move_target_new(struct netd *n, const char *app, uint64_t id
 	return t;
 }
 
-void move_target_becomes(struct move_target *t, enum target_state state)
+void move_target_set_state(struct move_target *t, enum target_state state)
 {
-	assert(target_may_become(t->state, state));
+	assert(target_transition_valid(t->state, state));
 	t->state = state;
 }
 
@@ -70,18 +70,19 @@ void move_target_unref(struct move_target *t)
 	free(t);
 }
 
-struct keeper *move_target_keeper(struct move_target *t)
+struct supervisor *move_target_supervisor(struct move_target *t)
 {
-	return keepers_find(apps_keepers(t->netd->apps), t->app);
+	return supervisors_find(apps_supervisors(t->netd->apps), t->app);
 }
 
-void move_target_ask(struct move_target *t, json_t *request, int fd, unsigned int ms, keeper_done_fn *done)
+void move_target_ask(struct move_target *t, json_t *request, int fd, unsigned int ms,
+		     supervisor_done_fn *done)
 {
-	struct keeper *k = move_target_keeper(t);
+	struct supervisor *k = move_target_supervisor(t);
 
 	t->pending++;
 	if (k) {
-		keeper_call(k, request, fd, ms, done, t);
+		supervisor_call(k, request, fd, ms, done, t);
 		return;
 	}
 	json_decref(request);
@@ -106,7 +107,7 @@ void move_target_end(struct move_target *t, json_t *answer)
 	pause_end(&t->pause);
 	move_copy_forget(t);
 	move_target_answer(t, answer);
-	move_target_becomes(t, TARGET_ENDED);
+	move_target_set_state(t, TARGET_ENDED);
 	datapath_hold_release(t->netd->datapath, t->app);
 }
 
@@ -132,7 +133,7 @@ static void peer_image(void *arg, uint32_t from, json_t *hello, int fd)
 
 	if (!t || t->state != TARGET_AWAITS || (round && round != t->rounds + 1))
 		return;
-	move_target_becomes(t, round ? TARGET_ROUND : TARGET_RECEIVES);
+	move_target_set_state(t, round ? TARGET_ROUND : TARGET_RECEIVES);
 	recv = move_image_request("recv", t->app);
 	json_object_set_new(recv, "rounds", json_integer(t->rounds));
 	json_object_set_new(recv, "more", json_boolean(round));
@@ -153,7 +154,7 @@ static void target_round_received(void *arg, int status, json_t *ok, json_t *err
 	if (t->state == TARGET_ROUND && (status < 0 || error))
 		move_copy_fail(t, "%s", answer_why(status, error));
 	if (t->state == TARGET_ROUND) {
-		move_target_becomes(t, TARGET_AWAITS);
+		move_target_set_state(t, TARGET_AWAITS);
 		t->rounds++;
 		if (t->round)
 			move_target_answer(t, json_object());
@@ -177,7 +178,7 @@ static void peer_await(void *arg, uint32_t from, json_t *request, struct peer_ca
 {
 	struct move_target *t = target_of(arg, from, request);
 
-	if (t && t->state >= TARGET_READY && target_takes(t->state))
+	if (t && t->state >= TARGET_READY && target_is_active(t->state))
 		peer_call_answer(call, json_object());
 	else if (t && !t->await && !t->restore)
 		t->await = call;
@@ -193,7 +194,7 @@ void move_target_restorer(struct netd *n, const char *app)
 	if (!t)
 		return;
 	if (t->state == TARGET_RECEIVES)
-		move_target_becomes(t, TARGET_READY);
+		move_target_set_state(t, TARGET_READY);
 	t->await = NULL;
 	if (call)
 		peer_call_answer(call, json_object());
@@ -226,8 +227,8 @@ static int target_complete_fill(void *arg, struct kddm_batch *b)
 {
 	struct move_target *t = arg;
 
-	if (target_record_step(t) != MOVE_PREPARED || !target_takes(t->state))
-		return KDDM_STANDS;
+	if (target_record_step(t) != MOVE_PREPARED || !target_is_active(t->state))
+		return KDDM_NO_CHANGE;
 	return move_record_step(b, t->netd, t->app, MOVE_IMAGE_COMPLETE, NULL);
 }
 
@@ -251,13 +252,13 @@ static void target_received(void *arg, int status, json_t *ok, json_t *error)
 						   .done = target_complete_done};
 	struct move_target *t = arg;
 
-	if (target_takes(t->state) && (status < 0 || error))
+	if (target_is_active(t->state) && (status < 0 || error))
 		move_copy_fail(t, "the images did not arrive completely: %s", answer_why(status, error));
-	if (!target_takes(t->state)) {
+	if (!target_is_active(t->state)) {
 		move_target_unref(t);
 		return;
 	}
-	move_target_becomes(t, TARGET_RESTORES);
+	move_target_set_state(t, TARGET_RESTORES);
 	t->received = json_copy(ok);
 	json_object_del(t->received, "state");
 	t->pending++;
@@ -276,7 +277,7 @@ static void target_restore(struct move_target *t)
 
 	json_object_set_new(request, "criu", json_string(t->netd->conf.criu));
 	move_copy_permit(t);
-	datapath_flows_make_way(t->netd->datapath, t->app);
+	datapath_flows_clear_time_wait(t->netd->datapath, t->app);
 	move_target_ask(t, request, -1, MOVE_ROUND_MS, target_restored);
 }
 
@@ -295,8 +296,8 @@ static void target_restored(void *arg, int status, json_t *ok, json_t *error)
 	}
 	t->pid = (uint32_t)json_integer_value(json_object_get(ok, "pid"));
 	/* The cgroup is new even if the supervisor is not. */
-	apps_tell_source(t->netd, move_target_keeper(t), true);
-	move_target_becomes(t, TARGET_STANDS);
+	apps_tell_source(t->netd, move_target_supervisor(t), true);
+	move_target_set_state(t, TARGET_SUSPENDED);
 	target_may_flip(t);
 	move_copy_run(t); /* if the source has failed, this node already owns the application */
 	move_target_unref(t);
@@ -328,7 +329,7 @@ static int target_flip_fill(void *arg, struct kddm_batch *b)
 	struct netd *n = t->netd;
 
 	if (target_record_step(t) != MOVE_IMAGE_COMPLETE || target_does(t->state, t->step) != TARGET_FLIPS)
-		return KDDM_STANDS;
+		return KDDM_NO_CHANGE;
 	return move_record_step(b, n, t->app, MOVE_FLIPPED, NULL) ?:
 	       move_ports_give(b, n, t->app, member_self(n->member)) ?:
 	       target_take_name(b, t);
@@ -416,22 +417,22 @@ void move_targets_unrecorded(struct netd *n)
 
 void move_target_reconcile(struct netd *n, const char *app, const struct move_value *m)
 {
-	struct keeper *k = keepers_find(apps_keepers(n->apps), app);
-	enum keeper_state state = keeper_state(k);
+	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), app);
+	enum supervisor_state state = supervisor_state(k);
 	struct move_target *t;
 
-	if (move_target_find(n, app) || (!k && keepers_connect(apps_keepers(n->apps), app) == 0))
+	if (move_target_find(n, app) || (!k && supervisors_connect(apps_supervisors(n->apps), app) == 0))
 		return; /* already handled, or the supervisor's hello is still to arrive */
 	t = move_target_new(n, app, m->id, m->src, target_found(state, m->step));
 	if (!t)
 		return;
 	t->step = m->step;
 	t->pending++;
-	if (state == KEEPER_RUNNING || state == KEEPER_PAUSED) {
+	if (state == SUPERVISOR_RUNNING || state == SUPERVISOR_PAUSED) {
 		if (m->step == MOVE_FLIPPED && !member_alive(n->member, t->src))
 			move_record_remove(n, app);
 		move_target_end(t, NULL);
-	} else if (state == KEEPER_RESTORED && m->step == MOVE_FLIPPED) {
+	} else if (state == SUPERVISOR_RESTORED && m->step == MOVE_FLIPPED) {
 		move_copy_run(t);
 	} else {
 		move_copy_fail(t, "netd restarted during the migration");
@@ -453,6 +454,6 @@ int move_target_start(struct netd *n)
 	if (!err)
 		err = peer_accept(n->peers, "move-image", peer_image, n);
 	if (!err)
-		err = peer_accept(n->peers, "program-files", move_program_take, n);
+		err = peer_accept(n->peers, "program-files", move_program_receive, n);
 	return err;
 }

@@ -40,12 +40,13 @@ struct move_target *move_target_find(struct netd *n, const char *app);
 /* Create a migration and add it to the list. Returns NULL if out of memory. */
 struct move_target *move_target_new(struct netd *n, const char *app, uint64_t id, uint32_t src,
 				    enum target_state state);
-void move_target_becomes(struct move_target *t, enum target_state state);
+void move_target_set_state(struct move_target *t, enum target_state state);
 /* Drop a reference. A finished migration is freed with the last one. */
 void move_target_unref(struct move_target *t);
-struct keeper *move_target_keeper(struct move_target *t);
+struct supervisor *move_target_supervisor(struct move_target *t);
 /* Send a request to the supervisor. Takes a reference, which the callback must drop. */
-void move_target_ask(struct move_target *t, json_t *request, int fd, unsigned int ms, keeper_done_fn *done);
+void move_target_ask(struct move_target *t, json_t *request, int fd, unsigned int ms,
+		     supervisor_done_fn *done);
 /* Send `answer` (stolen) in reply to the source's pending requests. */
 void move_target_answer(struct move_target *t, json_t *answer);
 void move_target_end(struct move_target *t, json_t *answer);

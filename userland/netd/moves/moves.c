@@ -10,8 +10,8 @@
 
 #include "move.h"
 #include "move_images.h"
-#include "program_sweep.h"
-#include "warmup.h"
+#include "userland/netd/moves/program/program_sweep.h"
+#include "userland/netd/moves/program/warmup.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
@@ -83,9 +83,10 @@ static void move_updated(void *arg, const struct kddm_object *old, const struct 
  */
 static bool ended_here(struct netd *n, const char *app)
 {
-	struct keeper *k = keepers_find(apps_keepers(n->apps), app);
+	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), app);
 
-	return k ? keeper_state(k) == KEEPER_EXITED : keepers_connect(apps_keepers(n->apps), app) < 0;
+	return k ? supervisor_state(k) == SUPERVISOR_EXITED
+		 : supervisors_connect(apps_supervisors(n->apps), app) < 0;
 }
 
 /*

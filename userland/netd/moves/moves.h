@@ -23,9 +23,9 @@
 
 #include <jansson.h>
 
-#include "userland/lib/keeper.h"
+#include "userland/lib/proto/supervisor.h"
 
-struct keeper;
+struct supervisor;
 struct netd;
 
 int moves_start(struct netd *n);
@@ -39,9 +39,9 @@ void moves_hold(struct netd *n);
 void moves_reconcile(struct netd *n);
 
 /* Callbacks for struct apps_events. */
-void moves_keeper_hello(struct netd *n, struct keeper *k);
-void moves_keeper_event(struct netd *n, struct keeper *k, enum keeper_event what, json_t *event);
-void moves_keeper_gone(struct netd *n, struct keeper *k);
-void moves_keeper_unheard(struct netd *n, const char *name);
+void moves_supervisor_hello(struct netd *n, struct supervisor *k);
+void moves_supervisor_event(struct netd *n, struct supervisor *k, enum supervisor_event what, json_t *event);
+void moves_supervisor_gone(struct netd *n, struct supervisor *k);
+void moves_supervisor_unheard(struct netd *n, const char *name);
 
 #endif

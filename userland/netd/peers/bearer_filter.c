@@ -26,7 +26,7 @@
 #include <string.h>
 #include <sys/time.h>
 
-#include "userland/lib/log.h"
+#include "userland/lib/util/log.h"
 
 #define BEARERS_MAX    16
 #define BUFFER	       163840 /* holds a whole transaction: 7 KiB per bearer */

@@ -16,8 +16,8 @@
 
 #include "peer_int.h"
 #include "secure_log.h"
-#include "userland/lib/grow.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/grow.h"
+#include "userland/lib/util/log.h"
 #include "userland/netd/sets/kddm_op.h"
 #include "userland/netd/sets/nodes.h"
 

@@ -6,7 +6,7 @@
  *   a stream  for messages; the event loop delivers data as it arrives
  *   an fd     for bulk data; one end of a socket pair, whose other end a thread relays
  *             through TLS. If the hello has "handed": true, the fd instead lets another
- *             process take over the connection (userland/lib/handed.h).
+ *             process take over the connection (userland/lib/proto/handoff.h).
  *
  * With `insecure` there is no handshake and all data is unencrypted.
  *

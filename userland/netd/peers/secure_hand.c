@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "secure_int.h"
-#include "userland/lib/handed.h"
+#include "userland/lib/proto/handoff.h"
 
 static const char label[] = "EXPORTER-netssi handed 1";
 

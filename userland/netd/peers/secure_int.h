@@ -14,7 +14,7 @@
 #include "secure.h"
 #include "secure_log.h"
 #include "transport.h"
-#include "userland/lib/tls.h"
+#include "userland/lib/util/tls.h"
 
 struct secure {
 	uv_loop_t *loop;

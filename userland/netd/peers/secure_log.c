@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "userland/lib/log.h"
+#include "userland/lib/util/log.h"
 
 #define OTHERS 0 /* index of the shared overflow entry */
 

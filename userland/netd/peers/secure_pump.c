@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #include "secure_int.h"
-#include "userland/lib/grow.h"
+#include "userland/lib/util/grow.h"
 
 #define URGENT_PRIORITY 2 /* real-time priority while an application is frozen; the event loop uses 3 */
 

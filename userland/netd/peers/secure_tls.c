@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* PSK lookup and classification of handshake errors. The TLS code itself is in userland/lib/tls.h. */
+/* PSK lookup and classification of handshake errors. The TLS code itself is in userland/lib/util/tls.h. */
 #include <errno.h>
 #include <openssl/err.h>
 #include <string.h>

@@ -12,8 +12,8 @@
 
 #include "keys.h"
 #include "tipc_genl.h"
-#include "userland/lib/cleanup.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/log.h"
 
 #define EXCHANGE_SYSCTL "/proc/sys/net/tipc/key_exchange_enabled"
 

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "transport.h"
-#include "userland/lib/cleanup.h"
+#include "userland/lib/util/cleanup.h"
 
 #define BACKLOG		4096 /* large, so that a connection flood does not keep members out of the queue */
 #define USER_TIMEOUT_MS 3000
@@ -196,7 +196,7 @@ static int tcp_listen(const char *address)
 }
 
 /*
- * All ephemeral ports are in use or reserved (outports.h). Bind a random port explicitly, because netd must
+ * All ephemeral ports are in use or reserved (ephemeral_ports.h). Bind a random port explicitly, because netd must
  * still connect.
  */
 static int bind_any_port(int fd, int family)

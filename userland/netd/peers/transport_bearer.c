@@ -15,8 +15,8 @@
 #include "tipc_genl.h"
 #include "tipc_keys.h"
 #include "transport.h"
-#include "userland/lib/cleanup.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/log.h"
 
 #define TICK_MS	   1000
 #define SCAN_TICKS 5 /* ticks between scans for bearers enabled by other programs */

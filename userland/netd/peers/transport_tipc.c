@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "transport.h"
-#include "userland/lib/cleanup.h"
+#include "userland/lib/util/cleanup.h"
 
 #define BACKLOG		   128
 #define CONNECT_TIMEOUT_MS 2000

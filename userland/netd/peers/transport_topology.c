@@ -9,8 +9,8 @@
 
 #include "transport.h"
 #include "transport_topology.h"
-#include "userland/lib/cleanup.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/log.h"
 
 struct topology {
 	uv_poll_t poll;

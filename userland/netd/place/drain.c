@@ -12,7 +12,7 @@
 #include <string.h>
 
 #include "userland/netd/apps/apps.h"
-#include "userland/netd/apps/keepers.h"
+#include "userland/netd/apps/supervisors.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath.h"
@@ -148,7 +148,7 @@ static uint32_t drain_choose(struct drain *d)
 {
 	struct netd *n = d->netd;
 	const struct kddm_object *obj;
-	struct claims_rival rival;
+	struct claims_conflict rival;
 	unsigned int fewest = 0;
 	uint32_t best = 0;
 
@@ -159,7 +159,7 @@ static uint32_t drain_choose(struct drain *d)
 
 		if (info->number == d->node || !nodes_in_datapath(info) || (info->flags & NODE_AWAY) ||
 		    member_drained(n->member, info->number) ||
-		    claims_group_rival(n->claims, d->app, info->number, &rival) ||
+		    claims_group_conflict(n->claims, d->app, info->number, &rival) ||
 		    json_object_get(d->tried, drain_tried_key(d, info->name)))
 			continue;
 		count = apps_on(n, info->number);
@@ -505,12 +505,13 @@ static void ctl_resume(void *arg, struct ctl_request *r, json_t *args)
 
 static void hand_over(struct netd *n, const char *name)
 {
-	struct keeper *k = keepers_find(apps_keepers(n->apps), name);
+	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), name);
 	struct app_value v;
 
-	if (keeper_state(k) == KEEPER_MOVED && apps_started_here(n, name, &v))
-		keeper_call(k, json_pack("{ss ss}", "op", "handover", "node", member_name(n->member, v.node)),
-			    -1, KEEPER_MS, keeper_ignore, NULL);
+	if (supervisor_state(k) == SUPERVISOR_MOVED && apps_started_here(n, name, &v))
+		supervisor_call(
+			k, json_pack("{ss ss}", "op", "handover", "node", member_name(n->member, v.node)), -1,
+			SUPERVISOR_MS, supervisor_ignore, NULL);
 }
 
 static void peer_handover(void *arg, uint32_t from, json_t *request, struct peer_call *call)
@@ -519,7 +520,7 @@ static void peer_handover(void *arg, uint32_t from, json_t *request, struct peer
 
 	(void)from;
 	(void)request;
-	keepers_each(apps_keepers(n->apps), n, hand_over);
+	supervisors_each(apps_supervisors(n->apps), n, hand_over);
 	peer_call_answer(call, json_object());
 }
 
@@ -529,12 +530,12 @@ static void peer_handover_one(void *arg, uint32_t from, json_t *request, struct 
 	struct netd *n = arg;
 	const char *app = json_string_value(json_object_get(request, "app"));
 	const char *text = json_string_value(json_object_get(request, "text"));
-	struct keeper *k = app ? keepers_find(apps_keepers(n->apps), app) : NULL;
+	struct supervisor *k = app ? supervisors_find(apps_supervisors(n->apps), app) : NULL;
 
 	(void)from;
-	if (text && keeper_state(k) == KEEPER_MOVED)
-		keeper_call(k, json_pack("{ss ss}", "op", "handover", "text", text), -1, KEEPER_MS,
-			    keeper_ignore, NULL);
+	if (text && supervisor_state(k) == SUPERVISOR_MOVED)
+		supervisor_call(k, json_pack("{ss ss}", "op", "handover", "text", text), -1, SUPERVISOR_MS,
+				supervisor_ignore, NULL);
 	peer_call_answer(call, json_object());
 }
 

@@ -8,8 +8,8 @@
 #include <string.h>
 
 #include "ctl_status.h"
-#include "userland/lib/cleanup.h"
-#include "userland/lib/version.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/version.h"
 #include "userland/netd/apps/pause.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath.h"

@@ -17,16 +17,16 @@
 #include "explain.h"
 #include "explain_host.h"
 #include "flow_arg.h"
-#include "userland/lib/cleanup.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/datapath/datapath_ask.h"
 #include "userland/netd/datapath/datapath_groups.h"
-#include "userland/netd/datapath/outports.h"
+#include "userland/netd/datapath/ephemeral_ports.h"
 #include "userland/netd/datapath/vips.h"
-#include "userland/netd/host/dip_bpf.h"
-#include "userland/netd/host/dip_names.h"
+#include "userland/netd/host/bpf/dip_bpf.h"
+#include "userland/netd/host/bpf/dip_names.h"
 #include "userland/netd/host/sockdiag.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
@@ -180,7 +180,7 @@ static const struct kddm_object *claim_of(struct netd *n, const struct flow_arg 
 /* The port has no listener, but a node may have leased it as an ephemeral port. */
 static void add_lessee(struct datapath *dp, const struct flow_arg *q, json_t *o)
 {
-	uint32_t lessee = vips_find(dp, &q->vip) ? outports_lessee(dp, q->port) : 0;
+	uint32_t lessee = vips_find(dp, &q->vip) ? ephemeral_ports_lessee(dp, q->port) : 0;
 
 	if (!lessee)
 		return;

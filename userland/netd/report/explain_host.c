@@ -9,11 +9,11 @@
 
 #include "explain_firewall.h"
 #include "explain_local.h"
-#include "userland/lib/cleanup.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/datapath/datapath.h"
-#include "userland/netd/datapath/outports.h"
+#include "userland/netd/datapath/ephemeral_ports.h"
 #include "userland/netd/datapath/vips.h"
 #include "userland/netd/host/rtnl.h"
 #include "userland/netd/host/sockdiag.h"
@@ -110,16 +110,17 @@ static void check_source_port(struct datapath *dp, const struct vip *v, const st
 	add(list, "listener", c.found,
 	    c.found ? "a program on this node uses the port as a source port"
 		    : "no server in the cluster listens on the port",
-	    outports_gives(dp, port) ? "start the server with ssi-run on any node, or see `netctl port add`"
-				     : "start the server with ssi-run on this node, which has leased the "
-				       "port as an ephemeral port");
+	    ephemeral_ports_gives(dp, port)
+		    ? "start the server with ssi-run on any node, or see `netctl port add`"
+		    : "start the server with ssi-run on this node, which has leased the "
+		      "port as an ephemeral port");
 }
 
 static bool is_leased(struct netd *n, const struct vip *v, uint8_t proto, uint16_t port)
 {
 	const struct port_key k = {.vip = v->value.index, .proto = proto, .port = port};
 
-	return outports_lessee(n->datapath, port) && !kddm_find(n->sets.ports, &k, sizeof(k));
+	return ephemeral_ports_lessee(n->datapath, port) && !kddm_find(n->sets.ports, &k, sizeof(k));
 }
 
 static void check_application(struct netd *n, const struct vip *v, uint8_t proto, uint16_t port, json_t *list)

@@ -13,8 +13,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "userland/lib/cleanup.h"
-#include "userland/lib/streams.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/proto/streams.h"
 #include "userland/netd/ctl/answer.h"
 #include "userland/netd/host/behind.h"
 #include "userland/netd/netd.h"
@@ -154,7 +154,7 @@ static bool fetch_list(struct look *l)
 
 static void list_worker(uv_work_t *work)
 {
-	_behind_ struct behind behind = behind_begin();
+	_low_priority_ struct low_priority behind = low_priority_begin();
 	struct look *l = work->data;
 
 	if (l->file < 0 && !fetch_list(l))

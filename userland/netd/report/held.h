@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * `netctl streams` lists the connections between migrated applications and programs on the nodes that they
- * left. On each node, ssi-streams lists the connections that it relays (userland/run/streams/listing.h).
+ * left. On each node, ssi-streams lists the connections that it relays (userland/streams/listing.h).
  * held.c serves that list to peers, and held_cmd.c merges the lists of all nodes.
  */
 #ifndef SSI_NETD_HELD_H

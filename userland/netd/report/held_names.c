@@ -7,11 +7,11 @@
 #include <string.h>
 
 #include "held.h"
-#include "userland/lib/app_scope.h"
-#include "userland/lib/cleanup.h"
-#include "userland/lib/jsonline.h"
-#include "userland/lib/nl.h"
-#include "userland/lib/cgroup_root.h"
+#include "userland/lib/proto/app_scope.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/jsonline.h"
+#include "userland/lib/kernel/nl.h"
+#include "userland/lib/kernel/cgroup_root.h"
 #include "userland/netd/host/sockdiag.h"
 #include "userland/netd/netd.h"
 

@@ -13,7 +13,7 @@
 #include <unistd.h>
 #include <uv.h>
 
-#include "userland/lib/log.h"
+#include "userland/lib/util/log.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"

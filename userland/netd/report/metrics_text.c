@@ -13,7 +13,7 @@
 
 #include "ctl_status.h"
 #include "stats.h"
-#include "userland/lib/version.h"
+#include "userland/lib/util/version.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/datapath/vips.h"
 #include "userland/netd/member/member.h"

@@ -13,9 +13,9 @@
 #include <unistd.h>
 #include <uv.h>
 
-#include "userland/lib/cleanup.h"
-#include "userland/lib/jsonline.h"
-#include "userland/lib/keeper.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/jsonline.h"
+#include "userland/lib/proto/supervisor.h"
 #include "userland/netd/apps/app_cgroup.h"
 #include "userland/netd/ctl/answer.h"
 #include "userland/netd/ctl/ctl.h"
@@ -159,7 +159,7 @@ static void scan_cgroup(struct look *l, const char *app, const char *dir)
 
 static void scan_worker(uv_work_t *work)
 {
-	_behind_ struct behind behind = behind_begin();
+	_low_priority_ struct low_priority behind = low_priority_begin();
 	char dir[PATH_MAX], frozen[PATH_MAX + 32];
 	struct look *l = work->data;
 	json_t *app;
@@ -171,7 +171,7 @@ static void scan_worker(uv_work_t *work)
 
 		app_cgroup_path(name, dir);
 		scan_cgroup(l, name, dir);
-		snprintf(frozen, sizeof(frozen), "%s/" KEEPER_FROZEN_GROUP, dir);
+		snprintf(frozen, sizeof(frozen), "%s/" SUPERVISOR_FROZEN_GROUP, dir);
 		scan_cgroup(l, name, frozen);
 	}
 }

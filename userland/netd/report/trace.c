@@ -16,11 +16,11 @@
 
 #include <ssi/dip_steer.h>
 
-#include "userland/lib/nl.h"
+#include "userland/lib/kernel/nl.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath.h"
-#include "userland/netd/host/dip_bpf.h"
-#include "userland/netd/host/dip_module.h"
+#include "userland/netd/host/bpf/dip_bpf.h"
+#include "userland/netd/host/bpf/dip_module.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"

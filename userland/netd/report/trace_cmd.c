@@ -17,7 +17,7 @@
 #include "flow_arg.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath_ask.h"
-#include "userland/netd/host/dip_names.h"
+#include "userland/netd/host/bpf/dip_names.h"
 #include "userland/netd/host/ipaddr.h"
 #include "userland/netd/netd.h"
 

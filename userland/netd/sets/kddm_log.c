@@ -17,7 +17,7 @@
 #include <unistd.h>
 
 #include "kddm_log.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/log.h"
 
 struct kddm_log_append {
 	struct raft_io_append req; /* request passed to libraft's backend */
@@ -36,7 +36,7 @@ static struct kddm_log *log_of(struct raft_io *io)
 
 /* ---- failures ---- */
 
-void kddm_log_give_up(struct kddm_log *log, const char *fmt, ...)
+void kddm_log_fail(struct kddm_log *log, const char *fmt, ...)
 {
 	va_list ap;
 
@@ -53,11 +53,11 @@ const char *kddm_log_broken(struct kddm_log *log)
 	int err;
 
 	if (log->started && sscanf(log->io.errmsg, "write failed: -%d", &err) == 1)
-		kddm_log_give_up(log, "%s", strerror(err));
+		kddm_log_fail(log, "%s", strerror(err));
 	else if (log->started && log->io.errmsg[0])
-		kddm_log_give_up(log, "%s", log->io.errmsg);
+		kddm_log_fail(log, "%s", log->io.errmsg);
 	else if (log->started && __atomic_load_n(&log->unnamed, __ATOMIC_RELAXED))
-		kddm_log_give_up(log, "a log segment cannot be truncated and renamed");
+		kddm_log_fail(log, "a log segment cannot be truncated and renamed");
 	return log->broken[0] ? log->broken : NULL;
 }
 
@@ -181,8 +181,8 @@ static int guarded_set_term(struct raft_io *io, raft_term term)
 		log->term = term;
 		kddm_mark_voted(log->mark);
 	} else {
-		kddm_log_give_up(log, "cannot store term %llu: %s", (unsigned long long)term,
-				 log->io.errmsg[0] ? log->io.errmsg : "cannot write the mark file");
+		kddm_log_fail(log, "cannot store term %llu: %s", (unsigned long long)term,
+			      log->io.errmsg[0] ? log->io.errmsg : "cannot write the mark file");
 	}
 	return 0;
 }
@@ -196,8 +196,8 @@ static int guarded_set_vote(struct raft_io *io, raft_id id)
 	if (written)
 		kddm_mark_voted(log->mark);
 	else
-		kddm_log_give_up(log, "cannot store a vote: %s",
-				 log->io.errmsg[0] ? log->io.errmsg : "cannot write the mark file");
+		kddm_log_fail(log, "cannot store a vote: %s",
+			      log->io.errmsg[0] ? log->io.errmsg : "cannot write the mark file");
 	return 0;
 }
 
@@ -220,10 +220,10 @@ static void on_appended(struct raft_io_append *req, int status)
 	struct kddm_log *log = a->log;
 
 	if (status && status != RAFT_CANCELED)
-		kddm_log_give_up(log, "cannot store entries: %s",
-				 log->io.errmsg[0] ? log->io.errmsg : raft_strerror(status));
+		kddm_log_fail(log, "cannot store entries: %s",
+			      log->io.errmsg[0] ? log->io.errmsg : raft_strerror(status));
 	else if (!status && !kddm_log_broken(log) && kddm_mark_acked(log->mark, a->last) < 0)
-		kddm_log_give_up(log, "cannot write the mark file");
+		kddm_log_fail(log, "cannot write the mark file");
 	if (status != RAFT_CANCELED && kddm_log_broken(log))
 		return;
 	log->done++;
@@ -265,8 +265,8 @@ static int guarded_append(struct raft_io *io, struct raft_io_append *req, const 
 		return 0;
 	rv = log->uv.append(io, &a->req, entries, n, on_appended);
 	if (rv)
-		kddm_log_give_up(log, "cannot store entries: %s",
-				 log->io.errmsg[0] ? log->io.errmsg : raft_strerror(rv));
+		kddm_log_fail(log, "cannot store entries: %s",
+			      log->io.errmsg[0] ? log->io.errmsg : raft_strerror(rv));
 	return 0;
 }
 
@@ -278,7 +278,7 @@ static int guarded_truncate(struct raft_io *io, raft_index index)
 	if (kddm_log_broken(log))
 		return 0;
 	if (kddm_mark_cut(log->mark, index) < 0 || log->uv.truncate(io, index))
-		kddm_log_give_up(log, "cannot truncate the log at entry %llu", (unsigned long long)index);
+		kddm_log_fail(log, "cannot truncate the log at entry %llu", (unsigned long long)index);
 	for (struct kddm_log_append *a = log->appends; a; a = a->next)
 		if (a->last >= index) {
 			a->last = index - 1;

@@ -57,9 +57,9 @@ int kddm_log_open(struct kddm_log *log, uv_loop_t *loop, const char *dir);
  * crashes.
  */
 const char *kddm_log_broken(struct kddm_log *log);
-__attribute__((format(printf, 2, 3))) void kddm_log_give_up(struct kddm_log *log, const char *fmt, ...);
+__attribute__((format(printf, 2, 3))) void kddm_log_fail(struct kddm_log *log, const char *fmt, ...);
 /* Process a libraft trace message. May be called from any libraft thread (kddm_log_heard.c). */
-void kddm_log_heard(struct kddm_log *log, const char *text);
+void kddm_log_trace(struct kddm_log *log, const char *text);
 /* Call after raft_close(). */
 void kddm_log_close(struct kddm_log *log, void (*closed)(void *arg), void *arg);
 

@@ -20,12 +20,12 @@ static bool starts_with(const char *text, const char *with)
  */
 static void mark_log_damaged(struct kddm_log *log)
 {
-	kddm_log_give_up(log, "cannot truncate entries that conflict with the leader's log");
+	kddm_log_fail(log, "cannot truncate entries that conflict with the leader's log");
 	log->damaged = true;
 	kddm_mark_acked(log->mark, UINT64_MAX);
 }
 
-void kddm_log_heard(struct kddm_log *log, const char *text)
+void kddm_log_trace(struct kddm_log *log, const char *text)
 {
 	if (starts_with(text, "truncate segment "))
 		__atomic_store_n(&log->unnamed, true, __ATOMIC_RELAXED);

@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include "kddm_mark.h"
-#include "userland/lib/cleanup.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/log.h"
 
 #define MARK_MAGIC  0x4b52414d4d44444bull /* "KDDMMARK" */
 #define MARK_SLOTS  2

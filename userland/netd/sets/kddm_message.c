@@ -21,7 +21,7 @@
 
 #include "kddm_message.h"
 #include "nodes.h"
-#include "userland/lib/grow.h"
+#include "userland/lib/util/grow.h"
 
 #define VOTE_VERSION   2
 #define RESULT_VERSION 2

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "kddm_op.h"
-#include "userland/lib/grow.h"
+#include "userland/lib/util/grow.h"
 
 static size_t round8(size_t n)
 {

@@ -15,7 +15,7 @@
 #include <string.h>
 
 #include "kddm_raft_int.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/log.h"
 
 #define SNAPSHOT_THRESHOLD	4096
 #define SNAPSHOT_TRAILING	1024
@@ -148,7 +148,7 @@ static void trace(struct raft_tracer *t, int type, const void *data)
 	if (type != RAFT_TRACER_DIAGNOSTIC)
 		return;
 	if (info->diagnostic.level > 2) {
-		kddm_log_heard(&kr->log, info->diagnostic.message);
+		kddm_log_trace(&kr->log, info->diagnostic.message);
 		return;
 	}
 	log_line(info->diagnostic.level == 1 ? LOG_ERR : LOG_WARNING, "raft: %s", info->diagnostic.message);
@@ -420,7 +420,7 @@ static void on_kicked(struct raft_barrier *req, int status)
 	free(req);
 }
 
-bool kddm_raft_kick(struct kddm_raft *kr)
+bool kddm_raft_barrier(struct kddm_raft *kr)
 {
 	struct raft_barrier *req;
 	int rv;

@@ -84,7 +84,7 @@ bool kddm_raft_writes(const struct kddm_raft *kr, uint64_t *done);
 bool kddm_raft_refused(const struct kddm_raft *kr);
 void kddm_raft_set_election_ms(struct kddm_raft *kr, unsigned int ms);
 /* Returns the time since the last message from another server acting as leader. */
-uint64_t kddm_raft_unled_ms(struct kddm_raft *kr);
+uint64_t kddm_raft_leaderless_ms(struct kddm_raft *kr);
 /*
  * Returns true if a write failed. The engine no longer sends or receives, and must be stopped within a
  * second.
@@ -102,7 +102,7 @@ bool kddm_raft_diverged(const struct kddm_raft *kr);
 void kddm_raft_receive(struct kddm_raft *kr, struct raft_message *m);
 int kddm_raft_propose(struct kddm_raft *kr, const void *data, size_t len);
 /* Leader, once per loop iteration: notify followers of new commits immediately. */
-void kddm_raft_tell(struct kddm_raft *kr);
+void kddm_raft_notify_commits(struct kddm_raft *kr);
 /*
  * Early commit detection. With two or three voters, the leader and one follower are a majority. A follower
  * that has stored an entry and knows that the leader has stored it too therefore knows that it is committed
@@ -126,7 +126,7 @@ void kddm_raft_settle(struct kddm_raft *kr);
  * Append a barrier entry to commit the entries of earlier terms. Returns false if none was appended, for
  * example because one is in progress.
  */
-bool kddm_raft_kick(struct kddm_raft *kr);
+bool kddm_raft_barrier(struct kddm_raft *kr);
 
 /*
  * Configuration changes. Only one can be in progress; otherwise these return -EBUSY. `done` gets 0 or a

@@ -8,7 +8,7 @@
 #include "kddm_history.h"
 #include "kddm_message.h"
 #include "kddm_raft_int.h"
-#include "userland/lib/log.h"
+#include "userland/lib/util/log.h"
 
 #define REPEAT_RESULT_MS 30 /* well below the heartbeat interval */
 
@@ -287,7 +287,7 @@ void kddm_raft_set_election_ms(struct kddm_raft *kr, unsigned int ms)
 		raft_set_election_timeout(&kr->raft, ms);
 }
 
-uint64_t kddm_raft_unled_ms(struct kddm_raft *kr)
+uint64_t kddm_raft_leaderless_ms(struct kddm_raft *kr)
 {
 	return kr->log.io.time(&kr->log.io) - kr->led.heard_ms;
 }
@@ -347,7 +347,7 @@ static void send_commit(struct kddm_raft *kr, const struct raft_server *server, 
 	send_message(kr, &m);
 }
 
-void kddm_raft_tell(struct kddm_raft *kr)
+void kddm_raft_notify_commits(struct kddm_raft *kr)
 {
 	const struct raft_configuration *conf = &kr->raft.configuration;
 	uint64_t index;
@@ -401,7 +401,7 @@ uint64_t kddm_raft_stored(const struct kddm_raft *kr, uint64_t id)
 void kddm_raft_stored_told(struct kddm_raft *kr, uint64_t id, uint64_t index)
 {
 	note_term(kr);
-	kddm_tell_finds_out(&kr->tell, id, index);
+	kddm_tell_assume_known(&kr->tell, id, index);
 }
 
 /*

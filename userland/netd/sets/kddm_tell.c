@@ -51,7 +51,7 @@ bool kddm_tell_stored(struct kddm_tell *t, uint64_t id, uint64_t term, uint64_t 
 	return true;
 }
 
-void kddm_tell_finds_out(struct kddm_tell *t, uint64_t id, uint64_t index)
+void kddm_tell_assume_known(struct kddm_tell *t, uint64_t id, uint64_t index)
 {
 	struct kddm_told *s = find(t, id);
 

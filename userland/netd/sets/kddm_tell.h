@@ -43,7 +43,7 @@ void kddm_tell_sent(struct kddm_tell *t, uint64_t id, uint64_t prev, uint64_t n,
  */
 bool kddm_tell_stored(struct kddm_tell *t, uint64_t id, uint64_t term, uint64_t refused, uint64_t last);
 /* Record that the server will detect the commit up to `index` itself, or with the next heartbeat. */
-void kddm_tell_finds_out(struct kddm_tell *t, uint64_t id, uint64_t index);
+void kddm_tell_assume_known(struct kddm_tell *t, uint64_t id, uint64_t index);
 /* Returns true if the server must be notified now of the commits up to *index, and records it as notified. */
 bool kddm_tell_due(struct kddm_tell *t, uint64_t id, uint64_t commit, uint64_t *index);
 

@@ -57,7 +57,7 @@ static void submit(struct writing *w)
 		return;
 	}
 	kddm_batch_free(b);
-	finish_write(w, r == KDDM_STANDS ? 0 : r);
+	finish_write(w, r == KDDM_NO_CHANGE ? 0 : r);
 }
 
 void kddm_write_begin(struct kddm *k, const struct kddm_write *write, void *arg)

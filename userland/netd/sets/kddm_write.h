@@ -9,7 +9,7 @@
  *		const struct kddm_object *obj = kddm_find(lamps, ...);
  *
  *		if (!obj || is_lit(obj))
- *			return KDDM_STANDS;
+ *			return KDDM_NO_CHANGE;
  *		return kddm_put(b, lamps, ..., obj->version);
  *	}
  *	static const struct kddm_write light = {.fill = fill, .done = on_done};
@@ -21,13 +21,13 @@
 
 #include "kddm.h"
 
-#define KDDM_STANDS 1
+#define KDDM_NO_CHANGE 1
 
 struct kddm_write {
 	/*
-	 * Add the remaining changes to an atomic batch. Return 0 to submit it, KDDM_STANDS if nothing is
+	 * Add the remaining changes to an atomic batch. Return 0 to submit it, KDDM_NO_CHANGE if nothing is
 	 * left to change or the change is no longer wanted, or a negative errno to fail. It is called again
-	 * after a successful batch; only KDDM_STANDS completes the write.
+	 * after a successful batch; only KDDM_NO_CHANGE completes the write.
 	 */
 	int (*fill)(void *arg, struct kddm_batch *b);
 	/*

@@ -46,7 +46,7 @@ static uint64_t neg_log2(uint32_t x)
 }
 
 /* Uses weighted rendezvous hashing, so that few buckets change their backup when the backends change. */
-uint8_t ring_stand_in(const struct port_ring *r, int share)
+uint8_t ring_backup(const struct port_ring *r, int share)
 {
 	uint8_t best = RING_NOBODY;
 	uint64_t least = 0;
@@ -66,13 +66,13 @@ uint8_t ring_stand_in(const struct port_ring *r, int share)
 	return best;
 }
 
-bool ring_stood_in(struct port_ring *r, int place, uint32_t others)
+bool ring_note_backup_used(struct port_ring *r, int place, uint32_t others)
 {
 	bool news = false;
 
 	for (int i = 0; i < RING_SHARES && others; i++) {
 		if (r->first[i] == RING_NOBODY || !(others & 1u << r->first[i]) || r->may[i] & 1u << place ||
-		    ring_stand_in(r, i) != place)
+		    ring_backup(r, i) != place)
 			continue;
 		r->may[i] |= 1u << place;
 		news = true;
@@ -95,9 +95,9 @@ static void mark_old_backups(struct port_ring *r, const struct port_ring *was)
 
 		if (same && !weighed)
 			continue;
-		old = ring_stand_in(was, i);
+		old = ring_backup(was, i);
 		if (old != RING_NOBODY && r->member[old] == was->member[old] &&
-		    (!same || ring_stand_in(r, i) != old))
+		    (!same || ring_backup(r, i) != old))
 			r->may[i] |= 1u << old;
 	}
 }
@@ -331,7 +331,7 @@ static uint8_t node_representative(const struct ring_view *view, int place)
  */
 static void activate_backup(struct port_ring *r, const struct ring_view *view, int share)
 {
-	uint8_t stand_in = ring_stand_in(r, share);
+	uint8_t stand_in = ring_backup(r, share);
 
 	if (stand_in == RING_NOBODY || (stand_in == view->place && !view->stands_in))
 		return;
@@ -349,7 +349,7 @@ int ring_table(const struct port_ring *ring, const struct ring_view *view, struc
 	for (int i = 0; i < RING_MEMBERS; i++)
 		one[i] = node_representative(view, i);
 	if (view->place >= 0)
-		ring_stood_in(&r, view->place, view->stood_in);
+		ring_note_backup_used(&r, view->place, view->stood_in);
 	for (int i = 0; i < RING_SHARES; i++) {
 		struct dip_share *s = &out->share[i];
 

@@ -16,7 +16,7 @@
  * identified by the node where it started, as in its claim's key, even after a migration.
  *
  * Each bucket also has a backup backend, derived from the weights. The backup accepts the bucket's new
- * clients, without consensus, when the primary's heartbeats stop (datapath/group_pulse.c). It is therefore
+ * clients, without consensus, when the primary's heartbeats stop (datapath/group_heartbeat.c). It is therefore
  * marked as possibly having connections whenever the bucket's primary or backup changes.
  */
 #ifndef SSI_PORT_RING_H
@@ -108,12 +108,12 @@ bool ring_lingers(const struct port_ring *r, int place);
  */
 bool ring_forget(struct port_ring *r, int place, const bool has[RING_SHARES]);
 /* Returns the slot of the bucket's backup backend, or RING_NOBODY if it has none. */
-uint8_t ring_stand_in(const struct port_ring *r, int share);
+uint8_t ring_backup(const struct port_ring *r, int share);
 /*
  * Record that the backend at `place` may have connections in the buckets where it is the backup for
  * `others` (a bitmap of slots). Returns true if the ring changed.
  */
-bool ring_stood_in(struct port_ring *r, int place, uint32_t others);
+bool ring_note_backup_used(struct port_ring *r, int place, uint32_t others);
 
 /* A node's local state in addition to the ring. The bitmaps have one bit per slot. */
 struct ring_view {

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "bpf/loopback_call.h"
+#include "bpf/loopback/loopback_call.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member.h"
@@ -36,16 +36,16 @@ static const struct reason nobody = {
 		  "and the home is not a live node"};
 
 static const struct reason *explain_route(struct netd *n, const struct caller *c, uint8_t proto,
-					  uint16_t port, struct homes_way *way)
+					  uint16_t port, struct homes_route *way)
 {
 	uint32_t here = member_find(n->member, c->node);
 
-	*way = (struct homes_way){.node = here};
+	*way = (struct homes_route){.node = here};
 	if (strcmp(n->conf.streams, "follow"))
 		return &stays;
-	if (strcmp(c->home, c->node) && loopback_own_service(port, proto == IPPROTO_UDP))
+	if (strcmp(c->home, c->node) && loopback_is_node_service(port, proto == IPPROTO_UDP))
 		return &own;
-	*way = homes_way(n, c->home, proto, port);
+	*way = homes_route(n, c->home, proto, port);
 	return way->moves ? &moves : *way->app ? &same : way->node ? &at_home : &nobody;
 }
 
@@ -58,7 +58,7 @@ static void ctl_explain(void *arg, struct ctl_request *r, json_t *args)
 	uint8_t proto = ctl_arg_bool(args, "udp", &bad) ? IPPROTO_UDP : IPPROTO_TCP;
 	struct caller c = {from, from};
 	const struct reason *why;
-	struct homes_way way;
+	struct homes_route way;
 	struct app_value v;
 
 	if (bad || !port) {

@@ -8,7 +8,7 @@
 #include <netinet/in.h>
 #include <string.h>
 
-#include "userland/lib/streams.h"
+#include "userland/lib/proto/streams.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/vips.h"
@@ -89,12 +89,12 @@ static bool has_foreign_listener(struct netd *n, const char *home, uint32_t node
 	return *v.app && objects_app(&n->sets, v.app, &app, NULL) && strcmp(app_home(n, &app), home);
 }
 
-struct homes_way homes_way(struct netd *n, const char *home, uint8_t proto, uint16_t port)
+struct homes_route homes_route(struct netd *n, const char *home, uint8_t proto, uint16_t port)
 {
 	/* 0 for a group name or a removed node */
 	uint32_t node = n->member ? member_find(n->member, home) : 0;
 	struct place p = n->member ? find_listener(n, home, proto, port) : (struct place){0};
-	struct homes_way way = {.moves = p.moves, .node = p.node};
+	struct homes_route way = {.moves = p.moves, .node = p.node};
 
 	memcpy(way.app, p.app, sizeof(way.app));
 	if (!way.node && node && member_alive(n->member, node) &&
@@ -127,13 +127,13 @@ static void ctl_port(void *arg, struct ctl_request *r, json_t *args)
 	const char *home = ctl_arg_string(args, "home", "", &bad);
 	uint16_t port = (uint16_t)ctl_arg_int(args, "port", 0, 1, 65535, &bad);
 	uint8_t proto = ctl_arg_bool(args, "udp", &bad) ? IPPROTO_UDP : IPPROTO_TCP;
-	struct homes_way way;
+	struct homes_route way;
 
 	if (bad || !port) {
 		ctl_fail(r, CTL_USAGE, "", "missing or invalid port");
 		return;
 	}
-	way = homes_way(n, home, proto, port);
+	way = homes_route(n, home, proto, port);
 	if (way.moves || is_early(n))
 		answer(r, "later", NULL);
 	else if (!way.node || (!*way.app && way.node == member_self(n->member)))

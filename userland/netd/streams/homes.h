@@ -16,13 +16,13 @@
 struct netd;
 
 /* The destination of a connection to a localhost port. */
-struct homes_way {
+struct homes_route {
 	uint32_t node;		/* 0 if the connection is refused */
 	bool moves;		/* the listening application is migrating */
 	char app[APP_NAME_MAX]; /* "" if the destination is the home node itself */
 };
 
-struct homes_way homes_way(struct netd *n, const char *home, uint8_t proto, uint16_t port);
+struct homes_route homes_route(struct netd *n, const char *home, uint8_t proto, uint16_t port);
 
 /* Return 0 or -errno. */
 int homes_start(struct netd *n);

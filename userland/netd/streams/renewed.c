@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <time.h>
 
-#include "userland/lib/streams.h"
+#include "userland/lib/proto/streams.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/host/beat.h"
 #include "userland/netd/member/member.h"
@@ -57,7 +57,7 @@ static uint32_t revocation_hash(struct netd *n)
 
 static uint32_t sent_hash; /* last hash sent to the running ssi-streams */
 
-void renewed_tell_again(void)
+void renewed_resend(void)
 {
 	sent_hash = 0;
 }

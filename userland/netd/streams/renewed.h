@@ -11,6 +11,6 @@ struct netd;
 
 void renewed_start(struct netd *n);
 /* Call after starting a new ssi-streams, so that the current state is sent again. */
-void renewed_tell_again(void);
+void renewed_resend(void);
 
 #endif

@@ -10,9 +10,9 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-#include "userland/lib/cleanup.h"
-#include "userland/lib/log.h"
-#include "userland/lib/streams.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/log.h"
+#include "userland/lib/proto/streams.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member.h"
@@ -98,7 +98,7 @@ void streams_wake(struct netd *n)
 		return;
 	}
 	p->data = n;
-	renewed_tell_again();
+	renewed_resend();
 	uv_unref((uv_handle_t *)p); /* netd exits without waiting for ssi-streams */
 }
 

@@ -1,0 +1,199 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Socket lookup for load-balanced ports: determine whether this node has the connection that a packet
+ * belongs to. See <ssi/dip_group.h>.
+ */
+#ifndef SSI_BPF_GROUP_LOOK_H
+#define SSI_BPF_GROUP_LOOK_H
+
+#include <bpf/bpf_core_read.h>
+
+#include "dip_maps.h"
+#include "pending_conn.h"
+
+#define GROUP_TIME_WAIT	   6
+#define GROUP_NEW_SYN_RECV 12
+
+#define GROUP_BEGINS 0x10 /* the packet is a SYN; ORed with an enum dip_found */
+
+#define GROUP_ASK_NS 1000000000ULL
+
+struct tcp_request_sock {
+	__u32 snt_isn;
+} __attribute__((preserve_access_index));
+
+/*
+ * Per flow, the time when a flooded packet was last forwarded to the next backend. Forwarding is
+ * rate-limited because all candidate backends also received the flooded packet.
+ */
+struct {
+	__uint(type, BPF_MAP_TYPE_LRU_HASH);
+	__uint(max_entries, 4096);
+	__type(key, __u64);
+	__type(value, __u64);
+} dip_asked SEC(".maps");
+
+/*
+ * Return the TCP header, or NULL for a fragment or unusual IP headers. As everywhere in this file, the
+ * header is read in place to save BPF stack space.
+ */
+static __always_inline const struct embryo_tcp *group_tcp(struct __sk_buff *skb, const struct dip_flow *f)
+{
+	const __u8 *data = (const __u8 *)(long)skb->data, *end = (const __u8 *)(long)skb->data_end, *th;
+
+	if (data + 14 + 40 > end || f->flags & DIP_F_FRAG)
+		return NULL;
+	if (data[12] == 0x08 && data[13] == 0x00)
+		th = data + 14 + (data[14] & 15) * 4;
+	else if (data[12] == 0x86 && data[13] == 0xdd && data[14 + 6] == DIP_PROTO_TCP)
+		th = data + 14 + 40;
+	else
+		return NULL;
+	return th + 20 > end ? NULL : (const struct embryo_tcp *)th;
+}
+
+/*
+ * Does this segment acknowledge a SYN cookie sent by this listener? The helper is called without TCP
+ * options.
+ */
+static __always_inline int group_cookie(struct __sk_buff *skb, struct bpf_sock *listener,
+					const struct embryo_tcp *th, __u8 family)
+{
+	void *ip = (void *)(long)skb->data + 14;
+
+	if (ip + 40 > (void *)(long)skb->data_end)
+		return 0;
+	return !bpf_tcp_check_syncookie(listener, ip, family == DIP_INET6 ? 40 : 20, (void *)th, 20);
+}
+
+/*
+ * A request socket matches only if the packet acknowledges its SYN-ACK, because another backend may also
+ * have answered the client's SYN.
+ */
+static __always_inline int group_confirms(struct bpf_sock *skc, const struct embryo_tcp *th)
+{
+	struct tcp_request_sock *req = bpf_skc_to_tcp_request_sock(skc);
+
+	return !req || !(th->flags & TCP_ACK) || BPF_CORE_READ(req, snt_isn) + 1 == bpf_ntohl(th->ack);
+}
+
+static __always_inline struct bpf_sock *group_socket(struct __sk_buff *skb, const struct dip_flow *f,
+						     struct bpf_sock_tuple *tuple)
+{
+	if (f->family == DIP_INET6) {
+		__builtin_memcpy(tuple->ipv6.saddr, &f->raddr, 16);
+		__builtin_memcpy(tuple->ipv6.daddr, &f->laddr, 16);
+		tuple->ipv6.sport = f->rport;
+		tuple->ipv6.dport = f->lport;
+		return bpf_skc_lookup_tcp(skb, tuple, sizeof(tuple->ipv6), BPF_F_CURRENT_NETNS, 0);
+	}
+	tuple->ipv4.saddr = f->raddr.a4;
+	tuple->ipv4.daddr = f->laddr.a4;
+	tuple->ipv4.sport = f->rport;
+	tuple->ipv4.dport = f->lport;
+	return bpf_skc_lookup_tcp(skb, tuple, sizeof(tuple->ipv4), BPF_F_CURRENT_NETNS, 0);
+}
+
+/*
+ * Return an enum dip_found, ORed with GROUP_BEGINS for a SYN. This is a global function so that the
+ * verifier checks it only once.
+ */
+__noinline int group_find(struct __sk_buff *skb, const struct dip_flow *f)
+{
+	const struct embryo_tcp *th;
+	struct bpf_sock_tuple tuple;
+	struct bpf_sock *skc;
+	int found, begins;
+
+	if (!f)
+		return DIP_FOUND_NONE;
+	th = group_tcp(skb, f);
+	begins = th && (th->flags & (TCP_SYN | TCP_ACK)) == TCP_SYN ? GROUP_BEGINS : 0;
+	skc = group_socket(skb, f, &tuple);
+	if (!skc)
+		return begins | DIP_FOUND_NONE;
+	found = DIP_FOUND_CONN;
+	if (skc->state == EMBRYO_TCP_LISTEN)
+		found = th && group_cookie(skb, skc, th, f->family) ? DIP_FOUND_CONN : DIP_FOUND_NONE;
+	else if (skc->state == GROUP_TIME_WAIT)
+		found = DIP_FOUND_OVER;
+	else if (skc->state == GROUP_NEW_SYN_RECV && th && !group_confirms(skc, th))
+		found = DIP_FOUND_NONE;
+	bpf_sk_release(skc);
+	return begins | found;
+}
+
+/*
+ * A migrated pending connection has no socket until the final ACK of its handshake arrives (pending_conn.h).
+ * Return 1 if this packet is that ACK.
+ */
+__noinline int group_expects(struct __sk_buff *skb, const struct dip_flow *f)
+{
+	struct dip_embryo_key k = {};
+	const struct embryo_tcp *th;
+	const struct dip_embryo *e;
+
+	if (!f)
+		return 0;
+	k.raddr = f->raddr;
+	k.laddr = f->laddr;
+	k.rport = f->rport;
+	k.lport = f->lport;
+	k.family = f->family;
+	e = bpf_map_lookup_elem(&dip_embryos, &k);
+	th = group_tcp(skb, f);
+	return e && th && th->flags & TCP_ACK && bpf_ntohl(th->ack) == e->snt_isn + 1;
+}
+
+static __always_inline struct dip_result group_look_own(struct __sk_buff *skb, const struct dip_flow *f,
+							struct dip_result r)
+{
+	int found = group_find(skb, f);
+
+	if (found == DIP_FOUND_NONE && dip_embryos_any && group_expects(skb, f))
+		found = DIP_FOUND_CONN;
+	return dip_group_found(r, found & GROUP_BEGINS, found & (GROUP_BEGINS - 1));
+}
+
+/*
+ * Allow one forwarded packet per flow and second, which is enough to discover that no backend has the
+ * connection.
+ */
+static __noinline int group_may_forward(__u64 flow)
+{
+	__u64 now = bpf_ktime_get_ns(), *at = bpf_map_lookup_elem(&dip_asked, &flow);
+
+	if (at && now - *at < GROUP_ASK_NS)
+		return 0;
+	bpf_map_update_elem(&dip_asked, &flow, &now, BPF_ANY);
+	return 1;
+}
+
+/*
+ * Look up the socket for a received packet. This function is not inlined, to save its callers' stack space.
+ */
+static __noinline __u64 group_lookup_received(struct __sk_buff *skb, const struct dip_flow *f, __u64 result)
+{
+	struct dip_result r = result_of(result);
+	/* A frame addressed to this node's own MAC reached no other node. */
+	int flooded = f->dmac != dip_mac(dip_peer_of(dip_net_of(&dip_conf, r.vip), dip_conf.self).word);
+	__u8 was = r.reason;
+
+	r = group_look_own(skb, f, r);
+	if (r.verdict == DIP_FORWARD && was == DIP_R_GROUP_FIRST && flooded &&
+	    !group_may_forward(dip_flow_addr(f->family, &f->raddr, 0) * 0x9e3779b97f4a7c15ULL ^
+			       dip_flow_word(f->rport, f->lport, (__u8)r.vip))) {
+		r.verdict = DIP_DROP;
+		r.reason = DIP_R_GROUP_ELSEWHERE;
+		r.also = DIP_NOBODY;
+	}
+	return word_of(r);
+}
+
+static __always_inline struct dip_result group_look(struct __sk_buff *skb, const struct dip_flow *f,
+						    struct dip_result r)
+{
+	return result_of(group_lookup_received(skb, f, word_of(r)));
+}
+
+#endif

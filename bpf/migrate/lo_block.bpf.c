@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Blocks an application's loopback TCP traffic; see userland/lib/loaders/lo_block.h. While `on` is non-zero, no
+ * loopback TCP packet reaches the application's sockets. With LO_BLOCK_BOTH, none leaves them either. Filtering
+ * on ingress also catches packets that were already in flight. Packets with CRIU's mark pass, because CRIU
+ * injects them to restore half-closed connections.
+ */
+#include <linux/bpf.h>
+#include <linux/in.h>
+#include <stdbool.h>
+#include <bpf/bpf_helpers.h>
+
+#include "lo_block_mode.h"
+
+#define LOOPBACK  1	 /* ifindex of lo in every network namespace */
+#define CRIU_MARK 0xC114 /* SOCCR_MARK */
+
+__u32 on;
+
+static __always_inline bool is_exempt(struct __sk_buff *skb)
+{
+	struct bpf_sock *sk = skb->sk;
+
+	if (skb->ifindex != LOOPBACK || skb->mark == CRIU_MARK)
+		return true;
+	sk = sk ? bpf_sk_fullsock(sk) : sk;
+	return !sk || sk->protocol != IPPROTO_TCP;
+}
+
+SEC("cgroup_skb/ingress")
+int lo_block_in(struct __sk_buff *skb)
+{
+	return !on || is_exempt(skb);
+}
+
+SEC("cgroup_skb/egress")
+int lo_block_out(struct __sk_buff *skb)
+{
+	return on != LO_BLOCK_BOTH || is_exempt(skb);
+}
+
+char _license[] SEC("license") = "GPL";

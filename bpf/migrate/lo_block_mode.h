@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * The directions in which an application's loopback TCP traffic is blocked during a migration. See
+ * userland/lib/loaders/lo_block.h.
+ */
+#ifndef SSI_LO_BLOCK_MODE_H
+#define SSI_LO_BLOCK_MODE_H
+
+enum lo_block_mode {
+	LO_BLOCK_OFF,
+	LO_BLOCK_IN,   /* block incoming packets */
+	LO_BLOCK_BOTH, /* block incoming and outgoing packets */
+};
+
+#endif

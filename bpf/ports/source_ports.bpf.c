@@ -1,0 +1,215 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Make outgoing traffic of applications use a VIP as its source address. Sockets are marked at creation,
+ * and the routes for that mark have the VIP as preferred source (source_route.c). The kernel's normal
+ * source selection therefore covers every way of connecting or sending.
+ *   sock_create  set the mark, unless the application is in dip_node_groups
+ *   sendmsg4/6   record the port of an unconnected UDP socket, so that replies can reach it
+ *   release      remove that record
+ *   connect4/6   use the node's address if a TCP socket is bound to a port that this node
+ *                does not own, because replies to the VIP would go to another node
+ */
+#include "vmlinux.h"
+#include "bpf/datapath/dip_maps.h"
+
+#define GROUP_LEVELS 8
+
+#define SOL_SOCKET_    1
+#define SO_MARK_       36
+#define EADDRNOTAVAIL_ 99
+
+/* cgroups of applications that use the node's address as their source. */
+struct {
+	__uint(type, BPF_MAP_TYPE_HASH);
+	__uint(map_flags, BPF_F_NO_PREALLOC);
+	__uint(max_entries, 4096);
+	__type(key, __u64);
+	__type(value, __u8);
+} dip_node_groups SEC(".maps");
+
+/* Per socket, the port under which it is recorded in dip_udp_sources. */
+struct {
+	__uint(type, BPF_MAP_TYPE_SK_STORAGE);
+	__uint(map_flags, BPF_F_NO_PREALLOC);
+	__type(key, int);
+	__type(value, __u16);
+} dip_source_socks SEC(".maps");
+
+static __always_inline int uses_node_address(void)
+{
+	for (int level = 1; level < GROUP_LEVELS; level++) {
+		__u64 id = bpf_get_current_ancestor_cgroup_id(level);
+
+		if (!id)
+			return 0;
+		if (bpf_map_lookup_elem(&dip_node_groups, &id))
+			return 1;
+	}
+	return 0;
+}
+
+/*
+ * Other protocols, such as ping, keep the node's address, because echo replies to a VIP would go to its
+ * default responder.
+ */
+SEC("cgroup/sock_create")
+int dip_source_mark(struct bpf_sock *sk)
+{
+	if (sk->protocol != DIP_PROTO_TCP && sk->protocol != DIP_PROTO_UDP)
+		return 1;
+	if (bpf_get_netns_cookie(sk) == dip_conf.netns_cookie && !uses_node_address())
+		sk->mark = DIP_SOURCE_MARK;
+	return 1;
+}
+
+static __always_inline int record_udp_source(struct bpf_sock_addr *ctx)
+{
+	struct bpf_sock *sk = ctx->sk;
+	__u16 *told, port;
+	__u64 cookie;
+
+	if (!sk || sk->mark != DIP_SOURCE_MARK)
+		return 1;
+	told = bpf_sk_storage_get(&dip_source_socks, sk, 0, BPF_SK_STORAGE_GET_F_CREATE);
+	if (!told || *told)
+		return 1;
+	port = (__u16)sk->src_port;
+	cookie = bpf_get_socket_cookie(ctx);
+	if (!bpf_map_update_elem(&dip_udp_sources, &port, &cookie, BPF_ANY))
+		*told = port;
+	return 1;
+}
+
+SEC("cgroup/sendmsg4")
+int dip_source_send4(struct bpf_sock_addr *ctx)
+{
+	return record_udp_source(ctx);
+}
+
+SEC("cgroup/sendmsg6")
+int dip_source_send6(struct bpf_sock_addr *ctx)
+{
+	return record_udp_source(ctx);
+}
+
+/* ---- TCP sockets bound to an explicit port ---- */
+
+/* Does this port of the VIP belong to this node, or is it migrating here? */
+static __always_inline int is_ours(const struct dip_tables *t, __u32 vip, __u16 port)
+{
+	struct dip_slot s = dip_slot_find(t, vip, 0, port);
+	__u16 self = (__u16)t->conf->self;
+
+	return s.state != DIP_SLOT_FREE && (s.owner == self || (s.state == DIP_SLOT_HOLD && s.next == self));
+}
+
+/* Like is_ours(), but for all VIPs of an address family. */
+static __always_inline int all_ours(const struct dip_tables *t, __u8 family, __u16 port)
+{
+	__u32 used = t->conf->vip_used;
+	int i;
+
+	for (i = 0; i < DIP_VIPS_MAX; i++) {
+		__u8 is = used & 1U << (DIP_VIPS_MAX + i) ? DIP_INET6 : DIP_INET;
+
+		if (used & 1U << i && is == family && !is_ours(t, i, port))
+			return 0;
+	}
+	return 1;
+}
+
+/*
+ * Check whether replies to this source address and port would reach this node. Return 1 if so, 0 if not,
+ * and -1 if not and the socket is bound to the VIP, so that no other source can be used. This is a global
+ * function so that the verifier checks it only once.
+ */
+__noinline int answered(const union dip_addr *addr, __u32 family, __u32 port)
+{
+	struct dip_tables t = dip_tables();
+	const struct dip_vip *vip;
+	union dip_addr a;
+
+	if (!addr)
+		return 1;
+	a = *addr;
+	if (!a.a64[0] && !a.a64[1])
+		return all_ours(&t, (__u8)family, (__u16)port);
+	vip = dip_vip_find(&t, (__u8)family, &a);
+	return !vip || is_ours(&t, vip->index, (__u16)port) ? 1 : -1;
+}
+
+static __always_inline int check_connect(struct bpf_sock_addr *ctx, const union dip_addr *from, __u8 family)
+{
+	struct bpf_sock *sk = ctx->sk;
+	int none = 0, back;
+
+	if (!sk || ctx->protocol != DIP_PROTO_TCP || sk->mark != DIP_SOURCE_MARK || !sk->src_port)
+		return 1;
+	back = answered(from, family, sk->src_port);
+	if (back > 0)
+		return 1;
+	if (!back && !bpf_setsockopt(ctx, SOL_SOCKET_, SO_MARK_, &none, sizeof(none)))
+		return 1;
+	bpf_set_retval(-EADDRNOTAVAIL_);
+	return 0;
+}
+
+SEC("cgroup/connect4")
+int dip_source_connect4(struct bpf_sock_addr *ctx)
+{
+	union dip_addr from = {};
+
+	if (ctx->sk)
+		from.a4 = ctx->sk->src_ip4;
+	return check_connect(ctx, &from, DIP_INET);
+}
+
+/* The connection uses IPv4 if its addresses are v4-mapped (::ffff:a.b.c.d). */
+static __always_inline int is_mapped(const union dip_addr *a)
+{
+	return !a->a64[0] && a->a32[2] == bpf_htonl(0xffff);
+}
+
+SEC("cgroup/connect6")
+int dip_source_connect6(struct bpf_sock_addr *ctx)
+{
+	union dip_addr from = {}, to;
+	__u8 family = DIP_INET6;
+
+	to.a32[0] = ctx->user_ip6[0];
+	to.a32[1] = ctx->user_ip6[1];
+	to.a32[2] = ctx->user_ip6[2];
+	to.a32[3] = ctx->user_ip6[3];
+	if (ctx->sk) {
+		from.a32[0] = ctx->sk->src_ip6[0];
+		from.a32[1] = ctx->sk->src_ip6[1];
+		from.a32[2] = ctx->sk->src_ip6[2];
+		from.a32[3] = ctx->sk->src_ip6[3];
+	}
+	if (is_mapped(&to))
+		family = DIP_INET;
+	if (is_mapped(&from)) {
+		from.a32[0] = from.a32[3];
+		from.a32[2] = 0;
+		from.a32[3] = 0;
+	}
+	return check_connect(ctx, &from, family);
+}
+
+/* The socket's port can no longer be read in this hook, and another socket may already have reused it. */
+SEC("cgroup/sock_release")
+int dip_source_end(struct bpf_sock *sk)
+{
+	__u16 *told = bpf_sk_storage_get(&dip_source_socks, sk, 0, 0), port;
+	__u64 *known;
+
+	if (!told || !*told)
+		return 1;
+	port = *told;
+	known = bpf_map_lookup_elem(&dip_udp_sources, &port);
+	if (known && *known == bpf_get_socket_cookie(sk))
+		bpf_map_delete_elem(&dip_udp_sources, &port);
+	return 1;
+}
+
+char _license[] SEC("license") = "GPL";

@@ -1,0 +1,636 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Finds conditions that block migration, before anything is frozen. Each refusal names the process, the fd,
+ * the reason and a remedy. PIDs are those of the host.
+ */
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <poll.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "ckpt/files/runfiles.h"
+#include "ckpt/check/check.h"
+#include "ckpt/datadir/data.h"
+#include "ckpt/sockets/multicast.h"
+#include "ckpt/external/pipes.h"
+#include "ckpt/processes.h"
+#include "ckpt/refusals.h"
+#include "ckpt/criu/terminals.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/grow.h"
+#include "userland/lib/util/jsonline.h"
+#include "userland/lib/proto/local_services.h"
+#include "userland/lib/kernel/unix_peer.h"
+
+#define MAX_REFUSALS 64
+
+/* Forked processes share inherited files, so the same refusal can come up repeatedly. */
+static bool refused_already(const struct check *c, const char *path, const char *reason)
+{
+	json_t *r;
+	size_t i;
+
+	json_array_foreach(c->refusals, i, r)
+	{
+		if (strcmp(json_string_value(json_object_get(r, "path")), path) == 0 &&
+		    strcmp(json_string_value(json_object_get(r, "reason")), reason) == 0)
+			return true;
+	}
+	return false;
+}
+
+void check_refuse(struct check *c, pid_t pid, int fd, const char *path, const char *reason,
+		  const char *remedy)
+{
+	if (json_array_size(c->refusals) >= MAX_REFUSALS || refused_already(c, path, reason))
+		return;
+	json_array_append_new(c->refusals,
+			      json_pack("{ss si so si ss}", "reason", reason, "fd", fd, "path",
+					jsonline_string(path, PATH_MAX), "pid", pid, "remedy", remedy));
+}
+
+/* If the refusal was a duplicate, the last entry already has its peer name. */
+void check_set_peer_name(struct check *c, const char *who)
+{
+	json_t *last = json_array_get(c->parted, json_array_size(c->parted) - 1);
+
+	if (last && !json_object_get(last, "with"))
+		json_object_set_new(last, "with", json_string(who));
+}
+
+void check_refuse_fd(struct check *c, const struct ckpt_fd *f, const char *reason, const char *remedy)
+{
+	check_refuse(c, f->pid, f->fd, f->link, reason, remedy);
+}
+
+/* ---- anonymous inodes ------------------------------------------------------------------------- */
+
+static void check_anon(struct check *c, const struct ckpt_fd *f, const char *kind)
+{
+	static const char *const fine[] = {"[eventfd]", "[eventpoll]", "[signalfd]", "[timerfd]",
+					   "inotify",	"[fanotify]",  "[pidfd]"};
+	char reason[128];
+
+	if (strcmp(kind, "inotify") == 0 && check_watches(f))
+		check_refuse_fd(c, f, "an inotify watch on an overlay file system cannot be migrated",
+				"configure the program to poll, or to watch files on another file system");
+	if (strcmp(kind, "[eventfd]") == 0 && fds_info(f, "eventfd-semaphore: %u") > 0) {
+		check_refuse_fd(
+			c, f,
+			"an eventfd with EFD_SEMAPHORE cannot be migrated: it would lose its semaphore mode",
+			"make the program use a pipe or a semaphore instead");
+		return;
+	}
+	for (size_t i = 0; i < sizeof(fine) / sizeof(fine[0]); i++)
+		if (strcmp(kind, fine[i]) == 0)
+			return;
+	if (strstr(kind, "io_uring"))
+		check_refuse_fd(c, f, "an io_uring instance cannot be migrated",
+				"restart the application without --calls all");
+	else if (strstr(kind, "bpf"))
+		check_refuse_fd(c, f, "BPF maps, programs and links cannot be migrated",
+				"run the program without BPF");
+	else if (strstr(kind, "perf_event"))
+		check_refuse_fd(c, f, "a perf event cannot be migrated", "stop profiling the program");
+	else {
+		snprintf(reason, sizeof(reason), "an open file of type %.80s cannot be migrated", kind);
+		check_refuse_fd(c, f, reason, "make the program close it");
+	}
+}
+
+/* ---- pipes ---------------------------------------------------------------------------------------- */
+
+static int by_inode(const void *a, const void *b)
+{
+	const struct check_pipe *x = a, *y = b;
+
+	if (x->dev != y->dev)
+		return x->dev < y->dev ? -1 : 1;
+	return (x->inode > y->inode) - (x->inode < y->inode);
+}
+
+static void collect_pipe(void *arg, const struct ckpt_fd *f)
+{
+	struct check *c = arg;
+	int flags, mode;
+
+	if (!S_ISFIFO(f->st.st_mode))
+		return;
+	c->pipe_ends = grow(c->pipe_ends, &c->room_pipe_ends, c->n_pipe_ends * sizeof(*c->pipe_ends),
+			    sizeof(*c->pipe_ends));
+	flags = fds_info(f, "flags: %o");
+	mode = flags < 0 ? O_RDWR : flags & O_ACCMODE;
+	if (flags >= 0 && (flags & O_DIRECT))
+		check_refuse_fd(c, f, "a pipe in packet mode (O_DIRECT) cannot be migrated",
+				"make the program use a plain pipe or a socket");
+	c->pipe_ends[c->n_pipe_ends++] = (struct check_pipe){.dev = f->st.st_dev,
+							     .inode = f->st.st_ino,
+							     .named = *f->link == '/',
+							     .readers = mode != O_WRONLY,
+							     .writers = mode != O_RDONLY};
+}
+
+/* Builds one entry per pipe, recording which ends the application holds. */
+static void collect_pipes(struct check *c)
+{
+	size_t n = 0;
+
+	fds_each(c->pids, collect_pipe, c);
+	if (c->n_pipe_ends)
+		qsort(c->pipe_ends, c->n_pipe_ends, sizeof(*c->pipe_ends), by_inode);
+	for (size_t i = 0; i < c->n_pipe_ends; i++) {
+		if (n && by_inode(&c->pipe_ends[n - 1], &c->pipe_ends[i]) == 0) {
+			c->pipe_ends[n - 1].readers |= c->pipe_ends[i].readers;
+			c->pipe_ends[n - 1].writers |= c->pipe_ends[i].writers;
+		} else {
+			c->pipe_ends[n++] = c->pipe_ends[i];
+		}
+	}
+	c->n_pipe_ends = n;
+}
+
+/* Returns true if any process holds the other end. */
+static bool other_end_held(const struct ckpt_fd *f, int mode)
+{
+	_close_ int fd = fds_get(f);
+	struct pollfd p = {.fd = fd, .events = 0};
+
+	if (fd < 0 || poll(&p, 1, 0) < 0)
+		return false;
+	return !(p.revents & (mode == O_RDONLY ? POLLHUP : POLLERR));
+}
+
+/* Names the holder of the other end. ssi-streams holds it on behalf of a program on another node. */
+static void name_other_end(struct check *c, const struct ckpt_fd *f)
+{
+	const struct holder *h = holders_besides(&c->outside, c->pids, f->st.st_ino);
+	char name[64] = "any program that opens the pipe";
+
+	if (h)
+		check_name_process(h->pid, name, sizeof(name));
+	check_set_peer_name(c, strncmp(name, "ssi-streams ", 12) ? name : "a program on another node");
+}
+
+static void refuse_pipe(struct check *c, const struct ckpt_fd *f)
+{
+	json_t *refusals = c->refusals;
+
+	if (c->parted)
+		c->refusals = c->parted;
+	check_refuse_fd(c, f, "the other end of this pipe is held outside the application", CHECK_FOLLOW);
+	if (c->refusals == c->parted)
+		name_other_end(c, f);
+	c->refusals = refusals;
+}
+
+/* Returns true if no outside program can open the FIFO: it is unlinked or in a data directory. */
+static bool is_private_fifo(const struct check *c, const struct ckpt_fd *f)
+{
+	return !f->st.st_nlink || check_in_data_dirs(c->data, f->link);
+}
+
+/*
+ * Handles a FIFO of which the application holds both ends, while outside programs may write to it or read
+ * from it. If no outside program has it open now, the application is assumed to be waiting for a writer.
+ */
+static void check_both_ends(struct check *c, const struct ckpt_fd *f)
+{
+	bool read, write;
+
+	holders_pipe(&c->outside, c->pids, f->st.st_ino, &read, &write);
+	if (!read && !write)
+		write = !is_private_fifo(c, f);
+	if (read && write)
+		check_refuse_fd(c, f,
+				"both the application and outside programs read and write this named pipe",
+				"make the program open only one end, or use a socket");
+	else if (read || write)
+		refuse_pipe(c, f);
+	pipes_note(f->st.st_ino, read, write);
+}
+
+/*
+ * Handles a FIFO that the application reads and that has no writer yet. Future writers will be on this
+ * node.
+ */
+static void check_writerless_fifo(struct check *c, const struct ckpt_fd *f)
+{
+	if (!c->parted || *f->link != '/' || fds_mode(f) != O_RDONLY || is_private_fifo(c, f))
+		return;
+	refuse_pipe(c, f);
+	pipes_note(f->st.st_ino, false, true);
+}
+
+static void check_pipe(struct check *c, const struct ckpt_fd *f)
+{
+	const struct check_pipe key = {.inode = f->st.st_ino, .dev = f->st.st_dev}, *both;
+
+	for (int i = 0; i < 3; i++)
+		if (f->st.st_ino == c->pipes[i] && strncmp(f->link, "pipe:", 5) == 0)
+			return;
+	both = c->n_pipe_ends ? bsearch(&key, c->pipe_ends, c->n_pipe_ends, sizeof(key), by_inode) : NULL;
+	if (both && both->readers && both->writers) {
+		if (both->named && c->parted)
+			check_both_ends(c, f);
+		return;
+	}
+	if (!other_end_held(f, fds_mode(f))) {
+		check_writerless_fifo(c, f);
+		return;
+	}
+	if (!check_in_flight(c, f->st.st_ino))
+		refuse_pipe(c, f);
+}
+
+/* ---- sockets ---------------------------------------------------------------------------------------- */
+
+static bool is_own_socket(const struct check *c, ino_t inode)
+{
+	for (size_t i = 0; i < c->n_unix; i++)
+		if (c->unix_sockets[i] == inode)
+			return true;
+	return false;
+}
+
+static void collect_unix(void *arg, const struct ckpt_fd *f)
+{
+	struct check *c = arg;
+
+	if (!S_ISSOCK(f->st.st_mode))
+		return;
+	if (c->n_unix == c->room_unix) {
+		size_t room = c->room_unix ? c->room_unix * 2 : 64;
+		ino_t *more = realloc(c->unix_sockets, room * sizeof(*more));
+
+		if (!more)
+			return;
+		c->unix_sockets = more;
+		c->room_unix = room;
+	}
+	c->unix_sockets[c->n_unix++] = f->st.st_ino;
+}
+
+static int int_option(int fd, int option)
+{
+	int value = -1;
+	socklen_t len = sizeof(value);
+
+	return getsockopt(fd, SOL_SOCKET, option, &value, &len) < 0 ? -1 : value;
+}
+
+/* Only data can be relayed to another node; credentials and passed fds cannot. */
+static bool can_relay(const struct ckpt_fd *f, int fd)
+{
+	return int_option(fd, SO_PASSCRED) == 0 && fds_info(f, "scm_fds: %u") <= 0;
+}
+
+/* Uses the peer recorded at connect time (SO_PEERCRED), which is cheap even with thousands of sockets. */
+static void name_unix_peer(struct check *c, int fd)
+{
+	struct ucred peer = {0};
+	socklen_t len = sizeof(peer);
+	char name[64] = "a program";
+
+	if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) == 0 && peer.pid > 0)
+		check_name_process(peer.pid, name, sizeof(name));
+	check_set_peer_name(c, strncmp(name, "ssi-streams ", 12) ? name : "a program on another node");
+}
+
+/*
+ * Returns true if a datagram socket will be reconnected by name on the target. That is always done for
+ * per-node services, and for other named peers if the connection cannot be relayed.
+ */
+static bool reconnects_by_name(int fd, bool follow)
+{
+	struct sockaddr_un peer;
+	socklen_t len = sizeof(peer);
+
+	if (getpeername(fd, (struct sockaddr *)&peer, &len) < 0)
+		return true;
+	return node_names_at(&peer, len) || (!follow && len > offsetof(struct sockaddr_un, sun_path));
+}
+
+static void check_unix(struct check *c, const struct ckpt_fd *f, int fd)
+{
+	int type = int_option(fd, SO_TYPE);
+	json_t *refusals = c->refusals;
+	ino_t peer;
+
+	if (type == SOCK_DGRAM && reconnects_by_name(fd, c->parted))
+		return;
+	if (unix_peer(f->st.st_ino, &peer) < 0 || !peer || is_own_socket(c, peer) || check_in_flight(c, peer))
+		return;
+	if (c->parted && can_relay(f, fd))
+		c->refusals = c->parted;
+	check_refuse_fd(c, f, "this UNIX socket is connected to a process outside the application",
+			CHECK_FOLLOW);
+	if (c->refusals == c->parted)
+		name_unix_peer(c, fd);
+	c->refusals = refusals;
+}
+
+static void check_unread(struct check *c, const struct ckpt_fd *f, int fd, int domain)
+{
+	struct pollfd p = {.fd = fd, .events = POLLIN};
+	int bytes = 0;
+
+	if (domain == AF_NETLINK && poll(&p, 1, 0) > 0)
+		check_refuse_fd(c, f, "this netlink socket has unread messages",
+				"try again after the program has read them");
+	if (domain == AF_UNIX && int_option(fd, SO_PASSCRED) > 0 && ioctl(fd, FIONREAD, &bytes) == 0 && bytes)
+		check_refuse_fd(c, f, "this UNIX socket has unread messages with credentials (SO_PASSCRED)",
+				"try again after the program has read them");
+}
+
+static void check_socket(struct check *c, const struct ckpt_fd *f)
+{
+	_close_ int fd = fds_get(f);
+	char reason[96];
+	int domain;
+
+	if (fd < 0)
+		return;
+	domain = int_option(fd, SO_DOMAIN);
+	switch (domain) {
+	case AF_INET:
+	case AF_INET6:
+		check_inet(c, f, fd);
+		return;
+	case AF_UNIX:
+		check_unix(c, f, fd);
+		check_unread(c, f, fd, domain);
+		return;
+	case AF_NETLINK:
+		check_unread(c, f, fd, domain);
+		return;
+	case AF_PACKET:
+		return;
+	default:
+		snprintf(reason, sizeof(reason), "a socket of address family %d cannot be migrated", domain);
+		check_refuse_fd(c, f, reason, "make the program use TCP, UDP or UNIX sockets");
+	}
+}
+
+/* ---- devices and files ---- */
+
+/* Returns true if this /dev/tty refers to a pseudoterminal that the program created. */
+static bool is_own_terminal(const struct ckpt_fd *f)
+{
+	_close_ int fd = fds_get(f);
+	char path[TERMINAL_NAME];
+
+	return fd >= 0 && terminal_name(fd, f->pid, path);
+}
+
+static void check_char(struct check *c, const struct ckpt_fd *f)
+{
+	unsigned int major_nr = major(f->st.st_rdev), minor_nr = minor(f->st.st_rdev);
+
+	if (major_nr == 1 &&
+	    (minor_nr == 3 || minor_nr == 5 || minor_nr == 7 || minor_nr == 8 || minor_nr == 9))
+		return; /* /dev/null, zero, full, random and urandom */
+	if (major_nr == 5 && minor_nr == 2)
+		return; /* /dev/ptmx: a pty master that the program created */
+	if (major_nr >= 136 && major_nr <= 143)
+		return; /* a pty slave */
+	if (major_nr == 5 && minor_nr == 0 && is_own_terminal(f))
+		return;
+	if (major_nr == 4 || major_nr == 5)
+		check_refuse_fd(c, f, "a terminal of this node cannot be migrated",
+				"redirect this fd; only fds 0 to 2 are migrated automatically");
+	else
+		check_refuse_fd(c, f, "an open device cannot be migrated", "make the program close it");
+}
+
+/* A private /dev/shm is migrated; the host's is not. */
+static void check_shm(struct check *c, pid_t pid, int fd, const char *path)
+{
+	if (c->ipc_host && strncmp(path, CKPT_SHM "/", strlen(CKPT_SHM "/")) == 0)
+		check_refuse(c, pid, fd, path, "POSIX shared memory shared with the host cannot be migrated",
+			     "restart the application without --ipc host");
+}
+
+static void check_secret(struct check *c, pid_t pid, int fd, const char *path)
+{
+	if (strncmp(path, "/secretmem", strlen("/secretmem")) == 0)
+		check_refuse(c, pid, fd, path, "secret memory (memfd_secret) cannot be migrated",
+			     "configure the program not to use memfd_secret");
+}
+
+static void check_fd(void *arg, const struct ckpt_fd *f)
+{
+	struct check *c = arg;
+
+	check_shm(c, f->pid, f->fd, f->link);
+	check_secret(c, f->pid, f->fd, f->link);
+	if (strncmp(f->link, "anon_inode:", 11) == 0)
+		check_anon(c, f, f->link + 11);
+	else if (S_ISFIFO(f->st.st_mode))
+		check_pipe(c, f);
+	else if (S_ISSOCK(f->st.st_mode))
+		check_socket(c, f);
+	else if (S_ISCHR(f->st.st_mode))
+		check_char(c, f);
+	else if (S_ISBLK(f->st.st_mode))
+		check_refuse_fd(c, f, "an open block device cannot be migrated", "make the program close it");
+	else if (S_ISREG(f->st.st_mode)) {
+		check_database(c, f);
+		check_lease(c, f);
+	}
+}
+
+/* ---- processes ------------------------------------------------------------------------------------------- */
+
+static int tracer_of(pid_t pid)
+{
+	char path[64], line[256];
+	int tracer = 0;
+	FILE *f;
+
+	snprintf(path, sizeof(path), "/proc/%d/status", pid);
+	f = fopen(path, "re");
+	while (f && fgets(line, sizeof(line), f))
+		if (sscanf(line, "TracerPid: %d", &tracer) == 1)
+			break;
+	if (f)
+		fclose(f);
+	return tracer;
+}
+
+pid_t ckpt_tracer(const pid_t *pids)
+{
+	return pids && *pids ? tracer_of(*pids) : 0;
+}
+
+bool ckpt_traced(const pid_t *pids)
+{
+	return ckpt_tracer(pids) != 0;
+}
+
+/* Returns true if `is` holds for every thread of every process. */
+static bool all_threads(const pid_t *pids, bool (*is)(pid_t tid))
+{
+	bool all = true;
+
+	for (; all && pids && *pids; pids++) {
+		char path[64];
+		struct dirent *e;
+		DIR *d;
+
+		snprintf(path, sizeof(path), "/proc/%d/task", *pids);
+		d = opendir(path);
+		while (all && d && (e = readdir(d)))
+			all = *e->d_name == '.' || is((pid_t)strtol(e->d_name, NULL, 10));
+		if (d)
+			closedir(d);
+	}
+	return all;
+}
+
+/* An exited thread cannot be traced, so it counts as traced. */
+static bool is_traced(pid_t tid)
+{
+	return tracer_of(tid) || check_is_zombie(tid);
+}
+
+bool ckpt_all_traced(const pid_t *pids)
+{
+	return all_threads(pids, is_traced);
+}
+
+char ckpt_state(pid_t tid)
+{
+	char path[64], stat[512] = "", *end;
+	_close_ int fd = -1;
+
+	snprintf(path, sizeof(path), "/proc/%d/stat", tid);
+	fd = open(path, O_RDONLY | O_CLOEXEC);
+	if (fd < 0 || read(fd, stat, sizeof(stat) - 1) <= 0)
+		return 'X';
+	end = strrchr(stat, ')');
+	return end && end[1] ? end[2] : 'X';
+}
+
+static bool is_stopped(pid_t tid)
+{
+	return strchr("tZX", ckpt_state(tid));
+}
+
+bool ckpt_all_stopped(const pid_t *pids)
+{
+	return all_threads(pids, is_stopped);
+}
+
+/*
+ * CRIU injects its first instructions into the lowest executable mapping. The kernel does not allow that
+ * write if the mapping is shared and read-only.
+ */
+static void check_code(struct check *c, pid_t pid, const char *rights)
+{
+	if (rights[1] != 'w' && rights[3] == 's')
+		check_refuse(c, pid, -1, "",
+			     "the lowest executable mapping of this process is shared, so CRIU cannot inject "
+			     "its code",
+			     "disable shared executable memory in the program; for PHP, set "
+			     "opcache.jit_buffer_size=0");
+}
+
+/* Checks for memory that is shared with a device or with outside processes. */
+static void check_maps(struct check *c, pid_t pid)
+{
+	char path[64], line[PATH_MAX + 128], file[PATH_MAX], rights[5];
+	bool code = false;
+	FILE *f;
+
+	snprintf(path, sizeof(path), "/proc/%d/maps", pid);
+	f = fopen(path, "re");
+	while (f && fgets(line, sizeof(line), f)) {
+		file[0] = rights[0] = '\0';
+		sscanf(line, "%*s %4s %*s %*s %*s %4095[^\n]", rights, file);
+		if (!code && rights[0] && rights[2] == 'x') {
+			check_code(c, pid, rights);
+			code = true;
+		}
+		if (!*file)
+			continue;
+		check_shm(c, pid, -1, file);
+		check_secret(c, pid, -1, file);
+		if (strncmp(file, "/dev/", 5) == 0 && strncmp(file, "/dev/zero", 9) != 0 &&
+		    strncmp(file, "/dev/shm/", 9) != 0)
+			check_refuse(c, pid, -1, file, "mapped device memory cannot be migrated",
+				     "make the program unmap and close the device");
+		if (c->ipc_host && strncmp(file, "/SYSV", 5) == 0)
+			check_refuse(c, pid, -1, file,
+				     "System V shared memory shared with the host cannot be migrated",
+				     "restart the application without --ipc host");
+		if (strstr(file, "io_uring"))
+			check_refuse(c, pid, -1, file, "an io_uring instance cannot be migrated",
+				     "restart the application without --calls all");
+	}
+	if (f)
+		fclose(f);
+}
+
+json_t *ckpt_check(const pid_t *pids, const uint64_t pipes[3], char *const *data, pid_t root, bool ipc_host,
+		   json_t *parted)
+{
+	struct check c = {.refusals = json_array(),
+			  .pids = pids,
+			  .root = root,
+			  .pipes = pipes,
+			  .data = data,
+			  .ipc_host = ipc_host,
+			  .parted = parted};
+
+	groups_read();
+	check_sockets(&c, true);
+	fds_each(pids, collect_unix, &c);
+	check_peers(&c);
+	collect_pipes(&c);
+	check_many_pipes(&c);
+	fds_each(pids, check_fd, &c);
+	check_shared(&c);
+	check_process_tree(&c);
+	check_links(&c);
+	if (pids && *pids) {
+		check_mounts(&c, *pids, data);
+		check_own_mounts(&c);
+	}
+	for (const pid_t *p = pids; p && *p; p++) {
+		check_namespaces(&c, *p);
+		check_limits(&c, *p);
+		if (tracer_of(*p))
+			check_refuse(&c, *p, -1, "", "a debugger is attached to this process",
+				     "detach gdb or strace first");
+		check_maps(&c, *p);
+	}
+	holders_free(&c.own);
+	holders_free(&c.outside);
+	free(c.unix_sockets);
+	free(c.pipe_ends);
+	free(c.signers);
+	free(c.peers.sock);
+	return c.refusals;
+}
+
+const char *ckpt_refusal(json_t *list, char *out, size_t size)
+{
+	json_t *first = json_array_get(list, 0);
+	const char *path = json_string_value(json_object_get(first, "path"));
+
+	snprintf(out, size, "pid %d fd %d%s%s: %s", (int)json_integer_value(json_object_get(first, "pid")),
+		 (int)json_integer_value(json_object_get(first, "fd")), path && *path ? " " : "",
+		 path ? path : "", json_string_value(json_object_get(first, "reason")));
+	return json_string_value(json_object_get(first, "remedy"));
+}

@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Checks for files that block migration: inotify watches, and databases and mounts in data directories.
+ * needs.c lists the files that must exist on the target.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "ckpt/check/check.h"
+#include "ckpt/proc/files.h"
+#include "userland/lib/util/cleanup.h"
+
+#define DELETED " (deleted)"
+
+int check_stat_inside(pid_t pid, const char *path, struct stat *st)
+{
+	char inside[PATH_MAX + 32];
+
+	snprintf(inside, sizeof(inside), "/proc/%d/root%s", pid, path);
+	return stat(inside, st);
+}
+
+bool check_cut_deleted(char *path)
+{
+	size_t len = strlen(path), word = strlen(DELETED);
+
+	if (path[0] != '/' || len <= word || strcmp(path + len - word, DELETED) != 0)
+		return false;
+	path[len - word] = '\0';
+	return true;
+}
+
+/* ---- watches ---------------------------------------------------------------------------------- */
+
+/* CRIU reopens watched files by handle. Overlayfs supports handles only when mounted with nfs_export. */
+static bool lacks_file_handles(pid_t pid, unsigned int device)
+{
+	char path[64], line[PATH_MAX], mount[PATH_MAX], inside[PATH_MAX + 32];
+	struct file_handle none = {.handle_bytes = 0};
+	unsigned int major_nr, minor_nr;
+	bool without = false;
+	int id;
+	FILE *f;
+
+	snprintf(path, sizeof(path), "/proc/%d/mountinfo", pid);
+	f = fopen(path, "re");
+	while (f && !without && fgets(line, sizeof(line), f)) {
+		if (sscanf(line, "%*d %*d %u:%u %*s %4095s", &major_nr, &minor_nr, mount) != 3 ||
+		    (major_nr << 20 | minor_nr) != device || !strstr(line, " - overlay "))
+			continue;
+		snprintf(inside, sizeof(inside), "/proc/%d/root%s", pid, mount);
+		without = name_to_handle_at(AT_FDCWD, inside, &none, &id, 0) < 0 && errno == EOPNOTSUPP;
+	}
+	if (f)
+		fclose(f);
+	return without;
+}
+
+bool check_watches(const struct ckpt_fd *f)
+{
+	unsigned int device, last = 0;
+	char path[64], line[512];
+	bool lost = false;
+	FILE *info;
+
+	snprintf(path, sizeof(path), "/proc/%d/fdinfo/%d", f->pid, f->fd);
+	info = fopen(path, "re");
+	while (info && !lost && fgets(line, sizeof(line), info)) {
+		if (sscanf(line, "inotify wd:%*x ino:%*x sdev:%x", &device) != 1 || device == last)
+			continue;
+		lost = lacks_file_handles(f->pid, device);
+		last = device;
+	}
+	if (info)
+		fclose(info);
+	return lost;
+}
+
+/* ---- data directories ---- */
+
+bool check_in_data_dirs(char *const *dirs, const char *path)
+{
+	for (; dirs && *dirs; dirs++) {
+		size_t len = strlen(*dirs);
+
+		if (strncmp(path, *dirs, len) == 0 && (path[len] == '/' || !path[len]))
+			return true;
+	}
+	return false;
+}
+
+bool check_is_sqlite(const struct ckpt_fd *f)
+{
+	static const char begins[] = "SQLite format 3";
+	char path[64], head[sizeof(begins)] = "";
+	_close_ int fd = -1;
+
+	if (!S_ISREG(f->st.st_mode) || !f->st.st_nlink || fds_mode(f) == O_RDONLY)
+		return false;
+	snprintf(path, sizeof(path), "/proc/%d/fd/%d", f->pid, f->fd);
+	fd = open(path, O_RDONLY | O_CLOEXEC);
+	return fd >= 0 && pread(fd, head, sizeof(head), 0) == sizeof(head) &&
+	       memcmp(head, begins, sizeof(head)) == 0;
+}
+
+/*
+ * SQLite remembers the inode of a database, and the migrated copy has a different one. Without WAL, SQLite
+ * then refuses to write. With WAL, connections opened later ignore the locks of earlier ones, and both
+ * write.
+ */
+void check_database(struct check *c, const struct ckpt_fd *f)
+{
+	if (check_in_data_dirs(c->data, f->link) && check_is_sqlite(f))
+		check_refuse_fd(
+			c, f,
+			"SQLite would not recognise this open database after migration and could corrupt it",
+			"make the program close the database and try again; or stop the program, copy its "
+			"directory and start it on the target node");
+}
+
+void check_mounts(struct check *c, pid_t pid, char *const *data)
+{
+	char path[64], line[PATH_MAX], mount[PATH_MAX];
+	FILE *f;
+
+	snprintf(path, sizeof(path), "/proc/%d/mountinfo", pid);
+	f = data && *data ? fopen(path, "re") : NULL;
+	while (f && fgets(line, sizeof(line), f)) {
+		if (sscanf(line, "%*d %*d %*s %*s %4095s", mount) != 1)
+			continue;
+		files_unescape(mount);
+		if (check_in_data_dirs(data, mount))
+			check_refuse(c, pid, -1, mount,
+				     "a file system mounted inside a data directory would not be migrated",
+				     "unmount it, or pass each of the neighbouring directories to --data "
+				     "separately");
+	}
+	if (f)
+		fclose(f);
+}

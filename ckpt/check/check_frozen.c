@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Checks and saves file state after the freeze and before CRIU dumps, when the set of open files can no
+ * longer change.
+ */
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "ckpt/files/runfiles.h"
+#include "ckpt/check/check.h"
+#include "ckpt/proc/files.h"
+#include "ckpt/files/paths.h"
+#include "ckpt/files/owners.h"
+
+struct still {
+	struct check check;
+	struct runfiles runfiles;
+	FILE *out;
+};
+
+static void inspect_file(void *arg, const struct ckpt_file *f)
+{
+	struct still *s = arg;
+
+	check_link(&s->check, f);
+	owners_put(s->out, f);
+	runfiles_put(&s->runfiles, f);
+}
+
+static int report_first_refusal(json_t *refusals, char error[CKPT_ERROR_MAX])
+{
+	json_t *first = json_array_get(refusals, 0);
+
+	if (first)
+		snprintf(error, CKPT_ERROR_MAX, "%.700s: %s",
+			 json_string_value(json_object_get(first, "path")),
+			 json_string_value(json_object_get(first, "reason")));
+	return first ? -EPERM : 0;
+}
+
+int ckpt_check_frozen(const pid_t *pids, char *const *data, const char *images, char error[CKPT_ERROR_MAX])
+{
+	struct still s = {.check = {.refusals = json_array(), .pids = pids},
+			  .runfiles = {.pids = pids, .data = data, .images = images, .contents = -1}};
+	char path[PATH_MAX];
+	int err, late;
+
+	snprintf(path, sizeof(path), "%s/" OWNERS_FILE, images);
+	s.out = fopen(path, "we");
+	if (s.out)
+		files_each(pids, inspect_file, &s);
+	if (!s.out || ferror(s.out) | (fclose(s.out) != 0)) {
+		snprintf(error, CKPT_ERROR_MAX, "cannot write %.900s: %s", path, strerror(errno));
+		err = -EIO;
+	} else {
+		err = report_first_refusal(s.check.refusals, error);
+	}
+	late = runfiles_end(&s.runfiles, err ? NULL : error);
+	json_decref(s.check.refusals);
+	return err ?: late;
+}

@@ -1,0 +1,154 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Checks TCP and UDP sockets for state that a restore would lose. */
+#include <errno.h>
+#include <linux/inet_diag.h>
+#include <linux/tcp.h>
+#include <netinet/in.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "ckpt/check/check.h"
+#include "ckpt/proc/diag.h"
+#include "userland/lib/util/grow.h"
+
+#ifndef IPPROTO_MPTCP
+#define IPPROTO_MPTCP 262
+#endif
+#define TIME_WAIT 6 /* TCP_TIME_WAIT, which these headers do not define */
+
+/* ---- options ---------------------------------------------------------------------------------- */
+
+static int option(int fd, int level, int name)
+{
+	int value = -1;
+	socklen_t len = sizeof(value);
+
+	return getsockopt(fd, level, name, &value, &len) < 0 ? -1 : value;
+}
+
+/* Refuses sockets with error-queue notifications that are unread or still to come. */
+static void check_error_queue(struct check *c, const struct ckpt_fd *f, int fd)
+{
+	bool wanted = option(fd, IPPROTO_IP, IP_RECVERR) > 0 || option(fd, IPPROTO_IPV6, IPV6_RECVERR) > 0 ||
+		      option(fd, SOL_SOCKET, SO_TIMESTAMPING) > 0;
+	struct pollfd p = {.fd = fd};
+
+	if (option(fd, SOL_SOCKET, SO_ZEROCOPY) > 0)
+		check_refuse_fd(c, f,
+				"this socket uses zero-copy sends, whose completions cannot be migrated",
+				"configure the program not to use MSG_ZEROCOPY");
+	else if (wanted && poll(&p, 1, 0) > 0 && (p.revents & POLLERR))
+		check_refuse_fd(
+			c, f, "this socket has unread messages in its error queue, which cannot be migrated",
+			"try again after the program has read them (MSG_ERRQUEUE)");
+}
+
+/* ---- TCP ------------------------------------------------------------------------------------------ */
+
+/* sock_diag reports a socket's MD5 keys to privileged callers. */
+static void take_keys(struct check *c, const struct nlmsghdr *nlh)
+{
+	const struct inet_diag_msg *m = mnl_nlmsg_get_payload(nlh);
+	const struct nlattr *a;
+
+	mnl_attr_for_each(a, nlh, sizeof(*m))
+	{
+		if (mnl_attr_get_type(a) != INET_DIAG_MD5SIG || !mnl_attr_get_payload_len(a))
+			continue;
+		c->signers = grow(c->signers, &c->room_signers, c->n_signers * sizeof(*c->signers),
+				  sizeof(*c->signers));
+		c->signers[c->n_signers++] = m->idiag_inode;
+	}
+}
+
+static int take_tcp(const struct nlmsghdr *nlh, void *arg)
+{
+	struct check *c = arg;
+
+	peers_add(&c->peers, mnl_nlmsg_get_payload(nlh), IPPROTO_TCP);
+	take_keys(c, nlh);
+	return MNL_CB_OK;
+}
+
+static int take_udp(const struct nlmsghdr *nlh, void *arg)
+{
+	struct check *c = arg;
+
+	peers_add(&c->peers, mnl_nlmsg_get_payload(nlh), IPPROTO_UDP);
+	return MNL_CB_OK;
+}
+
+/*
+ * Dumps all sockets of the node at once, because there may be thousands. No socket option reveals an MD5
+ * key.
+ */
+int check_sockets(struct check *c, bool keys)
+{
+	int err = diag_each(IPPROTO_TCP, ~(1U << TIME_WAIT), keys, take_tcp, c);
+
+	diag_each(IPPROTO_UDP, ~0U, false, take_udp, c);
+	return err;
+}
+
+static bool has_md5(const struct check *c, ino_t inode)
+{
+	for (size_t i = 0; i < c->n_signers; i++)
+		if (c->signers[i] == inode)
+			return true;
+	return false;
+}
+
+static bool has_ao(int fd)
+{
+	struct tcp_ao_info_opt info = {0};
+	socklen_t len = sizeof(info);
+
+	return getsockopt(fd, IPPROTO_TCP, TCP_AO_INFO, &info, &len) == 0;
+}
+
+static void check_tcp(struct check *c, const struct ckpt_fd *f, int fd)
+{
+	struct pollfd urgent = {.fd = fd, .events = POLLPRI};
+	char ulp[32] = "", reason[96];
+	socklen_t len = sizeof(ulp) - 1;
+
+	if (getsockopt(fd, IPPROTO_TCP, TCP_ULP, ulp, &len) == 0 && *ulp) {
+		snprintf(reason, sizeof(reason), "a TCP upper-layer protocol (%s) cannot be migrated", ulp);
+		check_refuse_fd(c, f, reason, "disable kernel TLS (kTLS) in the program's configuration");
+	}
+	if (has_md5(c, f->st.st_ino))
+		check_refuse_fd(c, f, "TCP MD5 signature keys cannot be migrated",
+				"run the program without TCP MD5 signatures");
+	if (has_ao(fd))
+		check_refuse_fd(c, f, "TCP-AO keys cannot be migrated", "run the program without TCP-AO");
+	if (poll(&urgent, 1, 0) > 0 && urgent.revents & POLLPRI)
+		check_refuse_fd(c, f, "unread TCP urgent data cannot be migrated",
+				"try again after the program has read the data");
+	if (check_closed_with_unread(fd))
+		check_refuse_fd(c, f, "unread data on a closed connection cannot be migrated",
+				"try again after the program has read the data");
+}
+
+void check_inet(struct check *c, const struct ckpt_fd *f, int fd)
+{
+	int protocol = option(fd, SOL_SOCKET, SO_PROTOCOL);
+
+	if (protocol == IPPROTO_MPTCP) {
+		check_refuse_fd(c, f, "an MPTCP socket cannot be migrated",
+				"restart the application without --calls all; it then falls back to TCP");
+		return;
+	}
+	if (protocol == IPPROTO_SCTP) {
+		check_refuse_fd(c, f, "an SCTP socket cannot be migrated", "make the program use TCP");
+		return;
+	}
+	if (protocol == IPPROTO_TCP)
+		check_tcp(c, f, fd);
+	else
+		check_multicast(c, f, fd);
+	check_error_queue(c, f, fd);
+}

@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Checks for namespaces that a program created for itself or for some of its processes. CRIU dumps the
+ * namespaces of the root process of the images, but not those that only its descendants are in.
+ */
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "ckpt/check/check.h"
+
+static ino_t namespace_inode(pid_t pid, const char *name)
+{
+	char path[64];
+	struct stat st;
+
+	snprintf(path, sizeof(path), "/proc/%d/ns/%s", pid, name);
+	return stat(path, &st) < 0 ? 0 : st.st_ino;
+}
+
+/* A process that has exited in the meantime counts as not differing. */
+static bool differs(pid_t pid, const char *name, pid_t of, const char *name_of)
+{
+	ino_t own = namespace_inode(pid, name), other = namespace_inode(of, name_of);
+
+	return own && other && own != other;
+}
+
+static const struct space {
+	const char *name, *words;
+	bool first; /* allowed if the root process and all others share it */
+} spaces[] = {{"mnt", "a mount", false},	  {"net", "a network", false}, {"pid", "a PID", false},
+	      {"user", "a user", false},	  {"time", "a time", true},    {"ipc", "an IPC", true},
+	      {"uts", "a UTS (host name)", true}, {"cgroup", "a cgroup", true}};
+
+/* Without --calls all, a program can create only mount namespaces (spaces[0]). See run/app/seccomp.c. */
+static void refuse(struct check *c, pid_t pid, const struct space *s)
+{
+	char reason[96];
+
+	snprintf(reason, sizeof(reason), "this process has %s namespace of its own", s->words);
+	check_refuse(
+		c, pid, -1, s->name, reason,
+		s == spaces
+			? "disable the program's sandboxing (PrivateTmp or similar)"
+			: "restart the application without --calls all; it then runs without namespaces or "
+			  "reports what to disable");
+}
+
+/* Returns true if the process has created a namespace that only its future children will enter. */
+static bool differs_for_children(pid_t pid, const char *name)
+{
+	char below[32];
+
+	snprintf(below, sizeof(below), "%s_for_children", name);
+	return differs(pid, below, pid, name);
+}
+
+void check_namespaces(struct check *c, pid_t pid)
+{
+	for (size_t i = 0; i < sizeof(spaces) / sizeof(spaces[0]); i++) {
+		const struct space *s = &spaces[i];
+
+		if ((pid != c->pids[0] && differs(pid, s->name, s->first ? c->root : c->pids[0], s->name)) ||
+		    differs_for_children(pid, s->name))
+			refuse(c, pid, s);
+	}
+}

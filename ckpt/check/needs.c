@@ -1,0 +1,571 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Builds the list of files and other resources that the target must provide. Paths are resolved as the
+ * processes see them.
+ *
+ * CRIU migrates only deleted files. Every other file must exist on the target with the same size, and a
+ * file open for writing must be the same file. There are two exceptions. An append-only log below /var/log
+ * continues in the target's own file, which is created if necessary; elsewhere such a file could belong to
+ * a database and must not be split. In /run and /tmp, which are emptied at boot, the target creates lock
+ * files, PID files and the directories that hold them or sockets. The program's other runtime files there
+ * are copied (runfiles.c).
+ */
+#include <arpa/inet.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <linux/un.h>
+#include <pwd.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "ckpt/files/runfiles.h"
+#include "ckpt/check/check.h"
+#include "ckpt/sockets/multicast.h"
+#include "ckpt/files/paths.h"
+#include "ckpt/refusals.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/appfiles/data_dirs.h"
+#include "userland/lib/util/jsonline.h"
+#include "userland/lib/appfiles/pid_mark.h"
+#include "userland/lib/kernel/unix_name.h"
+
+/* The list must fit in one JSON line together with the rest of the program's description (JSONLINE_MAX). */
+#define LIST_BYTES  (880 << 10)
+#define FILES_BYTES (640 << 10) /* share for files; CRIU checks any that do not fit */
+#define FILE_BYTES  112		/* size of one entry, excluding its path */
+
+/* ---- the list --------------------------------------------------------------------------------- */
+
+struct files {
+	json_t *list; /* see ckpt_files() */
+	char *const *data;
+	bool addresses;	   /* also list socket addresses */
+	size_t bytes;	   /* estimated size of the file and directory entries */
+	int64_t since_ns;  /* when the application started on this node */
+	off_t runfiles;	   /* total bytes of runtime files */
+	json_t *databases; /* open SQLite databases */
+	pid_t pid;	   /* process being scanned */
+	uid_t user;	   /* its effective UID */
+};
+
+static void select_process(struct files *fs, pid_t pid)
+{
+	if (fs->pid != pid)
+		fs->user = fds_user(pid);
+	fs->pid = pid;
+}
+
+/*
+ * Returns true if the existing entry is at least as strict. A reader of a log needs its content, and a
+ * writer needs the very same file.
+ */
+static bool is_listed(const struct files *fs, const char *path, bool grows, bool log)
+{
+	json_t *there = json_object_get(fs->list, path);
+
+	return there && (log || (!json_object_get(there, "log") &&
+				 (!grows || json_is_true(json_object_get(there, "grows")))));
+}
+
+static void set_owner(const struct files *fs, json_t *file, const struct stat *st)
+{
+	json_object_set_new(file, "owner", json_pack("[II]", (json_int_t)st->st_uid, (json_int_t)st->st_gid));
+	json_object_set_new(file, "own", json_boolean(fs->user == st->st_uid));
+}
+
+/* `log` describes how to create the file if the target lacks it. If NULL, the file must exist. */
+static void add_file(struct files *fs, const char *path, const struct stat *st, bool grows, json_t *log)
+{
+	json_t *o = jsonline_string(path, PATH_MAX), *file;
+	const char *key = json_string_value(o);
+
+	if (key && strcmp(key, path) == 0 && path[0] == '/' && !check_in_data_dirs(fs->data, path) &&
+	    !files_is_virtual(path) && (S_ISREG(st->st_mode) || S_ISDIR(st->st_mode)) &&
+	    fs->bytes < FILES_BYTES && !is_listed(fs, key, grows, log)) {
+		fs->bytes += strlen(key) + FILE_BYTES;
+		file = json_pack("{sI sb sI sI}", "size",
+				 (json_int_t)(!S_ISREG(st->st_mode) ? -1
+					      : log		    ? 0
+								    : st->st_size),
+				 "grows", grows, "inode", (json_int_t)st->st_ino, "written",
+				 (json_int_t)st->st_mtim.tv_sec * 1000000000 + st->st_mtim.tv_nsec);
+		if (!log || fs->user != 0) /* log rotation may change the owner */
+			set_owner(fs, file, st);
+		if (log)
+			json_object_set(file, "log", log);
+		json_object_set_new(fs->list, key, file);
+	}
+	json_decref(o);
+}
+
+/* Adds a parent directory below /run, /tmp or similar, which the target may create. */
+static void add_dir(void *arg, const char *dir, const struct stat *in, const struct stat *st)
+{
+	json_t *log =
+		json_pack("[iiisi]", (int)st->st_mode, (int)st->st_uid, (int)st->st_gid, "", (int)in->st_uid);
+
+	add_file(arg, dir, st, false, log);
+	json_decref(log);
+}
+
+/* Temporary files come and go during the scan. Only those that exist during the freeze matter. */
+static bool is_gone(const struct files *fs, const char *path, const struct stat *st)
+{
+	struct stat there;
+
+	return runfiles_place(path) &&
+	       (check_stat_inside(fs->pid, path, &there) < 0 || there.st_ino != st->st_ino);
+}
+
+/* Marks the entry as "made" if it is a runtime file that will be copied. */
+static void mark_runtime_file(struct files *fs, const char *key, const char *path, const struct stat *st)
+{
+	json_t *file = json_object_get(fs->list, key);
+	_close_ int found = -1;
+	struct stat in;
+
+	if (!file || json_object_get(file, "made") || json_object_get(file, "log"))
+		return;
+	found = runfiles_find(path, st, fs->user, fs->since_ns, &in);
+	if (found < 0 && is_gone(fs, path, st))
+		json_object_del(fs->list, key);
+	if (found < 0 || st->st_size > RUNFILES_MAX - fs->runfiles)
+		return;
+	fs->runfiles += st->st_size;
+	runfiles_each_parent(path, add_dir, fs);
+	if (fs->bytes >= FILES_BYTES) { /* its parent directory may not have fitted */
+		json_object_del(fs->list, key);
+		return;
+	}
+	json_object_set_new(file, "made",
+			    json_pack("{si sb}", "above", (int)in.st_uid, "numbered",
+				      runfiles_numbered(path, fs->pid)));
+}
+
+/* Outside the temporary directories, a socket's parent directory must exist on the target, with any owner. */
+static void need_dir(struct files *fs, const char *path)
+{
+	const char *slash = strrchr(path, '/');
+	char dir[PATH_MAX];
+	struct stat st;
+
+	if (path[0] != '/' || slash == path)
+		return;
+	snprintf(dir, sizeof(dir), "%.*s", (int)(slash - path), path);
+	if (json_object_get(fs->list, dir) || check_stat_inside(fs->pid, dir, &st) < 0)
+		return;
+	add_file(fs, dir, &st, false, NULL);
+	json_object_del(json_object_get(fs->list, dir), "owner");
+}
+
+/* Adds the parent directories that `path` needs. */
+static void add_parent_dirs(void *fs, const char *path)
+{
+	runfiles_place(path) ? runfiles_each_parent(path, add_dir, fs) : need_dir(fs, path);
+}
+
+/*
+ * Gets the local address that the socket requires, as text. A connected datagram socket can send from any
+ * address and requires none.
+ */
+static bool own_address(int fd, char text[INET6_ADDRSTRLEN])
+{
+	struct sockaddr_storage at, to;
+	const struct sockaddr_in6 *six = (struct sockaddr_in6 *)&at;
+	const struct in_addr *four = &((struct sockaddr_in *)&at)->sin_addr;
+	socklen_t len = sizeof(at), to_len = sizeof(to);
+	int type = 0, free_bind = 0;
+
+	if (getsockname(fd, (struct sockaddr *)&at, &len) < 0 ||
+	    (at.ss_family != AF_INET && at.ss_family != AF_INET6))
+		return false;
+	len = sizeof(type);
+	getsockopt(fd, SOL_SOCKET, SO_TYPE, &type, &len);
+	len = sizeof(free_bind);
+	getsockopt(fd, IPPROTO_IP, IP_FREEBIND, &free_bind, &len);
+	if (free_bind || (type != SOCK_STREAM && getpeername(fd, (struct sockaddr *)&to, &to_len) == 0))
+		return false;
+	if (at.ss_family == AF_INET6 && !IN6_IS_ADDR_V4MAPPED(&six->sin6_addr))
+		return !IN6_IS_ADDR_UNSPECIFIED(&six->sin6_addr) && !IN6_IS_ADDR_LOOPBACK(&six->sin6_addr) &&
+		       inet_ntop(AF_INET6, &six->sin6_addr, text, INET6_ADDRSTRLEN);
+	if (at.ss_family == AF_INET6)
+		four = (const struct in_addr *)&six->sin6_addr.s6_addr[12];
+	return four->s_addr != INADDR_ANY && ntohl(four->s_addr) >> 24 != IN_LOOPBACKNET &&
+	       inet_ntop(AF_INET, four, text, INET6_ADDRSTRLEN);
+}
+
+/*
+ * Gets the path of a UNIX socket. A relative name is resolved with SIOCUNIXFILE, because the process may
+ * have changed directory since bind().
+ */
+static bool unix_path(int fd, const struct sockaddr_un *un, char path[PATH_MAX])
+{
+	_close_ int file = *un->sun_path == '/' ? -1 : ioctl(fd, SIOCUNIXFILE);
+	char link[64];
+	ssize_t n;
+
+	snprintf(path, PATH_MAX, "%s", un->sun_path);
+	if (file < 0)
+		return *path == '/';
+	snprintf(link, sizeof(link), "/proc/self/fd/%d", file);
+	n = readlink(link, path, PATH_MAX - 1);
+	path[n > 0 ? n : 0] = '\0';
+	check_cut_deleted(path);
+	return *path == '/';
+}
+
+/* CRIU unlinks every socket's path on the target, even if the socket file was already removed here. */
+static void add_unix(struct files *fs, const struct ckpt_fd *f, int fd, const struct sockaddr_un *un)
+{
+	char key[PATH_MAX + 1] = "=";
+	struct stat st = f->st;
+	json_t *o;
+
+	if (*un->sun_path == '/')
+		add_parent_dirs(fs, un->sun_path);
+	if (!fs->addresses || !unix_path(fd, un, key + 1))
+		return;
+	check_stat_inside(f->pid, key + 1, &st);
+	o = jsonline_string(key, sizeof(key));
+	if (strcmp(json_string_value(o), key) == 0)
+		json_object_set_new(fs->list, key, json_pack("{si}", "uid", (int)st.st_uid));
+	json_decref(o);
+}
+
+/* Accepted connections report their listener's name but do not bind it. */
+static bool binds_name(int fd, int *type)
+{
+	struct sockaddr_un peer;
+	socklen_t len = sizeof(*type), peer_len = sizeof(peer);
+
+	return getsockopt(fd, SOL_SOCKET, SO_TYPE, type, &len) == 0 &&
+	       (*type == SOCK_DGRAM || getpeername(fd, (struct sockaddr *)&peer, &peer_len) < 0);
+}
+
+static void add_abstract(struct files *fs, int fd)
+{
+	char key[3 + 2 * UNIX_ABSTRACT_MAX + 1], shown[UNIX_ABSTRACT_MAX + 2] = "@";
+	const size_t begins = offsetof(struct sockaddr_un, sun_path) + 1;
+	struct sockaddr_un un;
+	socklen_t len = sizeof(un);
+	int type;
+
+	if (getsockname(fd, (struct sockaddr *)&un, &len) < 0 || len <= begins || len > sizeof(un) ||
+	    !binds_name(fd, &type))
+		return;
+	snprintf(key, sizeof(key), "=@%d", type);
+	for (size_t i = 0; i < len - begins; i++)
+		snprintf(key + 3 + 2 * i, 3, "%02hhx", un.sun_path[1 + i]);
+	memcpy(shown + 1, un.sun_path + 1, len - begins);
+	json_object_set_new(fs->list, key, json_pack("{so}", "name", jsonline_string(shown, sizeof(shown))));
+}
+
+static void add_socket(struct files *fs, const struct ckpt_fd *f)
+{
+	_close_ int fd = fds_get(f);
+	char text[INET6_ADDRSTRLEN];
+	struct sockaddr_un un = {0};
+	socklen_t len = sizeof(un) - 1;
+
+	if (fs->addresses && fd >= 0)
+		check_add_groups(fs->list, fd);
+	if (fd >= 0 && getsockname(fd, (struct sockaddr *)&un, &len) == 0 && un.sun_family == AF_UNIX) {
+		if (*un.sun_path)
+			add_unix(fs, f, fd, &un);
+		else if (fs->addresses)
+			add_abstract(fs, fd);
+	} else if (fs->addresses && fd >= 0 && own_address(fd, text) && !json_object_get(fs->list, text))
+		json_object_set_new(fs->list, text, json_object());
+}
+
+static void add_pipe(struct files *fs, const struct ckpt_fd *f)
+{
+	char key[PATH_MAX + 1];
+	json_t *pipe;
+
+	if (f->link[0] != '/' || !f->st.st_nlink || check_in_data_dirs(fs->data, f->link) ||
+	    files_is_virtual(f->link))
+		return;
+	snprintf(key, sizeof(key), "|%s", f->link);
+	pipe = json_pack("{sb}", "grows", 1);
+	set_owner(fs, pipe, &f->st);
+	json_object_set_new(fs->list, key, pipe);
+	mark_runtime_file(fs, key, f->link, &f->st);
+}
+
+static bool is_pid_or_lock_file(const struct ckpt_fd *f, char text[PID_MARK_MAX])
+{
+	char path[64];
+	_close_ int fd = -1;
+
+	if (f->st.st_size >= PID_MARK_MAX || !S_ISREG(f->st.st_mode) || !runfiles_place(f->link))
+		return false;
+	snprintf(path, sizeof(path), "/proc/%d/fd/%d", f->pid, f->fd);
+	fd = open(path, O_RDONLY | O_CLOEXEC);
+	return fd >= 0 && pid_mark_read(fd, text) == 0;
+}
+
+/*
+ * Describes how to create the file on the target, or returns NULL. A log has mode, user and group. A lock
+ * or PID file also has its content and the owner of its directory. Another program's PID file that is
+ * merely being read does not qualify, because its PID is meaningless on the target.
+ */
+static json_t *creation_attrs(const struct files *fs, const struct ckpt_fd *f, int flags)
+{
+	bool writes = flags >= 0 && (flags & O_ACCMODE) != O_RDONLY,
+	     log = writes && flags & O_APPEND && files_is_log(f->link),
+	     own = writes || (!f->st.st_size && f->st.st_uid == fs->user);
+	char text[PID_MARK_MAX];
+	struct stat in = {0}, st;
+
+	if (!log && (!own || !is_pid_or_lock_file(f, text) || !runfiles_stat(f->link, &in, &st)))
+		return NULL;
+	return json_pack(log ? "[iii]" : "[iiisi]", (int)(f->st.st_mode & ALLPERMS), (int)f->st.st_uid,
+			 (int)f->st.st_gid, text, (int)in.st_uid);
+}
+
+static void add_fd(void *arg, const struct ckpt_fd *f)
+{
+	struct files *fs = arg;
+	char name[PATH_MAX];
+	json_t *log;
+	int flags;
+
+	select_process(fs, f->pid);
+	if (S_ISSOCK(f->st.st_mode))
+		add_socket(fs, f);
+	if (S_ISFIFO(f->st.st_mode))
+		add_pipe(fs, f);
+	if (strcmp(f->link, "anon_inode:inotify") == 0)
+		check_watched(f, add_parent_dirs, fs);
+	if (!S_ISREG(f->st.st_mode) && !S_ISDIR(f->st.st_mode))
+		return;
+	flags = fds_info(f, "flags: %o");
+	snprintf(name, sizeof(name), "%s", f->link);
+	if (!f->st.st_nlink || check_cut_deleted(name))
+		return;
+	log = creation_attrs(fs, f, flags);
+	if (log)
+		runfiles_each_parent(name, add_dir, fs);
+	add_file(fs, name, &f->st, log || flags < 0 || (flags & O_ACCMODE) != O_RDONLY, log);
+	check_add_locks(json_object_get(fs->list, name), f);
+	mark_runtime_file(fs, name, name, &f->st);
+	if (fs->addresses && !log && check_is_sqlite(f))
+		json_array_append_new(fs->databases, json_string(name));
+	json_decref(log);
+}
+
+static void add_mapped(struct files *fs, const char *path, const struct stat *st, bool writes)
+{
+	add_file(fs, path, st, writes, NULL);
+	mark_runtime_file(fs, path, path, st);
+}
+
+static void add_maps(struct files *fs, pid_t pid)
+{
+	char path[64], line[PATH_MAX + 128], file[PATH_MAX], last[PATH_MAX] = "", rights[5];
+	struct stat st;
+	FILE *f;
+
+	snprintf(path, sizeof(path), "/proc/%d/maps", pid);
+	f = fopen(path, "re");
+	while (f && fgets(line, sizeof(line), f)) {
+		file[0] = '\0';
+		if (sscanf(line, "%*s %4s %*s %*s %*s %4095[^\n]", rights, file) != 2 ||
+		    strcmp(file, last) == 0)
+			continue;
+		snprintf(last, sizeof(last), "%s", file);
+		if (!check_cut_deleted(file) && file[0] == '/' && check_stat_inside(pid, file, &st) == 0)
+			add_mapped(fs, file, &st, rights[3] == 's' && rights[1] == 'w');
+	}
+	if (f)
+		fclose(f);
+}
+
+static void add_cwd(struct files *fs, pid_t pid)
+{
+	char path[64], cwd[PATH_MAX];
+	struct stat st;
+	ssize_t n;
+
+	snprintf(path, sizeof(path), "/proc/%d/cwd", pid);
+	n = readlink(path, cwd, sizeof(cwd) - 1);
+	if (n <= 0 || stat(path, &st) < 0)
+		return;
+	cwd[n] = '\0';
+	if (check_cut_deleted(cwd)) /* CRIU briefly recreates it at its old path */
+		add_parent_dirs(fs, cwd);
+	else
+		add_file(fs, cwd, &st, false, NULL);
+}
+
+/* ---- remedies ---- */
+
+static bool has_database(const struct files *fs, const char *dir)
+{
+	char *const dirs[] = {(char *)dir, NULL};
+	json_t *path;
+	size_t i;
+
+	json_array_foreach(fs->databases, i, path)
+	{
+		if (check_in_data_dirs(dirs, json_string_value(path)))
+			return true;
+	}
+	return false;
+}
+
+/*
+ * The target's default remedy is to migrate the directory with --data. Overrides it where that would be
+ * refused as well.
+ */
+static void override_remedy(const struct files *fs, const char *path, json_t *file)
+{
+	char dir[PATH_MAX], other[NAME_MAX + 1];
+
+	if (!json_is_true(json_object_get(file, "grows")) || json_object_get(file, "log") || *path != '/')
+		return;
+	snprintf(dir, sizeof(dir), "%.*s", (int)(strrchr(path, '/') - path) ?: 1, path);
+	if (has_database(fs, dir))
+		json_object_set_new(file, "remedy",
+				    json_sprintf("SQLite identifies an open database by its inode: stop the "
+						 "program, copy %s to the "
+						 "target node and start the program there",
+						 dir));
+	else if (!data_dirs_shared(dir) && data_dirs_taken(dir, "", other))
+		json_object_set_new(file, "remedy",
+				    json_sprintf("application %s also uses %s: make this program write to "
+						 "its own directory, and pass "
+						 "that to ssi-run --data",
+						 other, dir));
+}
+
+static json_t *list(const pid_t *pids, char *const *data, bool addresses)
+{
+	struct files fs = {.list = json_object(),
+			   .data = data,
+			   .addresses = addresses,
+			   .since_ns = runfiles_since(pids),
+			   .databases = json_array()};
+	const char *path;
+	json_t *file;
+
+	for (const pid_t *p = pids; p && *p; p++) {
+		select_process(&fs, *p);
+		add_maps(&fs, *p);
+		add_cwd(&fs, *p);
+	}
+	fds_each(pids, add_fd, &fs);
+	json_object_foreach(fs.list, path, file)
+	{
+		if (addresses)
+			override_remedy(&fs, path, file);
+	}
+	json_decref(fs.databases);
+	return fs.list;
+}
+
+/* Returns the UID that was examined, so that the caller can skip repeats. */
+static uid_t add_user(json_t *files, pid_t pid, uid_t last)
+{
+	char path[64], key[128];
+	const struct passwd *pw;
+	struct stat st;
+
+	snprintf(path, sizeof(path), "/proc/%d", pid);
+	if (stat(path, &st) < 0 || st.st_uid == last)
+		return last;
+	pw = getpwuid(st.st_uid);
+	if (pw && snprintf(key, sizeof(key), "~%s", pw->pw_name) < (int)sizeof(key))
+		json_object_set_new(files, key, json_pack("{si}", "uid", (int)st.st_uid));
+	return st.st_uid;
+}
+
+/* ---- trimming the list to size ---- */
+
+static bool has_locks(const char *name, json_t *file)
+{
+	(void)name;
+	return json_object_get(file, "locks");
+}
+
+static bool is_runtime_file(const char *name, json_t *file)
+{
+	(void)name;
+	return json_object_get(file, "made");
+}
+
+static bool is_socket(const char *name, json_t *file)
+{
+	(void)file;
+	return *name == '=';
+}
+
+/*
+ * A program with thousands of pipes, sockets and locks must still be able to migrate. These entries are
+ * dropped first, because the target checks each again when it creates or acquires it (runfiles_restore.c,
+ * unix_paths.c, locks.c) and rolls back on failure.
+ */
+static void trim_to_size(json_t *files)
+{
+	static bool (*const less[])(const char *name, json_t *file) = {has_locks, is_runtime_file, is_socket};
+	const char *name;
+	json_t *file;
+	void *next;
+
+	for (size_t i = 0; i < sizeof(less) / sizeof(less[0]); i++) {
+		if (json_dumpb(files, NULL, 0, JSON_COMPACT) <= LIST_BYTES)
+			return;
+		json_object_foreach_safe(files, next, name, file)
+		{
+			if (!less[i](name, file))
+				continue;
+			if (less[i] == has_locks)
+				json_object_del(file, "locks");
+			else
+				json_object_del(files, name);
+		}
+	}
+}
+
+json_t *ckpt_files(const pid_t *pids, char *const *data)
+{
+	json_t *files;
+	uid_t last = 0;
+
+	groups_read();
+	files = list(pids, data, true);
+	runfiles_alone(files, pids);
+	check_services(files, pids);
+	for (const pid_t *p = pids; p && *p; p++)
+		last = add_user(files, *p, last);
+	trim_to_size(files);
+	return files;
+}
+
+/* ---- logs ------------------------------------------------------------------------------------- */
+
+int ckpt_logs_save(const pid_t *pids, char *const *data, const char *dir)
+{
+	json_t *files = list(pids, data, false), *logs = json_object(), *file, *log;
+	char path[PATH_MAX];
+	const char *name;
+	int err;
+
+	json_object_foreach(files, name, file)
+	{
+		log = json_object_get(file, "log");
+		if (log)
+			json_object_set(logs, name, log);
+	}
+	snprintf(path, sizeof(path), "%s/" CKPT_LOGS_FILE, dir);
+	err = json_dump_file(logs, path, JSON_COMPACT) < 0 ? -EIO : 0;
+	json_decref(logs);
+	json_decref(files);
+	return err;
+}

@@ -1,0 +1,456 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Runs one request against `criu swrk`, CRIU's RPC service on a socket. The few protobuf fields needed are
+ * encoded and decoded by hand, with field numbers from CRIU's rpc.proto. CRIU sends a notification at each
+ * point, and our reply tells it to continue or abort.
+ */
+#include "ckpt/criu/criu.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <linux/sched.h>
+#include <poll.h>
+#include <sched.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/mount.h>
+#include <sys/pidfd.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "ckpt/criu/adopt.h"
+#include "ckpt/images/images.h"
+#include "ckpt/job.h"
+#include "ckpt/processes.h"
+#include "ckpt/criu/terminals.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/proto/streams.h"
+
+#define GHOST_LIMIT	 (1U << 30)
+#define FORK_TRIES	 200
+#define LOG_LEVEL	 2 /* errors and warnings */
+#define CRIU_FD		 3 /* the RPC socket's fd in CRIU */
+#define PIPE_FD		 4 /* first of the three stdio pipes */
+#define FIRST_STEP_MS	 1
+#define REQUEST_OVERHEAD 64 /* bytes reserved for the enclosing request */
+
+/* ---- error messages from CRIU's log ---- */
+
+/* Returns the text of a log line such as "(00.012345) Error (file.c:123): text", or NULL. */
+static const char *error_text(const char *line)
+{
+	const char *at = strstr(line, "Error (");
+
+	if (!at)
+		return NULL;
+	at = strstr(at, "): ");
+	return at ? at + 3 : NULL;
+}
+
+static void error_from_log(struct ckpt_job *j, const char *log, const char *what)
+{
+	char path[4096], line[1024], last[2][384] = {"", ""};
+	FILE *f;
+
+	snprintf(path, sizeof(path), "%s/%s", j->dir, log);
+	f = fopen(path, "re");
+	while (f && fgets(line, sizeof(line), f)) {
+		const char *text = error_text(line);
+
+		/*
+		 * Keep the first two errors, because later ones are consequences. rlimit errors are
+		 * harmless.
+		 */
+		if (!text || last[1][0] || strncmp(text, "rlimit", 6) == 0)
+			continue;
+		line[strcspn(line, "\n")] = '\0';
+		snprintf(last[last[0][0] ? 1 : 0], sizeof(last[0]), "%s", text);
+	}
+	if (f)
+		fclose(f);
+	snprintf(j->error, sizeof(j->error), "%s%s%s%s%s", what, last[0][0] ? ": " : "", last[0],
+		 last[1][0] ? "; " : "", last[1]);
+}
+
+/* ---- request ---------------------------------------------------------------------------- */
+
+/*
+ * Keys that do not fit in the request are dropped. CRIU then saves those files in the images, as it does
+ * for all unlinked files.
+ */
+static void put_external(struct criu_rpc *m, json_t *keys)
+{
+	json_t *key;
+	size_t i;
+
+	json_array_foreach(keys, i, key)
+	{
+		const char *text = json_string_value(key) ?: "";
+
+		if (*text && m->len + strlen(text) + REQUEST_OVERHEAD < sizeof(m->data))
+			rpc_put_text(m, CRIU_OPTS_EXTERNAL, text);
+	}
+}
+
+/* The image directory is passed as an fd number of this process, which CRIU opens through /proc. */
+static void put_options(struct criu_rpc *m, const struct criu *c)
+{
+	const struct ckpt_job *j = c->job;
+	bool restore = c->type == CRIU_RESTORE;
+
+	rpc_put_int(m, CRIU_OPTS_IMAGES_DIR_FD, (uint64_t)c->dir);
+	if (!restore)
+		rpc_put_int(m, CRIU_OPTS_PID, (uint64_t)j->root);
+	if (!restore && j->parent)
+		rpc_put_text(m, CRIU_OPTS_PARENT_IMG, j->parent);
+	if (c->type == CRIU_SINGLE_PRE_DUMP || (!restore && j->parent))
+		rpc_put_int(m, CRIU_OPTS_TRACK_MEM, 1);
+	rpc_put_int(m, j->tcp != CKPT_TCP_IMAGES ? CRIU_OPTS_TCP_CLOSE : CRIU_OPTS_TCP_ESTABLISHED, 1);
+	rpc_put_int(m, CRIU_OPTS_TCP_SKIP_IN_FLIGHT, 1); /* see ckpt_queues_save() */
+	rpc_put_int(m, CRIU_OPTS_EXT_UNIX_SK, 1);
+	rpc_put_int(m, CRIU_OPTS_FILE_LOCKS, 1);
+	rpc_put_int(m, CRIU_OPTS_LINK_REMAP, 1);
+	rpc_put_int(m, CRIU_OPTS_LOG_LEVEL, LOG_LEVEL);
+	rpc_put_text(m, CRIU_OPTS_LOG_FILE, restore ? CKPT_LOG_RESTORE : CKPT_LOG_DUMP);
+	rpc_put_int(m, CRIU_OPTS_NOTIFY_SCRIPTS, 1);
+	rpc_put_int(m, CRIU_OPTS_MANAGE_CGROUPS_MODE, CRIU_CG_IGNORE);
+	rpc_put_int(m, CRIU_OPTS_GHOST_LIMIT, GHOST_LIMIT);
+	rpc_put_int(m, CRIU_OPTS_NETWORK_LOCK, CRIU_NETWORK_LOCK_SKIP);
+	if (restore && j->lazy)
+		rpc_put_int(m, CRIU_OPTS_LAZY_PAGES, 1);
+	if (j->root != j->init)
+		rpc_put_int(m, restore ? CRIU_OPTS_RST_SIBLING : CRIU_OPTS_SHELL_JOB, 1);
+	for (int i = 0; restore && i < 3; i++) {
+		struct criu_rpc pipe = {0};
+		char key[64];
+
+		snprintf(key, sizeof(key), "pipe:[%llu]", (unsigned long long)j->pipes[i].inode);
+		rpc_put_text(&pipe, CRIU_INHERIT_KEY, key);
+		rpc_put_int(&pipe, CRIU_INHERIT_FD, (uint64_t)(PIPE_FD + i));
+		rpc_put_message(m, CRIU_OPTS_INHERIT_FD, &pipe);
+	}
+	if (c->type == CRIU_DUMP)
+		put_external(m, j->external);
+}
+
+static int send_message(const struct criu *c, const struct criu_rpc *m)
+{
+	if (m->failed)
+		return -EMSGSIZE;
+	return send(c->sock, m->data, m->len, MSG_NOSIGNAL) < 0 ? -errno : 0;
+}
+
+static int send_request(const struct criu *c)
+{
+	struct criu_rpc req = {0}, opts = {0};
+
+	put_options(&opts, c);
+	rpc_put_int(&req, CRIU_REQ_TYPE, (uint64_t)c->type);
+	rpc_put_message(&req, CRIU_REQ_OPTS, &opts);
+	return send_message(c, &req);
+}
+
+/* Replies to a notification, telling CRIU to continue or to roll back. */
+static int reply_to_notify(struct criu *c, bool go_on)
+{
+	struct criu_rpc req = {0};
+
+	c->waits = false;
+	rpc_put_int(&req, CRIU_REQ_TYPE, CRIU_NOTIFY);
+	rpc_put_int(&req, CRIU_REQ_NOTIFY_SUCCESS, go_on);
+	return send_message(c, &req);
+}
+
+/* ---- starting CRIU ---- */
+
+/* Shared flag that is set if exec fails. CRIU may not be our child, so its exit status cannot report that. */
+static int *exec_failed;
+
+/*
+ * Ignores the administrator's CRIU configuration, which is meant for other uses and could redirect the
+ * images.
+ */
+static void set_environment(const struct ckpt_job *j, bool restore)
+{
+	char path[PATH_MAX];
+
+	unsetenv("CRIU_CONFIG_FILE");
+	if (!j->preload)
+		return;
+	setenv("LD_PRELOAD", j->preload, 1);
+	if (j->streams) {
+		snprintf(path, sizeof(path), "%.*s", (int)(strrchr(j->preload, '/') - j->preload),
+			 j->preload);
+		setenv("CRIU_LIBS_DIR", path, 1); /* the library is also a CRIU plugin */
+		setenv(STREAMS_ENV, j->streams, 1);
+	}
+	if (!restore)
+		return;
+	snprintf(path, sizeof(path), "%s/" ADOPT_LINK, j->dir);
+	setenv(ADOPT_ENV, path, 1);
+	snprintf(path, sizeof(path), "%s/" TERMINALS_FILE, j->dir);
+	setenv(TERMINALS_ENV, path, 1);
+}
+
+static void __attribute__((noreturn)) run_criu(const struct ckpt_job *j, int sock, bool restore)
+{
+	int fds[4] = {sock, -1, -1, -1};
+	int n = restore ? 4 : 1;
+
+	for (int i = 1; i < n; i++)
+		fds[i] = j->pipes[i - 1].fd;
+	for (int i = 0; i < n; i++)
+		fds[i] = fcntl(fds[i], F_DUPFD, 20);
+	for (int i = 0; i < n; i++)
+		dup2(fds[i], CRIU_FD + i);
+	close_range((unsigned int)(CRIU_FD + n), ~0U, 0);
+	signal(SIGPIPE, SIG_DFL);
+	set_environment(j, restore);
+	execlp(j->criu, j->criu, "--no-default-config", "swrk", "3", NULL);
+	*exec_failed = 1;
+	_exit(1);
+}
+
+static pid_t fork_at(pid_t pid, uint64_t flags)
+{
+	struct clone_args args = {.flags = flags,
+				  .exit_signal = flags & CLONE_PARENT ? 0 : SIGCHLD,
+				  .set_tid = (uint64_t)(uintptr_t)&pid,
+				  .set_tid_size = 1};
+	pid_t end = pid + FORK_TRIES;
+	long r;
+
+	do
+		r = syscall(SYS_clone3, &args, sizeof(args));
+	while (r < 0 && errno == EEXIST && ++pid < end);
+	return r < 0 ? -errno : (pid_t)r;
+}
+
+pid_t ckpt_fork_at(pid_t pid)
+{
+	return fork_at(pid, 0);
+}
+
+static int start_program(struct criu *c)
+{
+	bool restore = c->type == CRIU_RESTORE;
+	int p[2];
+
+	if (!exec_failed)
+		exec_failed = mmap(NULL, sizeof(*exec_failed), PROT_READ | PROT_WRITE,
+				   MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+	if (exec_failed == MAP_FAILED || socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, p) < 0)
+		return -errno;
+	*exec_failed = 0;
+	c->pid = fork_at(getpid() + 1, restore && c->job->root != c->job->init ? CLONE_PARENT : 0);
+	if (c->pid == 0)
+		run_criu(c->job, p[1], restore);
+	close(p[1]);
+	c->sock = p[0];
+	return c->pid < 0 ? c->pid : 0;
+}
+
+/*
+ * Gives this process real-time priority so that it answers CRIU promptly. It mostly sleeps, and its
+ * children do not inherit the priority.
+ */
+static void boost_self(void)
+{
+	const struct sched_param param = {.sched_priority = CKPT_RT_PRIORITY};
+
+	sched_setscheduler(0, SCHED_RR | SCHED_RESET_ON_FORK, &param);
+}
+
+void criu_raise_priority(const struct criu *c)
+{
+	const struct sched_param param = {.sched_priority = CKPT_RT_PRIORITY};
+
+	sched_setscheduler(c->pid, SCHED_RR, &param);
+}
+
+/* ---- the first image --------------------------------------------------------------------------- */
+
+/*
+ * The first image that a restore opens is initially a FIFO, so CRIU can finish its start-up long before the
+ * images arrive. Returns the write end, or -errno if CRIU has exited.
+ */
+static int wait_at_first_image(const struct criu *c)
+{
+	struct pollfd p = {.fd = c->sock, .events = POLLIN};
+	int fd = -1;
+
+	while (fd < 0 && poll(&p, 1, FIRST_STEP_MS) == 0) {
+		fd = openat(c->dir, CKPT_FIRST, O_WRONLY | O_NONBLOCK | O_CLOEXEC);
+		if (fd < 0 && errno != ENXIO)
+			return -errno;
+	}
+	/* Free the name for the real image. */
+	unlinkat(c->dir, CKPT_FIRST, 0);
+	return fd < 0 ? -ECONNRESET : fd;
+}
+
+static int give_first_image(struct criu *c)
+{
+	_close_ int pipe = c->first_image;
+	_close_ int fd = -1;
+	char buf[4096];
+	ssize_t n;
+
+	c->first_image = -1;
+	renameat(c->dir, CKPT_FIRST_PENDING, c->dir, CKPT_FIRST);
+	fd = openat(c->dir, CKPT_FIRST, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+	fcntl(pipe, F_SETFL, O_WRONLY);
+	while ((n = fd < 0 ? -1 : read(fd, buf, sizeof(buf))) > 0)
+		if (write(pipe, buf, (size_t)n) != n)
+			return -EPIPE;
+	return n < 0 ? -errno : 0;
+}
+
+/*
+ * For a restore, clones the mount of the image directory so that CRIU can follow symlinks there despite
+ * ckpt_nofollow().
+ */
+static int open_images(const char *dir, bool restore)
+{
+	int fd = restore ? open_tree(AT_FDCWD, dir, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC)
+			 : open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+	if (fd < 0 || !restore)
+		return fd;
+	/* When restoring a checkpoint, all images are already present. */
+	renameat(fd, CKPT_FIRST, fd, CKPT_FIRST_PENDING);
+	return fd;
+}
+
+/* ---- stepping through the points ---- */
+
+int criu_start(struct criu *c, struct ckpt_job *j, enum criu_req_type type)
+{
+	bool restore = type == CRIU_RESTORE;
+	int err;
+
+	*c = (struct criu){.job = j, .type = type, .sock = -1, .first_image = -1};
+	c->dir = open_images(j->dir, restore);
+	if (c->dir < 0 || (restore && mkfifoat(c->dir, CKPT_FIRST, 0600) < 0)) {
+		err = -errno;
+		snprintf(j->error, sizeof(j->error), "%s: %s", j->dir, strerror(errno));
+		return err;
+	}
+	if (type != CRIU_SINGLE_PRE_DUMP)
+		boost_self();
+	err = start_program(c) ?: send_request(c);
+	if (err == 0 && restore) {
+		c->first_image = wait_at_first_image(c);
+		err = c->first_image < 0 ? c->first_image : 0;
+	}
+	return err;
+}
+
+static int recv_response(const struct criu *c, struct criu_response *r)
+{
+	char buf[16384];
+	ssize_t n;
+
+	do
+		n = recv(c->sock, buf, sizeof(buf), 0);
+	while (n < 0 && errno == EINTR);
+	if (n <= 0)
+		return -ECONNRESET;
+	return rpc_parse(buf, (size_t)n, r) < 0 ? -EPROTO : 0;
+}
+
+/* If `point` is NULL, runs CRIU to completion. */
+int criu_until(struct criu *c, const char *point)
+{
+	struct criu_response r = {0};
+	int err = 0;
+
+	c->touched |= c->waits || c->first_image >= 0;
+	if (c->first_image >= 0)
+		err = give_first_image(c);
+	else if (c->waits)
+		err = reply_to_notify(c, true);
+	while (err == 0) {
+		err = recv_response(c, &r);
+		if (err == 0 && r.type != CRIU_NOTIFY)
+			return r.success && !point ? 0 : -EIO;
+		c->waits = err == 0 && point && strcmp(r.script, point) == 0;
+		if (c->waits)
+			return 0;
+		err = err ?: reply_to_notify(c, true);
+	}
+	return err;
+}
+
+/* ---- finishing ---- */
+
+/* Returns CRIU's wait status, or 0 if CRIU is not our child. */
+static int wait_criu(pid_t pid)
+{
+	struct pollfd end = {.events = POLLIN};
+	int status = 0;
+
+	while (waitpid(pid, &status, 0) < 0) {
+		if (errno == EINTR)
+			continue;
+		if (errno != ECHILD)
+			return -errno;
+		end.fd = pidfd_open(pid, 0);
+		while (end.fd >= 0 && poll(&end, 1, -1) < 0 && errno == EINTR)
+			;
+		close_fd(&end.fd);
+		break;
+	}
+	return status;
+}
+
+static void explain_exit(const struct criu *c, int status)
+{
+	const char *name = c->type == CRIU_RESTORE ? "restore" : c->type == CRIU_DUMP ? "dump" : "pre-dump";
+	char what[128];
+
+	if (*exec_failed)
+		snprintf(what, sizeof(what),
+			 "cannot run CRIU ('%.64s'); install it, or set criu in netd.conf", c->job->criu);
+	else if (WIFSIGNALED(status))
+		snprintf(what, sizeof(what), "CRIU was killed by signal %d", WTERMSIG(status));
+	else
+		snprintf(what, sizeof(what), "CRIU %s failed", name);
+	error_from_log(c->job, c->type == CRIU_RESTORE ? CKPT_LOG_RESTORE : CKPT_LOG_DUMP, what);
+}
+
+int criu_end(struct criu *c, int err)
+{
+	bool refused = err && (c->waits || c->first_image >= 0); /* one of the caller's steps failed */
+	int status;
+
+	if (c->pid > 0 && refused && !c->touched)
+		kill(c->pid, SIGKILL);
+	else if (refused && reply_to_notify(c, false) == 0)
+		criu_until(c, NULL);
+	else if (!err)
+		err = criu_until(c, NULL);
+	close_fd(&c->first_image);
+	close_fd(&c->sock);
+	close_fd(&c->dir);
+	if (c->pid <= 0) {
+		if (!*c->job->error)
+			snprintf(c->job->error, CKPT_ERROR_MAX, "cannot start CRIU: %s", strerror(-err));
+		return err;
+	}
+	status = wait_criu(c->pid);
+	if (refused)
+		return -ECANCELED;
+	if (err == 0 && status == 0)
+		return 0;
+	explain_exit(c, status);
+	return err < 0 ? err : -EIO;
+}

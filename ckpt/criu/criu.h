@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Drives one CRIU run from one notification point to the next. At each point CRIU waits while the caller
+ * does its own work.
+ *
+ *   criu_start()  starts CRIU; a restore proceeds as far as it can without images
+ *   criu_until()  lets CRIU continue to the given point
+ *   criu_end()    lets CRIU finish, or makes it roll back
+ *
+ * Errors are negative errnos. When a step of CRIU or of the caller fails, skip the remaining points and
+ * pass the error to criu_end().
+ */
+#ifndef SSI_CKPT_CRIU_H
+#define SSI_CKPT_CRIU_H
+
+#include <stdbool.h>
+#include <sys/types.h>
+
+#include "ckpt/criu/criu_rpc.h"
+#include "ckpt/job.h"
+
+/* Notification points, by CRIU's names for them. */
+#define CRIU_SET_UP	 "pre-dump"	   /* dump: CRIU is ready; the processes are untouched */
+#define CRIU_ALL_STOPPED "query-ext-files" /* dump: the processes are frozen; nothing is written yet */
+/* dump: the images are written; the processes are still frozen */
+#define CRIU_WRITTEN "post-dump"
+/* restore: the processes exist but are stopped; TCP is in repair mode */
+#define CRIU_RESTORED  "post-restore"
+#define CRIU_COULD_RUN "pre-resume"  /* restore: only resuming the processes remains */
+#define CRIU_RUNS      "post-resume" /* restore: the processes run; CRIU is cleaning up */
+
+struct criu {
+	struct ckpt_job *job;	 /* borrowed */
+	enum criu_req_type type; /* CRIU_DUMP, CRIU_SINGLE_PRE_DUMP or CRIU_RESTORE */
+	pid_t pid;		 /* 0 if not started */
+	int sock;		 /* RPC socket; hangs up when CRIU exits */
+	int dir;		 /* image directory */
+	int first_image;	 /* restore: FIFO on which CRIU awaits its first image; -1 once sent */
+	bool waits;		 /* CRIU is waiting for our reply at a point */
+	bool touched;		 /* CRIU has been released from the first point */
+};
+
+int criu_start(struct criu *c, struct ckpt_job *j, enum criu_req_type type);
+int criu_until(struct criu *c, const char *point);
+/* Gives CRIU real-time priority from now on, because its run time counts as downtime. */
+void criu_raise_priority(const struct criu *c);
+/*
+ * `err` is 0 or the error of the failed step. On error, restored processes are killed and dumped processes
+ * resume. Returns 0 or -errno. If the caller's own step failed, the result is -ECANCELED and job->error is
+ * left as it is. Otherwise job->error receives the errors from CRIU's log.
+ */
+int criu_end(struct criu *c, int err);
+
+#endif

@@ -1,0 +1,245 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Patches files.img. A new name may differ in length, so messages are re-encoded with all other fields
+ * unchanged.
+ */
+#include "ckpt/criu/criu_files.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "ckpt/criu/criu_image.h"
+#include "ckpt/criu/fixups.h"
+#include "userland/lib/util/cleanup.h"
+
+#define WIRE_BYTES 2
+
+struct rpc_field criu_field(struct rpc_reader message, unsigned int number)
+{
+	struct rpc_field f, found = {0};
+
+	while (rpc_next(&message, &f) > 0)
+		if (f.number == number)
+			found = f;
+	return found;
+}
+
+char *criu_file_name(struct rpc_reader entry)
+{
+	struct rpc_field file = criu_field(entry, ENTRY_FILE), sock = criu_field(entry, ENTRY_UNIX);
+	struct rpc_reader r = file.number ? criu_field(file.bytes, FILE_NAME).bytes
+					  : criu_field(sock.bytes, UNIX_NAME).bytes;
+	struct rpc_reader dir = criu_field(sock.bytes, UNIX_DIR).bytes;
+	size_t len = strnlen((const char *)r.at ?: "", (size_t)(r.end - r.at));
+	char *name = NULL;
+
+	if (len && *r.at == '/')
+		return strndup((const char *)r.at, len);
+	if (dir.at && dir.end > dir.at && dir.end[-1] == '/')
+		dir.end--;
+	if (!len || !dir.at ||
+	    asprintf(&name, "%.*s/%.*s", (int)(dir.end - dir.at), dir.at, (int)len, r.at) < 0)
+		return NULL; /* includes abstract names, which begin with NUL */
+	return name;
+}
+
+static void put_varint(FILE *f, uint64_t v)
+{
+	for (; v > 0x7f; v >>= 7)
+		fputc((int)(v & 0x7f) | 0x80, f);
+	fputc((int)v, f);
+}
+
+/*
+ * Returns a copy of the message with one field replaced, or removed if `value` is NULL. The caller frees
+ * it. Returns NULL if out of memory.
+ */
+static char *replace_field(struct rpc_reader m, unsigned int number, const void *value, size_t len,
+			   size_t *size)
+{
+	const unsigned char *at = m.at;
+	char *out = NULL;
+	FILE *f = open_memstream(&out, size);
+	struct rpc_field field;
+
+	for (; f && rpc_next(&m, &field) > 0; at = m.at) {
+		if (field.number != number) {
+			fwrite(at, 1, (size_t)(m.at - at), f);
+			continue;
+		}
+		if (!value)
+			continue;
+		put_varint(f, number << 3 | WIRE_BYTES);
+		put_varint(f, len);
+		fwrite(value, 1, len, f);
+	}
+	if (f)
+		fclose(f);
+	return out;
+}
+
+/* Returns a copy without the field, and frees `message`. */
+static char *remove_field(char *message, unsigned int number, size_t *len)
+{
+	struct rpc_reader m = {(unsigned char *)message, (unsigned char *)message + *len};
+	char *out = message ? replace_field(m, number, NULL, 0, len) : NULL;
+
+	free(message);
+	return out;
+}
+
+/* Stores the new name with its terminating NUL and drops the directory that the old name was relative to. */
+static char *renamed_socket(struct rpc_reader sock, const char *name, size_t *len)
+{
+	size_t size = 0;
+	_free_ char *out = replace_field(sock, UNIX_NAME, name, strlen(name) + 1, &size);
+
+	sock = (struct rpc_reader){(unsigned char *)out, (unsigned char *)out + size};
+	return out ? replace_field(sock, UNIX_DIR, NULL, 0, len) : NULL;
+}
+
+static char *changed_file(struct rpc_reader file, const struct criu_file_change *c, size_t *len)
+{
+	char *out = remove_field(replace_field(file, FILE_NAME, c->name, strlen(c->name), len), FILE_EXTERNAL,
+				 len);
+
+	if (c->any_mode)
+		out = remove_field(out, FILE_MODE, len);
+	return c->any_size ? remove_field(out, FILE_SIZE, len) : out;
+}
+
+static int put_changed(FILE *f, struct rpc_reader entry, const struct criu_file_change *c)
+{
+	struct rpc_reader file = criu_field(entry, ENTRY_FILE).bytes;
+	struct rpc_reader sock = criu_field(entry, ENTRY_UNIX).bytes;
+	size_t len = 0, size = 0;
+	_free_ char *inner = file.at ? changed_file(file, c, &len) : renamed_socket(sock, c->name, &len);
+	_free_ char *whole =
+		inner ? replace_field(entry, file.at ? ENTRY_FILE : ENTRY_UNIX, inner, len, &size) : NULL;
+
+	return whole ? criu_image_put(f, whole, size) : -ENOMEM;
+}
+
+struct changes {
+	struct rpc_reader entries;
+	struct criu_file_change (*to)(void *arg, uint64_t id);
+	void *arg;
+};
+
+static int put_all(FILE *f, const void *arg)
+{
+	const struct changes *c = arg;
+	struct rpc_reader all = c->entries, entry;
+	int err = criu_image_put_head(f, CRIU_IMAGE_FILES);
+
+	while (!err && (err = criu_image_next(&all, &entry)) > 0) {
+		const struct criu_file_change to = c->to(c->arg, criu_field(entry, ENTRY_ID).value);
+
+		err = to.name ? put_changed(f, entry, &to)
+			      : criu_image_put(f, entry.at, (size_t)(entry.end - entry.at));
+	}
+	return err;
+}
+
+int criu_files_change(int dir, struct criu_file_change (*to)(void *arg, uint64_t id), void *arg)
+{
+	_free_ unsigned char *data = NULL;
+	struct changes c = {.to = to, .arg = arg};
+	size_t size = 0;
+	int err = criu_image_load(dir, CRIU_FILES_NAME, &data, &size);
+
+	c.entries = (struct rpc_reader){data, data + size};
+	err = err ?: criu_image_begin(&c.entries, CRIU_IMAGE_FILES);
+	if (!err && linkat(dir, CRIU_FILES_NAME, dir, CRIU_FILES_ORIGINAL, 0) < 0)
+		err = -errno;
+	return err ?: criu_image_replace(dir, CRIU_FILES_NAME, put_all, &c);
+}
+
+/* ---- appending fields ---- */
+
+struct additions {
+	struct rpc_reader entries;
+	const struct criu_extra_fields *more;
+};
+
+/* Returns false if the entry needs no change. */
+static bool get_extra_fields(const struct additions *a, struct rpc_reader entry, struct criu_rpc *out)
+{
+	struct rpc_reader file = criu_field(entry, a->more->of).bytes;
+
+	out->len = 0;
+	out->failed = false;
+	if (file.at)
+		a->more->put(a->more->arg, a->entries, file, out);
+	return out->len;
+}
+
+static int put_more(FILE *f, struct rpc_reader entry, unsigned int of, const struct criu_rpc *more)
+{
+	struct rpc_reader file = criu_field(entry, of).bytes;
+	size_t had = (size_t)(file.end - file.at), size = 0;
+	_free_ char *inner = more->failed ? NULL : malloc(had + more->len), *whole = NULL;
+
+	if (!inner)
+		return -ENOMEM;
+	memcpy(inner, file.at, had);
+	memcpy(inner + had, more->data, more->len);
+	whole = replace_field(entry, of, inner, had + more->len, &size);
+	return whole ? criu_image_put(f, whole, size) : -ENOMEM;
+}
+
+static int put_additions(FILE *f, const void *arg)
+{
+	const struct additions *a = arg;
+	struct rpc_reader all = a->entries, entry;
+	int err = criu_image_put_head(f, CRIU_IMAGE_FILES);
+	struct criu_rpc more;
+
+	while (!err && (err = criu_image_next(&all, &entry)) > 0)
+		err = get_extra_fields(a, entry, &more)
+			      ? put_more(f, entry, a->more->of, &more)
+			      : criu_image_put(f, entry.at, (size_t)(entry.end - entry.at));
+	return err;
+}
+
+int criu_files_add(const char *images, const struct criu_extra_fields *more)
+{
+	_close_ int dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	_free_ unsigned char *data = NULL;
+	struct additions a = {.more = more};
+	struct rpc_reader rest, entry;
+	size_t size = 0;
+	int err = dir < 0 ? -errno : criu_image_load(dir, CRIU_FILES_NAME, &data, &size);
+	struct criu_rpc first;
+	bool any = false;
+
+	a.entries = (struct rpc_reader){data, data + size};
+	err = err ?: criu_image_begin(&a.entries, CRIU_IMAGE_FILES);
+	rest = a.entries;
+	while (!err && !any && criu_image_next(&rest, &entry) > 0)
+		any = get_extra_fields(&a, entry, &first);
+	return any ? criu_image_replace(dir, CRIU_FILES_NAME, put_additions, &a) : err;
+}
+
+/* ---- timers ------------------------------------------------------------------------------------- */
+
+static void rearm_expired_timer(void *arg, struct rpc_reader all, struct rpc_reader timer,
+				struct criu_rpc *more)
+{
+	(void)arg;
+	(void)all;
+	if (criu_field(timer, TIMER_TICKS).value && !criu_field(timer, TIMER_S).value &&
+	    !criu_field(timer, TIMER_NS).value &&
+	    (criu_field(timer, TIMER_EACH_S).value || criu_field(timer, TIMER_EACH_NS).value))
+		rpc_put_int(more, TIMER_NS, 1);
+}
+
+int ckpt_timers_mark(const char *images)
+{
+	return criu_files_add(images,
+			      &(struct criu_extra_fields){.of = ENTRY_TIMER, .put = rearm_expired_timer});
+}

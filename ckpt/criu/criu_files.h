@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* Reads and patches files.img, the CRIU image that holds the names of all files. */
+#ifndef SSI_CKPT_CRIU_FILES_H
+#define SSI_CKPT_CRIU_FILES_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "ckpt/criu/criu_rpc.h"
+
+#define CRIU_FILES_NAME	    "files.img"
+#define CRIU_FILES_ORIGINAL "files.was" /* copy of files.img before patching */
+
+enum entry_field {
+	ENTRY_ID = 2,
+	ENTRY_FILE = 3,
+	ENTRY_INET = 4,
+	ENTRY_PACKET = 6,
+	ENTRY_NETLINK = 7,
+	ENTRY_TIMER = 12,
+	ENTRY_UNIX = 16,
+	ENTRY_FIFO = 17,
+	ENTRY_PIPE = 18,
+	ENTRY_TERMINAL = 19
+};
+/* Fields of ids-PID.img, which holds the ID of the process's fdinfo image, and of that image. */
+enum ids_field { IDS_FILES = 2 };
+enum fd_field { FD_ID = 1, FD_NUMBER = 4 };
+enum file_field { FILE_FLAGS = 2, FILE_NAME = 6, FILE_SIZE = 8, FILE_EXTERNAL = 9, FILE_MODE = 10 };
+enum unix_field {
+	UNIX_ID = 1,
+	UNIX_INODE = 2,
+	UNIX_TYPE = 3,
+	UNIX_STATE = 4,
+	UNIX_USE = 6,
+	UNIX_PEER = 8,
+	UNIX_NAME = 11,
+	UNIX_PERMS = 13,
+	UNIX_DIR = 14
+};
+enum perms_field { PERMS_UID = 2 };
+enum timer_field { TIMER_TICKS = 5, TIMER_S = 7, TIMER_NS = 8, TIMER_EACH_S = 9, TIMER_EACH_NS = 10 };
+enum fifo_field { FIFO_FILE = 3 };
+
+/* Returns a non-repeated field of a message, or all zeros if it is absent. */
+struct rpc_field criu_field(struct rpc_reader message, unsigned int number);
+
+/*
+ * Returns the path of an entry, or NULL if it has none. The caller frees it. A socket's name may be
+ * relative to a directory and may include the terminating NUL.
+ */
+char *criu_file_name(struct rpc_reader entry);
+
+struct criu_file_change {
+	const char *name; /* NULL leaves the entry unchanged */
+	bool any_mode;	  /* disables CRIU's mode check */
+	bool any_size;
+};
+
+/*
+ * Changes each file entry as `to` specifies and keeps the original image as CRIU_FILES_ORIGINAL. Returns 0 or
+ * -errno.
+ */
+int criu_files_change(int dir, struct criu_file_change (*to)(void *arg, uint64_t id), void *arg);
+
+/* Fields to append to the entries of one file type. If a field occurs twice, the last value wins. */
+struct criu_extra_fields {
+	enum entry_field of;
+	/*
+	 * Writes the additional fields, if any, to `more`. `all` holds all entries. May be called twice for
+	 * the same entry.
+	 */
+	void (*put)(void *arg, struct rpc_reader all, struct rpc_reader file, struct criu_rpc *more);
+	void *arg;
+};
+
+/* Leaves the image untouched if there is nothing to append. Returns 0 or -errno. */
+int criu_files_add(const char *images, const struct criu_extra_fields *more);
+
+#endif

@@ -1,0 +1,170 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Copies whole data directories of a frozen application. They are archived into the image directory (with
+ * owners, times, links, holes and xattrs) and extracted next to their destinations. data_rounds.c copies
+ * them while the application runs.
+ */
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "ckpt/datadir/data.h"
+#include "ckpt/datadir/data_int.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/safe_path.h"
+
+#define SHM_ARCHIVE "shm.tar"
+
+void data_archive(char *out, size_t size, const char *images, int i)
+{
+	snprintf(out, size, "%s/data-%d.tar", images, i);
+}
+
+static int pack(const char *archive, const char *dir, const char *images, char error[CKPT_ERROR_MAX])
+{
+	_close_ int fd = safe_path_open(dir, false);
+	struct data_tar t = {.dir = fd, .frozen = true};
+
+	if (fd >= 0 && data_tar_create(&t, archive, NULL) == 0)
+		return 0;
+	snprintf(error, CKPT_ERROR_MAX, "cannot archive %s: %s; check the free space in %s", dir,
+		 fd < 0 ? strerror(-fd) : t.why, images);
+	return -EIO;
+}
+
+int ckpt_data_pack(const char *images, char *const *dirs, char error[CKPT_ERROR_MAX])
+{
+	char archive[PATH_MAX];
+	int err = 0;
+
+	for (int i = 0; dirs && dirs[i] && !err; i++) {
+		data_archive(archive, sizeof(archive), images, i);
+		err = pack(archive, dirs[i], images, error);
+	}
+	return err;
+}
+
+/* `into` is -errno if the directory could not be opened. */
+static int unpack(const char *archive, int into, const char *dir, char error[CKPT_ERROR_MAX])
+{
+	struct data_tar t = {.dir = into, .frozen = true};
+
+	if (into >= 0 && data_tar_extract(&t, archive) == 0)
+		return 0;
+	snprintf(error, CKPT_ERROR_MAX, "cannot extract %s: %s; check the free space", dir,
+		 into < 0 ? strerror(-into) : t.why);
+	return -EIO;
+}
+
+int ckpt_data_unpack(const char *images, char *const *dirs, char error[CKPT_ERROR_MAX])
+{
+	char archive[PATH_MAX];
+	int err = 0;
+
+	for (int i = 0; dirs && dirs[i] && !err; i++) {
+		_close_ int copy = data_copy_make(dirs[i]);
+
+		data_archive(archive, sizeof(archive), images, i);
+		err = unpack(archive, copy, dirs[i], error);
+	}
+	return err;
+}
+
+/* ---- resolved paths ---- */
+
+char *data_real(const char *dir)
+{
+	_close_ int fd = safe_path_open(dir, false);
+	char link[64];
+
+	snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
+	return (fd < 0 ? NULL : realpath(link, NULL)) ?: strdup(dir);
+}
+
+char *const *ckpt_data_real(char *const *dirs)
+{
+	static char **real;
+	size_t n = 0;
+
+	for (char **r = real; r && *r; r++)
+		free(*r);
+	free(real);
+	while (dirs && dirs[n])
+		n++;
+	real = calloc(n + 1, sizeof(*real));
+	for (size_t i = 0; real && i < n; i++)
+		real[i] = data_real(dirs[i]);
+	return real;
+}
+
+int ckpt_data_name(const char *images, char *const *dirs, char error[CKPT_ERROR_MAX])
+{
+	char path[PATH_MAX];
+	FILE *f;
+
+	snprintf(path, sizeof(path), "%s/" CKPT_DATA_NAMES, images);
+	f = dirs && *dirs ? fopen(path, "we") : NULL;
+	if (!dirs || !*dirs)
+		return 0;
+	for (char *const *real = ckpt_data_real(dirs); f && real && *real; real++)
+		fprintf(f, "%s%c", *real, 0);
+	if (f && !(ferror(f) | (fclose(f) != 0)))
+		return 0;
+	snprintf(error, CKPT_ERROR_MAX, "cannot write %.900s: %s", path, strerror(errno));
+	return -EIO;
+}
+
+int ckpt_data_sync(char *const *dirs)
+{
+	int err = 0;
+
+	for (; dirs && *dirs; dirs++) {
+		_close_ int way = safe_path_open(*dirs, false);
+		_close_ int fd = way < 0 ? -1 : openat(way, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+		if (fd < 0 || syncfs(fd) < 0)
+			err = -errno;
+	}
+	return err;
+}
+
+/* ---- POSIX shared memory ---------------------------------------------------------------------- */
+
+static bool is_empty(const char *path)
+{
+	DIR *d = opendir(path);
+	struct dirent *e;
+	int n = 0;
+
+	while (d && (e = readdir(d)))
+		n += strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0;
+	if (d)
+		closedir(d);
+	return n == 0;
+}
+
+int ckpt_shm_pack(const char *images, char error[CKPT_ERROR_MAX])
+{
+	char archive[PATH_MAX];
+
+	if (is_empty(CKPT_SHM))
+		return 0;
+	snprintf(archive, sizeof(archive), "%s/" SHM_ARCHIVE, images);
+	return pack(archive, CKPT_SHM, images, error);
+}
+
+int ckpt_shm_unpack(const char *images, char error[CKPT_ERROR_MAX])
+{
+	_close_ int shm = open(CKPT_SHM, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	char archive[PATH_MAX];
+
+	snprintf(archive, sizeof(archive), "%s/" SHM_ARCHIVE, images);
+	if (access(archive, F_OK) < 0)
+		return 0;
+	return unpack(archive, shm < 0 ? -errno : shm, CKPT_SHM, error);
+}

@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Internal interface of the data directory code: data.c, data_rounds.c, data_blocks.c, data_place.c and
+ * data_tar.c.
+ */
+#ifndef SSI_CKPT_DATA_INT_H
+#define SSI_CKPT_DATA_INT_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <sys/stat.h>
+
+/* Returns `dir` with root-owned symlinks resolved. The caller frees the result. */
+char *data_real(const char *dir);
+
+/* Builds the path of the archive for directory number i. */
+void data_archive(char *out, size_t size, const char *images, int i);
+
+/*
+ * A run of GNU tar, confined to the directory `dir`. If `frozen` is set, nothing is writing to the
+ * directory and every error is fatal. Otherwise files may change or vanish while they are read. `gone` (may
+ * be NULL) is called for each vanished name as tar prints it, with some characters escaped as \NNN.
+ */
+struct data_tar {
+	int dir;
+	bool frozen;
+	void (*gone)(void *arg, const char *name);
+	void *arg;
+	char why[256]; /* error message */
+};
+/* `names` is a file of NUL-terminated names, or NULL to archive everything. Returns 0 or -errno. */
+int data_tar_create(struct data_tar *t, const char *archive, const char *names);
+/* Extracts the archive and then removes it. */
+int data_tar_extract(struct data_tar *t, const char *archive);
+
+/*
+ * Create or open the staging copy of a directory. The copy is next to the directory, on the same file
+ * system, and accessible only to root. After the swap it holds the old content. Both return an fd or
+ * -errno; -EPERM means that the owner or mode of the staging directory has changed.
+ */
+int data_copy_make(const char *dir); /* creates an empty copy */
+int data_copy_open(const char *dir);
+
+/*
+ * Files of at least DATA_LARGE bytes are sent as changed blocks.
+ *
+ * In each iteration, the source calls data_blocks_begin() for directory number i (it returns NULL if out of
+ * memory or space). For each large file in strcmp() order, it then calls data_blocks_send() if the file
+ * changed or data_blocks_keep() if not, and finally data_blocks_end(). data_blocks_send() returns 1 if it
+ * sent the file, 0 if tar must handle it, or -errno. It fills in `st`, with zeros if the file is gone. The
+ * checksums of the target's copy are kept in `base`.
+ *
+ * The target calls data_blocks_apply() before extracting the archive. `into` is the staging copy.
+ */
+#define DATA_LARGE (1 << 20)
+struct data_blocks;
+struct data_blocks *data_blocks_begin(const char *images, const char *base, int i, const char *dir,
+				      bool first);
+int data_blocks_send(struct data_blocks *b, const char *path, struct stat *st);
+int data_blocks_keep(struct data_blocks *b, const char *path);
+int data_blocks_end(struct data_blocks *b);
+int data_blocks_apply(const char *images, int i, int into);
+
+#endif

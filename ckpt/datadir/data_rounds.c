@@ -1,0 +1,596 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Incremental pre-copy of data directories. A file that was sent counts as unchanged if its inode, mode,
+ * size and ctime are the same: every change updates ctime, and user space cannot set it.
+ *
+ * This test misses two cases, so such files are always sent again. One is a file changed so shortly before
+ * the scan that a later change could get the same ctime. The other is a file with a shared writable
+ * mapping, which updates ctime only on the first write.
+ */
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <ftw.h>
+#include <limits.h>
+#include <linux/magic.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/vfs.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "ckpt/datadir/data.h"
+#include "ckpt/datadir/data_int.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/safe_path.h"
+
+#define DEPTH	      16	   /* directories that nftw() keeps open */
+#define SAME_TIME     1000000000LL /* ns; file timestamps are coarse */
+#define SCAN_ATTEMPTS 20	   /* scan attempts; a vanishing directory aborts nftw() */
+
+struct seen {
+	int64_t ctime_ns;
+	uint64_t size, ino;
+	uint32_t mode;
+	uint8_t again;	/* ctime is unreliable, so send the file again */
+	uint8_t by_tar; /* source: tar sends it in this iteration */
+	uint8_t there;	/* target: already copied in an earlier iteration */
+	uint8_t linked; /* has other hard links */
+	char *path;	/* relative path; "." for the directory itself */
+};
+
+struct list {
+	struct seen *v;
+	size_t n, room;
+};
+
+/* State of the current scan. It is global because nftw() passes no user argument. */
+static struct {
+	struct list *list;
+	size_t prefix;
+	int64_t began_ns;
+	bool silent; /* the file system does not update ctime on writes through a mapping */
+	bool failed;
+} walk;
+
+static int64_t ns(const struct timespec *ts)
+{
+	return ts->tv_sec * 1000000000LL + ts->tv_nsec;
+}
+
+static void list_free(struct list *l)
+{
+	for (size_t i = 0; i < l->n; i++)
+		free(l->v[i].path);
+	free(l->v);
+	*l = (struct list){0};
+}
+
+static int by_path(const void *a, const void *b)
+{
+	return strcmp(((const struct seen *)a)->path, ((const struct seen *)b)->path);
+}
+
+static struct seen *list_find(const struct list *l, const char *path)
+{
+	struct seen key = {.path = (char *)path};
+
+	return l->n ? bsearch(&key, l->v, l->n, sizeof(key), by_path) : NULL;
+}
+
+/* Takes ownership of s->path. */
+static int list_add(struct list *l, struct seen *s)
+{
+	size_t room = l->room ? l->room * 2 : 256;
+	struct seen *v = l->n < l->room ? l->v : realloc(l->v, room * sizeof(*v));
+
+	if (!s->path || !v) {
+		free(s->path);
+		return -ENOMEM;
+	}
+	if (l->n == l->room)
+		l->room = room;
+	l->v = v;
+	l->v[l->n++] = *s;
+	return 0;
+}
+
+static const char *relative_path(const char *path)
+{
+	return path[walk.prefix] == '/' ? path + walk.prefix + 1 : ".";
+}
+
+static int record_entry(const char *path, const struct stat *st, int type, struct FTW *at)
+{
+	struct seen s = {.ctime_ns = ns(&st->st_ctim),
+			 .size = (uint64_t)st->st_size,
+			 .ino = st->st_ino,
+			 .mode = st->st_mode,
+			 .linked = !S_ISDIR(st->st_mode) && st->st_nlink > 1};
+
+	(void)at;
+	if (type == FTW_NS) /* removed since readdir() */
+		return 0;
+	s.again = s.ctime_ns + SAME_TIME > walk.began_ns || (walk.silent && S_ISREG(st->st_mode));
+	s.path = strdup(relative_path(path));
+	walk.failed = list_add(walk.list, &s) < 0;
+	return walk.failed;
+}
+
+/*
+ * Removes duplicate paths, which occur when an entry is replaced during the scan. A directory wins, because
+ * the list may contain its children.
+ */
+static void drop_duplicates(struct list *l)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < l->n; i++) {
+		struct seen s = l->v[i], *last = n ? &l->v[n - 1] : NULL;
+
+		if (!last || strcmp(last->path, s.path) != 0) {
+			l->v[n++] = s;
+			continue;
+		}
+		free(s.path);
+		s.path = last->path;
+		if (S_ISDIR(s.mode))
+			*last = s;
+	}
+	l->n = n;
+}
+
+static int scan_directory(const char *dir, struct list *l)
+{
+	_close_ int fd = safe_path_open(dir, false);
+	int err = fd < 0 ? fd : -ENOENT;
+	struct timespec now;
+	struct statfs fs;
+	char top[64];
+
+	snprintf(top, sizeof(top), "/proc/self/fd/%d/.", fd);
+
+	for (int i = 0; i < SCAN_ATTEMPTS && fd >= 0 && err == -ENOENT; i++) {
+		list_free(l);
+		clock_gettime(CLOCK_REALTIME, &now);
+		walk = (typeof(walk)){.list = l,
+				      .prefix = strlen(top),
+				      .began_ns = ns(&now),
+				      .silent = fstatfs(fd, &fs) == 0 && fs.f_type == TMPFS_MAGIC};
+		err = nftw(top, record_entry, DEPTH, FTW_PHYS) < 0 ? -errno : walk.failed ? -ENOMEM : 0;
+	}
+	if (err)
+		return err;
+	if (l->n)
+		qsort(l->v, l->n, sizeof(*l->v), by_path);
+	drop_duplicates(l);
+	return 0;
+}
+
+/* ---- files mapped for writing ---- */
+
+/* The kernel escapes a newline in a path as \012. */
+static void unescape(char *path)
+{
+	char *to = path;
+
+	while (*path) {
+		bool newline = strncmp(path, "\\012", 4) == 0;
+
+		*to++ = newline ? '\n' : *path;
+		path += newline ? 4 : 1;
+	}
+	*to = '\0';
+}
+
+/* Marks all hard links of the file, because the name that was mapped may have been unlinked. */
+static void mark_mapping(struct list *l, const char *dir, char *path, uint64_t ino)
+{
+	size_t len = strlen(dir);
+	struct seen *s;
+
+	unescape(path);
+	if (strncmp(path, dir, len) != 0 || path[len] != '/')
+		return;
+	s = list_find(l, path + len + 1);
+	if (s && s->again)
+		return;
+	if (s)
+		ino = s->ino;
+	for (size_t i = 0; i < l->n; i++)
+		l->v[i].again |= l->v[i].ino == ino;
+}
+
+static void mark_process(struct list *l, const char *dir, const char *pid)
+{
+	char path[64], line[PATH_MAX + 128], perms[8];
+	unsigned long ino;
+	int at;
+	FILE *f;
+
+	snprintf(path, sizeof(path), "/proc/%.16s/maps", pid);
+	f = fopen(path, "re");
+	while (f && fgets(line, sizeof(line), f)) {
+		line[strcspn(line, "\n")] = '\0';
+		at = 0;
+		if (sscanf(line, "%*s %7s %*s %*s %lu %n", perms, &ino, &at) == 2 && at && perms[1] == 'w' &&
+		    perms[3] == 's')
+			mark_mapping(l, dir, line + at, ino);
+	}
+	if (f)
+		fclose(f);
+}
+
+static void mark_mapped(struct list *l, const char *dir)
+{
+	_free_ char *real = data_real(dir);
+	DIR *d = real ? opendir("/proc") : NULL;
+	struct dirent *e;
+
+	while (d && (e = readdir(d)))
+		if (e->d_name[0] >= '0' && e->d_name[0] <= '9')
+			mark_process(l, real, e->d_name);
+	if (d)
+		closedir(d);
+}
+
+/* ---- scan state kept between iterations ---- */
+
+static void base_path(char *out, size_t size, const char *base, int i)
+{
+	snprintf(out, size, "%s/.data-%d", base, i);
+}
+
+static int save(const char *base, int i, const struct list *l)
+{
+	char path[PATH_MAX];
+	FILE *f;
+	int err = 0;
+
+	base_path(path, sizeof(path), base, i);
+	unlink(path); /* may be a hard link into an earlier checkpoint */
+	f = fopen(path, "we");
+	for (size_t k = 0; f && k < l->n; k++)
+		fprintf(f, "%lld %llu %llu %u %u %s%c", (long long)l->v[k].ctime_ns,
+			(unsigned long long)l->v[k].size, (unsigned long long)l->v[k].ino, l->v[k].mode,
+			l->v[k].again, l->v[k].path, 0);
+	if (!f || ferror(f))
+		err = -EIO;
+	if (f && fclose(f) != 0)
+		err = -EIO;
+	return err;
+}
+
+static int load(const char *base, int i, struct list *l)
+{
+	char path[PATH_MAX];
+	char *line = NULL;
+	size_t room = 0;
+	FILE *f;
+	int err = 0;
+
+	base_path(path, sizeof(path), base, i);
+	f = fopen(path, "re");
+	while (f && !err && getdelim(&line, &room, 0, f) > 0) {
+		struct seen s = {0};
+		unsigned int again = 0;
+		int at = 0;
+
+		if (sscanf(line, "%ld %lu %lu %u %u%n", &s.ctime_ns, &s.size, &s.ino, &s.mode, &again, &at) <
+		    5) {
+			err = -EIO;
+			break;
+		}
+		s.again = again != 0;
+		s.path = strdup(line + at + 1);
+		err = list_add(l, &s);
+	}
+	free(line);
+	if (f)
+		fclose(f);
+	return f ? err : -ENOENT;
+}
+
+/* ---- source --------------------------------------------------------------------------------- */
+
+static bool is_unchanged(const struct seen *a, const struct seen *b)
+{
+	return a && !a->again && a->ctime_ns == b->ctime_ns && a->size == b->size && a->ino == b->ino &&
+	       a->mode == b->mode;
+}
+
+/*
+ * Selects the changed files. Their parent directories are selected too, because replacing a file in the
+ * copy changes the directory's mtime.
+ */
+static void select_changed(struct list *l, const struct list *before)
+{
+	for (size_t i = 0; i < l->n; i++) {
+		struct seen *s = &l->v[i], *up;
+		char *slash;
+
+		if (is_unchanged(list_find(before, s->path), s))
+			continue;
+		s->by_tar = 1;
+		slash = strrchr(s->path, '/');
+		if (slash)
+			*slash = '\0';
+		up = list_find(l, slash ? s->path : ".");
+		if (slash)
+			*slash = '/';
+		if (up)
+			up->by_tar = 1;
+	}
+}
+
+static int by_inode(const void *a, const void *b)
+{
+	const struct seen *const *s = a, *const *t = b;
+
+	return ((*s)->ino > (*t)->ino) - ((*s)->ino < (*t)->ino);
+}
+
+/*
+ * Hard links must be sent together, or the target would get separate files. A link can appear in a new
+ * place without the file changing, as when a directory is renamed.
+ */
+static int select_hard_links(struct list *l)
+{
+	_free_ struct seen **v = NULL;
+	size_t n = 0;
+
+	for (size_t i = 0; i < l->n; i++)
+		n += l->v[i].linked;
+	v = calloc(n + 1, sizeof(*v));
+	if (!v)
+		return -ENOMEM;
+	n = 0;
+	for (size_t i = 0; i < l->n; i++)
+		if (l->v[i].linked)
+			v[n++] = &l->v[i];
+	qsort(v, n, sizeof(*v), by_inode);
+	for (size_t i = 0, end; i < n; i = end) {
+		uint8_t by_tar = 0;
+
+		for (end = i; end < n && v[end]->ino == v[i]->ino; end++)
+			by_tar |= v[end]->by_tar;
+		for (size_t k = i; k < end; k++)
+			v[k]->by_tar = by_tar;
+	}
+	return 0;
+}
+
+/* A file that changed or was replaced since the scan is marked to be sent again. */
+static int send_large(struct data_blocks *b, struct seen *s)
+{
+	struct stat st;
+	int r;
+
+	if (!s->by_tar)
+		return data_blocks_keep(b, s->path);
+	r = data_blocks_send(b, s->path, &st);
+	s->by_tar = r == 0;
+	s->again |= st.st_ino != s->ino || ns(&st.st_ctim) != s->ctime_ns;
+	return r < 0 ? r : 0;
+}
+
+static int send_blocks(const char *images, const char *base, int i, const char *dir, bool first,
+		       struct list *l)
+{
+	struct data_blocks *b = data_blocks_begin(images, base, i, dir, first);
+	int err = b ? 0 : -ENOSPC;
+
+	for (size_t k = 0; !err && k < l->n; k++)
+		if (S_ISREG(l->v[k].mode) && l->v[k].size >= DATA_LARGE)
+			err = send_large(b, &l->v[k]);
+	return b ? data_blocks_end(b) ?: err : err;
+}
+
+static void list_path(char *out, size_t size, const char *images, int i, const char *what)
+{
+	snprintf(out, size, "%s/data-%d.%s", images, i, what);
+}
+
+/* With `all`, writes every entry preceded by its file type. Otherwise writes the names for tar to archive. */
+static int write_list(const char *path, const struct list *l, bool all)
+{
+	FILE *f = fopen(path, "we");
+	int err = f ? 0 : -errno;
+
+	for (size_t i = 0; f && i < l->n; i++) {
+		if (all)
+			fprintf(f, "%u %s%c", l->v[i].mode & S_IFMT, l->v[i].path, 0);
+		else if (l->v[i].by_tar)
+			fprintf(f, "%s%c", l->v[i].path, 0);
+	}
+	if (f && (ferror(f) | (fclose(f) != 0)))
+		err = -ENOSPC;
+	return err;
+}
+
+/*
+ * Marks a file that tar did not find to be sent again, because its directory may have been renamed briefly.
+ */
+static void mark_vanished(void *arg, const char *name)
+{
+	struct list *l = arg;
+	struct seen *s = strchr(name, '\\') ? NULL : list_find(l, name);
+
+	if (s)
+		s->again = 1;
+	for (size_t i = 0; !s && i < l->n; i++)
+		l->v[i].again |= l->v[i].by_tar;
+}
+
+static int pack(const char *images, int i, const char *dir, bool frozen, struct list *l,
+		char error[CKPT_ERROR_MAX])
+{
+	_close_ int fd = safe_path_open(dir, false);
+	struct data_tar t = {.dir = fd, .frozen = frozen, .gone = mark_vanished, .arg = l};
+	char archive[PATH_MAX], names[PATH_MAX];
+	int err;
+
+	data_archive(archive, sizeof(archive), images, i);
+	list_path(names, sizeof(names), images, i, "names");
+	err = write_list(names, l, false);
+	if (!err)
+		err = fd < 0 ? fd : data_tar_create(&t, archive, names);
+	unlink(names);
+	snprintf(error, CKPT_ERROR_MAX, "%s", t.why);
+	return err;
+}
+
+static int round_one(const char *images, const char *base, int i, const char *dir, bool first, bool frozen,
+		     char error[CKPT_ERROR_MAX])
+{
+	struct list now = {0}, before = {0};
+	char all[PATH_MAX];
+	int err;
+
+	list_path(all, sizeof(all), images, i, "list");
+	err = first ? 0 : load(base, i, &before);
+	err = err ?: scan_directory(dir, &now);
+	if (!err) {
+		mark_mapped(&now, dir);
+		select_changed(&now, &before);
+		err = select_hard_links(&now) ?: send_blocks(images, base, i, dir, first, &now);
+		err = err ?: write_list(all, &now, true) ?: pack(images, i, dir, frozen, &now, error);
+		err = err ?: save(base, i, &now);
+	}
+	list_free(&now);
+	list_free(&before);
+	return err;
+}
+
+int ckpt_data_round(const char *images, const char *base, char *const *dirs, bool first, bool frozen,
+		    char error[CKPT_ERROR_MAX])
+{
+	char why[CKPT_ERROR_MAX] = "";
+
+	for (int i = 0; dirs && dirs[i]; i++) {
+		int err = round_one(images, base, i, dirs[i], first, frozen, why);
+
+		if (!err)
+			continue;
+		snprintf(error, CKPT_ERROR_MAX, "cannot archive %s: %.300s; check the free space in %s",
+			 dirs[i], *why ? why : strerror(-err), images);
+		return -EIO;
+	}
+	return 0;
+}
+
+/* ---- target ----------------------------------------------------------------------------------- */
+
+static int load_list(const char *path, struct list *l)
+{
+	FILE *f = fopen(path, "re");
+	char *line = NULL;
+	size_t room = 0;
+	int err = f ? 0 : -ENOENT;
+
+	while (f && !err && getdelim(&line, &room, 0, f) > 0) {
+		struct seen s = {0};
+		int at = 0;
+
+		err = sscanf(line, "%u%n", &s.mode, &at) == 1 && line[at] == ' ' ? 0 : -EIO;
+		if (err)
+			break;
+		s.path = strdup(line + at + 1);
+		err = list_add(l, &s);
+	}
+	free(line);
+	if (f)
+		fclose(f);
+	return err;
+}
+
+/* Removes entries that no longer exist on the source or whose file type has changed. */
+static int prune(const char *path, const struct stat *st, int type, struct FTW *at)
+{
+	const char *name = relative_path(path);
+	struct seen *s = list_find(walk.list, name);
+
+	(void)type;
+	(void)at;
+	if (s && s->mode == (st->st_mode & S_IFMT))
+		s->there = 1;
+	else if (strcmp(name, ".") != 0)
+		remove(path);
+	return 0;
+}
+
+static int prune_all(int copy, struct list *l)
+{
+	char top[64];
+
+	snprintf(top, sizeof(top), "/proc/self/fd/%d/.", copy);
+	walk = (typeof(walk)){.list = l, .prefix = strlen(top)};
+	return nftw(top, prune, DEPTH, FTW_PHYS | FTW_DEPTH) < 0 ? -errno : 0;
+}
+
+/*
+ * Verifies that every listed file has arrived. Sockets are exempt: tar skips them and CRIU binds them
+ * again.
+ */
+static int verify_complete(int copy, const struct list *l, char error[CKPT_ERROR_MAX])
+{
+	struct stat st;
+
+	for (size_t i = 0; i < l->n; i++) {
+		if (l->v[i].there || S_ISSOCK(l->v[i].mode) ||
+		    fstatat(copy, l->v[i].path, &st, AT_SYMLINK_NOFOLLOW) == 0)
+			continue;
+		snprintf(error, CKPT_ERROR_MAX, "%.900s is missing from the transferred data", l->v[i].path);
+		return -EIO;
+	}
+	return 0;
+}
+
+static int apply_round(const char *images, int i, const char *dir, bool first, bool frozen,
+		       char error[CKPT_ERROR_MAX])
+{
+	_close_ int copy = first ? data_copy_make(dir) : data_copy_open(dir);
+	struct data_tar t = {.dir = copy, .frozen = frozen};
+	char archive[PATH_MAX], all[PATH_MAX];
+	struct list l = {0};
+	int err;
+
+	data_archive(archive, sizeof(archive), images, i);
+	list_path(all, sizeof(all), images, i, "list");
+	err = copy < 0 ? copy : load_list(all, &l);
+	if (!err && !first)
+		err = prune_all(copy, &l);
+	err = err ?: data_blocks_apply(images, i, copy);
+	if (!err) {
+		err = data_tar_extract(&t, archive);
+		snprintf(error, CKPT_ERROR_MAX, "%s", t.why);
+	}
+	if (!err && frozen)
+		err = verify_complete(copy, &l, error);
+	/* Sync now so that the final iteration does not have to wait for this data. */
+	if (!err && !frozen && syncfs(copy) < 0)
+		err = -errno;
+	list_free(&l);
+	unlink(all);
+	return err;
+}
+
+int ckpt_data_apply_round(const char *images, char *const *dirs, bool first, bool frozen,
+			  char error[CKPT_ERROR_MAX])
+{
+	char why[CKPT_ERROR_MAX] = "";
+
+	for (int i = 0; dirs && dirs[i]; i++) {
+		int err = apply_round(images, i, dirs[i], first, frozen, why);
+
+		if (!err)
+			continue;
+		snprintf(error, CKPT_ERROR_MAX, "cannot extract %s: %.300s; check the free space", dirs[i],
+			 *why ? why : strerror(-err));
+		return -EIO;
+	}
+	return 0;
+}

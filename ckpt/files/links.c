@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Handles open or mapped files whose name was unlinked but that have other hard links, such as POSIX
+ * semaphores. For the dump, CRIU creates a temporary link named link_remap.N in the old directory, or in an
+ * ancestor if that directory is gone. It does so as root and by path, so a user with write access there
+ * could redirect the link anywhere. Such files are refused, both before the freeze and again during it,
+ * when no more files can be opened.
+ */
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "ckpt/check/check.h"
+#include "ckpt/proc/files.h"
+#include "ckpt/files/paths.h"
+#include "userland/lib/util/safe_path.h"
+
+#define LINK_REMAP "link_remap."
+
+/* ---- where CRIU may create links ---- */
+
+/* Returns true if only root controls where a link in this directory or an ancestor ends up. */
+static bool is_safe(const char *name)
+{
+	char above[PATH_MAX], at[PATH_MAX];
+	struct stat st;
+	int err;
+
+	snprintf(above, sizeof(above), "%.*s", (int)(strrchr(name, '/') - name) + 1, name);
+	err = safe_path(above, at);
+	if (err != -ENOENT)
+		return err == 0;
+	*strrchr(at, '/') = '\0'; /* users could create the missing part, even in /tmp */
+	return stat(*at ? at : "/", &st) == 0 && !(st.st_mode & (S_IWGRP | S_IWOTH));
+}
+
+void check_link(void *arg, const struct ckpt_file *f)
+{
+	char name[PATH_MAX];
+
+	snprintf(name, sizeof(name), "%s", f->name);
+	if (S_ISREG(f->st.st_mode) && f->st.st_nlink && check_cut_deleted(name) && !is_safe(name))
+		check_refuse(
+			arg, f->pid, f->fd, name,
+			"this deleted file has other hard links, and its former directory is writable by "
+			"users other than root",
+			"remove its other hard links, or make the program close it");
+}
+
+void check_links(struct check *c)
+{
+	files_each(c->pids, check_link, c);
+}
+
+/* ---- links left by a killed CRIU ---- */
+
+struct left {
+	pid_t pid;
+	char *const *data;
+};
+
+static bool is_link_remap(const char *name)
+{
+	size_t len = strlen(LINK_REMAP);
+
+	return strncmp(name, LINK_REMAP, len) == 0 && name[len] &&
+	       !name[len + strspn(name + len, "0123456789")];
+}
+
+/* Removes only files that have another link, so no data is lost no matter who created them. */
+static void remove_links(DIR *d)
+{
+	struct dirent *e;
+	struct stat st;
+
+	while ((e = readdir(d)))
+		if (is_link_remap(e->d_name) && fstatat(dirfd(d), e->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
+		    S_ISREG(st.st_mode) && st.st_nlink > 1)
+			unlinkat(dirfd(d), e->d_name, 0);
+	closedir(d);
+}
+
+static void clean_parent_dir(struct left *l, const char *link)
+{
+	char name[PATH_MAX], inside[PATH_MAX + 32];
+	DIR *d = NULL;
+
+	snprintf(name, sizeof(name), "%s", link);
+	if (!check_cut_deleted(name))
+		return;
+	while (!d) {
+		*strrchr(name, '/') = '\0';
+		if (!check_in_data_dirs(l->data, name))
+			return;
+		snprintf(inside, sizeof(inside), "/proc/%d/root%s", l->pid, name);
+		d = opendir(inside);
+	}
+	remove_links(d);
+}
+
+static void clean_for_fd(void *arg, const struct ckpt_fd *f)
+{
+	struct left *l = arg;
+
+	l->pid = f->pid;
+	if (S_ISREG(f->st.st_mode) && f->st.st_nlink)
+		clean_parent_dir(l, f->link);
+}
+
+void ckpt_links_remove(const pid_t *pids, char *const *data)
+{
+	struct left l = {.data = data};
+
+	if (data && *data)
+		fds_each(pids, clean_for_fd, &l);
+}

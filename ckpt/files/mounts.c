@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Checks for file systems that the program mounted itself. The application's mount namespace receives the
+ * node's mounts, and CRIU runs inside it, so the images contain no mounts. The target has its own node
+ * mounts, but the program's mounts and their contents would be lost.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "ckpt/check/check.h"
+#include "ckpt/datadir/data.h"
+#include "ckpt/proc/files.h"
+#include "ckpt/external/home_names.h"
+#include "ckpt/refusals.h"
+#include "userland/lib/util/cleanup.h"
+
+#define OWN_MOUNT "the program mounted this file system itself, and it cannot be migrated"
+#define REMEDY                                                                                         \
+	"make the program use a plain directory there and migrate that with ssi-run --data, or mount " \
+	"the file system on all nodes before starting the application"
+
+/* The application's mountinfo file. poll() on it reports mount changes. */
+static int watch = -1;
+
+static int open_mounts(pid_t pid)
+{
+	char path[64];
+
+	snprintf(path, sizeof(path), "/proc/%d/mountinfo", pid);
+	return open(path, O_RDONLY | O_CLOEXEC);
+}
+
+/* Returns {"DEVICE ROOT MOUNTPOINT": MOUNTPOINT}, with the kernel's escapes intact. */
+static json_t *read_mounts(int fd)
+{
+	FILE *f = fd < 0 ? NULL : fdopen(fd, "r");
+	json_t *all = json_object();
+	_free_ char *line = NULL;
+	int key, at, end;
+	size_t room = 0;
+
+	while (f && getline(&line, &room, f) > 0) {
+		if (sscanf(line, "%*d %*d %n%*s %*s %n%*s%n", &key, &at, &end) < 0)
+			continue;
+		line[end] = '\0';
+		json_object_set_new_nocheck(all, line + key, json_string_nocheck(line + at));
+	}
+	if (f)
+		fclose(f);
+	return all;
+}
+
+/*
+ * Returns true for the mounts that namespaces.c creates for every application, and those that home_place.c
+ * creates away from the home node.
+ */
+static bool is_ours(const char *at, const char *key, const char *names)
+{
+	return strcmp(at, "/proc") == 0 || strcmp(at, "/dev/pts") == 0 || strcmp(at, CKPT_SHM) == 0 ||
+	       (names && strncmp(key, names, strcspn(names, " ") + 1) == 0);
+}
+
+/* Returns the key of the tmpfs that holds the home node's socket proxies, or NULL. */
+static const char *home_tmpfs_key(json_t *app)
+{
+	const char *key;
+	json_t *at;
+
+	json_object_foreach(app, key,
+			    at) if (strcmp(json_string_value(at), HOME_NAMES_TMPFS) == 0) return key;
+	return NULL;
+}
+
+static void compare_mounts(struct check *c, pid_t pid)
+{
+	json_t *app = read_mounts(open_mounts(pid)), *node = read_mounts(open_mounts(getpid())), *at;
+	const char *key, *names = home_tmpfs_key(app);
+	char path[PATH_MAX];
+
+	json_object_foreach(app, key, at)
+	{
+		if (json_object_get(node, key) || is_ours(json_string_value(at), key, names))
+			continue;
+		snprintf(path, sizeof(path), "%s", json_string_value(at));
+		files_unescape(path);
+		if (!check_in_data_dirs(c->data, path)) /* check_mounts() reports those */
+			check_refuse(c, pid, -1, path, OWN_MOUNT, REMEDY);
+	}
+	json_decref(node);
+	json_decref(app);
+}
+
+void check_own_mounts(struct check *c)
+{
+	close_fd(&watch);
+	watch = open_mounts(*c->pids);
+	compare_mounts(c, *c->pids);
+}
+
+int ckpt_mounts_recheck(const pid_t *pids, char error[CKPT_ERROR_MAX])
+{
+	struct pollfd changed = {.fd = watch, .events = POLLPRI};
+	struct check c = {.refusals = json_array(), .pids = pids};
+	const char *at;
+
+	if (pids && *pids && poll(&changed, 1, 0) > 0)
+		compare_mounts(&c, *pids);
+	at = json_string_value(json_object_get(json_array_get(c.refusals, 0), "path"));
+	if (at)
+		snprintf(error, CKPT_ERROR_MAX, "%.900s: " OWN_MOUNT, at);
+	json_decref(c.refusals);
+	return at ? -EBUSY : 0;
+}

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Disables symlinks during a restore. CRIU opens, creates, binds and chowns files by path as root,
+ * including in directories where a user could plant a symlink at any moment. All of the application's
+ * mounts are therefore set to nosymfollow. The mounts are private, so no other process is affected. paths.c
+ * has already resolved root-owned symlinks in the images.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mount.h>
+
+#include "ckpt/proc/files.h"
+#include "ckpt/files/paths.h"
+#include "userland/lib/util/grow.h"
+
+static struct {
+	char **mounts; /* mounts that were already nosymfollow and must stay so */
+	size_t n, size;
+} own;
+
+static int set_nosymfollow(const char *mount, unsigned int flags, bool on)
+{
+	struct mount_attr attr = {0};
+
+	*(on ? &attr.attr_set : &attr.attr_clr) = MOUNT_ATTR_NOSYMFOLLOW;
+	return mount_setattr(AT_FDCWD, mount, flags, &attr, sizeof(attr)) < 0 ? -errno : 0;
+}
+
+static void save_nosymfollow_mounts(void)
+{
+	char line[2 * PATH_MAX], mount[PATH_MAX], options[256];
+	FILE *f = fopen("/proc/self/mountinfo", "re");
+
+	while (f && fgets(line, sizeof(line), f)) {
+		if (sscanf(line, "%*d %*d %*s %*s %4095s %255s", mount, options) != 2 ||
+		    !strstr(options, "nosymfollow"))
+			continue;
+		files_unescape(mount);
+		own.mounts = grow(own.mounts, &own.size, own.n * sizeof(char *), sizeof(char *));
+		own.mounts[own.n++] = strdup(mount);
+	}
+	if (f)
+		fclose(f);
+}
+
+int ckpt_nofollow(bool on)
+{
+	int err;
+
+	if (on)
+		save_nosymfollow_mounts();
+	err = set_nosymfollow("/", AT_RECURSIVE, on);
+	if (on) /* CRIU needs the links in /proc to reach its own files */
+		return err ?: set_nosymfollow("/proc", AT_RECURSIVE, false);
+	for (; own.n; own.n--)
+		set_nosymfollow(own.mounts[own.n - 1], 0, true); /* the mount may be gone */
+	return err;
+}

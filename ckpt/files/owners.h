@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* The owners of the processes' open files, as saved by ckpt_check_frozen(). See owners.c. */
+#ifndef SSI_CKPT_OWNERS_H
+#define SSI_CKPT_OWNERS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <sys/stat.h>
+
+#include "ckpt/proc/files.h"
+
+#define OWNERS_FILE "owners" /* in the image directory */
+
+struct owner;
+struct owners {
+	struct owner *list; /* sorted by name */
+	size_t n, size;	    /* size is in bytes */
+};
+
+void owners_put(FILE *f, const struct ckpt_file *file);
+/* Returns 0, -ENOENT if the images come from a version that does not write this file, or another -errno. */
+int owners_load(struct owners *o, int images);
+void owners_free(struct owners *o);
+/*
+ * Returns 1 if the owner in `st` is acceptable for the file saved under `name`, 0 if it is not, or -ENOENT
+ * if no such file was saved.
+ */
+int owners_fit(const struct owners *o, const char *name, const struct stat *st, bool writes);
+
+#endif

@@ -1,0 +1,612 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Secures the paths by which CRIU opens files; see paths.h. Before the restore, the paths in the images are
+ * replaced by their symlink-free equivalents on this node, because symlinks are then disabled (nofollow.c).
+ * After the restore, the opened and mapped files are verified. Paths that only root can modify need no such
+ * verification.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "ckpt/files/runfiles.h"
+#include "ckpt/criu/criu_files.h"
+#include "ckpt/criu/criu_image.h"
+#include "ckpt/datadir/data.h"
+#include "ckpt/proc/fds.h"
+#include "ckpt/proc/files.h"
+#include "ckpt/files/paths.h"
+#include "ckpt/files/owners.h"
+#include "ckpt/criu/terminals.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/grow.h"
+#include "userland/lib/util/safe_path.h"
+
+#define DELETED	    " (deleted)"
+#define LINKS_MAX   40 /* same limit as the kernel */
+#define SOCKET_NAME sizeof(((struct sockaddr_un *)NULL)->sun_path)
+#define TAKEN	    ".cr_link" /* suffix that CRIU uses for an unlinked file whose old name is taken */
+
+/* Fields of CRIU's images. More are in criu_files.h. */
+enum fs_field { FS_CWD = 1, FS_ROOT = 2 };
+enum mm_field { MM_MAPPING = 14 };
+enum mapping_field { MAPPING_START = 1, MAPPING_FILE = 4, MAPPING_STATUS = 7 };
+#define STATUS_FILE (1U << 6 | 1U << 7) /* private or shared file mapping */
+
+struct name {
+	uint64_t id;
+	uint64_t file;	   /* for a FIFO, ID of the entry with its path; otherwise 0 */
+	char *text, *real; /* real is text with symlinks resolved, or NULL if the same */
+	bool is_socket, writes;
+	bool moved;	 /* text differs from the path in the images */
+	uid_t owner;	 /* owner of a socket */
+	uint32_t mode;	 /* mode of an open file */
+	bool other_mode; /* the file has a different mode on this node */
+	bool log;	 /* a log opened O_RDWR, whose size CRIU would check */
+	enum { UNKNOWN, FIXED, LOOSE } way;
+};
+
+struct names {
+	struct name *list; /* sorted by id */
+	size_t n, size;	   /* size is in bytes */
+	int dir;	   /* image directory */
+};
+
+/* ---- reading the images ---- */
+
+static char *text_of(struct rpc_reader r)
+{
+	return r.at < r.end ? strndup((const char *)r.at, (size_t)(r.end - r.at)) : NULL;
+}
+
+static void add(struct names *names, struct rpc_reader entry)
+{
+	struct rpc_reader file = criu_field(entry, ENTRY_FILE).bytes,
+			  sock = criu_field(entry, ENTRY_UNIX).bytes;
+	uint64_t flags = criu_field(file, FILE_FLAGS).value;
+	struct name n = {.id = criu_field(entry, ENTRY_ID).value,
+			 .file = criu_field(criu_field(entry, ENTRY_FIFO).bytes, FIFO_FILE).value,
+			 .is_socket = sock.at,
+			 .owner = (uid_t)criu_field(criu_field(sock, UNIX_PERMS).bytes, PERMS_UID).value,
+			 .writes = flags & O_ACCMODE,
+			 .mode = (uint32_t)criu_field(file, FILE_MODE).value,
+			 .text = criu_file_name(entry)};
+
+	if (!n.text && file.at) /* an external file has a key instead of a path */
+		n.text = text_of(criu_field(file, FILE_NAME).bytes);
+	if (!n.text && !n.file)
+		return;
+	n.log = flags & O_APPEND && (flags & O_ACCMODE) == O_RDWR && n.text && files_is_log(n.text);
+	names->list = grow(names->list, &names->size, names->n * sizeof(n), sizeof(n));
+	names->list[names->n++] = n;
+}
+
+static int by_id(const void *a, const void *b)
+{
+	const struct name *x = a, *y = b;
+
+	return x->id < y->id ? -1 : x->id > y->id;
+}
+
+static void names_free(struct names *names)
+{
+	for (size_t i = 0; i < names->n; i++) {
+		free(names->list[i].text);
+		free(names->list[i].real);
+	}
+	free(names->list);
+	if (names->dir >= 0)
+		close(names->dir);
+}
+
+#define _names_ _cleanup_(names_free) struct names
+
+/* Calls fn for each message of an image. Returns 0 or -errno. */
+static int each_message(struct names *names, const char *image, uint32_t kind,
+			void (*fn)(void *arg, struct rpc_reader m), void *arg)
+{
+	_free_ unsigned char *data = NULL;
+	struct rpc_reader file, message;
+	size_t size = 0;
+	int err = criu_image_load(names->dir, image, &data, &size);
+
+	file = (struct rpc_reader){data, data + size};
+	err = err ?: criu_image_begin(&file, kind);
+	while (!err && (err = criu_image_next(&file, &message)) > 0) {
+		fn(arg, message);
+		err = 0;
+	}
+	return err;
+}
+
+static void add_entry(void *arg, struct rpc_reader m)
+{
+	add(arg, m);
+}
+
+static int names_load(struct names *names, const char *images, const char *image, char error[CKPT_ERROR_MAX])
+{
+	int err;
+
+	*names = (struct names){.dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
+	err = names->dir < 0 ? -errno : each_message(names, image, CRIU_IMAGE_FILES, add_entry, names);
+	if (err)
+		snprintf(error, CKPT_ERROR_MAX, "cannot read the file table in the images: %s",
+			 strerror(-err));
+	else if (names->n)
+		qsort(names->list, names->n, sizeof(*names->list), by_id);
+	return err;
+}
+
+/* Returns true if only root can replace the file or any directory in its path. */
+static bool is_root_controlled(const char *name)
+{
+	char above[PATH_MAX], at[PATH_MAX];
+	struct stat st;
+
+	snprintf(above, sizeof(above), "%.*s", (int)(strrchr(name, '/') - name) + 1, name);
+	return safe_path(above, at) == 0 && stat(above, &st) == 0 && !(st.st_mode & (S_IWGRP | S_IWOTH));
+}
+
+static struct name *find(const struct names *names, uint64_t id)
+{
+	const struct name key = {.id = id};
+
+	return names->n ? bsearch(&key, names->list, names->n, sizeof(key), by_id) : NULL;
+}
+
+/* ---- before the restore ---- */
+
+/*
+ * Stores the target of the symlink `last` in `above` in `at`. A directory gets a trailing slash, because
+ * the target may be "..".
+ */
+static int follow(int above, const char *last, const char *dir, char at[PATH_MAX])
+{
+	char to[PATH_MAX];
+	ssize_t n = readlinkat(above, last, to, sizeof(to) - 1);
+	struct stat st;
+	bool is_dir = fstatat(above, last, &st, 0) == 0 && S_ISDIR(st.st_mode);
+
+	if (n < 0)
+		return -errno;
+	to[n] = '\0';
+	n = snprintf(at, PATH_MAX, "%s/%s%s", *to == '/' ? "" : dir, to, is_dir ? "/" : "");
+	return n < PATH_MAX ? 0 : -ENAMETOOLONG;
+}
+
+/*
+ * A user's socket path that contains ".." or /proc/self/cwd may resolve differently here than where it was
+ * bound, possibly to a file of root's.
+ */
+static bool is_ambiguous_socket_path(const struct name *n)
+{
+	return n->is_socket && n->owner &&
+	       (strstr(n->text, "/../") || strstr(n->text, "/proc/") || strstr(n->text, "/fd/"));
+}
+
+/*
+ * Unlike a file, a socket is recorded under the unresolved path that the program bound. That path may
+ * contain the user's own symlinks, as in Capistrano deployments.
+ */
+static int open_parent(const struct name *name, const char *at, const char **last)
+{
+	int fd = is_ambiguous_socket_path(name) ? -ELOOP : safe_path_above(at, last, false);
+
+	return fd == -ELOOP && name->is_socket ? safe_path_above_of(at, last, name->owner) : fd;
+}
+
+/*
+ * Resolves the path so that CRIU can open it without following symlinks. Returns 0, -ELOOP if it contains a
+ * user's symlink, or another -errno.
+ */
+static int find_real(const struct name *name, char real[PATH_MAX])
+{
+	char at[PATH_MAX], fd[64], dir[PATH_MAX];
+	int err = 0;
+
+	snprintf(at, sizeof(at), "%s", name->text);
+	for (int i = 0; i < LINKS_MAX && !err; i++) {
+		const char *last;
+		_close_ int above = open_parent(name, at, &last);
+		struct stat st;
+		ssize_t n;
+
+		if (above < 0)
+			return above;
+		snprintf(fd, sizeof(fd), "/proc/self/fd/%d", above);
+		n = readlink(fd, dir, sizeof(dir) - 1);
+		if (n < 0)
+			return -errno;
+		dir[n > 1 ? n : 0] = '\0';
+		if (snprintf(real, PATH_MAX, "%s%s%s", dir, *last || !*dir ? "/" : "", last) >= PATH_MAX)
+			return -ENAMETOOLONG;
+		if (fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) < 0 || !S_ISLNK(st.st_mode))
+			return 0;
+		err = st.st_uid == geteuid() ? follow(above, last, dir, at) : -ELOOP;
+	}
+	return err ?: -ELOOP;
+}
+
+/*
+ * CRIU rejects a file whose mode has changed, although an open file stays usable regardless of its mode.
+ * Log rotation often changes the mode.
+ */
+static bool has_other_mode(const struct name *n, const char *real)
+{
+	struct stat st;
+
+	return n->mode && lstat(real, &st) == 0 && st.st_mode != n->mode &&
+	       !((st.st_mode ^ n->mode) & S_IFMT);
+}
+
+static struct criu_file_change change(void *arg, uint64_t id)
+{
+	const struct name *n = find(arg, id);
+
+	if (!n || (!n->real && !n->other_mode && !n->log))
+		return (struct criu_file_change){};
+	return (struct criu_file_change){n->real ?: n->text, n->other_mode, n->log};
+}
+
+/*
+ * Replaces the path prefix `was` with `is`, as for a data directory that was reached through a symlink on
+ * the source.
+ */
+static void replace_prefix(struct names *names, const char *was, const char *is)
+{
+	size_t len = strlen(was);
+
+	for (struct name *n = names->list; n < names->list + names->n && strcmp(was, is) != 0; n++) {
+		char *text;
+
+		if (!n->text || n->moved || strncmp(n->text, was, len) != 0 || !strchr("/", n->text[len]) ||
+		    asprintf(&text, "%s%s", is, n->text + len) < 0)
+			continue;
+		free(n->text);
+		n->text = text;
+		n->moved = true;
+	}
+}
+
+static void remap_data_dirs(struct names *names, char *const *data)
+{
+	int fd = openat(names->dir, CKPT_DATA_NAMES, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+	FILE *f = fd < 0 ? NULL : fdopen(fd, "r");
+	_free_ char *was = NULL;
+	size_t room = 0;
+
+	for (; f && data && *data && getdelim(&was, &room, 0, f) > 0; data++)
+		replace_prefix(names, was, *data);
+	if (f)
+		fclose(f);
+}
+
+/* Applies the renames of runtime files whose original names are taken on this node. */
+static void remap_runtime_files(struct names *names)
+{
+	int fd = openat(names->dir, RUNFILES_NAMES, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+	FILE *f = fd < 0 ? NULL : fdopen(fd, "r");
+	_free_ char *was = NULL, *is = NULL;
+	size_t room = 0, other = 0;
+
+	while (f && getdelim(&was, &room, 0, f) > 0 && getdelim(&is, &other, 0, f) > 0)
+		replace_prefix(names, was, is);
+	if (f)
+		fclose(f);
+}
+
+/* Redirects executables and libraries that have a different path on this node. */
+static void remap_program_files(struct names *names, json_t *program)
+{
+	for (struct name *n = names->list; program && n < names->list + names->n; n++) {
+		const char *path = n->text ? json_string_value(json_object_get(program, n->text)) : NULL;
+		char *text = path ? strdup(path) : NULL;
+
+		if (!text)
+			continue;
+		free(n->text);
+		n->text = text;
+		n->moved = true;
+	}
+}
+
+/* Appends the pty number to the path of each pty master, and records the original path in TERMINALS_FILE. */
+static int name_terminals(struct names *names)
+{
+	_cleanup_(terminals_free) struct terminals all;
+	int err = terminals_load(&all, names->dir), fd;
+	FILE *f;
+
+	if (err || !all.n)
+		return err;
+	fd = openat(names->dir, TERMINALS_FILE, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+	f = fd < 0 ? NULL : fdopen(fd, "w");
+	for (const struct terminal *t = all.list; f && t < all.list + all.n; t++) {
+		struct name *n = find(names, t->file);
+		char *is = NULL;
+
+		if (!n || !n->text || asprintf(&is, "%s.%u", n->real ?: n->text, t->number) < 0)
+			continue;
+		fprintf(f, "%u %d %s\n", t->number, t->session, n->real ?: n->text);
+		free(n->real);
+		n->real = is;
+	}
+	return f && fclose(f) == 0 ? 0 : -EIO;
+}
+
+/* Determines the path that CRIU will open. Returns 0, or -ELOOP with a message in `error`. */
+static int fix_name(struct name *n, char error[CKPT_ERROR_MAX])
+{
+	char real[PATH_MAX];
+	int found = n->text && *n->text == '/' ? find_real(n, real) : -ENOENT;
+
+	if (n->text && is_ambiguous_socket_path(n) && (found < 0 || strlen(real) >= SOCKET_NAME))
+		found = -ELOOP;
+	if (found == -ELOOP) {
+		snprintf(error, CKPT_ERROR_MAX, "%.900s: the path contains a user's symlink on this node%s",
+			 n->text, n->is_socket ? "" : ", which was not there when the file was opened");
+		return found;
+	}
+	if (found < 0 && !n->moved) /* CRIU reports missing files */
+		return 0;
+	if (found < 0)
+		snprintf(real, sizeof(real), "%s", n->text);
+	n->other_mode = has_other_mode(n, real);
+	if ((n->moved || strcmp(real, n->text) != 0) && (!n->is_socket || strlen(real) < SOCKET_NAME))
+		n->real = strdup(real);
+	return 0;
+}
+
+static bool has_changed(const struct names *names)
+{
+	for (const struct name *n = names->list; n < names->list + names->n; n++)
+		if (n->real || n->other_mode || n->log)
+			return true;
+	return false;
+}
+
+int ckpt_names_check(const char *images, char *const *data, json_t *program, char error[CKPT_ERROR_MAX])
+{
+	_names_ names;
+	int err = names_load(&names, images, CRIU_FILES_NAME, error);
+
+	if (err)
+		return err;
+	remap_data_dirs(&names, data);
+	remap_runtime_files(&names);
+	remap_program_files(&names, program);
+	for (struct name *n = names.list; n < names.list + names.n; n++)
+		if ((err = fix_name(n, error)) < 0)
+			return err;
+	err = name_terminals(&names);
+	if (!err && has_changed(&names))
+		err = criu_files_change(names.dir, change, &names);
+	if (err)
+		snprintf(error, CKPT_ERROR_MAX, "cannot update the file table in the images: %s",
+			 strerror(-err));
+	return err;
+}
+
+/* ---- after the restore ---- */
+
+struct opened {
+	struct names *names, *were; /* were holds the original paths; empty if none changed */
+	struct owners *owners;	    /* NULL if the images have no owners file */
+	pid_t pid;
+	FILE *maps;
+	unsigned long long start, end; /* range of the last line read from maps */
+	char wrong[PATH_MAX];	       /* path of a file that failed verification */
+	const char *why;
+};
+
+static void record_mismatch(struct opened *o, const struct name *n, const char *why)
+{
+	snprintf(o->wrong, sizeof(o->wrong), "%s", n->text);
+	o->why = why;
+}
+
+/* `removed` is set if the file is unlinked, as it was on the source. */
+static void verify_owner(struct opened *o, const struct name *n, const struct stat *st, bool removed)
+{
+	const struct name *was = find(o->were, n->id) ?: n;
+	char name[PATH_MAX + sizeof(DELETED)];
+	int fits;
+
+	if (!o->owners || files_is_virtual(n->text) ||
+	    !(S_ISREG(st->st_mode) || S_ISDIR(st->st_mode) || S_ISFIFO(st->st_mode)))
+		return;
+	snprintf(name, sizeof(name), "%s%s", was->text, removed ? DELETED : "");
+	fits = owners_fit(o->owners, name, st, n->writes);
+	if (fits < 0 && S_ISDIR(st->st_mode) &&
+	    !removed) { /* CRIU recreates a deleted directory under its old name */
+		strcat(name, DELETED);
+		fits = owners_fit(o->owners, name, st, n->writes);
+	}
+	if (fits == 0 || (fits < 0 && n->way == LOOSE))
+		record_mismatch(o, n,
+				"this file has a different owner here than on the node where it was opened");
+}
+
+/*
+ * Returns the entry if users could redirect its path, and NULL otherwise. For the other paths, checking the
+ * owner once is enough.
+ */
+static const struct name *untrusted_name(struct opened *o, uint64_t id)
+{
+	struct name *n = find(o->names, id);
+	struct stat st;
+
+	if (n && n->file)
+		n = find(o->names, n->file);
+	if (!n || !n->text || *n->text != '/')
+		return NULL;
+	if (n->way == UNKNOWN) {
+		n->way = is_root_controlled(n->text) ? FIXED : LOOSE;
+		if (n->way == FIXED && stat(n->text, &st) == 0)
+			verify_owner(o, n, &st, false);
+	}
+	return n->way == LOOSE ? n : NULL;
+}
+
+/* Returns true if CRIU created the file under this name and then unlinked it. */
+static bool is_removed(const char *name, const char *path)
+{
+	size_t len = strlen(name);
+
+	if (strncmp(path, name, len) != 0)
+		return false;
+	path += len;
+	return strcmp(path, DELETED) == 0 || strcmp(path, TAKEN DELETED) == 0;
+}
+
+/* `link` is the /proc link to the file that CRIU opened for this entry. */
+static void compare(struct opened *o, const struct name *n, const char *link)
+{
+	char path[PATH_MAX];
+	ssize_t len = readlink(link, path, sizeof(path) - 1);
+	bool removed;
+	struct stat st;
+
+	path[len > 0 ? len : 0] = '\0';
+	if (strncmp(path, "socket:", 7) == 0 || strncmp(path, "pipe:", 5) == 0) /* see pipes.h */
+		return;
+	removed = is_removed(n->text, path);
+	if (!removed && strcmp(n->text, path) != 0)
+		record_mismatch(o, n, "the path was changed while the file was being reopened");
+	else if (stat(link, &st) == 0)
+		verify_owner(o, n, &st, removed);
+}
+
+/* `in` is relative to /proc/PID. */
+static void verify_link(struct opened *o, uint64_t id, const char *in)
+{
+	const struct name *n = untrusted_name(o, id);
+	char link[64];
+
+	snprintf(link, sizeof(link), "/proc/%d/%s", o->pid, in);
+	if (n)
+		compare(o, n, link);
+}
+
+static void verify_fd(void *arg, struct rpc_reader m)
+{
+	char in[32];
+
+	snprintf(in, sizeof(in), "fd/%d", (int)criu_field(m, FD_NUMBER).value);
+	verify_link(arg, criu_field(m, FD_ID).value, in);
+}
+
+static void verify_cwd_and_root(void *arg, struct rpc_reader m)
+{
+	verify_link(arg, criu_field(m, FS_CWD).value, "cwd");
+	verify_link(arg, criu_field(m, FS_ROOT).value, "root");
+}
+
+/*
+ * Stores the map_files link for the mapping at `address`, or "" if there is none. Addresses must be queried
+ * in ascending order.
+ */
+static void mapped_at(struct opened *o, uint64_t address, char link[96])
+{
+	char line[PATH_MAX + 128];
+
+	while (address >= o->end && fgets(line, sizeof(line), o->maps))
+		if (sscanf(line, "%llx-%llx", &o->start, &o->end) != 2)
+			break;
+	/* The link, unlike the maps line, contains no escapes. */
+	snprintf(link, 96, "/proc/%d/map_files/%llx-%llx", o->pid, o->start, o->end);
+	if (address < o->start || address >= o->end)
+		*link = '\0';
+}
+
+static void verify_mapping(struct opened *o, struct rpc_reader m)
+{
+	const struct name *n = criu_field(m, MAPPING_STATUS).value & STATUS_FILE
+				       ? untrusted_name(o, criu_field(m, MAPPING_FILE).value)
+				       : NULL;
+	char link[96];
+
+	if (!n)
+		return;
+	snprintf(link, sizeof(link), "/proc/%d/maps", o->pid);
+	o->maps = o->maps ?: fopen(link, "re");
+	if (!o->maps)
+		return;
+	mapped_at(o, criu_field(m, MAPPING_START).value, link);
+	compare(o, n, link);
+}
+
+static void verify_mappings(void *arg, struct rpc_reader mm)
+{
+	struct rpc_field f;
+
+	while (rpc_next(&mm, &f) > 0)
+		if (f.number == MM_MAPPING)
+			verify_mapping(arg, f.bytes);
+}
+
+static void take_id(void *arg, struct rpc_reader m)
+{
+	*(uint64_t *)arg = criu_field(m, IDS_FILES).value;
+}
+
+static int verify_process(struct opened *o, pid_t pid)
+{
+	pid_t inner = fds_inner_pid(pid);
+	uint64_t files = 0;
+	char image[64];
+	int err;
+
+	o->pid = pid;
+	snprintf(image, sizeof(image), "ids-%d.img", inner);
+	err = each_message(o->names, image, CRIU_IMAGE_IDS, take_id, &files);
+	if (err == -ENOENT) /* a zombie */
+		return 0;
+	snprintf(image, sizeof(image), "fdinfo-%llu.img", (unsigned long long)files);
+	err = err ?: each_message(o->names, image, CRIU_IMAGE_FDINFO, verify_fd, o);
+	if (err == -ENOENT) /* the process has no open files */
+		err = 0;
+	snprintf(image, sizeof(image), "fs-%d.img", inner);
+	err = err ?: each_message(o->names, image, CRIU_IMAGE_FS, verify_cwd_and_root, o);
+	snprintf(image, sizeof(image), "mm-%d.img", inner);
+	err = err ?: each_message(o->names, image, CRIU_IMAGE_MM, verify_mappings, o);
+	if (o->maps)
+		fclose(o->maps);
+	o->maps = NULL;
+	o->start = o->end = 0;
+	return err;
+}
+
+int ckpt_names_verify(const pid_t *pids, const char *images, char error[CKPT_ERROR_MAX])
+{
+	_names_ names, were = {.dir = -1};
+	_cleanup_(owners_free) struct owners owners = {0};
+	struct opened o = {.names = &names, .were = &were};
+	int err = names_load(&names, images, CRIU_FILES_NAME, error), has;
+
+	if (!err && faccessat(names.dir, CRIU_FILES_ORIGINAL, F_OK, 0) == 0)
+		err = names_load(&were, images, CRIU_FILES_ORIGINAL, error);
+	has = err ?: owners_load(&owners, names.dir);
+	if (!err && has < 0 && has != -ENOENT)
+		snprintf(error, CKPT_ERROR_MAX, "cannot read the saved file owners: %s",
+			 strerror(-(err = has)));
+	o.owners = has < 0 ? NULL : &owners;
+	for (; !err && pids && *pids && !*o.wrong; pids++) {
+		err = verify_process(&o, *pids);
+		if (err)
+			snprintf(error, CKPT_ERROR_MAX, "cannot verify the open files of process %d: %s",
+				 *pids, strerror(-err));
+	}
+	if (err || !*o.wrong)
+		return err;
+	snprintf(error, CKPT_ERROR_MAX, "%.900s: %s", o.wrong, o.why);
+	return -EPERM;
+}

@@ -1,0 +1,74 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Path handling for open files, which CRIU reopens by name as root on the target. `images` is the image
+ * directory, `data` lists the data directories, and PID lists are 0-terminated. Functions that return int
+ * return 0, or -errno with a message in `error` if they have that parameter.
+ */
+#ifndef SSI_CKPT_NAMES_H
+#define SSI_CKPT_NAMES_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <sys/types.h>
+
+#include "ckpt/error.h"
+
+/* ---- source ------------------------------------------------------------------------------------------ */
+
+/*
+ * Before the freeze, writes the list of logs, PID files, lock files and their directories to the image
+ * directory.
+ */
+#define CKPT_LOGS_FILE "logs"
+int ckpt_logs_save(const pid_t *pids, char *const *data, const char *images);
+/*
+ * Called during the freeze, before CRIU dumps. Saves the owners of the open files, and the runtime files
+ * (see below), to the image directory. Returns -EPERM if CRIU, as root, would create a link in a directory
+ * that a user can tamper with.
+ */
+int ckpt_check_frozen(const pid_t *pids, char *const *data, const char *images, char error[CKPT_ERROR_MAX]);
+/*
+ * Removes link_remap.N files below `data`. CRIU creates these temporary hard links for open files that were
+ * unlinked but have other links. If CRIU is killed they remain and make the next dump fail.
+ */
+void ckpt_links_remove(const pid_t *pids, char *const *data);
+
+/* ---- target ------------------------------------------------------------------------------------------ */
+
+/*
+ * Protection against symlink attacks: a user with write access to a directory can plant a symlink to any
+ * file on the node at any time.
+ *
+ * ckpt_names_check() runs before the restore. It replaces the paths in the images with symlink-free ones,
+ * and translates paths that differ on this node because of `data` or `program` (job.h). ckpt_nofollow()
+ * disables symlink resolution in the application's mount namespace until the processes resume.
+ * ckpt_names_verify() checks that the restored, still stopped processes have the expected files with the
+ * expected owners.
+ */
+int ckpt_names_check(const char *images, char *const *data, json_t *program, char error[CKPT_ERROR_MAX]);
+int ckpt_nofollow(bool on);
+int ckpt_names_verify(const pid_t *pids, const char *images, char error[CKPT_ERROR_MAX]);
+/* Checks that every file lock in the images can be acquired here. CRIU would block on a conflict. */
+#define CKPT_LOCKED "another process holds the lock on the target node"
+int ckpt_locks_available(const char *images, char error[CKPT_ERROR_MAX]);
+
+/*
+ * Runtime files are small files and named pipes that the program created in /run, /tmp and similar
+ * directories (runfiles.c). ckpt_check_frozen() saves them with the images.
+ *
+ * ckpt_runfiles_make() creates the missing ones on the target, and made_files_undo() in lib/appfiles/made_files.h
+ * reverts that. It returns -EEXIST if another program uses a path or, before creating anything, if the
+ * files to overwrite are too large to back up. ckpt_runfiles_leave() removes the migrated files from the
+ * source after the processes have exited.
+ */
+#define CKPT_TOO_LARGE "the existing file has grown too large to be overwritten safely"
+int ckpt_runfiles_make(const char *images, char error[CKPT_ERROR_MAX]);
+void ckpt_runfiles_leave(const char *images);
+/*
+ * CRIU unlinks whatever is at a UNIX socket's path before binding it (unix_paths.c). ckpt_socket_paths_reserve() checks
+ * that the paths are unused and reserves them. ckpt_socket_paths_release() removes the leftover socket files.
+ */
+int ckpt_socket_paths_reserve(const char *images, char error[CKPT_ERROR_MAX]);
+void ckpt_socket_paths_release(const char *images);
+
+#endif

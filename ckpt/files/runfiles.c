@@ -1,0 +1,258 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Saves a program's runtime files: the small files and named pipes that it created in the node-local
+ * directories /run, /tmp and /var/tmp. CRIU migrates neither.
+ *
+ * A file counts as the program's if the program's user owns it and it was created after the program arrived
+ * on this node. The copy keeps its owner, so no user gains access to anything new. The target creates the
+ * files (runfiles_restore.c), and the source removes them once the program runs on the target.
+ */
+#include "ckpt/files/runfiles.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/magic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+#include "ckpt/check/check.h"
+#include "ckpt/error.h"
+#include "ckpt/proc/fds.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/copy_range.h"
+#include "userland/lib/util/jsonline.h"
+#include "userland/lib/appfiles/made_mark.h"
+#include "userland/lib/appfiles/pid_mark.h"
+#include "userland/lib/util/safe_path.h"
+
+#define SECOND	 1000000000LL /* ns */
+#define SLACK_NS 20000000     /* process and file timestamps are coarse */
+
+const char *runfiles_place(const char *path)
+{
+	static const char *const roots[] = {"/run/", "/tmp/", "/var/tmp/", "/var/run/"};
+
+	for (size_t i = 0; i < sizeof(roots) / sizeof(roots[0]); i++)
+		if (strncmp(path, roots[i], strlen(roots[i])) == 0)
+			return path + strlen(roots[i]);
+	return NULL;
+}
+
+bool runfiles_stat(const char *path, struct stat *in, struct stat *st)
+{
+	const char *last;
+	_close_ int above = safe_path_above(path, &last, false);
+
+	return above >= 0 && strcmp(last, "..") != 0 && fstat(above, in) == 0 &&
+	       fstatat(above, last, st, AT_SYMLINK_NOFOLLOW) == 0;
+}
+
+void runfiles_each_parent(const char *path, runfiles_dir_fn *fn, void *arg)
+{
+	const char *at = runfiles_place(path);
+	char dir[PATH_MAX];
+	struct stat in, st;
+
+	for (; at && (at = strchr(at, '/')); at++) {
+		if (at[-1] == '/')
+			continue;
+		snprintf(dir, sizeof(dir), "%.*s", (int)(at - path), path);
+		if (!runfiles_stat(dir, &in, &st) || !S_ISDIR(st.st_mode))
+			return;
+		fn(arg, dir, &in, &st);
+	}
+}
+
+/* ---- application start time ---- */
+
+static pid_t parent_of(pid_t pid)
+{
+	char path[64], line[256];
+	pid_t parent = 0;
+	FILE *f;
+
+	snprintf(path, sizeof(path), "/proc/%d/status", pid);
+	f = fopen(path, "re");
+	while (f && fgets(line, sizeof(line), f))
+		if (sscanf(line, "PPid: %d", &parent) == 1)
+			break;
+	if (f)
+		fclose(f);
+	return parent;
+}
+
+/*
+ * Uses the start time of PID 1 of the application's namespace, which on every node starts before the
+ * application creates any file.
+ */
+int64_t runfiles_since(const pid_t *pids)
+{
+	pid_t first = pids ? *pids : 0;
+	int64_t ns;
+
+	while (first > 0 && fds_inner_pid(first) != 1)
+		first = parent_of(first);
+	ns = first > 0 ? pid_started_ns(first) : -1;
+	return ns < 0 ? INT64_MAX : ns - SLACK_NS;
+}
+
+/* ---- ownership ---- */
+
+bool runfiles_is_local(int fd)
+{
+	static const long types[] = {TMPFS_MAGIC,	EXT4_SUPER_MAGIC,      XFS_SUPER_MAGIC,
+				     BTRFS_SUPER_MAGIC, OVERLAYFS_SUPER_MAGIC, F2FS_SUPER_MAGIC,
+				     RAMFS_MAGIC};
+	struct statfs fs;
+
+	for (size_t i = 0; fstatfs(fd, &fs) == 0 && i < sizeof(types) / sizeof(types[0]); i++)
+		if (fs.f_type == types[i])
+			return true;
+	return false;
+}
+
+/* A restore may have overwritten a file that predates the application, so its mark is checked as well. */
+static bool created_since(int fd, int64_t since_ns)
+{
+	struct made_mark m;
+
+	return runfiles_born(fd) >= since_ns || (made_mark_read_fd(fd, &m) && m.since >= since_ns);
+}
+
+int runfiles_find(const char *path, const struct stat *st, uid_t user, int64_t since_ns, struct stat *in)
+{
+	const char *last;
+	_close_ int above = -1, fd = -1;
+	struct stat there;
+
+	if (!runfiles_place(path) || st->st_uid != user || st->st_nlink != 1 ||
+	    !(S_ISREG(st->st_mode) || S_ISFIFO(st->st_mode)))
+		return -1;
+	above = safe_path_above(path, &last, false);
+	fd = above < 0 ? -1 : openat(above, last, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+	if (fd < 0 || fstat(above, in) < 0 || fstat(fd, &there) < 0 || there.st_ino != st->st_ino ||
+	    there.st_dev != st->st_dev || !runfiles_is_local(fd) || !created_since(fd, since_ns))
+		return -1;
+	return take_fd(fd);
+}
+
+bool runfiles_numbered(const char *path, pid_t pid)
+{
+	const char *last = strrchr(path, '/') + 1;
+	size_t digits = strspn(last, "0123456789");
+	const char *rest = last + digits;
+
+	return digits && (!*rest || (*rest == '.' && !rest[1 + strspn(rest + 1, "0123456789")])) &&
+	       strtol(last, NULL, 10) == fds_inner_pid(pid);
+}
+
+/* ---- saving to the image directory ---- */
+
+static int open_contents(struct runfiles *b)
+{
+	char path[PATH_MAX];
+
+	snprintf(path, sizeof(path), "%s/" RUNFILES_CONTENTS, b->images);
+	if (b->contents < 0)
+		b->contents = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+	return b->contents < 0 ? -errno : 0;
+}
+
+static void put_dir(void *arg, const char *dir, const struct stat *in, const struct stat *st)
+{
+	struct runfiles *b = arg;
+
+	if (!json_object_get(b->list, dir) && !check_in_data_dirs(b->data, dir))
+		json_object_set_new(b->list, dir,
+				    json_pack("{si si si si}", "mode", (int)st->st_mode, "uid",
+					      (int)st->st_uid, "gid", (int)st->st_gid, "above",
+					      (int)in->st_uid));
+}
+
+/* Copies a whole file. Its writers are frozen. */
+static int copy_contents(struct runfiles *b, int from, off_t size)
+{
+	int err = open_contents(b);
+	char link[64];
+	_close_ int fd = -1;
+
+	if (err)
+		return err;
+	snprintf(link, sizeof(link), "/proc/self/fd/%d", from);
+	fd = open(link, O_RDONLY | O_CLOEXEC);
+	if (fd < 0)
+		return -errno;
+	err = copy_range(b->contents, fd, 0, size);
+	b->bytes += err ? 0 : size;
+	return err;
+}
+
+static void put_found(struct runfiles *b, const struct ckpt_file *f, int fd, const struct stat *in)
+{
+	json_t *o = json_pack("{si si si si sI sI sI sI sI sb}", "mode", (int)f->st.st_mode, "uid",
+			      (int)f->st.st_uid, "gid", (int)f->st.st_gid, "above", (int)in->st_uid, "inode",
+			      (json_int_t)f->st.st_ino, "born", (json_int_t)runfiles_born(fd), "at",
+			      (json_int_t)b->bytes, "size", (json_int_t)f->st.st_size, "written",
+			      (json_int_t)(f->st.st_mtim.tv_sec * SECOND + f->st.st_mtim.tv_nsec), "numbered",
+			      runfiles_numbered(f->name, f->pid));
+	int err = 0;
+
+	runfiles_each_parent(f->name, put_dir, b);
+	json_object_set_new(b->list, f->name, o);
+	if (S_ISREG(f->st.st_mode))
+		err = f->st.st_size > RUNFILES_MAX - b->bytes ? -EFBIG : copy_contents(b, fd, f->st.st_size);
+	if (err)
+		snprintf(b->wrong, sizeof(b->wrong), "cannot migrate runtime file %.160s: %s", f->name,
+			 strerror(-err));
+}
+
+/*
+ * The search for outside users (runfiles_in_use.c) is not repeated here, because scanning every process on the node
+ * would add to downtime. A file that another process has opened since the check is left in place for that
+ * process (ckpt_runfiles_leave()).
+ */
+void runfiles_put(struct runfiles *b, const struct ckpt_file *f)
+{
+	struct stat in;
+	_close_ int fd = -1;
+	json_t *key;
+
+	if (!runfiles_place(f->name) || f->st.st_uid != f->user || *b->wrong || S_ISDIR(f->st.st_mode) ||
+	    json_object_get(b->list, f->name) || check_in_data_dirs(b->data, f->name))
+		return;
+	b->list = b->list ?: json_object();
+	b->since_ns = b->since_ns ?: runfiles_since(b->pids);
+	fd = runfiles_find(f->name, &f->st, f->user, b->since_ns, &in);
+	key = fd < 0 ? NULL : jsonline_string(f->name, PATH_MAX);
+	/* skip names that JSON cannot hold; CRIU reports them as missing */
+	if (key && strcmp(json_string_value(key), f->name) == 0)
+		put_found(b, f, fd, &in);
+	json_decref(key);
+}
+
+static int write_list(const struct runfiles *b, char error[CKPT_ERROR_MAX])
+{
+	char path[PATH_MAX];
+
+	if (*b->wrong) {
+		snprintf(error, CKPT_ERROR_MAX, "%s", b->wrong);
+		return -EFBIG;
+	}
+	snprintf(path, sizeof(path), "%s/" RUNFILES_FILE, b->images);
+	if (!json_object_size(b->list) || json_dump_file(b->list, path, JSON_COMPACT) == 0)
+		return 0;
+	snprintf(error, CKPT_ERROR_MAX, "cannot write %.900s", path);
+	return -EIO;
+}
+
+int runfiles_end(struct runfiles *b, char error[CKPT_ERROR_MAX])
+{
+	int err = error ? write_list(b, error) : 0;
+
+	json_decref(b->list);
+	close_fd(&b->contents);
+	return err;
+}

@@ -1,0 +1,98 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Runtime files: small files and named pipes that a program created and that migrate with it. See
+ * runfiles.c.
+ */
+#ifndef SSI_CKPT_RUNFILES_H
+#define SSI_CKPT_RUNFILES_H
+
+#include <fcntl.h>
+#include <jansson.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/stat.h>
+
+#include "ckpt/error.h"
+#include "ckpt/proc/files.h"
+
+#define RUNFILES_FILE	  "belongings"	     /* in the image directory: {PATH: attributes} */
+#define RUNFILES_CONTENTS "belongings.data"  /* concatenated file contents */
+#define RUNFILES_NAMES	  "belongings.names" /* files renamed on the target; see paths.c */
+#define RUNFILES_MAX	  (16 << 20)	     /* total bytes; limited because copying adds to downtime */
+
+/*
+ * If `path` is below a node-local temporary directory such as /run/ or /tmp/, returns the rest of the path.
+ * Otherwise returns NULL.
+ */
+const char *runfiles_place(const char *path);
+
+/*
+ * Returns true if the file is on a node-local file system. A file on shared storage already exists on the
+ * target and must not be removed.
+ */
+bool runfiles_is_local(int fd);
+
+/* Stats `path` and its parent directory. Rejects user-owned symlinks and a final "..". */
+bool runfiles_stat(const char *path, struct stat *in, struct stat *st);
+
+/*
+ * Calls fn, top down, for each directory between the temporary directory and `path`. `in` is the stat of
+ * its parent and `st` its own.
+ */
+typedef void runfiles_dir_fn(void *arg, const char *dir, const struct stat *in, const struct stat *st);
+void runfiles_each_parent(const char *path, runfiles_dir_fn *fn, void *arg);
+
+/*
+ * Returns when the application started on this node, as CLOCK_REALTIME in ns. The result errs on the early
+ * side.
+ */
+int64_t runfiles_since(const pid_t *pids);
+
+/* Returns the file's birth time in ns, or -1 if the file system does not report it. */
+static inline int64_t runfiles_born(int fd)
+{
+	struct statx sx;
+
+	return statx(fd, "", AT_EMPTY_PATH, STATX_BTIME, &sx) == 0 && sx.stx_mask & STATX_BTIME
+		       ? sx.stx_btime.tv_sec * 1000000000 + sx.stx_btime.tv_nsec
+		       : -1;
+}
+
+/*
+ * Checks whether `path` is a runtime file: a file or named pipe in a temporary directory, owned by `user`
+ * and created after since_ns. `st` describes the file that the process has open, and `in` receives the
+ * parent directory. Returns an O_PATH fd, or -1 if it is not a runtime file.
+ */
+int runfiles_find(const char *path, const struct stat *st, uid_t user, int64_t since_ns, struct stat *in);
+
+/*
+ * In a ckpt_files() list, removes "made" from the files that processes other than `pids` also use
+ * (runfiles_in_use.c).
+ */
+void runfiles_alone(json_t *files, const pid_t *pids);
+
+/*
+ * Returns true if the file is named after the process's PID in its own namespace, optionally followed by
+ * .1, .2, and so on.
+ */
+bool runfiles_numbered(const char *path, pid_t pid);
+
+/*
+ * State for saving the runtime files of frozen processes to the image directory. It costs nothing if there
+ * are none. All pointers are borrowed except `list`, which runfiles_end() releases. runfiles_end()
+ * returns 0, or -errno with a message in `error`; if `error` is NULL, it only cleans up.
+ */
+struct runfiles {
+	const pid_t *pids;
+	char *const *data; /* data directories, which are migrated separately */
+	const char *images;
+	json_t *list;
+	int64_t since_ns; /* application start time; 0 until looked up */
+	int contents;	  /* fd of RUNFILES_CONTENTS, or -1 */
+	off_t bytes;
+	char wrong[256]; /* error message, or "" */
+};
+void runfiles_put(struct runfiles *b, const struct ckpt_file *f);
+int runfiles_end(struct runfiles *b, char error[CKPT_ERROR_MAX]);
+
+#endif

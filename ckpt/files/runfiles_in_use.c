@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * A runtime file is migrated only if no process outside the application uses it. Otherwise that process
+ * would be left with an open or mapped file that has been unlinked.
+ */
+#include <dirent.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "ckpt/files/runfiles.h"
+#include "ckpt/proc/fds.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/grow.h"
+
+static bool is_one_of(const pid_t *pids, pid_t pid)
+{
+	while (pids && *pids && *pids != pid)
+		pids++;
+	return pids && *pids;
+}
+
+/* Returns a 0-terminated list of all processes on this node except `pids`. The caller frees it. */
+static pid_t *list_other_pids(const pid_t *pids)
+{
+	DIR *d = opendir("/proc");
+	pid_t *all = NULL, pid;
+	size_t n = 0, size = 0;
+	struct dirent *e;
+
+	while (d && (e = readdir(d)))
+		if ((pid = atoi(e->d_name)) > 0 && !is_one_of(pids, pid)) {
+			all = grow(all, &size, n * sizeof(pid), sizeof(pid));
+			all[n++] = pid;
+		}
+	all = grow(all, &size, n * sizeof(pid), sizeof(pid));
+	all[n] = 0;
+	if (d)
+		closedir(d);
+	return all;
+}
+
+/* Read-only users do not block migration: they can keep reading the old copy. */
+static void check_outside_user(void *arg, const struct ckpt_file *f)
+{
+	json_t *file = runfiles_place(f->name) ? json_object_get(arg, f->name) : NULL;
+	const struct ckpt_fd fd = {.pid = f->pid, .fd = f->fd};
+
+	if (!json_object_get(file, "made") ||
+	    (ino_t)json_integer_value(json_object_get(file, "inode")) != f->st.st_ino ||
+	    (f->fd >= 0 && fds_mode(&fd) == O_RDONLY))
+		return;
+	json_object_del(file, "made");
+	json_object_set_new(
+		file, "remedy",
+		json_sprintf(
+			"process %d outside the application also uses this file: start both programs under "
+			"one ssi-run",
+			(int)f->pid));
+}
+
+void runfiles_alone(json_t *files, const pid_t *pids)
+{
+	_free_ pid_t *others = NULL;
+	const char *path;
+	json_t *file;
+	bool any = false;
+
+	json_object_foreach(files, path, file) any |= *path == '/' && json_object_get(file, "made");
+	if (!any)
+		return;
+	others = list_other_pids(pids);
+	files_each(others, check_outside_user, files);
+}

@@ -1,0 +1,483 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Creates files on the target node before CRIU opens them: the runtime files saved by runfiles.c, and the
+ * logs, PID files, lock files and directories found by needs.c.
+ *
+ * An existing file is not replaced, except for a stale PID or lock file that has the same owner and that no
+ * process has open. A file named after its process's PID is renamed on conflict: each application has its
+ * own PID namespace, so names such as Java's /tmp/hsperfdata_USER/PID collide.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/fsuid.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "ckpt/files/runfiles.h"
+#include "ckpt/files/paths.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/copy_range.h"
+#include "userland/lib/appfiles/made_files.h"
+#include "userland/lib/appfiles/made_mark.h"
+#include "userland/lib/appfiles/pid_mark.h"
+#include "userland/lib/util/safe_path.h"
+#include "userland/lib/proto/streams.h"
+
+#define OTHER_NAMES 100
+#define SECOND	    1000000000
+
+/* Attributes of a file to create. */
+struct how {
+	int mode, uid, gid;
+	uid_t whose;	  /* owner of the parent directory on the source */
+	bool anywhere;	  /* the parent directory may have any owner */
+	const char *text; /* content of a PID or lock file, otherwise NULL */
+	bool numbered;	  /* see runfiles_numbered() */
+	json_int_t inode, born, at, size, written;
+};
+
+struct making {
+	FILE *renamed; /* RUNFILES_NAMES; NULL until first used */
+	int images, contents;
+	char *error;
+};
+
+/* Accepts a JSON object or an array. needs.c writes arrays because older nodes understand them. */
+static bool read_how(json_t *o, struct how *h)
+{
+	json_t *whose = json_is_array(o) ? json_array_get(o, 4) : json_object_get(o, "above");
+
+	*h = (struct how){.text = json_string_value(json_array_get(o, 3)),
+			  .numbered = json_is_true(json_object_get(o, "numbered")),
+			  .inode = json_integer_value(json_object_get(o, "inode")),
+			  .born = json_integer_value(json_object_get(o, "born")),
+			  .at = json_integer_value(json_object_get(o, "at")),
+			  .size = json_integer_value(json_object_get(o, "size")),
+			  .written = json_integer_value(json_object_get(o, "written"))};
+	h->whose = (uid_t)json_integer_value(whose);
+	h->anywhere = !h->whose;
+	return json_is_array(o)
+		       ? json_unpack(o, "[iii]", &h->mode, &h->uid, &h->gid) == 0
+		       : json_unpack(o, "{si si si}", "mode", &h->mode, "uid", &h->uid, "gid", &h->gid) == 0;
+}
+
+static int refuse(struct making *m, const char *name, const char *why)
+{
+	snprintf(m->error, CKPT_ERROR_MAX, "%.900s: %s", name, why);
+	return -EEXIST;
+}
+
+/* ---- directories and named pipes ---- */
+
+/*
+ * Tries to create the entry with its owner's credentials. In a directory that the user owns, the user could
+ * swap the entry between creation by root and chown(). That race does not exist in a directory owned by
+ * root.
+ */
+static int make_as(int above, const char *last, const struct how *h, mode_t mode)
+{
+	mode_t mask = umask(0);
+	int err;
+
+	setfsgid((gid_t)h->gid);
+	setfsuid((uid_t)h->uid);
+	err = (S_ISDIR(h->mode) ? mkdirat(above, last, mode) : mkfifoat(above, last, mode)) < 0 ? errno : 0;
+	setfsuid(0);
+	setfsgid(0);
+	umask(mask);
+	return err;
+}
+
+/* Returns true if only root can replace entries in the directory. */
+static bool is_root_only(const struct stat *in)
+{
+	return in->st_uid == 0 && !(in->st_mode & (S_IWGRP | S_IWOTH));
+}
+
+/*
+ * Opens a directory that exists only as a mount point for another application (home_place.c). Returns -1
+ * for any other directory.
+ */
+static int open_unused(int above, const char *last)
+{
+	_close_ int fd = openat(above, last, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	struct stat st;
+
+	return fd >= 0 && fstat(fd, &st) == 0 && !st.st_uid && (st.st_mode & ALLPERMS) == STREAMS_MADE
+		       ? take_fd(fd)
+		       : -1;
+}
+
+static void make_dir(int above, const struct stat *in, const char *last, const struct how *h)
+{
+	mode_t mode = (mode_t)h->mode & ALLPERMS;
+	int err = make_as(above, last, h, mode);
+	_close_ int fd = -1;
+
+	if (err == EEXIST)
+		fd = open_unused(above, last);
+	else if (err == EACCES && is_root_only(in) && mkdirat(above, last, 0700) == 0)
+		fd = openat(above, last, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	if (fd >= 0 && fchown(fd, (uid_t)h->uid, (gid_t)h->gid) == 0)
+		fchmod(fd, mode);
+}
+
+/* Returns true if some process has either end of the FIFO open. Probing with tee() consumes no data. */
+static bool pipe_is_used(int above, const char *last)
+{
+	_close_ int out = openat(above, last, O_WRONLY | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC);
+	_close_ int in = out < 0 ? openat(above, last, O_RDONLY | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC) : -1;
+	int copy[2];
+	bool used;
+
+	if (in < 0 || pipe2(copy, O_CLOEXEC) < 0)
+		return true;
+	used = tee(in, copy[1], 1, SPLICE_F_NONBLOCK) != 0;
+	close(copy[0]);
+	close(copy[1]);
+	return used;
+}
+
+static int make_pipe(struct making *m, const char *name, int above, const struct stat *in, const char *last,
+		     const struct how *h)
+{
+	mode_t mode = (mode_t)h->mode & ACCESSPERMS;
+	int err = make_as(above, last, h, mode);
+	struct stat st;
+
+	if (err == EACCES && is_root_only(in)) {
+		err = mkfifoat(above, last, 0600) < 0 ? errno : 0;
+		if (!err && (fchownat(above, last, (uid_t)h->uid, (gid_t)h->gid, AT_SYMLINK_NOFOLLOW) < 0 ||
+			     fchmodat(above, last, mode, 0) < 0))
+			err = errno;
+	}
+	if (!err && fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) == 0)
+		made_files_add(m->images, name, st.st_ino, false); /* a stale FIFO is reused */
+	if (err != EEXIST)
+		return 0; /* CRIU reports the FIFO if it is missing */
+	if (fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) < 0 || !S_ISFIFO(st.st_mode) ||
+	    st.st_uid != (uid_t)h->uid || pipe_is_used(above, last))
+		return refuse(m, name, "this path is in use by another program on the target node");
+	return 0;
+}
+
+/* ---- files ------------------------------------------------------------------------------------------ */
+
+static int write_content(const struct making *m, int fd, const struct how *h)
+{
+	const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT},
+					  {.tv_sec = h->written / SECOND, .tv_nsec = h->written % SECOND}};
+	int err;
+
+	if (h->text)
+		return dprintf(fd, "%s", h->text) < 0 ? -errno : 0;
+	err = copy_range(fd, m->contents, h->at, h->size);
+	return err ?: h->written && futimens(fd, times) < 0 ? -errno : 0;
+}
+
+/* Returns true if the file's content equals the saved content. */
+static bool has_saved_content(const struct making *m, int fd, const struct how *h)
+{
+	char a[4096], b[4096];
+	struct stat st;
+
+	if (fstat(fd, &st) < 0 || st.st_size != h->size)
+		return false;
+	for (off_t at = 0; at < h->size;) {
+		ssize_t n = pread(fd, a, sizeof(a), at);
+
+		if (n <= 0 || pread(m->contents, b, (size_t)n, h->at + at) != n ||
+		    memcmp(a, b, (size_t)n) != 0)
+			return false;
+		at += n;
+	}
+	return true;
+}
+
+/*
+ * Returns true if this is the file that the program had at dump time, or a copy of it created by a restore.
+ */
+static bool is_original_file(int fd, const struct stat *st, const struct how *h)
+{
+	struct made_mark m;
+
+	return ((ino_t)h->inode == st->st_ino && h->born == runfiles_born(fd)) ||
+	       (h->inode && made_mark_read_fd(fd, &m) && m.inode == (uint64_t)h->inode && m.born == h->born);
+}
+
+/* Classification of a file that already exists at the path. */
+enum found {
+	FOUND_OTHER, /* belongs to another program */
+	FOUND_SAME,  /* has the right content; keep it */
+	FOUND_OURS,  /* overwrite it with the saved content */
+};
+
+static int open_found(int above, const char *last, struct stat *st)
+{
+	_close_ int fd = openat(above, last, O_RDWR | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+
+	return fd >= 0 && fstat(fd, st) == 0 && S_ISREG(st->st_mode) ? take_fd(fd) : -1;
+}
+
+/*
+ * Classifies an existing file. A stale PID or lock file, possibly left by the same program, may be
+ * overwritten. So may the program's own file when one of its checkpoints is restored.
+ */
+static enum found classify_existing(const struct making *m, int fd, const struct stat *st,
+				    const struct how *h)
+{
+	char was[PID_MARK_MAX], is[PID_MARK_MAX] = "";
+	bool mark;
+
+	if (h->text)
+		snprintf(is, sizeof(is), "%s", h->text);
+	mark = (h->text ||
+		(h->size < PID_MARK_MAX && pread(m->contents, is, (size_t)h->size, h->at) == h->size)) &&
+	       pid_mark_is(is) && pid_mark_read(fd, was) == 0;
+	if (mark ? strcmp(was, is) == 0 : has_saved_content(m, fd, h))
+		return FOUND_SAME;
+	return mark || is_original_file(fd, st, h) ? FOUND_OURS : FOUND_OTHER;
+}
+
+static bool write_over(const struct making *m, const char *name, int fd, const struct stat *st,
+		       const struct how *h)
+{
+	return st->st_nlink == 1 && st->st_uid == (uid_t)h->uid && pid_mark_unused(fd) &&
+	       made_files_keep(m->images, name, fd) == 0 && ftruncate(fd, 0) == 0 &&
+	       write_content(m, fd, h) == 0;
+}
+
+/* Returns true if the existing file can be kept or has been overwritten. */
+static bool take_over(const struct making *m, const char *name, int above, const char *last,
+		      const struct how *h)
+{
+	struct stat st;
+	_close_ int fd = open_found(above, last, &st);
+	enum found found = fd < 0 ? FOUND_OTHER : classify_existing(m, fd, &st, h);
+	bool own = found != FOUND_OTHER && is_original_file(fd, &st, h);
+
+	if (found == FOUND_OTHER || (found == FOUND_OURS && !write_over(m, name, fd, &st, h)))
+		return false;
+	if (own)
+		made_mark_set(fd, (uint64_t)h->inode, h->born);
+	return true;
+}
+
+/*
+ * Uses O_TMPFILE so that the file appears only when complete. Falls back to O_CREAT if the file system
+ * lacks O_TMPFILE.
+ */
+static int create(struct making *m, const char *name, int above, const char *last, const struct how *h)
+{
+	_close_ int fd = -1;
+	char link[64];
+	struct stat st;
+	bool named;
+	int err;
+
+	if (fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) == 0)
+		return -EEXIST;
+	fd = openat(above, ".", O_WRONLY | O_TMPFILE | O_CLOEXEC, 0600);
+	named = fd < 0 && (errno == EOPNOTSUPP || errno == EISDIR);
+	if (named)
+		fd = openat(above, last, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600);
+	if (fd < 0 || fstat(fd, &st) < 0)
+		return -errno;
+	err = made_files_add(m->images, name, st.st_ino, h->text ? !*h->text : !h->inode)
+		      ?: write_content(m, fd, h);
+	if (!err && fchown(fd, (uid_t)h->uid, (gid_t)h->gid) == 0)
+		fchmod(fd, (mode_t)h->mode & ACCESSPERMS);
+	if (h->inode)
+		made_mark_set(fd, (uint64_t)h->inode, h->born);
+	if (err || named)
+		return err;
+	snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
+	return linkat(AT_FDCWD, link, above, last, AT_SYMLINK_FOLLOW) < 0 ? -errno : 0;
+}
+
+/* Creates the file under the first free name of NAME.1, NAME.2, and so on. */
+static int create_renamed(struct making *m, const char *name, int above, const char *last,
+			  const struct how *h)
+{
+	char other[PATH_MAX], *last_of_it;
+	int err = -EEXIST;
+
+	for (int i = 1; i < OTHER_NAMES && err == -EEXIST; i++) {
+		snprintf(other, sizeof(other), "%.*s%.*s.%d", (int)(strrchr(name, '/') + 1 - name), name,
+			 (int)strcspn(last, "."), last, i);
+		last_of_it = strrchr(other, '/') + 1;
+		err = create(m, other, above, last_of_it, h);
+	}
+	if (!err && !m->renamed) {
+		int fd = openat(m->images, RUNFILES_NAMES, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+
+		m->renamed = fd < 0 ? NULL : fdopen(fd, "w");
+	}
+	return err ?: m->renamed && fprintf(m->renamed, "%s%c%s%c", name, 0, other, 0) > 0 ? 0 : -EIO;
+}
+
+/* A log is simply appended to whatever file exists on the target. */
+static bool is_log(const struct how *h)
+{
+	return !h->text && !h->inode;
+}
+
+static int make_file(struct making *m, const char *name, int above, const char *last, const struct how *h)
+{
+	int err = create(m, name, above, last, h);
+
+	if (err == -EEXIST && (is_log(h) || take_over(m, name, above, last, h)))
+		return 0;
+	if (err == -EEXIST && h->numbered)
+		err = create_renamed(m, name, above, last, h);
+	if (err == -EEXIST)
+		return refuse(m, name,
+			      "another program's file already exists at this path on the target node");
+	if (err == -ENOENT || err == -EACCES || err == -EROFS)
+		return 0; /* CRIU reports the file if it is missing */
+	return err ? refuse(m, name, strerror(-err)) : 0;
+}
+
+/*
+ * Reads the attributes and stats the parent directory. Returns false if the file must not be created: a
+ * file from one user's directory is not put into another user's directory of the same name.
+ */
+static bool read_attrs_and_parent(json_t *o, int above, struct how *h, struct stat *in)
+{
+	return above >= 0 && read_how(o, h) && fstat(above, in) == 0 &&
+	       (h->anywhere || in->st_uid == h->whose || (h->uid && in->st_uid == (uid_t)h->uid));
+}
+
+/*
+ * Returns true if the FIFO stays on the home node, where programs keep opening it and ssi-streams holds the
+ * other end (pipes.c).
+ */
+static bool stays_at_home(int images, json_t *o)
+{
+	char name[32];
+
+	snprintf(name, sizeof(name), STREAMS_PIPE,
+		 (unsigned int)json_integer_value(json_object_get(o, "inode")));
+	return S_ISFIFO(json_integer_value(json_object_get(o, "mode"))) &&
+	       faccessat(images, name, F_OK, AT_SYMLINK_NOFOLLOW) == 0;
+}
+
+static int make_one(struct making *m, const char *name, json_t *o)
+{
+	const char *last;
+	_close_ int above = safe_path_above(name, &last, false);
+	struct stat in;
+	struct how h;
+
+	if (!read_attrs_and_parent(o, above, &h, &in) || stays_at_home(m->images, o))
+		return 0;
+	if (S_ISDIR(h.mode))
+		make_dir(above, &in, last, &h);
+	else if (S_ISFIFO(h.mode))
+		return make_pipe(m, name, above, &in, last, &h);
+	else
+		return make_file(m, name, above, last, &h);
+	return 0;
+}
+
+/* ---- size limit: overwritten content is kept in memory until the program runs ---- */
+
+static off_t overwritten_size(const struct making *m, const char *name, json_t *o)
+{
+	const char *last;
+	_close_ int above = safe_path_above(name, &last, false);
+	_close_ int fd = -1;
+	struct stat in, st;
+	struct how h;
+
+	if (!read_attrs_and_parent(o, above, &h, &in) || !S_ISREG(h.mode) || is_log(&h))
+		return 0;
+	fd = open_found(above, last, &st);
+	return fd >= 0 && classify_existing(m, fd, &st, &h) == FOUND_OURS ? st.st_size : 0;
+}
+
+static int check_overwritten_size(struct making *m, json_t *all)
+{
+	off_t kept = 0, size, largest = 0;
+	const char *name, *of = "";
+	json_t *how;
+
+	json_object_foreach(all, name, how)
+	{
+		size = overwritten_size(m, name, how);
+		kept += size;
+		if (size <= largest)
+			continue;
+		largest = size;
+		of = name;
+	}
+	return kept > MADE_FILES_KEPT_MAX ? refuse(m, of, CKPT_TOO_LARGE) : 0;
+}
+
+/* ---- entry points ---- */
+
+static json_t *load(const char *images, const char *name)
+{
+	char path[PATH_MAX];
+
+	snprintf(path, sizeof(path), "%s/%s", images, name);
+	return json_load_file(path, 0, NULL) ?: json_object();
+}
+
+/* Merges both lists. The second takes precedence because it was written during the freeze. */
+int ckpt_runfiles_make(const char *images, char error[CKPT_ERROR_MAX])
+{
+	json_t *all = load(images, CKPT_LOGS_FILE), *late = load(images, RUNFILES_FILE), *how;
+	struct making m = {.error = error};
+	const char *name;
+	int err;
+
+	json_object_update(all, late);
+	m.images = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	m.contents = openat(m.images, RUNFILES_CONTENTS, O_RDONLY | O_CLOEXEC);
+	err = check_overwritten_size(&m, all);
+	json_object_foreach(all, name, how)
+	{
+		err = err ?: make_one(&m, name, how);
+	}
+	if (m.renamed && fclose(m.renamed) != 0)
+		err = refuse(&m, images, strerror(errno));
+	close_fd(&m.contents);
+	close_fd(&m.images);
+	json_decref(late);
+	json_decref(all);
+	return err;
+}
+
+/*
+ * Returns true if another program has opened the file since the check in runfiles_in_use.c. The application's own
+ * processes have already exited.
+ */
+static bool is_used(const char *name)
+{
+	const char *last;
+	_close_ int above = safe_path_above(name, &last, false);
+	_close_ int fd = above < 0 ? -1 : openat(above, last, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+	struct stat st;
+
+	return fd >= 0 && fstat(fd, &st) == 0 && S_ISREG(st.st_mode) && !pid_mark_unused(fd);
+}
+
+void ckpt_runfiles_leave(const char *images)
+{
+	json_t *went = load(images, RUNFILES_FILE), *o;
+	_close_ int dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	const char *name;
+
+	json_object_foreach(went, name, o)
+	{
+		if (json_object_get(o, "inode") && !is_used(name) && !stays_at_home(dir, o))
+			made_files_remove(name, (ino_t)json_integer_value(json_object_get(o, "inode")),
+					  false);
+	}
+	json_decref(went);
+}

@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Finds the directories that programs watch with inotify. The kernel reports a file handle for each, but
+ * CRIU needs the path.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "ckpt/check/check.h"
+#include "ckpt/proc/files.h"
+#include "userland/lib/util/cleanup.h"
+
+struct handle {
+	struct file_handle head;
+	unsigned char bytes[MAX_HANDLE_SZ];
+};
+
+/* Opens a directory on the file system with this device number. Returns the fd or -1. */
+static int open_mount(unsigned int device)
+{
+	char line[PATH_MAX + 128], at[PATH_MAX];
+	FILE *f = fopen("/proc/self/mountinfo", "re");
+	unsigned int major_nr, minor_nr;
+	int fd = -1;
+
+	while (f && fd < 0 && fgets(line, sizeof(line), f)) {
+		if (sscanf(line, "%*d %*d %u:%u %*s %4095s", &major_nr, &minor_nr, at) != 3 ||
+		    (major_nr << 20 | minor_nr) != device)
+			continue;
+		files_unescape(at);
+		fd = open(at, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	}
+	if (f)
+		fclose(f);
+	return fd;
+}
+
+static bool parse(const char *line, unsigned int *device, struct handle *h)
+{
+	unsigned int type;
+	int at = 0;
+
+	if (sscanf(line,
+		   "inotify wd:%*x ino:%*x sdev:%x mask:%*x ignored_mask:%*x fhandle-bytes:%x "
+		   "fhandle-type:%x f_handle:%n",
+		   device, &h->head.handle_bytes, &type, &at) != 3 ||
+	    !at || h->head.handle_bytes > sizeof(h->bytes))
+		return false;
+	h->head.handle_type = (int)type;
+	for (unsigned int i = 0; i < h->head.handle_bytes; i++)
+		if (sscanf(line + at + 2 * i, "%2hhx", &h->bytes[i]) != 1)
+			return false;
+	return true;
+}
+
+/* Resolves an fdinfo line to the watched directory's path, with a trailing slash. */
+static bool resolve_watch(const char *line, char path[PATH_MAX])
+{
+	_close_ int mount = -1, dir = -1;
+	struct handle h = {0};
+	unsigned int device;
+	char fd[64];
+	ssize_t n;
+
+	mount = parse(line, &device, &h) ? open_mount(device) : -1;
+	dir = mount < 0 ? -1 : open_by_handle_at(mount, &h.head, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	snprintf(fd, sizeof(fd), "/proc/self/fd/%d", dir);
+	n = dir < 0 ? -1 : readlink(fd, path, PATH_MAX - 2);
+	if (n <= 0 || *path != '/')
+		return false;
+	path[n] = '\0';
+	if (check_cut_deleted(path))
+		return false;
+	strcat(path, "/");
+	return true;
+}
+
+void check_watched(const struct ckpt_fd *f, void (*fn)(void *arg, const char *dir), void *arg)
+{
+	char info[64], line[512], path[PATH_MAX];
+	FILE *lines;
+
+	snprintf(info, sizeof(info), "/proc/%d/fdinfo/%d", f->pid, f->fd);
+	lines = fopen(info, "re");
+	while (lines && fgets(line, sizeof(line), lines))
+		if (resolve_watch(line, path))
+			fn(arg, path);
+	if (lines)
+		fclose(lines);
+}

@@ -1,0 +1,78 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Image directories: creating and removing them, streaming them, and chaining pre-copy iterations. All
+ * paths are absolute.
+ */
+#ifndef SSI_CKPT_IMAGES_H
+#define SSI_CKPT_IMAGES_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "ckpt/error.h"
+
+#define CKPT_LOG_DUMP	   "dump.log"
+#define CKPT_LOG_RESTORE   "restore.log"
+#define CKPT_FIRST	   "inventory.img" /* the first image that a restore opens */
+#define CKPT_FIRST_PENDING "first"	   /* its temporary name until CRIU is ready to read it */
+
+/* Creates an empty directory and any missing parents. Returns 0 or -errno. */
+int ckpt_dir_make(const char *dir);
+/*
+ * Removes a directory with its files and pre-copy iterations. If `dir` is a symlink, removes only the link.
+ */
+void ckpt_dir_remove(const char *dir);
+/* Returns the number of bytes that ckpt_send() would send. */
+uint64_t ckpt_dir_bytes(const char *dir);
+
+/* ---- streaming ---- */
+
+/* Called periodically with the bytes transferred so far and the total. */
+typedef void ckpt_progress_fn(void *arg, uint64_t bytes, uint64_t of);
+/*
+ * Points at which the sender asks for permission to continue: before the non-CRIU files, which may still be
+ * being written, and before the end marker.
+ */
+enum ckpt_pause { CKPT_OTHERS, CKPT_END };
+typedef bool ckpt_may_fn(void *arg, enum ckpt_pause before);
+/*
+ * Send or receive the files of a directory, excluding subdirectories and logs. Each file is encoded as
+ *
+ *   be32 name length | name | be64 size | data | be32 crc32c
+ *
+ * A zero length ends the stream, and the receiver acknowledges success with one byte. `fd` stays open.
+ * `may` and `progress` may be NULL. Both functions return 0, or -errno with a message in `error`;
+ * -ECANCELED means that `may` refused.
+ */
+int ckpt_send(int fd, const char *dir, ckpt_may_fn *may, ckpt_progress_fn *progress, void *arg,
+	      char error[CKPT_ERROR_MAX]);
+int ckpt_recv(int fd, const char *dir, ckpt_progress_fn *progress, void *arg, uint64_t *bytes,
+	      char error[CKPT_ERROR_MAX]);
+
+/* ---- pre-copy iterations ---- */
+
+/*
+ * A pre-copy iteration (round) holds images taken while the processes kept running. The iterations are
+ * stored in DIR/1, DIR/2, and so on. Each is the parent of the next, and the last is the parent of the
+ * final images in DIR, which are incomplete without them.
+ */
+#define CKPT_PARENT "parent" /* symlink created by CRIU or ckpt_round_link() */
+/* Builds the path of an iteration's directory. Iteration 0 is DIR itself. */
+void ckpt_round_path(char *out, size_t size, const char *dir, unsigned int round);
+/*
+ * Builds the relative parent path that CRIU needs for images in DIR or, if `inner` is set, in an
+ * iteration's directory.
+ */
+void ckpt_round_parent(char *out, size_t size, unsigned int before, bool inner);
+/* Returns true if the iteration has memory images and not just data directories. */
+bool ckpt_round_memory(const char *dir, unsigned int round);
+/* Makes iteration `before` the parent of `round`. Returns 0 or -errno. */
+int ckpt_round_link(const char *dir, unsigned int round, unsigned int before);
+/*
+ * Truncates the bulk data of an iteration that has been sent. It can still be the parent of a dump, but not
+ * of a restore.
+ */
+void ckpt_round_blank(const char *dir, unsigned int round);
+
+#endif

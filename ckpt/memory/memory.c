@@ -1,0 +1,183 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Memory handling for pre-copy. The kernel keeps one soft-dirty bit per page table entry, so a single bit
+ * covers a 2 MB huge page, and a program with scattered small writes would never converge. Applying
+ * MADV_COLD to one base page splits the huge page; its only other effect is to move that base page to the
+ * inactive list.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/syscall.h>
+#include <sys/uio.h>
+#include <unistd.h>
+
+#include "ckpt/memory/memory.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/kernel/soft_dirty.h"
+
+#define BATCH	   512 /* iovecs per process_madvise() call */
+#define START_DATA 45  /* field number in /proc/PID/stat */
+
+bool ckpt_can_track_dirty(void)
+{
+	return soft_dirty_works();
+}
+
+/* Returns a field of /proc/PID/status, in kB. */
+static uint64_t status_kb(pid_t pid, const char *field)
+{
+	char path[64], line[256];
+	uint64_t kb = 0;
+	FILE *f;
+
+	snprintf(path, sizeof(path), "/proc/%d/status", pid);
+	f = fopen(path, "re");
+	while (f && !kb && fgets(line, sizeof(line), f))
+		if (strncmp(line, field, strlen(field)) == 0)
+			sscanf(line + strlen(field), " %" SCNu64, &kb);
+	if (f)
+		fclose(f);
+	return kb;
+}
+
+uint64_t ckpt_memory(const pid_t *pids)
+{
+	uint64_t kb = 0;
+
+	for (const pid_t *p = pids; p && *p; p++)
+		kb += status_kb(*p, "RssAnon:") + status_kb(*p, "RssShmem:");
+	return kb << 10;
+}
+
+static void split_batch(int pidfd, struct iovec *v, size_t *n)
+{
+	size_t done = 0;
+
+	/* Skip pages that cannot be split because they are locked, shared or no longer mapped. */
+	while (done < *n) {
+		long r = syscall(SYS_process_madvise, pidfd, v + done, *n - done, MADV_COLD, 0);
+		size_t whole = r > 0 ? (size_t)r / v->iov_len : 0;
+
+		done += whole < *n - done ? whole + 1 : whole;
+	}
+	*n = 0;
+}
+
+static void split_range(int pidfd, uintptr_t start, uintptr_t end, size_t huge)
+{
+	size_t page = (size_t)sysconf(_SC_PAGESIZE), n = 0;
+	struct iovec v[BATCH];
+
+	for (uintptr_t at = (start + huge - 1) / huge * huge; at + huge <= end; at += huge) {
+		v[n++] = (struct iovec){(void *)at, page};
+		if (n == BATCH)
+			split_batch(pidfd, v, &n);
+	}
+	split_batch(pidfd, v, &n);
+}
+
+/* In smaps, the first line of a mapping gives its range, and AnonHugePages gives the amount in huge pages. */
+static unsigned int split_process(pid_t pid, size_t huge)
+{
+	_close_ int pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
+	unsigned int found = 0;
+	uintptr_t start = 0, end = 0, a, b;
+	char path[64], line[512];
+	uint64_t kb;
+	FILE *f;
+
+	snprintf(path, sizeof(path), "/proc/%d/smaps", pid);
+	f = pidfd < 0 ? NULL : fopen(path, "re");
+	while (f && fgets(line, sizeof(line), f)) {
+		if (sscanf(line, "%" SCNxPTR "-%" SCNxPTR " ", &a, &b) == 2) {
+			start = a;
+			end = b;
+		} else if (sscanf(line, "AnonHugePages: %" SCNu64, &kb) == 1 && kb) {
+			found += (unsigned int)(kb * 1024 / huge);
+			split_range(pidfd, start, end, huge);
+		}
+	}
+	if (f)
+		fclose(f);
+	return found;
+}
+
+unsigned int ckpt_split_huge(const pid_t *pids)
+{
+	unsigned int found = 0;
+	char line[32] = "";
+	size_t huge = 0;
+	_close_ int fd = open("/sys/kernel/mm/transparent_hugepage/hpage_pmd_size", O_RDONLY | O_CLOEXEC);
+
+	if (fd >= 0 && read(fd, line, sizeof(line) - 1) > 0)
+		sscanf(line, "%zu", &huge);
+	for (const pid_t *p = pids; huge && p && *p; p++)
+		found += split_process(*p, huge);
+	return found;
+}
+
+/* ---- detecting foreign resets of the soft-dirty bits ---- */
+
+/*
+ * Returns the start of the data segment, which is not written again after relocation. Returns 0 for a
+ * zombie.
+ */
+static uintptr_t data_segment_start(pid_t pid)
+{
+	char path[64], line[2048] = "";
+	_close_ int fd = -1;
+	char *at;
+
+	snprintf(path, sizeof(path), "/proc/%d/stat", pid);
+	fd = open(path, O_RDONLY | O_CLOEXEC);
+	if (fd < 0 || read(fd, line, sizeof(line) - 1) <= 0)
+		return 0;
+	at = strrchr(line, ')'); /* end of field 2 */
+	for (int field = 2; at && field < START_DATA; field++)
+		at = strchr(at + 1, ' ');
+	return at ? strtoul(at + 1, NULL, 10) : 0;
+}
+
+void ckpt_mark(const pid_t *pids)
+{
+	for (const pid_t *p = pids; p && *p; p++) {
+		off_t at = (off_t)data_segment_start(*p);
+		char path[64], byte;
+		_close_ int fd = -1;
+
+		snprintf(path, sizeof(path), "/proc/%d/mem", *p);
+		fd = open(path, O_RDWR | O_CLOEXEC);
+		/* If a process cannot be marked, the next checkpoint is a full one. */
+		if (at && fd >= 0 && pread(fd, &byte, 1, at) == 1 && pwrite(fd, &byte, 1, at) != 1)
+			break;
+	}
+}
+
+static bool is_soft_dirty(pid_t pid, uintptr_t at)
+{
+	char path[64];
+	_close_ int fd = -1;
+	uint64_t entry = 0;
+	size_t page = (size_t)sysconf(_SC_PAGESIZE);
+
+	snprintf(path, sizeof(path), "/proc/%d/pagemap", pid);
+	fd = open(path, O_RDONLY | O_CLOEXEC);
+	return fd >= 0 && pread(fd, &entry, sizeof(entry), (off_t)(at / page * sizeof(entry))) > 0 &&
+	       entry & SOFT_DIRTY;
+}
+
+bool ckpt_marked(const pid_t *pids)
+{
+	for (const pid_t *p = pids; p && *p; p++) {
+		uintptr_t at = data_segment_start(*p);
+
+		if (at && !is_soft_dirty(*p, at))
+			return false;
+	}
+	return pids && *pids;
+}

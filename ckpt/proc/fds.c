@@ -1,0 +1,167 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Lists open files through /proc/PID/fd and duplicates them with pidfd_getfd(2). */
+#include "ckpt/proc/fds.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "userland/lib/util/cleanup.h"
+
+static int by_name(const void *a, const void *b)
+{
+	const struct fds_name *x = a, *y = b;
+
+	if (x->inner != y->inner)
+		return x->inner < y->inner ? -1 : 1;
+	return (x->fd > y->fd) - (x->fd < y->fd);
+}
+
+void fds_set_sort(struct fds_set *set)
+{
+	if (set->n)
+		qsort(set->names, set->n, sizeof(*set->names), by_name);
+}
+
+bool fds_in(const struct fds_set *set, pid_t inner, int fd)
+{
+	const struct fds_name key = {inner, fd};
+
+	return set && set->n && inner && bsearch(&key, set->names, set->n, sizeof(key), by_name);
+}
+
+/* If `leave_out` is NULL, visits every fd and also reads its link. */
+static void each_fd_of(pid_t pid, bool (*leave_out)(void *arg, int fd),
+		       void (*fn)(void *arg, const struct ckpt_fd *f), void *arg)
+{
+	char path[64], link[PATH_MAX];
+	_close_ int pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
+	struct ckpt_fd f = {.pid = pid, .link = link, .pidfd = &pidfd};
+	struct dirent *e;
+	DIR *d;
+
+	snprintf(path, sizeof(path), "/proc/%d/fd", pid);
+	d = opendir(path);
+	while (d && (e = readdir(d))) {
+		ssize_t n = 0;
+
+		f.fd = atoi(e->d_name);
+		if (*e->d_name == '.' || (leave_out && leave_out(arg, f.fd)))
+			continue;
+		if (!leave_out)
+			n = readlinkat(dirfd(d), e->d_name, link, sizeof(link) - 1);
+		if (n < 0 || fstatat(dirfd(d), e->d_name, &f.st, 0) < 0)
+			continue;
+		link[n] = '\0';
+		fn(arg, &f);
+	}
+	if (d)
+		closedir(d);
+}
+
+void fds_each_but(pid_t pid, bool (*leave_out)(void *arg, int fd),
+		  void (*fn)(void *arg, const struct ckpt_fd *f), void *arg)
+{
+	each_fd_of(pid, leave_out, fn, arg);
+}
+
+void fds_each(const pid_t *pids, void (*fn)(void *arg, const struct ckpt_fd *f), void *arg)
+{
+	for (; pids && *pids; pids++)
+		each_fd_of(*pids, NULL, fn, arg);
+}
+
+int fds_get(const struct ckpt_fd *f)
+{
+	_close_ int own = f->pidfd ? -1 : (int)syscall(SYS_pidfd_open, f->pid, 0);
+	int pidfd = f->pidfd ? *f->pidfd : own, fd;
+
+	if (pidfd < 0)
+		return -ESRCH;
+	fd = (int)syscall(SYS_pidfd_getfd, pidfd, f->fd, 0);
+	return fd < 0 ? -errno : fd;
+}
+
+/* Returns the last number in the line, which is the ID in the innermost namespace. */
+static pid_t innermost(const char *line)
+{
+	const char *last = strrchr(line, '\t');
+
+	return last ? (pid_t)strtol(last, NULL, 10) : 0;
+}
+
+pid_t fds_inner_ids(pid_t pid, pid_t *group, pid_t *session)
+{
+	char path[64], line[256];
+	pid_t inner = 0;
+	FILE *f;
+
+	*group = *session = 0;
+	snprintf(path, sizeof(path), "/proc/%d/status", pid);
+	f = fopen(path, "re");
+	while (f && !*session && fgets(line, sizeof(line), f)) {
+		if (strncmp(line, "NSpid:", 6) == 0)
+			inner = innermost(line);
+		else if (strncmp(line, "NSpgid:", 7) == 0)
+			*group = innermost(line);
+		else if (strncmp(line, "NSsid:", 6) == 0)
+			*session = innermost(line);
+	}
+	if (f)
+		fclose(f);
+	return inner;
+}
+
+pid_t fds_inner_pid(pid_t pid)
+{
+	pid_t group, session;
+
+	return fds_inner_ids(pid, &group, &session);
+}
+
+/* The owner of /proc/PID cannot be used, because it is root for a non-dumpable process. */
+uid_t fds_user(pid_t pid)
+{
+	char path[64], line[256];
+	uid_t uid = (uid_t)-1;
+	FILE *f;
+
+	snprintf(path, sizeof(path), "/proc/%d/status", pid);
+	f = fopen(path, "re");
+	while (f && fgets(line, sizeof(line), f))
+		if (sscanf(line, "Uid: %*u %u", &uid) == 1)
+			break;
+	if (f)
+		fclose(f);
+	return uid;
+}
+
+int fds_info(const struct ckpt_fd *f, const char *format)
+{
+	char path[64], line[128];
+	unsigned int value;
+	bool found = false;
+	FILE *file;
+
+	snprintf(path, sizeof(path), "/proc/%d/fdinfo/%d", f->pid, f->fd);
+	file = fopen(path, "re");
+	while (file && !found && fgets(line, sizeof(line), file))
+		found = sscanf(line, format, &value) == 1;
+	if (file)
+		fclose(file);
+	return found ? (int)value : -1;
+}
+
+int fds_mode(const struct ckpt_fd *f)
+{
+	int flags = fds_info(f, "flags: %o");
+
+	return flags < 0 ? O_RDWR : flags & O_ACCMODE;
+}

@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* Iterates over the open file descriptors of processes. See fds.c. */
+#ifndef SSI_CKPT_FDS_H
+#define SSI_CKPT_FDS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <sys/stat.h>
+#include <sys/types.h>
+
+#include "bpf/migrate/open_socket.h"
+
+struct ckpt_fd {
+	pid_t pid;
+	int fd;
+	const char *link; /* target of the /proc link; "" in a struct ckpt_open */
+	const int *pidfd; /* the process's pidfd during an iteration, or NULL */
+	struct stat st;	  /* stat of the open file */
+	/* set only in a struct ckpt_open; family is 0 if unknown or not a socket */
+	struct open_socket socket;
+};
+
+/* A sorted set of fds. PIDs are those of the application's namespace. */
+struct fds_set {
+	struct fds_name {
+		pid_t inner;
+		int fd;
+	} *names;
+	size_t n;
+};
+
+void fds_set_sort(struct fds_set *set);
+/* A NULL set is empty. */
+bool fds_in(const struct fds_set *set, pid_t inner, int fd);
+
+/* Calls fn for each open file of each process. Processes that exit in the meantime are skipped. */
+void fds_each(const pid_t *pids, void (*fn)(void *arg, const struct ckpt_fd *f), void *arg);
+/*
+ * Like fds_each() for one process, but does not read the links. An fd for which leave_out() returns true is
+ * skipped before it is examined.
+ */
+void fds_each_but(pid_t pid, bool (*leave_out)(void *arg, int fd),
+		  void (*fn)(void *arg, const struct ckpt_fd *f), void *arg);
+/* Duplicates the process's fd into this process. Returns the new fd, which the caller closes, or -errno. */
+int fds_get(const struct ckpt_fd *f);
+/* Returns the PID of a process in its own namespace, or 0 if it has exited. */
+pid_t fds_inner_pid(pid_t pid);
+/* Also stores the process group and session, which are 0 if they lie outside that namespace. */
+pid_t fds_inner_ids(pid_t pid, pid_t *group, pid_t *session);
+/* Returns the effective UID of the process, or -1 if it cannot be read. */
+uid_t fds_user(pid_t pid);
+/* Scans the fd's fdinfo for one unsigned number with an sscanf() format. Returns -1 if no line matches. */
+int fds_info(const struct ckpt_fd *f, const char *format);
+/* Returns O_RDONLY, O_WRONLY or O_RDWR. */
+int fds_mode(const struct ckpt_fd *f);
+
+#endif

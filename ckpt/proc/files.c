@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Finds the files of processes through the links in /proc. Other fds, mostly sockets, cost only one system
+ * call each.
+ */
+#include "ckpt/proc/files.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "ckpt/proc/fds.h"
+#include "userland/lib/util/cleanup.h"
+
+#define LOGS "/var/log"
+
+struct walk {
+	void (*fn)(void *arg, const struct ckpt_file *f);
+	void *arg;
+	pid_t pid;
+	uid_t user;
+};
+
+static int open_in_proc(pid_t pid, const char *name)
+{
+	char path[64];
+
+	snprintf(path, sizeof(path), "/proc/%d/%s", pid, name);
+	return open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+}
+
+static void visit_link(const struct walk *w, int dir, const char *link, int fd)
+{
+	char name[PATH_MAX];
+	struct ckpt_file f = {.pid = w->pid, .fd = fd, .name = name, .user = w->user};
+	ssize_t n = readlinkat(dir, link, name, sizeof(name) - 1);
+
+	if (n <= 0 || name[0] != '/' || fstatat(dir, link, &f.st, 0) < 0)
+		return;
+	name[n] = '\0';
+	if (S_ISREG(f.st.st_mode) || S_ISDIR(f.st.st_mode) || S_ISFIFO(f.st.st_mode))
+		w->fn(w->arg, &f);
+}
+
+static void visit_fds(const struct walk *w)
+{
+	int dir = open_in_proc(w->pid, "fd");
+	DIR *d = dir < 0 ? NULL : fdopendir(dir);
+	struct dirent *e;
+
+	while (d && (e = readdir(d)))
+		if (*e->d_name != '.')
+			visit_link(w, dir, e->d_name, atoi(e->d_name));
+	if (d)
+		closedir(d);
+}
+
+/* Consecutive mappings of the same file are reported once. */
+static void visit_maps(const struct walk *w)
+{
+	_close_ int dir = open_in_proc(w->pid, "map_files");
+	char path[64], line[PATH_MAX + 128], link[64], name[PATH_MAX], last[PATH_MAX] = "";
+	unsigned long long start, end;
+	FILE *f;
+
+	snprintf(path, sizeof(path), "/proc/%d/maps", w->pid);
+	f = fopen(path, "re");
+	while (f && fgets(line, sizeof(line), f)) {
+		if (sscanf(line, "%llx-%llx %*s %*s %*s %*s %4095[^\n]", &start, &end, name) != 3 ||
+		    name[0] != '/' || strcmp(name, last) == 0)
+			continue;
+		strcpy(last, name);
+		snprintf(link, sizeof(link), "%llx-%llx", start, end);
+		visit_link(w, dir, link, -1);
+	}
+	if (f)
+		fclose(f);
+}
+
+void files_each(const pid_t *pids, void (*fn)(void *arg, const struct ckpt_file *f), void *arg)
+{
+	for (; pids && *pids; pids++) {
+		struct walk w = {fn, arg, *pids, fds_user(*pids)};
+		_close_ int dir = open_in_proc(*pids, "");
+
+		visit_link(&w, dir, "cwd", -1);
+		visit_link(&w, dir, "root", -1);
+		visit_fds(&w);
+		visit_maps(&w);
+	}
+}
+
+void files_unescape(char *path)
+{
+	unsigned int c;
+	char *to = path;
+
+	for (; *path; to++) {
+		if (*path == '\\' && sscanf(path + 1, "%3o", &c) == 1) {
+			*to = (char)c;
+			path += 4;
+		} else {
+			*to = *path++;
+		}
+	}
+	*to = '\0';
+}
+
+bool files_is_log(const char *path)
+{
+	char real[PATH_MAX];
+	size_t len;
+
+	if (strncmp(path, LOGS "/", strlen(LOGS "/")) == 0)
+		return true;
+	len = realpath(LOGS, real) ? strlen(real) : 0;
+	return len > 1 && strncmp(path, real, len) == 0 && path[len] == '/';
+}
+
+bool files_is_virtual(const char *path)
+{
+	static const char *const roots[] = {"/proc", "/sys", "/dev"};
+
+	for (size_t i = 0; i < sizeof(roots) / sizeof(roots[0]); i++)
+		if (strncmp(path, roots[i], strlen(roots[i])) == 0 && strchr("/", path[strlen(roots[i])]))
+			return true;
+	return false;
+}

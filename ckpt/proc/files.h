@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* Iterates over the files that processes use. See files.c. */
+#ifndef SSI_CKPT_FILES_H
+#define SSI_CKPT_FILES_H
+
+#include <stdbool.h>
+#include <sys/stat.h>
+#include <sys/types.h>
+
+struct ckpt_file {
+	pid_t pid;
+	int fd;		  /* -1 for a mapping, the working directory or the root */
+	const char *name; /* path as shown in /proc */
+	uid_t user;	  /* effective UID of the process */
+	struct stat st;
+};
+
+/*
+ * Calls fn for each file, directory and named pipe that the processes have open, have mapped, or use as
+ * working or root directory. A file with several mappings may be reported more than once.
+ */
+void files_each(const pid_t *pids, void (*fn)(void *arg, const struct ckpt_file *f), void *arg);
+
+/* Returns true for paths that the kernel or the supervisor provides on every node (/proc, /sys, /dev). */
+bool files_is_virtual(const char *path);
+/* Returns true if the path is below /var/log, even if /var/log is a symlink to another disk. */
+bool files_is_log(const char *path);
+
+/* Decodes the \NNN escapes in a mount point from mountinfo. */
+void files_unescape(char *path);
+
+#endif

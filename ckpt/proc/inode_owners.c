@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Index from socket and pipe inodes to the processes that hold them. */
+#include "ckpt/proc/inode_owners.h"
+
+#include <ctype.h>
+#include <dirent.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#include "ckpt/proc/fds.h"
+#include "userland/lib/util/grow.h"
+
+static void add_holder(void *arg, const struct ckpt_fd *f)
+{
+	struct holders *h = arg;
+
+	if (!S_ISSOCK(f->st.st_mode) && !S_ISFIFO(f->st.st_mode))
+		return;
+	h->at = grow(h->at, &h->size, h->n * sizeof(*h->at), sizeof(*h->at));
+	h->at[h->n++] = (struct holder){f->st.st_ino, f->pid, f->fd};
+}
+
+static int by_inode(const void *a, const void *b)
+{
+	const struct holder *x = a, *y = b;
+
+	return (x->inode > y->inode) - (x->inode < y->inode);
+}
+
+static int in_order(const void *a, const void *b)
+{
+	const struct holder *x = a, *y = b;
+
+	return by_inode(a, b) ?: x->pid != y->pid ? x->pid - y->pid : x->fd - y->fd;
+}
+
+static void finish_index(struct holders *h)
+{
+	if (h->n)
+		qsort(h->at, h->n, sizeof(*h->at), in_order);
+	h->known = true;
+}
+
+static const struct holder *find(const struct holders *h, ino_t inode)
+{
+	const struct holder key = {.inode = inode},
+			    *is = h->n ? bsearch(&key, h->at, h->n, sizeof(key), by_inode) : NULL;
+
+	while (is && is > h->at && is[-1].inode == inode)
+		is--;
+	return is;
+}
+
+static bool is_among(const pid_t *pids, pid_t pid)
+{
+	while (pids && *pids && *pids != pid)
+		pids++;
+	return pids && *pids;
+}
+
+const struct holder *holders_among(struct holders *h, const pid_t *pids, ino_t inode)
+{
+	if (!h->known) {
+		fds_each(pids, add_holder, h);
+		finish_index(h);
+	}
+	return find(h, inode);
+}
+
+static void scan_others(struct holders *h, const pid_t *pids)
+{
+	DIR *d = opendir("/proc");
+	struct dirent *e;
+
+	while (d && (e = readdir(d)))
+		if (isdigit(*e->d_name) && !is_among(pids, atoi(e->d_name)))
+			fds_each((pid_t[]){atoi(e->d_name), 0}, add_holder, h);
+	if (d)
+		closedir(d);
+	finish_index(h);
+}
+
+const struct holder *holders_besides(struct holders *h, const pid_t *pids, ino_t inode)
+{
+	if (!h->known)
+		scan_others(h, pids);
+	return find(h, inode);
+}
+
+/* The permission bits of a /proc/PID/fd link reflect the mode in which the file was opened. */
+void holders_pipe(struct holders *h, const pid_t *pids, ino_t inode, bool *read, bool *write)
+{
+	const struct holder *is = holders_besides(h, pids, inode);
+	char path[64];
+	struct stat st;
+
+	*read = *write = false;
+	for (; is && is < h->at + h->n && is->inode == inode; is++) {
+		snprintf(path, sizeof(path), "/proc/%d/fd/%d", is->pid, is->fd);
+		if (lstat(path, &st) < 0)
+			continue;
+		*read |= st.st_mode & S_IRUSR;
+		*write |= st.st_mode & S_IWUSR;
+	}
+}
+
+void holders_free(struct holders *h)
+{
+	free(h->at);
+	*h = (struct holders){0};
+}

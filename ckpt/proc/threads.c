@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Migrates thread attributes that CRIU does not save: timer slack and I/O priority. Real-time tasks have no
+ * timer slack, and both the frozen threads (rt_priority.c) and the restoring CRIU are real-time. Without this
+ * step, a migrated program would wake up separately for every timer.
+ */
+#include <dirent.h>
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "ckpt/proc/fds.h"
+#include "ckpt/processes.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/grow.h"
+
+#define THREADS_FILE  "threads"
+#define SLACK_DEFAULT 50000 /* the kernel's default, in ns */
+#define WHO_PROCESS   1	    /* IOPRIO_WHO_PROCESS; libc has no header for it */
+#define CLASS_SHIFT   13
+
+struct thread {
+	pid_t inner;
+	unsigned long slack;
+	int io;
+};
+
+struct threads {
+	struct thread *list; /* sorted by thread ID */
+	size_t n, size;	     /* size is in bytes */
+};
+
+static void each_thread(const pid_t *pids, void (*fn)(void *arg, pid_t tid), void *arg)
+{
+	for (; pids && *pids; pids++) {
+		char path[64];
+		struct dirent *e;
+		DIR *d;
+
+		snprintf(path, sizeof(path), "/proc/%d/task", *pids);
+		d = opendir(path);
+		while (d && (e = readdir(d)))
+			if (*e->d_name != '.')
+				fn(arg, atoi(e->d_name));
+		if (d)
+			closedir(d);
+	}
+}
+
+static FILE *open_slack(pid_t tid, const char *mode)
+{
+	char path[64];
+
+	snprintf(path, sizeof(path), "/proc/%d/timerslack_ns", tid);
+	return fopen(path, mode);
+}
+
+static unsigned long slack_of(pid_t tid)
+{
+	unsigned long slack = SLACK_DEFAULT;
+	FILE *f = open_slack(tid, "re");
+
+	if (f && fscanf(f, "%lu", &slack) != 1)
+		slack = SLACK_DEFAULT;
+	if (f)
+		fclose(f);
+	return slack;
+}
+
+static void save_thread(void *arg, pid_t tid)
+{
+	fprintf(arg, "%d %lu %d\n", fds_inner_pid(tid), slack_of(tid),
+		(int)syscall(SYS_ioprio_get, WHO_PROCESS, tid));
+}
+
+int ckpt_threads_save(const pid_t *pids, const char *dir)
+{
+	char path[PATH_MAX];
+	FILE *f;
+
+	snprintf(path, sizeof(path), "%s/" THREADS_FILE, dir);
+	f = fopen(path, "we");
+	if (!f)
+		return -errno;
+	each_thread(pids, save_thread, f);
+	return ferror(f) | (fclose(f) != 0) ? -EIO : 0;
+}
+
+static int by_pid(const void *a, const void *b)
+{
+	const struct thread *x = a, *y = b;
+
+	return (x->inner > y->inner) - (x->inner < y->inner);
+}
+
+/* A thread created after the save gets the default slack, unless it already has a non-zero value. */
+static void load_thread(void *arg, pid_t tid)
+{
+	const struct threads *all = arg;
+	const struct thread key = {.inner = fds_inner_pid(tid)};
+	const struct thread *was = all->n ? bsearch(&key, all->list, all->n, sizeof(key), by_pid) : NULL;
+	FILE *f = was || !slack_of(tid) ? open_slack(tid, "we") : NULL;
+
+	if (f) {
+		fprintf(f, "%lu", was ? was->slack : SLACK_DEFAULT);
+		fclose(f);
+	}
+	if (was && was->io >> CLASS_SHIFT > 0)
+		syscall(SYS_ioprio_set, WHO_PROCESS, tid, was->io);
+}
+
+void ckpt_threads_load(const pid_t *pids, const char *dir)
+{
+	struct threads all = {0};
+	struct thread t;
+	char path[PATH_MAX];
+	FILE *f;
+
+	snprintf(path, sizeof(path), "%s/" THREADS_FILE, dir);
+	f = fopen(path, "re");
+	while (f && fscanf(f, "%d %lu %d", &t.inner, &t.slack, &t.io) == 3) {
+		all.list = grow(all.list, &all.size, all.n * sizeof(t), sizeof(t));
+		all.list[all.n++] = t;
+	}
+	if (f)
+		fclose(f);
+	if (all.n)
+		qsort(all.list, all.n, sizeof(t), by_pid);
+	each_thread(pids, load_thread, &all);
+	free(all.list);
+}

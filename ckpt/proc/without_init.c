@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * The application's init process can be omitted from the images if the target starts an identical one. CRIU
+ * derives sessions and process groups from the process tree, so init is still needed if a process is in its
+ * session or group or was adopted by it.
+ */
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "ckpt/job.h"
+#include "userland/lib/util/cleanup.h"
+
+static pid_t parent_of(pid_t pid)
+{
+	char path[64], stat[512] = "", *end;
+	_close_ int fd = -1;
+	pid_t parent;
+
+	snprintf(path, sizeof(path), "/proc/%d/stat", pid);
+	fd = open(path, O_RDONLY | O_CLOEXEC);
+	end = fd >= 0 && read(fd, stat, sizeof(stat) - 1) > 0 ? strrchr(stat, ')') : NULL;
+	return end && sscanf(end, ") %*c %d", &parent) == 1 ? parent : 0;
+}
+
+static bool depends_on_init(pid_t pid, pid_t init)
+{
+	pid_t parent = parent_of(pid);
+
+	return parent == init || (getsid(pid) == init && getsid(parent) != init);
+}
+
+bool ckpt_can_omit_init(const pid_t *pids, pid_t init, pid_t cmd)
+{
+	for (; pids && *pids; pids++)
+		if (*pids != init &&
+		    (getpgid(*pids) == init || (*pids != cmd && depends_on_init(*pids, init))))
+			return false;
+	return true;
+}

@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Replays unread loopback datagrams. netd cannot reinject them as it does other datagrams, because the
+ * kernel drops external packets with a local source address. They are sent again from their original source
+ * address instead.
+ */
+#include <errno.h>
+#include <netinet/in.h>
+#include <netinet/udp.h>
+#include <stddef.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/uio.h>
+#include <unistd.h>
+
+#include "bpf/loopback/loopback_datagram.h"
+#include "ckpt/sockets/replay.h"
+#include "ckpt/sockets/sockets.h"
+#include "userland/lib/util/cleanup.h"
+
+static void set_option(int fd, int level, int name, int value)
+{
+	setsockopt(fd, level, name, &value, sizeof(value));
+}
+
+/*
+ * Opens a raw socket that reproduces the datagram's IP header. The UDP checksum is omitted except for IPv6,
+ * which requires it.
+ */
+static int open_raw(const struct queued *q)
+{
+	bool six = q->family == DIP_INET6;
+	_close_ int fd =
+		socket(six ? AF_INET6 : AF_INET, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, IPPROTO_UDP);
+	struct sockaddr_storage from;
+	socklen_t len = replay_address(&from, q->family, q->raddr, 0);
+
+	if (fd < 0 || bind(fd, (struct sockaddr *)&from, len) < 0)
+		return -errno;
+	set_option(fd, SOL_SOCKET, SO_MARK, LOOPBACK_MARK_RESENT);
+	if (six) {
+		set_option(fd, IPPROTO_IPV6, IPV6_CHECKSUM, offsetof(struct udphdr, check));
+		set_option(fd, IPPROTO_IPV6, IPV6_TCLASS, q->tos);
+		set_option(fd, IPPROTO_IPV6, IPV6_UNICAST_HOPS, q->ttl);
+	} else {
+		set_option(fd, IPPROTO_IP, IP_TOS, q->tos);
+		set_option(fd, IPPROTO_IP, IP_TTL, q->ttl);
+	}
+	return take_fd(fd);
+}
+
+static int send_again(void *arg, const struct queued *q, const uint8_t *data)
+{
+	struct udphdr head = {
+		.source = q->rport, .dest = q->lport, .len = htons((uint16_t)(sizeof(head) + q->len))};
+	struct iovec iov[] = {{&head, sizeof(head)}, {(void *)data, q->len}};
+	struct sockaddr_storage to;
+	struct msghdr m = {.msg_name = &to,
+			   .msg_namelen = replay_address(&to, q->family, q->laddr, 0),
+			   .msg_iov = iov,
+			   .msg_iovlen = 2};
+	_close_ int fd = open_raw(q);
+
+	if (fd < 0)
+		return fd;
+	return sendmsg(fd, &m, 0) < 0 ? -errno : 0;
+}
+
+int ckpt_datagrams_replay(const char *dir)
+{
+	return replay_each(dir, CKPT_DATAGRAMS_FILE, send_again, NULL);
+}

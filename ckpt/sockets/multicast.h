@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Saves and restores multicast group memberships. options.c calls these functions because it visits every
+ * socket anyway.
+ */
+#ifndef SSI_CKPT_GROUPS_H
+#define SSI_CKPT_GROUPS_H
+
+#include "ckpt/proc/fds.h"
+
+/* Reads the multicast groups that this node has joined. The functions below depend on that list. */
+void groups_read(void);
+
+/*
+ * groups_note() records the memberships of a UDP socket; `fd` is our duplicate. groups_save() writes
+ * everything recorded since its last call to the image directory and returns 0 or -errno.
+ */
+void groups_note(const struct ckpt_fd *f, int fd);
+int groups_save(const char *dir);
+/* Rejoins the groups while the restored processes are still stopped. */
+void groups_load(const pid_t *pids, const char *dir);
+
+#endif

@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Lists the open fds of frozen processes once, for all the steps that need them during the downtime.
+ * Examining an fd costs several system calls. Sockets and their properties are therefore listed in bulk by
+ * the kernel, and the possibly thousands of connections that ssi_core has exported are skipped.
+ */
+#include "ckpt/sockets/open.h"
+
+#include <stdlib.h>
+#include <sys/syscall.h>
+#include <sys/sysmacros.h>
+#include <unistd.h>
+
+#include "ckpt/sockets/conns.h"
+#include "ckpt/sockets/sockets.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/grow.h"
+#include "userland/lib/loaders/open_sockets.h"
+
+struct listing {
+	struct ckpt_open *all;
+	size_t size;		       /* allocated bytes */
+	const struct fds_set *carried; /* connections exported by ssi_core */
+	pid_t pid, inner;
+	size_t from, to; /* range in `all` of this process's sockets, sorted by fd */
+};
+
+static void put(struct listing *l, const struct ckpt_fd *f)
+{
+	struct ckpt_open *all = l->all;
+
+	all->fd = grow(all->fd, &l->size, all->n * sizeof(*f), sizeof(*f));
+	all->fd[all->n++] = *f;
+}
+
+static void list_socket(void *arg, const struct open_socket *s)
+{
+	struct listing *l = arg;
+
+	if (!fds_in(l->carried, l->inner, s->fd))
+		put(l, &(struct ckpt_fd){.pid = l->pid,
+					 .fd = s->fd,
+					 .link = "",
+					 .st = {.st_dev = makedev(s->dev >> 20, s->dev & ((1U << 20) - 1)),
+						.st_ino = s->inode,
+						.st_mode = s->mode},
+					 .socket = *s});
+}
+
+static int by_number(const void *a, const void *b)
+{
+	const struct ckpt_fd *x = a, *y = b;
+
+	return (x->fd > y->fd) - (x->fd < y->fd);
+}
+
+static bool is_listed(void *arg, int fd)
+{
+	const struct ckpt_fd key = {.fd = fd};
+	struct listing *l = arg;
+
+	return fds_in(l->carried, l->inner, fd) ||
+	       (l->to > l->from &&
+		bsearch(&key, l->all->fd + l->from, l->to - l->from, sizeof(key), by_number));
+}
+
+static void list_one(void *arg, const struct ckpt_fd *f)
+{
+	put(arg, &(struct ckpt_fd){.pid = f->pid, .fd = f->fd, .link = "", .st = f->st});
+}
+
+static void list_process(struct listing *l, pid_t pid)
+{
+	l->pid = pid;
+	l->inner = l->carried->n ? fds_inner_pid(pid) : 0;
+	l->from = l->all->n;
+	open_sockets_each(pid, list_socket, l);
+	l->to = l->all->n; /* unlisted sockets are examined like other files */
+	fds_each_but(pid, is_listed, list_one, l);
+}
+
+struct ckpt_open *ckpt_open_read(const pid_t *pids, const char *dir)
+{
+	struct fds_set carried = {0};
+	struct listing l = {.all = calloc(1, sizeof(*l.all)), .carried = &carried};
+
+	if (!l.all)
+		abort(); /* as grow() does */
+	if (dir)
+		ckpt_conns_plain(dir, &carried);
+	for (; pids && *pids; pids++)
+		list_process(&l, *pids);
+	free(carried.names);
+	return l.all;
+}
+
+void ckpt_open_free(struct ckpt_open *all)
+{
+	if (all)
+		free(all->fd);
+	free(all);
+}
+
+void open_each(const struct ckpt_open *all, void (*fn)(void *arg, const struct ckpt_fd *f), void *arg)
+{
+	int pidfd = -1;
+
+	for (size_t i = 0; i < all->n; i++) {
+		struct ckpt_fd f = all->fd[i];
+
+		if (!i || f.pid != all->fd[i - 1].pid) {
+			close_fd(&pidfd);
+			pidfd = (int)syscall(SYS_pidfd_open, f.pid, 0);
+		}
+		f.pidfd = &pidfd;
+		fn(arg, &f);
+	}
+	close_fd(&pidfd);
+}

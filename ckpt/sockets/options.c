@@ -1,0 +1,454 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Migrates the TCP and UDP socket options that CRIU does not save. The dump writes a record for each option
+ * that differs from a new socket's value. The restore sets them while the processes are still stopped.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <netinet/udp.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "ckpt/proc/fds.h"
+#include "ckpt/sockets/multicast.h"
+#include "ckpt/sockets/open.h"
+#include "ckpt/sockets/sockets.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/grow.h"
+#include "userland/lib/loaders/reuseport.h"
+
+#define VALUE_MAX 16
+#define NETSSI	  0xffff /* pseudo-level for socket state that netssi keeps itself */
+
+enum { ALL = 0, STREAM = 1, DATAGRAM = 2, SIX = 4, LISTENER = 8, DEFAULT = 16 };
+
+/* Some options are given by number, because a distribution's headers may be older than its kernel. */
+static const struct option {
+	int level, name;
+	unsigned int of;
+} options[] = {
+	{NETSSI, 1, DATAGRAM},	    /* the socket's ID in its SO_REUSEPORT group */
+	{SOL_SOCKET, 11, DATAGRAM}, /* NO_CHECK */
+	{SOL_SOCKET, 29, ALL},	    /* TIMESTAMP */
+	{SOL_SOCKET, 35, ALL},	    /* TIMESTAMPNS */
+	{SOL_SOCKET, 37, ALL},	    /* TIMESTAMPING */
+	{SOL_SOCKET, 40, DATAGRAM}, /* RXQ_OVFL */
+	{SOL_SOCKET, 42, ALL},	    /* PEEK_OFF */
+	{SOL_SOCKET, 45, ALL},	    /* SELECT_ERR_QUEUE */
+	{SOL_SOCKET, 46, ALL},	    /* BUSY_POLL */
+	{SOL_SOCKET, 47, ALL},	    /* MAX_PACING_RATE */
+	{SOL_SOCKET, 60, ALL},	    /* ZEROCOPY */
+	{SOL_SOCKET, 63, ALL},	    /* TIMESTAMP_NEW */
+	{SOL_SOCKET, 64, ALL},	    /* TIMESTAMPNS_NEW */
+	{SOL_SOCKET, 69, ALL},	    /* PREFER_BUSY_POLL */
+	{SOL_SOCKET, 70, ALL},	    /* BUSY_POLL_BUDGET */
+	{SOL_SOCKET, 73, ALL},	    /* RESERVE_MEM */
+	{SOL_SOCKET, 74, ALL},	    /* TXREHASH */
+	{SOL_SOCKET, 82, ALL},	    /* RCVPRIORITY */
+	{IPPROTO_TCP, TCP_MAXSEG, LISTENER},
+	{IPPROTO_TCP, TCP_SYNCNT, STREAM},
+	{IPPROTO_TCP, TCP_LINGER2, STREAM},
+	{IPPROTO_TCP, TCP_DEFER_ACCEPT, LISTENER},
+	{IPPROTO_TCP, TCP_CONGESTION, STREAM | DEFAULT}, /* the default may differ between nodes */
+	{IPPROTO_TCP, TCP_THIN_LINEAR_TIMEOUTS, STREAM},
+	{IPPROTO_TCP, TCP_USER_TIMEOUT, STREAM},
+	{IPPROTO_TCP, TCP_FASTOPEN, LISTENER},
+	{IPPROTO_TCP, TCP_NOTSENT_LOWAT, STREAM},
+	{IPPROTO_TCP, TCP_SAVE_SYN, LISTENER},
+	{IPPROTO_TCP, TCP_FASTOPEN_NO_COOKIE, LISTENER},
+	{IPPROTO_TCP, TCP_INQ, STREAM},
+	{IPPROTO_TCP, 37, STREAM}, /* TX_DELAY */
+	{IPPROTO_TCP, 44, STREAM}, /* RTO_MAX_MS */
+	{IPPROTO_TCP, 45, STREAM}, /* RTO_MIN_US */
+	{IPPROTO_TCP, 46, STREAM}, /* DELACK_MAX_US */
+	{IPPROTO_UDP, UDP_NO_CHECK6_TX, DATAGRAM},
+	{IPPROTO_UDP, UDP_NO_CHECK6_RX, DATAGRAM},
+	{IPPROTO_UDP, UDP_SEGMENT, DATAGRAM},
+	{IPPROTO_UDP, UDP_GRO, DATAGRAM},
+	{IPPROTO_IP, IP_TOS, ALL},
+	{IPPROTO_IP, IP_TTL, ALL},
+	{IPPROTO_IP, IP_RECVOPTS, DATAGRAM},
+	{IPPROTO_IP, IP_RETOPTS, DATAGRAM},
+	{IPPROTO_IP, IP_MTU_DISCOVER, ALL},
+	{IPPROTO_IP, IP_RECVERR, ALL},
+	{IPPROTO_IP, IP_RECVTTL, ALL},
+	{IPPROTO_IP, IP_RECVTOS, ALL},
+	{IPPROTO_IP, IP_PASSSEC, DATAGRAM},
+	{IPPROTO_IP, IP_RECVORIGDSTADDR, DATAGRAM},
+	{IPPROTO_IP, IP_MINTTL, ALL},
+	{IPPROTO_IP, IP_CHECKSUM, DATAGRAM},
+	{IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, ALL},
+	{IPPROTO_IP, IP_RECVFRAGSIZE, DATAGRAM},
+	{IPPROTO_IP, 26, DATAGRAM}, /* RECVERR_RFC4884 */
+	{IPPROTO_IP, IP_MULTICAST_TTL, DATAGRAM},
+	{IPPROTO_IP, IP_MULTICAST_LOOP, DATAGRAM},
+	{IPPROTO_IP, IP_MULTICAST_ALL, DATAGRAM},
+	{IPPROTO_IP, 51, ALL}, /* LOCAL_PORT_RANGE */
+	{IPPROTO_IPV6, IPV6_UNICAST_HOPS, SIX},
+	{IPPROTO_IPV6, IPV6_MULTICAST_HOPS, SIX | DATAGRAM},
+	{IPPROTO_IPV6, IPV6_MULTICAST_LOOP, SIX | DATAGRAM},
+	{IPPROTO_IPV6, IPV6_MTU_DISCOVER, SIX},
+	{IPPROTO_IPV6, IPV6_RECVERR, SIX},
+	{IPPROTO_IPV6, 29, SIX | DATAGRAM}, /* MULTICAST_ALL */
+	{IPPROTO_IPV6, 31, SIX | DATAGRAM}, /* RECVERR_RFC4884 */
+	{IPPROTO_IPV6, 33, SIX},	    /* FLOWINFO_SEND */
+	{IPPROTO_IPV6, IPV6_RECVHOPLIMIT, SIX},
+	{IPPROTO_IPV6, IPV6_RECVPATHMTU, SIX | DATAGRAM},
+	{IPPROTO_IPV6, IPV6_DONTFRAG, SIX},
+	{IPPROTO_IPV6, IPV6_RECVTCLASS, SIX},
+	{IPPROTO_IPV6, IPV6_TCLASS, SIX},
+	{IPPROTO_IPV6, IPV6_AUTOFLOWLABEL, SIX},
+	{IPPROTO_IPV6, IPV6_ADDR_PREFERENCES, SIX},
+	{IPPROTO_IPV6, IPV6_MINHOPCOUNT, SIX},
+	{IPPROTO_IPV6, IPV6_RECVORIGDSTADDR, SIX | DATAGRAM},
+	{IPPROTO_IPV6, IPV6_RECVFRAGSIZE, SIX | DATAGRAM},
+};
+
+#define KINDS	(DATAGRAM + SIX + 1)
+#define OPTIONS (sizeof(options) / sizeof(options[0]))
+
+struct value {
+	uint8_t len; /* 0 if the kernel or this socket lacks the option */
+	uint8_t data[VALUE_MAX];
+};
+
+/* On-disk record. PIDs are those of the application's namespace. */
+struct record {
+	int32_t pid, fd; /* pid 0 marks a default value; fd is then the socket kind */
+	uint16_t level, name;
+	struct value value;
+	uint8_t pad[3];
+};
+
+/* ---- reading options ---- */
+
+static int get_int_option(int fd, int level, int name)
+{
+	int v = -1;
+	socklen_t len = sizeof(v);
+
+	return getsockopt(fd, level, name, &v, &len) < 0 ? -1 : v;
+}
+
+/* Returns the socket's kind flags without LISTENER, or 0 if it is neither TCP nor UDP. */
+static unsigned int kind_from_protocol(int domain, int protocol)
+{
+	unsigned int kind = protocol == IPPROTO_TCP ? STREAM : protocol == IPPROTO_UDP ? DATAGRAM : 0;
+
+	if (!kind || (domain != AF_INET && domain != AF_INET6))
+		return 0;
+	return kind | (domain == AF_INET6 ? SIX : 0);
+}
+
+static unsigned int kind_of(int fd)
+{
+	unsigned int kind = kind_from_protocol(get_int_option(fd, SOL_SOCKET, SO_DOMAIN),
+					       get_int_option(fd, SOL_SOCKET, SO_PROTOCOL));
+
+	return kind & STREAM && get_int_option(fd, SOL_SOCKET, SO_ACCEPTCONN) == 1 ? kind | LISTENER : kind;
+}
+
+static bool applies_to(const struct option *o, unsigned int kind)
+{
+	return !(o->of & ~DEFAULT & ~kind);
+}
+
+static struct value id_of(int fd)
+{
+	uint64_t id = reuseport_id(fd);
+	struct value v = {.len = id ? sizeof(id) : 0};
+
+	memcpy(v.data, &id, sizeof(id));
+	return v;
+}
+
+static struct value value_of(int fd, const struct option *o)
+{
+	struct value v = {0};
+	socklen_t len = sizeof(v.data);
+
+	if (o->level == NETSSI)
+		return id_of(fd);
+	if (getsockopt(fd, o->level, o->name, v.data, &len) == 0 && len <= sizeof(v.data))
+		v.len = (uint8_t)len;
+	return v;
+}
+
+static bool values_equal(const struct value *a, const struct value *b)
+{
+	return a->len == b->len && !memcmp(a->data, b->data, a->len);
+}
+
+/* ---- dump -------------------------------------------------------------------------------- */
+
+static struct value fresh[KINDS][OPTIONS]; /* values of a new socket, by kind without LISTENER */
+
+static struct saving {
+	struct record *record;
+	size_t n, size; /* size is in bytes */
+	pid_t pid, inner;
+	unsigned int of; /* kind being saved: STREAM or DATAGRAM */
+	bool streams;	 /* TCP sockets have been saved */
+} saving;
+
+static int new_socket(unsigned int kind)
+{
+	return socket(kind & SIX ? AF_INET6 : AF_INET,
+		      (kind & STREAM ? SOCK_STREAM : SOCK_DGRAM) | SOCK_CLOEXEC, 0);
+}
+
+void ckpt_options_prepare(void)
+{
+	free(saving.record);
+	saving = (struct saving){0};
+	for (unsigned int kind = STREAM; kind < KINDS; kind++) {
+		_close_ int fd = new_socket(kind);
+
+		memset(fresh[kind], 0, sizeof(fresh[kind]));
+		for (size_t i = 0; i < OPTIONS && fd >= 0 && (kind & (STREAM | DATAGRAM)); i++)
+			if (applies_to(&options[i], kind | LISTENER))
+				fresh[kind][i] = value_of(fd, &options[i]);
+	}
+}
+
+static void save(struct saving *s, pid_t pid, int fd, const struct option *o, struct value v)
+{
+	s->record = grow(s->record, &s->size, s->n * sizeof(*s->record), sizeof(*s->record));
+	s->record[s->n++] = (struct record){
+		.pid = pid, .fd = fd, .level = (uint16_t)o->level, .name = (uint16_t)o->name, .value = v};
+}
+
+static void save_option(struct saving *s, const struct ckpt_fd *f, const struct option *o, struct value v)
+{
+	if (s->pid != f->pid) {
+		s->pid = f->pid;
+		s->inner = fds_inner_pid(f->pid);
+	}
+	save(s, s->inner, f->fd, o, v);
+}
+
+/* Saves the defaults that may differ on the target. */
+static void save_defaults(struct saving *s)
+{
+	for (unsigned int kind = STREAM; kind < KINDS; kind++)
+		for (size_t i = 0; i < OPTIONS; i++)
+			if (options[i].of & DEFAULT && fresh[kind][i].len)
+				save(s, 0, (int)kind, &options[i], fresh[kind][i]);
+}
+
+/* Skips fds that are already known to be of another kind. */
+static bool may_be_of_kind(const struct ckpt_fd *f, unsigned int of)
+{
+	return S_ISSOCK(f->st.st_mode) &&
+	       (!f->socket.family || kind_from_protocol(f->socket.family, f->socket.protocol) & of);
+}
+
+static void save_socket(void *arg, const struct ckpt_fd *f)
+{
+	struct saving *s = arg;
+	_close_ int fd = may_be_of_kind(f, s->of) ? fds_get(f) : -1;
+	unsigned int kind = fd >= 0 ? kind_of(fd) : 0;
+	const struct value *was = kind & s->of ? fresh[kind & (STREAM | DATAGRAM | SIX)] : NULL;
+
+	if (was && kind & DATAGRAM)
+		groups_note(f, fd);
+	for (size_t i = 0; i < OPTIONS && was; i++) {
+		struct value v;
+
+		if (!applies_to(&options[i], kind))
+			continue;
+		v = value_of(fd, &options[i]);
+		/* A listener always gets a record, so that the restore calls end_port_sharing() for it. */
+		if (v.len && (!values_equal(&v, &was[i]) || (kind & LISTENER && options[i].of & DEFAULT)))
+			save_option(s, f, &options[i], v);
+	}
+}
+
+static void save_all(const struct ckpt_open *all, unsigned int of)
+{
+	saving.of = of;
+	open_each(all, save_socket, &saving);
+}
+
+void ckpt_options_streams(const struct ckpt_open *all)
+{
+	save_defaults(&saving);
+	save_all(all, STREAM);
+	saving.streams = true;
+}
+
+int ckpt_options_save(const struct ckpt_open *all, const char *dir)
+{
+	char path[PATH_MAX];
+	FILE *f;
+	int err = 0;
+
+	if (!saving.streams)
+		ckpt_options_streams(all);
+	save_all(all, DATAGRAM);
+	snprintf(path, sizeof(path), "%s/" CKPT_OPTIONS_FILE, dir);
+	f = fopen(path, "wxe");
+	if (!f || fwrite(saving.record, sizeof(*saving.record), saving.n, f) != saving.n)
+		err = -EIO;
+	if (f && fclose(f) < 0)
+		err = -EIO;
+	return groups_save(dir) ?: err;
+}
+
+/* ---- restore ------------------------------------------------------------------------------ */
+
+/* Returns the PIDs in the application's namespace, in the same order. The caller frees the result. */
+static pid_t *inner_pids(const pid_t *pids)
+{
+	size_t n = 0;
+	pid_t *inner;
+
+	while (pids && pids[n])
+		n++;
+	inner = calloc(n + 1, sizeof(*inner));
+	for (size_t i = 0; inner && i < n; i++)
+		inner[i] = fds_inner_pid(pids[i]);
+	return inner;
+}
+
+static pid_t to_host_pid(const pid_t *pids, const pid_t *inner, pid_t pid)
+{
+	for (size_t i = 0; pids && inner && pids[i]; i++)
+		if (inner[i] == pid)
+			return pids[i];
+	return 0;
+}
+
+static const struct option *option_of(const struct record *r)
+{
+	for (size_t i = 0; i < OPTIONS; i++)
+		if (options[i].level == r->level && options[i].name == r->name)
+			return &options[i];
+	return NULL;
+}
+
+static void set_id(int fd, const struct value *v)
+{
+	uint64_t id;
+
+	if (v->len != sizeof(id))
+		return;
+	memcpy(&id, v->data, sizeof(id));
+	reuseport_id_set(fd, id);
+}
+
+/* Options that this kernel does not support are ignored. */
+static void load_option(int fd, const struct record *r)
+{
+	const struct option *o = r->value.len <= VALUE_MAX ? option_of(r) : NULL;
+	struct value v;
+
+	if (!o)
+		return;
+	v = value_of(fd, o);
+	if (values_equal(&v, &r->value))
+		return;
+	if (o->level == NETSSI)
+		set_id(fd, &r->value);
+	else
+		setsockopt(fd, o->level, o->name, r->value.data, r->value.len);
+}
+
+/*
+ * CRIU binds with SO_REUSEPORT and then clears the option. The kernel's bind bucket still remembers it and
+ * would let other programs of the same user share the port without checking the listener. One bind()
+ * without the option resets that state.
+ */
+static void end_port_sharing(int listener)
+{
+	_close_ int fd =
+		socket(get_int_option(listener, SOL_SOCKET, SO_DOMAIN), SOCK_STREAM | SOCK_CLOEXEC, 0);
+	struct sockaddr_storage at;
+	socklen_t len = sizeof(at);
+	int on = 1;
+
+	/* In repair mode, bind() succeeds on a port that is in use. */
+	if (fd >= 0 && getsockname(listener, (struct sockaddr *)&at, &len) == 0 &&
+	    setsockopt(fd, IPPROTO_TCP, TCP_REPAIR, &on, sizeof(on)) == 0)
+		bind(fd, (struct sockaddr *)&at, len);
+}
+
+/* Returns a duplicate of the record's socket, or -1. */
+static int get_socket(const struct ckpt_fd *at)
+{
+	int fd = at->pid ? fds_get(at) : -1;
+	unsigned int kind = fd >= 0 ? kind_of(fd) : 0;
+
+	if (kind & LISTENER)
+		end_port_sharing(fd);
+	if (kind || fd < 0)
+		return fd;
+	close(fd);
+	return -1;
+}
+
+struct defaults {
+	const struct record *was;
+	const struct option *o;
+};
+
+static void load_default(void *arg, const struct ckpt_fd *f)
+{
+	_close_ int fd = S_ISSOCK(f->st.st_mode) ? fds_get(f) : -1;
+	const struct defaults *d = arg;
+
+	if (fd >= 0 && (kind_of(fd) & ~LISTENER) == (unsigned int)d->was->fd)
+		load_option(fd, d->was);
+}
+
+/* If the default differs on this node, applies the source's default to every socket of that kind. */
+static void load_defaults(const struct ckpt_open *all, const struct record *r)
+{
+	struct defaults d = {r, r->value.len <= VALUE_MAX ? option_of(r) : NULL};
+	_close_ int fd = d.o ? new_socket((unsigned int)r->fd) : -1;
+	struct value here = fd < 0 ? r->value : value_of(fd, d.o);
+
+	if (!values_equal(&here, &r->value))
+		open_each(all, load_default, &d);
+}
+
+void ckpt_options_load(const struct ckpt_open *all, const pid_t *pids, const char *dir)
+{
+	struct record r, last = {.pid = 0};
+	_free_ pid_t *inner = inner_pids(pids);
+	char path[PATH_MAX];
+	struct ckpt_fd at = {.pid = 0};
+	int fd = -1;
+	FILE *f;
+
+	snprintf(path, sizeof(path), "%s/" CKPT_OPTIONS_FILE, dir);
+	f = fopen(path, "re");
+	while (f && fread(&r, sizeof(r), 1, f) == 1) {
+		if (!r.pid) {
+			load_defaults(all, &r);
+			continue;
+		}
+		if (r.pid != last.pid)
+			at.pid = to_host_pid(pids, inner, r.pid);
+		if (fd < 0 || r.pid != last.pid || r.fd != last.fd) {
+			if (fd >= 0)
+				close(fd);
+			at.fd = r.fd;
+			fd = get_socket(&at);
+		}
+		if (fd >= 0)
+			load_option(fd, &r);
+		last = r;
+	}
+	if (fd >= 0)
+		close(fd);
+	if (f)
+		fclose(f);
+	groups_load(pids, dir);
+}

@@ -1,0 +1,260 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Socket and pipe operations needed by a dump and by its rollback. */
+#include <errno.h>
+#include <linux/perf_event.h>
+#include <linux/sockios.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "ckpt/check/check.h"
+#include "ckpt/proc/fds.h"
+#include "ckpt/proc/pending_sockets.h"
+#include "ckpt/sockets/open.h"
+#include "ckpt/sockets/sockets.h"
+#include "userland/lib/util/cleanup.h"
+
+static int int_option(int fd, int level, int option)
+{
+	int value = -1;
+	socklen_t len = sizeof(value);
+
+	return getsockopt(fd, level, option, &value, &len) < 0 ? -1 : value;
+}
+
+static bool is_tcp(int fd)
+{
+	int domain = int_option(fd, SOL_SOCKET, SO_DOMAIN);
+
+	return (domain == AF_INET || domain == AF_INET6) &&
+	       int_option(fd, SOL_SOCKET, SO_PROTOCOL) == IPPROTO_TCP;
+}
+
+static int tcp_state(int fd, struct tcp_info *info)
+{
+	socklen_t len = sizeof(*info);
+
+	memset(info, 0, sizeof(*info));
+	return getsockopt(fd, IPPROTO_TCP, TCP_INFO, info, &len) < 0 ? -errno : 0;
+}
+
+static bool is_known_tcp(const struct open_socket *s)
+{
+	return (s->family == AF_INET || s->family == AF_INET6) && s->protocol == IPPROTO_TCP;
+}
+
+/* Returns a duplicate of the fd if it is a TCP socket, and -1 otherwise. */
+static int get_tcp(const struct ckpt_fd *f)
+{
+	int fd;
+
+	if (!S_ISSOCK(f->st.st_mode) || (f->socket.family && !is_known_tcp(&f->socket)))
+		return -1;
+	fd = fds_get(f);
+	if (fd >= 0 && (f->socket.family || is_tcp(fd)))
+		return fd;
+	if (fd >= 0)
+		close(fd);
+	return -1;
+}
+
+struct backlog {
+	struct holding holding;
+	int waiting;
+};
+
+static void add_backlog(void *arg, const struct ckpt_fd *f)
+{
+	struct backlog *b = arg;
+
+	if (S_ISSOCK(f->st.st_mode))
+		b->waiting += (int)holding_take(&b->holding, f->st.st_ino);
+}
+
+int ckpt_backlog(const pid_t *pids)
+{
+	struct backlog b = {0};
+
+	if (holding_find(&b.holding, IPPROTO_TCP) == 0 && b.holding.n)
+		fds_each(pids, add_backlog, &b);
+	free(b.holding.sock);
+	return b.waiting;
+}
+
+/*
+ * Returns true if the unread data contains an urgent mark. SIOCINQ then counts only the bytes before the
+ * mark, and CRIU would save only those. The process is frozen, so it cannot observe the temporary option
+ * change.
+ */
+static bool has_urgent(int fd)
+{
+	int inline_was = int_option(fd, SOL_SOCKET, SO_OOBINLINE), on = 1, before = 0, all = 0;
+
+	ioctl(fd, SIOCINQ, &before);
+	setsockopt(fd, SOL_SOCKET, SO_OOBINLINE, &on, sizeof(on));
+	ioctl(fd, SIOCINQ, &all);
+	setsockopt(fd, SOL_SOCKET, SO_OOBINLINE, &inline_was, sizeof(inline_was));
+	return all != before;
+}
+
+bool check_closed_with_unread(int fd)
+{
+	struct pollfd reset = {.fd = fd};
+	struct tcp_info info;
+	int bytes = 0;
+
+	return tcp_state(fd, &info) == 0 && info.tcpi_state == TCP_CLOSE && ioctl(fd, SIOCINQ, &bytes) == 0 &&
+	       bytes > 0 && poll(&reset, 1, 0) >= 0 && !(reset.revents & POLLERR);
+}
+
+static struct holding known; /* cached TCP connections of this node */
+
+struct connections {
+	int n;
+	bool urgent, unread;
+};
+
+static void add_connection(void *arg, const struct ckpt_fd *f)
+{
+	struct connections *c = arg;
+	const struct holding_sock *is = S_ISSOCK(f->st.st_mode) ? holding_connection(&known, f->st.st_ino)
+								: NULL;
+	_close_ int fd = is && !is->waiting ? -1 : get_tcp(f);
+
+	c->n += is != NULL;
+	if (fd >= 0 && is)
+		c->urgent |= has_urgent(fd);
+	else if (fd >= 0) /* a listener or a closed connection */
+		c->unread |= check_closed_with_unread(fd);
+}
+
+void ckpt_connections_forget(void)
+{
+	free(known.sock);
+	known = (struct holding){0};
+}
+
+int check_connections(const struct peers *node)
+{
+	int err;
+
+	ckpt_connections_forget();
+	err = holding_connections(&known, node);
+	if (err < 0)
+		ckpt_connections_forget();
+	return err;
+}
+
+int ckpt_connections(const struct ckpt_open *all, char error[CKPT_ERROR_MAX])
+{
+	struct connections c = {0};
+	int err = known.all ? 0 : check_connections(NULL);
+
+	if (err == 0)
+		open_each(all, add_connection, &c);
+	ckpt_connections_forget();
+	if (err < 0)
+		snprintf(error, CKPT_ERROR_MAX, "cannot list the TCP connections: %s", strerror(-err));
+	if (err < 0 || (!c.urgent && !c.unread))
+		return err ?: c.n;
+	snprintf(error, CKPT_ERROR_MAX, "a %sconnection has %sdata that the program has not read",
+		 c.urgent ? "" : "finished ", c.urgent ? "urgent " : "");
+	return -EBUSY;
+}
+
+static void repair_off(void *arg, const struct ckpt_fd *f)
+{
+	_close_ int fd = get_tcp(f);
+	int off = 0, on = 1;
+
+	(void)arg;
+	if (fd < 0 || int_option(fd, IPPROTO_TCP, TCP_REPAIR) != 1)
+		return;
+	setsockopt(fd, IPPROTO_TCP, TCP_REPAIR, &off, sizeof(off));
+	/* Repair mode clears SO_REUSEADDR, without which a server could not rebind its port. */
+	setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
+}
+
+void ckpt_repair_off(const pid_t *pids)
+{
+	fds_each(pids, repair_off, NULL);
+}
+
+#ifndef TCPI_OPT_USEC_TS
+#define TCPI_OPT_USEC_TS 64
+#endif
+
+/*
+ * In repair mode, the route is looked up before the peer's MSS is set, so the connection would keep sending
+ * 524-byte segments. No option recomputes the MSS directly, but setting IP options does, even empty ones.
+ */
+static void recompute_mss(int fd)
+{
+	setsockopt(fd, IPPROTO_IP, IP_OPTIONS, NULL, 0);
+}
+
+/*
+ * The frozen original kept retransmitting with increasing timestamps, and the peer drops segments older
+ * than the newest it has seen (PAWS). Since Linux 6.7, the lowest bit of the value selects a microsecond
+ * clock and must be preserved.
+ */
+static void advance_clock(void *arg, const struct ckpt_fd *f)
+{
+	_close_ int fd = get_tcp(f);
+	uint32_t ticks = *(uint32_t *)arg;
+	struct tcp_info info;
+	int value;
+
+	if (fd < 0 || int_option(fd, IPPROTO_TCP, TCP_REPAIR) != 1 || tcp_state(fd, &info) < 0)
+		return;
+	recompute_mss(fd);
+	if (!(info.tcpi_options & TCPI_OPT_TIMESTAMPS))
+		return;
+	if (info.tcpi_options & TCPI_OPT_USEC_TS)
+		ticks *= 1000;
+	ticks = (ticks + 1) & ~1u;
+	value = (int)((uint32_t)int_option(fd, IPPROTO_TCP, TCP_TIMESTAMP) + ticks);
+	setsockopt(fd, IPPROTO_TCP, TCP_TIMESTAMP, &value, sizeof(value));
+}
+
+void ckpt_advance_clock(const struct ckpt_open *all, uint32_t ms)
+{
+	open_each(all, advance_clock, &ms);
+}
+
+struct pipe_count {
+	const uint64_t *pipes;
+	int *users;
+};
+
+static void count_pipe(void *arg, const struct ckpt_fd *f)
+{
+	struct pipe_count *c = arg;
+
+	for (int i = 0; i < 3; i++)
+		if (S_ISFIFO(f->st.st_mode) && f->st.st_ino == c->pipes[i])
+			c->users[i]++;
+}
+
+void ckpt_pipe_users(const struct ckpt_open *all, const uint64_t pipes[3], int users[3])
+{
+	struct pipe_count c = {pipes, users};
+
+	memset(users, 0, 3 * sizeof(*users));
+	open_each(all, count_pipe, &c);
+}
+
+int ckpt_perf_open(void)
+{
+	struct perf_event_attr attr = {
+		.type = PERF_TYPE_SOFTWARE, .size = sizeof(attr), .config = PERF_COUNT_SW_DUMMY};
+
+	return (int)syscall(SYS_perf_event_open, &attr, 0, -1, -1, PERF_FLAG_FD_CLOEXEC);
+}

@@ -1,0 +1,112 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Socket state of frozen processes that CRIU does not save. `dir` is the image directory. PID lists hold
+ * host PIDs and are 0-terminated. Functions that return int return 0 or a count, or -errno with a message
+ * in `error` if they have that parameter.
+ */
+#ifndef SSI_CKPT_SOCKETS_H
+#define SSI_CKPT_SOCKETS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+#include "ckpt/error.h"
+
+/*
+ * Lists the open fds of the processes. If `dir` is not NULL, omits the TCP connections that
+ * ckpt_conns_export() saved there with all their options, of which there may be thousands. Never returns
+ * NULL; ckpt_open_free() accepts NULL.
+ */
+struct ckpt_open;
+struct ckpt_open *ckpt_open_read(const pid_t *pids, const char *dir);
+void ckpt_open_free(struct ckpt_open *all);
+/* Counts the fds that refer to each of the pipes, which are given by inode. */
+void ckpt_pipe_users(const struct ckpt_open *all, const uint64_t pipes[3], int users[3]);
+/* Returns the number of connections in the accept queues of running processes. */
+int ckpt_backlog(const pid_t *pids);
+/*
+ * Opens a perf event to hold during a dump or restore, because creating the kernel's first event and
+ * closing its last cost 10 ms. Returns the fd or -1.
+ */
+int ckpt_perf_open(void);
+
+/* ---- TCP connections saved by CRIU ---- */
+
+/*
+ * Counts the TCP connections. Reuses the list from ckpt_peers() if that was called during the freeze and
+ * after ckpt_connections_forget().
+ */
+int ckpt_connections(const struct ckpt_open *all, char error[CKPT_ERROR_MAX]);
+void ckpt_connections_forget(void);
+/* Takes sockets out of repair mode after CRIU has exited without doing so. */
+void ckpt_repair_off(const pid_t *pids);
+/* Advances the TCP timestamp clocks of restored, still stopped processes by a further `ms`. */
+void ckpt_advance_clock(const struct ckpt_open *all, uint32_t ms);
+
+/* ---- TCP connections saved by ssi_core ---- */
+
+/*
+ * For running processes, returns the format in which the module would export their connections. Returns 0,
+ * with the reason in `error`, if CRIU has to save them.
+ */
+int ckpt_conns_try(const pid_t *pids, char error[CKPT_ERROR_MAX]);
+/*
+ * Exports the connections of frozen processes to the image directory. The connections are inactive
+ * afterwards.
+ */
+#define CKPT_CONNS_FILE "connections"
+int ckpt_conns_export(const pid_t *pids, const char *dir, char error[CKPT_ERROR_MAX]);
+/* After the export, fails if fds are in flight between the processes, where the module cannot see them. */
+int ckpt_conns_check_in_flight(const struct ckpt_open *all, char error[CKPT_ERROR_MAX]);
+/* Imports the connections into the sockets of the restored, still stopped processes. They stay inactive. */
+int ckpt_conns_import(const pid_t *pids, const char *dir, char error[CKPT_ERROR_MAX]);
+/* Activates exported or imported connections, advancing their timestamp clocks by advance_ms. */
+int ckpt_conns_run(const pid_t *pids, uint32_t advance_ms, char error[CKPT_ERROR_MAX]);
+
+/* ---- socket options ---- */
+
+/*
+ * TCP and UDP socket options that CRIU does not save. Call ckpt_options_prepare() before the freeze.
+ * ckpt_options_streams() only reads the TCP options, so it can run while CRIU is dumping.
+ * ckpt_options_save() writes all options to the image directory. ckpt_options_load() sets them while the
+ * restored processes are still stopped.
+ */
+#define CKPT_OPTIONS_FILE "sockopts"
+void ckpt_options_prepare(void);
+void ckpt_options_streams(const struct ckpt_open *all);
+int ckpt_options_save(const struct ckpt_open *all, const char *dir);
+void ckpt_options_load(const struct ckpt_open *all, const pid_t *pids, const char *dir);
+
+/* ---- socket queues ---- */
+
+/*
+ * Saves any unread datagrams and, if `connections` is set, unaccepted connections to the image directory
+ * (lib/proto/queued.h). The frozen sockets keep their datagrams. This process holds the connections until
+ * ckpt_queues_drop(). Pass `silent` if they have been or will be recreated from the file; otherwise their
+ * peers get a reset.
+ */
+int ckpt_queues_save(const struct ckpt_open *all, const char *dir, bool connections);
+void ckpt_queues_drop(bool silent);
+/*
+ * Unaccepted loopback connections from the application to itself are saved in a separate file, and
+ * ckpt_inner_waits() returns true if there are any. They are recreated after ckpt_queues_drop() and before
+ * the processes resume.
+ *
+ * ckpt_inner_disconnect() disconnects the clients while loopback traffic is still blocked (lib/loaders/lo_block.h). Once it
+ * is unblocked, ckpt_inner_reconnect() reconnects them and frees `inner`. It returns -errno if any connection
+ * is lost.
+ */
+#define CKPT_INNER_FILE "inner"
+struct ckpt_inner;
+bool ckpt_inner_waits(const char *dir);
+struct ckpt_inner *ckpt_inner_disconnect(const pid_t *pids, const char *dir);
+int ckpt_inner_reconnect(struct ckpt_inner *inner);
+/*
+ * Loopback datagrams also have a separate file. Resends them on the node where the processes were restored.
+ * Returns -errno if any are lost.
+ */
+#define CKPT_DATAGRAMS_FILE "datagrams"
+int ckpt_datagrams_replay(const char *dir);
+
+#endif

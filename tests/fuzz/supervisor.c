@@ -1,0 +1,213 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Fuzz the supervisor's handling of requests from netd, with every request type in every state. The source
+ * file is #included to reach its static symbols. The operations on the application are stubs.
+ */
+#include "userland/run/control.c"
+
+#include "fuzz.h"
+
+struct run run;
+static unsigned int asked; /* request counter; selects success or failure in the stubs */
+
+void run_say(const char *fmt, ...)
+{
+}
+void run_end(int code)
+{
+	run.state = RUN_EXITED;
+}
+const char *run_state_name(enum run_state s)
+{
+	return s == RUN_RUNNING ? "running" : "another";
+}
+json_t *run_flags(void)
+{
+	return json_array();
+}
+
+json_t *run_hello(const char *name)
+{
+	return json_pack("{s{ss}}", "hello", "name", name);
+}
+void home_begin(void)
+{
+}
+void claim_started(void)
+{
+}
+void health_request(const char *op)
+{
+	(void)strlen(op);
+}
+int app_prepare(void)
+{
+	return run.state == RUN_STARTING ? 0 : -EBUSY;
+}
+int app_start(void)
+{
+	run.state = RUN_RUNNING;
+	return 0;
+}
+bool app_signals_held(void)
+{
+	return false;
+}
+
+void app_signal(int sig)
+{
+	fuzz_check(sig >= 1 && sig <= 64);
+}
+int logfile_open(const char *name, int fresh)
+{
+	return 0;
+}
+void relay_stream_gone(int status)
+{
+}
+const char *logfile_path(void)
+{
+	return "/nowhere";
+}
+json_t *logfile_lines(size_t max)
+{
+	return json_array();
+}
+
+/* Stub handler that alternates between error and success replies. */
+static void stub_request(struct supervisor_request rq, json_t *args, int fd)
+{
+	(void)strlen(json_string_value(json_object_get(args, "dir")) ?: "");
+	if (fd >= 0)
+		close(fd);
+	if (asked++ % 2)
+		supervisor_ok(rq, json_pack("{sI}", "bytes", rq.id));
+	else
+		supervisor_error(rq, json_string_value(json_object_get(args, "dir")), "cannot: %s",
+				 json_string_value(json_object_get(args, "criu")) ?: "");
+}
+
+void notice_tell(struct supervisor_request rq, json_t *args, int fd)
+{
+	stub_request(rq, args, fd);
+}
+
+void migrate_check(struct supervisor_request rq, json_t *args, int fd)
+{
+	stub_request(rq, args, fd);
+}
+void migrate_round(struct supervisor_request rq, json_t *args, int fd)
+{
+	stub_request(rq, args, fd);
+}
+void migrate_ready(struct supervisor_request rq, json_t *args, int fd)
+{
+	stub_request(rq, args, fd);
+}
+void migrate_dump(struct supervisor_request rq, json_t *args, int fd)
+{
+	stub_request(rq, args, fd);
+}
+void migrate_send(struct supervisor_request rq, json_t *args, int fd)
+{
+	stub_request(rq, args, fd);
+}
+void migrate_recv(struct supervisor_request rq, json_t *args, int fd)
+{
+	stub_request(rq, args, fd);
+}
+void migrate_restore(struct supervisor_request rq, json_t *args, int fd)
+{
+	stub_request(rq, args, fd);
+}
+void migrate_resume(struct supervisor_request rq, json_t *args, int fd)
+{
+	stub_request(rq, args, fd);
+}
+void migrate_thaw(struct supervisor_request rq, json_t *args, int fd)
+{
+	stub_request(rq, args, fd);
+}
+void migrate_discard(struct supervisor_request rq, json_t *args, int fd)
+{
+	stub_request(rq, args, fd);
+}
+void migrate_stdio(struct supervisor_request rq, json_t *args, int fd)
+{
+	stub_request(rq, args, fd);
+}
+void migrate_moved(struct supervisor_request rq, json_t *args, int fd)
+{
+	stub_request(rq, args, fd);
+}
+void freeze_app(struct supervisor_request rq, json_t *args, int fd)
+{
+	run.state = RUN_PAUSED;
+	stub_request(rq, args, fd);
+}
+void freeze_thaw(struct supervisor_request rq, json_t *args, int fd)
+{
+	stub_request(rq, args, fd);
+	freeze_over();
+}
+void freeze_still(struct supervisor_request rq, json_t *args, int fd)
+{
+	stub_request(rq, args, fd);
+	freeze_over();
+}
+void freeze_over(void)
+{
+	run.state = RUN_RUNNING;
+}
+void migrate_place(struct supervisor_request rq, json_t *args, int fd)
+{
+	stub_request(rq, args, fd);
+}
+void migrate_share(struct supervisor_request rq, json_t *args, int fd)
+{
+	stub_request(rq, args, fd);
+}
+void migrate_requester_gone(unsigned int conn)
+{
+	(void)conn;
+}
+
+void migrate_seal(struct supervisor_request rq, json_t *args, int fd)
+{
+	stub_request(rq, args, fd);
+}
+void migrate_load(struct supervisor_request rq, json_t *args, int fd)
+{
+	stub_request(rq, args, fd);
+}
+
+static void connected(int fd)
+{
+	struct conn *c = &conns[0];
+
+	jsonline_init(&c->line, fd);
+	c->serial = ++last_serial;
+	c->leave = false;
+	c->w = (struct watch){.fd = fd, .events = POLLIN, .fn = conn_event, .arg = c};
+	loop_watch(&c->w);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+	struct fuzz_stream s;
+
+	if (fuzz_open(&s, data, size, 1) < 0)
+		return 0;
+	run = (struct run){.state = size % 3 == 2 ? RUN_MOVED : size % 3 ? RUN_RUNNING : RUN_STARTING};
+	asked = (unsigned int)(size / 3);
+	connected(s.fd);
+	while (conns[0].serial && fuzz_next(&s)) {
+		conn_event(&conns[0].w, POLLIN);
+		supervisor_event(json_pack("{ss}", "kind", "progress"));
+		fuzz_drain(&s);
+	}
+	if (conns[0].serial)
+		conn_close(&conns[0]);
+	fuzz_close(&s);
+	return 0;
+}

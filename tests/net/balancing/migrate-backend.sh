@@ -1,0 +1,106 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# Verify that a backend of a load-balanced port migrates with its connections and without losing client
+# data, and that its node can be drained.
+. "${TEST_TOP:?}/tests/net/lib.sh"
+cluster_up
+cluster_vip
+tmpdir
+. "$TEST_TOP/tests/net/support/shared.sh"
+VIP6=fd77::100
+on n1 netctl vip add $VIP6/64
+for node in n1 n2 n3; do wait_get $node vips 'length' 2 20; done
+UDP=$VIP
+hold_both() { clients hold $VIP && clients hold $VIP6; }
+
+step "two backends migrate repeatedly while each has connections in the other's hash buckets"
+serve n1
+shares n1:100
+wait_for "n1" 10 clients_say n1 who $VIP6
+hold_both
+serve n2 --health 'test ! -e /tmp/ill' --health-interval 200ms --health-failures 2 --weight 300
+shares "n1:25 n2:75"
+hold_both
+on n1 netctl weight web@n2 100
+shares "n1:50 n2:50"
+wait_for "datagrams for both" 10 clients_say "n1 n2" who_udp $VIP
+clients load $VIP
+clients load_udp $VIP
+clients murmur
+for move in "web@n1 n3" "web@n2 n1" "web@n1 n2" "web@n2 n3" "web@n1 n1"; do
+	# shellcheck disable=SC2086
+	on n1 netctl migrate $move
+	assert_eq "$(clients check)" "on: n1 n2" "after $move"
+done
+shares "n1:50 n3:50"
+assert_eq "$(clients end)" "" "client errors"
+assert_eq "$(get n2 "explain 10.77.0.250:$(clients port_of n2) $VIP:8000" '.[0] | "\(.node) \(.app)"')" "n3 web@n2"
+
+step "a port number is ambiguous for migrate, and a node can have only one backend per port"
+assert_fails 1 on n1 netctl migrate :8000 n2 2>"$TMP/err"
+assert_match "$(cat "$TMP/err")" 'several'
+assert_fails 1 on n1 netctl port add :8000 node n3 --share 2>"$TMP/err"
+assert_match "$(cat "$TMP/err")" 'belongs to web@n2 on node n3'
+
+step "if a migration fails after the freeze, the backend resumes on the source node"
+clients load $VIP
+on n2 sh -c 'socat TCP4-LISTEN:8000,fork,reuseaddr /dev/null </dev/null >/dev/null 2>&1 & echo $! >/run/rival'
+wait_for "the host server on n2 listens" 5 on n2 nc -z 127.0.0.1 8000
+assert_fails 1 on n1 netctl migrate web@n2 n2 2>"$TMP/err"
+assert_match "$(cat "$TMP/err")" 'still running on the source node: .*in use'
+on n2 sh -c 'kill $(cat /run/rival)'
+assert_eq "$(clients check)" "on: n1 n2"
+
+step "drain migrates the backend to the node that has none"
+on n1 netctl drain n3
+shares "n1:50 n2:50"
+assert_eq "$(clients check)" "on: n1 n2"
+on n1 netctl resume n3
+assert_eq "$(clients end)" "" "backends with broken connections"
+
+step "if all nodes have a backend, drain stops new clients and completes when the connections close"
+serve n3
+shares "n1:33 n2:33 n3:33"
+assert_fails 1 on n2 netctl drain n1 >"$TMP/out"
+assert_match "$(cat "$TMP/out")" 'web@n1 stays: .*gets no new clients and has [1-9][0-9]* connections'
+shares "n1:0 n2:50 n3:50"
+assert_eq "$(clients check)" "on: n1 n2"
+clients release
+drained() { on n2 netctl drain n1 >"$TMP/out" 2>&1; }
+wait_for "the drain to be done" 10 drained
+assert_match "$(cat "$TMP/out")" 'web@n1 stays but is idle'
+on n1 netctl resume n1
+
+step "a backend migrates to a node whose backend just exited, and is later restarted under that node's name"
+wait_for "n1 to have clients again" 10 clients_say "n1 n2 n3" hold $VIP
+on n1 netctl signal web@n3 KILL
+shares "n1:50 n2:50"
+on n1 netctl migrate web@n2 n3
+assert_eq "$(clients check)" "closed: n3, on: n1 n2"
+clients release
+on n3 touch /tmp/ill
+shares n1:100
+on n3 rm /tmp/ill
+wait_get n1 apps '[.[].app] | sort | join(" ")' "web@n1 web@n3" 20
+shares "n1:25 n3:75"
+
+step "the source node fails after the image is transferred, and the backend resumes on the target with its connections"
+wait_for "clients for both" 10 clients_say "n1 n2" who $VIP
+assert_eq "$(clients hold $VIP)" "n1 n2"
+cat >"$NETDIR/share/criu" <<'END'
+#!/bin/sh
+while [ -e /run/shut ]; do sleep 0.05; done
+exec /opt/criu-testing/criu "$@"
+END
+chmod +x "$NETDIR/share/criu"
+on n2 sh -c 'echo "criu = /share/criu" >/etc/netssi/netd.conf; touch /run/shut'
+cluster netd n2 stop
+cluster netd n2 start
+wait_get n2 vips '[.[].nodes[] | select(.node == "n2") | .state] | unique[]' up 20
+on n1 netctl migrate web@n3 n2 &
+wait_get n1 moves '.[0].step' image-complete 20
+cluster kill n3
+shares "n1:25 n2:75"
+on n2 rm /run/shut
+assert_eq "$(clients check)" "on: n1 n2"
+assert_eq "$(clients who $VIP)" "n1 n2"

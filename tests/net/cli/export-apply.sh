@@ -1,0 +1,87 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# runs in: check
+# Verify that netctl exports and applies the cluster configuration as a list of commands, that join accepts
+# host names, and that ps, top and logs cover all nodes.
+. "${TEST_TOP:?}/tests/net/lib.sh"
+. "$TEST_TOP/tests/net/support/fields.sh"
+cluster_up
+tmpdir
+
+step "join accepts host names"
+on n1 netctl init
+on n2 sh -c 'echo "10.77.0.1 first first.example" >>/etc/hosts'
+on n1 netctl token | on n2 netctl join first --token-file -
+on n3 sh -c 'echo "10.77.0.1 first" >>/etc/hosts'
+assert_fails 2 on n3 netctl join nobody.invalid --token-file - </dev/null 2>"$TMP/err"
+has "cannot resolve 'nobody.invalid'" <"$TMP/err"
+# Wrap the token and add CRLF line endings, as a mail client would.
+on n1 netctl token | fold -w 40 | sed 's/$/\r/' | on n3 netctl join first:7946 --token-file -
+wait_get n1 nodes '[.[] | select(.state == "up")] | length' 3 20
+
+step "apply configures the cluster from a file and is idempotent"
+cat >"$TMP/wanted" <<-END
+	# what we want
+	netctl set notice_ms 1500
+
+	vip add "$VIP/24"
+	port add $VIP:8000-8002 node 'n2'
+	netctl port add $VIP:53/udp node n3
+END
+on n1 netctl -f - <"$TMP/wanted" | tee "$TMP/out"
+assert_eq "$(grep -c '^changed: ' "$TMP/out")" 4
+on n2 netctl apply - <"$TMP/wanted" | tee "$TMP/out"
+assert_eq "$(cat "$TMP/out")" unchanged
+
+step "export prints the configuration in a form that apply accepts"
+on n3 netctl export | tee "$TMP/export"
+assert_eq "$(cut -d' ' -f1-4 "$TMP/export" | sed 's/ --mac//')" "netctl set notice_ms 1500
+netctl vip add $VIP/24
+netctl port add $VIP:8000-8002
+netctl port add $VIP:53/udp"
+assert_eq "$(on n1 netctl -f - <"$TMP/export")" unchanged
+on n1 netctl export -j | same export
+on n1 netctl port del $VIP:8000-8002
+on n1 netctl set notice_ms 1000
+on n1 netctl -f - -j <"$TMP/export" | tee "$TMP/out" | same apply
+assert_eq "$(jq -c '[.[].changed]' "$TMP/out")" '[true,false,true,false]'
+assert_eq "$(on n2 netctl export)" "$(cat "$TMP/export")"
+
+step "an error in the file is reported with its line number, and nothing is changed"
+for line in 'set notice_ms' 'leave n2' 'vip ad 10.77.0.101/24' "port add :81 node 'n2" 'set notice_ms $(id)'; do
+	printf 'set notice_ms 700\n%s\n' "$line" >"$TMP/bad"
+	assert_fails 2 on n1 netctl -f - <"$TMP/bad" 2>"$TMP/err"
+	cat "$TMP/err"
+	assert_eq "$(grep -c '^netctl: -:2: ' "$TMP/err")" 1
+done
+assert_eq "$(get n1 set '.[] | select(.key == "notice_ms").value')" 1500
+
+step "ps and top list the processes of all nodes"
+on n2 ssi-run --detach --name talker sh -c 'i=0; while [ -e /run/netssi ]; do i=$((i + 1)); echo "line $i"; sleep 0.2; done'
+on n3 ssi-run --detach --name painter bash -c 'exec -a "$(printf "a\033[31mb")" sleep 1000'
+wait_get n1 apps '[.[] | select(.state == "running")] | length' 2
+on n1 netctl ps -j | tee "$TMP/ps" | same ps
+assert_eq "$(jq -r '[.[] | "\(.app) \(.node)"] | unique | join(",")' "$TMP/ps")" 'painter n3,talker n2'
+on n1 netctl ps talker | has 'talker  *n2 .* sh -c'
+painted() { on n1 netctl ps painter | has 'a?\[31mb 1000'; }
+wait_for "bash has executed sleep" 5 painted
+on n1 netctl ps --color | has $'\033\[1m'
+on n1 netctl top -j --interval 1s | tee "$TMP/top" | jq -e '.[0].nodes | length == 3' >/dev/null
+assert_eq "$(jq -r '[.[0].apps[].app] | sort | join(",")' "$TMP/top")" painter,talker
+
+step "interactive top: switch tables, open an application's details, quit"
+on n1 sh -c 'printf "\t\t\t\rxq" | TERM=xterm script -qec "netctl top --interval 1s" /tmp/screen >/dev/null'
+on n1 sh -c "tr '\\033' '~' </tmp/screen" >"$TMP/screen"
+has -F 'q quit' <"$TMP/screen"
+has 'press any key to return' <"$TMP/screen" || fail "the application details were not shown"
+has -F '~[?1049l' <"$TMP/screen" || fail "the terminal is not as it was"
+
+step "logs --follow loses no lines when the application migrates"
+on n1 sh -c 'netctl logs talker --follow >/tmp/follow 2>/tmp/follow.err & echo $! >/tmp/follow.pid'
+wait_for "the first log lines" 5 on n1 grep -q '^line 9$' /tmp/follow
+on n1 netctl migrate talker n1
+now=$(on n1 tail -n 1 /tmp/follow)
+wait_for "more log lines" 5 on n1 grep -q "^line $((${now#line } + 5))\$" /tmp/follow
+on n1 netctl signal talker KILL
+wait_for "logs reports the exit" 10 on n1 grep -q 'talker has exited' /tmp/follow.err
+on n1 awk '$2 != NR { print "line " NR " is: " $0; exit 1 }' /tmp/follow

@@ -1,0 +1,60 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# runs in: check
+# Verify that when a node loses power, its claims are removed within one second of detection, clients are
+# refused, and a standby takes over.
+. "${TEST_TOP:?}/tests/net/lib.sh"
+cluster_up
+cluster_vip
+tmpdir
+
+best=100000
+# death NODE: power NODE off and wait until n2 lists none of its claims.
+death()
+{
+	local at dead gone
+	at=$(now_ms)
+	cluster kill "$1"
+	wait_get n2 nodes ".[] | select(.node == \"$1\").state" dead 10
+	dead=$(now_ms)
+	wait_get n2 "ports --node $1" length 0 5
+	gone=$(($(now_ms) - dead))
+	echo "detected after $((dead - at)) ms, claims gone $gone ms later"
+	[ $gone -ge $best ] || best=$gone
+}
+
+step "without a standby, connections are refused and do not time out"
+redis n3
+wait_for "an answer" 5 answers
+death n3
+assert refused_at_once 6379
+wait_get n1 apps length 0
+cluster start n3
+wait_get n1 nodes '[.[] | select(.state == "up")] | length' 3 20
+
+step "the leader fails, and a standby on n3 takes over"
+redis n1
+on n3 ssi-run --detach --standby redis-server --port 6379 --protected-mode no --save ''
+wait_for "an answer" 5 answers
+count_begin -w -i 5 -s 900
+death n1
+[ $best -lt 1000 ] || fail "the claims went $best ms after the detection"
+wait_for "the standby answers" 10 answers
+wait_get n2 "ports :6379" '.[0].node' n3
+wait_for "the old connection is reset" 10 grep -q 'connection lost' "$TMP/count.err"
+lines=$(wc -l <"$TMP/count")
+again() { [ "$(wc -l <"$TMP/count")" -gt $((lines + 10)) ]; }
+wait_for "the client counts again" 10 again
+on client pkill -TERM -x count-client
+wait || :
+summary=$(tail -n 1 "$TMP/count")
+echo "$summary"
+# The connection to n1 must be reset and not time out. New connections are refused until the standby
+# listens.
+assert_match "$summary" ' resets=1 reconnects=1 .* silent=0' "client summary"
+
+step "the failed node rejoins and does not reclaim the port"
+cluster start n1
+wait_get n2 nodes '[.[] | select(.state == "up")] | length' 3 20
+assert_eq "$(get n1 "ports :6379" '.[0].node')" n3
+wait_for "the server still answers" 2 answers

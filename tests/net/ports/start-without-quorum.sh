@@ -1,0 +1,40 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# runs in: check
+# Start an application while the cluster has no quorum, so that ssi-run times out and the claim of the name
+# is committed afterwards. Verify that the abandoned name is released, and that a standby started at the
+# same time gets its name and runs.
+. "${TEST_TOP:?}/tests/net/lib.sh"
+cluster_up
+cluster_form
+tmpdir
+
+leader=$(get n1 status '.[0].leader')
+others=$(printf '%s\n' n1 n2 n3 | grep -vx "$leader")
+
+step "netd is stopped on the other nodes, and a program and a standby start on $leader"
+for n in $others; do
+	on "$n" pkill -STOP -x netd
+done
+on "$leader" ssi-run --detach --standby --name waits sleep 1000 >"$TMP/waits" 2>&1 &
+rc=0
+on "$leader" ssi-run --detach --name late sleep 1000 >"$TMP/out" 2>"$TMP/err" || rc=$?
+cat "$TMP/err"
+assert_eq $rc 125 "status of ssi-run"
+assert_match "$(cat "$TMP/err")" 'outcome is unknown'
+
+step "netd resumes on the other nodes, and only the standby runs"
+for n in $others; do
+	on "$n" pkill -CONT -x netd
+done
+wait_get "$leader" status '.[0].quorum' true 20
+only_standby() { same_value "$1" apps '[.[] | "\(.app) \(.node) \(.state)"] | join(",")' "waits $leader running"; }
+for n in n1 n2 n3; do
+	wait_for "the standby runs, and nothing else, as $n sees it" 20 only_standby $n
+done
+wait $! || fail "the standby: $(cat "$TMP/waits")"
+assert_eq "$(on "$leader" pgrep -c -x sleep)" 1 "programs"
+
+step "the abandoned name can be used again"
+on "$leader" ssi-run --detach --name late sleep 1000
+wait_get n2 apps length 2

@@ -1,0 +1,33 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# runs in: check
+# Verifies that an application's IPC namespace is migrated if it is in use, and that a new one is created if
+# it is empty.
+. "${TEST_TOP:?}/tests/net/lib.sh"
+cluster_up 2
+cluster_vip 2
+tmpdir
+
+# ipc NODE CMD...: run CMD in the application's IPC namespace.
+# shellcheck disable=SC2016
+ipc() { on "$1" sh -c 'exec nsenter --ipc -t "$(pgrep -x -f "sleep 1234")" "$@"' - "${@:2}"; }
+queues() { ipc "$1" ipcs -q | grep -c '^0x' || :; }
+own() { ! [ "$(ipc "$1" readlink /proc/self/ns/ipc)" = "$(on "$1" readlink /proc/self/ns/ipc)" ]; }
+move() { on n1 netctl migrate still "$1" >/dev/null; }
+
+on n1 ssi-run --detach --name still sleep 1234 >/dev/null
+step "an empty IPC namespace"
+move n2
+own n2 || fail "the application is in the host's IPC namespace"
+assert_eq "$(queues n2)" 0
+
+step "an IPC namespace with a message queue, then with a modified limit"
+ipc n2 ipcmk -Q >/dev/null
+move n1
+own n1 || fail "the application is in the host's IPC namespace"
+assert_eq "$(queues n1)" 1
+ipc n1 ipcrm --all=msg
+ipc n1 sysctl -qw kernel.msgmax=12345
+move n2
+assert_eq "$(ipc n2 sysctl -n kernel.msgmax)" 12345
+assert_eq "$(queues n2)" 0

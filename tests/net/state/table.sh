@@ -1,0 +1,195 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# runs in: check, check-full
+# timeout: 1800
+# Verifies that each process state in states.table is preserved by migration and by checkpoint and restore.
+# A state that cannot be migrated must be refused up front, with the same message from --dry-run and from
+# the migration, and must migrate once the suggested remedy is applied. Set STATES="daemon job" to select
+# states.
+. "${TEST_TOP:?}/tests/net/lib.sh"
+cluster_up
+# CRIU on n1 waits while /run/shut exists.
+if full; then
+	on n1 sh -c 'printf "%s\n" "#!/bin/sh" "while [ -e /run/shut ]; do sleep 0.05; done" "exec /opt/criu-testing/criu \"\$@\"" \
+		>/etc/netssi/criu; chmod +x /etc/netssi/criu; echo "criu = /etc/netssi/criu" >/etc/netssi/netd.conf'
+	cluster netd n1 stop
+	cluster netd n1 start
+fi
+cluster_vip
+tmpdir
+cp "$TEST_TOP/tests/net/support/states.py" "$NETDIR/share/"
+DIR=$NETDIR/share/states
+mkdir "$DIR"
+
+said() { [ -e "$DIR/$case.said" ] && [ "$(cut -d' ' -f1 "$DIR/$case.said")" = "$1" ]; }
+# look [WORD]: ask the program to verify that its state is unchanged.
+look()
+{
+	asked=$((${asked:-0} + 1))
+	local word=${1:-look$asked}
+	echo "$word" >"$DIR/$case.ask"
+	wait_for "the reply of $case" 30 said "$word"
+	assert_eq "$(cut -d' ' -f2- "$DIR/$case.said")" ok "$case, $at"
+}
+
+start()
+{
+	rm -f "$DIR/$case".*
+	on n1 ssi-run --detach --name "$case" "$@" python3 /share/states.py "$case" /share/states >/dev/null
+	wait_for "$case" 20 said ready
+	assert_eq "$(cat "$DIR/$case.said")" 'ready ok' "$case: $(on n1 netctl logs "$case")"
+	at="where it was started"
+}
+
+gone() { [ "$(get n1 apps 'map(select(.app == "'"$case"'")) | length')" = 0 ]; }
+end()
+{
+	on n1 netctl signal "$case" KILL >/dev/null
+	wait_for "the end of $case" 20 gone
+}
+
+move()
+{
+	at="after the move to $1"
+	on n1 netctl migrate "$case" "$1" >/dev/null 2>"$TMP/err" || fail "$case, to $1: $(cat "$TMP/err")"
+}
+
+moves()
+{
+	local to
+	for to in n2 $(! full || echo n3) n1; do
+		move "$to"
+		look
+	done
+}
+
+restarts()
+{
+	local i
+	for i in 1 2; do
+		at="after checkpoint $i"
+		on n1 netctl checkpoint "$case" "/share/saved-$case" >/dev/null 2>"$TMP/err" || fail "$case, $at: $(cat "$TMP/err")"
+		wait_for "the end of $case" 20 gone
+		on n1 netctl restart "/share/saved-$case" >/dev/null 2>"$TMP/err" || fail "$case, $at: $(cat "$TMP/err")"
+		look
+	done
+}
+
+# refused_as PATTERN: check that --dry-run and the migration both fail with PATTERN and leave the program
+# intact.
+refused_as()
+{
+	local words
+	! on n1 netctl migrate "$case" n2 --dry-run >"$TMP/out" 2>/dev/null || fail "$case can be moved: $(cat "$TMP/out")"
+	assert_eq "$(wc -l <"$TMP/out")" 1 "reasons: $(cat "$TMP/out")"
+	grep -E "$1.*; ." "$TMP/out" >/dev/null || fail "$case: nothing of '$1' in: $(cat "$TMP/out")"
+	! on n1 netctl migrate "$case" n2 >/dev/null 2>"$TMP/err" || fail "$case moved"
+	words=$(cat "$TMP/out")
+	grep -F "${words#pid * fd }" "$TMP/err" >/dev/null || grep -F "${words#pid * }" "$TMP/err" >/dev/null ||
+		fail "$case: --dry-run says '$words', the move '$(cat "$TMP/err")'"
+	look
+}
+
+state()
+{
+	local reason=$1 again=$2
+	shift 2
+	case=$1
+	shift
+	step "$case $*${reason:+: refused}"
+	start "$@"
+	if [ -n "$reason" ]; then
+		refused_as "$reason"
+		if [ -n "$again" ]; then
+			end
+			start
+		else
+			look remedy
+		fi
+	fi
+	moves
+	[ -n "$connected" ] || ! full || restarts
+	end
+}
+
+failed=()
+while IFS='!' read -r words reason again <&3; do
+	read -ra words <<<"$words"
+	connected=
+	case ${words[0]-} in
+	'#'* | '') continue ;;
+	'*') words=("${words[@]:1}") ;;
+	-) connected=1 words=("${words[@]:1}") ;;&
+	*) full || [ -n "${STATES-}" ] || continue ;;
+	esac
+	[ -z "${STATES-}" ] || [[ " $STATES " = *" ${words[0]} "* ]] || continue
+	read -r reason <<<"$reason"
+	read -r again <<<"$again"
+	set +e
+	(set -e; state "$reason" "$again" "${words[@]}") 3<&-
+	rc=$?
+	set -e
+	[ $rc = 0 ] || failed+=("${words[*]}")
+done 3<"$TEST_TOP/tests/net/support/states.table"
+[ ${#failed[@]} = 0 ] || fail "${#failed[@]} states: $(printf '%s; ' "${failed[@]}")"
+
+[ -z "${STATES-}" ] || exit 0
+step "a restore fails while another program holds the application's file lock"
+case=lock-flock
+start
+on n1 netctl checkpoint $case /share/locked >/dev/null
+wait_for "the process exits" 20 gone
+on n1 flock /run/state-lock sh -c 'touch /run/taken; exec sleep 1000' &
+wait_for "another program takes the lock" 10 on n1 test -e /run/taken
+assert_fails 1 on n1 timeout 60 netctl restart /share/locked >/dev/null 2>"$TMP/err"
+assert_match "$(cat "$TMP/err")" '/run/state-lock: the application has locked this file, and another program holds a lock on it on the target node; stop the program'
+on n1 pkill -x sleep
+wait_for "the process exits" 10 on n1 flock -n /run/state-lock true
+on n1 netctl restart /share/locked >/dev/null
+look
+end
+
+full || exit 0
+step "a mount made after the check aborts the migration and is named in the error"
+case=alone
+start
+at="after a mount"
+gated() { on n1 pgrep -f 'criu.*( swrk|--rpc)' >/dev/null; }
+# Run a command in the application's mount namespace.
+inside() { on n1 nsenter --target "$(on n1 pgrep -x python3)" --mount "$@"; }
+on n1 mkdir -p /mnt/late
+on n1 touch /run/shut
+on n1 netctl migrate $case n2 >/dev/null 2>"$TMP/err" &
+move=$!
+wait_for "CRIU at its gate" 20 gated
+inside mount -t tmpfs late /mnt/late
+inside touch /mnt/late/file
+on n1 rm /run/shut
+! wait $move || fail "the application migrated without its mount"
+assert_match "$(cat "$TMP/err")" '/mnt/late: the program mounted this file system itself'
+inside test -e /mnt/late/file
+look
+refused_as '/mnt/late: the program mounted this file system itself'
+inside umount /mnt/late
+moves
+end
+
+step "a lock on a shared file is taken and released repeatedly, also after the check"
+on n1 ssi-run --detach --name often sh -c 'while :; do flock /share/often sleep 0.03; date +%s%N >/share/alive; done' >/dev/null
+lives() { [ "$(cat "$NETDIR/share/alive" 2>/dev/null)" != "$was" ]; }
+moved=0 refused=0 undone=0
+for i in {1..12}; do
+	[ "$(get n1 apps '.[0].node')" = n1 ] && to=n2 || to=n1
+	if on n1 timeout 30 netctl migrate often $to >/dev/null 2>"$TMP/err"; then
+		moved=$((moved + 1))
+	elif grep -q 'cannot be migrated: .*has locked this file' "$TMP/err"; then
+		refused=$((refused + 1))
+	elif grep -q 'has locked this file, but another process holds the lock' "$TMP/err"; then
+		undone=$((undone + 1))
+	else
+		fail "move $i: $(cat "$TMP/err")"
+	fi
+	was=$(cat "$NETDIR/share/alive")
+	wait_for "the application continues after migration $i" 5 lives
+done
+echo "$moved moves, $refused refused, $undone undone"

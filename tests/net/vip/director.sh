@@ -1,0 +1,93 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# runs in: check
+# Test director mode on a switch that does not flood unknown unicast frames. One node, the director,
+# receives the VIP's packets and forwards them. Servers migrate, and the director is drained and fails.
+. "${TEST_TOP:?}/tests/net/support/networks.sh"
+cluster_up
+tmpdir
+flooding off
+cluster_form
+
+step "auto mode detects the missing flooding and reports the reason"
+on n1 netctl vip add $VIP/24 | has 'director'
+assert_match "$(get n1 vips '.[0] | "\(.mode) \(.way) \(.state) \(.why)"')" '^auto front up n. received 0 of 20 frames'
+on n1 netctl vip add $VIP6/64 --mode front
+[ "$(front)" != "$(front $VIP6)" ] || fail "one node is the director of both VIPs"
+
+step "only the director answers ARP and neighbour discovery, and one node answers each client"
+assert_eq "$(on client arping -c 2 -W 0.1 -r -I eth0 $VIP | sort | uniq -c | xargs)" "2 $(mac_of "$(front)")"
+for address in $VIP $VIP6; do
+	on client ping -c 2 -i 0.1 -w 20 "$address" | tee "$TMP/ping" | has ' 2 received, 0%'
+	client_knows "$(mac_of "$(front "$address")")" "$address"
+done
+for port in 1 22 80 65535; do
+	assert refused $port
+done
+
+step "servers are reachable on each node in turn, and migration loses no datagrams"
+redis n1
+on n1 ssi-run --detach --name echo count-udp -l $VIP 5354
+wait_for "an answer" 5 answers
+wait_get n3 "ports :5354/udp" '.[0].node' n1
+count_begin -i 5 -c 10
+datagrams=()
+for from in client n3; do
+	on $from count-udp -i 2 -s 3000 $VIP 5354 >"$TMP/udp.$from" &
+	datagrams+=($!)
+	wait_for "datagrams of $from" 10 grep -q , "$TMP/udp.$from"
+done
+for to in n2 n3 n1; do
+	on n1 netctl migrate echo $to
+	on n1 netctl migrate redis-server $to
+	[ "$(front)" = $to ] || wait_get n1 "explain 10.77.0.250 $VIP:6379" \
+		".[0] | .node + \" \" + (.nodes[] | select(.node == \"$(front)\") | .verdict + \" \" + .for)" "$to FORWARD $to"
+	on $to ip neigh flush all nud reachable nud stale nud delay
+	for from in client n1 n2 n3; do
+		for address in $VIP $VIP6; do
+			assert_eq "$(on $from timeout 20 redis-cli -h "$address" PING)" PONG "$from calls $address on $to"
+		done
+	done
+done
+for address in $VIP $VIP6; do
+	client_knows "$(mac_of "$(front "$address")")" "$address" || fail "a port owner advertised its own MAC to the client"
+done
+
+step "a drained director hands over without packet loss"
+was=$(front)
+on n1 netctl drain "$was" >"$TMP/drain"
+assert_match "$(cat "$TMP/drain")" "$(front) is now the director of $VIP"
+[ "$(front)" != "$was" ] && [ "$(front $VIP6)" != "$was" ] || fail "$was is still a director"
+wait_for "the client learns the new director's MAC" 2 client_knows "$(mac_of "$(front)")"
+on n1 netctl resume "$was"
+for from in client n3; do
+	on $from pkill -TERM -xf "count-udp -i.*"
+done
+for pid in "${datagrams[@]}"; do
+	wait "$pid" || fail "$(tail -qn 1 "$TMP"/udp.*)"
+done
+tail -qn 1 "$TMP"/udp.*
+
+step "the director keeps its role while netd is stopped, even if the lease needs no extension"
+on n1 netctl set lease_ms 20000
+was=$(front)
+ASK=$(printf 'n%s\n' 1 2 3 | grep -vx "$was" | head -n 1)
+wait_get "$was" nodes ".[] | select(.node == \"$was\").lease_left_ms > 15000" true 20
+cluster netd "$was" stop
+assert_eq "$(get "$ASK" nodes ".[] | select(.node == \"$was\").away")" true
+cluster netd "$was" start
+wait_get "$ASK" nodes 'any(.[]; .away)' false 20
+assert_eq "$(front)" "$was"
+
+step "the director loses power, and the backup director takes over before the node is declared dead"
+dead=$(front)
+ASK=$(printf 'n%s\n' 1 2 3 | grep -vx "$dead" | head -n 1)
+on "$ASK" netctl migrate redis-server "$ASK"
+cluster kill "$dead"
+taken() { [ -n "$(front)" ] && [ "$(front)" != "$dead" ] && client_knows "$(mac_of "$(front)")"; }
+wait_for "a new director" 3 taken
+assert_eq "$(get "$ASK" nodes ".[] | select(.node == \"$dead\").state")" up
+lines=$(wc -l <"$TMP/count")
+counts_on() { [ "$(wc -l <"$TMP/count")" -gt $((lines + 20)) ]; }
+wait_for "the client makes progress" 5 counts_on
+count_end

@@ -1,0 +1,174 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Tests the patches applied to CRIU images before a restore. Only the intended fields change, and truncated
+ * images are left untouched.
+ */
+#include <cerrno>
+#include <functional>
+#include <string>
+#include <sys/mman.h>
+
+#include "tests/unit/ckpt/criu_images.h"
+
+extern "C" {
+#include "ckpt/criu/fixups.h"
+}
+
+#define GB    (1ULL << 30)
+#define USUAL (MAP_PRIVATE | MAP_ANONYMOUS)
+
+using std::string;
+
+class PatchedImages : public Images {
+      protected:
+	/*
+	 * Truncates and corrupts the image at every offset. The callback must not crash and must not modify
+	 * a truncated image.
+	 */
+	void damaged(const string &path, const std::function<void()> &patch)
+	{
+		const string good = got(path);
+
+		for (size_t i = 0; i < good.size(); i++) {
+			put(path, good.substr(0, i));
+			patch();
+			EXPECT_EQ(good.substr(0, i), got(path)) << i << " bytes";
+			string bad = good;
+			bad[i] = (char)~bad[i];
+			put(path, bad);
+			patch();
+		}
+		for (const auto &e : std::filesystem::directory_iterator(top))
+			EXPECT_NE('.', e.path().filename().string()[0]) << e.path();
+	}
+};
+
+/* ---- reserved address space ---- */
+
+class Reserved : public PatchedImages {
+      protected:
+	static string mapping(uint64_t size, int prot, uint64_t flags, const Fields &more = {})
+	{
+		return inner(14, fields({{1, GB}, {2, GB + size}, {5, (uint64_t)prot}, {6, flags}, {7, 1}}) +
+					 fields(more));
+	}
+	/* Writes mm-2.img with these mappings and returns its contents. */
+	string mm(const string &mappings)
+	{
+		put(name(top, "pagemap", 2), "");
+		put(name(top, "mm", 2), image(KIND_MM, {fields({{1, 7}}) + mappings + fields({{15, 3}})}));
+		return got(name(top, "mm", 2));
+	}
+};
+
+TEST_F(Reserved, HugeProtNoneMappingGetsNoreserve)
+{
+	const string before = mapping(4096, PROT_NONE, USUAL),
+		     after = mapping(GB, PROT_READ | PROT_WRITE, USUAL);
+
+	mm(before + mapping(8192 * GB, PROT_NONE, USUAL) + after);
+	ASSERT_EQ(0, ckpt_reserved_mark(top.c_str()));
+	string found = got(name(top, "mm", 2));
+	/* If a protobuf field occurs twice, the last value wins. */
+	EXPECT_EQ(mm(before + mapping(8192 * GB, PROT_NONE, USUAL, {{6, USUAL | MAP_NORESERVE}}) + after),
+		  found);
+}
+
+TEST_F(Reserved, OtherMappingsAreUnchanged)
+{
+	string all = mm(mapping(GB - 4096, PROT_NONE, USUAL) + mapping(2 * GB, PROT_WRITE, USUAL) +
+			mapping(2 * GB, PROT_NONE, USUAL | MAP_NORESERVE) +
+			mapping(2 * GB, PROT_NONE, MAP_SHARED | MAP_ANONYMOUS) +
+			mapping(2 * GB, PROT_READ, MAP_PRIVATE));
+
+	ASSERT_EQ(0, ckpt_reserved_mark(top.c_str()));
+	EXPECT_EQ(all, got(name(top, "mm", 2)));
+}
+
+TEST_F(Reserved, Damaged)
+{
+	mm(mapping(4 * GB, PROT_NONE, USUAL) + mapping(4096, PROT_READ, USUAL));
+	damaged(name(top, "mm", 2), [&] { ckpt_reserved_mark(top.c_str()); });
+	mm("");
+	put(name(top, "mm", 2), image(KIND_CORE, {mapping(4 * GB, PROT_NONE, USUAL)}));
+	EXPECT_EQ(-EPROTO, ckpt_reserved_mark(top.c_str())) << "another kind of image";
+}
+
+/* ---- threads blocked in poll() ---- */
+
+#ifdef __x86_64__
+
+#define POLL	7
+#define RESTART 219
+#define SP	0x7ffc12345678
+
+class Polls : public PatchedImages {
+      protected:
+	/*
+	 * Returns core-5.img for a thread that CRIU would resume with `result` as the return value of
+	 * system call `call`.
+	 */
+	static string core(uint64_t result, uint64_t call, uint64_t ip)
+	{
+		string regs = fields({{1, 1}, {11, result}, {12, 4}, {16, call}, {17, ip}, {20, SP}});
+
+		return image(KIND_CORE, {fields({{1, 1}}) + inner(2, fields({{1, 9}}) + inner(2, regs)) +
+					 inner(3, fields({{1, 5}}))});
+	}
+	string again(const string &before)
+	{
+		put(name(top, "core", 5), before);
+		ckpt_polls_patch(top.c_str());
+		return got(name(top, "core", 5));
+	}
+	/*
+	 * Like core(), but patched to repeat poll(). The new register value is padded to the encoded length
+	 * of -EINTR.
+	 */
+	static string calls(uint64_t call, uint64_t ip)
+	{
+		string s = core((uint64_t)-EINTR, call, ip), old, fresh("\x07", 1);
+
+		varint(old, (uint64_t)-EINTR);
+		fresh[0] = (char)0x87;
+		fresh.append(8, (char)0x80).push_back(0);
+		return s.replace(s.find(old), old.size(), fresh);
+	}
+};
+
+TEST_F(Polls, InterruptedPollIsRestarted)
+{
+	EXPECT_EQ(calls(POLL, 0x401000 - 2), again(core((uint64_t)-EINTR, POLL, 0x401000)));
+}
+
+TEST_F(Polls, OtherCallsAreUnchanged)
+{
+	for (const string &other :
+	     {core(1, POLL, 0x401000), core((uint64_t)-EAGAIN, POLL, 0x401000),
+	      core((uint64_t)-EINTR, 1, 0x401000), core((uint64_t)-EINTR, RESTART, 0x401000)})
+		EXPECT_EQ(other, again(other));
+}
+
+/*
+ * A pre-copy iteration has already interrupted the poll(). The saved stack pointer identifies the restarted
+ * call as the same one.
+ */
+TEST_F(Polls, PollInterruptedByPreCopy)
+{
+	const string before = core((uint64_t)-EINTR, RESTART, 0x401000);
+
+	put(top + "/" CKPT_POLLS_FILE, "{\"5\": " + std::to_string(SP) + "}");
+	EXPECT_EQ(calls(RESTART, 0x401000 - 2), again(before));
+	put(top + "/" CKPT_POLLS_FILE, "{\"5\": 1, \"6\": " + std::to_string(SP) + "}");
+	EXPECT_EQ(before, again(before));
+	put(top + "/" CKPT_POLLS_FILE, "[7");
+	EXPECT_EQ(before, again(before));
+}
+
+TEST_F(Polls, Damaged)
+{
+	put(name(top, "core", 5), core((uint64_t)-EINTR, POLL, 0x401000));
+	damaged(name(top, "core", 5), [&] { ckpt_polls_patch(top.c_str()); });
+}
+
+#endif

@@ -1,0 +1,275 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Tests the order of the steps of a dump and a restore, with all steps stubbed. After a step fails, no
+ * further step runs and CRIU is told to roll back.
+ */
+#include <cerrno>
+#include <cstdio>
+#include <functional>
+#include <gtest/gtest.h>
+#include <string>
+#include <vector>
+
+extern "C" {
+#include "ckpt/criu/adopt.h"
+#include "ckpt/criu/criu.h"
+#include "ckpt/datadir/data.h"
+#include "ckpt/images/images.h"
+#include "ckpt/job.h"
+#include "ckpt/memory/lazy.h"
+#include "ckpt/criu/fixups.h"
+#include "ckpt/files/paths.h"
+#include "ckpt/processes.h"
+#include "ckpt/proc/namespaces.h"
+#include "ckpt/sockets/windows.h"
+#include "userland/lib/loaders/lo_block.h"
+}
+
+static std::vector<std::string> done;
+static std::string fails;
+
+static int step(const std::string &name)
+{
+	done.push_back(name);
+	return name == fails ? -EIO : 0;
+}
+
+extern "C" {
+bool spaces_join(pid_t, bool)
+{
+	return true;
+}
+bool spaces_ipc_empty(void)
+{
+	return step("the IPC namespace is empty") == 0;
+}
+int criu_start(struct criu *c, struct ckpt_job *j, enum criu_req_type)
+{
+	c->job = j;
+	c->sock = -1;
+	return step("CRIU starts");
+}
+int criu_until(struct criu *, const char *point)
+{
+	return step(point);
+}
+void criu_raise_priority(const struct criu *)
+{
+}
+void ckpt_prefault(void)
+{
+}
+int criu_end(struct criu *, int err)
+{
+	done.push_back(err ? "CRIU undoes" : "CRIU ends");
+	return err ? -ECANCELED : 0;
+}
+int ckpt_check_frozen(const pid_t *, char *const *, const char *, char[CKPT_ERROR_MAX])
+{
+	return step("files");
+}
+bool ckpt_can_omit_init(const pid_t *, pid_t, pid_t)
+{
+	return true;
+}
+char *const *ckpt_data_real(char *const *dirs)
+{
+	return dirs;
+}
+int ckpt_data_round(const char *, const char *, char *const *, bool, bool, char[CKPT_ERROR_MAX])
+{
+	return step("the last round of directories");
+}
+int ckpt_data_pack(const char *, char *const *, char[CKPT_ERROR_MAX])
+{
+	return step("directories");
+}
+int ckpt_data_name(const char *, char *const *, char[CKPT_ERROR_MAX])
+{
+	return step("their names");
+}
+int ckpt_shm_pack(const char *, char[CKPT_ERROR_MAX])
+{
+	return step("shared memory");
+}
+int lo_block_set(int, enum lo_block_mode way)
+{
+	return way ? step("hush") : (done.push_back("speak"), 0);
+}
+int ckpt_shm_unpack(const char *, char[CKPT_ERROR_MAX])
+{
+	return step("shared memory");
+}
+int ckpt_lazy_mark(const char *)
+{
+	return step("lazy memory");
+}
+int ckpt_reserved_mark(const char *)
+{
+	return step("reserved memory");
+}
+int ckpt_timers_mark(const char *)
+{
+	return step("timers");
+}
+int listeners_mark(const char *, const char *)
+{
+	return step("listening sockets");
+}
+int pipes_mark(const char *)
+{
+	return step("pipes");
+}
+int called_accept(const pid_t *, char[CKPT_ERROR_MAX])
+{
+	return step("who was called");
+}
+int home_names_place(const char *, const char *, char[CKPT_ERROR_MAX])
+{
+	return step("names of its home");
+}
+int adopt_mark(const char *, pid_t)
+{
+	return step("orphans");
+}
+void ckpt_polls_patch(const char *)
+{
+}
+int ckpt_runfiles_make(const char *, char[CKPT_ERROR_MAX])
+{
+	return step("belongings");
+}
+int ckpt_data_unpack(const char *, char *const *, char[CKPT_ERROR_MAX])
+{
+	return step("directories");
+}
+int ckpt_data_apply_round(const char *, char *const *, bool, bool, char[CKPT_ERROR_MAX])
+{
+	return step("the last round of directories");
+}
+int ckpt_data_sync(char *const *)
+{
+	return fails == "the disk" ? -EIO : 0; /* runs in a child process */
+}
+int ckpt_names_check(const char *, char *const *, json_t *, char[CKPT_ERROR_MAX])
+{
+	return step("names");
+}
+int ckpt_socket_paths_reserve(const char *, char[CKPT_ERROR_MAX])
+{
+	return step("places");
+}
+int ckpt_nofollow(bool on)
+{
+	return step(on ? "no links" : "links again");
+}
+
+void windows_announce(const char *)
+{
+	done.push_back("windows");
+}
+int ckpt_locks_available(const char *, char[CKPT_ERROR_MAX])
+{
+	return step("locks");
+}
+void ckpt_round_path(char *out, size_t size, const char *dir, unsigned int round)
+{
+	snprintf(out, size, "%s/%u", dir, round);
+}
+/* The test must not touch the PID settings or namespaces of the host. */
+FILE *__wrap_fopen(const char *, const char *)
+{
+	return nullptr;
+}
+int __wrap_unshare(int)
+{
+	return 0;
+}
+}
+
+static int reached(struct ckpt_job *, enum ckpt_point at)
+{
+	static const char *const names[] = {"word: ready", "",		"word: in place",
+					    "word: held",  "word: run", "runs"};
+
+	return step(names[at]);
+}
+
+class Order : public ::testing::Test {
+      protected:
+	char dir[8] = "/data", *dirs[2] = {dir, nullptr};
+	struct ckpt_job j = {};
+
+	void SetUp() override
+	{
+		j.dir = "/images";
+		j.data = dirs;
+		j.data_goes = j.own_ipc = j.fresh_ipc = j.lazy = true;
+		j.streams = "app";
+		j.init = j.root = 2;
+		j.reached = reached;
+	}
+	/* Runs the job once without errors, then once per step with that step failing. */
+	void expect(const std::vector<std::string> &steps, int (*job)(struct ckpt_job *),
+		    const std::vector<std::string> &undo)
+	{
+		std::vector<std::string> all = steps;
+
+		done.clear();
+		fails = "";
+		all.push_back("CRIU ends");
+		EXPECT_EQ(0, job(&j));
+		EXPECT_EQ(all, done);
+		for (size_t i = 0; i < steps.size(); i++) {
+			std::vector<std::string> some(steps.begin(), steps.begin() + (long)i + 1);
+
+			if (steps[i] == "links again" || steps[i] == "windows") /* cannot fail the job */
+				continue;
+			done.clear();
+			fails = steps[i];
+			some.insert(some.end(), undo.begin(), undo.end());
+			EXPECT_NE(0, job(&j)) << fails;
+			EXPECT_EQ(some, done) << fails;
+		}
+	}
+};
+
+TEST_F(Order, DumpSteps)
+{
+	expect({"CRIU starts", CRIU_SET_UP, "word: ready", CRIU_ALL_STOPPED, "files", "who was called",
+		"hush", CRIU_WRITTEN, "directories", "their names", "shared memory",
+		"the IPC namespace is empty", "word: held"},
+	       ckpt_dump, {"speak", "CRIU undoes"});
+}
+
+TEST_F(Order, RestoreSteps)
+{
+	expect({"CRIU starts",	  "word: ready", "shared memory",     "lazy memory", "reserved memory",
+		"timers",	  "orphans",	 "names of its home", "belongings",  "directories",
+		"word: in place", "names",	 "listening sockets", "pipes",	     "places",
+		"no links",	  "locks",	 CRIU_RESTORED,	      "word: held",  CRIU_COULD_RUN,
+		"links again",	  "word: run",	 "windows",	      CRIU_RUNS,     "runs"},
+	       ckpt_restore, {"CRIU undoes"});
+}
+
+TEST_F(Order, SyncFailureAbortsRestore)
+{
+	done.clear();
+	fails = "the disk";
+	EXPECT_NE(0, ckpt_restore(&j));
+	EXPECT_STREQ("cannot sync the data directories to disk", j.error);
+	EXPECT_EQ("CRIU undoes", done.back());
+	EXPECT_EQ(CRIU_RESTORED, done[done.size() - 2]);
+}
+
+TEST_F(Order, AfterPreCopyOnlyFinalIterationRemains)
+{
+	j.rounds = 3;
+	done.clear();
+	fails = "the last round of directories";
+	EXPECT_NE(0, ckpt_dump(&j));
+	EXPECT_EQ("the last round of directories", done[done.size() - 3]);
+	done.clear();
+	EXPECT_NE(0, ckpt_restore(&j));
+	EXPECT_EQ("the last round of directories", done[done.size() - 2]);
+}

@@ -1,0 +1,214 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Tests stepping CRIU from one notification point to the next. A child process emulates CRIU; exec and the
+ * calls that need root are wrapped.
+ */
+#include <cerrno>
+#include <csignal>
+#include <cstdarg>
+#include <cstring>
+#include <fcntl.h>
+#include <fstream>
+#include <gtest/gtest.h>
+#include <linux/sched.h>
+#include <string>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+#include <vector>
+
+extern "C" {
+#include "ckpt/criu/criu.h"
+#include "ckpt/images/images.h"
+#include "ckpt/job.h"
+}
+
+static std::string images;
+static std::vector<std::string> points; /* the points at which CRIU stops */
+static std::string dies_at;		/* the point at which CRIU is killed */
+static bool is_missing;
+
+static void note(const std::string &text)
+{
+	std::ofstream(images + "/heard", std::ios::app) << text << ' ';
+}
+
+static void respond(int sock, uint64_t type, bool success, const char *script)
+{
+	struct criu_rpc m = {}, notify = {};
+
+	rpc_put_int(&m, 1, type);
+	rpc_put_int(&m, 2, success);
+	rpc_put_text(&notify, 1, script);
+	rpc_put_message(&m, 5, &notify);
+	send(sock, m.data, m.len, 0);
+}
+
+static void play_criu(int sock)
+{
+	char buf[16384];
+	struct criu_response word;
+	ssize_t n = recv(sock, buf, sizeof(buf), 0);
+
+	rpc_parse(buf, (size_t)n, &word);
+	if (word.type == CRIU_RESTORE) {
+		std::ifstream f(images + "/" CKPT_FIRST);
+
+		note(std::string(std::istreambuf_iterator<char>(f), {}));
+	}
+	for (auto &point : points) {
+		if (point == dies_at)
+			raise(SIGKILL);
+		respond(sock, CRIU_NOTIFY, true, point.c_str());
+		n = recv(sock, buf, sizeof(buf), 0);
+		if (n <= 0)
+			_exit(1);
+		/*
+		 * The reply is a CRIU request. Its field 3 (notify_success) does not exist in a response,
+		 * so parse it by hand.
+		 */
+		struct rpc_reader r = {(unsigned char *)buf, (unsigned char *)buf + n};
+		struct rpc_field f = {};
+		while (rpc_next(&r, &f) > 0 && f.number != CRIU_REQ_NOTIFY_SUCCESS)
+			;
+		note(point + (f.value ? "+" : "-"));
+		if (!f.value) {
+			respond(sock, CRIU_DUMP, false, "");
+			_exit(1);
+		}
+	}
+	respond(sock, CRIU_DUMP, true, "");
+	_exit(0);
+}
+
+extern "C" int __wrap_execlp(const char *, const char *, ...)
+{
+	if (is_missing)
+		return -1;
+	play_criu(3);
+	return -1;
+}
+
+extern "C" long __wrap_syscall(long number, ...)
+{
+	return number == SYS_clone3 ? fork() : -1; /* ignores the requested PID */
+}
+
+extern "C" int __wrap_open_tree(int, const char *dir, unsigned int)
+{
+	return open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+}
+
+class Criu : public ::testing::Test {
+      protected:
+	struct ckpt_job j = {};
+	struct criu criu;
+
+	void SetUp() override
+	{
+		char dir[] = "/tmp/criu-XXXXXX";
+
+		images = mkdtemp(dir);
+		dies_at = "";
+		is_missing = false;
+		points = {CRIU_SET_UP, "network-lock", CRIU_ALL_STOPPED, CRIU_WRITTEN, "network-unlock"};
+		j.criu = "criu";
+		j.dir = images.c_str();
+		for (int i = 0; i < 3; i++)
+			j.pipes[i].fd = i;
+	}
+	void TearDown() override
+	{
+		ASSERT_EQ(0, system(("rm -r " + images).c_str()));
+	}
+	std::string heard()
+	{
+		std::ifstream f(images + "/heard");
+
+		return std::string(std::istreambuf_iterator<char>(f), {});
+	}
+};
+
+TEST_F(Criu, StopsAtRequestedPoints)
+{
+	ASSERT_EQ(0, criu_start(&criu, &j, CRIU_DUMP));
+	EXPECT_EQ("", heard());
+	EXPECT_EQ(0, criu_until(&criu, CRIU_SET_UP));
+	EXPECT_EQ("", heard());
+	EXPECT_EQ(0, criu_until(&criu, CRIU_WRITTEN));
+	EXPECT_EQ("pre-dump+ network-lock+ query-ext-files+ ", heard());
+	EXPECT_EQ(0, criu_end(&criu, 0));
+	EXPECT_EQ("pre-dump+ network-lock+ query-ext-files+ post-dump+ network-unlock+ ", heard());
+}
+
+TEST_F(Criu, EarlyAbortKillsCriu)
+{
+	int err = criu_start(&criu, &j, CRIU_DUMP) ?: criu_until(&criu, CRIU_SET_UP);
+
+	ASSERT_EQ(0, err);
+	strcpy(j.error, "ours");
+	EXPECT_EQ(-ECANCELED, criu_end(&criu, -EBUSY));
+	EXPECT_EQ("", heard());
+	EXPECT_STREQ("ours", j.error);
+}
+
+TEST_F(Criu, LateAbortRollsBack)
+{
+	int err = criu_start(&criu, &j, CRIU_DUMP) ?: criu_until(&criu, CRIU_SET_UP);
+
+	ASSERT_EQ(0, err ?: criu_until(&criu, CRIU_ALL_STOPPED));
+	strcpy(j.error, "ours");
+	EXPECT_EQ(-ECANCELED, criu_end(&criu, -EPERM));
+	EXPECT_EQ("pre-dump+ network-lock+ query-ext-files- ", heard());
+	EXPECT_STREQ("ours", j.error);
+}
+
+TEST_F(Criu, ErrorMessageComesFromLog)
+{
+	std::ofstream(images + "/" CKPT_LOG_DUMP) << "(00.1) Warn  (a.c:1): no matter\n"
+						     "(00.2) Error (a.c:2): no room\n";
+	dies_at = CRIU_WRITTEN;
+	int err = criu_start(&criu, &j, CRIU_DUMP) ?: criu_until(&criu, CRIU_SET_UP);
+
+	ASSERT_EQ(0, err);
+	err = criu_until(&criu, CRIU_WRITTEN);
+	EXPECT_EQ(-ECONNRESET, err);
+	EXPECT_EQ(-ECONNRESET, criu_end(&criu, err));
+	EXPECT_STREQ("CRIU was killed by signal 9: no room", j.error);
+}
+
+TEST_F(Criu, MissedPointIsAFailure)
+{
+	points = {CRIU_SET_UP};
+	ASSERT_EQ(0, criu_start(&criu, &j, CRIU_DUMP));
+	EXPECT_EQ(-EIO, criu_until(&criu, CRIU_WRITTEN));
+	EXPECT_EQ(-EIO, criu_end(&criu, -EIO));
+}
+
+TEST_F(Criu, IsNotInstalled)
+{
+	is_missing = true;
+	int err = criu_start(&criu, &j, CRIU_DUMP) ?: criu_until(&criu, CRIU_SET_UP);
+
+	EXPECT_GT(0, criu_end(&criu, err));
+	EXPECT_EQ(0, strncmp(j.error, "cannot run CRIU ('criu'); install it", 36)) << j.error;
+}
+
+TEST_F(Criu, ARestoreWaitsForItsFirstImage)
+{
+	points = {CRIU_RESTORED, CRIU_COULD_RUN, CRIU_RUNS};
+	ASSERT_EQ(0, criu_start(&criu, &j, CRIU_RESTORE));
+	EXPECT_EQ("", heard());
+	std::ofstream(images + "/" CKPT_FIRST_PENDING) << "inventory";
+	EXPECT_EQ(0, criu_until(&criu, CRIU_RESTORED));
+	EXPECT_EQ("inventory ", heard());
+	EXPECT_EQ(0, criu_end(&criu, 0));
+	EXPECT_EQ("inventory post-restore+ pre-resume+ post-resume+ ", heard());
+}
+
+TEST_F(Criu, WithoutImagesARestoreIsKilled)
+{
+	ASSERT_EQ(0, criu_start(&criu, &j, CRIU_RESTORE));
+	EXPECT_EQ(-ECANCELED, criu_end(&criu, -ECANCELED));
+	EXPECT_EQ("", heard());
+}

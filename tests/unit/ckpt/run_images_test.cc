@@ -1,0 +1,306 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Tests the image transfer stream and the CRIU RPC parser with valid, truncated, corrupted and malicious
+ * input.
+ */
+#include <cerrno>
+#include <cstring>
+#include <endian.h>
+#include <fcntl.h>
+#include <fstream>
+#include <gtest/gtest.h>
+#include <random>
+#include <string>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <thread>
+#include <unistd.h>
+
+extern "C" {
+#include "ckpt/images/crc32c.h"
+#include "ckpt/criu/criu_rpc.h"
+#include "ckpt/images/images.h"
+}
+
+class Images : public ::testing::Test {
+      protected:
+	std::string top, from, to;
+	int fds[2];
+	char error[CKPT_ERROR_MAX] = "";
+	uint64_t bytes = 0;
+
+	void SetUp() override
+	{
+		char dir[] = "/tmp/images-XXXXXX";
+
+		top = mkdtemp(dir);
+		from = top + "/a/from";
+		to = top + "/b/to";
+		ASSERT_EQ(0, ckpt_dir_make(from.c_str()));
+		ASSERT_EQ(0, ckpt_dir_make(to.c_str()));
+		ASSERT_EQ(0, socketpair(AF_UNIX, SOCK_STREAM, 0, fds));
+	}
+	void TearDown() override
+	{
+		close(fds[0]);
+		close(fds[1]);
+		ckpt_dir_remove(from.c_str());
+		ckpt_dir_remove(to.c_str());
+		rmdir((top + "/a").c_str());
+		rmdir((top + "/b").c_str());
+		EXPECT_EQ(0, rmdir(top.c_str())) << "left behind";
+	}
+	void put(const std::string &name, const std::string &text)
+	{
+		std::ofstream(from + "/" + name) << text;
+	}
+	std::string got(const std::string &name)
+	{
+		std::ifstream f(to + "/" + name);
+
+		return std::string(std::istreambuf_iterator<char>(f), {});
+	}
+	/* Feeds a crafted stream to the receiver and returns the receiver's result. */
+	int receive(const std::string &stream)
+	{
+		int r;
+
+		EXPECT_EQ((ssize_t)stream.size(), write(fds[0], stream.data(), stream.size()));
+		shutdown(fds[0], SHUT_WR);
+		r = ckpt_recv(fds[1], to.c_str(), nullptr, nullptr, &bytes, error);
+		return r;
+	}
+	static std::string be32(uint32_t v)
+	{
+		v = htobe32(v);
+		return std::string((char *)&v, 4);
+	}
+	static std::string be64(uint64_t v)
+	{
+		v = htobe64(v);
+		return std::string((char *)&v, 8);
+	}
+	static std::string file(const std::string &name, const std::string &blocks, uint64_t size,
+				uint32_t crc)
+	{
+		return be32((uint32_t)name.size()) + name + be64(size) + blocks + be32(crc);
+	}
+	static std::string block(const std::string &data, uint32_t packed = 0)
+	{
+		return be32((uint32_t)data.size() | packed) + data;
+	}
+	static std::string head(uint64_t of)
+	{
+		return "SSICKPT2" + be64(of);
+	}
+};
+
+TEST_F(Images, RoundTrip)
+{
+	std::string big(3000001, 'x');
+	int sent = -1;
+
+	for (size_t i = 0; i < big.size(); i++)
+		big[i] = (char)(i * 7 >> 3);
+	put("pages-1.img", big);
+	put("core-1.img", "core");
+	put("empty.img", "");
+	put(CKPT_LOG_DUMP, "stays");
+	std::thread sender([&] {
+		char e[CKPT_ERROR_MAX];
+		sent = ckpt_send(fds[0], from.c_str(), nullptr, nullptr, nullptr, e);
+	});
+	EXPECT_EQ(0, ckpt_recv(fds[1], to.c_str(), nullptr, nullptr, &bytes, error)) << error;
+	sender.join();
+	EXPECT_EQ(0, sent);
+	EXPECT_EQ(big.size() + 4, bytes);
+	EXPECT_EQ(bytes, ckpt_dir_bytes(from.c_str()));
+	EXPECT_TRUE(got("pages-1.img") == big);
+	EXPECT_EQ("core", got("core-1.img"));
+	EXPECT_EQ(0, access((to + "/empty.img").c_str(), F_OK));
+	EXPECT_NE(0, access((to + "/" CKPT_LOG_DUMP).c_str(), F_OK));
+}
+
+TEST_F(Images, CancelledSendNeverCompletes)
+{
+	int sent = 0;
+
+	put("core-1.img", "core");
+	std::thread sender([&] {
+		char e[CKPT_ERROR_MAX];
+		sent = ckpt_send(
+			fds[0], from.c_str(), [](void *, ckpt_pause) { return false; }, nullptr, nullptr, e);
+		shutdown(fds[0], SHUT_RDWR);
+	});
+	EXPECT_EQ(-EPIPE, ckpt_recv(fds[1], to.c_str(), nullptr, nullptr, &bytes, error));
+	sender.join();
+	EXPECT_EQ(-ECANCELED, sent);
+}
+
+TEST_F(Images, DetectsCorruption)
+{
+	EXPECT_EQ(-EBADMSG,
+		  receive(head(3) + file("a.img", block("abc"), 3, ckpt_crc32c(0, "abd", 3)) + be32(0)));
+}
+
+TEST_F(Images, TruncatedStream)
+{
+	EXPECT_EQ(-EPIPE, receive(head(10) + be32(5) + "a.img" + be64(10) + be32(10) + "abc"));
+	EXPECT_STRNE("", error);
+}
+
+/*
+ * The content of these blocks contradicts their length. The top bit of the length marks a compressed block.
+ */
+TEST_F(Images, WrongBlocks)
+{
+	const uint32_t packed = 1u << 31;
+	const struct {
+		std::string blocks;
+		int error;
+	} wrong[] = {
+		{block(""), -EPROTO},
+		{block("much"), -EPROTO},
+		{be32(packed | (1u << 30)), -EPROTO},
+		{block("", packed), -EBADMSG},
+		{block("no LZ4", packed), -EBADMSG},
+		{block(std::string("\x40much", 5), packed), -EBADMSG}, /* decompresses to too many bytes */
+		{block(std::string("\x10m", 2), packed), -EBADMSG},    /* decompresses to too few bytes */
+	};
+
+	for (const auto &w : wrong) {
+		TearDown();
+		SetUp();
+		EXPECT_EQ(w.error, receive(head(3) + file("a.img", w.blocks, 3, 0) + be32(0))) << w.blocks;
+	}
+}
+
+TEST_F(Images, EmptyStream)
+{
+	EXPECT_EQ(-EPIPE, receive(""));
+}
+
+TEST_F(Images, WrongMagic)
+{
+	EXPECT_EQ(-EPROTO, receive("GET / HTTP/1.0\r\n\r\n"));
+}
+
+TEST_F(Images, NamesStayInTheDirectory)
+{
+	EXPECT_EQ(-EPROTO, receive(head(0) + file("../evil", "", 0, 0) + be32(0)));
+	EXPECT_NE(0, access((top + "/b/evil").c_str(), F_OK));
+}
+
+TEST_F(Images, NamesArePlain)
+{
+	for (std::string name : {std::string("."), std::string(".."), std::string("a/b"),
+				 std::string("/etc/x"), std::string("a\0b", 3)}) {
+		TearDown();
+		SetUp();
+		EXPECT_EQ(-EPROTO, receive(head(0) + file(name, "", 0, 0) + be32(0))) << name;
+	}
+}
+
+TEST_F(Images, LongNamesAndHugeSizes)
+{
+	EXPECT_EQ(-EPROTO, receive(head(0) + be32(1u << 30)));
+	TearDown();
+	SetUp();
+	EXPECT_EQ(-ENOSPC, receive(head(0) + be32(1) + "a" + be64(~0ull)));
+	TearDown();
+	SetUp();
+	EXPECT_EQ(-ENOSPC, receive(head(~0ull)));
+}
+
+TEST_F(Images, DuplicateName)
+{
+	EXPECT_EQ(-EEXIST, receive(head(0) + file("a", "", 0, 0) + file("a", "", 0, 0) + be32(0)));
+}
+
+/*
+ * An iteration that was already sent can still serve as a parent image, and is removed with the other
+ * images.
+ */
+TEST_F(Images, IterationsAreChained)
+{
+	char target[64] = "";
+	struct stat st;
+
+	for (unsigned int i = 1; i <= 2; i++) {
+		char round[4096];
+
+		ckpt_round_path(round, sizeof(round), from.c_str(), i);
+		ASSERT_EQ(0, mkdir(round, 0700));
+	}
+	put("1/pages-1.img", "pages");
+	put("1/pagemap-1.img", "map");
+	put("pages-1.img", "last");
+	EXPECT_EQ(0, ckpt_round_link(from.c_str(), 2, 1));
+	EXPECT_EQ(0, ckpt_round_link(from.c_str(), 0, 2));
+	EXPECT_EQ(4, readlink((from + "/2/parent").c_str(), target, sizeof(target)));
+	EXPECT_STREQ("../1", target);
+	EXPECT_EQ(0, stat((from + "/parent/parent/pages-1.img").c_str(), &st));
+	EXPECT_EQ(5, st.st_size);
+	EXPECT_EQ(4u, ckpt_dir_bytes(from.c_str()));
+	ckpt_round_blank(from.c_str(), 1);
+	EXPECT_EQ(0, stat((from + "/1/pages-1.img").c_str(), &st));
+	EXPECT_EQ(0, st.st_size);
+	EXPECT_EQ(0, stat((from + "/1/pagemap-1.img").c_str(), &st));
+	EXPECT_EQ(3, st.st_size);
+}
+
+TEST_F(Images, Directories)
+{
+	EXPECT_EQ(-EINVAL, ckpt_dir_make("relative"));
+	EXPECT_EQ(-EINVAL, ckpt_dir_make("/tmp/../tmp/x"));
+}
+
+TEST(Crc32c, KnownValues)
+{
+	EXPECT_EQ(0xe3069283u, ckpt_crc32c(0, "123456789", 9));
+	EXPECT_EQ(ckpt_crc32c(0, "123456789", 9), ckpt_crc32c(ckpt_crc32c(0, "12345", 5), "6789", 4));
+	EXPECT_EQ(0u, ckpt_crc32c(0, "", 0));
+}
+
+TEST(CriuRpc, WrittenAndRead)
+{
+	struct criu_rpc m = {}, notify = {};
+	struct criu_response r;
+
+	rpc_put_text(&notify, 1, "post-dump");
+	rpc_put_int(&notify, 2, 4193281);
+	rpc_put_int(&m, 1, CRIU_NOTIFY);
+	rpc_put_int(&m, 2, 1);
+	rpc_put_message(&m, 5, &notify);
+	rpc_put_text(&m, 9, "unknown to us");
+	ASSERT_FALSE(m.failed);
+	ASSERT_EQ(0, rpc_parse(m.data, m.len, &r));
+	EXPECT_EQ((uint64_t)CRIU_NOTIFY, r.type);
+	EXPECT_TRUE(r.success);
+	EXPECT_STREQ("post-dump", r.script);
+	EXPECT_EQ(4193281u, r.pid);
+	for (size_t cut = 1; cut < m.len; cut++)
+		rpc_parse(m.data, cut, &r); /* must not read past the end */
+}
+
+TEST(CriuRpc, TooLong)
+{
+	struct criu_rpc m = {};
+
+	rpc_put_text(&m, 1, std::string(sizeof(m.data), 'x').c_str());
+	EXPECT_TRUE(m.failed);
+}
+
+TEST(CriuRpc, Garbage)
+{
+	std::mt19937 random(7);
+	struct criu_response r;
+
+	for (int i = 0; i < 20000; i++) {
+		std::string s(random() % 40, '\0');
+
+		for (auto &c : s)
+			c = (char)random();
+		rpc_parse(s.data(), s.size(), &r);
+	}
+}

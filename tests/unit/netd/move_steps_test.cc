@@ -1,0 +1,198 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Tests the order of the migration steps on the source node and how the step engine handles failures and
+ * cancellation. The steps are stubs.
+ */
+#include <gtest/gtest.h>
+
+#include <cerrno>
+#include <cstdarg>
+#include <string>
+#include <vector>
+
+extern "C" {
+#include "userland/netd/moves/move_source.h"
+}
+
+namespace {
+
+std::vector<std::string> begun; /* the names of the steps, in the order they started */
+bool undone;
+
+bool note(const char *name)
+{
+	begun.push_back(name);
+	return true;
+}
+
+bool record_done(void *arg, json_t *)
+{
+	static_cast<struct move_source *>(arg)->state = SOURCE_MOVES;
+	return true;
+}
+
+} // namespace
+
+extern "C" {
+
+#define STEP(name, done, what)                  \
+	static bool begin_##name(void *)        \
+	{                                       \
+		return note(#name);             \
+	}                                       \
+	extern const struct step source_##name; \
+	const struct step source_##name = {begin_##name, done, nullptr, what, 0}
+
+STEP(check_here, nullptr, "it could not be examined");
+STEP(program, nullptr, "it could not be read");
+STEP(check_there, nullptr, nullptr);
+STEP(record, record_done, "no record");
+STEP(files_way, nullptr, "no stream");
+STEP(files, nullptr, "no files");
+STEP(prepare, nullptr, nullptr);
+STEP(rounds, nullptr, "no rounds");
+STEP(notice, nullptr, nullptr);
+STEP(ready, nullptr, "not ready");
+STEP(stream, nullptr, "no stream");
+STEP(await, nullptr, nullptr);
+STEP(still, nullptr, "not still");
+STEP(hold, nullptr, "not held");
+STEP(held, nullptr, "not held");
+STEP(dump, nullptr, "not dumped");
+STEP(stay, nullptr, "no flows");
+STEP(send, nullptr, "not sent");
+
+void move_source_unref(struct move_source *s)
+{
+	s->pending--;
+}
+bool move_source_over(const struct move_source *s)
+{
+	return s->state > SOURCE_MOVES;
+}
+const char *move_source_target(const struct move_source *)
+{
+	return "n3";
+}
+void move_source_undo(struct move_source *s)
+{
+	undone = true;
+	s->state = SOURCE_ENDED;
+}
+void move_source_fail(struct move_source *s, const char *fmt, ...)
+{
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(s->why, sizeof(s->why), fmt, ap);
+	va_end(ap);
+	move_source_undo(s);
+}
+
+/* Stubs for the linker; the tests never call them. */
+struct supervisors *apps_supervisors(struct apps *)
+{
+	return nullptr;
+}
+struct supervisor *supervisors_find(struct supervisors *, const char *)
+{
+	return nullptr;
+}
+void supervisor_call(struct supervisor *, json_t *, int, unsigned int, supervisor_done_fn *, void *)
+{
+}
+void peer_call(struct peers *, uint32_t, const char *, json_t *, unsigned int, peer_answer_fn *, void *)
+{
+}
+void peer_stream_open(struct peers *, uint32_t, const char *, json_t *, peer_stream_fn *, void *)
+{
+}
+void kddm_submit(struct kddm_batch *, kddm_done_fn *, void *)
+{
+}
+void kddm_batch_free(struct kddm_batch *)
+{
+}
+int kddm_result_error(const struct kddm_result *r)
+{
+	return r->status;
+}
+void kddm_wait_applied(struct kddm *, uint64_t, const uint32_t *, size_t, unsigned int, void (*)(void *, int),
+		       void *)
+{
+}
+void move_rounds_run(struct netd *, const char *, uint64_t, uint32_t, uint64_t, bool, move_rounds_done_fn *,
+		     void *)
+{
+}
+
+} // extern "C"
+
+namespace {
+
+class MoveSteps : public testing::Test {
+      protected:
+	struct netd netd = {};
+	struct move_source s = {};
+
+	void SetUp() override
+	{
+		netd.apps = reinterpret_cast<struct apps *>(this); /* non-NULL: netd is not shutting down */
+		s.netd = &netd;
+		s.pending = 1;
+		begun.clear();
+		undone = false;
+		move_steps_run(&s);
+	}
+	void TearDown() override
+	{
+		EXPECT_EQ(s.pending, 1u) << "the reference of the steps is given back";
+	}
+	void answer(int status)
+	{
+		EXPECT_EQ(s.pending, 2u) << "an answer is awaited";
+		steps_answer(&s.steps, status, nullptr, nullptr);
+	}
+	void answer_until(const char *name)
+	{
+		while (begun.back() != name)
+			answer(0);
+	}
+};
+
+TEST_F(MoveSteps, RunInOrder)
+{
+	answer_until("send");
+	answer(0);
+	EXPECT_EQ(begun,
+		  (std::vector<std::string>{"check_here", "program", "check_there", "record", "files_way",
+					    "files", "prepare", "rounds", "notice", "ready", "stream",
+					    "await", "still", "hold", "held", "dump", "stay", "send"}));
+	EXPECT_EQ(s.state, SOURCE_MOVES) << "from then on the record decides";
+}
+
+TEST_F(MoveSteps, FailedStepEndsMigration)
+{
+	answer_until("stream");
+	answer(-EIO);
+	EXPECT_EQ(begun.back(), "stream");
+	EXPECT_STREQ(s.why, "no stream: Input/output error");
+}
+
+TEST_F(MoveSteps, RemoteErrorNamesTargetNode)
+{
+	answer_until("prepare");
+	answer(-EIO);
+	EXPECT_STREQ(s.why, "n3: Input/output error");
+}
+
+TEST_F(MoveSteps, NoStepStartsAfterAbort)
+{
+	answer_until("rounds");
+	s.state = SOURCE_ABORTS; /* cancelled during pre-copy */
+	answer(0);
+	EXPECT_EQ(begun.back(), "rounds");
+	EXPECT_TRUE(undone) << "the completed step must be undone too";
+}
+
+} // namespace

@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Tests operator features that need no cluster: command-line splitting, the rates in `netctl top`, and the
+ * syntax of health checks.
+ */
+#include <gtest/gtest.h>
+
+#include <string>
+#include <vector>
+
+extern "C" {
+#include "userland/lib/util/print.h"
+#include "userland/run/app/health_spec.h"
+#include "userland/tools/top_view.h"
+#include "userland/tools/words.h"
+}
+
+namespace {
+
+using Words = std::vector<std::string>;
+
+/* Splits a line into words. On a syntax error, returns one word: '?' followed by the reason. */
+Words split(std::string line)
+{
+	const char *words[WORDS_MAX], *why = "";
+	int n = words_split(line.data(), words, &why);
+
+	return n < 0 ? Words{std::string("?") + why} : Words(words, words + n);
+}
+
+TEST(Words, SplitLikeAShell)
+{
+	EXPECT_EQ(split("  vip add\t10.0.0.1/24 # mine\r"), (Words{"vip", "add", "10.0.0.1/24"}));
+	EXPECT_EQ(split("a 'b c' \"d 'e'\" f\\ g h''i ''"), (Words{"a", "b c", "d 'e'", "f g", "hi", ""}));
+	EXPECT_EQ(split("# nothing"), Words{});
+	EXPECT_EQ(split("a 'b"), Words{"?a closing quote is missing"});
+	for (const char *line : {"a $(id)", "a `id`", "a; b", "a | b", "a > b", "a & b"})
+		EXPECT_EQ(split(line)[0][0], '?') << line;
+	EXPECT_EQ(split("a '$(id);'"), (Words{"a", "$(id);"}));
+}
+
+TEST(Words, QuotingRoundTrip)
+{
+	for (const char *word :
+	     {"n1", "", "a b", "it's", "$(id)", "a\"b\\c", "#x", "*", "\033[31m", "~root"}) {
+		char *quoted = words_quote(word);
+
+		EXPECT_EQ(split(quoted), Words{word}) << quoted;
+		free(quoted);
+	}
+}
+
+json_t *parse(const char *text)
+{
+	json_error_t error;
+	json_t *value = json_loads(text, 0, &error);
+
+	EXPECT_NE(value, nullptr) << error.text << text;
+	return value;
+}
+
+double number(json_t *view, const char *list, size_t i, const char *field)
+{
+	return json_number_value(json_object_get(json_array_get(json_object_get(view, list), i), field));
+}
+
+TEST(TopView, ComputesRatesPerSecond)
+{
+	struct top_sample before = {1000}, now = {3000};
+
+	before.ps = parse(R"([{"app":"a","node":"n1","pid":7,"cpu_ms":100,"memory":5}])");
+	before.ports =
+		parse(R"([{"node":"n1","vip":"v","port":80,"proto":"tcp","packets_in":10,"bytes_in":100}])");
+	now.status = parse(R"([{"condition":"healthy","problems":[]}])");
+	now.nodes = parse(
+		R"([{"node":"n1","state":"up","leader":true},{"node":"n2","state":"up","drained":true}])");
+	now.apps = parse(
+		R"([{"app":"idle","node":"n1","state":"running"},{"app":"a","node":"n1","state":"running"}])");
+	/*
+	 * PID 7 uses 300 ms of CPU time in 2 s. The CPU time of a new process counts only from the next
+	 * sample.
+	 */
+	now.ps = parse(R"([{"app":"a","node":"n1","pid":7,"cpu_ms":400,"memory":5},
+			   {"app":"a","node":"n1","pid":8,"cpu_ms":9000,"memory":6}])");
+	now.ports = parse(
+		R"([{"node":"n1","vip":"v","port":80,"proto":"tcp","app":"a","packets_in":30,"bytes_in":2100},
+			      {"node":"n1","vip":"v","port":81,"proto":"tcp","app":"a","packets_in":999,"bytes_in":999}])");
+	json_t *view = top_view(&before, &now);
+
+	EXPECT_DOUBLE_EQ(number(view, "apps", 0, "cpu"), 15);
+	EXPECT_DOUBLE_EQ(number(view, "apps", 0, "memory"), 11);
+	EXPECT_DOUBLE_EQ(number(view, "apps", 0, "processes"), 2);
+	EXPECT_DOUBLE_EQ(number(view, "ports", 0, "bytes_in_s"), 1000);
+	EXPECT_DOUBLE_EQ(number(view, "ports", 0, "packets_in_s"), 10);
+	EXPECT_DOUBLE_EQ(number(view, "ports", 1, "bytes_in_s"), 0);
+	EXPECT_DOUBLE_EQ(number(view, "nodes", 0, "bytes_in_s"), 1000);
+	EXPECT_DOUBLE_EQ(number(view, "nodes", 0, "apps"), 2);
+	json_decref(view);
+	top_sample_free(&before);
+	top_sample_free(&now);
+}
+
+TEST(Print, ReplacesTerminalControlCharacters)
+{
+	char text[] = "a\033[31mb\x7f\xc2\x9b\xc3\xa4\nc";
+
+	EXPECT_STREQ(print_plain(text, "\n"), "a?[31mb???\xc3\xa4\nc");
+}
+
+TEST(Health, CheckSyntax)
+{
+	const char *path = "", *why = "";
+	int port = 0;
+
+	EXPECT_EQ(health_kind("redis-cli ping", &port, &path, &why), HEALTH_COMMAND);
+	EXPECT_EQ(health_kind("tcp:6379", &port, &path, &why), HEALTH_TCP);
+	EXPECT_EQ(port, 6379);
+	EXPECT_EQ(health_kind("http:80/up?x=1", &port, &path, &why), HEALTH_HTTP);
+	EXPECT_STREQ(path, "/up?x=1");
+	EXPECT_EQ(health_kind("http:80", &port, &path, &why), HEALTH_HTTP);
+	EXPECT_STREQ(path, "/");
+	for (const char *what :
+	     {"", "tcp:", "tcp:0", "tcp:65536", "tcp:80/x", "http:x/", "http:80x", "http:80/a\r\nb"})
+		EXPECT_EQ(health_kind(what, &port, &path, &why), HEALTH_NONE) << what;
+	EXPECT_EQ(health_ms("10"), 10000);
+	EXPECT_EQ(health_ms("500ms"), 500);
+	EXPECT_EQ(health_ms("24h"), 86400000);
+	for (const char *time : {"", "0", "99ms", "25h", "-1", "1x", "99999999999999"})
+		EXPECT_EQ(health_ms(time), -1) << time;
+}
+
+} // namespace

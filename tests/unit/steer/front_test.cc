@@ -1,0 +1,173 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Tests which node becomes the director of each VIP, and when mode `auto` switches between flooding and a
+ * director.
+ */
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <numeric>
+#include <random>
+#include <vector>
+
+extern "C" {
+#include "userland/netd/datapath/director/flood_rules.h"
+#include "userland/netd/datapath/director/front_plan.h"
+}
+
+struct Seats : std::vector<front_seat> {
+	Seats(size_t addresses, uint16_t nodes) : std::vector<front_seat>(addresses)
+	{
+		for (size_t i = 0; i < addresses; i++)
+			at(i).seed = i << 32;
+		for (uint16_t node = 1; node <= nodes; node++)
+			set(node, FIT_GOOD);
+	}
+	void set(uint16_t node, front_fit fit)
+	{
+		for (auto &s : *this) {
+			s.fit[node] = fit;
+			s.holder = s.holder == node && fit == FIT_NONE ? 0 : s.holder;
+		}
+	}
+	/* Applies one takeover at a time until none is due. Returns the number of takeovers. */
+	int settle()
+	{
+		for (int n = 0; n < 100; n++) {
+			front_plan(data(), size());
+			auto due = std::find_if(rbegin(), rend(), [](auto &s) { return s.next != s.holder; });
+			if (due == rend())
+				return n;
+			due->holder = due->next;
+		}
+		ADD_FAILURE() << "fronts go round in circles";
+		return -1;
+	}
+	int of(uint16_t node) const
+	{
+		return std::count_if(begin(), end(), [&](auto &s) { return s.holder == node; });
+	}
+};
+
+TEST(FrontPlan, DirectorsAreBalancedAndStable)
+{
+	Seats s(3, 3);
+
+	EXPECT_EQ(s.settle(), 3);
+	EXPECT_TRUE(s.of(1) == 1 && s.of(2) == 1 && s.of(3) == 1);
+	s.set(4, FIT_GOOD);
+	EXPECT_EQ(s.settle(), 0) << "a new node must not cause a takeover";
+	s.set(1, FIT_AWAY);
+	EXPECT_EQ(s.settle(), 0) << "a netd restart must not cause a takeover";
+	s.set(1, FIT_NONE);
+	EXPECT_EQ(s.settle(), 1);
+	EXPECT_EQ(s.of(4), 1);
+}
+
+TEST(FrontPlan, ADrainedNodeIsTheLastResort)
+{
+	Seats s(1, 2);
+
+	s.settle();
+	uint16_t first = s[0].holder, other = 3 - first;
+
+	EXPECT_EQ(s[0].deputy, other);
+	s.set(first, FIT_DRAINED);
+	s.settle();
+	EXPECT_EQ(s[0].holder, other);
+	s.set(other, FIT_DRAINED);
+	EXPECT_EQ(s.settle(), 0);
+	s.set(other, FIT_NONE);
+	s.settle();
+	EXPECT_EQ(s[0].holder, first);
+	EXPECT_EQ(s[0].deputy, 0);
+}
+
+TEST(FrontPlan, ConvergesAfterRandomChanges)
+{
+	std::mt19937 rnd(7);
+
+	for (size_t addresses = 1; addresses <= 16; addresses += 3) {
+		Seats s(addresses, 5);
+
+		for (int i = 0; i < 60; i++) {
+			std::vector<int> loads;
+
+			s.set(1 + rnd() % 5,
+			      std::vector<front_fit>{FIT_NONE, FIT_DRAINED, FIT_GOOD}[rnd() % 3]);
+			s.settle();
+			for (uint16_t node = 1; node <= 5; node++)
+				if (s[0].fit[node] == FIT_GOOD)
+					loads.push_back(s.of(node));
+			if (loads.empty())
+				continue;
+			auto [least, most] = std::minmax_element(loads.begin(), loads.end());
+
+			EXPECT_LE(*most - *least, 1);
+			EXPECT_EQ(std::accumulate(loads.begin(), loads.end(), 0u), addresses);
+		}
+	}
+}
+
+/* Models a node that probes for flooding, and a switch that floods at most `limit` frames per second. */
+struct Segment {
+	flood_record r{};
+	unsigned limit = UINT32_MAX, traffic = 0, failed_at = 0, changes = 0;
+	uint64_t now = 1000, frames = 0;
+
+	void pass(unsigned seconds)
+	{
+		for (uint64_t end = now + seconds * 1000; now < end; now += 500) {
+			unsigned n = flood_due(&r, failed_at, now);
+
+			if (!n)
+				continue;
+			frames += n;
+			r.traffic = failed_at ? traffic : std::min(traffic, limit);
+			if (!flood_record_round(&r, failed_at, n, flood_passed(n, std::min(n, limit)), now))
+				continue;
+			failed_at = failed_at ? 0 : n;
+			changes++;
+		}
+	}
+};
+
+TEST(Flood, AQuietSegmentIsHardlyDisturbed)
+{
+	Segment s;
+
+	s.pass(3600);
+	EXPECT_EQ(s.changes, 0u);
+	EXPECT_LT(s.frames, 3600u * 7);
+	s.traffic = 5000;
+	s.frames = 0;
+	s.pass(3600);
+	EXPECT_LT(s.frames, 3600u * 5000 / 15) << "a small part of what clients send";
+}
+
+TEST(Flood, SingleFailedProbeIsIgnored)
+{
+	flood_record r{};
+
+	for (int i = 0; i < 10; i++)
+		EXPECT_FALSE(flood_record_round(&r, 0, FLOOD_FEW, i % 2, 1000 + i));
+}
+
+TEST(Flood, StormControlIsDetectedAndRememberedWhenIdle)
+{
+	Segment s;
+
+	s.limit = 1000;
+	s.traffic = 100;
+	s.pass(600);
+	EXPECT_EQ(s.changes, 0u);
+	s.traffic = 3000;
+	s.pass(8);
+	EXPECT_EQ(s.changes, 1u);
+	s.traffic = 0;
+	s.pass(3600);
+	EXPECT_EQ(s.changes, 1u);
+	s.limit = UINT32_MAX;
+	s.pass(40);
+	EXPECT_EQ(s.changes, 2u);
+}

@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "userland/lib/appfiles/data_dirs.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/proto/supervisor.h"
+
+bool data_dirs_overlap(const char *a, const char *b)
+{
+	size_t n = strlen(a), m = strlen(b), less = n < m ? n : m;
+
+	return strncmp(a, b, less) == 0 && (n == m || (n < m ? b : a)[less] == '/');
+}
+
+bool data_dirs_shared(const char *dir)
+{
+	static const char *const all[] = {"/",		"/bin",	      "/boot",	    "/dev",	 "/etc",
+					  "/home",	"/lib",	      "/lib64",	    "/proc",	 "/root",
+					  "/run",	"/sbin",      "/sys",	    "/tmp",	 "/usr",
+					  "/usr/bin",	"/usr/lib",   "/usr/local", "/usr/sbin", "/usr/share",
+					  "/var",	"/var/cache", "/var/lib",   "/var/log",	 "/var/mail",
+					  "/var/spool", "/var/tmp"};
+	static const char *const own[] = {"/etc/netssi", "/run/netssi", "/var/lib/netssi"};
+
+	for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
+		if (strcmp(dir, all[i]) == 0)
+			return true;
+	for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++)
+		if (data_dirs_overlap(dir, own[i]))
+			return true;
+	return false;
+}
+
+int data_dirs_note(int lock, char *const *dirs)
+{
+	if (ftruncate(lock, 0) < 0)
+		return -errno;
+	for (; dirs && *dirs; dirs++) {
+		size_t len = strlen(*dirs) + 1;
+
+		if (write(lock, *dirs, len) != (ssize_t)len)
+			return errno ? -errno : -ENOSPC;
+	}
+	return 0;
+}
+
+/* A killed supervisor leaves its lock file behind, so check that its socket still accepts connections. */
+static bool supervisor_alive(const char *name)
+{
+	struct sockaddr_un sa = {.sun_family = AF_UNIX};
+	_close_ int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+
+	snprintf(sa.sun_path, sizeof(sa.sun_path), SUPERVISOR_DIR "/%.80s", name);
+	return fd >= 0 && connect(fd, (struct sockaddr *)&sa, sizeof(sa)) == 0;
+}
+
+/* Ignores directories that were migrated to another node; they have been replaced by symlinks. */
+static bool lists_overlapping_dir(int locks, const char *name, const char *dir)
+{
+	int fd = openat(locks, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+	FILE *f = fd < 0 ? NULL : fdopen(fd, "r");
+	_free_ char *its = NULL;
+	bool found = false;
+	size_t room = 0;
+	struct stat st;
+
+	while (f && !found && getdelim(&its, &room, 0, f) > 0)
+		found = data_dirs_overlap(its, dir) && !(lstat(its, &st) == 0 && S_ISLNK(st.st_mode));
+	if (f)
+		fclose(f);
+	return found;
+}
+
+bool data_dirs_taken(const char *dir, const char *app, char name[NAME_MAX + 1])
+{
+	DIR *d = opendir(SUPERVISOR_LOCKS);
+	struct dirent *e;
+	bool taken = false;
+
+	while (d && !taken && (e = readdir(d))) {
+		taken = *e->d_name != '.' && strcmp(e->d_name, app) != 0 &&
+			lists_overlapping_dir(dirfd(d), e->d_name, dir) && supervisor_alive(e->d_name);
+		snprintf(name, NAME_MAX + 1, "%s", e->d_name);
+	}
+	if (d)
+		closedir(d);
+	return taken;
+}

@@ -1,0 +1,79 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Data path for loopback TCP connections that are split across two nodes. Packets sent by the local end are
+ * redirected to a TAP device, and packets written to that device are injected into lo. The device and its
+ * state are released when the process exits.
+ */
+#ifndef SSI_LOOPBACK_H
+#define SSI_LOOPBACK_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "bpf/loopback/loopback_datagram.h"
+#include "bpf/loopback/loopback_pair.h"
+#include "bpf/loopback/loopback_way.h"
+
+/*
+ * Returns the non-blocking fd of the TAP device, which the first call creates, or -errno. Each read or
+ * write transfers one packet: a struct virtio_net_hdr followed by the frame. The header is needed because a
+ * packet can be up to 64 KB long and lack a checksum.
+ */
+int loopback_device(void);
+/*
+ * Sets the idle mode, in which all packets on lo bypass the redirection. It is used while no connection is
+ * split across nodes.
+ */
+void loopback_rest(bool on);
+/*
+ * Grows the BPF maps if needed, given that `pairs` connections are now split across nodes. Returns 0 or
+ * -errno.
+ */
+int loopback_room(size_t pairs);
+/* Starts or stops redirecting this direction of a connection to the device. Returns 0 or -errno. */
+int loopback_take(const struct loopback_pair *p, bool on);
+/*
+ * Returns true if this direction is redirected. Redirection stops when a new local connection with the same
+ * ports is accepted.
+ */
+bool loopback_takes(const struct loopback_pair *p);
+/* Looks up the redirection entry of this direction. Returns false if it is not redirected. */
+bool loopback_way(const struct loopback_pair *p, struct loopback_way *out);
+/*
+ * Makes the kernel forward this direction's packets of up to `room` bytes directly through `interface`. If
+ * `interface` is 0, they are read from the device again. Returns 0 or -errno.
+ */
+int loopback_carry(const struct loopback_pair *p, uint32_t interface, uint32_t room);
+/*
+ * Attaches the ingress program to a tunnel interface from another node, until the interface is removed.
+ * Packets of connections set up with loopback_carry() are delivered directly. All others are read from the
+ * device, with the interface index in the first bytes of the Ethernet header. Returns 0 or -errno.
+ */
+int loopback_hear(uint32_t interface);
+/*
+ * Makes the applications in `cgroup` use the loopback of the home node with the ID `home`, or the local
+ * loopback if `home` is 0. Their connection attempts to that loopback are read from the device, as are
+ * those that no local socket answers. Returns 0 or -errno.
+ */
+int loopback_guest(uint64_t cgroup, uint32_t home);
+/*
+ * Returns the home node ID of the sender of this direction, which is known after its first packet; see
+ * bpf/loopback/loopback_call.h.
+ */
+uint32_t loopback_caller(const struct loopback_pair *p);
+/* Removes all state, including any left by a killed process. */
+void loopback_close(void);
+
+/*
+ * Returns true if a previous process was killed. Its pinned program still keeps redirected traffic from
+ * reaching the wrong node.
+ */
+bool loopback_has_ended(void);
+/*
+ * Pins this process's program so that it survives a kill, replacing the program and state of the previous
+ * process.
+ */
+void loopback_outlives(void);
+
+#endif

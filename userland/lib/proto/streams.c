@@ -1,0 +1,199 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Client for ssi-streams; see streams.h. This file is also linked into the library preloaded into CRIU, so
+ * it must not depend on the rest of userland/lib.
+ */
+#include "userland/lib/proto/streams.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/time.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/fdpass.h"
+
+#define FDS_MAX		2
+#define REPLY_TIMEOUT_S 5 /* reply timeout in seconds; ssi-streams itself never blocks */
+
+static int open_socket(int flags)
+{
+	const struct sockaddr_un at = {.sun_family = AF_UNIX, .sun_path = STREAMS_SOCKET};
+	const struct timeval limit = {.tv_sec = REPLY_TIMEOUT_S};
+	_close_ int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | flags, 0);
+
+	if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit)) < 0 ||
+	    connect(fd, (const struct sockaddr *)&at, sizeof(at)) < 0)
+		return -errno;
+	return take_fd(fd);
+}
+
+static int recv_reply(int from, int *got)
+{
+	FDPASS_BUFFER(control, 1);
+	int32_t answer = 0;
+	struct iovec iov = {&answer, sizeof(answer)};
+	struct msghdr msg = {.msg_iov = &iov,
+			     .msg_iovlen = 1,
+			     .msg_control = control.buf,
+			     .msg_controllen = sizeof(control.buf)};
+	ssize_t n = recvmsg(from, &msg, MSG_CMSG_CLOEXEC);
+	const struct cmsghdr *c = n > 0 ? CMSG_FIRSTHDR(&msg) : NULL;
+
+	if (n != sizeof(answer))
+		return n < 0 ? -errno : -ECONNRESET;
+	if (got && c && c->cmsg_type == SCM_RIGHTS)
+		memcpy(got, CMSG_DATA(c), sizeof(*got));
+	return answer;
+}
+
+static int send_request(int to, const struct streams_request *rq, const int *fds, int n)
+{
+	struct iovec iov = {(void *)rq, sizeof(*rq)};
+	struct msghdr msg = {.msg_iov = &iov, .msg_iovlen = 1};
+	FDPASS_BUFFER(control, FDS_MAX);
+
+	fdpass_put(&msg, control.buf, fds, n);
+	return sendmsg(to, &msg, MSG_NOSIGNAL) < 0 ? -errno : 0;
+}
+
+static struct streams_request request(enum streams_op op, const char *app, uint32_t inode, const char *node)
+{
+	struct streams_request rq = {.version = STREAMS_VERSION, .op = op, .inode = inode};
+
+	snprintf(rq.app, sizeof(rq.app), "%s", app);
+	snprintf(rq.node, sizeof(rq.node), "%s", node);
+	return rq;
+}
+
+int streams_ask(enum streams_op op, const char *app, uint32_t inode, const int *fds, int n, int *got)
+{
+	const struct streams_request rq = request(op, app, inode, "");
+	_close_ int to = open_socket(0);
+
+	return to < 0 ? to : send_request(to, &rq, fds, n) ?: recv_reply(to, got);
+}
+
+static int request_with_node(enum streams_op op, const char *app, const char *node, uint32_t inode, int fd)
+{
+	const struct streams_request rq = request(op, app, inode, node ? node : "");
+	_close_ int to = open_socket(0);
+
+	return to < 0 ? to : send_request(to, &rq, &fd, fd >= 0) ?: recv_reply(to, NULL);
+}
+
+void streams_went(const char *app, const char *node)
+{
+	request_with_node(STREAMS_WENT, app, node, 0, -1);
+}
+
+int streams_here(const char *node, bool away)
+{
+	return request_with_node(STREAMS_HERE, "", node, away, -1);
+}
+
+/* Sends a request and keeps the connection open. Returns its fd or -errno. */
+static int request_keep_open(enum streams_op op, const char *app, const char *node, int fd)
+{
+	const struct streams_request rq = request(op, app, 0, node);
+	_close_ int to = open_socket(0);
+	int err = to < 0 ? to : send_request(to, &rq, &fd, fd >= 0) ?: recv_reply(to, NULL);
+
+	return err < 0 ? err : take_fd(to);
+}
+
+int streams_guest(const char *app, const char *home, int cgroup)
+{
+	return request_keep_open(STREAMS_GUEST, app, home, cgroup);
+}
+
+int streams_filtered(const char *app)
+{
+	return request_keep_open(STREAMS_FILTERED, app, "", -1);
+}
+
+static int send_nonblocking(const struct streams_request *rq, int fd)
+{
+	_close_ int to = open_socket(SOCK_NONBLOCK);
+
+	return to < 0 ? to : send_request(to, rq, &fd, fd >= 0);
+}
+
+static int request_with_name(enum streams_op op, const char *app, const char *home,
+			     const struct streams_name *name, int sock)
+{
+	struct streams_request rq = request(op, app, 0, home);
+	_close_ int to = open_socket(0);
+
+	rq.name = *name;
+	return to < 0 ? to : send_request(to, &rq, &sock, sock >= 0) ?: recv_reply(to, NULL);
+}
+
+int streams_listens(const char *app, const char *home, const struct streams_name *name, int sock)
+{
+	return request_with_name(STREAMS_LISTENS, app, home, name, sock);
+}
+
+int streams_stands_in(const char *app, const char *home, const struct streams_name *name, int sock)
+{
+	return request_with_name(STREAMS_STANDS_IN, app, home, name, sock);
+}
+
+int streams_unread(const char *app, const struct streams_name *name, int file)
+{
+	return request_with_name(STREAMS_UNREAD, app, "", name, file);
+}
+
+bool streams_holds(const char *app, uint32_t inode, const struct streams_name *name)
+{
+	struct streams_request rq = request(STREAMS_HOLDS, app, inode, "");
+	_close_ int to = open_socket(0);
+
+	rq.name = *name;
+	return to >= 0 && send_request(to, &rq, NULL, 0) == 0 && recv_reply(to, NULL) == 0;
+}
+
+bool streams_name(struct streams_name *name, const char *text, size_t len)
+{
+	if (!len || len > sizeof(name->text))
+		return false;
+	*name = (struct streams_name){.len = (uint32_t)len};
+	memcpy(name->text, text, len);
+	return true;
+}
+
+int streams_tell(enum streams_op op, const char *app, const char *node, int fd)
+{
+	const struct streams_request rq = request(op, app, 0, node);
+
+	return send_nonblocking(&rq, fd);
+}
+
+int streams_tell_node(const char *node, int fd)
+{
+	const struct streams_request rq = request(STREAMS_PACKETS, "", 0, node);
+
+	return send_nonblocking(&rq, fd);
+}
+
+int streams_tell_kept_out(uint32_t mark)
+{
+	const struct streams_request rq = request(STREAMS_KEPT_OUT, "", mark, "");
+
+	return send_nonblocking(&rq, -1);
+}
+
+int streams_tell_here(const char *node, bool away)
+{
+	const struct streams_request rq = request(STREAMS_HERE, "", away, node);
+
+	return send_nonblocking(&rq, -1);
+}
+
+void streams_leaves(const char *app, const char *node)
+{
+	request_with_node(STREAMS_LEAVES, app, node, 0, -1);
+}

@@ -1,0 +1,315 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Protocol between netd and the supervisor.
+ *
+ * The supervisor is the ssi-run process that manages one application on one node: its namespaces, stdio and
+ * cgroup. It listens on /run/netssi/apps/NAME and exchanges JSON lines (lib/util/jsonline.h) with netd.
+ * Applications outlive netd, which may disconnect and reconnect at any time.
+ *
+ * The supervisor binds and listens under a name that starts with '.', then renames the socket into place,
+ * so a visible socket always accepts connections. A supervisor that waits with --standby uses the name
+ * NAME@. On `go` it renames the socket to NAME, and closes the requesting connection after the reply.
+ *
+ * Hello
+ * -----
+ *
+ * The supervisor sends the first line, {"hello":{…}}, with these fields:
+ *
+ *   name       name of the socket
+ *   state      see SUPERVISOR_STATES
+ *   pid, main  host PIDs of the root process and of CMD; 0 while they do not exist
+ *   cgroup     path relative to the cgroup2 mount; cgroup_id is its ID
+ *   uid, gid   credentials of the application
+ *   cmd, cwd   command line (an array) and working directory
+ *   origin     node on which ssi-run started the application
+ *   home       home node
+ *   flags      array of "detached", "standby", "ipc-host", "source-node", "local-tcp",
+ *              "local-tcp-spin", "calls-all", "by-client" and "follows"
+ *   weight     value of --weight
+ *   data       array of --data directories
+ *   data_node  node that has `data` while the application does not run there yet; "" for this node
+ *   since      start time in Unix milliseconds
+ *   health     only with --health: {"what","interval_ms","timeout_ms","failures","served","state"}.
+ *              "served" is true once a check has passed. "state" is "ok", "failing", or "" before
+ *              the first result.
+ *   undecided  true if the application was killed while frozen for a migration. The supervisor
+ *              waits for `thaw` (the application is dead) or `discard` (it runs elsewhere).
+ *
+ * The remaining fields are true if the supervisor supports a feature:
+ *
+ *   alone      "alone" in ready, dump and recv: the images omit the root process, because the
+ *              target node starts its own
+ *   awaits     it can be the target of an "able" dump, and reports when it is ready for the images
+ *   conns      "conns" in ready, dump and recv: ssi_core migrates TCP connections instead of CRIU
+ *   early      `dump` accepts the image stream
+ *   groups     it can restore multicast group memberships
+ *   permits    "permit" in resume
+ *   program    "program" in recv and load, "external" in ready and dump, and "both"
+ *   rounds     the `round` request
+ *   share      the `share` request, and the related fields of round, thaw and seal
+ *   still      the `still` request
+ *   streams    it reports the application's state changes to ssi-streams (lib/proto/streams.h)
+ *
+ * Messages
+ * --------
+ *
+ *   request  {"id":N,"op":OP,…}
+ *   reply    {"id":N,"ok":{"state","data_node",…}} or {"id":N,"error","code","remedy"}
+ *   event    {"event":{"kind":…,…}}
+ *
+ * Every "ok" contains the state after the request. The table `ops` in run/control.c maps each OP to its
+ * handler.
+ *
+ * A request that is sent with an fd has "fd": true. If it also has "rest": true, the fd is a file that
+ * contains the whole request, which is too long for a line. With "both": true, a second fd follows, which
+ * is the request's own.
+ *
+ * Only one of round, ready, dump, send, recv, restore, resume and thaw can be in progress at a time. A
+ * request that fails leaves the state unchanged, except for `resume`.
+ *
+ * Each heading below lists the request's main fields, with "?" for optional ones and "+ fd" for a passed
+ * fd, and in parentheses the state that it requires.
+ *
+ * Requests: start and control
+ * ---------------------------
+ *
+ * prepare  (starting, also as a standby)
+ *     Creates the namespaces and the cgroup. Reply: {"cgroup","cgroup_id"}.
+ *
+ * go  node  (starting)
+ *     Starts the application, whose name this node now owns. `node` is the name of this node.
+ *     New state: running. Reply: {"pid","main","origin","home"}.
+ *
+ * say  text
+ *     Shows one line to the user: on stderr of a foreground supervisor, otherwise in the log.
+ *
+ * signal  sig
+ *     Sends a signal to the application.
+ *
+ * pause  (running)
+ *     Freezes the application and keeps its connections open. New state: paused.
+ *
+ * unpause
+ *     Resumes a paused application.
+ *
+ * logs  lines
+ *     Returns the last output of a detached application. Reply: {"lines":[…]}.
+ *
+ * Requests: source of a migration or checkpoint
+ * ---------------------------------------------
+ *
+ * check  streams?  (running)
+ *     Checks whether the application can be migrated. If memory from the previous migration is
+ *     still being restored, waits up to 50 s first. With `streams`, ssi-streams may split
+ *     connections across nodes (lib/proto/streams.h). Reply:
+ *       refusals   blockers: [{"reason","fd","path","pid","remedy"}]
+ *       parted     in the same format, what would block the migration without `streams`
+ *       files      files that must exist on the target node; see ckpt_files()
+ *       cpu        CPU features that the application may use
+ *       conns      format in which ssi_core can export its connections, or 0 if it cannot
+ *       conns_why  the reason if `conns` is 0
+ *       memory     memory size in bytes
+ *       tracks     true if dirty pages can be tracked, so that pre-copy is possible
+ *       notices    number of processes subscribed to notices (lib/proto/notice.h)
+ *
+ * notice  what, node, limit_ms  (running)
+ *     Notifies the subscribed processes: `what` is "moving" (to `node`) or "saving". Waits up to
+ *     `limit_ms` for those that asked for time to prepare. `thaw` or a failed dump withdraws the
+ *     notice. Reply: {"told","ready","ms"}.
+ *
+ * round  dir, criu, rounds, memory, keep?, limit_ms? + fd  (running)
+ *     Runs one pre-copy iteration. Sends the data directories and, if `memory` is true, the memory
+ *     to the stream. `rounds` is the number of earlier iterations; only changes since the last one
+ *     are sent. All iterations of a migration use the same `dir`. Pre-copy ends with `dump` (which
+ *     gives the number of iterations), with `thaw`, or after 11 minutes without a request. With
+ *     `keep`, used for checkpoints, there is no fd and the images stay in `dir`. CRIU is killed if
+ *     it holds the application for `limit_ms` without making progress. Reply: {"bytes"}.
+ *
+ * ready  dir, criu, rounds?  (running)
+ *     Optional. Starts CRIU in advance, so that a dump to `dir` can freeze the application at once.
+ *     The preparation lasts until `dump` or `thaw`, or for 30 s. Options:
+ *       queues     both nodes can migrate connections that wait for accept()
+ *       able       the target supervisor has the feature "awaits"
+ *       alone      the images may omit the root process
+ *       streams    as for `check`; also applies to `dump`
+ *     Reply: {"pipes":[…],"alone"}. Pass both fields to `recv`, and "alone" also to `dump`.
+ *
+ * still  (running, after `ready`)
+ *     Freezes the application with the cgroup freezer until `dump` has begun, or until `thaw`.
+ *
+ * dump  dir, criu, close, save?, rounds? + optional fd  (running)
+ *     Freezes the application, writes the images and leaves it frozen. `close` omits the TCP
+ *     connections from a checkpoint. `save` marks a checkpoint: the application resumes if the
+ *     requester disconnects. The fd is the stream for `send`; everything except the end of the
+ *     transfer is written to it as soon as it is available.
+ *     Reply: {"frozen_at_ms","bytes","sockets"}.
+ *
+ * send  dir + optional fd  (frozen)
+ *     Writes the images to the stream, and replies when the other end has received all of them.
+ *     Without an fd, completes the transfer on the stream that was passed to `dump`.
+ *
+ * thaw  keep?
+ *     Resumes the dumped application after an abort has been committed. With `keep`, the images
+ *     are kept for a later `seal`.
+ *
+ * Requests: target of a migration or restore
+ * ------------------------------------------
+ *
+ * recv  dir, criu?, rounds?, more?, pipes?, memory? + fd  (waiting, or moved for a migration back)
+ *     Reads images from the stream. If `criu` is given, CRIU starts during the transfer. `rounds`
+ *     is the number of pre-copy iterations already received. `more` marks this transfer as another
+ *     iteration instead of the final images. `pipes` comes from `ready`; if it is given, the event
+ *     "restorer" reports when CRIU is waiting for the images. `memory` is the memory size in bytes;
+ *     much of a large memory may be restored lazily after `resume`. Reply: {"bytes"}.
+ *
+ * restore  dir, criu, connect?
+ *     Restores the processes and leaves them stopped. `connect` also restores the connections of a
+ *     checkpoint. New state: restored. Reply: {"pid","main","cgroup_id"}.
+ *
+ * resume  node?, permit?  (restored)
+ *     Resumes the restored application and replies once it runs. `node` is the name of this node,
+ *     which is reported to the processes. `permit` is the resume token, a file that is unlinked
+ *     before any process runs. If the file is already gone, the processes never run.
+ *
+ * Requests: after a migration
+ * ---------------------------
+ *
+ * discard  node?
+ *     Kills the local copy without letting it send a packet, and removes the images. It is sent to
+ *     the source after the switchover, or to the target after an abort. `node` is the node that now
+ *     runs the application; the --data directories become symlinks that name it. A foreground
+ *     supervisor stays, in the state moved. Any other supervisor exits after the reply.
+ *
+ * stdio  + optional fd
+ *     Relays fds 0-2 over this stream from now on. Without an fd, output goes to the log.
+ *
+ * moved  node? + fd  (moved)
+ *     Tells the foreground supervisor that the application runs on `node`, or has exited if `node`
+ *     is absent. The supervisor relays its own stdio over the stream.
+ *
+ * lost  text  (moved)
+ *     Reports that the application was lost. The supervisor tells the user and exits with 125.
+ *
+ * handover  node, text  (moved)
+ *     The application continues without this supervisor, which exits with 0.
+ *
+ * Requests: checkpoints
+ * ---------------------
+ *
+ * place  dir  (running)
+ *     Checks that `dir` can hold a checkpoint. Reply: {"number"}, the next version number.
+ *
+ * share  dir  (running)
+ *     Creates the image directory of an incremental checkpoint, and fills it with the images that
+ *     it has in common with the previous version. Reply: {"rounds","since","links"}: the number of
+ *     pre-copy iterations reused, the version they come from (0 for none), and whether the
+ *     directory supports iterations.
+ *
+ * seal  to, about, versions?  (after `dump`)
+ *     Turns the complete images into the checkpoint `to`, or the next free version. If `versions`
+ *     is given, only that many versions are kept. Reply: {"bytes","number"}.
+ *
+ * load  from, dir  (waiting)
+ *     Copies the checkpoint `from` to `dir`, for `restore`. Reply: {"bytes"}.
+ *
+ * Events
+ * ------
+ *
+ *   exited      {"status"} or {"signal"}: the application has exited.
+ *   unpaused    A paused application was resumed to deliver a terminating signal.
+ *   progress    {"what","bytes","of"}: progress of a transfer.
+ *   signal      {"sig"}: netd must forward this signal. Only older supervisors send it, in the
+ *               state moved when they have no stream.
+ *   health      {"health","why"}: the health state has changed. "health" is as in the hello.
+ *   restorer    CRIU is waiting for the images; see `recv`.
+ *   unrestored  {"error"}: the restored processes died before they ran.
+ *   stdio-lost  {"node"}: the stdio stream broke. "node" is that of the last `moved`, or "" if the
+ *               other end never replied. netd must send `stdio` and `moved` with a new stream.
+ *               Until then, the application's supervisor repeats the event every second.
+ *
+ * Stdio streams
+ * -------------
+ *
+ * A frame consists of a be32 payload length, a u8 kind (enum supervisor_frame) and the payload. Each end first
+ * sends SUPERVISOR_FRAME_HAVE and then waits for the peer's, so a stream can be replaced without losing or
+ * duplicating data. The supervisor on the application's node sends SUPERVISOR_FRAME_SIGNALS right after its
+ * SUPERVISOR_FRAME_HAVE, and again for each signal. The user's supervisor keeps each signal until it is
+ * acknowledged in this way.
+ */
+#ifndef SSI_SUPERVISOR_H
+#define SSI_SUPERVISOR_H
+
+/*
+ * Environment variable that lists the directories ssi-init waits for. The absolute paths are joined with a
+ * slash, so "//" separates them.
+ */
+#define SSI_AWAIT "SSI_AWAIT"
+/*
+ * Extended attribute on a --data directory that was received in a migration which may have been rolled
+ * back.
+ */
+#define DATA_UNSETTLED "trusted.netssi.unsettled"
+#define DATA_UNSETTLED_REASON \
+	"its contents may be stale, because a migration was interrupted while copying them"
+#define DATA_UNSETTLED_REMEDY                                                                          \
+	"start the application on the node where it last ran; or, to accept these contents: setfattr " \
+	"-x " DATA_UNSETTLED " DIR (package attr)"
+
+#define SUPERVISOR_DIR		"/run/netssi/apps"
+#define SUPERVISOR_LOCKS	"/run/netssi/lock"
+#define SUPERVISOR_TAKEN	5 /* netd's error code for a start: the name is taken */
+#define SUPERVISOR_NOT_ALONE	6 /* error code of `dump`: retry without "alone" */
+#define SUPERVISOR_CALLED	7 /* error code of `dump`: a local program has connected since `check` */
+#define SUPERVISOR_FROZEN_GROUP "frozen" /* child cgroup that holds a paused application */
+
+/* List of X(enum supervisor_state value, name in the protocol). */
+#define SUPERVISOR_STATES(X)                                              \
+	X(SUPERVISOR_STARTING, "starting") /* not started yet */          \
+	X(SUPERVISOR_RUNNING, "running")                                  \
+	X(SUPERVISOR_PAUSED, "paused")	   /* after `pause` */            \
+	X(SUPERVISOR_FROZEN, "frozen")	   /* after `dump` */             \
+	X(SUPERVISOR_WAITING, "waiting")   /* waiting for images */       \
+	X(SUPERVISOR_RESTORED, "restored") /* stopped, before `resume` */ \
+	X(SUPERVISOR_MOVED, "moved")	   /* only relays stdio */        \
+	X(SUPERVISOR_EXITED, "exited")
+
+enum supervisor_state {
+	SUPERVISOR_UNKNOWN, /* no supervisor, or a state from a newer release */
+#define X(state, name) state,
+	SUPERVISOR_STATES(X)
+#undef X
+};
+
+/* List of X(enum supervisor_event value, "kind" in the protocol). */
+#define SUPERVISOR_EVENTS(X)                        \
+	X(SUPERVISOR_SAYS_EXITED, "exited")         \
+	X(SUPERVISOR_SAYS_UNPAUSED, "unpaused")     \
+	X(SUPERVISOR_SAYS_PROGRESS, "progress")     \
+	X(SUPERVISOR_SAYS_SIGNAL, "signal")         \
+	X(SUPERVISOR_SAYS_RESTORER, "restorer")     \
+	X(SUPERVISOR_SAYS_UNRESTORED, "unrestored") \
+	X(SUPERVISOR_SAYS_STDIO_LOST, "stdio-lost") \
+	X(SUPERVISOR_SAYS_HEALTH, "health")
+
+enum supervisor_event {
+	SUPERVISOR_SAYS_UNKNOWN, /* an event from a newer release */
+#define X(event, kind) event,
+	SUPERVISOR_EVENTS(X)
+#undef X
+};
+
+enum supervisor_frame {
+	SUPERVISOR_FRAME_STDIN = 0, /* kinds 0 to 2 carry the data of that fd */
+	SUPERVISOR_FRAME_STDOUT = 1,
+	SUPERVISOR_FRAME_STDERR = 2,
+	SUPERVISOR_FRAME_STDIN_END = 3,
+	SUPERVISOR_FRAME_EXIT = 4,     /* be32 wait status, sent after all data */
+	SUPERVISOR_FRAME_HAVE = 5,     /* be64 for each of fds 0 to 2: bytes received so far */
+	SUPERVISOR_FRAME_ACK = 6,      /* u8 fd, be64 total bytes that the receiver has passed on */
+	SUPERVISOR_FRAME_SIGNAL = 7,   /* be32 signal number for the application */
+	SUPERVISOR_FRAME_NOTIFY = 8,   /* an sd_notify message from the application */
+	SUPERVISOR_FRAME_CLOSED = 9,   /* u8 fd whose reader has closed it */
+	SUPERVISOR_FRAME_SIGNALS = 10, /* be64 number of signals received so far */
+};
+
+#endif

@@ -1,0 +1,563 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Connections to supervisors. Each has a poll handle and a list of pending requests. A socket file without
+ * a listener was left by a killed supervisor and is removed.
+ */
+#include "supervisors.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <sys/wait.h>
+#include <unistd.h>
+#include <uv.h>
+
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/jsonline.h"
+#include "userland/lib/util/log.h"
+#include "userland/netd/netd.h"
+
+struct supervisor_request {
+	struct supervisor_request *next;
+	struct supervisor *supervisor;
+	json_int_t id;
+	uv_timer_t timer;
+	supervisor_done_fn *done;
+	void *arg;
+};
+
+struct supervisor {
+	struct supervisor *next;
+	struct supervisors *all;
+	char name[APP_NAME_MAX + 1]; /* socket name; ends in '@' for a waiting standby */
+	struct jsonline line;
+	uv_poll_t poll;
+	json_t *hello; /* NULL until the hello arrives */
+	struct supervisor_said said;
+	struct supervisor_request *requests;
+	json_int_t last_id;
+};
+
+struct supervisors {
+	struct netd *netd;
+	const struct supervisor_events *events;
+	void *arg;
+	struct supervisor *list;
+	bool stopping;
+	uv_fs_event_t dir;
+};
+
+const char *supervisor_name(const struct supervisor *k)
+{
+	return k->name;
+}
+
+json_t *supervisor_hello(const struct supervisor *k)
+{
+	return k ? k->hello : NULL;
+}
+
+const struct supervisor_said *supervisor_said(const struct supervisor *k)
+{
+	static const struct supervisor_said nothing = {.origin = "", .data_node = ""};
+
+	return k && k->hello ? &k->said : &nothing;
+}
+
+enum supervisor_state supervisor_state(const struct supervisor *k)
+{
+	return supervisor_said(k)->state;
+}
+
+#define X(state, name) [state] = name,
+static const char *const state_names[] = {[SUPERVISOR_UNKNOWN] = "unknown", SUPERVISOR_STATES(X)};
+static const char *const event_names[] = {[SUPERVISOR_SAYS_UNKNOWN] = "", SUPERVISOR_EVENTS(X)};
+#undef X
+
+const char *supervisor_state_name(enum supervisor_state state)
+{
+	return state_names[state];
+}
+
+/* Returns the index in `names` of the string o[key], or 0 if it is not listed. */
+static unsigned int lookup_name(json_t *o, const char *key, const char *const *names, size_t n)
+{
+	const char *name = json_string_value(json_object_get(o, key));
+
+	for (unsigned int i = 1; name && i < n; i++)
+		if (strcmp(name, names[i]) == 0)
+			return i;
+	return 0;
+}
+
+static bool hello_bool(json_t *hello, const char *key)
+{
+	return json_is_true(json_object_get(hello, key));
+}
+
+static bool has_flag(json_t *hello, const char *name)
+{
+	json_t *flag;
+	size_t i;
+
+	json_array_foreach(json_object_get(hello, "flags"), i, flag)
+	{
+		if (strcmp(json_string_value(flag) ?: "", name) == 0)
+			return true;
+	}
+	return false;
+}
+
+static enum supervisor_health read_health(json_t *hello)
+{
+	const char *state = json_string_value(json_object_get(json_object_get(hello, "health"), "state"))
+				    ?: "";
+
+	return !strcmp(state, "ok")	   ? SUPERVISOR_SERVES
+	       : !strcmp(state, "failing") ? SUPERVISOR_FAILS
+					   : SUPERVISOR_UNASKED;
+}
+
+static void parse_status(struct supervisor *k)
+{
+	json_t *h = k->hello;
+
+	k->said = (struct supervisor_said){
+		.state = lookup_name(h, "state", state_names, sizeof(state_names) / sizeof(*state_names)),
+		.health = read_health(h),
+		.pid = (uint32_t)json_integer_value(json_object_get(h, "pid")),
+		.cgroup_id = (uint64_t)json_integer_value(json_object_get(h, "cgroup_id")),
+		.origin = json_string_value(json_object_get(h, "origin")) ?: "",
+		.data_node = json_string_value(json_object_get(h, "data_node")) ?: "",
+		.data = json_array_size(json_object_get(h, "data")) > 0,
+		.source_node = has_flag(h, "source-node"),
+		.undecided = hello_bool(h, "undecided"),
+		.rounds = hello_bool(h, "rounds"),
+		.conns = hello_bool(h, "conns"),
+		.early = hello_bool(h, "early"),
+		.awaits = hello_bool(h, "awaits"),
+		.share = hello_bool(h, "share"),
+		.still = hello_bool(h, "still"),
+		.alone = hello_bool(h, "alone"),
+		.permits = hello_bool(h, "permits"),
+		.groups = hello_bool(h, "groups"),
+		.program = hello_bool(h, "program"),
+		.streams = hello_bool(h, "streams"),
+	};
+}
+
+struct supervisor *supervisors_find(struct supervisors *ks, const char *name)
+{
+	for (struct supervisor *k = ks->list; k; k = k->next)
+		if (strcmp(k->name, name) == 0)
+			return k->hello ? k : NULL;
+	return NULL;
+}
+
+void supervisors_each(struct supervisors *ks, struct netd *n, void (*fn)(struct netd *n, const char *name))
+{
+	for (struct supervisor *k = ks->list, *next; k; k = next) {
+		next = k->next;
+		if (k->hello)
+			fn(n, k->name);
+	}
+}
+
+/* ---- requests ----------------------------------------------------------- */
+
+static void free_handle(uv_handle_t *h)
+{
+	free(h->data);
+}
+
+/* Unlink the request without calling its callback. The memory is freed in a later loop iteration. */
+static void request_drop(struct supervisor_request *r)
+{
+	struct supervisor_request **p = &r->supervisor->requests;
+
+	while (*p != r)
+		p = &(*p)->next;
+	*p = r->next;
+	uv_close((uv_handle_t *)&r->timer, free_handle);
+}
+
+static void request_end(struct supervisor_request *r, int status, json_t *ok, json_t *error)
+{
+	request_drop(r);
+	r->done(r->arg, status, ok, error);
+}
+
+static void request_timeout(uv_timer_t *t)
+{
+	request_end(t->data, -ETIMEDOUT, NULL, NULL);
+}
+
+/*
+ * Send a request that is too long for one non-blocking write. The JSON goes into a memfd, which is passed
+ * together with the request's own fd, if any.
+ */
+static int send_long(struct supervisor *k, json_t *request, int fd)
+{
+	_close_ int text = memfd_create("request", MFD_CLOEXEC);
+	const int fds[] = {text, fd};
+	json_t *head = json_pack("{sO sO sb sb sb}", "op", json_object_get(request, "op"), "id",
+				 json_object_get(request, "id"), "fd", 1, "rest", 1, "both", fd >= 0);
+	int err = text < 0 ? -errno : 0;
+
+	if (!err && (json_dumpfd(request, text, JSON_COMPACT) < 0 || lseek(text, 0, SEEK_SET) < 0))
+		err = -EIO;
+	err = err ?: jsonline_send_now(&k->line, head, fds, fd < 0 ? 1 : 2);
+	json_decref(head);
+	return err;
+}
+
+void supervisor_call(struct supervisor *k, json_t *request, int fd, unsigned int timeout_ms,
+		     supervisor_done_fn *done, void *arg)
+{
+	struct supervisor_request *r = calloc(1, sizeof(*r));
+	int err = -ENOMEM;
+
+	if (r) {
+		r->supervisor = k;
+		r->id = ++k->last_id;
+		r->done = done;
+		r->arg = arg;
+		json_object_set_new(request, "id", json_integer(r->id));
+		if (fd >= 0)
+			json_object_set_new(request, "fd", json_true());
+		err = jsonline_send_now(&k->line, request, &fd, fd >= 0);
+		if (err == -EMSGSIZE && (fd < 0 || k->said.program))
+			err = send_long(k, request, fd);
+	}
+	json_decref(request);
+	if (err < 0) {
+		free(r);
+		/*
+		 * A stopped supervisor does not read its socket but is not gone. Report a timeout, because
+		 * netd must not block on it.
+		 */
+		done(arg, err == -EAGAIN ? -ETIMEDOUT : -ENOTCONN, NULL, NULL);
+		return;
+	}
+	r->next = k->requests;
+	k->requests = r;
+	uv_timer_init(k->all->netd->loop, &r->timer);
+	r->timer.data = r;
+	uv_timer_start(&r->timer, request_timeout, timeout_ms, 0);
+}
+
+void supervisor_signal(struct supervisor *k, int sig)
+{
+	struct ucred peer;
+	socklen_t len = sizeof(peer);
+
+	if (getsockopt(k->line.fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) == 0 && peer.pid > 1)
+		kill(peer.pid, sig);
+}
+
+void supervisor_ignore(void *arg, int status, json_t *ok, json_t *error)
+{
+	(void)arg;
+	(void)status;
+	(void)ok;
+	(void)error;
+}
+
+static void supervisor_answer(struct supervisor *k, json_t *line)
+{
+	json_int_t id = json_integer_value(json_object_get(line, "id"));
+	static const char *const kept[] = {"state",	"pid",	     "origin", "home",
+					   "data_node", "cgroup_id", "flags"};
+	json_t *ok = json_object_get(line, "ok");
+
+	for (size_t i = 0; i < sizeof(kept) / sizeof(*kept); i++)
+		if (json_object_get(ok, kept[i]))
+			json_object_set(k->hello, kept[i], json_object_get(ok, kept[i]));
+	parse_status(k);
+	json_object_del(ok, "data_node"); /* internal; not to be passed on to the client */
+	for (struct supervisor_request *r = k->requests; r; r = r->next) {
+		if (r->id == id) {
+			request_end(r, 0, ok, ok ? NULL : line);
+			return;
+		}
+	}
+}
+
+/* ---- connection --------------------------------------------------------- */
+
+static void supervisor_close(struct supervisor *k)
+{
+	struct supervisor **p = &k->all->list;
+	bool spoke = k->hello;
+	int err;
+
+	while (*p != k)
+		p = &(*p)->next;
+	*p = k->next;
+	while (k->requests)
+		request_end(k->requests, -ENOTCONN, NULL, NULL);
+	if (spoke)
+		k->all->events->gone(k->all->arg, k);
+	uv_poll_stop(&k->poll);
+	json_decref(k->hello);
+	jsonline_close(&k->line);
+	uv_close((uv_handle_t *)&k->poll, free_handle);
+	if (k->all->stopping)
+		return;
+	/*
+	 * Reconnect in case a new supervisor already uses the name. Otherwise this removes the stale
+	 * socket.
+	 */
+	err = supervisors_connect(k->all, k->name);
+	if (!spoke && (err == -ENOENT || err == -ECONNREFUSED))
+		k->all->events->unheard(k->all->arg, k->name);
+}
+
+static int supervisor_hello_line(struct supervisor *k, json_t *hello)
+{
+	const char *name = json_string_value(json_object_get(hello, "name"));
+
+	if (k->hello || !name || strcmp(name, k->name) != 0)
+		return -EPROTO;
+	k->hello = json_incref(hello);
+	parse_status(k);
+	k->all->events->hello(k->all->arg, k);
+	return 0;
+}
+
+static int supervisor_line(struct supervisor *k, json_t *line)
+{
+	json_t *o;
+
+	o = json_object_get(line, "hello");
+	if (o)
+		return supervisor_hello_line(k, o);
+	if (!k->hello)
+		return -EPROTO;
+	o = json_object_get(line, "event");
+	if (o) {
+		if (json_object_get(o, "state"))
+			json_object_set(k->hello, "state", json_object_get(o, "state"));
+		if (json_object_get(o, "health"))
+			json_object_set(k->hello, "health", json_object_get(o, "health"));
+		parse_status(k);
+		k->all->events->event(
+			k->all->arg, k,
+			lookup_name(o, "kind", event_names, sizeof(event_names) / sizeof(*event_names)), o);
+		return 0;
+	}
+	supervisor_answer(k, line);
+	return 0;
+}
+
+static void supervisor_readable(uv_poll_t *poll, int status, int events)
+{
+	struct supervisor *k = poll->data;
+	ssize_t n = status < 0 ? status : jsonline_fill(&k->line);
+	json_t *line;
+	int r = 0;
+
+	(void)events;
+	while (n > 0 && (r = jsonline_next(&k->line, &line)) > 0) {
+		r = supervisor_line(k, line);
+		json_decref(line);
+		if (r < 0)
+			break;
+	}
+	if (r < 0)
+		log_err("application %s: protocol error on the connection to its supervisor", k->name);
+	if (r < 0 || n == 0 || (n < 0 && n != -EAGAIN))
+		supervisor_close(k);
+}
+
+static int supervisor_socket(const char *name)
+{
+	struct sockaddr_un sa = {.sun_family = AF_UNIX};
+	_close_ int fd = -1;
+	int err;
+
+	if (snprintf(sa.sun_path, sizeof(sa.sun_path), SUPERVISOR_DIR "/%s", name) >=
+	    (int)sizeof(sa.sun_path))
+		return -ENAMETOOLONG;
+	fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	if (fd < 0)
+		return -errno;
+	if (connect(fd, (struct sockaddr *)&sa, sizeof(sa)) < 0) {
+		err = -errno;
+		if (err == -ECONNREFUSED)
+			unlink(sa.sun_path);
+		return err;
+	}
+	return take_fd(fd);
+}
+
+int supervisors_connect(struct supervisors *ks, const char *name)
+{
+	struct supervisor *k;
+	int fd;
+
+	for (k = ks->list; k; k = k->next)
+		if (strcmp(k->name, name) == 0)
+			return 0;
+	fd = supervisor_socket(name);
+	if (fd < 0)
+		return fd;
+	k = calloc(1, sizeof(*k));
+	if (!k) {
+		close(fd);
+		return -ENOMEM;
+	}
+	k->all = ks;
+	snprintf(k->name, sizeof(k->name), "%s", name);
+	jsonline_init(&k->line, fd);
+	uv_poll_init(ks->netd->loop, &k->poll, fd);
+	k->poll.data = k;
+	uv_poll_start(&k->poll, UV_READABLE, supervisor_readable);
+	k->next = ks->list;
+	ks->list = k;
+	return 0;
+}
+
+/* A supervisor renames its socket into place after listen(), so a new entry is ready for connections. */
+static void dir_changed(uv_fs_event_t *h, const char *file, int events, int status)
+{
+	struct supervisors *ks = h->data;
+
+	(void)events;
+	if (status == 0 && file && *file != '.' && strlen(file) <= APP_NAME_MAX)
+		supervisors_connect(ks, file);
+}
+
+static void dir_scan(struct supervisors *ks)
+{
+	DIR *d = opendir(SUPERVISOR_DIR);
+	struct dirent *e;
+
+	while (d && (e = readdir(d)))
+		if (*e->d_name != '.' && strlen(e->d_name) <= APP_NAME_MAX)
+			supervisors_connect(ks, e->d_name);
+	if (d)
+		closedir(d);
+}
+
+int supervisors_start(struct netd *n, const struct supervisor_events *events, void *arg,
+		      struct supervisors **out)
+{
+	struct supervisors *ks;
+	int err;
+
+	if (mkdir(SUPERVISOR_DIR, 0700) < 0 && errno != EEXIST)
+		return -errno;
+	ks = calloc(1, sizeof(*ks));
+	if (!ks)
+		return -ENOMEM;
+	ks->netd = n;
+	ks->events = events;
+	ks->arg = arg;
+	uv_fs_event_init(n->loop, &ks->dir);
+	ks->dir.data = ks;
+	err = uv_fs_event_start(&ks->dir, dir_changed, SUPERVISOR_DIR, 0);
+	if (err < 0)
+		log_warn("cannot watch %s: %s", SUPERVISOR_DIR, uv_strerror(err));
+	*out = ks;
+	dir_scan(ks);
+	return 0;
+}
+
+void supervisors_stop(struct supervisors *ks)
+{
+	if (!ks)
+		return;
+	ks->stopping = true;
+	for (struct supervisor *k; (k = ks->list);) {
+		/*
+		 * Run no callbacks. The applications keep running, and the supervisors finish their pending
+		 * requests.
+		 */
+		while (k->requests)
+			request_drop(k->requests);
+		json_decref(k->hello);
+		k->hello = NULL;
+		supervisor_close(k);
+	}
+	uv_close((uv_handle_t *)&ks->dir, free_handle);
+}
+
+/* ---- spawning a supervisor on the migration target ---- */
+
+static void spawn_exited(uv_process_t *p, int64_t status, int sig)
+{
+	if (status || sig)
+		log_err("cannot start the supervisor for a migrated application");
+	uv_close((uv_handle_t *)p, free_handle);
+}
+
+struct spawn_pipe {
+	uv_pipe_t pipe;
+	uv_write_t write;
+	char *text;
+};
+
+static void spawn_pipe_free(uv_handle_t *h)
+{
+	struct spawn_pipe *s = h->data;
+
+	free(s->text);
+	free(s);
+}
+
+static void spawn_written(uv_write_t *w, int status)
+{
+	struct spawn_pipe *s = w->data;
+
+	(void)status;
+	uv_close((uv_handle_t *)&s->pipe, spawn_pipe_free);
+}
+
+int supervisors_spawn(struct supervisors *ks, json_t *desc)
+{
+	char *argv[] = {"ssi-run", "--keeper", NULL};
+	uv_process_t *p = calloc(1, sizeof(*p));
+	struct spawn_pipe *s = calloc(1, sizeof(*s));
+	uv_stdio_container_t stdio[3] = {
+		{.flags = UV_CREATE_PIPE | UV_READABLE_PIPE},
+		{.flags = UV_INHERIT_FD, .data.fd = 2},
+		{.flags = UV_INHERIT_FD, .data.fd = 2},
+	};
+	uv_process_options_t o = {.exit_cb = spawn_exited, .file = "ssi-run", .args = argv};
+	uv_buf_t buf;
+	int err;
+
+	if (!p || !s) {
+		free(p);
+		free(s);
+		return -ENOMEM;
+	}
+	p->data = p;
+	s->text = json_dumps(desc, JSON_COMPACT);
+	uv_pipe_init(ks->netd->loop, &s->pipe, 0);
+	s->pipe.data = s->write.data = s;
+	stdio[0].data.stream = (uv_stream_t *)&s->pipe;
+	o.stdio = stdio;
+	o.stdio_count = 3;
+	o.flags = UV_PROCESS_DETACHED;
+	err = uv_spawn(ks->netd->loop, p, &o);
+	if (err < 0) {
+		uv_close((uv_handle_t *)p, free_handle);
+		uv_close((uv_handle_t *)&s->pipe, spawn_pipe_free);
+		return err;
+	}
+	buf = uv_buf_init(s->text, (unsigned int)strlen(s->text));
+	err = uv_write(&s->write, (uv_stream_t *)&s->pipe, &buf, 1, spawn_written);
+	if (err < 0)
+		uv_close((uv_handle_t *)&s->pipe, spawn_pipe_free);
+	return err;
+}

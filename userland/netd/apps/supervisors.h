@@ -1,0 +1,108 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Connections to the supervisors of this node's applications (protocol: lib/proto/supervisor.h). netd discovers
+ * supervisors by their sockets in SUPERVISOR_DIR, both at startup and as they appear, so applications survive a
+ * restart of netd.
+ *
+ * A struct supervisor is valid from the `hello` callback until `gone` returns.
+ */
+#ifndef SSI_SUPERVISORS_H
+#define SSI_SUPERVISORS_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "userland/lib/proto/supervisor.h"
+
+struct supervisor;
+struct supervisors;
+struct netd;
+
+#define SUPERVISOR_MS 10000 /* timeout for requests that the supervisor answers immediately */
+
+struct supervisor_events {
+	void (*hello)(void *arg, struct supervisor *k);
+	void (*event)(void *arg, struct supervisor *k, enum supervisor_event what, json_t *event);
+	/* The connection closed. The supervisor is gone, and so is its local application. */
+	void (*gone)(void *arg, struct supervisor *k);
+	/*
+	 * A supervisor exited before it sent its hello (it may have been stopped by a signal), and no other
+	 * supervisor has taken over its socket.
+	 */
+	void (*unheard)(void *arg, const char *name);
+};
+
+int supervisors_start(struct netd *n, const struct supervisor_events *events, void *arg,
+		      struct supervisors **out);
+/*
+ * Close all connections. Pending requests are dropped without calling their callbacks, so that nothing is
+ * decided during shutdown.
+ */
+void supervisors_stop(struct supervisors *ks);
+
+/* Connect now instead of waiting for the directory change notification. Returns 0 or -errno. */
+int supervisors_connect(struct supervisors *ks, const char *name);
+struct supervisor *supervisors_find(struct supervisors *ks, const char *name);
+
+void supervisors_each(struct supervisors *ks, struct netd *n, void (*fn)(struct netd *n, const char *name));
+
+/*
+ * Start a supervisor that waits for the images of an application. `desc` is the hello of the source's
+ * supervisor. The new supervisor connects like any other. Returns 0 or -errno.
+ */
+int supervisors_spawn(struct supervisors *ks, json_t *desc);
+
+const char *supervisor_name(const struct supervisor *k);
+
+/* Latest result of the health check (`ssi-run --health`). */
+enum supervisor_health {
+	SUPERVISOR_UNASKED /* no result yet, or no check */,
+	SUPERVISOR_SERVES,
+	SUPERVISOR_FAILS
+};
+
+/*
+ * The supervisor's most recently reported status; see lib/proto/supervisor.h. Missing strings are "". The structure
+ * and its strings are borrowed.
+ */
+struct supervisor_said {
+	enum supervisor_state state;
+	enum supervisor_health health;
+	uint32_t pid;
+	uint64_t cgroup_id;
+	const char *origin, *data_node;
+	bool data;	  /* the application has --data directories, which migrate with it */
+	bool source_node; /* outgoing connections use the node's address */
+	bool undecided;
+	/* Protocol features that the supervisor supports. A supervisor may be older than netd. */
+	bool rounds, conns, early, awaits, share, still, alone, permits, groups, program, streams;
+};
+/* Returns an empty status if `k` is NULL. */
+const struct supervisor_said *supervisor_said(const struct supervisor *k);
+enum supervisor_state supervisor_state(const struct supervisor *k);
+const char *supervisor_state_name(enum supervisor_state state);
+/*
+ * Returns the status as raw JSON, from which another node can spawn a supervisor, or NULL if `k` is NULL.
+ * The reference is borrowed.
+ */
+json_t *supervisor_hello(const struct supervisor *k);
+
+/*
+ * Completion callback of supervisor_call(). It runs exactly once, unless supervisors_stop() is called first. With
+ * status 0, either `ok` or `error` ({"error","code","remedy"}) is set. With -ETIMEDOUT or -ENOTCONN, both
+ * are NULL.
+ */
+typedef void supervisor_done_fn(void *arg, int status, json_t *ok, json_t *error);
+/*
+ * Signal the supervisor. SIGCONT resumes a supervisor that was stopped and is blocking its application.
+ * SIGKILL removes one that is unresponsive and no longer needed.
+ */
+void supervisor_signal(struct supervisor *k, int sig);
+/* A `done` callback for requests whose reply is irrelevant. */
+void supervisor_ignore(void *arg, int status, json_t *ok, json_t *error);
+/* Send `request` (stolen) to the supervisor, with `fd` unless it is -1. The caller still owns `fd`. */
+void supervisor_call(struct supervisor *k, json_t *request, int fd, unsigned int timeout_ms,
+		     supervisor_done_fn *done, void *arg);
+
+#endif

@@ -1,0 +1,456 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Tests whether frames to a VIP's shared MAC reach all nodes.
+ *
+ * The lowest-numbered node that exposes the VIP coordinates the test. In each round it sends probe frames
+ * to the shared MAC and has another node send some too (the echo), to test its own reception. It then asks
+ * every node how many frames arrived. Only nodes that reply are counted, so a network partition is not
+ * mistaken for a switch that does not flood. flood_rules.h schedules and evaluates the rounds. The result
+ * is stored in the `way` entry (front_entries.h).
+ */
+#include "flood.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "userland/netd/datapath/datapath_int.h"
+#include "flood_rules.h"
+#include "front_entries.h"
+#include "userland/lib/util/log.h"
+#include "userland/netd/host/flood_probe.h"
+
+#define TICK_MS 500
+#define STEP_MS 10
+#define STEPS	100 /* steps per large round */
+#define ASK_MS	3000
+
+/* The frames that this node sends in one round. */
+struct burst {
+	enum flood_kind kind; /* 0 if no burst is in progress */
+	unsigned int frames, tried, sent, step;
+	struct peer_call *call; /* the coordinator's echo request */
+};
+
+/* Probe state of one VIP on this node. */
+struct ear {
+	int fd; /* probe socket, or -1 */
+	int ifindex;
+	uint64_t since_ms; /* vip_value.since_ms, which identifies this instance of the VIP */
+	enum flood_kind kind;
+	struct burst burst;
+	uint64_t packets, counted_ms; /* VIP packet count at the coordinator's last query, and its time */
+	struct flood_record record;   /* used on the coordinator only */
+};
+
+/* A test round on the coordinator. Only one runs at a time. */
+struct round {
+	enum { ROUND_NONE, ROUND_SENDS, ROUND_ASKS, ROUND_WRITES } state;
+	int index;
+	uint64_t since_ms; /* as in struct ear */
+	unsigned int frames, sent, echoed;
+	int waits; /* ROUND_SENDS: bursts still running (own and echo) */
+};
+
+struct flood {
+	struct datapath *dp; /* NULL after flood_stop() */
+	struct beat tick;
+	uv_timer_t step;
+	int refs; /* held by the timer and by a round's pending requests */
+	struct round round;
+	unsigned int rounds;
+	struct ear ear[DATAPATH_VIPS];
+};
+
+static void begin_round(void *arg);
+
+/* Drops a reference. Returns false if flood_stop() has been called. */
+static bool put(struct flood *f)
+{
+	if (--f->refs)
+		return f->dp;
+	free(f);
+	return false;
+}
+
+/* ---- participants ---- */
+
+/*
+ * Lists the nodes that expose the VIP and run netd, the coordinator first. Returns 0 while a serving node
+ * does not support director mode.
+ */
+static size_t list_participants(const struct datapath *dp, const struct vip *v, uint32_t nodes[NODES_MAX])
+{
+	const struct kddm_object *obj;
+	struct link_entry link;
+	size_t n = 0;
+
+	kddm_for_each(kddm_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
+	{
+		const struct node_info *info = obj->value;
+
+		if (!nodes_in_datapath(info))
+			continue;
+		if (!link_entry_get(dp, v, info->number, &link)) {
+			if (info->flags & NODE_SERVES)
+				return 0;
+		} else if (!(info->flags & NODE_AWAY) && n < NODES_MAX) {
+			nodes[n++] = info->number;
+			if (info->number < nodes[0]) {
+				nodes[n - 1] = nodes[0];
+				nodes[0] = info->number;
+			}
+		}
+	}
+	return n;
+}
+
+bool flood_undecided(const struct datapath *dp, const struct vip *v)
+{
+	const struct kddm_object *obj;
+	size_t n = 0;
+
+	kddm_for_each(kddm_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj) n += nodes_in_datapath(obj->value);
+	return v->value.mode == VIP_AUTO && n > 1 && !way_entry_get(dp, v).way;
+}
+
+/* ---- sending ---- */
+
+static void query_counts(struct flood *f);
+
+static void burst_end(struct flood *f, struct ear *e)
+{
+	struct burst b = e->burst;
+
+	e->burst = (struct burst){};
+	if (b.kind == FLOOD_ECHO) {
+		peer_call_answer(b.call, json_pack("{si}", "sent", b.sent));
+	} else if (b.kind == FLOOD_COORDINATOR) {
+		f->round.sent = b.sent;
+		query_counts(f);
+	}
+}
+
+/* A burst ends one step after its last frame, which has arrived by then. */
+static void on_step(uv_timer_t *t)
+{
+	struct flood *f = t->data;
+	bool any = false;
+
+	for (int i = 0; i < DATAPATH_VIPS; i++) {
+		const struct vip *v = &f->dp->vips[i];
+		struct burst *b = &f->ear[i].burst;
+		unsigned int due = b->frames > FLOOD_FEW ? b->frames * ++b->step / STEPS : b->frames;
+
+		if (b->tried == b->frames) {
+			burst_end(f, &f->ear[i]);
+			continue;
+		}
+		b->sent += flood_probe_send(f->ear[i].fd, v->value.mac, v->link.mac, b->kind, due - b->tried);
+		b->tried = due;
+		any = true;
+	}
+	if (!any)
+		uv_timer_stop(t);
+}
+
+static void burst_begin(struct flood *f, struct ear *e, struct burst b)
+{
+	e->burst = b;
+	if (!uv_is_active((uv_handle_t *)&f->step))
+		uv_timer_start(&f->step, on_step, 0, STEP_MS);
+}
+
+/* ---- request handlers on every node ---- */
+
+/* Returns the probe state for the requested VIP, or NULL after sending an error reply. */
+static struct ear *probe_for_request(struct netd *n, json_t *request, struct peer_call *call)
+{
+	struct flood *f = n->datapath ? n->datapath->flood : NULL;
+	json_int_t index = json_integer_value(json_object_get(request, "index"));
+
+	if (f && index >= 0 && index < DATAPATH_VIPS && f->ear[index].fd >= 0 && f->dp->vips[index].exposed)
+		return &f->ear[index];
+	peer_call_answer(call, json_pack("{ss,si}", "error", "the VIP is not exposed on this node", "code",
+					 CTL_FAILED));
+	return NULL;
+}
+
+static void on_echo(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	json_int_t frames = json_integer_value(json_object_get(request, "frames"));
+	struct ear *e = probe_for_request(arg, request, call);
+	struct netd *n = arg;
+
+	if (e && (e->burst.kind || frames < 1 || frames > FLOOD_MOST))
+		peer_call_answer(call, json_pack("{ss,si}", "error",
+						 "a probe is already running, or the frame count is invalid",
+						 "code", CTL_FAILED));
+	else if (e)
+		burst_begin(n->datapath->flood, e,
+			    (struct burst){.kind = FLOOD_ECHO, .frames = (unsigned int)frames, .call = call});
+}
+
+/* Returns the VIP's incoming packets per second since the last call. */
+static unsigned int traffic(struct datapath *dp, struct ear *e)
+{
+	uint64_t now = uv_now(dp->netd->loop), packets = 0, rate = 0;
+	struct dip_stats stats;
+
+	if (!dp->bpf || dip_bpf_stats_of(dp->bpf, dp->vips[e - dp->flood->ear].slot, &stats))
+		return 0;
+	for (int reason = 0; reason < DIP_REASONS_MAX; reason++)
+		packets += stats.reason[DIP_IN][reason];
+	if (e->counted_ms && now > e->counted_ms && packets > e->packets)
+		rate = (packets - e->packets) * 1000 / (now - e->counted_ms);
+	e->packets = packets;
+	e->counted_ms = now;
+	return rate > FLOOD_MOST ? FLOOD_MOST : (unsigned int)rate;
+}
+
+static void on_count_request(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	struct ear *e = probe_for_request(arg, request, call);
+	struct netd *n = arg;
+
+	if (e)
+		peer_call_answer(call,
+				 json_pack("{si,si,si}", "kind", e->kind, "heard",
+					   flood_probe_received(e->fd), "traffic", traffic(n->datapath, e)));
+}
+
+/* ---- coordinator ---- */
+
+static unsigned int failed_at(const struct way_entry *way)
+{
+	return way->way == WAY_FRONT ? way->rate ?: FLOOD_FEW : 0;
+}
+
+static void round_end(struct flood *f)
+{
+	f->round.state = ROUND_NONE;
+	begin_round(f);
+}
+
+static void on_mode_written(void *arg, const struct kddm_result *res)
+{
+	if (put(arg))
+		round_end(arg);
+}
+
+static void write_mode(struct flood *f, const struct vip *v, const struct way_entry *way)
+{
+	struct kddm_batch *b = kddm_batch_new(f->dp->netd->kddm, true);
+	struct ipaddr addr = vips_addr(v);
+
+	if (!b || way_entry_put(f->dp, b, v, way) <= 0) {
+		kddm_batch_free(b);
+		round_end(f);
+		return;
+	}
+	log_notice("%s %s: %s", ipaddr_text(&addr),
+		   way->way == WAY_FRONT ? "switches to director mode" : "uses the shared MAC", way->why);
+	f->round.state = ROUND_WRITES;
+	f->refs++;
+	kddm_submit(b, on_mode_written, f);
+}
+
+/* Returns the mode that the round's results suggest, or WAY_UNKNOWN if no other node took part. */
+static struct way_entry evaluate_round(struct flood *f, json_t *answers, struct flood_record *record)
+{
+	const char *self = datapath_node_name(f->dp, datapath_self(f->dp)), *node;
+	struct way_entry way = {.why = "all nodes receive frames sent to the shared MAC"};
+	json_t *answer;
+
+	record->traffic = 0;
+	json_object_foreach(answers, node, answer)
+	{
+		bool own = !strcmp(node, self);
+		unsigned int sent = own ? f->round.echoed : f->round.sent;
+		int kind, heard, rate;
+
+		if (json_unpack(answer, "{si,si,si}", "kind", &kind, "heard", &heard, "traffic", &rate) ||
+		    kind != (own ? FLOOD_ECHO : FLOOD_COORDINATOR) || !sent)
+			continue;
+		if (rate > (int)record->traffic)
+			record->traffic = rate;
+		if (!own && !way.way)
+			way.way = WAY_SHARED;
+		if (flood_passed(sent, heard) || way.way == WAY_FRONT)
+			continue;
+		way = (struct way_entry){.way = WAY_FRONT, .rate = f->round.frames};
+		snprintf(way.why, sizeof(way.why), "%.64s received %d of %u frames%s sent to the shared MAC",
+			 node, heard, sent, f->round.frames > FLOOD_FEW ? " a second" : "");
+	}
+	return way;
+}
+
+static void on_counts(void *arg, json_t *answers)
+{
+	struct flood *f = arg;
+	struct way_entry stands, found;
+	const struct vip *v;
+	struct ear *e;
+	uint64_t now;
+
+	if (!put(f))
+		return;
+	v = &f->dp->vips[f->round.index];
+	e = &f->ear[f->round.index];
+	now = uv_now(f->dp->netd->loop);
+	if (e->fd < 0 || e->since_ms != f->round.since_ms) {
+		round_end(f);
+		return;
+	}
+	stands = way_entry_get(f->dp, v);
+	found = evaluate_round(f, answers, &e->record);
+	if (!found.way)
+		e->record = (struct flood_record){.round_ms = now};
+	else if (flood_record_round(&e->record, failed_at(&stands), f->round.frames, found.way == WAY_SHARED,
+				    now) ||
+		 (!stands.way && found.way == WAY_SHARED)) {
+		write_mode(f, v, &found);
+		return;
+	}
+	round_end(f);
+}
+
+/* Queries all nodes once both bursts have finished. */
+static void query_counts(struct flood *f)
+{
+	json_t *request;
+
+	if (--f->round.waits || !f->dp)
+		return;
+	f->round.state = ROUND_ASKS;
+	f->refs++;
+	request = json_pack("{si}", "index", f->round.index);
+	datapath_ask(f->dp, 0, "flood-heard", request, ASK_MS, on_counts, f);
+	json_decref(request);
+}
+
+static void on_echo_done(void *arg, int status, json_t *answer)
+{
+	struct flood *f = arg;
+
+	if (!put(f))
+		return;
+	f->round.echoed = (unsigned int)json_integer_value(json_object_get(answer, "sent"));
+	query_counts(f);
+}
+
+/* Starts a round for this VIP. Returns false if none is due. */
+static bool try_address(struct flood *f, int index)
+{
+	const struct vip *v = &f->dp->vips[index];
+	struct ear *e = &f->ear[index];
+	struct way_entry stands;
+	uint32_t nodes[NODES_MAX];
+	unsigned int frames;
+	json_t *request;
+	size_t n;
+
+	if (e->kind != FLOOD_ECHO || e->burst.kind || !v->exposed)
+		return false;
+	stands = way_entry_get(f->dp, v);
+	frames = flood_due(&e->record, failed_at(&stands), uv_now(f->dp->netd->loop));
+	n = frames ? list_participants(f->dp, v, nodes) : 0;
+	if (n < 2)
+		return false;
+	f->round = (struct round){
+		.state = ROUND_SENDS, .index = index, .since_ms = e->since_ms, .frames = frames, .waits = 2};
+	burst_begin(f, e, (struct burst){.kind = FLOOD_COORDINATOR, .frames = frames});
+	f->refs++;
+	request = json_pack("{si,si}", "index", index, "frames", frames);
+	peer_call(f->dp->netd->peers, nodes[1 + f->rounds++ % (n - 1)], "flood-echo", request, ASK_MS,
+		  on_echo_done, f);
+	json_decref(request);
+	return true;
+}
+
+/* Goes through the VIPs round-robin, starting after the one tested last. */
+static void begin_round(void *arg)
+{
+	struct flood *f = arg;
+
+	for (int i = 1; i <= DATAPATH_VIPS && f->round.state == ROUND_NONE && f->dp->synced; i++)
+		if (try_address(f, (f->round.index + i) % DATAPATH_VIPS))
+			return;
+}
+
+/* ---- start and stop ---- */
+
+static void probe_close(struct flood *f, struct ear *e)
+{
+	burst_end(f, e);
+	if (e->fd >= 0)
+		close(e->fd);
+	*e = (struct ear){.fd = -1};
+}
+
+static void probe_update(struct flood *f, struct ear *e, const struct vip *v)
+{
+	bool wanted = f->dp->synced && v->exposed && v->value.mode == VIP_AUTO;
+	uint32_t nodes[NODES_MAX];
+	enum flood_kind kind;
+
+	if (e->fd >= 0 && (!wanted || e->ifindex != v->link.index || e->since_ms != v->value.since_ms))
+		probe_close(f, e);
+	if (!wanted)
+		return;
+	if (e->fd < 0)
+		*e = (struct ear){.fd = flood_probe_open(v->link.index),
+				  .ifindex = v->link.index,
+				  .since_ms = v->value.since_ms};
+	kind = list_participants(f->dp, v, nodes) && nodes[0] == datapath_self(f->dp) ? FLOOD_ECHO
+										      : FLOOD_COORDINATOR;
+	if (e->fd >= 0 && kind != e->kind && !flood_probe_listen(e->fd, v->value.mac, kind))
+		e->kind = kind;
+}
+
+void flood_update(struct datapath *dp)
+{
+	for (int i = 0; i < DATAPATH_VIPS; i++)
+		probe_update(dp->flood, &dp->flood->ear[i], &dp->vips[i]);
+	begin_round(dp->flood);
+}
+
+int flood_start(struct datapath *dp)
+{
+	struct flood *f = calloc(1, sizeof(*f));
+
+	if (!f)
+		return -ENOMEM;
+	f->dp = dp;
+	f->refs = 1;
+	for (int i = 0; i < DATAPATH_VIPS; i++)
+		f->ear[i].fd = -1;
+	uv_timer_init(dp->netd->loop, &f->step);
+	f->step.data = f;
+	f->tick = (struct beat){.every_ms = TICK_MS, .due = begin_round, .arg = f};
+	beat_start(&f->tick);
+	dp->flood = f;
+	return peer_handle(dp->netd->peers, "flood-echo", on_echo, dp->netd)
+		       ?: peer_handle(dp->netd->peers, "flood-heard", on_count_request, dp->netd);
+}
+
+static void on_closed(uv_handle_t *timer)
+{
+	put(timer->data);
+}
+
+void flood_stop(struct datapath *dp)
+{
+	struct flood *f = dp->flood;
+
+	if (!f)
+		return;
+	dp->flood = NULL;
+	f->dp = NULL;
+	beat_stop(&f->tick);
+	for (int i = 0; i < DATAPATH_VIPS; i++)
+		probe_close(f, &f->ear[i]);
+	uv_close((uv_handle_t *)&f->step, on_closed);
+}

@@ -1,0 +1,473 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Director selection and takeover. on_update() derives everything from the replicated tables: this node
+ * publishes its interfaces, takes over the VIPs that the plan assigns to it, and records in its BPF tables
+ * whether it answers ARP and neighbour solicitations. A takeover needs no ordering between the two nodes,
+ * because both forward whatever they receive.
+ */
+#include "front.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "userland/netd/datapath/datapath_int.h"
+#include "flood.h"
+#include "front_backup.h"
+#include "front_entries.h"
+#include "front_hooks.h"
+#include "front_plan.h"
+#include "front_tunnel.h"
+#include "userland/lib/util/log.h"
+#include "userland/netd/host/undo.h"
+#include "userland/netd/member/member.h"
+#include "userland/netd/member/member_drain.h"
+
+#define RETRY_MS      200 /* delay after a failed write */
+#define ANNOUNCEMENTS 3	  /* announcements per change, since a frame may be lost */
+#define ANNOUNCE_MS   500
+
+static_assert(FRONT_NODES == NODES_MAX + 1, "the plan needs an element for every node");
+
+/* The state that this node last applied for one VIP. */
+struct acted {
+	uint32_t flags; /* DIP_VIP_* */
+	uint32_t front;
+	struct front_pair pair; /* as last passed to the load-balanced ports */
+	size_t nodes;		/* number of nodes that expose the VIP */
+	int tells;		/* announcements still to be sent */
+};
+
+struct front {
+	struct datapath *dp; /* NULL after front_stop() */
+	uv_timer_t look, tell;
+	int refs; /* held by the timers and by a pending write */
+	bool writes;
+	struct front_backup *deputy;
+	struct front_hooks *hooks;
+	struct acted acted[DATAPATH_VIPS];
+	struct front_seat seats[DATAPATH_VIPS];
+};
+
+static void put(struct front *f)
+{
+	if (!--f->refs)
+		free(f);
+}
+
+static const char *text_of(const struct vip *v)
+{
+	struct ipaddr addr = vips_addr(v);
+
+	return ipaddr_text(&addr);
+}
+
+bool front_wanted(const struct datapath *dp, const struct vip *v)
+{
+	if (v->value.mode == VIP_AUTO)
+		return way_entry_get(dp, v).way == WAY_FRONT;
+	return v->value.mode != VIP_SHARED;
+}
+
+uint32_t front_flags(const struct datapath *dp, const struct vip *v)
+{
+	if (!front_wanted(dp, v))
+		return 0;
+	if (front_entry_get(dp, v).node == datapath_self(dp) ||
+	    (dp->front && front_backup_announces(dp->front->deputy, v)))
+		return DIP_VIP_FRONT | DIP_VIP_SPEAKS;
+	return DIP_VIP_FRONT;
+}
+
+struct front_pair front_pair_of(const struct datapath *dp, const struct vip *v)
+{
+	return dp->front ? dp->front->acted[v->value.index].pair : (struct front_pair){};
+}
+
+/* ---- planning ---- */
+
+static enum front_fit fit_of(const struct datapath *dp, const struct vip *v, const struct node_info *info)
+{
+	struct link_entry link;
+
+	/* A routed VIP (tunnel mode) can be directed by any node, since the hooks set the route. */
+	if (!link_entry_get(dp, v, info->number, &link) || (link.far && v->value.mode != VIP_TUNNEL))
+		return FIT_NONE;
+	if (member_drained(dp->netd->member, info->number))
+		return FIT_DRAINED;
+	return info->flags & NODE_AWAY ? FIT_AWAY : FIT_GOOD;
+}
+
+static void plan(const struct datapath *dp, struct front_seat seats[DATAPATH_VIPS])
+{
+	const struct kddm_object *obj;
+
+	memset(seats, 0, DATAPATH_VIPS * sizeof(*seats));
+	for (int i = 0; i < DATAPATH_VIPS; i++) {
+		const struct vip *v = &dp->vips[i];
+
+		if (!v->used || !front_wanted(dp, v))
+			continue;
+		seats[i].seed = (uint64_t)i << 32;
+		seats[i].holder = (uint16_t)front_entry_get(dp, v).node;
+		kddm_for_each(kddm_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
+		{
+			const struct node_info *info = obj->value;
+
+			seats[i].fit[info->number % FRONT_NODES] = fit_of(dp, v, info);
+		}
+	}
+	front_plan(seats, DATAPATH_VIPS);
+}
+
+/* ---- replicated entries written by this node ---- */
+
+static int fill_link(struct datapath *dp, struct kddm_batch *b, const struct vip *v)
+{
+	struct link_entry link = {.far = v->far};
+
+	/* the previous netd's programs are still running */
+	if (!v->exposed && datapath_state_busy(dp->state))
+		return 0;
+	memcpy(link.mac, v->link.mac, sizeof(link.mac));
+	return link_entry_put(dp, b, v, v->exposed && v->link.carrier ? &link : NULL);
+}
+
+static int fill_front(struct front *f, struct kddm_batch *b, const struct vip *v)
+{
+	const struct front_seat *seat = &f->seats[v->value.index];
+	struct front_entry e = front_entry_get(f->dp, v);
+	uint32_t self = datapath_self(f->dp);
+
+	if (e.node == self && seat->fit[self] == FIT_NONE)
+		return front_entry_put(f->dp, b, v, NULL);
+	if (e.node == self) {
+		e.step = front_hooks_step(f->hooks, v, &e);
+		return front_entry_put(f->dp, b, v, &e);
+	}
+	if (seat->next != self && !(seat->deputy == self && front_backup_takes(f->deputy, v)))
+		return 0;
+	e = (struct front_entry){.node = self, .former = e.node ?: f->acted[v->value.index].front};
+	return front_entry_put(f->dp, b, v, &e);
+}
+
+static void on_update(uv_timer_t *t);
+
+static void on_written(void *arg, const struct kddm_result *res)
+{
+	struct front *f = arg;
+
+	f->writes = false;
+	if (f->dp)
+		uv_timer_start(&f->look, on_update, kddm_result_error(res) ? RETRY_MS : 0, 0);
+	put(f);
+}
+
+static void write_entries(struct front *f)
+{
+	struct datapath *dp = f->dp;
+	struct kddm_batch *b = f->writes ? NULL : kddm_batch_new(dp->netd->kddm, false);
+	bool any;
+
+	if (!b)
+		return;
+	any = front_entries_sweep(dp, b) > 0;
+	for (int i = 0; i < DATAPATH_VIPS; i++) {
+		if (!dp->vips[i].used)
+			continue;
+		any |= fill_link(dp, b, &dp->vips[i]) > 0;
+		any |= fill_front(f, b, &dp->vips[i]) > 0;
+	}
+	if (!any) {
+		kddm_batch_free(b);
+		return;
+	}
+	f->writes = true;
+	f->refs++;
+	kddm_submit(b, on_written, f);
+}
+
+/* ---- local actions ---- */
+
+static void on_announce(uv_timer_t *t)
+{
+	struct front *f = t->data;
+	bool more = false;
+
+	for (int i = 0; i < DATAPATH_VIPS; i++) {
+		if (!f->acted[i].tells)
+			continue;
+		if (f->dp->vips[i].exposed)
+			vips_announce(&f->dp->vips[i]);
+		more |= --f->acted[i].tells;
+	}
+	if (more)
+		uv_timer_start(t, on_announce, ANNOUNCE_MS, 0);
+}
+
+static size_t count_fit(const struct front_seat *seat)
+{
+	size_t n = 0;
+
+	for (int node = 1; node < FRONT_NODES; node++)
+		n += seat->fit[node] != FIT_NONE;
+	return n;
+}
+
+static void report_director(struct datapath *dp, const struct vip *v, uint32_t node)
+{
+	log_notice("%s is the director of %s", datapath_node_name(dp, node), text_of(v));
+	ctl_publish(dp->netd->ctl, "vip",
+		    json_pack("{ss,ss,ss}", "change", "front", "addr", text_of(v), "node",
+			      datapath_node_name(dp, node)));
+}
+
+static void apply_director(struct front *f, struct vip *v)
+{
+	const struct front_seat *seat = &f->seats[v->value.index];
+	struct acted *was = &f->acted[v->value.index];
+	uint32_t flags = front_flags(f->dp, v);
+	size_t nodes = count_fit(seat);
+
+	if (flags != v->flags)
+		vips_set_table(f->dp, v);
+	/* With LRO, the NIC would merge packets into ones that cannot be forwarded. */
+	if (flags && undo_no_lro(&v->link))
+		log_warn("cannot disable large receive offload on %s: large packets will be lost",
+			 v->link.name);
+	if (seat->holder && seat->holder != was->front)
+		report_director(f->dp, v, seat->holder);
+	/*
+	 * Announce after a node failure too. A neighbour that missed a takeover may still use the previous
+	 * director.
+	 */
+	if (flags != was->flags || nodes < was->nodes) {
+		was->tells = ANNOUNCEMENTS;
+		uv_timer_start(&f->tell, on_announce, 0, 0);
+	}
+	if (seat->holder != was->pair.front || seat->deputy != was->pair.deputy) {
+		was->pair = (struct front_pair){seat->holder, seat->deputy};
+		datapath_groups_update(f->dp);
+	}
+	was->flags = flags;
+	was->nodes = nodes;
+	if (seat->holder || !flags)
+		was->front = seat->holder;
+}
+
+static void on_update(uv_timer_t *t)
+{
+	struct front *f = t->data;
+	struct datapath *dp = f->dp;
+	uint32_t self = datapath_self(dp);
+
+	if (dp->synced && member_witness(dp->netd->member, self))
+		return;
+	plan(dp, f->seats);
+	dp->tunnel_error = 0;
+	if (dp->synced && dp->bpf) {
+		front_tunnel_apply(dp);
+		datapath_nodes_peers(dp);
+	}
+	for (int i = 0; i < DATAPATH_VIPS; i++) {
+		struct vip *v = &dp->vips[i];
+		bool exposed = dp->synced && dp->bpf && v->exposed;
+
+		front_backup_watch(f->deputy, i,
+				   exposed && f->seats[i].deputy == self ? f->seats[i].holder : 0);
+		if (exposed)
+			apply_director(f, v);
+		else
+			f->acted[i] = (struct acted){};
+		if (!exposed || f->seats[i].holder != self)
+			front_hooks_end(f->hooks, i);
+	}
+	flood_update(dp);
+	if (dp->synced)
+		write_entries(f);
+}
+
+void front_schedule_update(struct datapath *dp)
+{
+	if (dp->front)
+		uv_timer_start(&dp->front->look, on_update, 0, 0);
+}
+
+/* ---- status reporting ---- */
+
+bool front_pending(const struct datapath *dp, const struct vip *v)
+{
+	struct front_entry e = front_entry_get(dp, v);
+
+	return front_wanted(dp, v) ? !e.node || e.step == FRONT_TAKING : flood_undecided(dp, v);
+}
+
+bool front_has_problem(const struct datapath *dp, const struct vip *v)
+{
+	struct front_entry e = front_entry_get(dp, v);
+
+	return front_wanted(dp, v) && (!e.node || e.step == FRONT_FAILED);
+}
+
+static void add_problem(json_t *list, json_t *text, const char *remedy)
+{
+	json_array_append_new(list, json_pack("{ss,so,ss}", "severity", "error", "problem", text, "remedy",
+					      remedy));
+}
+
+/*
+ * Reports nodes that do not take part. A node of an older release answers ARP with the shared MAC, which
+ * does not work in director mode.
+ */
+static void report_nonparticipants(const struct datapath *dp, const struct vip *v, json_t *list)
+{
+	const struct kddm_object *obj;
+	struct link_entry link;
+
+	kddm_for_each(kddm_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
+	{
+		const struct node_info *info = obj->value;
+
+		if (nodes_in_datapath(info) && info->flags & NODE_SERVES &&
+		    !link_entry_get(dp, v, info->number, &link))
+			add_problem(list,
+				    json_sprintf("node %s does not take part in director mode for %s",
+						 info->name, text_of(v)),
+				    "check that its interface has a carrier, or upgrade the node");
+	}
+}
+
+void front_problems(const struct datapath *dp, json_t *list)
+{
+	for (int i = 0; i < DATAPATH_VIPS; i++) {
+		const struct vip *v = &dp->vips[i];
+		uint32_t node = v->used ? front_entry_get(dp, v).node : 0;
+
+		if (node)
+			report_nonparticipants(dp, v, list);
+		if (!v->used || !front_has_problem(dp, v))
+			continue;
+		if (node)
+			add_problem(list,
+				    json_sprintf("a takeover hook for %s fails on %s", text_of(v),
+						 datapath_node_name(dp, node)),
+				    "see the hook's output with `journalctl -u netd` on that node");
+		else
+			add_problem(list, json_sprintf("%s has no director", text_of(v)),
+				    "start a node on the VIP's network");
+	}
+	if (dp->tunnel_error)
+		add_problem(list,
+			    json_sprintf("no tunnel to nodes behind a router: %s",
+					 strerror(-dp->tunnel_error)),
+			    "the tunnel needs the vxlan module, UDP port 7948, and IPv4 between the nodes");
+}
+
+void front_describe(const struct datapath *dp, const struct vip *v, json_t *o)
+{
+	struct way_entry found = way_entry_get(dp, v);
+	uint32_t node = front_wanted(dp, v) ? front_entry_get(dp, v).node : 0;
+	const char *why =
+		found.way ? found.why
+			  : "not tested yet: the test needs two nodes, and all nodes must run this release";
+
+	json_object_set_new(o, "way", json_string(front_wanted(dp, v) ? "front" : "shared"));
+	json_object_set_new(
+		o, "why", json_string(v->value.mode == VIP_AUTO ? why : "the mode is configured explicitly"));
+	json_object_set_new(o, "front", json_string(node ? datapath_node_name(dp, node) : ""));
+}
+
+enum datapath_handover datapath_front_handover(struct datapath *dp, uint32_t node, struct ipaddr *addr)
+{
+	enum datapath_handover worst = HANDOVER_DONE;
+
+	plan(dp, dp->front->seats);
+	for (int i = 0; i < DATAPATH_VIPS; i++) {
+		const struct front_seat *seat = &dp->front->seats[i];
+		enum datapath_handover is = HANDOVER_DONE;
+		struct front_entry e;
+
+		if (!seat->holder)
+			continue;
+		e = front_entry_get(dp, &dp->vips[i]);
+		if (e.node == node)
+			is = seat->next == node ? HANDOVER_NOBODY : HANDOVER_UNDER_WAY;
+		else if (e.former == node && e.step != FRONT_HAS)
+			is = e.step == FRONT_TAKING ? HANDOVER_UNDER_WAY : HANDOVER_FAILED;
+		if (is > worst) {
+			worst = is;
+			*addr = vips_addr(&dp->vips[i]);
+		}
+	}
+	return worst;
+}
+
+/* ---- apply callbacks, start and stop ---- */
+
+static void entry_changed(void *arg, const struct kddm_object *obj)
+{
+	if (front_entry_matters(obj))
+		front_schedule_update(arg);
+}
+
+static void entry_updated(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
+{
+	entry_changed(arg, obj);
+}
+
+static void node_updated(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
+{
+	front_schedule_update(arg);
+}
+
+static void reset(void *arg)
+{
+	front_schedule_update(arg);
+}
+
+static const struct kddm_linker entry_linker = {
+	.insert = entry_changed, .update = entry_updated, .remove = entry_changed, .reset = reset};
+static const struct kddm_linker node_linker = {.update = node_updated};
+
+int front_start(struct datapath *dp)
+{
+	struct front *f = calloc(1, sizeof(*f));
+
+	if (!f)
+		return -ENOMEM;
+	f->dp = dp;
+	f->refs = 2;
+	uv_timer_init(dp->netd->loop, &f->look);
+	uv_timer_init(dp->netd->loop, &f->tell);
+	f->look.data = f->tell.data = f;
+	dp->front = f;
+	f->deputy = front_backup_new(dp);
+	f->hooks = front_hooks_new(dp);
+	if (!f->deputy || !f->hooks || flood_start(dp)) {
+		front_stop(dp);
+		return -ENOMEM;
+	}
+	return kddm_link(front_entries(dp), &entry_linker, dp)
+		       ?: kddm_link(kddm_set_by_id(dp->netd->kddm, NODES_TYPE_ID), &node_linker, dp);
+}
+
+static void on_closed(uv_handle_t *timer)
+{
+	put(timer->data);
+}
+
+void front_stop(struct datapath *dp)
+{
+	struct front *f = dp->front;
+
+	if (!f)
+		return;
+	dp->front = NULL;
+	f->dp = NULL;
+	flood_stop(dp);
+	front_backup_free(f->deputy);
+	front_hooks_free(f->hooks);
+	uv_close((uv_handle_t *)&f->look, on_closed);
+	uv_close((uv_handle_t *)&f->tell, on_closed);
+}

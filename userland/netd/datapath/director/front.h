@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Director mode: one node receives all frames for a VIP and forwards them. Private to the data path. Event
+ * loop thread only.
+ *
+ *   front.c          director selection and takeover
+ *   front_entries.h  the replicated state
+ *   front_plan.h     assigns directors to VIPs
+ *   front_backup.h   the backup director, which takes over before a failure is declared
+ *   front_hooks.h    the operator's takeover hooks
+ *   front_tunnel.h   the tunnel to nodes behind a router
+ *   flood.h          decides whether a VIP in mode `auto` needs a director
+ */
+#ifndef SSI_FRONT_H
+#define SSI_FRONT_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+struct datapath;
+struct vip;
+
+/* Node numbers of the director and the backup director; 0 means none. */
+struct front_pair {
+	uint16_t front, deputy;
+};
+
+/* Returns 0 or -errno. */
+int front_start(struct datapath *dp);
+void front_stop(struct datapath *dp);
+/* Schedules a re-evaluation of the directors in this event loop iteration. */
+void front_schedule_update(struct datapath *dp);
+
+/* Returns true if the VIP uses a director, by configuration or as the result of mode `auto`. */
+bool front_wanted(const struct datapath *dp, const struct vip *v);
+/* Returns the DIP_VIP_* flags for this node's BPF table. */
+uint32_t front_flags(const struct datapath *dp, const struct vip *v);
+/* Returns the VIP's director and backup. datapath_groups_update() is called when they change. */
+struct front_pair front_pair_of(const struct datapath *dp, const struct vip *v);
+/* Returns true while the VIP's mode or director is still being determined. vip-add waits for that. */
+bool front_pending(const struct datapath *dp, const struct vip *v);
+/* Adds "way", "why" and "front" to the VIP's entry in the `vips` output. */
+void front_describe(const struct datapath *dp, const struct vip *v, json_t *o);
+/* Returns true if a director problem makes the VIP unreachable for clients. */
+bool front_has_problem(const struct datapath *dp, const struct vip *v);
+/* Adds the director problems of all VIPs to the problem list of `status`. */
+void front_problems(const struct datapath *dp, json_t *list);
+
+#endif

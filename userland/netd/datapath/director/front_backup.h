@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * The backup director. All clients of a VIP stall while its director is down, so the backup does not wait
+ * for the lease to expire. It polls the director and takes over when the replies stop. A false alarm loses
+ * no packets. Event loop thread only.
+ */
+#ifndef SSI_FRONT_BACKUP_H
+#define SSI_FRONT_BACKUP_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct datapath;
+struct front_backup;
+struct vip;
+
+/* Returns NULL if memory runs out. */
+struct front_backup *front_backup_new(struct datapath *dp);
+void front_backup_free(struct front_backup *d);
+/*
+ * Makes this node the backup of director `front` (0 for none) for the VIP with this index.
+ * front_schedule_update() is called when the director stops replying.
+ */
+void front_backup_watch(struct front_backup *d, int index, uint32_t front);
+/* Returns true if this node should ask the cluster for the director role. */
+bool front_backup_takes(const struct front_backup *d, const struct vip *v);
+/*
+ * Returns true if this node should announce the VIP even before the cluster has agreed, which may take a
+ * leader election. That is the case when the heartbeat of a load-balanced port has lost the director. The
+ * heartbeat is faster and can tell when this node is the one that is cut off.
+ */
+bool front_backup_announces(const struct front_backup *d, const struct vip *v);
+
+#endif

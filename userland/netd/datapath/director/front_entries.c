@@ -1,0 +1,172 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "front_entries.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "userland/netd/datapath/datapath_int.h"
+#include "userland/netd/host/mac.h"
+
+#define CONF_TYPE 2
+#define PREFIX	  "vip/"
+#define DRAINS	  "drain/"
+#define TEXT_SIZE 256
+
+static const char *const ways[] = {"", "shared", "front"};
+static const char *const steps[] = {"taking", "has", "failed"};
+
+struct key {
+	char text[48];
+};
+
+static struct key key_of(const struct vip *v, const char *name)
+{
+	struct key k;
+
+	snprintf(k.text, sizeof(k.text), PREFIX "%x.%llx/%s", v->value.index,
+		 (unsigned long long)v->value.since_ms, name);
+	return k;
+}
+
+static struct key link_key(const struct vip *v, uint32_t node)
+{
+	char number[12];
+
+	snprintf(number, sizeof(number), "%u", node);
+	return key_of(v, number);
+}
+
+struct kddm_set *front_entries(const struct datapath *dp)
+{
+	return kddm_set_by_id(dp->netd->kddm, CONF_TYPE);
+}
+
+static bool has_prefix(const struct kddm_object *obj, const char *prefix)
+{
+	return obj->key_len >= strlen(prefix) && !memcmp(obj->key, prefix, strlen(prefix));
+}
+
+bool front_entry_matters(const struct kddm_object *obj)
+{
+	return has_prefix(obj, PREFIX) || has_prefix(obj, DRAINS);
+}
+
+/* Reads an entry. Returns NULL, with an empty `text`, if it does not exist. */
+static const struct kddm_object *get(const struct datapath *dp, struct key k, char text[TEXT_SIZE])
+{
+	const struct kddm_object *obj = kddm_find(front_entries(dp), k.text, strlen(k.text));
+
+	snprintf(text, TEXT_SIZE, "%.*s", obj ? (int)obj->value_len : 0, obj ? (const char *)obj->value : "");
+	return obj;
+}
+
+static int put(struct datapath *dp, struct kddm_batch *b, struct key k, const char *text, uint32_t owner)
+{
+	char was[TEXT_SIZE];
+	const struct kddm_object *obj = get(dp, k, was);
+	uint64_t version = obj ? obj->version : KDDM_ABSENT;
+	struct kddm_set *set = front_entries(dp);
+
+	if (!text)
+		return obj ? kddm_remove(b, set, k.text, strlen(k.text), version) ?: 1 : 0;
+	if (obj && obj->owner == owner && !strcmp(was, text))
+		return 0;
+	if (owner)
+		return kddm_grab(b, set, k.text, strlen(k.text), text, strlen(text), version, owner) ?: 1;
+	return kddm_put(b, set, k.text, strlen(k.text), text, strlen(text), version) ?: 1;
+}
+
+/* Returns the index of `word` among the three names, or 0 if it is not found. */
+static int word_index(const char *const names[3], const char *word)
+{
+	return !strcmp(word, names[2]) ? 2 : !strcmp(word, names[1]);
+}
+
+bool link_entry_get(const struct datapath *dp, const struct vip *v, uint32_t node, struct link_entry *out)
+{
+	char text[TEXT_SIZE], mac[MAC_TEXT], place[8];
+
+	get(dp, link_key(v, node), text);
+	if (sscanf(text, "%17s %7s", mac, place) != 2 || !mac_parse(mac, out->mac))
+		return false;
+	out->far = !strcmp(place, "far");
+	return true;
+}
+
+int link_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip *v, const struct link_entry *e)
+{
+	char text[TEXT_SIZE], mac[MAC_TEXT];
+
+	if (e)
+		snprintf(text, sizeof(text), "%s %s", mac_text(e->mac, mac), e->far ? "far" : "near");
+	return put(dp, b, link_key(v, datapath_self(dp)), e ? text : NULL, datapath_self(dp));
+}
+
+struct way_entry way_entry_get(const struct datapath *dp, const struct vip *v)
+{
+	char text[TEXT_SIZE], way[8];
+	struct way_entry e = {};
+
+	get(dp, key_of(v, "way"), text);
+	if (sscanf(text, "%7s %u %199[ -~]", way, &e.rate, e.why) == 3)
+		e.way = word_index(ways, way);
+	return e;
+}
+
+int way_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip *v, const struct way_entry *e)
+{
+	char text[TEXT_SIZE];
+
+	if (e)
+		snprintf(text, sizeof(text), "%s %u %s", ways[e->way], e->rate, e->why);
+	return put(dp, b, key_of(v, "way"), e ? text : NULL, 0);
+}
+
+struct front_entry front_entry_get(const struct datapath *dp, const struct vip *v)
+{
+	char text[TEXT_SIZE], step[8];
+	const struct kddm_object *obj = get(dp, key_of(v, "front"), text);
+	struct front_entry e = {};
+
+	if (obj && sscanf(text, "%u %7s", &e.former, step) == 2) {
+		e.node = obj->owner;
+		e.step = word_index(steps, step);
+	}
+	return e;
+}
+
+int front_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip *v,
+		    const struct front_entry *e)
+{
+	char text[TEXT_SIZE];
+
+	if (e)
+		snprintf(text, sizeof(text), "%u %s", e->former, steps[e->step]);
+	return put(dp, b, key_of(v, "front"), e ? text : NULL, datapath_self(dp));
+}
+
+int front_entries_sweep(struct datapath *dp, struct kddm_batch *b)
+{
+	struct key stands[DATAPATH_VIPS];
+	const struct kddm_object *obj;
+	int vips = 0, n = 0;
+
+	for (int i = 0; i < DATAPATH_VIPS; i++)
+		if (dp->vips[i].used)
+			stands[vips++] = key_of(&dp->vips[i], "");
+	kddm_for_each(front_entries(dp), obj)
+	{
+		bool wanted = !has_prefix(obj, PREFIX) || (obj->owner && obj->owner != datapath_self(dp));
+		int err;
+
+		for (int i = 0; i < vips && !wanted; i++)
+			wanted = has_prefix(obj, stands[i].text);
+		if (wanted)
+			continue;
+		err = kddm_remove(b, front_entries(dp), obj->key, obj->key_len, obj->version);
+		if (err)
+			return err;
+		n++;
+	}
+	return n;
+}

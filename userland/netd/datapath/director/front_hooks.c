@@ -1,0 +1,171 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Runs the takeover hooks with run-parts(8), so its usual rules apply. timeout(1) kills everything that
+ * they start.
+ */
+#include "front_hooks.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "userland/netd/datapath/datapath_int.h"
+#include "front.h"
+#include "userland/lib/util/log.h"
+#include "userland/netd/host/mac.h"
+#include "userland/netd/paths.h"
+
+#define HOOKS_DIR NETD_ETC_DIR "/takeover.d"
+#define LIMIT_S	  "60"
+#define RETRY_MS  5000
+
+enum run_state { RUN_NONE, RUN_UNDER_WAY, RUN_GOOD, RUN_FAILED };
+
+/* The hook run of one VIP. */
+struct run {
+	struct front_hooks *hooks;
+	enum run_state state;
+	uv_process_t *process; /* in RUN_UNDER_WAY; its `data` points here, or is NULL once abandoned */
+	struct beat again;     /* retry timer in RUN_FAILED */
+};
+
+struct front_hooks {
+	struct datapath *dp;
+	struct run run[DATAPATH_VIPS];
+};
+
+static void closed(uv_handle_t *process)
+{
+	free(process);
+}
+
+static void run_ended(struct run *r, bool good)
+{
+	r->process = NULL;
+	r->state = good ? RUN_GOOD : RUN_FAILED;
+	if (!good) {
+		beat_start(&r->again);
+		/* wait a full interval before the retry */
+		r->again.last_ms = uv_now(r->hooks->dp->netd->loop);
+	}
+	front_schedule_update(r->hooks->dp);
+}
+
+static void exited(uv_process_t *p, int64_t status, int sig)
+{
+	if (p->data && (status || sig))
+		log_err("a hook in " HOOKS_DIR " %s; retrying the hooks in %d s",
+			status == 124 ? "took more than " LIMIT_S " s" : "failed", RETRY_MS / 1000);
+	if (p->data)
+		run_ended(p->data, !status && !sig);
+	uv_close((uv_handle_t *)p, closed);
+}
+
+static void on_retry(void *arg)
+{
+	struct run *r = arg;
+
+	beat_stop(&r->again);
+	r->state = RUN_NONE;
+	front_schedule_update(r->hooks->dp);
+}
+
+static int spawn(struct run *r, const struct vip *v, uint32_t former)
+{
+	struct datapath *dp = r->hooks->dp;
+	struct ipaddr addr = vips_addr(v);
+	char address[80], device[48], mac[48], node[96], from[96];
+	char *args[] = {"timeout",	   "--kill-after=5", LIMIT_S, "run-parts",
+			"--exit-on-error", HOOKS_DIR,	     NULL};
+	char *env[] = {"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin",
+		       "HOME=/root",
+		       address,
+		       device,
+		       mac,
+		       node,
+		       from,
+		       NULL};
+	uv_stdio_container_t io[] = {{.flags = UV_IGNORE},
+				     {.flags = UV_INHERIT_FD, .data.fd = 2},
+				     {.flags = UV_INHERIT_FD, .data.fd = 2}};
+	uv_process_options_t o = {.file = args[0],
+				  .args = args,
+				  .env = env,
+				  .cwd = "/",
+				  .stdio = io,
+				  .stdio_count = 3,
+				  .exit_cb = exited};
+	uv_process_t *p = calloc(1, sizeof(*p));
+	char text[MAC_TEXT];
+	int err;
+
+	if (!p)
+		return UV_ENOMEM;
+	snprintf(address, sizeof(address), "NETSSI_ADDRESS=%s", ipaddr_text(&addr));
+	snprintf(device, sizeof(device), "NETSSI_DEVICE=%s", v->link.name);
+	snprintf(mac, sizeof(mac), "NETSSI_MAC=%s", mac_text(v->link.mac, text));
+	snprintf(node, sizeof(node), "NETSSI_NODE=%s", datapath_node_name(dp, datapath_self(dp)));
+	snprintf(from, sizeof(from), "NETSSI_FORMER=%s", former ? datapath_node_name(dp, former) : "");
+	err = uv_spawn(dp->netd->loop, p, &o);
+	if (err) {
+		uv_close((uv_handle_t *)p, closed);
+		return err;
+	}
+	uv_unref((uv_handle_t *)p);
+	p->data = r;
+	r->process = p;
+	r->state = RUN_UNDER_WAY;
+	return 0;
+}
+
+enum front_step front_hooks_step(struct front_hooks *h, const struct vip *v, const struct front_entry *e)
+{
+	struct run *r = &h->run[v->value.index];
+	int err;
+
+	if (!v->exposed)
+		return e->step;
+	if (r->state == RUN_NONE && (e->step == FRONT_HAS || access(HOOKS_DIR, F_OK)))
+		r->state = RUN_GOOD;
+	if (r->state == RUN_NONE && (err = spawn(r, v, e->former))) {
+		log_err("cannot run the hooks in " HOOKS_DIR ": %s", uv_strerror(err));
+		run_ended(r, false);
+	}
+	if (r->state == RUN_UNDER_WAY)
+		return e->step;
+	return r->state == RUN_GOOD ? FRONT_HAS : FRONT_FAILED;
+}
+
+void front_hooks_end(struct front_hooks *h, int index)
+{
+	struct run *r = &h->run[index];
+
+	if (r->process) {
+		r->process->data = NULL;
+		uv_process_kill(r->process, SIGTERM);
+	}
+	beat_stop(&r->again);
+	r->process = NULL;
+	r->state = RUN_NONE;
+}
+
+struct front_hooks *front_hooks_new(struct datapath *dp)
+{
+	struct front_hooks *h = calloc(1, sizeof(*h));
+
+	if (!h)
+		return NULL;
+	h->dp = dp;
+	for (int i = 0; i < DATAPATH_VIPS; i++)
+		h->run[i] = (struct run){.hooks = h,
+					 .again = {.every_ms = RETRY_MS, .due = on_retry, .arg = &h->run[i]}};
+	return h;
+}
+
+void front_hooks_free(struct front_hooks *h)
+{
+	for (int i = 0; h && i < DATAPATH_VIPS; i++)
+		front_hooks_end(h, i);
+	free(h);
+}

@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Takeover hooks: operator-supplied programs that a node runs when it becomes the director of a VIP; see
+ * netd(8). They update networks that ignore gratuitous ARP. Event loop thread only.
+ */
+#ifndef SSI_FRONT_HOOKS_H
+#define SSI_FRONT_HOOKS_H
+
+#include "front_entries.h"
+
+struct front_hooks;
+
+/* Returns NULL if memory runs out. */
+struct front_hooks *front_hooks_new(struct datapath *dp);
+void front_hooks_free(struct front_hooks *h);
+/*
+ * Call while this node is the director according to `e`. Runs the hooks unless they have already succeeded,
+ * and returns their progress. front_schedule_update() is called when that may have changed.
+ */
+enum front_step front_hooks_step(struct front_hooks *h, const struct vip *v, const struct front_entry *e);
+/*
+ * Call when this node is not the director of the VIP with this index. Terminates running hooks, which might
+ * otherwise pull the VIP back.
+ */
+void front_hooks_end(struct front_hooks *h, int index);
+
+#endif

@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "front_tunnel.h"
+
+#include <errno.h>
+#include <string.h>
+
+#include "userland/netd/datapath/datapath_int.h"
+#include "userland/netd/host/tunnel.h"
+
+#define PIN	   "tunnel"
+#define TCP_HEADER 20
+
+static bool is_behind_router(const struct vip *v)
+{
+	return v->far || v->value.mode == VIP_TUNNEL;
+}
+
+bool front_tunnel_reaches(const struct vip *v, const struct link_entry *peer)
+{
+	return is_behind_router(v) || peer->far;
+}
+
+/*
+ * Returns the ifindex or -errno. The filter program is attached before the link goes up, so that no other
+ * traffic gets in.
+ */
+static int open_device(struct datapath *dp)
+{
+	int index = tunnel_make(dp->rtnl);
+
+	if (index < 0)
+		return index;
+	if (vips_hooks_attach_tunnel(dp, index, PIN))
+		return -EIO;
+	return rtnl_link_up(dp->rtnl, index) ?: index;
+}
+
+/* *index is the device's ifindex, or 0 until the device is needed. Returns 0 or -errno. */
+static int reach_peers(struct datapath *dp, const struct vip *v, int *index)
+{
+	const struct kddm_object *obj;
+	struct link_entry peer;
+	int err;
+
+	kddm_for_each(kddm_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
+	{
+		const struct node_info *info = obj->value;
+
+		if (info->number == datapath_self(dp) || !link_entry_get(dp, v, info->number, &peer) ||
+		    !front_tunnel_reaches(v, &peer))
+			continue;
+		if (!*index)
+			*index = open_device(dp);
+		err = *index < 0   ? *index
+		      : info->ipv4 ? tunnel_peer(dp->rtnl, *index, peer.mac, info->ipv4)
+				   : -EAFNOSUPPORT;
+		if (err)
+			return err;
+	}
+	return 0;
+}
+
+static uint16_t mss_of(const struct vip *v)
+{
+	uint32_t around = TUNNEL_OVERHEAD + (v->key.family == DIP_INET ? 20 : 40) + TCP_HEADER;
+
+	return is_behind_router(v) && v->link.mtu > around && v->link.mtu <= UINT16_MAX
+		       ? (uint16_t)(v->link.mtu - around)
+		       : 0;
+}
+
+void front_tunnel_apply(struct datapath *dp)
+{
+	int index = 0;
+
+	for (int i = 0; i < DATAPATH_VIPS; i++) {
+		const struct vip *v = &dp->vips[i];
+		union dip_addr own = ipaddr_dip(&v->own);
+
+		if (!v->exposed)
+			continue;
+		dp->tunnel_error = reach_peers(dp, v, &index) ?: dp->tunnel_error;
+		dip_net_set(dip_bpf_mem(dp->bpf), v->slot, &own, index > 0 ? index : 0, mss_of(v));
+	}
+	if (!index && !datapath_exposing(dp) && tunnel_remove(dp->rtnl) > 0)
+		dip_bpf_detach(dp->bpf, PIN);
+}

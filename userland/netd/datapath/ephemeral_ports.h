@@ -1,0 +1,55 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Ephemeral ports for outgoing connections from a VIP. Each node leases blocks of the ephemeral range
+ * (replicated table `blocks`) and reserves all other blocks (net.ipv4.ip_local_reserved_ports). Replies
+ * therefore reach the right node without any per-connection coordination. Event loop thread only.
+ *
+ *   free --lease committed--> LEASED --applied by all nodes--> OURS <--> LEAVING --unused--> free
+ *
+ * Processes only get ports from blocks in state OURS. When half of those ports are in use, the node doubles
+ * its lease: up to its fair share of the range, and beyond that while an eighth of the range stays free.
+ * When other nodes need blocks, it returns those above its share as their connections close.
+ */
+#ifndef SSI_EPHEMERAL_PORTS_H
+#define SSI_EPHEMERAL_PORTS_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+struct datapath;
+struct ephemeral_ports;
+
+int ephemeral_ports_start(struct datapath *dp); /* initializes dp->outports */
+void ephemeral_ports_stop(struct datapath *dp); /* leaves the kernel configuration in place */
+/* Updates the kernel configuration after the replicated tables, interfaces or routes have changed. */
+void ephemeral_ports_apply(struct datapath *dp);
+/* Removes the kernel configuration. Called when the node leaves the cluster. */
+void ephemeral_ports_withdraw(struct datapath *dp);
+
+/* Sets whether this cgroup's processes connect from the node's own address (`node`) or from a VIP. */
+void ephemeral_ports_group(struct datapath *dp, uint64_t cgroup, bool node);
+/* Writes the per-cgroup settings into newly loaded BPF maps. */
+void ephemeral_ports_loaded(struct datapath *dp);
+
+/* Returns a `status` problem (a new reference) if the ephemeral ports are nearly exhausted, else NULL. */
+json_t *ephemeral_ports_problem(struct datapath *dp);
+/*
+ * Returns the ports that `node` has leased and not released to servers on other nodes, as a malloc'ed
+ * string such as "32768-33279,40000-40063". Returns NULL if there are none, or if `port` is nonzero and not
+ * among them.
+ */
+char *ephemeral_ports_ranges(struct datapath *dp, uint32_t node, uint16_t port);
+/*
+ * ephemeral_ports_give() reserves leased ports for EPHEMERAL_PORTS_GIVEN_MS because another node is about to claim them;
+ * after that, the claims keep them reserved. Returns 0 or -errno. ephemeral_ports_keep() cancels the reservation.
+ */
+#define EPHEMERAL_PORTS_GIVEN_MS 10000
+int ephemeral_ports_give(struct datapath *dp, uint16_t first, uint16_t last);
+void ephemeral_ports_keep(struct datapath *dp, uint16_t first, uint16_t last);
+/* Returns the node that leased the port, or 0. */
+uint32_t ephemeral_ports_lessee(const struct datapath *dp, uint16_t port);
+/* Returns true if the leasing node releases the port on request, provided that it is unused. */
+bool ephemeral_ports_gives(const struct datapath *dp, uint16_t port);
+
+#endif

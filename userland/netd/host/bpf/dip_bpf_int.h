@@ -1,0 +1,72 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Internals of the dip_bpf.h implementation. Functions return -errno and record a message for
+ * dip_bpf_error().
+ */
+#ifndef SSI_DIP_BPF_INT_H
+#define SSI_DIP_BPF_INT_H
+
+#include <limits.h>
+
+#include "dip_bpf.h"
+
+#include "dip.skel.h"
+
+struct dip_bpf {
+	struct dip *skel; /* NULL if opened read-only */
+	struct dip_mem mem;
+	struct dip_wants *wants;
+	int stats_fd;
+	size_t flows_size;
+	char dir[PATH_MAX / 2];
+	bool clsact;
+	bool embryos;		     /* the kernel can recreate pending connections */
+	int half_open_fd;	     /* BPF iterator link that lists handshakes; -1 if unsupported */
+	struct reuseport *reuseport; /* NULL if unsupported or if the maps are not pinned */
+	/* another version's tables were pinned; its programs may still be running */
+	bool foreign;
+};
+
+/*
+ * Returns true if the kernel lets BPF create request sockets. Slow, because it reads the kernel's entire
+ * BTF.
+ */
+bool dip_embryo_known(void);
+/* Sets d->half_open_fd. */
+void dip_half_open_load(struct dip_bpf *d);
+
+/* dip_mem.c: get a map's value size, and map or unmap its value. dip_map_unmap() accepts NULL. */
+int dip_map_value_size(int fd, size_t *size);
+int dip_map_memory(int fd, size_t size, bool ro, void **out);
+void dip_map_unmap(void *p, size_t size);
+/*
+ * Maps the three tables into d->mem; dip_bpf_close() unmaps them. `mapped` is libbpf's existing mapping of
+ * the port table, which avoids mapping 16 MiB twice, or NULL.
+ */
+int dip_mem_map(struct dip_bpf *d, int conf, int ports, int flows, void *mapped, bool ro);
+
+/* dip_pins.c */
+int dip_pin_path(const struct dip_bpf *d, const char *name, char out[PATH_MAX]);
+/*
+ * Call before loading the programs. Returns 1 if all pinned maps are reused. Returns 0 if there are none,
+ * or if they belong to another version and stay pinned for now.
+ */
+int dip_pins_reuse(struct dip_bpf *d);
+int dip_pins_write(struct dip_bpf *d); /* pins new maps after loading */
+void dip_pins_undo(struct dip_bpf *d); /* unpins this object's maps */
+int dip_pins_remove(const char *dir);  /* unpins all maps and programs */
+
+/* dip_attach.c: removes the links called `name` (all links if NULL) and returns their number. */
+int dip_links_remove(const char *dir, const char *name);
+
+/* dip_clock.c: pins the clock program that dip_bpf_lease() needs. */
+int dip_clock_pin(struct dip_bpf *d);
+
+/* dip_link.c: returns true if the link fd runs the same code with the same maps as the program fd. */
+bool dip_link_runs(int link, int prog);
+
+/* Record a message for dip_bpf_error() and return `err`. */
+int dip_bpf_fail(int err, const char *what);
+__attribute__((format(printf, 2, 3))) int dip_fail(int err, const char *fmt, ...);
+
+#endif /* SSI_DIP_BPF_INT_H */

@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Restores the saved socket queues of a migrated application (lib/proto/queued.h) by injecting them as packets
+ * from the original peers. They enter through the hold device, ahead of the packets queued during the
+ * migration. Connections that were waiting for accept() are recreated in the same way. Event loop thread
+ * only.
+ */
+#ifndef SSI_GIVE_BACK_H
+#define SSI_GIVE_BACK_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+struct dip_bpf;
+struct queued;
+struct sockdiag;
+
+/* Retransmits the SYN-ACK of a handshake in progress. */
+void resend_synack(const struct queued *q);
+
+/*
+ * Injects the records of a file in order. Returns the number that the kernel accepted, or -errno. A
+ * connection that cannot be restored is reset.
+ */
+int give_back(struct dip_bpf *bpf, struct sockdiag *diag, int hold_ifindex, const uint8_t *file, size_t size);
+
+#endif

@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Stop criterion for pre-copy. Each iteration has a fixed cost, about that of dumping and sending a few
+ * megabytes.
+ */
+#include "move_converge.h"
+
+#define PRECOPY_MIN_BYTES (16ULL << 20) /* minimum memory size for pre-copy */
+#define SMALL		  (4ULL << 20)
+
+enum enough move_converge(uint64_t memory, const uint64_t *sent, unsigned int n)
+{
+	if (n ? sent[n - 1] <= SMALL : memory < PRECOPY_MIN_BYTES)
+		return ENOUGH_SMALL;
+	if (n > 1 && sent[n - 1] > sent[n - 2] / 4 * 3)
+		return ENOUGH_STEADY;
+	return n < ROUNDS_MAX ? ENOUGH_NOT : ENOUGH_LIMIT;
+}
+
+const char *move_converge_name(enum enough e)
+{
+	static const char *const names[] = {"", "small", "steady", "limit"};
+
+	return names[e];
+}

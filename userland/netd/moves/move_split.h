@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Connections between an application and other programs on the source node, which a migration would split
+ * across nodes. The supervisor lists them as refusals with an extra field "with" that names the peer (older
+ * supervisors omit it). They survive the migration if both nodes use ssi-streams.
+ */
+#ifndef SSI_MOVE_SPLIT_H
+#define SSI_MOVE_SPLIT_H
+
+#include <jansson.h>
+
+/* Report the connections as migration blockers. `parted` may be NULL. */
+void move_split_refuse(json_t *parted, json_t *refusals);
+/*
+ * Report the connections as preserved: add one note each, in the refusal format
+ * {"reason","fd","path","pid","remedy"}.
+ */
+void move_split_note(json_t *parted, json_t *notes);
+
+#endif

@@ -1,0 +1,206 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Routes supervisor events to the source or target side of a migration. Also reconciles supervisors that
+ * belong to no operation in progress, after netd restarts or the node rejoins the cluster.
+ */
+#include <string.h>
+
+#include "move.h"
+#include "move_decide.h"
+#include "move_images.h"
+#include "moves.h"
+#include "userland/lib/util/log.h"
+#include "userland/netd/apps/freeze.h"
+#include "userland/netd/apps/pause.h"
+#include "userland/netd/apps/underway.h"
+#include "userland/netd/datapath/datapath.h"
+#include "userland/netd/member/member.h"
+
+/* ---- reconciling one supervisor ---- */
+
+/* Reconcile a migration record that involves this node, whether or not a local supervisor exists. */
+static void settle_record(struct netd *n, const char *app, const struct move_value *m)
+{
+	if (m->src == member_self(n->member))
+		move_source_reconcile(n, app, m);
+	if (m->dst == member_self(n->member))
+		move_target_reconcile(n, app, m);
+}
+
+/* Reconcile an application that this node owns. */
+static void settle_ours(struct netd *n, struct supervisor *k)
+{
+	const char *app = supervisor_name(k);
+
+	if (supervisor_state(k) == SUPERVISOR_RUNNING) {
+		apps_publish(n, app, supervisor_said(k)->pid);
+		/* Release the hold set by moves_hold(); the record may have been removed since. */
+		datapath_hold_release(n->datapath, app);
+	}
+	/* The supervisor is waiting for its output to be read, which may never happen. */
+	if (supervisor_state(k) == SUPERVISOR_EXITED)
+		apps_release_ended(n, app);
+}
+
+static void settle_ask(struct netd *n, struct supervisor *k, const char *op, bool ours, uint32_t node)
+{
+	const char *app = supervisor_name(k);
+
+	if (supervisor_state(k) != SUPERVISOR_MOVED)
+		log_notice("application %s is %s on this node and is assigned %s; sending '%s' to its "
+			   "supervisor",
+			   app, supervisor_state_name(supervisor_state(k)),
+			   ours ? "here" : "elsewhere or nowhere", op);
+	supervisor_call(k,
+			json_pack("{ss ss*}", "op", op, "node", node ? member_name(n->member, node) : NULL),
+			-1, SUPERVISOR_MS, supervisor_ignore, NULL);
+}
+
+static void settle(struct netd *n, struct supervisor *k)
+{
+	const char *app = supervisor_name(k);
+	struct app_value v = {0};
+	struct move_value m;
+	bool ours;
+
+	if (underway_is(n, app, UNDERWAY_CHECKPOINT | UNDERWAY_RESTART))
+		return; /* leave it to that operation */
+	if (objects_move(&n->sets, app, &m, NULL)) {
+		settle_record(n, app, &m);
+		return;
+	}
+	ours = objects_app(&n->sets, app, &v, NULL) && v.node == member_self(n->member);
+	if (ours)
+		settle_ours(n, k);
+	switch (supervisor_does(supervisor_state(k), supervisor_said(k)->undecided, ours,
+				v.state == APP_STARTING)) {
+	case SUPERVISOR_CONTINUES:
+		freeze_settle(n, app);
+		if (ours)
+			move_stdio_lost(n, app, NULL); /* its stream closed when the previous netd exited */
+		break;
+	case SUPERVISOR_RUNS:
+		move_target_reconcile(n, app, &(struct move_value){.step = MOVE_FLIPPED});
+		break;
+	case SUPERVISOR_THAWS:
+		settle_ask(n, k, "thaw", ours, v.node);
+		break;
+	case SUPERVISOR_DISCARDS:
+		settle_ask(n, k, "discard", ours, v.node);
+		break;
+	}
+}
+
+static void settle_by_name(struct netd *n, const char *name)
+{
+	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), name);
+
+	if (k)
+		settle(n, k);
+}
+
+/* ---- supervisor events ---- */
+
+/*
+ * A supervisor that is still requesting its name (and will learn that it is taken) is not part of a
+ * migration.
+ */
+static bool is_starting(const struct supervisor *k)
+{
+	return supervisor_state(k) == SUPERVISOR_STARTING;
+}
+
+void moves_supervisor_hello(struct netd *n, struct supervisor *k)
+{
+	bool away = supervisor_state(k) == SUPERVISOR_MOVED, other = is_starting(k);
+
+	if (away)
+		move_stdio_connect(n, supervisor_name(k));
+	if ((away || other || !move_target_supervisor_ready(n, supervisor_name(k))) && apps_settled(n))
+		settle(n, k);
+}
+
+void moves_supervisor_event(struct netd *n, struct supervisor *k, enum supervisor_event what, json_t *event)
+{
+	const char *app = supervisor_name(k);
+
+	switch (what) {
+	case SUPERVISOR_SAYS_EXITED:
+		move_source_exited(n, app);
+		move_target_exited(n, app);
+		break;
+	case SUPERVISOR_SAYS_SIGNAL:
+		move_stdio_signal(n, app, (int)json_integer_value(json_object_get(event, "sig")));
+		break;
+	case SUPERVISOR_SAYS_STDIO_LOST:
+		move_stdio_lost(n, app, json_string_value(json_object_get(event, "node")));
+		break;
+	case SUPERVISOR_SAYS_PROGRESS:
+		pause_note_progress(app);
+		break;
+	case SUPERVISOR_SAYS_RESTORER:
+		move_target_restorer(n, app);
+		break;
+	case SUPERVISOR_SAYS_UNRESTORED:
+		move_target_unrestored(n, app, json_string_value(json_object_get(event, "error")) ?: "?");
+		break;
+	case SUPERVISOR_SAYS_HEALTH:
+	case SUPERVISOR_SAYS_UNPAUSED:
+	case SUPERVISOR_SAYS_UNKNOWN:
+		break;
+	}
+}
+
+void moves_supervisor_gone(struct netd *n, struct supervisor *k)
+{
+	move_source_supervisor_gone(n, supervisor_name(k));
+	if (!is_starting(k))
+		move_target_supervisor_gone(n, supervisor_name(k));
+	move_images_drop(n->loop, supervisor_name(k));
+}
+
+void moves_supervisor_unheard(struct netd *n, const char *name)
+{
+	struct move_value m;
+
+	if (objects_move(&n->sets, name, &m, NULL))
+		settle_record(n, name, &m);
+}
+
+/* ---- reconciling all migrations ---- */
+
+/*
+ * On both sides of every migration, keep packets queued so that none are released to an application that is
+ * not running.
+ */
+void moves_hold(struct netd *n)
+{
+	const struct kddm_object *obj;
+
+	kddm_for_each(n->sets.moves, obj)
+	{
+		char app[APP_NAME_MAX];
+		struct move_value m;
+
+		objects_name(obj, app);
+		object_read(obj, &m, sizeof(m));
+		if (m.src == member_self(n->member) || m.dst == member_self(n->member))
+			datapath_hold_defer(n->datapath, app);
+	}
+}
+
+void moves_reconcile(struct netd *n)
+{
+	const struct kddm_object *obj;
+
+	kddm_for_each(n->sets.moves, obj)
+	{
+		char app[APP_NAME_MAX];
+		struct move_value m;
+
+		objects_name(obj, app);
+		object_read(obj, &m, sizeof(m));
+		settle_record(n, app, &m);
+	}
+	supervisors_each(apps_supervisors(n->apps), n, settle_by_name);
+}

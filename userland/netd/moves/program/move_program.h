@@ -1,0 +1,93 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Transfers an application's executables and libraries ("program files", host/store/program_files.h) if the
+ * target lacks them or has different versions.
+ *
+ *   source                                    target
+ *   lists and checksums the program files
+ *   move-prepare {"program":[…]}         ->   looks up each file by path, then in the file store
+ *                                        <-   {"program":{"there":[…],"send":[…],"release":…}}
+ *   stream "program-files"               ->   saves the files in the file store
+ *   move-prepare {"program":{NAME:PATH}} ->   has CRIU open PATH instead of NAME
+ *
+ * An older node sends neither field. Replaced files are then included in the images, and all other files
+ * must exist on the target.
+ */
+#ifndef SSI_MOVE_PROGRAM_H
+#define SSI_MOVE_PROGRAM_H
+
+#include <jansson.h>
+
+#include "program_stream.h"
+#include "userland/netd/sets/objects.h"
+
+#define PROGRAM_RELEASE 96
+
+/* ---- source side; event loop thread, except for move_program_read() and move_program_send() ---- */
+
+struct move_program {
+	char app[APP_NAME_MAX];
+	json_t *seen; /* [NAME, inode] of the files that the supervisor saw used read-only */
+	json_t *data; /* the application's --data directories */
+	struct program_files files;
+	json_t *there;	 /* each file's path on the target; NULL if the target lacks this feature */
+	uint32_t *which; /* indexes of the files to send */
+	size_t n_which;
+	uint64_t bytes;		       /* their total size */
+	char release[PROGRAM_RELEASE]; /* the target's distribution release */
+	int stream;		       /* -1 if none */
+	char error[PROGRAM_ERROR];
+};
+
+/* `seen` comes from ckpt_files(), and `data` lists the --data directories. Both are borrowed. */
+struct move_program *move_program_new(const char *app, json_t *seen, json_t *data);
+void move_program_free(struct move_program *p);
+/* These run in worker threads. They return 0, or -errno with a message in p->error. */
+int move_program_read(void *program);
+int move_program_send(void *program);
+
+/*
+ * Call while the application is frozen and the target has failed to restore it. Returns true if `error`
+ * names a program file that was not in the list, that is, one executed since the scan that differs on the
+ * target. New files alone prove nothing, because CRIU runs in the same cgroup.
+ */
+bool move_program_ran(struct move_program *p, const char *error);
+
+/*
+ * Returns the time that the target may need to checksum the files. After its netd starts, it has to read
+ * each file once.
+ */
+unsigned int move_program_locate_ms(const struct move_program *p);
+/* Returns the file list for the target as a new reference. */
+json_t *move_program_list(const struct move_program *p);
+/* Record the target's reply (borrowed). */
+void move_program_answered(struct move_program *p, json_t *answer);
+/*
+ * move_program_names() returns {NAME:PATH} for the files that have a different path on the target.
+ * move_program_external() returns the names of unlinked files, which CRIU must leave out of the images.
+ * Both return a new reference, or NULL for none.
+ */
+json_t *move_program_names(const struct move_program *p);
+json_t *move_program_external(const struct move_program *p);
+/* Returns {"files","bytes"} for the files to send, or NULL if there are none. */
+json_t *move_program_show(const struct move_program *p);
+/*
+ * Returns a note for `netctl migrate --dry-run` if the target runs a different distribution release,
+ * otherwise NULL.
+ */
+json_t *move_program_note(const struct move_program *p, const char *target);
+
+/* Get the name of this node's distribution, such as "Debian GNU/Linux 13 (trixie)". */
+void move_program_release(char out[PROGRAM_RELEASE]);
+
+/* ---- target side ---- */
+
+/*
+ * Runs in a worker thread. Returns the reply shown above: each file's path on this node, and which files
+ * must be sent. Blockers are added to `refusals`. Files covered by the reply are removed from `files`.
+ */
+json_t *move_program_locate(json_t *program, json_t *files, json_t *refusals);
+/* Receive the "program-files" stream. Closes `fd`. */
+void move_program_receive(void *netd, uint32_t from, json_t *hello, int fd);
+
+#endif

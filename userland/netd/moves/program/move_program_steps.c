@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Migration steps that transfer the application's executables and libraries; see move_program.h. */
+#include <errno.h>
+
+#include "userland/netd/moves/move_source.h"
+#include "userland/lib/util/cleanup.h"
+
+/* A retry scans the files again, because an upgrade may have happened in between. */
+static bool program(void *arg)
+{
+	struct move_source *s = arg;
+
+	s->program = move_program_new(s->app, json_object_get(s->checked, "files"),
+				      json_object_get(supervisor_hello(move_source_supervisor(s)), "data"));
+	return steps_work(&s->steps, move_program_read, s->program);
+}
+
+static enum step_failure on_scan_failed(void *arg, int status, json_t *error)
+{
+	struct move_source *s = arg;
+
+	(void)status;
+	(void)error;
+	snprintf(s->why, sizeof(s->why), "%.200s", s->program->error);
+	return STEP_FAILS;
+}
+
+const struct step source_program = {.begin = program, .failed = on_scan_failed};
+
+static bool open_files_stream(void *arg)
+{
+	struct move_source *s = arg;
+
+	if (!s->program->n_which)
+		return false;
+	return move_steps_stream(s, "program-files", json_pack("{ss}", "app", s->app));
+}
+
+const struct step source_files_way = {.begin = open_files_stream,
+				      .what = "cannot open a stream to the target node"};
+
+static bool files(void *arg)
+{
+	struct move_source *s = arg;
+
+	if (s->stream < 0)
+		return false;
+	s->program->stream = take_fd(s->stream);
+	return steps_work(&s->steps, move_program_send, s->program);
+}
+
+static enum step_failure on_send_failed(void *arg, int status, json_t *error)
+{
+	struct move_source *s = arg;
+
+	(void)status;
+	(void)error;
+	snprintf(s->why, sizeof(s->why), "%.250s", s->program->error);
+	return STEP_FAILS;
+}
+
+const struct step source_files = {.begin = files, .failed = on_send_failed};

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Garbage collection of the file store. Files for a migration or restore are stored before their program
+ * runs. Therefore nothing is removed while an application is arriving, and a file is kept for a while after
+ * it was last requested.
+ */
+#include "program_sweep.h"
+
+#include <stdlib.h>
+
+#include "userland/netd/moves/move.h"
+#include "userland/netd/apps/underway.h"
+#include "userland/netd/host/store/file_store.h"
+
+#define SWEEP_INTERVAL_MS (5 * 60 * 1000)
+#define IDLE_S		  (10 * 60)
+
+struct sweep {
+	uv_timer_t timer;
+	uv_work_t work;
+	struct netd *netd;
+	bool runs;
+};
+
+static void sweep_work(uv_work_t *work)
+{
+	(void)work;
+	file_store_sweep(NETD_FILES_DIR, IDLE_S);
+}
+
+static void swept(uv_work_t *work, int status)
+{
+	struct sweep *s = work->data;
+
+	(void)status;
+	s->runs = false;
+}
+
+static void sweep_due(uv_timer_t *t)
+{
+	struct sweep *s = t->data;
+
+	if (s->runs || !s->netd->moves || s->netd->moves->targets || s->netd->moves->takes ||
+	    underway_any(UNDERWAY_RESTART))
+		return;
+	s->runs = uv_queue_work(s->netd->loop, &s->work, sweep_work, swept) == 0;
+}
+
+void program_sweep_start(struct netd *n)
+{
+	static struct sweep s; /* lives as long as netd */
+
+	s.netd = n;
+	s.timer.data = s.work.data = &s;
+	uv_timer_init(n->loop, &s.timer);
+	uv_timer_start(&s.timer, sweep_due, SWEEP_INTERVAL_MS, SWEEP_INTERVAL_MS);
+	uv_unref((uv_handle_t *)&s.timer);
+}

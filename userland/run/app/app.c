@@ -1,0 +1,386 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Starts the application on this node, forwards signals to it and handles its exit. */
+#include <errno.h>
+#include <fcntl.h>
+#include <sched.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/log.h"
+#include "userland/run/migrate/migrate.h"
+#include "userland/run/app/health.h"
+#include "userland/run/control.h"
+#include "userland/run/app/local_tcp.h"
+#include "userland/run/base/logfile.h"
+#include "userland/run/base/systemd.h"
+#include "userland/run/app/migration_events.h"
+#include "userland/run/stdio/relay.h"
+#include "userland/run/run.h"
+
+/* ---- Code that runs in a child of PID 1 ---- */
+
+const char *app_libexec(const char *name)
+{
+	static char path[PATH_MAX + 64];
+	char self[PATH_MAX];
+	ssize_t n = readlink("/proc/self/exe", self, sizeof(self) - 1);
+	char *slash;
+
+	self[n > 0 ? n : 0] = '\0';
+	slash = strrchr(self, '/');
+	if (slash)
+		*slash = '\0';
+	snprintf(path, sizeof(path), "%s/%s", self, name);
+	if (access(path, X_OK) == 0)
+		return path;
+	snprintf(path, sizeof(path), "%s/../libexec/netssi/%s", self, name);
+	if (access(path, X_OK) == 0 && realpath(path, self))
+		snprintf(path, sizeof(path), "%s", self);
+	return path;
+}
+
+static void set_environment(const struct run_opts *o)
+{
+	if (!o->user)
+		return;
+	setenv("HOME", o->home, 1);
+	setenv("SHELL", o->shell, 1);
+	setenv("USER", o->user, 1);
+	setenv("LOGNAME", o->user, 1);
+}
+
+static char **init_argv(const struct run_opts *o)
+{
+	static char uid[16], gid[16];
+	size_t n = 0;
+	char **argv;
+
+	while (o->cmd[n])
+		n++;
+	argv = calloc(n + 5, sizeof(*argv));
+	if (!argv)
+		return NULL;
+	snprintf(uid, sizeof(uid), o->user ? "%u" : "-", o->uid);
+	snprintf(gid, sizeof(gid), o->user ? "%u" : "-", o->gid);
+	argv[0] = (char *)"ssi-init";
+	argv[1] = uid;
+	argv[2] = gid;
+	argv[3] = o->groups ? o->groups : (char *)"-";
+	memcpy(argv + 4, o->cmd, n * sizeof(*argv));
+	return argv;
+}
+
+static void set_await(char *const *dirs)
+{
+	_free_ char *all = strdup(*dirs), *more = NULL;
+
+	while (all && *++dirs && asprintf(&more, "%s/%s", all, *dirs) >= 0) {
+		free(all);
+		all = take_ptr(more);
+	}
+	if (all)
+		setenv(SSI_AWAIT, all, 1);
+}
+
+/*
+ * Entry point of the application's first process; `fds` are its stdio. A non-empty `blob` means that there
+ * is no input, and stdin is then /dev/null, as for a daemon. A pipe without a writer would not do: some
+ * programs, such as smbd -F, take its EOF to mean that their parent has exited, and exit too.
+ */
+static int root_main(const char *blob, const int *fds, int n_fds)
+{
+	const struct run_opts *o = &run.opts;
+	char **argv = init_argv(o);
+	int null;
+
+	if (getpid() != ROOT_PID || n_fds != 3 || !argv)
+		return RUN_EXIT;
+	setsid();
+	prctl(PR_SET_PDEATHSIG, 0);
+	if (!o->ipc_host && unshare(CLONE_NEWIPC) < 0)
+		return RUN_EXIT;
+	for (int i = 0; i < 3; i++)
+		if (dup2(fds[i], i) < 0)
+			return RUN_EXIT;
+	if (*blob && (null = open("/dev/null", O_RDONLY)) >= 0)
+		dup2(null, 0);
+	close_range(3, ~0U, 0);
+	for (size_t i = 0; run_ignored[i]; i++)
+		signal(run_ignored[i], SIG_DFL);
+	set_environment(o);
+	if (o->data_node[0])
+		set_await(o->data);
+	if (!o->calls_all)
+		calls_hide();
+	execv(app_libexec("ssi-init"), argv);
+	dprintf(2, "ssi-run: error: %s: %s; reinstall netssi\n", app_libexec("ssi-init"), strerror(errno));
+	return RUN_EXIT;
+}
+
+int app_root_for_restore(const char *blob, const int *fds, int n_fds)
+{
+	char pid[16], *argv[] = {(char *)"ssi-init", pid, NULL};
+
+	(void)blob;
+	(void)fds;
+	(void)n_fds;
+	if (getpid() != ROOT_PID)
+		return RUN_EXIT;
+	close_range(3, ~0U, 0);
+	for (size_t i = 0; run_ignored[i]; i++)
+		signal(run_ignored[i], SIG_DFL);
+	snprintf(pid, sizeof(pid), "%d", MAIN_PID);
+	execv(app_libexec("ssi-init"), argv);
+	return RUN_EXIT;
+}
+
+/* ---- Code that runs in the supervisor ---- */
+
+int app_prepare(void)
+{
+	int err;
+
+	if (run.space.init > 0)
+		return 0;
+	if (!run.opts.supervisor && run.state == RUN_STARTING && notify_open(false) < 0)
+		return -errno;
+	err = notice_open();
+	if (err < 0)
+		return err;
+	run.space.ended = app_child_ended;
+	run.space.lost = app_lost;
+	return space_open(&run.space, run.opts.name, !run.opts.ipc_host);
+}
+
+void app_find_pids(void)
+{
+	_free_ pid_t *pids = space_pids(&run.space);
+
+	run.pid = space_host_pid(pids, ROOT_PID);
+	run.main_pid = space_host_pid(pids, MAIN_PID);
+}
+
+int app_start(void)
+{
+	int child[3] = {-1, -1, -1}, err = app_prepare();
+
+	if (err == 0)
+		err = relay_pipes(run.opts.uid, run.opts.gid, child);
+	if (err == 0 && run.opts.follows)
+		relay_direct(run.opts.uid, child);
+	relay_begin();
+	local_tcp_begin();
+	if (err == 0)
+		err = space_run(&run.space, root_main, relay_no_input() ? "null" : NULL, child, 3, 0);
+	for (int i = 0; i < 3; i++)
+		if (child[i] >= 0)
+			close(child[i]);
+	if (err < 0)
+		return err;
+	app_find_pids();
+	run.state = RUN_RUNNING;
+	return 0;
+}
+
+/* Terminal signals are sent to the whole process group, as a terminal would do. */
+static bool from_terminal(int sig)
+{
+	return sig == SIGINT || sig == SIGQUIT || sig == SIGHUP || sig == SIGWINCH || sig == SIGTSTP ||
+	       sig == SIGCONT;
+}
+
+static struct {
+	bool on;
+	int sig[64], n;
+} held;
+
+void app_signals_hold(void)
+{
+	held.on = true;
+}
+
+bool app_signals_held(void)
+{
+	return held.on || run.state == RUN_RESTORED || migrate_is_returning();
+}
+
+void app_signals_release(void)
+{
+	int n = held.n;
+
+	held.on = false;
+	held.n = 0;
+	for (int i = 0; i < n; i++)
+		app_signal(held.sig[i]);
+}
+
+/* As with standard signals, at most one of each number is pending. */
+static void hold_signal(int sig)
+{
+	for (int i = 0; i < held.n; i++)
+		if (held.sig[i] == sig)
+			return;
+	held.sig[held.n++] = sig; /* cannot overflow: there are only 64 signal numbers */
+}
+
+bool app_is_term_signal(int sig)
+{
+	return sig == SIGTERM || sig == SIGINT || sig == SIGHUP || sig == SIGQUIT;
+}
+
+/*
+ * Returns true if the service manager sent the signal because this machine is shutting down. Such a signal
+ * is meant for the supervisor only, not for the application on another node. All other signals are
+ * forwarded.
+ */
+static bool is_shutdown_signal(int sig)
+{
+	return app_is_term_signal(sig) && getenv("INVOCATION_ID") && manager_stops();
+}
+
+void app_signal(int sig)
+{
+	if ((app_is_term_signal(sig) && sig != SIGHUP) || sig == SIGKILL)
+		health_end_wanted();
+	if (app_signals_held()) {
+		hold_signal(sig);
+		return;
+	}
+	/* The application has exited, and only its unread output keeps the supervisor alive. */
+	if (run.state == RUN_MOVED && relay_ends() && app_is_term_signal(sig)) {
+		run_end(-sig);
+		return;
+	}
+	if (run.state == RUN_MOVED && is_shutdown_signal(sig)) {
+		run_say("%s continues to run on %s; this machine is shutting down", run.opts.name,
+			*run.place ? run.place : "another node");
+		run_end(0);
+		return;
+	}
+	if (run.state == RUN_MOVED) {
+		relay_send_signal(sig);
+		return;
+	}
+	if (!from_terminal(sig) || space_kill(&run.space, -MAIN_PID, sig) < 0)
+		space_kill(&run.space, MAIN_PID, sig);
+}
+
+static void exit_like_app(void)
+{
+	if (WIFSIGNALED(run.exit_status))
+		run_end(-WTERMSIG(run.exit_status));
+	else
+		run_end(WEXITSTATUS(run.exit_status));
+}
+
+/*
+ * An application that was killed while frozen may already run on the target node, so its foreground
+ * supervisor must stay for the user.
+ */
+static bool killed_frozen(void)
+{
+	return run.state == RUN_FROZEN && !run.opts.supervisor && !run.opts.detach && !migrate_saves();
+}
+
+/* Handles the exit of the application, either on this node or, in state RUN_MOVED, on another node. */
+void app_ended(int status)
+{
+	json_t *event = json_pack("{ss ss}", "kind", "exited", "state", "exited");
+
+	/*
+	 * If the shutdown of this node killed a migrated application, report a failure to the service
+	 * manager on its original node.
+	 */
+	if (run.user_away && run.state != RUN_MOVED && manager_stops())
+		status = RUN_EXIT << 8;
+	run.exit_status = status;
+	if (WIFSIGNALED(status))
+		json_object_set_new(event, "signal", json_integer(WTERMSIG(status)));
+	else
+		json_object_set_new(event, "status", json_integer(WEXITSTATUS(status)));
+	if (run.state == RUN_MOVED) { /* the node where it exited has already told netd */
+		json_decref(event);
+		exit_like_app();
+		return;
+	}
+	run.state = killed_frozen() ? RUN_KILLED : RUN_EXITED;
+	notice_forget();
+	space_close(&run.space);
+	supervisor_event(event);
+	if (run.state == RUN_EXITED)
+		app_killed_here();
+	migrate_ended();
+}
+
+void app_killed_here(void)
+{
+	run.state = RUN_EXITED;
+	relay_freeze(false);
+	relay_finish(run.exit_status, exit_like_app);
+}
+
+void app_lost(struct space *s)
+{
+	(void)s;
+	if (run.state == RUN_RUNNING || run.state == RUN_PAUSED || run.state == RUN_FROZEN ||
+	    run.state == RUN_RESTORED) {
+		run_say("%s was killed together with its namespaces", run.opts.name);
+		app_ended(SIGKILL);
+	}
+}
+
+/*
+ * Counts the processes that have daemonized into another session. The session leader may have exited, as
+ * after a double fork.
+ */
+static int count_daemonized(void)
+{
+	_free_ pid_t *pids = space_pids(&run.space);
+	int n = 0;
+
+	for (pid_t *p = pids; p && *p; p++) {
+		pid_t session = getsid(*p);
+
+		n += session > 0 && session != run.pid && session != getsid(0);
+	}
+	return n;
+}
+
+/*
+ * Adjusts the exit status. If the caller of --detach is still waiting, even a clean exit that leaves
+ * daemonized processes counts as a failed start.
+ */
+static int adjust_exit_status(int status)
+{
+	int left = status ? 0 : count_daemonized();
+
+	if (left)
+		run_say("%s exited, and its background processes were killed; run it in the foreground",
+			run.opts.name);
+	if (run.report < 0 || (!status && !left)) {
+		run_report();
+		return status;
+	}
+	if (status)
+		run_say("%s exited immediately; see its output in " LOGFILE_DIR "/%s.log", run.opts.name,
+			run.opts.name);
+	return status ?: RUN_EXIT << 8;
+}
+
+void app_child_ended(struct space *s, pid_t pid, int status)
+{
+	(void)s;
+	if (health_child_ended(pid, status))
+		return;
+	if (pid == ROOT_PID && run.state == RUN_RESTORED)
+		migrate_ended_early(status);
+	else if (pid == ROOT_PID &&
+		 (run.state == RUN_RUNNING || run.state == RUN_PAUSED || run.state == RUN_FROZEN))
+		app_ended(adjust_exit_status(health_ended_as(status)));
+}

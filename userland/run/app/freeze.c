@@ -1,0 +1,222 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Pauses the application with the cgroup freezer. Unlike SIGSTOP, this is invisible to the application, and
+ * a process can neither miss nor undo it. The processes are moved into a child cgroup of the scope, because
+ * PID 1 must keep serving requests. Their sockets stay active in the kernel: TCP acknowledges data until
+ * the buffers are full.
+ */
+#include "userland/run/app/freeze.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "ckpt/processes.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/log.h"
+#include "userland/run/migrate/migrate_int.h"
+#include "userland/run/base/cgroup.h"
+#include "userland/run/run.h"
+
+#define STEP_US	   5000
+#define GATHER_MAX 200 /* maximum scans for newly forked processes */
+#define STILL_MAX  400 /* maximum polls until all processes are frozen (2 s) */
+#define SEIZE_US   500
+#define SEIZE_MAX  4000 /* maximum polls until CRIU has seized all processes (2 s) */
+
+static int write_to(const char *cgroup, const char *file, const char *text)
+{
+	char path[1400];
+	_close_ int fd = -1;
+
+	snprintf(path, sizeof(path), "%s/%s/%s", cgroup_mount(), cgroup, file);
+	fd = open(path, O_WRONLY | O_CLOEXEC);
+	return fd < 0 || write(fd, text, strlen(text)) < 0 ? -errno : 0;
+}
+
+static int move_to(const char *cgroup, pid_t pid)
+{
+	char text[16];
+	int err;
+
+	snprintf(text, sizeof(text), "%d", pid);
+	err = write_to(cgroup, "cgroup.procs", text);
+	return err == -ESRCH ? 0 : err; /* the process has exited */
+}
+
+static bool has(const pid_t *pids, pid_t pid)
+{
+	while (pids && *pids && *pids != pid)
+		pids++;
+	return pids && *pids;
+}
+
+/*
+ * Moves all processes into the frozen cgroup. Frozen processes cannot fork, so the work is done when a scan
+ * finds no new process.
+ */
+static int move_all_into(const char *cgroup)
+{
+	_free_ pid_t *before = NULL;
+
+	for (int i = 0; i < GATHER_MAX; i++) {
+		pid_t *pids = space_pids(&run.space);
+		bool fresh = !before;
+		int err = 0;
+
+		for (pid_t *p = pids; p && *p && !err; p++) {
+			fresh |= !has(before, *p);
+			err = move_to(cgroup, *p);
+		}
+		free(before);
+		before = pids;
+		if (err < 0 || !fresh)
+			return err;
+	}
+	return -EBUSY;
+}
+
+static bool cgroup_is_frozen(const char *cgroup)
+{
+	char path[1400], text[128] = "";
+	_close_ int fd = -1;
+
+	snprintf(path, sizeof(path), "%s/%s/cgroup.events", cgroup_mount(), cgroup);
+	fd = open(path, O_RDONLY | O_CLOEXEC);
+	return fd >= 0 && read(fd, text, sizeof(text) - 1) > 0 && strstr(text, "frozen 1");
+}
+
+static void thaw_cgroup(const char *cgroup)
+{
+	_free_ pid_t *pids = space_pids(&run.space);
+	char path[1400];
+
+	write_to(cgroup, "cgroup.freeze", "0");
+	for (pid_t *p = pids; p && *p; p++)
+		move_to(run.space.cgroup, *p);
+	snprintf(path, sizeof(path), "%s/%s", cgroup_mount(), cgroup);
+	if (rmdir(path) < 0)
+		log_debug("%s: %s", path, strerror(errno));
+}
+
+static int freeze_all(const char *cgroup)
+{
+	char path[1400];
+	int err;
+
+	snprintf(path, sizeof(path), "%s/%s", cgroup_mount(), cgroup);
+	if (mkdir(path, 0755) < 0 && errno != EEXIST)
+		return -errno;
+	err = write_to(cgroup, "cgroup.freeze", "1") ?: move_all_into(cgroup);
+	for (int i = 0; err == 0 && !cgroup_is_frozen(cgroup); i++) {
+		if (i >= STILL_MAX)
+			err = -EBUSY;
+		usleep(STEP_US);
+	}
+	if (err < 0)
+		thaw_cgroup(cgroup);
+	return err;
+}
+
+static const char *frozen_cgroup(void)
+{
+	static char cgroup[256];
+
+	snprintf(cgroup, sizeof(cgroup), "%s/" SUPERVISOR_FROZEN_GROUP, run.space.cgroup);
+	return cgroup;
+}
+
+void freeze_app(struct supervisor_request rq, json_t *args, int fd)
+{
+	int err;
+
+	(void)args;
+	(void)fd;
+	if (run.state == RUN_PAUSED) {
+		supervisor_ok(rq, NULL);
+		return;
+	}
+	if (!migrate_begin(rq, run.state == RUN_RUNNING, "a running application"))
+		return;
+	err = freeze_all(frozen_cgroup());
+	if (err < 0) {
+		migrate_answer_error(
+			"the application continues to run; try again, or find processes in state D with `ps "
+			"-o pid,stat,wchan,comm`",
+			err == -EBUSY ? "not all processes of the application could be frozen"
+				      : strerror(-err));
+		return;
+	}
+	run.state = RUN_PAUSED;
+	migrate_answer_ok(NULL);
+}
+
+static bool unpause(void)
+{
+	if (run.state != RUN_PAUSED)
+		return false;
+	thaw_cgroup(frozen_cgroup());
+	run.state = RUN_RUNNING;
+	return true;
+}
+
+void freeze_over(void)
+{
+	if (unpause())
+		supervisor_event(
+			json_pack("{ss ss}", "kind", "unpaused", "state", run_state_name(run.state)));
+}
+
+void freeze_thaw(struct supervisor_request rq, json_t *args, int fd)
+{
+	(void)args;
+	(void)fd;
+	unpause();
+	if (run.state == RUN_RUNNING)
+		supervisor_ok(rq, NULL);
+	else
+		supervisor_error(rq, "try again", "the application is in state %s",
+				 run_state_name(run.state));
+}
+
+/* ---- Brief freeze before a dump ---- */
+
+static bool still;
+
+void freeze_still(struct supervisor_request rq, json_t *args, int fd)
+{
+	int err;
+
+	(void)args;
+	(void)fd;
+	if (!migrate_begin(rq, run.state == RUN_RUNNING, "a running application"))
+		return;
+	err = freeze_all(frozen_cgroup());
+	still = err == 0;
+	if (still)
+		migrate_answer_ok(NULL);
+	else
+		migrate_answer_error("the application continues to run; try again", strerror(-err));
+}
+
+void freeze_still_end(void)
+{
+	if (still)
+		thaw_cgroup(frozen_cgroup());
+	still = false;
+}
+
+/* CRIU can seize a thread in a frozen cgroup, but the thread must be thawed before it can run CRIU's code. */
+void freeze_seized(void)
+{
+	_free_ pid_t *pids = still ? space_pids(&run.space) : NULL;
+
+	for (int i = 0; pids && i < SEIZE_MAX && !ckpt_all_traced(pids); i++)
+		usleep(SEIZE_US);
+	freeze_still_end();
+}

@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* Pauses and resumes an application for `netctl freeze` and `netctl thaw`. */
+#ifndef SSI_RUN_FREEZE_H
+#define SSI_RUN_FREEZE_H
+
+#include "userland/run/control.h"
+
+/* Handlers of `pause`, which freezes all processes or none, and of `unpause`. */
+supervisor_op_fn freeze_app, freeze_thaw;
+/* Resumes a paused application so that it can exit, and notifies netd. */
+void freeze_over(void);
+
+/*
+ * Brief freeze before a dump, during which the state remains "running". freeze_seized() is called after
+ * CRIU was told to begin, and thaws the cgroup once CRIU has seized all processes. freeze_still_end() thaws
+ * it unconditionally.
+ */
+supervisor_op_fn freeze_still;
+void freeze_seized(void);
+void freeze_still_end(void);
+
+#endif

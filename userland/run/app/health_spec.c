@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Parses and serializes the health check configuration; see health_spec.h. */
+#include "userland/run/app/health_spec.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define MS_MIN	     100
+#define MS_MAX	     (24 * 3600 * 1000)
+#define FAILURES_MAX 1000
+
+enum health_kind health_kind(const char *what, int *port, const char **path, const char **why)
+{
+	bool tcp = !strncmp(what, "tcp:", 4), http = !strncmp(what, "http:", 5);
+	const char *digits = what + (tcp ? 4 : 5);
+	char *end;
+	long n;
+
+	*why = "specify a command, tcp:PORT or http:PORT/PATH";
+	if (!*what || strlen(what) >= HEALTH_WHAT_MAX)
+		return HEALTH_NONE;
+	if (!tcp && !http)
+		return HEALTH_COMMAND;
+	n = strtol(digits, &end, 10);
+	if (!isdigit((unsigned char)*digits) || n < 1 || n > 65535 || (*end && (tcp || *end != '/')))
+		return HEALTH_NONE;
+	*why = "the path must not contain spaces; write %20";
+	if (end[strcspn(end, " \t\r\n")])
+		return HEALTH_NONE;
+	*port = (int)n;
+	*path = *end ? end : "/";
+	return tcp ? HEALTH_TCP : HEALTH_HTTP;
+}
+
+int health_ms(const char *text)
+{
+	static const struct {
+		const char *unit;
+		long ms;
+	} units[] = {{"", 1000}, {"s", 1000}, {"ms", 1}, {"m", 60000}, {"h", 3600000}};
+	char *end;
+	long n = isdigit((unsigned char)*text) ? strtol(text, &end, 10) : -1;
+
+	for (size_t i = 0; n > 0 && n <= MS_MAX && i < sizeof(units) / sizeof(*units); i++)
+		if (!strcmp(end, units[i].unit))
+			return n * units[i].ms < MS_MIN || n * units[i].ms > MS_MAX ? -1
+										    : (int)(n * units[i].ms);
+	return -1;
+}
+
+void health_defaults(struct health_spec *h)
+{
+	h->interval_ms = h->interval_ms ?: 10000;
+	h->timeout_ms = h->timeout_ms ?: 5000;
+	h->failures = h->failures ?: 3;
+}
+
+json_t *health_to_json(const struct health_spec *h)
+{
+	return json_pack("{ss* si si si sb}", "what", h->what, "interval_ms", h->interval_ms, "timeout_ms",
+			 h->timeout_ms, "failures", h->failures, "served", h->served);
+}
+
+static int between(json_t *from, const char *key, int min, int max)
+{
+	json_int_t n = json_integer_value(json_object_get(from, key));
+
+	return n < min || n > max ? 0 : (int)n;
+}
+
+void health_from_json(struct health_spec *h, json_t *from)
+{
+	const char *what = json_string_value(json_object_get(from, "what")), *path, *why;
+	int port;
+
+	h->what = what && health_kind(what, &port, &path, &why) != HEALTH_NONE ? strdup(what) : NULL;
+	h->interval_ms = between(from, "interval_ms", MS_MIN, MS_MAX);
+	h->timeout_ms = between(from, "timeout_ms", MS_MIN, MS_MAX);
+	h->failures = between(from, "failures", 1, FAILURES_MAX);
+	h->served = json_is_true(json_object_get(from, "served"));
+	health_defaults(h);
+}

@@ -1,0 +1,238 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Registers the application's home node with ssi-streams; see home.h. Without ssi-streams, localhost is the
+ * local node, as for any other program.
+ */
+#include "userland/run/app/home.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "ckpt/external/home_names.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/fdpass.h"
+#include "userland/lib/util/log.h"
+#include "userland/lib/proto/streams.h"
+#include "userland/run/base/cgroup.h"
+#include "userland/run/base/loop.h"
+#include "userland/run/run.h"
+
+#define RETRY_MS    50
+#define TRIES	    200	 /* covers the time that netd may need to restart ssi-streams */
+#define NAMES_MS    2000 /* timeout for the list of listeners on the home node */
+#define FIRST_TRIES 60 /* for the first start of ssi-streams; lower, because netd is waiting for our reply */
+
+static void on_streams_event(struct watch *w, short revents);
+static void retry_register(struct timer *t);
+
+static struct watch line = {.fd = -1,
+			    .events = POLLIN,
+			    .fn = on_streams_event}; /* connection to ssi-streams; open while registered */
+static struct timer again = {.fn = retry_register};
+static int tries;
+
+static void mounts_changed(struct watch *w, short revents);
+
+/* the application's mountinfo */
+static struct watch mounts = {.fd = -1, .events = POLLPRI, .fn = mounts_changed};
+
+/* ---- Making the home node's UNIX sockets visible to the application ---- */
+
+/*
+ * A space_fn. fds[0] is stderr. fds[1], if present, is a new list of the home node's listeners. fds[2], if
+ * present, stays open until the function is done.
+ */
+static int update_names(const char *blob, const int *fds, int n)
+{
+	int err;
+
+	(void)blob;
+	setsid();
+	if (n > 0)
+		dup2(fds[0], 2);
+	err = n > 1 ? home_names_renew(run.opts.name, fds[1], run.opts.data)
+		    : home_names_repair(run.opts.name);
+	if (err < 0)
+		log_err("%s: cannot make the UNIX sockets of home node %s reachable: %s", run.opts.name,
+			run.home, strerror(-err));
+	return err < 0;
+}
+
+static void place_names(void)
+{
+	const int errors = 2;
+
+	space_run(&run.space, update_names, NULL, &errors, 1, SPACE_APART);
+}
+
+/*
+ * Receives the listener list from ssi-streams. Returns its fd or -errno (-EPIPE if ssi-streams has exited).
+ */
+static int recv_names(void)
+{
+	char word;
+	int file = -1;
+	FDPASS_BUFFER(control, 1);
+	struct iovec iov = {&word, sizeof(word)};
+	struct msghdr m = {.msg_iov = &iov,
+			   .msg_iovlen = 1,
+			   .msg_control = control.buf,
+			   .msg_controllen = sizeof(control.buf)};
+	ssize_t n = recvmsg(line.fd, &m, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
+	const struct cmsghdr *c = n > 0 ? CMSG_FIRSTHDR(&m) : NULL;
+
+	if (n < 0 && errno == EAGAIN)
+		return -EAGAIN;
+	if (c && c->cmsg_type == SCM_RIGHTS)
+		memcpy(&file, CMSG_DATA(c), sizeof(file));
+	return file < 0 ? -EPIPE : file;
+}
+
+/* Sets up the sockets before the application starts, because it may connect to one immediately. */
+static void await_names(void)
+{
+	struct pollfd p = {.fd = line.fd, .events = POLLIN};
+	_close_ int list = poll(&p, 1, NAMES_MS) > 0 ? recv_names() : -1;
+	int done[2];
+
+	if (list < 0 || app_prepare() < 0 || pipe2(done, O_CLOEXEC) < 0)
+		return;
+	space_run(&run.space, update_names, NULL, (const int[]){2, list, done[1]}, 3, SPACE_APART);
+	close(done[1]);
+	p.fd = done[0];
+	poll(&p, 1, NAMES_MS);
+	close(done[0]);
+}
+
+/*
+ * A local program may have removed a directory that is a mount point for the home node's sockets, which
+ * also removes the mount.
+ */
+static void mounts_changed(struct watch *w, short revents)
+{
+	(void)w;
+	(void)revents;
+	place_names();
+}
+
+static void watch_mounts(void)
+{
+	char path[64];
+
+	snprintf(path, sizeof(path), "/proc/%d/mountinfo", run.space.init);
+	mounts.fd = open(path, O_RDONLY | O_CLOEXEC);
+	loop_watch(&mounts);
+}
+
+/* ---- Registration with ssi-streams ---- */
+
+/* Returns 0 or -errno. */
+static int register_with_streams(void)
+{
+	char path[PATH_MAX];
+	_close_ int cgroup = -1;
+	int fd;
+
+	snprintf(path, sizeof(path), "%s/%s", cgroup_mount(), run.space.cgroup);
+	cgroup = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	fd = cgroup < 0 ? -errno : streams_guest(run.opts.name, run.home, cgroup);
+	if (fd < 0)
+		return fd == -EALREADY ? 0 : fd; /* -EALREADY: this is the home node */
+	line.fd = fd;
+	loop_watch(&line);
+	watch_mounts();
+	return 0;
+}
+
+static bool streams_not_running(int err)
+{
+	return err == -ENOENT || err == -ECONNREFUSED || err == -ECONNRESET;
+}
+
+static void log_register_error(int err)
+{
+	log_err("%s: localhost refers to this node instead of the home node %s: %s", run.opts.name, run.home,
+		strerror(-err));
+}
+
+/* Registers synchronously, so that even the application's first connection reaches the home node. */
+void home_begin(void)
+{
+	int err = 0;
+
+	if (!*run.home || strcmp(run.home, run.here) == 0)
+		return;
+	for (int i = 0; i < FIRST_TRIES && streams_not_running(err = register_with_streams()); i++)
+		usleep(RETRY_MS * 1000);
+	if (err < 0)
+		log_register_error(err);
+	else if (line.fd >= 0)
+		await_names();
+}
+
+void home_register(void)
+{
+	int err;
+
+	home_unregister();
+	if (!*run.home) /* checkpoint from an older release: this becomes the home node */
+		return;
+	err = register_with_streams();
+	if (err < 0 && !streams_not_running(err))
+		log_register_error(err);
+}
+
+static void drop(struct watch *w)
+{
+	if (w->fd < 0)
+		return;
+	loop_unwatch(w);
+	close(w->fd);
+	w->fd = -1;
+}
+
+void home_unregister(void)
+{
+	loop_timer(&again, -1);
+	drop(&line);
+	drop(&mounts);
+}
+
+/* ---- Updates from ssi-streams, and its restart ---- */
+
+static void hung_up(void)
+{
+	home_unregister();
+	tries = 0;
+	loop_timer(&again, RETRY_MS);
+}
+
+/* ssi-streams sends the list of the home node's listeners whenever it changes. */
+static void on_streams_event(struct watch *w, short revents)
+{
+	_close_ int list = recv_names();
+
+	(void)w;
+	(void)revents;
+	if (list >= 0)
+		space_run(&run.space, update_names, NULL, (const int[]){2, list}, 2, SPACE_APART);
+	else if (list == -EPIPE)
+		hung_up();
+}
+
+static void retry_register(struct timer *t)
+{
+	int err = register_with_streams();
+
+	if (err == 0)
+		place_names(); /* the previous instance's sockets are gone */
+	else if (streams_not_running(err) && ++tries < TRIES)
+		loop_timer(t, RETRY_MS);
+	else
+		log_register_error(err);
+}

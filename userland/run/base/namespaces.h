@@ -1,0 +1,79 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * The namespaces of an application on one node: a PID namespace and a mount namespace with fresh /proc,
+ * /dev/pts and /dev/shm. They are held by a helper PID 1 that is never included in an image. PID 1 stays in
+ * the host's IPC namespace, so CRIU, which runs as its descendant, sees the application's IPC namespace as
+ * separate and dumps it.
+ *
+ * PID 1 is a fork of the supervisor without exec, so functions can be passed to it by address. When it
+ * exits for any reason, the kernel kills all processes in the namespace.
+ */
+#ifndef SSI_RUN_SPACE_H
+#define SSI_RUN_SPACE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+#include "userland/run/base/loop.h"
+
+#define SPACE_FDS     6
+#define SPACE_WORKERS 4
+#define SPACE_BLOB    (48 << 10)
+#define SPACE_FIRST   2 /* namespace PID of the application's first process */
+
+/* Runs in a child of PID 1, which owns `fds`. Returns the child's exit status. */
+typedef int space_fn(const char *blob, const int *fds, int n_fds);
+
+struct space {
+	pid_t init; /* host PID of PID 1; 0 if closed */
+	int ctl;
+	struct watch events;
+	char cgroup[128]; /* relative to the cgroup2 mount */
+	uint64_t cgroup_id;
+	pid_t workers[SPACE_WORKERS]; /* namespace PIDs of the running SPACE_APART processes */
+	/*
+	 * Called when a child of PID 1 (including an orphan) or a worker started by space_run_below()
+	 * exits. `pid` is the namespace PID.
+	 */
+	void (*ended)(struct space *s, pid_t pid, int status);
+	/* Called when PID 1 was killed from outside. */
+	void (*lost)(struct space *s);
+	void *arg;
+};
+
+/*
+ * The process is a worker and not part of the application. It gets a high PID that cannot collide with
+ * those in images, and must create its own session or process group.
+ */
+#define SPACE_APART 0x01
+
+/* Returns 0, or -errno after printing an error. */
+int space_open(struct space *s, const char *name, bool own_shm);
+pid_t space_run(struct space *s, space_fn *fn, const char *blob, const int *fds, int n, int flags);
+/*
+ * Like space_run() with SPACE_APART, but runs `fn` as a child of a new first process and in its session.
+ * The first process runs `above`.
+ */
+pid_t space_run_below(struct space *s, space_fn *above, space_fn *fn, const char *blob, const int *fds,
+		      int n);
+/* A negative `pid` selects a process group. */
+int space_kill(struct space *s, pid_t pid, int sig);
+/* Signals all workers and their process groups. */
+void space_kill_workers(struct space *s, int sig);
+/* Kills all processes in the namespace and waits for them. */
+void space_close(struct space *s);
+/* Call on SIGCHLD to check whether PID 1 has exited. */
+void space_reap(struct space *s);
+
+/* Returns true if the process with this host PID is in the namespace. */
+bool space_holds(const struct space *s, pid_t pid);
+/*
+ * Returns the zero-terminated host PIDs of the application's processes, without PID 1 and workers such as
+ * CRIU. The caller frees the array.
+ */
+pid_t *space_pids(const struct space *s);
+/* Returns the host PID in `pids` whose namespace PID is `pid`, or 0. */
+pid_t space_host_pid(const pid_t *pids, pid_t pid);
+
+#endif

@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "userland/run/base/systemd.h"
+
+#include <string.h>
+#include <systemd/sd-daemon.h>
+
+#include "userland/lib/util/cleanup.h"
+
+#define PRIVATE_ADDRESS "unix:path=/run/systemd/private"
+#define ANSWER_US	15000000 /* systemd is slow to reply during shutdown */
+
+/* Prefers the private socket, which works even when dbus-daemon is not running. */
+int manager_open(sd_bus **out)
+{
+	_cleanup_(sd_bus_flush_close_unrefp) sd_bus *bus = NULL;
+
+	if (sd_bus_new(&bus) >= 0 && sd_bus_set_address(bus, PRIVATE_ADDRESS) >= 0 &&
+	    sd_bus_start(bus) >= 0 && sd_bus_is_ready(bus) >= 0) {
+		*out = take_ptr(bus);
+		return 0;
+	}
+	return sd_bus_open_system(out);
+}
+
+/* Waits for the connection with a timeout. A method call would wait without one. */
+static bool is_connected(sd_bus *bus)
+{
+	int r;
+
+	while ((r = sd_bus_is_ready(bus)) == 0) {
+		r = sd_bus_process(bus, NULL);
+		if (r < 0 || (r == 0 && sd_bus_wait(bus, ANSWER_US) <= 0))
+			return false;
+	}
+	return r > 0;
+}
+
+bool manager_stops(void)
+{
+	_cleanup_(sd_bus_close_unrefp) sd_bus *bus = NULL;
+	_free_ char *state = NULL;
+
+	return sd_booted() > 0 && manager_open(&bus) >= 0 && is_connected(bus) &&
+	       sd_bus_set_method_call_timeout(bus, ANSWER_US) >= 0 &&
+	       sd_bus_get_property_string(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "SystemState", NULL,
+					  &state) >= 0 &&
+	       strcmp(state, "stopping") == 0;
+}

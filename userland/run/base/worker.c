@@ -1,0 +1,187 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Starts and monitors workers. Each has one socket, and EOF on that socket means that the worker has
+ * exited.
+ */
+#include "userland/run/base/worker.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "userland/lib/util/cleanup.h"
+
+#define LATE_MAX  16
+#define POLL_US	  1000
+#define POLLS_MAX 1000
+
+/* Children that were killed but are still blocked in disk I/O. They are reaped later. */
+static pid_t unreaped[LATE_MAX];
+
+static bool has_exited(pid_t pid)
+{
+	return waitpid(pid, NULL, WNOHANG) != 0;
+}
+
+bool worker_reap(pid_t pid)
+{
+	int free_at = -1;
+
+	for (int i = 0; i < LATE_MAX; i++) {
+		if (unreaped[i] && has_exited(unreaped[i]))
+			unreaped[i] = 0;
+		if (!unreaped[i])
+			free_at = i;
+	}
+	for (int i = 0; i < POLLS_MAX; i++) {
+		if (has_exited(pid))
+			return true;
+		usleep(POLL_US);
+	}
+	if (free_at >= 0)
+		unreaped[free_at] = pid;
+	return false;
+}
+
+static void finish(struct worker *w)
+{
+	loop_unwatch(&w->w);
+	jsonline_close(&w->line);
+	if (w->pid > 0)
+		worker_reap(w->pid);
+	w->pid = 0;
+	w->busy = false;
+}
+
+static void on_worker_event(struct watch *watch, short revents)
+{
+	struct worker *w = watch->arg;
+	ssize_t n = jsonline_fill(&w->line);
+	json_t *message;
+	int r = 0;
+
+	(void)revents;
+	while (w->busy && n > 0 && (r = jsonline_next(&w->line, &message)) > 0) {
+		w->said(message);
+		json_decref(message);
+	}
+	if (!w->busy || (r >= 0 && (n > 0 || n == -EAGAIN)))
+		return;
+	finish(w);
+	w->ended();
+}
+
+static void begin(struct worker *w, int fd, pid_t pid)
+{
+	jsonline_init(&w->line, fd);
+	w->pid = pid;
+	w->busy = true;
+	w->w = (struct watch){.fd = fd, .events = POLLIN, .fn = on_worker_event, .arg = w};
+	loop_watch(&w->w);
+}
+
+int worker_inside(struct worker *w, struct space *s, space_fn *above, space_fn *fn, json_t *order,
+		  const int *fds, int n)
+{
+	_free_ char *text = json_dumps(order, JSON_COMPACT);
+	int all[SPACE_FDS], p[2], pid;
+
+	json_decref(order);
+	if (!text || n + 1 > SPACE_FDS)
+		return -EINVAL;
+	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, p) < 0)
+		return -errno;
+	all[0] = p[1];
+	for (int i = 0; i < n; i++)
+		all[i + 1] = fds[i];
+	pid = above ? space_run_below(s, above, fn, text, all, n + 1)
+		    : space_run(s, fn, text, all, n + 1, SPACE_APART);
+	close(p[1]);
+	if (pid < 0) {
+		close(p[0]);
+		return pid;
+	}
+	begin(w, p[0], 0);
+	return 0;
+}
+
+static void child(int (*fn)(struct jsonline *to, json_t *order, int fd), json_t *order, int sock, int fd)
+{
+	struct jsonline to;
+	sigset_t none;
+
+	prctl(PR_SET_PDEATHSIG, SIGKILL);
+	setsid(); /* do not receive terminal signals */
+	sigemptyset(&none);
+	sigprocmask(SIG_SETMASK, &none, NULL);
+	/* The child must not keep any other fd of the supervisor open. */
+	dup2(sock, 3);
+	dup2(fd, 4);
+	close_range(5, ~0U, 0);
+	jsonline_init(&to, 3);
+	_exit(fn(&to, order, 4) ? 1 : 0);
+}
+
+int worker_fork(struct worker *w, int (*fn)(struct jsonline *to, json_t *order, int fd), json_t *order,
+		int fd)
+{
+	int p[2], high, sock;
+	pid_t pid;
+
+	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, p) < 0)
+		return -errno;
+	high = fcntl(fd, F_DUPFD_CLOEXEC, 10);
+	sock = fcntl(p[1], F_DUPFD_CLOEXEC, 10);
+	close(p[1]);
+	close(fd);
+	pid = high < 0 || sock < 0 ? -1 : fork();
+	if (pid == 0)
+		child(fn, order, sock, high);
+	close(sock);
+	close(high);
+	json_decref(order);
+	if (pid < 0) {
+		close(p[0]);
+		return -errno;
+	}
+	begin(w, p[0], pid);
+	return 0;
+}
+
+int worker_send(struct worker *w, json_t *line)
+{
+	int err = w->busy ? jsonline_send(&w->line, line, NULL, 0) : -ENOTCONN;
+
+	json_decref(line);
+	return err;
+}
+
+int worker_tell(struct worker *w, const char *what)
+{
+	return worker_send(w, json_pack("{ss}", "do", what));
+}
+
+void worker_stop(struct worker *w)
+{
+	if (!w->busy)
+		return;
+	if (w->pid > 0)
+		kill(w->pid, SIGKILL);
+	finish(w);
+}
+
+void worker_protect(void)
+{
+	_close_ int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
+
+	if (fd >= 0)
+		dprintf(fd, "-1000");
+}

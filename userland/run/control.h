@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* Supervisor side of the protocol in lib/proto/supervisor.h: the socket, requests and replies. */
+#ifndef SSI_RUN_SUPERVISOR_H
+#define SSI_RUN_SUPERVISOR_H
+
+#include <jansson.h>
+#include <stdbool.h>
+
+#include "userland/lib/proto/supervisor.h"
+
+/* Identifies a request to reply to. It can be stored, and is safe to use after the connection has closed. */
+struct supervisor_request {
+	unsigned int conn; /* connection serial number; 0 for none */
+	json_int_t id;
+};
+
+/* Request handler. It owns `fd` (-1 if none was passed) and must reply exactly once, now or later. */
+typedef void supervisor_op_fn(struct supervisor_request rq, json_t *args, int fd);
+
+/*
+ * Returns 0, or -errno after printing an error (-EADDRINUSE if a supervisor with this name runs on this
+ * node).
+ */
+int supervisor_listen(void);
+/* Renames a standby's socket to the application's name, once the standby owns that name. */
+int supervisor_take_name(void);
+void supervisor_close(void);
+/* Returns true if any client is connected. */
+bool supervisor_has_client(void);
+
+/* Both functions steal the JSON reference. */
+void supervisor_event(json_t *event);
+void supervisor_ok(struct supervisor_request rq, json_t *fields);
+__attribute__((format(printf, 3, 4))) void supervisor_error(struct supervisor_request rq, const char *remedy,
+							    const char *fmt, ...);
+/* Like supervisor_error(), with an error code other than 1. */
+void supervisor_refuse(struct supervisor_request rq, int code, const char *remedy, const char *text);
+
+#endif

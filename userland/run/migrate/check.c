@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * The `check` request: finds migration blockers and the requirements on the target node, while the
+ * application keeps running.
+ */
+#include <string.h>
+#include <unistd.h>
+
+#include "ckpt/datadir/data.h"
+#include "ckpt/job.h"
+#include "ckpt/memory/memory.h"
+#include "ckpt/refusals.h"
+#include "ckpt/sockets/sockets.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/run/migrate/migrate_int.h"
+#include "userland/run/app/migration_events.h"
+
+/*
+ * A running program forks and exits processes during the check. Report a blocker only if it appears in this
+ * many consecutive scans.
+ */
+#define SCAN_COUNT	 3
+#define SCAN_INTERVAL_US 20000
+
+/* Scans for blockers once. With `without_init`, ssi-init is excluded if the program is its only child. */
+static json_t *scan_blockers(bool without_init, json_t *parted, bool saves)
+{
+	_free_ pid_t *pids = space_pids(&run.space);
+	uint64_t pipes[3];
+	pid_t root;
+
+	migrate_pipes(pipes, saves);
+	app_find_pids();
+	root = without_init && run.main_pid && ckpt_can_omit_init(pids, run.pid, run.main_pid) ? run.main_pid
+											       : run.pid;
+	return ckpt_check(pids, pipes, ckpt_data_real(run.opts.data), root, run.opts.ipc_host, parted);
+}
+
+static bool refused_in(json_t *refusals, json_t *r)
+{
+	json_t *other;
+	size_t i;
+
+	json_array_foreach(refusals, i, other)
+	{
+		if (json_equal(json_object_get(r, "path"), json_object_get(other, "path")) &&
+		    json_equal(json_object_get(r, "reason"), json_object_get(other, "reason")))
+			return true;
+	}
+	return false;
+}
+
+/*
+ * Replaces the remedy that suggests `streams = follow`, because no setting can include a connection's peer
+ * in a checkpoint.
+ */
+static void set_checkpoint_remedies(json_t *refusals)
+{
+	json_t *r;
+	size_t i;
+
+	json_array_foreach(refusals, i, r) if (!strcmp(json_string_value(json_object_get(r, "remedy")) ?: "",
+						       CHECK_FOLLOW))
+		json_object_set_new(r, "remedy",
+				    json_string("make the application close it first; or " CHECK_TOGETHER));
+}
+
+json_t *migrate_refusals(bool without_init, json_t *parted, bool saves)
+{
+	json_t *refusals = scan_blockers(without_init, parted, saves);
+
+	for (int i = 1; i < SCAN_COUNT && json_array_size(refusals); i++) {
+		json_t *again;
+
+		usleep(SCAN_INTERVAL_US);
+		again = scan_blockers(without_init, parted, saves);
+		for (size_t k = json_array_size(refusals); k--;)
+			if (!refused_in(again, json_array_get(refusals, k)))
+				json_array_remove(refusals, k);
+		json_decref(again);
+	}
+	if (saves)
+		set_checkpoint_remedies(refusals);
+	return refusals;
+}
+
+static int migrate_conns(char why[CKPT_ERROR_MAX])
+{
+	int format = 0;
+
+	for (int i = 0; i < SCAN_COUNT && !format; i++) {
+		_free_ pid_t *pids = space_pids(&run.space);
+
+		*why = '\0';
+		format = ckpt_conns_try(pids, why);
+	}
+	return format;
+}
+
+/* Lists the files that the target node needs, except for FIFOs that ssi-streams will proxy. */
+static json_t *needed_files(const pid_t *pids, json_t *parted)
+{
+	json_t *files = ckpt_files(pids, ckpt_data_real(run.opts.data)), *entry;
+	char key[PATH_MAX + 1];
+	size_t i;
+
+	json_array_foreach(parted, i, entry)
+	{
+		snprintf(key, sizeof(key), "|%s", json_string_value(json_object_get(entry, "path")));
+		json_object_del(files, key);
+	}
+	return files;
+}
+
+void migrate_check(struct supervisor_request rq, json_t *args, int fd)
+{
+	_free_ pid_t *pids = NULL;
+	json_t *parted = json_is_true(json_object_get(args, "streams")) ? json_array() : NULL;
+	char why[CKPT_ERROR_MAX] = "";
+	json_t *refusals;
+	int conns;
+
+	(void)fd;
+	if (migrate_lazy_waits(rq)) {
+		json_decref(parted);
+		return;
+	}
+	pids = space_pids(&run.space);
+	conns = migrate_conns(why);
+	/* A check for a checkpoint has no "streams" field. */
+	refusals = migrate_refusals(true, parted, !json_object_get(args, "streams"));
+	if (run.state != RUN_RUNNING)
+		supervisor_error(rq, NULL, "the application is not running on this node; its state is %s",
+				 run_state_name(run.state));
+	else
+		supervisor_ok(
+			rq, json_pack("{so so so sI sb si ss si so* sO*}", "refusals", json_incref(refusals),
+				      "files", needed_files(pids, parted), "cpu", migrate_cpu(), "memory",
+				      (json_int_t)ckpt_memory(pids), "tracks", migrate_tracks(), "conns",
+				      conns, "conns_why", why, "notices", (int)notice_count(), "notes",
+				      json_is_true(json_object_get(args, "notes")) ? ckpt_notes(pids) : NULL,
+				      "parted", parted));
+	json_decref(refusals);
+	json_decref(parted);
+}

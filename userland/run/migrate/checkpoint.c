@@ -1,0 +1,223 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Checkpoint requests: storing images in a checkpoint directory and loading them from it. */
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "ckpt/images/checkpoints.h"
+#include "ckpt/memory/memory.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/jsonline.h"
+#include "userland/run/migrate/migrate_int.h"
+
+static const char *text_of(json_t *o, const char *field)
+{
+	return json_string_value(json_object_get(o, field)) ?: "";
+}
+
+void migrate_place(struct supervisor_request rq, json_t *args, int fd)
+{
+	char error[CKPT_ERROR_MAX] = "";
+	unsigned int number = 0;
+
+	(void)fd;
+	if (run.state != RUN_RUNNING)
+		supervisor_error(rq, NULL, "the application is not running on this node; its state is %s",
+				 run_state_name(run.state));
+	else if (run.opts.data_node[0])
+		supervisor_error(rq, "try again in a moment",
+				 "the application is being migrated to its data directories on %s",
+				 run.opts.data_node);
+	else if (ckpt_check_dir(text_of(args, "dir"), &number, error) < 0)
+		supervisor_error(
+			rq,
+			"use a directory that is empty or contains only checkpoints, and that only root "
+			"controls",
+			"%s", error);
+	else
+		supervisor_ok(rq, json_pack("{si}", "number", (int)number));
+}
+
+/* ---- Incremental checkpoints ---- */
+
+/*
+ * The checkpoint version whose dump last cleared the soft-dirty bits, or "" if they were cleared for
+ * another reason since.
+ */
+static struct {
+	char version[PATH_MAX];
+	uint32_t crc; /* CRC of its manifest */
+} last;
+
+void migrate_untracked(void)
+{
+	last.version[0] = '\0';
+}
+
+/*
+ * Returns true if `dir` is in the same checkpoint directory as the last version and dirty tracking is still
+ * valid.
+ */
+static bool can_be_incremental(const char *dir)
+{
+	_free_ pid_t *pids = space_pids(&run.space);
+	size_t len = (size_t)(strrchr(dir, '/') - dir) + 1;
+
+	return strncmp(last.version, dir, len) == 0 && !strchr(last.version + len, '/') &&
+	       (!migrate_tracks() || (ckpt_marked(pids) && !migrate_remapped(pids)));
+}
+
+static int share_worker(struct jsonline *to, json_t *order, int fd)
+{
+	const char *before = text_of(order, "before"), *dir = text_of(order, "dir");
+	int n = *before ? ckpt_share(before, (uint32_t)json_integer_value(json_object_get(order, "crc")), dir)
+			: 0;
+	json_t *answer = n < 0 ? json_pack("{ss}", "error", strerror(-n))
+			       : json_pack("{si sb si}", "rounds", n, "links", ckpt_links(dir), "since",
+					   n ? atoi(strrchr(before, '/') + 1) : 0);
+
+	(void)fd;
+	jsonline_send(to, answer, NULL, 0);
+	json_decref(answer);
+	return n < 0 ? n : 0;
+}
+
+static bool on_shared(json_t *answer)
+{
+	now.rounds = (unsigned int)json_integer_value(json_object_get(answer, "rounds"));
+	migrate_await_next();
+	return false;
+}
+
+void migrate_share(struct supervisor_request rq, json_t *args, int fd)
+{
+	int err;
+
+	(void)fd;
+	if (!migrate_begin(rq, run.state == RUN_RUNNING, "a running application"))
+		return;
+	migrate_unready();
+	err = migrate_take_dir(args);
+	if (err < 0) {
+		migrate_answer_error("free some space in the directory", strerror(-err));
+		return;
+	}
+	migrate_mover(share_worker,
+		      json_pack("{ss ss sI}", "dir", now.dir, "before",
+				can_be_incremental(now.dir) ? last.version : "", "crc", (json_int_t)last.crc),
+		      open("/dev/null", O_RDONLY | O_CLOEXEC), on_shared);
+}
+
+/* ---- Writing ---- */
+
+static int seal_worker(struct jsonline *to, json_t *order, int fd)
+{
+	char error[CKPT_ERROR_MAX] = "";
+	json_int_t versions = json_integer_value(json_object_get(order, "versions"));
+	_free_ char *place = strdup(text_of(order, "dir"));
+	struct ckpt_sealed s;
+	int err = ckpt_seal(text_of(order, "dir"), text_of(order, "to"), json_object_get(order, "about"), &s,
+			    error);
+	json_t *answer;
+
+	(void)fd;
+	if (err < 0)
+		return migrate_report(to, err, 0, error);
+	if (versions > 0)
+		ckpt_prune(dirname(place), text_of(json_object_get(order, "about"), "app"), s.number,
+			   (unsigned int)versions);
+	answer = json_pack("{sI si sI}", "bytes", (json_int_t)s.bytes, "number", (int)s.number, "crc",
+			   (json_int_t)s.crc);
+	jsonline_send(to, answer, NULL, 0);
+	json_decref(answer);
+	return 0;
+}
+
+/* Forgets the image directory without removing it, because it is now a checkpoint. */
+static bool on_sealed(json_t *answer)
+{
+	char *slash = strrchr(now.dir, '/');
+
+	if (now.rounds) {
+		snprintf(last.version, sizeof(last.version), "%.*s/%d", (int)(slash - now.dir), now.dir,
+			 (int)json_integer_value(json_object_get(answer, "number")));
+		last.crc = (uint32_t)json_integer_value(json_object_get(answer, "crc"));
+	}
+	now.dir[0] = '\0';
+	migrate_drop_images();
+	return false;
+}
+
+void migrate_seal(struct supervisor_request rq, json_t *args, int fd)
+{
+	(void)fd;
+	if (!migrate_begin(rq,
+			   (run.state == RUN_FROZEN || run.state == RUN_RUNNING) && migrate_images_complete(),
+			   "a completed dump"))
+		return;
+	if (*text_of(args, "to") != '/' || !json_is_object(json_object_get(args, "about"))) {
+		migrate_answer_error(NULL, "malformed request");
+		return;
+	}
+	migrate_mover(seal_worker,
+		      json_pack("{ss sO sO sI}", "dir", now.dir, "to", json_object_get(args, "to"), "about",
+				json_object_get(args, "about"), "versions",
+				json_integer_value(json_object_get(args, "versions"))),
+		      open("/dev/null", O_RDONLY | O_CLOEXEC), on_sealed);
+}
+
+/* ---- Reading ---- */
+
+static int load_worker(struct jsonline *to, json_t *order, int fd)
+{
+	char error[CKPT_ERROR_MAX] = "";
+	unsigned int rounds = 0;
+	uint64_t bytes = 0;
+	int err = ckpt_load(text_of(order, "from"), text_of(order, "dir"), &rounds, &bytes, error);
+	json_t *answer;
+
+	(void)fd;
+	if (err < 0)
+		return migrate_report(to, err, bytes, error);
+	answer = json_pack("{sI si}", "bytes", (json_int_t)bytes, "rounds", (int)rounds);
+	jsonline_send(to, answer, NULL, 0);
+	json_decref(answer);
+	return 0;
+}
+
+/* Assembles the data directories from the iterations, as if these had been received one by one. */
+static bool on_loaded(json_t *answer)
+{
+	unsigned int rounds = (unsigned int)json_integer_value(json_object_get(answer, "rounds"));
+
+	now.terms = (struct migrate_terms){.kept = true};
+	if (rounds && run.opts.n_data) {
+		migrate_unpack(rounds, answer);
+		return true;
+	}
+	now.rounds = rounds;
+	return false;
+}
+
+void migrate_load(struct supervisor_request rq, json_t *args, int fd)
+{
+	int err;
+
+	(void)fd;
+	if (!migrate_begin(rq, run.state == RUN_WAITING && run.space.init >= 0,
+			   "a supervisor that is waiting for images"))
+		return;
+	now.before = run.state;
+	err = migrate_take_dir(args);
+	if (err < 0) {
+		migrate_answer_error("use a directory under /run", strerror(-err));
+		return;
+	}
+	now.program = json_incref(json_object_get(args, "program"));
+	migrate_mover(load_worker, json_pack("{ss ss}", "dir", now.dir, "from", text_of(args, "from")),
+		      open("/dev/null", O_RDONLY | O_CLOEXEC), on_loaded);
+}

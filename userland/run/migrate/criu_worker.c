@@ -1,0 +1,244 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Worker that runs in the application's PID and mount namespaces. It executes a job (ckpt/job.h), reports
+ * progress to the supervisor, and waits for confirmation at each point where the job can still be rolled
+ * back.
+ */
+#include <errno.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <unistd.h>
+
+#include "ckpt/job.h"
+#include "userland/lib/util/jsonline.h"
+#include "userland/lib/appfiles/made_files.h"
+#include "userland/run/migrate/migrate_int.h"
+
+static struct jsonline supervisor_conn = {.fd = -1}; /* connection to the supervisor */
+
+static int send_line(json_t *line)
+{
+	int err = jsonline_send(&supervisor_conn, line, NULL, 0);
+
+	json_decref(line);
+	return err;
+}
+
+static int send_field(const char *what, json_t *value)
+{
+	return send_line(json_pack("{so}", what, value));
+}
+
+/*
+ * Reports a step and waits for any reply. Returns -ECANCELED if the supervisor has gone, so that the job
+ * changes nothing.
+ */
+static int report_and_wait(const char *what)
+{
+	json_t *line = NULL;
+
+	if (send_field(what, json_true()) < 0 || jsonline_recv(&supervisor_conn, &line) <= 0)
+		return -ECANCELED;
+	json_decref(line);
+	return 0;
+}
+
+/* ---- Deciding whether the frozen processes may run ---- */
+
+static char permit[PATH_MAX]; /* resume token: a file to unlink before resuming; "" if none */
+
+/*
+ * Blocks forever, because the processes must not run without confirmation. The supervisor's exit kills the
+ * whole PID namespace.
+ */
+static void __attribute__((noreturn)) block_forever(void)
+{
+	for (;;)
+		pause();
+}
+
+static int await_decision(void)
+{
+	json_t *line = NULL;
+	const char *word;
+	bool go;
+
+	if (jsonline_recv(&supervisor_conn, &line) <= 0)
+		block_forever();
+	word = json_string_value(json_object_get(line, "do"));
+	go = word && strcmp(word, "go") == 0;
+	snprintf(permit, sizeof(permit), "%s", json_string_value(json_object_get(line, "permit")) ?: "");
+	json_decref(line);
+	return go ? 0 : -ECANCELED;
+}
+
+static void take_permit(void)
+{
+	if (*permit && unlink(permit) < 0) /* the token is gone, so the application runs elsewhere */
+		block_forever();
+}
+
+/* ---- Dump and restore ---- */
+
+static int dump_reached(struct ckpt_job *j, enum ckpt_point at)
+{
+	if (at == CKPT_READY)
+		return report_and_wait("ready");
+	if (send_field("held", json_integer(j->frozen_at_ms)) < 0)
+		block_forever();
+	return await_decision();
+}
+
+static int restore_held(struct ckpt_job *j)
+{
+	if (send_field("held", json_true()) < 0)
+		block_forever();
+	if (ckpt_restored_wait(j, supervisor_conn.fd) == 0)
+		return await_decision();
+	/* Report before CRIU cleans up. "still" means that no process has run. */
+	send_line(json_pack("{so sb}", "error", jsonline_string(j->error, CKPT_ERROR_MAX), "still", 1));
+	return -ECHILD;
+}
+
+static int restore_reached(struct ckpt_job *j, enum ckpt_point at)
+{
+	switch (at) {
+	case CKPT_READY:
+		return report_and_wait("ready");
+	case CKPT_UNPACKED:
+		return report_and_wait("unpacked");
+	case CKPT_HELD:
+		return restore_held(j);
+	case CKPT_COULD_RUN:
+		take_permit();
+		made_files_forget(j->dir);
+		return 0;
+	default:
+		send_field("running", json_true());
+		return 0;
+	}
+}
+
+static void report_result(const struct ckpt_job *j, int err)
+{
+	if (err && j->error[0]) /* after "running", the supervisor no longer listens */
+		send_line(json_pack("{so sb}", "error", jsonline_string(j->error, CKPT_ERROR_MAX), "again",
+				    j->needs_init));
+	else
+		send_field("done", json_boolean(err == 0));
+}
+
+static const char *text_of(json_t *order, const char *field)
+{
+	return json_string_value(json_object_get(order, field));
+}
+
+static struct ckpt_job job_of(json_t *order, int to)
+{
+	jsonline_init(&supervisor_conn, to);
+	return (struct ckpt_job){
+		.criu = text_of(order, "criu"),
+		.preload = app_libexec("ssi-adopt.so"),
+		.streams = json_is_true(json_object_get(order, "streams")) ? run.opts.name : NULL,
+		.dir = text_of(order, "dir"),
+		.parent = text_of(order, "parent"),
+		.data = run.opts.data,
+		.data_goes = json_is_true(json_object_get(order, "data")),
+		.rounds = (unsigned int)json_integer_value(json_object_get(order, "rounds")),
+		.init = ROOT_PID,
+		.root = json_is_true(json_object_get(order, "without_init")) ? MAIN_PID : ROOT_PID,
+		.tcp = (enum ckpt_tcp)json_integer_value(json_object_get(order, "tcp")),
+		.own_ipc = !run.opts.ipc_host,
+		.fresh_ipc = json_is_true(json_object_get(order, "fresh_ipc")),
+		.lazy = json_is_true(json_object_get(order, "lazy")),
+		.external = json_object_get(order, "external"),
+	};
+}
+
+int migrate_dump_inside(const char *blob, const int *fds, int n)
+{
+	struct ckpt_job j = job_of(json_loads(blob, 0, NULL), fds[0]);
+
+	j.lo_block = n > 1 ? fds[1] : -1;
+	j.reached = dump_reached;
+	setsid();
+	worker_protect();
+	report_result(&j, ckpt_dump(&j));
+	return 0;
+}
+
+int migrate_restore_inside(const char *blob, const int *fds, int n)
+{
+	json_t *order = json_loads(blob, 0, NULL), *pipes = json_object_get(order, "pipes");
+	struct ckpt_job j = job_of(order, fds[0]);
+	char path[PATH_MAX + 16];
+
+	snprintf(path, sizeof(path), "%s/" MIGRATE_PROGRAM, j.dir);
+	j.program = json_load_file(path, 0, NULL);
+	for (int i = 0; i < 3 && i + 1 < n; i++) {
+		j.pipes[i].fd = fds[i + 1];
+		j.pipes[i].inode = (uint64_t)json_integer_value(json_array_get(pipes, (size_t)i));
+	}
+	j.streams = run.opts.name; /* the images show whether there are proxied connections */
+	j.reached = restore_reached;
+	if (j.root == j.init)
+		setsid();
+	else
+		setpgid(0, 0); /* the program inherits CRIU's session, which is that of ssi-init */
+	worker_protect();
+	report_result(&j, ckpt_restore(&j));
+	return 0;
+}
+
+/* ---- Pre-copy iterations ---- */
+
+/*
+ * The supervisor aborts an iteration by sending a message to the worker. The message is not read while
+ * CRIU's parasite code is in the processes. After that point, a child forked here waits for it and kills
+ * the worker's process group.
+ */
+static int start_abort_watcher(struct ckpt_job *j, enum ckpt_point at)
+{
+	struct pollfd told = {.fd = supervisor_conn.fd, .events = POLLIN};
+	pid_t worker = getpid();
+
+	(void)j;
+	(void)at;
+	if (!run.opts.n_data || fork() != 0)
+		return 0;
+	prctl(PR_SET_PDEATHSIG, SIGKILL);
+	while (getppid() == worker && poll(&told, 1, -1) < 0 && errno == EINTR)
+		;
+	kill(0, SIGKILL);
+	_exit(1);
+}
+
+int migrate_round_inside(const char *blob, const int *fds, int n)
+{
+	json_t *order = json_loads(blob, 0, NULL);
+	struct ckpt_job j = job_of(order, fds[0]);
+
+	(void)n;
+	j.reached = start_abort_watcher;
+	setsid();
+	worker_protect();
+	report_result(&j, ckpt_write_round(&j, text_of(order, "base"),
+					   json_is_true(json_object_get(order, "memory"))));
+	return 0;
+}
+
+int migrate_take_inside(const char *blob, const int *fds, int n)
+{
+	json_t *order = json_loads(blob, 0, NULL);
+	struct ckpt_job j = job_of(order, fds[0]);
+
+	(void)n;
+	setsid();
+	report_result(
+		&j, ckpt_apply_rounds(&j, (unsigned int)json_integer_value(json_object_get(order, "upto"))));
+	return 0;
+}

@@ -1,0 +1,316 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Source side of a migration, up to the freeze. CRIU is started while the application runs, and then
+ * freezes it. frozen.c writes the remaining state, and thaw.c handles aborts.
+ */
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "ckpt/datadir/data.h"
+#include "ckpt/images/images.h"
+#include "ckpt/job.h"
+#include "ckpt/files/paths.h"
+#include "ckpt/outside.h"
+#include "ckpt/processes.h"
+#include "ckpt/refusals.h"
+#include "ckpt/sockets/sockets.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/loaders/lo_block.h"
+#include "userland/lib/util/log.h"
+#include "userland/lib/proto/streams.h"
+#include "userland/run/migrate/migrate_int.h"
+#include "userland/run/base/cgroup.h"
+#include "userland/run/app/freeze.h"
+#include "userland/run/app/local_tcp.h"
+#include "userland/run/app/migration_events.h"
+#include "userland/run/stdio/relay.h"
+
+#define BACKLOG_TRIES	100
+#define BACKLOG_STEP_US 5000
+#define READY_MS	30000 /* a prepared CRIU is stopped if no `dump` arrives in this time */
+
+/* Steps that follow a request, in order. */
+static void start_dump(json_t *args, enum migrate_phase phase);
+static int launch_criu(json_t *args, const pid_t *pids);
+static void on_dump_message(json_t *message);
+static void on_dump_exit(void);
+static void freeze(void);
+
+/* ---- Request handlers ---- */
+
+void migrate_ready(struct supervisor_request rq, json_t *args, int fd)
+{
+	(void)fd;
+	if (!migrate_begin(rq, run.state == RUN_RUNNING, "a running application"))
+		return;
+	migrate_unready();
+	start_dump(args, SOURCE_STARTS);
+}
+
+void migrate_dump(struct supervisor_request rq, json_t *args, int fd)
+{
+	_close_ int stream = fd;
+
+	if (!migrate_begin(rq, run.state == RUN_RUNNING, "a running application"))
+		return;
+	now.stream = take_fd(stream);
+	if (now.phase == SOURCE_READY)
+		freeze();
+	else
+		start_dump(args, SOURCE_STARTS_FOR_DUMP);
+}
+
+void migrate_stream_close(void)
+{
+	if (now.stream >= 0)
+		close(now.stream);
+	now.stream = -1;
+}
+
+/* ---- Starting CRIU ---- */
+
+static void refuse_dump(json_t *list)
+{
+	char text[PATH_MAX + 256];
+	const char *remedy = ckpt_refusal(list, text, sizeof(text));
+
+	migrate_answer_error(remedy, text);
+}
+
+/*
+ * The images would have to include ssi-init, but the target has started its own. Tells netd to retry the
+ * migration without "alone".
+ */
+static void refuse_needs_init(const char *error)
+{
+	migrate_answer_retry(SUPERVISOR_NOT_ALONE, "the application continues to run; try again", error);
+}
+
+/* `phase` is SOURCE_STARTS, or SOURCE_STARTS_FOR_DUMP to freeze as soon as CRIU is ready. */
+static void start_dump(json_t *args, enum migrate_phase phase)
+{
+	_free_ pid_t *pids = space_pids(&run.space);
+	struct migrate_terms terms = migrate_terms_of(args);
+	bool may_leave_init = terms.without_init;
+	json_t *parted = terms.streams ? json_array() : NULL;
+	json_t *list = migrate_refusals(may_leave_init, parted, terms.saves);
+	int err;
+
+	json_decref(parted);
+	if (json_array_size(list) > 0) {
+		migrate_stream_close();
+		notice_stayed();
+		refuse_dump(list);
+		json_decref(list);
+		return;
+	}
+	json_decref(list);
+	migrate_note_stopped(pids);
+	/* including those left by a killed supervisor */
+	ckpt_links_remove(pids, ckpt_data_real(run.opts.data));
+	app_find_pids();
+	terms.without_init = may_leave_init && run.main_pid &&
+			     ckpt_can_omit_init(pids, run.pid, run.main_pid);
+	now.terms = terms;
+	migrate_set_phase(phase);
+	if (phase == SOURCE_STARTS_FOR_DUMP && may_leave_init && !terms.without_init) {
+		migrate_thawed();
+		refuse_needs_init("the application has started a background process");
+		return;
+	}
+	err = launch_criu(args, pids);
+	if (err < 0) {
+		migrate_thawed();
+		migrate_answer_error("use a directory under /run", strerror(-err));
+	}
+}
+
+static json_t *make_dump_order(json_t *args)
+{
+	json_t *o = json_pack("{ss ss si sb sb si sb sb}", "criu", migrate_criu(args) ?: "criu", "dir",
+			      now.dir, "tcp", (int)migrate_tcp(), "data", migrate_data() != NULL, "fresh_ipc",
+			      now.terms.awaits && !run.opts.ipc_host, "rounds", (int)now.rounds,
+			      "without_init", now.terms.without_init, "streams", now.terms.streams);
+	char parent[16];
+
+	json_object_set(o, "external", json_object_get(args, "external"));
+	if (ckpt_round_memory(now.dir, now.rounds)) {
+		ckpt_round_parent(parent, sizeof(parent), now.rounds, false);
+		json_object_set_new(o, "parent", json_string(parent));
+	}
+	return o;
+}
+
+/* Starts CRIU, which does as much as it can while the application is still running. */
+static int launch_criu(json_t *args, const pid_t *pids)
+{
+	struct ckpt_outside o;
+	int err = migrate_take_dir(args), lo_block;
+
+	migrate_untracked();
+	if (err < 0)
+		return err;
+	o = migrate_outside();
+	migrate_perf_open();
+	err = ckpt_dump_prepare(&o, pids, ckpt_data_real(run.opts.data))
+		      ?: lo_block_begin(cgroup_mount(), run.space.cgroup, false);
+	if (err < 0)
+		return err;
+	now.holder.said = on_dump_message;
+	now.holder.ended = on_dump_exit;
+	lo_block = lo_block_fd();
+	return worker_inside(&now.holder, &run.space, NULL, migrate_dump_inside, make_dump_order(args),
+			     &lo_block, 1);
+}
+
+/* ---- CRIU is ready ---- */
+
+/* Stops a prepared CRIU, which has not touched the application yet. */
+void migrate_unready(void)
+{
+	freeze_still_end();
+	if (now.phase != SOURCE_READY)
+		return;
+	migrate_set_phase(MIGRATE_NONE);
+	worker_stop(&now.holder);
+	migrate_rt_priority(false);
+	migrate_drop_images();
+	migrate_perf_close();
+}
+
+static void on_ready_timeout(struct timer *t)
+{
+	(void)t;
+	migrate_unready();
+}
+
+static void criu_is_ready(void)
+{
+	static struct timer timer = {.fn = on_ready_timeout};
+	uint64_t ino[3];
+
+	if (now.phase == SOURCE_ABORTED) {
+		worker_stop(&now.holder);
+		migrate_thawed();
+		migrate_answer_error("", "the operation was aborted");
+		return;
+	}
+	if (now.phase == SOURCE_STARTS_FOR_DUMP) {
+		freeze();
+		return;
+	}
+	migrate_set_phase(SOURCE_READY);
+	migrate_rt_priority(true);
+	loop_timer(&timer, READY_MS);
+	migrate_pipes(ino, now.terms.saves);
+	migrate_answer_ok(json_pack("{s[III] sb}", "pipes", (json_int_t)ino[0], (json_int_t)ino[1],
+				    (json_int_t)ino[2], "alone", now.terms.without_init));
+}
+
+/* ---- Freezing ---- */
+
+/*
+ * Gives the application time to accept pending connections that cannot be migrated. Returns how many
+ * remain.
+ */
+static int drain_backlog(void)
+{
+	_free_ pid_t *pids = migrate_pids();
+	int n = ckpt_backlog(pids);
+
+	for (int i = 0; i < BACKLOG_TRIES && n > 0; i++) {
+		usleep(BACKLOG_STEP_US);
+		n = ckpt_backlog(pids);
+	}
+	return n;
+}
+
+static void freeze(void)
+{
+	_free_ pid_t *pids = migrate_pids();
+
+	migrate_set_phase(SOURCE_FREEZES);
+	app_signals_hold();
+	migrate_note_stopped(pids);
+	relay_freeze(true);
+	local_tcp_end();
+	if (!now.terms.queues && drain_backlog() > 0 && !now.terms.closed) {
+		worker_stop(&now.holder);
+		migrate_thawed();
+		migrate_answer_error("try again when the application is less busy",
+				     "the application does not accept its pending connections");
+		return;
+	}
+	if (now.terms.streams)
+		streams_leaves(run.opts.name, now.terms.to);
+	migrate_rt_priority(true);
+	if (now.terms.awaits)
+		ckpt_rt_priority(pids, true);
+	migrate_parent_begin_dump(pids);
+	if (worker_tell(&now.holder, "go") == 0) {
+		freeze_seized();
+		if (now.stream >= 0)
+			migrate_send_early(now.stream);
+		now.stream = -1;
+		migrate_collect_state();
+		return;
+	}
+	migrate_thawed();
+	migrate_answer_error("try again", "CRIU exited unexpectedly");
+}
+
+/* ---- Messages from the CRIU worker ---- */
+
+static void dump_failed(const char *error, bool again)
+{
+	char remedy[PATH_MAX + 32] =
+		"the application continues to run; `netctl migrate --dry-run` lists what blocks migration";
+
+	if (strstr(error, strerror(ENOSPC)))
+		snprintf(remedy, sizeof(remedy), "the application continues to run; free some space in %.*s",
+			 (int)(strrchr(now.dir, '/') - now.dir), now.dir);
+	worker_stop(&now.holder);
+	migrate_thawed();
+	if (again)
+		refuse_needs_init(error);
+	else
+		migrate_answer_error(remedy, error);
+}
+
+static void on_dump_message(json_t *message)
+{
+	const char *error = json_string_value(json_object_get(message, "error"));
+
+	if (json_object_get(message, "ready")) {
+		criu_is_ready();
+	} else if (json_object_get(message, "held")) {
+		migrate_held(message);
+	} else if (error) {
+		dump_failed(error, json_is_true(json_object_get(message, "again")));
+	} else if (json_object_get(message, "done") && run.state == RUN_FROZEN) {
+		worker_stop(&now.holder);
+		migrate_thawed();
+		migrate_answer_ok(NULL);
+	}
+}
+
+/*
+ * The worker has exited. Either it reported an error first, or it was killed, in which case the processes
+ * that it held are now stopped.
+ */
+static void on_dump_exit(void)
+{
+	if (now.phase == SOURCE_UNDOES) {
+		migrate_thaw_after_kill();
+		migrate_answer_ok(NULL);
+	} else if (run.state == RUN_FROZEN) {
+		log_err("%s: CRIU was killed while the application was frozen; the application remains "
+			"stopped",
+			run.opts.name);
+	} else if (migrate_is_source(now.phase)) {
+		migrate_thaw_after_kill();
+		migrate_answer_error("try again", "CRIU exited unexpectedly");
+	}
+}

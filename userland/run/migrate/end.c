@@ -1,0 +1,202 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Cleanup at the end of a migration, when the application runs on another node or has exited. */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "ckpt/datadir/data.h"
+#include "ckpt/external/listeners.h"
+#include "ckpt/files/paths.h"
+#include "ckpt/sockets/sockets.h"
+#include "userland/lib/util/log.h"
+#include "userland/lib/appfiles/made_files.h"
+#include "userland/lib/proto/streams.h"
+#include "userland/run/migrate/migrate_int.h"
+#include "userland/run/app/home.h"
+#include "userland/run/base/logfile.h"
+#include "userland/run/app/migration_events.h"
+#include "userland/run/stdio/relay.h"
+
+/* ---- Data directories ---- */
+
+/*
+ * Closes all inherited fds, so that a process waiting for the supervisor's output to end does not wait for
+ * this child.
+ */
+static void close_inherited_fds(void)
+{
+	int null = open("/dev/null", O_RDWR);
+
+	for (int i = 0; i < 3; i++)
+		dup2(null, i);
+	close_range(3, ~0U, 0);
+}
+
+void migrate_data_remove(void)
+{
+	pid_t pid = run.opts.n_data ? fork() : -1;
+
+	if (pid == 0) {
+		if (fork() == 0) {
+			close_inherited_fds();
+			ckpt_data_sync(run.opts.data); /* make the directory swap durable first */
+			ckpt_data_remove(run.opts.data);
+		}
+		_exit(0);
+	}
+	while (pid > 0 && waitpid(pid, NULL, 0) < 0 && errno == EINTR)
+		;
+}
+
+/* Replaces the local data directories with symlinks that name `node`, where the application now runs. */
+static void leave_data(const char *node)
+{
+	int err;
+
+	if (!node || !now.data)
+		return;
+	err = ckpt_data_leave(run.opts.data, now.data, node);
+	if (err < 0)
+		log_err("%s: cannot mark the data directory %s as migrated: %s", run.opts.name,
+			run.opts.data[0], strerror(-err));
+	ckpt_data_forget(run.opts.data);
+	migrate_data_remove();
+}
+
+/* ---- Discarding the local copy ---- */
+
+/*
+ * Kills the processes before the CRIU worker. Otherwise CRIU would roll back the dump, and the kernel would
+ * send FIN or RST to their peers.
+ */
+static void destroy_local_copy(const char *went)
+{
+	migrate_set_phase(MIGRATE_NONE);
+	migrate_rt_priority(false);
+	worker_stop(&now.mover);
+	space_close(&run.space);
+	worker_stop(&now.holder);
+	streams_went(run.opts.name, went);
+	home_unregister();
+	migrate_lazy_stop();
+	migrate_perf_close();
+	if (went) {
+		listeners_leave(now.dir);
+		ckpt_runfiles_leave(now.dir);
+	}
+	migrate_drop_images();
+	notice_forget();
+	run.pid = run.main_pid = 0;
+}
+
+bool migrate_saves(void)
+{
+	return now.terms.saves;
+}
+
+void migrate_discard(struct supervisor_request rq, json_t *args, int fd)
+{
+	bool stays = !run.opts.supervisor && !run.opts.detach;
+	bool away = run.state == RUN_FROZEN || run.state == RUN_KILLED;
+
+	(void)fd;
+	migrate_answer_error("", "the operation was aborted");
+	ckpt_queues_drop(true);
+	if (away)
+		relay_leave();
+	/*
+	 * An older netd uses no resume token. The application may then have run already, so keep the data
+	 * directories: they may be the only current copy.
+	 */
+	if (now.phase == TARGET_RESUMES && !now.permit[0] && !now.terms.kept) {
+		space_close(&run.space);
+		migrate_data_over(true);
+	}
+	if (migrate_is_target(now.phase) || now.dirs != DIRS_NONE)
+		migrate_restore_undone();
+	destroy_local_copy(away ? json_string_value(json_object_get(args, "node"))
+				: NULL); /* NULL: the application does not run on another node */
+	if (away)
+		leave_data(json_string_value(json_object_get(args, "node")));
+	relay_freeze(false);
+	if (!stays || (!away && run.state != RUN_MOVED)) {
+		run.state = RUN_EXITED;
+		supervisor_ok(rq, NULL);
+		if (!run.user_away && !run.opts.detach)
+			run_say("%s was terminated by netd", run.opts.name);
+		run_report(); /* it was started on another node; see remote_start.c */
+		run_end(stays ? RUN_EXIT : 0);
+		return;
+	}
+	run.state = RUN_MOVED;
+	run.opts.data_node[0] = '\0';
+	supervisor_ok(rq, NULL);
+	app_signals_release();
+}
+
+void migrate_moved(struct supervisor_request rq, json_t *args, int fd)
+{
+	const char *node = json_string_value(json_object_get(args, "node"));
+
+	if (run.state != RUN_MOVED || fd < 0) {
+		if (fd >= 0)
+			close(fd);
+		supervisor_error(rq, NULL,
+				 "this supervisor's application has not been migrated to another node");
+		return;
+	}
+	if (node) { /* otherwise the application has exited on the other node */
+		snprintf(run.place, sizeof(run.place), "%s", node);
+		ckpt_data_point(run.opts.data, node);
+	}
+	relay_stream_app(fd);
+	supervisor_ok(rq, NULL);
+}
+
+void migrate_stdio(struct supervisor_request rq, json_t *args, int fd)
+{
+	(void)args;
+	if (!run.user_away || (fd < 0 && !relay_user_lost())) {
+		if (fd >= 0)
+			close(fd);
+		supervisor_error(rq, NULL, "the application's stdio is already connected to a user or a log");
+		return;
+	}
+	if (fd >= 0)
+		relay_stream_user(fd);
+	else if (relay_output_over() || logfile_open(run.opts.name, !*logfile_path()) == 0)
+		relay_user_log();
+	supervisor_ok(rq, NULL);
+}
+
+void migrate_ended(void)
+{
+	/*
+	 * Do not roll back a migration after `resume`: the undo log is gone, and this node may have the
+	 * only copy of the migrated files.
+	 */
+	bool undo = migrate_is_target(now.phase) && (now.phase != TARGET_RESUMES || now.terms.kept);
+
+	worker_stop(&now.mover);
+	worker_stop(&now.holder);
+	migrate_lazy_stop();
+	if (undo || now.dirs != DIRS_NONE)
+		space_close(&run.space); /* stop all users of the directories first */
+	if (now.dirs != DIRS_NONE)
+		migrate_data_over(now.phase == TARGET_RESUMES);
+	if (undo)
+		made_files_undo(now.dir);
+	/*
+	 * A restored application that never ran must return its proxied sockets, or clients on its home
+	 * node would wait forever.
+	 */
+	streams_ask(undo ? STREAMS_UNDONE : STREAMS_STAYS, run.opts.name, 0, NULL, 0, NULL);
+	migrate_perf_close();
+	migrate_drop_images();
+	migrate_rounds_ended();
+	migrate_set_phase(MIGRATE_NONE);
+	now.busy = false;
+}

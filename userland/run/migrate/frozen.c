@@ -1,0 +1,211 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Source side of a migration while the application is frozen. Collects and writes the state that CRIU does
+ * not handle, during and after CRIU's dump.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "ckpt/images/images.h"
+#include "ckpt/outside.h"
+#include "ckpt/processes.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/run/migrate/migrate_int.h"
+#include "userland/run/base/logfile.h"
+#include "userland/run/app/migration_events.h"
+#include "userland/run/stdio/relay.h"
+
+#define STOP_CHECKS  20 /* number of checks whether all processes have stopped */
+#define STOP_STEP_MS 1
+
+/* ---- During CRIU's dump ---- */
+
+static bool same_pids(const pid_t *a, const pid_t *b)
+{
+	while (a && b && *a && *a == *b) {
+		a++;
+		b++;
+	}
+	return a && b && !*a && !*b;
+}
+
+static json_t *cpu; /* migrate_cpu() at the freeze, or NULL if not yet collected */
+
+/*
+ * Collects state in parallel with CRIU's dump, which takes long enough to inspect thousands of connections.
+ */
+void migrate_collect_state(void)
+{
+	struct pollfd word = {.fd = now.holder.w.fd, .events = POLLIN};
+	struct ckpt_outside o = migrate_outside();
+
+	json_decref(cpu);
+	cpu = NULL;
+	for (int i = 0; i < STOP_CHECKS && poll(&word, 1, i ? STOP_STEP_MS : 0) == 0; i++) {
+		_free_ pid_t *pids = migrate_pids(), *again = NULL;
+
+		if (!ckpt_all_stopped(pids))
+			continue;
+		again = migrate_pids(); /* a process may have been forked in the meantime */
+		if (same_pids(pids, again)) {
+			ckpt_dump_inspect(&o, pids);
+			cpu = migrate_cpu();
+			return;
+		}
+	}
+}
+
+/* ---- Validating the images ---- */
+
+static void note_data(void)
+{
+	struct stat st;
+
+	free(now.data);
+	now.data = calloc((size_t)run.opts.n_data + 1, sizeof(*now.data));
+	for (int i = 0; now.data && i < run.opts.n_data; i++)
+		now.data[i] = stat(run.opts.data[i], &st) == 0 ? st.st_ino : 0;
+}
+
+static int refuse(int err, const char *text, char error[CKPT_ERROR_MAX])
+{
+	snprintf(error, CKPT_ERROR_MAX, "%s", text);
+	return err;
+}
+
+/*
+ * Checks whether anything since `check` has invalidated the images. Returns 0, or -errno and sets `remedy`
+ * and `error`.
+ */
+static int validate_images(const pid_t *pids, const char **remedy, char error[CKPT_ERROR_MAX])
+{
+	const struct ckpt_outside o = migrate_outside();
+	int err;
+
+	if (now.phase == SOURCE_ABORTED) {
+		*remedy = "";
+		return refuse(-ECANCELED, "the operation was aborted", error);
+	}
+	/*
+	 * The data directories were on another node (see remote_start.c) but have since appeared here, and the
+	 * program now uses them.
+	 */
+	if (run.opts.data_node[0] && now.data && now.data[0]) {
+		*remedy = "try again";
+		return refuse(-EAGAIN, "the application's data directories are now on this node", error);
+	}
+	*remedy = "the application continues to run; see `netctl migrate --dry-run` for details";
+	err = ckpt_dump_recheck(&o, pids, error);
+	if (err < 0)
+		return err;
+	/* Remapped pages are not marked dirty, so they would be missing from the images. */
+	*remedy = "the application continues to run; try again";
+	if (migrate_parent_stale(pids))
+		return refuse(-EAGAIN, "the application remapped a large memory area during the dump", error);
+	return 0;
+}
+
+/* ---- State that CRIU does not handle ---- */
+
+static json_t *app_json(json_t *stdio, const uint64_t inodes[3], const int n[3])
+{
+	json_t *pipes = json_array(), *users = json_array();
+
+	for (int i = 0; i < 3; i++) {
+		json_array_append_new(pipes, json_integer((json_int_t)inodes[i]));
+		json_array_append_new(users, json_integer(n[i]));
+	}
+	return json_pack("{so so so sI so so}", "pipes", pipes, "users", users, "stdio", stdio,
+			 "frozen_at_ms", (json_int_t)now.frozen_at_ms, "notices", notice_export(), "cpu",
+			 cpu ? json_incref(cpu) : migrate_cpu());
+}
+
+static int write_log(void)
+{
+	char path[PATH_MAX + 16];
+	size_t len;
+	_free_ char *tail = logfile_tail(MIGRATE_LOG_CARRIED, &len);
+	_close_ int fd = -1;
+
+	if (!run.opts.detach)
+		return 0;
+	snprintf(path, sizeof(path), "%s/" MIGRATE_LOG_FILE, now.dir);
+	fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	return fd < 0 || !tail || write(fd, tail, len) != (ssize_t)len ? -EIO : 0;
+}
+
+/* Writes the stdio pipes with their reference counts, and the supervisor's own state. */
+static int write_app(const uint64_t pipes[3], const int users[3])
+{
+	json_t *stdio = relay_export(now.dir), *app;
+	char path[PATH_MAX + 16];
+	int err;
+
+	if (!stdio)
+		return -EIO;
+	app = app_json(stdio, pipes, users);
+	snprintf(path, sizeof(path), "%s/" MIGRATE_APP_FILE, now.dir);
+	err = json_dump_file(app, path, JSON_COMPACT) < 0 ? -EIO : 0;
+	json_decref(app);
+	return err ?: write_log();
+}
+
+/* Returns the number of connections in the images, or -errno and sets `error` and possibly `remedy`. */
+static int write_rest(const pid_t *pids, const char **remedy, char error[CKPT_ERROR_MAX])
+{
+	struct ckpt_outside o = migrate_outside();
+	uint64_t pipes[3];
+	int users[3], n;
+
+	migrate_pipes(pipes, now.terms.saves);
+	n = ckpt_dump_finish(&o, pids, pipes, users, error);
+	if (n >= 0 && write_app(pipes, users) < 0) {
+		ckpt_dump_undo(&o, pids);
+		n = refuse(-ENOSPC, "cannot write the supervisor's state to the image directory", error);
+	}
+	if (n == -ENOSPC)
+		*remedy = "free some memory: the images are stored in /run";
+	return n;
+}
+
+/* ---- After CRIU's dump ---- */
+
+void migrate_held(json_t *message)
+{
+	_free_ pid_t *pids = migrate_pids();
+	char error[CKPT_ERROR_MAX] = "";
+	const char *remedy;
+	int n;
+
+	now.frozen_at_ms = json_integer_value(json_object_get(message, "held"));
+	migrate_stop_all(pids, SIGSTOP);
+	run.state = RUN_FROZEN;
+	if (now.phase != SOURCE_ABORTED) {
+		migrate_set_phase(SOURCE_FROZEN);
+		worker_tell(&now.mover, "go");
+	}
+	note_data();
+	n = validate_images(pids, &remedy, error) ?: write_rest(pids, &remedy, error);
+	if (n >= 0) {
+		migrate_set_phase(SOURCE_WRITTEN);
+		worker_tell(&now.mover, "others");
+		migrate_answer_ok(json_pack("{sI sI si}", "frozen_at_ms", (json_int_t)now.frozen_at_ms,
+					    "bytes", (json_int_t)ckpt_dir_bytes(now.dir), "sockets", n));
+		return;
+	}
+	migrate_stop_all(pids, SIGCONT);
+	migrate_set_phase(SOURCE_UNDOES);
+	migrate_set_watchdog(MIGRATE_UNDO_MS, true);
+	worker_tell(&now.holder, "undo"); /* the worker's reply returns the state to running */
+	if (n == -EISCONN)
+		migrate_answer_retry(SUPERVISOR_CALLED, remedy, error);
+	else
+		migrate_answer_error(remedy, error);
+}

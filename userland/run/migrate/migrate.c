@@ -1,0 +1,229 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Common code for migration and checkpoint requests: state checks, replies and the image directory. See
+ * migrate_int.h.
+ */
+#include "userland/run/migrate/migrate_int.h"
+
+#include <errno.h>
+#include <sched.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "ckpt/proc/fds.h"
+#include "ckpt/images/images.h"
+#include "ckpt/outside.h"
+#include "ckpt/processes.h"
+#include "ckpt/sockets/sockets.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/loaders/lo_block.h"
+#include "userland/lib/util/log.h"
+#include "userland/run/stdio/relay.h"
+
+struct carry now = {.perf_fd = -1, .stream = -1};
+
+void migrate_answer_ok(json_t *fields)
+{
+	struct supervisor_request rq = now.rq;
+
+	if (!now.busy) {
+		json_decref(fields);
+		return;
+	}
+	now.busy = false;
+	supervisor_ok(rq, fields);
+}
+
+void migrate_answer_error(const char *remedy, const char *text)
+{
+	struct supervisor_request rq = now.rq;
+
+	if (!now.busy)
+		return;
+	now.busy = false;
+	supervisor_error(rq, remedy, "%s", text);
+}
+
+void migrate_answer_retry(int code, const char *remedy, const char *text)
+{
+	struct supervisor_request rq = now.rq;
+
+	if (!now.busy)
+		return;
+	now.busy = false;
+	supervisor_refuse(rq, code, remedy, text);
+}
+
+void migrate_answer_gave_up(void)
+{
+	struct supervisor_request rq = now.gave_up;
+
+	now.gave_up = (struct supervisor_request){0};
+	supervisor_ok(rq, NULL);
+}
+
+static struct {
+	char dir[PATH_MAX]; /* directory that is still being removed, or "" */
+	pid_t pid;
+} removal;
+
+/* Removes the directory in a child process, so that a hung disk cannot block the supervisor. */
+static void remove_in_child(const char *dir)
+{
+	removal.pid = fork();
+	if (removal.pid == 0) {
+		ckpt_dir_remove(dir);
+		_exit(0);
+	}
+	if (removal.pid > 0 && !worker_reap(removal.pid))
+		snprintf(removal.dir, sizeof(removal.dir), "%s", dir);
+}
+
+static bool being_removed(const char *dir)
+{
+	if (removal.dir[0] && waitpid(removal.pid, NULL, WNOHANG) != 0)
+		removal.dir[0] = '\0';
+	return strcmp(removal.dir, dir) == 0;
+}
+
+void migrate_drop_images(void)
+{
+	if (now.dir[0] && now.terms.saves)
+		remove_in_child(now.dir);
+	else if (now.dir[0])
+		ckpt_dir_remove(now.dir);
+	now.dir[0] = '\0';
+	now.rounds = 0;
+	if (now.phase == SOURCE_KEPT)
+		migrate_set_phase(MIGRATE_NONE);
+	json_decref(now.app);
+	json_decref(now.program);
+	now.app = now.program = NULL;
+}
+
+void migrate_perf_open(void)
+{
+	if (now.perf_fd < 0)
+		now.perf_fd = ckpt_perf_open();
+}
+
+void migrate_perf_close(void)
+{
+	if (now.perf_fd >= 0)
+		close(now.perf_fd);
+	now.perf_fd = -1;
+	lo_block_end();
+}
+
+/*
+ * Logs a resource that could not be restored. The application continues without it, because this node
+ * already owns the application.
+ */
+static void log_lost_resource(const char *what, int err)
+{
+	log_warn("%s: %s%s%s", run.opts.name, what, err ? ": " : "", err ? strerror(-err) : "");
+}
+
+struct ckpt_outside migrate_outside(void)
+{
+	return (struct ckpt_outside){.dir = now.dir,
+				     .streams = now.terms.streams ? run.opts.name : NULL,
+				     .home = run.home,
+				     .tcp = migrate_tcp(),
+				     .accepts = !now.terms.closed,
+				     .frozen_at_ms = now.frozen_at_ms,
+				     .pids = migrate_pids,
+				     .lost = log_lost_resource};
+}
+
+void migrate_rt_priority(bool on)
+{
+	const struct sched_param param = {.sched_priority = on ? CKPT_RT_PRIORITY : 0};
+
+	/* Ignore errors: without permission, the migration is only slower. */
+	sched_setscheduler(0, on ? SCHED_RR : SCHED_OTHER, &param);
+}
+
+/* Makes `rq` the current request if it may start. Otherwise sends an error reply and returns false. */
+bool migrate_begin(struct supervisor_request rq, bool state_fits, const char *wanted)
+{
+	if (now.busy) {
+		supervisor_error(rq, "wait until it has finished", "another migration step is in progress");
+		return false;
+	}
+	if (run.state == RUN_RUNNING && migrate_lazy_active()) {
+		supervisor_error(rq, "try again in a moment", MIGRATE_LAZY_LEFT);
+		return false;
+	}
+	if (!state_fits) {
+		supervisor_error(rq, NULL, "this step requires %s, but the current state is %s", wanted,
+				 run_state_name(run.state));
+		return false;
+	}
+	now.rq = rq;
+	now.busy = true;
+	return true;
+}
+
+void migrate_pipes(uint64_t pipes[3], bool saves)
+{
+	ino_t ino[3];
+
+	(saves ? relay_user_inodes : relay_inodes)(ino);
+	for (int i = 0; i < 3; i++)
+		pipes[i] = ino[i];
+}
+
+pid_t *migrate_pids(void)
+{
+	pid_t *pids = space_pids(&run.space), *to = pids;
+
+	for (pid_t *p = pids; now.terms.without_init && p && *p; p++)
+		if (fds_inner_pid(*p) != ROOT_PID)
+			*to++ = *p;
+	if (now.terms.without_init && pids)
+		*to = 0;
+	return pids;
+}
+
+struct migrate_terms migrate_terms_of(json_t *args)
+{
+	struct migrate_terms terms = {
+		.conns_apart = json_is_true(json_object_get(args, "conns")),
+		.without_init = json_is_true(json_object_get(args, "alone")),
+		.saves = json_is_true(json_object_get(args, "save")),
+		.closed = json_is_true(json_object_get(args, "close")),
+		.queues = json_is_true(json_object_get(args, "queues")),
+		.awaits = json_is_true(json_object_get(args, "able")),
+		.streams = json_is_true(json_object_get(args, "streams")),
+	};
+
+	snprintf(terms.to, sizeof(terms.to), "%s", json_string_value(json_object_get(args, "to")) ?: "");
+	return terms;
+}
+
+int migrate_take_dir(json_t *args)
+{
+	const char *dir = json_string_value(json_object_get(args, "dir"));
+	json_int_t rounds = json_integer_value(json_object_get(args, "rounds"));
+
+	if (!dir || *dir != '/' || strlen(dir) >= sizeof(now.dir))
+		return -EINVAL;
+	if (rounds)
+		return rounds == now.rounds && strcmp(dir, now.dir) == 0 ? 0 : -ESTALE;
+	migrate_drop_images();
+	if (being_removed(dir))
+		return -EBUSY;
+	snprintf(now.dir, sizeof(now.dir), "%s", dir);
+	return ckpt_dir_make(dir);
+}
+
+const char *migrate_criu(json_t *args)
+{
+	const char *criu = json_string_value(json_object_get(args, "criu"));
+
+	return criu && *criu ? criu : NULL;
+}

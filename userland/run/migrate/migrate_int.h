@@ -1,0 +1,322 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Internal interface of the migration and checkpoint code. One request is handled at a time, and `now`
+ * holds the state of the current operation.
+ *
+ *   carry.c          requests, replies and the image directory
+ *   phase.c    phases and their allowed transitions
+ *   check.c    migration blockers
+ *   transfer.c image transfer: send, recv
+ *   end.c      discard and cleanup
+ *   round.c    source: pre-copy iterations
+ *   parent.c   source: validity of the parent images of an incremental dump
+ *   dump.c     source: ready and dump, up to the freeze
+ *   frozen.c     source: state collected while the application is frozen
+ *   thaw.c     source: resuming after an abort or a checkpoint
+ *   restore.c  target: restore, resume
+ *   criu_timeout.c    watchdog for a hung CRIU
+ *   lazy.c     target: lazy (post-copy) memory restore
+ *   cpu.c      CPU features that the application may use
+ *   checkpoint.c     checkpoints: place, share, seal, load
+ *   criu_worker.c   worker that drives CRIU in the application's namespaces
+ *
+ * The worker reports with the JSON lines {"ready"}, {"held"}, {"unpacked"}, {"running"}, {"done"} and
+ * {"error"}. After each of the first three it waits for {"do":"go"} or {"do":"undo"}.
+ */
+#ifndef SSI_RUN_MIGRATE_INT_H
+#define SSI_RUN_MIGRATE_INT_H
+
+#include <limits.h>
+
+#include "ckpt/job.h"
+#include "ckpt/outside.h"
+#include "userland/lib/proto/streams.h"
+#include "userland/run/migrate/migrate.h"
+#include "userland/run/migrate/phase.h"
+#include "userland/run/run.h"
+#include "userland/run/base/worker.h"
+
+#define MIGRATE_APP_FILE "app.json" /* supervisor state, stored next to CRIU's images */
+#define MIGRATE_LOG_FILE "output"   /* tail of a detached application's log */
+/* target: carry.program, which is too large for a worker's order */
+#define MIGRATE_PROGRAM	    "program.json"
+#define MIGRATE_LOG_CARRIED (64 << 10)
+#define MIGRATE_LAZY_LEFT   "the application's memory is still being restored after its last migration"
+
+/*
+ * Options of a migration or checkpoint, and the capabilities of the nodes involved. They are taken from the
+ * request that starts it (`ready`, `dump`, `recv` or `load`) and remain valid until the next such request.
+ */
+struct migrate_terms {
+	bool conns_apart;  /* ssi_core migrates TCP connections instead of CRIU */
+	bool without_init; /* the images omit ssi-init; each node starts its own */
+	/* Source only. */
+	bool saves;		   /* checkpoint: the freeze ends if the requester disconnects */
+	bool closed;		   /* checkpoint without TCP connections */
+	bool queues;		   /* connections in the accept queue can be migrated */
+	bool awaits;		   /* the target restores thread priorities and has a fresh IPC namespace */
+	bool streams;		   /* UNIX connections to local programs can be split across nodes */
+	char to[STREAMS_NODE_MAX]; /* target node, or "" if unknown */
+	bool keeps;		   /* set by `thaw`: keep the images for `seal` */
+	/* Target only. */
+	bool kept;	/* the images come from a checkpoint */
+	bool reconnect; /* set by `restore`: also restore the checkpoint's TCP connections */
+};
+
+/* Target: state of the data directories received with the images. */
+enum migrate_dirs {
+	DIRS_NONE,
+	DIRS_STAGED,   /* unpacked next to their final paths */
+	DIRS_IN_PLACE, /* swapped into place; can be rolled back until the application runs */
+};
+
+struct carry {
+	enum migrate_phase phase; /* changed only by migrate_set_phase() */
+	struct migrate_terms terms;
+	struct worker holder; /* worker that runs CRIU or unpacks data directories */
+	struct worker mover;  /* worker that sends or receives images */
+	struct supervisor_request rq;
+	bool busy;			   /* `rq` has not been answered yet */
+	struct supervisor_request gave_up; /* SOURCE_ABORTED: answered once the application resumes */
+	char dir[PATH_MAX];		   /* image directory, or "" if there is none */
+	unsigned int rounds;		   /* number of pre-copy iterations in `dir` */
+	json_t *app;			   /* MIGRATE_APP_FILE of the received images */
+	int perf_fd;			   /* held open during a dump or restore */
+	int64_t frozen_at_ms;		   /* CLOCK_REALTIME on the source node */
+	/* Source only. */
+	int stream;   /* stream passed with `dump`, or -1 */
+	json_t *sent; /* sender's result if it arrived before `send`, or NULL */
+	ino_t *data;  /* inodes of the data directories at the freeze */
+	/* Target only. */
+	json_t *program;       /* for struct ckpt_job; passed with `recv` or `load` */
+	enum run_state before; /* previous state: RUN_WAITING, or RUN_MOVED if migrating back */
+	enum migrate_dirs dirs;
+	char permit[PATH_MAX]; /* resume token: file to unlink before resuming, or "" */
+};
+
+extern struct carry now;
+
+static inline void migrate_set_phase(enum migrate_phase phase)
+{
+	migrate_phase_go(&now.phase, phase);
+}
+/* Source: returns true if the images are complete. */
+static inline bool migrate_images_complete(void)
+{
+	return now.dir[0] && migrate_is_written(now.phase);
+}
+
+/* ---- carry.c ---- */
+
+/*
+ * Makes `rq` the current request if it may start. Otherwise sends an error reply, in which `wanted`
+ * describes the required state, and returns false.
+ */
+bool migrate_begin(struct supervisor_request rq, bool state_fits, const char *wanted);
+/* Reply to the current request, unless it has been answered already. The reference to `fields` is stolen. */
+void migrate_answer_ok(json_t *fields);
+void migrate_answer_error(const char *remedy, const char *text);
+/* Sends an error reply whose `code` (see control.h) tells netd why a retry may succeed. */
+void migrate_answer_retry(int code, const char *remedy, const char *text);
+/* Answers the request that aborted a dump or pre-copy iteration, now that the application has resumed. */
+void migrate_answer_gave_up(void);
+
+/*
+ * Parsers for fields common to several requests. migrate_criu() returns the CRIU binary, or NULL if none is
+ * given.
+ */
+const char *migrate_criu(json_t *args);
+struct migrate_terms migrate_terms_of(json_t *args);
+/*
+ * Selects the image directory, which is either created empty or must hold the number of iterations given in
+ * the request. Returns 0 or -errno.
+ */
+int migrate_take_dir(json_t *args);
+/* Removes the images. Checkpoint images on disk are removed by a child process. */
+void migrate_drop_images(void);
+
+/*
+ * Returns the zero-terminated host PIDs of the processes included in the images. The caller frees the
+ * array.
+ */
+pid_t *migrate_pids(void);
+/*
+ * Gets the inodes of the application's stdio pipes on this node. Set `saves` for a checkpoint, after whose
+ * restore all stdio is relayed.
+ */
+void migrate_pipes(uint64_t pipes[3], bool saves);
+/*
+ * Returns the data directories to migrate, or NULL if there are none or they are already on the target
+ * node.
+ */
+static inline char *const *migrate_data(void)
+{
+	return run.opts.data_node[0] ? NULL : run.opts.data;
+}
+/*
+ * Returns how the images store TCP connections. A checkpoint can omit them at dump time or at restore time.
+ */
+static inline enum ckpt_tcp migrate_tcp(void)
+{
+	if (now.terms.conns_apart)
+		return CKPT_TCP_MODULE;
+	return now.terms.closed || (now.terms.kept && !now.terms.reconnect) ? CKPT_TCP_CLOSED
+									    : CKPT_TCP_IMAGES;
+}
+struct ckpt_outside migrate_outside(void);
+/* Keep a perf event open while the application is frozen; see ckpt_perf_open(). */
+void migrate_perf_open(void);
+void migrate_perf_close(void);
+/*
+ * Switches real-time priority on or off for this process and its future children. It is on while the
+ * application is frozen.
+ */
+void migrate_rt_priority(bool on);
+
+/* ---- check.c, cpu.c ---- */
+
+/*
+ * Returns the blockers of a migration or, with `saves`, of a checkpoint; see ckpt_check(). `without_init`
+ * means that the target node starts its own ssi-init.
+ */
+json_t *migrate_refusals(bool without_init, json_t *parted, bool saves);
+/*
+ * migrate_cpu() returns the CPU features that the application may use. migrate_cpu_import() records the features
+ * received with a migration (borrowed; NULL if unknown).
+ */
+json_t *migrate_cpu(void);
+void migrate_cpu_import(json_t *features);
+
+/* ---- transfer.c ---- */
+
+/*
+ * Runs `fn` in a child process, whose result line, {"bytes"…} or {"error"}, becomes the reply to the
+ * request. If `done` is not NULL, it is called with a successful result and returns true if it will send
+ * the reply itself later. Steals `order` and closes `fd`.
+ */
+typedef bool migrate_done_fn(json_t *answer);
+void migrate_mover(int (*fn)(struct jsonline *to, json_t *order, int fd), json_t *order, int fd,
+		   migrate_done_fn *done);
+/* Sends the result line from the child process. Returns `err`. */
+int migrate_report(struct jsonline *to, int err, uint64_t bytes, const char *error);
+/* Sends a directory. `done` is as for migrate_mover(). Closes `fd`. */
+void migrate_send_dir(const char *dir, int fd, migrate_done_fn *done);
+/*
+ * Starts a sender while the images are still being written. It is told "go" when CRIU's images are ready,
+ * "others" when the rest is, and "end" on the `send` request. Closes `fd`.
+ */
+void migrate_send_early(int fd);
+/*
+ * Target: assembles the data directories from all iterations up to `upto` next to their final paths, then
+ * replies with `answer` (borrowed).
+ */
+void migrate_unpack(unsigned int upto, json_t *answer);
+
+/* ---- end.c ---- */
+
+/* Removes the replaced data directories in the background, because they may be large. */
+void migrate_data_remove(void);
+
+/* ---- round.c, parent.c: source, before the freeze ---- */
+
+/* Starts a timer that removes the images unless the next request arrives in time. */
+void migrate_await_next(void);
+/* Aborts pre-copy and removes its images. `rq` is answered when CRIU has finished the current iteration. */
+void migrate_rounds_end(struct supervisor_request rq);
+/* Ends pre-copy without a reply, after the application has exited. */
+void migrate_rounds_ended(void);
+/* Returns true if the kernel can track dirty pages. */
+bool migrate_tracks(void);
+/* Call before the soft-dirty bits are cleared. The next checkpoint then cannot be incremental. */
+void migrate_untracked(void);
+/*
+ * Returns true if memory was remapped or merged since the soft-dirty bits were cleared, which hides
+ * changes.
+ */
+bool migrate_remapped(const pid_t *pids);
+/* Call right before the soft-dirty bits are cleared. Returns true if the next images may be incremental. */
+bool migrate_parent_begin(const pid_t *pids);
+/*
+ * Like migrate_parent_begin(), for a prepared dump. If it cannot be incremental, removes the parent link to
+ * force a full dump.
+ */
+void migrate_parent_begin_dump(const pid_t *pids);
+/*
+ * Call while frozen. Returns true if the dump is incremental but memory was remapped after it began, which
+ * makes the images invalid.
+ */
+bool migrate_parent_stale(const pid_t *pids);
+
+/* ---- dump.c, frozen.c, thaw.c, criu_timeout.c: source ---- */
+
+/* Leaves SOURCE_READY and stops CRIU, which has not touched the application. */
+void migrate_unready(void);
+/* Closes the stream that was passed with `dump` without sending the images. */
+void migrate_stream_close(void);
+
+/* Collects state in parallel with CRIU's dump, as soon as all processes have stopped. */
+void migrate_collect_state(void);
+/* Called when CRIU has written its images. Writes the remaining state and replies to `dump`. */
+void migrate_held(json_t *message);
+
+/* Records which processes are stopped before the freeze, so that they stay stopped afterwards. */
+void migrate_note_stopped(const pid_t *pids);
+/*
+ * Sends SIGSTOP or SIGCONT to the processes that were not already stopped. The SIGSTOP keeps them from
+ * running if CRIU is killed.
+ */
+void migrate_stop_all(const pid_t *pids, int sig);
+/* Resumes the application and ends the current operation. */
+void migrate_thawed(void);
+/* Like migrate_thawed(), after CRIU was killed without cleaning up. */
+void migrate_thaw_after_kill(void);
+/*
+ * migrate_set_watchdog() arms a watchdog that kills CRIU after `limit_ms` without progress; 0 disarms it. Idle
+ * time counts only while CRIU holds the application, unless `gives_up` is set.
+ */
+#define MIGRATE_UNDO_MS 2000 /* watchdog limit during an abort */
+void migrate_set_watchdog(unsigned int limit_ms, bool gives_up);
+
+/* ---- restore.c, lazy.c: target ---- */
+
+/*
+ * Starts CRIU, which does as much as it can without images. `pipes` has the stdio inodes recorded in the
+ * images. An event reports when CRIU is waiting. `phase` is TARGET_STARTS, or TARGET_STARTS_WITH_IMAGES if the
+ * images have arrived. Returns 0 or -errno.
+ */
+int migrate_prestart(const char *criu, json_t *pipes, enum migrate_phase phase);
+/* Rolls back the restore completely. */
+void migrate_restore_undone(void);
+/*
+ * If `stays` is set, keeps the received data directories, because no other node has their contents.
+ * Otherwise puts the previous ones back.
+ */
+void migrate_data_over(bool stays);
+/*
+ * Lazy memory restore, which continues while the application runs.
+ *
+ *   migrate_lazy_start()  starts the page server before CRIU, if `memory` (bytes) is large enough
+ *   migrate_lazy_active()     returns true while pages are outstanding; CRIU must be told so
+ *   migrate_lazy_runs()   hands the images over to the page server once the application runs
+ *   migrate_lazy_stop()   stops the page server, for example after the processes were killed
+ *   migrate_lazy_waits()  defers a `check` request until all pages are restored
+ */
+void migrate_lazy_start(uint64_t memory);
+bool migrate_lazy_active(void);
+void migrate_lazy_runs(void);
+void migrate_lazy_stop(void);
+bool migrate_lazy_waits(struct supervisor_request rq);
+
+/* ---- criu_worker.c ---- */
+
+/*
+ * Entry points for worker_inside(). The order contains the fields of struct ckpt_job "criu", "dir",
+ * "rounds", "tcp", "data" and "without_init". A dump adds "parent", "fresh_ipc" and "external"; a restore
+ * "lazy" and the inodes "pipes"; a pre-copy iteration "base" and "memory"; and unpacking "upto".
+ *
+ * The workers are forked from a copy of the supervisor made when the namespaces were created, so they do
+ * not see later changes to its variables.
+ */
+space_fn migrate_dump_inside, migrate_round_inside, migrate_take_inside, migrate_restore_inside;
+
+#endif

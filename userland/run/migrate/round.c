@@ -1,0 +1,192 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Pre-copy iterations on the source node. Memory is dumped while the application runs, and is then sent or
+ * kept for a checkpoint. CRIU must always be allowed to finish first, because its parasite code briefly
+ * runs inside the processes.
+ */
+#include <errno.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "ckpt/images/images.h"
+#include "ckpt/memory/lazy.h"
+#include "ckpt/memory/memory.h"
+#include "ckpt/criu/fixups.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/log.h"
+#include "userland/run/migrate/migrate_int.h"
+
+#define HELD_MS 30000  /* how long CRIU may hold the application without progress */
+#define END_MS	2000   /* the same limit during an abort */
+#define NEXT_MS 660000 /* images are dropped after this idle time; exceeds all step timeouts */
+
+static int target = -1; /* stream to the target node; -1 for a checkpoint */
+
+/* Ends the iteration after CRIU has finished or failed to start. */
+static void finish(void)
+{
+	migrate_set_phase(MIGRATE_NONE);
+	migrate_set_watchdog(0, false);
+	if (target >= 0)
+		close(target);
+	target = -1;
+}
+
+static void drop(void)
+{
+	migrate_drop_images();
+	migrate_perf_close();
+}
+
+static void on_idle_timeout(struct timer *t)
+{
+	(void)t;
+	if (!now.busy && now.dir[0] && run.state == RUN_RUNNING && !now.holder.busy)
+		drop();
+}
+
+void migrate_await_next(void)
+{
+	static struct timer timer = {.fn = on_idle_timeout};
+
+	loop_timer(&timer, NEXT_MS);
+}
+
+static void fail_round(const char *remedy, const char *text)
+{
+	finish();
+	drop();
+	migrate_answer_error(remedy, text);
+	migrate_answer_gave_up();
+}
+
+static bool on_round_sent(json_t *answer)
+{
+	char path[PATH_MAX];
+
+	(void)answer;
+	now.rounds++;
+	ckpt_round_blank(now.dir, now.rounds);
+	ckpt_round_path(path, sizeof(path), now.dir, now.rounds);
+	ckpt_lazy_round_sent(path);
+	migrate_await_next();
+	return false;
+}
+
+static void on_round_written(void)
+{
+	char path[PATH_MAX];
+	int stream = target;
+
+	target = -1;
+	finish();
+	ckpt_round_path(path, sizeof(path), now.dir, now.rounds + 1);
+	if (stream >= 0) {
+		migrate_send_dir(path, stream, on_round_sent);
+		return;
+	}
+	now.rounds++;
+	migrate_await_next();
+	migrate_answer_ok(json_pack("{sI}", "bytes", (json_int_t)ckpt_dir_bytes(path)));
+}
+
+static void on_round_message(json_t *message)
+{
+	const char *error = json_string_value(json_object_get(message, "error"));
+
+	worker_stop(&now.holder);
+	if (now.phase == SOURCE_ABORTED)
+		fail_round("", "the operation was aborted");
+	else if (error)
+		fail_round(target < 0 ? "the application continues to run; free some space in the directory"
+				      : "the application continues to run; free some memory: the images are "
+					"stored in /run",
+			   error);
+	else
+		on_round_written();
+}
+
+static void on_round_exit(void)
+{
+	if (now.phase != MIGRATE_NONE)
+		fail_round("try again", now.phase == SOURCE_ABORTED ? "the operation was aborted"
+								    : "CRIU exited unexpectedly");
+}
+
+static int start_round(json_t *args)
+{
+	_free_ pid_t *pids = space_pids(&run.space);
+	bool memory = json_is_true(json_object_get(args, "memory")), builds = false;
+	char path[PATH_MAX], parent[16];
+	json_int_t limit_ms;
+	json_t *order;
+	int err = migrate_take_dir(args);
+
+	ckpt_round_path(path, sizeof(path), now.dir, now.rounds + 1);
+	if (err == 0 && mkdir(path, 0700) < 0)
+		err = -errno;
+	if (err < 0)
+		return err;
+	if (memory) {
+		migrate_untracked();
+		builds = migrate_parent_begin(pids);
+		ckpt_polls_note(pids);
+		log_debug("%s: %u huge pages split", run.opts.name, ckpt_split_huge(pids));
+		migrate_perf_open();
+	}
+	order = json_pack("{ss ss ss si sb}", "criu", migrate_criu(args) ?: "criu", "dir", path, "base",
+			  now.dir, "rounds", (int)now.rounds, "memory", memory);
+	if (builds) {
+		ckpt_round_parent(parent, sizeof(parent), now.rounds, true);
+		json_object_set_new(order, "parent", json_string(parent));
+	}
+	now.holder.said = on_round_message;
+	now.holder.ended = on_round_exit;
+	migrate_set_phase(SOURCE_ROUND);
+	limit_ms = json_integer_value(json_object_get(args, "limit_ms"));
+	migrate_set_watchdog(limit_ms > 0 ? (unsigned int)limit_ms : HELD_MS, false);
+	return worker_inside(&now.holder, &run.space, NULL, migrate_round_inside, order, NULL, 0);
+}
+
+void migrate_round(struct supervisor_request rq, json_t *args, int fd)
+{
+	int err;
+
+	if (!migrate_begin(rq, run.state == RUN_RUNNING, "a running application")) {
+		if (fd >= 0)
+			close(fd);
+		return;
+	}
+	if (fd < 0 && !json_is_true(json_object_get(args, "keep"))) {
+		migrate_answer_error(NULL, "the request has no stream fd");
+		return;
+	}
+	migrate_unready();
+	target = fd;
+	err = start_round(args);
+	if (err < 0)
+		fail_round("use a directory under /run", strerror(-err));
+}
+
+void migrate_rounds_end(struct supervisor_request rq)
+{
+	if (now.phase == SOURCE_ROUND) {
+		migrate_set_phase(SOURCE_ABORTED);
+		now.gave_up = rq;
+		migrate_set_watchdog(END_MS, true);
+		worker_tell(&now.holder, "end");
+		return;
+	}
+	if (now.mover.busy || (now.dir[0] && !now.holder.busy)) {
+		worker_stop(&now.mover);
+		fail_round("", "the operation was aborted");
+	}
+	supervisor_ok(rq, NULL);
+}
+
+void migrate_rounds_ended(void)
+{
+	finish();
+	now.gave_up = (struct supervisor_request){0};
+}

@@ -1,0 +1,180 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Resumes the application on the source node after an aborted migration or a checkpoint, and removes all of
+ * CRIU's changes.
+ */
+#include <signal.h>
+#include <stdlib.h>
+
+#include "ckpt/datadir/data.h"
+#include "ckpt/memory/memory.h"
+#include "ckpt/files/paths.h"
+#include "ckpt/outside.h"
+#include "ckpt/processes.h"
+#include "ckpt/sockets/sockets.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/proto/streams.h"
+#include "userland/run/migrate/migrate_int.h"
+#include "userland/run/app/freeze.h"
+#include "userland/run/app/local_tcp.h"
+#include "userland/run/app/migration_events.h"
+#include "userland/run/stdio/relay.h"
+
+/* ---- Stopped processes ---- */
+
+static pid_t *stopped; /* processes that were stopped before the freeze and must stay stopped */
+
+void migrate_note_stopped(const pid_t *pids)
+{
+	size_t n = 0, room = 1;
+
+	for (const pid_t *p = pids; p && *p; p++)
+		room++;
+	free(stopped);
+	stopped = calloc(room, sizeof(*stopped));
+	for (const pid_t *p = pids; stopped && p && *p; p++)
+		if (ckpt_state(*p) == 'T')
+			stopped[n++] = *p;
+}
+
+/*
+ * A pending SIGSTOP keeps the processes from running if CRIU is killed while it holds them. ssi-init is
+ * skipped, because it would forward the later SIGCONT to processes that were already stopped.
+ */
+void migrate_stop_all(const pid_t *pids, int sig)
+{
+	for (const pid_t *p = pids; p && *p; p++) {
+		const pid_t *s = stopped;
+
+		while (s && *s && *s != *p)
+			s++;
+		if ((!s || !*s) && *p != run.pid)
+			kill(*p, sig);
+	}
+}
+
+/* ---- Aborting ---- */
+
+/* Returns true while CRIU is starting or is freezing the application. */
+static bool dump_in_progress(void)
+{
+	return now.phase == SOURCE_STARTS || now.phase == SOURCE_STARTS_FOR_DUMP ||
+	       now.phase == SOURCE_FREEZES;
+}
+
+/* Aborts the dump. `rq` is answered when the application has resumed. */
+static void abort_dump(struct supervisor_request rq)
+{
+	migrate_set_watchdog(MIGRATE_UNDO_MS, true);
+	migrate_set_phase(SOURCE_ABORTED);
+	now.gave_up = rq;
+}
+
+void migrate_requester_gone(unsigned int conn)
+{
+	if (now.rq.conn != conn)
+		return;
+	if (now.busy && dump_in_progress()) {
+		abort_dump(now.rq);
+	} else if (run.state == RUN_FROZEN && now.terms.saves && now.phase != SOURCE_UNDOES) {
+		migrate_thaw(now.rq, NULL, -1);
+	} else if (migrate_is_returning() && (now.phase == TARGET_STARTS || now.phase == TARGET_STARTED)) {
+		/*
+		 * The requester of the migration back to this node is gone. Roll it back, or signals would
+		 * be held forever.
+		 */
+		worker_stop(&now.mover);
+		migrate_restore_undone();
+	}
+}
+
+void migrate_thaw(struct supervisor_request rq, json_t *args, int fd)
+{
+	_free_ pid_t *pids = NULL;
+	struct ckpt_outside o;
+	bool held;
+
+	(void)fd;
+	if (run.state == RUN_KILLED) {
+		supervisor_ok(rq, NULL);
+		app_killed_here();
+		return;
+	}
+	if (dump_in_progress() || now.phase == SOURCE_ABORTED) {
+		abort_dump(rq);
+		return;
+	}
+	/* a failed dump has already resumed the application */
+	if (run.state == RUN_RUNNING || run.state == RUN_PAUSED) {
+		migrate_unready();
+		notice_stayed();
+		migrate_rounds_end(rq);
+		return;
+	}
+	worker_stop(&now.mover);
+	migrate_answer_error(
+		"", "the operation was aborted"); /* fails the request that waited for the transfer */
+	if (!migrate_begin(rq, run.state == RUN_FROZEN, "a frozen application"))
+		return;
+	now.terms.keeps = (now.terms.keeps || migrate_images_complete()) &&
+			  json_is_true(json_object_get(args, "keep"));
+	pids = migrate_pids();
+	o = migrate_outside();
+	held = ckpt_traced(pids);
+	if (now.terms.keeps && now.rounds)
+		ckpt_mark(pids);
+	ckpt_dump_undo(&o, pids);
+	if (held)
+		migrate_stop_all(pids, SIGCONT); /* cancels the pending SIGSTOP while CRIU still holds them */
+	migrate_set_phase(SOURCE_UNDOES);
+	migrate_set_watchdog(MIGRATE_UNDO_MS, true);
+	/* If CRIU was killed, the worker has nothing to undo and would wait forever, so stop it below. */
+	if (worker_tell(&now.holder, "undo") == 0 && held)
+		return;
+	worker_stop(&now.holder);
+	ckpt_repair_off(pids);
+	migrate_thawed();
+	migrate_answer_ok(NULL);
+}
+
+/* ---- Resuming ---- */
+
+/* Resumes the application after CRIU was killed without cleaning up. */
+void migrate_thaw_after_kill(void)
+{
+	_free_ pid_t *pids = migrate_pids();
+
+	if (!now.terms.conns_apart)
+		ckpt_repair_off(pids);
+	migrate_thawed();
+}
+
+void migrate_thawed(void)
+{
+	_free_ pid_t *pids = migrate_pids();
+
+	migrate_set_watchdog(0, false);
+	freeze_still_end();
+	ckpt_resumed(pids, now.dir);
+	ckpt_queues_drop(true);
+	streams_ask(STREAMS_STAYS, run.opts.name, 0, NULL, 0, NULL);
+	local_tcp_begin();
+	migrate_stop_all(pids, SIGCONT);
+	migrate_rt_priority(false);
+	worker_stop(&now.mover);
+	migrate_stream_close();
+	if (now.phase == SOURCE_UNDOES && now.terms.keeps) {
+		migrate_set_phase(SOURCE_KEPT);
+		migrate_await_next();
+	} else {
+		migrate_set_phase(MIGRATE_NONE);
+		migrate_drop_images();
+	}
+	migrate_perf_close();
+	relay_freeze(false);
+	run.state = RUN_RUNNING;
+	app_signals_release();
+	notice_stayed();
+	ckpt_links_remove(pids, ckpt_data_real(run.opts.data));
+	migrate_answer_gave_up();
+}

@@ -1,0 +1,315 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Transfers images and pre-copy iterations between the source and target supervisors, in a child process. */
+#include <errno.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "ckpt/images/images.h"
+#include "ckpt/memory/lazy.h"
+#include "ckpt/processes.h"
+#include "userland/lib/util/jsonline.h"
+#include "userland/lib/util/log.h"
+#include "userland/run/migrate/migrate_int.h"
+
+#define PROGRESS_MS 250 /* time-based, so that netd sees progress even on a slow network */
+
+static struct jsonline *progress_to;
+
+static void progress(void *arg, uint64_t bytes, uint64_t of)
+{
+	static int64_t told_ms;
+	struct timespec ts;
+	json_t *line;
+	int64_t ms;
+
+	clock_gettime(CLOCK_MONOTONIC, &ts);
+	ms = (int64_t)ts.tv_sec * 1000 + ts.tv_nsec / 1000000;
+	told_ms = told_ms ?: ms;
+	if (ms - told_ms < PROGRESS_MS)
+		return;
+	told_ms = ms;
+	line = json_pack("{s{ss ss sI sI}}", "event", "kind", "progress", "what", (const char *)arg, "bytes",
+			 (json_int_t)bytes, "of", (json_int_t)of);
+	jsonline_send(progress_to, line, NULL, 0);
+	json_decref(line);
+}
+
+int migrate_report(struct jsonline *to, int err, uint64_t bytes, const char *error)
+{
+	json_t *line = err < 0 ? json_pack("{so}", "error", jsonline_string(error, CKPT_ERROR_MAX))
+			       : json_pack("{sI}", "bytes", (json_int_t)bytes);
+
+	jsonline_send(to, line, NULL, 0);
+	json_decref(line);
+	return err;
+}
+
+static int send_worker(struct jsonline *to, json_t *order, int fd)
+{
+	const char *dir = json_string_value(json_object_get(order, "dir"));
+	char error[CKPT_ERROR_MAX] = "";
+
+	progress_to = to;
+	return migrate_report(to, ckpt_send(fd, dir, NULL, progress, (void *)"send", error),
+			      ckpt_dir_bytes(dir), error);
+}
+
+static int recv_worker(struct jsonline *to, json_t *order, int fd)
+{
+	const char *dir = json_string_value(json_object_get(order, "dir"));
+	char error[CKPT_ERROR_MAX] = "";
+	uint64_t bytes = 0;
+	int err;
+
+	progress_to = to;
+	err = ckpt_recv(fd, dir, progress, (void *)"recv", &bytes, error);
+	if (err == 0 && json_is_true(json_object_get(order, "more")))
+		ckpt_lazy_round_received(dir);
+	return migrate_report(to, err, bytes, error);
+}
+
+static migrate_done_fn *mover_done;
+
+static void on_transfer_message(json_t *message)
+{
+	json_t *event = json_object_get(message, "event");
+	const char *error = json_string_value(json_object_get(message, "error"));
+
+	if (event) {
+		supervisor_event(json_incref(event));
+		return;
+	}
+	/* Stop the worker now, or its exit would be mistaken for a failure of the next request. */
+	worker_stop(&now.mover);
+	if (!error && mover_done && mover_done(message))
+		return;
+	if (error)
+		migrate_answer_error(mover_done ? "" : "check the network between the nodes, then try again",
+				     error);
+	else
+		migrate_answer_ok(json_copy(message));
+}
+
+static void on_transfer_exit(void)
+{
+	migrate_answer_error("try again", "the transfer process was killed");
+}
+
+void migrate_mover(int (*fn)(struct jsonline *to, json_t *order, int fd), json_t *order, int fd,
+		   migrate_done_fn *done)
+{
+	int err;
+
+	mover_done = done;
+	now.mover.said = on_transfer_message;
+	now.mover.ended = on_transfer_exit;
+	err = worker_fork(&now.mover, fn, order, fd);
+	if (err < 0)
+		migrate_answer_error("try again", strerror(-err));
+}
+
+void migrate_send_dir(const char *dir, int fd, migrate_done_fn *done)
+{
+	migrate_mover(send_worker, json_pack("{ss}", "dir", dir), fd, done);
+}
+
+static bool require_stream_fd(int fd)
+{
+	if (fd < 0)
+		migrate_answer_error(NULL, "the request has no stream fd");
+	return fd >= 0;
+}
+
+/* ---- Early send: all but the end of the transfer is sent before the `send` request ---- */
+
+/*
+ * Waits for a command. "go" means that CRIU's images are ready, "others" that all files are, and "end" that
+ * `send` was requested.
+ */
+static bool await_command(struct jsonline *from, const char *what)
+{
+	json_t *line = NULL;
+	const char *word;
+	bool is;
+
+	if (jsonline_recv(from, &line) <= 0)
+		return false;
+	word = json_string_value(json_object_get(line, "do"));
+	is = word && strcmp(word, what) == 0;
+	json_decref(line);
+	return is;
+}
+
+static bool await_next_stage(void *arg, enum ckpt_pause before)
+{
+	(void)arg;
+	return await_command(progress_to, before == CKPT_OTHERS ? "others" : "end");
+}
+
+static int early_send_worker(struct jsonline *to, json_t *order, int fd)
+{
+	const char *dir = json_string_value(json_object_get(order, "dir"));
+	char error[CKPT_ERROR_MAX] = "";
+	int err;
+
+	progress_to = to;
+	ckpt_prefault();
+	if (!await_command(to, "go"))
+		return -ECANCELED;
+	err = ckpt_send(fd, dir, await_next_stage, progress, (void *)"send", error);
+	return migrate_report(to, err, ckpt_dir_bytes(dir), error);
+}
+
+/* A result that arrives before the `send` request is saved as its reply. */
+static void on_early_message(json_t *message)
+{
+	if (now.phase == SOURCE_SENDS || json_object_get(message, "event")) {
+		on_transfer_message(message);
+		return;
+	}
+	worker_stop(&now.mover);
+	json_decref(now.sent);
+	now.sent = json_incref(message);
+}
+
+static void on_early_exit(void)
+{
+	if (now.phase == SOURCE_SENDS)
+		on_transfer_exit();
+}
+
+void migrate_send_early(int fd)
+{
+	json_decref(now.sent);
+	now.sent = NULL;
+	mover_done = NULL;
+	now.mover.said = on_early_message;
+	now.mover.ended = on_early_exit;
+	if (worker_fork(&now.mover, early_send_worker, json_pack("{ss}", "dir", now.dir), fd) < 0)
+		log_err("%s: cannot start the image transfer: %s", run.opts.name, strerror(errno));
+}
+
+void migrate_send(struct supervisor_request rq, json_t *args, int fd)
+{
+	(void)args;
+	if (!migrate_begin(rq, run.state == RUN_FROZEN && migrate_images_complete(), "a completed dump")) {
+		if (fd >= 0)
+			close(fd);
+		return;
+	}
+	if (fd >= 0) {
+		migrate_send_dir(now.dir, fd, NULL);
+		return;
+	}
+	migrate_set_phase(SOURCE_SENDS);
+	if (now.sent)
+		on_transfer_message(now.sent);
+	else if (worker_tell(&now.mover, "end") < 0)
+		migrate_answer_error("try again",
+				     "there is no image stream, or the sending process was killed");
+}
+
+static struct {
+	unsigned int upto;
+	json_t *answer;
+} unpack;
+
+static void unpacked(json_t *message)
+{
+	const char *error = json_string_value(json_object_get(message, "error"));
+
+	worker_stop(&now.holder);
+	if (error) {
+		migrate_answer_error("free some space for the data directories", error);
+		return;
+	}
+	now.rounds = unpack.upto;
+	migrate_answer_ok(json_incref(unpack.answer));
+}
+
+static void unpack_lost(void)
+{
+	migrate_answer_error("try again", "the process that unpacks the data directories was killed");
+}
+
+void migrate_unpack(unsigned int upto, json_t *answer)
+{
+	int err;
+
+	json_decref(unpack.answer);
+	unpack.answer = json_copy(answer);
+	unpack.upto = upto;
+	now.dirs = DIRS_STAGED;
+	now.holder.said = unpacked;
+	now.holder.ended = unpack_lost;
+	err = app_prepare();
+	if (err == 0)
+		err = worker_inside(&now.holder, &run.space, NULL, migrate_take_inside,
+				    json_pack("{ss si si}", "dir", now.dir, "rounds", (int)now.rounds, "upto",
+					      (int)upto),
+				    NULL, 0);
+	if (err < 0)
+		migrate_answer_error("try again", strerror(-err));
+}
+
+/* Assembles the data directories next to their final paths as each iteration arrives. */
+static bool on_round_received(json_t *answer)
+{
+	if (run.opts.n_data) {
+		migrate_unpack(now.rounds + 1, answer);
+		return true;
+	}
+	now.rounds++;
+	return false;
+}
+
+/*
+ * Prepares the directory for the incoming data: another pre-copy iteration if `more` is set, otherwise the
+ * final images.
+ */
+static int recv_place(json_t *args, char *path, size_t size, bool more)
+{
+	int err = migrate_take_dir(args);
+
+	ckpt_round_path(path, size, now.dir, more ? now.rounds + 1 : 0);
+	if (err == 0 && more && mkdir(path, 0700) < 0)
+		err = -errno;
+	if (err == 0 && ckpt_round_memory(now.dir, now.rounds))
+		err = ckpt_round_link(now.dir, more ? now.rounds + 1 : 0, now.rounds);
+	return err;
+}
+
+void migrate_recv(struct supervisor_request rq, json_t *args, int fd)
+{
+	bool more = json_is_true(json_object_get(args, "more"));
+	char path[PATH_MAX];
+	int err;
+
+	if (!migrate_begin(rq, (run.state == RUN_WAITING || run.state == RUN_MOVED) && run.space.init >= 0,
+			   "a supervisor that is waiting for images")) {
+		if (fd >= 0)
+			close(fd);
+		return;
+	}
+	if (!require_stream_fd(fd))
+		return;
+	now.terms = migrate_terms_of(args);
+	now.before = run.state;
+	err = recv_place(args, path, sizeof(path), more);
+	json_decref(now.program);
+	now.program = json_incref(json_object_get(args, "program"));
+	if (err == 0 && migrate_criu(args) && !more)
+		migrate_lazy_start((uint64_t)json_integer_value(json_object_get(args, "memory")));
+	if (err == 0 && migrate_criu(args) && !more && json_object_get(args, "pipes"))
+		err = migrate_prestart(migrate_criu(args), json_object_get(args, "pipes"), TARGET_STARTS);
+	migrate_rt_priority(!more);
+	if (err < 0) {
+		close(fd);
+		migrate_answer_error("use a directory under /run", strerror(-err));
+		return;
+	}
+	migrate_mover(recv_worker, json_pack("{ss sb}", "dir", path, "more", more), fd,
+		      more ? on_round_received : NULL);
+}

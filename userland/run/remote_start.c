@@ -1,0 +1,219 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Starts an application on the node to which an earlier instance's --data directories were migrated.
+ *
+ * The application's first process starts here and waits for the directories (init.c). It is then migrated
+ * to their node, where it continues. The supervisor stays here and relays stdio, signals and the exit
+ * status, as after any migration. While that node is down the application waits, so a service comes back
+ * when its data does. If the symlink is replaced by a directory in the meantime, the application starts
+ * here.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "userland/lib/proto/netdclient.h"
+#include "userland/run/run.h"
+#include "userland/run/base/worker.h"
+
+#define POLL_US	     50000
+#define SLOW_POLL_S  1	/* poll interval in seconds during a long wait */
+#define REPORT_EVERY 10 /* report waiting once per this many polls */
+#define TRIES	     30 /* one per second; the cluster may be about to detect a node failure or recovery */
+#define START_LONGER "EXTEND_TIMEOUT_USEC=60000000"
+
+static struct worker worker;
+
+/* ---- Child process, needed because the supervisor takes part in the migration ---- */
+
+static void send_line(struct jsonline *to, json_t *line)
+{
+	jsonline_send(to, line, NULL, 0);
+	json_decref(line);
+}
+
+/*
+ * Returns a new reference to the entry of `list` ("apps" or "nodes") whose `key` is `name`. Returns NULL if
+ * there is none or netd is unreachable.
+ */
+static json_t *find_entry(const char *list, const char *key, const char *name)
+{
+	json_t *out = NULL, *o, *found = NULL;
+	size_t i;
+
+	if (netdclient_call(list, NULL, NULL, NULL, &out) < 0)
+		return NULL;
+	json_array_foreach(json_object_get(out, "result"), i, o)
+	{
+		const char *its = json_string_value(json_object_get(o, key));
+
+		if (its && strcmp(its, name) == 0)
+			found = json_incref(o);
+	}
+	json_decref(out);
+	return found;
+}
+
+static bool field_equals(json_t *o, const char *key, const char *value)
+{
+	const char *its = json_string_value(json_object_get(o, key));
+
+	return its && strcmp(its, value) == 0;
+}
+
+static bool data_is_local(void)
+{
+	struct stat st;
+
+	for (char **dir = run.opts.data; *dir; dir++)
+		if (lstat(*dir, &st) < 0 || !S_ISDIR(st.st_mode))
+			return false;
+	return true;
+}
+
+/*
+ * Waits until the application runs and the node is up or no longer a member. Returns false if the
+ * directories have appeared on this node.
+ */
+static bool await_data_node(struct jsonline *to, const char *app, const char *node)
+{
+	for (unsigned int waited = 0;;) {
+		json_t *its = find_entry("apps", "app", app), *there = find_entry("nodes", "node", node);
+		bool runs = field_equals(its, "state", "running"),
+		     down = there && !field_equals(there, "state", "up");
+
+		json_decref(its);
+		json_decref(there);
+		if (data_is_local())
+			return false;
+		if (runs && !down)
+			return true;
+		if (down && waited++ % REPORT_EVERY == 0)
+			send_line(to, json_pack("{sb}", "waits", waited == 1));
+		if (waited)
+			sleep(SLOW_POLL_S);
+		else
+			usleep(POLL_US);
+	}
+}
+
+/*
+ * Returns NULL on success, or a new reference to {"error","remedy"}. If *err is set to -errno, netd was
+ * unreachable and the migration may or may not have happened.
+ */
+static json_t *try_migrate(json_t *order, bool dry_run, int *err)
+{
+	json_t *args = json_copy(order), *out = NULL, *r;
+
+	json_object_set_new(args, "dry_run", json_boolean(dry_run));
+	*err = netdclient_call("migrate", args, NULL, NULL, &out);
+	json_decref(args);
+	if (*err < 0 || json_object_get(out, "error"))
+		return out;
+	r = json_array_get(json_object_get(json_array_get(json_object_get(out, "result"), 0), "refusals"), 0);
+	if (r) {
+		const char *path = json_string_value(json_object_get(r, "path")) ?: "";
+
+		/*
+		 * A blocker that names a file is permanent. Others may be caused by a node that has just
+		 * started.
+		 */
+		r = json_pack("{s:o s:O s:b}", "error",
+			      json_sprintf("%s%s%s", path, *path ? ": " : "",
+					   json_string_value(json_object_get(r, "reason")) ?: "?"),
+			      "remedy", json_object_get(r, "remedy"), "final", *path != '\0');
+	}
+	json_decref(out);
+	return r;
+}
+
+static int migrate_worker(struct jsonline *to, json_t *order, int fd)
+{
+	const char *app = json_string_value(json_object_get(order, "app"));
+	const char *node = json_string_value(json_object_get(order, "node"));
+	json_t *error = NULL;
+	int err;
+
+	(void)fd;
+	for (int i = 0; i < TRIES; i++) {
+		json_decref(error);
+		if (i)
+			sleep(SLOW_POLL_S);
+		if (!await_data_node(to, app, node)) {
+			send_line(to, json_pack("{sb}", "here", 1));
+			return 0;
+		}
+		error = try_migrate(order, true, &err);
+		if (!error && !err)
+			error = try_migrate(order, false, &err);
+		if ((!error && !err) || json_is_true(json_object_get(error, "final")))
+			break;
+	}
+	if (err < 0 && !error)
+		error = json_pack("{ss}", "error", "the connection to netd was lost");
+	send_line(to, error ? error : json_object());
+	return 0;
+}
+
+/* ---- Supervisor ---- */
+
+static void failed(const char *error, const char *remedy)
+{
+	const char *dir = run.opts.data[0];
+
+	run_say("error: %s was migrated to %s, and %s cannot start there: %s%s%s; to start on this "
+		"node with the old contents: rm %s; mv %s.moved %s",
+		dir, run.opts.data_node, run.opts.name, error, *remedy ? "; " : "", remedy, dir, dir, dir);
+	run_end(RUN_EXIT);
+}
+
+static void report_waiting(bool first)
+{
+	if (first)
+		run_say("node %s is not up; %s is waiting for it", run.opts.data_node, run.opts.name);
+	run_report();
+	notify_pass(START_LONGER, strlen(START_LONGER));
+}
+
+static void on_worker_message(json_t *answer)
+{
+	const char *error = json_string_value(json_object_get(answer, "error"));
+	json_t *still = json_object_get(answer, "waits");
+
+	if (still) {
+		report_waiting(json_is_true(still));
+		return;
+	}
+	worker_stop(&worker);
+	if (json_object_get(answer, "here")) {
+		run.opts.data_node[0] = '\0';
+		run_report();
+	} else if (error && run.opts.data_node[0]) {
+		failed(error, json_string_value(json_object_get(answer, "remedy")) ?: "");
+	}
+}
+
+static void on_worker_exit(void)
+{
+	if (run.opts.data_node[0])
+		failed("the process that requested the migration was killed", "try again");
+}
+
+void follow_begin(void)
+{
+	int err;
+
+	if (!run.opts.data_node[0])
+		return;
+	run_say("%s is on %s; starting %s there", run.opts.data[0], run.opts.data_node, run.opts.name);
+	worker.said = on_worker_message;
+	worker.ended = on_worker_exit;
+	err = worker_fork(&worker, migrate_worker,
+			  json_pack("{ss ss}", "app", run.opts.name, "node", run.opts.data_node),
+			  open("/dev/null", O_RDWR | O_CLOEXEC));
+	if (err < 0)
+		failed(strerror(-err), "");
+}

@@ -1,0 +1,177 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Sends queries to netd and retries them with exponential backoff. */
+#include "userland/streams/ask.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "userland/lib/proto/netdclient.h"
+
+#define FIRST_MS 5 /* initial retry interval; doubles up to LAST_MS */
+#define LAST_MS	 500
+#define LONG_MS	 4000 /* maximum retry interval for ASK_HOME and ASK_NODE */
+
+struct ask *asks;
+
+static bool same(const struct ask_for *a, const struct ask_for *b)
+{
+	if (a->kind != b->kind || a->home != b->home || a->port != b->port || a->datagrams != b->datagrams ||
+	    strcmp(a->app, b->app))
+		return false;
+	return a->kind == ASK_APP || a->kind == ASK_PLACE || a->kind == ASK_HOME ||
+	       strcmp(a->node, b->node) == 0;
+}
+
+static struct ask *find(const struct ask_for *is)
+{
+	struct ask *a = asks;
+
+	while (a && !same(&a->is, is))
+		a = a->next;
+	return a;
+}
+
+void ask_begin(const struct ask_for *is, ask_reply_fn *heard)
+{
+	struct ask *a = find(is) ? NULL : calloc(1, sizeof(*a));
+
+	if (!a)
+		return;
+	a->is = *is;
+	a->line.fd = -1;
+	a->watch = (struct watch){.ready = heard, .of = a};
+	a->wait_ms = is->kind == ASK_HOME ? LAST_MS : FIRST_MS;
+	a->silent_ms = loop_now();
+	a->again_ms = a->silent_ms + (is->kind == ASK_HOME ? a->wait_ms : 0);
+	a->next = asks;
+	asks = a;
+}
+
+static void hang_up(struct ask *a)
+{
+	loop_unwatch(&a->watch);
+	if (a->line.fd >= 0)
+		jsonline_close(&a->line);
+	a->line.fd = -1;
+}
+
+void ask_free(struct ask *a)
+{
+	struct ask **p = &asks;
+
+	while (*p != a)
+		p = &(*p)->next;
+	*p = a->next;
+	hang_up(a);
+	free(a);
+}
+
+void ask_place_cancel(const char *app)
+{
+	struct ask_for is = {.kind = ASK_PLACE};
+	struct ask *a;
+
+	snprintf(is.app, sizeof(is.app), "%s", app);
+	a = find(&is);
+	if (a)
+		ask_free(a);
+}
+
+static void schedule_retry(struct ask *a, int64_t now_ms)
+{
+	int most = a->is.kind == ASK_HOME || a->is.kind == ASK_NODE ? LONG_MS : LAST_MS;
+
+	hang_up(a);
+	a->again_ms = now_ms + a->wait_ms;
+	a->wait_ms = a->wait_ms * 2 < most ? a->wait_ms * 2 : most;
+}
+
+/* Return the command name and store its arguments in *args. */
+static const char *build_query(const struct ask_for *is, json_t **args)
+{
+	char home[STREAMS_HOME_TEXT];
+
+	switch (is->kind) {
+	case ASK_APP:
+		*args = json_pack("{ss ss}", "app", is->app, "last", is->node);
+		return "stream-carrier";
+	case ASK_PLACE:
+		*args = json_pack("{ss}", "app", is->app);
+		return "stream-place";
+	case ASK_HOME:
+		snprintf(home, sizeof(home), "%016" PRIx64, is->home);
+		*args = json_pack("{ss ss}", "node", is->node, "home", home);
+		return "stream-home";
+	case ASK_CALL:
+		*args = json_pack("{ss ss}", "app", is->app, "home", is->node);
+		return "stream-call";
+	case ASK_PORT:
+		*args = json_pack("{ss si sb}", "home", is->node, "port", is->port, "udp", is->datagrams);
+		return "stream-port";
+	default:
+		*args = json_pack("{ss}", "node", is->node);
+		return "stream-node";
+	}
+}
+
+void ask_send(struct ask *a, int64_t now_ms)
+{
+	json_t *args, *request;
+	const char *name = build_query(&a->is, &args);
+
+	request = netdclient_request(name, args);
+	if (netdclient_open(&a->line) < 0)
+		a->line.fd = -1;
+	a->watch.fd = a->line.fd;
+	if (a->line.fd < 0 || jsonline_send_now(&a->line, request, NULL, 0) < 0 ||
+	    loop_watch(&a->watch, EPOLLIN) < 0)
+		schedule_retry(a, now_ms);
+	json_decref(request);
+	json_decref(args);
+}
+
+/* The answer is in the first object of the result array. */
+static enum ask_answer parse_reply(struct ask *a, json_t *line)
+{
+	json_t *first = json_array_get(json_object_get(line, "result"), 0);
+	const char *state = json_string_value(json_object_get(first, "state"));
+	const char *node = json_string_value(json_object_get(first, "node"));
+
+	snprintf(a->node, sizeof(a->node), "%s", node ?: "");
+	if (!state)
+		return ASK_WAITS;
+	if (strcmp(state, "ended") == 0)
+		return ASK_NO_SUCH;
+	if (a->is.kind == ASK_HOME) /* a live home node connects on its own initiative */
+		return ASK_WAITS;
+	return strcmp(state, "later") == 0 ? ASK_WAITS : ASK_GOT;
+}
+
+static bool returns_stream(const struct ask_for *is)
+{
+	return is->kind == ASK_APP || is->kind == ASK_NODE || is->kind == ASK_CALL;
+}
+
+enum ask_answer ask_ready(struct ask *a, int64_t now_ms, int *fd)
+{
+	enum ask_answer is = ASK_WAITS;
+	ssize_t n = jsonline_fill(&a->line);
+	json_t *line = NULL;
+	int r = jsonline_next(&a->line, &line);
+
+	*fd = -1;
+	if (r == 0 && n > 0)
+		return ASK_WAITS; /* the line is incomplete */
+	if (r > 0) {
+		a->silent_ms = now_ms;
+		is = parse_reply(a, line);
+	}
+	json_decref(line);
+	if (is == ASK_GOT && returns_stream(&a->is) && (*fd = jsonline_take_fd(&a->line)) < 0)
+		is = ASK_WAITS;
+	if (is == ASK_WAITS)
+		schedule_retry(a, now_ms);
+	return is;
+}

@@ -1,0 +1,69 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Asynchronous queries to netd. A query is retried until it is answered, because netd may be down for a
+ * while.
+ */
+#ifndef SSI_STREAMS_ASK_H
+#define SSI_STREAMS_ASK_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "userland/lib/util/jsonline.h"
+#include "userland/lib/proto/streams.h"
+#include "userland/streams/loop.h"
+
+enum ask_kind {
+	ASK_APP,   /* open a stream to an application's node; node is its last known node, or "" */
+	ASK_PLACE, /* did an application that lost its supervisor exit here or continue elsewhere? */
+	/* does instance `home` on `node` still exist? Delayed, since it normally reconnects first */
+	ASK_HOME,
+	ASK_NODE, /* open a stream to the ssi-streams on `node` */
+	ASK_CALL, /* open a stream to `node`, the home node of a local application */
+	ASK_PORT, /* which node serves a localhost port for applications whose home is `node`? */
+};
+
+/* The parameters of a query. Fields that its kind does not use are zero. */
+struct ask_for {
+	enum ask_kind kind;
+	char app[STREAMS_APP_MAX];
+	char node[STREAMS_NODE_MAX];
+	uint64_t home;
+	uint16_t port;	/* host byte order */
+	bool datagrams; /* the port is a UDP port */
+};
+
+struct ask {
+	struct ask *next;
+	struct ask_for is;
+	char node[STREAMS_NODE_MAX]; /* result of ASK_GOT: a node name, or "" */
+	struct jsonline line;	     /* connection to netd; fd is -1 between attempts */
+	struct watch watch;	     /* watches `line`; the caller supplies the callback */
+	int64_t again_ms;	     /* time of the next attempt, by loop_now() */
+	int wait_ms;
+	int64_t silent_ms; /* time of netd's last reply, or of the start of the query */
+};
+
+enum ask_answer { ASK_WAITS, ASK_GOT, ASK_NO_SUCH };
+
+extern struct ask *asks;
+
+typedef void ask_reply_fn(void *ask, uint32_t events);
+
+/*
+ * Start a query unless an identical one is pending. The callback `heard` runs when netd replies and must
+ * call ask_ready().
+ */
+void ask_begin(const struct ask_for *is, ask_reply_fn *heard);
+void ask_free(struct ask *a);
+/* Cancel the application's ASK_PLACE query, because its location is now known. */
+void ask_place_cancel(const char *app);
+/* Send the query. Call this once again_ms has been reached. */
+void ask_send(struct ask *a, int64_t now_ms);
+/*
+ * Read netd's reply. *fd is the stream for ASK_GOT, otherwise -1. ASK_NO_SUCH means that the application,
+ * home or node no longer exists; for ASK_PLACE it means that the application exited on this node.
+ */
+enum ask_answer ask_ready(struct ask *a, int64_t now_ms, int *fd);
+
+#endif

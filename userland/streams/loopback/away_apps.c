@@ -1,0 +1,194 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Maintains the list of local applications with a remote home node, and its copy in the BPF map. */
+#include "userland/streams/loopback/away_apps.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/queue.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "userland/lib/util/fdpass.h"
+#include "userland/lib/loaders/loopback.h"
+#include "userland/lib/proto/streams.h"
+#include "userland/streams/loop.h"
+#include "userland/streams/loopback/packets.h"
+#include "userland/streams/requests.h"
+
+#define HOMES_MAX 1024 /* maximum number of homes known at a time */
+
+struct guest {
+	LIST_ENTRY(guest) entry;
+	char app[STREAMS_APP_MAX];
+	uint32_t home;
+	uint64_t cgroup;
+	struct watch supervisor; /* idle connection, watched only for hangup */
+	int64_t again_ms;	 /* earliest time to query the home node for its listeners */
+};
+
+static LIST_HEAD(, guest) guests = LIST_HEAD_INITIALIZER(guests);
+static char *homes[HOMES_MAX]; /* names, indexed by home number - 1 */
+
+static bool has_guests(uint32_t number)
+{
+	struct guest *g;
+
+	LIST_FOREACH(g, &guests, entry)
+		if (g->home == number)
+			return true;
+	return false;
+}
+
+/*
+ * When the table is full, reuse the next slot that no local application needs, and return its index. The
+ * table can fill up because `ssi-run --home` accepts arbitrary names.
+ */
+static uint32_t reuse_slot(void)
+{
+	static uint32_t last;
+
+	for (int tries = 0; tries < HOMES_MAX; tries++) {
+		last = (last + 1) % HOMES_MAX;
+		if (has_guests(last + 1))
+			continue;
+		free(homes[last]);
+		homes[last] = NULL;
+		return last;
+	}
+	return HOMES_MAX;
+}
+
+/* Return 0 if there is no memory or no free slot. */
+static uint32_t number_of(const char *home)
+{
+	uint32_t i = 0;
+
+	while (i < HOMES_MAX && homes[i] && strcmp(homes[i], home))
+		i++;
+	if (i == HOMES_MAX)
+		i = reuse_slot();
+	if (i < HOMES_MAX && !homes[i])
+		homes[i] = strdup(home);
+	return i < HOMES_MAX && homes[i] ? i + 1 : 0;
+}
+
+const char *away_app_home(uint32_t number)
+{
+	return number && number <= HOMES_MAX && homes[number - 1] ? homes[number - 1] : requests_node;
+}
+
+uint32_t away_app_number(const char *home)
+{
+	return strcmp(home, requests_node) ? number_of(home) : 0;
+}
+
+static struct guest *find(const char *app)
+{
+	struct guest *g = LIST_FIRST(&guests);
+
+	while (g && strcmp(g->app, app))
+		g = LIST_NEXT(g, entry);
+	return g;
+}
+
+const char *away_app_home_of(const char *app)
+{
+	const struct guest *g = find(app);
+
+	return g ? away_app_home(g->home) : requests_node;
+}
+
+bool away_apps_any(void)
+{
+	return !LIST_EMPTY(&guests);
+}
+
+static void remove_guest(struct guest *g)
+{
+	loopback_guest(g->cgroup, 0);
+	loop_unwatch(&g->supervisor);
+	close(g->supervisor.fd);
+	LIST_REMOVE(g, entry);
+	free(g);
+}
+
+void away_app_forget(const char *app)
+{
+	for (struct guest *g = LIST_FIRST(&guests), *next; g; g = next) {
+		next = LIST_NEXT(g, entry);
+		if (strcmp(g->app, app) == 0)
+			remove_guest(g);
+	}
+}
+
+int away_app_send_names(const char *app, int file)
+{
+	const struct guest *g = find(app);
+	FDPASS_BUFFER(control, 1);
+	struct iovec iov = {"", 1};
+	struct msghdr m = {.msg_iov = &iov, .msg_iovlen = 1};
+
+	if (!g)
+		return 0;
+	fdpass_put(&m, control.buf, &file, 1);
+	return sendmsg(g->supervisor.fd, &m, MSG_DONTWAIT | MSG_NOSIGNAL) < 0 ? -errno : 0;
+}
+
+void away_apps_ask(int64_t now_ms, void (*fn)(const char *app, const char *home))
+{
+	const struct guest *g;
+
+	LIST_FOREACH(g, &guests, entry)
+		if (g->again_ms <= now_ms)
+			fn(g->app, away_app_home(g->home));
+}
+
+bool away_app_defer_query(const char *app, const char *home, int64_t again_ms)
+{
+	struct guest *g = find(app);
+
+	if (!g || strcmp(away_app_home(g->home), home))
+		return false;
+	g->again_ms = again_ms;
+	return true;
+}
+
+static void supervisor_ended(void *of, uint32_t events)
+{
+	(void)events;
+	remove_guest(of);
+}
+
+int away_app_note(const char *app, const char *home, int cgroup, int sock)
+{
+	uint32_t number = *home ? number_of(home) : 0;
+	struct guest *g;
+	struct stat st;
+	int err;
+
+	away_app_forget(app);
+	/*
+	 * Return an error, because the connection is about to close. After a success, the supervisor would
+	 * take that for an exit of ssi-streams and retry forever.
+	 */
+	if (strcmp(home, requests_node) == 0)
+		return -EALREADY;
+	if (!number || fstat(cgroup, &st) < 0)
+		return -EINVAL;
+	err = packets_begin();
+	if (err < 0 || !(g = calloc(1, sizeof(*g))))
+		return err ?: -ENOMEM;
+	snprintf(g->app, sizeof(g->app), "%s", app);
+	g->home = number;
+	g->cgroup = st.st_ino;
+	g->supervisor =
+		(struct watch){.fd = fcntl(sock, F_DUPFD_CLOEXEC, 0), .ready = supervisor_ended, .of = g};
+	LIST_INSERT_HEAD(&guests, g, entry);
+	err = loop_watch(&g->supervisor, EPOLLIN) ?: loopback_guest(g->cgroup, number);
+	if (err < 0)
+		remove_guest(g);
+	return err;
+}

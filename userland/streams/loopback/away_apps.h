@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Tracks the applications that run on this node but have another home node, whose localhost they keep
+ * using. See also bpf/loopback/loopback_call.h.
+ */
+#ifndef SSI_STREAMS_GUESTS_H
+#define SSI_STREAMS_GUESTS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/*
+ * Record the home of `app` until away_app_forget() is called or its supervisor closes `sock`. cgroup is an fd
+ * of the application's cgroup. Return 0, -EALREADY if the home is this node, or another -errno.
+ */
+int away_app_note(const char *app, const char *home, int cgroup, int sock);
+void away_app_forget(const char *app);
+bool away_apps_any(void);
+/* Convert between a home's name and the number that the BPF programs use for it. 0 is this node. */
+const char *away_app_home(uint32_t number);
+uint32_t away_app_number(const char *home);
+/* Return the home of an application that runs on this node. */
+const char *away_app_home_of(const char *app);
+
+/*
+ * Send the application's supervisor a file that lists the listening sockets on its home node; see names.h.
+ * Return 0 or -errno.
+ */
+int away_app_send_names(const char *app, int file);
+/* Call fn for each application with a remote home, unless away_app_defer_query() has deferred it. */
+void away_apps_ask(int64_t now_ms, void (*fn)(const char *app, const char *home));
+/*
+ * Defer the next query to the application's home node until again_ms. Return false if the application is
+ * not here or has a different home.
+ */
+bool away_app_defer_query(const char *app, const char *home, int64_t again_ms);
+
+#endif

@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * A link is a stream to the ssi-streams of another node. One link per node carries the packets of all split
+ * connections. It never blocks: as on a physical link, packets are dropped when its buffer is full.
+ */
+#ifndef SSI_STREAMS_LINK_H
+#define SSI_STREAMS_LINK_H
+
+#include <stdint.h>
+
+#include "userland/streams/protocol/packet_frame.h"
+
+/* Queue a packet for links_flush(). If the link is down, ask netd to connect it. */
+void link_send(const char *node, const struct packet_frame *f);
+void links_flush(void);
+/*
+ * Accept a stream that the ssi-streams on `node` has opened. This takes ownership of fd. Return 0 or
+ * -errno.
+ */
+int link_take(const char *node, int fd);
+
+#endif

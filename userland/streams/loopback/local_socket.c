@@ -1,0 +1,136 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Single and batched sock_diag queries for TCP sockets. */
+#include "userland/streams/loopback/local_socket.h"
+
+#include <errno.h>
+#include <linux/inet_diag.h>
+#include <linux/sock_diag.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#include "userland/lib/kernel/nl.h"
+
+#define BATCH_SIZE 64  /* queries per batch; the replies must fit in the socket buffer */
+#define ANSWER_MAX 256 /* only the start of a reply is needed */
+
+static struct nl *nl;
+
+/* If there is no such connection, the kernel returns the listener instead. */
+static int state_of(const struct inet_diag_msg *m)
+{
+	return m->idiag_state == TCP_LISTEN ? 0 : m->idiag_state;
+}
+
+static int found(const struct nlmsghdr *nlh, void *arg)
+{
+	*(int *)arg = state_of(mnl_nlmsg_get_payload(nlh));
+	return MNL_CB_OK;
+}
+
+static void put_end(const struct loopback_end *e, bool four, __be32 addr[4], __be16 *port)
+{
+	memcpy(addr, e->addr + (four ? 12 : 0), four ? 4 : 16);
+	*port = e->port;
+}
+
+/* `to` must have space for one request. */
+static struct nlmsghdr *put_request(void *to, const struct loopback_pair *p)
+{
+	bool four = IN6_IS_ADDR_V4MAPPED((const struct in6_addr *)p->from.addr);
+	struct nlmsghdr *nlh = mnl_nlmsg_put_header(to);
+	struct inet_diag_req_v2 *rq = mnl_nlmsg_put_extra_header(nlh, sizeof(*rq));
+
+	nlh->nlmsg_type = SOCK_DIAG_BY_FAMILY;
+	rq->sdiag_family = four ? AF_INET : AF_INET6;
+	rq->sdiag_protocol = IPPROTO_TCP;
+	rq->idiag_states = ~0U;
+	put_end(&p->from, four, rq->id.idiag_src, &rq->id.idiag_sport);
+	put_end(&p->to, four, rq->id.idiag_dst, &rq->id.idiag_dport);
+	rq->id.idiag_cookie[0] = rq->id.idiag_cookie[1] = INET_DIAG_NOCOOKIE;
+	return nlh;
+}
+
+#define REQUEST_SIZE (MNL_NLMSG_HDRLEN + sizeof(struct inet_diag_req_v2))
+
+int local_socket(const struct loopback_pair *p)
+{
+	char buf[REQUEST_SIZE] __attribute__((aligned(8)));
+	int err = nl ? 0 : nl_open(NETLINK_SOCK_DIAG, 0, 0, &nl), state = 0;
+
+	err = err ?: nl_talk(nl, put_request(buf, p), found, &state);
+	return err < 0 && err != -ENOENT ? err : state;
+}
+
+/* ---- batched queries ---- */
+
+static int answer_of(const struct nlmsghdr *nlh)
+{
+	const struct nlmsgerr *e = mnl_nlmsg_get_payload(nlh);
+
+	if (nlh->nlmsg_type != NLMSG_ERROR)
+		return state_of(mnl_nlmsg_get_payload(nlh));
+	return e->error == -ENOENT ? 0 : e->error;
+}
+
+/*
+ * The kernel has queued one reply per request by the time send() returns. Return the number of replies
+ * read.
+ */
+static size_t take_answers(size_t n, int *state)
+{
+	static char in[BATCH_SIZE][ANSWER_MAX] __attribute__((aligned(8)));
+	struct mmsghdr m[BATCH_SIZE] = {0};
+	struct iovec iov[BATCH_SIZE];
+	int came;
+
+	for (size_t i = 0; i < n; i++) {
+		iov[i] = (struct iovec){in[i], ANSWER_MAX};
+		m[i].msg_hdr = (struct msghdr){.msg_iov = &iov[i], .msg_iovlen = 1};
+	}
+	came = recvmmsg(mnl_socket_get_fd(nl->sock), m, (unsigned int)n, MSG_DONTWAIT, NULL);
+	for (int i = 0; i < came; i++) {
+		const struct nlmsghdr *nlh = (const void *)in[i];
+
+		if (m[i].msg_len < MNL_NLMSG_HDRLEN + sizeof(struct nlmsgerr) ||
+		    nlh->nlmsg_seq != (uint32_t)i)
+			return (size_t)i;
+		state[i] = answer_of(nlh);
+	}
+	return came < 0 ? 0 : (size_t)came;
+}
+
+/* Return the number of states obtained, which is less than n after an error or unexpected message. */
+static size_t query_batch(const struct loopback_pair *p, size_t n, int *state)
+{
+	char buf[BATCH_SIZE * NLMSG_ALIGN(REQUEST_SIZE)] __attribute__((aligned(8)));
+
+	if (!nl && nl_open(NETLINK_SOCK_DIAG, 0, 0, &nl) < 0)
+		return 0;
+	for (size_t i = 0; i < n; i++) {
+		struct nlmsghdr *nlh = put_request(buf + i * NLMSG_ALIGN(REQUEST_SIZE), &p[i]);
+
+		nlh->nlmsg_flags = NLM_F_REQUEST;
+		nlh->nlmsg_seq = (uint32_t)i;
+	}
+	if (mnl_socket_sendto(nl->sock, buf, n * NLMSG_ALIGN(REQUEST_SIZE)) < 0)
+		return 0;
+	return take_answers(n, state);
+}
+
+void local_sockets(const struct loopback_pair *p, size_t n, int *state)
+{
+	for (size_t at = 0, some; at < n; at += some) {
+		size_t known;
+
+		some = n - at < BATCH_SIZE ? n - at : BATCH_SIZE;
+		known = query_batch(p + at, some, state + at);
+		if (known < some) {
+			nl_close(nl); /* discard any remaining replies */
+			nl = NULL;
+		}
+		for (; known < some; known++)
+			state[at + known] = local_socket(p + at + known);
+	}
+}

@@ -1,0 +1,270 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Routes loopback TCP packets between the local device, the links and the tunnels. */
+#include "userland/streams/loopback/packets.h"
+
+#include <linux/virtio_net.h>
+#include <netinet/tcp.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "userland/streams/loopback/redirect.h"
+#include "userland/streams/loopback/datagrams.h"
+#include "userland/streams/loopback/away_apps.h"
+#include "userland/streams/loopback/link.h"
+#include "userland/streams/loop.h"
+#include "userland/streams/requests.h"
+#include "userland/streams/loopback/tcp_call.h"
+#include "userland/streams/loopback/tunnel.h"
+
+#define ROUND	    64	 /* packets per call, for fairness */
+#define HOPS_MAX    8	 /* limits forwarding between nodes with stale locations */
+#define TAKEOVER_MS 2000 /* time for supervisors to re-register after the previous instance was killed */
+
+/* ---- routing ---- */
+
+static void write_out(const struct packet_frame *f)
+{
+	ssize_t n = write(loopback_device(), f->data, f->len);
+
+	(void)n; /* TCP retransmits a lost packet */
+}
+
+static void forward_packet(const struct end *to, const struct packet_frame *f, bool by_lo)
+{
+	struct packet_frame next = *f;
+
+	if (!*to->node || strcmp(to->node, requests_node) == 0 || next.hops++ >= HOPS_MAX ||
+	    strcmp(to->node, f->origin) == 0)
+		return;
+	if (by_lo)
+		next.hops = 0;
+	link_send(to->node, &next);
+}
+
+void packets_send(const struct packet *p, const char *node)
+{
+	char data[PACKET_SHORT];
+	const struct packet_frame f = {.data = data, .len = packet_write(p, data)};
+
+	if (!node)
+		write_out(&f);
+	else if (*node)
+		link_send(node, &f);
+}
+
+/*
+ * Send RST, as the kernel does for a closed socket. If p is a probe from upkeep.c, its ACK number is wrong
+ * and the RST would be ignored. So also send a probe, whose reply has the right number.
+ */
+static void refuse(const struct packet *p, const char *node)
+{
+	const struct packet reset = packet_reset(p), probe = packet_probe(&reset.pair, p->ack + (1U << 31));
+
+	if (p->flags & TH_RST)
+		return;
+	packets_send(&reset, node);
+	if (p->flags & TH_ACK)
+		packets_send(&probe, node);
+}
+
+/* Handle a packet whose connection is not, or no longer, split across nodes. */
+static void route_unknown(const struct packet_frame *f, const struct packet *p, bool by_lo)
+{
+	if (by_lo)
+		write_out(f);
+	else
+		refuse(p, f->origin);
+}
+
+/* Is this the SYN of a new connection? */
+static bool is_syn(const struct packet *p)
+{
+	return (p->flags & (TH_SYN | TH_ACK)) == TH_SYN;
+}
+
+/* Learn the sender's node from a packet's origin, whichever node forwarded it. */
+static void learn_sender(struct parted *c, struct end *sender, const char *node)
+{
+	c->silent = 0;
+	if (sender->place != END_ELSEWHERE || strcmp(node, requests_node) == 0 ||
+	    strcmp(node, sender->node) == 0)
+		return;
+	snprintf(sender->node, sizeof(sender->node), "%s", node);
+	redirect_settle(c);
+}
+
+static void route(const struct packet_frame *f, bool by_lo)
+{
+	struct end *sender, *receiver;
+	struct parted *c;
+	struct packet p;
+
+	if (packet_read(f->data, f->len, &p) < 0)
+		return;
+	c = split_find(&p.pair, &sender, &receiver);
+	if (!c) {
+		route_unknown(f, &p, by_lo);
+		return;
+	}
+	if (!by_lo && !is_syn(&p))
+		learn_sender(c, sender, f->origin);
+	switch (packet_way(sender->place, receiver->place, by_lo)) {
+	case WAY_NOWHERE:
+		break;
+	case WAY_HERE:
+		sender->sent += p.size;
+		write_out(f);
+		break;
+	case WAY_THERE:
+		sender->sent += p.size;
+		forward_packet(receiver, f, by_lo);
+		break;
+	case WAY_WAITS:
+		split_keep(c, f, by_lo);
+		break;
+	case WAY_REFUSED:
+		refuse(&p, by_lo ? NULL : f->origin);
+		break;
+	}
+}
+
+/* The sender is on the frame's origin node or, if that field is empty, on the node that sent the frame. */
+void packets_received(const char *node, const struct packet_frame *f)
+{
+	struct packet_frame is = *f;
+	struct packet p;
+	bool whole;
+
+	loopback_rest(false); /* enable the tc program before a local socket can reply */
+	if (!*is.origin)
+		snprintf(is.origin, sizeof(is.origin), "%s", node);
+	if (*is.home) {
+		datagrams_received(&is);
+		return;
+	}
+	whole = packet_read(f->data, f->len, &p) == 0;
+	/*
+	 * If the ports are in use, reset the SYN so that the client picks another port instead of retrying
+	 * for minutes.
+	 */
+	if (whole && tunnel_is_probe(&p))
+		tunnel_answered(node, &p);
+	else if (whole && is_syn(&p) && !tcp_call_in(&p.pair, is.origin))
+		refuse(&p, is.origin);
+	else
+		route(&is, false);
+}
+
+/*
+ * Handle a tunnel packet that the kernel did not deliver: a tunnel probe, or a packet for an end that is
+ * migrating or not here.
+ */
+static void take_from_tunnel(const char *node, const struct packet_frame *f)
+{
+	struct packet p;
+
+	if (packet_read(f->data, f->len, &p) < 0)
+		return;
+	if (tunnel_is_probe(&p))
+		link_send(node, f);
+	else
+		packets_received(node, f);
+}
+
+/*
+ * Extract and clear the ifindex of the tunnel that delivered the packet (lib/loaders/loopback.h). It is 0 for a
+ * locally sent packet.
+ */
+static uint32_t take_interface(char *data)
+{
+	char *at = data + sizeof(struct virtio_net_hdr);
+	uint32_t interface;
+
+	memcpy(&interface, at, sizeof(interface));
+	memset(at, 0, sizeof(interface));
+	return interface;
+}
+
+static void read_device(void *of, uint32_t events)
+{
+	static char data[PACKET_MAX];
+	struct packet_frame f = {.data = data};
+	uint32_t interface;
+	struct packet p;
+	ssize_t n;
+
+	(void)of;
+	(void)events;
+	for (int i = 0; i < ROUND && (n = read(loopback_device(), data, sizeof(data))) > 0; i++) {
+		f.len = (size_t)n;
+		interface = take_interface(data);
+		if (interface && tunnel_from(interface))
+			take_from_tunnel(tunnel_from(interface), &f);
+		if (interface || datagrams_sent(data, f.len))
+			continue;
+		if (packet_read(data, f.len, &p) == 0 && is_syn(&p))
+			tcp_call_out(&p.pair);
+		route(&f, true);
+	}
+}
+
+/* ---- event loop ---- */
+
+static int64_t outlives_ms = INT64_MAX;
+
+int packets_begin(void)
+{
+	static struct watch device = {.fd = -1, .ready = read_device};
+
+	if (device.fd < 0) {
+		outlives_ms = loopback_has_ended() ? loop_now() + TAKEOVER_MS : 0;
+		device.fd = loopback_device();
+	}
+	loopback_rest(false);
+	return device.fd < 0 ? device.fd : loop_watch(&device, EPOLLIN);
+}
+
+/* True if no local program has, or could open, a loopback connection to another node. */
+static bool is_all_local(void)
+{
+	return !split_taken() && !places_count() && !away_apps_any() && !requests_away &&
+	       outlives_ms == INT64_MAX;
+}
+
+int64_t packets_turn(int64_t now_ms)
+{
+	links_flush();
+	if (now_ms >= outlives_ms) {
+		loopback_outlives();
+		outlives_ms = INT64_MAX;
+	}
+	loopback_rest(is_all_local());
+	return outlives_ms;
+}
+
+void packets_changed(struct parted *c)
+{
+	split_release(c, route);
+	split_settle(c);
+}
+
+static void refuse_call(const struct packet_frame *f, bool by_lo)
+{
+	struct packet p;
+
+	if (by_lo && packet_read(f->data, f->len, &p) == 0)
+		refuse(&p, NULL);
+}
+
+void packets_refuse(struct parted *c)
+{
+	split_release(c, refuse_call);
+	c->from = c->to = (struct end){0};
+	split_settle(c);
+}
+
+bool packets_busy(void)
+{
+	return split_count() || places_count();
+}

@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: GPL-2.0
+/* The hash table of UDP socket locations. */
+#include "userland/streams/loopback/place.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "userland/streams/loop.h"
+#include "userland/streams/requests.h"
+#include "userland/streams/loopback/reserve.h"
+
+#define BUCKETS 1024
+
+static struct place *buckets[BUCKETS];
+static size_t count;
+
+static struct place **bucket_of(const struct loopback_end *at)
+{
+	return &buckets[at->port % BUCKETS];
+}
+
+struct place *place_find(const char *home, const struct loopback_end *at)
+{
+	struct place *p = *bucket_of(at);
+
+	while (p && (memcmp(&p->at, at, sizeof(*at)) || strcmp(p->home, home)))
+		p = p->next;
+	return p;
+}
+
+struct place *place_get(const char *home, const struct loopback_end *at)
+{
+	struct place *p = place_find(home, at), **bucket = bucket_of(at);
+
+	if (p || count >= LOOPBACK_PLACES || !(p = calloc(1, sizeof(*p))))
+		return p;
+	snprintf(p->home, sizeof(p->home), "%s", home);
+	p->at = *at;
+	p->used_ms = loop_now();
+	p->next = *bucket;
+	*bucket = p;
+	count++;
+	return p;
+}
+
+size_t places_count(void)
+{
+	return count;
+}
+
+void places_each(void (*fn)(struct place *p, void *arg), void *arg)
+{
+	for (size_t i = 0; i < BUCKETS; i++)
+		for (struct place *p = buckets[i], *next; p; p = next) {
+			next = p->next;
+			fn(p, arg);
+		}
+}
+
+static bool is_taken(const struct place *p)
+{
+	return p->is.place == END_FROZEN || p->is.place == END_COMES || p->reserved;
+}
+
+/* All homes share the addresses on lo, so redirect an address as long as any entry for it requires that. */
+static void update_redirect(const struct loopback_end *at)
+{
+	const struct place *p = *bucket_of(at);
+
+	while (p && (memcmp(&p->at, at, sizeof(*at)) || !is_taken(p)))
+		p = p->next;
+	loopback_take(&(struct loopback_pair){.to = *at}, p);
+}
+
+void place_forget(struct place *p)
+{
+	struct place **at = bucket_of(&p->at);
+
+	while (*at != p)
+		at = &(*at)->next;
+	*at = p->next;
+	update_redirect(&p->at);
+	reserve_end(&p->reserved);
+	packet_queue_release(&p->waits, NULL);
+	free(p);
+	count--;
+}
+
+bool place_settle(struct place *p)
+{
+	bool left = p->is.place == END_ELSEWHERE && strcmp(p->home, requests_node) == 0;
+
+	if (left && !p->reserved && !(p->reserved = reserve_datagrams(&p->at))) {
+		place_forget(p);
+		return false;
+	}
+	if (!left)
+		reserve_end(&p->reserved);
+	update_redirect(&p->at);
+	return true;
+}

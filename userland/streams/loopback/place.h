@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * The locations of loopback UDP sockets that have left this node, are migrating to it, or have sent from
+ * another node. A socket is identified by its home and its address on that home's localhost. For other
+ * sockets, the local kernel or netd decides.
+ */
+#ifndef SSI_STREAMS_PLACE_H
+#define SSI_STREAMS_PLACE_H
+
+#include "userland/streams/loopback/split.h"
+
+struct place {
+	struct place *next; /* next in the hash bucket */
+	char home[STREAMS_NODE_MAX];
+	struct loopback_end at;
+	struct end is;
+	int reserved;	 /* fd that reserves its port on this node (reserve.h), or 0 */
+	int64_t used_ms; /* time of last use, by loop_now() */
+	struct packet_queue waits;
+};
+
+/* Return NULL if the socket is unknown. */
+struct place *place_find(const char *home, const struct loopback_end *at);
+/*
+ * The same, but create the entry if needed, as ELSEWHERE with an unknown node. Return NULL if out of memory
+ * or the table is full.
+ */
+struct place *place_get(const char *home, const struct loopback_end *at);
+/*
+ * Update the BPF map after a change. If this is the socket's home node and the socket is elsewhere, also
+ * reserve its port. If another program has the port, free the entry and return false.
+ */
+bool place_settle(struct place *p);
+/* Free the entry and drop its queued datagrams. */
+void place_forget(struct place *p);
+/* fn may free the entry that it is given. */
+void places_each(void (*fn)(struct place *p, void *arg), void *arg);
+size_t places_count(void);
+
+#endif

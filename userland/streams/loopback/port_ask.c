@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Sends localhost port queries to netd and dispatches the answers. */
+#include "userland/streams/loopback/port_ask.h"
+
+#include <stdio.h>
+
+#include "userland/streams/ask.h"
+#include "userland/streams/loopback/datagrams.h"
+#include "userland/streams/loopback/tcp_call.h"
+
+#define TIMEOUT_MS 1000
+
+/* node is as in struct port_answer. */
+static void finish_query(struct ask *a, const char *node)
+{
+	const struct port_answer answer = {a->is.node, a->is.port, node};
+
+	if (a->is.datagrams)
+		datagrams_found(&answer);
+	else
+		tcp_call_found(&answer);
+	ask_free(a);
+}
+
+static void on_netd_reply(void *of, uint32_t events)
+{
+	struct ask *a = of;
+	enum ask_answer is;
+	int fd;
+
+	(void)events;
+	is = ask_ready(a, loop_now(), &fd);
+	if (is != ASK_WAITS)
+		finish_query(a, is == ASK_GOT ? a->node : NULL);
+}
+
+void port_ask(const char *home, uint16_t port, bool datagrams)
+{
+	struct ask_for is = {.kind = ASK_PORT, .port = port, .datagrams = datagrams};
+
+	snprintf(is.node, sizeof(is.node), "%s", home);
+	ask_begin(&is, on_netd_reply);
+}
+
+int64_t port_ask_turn(int64_t now_ms)
+{
+	int64_t until = INT64_MAX;
+
+	for (struct ask *a = asks, *next; a; a = next) {
+		int64_t end = a->silent_ms + TIMEOUT_MS;
+
+		next = a->next;
+		if (a->is.kind != ASK_PORT)
+			continue;
+		if (end <= now_ms)
+			finish_query(a, NULL);
+		else if (end < until)
+			until = end;
+	}
+	return until;
+}

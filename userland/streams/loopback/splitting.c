@@ -1,0 +1,229 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Updates the ends of loopback TCP connections at the start and end of a migration. */
+#include "userland/streams/loopback/splitting.h"
+
+#include <errno.h>
+#include <netinet/tcp.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "userland/streams/loopback/datagram_moves.h"
+#include "userland/streams/loopback/local_socket.h"
+#include "userland/streams/loopback/packets.h"
+#include "userland/streams/loopback/split_list.h"
+#include "userland/streams/requests.h"
+#include "userland/streams/loopback/reserve.h"
+#include "userland/streams/loopback/upkeep.h"
+
+static void set_node(struct end *e, const char *node)
+{
+	snprintf(e->node, sizeof(e->node), "%s", node ? node : "");
+}
+
+/* ---- outcome of a migration ---- */
+
+struct outcome {
+	const char *app, *node;
+	enum streams_op op;
+};
+
+/*
+ * p is the direction from end e. Check that its socket still exists, because a frozen socket can be closed
+ * without sending FIN or RST.
+ */
+static bool apply_outcome(struct end *e, const struct loopback_pair *p, const struct outcome *o)
+{
+	enum end_place was = e->place;
+
+	if (strcmp(e->app, o->app))
+		return false;
+	e->place = end_after(was, o->op);
+	if (was != e->place && o->op == STREAMS_WENT)
+		set_node(e, o->node);
+	if (o->op == STREAMS_WENT && o->node && !*o->node && e->place == END_ELSEWHERE && !*e->node)
+		e->place = END_GONE;
+	if (was != e->place && e->place == END_HERE && local_socket(p) == 0)
+		e->place = END_GONE;
+	return was != e->place;
+}
+
+/* The migrated end's socket is gone, so keep the kernel from reusing its port. */
+static void reserve(struct parted *c, const struct end *e, const struct loopback_pair *p)
+{
+	if (e->place == END_ELSEWHERE && !c->reserved)
+		c->reserved = reserve_ports(p);
+}
+
+static void apply_to_both_ends(struct parted *c, void *arg)
+{
+	const struct loopback_pair back = {.from = c->pair.to, .to = c->pair.from};
+	bool from = apply_outcome(&c->from, &c->pair, arg), to = apply_outcome(&c->to, &back, arg);
+
+	if (!from && !to)
+		return;
+	if (from)
+		reserve(c, &c->from, &c->pair);
+	if (to)
+		reserve(c, &c->to, &back);
+	upkeep_probe(c);
+	packets_changed(c);
+}
+
+/*
+ * A deferred STREAMS_RUNS. The supervisor gets its reply before the connections are updated; their packets
+ * stay queued until then.
+ */
+static struct {
+	bool is;
+	char app[STREAMS_APP_MAX];
+} runs;
+
+static void apply_deferred_runs(void)
+{
+	if (runs.is)
+		split_each(apply_to_both_ends, &(struct outcome){runs.app, NULL, STREAMS_RUNS});
+	runs.is = false;
+}
+
+int64_t splitting_turn(int64_t now_ms)
+{
+	(void)now_ms;
+	apply_deferred_runs();
+	return INT64_MAX;
+}
+
+void splitting_over(const char *app, enum streams_op op, const char *node)
+{
+	apply_deferred_runs();
+	runs.is = op == STREAMS_RUNS;
+	if (runs.is)
+		snprintf(runs.app, sizeof(runs.app), "%s", app);
+	else
+		split_each(apply_to_both_ends, &(struct outcome){app, node, op});
+	datagrams_over(app, op, node);
+}
+
+/* ---- start of a migration ---- */
+
+/*
+ * Freeze the application's end on the source node, and record the other end's node in the entry. An unknown
+ * connection has both ends here. So does one that reuses the ports of a finished split connection, because
+ * the tc program saw it start locally.
+ */
+static int freeze_end(const char *app, const struct loopback_pair *p, json_t *entry)
+{
+	struct end *own, *other;
+	bool known = split_find(p, &own, &other);
+	struct parted *c = split_get(p, &own, &other);
+
+	if (!c)
+		return -ENOMEM;
+	if (!known || own->place == END_ELSEWHERE || !loopback_takes(p))
+		other->place = END_HERE;
+	own->place = END_FROZEN;
+	snprintf(own->app, sizeof(own->app), "%s", app);
+	json_object_set_new(entry, "node",
+			    json_string(other->place == END_ELSEWHERE && *other->node ? other->node
+										      : requests_node));
+	return split_settle(c);
+}
+
+/*
+ * For each entry, return the local_socket() states of the arriving end and then of the other end. Return
+ * NULL if out of memory.
+ */
+static int *sockets_here(json_t *list)
+{
+	size_t n = 2 * json_array_size(list), i;
+	struct loopback_pair *p = calloc(n + 1, sizeof(*p));
+	int *state = calloc(n + 1, sizeof(*state));
+	json_t *entry;
+
+	if (p && state) {
+		json_array_foreach(list, i, entry) if (split_list_pair(entry, &p[2 * i]) == 0)
+			p[2 * i + 1] = (struct loopback_pair){.from = p[2 * i].to, .to = p[2 * i].from};
+		local_sockets(p, n, state);
+		free(p);
+		return state;
+	}
+	free(p);
+	free(state);
+	return NULL;
+}
+
+/* A TIME_WAIT socket does not conflict. */
+static bool is_taken(int state)
+{
+	return state > 0 && state != TCP_TIME_WAIT;
+}
+
+/*
+ * Register the arriving end on the target node. Local knowledge of the other end takes precedence over the
+ * entry, which may be stale. sockets comes from sockets_here().
+ */
+static int receive_end(const char *app, const struct loopback_pair *p, json_t *entry, const int sockets[2])
+{
+	const char *node = json_string_value(json_object_get(entry, "node"));
+	struct end *own, *other;
+	bool known = split_find(p, &own, &other), here = node && strcmp(node, requests_node) == 0;
+	struct parted *c = node && *node && strlen(node) < sizeof(own->node) ? split_get(p, &own, &other)
+									     : NULL;
+	bool reserved;
+
+	if (!c)
+		return node ? -ENOMEM : -EINVAL;
+	reserved = c->reserved;
+	reserve_end(&c->reserved);
+	if (!reserved && is_taken(sockets[0]))
+		return -EADDRINUSE;
+	/* the stored state is from an older connection */
+	if (known && other->place == END_HERE && !sockets[1]) {
+		*other = (struct end){0};
+		known = false;
+	}
+	own->place = END_COMES;
+	snprintf(own->app, sizeof(own->app), "%s", app);
+	if (!known && here)
+		other->place = END_HERE;
+	else if (other->place == END_ELSEWHERE && !here)
+		set_node(other, node);
+	return split_settle(c);
+}
+
+static bool is_datagram(json_t *entry)
+{
+	return !json_object_get(entry, "other");
+}
+
+int splitting_begin(const char *app, enum streams_op op, int file)
+{
+	int err, *sockets = NULL;
+	json_t *list = split_list_read(file, &err), *entry;
+	struct loopback_pair p;
+	size_t i;
+
+	if (!list)
+		return err;
+	apply_deferred_runs();
+	json_array_foreach(list, i, entry) err = err ?: is_datagram(entry) ? 0 : split_list_pair(entry, &p);
+	err = err ?: packets_begin();
+	if (!err && op == STREAMS_MEET && !(sockets = sockets_here(list)))
+		err = -ENOMEM;
+	json_array_foreach(list, i, entry)
+	{
+		if (!err && is_datagram(entry))
+			datagrams_part(app, op, entry);
+		else
+			err = err		       ?: split_list_pair(entry, &p)
+			      ?: op == STREAMS_PART ? freeze_end(app, &p, entry)
+						    : receive_end(app, &p, entry, sockets + 2 * i);
+	}
+	if (!err && op == STREAMS_PART)
+		err = split_list_write(file, list);
+	if (err < 0)
+		splitting_over(app, op == STREAMS_PART ? STREAMS_STAYS : STREAMS_UNDONE, NULL);
+	free(sockets);
+	json_decref(list);
+	return err;
+}

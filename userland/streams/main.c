@@ -1,0 +1,258 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * ssi-streams relays local connections whose other end is now on another node. netd starts it on demand. It
+ * outlives netd and exits after a long idle period. It runs a single-threaded, non-blocking event loop.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/random.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "userland/lib/util/log.h"
+#include "userland/lib/loaders/loopback.h"
+#include "userland/streams/filter.h"
+#include "userland/streams/unix/call.h"
+#include "userland/streams/unix/carrier.h"
+#include "userland/streams/loopback/datagrams.h"
+#include "userland/streams/loopback/away_apps.h"
+#include "userland/streams/unix/dgram_unconnected.h"
+#include "userland/streams/unix/listener.h"
+#include "userland/streams/loopback/packets.h"
+#include "userland/streams/loopback/splitting.h"
+#include "userland/streams/names.h"
+#include "userland/streams/requests.h"
+#include "userland/streams/unix/search.h"
+#include "userland/streams/loopback/port_ask.h"
+#include "userland/streams/loopback/tunnel.h"
+#include "userland/streams/unix/unix_datagrams.h"
+#include "userland/streams/loopback/upkeep.h"
+
+/* long, because a migration starts ssi-streams before pre-copy and needs it afterwards */
+#define IDLE_MS	 (6 * 3600000)
+#define RETRY_US 10000
+#define CLIENTS	 64
+/* Descriptors needed besides proxy endpoints. Each port reserved for a migrated connection uses one. */
+#define OTHER_FDS (1000 + LOOPBACK_PAIRS + LOOPBACK_PLACES)
+
+static int64_t used_ms; /* time of the last activity */
+
+static void accept_client(void *of, uint32_t events);
+static struct watch listener = {.fd = -1, .ready = accept_client};
+
+/* ---- control socket ---- */
+
+/* Raise the fd limit to the maximum needed or, failing that, to the hard limit. */
+static void raise_limit(void)
+{
+	struct rlimit most = {ENDPOINTS_MAX + OTHER_FDS, ENDPOINTS_MAX + OTHER_FDS};
+
+	if (setrlimit(RLIMIT_NOFILE, &most) == 0 || getrlimit(RLIMIT_NOFILE, &most) < 0)
+		return;
+	most.rlim_cur = most.rlim_max;
+	setrlimit(RLIMIT_NOFILE, &most);
+}
+
+/*
+ * Take the per-node lock, which is held until exit, and create the control socket. Return -EEXIST if
+ * another instance is running.
+ */
+static int open_control_socket(void)
+{
+	const struct sockaddr_un at = {.sun_family = AF_UNIX, .sun_path = STREAMS_SOCKET};
+	int lock = open(STREAMS_LOCK, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+
+	if (lock < 0)
+		return -errno;
+	if (flock(lock, LOCK_EX | LOCK_NB) < 0) {
+		close(lock);
+		return -EEXIST;
+	}
+	listener.fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	unlink(STREAMS_SOCKET);
+	umask(0177);
+	if (listener.fd < 0 || bind(listener.fd, (const struct sockaddr *)&at, sizeof(at)) < 0 ||
+	    listen(listener.fd, SOMAXCONN) < 0)
+		return -errno;
+	while (!requests_home)
+		if (getrandom(&requests_home, sizeof(requests_home), 0) < 0)
+			return -errno;
+	return ftruncate(lock, 0) < 0 || dprintf(lock, "%016" PRIx64, requests_home) < 0 ? -errno : 0;
+}
+
+/* ---- control clients ---- */
+
+/* An accepted control connection whose request has not arrived yet. */
+struct client {
+	struct watch watch;
+};
+
+static int clients;
+
+static void client_ready(void *of, uint32_t events)
+{
+	struct client *c = of;
+
+	(void)events;
+	loop_unwatch(&c->watch);
+	requests_take(c->watch.fd);
+	free(c);
+	clients--;
+}
+
+static void accept_client(void *of, uint32_t events)
+{
+	int fd = accept4(listener.fd, NULL, NULL, SOCK_CLOEXEC);
+	struct client *c = fd >= 0 && clients < CLIENTS ? calloc(1, sizeof(*c)) : NULL;
+
+	(void)of;
+	(void)events;
+	used_ms = loop_now();
+	if (c) {
+		c->watch = (struct watch){.fd = fd, .ready = client_ready, .of = c};
+		clients++;
+	}
+	if (fd >= 0 && (!c || loop_watch(&c->watch, EPOLLIN) < 0)) {
+		close(fd);
+		clients -= !!c;
+		free(c);
+	}
+}
+
+/* ---- main loop ---- */
+
+static struct endpoint *next_due(void)
+{
+	struct endpoint *h = endpoint_next_due();
+
+	if (h)
+		return h;
+	carriers_send(); /* sending frees buffer space, which may make more endpoints ready */
+	return endpoint_next_due();
+}
+
+/* Process every proxy endpoint that has pending work. */
+static int64_t endpoints_turn(int64_t now_ms)
+{
+	struct endpoint *h;
+
+	while ((h = next_due())) {
+		if (h->offload.state == OFFLOAD_ATTACHED)
+			continue;
+		endpoint_push(h);
+		if (h->by)
+			carrier_fill(h);
+		else if (endpoint_flows(h->state) && !search_peer(h))
+			continue;
+		endpoint_watch(h);
+		if (h->by)
+			offload_note(h, now_ms);
+	}
+	return INT64_MAX;
+}
+
+/*
+ * These functions run before each wait. Each returns the latest time at which it must run again.
+ * packets_turn() is last because the others send packets, or remove the last reason to keep packet relaying
+ * active.
+ */
+static int64_t (*const turns[])(int64_t now_ms) = {requests_turn,  splitting_turn, unix_datagrams_turn,
+						   endpoints_turn, offload_turn,   upkeep_turn,
+						   port_ask_turn,  datagrams_turn, search_turn,
+						   call_turn,	   names_turn,	   dgrams_turn,
+						   tunnel_turn,	   packets_turn};
+
+static bool is_needed(void)
+{
+	return endpoints_n || listeners_n || packets_busy() || away_apps_any() || requests_away;
+}
+
+/*
+ * Before an idle exit, rename the socket so that no new client can connect, and return true if one has just
+ * done so. If a client fails during the rename, netd starts a second instance, which finds this one and
+ * forwards the notification.
+ */
+static bool has_last_minute_client(void)
+{
+	struct pollfd p = {.fd = listener.fd, .events = POLLIN};
+
+	rename(STREAMS_SOCKET, STREAMS_SOCKET ".old");
+	if (poll(&p, 1, 0) <= 0)
+		return false;
+	rename(STREAMS_SOCKET ".old", STREAMS_SOCKET);
+	return true;
+}
+
+static int loop(void)
+{
+	int64_t now = loop_now(), until;
+	int err = loop_watch(&listener, EPOLLIN);
+
+	used_ms = now;
+	for (; !err && !requests_left && (is_needed() || now - used_ms < IDLE_MS || has_last_minute_client());
+	     now = loop_now()) {
+		if (is_needed())
+			used_ms = now;
+		until = used_ms + IDLE_MS;
+		for (size_t i = 0; i < sizeof(turns) / sizeof(turns[0]); i++) {
+			int64_t again = turns[i](now);
+
+			until = again < until ? again : until;
+		}
+		err = loop_wait(until);
+	}
+	return err;
+}
+
+/*
+ * Usage: ssi-streams NODE [away]. NODE is this node's name; "away" means that applications from this node
+ * run elsewhere. For the options, see filter.h.
+ */
+int main(int argc, char **argv)
+{
+	const char *node = argc > 1 ? argv[1] : "";
+	bool away = argc > 2;
+	int err;
+
+	if (*node == '-')
+		return filter_main(argc, argv);
+	signal(SIGPIPE, SIG_IGN);
+	/*
+	 * If another instance holds the lock, either notify it, which keeps it running, or wait for it to
+	 * finish exiting.
+	 */
+	while ((err = open_control_socket()) == -EEXIST) {
+		if (streams_here(node, away) == 0)
+			return 0;
+		usleep(RETRY_US);
+	}
+	if (err < 0) {
+		log_err("cannot relay connections of migrated applications: " STREAMS_SOCKET ": %s",
+			strerror(-err));
+		return 1;
+	}
+	raise_limit();
+	requests_here(node, away);
+	tunnels_remove();	  /* left over from a killed instance */
+	if (loopback_has_ended()) /* a killed instance's program on lo needs a new device */
+		packets_begin();
+	err = loop();
+	if (err < 0)
+		log_err("event loop failed, closing the relayed connections of migrated applications: %s",
+			strerror(-err));
+	unlink(STREAMS_SOCKET);
+	unlink(STREAMS_SOCKET ".old");
+	tunnels_remove();
+	loopback_close();
+	return err < 0;
+}

@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Propagates the list of listening UNIX sockets from an application's home node to its current node, where
+ * proxy sockets represent them (ckpt/external/home_names.h). The home node sends the list at once and after every
+ * change, so that new servers become reachable and connections to closed ones are refused.
+ */
+#ifndef SSI_STREAMS_NAMES_H
+#define SSI_STREAMS_NAMES_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct carrier;
+struct frame;
+
+/*
+ * Send the list to applications that are away, and connect to the home nodes of those that run here. Return
+ * the time of the next call.
+ */
+int64_t names_turn(int64_t now_ms);
+/* Handle FRAME_NAMES from the home node of a local application. Return 0 or -EPROTO. */
+int names_take(struct carrier *c, const struct frame *f);
+/*
+ * The application now runs on this node. Make its home node resend the list, since any earlier one was
+ * discarded.
+ */
+void names_begin(const char *app, const char *home);
+/* Install an empty list, because the home is not a node or no longer exists. */
+void names_none(const char *app, const char *home);
+/* Does this application run here and need a carrier to this home node to receive the list? */
+bool names_need_carrier(const char *app, const char *home);
+
+#endif

@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Parses loopback UDP packets in the format of lib/loaders/loopback.h, and builds ICMP port unreachable replies.
+ * This code does no I/O.
+ */
+#ifndef SSI_STREAMS_DATAGRAM_H
+#define SSI_STREAMS_DATAGRAM_H
+
+#include "userland/streams/protocol/packet.h"
+
+#define DATAGRAM_WORD \
+	(10 + 6) /* offset of the loopback_datagram.h metadata: after the virtio header and one MAC */
+#define DATAGRAM_REFUSAL 256 /* upper bound for the size of an ICMP reply */
+
+struct datagram {
+	struct loopback_pair pair;
+	struct loopback_meta word; /* valid only for packets read from the device */
+	bool refusal;		   /* an ICMP error for a datagram from pair.to to pair.from */
+};
+
+/* Return 0, or -EPROTO if the packet is neither UDP nor port unreachable. */
+int datagram_read(const char *data, size_t len, struct datagram *out);
+/* Build the port unreachable reply to a datagram that datagram_read() accepted. Return its length. */
+size_t datagram_refuse(const char *data, size_t len, char out[DATAGRAM_REFUSAL]);
+
+#endif

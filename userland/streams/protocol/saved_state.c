@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Serializes the saved state of a connection. All numbers are big-endian:
+ *   magic | 4 x be64 | node | UID, GID | flags | lengths of the four buffers | the buffers
+ */
+#include "userland/streams/protocol/saved_state.h"
+
+#include <endian.h>
+#include <errno.h>
+#include <string.h>
+
+#include "userland/streams/protocol/caller.h"
+
+#define MAGIC "SSISTRM1"
+
+struct head {
+	char magic[8];
+	uint64_t home, number, in_base, out_base;
+	char node[STREAMS_NODE_MAX];
+	uint32_t uid, gid, flags, unread, waits, kept, caller;
+};
+
+enum {
+	IN_END = 1,
+	IN_END_GONE = 2,
+	IN_CLOSED = 4,
+	OUT_END = 8,
+	OUT_END_TAKEN = 16,
+	OUT_CLOSED = 32,
+	IS_READ = 64, /* IS_READ and IS_WRITTEN apply to pipes */
+	IS_WRITTEN = 128,
+	MESSAGES = 256,
+	DATAGRAMS = 512,
+	DGRAMS = 1024,
+};
+
+int saved_state_write(struct bytes *to, const struct saved_state *p)
+{
+	struct head h = {
+		.home = htobe64(p->home),
+		.number = htobe64(p->number),
+		.in_base = htobe64(p->in.base),
+		.out_base = htobe64(p->out.base),
+		.uid = htobe32(p->uid),
+		.gid = htobe32(p->gid),
+		.flags = htobe32((p->in.end ? IN_END : 0U) | (p->in.end_gone ? IN_END_GONE : 0U) |
+				 (p->in.closed ? IN_CLOSED : 0U) | (p->out.end ? OUT_END : 0U) |
+				 (p->out.end_taken ? OUT_END_TAKEN : 0U) | (p->out.closed ? OUT_CLOSED : 0U) |
+				 (p->pipe == PIPE_READ ? IS_READ : 0U) |
+				 (p->pipe == PIPE_WRITTEN ? IS_WRITTEN : 0U) |
+				 (p->out.messages ? MESSAGES : 0U) | (p->datagrams ? DATAGRAMS : 0U) |
+				 (p->dgrams ? DGRAMS : 0U)),
+		.unread = htobe32((uint32_t)p->unread.len),
+		.waits = htobe32((uint32_t)p->in.waits.len),
+		.kept = htobe32((uint32_t)p->out.kept.len),
+		.caller = htobe32((uint32_t)p->caller.len),
+	};
+
+	if (p->unread.len > SAVED_STATE_PART_MAX || p->in.waits.len > SAVED_STATE_PART_MAX ||
+	    p->out.kept.len > SAVED_STATE_PART_MAX || p->caller.len > CALLER_MAX)
+		return -E2BIG;
+	memcpy(h.magic, MAGIC, sizeof(h.magic));
+	memcpy(h.node, p->node, sizeof(h.node));
+	bytes_add(to, &h, sizeof(h));
+	bytes_add(to, p->unread.data, p->unread.len);
+	bytes_add(to, p->in.waits.data, p->in.waits.len);
+	bytes_add(to, p->out.kept.data, p->out.kept.len);
+	bytes_add(to, p->caller.data, p->caller.len);
+	return 0;
+}
+
+static bool take_part(struct bytes *to, uint32_t be, const char **at, const char *end)
+{
+	uint32_t len = be32toh(be);
+
+	if (len > SAVED_STATE_PART_MAX || len > (size_t)(end - *at))
+		return false;
+	bytes_add(to, *at, len);
+	*at += len;
+	return true;
+}
+
+static void take_flags(struct saved_state *p, uint32_t flags)
+{
+	p->in.end = flags & IN_END;
+	p->in.end_gone = flags & IN_END_GONE;
+	p->in.closed = flags & IN_CLOSED;
+	p->out.end = flags & OUT_END;
+	p->out.end_taken = flags & OUT_END_TAKEN;
+	p->out.closed = flags & OUT_CLOSED;
+	p->pipe = flags & IS_READ ? PIPE_READ : flags & IS_WRITTEN ? PIPE_WRITTEN : PIPE_NOT;
+	p->in.messages = p->out.messages = flags & MESSAGES;
+	p->datagrams = flags & DATAGRAMS;
+	p->dgrams = flags & DGRAMS;
+}
+
+/* The node name must be printable ASCII, because it is sent to netd in JSON. */
+static bool is_name(const char node[STREAMS_NODE_MAX])
+{
+	const char *at = node;
+
+	while (at < node + STREAMS_NODE_MAX && *at > ' ' && *at < '\x7f')
+		at++;
+	return at < node + STREAMS_NODE_MAX && !*at;
+}
+
+/* Reject states that no endpoint can reach. */
+static bool is_sane(const struct saved_state *p)
+{
+	return (!p->in.end_gone || (p->in.end && !p->in.waits.len)) && (!p->in.closed || !p->in.waits.len) &&
+	       (!p->out.end_taken || (p->out.end && !p->out.kept.len)) &&
+	       (!p->out.closed || !p->out.kept.len) && (!p->datagrams || p->in.messages) &&
+	       p->unread.len <= p->in.base && (p->pipe != PIPE_READ || p->out.closed) &&
+	       (p->pipe != PIPE_WRITTEN || p->in.closed) && p->in.base < INT64_MAX &&
+	       p->out.base < INT64_MAX && is_name(p->node);
+}
+
+int saved_state_read(const char *data, size_t len, struct saved_state *out)
+{
+	const char *at = data + sizeof(struct head), *end = data + len;
+	struct head h;
+
+	*out = (struct saved_state){0};
+	if (len < sizeof(h))
+		return -EPROTO;
+	memcpy(&h, data, sizeof(h));
+	out->home = be64toh(h.home);
+	out->number = be64toh(h.number);
+	out->in.base = be64toh(h.in_base);
+	out->out.base = be64toh(h.out_base);
+	memcpy(out->node, h.node, sizeof(out->node));
+	out->uid = be32toh(h.uid);
+	out->gid = be32toh(h.gid);
+	take_flags(out, be32toh(h.flags));
+	if (memcmp(h.magic, MAGIC, sizeof(h.magic)) || !take_part(&out->unread, h.unread, &at, end) ||
+	    !take_part(&out->in.waits, h.waits, &at, end) || !take_part(&out->out.kept, h.kept, &at, end) ||
+	    !take_part(&out->caller, h.caller, &at, end))
+		return -EPROTO;
+	return at == end && is_sane(out) ? 0 : -EPROTO;
+}
+
+void saved_state_free(struct saved_state *p)
+{
+	bytes_free(&p->caller);
+	bytes_free(&p->unread);
+	bytes_free(&p->in.waits);
+	bytes_free(&p->out.kept);
+}

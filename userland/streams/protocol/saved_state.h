@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * The saved state of a relayed connection, which the target node needs to restore it. It is written next to
+ * the CRIU images while the application is frozen. This code does no I/O. Its input comes from another node
+ * and is validated.
+ */
+#ifndef SSI_STREAMS_SAVED_STATE_H
+#define SSI_STREAMS_SAVED_STATE_H
+
+#include "userland/lib/proto/streams.h"
+#include "userland/streams/protocol/flow.h"
+
+#define SAVED_STATE_PART_MAX (16U << 20) /* maximum size of each saved buffer */
+
+/* The direction of a pipe, as seen by the application. */
+enum pipe_way { PIPE_NOT, PIPE_READ, PIPE_WRITTEN };
+
+struct saved_state {
+	uint64_t home, number;	     /* the connection's identity; see struct endpoint */
+	char node[STREAMS_NODE_MAX]; /* the connection's home node, or "" if unknown */
+	/* The peer program's credentials (SO_PEERCRED), or the owner of a pipe. */
+	uint32_t uid, gid;
+	struct bytes caller; /* serialized struct caller if the home node may not know it yet, else empty */
+	enum pipe_way pipe;  /* PIPE_NOT for a socket */
+	bool datagrams;	     /* SOCK_DGRAM */
+	bool dgrams;	     /* unconnected datagrams from the sender in `caller`; see dgram_unconnected.h */
+	struct bytes unread; /* data left in the application's socket: the last bytes delivered from `in` */
+	struct flow_in in;
+	struct flow_out out;
+};
+
+/* Serialize p and append it to `to`. Return 0 or -E2BIG. */
+int saved_state_write(struct bytes *to, const struct saved_state *p);
+/* Return 0 or -EPROTO. Always call saved_state_free() afterwards. */
+int saved_state_read(const char *data, size_t len, struct saved_state *out);
+void saved_state_free(struct saved_state *p);
+
+#endif

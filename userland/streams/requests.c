@@ -1,0 +1,399 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Executes the requests that arrive on the control socket of ssi-streams. */
+#include "userland/streams/requests.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/fdpass.h"
+#include "userland/lib/util/log.h"
+#include "userland/streams/ask.h"
+#include "userland/streams/unix/carrier.h"
+#include "userland/streams/loopback/datagram_moves.h"
+#include "userland/streams/loopback/away_apps.h"
+#include "userland/streams/unix/handover.h"
+#include "userland/streams/unix/dgram_unconnected.h"
+#include "userland/streams/loopback/link.h"
+#include "userland/streams/unix/listener.h"
+#include "userland/streams/listing.h"
+#include "userland/streams/names.h"
+#include "userland/streams/loopback/packets.h"
+#include "userland/streams/loopback/splitting.h"
+#include "userland/streams/unix/proxy_listener.h"
+#include "userland/streams/supervisor.h"
+#include "userland/streams/unix/unix_datagrams.h"
+#include "userland/streams/wire.h"
+
+#define FDS	 2
+#define DRAIN_MS 100 /* drain timeout; the application's clients wait this long */
+/* drain timeout for datagrams, which cannot be requeued in order on the home node */
+#define DGRAMS_MS 1000
+#define POLL_MS	  1 /* polling interval; there is no event when an application has read its data */
+
+uint64_t requests_home;
+char requests_node[STREAMS_NODE_MAX];
+bool requests_away, requests_left;
+
+static void answer(int to, int32_t err, int fd)
+{
+	struct iovec iov = {&err, sizeof(err)};
+	struct msghdr m = {.msg_iov = &iov, .msg_iovlen = 1};
+	FDPASS_BUFFER(control, 1);
+
+	fdpass_put(&m, control.buf, &fd, fd >= 0);
+	sendmsg(to, &m, MSG_NOSIGNAL | MSG_DONTWAIT); /* some clients do not wait for the reply */
+}
+
+uint64_t requests_number(void)
+{
+	static uint64_t last;
+
+	return ++last;
+}
+
+/* ---- STREAMS_LISTENS: the application has been dumped ---- */
+
+/*
+ * Freeze the application's endpoints. Connections that it has not accepted yet are in no image; the home
+ * node repeats them on the application's next node.
+ */
+static void freeze_endpoints(struct app *app)
+{
+	struct endpoint *h;
+
+	carriers_end(app);
+	LIST_FOREACH(h, &app->endpoints, of_app)
+		if (h->state == ENDPOINT_APP)
+			endpoint_become(h, ENDPOINT_STILL);
+}
+
+static int handle_listens(const struct streams_request *rq, int sock)
+{
+	struct app *app = app_find(rq->app);
+
+	if (app)
+		freeze_endpoints(app);
+	if (sock < 0 || strcmp(rq->node, requests_node) != 0)
+		return sock < 0 ? -EINVAL : -EALREADY;
+	return listener_take(rq->app, &rq->name, sock);
+}
+
+/* ---- outcome of a migration ---- */
+
+/* Apply the outcome of a migration. node is the target node for STREAMS_WENT, or NULL if unknown. */
+static void apply_outcome(const char *name, enum streams_op op, const char *node)
+{
+	struct app *app = app_find(name);
+	bool changed = false;
+
+	supervisor_forget(name);
+	ask_place_cancel(name);
+	splitting_over(name, op, node);
+	if (op == STREAMS_WENT)
+		away_app_forget(name);
+	listeners_decide(name, op, node);
+	if (op == STREAMS_WENT || op == STREAMS_UNDONE)
+		proxy_listeners_forget(name);
+	if (app && (op == STREAMS_RUNS || op == STREAMS_WENT))
+		app->here = op == STREAMS_RUNS;
+	if (app)
+		app->leaves = false;
+	for (struct endpoint *h = app ? LIST_FIRST(&app->endpoints) : NULL, *next; h; h = next) {
+		enum endpoint_state was = h->state, is = endpoint_after(was, op);
+
+		next = LIST_NEXT(h, of_app);
+		/*
+		 * An endpoint that the application has closed stays on this node and needs no notification.
+		 */
+		changed |= is != was || (h->quiesce && op != STREAMS_WENT);
+		if (op == STREAMS_WENT && node)
+			snprintf(h->node, sizeof(h->node), "%s", node);
+		if (was == ENDPOINT_TAKEN && is == ENDPOINT_HOME)
+			endpoint_begin(h);
+		if (h->caller || h->dgrams)
+			endpoint_due(h);
+		if (is == ENDPOINT_OVER)
+			endpoint_free(h);
+		else if (is != was)
+			endpoint_become(h, is);
+	}
+	if (changed)
+		carriers_end(app);
+}
+
+/* ---- recovery when the supervisor does not report the outcome ---- */
+
+/*
+ * Treat netd's answer like the supervisor's report. The first call applies if this node is the source, the
+ * second if it is the target.
+ */
+static void on_location_reply(void *ask, uint32_t events)
+{
+	struct ask *a = ask;
+	char app[STREAMS_APP_MAX], node[STREAMS_NODE_MAX];
+	int none = -1;
+	enum ask_answer is = ask_ready(a, loop_now(), &none);
+
+	(void)events;
+	if (is == ASK_WAITS)
+		return;
+	memcpy(app, a->is.app, sizeof(app)); /* copy first, because the query is freed below */
+	memcpy(node, a->node, sizeof(node));
+	apply_outcome(app, is == ASK_GOT ? STREAMS_WENT : STREAMS_STAYS, node);
+	apply_outcome(app, is == ASK_GOT ? STREAMS_UNDONE : STREAMS_RUNS, node);
+}
+
+/*
+ * The supervisor was killed while the application was frozen. Ask netd whether the application exited here
+ * or continues on another node.
+ */
+static void on_supervisor_exit(void *supervisor, uint32_t events)
+{
+	struct ask_for place = {.kind = ASK_PLACE};
+
+	(void)events;
+	memcpy(place.app, ((struct supervisor *)supervisor)->app, sizeof(place.app));
+	supervisor_forget(place.app);
+	ask_begin(&place, on_location_reply);
+}
+
+/* Expect the outcome from the process at the other end of `from`. */
+static void watch_supervisor(const char *app, int from)
+{
+	ask_place_cancel(app);
+	supervisor_note(app, from, on_supervisor_exit);
+}
+
+/* ---- STREAMS_LEAVES: drain in-flight data before the freeze ---- */
+
+static struct {
+	int to; /* the waiting client's connection, or -1 */
+	char app[STREAMS_APP_MAX];
+	int64_t look_ms, until_ms;
+} waiting = {.to = -1};
+
+static bool is_paused(const struct endpoint *h)
+{
+	return h->quiesced || flow_in_over(&h->in);
+}
+
+/* Datagrams get longer to drain, because unread ones would be reordered on the home node. */
+static int64_t drain_timeout_ms(const struct endpoint *h)
+{
+	return h->dgrams ? DGRAMS_MS : DRAIN_MS;
+}
+
+/* Is it worth waiting longer? It is not if the application has had time to read the last data and did not. */
+static bool is_draining(int64_t now_ms)
+{
+	const struct app *a = app_find(waiting.app);
+	const struct endpoint *h = a ? LIST_FIRST(&a->endpoints) : NULL;
+
+	while (h && (h->state != ENDPOINT_APP || !h->by || !h->quiesce ||
+		     (is_paused(h) && (now_ms >= h->pushed_ms + drain_timeout_ms(h) || endpoint_drained(h)))))
+		h = LIST_NEXT(h, of_app);
+	return h;
+}
+
+static void mark_leaving(const char *name)
+{
+	struct app *app = app_find(name);
+
+	if (app)
+		app->leaves = true;
+}
+
+int64_t requests_turn(int64_t now_ms)
+{
+	if (waiting.to < 0)
+		return INT64_MAX;
+	if (now_ms < waiting.look_ms)
+		return waiting.look_ms;
+	waiting.look_ms = now_ms + POLL_MS;
+	if (now_ms < waiting.until_ms && is_draining(now_ms))
+		return waiting.look_ms;
+	mark_leaving(waiting.app);
+	answer(waiting.to, 0, -1);
+	close(waiting.to);
+	waiting.to = -1;
+	return INT64_MAX;
+}
+
+/*
+ * Ask the peers to pause, and return true if the reply is deferred. Only one migration at a time is
+ * drained; a concurrent one proceeds without waiting.
+ */
+static bool quiesce(const struct streams_request *rq, int from)
+{
+	const struct app *a = app_find(rq->app);
+
+	watch_supervisor(rq->app, from);
+	if (!a || !carriers_quiesce(a, rq->node) || waiting.to >= 0)
+		return false;
+	waiting.to = from;
+	waiting.look_ms = loop_now();
+	waiting.until_ms = waiting.look_ms + (endpoints_dgrams ? DGRAMS_MS : DRAIN_MS);
+	memcpy(waiting.app, rq->app, sizeof(waiting.app));
+	return true;
+}
+
+/* ---- STREAMS_HOLDS ---- */
+
+/* A query by inode matches only listening sockets, because STREAMS_GIVE can find no others by inode. */
+static bool holds(const struct streams_request *rq)
+{
+	bool was_ours = dgrams_yield(&rq->name);
+
+	return listener_holds(rq->app, rq->inode, &rq->name) ||
+	       (!rq->inode && (was_ours || unix_datagrams_hold(rq->app, &rq->name)));
+}
+
+/* ---- request dispatch ---- */
+
+static int recv_request(int from, struct streams_request *rq, int fds[FDS])
+{
+	FDPASS_BUFFER(control, FDS);
+	struct iovec iov = {rq, sizeof(*rq)};
+	struct msghdr m = {.msg_iov = &iov,
+			   .msg_iovlen = 1,
+			   .msg_control = control.buf,
+			   .msg_controllen = sizeof(control.buf)};
+	ssize_t n = recvmsg(from, &m, MSG_CMSG_CLOEXEC | MSG_DONTWAIT);
+	struct cmsghdr *c = n > 0 ? CMSG_FIRSTHDR(&m) : NULL;
+
+	if (c && c->cmsg_type == SCM_RIGHTS)
+		memcpy(fds, CMSG_DATA(c), c->cmsg_len - CMSG_LEN(0));
+	if (n < (ssize_t)offsetof(struct streams_request, name) || rq->name.len > sizeof(rq->name.text) ||
+	    rq->version != STREAMS_VERSION || !memchr(rq->app, '\0', sizeof(rq->app)) ||
+	    !memchr(rq->node, '\0', sizeof(rq->node)))
+		return -EPROTO;
+	return 0;
+}
+
+void requests_here(const char *node, bool away)
+{
+	int err = away ? packets_begin() : 0;
+
+	snprintf(requests_node, sizeof(requests_node), "%s", node);
+	requests_away = away;
+	if (err < 0)
+		log_err("cannot relay loopback traffic, so local programs cannot reach migrated applications "
+			"on localhost: %s",
+			strerror(-err));
+}
+
+/*
+ * home is this instance's ID if this is the application's home node, or 0 if the carrier comes from the
+ * home node.
+ */
+static int take_carrier(const struct streams_request *rq, int fd, uint64_t home)
+{
+	struct carrier *c = fd < 0 ? NULL : carrier_new(rq->app, fd, home);
+
+	if (!c)
+		return -EINVAL;
+	memcpy(c->node, rq->node, sizeof(c->node));
+	return 0;
+}
+
+/* Refuse the carrier while the application's location is undecided. The peer retries. */
+static int accept_home_carrier(const struct streams_request *rq, int fd)
+{
+	const struct app *app = app_find(rq->app);
+
+	if (!app || !app->undecided)
+		return take_carrier(rq, fd, requests_home);
+	close_fd(&fd);
+	return -EAGAIN;
+}
+
+static int dispatch_request(const struct streams_request *rq, int from, int fds[FDS], int *given)
+{
+	switch (rq->op) {
+	case STREAMS_TAKE:
+	case STREAMS_TAKE_READ:
+	case STREAMS_TAKE_WRITTEN:
+		return handover_take(rq, fds);
+	case STREAMS_PIPES:
+		return handover_pipes(rq, fds[0]);
+	case STREAMS_GIVE:
+		if (!supervisor_is_known(rq->app))
+			watch_supervisor(rq->app, from);
+		return fds[0] < 0 ? listener_give(rq->app, rq->inode, given)
+				  : handover_give(rq, from, fds[0], given);
+	case STREAMS_CARRIER:
+		return take_carrier(rq, take_fd(fds[0]), 0);
+	case STREAMS_CALLS:
+		return accept_home_carrier(rq, take_fd(fds[0]));
+	case STREAMS_STAYS:
+	case STREAMS_WENT:
+	case STREAMS_RUNS:
+	case STREAMS_UNDONE:
+		apply_outcome(rq->app, (enum streams_op)rq->op, rq->node);
+		return 0;
+	case STREAMS_PART:
+	case STREAMS_MEET:
+		if (!supervisor_is_known(rq->app))
+			watch_supervisor(rq->app, from);
+		return splitting_begin(rq->app, (enum streams_op)rq->op, fds[0]);
+	case STREAMS_PACKETS:
+		return link_take(rq->node, take_fd(fds[0]));
+	case STREAMS_GUEST:
+		names_begin(rq->app, rq->node);
+		return away_app_note(rq->app, rq->node, fds[0], from);
+	case STREAMS_LISTENS:
+		return handle_listens(rq, fds[0]);
+	case STREAMS_STANDS_IN:
+		return proxy_listener_take(rq->app, rq->node, &rq->name, fds[0]);
+	case STREAMS_HOLDS:
+		return holds(rq) ? 0 : -ENOENT;
+	case STREAMS_LEFT:
+		listeners_ended(NULL);
+		proxy_listeners_forget(NULL);
+		requests_left = true;
+		return 0;
+	case STREAMS_UNREAD:
+		return listener_unread(rq->app, &rq->name, fds[0]);
+	case STREAMS_ENDED:
+		listeners_ended(rq->app);
+		datagrams_ended(rq->app);
+		proxy_listeners_forget(rq->app);
+		return 0;
+	case STREAMS_KEPT_OUT:
+		wires_renew(rq->inode);
+		return 0;
+	case STREAMS_HERE:
+		requests_here(rq->node, rq->inode);
+		return 0;
+	case STREAMS_FILTERED:
+		return offload_filtered(rq->app, from);
+	case STREAMS_LIST:
+		return listing_write(fds[0]);
+	default:
+		return -ENOSYS;
+	}
+}
+
+void requests_take(int from)
+{
+	struct streams_request rq = {0};
+	int fds[FDS] = {-1, -1}, given = -1, err = recv_request(from, &rq, fds);
+	bool waits = !err && rq.op == STREAMS_LEAVES && quiesce(&rq, from);
+
+	if (!err && rq.op != STREAMS_LEAVES)
+		err = dispatch_request(&rq, from, fds, &given);
+	else if (!err && !waits)
+		mark_leaving(rq.app);
+	if (!waits) {
+		answer(from, err, given);
+		close(from);
+	}
+	close_fd(&given);
+	for (int i = 0; i < FDS; i++)
+		close_fd(&fds[i]);
+}

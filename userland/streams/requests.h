@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* Handles requests from the local supervisors, CRIU and netd (lib/proto/streams.h), one at a time. */
+#ifndef SSI_STREAMS_REQUESTS_H
+#define SSI_STREAMS_REQUESTS_H
+
+#include <stdint.h>
+
+#include "userland/lib/proto/streams.h"
+
+#define ENDPOINTS_MAX 100000 /* maximum number of proxy endpoints */
+
+/* The random ID by which other nodes know this ssi-streams instance; never 0. */
+extern uint64_t requests_home;
+/* Allocate the number for a new connection with a program on this node. */
+uint64_t requests_number(void);
+/* The name of this node, or "" if unknown. */
+extern char requests_node[STREAMS_NODE_MAX];
+
+/*
+ * Read one request from the connection, execute it, reply and close the connection. The reply may be
+ * deferred to requests_turn().
+ */
+void requests_take(int from);
+/*
+ * Send the deferred reply once the application's in-flight data has drained. Return the time of the next
+ * call.
+ */
+int64_t requests_turn(int64_t now_ms);
+
+/* Set if applications from this home node run elsewhere, so that local programs may need to reach them. */
+extern bool requests_away;
+void requests_here(const char *node, bool away);
+/* Set when this node has left its cluster. ssi-streams then exits and closes all connections. */
+extern bool requests_left;
+
+#endif

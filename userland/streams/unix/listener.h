@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Keeps the listening UNIX sockets of applications that have left this, their home node. The path, the
+ * backlog and queued clients are preserved. New connections are relayed to the application's current node
+ * (call.h).
+ *
+ * A listener uses the states of a proxy endpoint: TAKEN -> HOME <-> LENT -> OVER.
+ */
+#ifndef SSI_STREAMS_LISTENER_H
+#define SSI_STREAMS_LISTENER_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "userland/lib/proto/streams.h"
+
+extern size_t listeners_n;
+
+/*
+ * Describe the client of the accepted connection fd to socket `name`. The caller frees the result. Return
+ * NULL if the credentials are unavailable.
+ */
+struct caller *listener_caller(const struct streams_name *name, int fd);
+
+/* Handle STREAMS_LISTENS. The caller keeps ownership of sock. Return 0 or -errno. */
+int listener_take(const char *app, const struct streams_name *name, int sock);
+/* Handle STREAMS_HOLDS. */
+bool listener_holds(const char *app, uint32_t inode, const struct streams_name *name);
+/* Is this the path of a socket that the application left on this node? */
+bool listener_is(const char *app, const char *path);
+/*
+ * Handle STREAMS_GIVE for an application being restored. *sock receives its original socket, which the
+ * caller must close. Return 0 or -errno.
+ */
+int listener_give(const char *app, uint32_t inode, int *sock);
+/* Handle STREAMS_UNREAD. The caller keeps ownership of file. Return 0 or -errno. */
+int listener_unread(const char *app, const struct streams_name *name, int file);
+/*
+ * Apply the outcome of a migration. op is STREAMS_STAYS, _WENT, _RUNS or _UNDONE. node is the target node
+ * for _WENT, or NULL if unknown.
+ */
+void listeners_decide(const char *app, enum streams_op op, const char *node);
+/*
+ * Resume reading the datagram sockets that were paused for lack of buffer space. Return true if there were
+ * any.
+ */
+bool listeners_resume(void);
+/* Unlink the path of a UNIX socket, if it still refers to that socket. */
+void listener_remove_path(int sock, const struct streams_name *name);
+/*
+ * Close the listeners of an application that has exited, so that clients are refused as usual. If app is
+ * NULL, close those of all applications.
+ */
+void listeners_ended(const char *app);
+
+#endif

@@ -1,0 +1,164 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * netctl apps, signal, freeze and thaw: list and control the applications that ssi-run started on any node.
+ */
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "userland/lib/util/print.h"
+#include "userland/tools/netctl.h"
+
+/* Remove all applications from the list except the one with this name. */
+static void keep_app(json_t *apps, const char *name)
+{
+	size_t i = json_array_size(apps);
+
+	while (i-- > 0) {
+		json_t *app = json_object_get(json_array_get(apps, i), "app");
+
+		if (strcmp(json_string_value(app) ?: "", name) != 0)
+			json_array_remove(apps, i);
+	}
+}
+
+/*
+ * Format the number of files that an upgrade has replaced. The application lacks their fixes until it is
+ * restarted.
+ */
+static char *outdated_text(json_t *app)
+{
+	size_t n = json_array_size(json_object_get(app, "outdated"));
+	char *text = NULL;
+
+	return n && asprintf(&text, "%zu file%s", n, n == 1 ? "" : "s") > 0 ? text : NULL;
+}
+
+static void keep_outdated(json_t *apps)
+{
+	for (size_t i = json_array_size(apps); i-- > 0;)
+		if (!json_array_size(json_object_get(json_array_get(apps, i), "outdated")))
+			json_array_remove(apps, i);
+}
+
+/* Return the first application whose node did not report its outdated files, or NULL. */
+static json_t *first_unreported(json_t *apps)
+{
+	json_t *app;
+	size_t i;
+
+	json_array_foreach(apps, i, app) if (!json_object_get(app, "outdated")) return app;
+	return NULL;
+}
+
+/* Show the home node only if it differs from the node where the application was started. */
+static char *home_text(json_t *app)
+{
+	const char *home = json_string_value(json_object_get(app, "home"));
+
+	return home && strcmp(home, json_string_value(json_object_get(app, "origin")) ?: "") ? strdup(home)
+											     : NULL;
+}
+
+static int run_apps(struct netctl *c)
+{
+	static const struct table_column columns[] = {
+		{"APP", "app", TABLE_BOLD, NULL},
+		{"NODE", "node", 0, NULL},
+		{"STATE", "state", TABLE_STATE, NULL},
+		{"HEALTH", "health", TABLE_STATE | TABLE_HIDE, NULL},
+		{"SINCE", "since", TABLE_AGE, NULL},
+		{"PORTS", "ports", 0, NULL},
+		{"WEIGHT", "weight", TABLE_RIGHT | TABLE_HIDE, NULL},
+		{"PID", "pid", TABLE_RIGHT, NULL},
+		{"OUTDATED", "outdated", TABLE_HIDE, outdated_text},
+		{"USER", "user", 0, NULL},
+		{"STARTED ON", "origin", 0, NULL},
+		{"HOME", "home", TABLE_HIDE, home_text},
+		{"FLAGS", "flags", TABLE_HIDE, NULL},
+		{"COMMAND", "cmd", TABLE_CUT, NULL},
+	};
+	bool outdated = netctl_option(c, "outdated");
+	json_t *result = NULL, *app;
+	bool unknown;
+	int r = netctl_request(c, "apps", outdated ? json_pack("{sb}", "outdated", 1) : NULL, NULL, &result);
+
+	if (r != EXIT_OK)
+		return r;
+	if (c->arg[0])
+		keep_app(result, c->arg[0]);
+	unknown = c->arg[0] && !json_array_size(result);
+	app = outdated ? first_unreported(result) : NULL;
+	if (outdated && !app)
+		keep_outdated(result);
+	if (unknown)
+		r = print_error(EXIT_FAILED, "`netctl apps` lists the applications",
+				"there is no application %s", c->arg[0]);
+	else if (app)
+		r = print_error(EXIT_FAILED,
+				"check with `netctl nodes` that the node is up; older releases do not "
+				"support this query",
+				"node %s did not report which files %s uses",
+				json_string_value(json_object_get(app, "node")),
+				json_string_value(json_object_get(app, "app")));
+	else
+		netctl_show(c, result, columns, N_COLUMNS(columns),
+			    outdated ? "no application uses outdated files"
+				     : "no applications; start one with `ssi-run CMD`");
+	json_decref(result);
+	return r;
+}
+
+const struct netctl_command cmd_apps = {
+	.name = "apps",
+	.summary = "list the applications started by ssi-run",
+	.args = {{.value = "APP", .kind = VALUE_APP, .optional = true}},
+	.options = {{"outdated", NULL, VALUE_NONE, NULL,
+		     "list only applications that use files replaced by an upgrade"}},
+	.run = run_apps,
+};
+
+static int run_signal(struct netctl *c)
+{
+	json_t *args = json_pack("{s:s, s:i}", "app", c->arg[0], "sig", netctl_signal_number(c->arg[1]));
+	json_t *result = NULL;
+	int r = netctl_request(c, "signal", args, NULL, &result);
+
+	if (r == EXIT_OK && !netctl_json(c, result))
+		printf("sent SIG%s to %s\n", sigabbrev_np(netctl_signal_number(c->arg[1])) ?: c->arg[1],
+		       c->arg[0]);
+	json_decref(result);
+	return r;
+}
+
+const struct netctl_command cmd_signal = {
+	.name = "signal",
+	.summary = "send a signal to an application on any node",
+	.args = {{.value = "APP", .kind = VALUE_APP}, {.value = "SIG", .kind = VALUE_SIGNAL}},
+	.run = run_signal,
+};
+
+static int run_freeze(struct netctl *c)
+{
+	return netctl_change(c, "freeze", json_pack("{s:s}", "app", c->arg[0]), "frozen on", "node");
+}
+
+const struct netctl_command cmd_freeze = {
+	.name = "freeze",
+	.summary = "freeze all processes of an application and keep its connections open",
+	.args = {{.value = "APP", .kind = VALUE_APP}},
+	.run = run_freeze,
+};
+
+static int run_thaw(struct netctl *c)
+{
+	return netctl_change(c, "thaw", json_pack("{s:s}", "app", c->arg[0]), "thawed on", "node");
+}
+
+const struct netctl_command cmd_thaw = {
+	.name = "thaw",
+	.summary = "resume a frozen application",
+	.args = {{.value = "APP", .kind = VALUE_APP}},
+	.run = run_thaw,
+};

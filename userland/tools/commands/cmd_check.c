@@ -1,0 +1,394 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * netctl check: test this machine for netssi's requirements and suggest a remedy for each problem. It works
+ * without netd.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <sys/stat.h>
+#include <sys/utsname.h>
+#include <sys/vfs.h>
+#include <sys/wait.h>
+#include <unistd.h>
+#include <linux/inet_diag.h>
+#include <linux/magic.h>
+#include <linux/sock_diag.h>
+#include <linux/unix_diag.h>
+#include <netinet/in.h>
+#include <sys/socket.h>
+
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/proto/netdclient.h"
+#include "userland/lib/kernel/nl.h"
+#include "userland/lib/util/print.h"
+#include "userland/lib/kernel/soft_dirty.h"
+#include "userland/tools/conf_value.h"
+#include "userland/tools/core_module.h"
+#include "userland/tools/criu_program.h"
+#include "userland/tools/log_disk.h"
+#include "userland/tools/netctl.h"
+
+static void add(json_t *list, const char *what, const char *ok, const char *text, const char *remedy)
+{
+	bool fine = !strcmp(ok, "ok");
+
+	json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:s}", "what", what, "ok", ok, "text", text,
+					      "remedy", fine ? "" : remedy));
+}
+
+/* Return "ok", or the severity `bad` if the check failed. */
+static const char *verdict(bool ok, const char *bad)
+{
+	return ok ? "ok" : bad;
+}
+
+static void check_kernel(json_t *list)
+{
+	unsigned int major = 0, minor = 0;
+	struct utsname u;
+	bool ok;
+
+	uname(&u);
+	sscanf(u.release, "%u.%u", &major, &minor);
+	ok = major > 6 || (major == 6 && minor >= 12);
+	/* netssi loads on kernels from 6.1 on, but is untested before 6.12. */
+	add(list, "kernel", verdict(ok, major == 6 && minor >= 1 ? "warn" : "fail"), u.release,
+	    "boot Linux 6.12 or newer (as in Debian 13)");
+	ok = access("/sys/kernel/btf/vmlinux", R_OK) == 0;
+	add(list, "btf", verdict(ok, "fail"),
+	    ok ? "the kernel has BTF type information" : "no /sys/kernel/btf/vmlinux",
+	    "use a kernel with CONFIG_DEBUG_INFO_BTF, such as Debian's");
+}
+
+static bool is_mounted(const char *path, long magic)
+{
+	struct statfs s;
+
+	return statfs(path, &s) == 0 && s.f_type == magic;
+}
+
+static void check_mounts(json_t *list)
+{
+	bool bpf = is_mounted("/sys/fs/bpf", BPF_FS_MAGIC);
+	bool cgroup = is_mounted("/sys/fs/cgroup", CGROUP2_SUPER_MAGIC) ||
+		      is_mounted("/sys/fs/cgroup/unified", CGROUP2_SUPER_MAGIC);
+
+	add(list, "bpffs", verdict(bpf, "warn"),
+	    bpf ? "mounted at /sys/fs/bpf" : "not mounted at /sys/fs/bpf",
+	    "run `mount -t bpf bpf /sys/fs/bpf` (netd also does this)");
+	add(list, "cgroup2", verdict(cgroup, "warn"), cgroup ? "mounted" : "not mounted",
+	    "boot without systemd.unified_cgroup_hierarchy=0");
+}
+
+/* Read the first line of a small file, or "" on failure. */
+static void read_line(const char *path, char *out, size_t size)
+{
+	_close_ int fd = open(path, O_RDONLY | O_CLOEXEC);
+	ssize_t n = fd < 0 ? -1 : read(fd, out, size - 1);
+
+	out[n > 0 ? n : 0] = '\0';
+	out[strcspn(out, "\n")] = '\0';
+}
+
+static void check_lockdown(json_t *list)
+{
+	char line[128];
+	bool strict;
+
+	read_line("/sys/kernel/security/lockdown", line, sizeof(line));
+	strict = strstr(line, "[confidentiality]") != NULL;
+	add(list, "lockdown", verdict(!strict, "fail"), *line ? line : "none",
+	    "boot without lockdown=confidentiality, which prevents BPF programs from reading "
+	    "kernel memory");
+}
+
+/* Run a program with its output discarded. Returns its exit status, or -1 if it cannot be run. */
+static int quiet_run(char *const argv[])
+{
+	posix_spawn_file_actions_t actions;
+	int status = -1, err, fd;
+	pid_t pid;
+
+	posix_spawn_file_actions_init(&actions);
+	for (fd = 0; fd < 3; fd++)
+		posix_spawn_file_actions_addopen(&actions, fd, "/dev/null", fd ? O_WRONLY : O_RDONLY, 0);
+	err = posix_spawnp(&pid, argv[0], &actions, NULL, argv, environ);
+	posix_spawn_file_actions_destroy(&actions);
+	if (err)
+		return -1;
+	while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
+		;
+	return WIFEXITED(status) && WEXITSTATUS(status) != 127 ? WEXITSTATUS(status) : -1;
+}
+
+static void check_criu(json_t *list)
+{
+	struct criu_program criu;
+	char *const check[] = {criu.path, "--no-default-config", "check", NULL};
+	char text[128];
+
+	/* Ignore the administrator's CRIU configuration, as a migration does. */
+	unsetenv("CRIU_CONFIG_FILE");
+	criu_program_probe(&criu);
+	snprintf(text, sizeof(text),
+		 "%s is too old for this kernel: programs with TCP sockets cannot be migrated", criu.version);
+	if (!*criu.version)
+		add(list, "criu", "warn", "not installed", "run `apt install criu`; migration requires it");
+	else if (criu.too_old)
+		add(list, "criu", "warn", text,
+		    "install CRIU 4.2.1 or newer on all nodes and set criu = PATH in netd.conf");
+	else if (geteuid() != 0)
+		add(list, "criu", "ok", "installed (run as root to test it)", "");
+	else if (quiet_run(check) == 0)
+		add(list, "criu", "ok", "works on this kernel", "");
+	else
+		add(list, "criu", "fail", "does not work on this kernel",
+		    "run `criu check` for details, or try a newer CRIU");
+}
+
+static void check_memory(json_t *list)
+{
+	bool works = soft_dirty_works();
+
+	add(list, "memory", verdict(works, "warn"),
+	    works ? "the kernel tracks dirty pages, so migration can use pre-copy"
+		  : "the kernel does not track dirty pages",
+	    "optional: use a kernel with CONFIG_MEM_SOFT_DIRTY, such as Debian's; without it, "
+	    "migration copies all memory while the program is frozen");
+}
+
+/* Return true if a kernel module is loaded, built in or loadable. */
+static bool have_module(const char *name)
+{
+	char *const argv[] = {"modprobe", "-n", "-q", (char *)name, NULL};
+	char path[128];
+
+	snprintf(path, sizeof(path), "/sys/module/%s", name);
+	return access(path, F_OK) == 0 || quiet_run(argv) == 0;
+}
+
+/*
+ * Return true if sock_diag can dump this family and protocol. The request autoloads the diag module, and an
+ * error is reported at the end of the dump.
+ */
+static bool can_list(struct nl *nl, int family, int protocol)
+{
+	char buf[MNL_NLMSG_HDRLEN + 128] __attribute__((aligned(8)));
+	struct nlmsghdr *nlh = mnl_nlmsg_put_header(buf);
+
+	nlh->nlmsg_type = SOCK_DIAG_BY_FAMILY;
+	nlh->nlmsg_flags = NLM_F_DUMP;
+	if (family == AF_UNIX) {
+		struct unix_diag_req *un = mnl_nlmsg_put_extra_header(nlh, sizeof(*un));
+
+		un->sdiag_family = AF_UNIX;
+	} else {
+		struct inet_diag_req_v2 *inet = mnl_nlmsg_put_extra_header(nlh, sizeof(*inet));
+
+		inet->sdiag_family = (uint8_t)family;
+		inet->sdiag_protocol = (uint8_t)protocol;
+	}
+	return nl_talk(nl, nlh, NULL, NULL) == 0;
+}
+
+static void check_sock_diag(json_t *list)
+{
+	static const struct {
+		const char *module;
+		int family, protocol;
+	} lists[] = {{"tcp_diag", AF_INET, IPPROTO_TCP},
+		     {"udp_diag", AF_INET, IPPROTO_UDP},
+		     {"unix_diag", AF_UNIX, 0}};
+	char missing[64] = "", text[160], remedy[160];
+	struct nl *nl = NULL;
+	int err = nl_open(NETLINK_SOCK_DIAG, 0, 0, &nl);
+
+	for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
+		size_t len = strlen(missing);
+
+		if (err || !can_list(nl, lists[i].family, lists[i].protocol))
+			snprintf(missing + len, sizeof(missing) - len, " %s", lists[i].module);
+	}
+	nl_close(nl);
+	snprintf(text, sizeof(text), "sockets cannot be listed: the kernel has no%s", missing);
+	snprintf(remedy, sizeof(remedy),
+		 "run `modprobe -a%s`, or use a kernel with INET_DIAG and UNIX_DIAG, such as Debian's",
+		 missing);
+	add(list, "sock_diag", verdict(!*missing, "fail"), *missing ? text : "sockets can be listed", remedy);
+}
+
+static void check_modules(json_t *list, const struct core_module *core)
+{
+	bool tipc = have_module("tipc"), tun = access("/dev/net/tun", F_OK) == 0 || have_module("tun");
+
+	add(list, "tipc", verdict(tipc, "warn"), tipc ? "the kernel has TIPC" : "the kernel has no TIPC",
+	    "optional: nodes use TCP instead; a kernel with TIPC detects node failures faster");
+	check_sock_diag(list);
+	add(list, "tun", verdict(tun, "fail"),
+	    tun ? "packets can be queued during a migration" : "no TUN/TAP device",
+	    "run `modprobe tun`, or use a kernel with TUN/TAP support");
+	add(list, "ssi_core", verdict(core->queue && core->claims, "warn"), core->module.text,
+	    core->module.remedy);
+}
+
+/* A missing dip module is an error only if netd.conf selects the netfilter data path. */
+static void check_dip(json_t *list)
+{
+	char datapath[16] = "", text[600];
+	struct module_look dip;
+	bool works = dip_module_probe(&dip);
+
+	conf_value("datapath", datapath, sizeof(datapath));
+	if (works || !strcasecmp(datapath, "netfilter")) {
+		add(list, "dip", verdict(works, "fail"), dip.text, dip.remedy);
+		return;
+	}
+	snprintf(text, sizeof(text), "no netfilter data path: %s; to enable it, %s", dip.text, dip.remedy);
+	add(list, "dip", "ok", text, "");
+}
+
+/* The dynstream module is optional and only improves performance. */
+static void check_dynstream(json_t *list)
+{
+	struct module_look m;
+	char text[600];
+
+	if (dynstream_module_probe(&m))
+		snprintf(text, sizeof(text), "%s", m.text);
+	else
+		snprintf(text, sizeof(text),
+			 "no TCP bypass or in-kernel stream relay: %s; to enable them, %s", m.text, m.remedy);
+	add(list, "dynstream", "ok", text, "");
+}
+
+/*
+ * If the list of LSMs is unreadable, assume that it includes bpf. netd reports the actual state in the
+ * "listen" field of `netctl status -j`.
+ */
+static void check_listen(json_t *list, const struct core_module *core)
+{
+	bool works, lsm;
+	char line[256];
+
+	read_line("/sys/kernel/security/lsm", line, sizeof(line));
+	lsm = !*line || strstr(line, "bpf");
+	works = core->queue && core->claims && lsm;
+	add(list, "listen", verdict(works, "warn"),
+	    works ? "listen() waits until the cluster grants the port"
+		  : "listen() does not wait for the cluster: if two nodes race for a port, the loser's "
+		    "socket is closed later",
+	    lsm ? "see ssi_core above" : "boot with lsm=...,bpf to enable BPF LSM programs");
+}
+
+static void check_log(json_t *list)
+{
+	struct log_disk d;
+
+	log_disk_probe(&d);
+	add(list, "log", verdict(d.files, "warn"), d.files_text, d.files_remedy);
+	add(list, "aio", verdict(d.requests, "fail"), d.requests_text, d.requests_remedy);
+}
+
+/*
+ * Return true if firewalld's IPv6_rpfilter is enabled. The last assignment in the file counts, and the
+ * default is "strict".
+ */
+static bool firewalld_has_rpfilter(void)
+{
+	FILE *f = fopen("/etc/firewalld/firewalld.conf", "re");
+	char line[256], value[32] = "strict", other[32];
+
+	while (f && fgets(line, sizeof(line), f))
+		if (sscanf(line, "IPv6_rpfilter = %31s", other) == 1)
+			strcpy(value, other);
+	if (f)
+		fclose(f);
+	return strcasecmp(value, "no") && strcasecmp(value, "false");
+}
+
+/*
+ * Packets from local programs to a VIP arrive on the interface with the node's own source address, so a
+ * reverse-path filter drops them.
+ */
+static void check_firewalld(json_t *list)
+{
+	char *const state[] = {"firewall-cmd", "--state", NULL};
+	bool drops;
+
+	if (access("/etc/firewalld", F_OK) || quiet_run(state) != 0)
+		return;
+	drops = firewalld_has_rpfilter();
+	add(list, "firewalld", verdict(!drops, "warn"),
+	    drops ? "IPv6_rpfilter drops packets from local programs to IPv6 VIPs"
+		  : "reverse-path filtering is off",
+	    "to use an IPv6 VIP, set IPv6_rpfilter=no in /etc/firewalld/firewalld.conf and run "
+	    "`systemctl restart firewalld`");
+}
+
+static void check_netd(json_t *list)
+{
+	struct jsonline j;
+	int r = netdclient_open(&j);
+
+	if (r == 0)
+		jsonline_close(&j);
+	add(list, "netd", verdict(r == 0, "warn"),
+	    r == 0	   ? "running"
+	    : r == -EACCES ? "no access"
+			   : "not running",
+	    r == -EACCES ? "run this as root, or join the group netssi" : "systemctl enable --now netd");
+}
+
+/* Add the sbin directories to PATH, so that modprobe and modinfo are found for all users. */
+static void find_tools(void)
+{
+	char path[4096];
+
+	snprintf(path, sizeof(path), "%s:/usr/sbin:/sbin", getenv("PATH") ?: "/usr/bin:/bin");
+	setenv("PATH", path, 1);
+}
+
+static int run_check(struct netctl *c)
+{
+	static const struct table_column columns[] = {
+		{"", "ok", TABLE_STATE, NULL},
+		{"WHAT", "what", TABLE_BOLD, NULL},
+		{"HERE", "text", 0, NULL},
+		{"REMEDY", "remedy", TABLE_HIDE, NULL},
+	};
+	json_t *list = json_array(), *o;
+	struct core_module core;
+	bool failed = false;
+	size_t i;
+
+	find_tools();
+	check_kernel(list);
+	check_mounts(list);
+	check_lockdown(list);
+	check_criu(list);
+	check_memory(list);
+	core_module_probe(&core);
+	check_modules(list, &core);
+	check_listen(list, &core);
+	check_dip(list);
+	check_dynstream(list);
+	check_log(list);
+	check_firewalld(list);
+	check_netd(list);
+	json_array_foreach(list, i, o) failed |= !strcmp(json_string_value(json_object_get(o, "ok")), "fail");
+	if (!netctl_json(c, list))
+		table_print(stdout, list, columns, N_COLUMNS(columns));
+	json_decref(list);
+	return failed ? EXIT_FAILED : EXIT_OK;
+}
+
+const struct netctl_command cmd_check = {
+	.name = "check",
+	.summary = "check this machine for netssi's requirements and suggest remedies",
+	.run = run_check,
+};

@@ -1,0 +1,187 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * netctl drain and resume: migrate all applications off a node, and allow them again. Progress goes to
+ * stderr and the result to stdout.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "userland/lib/util/print.h"
+#include "userland/tools/hanging.h"
+#include "userland/tools/netctl.h"
+
+static const char *text_of(json_t *o, const char *field)
+{
+	return json_string_value(json_object_get(o, field)) ?: "-";
+}
+
+static void print_progress(struct netctl *c, json_t *event)
+{
+	const char *what = text_of(event, "what");
+	long long left = json_integer_value(json_object_get(event, "left"));
+
+	if (c->json)
+		return;
+	if (!strcmp(what, "moving"))
+		fprintf(stderr, "  %s to %s ...\n", text_of(event, "app"), text_of(event, "to"));
+	else
+		fprintf(stderr, "  %s %s, %lld left\n", text_of(event, "app"), what, left);
+}
+
+static int print_drained(json_t *o)
+{
+	json_t *stayed = json_object_get(o, "stayed"), *moved = json_object_get(o, "moved"), *a;
+	const char *node = text_of(o, "node");
+	size_t i;
+
+	json_array_foreach(json_object_get(o, "idle"), i, a)
+		printf("%s stays but is idle: the other backends of its ports serve all clients\n",
+		       json_string_value(a));
+	json_array_foreach(json_object_get(o, "fronts"), i, a)
+		printf("%s is now the director of %s\n", text_of(a, "front"), text_of(a, "addr"));
+	json_array_foreach(stayed, i, a)
+		printf("%s stays: %s; %s\n", text_of(a, "app"), text_of(a, "reason"), text_of(a, "remedy"));
+	if (json_array_size(stayed))
+		return print_error(EXIT_FAILED, "apply the remedies above, then drain the node again",
+				   "%s accepts no new applications, but %zu could not be migrated", node,
+				   json_array_size(stayed));
+	if (json_is_false(json_object_get(o, "changed")))
+		printf("unchanged\n");
+	else
+		printf("%s is drained: %zu %s migrated\n", node, json_array_size(moved),
+		       json_array_size(moved) == 1 ? "application" : "applications");
+	return EXIT_OK;
+}
+
+/*
+ * Get the name of the given node, or of the local node by default. Returns an exit status, and prints the
+ * error on failure.
+ */
+static int find_node(struct netctl *c, char node[64])
+{
+	json_t *result = NULL, *o;
+	bool known = !c->arg[0];
+	int r = netctl_request(c, known ? "status" : "nodes", NULL, NULL, &result);
+	size_t i;
+
+	snprintf(node, 64, "%s", c->arg[0] ?: text_of(json_array_get(result, 0), "node"));
+	json_array_foreach(result, i, o) known |= strcmp(text_of(o, "node"), node) == 0;
+	json_decref(result);
+	return r != EXIT_OK || known ? r
+				     : print_error(EXIT_FAILED, "list the nodes with `netctl nodes`",
+						   "%s: no such node", node);
+}
+
+static void print_dependents(struct netctl *c, json_t *list, const char *node)
+{
+	if (c->json || !json_array_size(list))
+		return;
+	fprintf(stderr,
+		"these applications on other nodes depend on %s and will be affected when it reboots:\n",
+		node);
+	dependents_print(list, node);
+}
+
+/*
+ * Check the dependencies again, because the applications that were just migrated may now depend on the
+ * drained node.
+ */
+static void recheck_dependents(struct netctl *c, json_t *before, const char *node, json_t *result)
+{
+	json_t *now = NULL;
+
+	if (dependents_find(c, node, &now) != EXIT_OK)
+		return;
+	if (!json_equal(before, now))
+		print_dependents(c, now, node);
+	json_object_set_new(json_array_get(result, 0), "hanging", now);
+}
+
+/*
+ * Return the VIPs whose director has changed from this node to another. `before` is the earlier result of
+ * the `vips` request.
+ */
+static json_t *fronts_moved(struct netctl *c, json_t *before, const char *node)
+{
+	json_t *moved = json_array(), *now = NULL, *was, *is;
+	size_t i, j;
+
+	json_array_foreach(before, i, was)
+	{
+		if (strcmp(text_of(was, "front"), node) ||
+		    (!now && netctl_request(c, "vips", NULL, NULL, &now) != EXIT_OK))
+			continue;
+		json_array_foreach(now, j, is) if (!strcmp(text_of(is, "addr"), text_of(was, "addr")) &&
+						   *text_of(is, "front") &&
+						   strcmp(text_of(is, "front"), node))
+			json_array_append_new(moved, json_pack("{ss ss}", "addr", text_of(is, "addr"),
+							       "front", text_of(is, "front")));
+	}
+	json_decref(now);
+	return moved;
+}
+
+static int drain(struct netctl *c, json_t *vips, json_t *before, const char *node)
+{
+	json_t *args = json_object(), *result = NULL, *o;
+	int r;
+
+	if (c->arg[0])
+		json_object_set_new(args, "node", json_string(c->arg[0]));
+	if (netctl_option(c, "until-boot"))
+		json_object_set_new(args, "until_boot", json_true());
+	netctl_notice_on_interrupt(
+		c, "netctl: the current migration continues and the node accepts no new applications; "
+		   "repeat the command to migrate the rest");
+	r = netctl_request(c, "drain", args, print_progress, &result);
+	if (r != EXIT_OK)
+		return r;
+	recheck_dependents(c, before, node, result);
+	o = json_array_get(result, 0);
+	json_object_set_new(o, "fronts", fronts_moved(c, vips, node));
+	if (netctl_json(c, result))
+		r = json_array_size(json_object_get(o, "stayed")) ? EXIT_FAILED : EXIT_OK;
+	else
+		r = print_drained(o);
+	json_decref(result);
+	return r;
+}
+
+static int run_drain(struct netctl *c)
+{
+	json_t *hanging = NULL, *vips = NULL;
+	char node[64];
+	int r = find_node(c, node) ?: dependents_find(c, node, &hanging) ?: netctl_request(c, "vips", NULL, NULL, &vips);
+
+	if (r == EXIT_OK) {
+		print_dependents(c, hanging, node);
+		r = drain(c, vips, hanging, node);
+	}
+	json_decref(vips);
+	json_decref(hanging);
+	return r;
+}
+
+const struct netctl_command cmd_drain = {
+	.name = "drain",
+	.summary = "migrate all applications off a node and stop it from accepting new ones",
+	.args = {{.value = "NODE", .kind = VALUE_NODE, .optional = true}},
+	.options = {{"until-boot", NULL, VALUE_NONE, NULL, "end the drain when the node reboots"}},
+	.run = run_drain,
+};
+
+static int run_resume(struct netctl *c)
+{
+	json_t *args = json_object();
+
+	if (c->arg[0])
+		json_object_set_new(args, "node", json_string(c->arg[0]));
+	return netctl_change(c, "resume", args, "accepting applications again:", "node");
+}
+
+const struct netctl_command cmd_resume = {
+	.name = "resume",
+	.summary = "let a drained node accept applications again",
+	.args = {{.value = "NODE", .kind = VALUE_NODE, .optional = true}},
+	.run = run_resume,
+};

@@ -1,0 +1,169 @@
+// SPDX-License-Identifier: GPL-2.0
+/* netctl logs: print the output of a detached application. --follow continues across migrations. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "userland/lib/proto/netdclient.h"
+#include "userland/lib/util/print.h"
+#include "userland/tools/netctl.h"
+
+#define POLL_MS		 500
+#define MAX_FAILED_POLLS 40 /* unanswered polls to tolerate during a migration or netd restart */
+
+static const char *state_of(json_t *result)
+{
+	return json_string_value(json_object_get(json_array_get(result, 0), "state")) ?: "";
+}
+
+static void print_lines(json_t *lines, size_t from)
+{
+	for (size_t i = from; i < json_array_size(lines); i++)
+		printf("%s\n", json_string_value(json_array_get(lines, i)) ?: "");
+	fflush(stdout);
+}
+
+static void report_exit(struct netctl *c, json_t *result)
+{
+	if (!strcmp(state_of(result), "ended"))
+		fprintf(stderr, "netctl: %s has exited on %s\n", c->arg[0],
+			json_string_value(json_object_get(json_array_get(result, 0), "node")));
+}
+
+/* ---- follow: poll the tail of the log ---- */
+
+/*
+ * Return true if `before` is an incomplete version of the line `now`. A truncated multibyte character
+ * appears as '?'.
+ */
+static bool is_line_prefix(json_t *before, json_t *now)
+{
+	const char *begin = json_string_value(before), *whole = json_string_value(now);
+	size_t len = begin ? strlen(begin) : 0;
+
+	if (!len || !whole)
+		return false;
+	while (len && begin[len - 1] == '?')
+		len--;
+	return !strncmp(begin, whole, len);
+}
+
+/*
+ * Return true if lines[at..] starts with before[from..]. *begun is set if the last of those lines has grown
+ * since.
+ */
+static bool lines_overlap(json_t *before, size_t from, json_t *lines, size_t at, bool *begun)
+{
+	*begun = false;
+	for (; from < json_array_size(before); from++, at++) {
+		if (json_equal(json_array_get(before, from), json_array_get(lines, at)))
+			continue;
+		*begun = from + 1 == json_array_size(before) &&
+			 is_line_prefix(json_array_get(before, from), json_array_get(lines, at));
+		return *begun;
+	}
+	return true;
+}
+
+/*
+ * Return the index of the first line that is new or was incomplete. Old lines may have been dropped from
+ * the start, and after a migration the first line may be truncated.
+ */
+static size_t first_new(json_t *before, json_t *lines)
+{
+	size_t n = json_array_size(before);
+	bool begun;
+
+	for (size_t from = 0; from < n; from++)
+		for (size_t cut = 0; cut < 2 && cut <= from; cut++)
+			if (lines_overlap(before, from, lines, cut, &begun))
+				return n - from + cut - begun;
+	return 0;
+}
+
+static void print_new(struct netctl *c, json_t *lines, size_t from)
+{
+	if (!c->json) {
+		print_lines(lines, from);
+		return;
+	}
+	for (; from < json_array_size(lines); from++) {
+		json_t *o = json_pack("{sO}", "line", json_array_get(lines, from));
+
+		print_json(stdout, o, false);
+		json_decref(o);
+	}
+	fflush(stdout);
+}
+
+/* Fetch the log again. Returns NULL if there is no answer. */
+static json_t *fetch_log(json_t *args)
+{
+	json_t *answer = NULL, *result;
+
+	if (netdclient_call("logs", args, NULL, NULL, &answer) < 0)
+		return NULL;
+	result = json_incref(json_object_get(answer, "result"));
+	json_decref(answer);
+	return result;
+}
+
+static int follow(struct netctl *c, json_t *result, size_t shown)
+{
+	const struct timespec pause = {.tv_nsec = POLL_MS * 1000000L};
+	json_t *args = json_pack("{s:s}", "app", c->arg[0]), *next;
+	json_t *lines = json_object_get(json_array_get(result, 0), "lines");
+	int silent = 0;
+
+	print_new(c, lines, json_array_size(lines) > shown ? json_array_size(lines) - shown : 0);
+	while (strcmp(state_of(result), "ended") && silent < MAX_FAILED_POLLS) {
+		nanosleep(&pause, NULL);
+		next = fetch_log(args);
+		silent = next ? 0 : silent + 1;
+		if (!next)
+			continue;
+		lines = json_object_get(json_array_get(next, 0), "lines");
+		print_new(c, lines, first_new(json_object_get(json_array_get(result, 0), "lines"), lines));
+		json_decref(result);
+		result = next;
+	}
+	json_decref(args);
+	report_exit(c, result);
+	json_decref(result);
+	return silent < MAX_FAILED_POLLS ? EXIT_OK
+					 : print_error(EXIT_FAILED, "see `netctl apps` and `netctl status`",
+						       "the log of %s is no longer available", c->arg[0]);
+}
+
+/* ---- command ---- */
+
+static int run_logs(struct netctl *c)
+{
+	const char *lines = netctl_option(c, "lines");
+	bool follows = netctl_option(c, "follow");
+	json_t *args = json_pack("{s:s}", "app", c->arg[0]), *result = NULL, *o;
+	size_t i;
+	int r;
+
+	if (lines && !follows)
+		json_object_set_new(args, "lines", json_integer(atoll(lines)));
+	r = netctl_request(c, "logs", args, NULL, &result);
+	if (r == EXIT_OK && follows)
+		return follow(c, result, lines ? (size_t)atoll(lines) : SIZE_MAX);
+	if (r == EXIT_OK && !netctl_json(c, result)) {
+		json_array_foreach(result, i, o) print_lines(json_object_get(o, "lines"), 0);
+		report_exit(c, result);
+	}
+	json_decref(result);
+	return r;
+}
+
+const struct netctl_command cmd_logs = {
+	.name = "logs",
+	.summary = "print the output of a detached application",
+	.args = {{.value = "APP", .kind = VALUE_APP}},
+	.options = {{"lines", "N", VALUE_NUMBER, NULL, "print only the last N lines"},
+		    {"follow", NULL, VALUE_NONE, NULL, "keep printing new output, also after a migration"}},
+	.run = run_logs,
+};

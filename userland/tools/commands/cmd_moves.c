@@ -1,0 +1,246 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* netctl migrate, cancel and moves: live migration. Progress goes to stderr and the result to stdout. */
+#include <stdio.h>
+#include <string.h>
+
+#include "userland/lib/util/print.h"
+#include "userland/tools/netctl.h"
+
+static int run_moves(struct netctl *c)
+{
+	static const struct table_column columns[] = {
+		{"APP", "app", TABLE_BOLD, NULL},
+		{"FROM", "from", 0, NULL},
+		{"TO", "to", 0, NULL},
+		{"STEP", "step", TABLE_STATE, NULL},
+		{"SINCE", "since", TABLE_AGE, NULL},
+		{"REASON", "reason", TABLE_HIDE | TABLE_CUT, NULL},
+	};
+
+	return netctl_list(c, "moves", NULL, columns, N_COLUMNS(columns), "no migrations in progress");
+}
+
+const struct netctl_command cmd_moves = {
+	.name = "moves",
+	.summary = "list the migrations in progress",
+	.run = run_moves,
+};
+
+/* ---- migrate ---- */
+
+/* Describe a migration step for the user. Other steps, such as pre-copy iterations, are shown unchanged. */
+static const char *step_text(const char *step)
+{
+	static const struct {
+		const char *step, *text;
+	} texts[] = {
+		{"prepared", "both nodes are ready"},
+		{"image-complete", "application frozen, state transferred"},
+		{"flipped", "switchover complete, running on the target node"},
+		{"aborted", "migration aborted"},
+	};
+
+	for (size_t i = 0; i < N_COLUMNS(texts); i++)
+		if (strcmp(texts[i].step, step) == 0)
+			return texts[i].text;
+	return step;
+}
+
+static void print_progress(struct netctl *c, json_t *event)
+{
+	const char *what = json_string_value(json_object_get(event, "what")) ?: "move";
+	const char *step = json_string_value(json_object_get(event, "step"));
+	json_t *bytes = json_object_get(event, "bytes"), *of = json_object_get(event, "of");
+	static char last[32]; /* suppresses repeated reports of the same step */
+	char done[32], all[32];
+
+	if (c->json || !strcmp(last, step ?: ""))
+		return;
+	snprintf(last, sizeof(last), "%s", step ?: "");
+	if (json_is_number(bytes)) {
+		print_bytes(json_number_value(bytes), done, sizeof(done));
+		print_bytes(json_number_value(of), all, sizeof(all));
+		fprintf(stderr, "  %s: %s%s%s\n", step ?: what, done, json_is_number(of) ? " of " : "",
+			json_is_number(of) ? all : "");
+	} else {
+		fprintf(stderr, "  %s\n", step ? step_text(step) : what);
+	}
+}
+
+static void print_ms(json_t *o, const char *field, const char *label, const char **separator)
+{
+	json_t *v = json_object_get(o, field);
+
+	if (!json_is_number(v))
+		return;
+	printf("%s%s %.*f ms", *separator, label, json_number_value(v) < 10 ? 1 : 0, json_number_value(v));
+	*separator = ", ";
+}
+
+static void print_count(json_t *o, const char *field, const char *one, const char *many,
+			const char **separator)
+{
+	json_t *v = json_object_get(o, field);
+	long long n = json_integer_value(v);
+
+	if (!json_is_integer(v))
+		return;
+	printf("%s%lld %s", *separator, n, n == 1 ? one : many);
+	*separator = ", ";
+}
+
+/* Print which mechanism migrates the TCP connections. */
+static void print_connections_by(json_t *o, const char *between)
+{
+	const char *by = json_string_value(json_object_get(o, "connections_by"));
+
+	if (by)
+		printf("%s%s", between, strcmp(by, "criu") == 0 ? "CRIU" : by);
+}
+
+/* Print the number and size of the program files that the target node lacked. */
+static void print_program(json_t *o, const char *between)
+{
+	json_t *program = json_object_get(o, "program");
+	long long n = json_integer_value(json_object_get(program, "files"));
+	char size[32];
+
+	if (!n)
+		return;
+	print_bytes(json_number_value(json_object_get(program, "bytes")), size, sizeof(size));
+	printf("%s%lld program %s missing on the target, %s", between, n, n == 1 ? "file" : "files", size);
+}
+
+/* If pre-copy could not shorten the downtime, print the reason. */
+static void print_rounds_end(json_t *o)
+{
+	const char *end = json_string_value(json_object_get(o, "rounds_end")) ?: "";
+
+	if (strcmp(end, "steady") == 0 || strcmp(end, "limit") == 0)
+		printf(" (the application dirties memory as fast as it is copied)");
+	else if (strcmp(end, "untracked") == 0)
+		printf(" (this kernel does not track dirty pages)");
+}
+
+static void print_summary(json_t *o, const char *target)
+{
+	json_t *bytes = json_object_get(o, "bytes");
+	const char *separator = ": ";
+	char size[32];
+
+	printf("%s migrated to %s", json_string_value(json_object_get(o, "app")) ?: "the application",
+	       json_string_value(json_object_get(o, "node")) ?: target);
+	print_ms(o, "frozen_ms", "frozen", &separator);
+	print_ms(o, "stall_ms", "stall", &separator);
+	print_ms(o, "total_ms", "total", &separator);
+	print_count(o, "sockets", "socket", "sockets", &separator);
+	print_connections_by(o, " by ");
+	if (json_is_number(bytes)) {
+		print_bytes(json_number_value(bytes), size, sizeof(size));
+		printf("%s%s", separator, size);
+		separator = ", ";
+	}
+	print_count(o, "rounds", "pre-copy iteration", "pre-copy iterations", &separator);
+	print_rounds_end(o);
+	print_count(o, "held_packets", "packet held", "packets held", &separator);
+	print_program(o, separator);
+	printf("\n");
+}
+
+static void print_reason(json_t *r, const char *before)
+{
+	const char *path = json_string_value(json_object_get(r, "path")) ?: "";
+	json_int_t pid = json_integer_value(json_object_get(r, "pid"));
+	json_int_t fd = json_integer_value(json_object_get(r, "fd"));
+
+	printf("%s", before);
+	if (pid)
+		printf("pid %lld ", (long long)pid);
+	if (fd >= 0)
+		printf("fd %lld ", (long long)fd);
+	printf("%s%s%s; %s\n", path, *path || pid ? ": " : "",
+	       json_string_value(json_object_get(r, "reason")) ?: "?",
+	       json_string_value(json_object_get(r, "remedy")) ?: "");
+}
+
+/*
+ * Print the result of a dry run: one line per blocker or, if there is none, notes on what the migration
+ * would change.
+ */
+static int print_refusals(json_t *o, const char *target)
+{
+	json_t *list = json_object_get(o, "refusals"), *r;
+	const char *app = json_string_value(json_object_get(o, "app")) ?: "the application";
+	const char *why = json_string_value(json_object_get(o, "connections_why")) ?: "";
+	size_t i, n = json_array_size(list);
+
+	if (!n) {
+		printf("%s can be migrated to %s", app, target);
+		print_connections_by(o, "; its TCP connections will be migrated by ");
+		printf("%s%s", *why ? ": " : "", why);
+		print_program(o, "; ");
+		printf("\n");
+		json_array_foreach(json_object_get(o, "notes"), i, r) print_reason(r, "note: ");
+		return EXIT_OK;
+	}
+	json_array_foreach(list, i, r) print_reason(r, "");
+	return print_error(EXIT_FAILED, "apply the remedies above, then try again",
+			   "%s cannot be migrated to %s: %zu %s", app, target, n,
+			   n == 1 ? "reason" : "reasons");
+}
+
+static int run_migrate(struct netctl *c)
+{
+	json_t *args = json_object(), *result = NULL, *o;
+	bool dry_run = netctl_option(c, "dry-run") != NULL;
+	int r;
+
+	if (!netctl_put_what(args, c->arg[0])) {
+		json_decref(args);
+		return EXIT_USAGE;
+	}
+	json_object_set_new(args, "node", json_string(c->arg[1]));
+	if (dry_run)
+		json_object_set_new(args, "dry_run", json_true());
+	else
+		netctl_notice_on_interrupt(
+			c, "netctl: the migration continues; follow it with `netctl moves` or abort it with "
+			   "`netctl cancel`");
+	r = netctl_request(c, "migrate", args, print_progress, &result);
+	if (r != EXIT_OK)
+		return r;
+	o = json_array_get(result, 0);
+	if (netctl_json(c, result))
+		r = json_array_size(json_object_get(o, "refusals")) ? EXIT_FAILED : EXIT_OK;
+	else if (dry_run)
+		r = print_refusals(o, c->arg[1]);
+	else if (json_is_false(json_object_get(o, "changed")))
+		printf("unchanged\n");
+	else
+		print_summary(o, c->arg[1]);
+	json_decref(result);
+	return r;
+}
+
+const struct netctl_command cmd_migrate = {
+	.name = "migrate",
+	.summary = "live-migrate a running application to another node",
+	.args = {{.value = "APP|[VIP]:PORT[/udp]|pid:[NODE/]PID", .kind = VALUE_WHAT},
+		 {.value = "NODE", .kind = VALUE_NODE}},
+	.options = {{"dry-run", NULL, VALUE_NONE, NULL, "only check whether the migration is possible"}},
+	.run = run_migrate,
+};
+
+static int run_cancel(struct netctl *c)
+{
+	netctl_slow(c, "netctl: waiting for the current memory dump to finish ...");
+	return netctl_change(c, "cancel", json_pack("{ss}", "app", c->arg[0]),
+			     "migration cancelled; the application continues on", "node");
+}
+
+const struct netctl_command cmd_cancel = {
+	.name = "cancel",
+	.summary = "abort a migration in progress",
+	.args = {{.value = "APP", .kind = VALUE_APP}},
+	.run = run_cancel,
+};

@@ -1,0 +1,350 @@
+// SPDX-License-Identifier: GPL-2.0
+/* netctl export and apply (-f): save the cluster's configuration as netctl commands, and replay them. */
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/jsonline.h"
+#include "userland/lib/util/print.h"
+#include "userland/lib/util/trim.h"
+#include "userland/tools/netctl.h"
+#include "userland/tools/words.h"
+
+/* ---- export ---- */
+
+static const char *text_of(json_t *o, const char *field)
+{
+	return json_string_value(json_object_get(o, field)) ?: "";
+}
+
+static int number_of(json_t *o, const char *field)
+{
+	return (int)json_integer_value(json_object_get(o, field));
+}
+
+/* `words` are the arguments for netctl. This function steals the reference. */
+static void add_command(json_t *list, json_t *words)
+{
+	json_array_append_new(list, json_pack("{so}", "words", words));
+}
+
+static void add_settings(json_t *list, json_t *settings)
+{
+	char value[32];
+	json_t *s;
+	size_t i;
+
+	json_array_foreach(settings, i, s)
+	{
+		if (json_equal(json_object_get(s, "value"), json_object_get(s, "default")))
+			continue;
+		snprintf(value, sizeof(value), "%d", number_of(s, "value"));
+		add_command(list, json_pack("[s s s]", "set", text_of(s, "key"), value));
+	}
+}
+
+static void add_pair(json_t *words, const char *name, const char *value)
+{
+	json_array_append_new(words, json_string(name));
+	json_array_append_new(words, json_string(value));
+}
+
+static void add_vips(json_t *list, json_t *vips)
+{
+	char addr[80];
+	json_t *v, *words;
+	size_t i;
+
+	json_array_foreach(vips, i, v)
+	{
+		snprintf(addr, sizeof(addr), "%s/%d", text_of(v, "addr"), number_of(v, "prefix"));
+		words = json_pack("[s s s]", "vip", "add", addr);
+		if (*text_of(v, "dev"))
+			add_pair(words, "dev", text_of(v, "dev"));
+		if (strcmp(text_of(v, "mode"), "auto"))
+			add_pair(words, "--mode", text_of(v, "mode"));
+		if (!strcmp(text_of(v, "datapath"), "netfilter"))
+			add_pair(words, "--datapath", "netfilter");
+		add_pair(words, "--mac", text_of(v, "mac"));
+		add_command(list, words);
+	}
+}
+
+/* Return true if an administrator assigned the port, rather than a program claiming it. */
+static bool is_pinned(json_t *p)
+{
+	return !strcmp(text_of(p, "state"), "pinned") || !strcmp(text_of(p, "state"), "down");
+}
+
+static bool is_next(json_t *p, json_t *before, int last)
+{
+	/* Load-balanced ports have individual weights and are never merged into a range. */
+	return before && !json_object_get(p, "weight") && !json_object_get(before, "weight") &&
+	       number_of(p, "port") == last + 1 && !strcmp(text_of(p, "vip"), text_of(before, "vip")) &&
+	       !strcmp(text_of(p, "proto"), text_of(before, "proto")) &&
+	       !strcmp(text_of(p, "node"), text_of(before, "node"));
+}
+
+static void add_range(json_t *list, json_t *first, int last)
+{
+	const char *vip = text_of(first, "vip"), *udp = strcmp(text_of(first, "proto"), "udp") ? "" : "/udp";
+	bool v6 = strchr(vip, ':');
+	char port[128], end[16] = "", weight[16];
+	json_t *words;
+
+	if (!first)
+		return;
+	if (last > number_of(first, "port"))
+		snprintf(end, sizeof(end), "-%d", last);
+	snprintf(port, sizeof(port), "%s%s%s:%d%s%s", v6 ? "[" : "", vip, v6 ? "]" : "",
+		 number_of(first, "port"), end, udp);
+	words = json_pack("[s s s s s]", "port", "add", port, "node", text_of(first, "node"));
+	if (json_object_get(first, "weight")) {
+		json_array_append_new(words, json_string("--share"));
+		snprintf(weight, sizeof(weight), "%d", number_of(first, "weight"));
+		add_pair(words, "--weight", weight);
+	}
+	add_command(list, words);
+}
+
+static int compare_ports(const void *a, const void *b)
+{
+	json_t *x = *(json_t *const *)a, *y = *(json_t *const *)b;
+
+	return strcmp(text_of(x, "vip"), text_of(y, "vip"))
+		       ?: strcmp(text_of(x, "proto"), text_of(y, "proto"))
+			       ?: number_of(x, "port") - number_of(y, "port");
+}
+
+static void add_ports(json_t *list, json_t *ports)
+{
+	size_t n = 0, i;
+	json_t **pinned = calloc(json_array_size(ports) + 1, sizeof(*pinned)), *first = NULL, *p;
+	int last = 0;
+
+	json_array_foreach(ports, i, p) if (pinned && is_pinned(p)) pinned[n++] = p;
+	if (n)
+		qsort(pinned, n, sizeof(*pinned), compare_ports);
+	for (i = 0; i < n; i++) {
+		if (!is_next(pinned[i], first, last)) {
+			add_range(list, first, last);
+			first = pinned[i];
+		}
+		last = number_of(pinned[i], "port");
+	}
+	add_range(list, first, last);
+	free(pinned);
+}
+
+static void print_words(json_t *words)
+{
+	json_t *word;
+	size_t i;
+
+	printf("netctl");
+	json_array_foreach(words, i, word)
+	{
+		_free_ char *quoted = words_quote(json_string_value(word));
+
+		printf(" %s", quoted ?: "");
+	}
+	printf("\n");
+}
+
+static int run_export(struct netctl *c)
+{
+	static const struct {
+		const char *cmd;
+		void (*add)(json_t *list, json_t *objects);
+	} parts[] = {{"settings", add_settings}, {"vips", add_vips}, {"ports", add_ports}};
+	json_t *list = json_array(), *o;
+	int r = EXIT_OK;
+	size_t i;
+
+	for (i = 0; i < sizeof(parts) / sizeof(*parts) && r == EXIT_OK; i++) {
+		json_t *objects = NULL;
+
+		r = netctl_request(c, parts[i].cmd, json_pack("{sb}", "given", 1), NULL, &objects);
+		if (r == EXIT_OK)
+			parts[i].add(list, objects);
+		json_decref(objects);
+	}
+	if (r == EXIT_OK && !netctl_json(c, list))
+		json_array_foreach(list, i, o) print_words(json_object_get(o, "words"));
+	json_decref(list);
+	return r;
+}
+
+const struct netctl_command cmd_export = {
+	.name = "export",
+	.summary = "print commands that recreate the cluster's settings, VIPs and pinned ports",
+	.run = run_export,
+};
+
+/* ---- apply ---- */
+
+struct step {
+	struct netctl c;
+	int line;
+	char *text; /* the original text of the line */
+	struct step *next;
+};
+
+static char *read_all(const char *path, const char **why)
+{
+	bool is_stdin = !strcmp(path, "-");
+	FILE *f = is_stdin ? stdin : fopen(path, "re");
+	char *text = NULL, part[4096];
+	size_t size, n;
+	FILE *all = f ? open_memstream(&text, &size) : NULL;
+
+	*why = strerror(errno);
+	if (!all)
+		return NULL;
+	while ((n = fread(part, 1, sizeof(part), f)) > 0)
+		fwrite(part, 1, n, all);
+	*why = ferror(f) ? strerror(errno) : NULL;
+	fclose(all);
+	if (!is_stdin)
+		fclose(f);
+	if (!*why)
+		*why = typed_foreign(text, size);
+	return text;
+}
+
+/* Only idempotent commands are allowed in a file. */
+static bool is_idempotent(const struct netctl_command *cmd)
+{
+	return cmd == &cmd_set || cmd == &cmd_vip_add || cmd == &cmd_vip_del || cmd == &cmd_port_add ||
+	       cmd == &cmd_port_del;
+}
+
+/* For an empty line, returns 0 and sets *out to NULL. */
+static int parse_line(struct netctl *c, char *line, struct step **out)
+{
+	const char *words[WORDS_MAX], *why;
+	char *text = strdup(typed_trim(line));
+	int n = words_split(line, words, &why), skip = n > 0 && !strcmp(words[0], "netctl"), r;
+	struct step *s = n > skip ? calloc(1, sizeof(*s)) : NULL;
+
+	*out = s;
+	if (!s) {
+		free(text);
+		return n < 0 ? print_error(EXIT_USAGE, why, "cannot parse this line") : EXIT_OK;
+	}
+	s->text = text;
+	r = netctl_parse(&s->c, n - skip, words + skip);
+	if (r != EXIT_OK)
+		return r;
+	s->c.json = c->json;
+	if (s->c.help || !is_idempotent(s->c.command))
+		return print_error(EXIT_USAGE, "use set, vip add, vip del, port add or port del",
+				   "'%s' is not allowed in a command file", text);
+	return s->c.command == &cmd_set && !s->c.arg[1]
+		       ? print_error(EXIT_USAGE, "use set KEY VALUE", "set: the value is missing")
+		       : EXIT_OK;
+}
+
+static void free_steps(struct step *s)
+{
+	while (s) {
+		struct step *next = s->next;
+
+		free(s->text);
+		free(s);
+		s = next;
+	}
+}
+
+/* Parse the whole file before anything is changed. The parsed words point into `text`. */
+static int parse_all(struct netctl *c, const char *path, char *text, struct step **first)
+{
+	struct step **end = first;
+	char *line, *rest = typed_start(text);
+	int n = 0, r = EXIT_OK;
+
+	while (r == EXIT_OK && (line = strsep(&rest, "\n"))) {
+		print_where(path, ++n);
+		r = parse_line(c, line, end);
+		if (*end) {
+			(*end)->line = n;
+			end = &(*end)->next;
+		}
+	}
+	print_where(NULL, 0);
+	return r;
+}
+
+static int run_steps(const char *path, struct step *s, json_t *done)
+{
+	int r = EXIT_OK;
+
+	for (; s && r == EXIT_OK; s = s->next) {
+		json_t *result = NULL;
+
+		print_where(path, s->line);
+		s->c.take = &result;
+		r = s->c.command->run(&s->c);
+		if (r == EXIT_OK)
+			json_array_append_new(
+				done,
+				json_pack("{so so}", "command",
+					  json_string(s->text) ?: jsonline_string(s->text, strlen(s->text)),
+					  "changed",
+					  json_boolean(!json_is_false(
+						  json_object_get(json_array_get(result, 0), "changed")))));
+		json_decref(result);
+	}
+	print_where(NULL, 0);
+	return r;
+}
+
+static void show_done(struct netctl *c, json_t *done)
+{
+	bool changed = false;
+	json_t *o;
+	size_t i;
+
+	if (netctl_json(c, done))
+		return;
+	json_array_foreach(done, i, o)
+	{
+		if (!json_is_true(json_object_get(o, "changed")))
+			continue;
+		changed = true;
+		printf("changed: %s\n", text_of(o, "command"));
+	}
+	if (!changed)
+		printf("unchanged\n");
+}
+
+static int run_apply(struct netctl *c)
+{
+	struct step *steps = NULL;
+	const char *path = c->arg[0], *why;
+	_free_ char *text = read_all(path, &why);
+	json_t *done;
+	int r;
+
+	if (why)
+		return print_error(EXIT_FAILED, "specify a file of netctl commands, or - for standard input",
+				   "%s: %s", path, why);
+	r = parse_all(c, path, text, &steps);
+	if (r == EXIT_OK) {
+		done = json_array();
+		r = run_steps(path, steps, done);
+		show_done(c, done);
+		json_decref(done);
+	}
+	free_steps(steps);
+	return r;
+}
+
+const struct netctl_command cmd_apply = {
+	.name = "apply",
+	.summary = "run the commands in a file and report the changes (also: -f FILE)",
+	.args = {{.value = "FILE", .kind = VALUE_FILE}},
+	.run = run_apply,
+};

@@ -1,0 +1,109 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* netctl trace: show each node's verdicts for the packets of a flow in real time. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "userland/lib/util/print.h"
+#include "userland/tools/netctl.h"
+
+static const char *text_of(json_t *o, const char *key)
+{
+	return json_string_value(json_object_get(o, key)) ?: "";
+}
+
+static long long number_of(json_t *o, const char *key)
+{
+	return json_integer_value(json_object_get(o, key));
+}
+
+static void print_line(const json_t *o)
+{
+	json_dumpf(o, stdout, JSON_COMPACT);
+	printf("\n");
+	fflush(stdout);
+}
+
+static void print_packet(struct netctl *c, json_t *e)
+{
+	const char *time = text_of(e, "time"), *verdict = text_of(e, "verdict");
+
+	if (c->json) {
+		print_line(e);
+		return;
+	}
+	printf("%s%.15s%s %s%-8s%s %-6s %s%-7s%s %s", print_on(PRINT_DIM),
+	       strlen(time) > 11 ? time + 11 : time, print_off(PRINT_DIM), print_on(PRINT_BOLD),
+	       text_of(e, "node"), print_off(PRINT_BOLD), text_of(e, "where"), print_on(PRINT_CYAN), verdict,
+	       print_off(PRINT_CYAN), text_of(e, "reason"));
+	if (*text_of(e, "for"))
+		printf(" (%s)", text_of(e, "for"));
+	printf("  :%lld %lld bytes", number_of(e, "client_port"), number_of(e, "bytes"));
+	if (*text_of(e, "flags"))
+		printf(" %s seq %lld", text_of(e, "flags"), number_of(e, "seq"));
+	if (json_is_true(json_object_get(e, "icmp")))
+		printf(" ICMP error for this flow");
+	printf("\n");
+	fflush(stdout);
+}
+
+static void print_nodes(struct netctl *c, json_t *result)
+{
+	static const struct table_column columns[] = {
+		{"NODE", "node", TABLE_BOLD, NULL},
+		{"PACKETS", "packets", TABLE_RIGHT, NULL},
+		{"MISSED", "lost", TABLE_RIGHT, NULL},
+	};
+	json_t *o;
+	size_t i;
+
+	if (!c->json)
+		table_print(stdout, result, columns, N_COLUMNS(columns));
+	else
+		json_array_foreach(result, i, o) print_line(o);
+}
+
+/* Report a node that could not trace the flow, because the output is then incomplete. */
+static int report_node_error(json_t *result)
+{
+	json_t *o;
+	size_t i;
+
+	json_array_foreach(result, i, o) if (*text_of(o, "error")) return print_error(
+		EXIT_FAILED, "stop other traces, and check `netctl nodes` and `netctl vips`",
+		"cannot trace on %s: %s", text_of(o, "node"), text_of(o, "error"));
+	return EXIT_OK;
+}
+
+static int run_trace(struct netctl *c)
+{
+	const char *seconds = netctl_option(c, "seconds");
+	json_t *args = json_object(), *result = NULL;
+	int r = EXIT_USAGE;
+
+	if (!netctl_put_flow(args, c->arg)) {
+		json_decref(args);
+		return r;
+	}
+	if (seconds)
+		json_object_set_new(args, "seconds", json_integer(atoll(seconds)));
+	if (!c->json)
+		fprintf(stderr, "tracing on all nodes%s ...\n", seconds ? "" : "; press Ctrl-C to stop");
+	r = netctl_request(c, "trace", args, print_packet, &result);
+	if (r == EXIT_OK) {
+		print_nodes(c, result);
+		r = report_node_error(result);
+	}
+	json_decref(result);
+	return r;
+}
+
+const struct netctl_command cmd_trace = {
+	.name = "trace",
+	.summary = "show each node's verdicts for the packets of a live flow",
+	.args = {{.value = "CLIENT[:PORT]", .kind = VALUE_PEER},
+		 {.value = "VIP:PORT", .kind = VALUE_PORT},
+		 {.value = "PROTO", .kind = VALUE_CHOICE, .optional = true, .choices = "tcp|udp"}},
+	.options = {{"seconds", "N", VALUE_NUMBER, NULL, "stop after N seconds (default: run until Ctrl-C)"}},
+	.run = run_trace,
+};

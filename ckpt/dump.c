@@ -15,20 +15,13 @@
 #include "ckpt/processes.h"
 #include "ckpt/proc/namespaces.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/clock.h"
 #include "userland/lib/util/grow.h"
 #include "userland/lib/loaders/lo_block.h"
 
 static char *const *migrated_dirs(const struct ckpt_job *j)
 {
 	return j->data_goes ? j->data : NULL;
-}
-
-static int64_t unix_ms(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_REALTIME, &ts);
-	return (int64_t)ts.tv_sec * 1000 + ts.tv_nsec / 1000000;
 }
 
 /*
@@ -100,7 +93,7 @@ int ckpt_dump(struct ckpt_job *j)
 	err = err ?: j->reached(j, CKPT_READY);
 	if (!err) {
 		criu_raise_priority(&criu);
-		j->frozen_at_ms = unix_ms();
+		j->frozen_at_ms = realtime_ms();
 	}
 	/* CRIU freezes all processes. The downtime begins here. */
 	err = err ?: criu_until(&criu, CRIU_ALL_STOPPED);

@@ -100,4 +100,7 @@ int ckpt_restored_wait(struct ckpt_job *j, int fd);
  */
 bool ckpt_can_omit_init(const pid_t *pids, pid_t init, pid_t cmd);
 
+#define HOME_NAMES_TMPFS \
+	"/run/netssi/names" /* tmpfs that backs the private directories away from the home node */
+
 #endif

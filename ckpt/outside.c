@@ -22,6 +22,7 @@
 #include "userland/lib/loaders/lo_block.h"
 #include "userland/lib/proto/manifest.h"
 #include "userland/lib/loaders/open_sockets.h"
+#include "userland/lib/util/clock.h"
 
 #define CLOCK_SLACK_MS 100 /* allowance for clock skew between nodes */
 #define CLOCK_AHEAD_MS 500 /* margin until the resume; setting thousands of TCP clocks is slow */
@@ -175,11 +176,8 @@ static int64_t caught_up_ms; /* amount by which the TCP timestamp clocks have be
 
 static int64_t frozen_ms(const struct ckpt_outside *o)
 {
-	struct timespec ts;
-	int64_t ms;
+	int64_t ms = realtime_ms() - o->frozen_at_ms;
 
-	clock_gettime(CLOCK_REALTIME, &ts);
-	ms = (int64_t)ts.tv_sec * 1000 + ts.tv_nsec / 1000000 - o->frozen_at_ms;
 	return ms < 0 || ms > CKPT_KEEP_S * 1000 ? 0 : ms;
 }
 

@@ -27,38 +27,12 @@
 #include "ckpt/processes.h"
 #include "ckpt/refusals.h"
 #include "ckpt/criu/terminals.h"
+#include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/proto/local_services.h"
 #include "userland/lib/kernel/unix_peer.h"
-
-#define MAX_REFUSALS 64
-
-/* Forked processes share inherited files, so the same refusal can come up repeatedly. */
-static bool refused_already(const struct check *c, const char *path, const char *reason)
-{
-	json_t *r;
-	size_t i;
-
-	json_array_foreach(c->refusals, i, r)
-	{
-		if (strcmp(json_string_value(json_object_get(r, "path")), path) == 0 &&
-		    strcmp(json_string_value(json_object_get(r, "reason")), reason) == 0)
-			return true;
-	}
-	return false;
-}
-
-void check_refuse(struct check *c, pid_t pid, int fd, const char *path, const char *reason,
-		  const char *remedy)
-{
-	if (json_array_size(c->refusals) >= MAX_REFUSALS || refused_already(c, path, reason))
-		return;
-	json_array_append_new(c->refusals,
-			      json_pack("{ss si so si ss}", "reason", reason, "fd", fd, "path",
-					jsonline_string(path, PATH_MAX), "pid", pid, "remedy", remedy));
-}
 
 /* If the refusal was a duplicate, the last entry already has its peer name. */
 void check_set_peer_name(struct check *c, const char *who)
@@ -67,11 +41,6 @@ void check_set_peer_name(struct check *c, const char *who)
 
 	if (last && !json_object_get(last, "with"))
 		json_object_set_new(last, "with", json_string(who));
-}
-
-void check_refuse_fd(struct check *c, const struct ckpt_fd *f, const char *reason, const char *remedy)
-{
-	check_refuse(c, f->pid, f->fd, f->link, reason, remedy);
 }
 
 /* ---- anonymous inodes ------------------------------------------------------------------------- */
@@ -454,18 +423,7 @@ static void check_fd(void *arg, const struct ckpt_fd *f)
 
 static int tracer_of(pid_t pid)
 {
-	char path[64], line[256];
-	int tracer = 0;
-	FILE *f;
-
-	snprintf(path, sizeof(path), "/proc/%d/status", pid);
-	f = fopen(path, "re");
-	while (f && fgets(line, sizeof(line), f))
-		if (sscanf(line, "TracerPid: %d", &tracer) == 1)
-			break;
-	if (f)
-		fclose(f);
-	return tracer;
+	return (int)procfs_status(pid, "TracerPid", 0, 0);
 }
 
 pid_t ckpt_tracer(const pid_t *pids)
@@ -511,15 +469,7 @@ bool ckpt_all_traced(const pid_t *pids)
 
 char ckpt_state(pid_t tid)
 {
-	char path[64], stat[512] = "", *end;
-	_close_ int fd = -1;
-
-	snprintf(path, sizeof(path), "/proc/%d/stat", tid);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
-	if (fd < 0 || read(fd, stat, sizeof(stat) - 1) <= 0)
-		return 'X';
-	end = strrchr(stat, ')');
-	return end && end[1] ? end[2] : 'X';
+	return procfs_stat(tid).state;
 }
 
 static bool is_stopped(pid_t tid)
@@ -549,17 +499,15 @@ static void check_code(struct check *c, pid_t pid, const char *rights)
 /* Checks for memory that is shared with a device or with outside processes. */
 static void check_maps(struct check *c, pid_t pid)
 {
-	char path[64], line[PATH_MAX + 128], file[PATH_MAX], rights[5];
+	_procfs_ struct procfs maps = procfs_open(pid, "maps");
+	struct procfs_map map;
 	bool code = false;
-	FILE *f;
 
-	snprintf(path, sizeof(path), "/proc/%d/maps", pid);
-	f = fopen(path, "re");
-	while (f && fgets(line, sizeof(line), f)) {
-		file[0] = rights[0] = '\0';
-		sscanf(line, "%*s %4s %*s %*s %*s %4095[^\n]", rights, file);
-		if (!code && rights[0] && rights[2] == 'x') {
-			check_code(c, pid, rights);
+	while (procfs_next_map(&maps, &map)) {
+		const char *file = map.path;
+
+		if (!code && map.perms[2] == 'x') {
+			check_code(c, pid, map.perms);
 			code = true;
 		}
 		if (!*file)
@@ -578,8 +526,6 @@ static void check_maps(struct check *c, pid_t pid)
 			check_refuse(c, pid, -1, file, "an io_uring instance cannot be migrated",
 				     "restart the application without --calls all");
 	}
-	if (f)
-		fclose(f);
 }
 
 json_t *ckpt_check(const pid_t *pids, const uint64_t pipes[3], char *const *data, pid_t root, bool ipc_host,

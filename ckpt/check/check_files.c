@@ -13,6 +13,7 @@
 
 #include "ckpt/check/check.h"
 #include "ckpt/proc/files.h"
+#include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 
 #define DELETED " (deleted)"
@@ -25,40 +26,25 @@ int check_stat_inside(pid_t pid, const char *path, struct stat *st)
 	return stat(inside, st);
 }
 
-bool check_cut_deleted(char *path)
-{
-	size_t len = strlen(path), word = strlen(DELETED);
-
-	if (path[0] != '/' || len <= word || strcmp(path + len - word, DELETED) != 0)
-		return false;
-	path[len - word] = '\0';
-	return true;
-}
-
 /* ---- watches ---------------------------------------------------------------------------------- */
 
 /* CRIU reopens watched files by handle. Overlayfs supports handles only when mounted with nfs_export. */
 static bool lacks_file_handles(pid_t pid, unsigned int device)
 {
-	char path[64], line[PATH_MAX], mount[PATH_MAX], inside[PATH_MAX + 32];
+	_procfs_ struct procfs mounts = procfs_open(pid, "mountinfo");
+	struct procfs_mount mount;
 	struct file_handle none = {.handle_bytes = 0};
-	unsigned int major_nr, minor_nr;
-	bool without = false;
+	char inside[PATH_MAX + 32];
 	int id;
-	FILE *f;
 
-	snprintf(path, sizeof(path), "/proc/%d/mountinfo", pid);
-	f = fopen(path, "re");
-	while (f && !without && fgets(line, sizeof(line), f)) {
-		if (sscanf(line, "%*d %*d %u:%u %*s %4095s", &major_nr, &minor_nr, mount) != 3 ||
-		    (major_nr << 20 | minor_nr) != device || !strstr(line, " - overlay "))
+	while (procfs_next_mount(&mounts, &mount)) {
+		if (mount.device != device || strcmp(mount.type, "overlay") != 0)
 			continue;
-		snprintf(inside, sizeof(inside), "/proc/%d/root%s", pid, mount);
-		without = name_to_handle_at(AT_FDCWD, inside, &none, &id, 0) < 0 && errno == EOPNOTSUPP;
+		snprintf(inside, sizeof(inside), "/proc/%d/root%s", pid, mount.path);
+		if (name_to_handle_at(AT_FDCWD, inside, &none, &id, 0) < 0 && errno == EOPNOTSUPP)
+			return true;
 	}
-	if (f)
-		fclose(f);
-	return without;
+	return false;
 }
 
 bool check_watches(const struct ckpt_fd *f)
@@ -82,17 +68,6 @@ bool check_watches(const struct ckpt_fd *f)
 }
 
 /* ---- data directories ---- */
-
-bool check_in_data_dirs(char *const *dirs, const char *path)
-{
-	for (; dirs && *dirs; dirs++) {
-		size_t len = strlen(*dirs);
-
-		if (strncmp(path, *dirs, len) == 0 && (path[len] == '/' || !path[len]))
-			return true;
-	}
-	return false;
-}
 
 bool check_is_sqlite(const struct ckpt_fd *f)
 {
@@ -125,21 +100,14 @@ void check_database(struct check *c, const struct ckpt_fd *f)
 
 void check_mounts(struct check *c, pid_t pid, char *const *data)
 {
-	char path[64], line[PATH_MAX], mount[PATH_MAX];
-	FILE *f;
+	_procfs_ struct procfs mounts = procfs_open(pid, "mountinfo");
+	struct procfs_mount mount;
 
-	snprintf(path, sizeof(path), "/proc/%d/mountinfo", pid);
-	f = data && *data ? fopen(path, "re") : NULL;
-	while (f && fgets(line, sizeof(line), f)) {
-		if (sscanf(line, "%*d %*d %*s %*s %4095s", mount) != 1)
-			continue;
-		files_unescape(mount);
-		if (check_in_data_dirs(data, mount))
-			check_refuse(c, pid, -1, mount,
+	while (data && *data && procfs_next_mount(&mounts, &mount)) {
+		if (check_in_data_dirs(data, mount.path))
+			check_refuse(c, pid, -1, mount.path,
 				     "a file system mounted inside a data directory would not be migrated",
 				     "unmount it, or pass each of the neighbouring directories to --data "
 				     "separately");
 	}
-	if (f)
-		fclose(f);
 }

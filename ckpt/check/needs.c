@@ -28,6 +28,7 @@
 #include "ckpt/sockets/multicast.h"
 #include "ckpt/files/paths.h"
 #include "ckpt/refusals.h"
+#include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/util/jsonline.h"
@@ -368,23 +369,20 @@ static void add_mapped(struct files *fs, const char *path, const struct stat *st
 
 static void add_maps(struct files *fs, pid_t pid)
 {
-	char path[64], line[PATH_MAX + 128], file[PATH_MAX], last[PATH_MAX] = "", rights[5];
+	_procfs_ struct procfs maps = procfs_open(pid, "maps");
+	struct procfs_map map;
+	char last[PATH_MAX] = "";
 	struct stat st;
-	FILE *f;
 
-	snprintf(path, sizeof(path), "/proc/%d/maps", pid);
-	f = fopen(path, "re");
-	while (f && fgets(line, sizeof(line), f)) {
-		file[0] = '\0';
-		if (sscanf(line, "%*s %4s %*s %*s %*s %4095[^\n]", rights, file) != 2 ||
-		    strcmp(file, last) == 0)
+	while (procfs_next_map(&maps, &map)) {
+		char *file = map.path;
+
+		if (!*file || strcmp(file, last) == 0)
 			continue;
 		snprintf(last, sizeof(last), "%s", file);
 		if (!check_cut_deleted(file) && file[0] == '/' && check_stat_inside(pid, file, &st) == 0)
-			add_mapped(fs, file, &st, rights[3] == 's' && rights[1] == 'w');
+			add_mapped(fs, file, &st, procfs_map_writes_file(&map));
 	}
-	if (f)
-		fclose(f);
 }
 
 static void add_cwd(struct files *fs, pid_t pid)

@@ -17,6 +17,7 @@
 #include "ckpt/check/proctree.h"
 #include "ckpt/sockets/open.h"
 #include "ckpt/sockets/sockets.h"
+#include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 
 /* ---- processes ------------------------------------------------------------------------------------ */
@@ -53,19 +54,12 @@ static void take_line(struct proctree_process *p, const char *line, bool *ended)
  */
 static int read_process(pid_t pid, struct proctree_process *p)
 {
-	_free_ char *line = NULL;
+	_procfs_ struct procfs status = procfs_open(pid, "status");
 	bool ended = false;
-	size_t size = 0;
-	char path[64];
-	FILE *f;
 
 	*p = (struct proctree_process){0};
-	snprintf(path, sizeof(path), "/proc/%d/status", pid);
-	f = fopen(path, "re");
-	while (f && !p->threads && getline(&line, &size, f) > 0)
-		take_line(p, line, &ended);
-	if (f)
-		fclose(f);
+	while (!p->threads && procfs_next_line(&status))
+		take_line(p, status.line, &ended);
 	p->headless = ended && p->threads > 1;
 	if (ended && !p->headless)
 		p->threads = 0;

@@ -24,6 +24,7 @@
 
 #include "ckpt/datadir/data.h"
 #include "ckpt/datadir/data_int.h"
+#include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/safe_path.h"
 
@@ -206,22 +207,12 @@ static void mark_mapping(struct list *l, const char *dir, char *path, uint64_t i
 
 static void mark_process(struct list *l, const char *dir, const char *pid)
 {
-	char path[64], line[PATH_MAX + 128], perms[8];
-	unsigned long ino;
-	int at;
-	FILE *f;
+	_procfs_ struct procfs maps = procfs_open(atoi(pid), "maps");
+	struct procfs_map map;
 
-	snprintf(path, sizeof(path), "/proc/%.16s/maps", pid);
-	f = fopen(path, "re");
-	while (f && fgets(line, sizeof(line), f)) {
-		line[strcspn(line, "\n")] = '\0';
-		at = 0;
-		if (sscanf(line, "%*s %7s %*s %*s %lu %n", perms, &ino, &at) == 2 && at && perms[1] == 'w' &&
-		    perms[3] == 's')
-			mark_mapping(l, dir, line + at, ino);
-	}
-	if (f)
-		fclose(f);
+	while (procfs_next_map(&maps, &map))
+		if (procfs_map_writes_file(&map))
+			mark_mapping(l, dir, map.path, map.inode);
 }
 
 static void mark_mapped(struct list *l, const char *dir)

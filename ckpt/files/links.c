@@ -16,7 +16,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "ckpt/check/check.h"
+#include "ckpt/files/file_checks.h"
 #include "ckpt/proc/files.h"
 #include "ckpt/files/paths.h"
 #include "userland/lib/util/safe_path.h"

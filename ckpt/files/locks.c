@@ -12,7 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "ckpt/check/check.h"
+#include "ckpt/files/file_checks.h"
 #include "ckpt/criu/criu_files.h"
 #include "ckpt/criu/criu_image.h"
 #include "ckpt/files/paths.h"

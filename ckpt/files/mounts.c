@@ -12,11 +12,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "ckpt/check/check.h"
+#include "ckpt/files/file_checks.h"
 #include "ckpt/datadir/data.h"
 #include "ckpt/proc/files.h"
-#include "ckpt/external/home_names.h"
+#include "ckpt/job.h"
 #include "ckpt/refusals.h"
+#include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 
 #define OWN_MOUNT "the program mounted this file system itself, and it cannot be migrated"
@@ -36,22 +37,17 @@ static int open_mounts(pid_t pid)
 }
 
 /* Returns {"DEVICE ROOT MOUNTPOINT": MOUNTPOINT}, with the kernel's escapes intact. */
-static json_t *read_mounts(int fd)
+static json_t *read_mounts(pid_t pid)
 {
-	FILE *f = fd < 0 ? NULL : fdopen(fd, "r");
+	_procfs_ struct procfs mounts = procfs_open(pid, "mountinfo");
+	struct procfs_mount mount;
 	json_t *all = json_object();
-	_free_ char *line = NULL;
-	int key, at, end;
-	size_t room = 0;
+	char key[2 * PATH_MAX + 16];
 
-	while (f && getline(&line, &room, f) > 0) {
-		if (sscanf(line, "%*d %*d %n%*s %*s %n%*s%n", &key, &at, &end) < 0)
-			continue;
-		line[end] = '\0';
-		json_object_set_new_nocheck(all, line + key, json_string_nocheck(line + at));
+	while (procfs_next_mount(&mounts, &mount)) {
+		snprintf(key, sizeof(key), "%u %s %s", mount.device, mount.root, mount.path);
+		json_object_set_new_nocheck(all, key, json_string_nocheck(mount.path));
 	}
-	if (f)
-		fclose(f);
 	return all;
 }
 
@@ -78,16 +74,15 @@ static const char *home_tmpfs_key(json_t *app)
 
 static void compare_mounts(struct check *c, pid_t pid)
 {
-	json_t *app = read_mounts(open_mounts(pid)), *node = read_mounts(open_mounts(getpid())), *at;
+	json_t *app = read_mounts(pid), *node = read_mounts(0), *at;
 	const char *key, *names = home_tmpfs_key(app);
-	char path[PATH_MAX];
 
 	json_object_foreach(app, key, at)
 	{
-		if (json_object_get(node, key) || is_ours(json_string_value(at), key, names))
+		const char *path = json_string_value(at);
+
+		if (json_object_get(node, key) || is_ours(path, key, names))
 			continue;
-		snprintf(path, sizeof(path), "%s", json_string_value(at));
-		files_unescape(path);
 		if (!check_in_data_dirs(c->data, path)) /* check_mounts() reports those */
 			check_refuse(c, pid, -1, path, OWN_MOUNT, REMEDY);
 	}

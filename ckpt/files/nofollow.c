@@ -15,6 +15,7 @@
 
 #include "ckpt/proc/files.h"
 #include "ckpt/files/paths.h"
+#include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/grow.h"
 
 static struct {
@@ -32,19 +33,15 @@ static int set_nosymfollow(const char *mount, unsigned int flags, bool on)
 
 static void save_nosymfollow_mounts(void)
 {
-	char line[2 * PATH_MAX], mount[PATH_MAX], options[256];
-	FILE *f = fopen("/proc/self/mountinfo", "re");
+	_procfs_ struct procfs mounts = procfs_open(0, "mountinfo");
+	struct procfs_mount mount;
 
-	while (f && fgets(line, sizeof(line), f)) {
-		if (sscanf(line, "%*d %*d %*s %*s %4095s %255s", mount, options) != 2 ||
-		    !strstr(options, "nosymfollow"))
+	while (procfs_next_mount(&mounts, &mount)) {
+		if (!strstr(mount.options, "nosymfollow"))
 			continue;
-		files_unescape(mount);
 		own.mounts = grow(own.mounts, &own.size, own.n * sizeof(char *), sizeof(char *));
-		own.mounts[own.n++] = strdup(mount);
+		own.mounts[own.n++] = strdup(mount.path);
 	}
-	if (f)
-		fclose(f);
 }
 
 int ckpt_nofollow(bool on)

@@ -25,6 +25,7 @@
 #include "ckpt/files/paths.h"
 #include "ckpt/files/owners.h"
 #include "ckpt/criu/terminals.h"
+#include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
 #include "userland/lib/util/safe_path.h"
@@ -401,9 +402,9 @@ struct opened {
 	struct names *names, *were; /* were holds the original paths; empty if none changed */
 	struct owners *owners;	    /* NULL if the images have no owners file */
 	pid_t pid;
-	FILE *maps;
-	unsigned long long start, end; /* range of the last line read from maps */
-	char wrong[PATH_MAX];	       /* path of a file that failed verification */
+	struct procfs maps;
+	struct procfs_map map; /* range of the last line read from maps */
+	char wrong[PATH_MAX];  /* path of a file that failed verification */
 	const char *why;
 };
 
@@ -516,14 +517,11 @@ static void verify_cwd_and_root(void *arg, struct rpc_reader m)
  */
 static void mapped_at(struct opened *o, uint64_t address, char link[96])
 {
-	char line[PATH_MAX + 128];
-
-	while (address >= o->end && fgets(line, sizeof(line), o->maps))
-		if (sscanf(line, "%llx-%llx", &o->start, &o->end) != 2)
-			break;
+	while (address >= o->map.end && procfs_next_map(&o->maps, &o->map))
+		;
 	/* The link, unlike the maps line, contains no escapes. */
-	snprintf(link, 96, "/proc/%d/map_files/%llx-%llx", o->pid, o->start, o->end);
-	if (address < o->start || address >= o->end)
+	snprintf(link, 96, "/proc/%d/map_files/%lx-%lx", o->pid, o->map.start, o->map.end);
+	if (address < o->map.start || address >= o->map.end)
 		*link = '\0';
 }
 
@@ -536,9 +534,9 @@ static void verify_mapping(struct opened *o, struct rpc_reader m)
 
 	if (!n)
 		return;
-	snprintf(link, sizeof(link), "/proc/%d/maps", o->pid);
-	o->maps = o->maps ?: fopen(link, "re");
-	if (!o->maps)
+	if (!o->maps.file)
+		o->maps = procfs_open(o->pid, "maps");
+	if (!o->maps.file)
 		return;
 	mapped_at(o, criu_field(m, MAPPING_START).value, link);
 	compare(o, n, link);
@@ -578,10 +576,8 @@ static int verify_process(struct opened *o, pid_t pid)
 	err = err ?: each_message(o->names, image, CRIU_IMAGE_FS, verify_cwd_and_root, o);
 	snprintf(image, sizeof(image), "mm-%d.img", inner);
 	err = err ?: each_message(o->names, image, CRIU_IMAGE_MM, verify_mappings, o);
-	if (o->maps)
-		fclose(o->maps);
-	o->maps = NULL;
-	o->start = o->end = 0;
+	procfs_close(&o->maps);
+	o->map = (struct procfs_map){0};
 	return err;
 }
 

@@ -18,9 +18,10 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
-#include "ckpt/check/check.h"
+#include "ckpt/files/file_checks.h"
 #include "ckpt/error.h"
 #include "ckpt/proc/fds.h"
+#include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/copy_range.h"
 #include "userland/lib/util/jsonline.h"
@@ -70,18 +71,7 @@ void runfiles_each_parent(const char *path, runfiles_dir_fn *fn, void *arg)
 
 static pid_t parent_of(pid_t pid)
 {
-	char path[64], line[256];
-	pid_t parent = 0;
-	FILE *f;
-
-	snprintf(path, sizeof(path), "/proc/%d/status", pid);
-	f = fopen(path, "re");
-	while (f && fgets(line, sizeof(line), f))
-		if (sscanf(line, "PPid: %d", &parent) == 1)
-			break;
-	if (f)
-		fclose(f);
-	return parent;
+	return procfs_stat(pid).parent;
 }
 
 /*

@@ -12,8 +12,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "ckpt/check/check.h"
+#include "ckpt/files/file_checks.h"
 #include "ckpt/proc/files.h"
+#include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 
 struct handle {
@@ -24,20 +25,13 @@ struct handle {
 /* Opens a directory on the file system with this device number. Returns the fd or -1. */
 static int open_mount(unsigned int device)
 {
-	char line[PATH_MAX + 128], at[PATH_MAX];
-	FILE *f = fopen("/proc/self/mountinfo", "re");
-	unsigned int major_nr, minor_nr;
+	_procfs_ struct procfs mounts = procfs_open(0, "mountinfo");
+	struct procfs_mount mount;
 	int fd = -1;
 
-	while (f && fd < 0 && fgets(line, sizeof(line), f)) {
-		if (sscanf(line, "%*d %*d %u:%u %*s %4095s", &major_nr, &minor_nr, at) != 3 ||
-		    (major_nr << 20 | minor_nr) != device)
-			continue;
-		files_unescape(at);
-		fd = open(at, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	}
-	if (f)
-		fclose(f);
+	while (fd < 0 && procfs_next_mount(&mounts, &mount))
+		if (mount.device == device)
+			fd = open(mount.path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	return fd;
 }
 

@@ -7,17 +7,11 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "userland/lib/util/clock.h"
+
 #define MIN_BYTES      4096 /* smaller blocks are not compressed */
 #define PROBE_INTERVAL 16   /* blocks between trials of the slower mode */
 #define FAST	       4    /* LZ4 acceleration: slightly larger output in half the time */
-
-static int64_t now_ns(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return (int64_t)ts.tv_sec * 1000000000 + ts.tv_nsec;
-}
 
 int pack_new(struct pack *p)
 {
@@ -47,7 +41,7 @@ size_t pack_block(struct pack *p, const char *data, size_t len)
 {
 	int n = 0;
 
-	p->since_ns = now_ns();
+	p->since_ns = monotonic_ns();
 	p->packed = len >= MIN_BYTES && should_compress(p);
 	if (p->packed)
 		n = LZ4_compress_fast(data, p->buf, (int)len, (int)pack_bound(), FAST);
@@ -56,7 +50,7 @@ size_t pack_block(struct pack *p, const char *data, size_t len)
 
 void pack_sent(struct pack *p, size_t len)
 {
-	double cost = (double)(now_ns() - p->since_ns) / (double)len, *mean = &p->cost[p->packed];
+	double cost = (double)(monotonic_ns() - p->since_ns) / (double)len, *mean = &p->cost[p->packed];
 
 	if (len < MIN_BYTES)
 		return;

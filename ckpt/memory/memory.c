@@ -17,11 +17,11 @@
 #include <unistd.h>
 
 #include "ckpt/memory/memory.h"
+#include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/kernel/soft_dirty.h"
 
-#define BATCH	   512 /* iovecs per process_madvise() call */
-#define START_DATA 45  /* field number in /proc/PID/stat */
+#define BATCH 512 /* iovecs per process_madvise() call */
 
 bool ckpt_can_track_dirty(void)
 {
@@ -31,18 +31,7 @@ bool ckpt_can_track_dirty(void)
 /* Returns a field of /proc/PID/status, in kB. */
 static uint64_t status_kb(pid_t pid, const char *field)
 {
-	char path[64], line[256];
-	uint64_t kb = 0;
-	FILE *f;
-
-	snprintf(path, sizeof(path), "/proc/%d/status", pid);
-	f = fopen(path, "re");
-	while (f && !kb && fgets(line, sizeof(line), f))
-		if (strncmp(line, field, strlen(field)) == 0)
-			sscanf(line + strlen(field), " %" SCNu64, &kb);
-	if (f)
-		fclose(f);
-	return kb;
+	return (uint64_t)procfs_status(pid, field, 0, 0);
 }
 
 uint64_t ckpt_memory(const pid_t *pids)
@@ -50,7 +39,7 @@ uint64_t ckpt_memory(const pid_t *pids)
 	uint64_t kb = 0;
 
 	for (const pid_t *p = pids; p && *p; p++)
-		kb += status_kb(*p, "RssAnon:") + status_kb(*p, "RssShmem:");
+		kb += status_kb(*p, "RssAnon") + status_kb(*p, "RssShmem");
 	return kb << 10;
 }
 
@@ -86,24 +75,18 @@ static unsigned int split_process(pid_t pid, size_t huge)
 {
 	_close_ int pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
 	unsigned int found = 0;
-	uintptr_t start = 0, end = 0, a, b;
-	char path[64], line[512];
+	_procfs_ struct procfs smaps = procfs_open(pid, "smaps");
+	struct procfs_map map = {0}, next;
 	uint64_t kb;
-	FILE *f;
 
-	snprintf(path, sizeof(path), "/proc/%d/smaps", pid);
-	f = pidfd < 0 ? NULL : fopen(path, "re");
-	while (f && fgets(line, sizeof(line), f)) {
-		if (sscanf(line, "%" SCNxPTR "-%" SCNxPTR " ", &a, &b) == 2) {
-			start = a;
-			end = b;
-		} else if (sscanf(line, "AnonHugePages: %" SCNu64, &kb) == 1 && kb) {
+	while (pidfd >= 0 && procfs_next_line(&smaps)) {
+		if (procfs_parse_map(smaps.line, &next)) {
+			map = next;
+		} else if (sscanf(smaps.line, "AnonHugePages: %" SCNu64, &kb) == 1 && kb) {
 			found += (unsigned int)(kb * 1024 / huge);
-			split_range(pidfd, start, end, huge);
+			split_range(pidfd, map.start, map.end, huge);
 		}
 	}
-	if (f)
-		fclose(f);
 	return found;
 }
 
@@ -129,18 +112,7 @@ unsigned int ckpt_split_huge(const pid_t *pids)
  */
 static uintptr_t data_segment_start(pid_t pid)
 {
-	char path[64], line[2048] = "";
-	_close_ int fd = -1;
-	char *at;
-
-	snprintf(path, sizeof(path), "/proc/%d/stat", pid);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
-	if (fd < 0 || read(fd, line, sizeof(line) - 1) <= 0)
-		return 0;
-	at = strrchr(line, ')'); /* end of field 2 */
-	for (int field = 2; at && field < START_DATA; field++)
-		at = strchr(at + 1, ' ');
-	return at ? strtoul(at + 1, NULL, 10) : 0;
+	return procfs_stat(pid).start_data;
 }
 
 void ckpt_mark(const pid_t *pids)

@@ -7,25 +7,7 @@
 #include <netinet/in.h>
 #include <sys/socket.h>
 
-static int each_of(struct nl *nl, int family, int protocol, uint32_t states, mnl_cb_t cb, void *arg)
-{
-	char buf[MNL_NLMSG_HDRLEN + 128] __attribute__((aligned(8)));
-	struct nlmsghdr *nlh = mnl_nlmsg_put_header(buf);
-	struct inet_diag_req_v2 *rq = mnl_nlmsg_put_extra_header(nlh, sizeof(*rq));
-	int err;
-
-	nlh->nlmsg_type = SOCK_DIAG_BY_FAMILY;
-	nlh->nlmsg_flags = NLM_F_DUMP;
-	rq->sdiag_family = (uint8_t)family;
-	rq->sdiag_protocol = (uint8_t)protocol;
-	rq->idiag_states = states;
-	err = nl_talk(nl, nlh, cb, arg);
-	/*
-	 * The IPv4 query already found the protocol's diag handler, so ENOENT means that the kernel lacks
-	 * IPv6.
-	 */
-	return family == AF_INET6 && err == -ENOENT ? 0 : err;
-}
+#include "userland/lib/kernel/sock_diag.h"
 
 /*
  * The kernel sizes its connection hash table by the amount of memory, and walking it takes about a
@@ -54,8 +36,8 @@ int diag_each(int protocol, uint32_t states, bool keys, mnl_cb_t cb, void *arg)
 	if (protocol == IPPROTO_TCP)
 		err = each_tcp(nl, states, keys, cb, arg);
 	else
-		err = each_of(nl, AF_INET, protocol, states, cb, arg)
-			      ?: each_of(nl, AF_INET6, protocol, states, cb, arg);
+		err = sock_diag_each(nl, AF_INET, protocol, states, cb, arg)
+			      ?: sock_diag_each(nl, AF_INET6, protocol, states, cb, arg);
 	nl_close(nl);
 	return err;
 }

@@ -13,6 +13,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 
 static int by_name(const void *a, const void *b)
@@ -99,23 +100,18 @@ static pid_t innermost(const char *line)
 
 pid_t fds_inner_ids(pid_t pid, pid_t *group, pid_t *session)
 {
-	char path[64], line[256];
+	_procfs_ struct procfs status = procfs_open(pid, "status");
 	pid_t inner = 0;
-	FILE *f;
 
 	*group = *session = 0;
-	snprintf(path, sizeof(path), "/proc/%d/status", pid);
-	f = fopen(path, "re");
-	while (f && !*session && fgets(line, sizeof(line), f)) {
-		if (strncmp(line, "NSpid:", 6) == 0)
-			inner = innermost(line);
-		else if (strncmp(line, "NSpgid:", 7) == 0)
-			*group = innermost(line);
-		else if (strncmp(line, "NSsid:", 6) == 0)
-			*session = innermost(line);
+	while (!*session && procfs_next_line(&status)) {
+		if (strncmp(status.line, "NSpid:", 6) == 0)
+			inner = innermost(status.line);
+		else if (strncmp(status.line, "NSpgid:", 7) == 0)
+			*group = innermost(status.line);
+		else if (strncmp(status.line, "NSsid:", 6) == 0)
+			*session = innermost(status.line);
 	}
-	if (f)
-		fclose(f);
 	return inner;
 }
 
@@ -129,18 +125,7 @@ pid_t fds_inner_pid(pid_t pid)
 /* The owner of /proc/PID cannot be used, because it is root for a non-dumpable process. */
 uid_t fds_user(pid_t pid)
 {
-	char path[64], line[256];
-	uid_t uid = (uid_t)-1;
-	FILE *f;
-
-	snprintf(path, sizeof(path), "/proc/%d/status", pid);
-	f = fopen(path, "re");
-	while (f && fgets(line, sizeof(line), f))
-		if (sscanf(line, "Uid: %*u %u", &uid) == 1)
-			break;
-	if (f)
-		fclose(f);
-	return uid;
+	return (uid_t)procfs_status(pid, "Uid", 1, -1);
 }
 
 int fds_info(const struct ckpt_fd *f, const char *format)

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "ckpt/proc/fds.h"
+#include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 
 #define LOGS "/var/log"
@@ -63,22 +64,17 @@ static void visit_fds(const struct walk *w)
 static void visit_maps(const struct walk *w)
 {
 	_close_ int dir = open_in_proc(w->pid, "map_files");
-	char path[64], line[PATH_MAX + 128], link[64], name[PATH_MAX], last[PATH_MAX] = "";
-	unsigned long long start, end;
-	FILE *f;
+	_procfs_ struct procfs maps = procfs_open(w->pid, "maps");
+	struct procfs_map map;
+	char link[64], last[PATH_MAX] = "";
 
-	snprintf(path, sizeof(path), "/proc/%d/maps", w->pid);
-	f = fopen(path, "re");
-	while (f && fgets(line, sizeof(line), f)) {
-		if (sscanf(line, "%llx-%llx %*s %*s %*s %*s %4095[^\n]", &start, &end, name) != 3 ||
-		    name[0] != '/' || strcmp(name, last) == 0)
+	while (procfs_next_map(&maps, &map)) {
+		if (map.path[0] != '/' || strcmp(map.path, last) == 0)
 			continue;
-		strcpy(last, name);
-		snprintf(link, sizeof(link), "%llx-%llx", start, end);
+		snprintf(last, sizeof(last), "%s", map.path);
+		snprintf(link, sizeof(link), "%lx-%lx", map.start, map.end);
 		visit_link(w, dir, link, -1);
 	}
-	if (f)
-		fclose(f);
 }
 
 void files_each(const pid_t *pids, void (*fn)(void *arg, const struct ckpt_file *f), void *arg)
@@ -92,22 +88,6 @@ void files_each(const pid_t *pids, void (*fn)(void *arg, const struct ckpt_file 
 		visit_fds(&w);
 		visit_maps(&w);
 	}
-}
-
-void files_unescape(char *path)
-{
-	unsigned int c;
-	char *to = path;
-
-	for (; *path; to++) {
-		if (*path == '\\' && sscanf(path + 1, "%3o", &c) == 1) {
-			*to = (char)c;
-			path += 4;
-		} else {
-			*to = *path++;
-		}
-	}
-	*to = '\0';
 }
 
 bool files_is_log(const char *path)
@@ -128,5 +108,26 @@ bool files_is_virtual(const char *path)
 	for (size_t i = 0; i < sizeof(roots) / sizeof(roots[0]); i++)
 		if (strncmp(path, roots[i], strlen(roots[i])) == 0 && strchr("/", path[strlen(roots[i])]))
 			return true;
+	return false;
+}
+
+bool check_cut_deleted(char *path)
+{
+	size_t len = strlen(path), word = strlen(DELETED);
+
+	if (path[0] != '/' || len <= word || strcmp(path + len - word, DELETED) != 0)
+		return false;
+	path[len - word] = '\0';
+	return true;
+}
+
+bool check_in_data_dirs(char *const *dirs, const char *path)
+{
+	for (; dirs && *dirs; dirs++) {
+		size_t len = strlen(*dirs);
+
+		if (strncmp(path, *dirs, len) == 0 && (path[len] == '/' || !path[len]))
+			return true;
+	}
 	return false;
 }

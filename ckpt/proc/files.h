@@ -26,7 +26,9 @@ bool files_is_virtual(const char *path);
 /* Returns true if the path is below /var/log, even if /var/log is a symlink to another disk. */
 bool files_is_log(const char *path);
 
-/* Decodes the \NNN escapes in a mount point from mountinfo. */
-void files_unescape(char *path);
+/* If `path` is an absolute path ending in " (deleted)", strips that suffix and returns true. */
+bool check_cut_deleted(char *path);
+/* Returns true if `path` is one of `dirs` or is below one. */
+bool check_in_data_dirs(char *const *dirs, const char *path);
 
 #endif

@@ -10,18 +10,12 @@
 #include <unistd.h>
 
 #include "ckpt/job.h"
+#include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 
 static pid_t parent_of(pid_t pid)
 {
-	char path[64], stat[512] = "", *end;
-	_close_ int fd = -1;
-	pid_t parent;
-
-	snprintf(path, sizeof(path), "/proc/%d/stat", pid);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
-	end = fd >= 0 && read(fd, stat, sizeof(stat) - 1) > 0 ? strrchr(stat, ')') : NULL;
-	return end && sscanf(end, ") %*c %d", &parent) == 1 ? parent : 0;
+	return procfs_stat(pid).parent;
 }
 
 static bool depends_on_init(pid_t pid, pid_t init)

@@ -18,7 +18,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#include "ckpt/check/check.h"
+#include "ckpt/sockets/socket_checks.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/kernel/interface.h"
 

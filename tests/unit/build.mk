@@ -2,3 +2,4 @@
 # Unit tests. Each component lists its tests in a separate makefile fragment.
 include $(filter-out tests/unit/build.mk,$(sort $(wildcard tests/unit/*.mk)))
 UNIT_TESTS += tests/unit/arrows.sh
+$(call gtest,procfs_test,tests/unit/procfs_test.cc,)

@@ -18,6 +18,7 @@
 #include "userland/api/api.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/netdclient.h"
+#include "userland/lib/util/clock.h"
 
 #define EVENTS_AT_ONCE 16
 
@@ -346,17 +347,9 @@ int netssi_dispatch(struct netssi *h)
 	return told;
 }
 
-static long long now_ms(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return ts.tv_sec * 1000LL + ts.tv_nsec / 1000000;
-}
-
 int netssi_wait(struct netssi *h, int id, int timeout_ms, struct netssi_result **out)
 {
-	long long until = now_ms() + timeout_ms;
+	long long until = monotonic_ms() + timeout_ms;
 	struct request *r = request_find(h, id);
 	int status;
 
@@ -366,7 +359,7 @@ int netssi_wait(struct netssi *h, int id, int timeout_ms, struct netssi_result *
 		return -ENOENT;
 	while (r && !r->over) {
 		struct pollfd p = {.fd = h->epoll, .events = POLLIN};
-		long long left = timeout_ms < 0 ? -1 : until - now_ms();
+		long long left = timeout_ms < 0 ? -1 : until - monotonic_ms();
 
 		if (timeout_ms >= 0 && left <= 0)
 			return -ETIMEDOUT;

@@ -12,6 +12,7 @@
 
 #include "ctl_cluster.h"
 #include "netd.h"
+#include "userland/lib/util/clock.h"
 #include "userland/lib/util/version.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/host/source_reserved.h"
@@ -23,14 +24,6 @@
 #define TOKEN_TTL_S	3600
 #define TOKEN_TTL_MAX_S (30 * 86400)
 #define LEADER_MS	1000 /* after this timeout, `nodes` replies without the leader's data */
-
-static uint64_t now_ms(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_REALTIME, &ts);
-	return ts.tv_sec * 1000ull + ts.tv_nsec / 1000000;
-}
 
 /* ---- init, join, leave, token ---- */
 
@@ -409,8 +402,8 @@ static void cmd_token(void *arg, struct ctl_request *r, json_t *args)
 	else if (s < 0)
 		ctl_fail_status(r, s, "token");
 	else
-		ctl_ok(r,
-		       json_pack("[{s:s, s:o}]", "token", token, "expires", ctl_time(now_ms() + ttl * 1000)));
+		ctl_ok(r, json_pack("[{s:s, s:o}]", "token", token, "expires",
+				    ctl_time(realtime_ms() + ttl * 1000)));
 }
 
 /* ---- nodes ---- */

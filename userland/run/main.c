@@ -20,6 +20,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/appfiles/data_dirs.h"
+#include "userland/lib/util/clock.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/proto/supervisor.h"
 #include "userland/lib/util/log.h"
@@ -395,14 +396,6 @@ static int run_loop(void)
 	return 128 - code;
 }
 
-static int64_t unix_ms(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_REALTIME, &ts);
-	return (int64_t)ts.tv_sec * 1000 + ts.tv_nsec / 1000000;
-}
-
 /*
  * Detects socket activation, which is unsupported: systemd would keep the sockets open, tying their ports
  * to this node.
@@ -444,7 +437,7 @@ static int run_command(void)
 	if (run.opts.share && claim_share_name())
 		return RUN_EXIT;
 	run.state = RUN_STARTING;
-	run.since_ms = unix_ms();
+	run.since_ms = realtime_ms();
 	if (run.opts.detach)
 		daemonise();
 	catch_signals();
@@ -499,7 +492,7 @@ static int run_supervisor(void)
 	}
 	snprintf(run.origin, sizeof(run.origin), "%s", origin ? origin : "");
 	snprintf(run.home, sizeof(run.home), "%s", home && *home ? home : run.origin);
-	run.since_ms = json_integer_value(json_object_get(desc, "since")) ?: unix_ms();
+	run.since_ms = json_integer_value(json_object_get(desc, "since")) ?: realtime_ms();
 	run.user_away = !run.opts.detach;
 	run.state = RUN_WAITING;
 	to_null(0, 1);

@@ -7,6 +7,8 @@
 #include <stddef.h>
 #include <time.h>
 
+#include "userland/lib/util/clock.h"
+
 #define MAX_EVENTS 256
 
 static int epoll = -1;
@@ -15,10 +17,7 @@ static int n_ready_events;
 
 int64_t loop_now(void)
 {
-	struct timespec ts;
-
-	clock_gettime(CLOCK_BOOTTIME, &ts);
-	return (int64_t)ts.tv_sec * 1000 + ts.tv_nsec / 1000000;
+	return boottime_ms();
 }
 
 int loop_watch(struct watch *w, uint32_t events)

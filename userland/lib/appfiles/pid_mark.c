@@ -11,6 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 
 #define SECOND 1000000000LL /* ns */
@@ -37,20 +38,7 @@ bool pid_mark_unused(int fd)
 /* Returns the start time in clock ticks since boot, or 0 if the process has exited. */
 static unsigned long long start_of(pid_t pid)
 {
-	unsigned long long ticks = 0;
-	char path[64], stat[1024] = "", *end;
-	_close_ int fd = -1;
-
-	snprintf(path, sizeof(path), "/proc/%d/stat", pid);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
-	if (fd < 0 || read(fd, stat, sizeof(stat) - 1) <= 0)
-		return 0;
-	end = strrchr(stat, ')');
-	if (end) /* starttime is field 22; comm is field 2 */
-		sscanf(end + 1,
-		       " %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %llu",
-		       &ticks);
-	return ticks;
+	return procfs_stat(pid).start_ticks;
 }
 
 int64_t pid_started_ns(pid_t pid)

@@ -14,6 +14,8 @@
 #include <sys/socket.h>
 #include <time.h>
 
+#include "userland/lib/util/clock.h"
+
 /* Parsing state of the reply to one request. */
 struct answer {
 	mnl_cb_t cb;
@@ -187,21 +189,13 @@ int nl_talk(struct nl *nl, struct nlmsghdr *nlh, mnl_cb_t cb, void *arg)
 	return err ?: read_answer(nl, &a);
 }
 
-static uint64_t now_ms(void)
-{
-	struct timespec t;
-
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
-}
-
 int nl_dump(struct nl *nl, struct nlmsghdr *nlh, void (*again)(void *arg), mnl_cb_t cb, void *arg)
 {
-	uint64_t until = now_ms() + NL_DUMP_RETRY_MS;
+	int64_t until = monotonic_ms() + NL_DUMP_RETRY_MS;
 	int err;
 
 	nlh->nlmsg_flags |= NLM_F_DUMP;
-	while ((err = nl_talk(nl, nlh, cb, arg)) == -EINTR && now_ms() < until)
+	while ((err = nl_talk(nl, nlh, cb, arg)) == -EINTR && monotonic_ms() < until)
 		if (again)
 			again(arg);
 	return err;

@@ -6,6 +6,7 @@
 #include <sys/socket.h>
 
 #include "userland/lib/kernel/nl.h"
+#include "userland/lib/kernel/sock_diag.h"
 
 static int take_peer(const struct nlmsghdr *nlh, void *peer)
 {
@@ -18,20 +19,17 @@ static int take_peer(const struct nlmsghdr *nlh, void *peer)
 
 int unix_peer(ino_t inode, ino_t *peer)
 {
-	char buf[MNL_NLMSG_HDRLEN + 128] __attribute__((aligned(8)));
-	struct nlmsghdr *nlh = mnl_nlmsg_put_header(buf);
-	struct unix_diag_req *rq = mnl_nlmsg_put_extra_header(nlh, sizeof(*rq));
+	struct unix_diag_req body = {.udiag_states = ~0U,
+				     .udiag_ino = (uint32_t)inode,
+				     .udiag_show = UDIAG_SHOW_PEER,
+				     .udiag_cookie = {~0U, ~0U}};
+	struct sock_diag_request request;
 	struct nl *nl = NULL;
 	int err;
 
 	*peer = 0;
-	nlh->nlmsg_type = SOCK_DIAG_BY_FAMILY;
-	*rq = (struct unix_diag_req){.sdiag_family = AF_UNIX,
-				     .udiag_states = ~0U,
-				     .udiag_ino = (uint32_t)inode,
-				     .udiag_show = UDIAG_SHOW_PEER,
-				     .udiag_cookie = {~0U, ~0U}};
-	err = nl_open(NETLINK_SOCK_DIAG, 0, 0, &nl) ?: nl_talk(nl, nlh, take_peer, peer);
+	err = nl_open(NETLINK_SOCK_DIAG, 0, 0, &nl)
+		      ?: nl_talk(nl, sock_diag_unix(&request, 0, body), take_peer, peer);
 	nl_close(nl);
 	return err;
 }

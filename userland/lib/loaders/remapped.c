@@ -13,6 +13,7 @@
 #include <bpf/libbpf.h>
 
 #include "remapped.skel.h"
+#include "userland/lib/util/clock.h"
 
 #define MINOR_BITS     20      /* minor bits in the kernel's internal dev_t */
 #define CLOCK_SLACK_NS 1000000 /* ns */
@@ -22,10 +23,7 @@ static uint64_t began; /* when watching of this namespace started */
 
 uint64_t remapped_now(void)
 {
-	struct timespec ts;
-
-	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return (uint64_t)ts.tv_sec * 1000000000 + (uint64_t)ts.tv_nsec - CLOCK_SLACK_NS;
+	return monotonic_ns() - CLOCK_SLACK_NS;
 }
 
 static int load(void)

@@ -13,6 +13,7 @@
 #include <time.h>
 
 #include "supervisors.h"
+#include "userland/lib/util/clock.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member.h"
@@ -198,14 +199,6 @@ static void start_claimed(void *arg, const struct kddm_result *result)
 	}
 }
 
-static uint64_t unix_ms(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_REALTIME, &ts);
-	return (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
-}
-
 static void start_claim(struct start *s)
 {
 	struct netd *n = s->netd;
@@ -218,7 +211,7 @@ static void start_claim(struct start *s)
 	b = kddm_batch_new(n->kddm, true);
 	s->value.node = (uint16_t)member_self(n->member);
 	s->value.origin = s->value.node;
-	s->value.since_ms = unix_ms();
+	s->value.since_ms = realtime_ms();
 	if (!*s->value.home)
 		snprintf(s->value.home, sizeof(s->value.home), "%s", member_self_name(n->member));
 	if (!b || kddm_grab(b, n->sets.apps, s->name, strlen(s->name), &s->value, sizeof(s->value),

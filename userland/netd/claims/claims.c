@@ -17,6 +17,7 @@
 #include <time.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/clock.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/datapath/ephemeral_ports.h"
 #include "userland/netd/sets/port_ring.h"
@@ -153,14 +154,6 @@ static bool app_is_remote(const struct claims *c, const char *app)
 	return objects_app(&c->netd->sets, app, &a, NULL) && a.node != self_of(c);
 }
 
-static uint64_t now_ms(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_REALTIME, &ts);
-	return ts.tv_sec * 1000ull + ts.tv_nsec / 1000000;
-}
-
 static void close_file(FILE **f)
 {
 	if (*f)
@@ -275,7 +268,7 @@ void claims_answer(struct claims *c)
 /* ---- actions; each returns 1 if there was nothing to do ---- */
 static int take(struct claims *c, struct kddm_batch *b, const struct port_key *k, struct claims_sock *s)
 {
-	struct port_value v = {.since_ms = now_ms()};
+	struct port_value v = {.since_ms = realtime_ms()};
 	int rc = claims_lent_ask(c, k);
 
 	if (rc == EADDRINUSE)

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "userland/lib/util/clock.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/datapath/ephemeral_ports.h"
 #include "userland/netd/member/member.h"
@@ -383,10 +384,8 @@ static int pin_fill(void *arg, struct kddm_batch *b)
 static void pin_submit(struct pin *p)
 {
 	static const struct kddm_write write = {.fill = pin_fill, .done = pin_written, .limit_ms = PIN_MS};
-	struct timespec ts;
 
-	clock_gettime(CLOCK_REALTIME, &ts);
-	p->since_ms = (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
+	p->since_ms = realtime_ms();
 	kddm_write_begin(p->c->netd->kddm, &write, p);
 }
 

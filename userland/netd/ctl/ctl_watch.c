@@ -9,17 +9,10 @@
 #include <time.h>
 
 #include "ctl_internal.h"
+#include "userland/lib/util/clock.h"
 #include "userland/lib/util/log.h"
 
 #define PUMP_BYTES (64 << 10) /* maximum bytes queued per watcher */
-
-static uint64_t now_ms(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_REALTIME, &ts);
-	return ts.tv_sec * 1000ull + ts.tv_nsec / 1000000;
-}
 
 static void drop_first(struct ctl_event_ring *e)
 {
@@ -32,7 +25,7 @@ static void drop_first(struct ctl_event_ring *e)
 
 static char *event_line(uint64_t seq, const char *kind, json_t *object, size_t *len)
 {
-	json_t *event = json_pack("{s:I, s:o, s:s}", "seq", (json_int_t)seq, "time", ctl_time(now_ms()),
+	json_t *event = json_pack("{s:I, s:o, s:s}", "seq", (json_int_t)seq, "time", ctl_time(realtime_ms()),
 				  "kind", kind);
 	json_t *line = NULL;
 	char *text = NULL;
@@ -150,7 +143,7 @@ static void watch(void *arg, struct ctl_request *r, json_t *args)
 
 void ctl_watch_init(struct ctl *c)
 {
-	c->events.start = c->events.first = c->events.next = now_ms();
+	c->events.start = c->events.first = c->events.next = realtime_ms();
 	ctl_register(c, "watch", CTL_MEMBER, watch, c);
 }
 

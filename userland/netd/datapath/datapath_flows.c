@@ -19,6 +19,7 @@
 #include <time.h>
 
 #include "ephemeral_ports.h"
+#include "userland/lib/util/clock.h"
 #include "userland/lib/util/grow.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/member/member.h"
@@ -404,10 +405,7 @@ void datapath_flows_clear_time_wait(struct datapath *dp, const char *app)
 
 uint64_t datapath_unix_ms(void)
 {
-	struct timespec ts;
-
-	clock_gettime(CLOCK_REALTIME, &ts);
-	return (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
+	return realtime_ms();
 }
 
 int datapath_flow_add_exception(struct datapath *dp, struct kddm_batch *b, const struct flow_key *k,

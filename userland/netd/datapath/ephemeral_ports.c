@@ -13,6 +13,7 @@
 
 #include "datapath_int.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/clock.h"
 #include "userland/lib/util/grow.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/host/beat.h"
@@ -389,19 +390,12 @@ static void submit(struct ephemeral_ports *s, struct kddm_batch *b, unsigned int
 	kddm_submit(b, committed, s);
 }
 
-static uint64_t now_ms(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_REALTIME, &ts);
-	return (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
-}
-
 /* Leases up to `most` free blocks among the `len` blocks starting at `at`. */
 static unsigned int lease_run(struct ephemeral_ports *s, struct kddm_batch *b, unsigned int at,
 			      unsigned int len, unsigned int most, bool taken[BLOCKS])
 {
-	struct block_value v = {.node = (uint16_t)self_of(s), .flags = BLOCK_GIVES, .since_ms = now_ms()};
+	struct block_value v = {
+		.node = (uint16_t)self_of(s), .flags = BLOCK_GIVES, .since_ms = realtime_ms()};
 	unsigned int n = 0;
 
 	for (unsigned int i = at; i < at + len && n < most; i++) {

@@ -21,6 +21,8 @@
 
 #include <ssi/dip_steer.h>
 
+#include "userland/lib/util/clock.h"
+
 #define CHECK_MS      30000 /* loading the programs can take long on slow machines */
 #define STATE_MS      5000
 #define APPLIED_MS    5000
@@ -67,14 +69,6 @@ static const char *addr_text(const struct vip_key *key)
 	struct ipaddr addr = key_addr(key);
 
 	return ipaddr_text(&addr);
-}
-
-static uint64_t now_ms(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_REALTIME, &ts);
-	return ts.tv_sec * 1000ull + ts.tv_nsec / 1000000;
 }
 
 /*
@@ -403,7 +397,7 @@ static void add_submit(struct request *r)
 	}
 	r->value.index = index;
 	if (!r->version)
-		r->value.since_ms = now_ms();
+		r->value.since_ms = realtime_ms();
 	err = b ? kddm_put(b, r->dp->netd->sets.vips, &r->key, sizeof(r->key), &r->value, sizeof(r->value),
 			   r->version ?: KDDM_ABSENT)
 		: -ENOMEM;

@@ -17,6 +17,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "userland/lib/kernel/sock_diag.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
 #include "userland/lib/kernel/nl.h"
@@ -106,18 +107,7 @@ static int dump_cb(const struct nlmsghdr *nlh, void *arg)
 
 static int dump_family(struct sockdiag *d, int family, uint32_t states, struct dump *dump)
 {
-	char buf[MNL_NLMSG_HDRLEN + 256];
-	struct nlmsghdr *nlh;
-	struct inet_diag_req_v2 *req = request(&nlh, buf, SOCK_DIAG_BY_FAMILY);
-	int err;
-
-	req->sdiag_family = family;
-	req->sdiag_protocol = dump->proto;
-	req->idiag_states = states;
-	nlh->nlmsg_flags = NLM_F_DUMP;
-	err = nl_talk(d->nl, nlh, dump_cb, dump);
-	/* The IPv4 dump has already succeeded, so -ENOENT here means that the kernel has no IPv6. */
-	return family == AF_INET6 && err == -ENOENT ? 0 : err;
+	return sock_diag_each(d->nl, family, dump->proto, states, dump_cb, dump);
 }
 
 /*
@@ -253,19 +243,18 @@ static int received_cb(const struct nlmsghdr *nlh, void *arg)
 
 int sockdiag_received(struct sockdiag *d, struct sockdiag_sock *s, uint64_t *bytes)
 {
-	char buf[MNL_NLMSG_HDRLEN + 256];
-	struct nlmsghdr *nlh;
-	struct inet_diag_req_v2 *req = request(&nlh, buf, SOCK_DIAG_BY_FAMILY);
+	struct inet_diag_req_v2 body = {0};
+	struct sock_diag_request message;
 	struct received r = {.sock = s};
 	int err;
 
-	req->sdiag_family = s->family;
-	req->sdiag_protocol = IPPROTO_TCP;
-	req->idiag_states = SOCKDIAG_ALL;
-	req->idiag_ext = 1 << (INET_DIAG_INFO - 1);
-	fill_id(&req->id, s);
-	req->id.idiag_cookie[0] = req->id.idiag_cookie[1] = INET_DIAG_NOCOOKIE;
-	err = nl_talk(d->nl, nlh, received_cb, &r);
+	body.sdiag_family = s->family;
+	body.sdiag_protocol = IPPROTO_TCP;
+	body.idiag_states = SOCKDIAG_ALL;
+	body.idiag_ext = 1 << (INET_DIAG_INFO - 1);
+	fill_id(&body.id, s);
+	body.id.idiag_cookie[0] = body.id.idiag_cookie[1] = INET_DIAG_NOCOOKIE;
+	err = nl_talk(d->nl, sock_diag_inet(&message, 0, body), received_cb, &r);
 	*bytes = r.bytes;
 	/* If the connection does not exist, the kernel returns the listener. */
 	return err ?: 1u << s->state & SOCKDIAG_LISTEN ? -ENOENT : 0;

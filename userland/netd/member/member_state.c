@@ -23,16 +23,14 @@
 
 #include "member_int.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/clock.h"
 #include "userland/lib/util/log.h"
 
 #define METADATA_BYTES 32
 
 uint64_t member_unix_ms(void)
 {
-	struct timespec t;
-
-	clock_gettime(CLOCK_REALTIME, &t);
-	return (uint64_t)t.tv_sec * 1000u + (uint64_t)t.tv_nsec / 1000000u;
+	return realtime_ms();
 }
 
 void member_hex(const void *data, size_t len, char *out)

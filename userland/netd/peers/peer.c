@@ -16,6 +16,7 @@
 
 #include "peer_int.h"
 #include "secure_log.h"
+#include "userland/lib/util/clock.h"
 #include "userland/lib/util/grow.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/sets/kddm_op.h"
@@ -105,17 +106,9 @@ static void *must(void *p)
 	return p;
 }
 
-static uint64_t clock_ns(void)
-{
-	struct timespec t;
-
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	return (uint64_t)t.tv_sec * 1000000000u + (uint64_t)t.tv_nsec;
-}
-
 static uint64_t now_ms(void)
 {
-	return clock_ns() / 1000000u;
+	return monotonic_ns() / 1000000u;
 }
 
 int peers_new(const struct peers_params *params, struct peers **out)
@@ -126,7 +119,7 @@ int peers_new(const struct peers_params *params, struct peers **out)
 	p->peer = must(calloc(NODES_MAX + 1, sizeof(p->peer[0])));
 	for (uint32_t i = 0; i <= NODES_MAX; i++)
 		p->peer[i] = (struct peer){.peers = p, .node = i, .latency_us = -1};
-	p->next_id = clock_ns();
+	p->next_id = monotonic_ns();
 	p->locals_end = &p->locals;
 	*out = p;
 	return 0;
@@ -590,7 +583,7 @@ static void dispatch_frame(struct link *l, const struct peer_frame *f, const voi
 		peers_send(p, l->node, PEER_PONG, f->id, NULL, 0);
 		return;
 	case PEER_PONG:
-		p->peer[l->node].latency_us = (int64_t)(clock_ns() - f->id) / 1000;
+		p->peer[l->node].latency_us = (int64_t)(monotonic_ns() - f->id) / 1000;
 		return;
 	default:
 		if (f->type >= PEER_BINARY && f->type < PEER_TYPE_END)
@@ -730,7 +723,7 @@ static void tick_links(struct peers *p, struct peer *peer, uint64_t now, bool pi
 	} else if (now - heard > PEER_SILENCE_MS)
 		link_close(peer->links);
 	if (ping && peer->links)
-		peers_send(p, peer->node, PEER_PING, clock_ns(), NULL, 0);
+		peers_send(p, peer->node, PEER_PING, monotonic_ns(), NULL, 0);
 }
 
 void peers_tick(struct peers *p)

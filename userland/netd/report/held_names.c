@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "held.h"
+#include "userland/lib/kernel/sock_diag.h"
 #include "userland/lib/proto/app_scope.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/jsonline.h"
@@ -66,9 +67,8 @@ static int record_unix_peer(const struct nlmsghdr *nlh, void *arg)
 
 static void find_pairs(json_t *entries)
 {
-	char buf[MNL_NLMSG_HDRLEN + 128] __attribute__((aligned(8)));
-	struct nlmsghdr *nlh = mnl_nlmsg_put_header(buf);
-	struct unix_diag_req *rq = mnl_nlmsg_put_extra_header(nlh, sizeof(*rq));
+	struct unix_diag_req body = {.udiag_states = ~0U, .udiag_show = UDIAG_SHOW_PEER};
+	struct sock_diag_request request;
 	json_t *others = json_object(), *entry;
 	struct nl *nl = NULL;
 	size_t i;
@@ -76,12 +76,8 @@ static void find_pairs(json_t *entries)
 	json_array_foreach(entries, i, entry) if (is_unix(entry))
 		set_by(others, (uint32_t)json_integer_value(json_object_get(end_of(entry, 0), "inode")),
 		       end_of(entry, 1));
-	nlh->nlmsg_type = SOCK_DIAG_BY_FAMILY;
-	nlh->nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP;
-	*rq = (struct unix_diag_req){
-		.sdiag_family = AF_UNIX, .udiag_states = ~0U, .udiag_show = UDIAG_SHOW_PEER};
 	if (json_object_size(others) && nl_open(NETLINK_SOCK_DIAG, 0, 0, &nl) == 0)
-		nl_dump(nl, nlh, NULL, record_unix_peer, others);
+		nl_dump(nl, sock_diag_unix(&request, NLM_F_DUMP, body), NULL, record_unix_peer, others);
 	nl_close(nl);
 	json_decref(others);
 }

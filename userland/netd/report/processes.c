@@ -13,7 +13,9 @@
 #include <unistd.h>
 #include <uv.h>
 
+#include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/clock.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/proto/supervisor.h"
 #include "userland/netd/apps/app_cgroup.h"
@@ -42,11 +44,7 @@ struct look {
 
 static uint64_t boot_ms(void)
 {
-	struct timespec now, up;
-
-	clock_gettime(CLOCK_REALTIME, &now);
-	clock_gettime(CLOCK_BOOTTIME, &up);
-	return (uint64_t)(now.tv_sec - up.tv_sec) * 1000 + (uint64_t)((now.tv_nsec - up.tv_nsec) / 1000000);
+	return realtime_ms() - boottime_ms();
 }
 
 static ssize_t read_file(pid_t pid, const char *name, char *out, size_t size)
@@ -108,30 +106,18 @@ static const char *state_name(char c)
 /* Returns NULL for netssi's own init process and for a process that has exited. */
 static json_t *process_json(const char *app, pid_t pid)
 {
-	unsigned long long user_ticks, system_ticks, start;
-	char stat[1024], *comm, *end, state;
-	long threads, pages, tick = sysconf(_SC_CLK_TCK);
+	struct procfs_stat stat = procfs_stat(pid);
+	long tick = sysconf(_SC_CLK_TCK);
 	json_t *o;
-	int parent;
 
-	read_file(pid, "stat", stat, sizeof(stat));
-	comm = strchr(stat, '(');
-	end = strrchr(stat, ')'); /* comm may contain any character */
-	if (!comm || !end ||
-	    sscanf(end + 1,
-		   " %c %d %*d %*d %*d %*d %*u %*u %*u %*u %*u %llu %llu %*d %*d %*d %*d %ld %*d %llu %*u "
-		   "%ld",
-		   &state, &parent, &user_ticks, &system_ticks, &threads, &start, &pages) != 7)
+	if (!stat.threads || !strcmp(stat.comm, INIT_COMM))
 		return NULL;
-	*end = '\0';
-	if (!strcmp(++comm, INIT_COMM))
-		return NULL;
-	o = json_pack("{ss si si so ss sI sI si so}", "app", app, "pid", pid, "parent", parent, "user",
-		      user_of(pid), "state", state_name(state), "cpu_ms",
-		      (json_int_t)((user_ticks + system_ticks) * 1000 / (unsigned long)tick), "memory",
-		      (json_int_t)pages * sysconf(_SC_PAGESIZE), "threads", (int)threads, "command",
-		      command_of(pid, comm));
-	ctl_time_set(o, "since", boot_ms() + start * 1000 / (unsigned long)tick);
+	o = json_pack("{ss si si so ss sI sI si so}", "app", app, "pid", pid, "parent", stat.parent, "user",
+		      user_of(pid), "state", state_name(stat.state), "cpu_ms",
+		      (json_int_t)((stat.user_ticks + stat.system_ticks) * 1000 / (unsigned long)tick),
+		      "memory", (json_int_t)stat.resident_pages * sysconf(_SC_PAGESIZE), "threads",
+		      (int)stat.threads, "command", command_of(pid, stat.comm));
+	ctl_time_set(o, "since", boot_ms() + stat.start_ticks * 1000 / (unsigned long)tick);
 	return o;
 }
 

@@ -17,6 +17,7 @@
 #include <ssi/dip_steer.h>
 
 #include "userland/lib/kernel/nl.h"
+#include "userland/lib/util/clock.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/host/bpf/dip_bpf.h"
@@ -183,12 +184,8 @@ static int watch(struct netd *n, const struct dip_want *want, struct watched **o
 /* Convert a CLOCK_MONOTONIC timestamp to Unix time in µs. */
 static int64_t unix_us(uint64_t monotonic_ns)
 {
-	struct timespec real, mono;
-
-	clock_gettime(CLOCK_REALTIME, &real);
-	clock_gettime(CLOCK_MONOTONIC, &mono);
-	return real.tv_sec * 1000000ll + real.tv_nsec / 1000 - mono.tv_sec * 1000000ll - mono.tv_nsec / 1000 +
-	       (int64_t)(monotonic_ns / 1000);
+	return (clock_read_ns(CLOCK_REALTIME) - clock_read_ns(CLOCK_MONOTONIC) + (int64_t)monotonic_ns) /
+	       1000;
 }
 
 static json_t *event_json(struct netd *n, const struct dip_trace *e)

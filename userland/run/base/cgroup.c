@@ -14,6 +14,7 @@
 #include <systemd/sd-daemon.h>
 #include <unistd.h>
 
+#include "userland/lib/kernel/cgroup_root.h"
 #include "userland/lib/proto/app_scope.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/supervisor.h"
@@ -30,17 +31,10 @@
 
 static int find_mount(char *out, size_t size)
 {
-	FILE *f = fopen("/proc/self/mountinfo", "re");
-	char line[4096], root[1024], at[1024];
+	const char *root = cgroup_root();
 
-	out[0] = '\0';
-	while (f && !out[0] && fgets(line, sizeof(line), f))
-		if (strstr(line, " - cgroup2 ") && sscanf(line, "%*s %*s %*s %1023s %1023s", root, at) == 2 &&
-		    strcmp(root, "/") == 0)
-			snprintf(out, size, "%s", at);
-	if (f)
-		fclose(f);
-	return out[0] ? 0 : -ENOENT;
+	snprintf(out, size, "%s", root ?: "");
+	return root ? 0 : -ENOENT;
 }
 
 const char *cgroup_mount(void)

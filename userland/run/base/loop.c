@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "userland/lib/util/log.h"
+#include "userland/lib/util/clock.h"
 #include "userland/run/base/loop.h"
 
 #define MAX_WATCHES 64
@@ -22,10 +23,7 @@ static int quit_code;
 
 int64_t loop_now_ms(void)
 {
-	struct timespec ts;
-
-	clock_gettime(CLOCK_BOOTTIME, &ts);
-	return (int64_t)ts.tv_sec * 1000 + ts.tv_nsec / 1000000;
+	return boottime_ms();
 }
 
 void loop_watch(struct watch *w)

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "ckpt/processes.h"
+#include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 #include "userland/run/migrate/migrate_int.h"
@@ -28,17 +29,9 @@ static struct {
 /* Returns CRIU's CPU time, which increases as long as CRIU makes progress. */
 static unsigned long long cpu_ticks(pid_t criu)
 {
-	char path[64], stat[1024] = "", *end;
-	unsigned long long user = 0, kernel = 0;
-	_close_ int fd = -1;
+	struct procfs_stat stat = procfs_stat(criu);
 
-	snprintf(path, sizeof(path), "/proc/%d/stat", criu);
-	fd = criu ? open(path, O_RDONLY | O_CLOEXEC) : -1;
-	end = fd >= 0 && read(fd, stat, sizeof(stat) - 1) > 0 ? strrchr(stat, ')') : NULL;
-	if (end &&
-	    sscanf(end, ") %*c %*d %*d %*d %*d %*d %*u %*u %*u %*u %*u %llu %llu", &user, &kernel) != 2)
-		return 0;
-	return user + kernel;
+	return criu ? stat.user_ticks + stat.system_ticks : 0;
 }
 
 static void check_progress(struct timer *t)

@@ -11,6 +11,7 @@
 #include <sys/socket.h>
 
 #include "userland/lib/kernel/nl.h"
+#include "userland/lib/kernel/sock_diag.h"
 
 #define BATCH_SIZE 64  /* queries per batch; the replies must fit in the socket buffer */
 #define ANSWER_MAX 256 /* only the start of a reply is needed */
@@ -39,17 +40,15 @@ static void put_end(const struct loopback_end *e, bool four, __be32 addr[4], __b
 static struct nlmsghdr *put_request(void *to, const struct loopback_pair *p)
 {
 	bool four = IN6_IS_ADDR_V4MAPPED((const struct in6_addr *)p->from.addr);
-	struct nlmsghdr *nlh = mnl_nlmsg_put_header(to);
-	struct inet_diag_req_v2 *rq = mnl_nlmsg_put_extra_header(nlh, sizeof(*rq));
+	struct inet_diag_req_v2 body = {0};
 
-	nlh->nlmsg_type = SOCK_DIAG_BY_FAMILY;
-	rq->sdiag_family = four ? AF_INET : AF_INET6;
-	rq->sdiag_protocol = IPPROTO_TCP;
-	rq->idiag_states = ~0U;
-	put_end(&p->from, four, rq->id.idiag_src, &rq->id.idiag_sport);
-	put_end(&p->to, four, rq->id.idiag_dst, &rq->id.idiag_dport);
-	rq->id.idiag_cookie[0] = rq->id.idiag_cookie[1] = INET_DIAG_NOCOOKIE;
-	return nlh;
+	body.sdiag_family = four ? AF_INET : AF_INET6;
+	body.sdiag_protocol = IPPROTO_TCP;
+	body.idiag_states = ~0U;
+	put_end(&p->from, four, body.id.idiag_src, &body.id.idiag_sport);
+	put_end(&p->to, four, body.id.idiag_dst, &body.id.idiag_dport);
+	body.id.idiag_cookie[0] = body.id.idiag_cookie[1] = INET_DIAG_NOCOOKIE;
+	return sock_diag_inet(to, 0, body);
 }
 
 #define REQUEST_SIZE (MNL_NLMSG_HDRLEN + sizeof(struct inet_diag_req_v2))

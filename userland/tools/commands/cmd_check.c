@@ -23,6 +23,7 @@
 #include <sys/socket.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/kernel/sock_diag.h"
 #include "userland/lib/proto/netdclient.h"
 #include "userland/lib/kernel/nl.h"
 #include "userland/lib/util/print.h"
@@ -178,22 +179,14 @@ static bool have_module(const char *name)
  */
 static bool can_list(struct nl *nl, int family, int protocol)
 {
-	char buf[MNL_NLMSG_HDRLEN + 128] __attribute__((aligned(8)));
-	struct nlmsghdr *nlh = mnl_nlmsg_put_header(buf);
+	struct inet_diag_req_v2 inet = {.sdiag_family = (uint8_t)family, .sdiag_protocol = (uint8_t)protocol};
+	struct sock_diag_request request;
 
-	nlh->nlmsg_type = SOCK_DIAG_BY_FAMILY;
-	nlh->nlmsg_flags = NLM_F_DUMP;
-	if (family == AF_UNIX) {
-		struct unix_diag_req *un = mnl_nlmsg_put_extra_header(nlh, sizeof(*un));
-
-		un->sdiag_family = AF_UNIX;
-	} else {
-		struct inet_diag_req_v2 *inet = mnl_nlmsg_put_extra_header(nlh, sizeof(*inet));
-
-		inet->sdiag_family = (uint8_t)family;
-		inet->sdiag_protocol = (uint8_t)protocol;
-	}
-	return nl_talk(nl, nlh, NULL, NULL) == 0;
+	if (family == AF_UNIX)
+		sock_diag_unix(&request, NLM_F_DUMP, (struct unix_diag_req){0});
+	else
+		sock_diag_inet(&request, NLM_F_DUMP, inet);
+	return nl_talk(nl, &request.header, NULL, NULL) == 0;
 }
 
 static void check_sock_diag(json_t *list)

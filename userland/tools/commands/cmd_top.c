@@ -7,6 +7,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/netdclient.h"
+#include "userland/lib/util/clock.h"
 #include "userland/lib/util/print.h"
 #include "userland/tools/netctl.h"
 #include "userland/tools/top_job.h"
@@ -32,14 +33,6 @@ static const char *text_of(json_t *o, const char *field)
 
 /* ---- sampling the cluster ---- */
 
-static int64_t now_ms(void)
-{
-	struct timespec t;
-
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	return t.tv_sec * 1000LL + t.tv_nsec / 1000000;
-}
-
 /* Returns NULL if netd does not answer or is too old to support the request. */
 static json_t *query_netd(const char *cmd, json_t *args)
 {
@@ -64,7 +57,7 @@ static struct top_sample take_sample(void)
 		.moves = query_netd("moves", NULL),
 	};
 
-	l.at_ms = now_ms();
+	l.at_ms = monotonic_ms();
 	return l;
 }
 
@@ -347,18 +340,18 @@ static void refresh_view(struct top_sample *before)
 
 static void run_screen(struct top_sample *before, int interval_ms)
 {
-	int64_t next = now_ms() + interval_ms;
+	int64_t next = monotonic_ms() + interval_ms;
 	bool goes_on = true;
 
 	while (goes_on) {
-		int64_t left = next - now_ms();
+		int64_t left = next - monotonic_ms();
 
 		draw();
 		goes_on = on_key(top_screen_key(left > 0 ? (int)left : 0));
-		if (now_ms() < next)
+		if (monotonic_ms() < next)
 			continue;
 		refresh_view(before);
-		next = now_ms() + interval_ms;
+		next = monotonic_ms() + interval_ms;
 	}
 	top_screen_close();
 }

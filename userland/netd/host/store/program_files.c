@@ -18,8 +18,10 @@
 #include <unistd.h>
 
 #include "file_store.h"
+#include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/appfiles/data_dirs.h"
+#include "userland/lib/util/clock.h"
 #include "userland/lib/util/grow.h"
 #include "userland/lib/util/safe_path.h"
 
@@ -196,26 +198,23 @@ static void note_written(struct reader *r, const char *link, const char *name)
 /* A shared writable mapping needs the same file, not a copy, so it counts as written. */
 static void scan_maps(struct reader *r)
 {
-	char path[64], line[PATH_MAX + 128], link[64], name[PATH_MAX], last[PATH_MAX] = "", rights[5];
-	unsigned long long start, end;
-	FILE *f;
+	_procfs_ struct procfs maps = procfs_open(r->pid, "maps");
+	struct procfs_map map;
+	char link[64], last[PATH_MAX] = "";
 
-	snprintf(path, sizeof(path), "/proc/%d/maps", r->pid);
-	f = fopen(path, "re");
-	while (f && fgets(line, sizeof(line), f)) {
-		if (sscanf(line, "%llx-%llx %4s %*s %*s %*s %4095[^\n]", &start, &end, rights, name) != 4 ||
-		    name[0] != '/')
+	while (procfs_next_map(&maps, &map)) {
+		char *name = map.path;
+
+		if (name[0] != '/')
 			continue;
-		snprintf(link, sizeof(link), "/proc/%d/map_files/%llx-%llx", r->pid, start, end);
-		if (rights[1] == 'w' && rights[3] == 's') {
+		snprintf(link, sizeof(link), "/proc/%d/map_files/%lx-%lx", r->pid, map.start, map.end);
+		if (procfs_map_writes_file(&map)) {
 			note_written(r, link, name);
 		} else if (strcmp(name, last) != 0) {
-			strcpy(last, name);
+			snprintf(last, sizeof(last), "%s", name);
 			consider_file(r, link, name);
 		}
 	}
-	if (f)
-		fclose(f);
 }
 
 static bool reads_only(int pid, const char *fd)
@@ -265,37 +264,13 @@ static void scan_fds(struct reader *r)
  */
 static bool is_program(int pid)
 {
-	char path[64], line[128];
-	int here = 0, inside = 0;
-	FILE *f;
-
-	snprintf(path, sizeof(path), "/proc/%d/status", pid);
-	f = fopen(path, "re");
-	while (f && fgets(line, sizeof(line), f) && sscanf(line, "NSpid: %d %d", &here, &inside) < 1)
-		;
-	if (f)
-		fclose(f);
-	return inside > 1;
+	return procfs_status(pid, "NSpid", 1, 0) > 1;
 }
 
 /* Returns the process's start time in ms since boot, or 0 if it has exited. */
 static uint64_t start_time_ms(int pid)
 {
-	char path[64], line[1024];
-	unsigned long long ticks = 0;
-	const char *name_end;
-	FILE *f;
-
-	snprintf(path, sizeof(path), "/proc/%d/stat", pid);
-	f = fopen(path, "re");
-	name_end = f && fgets(line, sizeof(line), f) ? strrchr(line, ')') : NULL;
-	if (f)
-		fclose(f);
-	if (name_end)
-		sscanf(name_end + 1,
-		       " %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %llu",
-		       &ticks);
-	return ticks * 1000 / (unsigned long long)sysconf(_SC_CLK_TCK);
+	return procfs_stat(pid).start_ticks * 1000 / (uint64_t)sysconf(_SC_CLK_TCK);
 }
 
 static void note_start_time(struct reader *r)
@@ -314,11 +289,7 @@ static void note_start_time(struct reader *r)
  */
 static bool has_new_process(const struct reader *r)
 {
-	struct timespec now;
-
-	clock_gettime(CLOCK_BOOTTIME, &now);
-	return r->last_ms > r->first_ms + TOGETHER_MS &&
-	       r->last_ms + YOUNG_MS > (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+	return r->last_ms > r->first_ms + TOGETHER_MS && r->last_ms + YOUNG_MS > (uint64_t)boottime_ms();
 }
 
 /* ---- all processes ---- */

@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* The parts of ckpt_check() that examine locks, inotify watches, mounts and links. */
+#ifndef SSI_CKPT_FILE_CHECKS_H
+#define SSI_CKPT_FILE_CHECKS_H
+
+#include "ckpt/proc/refusal.h"
+
+/*
+ * locks.c. check_lease() refuses an fd with a lease. check_add_locks() adds the fd's locks to `file`, an
+ * entry of ckpt_files(), or NULL if the file is not listed.
+ */
+void check_lease(struct check *c, const struct ckpt_fd *f);
+
+void check_add_locks(json_t *file, const struct ckpt_fd *f);
+
+/* watches.c. Calls fn for each directory that the inotify fd watches. The path ends with a slash. */
+void check_watched(const struct ckpt_fd *f, void (*fn)(void *arg, const char *dir), void *arg);
+
+/* mounts.c */
+void check_own_mounts(struct check *c);
+
+/* links.c. check_link() checks a single file; `arg` is the struct check. */
+void check_links(struct check *c);
+
+void check_link(void *arg, const struct ckpt_file *f);
+
+#endif

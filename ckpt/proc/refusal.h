@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* The state of a check before a migration, and the functions that record why the migration is refused. */
+#ifndef SSI_CKPT_REFUSAL_H
+#define SSI_CKPT_REFUSAL_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "ckpt/proc/fds.h"
+#include "ckpt/proc/files.h"
+#include "ckpt/proc/inode_owners.h"
+#include "ckpt/proc/peers.h"
+
+struct check_pipe {
+	dev_t dev;
+	ino_t inode;
+	bool readers, writers; /* the application holds the read or write end */
+	bool named;
+};
+
+struct check {
+	json_t *refusals;
+	const pid_t *pids;
+	pid_t root; /* root process of the images; ssi-init, its parent, may be omitted from them */
+	const uint64_t *pipes;
+	char *const *data;   /* data directories to migrate */
+	ino_t *unix_sockets; /* inodes of the application's sockets */
+	size_t n_unix, room_unix;
+	struct check_pipe *pipe_ends;	    /* sorted by inode */
+	size_t n_pipe_ends, room_pipe_ends; /* room is in bytes */
+	ino_t *signers;			    /* sockets on this node that use TCP MD5 signatures */
+	size_t n_signers, room_signers;	    /* room is in bytes */
+	struct peers peers;		    /* all TCP and UDP sockets on this node */
+	struct holders own, outside;	    /* processes that hold each socket and pipe */
+	int sent; /* number of fds in unread SCM_RIGHTS messages; valid if sent_known */
+	bool sent_known;
+	bool ipc_host;
+	/*
+	 * Refusals that do not apply if ssi-streams can proxy the other end. If NULL, they go to
+	 * `refusals`.
+	 */
+	json_t *parted;
+	/* Loopback TCP connections that will be relayed (loopback.h). If NULL, they are refused. */
+	json_t *follow;
+};
+
+/* Records a refusal. Pass -1 for no fd and "" for no path. */
+void check_refuse(struct check *c, pid_t pid, int fd, const char *path, const char *reason,
+		  const char *remedy);
+void check_refuse_fd(struct check *c, const struct ckpt_fd *f, const char *reason, const char *remedy);
+
+#endif

@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* The parts of ckpt_check() that examine sockets. */
+#ifndef SSI_CKPT_SOCKET_CHECKS_H
+#define SSI_CKPT_SOCKET_CHECKS_H
+
+#include "ckpt/proc/refusal.h"
+
+/*
+ * sockets.c. Returns true if both sides have closed a TCP connection that still has unread data. CRIU would
+ * restore an empty socket. A connection that was reset does not count, because TCP does not guarantee
+ * delivery of its data.
+ */
+bool check_closed_with_unread(int fd);
+
+/*
+ * Caches the connection list for ckpt_connections(). `node` holds the node's sockets, or is NULL to query
+ * the kernel. Returns 0 or -errno.
+ */
+int check_connections(const struct peers *node);
+
+/*
+ * multicast.c; call groups_read() first. `fd` is our duplicate of a non-TCP socket. check_add_groups() adds
+ * the interfaces that the socket needs to a ckpt_files() list.
+ */
+void check_multicast(struct check *c, const struct ckpt_fd *f, int fd);
+
+void check_add_groups(json_t *files, int fd);
+
+#endif

@@ -114,11 +114,11 @@ step "list thousands of connections, more than fit in one reply"
 # Hand 6000 sockets to ssi-streams, as CRIU does for a frozen application.
 cat >"$NETDIR/share/many" <<'END'
 import array, os, socket, struct
-passport = os.memfd_create("passport")
+saved_state = os.memfd_create("saved_state")
 for i in range(6000):
     a, b = socket.socketpair()
     s = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET); s.connect("/run/netssi/streams.sock")
-    s.sendmsg([struct.pack("3I64s64s", 1, 1, os.fstat(a.fileno()).st_ino, b"many", b"")], [(socket.SOL_SOCKET, socket.SCM_RIGHTS, array.array("i", [a.fileno(), passport]))])
+    s.sendmsg([struct.pack("3I64s64s", 1, 1, os.fstat(a.fileno()).st_ino, b"many", b"")], [(socket.SOL_SOCKET, socket.SCM_RIGHTS, array.array("i", [a.fileno(), saved_state]))])
     assert s.recv(4) == bytes(4)
 END
 on n1 python3 /share/many

@@ -47,8 +47,8 @@ programs, apps = [], []
 spent, begin = home.cpu(), time.monotonic()
 for i in range(N):
     program, app = socket.socketpair()
-    with open(f"{DIR}/passport-{i}", "w") as passport:
-        home.ask(TAKE, [app.fileno(), passport.fileno()], os.fstat(app.fileno()).st_ino & 0xffffffff)
+    with open(f"{DIR}/saved_state-{i}", "w") as saved_state:
+        home.ask(TAKE, [app.fileno(), saved_state.fileno()], os.fstat(app.fileno()).st_ino & 0xffffffff)
     app.close()
     programs.append(program)
 print("connections", N)
@@ -56,8 +56,8 @@ print("take_ms", int((time.monotonic() - begin) * 1000))
 print("leave_cpu_ms", int((home.cpu() - spent) * 1000))
 spent, begin = away.cpu(), time.monotonic()
 for i in range(N):
-    with open(f"{DIR}/passport-{i}") as passport:
-        apps.append(socket.socket(fileno=away.ask(GIVE, [passport.fileno()], i + 1)))
+    with open(f"{DIR}/saved_state-{i}") as saved_state:
+        apps.append(socket.socket(fileno=away.ask(GIVE, [saved_state.fileno()], i + 1)))
 away.ask(RUNS)
 home.ask(WENT, node=b"n2")
 print("give_ms", int((time.monotonic() - begin) * 1000))

@@ -94,7 +94,7 @@ int ckpt_shm_pack(const char *, char[CKPT_ERROR_MAX])
 }
 int lo_block_set(int, enum lo_block_mode way)
 {
-	return way ? step("hush") : (done.push_back("speak"), 0);
+	return way ? step("block loopback") : (done.push_back("unblock loopback"), 0);
 }
 int ckpt_shm_unpack(const char *, char[CKPT_ERROR_MAX])
 {
@@ -137,7 +137,7 @@ void ckpt_polls_patch(const char *)
 }
 int ckpt_runfiles_make(const char *, char[CKPT_ERROR_MAX])
 {
-	return step("belongings");
+	return step("runtime files");
 }
 int ckpt_data_unpack(const char *, char *const *, char[CKPT_ERROR_MAX])
 {
@@ -237,18 +237,18 @@ class Order : public ::testing::Test {
 TEST_F(Order, DumpSteps)
 {
 	expect({"CRIU starts", CRIU_SET_UP, "word: ready", CRIU_ALL_STOPPED, "files", "who was called",
-		"hush", CRIU_WRITTEN, "directories", "their names", "shared memory",
+		"block loopback", CRIU_WRITTEN, "directories", "their names", "shared memory",
 		"the IPC namespace is empty", "word: held"},
-	       ckpt_dump, {"speak", "CRIU undoes"});
+	       ckpt_dump, {"unblock loopback", "CRIU undoes"});
 }
 
 TEST_F(Order, RestoreSteps)
 {
-	expect({"CRIU starts",	  "word: ready", "shared memory",     "lazy memory", "reserved memory",
-		"timers",	  "orphans",	 "names of its home", "belongings",  "directories",
-		"word: in place", "names",	 "listening sockets", "pipes",	     "places",
-		"no links",	  "locks",	 CRIU_RESTORED,	      "word: held",  CRIU_COULD_RUN,
-		"links again",	  "word: run",	 "windows",	      CRIU_RUNS,     "runs"},
+	expect({"CRIU starts",	  "word: ready", "shared memory",     "lazy memory",   "reserved memory",
+		"timers",	  "orphans",	 "names of its home", "runtime files", "directories",
+		"word: in place", "names",	 "listening sockets", "pipes",	       "places",
+		"no links",	  "locks",	 CRIU_RESTORED,	      "word: held",    CRIU_COULD_RUN,
+		"links again",	  "word: run",	 "windows",	      CRIU_RUNS,       "runs"},
 	       ckpt_restore, {"CRIU undoes"});
 }
 

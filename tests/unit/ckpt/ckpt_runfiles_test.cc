@@ -32,7 +32,7 @@ class Runfiles : public Images {
 
 	void SetUp() override
 	{
-		char dir[] = "/tmp/belongings-XXXXXX";
+		char dir[] = "/tmp/runfiles-XXXXXX";
 
 		Images::SetUp();
 		there = mkdtemp(dir);
@@ -244,9 +244,9 @@ TEST_F(Runfiles, UntrustedPathsAndSetuidAreIgnored)
 	ASSERT_EQ(0, chown((there + "/other").c_str(), 8, 8));
 	ASSERT_EQ(0, symlink("root", (there + "/link").c_str()));
 	ASSERT_EQ(0, lchown((there + "/link").c_str(), 7, 7));
-	const string his = how(S_IFREG | 06755, 7, 7, ",\"inode\":1,\"at\":0,\"size\":5");
+	const string foreign = how(S_IFREG | 06755, 7, 7, ",\"inode\":1,\"at\":0,\"size\":5");
 
-	ASSERT_EQ(0, make({{"/link/file", his}, {"/other/file", his}}, "hello")) << why;
+	ASSERT_EQ(0, make({{"/link/file", foreign}, {"/other/file", foreign}}, "hello")) << why;
 	EXPECT_FALSE(std::filesystem::exists(there + "/root/file")) << "through a user's symlink";
 	EXPECT_FALSE(std::filesystem::exists(there + "/other/file")) << "in another user's directory";
 

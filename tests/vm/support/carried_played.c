@@ -211,7 +211,7 @@ static void move(enum node to, bool undone)
 	UNTIL(poll(&leaves, 1, 0) == 1);
 	read_reply(leaves.fd);
 	for (int i = 0; i < ENDS; i++) {
-		saved_states[i] = memfd_create("passport", 0);
+		saved_states[i] = memfd_create("saved_state", 0);
 		MUST(!fstat(ends[i], &st[i]));
 		read_reply(
 			say(!to, STREAMS_TAKE, (uint32_t)st[i].st_ino, (int[]){ends[i], saved_states[i]}, 2));

@@ -16,8 +16,6 @@
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 
-#define DELETED " (deleted)"
-
 int check_stat_inside(pid_t pid, const char *path, struct stat *st)
 {
 	char inside[PATH_MAX + 32];

@@ -30,7 +30,6 @@
 #include "userland/lib/util/grow.h"
 #include "userland/lib/util/safe_path.h"
 
-#define DELETED	    " (deleted)"
 #define LINKS_MAX   40 /* same limit as the kernel */
 #define SOCKET_NAME sizeof(((struct sockaddr_un *)NULL)->sun_path)
 #define TAKEN	    ".cr_link" /* suffix that CRIU uses for an unlinked file whose old name is taken */

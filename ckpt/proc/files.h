@@ -7,6 +7,9 @@
 #include <sys/stat.h>
 #include <sys/types.h>
 
+/* The suffix that /proc appends to the name of a file that was unlinked. */
+#define DELETED " (deleted)"
+
 struct ckpt_file {
 	pid_t pid;
 	int fd;		  /* -1 for a mapping, the working directory or the root */

@@ -65,7 +65,7 @@ TEST(Conf, SyntaxErrorsAreExplained)
 		{"# mine\rname = rack3\r", "CR only"},
 		{"name = \"rack3\n", "the closing quote is missing"},
 		{"name = \"rack3\" 4\n", "after the closing quote"},
-		{"nmae = rack3\n", "unknown key; see netd.conf(5), there are: name address"},
+		{"nmae = rack3\n", "unknown key; see netd.conf(5), valid keys are: name address"},
 		{"name: rack3\n", "key = value"},
 	};
 

@@ -77,7 +77,7 @@ assert_blocked()
 	assert_match "$(cat "$TMP/dry-run")" "$2"
 	assert_eq "$(get n2 apps '.[0] | "\(.node) \(.state)"')" "n3 running"
 }
-assert_blocked size=65m 'too full for' 'remove files there'
+assert_blocked size=65m 'too full for' 'free at least'
 assert_blocked noexec 'mounted noexec' 'without noexec'
 assert_blocked ro 'read-only' 'mount it writable'
 on n1 mount --bind /var/lib/netssi-files /var/lib/netssi-files

@@ -26,9 +26,10 @@
  *   root      root process of the images
  *   ipc_host  the application uses the host's IPC namespace
  *   parted    receives the refusals that do not apply if both nodes run ssi-streams; may be NULL
+ *   notes     receives, in the same format, the state that is not migrated; may be NULL
  */
 json_t *ckpt_check(const pid_t *pids, const uint64_t pipes[3], char *const *data, pid_t root, bool ipc_host,
-		   json_t *parted);
+		   json_t *parted, json_t *notes);
 /* Formats the first refusal as one line. Returns its remedy, which is valid as long as the array. */
 const char *ckpt_refusal(json_t *list, char *out, size_t size);
 /*

@@ -529,9 +529,10 @@ static void check_maps(struct check *c, pid_t pid)
 }
 
 json_t *ckpt_check(const pid_t *pids, const uint64_t pipes[3], char *const *data, pid_t root, bool ipc_host,
-		   json_t *parted)
+		   json_t *parted, json_t *notes)
 {
 	struct check c = {.refusals = json_array(),
+			  .notes = notes,
 			  .pids = pids,
 			  .root = root,
 			  .pipes = pipes,

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Records the reasons why a migration is refused. */
+/* Records the reasons why a migration is refused, and the notes about state that is not migrated. */
 #include "ckpt/proc/refusal.h"
 
 #include <limits.h>
@@ -7,15 +7,15 @@
 
 #include "userland/lib/util/jsonline.h"
 
-#define MAX_REFUSALS 64
+#define MAX_ENTRIES 64
 
-/* Forked processes share inherited files, so the same refusal can come up repeatedly. */
-static bool refused_already(const struct check *c, const char *path, const char *reason)
+/* Forked processes share inherited files, so the same entry can come up repeatedly. */
+static bool is_listed(json_t *list, const char *path, const char *reason)
 {
 	json_t *r;
 	size_t i;
 
-	json_array_foreach(c->refusals, i, r)
+	json_array_foreach(list, i, r)
 	{
 		if (strcmp(json_string_value(json_object_get(r, "path")), path) == 0 &&
 		    strcmp(json_string_value(json_object_get(r, "reason")), reason) == 0)
@@ -24,17 +24,32 @@ static bool refused_already(const struct check *c, const char *path, const char 
 	return false;
 }
 
+static void add_entry(json_t *list, pid_t pid, int fd, const char *path, const char *reason,
+		      const char *remedy)
+{
+	if (!list || json_array_size(list) >= MAX_ENTRIES || is_listed(list, path, reason))
+		return;
+	json_array_append_new(list, json_pack("{ss si so si ss}", "reason", reason, "fd", fd, "path",
+					      jsonline_string(path, PATH_MAX), "pid", pid, "remedy", remedy));
+}
+
 void check_refuse(struct check *c, pid_t pid, int fd, const char *path, const char *reason,
 		  const char *remedy)
 {
-	if (json_array_size(c->refusals) >= MAX_REFUSALS || refused_already(c, path, reason))
-		return;
-	json_array_append_new(c->refusals,
-			      json_pack("{ss si so si ss}", "reason", reason, "fd", fd, "path",
-					jsonline_string(path, PATH_MAX), "pid", pid, "remedy", remedy));
+	add_entry(c->refusals, pid, fd, path, reason, remedy);
 }
 
 void check_refuse_fd(struct check *c, const struct ckpt_fd *f, const char *reason, const char *remedy)
 {
 	check_refuse(c, f->pid, f->fd, f->link, reason, remedy);
+}
+
+void check_note(struct check *c, pid_t pid, int fd, const char *path, const char *reason, const char *remedy)
+{
+	add_entry(c->notes, pid, fd, path, reason, remedy);
+}
+
+void check_note_fd(struct check *c, const struct ckpt_fd *f, const char *reason, const char *remedy)
+{
+	check_note(c, f->pid, f->fd, f->link, reason, remedy);
 }

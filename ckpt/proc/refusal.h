@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The state of a check before a migration, and the functions that record why the migration is refused. */
+/* The state of a check before a migration, and the functions that record its refusals and notes. */
 #ifndef SSI_CKPT_REFUSAL_H
 #define SSI_CKPT_REFUSAL_H
 
@@ -21,6 +21,7 @@ struct check_pipe {
 
 struct check {
 	json_t *refusals;
+	json_t *notes; /* NULL if the caller does not report notes */
 	const pid_t *pids;
 	pid_t root; /* root process of the images; ssi-init, its parent, may be omitted from them */
 	const uint64_t *pipes;
@@ -49,5 +50,13 @@ struct check {
 void check_refuse(struct check *c, pid_t pid, int fd, const char *path, const char *reason,
 		  const char *remedy);
 void check_refuse_fd(struct check *c, const struct ckpt_fd *f, const char *reason, const char *remedy);
+
+/*
+ * Records state that is not migrated and that the program can safely run without. The note appears in the
+ * output of --dry-run and in the result of a migration or a checkpoint. The arguments are those of
+ * check_refuse(), and a path is likewise listed only once for each reason.
+ */
+void check_note(struct check *c, pid_t pid, int fd, const char *path, const char *reason, const char *remedy);
+void check_note_fd(struct check *c, const struct ckpt_fd *f, const char *reason, const char *remedy);
 
 #endif

@@ -40,7 +40,7 @@ static bool request_check(void *arg)
 {
 	struct checkpoint *c = arg;
 
-	return steps_supervisor(&c->steps, json_pack("{ss}", "op", "check"), MOVE_CHECK_MS);
+	return steps_supervisor(&c->steps, json_pack("{ss sb}", "op", "check", "notes", 1), MOVE_CHECK_MS);
 }
 
 static bool on_check_reply(void *arg, json_t *answer)

@@ -9,6 +9,7 @@
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
+#include "userland/netd/moves/move_check.h"
 
 struct supervisor *checkpoint_supervisor(const struct checkpoint *c)
 {
@@ -52,6 +53,7 @@ void checkpoint_done(void *arg)
 			      "running", checkpoint_leaves_running(c->then), "frozen_ms", c->frozen_ms,
 			      "bytes", c->bytes);
 
+	json_object_set_new(o, "notes", move_check_notes(c->checked));
 	if (json_integer_value(since))
 		json_object_set(o, "since", since);
 	if (c->then == THEN_KEEPS) {

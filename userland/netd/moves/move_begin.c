@@ -27,8 +27,8 @@ static bool check_source(void *arg)
 	struct move_source *s = arg;
 
 	return steps_supervisor(&s->steps,
-				json_pack("{ss sb sb}", "op", "check", "notes", s->how == MOVE_DRY_RUN,
-					  "streams", strcmp(s->netd->conf.streams, "follow") == 0),
+				json_pack("{ss sb sb}", "op", "check", "notes", 1, "streams",
+					  strcmp(s->netd->conf.streams, "follow") == 0),
 				MOVE_CHECK_MS);
 }
 

@@ -358,3 +358,8 @@ json_t *move_check_error(json_t *refusals)
 	json_object_set(r, "refusals", refusals);
 	return r;
 }
+
+json_t *move_check_notes(json_t *checked)
+{
+	return json_incref(json_object_get(checked, "notes")) ?: json_array();
+}

@@ -58,5 +58,7 @@ void move_check_file(json_t *refusals, json_t *files, const char *app, const cha
 
 /* Combine an array of refusals into one error: {"error","code","remedy"}. */
 json_t *move_check_error(json_t *refusals);
+/* Returns the notes in the supervisor's reply to `check`, which may be NULL. The caller frees the array. */
+json_t *move_check_notes(json_t *checked);
 
 #endif

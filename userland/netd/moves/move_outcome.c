@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "move_check.h"
 #include "move_images.h"
 #include "move_source.h"
 #include "userland/lib/util/cleanup.h"
@@ -122,6 +123,7 @@ static json_t *source_summary(struct move_source *s)
 	json_object_set_new(o, "rounds_end", json_string(s->sent.end ?: ""));
 	json_object_set_new(o, "frozen_bytes", json_integer(last));
 	json_object_set_new(o, "bytes", json_integer(last + (json_int_t)s->sent.bytes));
+	json_object_set_new(o, "notes", move_check_notes(s->checked));
 	json_object_update_missing(o, s->dumped);
 	json_object_update_missing(o, s->resumed);
 	return o;

@@ -23,7 +23,7 @@
 #define SCAN_INTERVAL_US 20000
 
 /* Scans for blockers once. With `without_init`, ssi-init is excluded if the program is its only child. */
-static json_t *scan_blockers(bool without_init, json_t *parted, bool saves)
+static json_t *scan_blockers(bool without_init, json_t *parted, json_t *notes, bool saves)
 {
 	_free_ pid_t *pids = space_pids(&run.space);
 	uint64_t pipes[3];
@@ -33,7 +33,7 @@ static json_t *scan_blockers(bool without_init, json_t *parted, bool saves)
 	app_find_pids();
 	root = without_init && run.main_pid && ckpt_can_omit_init(pids, run.pid, run.main_pid) ? run.main_pid
 											       : run.pid;
-	return ckpt_check(pids, pipes, ckpt_data_real(run.opts.data), root, run.opts.ipc_host, parted);
+	return ckpt_check(pids, pipes, ckpt_data_real(run.opts.data), root, run.opts.ipc_host, parted, notes);
 }
 
 static bool refused_in(json_t *refusals, json_t *r)
@@ -65,15 +65,15 @@ static void set_checkpoint_remedies(json_t *refusals)
 				    json_string("make the application close it first; or " CHECK_TOGETHER));
 }
 
-json_t *migrate_refusals(bool without_init, json_t *parted, bool saves)
+static json_t *lasting_blockers(bool without_init, json_t *parted, json_t *notes, bool saves)
 {
-	json_t *refusals = scan_blockers(without_init, parted, saves);
+	json_t *refusals = scan_blockers(without_init, parted, notes, saves);
 
 	for (int i = 1; i < SCAN_COUNT && json_array_size(refusals); i++) {
 		json_t *again;
 
 		usleep(SCAN_INTERVAL_US);
-		again = scan_blockers(without_init, parted, saves);
+		again = scan_blockers(without_init, parted, NULL, saves);
 		for (size_t k = json_array_size(refusals); k--;)
 			if (!refused_in(again, json_array_get(refusals, k)))
 				json_array_remove(refusals, k);
@@ -82,6 +82,11 @@ json_t *migrate_refusals(bool without_init, json_t *parted, bool saves)
 	if (saves)
 		set_checkpoint_remedies(refusals);
 	return refusals;
+}
+
+json_t *migrate_refusals(bool without_init, json_t *parted, bool saves)
+{
+	return lasting_blockers(without_init, parted, NULL, saves);
 }
 
 static int migrate_conns(char why[CKPT_ERROR_MAX])
@@ -117,7 +122,7 @@ void migrate_check(struct supervisor_request rq, json_t *args, int fd)
 	_free_ pid_t *pids = NULL;
 	json_t *parted = json_is_true(json_object_get(args, "streams")) ? json_array() : NULL;
 	char why[CKPT_ERROR_MAX] = "";
-	json_t *refusals;
+	json_t *refusals, *notes;
 	int conns;
 
 	(void)fd;
@@ -127,19 +132,19 @@ void migrate_check(struct supervisor_request rq, json_t *args, int fd)
 	}
 	pids = space_pids(&run.space);
 	conns = migrate_conns(why);
+	notes = json_is_true(json_object_get(args, "notes")) ? ckpt_notes(pids) : NULL;
 	/* A check for a checkpoint has no "streams" field. */
-	refusals = migrate_refusals(true, parted, !json_object_get(args, "streams"));
+	refusals = lasting_blockers(true, parted, notes, !json_object_get(args, "streams"));
 	if (run.state != RUN_RUNNING)
 		supervisor_error(rq, NULL, "the application is not running on this node; its state is %s",
 				 run_state_name(run.state));
 	else
-		supervisor_ok(
-			rq, json_pack("{so so so sI sb si ss si so* sO*}", "refusals", json_incref(refusals),
-				      "files", needed_files(pids, parted), "cpu", migrate_cpu(), "memory",
-				      (json_int_t)ckpt_memory(pids), "tracks", migrate_tracks(), "conns",
-				      conns, "conns_why", why, "notices", (int)notice_count(), "notes",
-				      json_is_true(json_object_get(args, "notes")) ? ckpt_notes(pids) : NULL,
-				      "parted", parted));
+		supervisor_ok(rq, json_pack("{so so so sI sb si ss si sO* sO*}", "refusals",
+					    json_incref(refusals), "files", needed_files(pids, parted), "cpu",
+					    migrate_cpu(), "memory", (json_int_t)ckpt_memory(pids), "tracks",
+					    migrate_tracks(), "conns", conns, "conns_why", why, "notices",
+					    (int)notice_count(), "notes", notes, "parted", parted));
 	json_decref(refusals);
+	json_decref(notes);
 	json_decref(parted);
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "userland/lib/util/print.h"
+#include "userland/tools/commands/cmd_moves.h"
 #include "userland/tools/netctl.h"
 
 static int run_moves(struct netctl *c)
@@ -122,6 +123,30 @@ static void print_rounds_end(json_t *o)
 		printf(" (this kernel does not track dirty pages)");
 }
 
+static void print_reason(json_t *r, const char *before)
+{
+	const char *path = json_string_value(json_object_get(r, "path")) ?: "";
+	json_int_t pid = json_integer_value(json_object_get(r, "pid"));
+	json_int_t fd = json_integer_value(json_object_get(r, "fd"));
+
+	printf("%s", before);
+	if (pid)
+		printf("pid %lld ", (long long)pid);
+	if (fd >= 0)
+		printf("fd %lld ", (long long)fd);
+	printf("%s%s%s; %s\n", path, *path || pid ? ": " : "",
+	       json_string_value(json_object_get(r, "reason")) ?: "?",
+	       json_string_value(json_object_get(r, "remedy")) ?: "");
+}
+
+void print_notes(json_t *result)
+{
+	json_t *note;
+	size_t i;
+
+	json_array_foreach(json_object_get(result, "notes"), i, note) print_reason(note, "note: ");
+}
+
 static void print_summary(json_t *o, const char *target)
 {
 	json_t *bytes = json_object_get(o, "bytes");
@@ -145,22 +170,7 @@ static void print_summary(json_t *o, const char *target)
 	print_count(o, "held_packets", "packet held", "packets held", &separator);
 	print_program(o, separator);
 	printf("\n");
-}
-
-static void print_reason(json_t *r, const char *before)
-{
-	const char *path = json_string_value(json_object_get(r, "path")) ?: "";
-	json_int_t pid = json_integer_value(json_object_get(r, "pid"));
-	json_int_t fd = json_integer_value(json_object_get(r, "fd"));
-
-	printf("%s", before);
-	if (pid)
-		printf("pid %lld ", (long long)pid);
-	if (fd >= 0)
-		printf("fd %lld ", (long long)fd);
-	printf("%s%s%s; %s\n", path, *path || pid ? ": " : "",
-	       json_string_value(json_object_get(r, "reason")) ?: "?",
-	       json_string_value(json_object_get(r, "remedy")) ?: "");
+	print_notes(o);
 }
 
 /*
@@ -180,7 +190,7 @@ static int print_refusals(json_t *o, const char *target)
 		printf("%s%s", *why ? ": " : "", why);
 		print_program(o, "; ");
 		printf("\n");
-		json_array_foreach(json_object_get(o, "notes"), i, r) print_reason(r, "note: ");
+		print_notes(o);
 		return EXIT_OK;
 	}
 	json_array_foreach(list, i, r) print_reason(r, "");

@@ -12,20 +12,36 @@ $(O)/fuzz/$1: tests/fuzz/$1.c $2 $$(wildcard tests/fuzz/*.h userland/*/*.h userl
 endef
 # $(call fuzzer,NAME,SOURCES,LIBS,INCLUDED): INCLUDED lists the files that NAME.c #includes directly.
 fuzzer = $(eval $(call fuzzer_rules,$1,$2,$3,$4))
-FSM_SRCS := userland/netd/sets/kddm.c userland/netd/sets/kddm_fsm.c userland/netd/sets/kddm_op.c userland/netd/sets/kddm_set.c userland/netd/sets/kddm_snapshot.c userland/netd/sets/nodes.c userland/lib/util/log.c
+FSM_SRCS := userland/netd/sets/kddm.c userland/netd/sets/kddm_fsm.c userland/netd/sets/kddm_op.c \
+	userland/netd/sets/kddm_set.c userland/netd/sets/kddm_snapshot.c userland/netd/sets/nodes.c \
+	userland/lib/util/log.c
 $(call fuzzer,entry,$(FSM_SRCS),)
 $(call fuzzer,snapshot,$(FSM_SRCS),)
 $(call fuzzer,jsonline,userland/lib/util/jsonline.c userland/lib/util/log.c,-ljansson)
 $(call fuzzer,message,userland/netd/sets/kddm_message.c userland/netd/sets/kddm_op.c,-lraft)
-$(call fuzzer,peer,userland/netd/sets/kddm_op.c userland/netd/peers/secure_log.c userland/lib/util/log.c,-ljansson,userland/netd/peers/peer.c)
+$(call fuzzer,peer,userland/netd/sets/kddm_op.c userland/netd/peers/secure_log.c \
+	userland/lib/util/log.c,-ljansson,userland/netd/peers/peer.c)
 $(call fuzzer,ctl,$(ctl_srcs) userland/lib/util/jsonline.c userland/lib/util/log.c,-ljansson -luv)
-$(call fuzzer,supervisors,userland/lib/util/jsonline.c userland/lib/util/log.c,-ljansson -luv,userland/netd/apps/supervisors.c)
-$(call fuzzer,supervisor,userland/run/base/loop.c userland/lib/appfiles/data_dirs.c userland/lib/util/jsonline.c userland/lib/util/log.c,-ljansson,userland/run/control.c)
+$(call fuzzer,supervisors,userland/lib/util/jsonline.c userland/lib/util/log.c,-ljansson \
+	-luv,userland/netd/apps/supervisors.c)
+$(call fuzzer,supervisor,userland/run/base/loop.c userland/lib/appfiles/data_dirs.c \
+	userland/lib/util/jsonline.c userland/lib/util/log.c,-ljansson,userland/run/control.c)
 $(call fuzzer,images,ckpt/images/images.c ckpt/images/compress.c,-ljansson -llz4)
-$(call fuzzer,locks,ckpt/files/locks.c ckpt/criu/criu_files.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c ckpt/images/images.c ckpt/images/compress.c ckpt/images/crc32c.c,-ljansson -llz4)
-$(call fuzzer,proctree,ckpt/check/proctree.c ckpt/check/proctree_images.c ckpt/proc/fds.c userland/lib/kernel/procfs.c ckpt/criu/criu_files.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c ckpt/images/images.c ckpt/images/compress.c ckpt/images/crc32c.c,-ljansson -llz4)
-$(call fuzzer,program,userland/netd/moves/program/program_stream.c userland/netd/host/store/digest.c userland/netd/host/store/file_store.c userland/netd/host/store/program_files.c userland/lib/kernel/procfs.c userland/lib/util/safe_path.c userland/lib/appfiles/data_dirs.c,-lcrypto)
-$(call fuzzer,frame,userland/netd/host/bpf/dip_tables.c userland/netd/host/bpf/dip_nets.c userland/netd/host/ipaddr.c userland/lib/util/log.c userland/netd/host/vips_frame.c userland/netd/host/hold/hold_ports.c,-luv,userland/netd/host/hold/hold_tap.c bpf/datapath/dip_xdp.h include/ssi/dip_parse.h include/ssi/dip_segment.h include/ssi/dip_steer.h)
-$(call fuzzer,streams,userland/streams/protocol/caller.c userland/streams/protocol/flow.c userland/streams/protocol/frame.c userland/streams/protocol/messages.c userland/streams/protocol/saved_state.c userland/lib/proto/streams.c,)
-$(call fuzzer,packets,userland/streams/protocol/datagram.c userland/streams/protocol/packet.c userland/streams/protocol/packet_frame.c,)
+$(call fuzzer,locks,ckpt/files/locks.c ckpt/criu/criu_files.c ckpt/criu/criu_image.c \
+	ckpt/criu/criu_rpc.c ckpt/images/images.c ckpt/images/compress.c ckpt/images/crc32c.c,-ljansson -llz4)
+$(call fuzzer,proctree,ckpt/check/proctree.c ckpt/check/proctree_images.c ckpt/proc/fds.c \
+	userland/lib/kernel/procfs.c ckpt/criu/criu_files.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c \
+	ckpt/images/images.c ckpt/images/compress.c ckpt/images/crc32c.c,-ljansson -llz4)
+$(call fuzzer,program,userland/netd/moves/program/program_stream.c userland/netd/host/store/digest.c \
+	userland/netd/host/store/file_store.c userland/netd/host/store/program_files.c \
+	userland/lib/kernel/procfs.c userland/lib/util/safe_path.c userland/lib/appfiles/data_dirs.c,-lcrypto)
+$(call fuzzer,frame,userland/netd/host/bpf/dip_tables.c userland/netd/host/bpf/dip_nets.c \
+	userland/netd/host/ipaddr.c userland/lib/util/log.c userland/netd/host/vips_frame.c \
+	userland/netd/host/hold/hold_ports.c,-luv,userland/netd/host/hold/hold_tap.c bpf/datapath/dip_xdp.h \
+	include/ssi/dip_parse.h include/ssi/dip_segment.h include/ssi/dip_steer.h)
+$(call fuzzer,streams,userland/streams/protocol/caller.c userland/streams/protocol/flow.c \
+	userland/streams/protocol/frame.c userland/streams/protocol/messages.c \
+	userland/streams/protocol/saved_state.c userland/lib/proto/streams.c,)
+$(call fuzzer,packets,userland/streams/protocol/datagram.c userland/streams/protocol/packet.c \
+	userland/streams/protocol/packet_frame.c,)
 $(call fuzzer,procfs,userland/lib/kernel/procfs.c,)

@@ -1,12 +1,14 @@
 # SPDX-License-Identifier: GPL-2.0
-$(call prog,kddm_node,tests/unit/kddm/kddm_node.c tests/unit/kddm/kddm_node_main.c userland/lib/util/log.c,$(O)/lib/kddm.a $(KDDM_LIBS))
+$(call prog,kddm_node,tests/unit/kddm/kddm_node.c tests/unit/kddm/kddm_node_main.c \
+	userland/lib/util/log.c,$(O)/lib/kddm.a $(KDDM_LIBS))
 comma := ,
 KDDM_TEST_LIBS := $(O)/asan/kddm.a $(KDDM_LIBS)
 $(call gtest,kddm_set_test,tests/unit/kddm/kddm_set_test.cc userland/lib/util/log.c,$(KDDM_TEST_LIBS))
 $(call gtest,kddm_fsm_test,tests/unit/kddm/kddm_fsm_test.cc userland/lib/util/log.c,$(KDDM_TEST_LIBS))
 $(call gtest,kddm_lease_test,tests/unit/kddm/kddm_lease_test.cc userland/lib/util/log.c,$(KDDM_TEST_LIBS))
 $(call gtest,keys_test,tests/unit/kddm/keys_test.cc userland/lib/util/log.c,$(KDDM_TEST_LIBS))
-$(call gtest,kddm_cluster_test,tests/unit/kddm/kddm_cluster_test.cc tests/unit/kddm/kddm_node.c userland/lib/util/log.c,$(KDDM_TEST_LIBS))
+$(call gtest,kddm_cluster_test,tests/unit/kddm/kddm_cluster_test.cc tests/unit/kddm/kddm_node.c \
+	userland/lib/util/log.c,$(KDDM_TEST_LIBS))
 $(call gtest,kddm_core_test,tests/unit/kddm/kddm_core_test.cc userland/lib/util/log.c,$(KDDM_TEST_LIBS))
 $(call gtest,kddm_write_test,tests/unit/kddm/kddm_write_test.cc userland/lib/util/log.c,$(KDDM_TEST_LIBS))
 $(call gtest,kddm_sim_test,tests/unit/kddm/kddm_sim_test.cc userland/lib/util/log.c,$(KDDM_TEST_LIBS))

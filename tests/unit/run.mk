@@ -1,26 +1,49 @@
 # SPDX-License-Identifier: GPL-2.0
-$(call gtest,run_opts_test,tests/unit/ckpt/run_opts_test.cc userland/run/opts.c userland/run/app/health_spec.c userland/lib/appfiles/data_dirs.c userland/lib/util/safe_path.c ckpt/datadir/data_place.c userland/lib/util/log.c userland/lib/util/jsonline.c,-ljansson)
-$(call gtest,run_phase_test,tests/unit/ckpt/run_phase_test.cc userland/run/migrate/phase.c userland/lib/util/log.c,)
-$(call gtest,run_relay_test,tests/unit/ckpt/run_relay_test.cc userland/run/stdio/relay.c userland/run/stdio/relay_stream.c userland/run/stdio/relay_notes.c userland/run/stdio/relay_migrate.c userland/run/base/loop.c userland/run/base/logfile.c userland/lib/util/log.c userland/lib/util/jsonline.c,-ljansson)
-$(call gtest,run_images_test,tests/unit/ckpt/run_images_test.cc ckpt/images/images.c ckpt/images/compress.c ckpt/images/rounds.c ckpt/images/crc32c.c ckpt/criu/criu_rpc.c,-ljansson -llz4)
-$(call gtest,ckpt_store_test,tests/unit/ckpt/ckpt_store_test.cc ckpt/images/store.c ckpt/images/store_incremental.c ckpt/images/rounds.c ckpt/images/images.c ckpt/images/compress.c ckpt/images/crc32c.c userland/lib/util/safe_path.c,-ljansson -llz4)
-$(call gtest,data_test,tests/unit/ckpt/data_test.cc ckpt/datadir/data.c $(wildcard ckpt/datadir/data_*.c) userland/lib/util/safe_path.c,)
-$(call gtest,data_blocks_test,tests/unit/ckpt/data_blocks_test.cc ckpt/datadir/data_blocks.c userland/lib/util/safe_path.c,)
+$(call gtest,run_opts_test,tests/unit/ckpt/run_opts_test.cc userland/run/opts.c \
+	userland/run/app/health_spec.c ckpt/datadir/data_place.c,-ljansson)
+$(call gtest,run_phase_test,tests/unit/ckpt/run_phase_test.cc userland/run/migrate/phase.c,)
+$(call gtest,run_relay_test,tests/unit/ckpt/run_relay_test.cc userland/run/stdio/relay.c \
+	userland/run/stdio/relay_stream.c userland/run/stdio/relay_notes.c userland/run/stdio/relay_migrate.c \
+	userland/run/base/loop.c userland/run/base/logfile.c,-ljansson)
+$(call gtest,run_images_test,tests/unit/ckpt/run_images_test.cc ckpt/images/images.c \
+	ckpt/images/compress.c ckpt/images/rounds.c ckpt/images/crc32c.c ckpt/criu/criu_rpc.c,-ljansson -llz4)
+$(call gtest,ckpt_store_test,tests/unit/ckpt/ckpt_store_test.cc ckpt/images/store.c \
+	ckpt/images/store_incremental.c ckpt/images/rounds.c ckpt/images/images.c ckpt/images/compress.c \
+	ckpt/images/crc32c.c,-ljansson -llz4)
+$(call gtest,data_test,tests/unit/ckpt/data_test.cc ckpt/datadir/data.c $(wildcard ckpt/datadir/data_*.c),)
+$(call gtest,data_blocks_test,tests/unit/ckpt/data_blocks_test.cc ckpt/datadir/data_blocks.c,)
 $(call gtest,move_decide_test,tests/unit/netd/move_decide_test.cc userland/netd/moves/move_decide.c,)
-$(call gtest,move_steps_test,tests/unit/netd/move_steps_test.cc userland/netd/moves/move_steps.c userland/netd/apps/steps.c userland/netd/ctl/answer.c,-ljansson -luv)
+$(call gtest,move_steps_test,tests/unit/netd/move_steps_test.cc userland/netd/moves/move_steps.c \
+	userland/netd/apps/steps.c userland/netd/ctl/answer.c,-ljansson -luv)
 $(call gtest,move_converge_test,tests/unit/netd/move_converge_test.cc userland/netd/moves/move_converge.c,)
 $(call gtest,steps_test,tests/unit/netd/steps_test.cc userland/netd/apps/steps.c,-ljansson -luv)
 $(call gtest,checkpoint_decide_test,tests/unit/netd/checkpoint_decide_test.cc userland/netd/checkpoints/checkpoint_decide.c,)
-$(call gtest,ckpt_lazy_test,tests/unit/ckpt/ckpt_lazy_test.cc ckpt/memory/lazy.c ckpt/memory/pagemap.c ckpt/memory/areas.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c,)
-$(call gtest,ckpt_fixups_test,tests/unit/ckpt/ckpt_fixups_test.cc ckpt/memory/reserved.c ckpt/criu/polls.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c ckpt/memory/pagemap.c ckpt/proc/fds.c,-ljansson)
+$(call gtest,ckpt_lazy_test,tests/unit/ckpt/ckpt_lazy_test.cc ckpt/memory/lazy.c ckpt/memory/pagemap.c \
+	ckpt/memory/areas.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c,)
+$(call gtest,ckpt_fixups_test,tests/unit/ckpt/ckpt_fixups_test.cc ckpt/memory/reserved.c \
+	ckpt/criu/polls.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c ckpt/memory/pagemap.c \
+	ckpt/proc/fds.c,-ljansson)
 # The test emulates userfaultfd by wrapping ioctl() and read().
-$(call gtest,lazy_space_test,tests/unit/ckpt/lazy_space_test.cc ckpt/memory/lazy_space.c ckpt/memory/pagemap.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c,-Xlinker --wrap=ioctl -Xlinker --wrap=read)
-$(call gtest,ckpt_paths_test,tests/unit/ckpt/ckpt_paths_test.cc ckpt/files/paths.c ckpt/criu/terminals.c ckpt/files/owners.c ckpt/proc/files.c ckpt/criu/criu_files.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c ckpt/proc/fds.c userland/lib/util/safe_path.c,-ljansson)
-$(call gtest,ckpt_runfiles_test,tests/unit/ckpt/ckpt_runfiles_test.cc ckpt/files/runfiles_restore.c ckpt/files/unix_paths.c ckpt/criu/criu_files.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c userland/lib/util/jsonline.c userland/lib/util/log.c userland/lib/appfiles/made_files.c userland/lib/appfiles/pid_mark.c userland/lib/util/safe_path.c userland/lib/kernel/unix_name.c,-ljansson)
-$(call gtest,ckpt_pipes_test,tests/unit/ckpt/ckpt_pipes_test.cc ckpt/external/pipes.c ckpt/sockets/open.c ckpt/sockets/conns.c ckpt/criu/criu_files.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c ckpt/proc/fds.c userland/lib/kernel/conns.c userland/lib/kernel/genl.c userland/lib/kernel/nl.c userland/lib/loaders/open_sockets.c,-lmnl -lbpf -lelf -lz)
+$(call gtest,lazy_space_test,tests/unit/ckpt/lazy_space_test.cc ckpt/memory/lazy_space.c \
+	ckpt/memory/pagemap.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c,-Xlinker --wrap=ioctl -Xlinker \
+	--wrap=read)
+$(call gtest,ckpt_paths_test,tests/unit/ckpt/ckpt_paths_test.cc ckpt/files/paths.c ckpt/criu/terminals.c \
+	ckpt/files/owners.c ckpt/proc/files.c ckpt/criu/criu_files.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c \
+	ckpt/proc/fds.c,-ljansson)
+$(call gtest,ckpt_runfiles_test,tests/unit/ckpt/ckpt_runfiles_test.cc ckpt/files/runfiles_restore.c \
+	ckpt/files/unix_paths.c ckpt/criu/criu_files.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c,-ljansson)
+$(call gtest,ckpt_pipes_test,tests/unit/ckpt/ckpt_pipes_test.cc ckpt/external/pipes.c \
+	ckpt/sockets/open.c ckpt/sockets/conns.c ckpt/criu/criu_files.c ckpt/criu/criu_image.c \
+	ckpt/criu/criu_rpc.c ckpt/proc/fds.c,-lmnl -lbpf -lelf -lz)
 $(call gtest,ckpt_notes_test,tests/unit/ckpt/ckpt_notes_test.cc ckpt/check/notes.c ckpt/proc/fds.c,-ljansson)
-$(call gtest,proctree_test,tests/unit/ckpt/proctree_test.cc ckpt/check/proctree.c ckpt/check/proctree_images.c ckpt/check/proctree_kernel.c ckpt/sockets/open.c ckpt/sockets/conns.c ckpt/criu/criu_files.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c ckpt/proc/fds.c userland/lib/kernel/conns.c userland/lib/kernel/genl.c userland/lib/kernel/nl.c userland/lib/loaders/open_sockets.c,-lmnl -lbpf -lelf -lz)
+$(call gtest,proctree_test,tests/unit/ckpt/proctree_test.cc ckpt/check/proctree.c \
+	ckpt/check/proctree_images.c ckpt/check/proctree_kernel.c ckpt/sockets/open.c ckpt/sockets/conns.c \
+	ckpt/criu/criu_files.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c ckpt/proc/fds.c,-lmnl -lbpf -lelf \
+	-lz)
 # The test emulates CRIU and wraps the calls that need root.
-$(call gtest,criu_test,tests/unit/ckpt/criu_test.cc ckpt/criu/criu.c ckpt/criu/criu_rpc.c,-ljansson -Xlinker --wrap=execlp -Xlinker --wrap=syscall -Xlinker --wrap=open_tree)
-$(call gtest,pending_sockets_test,tests/unit/ckpt/pending_sockets_test.cc ckpt/proc/pending_sockets.c ckpt/proc/diag.c ckpt/proc/peers.c userland/lib/kernel/nl.c,-lmnl)
-$(call gtest,ckpt_order_test,tests/unit/ckpt/ckpt_order_test.cc ckpt/dump.c ckpt/restore.c,-ljansson -Xlinker --wrap=fopen -Xlinker --wrap=unshare)
+$(call gtest,criu_test,tests/unit/ckpt/criu_test.cc ckpt/criu/criu.c ckpt/criu/criu_rpc.c,-ljansson \
+	-Xlinker --wrap=execlp -Xlinker --wrap=syscall -Xlinker --wrap=open_tree)
+$(call gtest,pending_sockets_test,tests/unit/ckpt/pending_sockets_test.cc ckpt/proc/pending_sockets.c \
+	ckpt/proc/diag.c ckpt/proc/peers.c,-lmnl)
+$(call gtest,ckpt_order_test,tests/unit/ckpt/ckpt_order_test.cc ckpt/dump.c ckpt/restore.c,-ljansson \
+	-Xlinker --wrap=fopen -Xlinker --wrap=unshare)

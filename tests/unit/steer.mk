@@ -9,6 +9,7 @@ $(call gtest,group_test,tests/unit/steer/group_test.cc tests/unit/steer/steer_ve
 # Define a gtest that needs root. `make all` builds it and check-net runs it.
 define steer_root_test
 ALL += $(O)/tests/$1
+NET_TESTS += $(O)/tests/$1
 DEPFILES += $(patsubst %.o,%.d,$(call objs,asan,$2))
 $(O)/tests/$1: $(call objs,asan,$2) $(O)/asan/dip.a $(O)/asan/ssi.a
 	$$(call say,LD,$$@)

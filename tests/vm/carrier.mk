@@ -3,5 +3,6 @@
 $(call prog_static,carrier-try,$(sort $(wildcard tests/vm/carrier/*.c)),-lpthread -lz)
 VM_TESTS += tests/vm/carrier.sh
 DEBUG_TESTS += tests/vm/carrier.sh
-$(call prog_static,carried-talk,tests/vm/support/carried_talk.c tests/vm/support/carried_played.c,$(O)/obj/userland/lib/proto/handoff.o -lpthread)
+$(call prog_static,carried-talk,tests/vm/support/carried_talk.c \
+	tests/vm/support/carried_played.c,$(O)/obj/userland/lib/proto/handoff.o -lpthread)
 FULL_VM_TESTS += tests/vm/carried.sh tests/vm/streams-suites.sh

@@ -24,7 +24,7 @@ assert_eq "$(get n1 status '.[0].ports')" 1 "ports that status counts"
 assert_match "$(on n1 netctl ports)" 'WEIGHT.* 100 +50 %'
 assert_match "$(on n1 netctl explain 10.77.0.250 $VIP:8000)" 'specify CLIENT:PORT'
 assert_fails 1 on n1 netctl weight web 10 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" 'like web@n[12]'
+assert_match "$(cat "$TMP/err")" 'such as web@n[12]'
 assert_fails 2 on n1 netctl weight web@n1 4294967301
 
 step "a backend migrates with its connections, but not to a node that already has a backend"

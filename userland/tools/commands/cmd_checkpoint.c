@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "userland/lib/util/print.h"
+#include "userland/tools/commands/cmd_moves.h"
 #include "userland/tools/netctl.h"
 
 /* Return the directory as an absolute path, which netd requires. */
@@ -65,6 +66,7 @@ static int run_checkpoint(struct netctl *c)
 			       number_of(o, "connections") == 1 ? "connection is" : "connections are",
 			       text_of(o, "kept_until"));
 		printf("\n");
+		print_notes(o);
 	}
 	json_decref(result);
 	return EXIT_OK;

@@ -56,9 +56,10 @@ CHECKS := check check-full check-unit check-fuzz check-net check-vm check-debug
 HOST_GOALS := help deps tree clean distclean install uninstall
 GOALS := $(or $(MAKECMDGOALS),all)
 
-# Non-empty if a selected test needs the previous release to build a mixed-version cluster
-# (tests/net/upgrade/from-release.sh, released-*.sh).
-released := $(or $(filter %upgrade/from-release %upgrade/released-node %upgrade/released-package,$(TESTS)),$(if $(TESTS),,$(filter check-full,$(GOALS))))
+# The earlier releases that the selected tests need. mk/released names the last one, mk/first-release the first.
+selected = $(if $(TESTS),$(filter $1,$(TESTS) $(notdir $(TESTS))),$(filter check-full,$(GOALS)))
+RELEASES := $(if $(call selected,from-release released-node released-package),released) \
+	$(if $(call selected,from-first-release),first-release)
 
 .PHONY: all $(HOST_GOALS) $(CHECKS) demo bench lint format manifest stage
 
@@ -116,16 +117,16 @@ outside = $(filter-out $(CURDIR)/%,$(filter /%,$(abspath $(O)) $(abspath $(TREE)
 .PHONY: forward $(FORWARD)
 $(filter-out manifest,$(FORWARD)): forward ; @:
 manifest: forward ; @:
-forward: tree $(if $(released),$(O)/released/Makefile)
+forward: tree $(RELEASES:%=$(O)/%/Makefile)
 	+@unset MAKEFLAGS MFLAGS MAKELEVEL; TREE='$(TREE)' scripts/tree run $(outside:%=--bind %) \
 		make --no-print-directory -j$(JOBS) $(flags) $(MAKEOVERRIDES) $(FORWARD); rc=$$?; \
 		scripts/give-back $(O); exit $$rc
 
-# Extract the source of the previous release from the git history. This runs outside the tree because the
+# Extract the source of an earlier release from the git history. This runs outside the tree because the
 # tree has no git; the source is compiled inside.
-$(O)/released/Makefile: mk/released
+$(O)/released/Makefile $(O)/first-release/Makefile: $(O)/%/Makefile: mk/%
 	$(Q)rm -rf $(@D) && mkdir -p $(@D)
-	$(Q)git archive "$$(cat $<)" | tar -x -m -C $(@D) || echo "the git history does not contain the previous release; skipping upgrade/from-release"
+	$(Q)git archive "$$(cat $<)" | tar -x -m -C $(@D) || echo "the git history does not contain $$(cat $<); its upgrade tests are skipped"
 
 else # ---- Inside the tree, or native: the build rules ----
 
@@ -287,7 +288,7 @@ need_root = @[ "$$(cat /proc/self/uid_map | awk '{ print $$3; exit }')" -gt 1 ] 
 
 check-unit: $$(call pick,$$(UNIT_TESTS))
 	@$(RUN) unit $(call pick,$(UNIT_TESTS))
-check-net: all stage $(if $(released),$(O)/released/built)
+check-net: all stage $(RELEASES:%=$(O)/%/built)
 	$(need_root)
 	@$(RUN) net $(call pick,$(NET_TESTS),$(FULL_NET_TESTS))
 check-fuzz: $$(FUZZERS)
@@ -307,7 +308,7 @@ check: all stage $$(UNIT_TESTS) $$(LINT) $$(FUZZERS)
 	@$(RUN) lint scripts/lint unit $(UNIT_TESTS) fuzz tests/fuzz/run.sh net $(NET_TESTS) vm $(VM_TESTS)
 # Run `check`, then repeat some tests at full size and run the long ones. With TESTS="a b", run only those
 # tests and skip `check`.
-check-full: $$(if $$(TESTS),all stage $$(UNIT_TESTS) $$(FUZZERS),check) $(if $(released),$(O)/released/built)
+check-full: $$(if $$(TESTS),all stage $$(UNIT_TESTS) $$(FUZZERS),check) $(RELEASES:%=$(O)/%/built)
 	$(need_root)
 	@FULL=1 $(RUN) fuzz $(call pick,$(FULL_FUZZ_TESTS)) net $(call pick,$(FULL_NET_TESTS)) \
 		vm $(call pick,$(FULL_VM_TESTS)) full $(call pick,$(FULL_TESTS))

@@ -24,7 +24,7 @@ net_scripts := $(filter-out tests/net/support/%,$(sort $(wildcard tests/net/*/*.
 NET_TESTS += $(shell grep -l '^. runs in: check' $(net_scripts))
 FULL_NET_TESTS += $(shell grep -L '^. runs in: check$$' $(net_scripts))
 
-# The upgrade tests need the released version (mk/released), whose source the top Makefile has unpacked.
-$(O)/released/built: $(wildcard $(O)/released/Makefile)
-	$(if $^,$(call say,MAKE,the released version))
-	$(if $^,$(Q)env -u MAKEFLAGS -u MAKEOVERRIDES -u O -u TREE make -C $(O)/released -j$(JOBS) all stage >$(O)/released/log && touch $@)
+# The upgrade tests need earlier releases. The top Makefile has unpacked their source if the history has it.
+$(O)/released/built $(O)/first-release/built: $(O)/%/built: $$(wildcard $(O)/$$*/Makefile)
+	$(if $^,$(call say,MAKE,$(@D)))
+	$(if $^,$(Q)env -u MAKEFLAGS -u MAKEOVERRIDES -u O -u TREE make -C $(@D) -j$(JOBS) all stage >$(@D)/log && touch $@)

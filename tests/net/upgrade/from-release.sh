@@ -4,8 +4,9 @@
 # with applications started by the released ssi-run. At each stage, the mixed cluster must handle port
 # claims, traffic, migrations in every direction and checkpoints.
 . "${TEST_TOP:?}/tests/net/lib.sh"
-export STAGE=$TEST_O/released/build/stage
+export STAGE=$TEST_O/${RELEASE:-released}/build/stage
 [ -x "$STAGE/usr/local/sbin/netd" ] || skip "the git history, for the source of the released version"
+TEST_NAME=upgrade-from-${RELEASE:-released}
 cluster_up
 cluster_vip
 tmpdir

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Fuzz the supervisor's handling of requests from netd, with every request type in every state. The source
- * file is #included to reach its static symbols. The operations on the application are stubs.
+ * files are #included to reach their static symbols. The operations on the application are stubs.
  */
-#include "userland/run/control.c"
+#include "userland/run/app/control.c"
+#include "userland/run/requests.c"
 
 #include "fuzz.h"
 
@@ -21,14 +22,12 @@ const char *run_state_name(enum run_state s)
 {
 	return s == RUN_RUNNING ? "running" : "another";
 }
-json_t *run_flags(void)
+void app_find_pids(void)
 {
-	return json_array();
 }
-
-json_t *run_hello(const char *name)
+json_t *health_json(void)
 {
-	return json_pack("{s{ss}}", "hello", "name", name);
+	return NULL;
 }
 void home_begin(void)
 {
@@ -185,6 +184,7 @@ static void connected(int fd)
 {
 	struct conn *c = &conns[0];
 
+	handlers = &request_handlers;
 	jsonline_init(&c->line, fd);
 	c->serial = ++last_serial;
 	c->leave = false;

@@ -12,7 +12,8 @@
 #include "userland/lib/proto/supervisor.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/proto/netdclient.h"
-#include "userland/run/run.h"
+#include "userland/run/app/run.h"
+#include "userland/run/claim.h"
 
 #define NETD_SOCKET    RUN_DIR "/netd.sock"
 #define RETRY_MS       1000

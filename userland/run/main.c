@@ -27,121 +27,23 @@
 #include "userland/run/app/restart.h"
 #include "userland/run/migrate/migrate.h"
 #include "userland/run/base/cgroup.h"
-#include "userland/run/app/freeze.h"
+#include "userland/run/migrate/freeze.h"
 #include "userland/run/app/health.h"
-#include "userland/run/control.h"
+#include "userland/run/app/control.h"
 #include "userland/run/base/logfile.h"
 #include "userland/run/app/migration_events.h"
 #include "userland/run/stdio/relay.h"
-#include "userland/run/run.h"
+#include "userland/run/app/run.h"
 #include "userland/run/base/worker.h"
+#include "userland/run/claim.h"
+#include "userland/run/requests.h"
 
 #define DESC_MAX	 (256 << 10)
 #define STREAM_RETRY_MS	 1000
 #define STDIO_TIMEOUT_MS 30000
 #define IMAGE_TIMEOUT_MS 120000
 
-struct run run = {.state = RUN_STARTING, .report = -1};
-int run_ignored[4];
-
 static struct watch signals = {.fd = -1};
-
-/* RUN_KILLED is shown as "exited"; netd tells them apart by the hello's "undecided". */
-const char *run_state_name(enum run_state s)
-{
-#define X(state, name) [state] = name,
-	static const char *const names[] = {SUPERVISOR_STATES(X)};
-#undef X
-
-	return names[s == RUN_KILLED ? RUN_EXITED : s];
-}
-
-void run_say(const char *fmt, ...)
-{
-	char text[2048];
-	va_list ap;
-
-	va_start(ap, fmt);
-	vsnprintf(text, sizeof(text) - 1, fmt, ap);
-	va_end(ap);
-	if (run.opts.detach && run.report < 0) {
-		logfile_write("ssi-run: ", 9);
-		logfile_write(text, strlen(text));
-		logfile_write("\n", 1);
-	} else {
-		log_notice("%s", text);
-	}
-}
-
-void run_end(int code)
-{
-	migrate_ended();
-	space_close(&run.space);
-	supervisor_close();
-	notify_close();
-	notice_close();
-	loop_quit(code);
-}
-
-/* ---- Hello message ---- */
-
-#define HELLO_LIST_MAX (100 << 10)
-
-json_t *run_flags(void)
-{
-	json_t *flags = json_array();
-
-	if (run.opts.detach)
-		json_array_append_new(flags, json_string("detached"));
-	if (run.opts.standby)
-		json_array_append_new(flags, json_string("standby"));
-	if (run.opts.ipc_host)
-		json_array_append_new(flags, json_string("ipc-host"));
-	if (run.opts.source_node)
-		json_array_append_new(flags, json_string("source-node"));
-	if (run.opts.local_tcp == LOCAL_TCP_AUTO)
-		json_array_append_new(flags, json_string("local-tcp"));
-	if (run.opts.local_tcp == LOCAL_TCP_SPIN)
-		json_array_append_new(flags, json_string("local-tcp-spin"));
-	if (run.opts.calls_all)
-		json_array_append_new(flags, json_string("calls-all"));
-	if (run.opts.by_client)
-		json_array_append_new(flags, json_string("by-client"));
-	if (run.opts.follows)
-		json_array_append_new(flags, json_string("follows"));
-	return flags;
-}
-
-/* Truncates the list, because a command line can exceed the protocol's line limit. */
-static json_t *strings_json(char **list)
-{
-	json_t *out = json_array();
-	size_t len = 0;
-
-	for (char **s = list; s && *s && len < HELLO_LIST_MAX; s++) {
-		len += strlen(*s) + 4;
-		json_array_append_new(out, jsonline_string(*s, PATH_MAX));
-	}
-	return out;
-}
-
-json_t *run_hello(const char *name)
-{
-	if (run.space.init > 0 && !run.main_pid && run.state == RUN_RUNNING)
-		app_find_pids();
-	return json_pack("{s{ss ss si si sI ss si si so so ss ss so so ss sI so* sb sb sb sb sb sb sb sb sb "
-			 "sb sb sb si}}",
-			 "hello", "name", name, "state", run_state_name(run.state), "pid", run.pid, "main",
-			 run.main_pid, "cgroup_id", (json_int_t)run.space.cgroup_id, "cgroup",
-			 run.space.cgroup, "uid", (int)run.opts.uid, "gid", (int)run.opts.gid, "cmd",
-			 strings_json(run.opts.cmd), "cwd", jsonline_string(run.opts.cwd, PATH_MAX), "origin",
-			 run.origin, "home", run.home, "flags", run_flags(), "data",
-			 strings_json(run.opts.data), "data_node", run.opts.data_node, "since",
-			 (json_int_t)run.since_ms, "health", health_json(), "rounds", 1, "conns", 1, "early",
-			 1, "awaits", 1, "share", 1, "still", 1, "alone", 1, "groups", 1, "permits", 1,
-			 "program", 1, "streams", 1, "undecided", run.state == RUN_KILLED, "weight",
-			 run.opts.weight);
-}
 
 /* ---- Signals ---- */
 
@@ -321,29 +223,6 @@ static void prepare(void *arg)
 
 /* ---- Run modes: foreground, --detach and --keeper ---- */
 
-static void to_null(int from, int to)
-{
-	int null = open("/dev/null", O_RDWR);
-
-	for (int i = from; i <= to; i++)
-		dup2(null, i);
-	if (null > 2)
-		close(null);
-}
-
-/* Reports a successful start to the parent process, which prints the name and log path and exits. */
-void run_report(void)
-{
-	if (run.report < 0)
-		return;
-	if (write(run.report, "", 1) < 0)
-		log_debug("the parent process no longer waits for the start");
-	close(run.report);
-	run.report = -1;
-	if (run.opts.detach && !run.opts.supervisor)
-		to_null(0, 2);
-}
-
 /*
  * Forks. The child returns and becomes the supervisor. The parent exits when the child is ready or has
  * failed.
@@ -441,7 +320,7 @@ static int run_command(void)
 	if (run.opts.detach)
 		daemonise();
 	catch_signals();
-	if (supervisor_listen() < 0)
+	if (supervisor_listen(&request_handlers) < 0)
 		return RUN_EXIT;
 	if (data_taken()) {
 		run_end(RUN_EXIT);
@@ -495,10 +374,10 @@ static int run_supervisor(void)
 	run.since_ms = json_integer_value(json_object_get(desc, "since")) ?: realtime_ms();
 	run.user_away = !run.opts.detach;
 	run.state = RUN_WAITING;
-	to_null(0, 1);
+	run_to_null(0, 1);
 	daemonise();
 	catch_signals();
-	if (cgroup_leave(run.opts.name) < 0 || supervisor_listen() < 0)
+	if (cgroup_leave(run.opts.name) < 0 || supervisor_listen(&request_handlers) < 0)
 		return RUN_EXIT;
 	relay_init(run.opts.detach ? RELAY_LOG : RELAY_AWAY, &relay_events);
 	loop_prepare(prepare, NULL);
@@ -517,6 +396,7 @@ int main(int argc, char **argv)
 	int null, code;
 
 	log_init("ssi-run", LOG_INFO);
+	run.migration = &migrate_hooks;
 	run.space.ctl = run.space.events.fd = -1;
 	do /* make sure that fds 0 to 2 are open */
 		null = open("/dev/null", O_RDWR);

@@ -16,7 +16,8 @@
 #include <unistd.h>
 
 #include "userland/lib/proto/netdclient.h"
-#include "userland/run/run.h"
+#include "userland/run/app/run.h"
+#include "userland/run/claim.h"
 #include "userland/run/base/worker.h"
 
 #define POLL_US	     50000

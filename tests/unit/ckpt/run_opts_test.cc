@@ -10,7 +10,7 @@
 
 extern "C" {
 #include "userland/lib/util/log.h"
-#include "userland/run/opts.h"
+#include "userland/run/app/opts.h"
 }
 
 static std::vector<std::string> kept;

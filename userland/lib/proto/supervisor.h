@@ -57,7 +57,7 @@
  *   reply    {"id":N,"ok":{"state","data_node",…}} or {"id":N,"error","code","remedy"}
  *   event    {"event":{"kind":…,…}}
  *
- * Every "ok" contains the state after the request. The table `ops` in run/control.c maps each OP to its
+ * Every "ok" contains the state after the request. The table `ops` in run/requests.c maps each OP to its
  * handler.
  *
  * A request that is sent with an fd has "fd": true. If it also has "rest": true, the fd is a file that

@@ -13,15 +13,14 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
-#include "userland/run/migrate/migrate.h"
 #include "userland/run/app/health.h"
-#include "userland/run/control.h"
+#include "userland/run/app/control.h"
 #include "userland/run/app/local_tcp.h"
 #include "userland/run/base/logfile.h"
 #include "userland/run/base/systemd.h"
 #include "userland/run/app/migration_events.h"
 #include "userland/run/stdio/relay.h"
-#include "userland/run/run.h"
+#include "userland/run/app/run.h"
 
 /* ---- Code that runs in a child of PID 1 ---- */
 
@@ -207,7 +206,7 @@ void app_signals_hold(void)
 
 bool app_signals_held(void)
 {
-	return held.on || run.state == RUN_RESTORED || migrate_is_returning();
+	return held.on || run.state == RUN_RESTORED || run.migration->is_returning();
 }
 
 void app_signals_release(void)
@@ -285,7 +284,8 @@ static void exit_like_app(void)
  */
 static bool killed_frozen(void)
 {
-	return run.state == RUN_FROZEN && !run.opts.supervisor && !run.opts.detach && !migrate_saves();
+	return run.state == RUN_FROZEN && !run.opts.supervisor && !run.opts.detach &&
+	       !run.migration->is_checkpoint();
 }
 
 /* Handles the exit of the application, either on this node or, in state RUN_MOVED, on another node. */
@@ -315,7 +315,7 @@ void app_ended(int status)
 	supervisor_event(event);
 	if (run.state == RUN_EXITED)
 		app_killed_here();
-	migrate_ended();
+	run.migration->ended();
 }
 
 void app_killed_here(void)
@@ -379,7 +379,7 @@ void app_child_ended(struct space *s, pid_t pid, int status)
 	if (health_child_ended(pid, status))
 		return;
 	if (pid == ROOT_PID && run.state == RUN_RESTORED)
-		migrate_ended_early(status);
+		run.migration->ended_early(status);
 	else if (pid == ROOT_PID &&
 		 (run.state == RUN_RUNNING || run.state == RUN_PAUSED || run.state == RUN_FROZEN))
 		app_ended(adjust_exit_status(health_ended_as(status)));

@@ -14,10 +14,9 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/run/app/restart.h"
-#include "userland/run/migrate/migrate_int.h"
 #include "userland/run/app/health_probe.h"
-#include "userland/run/control.h"
-#include "userland/run/run.h"
+#include "userland/run/app/control.h"
+#include "userland/run/app/run.h"
 
 #define START_MS   60000 /* startup grace period until the first successful check */
 #define SUSPEND_MS 3000	 /* pause after a migration request, because another may follow */
@@ -220,7 +219,7 @@ static bool may_probe(void)
 		health.running_since = loop_now_ms();
 	if (!run.main_pid) /* a probe must not take the PID that is reserved for CMD */
 		app_find_pids();
-	return run.main_pid && !now.busy && loop_now_ms() >= health.aside_until;
+	return run.main_pid && !run.migration->is_busy() && loop_now_ms() >= health.aside_until;
 }
 
 static void start_probe(struct timer *t)

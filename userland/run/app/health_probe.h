@@ -6,7 +6,7 @@
 #ifndef SSI_RUN_HEALTH_PROBE_H
 #define SSI_RUN_HEALTH_PROBE_H
 
-#include "userland/run/opts.h"
+#include "userland/run/app/opts.h"
 
 /* Exit status of an inconclusive probe: this node currently has no lease for the VIPs. */
 #define HEALTH_UNKNOWN 75

@@ -20,7 +20,7 @@
 #include "userland/lib/proto/streams.h"
 #include "userland/run/base/cgroup.h"
 #include "userland/run/base/loop.h"
-#include "userland/run/run.h"
+#include "userland/run/app/run.h"
 
 #define RETRY_MS    50
 #define TRIES	    200	 /* covers the time that netd may need to restart ssi-streams */

@@ -8,7 +8,7 @@
 
 #include "userland/lib/kernel/genl.h"
 #include "userland/lib/util/log.h"
-#include "userland/run/run.h"
+#include "userland/run/app/run.h"
 
 #define SPIN_US 50 /* busy-poll time: a few round trips to a fast server */
 

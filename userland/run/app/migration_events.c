@@ -27,9 +27,8 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/proto/notice.h"
-#include "userland/run/migrate/migrate_int.h"
 #include "userland/run/base/inbox.h"
-#include "userland/run/run.h"
+#include "userland/run/app/run.h"
 
 #define LISTENERS_MAX		32
 #define ANNOUNCEMENT_TIMEOUT_MS 120000 /* an announcement is withdrawn if nothing follows in this time */
@@ -280,7 +279,7 @@ static void check_deadlines(struct timer *t)
 
 static void on_announcement_timeout(struct timer *t)
 {
-	if (now.busy)
+	if (run.migration->is_busy())
 		loop_timer(t, ANNOUNCEMENT_TIMEOUT_MS);
 	else if (run.state == RUN_RUNNING)
 		notice_stayed();

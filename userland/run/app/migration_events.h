@@ -8,7 +8,7 @@
 
 #include <stdbool.h>
 
-#include "userland/run/control.h"
+#include "userland/run/app/control.h"
 
 /* Creates the socket and exports its path in the environment for the application. Returns 0 or -errno. */
 int notice_open(void);

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
-#include "userland/run/run.h"
+#include "userland/run/app/run.h"
 
 #define RESTART_DELAY_S 2 /* restart delay, so that a standby on another node gets priority */
 

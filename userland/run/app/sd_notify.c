@@ -19,7 +19,7 @@
 #include "userland/lib/util/log.h"
 #include "userland/run/base/inbox.h"
 #include "userland/run/stdio/relay.h"
-#include "userland/run/run.h"
+#include "userland/run/app/run.h"
 
 #define NOTIFY_DIR  RUN_DIR "/notify"
 #define MESSAGE_MAX 4096

@@ -15,7 +15,7 @@
 #include <sys/prctl.h>
 #include <sys/syscall.h>
 
-#include "userland/run/run.h"
+#include "userland/run/app/run.h"
 
 #ifndef IPPROTO_MPTCP
 #define IPPROTO_MPTCP 262

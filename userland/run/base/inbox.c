@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
-#include "userland/run/run.h"
+#include "userland/run/base/paths.h"
 
 int inbox_open(struct inbox *in, const char *dir, const char *name)
 {

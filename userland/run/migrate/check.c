@@ -23,13 +23,13 @@
 #define SCAN_INTERVAL_US 20000
 
 /* Scans for blockers once. With `without_init`, ssi-init is excluded if the program is its only child. */
-static json_t *scan_blockers(bool without_init, json_t *parted, json_t *notes, bool saves)
+static json_t *scan_blockers(bool without_init, json_t *parted, json_t *notes, bool checkpoint)
 {
 	_free_ pid_t *pids = space_pids(&run.space);
 	uint64_t pipes[3];
 	pid_t root;
 
-	migrate_pipes(pipes, saves);
+	migrate_pipes(pipes, checkpoint);
 	app_find_pids();
 	root = without_init && run.main_pid && ckpt_can_omit_init(pids, run.pid, run.main_pid) ? run.main_pid
 											       : run.pid;
@@ -65,28 +65,28 @@ static void set_checkpoint_remedies(json_t *refusals)
 				    json_string("make the application close it first; or " CHECK_TOGETHER));
 }
 
-static json_t *lasting_blockers(bool without_init, json_t *parted, json_t *notes, bool saves)
+static json_t *lasting_blockers(bool without_init, json_t *parted, json_t *notes, bool checkpoint)
 {
-	json_t *refusals = scan_blockers(without_init, parted, notes, saves);
+	json_t *refusals = scan_blockers(without_init, parted, notes, checkpoint);
 
 	for (int i = 1; i < SCAN_COUNT && json_array_size(refusals); i++) {
 		json_t *again;
 
 		usleep(SCAN_INTERVAL_US);
-		again = scan_blockers(without_init, parted, NULL, saves);
+		again = scan_blockers(without_init, parted, NULL, checkpoint);
 		for (size_t k = json_array_size(refusals); k--;)
 			if (!refused_in(again, json_array_get(refusals, k)))
 				json_array_remove(refusals, k);
 		json_decref(again);
 	}
-	if (saves)
+	if (checkpoint)
 		set_checkpoint_remedies(refusals);
 	return refusals;
 }
 
-json_t *migrate_refusals(bool without_init, json_t *parted, bool saves)
+json_t *migrate_refusals(bool without_init, json_t *parted, bool checkpoint)
 {
-	return lasting_blockers(without_init, parted, NULL, saves);
+	return lasting_blockers(without_init, parted, NULL, checkpoint);
 }
 
 static int migrate_conns(char why[CKPT_ERROR_MAX])

@@ -88,7 +88,7 @@ static int share_worker(struct jsonline *to, json_t *order, int fd)
 
 static bool on_shared(json_t *answer)
 {
-	now.rounds = (unsigned int)json_integer_value(json_object_get(answer, "rounds"));
+	migration.rounds = (unsigned int)json_integer_value(json_object_get(answer, "rounds"));
 	migrate_await_next();
 	return false;
 }
@@ -107,8 +107,9 @@ void migrate_share(struct supervisor_request rq, json_t *args, int fd)
 		return;
 	}
 	migrate_mover(share_worker,
-		      json_pack("{ss ss sI}", "dir", now.dir, "before",
-				can_be_incremental(now.dir) ? last.version : "", "crc", (json_int_t)last.crc),
+		      json_pack("{ss ss sI}", "dir", migration.dir, "before",
+				can_be_incremental(migration.dir) ? last.version : "", "crc",
+				(json_int_t)last.crc),
 		      open("/dev/null", O_RDONLY | O_CLOEXEC), on_shared);
 }
 
@@ -140,14 +141,14 @@ static int seal_worker(struct jsonline *to, json_t *order, int fd)
 /* Forgets the image directory without removing it, because it is now a checkpoint. */
 static bool on_sealed(json_t *answer)
 {
-	char *slash = strrchr(now.dir, '/');
+	char *slash = strrchr(migration.dir, '/');
 
-	if (now.rounds) {
-		snprintf(last.version, sizeof(last.version), "%.*s/%d", (int)(slash - now.dir), now.dir,
-			 (int)json_integer_value(json_object_get(answer, "number")));
+	if (migration.rounds) {
+		snprintf(last.version, sizeof(last.version), "%.*s/%d", (int)(slash - migration.dir),
+			 migration.dir, (int)json_integer_value(json_object_get(answer, "number")));
 		last.crc = (uint32_t)json_integer_value(json_object_get(answer, "crc"));
 	}
-	now.dir[0] = '\0';
+	migration.dir[0] = '\0';
 	migrate_drop_images();
 	return false;
 }
@@ -164,8 +165,8 @@ void migrate_seal(struct supervisor_request rq, json_t *args, int fd)
 		return;
 	}
 	migrate_mover(seal_worker,
-		      json_pack("{ss sO sO sI}", "dir", now.dir, "to", json_object_get(args, "to"), "about",
-				json_object_get(args, "about"), "versions",
+		      json_pack("{ss sO sO sI}", "dir", migration.dir, "to", json_object_get(args, "to"),
+				"about", json_object_get(args, "about"), "versions",
 				json_integer_value(json_object_get(args, "versions"))),
 		      open("/dev/null", O_RDONLY | O_CLOEXEC), on_sealed);
 }
@@ -194,12 +195,12 @@ static bool on_loaded(json_t *answer)
 {
 	unsigned int rounds = (unsigned int)json_integer_value(json_object_get(answer, "rounds"));
 
-	now.terms = (struct migrate_terms){.kept = true};
+	migration.terms = (struct migrate_terms){.from_checkpoint = true};
 	if (rounds && run.opts.n_data) {
 		migrate_unpack(rounds, answer);
 		return true;
 	}
-	now.rounds = rounds;
+	migration.rounds = rounds;
 	return false;
 }
 
@@ -211,13 +212,13 @@ void migrate_load(struct supervisor_request rq, json_t *args, int fd)
 	if (!migrate_begin(rq, run.state == RUN_WAITING && run.space.init >= 0,
 			   "a supervisor that is waiting for images"))
 		return;
-	now.before = run.state;
+	migration.before = run.state;
 	err = migrate_take_dir(args);
 	if (err < 0) {
 		migrate_answer_error("use a directory under /run", strerror(-err));
 		return;
 	}
-	now.program = json_incref(json_object_get(args, "program"));
-	migrate_mover(load_worker, json_pack("{ss ss}", "dir", now.dir, "from", text_of(args, "from")),
+	migration.program = json_incref(json_object_get(args, "program"));
+	migrate_mover(load_worker, json_pack("{ss ss}", "dir", migration.dir, "from", text_of(args, "from")),
 		      open("/dev/null", O_RDONLY | O_CLOEXEC), on_loaded);
 }

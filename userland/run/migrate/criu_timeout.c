@@ -36,7 +36,7 @@ static unsigned long long cpu_ticks(pid_t criu)
 
 static void check_progress(struct timer *t)
 {
-	_free_ pid_t *pids = stuck.limit_ms && now.holder.busy ? migrate_pids() : NULL;
+	_free_ pid_t *pids = stuck.limit_ms && migration.holder.busy ? migrate_pids() : NULL;
 	unsigned long long ticks;
 	pid_t criu;
 

@@ -22,7 +22,7 @@
 #include "userland/lib/proto/streams.h"
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/run/base/cgroup.h"
-#include "userland/run/app/freeze.h"
+#include "userland/run/migrate/freeze.h"
 #include "userland/run/app/local_tcp.h"
 #include "userland/run/app/migration_events.h"
 #include "userland/run/stdio/relay.h"
@@ -55,8 +55,8 @@ void migrate_dump(struct supervisor_request rq, json_t *args, int fd)
 
 	if (!migrate_begin(rq, run.state == RUN_RUNNING, "a running application"))
 		return;
-	now.stream = take_fd(stream);
-	if (now.phase == SOURCE_READY)
+	migration.stream = take_fd(stream);
+	if (migration.phase == SOURCE_READY)
 		freeze();
 	else
 		start_dump(args, SOURCE_STARTS_FOR_DUMP);
@@ -64,9 +64,9 @@ void migrate_dump(struct supervisor_request rq, json_t *args, int fd)
 
 void migrate_stream_close(void)
 {
-	if (now.stream >= 0)
-		close(now.stream);
-	now.stream = -1;
+	if (migration.stream >= 0)
+		close(migration.stream);
+	migration.stream = -1;
 }
 
 /* ---- Starting CRIU ---- */
@@ -95,7 +95,7 @@ static void start_dump(json_t *args, enum migrate_phase phase)
 	struct migrate_terms terms = migrate_terms_of(args);
 	bool may_leave_init = terms.without_init;
 	json_t *parted = terms.streams ? json_array() : NULL;
-	json_t *list = migrate_refusals(may_leave_init, parted, terms.saves);
+	json_t *list = migrate_refusals(may_leave_init, parted, terms.checkpoint);
 	int err;
 
 	json_decref(parted);
@@ -113,7 +113,7 @@ static void start_dump(json_t *args, enum migrate_phase phase)
 	app_find_pids();
 	terms.without_init = may_leave_init && run.main_pid &&
 			     ckpt_can_omit_init(pids, run.pid, run.main_pid);
-	now.terms = terms;
+	migration.terms = terms;
 	migrate_set_phase(phase);
 	if (phase == SOURCE_STARTS_FOR_DUMP && may_leave_init && !terms.without_init) {
 		migrate_thawed();
@@ -130,14 +130,15 @@ static void start_dump(json_t *args, enum migrate_phase phase)
 static json_t *make_dump_order(json_t *args)
 {
 	json_t *o = json_pack("{ss ss si sb sb si sb sb}", "criu", migrate_criu(args) ?: "criu", "dir",
-			      now.dir, "tcp", (int)migrate_tcp(), "data", migrate_data() != NULL, "fresh_ipc",
-			      now.terms.awaits && !run.opts.ipc_host, "rounds", (int)now.rounds,
-			      "without_init", now.terms.without_init, "streams", now.terms.streams);
+			      migration.dir, "tcp", (int)migrate_tcp(), "data", migrate_data() != NULL,
+			      "fresh_ipc", migration.terms.awaits && !run.opts.ipc_host, "rounds",
+			      (int)migration.rounds, "without_init", migration.terms.without_init, "streams",
+			      migration.terms.streams);
 	char parent[16];
 
 	json_object_set(o, "external", json_object_get(args, "external"));
-	if (ckpt_round_memory(now.dir, now.rounds)) {
-		ckpt_round_parent(parent, sizeof(parent), now.rounds, false);
+	if (ckpt_round_memory(migration.dir, migration.rounds)) {
+		ckpt_round_parent(parent, sizeof(parent), migration.rounds, false);
 		json_object_set_new(o, "parent", json_string(parent));
 	}
 	return o;
@@ -158,10 +159,10 @@ static int launch_criu(json_t *args, const pid_t *pids)
 		      ?: lo_block_begin(cgroup_mount(), run.space.cgroup, false);
 	if (err < 0)
 		return err;
-	now.holder.said = on_dump_message;
-	now.holder.ended = on_dump_exit;
+	migration.holder.said = on_dump_message;
+	migration.holder.ended = on_dump_exit;
 	lo_block = lo_block_fd();
-	return worker_inside(&now.holder, &run.space, NULL, migrate_dump_inside, make_dump_order(args),
+	return worker_inside(&migration.holder, &run.space, NULL, migrate_dump_inside, make_dump_order(args),
 			     &lo_block, 1);
 }
 
@@ -171,10 +172,10 @@ static int launch_criu(json_t *args, const pid_t *pids)
 void migrate_unready(void)
 {
 	freeze_still_end();
-	if (now.phase != SOURCE_READY)
+	if (migration.phase != SOURCE_READY)
 		return;
 	migrate_set_phase(MIGRATE_NONE);
-	worker_stop(&now.holder);
+	worker_stop(&migration.holder);
 	migrate_rt_priority(false);
 	migrate_drop_images();
 	migrate_perf_close();
@@ -191,22 +192,22 @@ static void criu_is_ready(void)
 	static struct timer timer = {.fn = on_ready_timeout};
 	uint64_t ino[3];
 
-	if (now.phase == SOURCE_ABORTED) {
-		worker_stop(&now.holder);
+	if (migration.phase == SOURCE_ABORTED) {
+		worker_stop(&migration.holder);
 		migrate_thawed();
 		migrate_answer_error("", "the operation was aborted");
 		return;
 	}
-	if (now.phase == SOURCE_STARTS_FOR_DUMP) {
+	if (migration.phase == SOURCE_STARTS_FOR_DUMP) {
 		freeze();
 		return;
 	}
 	migrate_set_phase(SOURCE_READY);
 	migrate_rt_priority(true);
 	loop_timer(&timer, READY_MS);
-	migrate_pipes(ino, now.terms.saves);
+	migrate_pipes(ino, migration.terms.checkpoint);
 	migrate_answer_ok(json_pack("{s[III] sb}", "pipes", (json_int_t)ino[0], (json_int_t)ino[1],
-				    (json_int_t)ino[2], "alone", now.terms.without_init));
+				    (json_int_t)ino[2], "alone", migration.terms.without_init));
 }
 
 /* ---- Freezing ---- */
@@ -236,24 +237,24 @@ static void freeze(void)
 	migrate_note_stopped(pids);
 	relay_freeze(true);
 	local_tcp_end();
-	if (!now.terms.queues && drain_backlog() > 0 && !now.terms.closed) {
-		worker_stop(&now.holder);
+	if (!migration.terms.queues && drain_backlog() > 0 && !migration.terms.closed) {
+		worker_stop(&migration.holder);
 		migrate_thawed();
 		migrate_answer_error("try again when the application is less busy",
 				     "the application does not accept its pending connections");
 		return;
 	}
-	if (now.terms.streams)
-		streams_leaves(run.opts.name, now.terms.to);
+	if (migration.terms.streams)
+		streams_leaves(run.opts.name, migration.terms.to);
 	migrate_rt_priority(true);
-	if (now.terms.awaits)
+	if (migration.terms.awaits)
 		ckpt_rt_priority(pids, true);
 	migrate_parent_begin_dump(pids);
-	if (worker_tell(&now.holder, "go") == 0) {
+	if (worker_tell(&migration.holder, "go") == 0) {
 		freeze_seized();
-		if (now.stream >= 0)
-			migrate_send_early(now.stream);
-		now.stream = -1;
+		if (migration.stream >= 0)
+			migrate_send_early(migration.stream);
+		migration.stream = -1;
 		migrate_collect_state();
 		return;
 	}
@@ -270,8 +271,8 @@ static void dump_failed(const char *error, bool again)
 
 	if (strstr(error, strerror(ENOSPC)))
 		snprintf(remedy, sizeof(remedy), "the application continues to run; free some space in %.*s",
-			 (int)(strrchr(now.dir, '/') - now.dir), now.dir);
-	worker_stop(&now.holder);
+			 (int)(strrchr(migration.dir, '/') - migration.dir), migration.dir);
+	worker_stop(&migration.holder);
 	migrate_thawed();
 	if (again)
 		refuse_needs_init(error);
@@ -290,7 +291,7 @@ static void on_dump_message(json_t *message)
 	} else if (error) {
 		dump_failed(error, json_is_true(json_object_get(message, "again")));
 	} else if (json_object_get(message, "done") && run.state == RUN_FROZEN) {
-		worker_stop(&now.holder);
+		worker_stop(&migration.holder);
 		migrate_thawed();
 		migrate_answer_ok(NULL);
 	}
@@ -302,14 +303,14 @@ static void on_dump_message(json_t *message)
  */
 static void on_dump_exit(void)
 {
-	if (now.phase == SOURCE_UNDOES) {
+	if (migration.phase == SOURCE_UNDOES) {
 		migrate_thaw_after_kill();
 		migrate_answer_ok(NULL);
 	} else if (run.state == RUN_FROZEN) {
 		log_err("%s: CRIU was killed while the application was frozen; the application remains "
 			"stopped",
 			run.opts.name);
-	} else if (migrate_is_source(now.phase)) {
+	} else if (migrate_is_source(migration.phase)) {
 		migrate_thaw_after_kill();
 		migrate_answer_error("try again", "CRIU exited unexpectedly");
 	}

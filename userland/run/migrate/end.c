@@ -56,9 +56,9 @@ static void leave_data(const char *node)
 {
 	int err;
 
-	if (!node || !now.data)
+	if (!node || !migration.data)
 		return;
-	err = ckpt_data_leave(run.opts.data, now.data, node);
+	err = ckpt_data_leave(run.opts.data, migration.data, node);
 	if (err < 0)
 		log_err("%s: cannot mark the data directory %s as migrated: %s", run.opts.name,
 			run.opts.data[0], strerror(-err));
@@ -76,25 +76,20 @@ static void destroy_local_copy(const char *went)
 {
 	migrate_set_phase(MIGRATE_NONE);
 	migrate_rt_priority(false);
-	worker_stop(&now.mover);
+	worker_stop(&migration.mover);
 	space_close(&run.space);
-	worker_stop(&now.holder);
+	worker_stop(&migration.holder);
 	streams_went(run.opts.name, went);
 	home_unregister();
 	migrate_lazy_stop();
 	migrate_perf_close();
 	if (went) {
-		listeners_leave(now.dir);
-		ckpt_runfiles_leave(now.dir);
+		listeners_leave(migration.dir);
+		ckpt_runfiles_leave(migration.dir);
 	}
 	migrate_drop_images();
 	notice_forget();
 	run.pid = run.main_pid = 0;
-}
-
-bool migrate_saves(void)
-{
-	return now.terms.saves;
 }
 
 void migrate_discard(struct supervisor_request rq, json_t *args, int fd)
@@ -111,11 +106,11 @@ void migrate_discard(struct supervisor_request rq, json_t *args, int fd)
 	 * An older netd uses no resume token. The application may then have run already, so keep the data
 	 * directories: they may be the only current copy.
 	 */
-	if (now.phase == TARGET_RESUMES && !now.permit[0] && !now.terms.kept) {
+	if (migration.phase == TARGET_RESUMES && !migration.permit[0] && !migration.terms.from_checkpoint) {
 		space_close(&run.space);
 		migrate_data_over(true);
 	}
-	if (migrate_is_target(now.phase) || now.dirs != DIRS_NONE)
+	if (migrate_is_target(migration.phase) || migration.dirs != DIRS_NONE)
 		migrate_restore_undone();
 	destroy_local_copy(away ? json_string_value(json_object_get(args, "node"))
 				: NULL); /* NULL: the application does not run on another node */
@@ -178,17 +173,18 @@ void migrate_ended(void)
 	 * Do not roll back a migration after `resume`: the undo log is gone, and this node may have the
 	 * only copy of the migrated files.
 	 */
-	bool undo = migrate_is_target(now.phase) && (now.phase != TARGET_RESUMES || now.terms.kept);
+	bool undo = migrate_is_target(migration.phase) &&
+		    (migration.phase != TARGET_RESUMES || migration.terms.from_checkpoint);
 
-	worker_stop(&now.mover);
-	worker_stop(&now.holder);
+	worker_stop(&migration.mover);
+	worker_stop(&migration.holder);
 	migrate_lazy_stop();
-	if (undo || now.dirs != DIRS_NONE)
+	if (undo || migration.dirs != DIRS_NONE)
 		space_close(&run.space); /* stop all users of the directories first */
-	if (now.dirs != DIRS_NONE)
-		migrate_data_over(now.phase == TARGET_RESUMES);
+	if (migration.dirs != DIRS_NONE)
+		migrate_data_over(migration.phase == TARGET_RESUMES);
 	if (undo)
-		made_files_undo(now.dir);
+		made_files_undo(migration.dir);
 	/*
 	 * A restored application that never ran must return its proxied sockets, or clients on its home
 	 * node would wait forever.
@@ -198,5 +194,5 @@ void migrate_ended(void)
 	migrate_drop_images();
 	migrate_rounds_ended();
 	migrate_set_phase(MIGRATE_NONE);
-	now.busy = false;
+	migration.busy = false;
 }

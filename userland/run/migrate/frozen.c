@@ -43,7 +43,7 @@ static json_t *cpu; /* migrate_cpu() at the freeze, or NULL if not yet collected
  */
 void migrate_collect_state(void)
 {
-	struct pollfd word = {.fd = now.holder.w.fd, .events = POLLIN};
+	struct pollfd word = {.fd = migration.holder.w.fd, .events = POLLIN};
 	struct ckpt_outside o = migrate_outside();
 
 	json_decref(cpu);
@@ -68,10 +68,10 @@ static void note_data(void)
 {
 	struct stat st;
 
-	free(now.data);
-	now.data = calloc((size_t)run.opts.n_data + 1, sizeof(*now.data));
-	for (int i = 0; now.data && i < run.opts.n_data; i++)
-		now.data[i] = stat(run.opts.data[i], &st) == 0 ? st.st_ino : 0;
+	free(migration.data);
+	migration.data = calloc((size_t)run.opts.n_data + 1, sizeof(*migration.data));
+	for (int i = 0; migration.data && i < run.opts.n_data; i++)
+		migration.data[i] = stat(run.opts.data[i], &st) == 0 ? st.st_ino : 0;
 }
 
 static int refuse(int err, const char *text, char error[CKPT_ERROR_MAX])
@@ -89,7 +89,7 @@ static int validate_images(const pid_t *pids, const char **remedy, char error[CK
 	const struct ckpt_outside o = migrate_outside();
 	int err;
 
-	if (now.phase == SOURCE_ABORTED) {
+	if (migration.phase == SOURCE_ABORTED) {
 		*remedy = "";
 		return refuse(-ECANCELED, "the operation was aborted", error);
 	}
@@ -97,7 +97,7 @@ static int validate_images(const pid_t *pids, const char **remedy, char error[CK
 	 * The data directories were on another node (see remote_start.c) but have since appeared here, and the
 	 * program now uses them.
 	 */
-	if (run.opts.data_node[0] && now.data && now.data[0]) {
+	if (run.opts.data_node[0] && migration.data && migration.data[0]) {
 		*remedy = "try again";
 		return refuse(-EAGAIN, "the application's data directories are now on this node", error);
 	}
@@ -123,8 +123,8 @@ static json_t *app_json(json_t *stdio, const uint64_t inodes[3], const int n[3])
 		json_array_append_new(users, json_integer(n[i]));
 	}
 	return json_pack("{so so so sI so so}", "pipes", pipes, "users", users, "stdio", stdio,
-			 "frozen_at_ms", (json_int_t)now.frozen_at_ms, "notices", notice_export(), "cpu",
-			 cpu ? json_incref(cpu) : migrate_cpu());
+			 "frozen_at_ms", (json_int_t)migration.frozen_at_ms, "notices", notice_export(),
+			 "cpu", cpu ? json_incref(cpu) : migrate_cpu());
 }
 
 static int write_log(void)
@@ -136,7 +136,7 @@ static int write_log(void)
 
 	if (!run.opts.detach)
 		return 0;
-	snprintf(path, sizeof(path), "%s/" MIGRATE_LOG_FILE, now.dir);
+	snprintf(path, sizeof(path), "%s/" MIGRATE_LOG_FILE, migration.dir);
 	fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	return fd < 0 || !tail || write(fd, tail, len) != (ssize_t)len ? -EIO : 0;
 }
@@ -144,14 +144,14 @@ static int write_log(void)
 /* Writes the stdio pipes with their reference counts, and the supervisor's own state. */
 static int write_app(const uint64_t pipes[3], const int users[3])
 {
-	json_t *stdio = relay_export(now.dir), *app;
+	json_t *stdio = relay_export(migration.dir), *app;
 	char path[PATH_MAX + 16];
 	int err;
 
 	if (!stdio)
 		return -EIO;
 	app = app_json(stdio, pipes, users);
-	snprintf(path, sizeof(path), "%s/" MIGRATE_APP_FILE, now.dir);
+	snprintf(path, sizeof(path), "%s/" MIGRATE_APP_FILE, migration.dir);
 	err = json_dump_file(app, path, JSON_COMPACT) < 0 ? -EIO : 0;
 	json_decref(app);
 	return err ?: write_log();
@@ -164,7 +164,7 @@ static int write_rest(const pid_t *pids, const char **remedy, char error[CKPT_ER
 	uint64_t pipes[3];
 	int users[3], n;
 
-	migrate_pipes(pipes, now.terms.saves);
+	migrate_pipes(pipes, migration.terms.checkpoint);
 	n = ckpt_dump_finish(&o, pids, pipes, users, error);
 	if (n >= 0 && write_app(pipes, users) < 0) {
 		ckpt_dump_undo(&o, pids);
@@ -184,26 +184,27 @@ void migrate_held(json_t *message)
 	const char *remedy;
 	int n;
 
-	now.frozen_at_ms = json_integer_value(json_object_get(message, "held"));
+	migration.frozen_at_ms = json_integer_value(json_object_get(message, "held"));
 	migrate_stop_all(pids, SIGSTOP);
 	run.state = RUN_FROZEN;
-	if (now.phase != SOURCE_ABORTED) {
+	if (migration.phase != SOURCE_ABORTED) {
 		migrate_set_phase(SOURCE_FROZEN);
-		worker_tell(&now.mover, "go");
+		worker_tell(&migration.mover, "go");
 	}
 	note_data();
 	n = validate_images(pids, &remedy, error) ?: write_rest(pids, &remedy, error);
 	if (n >= 0) {
 		migrate_set_phase(SOURCE_WRITTEN);
-		worker_tell(&now.mover, "others");
-		migrate_answer_ok(json_pack("{sI sI si}", "frozen_at_ms", (json_int_t)now.frozen_at_ms,
-					    "bytes", (json_int_t)ckpt_dir_bytes(now.dir), "sockets", n));
+		worker_tell(&migration.mover, "others");
+		migrate_answer_ok(json_pack("{sI sI si}", "frozen_at_ms", (json_int_t)migration.frozen_at_ms,
+					    "bytes", (json_int_t)ckpt_dir_bytes(migration.dir), "sockets",
+					    n));
 		return;
 	}
 	migrate_stop_all(pids, SIGCONT);
 	migrate_set_phase(SOURCE_UNDOES);
 	migrate_set_watchdog(MIGRATE_UNDO_MS, true);
-	worker_tell(&now.holder, "undo"); /* the worker's reply returns the state to running */
+	worker_tell(&migration.holder, "undo"); /* the worker's reply returns the state to running */
 	if (n == -EISCONN)
 		migrate_answer_retry(SUPERVISOR_CALLED, remedy, error);
 	else

@@ -125,19 +125,19 @@ void migrate_lazy_start(uint64_t memory)
 
 	worker_stop(&lazy.server); /* left over from an incomplete transfer */
 	if (memory >= CKPT_LAZY_MIN_BYTES && ckpt_lazy_works())
-		fd = ckpt_lazy_listen(now.dir);
+		fd = ckpt_lazy_listen(migration.dir);
 	if (fd < 0) /* restore all memory up front */
 		return;
 	lazy.server.said = on_server_message;
 	lazy.server.ended = on_server_lost;
-	worker_fork(&lazy.server, serve, json_pack("{ss}", "dir", now.dir), fd);
+	worker_fork(&lazy.server, serve, json_pack("{ss}", "dir", migration.dir), fd);
 }
 
 void migrate_lazy_runs(void)
 {
 	if (!lazy.server.busy)
 		return;
-	snprintf(lazy.dir, sizeof(lazy.dir), "%s", now.dir);
+	snprintf(lazy.dir, sizeof(lazy.dir), "%s", migration.dir);
 	lazy.left_us = true;
-	now.dir[0] = '\0';
+	migration.dir[0] = '\0';
 }

@@ -23,45 +23,63 @@
 #include "userland/lib/util/log.h"
 #include "userland/run/stdio/relay.h"
 
-struct carry now = {.perf_fd = -1, .stream = -1};
+struct migration migration = {.perf_fd = -1, .stream = -1};
+
+static bool is_busy(void)
+{
+	return migration.busy;
+}
+
+static bool is_checkpoint(void)
+{
+	return migration.terms.checkpoint;
+}
+
+const struct migration_hooks migrate_hooks = {
+	.is_busy = is_busy,
+	.is_checkpoint = is_checkpoint,
+	.is_returning = migrate_is_returning,
+	.ended = migrate_ended,
+	.ended_early = migrate_ended_early,
+};
 
 void migrate_answer_ok(json_t *fields)
 {
-	struct supervisor_request rq = now.rq;
+	struct supervisor_request rq = migration.rq;
 
-	if (!now.busy) {
+	if (!migration.busy) {
 		json_decref(fields);
 		return;
 	}
-	now.busy = false;
+	migration.busy = false;
 	supervisor_ok(rq, fields);
 }
 
 void migrate_answer_error(const char *remedy, const char *text)
 {
-	struct supervisor_request rq = now.rq;
+	struct supervisor_request rq = migration.rq;
 
-	if (!now.busy)
+	if (!migration.busy)
 		return;
-	now.busy = false;
+	migration.busy = false;
 	supervisor_error(rq, remedy, "%s", text);
 }
 
 void migrate_answer_retry(int code, const char *remedy, const char *text)
 {
-	struct supervisor_request rq = now.rq;
+	struct supervisor_request rq = migration.rq;
 
-	if (!now.busy)
+	if (!migration.busy)
 		return;
-	now.busy = false;
+	migration.busy = false;
 	supervisor_refuse(rq, code, remedy, text);
 }
 
 void migrate_answer_gave_up(void)
 {
-	struct supervisor_request rq = now.gave_up;
+	struct supervisor_request rq = migration.gave_up;
 
-	now.gave_up = (struct supervisor_request){0};
+	migration.gave_up = (struct supervisor_request){0};
 	supervisor_ok(rq, NULL);
 }
 
@@ -91,30 +109,30 @@ static bool being_removed(const char *dir)
 
 void migrate_drop_images(void)
 {
-	if (now.dir[0] && now.terms.saves)
-		remove_in_child(now.dir);
-	else if (now.dir[0])
-		ckpt_dir_remove(now.dir);
-	now.dir[0] = '\0';
-	now.rounds = 0;
-	if (now.phase == SOURCE_KEPT)
+	if (migration.dir[0] && migration.terms.checkpoint)
+		remove_in_child(migration.dir);
+	else if (migration.dir[0])
+		ckpt_dir_remove(migration.dir);
+	migration.dir[0] = '\0';
+	migration.rounds = 0;
+	if (migration.phase == SOURCE_KEPT)
 		migrate_set_phase(MIGRATE_NONE);
-	json_decref(now.app);
-	json_decref(now.program);
-	now.app = now.program = NULL;
+	json_decref(migration.app);
+	json_decref(migration.program);
+	migration.app = migration.program = NULL;
 }
 
 void migrate_perf_open(void)
 {
-	if (now.perf_fd < 0)
-		now.perf_fd = ckpt_perf_open();
+	if (migration.perf_fd < 0)
+		migration.perf_fd = ckpt_perf_open();
 }
 
 void migrate_perf_close(void)
 {
-	if (now.perf_fd >= 0)
-		close(now.perf_fd);
-	now.perf_fd = -1;
+	if (migration.perf_fd >= 0)
+		close(migration.perf_fd);
+	migration.perf_fd = -1;
 	lo_block_end();
 }
 
@@ -129,12 +147,12 @@ static void log_lost_resource(const char *what, int err)
 
 struct ckpt_outside migrate_outside(void)
 {
-	return (struct ckpt_outside){.dir = now.dir,
-				     .streams = now.terms.streams ? run.opts.name : NULL,
+	return (struct ckpt_outside){.dir = migration.dir,
+				     .streams = migration.terms.streams ? run.opts.name : NULL,
 				     .home = run.home,
 				     .tcp = migrate_tcp(),
-				     .accepts = !now.terms.closed,
-				     .frozen_at_ms = now.frozen_at_ms,
+				     .accepts = !migration.terms.closed,
+				     .frozen_at_ms = migration.frozen_at_ms,
 				     .pids = migrate_pids,
 				     .lost = log_lost_resource};
 }
@@ -150,7 +168,7 @@ void migrate_rt_priority(bool on)
 /* Makes `rq` the current request if it may start. Otherwise sends an error reply and returns false. */
 bool migrate_begin(struct supervisor_request rq, bool state_fits, const char *wanted)
 {
-	if (now.busy) {
+	if (migration.busy) {
 		supervisor_error(rq, "wait until it has finished", "another migration step is in progress");
 		return false;
 	}
@@ -163,16 +181,16 @@ bool migrate_begin(struct supervisor_request rq, bool state_fits, const char *wa
 				 run_state_name(run.state));
 		return false;
 	}
-	now.rq = rq;
-	now.busy = true;
+	migration.rq = rq;
+	migration.busy = true;
 	return true;
 }
 
-void migrate_pipes(uint64_t pipes[3], bool saves)
+void migrate_pipes(uint64_t pipes[3], bool checkpoint)
 {
 	ino_t ino[3];
 
-	(saves ? relay_user_inodes : relay_inodes)(ino);
+	(checkpoint ? relay_user_inodes : relay_inodes)(ino);
 	for (int i = 0; i < 3; i++)
 		pipes[i] = ino[i];
 }
@@ -181,10 +199,10 @@ pid_t *migrate_pids(void)
 {
 	pid_t *pids = space_pids(&run.space), *to = pids;
 
-	for (pid_t *p = pids; now.terms.without_init && p && *p; p++)
+	for (pid_t *p = pids; migration.terms.without_init && p && *p; p++)
 		if (fds_inner_pid(*p) != ROOT_PID)
 			*to++ = *p;
-	if (now.terms.without_init && pids)
+	if (migration.terms.without_init && pids)
 		*to = 0;
 	return pids;
 }
@@ -194,7 +212,7 @@ struct migrate_terms migrate_terms_of(json_t *args)
 	struct migrate_terms terms = {
 		.conns_apart = json_is_true(json_object_get(args, "conns")),
 		.without_init = json_is_true(json_object_get(args, "alone")),
-		.saves = json_is_true(json_object_get(args, "save")),
+		.checkpoint = json_is_true(json_object_get(args, "save")),
 		.closed = json_is_true(json_object_get(args, "close")),
 		.queues = json_is_true(json_object_get(args, "queues")),
 		.awaits = json_is_true(json_object_get(args, "able")),
@@ -210,14 +228,14 @@ int migrate_take_dir(json_t *args)
 	const char *dir = json_string_value(json_object_get(args, "dir"));
 	json_int_t rounds = json_integer_value(json_object_get(args, "rounds"));
 
-	if (!dir || *dir != '/' || strlen(dir) >= sizeof(now.dir))
+	if (!dir || *dir != '/' || strlen(dir) >= sizeof(migration.dir))
 		return -EINVAL;
 	if (rounds)
-		return rounds == now.rounds && strcmp(dir, now.dir) == 0 ? 0 : -ESTALE;
+		return rounds == migration.rounds && strcmp(dir, migration.dir) == 0 ? 0 : -ESTALE;
 	migrate_drop_images();
 	if (being_removed(dir))
 		return -EBUSY;
-	snprintf(now.dir, sizeof(now.dir), "%s", dir);
+	snprintf(migration.dir, sizeof(migration.dir), "%s", dir);
 	return ckpt_dir_make(dir);
 }
 

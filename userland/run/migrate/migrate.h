@@ -6,7 +6,8 @@
 #ifndef SSI_RUN_MIGRATE_H
 #define SSI_RUN_MIGRATE_H
 
-#include "userland/run/control.h"
+#include "userland/run/app/control.h"
+#include "userland/run/app/run.h"
 
 supervisor_op_fn migrate_check, migrate_round, migrate_ready, migrate_dump, migrate_send, migrate_recv,
 	migrate_restore, migrate_resume, migrate_thaw, migrate_discard, migrate_stdio, migrate_moved,
@@ -17,17 +18,7 @@ supervisor_op_fn migrate_check, migrate_round, migrate_ready, migrate_dump, migr
  * that connection.
  */
 void migrate_requester_gone(unsigned int conn);
-/* Removes the images and stops the workers when the application or the supervisor exits. */
-void migrate_ended(void);
-/* Called if the first process of a restored application exits before CRIU has reported that it runs. */
-void migrate_ended_early(int status);
 
-/* Returns true if the current freeze is for a checkpoint and not for a migration. */
-bool migrate_saves(void);
-/*
- * Returns true while the application is being migrated back to this foreground supervisor. It is frozen
- * then, so the caller must not block.
- */
-bool migrate_is_returning(void);
+extern const struct migration_hooks migrate_hooks;
 
 #endif

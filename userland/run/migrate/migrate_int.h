@@ -1,23 +1,24 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Internal interface of the migration and checkpoint code. One request is handled at a time, and `now`
+ * Internal interface of the migration and checkpoint code. One request is handled at a time, and `migration`
  * holds the state of the current operation.
  *
- *   carry.c          requests, replies and the image directory
- *   phase.c    phases and their allowed transitions
- *   check.c    migration blockers
- *   transfer.c image transfer: send, recv
- *   end.c      discard and cleanup
- *   round.c    source: pre-copy iterations
- *   parent.c   source: validity of the parent images of an incremental dump
- *   dump.c     source: ready and dump, up to the freeze
- *   frozen.c     source: state collected while the application is frozen
- *   thaw.c     source: resuming after an abort or a checkpoint
- *   restore.c  target: restore, resume
- *   criu_timeout.c    watchdog for a hung CRIU
- *   lazy.c     target: lazy (post-copy) memory restore
- *   cpu.c      CPU features that the application may use
- *   checkpoint.c     checkpoints: place, share, seal, load
+ *   migrate.c       requests, replies and the image directory
+ *   phase.c         phases and their allowed transitions
+ *   check.c         migration blockers
+ *   transfer.c      image transfer: send, recv
+ *   end.c           discard and cleanup
+ *   round.c         source: pre-copy iterations
+ *   parent.c        source: validity of the parent images of an incremental dump
+ *   dump.c          source: ready and dump, up to the freeze
+ *   frozen.c        source: state collected while the application is frozen
+ *   thaw.c          source: resuming after an abort or a checkpoint
+ *   restore.c       target: restore, resume
+ *   criu_timeout.c  watchdog for a hung CRIU
+ *   lazy.c          target: lazy (post-copy) memory restore
+ *   cpu.c           CPU features that the application may use
+ *   checkpoint.c    checkpoints: place, share, seal, load
+ *   freeze.c        pause and unpause with the cgroup freezer
  *   criu_worker.c   worker that drives CRIU in the application's namespaces
  *
  * The worker reports with the JSON lines {"ready"}, {"held"}, {"unpacked"}, {"running"}, {"done"} and
@@ -33,12 +34,12 @@
 #include "userland/lib/proto/streams.h"
 #include "userland/run/migrate/migrate.h"
 #include "userland/run/migrate/phase.h"
-#include "userland/run/run.h"
+#include "userland/run/app/run.h"
 #include "userland/run/base/worker.h"
 
 #define MIGRATE_APP_FILE "app.json" /* supervisor state, stored next to CRIU's images */
 #define MIGRATE_LOG_FILE "output"   /* tail of a detached application's log */
-/* target: carry.program, which is too large for a worker's order */
+/* target: migration.program, which is too large for a worker's order */
 #define MIGRATE_PROGRAM	    "program.json"
 #define MIGRATE_LOG_CARRIED (64 << 10)
 #define MIGRATE_LAZY_LEFT   "the application's memory is still being restored after its last migration"
@@ -51,16 +52,16 @@ struct migrate_terms {
 	bool conns_apart;  /* ssi_core migrates TCP connections instead of CRIU */
 	bool without_init; /* the images omit ssi-init; each node starts its own */
 	/* Source only. */
-	bool saves;		   /* checkpoint: the freeze ends if the requester disconnects */
+	bool checkpoint;	   /* checkpoint: the freeze ends if the requester disconnects */
 	bool closed;		   /* checkpoint without TCP connections */
 	bool queues;		   /* connections in the accept queue can be migrated */
 	bool awaits;		   /* the target restores thread priorities and has a fresh IPC namespace */
 	bool streams;		   /* UNIX connections to local programs can be split across nodes */
 	char to[STREAMS_NODE_MAX]; /* target node, or "" if unknown */
-	bool keeps;		   /* set by `thaw`: keep the images for `seal` */
+	bool keep_images;	   /* set by `thaw`: keep the images for `seal` */
 	/* Target only. */
-	bool kept;	/* the images come from a checkpoint */
-	bool reconnect; /* set by `restore`: also restore the checkpoint's TCP connections */
+	bool from_checkpoint; /* the images come from a checkpoint */
+	bool reconnect;	      /* set by `restore`: also restore the checkpoint's TCP connections */
 };
 
 /* Target: state of the data directories received with the images. */
@@ -70,7 +71,7 @@ enum migrate_dirs {
 	DIRS_IN_PLACE, /* swapped into place; can be rolled back until the application runs */
 };
 
-struct carry {
+struct migration {
 	enum migrate_phase phase; /* changed only by migrate_set_phase() */
 	struct migrate_terms terms;
 	struct worker holder; /* worker that runs CRIU or unpacks data directories */
@@ -94,19 +95,19 @@ struct carry {
 	char permit[PATH_MAX]; /* resume token: file to unlink before resuming, or "" */
 };
 
-extern struct carry now;
+extern struct migration migration;
 
 static inline void migrate_set_phase(enum migrate_phase phase)
 {
-	migrate_phase_go(&now.phase, phase);
+	migrate_phase_go(&migration.phase, phase);
 }
 /* Source: returns true if the images are complete. */
 static inline bool migrate_images_complete(void)
 {
-	return now.dir[0] && migrate_is_written(now.phase);
+	return migration.dir[0] && migrate_is_written(migration.phase);
 }
 
-/* ---- carry.c ---- */
+/* ---- migrate.c ---- */
 
 /*
  * Makes `rq` the current request if it may start. Otherwise sends an error reply, in which `wanted`
@@ -141,10 +142,10 @@ void migrate_drop_images(void);
  */
 pid_t *migrate_pids(void);
 /*
- * Gets the inodes of the application's stdio pipes on this node. Set `saves` for a checkpoint, after whose
+ * Gets the inodes of the application's stdio pipes on this node. Set `checkpoint` for a checkpoint, after whose
  * restore all stdio is relayed.
  */
-void migrate_pipes(uint64_t pipes[3], bool saves);
+void migrate_pipes(uint64_t pipes[3], bool checkpoint);
 /*
  * Returns the data directories to migrate, or NULL if there are none or they are already on the target
  * node.
@@ -158,10 +159,11 @@ static inline char *const *migrate_data(void)
  */
 static inline enum ckpt_tcp migrate_tcp(void)
 {
-	if (now.terms.conns_apart)
+	if (migration.terms.conns_apart)
 		return CKPT_TCP_MODULE;
-	return now.terms.closed || (now.terms.kept && !now.terms.reconnect) ? CKPT_TCP_CLOSED
-									    : CKPT_TCP_IMAGES;
+	return migration.terms.closed || (migration.terms.from_checkpoint && !migration.terms.reconnect)
+		       ? CKPT_TCP_CLOSED
+		       : CKPT_TCP_IMAGES;
 }
 struct ckpt_outside migrate_outside(void);
 /* Keep a perf event open while the application is frozen; see ckpt_perf_open(). */
@@ -176,10 +178,10 @@ void migrate_rt_priority(bool on);
 /* ---- check.c, cpu.c ---- */
 
 /*
- * Returns the blockers of a migration or, with `saves`, of a checkpoint; see ckpt_check(). `without_init`
+ * Returns the blockers of a migration or, with `checkpoint`, of a checkpoint; see ckpt_check(). `without_init`
  * means that the target node starts its own ssi-init.
  */
-json_t *migrate_refusals(bool without_init, json_t *parted, bool saves);
+json_t *migrate_refusals(bool without_init, json_t *parted, bool checkpoint);
 /*
  * migrate_cpu() returns the CPU features that the application may use. migrate_cpu_import() records the features
  * received with a migration (borrowed; NULL if unknown).
@@ -214,6 +216,10 @@ void migrate_unpack(unsigned int upto, json_t *answer);
 
 /* ---- end.c ---- */
 
+/* These three functions implement struct migration_hooks. The last two are in restore.c. */
+void migrate_ended(void);
+void migrate_ended_early(int status);
+bool migrate_is_returning(void);
 /* Removes the replaced data directories in the background, because they may be large. */
 void migrate_data_remove(void);
 

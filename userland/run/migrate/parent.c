@@ -74,7 +74,7 @@ bool migrate_remapped(const pid_t *pids)
 bool migrate_parent_begin(const pid_t *pids)
 {
 	uint64_t at = remapped_now();
-	bool builds = now.rounds && migrate_tracks() && !migrate_remapped(pids);
+	bool builds = migration.rounds && migrate_tracks() && !migrate_remapped(pids);
 
 	marked = at; /* later remaps may or may not be in these images */
 	return builds;
@@ -82,7 +82,7 @@ bool migrate_parent_begin(const pid_t *pids)
 
 static void parent_link(char path[PATH_MAX + 16])
 {
-	snprintf(path, PATH_MAX + 16, "%s/" CKPT_PARENT, now.dir);
+	snprintf(path, PATH_MAX + 16, "%s/" CKPT_PARENT, migration.dir);
 }
 
 void migrate_parent_begin_dump(const pid_t *pids)

@@ -36,7 +36,7 @@ static int early_exit_status =
 
 void migrate_ended_early(int status)
 {
-	if (now.phase == TARGET_RESUMES) /* in other phases the worker reports the failure */
+	if (migration.phase == TARGET_RESUMES) /* in other phases the worker reports the failure */
 		early_exit_status = status;
 }
 
@@ -44,17 +44,17 @@ static int load_app(void)
 {
 	char path[PATH_MAX + 16];
 
-	snprintf(path, sizeof(path), "%s/" MIGRATE_APP_FILE, now.dir);
-	json_decref(now.app);
-	now.app = json_load_file(path, JSON_REJECT_DUPLICATES, NULL);
-	now.frozen_at_ms = json_integer_value(json_object_get(now.app, "frozen_at_ms"));
-	return json_array_size(json_object_get(now.app, "pipes")) == 3 ? 0 : -EPROTO;
+	snprintf(path, sizeof(path), "%s/" MIGRATE_APP_FILE, migration.dir);
+	json_decref(migration.app);
+	migration.app = json_load_file(path, JSON_REJECT_DUPLICATES, NULL);
+	migration.frozen_at_ms = json_integer_value(json_object_get(migration.app, "frozen_at_ms"));
+	return json_array_size(json_object_get(migration.app, "pipes")) == 3 ? 0 : -EPROTO;
 }
 
 /* Verifies the stdio pipes, because CRIU silently creates new pipes if an inode does not match. */
 static bool pipes_are_ours(const struct ckpt_open *all)
 {
-	json_t *wanted = json_object_get(now.app, "users");
+	json_t *wanted = json_object_get(migration.app, "users");
 	uint64_t ino[3];
 	int users[3];
 
@@ -68,25 +68,26 @@ static bool pipes_are_ours(const struct ckpt_open *all)
 
 void migrate_data_over(bool stays)
 {
-	if (now.dirs == DIRS_IN_PLACE && stays)
+	if (migration.dirs == DIRS_IN_PLACE && stays)
 		ckpt_data_arrived(run.opts.data);
-	else if (now.dirs == DIRS_IN_PLACE)
+	else if (migration.dirs == DIRS_IN_PLACE)
 		ckpt_data_undo(run.opts.data);
 	else
 		ckpt_data_forget(run.opts.data);
 	migrate_data_remove();
-	now.dirs = DIRS_NONE;
+	migration.dirs = DIRS_NONE;
 }
 
 bool migrate_is_returning(void)
 {
-	return run.state == RUN_MOVED && migrate_is_target(now.phase);
+	return run.state == RUN_MOVED && migrate_is_target(migration.phase);
 }
 
 /* Returns the text that tells the user the outcome of a failed restore. */
 static const char *failure_outcome(void)
 {
-	return now.terms.kept ? "nothing was started" : "the application continues to run on the source node";
+	return migration.terms.from_checkpoint ? "nothing was started"
+					       : "the application continues to run on the source node";
 }
 
 /* The data directories have been unpacked next to their final paths. Swaps them into place. */
@@ -94,8 +95,8 @@ static void restore_unpacked(void)
 {
 	char error[CKPT_ERROR_MAX] = "";
 
-	now.dirs = ckpt_data_swap(run.opts.data, error) == 0 ? DIRS_IN_PLACE : DIRS_STAGED;
-	if (now.dirs == DIRS_IN_PLACE && worker_tell(&now.holder, "go") == 0)
+	migration.dirs = ckpt_data_swap(run.opts.data, error) == 0 ? DIRS_IN_PLACE : DIRS_STAGED;
+	if (migration.dirs == DIRS_IN_PLACE && worker_tell(&migration.holder, "go") == 0)
 		return;
 	migrate_restore_undone();
 	migrate_answer_error(failure_outcome(), error);
@@ -104,19 +105,19 @@ static void restore_unpacked(void)
 void migrate_restore_undone(void)
 {
 	migrate_rt_priority(false);
-	run.state = now.before;
-	if (migrate_is_target(now.phase))
+	run.state = migration.before;
+	if (migrate_is_target(migration.phase))
 		relay_leave();
 	notice_forget();
 	home_unregister();
 	relay_freeze(false);
 	space_close(&run.space);
-	worker_stop(&now.holder);
+	worker_stop(&migration.holder);
 	streams_ask(STREAMS_UNDONE, run.opts.name, 0, NULL, 0, NULL);
 	migrate_lazy_stop();
 	migrate_data_over(false);
-	made_files_undo(now.dir);
-	ckpt_socket_paths_release(now.dir);
+	made_files_undo(migration.dir);
+	ckpt_socket_paths_release(migration.dir);
 	migrate_set_phase(MIGRATE_NONE);
 	migrate_perf_close();
 	run.pid = run.main_pid = 0;
@@ -126,7 +127,7 @@ void migrate_restore_undone(void)
 /* Aborts a restore whose result does not match the dumped application. */
 static void reject_restore(const char *remedy, const char *text)
 {
-	worker_tell(&now.holder, "undo");
+	worker_tell(&migration.holder, "undo");
 	migrate_restore_undone();
 	migrate_answer_error(remedy, text);
 }
@@ -135,7 +136,7 @@ static void restore_held(void)
 {
 	_free_ pid_t *pids = migrate_pids();
 	struct ckpt_outside o = migrate_outside();
-	struct ckpt_open *all = ckpt_open_read(pids, now.terms.conns_apart ? now.dir : NULL);
+	struct ckpt_open *all = ckpt_open_read(pids, migration.terms.conns_apart ? migration.dir : NULL);
 	char error[CKPT_ERROR_MAX] = "";
 
 	if (!pipes_are_ours(all)) {
@@ -152,9 +153,9 @@ static void restore_held(void)
 		/* Do the remaining work while the cluster commits the switchover. */
 		home_register();
 		ckpt_restore_finish(&o, pids, all);
-		notice_import(json_object_get(now.app, "notices"));
+		notice_import(json_object_get(migration.app, "notices"));
 		/* before the processes can exec other programs */
-		migrate_cpu_import(json_object_get(now.app, "cpu"));
+		migrate_cpu_import(json_object_get(migration.app, "cpu"));
 	}
 	ckpt_open_free(all);
 }
@@ -163,7 +164,7 @@ static void on_resumed(void)
 {
 	_free_ pid_t *pids = NULL;
 
-	worker_stop(&now.holder);
+	worker_stop(&migration.holder);
 	run.state = RUN_RUNNING;
 	migrate_set_phase(MIGRATE_NONE);
 	run.place[0] = '\0';
@@ -171,16 +172,16 @@ static void on_resumed(void)
 	/* Reply first, because packets stay queued until netd knows that the application runs. */
 	migrate_answer_ok(json_pack("{si si ss}", "pid", run.pid, "main", run.main_pid, "home", run.home));
 	pids = migrate_pids();
-	ckpt_resumed(pids, now.dir);
+	ckpt_resumed(pids, migration.dir);
 	migrate_rt_priority(false); /* not earlier, or the application's boosted threads would preempt us */
 	app_signals_release();
-	notice_arrived(now.terms.kept);
+	notice_arrived(migration.terms.from_checkpoint);
 	migrate_perf_close();
 	migrate_lazy_runs();
 	migrate_drop_images();
-	if (now.dirs == DIRS_IN_PLACE)
+	if (migration.dirs == DIRS_IN_PLACE)
 		migrate_data_over(true);
-	now.dirs = DIRS_NONE;
+	migration.dirs = DIRS_NONE;
 	if (early_exit_status >= 0)
 		app_child_ended(&run.space, ROOT_PID, early_exit_status);
 }
@@ -197,8 +198,8 @@ static void begin_restore(void)
 	 * Block loopback traffic only now, because on its first run CRIU probes the kernel with a
 	 * connection to itself.
 	 */
-	err = err ?: loopback_attach(run.opts.name, now.dir, error) ?: lo_block_set(lo_block_fd(), LO_BLOCK_IN);
-	err = err ?: worker_tell(&now.holder, "go");
+	err = err ?: loopback_attach(run.opts.name, migration.dir, error) ?: lo_block_set(lo_block_fd(), LO_BLOCK_IN);
+	err = err ?: worker_tell(&migration.holder, "go");
 	if (err == 0)
 		return;
 	migrate_restore_undone();
@@ -208,7 +209,7 @@ static void begin_restore(void)
 
 static void criu_is_ready(void)
 {
-	if (now.phase == TARGET_STARTS_WITH_IMAGES) {
+	if (migration.phase == TARGET_STARTS_WITH_IMAGES) {
 		begin_restore();
 		return;
 	}
@@ -221,16 +222,18 @@ static const char *restore_remedy(const char *error)
 	if (strstr(error, "Address already in use"))
 		return "`netctl ports` shows who owns the port";
 	if (strstr(error, CKPT_LOCKED))
-		return now.terms.kept ? "nothing was started; end the program that holds the lock"
-				      : "the application continues to run on the source node; see `netctl "
-					"migrate --dry-run` "
-					"for details";
+		return migration.terms.from_checkpoint
+			       ? "nothing was started; end the program that holds the lock"
+			       : "the application continues to run on the source node; see `netctl "
+				 "migrate --dry-run` "
+				 "for details";
 	if (strstr(error, CKPT_TOO_LARGE))
-		return now.terms.kept ? "nothing was started; move the file away so that it can be recreated"
-				      : "the application continues to run on the source node; move the file "
-					"away so that it "
-					"can be recreated";
-	if (now.terms.kept)
+		return migration.terms.from_checkpoint
+			       ? "nothing was started; move the file away so that it can be recreated"
+			       : "the application continues to run on the source node; move the file "
+				 "away so that it "
+				 "can be recreated";
+	if (migration.terms.from_checkpoint)
 		return "nothing was started; files must have the same path and content as when the "
 		       "checkpoint was written";
 	return "the application continues to run on the source node; files must have the same path "
@@ -243,7 +246,7 @@ static const char *restore_remedy(const char *error)
  */
 static void restore_died(const char *error)
 {
-	bool asked = now.phase == TARGET_RESUMES;
+	bool asked = migration.phase == TARGET_RESUMES;
 
 	migrate_restore_undone();
 	supervisor_event(
@@ -255,8 +258,8 @@ static void restore_died(const char *error)
 /* Consumes the resume token, because a killed CRIU may already have resumed some of the processes. */
 static void take_permit(void)
 {
-	if (now.permit[0])
-		unlink(now.permit);
+	if (migration.permit[0])
+		unlink(migration.permit);
 }
 
 static void on_restore_message(json_t *message)
@@ -272,10 +275,10 @@ static void on_restore_message(json_t *message)
 	} else if (json_object_get(message, "running")) {
 		on_resumed();
 	} else if (error &&
-		   (now.phase == TARGET_RESTORED || json_is_true(json_object_get(message, "still")))) {
+		   (migration.phase == TARGET_RESTORED || json_is_true(json_object_get(message, "still")))) {
 		restore_died(error);
 		/* the failure came after the command to resume */
-	} else if (error && now.phase == TARGET_RESUMES) {
+	} else if (error && migration.phase == TARGET_RESUMES) {
 		take_permit();
 		migrate_answer_error("see the CRIU log in the error message", error);
 		app_ended(early_exit_status < 0 ? SIGKILL : early_exit_status);
@@ -287,15 +290,15 @@ static void on_restore_message(json_t *message)
 
 static void on_restore_exit(void)
 {
-	if (now.phase == TARGET_RESTORED) {
+	if (migration.phase == TARGET_RESTORED) {
 		restore_died("CRIU was killed");
-	} else if (now.phase == TARGET_RESUMES) {
+	} else if (migration.phase == TARGET_RESUMES) {
 		take_permit();
 		migrate_answer_error("try again", "CRIU was killed");
 		app_ended(SIGKILL);
-	} else if (now.phase == TARGET_STARTS || now.phase == TARGET_STARTED) {
+	} else if (migration.phase == TARGET_STARTS || migration.phase == TARGET_STARTED) {
 		migrate_set_phase(TARGET_STARTS); /* `restore` starts another CRIU */
-		if (now.terms.without_init)
+		if (migration.terms.without_init)
 			space_close(&run.space); /* the old ssi-init would conflict with the new one */
 	} else {
 		migrate_restore_undone();
@@ -307,22 +310,22 @@ static int write_program(void)
 {
 	char path[PATH_MAX + 16];
 
-	snprintf(path, sizeof(path), "%s/" MIGRATE_PROGRAM, now.dir);
-	return now.program && json_dump_file(now.program, path, JSON_COMPACT) < 0 ? -EIO : 0;
+	snprintf(path, sizeof(path), "%s/" MIGRATE_PROGRAM, migration.dir);
+	return migration.program && json_dump_file(migration.program, path, JSON_COMPACT) < 0 ? -EIO : 0;
 }
 
 int migrate_prestart(const char *criu, json_t *pipes, enum migrate_phase phase)
 {
-	json_t *order = json_pack("{ss ss si sb sb sb si sO*}", "criu", criu, "dir", now.dir, "tcp",
+	json_t *order = json_pack("{ss ss si sb sb sb si sO*}", "criu", criu, "dir", migration.dir, "tcp",
 				  (int)migrate_tcp(), "lazy", migrate_lazy_active(), "data",
-				  migrate_data() != NULL, "without_init", now.terms.without_init, "rounds",
-				  (int)now.rounds, "pipes", pipes);
+				  migrate_data() != NULL, "without_init", migration.terms.without_init,
+				  "rounds", (int)migration.rounds, "pipes", pipes);
 	int child[3] = {-1, -1, -1}, err;
 
 	early_exit_status = -1;
 	migrate_perf_open();
-	now.holder.said = on_restore_message;
-	now.holder.ended = on_restore_exit;
+	migration.holder.said = on_restore_message;
+	migration.holder.ended = on_restore_exit;
 	relay_freeze(true);
 	open_sockets_prepare();
 	err = write_program() ?: app_prepare() ?: lo_block_begin(cgroup_mount(), run.space.cgroup, false);
@@ -332,8 +335,8 @@ int migrate_prestart(const char *criu, json_t *pipes, enum migrate_phase phase)
 	if (err == 0)
 		migrate_set_phase(phase);
 	if (err == 0)
-		err = worker_inside(&now.holder, &run.space,
-				    now.terms.without_init ? app_root_for_restore : NULL,
+		err = worker_inside(&migration.holder, &run.space,
+				    migration.terms.without_init ? app_root_for_restore : NULL,
 				    migrate_restore_inside, json_incref(order), child, 3);
 	json_decref(order);
 	for (int i = 0; i < 3; i++)
@@ -350,20 +353,20 @@ void migrate_restore(struct supervisor_request rq, json_t *args, int fd)
 	(void)fd;
 	if (!migrate_begin(rq, run.state == RUN_WAITING || run.state == RUN_MOVED, "received images"))
 		return;
-	if (!dir || !*dir || strcmp(dir, now.dir) != 0) {
+	if (!dir || !*dir || strcmp(dir, migration.dir) != 0) {
 		migrate_answer_error("use the directory that was given to recv",
 				     "no images were received in this directory");
 		return;
 	}
-	now.terms.reconnect = json_is_true(json_object_get(args, "connect"));
-	if (now.phase == TARGET_STARTED)
+	migration.terms.reconnect = json_is_true(json_object_get(args, "connect"));
+	if (migration.phase == TARGET_STARTED)
 		begin_restore();
-	else if (now.holder.busy)
+	else if (migration.holder.busy)
 		migrate_set_phase(TARGET_STARTS_WITH_IMAGES);
 	else
 		err = load_app()
 			      ?: migrate_prestart(migrate_criu(args) ?: "criu",
-						  json_object_get(now.app, "pipes"),
+						  json_object_get(migration.app, "pipes"),
 						  TARGET_STARTS_WITH_IMAGES);
 	if (err < 0) {
 		migrate_restore_undone();
@@ -385,7 +388,7 @@ static void import_log(void)
 	if (run.opts.detach && (n = logfile_open(run.opts.name, 1)) < 0)
 		log_err("%s: cannot open the log file, so the output will be lost: %s", run.opts.name,
 			strerror((int)-n));
-	snprintf(path, sizeof(path), "%s/" MIGRATE_LOG_FILE, now.dir);
+	snprintf(path, sizeof(path), "%s/" MIGRATE_LOG_FILE, migration.dir);
 	fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
 	if (buf && fd >= 0 && (n = read(fd, buf, MIGRATE_LOG_CARRIED)) > 0)
 		logfile_write(buf, (size_t)n);
@@ -403,28 +406,28 @@ void migrate_resume(struct supervisor_request rq, json_t *args, int fd)
 		supervisor_ok(rq, NULL);
 		return;
 	}
-	if (now.phase == TARGET_RESUMES) { /* repeated by a restarted netd */
-		now.rq = rq;
+	if (migration.phase == TARGET_RESUMES) { /* repeated by a restarted netd */
+		migration.rq = rq;
 		return;
 	}
 	if (!migrate_begin(rq, run.state == RUN_RESTORED, "a restored application"))
 		return;
 	migrate_set_phase(TARGET_RESUMES);
-	if (now.dirs == DIRS_IN_PLACE)
+	if (migration.dirs == DIRS_IN_PLACE)
 		ckpt_data_settle(run.opts.data);
 	snprintf(run.here, sizeof(run.here), "%s", node ?: "");
 	if (!*run.home)
 		memcpy(run.home, run.here, sizeof(run.home));
-	err = relay_import(now.dir, json_object_get(now.app, "stdio"));
+	err = relay_import(migration.dir, json_object_get(migration.app, "stdio"));
 	if (err < 0) /* resume anyway, because this node now owns the application */
 		log_err("%s: some stdio data was lost during the migration: %s", run.opts.name,
 			strerror(-err));
 	relay_freeze(false);
 	ckpt_restore_connect(&o);
 	streams_ask(STREAMS_RUNS, run.opts.name, 0, NULL, 0, NULL);
-	snprintf(now.permit, sizeof(now.permit), "%s",
+	snprintf(migration.permit, sizeof(migration.permit), "%s",
 		 json_string_value(json_object_get(args, "permit")) ?: "");
-	err = worker_send(&now.holder, json_pack("{ss ss}", "do", "go", "permit", now.permit));
+	err = worker_send(&migration.holder, json_pack("{ss ss}", "do", "go", "permit", migration.permit));
 	import_log();			/* new output comes after the imported log, because only we read it */
 	if (err < 0 && err != -EPIPE) { /* -EPIPE: the worker has exited; its last message is read next */
 		migrate_answer_error("try again", strerror(-err));

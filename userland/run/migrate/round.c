@@ -42,7 +42,7 @@ static void drop(void)
 static void on_idle_timeout(struct timer *t)
 {
 	(void)t;
-	if (!now.busy && now.dir[0] && run.state == RUN_RUNNING && !now.holder.busy)
+	if (!migration.busy && migration.dir[0] && run.state == RUN_RUNNING && !migration.holder.busy)
 		drop();
 }
 
@@ -66,9 +66,9 @@ static bool on_round_sent(json_t *answer)
 	char path[PATH_MAX];
 
 	(void)answer;
-	now.rounds++;
-	ckpt_round_blank(now.dir, now.rounds);
-	ckpt_round_path(path, sizeof(path), now.dir, now.rounds);
+	migration.rounds++;
+	ckpt_round_blank(migration.dir, migration.rounds);
+	ckpt_round_path(path, sizeof(path), migration.dir, migration.rounds);
 	ckpt_lazy_round_sent(path);
 	migrate_await_next();
 	return false;
@@ -81,12 +81,12 @@ static void on_round_written(void)
 
 	target = -1;
 	finish();
-	ckpt_round_path(path, sizeof(path), now.dir, now.rounds + 1);
+	ckpt_round_path(path, sizeof(path), migration.dir, migration.rounds + 1);
 	if (stream >= 0) {
 		migrate_send_dir(path, stream, on_round_sent);
 		return;
 	}
-	now.rounds++;
+	migration.rounds++;
 	migrate_await_next();
 	migrate_answer_ok(json_pack("{sI}", "bytes", (json_int_t)ckpt_dir_bytes(path)));
 }
@@ -95,8 +95,8 @@ static void on_round_message(json_t *message)
 {
 	const char *error = json_string_value(json_object_get(message, "error"));
 
-	worker_stop(&now.holder);
-	if (now.phase == SOURCE_ABORTED)
+	worker_stop(&migration.holder);
+	if (migration.phase == SOURCE_ABORTED)
 		fail_round("", "the operation was aborted");
 	else if (error)
 		fail_round(target < 0 ? "the application continues to run; free some space in the directory"
@@ -109,9 +109,9 @@ static void on_round_message(json_t *message)
 
 static void on_round_exit(void)
 {
-	if (now.phase != MIGRATE_NONE)
-		fail_round("try again", now.phase == SOURCE_ABORTED ? "the operation was aborted"
-								    : "CRIU exited unexpectedly");
+	if (migration.phase != MIGRATE_NONE)
+		fail_round("try again", migration.phase == SOURCE_ABORTED ? "the operation was aborted"
+									  : "CRIU exited unexpectedly");
 }
 
 static int start_round(json_t *args)
@@ -123,7 +123,7 @@ static int start_round(json_t *args)
 	json_t *order;
 	int err = migrate_take_dir(args);
 
-	ckpt_round_path(path, sizeof(path), now.dir, now.rounds + 1);
+	ckpt_round_path(path, sizeof(path), migration.dir, migration.rounds + 1);
 	if (err == 0 && mkdir(path, 0700) < 0)
 		err = -errno;
 	if (err < 0)
@@ -136,17 +136,17 @@ static int start_round(json_t *args)
 		migrate_perf_open();
 	}
 	order = json_pack("{ss ss ss si sb}", "criu", migrate_criu(args) ?: "criu", "dir", path, "base",
-			  now.dir, "rounds", (int)now.rounds, "memory", memory);
+			  migration.dir, "rounds", (int)migration.rounds, "memory", memory);
 	if (builds) {
-		ckpt_round_parent(parent, sizeof(parent), now.rounds, true);
+		ckpt_round_parent(parent, sizeof(parent), migration.rounds, true);
 		json_object_set_new(order, "parent", json_string(parent));
 	}
-	now.holder.said = on_round_message;
-	now.holder.ended = on_round_exit;
+	migration.holder.said = on_round_message;
+	migration.holder.ended = on_round_exit;
 	migrate_set_phase(SOURCE_ROUND);
 	limit_ms = json_integer_value(json_object_get(args, "limit_ms"));
 	migrate_set_watchdog(limit_ms > 0 ? (unsigned int)limit_ms : HELD_MS, false);
-	return worker_inside(&now.holder, &run.space, NULL, migrate_round_inside, order, NULL, 0);
+	return worker_inside(&migration.holder, &run.space, NULL, migrate_round_inside, order, NULL, 0);
 }
 
 void migrate_round(struct supervisor_request rq, json_t *args, int fd)
@@ -171,15 +171,15 @@ void migrate_round(struct supervisor_request rq, json_t *args, int fd)
 
 void migrate_rounds_end(struct supervisor_request rq)
 {
-	if (now.phase == SOURCE_ROUND) {
+	if (migration.phase == SOURCE_ROUND) {
 		migrate_set_phase(SOURCE_ABORTED);
-		now.gave_up = rq;
+		migration.gave_up = rq;
 		migrate_set_watchdog(END_MS, true);
-		worker_tell(&now.holder, "end");
+		worker_tell(&migration.holder, "end");
 		return;
 	}
-	if (now.mover.busy || (now.dir[0] && !now.holder.busy)) {
-		worker_stop(&now.mover);
+	if (migration.mover.busy || (migration.dir[0] && !migration.holder.busy)) {
+		worker_stop(&migration.mover);
 		fail_round("", "the operation was aborted");
 	}
 	supervisor_ok(rq, NULL);
@@ -188,5 +188,5 @@ void migrate_rounds_end(struct supervisor_request rq)
 void migrate_rounds_ended(void)
 {
 	finish();
-	now.gave_up = (struct supervisor_request){0};
+	migration.gave_up = (struct supervisor_request){0};
 }

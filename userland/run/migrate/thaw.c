@@ -15,7 +15,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/streams.h"
 #include "userland/run/migrate/migrate_int.h"
-#include "userland/run/app/freeze.h"
+#include "userland/run/migrate/freeze.h"
 #include "userland/run/app/local_tcp.h"
 #include "userland/run/app/migration_events.h"
 #include "userland/run/stdio/relay.h"
@@ -58,8 +58,8 @@ void migrate_stop_all(const pid_t *pids, int sig)
 /* Returns true while CRIU is starting or is freezing the application. */
 static bool dump_in_progress(void)
 {
-	return now.phase == SOURCE_STARTS || now.phase == SOURCE_STARTS_FOR_DUMP ||
-	       now.phase == SOURCE_FREEZES;
+	return migration.phase == SOURCE_STARTS || migration.phase == SOURCE_STARTS_FOR_DUMP ||
+	       migration.phase == SOURCE_FREEZES;
 }
 
 /* Aborts the dump. `rq` is answered when the application has resumed. */
@@ -67,23 +67,25 @@ static void abort_dump(struct supervisor_request rq)
 {
 	migrate_set_watchdog(MIGRATE_UNDO_MS, true);
 	migrate_set_phase(SOURCE_ABORTED);
-	now.gave_up = rq;
+	migration.gave_up = rq;
 }
 
 void migrate_requester_gone(unsigned int conn)
 {
-	if (now.rq.conn != conn)
+	if (migration.rq.conn != conn)
 		return;
-	if (now.busy && dump_in_progress()) {
-		abort_dump(now.rq);
-	} else if (run.state == RUN_FROZEN && now.terms.saves && now.phase != SOURCE_UNDOES) {
-		migrate_thaw(now.rq, NULL, -1);
-	} else if (migrate_is_returning() && (now.phase == TARGET_STARTS || now.phase == TARGET_STARTED)) {
+	if (migration.busy && dump_in_progress()) {
+		abort_dump(migration.rq);
+	} else if (run.state == RUN_FROZEN && migration.terms.checkpoint &&
+		   migration.phase != SOURCE_UNDOES) {
+		migrate_thaw(migration.rq, NULL, -1);
+	} else if (migrate_is_returning() &&
+		   (migration.phase == TARGET_STARTS || migration.phase == TARGET_STARTED)) {
 		/*
 		 * The requester of the migration back to this node is gone. Roll it back, or signals would
 		 * be held forever.
 		 */
-		worker_stop(&now.mover);
+		worker_stop(&migration.mover);
 		migrate_restore_undone();
 	}
 }
@@ -100,7 +102,7 @@ void migrate_thaw(struct supervisor_request rq, json_t *args, int fd)
 		app_killed_here();
 		return;
 	}
-	if (dump_in_progress() || now.phase == SOURCE_ABORTED) {
+	if (dump_in_progress() || migration.phase == SOURCE_ABORTED) {
 		abort_dump(rq);
 		return;
 	}
@@ -111,17 +113,17 @@ void migrate_thaw(struct supervisor_request rq, json_t *args, int fd)
 		migrate_rounds_end(rq);
 		return;
 	}
-	worker_stop(&now.mover);
+	worker_stop(&migration.mover);
 	migrate_answer_error(
 		"", "the operation was aborted"); /* fails the request that waited for the transfer */
 	if (!migrate_begin(rq, run.state == RUN_FROZEN, "a frozen application"))
 		return;
-	now.terms.keeps = (now.terms.keeps || migrate_images_complete()) &&
-			  json_is_true(json_object_get(args, "keep"));
+	migration.terms.keep_images = (migration.terms.keep_images || migrate_images_complete()) &&
+				      json_is_true(json_object_get(args, "keep"));
 	pids = migrate_pids();
 	o = migrate_outside();
 	held = ckpt_traced(pids);
-	if (now.terms.keeps && now.rounds)
+	if (migration.terms.keep_images && migration.rounds)
 		ckpt_mark(pids);
 	ckpt_dump_undo(&o, pids);
 	if (held)
@@ -129,9 +131,9 @@ void migrate_thaw(struct supervisor_request rq, json_t *args, int fd)
 	migrate_set_phase(SOURCE_UNDOES);
 	migrate_set_watchdog(MIGRATE_UNDO_MS, true);
 	/* If CRIU was killed, the worker has nothing to undo and would wait forever, so stop it below. */
-	if (worker_tell(&now.holder, "undo") == 0 && held)
+	if (worker_tell(&migration.holder, "undo") == 0 && held)
 		return;
-	worker_stop(&now.holder);
+	worker_stop(&migration.holder);
 	ckpt_repair_off(pids);
 	migrate_thawed();
 	migrate_answer_ok(NULL);
@@ -144,7 +146,7 @@ void migrate_thaw_after_kill(void)
 {
 	_free_ pid_t *pids = migrate_pids();
 
-	if (!now.terms.conns_apart)
+	if (!migration.terms.conns_apart)
 		ckpt_repair_off(pids);
 	migrate_thawed();
 }
@@ -155,15 +157,15 @@ void migrate_thawed(void)
 
 	migrate_set_watchdog(0, false);
 	freeze_still_end();
-	ckpt_resumed(pids, now.dir);
+	ckpt_resumed(pids, migration.dir);
 	ckpt_queues_drop(true);
 	streams_ask(STREAMS_STAYS, run.opts.name, 0, NULL, 0, NULL);
 	local_tcp_begin();
 	migrate_stop_all(pids, SIGCONT);
 	migrate_rt_priority(false);
-	worker_stop(&now.mover);
+	worker_stop(&migration.mover);
 	migrate_stream_close();
-	if (now.phase == SOURCE_UNDOES && now.terms.keeps) {
+	if (migration.phase == SOURCE_UNDOES && migration.terms.keep_images) {
 		migrate_set_phase(SOURCE_KEPT);
 		migrate_await_next();
 	} else {

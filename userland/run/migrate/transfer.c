@@ -82,7 +82,7 @@ static void on_transfer_message(json_t *message)
 		return;
 	}
 	/* Stop the worker now, or its exit would be mistaken for a failure of the next request. */
-	worker_stop(&now.mover);
+	worker_stop(&migration.mover);
 	if (!error && mover_done && mover_done(message))
 		return;
 	if (error)
@@ -103,9 +103,9 @@ void migrate_mover(int (*fn)(struct jsonline *to, json_t *order, int fd), json_t
 	int err;
 
 	mover_done = done;
-	now.mover.said = on_transfer_message;
-	now.mover.ended = on_transfer_exit;
-	err = worker_fork(&now.mover, fn, order, fd);
+	migration.mover.said = on_transfer_message;
+	migration.mover.ended = on_transfer_exit;
+	err = worker_fork(&migration.mover, fn, order, fd);
 	if (err < 0)
 		migrate_answer_error("try again", strerror(-err));
 }
@@ -165,29 +165,29 @@ static int early_send_worker(struct jsonline *to, json_t *order, int fd)
 /* A result that arrives before the `send` request is saved as its reply. */
 static void on_early_message(json_t *message)
 {
-	if (now.phase == SOURCE_SENDS || json_object_get(message, "event")) {
+	if (migration.phase == SOURCE_SENDS || json_object_get(message, "event")) {
 		on_transfer_message(message);
 		return;
 	}
-	worker_stop(&now.mover);
-	json_decref(now.sent);
-	now.sent = json_incref(message);
+	worker_stop(&migration.mover);
+	json_decref(migration.sent);
+	migration.sent = json_incref(message);
 }
 
 static void on_early_exit(void)
 {
-	if (now.phase == SOURCE_SENDS)
+	if (migration.phase == SOURCE_SENDS)
 		on_transfer_exit();
 }
 
 void migrate_send_early(int fd)
 {
-	json_decref(now.sent);
-	now.sent = NULL;
+	json_decref(migration.sent);
+	migration.sent = NULL;
 	mover_done = NULL;
-	now.mover.said = on_early_message;
-	now.mover.ended = on_early_exit;
-	if (worker_fork(&now.mover, early_send_worker, json_pack("{ss}", "dir", now.dir), fd) < 0)
+	migration.mover.said = on_early_message;
+	migration.mover.ended = on_early_exit;
+	if (worker_fork(&migration.mover, early_send_worker, json_pack("{ss}", "dir", migration.dir), fd) < 0)
 		log_err("%s: cannot start the image transfer: %s", run.opts.name, strerror(errno));
 }
 
@@ -200,13 +200,13 @@ void migrate_send(struct supervisor_request rq, json_t *args, int fd)
 		return;
 	}
 	if (fd >= 0) {
-		migrate_send_dir(now.dir, fd, NULL);
+		migrate_send_dir(migration.dir, fd, NULL);
 		return;
 	}
 	migrate_set_phase(SOURCE_SENDS);
-	if (now.sent)
-		on_transfer_message(now.sent);
-	else if (worker_tell(&now.mover, "end") < 0)
+	if (migration.sent)
+		on_transfer_message(migration.sent);
+	else if (worker_tell(&migration.mover, "end") < 0)
 		migrate_answer_error("try again",
 				     "there is no image stream, or the sending process was killed");
 }
@@ -220,12 +220,12 @@ static void unpacked(json_t *message)
 {
 	const char *error = json_string_value(json_object_get(message, "error"));
 
-	worker_stop(&now.holder);
+	worker_stop(&migration.holder);
 	if (error) {
 		migrate_answer_error("free some space for the data directories", error);
 		return;
 	}
-	now.rounds = unpack.upto;
+	migration.rounds = unpack.upto;
 	migrate_answer_ok(json_incref(unpack.answer));
 }
 
@@ -241,14 +241,14 @@ void migrate_unpack(unsigned int upto, json_t *answer)
 	json_decref(unpack.answer);
 	unpack.answer = json_copy(answer);
 	unpack.upto = upto;
-	now.dirs = DIRS_STAGED;
-	now.holder.said = unpacked;
-	now.holder.ended = unpack_lost;
+	migration.dirs = DIRS_STAGED;
+	migration.holder.said = unpacked;
+	migration.holder.ended = unpack_lost;
 	err = app_prepare();
 	if (err == 0)
-		err = worker_inside(&now.holder, &run.space, NULL, migrate_take_inside,
-				    json_pack("{ss si si}", "dir", now.dir, "rounds", (int)now.rounds, "upto",
-					      (int)upto),
+		err = worker_inside(&migration.holder, &run.space, NULL, migrate_take_inside,
+				    json_pack("{ss si si}", "dir", migration.dir, "rounds",
+					      (int)migration.rounds, "upto", (int)upto),
 				    NULL, 0);
 	if (err < 0)
 		migrate_answer_error("try again", strerror(-err));
@@ -258,10 +258,10 @@ void migrate_unpack(unsigned int upto, json_t *answer)
 static bool on_round_received(json_t *answer)
 {
 	if (run.opts.n_data) {
-		migrate_unpack(now.rounds + 1, answer);
+		migrate_unpack(migration.rounds + 1, answer);
 		return true;
 	}
-	now.rounds++;
+	migration.rounds++;
 	return false;
 }
 
@@ -273,11 +273,11 @@ static int recv_place(json_t *args, char *path, size_t size, bool more)
 {
 	int err = migrate_take_dir(args);
 
-	ckpt_round_path(path, size, now.dir, more ? now.rounds + 1 : 0);
+	ckpt_round_path(path, size, migration.dir, more ? migration.rounds + 1 : 0);
 	if (err == 0 && more && mkdir(path, 0700) < 0)
 		err = -errno;
-	if (err == 0 && ckpt_round_memory(now.dir, now.rounds))
-		err = ckpt_round_link(now.dir, more ? now.rounds + 1 : 0, now.rounds);
+	if (err == 0 && ckpt_round_memory(migration.dir, migration.rounds))
+		err = ckpt_round_link(migration.dir, more ? migration.rounds + 1 : 0, migration.rounds);
 	return err;
 }
 
@@ -295,11 +295,11 @@ void migrate_recv(struct supervisor_request rq, json_t *args, int fd)
 	}
 	if (!require_stream_fd(fd))
 		return;
-	now.terms = migrate_terms_of(args);
-	now.before = run.state;
+	migration.terms = migrate_terms_of(args);
+	migration.before = run.state;
 	err = recv_place(args, path, sizeof(path), more);
-	json_decref(now.program);
-	now.program = json_incref(json_object_get(args, "program"));
+	json_decref(migration.program);
+	migration.program = json_incref(json_object_get(args, "program"));
 	if (err == 0 && migrate_criu(args) && !more)
 		migrate_lazy_start((uint64_t)json_integer_value(json_object_get(args, "memory")));
 	if (err == 0 && migrate_criu(args) && !more && json_object_get(args, "pipes"))

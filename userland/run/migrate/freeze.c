@@ -5,7 +5,7 @@
  * PID 1 must keep serving requests. Their sockets stay active in the kernel: TCP acknowledges data until
  * the buffers are full.
  */
-#include "userland/run/app/freeze.h"
+#include "userland/run/migrate/freeze.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -21,7 +21,7 @@
 #include "userland/lib/util/log.h"
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/run/base/cgroup.h"
-#include "userland/run/run.h"
+#include "userland/run/app/run.h"
 
 #define STEP_US	   5000
 #define GATHER_MAX 200 /* maximum scans for newly forked processes */

@@ -2,23 +2,6 @@
 /*
  * Definitions shared by all parts of ssi-run. One process supervises one application on one node, so there
  * is one struct run. The process has a single thread with a poll loop.
- *
- *   opts.c       options and the application description
- *   main.c       run modes: foreground, --detach, --keeper
- *   claim.c      claims the application's name from netd
- *   control.c     socket for netd, request dispatch
- *   app.c        application start, signals and exit
- *   seccomp.c      seccomp filter for features that block migration
- *   carry*.c     migration and checkpoint requests
- *   remote_start.c     start on the node that has the data directories
- *   init.c       ssi-init, the application's first process
- *   local_tcp.c  TCP stack bypass within the node
- *   freeze.c     pause and unpause
- *   worker.c     child processes for long-running work
- *   sd_notify.c     sd_notify proxy
- *   migration_events.c     migration notices for subscribed processes
- *
- * namespaces.c, cgroup.c, systemd.c, relay*.c, logfile.c and loop.c provide the underlying infrastructure.
  */
 #ifndef SSI_RUN_H
 #define SSI_RUN_H
@@ -29,8 +12,9 @@
 #include <sys/types.h>
 
 #include "userland/lib/proto/supervisor.h"
-#include "userland/run/opts.h"
+#include "userland/run/app/opts.h"
 #include "userland/run/base/namespaces.h"
+#include "userland/run/base/paths.h"
 
 /* The states reported to netd, plus the internal RUN_KILLED. */
 enum run_state {
@@ -48,7 +32,23 @@ enum run_state {
 #define ROOT_PID SPACE_FIRST /* PIDs in the application's namespace */
 #define MAIN_PID 3
 
+/* Calls from this layer into migrate/, which is above it. */
+struct migration_hooks {
+	bool (*is_busy)(void);	     /* a migration or checkpoint request has not been answered yet */
+	bool (*is_checkpoint)(void); /* the current freeze is for a checkpoint and not for a migration */
+	/*
+	 * True while the application is being migrated back to this foreground supervisor. It is frozen
+	 * then, so the caller must not block.
+	 */
+	bool (*is_returning)(void);
+	/* Removes the images and stops the workers when the application or the supervisor exits. */
+	void (*ended)(void);
+	/* The first process of a restored application has exited before CRIU reported that it runs. */
+	void (*ended_early)(int status);
+};
+
 struct run {
+	const struct migration_hooks *migration;
 	struct run_opts opts;
 	enum run_state state;
 	struct space space;
@@ -67,11 +67,13 @@ extern struct run run;
 /* Zero-terminated list of the signals that ssi-run ignores and that must be reset for CMD. */
 extern int run_ignored[4];
 
-#define RUN_DIR	  "/run/netssi"
 #define RUN_EXIT  125
 #define RUN_TAKEN 124 /* exit status if the name is taken */
 
-/* main.c */
+/* run.c */
+const char *run_state_name(enum run_state s);
+/* Redirects the fds `from` to `to` to /dev/null. */
+void run_to_null(int from, int to);
 /* Prints a message for the user, or writes it to the log of a detached application. */
 __attribute__((format(printf, 1, 2))) void run_say(const char *fmt, ...);
 /* Releases everything that the supervisor created on this node and ends the event loop with `code`. */
@@ -108,22 +110,9 @@ void app_child_ended(struct space *s, pid_t pid, int status);
 /* seccomp.c: installs the seccomp filter for this process and its descendants. */
 void calls_hide(void);
 
-/* claim.c */
-/* For --share, appends @NODE to the name. Returns 0, or an exit code after printing an error. */
-int claim_share_name(void);
-int claim_begin(void);	  /* returns 0, or an exit code after printing an error */
-void claim_started(void); /* call after the `go` request has started the application */
-
-/* remote_start.c: migrates the started application to its data directories if they are on another node. */
-void follow_begin(void);
-
 /* sd_notify.c */
 int notify_open(bool relay);
 void notify_pass(const char *text, size_t len);
 void notify_close(void);
-
-const char *run_state_name(enum run_state s);
-json_t *run_hello(const char *name);
-json_t *run_flags(void); /* start options, including those set by netd, for the hello */
 
 #endif

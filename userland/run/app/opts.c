@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Parses the options of ssi-run. The only side effects are messages on stderr. */
-#include "userland/run/opts.h"
+#include "userland/run/app/opts.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The supervisor's socket and request dispatch. A lock file reserves the application's name on this node,
+ * The supervisor's socket and its connections. A lock file reserves the application's name on this node,
  * so the socket of a killed supervisor is replaced but that of a running one never is.
  */
-#include "userland/run/control.h"
+#include "userland/run/app/control.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -23,18 +23,10 @@
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/util/log.h"
-#include "userland/run/migrate/migrate.h"
-#include "userland/run/app/freeze.h"
-#include "userland/run/app/health.h"
-#include "userland/run/app/home.h"
-#include "userland/run/base/logfile.h"
-#include "userland/run/app/migration_events.h"
-#include "userland/run/stdio/relay.h"
-#include "userland/run/run.h"
+#include "userland/run/app/run.h"
 
 #define MAX_CONNS  8
 #define LOCK_TRIES 50 /* 100 ms each; the previous supervisor may be about to exit */
-#define LOGS_LINES 1000
 
 struct conn {
 	unsigned int serial; /* 0: unused slot */
@@ -43,6 +35,7 @@ struct conn {
 	struct watch w;
 };
 
+static const struct supervisor_handlers *handlers;
 static struct conn conns[MAX_CONNS];
 static unsigned int last_serial;
 static struct watch listener = {.fd = -1};
@@ -58,7 +51,7 @@ static void conn_close(struct conn *c)
 	loop_unwatch(&c->w);
 	jsonline_close(&c->line);
 	c->serial = 0;
-	migrate_requester_gone(serial);
+	handlers->closed(serial);
 }
 
 bool supervisor_has_client(void)
@@ -141,180 +134,15 @@ void supervisor_error(struct supervisor_request rq, const char *remedy, const ch
 	supervisor_refuse(rq, 1, remedy, text);
 }
 
-/* ---- Requests other than migration and checkpoint ---- */
-
-static void op_prepare(struct supervisor_request rq, json_t *args, int fd)
+void supervisor_close_after_reply(struct supervisor_request rq)
 {
-	(void)args;
-	(void)fd;
-	if (app_prepare() < 0)
-		supervisor_error(rq, "see the supervisor's messages",
-				 "cannot create the application's namespaces");
-	else
-		supervisor_ok(rq, json_pack("{ss sI}", "cgroup", run.space.cgroup, "cgroup_id",
-					    (json_int_t)run.space.cgroup_id));
-}
-
-static void op_go(struct supervisor_request rq, json_t *args, int fd)
-{
-	const char *node = json_string_value(json_object_get(args, "node"));
 	struct conn *c = conn_find(rq.conn);
-	int err;
 
-	(void)fd;
-	if (run.state == RUN_RUNNING) {
-		supervisor_ok(rq, json_pack("{si}", "pid", run.pid));
-		return;
-	}
-	if (run.state != RUN_STARTING) {
-		supervisor_error(rq, NULL, "the application is not waiting to start");
-		return;
-	}
-	if (run.opts.standby && c)
+	if (c)
 		c->leave = true;
-	if (node) {
-		snprintf(run.origin, sizeof(run.origin), "%s", node);
-		snprintf(run.here, sizeof(run.here), "%s", node);
-		snprintf(run.home, sizeof(run.home), "%s",
-			 json_string_value(json_object_get(args, "home")) ?: node);
-	}
-	run.opts.follows = json_is_true(json_object_get(args, "streams"));
-	if (run.opts.follows)
-		home_begin();
-	if (run.opts.local_tcp == LOCAL_TCP_DEFAULT && json_is_true(json_object_get(args, "local_tcp")))
-		run.opts.local_tcp = LOCAL_TCP_AUTO;
-	err = run.opts.standby ? supervisor_take_name() : 0;
-	/* Other instances may have run on this node and replaced the log file. */
-	if (err == 0 && run.opts.standby && run.opts.detach)
-		logfile_open(run.opts.name, 0);
-	if (err == 0)
-		err = app_start();
-	if (err < 0) {
-		supervisor_error(rq, "see the supervisor's messages", "cannot start: %s", strerror(-err));
-		run_say("cannot start %s: %s", run.opts.name, strerror(-err));
-		run_end(RUN_EXIT);
-		return;
-	}
-	supervisor_ok(rq, json_pack("{si si ss sI ss ss so}", "pid", run.pid, "main", run.main_pid, "cgroup",
-				    run.space.cgroup, "cgroup_id", (json_int_t)run.space.cgroup_id, "origin",
-				    run.origin, "home", run.home, "flags", run_flags()));
-	claim_started();
 }
 
-static void op_say(struct supervisor_request rq, json_t *args, int fd)
-{
-	const char *text = json_string_value(json_object_get(args, "text"));
-
-	(void)fd;
-	if (text)
-		run_say("%s", text);
-	supervisor_ok(rq, NULL);
-}
-
-static void op_signal(struct supervisor_request rq, json_t *args, int fd)
-{
-	json_int_t sig = json_integer_value(json_object_get(args, "sig"));
-
-	(void)fd;
-	if (sig < 1 || sig > 64)
-		supervisor_error(rq, "`kill -l` lists the signals", "invalid signal number %lld",
-				 (long long)sig);
-	else if ((run.state != RUN_RUNNING && run.state != RUN_PAUSED) || app_signals_held())
-		supervisor_error(rq, "try again", "the application is not running at the moment");
-	else {
-		app_signal((int)sig);
-		if (sig == SIGKILL)
-			freeze_over();
-		supervisor_ok(rq, json_pack("{ss sI}", "app", run.opts.name, "signal", sig));
-	}
-}
-
-static void op_logs(struct supervisor_request rq, json_t *args, int fd)
-{
-	json_t *lines = json_object_get(args, "lines");
-	json_int_t max = json_is_integer(lines) ? json_integer_value(lines) : LOGS_LINES;
-
-	(void)fd;
-	if (!*logfile_path())
-		supervisor_error(
-			rq, "start it with --detach, or read the output of its ssi-run",
-			"the application has no log file, because its output goes to the terminal or service "
-			"that started it");
-	else
-		supervisor_ok(rq, json_pack("{so}", "lines", logfile_lines(max > 0 ? (size_t)max : 0)));
-}
-
-static void op_lost(struct supervisor_request rq, json_t *args, int fd)
-{
-	const char *text = json_string_value(json_object_get(args, "text"));
-
-	(void)fd;
-	if (run.state != RUN_MOVED) {
-		supervisor_error(rq, NULL, "the application runs on this node");
-		return;
-	}
-	supervisor_ok(rq, NULL);
-	run_say("%s was lost: %s", run.opts.name, text ? text : "its node failed");
-	relay_stream_gone(RUN_EXIT << 8);
-}
-
-/*
- * Exits and leaves the application running on the other node, so that stopping this supervisor cannot
- * terminate it.
- */
-static void op_handover(struct supervisor_request rq, json_t *args, int fd)
-{
-	const char *text = json_string_value(json_object_get(args, "text"));
-	const char *node = json_string_value(json_object_get(args, "node"));
-
-	(void)fd;
-	if (run.state != RUN_MOVED) {
-		supervisor_error(rq, NULL,
-				 "the application has not been migrated to another node; its state is %s",
-				 run_state_name(run.state));
-		return;
-	}
-	supervisor_ok(rq, NULL);
-	if (text)
-		run_say("%s: %s", run.opts.name, text);
-	else
-		run_say("%s continues to run on %s; this node is drained", run.opts.name,
-			node ? node : run.place);
-	run_end(0);
-}
-
-static const struct {
-	const char *op;
-	supervisor_op_fn *fn;
-} ops[] = {
-	{"prepare", op_prepare},
-	{"go", op_go},
-	{"say", op_say},
-	{"signal", op_signal},
-	{"logs", op_logs},
-	{"lost", op_lost},
-	{"check", migrate_check},
-	{"ready", migrate_ready},
-	{"dump", migrate_dump},
-	{"send", migrate_send},
-	{"recv", migrate_recv},
-	{"restore", migrate_restore},
-	{"resume", migrate_resume},
-	{"thaw", migrate_thaw},
-	{"discard", migrate_discard},
-	{"stdio", migrate_stdio},
-	{"moved", migrate_moved},
-	{"handover", op_handover},
-	{"place", migrate_place},
-	{"share", migrate_share},
-	{"seal", migrate_seal},
-	{"load", migrate_load},
-	{"pause", freeze_app},
-	{"unpause", freeze_thaw},
-	{"round", migrate_round},
-	{"notice", notice_tell},
-	{"still", freeze_still},
-};
+/* ---- Incoming requests ---- */
 
 /* Merges a request that was too long for a line from the file `fd`, and closes the file. */
 static void add_rest(json_t *line, int fd)
@@ -329,7 +157,6 @@ static void add_rest(json_t *line, int fd)
 static void conn_line(struct conn *c, json_t *line)
 {
 	struct supervisor_request rq = {c->serial, json_integer_value(json_object_get(line, "id"))};
-	const char *op;
 	/* Take an fd only if the request announces one. A queued fd may belong to the next line. */
 	int fd = json_is_true(json_object_get(line, "fd")) ? jsonline_take_fd(&c->line) : -1;
 
@@ -337,18 +164,7 @@ static void conn_line(struct conn *c, json_t *line)
 		add_rest(line, fd);
 		fd = json_is_true(json_object_get(line, "both")) ? jsonline_take_fd(&c->line) : -1;
 	}
-	op = json_string_value(json_object_get(line, "op"));
-	for (size_t i = 0; op && i < sizeof(ops) / sizeof(ops[0]); i++) {
-		if (strcmp(op, ops[i].op) == 0) {
-			health_request(op);
-			ops[i].fn(rq, line, fd);
-			return;
-		}
-	}
-	if (fd >= 0)
-		close(fd);
-	supervisor_error(rq, "use the same version of netd and ssi-run", "unknown operation '%s'",
-			 op ? op : "");
+	handlers->request(rq, line, fd);
 }
 
 static void conn_event(struct watch *w, short revents)
@@ -388,17 +204,18 @@ static void accept_one(struct watch *w, short revents)
 	c->leave = false;
 	c->w = (struct watch){.fd = fd, .events = POLLIN, .fn = conn_event, .arg = c};
 	loop_watch(&c->w);
-	hello = run_hello(socket_name);
+	hello = handlers->hello(socket_name);
 	conn_send(c, hello);
 	json_decref(hello);
 }
 
 /* ---- Listening socket ---- */
 
+/* Returns the locked file, which lists the data directories of this supervisor only, or -errno. */
 static int lock_name(const char *name, int tries)
 {
+	_close_ int fd = -1;
 	char path[128];
-	int fd;
 
 	mkdir(SUPERVISOR_LOCKS, 0700);
 	snprintf(path, sizeof(path), SUPERVISOR_LOCKS "/%s", name);
@@ -406,13 +223,11 @@ static int lock_name(const char *name, int tries)
 	if (fd < 0)
 		return -errno;
 	while (flock(fd, LOCK_EX | LOCK_NB) < 0) {
-		if (errno != EWOULDBLOCK || tries-- <= 0) {
-			close(fd);
+		if (errno != EWOULDBLOCK || tries-- <= 0)
 			return -EADDRINUSE;
-		}
 		usleep(100000);
 	}
-	return fd;
+	return data_dirs_note(fd, run.opts.data) ?: take_fd(fd);
 }
 
 static void socket_path(char *path, size_t size, const char *prefix, const char *name)
@@ -443,10 +258,11 @@ static int open_socket(void)
 	return err;
 }
 
-int supervisor_listen(void)
+int supervisor_listen(const struct supervisor_handlers *h)
 {
 	int fd;
 
+	handlers = h;
 	snprintf(socket_name, sizeof(socket_name), "%s%s", run.opts.name,
 		 run.opts.standby && !run.opts.supervisor ? "@" : "");
 	mkdir(RUN_DIR, 0755);
@@ -458,7 +274,7 @@ int supervisor_listen(void)
 			run.opts.name, run.opts.standby ? "" : ", or wait for it with --standby");
 		return lock_fd;
 	}
-	fd = lock_fd < 0 ? lock_fd : data_dirs_note(lock_fd, run.opts.data) ?: open_socket();
+	fd = lock_fd < 0 ? lock_fd : open_socket();
 	if (fd < 0) {
 		log_err("cannot listen in " SUPERVISOR_DIR ": %s", strerror(-fd));
 		return fd;

@@ -17,11 +17,17 @@ struct supervisor_request {
 /* Request handler. It owns `fd` (-1 if none was passed) and must reply exactly once, now or later. */
 typedef void supervisor_op_fn(struct supervisor_request rq, json_t *args, int fd);
 
+struct supervisor_handlers {
+	json_t *(*hello)(const char *socket_name); /* returns the first line for a new connection */
+	supervisor_op_fn *request;
+	void (*closed)(unsigned int conn);
+};
+
 /*
  * Returns 0, or -errno after printing an error (-EADDRINUSE if a supervisor with this name runs on this
  * node).
  */
-int supervisor_listen(void);
+int supervisor_listen(const struct supervisor_handlers *handlers);
 /* Renames a standby's socket to the application's name, once the standby owns that name. */
 int supervisor_take_name(void);
 void supervisor_close(void);
@@ -35,5 +41,7 @@ __attribute__((format(printf, 3, 4))) void supervisor_error(struct supervisor_re
 							    const char *fmt, ...);
 /* Like supervisor_error(), with an error code other than 1. */
 void supervisor_refuse(struct supervisor_request rq, int code, const char *remedy, const char *text);
+/* Closes the connection of `rq` after its next successful reply. */
+void supervisor_close_after_reply(struct supervisor_request rq);
 
 #endif

@@ -3,7 +3,7 @@
 #ifndef SSI_RUN_FREEZE_H
 #define SSI_RUN_FREEZE_H
 
-#include "userland/run/control.h"
+#include "userland/run/app/control.h"
 
 /* Handlers of `pause`, which freezes all processes or none, and of `unpause`. */
 supervisor_op_fn freeze_app, freeze_thaw;

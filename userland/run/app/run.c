@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: GPL-2.0
+/* The supervisor's global state, its messages to the user and its exit. */
+#include "userland/run/app/run.h"
+
+#include <fcntl.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "userland/lib/util/log.h"
+#include "userland/run/app/control.h"
+#include "userland/run/app/migration_events.h"
+#include "userland/run/base/logfile.h"
+
+struct run run = {.state = RUN_STARTING, .report = -1};
+int run_ignored[4];
+
+/* RUN_KILLED is shown as "exited"; netd tells them apart by the hello's "undecided". */
+const char *run_state_name(enum run_state s)
+{
+#define X(state, name) [state] = name,
+	static const char *const names[] = {SUPERVISOR_STATES(X)};
+#undef X
+
+	return names[s == RUN_KILLED ? RUN_EXITED : s];
+}
+
+void run_say(const char *fmt, ...)
+{
+	char text[2048];
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(text, sizeof(text) - 1, fmt, ap);
+	va_end(ap);
+	if (run.opts.detach && run.report < 0) {
+		logfile_write("ssi-run: ", 9);
+		logfile_write(text, strlen(text));
+		logfile_write("\n", 1);
+	} else {
+		log_notice("%s", text);
+	}
+}
+
+void run_end(int code)
+{
+	run.migration->ended();
+	space_close(&run.space);
+	supervisor_close();
+	notify_close();
+	notice_close();
+	loop_quit(code);
+}
+
+void run_to_null(int from, int to)
+{
+	int null = open("/dev/null", O_RDWR);
+
+	for (int i = from; i <= to; i++)
+		dup2(null, i);
+	if (null > 2)
+		close(null);
+}
+
+/* Reports a successful start to the parent process, which prints the name and log path and exits. */
+void run_report(void)
+{
+	if (run.report < 0)
+		return;
+	if (write(run.report, "", 1) < 0)
+		log_debug("the parent process no longer waits for the start");
+	close(run.report);
+	run.report = -1;
+	if (run.opts.detach && !run.opts.supervisor)
+		run_to_null(0, 2);
+}

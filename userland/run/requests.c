@@ -1,0 +1,278 @@
+// SPDX-License-Identifier: GPL-2.0
+/* The hello, the table of requests, and the handlers of the requests that start and control an application. */
+#include "userland/run/requests.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "userland/lib/util/jsonline.h"
+#include "userland/run/app/health.h"
+#include "userland/run/app/home.h"
+#include "userland/run/app/migration_events.h"
+#include "userland/run/app/run.h"
+#include "userland/run/base/logfile.h"
+#include "userland/run/claim.h"
+#include "userland/run/migrate/freeze.h"
+#include "userland/run/migrate/migrate.h"
+#include "userland/run/stdio/relay.h"
+
+#define HELLO_LIST_MAX (100 << 10)
+#define LOGS_LINES     1000
+
+/* ---- Hello message ---- */
+
+/* Returns the start options, including those that netd set. */
+static json_t *run_flags(void)
+{
+	json_t *flags = json_array();
+
+	if (run.opts.detach)
+		json_array_append_new(flags, json_string("detached"));
+	if (run.opts.standby)
+		json_array_append_new(flags, json_string("standby"));
+	if (run.opts.ipc_host)
+		json_array_append_new(flags, json_string("ipc-host"));
+	if (run.opts.source_node)
+		json_array_append_new(flags, json_string("source-node"));
+	if (run.opts.local_tcp == LOCAL_TCP_AUTO)
+		json_array_append_new(flags, json_string("local-tcp"));
+	if (run.opts.local_tcp == LOCAL_TCP_SPIN)
+		json_array_append_new(flags, json_string("local-tcp-spin"));
+	if (run.opts.calls_all)
+		json_array_append_new(flags, json_string("calls-all"));
+	if (run.opts.by_client)
+		json_array_append_new(flags, json_string("by-client"));
+	if (run.opts.follows)
+		json_array_append_new(flags, json_string("follows"));
+	return flags;
+}
+
+/* Truncates the list, because a command line can exceed the protocol's line limit. */
+static json_t *strings_json(char **list)
+{
+	json_t *out = json_array();
+	size_t len = 0;
+
+	for (char **s = list; s && *s && len < HELLO_LIST_MAX; s++) {
+		len += strlen(*s) + 4;
+		json_array_append_new(out, jsonline_string(*s, PATH_MAX));
+	}
+	return out;
+}
+
+static json_t *run_hello(const char *name)
+{
+	if (run.space.init > 0 && !run.main_pid && run.state == RUN_RUNNING)
+		app_find_pids();
+	return json_pack("{s{ss ss si si sI ss si si so so ss ss so so ss sI so* sb sb sb sb sb sb sb sb sb "
+			 "sb sb sb si}}",
+			 "hello", "name", name, "state", run_state_name(run.state), "pid", run.pid, "main",
+			 run.main_pid, "cgroup_id", (json_int_t)run.space.cgroup_id, "cgroup",
+			 run.space.cgroup, "uid", (int)run.opts.uid, "gid", (int)run.opts.gid, "cmd",
+			 strings_json(run.opts.cmd), "cwd", jsonline_string(run.opts.cwd, PATH_MAX), "origin",
+			 run.origin, "home", run.home, "flags", run_flags(), "data",
+			 strings_json(run.opts.data), "data_node", run.opts.data_node, "since",
+			 (json_int_t)run.since_ms, "health", health_json(), "rounds", 1, "conns", 1, "early",
+			 1, "awaits", 1, "share", 1, "still", 1, "alone", 1, "groups", 1, "permits", 1,
+			 "program", 1, "streams", 1, "undecided", run.state == RUN_KILLED, "weight",
+			 run.opts.weight);
+}
+
+/* ---- Requests other than migration and checkpoint ---- */
+
+static void op_prepare(struct supervisor_request rq, json_t *args, int fd)
+{
+	(void)args;
+	(void)fd;
+	if (app_prepare() < 0)
+		supervisor_error(rq, "see the supervisor's messages",
+				 "cannot create the application's namespaces");
+	else
+		supervisor_ok(rq, json_pack("{ss sI}", "cgroup", run.space.cgroup, "cgroup_id",
+					    (json_int_t)run.space.cgroup_id));
+}
+
+static void op_go(struct supervisor_request rq, json_t *args, int fd)
+{
+	const char *node = json_string_value(json_object_get(args, "node"));
+	int err;
+
+	(void)fd;
+	if (run.state == RUN_RUNNING) {
+		supervisor_ok(rq, json_pack("{si}", "pid", run.pid));
+		return;
+	}
+	if (run.state != RUN_STARTING) {
+		supervisor_error(rq, NULL, "the application is not waiting to start");
+		return;
+	}
+	if (run.opts.standby)
+		supervisor_close_after_reply(rq);
+	if (node) {
+		snprintf(run.origin, sizeof(run.origin), "%s", node);
+		snprintf(run.here, sizeof(run.here), "%s", node);
+		snprintf(run.home, sizeof(run.home), "%s",
+			 json_string_value(json_object_get(args, "home")) ?: node);
+	}
+	run.opts.follows = json_is_true(json_object_get(args, "streams"));
+	if (run.opts.follows)
+		home_begin();
+	if (run.opts.local_tcp == LOCAL_TCP_DEFAULT && json_is_true(json_object_get(args, "local_tcp")))
+		run.opts.local_tcp = LOCAL_TCP_AUTO;
+	err = run.opts.standby ? supervisor_take_name() : 0;
+	/* Other instances may have run on this node and replaced the log file. */
+	if (err == 0 && run.opts.standby && run.opts.detach)
+		logfile_open(run.opts.name, 0);
+	if (err == 0)
+		err = app_start();
+	if (err < 0) {
+		supervisor_error(rq, "see the supervisor's messages", "cannot start: %s", strerror(-err));
+		run_say("cannot start %s: %s", run.opts.name, strerror(-err));
+		run_end(RUN_EXIT);
+		return;
+	}
+	supervisor_ok(rq, json_pack("{si si ss sI ss ss so}", "pid", run.pid, "main", run.main_pid, "cgroup",
+				    run.space.cgroup, "cgroup_id", (json_int_t)run.space.cgroup_id, "origin",
+				    run.origin, "home", run.home, "flags", run_flags()));
+	claim_started();
+}
+
+static void op_say(struct supervisor_request rq, json_t *args, int fd)
+{
+	const char *text = json_string_value(json_object_get(args, "text"));
+
+	(void)fd;
+	if (text)
+		run_say("%s", text);
+	supervisor_ok(rq, NULL);
+}
+
+static void op_signal(struct supervisor_request rq, json_t *args, int fd)
+{
+	json_int_t sig = json_integer_value(json_object_get(args, "sig"));
+
+	(void)fd;
+	if (sig < 1 || sig > 64)
+		supervisor_error(rq, "`kill -l` lists the signals", "invalid signal number %lld",
+				 (long long)sig);
+	else if ((run.state != RUN_RUNNING && run.state != RUN_PAUSED) || app_signals_held())
+		supervisor_error(rq, "try again", "the application is not running at the moment");
+	else {
+		app_signal((int)sig);
+		if (sig == SIGKILL)
+			freeze_over();
+		supervisor_ok(rq, json_pack("{ss sI}", "app", run.opts.name, "signal", sig));
+	}
+}
+
+static void op_logs(struct supervisor_request rq, json_t *args, int fd)
+{
+	json_t *lines = json_object_get(args, "lines");
+	json_int_t max = json_is_integer(lines) ? json_integer_value(lines) : LOGS_LINES;
+
+	(void)fd;
+	if (!*logfile_path())
+		supervisor_error(
+			rq, "start it with --detach, or read the output of its ssi-run",
+			"the application has no log file, because its output goes to the terminal or service "
+			"that started it");
+	else
+		supervisor_ok(rq, json_pack("{so}", "lines", logfile_lines(max > 0 ? (size_t)max : 0)));
+}
+
+static void op_lost(struct supervisor_request rq, json_t *args, int fd)
+{
+	const char *text = json_string_value(json_object_get(args, "text"));
+
+	(void)fd;
+	if (run.state != RUN_MOVED) {
+		supervisor_error(rq, NULL, "the application runs on this node");
+		return;
+	}
+	supervisor_ok(rq, NULL);
+	run_say("%s was lost: %s", run.opts.name, text ? text : "its node failed");
+	relay_stream_gone(RUN_EXIT << 8);
+}
+
+/*
+ * Exits and leaves the application running on the other node, so that stopping this supervisor cannot
+ * terminate it.
+ */
+static void op_handover(struct supervisor_request rq, json_t *args, int fd)
+{
+	const char *text = json_string_value(json_object_get(args, "text"));
+	const char *node = json_string_value(json_object_get(args, "node"));
+
+	(void)fd;
+	if (run.state != RUN_MOVED) {
+		supervisor_error(rq, NULL,
+				 "the application has not been migrated to another node; its state is %s",
+				 run_state_name(run.state));
+		return;
+	}
+	supervisor_ok(rq, NULL);
+	if (text)
+		run_say("%s: %s", run.opts.name, text);
+	else
+		run_say("%s continues to run on %s; this node is drained", run.opts.name,
+			node ? node : run.place);
+	run_end(0);
+}
+
+static const struct {
+	const char *op;
+	supervisor_op_fn *fn;
+} ops[] = {
+	{"prepare", op_prepare},
+	{"go", op_go},
+	{"say", op_say},
+	{"signal", op_signal},
+	{"logs", op_logs},
+	{"lost", op_lost},
+	{"check", migrate_check},
+	{"ready", migrate_ready},
+	{"dump", migrate_dump},
+	{"send", migrate_send},
+	{"recv", migrate_recv},
+	{"restore", migrate_restore},
+	{"resume", migrate_resume},
+	{"thaw", migrate_thaw},
+	{"discard", migrate_discard},
+	{"stdio", migrate_stdio},
+	{"moved", migrate_moved},
+	{"handover", op_handover},
+	{"place", migrate_place},
+	{"share", migrate_share},
+	{"seal", migrate_seal},
+	{"load", migrate_load},
+	{"pause", freeze_app},
+	{"unpause", freeze_thaw},
+	{"round", migrate_round},
+	{"notice", notice_tell},
+	{"still", freeze_still},
+};
+
+static void dispatch(struct supervisor_request rq, json_t *line, int fd)
+{
+	const char *op = json_string_value(json_object_get(line, "op"));
+
+	for (size_t i = 0; op && i < sizeof(ops) / sizeof(ops[0]); i++) {
+		if (strcmp(op, ops[i].op) == 0) {
+			health_request(op);
+			ops[i].fn(rq, line, fd);
+			return;
+		}
+	}
+	if (fd >= 0)
+		close(fd);
+	supervisor_error(rq, "use the same version of netd and ssi-run", "unknown operation '%s'",
+			 op ? op : "");
+}
+
+const struct supervisor_handlers request_handlers = {
+	.hello = run_hello,
+	.request = dispatch,
+	.closed = migrate_requester_gone,
+};

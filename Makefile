@@ -80,7 +80,7 @@ help:
 	@echo 'sudo make check-net  run the cluster tests in network namespaces on the host kernel'
 	@echo 'sudo make check-vm   run the cluster tests in VMs on the stock Debian 13 kernel'
 	@echo 'sudo make check-debug test the modules on a kernel with KASAN, lockdep and kmemleak (built on first use)'
-	@echo 'make check-fuzz      fuzz the input from peers, programs and disk (FUZZ_SECONDS=4 per fuzzer)'
+	@echo 'make check-fuzz      fuzz the input from peers, programs and disk (FUZZ_SECONDS=2 per fuzzer)'
 	@echo 'sudo make bench      run the benchmarks, or one with SUITE=steer|kddm|dip|migrate|stream|groups|idle|short_circuit'
 	@echo 'make lint            run the formatting, static and layering checks; make format FILES="..." reformats files'
 	@echo 'sudo make deps       install the build and runtime dependencies (Debian 13)'

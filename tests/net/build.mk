@@ -20,7 +20,8 @@ $(call prog,netd-far,$(netd_but_version) tests/net/support/version_far.c,$(NETD_
 # A script runs only in `make check-full` unless its header has one of these lines:
 #   # runs in: check
 #   # runs in: check, check-full	(check-full runs the script again in its full size)
-net_scripts := $(filter-out tests/net/support/%,$(sort $(wildcard tests/net/*/*.sh)))
+# The list is reversed by topic, because the longest test (upgrade/packages) should start first.
+net_scripts := $(filter-out tests/net/support/%,$(shell ls -r tests/net/*/*.sh))
 NET_TESTS += $(shell grep -l '^. runs in: check' $(net_scripts))
 FULL_NET_TESTS += $(shell grep -L '^. runs in: check$$' $(net_scripts))
 

@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
 # Let a node leave while another node is dead. Verify that the dead node loses its vote first, so that the
 # remaining node keeps the quorum.
 . "${TEST_TOP:?}/tests/net/lib.sh"

@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
 # Restart netd on all nodes: one at a time, all at once, and all at once with SIGKILL. Verify that no claim
 # of a running process is lost and no connection breaks. A node whose netd stays stopped is reported and
 # eventually declared dead.

@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
 # Verify that the namespace-based test cluster provides the same interface and behaviour as
 # tests/vm/cluster.
 . "${TEST_TOP:?}/tests/net/lib.sh"

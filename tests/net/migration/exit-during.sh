@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
 # Let a program exit during its migration while a standby waits for its name. Verify that exactly one copy
 # runs afterwards and that the cluster records its node correctly.
 . "${TEST_TOP:?}/tests/net/lib.sh"

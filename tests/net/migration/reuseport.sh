@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
 # Test UDP sockets that share a port with SO_REUSEPORT and keep per-client state, as coturn, QUIC servers
 # and the nginx stream module do. Each client must reach the same socket after migrations, after a netd
 # restart, and when other sockets are added, closed or connected. An application with its own reuseport BPF

@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
 # Migrate applications using only the supervisor protocol, without netd. The test covers connections, stdio,
 # signals, exit status, return to the home node and rollback. The test itself transfers the address
 # 10.77.0.50 between the nodes.

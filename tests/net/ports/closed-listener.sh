@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
 # Verify that a server keeps its connections after closing its listener, whichever node is the port's
 # default responder. New clients are refused, and the port is released when the last connection closes. Data
 # still queued when the server exits is delivered, even if the port has a new owner by then.

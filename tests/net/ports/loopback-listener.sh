@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
 # Verify that a listener bound to a loopback address does not claim its port. netctl lists the port as
 # local, and ssi-run warns once.
 . "${TEST_TOP:?}/tests/net/lib.sh"

@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
 # Verify that 3000 listeners are all claimed, survive a netd restart and are released together, and that the
 # node never loses its lease under this load.
 . "${TEST_TOP:?}/tests/net/lib.sh"

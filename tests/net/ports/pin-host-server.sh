@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
 # Test pinned ports for servers that run outside ssi-run, port claims with several VIPs, and the output of
 # explain and stats.
 . "${TEST_TOP:?}/tests/net/lib.sh"

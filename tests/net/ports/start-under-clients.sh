@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
 # Start a server while clients retry continuously. Verify that every attempt is either refused or accepted,
 # that none times out, and that no accepted connection is reset.
 . "${TEST_TOP:?}/tests/net/lib.sh"

@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
 # Start an application while the cluster has no quorum, so that ssi-run times out and the claim of the name
 # is committed afterwards. Verify that the abandoned name is released, and that a standby started at the
 # same time gets its name and runs.

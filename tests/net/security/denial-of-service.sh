@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
 # Verifies that the cluster keeps working while unauthenticated peers hold connections open, and when a
 # supervisor is stopped or killed.
 . "${TEST_TOP:?}/tests/net/lib.sh"

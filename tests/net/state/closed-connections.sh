@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check, check-full
 # Verifies that a server can reply, close its connections and migrate while slow clients are still reading.
 # The source node's kernel sends the remaining data and answers late packets, so no client gets a reset or
 # corrupt data.

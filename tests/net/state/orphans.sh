@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
 # Verifies that an application migrates without its parent, ssi-init, and never sees its parent PID change.
 # If it has orphaned background processes, they are migrated together with ssi-init.
 . "${TEST_TOP:?}/tests/net/lib.sh"

@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check, check-full
 # Verifies TCP connections from an application to itself, over IPv4 loopback, IPv6 loopback and the VIP. In
 # every connection state, migration and checkpoint lose no data in flight, and open connections keep
 # working.

@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
 # Migrate an application away from local programs that it is connected to. Verify that --dry-run reports
 # that the connections will be migrated, and that `netctl streams` on any node lists each connection once
 # while its ends are on different nodes.

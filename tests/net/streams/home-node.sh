@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
 # Verifies the home of an application, which determines the localhost that it sees. The home is its first
 # node by default, or a name shared with other applications. It survives migration, checkpoint, failover to
 # a standby and the failure of the home node, and netctl reports it.

@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
 # Verifies that system calls on a connected socket behave as on a single node after the application has
 # migrated away from its peer. The cases are in pairs.table.
 . "${TEST_TOP:?}/tests/net/support/calls.sh"

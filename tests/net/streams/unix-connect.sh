@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
 # Verifies that an application whose home node is n1 reaches the UNIX sockets of n1 with every new
 # connection, from any node. It must never reach programs that listen on the same paths on other nodes,
 # except for per-node services such as the journal.

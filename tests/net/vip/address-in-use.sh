@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
 # Verify that `vip add` rejects the address of another host, a gateway or a node, and network and broadcast
 # addresses.
 . "${TEST_TOP:?}/tests/net/lib.sh"

@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
 # Verify that `vip add` reports the cause and changes nothing when a node cannot expose the VIP because of
 # BPF maps, missing BTF or an unsuitable interface.
 . "${TEST_TOP:?}/tests/net/lib.sh"

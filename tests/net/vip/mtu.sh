@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
 # Verify path MTU discovery for IPv4 and IPv6. When the peer is behind a link with a small MTU, the ICMP
 # "packet too big" error must reach the node that has the connection.
 . "${TEST_TOP:?}/tests/net/lib.sh"

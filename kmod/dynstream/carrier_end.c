@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Non-blocking reads and writes on the UNIX socket or pipe of a stream. */
 #include <linux/fs.h>
-#include <linux/fsnotify.h>
 #include <linux/net.h>
 #include <net/sock.h>
 #include <net/tcp_states.h>
 
 #include "carrier_end.h"
+#include "carrier_pipe.h"
 #include "carrier_ring.h"
 
 int end_kind_of(struct file *end, unsigned int flags)
@@ -17,7 +17,7 @@ int end_kind_of(struct file *end, unsigned int flags)
 	    (flags & SSI_CARRIER_WRITES && !(end->f_mode & FMODE_WRITE)))
 		return -EBADF;
 	if (S_ISFIFO(file_inode(end)->i_mode))
-		return END_PIPE;
+		return carrier_pipe_supported(end) ? END_PIPE : -EOPNOTSUPP;
 	if (!sock || sock->sk->sk_family != AF_UNIX || READ_ONCE(sock->sk->sk_state) != TCP_ESTABLISHED)
 		return -EOPNOTSUPP;
 	if (sock->type == SOCK_STREAM)
@@ -42,24 +42,6 @@ ssize_t end_next_message(struct file *end)
 	return len;
 }
 
-static ssize_t pipe_io(struct file *end, unsigned int direction, struct span *span)
-{
-	struct iov_iter iter;
-	struct kiocb iocb;
-	ssize_t n;
-
-	init_sync_kiocb(&iocb, end);
-	iocb.ki_flags |= IOCB_NOWAIT;
-	iov_iter_kvec(&iter, direction, span->part, ARRAY_SIZE(span->part), span->len);
-	if (direction == ITER_DEST)
-		return vfs_iocb_iter_read(end, &iocb, &iter);
-	/* vfs_iocb_iter_write() would block on a frozen file system, unlike write() on a named pipe. */
-	n = end->f_op->write_iter(&iocb, &iter);
-	if (n > 0)
-		fsnotify_modify(end);
-	return n;
-}
-
 ssize_t end_read(struct file *end, struct span *to)
 {
 	struct socket *sock = sock_from_file(end);
@@ -67,7 +49,7 @@ ssize_t end_read(struct file *end, struct span *to)
 	int n;
 
 	if (!sock)
-		return pipe_io(end, ITER_DEST, to);
+		return carrier_pipe_read(end, to);
 	n = kernel_recvmsg(sock, &msg, to->part, ARRAY_SIZE(to->part), to->len, MSG_DONTWAIT);
 	return n >= 0 && msg.msg_flags & MSG_CTRUNC ? -EXDEV : n;
 }
@@ -89,6 +71,6 @@ ssize_t end_write(struct file *end, struct span *from, pid_t sender)
 			     .msg_flags = MSG_DONTWAIT | MSG_NOSIGNAL};
 
 	if (!sock)
-		return pipe_io(end, ITER_SOURCE, from);
+		return carrier_pipe_write(end, from);
 	return kernel_sendmsg(sock, &msg, from->part, ARRAY_SIZE(from->part), from->len);
 }

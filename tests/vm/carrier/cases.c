@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 #include <zlib.h>
@@ -74,6 +75,89 @@ static void sockets_and_pipes_flow(void)
 	for (int i = 0; i < 3; i++)
 		expect_exit_success(writers[i]);
 	CHECK(query(r.carrier[1], 2).in.base == MUCH && query(r.carrier[0], 2).out.mark == MUCH);
+	rig_down(&r);
+}
+
+/* Splices between the program's end of a pipe and a socket until the socket is closed. */
+static pid_t splicer(const struct held *h, const int tcp[2])
+{
+	bool fills = h->is.flags == SSI_CARRIER_READS;
+	pid_t pid = fork();
+
+	if (!pid) {
+		close(tcp[1]);
+		while (splice(fills ? tcp[0] : h->program, NULL, fills ? h->program : tcp[0], NULL, 65536,
+			      0) > 0)
+			;
+		_exit(0);
+	}
+	return pid;
+}
+
+/* Is the process asleep in splice()? */
+static bool waits_in_splice(pid_t pid)
+{
+	char path[64];
+	long call = -1;
+	FILE *f;
+
+	snprintf(path, sizeof(path), "/proc/%d/syscall", pid);
+	CHECK((f = fopen(path, "re")));
+	if (fscanf(f, "%ld", &call) != 1)
+		call = -1;
+	fclose(f);
+	return call == SYS_splice;
+}
+
+static void a_locked_pipe_halts_only_its_stream(void)
+{
+	struct rig r = rig_up(1);
+	struct held *from = held_new(1, 0, SSI_CARRIER_READS), *to = held_new(2, 0, SSI_CARRIER_WRITES);
+	static char filler[65536];
+	int quiet[2], full[2], small = 4096;
+	pid_t pid;
+
+	tcp_pair(quiet);
+	put(from->program, "x", 1);
+	pid = splicer(from, quiet);
+	SOON(waits_in_splice(pid));
+	CHECK(!ioctl(r.carrier[0], SSI_CARRIER_ATTACH, &from->is));
+	halts(r.carrier[0], from, SSI_CARRIER_HALT_END);
+	settle(&r);
+	close(quiet[1]);
+	expect_exit_success(pid);
+	expect(from->is.end, "x", 1);
+
+	tcp_pair(full);
+	CHECK(!setsockopt(full[0], SOL_SOCKET, SO_SNDBUF, &small, sizeof(small)));
+	CHECK(!setsockopt(full[1], SOL_SOCKET, SO_RCVBUF, &small, sizeof(small)));
+	CHECK(fcntl(to->is.end, F_SETPIPE_SZ, 16 * sizeof(filler)) > 0);
+	for (int i = 0; i < 8; i++)
+		put(to->is.end, filler, sizeof(filler));
+	pid = splicer(to, full);
+	SOON(waits_in_splice(pid));
+	CHECK(!ioctl(r.carrier[0], SSI_CARRIER_ATTACH, &to->is));
+	put_frame(r.wire[1], SSI_CARRIER_DATA, 2, "y", 1);
+	halts(r.carrier[0], to, SSI_CARRIER_HALT_END);
+	CHECK(to->is.in.len == 1 && to->in[0] == 'y');
+	settle(&r);
+	close(full[1]);
+	expect_exit_success(pid);
+	rig_down(&r);
+}
+
+static void small_writes_share_a_pipe_buffer(void)
+{
+	struct rig r = rig_up(1);
+	struct held *to = attached(r.carrier[0], 1, 0, SSI_CARRIER_WRITES);
+	char byte;
+
+	for (uint64_t i = 0; i < 40; i++) { /* more than the 16 buffers of a pipe */
+		numbered(&byte, i, 1);
+		put_frame(r.wire[1], SSI_CARRIER_DATA, 1, &byte, 1);
+		SOON(query(r.carrier[0], 1).in.base == i + 1);
+	}
+	expect_numbered(to->program, 0, 40);
 	rig_down(&r);
 }
 
@@ -398,6 +482,8 @@ static void run(const char *name, void (*test)(void))
 void cases(void)
 {
 	RUN(sockets_and_pipes_flow);
+	RUN(a_locked_pipe_halts_only_its_stream);
+	RUN(small_writes_share_a_pipe_buffer);
 	RUN(messages_keep_their_boundaries);
 	RUN(in_flight_data_survives_attach_and_detach);
 	RUN(other_frames_halt_the_stream_in_order);

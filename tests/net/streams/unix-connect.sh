@@ -19,7 +19,9 @@ s = socket.socket(socket.AF_UNIX); s.bind(path); os.chmod(path, 0o660); os.chown
 while True:
     c, _ = s.accept()
     _, uid, gid = struct.unpack("3i", c.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))
-    c.sendall(b"%s %d %d" % (name.encode(), uid, gid)); c.close()
+    try: c.sendall(b"%s %d %d" % (name.encode(), uid, gid))
+    except BrokenPipeError: pass # the test kills some clients
+    c.close()
 END
 # `ask PATH REPLY`: reconnect continuously and print every reply other than REPLY. /share/question requests
 # one extra connection with a given path, UID and GID.

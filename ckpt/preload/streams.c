@@ -16,6 +16,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "ckpt/external/pipe_size.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/local_services.h"
 #include "userland/lib/proto/streams.h"
@@ -134,6 +135,16 @@ static int open_end(int any, int flags)
 	return fd >= 0 && fcntl(fd, F_SETFL, flags) == 0 ? fd : -errno;
 }
 
+/* The kernel refuses to shrink a pipe below its contents, in which case the pipe stays larger. */
+static void restore_size(uint32_t pipe, int end)
+{
+	_close_ int file = open_state_file(PIPE_SIZE_FILE, pipe, O_RDONLY);
+	int size;
+
+	if (file >= 0 && read(file, &size, sizeof(size)) == sizeof(size))
+		fcntl(end, F_SETPIPE_SZ, size);
+}
+
 /* Restores a pipe end that ckpt/external/pipes.c has marked. */
 static int restore_file(int id)
 {
@@ -142,7 +153,7 @@ static int restore_file(int id)
 	char name[32], says[32] = "";
 	_close_ int file = -1, any = -1;
 	unsigned int pipe, flags;
-	int err;
+	int err, end;
 
 	snprintf(name, sizeof(name), STREAMS_PIPE_END, (uint32_t)id);
 	if (!app || readlinkat(dir, name, says, sizeof(says) - 1) <= 0 ||
@@ -150,7 +161,10 @@ static int restore_file(int id)
 		return -ENOTSUP;
 	file = open_state_file(STREAMS_PIPE, pipe, O_RDONLY);
 	err = file < 0 ? -errno : streams_ask(STREAMS_GIVE, app, pipe, &file, 1, &any);
-	return err < 0 ? err : open_end(any, (int)flags);
+	end = err < 0 ? err : open_end(any, (int)flags);
+	if (end >= 0)
+		restore_size(pipe, end);
+	return end;
 }
 
 static int begin(int stage)

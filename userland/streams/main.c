@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * ssi-streams relays local connections whose other end is now on another node. netd starts it on demand. It
- * outlives netd and exits after a long idle period. It runs a single-threaded, non-blocking event loop.
+ * outlives netd and exits after a long idle period. It runs a non-blocking event loop. Only system calls
+ * on pipes run in other threads (unix/pipe_job.h).
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -32,6 +33,7 @@
 #include "userland/streams/loopback/splitting.h"
 #include "userland/streams/names.h"
 #include "userland/streams/requests.h"
+#include "userland/streams/unix/pipe_job.h"
 #include "userland/streams/unix/search.h"
 #include "userland/streams/loopback/port_ask.h"
 #include "userland/streams/loopback/tunnel.h"
@@ -196,7 +198,7 @@ static bool has_last_minute_client(void)
 static int loop(void)
 {
 	int64_t now = loop_now(), until;
-	int err = loop_watch(&listener, EPOLLIN);
+	int err = pipe_jobs_begin() ?: loop_watch(&listener, EPOLLIN);
 
 	used_ms = now;
 	for (; !err && !requests_left && (is_needed() || now - used_ms < IDLE_MS || has_last_minute_client());

@@ -121,6 +121,9 @@ static void apply_outcome(const char *name, enum streams_op op, const char *node
 			endpoint_free(h);
 		else if (is != was)
 			endpoint_become(h, is);
+		if (is == ENDPOINT_APP &&
+		    h->dgrams) /* bind the sender's name before the application resumes */
+			endpoint_push(h);
 	}
 	if (changed)
 		carriers_end(app);

@@ -110,7 +110,7 @@ enum ssi_carrier_state {
 	SSI_CARRIER_SUSPENDED,
 	/* The remaining states mean that the stream has halted, and give the cause. */
 	SSI_CARRIER_HALT_FRAME, /* a frame that the kernel cannot handle; read() returns it */
-	SSI_CARRIER_HALT_END,	/* EOF, hang-up, urgent data, an error or an oversized message on the end */
+	SSI_CARRIER_HALT_END, /* EOF, hang-up, urgent data, an error, an oversized message or a locked pipe */
 	/*
 	 * The end delivered control data (file descriptors, or credentials because of SO_PASSCRED). It is
 	 * lost together with its data bytes.

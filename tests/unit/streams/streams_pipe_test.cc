@@ -6,14 +6,25 @@
 #include <cerrno>
 #include <fcntl.h>
 #include <gtest/gtest.h>
+#include <netinet/in.h>
 #include <poll.h>
 #include <string>
 #include <sys/socket.h>
+#include <thread>
 #include <unistd.h>
 
 extern "C" {
 #include "userland/streams/unix/endpoint.h"
 #include "userland/streams/unix/endpoint_pipe.h"
+
+void endpoint_due(struct endpoint *)
+{
+}
+
+bool endpoint_has_deliverable(const struct endpoint *h)
+{
+	return h->in.waits.len;
+}
 }
 
 class Pipe : public ::testing::Test {
@@ -73,9 +84,12 @@ TEST_F(Pipe, DataCanBeForcedIntoFullPipe)
 	size_t had = is.len;
 	bytes_free(&is);
 	bytes_add(&b, more.data(), more.size());
-	EXPECT_TRUE(pipe_force(pair[1], &b, 1));
+	pipe_call force = {};
+	force.fd = pair[1];
+	force.data = b;
+	EXPECT_EQ(pipe_write_all(&force), (ssize_t)more.size());
 	ASSERT_EQ(pipe_unread(pair[0], &is), 0);
-	EXPECT_EQ(is.len, had + more.size() - 1);
+	EXPECT_EQ(is.len, had + more.size());
 	bytes_free(&is);
 	bytes_free(&b);
 	close(pair[1]);
@@ -92,9 +106,44 @@ TEST_F(Pipe, ShutdownAffectsOnlyTheOpenDirection)
 	endpoint_pipe_shut(&h, SHUT_RD);
 	EXPECT_EQ(seen(), 0);
 	endpoint_pipe_shut(&h, SHUT_WR);
+	EXPECT_TRUE(endpoint_pipe_settle(&h));
 	EXPECT_EQ(seen(), POLLHUP);
 	int again = pipe_reopen(h.watch.fd, PIPE_WRITTEN, false); /* the pipe can still be reopened */
 	EXPECT_EQ(write(again, "more", 4), 4);
 	close(again);
 	close(h.watch.fd);
+}
+
+TEST_F(Pipe, LockedPipeFailsCallsAndLosesNoData)
+{
+	sockaddr_in at = {AF_INET, 0, {htonl(INADDR_LOOPBACK)}, {}};
+	socklen_t len = sizeof(at);
+	int tcp = socket(AF_INET, SOCK_STREAM, 0);
+	endpoint h = {};
+	bytes unread = {};
+
+	ASSERT_EQ(bind(tcp, (sockaddr *)&at, len), 0);
+	ASSERT_EQ(getsockname(tcp, (sockaddr *)&at, &len), 0);
+	ASSERT_EQ(connect(tcp, (sockaddr *)&at, len), 0); /* to itself */
+	make(PIPE_WRITTEN);
+	h.state = ENDPOINT_APP;
+	h.pipe = PIPE_WRITTEN;
+	h.watch.fd = pair[1];
+	ASSERT_EQ(fcntl(pair[0], F_SETFL, 0), 0);
+	std::thread splicer([&] { EXPECT_EQ(splice(tcp, nullptr, pair[0], nullptr, 1, 0), 1); });
+	while (!pipe_is_locked(pair[1]))
+		;
+	EXPECT_EQ(pipe_reopen(pair[1], PIPE_READ, false), -EBUSY);
+	EXPECT_EQ(pipe_unread(pair[1], &unread), -EBUSY);
+	endpoint_pipe_read(&h, 10);
+	EXPECT_FALSE(endpoint_pipe_settle(&h));
+
+	EXPECT_EQ(write(tcp, "x", 1), 1);
+	splicer.join();
+	while (!endpoint_pipe_settle(&h))
+		;
+	EXPECT_EQ(std::string(h.out.kept.data, h.out.kept.len), "x");
+	bytes_free(&h.out.kept);
+	close(pair[1]);
+	close(tcp);
 }

@@ -202,7 +202,7 @@ static void put_data(struct carrier *c, struct endpoint *h)
 		return;
 	if (flow_out_ends(&h->out))
 		put_plain(c, FRAME_END, h->number);
-	if (c->at_home && h->quiesce && !h->quiesced && h->out.sent == h->out.kept.len) {
+	if (c->at_home && h->quiesce && !h->quiesced && !h->job && h->out.sent == h->out.kept.len) {
 		put_plain(c, FRAME_QUIESCED, h->number);
 		h->quiesced = true;
 	}

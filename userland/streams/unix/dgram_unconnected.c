@@ -18,6 +18,7 @@
 #include "userland/streams/unix/as_user.h"
 #include "userland/streams/unix/call.h"
 #include "userland/streams/protocol/caller.h"
+#include "userland/streams/unix/dgram_senders.h"
 #include "userland/streams/unix/endpoint.h"
 #include "userland/streams/unix/identity.h"
 #include "userland/streams/unix/listener.h"
@@ -48,15 +49,17 @@ static bool is_to(const struct endpoint *h, const struct streams_name *name)
 /*
  * Unnamed senders are matched by credentials. An endpoint that still has datagrams without credentials
  * (queued before SO_PASSCRED was set) matches too, since they may be from the same sender and must stay in
- * order.
+ * order. An endpoint of dgrams_expect() has only guessed the credentials, so its first datagram must confirm
+ * them.
  */
 static bool is_from(const struct endpoint *h, const struct dgram_from *from)
 {
 	const struct dgram_from *is = &h->dgrams->from;
+	bool same_user = is->uid == from->uid && is->gid == from->gid, used = h->out.base || h->out.kept.len;
 
 	if (is->name.len || from->name.len)
-		return memcmp(&is->name, &from->name, sizeof(is->name)) == 0;
-	return (is->uid == from->uid && is->gid == from->gid) || (is->uid == NOBODY && h->out.kept.len);
+		return memcmp(&is->name, &from->name, sizeof(is->name)) == 0 && (used || same_user);
+	return same_user || (is->uid == NOBODY && h->out.kept.len);
 }
 
 /*
@@ -178,6 +181,20 @@ static void note_from(struct dgram_from *from, const struct sockaddr_un *at, soc
 	from->mode = st.st_mode & ACCESSPERMS;
 	from->uid = known ? from->uid : st.st_uid;
 	from->gid = known ? from->gid : st.st_gid;
+}
+
+bool dgrams_expect(const char *app, const struct streams_name *name, int sock, const struct dgram_sender *s)
+{
+	struct dgram_from from;
+	struct endpoint *h;
+
+	note_from(&from, &s->at, s->len, &(struct ucred){0});
+	h = add_sender(app, requests_node, name, &from, sock);
+	if (!h)
+		return false;
+	h->pushed_ms = loop_now();
+	endpoint_become(h, ENDPOINT_TAKEN);
+	return true;
 }
 
 /* Read one datagram. Return 0, -EAGAIN if there is none, or another -errno. */

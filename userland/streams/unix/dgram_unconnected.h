@@ -15,6 +15,7 @@
 #include "userland/lib/proto/streams.h"
 
 struct caller;
+struct dgram_sender;
 struct endpoint;
 
 /*
@@ -22,6 +23,11 @@ struct endpoint;
  * last known node. Return false if there is no buffer space.
  */
 bool dgrams_read(const char *app, const char *node, const struct streams_name *name, int sock);
+/*
+ * Add a TAKEN endpoint for a socket that may be waiting for a reply to a datagram that the frozen application
+ * has already read. Return false if there are too many endpoints.
+ */
+bool dgrams_expect(const char *app, const struct streams_name *name, int sock, const struct dgram_sender *s);
 /* HOME: send the application's replies to the sender. Return the bytes consumed from `in`, or -EAGAIN. */
 ssize_t dgrams_answer(struct endpoint *h);
 /*

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "userland/streams/unix/dgram_unconnected.h"
+#include "userland/streams/unix/endpoint_pipe.h"
 #include "userland/streams/protocol/messages.h"
 
 size_t endpoints_n, endpoints_datagrams, endpoints_dgrams;
@@ -84,7 +85,10 @@ void endpoint_free(struct endpoint *h)
 	if (h->dgrams && h->reaches) /* otherwise the socket is the application's own or has no name */
 		dgrams_forget(h);
 	loop_unwatch(&h->watch);
-	close(h->watch.fd);
+	if (h->pipe)
+		endpoint_pipe_close(h);
+	else
+		close(h->watch.fd);
 	bytes_free(&h->in.waits);
 	bytes_free(&h->out.kept);
 	free(h->caller);

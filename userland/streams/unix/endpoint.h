@@ -19,6 +19,7 @@
 #include "userland/streams/protocol/saved_state.h"
 
 struct carrier;
+struct pipe_job;
 
 TAILQ_HEAD(endpoint_queue, endpoint);
 
@@ -35,6 +36,7 @@ struct endpoint {
 	struct app *app;
 	enum endpoint_state state; /* change it only with endpoint_become() */
 	enum pipe_way pipe;	   /* see endpoint_pipe.h; PIPE_NOT for a socket */
+	struct pipe_job *job;	   /* the running system call on the pipe, or NULL */
 	/*
 	 * The connection's identity: the ID of the ssi-streams instance that has the HOME endpoint, and a
 	 * number unique to that instance.
@@ -107,6 +109,8 @@ struct endpoint *endpoint_next_due(void);
  * acknowledged either; the home node announces it again on the target node.
  */
 bool endpoint_rests(const struct endpoint *h);
+/* Is there data to deliver? A message counts only once it is complete. */
+bool endpoint_has_deliverable(const struct endpoint *h);
 /* Deliver buffered data to the program, without blocking. */
 void endpoint_push(struct endpoint *h);
 /* The epoll callback: read from the socket and schedule the endpoint. endpoint_push() does the writing. */
@@ -134,8 +138,8 @@ bool endpoint_drained(const struct endpoint *h);
  * includes descriptors.
  */
 int endpoint_unread(int fd, struct bytes *out);
-/* STILL: read the application's last output from the socket. */
-void endpoint_collect(struct endpoint *h);
+/* STILL: read the application's last output. Return 0, or -EBUSY if a program keeps the pipe locked. */
+int endpoint_collect(struct endpoint *h);
 /* On the transition from TAKEN to HOME, discard the unread data that was copied into the images. */
 void endpoint_begin(struct endpoint *h);
 /*

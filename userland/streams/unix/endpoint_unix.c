@@ -51,11 +51,9 @@ static int read_some(struct endpoint *h, size_t room)
 	size_t len = room < sizeof(buf) ? room : sizeof(buf);
 	ssize_t n;
 
-	if (endpoint_pipe_goes_on(h))
-		return endpoint_pipe_read(h);
 	if (h->out.messages)
 		return read_message(h);
-	n = h->pipe ? pipe_take(h->watch.fd, buf, len) : receive(h->watch.fd, buf, len, 0, NULL);
+	n = receive(h->watch.fd, buf, len, 0, NULL);
 	if (n > 0)
 		flow_out_add(&h->out, buf, (size_t)n);
 	else if (n == 0 || n == -ECONNRESET)
@@ -96,8 +94,7 @@ static ssize_t put(int fd, const struct bytes *b, size_t from, bool messages)
 	return messages ? messages_send(fd, b, from) : deliver(fd, b->data + from, b->len - from);
 }
 
-/* Is there data to deliver? A message counts only once it is complete. */
-static bool has_deliverable(const struct endpoint *h)
+bool endpoint_has_deliverable(const struct endpoint *h)
 {
 	size_t first = h->in.messages ? messages_first(h->in.waits.data, h->in.waits.len) : 1;
 
@@ -106,10 +103,7 @@ static bool has_deliverable(const struct endpoint *h)
 
 static void write_some(struct endpoint *h)
 {
-	ssize_t n = is_shared(h)	       ? dgrams_answer(h)
-		    : endpoint_pipe_goes_on(h) ? endpoint_pipe_write(h)
-		    : h->pipe		       ? pipe_put(h->watch.fd, &h->in.waits)
-					       : put(h->watch.fd, &h->in.waits, 0, h->in.messages);
+	ssize_t n = is_shared(h) ? dgrams_answer(h) : put(h->watch.fd, &h->in.waits, 0, h->in.messages);
 
 	if (n > 0) {
 		flow_in_delivered(&h->in, (size_t)n);
@@ -145,19 +139,23 @@ void endpoint_push(struct endpoint *h)
 	if (h->dgrams && h->state == ENDPOINT_APP && !h->reaches && !h->in.closed &&
 	    (!h->nameless || h->in.waits.len) && dgrams_reach(h) < 0)
 		endpoint_break(h); /* the application has closed its socket; do not retry */
-	if (h->in.waits.len)
+	if (h->pipe)
+		endpoint_pipe_write(h);
+	else if (h->in.waits.len)
 		write_some(h);
-	if (h->in.end &&
-	    !has_deliverable(h)) /* the home instance was killed in mid-message; discard the fragment */
+	if (h->in.end && !endpoint_has_deliverable(
+				 h)) /* the home instance was killed in mid-message; discard the fragment */
 		flow_in_delivered(&h->in, h->in.waits.len);
 	deliver_eof(h);
 }
 
 void endpoint_watch(struct endpoint *h)
 {
-	uint32_t events = (room_of(h) ? EPOLLIN | EPOLLPRI : 0U) | (has_deliverable(h) ? EPOLLOUT : 0U);
+	uint32_t events = (room_of(h) ? EPOLLIN | EPOLLPRI : 0U) |
+			  (endpoint_has_deliverable(h) ? EPOLLOUT : 0U);
 
-	if (!endpoint_flows(h->state) || (!events && h->hung_up) || is_shared(h) || endpoint_rests(h)) {
+	if (!endpoint_flows(h->state) || (!events && h->hung_up) || h->job || is_shared(h) ||
+	    endpoint_rests(h)) {
 		loop_unwatch(&h->watch);
 	} else if (loop_watch(&h->watch, events) < 0) {
 		h->hung_up = true;
@@ -169,8 +167,9 @@ void endpoint_ready(void *endpoint, uint32_t events)
 {
 	struct endpoint *h = endpoint;
 	size_t room = room_of(h);
+	bool reads;
 
-	if (!endpoint_flows(h->state))
+	if (!endpoint_flows(h->state) || h->job)
 		return;
 	endpoint_due(h);
 	if (events & (EPOLLHUP | EPOLLERR)) {
@@ -178,12 +177,11 @@ void endpoint_ready(void *endpoint, uint32_t events)
 		if (!h->in.end_gone) /* otherwise the hangup comes from the endpoint's own shutdown() */
 			program_closed(h);
 	}
-	/* Neither urgent data nor descriptors can be relayed to another node. */
-	if (events & EPOLLPRI ||
-	    (room && events & (EPOLLIN | EPOLLHUP | EPOLLERR) && read_some(h, room) == -EXDEV))
-		endpoint_break(h);
-	if (h->pipe && h->out.end) /* a later writer of the named pipe must find no reader */
-		shut(h, SHUT_RD);
+	reads = room && events & (EPOLLIN | EPOLLHUP | EPOLLERR);
+	if (reads && h->pipe)
+		endpoint_pipe_read(h, room);
+	else if (events & EPOLLPRI || (reads && read_some(h, room) == -EXDEV))
+		endpoint_break(h); /* neither urgent data nor descriptors can be relayed to another node */
 }
 
 void endpoint_break(struct endpoint *h)
@@ -256,21 +254,31 @@ int endpoint_unread(int fd, struct bytes *out)
 	return n == waits ? 0 : -EIO;
 }
 
-void endpoint_collect(struct endpoint *h)
+/* Like read_some(), but return -EBUSY if a program keeps the pipe locked. */
+static int read_pipe_now(struct endpoint *h)
+{
+	size_t had = h->out.kept.len;
+
+	endpoint_pipe_read(h, CHUNK);
+	return endpoint_pipe_settle(h) ? h->out.kept.len > had : -EBUSY;
+}
+
+int endpoint_collect(struct endpoint *h)
 {
 	int more = 1;
 
 	while (more > 0 && !h->out.end && !h->out.closed && h->out.kept.len < SAVED_STATE_PART_MAX)
-		more = read_some(h, CHUNK);
+		more = h->pipe ? read_pipe_now(h) : read_some(h, CHUNK);
 	if (more == -EXDEV)
 		endpoint_break(h);
+	return more == -EBUSY ? more : 0;
 }
 
 void endpoint_begin(struct endpoint *h)
 {
 	h->out.base = h->carried;
-	if (endpoint_pipe_goes_on(h)) /* epoll would not report that the pipe has no writer now */
-		endpoint_pipe_read(h);
+	if (endpoint_pipe_goes_on(h) && h->hung_up) /* the endpoint's own end does not report this hangup */
+		endpoint_pipe_read(h, CHUNK);
 	while (h->carried) {
 		size_t had = h->out.kept.len, len;
 
@@ -292,8 +300,6 @@ static bool write_forced(int fd, const struct bytes *b, bool messages)
 
 	if (!b->len)
 		return true;
-	if (pipe_is(fd))
-		return pipe_force(fd, b, from);
 	getsockopt(fd, SOL_SOCKET, SO_SNDBUF, &size, &len);
 	setsockopt(fd, SOL_SOCKET, SO_SNDBUFFORCE, &more, sizeof(more));
 	while (all && from < b->len) {
@@ -366,7 +372,7 @@ int endpoint_make(const char *app, struct saved_state *p, struct endpoint **out)
 		return make_dgrams(app, p, out);
 	if (err < 0)
 		return err;
-	if (fstat(pair[0], &st) < 0 || !write_forced(pair[1], &p->unread, p->in.messages) ||
+	if (fstat(pair[0], &st) < 0 || (!p->pipe && !write_forced(pair[1], &p->unread, p->in.messages)) ||
 	    !(*out = endpoint_new(app, ENDPOINT_MADE, pair[1], p->home, p->number, (uint32_t)st.st_ino))) {
 		close(pair[0]);
 		close(pair[1]);
@@ -378,6 +384,7 @@ int endpoint_make(const char *app, struct saved_state *p, struct endpoint **out)
 		shut(*out, SHUT_WR);
 	if (p->out.closed || (p->out.end && !p->pipe))
 		shut(*out, SHUT_RD);
+	endpoint_pipe_settle(*out);
 	memcpy((*out)->node, p->node, sizeof(p->node));
 	(*out)->pushed_ms = loop_now();
 	(*out)->caller = caller_of(p);
@@ -399,6 +406,9 @@ bool endpoint_give_back(struct endpoint *h, const struct saved_state *p)
 	/* the application will see a named pipe's end of file directly */
 	size_t end = endpoint_pipe_goes_on(h) ? MESSAGE_HEAD : 0;
 
+	/* The restore would sleep in open() for as long as the pipe is locked. */
+	if (h->pipe && (!endpoint_pipe_settle(h) || pipe_is_locked(h->watch.fd)))
+		return false;
 	if (p->unread.len || p->in.waits.len > end || (!h->out.closed && has < h->out.base + h->out.kept.len))
 		return false;
 	if (h->in.closed) /* the program no longer reads the application's output */
@@ -413,7 +423,7 @@ bool endpoint_give_back(struct endpoint *h, const struct saved_state *p)
 	 */
 	if (h->datagrams)
 		write_some(h);
-	if (h->datagrams && h->in.waits.len)
+	if ((h->datagrams && h->in.waits.len) || (h->pipe && !endpoint_pipe_flush(h)))
 		return false;
 	if (!write_forced(h->watch.fd, &h->in.waits, h->in.messages)) {
 		program_closed(h); /* space was sufficient, so the program must have closed its end */

@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -15,6 +16,7 @@
 #include "userland/streams/protocol/caller.h"
 #include "userland/streams/unix/carrier.h"
 #include "userland/streams/unix/endpoint_pipe.h"
+#include "userland/streams/unix/listener.h"
 #include "userland/streams/protocol/messages.h"
 #include "userland/streams/requests.h"
 #include "userland/streams/unix/proxy_listener.h"
@@ -40,7 +42,7 @@ static int write_saved_state(int file, const struct saved_state *p)
 	return err;
 }
 
-static int read_pipe(int end, struct saved_state *p)
+static int read_owner(int end, struct saved_state *p)
 {
 	struct stat st;
 
@@ -48,7 +50,7 @@ static int read_pipe(int end, struct saved_state *p)
 		return -errno;
 	p->uid = st.st_uid;
 	p->gid = st.st_gid;
-	return p->pipe == PIPE_READ ? pipe_unread(end, &p->unread) : 0;
+	return 0;
 }
 
 /* Save the unread data of the application's socket and the credentials of its peer. */
@@ -58,7 +60,7 @@ static int read_socket(int sock, struct saved_state *p)
 	socklen_t len = sizeof(peer);
 
 	if (p->pipe)
-		return read_pipe(sock, p);
+		return read_owner(sock, p) ?: p->pipe == PIPE_READ ? pipe_unread(sock, &p->unread) : 0;
 	if (getsockopt(sock, SOL_SOCKET, SO_PEERCRED, &peer, &len) < 0)
 		return -errno;
 	p->uid = peer.uid == UNKNOWN_ID ? NOBODY : peer.uid;
@@ -101,20 +103,21 @@ static int take_pipe(const struct streams_request *rq, int end, int file)
 				.out.messages = goes_on,
 				.in.closed = way == PIPE_WRITTEN,
 				.out.closed = way == PIPE_READ};
-	int own = pipe_reopen(end, way, both && !goes_on), err = own < 0 ? own : read_pipe(end, &p);
+	int own = pipe_reopen(end, way, both && !goes_on), err = own < 0 ? own : read_owner(end, &p);
 	struct endpoint *h;
 
-	bytes_free(&p.unread);
 	memcpy(p.node, requests_node, sizeof(p.node));
 	err = err ?: write_saved_state(file, &p);
 	h = err ? NULL : endpoint_new(rq->app, ENDPOINT_TAKEN, own, p.home, p.number, 0);
 	if (!h) {
-		close_fd(&own);
+		if (own >= 0)
+			pipe_job_close(own, NULL, NULL);
 		free(name);
 		return err ?: -ENOMEM;
 	}
 	h->pipe = way;
 	h->name = name;
+	h->hung_up = goes_on && pipe_events(end) & POLLHUP;
 	h->in.messages = h->out.messages = goes_on;
 	h->in.closed = way == PIPE_READ;
 	h->out.closed = way == PIPE_WRITTEN;
@@ -142,13 +145,13 @@ static void requeue_eof(struct saved_state *p)
 static int take_held(struct endpoint *h, int sock, int file)
 {
 	struct saved_state p = {.home = h->home, .number = h->number, .pipe = h->pipe};
-	int err = sock < 0 ? 0 : read_socket(sock, &p);
+	int err = !endpoint_pipe_settle(h) ? -EBUSY : sock < 0 ? 0 : read_socket(sock, &p);
 	bool pauses = endpoint_pipe_pauses(h);
 	char text[CALLER_MAX];
 
 	endpoint_become(h, ENDPOINT_STILL);
 	memcpy(p.node, h->node, sizeof(p.node));
-	endpoint_collect(h);
+	err = err ?: endpoint_collect(h);
 	p.in = h->in;
 	p.out = h->out;
 	if (pauses)
@@ -170,17 +173,40 @@ static bool is_unaccepted(const struct endpoint *h)
 	return !h->dgrams && !h->inode && !endpoint_drained(h);
 }
 
-/*
- * Save a connection that the application has closed, since its last output may still be in flight. A socket
- * that was only shut down is saved again later, with its descriptor.
- */
-static int take_closed(struct app *app, int file)
+/* Save an endpoint of dgrams_expect(), so that the sender's name exists before the application resumes. */
+static int take_sender(struct endpoint *h, int file)
 {
-	struct endpoint *h = app ? LIST_FIRST(&app->endpoints) : NULL;
+	struct saved_state p = {
+		.home = h->home, .number = h->number, .dgrams = true, .in = h->in, .out = h->out};
+	char text[CALLER_MAX];
+	int err;
 
-	while (h && (h->state != ENDPOINT_APP || !endpoint_has_hung_up(h) || is_unaccepted(h)))
-		h = LIST_NEXT(h, of_app);
-	return h ? take_held(h, -1, file) : -ENOENT;
+	memcpy(p.node, requests_node, sizeof(p.node));
+	bytes_add(&p.caller, text, caller_write(text, h->dgrams));
+	err = write_saved_state(file, &p);
+	bytes_free(&p.caller);
+	free(take_ptr(h->caller));
+	return err;
+}
+
+/*
+ * Save the next connection for which CRIU has no descriptor. This is a possible sender of datagrams, or a
+ * connection that the application has closed, since its last output may still be in flight. A socket that
+ * was only shut down is saved again later, with its descriptor.
+ */
+static int take_closed(const char *name, int file)
+{
+	const struct app *app;
+
+	listeners_expect_senders(name);
+	app = app_find(name);
+	for (struct endpoint *h = app ? LIST_FIRST(&app->endpoints) : NULL; h; h = LIST_NEXT(h, of_app)) {
+		if (h->state == ENDPOINT_TAKEN && h->caller)
+			return take_sender(h, file);
+		if (h->state == ENDPOINT_APP && endpoint_has_hung_up(h) && !is_unaccepted(h))
+			return take_held(h, -1, file);
+	}
+	return -ENOENT;
 }
 
 int handover_take(const struct streams_request *rq, const int fds[2])
@@ -199,7 +225,7 @@ int handover_take(const struct streams_request *rq, const int fds[2])
 		return -EOPNOTSUPP;
 	carriers_end(app);
 	if (!rq->inode)
-		return take_closed(app, fds[0]);
+		return take_closed(rq->app, fds[0]);
 	/* otherwise a named pipe happens to have the same inode number */
 	if (h && !h->pipe == !pipe_is(fds[0]))
 		return take_held(h, fds[0], fds[1]);

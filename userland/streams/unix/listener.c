@@ -11,14 +11,16 @@
 #include <sys/queue.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
-#include <linux/un.h>
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/streams/protocol/caller.h"
 #include "userland/streams/unix/endpoint.h"
+#include "userland/streams/unix/dgram_senders.h"
 #include "userland/streams/unix/dgram_unconnected.h"
 #include "userland/streams/requests.h"
+
+#define SIOCUNIXFILE 0x89E0 /* <linux/un.h> conflicts with libc's struct sockaddr_un */
 
 struct listener {
 	LIST_ENTRY(listener) entry;
@@ -30,6 +32,8 @@ struct listener {
 	int flags;	    /* the application's file status flags */
 	int passes;	    /* the application's SO_PASSCRED setting */
 	bool full;	    /* SOCK_DGRAM: reading is paused, so senders block */
+	bool expected;	    /* SOCK_DGRAM: listeners_expect_senders() has run */
+	ino_t own_inode;    /* the socket's inode on this node */
 };
 
 size_t listeners_n;
@@ -38,10 +42,60 @@ static LIST_HEAD(, listener) listeners = LIST_HEAD_INITIALIZER(listeners);
 
 /* ---- accepting clients ---- */
 
+/* List the groups of the socket's file and of the directories above it, and return their number. */
+static size_t path_groups(const struct streams_name *name, gid_t out[STREAMS_NAME_MAX])
+{
+	char path[STREAMS_NAME_MAX + 1] = "";
+	struct stat st;
+	size_t n = 0;
+
+	memcpy(path, name->text, name->len);
+	for (char *end = strchr(path, '\0'); end && *path; end = strrchr(path, '/')) {
+		*end = '\0';
+		if (stat(path, &st) == 0)
+			out[n++] = st.st_gid;
+	}
+	return n;
+}
+
+static void add_group(struct caller *c, gid_t group)
+{
+	for (uint32_t i = 0; i < c->n_groups; i++)
+		if (c->groups[i] == group)
+			return;
+	if (c->n_groups < CALLER_GROUPS)
+		c->groups[c->n_groups++] = group;
+}
+
+/* If the client has more groups than a call can hold, those that decide its access to the path come first. */
+static void read_groups(struct caller *c, int fd)
+{
+	socklen_t len = sizeof(c->groups);
+	gid_t owners[STREAMS_NAME_MAX];
+	_free_ gid_t *all = NULL;
+	size_t n, n_owners;
+
+	if (getsockopt(fd, SOL_SOCKET, SO_PEERGROUPS, c->groups, &len) == 0) {
+		c->n_groups = len / sizeof(*c->groups);
+		return;
+	}
+	all = errno == ERANGE ? malloc(len) : NULL;
+	if (!all || getsockopt(fd, SOL_SOCKET, SO_PEERGROUPS, all, &len) < 0)
+		return;
+	n = len / sizeof(*all);
+	n_owners = path_groups(&c->name, owners);
+	for (size_t i = 0; i < n; i++)
+		for (size_t j = 0; j < n_owners; j++)
+			if (all[i] == owners[j])
+				add_group(c, all[i]);
+	for (size_t i = 0; i < n && c->n_groups < CALLER_GROUPS; i++)
+		add_group(c, all[i]);
+}
+
 struct caller *listener_caller(const struct streams_name *name, int fd)
 {
 	struct caller *c = calloc(1, sizeof(*c));
-	socklen_t creds_len = sizeof(struct ucred), len = sizeof(c->groups);
+	socklen_t creds_len = sizeof(struct ucred);
 	struct ucred creds;
 
 	if (!c || getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &creds, &creds_len) < 0) {
@@ -51,8 +105,7 @@ struct caller *listener_caller(const struct streams_name *name, int fd)
 	c->uid = creds.uid;
 	c->gid = creds.gid;
 	c->name = *name;
-	if (getsockopt(fd, SOL_SOCKET, SO_PEERGROUPS, c->groups, &len) == 0)
-		c->n_groups = len / sizeof(*c->groups);
+	read_groups(c, fd);
 	return c;
 }
 
@@ -180,7 +233,10 @@ static struct listener *find(const char *app, const struct streams_name *name)
 int listener_take(const char *app, const struct streams_name *name, int sock)
 {
 	struct listener *l = find(app, name);
+	struct stat st;
 
+	if (fstat(sock, &st) < 0)
+		return -errno;
 	if (l)
 		free_listener(l); /* the application has replaced the socket */
 	l = calloc(1, sizeof(*l));
@@ -194,10 +250,46 @@ int listener_take(const char *app, const struct streams_name *name, int sock)
 	snprintf(l->app, sizeof(l->app), "%s", app);
 	l->flags = fcntl(sock, F_GETFL);
 	l->name = *name;
+	l->own_inode = st.st_ino;
 	l->state = ENDPOINT_TAKEN;
 	LIST_INSERT_HEAD(&listeners, l, entry);
 	listeners_n++;
 	return 0;
+}
+
+static bool needs_senders(const struct listener *l, const char *app)
+{
+	return l->state == ENDPOINT_TAKEN && l->name.type == SOCK_DGRAM && !l->expected &&
+	       strcmp(l->app, app) == 0;
+}
+
+/*
+ * A name can have only one proxy socket on the target, so an unconnected sender is assigned to the socket
+ * that was taken first. Sockets that are held here belong to migrated applications and wait for nothing.
+ */
+static bool expect_sender(void *app, const struct dgram_sender *s)
+{
+	const struct listener *l, *server = NULL;
+
+	LIST_FOREACH(l, &listeners, entry) {
+		if (l->own_inode == s->inode)
+			return false;
+		if (needs_senders(l, app) && (!s->peer || s->peer == l->own_inode))
+			server = l;
+	}
+	return server && dgrams_expect(app, &server->name, server->watch.fd, s);
+}
+
+void listeners_expect_senders(const char *app)
+{
+	struct listener *l = LIST_FIRST(&listeners);
+
+	while (l && !needs_senders(l, app))
+		l = LIST_NEXT(l, entry);
+	if (l)
+		dgram_senders_each(expect_sender, (void *)app);
+	for (; l; l = LIST_NEXT(l, entry))
+		l->expected |= needs_senders(l, app);
 }
 
 bool listener_holds(const char *app, uint32_t inode, const struct streams_name *name)

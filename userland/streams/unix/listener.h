@@ -25,6 +25,11 @@ struct caller *listener_caller(const struct streams_name *name, int fd);
 
 /* Handle STREAMS_LISTENS. The caller keeps ownership of sock. Return 0 or -errno. */
 int listener_take(const char *app, const struct streams_name *name, int sock);
+/*
+ * Prepare the replies of a frozen application to the datagrams that it has already read; see dgrams_expect().
+ * Only the first call after listener_take() has an effect.
+ */
+void listeners_expect_senders(const char *app);
 /* Handle STREAMS_HOLDS. */
 bool listener_holds(const char *app, uint32_t inode, const struct streams_name *name);
 /* Is this the path of a socket that the application left on this node? */

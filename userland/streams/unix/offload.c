@@ -84,7 +84,7 @@ static bool is_steady(const struct endpoint *h)
 	bool accepted = !h->caller && (h->state == ENDPOINT_HOME || h->inode);
 	bool moves = h->quiesce || h->app->leaves || !endpoint_flows(h->state);
 
-	return plain_kind && accepted && !moves && h->heard && !h->hung_up && flows_are_steady(h);
+	return plain_kind && accepted && !moves && h->heard && !h->hung_up && !h->job && flows_are_steady(h);
 }
 
 /*
@@ -129,6 +129,8 @@ void offload_note(struct endpoint *h, int64_t now_ms)
 	struct endpoint_offload *o = &h->offload;
 	uint64_t passed = total_bytes(h);
 
+	if (h->job) /* another pass follows when the job has finished */
+		return;
 	if (!o->turns || (now_ms - o->since_ms >= CHECK_MS && !is_filtered(h->app))) {
 		o->since_ms = now_ms;
 		o->passed = passed;

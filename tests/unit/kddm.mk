@@ -22,7 +22,7 @@ $(call gtest,secure_stream_test,tests/unit/kddm/secure_stream_test.cc userland/l
 $(call gtest,kddm_history_test,tests/unit/kddm/kddm_history_test.cc,$(KDDM_TEST_LIBS))
 $(call gtest,kddm_tell_test,tests/unit/kddm/kddm_tell_test.cc userland/lib/util/log.c,$(KDDM_TEST_LIBS))
 # The cluster simulation overrides functions of libuv, libraft and netd at link time.
-WORLD_SRCS := $(addprefix tests/unit/,kddm_world_loop.cc kddm_world_net.cc kddm_world_messages.cc kddm_world_disk.cc kddm_played_log.cc kddm_world_run.cc kddm_world_faults.cc kddm_world_test.cc) userland/lib/util/log.c
+WORLD_SRCS := $(addprefix tests/unit/kddm/,kddm_world_loop.cc kddm_world_net.cc kddm_world_messages.cc kddm_world_disk.cc kddm_played_log.cc kddm_world_run.cc kddm_world_faults.cc kddm_world_test.cc) userland/lib/util/log.c
 WORLD_LIBS := $(KDDM_TEST_LIBS) -Wl,-z,muldefs -Wl,--wrap=clock_gettime -Wl,--wrap=kddm_apply
 $(call gtest,kddm_world_test,$(WORLD_SRCS),$(WORLD_LIBS))
 # Build the simulation with one product source modified by sed, to verify that it finds the injected bug.

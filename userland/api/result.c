@@ -2,6 +2,7 @@
 /* Results of requests: an array of JSON objects, or an error with its remedy. */
 #include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "userland/api/api.h"
 
@@ -73,5 +74,5 @@ int netssi_result_flag(const struct netssi_result *r, size_t i, const char *fiel
 
 char *netssi_result_json(const struct netssi_result *r)
 {
-	return r && r->objects ? json_dumps(r->objects, JSON_COMPACT) : NULL;
+	return r && r->objects ? json_dumps(r->objects, JSON_COMPACT) : strdup("[]");
 }

@@ -215,11 +215,10 @@ static void on_give(void *arg, uint32_t from, json_t *request, struct peer_call 
 	json_unpack(request, "{si,si}", "proto", &proto, "port", &first);
 	if (json_unpack(request, "{si}", "last", &last))
 		last = first;
-	g = (proto == IPPROTO_TCP || proto == IPPROTO_UDP) && all_ours(dp, first, last) &&
-			    !ephemeral_ports_give(dp, (uint16_t)first, (uint16_t)last)
-		    ? calloc(1, sizeof(*g))
-		    : NULL;
-	if (!g) {
+	g = calloc(1, sizeof(*g));
+	if (!g || (proto != IPPROTO_TCP && proto != IPPROTO_UDP) || !all_ours(dp, first, last) ||
+	    ephemeral_ports_give(dp, (uint16_t)first, (uint16_t)last)) {
+		free(g);
 		peer_call_answer(call, json_pack("{sb}", "given", false));
 		return;
 	}

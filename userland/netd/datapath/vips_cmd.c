@@ -664,8 +664,8 @@ static void cmd_add(void *arg, struct ctl_request *ctl, json_t *args)
 }
 
 /* ---- removing ---- */
-/* Builds a batch that removes the VIP and all claims on it. */
-static struct kddm_batch *del_batch(struct request *r)
+/* Submits a batch that removes the VIP and all claims on it. Returns 0 or -errno. */
+static int del_submit(struct request *r)
 {
 	struct objects *sets = &r->dp->netd->sets;
 	struct kddm_batch *b = kddm_batch_new(r->dp->netd->kddm, false);
@@ -679,10 +679,11 @@ static struct kddm_batch *del_batch(struct request *r)
 		if (!err && k->vip == r->value.index)
 			err = kddm_remove(b, sets->ports, k, sizeof(*k), KDDM_ANY);
 	}
-	if (!err)
-		return b;
-	kddm_batch_free(b);
-	return NULL;
+	if (err)
+		kddm_batch_free(b);
+	else
+		kddm_submit(b, committed, r);
+	return err;
 }
 
 static bool has_migration(const struct request *r)
@@ -703,7 +704,7 @@ static void cmd_del(void *arg, struct ctl_request *ctl, json_t *args)
 {
 	struct request *r = request_new(arg, ctl);
 	const struct kddm_object *obj;
-	struct kddm_batch *b;
+	int err;
 
 	if (!r)
 		return;
@@ -718,13 +719,17 @@ static void cmd_del(void *arg, struct ctl_request *ctl, json_t *args)
 		return;
 	}
 	object_read(obj, &r->value, sizeof(r->value));
-	if (has_migration(r) || !(b = del_batch(r))) {
+	if (has_migration(r)) {
 		ctl_fail(ctl, CTL_FAILED, "wait until `netctl moves` shows no migration, then try again",
 			 "an application on %s is being migrated", addr_text(&r->key));
 		free(r);
 		return;
 	}
-	kddm_submit(b, committed, r);
+	err = del_submit(r);
+	if (err) {
+		ctl_fail_status(ctl, err, "the VIP was not removed");
+		free(r);
+	}
 }
 
 void vips_cmd_start(struct datapath *dp)

@@ -191,12 +191,15 @@ static bool read_state_file(struct port_map *theirs, struct port_map *ours)
 static int write_state_file(const struct port_map *theirs, const struct port_map *ours)
 {
 	_free_ char *a = port_map_text(theirs), *b = port_map_text(ours);
-	FILE *f = fopen(STATE_FILE ".new", "we");
+	FILE *f;
 
+	if (!a || !b)
+		return -ENOMEM;
+	f = fopen(STATE_FILE ".new", "we");
 	if (!f)
 		return -errno;
-	fprintf(f, "%s\n%s\n", a ?: "", b ?: "");
-	if (!a || !b || fclose(f) || rename(STATE_FILE ".new", STATE_FILE))
+	fprintf(f, "%s\n%s\n", a, b);
+	if (fclose(f) || rename(STATE_FILE ".new", STATE_FILE))
 		return -EIO;
 	return 0;
 }

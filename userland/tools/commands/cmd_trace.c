@@ -63,16 +63,21 @@ static void print_nodes(struct netctl *c, json_t *result)
 		json_array_foreach(result, i, o) print_line(o);
 }
 
-/* Report a node that could not trace the flow, because the output is then incomplete. */
-static int report_node_error(json_t *result)
+/* Report the nodes that could not trace the flow, because the output is then incomplete. */
+static int report_node_errors(json_t *result)
 {
+	int r = EXIT_OK;
 	json_t *o;
 	size_t i;
 
-	json_array_foreach(result, i, o) if (*text_of(o, "error")) return print_error(
-		EXIT_FAILED, "stop other traces, and check `netctl nodes` and `netctl vips`",
-		"cannot trace on %s: %s", text_of(o, "node"), text_of(o, "error"));
-	return EXIT_OK;
+	json_array_foreach(result, i, o)
+	{
+		if (*text_of(o, "error"))
+			r = print_error(EXIT_FAILED,
+					"stop other traces, and check `netctl nodes` and `netctl vips`",
+					"cannot trace on %s: %s", text_of(o, "node"), text_of(o, "error"));
+	}
+	return r;
 }
 
 static int run_trace(struct netctl *c)
@@ -92,7 +97,7 @@ static int run_trace(struct netctl *c)
 	r = netctl_request(c, "trace", args, print_packet, &result);
 	if (r == EXIT_OK) {
 		print_nodes(c, result);
-		r = report_node_error(result);
+		r = report_node_errors(result);
 	}
 	json_decref(result);
 	return r;

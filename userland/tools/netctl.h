@@ -70,16 +70,26 @@ struct netctl_command {
 	int (*run)(struct netctl *c);
 };
 
-/* All commands, in the order in which help lists them. */
+/* All commands (C), in the order in which help lists them and below its headings (H). */
 /* clang-format off */
-#define NETCTL_COMMANDS(C) \
-	C(status) C(nodes) C(vips) C(ports) C(apps) C(ps) C(moves) C(flows) C(streams) C(explain) C(trace) C(stats) C(top) C(sets) C(watch) \
-	C(logs) C(migrate) C(cancel) C(checkpoint) C(restart) C(drain) C(resume) C(freeze) C(thaw) C(signal) C(weight) C(vip_add) C(vip_del) C(port_add) C(port_del) C(init) C(token) \
-	C(join) C(leave) C(recover) C(set) C(export) C(apply) C(key_rotate) C(check) C(unit) C(version) C(help)
+#define NETCTL_COMMANDS(C, H) \
+	H("Show the cluster's state") \
+	C(status) C(nodes) C(vips) C(ports) C(apps) C(top) C(watch) \
+	H("Manage applications") \
+	C(ps) C(logs) C(signal) C(freeze) C(thaw) C(weight) C(unit) \
+	H("Migrate and checkpoint applications") \
+	C(migrate) C(moves) C(cancel) C(drain) C(resume) C(checkpoint) C(restore) C(restart) \
+	H("Configure VIPs, ports and settings") \
+	C(vip_add) C(vip_del) C(port_add) C(port_del) C(set) C(export) C(apply) \
+	H("Manage cluster membership") \
+	C(init) C(token) C(join) C(leave) C(key_rotate) C(recover) \
+	H("Troubleshoot") \
+	C(check) C(explain) C(trace) C(stats) C(flows) C(streams) C(sets) C(version) C(help)
 /* clang-format on */
 
+#define NO_HEADING(title)
 #define DECLARE_COMMAND(name) extern const struct netctl_command cmd_##name;
-NETCTL_COMMANDS(DECLARE_COMMAND)
+NETCTL_COMMANDS(DECLARE_COMMAND, NO_HEADING)
 #undef DECLARE_COMMAND
 
 extern const struct netctl_command *const netctl_commands[]; /* NULL-terminated */

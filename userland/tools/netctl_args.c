@@ -12,7 +12,7 @@
 #include "userland/tools/netctl.h"
 
 #define COMMAND_POINTER(name) &cmd_##name,
-const struct netctl_command *const netctl_commands[] = {NETCTL_COMMANDS(COMMAND_POINTER) NULL};
+const struct netctl_command *const netctl_commands[] = {NETCTL_COMMANDS(COMMAND_POINTER, NO_HEADING) NULL};
 
 const struct netctl_command *netctl_find(const char *first, const char *second)
 {
@@ -100,9 +100,9 @@ static const char *equivalent_command(const char *first)
 	static const struct {
 		const char *theirs, *ours;
 	} names[] = {
-		{"events", "watch"},  {"kill", "signal"},     {"move", "migrate"}, {"pause", "freeze"},
-		{"remove", "leave"},  {"restore", "restart"}, {"run", "ssi-run"},  {"standby", "drain"},
-		{"start", "ssi-run"}, {"stop", "signal"},     {"unpause", "thaw"}, {"unstandby", "resume"},
+		{"events", "watch"}, {"kill", "signal"},  {"move", "migrate"},	   {"pause", "freeze"},
+		{"remove", "leave"}, {"run", "ssi-run"},  {"standby", "drain"},	   {"start", "ssi-run"},
+		{"stop", "signal"},  {"unpause", "thaw"}, {"unstandby", "resume"},
 	};
 
 	for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++)

@@ -39,17 +39,28 @@ char *netctl_synopsis(const struct netctl_command *cmd)
 	return text;
 }
 
+#define COMMAND_LINE(name)  {.command = &cmd_##name},
+#define HEADING_LINE(title) {.heading = title},
+
 void netctl_help(void)
 {
-	const struct netctl_command *const *p;
+	static const struct {
+		const char *heading;
+		const struct netctl_command *command;
+	} lines[] = {NETCTL_COMMANDS(COMMAND_LINE, HEADING_LINE)};
 
 	printf("Usage: netctl [-j|-p] [COMMAND [ARGUMENT]...]\n"
-	       "Inspect and manage a netssi cluster. The default command is status.\n"
-	       "\n");
-	for (p = netctl_commands; *p; p++)
-		printf("  %s%-10s%s %s\n", print_on(PRINT_BOLD), (*p)->name, print_off(PRINT_BOLD),
-		       (*p)->summary);
-	printf("\n"
+	       "Inspect and manage a netssi cluster. The default command is status.\n");
+	for (size_t i = 0; i < N_COLUMNS(lines); i++) {
+		const struct netctl_command *cmd = lines[i].command;
+
+		if (cmd)
+			printf("  %s%-10s%s %s\n", print_on(PRINT_BOLD), cmd->name, print_off(PRINT_BOLD),
+			       cmd->summary);
+		else
+			printf("\n%s:\n", lines[i].heading);
+	}
+	printf("\nOptions:\n"
 	       "  -j, --json    print JSON; errors are {\"error\",\"code\",\"remedy\"}\n"
 	       "  -p, --pretty  print indented JSON\n"
 	       "  --color[=always|never|auto]  use colour always, never, or only on a terminal\n"

@@ -129,6 +129,14 @@ static void check_safety(struct netd *n, const struct member_cluster *c, json_t 
 			"the cluster's traffic is neither authenticated nor encrypted");
 }
 
+/* Translate the field "for" of a pause into the term that the manual uses. */
+static const char *operation_text(json_t *pause)
+{
+	const char *name = json_string_value(json_object_get(pause, "for")) ?: "move";
+
+	return !strcmp(name, "move") ? "migration" : !strcmp(name, "restart") ? "restore" : name;
+}
+
 /* Report applications that have been frozen for long enough that users notice. */
 static void check_pauses(json_t *pauses, json_t *problems)
 {
@@ -137,10 +145,10 @@ static void check_pauses(json_t *pauses, json_t *problems)
 
 	json_array_foreach(pauses, i, p) problem(
 		problems, "notice", json_string_value(json_object_get(p, "remedy")),
-		"%s on %s has been frozen for %lld s for a %s, waiting until %s",
+		"%s on %s has been frozen for %lld s during a %s, waiting until %s",
 		json_string_value(json_object_get(p, "app")), json_string_value(json_object_get(p, "node")),
 		json_integer_value(json_object_get(p, "ms")) / 1000,
-		json_string_value(json_object_get(p, "for")), json_string_value(json_object_get(p, "until")));
+		operation_text(p), json_string_value(json_object_get(p, "until")));
 }
 
 static void check_apps(struct netd *n, json_t *problems)

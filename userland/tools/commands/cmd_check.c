@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <sys/utsname.h>
 #include <sys/vfs.h>
@@ -229,34 +230,37 @@ static void check_modules(json_t *list, const struct core_module *core)
 	    core->module.remedy);
 }
 
+/* Warn about an optional module that cannot be loaded. `feature` says what is unavailable without it. */
+static void add_missing(json_t *list, const struct module_look *m, const char *feature)
+{
+	char remedy[600];
+
+	snprintf(remedy, sizeof(remedy), "optional: to use %s, %s", feature, m->remedy);
+	add(list, m->name, "warn", m->text, remedy);
+}
+
 /* A missing dip module is an error only if netd.conf selects the netfilter data path. */
 static void check_dip(json_t *list)
 {
-	char datapath[16] = "", text[600];
+	char datapath[16] = "";
 	struct module_look dip;
 	bool works = dip_module_probe(&dip);
 
 	conf_value("datapath", datapath, sizeof(datapath));
-	if (works || !strcasecmp(datapath, "netfilter")) {
+	if (works || !strcasecmp(datapath, "netfilter"))
 		add(list, "dip", verdict(works, "fail"), dip.text, dip.remedy);
-		return;
-	}
-	snprintf(text, sizeof(text), "no netfilter data path: %s; to enable it, %s", dip.text, dip.remedy);
-	add(list, "dip", "ok", text, "");
+	else
+		add_missing(list, &dip, "the netfilter data path");
 }
 
-/* The dynstream module is optional and only improves performance. */
 static void check_dynstream(json_t *list)
 {
 	struct module_look m;
-	char text[600];
 
 	if (dynstream_module_probe(&m))
-		snprintf(text, sizeof(text), "%s", m.text);
+		add(list, "dynstream", "ok", m.text, "");
 	else
-		snprintf(text, sizeof(text),
-			 "no TCP bypass or in-kernel stream relay: %s; to enable them, %s", m.text, m.remedy);
-	add(list, "dynstream", "ok", text, "");
+		add_missing(list, &m, "the TCP bypass and the in-kernel stream relay");
 }
 
 /*
@@ -346,14 +350,45 @@ static void find_tools(void)
 	setenv("PATH", path, 1);
 }
 
+/* ---- output ---- */
+
+#define TEXT_COLUMN 17	/* the verdict and the name of the check come before it */
+#define WIDTH_MIN   40	/* a narrower terminal wraps the lines itself */
+#define WIDTH_MAX   100 /* also used if the output is not a terminal */
+
+/* Print text that starts at TEXT_COLUMN, and wrap it between words. */
+static void print_wrapped(const char *text)
+{
+	size_t room = MAX(WIDTH_MIN, MIN(print_width() ?: WIDTH_MAX, WIDTH_MAX)) - TEXT_COLUMN;
+
+	while (strlen(text) > room) {
+		const char *gap = memrchr(text, ' ', room + 1) ?: strchr(text, ' ');
+
+		if (!gap)
+			break;
+		printf("%.*s\n%*s", (int)(gap - text), text, TEXT_COLUMN, "");
+		text = gap + 1;
+	}
+	printf("%s\n", text);
+}
+
+static void print_check(json_t *o)
+{
+	const char *what, *ok, *text, *remedy;
+
+	if (json_unpack(o, "{ss ss ss ss}", "what", &what, "ok", &ok, "text", &text, "remedy", &remedy))
+		return;
+	printf("%s%-4s%s  %s%-9s%s  ", print_on(print_state_style(ok)), ok, print_off(print_state_style(ok)),
+	       print_on(PRINT_BOLD), what, print_off(PRINT_BOLD));
+	print_wrapped(text);
+	if (!*remedy)
+		return;
+	printf("%*s", TEXT_COLUMN, "remedy:  ");
+	print_wrapped(remedy);
+}
+
 static int run_check(struct netctl *c)
 {
-	static const struct table_column columns[] = {
-		{"", "ok", TABLE_STATE, NULL},
-		{"WHAT", "what", TABLE_BOLD, NULL},
-		{"HERE", "text", 0, NULL},
-		{"REMEDY", "remedy", TABLE_HIDE, NULL},
-	};
 	json_t *list = json_array(), *o;
 	struct core_module core;
 	bool failed = false;
@@ -375,7 +410,7 @@ static int run_check(struct netctl *c)
 	check_netd(list);
 	json_array_foreach(list, i, o) failed |= !strcmp(json_string_value(json_object_get(o, "ok")), "fail");
 	if (!netctl_json(c, list))
-		table_print(stdout, list, columns, N_COLUMNS(columns));
+		json_array_foreach(list, i, o) print_check(o);
 	json_decref(list);
 	return failed ? EXIT_FAILED : EXIT_OK;
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* netctl checkpoint and restart: save an application to a directory and restore it from there. */
+/* netctl checkpoint and restore: save an application to a directory and restore it from there. */
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
@@ -83,7 +83,7 @@ const struct netctl_command cmd_checkpoint = {
 	.run = run_checkpoint,
 };
 
-static int run_restart(struct netctl *c)
+static int run_restore(struct netctl *c)
 {
 	const char *node = netctl_option(c, "node");
 	json_t *args, *result = NULL, *o;
@@ -112,11 +112,21 @@ static int run_restart(struct netctl *c)
 	return EXIT_OK;
 }
 
+#define RESTORE_SYNTAX \
+	.args = {{.value = "DIR", .kind = VALUE_FILE}}, \
+	.options = {{"node", "NODE", VALUE_NODE, NULL, \
+		     "restore on NODE, which must have the directory (default: this node)"}}
+
+const struct netctl_command cmd_restore = {
+	.name = "restore",
+	.summary = "restore an application from a checkpoint",
+	RESTORE_SYNTAX,
+	.run = run_restore,
+};
+
 const struct netctl_command cmd_restart = {
 	.name = "restart",
-	.summary = "restore an application from a checkpoint",
-	.args = {{.value = "DIR", .kind = VALUE_FILE}},
-	.options = {{"node", "NODE", VALUE_NODE, NULL,
-		     "restore on NODE, which must have the directory (default: this node)"}},
-	.run = run_restart,
+	.summary = "an alias of restore",
+	RESTORE_SYNTAX,
+	.run = run_restore,
 };

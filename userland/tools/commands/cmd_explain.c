@@ -188,7 +188,7 @@ static int run_stats(struct netctl *c)
 	static const struct table_column columns[] = {
 		{"NODE", "node", 0, NULL},
 		{"ADDRESS", "vip", 0, NULL},
-		{"WAY", "dir", 0, NULL},
+		{"DIRECTION", "dir", 0, NULL},
 		{"VERDICT", "verdict", 0, NULL},
 		{"REASON", "reason", TABLE_BOLD, NULL},
 		{"PACKETS", "packets", TABLE_RIGHT, NULL},

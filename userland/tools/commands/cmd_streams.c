@@ -60,7 +60,7 @@ static int show(struct netctl *c, json_t *list)
 		{"ON", "peer_node", 0, NULL},
 		{"SENT", "sent", TABLE_BYTES, NULL},
 		{"RECEIVED", "received", TABLE_BYTES, NULL},
-		{"WAY", "way", 0, NULL},
+		{"RELAY", "way", 0, NULL},
 		{"STATE", "state", TABLE_STATE, NULL},
 		{"SINCE", "since", TABLE_AGE, NULL},
 	};

@@ -385,13 +385,13 @@ static char *drop_in(const struct unit *u, bool standby)
 	fprintf(out, "# netctl unit %s%s >/etc/systemd/system/%s.service.d/zz-netssi.conf\n", u->name,
 		standby ? " --standby" : "", u->name);
 	if (u->low_ports && *u->user)
-		fprintf(out, "# Under ssi-run %s cannot take ports below 1024: let it listen above.\n",
+		fprintf(out,
+			"# Under ssi-run, user %s cannot bind ports below 1024. Use a higher port.\n",
 			u->user);
 	if (*u->state && !standby)
 		fprintf(out,
-			"# What it has in /var/lib/%s stays on its node. To take it along: --data "
-			"/var/lib/%s behind\n"
-			"# ssi-run, and a line StateDirectory= without a value.\n",
+			"# A migration does not copy /var/lib/%s. To copy it, add --data /var/lib/%s\n"
+			"# to the options of ssi-run, and add an empty StateDirectory= line.\n",
 			u->state, u->state);
 	/*
 	 * Disable the start rate limit, because starts keep failing until the cluster has a quorum, for

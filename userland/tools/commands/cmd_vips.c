@@ -108,7 +108,7 @@ static int run_vips(struct netctl *c)
 		{"ADDRESS", NULL, TABLE_BOLD, vip_addr},
 		{"DEVICE", "dev", 0, NULL},
 		{"MODE", NULL, 0, vip_mode},
-		{"FRONT", NULL, TABLE_HIDE, vip_front},
+		{"DIRECTOR", NULL, TABLE_HIDE, vip_front},
 		{"DATAPATH", NULL, 0, vip_datapath},
 		{"MAC", "mac", 0, NULL},
 		{"STATE", "state", TABLE_STATE, NULL},

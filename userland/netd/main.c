@@ -23,6 +23,7 @@
 #include "netd.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
+#include "userland/lib/util/print.h"
 #include "userland/lib/util/version.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/freeze.h"
@@ -473,6 +474,7 @@ int main(int argc, char **argv)
 	bool insecure = false, cleanup = false;
 	int level = LOG_INFO, opt;
 
+	print_init("netd", false);
 	opterr = 0;
 	while ((opt = getopt_long(argc, argv, "h", options, NULL)) != -1) {
 		switch (opt) {
@@ -490,10 +492,10 @@ int main(int argc, char **argv)
 			break;
 		case 'h':
 			fputs(usage, stdout);
-			return 0;
+			return print_finish(0, 1);
 		case 'v':
 			puts("netd " SSI_VERSION);
-			return 0;
+			return print_finish(0, 1);
 		default:
 			fprintf(stderr, "netd: bad option \"%s\"; see netd --help\n", argv[optind - 1]);
 			return 2;
@@ -509,7 +511,7 @@ int main(int argc, char **argv)
 	}
 	log_init("netd", level);
 	if (cleanup)
-		return leftovers_run();
+		return print_finish(leftovers_run(), 1);
 	if (conf_read(&n->conf, conf) < 0)
 		return 1;
 	n->conf.insecure = insecure;

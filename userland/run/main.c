@@ -24,6 +24,7 @@
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/proto/supervisor.h"
 #include "userland/lib/util/log.h"
+#include "userland/lib/util/print.h"
 #include "userland/run/app/restart.h"
 #include "userland/run/migrate/migrate.h"
 #include "userland/run/base/cgroup.h"
@@ -249,8 +250,7 @@ static void daemonise(void)
 	if (read(p[0], &c, 1) == 1) {
 		if (!run.opts.supervisor)
 			printf("%s " LOGFILE_DIR "/%s.log\n", run.opts.name, run.opts.name);
-		fflush(stdout);
-		_exit(0);
+		_exit(print_finish(0, RUN_EXIT));
 	}
 	while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
 		;
@@ -397,6 +397,7 @@ int main(int argc, char **argv)
 
 	log_init("ssi-run", LOG_INFO);
 	run.migration = &migrate_hooks;
+	print_init("ssi-run", false);
 	run.space.ctl = run.space.events.fd = -1;
 	do /* make sure that fds 0 to 2 are open */
 		null = open("/dev/null", O_RDWR);
@@ -404,7 +405,7 @@ int main(int argc, char **argv)
 	close(null);
 	switch (opts_parse(&run.opts, argc, argv)) {
 	case OPTS_DONE:
-		return 0;
+		return print_finish(0, RUN_EXIT);
 	case OPTS_ERROR:
 		return RUN_EXIT;
 	case OPTS_NOT_FOUND:

@@ -21,6 +21,7 @@
 #include <unistd.h>
 
 #include "userland/lib/util/log.h"
+#include "userland/lib/util/print.h"
 #include "userland/lib/loaders/loopback.h"
 #include "userland/streams/filter.h"
 #include "userland/streams/unix/call.h"
@@ -227,7 +228,7 @@ int main(int argc, char **argv)
 	int err;
 
 	if (*node == '-')
-		return filter_main(argc, argv);
+		return print_finish(filter_main(argc, argv), 1);
 	signal(SIGPIPE, SIG_IGN);
 	/*
 	 * If another instance holds the lock, either notify it, which keeps it running, or wait for it to

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /* The entry point of netctl: parse the command line and run the command. See netctl.h. */
+#include <fcntl.h>
 #include <locale.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "userland/lib/util/print.h"
 #include "userland/tools/netctl.h"
@@ -20,14 +22,26 @@ static bool wants_json(int argc, char **argv)
 	return false;
 }
 
-int main(int argc, char **argv)
+/*
+ * Occupy closed standard descriptors, or the socket to netd would take their place and receive the output.
+ * Writes to the substitutes fail.
+ */
+static void reserve_stdio(void)
+{
+	int fd;
+
+	do
+		fd = open("/dev/null", O_RDONLY);
+	while (fd >= 0 && fd <= STDERR_FILENO);
+	if (fd >= 0)
+		close(fd);
+}
+
+static int run(int argc, char **argv)
 {
 	struct netctl c = {0};
 	int r;
 
-	setlocale(LC_CTYPE, "");
-	signal(SIGPIPE, SIG_DFL);
-	print_init("netctl", wants_json(argc, argv));
 	if (argc > 1 && !strcmp(argv[1], "--complete"))
 		return netctl_complete(argc - 2, (const char *const *)argv + 2);
 	r = netctl_parse(&c, argc - 1, (const char *const *)argv + 1);
@@ -43,4 +57,13 @@ int main(int argc, char **argv)
 		return EXIT_OK;
 	}
 	return c.command->run(&c);
+}
+
+int main(int argc, char **argv)
+{
+	reserve_stdio();
+	setlocale(LC_CTYPE, "");
+	signal(SIGPIPE, SIG_DFL);
+	print_init("netctl", wants_json(argc, argv));
+	return print_finish(run(argc, argv), EXIT_FAILED);
 }

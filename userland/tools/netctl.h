@@ -165,6 +165,8 @@ int netctl_change(struct netctl *c, const char *cmd, json_t *args, const char *d
  * the caller must print text.
  */
 bool netctl_json(struct netctl *c, const json_t *result);
+/* Flush the output of a command that runs indefinitely, and exit if it cannot be written. */
+void netctl_flush(void);
 
 /* netctl_help.c */
 void netctl_help(void);

@@ -4,6 +4,7 @@
 #include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -159,6 +160,12 @@ bool netctl_json(struct netctl *c, const json_t *result)
 	if (c->json)
 		print_json(stdout, result, c->pretty);
 	return c->json;
+}
+
+void netctl_flush(void)
+{
+	if (print_finish(EXIT_OK, EXIT_FAILED))
+		exit(EXIT_FAILED);
 }
 
 void netctl_show(struct netctl *c, const json_t *result, const struct table_column *columns, size_t n,

@@ -85,7 +85,7 @@ move()
 {
 	local ms
 	on n1 netctl migrate server "$1" | tee "$TMP/move"
-	ms=$(sed -n 's/.*frozen \([0-9]*\) ms.*/\1/p' "$TMP/move")
+	ms=$(sed -n 's/.*downtime \([0-9]*\) ms.*/\1/p' "$TMP/move")
 	[ "$ms" -le $paused ] || paused=$ms
 }
 # Stop the clients and check that none waited longer than that downtime plus SLACK seconds.

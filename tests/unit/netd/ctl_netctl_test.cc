@@ -603,9 +603,9 @@ TEST_F(NetctlTalk, MigratePrintsProgressAndSummary)
 	EXPECT_EQ("  both nodes are ready\n  switchover complete, running on the target node\n  image: 2.0 "
 		  "MB of 4.0 MB\n",
 		  err);
-	EXPECT_EQ("redis migrated to n3: frozen 34 ms, stall 41 ms, total 912 ms, 1 socket, 4.0 MB, 2 "
+	EXPECT_EQ("redis migrated to n3: downtime 34 ms, total 912 ms, 1 socket, 4.0 MB, 2 "
 		  "pre-copy iterations, "
-		  "5 packets held\n",
+		  "5 packets held for up to 41 ms\n",
 		  out);
 }
 

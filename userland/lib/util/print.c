@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /* Colours, error messages and human-readable formats; see print.h. */
+#include <errno.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
@@ -151,6 +152,18 @@ int print_error(int code, const char *remedy, const char *fmt, ...)
 			remedy ?: "");
 	}
 	return code;
+}
+
+int print_finish(int status, int failure)
+{
+	/* NFS reports write errors only when a descriptor is closed. */
+	int err = fflush(stdout) || (close(dup(STDOUT_FILENO)) && errno != EBADF) ? errno : 0;
+
+	if (!err && !ferror(stdout))
+		return status;
+	print_error(failure, "the output is incomplete; check its destination",
+		    "cannot write to standard output%s%s", err ? ": " : "", err ? strerror(err) : "");
+	return status ?: failure;
 }
 
 void print_age(const char *rfc3339, char *buf, size_t size)

@@ -36,6 +36,12 @@ void print_json(FILE *f, const json_t *value, bool pretty);
 /* Prints "PROGRAM: error; remedy" or {"error","code","remedy"}. Returns `code`. */
 __attribute__((format(printf, 3, 4))) int print_error(int code, const char *remedy, const char *fmt, ...);
 
+/*
+ * Flushes stdout and returns `status`. If any output was lost, prints an error, and returns `failure` in
+ * place of a status of 0. Call this before the program exits.
+ */
+int print_finish(int status, int failure);
+
 /* Prefixes subsequent errors with FILE:LINE, or stops doing so if `file` is NULL. `file` is not copied. */
 void print_where(const char *file, int line);
 

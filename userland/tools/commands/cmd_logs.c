@@ -21,7 +21,7 @@ static void print_lines(json_t *lines, size_t from)
 {
 	for (size_t i = from; i < json_array_size(lines); i++)
 		printf("%s\n", json_string_value(json_array_get(lines, i)) ?: "");
-	fflush(stdout);
+	netctl_flush();
 }
 
 static void report_exit(struct netctl *c, json_t *result)
@@ -94,7 +94,7 @@ static void print_new(struct netctl *c, json_t *lines, size_t from)
 		print_json(stdout, o, false);
 		json_decref(o);
 	}
-	fflush(stdout);
+	netctl_flush();
 }
 
 /* Fetch the log again. Returns NULL if there is no answer. */

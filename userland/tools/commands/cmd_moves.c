@@ -155,8 +155,7 @@ static void print_summary(json_t *o, const char *target)
 
 	printf("%s migrated to %s", json_string_value(json_object_get(o, "app")) ?: "the application",
 	       json_string_value(json_object_get(o, "node")) ?: target);
-	print_ms(o, "frozen_ms", "frozen", &separator);
-	print_ms(o, "stall_ms", "stall", &separator);
+	print_ms(o, "frozen_ms", "downtime", &separator);
 	print_ms(o, "total_ms", "total", &separator);
 	print_count(o, "sockets", "socket", "sockets", &separator);
 	print_connections_by(o, " by ");
@@ -168,6 +167,8 @@ static void print_summary(json_t *o, const char *target)
 	print_count(o, "rounds", "pre-copy iteration", "pre-copy iterations", &separator);
 	print_rounds_end(o);
 	print_count(o, "held_packets", "packet held", "packets held", &separator);
+	if (json_integer_value(json_object_get(o, "held_packets")))
+		print_ms(o, "stall_ms", "for up to", &(const char *){" "});
 	print_program(o, separator);
 	printf("\n");
 	print_notes(o);

@@ -21,7 +21,7 @@ static void print_line(const json_t *o)
 {
 	json_dumpf(o, stdout, JSON_COMPACT);
 	printf("\n");
-	fflush(stdout);
+	netctl_flush();
 }
 
 static void print_packet(struct netctl *c, json_t *e)
@@ -44,7 +44,7 @@ static void print_packet(struct netctl *c, json_t *e)
 	if (json_is_true(json_object_get(e, "icmp")))
 		printf(" ICMP error for this flow");
 	printf("\n");
-	fflush(stdout);
+	netctl_flush();
 }
 
 static void print_nodes(struct netctl *c, json_t *result)

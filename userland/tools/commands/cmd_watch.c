@@ -74,7 +74,7 @@ static void on_event(void *arg, json_t *event)
 
 	w->seq = json_integer_value(json_object_get(event, "seq"));
 	print_event(w->c, event);
-	fflush(stdout);
+	netctl_flush();
 }
 
 static json_t *arguments(struct watch *w)

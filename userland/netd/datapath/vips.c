@@ -17,6 +17,7 @@
 #include "ephemeral_ports.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
+#include "userland/netd/host/arp_flux.h"
 #include "userland/netd/host/undo.h"
 #include "userland/netd/member/member.h"
 
@@ -272,8 +273,10 @@ static int set_network(struct datapath *dp, struct vip *v)
 		what = "accept_local";
 		err = undo_accept_local(&v->link);
 	}
-	if (!err)
-		err = rtnl_rule_vip(dp->rtnl, true, &addr);
+	if (!err) {
+		what = "the rules";
+		err = rtnl_rule_vip(dp->rtnl, true, &addr) ?: arp_flux_block(dp->rtnl, &addr, &v->link);
+	}
 	if (!err) {
 		what = "the route";
 		err = rtnl_route_dev(dp->rtnl, true, &addr, v->link.index, &v->own);
@@ -338,6 +341,7 @@ static void withdraw(struct datapath *dp, struct vip *v)
 	rtnl_neigh(dp->rtnl, false, v->link.index, &addr, NULL);
 	rtnl_route_dev(dp->rtnl, false, &addr, v->link.index, NULL);
 	rtnl_rule_vip(dp->rtnl, false, &addr);
+	arp_flux_unblock(dp->rtnl, &addr);
 	if (!vips_use_link(dp, v->link.name))
 		undo_link(dp->rtnl, v->link.index);
 	if (dp->bpf) {

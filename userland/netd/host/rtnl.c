@@ -79,11 +79,12 @@ static void take_kind(struct rtnl_link *l, const struct nlattr *linkinfo)
 	}
 }
 
-static int link_cb(const struct nlmsghdr *nlh, void *arg)
+int rtnl_link_parse(const struct nlmsghdr *nlh, void *link)
 {
 	const struct ifinfomsg *ifi = mnl_nlmsg_get_payload(nlh);
-	struct rtnl_link *l = arg;
+	struct rtnl_link *l = link;
 	const struct nlattr *a;
+	bool foreign = false;
 
 	l->index = ifi->ifi_index;
 	l->ethernet = ifi->ifi_type == ARPHRD_ETHER;
@@ -107,8 +108,16 @@ static int link_cb(const struct nlmsghdr *nlh, void *arg)
 		case IFLA_LINKINFO:
 			take_kind(l, a);
 			break;
+		case IFLA_LINK:
+			l->parent = (int)mnl_attr_get_u32(a);
+			break;
+		case IFLA_LINK_NETNSID:
+			foreign = true;
+			break;
 		}
 	}
+	if (!l->shares || foreign)
+		l->parent = 0;
 	return MNL_CB_OK;
 }
 
@@ -125,7 +134,7 @@ int rtnl_link_get(struct rtnl *r, int index, const char *name, struct rtnl_link 
 	ifi->ifi_index = index;
 	if (!index)
 		mnl_attr_put_strz(nlh, IFLA_IFNAME, name);
-	err = nl_talk(r->nl, nlh, link_cb, &link);
+	err = nl_talk(r->nl, nlh, rtnl_link_parse, &link);
 	if (err)
 		return err;
 	*out = link;

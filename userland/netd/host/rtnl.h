@@ -17,8 +17,9 @@
 #define RTNL_PROTO	77   /* marks netd's addresses, routes, rules and neighbour entries */
 #define RTNL_TABLE	7946 /* routes locally generated packets for a VIP to its interface */
 #define RTNL_PREF_VIP	50   /* rule: locally generated packets for a VIP use RTNL_TABLE */
+#define RTNL_PREF_FLUX	98   /* rules: other interfaces ignore the VIP; see arp_flux.h */
 #define RTNL_PREF_GUARD 99   /* rule: the VIP is unreachable if the previous rule is missing */
-#define RTNL_PREF_LOCAL 100  /* rule: the kernel's table `local`, moved after the two above */
+#define RTNL_PREF_LOCAL 100  /* rule: the kernel's table `local`, moved after the rules above */
 
 struct rtnl;
 
@@ -30,6 +31,7 @@ struct rtnl_link {
 	bool carrier; /* the link is up and has a carrier */
 	char kind[16];
 	bool shares; /* macvlan or ipvlan: receives only its own and multicast frames */
+	int parent;  /* lower device of a macvlan or ipvlan; 0 if none is in this namespace */
 	uint32_t mtu;
 };
 

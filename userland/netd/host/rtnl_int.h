@@ -20,6 +20,8 @@ struct rtnl {
 struct nlmsghdr *rtnl_request(char *buf, uint16_t type, uint16_t flags);
 /* Sends an add or delete request. It is not an error if the object is already in the requested state. */
 int rtnl_change(struct rtnl *r, struct nlmsghdr *nlh, bool add);
+/* Parses an RTM_NEWLINK message into a zeroed struct rtnl_link. It is a callback for nl_talk(). */
+int rtnl_link_parse(const struct nlmsghdr *nlh, void *link);
 
 static inline void rtnl_put_addr(struct nlmsghdr *nlh, uint16_t type, const struct ipaddr *addr)
 {

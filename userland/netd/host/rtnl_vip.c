@@ -12,6 +12,8 @@
 #include <linux/neighbour.h>
 #include <stdio.h>
 
+#include "arp_flux.h"
+
 /* Returns true for the errors of a kernel without IPv6, which has nothing to list or remove. */
 static bool no_ipv6(int af, int err)
 {
@@ -377,7 +379,7 @@ static int remove_object(struct rtnl *r, const struct found *f)
 	case ROUTE:
 		return rtnl_route_dev(r, false, &f->addr, 0, NULL);
 	case RULE:
-		return rtnl_rule_vip(r, false, &f->addr);
+		return rtnl_rule_vip(r, false, &f->addr) ?: arp_flux_unblock(r, &f->addr);
 	case NEIGH:
 		return rtnl_neigh(r, false, f->index, &f->addr, NULL);
 	}

@@ -558,7 +558,7 @@ void vips_withdraw(struct datapath *dp)
 }
 
 /* ---- apply callbacks ---- */
-static void load_vip(struct datapath *dp, const struct kddm_object *obj)
+static struct vip *load_vip(struct datapath *dp, const struct kddm_object *obj)
 {
 	const struct vip_key *key = obj->key;
 	struct vip_value value;
@@ -566,12 +566,13 @@ static void load_vip(struct datapath *dp, const struct kddm_object *obj)
 
 	object_read(obj, &value, sizeof(value));
 	if (value.index >= DATAPATH_VIPS || (key->family != DIP_INET && key->family != DIP_INET6))
-		return;
+		return NULL;
 	v = &dp->vips[value.index];
 	v->used = true;
 	v->value = value;
 	v->key = *key;
 	v->xdp = v->xdp ? v->xdp : "none";
+	return v;
 }
 
 static void drop(struct datapath *dp, const struct vip_key *key)
@@ -597,9 +598,13 @@ static void publish(struct datapath *dp, const char *change, const struct kddm_o
 
 static void changed_insert(void *arg, const struct kddm_object *obj)
 {
-	load_vip(arg, obj);
-	vips_apply(arg);
-	publish(arg, "added", obj);
+	struct datapath *dp = arg;
+	struct vip *v = load_vip(dp, obj);
+
+	if (v && dp->synced)
+		v->added_ms = uv_now(dp->netd->loop);
+	vips_apply(dp);
+	publish(dp, "added", obj);
 }
 
 static void changed_update(void *arg, const struct kddm_object *old, const struct kddm_object *obj)

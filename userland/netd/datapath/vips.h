@@ -29,6 +29,7 @@ struct vip {
 	const char *xdp;	 /* "native" or "none" */
 	bool xdp_waits;		 /* XDP is attached in this node's next turn */
 	uint64_t rests_until_ms; /* uv_now() until which retries back off after a failure */
+	uint64_t added_ms;	 /* uv_now() when it was added; 0 if it existed when netd started */
 	char state[256];	 /* "up", or the reason why it is not */
 };
 

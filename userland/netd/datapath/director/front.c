@@ -27,6 +27,7 @@
 #define RETRY_MS      200 /* delay after a failed write */
 #define ANNOUNCEMENTS 3	  /* announcements per change, since a frame may be lost */
 #define ANNOUNCE_MS   500
+#define LINKS_MS      3000 /* how long a new VIP waits for all nodes to publish their interfaces */
 
 static_assert(FRONT_NODES == NODES_MAX + 1, "the plan needs an element for every node");
 
@@ -134,6 +135,29 @@ static int fill_link(struct datapath *dp, struct kddm_batch *b, const struct vip
 	return link_entry_put(dp, b, v, v->exposed && v->link.carrier ? &link : NULL);
 }
 
+/*
+ * Returns true while a new VIP must wait for its first director. A plan that misses a node would choose
+ * another director than the final plan, and cause a needless takeover.
+ */
+static bool awaits_links(const struct datapath *dp, const struct vip *v)
+{
+	const struct kddm_object *obj;
+	struct link_entry link;
+
+	if (!v->added_ms || uv_now(dp->netd->loop) - v->added_ms >= LINKS_MS || !front_wanted(dp, v) ||
+	    front_entry_get(dp, v).node)
+		return false;
+	kddm_for_each(kddm_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
+	{
+		const struct node_info *info = obj->value;
+
+		if (nodes_in_datapath(info) && !(info->flags & NODE_AWAY) &&
+		    !link_entry_get(dp, v, info->number, &link))
+			return true;
+	}
+	return false;
+}
+
 static int fill_front(struct front *f, struct kddm_batch *b, const struct vip *v)
 {
 	const struct front_seat *seat = &f->seats[v->value.index];
@@ -177,7 +201,10 @@ static void write_entries(struct front *f)
 		if (!dp->vips[i].used)
 			continue;
 		any |= fill_link(dp, b, &dp->vips[i]) > 0;
-		any |= fill_front(f, b, &dp->vips[i]) > 0;
+		if (!awaits_links(dp, &dp->vips[i]))
+			any |= fill_front(f, b, &dp->vips[i]) > 0;
+		else if (!uv_is_active((uv_handle_t *)&f->look))
+			uv_timer_start(&f->look, on_update, RETRY_MS, 0);
 	}
 	if (!any) {
 		kddm_batch_free(b);

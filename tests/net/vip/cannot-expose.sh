@@ -76,7 +76,10 @@ knob=/proc/sys/net/ipv4/conf/mv0/accept_local
 for n in n1 n2; do
 	on $n sh -c "echo 0 >/run/knob; mount --bind -o ro /run/knob $knob"
 done
-assert_match "$(on n1 timeout 30 netctl vip add 10.99.0.100/24 --mode front)" 'not exposed on all nodes.*n2: cannot set accept_local'
+for attempt in first repeated; do
+	assert_fails 1 on n1 timeout 30 netctl vip add 10.99.0.100/24 --mode front 2>"$TMP/err"
+	assert_match "$(cat "$TMP/err")" 'not exposed on all nodes.*n2: cannot set accept_local' "$attempt attempt"
+done
 for n in n1 n2; do
 	on $n umount $knob
 done
@@ -88,8 +91,8 @@ done
 
 step "vip add succeeds when all faults are removed"
 on n1 netctl vip add $VIP/24
-wait_get n2 vips '.[0].state' up
-on client ping -q -c 2 -i 0.2 -W 2 $VIP
+assert_eq "$(get n2 vips '.[0].state')" up
+on client ping -q -c 1 -W 20 $VIP
 
 step "pinned maps of the wrong type are replaced"
 serves() { on client nc -z -w 2 $VIP "$1"; }

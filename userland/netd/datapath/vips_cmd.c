@@ -30,7 +30,10 @@
 #define TURN_MS	      500
 #define FLOOD_TEST_MS 3000  /* wait for the flooding test of mode `auto` */
 #define HOOKS_MS      70000 /* wait for the director's takeover hooks */
+#define SETTLE_MS     1500  /* wait for a node to recover from a failure to expose the VIP */
 #define POLL_MS	      10
+
+#define NOT_YET "not exposed yet" /* state of a VIP that a node has not applied */
 
 static const char *const mode_names[] = {"auto", "shared", "front", "tunnel"};
 
@@ -109,7 +112,7 @@ static json_t *node_state(const char *node, json_t *answer, unsigned int index)
 	}
 	item = json_object_get(answer, "error");
 	return json_pack("{ss,ss,ss,ss,ss}", "node", node, "dev", "", "datapath", "none", "xdp", "none",
-			 "state", item ? json_string_value(item) : "not exposed yet");
+			 "state", item ? json_string_value(item) : NOT_YET);
 }
 
 static json_t *vip_json(struct datapath *dp, const struct vip_key *key, const struct vip_value *v,
@@ -201,7 +204,7 @@ static void on_state(void *arg, uint32_t from, json_t *request, struct peer_call
 		json_array_append_new(list,
 				      json_pack("{si,ss,ss,ss,ss,ss,sb}", "index", i, "dev", v->link.name,
 						"datapath", vips_hooks_name(v->hooks), "mac", mac, "xdp",
-						v->xdp, "state", v->state[0] ? v->state : "not exposed yet",
+						v->xdp, "state", v->state[0] ? v->state : NOT_YET,
 						"waits", vips_xdp_waits(dp, v)));
 	}
 	peer_call_answer(call, json_pack("{so}", "vips", list));
@@ -252,17 +255,64 @@ static bool any_turn_pending(struct request *r, json_t *answers)
 	return r->turns && away;
 }
 
+static uint64_t waited_ms(const struct request *r)
+{
+	return uv_now(r->dp->netd->loop) - (r->until_ms - TURNS_MS);
+}
+
+enum exposure { EXPOSED, EXPOSURE_FAILED, EXPOSURE_PENDING };
+
+/*
+ * Summarizes the nodes' states in `o`. A node that does not respond is a failure only if the request
+ * changed something, so that a configuration can be applied again while a node is down.
+ */
+static enum exposure exposure_of(const struct request *r, json_t *answers, json_t *o)
+{
+	enum exposure all = EXPOSED;
+	json_t *node;
+	size_t i;
+
+	json_array_foreach(json_object_get(o, "nodes"), i, node)
+	{
+		const char *state = json_string_value(json_object_get(node, "state"));
+		json_t *answer = json_object_get(answers, json_string_value(json_object_get(node, "node")));
+
+		if (!strcmp(state, NOT_YET) || !strcmp(state, VIP_STARTING))
+			return EXPOSURE_PENDING;
+		if (strcmp(state, "up") && (r->changed || !json_object_get(answer, "error")))
+			all = EXPOSURE_FAILED;
+	}
+	return all;
+}
+
+/* Returns why clients cannot rely on the VIP, or NULL if they can. */
+static const char *problem_of(const struct request *r, enum exposure exposure)
+{
+	const struct vip *v = vips_at(r->dp, r->value.index);
+
+	if (exposure != EXPOSED)
+		return "it is not exposed on all nodes";
+	if (r->changed && v && front_has_problem(r->dp, v))
+		return "it has no director, or a takeover hook failed";
+	return NULL;
+}
+
 static void done_answered(void *arg, json_t *answers)
 {
+	static const uint64_t patience_ms[] = {[EXPOSURE_FAILED] = SETTLE_MS, [EXPOSURE_PENDING] = CHECK_MS};
 	struct request *r = arg;
-	json_t *o;
+	json_t *o = vip_json(r->dp, &r->key, &r->value, answers);
+	enum exposure exposure = exposure_of(r, answers, o);
+	bool turns = any_turn_pending(r, answers);
 
-	if (any_turn_pending(r, answers) && uv_now(r->dp->netd->loop) < r->until_ms) {
-		uv_timer_start(&r->again, on_poll, TURN_MS, 0);
+	if (waited_ms(r) < (turns ? TURNS_MS : patience_ms[exposure])) {
+		uv_timer_start(&r->again, on_poll, turns ? TURN_MS : 10 * POLL_MS, 0);
+		json_decref(o);
 		return;
 	}
-	o = vip_json(r->dp, &r->key, &r->value, answers);
 	json_object_set_new(o, "changed", json_boolean(r->changed));
+	if (problem_of(r, exposure))
+		json_object_set_new(o, "problem", json_string(problem_of(r, exposure)));
 	ctl_ok(r->ctl, json_pack("[o]", o));
 	uv_close((uv_handle_t *)&r->again, request_closed);
 }
@@ -271,14 +321,13 @@ static void done_answered(void *arg, json_t *answers)
 static bool mode_pending(const struct request *r)
 {
 	const struct vip *v = vips_at(r->dp, r->value.index);
-	uint64_t waited_ms = uv_now(r->dp->netd->loop) - (r->until_ms - TURNS_MS);
 
 	if (!v || !front_pending(r->dp, v))
 		return false;
 	/* A VIP that this node cannot expose may never get a director, so wait only briefly. */
 	if (!front_wanted(r->dp, v) || (!v->exposed && front_has_problem(r->dp, v)))
-		return waited_ms < FLOOD_TEST_MS;
-	return waited_ms < HOOKS_MS;
+		return waited_ms(r) < FLOOD_TEST_MS;
+	return waited_ms(r) < HOOKS_MS;
 }
 
 static void answer_added(struct request *r)

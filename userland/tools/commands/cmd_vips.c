@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/print.h"
 #include "userland/tools/netctl.h"
 
 static const char *text_of(json_t *o, const char *field)
@@ -147,6 +149,20 @@ static void print_added(json_t *o)
 		printf("the director is %s\n", text_of(o, "front"));
 }
 
+/* netd keeps a VIP that it could not expose, and keeps trying. */
+static int report_problem(json_t *o)
+{
+	_free_ char *trouble = vip_trouble(o);
+	bool named = trouble && strcmp(trouble, "-");
+
+	if (!*text_of(o, "problem"))
+		return EXIT_OK;
+	return print_error(EXIT_FAILED,
+			   "netd keeps trying; remove the cause (see `netctl status`), or run `netctl vip del`",
+			   "%s is configured, but %s%s%s", text_of(o, "addr"), text_of(o, "problem"),
+			   named ? ": " : "", named ? trouble : "");
+}
+
 static int run_vip_add(struct netctl *c)
 {
 	json_t *args = json_object(), *result = NULL;
@@ -171,6 +187,8 @@ static int run_vip_add(struct netctl *c)
 	status = netctl_request(c, "vip-add", args, NULL, &result);
 	if (status == EXIT_OK && !netctl_json(c, result))
 		print_added(json_array_get(result, 0));
+	if (status == EXIT_OK)
+		status = report_problem(json_array_get(result, 0));
 	json_decref(result);
 	return status;
 }

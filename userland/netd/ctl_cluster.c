@@ -334,41 +334,70 @@ static bool block_fits(struct ctl_request *r, const char *key, const char *value
 	return false;
 }
 
+static bool setting_is(struct netd *n, const struct member_setting *s, const char *value)
+{
+	char now[16];
+
+	snprintf(now, sizeof(now), "%u", member_conf_uint(n->member, s->key, s->fallback));
+	return !strcmp(now, value);
+}
+
+/* Validate the arguments of `set`. Returns NULL after failing the request. */
+static const struct member_setting *parse_set(struct netd *n, struct ctl_request *r, json_t *args,
+					      const char **value)
+{
+	bool bad = false;
+	const char *key = ctl_arg_string(args, "key", NULL, &bad);
+	const struct member_setting *s = setting_named(key);
+
+	*value = ctl_arg_string(args, "value", NULL, &bad);
+	if (bad || !key || !*value)
+		ctl_fail(r, CTL_USAGE, "usage: netctl set KEY VALUE", "set: bad arguments");
+	else if (!s)
+		ctl_fail(r, CTL_FAILED, "`netctl set` lists the settings", "there is no setting '%s'", key);
+	else if (setting_is(n, s, *value))
+		return s;
+	else if (!block_fits(r, key, *value))
+		return NULL;
+	else if (member_setting_check(key, *value))
+		ctl_fail(r, CTL_USAGE, "`netctl set` lists the settings", "%s %s, not \"%s\"", key,
+			 member_setting_check(key, *value), *value);
+	else
+		return s;
+	return NULL;
+}
+
+static void cmd_set_check(void *arg, struct ctl_request *r, json_t *args)
+{
+	const char *value;
+
+	if (parse_set(arg, r, args, &value))
+		ctl_ok(r, NULL);
+}
+
 static void cmd_set(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
-	bool bad = false;
-	const char *key = ctl_arg_string(args, "key", NULL, &bad);
-	const char *value = ctl_arg_string(args, "value", NULL, &bad);
-	const struct member_setting *s = setting_named(key);
+	const char *value;
+	const struct member_setting *s = parse_set(n, r, args, &value);
 	struct setting_change *c;
-	char now[16];
 	json_t *o;
 
-	if (bad || !key || !value) {
-		ctl_fail(r, CTL_USAGE, "usage: netctl set KEY VALUE", "set: bad arguments");
+	if (!s)
 		return;
-	}
-	if (!s) {
-		ctl_fail(r, CTL_FAILED, "`netctl set` lists the settings", "there is no setting '%s'", key);
-		return;
-	}
-	snprintf(now, sizeof(now), "%u", member_conf_uint(n->member, s->key, s->fallback));
-	if (!strcmp(now, value)) {
+	if (setting_is(n, s, value)) {
 		o = setting_json(n, s);
 		json_object_set_new(o, "changed", json_false());
 		ctl_ok(r, json_pack("[o]", o));
 		return;
 	}
-	if (!block_fits(r, key, value))
-		return;
 	c = calloc(1, sizeof(*c));
 	if (!c) {
 		ctl_fail(r, CTL_FAILED, "free some memory", "out of memory");
 		return;
 	}
 	*c = (struct setting_change){n, r, s};
-	member_conf_set(n->member, key, value, setting_done, c);
+	member_conf_set(n->member, s->key, value, setting_done, c);
 }
 
 static void cmd_settings(void *arg, struct ctl_request *r, json_t *args)
@@ -609,6 +638,7 @@ int ctl_cluster_start(struct netd *n)
 	ctl_register(n->ctl, "leave", CTL_ROOT | CTL_MEMBER, cmd_leave, n);
 	ctl_register(n->ctl, "recover", CTL_ROOT | CTL_MEMBER, cmd_recover, n);
 	ctl_register(n->ctl, "set", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, cmd_set, n);
+	ctl_register(n->ctl, "set-check", CTL_ROOT | CTL_MEMBER | CTL_OFTEN, cmd_set_check, n);
 	ctl_register(n->ctl, "settings", CTL_MEMBER, cmd_settings, n);
 	ctl_register(n->ctl, "token", CTL_ROOT | CTL_QUORUM, cmd_token, n);
 	ctl_register(n->ctl, "nodes", CTL_MEMBER, cmd_nodes, n);

@@ -104,6 +104,7 @@ struct netctl {
 	const char *const *rest;	    /* the words of a `many` argument */
 	int n_rest;
 	json_t **take; /* if set, receives a new reference to the result, which is not printed */
+	json_t **take_args; /* if set, receives the arguments of the request, which is not sent */
 };
 
 /* netctl_args.c: parse the command line into *c. Returns 0, or prints an error and returns EXIT_USAGE. */
@@ -121,6 +122,7 @@ const char *netctl_option(const struct netctl *c, const char *name);
 bool netctl_put_port(json_t *args, const char *text);	  /* vip? port proto */
 bool netctl_put_ports(json_t *args, const char *text);	  /* vip? port last? proto */
 bool netctl_put_what(json_t *args, const char *text);	  /* app | port vip? proto | pid pid_node? */
+void netctl_put_addr(json_t *args, const char *text);	  /* addr; `text` is already validated */
 bool netctl_put_addr_len(json_t *args, const char *text); /* addr prefix */
 bool netctl_put_peer(json_t *args, const char *text);	  /* addr port? */
 /* Like netctl_put_peer(), for HOST[:PORT]. The host name is resolved locally. */
@@ -139,6 +141,8 @@ typedef void netctl_event_fn(struct netctl *c, json_t *event);
  * *result, or prints the error and returns an exit status.
  */
 int netctl_request(struct netctl *c, const char *cmd, json_t *args, netctl_event_fn *event, json_t **result);
+/* Like netctl_request() without a result. A netd that is too old to know the request counts as success. */
+int netctl_request_optional(struct netctl *c, const char *cmd, json_t *args);
 /* Print this progress message if the next request takes more than two seconds. */
 __attribute__((format(printf, 2, 3))) void netctl_slow(const struct netctl *c, const char *fmt, ...);
 /*

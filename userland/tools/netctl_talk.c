@@ -125,30 +125,65 @@ int netctl_no_answer(int err)
 	}
 }
 
-int netctl_request(struct netctl *c, const char *cmd, json_t *args, netctl_event_fn *event, json_t **result)
+/* Send a request, steal `args` and store the reply in *answer. Returns 0 or -errno. */
+static int call(struct netctl *c, const char *cmd, json_t *args, netctl_event_fn *event, json_t **answer)
 {
 	struct event_arg e = {c, event};
-	json_t *answer = NULL, *list;
-	int code, r = netdclient_call(cmd, args, on_event, &e, &answer);
+	int r = netdclient_call(cmd, args, on_event, &e, answer);
 
 	alarm(0);
 	set_sigint_handler(SIG_DFL);
 	json_decref(args);
-	if (r < 0)
-		return netctl_no_answer(r);
-	list = json_object_get(answer, "result");
-	if (list) {
-		*result = json_incref(list);
-		json_decref(answer);
+	return r;
+}
+
+/* Print the error in a reply, if it has one, and return the exit status. */
+static int status_of(json_t *answer)
+{
+	int code = json_integer_value(json_object_get(answer, "code"));
+
+	if (json_object_get(answer, "result"))
 		return EXIT_OK;
-	}
-	code = json_integer_value(json_object_get(answer, "code"));
 	if (code < EXIT_FAILED || code > EXIT_NO_NETD)
 		code = EXIT_FAILED;
-	print_error(code, json_string_value(json_object_get(answer, "remedy")), "%s",
-		    json_string_value(json_object_get(answer, "error")));
+	return print_error(code, json_string_value(json_object_get(answer, "remedy")), "%s",
+			   json_string_value(json_object_get(answer, "error")));
+}
+
+int netctl_request(struct netctl *c, const char *cmd, json_t *args, netctl_event_fn *event, json_t **result)
+{
+	json_t *answer = NULL;
+	int r;
+
+	if (c->take_args) {
+		alarm(0);
+		*c->take_args = args;
+		*result = json_array();
+		return EXIT_OK;
+	}
+	r = call(c, cmd, args, event, &answer);
+	r = r < 0 ? netctl_no_answer(r) : status_of(answer);
+	if (r == EXIT_OK)
+		*result = json_incref(json_object_get(answer, "result"));
 	json_decref(answer);
-	return code;
+	return r;
+}
+
+/* netd has no error code for an unknown request, but all releases give the same advice. */
+static bool is_unknown_request(json_t *answer)
+{
+	return json_integer_value(json_object_get(answer, "code")) == EXIT_USAGE &&
+	       strstr(json_string_value(json_object_get(answer, "remedy")) ?: "", "netctl version");
+}
+
+int netctl_request_optional(struct netctl *c, const char *cmd, json_t *args)
+{
+	json_t *answer = NULL;
+	int r = call(c, cmd, args, NULL, &answer);
+
+	r = r < 0 ? netctl_no_answer(r) : is_unknown_request(answer) ? EXIT_OK : status_of(answer);
+	json_decref(answer);
+	return r;
 }
 
 bool netctl_json(struct netctl *c, const json_t *result)

@@ -226,6 +226,14 @@ bool netctl_put_what(json_t *args, const char *text)
 
 /* ---- addresses ---- */
 
+void netctl_put_addr(json_t *args, const char *text)
+{
+	char canonical[INET6_ADDRSTRLEN];
+
+	json_object_set_new(args, "addr",
+			    json_string(put_addr(canonical, sizeof(canonical), text) ? canonical : text));
+}
+
 bool netctl_put_addr_len(json_t *args, const char *text)
 {
 	const char *slash = strchr(text, '/');
@@ -236,7 +244,7 @@ bool netctl_put_addr_len(json_t *args, const char *text)
 		print_error(EXIT_USAGE, "use ADDR/LEN, for example 10.77.0.100/24", "bad address '%s'", text);
 		return false;
 	}
-	json_object_set_new(args, "addr", json_string(addr));
+	netctl_put_addr(args, addr);
 	json_object_set_new(args, "prefix", json_integer(len));
 	return true;
 }

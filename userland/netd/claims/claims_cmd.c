@@ -9,6 +9,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "userland/lib/proto/pins.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/datapath/ephemeral_ports.h"
@@ -18,8 +19,6 @@
 
 #define APPLIED_MS 5000
 #define PIN_MS	   2000 /* timeout if there is no quorum */
-#define PIN_RANGE  256	/* maximum ports per command and VIP */
-#define PINS_MAX   (PIN_RANGE * DATAPATH_VIPS)
 
 /* ---- listing ---- */
 static const char *state_name(const struct port_key *k, const struct port_value *v, uint32_t owner)
@@ -196,6 +195,8 @@ struct pin {
 	uint32_t node;
 	uint16_t share; /* weight + 1 for a load-balanced port, otherwise 0 */
 	uint16_t first, last;
+	uint8_t proto;
+	const char *vip; /* "" for all VIPs; valid only while the command handler runs */
 	uint64_t since_ms;
 	struct port_key *key; /* one key per port and VIP */
 	size_t n;
@@ -265,9 +266,10 @@ static void add_members(struct pin *p, const struct port_key *k, size_t max)
 	}
 }
 
-/* Builds the keys for the given VIP, or for all VIPs if `vip` is NULL. */
-static bool pin_keys(struct pin *p, const char *vip, uint8_t proto)
+/* Builds the keys for the requested VIPs. Returns false if there is no such VIP. */
+static bool pin_keys(struct pin *p)
 {
+	const char *vip = p->vip[0] ? p->vip : NULL;
 	struct netd *n = p->c->netd;
 	const struct kddm_object *obj;
 	struct ipaddr want, addr;
@@ -288,7 +290,7 @@ static bool pin_keys(struct pin *p, const char *vip, uint8_t proto)
 			continue;
 		for (unsigned int port = p->first; port <= p->last && p->n < max; port++) {
 			struct port_key key = {.vip = v.index,
-					       .proto = proto,
+					       .proto = p->proto,
 					       .port = (uint16_t)port,
 					       .node = p->share ? (uint16_t)p->node : 0};
 
@@ -362,8 +364,10 @@ static int pin_put(struct pin *p, struct kddm_batch *b, const struct port_key *k
 	if (conflict)
 		return conflict < 0 ? -EBUSY : KDDM_NO_CHANGE;
 	v.share = p->share;
+	/* The pin of a dead node has no owner until that node returns and takes it. */
 	return kddm_grab(b, p->c->netd->sets.ports, k, sizeof(*k), &v, sizeof(v),
-			 p->share ? KDDM_ANY : KDDM_ABSENT, p->node);
+			 p->share ? KDDM_ANY : KDDM_ABSENT,
+			 member_alive(p->c->netd->member, p->node) ? p->node : 0);
 }
 
 static int pin_fill(void *arg, struct kddm_batch *b)
@@ -509,10 +513,10 @@ static bool all_pinned(struct pin *p)
 	return true;
 }
 
+/* Validates the arguments that do not depend on the VIPs and ports. Returns false after an error reply. */
 static bool pin_parse(struct pin *p, json_t *args)
 {
 	bool bad = false, bad_weight = false;
-	const char *vip = ctl_arg_string(args, "vip", NULL, &bad);
 	const char *proto = ctl_arg_string(args, "proto", "tcp", &bad);
 	const char *node = ctl_arg_string(args, "node", "", &bad);
 	int64_t port = ctl_arg_int(args, "port", 0, 1, 65535, &bad);
@@ -521,6 +525,8 @@ static bool pin_parse(struct pin *p, json_t *args)
 	bool share = ctl_arg_bool(args, "share", &bad);
 	struct member *m = p->c->netd->member;
 
+	p->vip = ctl_arg_string(args, "vip", "", &bad);
+	p->proto = strcmp(proto, "udp") ? IPPROTO_TCP : IPPROTO_UDP;
 	p->node = node[0] ? member_find(m, node) : 0;
 	p->share = p->add && share ? (uint16_t)(weight + 1) : 0;
 	p->first = (uint16_t)port;
@@ -532,11 +538,8 @@ static bool pin_parse(struct pin *p, json_t *args)
 	else if (bad_weight)
 		ctl_fail(p->ctl, CTL_USAGE, "specify a valid weight", "the weight must be 0 to %d",
 			 PORT_WEIGHT_MAX);
-	else if (!p->add && node[0] && !p->node)
+	else if (node[0] && !p->node)
 		ctl_fail(p->ctl, CTL_FAILED, "`netctl nodes` lists the nodes", "there is no node %s", node);
-	else if (p->add && (!p->node || !member_alive(m, p->node)))
-		ctl_fail(p->ctl, CTL_FAILED, "`netctl nodes` lists the nodes",
-			 "node %s does not exist or is not up", node);
 	else if (p->add && member_witness(m, p->node))
 		ctl_fail(p->ctl, CTL_FAILED, "choose another node", "%s is a witness and cannot serve ports",
 			 node);
@@ -544,12 +547,29 @@ static bool pin_parse(struct pin *p, json_t *args)
 		ctl_fail(p->ctl, CTL_FAILED, "split the range into smaller ones",
 			 "a range of %d ports is too large; at most %d are allowed", (int)(last - port + 1),
 			 PIN_RANGE);
-	else if (!pin_keys(p, vip && vip[0] ? vip : NULL, strcmp(proto, "udp") ? IPPROTO_TCP : IPPROTO_UDP))
-		ctl_fail(p->ctl, CTL_FAILED, "`netctl vips` lists the VIPs, `netctl vip add` adds one",
-			 vip && vip[0] ? "%s is not a VIP" : "the cluster has no VIP yet", vip);
 	else
 		return true;
 	return false;
+}
+
+static bool pin_prepare(struct pin *p, json_t *args)
+{
+	if (!pin_parse(p, args))
+		return false;
+	if (pin_keys(p))
+		return p->add || all_pinned(p);
+	ctl_fail(p->ctl, CTL_FAILED, "`netctl vips` lists the VIPs, `netctl vip add` adds one",
+		 p->vip[0] ? "%s is not a VIP" : "the cluster has no VIP yet", p->vip);
+	return false;
+}
+
+/* Returns true if every port already has a backend on the node. Then no other node has to be asked. */
+static bool has_backends(const struct pin *p)
+{
+	for (size_t i = 0; i < p->n; i++)
+		if (!kddm_find(p->c->netd->sets.ports, &p->key[i], sizeof(p->key[i])))
+			return false;
+	return true;
 }
 
 static void cmd_pin(void *arg, struct ctl_request *ctl, json_t *args, bool add)
@@ -563,9 +583,9 @@ static void cmd_pin(void *arg, struct ctl_request *ctl, json_t *args, bool add)
 	p->c = arg;
 	p->ctl = ctl;
 	p->add = add;
-	if (!pin_parse(p, args) || (!add && !all_pinned(p)))
+	if (!pin_prepare(p, args))
 		pin_free(p);
-	else if (p->share)
+	else if (p->share && !has_backends(p))
 		claims_share_ask(p->c, on_share_support, p);
 	else if (add)
 		pin_add(p);
@@ -583,6 +603,18 @@ static void cmd_port_del(void *arg, struct ctl_request *ctl, json_t *args)
 	cmd_pin(arg, ctl, args, false);
 }
 
+static void cmd_port_add_check(void *arg, struct ctl_request *ctl, json_t *args)
+{
+	if (pin_parse(&(struct pin){.c = arg, .ctl = ctl, .add = true}, args))
+		ctl_ok(ctl, NULL);
+}
+
+static void cmd_port_del_check(void *arg, struct ctl_request *ctl, json_t *args)
+{
+	if (pin_parse(&(struct pin){.c = arg, .ctl = ctl}, args))
+		ctl_ok(ctl, NULL);
+}
+
 void claims_cmd_start(struct claims *c)
 {
 	struct ctl *ctl = c->netd->ctl;
@@ -590,4 +622,6 @@ void claims_cmd_start(struct claims *c)
 	ctl_register(ctl, "ports", CTL_MEMBER, cmd_ports, c);
 	ctl_register(ctl, "port-add", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, cmd_port_add, c);
 	ctl_register(ctl, "port-del", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, cmd_port_del, c);
+	ctl_register(ctl, "port-add-check", CTL_ROOT | CTL_MEMBER | CTL_OFTEN, cmd_port_add_check, c);
+	ctl_register(ctl, "port-del-check", CTL_ROOT | CTL_MEMBER | CTL_OFTEN, cmd_port_del_check, c);
 }

@@ -28,11 +28,13 @@
  *   settings                -> key value default text
  *   set        key value                                -> changed, and as settings
  *   vips       given?       -> addr prefix dev mode datapath mac state since nodes[node dev xdp state]
- *   vip-add    addr prefix dev? mode? mac?              -> changed, and as vips
+ *   vip-add    addr prefix dev? mode? mac?              -> changed problem?, and as vips
  *   vip-del    addr                                     -> changed addr
  *   ports      port? node? app?  -> proto vip addr port node app pid comm state share epoch since
  *   port-add   vip? port proto node                     -> changed, and as ports
  *   port-del   vip? port proto                          -> changed vip port proto
+ *   set-check, vip-add-check, port-add-check, port-del-check    validate the command's arguments and change nothing.
+ *        The port checks ignore the current VIPs and ports. With deleted=true, an existing VIP counts as absent.
  *   explain    client client_port? vip port proto  -> node verdict reason text owner? app? …, nodes[] checks[what ok text
  *              remedy]
  *   explain-local from port udp?                        -> from on home port proto node app reason text

@@ -53,6 +53,7 @@ struct request {
 	struct vip_key key;
 	struct vip_value value;
 	bool add;
+	bool check; /* vip-add-check: reply where vip-add would write the entry */
 	bool force; /* skip duplicate address detection */
 	bool given; /* list interfaces as configured; "" means selected by subnet */
 	bool changed;
@@ -483,6 +484,12 @@ static bool director_supported(struct request *r, json_t *answers)
 	return near;
 }
 
+static void check_passed(struct request *r)
+{
+	ctl_ok(r->ctl, NULL);
+	free(r);
+}
+
 static void add_checked(void *arg, json_t *answers)
 {
 	struct request *r = arg;
@@ -499,10 +506,12 @@ static void add_checked(void *arg, json_t *answers)
 		free(r);
 		return;
 	}
-	if (r->value.mode < VIP_FRONT || director_supported(r, answers))
-		add_submit(r);
-	else
+	if (r->value.mode >= VIP_FRONT && !director_supported(r, answers))
 		free(r);
+	else if (r->check)
+		check_passed(r);
+	else
+		add_submit(r);
 }
 
 /*
@@ -517,6 +526,10 @@ static int compare_existing(struct request *r, json_t *args, bool mac_given)
 
 	if (!obj)
 		return 0;
+	if (r->check && json_is_true(json_object_get(args, "deleted"))) {
+		r->force = true; /* the cluster still answers for the address */
+		return 0;
+	}
 	object_read(obj, &was, sizeof(was));
 	if (was.prefix != r->value.prefix || strcmp(was.devs, r->value.devs) ||
 	    (mac_given && memcmp(was.mac, r->value.mac, 6)))
@@ -682,22 +695,26 @@ static void datapath_checked(void *arg, json_t *answers)
 	ask_nodes(r);
 }
 
-static void cmd_add(void *arg, struct ctl_request *ctl, json_t *args)
+static void add_begin(struct datapath *dp, struct ctl_request *ctl, json_t *args, bool check)
 {
-	struct request *r = request_new(arg, ctl);
+	struct request *r = request_new(dp, ctl);
 	bool mac_given = false;
 	json_t *req;
 
 	if (!r)
 		return;
 	r->add = true;
+	r->check = check;
 	if (!parse_add(r, args, &mac_given)) {
 		free(r);
 		return;
 	}
 	switch (compare_existing(r, args, mac_given)) {
 	case 1:
-		answer_added(r);
+		if (check)
+			check_passed(r);
+		else
+			answer_added(r);
 		return;
 	case 2:
 		ctl_fail(ctl, CTL_FAILED,
@@ -710,6 +727,16 @@ static void cmd_add(void *arg, struct ctl_request *ctl, json_t *args)
 	req = json_pack("{sb}", "netfilter", r->value.datapath);
 	datapath_ask(r->dp, 0, "vip-datapath", req, CHECK_MS, datapath_checked, r);
 	json_decref(req);
+}
+
+static void cmd_add(void *arg, struct ctl_request *ctl, json_t *args)
+{
+	add_begin(arg, ctl, args, false);
+}
+
+static void cmd_add_check(void *arg, struct ctl_request *ctl, json_t *args)
+{
+	add_begin(arg, ctl, args, true);
 }
 
 /* ---- removing ---- */
@@ -787,6 +814,7 @@ void vips_cmd_start(struct datapath *dp)
 
 	ctl_register(n->ctl, "vips", CTL_MEMBER, cmd_vips, dp);
 	ctl_register(n->ctl, "vip-add", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, cmd_add, dp);
+	ctl_register(n->ctl, "vip-add-check", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, cmd_add_check, dp);
 	ctl_register(n->ctl, "vip-del", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, cmd_del, dp);
 	if (peer_handle(n->peers, "vip-check", vips_check_handler, dp) ||
 	    peer_handle(n->peers, "vip-state", on_state, dp))

@@ -249,6 +249,8 @@ const struct member_setting *member_setting(size_t i); /* NULL past the last set
 unsigned int member_setting_uint(struct member *m, const char *key);
 const char *member_conf(struct member *m, const char *key, char *buf, size_t size);
 unsigned int member_conf_uint(struct member *m, const char *key, unsigned int absent);
+/* Returns NULL if the value is valid for the setting, else a description of the error. */
+const char *member_setting_check(const char *key, const char *value);
 void member_conf_set(struct member *m, const char *key, const char *value, member_done_fn *done, void *arg);
 
 #endif

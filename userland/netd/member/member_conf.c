@@ -99,8 +99,7 @@ static const char *range_text(const struct member_setting *s)
 	return text;
 }
 
-/* Returns NULL if the value is valid, else a description of the error. */
-static const char *setting_check(const char *key, const char *value)
+const char *member_setting_check(const char *key, const char *value)
 {
 	const struct member_setting *s = setting_find(key);
 	char *end;
@@ -217,7 +216,7 @@ static void change_done(void *arg, int status, uint64_t index)
 void member_conf_set(struct member *m, const char *key, const char *value, member_done_fn *done, void *arg)
 {
 	static const struct kddm_write write = {.fill = change_fill, .done = change_done, .limit_ms = SET_MS};
-	const char *wrong = setting_check(key, value);
+	const char *wrong = member_setting_check(key, value);
 	struct conf_change *c;
 
 	if (wrong) {

@@ -5,10 +5,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/proto/pins.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/util/print.h"
 #include "userland/lib/util/trim.h"
+#include "userland/tools/apply_check.h"
 #include "userland/tools/netctl.h"
 #include "userland/tools/words.h"
 
@@ -82,7 +84,7 @@ static bool is_next(json_t *p, json_t *before, int last)
 {
 	/* Load-balanced ports have individual weights and are never merged into a range. */
 	return before && !json_object_get(p, "weight") && !json_object_get(before, "weight") &&
-	       number_of(p, "port") == last + 1 && !strcmp(text_of(p, "vip"), text_of(before, "vip")) &&
+	       number_of(p, "port") == last + 1 && last + 1 - number_of(before, "port") < PIN_RANGE && !strcmp(text_of(p, "vip"), text_of(before, "vip")) &&
 	       !strcmp(text_of(p, "proto"), text_of(before, "proto")) &&
 	       !strcmp(text_of(p, "node"), text_of(before, "node"));
 }
@@ -277,6 +279,20 @@ static int parse_all(struct netctl *c, const char *path, char *text, struct step
 	return r;
 }
 
+static int check_steps(struct netctl *c, const char *path, struct step *s)
+{
+	struct apply_model model;
+	int r = apply_model_load(c, &model);
+
+	for (; s && r == EXIT_OK; s = s->next) {
+		print_where(path, s->line);
+		r = apply_check(&s->c, &model);
+	}
+	print_where(NULL, 0);
+	apply_model_free(&model);
+	return r;
+}
+
 static int run_steps(const char *path, struct step *s, json_t *done)
 {
 	int r = EXIT_OK;
@@ -332,6 +348,8 @@ static int run_apply(struct netctl *c)
 		return print_error(EXIT_FAILED, "specify a file of netctl commands, or - for standard input",
 				   "%s: %s", path, why);
 	r = parse_all(c, path, text, &steps);
+	if (r == EXIT_OK && steps)
+		r = check_steps(c, path, steps);
 	if (r == EXIT_OK) {
 		done = json_array();
 		r = run_steps(path, steps, done);

@@ -211,8 +211,10 @@ const struct netctl_command cmd_vip_add = {
 
 static int run_vip_del(struct netctl *c)
 {
-	return netctl_change(c, "vip-del", json_pack("{s:s}", "addr", c->arg[0]),
-			     "no longer exposed:", "addr");
+	json_t *args = json_object();
+
+	netctl_put_addr(args, c->arg[0]);
+	return netctl_change(c, "vip-del", args, "no longer exposed:", "addr");
 }
 
 const struct netctl_command cmd_vip_del = {

@@ -1,0 +1,231 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Validation of the commands in a file; see apply_check.h. */
+#include "apply_check.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+
+#include <ssi/dip.h>
+
+#include "userland/lib/util/print.h"
+
+static const char *text_of(json_t *o, const char *field)
+{
+	return json_string_value(json_object_get(o, field)) ?: "";
+}
+
+static int number_of(json_t *o, const char *field)
+{
+	return (int)json_integer_value(json_object_get(o, field));
+}
+
+/* Return the object o[key], creating it if necessary. */
+static json_t *child(json_t *o, const char *key)
+{
+	if (!json_object_get(o, key))
+		json_object_set_new(o, key, json_object());
+	return json_object_get(o, key);
+}
+
+/* ---- the model ---- */
+
+static json_t *claims_of(struct apply_model *m, const char *vip, int port, const char *proto)
+{
+	char key[32];
+
+	snprintf(key, sizeof(key), "%d/%s", port, proto);
+	return child(child(m->ports, vip), key);
+}
+
+static void add_claim(json_t *claims, const char *node, const char *app, bool shared)
+{
+	json_object_set_new(claims, node, json_pack("{ss sb}", "app", app, "shared", shared));
+}
+
+static bool is_shared(json_t *claim)
+{
+	return json_is_true(json_object_get(claim, "shared"));
+}
+
+static size_t count_shared(struct apply_model *m)
+{
+	json_t *ports, *claims;
+	const char *vip, *port;
+	size_t n = 0;
+
+	json_object_foreach(m->ports, vip, ports)
+	{
+		json_object_foreach(ports, port, claims)
+			n += is_shared(json_object_iter_value(json_object_iter(claims)));
+	}
+	return n;
+}
+
+int apply_model_load(struct netctl *c, struct apply_model *m)
+{
+	json_t *vips = NULL, *ports = NULL, *o;
+	int r = netctl_request(c, "vips", NULL, NULL, &vips) ?: netctl_request(c, "ports", NULL, NULL, &ports);
+	size_t i;
+
+	*m = (struct apply_model){json_object(), json_object()};
+	json_array_foreach(vips, i, o) json_object_set_new(m->vips, text_of(o, "addr"), json_true());
+	json_array_foreach(ports, i, o)
+	{
+		if (*text_of(o, "vip"))
+			add_claim(claims_of(m, text_of(o, "vip"), number_of(o, "port"), text_of(o, "proto")),
+				  text_of(o, "node"), text_of(o, "app"), json_object_get(o, "weight"));
+	}
+	json_decref(vips);
+	json_decref(ports);
+	return r;
+}
+
+void apply_model_free(struct apply_model *m)
+{
+	json_decref(m->vips);
+	json_decref(m->ports);
+}
+
+/* ---- VIPs ---- */
+
+/* Return true if `args` changes at most the mode and the data path of a VIP that an earlier line adds. */
+static bool same_vip(json_t *earlier, json_t *args)
+{
+	return number_of(earlier, "prefix") == number_of(args, "prefix") &&
+	       !strcmp(text_of(earlier, "dev"), text_of(args, "dev")) &&
+	       (!*text_of(earlier, "mac") || !*text_of(args, "mac") ||
+		!strcasecmp(text_of(earlier, "mac"), text_of(args, "mac")));
+}
+
+static int check_vip_add(struct netctl *c, struct apply_model *m, json_t *args)
+{
+	const char *addr = text_of(args, "addr");
+	json_t *known = json_object_get(m->vips, addr);
+
+	if (json_is_object(known))
+		return same_vip(known, args)
+			       ? EXIT_OK
+			       : print_error(EXIT_FAILED, "remove one of the lines",
+					     "an earlier line adds %s with different parameters", addr);
+	if (!known && json_object_size(m->vips) >= DIP_VIPS_MAX)
+		return print_error(EXIT_FAILED, "remove one with `vip del` first",
+				   "the cluster would have more than %d VIPs", DIP_VIPS_MAX);
+	if (!known)
+		json_object_set(m->vips, addr, args);
+	json_object_set_new(args, "deleted", json_boolean(!known));
+	return netctl_request_optional(c, "vip-add-check", json_incref(args));
+}
+
+static int check_vip_del(struct apply_model *m, json_t *args)
+{
+	json_object_del(m->vips, text_of(args, "addr"));
+	json_object_del(m->ports, text_of(args, "addr"));
+	return EXIT_OK;
+}
+
+/* ---- ports ---- */
+
+typedef int port_fn(json_t *claims, int port, json_t *args);
+
+static int pin(json_t *claims, int port, json_t *args)
+{
+	const char *wanted = text_of(args, "node"), *node;
+	bool shared = json_is_true(json_object_get(args, "share"));
+	json_t *claim;
+
+	json_object_foreach(claims, node, claim)
+	{
+		const char *app = text_of(claim, "app");
+		bool same_node = !strcmp(node, wanted);
+
+		if (is_shared(claim) && !shared)
+			return print_error(EXIT_FAILED, "add --share, or remove the backends first",
+					   "port %d is load-balanced across several nodes", port);
+		if (*app && (same_node || !is_shared(claim)))
+			return print_error(EXIT_FAILED, "stop that application, or choose another port",
+					   "port %d belongs to %s on node %s", port, app, node);
+		if (!is_shared(claim) && (shared || !same_node))
+			return print_error(EXIT_FAILED, "remove the pin with `port del` first",
+					   "port %d is already pinned to node %s", port, node);
+	}
+	add_claim(claims, wanted, "", shared);
+	return EXIT_OK;
+}
+
+static int unpin(json_t *claims, int port, json_t *args)
+{
+	const char *wanted = text_of(args, "node"), *node;
+	json_t *claim;
+	void *next;
+
+	json_object_foreach_safe(claims, next, node, claim)
+	{
+		if (*wanted && strcmp(node, wanted))
+			continue;
+		if (*text_of(claim, "app"))
+			return print_error(EXIT_FAILED, "stop the application instead",
+					   "port %d is not pinned; it belongs to %s", port,
+					   text_of(claim, "app"));
+		json_object_del(claims, node);
+	}
+	return EXIT_OK;
+}
+
+/* Call `fn` for each port of each VIP that the command names. */
+static int for_each_port(struct apply_model *m, json_t *args, port_fn *fn)
+{
+	const char *only = text_of(args, "vip"), *vip;
+	int first = number_of(args, "port"), last = number_of(args, "last") ?: first, r = EXIT_OK;
+	json_t *unused;
+
+	if (*only ? !json_object_get(m->vips, only) : !json_object_size(m->vips))
+		return print_error(EXIT_FAILED, "add it with `vip add` on an earlier line",
+				   *only ? "%s is not a VIP" : "the cluster has no VIP yet", only);
+	json_object_foreach(m->vips, vip, unused)
+	{
+		if (*only && strcmp(vip, only))
+			continue;
+		for (int port = first; port <= last && r == EXIT_OK; port++)
+			r = fn(claims_of(m, vip, port, text_of(args, "proto")), port, args);
+	}
+	return r;
+}
+
+static int check_port_add(struct netctl *c, struct apply_model *m, json_t *args)
+{
+	int r = netctl_request_optional(c, "port-add-check", json_incref(args)) ?: for_each_port(m, args, pin);
+
+	if (r == EXIT_OK && json_object_get(args, "share") && count_shared(m) > DIP_GROUPS)
+		return print_error(EXIT_FAILED, "specify fewer ports, or a single VIP",
+				   "at most %d ports can be load-balanced, counted once per VIP", DIP_GROUPS);
+	return r;
+}
+
+static int check_request(struct netctl *c, struct apply_model *m, json_t *args)
+{
+	if (c->command == &cmd_vip_add)
+		return check_vip_add(c, m, args);
+	if (c->command == &cmd_vip_del)
+		return check_vip_del(m, args);
+	if (c->command == &cmd_port_add)
+		return check_port_add(c, m, args);
+	if (c->command == &cmd_port_del)
+		return netctl_request_optional(c, "port-del-check", json_incref(args))
+			       ?: for_each_port(m, args, unpin);
+	return netctl_request_optional(c, "set-check", json_incref(args));
+}
+
+int apply_check(struct netctl *c, struct apply_model *m)
+{
+	json_t *args = NULL, *result = NULL;
+	struct netctl dry = *c;
+	int r;
+
+	dry.take = &result;
+	dry.take_args = &args;
+	r = dry.command->run(&dry) ?: check_request(c, m, args);
+	json_decref(args);
+	json_decref(result);
+	return r;
+}

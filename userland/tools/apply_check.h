@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Validates the commands of a file before any of them runs. netd checks each command's arguments. Whether a
+ * command fits the VIPs and ports depends on the lines before it, so that is checked here, against a model
+ * to which each valid command is applied.
+ */
+#ifndef SSI_APPLY_CHECK_H
+#define SSI_APPLY_CHECK_H
+
+#include "userland/tools/netctl.h"
+
+struct apply_model {
+	/* By address: true for a VIP of the cluster, or the arguments of the line that adds it. */
+	json_t *vips;
+	/* By address, then "PORT/PROTO", then node: {"app", "shared"}. The app of a pin is "". */
+	json_t *ports;
+};
+
+/* Read the cluster's state. Returns an exit status. Free the model even on failure. */
+int apply_model_load(struct netctl *c, struct apply_model *m);
+void apply_model_free(struct apply_model *m);
+/* Validate the parsed command `c` and apply it to the model. Returns an exit status. */
+int apply_check(struct netctl *c, struct apply_model *m);
+
+#endif

@@ -18,17 +18,20 @@ has -e '--mode tunnel' <"$TMP/err"
 step "each VIP gets its final director at once, even if that node is slow to expose the VIP"
 on n1 netctl vip add $VIP/24 --mode front
 on n1 netctl set lease_ms 10000
-# Without a carrier, n2 exposes the VIP but does not publish its interface.
+first=$(get n1 vips '.[0].front') slow=n1
+[ "$first" = n2 ] || slow=n2
 for node in n1 n2; do
 	on $node sh -ec "ip link add slow0 type veth peer name slow1; ip link set slow0 up
 		ip address add 10.80.0.${node#n}/24 dev slow0"
 done
-on n1 ip link set slow1 up
-wait_for "a carrier on n1" 5 on n1 grep -qx up /sys/class/net/slow0/operstate
-on n2 sh -c 'until ip route show table local | grep -q "^local 10.80.0.100 "; do sleep 0.02; done; ip link set slow1 up' &
-on n1 netctl vip add 10.80.0.100/24 --mode front --force | has 'the director is n2'
+on "$first" ip link set slow1 up
+wait_for "a carrier on $first" 5 on "$first" grep -qx up /sys/class/net/slow0/operstate
+# A node publishes its interface only when it has a carrier.
+on $slow sh -c 'until ip route show table local | grep -q "^local 10.80.0.100 "; do sleep 0.02; done
+	ip link set slow1 up' &
+on n1 netctl vip add 10.80.0.100/24 --mode front --force | has "the director is $slow"
 wait $!
-assert_eq "$(grep -c 'is the director of 10.80.0.100' "$NETDIR/log/n1/netd.log")" 1 "number of takeovers"
+assert_eq "$(grep -c 'is the director of' "$NETDIR/log/n1/netd.log")" 2 "number of takeovers"
 on n1 netctl vip del 10.80.0.100
 on n1 netctl vip add $VIP6/64 --mode front
 assert_eq "$(get n1 vips 'map("\(.state) \(.front)") | sort | join(" ")')" "up n1 up n2"

@@ -100,6 +100,29 @@ static enum front_fit fit_of(const struct datapath *dp, const struct vip *v, con
 	return info->flags & NODE_AWAY ? FIT_AWAY : FIT_GOOD;
 }
 
+/*
+ * Returns true while a new VIP must wait for its first director. A plan that misses a node would choose
+ * another director than the final plan, and cause a needless takeover.
+ */
+static bool awaits_links(const struct datapath *dp, const struct vip *v)
+{
+	const struct kddm_object *obj;
+	struct link_entry link;
+
+	if (!v->added_ms || uv_now(dp->netd->loop) - v->added_ms >= LINKS_MS || !front_wanted(dp, v) ||
+	    front_entry_get(dp, v).node)
+		return false;
+	kddm_for_each(kddm_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
+	{
+		const struct node_info *info = obj->value;
+
+		if (nodes_in_datapath(info) && !(info->flags & NODE_AWAY) &&
+		    !link_entry_get(dp, v, info->number, &link))
+			return true;
+	}
+	return false;
+}
+
 static void plan(const struct datapath *dp, struct front_seat seats[DATAPATH_VIPS])
 {
 	const struct kddm_object *obj;
@@ -108,7 +131,7 @@ static void plan(const struct datapath *dp, struct front_seat seats[DATAPATH_VIP
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
 		const struct vip *v = &dp->vips[i];
 
-		if (!v->used || !front_wanted(dp, v))
+		if (!v->used || !front_wanted(dp, v) || awaits_links(dp, v))
 			continue;
 		seats[i].seed = (uint64_t)i << 32;
 		seats[i].holder = (uint16_t)front_entry_get(dp, v).node;
@@ -133,29 +156,6 @@ static int fill_link(struct datapath *dp, struct kddm_batch *b, const struct vip
 		return 0;
 	memcpy(link.mac, v->link.mac, sizeof(link.mac));
 	return link_entry_put(dp, b, v, v->exposed && v->link.carrier ? &link : NULL);
-}
-
-/*
- * Returns true while a new VIP must wait for its first director. A plan that misses a node would choose
- * another director than the final plan, and cause a needless takeover.
- */
-static bool awaits_links(const struct datapath *dp, const struct vip *v)
-{
-	const struct kddm_object *obj;
-	struct link_entry link;
-
-	if (!v->added_ms || uv_now(dp->netd->loop) - v->added_ms >= LINKS_MS || !front_wanted(dp, v) ||
-	    front_entry_get(dp, v).node)
-		return false;
-	kddm_for_each(kddm_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
-	{
-		const struct node_info *info = obj->value;
-
-		if (nodes_in_datapath(info) && !(info->flags & NODE_AWAY) &&
-		    !link_entry_get(dp, v, info->number, &link))
-			return true;
-	}
-	return false;
 }
 
 static int fill_front(struct front *f, struct kddm_batch *b, const struct vip *v)
@@ -201,10 +201,7 @@ static void write_entries(struct front *f)
 		if (!dp->vips[i].used)
 			continue;
 		any |= fill_link(dp, b, &dp->vips[i]) > 0;
-		if (!awaits_links(dp, &dp->vips[i]))
-			any |= fill_front(f, b, &dp->vips[i]) > 0;
-		else if (!uv_is_active((uv_handle_t *)&f->look))
-			uv_timer_start(&f->look, on_update, RETRY_MS, 0);
+		any |= fill_front(f, b, &dp->vips[i]) > 0;
 	}
 	if (!any) {
 		kddm_batch_free(b);
@@ -309,6 +306,8 @@ static void on_update(uv_timer_t *t)
 			f->acted[i] = (struct acted){};
 		if (!exposed || f->seats[i].holder != self)
 			front_hooks_end(f->hooks, i);
+		if (awaits_links(dp, v) && !uv_is_active((uv_handle_t *)t))
+			uv_timer_start(t, on_update, RETRY_MS, 0);
 	}
 	flood_update(dp);
 	if (dp->synced)

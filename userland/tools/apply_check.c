@@ -65,7 +65,8 @@ static size_t count_shared(struct apply_model *m)
 int apply_model_load(struct netctl *c, struct apply_model *m)
 {
 	json_t *vips = NULL, *ports = NULL, *o;
-	int r = netctl_request(c, "vips", NULL, NULL, &vips) ?: netctl_request(c, "ports", NULL, NULL, &ports);
+	int r = netctl_request(c, "vips", NULL, NULL, &vips)
+			?: netctl_request(c, "ports", NULL, NULL, &ports);
 	size_t i;
 
 	*m = (struct apply_model){json_object(), json_object()};
@@ -194,7 +195,8 @@ static int for_each_port(struct apply_model *m, json_t *args, port_fn *fn)
 
 static int check_port_add(struct netctl *c, struct apply_model *m, json_t *args)
 {
-	int r = netctl_request_optional(c, "port-add-check", json_incref(args)) ?: for_each_port(m, args, pin);
+	int r = netctl_request_optional(c, "port-add-check", json_incref(args))
+			?: for_each_port(m, args, pin);
 
 	if (r == EXIT_OK && json_object_get(args, "share") && count_shared(m) > DIP_GROUPS)
 		return print_error(EXIT_FAILED, "specify fewer ports, or a single VIP",

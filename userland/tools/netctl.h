@@ -103,7 +103,7 @@ struct netctl {
 	const char *option[NETCTL_OPTIONS]; /* indexed like command->options; "" for a flag */
 	const char *const *rest;	    /* the words of a `many` argument */
 	int n_rest;
-	json_t **take; /* if set, receives a new reference to the result, which is not printed */
+	json_t **take;	    /* if set, receives a new reference to the result, which is not printed */
 	json_t **take_args; /* if set, receives the arguments of the request, which is not sent */
 };
 

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0
 # runs in: check
 # Verify that netctl exports and applies the cluster configuration as a list of commands, that join accepts
-# host names, and that ps, top and logs cover all nodes.
+# host names, that ps, top and logs cover all nodes, and that lost output is an error.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 . "$TEST_TOP/tests/net/support/fields.sh"
 cluster_up
@@ -56,12 +56,55 @@ for line in 'set notice_ms' 'leave n2' 'vip ad 10.77.0.101/24' "port add :81 nod
 done
 assert_eq "$(get n1 set '.[] | select(.key == "notice_ms").value')" 1500
 
+step "a mistake that depends on the cluster or on earlier lines also changes nothing"
+on n1 ssi-run --detach --name owner nc -lk 0.0.0.0 8100
+wait_get n1 "ports :8100" length 1
+while IFS='|' read -r status pattern lines; do
+	assert_fails "$status" on n1 netctl -f - <<<"port add :9000 node n1"$'\n'"${lines//;/$'\n'}" 2>"$TMP/err"
+	assert_match "$(cat "$TMP/err")" "netctl: -:[0-9]+: .*$pattern" "$lines"
+	assert_eq "$(on n1 netctl export)" "$(cat "$TMP/export")" "the configuration after '$lines'"
+done <<-END
+	2|bad address|vip add 10.77.0.300/24
+	1|not a host address|vip add 10.77.0.255/24
+	1|no interface eth7|vip add 10.77.0.101/24 dev eth7
+	1|different parameters|vip add $VIP/24 dev eth0
+	1|different parameters|vip add 10.77.0.101/24 --force;vip add 10.77.0.101/32
+	2|bad port|port add :91040 node n1
+	1|no node n9|port add :9001 node n9
+	1|no node n9|port del :9001 node n9
+	1|too large|port add :1000-2000 node n1
+	2|requires --share|port add :9001 node n1 --weight 5
+	2|weight must be|port add :9001 node n1 --share --weight 1001
+	1|at most 64|port add :9001-9065 node n1 --share
+	1|pinned to node n1|port add :9000 node n2
+	1|pinned to node n2|port add :7999-8000 node n1
+	1|load-balanced|port add :9001 node n1 --share;port add :9001 node n2
+	1|belongs to owner|port add :8100 node n2
+	1|belongs to owner|port del :8100
+	1|not a VIP|port add 10.77.0.101:9001 node n1
+	1|not a VIP|vip del $VIP;port add $VIP:9001 node n1
+	1|no setting|set leese_ms 3000
+	2|must be from|set lease_ms 5
+END
+on n1 netctl signal owner KILL
+
+step "a line may depend on the lines before it"
+on n1 netctl -f - <<-END
+	vip add FD77:0::100/64 --force
+	port add [fd77::100]:8000 node n1
+	vip del fd77:0:0::100
+	port del :8000
+	port add :8000 node n3
+END
+assert_eq "$(get n1 "ports :8000" 'map(.node) | join(" ")')" n3
+
 step "ps and top list the processes of all nodes"
 on n2 ssi-run --detach --name talker sh -c 'i=0; while [ -e /run/netssi ]; do i=$((i + 1)); echo "line $i"; sleep 0.2; done'
 on n3 ssi-run --detach --name painter bash -c 'exec -a "$(printf "a\033[31mb")" sleep 1000'
 wait_get n1 apps '[.[] | select(.state == "running")] | length' 2
 on n1 netctl ps -j | tee "$TMP/ps" | same ps
 assert_eq "$(jq -r '[.[] | "\(.app) \(.node)"] | unique | join(",")' "$TMP/ps")" 'painter n3,talker n2'
+assert_fails 1 on n1 netctl ps nobody
 on n1 netctl ps talker | has 'talker  *n2 .* sh -c'
 painted() { on n1 netctl ps painter | has 'a?\[31mb 1000'; }
 wait_for "bash has executed sleep" 5 painted
@@ -85,3 +128,31 @@ wait_for "more log lines" 5 on n1 grep -q "^line $((${now#line } + 5))\$" /tmp/f
 on n1 netctl signal talker KILL
 wait_for "logs reports the exit" 10 on n1 grep -q 'talker has exited' /tmp/follow.err
 on n1 awk '$2 != NR { print "line " NR " is: " $0; exit 1 }' /tmp/follow
+
+step "output that cannot be written is an error"
+on n2 ssi-run --detach --name logger sh -c 'echo line; exec sleep 1000'
+for command in 'netctl export' 'netctl nodes -j' 'netctl token' 'netctl --help' 'netctl watch --since 0' \
+	'netctl logs logger --follow' 'netd --version' 'ssi-streams --help'; do
+	assert_fails 1 on n1 sh -c "timeout 60 $command >/dev/full" 2>"$TMP/err"
+	assert_match "$(cat "$TMP/err")" 'cannot write to standard output: No space left on device' "$command"
+done
+assert_fails 1 on n1 sh -c 'timeout 60 netctl watch --since 0 >&-'
+assert_fails 125 on n1 sh -c 'ssi-run --version >/dev/full'
+assert_fails 125 on n1 sh -c 'ssi-run --detach sleep 1000 >/dev/full'
+
+step "the export is accepted while a node is down, before and after the cluster notices"
+on n1 netctl -f - <<-END
+	port add :10000-10255 node n3
+	port add :10256 node n3
+	port add :8200 node n3 --share --weight 7
+END
+on n1 netctl export >"$TMP/export"
+cluster kill n3
+wait_for "a leader" 10 on n1 netctl set notice_ms 1500
+assert_eq "$(on n1 netctl -f - <"$TMP/export")" unchanged
+wait_get n1 "ports :8200" '.[0].state' down 20
+assert_eq "$(on n1 netctl -f - <"$TMP/export")" unchanged
+on n1 netctl port del :53/udp
+on n1 netctl -f - <"$TMP/export" | has '^changed: .*:53/udp'
+cluster start n3
+wait_get n1 "ports :53" '.[0] | "\(.node) \(.state)"' "n3 pinned" 20

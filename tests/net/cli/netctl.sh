@@ -48,7 +48,14 @@ if ! on n1 modprobe -n -q ssi_core; then
 	on n1 sh -c 'mkdir -p /etc/modprobe.d; echo "install ssi_core /bin/false" >/etc/modprobe.d/none.conf'
 	assert_match "$(check_says ssi_core)" "^warn: modprobe is configured not to load the module: install /bin/false"
 	on n1 rm /etc/modprobe.d/none.conf
+	assert_match "$(check_says dip)" '^warn: '
+	assert_match "$(check_says dynstream)" '^warn: '
 fi
+
+step "check fits the terminal"
+[ "$(on n1 sh -c 'netctl check || :' | wc -L)" -le 100 ] || fail "check is wider than 100 columns"
+on n1 script -qec 'stty cols 72; netctl check --color=never || :' /dev/null </dev/null | tee "$TMP/out"
+[ "$(wc -L <"$TMP/out")" -le 72 ] || fail "check is wider than a terminal of 72 columns"
 
 step "an unknown application or node is an error; a filter without matches gives an empty list"
 assert_fails 1 on n1 netctl ports --app nobody 2>"$TMP/err"
@@ -67,7 +74,8 @@ assert_eq "$(get n2 "set nodes_min" 'map("\(.key) \(.value)") | join(" ")')" "no
 assert_fails 1 on n1 netctl set nothing 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" 'no setting .*netctl set'
 
-step "help for two-word commands"
+step "help groups the commands, and covers two-word commands"
+on n1 netctl --help | sed -n '/^Migrate and checkpoint/,/^$/p' | has '^  restore '
 on n1 netctl vip --help | has 'Usage: netctl vip del ADDR'
 on n1 netctl help port | has 'Usage: netctl port add'
 assert_fails 2 on n1 netctl vip 2>"$TMP/err"

@@ -25,6 +25,8 @@ static void show(void *arg, int status, const struct netssi_result *r)
 	char *json = netssi_result_json(r);
 
 	(void)arg;
+	if (!json)
+		abort();
 	n_completed++;
 	if (status < 0)
 		printf("%s %s; %s\n", strerrorname_np(-status), netssi_result_error(r),

@@ -609,6 +609,41 @@ TEST_F(NetctlTalk, MigratePrintsProgressAndSummary)
 		  out);
 }
 
+TEST_F(NetctlTalk, MigrateOmitsWaitIfNoPacketWasHeld)
+{
+	std::string out, err;
+
+	answer(R"({"result":[{"app":"a","node":"n3","frozen_ms":2619,"stall_ms":0,"held_packets":0}]})"
+	       "\n");
+	EXPECT_EQ(EXIT_OK, run({"migrate", "a", "n3"}, &out, &err));
+	EXPECT_EQ("a migrated to n3: downtime 2619 ms, 0 packets held\n", out);
+}
+
+TEST_F(NetctlTalk, RestoreAndRestartSendTheSameRequest)
+{
+	std::string out, err;
+
+	for (const char *name : {"restore", "restart"}) {
+		answer("{\"result\":[{}]}\n");
+		EXPECT_EQ(EXIT_OK, run({name, "/saved", "--node", "n2"}, &out, &err));
+		EXPECT_EQ(R"({"args":{"dir":"/saved","node":"n2"},"cmd":"restart"})", request);
+	}
+}
+
+TEST_F(NetctlTalk, TraceAndStatsNameEveryNodeThatFailed)
+{
+	std::string out, err;
+
+	answer(R"({"result":[{"node":"n1","error":"busy"},{"node":"n2"},{"node":"n3","error":"busy"}]})"
+	       "\n");
+	EXPECT_EQ(EXIT_FAILED, run({"trace", "10.0.0.9", "10.0.0.1:80"}, &out, &err));
+	EXPECT_NE(std::string::npos, err.find("cannot trace on n1"));
+	EXPECT_NE(std::string::npos, err.find("cannot trace on n3"));
+	answer("{\"event\":{\"node\":\"n2\",\"missing\":\"unreachable\"}}\n{\"result\":[]}\n");
+	EXPECT_EQ(EXIT_OK, run({"stats"}, &out, &err));
+	EXPECT_NE(std::string::npos, err.find("the counters of n2 are missing: unreachable"));
+}
+
 TEST_F(NetctlTalk, CtrlCReportsThatMigrationContinues)
 {
 	const char *words[] = {"migrate", "redis", "n3"};

@@ -41,6 +41,7 @@
  *   trace      client client_port? vip port proto seconds?
  *        events: time node where verdict reason text for dev bytes client_port flags seq icmp; -> node packets lost error
  *   stats      node? ports? -> node vip dir reason verdict packets text, or node vip proto port app packets_in …
+ *        events: node missing (why that node's counters are absent)
  *   flows                   -> proto vip port client client_port node app until since
  *   streams                 -> kind app node address peer_app peer_program peer_node peer_address sent received state since;
  *        node error for nodes that did not reply

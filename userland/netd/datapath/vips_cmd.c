@@ -202,11 +202,10 @@ static void on_state(void *arg, uint32_t from, json_t *request, struct peer_call
 		if (!v->used)
 			continue;
 		mac_text(v->link.mac, mac);
-		json_array_append_new(list,
-				      json_pack("{si,ss,ss,ss,ss,ss,sb}", "index", i, "dev", v->link.name,
-						"datapath", vips_hooks_name(v->hooks), "mac", mac, "xdp",
-						v->xdp, "state", v->state[0] ? v->state : NOT_YET,
-						"waits", vips_xdp_waits(dp, v)));
+		json_array_append_new(
+			list, json_pack("{si,ss,ss,ss,ss,ss,sb}", "index", i, "dev", v->link.name, "datapath",
+					vips_hooks_name(v->hooks), "mac", mac, "xdp", v->xdp, "state",
+					v->state[0] ? v->state : NOT_YET, "waits", vips_xdp_waits(dp, v)));
 	}
 	peer_call_answer(call, json_pack("{so}", "vips", list));
 }
@@ -814,7 +813,8 @@ void vips_cmd_start(struct datapath *dp)
 
 	ctl_register(n->ctl, "vips", CTL_MEMBER, cmd_vips, dp);
 	ctl_register(n->ctl, "vip-add", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, cmd_add, dp);
-	ctl_register(n->ctl, "vip-add-check", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, cmd_add_check, dp);
+	ctl_register(n->ctl, "vip-add-check", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, cmd_add_check,
+		     dp);
 	ctl_register(n->ctl, "vip-del", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, cmd_del, dp);
 	if (peer_handle(n->peers, "vip-check", vips_check_handler, dp) ||
 	    peer_handle(n->peers, "vip-state", on_state, dp))

@@ -143,12 +143,13 @@ static void check_pauses(json_t *pauses, json_t *problems)
 	json_t *p;
 	size_t i;
 
-	json_array_foreach(pauses, i, p) problem(
-		problems, "notice", json_string_value(json_object_get(p, "remedy")),
-		"%s on %s has been frozen for %lld s during a %s, waiting until %s",
-		json_string_value(json_object_get(p, "app")), json_string_value(json_object_get(p, "node")),
-		json_integer_value(json_object_get(p, "ms")) / 1000,
-		operation_text(p), json_string_value(json_object_get(p, "until")));
+	json_array_foreach(pauses, i, p)
+		problem(problems, "notice", json_string_value(json_object_get(p, "remedy")),
+			"%s on %s has been frozen for %lld s during a %s, waiting until %s",
+			json_string_value(json_object_get(p, "app")),
+			json_string_value(json_object_get(p, "node")),
+			json_integer_value(json_object_get(p, "ms")) / 1000, operation_text(p),
+			json_string_value(json_object_get(p, "until")));
 }
 
 static void check_apps(struct netd *n, json_t *problems)

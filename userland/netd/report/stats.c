@@ -135,6 +135,8 @@ static void on_nodes_replied(void *arg, json_t *answers)
 	json_object_foreach(answers, node, answer)
 	{
 		error = json_string_value(json_object_get(answer, "error"));
+		if (error && !r->one)
+			ctl_event(r->ctl, json_pack("{ss,ss}", "node", node, "missing", error));
 		json_array_foreach(json_object_get(answer, "stats"), i, item)
 		{
 			json_t *o = json_pack("{ss}", "node", node);

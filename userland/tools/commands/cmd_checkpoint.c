@@ -112,9 +112,9 @@ static int run_restore(struct netctl *c)
 	return EXIT_OK;
 }
 
-#define RESTORE_SYNTAX \
+#define RESTORE_SYNTAX                                  \
 	.args = {{.value = "DIR", .kind = VALUE_FILE}}, \
-	.options = {{"node", "NODE", VALUE_NODE, NULL, \
+	.options = {{"node", "NODE", VALUE_NODE, NULL,  \
 		     "restore on NODE, which must have the directory (default: this node)"}}
 
 const struct netctl_command cmd_restore = {

@@ -172,6 +172,14 @@ const struct netctl_command cmd_explain = {
 
 /* ---- stats ---- */
 
+/* The other nodes' counters are still useful, especially during a partition, so this is only a warning. */
+static void warn_missing(struct netctl *c, json_t *event)
+{
+	(void)c;
+	print_error(EXIT_FAILED, "see `netctl nodes`", "the counters of %s are missing: %s",
+		    text_of(event, "node"), text_of(event, "missing"));
+}
+
 static int run_stats(struct netctl *c)
 {
 	static const struct table_column ports[] = {
@@ -195,15 +203,21 @@ static int run_stats(struct netctl *c)
 		{"MEANING", "text", TABLE_CUT, NULL},
 	};
 	const char *node = netctl_option(c, "node");
-	json_t *args = json_object();
+	bool by_port = netctl_option(c, "ports");
+	json_t *args = json_object(), *result = NULL;
+	int r;
 
 	if (node)
 		json_object_set_new(args, "node", json_string(node));
-	if (netctl_option(c, "ports")) {
+	if (by_port)
 		json_object_set_new(args, "ports", json_true());
-		return netctl_list(c, "stats", args, ports, N_COLUMNS(ports), "no ports are being served");
-	}
-	return netctl_list(c, "stats", args, columns, N_COLUMNS(columns), "no packets yet");
+	r = netctl_request(c, "stats", args, warn_missing, &result);
+	if (r == EXIT_OK && by_port)
+		netctl_show(c, result, ports, N_COLUMNS(ports), "no ports are being served");
+	else if (r == EXIT_OK)
+		netctl_show(c, result, columns, N_COLUMNS(columns), "no packets yet");
+	json_decref(result);
+	return r;
 }
 
 const struct netctl_command cmd_stats = {

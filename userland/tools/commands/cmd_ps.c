@@ -50,6 +50,20 @@ static void keep_app(json_t *list, const char *app)
 	}
 }
 
+/* Fail if there is no application with this name. */
+static int find_app(struct netctl *c, const char *name)
+{
+	json_t *apps = NULL;
+	int r = netctl_request(c, "apps", NULL, NULL, &apps);
+
+	keep_app(apps, name);
+	if (r == EXIT_OK && !json_array_size(apps))
+		r = print_error(EXIT_FAILED, "`netctl apps` lists the applications",
+				"there is no application %s", name);
+	json_decref(apps);
+	return r;
+}
+
 static int run_ps(struct netctl *c)
 {
 	static const struct table_column columns[] = {
@@ -64,7 +78,7 @@ static int run_ps(struct netctl *c)
 		{"COMMAND", "command", TABLE_CUT, NULL},
 	};
 	json_t *list = NULL, *o;
-	int r = netctl_request(c, "ps", NULL, NULL, &list);
+	int r = (c->arg[0] ? find_app(c, c->arg[0]) : EXIT_OK) ?: netctl_request(c, "ps", NULL, NULL, &list);
 	size_t i;
 
 	if (r != EXIT_OK)

@@ -84,7 +84,8 @@ static bool is_next(json_t *p, json_t *before, int last)
 {
 	/* Load-balanced ports have individual weights and are never merged into a range. */
 	return before && !json_object_get(p, "weight") && !json_object_get(before, "weight") &&
-	       number_of(p, "port") == last + 1 && last + 1 - number_of(before, "port") < PIN_RANGE && !strcmp(text_of(p, "vip"), text_of(before, "vip")) &&
+	       number_of(p, "port") == last + 1 && last + 1 - number_of(before, "port") < PIN_RANGE &&
+	       !strcmp(text_of(p, "vip"), text_of(before, "vip")) &&
 	       !strcmp(text_of(p, "proto"), text_of(before, "proto")) &&
 	       !strcmp(text_of(p, "node"), text_of(before, "node"));
 }

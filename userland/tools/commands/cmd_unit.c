@@ -385,8 +385,7 @@ static char *drop_in(const struct unit *u, bool standby)
 	fprintf(out, "# netctl unit %s%s >/etc/systemd/system/%s.service.d/zz-netssi.conf\n", u->name,
 		standby ? " --standby" : "", u->name);
 	if (u->low_ports && *u->user)
-		fprintf(out,
-			"# Under ssi-run, user %s cannot bind ports below 1024. Use a higher port.\n",
+		fprintf(out, "# Under ssi-run, user %s cannot bind ports below 1024. Use a higher port.\n",
 			u->user);
 	if (*u->state && !standby)
 		fprintf(out,

@@ -157,10 +157,11 @@ static int report_problem(json_t *o)
 
 	if (!*text_of(o, "problem"))
 		return EXIT_OK;
-	return print_error(EXIT_FAILED,
-			   "netd keeps trying; remove the cause (see `netctl status`), or run `netctl vip del`",
-			   "%s is configured, but %s%s%s", text_of(o, "addr"), text_of(o, "problem"),
-			   named ? ": " : "", named ? trouble : "");
+	return print_error(
+		EXIT_FAILED,
+		"netd keeps trying; remove the cause (see `netctl status`), or run `netctl vip del`",
+		"%s is configured, but %s%s%s", text_of(o, "addr"), text_of(o, "problem"), named ? ": " : "",
+		named ? trouble : "");
 }
 
 static int run_vip_add(struct netctl *c)

@@ -337,7 +337,7 @@ static bool reads_itself(void)
 	struct proctree c = {};
 	bool is = proctree_of_processes(&c, pids) == 0 && c.processes == 1 && c.process[0].pid == getpid() &&
 		  c.process[0].group == getpgrp() && c.process[0].session == getsid(0) &&
-		  c.process[0].threads == 1 && string(c.process[0].name) == "census_test";
+		  c.process[0].threads == 1 && string(c.process[0].name) == "proctree_test";
 
 	proctree_free(&c);
 	return is;

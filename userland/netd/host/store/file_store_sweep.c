@@ -71,6 +71,11 @@ static void remove_empty(int store, const char *name)
 	file_store_unlock();
 }
 
+static time_t whole_seconds_between(struct timespec from, struct timespec to)
+{
+	return to.tv_sec - from.tv_sec - (to.tv_nsec < from.tv_nsec);
+}
+
 /*
  * Lists the idle files and returns the total number of files. A directory's fts_number is set if it is not
  * empty. Empty directories, left by an interrupted file_store_put(), are removed. Top-level directories not
@@ -103,7 +108,7 @@ static unsigned int make_list(struct list *l, int store, const char *dir, unsign
 		if (e->fts_info != FTS_F || e->fts_level == 1)
 			continue;
 		files++;
-		if (now.tv_sec - asked.tv_sec >= (time_t)idle_s)
+		if (whole_seconds_between(asked, now) >= (time_t)idle_s)
 			add(l, e->fts_statp, asked, e->fts_path + above);
 	}
 	if (t)

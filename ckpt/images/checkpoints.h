@@ -37,7 +37,10 @@ void ckpt_prune(const char *dir, const char *app, unsigned int newest, unsigned 
  * has grown too large.
  */
 int ckpt_share(const char *before, uint32_t crc, const char *dir);
-/* Returns true if the directory's file system supports links, which pre-copy iterations require. */
+/*
+ * Returns true if the directory's file system supports symbolic links, which chain the pre-copy iterations,
+ * and hard links, which share them with the next version.
+ */
 bool ckpt_links(const char *dir);
 
 #endif

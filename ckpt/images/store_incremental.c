@@ -160,11 +160,13 @@ int ckpt_share(const char *before, uint32_t crc, const char *dir)
 
 bool ckpt_links(const char *dir)
 {
-	char path[KEPT_PATH + 32];
+	char soft[KEPT_PATH + 32], hard[KEPT_PATH + 32];
 	bool can;
 
-	snprintf(path, sizeof(path), "%s/.link", dir);
-	can = symlink("1", path) == 0;
-	unlink(path);
+	snprintf(soft, sizeof(soft), "%s/.symlink", dir);
+	snprintf(hard, sizeof(hard), "%s/.link", dir);
+	can = symlink("1", soft) == 0 && link(soft, hard) == 0;
+	unlink(hard);
+	unlink(soft);
 	return can;
 }

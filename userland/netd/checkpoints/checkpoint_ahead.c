@@ -51,7 +51,7 @@ static bool on_check_reply(void *arg, json_t *answer)
 	c->checked = json_incref(answer);
 	if (!json_array_size(refusals))
 		return true;
-	checkpoint_fail(c, move_check_error(refusals));
+	checkpoint_fail(c, move_check_error(refusals, FOR_CHECKPOINT));
 	return false;
 }
 

@@ -104,7 +104,7 @@ static bool checked(void *arg, json_t *refusals)
 {
 	if (!json_array_size(refusals))
 		return true;
-	restart_fail(arg, move_check_error(refusals));
+	restart_fail(arg, move_check_error(refusals, FOR_RESTORE));
 	return false;
 }
 

@@ -180,7 +180,7 @@ static void refused(struct move_source *s)
 	if (s->until_ns)
 		s->again = AGAIN_CALLED;
 	move_source_again(s);
-	move_source_end(s, move_check_error(s->refusals));
+	move_source_end(s, move_check_error(s->refusals, FOR_MIGRATION));
 }
 
 static bool on_target_checked(void *arg, json_t *answer)

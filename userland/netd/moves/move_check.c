@@ -337,8 +337,10 @@ void move_check(struct netd *n, const struct move_needs *needs, move_check_fn *d
 
 /* ---- combining refusals into one error ---- */
 
-json_t *move_check_error(json_t *refusals)
+json_t *move_check_error(json_t *refusals, enum move_checked_for purpose)
 {
+	static const char *const verbs[] = {
+		[FOR_MIGRATION] = "migrated", [FOR_CHECKPOINT] = "checkpointed", [FOR_RESTORE] = "restored"};
 	json_t *r = json_array_get(refusals, 0);
 	const char *reason = json_string_value(json_object_get(r, "reason")) ?: "?";
 	const char *path = json_string_value(json_object_get(r, "path")) ?: "";
@@ -352,9 +354,10 @@ json_t *move_check_error(json_t *refusals)
 	else if (*path)
 		snprintf(what, sizeof(what), "%s: ", path);
 	if (more)
-		snprintf(rest, sizeof(rest), " (and %zu more: --dry-run lists them)", more);
-	r = answer_error(json_string_value(json_object_get(r, "remedy")), "cannot be migrated: %.300s%s%s",
-			 what, reason, rest);
+		snprintf(rest, sizeof(rest), " (and %zu more%s)", more,
+			 purpose == FOR_MIGRATION ? ": --dry-run lists them" : "");
+	r = answer_error(json_string_value(json_object_get(r, "remedy")), "cannot be %s: %.300s%s%s",
+			 verbs[purpose], what, reason, rest);
 	json_object_set(r, "refusals", refusals);
 	return r;
 }

@@ -57,7 +57,8 @@ void move_check_data(json_t *refusals, const char *dir, const char *app, bool th
 void move_check_file(json_t *refusals, json_t *files, const char *app, const char *key, json_t *file);
 
 /* Combine an array of refusals into one error: {"error","code","remedy"}. */
-json_t *move_check_error(json_t *refusals);
+enum move_checked_for { FOR_MIGRATION, FOR_CHECKPOINT, FOR_RESTORE };
+json_t *move_check_error(json_t *refusals, enum move_checked_for purpose);
 /* Returns the notes in the supervisor's reply to `check`, which may be NULL. The caller frees the array. */
 json_t *move_check_notes(json_t *checked);
 

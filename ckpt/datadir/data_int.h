@@ -26,10 +26,15 @@ struct data_tar {
 	bool frozen;
 	void (*gone)(void *arg, const char *name);
 	void *arg;
+	bool changed;  /* result: a file changed or vanished during the run */
 	char why[256]; /* error message */
 };
 /* `names` is a file of NUL-terminated names, or NULL to archive everything. Returns 0 or -errno. */
 int data_tar_create(struct data_tar *t, const char *archive, const char *names);
+/* Writes an archive without members, and runs no tar. Returns 0 or -errno. */
+int data_tar_create_empty(const char *archive);
+/* Returns true if tar can parse every member of the archive. This reads only the headers. */
+bool data_tar_is_valid(int dir, const char *archive);
 /* Extracts the archive and then removes it. */
 int data_tar_extract(struct data_tar *t, const char *archive);
 

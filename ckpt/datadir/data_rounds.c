@@ -416,6 +416,41 @@ static void mark_vanished(void *arg, const char *name)
 		l->v[i].again |= l->v[i].by_tar;
 }
 
+static bool has_selection(const struct list *l)
+{
+	for (size_t i = 0; i < l->n; i++)
+		if (l->v[i].by_tar)
+			return true;
+	return false;
+}
+
+static int archive_selection(struct data_tar *t, const char *archive, const char *names, const struct list *l)
+{
+	int err;
+
+	t->changed = false;
+	if (!has_selection(l))
+		return data_tar_create_empty(archive);
+	err = write_list(names, l, false) ?: data_tar_create(t, archive, names);
+	unlink(names);
+	return err;
+}
+
+/* Leaves the recently changed files, or `all` files, to the next iteration. */
+static void postpone_files(struct list *l, bool all)
+{
+	for (struct seen *s = l->v; s < l->v + l->n; s++) {
+		if (!s->by_tar || !S_ISREG(s->mode) || !(all || s->again))
+			continue;
+		s->by_tar = 0;
+		s->again = 1;
+	}
+}
+
+/*
+ * If a sparse file, such as a core dump, grows while tar reads it, tar writes a map that exceeds the file's
+ * size and cannot be extracted. The archive is then written again with fewer files.
+ */
 static int pack(const char *images, int i, const char *dir, bool frozen, struct list *l,
 		char error[CKPT_ERROR_MAX])
 {
@@ -426,10 +461,11 @@ static int pack(const char *images, int i, const char *dir, bool frozen, struct 
 
 	data_archive(archive, sizeof(archive), images, i);
 	list_path(names, sizeof(names), images, i, "names");
-	err = write_list(names, l, false);
-	if (!err)
-		err = fd < 0 ? fd : data_tar_create(&t, archive, names);
-	unlink(names);
+	err = fd < 0 ? fd : archive_selection(&t, archive, names, l);
+	for (int retry = 0; retry < 2 && !err && t.changed && !data_tar_is_valid(fd, archive); retry++) {
+		postpone_files(l, retry > 0);
+		err = archive_selection(&t, archive, names, l);
+	}
 	snprintf(error, CKPT_ERROR_MAX, "%s", t.why);
 	return err;
 }

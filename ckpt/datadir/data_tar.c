@@ -23,6 +23,8 @@
 #define CHANGED 1      /* tar exit status: a file changed while being read */
 #define ERRORS	2      /* tar exit status: finished with errors */
 #define OWNERS	"--numeric-owner", "--acls", "--xattrs", "--xattrs-include=*"
+/* Size of an archive that has only the end marker. tar itself writes at least 10240 bytes. */
+#define EMPTY_SIZE 1024
 /* tar cannot archive sockets. They are bound again during the restore. */
 #define CREATE "tar", "--create", "--file=-", "--sparse", "--warning=no-file-ignored", OWNERS
 
@@ -161,6 +163,7 @@ static int run(char *const argv[], struct data_tar *t, int in, int out)
 	bool changes;
 
 	t->why[0] = '\0';
+	t->changed = r != 0;
 	if (r == 0)
 		return 0;
 	if (r < 0) {
@@ -188,18 +191,35 @@ int data_tar_create(struct data_tar *t, const char *archive, const char *names)
 	return run(names ? some : all, t, in, out);
 }
 
+int data_tar_create_empty(const char *archive)
+{
+	_close_ int fd = open(archive, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+
+	return fd < 0 || ftruncate(fd, EMPTY_SIZE) < 0 ? -errno : 0;
+}
+
+bool data_tar_is_valid(int dir, const char *archive)
+{
+	char *const argv[] = {"tar", "--list", "--file=-", "--numeric-owner", NULL};
+	_close_ int in = open(archive, O_RDONLY | O_CLOEXEC);
+	struct data_tar t = {.dir = dir, .frozen = true};
+
+	return in >= 0 && run(argv, &t, in, -1) == 0;
+}
+
 int data_tar_extract(struct data_tar *t, const char *archive)
 {
 	char *const argv[] = {"tar",  "--extract", "--file=-", "--same-owner", "--same-permissions",
 			      OWNERS, NULL};
 	_close_ int in = open(archive, O_RDONLY | O_CLOEXEC);
+	struct stat st;
 	int err;
 
-	if (in < 0) {
+	if (in < 0 || fstat(in, &st) < 0) {
 		snprintf(t->why, sizeof(t->why), "%s", strerror(errno));
 		return -errno;
 	}
-	err = run(argv, t, in, -1);
+	err = st.st_size == EMPTY_SIZE ? 0 : run(argv, t, in, -1);
 	unlink(archive);
 	return err;
 }

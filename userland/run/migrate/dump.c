@@ -137,7 +137,8 @@ static json_t *make_dump_order(json_t *args)
 	char parent[16];
 
 	json_object_set(o, "external", json_object_get(args, "external"));
-	if (ckpt_round_memory(migration.dir, migration.rounds)) {
+	/* Iterations shared with the previous checkpoint have memory images even without dirty tracking. */
+	if (migrate_tracks() && ckpt_round_memory(migration.dir, migration.rounds)) {
 		ckpt_round_parent(parent, sizeof(parent), migration.rounds, false);
 		json_object_set_new(o, "parent", json_string(parent));
 	}

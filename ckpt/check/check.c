@@ -32,7 +32,6 @@
 #include "userland/lib/util/grow.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/proto/local_services.h"
-#include "userland/lib/kernel/unix_peer.h"
 
 /* If the refusal was a duplicate, the last entry already has its peer name. */
 void check_set_peer_name(struct check *c, const char *who)
@@ -224,12 +223,17 @@ static void check_pipe(struct check *c, const struct ckpt_fd *f)
 
 /* ---- sockets ---------------------------------------------------------------------------------------- */
 
+static int by_number(const void *a, const void *b)
+{
+	const ino_t *x = a, *y = b;
+
+	return (*x > *y) - (*x < *y);
+}
+
+/* check_peers() has sorted the sockets. */
 static bool is_own_socket(const struct check *c, ino_t inode)
 {
-	for (size_t i = 0; i < c->n_unix; i++)
-		if (c->unix_sockets[i] == inode)
-			return true;
-	return false;
+	return c->n_unix && bsearch(&inode, c->unix_sockets, c->n_unix, sizeof(inode), by_number);
 }
 
 static void collect_unix(void *arg, const struct ckpt_fd *f)
@@ -298,7 +302,8 @@ static void check_unix(struct check *c, const struct ckpt_fd *f, int fd)
 
 	if (type == SOCK_DGRAM && reconnects_by_name(fd, c->parted))
 		return;
-	if (unix_peer(f->st.st_ino, &peer) < 0 || !peer || is_own_socket(c, peer) || check_in_flight(c, peer))
+	peer = unix_pairs_peer(&c->pairs, f->st.st_ino);
+	if (!peer || is_own_socket(c, peer) || check_in_flight(c, peer))
 		return;
 	if (c->parted && can_relay(f, fd))
 		c->refusals = c->parted;
@@ -531,6 +536,7 @@ static void check_maps(struct check *c, pid_t pid)
 json_t *ckpt_check(const pid_t *pids, const uint64_t pipes[3], char *const *data, pid_t root, bool ipc_host,
 		   json_t *parted, json_t *notes)
 {
+	_fds_snapshot_ *snapshot = fds_snapshot(pids);
 	struct check c = {.refusals = json_array(),
 			  .notes = notes,
 			  .pids = pids,
@@ -564,6 +570,7 @@ json_t *ckpt_check(const pid_t *pids, const uint64_t pipes[3], char *const *data
 	}
 	holders_free(&c.own);
 	holders_free(&c.outside);
+	free(c.pairs.list);
 	free(c.unix_sockets);
 	free(c.pipe_ends);
 	free(c.signers);

@@ -70,13 +70,13 @@ bool check_watches(const struct ckpt_fd *f)
 bool check_is_sqlite(const struct ckpt_fd *f)
 {
 	static const char begins[] = "SQLite format 3";
-	char path[64], head[sizeof(begins)] = "";
+	char head[sizeof(begins)] = "";
 	_close_ int fd = -1;
 
-	if (!S_ISREG(f->st.st_mode) || !f->st.st_nlink || fds_mode(f) == O_RDONLY)
+	if (!S_ISREG(f->st.st_mode) || !f->st.st_nlink || f->st.st_size < (off_t)sizeof(head) ||
+	    fds_mode(f) == O_RDONLY)
 		return false;
-	snprintf(path, sizeof(path), "/proc/%d/fd/%d", f->pid, f->fd);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
+	fd = fds_reopen(f);
 	return fd >= 0 && pread(fd, head, sizeof(head), 0) == sizeof(head) &&
 	       memcmp(head, begins, sizeof(head)) == 0;
 }

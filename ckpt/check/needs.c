@@ -301,13 +301,11 @@ static void add_pipe(struct files *fs, const struct ckpt_fd *f)
 
 static bool is_pid_or_lock_file(const struct ckpt_fd *f, char text[PID_MARK_MAX])
 {
-	char path[64];
 	_close_ int fd = -1;
 
 	if (f->st.st_size >= PID_MARK_MAX || !S_ISREG(f->st.st_mode) || !runfiles_place(f->link))
 		return false;
-	snprintf(path, sizeof(path), "/proc/%d/fd/%d", f->pid, f->fd);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
+	fd = fds_reopen(f);
 	return fd >= 0 && pid_mark_read(fd, text) == 0;
 }
 
@@ -350,6 +348,11 @@ static void add_fd(void *arg, const struct ckpt_fd *f)
 	snprintf(name, sizeof(name), "%s", f->link);
 	if (!f->st.st_nlink || check_cut_deleted(name))
 		return;
+	/* The lease blocks the migration. Checking the file on either node would open it and break the lease. */
+	if (fds_has_lease(f)) {
+		json_object_del(fs->list, name);
+		return;
+	}
 	log = creation_attrs(fs, f, flags);
 	if (log)
 		runfiles_each_parent(name, add_dir, fs);
@@ -445,6 +448,7 @@ static void override_remedy(const struct files *fs, const char *path, json_t *fi
 
 static json_t *list(const pid_t *pids, char *const *data, bool addresses)
 {
+	_fds_snapshot_ *snapshot = fds_snapshot(pids);
 	struct files fs = {.list = json_object(),
 			   .data = data,
 			   .addresses = addresses,

@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/kcmp.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,6 +16,7 @@
 
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/grow.h"
 
 static int by_name(const void *a, const void *b)
 {
@@ -38,8 +40,7 @@ bool fds_in(const struct fds_set *set, pid_t inner, int fd)
 	return set && set->n && inner && bsearch(&key, set->names, set->n, sizeof(key), by_name);
 }
 
-/* If `leave_out` is NULL, visits every fd and also reads its link. */
-static void each_fd_of(pid_t pid, bool (*leave_out)(void *arg, int fd),
+static void each_fd_of(pid_t pid, bool links, bool (*leave_out)(void *arg, int fd),
 		       void (*fn)(void *arg, const struct ckpt_fd *f), void *arg)
 {
 	char path[64], link[PATH_MAX];
@@ -56,7 +57,7 @@ static void each_fd_of(pid_t pid, bool (*leave_out)(void *arg, int fd),
 		f.fd = atoi(e->d_name);
 		if (*e->d_name == '.' || (leave_out && leave_out(arg, f.fd)))
 			continue;
-		if (!leave_out)
+		if (links)
 			n = readlinkat(dirfd(d), e->d_name, link, sizeof(link) - 1);
 		if (n < 0 || fstatat(dirfd(d), e->d_name, &f.st, 0) < 0)
 			continue;
@@ -70,13 +71,144 @@ static void each_fd_of(pid_t pid, bool (*leave_out)(void *arg, int fd),
 void fds_each_but(pid_t pid, bool (*leave_out)(void *arg, int fd),
 		  void (*fn)(void *arg, const struct ckpt_fd *f), void *arg)
 {
-	each_fd_of(pid, leave_out, fn, arg);
+	each_fd_of(pid, false, leave_out, fn, arg);
+}
+
+/* ---- snapshots ---- */
+
+struct fds_snapshot {
+	const pid_t *pids;
+	struct ckpt_fd *list; /* owns the links */
+	size_t n, size;	      /* size is in bytes */
+	/* while the snapshot is taken: */
+	pid_t pid, previous; /* previous is 0 if that process has another user */
+	bool *regular;	     /* by fd number: the latest entry is a regular file */
+	size_t n_regular, size_regular;
+};
+
+static struct fds_snapshot *snapshot;
+
+static bool is_inherited(void *arg, int fd)
+{
+	const struct fds_snapshot *s = arg;
+	const struct ckpt_fd f = {.pid = s->pid, .fd = fd};
+
+	if (!s->previous || (size_t)fd >= s->n_regular ||
+	    syscall(SYS_kcmp, s->previous, s->pid, KCMP_FILE, fd, fd) != 0)
+		return false;
+	return !s->regular[fd] || fds_info(&f, "lock: %u") < 0; /* POSIX locks belong to one process */
+}
+
+static void add_to_snapshot(void *arg, const struct ckpt_fd *f)
+{
+	struct fds_snapshot *s = arg;
+	struct ckpt_fd copy = {.pid = f->pid, .fd = f->fd, .link = strdup(f->link), .st = f->st};
+
+	if (!copy.link)
+		abort();
+	s->list = grow(s->list, &s->size, s->n * sizeof(copy), sizeof(copy));
+	s->list[s->n++] = copy;
+	while (s->n_regular <= (size_t)f->fd) {
+		s->regular = grow(s->regular, &s->size_regular, s->n_regular * sizeof(bool), sizeof(bool));
+		s->regular[s->n_regular++] = true;
+	}
+	s->regular[f->fd] = S_ISREG(f->st.st_mode);
+}
+
+struct fds_snapshot *fds_snapshot(const pid_t *pids)
+{
+	struct fds_snapshot *s = snapshot || !pids ? NULL : calloc(1, sizeof(*s));
+	uid_t last = (uid_t)-1;
+
+	if (!s)
+		return NULL;
+	for (s->pids = pids; *pids; pids++) {
+		uid_t user = fds_user(*pids);
+
+		s->previous = user == last ? s->pid : 0;
+		s->pid = *pids;
+		last = user;
+		each_fd_of(s->pid, true, is_inherited, add_to_snapshot, s);
+	}
+	return snapshot = s;
+}
+
+void fds_snapshot_end(struct fds_snapshot **s)
+{
+	if (!*s)
+		return;
+	for (size_t i = 0; i < (*s)->n; i++)
+		free((char *)(*s)->list[i].link);
+	free((*s)->list);
+	free((*s)->regular);
+	free(*s);
+	*s = snapshot = NULL;
+}
+
+static void each_in_snapshot(void (*fn)(void *arg, const struct ckpt_fd *f), void *arg)
+{
+	for (size_t i = 0; i < snapshot->n;) {
+		pid_t pid = snapshot->list[i].pid;
+		_close_ int pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
+
+		for (; i < snapshot->n && snapshot->list[i].pid == pid; i++) {
+			struct ckpt_fd f = snapshot->list[i];
+
+			f.pidfd = &pidfd;
+			fn(arg, &f);
+		}
+	}
 }
 
 void fds_each(const pid_t *pids, void (*fn)(void *arg, const struct ckpt_fd *f), void *arg)
 {
+	if (fds_in_snapshot(pids)) {
+		each_in_snapshot(fn, arg);
+		return;
+	}
 	for (; pids && *pids; pids++)
-		each_fd_of(*pids, NULL, fn, arg);
+		each_fd_of(*pids, true, NULL, fn, arg);
+}
+
+bool fds_in_snapshot(const pid_t *pids)
+{
+	return snapshot && snapshot->pids == pids;
+}
+
+/* ---- one fd or process ---- */
+
+bool fds_has_lease(const struct ckpt_fd *f)
+{
+	char name[32];
+	_procfs_ struct procfs info = {};
+
+	snprintf(name, sizeof(name), "fdinfo/%d", f->fd);
+	info = procfs_open(f->pid, name);
+	while (procfs_next_line(&info))
+		if (strncmp(info.line, "lock:", 5) == 0 && strstr(info.line, "LEASE"))
+			return true;
+	return false;
+}
+
+int fds_reopen(const struct ckpt_fd *f)
+{
+	char path[64];
+	_close_ int at = -1;
+	struct stat st;
+	int fd;
+
+	if (fds_has_lease(f))
+		return -EWOULDBLOCK;
+	snprintf(path, sizeof(path), "/proc/%d/fd/%d", f->pid, f->fd);
+	at = open(path, O_PATH | O_CLOEXEC);
+	/* The fd may refer to another file by now, and opening a FIFO or a device has side effects. */
+	if (at < 0 || fstat(at, &st) < 0 || st.st_ino != f->st.st_ino || st.st_dev != f->st.st_dev)
+		return -ESTALE;
+	snprintf(path, sizeof(path), "/proc/self/fd/%d", at);
+	fd = open(path, O_RDONLY | O_NONBLOCK | O_NOATIME | O_CLOEXEC);
+	if (fd < 0 && errno == EPERM)
+		fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+	return fd < 0 ? -errno : fd;
 }
 
 int fds_get(const struct ckpt_fd *f)

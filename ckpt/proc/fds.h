@@ -36,6 +36,17 @@ bool fds_in(const struct fds_set *set, pid_t inner, int fd);
 /* Calls fn for each open file of each process. Processes that exit in the meantime are skipped. */
 void fds_each(const pid_t *pids, void (*fn)(void *arg, const struct ckpt_fd *f), void *arg);
 /*
+ * A check iterates over the same processes many times, and forked workers may share hundreds of files. While
+ * a snapshot of `pids` exists, fds_each() with this very pointer reads nothing from /proc. It also skips an fd
+ * that the preceding process has under the same number and user, unless it holds a file lock.
+ *
+ * If there already is a snapshot, fds_snapshot() returns NULL, which fds_snapshot_end() ignores.
+ */
+struct fds_snapshot *fds_snapshot(const pid_t *pids);
+void fds_snapshot_end(struct fds_snapshot **s);
+bool fds_in_snapshot(const pid_t *pids);
+#define _fds_snapshot_ __attribute__((cleanup(fds_snapshot_end))) struct fds_snapshot
+/*
  * Like fds_each() for one process, but does not read the links. An fd for which leave_out() returns true is
  * skipped before it is examined.
  */
@@ -43,6 +54,10 @@ void fds_each_but(pid_t pid, bool (*leave_out)(void *arg, int fd),
 		  void (*fn)(void *arg, const struct ckpt_fd *f), void *arg);
 /* Duplicates the process's fd into this process. Returns the new fd, which the caller closes, or -errno. */
 int fds_get(const struct ckpt_fd *f);
+/* Returns true if the process holds a lease on the file. Opening the file would signal that process. */
+bool fds_has_lease(const struct ckpt_fd *f);
+/* Opens a regular file for reading, unless that would break a lease. Returns the new fd or -errno. */
+int fds_reopen(const struct ckpt_fd *f);
 /* Returns the PID of a process in its own namespace, or 0 if it has exited. */
 pid_t fds_inner_pid(pid_t pid);
 /* Also stores the process group and session, which are 0 if they lie outside that namespace. */

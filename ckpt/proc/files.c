@@ -34,6 +34,11 @@ static int open_in_proc(pid_t pid, const char *name)
 	return open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 }
 
+static bool is_file(const struct stat *st)
+{
+	return S_ISREG(st->st_mode) || S_ISDIR(st->st_mode) || S_ISFIFO(st->st_mode);
+}
+
 static void visit_link(const struct walk *w, int dir, const char *link, int fd)
 {
 	char name[PATH_MAX];
@@ -43,7 +48,7 @@ static void visit_link(const struct walk *w, int dir, const char *link, int fd)
 	if (n <= 0 || name[0] != '/' || fstatat(dir, link, &f.st, 0) < 0)
 		return;
 	name[n] = '\0';
-	if (S_ISREG(f.st.st_mode) || S_ISDIR(f.st.st_mode) || S_ISFIFO(f.st.st_mode))
+	if (is_file(&f.st))
 		w->fn(w->arg, &f);
 }
 
@@ -77,15 +82,34 @@ static void visit_maps(const struct walk *w)
 	}
 }
 
+static void visit_known_fd(void *arg, const struct ckpt_fd *fd)
+{
+	struct walk *w = arg;
+	struct ckpt_file f = {.pid = fd->pid, .fd = fd->fd, .name = fd->link, .st = fd->st};
+
+	if (*f.name != '/' || !is_file(&f.st))
+		return;
+	if (w->pid != f.pid)
+		w->user = fds_user(f.pid);
+	w->pid = f.pid;
+	f.user = w->user;
+	w->fn(w->arg, &f);
+}
+
 void files_each(const pid_t *pids, void (*fn)(void *arg, const struct ckpt_file *f), void *arg)
 {
+	bool known = fds_in_snapshot(pids);
+
+	if (known)
+		fds_each(pids, visit_known_fd, &(struct walk){.fn = fn, .arg = arg});
 	for (; pids && *pids; pids++) {
 		struct walk w = {fn, arg, *pids, fds_user(*pids)};
 		_close_ int dir = open_in_proc(*pids, "");
 
 		visit_link(&w, dir, "cwd", -1);
 		visit_link(&w, dir, "root", -1);
-		visit_fds(&w);
+		if (!known)
+			visit_fds(&w);
 		visit_maps(&w);
 	}
 }

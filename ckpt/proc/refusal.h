@@ -11,6 +11,7 @@
 #include "ckpt/proc/files.h"
 #include "ckpt/proc/inode_owners.h"
 #include "ckpt/proc/peers.h"
+#include "ckpt/proc/unix_pairs.h"
 
 struct check_pipe {
 	dev_t dev;
@@ -33,6 +34,7 @@ struct check {
 	ino_t *signers;			    /* sockets on this node that use TCP MD5 signatures */
 	size_t n_signers, room_signers;	    /* room is in bytes */
 	struct peers peers;		    /* all TCP and UDP sockets on this node */
+	struct unix_pairs pairs;	    /* all connected UNIX sockets on this node */
 	struct holders own, outside;	    /* processes that hold each socket and pipe */
 	int sent; /* number of fds in unread SCM_RIGHTS messages; valid if sent_known */
 	bool sent_known;

@@ -9,6 +9,7 @@
 #include "ckpt/datadir/data.h"
 #include "ckpt/job.h"
 #include "ckpt/memory/memory.h"
+#include "ckpt/proc/fds.h"
 #include "ckpt/refusals.h"
 #include "ckpt/sockets/sockets.h"
 #include "userland/lib/util/cleanup.h"
@@ -23,9 +24,9 @@
 #define SCAN_INTERVAL_US 20000
 
 /* Scans for blockers once. With `without_init`, ssi-init is excluded if the program is its only child. */
-static json_t *scan_blockers(bool without_init, json_t *parted, json_t *notes, bool checkpoint)
+static json_t *scan_blockers(const pid_t *pids, bool without_init, json_t *parted, json_t *notes,
+			     bool checkpoint)
 {
-	_free_ pid_t *pids = space_pids(&run.space);
 	uint64_t pipes[3];
 	pid_t root;
 
@@ -65,15 +66,16 @@ static void set_checkpoint_remedies(json_t *refusals)
 				    json_string("make the application close it first; or " CHECK_TOGETHER));
 }
 
-static json_t *lasting_blockers(bool without_init, json_t *parted, json_t *notes, bool checkpoint)
+/* Removes the refusals of the first scan that a later scan does not repeat. */
+static void keep_lasting(json_t *refusals, bool without_init, json_t *parted, bool checkpoint)
 {
-	json_t *refusals = scan_blockers(without_init, parted, notes, checkpoint);
-
 	for (int i = 1; i < SCAN_COUNT && json_array_size(refusals); i++) {
+		_free_ pid_t *pids = NULL;
 		json_t *again;
 
 		usleep(SCAN_INTERVAL_US);
-		again = scan_blockers(without_init, parted, NULL, checkpoint);
+		pids = space_pids(&run.space);
+		again = scan_blockers(pids, without_init, parted, NULL, checkpoint);
 		for (size_t k = json_array_size(refusals); k--;)
 			if (!refused_in(again, json_array_get(refusals, k)))
 				json_array_remove(refusals, k);
@@ -81,12 +83,15 @@ static json_t *lasting_blockers(bool without_init, json_t *parted, json_t *notes
 	}
 	if (checkpoint)
 		set_checkpoint_remedies(refusals);
-	return refusals;
 }
 
 json_t *migrate_refusals(bool without_init, json_t *parted, bool checkpoint)
 {
-	return lasting_blockers(without_init, parted, NULL, checkpoint);
+	_free_ pid_t *pids = space_pids(&run.space);
+	json_t *refusals = scan_blockers(pids, without_init, parted, NULL, checkpoint);
+
+	keep_lasting(refusals, without_init, parted, checkpoint);
+	return refusals;
 }
 
 static int migrate_conns(char why[CKPT_ERROR_MAX])
@@ -102,11 +107,11 @@ static int migrate_conns(char why[CKPT_ERROR_MAX])
 	return format;
 }
 
-/* Lists the files that the target node needs, except for FIFOs that ssi-streams will proxy. */
-static json_t *needed_files(const pid_t *pids, json_t *parted)
+/* The target node does not need the FIFOs that ssi-streams will proxy. */
+static void omit_proxied(json_t *files, json_t *parted)
 {
-	json_t *files = ckpt_files(pids, ckpt_data_real(run.opts.data)), *entry;
 	char key[PATH_MAX + 1];
+	json_t *entry;
 	size_t i;
 
 	json_array_foreach(parted, i, entry)
@@ -114,37 +119,43 @@ static json_t *needed_files(const pid_t *pids, json_t *parted)
 		snprintf(key, sizeof(key), "|%s", json_string_value(json_object_get(entry, "path")));
 		json_object_del(files, key);
 	}
-	return files;
+}
+
+/* Returns the fields of the reply that come from the open files, which are read only once for all of them. */
+static json_t *inspect_files(const pid_t *pids, json_t *parted, bool with_notes, bool checkpoint)
+{
+	_fds_snapshot_ *snapshot = fds_snapshot(pids);
+	json_t *notes = with_notes ? ckpt_notes(pids) : NULL;
+	json_t *refusals = scan_blockers(pids, true, parted, notes, checkpoint);
+
+	return json_pack("{so so so*}", "refusals", refusals, "files",
+			 ckpt_files(pids, ckpt_data_real(run.opts.data)), "notes", notes);
+}
+
+static json_t *inspect(json_t *args)
+{
+	json_t *parted = json_is_true(json_object_get(args, "streams")) ? json_array() : NULL, *reply;
+	bool checkpoint = !json_object_get(args, "streams"); /* only a migration has this field */
+	char why[CKPT_ERROR_MAX] = "";
+	int conns = migrate_conns(why);
+	_free_ pid_t *pids = space_pids(&run.space);
+
+	reply = inspect_files(pids, parted, json_is_true(json_object_get(args, "notes")), checkpoint);
+	keep_lasting(json_object_get(reply, "refusals"), true, parted, checkpoint);
+	omit_proxied(json_object_get(reply, "files"), parted);
+	json_object_update_new(reply, json_pack("{so sI sb si ss si so*}", "cpu", migrate_cpu(), "memory",
+						(json_int_t)ckpt_memory(pids), "tracks", migrate_tracks(),
+						"conns", conns, "conns_why", why, "notices",
+						(int)notice_count(), "parted", parted));
+	return reply;
 }
 
 void migrate_check(struct supervisor_request rq, json_t *args, int fd)
 {
-	_free_ pid_t *pids = NULL;
-	json_t *parted = json_is_true(json_object_get(args, "streams")) ? json_array() : NULL;
-	char why[CKPT_ERROR_MAX] = "";
-	json_t *refusals, *notes;
-	int conns;
-
 	(void)fd;
-	if (migrate_lazy_waits(rq)) {
-		json_decref(parted);
-		return;
-	}
-	pids = space_pids(&run.space);
-	conns = migrate_conns(why);
-	notes = json_is_true(json_object_get(args, "notes")) ? ckpt_notes(pids) : NULL;
-	/* A check for a checkpoint has no "streams" field. */
-	refusals = lasting_blockers(true, parted, notes, !json_object_get(args, "streams"));
 	if (run.state != RUN_RUNNING)
 		supervisor_error(rq, NULL, "the application is not running on this node; its state is %s",
 				 run_state_name(run.state));
-	else
-		supervisor_ok(rq, json_pack("{so so so sI sb si ss si sO* sO*}", "refusals",
-					    json_incref(refusals), "files", needed_files(pids, parted), "cpu",
-					    migrate_cpu(), "memory", (json_int_t)ckpt_memory(pids), "tracks",
-					    migrate_tracks(), "conns", conns, "conns_why", why, "notices",
-					    (int)notice_count(), "notes", notes, "parted", parted));
-	json_decref(refusals);
-	json_decref(notes);
-	json_decref(parted);
+	else if (!migrate_lazy_waits(rq, args))
+		supervisor_ok(rq, inspect(args));
 }

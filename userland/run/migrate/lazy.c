@@ -17,27 +17,33 @@
 #define WAITING_MAX   8
 #define CHECK_WAIT_MS 50000 /* slightly below netd's request timeout */
 
+struct deferred_check {
+	struct supervisor_request rq;
+	json_t *args;
+};
+
 static struct {
 	struct worker server;
 	bool left_us;	    /* the page server now owns the images */
 	char dir[PATH_MAX]; /* image directory of the page server */
-	struct supervisor_request waiting[WAITING_MAX];
+	struct deferred_check waiting[WAITING_MAX];
 	int n;
 } lazy;
 
 /* Runs the deferred `check` requests, or fails them if the restore is still in progress. */
 static void answer_deferred(void)
 {
-	struct supervisor_request waiting[WAITING_MAX];
+	struct deferred_check waiting[WAITING_MAX];
 	int n = lazy.n;
 
 	memcpy(waiting, lazy.waiting, sizeof(waiting));
 	lazy.n = 0;
 	for (int i = 0; i < n; i++) {
 		if (lazy.server.busy)
-			supervisor_error(waiting[i], "try again in a moment", MIGRATE_LAZY_LEFT);
+			supervisor_error(waiting[i].rq, "try again in a moment", MIGRATE_LAZY_LEFT);
 		else
-			migrate_check(waiting[i], NULL, -1);
+			migrate_check(waiting[i].rq, waiting[i].args, -1);
+		json_decref(waiting[i].args);
 	}
 }
 
@@ -52,13 +58,13 @@ bool migrate_lazy_active(void)
 	return lazy.server.busy;
 }
 
-bool migrate_lazy_waits(struct supervisor_request rq)
+bool migrate_lazy_waits(struct supervisor_request rq, json_t *args)
 {
 	static struct timer timer = {.fn = on_wait_timeout};
 
 	if (!lazy.server.busy || run.state != RUN_RUNNING || lazy.n == WAITING_MAX)
 		return false;
-	lazy.waiting[lazy.n++] = rq;
+	lazy.waiting[lazy.n++] = (struct deferred_check){rq, json_incref(args)};
 	if (lazy.n == 1)
 		loop_timer(&timer, CHECK_WAIT_MS);
 	return true;

@@ -311,7 +311,7 @@ void migrate_lazy_start(uint64_t memory);
 bool migrate_lazy_active(void);
 void migrate_lazy_runs(void);
 void migrate_lazy_stop(void);
-bool migrate_lazy_waits(struct supervisor_request rq);
+bool migrate_lazy_waits(struct supervisor_request rq, json_t *args);
 
 /* ---- criu_worker.c ---- */
 

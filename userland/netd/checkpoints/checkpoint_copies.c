@@ -9,6 +9,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/apps/app_cgroup.h"
+#include "userland/netd/moves/move_contents.h"
 
 /* ---- before the freeze: list the files ---- */
 
@@ -21,7 +22,9 @@ static int read_program(void *arg)
 
 	app_cgroup_path(c->app, cgroup);
 	program_files_read(cgroup, NETD_FILES_DIR, &c->program);
+	program_files_add_loader_cache(&c->program, NETD_FILES_DIR);
 	json_array_foreach(c->data, i, dir) program_files_exclude(&c->program, json_string_value(dir));
+	move_contents_digest(c->contents, &c->program);
 	return program_files_digest(&c->program);
 }
 
@@ -30,10 +33,21 @@ static bool start_file_scan(void *arg)
 	struct checkpoint *c = arg;
 
 	c->data = json_deep_copy(json_object_get(supervisor_hello(checkpoint_supervisor(c)), "data"));
+	c->contents = move_contents_select(json_object_get(c->checked, "files"));
 	return steps_work(&c->steps, read_program, c);
 }
 
+static bool on_files_scanned(void *arg, json_t *answer)
+{
+	struct checkpoint *c = arg;
+
+	(void)answer;
+	json_object_update(json_object_get(c->checked, "files"), c->contents);
+	return true;
+}
+
 const struct step checkpoint_program = {.begin = start_file_scan,
+					.done = on_files_scanned,
 					.what = "cannot read the application's executables and libraries"};
 
 /* ---- copy the files next to the images ---- */

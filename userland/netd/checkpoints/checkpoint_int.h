@@ -39,6 +39,7 @@ struct checkpoint {
 	json_t *about;		      /* for the manifest */
 	json_t *data;		      /* copy of the --data directory list for a worker thread */
 	struct program_files program; /* executables and libraries */
+	json_t *contents;	      /* the other read-only files; see move_contents.h */
 	json_t *copies;		      /* their manifest entries */
 	uint64_t copied;	      /* bytes of those files copied */
 	json_int_t bytes;

@@ -35,6 +35,7 @@ static void finish_checkpoint(struct checkpoint *c, json_t *answer)
 	json_decref(c->checked);
 	json_decref(c->shared);
 	json_decref(c->about);
+	json_decref(c->contents);
 	json_decref(c->copies);
 	json_decref(c->data);
 	program_files_free(&c->program);

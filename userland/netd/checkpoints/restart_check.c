@@ -72,11 +72,12 @@ const struct step restart_read = {.begin = examine, .done = examined};
 
 /* ---- requirements of the processes ---- */
 
-static void on_check_done(void *arg, json_t *refusals, json_t *program)
+static void on_check_done(void *arg, json_t *refusals, json_t *notes, json_t *program)
 {
 	struct restart *r = arg;
 
 	r->program = json_incref(program);
+	r->notes = json_incref(notes);
 	steps_answer(&r->steps, 0, refusals, NULL);
 }
 

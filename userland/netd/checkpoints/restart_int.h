@@ -26,6 +26,7 @@ struct restart {
 	 * local paths of the executables and libraries (move_program_locate()); NULL if the manifest lists
 	 * none
 	 */
+	json_t *notes; /* differences on this node that do not block the restore */
 	json_t *program;
 	char app[APP_NAME_MAX]; /* "" until the manifest has been read */
 	enum restart_state state;

@@ -50,6 +50,7 @@ static void finish_restore(struct restart *r, json_t *answer)
 	claims_recheck_app(r->netd->claims, r->app);
 	peer_call_answer(r->call, answer);
 	json_decref(r->dir.manifest);
+	json_decref(r->notes);
 	json_decref(r->program);
 	free(r);
 }
@@ -63,6 +64,7 @@ void restart_done(void *arg)
 				   member_self_name(r->netd->member), "dir", r->dir.path, "version",
 				   (int)r->dir.version, "pid", (int)r->pid, "bytes", r->dir.bytes);
 
+	json_object_set_new(answer, "notes", json_incref(r->notes) ?: json_array());
 	if (r->connections)
 		json_object_set_new(answer, "connections", json_integer(r->renewed));
 	datapath_hold_release(r->netd->datapath, r->app);

@@ -194,6 +194,7 @@ static bool on_target_checked(void *arg, json_t *answer)
 		add_target_refusal(s, json_object_get(r, "reason"), json_object_get(r, "path"),
 				   json_object_get(r, "remedy"));
 	}
+	json_array_extend(json_object_get(s->checked, "notes"), json_object_get(answer, "notes"));
 	if (json_is_true(json_object_get(answer, "streams")))
 		/* true even if the list is still empty */
 		s->streams = json_object_get(s->checked, "parted");

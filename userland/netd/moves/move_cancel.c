@@ -45,7 +45,7 @@ static void peer_cancel(void *arg, uint32_t from, json_t *request, struct peer_c
 		return;
 	}
 	s = move_source_find(n, app);
-	if (!s || s->how == MOVE_DRY_RUN) {
+	if (!s) {
 		bool waited = move_retry_cancel(app);
 
 		peer_call_answer(call, cancel_outcome(n, app, waited));
@@ -54,7 +54,7 @@ static void peer_cancel(void *arg, uint32_t from, json_t *request, struct peer_c
 						    "the migration is already being cancelled"));
 	} else {
 		s->cancel = call;
-		move_source_fail(s, "the migration was cancelled");
+		move_source_fail(s, "the %s was cancelled", s->how == MOVE_DRY_RUN ? "dry run" : "migration");
 	}
 }
 

@@ -20,6 +20,7 @@
 
 #include "move.h"
 #include "move_groups.h"
+#include "move_locks.h"
 #include "userland/netd/moves/program/move_program.h"
 #include "move_service.h"
 #include "userland/lib/util/cleanup.h"
@@ -230,7 +231,8 @@ void move_check_data(json_t *refusals, const char *dir, const char *app, bool th
 
 struct check_job {
 	uv_work_t work;
-	json_t *cpu, *files, *data, *program, *there, *refusals; /* private copies for the worker thread */
+	json_t *cpu, *files, *data, *program, *there, *refusals,
+		*notes; /* private copies for the worker thread */
 	char app[APP_NAME_MAX];
 	bool data_there;
 	move_check_fn *done;
@@ -248,8 +250,11 @@ static void check_work(uv_work_t *work)
 		check_cpu(job->refusals, job->cpu);
 	if (job->program)
 		job->there = move_program_locate(job->program, job->files, job->refusals);
+	move_locks_skip_leased(job->files, job->notes);
 	json_object_foreach(job->files, path, file)
 	{
+		if (*path == '/')
+			move_check_content(job->refusals, job->notes, path, file);
 		if (strlen(path) < PATH_MAX && strchr("/|=", *path))
 			move_check_file(job->refusals, job->files, job->app, path, file);
 		else if (*path == ':')
@@ -271,13 +276,14 @@ static void on_check_done(uv_work_t *work, int status)
 
 	(void)status;
 	checks--;
-	job->done(job->arg, job->refusals, job->there);
+	job->done(job->arg, job->refusals, job->notes, job->there);
 	json_decref(job->cpu);
 	json_decref(job->files);
 	json_decref(job->data);
 	json_decref(job->program);
 	json_decref(job->there);
 	json_decref(job->refusals);
+	json_decref(job->notes);
 	free(job);
 }
 
@@ -322,6 +328,7 @@ void move_check(struct netd *n, const struct move_needs *needs, move_check_fn *d
 		snprintf(job->app, sizeof(job->app), "%s",
 			 json_string_value(json_object_get(needs->desc, "name")) ?: "");
 		job->refusals = json_array();
+		job->notes = json_array();
 		if (uv_queue_work(n->loop, &job->work, check_work, on_check_done) == 0)
 			return;
 		on_check_done(&job->work, 0);
@@ -331,7 +338,7 @@ void move_check(struct netd *n, const struct move_needs *needs, move_check_fn *d
 	move_refuse(busy, "",
 		    "try again; if that does not help, check the target node for a hung file system",
 		    "too many checks are in progress on the target node");
-	done(arg, busy, NULL);
+	done(arg, busy, NULL, NULL);
 	json_decref(busy);
 }
 

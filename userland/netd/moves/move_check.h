@@ -32,9 +32,9 @@ struct move_needs {
 
 /*
  * Check `needs` (borrowed) in a worker thread, because files may be on a slow network file system. `done`
- * receives an array of refusals and the result of move_program_locate(), both borrowed.
+ * receives the refusals, the notes in the same format, and the result of move_program_locate(), all borrowed.
  */
-typedef void move_check_fn(void *arg, json_t *refusals, json_t *program);
+typedef void move_check_fn(void *arg, json_t *refusals, json_t *notes, json_t *program);
 void move_check(struct netd *n, const struct move_needs *needs, move_check_fn *done, void *arg);
 
 /*
@@ -43,7 +43,7 @@ void move_check(struct netd *n, const struct move_needs *needs, move_check_fn *d
  */
 void move_omit_init(json_t *files);
 
-/* Append a refusal to the list. For use by the individual checks. */
+/* Append a refusal or a note to the list. For use by the individual checks. */
 void move_refuse(json_t *list, const char *path, const char *remedy, const char *reason);
 /*
  * Check a --data directory of `app`. If `there` is true, the directory must already be on this node;
@@ -55,6 +55,8 @@ void move_check_data(json_t *refusals, const char *dir, const char *app, bool th
  * key in that list.
  */
 void move_check_file(json_t *refusals, json_t *files, const char *app, const char *key, json_t *file);
+/* move_check_files.c: compare the content of a read-only file of the right size; see move_contents.h. */
+void move_check_content(json_t *refusals, json_t *notes, const char *path, json_t *file);
 
 /* Combine an array of refusals into one error: {"error","code","remedy"}. */
 enum move_checked_for { FOR_MIGRATION, FOR_CHECKPOINT, FOR_RESTORE };

@@ -14,6 +14,7 @@
 #include <sys/stat.h>
 
 #include "move_check.h"
+#include "move_contents.h"
 #include "move_locks.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/appfiles/data_dirs.h"
@@ -219,6 +220,27 @@ static void check_file(json_t *refusals, json_t *files, const char *path, json_t
 			 "a file that the application uses is missing on the target node: %s", strerror(err));
 		move_refuse(refusals, path, remedy, reason);
 	}
+}
+
+/*
+ * Other code at the same addresses would crash the program, and CRIU would refuse it after the freeze. Data
+ * files often differ by design, such as a node's name service cache.
+ */
+void move_check_content(json_t *refusals, json_t *notes, const char *path, json_t *file)
+{
+	struct stat st;
+
+	if (!json_object_get(file, "digest") || stat(path, &st) < 0 ||
+	    st.st_size != json_integer_value(json_object_get(file, "size")) ||
+	    !move_contents_differ(path, file, &st))
+		return;
+	if (json_is_true(json_object_get(file, "elf")))
+		move_refuse(refusals, path, "copy the file that the application uses to the target node",
+			    "this executable or library differs on the target node");
+	else
+		move_refuse(notes, path,
+			    "copy the file to the target node if the application depends on its content",
+			    "this open file has other content on the target node");
 }
 
 /* ---- named pipes and sockets ------------------------------------------------------------------------ */

@@ -2,8 +2,10 @@
 /* Detects file locks that would block a restore on this node. */
 #include "move_locks.h"
 
+#include <stdio.h>
 #include <sys/stat.h>
 
+#include "move_check.h"
 #include "userland/lib/appfiles/file_lock.h"
 
 /* True if one of the locks conflicts with an existing lock. */
@@ -43,4 +45,52 @@ const char *move_locks_refuse(const char *path, json_t *file, const char **remed
 		      "could not acquire the lock"
 		    : "the application has locked this file, and another program holds a lock on it on the "
 		      "target node";
+}
+
+/* ---- leases ---- */
+
+/* Returns the leased files as a set of inode numbers. The device in /proc/locks may differ from st_dev. */
+static json_t *leased_inodes(void)
+{
+	FILE *f = fopen("/proc/locks", "re");
+	json_t *inodes = json_object();
+	char line[256], inode[24];
+
+	while (f && fgets(line, sizeof(line), f))
+		if (sscanf(line, "%*d: LEASE %*s %*s %*d %*x:%*x:%23[0-9]", inode) == 1)
+			json_object_set_new(inodes, inode, json_true());
+	if (f)
+		fclose(f);
+	return inodes;
+}
+
+/* True if the file must be opened to test its locks, its digest or the PID that it contains. */
+static bool check_opens(json_t *file)
+{
+	return json_object_get(file, "locks") || json_object_get(file, "digest") ||
+	       json_array_get(json_object_get(file, "log"), 3);
+}
+
+void move_locks_skip_leased(json_t *files, json_t *notes)
+{
+	json_t *leased = NULL, *file;
+	const char *path;
+	char inode[24];
+	struct stat st;
+	void *next;
+
+	json_object_foreach_safe(files, next, path, file)
+	{
+		if (*path != '/' || !check_opens(file) || stat(path, &st) < 0 || !S_ISREG(st.st_mode))
+			continue;
+		leased = leased ?: leased_inodes();
+		snprintf(inode, sizeof(inode), "%llu", (unsigned long long)st.st_ino);
+		if (!json_object_get(leased, inode))
+			continue;
+		move_refuse(notes, path, "make that program close the file if the migration fails",
+			    "this file was not checked, because a program on the target node holds a lease "
+			    "on it");
+		json_object_del(files, path);
+	}
+	json_decref(leased);
 }

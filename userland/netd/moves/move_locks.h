@@ -15,5 +15,10 @@ void move_locks_ended(json_t *files);
  * NULL. May block on a network file system.
  */
 const char *move_locks_refuse(const char *path, json_t *file, const char **remedy);
+/*
+ * Removes the files from a ckpt_files() list whose check would break another program's lease, and adds a note
+ * for each.
+ */
+void move_locks_skip_leased(json_t *files, json_t *notes);
 
 #endif

@@ -63,13 +63,14 @@ struct prepare_check {
 	bool groups, streams;
 };
 
-static void prepare_checked(void *arg, json_t *refusals, json_t *program)
+static void prepare_checked(void *arg, json_t *refusals, json_t *notes, json_t *program)
 {
 	struct prepare_check *check = arg;
 
-	peer_call_answer(check->call, json_pack("{sO si sb sb sO*}", "refusals", refusals, "conns",
-						move_conns_reads(check->netd), "groups", check->groups,
-						"streams", check->streams, "program", program));
+	peer_call_answer(check->call,
+			 json_pack("{sO sO* si sb sb sO*}", "refusals", refusals, "notes", notes, "conns",
+				   move_conns_reads(check->netd), "groups", check->groups, "streams",
+				   check->streams, "program", program));
 	free(check);
 }
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The `migrate` and `moves` commands, and dispatch of changes in the `moves` table. */
+/* The `migrate` command, and dispatch of changes in the `moves` table. */
 #include "moves.h"
 
 #include <arpa/inet.h>
@@ -10,6 +10,7 @@
 
 #include "move.h"
 #include "move_images.h"
+#include "move_list.h"
 #include "userland/netd/moves/program/program_sweep.h"
 #include "userland/netd/moves/program/warmup.h"
 #include "userland/netd/datapath/datapath.h"
@@ -26,27 +27,13 @@ struct move_watch {
 	char app[APP_NAME_MAX];
 };
 
-static const char *const step_names[8] = {"?", "prepared", "image-complete", "flipped", "aborted", "?",
-					  "?", "?"};
-
-static json_t *move_json(struct netd *n, const char *app, const struct move_value *m)
-{
-	json_t *o = json_pack("{s:s s:s s:s s:s s:s}", "app", app, "step", step_names[m->step & 7], "from",
-			      member_name(n->member, m->src), "to", member_name(n->member, m->dst), "reason",
-			      m->reason);
-
-	ctl_time_set(o, "since", m->since_ms);
-	json_object_set_new(o, "round", json_integer(m->round));
-	return o;
-}
-
 /* Build a progress event for clients that wait for the migration. */
 static json_t *move_progress(const struct move_value *m)
 {
 	char round[16];
 
 	if (m->step != MOVE_PREPARED || !m->round)
-		return json_pack("{ss ss}", "what", "move", "step", step_names[m->step & 7]);
+		return json_pack("{ss ss}", "what", "move", "step", move_step_name(m->step));
 	snprintf(round, sizeof(round), "round %u", m->round);
 	return json_pack("{ss ss sI}", "what", "move", "step", round, "bytes",
 			 (json_int_t)m->round_mib << 20);
@@ -61,7 +48,7 @@ static void move_changed(void *arg, const struct kddm_object *obj)
 
 	objects_name(obj, app);
 	object_read(obj, &m, sizeof(m));
-	ctl_publish(n->ctl, "move", move_json(n, app, &m));
+	ctl_publish(n->ctl, "move", move_list_entry(n, app, &m));
 	for (struct move_watch *w = n->moves->watches; w; w = w->next)
 		if (strcmp(w->app, app) == 0)
 			ctl_event(w->request, move_progress(&m));
@@ -165,25 +152,6 @@ static const struct kddm_linker move_linker = {
 };
 
 /* ---- commands ---------------------------------------------------------------------- */
-
-static void ctl_moves(void *arg, struct ctl_request *r, json_t *args)
-{
-	struct netd *n = arg;
-	const struct kddm_object *obj;
-	json_t *list = json_array();
-
-	(void)args;
-	kddm_for_each(n->sets.moves, obj)
-	{
-		char app[APP_NAME_MAX];
-		struct move_value m;
-
-		objects_name(obj, app);
-		object_read(obj, &m, sizeof(m));
-		json_array_append_new(list, move_json(n, app, &m));
-	}
-	ctl_ok(r, list);
-}
 
 /*
  * Find an application by the PID of its first process (as in `netctl apps`) or of a listener (as in `netctl
@@ -418,7 +386,6 @@ int moves_start(struct netd *n)
 		return -ENOMEM;
 	m->netd = n;
 	n->moves = m;
-	ctl_register(n->ctl, "moves", CTL_MEMBER, ctl_moves, n);
 	ctl_register(n->ctl, "migrate", CTL_ROOT | CTL_QUORUM, ctl_migrate, n);
 	err = peer_handle(n->peers, "move-run", peer_move_run, n);
 	if (!err)
@@ -427,6 +394,8 @@ int moves_start(struct netd *n)
 		err = move_stdio_start(n);
 	if (!err)
 		err = move_cancel_start(n);
+	if (!err)
+		err = move_list_start(n);
 	if (!err)
 		err = kddm_link(n->sets.moves, &move_linker, n);
 	move_images_mount();

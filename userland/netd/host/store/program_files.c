@@ -9,10 +9,12 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/kcmp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/sysmacros.h>
 #include <time.h>
 #include <unistd.h>
@@ -38,9 +40,9 @@ struct written {
 struct reader {
 	struct program_files *out;
 	const char *store;
-	struct written *written; /* files that some process can write to */
-	size_t n_written, room;	 /* `room` is in bytes */
-	int pid;
+	struct written *written;    /* files that some process can write to */
+	size_t n_written, room;	    /* `room` is in bytes */
+	int pid, previous;	    /* the process being scanned, and the one before it or 0 */
 	uint64_t first_ms, last_ms; /* start times of the oldest and the newest process */
 };
 
@@ -53,7 +55,7 @@ static bool is_packaged(const char *path)
 	for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++)
 		if (strncmp(path, places[i], strlen(places[i])) == 0)
 			return true;
-	return false;
+	return strncmp(path, PROGRAM_LOADER_CACHE, strlen(PROGRAM_LOADER_CACHE)) == 0;
 }
 
 /* Returns true if only root can change the file's content or replace it. */
@@ -217,19 +219,27 @@ static void scan_maps(struct reader *r)
 	}
 }
 
+/* A leased file counts as written, because computing its digest would break the lease. */
 static bool reads_only(int pid, const char *fd)
 {
-	char path[64], line[64];
+	_procfs_ struct procfs info = {};
 	unsigned int flags = O_RDWR;
-	FILE *f;
+	char name[32];
 
-	snprintf(path, sizeof(path), "/proc/%d/fdinfo/%.16s", pid, fd);
-	f = fopen(path, "re");
-	while (f && fgets(line, sizeof(line), f) && sscanf(line, "flags: %o", &flags) != 1)
-		;
-	if (f)
-		fclose(f);
+	snprintf(name, sizeof(name), "fdinfo/%.16s", fd);
+	info = procfs_open(pid, name);
+	while (procfs_next_line(&info))
+		if (sscanf(info.line, "flags: %o", &flags) != 1 && strstr(info.line, " LEASE "))
+			return false;
 	return (flags & O_ACCMODE) == O_RDONLY;
+}
+
+/* Forked workers share most of their files, and this test is much cheaper than reading the link. */
+static bool is_inherited(const struct reader *r, const char *name)
+{
+	int fd = atoi(name);
+
+	return r->previous && syscall(SYS_kcmp, r->previous, r->pid, KCMP_FILE, fd, fd) == 0;
 }
 
 static void scan_fds(struct reader *r)
@@ -241,7 +251,9 @@ static void scan_fds(struct reader *r)
 	snprintf(path, sizeof(path), "/proc/%d/fd", r->pid);
 	dir = opendir(path);
 	while (dir && (e = readdir(dir))) {
-		ssize_t n = readlinkat(dirfd(dir), e->d_name, name, sizeof(name) - 1);
+		ssize_t n = is_inherited(r, e->d_name)
+				    ? 0
+				    : readlinkat(dirfd(dir), e->d_name, name, sizeof(name) - 1);
 
 		if (n <= 0 || *name != '/')
 			continue;
@@ -310,6 +322,7 @@ static void read_group(struct reader *r, const char *cgroup, int depth)
 		note_start_time(r);
 		scan_maps(r);
 		scan_fds(r);
+		r->previous = r->pid;
 	}
 	if (f)
 		fclose(f);
@@ -399,6 +412,14 @@ void program_files_add(struct program_files *out, const char *store, const char 
 	consider_file(&r, name, path);
 	if (out->n > n)
 		out->list[n].link[0] = '\0';
+}
+
+void program_files_add_loader_cache(struct program_files *out, const char *store)
+{
+	struct stat st;
+
+	if (stat(PROGRAM_LOADER_CACHE, &st) == 0)
+		program_files_add(out, store, PROGRAM_LOADER_CACHE, st.st_ino);
 }
 
 int program_files_digest(struct program_files *files)

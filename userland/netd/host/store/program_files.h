@@ -19,6 +19,8 @@
 
 #include "digest.h"
 
+#define PROGRAM_LOADER_CACHE "/etc/ld.so.cache"
+
 struct program_file {
 	char *path;    /* path where the package installed it */
 	char *image;   /* name in CRIU's images: the path, or file[MNT:INODE] if unlinked */
@@ -50,6 +52,11 @@ bool program_files_rescan(const char *cgroup, const char *store, struct program_
  * program file.
  */
 void program_files_add(struct program_files *out, const char *store, const char *name, ino_t ino);
+/*
+ * Adds the dynamic loader's cache. Every exec and dlopen() maps it for a moment, so a process may have it at
+ * the freeze although no scan has seen it.
+ */
+void program_files_add_loader_cache(struct program_files *out, const char *store);
 /* Removes the files in this directory, which is migrated separately (ssi-run --data). */
 void program_files_exclude(struct program_files *files, const char *dir);
 /*

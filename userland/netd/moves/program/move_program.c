@@ -13,11 +13,13 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/clock.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/netd/apps/app_cgroup.h"
+#include "userland/netd/moves/move_contents.h"
 #include "userland/netd/paths.h"
 
-#define SCANS_MAX	 30   /* maximum number of scans */
+#define RESCAN_MS	 100  /* no further scan starts after this time */
 #define SCAN_INTERVAL_US 2000 /* delay between scans */
 
 /*
@@ -53,6 +55,7 @@ struct move_program *move_program_new(const char *app, json_t *seen, json_t *dat
 	if (!p)
 		return NULL;
 	p->seen = read_only_files(seen);
+	p->contents = move_contents_select(seen);
 	p->stream = -1;
 	p->data = json_deep_copy(data);
 	snprintf(p->app, sizeof(p->app), "%s", app);
@@ -65,6 +68,7 @@ void move_program_free(struct move_program *p)
 		return;
 	program_files_free(&p->files);
 	json_decref(p->seen);
+	json_decref(p->contents);
 	json_decref(p->data);
 	json_decref(p->there);
 	free(p->which);
@@ -80,6 +84,7 @@ void move_program_free(struct move_program *p)
  */
 static void read_files(struct move_program *p, const char *cgroup)
 {
+	const int64_t until = monotonic_ms() + RESCAN_MS;
 	const char *name;
 	json_int_t inode;
 	json_t *file;
@@ -87,8 +92,9 @@ static void read_files(struct move_program *p, const char *cgroup)
 
 	json_array_foreach(p->seen, i, file) if (json_unpack(file, "[sI]", &name, &inode) == 0)
 		program_files_add(&p->files, NETD_FILES_DIR, name, (ino_t)inode);
-	for (int i = 0; program_files_rescan(cgroup, NETD_FILES_DIR, &p->files) && i < SCANS_MAX; i++)
+	while (program_files_rescan(cgroup, NETD_FILES_DIR, &p->files) && monotonic_ms() < until)
 		usleep(SCAN_INTERVAL_US);
+	program_files_add_loader_cache(&p->files, NETD_FILES_DIR);
 	json_array_foreach(p->data, i, file) program_files_exclude(&p->files, json_string_value(file));
 }
 
@@ -105,6 +111,7 @@ int move_program_read(void *program)
 		read_files(p, cgroup);
 		err = program_files_digest(&p->files);
 	}
+	move_contents_digest(p->contents, &p->files);
 	if (err)
 		snprintf(p->error, sizeof(p->error),
 			 "cannot read the application's executables and libraries: %s", strerror(-err));
@@ -116,6 +123,9 @@ bool move_program_ran(struct move_program *p, const char *error)
 	size_t known = p->files.n;
 	char cgroup[PATH_MAX];
 
+	/* The check found no such difference, so the file was opened later. The next check decides about it. */
+	if (strstr(error, "has bad size") || strstr(error, "has bad build-ID"))
+		return true;
 	app_cgroup_path(p->app, cgroup);
 	program_files_rescan(cgroup, NETD_FILES_DIR, &p->files);
 	for (size_t i = known; i < p->files.n; i++)
@@ -139,7 +149,7 @@ int move_program_send(void *program)
 
 unsigned int move_program_locate_ms(const struct move_program *p)
 {
-	uint64_t ms = 0;
+	uint64_t ms = move_contents_bytes(p->contents) / READ_PER_MS;
 
 	for (const struct program_file *f = p->files.list; f < p->files.list + p->files.n; f++)
 		ms += f->size / READ_PER_MS;
@@ -182,7 +192,6 @@ void move_program_answered(struct move_program *p, json_t *answer)
 		if (!p->which || at < 0 || (size_t)at >= p->files.n)
 			continue;
 		p->which[p->n_which++] = (uint32_t)at;
-		p->bytes += p->files.list[at].size;
 	}
 }
 
@@ -247,9 +256,18 @@ void move_program_release(char out[PROGRAM_RELEASE])
 		fclose(f);
 }
 
+/* The loader's cache is left out, because the application normally does not use it at the freeze. */
 json_t *move_program_show(const struct move_program *p)
 {
-	return p->n_which
-		       ? json_pack("{sI sI}", "files", (json_int_t)p->n_which, "bytes", (json_int_t)p->bytes)
-		       : NULL;
+	json_int_t files = 0, bytes = 0;
+
+	for (size_t i = 0; i < p->n_which; i++) {
+		const struct program_file *f = &p->files.list[p->which[i]];
+
+		if (strcmp(f->path, PROGRAM_LOADER_CACHE) == 0)
+			continue;
+		files++;
+		bytes += (json_int_t)f->size;
+	}
+	return files ? json_pack("{sI sI}", "files", files, "bytes", bytes) : NULL;
 }

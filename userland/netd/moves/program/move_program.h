@@ -27,13 +27,13 @@
 
 struct move_program {
 	char app[APP_NAME_MAX];
-	json_t *seen; /* [NAME, inode] of the files that the supervisor saw used read-only */
-	json_t *data; /* the application's --data directories */
+	json_t *seen;	  /* [NAME, inode] of the files that the supervisor saw used read-only */
+	json_t *data;	  /* the application's --data directories */
+	json_t *contents; /* the other read-only files; see move_contents.h */
 	struct program_files files;
 	json_t *there;	 /* each file's path on the target; NULL if the target lacks this feature */
 	uint32_t *which; /* indexes of the files to send */
 	size_t n_which;
-	uint64_t bytes;		       /* their total size */
 	char release[PROGRAM_RELEASE]; /* the target's distribution release */
 	int stream;		       /* -1 if none */
 	char error[PROGRAM_ERROR];
@@ -49,7 +49,7 @@ int move_program_send(void *program);
 /*
  * Call while the application is frozen and the target has failed to restore it. Returns true if `error`
  * names a program file that was not in the list, that is, one executed since the scan that differs on the
- * target. New files alone prove nothing, because CRIU runs in the same cgroup.
+ * target, or if another file that was opened since the check differs there. New files alone prove nothing, because CRIU runs in the same cgroup.
  */
 bool move_program_ran(struct move_program *p, const char *error);
 

@@ -15,6 +15,15 @@ static bool program(void *arg)
 	return steps_work(&s->steps, move_program_read, s->program);
 }
 
+static bool on_scanned(void *arg, json_t *answer)
+{
+	struct move_source *s = arg;
+
+	(void)answer;
+	json_object_update(json_object_get(s->checked, "files"), s->program->contents);
+	return true;
+}
+
 static enum step_failure on_scan_failed(void *arg, int status, json_t *error)
 {
 	struct move_source *s = arg;
@@ -25,7 +34,7 @@ static enum step_failure on_scan_failed(void *arg, int status, json_t *error)
 	return STEP_FAILS;
 }
 
-const struct step source_program = {.begin = program, .failed = on_scan_failed};
+const struct step source_program = {.begin = program, .done = on_scanned, .failed = on_scan_failed};
 
 static bool open_files_stream(void *arg)
 {

@@ -40,10 +40,14 @@ static bool exists_unchanged(const char *path, const char *digest, uint64_t size
  */
 static json_t *locate_file(const char *path, const char *digest, uint64_t size, bool *missing)
 {
-	char stored[PATH_MAX];
+	char stored[PATH_MAX], why[FILE_STORE_ERROR], remedy[FILE_STORE_ERROR];
 
 	if (exists_unchanged(path, digest, size))
 		return json_string(path);
+	/* The loader's cache is sent as a precaution, which must not block the migration. */
+	if (strcmp(path, PROGRAM_LOADER_CACHE) == 0 &&
+	    file_store_refuse(NETD_FILES_DIR, size, why, remedy) < 0)
+		return json_null();
 	if (file_store_path(NETD_FILES_DIR, digest, path, stored) < 0)
 		return json_null();
 	*missing = !file_store_has(NETD_FILES_DIR, digest, path);

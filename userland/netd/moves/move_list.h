@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* The `moves` command, and the format in which it and the "move" event show a migration. */
+#ifndef SSI_MOVE_LIST_H
+#define SSI_MOVE_LIST_H
+
+#include "move.h"
+
+const char *move_step_name(unsigned int step);
+/* Returns a new object that describes the migration record of `app`. */
+json_t *move_list_entry(struct netd *n, const char *app, const struct move_value *m);
+/* Registers the command. Returns 0 or -errno. */
+int move_list_start(struct netd *n);
+
+#endif

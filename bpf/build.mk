@@ -44,3 +44,6 @@ $(call bpf_obj,bpf/migrate/empty_messages.bpf.c)
 
 # Iterator over the open sockets of a process.
 $(call bpf_obj,bpf/migrate/open_sockets.bpf.c)
+
+# Reports the remaining time of the system calls that a dump interrupts.
+$(call bpf_obj,bpf/migrate/deadlines.bpf.c)

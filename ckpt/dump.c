@@ -10,6 +10,7 @@
 #include "ckpt/external/unix_unaccepted.h"
 #include "ckpt/criu/criu.h"
 #include "ckpt/datadir/data.h"
+#include "ckpt/events/events.h"
 #include "ckpt/job.h"
 #include "ckpt/files/paths.h"
 #include "ckpt/processes.h"
@@ -59,6 +60,7 @@ static int recheck_frozen(struct ckpt_job *j)
 			 "the application started a background process just before the freeze");
 		return -EAGAIN;
 	}
+	ckpt_events_frozen(pids);
 	return ckpt_check_frozen(pids, ckpt_data_real(j->data), j->dir, j->error)
 		       ?: (j->streams ? called_accept(pids, j->error) : 0);
 }
@@ -83,10 +85,12 @@ static int check_ipc_still_empty(struct ckpt_job *j)
 
 int ckpt_dump(struct ckpt_job *j)
 {
+	_free_ pid_t *running = list_dumped_pids(j);
 	bool ipc_left_out = spaces_join(j->root, j->fresh_ipc);
 	struct criu criu;
 	int err;
 
+	ckpt_events_before_dump(j, running);
 	/* CRIU initialises while the application is still running. */
 	err = criu_start(&criu, j, CRIU_DUMP) ?: criu_until(&criu, CRIU_SET_UP);
 	ckpt_prefault();
@@ -99,7 +103,7 @@ int ckpt_dump(struct ckpt_job *j)
 	err = err ?: criu_until(&criu, CRIU_ALL_STOPPED);
 	err = err ?: recheck_frozen(j) ?: lo_block_set(j->lo_block, LO_BLOCK_BOTH);
 	/* CRIU dumps the processes, and then we add the data directories. */
-	err = err ?: criu_until(&criu, CRIU_WRITTEN);
+	err = err ?: criu_until(&criu, CRIU_WRITTEN) ?: ckpt_events_save(j);
 	err = err ?: pack_directories(j) ?: (ipc_left_out ? check_ipc_still_empty(j) : 0);
 	/* The processes stay frozen until it is decided on which node the application resumes. */
 	err = err ?: j->reached(j, CKPT_HELD);
@@ -115,6 +119,7 @@ int ckpt_write_round(struct ckpt_job *j, const char *base, bool memory)
 
 	if (memory) {
 		spaces_join(j->root, false);
+		ckpt_events_before_round();
 		err = criu_end(&criu, criu_start(&criu, j, CRIU_SINGLE_PRE_DUMP));
 	}
 	err = err ?: j->reached(j, CKPT_WRITTEN);

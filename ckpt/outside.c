@@ -11,7 +11,6 @@
 #include "ckpt/job.h"
 #include "ckpt/external/listeners.h"
 #include "ckpt/external/loopback.h"
-#include "ckpt/criu/fixups.h"
 #include "ckpt/files/paths.h"
 #include "ckpt/external/pipes.h"
 #include "ckpt/processes.h"
@@ -57,7 +56,7 @@ static const char *exported_conns_dir(const struct ckpt_outside *o)
 
 int ckpt_dump_prepare(const struct ckpt_outside *o, const pid_t *pids, char *const *data)
 {
-	int err = ckpt_logs_save(pids, data, o->dir) ?: ckpt_polls_save(pids, o->dir);
+	int err = ckpt_logs_save(pids, data, o->dir);
 
 	err = err ?: ckpt_threads_save(pids, o->dir) ?: home_names_save(pids, o->streams, o->home, data, o->dir);
 	if (err < 0)

@@ -16,6 +16,7 @@
 #include "ckpt/criu/adopt.h"
 #include "ckpt/criu/criu.h"
 #include "ckpt/datadir/data.h"
+#include "ckpt/events/events.h"
 #include "ckpt/external/home_names.h"
 #include "ckpt/images/images.h"
 #include "ckpt/job.h"
@@ -73,12 +74,12 @@ static int patch_images(struct ckpt_job *j)
 {
 	int err = (j->lazy ? ckpt_lazy_mark(j->dir) : 0) ?: ckpt_reserved_mark(j->dir);
 
-	err = err ?: ckpt_timers_mark(j->dir) ?: adopt_mark(j->dir, j->root);
+	err = err ?: adopt_mark(j->dir, j->root);
 	if (err < 0)
 		snprintf(j->error, sizeof(j->error), "cannot read the process images: %s", strerror(-err));
 	else
 		ckpt_polls_patch(j->dir);
-	return err;
+	return err ?: ckpt_events_patch(j);
 }
 
 /*
@@ -216,6 +217,7 @@ int ckpt_restore(struct ckpt_job *j)
 		return -EAGAIN;
 	}
 	last_pid = skip_pids_past_self();
+	ckpt_events_before_restore(j);
 	/* CRIU proceeds as far as it can without images. */
 	err = criu_start(&criu, j, CRIU_RESTORE);
 	ckpt_prefault();
@@ -231,7 +233,7 @@ int ckpt_restore(struct ckpt_job *j)
 	err = err ?: place_directories(j, &syncs) ?: fix_names(j) ?: ckpt_locks_available(j->dir, j->error);
 	if (!err)
 		criu_raise_priority(&criu);
-	err = err ?: criu_until(&criu, CRIU_RESTORED);
+	err = err ?: criu_until(&criu, CRIU_RESTORED) ?: ckpt_events_load(j);
 	/*
 	 * The processes are restored and stopped. Once their data is on disk, they wait until this node
 	 * owns them.

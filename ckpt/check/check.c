@@ -21,6 +21,7 @@
 
 #include "ckpt/files/runfiles.h"
 #include "ckpt/check/check.h"
+#include "ckpt/check/check_events.h"
 #include "ckpt/datadir/data.h"
 #include "ckpt/sockets/multicast.h"
 #include "ckpt/external/pipes.h"
@@ -53,13 +54,6 @@ static void check_anon(struct check *c, const struct ckpt_fd *f, const char *kin
 	if (strcmp(kind, "inotify") == 0 && check_watches(f))
 		check_refuse_fd(c, f, "an inotify watch on an overlay file system cannot be migrated",
 				"configure the program to poll, or to watch files on another file system");
-	if (strcmp(kind, "[eventfd]") == 0 && fds_info(f, "eventfd-semaphore: %u") > 0) {
-		check_refuse_fd(
-			c, f,
-			"an eventfd with EFD_SEMAPHORE cannot be migrated: it would lose its semaphore mode",
-			"make the program use a pipe or a semaphore instead");
-		return;
-	}
 	for (size_t i = 0; i < sizeof(fine) / sizeof(fine[0]); i++)
 		if (strcmp(kind, fine[i]) == 0)
 			return;
@@ -408,6 +402,7 @@ static void check_fd(void *arg, const struct ckpt_fd *f)
 
 	check_shm(c, f->pid, f->fd, f->link);
 	check_secret(c, f->pid, f->fd, f->link);
+	check_event_fd(c, f);
 	if (strncmp(f->link, "anon_inode:", 11) == 0)
 		check_anon(c, f, f->link + 11);
 	else if (S_ISFIFO(f->st.st_mode))
@@ -554,6 +549,7 @@ json_t *ckpt_check(const pid_t *pids, const uint64_t pipes[3], char *const *data
 	check_many_pipes(&c);
 	fds_each(pids, check_fd, &c);
 	check_shared(&c);
+	check_ipc(&c);
 	check_process_tree(&c);
 	check_links(&c);
 	if (pids && *pids) {

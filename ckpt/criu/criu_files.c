@@ -13,7 +13,6 @@
 #include <unistd.h>
 
 #include "ckpt/criu/criu_image.h"
-#include "ckpt/criu/fixups.h"
 #include "userland/lib/util/cleanup.h"
 
 #define WIRE_BYTES 2
@@ -225,21 +224,69 @@ int criu_files_add(const char *images, const struct criu_extra_fields *more)
 	return any ? criu_image_replace(dir, CRIU_FILES_NAME, put_additions, &a) : err;
 }
 
-/* ---- timers ------------------------------------------------------------------------------------- */
+/* ---- replacing the message of a file type ---- */
 
-static void rearm_expired_timer(void *arg, struct rpc_reader all, struct rpc_reader timer,
-				struct criu_rpc *more)
+void criu_put_int(FILE *out, unsigned int field, uint64_t value)
 {
-	(void)arg;
-	(void)all;
-	if (criu_field(timer, TIMER_TICKS).value && !criu_field(timer, TIMER_S).value &&
-	    !criu_field(timer, TIMER_NS).value &&
-	    (criu_field(timer, TIMER_EACH_S).value || criu_field(timer, TIMER_EACH_NS).value))
-		rpc_put_int(more, TIMER_NS, 1);
+	put_varint(out, field << 3);
+	put_varint(out, value);
 }
 
-int ckpt_timers_mark(const char *images)
+struct rewriting {
+	struct rpc_reader entries;
+	enum entry_field (*put)(void *arg, struct rpc_reader entry, FILE *out);
+	void *arg;
+	FILE *scratch; /* a memory stream on `text` and `len` */
+	char *text;
+	size_t len;
+};
+
+static enum entry_field rewrite_entry(struct rewriting *r, struct rpc_reader entry)
 {
-	return criu_files_add(images,
-			      &(struct criu_extra_fields){.of = ENTRY_TIMER, .put = rearm_expired_timer});
+	enum entry_field type;
+
+	rewind(r->scratch);
+	type = r->put(r->arg, entry, r->scratch);
+	fflush(r->scratch);
+	return type;
+}
+
+static int put_rewritten(FILE *f, const void *arg)
+{
+	struct rewriting *r = (struct rewriting *)arg;
+	struct rpc_reader entry;
+	int err = criu_image_put_head(f, CRIU_IMAGE_FILES);
+
+	while (!err && (err = criu_image_next(&r->entries, &entry)) > 0) {
+		enum entry_field type = rewrite_entry(r, entry);
+		size_t size = (size_t)(entry.end - entry.at);
+		_free_ char *whole = type ? replace_field(entry, type, r->text, r->len, &size) : NULL;
+
+		if (ferror(r->scratch) || (type && !whole))
+			return -ENOMEM;
+		err = criu_image_put(f, type ? (const void *)whole : entry.at, size);
+	}
+	return err;
+}
+
+int criu_files_rewrite(int dir, enum entry_field (*put)(void *arg, struct rpc_reader entry, FILE *out),
+		       void *arg)
+{
+	struct rewriting r = {.put = put, .arg = arg};
+	_free_ unsigned char *data = NULL;
+	struct rpc_reader rest, entry;
+	size_t size = 0;
+	int err = criu_image_load(dir, CRIU_FILES_NAME, &data, &size);
+	bool any = false;
+
+	r.entries = (struct rpc_reader){data, data + size};
+	err = err ?: criu_image_begin(&r.entries, CRIU_IMAGE_FILES);
+	if (err || !(r.scratch = open_memstream(&r.text, &r.len)))
+		return err ?: -ENOMEM;
+	for (rest = r.entries; !any && criu_image_next(&rest, &entry) > 0;)
+		any = rewrite_entry(&r, entry) != ENTRY_NONE;
+	err = any ? criu_image_replace(dir, CRIU_FILES_NAME, put_rewritten, &r) : 0;
+	fclose(r.scratch);
+	free(r.text);
+	return err;
 }

@@ -5,6 +5,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <stdio.h>
 
 #include "ckpt/criu/criu_rpc.h"
 
@@ -12,12 +13,16 @@
 #define CRIU_FILES_ORIGINAL "files.was" /* copy of files.img before patching */
 
 enum entry_field {
+	ENTRY_NONE,
 	ENTRY_ID = 2,
 	ENTRY_FILE = 3,
 	ENTRY_INET = 4,
 	ENTRY_PACKET = 6,
 	ENTRY_NETLINK = 7,
+	ENTRY_EVENTFD = 8,
+	ENTRY_EPOLL = 9,
 	ENTRY_TIMER = 12,
+	ENTRY_INOTIFY = 13,
 	ENTRY_UNIX = 16,
 	ENTRY_FIFO = 17,
 	ENTRY_PIPE = 18,
@@ -39,7 +44,15 @@ enum unix_field {
 	UNIX_DIR = 14
 };
 enum perms_field { PERMS_UID = 2 };
-enum timer_field { TIMER_TICKS = 5, TIMER_S = 7, TIMER_NS = 8, TIMER_EACH_S = 9, TIMER_EACH_NS = 10 };
+enum timer_field {
+	TIMER_CLOCK = 4,
+	TIMER_TICKS = 5,
+	TIMER_SET_FLAGS = 6,
+	TIMER_S = 7,
+	TIMER_NS = 8,
+	TIMER_EACH_S = 9,
+	TIMER_EACH_NS = 10
+};
 enum fifo_field { FIFO_FILE = 3 };
 
 /* Returns a non-repeated field of a message, or all zeros if it is absent. */
@@ -76,5 +89,13 @@ struct criu_extra_fields {
 
 /* Leaves the image untouched if there is nothing to append. Returns 0 or -errno. */
 int criu_files_add(const char *images, const struct criu_extra_fields *more);
+
+/*
+ * To change an entry, `put` writes a new message for its file type to `out` and returns that type. Otherwise it
+ * returns ENTRY_NONE. Leaves the image untouched if no entry changes. Returns 0 or -errno.
+ */
+int criu_files_rewrite(int dir, enum entry_field (*put)(void *arg, struct rpc_reader entry, FILE *out),
+		       void *arg);
+void criu_put_int(FILE *out, unsigned int field, uint64_t value);
 
 #endif

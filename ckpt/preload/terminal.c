@@ -24,6 +24,7 @@
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/sysmacros.h>
+#include <sys/timerfd.h>
 #include <unistd.h>
 
 #include "ckpt/criu/terminals.h"
@@ -51,6 +52,17 @@ static void name_terminal(int fd, pid_t whose)
 	close(own);
 }
 
+/*
+ * An expired periodic timerfd shows no remaining time until it is queried, and CRIU would lose its phase. The call
+ * fails for all other files.
+ */
+static void advance_timer(int fd)
+{
+	struct itimerspec unused;
+
+	timerfd_gettime(fd, &unused);
+}
+
 EXPORTED ssize_t recvmsg(int sock, struct msghdr *m, int flags)
 {
 	ssize_t n = syscall(SYS_recvmsg, sock, m, flags);
@@ -64,6 +76,7 @@ EXPORTED ssize_t recvmsg(int sock, struct msghdr *m, int flags)
 		for (size_t at = 0; CMSG_LEN(at + sizeof(fd)) <= c->cmsg_len; at += sizeof(fd)) {
 			memcpy(&fd, CMSG_DATA(c) + at, sizeof(fd));
 			name_terminal(fd, from.pid);
+			advance_timer(fd);
 		}
 	}
 	return n;

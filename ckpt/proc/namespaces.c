@@ -23,7 +23,7 @@
 
 #define LIMITS_MAX 1024
 
-static int join(pid_t root, const char *what, int type)
+int spaces_enter(pid_t root, const char *what, int type)
 {
 	char path[64];
 	_close_ int fd = -1;
@@ -75,11 +75,11 @@ bool spaces_join(pid_t root, bool ipc)
 	char fresh[LIMITS_MAX], theirs[LIMITS_MAX];
 	size_t n;
 
-	join(root, "time", CLONE_NEWTIME);
+	spaces_enter(root, "time", CLONE_NEWTIME);
 	if (!ipc || own < 0 || unshare(CLONE_NEWIPC) < 0)
 		return false;
 	n = read_limits(fresh);
-	if (join(root, "ipc", CLONE_NEWIPC) == 0 && spaces_ipc_empty() && read_limits(theirs) == n &&
+	if (spaces_enter(root, "ipc", CLONE_NEWIPC) == 0 && spaces_ipc_empty() && read_limits(theirs) == n &&
 	    memcmp(fresh, theirs, n) == 0)
 		return true;
 	setns(own, CLONE_NEWIPC);

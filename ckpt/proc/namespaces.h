@@ -16,5 +16,7 @@
  */
 bool spaces_join(pid_t root, bool ipc);
 bool spaces_ipc_empty(void);
+/* Joins /proc/ROOT/ns/WHAT. `type` is its CLONE_NEW flag. Returns 0 or -errno. */
+int spaces_enter(pid_t root, const char *what, int type);
 
 #endif

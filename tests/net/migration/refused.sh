@@ -23,7 +23,7 @@ cat >"$TMP/kinds" <<'END'
 uring;io_uring
 bpf;BPF maps
 perf;perf event
-semaphore;EFD_SEMAPHORE
+queue;open POSIX message queue
 protocol=262;MPTCP
 protocol=132;SCTP
 md5=7101;MD5

@@ -13,6 +13,7 @@
 #include <linux/rtnetlink.h>
 #include <linux/tcp.h>
 #include <net/if.h>
+#include <mqueue.h>
 #include <netinet/in.h>
 #include <poll.h>
 #include <sched.h>
@@ -21,7 +22,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/eventfd.h>
 #include <sys/inotify.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
@@ -55,10 +55,10 @@ static int hold_perf(const char *arg)
 	return (int)syscall(SYS_perf_event_open, &a, 0, -1, -1, 0);
 }
 
-static int hold_semaphore(const char *arg)
+static int hold_queue(const char *arg)
 {
 	(void)arg;
-	return eventfd(3, EFD_SEMAPHORE);
+	return mq_open("/held", O_RDWR | O_CREAT, 0600, NULL);
 }
 
 static int hold_protocol(const char *arg)
@@ -349,7 +349,7 @@ static const struct {
 	{"zerocopy", hold_zerocopy}, {"errors", hold_errors},	{"group", hold_group},
 	{"group6", hold_group6},     {"unix", hold_unix},	{"open", hold_open},
 	{"written", hold_written},   {"map", hold_map},		{"removed", hold_removed},
-	{"space", hold_space},	     {"urgent", hold_urgent},	{"semaphore", hold_semaphore},
+	{"space", hold_space},	     {"urgent", hold_urgent},	{"queue", hold_queue},
 	{"packets", hold_packets},   {"shared", hold_shared},	{"starts", hold_starts},
 	{"secret", hold_secret},     {"netlink", hold_netlink}, {"credentials", hold_credentials},
 	{"watch", hold_watch},	     {"code", hold_code},	{"reserved", hold_reserved},

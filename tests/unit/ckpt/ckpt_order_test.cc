@@ -14,6 +14,7 @@ extern "C" {
 #include "ckpt/criu/adopt.h"
 #include "ckpt/criu/criu.h"
 #include "ckpt/datadir/data.h"
+#include "ckpt/events/events.h"
 #include "ckpt/images/images.h"
 #include "ckpt/job.h"
 #include "ckpt/memory/lazy.h"
@@ -108,9 +109,29 @@ int ckpt_reserved_mark(const char *)
 {
 	return step("reserved memory");
 }
-int ckpt_timers_mark(const char *)
+void ckpt_events_before_round(void)
+{
+}
+void ckpt_events_before_dump(const struct ckpt_job *, const pid_t *)
+{
+}
+void ckpt_events_frozen(const pid_t *)
+{
+}
+int ckpt_events_save(struct ckpt_job *)
+{
+	return 0;
+}
+void ckpt_events_before_restore(const struct ckpt_job *)
+{
+}
+int ckpt_events_patch(struct ckpt_job *)
 {
 	return step("timers");
+}
+int ckpt_events_load(struct ckpt_job *)
+{
+	return 0;
 }
 int listeners_mark(const char *, const char *)
 {
@@ -245,7 +266,7 @@ TEST_F(Order, DumpSteps)
 TEST_F(Order, RestoreSteps)
 {
 	expect({"CRIU starts",	  "word: ready", "shared memory",     "lazy memory",   "reserved memory",
-		"timers",	  "orphans",	 "names of its home", "runtime files", "directories",
+		"orphans",	  "timers",	 "names of its home", "runtime files", "directories",
 		"word: in place", "names",	 "listening sockets", "pipes",	       "places",
 		"no links",	  "locks",	 CRIU_RESTORED,	      "word: held",    CRIU_COULD_RUN,
 		"links again",	  "word: run",	 "windows",	      CRIU_RUNS,       "runs"},

@@ -12,7 +12,6 @@
 #include "ckpt/images/images.h"
 #include "ckpt/memory/lazy.h"
 #include "ckpt/memory/memory.h"
-#include "ckpt/criu/fixups.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 #include "userland/run/migrate/migrate_int.h"
@@ -131,7 +130,6 @@ static int start_round(json_t *args)
 	if (memory) {
 		migrate_untracked();
 		builds = migrate_parent_begin(pids);
-		ckpt_polls_note(pids);
 		log_debug("%s: %u huge pages split", run.opts.name, ckpt_split_huge(pids));
 		migrate_perf_open();
 	}

@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* The record that bpf/migrate/deadlines.bpf.c writes for a stopped thread. */
+#ifndef SSI_BPF_DEADLINE_H
+#define SSI_BPF_DEADLINE_H
+
+#include <linux/types.h>
+
+#define DEADLINE_UNKNOWN (-1LL)
+
+/* Times are the nanoseconds that remain, 0 after the deadline, or DEADLINE_UNKNOWN. */
+struct deadline {
+	char restart[32];     /* name of the kernel function in the thread's restart block */
+	__s64 sleep_ns;	      /* the restart block, read as that of a sleep */
+	__s64 futex_ns;	      /* read as that of a futex wait */
+	__s64 poll_ns;	      /* read as that of a poll() */
+	__s64 interrupted_ns; /* the timer that the thread cancelled in order to stop */
+	__s32 sleep_clock, pad;
+};
+
+#endif

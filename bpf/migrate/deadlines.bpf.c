@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Reports how long the system call of a stopped thread would still have waited. Sleeps, futex waits and
+ * poll() keep their deadline in the thread's restart block. Calls such as epoll_wait() keep it only in a timer
+ * on the kernel stack, so a tracepoint records that timer when the thread cancels it on its way to the stop.
+ */
+#include "vmlinux.h"
+
+#include <linux/bpf.h>
+#include <bpf/bpf_core_read.h>
+#include <bpf/bpf_helpers.h>
+
+#include "deadline.h"
+
+#define CLOCK_MONOTONIC	   1
+#define CLOCK_BOOTTIME	   7
+#define NS_PER_S	   1000000000LL
+#define JOBCTL_TRAP_STOP   (1UL << 19)
+#define JOBCTL_TRAP_FREEZE (1UL << 23)
+#define STACK_MAX	   32768
+#define THREADS		   32768
+
+#pragma clang attribute push(__attribute__((preserve_access_index)), apply_to = record)
+
+struct seq_file;
+
+struct bpf_iter_meta {
+	struct seq_file *seq;
+};
+
+struct bpf_iter__task {
+	struct bpf_iter_meta *meta;
+	struct task_struct *task;
+};
+
+struct hrtimer {
+	__s64 _softexpires;
+};
+
+struct restart_block {
+	long (*fn)(struct restart_block *);
+	struct {
+		__s64 time;
+	} futex;
+	struct {
+		int clockid;
+		__s64 expires;
+	} nanosleep;
+	struct {
+		unsigned long tv_sec, tv_nsec;
+	} poll;
+};
+
+/* Newer kernels store the deadline of poll() in this form. */
+struct restart_block___timespec {
+	struct {
+		struct timespec64 {
+			__s64 tv_sec;
+			long tv_nsec;
+		} end_time;
+	} poll;
+};
+
+struct task_struct___waiting {
+	int pid;
+	void *stack;
+	unsigned long jobctl;
+	struct restart_block restart_block;
+};
+
+#pragma clang attribute pop
+
+struct {
+	__uint(type, BPF_MAP_TYPE_HASH);
+	__uint(max_entries, THREADS);
+	__uint(map_flags, BPF_F_NO_PREALLOC);
+	__type(key, __s32);   /* thread ID */
+	__type(value, __s64); /* CLOCK_MONOTONIC, ns */
+} interrupted SEC(".maps");
+
+SEC("raw_tp/hrtimer_cancel")
+int note_deadline(struct bpf_raw_tracepoint_args *ctx)
+{
+	struct task_struct___waiting *task = (void *)bpf_get_current_task();
+	struct hrtimer *timer = (void *)ctx->args[0];
+	__s64 deadline;
+	__s32 tid;
+
+	if (!(BPF_CORE_READ(task, jobctl) & (JOBCTL_TRAP_STOP | JOBCTL_TRAP_FREEZE)) ||
+	    (__u64)timer - (__u64)BPF_CORE_READ(task, stack) >= STACK_MAX)
+		return 0;
+	tid = BPF_CORE_READ(task, pid);
+	deadline = BPF_CORE_READ(timer, _softexpires);
+	bpf_map_update_elem(&interrupted, &tid, &deadline, BPF_ANY);
+	return 0;
+}
+
+static __always_inline __s64 until(__s64 deadline, __s64 now)
+{
+	return deadline > now ? deadline - now : 0;
+}
+
+static __always_inline __s64 poll_deadline(struct restart_block *block)
+{
+	struct restart_block___timespec *newer = (void *)block;
+
+	if (bpf_core_field_exists(newer->poll.end_time))
+		return BPF_CORE_READ(newer, poll.end_time.tv_sec) * NS_PER_S +
+		       BPF_CORE_READ(newer, poll.end_time.tv_nsec);
+	return BPF_CORE_READ(block, poll.tv_sec) * NS_PER_S + BPF_CORE_READ(block, poll.tv_nsec);
+}
+
+SEC("iter/task")
+int deadline_of(struct bpf_iter__task *ctx)
+{
+	struct task_struct___waiting *task = (void *)ctx->task;
+	struct deadline out = {.sleep_ns = DEADLINE_UNKNOWN};
+	__s64 now = bpf_ktime_get_ns(), *noted;
+	struct restart_block *block;
+	__u64 function;
+	__s32 tid;
+
+	if (!task)
+		return 0;
+	block = &task->restart_block;
+	function = (__u64)BPF_CORE_READ(block, fn);
+	bpf_snprintf(out.restart, sizeof(out.restart), "%ps", &function, sizeof(function));
+	out.sleep_clock = BPF_CORE_READ(block, nanosleep.clockid);
+	if (out.sleep_clock == CLOCK_MONOTONIC)
+		out.sleep_ns = until(BPF_CORE_READ(block, nanosleep.expires), now);
+	else if (out.sleep_clock == CLOCK_BOOTTIME)
+		out.sleep_ns = until(BPF_CORE_READ(block, nanosleep.expires), bpf_ktime_get_boot_ns());
+	out.futex_ns = until(BPF_CORE_READ(block, futex.time), now);
+	out.poll_ns = until(poll_deadline(block), now);
+	tid = BPF_CORE_READ(task, pid);
+	noted = bpf_map_lookup_elem(&interrupted, &tid);
+	out.interrupted_ns = noted ? until(*noted, now) : DEADLINE_UNKNOWN;
+	bpf_seq_write(ctx->meta->seq, &out, sizeof(out));
+	return 0;
+}
+
+char _license[] SEC("license") = "GPL";

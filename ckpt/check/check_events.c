@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Checks for unread events and IPC objects that a migration cannot preserve in full; see ckpt/events. */
+#include <fcntl.h>
+#include <poll.h>
+#include <sched.h>
+#include <string.h>
+#include <sys/msg.h>
+#include <sys/sem.h>
+#include <sys/shm.h>
+#include <sys/statfs.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "ckpt/check/check_events.h"
+#include "ckpt/proc/namespaces.h"
+#include "userland/lib/kernel/procfs.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/clock.h"
+
+#define MQUEUE_MAGIC 0x19800202
+#define OWN_IPC	     "restart the application without --ipc host"
+
+static bool has_unread(const struct ckpt_fd *f)
+{
+	_close_ int fd = fds_get(f);
+	struct pollfd p = {.fd = fd, .events = POLLIN};
+
+	return poll(&p, 1, 0) > 0;
+}
+
+/* A queue has no block device, and the link shows its name. */
+static bool is_message_queue(const struct ckpt_fd *f)
+{
+	_close_ int fd = S_ISREG(f->st.st_mode) && !f->st.st_blocks ? fds_get(f) : -1;
+	struct statfs fs;
+
+	return fd >= 0 && fstatfs(fd, &fs) == 0 && fs.f_type == MQUEUE_MAGIC;
+}
+
+void check_event_fd(struct check *c, const struct ckpt_fd *f)
+{
+	if (strcmp(f->link, "anon_inode:inotify") == 0 && c->notes && has_unread(f))
+		check_note_fd(c, f, "unread inotify events are replaced by one IN_Q_OVERFLOW event",
+			      "make the program rescan its files after IN_Q_OVERFLOW, as inotify(7) advises");
+	else if (strcmp(f->link, "anon_inode:[fanotify]") == 0 && has_unread(f))
+		check_refuse_fd(c, f, "this fanotify group has unread events",
+				"try again after the program has read them");
+	else if (is_message_queue(f))
+		check_refuse_fd(
+			c, f, "an open POSIX message queue cannot be migrated",
+			"make the program close the queue, which then migrates with its messages, or use a "
+			"System V queue");
+}
+
+/* ---- System V objects ---- */
+
+/* Returns true if an object in the caller's namespace was created or used at or after `time`. */
+static bool used_since(time_t time)
+{
+	struct shmid_ds shm;
+	struct semid_ds sem;
+	struct msqid_ds msg;
+	union {
+		struct shm_info shm;
+		struct seminfo sem;
+		struct msginfo msg;
+	} all;
+
+	for (int i = shmctl(0, SHM_INFO, (struct shmid_ds *)&all); i >= 0; i--)
+		if (shmctl(i, SHM_STAT_ANY, &shm) >= 0 && (shm.shm_ctime >= time || shm.shm_atime >= time))
+			return true;
+	for (int i = semctl(0, 0, SEM_INFO, &all); i >= 0; i--)
+		if (semctl(i, 0, SEM_STAT_ANY, &sem) >= 0 && (sem.sem_ctime >= time || sem.sem_otime >= time))
+			return true;
+	for (int i = msgctl(0, MSG_INFO, (struct msqid_ds *)&all); i >= 0; i--)
+		if (msgctl(i, MSG_STAT_ANY, &msg) >= 0 &&
+		    (msg.msg_ctime >= time || msg.msg_stime >= time || msg.msg_rtime >= time))
+			return true;
+	return false;
+}
+
+/* Returns false while the application waits for its first exec on the node with its data directories. */
+static bool program_started(const pid_t *pids)
+{
+	for (; *pids; pids++)
+		if (strncmp(procfs_stat(*pids).comm, "ssi-", 4) != 0)
+			return true;
+	return false;
+}
+
+/* The kernel does not record who knows an object's ID, so any use during the application's life counts. */
+static void check_host_ipc(struct check *c)
+{
+	int64_t started_ms = (int64_t)procfs_stat(c->root).start_ticks * 1000 / sysconf(_SC_CLK_TCK);
+
+	if (!program_started(c->pids))
+		return;
+	if (used_since((realtime_ms() - boottime_ms() + started_ms) / 1000 - 1))
+		check_refuse(c, c->root, -1, "",
+			     "the application shares the node's System V objects, and some have been used "
+			     "since it "
+			     "started",
+			     OWN_IPC);
+	else
+		check_note(c, c->root, -1, "",
+			   "the node's System V objects and POSIX message queues stay here, and the "
+			   "application will "
+			   "see the target's",
+			   OWN_IPC);
+}
+
+static void check_own_ipc(struct check *c)
+{
+	_close_ int own = open("/proc/thread-self/ns/ipc", O_RDONLY | O_CLOEXEC);
+	bool empty;
+
+	if (own < 0 || spaces_enter(c->root, "ipc", CLONE_NEWIPC) < 0)
+		return;
+	empty = spaces_ipc_empty();
+	setns(own, CLONE_NEWIPC);
+	if (!empty)
+		check_note(c, c->root, -1, "",
+			   "System V objects get new times, and root as their creator; their PIDs of creator "
+			   "and "
+			   "last user change",
+			   "no action is needed unless the program compares these fields of IPC_STAT");
+}
+
+void check_ipc(struct check *c)
+{
+	if (c->ipc_host && c->pids)
+		check_host_ipc(c);
+	else if (c->notes)
+		check_own_ipc(c);
+}

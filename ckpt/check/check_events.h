@@ -1,0 +1,11 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* The parts of ckpt_check() in check_events.c. */
+#ifndef SSI_CKPT_CHECK_EVENTS_H
+#define SSI_CKPT_CHECK_EVENTS_H
+
+#include "ckpt/proc/refusal.h"
+
+void check_event_fd(struct check *c, const struct ckpt_fd *f);
+void check_ipc(struct check *c);
+
+#endif

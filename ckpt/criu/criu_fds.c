@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Finds the processes in pstree.img and the descriptors for entries of files.img; see criu_fds.h. */
+#include "ckpt/criu/criu_fds.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "ckpt/criu/criu_files.h"
+#include "ckpt/criu/criu_image.h"
+#include "ckpt/proc/fds.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/grow.h"
+
+#define TREE_PID 1
+
+static int open_image(int dir, const char *name, uint32_t kind, unsigned char **data, struct rpc_reader *out)
+{
+	size_t size = 0;
+	int err = criu_image_load(dir, name, data, &size);
+
+	*out = (struct rpc_reader){*data, *data + size};
+	return err ?: criu_image_begin(out, kind);
+}
+
+int criu_processes_each(int dir, int (*fn)(void *arg, pid_t pid), void *arg)
+{
+	_free_ unsigned char *data = NULL;
+	struct rpc_reader tree, process;
+	int err = open_image(dir, "pstree.img", CRIU_IMAGE_TREE, &data, &tree);
+
+	while (!err && (err = criu_image_next(&tree, &process)) > 0)
+		err = fn(arg, (pid_t)criu_field(process, TREE_PID).value);
+	return err;
+}
+
+struct search {
+	int dir;
+	struct wanted {
+		uint64_t id;
+		struct rpc_reader entry;
+		bool found;
+	} *list; /* sorted by ID */
+	size_t n, size;
+	int (*fn)(void *arg, struct rpc_reader entry, const struct ckpt_fd *f, int fd);
+	void *arg;
+};
+
+static int by_id(const void *a, const void *b)
+{
+	const struct wanted *x = a, *y = b;
+
+	return (x->id > y->id) - (x->id < y->id);
+}
+
+static int visit_descriptor(struct search *s, pid_t pid, struct rpc_reader descriptor)
+{
+	const struct ckpt_fd f = {.pid = pid, .fd = (int)criu_field(descriptor, FD_NUMBER).value};
+	const struct wanted key = {.id = criu_field(descriptor, FD_ID).value};
+	struct wanted *w = bsearch(&key, s->list, s->n, sizeof(key), by_id);
+	_close_ int fd = -1;
+
+	if (!w || w->found)
+		return 0;
+	w->found = true;
+	fd = fds_get(&f);
+	return fd < 0 ? fd : s->fn(s->arg, w->entry, &f, fd);
+}
+
+static int visit_process(void *arg, pid_t pid)
+{
+	_free_ unsigned char *ids_data = NULL, *data = NULL;
+	struct rpc_reader ids, all, descriptor;
+	struct search *s = arg;
+	char name[64];
+	int err;
+
+	snprintf(name, sizeof(name), "ids-%d.img", pid);
+	err = criu_image_only(s->dir, name, CRIU_IMAGE_IDS, &ids_data, &ids);
+	if (!err) {
+		snprintf(name, sizeof(name), "fdinfo-%llu.img",
+			 (unsigned long long)criu_field(ids, IDS_FILES).value);
+		err = open_image(s->dir, name, CRIU_IMAGE_FDINFO, &data, &all);
+	}
+	if (err == -ENOENT) /* a zombie, or a process without open files */
+		return 0;
+	while (!err && (err = criu_image_next(&all, &descriptor)) > 0)
+		err = visit_descriptor(s, pid, descriptor);
+	return err;
+}
+
+int criu_fds_each(int dir, bool (*wanted)(void *arg, struct rpc_reader entry),
+		  int (*fn)(void *arg, struct rpc_reader entry, const struct ckpt_fd *f, int fd), void *arg)
+{
+	struct search s = {.dir = dir, .fn = fn, .arg = arg};
+	_free_ unsigned char *data = NULL;
+	struct rpc_reader files, entry;
+	int err = open_image(dir, CRIU_FILES_NAME, CRIU_IMAGE_FILES, &data, &files);
+
+	while (!err && (err = criu_image_next(&files, &entry)) > 0) {
+		err = 0;
+		if (!wanted(arg, entry))
+			continue;
+		s.list = grow(s.list, &s.size, s.n * sizeof(*s.list), sizeof(*s.list));
+		s.list[s.n++] = (struct wanted){.id = criu_field(entry, ENTRY_ID).value, .entry = entry};
+	}
+	if (!err && s.n) {
+		qsort(s.list, s.n, sizeof(*s.list), by_id);
+		err = criu_processes_each(dir, visit_process, &s);
+	}
+	free(s.list);
+	return err;
+}

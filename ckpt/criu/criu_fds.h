@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Leads from CRIU's images to the processes and open files that they describe. The caller is in the
+ * application's PID namespace. The functions stop at the first error and return 0 or -errno.
+ */
+#ifndef SSI_CKPT_CRIU_FDS_H
+#define SSI_CKPT_CRIU_FDS_H
+
+#include <stdbool.h>
+#include <sys/types.h>
+
+#include "ckpt/criu/criu_rpc.h"
+#include "ckpt/proc/fds.h"
+
+int criu_processes_each(int dir, int (*fn)(void *arg, pid_t pid), void *arg);
+
+/*
+ * Calls `fn` once for each wanted entry of files.img that a process has open, with that process's descriptor (only
+ * `pid` and `fd` are set) and a temporary duplicate of it.
+ */
+int criu_fds_each(int dir, bool (*wanted)(void *arg, struct rpc_reader entry),
+		  int (*fn)(void *arg, struct rpc_reader entry, const struct ckpt_fd *f, int fd), void *arg);
+
+#endif

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Restores signal-driven I/O (O_ASYNC). The kernel sends signals only if F_SETFL set the flag, and it reports the
+ * descriptor number of that call in si_fd. CRIU passes the flag to open() for named pipes and terminals, and uses
+ * temporary descriptors for the rest. So the flag is removed from the images and set afterwards.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "ckpt/criu/criu_files.h"
+#include "ckpt/events/parts.h"
+#include "userland/lib/util/cleanup.h"
+
+#define INOTIFY_FLAGS  2
+#define PIPE_FLAGS     3
+#define TERMINAL_FLAGS 3
+
+enum entry_field async_strip(struct rpc_reader entry, FILE *out)
+{
+	enum entry_field type = criu_field(entry, ENTRY_TERMINAL).number ? ENTRY_TERMINAL : ENTRY_FILE;
+	unsigned int field = type == ENTRY_TERMINAL ? TERMINAL_FLAGS : FILE_FLAGS;
+	struct rpc_reader file = criu_field(entry, type).bytes;
+	uint64_t flags = criu_field(file, field).value;
+
+	if (!(flags & O_ASYNC) || (type == ENTRY_FILE && !S_ISFIFO(criu_field(file, FILE_MODE).value)))
+		return ENTRY_NONE;
+	fwrite(file.at, 1, (size_t)(file.end - file.at), out);
+	criu_put_int(out, field, flags & ~(uint64_t)O_ASYNC);
+	return type;
+}
+
+bool async_is_set(struct rpc_reader entry)
+{
+	return criu_field(criu_field(entry, ENTRY_PIPE).bytes, PIPE_FLAGS).value & O_ASYNC ||
+	       criu_field(criu_field(entry, ENTRY_INOTIFY).bytes, INOTIFY_FLAGS).value & O_ASYNC;
+}
+
+static int register_again(int fd)
+{
+	int flags = fcntl(fd, F_GETFL);
+
+	return fcntl(fd, F_SETFL, flags & ~O_ASYNC) < 0 || fcntl(fd, F_SETFL, flags | O_ASYNC) < 0 ? -errno
+												   : 0;
+}
+
+/* Our own descriptor with the program's number, if there is one, is set aside for a moment. */
+int async_enable(int fd, int number)
+{
+	int own_flags = fcntl(number, F_GETFD), err;
+	_close_ int own = own_flags < 0 ? -1 : fcntl(number, F_DUPFD_CLOEXEC, 0);
+
+	if (fd == number || (own_flags >= 0 && own < 0) || dup2(fd, number) < 0)
+		return register_again(fd);
+	err = register_again(number);
+	if (own < 0)
+		close(number);
+	else
+		dup3(own, number, own_flags & FD_CLOEXEC ? O_CLOEXEC : 0);
+	return err;
+}

@@ -1,0 +1,252 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Corrects CRIU's handling of event descriptors:
+ *
+ *   eventfd   CRIU restores only the low 32 bits of the counter, and not EFD_SEMAPHORE.
+ *   epoll     Events that the program has received are reported again; see epoll.c.
+ *   timerfd   An absolute timer fires up to a second early, and again if it has already fired. A periodic
+ *             timer that has expired is disarmed.
+ *   inotify   Unread events are lost. The program gets IN_Q_OVERFLOW instead.
+ *
+ * The images show which descriptors need work, so a process without them costs no system calls.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/eventfd.h>
+#include <sys/ioctl.h>
+#include <sys/timerfd.h>
+#include <unistd.h>
+
+#include "ckpt/criu/criu_fds.h"
+#include "ckpt/criu/criu_files.h"
+#include "ckpt/events/parts.h"
+#include "ckpt/events/preload.h"
+#include "ckpt/proc/fds.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/clock.h"
+
+#define NS_PER_S	  1000000000LL
+#define TFD_IOC_SET_TICKS _IOW('T', 0, uint64_t) /* <linux/timerfd.h> conflicts with <sys/timerfd.h> */
+
+enum eventfd_field { EVENTFD_FLAGS = 2, EVENTFD_COUNTER = 4 };
+
+static struct rpc_reader part(struct rpc_reader entry, enum entry_field kind)
+{
+	return criu_field(entry, kind).bytes;
+}
+
+/* `saved` has one object per file that needs it, under the file's ID. Sets it to `fresh` unless that is NULL. */
+static json_t *saved_id(json_t *saved, uint64_t id, json_t *fresh)
+{
+	char key[32];
+
+	snprintf(key, sizeof(key), "file-%llu", (unsigned long long)id);
+	if (fresh)
+		json_object_set_new(saved, key, fresh);
+	return json_object_get(saved, key);
+}
+
+static json_t *saved_file(json_t *saved, struct rpc_reader entry, json_t *fresh)
+{
+	return saved_id(saved, criu_field(entry, ENTRY_ID).value, fresh);
+}
+
+/* ---- timerfd ---- */
+
+static int64_t timer_ns(struct rpc_reader timer, enum timer_field s, enum timer_field ns)
+{
+	return (int64_t)(criu_field(timer, s).value * NS_PER_S + criu_field(timer, ns).value);
+}
+
+static struct timespec timespec_of(int64_t ns)
+{
+	return (struct timespec){ns / NS_PER_S, ns % NS_PER_S};
+}
+
+/* Returns true for an armed timer whose deadline is a time of day. The downtime must not postpone it. */
+static bool follows_wall_clock(struct rpc_reader timer)
+{
+	uint64_t clock = criu_field(timer, TIMER_CLOCK).value;
+
+	return (clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_ALARM) &&
+	       criu_field(timer, TIMER_SET_FLAGS).value & TFD_TIMER_ABSTIME &&
+	       timer_ns(timer, TIMER_S, TIMER_NS) > 0 && criu_field(timer, TIMER_S).value < UINT32_MAX;
+}
+
+static int save_deadline(json_t *saved, struct rpc_reader entry, int fd)
+{
+	struct rpc_reader timer = part(entry, ENTRY_TIMER);
+	struct itimerspec now;
+	int64_t left;
+
+	if (timerfd_gettime(fd, &now) < 0)
+		return -errno;
+	left = now.it_value.tv_sec * NS_PER_S + now.it_value.tv_nsec;
+	if (left > timer_ns(timer, TIMER_S, TIMER_NS)) /* the period in the images has ended since */
+		left -= timer_ns(timer, TIMER_EACH_S, TIMER_EACH_NS);
+	saved_file(saved, entry,
+		   json_pack("{sI}", "deadline", (json_int_t)(clock_read_ns(CLOCK_REALTIME) + left)));
+	return 0;
+}
+
+static int load_deadline(struct rpc_reader timer, int fd, int64_t deadline)
+{
+	const struct itimerspec value = {.it_value = timespec_of(deadline),
+					 .it_interval =
+						 timespec_of(timer_ns(timer, TIMER_EACH_S, TIMER_EACH_NS))};
+	uint64_t ticks = criu_field(timer, TIMER_TICKS).value;
+
+	if (timerfd_settime(fd, (int)criu_field(timer, TIMER_SET_FLAGS).value, &value, NULL) < 0)
+		return -errno;
+	return ticks && ioctl(fd, TFD_IOC_SET_TICKS, &ticks) < 0 ? -errno : 0;
+}
+
+/*
+ * Makes an absolute timer relative, which CRIU restores correctly. A periodic timer that expired while CRIU
+ * was reading it shows no remaining time, and gets the shortest.
+ */
+static bool patch_timer(json_t *saved, struct rpc_reader entry, FILE *out)
+{
+	struct rpc_reader timer = part(entry, ENTRY_TIMER);
+	bool absolute = criu_field(timer, TIMER_SET_FLAGS).value && !saved_file(saved, entry, NULL);
+	bool expired = criu_field(timer, TIMER_TICKS).value && !timer_ns(timer, TIMER_S, TIMER_NS) &&
+		       timer_ns(timer, TIMER_EACH_S, TIMER_EACH_NS);
+
+	fwrite(timer.at, 1, (size_t)(timer.end - timer.at), out);
+	if (absolute)
+		criu_put_int(out, TIMER_SET_FLAGS, 0);
+	if (expired)
+		criu_put_int(out, TIMER_NS, 1);
+	return absolute || expired;
+}
+
+/* ---- eventfd ---- */
+
+/*
+ * The source marks a semaphore with a flag that no eventfd can have. An older target then fails to restore it,
+ * instead of losing the mode.
+ */
+static enum entry_field mark_semaphore(void *saved, struct rpc_reader entry, FILE *out)
+{
+	struct rpc_reader counter = part(entry, ENTRY_EVENTFD);
+
+	if (!counter.at || !saved_file(saved, entry, NULL))
+		return ENTRY_NONE;
+	fwrite(counter.at, 1, (size_t)(counter.end - counter.at), out);
+	criu_put_int(out, EVENTFD_FLAGS, criu_field(counter, EVENTFD_FLAGS).value | O_DIRECT);
+	return ENTRY_EVENTFD;
+}
+
+/* Makes CRIU create the eventfd empty, and notes the count for load_one(). */
+static bool patch_eventfd(json_t *saved, struct rpc_reader entry, FILE *out)
+{
+	struct rpc_reader counter = part(entry, ENTRY_EVENTFD);
+	uint64_t flags = criu_field(counter, EVENTFD_FLAGS).value,
+		 count = criu_field(counter, EVENTFD_COUNTER).value;
+
+	if (!(flags & O_DIRECT) && count < EVENTFD_SEMAPHORE_MARK)
+		return false;
+	saved_file(saved, entry, json_pack("{sI}", "count", (json_int_t)count));
+	fwrite(counter.at, 1, (size_t)(counter.end - counter.at), out);
+	criu_put_int(out, EVENTFD_FLAGS, flags & ~(uint64_t)O_DIRECT);
+	criu_put_int(out, EVENTFD_COUNTER, flags & O_DIRECT ? EVENTFD_SEMAPHORE_MARK : 0);
+	return true;
+}
+
+/* ---- all descriptors ---- */
+
+static bool may_need_saving(void *saved, struct rpc_reader entry)
+{
+	(void)saved;
+	return part(entry, ENTRY_INOTIFY).at || part(entry, ENTRY_EVENTFD).at ||
+	       follows_wall_clock(part(entry, ENTRY_TIMER)) || epoll_has_edges(part(entry, ENTRY_EPOLL));
+}
+
+static int save_one(void *saved, struct rpc_reader entry, const struct ckpt_fd *f, int fd)
+{
+	int unread = 0;
+
+	if (part(entry, ENTRY_TIMER).at)
+		return save_deadline(saved, entry, fd);
+	if (part(entry, ENTRY_EPOLL).at)
+		saved_file(saved, entry, epoll_received_edges(part(entry, ENTRY_EPOLL), f->pid, fd));
+	else if (part(entry, ENTRY_INOTIFY).at && ioctl(fd, FIONREAD, &unread) == 0 && unread)
+		saved_file(saved, entry, json_pack("{si}", "unread", unread));
+	else if (fds_info(&(struct ckpt_fd){.pid = getpid(), .fd = fd}, "eventfd-semaphore: %u") > 0)
+		saved_file(saved, entry, json_pack("{sb}", "semaphore", true));
+	return 0;
+}
+
+int descriptors_save(int dir, json_t *saved)
+{
+	int err = criu_fds_each(dir, may_need_saving, save_one, saved);
+
+	return err || !json_object_size(saved) ? err : criu_files_rewrite(dir, mark_semaphore, saved);
+}
+
+static enum entry_field patch_one(void *saved, struct rpc_reader entry, FILE *out)
+{
+	enum entry_field stripped;
+
+	if (part(entry, ENTRY_TIMER).at && patch_timer(saved, entry, out))
+		return ENTRY_TIMER;
+	if (part(entry, ENTRY_EVENTFD).at && patch_eventfd(saved, entry, out))
+		return ENTRY_EVENTFD;
+	if (part(entry, ENTRY_EPOLL).at &&
+	    epoll_patch(part(entry, ENTRY_EPOLL), saved_file(saved, entry, NULL), out))
+		return ENTRY_EPOLL;
+	stripped = async_strip(entry, out);
+	if (stripped)
+		saved_file(saved, entry, json_pack("{sb}", "async", true));
+	return stripped;
+}
+
+int descriptors_patch(int dir, json_t *saved)
+{
+	return criu_files_rewrite(dir, patch_one, saved);
+}
+
+struct loading {
+	json_t *saved;
+	int dir;
+};
+
+/* The flags of a named pipe are in the entry of its path. */
+static bool is_async(json_t *saved, struct rpc_reader entry)
+{
+	struct rpc_reader fifo = part(entry, ENTRY_FIFO);
+	uint64_t id = fifo.at ? criu_field(fifo, FIFO_FILE).value : criu_field(entry, ENTRY_ID).value;
+
+	return async_is_set(entry) || json_object_get(saved_id(saved, id, NULL), "async");
+}
+
+static bool needs_loading(void *arg, struct rpc_reader entry)
+{
+	const struct loading *l = arg;
+
+	return is_async(l->saved, entry) ||
+	       (saved_file(l->saved, entry, NULL) && !part(entry, ENTRY_EPOLL).at);
+}
+
+static int load_one(void *arg, struct rpc_reader entry, const struct ckpt_fd *f, int fd)
+{
+	const struct loading *l = arg;
+	json_t *file = saved_file(l->saved, entry, NULL);
+	int err = is_async(l->saved, entry) ? async_enable(fd, f->fd) : 0;
+
+	if (err || !file)
+		return err;
+	if (part(entry, ENTRY_TIMER).at)
+		return load_deadline(part(entry, ENTRY_TIMER), fd, saved_int(file, "deadline"));
+	if (part(entry, ENTRY_INOTIFY).at)
+		return inotify_overflow(fd, l->dir);
+	return part(entry, ENTRY_EVENTFD).at && eventfd_write(fd, (eventfd_t)saved_int(file, "count")) < 0
+		       ? -errno
+		       : 0;
+}
+
+int descriptors_load(int dir, json_t *saved)
+{
+	return criu_fds_each(dir, needs_loading, load_one, &(struct loading){saved, dir});
+}

@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Runs the parts in parts.h at each step of a dump and a restore, and instructs the preloaded library. */
+#include "ckpt/events/events.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <sched.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "ckpt/events/parts.h"
+#include "ckpt/events/preload.h"
+#include "ckpt/proc/namespaces.h"
+#include "userland/lib/loaders/deadlines.h"
+#include "userland/lib/util/cleanup.h"
+
+#define EVENTS_FILE "events" /* absent if there is nothing to save */
+
+static json_t *saved;
+static int mqueues = -1; /* mount of the application's POSIX message queues */
+
+static int open_images(const struct ckpt_job *j)
+{
+	return open(j->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+}
+
+static int report(struct ckpt_job *j, const char *what, int err)
+{
+	if (err < 0)
+		snprintf(j->error, sizeof(j->error), "cannot %s: %s", what, strerror(-err));
+	return err;
+}
+
+static int in_ipc_namespace(const struct ckpt_job *j, int (*fn)(void))
+{
+	_close_ int own = open("/proc/self/ns/ipc", O_RDONLY | O_CLOEXEC);
+	int result = own < 0 ? -errno : spaces_enter(j->root, "ipc", CLONE_NEWIPC);
+
+	if (result < 0)
+		return result;
+	result = fn();
+	return setns(own, CLONE_NEWIPC) < 0 ? -errno : result;
+}
+
+/* ---- dump ---- */
+
+void ckpt_events_before_round(void)
+{
+	char id[16];
+
+	snprintf(id, sizeof(id), "%u", deadlines_watch());
+	setenv(EVENTS_DEADLINES_ENV, id, 1);
+}
+
+void ckpt_events_before_dump(const struct ckpt_job *j, const pid_t *pids)
+{
+	ckpt_events_before_round();
+	setenv(EVENTS_SAVE_ENV, j->dir, 1);
+	pty_data_expect(pids);
+	if (j->own_ipc)
+		mqueues = in_ipc_namespace(j, mqueues_mount);
+}
+
+void ckpt_events_frozen(const pid_t *pids)
+{
+	pty_data_take(pids);
+}
+
+static int save_ipc(void)
+{
+	sysv_save(saved);
+	return mqueues < 0 ? 0 : mqueues_save(mqueues, saved);
+}
+
+static int write_saved(int dir)
+{
+	_close_ int fd = -1;
+
+	if (!json_object_size(saved))
+		return 0;
+	fd = openat(dir, EVENTS_FILE, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
+	return fd < 0 || json_dumpfd(saved, fd, JSON_COMPACT) < 0 ? -errno : 0;
+}
+
+int ckpt_events_save(struct ckpt_job *j)
+{
+	_close_ int dir = open_images(j);
+	int err;
+
+	saved = json_object();
+	err = report(j, "save the unread data of a terminal", pty_data_save(saved));
+	err = err ?: report(j, "save an event descriptor", descriptors_save(dir, saved));
+	if (!err && j->own_ipc)
+		err = report(j, "save the application's message queues", in_ipc_namespace(j, save_ipc));
+	return err ?: report(j, "write to the image directory", write_saved(dir));
+}
+
+/* ---- restore ---- */
+
+void ckpt_events_before_restore(const struct ckpt_job *j)
+{
+	setenv(EVENTS_LOAD_ENV, j->dir, 1);
+}
+
+static int read_saved(int dir)
+{
+	_close_ int fd = openat(dir, EVENTS_FILE, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+
+	if (fd < 0)
+		return errno == ENOENT && (saved = json_object()) ? 0 : -errno;
+	saved = json_loadfd(fd, 0, NULL);
+	return json_is_object(saved) ? 0 : -EPROTO;
+}
+
+int ckpt_events_patch(struct ckpt_job *j)
+{
+	_close_ int dir = open_images(j);
+	int err = read_saved(dir) ?: descriptors_patch(dir, saved) ?: timers_patch(dir);
+
+	pty_data_patch(dir, saved);
+	return report(j, "read the timers and event descriptors in the images", err);
+}
+
+static int load_ipc(void)
+{
+	return sysv_load(saved) ?: mqueues_load(saved);
+}
+
+int ckpt_events_load(struct ckpt_job *j)
+{
+	_close_ int dir = open_images(j);
+	int err = report(j, "restore an event descriptor", descriptors_load(dir, saved));
+
+	err = err ?: report(j, "restore the unread data of a terminal", pty_data_load(saved));
+	if (!err && j->own_ipc && json_object_size(saved))
+		err = report(j, "restore the application's IPC objects", in_ipc_namespace(j, load_ipc));
+	return err;
+}

@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * State that CRIU loses or restores incorrectly: blocked system calls, timers, event descriptors, unread
+ * terminal data and IPC objects. The worker (ckpt/job.h) calls these functions in the order below. Those that
+ * return int return 0, or -errno with a message in j->error.
+ */
+#ifndef SSI_CKPT_EVENTS_H
+#define SSI_CKPT_EVENTS_H
+
+#include "ckpt/job.h"
+
+/* Pre-copy iteration, before CRIU starts. */
+void ckpt_events_before_round(void);
+
+/* Dump: before CRIU starts, once the processes are frozen, and once the images are written. */
+void ckpt_events_before_dump(const struct ckpt_job *j, const pid_t *pids);
+void ckpt_events_frozen(const pid_t *pids);
+int ckpt_events_save(struct ckpt_job *j);
+
+/* Restore: before CRIU starts, once the images have arrived, and once the processes exist. */
+void ckpt_events_before_restore(const struct ckpt_job *j);
+int ckpt_events_patch(struct ckpt_job *j);
+int ckpt_events_load(struct ckpt_job *j);
+
+#endif

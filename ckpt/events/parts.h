@@ -1,0 +1,63 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * The parts of events.c. Each adds its own key to `saved`, a JSON object that travels with the images, and only
+ * if it has something to save. `dir` is the image directory. Functions that return int return 0 or -errno.
+ */
+#ifndef SSI_CKPT_EVENTS_PARTS_H
+#define SSI_CKPT_EVENTS_PARTS_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <sys/types.h>
+
+#include "ckpt/criu/criu_files.h"
+
+/* descriptors.c: eventfd, epoll, timerfd and inotify. */
+int descriptors_save(int dir, json_t *saved);
+int descriptors_patch(int dir, json_t *saved);
+int descriptors_load(int dir, json_t *saved);
+
+/*
+ * epoll.c. `epoll` is the message in files.img. epoll_received_edges() returns {FD: EVENTS} or NULL, and
+ * epoll_patch() returns true if it has written a new message.
+ */
+bool epoll_has_edges(struct rpc_reader epoll);
+json_t *epoll_received_edges(struct rpc_reader epoll, pid_t pid, int fd);
+bool epoll_patch(struct rpc_reader epoll, json_t *edges, FILE *out);
+
+/* async.c. async_strip() is a callback for criu_files_rewrite(); async_is_set() covers the other files. */
+enum entry_field async_strip(struct rpc_reader entry, FILE *out);
+bool async_is_set(struct rpc_reader entry);
+int async_enable(int fd, int number);
+
+/* inotify.c: queues IN_Q_OVERFLOW, using a temporary file in `dir`. */
+int inotify_overflow(int inotify, int dir);
+
+/* timers.c: interval timers and POSIX timers. */
+int timers_patch(int dir);
+
+/* pty_data.c. The other steps do nothing unless pty_data_expect() finds a pseudoterminal. */
+void pty_data_expect(const pid_t *pids);
+void pty_data_take(const pid_t *pids);
+int pty_data_save(json_t *saved);
+void pty_data_patch(int dir, json_t *saved);
+int pty_data_load(json_t *saved);
+
+/* mqueues.c and sysv.c. All functions but mqueues_save() act on the caller's IPC namespace. */
+int mqueues_mount(void);
+int mqueues_save(int mount, json_t *saved);
+int mqueues_load(json_t *saved);
+void sysv_save(json_t *saved);
+int sysv_load(json_t *saved);
+
+/* saved.c: helpers for `saved`. saved_append() takes the reference to `item`. */
+void saved_append(json_t *saved, const char *key, json_t *item);
+int64_t saved_int(const json_t *object, const char *key);
+json_t *saved_from_bytes(const void *data, size_t len);
+/* The caller frees the result. Returns NULL if `text` is invalid. */
+unsigned char *saved_to_bytes(const json_t *text, size_t *len);
+
+#endif

@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* The environment variables and image files through which the worker instructs the preloaded library. */
+#ifndef SSI_CKPT_EVENTS_PRELOAD_H
+#define SSI_CKPT_EVENTS_PRELOAD_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/epoll.h>
+
+#define EVENTS_DEADLINES_ENV "SSI_DEADLINES"   /* dump, pre-copy: ID of the BPF iterator, or 0 */
+#define EVENTS_SAVE_ENV	     "SSI_EVENTS_SAVE" /* dump: the image directory */
+#define EVENTS_LOAD_ENV	     "SSI_EVENTS_LOAD" /* restore: the image directory */
+
+/* An array of struct blocked_call; see ckpt/preload/blocked_calls.h. */
+#define BLOCKED_CALLS_FILE "blocked-calls"
+/* An array of struct timer_signal: the timers that expired after CRIU had saved the pending signals. */
+#define TIMER_SIGNALS_FILE "timer-signals"
+
+#define TIMER_SIGNAL_ALARM (-1) /* stands for ITIMER_REAL */
+
+struct timer_signal {
+	int32_t pid;
+	int32_t timer; /* ID of a POSIX timer, or TIMER_SIGNAL_ALARM */
+};
+
+/* The counter of an eventfd in the patched images that asks for an empty one with EFD_SEMAPHORE. */
+#define EVENTFD_SEMAPHORE_MARK UINT32_MAX
+
+/* Unused bits of an edge-triggered entry in the patched images hold the events that the program has received. */
+#define EPOLL_READY_MASK     (EPOLLIN | EPOLLPRI | EPOLLOUT | EPOLLERR | EPOLLHUP)
+#define EPOLL_RECEIVED_SHIFT 16
+
+/* The kernel clears all events of a one-shot entry when it fires, even the two that it always adds. */
+static inline bool epoll_has_fired(uint32_t events)
+{
+	return (events & (EPOLLONESHOT | EPOLLERR | EPOLLHUP)) == EPOLLONESHOT;
+}
+
+#endif

@@ -1,0 +1,306 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Migrates the unread data of the application's pseudoterminals. CRIU misses a partly typed line and the output
+ * of a program that has exited. It echoes and converts the rest a second time, and an aborted dump leaves the
+ * terminal empty and non-blocking.
+ *
+ * The data is therefore read before CRIU sees it. It is put back at once, for targets that know only CRIU's
+ * copy, and again after CRIU has consumed it.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/sysmacros.h>
+#include <termios.h>
+#include <unistd.h>
+
+#include "ckpt/events/parts.h"
+#include "ckpt/proc/fds.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/grow.h"
+
+#define PTMX	     makedev(5, 2)
+#define SLAVE_MAJOR  136
+#define BUFFER	     4096 /* size of the line discipline's buffer */
+#define END_OF_INPUT 4	  /* ^D */
+#define QUOTE	     22	  /* ^V */
+#define WRITE_MS     1000
+
+/* ---- reading and writing a terminal without processing ---- */
+
+static bool is_readable(int fd)
+{
+	struct pollfd p = {.fd = fd, .events = POLLIN};
+
+	return poll(&p, 1, 0) > 0 && p.revents & POLLIN;
+}
+
+/* Appends the result of each read to `list`. In canonical mode that is a line, and "" is an end of file. */
+static void drain(int fd, json_t *list)
+{
+	char data[BUFFER];
+	ssize_t n;
+
+	while (is_readable(fd) && (n = read(fd, data, sizeof(data))) >= 0) {
+		json_array_append_new(list, saved_from_bytes(data, (size_t)n));
+		if (!n && isatty(fd) != 1)
+			break; /* the terminal has been hung up */
+	}
+}
+
+/* Returns {"lines", "rest", "output"}: complete lines, further input, and the data that the master would read. */
+static json_t *take(int master, int slave)
+{
+	json_t *lines = json_array(), *rest = json_array(), *output = json_array();
+	int packets = 0, off = 0;
+	struct termios mode, raw;
+
+	if (tcgetattr(slave, &mode) == 0) {
+		raw = mode;
+		raw.c_lflag &= ~(tcflag_t)ICANON;
+		raw.c_cc[VMIN] = 1;
+		raw.c_cc[VTIME] = 0;
+		if (mode.c_lflag & ICANON)
+			drain(slave, lines);
+		tcsetattr(slave, TCSANOW, &raw);
+		drain(slave, rest);
+		tcsetattr(slave, TCSANOW, &mode);
+	}
+	if (ioctl(master, TIOCGPKT, &packets) == 0 && packets)
+		ioctl(master, TIOCPKT, &off);
+	drain(master, output);
+	if (packets)
+		ioctl(master, TIOCPKT, &packets);
+	return json_pack("{so so so}", "lines", lines, "rest", rest, "output", output);
+}
+
+struct typing {
+	int master, slave;
+	struct termios mode; /* the program's */
+	size_t room;	     /* in the line discipline */
+};
+
+/* TIOCSTI is synchronous, so the mode can be changed back at once. It drops what exceeds the buffer. */
+static int type_byte(const struct typing *t, unsigned char byte)
+{
+	return ioctl(t->slave, TIOCSTI, &byte) < 0 ? -errno : 0;
+}
+
+static int type_text(const struct typing *t, const unsigned char *text, size_t len, bool line)
+{
+	bool newline = line && len && text[len - 1] == '\n';
+	int err = 0;
+
+	for (size_t i = 0; !err && i < len - newline; i++)
+		err = (t->mode.c_lflag & ICANON ? type_byte(t, QUOTE) : 0) ?: type_byte(t, text[i]);
+	return err || !line ? err : type_byte(t, newline ? '\n' : END_OF_INPUT);
+}
+
+static int write_all(int fd, const unsigned char *data, size_t len)
+{
+	struct pollfd p = {.fd = fd, .events = POLLOUT};
+
+	while (len) {
+		ssize_t n = poll(&p, 1, WRITE_MS) > 0 ? write(fd, data, len) : (errno = ENOSPC, -1);
+
+		if (n < 0)
+			return -errno;
+		data += n;
+		len -= (size_t)n;
+	}
+	return 0;
+}
+
+/* Input beyond the buffer had not been processed yet, so it is written to the master in the program's mode. */
+static int put_input(struct typing *t, json_t *list, bool lines)
+{
+	int err = 0;
+
+	for (size_t i = 0, len; !err && i < json_array_size(list); i++) {
+		_free_ unsigned char *text = saved_to_bytes(json_array_get(list, i), &len);
+		size_t needs = len + (lines && (!len || (text && text[len - 1] != '\n')));
+
+		if (!text)
+			return -EPROTO;
+		if (t->room && needs <= t->room) {
+			t->room -= needs;
+			err = type_text(t, text, len, lines);
+			continue;
+		}
+		t->room = 0;
+		tcsetattr(t->slave, TCSANOW, &t->mode);
+		err = write_all(t->master, text, len);
+	}
+	return err;
+}
+
+static int put_output(int slave, json_t *list)
+{
+	int err = 0;
+
+	for (size_t i = 0, len; !err && i < json_array_size(list); i++) {
+		_free_ unsigned char *text = saved_to_bytes(json_array_get(list, i), &len);
+
+		err = text ? write_all(slave, text, len) : -EPROTO;
+	}
+	return err;
+}
+
+static int put(int master, int slave, json_t *data)
+{
+	struct typing t = {.master = master, .slave = slave, .room = BUFFER - 1};
+	struct termios plain;
+	int err;
+
+	if (tcgetattr(slave, &t.mode) < 0)
+		return -errno;
+	plain = t.mode;
+	plain.c_iflag = plain.c_oflag = 0;
+	plain.c_lflag = (t.mode.c_lflag & (ICANON | EXTPROC)) | IEXTEN;
+	memset(plain.c_cc, _POSIX_VDISABLE, sizeof(plain.c_cc));
+	plain.c_cc[VEOF] = END_OF_INPUT;
+	plain.c_cc[VLNEXT] = QUOTE;
+	tcsetattr(slave, TCSANOW, &plain);
+	err = put_output(slave, json_object_get(data, "output"));
+	err = err ?: put_input(&t, json_object_get(data, "lines"), true);
+	err = err ?: put_input(&t, json_object_get(data, "rest"), false);
+	tcsetattr(slave, TCSANOW, &t.mode);
+	return err;
+}
+
+static int open_slave(int master)
+{
+	return ioctl(master, TIOCGPTPEER, O_RDWR | O_NOCTTY | O_NONBLOCK | O_CLOEXEC);
+}
+
+static bool is_empty(json_t *data)
+{
+	return !json_array_size(json_object_get(data, "lines")) &&
+	       !json_array_size(json_object_get(data, "rest")) &&
+	       !json_array_size(json_object_get(data, "output"));
+}
+
+/* Replaces the contents of the terminal that `data` names. */
+static int refill(json_t *data)
+{
+	const struct ckpt_fd f = {.pid = (pid_t)saved_int(data, "pid"), .fd = (int)saved_int(data, "fd")};
+	_close_ int master = fds_get(&f), slave = master < 0 ? -1 : open_slave(master);
+
+	if (slave < 0)
+		return master < 0 ? master : -errno;
+	json_decref(take(master, slave));
+	return put(master, slave, data);
+}
+
+/* ---- the application's terminals ---- */
+
+static struct {
+	struct end {
+		pid_t pid;
+		int fd;
+		int flags;
+		unsigned int number;
+		bool master;
+	} *list;
+	size_t n, size;
+} ends;
+static json_t *taken; /* array of the results of take() that are not empty */
+
+static void note_end(void *arg, const struct ckpt_fd *f)
+{
+	struct end e = {f->pid, f->fd, 0, minor(f->st.st_rdev), f->st.st_rdev == PTMX};
+	_close_ int fd = -1;
+
+	(void)arg;
+	if (!S_ISCHR(f->st.st_mode) || (!e.master && major(f->st.st_rdev) != SLAVE_MAJOR))
+		return;
+	fd = fds_get(f);
+	if (fd < 0 || (e.master && ioctl(fd, TIOCGPTN, &e.number) < 0))
+		return;
+	e.flags = fcntl(fd, F_GETFL);
+	ends.list = grow(ends.list, &ends.size, ends.n * sizeof(e), sizeof(e));
+	ends.list[ends.n++] = e;
+}
+
+/* Sorts the ends of each terminal together, masters first. */
+static int by_terminal(const void *a, const void *b)
+{
+	const struct end *x = a, *y = b;
+
+	return x->number != y->number ? (x->number > y->number) - (x->number < y->number)
+				      : y->master - x->master;
+}
+
+void pty_data_expect(const pid_t *pids)
+{
+	fds_each(pids, note_end, NULL);
+}
+
+/* Closing a slave that nobody else has opened yet would hang up the master, so that case is left alone. */
+static void take_terminal(const struct end *e, bool slave_open)
+{
+	_close_ int master = fds_get(&(struct ckpt_fd){.pid = e->pid, .fd = e->fd});
+	_close_ int slave = master >= 0 && (slave_open || is_readable(master)) ? open_slave(master) : -1;
+	json_t *data = slave < 0 ? NULL : take(master, slave);
+
+	if (!is_empty(data)) {
+		json_object_update_new(data, json_pack("{si si}", "pid", e->pid, "fd", e->fd));
+		json_array_append(taken, data);
+		put(master, slave, data); /* pty_data_save() repeats this and reports errors */
+	}
+	json_decref(data);
+}
+
+void pty_data_take(const pid_t *pids)
+{
+	if (!ends.n)
+		return;
+	ends.n = 0;
+	fds_each(pids, note_end, NULL);
+	qsort(ends.list, ends.n, sizeof(*ends.list), by_terminal);
+	taken = json_array();
+	for (size_t first = 0, last; first < ends.n; first = last + 1) {
+		for (last = first;
+		     last + 1 < ends.n && ends.list[last + 1].number == ends.list[first].number;)
+			last++;
+		if (ends.list[first].master)
+			take_terminal(&ends.list[first], !ends.list[last].master);
+	}
+}
+
+int pty_data_save(json_t *saved)
+{
+	int err;
+
+	if (json_array_size(taken))
+		json_object_set(saved, "terminals", taken);
+	err = pty_data_load(saved);
+	for (size_t i = 0; i < ends.n; i++) {
+		_close_ int fd = fds_get(&(struct ckpt_fd){.pid = ends.list[i].pid, .fd = ends.list[i].fd});
+
+		if (fd >= 0)
+			fcntl(fd, F_SETFL, ends.list[i].flags);
+		if (fd >= 0 && ends.list[i].flags & O_ASYNC)
+			async_enable(fd, ends.list[i].fd);
+	}
+	return err;
+}
+
+void pty_data_patch(int dir, json_t *saved)
+{
+	if (json_object_get(saved, "terminals"))
+		unlinkat(dir, "tty-data.img", 0);
+}
+
+int pty_data_load(json_t *saved)
+{
+	json_t *all = json_object_get(saved, "terminals");
+	int err = 0;
+
+	for (size_t i = 0; !err && i < json_array_size(all); i++)
+		err = refill(json_array_get(all, i));
+	return err;
+}

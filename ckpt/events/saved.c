@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Helpers for the JSON object in which the parts of events.c save their state. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "ckpt/events/parts.h"
+#include "userland/lib/util/cleanup.h"
+
+static const char digits[] = "0123456789abcdef";
+
+void saved_append(json_t *saved, const char *key, json_t *item)
+{
+	if (!json_object_get(saved, key))
+		json_object_set_new(saved, key, json_array());
+	json_array_append_new(json_object_get(saved, key), item);
+}
+
+int64_t saved_int(const json_t *object, const char *key)
+{
+	return json_integer_value(json_object_get(object, key));
+}
+
+json_t *saved_from_bytes(const void *data, size_t len)
+{
+	_free_ char *text = malloc(2 * len + 1);
+	const unsigned char *bytes = data;
+
+	for (size_t i = 0; text && i < len; i++) {
+		text[2 * i] = digits[bytes[i] >> 4];
+		text[2 * i + 1] = digits[bytes[i] & 0xf];
+	}
+	return text ? json_stringn(text, 2 * len) : NULL;
+}
+
+unsigned char *saved_to_bytes(const json_t *text, size_t *len)
+{
+	const char *at = json_string_value(text);
+	unsigned char *bytes;
+
+	*len = json_string_length(text) / 2;
+	if (!at || strspn(at, digits) != 2 * *len || !(bytes = malloc(*len + 1)))
+		return NULL;
+	for (size_t i = 0; i < *len; i++, at += 2)
+		bytes[i] = (unsigned char)((strchr(digits, at[0]) - digits) << 4 |
+					   (strchr(digits, at[1]) - digits));
+	return bytes;
+}

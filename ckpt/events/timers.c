@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Patches the interval timers and POSIX timers in the images. A one-shot timer that expired during the dump
+ * expires again (see ckpt/preload/timer_signals.c). A disarmed CPU timer that still has an interval stays
+ * disarmed; CRIU would start it, and its signal would kill the program.
+ */
+#include <errno.h>
+#include <stdio.h>
+
+#include "ckpt/criu/criu_fds.h"
+#include "ckpt/criu/criu_files.h"
+#include "ckpt/criu/criu_image.h"
+#include "ckpt/events/parts.h"
+#include "ckpt/events/preload.h"
+#include "userland/lib/util/cleanup.h"
+
+enum core_field { CORE_TASK = 3, TASK_TIMERS = 7 };
+enum timers_field { TIMERS_REAL = 1, TIMERS_VIRTUAL = 2, TIMERS_PROF = 3, TIMERS_POSIX = 4 };
+enum posix_field { POSIX_ID = 1, POSIX_TIMES = 7 };
+#define ITIMER_TIMES 1
+/* Both kinds of timer have these four fields in a row. */
+enum time_offset { EACH_S, EACH_FRACTION, LEFT_S, LEFT_FRACTION };
+
+struct patching {
+	int dir;
+	const struct timer_signal *late;
+	size_t n_late;
+};
+
+static bool is_zero(struct rpc_reader timer, unsigned int seconds)
+{
+	return !criu_field(timer, seconds).value && !criu_field(timer, seconds + 1).value;
+}
+
+/* Overwrites a field in place, keeping its encoded length. `value` is below 128. */
+static void overwrite(struct rpc_reader message, unsigned int number, unsigned char value)
+{
+	struct rpc_field f;
+
+	for (const unsigned char *at = message.at; rpc_next(&message, &f) > 0; at = message.at)
+		for (unsigned char *to = (unsigned char *)at + 1; f.number == number && to < message.at; to++)
+			*to = (unsigned char)((to == at + 1 ? value : 0) | (to + 1 < message.at ? 0x80 : 0));
+}
+
+static bool expired_late(const struct patching *p, pid_t pid, int64_t timer)
+{
+	for (size_t i = 0; i < p->n_late; i++)
+		if (p->late[i].pid == pid && p->late[i].timer == timer)
+			return true;
+	return false;
+}
+
+static bool patch_timer(const struct patching *p, pid_t pid, const struct rpc_field *timer)
+{
+	bool posix = timer->number == TIMERS_POSIX;
+	unsigned int times = posix ? POSIX_TIMES : ITIMER_TIMES;
+
+	if (!is_zero(timer->bytes, times + LEFT_S))
+		return false;
+	if (timer->number == TIMERS_VIRTUAL || timer->number == TIMERS_PROF) {
+		if (is_zero(timer->bytes, times + EACH_S))
+			return false;
+		overwrite(timer->bytes, times + EACH_S, 0);
+		overwrite(timer->bytes, times + EACH_FRACTION, 0);
+		return true;
+	}
+	if (!expired_late(p, pid,
+			  posix ? (int64_t)criu_field(timer->bytes, POSIX_ID).value : TIMER_SIGNAL_ALARM))
+		return false;
+	overwrite(timer->bytes, times + LEFT_FRACTION, 1);
+	return true;
+}
+
+static int patch_process(void *arg, pid_t pid)
+{
+	const struct patching *p = arg;
+	_free_ unsigned char *data = NULL;
+	struct rpc_reader core, timers;
+	struct rpc_field timer;
+	bool changed = false;
+	char name[32];
+	int err;
+
+	snprintf(name, sizeof(name), "core-%d.img", pid);
+	err = criu_image_only(p->dir, name, CRIU_IMAGE_CORE, &data, &core);
+	if (err)
+		return err;
+	timers = criu_field(criu_field(core, CORE_TASK).bytes, TASK_TIMERS).bytes;
+	while (rpc_next(&timers, &timer) > 0)
+		changed |= patch_timer(p, pid, &timer);
+	if (!changed)
+		return 0;
+	return criu_image_replace_only(p->dir, name, CRIU_IMAGE_CORE, core.at, (size_t)(core.end - core.at));
+}
+
+int timers_patch(int dir)
+{
+	_free_ unsigned char *late = NULL;
+	size_t size = 0;
+	int err = criu_image_load(dir, TIMER_SIGNALS_FILE, &late, &size);
+	struct patching p = {dir, (const struct timer_signal *)late, size / sizeof(*p.late)};
+
+	return err && err != -ENOENT ? err : criu_processes_each(dir, patch_process, &p);
+}

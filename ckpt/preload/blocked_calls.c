@@ -1,0 +1,244 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Preloaded into CRIU so that blocked system calls continue after a restore, a pre-copy iteration or an aborted
+ * dump. Without it, three things go wrong:
+ *
+ * - Sleeps, timed futex waits and poll() continue from the thread's restart block. CRIU cannot save that
+ *   block and makes them fail with EINTR.
+ * - epoll_wait(), semop(), sigtimedwait() and socket calls with a timeout fail with EINTR after any stop.
+ * - CRIU rewinds all other calls to their syscall instruction. A signal that arrives during the downtime then
+ *   runs its handler without interrupting the call, and pause() never returns.
+ *
+ * Each call is noted before CRIU changes the thread. Just before CRIU detaches, the thread is put back into
+ * the state of an interrupted call. The kernel then continues it, or fails it if a signal handler runs.
+ */
+#include <errno.h>
+#include <limits.h>
+#include <search.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/ptrace.h>
+#include <sys/wait.h>
+#include <time.h>
+
+#include "ckpt/events/preload.h"
+#include "ckpt/preload/blocked_calls.h"
+#include "ckpt/preload/tracee.h"
+#include "userland/lib/util/clock.h"
+
+#ifdef __x86_64__
+
+#define SYSCALL_BYTES 2
+#define RED_ZONE      128
+#define NS_PER_S      1000000000LL
+#define NS_PER_MS     1000000LL
+
+/* ---- the noted calls ---- */
+
+struct noted {
+	struct blocked_call call;
+	int64_t at_ns; /* when left_ns was measured */
+};
+
+static void *noted; /* tree of struct noted */
+
+static int by_thread(const void *a, const void *b)
+{
+	const struct noted *x = a, *y = b;
+
+	return (x->call.tid > y->call.tid) - (x->call.tid < y->call.tid);
+}
+
+static struct noted *lookup(pid_t tid)
+{
+	struct noted **found = tfind(&(struct noted){.call.tid = tid}, &noted, by_thread);
+
+	return found ? *found : NULL;
+}
+
+static void remember(const struct blocked_call *call)
+{
+	struct noted *n = malloc(sizeof(*n));
+
+	if (!n)
+		return;
+	*n = (struct noted){*call, monotonic_ns()};
+	tsearch(n, &noted, by_thread);
+}
+
+void blocked_call_note(pid_t tid)
+{
+	struct user_regs_struct regs;
+	struct blocked_call call;
+
+	if (!getenv(EVENTS_DEADLINES_ENV) || lookup(tid) || trace(PTRACE_GETREGS, tid, 0, &regs) < 0)
+		return;
+	call = blocked_call_find(tid, &regs);
+	remember(&call);
+	if (call.method != RESUME_NOTHING)
+		tracee_save(BLOCKED_CALLS_FILE, &call, sizeof(call));
+}
+
+/* The application's monotonic clock does not count the downtime, so the remaining times do not either. */
+static void load_saved_calls(void)
+{
+	const char *dir = getenv(EVENTS_LOAD_ENV);
+	struct blocked_call call;
+	char path[PATH_MAX];
+	static bool loaded;
+	FILE *f;
+
+	if (!dir || loaded)
+		return;
+	loaded = true;
+	snprintf(path, sizeof(path), "%s/" BLOCKED_CALLS_FILE, dir);
+	f = fopen(path, "re");
+	while (f && fread(&call, sizeof(call), 1, f) == 1)
+		remember(&call);
+	if (f)
+		fclose(f);
+}
+
+/* ---- timeout arguments ---- */
+
+static unsigned long long milliseconds(int64_t ns)
+{
+	int64_t ms = ns / NS_PER_MS + (ns % NS_PER_MS > 0);
+
+	return (unsigned long long)(ms < INT_MAX ? ms : INT_MAX);
+}
+
+/* Writes a timespec to the unused part of the thread's stack. Returns its address, or 0. */
+static unsigned long long push_timespec(const struct blocked_call *call, int64_t ns)
+{
+	unsigned long long at = (call->sp - RED_ZONE - sizeof(struct timespec)) & ~7ULL;
+
+	if (trace(PTRACE_POKEDATA, call->tid, at, ns / NS_PER_S) < 0 ||
+	    trace(PTRACE_POKEDATA, call->tid, at + sizeof(time_t), ns % NS_PER_S) < 0)
+		return 0;
+	return at;
+}
+
+static bool shorten(const struct blocked_call *call, int64_t ns, struct user_regs_struct *regs)
+{
+	unsigned long long *timeout = blocked_call_timeout(call->number, regs);
+
+	if (timeout && (call->number == SYS_epoll_wait || call->number == SYS_epoll_pwait)) {
+		*timeout = milliseconds(ns);
+		return true;
+	}
+	return timeout && (*timeout = push_timespec(call, ns));
+}
+
+/* ---- creating a restart block ---- */
+
+/* Runs the thread to its next system call entry or exit. A SIGSTOP on the way is suppressed and noted. */
+static bool step_to_syscall(pid_t tid, bool *stop_owed)
+{
+	int status;
+
+	while (trace(PTRACE_SYSCALL, tid, 0, 0) == 0 &&
+	       TEMP_FAILURE_RETRY(waitpid(tid, &status, __WALL)) == tid && WIFSTOPPED(status)) {
+		if (status >> 16 == PTRACE_EVENT_STOP)
+			continue;
+		if (WSTOPSIG(status) != SIGSTOP)
+			return (WSTOPSIG(status) & 0x7f) == SIGTRAP;
+		*stop_owed = true;
+	}
+	return false;
+}
+
+/* Executes the call in `regs` with an interrupt pending, so that it cannot block, and returns its result. */
+static bool run_interrupted(pid_t tid, struct user_regs_struct *regs)
+{
+	const uint64_t all = ~0ULL;
+	bool stop_owed = false, done;
+	uint64_t mask;
+
+	if (trace(PTRACE_GETSIGMASK, tid, sizeof(mask), &mask) < 0)
+		return false;
+	trace(PTRACE_SETSIGMASK, tid, sizeof(all), &all);
+	done = trace(PTRACE_SETREGS, tid, 0, regs) == 0 && step_to_syscall(tid, &stop_owed) &&
+	       trace(PTRACE_INTERRUPT, tid, 0, 0) == 0 && step_to_syscall(tid, &stop_owed) &&
+	       trace(PTRACE_GETREGS, tid, 0, regs) == 0;
+	trace(PTRACE_SETSIGMASK, tid, sizeof(mask), &mask);
+	if (stop_owed)
+		kill(tid, SIGSTOP);
+	return done;
+}
+
+/*
+ * Starts the call with the remaining time and interrupts it, which fills in the restart block. The program's
+ * own arguments stay as they are. Returns the result of the call, which may also have completed.
+ */
+static long long make_restart_block(const struct blocked_call *call, int64_t ns, struct user_regs_struct regs)
+{
+	regs.rax = (unsigned long long)call->number;
+	regs.orig_rax = ~0ULL;
+	regs.rip = call->ip - SYSCALL_BYTES;
+	if (call->number == SYS_poll) {
+		regs.rdx = milliseconds(ns);
+	} else if (call->number == SYS_futex) {
+		regs.r10 = push_timespec(call, ns);
+	} else {
+		regs.r10 = call->number == SYS_nanosleep ? regs.rsi : regs.r10; /* for the remaining time */
+		regs.rax = SYS_clock_nanosleep;
+		regs.rdi = (unsigned long long)call->clock;
+		regs.rsi = 0;
+		regs.rdx = push_timespec(call, ns);
+	}
+	return run_interrupted(call->tid, &regs) ? (long long)regs.rax : -EINTR;
+}
+
+/* ---- resuming ---- */
+
+static void resume(const struct noted *n, struct user_regs_struct regs)
+{
+	const struct blocked_call *call = &n->call;
+	int64_t ns = call->left_ns - (monotonic_ns() - n->at_ns);
+	long long result = call->result;
+
+	if (call->method == RESUME_NOTHING || regs.rsp != call->sp ||
+	    (regs.rip != call->ip && regs.rip != call->ip - SYSCALL_BYTES))
+		return;
+	ns = ns > 0 ? ns : 0;
+	if (call->method == RESUME_SHORTER && !shorten(call, ns, &regs))
+		return;
+	if (call->method == RESUME_RESTART_BLOCK)
+		result = make_restart_block(call, ns, regs);
+	regs.rip = call->ip;
+	regs.orig_rax = (unsigned long long)call->number;
+	regs.rax = (unsigned long long)result;
+	trace(PTRACE_SETREGS, call->tid, 0, &regs);
+}
+
+void blocked_call_resume(pid_t tid)
+{
+	struct user_regs_struct regs;
+	const struct noted *n;
+
+	load_saved_calls();
+	if (trace(PTRACE_GETREGS, tid, 0, &regs) < 0)
+		return;
+	/* A pre-copy iteration only stops most threads, and their restart blocks are intact. */
+	if (!lookup(tid) && (long long)regs.rax == -EINTR)
+		blocked_call_note(tid);
+	n = lookup(tid);
+	if (n)
+		resume(n, regs);
+}
+
+#else /* on other architectures, interrupted calls fail with EINTR */
+
+void blocked_call_note(pid_t tid)
+{
+	(void)tid;
+}
+
+void blocked_call_resume(pid_t tid)
+{
+	(void)tid;
+}
+
+#endif

@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* A system call that a dump has interrupted, and the way to continue it. See blocked_calls.c. */
+#ifndef SSI_PRELOAD_BLOCKED_CALLS_H
+#define SSI_PRELOAD_BLOCKED_CALLS_H
+
+#include <stdint.h>
+#include <sys/types.h>
+#include <sys/user.h>
+
+/* The kernel's internal results of an interrupted call. */
+#define ERESTARTSYS	      512
+#define ERESTARTNOINTR	      513
+#define ERESTARTNOHAND	      514
+#define ERESTART_RESTARTBLOCK 516
+
+enum resume_method {
+	RESUME_NOTHING,	      /* the thread is not in a call that can continue */
+	RESUME_REPEAT,	      /* the kernel repeats the call with the same arguments */
+	RESUME_RESTART_BLOCK, /* the kernel continues the call from a new restart block */
+	RESUME_SHORTER,	      /* the kernel repeats the call with a shorter timeout argument */
+};
+
+/* This is an image format. */
+struct blocked_call {
+	int32_t tid;
+	int32_t method;	 /* enum resume_method */
+	int32_t number;	 /* of the system call */
+	int32_t result;	 /* one of the internal results above, negated */
+	uint64_t ip, sp; /* `ip` follows the syscall instruction */
+	int64_t left_ns; /* remaining time */
+	int32_t clock;	 /* of a sleep */
+	int32_t pad;
+};
+
+#ifdef __x86_64__
+/* blocked_calls_find.c: describes the call of a stopped thread that CRIU has not changed yet. */
+struct blocked_call blocked_call_find(pid_t tid, const struct user_regs_struct *regs);
+/* Returns the register with the relative timeout of a call that has no restart block, or NULL. */
+unsigned long long *blocked_call_timeout(int number, struct user_regs_struct *regs);
+#endif
+
+#endif

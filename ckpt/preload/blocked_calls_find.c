@@ -1,0 +1,193 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Identifies the system call that a stop has interrupted, and its remaining time. See blocked_calls.c. */
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <linux/bpf.h>
+#include <linux/fs.h>
+#include <linux/futex.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "bpf/migrate/deadline.h"
+#include "ckpt/events/preload.h"
+#include "ckpt/preload/blocked_calls.h"
+#include "userland/lib/util/cleanup.h"
+
+#ifdef __x86_64__
+
+#define USER_CS_64 0x33
+
+static int bpf(int command, union bpf_attr *attr)
+{
+	return (int)syscall(SYS_bpf, command, attr, sizeof(*attr));
+}
+
+/* Asks bpf/migrate/deadlines.bpf.c. Returns false if the worker could not load it. */
+static bool read_deadline(pid_t tid, struct deadline *out)
+{
+	const union bpf_iter_link_info of = {.task = {.tid = (__u32)tid}};
+	_close_ int program = -1, link = -1, iterator = -1;
+	union bpf_attr attr;
+
+	memset(&attr, 0, sizeof(attr));
+	attr.prog_id = (__u32)strtoul(getenv(EVENTS_DEADLINES_ENV) ?: "0", NULL, 10);
+	program = bpf(BPF_PROG_GET_FD_BY_ID, &attr);
+	attr.link_create.prog_fd = (__u32)program;
+	attr.link_create.attach_type = BPF_TRACE_ITER;
+	attr.link_create.iter_info = (__u64)(uintptr_t)&of;
+	attr.link_create.iter_info_len = sizeof(of);
+	link = program < 0 ? -1 : bpf(BPF_LINK_CREATE, &attr);
+	memset(&attr, 0, sizeof(attr));
+	attr.iter_create.link_fd = (__u32)link;
+	iterator = link < 0 ? -1 : bpf(BPF_ITER_CREATE, &attr);
+	return iterator >= 0 && read(iterator, out, sizeof(*out)) == sizeof(*out);
+}
+
+/* ---- calls with a restart block ---- */
+
+static void continue_for(struct blocked_call *call, int64_t left_ns)
+{
+	call->method = left_ns == DEADLINE_UNKNOWN ? RESUME_NOTHING : RESUME_RESTART_BLOCK;
+	call->left_ns = left_ns;
+}
+
+static void repeat(struct blocked_call *call)
+{
+	call->method = RESUME_REPEAT;
+	call->result = -ERESTARTNOHAND;
+}
+
+/*
+ * A thread that was stopped before is in restart_syscall(). It still has the arguments of the original call,
+ * and its restart block names the kind. The first argument of nanosleep() is an address, not a clock.
+ */
+static int original_call(const struct deadline *d, const struct user_regs_struct *regs)
+{
+	if (strcmp(d->restart, "do_restart_poll") == 0)
+		return SYS_poll;
+	if (strcmp(d->restart, "futex_wait_restart") == 0)
+		return SYS_futex;
+	if (strcmp(d->restart, "hrtimer_nanosleep_restart") == 0)
+		return regs->rdi < (unsigned long long)getpagesize() ? SYS_clock_nanosleep : SYS_nanosleep;
+	return SYS_restart_syscall;
+}
+
+static void find_restart_block(struct blocked_call *call, const struct user_regs_struct *regs)
+{
+	struct deadline d;
+	bool known = read_deadline(call->tid, &d);
+
+	if (known)
+		call->number = original_call(&d, regs);
+	if (call->number == SYS_poll && ((int)regs->rdx < 0 || !known))
+		repeat(call);
+	else if (call->number == SYS_futex && (regs->rsi & FUTEX_CMD_MASK) == FUTEX_WAIT_BITSET)
+		repeat(call); /* the timeout is absolute */
+	else if (!known || call->number == SYS_restart_syscall)
+		return;
+	else
+		continue_for(call, call->number == SYS_poll    ? d.poll_ns
+				   : call->number == SYS_futex ? d.futex_ns
+							       : d.sleep_ns);
+	call->clock = known ? d.sleep_clock : 0;
+}
+
+/* ---- calls that fail with EINTR after any stop; see signal(7) ---- */
+
+unsigned long long *blocked_call_timeout(int number, struct user_regs_struct *regs)
+{
+	switch (number) {
+	case SYS_epoll_wait:
+	case SYS_epoll_pwait:
+	case SYS_epoll_pwait2:
+	case SYS_semtimedop:
+		return &regs->r10;
+	case SYS_rt_sigtimedwait:
+		return &regs->rdx;
+	default:
+		return NULL;
+	}
+}
+
+/* These calls have no timeout argument, and they have had no effect if they fail with EINTR. */
+static bool can_repeat(int number)
+{
+	static const int numbers[] = {SYS_semop,   SYS_read,	 SYS_readv,    SYS_preadv2,  SYS_recvfrom,
+				      SYS_recvmsg, SYS_recvmmsg, SYS_write,    SYS_writev,   SYS_pwritev2,
+				      SYS_sendto,  SYS_sendmsg,	 SYS_sendmmsg, SYS_sendfile, SYS_splice,
+				      SYS_accept,  SYS_accept4,	 SYS_connect};
+
+	for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
+		if (numbers[i] == number)
+			return true;
+	return false;
+}
+
+/*
+ * The kernel preserves argument registers, and code with an inline system call may use them again. The C
+ * library's wrappers make one call and return, so only their timeout register can be changed.
+ */
+static bool called_by_libc(pid_t tid, uint64_t ip)
+{
+	char path[PATH_MAX];
+	struct procmap_query query = {.size = sizeof(query),
+				      .query_addr = ip,
+				      .vma_name_size = sizeof(path),
+				      .vma_name_addr = (__u64)(uintptr_t)path};
+	_close_ int maps = -1;
+
+	snprintf(path, sizeof(path), "/proc/%d/maps", tid);
+	maps = open(path, O_RDONLY | O_CLOEXEC);
+	return maps >= 0 && ioctl(maps, PROCMAP_QUERY, &query) == 0 && query.vma_name_size &&
+	       (strstr(path, "/libc.so") || strstr(path, "/ld-musl-"));
+}
+
+static void find_failed_call(struct blocked_call *call, struct user_regs_struct regs)
+{
+	const unsigned long long *timeout = blocked_call_timeout(call->number, &regs);
+	bool in_ms = call->number == SYS_epoll_wait || call->number == SYS_epoll_pwait;
+	struct deadline d;
+
+	if (timeout ? (in_ms ? (int)*timeout < 0 : !*timeout) : can_repeat(call->number)) {
+		repeat(call);
+	} else if (timeout && read_deadline(call->tid, &d) && d.interrupted_ns != DEADLINE_UNKNOWN &&
+		   called_by_libc(call->tid, call->ip)) {
+		call->method = RESUME_SHORTER;
+		call->result = -ERESTARTNOHAND;
+		call->left_ns = d.interrupted_ns;
+	}
+}
+
+struct blocked_call blocked_call_find(pid_t tid, const struct user_regs_struct *regs)
+{
+	struct blocked_call call = {.tid = tid,
+				    .number = (int32_t)regs->orig_rax,
+				    .result = (int32_t)regs->rax,
+				    .ip = regs->rip,
+				    .sp = regs->rsp};
+
+	if (regs->cs != USER_CS_64 || call.number < 0)
+		return call;
+	switch (-(long long)regs->rax) {
+	case ERESTARTSYS:
+	case ERESTARTNOINTR:
+	case ERESTARTNOHAND:
+		call.method = RESUME_REPEAT;
+		break;
+	case ERESTART_RESTARTBLOCK:
+		find_restart_block(&call, regs);
+		break;
+	case EINTR:
+		find_failed_call(&call, *regs);
+		break;
+	}
+	return call;
+}
+
+#endif

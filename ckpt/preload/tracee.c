@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Preloaded into CRIU to act on threads while they are stopped. Only their tracer can do that, so the hooks
+ * run inside CRIU's own ptrace() calls. CRIU reads a thread's registers before it changes anything, and
+ * detaches after its last change.
+ */
+#include "ckpt/preload/tracee.h"
+
+#include <elf.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/ptrace.h>
+
+#include "ckpt/events/preload.h"
+
+#define EXPORTED __attribute__((visibility("default")))
+
+void tracee_save(const char *file, const void *record, size_t size)
+{
+	const char *dir = getenv(EVENTS_SAVE_ENV);
+	char path[PATH_MAX];
+	int fd;
+
+	if (!dir)
+		return;
+	snprintf(path, sizeof(path), "%s/%s", dir, file);
+	fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NOFOLLOW, 0600);
+	/* If the directory is full, CRIU fails as well. */
+	if (fd < 0 || write(fd, record, size) < 0)
+		perror(path);
+	if (fd >= 0)
+		close(fd);
+}
+
+static void before_request(enum __ptrace_request request, pid_t tid, long addr)
+{
+	int saved = errno;
+
+	if (request == PTRACE_GETREGSET && addr == NT_PRSTATUS) {
+		blocked_call_note(tid);
+		timer_signals_note(tid);
+	} else if (request == PTRACE_DETACH) {
+		blocked_call_resume(tid);
+	}
+	errno = saved;
+}
+
+EXPORTED long ptrace(enum __ptrace_request request, ...)
+{
+	long addr, result;
+	va_list args;
+	void *data;
+	pid_t tid;
+
+	va_start(args, request);
+	tid = va_arg(args, pid_t);
+	addr = va_arg(args, long);
+	data = va_arg(args, void *);
+	va_end(args);
+	if (request == PTRACE_PEEKTEXT || request == PTRACE_PEEKDATA || request == PTRACE_PEEKUSER) {
+		errno = 0;
+		return trace(request, tid, addr, &result) < 0 ? -1 : result;
+	}
+	before_request(request, tid, addr);
+	result = trace(request, tid, addr, data);
+	if (request == PTRACE_PEEKSIGINFO)
+		timer_signals_dumped(tid, data, result);
+	return result;
+}

@@ -1,0 +1,47 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# runs in: check, check-full
+# Verifies that blocked calls, timers, events, unread data and IPC objects survive migrations, a dump after which
+# the application continues, and a checkpoint. The cases are in events.py; set CASES to select some.
+. "${TEST_TOP:?}/tests/net/lib.sh"
+cluster_up 2
+cluster_vip 2
+on n1 netctl set lease_ms 10000
+tmpdir
+cp "$TEST_TOP/tests/net/support/events.py" "$NETDIR/share/"
+
+round=1
+ready() { on n1 netctl logs events | has "^ready $round\$"; }
+verify()
+{
+	on n1 netctl signal events USR1 >/dev/null
+	round=$((round + 1))
+	wait_for "the verification" 120 ready
+	assert_eq "$(on n1 netctl logs events | grep -v '^ready' || :)" "" "faults"
+}
+move() { on n1 netctl migrate events "$1" >/dev/null 2>"$TMP/err" || fail "to $1: $(cat "$TMP/err")"; }
+gone() { [ "$(get n1 apps 'map(select(.app == "events")) | length')" = 0 ]; }
+
+# shellcheck disable=SC2086
+on n1 ssi-run --detach --name events python3 -W ignore /share/events.py ${CASES-} >/dev/null
+(wait_for "the program" 30 ready) || fail "$(on n1 netctl logs events)"
+
+step "one migration"
+move n2
+verify
+
+step "a dump after which the application continues"
+on n2 netctl checkpoint events /share/running --leave-running >/dev/null
+verify
+
+step "two migrations in a row"
+move n1
+move n2
+verify
+
+full || exit 0
+step "a checkpoint and a restore"
+on n2 netctl checkpoint events /share/saved >/dev/null
+wait_for "the end of the application" 20 gone
+on n2 netctl restart /share/saved >/dev/null
+verify

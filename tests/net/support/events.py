@@ -1,0 +1,513 @@
+# SPDX-License-Identifier: GPL-2.0
+"""events.py [CASE...]: hold blocked calls, events, unread data and IPC objects, and verify them on request.
+
+Each case is a generator that sets up its state, yields, and then verifies the state. The program sets up all
+cases and prints "ready N". On SIGUSR1 it prints "failed CASE: ERROR" for each fault, and starts again.
+"""
+import ctypes, errno, fcntl, mmap, os, select, signal, socket, struct, sys, termios, threading, time, tty
+
+libc = ctypes.CDLL(None, use_errno=True)
+HOUR = 3600
+CASES = []
+
+
+def case(fn):
+    CASES.append(fn)
+    return fn
+
+
+def call(name, *args):
+    r = getattr(libc, name)(*args)
+    if r < 0:
+        raise OSError(ctypes.get_errno(), "%s: %s" % (name, os.strerror(ctypes.get_errno())))
+    return r
+
+
+def same(got, wanted, what="value"):
+    assert got == wanted, "%s: %.200r, not %.200r" % (what, got, wanted)
+
+
+def until(fn, what):
+    end = time.monotonic() + 20
+    while not fn():
+        assert time.monotonic() < end, "timed out waiting until " + what
+        time.sleep(0.005)
+
+
+def readable(fd, seconds=0):
+    return bool(select.select([fd], [], [], seconds)[0])
+
+
+def state(tid):
+    with open("/proc/%d/stat" % tid) as f:
+        return f.read().rsplit(")", 1)[1].split()[0]
+
+
+def timespec(seconds):
+    return struct.pack("qq", int(seconds), int(seconds % 1 * 1e9))
+
+
+def child(fn):
+    pid = os.fork()
+    if pid == 0:
+        try:
+            os.closerange(3, 1000)
+            fn()
+        finally:
+            os._exit(1)
+    return pid
+
+
+def reap(pid):
+    os.kill(pid, signal.SIGKILL)
+    os.waitpid(pid, 0)
+
+
+# ---- Blocked calls ----
+
+
+class Blocked(threading.Thread):
+    """A thread in one call of the C library. `result` becomes (return value or -errno, seconds taken)."""
+
+    def __init__(self, name, *args):
+        super().__init__(daemon=True, name="%s%s" % (name, args[0] if name == "syscall" else ""))
+        self.fn, self.args, self.result, self.began = getattr(libc, name), args, None, None
+        self.start()
+        until(lambda: self.result or (self.began and state(self.native_id) == "S"), "the call blocks")
+
+    def run(self):
+        self.began = time.monotonic()
+        r = self.fn(*self.args)
+        self.result = (r if r >= 0 else -ctypes.get_errno(), time.monotonic() - self.began)
+
+    def interrupt(self):
+        same(self.result, None, self.name)
+        until(lambda: self.result or signal.pthread_kill(self.ident, signal.SIGUSR2), "a signal ends " + self.name)
+        same(abs(self.result[0]), errno.EINTR, self.name)
+
+
+def timed_calls(seconds, semaphore, epoll):
+    """Start every call that has a timeout argument. Return the threads and their results at the timeout."""
+    word, events, ms = ctypes.c_int(0), ctypes.create_string_buffer(12), int(seconds * 1000)
+    down, nothing = struct.pack("Hhh", 0, -1, 0), bytes(128)
+    return [(Blocked("nanosleep", timespec(seconds), None), 0),
+            (Blocked("syscall", 35, timespec(seconds), None), 0),
+            (Blocked("clock_nanosleep", time.CLOCK_BOOTTIME, 0, timespec(seconds), None), 0),
+            (Blocked("poll", None, 0, ms), 0),
+            (Blocked("syscall", 202, ctypes.byref(word), 0, 0, timespec(seconds)), -errno.ETIMEDOUT),
+            (Blocked("epoll_wait", epoll.fileno(), events, 1, ms), 0),
+            (Blocked("epoll_pwait2", epoll.fileno(), events, 1, timespec(seconds), None), 0),
+            (Blocked("semtimedop", semaphore, down, 1, timespec(seconds)), -errno.EAGAIN),
+            (Blocked("sigtimedwait", nothing, None, timespec(seconds)), -errno.EAGAIN)]
+
+
+@case
+def calls_stay_blocked():
+    semaphore, epoll, buffer = call("semget", 0, 1, 0o600), select.epoll(), ctypes.create_string_buffer(65536)
+    ours, theirs = socket.socketpair()
+    listener = socket.socket(socket.AF_UNIX)
+    listener.bind("")
+    listener.listen()
+    for sock in ours, listener:
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, timespec(HOUR))
+    word = ctypes.c_int(0)
+    threads = [thread for thread, _ in timed_calls(HOUR, semaphore, epoll)] + [
+        Blocked("poll", None, 0, -1),
+        Blocked("syscall", 202, ctypes.byref(word), 9, 0, timespec(time.monotonic() + HOUR), None, -1),
+        Blocked("epoll_wait", epoll.fileno(), buffer, 1, -1),
+        Blocked("semop", semaphore, struct.pack("Hhh", 0, -1, 0), 1),
+        Blocked("sigwaitinfo", bytes(128), None),
+        Blocked("recv", ours.fileno(), buffer, 1, 0),
+        Blocked("accept", listener.fileno(), None, None)]
+    yield
+    same([t.name for t in threads if t.result], [], "calls that returned")
+    for thread in threads:
+        thread.interrupt()
+    call("semctl", semaphore, 0, 0)
+
+
+@case
+def calls_end_at_their_timeout():
+    semaphore, epoll = call("semget", 0, 1, 0o600), select.epoll()
+    threads = timed_calls(2, semaphore, epoll)
+    yield
+    for thread, wanted in threads:
+        until(lambda: thread.result, thread.name + " returns")
+        same((thread.result[0], thread.result[1] >= 2), (wanted, True), thread.name)
+    call("semctl", semaphore, 0, 0)
+
+
+@case
+def time_already_waited_counts():
+    left, epoll, events = ctypes.create_string_buffer(16), select.epoll(), ctypes.create_string_buffer(12)
+    sleeper = Blocked("nanosleep", timespec(HOUR), left)
+    waiter = Blocked("epoll_wait", epoll.fileno(), events, 1, HOUR * 1000)
+    time.sleep(0.3)
+    yield
+    until(lambda: waiter.result or state(waiter.native_id) == "S", "epoll_wait blocks")
+    with open("/proc/%d/syscall" % waiter.native_id) as f:
+        assert int(f.read().split()[4], 16) <= HOUR * 1000 - 250, "epoll_wait waits the whole hour again"
+    waiter.interrupt()
+    sleeper.interrupt()
+    seconds, ns = struct.unpack("qq", left)
+    assert HOUR / 2 < seconds + ns / 1e9 <= HOUR - 0.25, "nanosleep has %d s left" % seconds
+
+
+@case
+def main_thread_sleeps():
+    """CRIU runs its own code in the main thread, which destroys the restart block."""
+    pid = child(lambda: libc.sleep(HOUR))
+    until(lambda: state(pid) == "S", "the child sleeps")
+    yield
+    same(os.waitpid(pid, os.WNOHANG), (0, 0), "exited child")
+    reap(pid)
+
+
+# ---- Timers ----
+
+
+def posix_timer(signo):
+    timer = ctypes.c_void_p()
+    call("timer_create", time.CLOCK_MONOTONIC, struct.pack("QiiQ40x", 0, signo, 0, 0), ctypes.byref(timer))
+    return timer
+
+
+@case
+def one_shot_timers_expire_during_the_dump():
+    """Each child arms its next timer only after the last has fired, so one lost signal stops it."""
+    rounds = mmap.mmap(-1, 16)
+
+    def chain(slot, delay):
+        signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGALRM])
+        idle, timer = posix_timer(signal.SIGALRM), posix_timer(signal.SIGALRM)
+        while True:
+            if slot % 2:
+                call("timer_settime", timer, 0, timespec(0) + timespec(delay), None)
+            else:
+                signal.setitimer(signal.ITIMER_REAL, delay)
+            signal.sigwait([signal.SIGALRM])
+            if signal.getitimer(signal.ITIMER_REAL)[0] or signal.sigpending():
+                return  # a timer has fired twice
+            rounds[slot] = (rounds[slot] + 1) % 256
+
+    pids = [child(lambda: chain(slot, 0.01 * (1 + slot // 2))) for slot in range(6)]
+    yield
+    for slot, pid in enumerate(pids):
+        for _ in range(2):
+            seen = rounds[slot]
+            until(lambda: rounds[slot] != seen, "timer %d fires" % slot)
+        reap(pid)
+
+
+@case
+def disarmed_cpu_timer():
+    signal.setitimer(signal.ITIMER_VIRTUAL, 0, HOUR)
+    yield
+    same(signal.setitimer(signal.ITIMER_VIRTUAL, 0)[0], 0, "remaining time")
+
+
+def timerfd(clock, flags, value, interval=0):
+    fd = call("timerfd_create", clock, os.O_NONBLOCK)
+    call("timerfd_settime", fd, flags, timespec(interval) + timespec(value), None)
+    return fd
+
+
+def timer_left(fd):
+    now = ctypes.create_string_buffer(32)
+    call("timerfd_gettime", fd, now)
+    return struct.unpack("qqqq", now)[2] + struct.unpack("qqqq", now)[3] / 1e9
+
+
+@case
+def timerfds():
+    spent, unread = timerfd(time.CLOCK_MONOTONIC, 1, 1e-6), timerfd(time.CLOCK_REALTIME, 1, 1)
+    periodic = timerfd(time.CLOCK_MONOTONIC, 0, 1e-6, HOUR)
+    assert readable(spent, 20) and os.read(spent, 8) and readable(unread, 20) and readable(periodic, 20)
+    deadlines = {clock: time.clock_gettime(clock) + HOUR for clock in (time.CLOCK_REALTIME, time.CLOCK_MONOTONIC)}
+    armed = {clock: timerfd(clock, 1, at) for clock, at in deadlines.items()}
+    yield
+    assert not readable(spent), "a timer that had fired has fired again"
+    same([os.read(fd, 8) for fd in (unread, periodic)], [struct.pack("Q", 1)] * 2, "expirations")
+    assert timer_left(periodic) > HOUR / 2, "the periodic timer is not armed"
+    for clock, fd in armed.items():
+        early = deadlines[clock] - timer_left(fd) - time.clock_gettime(clock)
+        assert early < 0.001, "the timer on clock %d is %.3f s early" % (clock, early)
+    for fd in (spent, unread, periodic, *armed.values()):
+        os.close(fd)
+
+
+# ---- Events ----
+
+
+@case
+def eventfd_counter():
+    fd = os.eventfd(0, os.EFD_NONBLOCK)
+    os.eventfd_write(fd, 2**64 - 2)
+    yield
+    same(os.eventfd_read(fd), 2**64 - 2)
+    os.close(fd)
+
+
+@case
+def eventfd_semaphore():
+    fds = [os.eventfd(count, os.EFD_NONBLOCK | os.EFD_SEMAPHORE) for count in (0, 2)]
+    yield
+    same([os.eventfd_read(fds[1]), os.eventfd_read(fds[1]), readable(fds[1]), readable(fds[0])], [1, 1, False, False])
+    for fd in fds:
+        os.close(fd)
+
+
+@case
+def epoll_edges():
+    """An edge that the program has received does not repeat, and one that it has not is kept."""
+    idle, busy, (ours, theirs), (r, w) = select.epoll(), select.epoll(), socket.socketpair(), os.pipe()
+    os.write(w, b"x")
+    for epoll in idle, busy:
+        epoll.register(ours, select.EPOLLIN | select.EPOLLOUT | select.EPOLLET)
+        epoll.register(r, select.EPOLLIN | select.EPOLLET)
+    same(len(idle.poll(0)), 2)
+    yield
+    same((idle.poll(0), len(busy.poll(0))), ([], 2), "events")
+    theirs.send(b"x")
+    same([fd for fd, _ in idle.poll(0)], [ours.fileno()], "new edges")
+    os.close(r)
+    os.close(w)
+
+
+@case
+def epoll_one_shot():
+    """Entries that have fired stay silent, also after a later hang-up. Armed entries still fire."""
+    epoll, pairs, (r, w) = select.epoll(), [socket.socketpair() for _ in range(6)], os.pipe()
+    fired, armed = [pairs[1][0].fileno(), pairs[3][0].fileno(), r], [pairs[i][0].fileno() for i in (0, 2, 4, 5)]
+    for ours, theirs in pairs:
+        theirs.send(b"x")
+    os.write(w, b"x")
+    pairs[1][1].close()
+    for fd in fired:
+        epoll.register(fd, select.EPOLLIN | select.EPOLLONESHOT)
+    same(len(epoll.poll(0)), 3)
+    os.read(r, 1)
+    for fd in armed:
+        epoll.register(fd, select.EPOLLIN | select.EPOLLONESHOT)
+    yield
+    pairs[3][1].close()
+    assert not readable(r), "the pipe is not empty"
+    os.close(w)
+    same(sorted(fd for fd, _ in epoll.poll(0)), armed, "events")
+    for fd in fired:
+        epoll.modify(fd, select.EPOLLIN | select.EPOLLONESHOT)
+    same(sorted(fd for fd, _ in epoll.poll(0)), sorted(fired), "events after rearming")
+    os.close(r)
+
+
+@case
+def inotify_unread():
+    os.makedirs("/share/spool", exist_ok=True)
+    busy, idle = call("inotify_init1", os.O_NONBLOCK), call("inotify_init1", os.O_NONBLOCK)
+    call("inotify_add_watch", busy, b"/share/spool", 0x100)
+    call("inotify_add_watch", idle, b"/share/spool", 0x200)
+    open("/share/spool/job", "w").close()
+    yield
+    assert not readable(idle), "an event from nowhere"
+    os.unlink("/share/spool/job")
+    events = os.read(busy, 4096)
+    assert events == struct.pack("iIII", -1, 0x4000, 0, 0) or b"job" in events, events[:64]
+    assert readable(idle), "the watch is gone"
+    os.close(busy)
+    os.close(idle)
+
+
+# ---- Terminals ----
+
+
+def read_all(fd):
+    got = []
+    try:
+        while readable(fd) and len(got) < 100:
+            got.append(os.read(fd, 65536))
+    except OSError as e:
+        same(e.errno, errno.EIO)
+    return got
+
+
+@case
+def terminal_lines():
+    """Typed-ahead lines, an end of file, a quoted ^C and half a line, with their echo still unread."""
+    def typed():
+        master, slave = os.openpty()
+        os.write(slave, b"prompt\n")
+        os.write(master, b"one\ntwo\x04\x04\x16\x03\npasz")
+        until(lambda: struct.unpack("i", fcntl.ioctl(master, termios.FIONREAD, bytes(4)))[0] >= 24, "the echo")
+        return master, slave
+
+    def finish(master, slave):
+        os.write(master, b"\x7fsword\n")
+        lines = [os.read(slave, 100) if readable(slave, 5) else None for _ in range(5)]
+        result = lines, b"".join(read_all(master)), os.get_blocking(master), os.get_blocking(slave)
+        os.close(master)
+        os.close(slave)
+        return result
+
+    wanted, ends = finish(*typed()), typed()
+    yield
+    same(finish(*ends), wanted)
+
+
+@case
+def terminal_raw():
+    master, slave = os.openpty()
+    tty.setraw(slave)
+    mode, data = termios.tcgetattr(slave), bytes(range(256)) * 24
+    fcntl.ioctl(master, termios.TIOCPKT, struct.pack("i", 1))
+    os.write(master, data)
+    os.write(slave, b"output")
+    yield
+    same(b"".join(read_all(slave)) == data, True, "the input is intact")
+    same([packet for packet in read_all(master) if len(packet) > 1], [b"\0output"], "packets")
+    same(termios.tcgetattr(slave), mode)
+    os.close(master)
+    os.close(slave)
+
+
+@case
+def terminal_output_of_exited_program():
+    master, slave = os.openpty()
+    os.write(slave, b"last words\n")
+    os.close(slave)
+    yield
+    same(read_all(master), [b"last words\r\n"])
+    os.close(master)
+
+
+# ---- IPC objects ----
+
+
+@case
+def sysv_status():
+    segment, used, unused = call("shmget", 0, 4096, 0o600), call("semget", 0, 1, 0o600), call("semget", 0, 1, 0o600)
+    call("shmctl", segment, 11, None)  # SHM_LOCK
+    call("semop", used, struct.pack("Hhh", 0, 2, 0), 1)
+
+    def field(kind, ident, name):
+        names, *rows = map(str.split, open("/proc/sysvipc/" + kind))
+        return next(row[names.index(name)] for row in rows if int(row[1]) == ident)
+
+    yield
+    same(field("shm", segment, "perms"), "2600", "mode")
+    same([field("sem", i, "otime") != "0" for i in (used, unused)], [True, False], "sem_otime is set")
+    same(call("semctl", used, 0, 12), 2)  # GETVAL
+    call("shmctl", segment, 0, None)
+    call("semctl", used, 0, 0)
+    call("semctl", unused, 0, 0)
+
+
+@case
+def closed_message_queue():
+    queue = call("mq_open", b"/jobs", os.O_RDWR | os.O_CREAT, 0o640, struct.pack("8q", 0, 5, 32, 0, 0, 0, 0, 0))
+    os.fchown(queue, 12, 34)
+    for text, priority in (b"first", 1), (b"", 1), (b"\xff\0urgent", 9):
+        call("mq_send", queue, text, len(text), priority)
+    os.close(queue)
+    yield
+    queue, text, priority = call("mq_open", b"/jobs", os.O_RDWR | os.O_NONBLOCK), bytearray(32), ctypes.c_int()
+    attr, st, got = ctypes.create_string_buffer(64), os.fstat(queue), []
+    call("mq_getattr", queue, attr)
+    while (n := libc.mq_receive(queue, (ctypes.c_char * 32).from_buffer(text), 32, ctypes.byref(priority))) >= 0:
+        got.append((bytes(text[:n]), priority.value))
+    os.close(queue)
+    call("mq_unlink", b"/jobs")
+    same(got, [(b"\xff\0urgent", 9), (b"first", 1), (b"", 1)])
+    same((struct.unpack("8q", attr)[1:3], st.st_mode & 0o777, st.st_uid, st.st_gid), ((5, 32), 0o640, 12, 34))
+
+
+# ---- Attributes of descriptors ----
+
+
+@case
+def descriptor_attributes():
+    """Every fcntl() that reads something, and the position, on every kind of descriptor."""
+    sleeper = child(signal.pause)
+    fds = dict(zip(("pipe", "pipe writer", "pty", "pty slave"), os.pipe() + os.openpty()))
+    fds.update(file=os.open("/share/events.py", os.O_RDONLY | os.O_NOATIME), log=os.open("/share/log", os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_DSYNC),
+               path=os.open("/share/events.py", os.O_PATH), directory=os.open("/usr/bin", os.O_RDONLY), null=os.open("/dev/null", os.O_RDWR),
+               memfd=os.memfd_create("sealed", os.MFD_ALLOW_SEALING), eventfd=os.eventfd(1), epoll=call("epoll_create1", 0),
+               timerfd=call("timerfd_create", time.CLOCK_BOOTTIME, 0), inotify=call("inotify_init"), pidfd=os.pidfd_open(sleeper),
+               signalfd=call("signalfd", -1, struct.pack("Q120x", 1 << 40), 0))
+    os.write(fds["memfd"], b"contents")
+    os.fchmod(fds["memfd"], 0o640)
+    fcntl.fcntl(fds["memfd"], fcntl.F_ADD_SEALS, fcntl.F_SEAL_GROW | fcntl.F_SEAL_WRITE | fcntl.F_SEAL_SEAL)
+    fcntl.fcntl(fds["pipe"], fcntl.F_SETPIPE_SZ, 1 << 18)
+    os.read(fds["file"], 7)
+    call("getdents64", fds["directory"], ctypes.create_string_buffer(200), 200)
+    for i, (name, fd) in enumerate(fds.items()):
+        os.set_inheritable(fd, i % 2) if name != "path" else None
+        if name != "path":
+            fcntl.fcntl(fd, fcntl.F_SETSIG, signal.SIGWINCH)
+            fcntl.fcntl(fd, 15, struct.pack("ii", i % 2, os.getpid()))  # F_SETOWN_EX
+            fcntl.fcntl(fd, fcntl.F_SETFL, fcntl.fcntl(fd, fcntl.F_GETFL) | os.O_NONBLOCK | os.O_ASYNC)
+
+    def look():
+        found = {}
+        for name, fd in fds.items():
+            for query in "F_GETFD", "F_GETFL", "F_GETSIG", "F_GETPIPE_SZ", "F_GET_SEALS":
+                found[name, query] = libc.fcntl(fd, getattr(fcntl, query))
+            found[name, "F_GETFL"] &= ~0o100000  # O_LARGEFILE has no effect on 64-bit systems
+            owner = ctypes.create_string_buffer(8)
+            found[name, "F_GETOWN_EX"] = libc.fcntl(fd, 16, owner), owner.raw
+            with open("/proc/self/fdinfo/%d" % fd) as f:
+                found[name, "fdinfo"] = [l for l in f if l.startswith(("pos", "sigmask", "Pid", "clockid"))]
+        found["memfd", "contents"] = os.pread(fds["memfd"], 100, 0), os.fstat(fds["memfd"]).st_mode
+        return found
+
+    before = look()
+    yield
+    after = look()
+    for fd in fds.values():
+        os.close(fd)
+    reap(sleeper)
+    changed = ["%s %s: %r, not %r" % (*key, after[key], was) for key, was in before.items() if after[key] != was]
+    assert not changed, "; ".join(changed)
+
+
+@case
+def signal_driven_io():
+    """O_ASYNC still sends signals, on a pipe, a named pipe and a terminal."""
+    os.mkfifo("/tmp/events-fifo")
+    fifo = os.open("/tmp/events-fifo", os.O_RDWR)
+    pairs = [os.pipe(), (fifo, os.dup(fifo)), os.openpty(), os.openpty()[::-1]]
+    for i, (r, _) in enumerate(pairs):
+        fcntl.fcntl(r, fcntl.F_SETOWN, os.getpid())
+        fcntl.fcntl(r, fcntl.F_SETSIG, signal.SIGRTMIN + i)
+        fcntl.fcntl(r, fcntl.F_SETFL, os.O_ASYNC)
+    yield
+    os.unlink("/tmp/events-fifo")
+    got = []
+    for i, (r, w) in enumerate(pairs):
+        os.write(w, b"x\n")
+        info = ctypes.create_string_buffer(128)
+        libc.sigtimedwait(struct.pack("Q120x", 1 << signal.SIGRTMIN + i - 1), info, timespec(5))
+        got.append(struct.unpack_from("i", info, 24)[0])
+        os.close(r)
+        os.close(w)
+        while signal.sigtimedwait([signal.SIGRTMIN + i], 0):
+            pass
+    same(got, [r for r, _ in pairs], "si_fd")
+
+
+def main():
+    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1, *range(signal.SIGRTMIN, signal.SIGRTMIN + 4)])
+    signal.signal(signal.SIGUSR2, lambda *_: None)
+    for number in range(1, 100):
+        running = [(fn.__name__, fn()) for fn in CASES if fn.__name__ in sys.argv[1:] or not sys.argv[1:]]
+        for _, steps in running:
+            next(steps)
+        print("ready", number, flush=True)
+        signal.sigwait([signal.SIGUSR1])
+        for name, steps in running:
+            try:
+                next(steps, None)
+            except Exception as e:
+                print("failed %s: %s: %s" % (name, type(e).__name__, e), flush=True)
+
+
+main()

@@ -7,18 +7,17 @@
 #include <sys/msg.h>
 #include <sys/sem.h>
 #include <sys/shm.h>
-#include <sys/statfs.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "ckpt/check/check_events.h"
+#include "ckpt/proc/mqueue_fd.h"
 #include "ckpt/proc/namespaces.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 
-#define MQUEUE_MAGIC 0x19800202
-#define OWN_IPC	     "restart the application without --ipc host"
+#define OWN_IPC "restart the application without --ipc host"
 
 static bool has_unread(const struct ckpt_fd *f)
 {
@@ -28,13 +27,17 @@ static bool has_unread(const struct ckpt_fd *f)
 	return poll(&p, 1, 0) > 0;
 }
 
-/* A queue has no block device, and the link shows its name. */
-static bool is_message_queue(const struct ckpt_fd *f)
+/* The application's own queues have no mount point, so their links have a single slash. */
+static void check_mqueue(struct check *c, const struct ckpt_fd *f)
 {
-	_close_ int fd = S_ISREG(f->st.st_mode) && !f->st.st_blocks ? fds_get(f) : -1;
-	struct statfs fs;
+	_close_ int queue = mqueue_reopen(f->pid, f->fd);
 
-	return fd >= 0 && fstatfs(fd, &fs) == 0 && fs.f_type == MQUEUE_MAGIC;
+	if (c->ipc_host || strchr(f->link + 1, '/'))
+		check_refuse_fd(c, f, "a POSIX message queue of the node cannot be migrated",
+				c->ipc_host ? OWN_IPC : "make the program open its queues with mq_open()");
+	else if (mqueue_notifies(queue))
+		check_refuse_fd(c, f, "a registration with mq_notify() cannot be migrated",
+				"make the program wait for the queue with poll() or mq_receive()");
 }
 
 void check_event_fd(struct check *c, const struct ckpt_fd *f)
@@ -45,11 +48,8 @@ void check_event_fd(struct check *c, const struct ckpt_fd *f)
 	else if (strcmp(f->link, "anon_inode:[fanotify]") == 0 && has_unread(f))
 		check_refuse_fd(c, f, "this fanotify group has unread events",
 				"try again after the program has read them");
-	else if (is_message_queue(f))
-		check_refuse_fd(
-			c, f, "an open POSIX message queue cannot be migrated",
-			"make the program close the queue, which then migrates with its messages, or use a "
-			"System V queue");
+	else if (is_mqueue(f->pid, f->fd, &f->st))
+		check_mqueue(c, f);
 }
 
 /* ---- System V objects ---- */

@@ -27,6 +27,7 @@
 #include "ckpt/check/check.h"
 #include "ckpt/sockets/multicast.h"
 #include "ckpt/files/paths.h"
+#include "ckpt/proc/mqueue_fd.h"
 #include "ckpt/refusals.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
@@ -342,7 +343,7 @@ static void add_fd(void *arg, const struct ckpt_fd *f)
 		add_pipe(fs, f);
 	if (strcmp(f->link, "anon_inode:inotify") == 0)
 		check_watched(f, add_parent_dirs, fs);
-	if (!S_ISREG(f->st.st_mode) && !S_ISDIR(f->st.st_mode))
+	if ((!S_ISREG(f->st.st_mode) && !S_ISDIR(f->st.st_mode)) || is_mqueue(f->pid, f->fd, &f->st))
 		return;
 	flags = fds_info(f, "flags: %o");
 	snprintf(name, sizeof(name), "%s", f->link);

@@ -20,7 +20,6 @@
 #define EVENTS_FILE "events" /* absent if there is nothing to save */
 
 static json_t *saved;
-static int mqueues = -1; /* mount of the application's POSIX message queues */
 
 static int open_images(const struct ckpt_job *j)
 {
@@ -55,13 +54,21 @@ void ckpt_events_before_round(void)
 	setenv(EVENTS_DEADLINES_ENV, id, 1);
 }
 
-void ckpt_events_before_dump(const struct ckpt_job *j, const pid_t *pids)
+static void expect_descriptor(void *external, const struct ckpt_fd *f)
+{
+	pty_data_expect(f);
+	mqueues_expect(f, external);
+}
+
+void ckpt_events_before_dump(struct ckpt_job *j, const pid_t *pids)
 {
 	ckpt_events_before_round();
 	setenv(EVENTS_SAVE_ENV, j->dir, 1);
-	pty_data_expect(pids);
 	if (j->own_ipc)
-		mqueues = in_ipc_namespace(j, mqueues_mount);
+		in_ipc_namespace(j, mqueues_mount); /* fails if the kernel has no such queues */
+	if (!json_is_array(j->external))
+		j->external = json_array();
+	fds_each(pids, expect_descriptor, j->external);
 }
 
 void ckpt_events_frozen(const pid_t *pids)
@@ -72,7 +79,7 @@ void ckpt_events_frozen(const pid_t *pids)
 static int save_ipc(void)
 {
 	sysv_save(saved);
-	return mqueues < 0 ? 0 : mqueues_save(mqueues, saved);
+	return mqueues_save(saved);
 }
 
 static int write_saved(int dir)
@@ -118,7 +125,7 @@ static int read_saved(int dir)
 int ckpt_events_patch(struct ckpt_job *j)
 {
 	_close_ int dir = open_images(j);
-	int err = read_saved(dir) ?: descriptors_patch(dir, saved) ?: timers_patch(dir);
+	int err = read_saved(dir) ?: descriptors_patch(dir, saved) ?: mqueues_patch(dir, saved) ?: timers_patch(dir);
 
 	pty_data_patch(dir, saved);
 	return report(j, "read the timers and event descriptors in the images", err);

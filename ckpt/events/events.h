@@ -13,7 +13,7 @@
 void ckpt_events_before_round(void);
 
 /* Dump: before CRIU starts, once the processes are frozen, and once the images are written. */
-void ckpt_events_before_dump(const struct ckpt_job *j, const pid_t *pids);
+void ckpt_events_before_dump(struct ckpt_job *j, const pid_t *pids);
 void ckpt_events_frozen(const pid_t *pids);
 int ckpt_events_save(struct ckpt_job *j);
 

@@ -14,6 +14,7 @@
 #include <sys/types.h>
 
 #include "ckpt/criu/criu_files.h"
+#include "ckpt/proc/fds.h"
 
 /* descriptors.c: eventfd, epoll, timerfd and inotify. */
 int descriptors_save(int dir, json_t *saved);
@@ -40,16 +41,23 @@ int inotify_overflow(int inotify, int dir);
 int timers_patch(int dir);
 
 /* pty_data.c. The other steps do nothing unless pty_data_expect() finds a pseudoterminal. */
-void pty_data_expect(const pid_t *pids);
+void pty_data_expect(const struct ckpt_fd *f);
 void pty_data_take(const pid_t *pids);
 int pty_data_save(json_t *saved);
 void pty_data_patch(int dir, json_t *saved);
 int pty_data_load(json_t *saved);
 
-/* mqueues.c and sysv.c. All functions but mqueues_save() act on the caller's IPC namespace. */
+/*
+ * mqueues.c. mqueues_mount() and mqueues_load() act on the caller's IPC namespace. mqueues_expect() adds CRIU's key
+ * to `external` if the descriptor is a queue.
+ */
 int mqueues_mount(void);
-int mqueues_save(int mount, json_t *saved);
+void mqueues_expect(const struct ckpt_fd *f, json_t *external);
+int mqueues_save(json_t *saved);
+int mqueues_patch(int dir, json_t *saved);
 int mqueues_load(json_t *saved);
+
+/* sysv.c, in the caller's IPC namespace. */
 void sysv_save(json_t *saved);
 int sysv_load(json_t *saved);
 

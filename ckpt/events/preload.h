@@ -23,6 +23,9 @@ struct timer_signal {
 	int32_t timer; /* ID of a POSIX timer, or TIMER_SIGNAL_ALARM */
 };
 
+/* Begins the path of a POSIX message queue in the patched images: PREFIX CAPACITY:SIZE:MODE:/NAME. */
+#define MQUEUE_PREFIX "netssi-mqueue:"
+
 /* The counter of an eventfd in the patched images that asks for an empty one with EFD_SEMAPHORE. */
 #define EVENTFD_SEMAPHORE_MARK UINT32_MAX
 

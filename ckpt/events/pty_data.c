@@ -234,9 +234,9 @@ static int by_terminal(const void *a, const void *b)
 				      : y->master - x->master;
 }
 
-void pty_data_expect(const pid_t *pids)
+void pty_data_expect(const struct ckpt_fd *f)
 {
-	fds_each(pids, note_end, NULL);
+	note_end(NULL, f);
 }
 
 /* Closing a slave that nobody else has opened yet would hang up the master, so that case is left alone. */

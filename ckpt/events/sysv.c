@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Migrates the status of System V objects that programs depend on and that CRIU resets: SHM_LOCK, and whether a
+ * Migrates the status of System V objects that programs depend on and that CRIU resets: SHM_LOCK, a pending IPC_RMID, and whether a
  * semaphore set has ever been used. Programs take a zero sem_otime to mean that its creator has not initialised
  * the set yet. No call can set the times themselves.
  */
@@ -18,9 +18,13 @@ void sysv_save(json_t *saved)
 	struct seminfo sem;
 	int id;
 
-	for (int i = shmctl(0, SHM_INFO, (struct shmid_ds *)&shm); i >= 0; i--)
-		if ((id = shmctl(i, SHM_STAT_ANY, &segment)) >= 0 && segment.shm_perm.mode & SHM_LOCKED)
+	for (int i = shmctl(0, SHM_INFO, (struct shmid_ds *)&shm); i >= 0; i--) {
+		id = shmctl(i, SHM_STAT_ANY, &segment);
+		if (id >= 0 && segment.shm_perm.mode & SHM_LOCKED)
 			saved_append(saved, "locked_segments", json_integer(id));
+		if (id >= 0 && segment.shm_perm.mode & SHM_DEST)
+			saved_append(saved, "removed_segments", json_integer(id));
+	}
 	for (int i = semctl(0, 0, SEM_INFO, &sem); i >= 0; i--)
 		if ((id = semctl(i, 0, SEM_STAT_ANY, &set)) >= 0 && set.sem_otime)
 			saved_append(saved, "used_semaphores", json_integer(id));
@@ -40,6 +44,12 @@ static int lock(int id)
 	return shmctl(id, SHM_LOCK, NULL);
 }
 
+/* The restored processes have attached the segment, so it stays until they detach. */
+static int remove_segment(int id)
+{
+	return shmctl(id, IPC_RMID, NULL);
+}
+
 static int each_id(json_t *ids, int (*fn)(int id))
 {
 	for (size_t i = 0; i < json_array_size(ids); i++)
@@ -50,6 +60,6 @@ static int each_id(json_t *ids, int (*fn)(int id))
 
 int sysv_load(json_t *saved)
 {
-	return each_id(json_object_get(saved, "locked_segments"), lock)
+	return each_id(json_object_get(saved, "locked_segments"), lock) ?: each_id(json_object_get(saved, "removed_segments"), remove_segment)
 		       ?: each_id(json_object_get(saved, "used_semaphores"), touch);
 }

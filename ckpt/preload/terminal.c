@@ -28,6 +28,8 @@
 #include <unistd.h>
 
 #include "ckpt/criu/terminals.h"
+#include "ckpt/events/preload.h"
+#include "ckpt/preload/mqueue.h"
 
 #define EXPORTED __attribute__((visibility("default")))
 #define TTY	 makedev(5, 0)
@@ -224,6 +226,8 @@ EXPORTED int openat64(int dir, const char *path, int flags, ...)
 	mode_t mode = 0;
 	va_list more;
 
+	if (strncmp(path, MQUEUE_PREFIX, strlen(MQUEUE_PREFIX)) == 0)
+		return mqueue_open(path, flags);
 	if (dot)
 		return open_master(dir, path, dot, flags);
 	if (flags & O_CREAT || (flags & O_TMPFILE) == O_TMPFILE) {

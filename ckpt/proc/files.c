@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "ckpt/proc/fds.h"
+#include "ckpt/proc/mqueue_fd.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 
@@ -48,7 +49,7 @@ static void visit_link(const struct walk *w, int dir, const char *link, int fd)
 	if (n <= 0 || name[0] != '/' || fstatat(dir, link, &f.st, 0) < 0)
 		return;
 	name[n] = '\0';
-	if (is_file(&f.st))
+	if (is_file(&f.st) && !is_mqueue(f.pid, fd, &f.st))
 		w->fn(w->arg, &f);
 }
 
@@ -87,7 +88,7 @@ static void visit_known_fd(void *arg, const struct ckpt_fd *fd)
 	struct walk *w = arg;
 	struct ckpt_file f = {.pid = fd->pid, .fd = fd->fd, .name = fd->link, .st = fd->st};
 
-	if (*f.name != '/' || !is_file(&f.st))
+	if (*f.name != '/' || !is_file(&f.st) || is_mqueue(f.pid, f.fd, &f.st))
 		return;
 	if (w->pid != f.pid)
 		w->user = fds_user(f.pid);

@@ -23,7 +23,7 @@ cat >"$TMP/kinds" <<'END'
 uring;io_uring
 bpf;BPF maps
 perf;perf event
-queue;open POSIX message queue
+queue;mq_notify
 protocol=262;MPTCP
 protocol=132;SCTP
 md5=7101;MD5

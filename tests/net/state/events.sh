@@ -8,7 +8,7 @@ cluster_up 2
 cluster_vip 2
 on n1 netctl set lease_ms 10000
 tmpdir
-cp "$TEST_TOP/tests/net/support/events.py" "$NETDIR/share/"
+on n1 sh -c 'cat >/share/events.py' <"$TEST_TOP/tests/net/support/events.py"
 
 round=1
 ready() { on n1 netctl logs events | has "^ready $round\$"; }
@@ -19,15 +19,21 @@ verify()
 	wait_for "the verification" 120 ready
 	assert_eq "$(on n1 netctl logs events | grep -v '^ready' || :)" "" "faults"
 }
-move() { on n1 netctl migrate events "$1" >/dev/null 2>"$TMP/err" || fail "to $1: $(cat "$TMP/err")"; }
+move()
+{
+	on n1 netctl migrate events "$1" >"$TMP/out" 2>&1 || fail "to $1: $(cat "$TMP/out")"
+	[ -z "${BALLAST_MB-}" ] || assert_match "$(cat "$TMP/out")" '(round|iteration) 1'
+}
 gone() { [ "$(get n1 apps 'map(select(.app == "events")) | length')" = 0 ]; }
 
 # shellcheck disable=SC2086
-on n1 ssi-run --detach --name events python3 -W ignore /share/events.py ${CASES-} >/dev/null
-(wait_for "the program" 30 ready) || fail "$(on n1 netctl logs events)"
+on n1 ssi-run --detach --name events env BALLAST_MB="${BALLAST_MB:-0}" python3 -W ignore /share/events.py ${CASES-} >/dev/null
+(wait_for "the program" 120 ready) || fail "$(on n1 netctl logs events)"
 
 step "one migration"
 move n2
+[ -n "${CASES-}" ] || assert_match "$(cat "$TMP/out")" 'unread inotify events are replaced'
+[ -n "${CASES-}" ] || assert_match "$(cat "$TMP/out")" 'System V objects get new times'
 verify
 
 step "a dump after which the application continues"

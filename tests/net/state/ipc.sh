@@ -31,3 +31,11 @@ ipc n1 sysctl -qw kernel.msgmax=12345
 move n2
 assert_eq "$(ipc n2 sysctl -n kernel.msgmax)" 12345
 assert_eq "$(queues n2)" 0
+
+step "an application that uses a semaphore of the node is refused"
+on n1 ssi-run --detach --name host --ipc host sh -c 'ipcmk -S 1; exec sleep 1000' >/dev/null
+semaphore() { on n1 netctl logs host | sed -n 's/^Semaphore id: //p' | grep .; }
+wait_for "the semaphore" 10 semaphore
+at_exit "on n1 ipcrm -s $(semaphore)"
+! on n1 netctl migrate host n2 --dry-run >"$TMP/out" 2>&1 || fail "the application can be migrated"
+assert_match "$(cat "$TMP/out")" "shares the node's System V objects.*without --ipc host"

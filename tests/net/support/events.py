@@ -420,6 +420,40 @@ def closed_message_queue():
     same((struct.unpack("8q", attr)[1:3], st.st_mode & 0o777, st.st_uid, st.st_gid), ((5, 32), 0o640, 12, 34))
 
 
+@case
+def open_message_queues():
+    """A named queue that is open twice, and an unlinked one with a blocked receiver."""
+    attr, text = struct.pack("8q", 0, 3, 16, 0, 0, 0, 0, 0), ctypes.create_string_buffer(16)
+    writer = call("mq_open", b"/named", os.O_WRONLY | os.O_CREAT, 0o600, attr)
+    reader = call("mq_open", b"/named", os.O_RDONLY | os.O_NONBLOCK)
+    unlinked = call("mq_open", b"/unlinked", os.O_RDWR | os.O_CREAT, 0o600, attr)
+    call("mq_unlink", b"/unlinked")
+    call("mq_send", writer, b"kept", 4, 0)
+    receiver = Blocked("mq_receive", unlinked, ctypes.create_string_buffer(16), 16, None)
+    yield
+    call("mq_unlink", b"/named")
+    call("mq_send", writer, b"new", 3, 0)
+    call("mq_send", unlinked, b"hello", 5, 0)
+    until(lambda: receiver.result, "the receiver wakes")
+    sizes = [libc.mq_receive(reader, text, 16, None) for _ in range(3)]
+    same((sizes, receiver.result[0], os.fstat(unlinked).st_nlink), ([4, 3, -1], 5, 0))
+    for fd in writer, reader, unlinked:
+        os.close(fd)
+
+
+@case
+def removed_segment():
+    """A segment that was removed while attached stays marked for destruction."""
+    segment, libc.shmat.restype = call("shmget", 0, 4096, 0o600), ctypes.c_void_p
+    at = ctypes.c_void_p(libc.shmat(segment, None, 0))
+    call("shmctl", segment, 0, None)
+    yield
+    status = ctypes.create_string_buffer(200)
+    call("shmctl", segment, 2, status)  # IPC_STAT
+    call("shmdt", at)
+    same(struct.unpack_from("H", status, 20)[0], 0o1600, "mode")
+
+
 # ---- Attributes of descriptors ----
 
 
@@ -497,6 +531,7 @@ def signal_driven_io():
 def main():
     signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1, *range(signal.SIGRTMIN, signal.SIGRTMIN + 4)])
     signal.signal(signal.SIGUSR2, lambda *_: None)
+    ballast = b"x" * (int(os.environ.get("BALLAST_MB", 0)) << 20)  # makes a migration pre-copy memory
     for number in range(1, 100):
         running = [(fn.__name__, fn()) for fn in CASES if fn.__name__ in sys.argv[1:] or not sys.argv[1:]]
         for _, steps in running:

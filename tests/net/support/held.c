@@ -57,8 +57,10 @@ static int hold_perf(const char *arg)
 
 static int hold_queue(const char *arg)
 {
+	mqd_t queue = mq_open("/held", O_RDWR | O_CREAT, 0600, NULL);
+
 	(void)arg;
-	return mq_open("/held", O_RDWR | O_CREAT, 0600, NULL);
+	return mq_notify(queue, &(struct sigevent){.sigev_notify = SIGEV_NONE}) < 0 ? -1 : queue;
 }
 
 static int hold_protocol(const char *arg)

@@ -112,7 +112,7 @@ int ckpt_reserved_mark(const char *)
 void ckpt_events_before_round(void)
 {
 }
-void ckpt_events_before_dump(const struct ckpt_job *, const pid_t *)
+void ckpt_events_before_dump(struct ckpt_job *, const pid_t *)
 {
 }
 void ckpt_events_frozen(const pid_t *)

@@ -1,0 +1,9 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# timeout: 1800
+# nodes: 2
+# Runs tests/net/state/events.sh with pre-copy iterations, which stop and resume the application before the dump.
+CLUSTER=$TEST_TOP/tests/vm/cluster
+BALLAST_MB=24
+rm -rf "$TEST_O"/vm/share/{events.py,log,spool,running,saved}
+. "${TEST_TOP:?}/tests/net/state/events.sh"

@@ -263,7 +263,7 @@ static uint64_t waited_ms(const struct request *r)
 enum exposure { EXPOSED, EXPOSURE_FAILED, EXPOSURE_PENDING };
 
 /*
- * Summarizes the nodes' states in `o`. A node that does not respond is a failure only if the request
+ * Summarizes the nodes' states in `o`. A node that does not respond is waited for only if the request
  * changed something, so that a configuration can be applied again while a node is down.
  */
 static enum exposure exposure_of(const struct request *r, json_t *answers, json_t *o)
@@ -275,11 +275,14 @@ static enum exposure exposure_of(const struct request *r, json_t *answers, json_
 	json_array_foreach(json_object_get(o, "nodes"), i, node)
 	{
 		const char *state = json_string_value(json_object_get(node, "state"));
-		json_t *answer = json_object_get(answers, json_string_value(json_object_get(node, "node")));
+		const char *name = json_string_value(json_object_get(node, "node"));
+		bool unanswered = json_object_get(json_object_get(answers, name), "error");
 
-		if (!strcmp(state, NOT_YET) || !strcmp(state, VIP_STARTING))
+		if (unanswered && !r->changed)
+			continue;
+		if (unanswered || !strcmp(state, NOT_YET) || !strcmp(state, VIP_STARTING))
 			return EXPOSURE_PENDING;
-		if (strcmp(state, "up") && (r->changed || !json_object_get(answer, "error")))
+		if (strcmp(state, "up"))
 			all = EXPOSURE_FAILED;
 	}
 	return all;

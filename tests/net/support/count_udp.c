@@ -91,7 +91,10 @@ static socklen_t parse_address(const char *address, const char *port, struct soc
 static void serve(int fd)
 {
 	struct sockaddr_storage from;
+	int bytes = 4 << 20;
 
+	/* On a busy host, the default buffer overflows while the server waits for a CPU. */
+	setsockopt(fd, SOL_SOCKET, SO_RCVBUFFORCE, &bytes, sizeof(bytes));
 	for (;;) {
 		socklen_t len = sizeof(from);
 		ssize_t n = recvfrom(fd, &datagram, sizeof(datagram), 0, (struct sockaddr *)&from, &len);

@@ -46,3 +46,4 @@ $(call fuzzer,streams,userland/streams/protocol/caller.c userland/streams/protoc
 $(call fuzzer,packets,userland/streams/protocol/datagram.c userland/streams/protocol/packet.c \
 	userland/streams/protocol/packet_frame.c,)
 $(call fuzzer,procfs,userland/lib/kernel/procfs.c,)
+$(call fuzzer,start_record,userland/run/app/start_record.c,-ljansson)

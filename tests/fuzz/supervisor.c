@@ -32,7 +32,10 @@ json_t *health_json(void)
 void home_begin(void)
 {
 }
-void claim_started(void)
+void app_terminate(void)
+{
+}
+void claim_started(bool ports_full)
 {
 }
 void health_request(const char *op)

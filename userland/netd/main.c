@@ -215,7 +215,8 @@ static void warn_loopback_only(struct netd *n, const char *app, uint8_t proto, u
 	apps_say(n, app, text);
 }
 
-static const struct claims_events claims_events = {.local = warn_loopback_only, .busy = checkpoint_busy};
+static const struct claims_events claims_events = {
+	.local = warn_loopback_only, .busy = checkpoint_busy, .refused = apps_refuse_port};
 
 /* ---- application events ---- */
 

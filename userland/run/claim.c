@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Claims the application's name from the local netd. A standby repeats the request if netd restarts. */
+/* Claims the application's name from the local netd. A standby or a restart repeats the request if netd is down. */
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>
@@ -15,9 +15,10 @@
 #include "userland/run/app/run.h"
 #include "userland/run/claim.h"
 
-#define NETD_SOCKET    RUN_DIR "/netd.sock"
-#define RETRY_MS       1000
-#define START_GRACE_MS 200 /* a program that fails to start has exited by then */
+#define NETD_SOCKET	RUN_DIR "/netd.sock"
+#define RETRY_MS	1000
+#define START_GRACE_MS	200  /* a program that fails to start has exited by then */
+#define LISTEN_GRACE_MS 3000 /* a server has usually opened its ports by then */
 
 static struct jsonline line = {.fd = -1};
 static struct watch watch;
@@ -84,11 +85,12 @@ static json_t *request(void)
 
 	for (int i = 0; i < run.opts.n_data; i++)
 		json_array_append_new(data, jsonline_string(run.opts.data[i], PATH_MAX));
-	return json_pack("{ss s{ss so si si sb sb so ss si sb sb}}", "cmd", "app-start", "args", "name",
+	return json_pack("{ss s{ss so si si sb sb so ss si sb sb sb}}", "cmd", "app-start", "args", "name",
 			 run.opts.name, "cmd", cmd_text(), "uid", (int)run.opts.uid, "pid", (int)getpid(),
 			 "detach", run.opts.detach, "standby", run.opts.standby, "data", data, "home",
 			 run.opts.localhost, "share", run.opts.share ? run.opts.weight + 1 : 0, "by_client",
-			 run.opts.by_client, "again", run.opts.again);
+			 run.opts.by_client, "again", run.opts.again, "checked",
+			 run.opts.health.what != NULL);
 }
 
 static void refused(json_t *answer)
@@ -107,6 +109,10 @@ static void handle_reply(json_t *answer)
 	json_t *event = json_object_get(answer, "event"), *result = json_object_get(answer, "result");
 	const char *node = NULL;
 
+	if (json_object_get(event, "drained")) {
+		run_say("this node is drained; %s will be restarted after `netctl resume`", run.opts.name);
+		return;
+	}
 	if (event) {
 		json_unpack(event, "{s{s:s}}", "waiting", "node", &node);
 		if (node && !told_waiting)
@@ -143,7 +149,7 @@ static void netd_event(struct watch *w, short revents)
 	claim_close();
 	if (started)
 		return;
-	if (run.opts.standby) {
+	if (run.opts.standby || run.opts.again) {
 		loop_timer(&retry, RETRY_MS);
 		return;
 	}
@@ -183,7 +189,9 @@ int claim_begin(void)
 
 	retry.fn = retry_claim;
 	err = send_claim();
-	if (err == 0)
+	if (err < 0 && run.opts.again)
+		loop_timer(&retry, RETRY_MS);
+	if (err == 0 || run.opts.again)
 		return 0;
 	if (err == -EACCES || err == -EPERM)
 		log_err("%s: %s; run as root", NETD_SOCKET, strerror(-err));
@@ -199,12 +207,14 @@ static void on_grace_timeout(struct timer *t)
 		run_report();
 }
 
-void claim_started(void)
+void claim_started(bool ports_full)
 {
 	static struct timer look = {.fn = on_grace_timeout};
 
 	started = true;
+	if (run.opts.again)
+		run_to_null(2, 2);  /* this is the log, which may be rotated from now on */
 	if (!run.opts.data_node[0]) /* otherwise success is reported after the migration to the data node */
-		loop_timer(&look, START_GRACE_MS);
+		loop_timer(&look, ports_full ? LISTEN_GRACE_MS : START_GRACE_MS);
 	follow_begin();
 }

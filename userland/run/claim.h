@@ -3,11 +3,17 @@
 #ifndef SSI_RUN_CLAIM_H
 #define SSI_RUN_CLAIM_H
 
+#include <stdbool.h>
+
 /* claim.c */
 /* For --share, appends @NODE to the name. Returns 0, or an exit code after printing an error. */
 int claim_share_name(void);
-int claim_begin(void);	  /* returns 0, or an exit code after printing an error */
-void claim_started(void); /* call after the `go` request has started the application */
+int claim_begin(void); /* returns 0, or an exit code after printing an error */
+/*
+ * Call after the `go` request has started the application. With `ports_full`, netd would refuse a new
+ * load-balanced port, so the caller of --detach waits longer to learn of that.
+ */
+void claim_started(bool ports_full);
 
 /* remote_start.c: migrates the started application to its data directories if they are on another node. */
 void follow_begin(void);

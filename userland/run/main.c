@@ -29,11 +29,11 @@
 #include "userland/run/migrate/migrate.h"
 #include "userland/run/base/cgroup.h"
 #include "userland/run/migrate/freeze.h"
-#include "userland/run/app/health.h"
 #include "userland/run/app/control.h"
 #include "userland/run/base/logfile.h"
 #include "userland/run/app/migration_events.h"
 #include "userland/run/stdio/relay.h"
+#include "userland/run/app/start_record.h"
 #include "userland/run/app/run.h"
 #include "userland/run/base/worker.h"
 #include "userland/run/claim.h"
@@ -305,6 +305,18 @@ static bool data_taken(void)
 	return false;
 }
 
+static int take_start_record(void)
+{
+	int err = run.opts.again ? start_record_read(0, &run.opts) : start_record_capture(&run.opts);
+
+	if (err < 0)
+		log_err("%s: cannot record how the application is started: %s%s", run.opts.name,
+			strerror(-err), run.opts.again ? "; --again is for use by ssi-run only" : "");
+	else if (run.opts.again)
+		run_to_null(0, 1);
+	return err;
+}
+
 static int run_command(void)
 {
 	if (has_unit_sockets()) {
@@ -313,11 +325,11 @@ static int run_command(void)
 			run.opts.name);
 		return RUN_EXIT;
 	}
-	if (run.opts.share && claim_share_name())
+	if (take_start_record() < 0 || (run.opts.share && !run.opts.again && claim_share_name()))
 		return RUN_EXIT;
 	run.state = RUN_STARTING;
 	run.since_ms = realtime_ms();
-	if (run.opts.detach)
+	if (run.opts.detach && !run.opts.again)
 		daemonise();
 	catch_signals();
 	if (supervisor_listen(&request_handlers) < 0)
@@ -333,7 +345,6 @@ static int run_command(void)
 			 run.opts.name);
 	relay_init(run.opts.detach ? RELAY_LOG : RELAY_REAL, &relay_events);
 	loop_prepare(prepare, NULL);
-	health_begin();
 	/*
 	 * A standby creates its cgroup only when it gets the name, because the active instance may be
 	 * migrated to this node until then.
@@ -386,7 +397,6 @@ static int run_supervisor(void)
 		return RUN_EXIT;
 	}
 	loop_timer(&image, IMAGE_TIMEOUT_MS);
-	health_begin();
 	run_report();
 	return run_loop();
 }
@@ -421,6 +431,6 @@ int main(int argc, char **argv)
 		return RUN_EXIT;
 	}
 	code = run.opts.supervisor ? run_supervisor() : run_command();
-	restart_start();
+	restart_if_requested();
 	return code;
 }

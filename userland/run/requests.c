@@ -62,12 +62,21 @@ static json_t *strings_json(char **list)
 	return out;
 }
 
+/*
+ * An older supervisor sends no start record. Its ssi-init may still have the original environment, so that
+ * process must be migrated too if a health check will need it.
+ */
+static bool may_omit_init(void)
+{
+	return run.state != RUN_WAITING || run.opts.recorded || !run.opts.health.what;
+}
+
 static json_t *run_hello(const char *name)
 {
 	if (run.space.init > 0 && !run.main_pid && run.state == RUN_RUNNING)
 		app_find_pids();
 	return json_pack("{s{ss ss si si sI ss si si so so ss ss so so ss sI so* sb sb sb sb sb sb sb sb sb "
-			 "sb sb sb si}}",
+			 "sb sb sb si sb}}",
 			 "hello", "name", name, "state", run_state_name(run.state), "pid", run.pid, "main",
 			 run.main_pid, "cgroup_id", (json_int_t)run.space.cgroup_id, "cgroup",
 			 run.space.cgroup, "uid", (int)run.opts.uid, "gid", (int)run.opts.gid, "cmd",
@@ -75,9 +84,9 @@ static json_t *run_hello(const char *name)
 			 run.origin, "home", run.home, "flags", run_flags(), "data",
 			 strings_json(run.opts.data), "data_node", run.opts.data_node, "since",
 			 (json_int_t)run.since_ms, "health", health_json(), "rounds", 1, "conns", 1, "early",
-			 1, "awaits", 1, "share", 1, "still", 1, "alone", 1, "groups", 1, "permits", 1,
-			 "program", 1, "streams", 1, "undecided", run.state == RUN_KILLED, "weight",
-			 run.opts.weight);
+			 1, "awaits", 1, "share", 1, "still", 1, "alone", may_omit_init(), "groups", 1,
+			 "permits", 1, "program", 1, "streams", 1, "undecided", run.state == RUN_KILLED,
+			 "weight", run.opts.weight, "record", 1);
 }
 
 /* ---- Requests other than migration and checkpoint ---- */
@@ -136,7 +145,7 @@ static void op_go(struct supervisor_request rq, json_t *args, int fd)
 	supervisor_ok(rq, json_pack("{si si ss sI ss ss so}", "pid", run.pid, "main", run.main_pid, "cgroup",
 				    run.space.cgroup, "cgroup_id", (json_int_t)run.space.cgroup_id, "origin",
 				    run.origin, "home", run.home, "flags", run_flags()));
-	claim_started();
+	claim_started(json_is_true(json_object_get(args, "ports_full")));
 }
 
 static void op_say(struct supervisor_request rq, json_t *args, int fd)
@@ -146,6 +155,28 @@ static void op_say(struct supervisor_request rq, json_t *args, int fd)
 	(void)fd;
 	if (text)
 		run_say("%s", text);
+	supervisor_ok(rq, NULL);
+}
+
+static void op_weight(struct supervisor_request rq, json_t *args, int fd)
+{
+	json_int_t weight = json_integer_value(json_object_get(args, "weight"));
+
+	(void)fd;
+	if (weight >= 0 && weight <= OPTS_WEIGHT_MAX)
+		run.opts.weight = (int)weight;
+	supervisor_ok(rq, json_pack("{si}", "weight", run.opts.weight));
+}
+
+static void op_refuse(struct supervisor_request rq, json_t *args, int fd)
+{
+	(void)fd;
+	if (run.state == RUN_RUNNING && !run.refused) {
+		run_say("error: %s",
+			json_string_value(json_object_get(args, "text")) ?: "netd refused a port");
+		run.refused = true;
+		app_terminate();
+	}
 	supervisor_ok(rq, NULL);
 }
 
@@ -196,10 +227,6 @@ static void op_lost(struct supervisor_request rq, json_t *args, int fd)
 	relay_stream_gone(RUN_EXIT << 8);
 }
 
-/*
- * Exits and leaves the application running on the other node, so that stopping this supervisor cannot
- * terminate it.
- */
 static void op_handover(struct supervisor_request rq, json_t *args, int fd)
 {
 	const char *text = json_string_value(json_object_get(args, "text"));
@@ -213,12 +240,24 @@ static void op_handover(struct supervisor_request rq, json_t *args, int fd)
 		return;
 	}
 	supervisor_ok(rq, NULL);
-	if (text)
+	if (text) { /* a checkpoint has stopped the application, and a service manager must not restart it */
 		run_say("%s: %s", run.opts.name, text);
-	else
-		run_say("%s continues to run on %s; this node is drained", run.opts.name,
-			node ? node : run.place);
-	run_end(0);
+		run_end(0);
+		return;
+	}
+	if (!run.drained)
+		run_say("%s continues to run on %s; this node is drained, and relays the output as long as "
+			"it is up",
+			run.opts.name, node ? node : run.place);
+	run.drained = true;
+}
+
+static void op_undrain(struct supervisor_request rq, json_t *args, int fd)
+{
+	(void)args;
+	(void)fd;
+	run.drained = false;
+	supervisor_ok(rq, NULL);
 }
 
 static const struct {
@@ -228,6 +267,9 @@ static const struct {
 	{"prepare", op_prepare},
 	{"go", op_go},
 	{"say", op_say},
+	{"weight", op_weight},
+	{"refuse", op_refuse},
+	{"undrain", op_undrain},
 	{"signal", op_signal},
 	{"logs", op_logs},
 	{"lost", op_lost},

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0
 run_srcs := $(filter-out userland/run/init.c,$(sort $(wildcard userland/run/*.c userland/run/*/*.c)))
-$(call prog,ssi-run,$(run_srcs),$(O)/lib/ckpt.a $(O)/lib/ssi.a -ljansson -llz4 -lsystemd -lmnl -lbpf -lelf -lz)
+$(call prog,ssi-run,$(run_srcs),$(O)/lib/ckpt.a $(O)/lib/ssi.a -ljansson -llz4 -lssl -lcrypto -lsystemd -lmnl -lbpf -lelf -lz)
 INSTALL_BIN += $(O)/bin/ssi-run
 
 # ssi-init is the root of an application's process tree and migrates with it. It is static, and has no debug

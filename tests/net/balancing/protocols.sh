@@ -77,10 +77,18 @@ step "a 65th load-balanced port is refused, both for a program and for netctl po
 on n1 netctl port add $VIP:9001-9063 node n1 --share
 on n2 ssi-run --detach --share --name last socat TCP4-LISTEN:9064,fork /dev/null
 shares n2:100 9064
-on n2 ssi-run --detach --share --name over socat TCP4-LISTEN:9065,fork /dev/null || :
+for detach in --detach ''; do # This server is slow to start, and does not notice that its socket was closed.
+	rc=0
+	said=$(on n2 ssi-run $detach --share --name over python3 -c 'import socket, time
+time.sleep(0.3)
+try: s = socket.create_server(("", 9065))
+finally: time.sleep(1000)' 2>&1 </dev/null) || rc=$?
+	assert_eq $rc 125 "the exit status of ssi-run"
+	assert_match "$said" 'cannot load-balance port 9065: 64 ports are already load-balanced'
+	wait_get n1 apps '[.[].app] | join(" ")' last@n2
+done
 told() { cluster log n2 | has 'cannot load-balance port 9065: 64 ports are already load-balanced'; }
 wait_for "netd to say why" 10 told
-wait_get n1 apps '[.[].app] | join(" ")' last@n2
 assert_fails 1 on n1 netctl port add $VIP:9065 node n1 --share
 on n3 ssi-run --detach --share --name last socat TCP4-LISTEN:9064,fork /dev/null
 shares "n2:50 n3:50" 9064

@@ -29,13 +29,14 @@ on n2 ssi-run --name front sleep 100000 </dev/null >"$TMP/front" 2>&1 &
 front=$!
 wait_get n1 apps '[.[] | select(.state == "running")] | length' 4
 
-step "all applications migrate, half to each other node, and the home supervisor exits with status 0"
+step "all applications migrate, half to each other node, and SIGTERM then ends only the home supervisor"
 on n1 netctl drain n2 2>"$TMP/progress" | tee "$TMP/out"
 grep -q 'n2 is drained: 4 applications migrated' "$TMP/out"
 grep -q 'redis-server moved, . left' "$TMP/progress"
 assert_eq "$(on_node n1) $(on_node n2) $(on_node n3)" "2 0 2" "applications on n1, n2, n3"
-wait $front || fail "the supervisor ended with $?: $(cat "$TMP/front")"
-grep -q 'continues to run on n[13]' "$TMP/front"
+wait_for "the supervisor knows of the drain" 10 grep -q 'continues to run on n[13]' "$TMP/front"
+on n2 pkill -TERM -f '^ssi-run --name front'
+assert_fails 143 wait $front
 wait_get n3 apps '.[] | select(.app == "front").state' running
 count_end
 

@@ -246,9 +246,9 @@ static int writes_only(int fd, size_t size)
 
 /*
  * Connects a user-side supervisor, with stdin from `input`, to `supervisor_main` and returns its output. Both
- * must exit with status 7.
+ * must exit with status 7, and the user side must report lost output exactly if `lost` is set.
  */
-static std::string supervised(const char *input, std::function<int(int)> supervisor_main)
+static std::string supervised(const char *input, std::function<int(int)> supervisor_main, bool lost = false)
 {
 	int fds[2], out[2], status;
 	std::string got;
@@ -276,7 +276,8 @@ static std::string supervised(const char *input, std::function<int(int)> supervi
 		relay_init(RELAY_REAL, &events);
 		loop_prepare(prepare, nullptr);
 		relay_stream_app(fds[1]);
-		_exit(loop_run());
+		status = loop_run();
+		_exit(!relay_output_lost() == !lost ? status : 97);
 	}
 	close(fds[1]);
 	close(out[1]);
@@ -295,6 +296,39 @@ TEST(RunStdio, OutputThenStatus)
 	std::string text(60000, 'o');
 
 	EXPECT_TRUE(supervised("/dev/null", [&](int fd) { return finished(fd, text); }) == text);
+}
+
+static void reconnect_after_output(void *fd)
+{
+	int *stream = static_cast<int *>(fd);
+
+	relay_prepare();
+	if (*stream < 0 || !relay_output_over())
+		return;
+	relay_stream_user(*stream);
+	*stream = -1;
+	relay_finish(7 << 8, [] { loop_quit(7); });
+	relay_prepare();
+}
+
+/* Runs an application-side supervisor that connects to its user only after all output has gone to the log. */
+static int logged_first(int fd)
+{
+	int child[3];
+
+	relay_init(RELAY_AWAY, &supervisor_events);
+	if (relay_pipes(getuid(), getgid(), child) < 0 || write(child[1], "missed", 6) != 6)
+		return 99;
+	for (int c : child)
+		close(c);
+	relay_user_log();
+	loop_prepare(reconnect_after_output, &fd);
+	return loop_run();
+}
+
+TEST(RunStdio, UserLearnsOfOutputThatWentToTheLog)
+{
+	EXPECT_EQ("", supervised("/dev/null", logged_first, true));
 }
 
 TEST(RunStdio, OutputDoesNotWaitForInputToBeRead)

@@ -25,13 +25,15 @@
  *   home       home node
  *   flags      array of "detached", "standby", "ipc-host", "source-node", "local-tcp",
  *              "local-tcp-spin", "calls-all", "by-client" and "follows"
- *   weight     value of --weight
+ *   weight     value of --weight, or of the last `weight` request
  *   data       array of --data directories
  *   data_node  node that has `data` while the application does not run there yet; "" for this node
  *   since      start time in Unix milliseconds
  *   health     only with --health: {"what","interval_ms","timeout_ms","failures","served","state"}.
  *              "served" is true once a check has passed. "state" is "ok", "failing", or "" before
- *              the first result.
+ *              the first result. "why" is the reason for a failure. "uncertain" is true if the start
+ *              record was reconstructed and may be incomplete. An HTTPS check is in "https", and
+ *              "what" then has a TCP check for older supervisors.
  *   undecided  true if the application was killed while frozen for a migration. The supervisor
  *              waits for `thaw` (the application is dead) or `discard` (it runs elsewhere).
  *
@@ -45,6 +47,8 @@
  *   groups     it can restore multicast group memberships
  *   permits    "permit" in resume
  *   program    "program" in recv and load, "external" in ready and dump, and "both"
+ *   record     the images contain the start record (run/app/start_record.h); the `weight` and
+ *              `refuse` requests
  *   rounds     the `round` request
  *   share      the `share` request, and the related fields of round, thaw and seal
  *   still      the `still` request
@@ -76,12 +80,19 @@
  * prepare  (starting, also as a standby)
  *     Creates the namespaces and the cgroup. Reply: {"cgroup","cgroup_id"}.
  *
- * go  node  (starting)
+ * go  node, ports_full?  (starting)
  *     Starts the application, whose name this node now owns. `node` is the name of this node.
+ *     `ports_full` means that no further port can be load-balanced.
  *     New state: running. Reply: {"pid","main","origin","home"}.
  *
  * say  text
  *     Shows one line to the user: on stderr of a foreground supervisor, otherwise in the log.
+ *
+ * weight  weight
+ *     Sets the weight with which the backend is restarted. Reply: {"weight"}.
+ *
+ * refuse  text  (running)
+ *     Shows the error `text` and terminates the application. The supervisor exits with 125.
  *
  * signal  sig
  *     Sends a signal to the application.
@@ -190,8 +201,13 @@
  * lost  text  (moved)
  *     Reports that the application was lost. The supervisor tells the user and exits with 125.
  *
- * handover  node, text  (moved)
- *     The application continues without this supervisor, which exits with 0.
+ * handover  node or text  (moved)
+ *     With `node`: this node is drained. The supervisor keeps relaying, but SIGTERM now ends only the
+ *     supervisor. An older supervisor exits at once. With `text`: a checkpoint has stopped the
+ *     application, and the supervisor exits with 0.
+ *
+ * undrain  (moved)
+ *     This node is no longer drained, so the supervisor forwards SIGTERM again.
  *
  * Requests: checkpoints
  * ---------------------
@@ -310,6 +326,7 @@ enum supervisor_frame {
 	SUPERVISOR_FRAME_NOTIFY = 8,   /* an sd_notify message from the application */
 	SUPERVISOR_FRAME_CLOSED = 9,   /* u8 fd whose reader has closed it */
 	SUPERVISOR_FRAME_SIGNALS = 10, /* be64 number of signals received so far */
+	SUPERVISOR_FRAME_GAP = 11,     /* precedes the exit status if some output was not relayed */
 };
 
 #endif

@@ -9,29 +9,42 @@
 
 #include "apps.h"
 #include "supervisors.h"
+#include "userland/lib/util/jsonline.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/sets/kddm_write.h"
-
-#define FLAGS (APP_CHECKED | APP_FAILING)
 
 struct settle {
 	struct netd *netd;
 	char app[APP_NAME_MAX];
 };
 
-static uint8_t health_flags(const struct supervisor_said *said)
+const char *app_health_state(const struct app_value *v)
 {
-	switch (said->health) {
-	case SUPERVISOR_SERVES:
-		return APP_CHECKED;
-	case SUPERVISOR_FAILS:
-		return APP_CHECKED | APP_FAILING;
-	case SUPERVISOR_UNASKED:
-		break;
-	}
-	return 0;
+	if (v->flags & APP_CHECKED)
+		return v->flags & APP_FAILING ? "failing" : "ok";
+	return v->flags & APP_FAILING ? "starting" : NULL;
+}
+
+json_t *app_health_reason(const struct app_value *v)
+{
+	char why[sizeof(v->health_why) + 1] = "";
+
+	memcpy(why, v->health_why, sizeof(v->health_why));
+	return *why && v->flags & APP_FAILING ? jsonline_string(why, sizeof(why)) : NULL;
+}
+
+static void copy_health(struct app_value *v, const struct supervisor_said *said)
+{
+	v->flags = (uint8_t)((v->flags & ~APP_UNCERTAIN) | (said->uncertain ? APP_UNCERTAIN : 0));
+	/* A supervisor that got the application from an older release has no result yet. */
+	if (said->health == SUPERVISOR_UNASKED)
+		return;
+	v->flags = (uint8_t)((v->flags & ~APP_FAILING) | APP_CHECKED |
+			     (said->health == SUPERVISOR_FAILS ? APP_FAILING : 0));
+	memset(v->health_why, 0, sizeof(v->health_why));
+	snprintf(v->health_why, sizeof(v->health_why), "%s", said->health_why);
 }
 
 /*
@@ -42,18 +55,14 @@ static bool health_needs_update(struct netd *n, const char *app, struct app_valu
 				const struct kddm_object **obj)
 {
 	struct supervisor *k = n->apps ? supervisors_find(apps_supervisors(n->apps), app) : NULL;
-	uint8_t flags;
+	struct app_value was;
 
 	if (!k || !objects_app(&n->sets, app, v, obj) || v->node != member_self(n->member) ||
 	    v->state != APP_RUNNING)
 		return false;
-	/* Right after a migration no check has run yet, so keep the previous result. */
-	flags = supervisor_said(k)->health == SUPERVISOR_UNASKED ? v->flags & FLAGS
-								 : health_flags(supervisor_said(k));
-	if ((v->flags & FLAGS) == flags)
-		return false;
-	v->flags = (uint8_t)((v->flags & ~FLAGS) | flags);
-	return true;
+	was = *v;
+	copy_health(v, supervisor_said(k));
+	return v->flags != was.flags || memcmp(v->health_why, was.health_why, sizeof(was.health_why));
 }
 
 static int fill_health_update(void *arg, struct kddm_batch *b)

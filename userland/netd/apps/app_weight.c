@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "apps.h"
+#include "supervisors.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/sets/kddm_write.h"
@@ -87,6 +88,17 @@ static void ctl_weight(void *arg, struct ctl_request *r, json_t *args)
 	w->share = (uint16_t)(weight + 1);
 	memcpy(w->app, app, strlen(app));
 	kddm_write_begin(n->kddm, &write, w);
+}
+
+void app_weight_settle(struct netd *n, const char *name)
+{
+	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), name);
+	const struct supervisor_said *said = supervisor_said(k);
+	struct app_value v;
+
+	if (said->record && objects_app(&n->sets, name, &v, NULL) && v.share && v.share - 1 != said->weight)
+		supervisor_call(k, json_pack("{ss si}", "op", "weight", "weight", v.share - 1), -1,
+				SUPERVISOR_MS, supervisor_ignore, NULL);
 }
 
 void app_weight_start(struct netd *n)

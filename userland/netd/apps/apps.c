@@ -12,15 +12,20 @@
 
 #include "app_cgroup.h"
 #include "app_health.h"
+#include "app_weight.h"
 #include "freeze.h"
 #include "supervisors.h"
 #include "underway.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/clock.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/ephemeral_ports.h"
 #include "userland/netd/member/member.h"
+#include "userland/netd/member/member_drain.h"
 #include "userland/netd/netd.h"
+
+#define STARTUP_MS 60000 /* a port that is refused this soon after the start fails the start */
 
 bool apps_settled(const struct netd *n)
 {
@@ -39,6 +44,23 @@ void apps_say(struct netd *n, const char *name, const char *text)
 	if (k)
 		supervisor_call(k, json_pack("{ssss}", "op", "say", "text", text), -1, SUPERVISOR_MS,
 				supervisor_ignore, NULL);
+}
+
+void apps_refuse_port(struct netd *n, const char *name, uint16_t port, const char *why)
+{
+	struct supervisor *k = n->apps ? supervisors_find(n->apps->supervisors, name) : NULL;
+	struct app_value v;
+	bool fatal;
+
+	if (!k || !objects_app(&n->sets, name, &v, NULL))
+		return;
+	fatal = supervisor_said(k)->record && (int64_t)(realtime_ms() - v.since_ms) < STARTUP_MS;
+	supervisor_call(k,
+			json_pack("{ss so}", "op", fatal ? "refuse" : "say", "text",
+				  json_sprintf("cannot load-balance port %u: %s; see `netctl ports`, or "
+					       "start the program without --share",
+					       port, why)),
+			-1, SUPERVISOR_MS, supervisor_ignore, NULL);
 }
 
 void apps_tell_source(struct netd *n, struct supervisor *k, bool node)
@@ -76,6 +98,12 @@ void apps_release_ended(struct netd *n, const char *name)
 
 /* ---- supervisor events ---- */
 
+static void settle_app(struct netd *n, const char *name)
+{
+	app_health_settle(n, name);
+	app_weight_settle(n, name);
+}
+
 static void on_supervisor_hello(void *arg, struct supervisor *k)
 {
 	struct netd *n = arg;
@@ -84,7 +112,7 @@ static void on_supervisor_hello(void *arg, struct supervisor *k)
 	if (!starts_hello(n, k))
 		n->apps->events->hello(n, k);
 	if (apps_settled(n))
-		app_health_settle(n, supervisor_name(k));
+		settle_app(n, supervisor_name(k));
 }
 
 static void supervisor_event(void *arg, struct supervisor *k, enum supervisor_event what, json_t *event)
@@ -183,7 +211,7 @@ static void app_updated(void *arg, const struct kddm_object *old, const struct k
 	app_changed(n, obj);
 	objects_name(obj, name);
 	if (apps_settled(n) && obj->owner == member_self(n->member))
-		app_health_settle(n, name);
+		settle_app(n, name);
 }
 
 bool apps_started_here(struct netd *n, const char *name, struct app_value *out)
@@ -227,10 +255,27 @@ static void app_removed(void *arg, const struct kddm_object *old)
 	ctl_publish(n->ctl, "app-removed", json_pack("{s:s%}", "app", old->key, old->key_len));
 }
 
+static void undrain_supervisor(struct netd *n, const char *name)
+{
+	struct supervisor *k = supervisors_find(n->apps->supervisors, name);
+
+	if (supervisor_state(k) == SUPERVISOR_MOVED && supervisor_said(k)->record &&
+	    !member_drained(n->member, member_self(n->member)))
+		supervisor_call(k, json_pack("{ss}", "op", "undrain"), -1, SUPERVISOR_MS, supervisor_ignore,
+				NULL);
+}
+
 static void app_entry_done(void *arg, uint64_t index)
 {
+	struct netd *n = arg;
+	bool drained = member_drained(n->member, member_self(n->member));
+
 	(void)index;
-	starts_wake(arg);
+	/* Leaving the cluster clears the drain flag too, but the supervisors must then stay drained. */
+	if (n->apps->drained && !drained && member_alive(n->member, member_self(n->member)))
+		supervisors_each(n->apps->supervisors, n, undrain_supervisor);
+	n->apps->drained = drained;
+	starts_wake(n);
 }
 
 static const struct kddm_linker app_linker = {
@@ -253,7 +298,7 @@ void apps_reconcile(struct netd *n)
 
 		object_read(obj, &v, sizeof(v));
 		objects_name(obj, name);
-		app_health_settle(n, name);
+		settle_app(n, name);
 		if (v.node != member_self(n->member) ||
 		    supervisors_connect(n->apps->supervisors, name) == 0 ||
 		    decide_name_action(n, name, NAME_FORGOTTEN) != NAME_ENDS)
@@ -263,6 +308,7 @@ void apps_reconcile(struct netd *n)
 	}
 	n->apps->settled = true;
 	n->apps->events->reconcile(n);
+	supervisors_each(n->apps->supervisors, n, undrain_supervisor);
 	starts_wake(n);
 }
 

@@ -100,4 +100,14 @@ void apps_fail_unknown(struct netd *n, struct ctl_request *r, const char *name);
  */
 void apps_say(struct netd *n, const char *name, const char *text);
 
+/*
+ * Tell the application's user that a limit prevents load-balancing `port`. An application that has only just
+ * started is terminated, so that its ssi-run fails.
+ */
+void apps_refuse_port(struct netd *n, const char *name, uint16_t port, const char *why);
+
+#define APPS_WAITING_SIZE 256
+/* Returns the names of the applications whose restart waits for `netctl resume` of `node`, or NULL. */
+const char *apps_waiting_restarts(struct netd *n, uint32_t node, char names[APPS_WAITING_SIZE]);
+
 #endif

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "app_health.h"
 #include "app_log.h"
 #include "app_weight.h"
 #include "ask.h"
@@ -88,6 +89,8 @@ json_t *app_json(struct netd *n, const struct kddm_object *obj)
 		json_array_append_new(flags, json_string("standby"));
 	if (v.share)
 		json_array_append_new(flags, json_string("shares"));
+	if (v.flags & APP_UNCERTAIN)
+		json_array_append_new(flags, json_string("uncertain-restart"));
 	state = v.state == APP_RUNNING && v.flags & APP_FROZEN ? "frozen" : states[v.state & 3];
 	o = json_pack("{s:s% s:s s:s s:s s:i s:s s:s s:o s:o s:I}", "app", obj->key, obj->key_len, "node",
 		      member_name(n->member, v.node), "origin", member_name(n->member, v.origin), "state",
@@ -96,8 +99,9 @@ json_t *app_json(struct netd *n, const struct kddm_object *obj)
 	/* otherwise an application sees the localhost of its current node */
 	if (strcmp(n->conf.streams, "follow") == 0)
 		json_object_set_new(o, "home", json_string(app_home(n, &v)));
-	if (v.flags & APP_CHECKED)
-		json_object_set_new(o, "health", json_string(v.flags & APP_FAILING ? "failing" : "ok"));
+	if (app_health_state(&v))
+		json_object_set_new(o, "health", json_string(app_health_state(&v)));
+	json_object_set_new(o, "health_reason", app_health_reason(&v));
 	if (v.share)
 		json_object_set_new(o, "weight", json_integer(v.share - 1));
 	ctl_time_set(o, "since", v.since_ms);

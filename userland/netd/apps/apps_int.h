@@ -21,6 +21,8 @@ struct apps {
 	struct start *starts;
 	const struct apps_events *events;
 	bool settled;
+	bool drained;	 /* state of this node after the previous log entry */
+	bool publishing; /* the list of waiting restarts is being written */
 };
 
 /* starts.c: the app-start command */

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Application starts on this node. netd claims the name in the `apps` table and then lets the supervisor
- * start the program. A standby waits while the name is taken.
+ * start the program. A standby waits while the name is taken. A restart after a failed health check
+ * waits while this node is drained or has no quorum, and is dropped if another node takes the name.
  */
 #include "apps_int.h"
 
@@ -33,12 +34,18 @@ struct start {
 	char name[APP_NAME_MAX];
 	char socket[APP_NAME_MAX + 1]; /* NAME@ for a standby until it owns the name */
 	bool homed;		       /* the user specified the home node */
+	bool restart;		       /* a restart that is not a standby */
 	struct app_value value;
 };
 
 static bool is_standby(const struct start *s)
 {
 	return s->value.flags & APP_STANDBY;
+}
+
+static bool may_wait(const struct start *s)
+{
+	return is_standby(s) || s->restart;
 }
 
 static enum start_state start_step(struct start *s, enum start_event event)
@@ -48,6 +55,57 @@ static enum start_state start_step(struct start *s, enum start_event event)
 	assert(next >= 0);
 	return s->state = (enum start_state)next;
 }
+
+/* ---- waiting restarts, published for `netctl status` on every node ---- */
+
+#define NO_RESTARTS "-"
+
+static const char *restarts_key(char key[32], uint32_t node)
+{
+	snprintf(key, 32, "restarts/%u", node);
+	return key;
+}
+
+const char *apps_waiting_restarts(struct netd *n, uint32_t node, char names[APPS_WAITING_SIZE])
+{
+	char key[32];
+
+	return member_conf(n->member, restarts_key(key, node), names, APPS_WAITING_SIZE) &&
+			       strcmp(names, NO_RESTARTS)
+		       ? names
+		       : NULL;
+}
+
+static void on_restarts_published(void *arg, const struct member_error *error)
+{
+	struct netd *n = arg;
+
+	(void)error;
+	if (n->apps)
+		n->apps->publishing = false;
+}
+
+/* A write that fails or is overtaken is corrected after the next log entry, by starts_wake(). */
+static void publish_restarts(struct netd *n)
+{
+	char names[APPS_WAITING_SIZE] = "", old[APPS_WAITING_SIZE], key[32];
+	uint32_t self = member_self(n->member);
+	size_t len = 0;
+
+	if (!apps_settled(n) || !self || n->apps->publishing)
+		return;
+	for (struct start *s = n->apps->starts; s && member_drained(n->member, self); s = s->next)
+		if (s->restart && s->state == START_WAITS && len + strlen(s->name) + 2 < sizeof(names))
+			len += (size_t)snprintf(names + len, sizeof(names) - len, "%s%s", len ? ", " : "",
+						s->name);
+	if (!strcmp(names, apps_waiting_restarts(n, self, old) ?: ""))
+		return;
+	n->apps->publishing = true;
+	member_conf_set(n->member, restarts_key(key, self), len ? names : NO_RESTARTS, on_restarts_published,
+			n);
+}
+
+/* ---- ending a start ---- */
 
 static void start_free(struct start *s)
 {
@@ -109,10 +167,11 @@ static void start_prepared(void *arg, int status, json_t *ok, json_t *error)
 	}
 	start_step(s, START_PREPARED);
 	start_call_supervisor(s,
-			      json_pack("{ss ss ss sb sb}", "op", "go", "node",
+			      json_pack("{ss ss ss sb sb sb}", "op", "go", "node",
 					member_self_name(s->netd->member), "home", s->value.home, "streams",
 					strcmp(s->netd->conf.streams, "follow") == 0, "local_tcp",
-					strcmp(s->netd->conf.local_tcp, "auto") == 0),
+					strcmp(s->netd->conf.local_tcp, "auto") == 0, "ports_full",
+					s->value.share && claims_group_at_limit(s->netd->claims)),
 			      SUPERVISOR_MS, on_start_reply);
 }
 
@@ -159,15 +218,31 @@ static void start_refuse(struct start *s, int status)
 
 static struct start_claim claim_facts(struct start *s, int status)
 {
-	struct start_claim c = {.status = status, .standby = is_standby(s)};
+	struct start_claim c = {.status = status, .standby = may_wait(s)};
 	struct app_value v;
 
 	if (status != -EEXIST)
 		return c;
 	c.ours = objects_app(&s->netd->sets, s->name, &v, NULL) && v.node == member_self(s->netd->member) &&
 		 v.state == APP_STARTING;
-	c.supervised = supervisors_find(s->netd->apps->supervisors, s->name);
+	c.supervised = !s->restart && supervisors_find(s->netd->apps->supervisors, s->name);
 	return c;
+}
+
+/*
+ * Decide about a waiting restart whose name is in the table. A record of this node belongs to the instance that
+ * was terminated, because the restart's supervisor holds the name's lock here.
+ */
+static void restart_meets_name(struct start *s)
+{
+	struct app_value v;
+
+	if (!objects_app(&s->netd->sets, s->name, &v, NULL))
+		return;
+	if (v.node != member_self(s->netd->member))
+		start_refuse(s, -EEXIST);
+	else if (v.state == APP_RUNNING)
+		apps_release(s->netd, s->name);
 }
 
 static void start_claimed(void *arg, const struct kddm_result *result)
@@ -183,6 +258,10 @@ static void start_claimed(void *arg, const struct kddm_result *result)
 		start_prepare(s);
 		break;
 	case START_WAITS:
+		if (s->restart) {
+			restart_meets_name(s);
+			break;
+		}
 		inherit_home(s);
 		/*
 		 * Send this event only once, and as the last action: if the client is gone, sending ends
@@ -204,13 +283,18 @@ static void start_claim(struct start *s)
 	struct netd *n = s->netd;
 	struct kddm_batch *b;
 
-	if (is_standby(s) && member_drained(n->member, member_self(n->member))) {
+	if (may_wait(s) && member_drained(n->member, member_self(n->member))) {
+		bool tell = s->restart && s->state == START_AWAITS_HELLO;
+
 		start_step(s, START_POSTPONED); /* until `netctl resume` */
+		publish_restarts(n);
+		if (tell) /* this may free `s`, as in start_claimed() */
+			ctl_event(s->request, json_pack("{sb}", "drained", 1));
 		return;
 	}
 	b = kddm_batch_new(n->kddm, true);
 	s->value.node = (uint16_t)member_self(n->member);
-	s->value.origin = s->value.node;
+	s->value.origin = s->value.origin ?: s->value.node;
 	s->value.since_ms = realtime_ms();
 	if (!*s->value.home)
 		snprintf(s->value.home, sizeof(s->value.home), "%s", member_self_name(n->member));
@@ -273,17 +357,24 @@ void starts_wake(struct netd *n)
 {
 	for (struct start *s = n->apps->starts, *next; s; s = next) {
 		next = s->next;
-		if (s->state == START_WAITS && !kddm_find(n->sets.apps, s->name, strlen(s->name)))
+		if (s->state != START_WAITS)
+			continue;
+		if (!kddm_find(n->sets.apps, s->name, strlen(s->name)))
 			start_claim(s);
+		else if (s->restart)
+			restart_meets_name(s);
 	}
+	publish_restarts(n);
 }
 
 static void on_client_closed(void *arg)
 {
 	struct start *s = arg;
+	struct netd *n = s->netd;
 
 	if (start_step(s, START_LEFT) == START_ENDED)
 		start_fail(s, CTL_FAILED, NULL, SUPERVISOR_GONE);
+	publish_restarts(n);
 }
 
 /* ---- app-start ---------------------------------------------------------------------------- */
@@ -317,7 +408,7 @@ static bool refuse_start(struct netd *n, struct ctl_request *r, const char *name
 }
 
 static void start_begin(struct netd *n, struct ctl_request *r, const char *socket, const char *name,
-			const struct app_value *value)
+			const struct app_value *value, bool again)
 {
 	struct start *s = calloc(1, sizeof(*s));
 
@@ -330,6 +421,7 @@ static void start_begin(struct netd *n, struct ctl_request *r, const char *socke
 	snprintf(s->name, sizeof(s->name), "%s", name);
 	snprintf(s->socket, sizeof(s->socket), "%s", socket);
 	s->value = *value;
+	s->restart = again && !is_standby(s);
 	s->homed = *value->home;
 	s->next = n->apps->starts;
 	n->apps->starts = s;
@@ -355,7 +447,7 @@ static void on_share_support(void *arg, const char *without)
 			 "%s: node %s does not support load-balanced ports or does not respond", l->socket,
 			 without);
 	else if (!refuse_start(l->netd, l->request, l->socket, false))
-		start_begin(l->netd, l->request, l->socket, l->socket, &l->value);
+		start_begin(l->netd, l->request, l->socket, l->socket, &l->value, false);
 	free(l);
 }
 
@@ -375,25 +467,33 @@ static void start_shared(struct netd *n, struct ctl_request *r, const char *name
 	claims_share_ask(n->claims, on_share_support, l);
 }
 
+/* A backend that is restarted after a migration keeps its name, whose suffix is the node where it first ran. */
+static const char *backend_origin(struct netd *n, const char *name, bool again)
+{
+	const char *at = strchr(name, '@');
+
+	return again && at ? at + 1 : member_self_name(n->member);
+}
+
 static void ctl_app_start(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
 	const char *name = NULL, *cmd = "", *home = "";
 	char socket[APP_NAME_MAX + 1];
-	int detached = 0, standby = 0, uid = 0, share = 0, by_client = 0, again = 0, err;
+	int detached = 0, standby = 0, uid = 0, share = 0, by_client = 0, again = 0, checked = 0, err;
 	struct app_value value = {.state = APP_STARTING};
 
-	if (json_unpack(args, "{ss s?s s?b s?b s?i s?s s?i s?b s?b}", "name", &name, "cmd", &cmd, "detach",
-			&detached, "standby", &standby, "uid", &uid, "home", &home, "share", &share,
-			"by_client", &by_client, "again", &again) < 0 ||
+	if (json_unpack(args, "{ss s?s s?b s?b s?i s?s s?i s?b s?b s?b}", "name", &name, "cmd", &cmd,
+			"detach", &detached, "standby", &standby, "uid", &uid, "home", &home, "share", &share,
+			"by_client", &by_client, "again", &again, "checked", &checked) < 0 ||
 	    share < 0 || share > PORT_WEIGHT_MAX + 1 ||
-	    !(share ? app_name_shared(name, member_self_name(n->member)) : app_name_usable(name)) ||
+	    !(share ? app_name_shared(name, backend_origin(n, name, again)) : app_name_usable(name)) ||
 	    (*home && !app_name_usable(home))) {
 		ctl_fail(r, CTL_USAGE, "use 1 to 63 letters, digits, '.', '_' and '-'",
 			 "invalid application name");
 		return;
 	}
-	if (refuse_start(n, r, name, standby))
+	if (refuse_start(n, r, name, standby || again))
 		return;
 	/* the home was set on the first node, or before `streams` was changed */
 	if (again && strcmp(n->conf.streams, "follow"))
@@ -419,9 +519,13 @@ static void ctl_app_start(void *arg, struct ctl_request *r, json_t *args)
 		      (by_client ? APP_CLIENT : 0);
 	value.share = (uint16_t)share;
 	if (share)
+		value.origin = (uint16_t)member_find(n->member, backend_origin(n, name, again));
+	if (share && checked) /* no clients until a check passes; older nodes honour this flag too */
+		value.flags |= APP_FAILING;
+	if (share && !again)
 		start_shared(n, r, name, &value);
 	else
-		start_begin(n, r, socket, name, &value);
+		start_begin(n, r, socket, name, &value, again);
 }
 
 void starts_start(struct netd *n)

@@ -67,7 +67,7 @@ json_t *supervisor_hello(const struct supervisor *k)
 
 const struct supervisor_said *supervisor_said(const struct supervisor *k)
 {
-	static const struct supervisor_said nothing = {.origin = "", .data_node = ""};
+	static const struct supervisor_said nothing = {.origin = "", .data_node = "", .health_why = ""};
 
 	return k && k->hello ? &k->said : &nothing;
 }
@@ -128,11 +128,15 @@ static enum supervisor_health read_health(json_t *hello)
 
 static void parse_status(struct supervisor *k)
 {
-	json_t *h = k->hello;
+	json_t *h = k->hello, *health = json_object_get(h, "health");
 
 	k->said = (struct supervisor_said){
 		.state = lookup_name(h, "state", state_names, sizeof(state_names) / sizeof(*state_names)),
 		.health = read_health(h),
+		.health_why = json_string_value(json_object_get(health, "why")) ?: "",
+		.uncertain = hello_bool(health, "uncertain"),
+		.weight = (int)json_integer_value(json_object_get(h, "weight")),
+		.record = hello_bool(h, "record"),
 		.pid = (uint32_t)json_integer_value(json_object_get(h, "pid")),
 		.cgroup_id = (uint64_t)json_integer_value(json_object_get(h, "cgroup_id")),
 		.origin = json_string_value(json_object_get(h, "origin")) ?: "",
@@ -275,7 +279,7 @@ static void supervisor_answer(struct supervisor *k, json_t *line)
 {
 	json_int_t id = json_integer_value(json_object_get(line, "id"));
 	static const char *const kept[] = {"state",	"pid",	     "origin", "home",
-					   "data_node", "cgroup_id", "flags"};
+					   "data_node", "cgroup_id", "flags",  "weight"};
 	json_t *ok = json_object_get(line, "ok");
 
 	for (size_t i = 0; i < sizeof(kept) / sizeof(*kept); i++)

@@ -71,12 +71,14 @@ struct supervisor_said {
 	enum supervisor_health health;
 	uint32_t pid;
 	uint64_t cgroup_id;
-	const char *origin, *data_node;
+	const char *origin, *data_node, *health_why;
+	int weight;
+	bool uncertain;	  /* the start record was reconstructed and may be incomplete */
 	bool data;	  /* the application has --data directories, which migrate with it */
 	bool source_node; /* outgoing connections use the node's address */
 	bool undecided;
 	/* Protocol features that the supervisor supports. A supervisor may be older than netd. */
-	bool rounds, conns, early, awaits, share, still, alone, permits, groups, program, streams;
+	bool rounds, conns, early, awaits, share, still, alone, permits, groups, program, streams, record;
 };
 /* Returns an empty status if `k` is NULL. */
 const struct supervisor_said *supervisor_said(const struct supervisor *k);

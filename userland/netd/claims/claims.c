@@ -203,10 +203,12 @@ static bool exceeds_group_limit(const struct claims *c, const struct port_key *k
 {
 	const char *why = claims_group_full(c, k);
 
-	if (why)
-		log_warn("cannot load-balance port %u: %s; %s (PID %u) does not get the port", k->port, why,
-			 s->app, s->pid);
-	return why;
+	if (!why)
+		return false;
+	log_warn("cannot load-balance port %u: %s; %s (PID %u) does not get the port", k->port, why, s->app,
+		 s->pid);
+	c->events->refused(c->netd, s->app, k->port, why);
+	return true;
 }
 
 int claims_key_verdict(struct claims *c, const struct port_key *k, const struct claims_sock *s)

@@ -31,6 +31,8 @@ struct claims_events {
 	 * operation are released.
 	 */
 	bool (*busy)(struct netd *n, const char *app);
+	/* A limit prevents `app` from becoming a backend of `port`. */
+	void (*refused)(struct netd *n, const char *app, uint16_t port, const char *why);
 };
 
 /* Initializes n->claims. Must be called before kddm_start(). */
@@ -123,5 +125,7 @@ bool claims_group_conflict(const struct claims *c, const char *app, uint32_t nod
  * receives new clients, or another -errno.
  */
 int claims_group_connections(const struct claims *c, const char *app);
+/* Returns true if one more load-balanced port on all VIPs would exceed the limit. */
+bool claims_group_at_limit(const struct claims *c);
 
 #endif

@@ -73,6 +73,11 @@ size_t claims_group_count(const struct claims *c)
 	return n;
 }
 
+bool claims_group_at_limit(const struct claims *c)
+{
+	return claims_group_count(c) + kddm_count(c->netd->sets.vips) > DIP_GROUPS;
+}
+
 /* Counts the claims for new load-balanced ports that precede `k` in the current batch. */
 static size_t count_new_before(const struct claims *c, const struct port_key *k)
 {

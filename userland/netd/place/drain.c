@@ -82,7 +82,7 @@ static json_t *idle_json(struct drain *d)
 }
 
 /*
- * Tell the node's supervisors of migrated applications to exit, so that stopping them later does not
+ * Tell the node's supervisors of migrated applications about the drain, so that stopping them later does not
  * terminate the applications.
  */
 static void drain_hand_over(struct drain *d)

@@ -10,6 +10,8 @@
 #include "ctl_status.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/version.h"
+#include "userland/netd/apps/app_health.h"
+#include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/pause.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath.h"
@@ -92,7 +94,7 @@ static void check_node(void *arg, const struct member_node *node)
 static void check_drained(struct netd *n, json_t *problems)
 {
 	const struct kddm_object *obj;
-	char remedy[NODES_NAME_SIZE + 64];
+	char remedy[NODES_NAME_SIZE + 64], apps[APPS_WAITING_SIZE];
 
 	kddm_for_each(kddm_set_by_id(n->kddm, NODES_TYPE_ID), obj)
 	{
@@ -104,6 +106,12 @@ static void check_drained(struct netd *n, json_t *problems)
 			 info->name);
 		problem(problems, "notice", remedy, "node %s is drained: it accepts no applications",
 			info->name);
+		if (!apps_waiting_restarts(n, info->number, apps))
+			continue;
+		snprintf(remedy, sizeof(remedy), "run `netctl resume %s`, or use ssi-run on another node",
+			 info->name);
+		problem(problems, "warning", remedy,
+			"the restart of %s is waiting because node %s is drained", apps, info->name);
 	}
 }
 
@@ -157,17 +165,21 @@ static void check_apps(struct netd *n, json_t *problems)
 	const struct kddm_object *obj;
 	char remedy[APP_NAME_MAX + 64];
 	struct app_value v;
+	json_t *why;
 
 	kddm_for_each(n->sets.apps, obj)
 	{
 		object_read(obj, &v, sizeof(v));
-		if (!(v.flags & APP_FAILING))
+		if (!(v.flags & APP_FAILING) || !(v.flags & APP_CHECKED))
 			continue;
+		why = app_health_reason(&v);
 		snprintf(remedy, sizeof(remedy),
 			 "see `netctl logs %.*s`; it is terminated if the failures continue",
 			 (int)obj->key_len, (const char *)obj->key);
-		problem(problems, "warning", remedy, "application %.*s on %s is failing its health check",
-			(int)obj->key_len, (const char *)obj->key, member_name(n->member, v.node));
+		problem(problems, "warning", remedy, "application %.*s on %s is failing its health check%s%s",
+			(int)obj->key_len, (const char *)obj->key, member_name(n->member, v.node),
+			why ? ": " : "", json_string_value(why) ?: "");
+		json_decref(why);
 	}
 }
 

@@ -99,12 +99,13 @@ struct port_value {
 
 /* apps: the key is the name without a NUL; the owner is the node that runs the application. */
 enum app_state { APP_STARTING = 1, APP_RUNNING = 2, APP_MOVING = 3 };
-#define APP_DETACHED 0x01
-#define APP_STANDBY  0x02 /* started by a --standby supervisor */
-#define APP_FROZEN   0x04 /* APP_RUNNING, but frozen by `netctl freeze` */
-#define APP_CHECKED  0x08 /* its supervisor runs health checks and has a result */
-#define APP_FAILING  0x10 /* the last health check failed */
-#define APP_CLIENT   0x20 /* its ports get PORT_CLIENT */
+#define APP_DETACHED  0x01
+#define APP_STANDBY   0x02 /* started by a --standby supervisor */
+#define APP_FROZEN    0x04 /* APP_RUNNING, but frozen by `netctl freeze` */
+#define APP_CHECKED   0x08 /* its supervisor runs health checks and has a result */
+#define APP_FAILING   0x10 /* the last health check failed; without APP_CHECKED, a backend awaits its first */
+#define APP_CLIENT    0x20 /* its ports get PORT_CLIENT */
+#define APP_UNCERTAIN 0x40 /* its start record was reconstructed and may be incomplete */
 
 struct app_value {
 	uint16_t node;
@@ -117,6 +118,7 @@ struct app_value {
 	uint64_t since_ms;
 	char cmd[256];		  /* truncated command line, for display */
 	char home[NODE_NAME_MAX]; /* home node or group whose localhost it uses, see app_home() */
+	char health_why[128];	  /* why the last health check failed; older nodes drop this field */
 };
 
 /*

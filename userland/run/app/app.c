@@ -20,7 +20,10 @@
 #include "userland/run/base/systemd.h"
 #include "userland/run/app/migration_events.h"
 #include "userland/run/stdio/relay.h"
+#include "userland/run/app/start_record.h"
 #include "userland/run/app/run.h"
+
+#define TERM_MS 5000 /* time between SIGTERM and SIGKILL */
 
 /* ---- Code that runs in a child of PID 1 ---- */
 
@@ -44,14 +47,18 @@ const char *app_libexec(const char *name)
 	return path;
 }
 
-static void set_environment(const struct run_opts *o)
+/* A first start inherits the directory and the attributes from the supervisor. A restart cannot. */
+static int apply_start_record(const struct run_opts *o)
 {
-	if (!o->user)
-		return;
-	setenv("HOME", o->home, 1);
-	setenv("SHELL", o->shell, 1);
-	setenv("USER", o->user, 1);
-	setenv("LOGNAME", o->user, 1);
+	start_record_set_environment();
+	if (!o->again)
+		return 0;
+	start_record_set_attributes(true);
+	if (chdir(o->cwd) == 0)
+		return 0;
+	dprintf(2, "ssi-run: error: cannot restart %s in %s: %s; create the directory on this node\n",
+		o->name, o->cwd, strerror(errno));
+	return -1;
 }
 
 static char **init_argv(const struct run_opts *o)
@@ -65,8 +72,8 @@ static char **init_argv(const struct run_opts *o)
 	argv = calloc(n + 5, sizeof(*argv));
 	if (!argv)
 		return NULL;
-	snprintf(uid, sizeof(uid), o->user ? "%u" : "-", o->uid);
-	snprintf(gid, sizeof(gid), o->user ? "%u" : "-", o->gid);
+	snprintf(uid, sizeof(uid), o->groups ? "%u" : "-", o->uid);
+	snprintf(gid, sizeof(gid), o->groups ? "%u" : "-", o->gid);
 	argv[0] = (char *)"ssi-init";
 	argv[1] = uid;
 	argv[2] = gid;
@@ -112,7 +119,8 @@ static int root_main(const char *blob, const int *fds, int n_fds)
 	close_range(3, ~0U, 0);
 	for (size_t i = 0; run_ignored[i]; i++)
 		signal(run_ignored[i], SIG_DFL);
-	set_environment(o);
+	if (apply_start_record(o) < 0)
+		return RUN_EXIT;
 	if (o->data_node[0])
 		set_await(o->data);
 	if (!o->calls_all)
@@ -184,7 +192,47 @@ int app_start(void)
 		return err;
 	app_find_pids();
 	run.state = RUN_RUNNING;
+	health_begin();
 	return 0;
+}
+
+/* Only health checks and their restarts use the record, so other applications need no reconstructed one. */
+static void reconstruct_start_record(void)
+{
+	if (!run.opts.health.what || start_record_reconstruct(&run.opts, run.pid, run.main_pid) < 0 ||
+	    !start_record_is_uncertain())
+		return;
+	run.opts.health.served = false;
+	run_say("warning: an older release did not record how %s was started, so health commands and "
+		"restarts "
+		"use a reconstructed environment that may be incomplete; to correct this, stop it and start "
+		"it "
+		"again with ssi-run",
+		run.opts.name);
+}
+
+void app_arrived(const char *dir, json_t *health, bool from_checkpoint)
+{
+	run.drained = false;
+	if (!start_record_exists() && start_record_import(dir, &run.opts) < 0)
+		reconstruct_start_record();
+	health_import(health, from_checkpoint);
+}
+
+static void on_kill_timeout(struct timer *t)
+{
+	if (run.state == RUN_RUNNING)
+		space_kill(&run.space, MAIN_PID, SIGKILL);
+	else if (run.state == RUN_PAUSED || run.state == RUN_FROZEN)
+		loop_timer(t, TERM_MS);
+}
+
+void app_terminate(void)
+{
+	static struct timer killer = {.fn = on_kill_timeout};
+
+	space_kill(&run.space, MAIN_PID, SIGTERM);
+	loop_timer(&killer, TERM_MS);
 }
 
 /* Terminal signals are sent to the whole process group, as a terminal would do. */
@@ -234,17 +282,23 @@ bool app_is_term_signal(int sig)
 }
 
 /*
- * Returns true if the service manager sent the signal because this machine is shutting down. Such a signal
- * is meant for the supervisor only, not for the application on another node. All other signals are
- * forwarded.
+ * Returns the reason why a signal is meant for this supervisor only and not for its application on another node,
+ * or NULL. Whatever stops the programs of a drained node must not stop the application. Under a service
+ * manager, SIGHUP means a reload and not a closed terminal.
  */
-static bool is_shutdown_signal(int sig)
+static const char *reason_to_leave(int sig)
 {
-	return app_is_term_signal(sig) && getenv("INVOCATION_ID") && manager_stops();
+	bool service = getenv("INVOCATION_ID");
+
+	if (run.drained && (sig == SIGTERM || (sig == SIGHUP && !service)))
+		return "this node is drained";
+	return app_is_term_signal(sig) && service && manager_stops() ? "this machine is shutting down" : NULL;
 }
 
 void app_signal(int sig)
 {
+	const char *why;
+
 	if ((app_is_term_signal(sig) && sig != SIGHUP) || sig == SIGKILL)
 		health_end_wanted();
 	if (app_signals_held()) {
@@ -256,10 +310,11 @@ void app_signal(int sig)
 		run_end(-sig);
 		return;
 	}
-	if (run.state == RUN_MOVED && is_shutdown_signal(sig)) {
-		run_say("%s continues to run on %s; this machine is shutting down", run.opts.name,
-			*run.place ? run.place : "another node");
-		run_end(0);
+	/* Dying from the signal is a clean stop for systemd, and a failure for a caller that needs the result. */
+	if (run.state == RUN_MOVED && (why = reason_to_leave(sig))) {
+		run_say("%s continues to run on %s and writes to `netctl logs`; %s", run.opts.name,
+			*run.place ? run.place : "another node", why);
+		run_end(-sig);
 		return;
 	}
 	if (run.state == RUN_MOVED) {
@@ -272,7 +327,13 @@ void app_signal(int sig)
 
 static void exit_like_app(void)
 {
-	if (WIFSIGNALED(run.exit_status))
+	const char *lost = relay_output_lost();
+
+	if (lost)
+		run_say("error: the output of %s is incomplete: %s", run.opts.name, lost);
+	if (lost && !run.exit_status)
+		run_end(RUN_EXIT);
+	else if (WIFSIGNALED(run.exit_status))
 		run_end(-WTERMSIG(run.exit_status));
 	else
 		run_end(WEXITSTATUS(run.exit_status));
@@ -382,5 +443,5 @@ void app_child_ended(struct space *s, pid_t pid, int status)
 		run.migration->ended_early(status);
 	else if (pid == ROOT_PID &&
 		 (run.state == RUN_RUNNING || run.state == RUN_PAUSED || run.state == RUN_FROZEN))
-		app_ended(adjust_exit_status(health_ended_as(status)));
+		app_ended(adjust_exit_status(run.refused ? RUN_EXIT << 8 : health_app_exited(status)));
 }

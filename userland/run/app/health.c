@@ -16,27 +16,31 @@
 #include "userland/run/app/restart.h"
 #include "userland/run/app/health_probe.h"
 #include "userland/run/app/control.h"
+#include "userland/run/app/start_record.h"
 #include "userland/run/app/run.h"
 
-#define START_MS   60000 /* startup grace period until the first successful check */
-#define SUSPEND_MS 3000	 /* pause after a migration request, because another may follow */
-#define TERM_MS	   5000	 /* time between SIGTERM and SIGKILL */
-#define GONE_TRIES 2000	 /* 1 ms each */
-#define WHY_MAX	   256
+#define START_MS     60000 /* startup grace period until the first successful check */
+#define SUSPEND_MS   3000  /* pause after a migration request, because another may follow */
+#define EARLY_MS     100   /* first interval between early probes; it doubles up to EARLY_MAX_MS */
+#define EARLY_MAX_MS 1000
+#define GONE_TRIES   1000 /* 1 ms each */
+#define WHY_MAX	     256
 
+/* The values are stored in the images. VERDICT_ENDED: the application is being terminated. */
 enum verdict { VERDICT_NONE, VERDICT_OK, VERDICT_FAILING, VERDICT_ENDED };
 
 static void start_probe(struct timer *t);
 static void on_probe_timeout(struct timer *t);
-static void on_kill_timeout(struct timer *t);
 
-static struct timer next = {.fn = start_probe}, limit = {.fn = on_probe_timeout},
-		    killer = {.fn = on_kill_timeout};
+static struct timer next = {.fn = start_probe}, limit = {.fn = on_probe_timeout};
 static struct {
 	enum verdict verdict;
 	int failures;	       /* consecutive failures */
 	int64_t running_since; /* loop time; 0 if not running on this node */
 	int64_t aside_until;
+	int64_t due_ms;	     /* loop time of the next regular probe */
+	int early_ms;	     /* current interval between early probes */
+	char why[WHY_MAX];   /* reason for the last failure, or "" */
 	pid_t probe;	     /* PID in the application's namespace, or 0 */
 	struct watch output; /* the probe's stdout and stderr */
 	char said[4096];     /* tail of the probe's output */
@@ -49,35 +53,79 @@ json_t *health_json(void)
 	static const char *const names[] = {"", "ok", "failing", "failing"};
 	json_t *o = run.opts.health.what ? health_to_json(&run.opts.health) : NULL;
 
-	if (o)
-		json_object_set_new(o, "state", json_string(names[health.verdict]));
+	if (!o)
+		return NULL;
+	json_object_set_new(o, "state", json_string(names[health.verdict]));
+	json_object_set_new(o, "why", jsonline_string(health.why, WHY_MAX));
+	json_object_set_new(o, "uncertain", json_boolean(start_record_is_uncertain()));
 	return o;
+}
+
+static void report_verdict(void)
+{
+	supervisor_event(json_pack("{ss so so}", "kind", "health", "health", health_json(), "why",
+				   jsonline_string(health.why, WHY_MAX)));
 }
 
 static void set_verdict(enum verdict verdict, const char *why)
 {
-	if (health.verdict == verdict)
+	if (health.verdict == verdict && !strcmp(health.why, why))
 		return;
 	health.verdict = verdict;
-	supervisor_event(json_pack("{ss so so}", "kind", "health", "health", health_json(), "why",
-				   jsonline_string(why, WHY_MAX)));
+	snprintf(health.why, sizeof(health.why), "%s", why);
+	report_verdict();
+}
+
+static bool is_command(void)
+{
+	const char *path, *why;
+	int port;
+
+	return health_kind(run.opts.health.what, &port, &path, &why) == HEALTH_COMMAND;
+}
+
+static bool is_starting(void)
+{
+	return !run.opts.health.served &&
+	       (!health.running_since || loop_now_ms() - health.running_since <= START_MS);
+}
+
+/*
+ * A starting application also gets early probes between the regular ones, so that it receives clients as soon
+ * as it is ready. Their failures do not count.
+ */
+static void schedule_probe(void)
+{
+	int64_t now = loop_now_ms(), wait;
+
+	if (health.due_ms <= now)
+		health.due_ms = now + run.opts.health.interval_ms;
+	wait = health.due_ms - now;
+	if (is_starting() && health.early_ms < wait) {
+		wait = health.early_ms;
+		health.early_ms = 2 * wait < EARLY_MAX_MS ? 2 * (int)wait : EARLY_MAX_MS;
+	}
+	loop_timer(&next, (int)wait);
 }
 
 /* ---- Running one probe ---- */
 
-/* A space_fn. fds[0] receives the probe's output. */
+/*
+ * A space_fn. fds[0] receives the probe's output. fds[1] has the start record, which may have arrived after the
+ * process that forks this one was created.
+ */
 static int probe_main(const char *blob, const int *fds, int n)
 {
 	int null = open("/dev/null", O_RDWR);
 
 	(void)blob;
+	if (n != 2 || start_record_read(fds[1], &run.opts) < 0)
+		return 1;
 	setsid();
 	dup2(null, 0);
-	dup2(n ? fds[0] : null, 1);
+	dup2(fds[0], 1);
 	dup2(1, 2);
 	close_range(3, ~0U, 0);
-	for (size_t i = 0; run_ignored[i]; i++)
-		signal(run_ignored[i], SIG_DFL);
 	return health_probe(&run.opts);
 }
 
@@ -140,22 +188,34 @@ static void stop_probe(void)
 	pid_t pid = health.probe;
 
 	forget_probe();
-	/* Right after its start, the probe has no process group of its own yet. */
-	for (int i = 0; pid && i < GONE_TRIES; i++) {
-		if (space_kill(&run.space, -pid, SIGKILL) < 0 && space_kill(&run.space, pid, SIGKILL) < 0)
-			break;
+	if (!pid)
+		return;
+	for (int i = 0; i < GONE_TRIES && space_kill(&run.space, pid, SIGTERM) == 0; i++)
 		usleep(1000);
-	}
+	space_kill(&run.space, -pid, SIGKILL);
 }
 
-static void end_unhealthy(const char *why);
+static void end_unhealthy(const char *why)
+{
+	run_say("%s is unhealthy: %s, %d times in a row; it will be terminated%s", run.opts.name, why,
+		health.failures, run.opts.detach ? " and started again" : "");
+	set_verdict(VERDICT_ENDED, why);
+	app_terminate();
+}
+
+/* A command that has never passed with a reconstructed environment may lack a variable such as a password. */
+static bool check_is_trusted(void)
+{
+	return run.opts.health.served || !start_record_is_uncertain() || !is_command();
+}
 
 static void record_result(bool serves, const char *why)
 {
 	run.opts.health.served |= serves;
 	health.end_wanted &= !serves; /* the application handled the signal without exiting */
-	if (health.end_wanted) {      /* the sender of the signal decides how long the shutdown may take */
-		loop_timer(&next, run.opts.health.interval_ms);
+	/* The sender of a signal decides how long the shutdown may take, and an early probe may fail. */
+	if (health.end_wanted || (!serves && loop_now_ms() < health.due_ms)) {
+		schedule_probe();
 		return;
 	}
 	health.failures = serves ? 0 : health.failures + 1;
@@ -163,21 +223,16 @@ static void record_result(bool serves, const char *why)
 		set_verdict(VERDICT_OK, "");
 	else
 		set_verdict(VERDICT_FAILING, why);
-	if (health.failures >= run.opts.health.failures &&
-	    (run.opts.health.served || loop_now_ms() - health.running_since > START_MS))
+	if (health.failures >= run.opts.health.failures && !is_starting() && check_is_trusted())
 		end_unhealthy(why);
 	else
-		loop_timer(&next, run.opts.health.interval_ms);
+		schedule_probe();
 }
 
 /* Only built-in probes can report HEALTH_UNKNOWN, because a user's command may exit with any status. */
 static bool is_unknown(int status)
 {
-	const char *path, *why;
-	int port;
-
-	return WIFEXITED(status) && WEXITSTATUS(status) == HEALTH_UNKNOWN &&
-	       health_kind(run.opts.health.what, &port, &path, &why) != HEALTH_COMMAND;
+	return WIFEXITED(status) && WEXITSTATUS(status) == HEALTH_UNKNOWN && !is_command();
 }
 
 bool health_child_ended(pid_t pid, int status)
@@ -189,7 +244,7 @@ bool health_child_ended(pid_t pid, int status)
 	last_output_line(why);
 	forget_probe();
 	if (is_unknown(status))
-		loop_timer(&next, run.opts.health.interval_ms);
+		schedule_probe();
 	else if (*why || !WIFEXITED(status))
 		record_result(status == 0, why);
 	else {
@@ -222,41 +277,91 @@ static bool may_probe(void)
 	return run.main_pid && !run.migration->is_busy() && loop_now_ms() >= health.aside_until;
 }
 
-static void start_probe(struct timer *t)
+static pid_t spawn_probe(void)
 {
+	_close_ int record = start_record_fd();
 	int out[2];
 	pid_t pid;
 
-	if (!may_probe() || pipe2(out, O_CLOEXEC) < 0) {
-		loop_timer(t, run.opts.health.interval_ms);
-		return;
-	}
-	pid = space_run(&run.space, probe_main, NULL, &out[1], 1, SPACE_APART);
+	if (record < 0 || pipe2(out, O_CLOEXEC) < 0)
+		return -1;
+	pid = space_run(&run.space, probe_main, NULL, (int[]){out[1], record}, 2, SPACE_APART);
 	close(out[1]);
 	fcntl(out[0], F_SETFL, O_NONBLOCK); /* the read end only */
 	health.output = (struct watch){.fd = out[0], .events = POLLIN, .fn = on_output};
 	health.len = 0;
 	loop_watch(&health.output);
-	health.probe = pid > 0 ? pid : 0;
-	if (pid > 0) {
-		loop_timer(&limit, run.opts.health.timeout_ms);
-	} else {
+	return pid;
+}
+
+static void start_probe(struct timer *t)
+{
+	pid_t pid = may_probe() ? spawn_probe() : -1;
+
+	(void)t;
+	if (pid <= 0) {
 		forget_probe();
-		loop_timer(t, run.opts.health.interval_ms);
+		schedule_probe();
+		return;
 	}
+	health.probe = pid;
+	loop_timer(&limit, run.opts.health.timeout_ms);
 }
 
 void health_begin(void)
 {
-	if (run.opts.health.what)
-		loop_timer(&next, run.opts.health.interval_ms);
+	if (!run.opts.health.what)
+		return;
+	health.aside_until = health.due_ms = 0;
+	health.early_ms = EARLY_MS;
+	schedule_probe();
+}
+
+/* ---- Migration ---- */
+
+json_t *health_export(void)
+{
+	if (!run.opts.health.what)
+		return NULL;
+	return json_pack("{si si sb so sb sI}", "verdict", health.verdict, "failures", health.failures,
+			 "served", run.opts.health.served, "why", jsonline_string(health.why, WHY_MAX),
+			 "end_wanted", health.end_wanted, "running_ms",
+			 (json_int_t)(health.running_since ? loop_now_ms() - health.running_since : 0));
+}
+
+static void import_progress(json_t *state)
+{
+	json_int_t verdict = json_integer_value(json_object_get(state, "verdict"));
+
+	health.verdict = verdict >= VERDICT_NONE && verdict <= VERDICT_ENDED ? verdict : VERDICT_NONE;
+	health.failures = (int)json_integer_value(json_object_get(state, "failures"));
+	health.end_wanted = json_is_true(json_object_get(state, "end_wanted"));
+	health.running_since = loop_now_ms() - json_integer_value(json_object_get(state, "running_ms"));
+	snprintf(health.why, sizeof(health.why), "%s",
+		 json_string_value(json_object_get(state, "why")) ?: "");
+}
+
+void health_import(json_t *state, bool from_checkpoint)
+{
+	if (!run.opts.health.what)
+		return;
+	run.opts.health.served |= json_is_true(json_object_get(state, "served"));
+	import_progress(from_checkpoint ? NULL : state);
+	report_verdict();
+	if (health.verdict != VERDICT_ENDED) {
+		health_begin();
+		return;
+	}
+	loop_timer(&next, -1);
+	app_terminate();
 }
 
 /* ---- External events ---- */
 
 void health_request(const char *op)
 {
-	static const char *const harmless[] = {"prepare", "go", "say", "signal", "logs", "stdio"};
+	static const char *const harmless[] = {"prepare", "go",	   "say",    "signal",
+					       "logs",	  "stdio", "weight", "refuse"};
 
 	for (size_t i = 0; i < sizeof(harmless) / sizeof(*harmless); i++)
 		if (!strcmp(op, harmless[i]))
@@ -271,30 +376,14 @@ void health_request(const char *op)
 void health_end_wanted(void)
 {
 	health.end_wanted = true;
-	restart_forget();
 }
 
-/* ---- Terminating an unhealthy application ---- */
-
-static void on_kill_timeout(struct timer *t)
+int health_app_exited(int status)
 {
-	(void)t;
-	if (run.state == RUN_RUNNING)
-		space_kill(&run.space, MAIN_PID, SIGKILL);
-}
-
-static void end_unhealthy(const char *why)
-{
-	run_say("%s is unhealthy: %s, %d times in a row; it will be terminated%s", run.opts.name, why,
-		health.failures, run.opts.detach ? " and restarted" : "");
-	set_verdict(VERDICT_ENDED, why);
-	if (run.opts.detach)
-		restart_prepare();
-	space_kill(&run.space, MAIN_PID, SIGTERM);
-	loop_timer(&killer, TERM_MS);
-}
-
-int health_ended_as(int status)
-{
-	return health.verdict == VERDICT_ENDED && !health.end_wanted ? RUN_EXIT << 8 : status;
+	if (health.verdict != VERDICT_ENDED || health.end_wanted)
+		return status;
+	/* An application that dies while it is frozen may continue on the target node. */
+	if (run.opts.detach && run.state != RUN_FROZEN)
+		restart_request();
+	return RUN_EXIT << 8;
 }

@@ -24,8 +24,17 @@ void health_request(const char *op);
 void health_end_wanted(void);
 /* Called when a child of PID 1 exits. Returns true if the child was a health probe. */
 bool health_child_ended(pid_t pid, int status);
-/* Returns the wait status to report for the application, which is a failure if it was killed as unhealthy. */
-int health_ended_as(int status);
+/*
+ * Call when the application has exited. Requests the restart, if one is due, and returns the wait status to
+ * report, which is a failure if the application was killed as unhealthy.
+ */
+int health_app_exited(int status);
+/*
+ * Transfer the state of the checks with the images. health_import() also starts the checks; `state` is borrowed,
+ * and NULL if an older release wrote the images. A restored checkpoint starts without earlier failures.
+ */
+json_t *health_export(void);
+void health_import(json_t *state, bool from_checkpoint);
 /* Returns the "health" object for the hello and for events, or NULL without --health. */
 json_t *health_json(void);
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Health probes. A tcp probe passes if the application accepts a connection, an http probe if it also
+ * Health probes. A tcp probe passes if the application accepts a connection, an http or https probe if it also
  * responds with a status from 200 to 399, and a command probe if the command exits with 0.
  */
 #include "userland/run/app/health_probe.h"
@@ -8,17 +8,23 @@
 #include <errno.h>
 #include <grp.h>
 #include <netinet/in.h>
-#include <pwd.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/socket.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/netdclient.h"
+#include "userland/lib/util/clock.h"
+#include "userland/run/app/health_http.h"
+#include "userland/run/app/start_record.h"
 
-#define LISTENS 0x0a /* TCP_LISTEN as shown in /proc/net/tcp */
+#define MAX_GROUPS 1024
+#define LISTENS	   0x0a /* TCP_LISTEN as shown in /proc/net/tcp */
 
 struct place {
 	struct sockaddr_storage addr;
@@ -97,7 +103,10 @@ static int unhealthy(const char *what, int port, const char *why)
 	return 1;
 }
 
-/* Connects with a zero linger time, because a connection that lingers after close() would block migration. */
+/*
+ * Connects with a zero linger time. A probe that is killed for a migration must not leave a half-closed
+ * connection, which would block the migration.
+ */
 static int connect_no_linger(const struct place *p)
 {
 	const struct linger none = {.l_onoff = 1};
@@ -159,32 +168,10 @@ static void await_accept(int fd, const struct place *p, int port)
 		usleep(us);
 }
 
-static int probe_http(int fd, int port, const char *path)
+static int probe_port(enum health_kind kind, int port, const char *path, int timeout_ms)
 {
-	char line[256] = "", text[64];
-	size_t len = 0;
-	ssize_t n;
-	int status = 0;
-
-	if (dprintf(fd, "GET %s HTTP/1.0\r\nHost: localhost:%d\r\nUser-Agent: netssi-health\r\n\r\n", path,
-		    port) < 0)
-		return unhealthy("http", port, strerror(errno));
-	while (len < sizeof(line) - 1 && !strchr(line, '\n') &&
-	       (n = read(fd, line + len, sizeof(line) - 1 - len)) > 0)
-		len += (size_t)n;
-	if (sscanf(line, "HTTP/%*d.%*d %d", &status) != 1)
-		return unhealthy("http", port,
-				 len ? "the response is not HTTP"
-				     : "the connection was closed without a response");
-	if (status >= 200 && status < 400)
-		return 0;
-	snprintf(text, sizeof(text), "status %d", status);
-	return unhealthy("http", port, text);
-}
-
-static int probe_port(enum health_kind kind, int port, const char *path)
-{
-	const char *name = kind == HEALTH_TCP ? "tcp" : "http";
+	const char *name = kind == HEALTH_TCP ? "tcp" : kind == HEALTH_HTTP ? "http" : "https", *why;
+	int64_t deadline_ms = monotonic_ms() + timeout_ms;
 	_close_ int fd = -1;
 	struct place p;
 
@@ -193,21 +180,39 @@ static int probe_port(enum health_kind kind, int port, const char *path)
 	fd = connect_with_fallback(&p);
 	if (fd < 0)
 		return !p.local && !node_has_lease() ? HEALTH_UNKNOWN : unhealthy(name, port, strerror(-fd));
-	if (kind == HEALTH_HTTP)
-		return probe_http(fd, port, path);
-	await_accept(fd, &p, port);
-	return 0;
+	if (kind == HEALTH_TCP) {
+		await_accept(fd, &p, port);
+		return 0;
+	}
+	signal(SIGPIPE, SIG_IGN);
+	why = health_http(&(struct health_http){fd, kind == HEALTH_HTTPS, port, path, deadline_ms});
+	return why ? unhealthy(name, port, why) : 0;
 }
 
 /* ---- Command probes ---- */
 
-/* Runs the command as the application's user, so that it cannot be used to gain privileges. */
-static int probe_command(const struct run_opts *o)
+static int become_user(const struct run_opts *o)
 {
-	const struct passwd *pw = o->uid ? getpwuid(o->uid) : NULL;
+	gid_t groups[MAX_GROUPS];
+	char *rest = o->groups, *word;
+	size_t n = 0;
 
-	if (o->uid && ((pw ? initgroups(pw->pw_name, o->gid) : setgroups(0, NULL)) < 0 ||
-		       setgid(o->gid) < 0 || setuid(o->uid) < 0)) {
+	while (n < MAX_GROUPS && (word = strsep(&rest, ",")))
+		groups[n++] = (gid_t)strtoul(word, NULL, 10);
+	return setgroups(n, groups) ?: setgid(o->gid) ?: setuid(o->uid);
+}
+
+/* Runs the command as the application's user, so that it cannot be used to gain privileges. */
+static int exec_command(const struct run_opts *o)
+{
+	sigset_t none;
+
+	sigemptyset(&none);
+	sigprocmask(SIG_SETMASK, &none, NULL);
+	unsetenv("NOTIFY_SOCKET");
+	start_record_set_environment();
+	start_record_set_attributes(false);
+	if (o->groups && become_user(o) < 0) {
 		perror("cannot switch to the application's user");
 		return 1;
 	}
@@ -218,11 +223,55 @@ static int probe_command(const struct run_opts *o)
 	return 1;
 }
 
+/* The children of each killed process become children of this subreaper, and are killed in the next pass. */
+static void kill_descendants(void)
+{
+	do {
+		FILE *children = fopen("/proc/thread-self/children", "re");
+		pid_t pid;
+
+		if (!children)
+			return;
+		while (fscanf(children, "%d", &pid) == 1)
+			kill(pid, SIGKILL);
+		fclose(children);
+	} while (wait(NULL) > 0);
+}
+
+/*
+ * Waits for the command or for SIGTERM, and then kills every process that the command started. A process that was
+ * left behind, even in another session, would become part of the application.
+ */
+static int probe_command(const struct run_opts *o)
+{
+	int status = SIGKILL;
+	sigset_t wanted;
+	pid_t command;
+
+	sigemptyset(&wanted);
+	sigaddset(&wanted, SIGTERM);
+	sigaddset(&wanted, SIGCHLD);
+	sigprocmask(SIG_BLOCK, &wanted, NULL);
+	prctl(PR_SET_CHILD_SUBREAPER, 1);
+	command = fork();
+	if (command == 0)
+		_exit(exec_command(o));
+	if (command < 0) {
+		perror("cannot start the health command");
+		return 1;
+	}
+	while (sigwaitinfo(&wanted, NULL) != SIGTERM && waitpid(command, &status, WNOHANG) == 0)
+		;
+	kill_descendants();
+	return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+}
+
 int health_probe(const struct run_opts *o)
 {
 	const char *path, *why;
 	int port;
 	enum health_kind kind = health_kind(o->health.what, &port, &path, &why);
 
-	return kind == HEALTH_COMMAND ? probe_command(o) : probe_port(kind, port, path);
+	signal(SIGTERM, SIG_DFL);
+	return kind == HEALTH_COMMAND ? probe_command(o) : probe_port(kind, port, path, o->health.timeout_ms);
 }

@@ -11,7 +11,10 @@
 /* Exit status of an inconclusive probe: this node currently has no lease for the VIPs. */
 #define HEALTH_UNKNOWN 75
 
-/* Runs the probe and returns its exit status, 0 if healthy. The reason for a failure is written to stderr. */
+/*
+ * Runs the probe and returns its exit status, 0 if healthy. The reason for a failure is written to stderr.
+ * SIGTERM ends the probe with all its processes.
+ */
 int health_probe(const struct run_opts *o);
 
 #endif

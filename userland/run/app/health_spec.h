@@ -9,9 +9,10 @@
 #include <jansson.h>
 #include <stdbool.h>
 
-#define HEALTH_WHAT_MAX 4096
+#define HEALTH_WHAT_MAX	    4096
+#define HEALTH_FAILURES_MAX 1000
 
-enum health_kind { HEALTH_NONE, HEALTH_COMMAND, HEALTH_TCP, HEALTH_HTTP };
+enum health_kind { HEALTH_NONE, HEALTH_COMMAND, HEALTH_TCP, HEALTH_HTTP, HEALTH_HTTPS };
 
 struct health_spec {
 	char *what; /* argument of --health; NULL if there is no check */

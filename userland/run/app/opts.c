@@ -23,7 +23,6 @@
 #include "userland/lib/util/version.h"
 
 #define LINKS	       16 /* maximum length of a symlink chain */
-#define WEIGHT_MAX     1000
 #define WEIGHT_DEFAULT 100
 
 static const char usage[] = "Usage: ssi-run [OPTION]... [--] CMD [ARG]...\n"
@@ -55,7 +54,7 @@ static const char usage[] = "Usage: ssi-run [OPTION]... [--] CMD [ARG]...\n"
 			    "                  choose an instance per client or per connection (default)\n"
 			    "\n"
 			    "Health checks:\n"
-			    "  --health CMD|tcp:PORT|http:PORT/PATH\n"
+			    "  --health CMD|tcp:PORT|http:PORT/PATH|https:PORT/PATH\n"
 			    "                  check the application and terminate it if it is unhealthy\n"
 			    "  --health-interval TIME  time between checks (default: 10s)\n"
 			    "  --health-timeout TIME   time limit of one check (default: 5s)\n"
@@ -102,6 +101,17 @@ bool opts_name_ok(const char *name, const char **why)
 
 	*why = "use 1 to 63 letters, digits, '.', '_' and '-', and do not start with '.' or '-'";
 	return len > 0 && len <= OPTS_NAME_MAX && strspn(name, set) == len && *name != '.' && *name != '-';
+}
+
+/* Validates the name of a running application: NAME, or NAME@NODE with --share. */
+static bool full_name_ok(const char *name)
+{
+	char own[OPTS_NAME_MAX + 1];
+	const char *at = strchr(name, '@'), *why;
+
+	snprintf(own, sizeof(own), "%.*s", (int)strcspn(name, "@"), name);
+	return strlen(name) <= OPTS_NAME_MAX && opts_name_ok(own, &why) &&
+	       (!at || opts_name_ok(at + 1, &why));
 }
 
 static int executable(const char *path)
@@ -324,7 +334,7 @@ static int set_name(struct run_opts *o, const char *name, const char *cmd)
 
 	if (!name)
 		name = slash ? slash + 1 : cmd;
-	if (!opts_name_ok(name, &why)) {
+	if (!opts_name_ok(name, &why) && !(o->again && o->share && full_name_ok(name))) {
 		log_err("'%s' is not a valid application name; %s (--name)", name, why);
 		return -1;
 	}
@@ -381,6 +391,14 @@ static bool is_utf8(const char *value)
 	return is;
 }
 
+/* Returns the decimal number in `text`, or -1 if `text` is anything else or the number exceeds `max`. */
+static int number(const char *text, int max)
+{
+	long n = *text && !text[strspn(text, "0123456789")] ? strtol(text, NULL, 10) : -1;
+
+	return n > max ? -1 : (int)n;
+}
+
 static int set_health(struct health_spec *h, int c, const char *value)
 {
 	const char *path, *why;
@@ -403,29 +421,17 @@ static int set_health(struct health_spec *h, int c, const char *value)
 		h->timeout_ms = health_ms(value);
 		return h->timeout_ms > 0 ? 1 : bad_option("--health-timeout %s: use 100ms to 24h", value);
 	default:
-		h->failures = atoi(value);
-		return h->failures > 0 && h->failures <= 1000
-			       ? 1
-			       : bad_option("--health-failures %s: use 1 to 1000", value);
+		h->failures = number(value, HEALTH_FAILURES_MAX);
+		return h->failures > 0 ? 1 : bad_option("--health-failures %s: use 1 to 1000", value);
 	}
-}
-
-/* Parses --weight, this backend's weight on a load-balanced port. */
-static int set_weight(struct run_opts *o, const char *text)
-{
-	char *end;
-	long n = strtol(text, &end, 10);
-
-	if (!*text || *end || n < 0 || n > WEIGHT_MAX)
-		return bad_option("--weight %s: use 0 to 1000", text);
-	o->weight = (int)n;
-	return 1;
 }
 
 static int share_option(struct run_opts *o, int c)
 {
-	if (c == 'w')
-		return set_weight(o, optarg);
+	if (c == 'w') {
+		o->weight = number(optarg, OPTS_WEIGHT_MAX);
+		return o->weight < 0 ? bad_option("--weight %s: use 0 to 1000", optarg) : 1;
+	}
 	if (c == 'a') {
 		if (strcmp(optarg, "client") && strcmp(optarg, "connection"))
 			return bad_option("--affinity %s: use client or connection", optarg);
@@ -545,6 +551,8 @@ enum opts_result opts_parse(struct run_opts *o, int argc, char **argv)
 	}
 	if (set_name(o, name, *o->cmd) < 0 || set_user(o) < 0)
 		return OPTS_ERROR;
+	if (o->again) /* the start record has the directory and the PATH */
+		return OPTS_RUN;
 	if (!getcwd(o->cwd, sizeof(o->cwd))) {
 		log_err("the current directory no longer exists; change to another one");
 		return OPTS_ERROR;
@@ -581,17 +589,6 @@ static bool has_flag(json_t *flags, const char *flag)
 	return false;
 }
 
-/* Validates the name of a running application: NAME, or NAME@NODE with --share. */
-static bool full_name_ok(const char *name)
-{
-	char own[OPTS_NAME_MAX + 1];
-	const char *at = strchr(name, '@'), *why;
-
-	snprintf(own, sizeof(own), "%.*s", (int)strcspn(name, "@"), name);
-	return strlen(name) <= OPTS_NAME_MAX && opts_name_ok(own, &why) &&
-	       (!at || opts_name_ok(at + 1, &why));
-}
-
 int opts_from_json(struct run_opts *o, json_t *desc)
 {
 	const char *name = NULL, *cwd = "/", *data_node = "";
@@ -616,6 +613,7 @@ int opts_from_json(struct run_opts *o, json_t *desc)
 		o->local_tcp = LOCAL_TCP_SPIN;
 	o->calls_all = has_flag(flags, "calls-all");
 	o->follows = has_flag(flags, "follows");
+	o->recorded = json_is_true(json_object_get(desc, "record"));
 	o->share = strchr(name, '@');
 	o->by_client = has_flag(flags, "by-client");
 	o->weight = (int)json_integer_value(json_object_get(desc, "weight"));

@@ -10,7 +10,8 @@
 
 #include "userland/run/app/health_spec.h"
 
-#define OPTS_NAME_MAX 63
+#define OPTS_NAME_MAX	63
+#define OPTS_WEIGHT_MAX 1000
 
 /* TCP stack bypass mode (dynstream module). The default comes from netd's configuration. */
 enum local_tcp { LOCAL_TCP_DEFAULT, LOCAL_TCP_PLAIN, LOCAL_TCP_AUTO, LOCAL_TCP_SPIN };
@@ -23,12 +24,12 @@ struct run_opts {
 	const char *user; /* NULL: keep the current user */
 	uid_t uid;
 	gid_t gid;
-	char *groups; /* supplementary GIDs, such as "4,24" */
+	char *groups; /* supplementary GIDs, such as "4,24"; NULL: keep the current user */
 	char *home, *shell;
 	char localhost[OPTS_NAME_MAX + 1]; /* --home; "" for the node where it first starts */
 	bool share;			   /* --share: load-balanced ports; the name becomes NAME@NODE */
 	bool by_client;			   /* --affinity client */
-	int weight;			   /* --weight */
+	int weight;			   /* --weight, or the value that `netctl weight` set later */
 	bool standby, detach, ipc_host, source_node, calls_all, supervisor;
 	enum local_tcp local_tcp;
 	char **data; /* absolute paths, NULL-terminated */
@@ -41,8 +42,9 @@ struct run_opts {
 	char **cmd; /* NULL-terminated */
 	char cwd[PATH_MAX];
 	struct health_spec health;
-	bool again;   /* restarted by its supervisor: append to the existing log */
-	bool follows; /* set by netd: connections to local programs can be split across nodes */
+	bool again;    /* restarted by its supervisor: see restart.h */
+	bool recorded; /* --keeper: the previous supervisor sends a start record with the images */
+	bool follows;  /* set by netd: connections to local programs can be split across nodes */
 };
 
 enum opts_result {

@@ -2,7 +2,8 @@
 /* Restarts a detached application by re-executing ssi-run; see restart.h. */
 #include "userland/run/app/restart.h"
 
-#include <pwd.h>
+#include <errno.h>
+#include <fcntl.h>
 #include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -11,6 +12,8 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/run/app/start_record.h"
+#include "userland/run/base/logfile.h"
 #include "userland/run/app/run.h"
 
 #define RESTART_DELAY_S 2 /* restart delay, so that a standby on another node gets priority */
@@ -20,8 +23,12 @@ struct words {
 	size_t n;
 };
 
-static struct words environment;
 static bool restart_wanted;
+
+void restart_request(void)
+{
+	restart_wanted = true;
+}
 
 static void add(struct words *w, const char *word)
 {
@@ -45,45 +52,6 @@ static void add_pair(struct words *w, const char *option, const char *value)
 	add(w, value);
 }
 
-static void copy_own_environment(void)
-{
-	for (char **word = environ; *word; word++)
-		add(&environment, *word);
-}
-
-/*
- * After a migration, the original environment exists only in the process itself, which may have overwritten
- * it with its process title.
- */
-void restart_prepare(void)
-{
-	_free_ char *one = NULL;
-	char path[64];
-	size_t size = 0;
-	FILE *f;
-
-	restart_wanted = true;
-	if (!run.opts.supervisor) {
-		copy_own_environment();
-		return;
-	}
-	app_find_pids();
-	snprintf(path, sizeof(path), "/proc/%d/environ", run.main_pid);
-	f = fopen(path, "re");
-	while (f && getdelim(&one, &size, '\0', f) > 0)
-		if (strchr(one, '='))
-			add(&environment, one);
-	if (f)
-		fclose(f);
-	if (!environment.n)
-		copy_own_environment();
-}
-
-void restart_forget(void)
-{
-	restart_wanted = false;
-}
-
 static void add_health(struct words *w, const struct health_spec *h)
 {
 	char text[32];
@@ -97,15 +65,10 @@ static void add_health(struct words *w, const struct health_spec *h)
 	add_pair(w, "--health-failures", text);
 }
 
-/* Strips the @NODE suffix, because the user specified only NAME. */
-static void add_name(struct words *w, const struct run_opts *o)
+static void add_share(struct words *w, const struct run_opts *o)
 {
-	char text[sizeof(o->name)];
+	char text[16];
 
-	snprintf(text, sizeof(text), "%.*s", (int)strcspn(o->name, "@"), o->name);
-	add_pair(w, "--name", text);
-	if (!o->share)
-		return;
 	add(w, "--share");
 	snprintf(text, sizeof(text), "%d", o->weight);
 	add_pair(w, "--weight", text);
@@ -114,22 +77,18 @@ static void add_name(struct words *w, const struct run_opts *o)
 
 static struct words build_argv(const struct run_opts *o)
 {
-	const struct passwd *pw = o->uid ? getpwuid(o->uid) : NULL;
 	struct words w = {0};
 
-	if (o->uid && !pw) { /* without --user, the application would run as root */
-		run_say("cannot restart %s: UID %u has no user name on this node", o->name, o->uid);
-		restart_wanted = false;
-	}
 	add(&w, "ssi-run");
 	add(&w, "--again");
 	add(&w, "--detach");
-	add_name(&w, o);
-	add_pair(&w, "--user", pw ? pw->pw_name : NULL);
+	add_pair(&w, "--name", o->name);
+	if (o->share)
+		add_share(&w, o);
 	add_pair(&w, "--ipc", o->ipc_host ? "host" : "own");
 	add_pair(&w, "--source", o->source_node ? "node" : "vip");
 	add_pair(&w, "--calls", o->calls_all ? "all" : "movable");
-	add_pair(&w, "--home", o->supervisor && o->follows ? run.home : o->localhost);
+	add_pair(&w, "--home", o->follows ? run.home : o->localhost);
 	add_pair(&w, "--local-tcp", local_tcp_word(o->local_tcp));
 	if (o->standby)
 		add(&w, "--standby");
@@ -142,17 +101,42 @@ static struct words build_argv(const struct run_opts *o)
 	return w;
 }
 
-void restart_start(void)
+/* The new process reports errors on stderr until it has opened the log itself. */
+static int set_stdio(void)
 {
-	struct words argv = restart_wanted ? build_argv(&run.opts) : (struct words){0};
-	sigset_t none;
+	_close_ int record = start_record_fd(), log = open(logfile_path(), O_WRONLY | O_APPEND | O_NOFOLLOW);
 
-	if (!restart_wanted || !environment.list || chdir(run.opts.cwd) < 0)
+	if (record < 0)
+		return record;
+	if (log >= 0)
+		dup2(log, 2);
+	return dup2(record, 0) < 0 ? -errno : 0;
+}
+
+void restart_if_requested(void)
+{
+	struct words argv;
+	sigset_t none;
+	int err;
+
+	if (!restart_wanted)
 		return;
-	sleep(RESTART_DELAY_S);
-	for (size_t i = 0; run_ignored[i]; i++)
-		signal(run_ignored[i], SIG_DFL);
-	sigemptyset(&none);
-	sigprocmask(SIG_SETMASK, &none, NULL);
-	execve("/proc/self/exe", argv.list, environment.list);
+	if (start_record_is_uncertain())
+		run_say("warning: %s is restarted with a reconstructed environment that may be incomplete; "
+			"check its configuration, or stop it and start it again with ssi-run",
+			run.opts.name);
+	argv = build_argv(&run.opts);
+	err = restart_wanted ? set_stdio() : -ENOMEM;
+	/* The application's directory may have been replaced by a migration of its data. */
+	if (err == 0 && chdir("/") == 0) {
+		sleep(RESTART_DELAY_S);
+		for (size_t i = 0; run_ignored[i]; i++)
+			signal(run_ignored[i], SIG_DFL);
+		sigemptyset(&none);
+		sigprocmask(SIG_SETMASK, &none, NULL);
+		close_range(3, ~0U, CLOSE_RANGE_CLOEXEC);
+		execv("/proc/self/exe", argv.list);
+	}
+	run_say("error: cannot restart %s: %s; start it again with ssi-run", run.opts.name,
+		strerror(err ? -err : errno));
 }

@@ -59,6 +59,8 @@ struct run {
 	char place[64];	     /* RUN_MOVED: node that now runs the application */
 	int64_t since_ms;
 	bool user_away;	 /* --keeper: the user is on another node or is gone */
+	bool drained;	 /* RUN_MOVED: this node is drained and may be shut down */
+	bool refused;	 /* netd refused a port, and the application is being terminated */
 	int exit_status; /* wait status */
 	int report;	 /* pipe to the waiting parent process, or -1 */
 };
@@ -90,6 +92,12 @@ void run_report(void);
 const char *app_libexec(const char *name);
 int app_prepare(void); /* creates namespaces and cgroup; returns 0, or -errno after printing an error */
 int app_start(void);
+/*
+ * Takes over the start record in the image directory `dir` and the state of the health checks, once a
+ * restored application runs.
+ */
+void app_arrived(const char *dir, json_t *health, bool from_checkpoint);
+void app_terminate(void); /* sends SIGTERM, and SIGKILL if the application does not exit in time */
 void app_signal(int sig);
 bool app_is_term_signal(int sig); /* true for SIGTERM, SIGINT, SIGHUP and SIGQUIT */
 /*

@@ -20,6 +20,8 @@
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/run/base/logfile.h"
 #include "userland/run/app/migration_events.h"
+#include "userland/run/app/health.h"
+#include "userland/run/app/start_record.h"
 #include "userland/run/stdio/relay.h"
 
 #define STOP_CHECKS  20 /* number of checks whether all processes have stopped */
@@ -151,10 +153,11 @@ static int write_app(const uint64_t pipes[3], const int users[3])
 	if (!stdio)
 		return -EIO;
 	app = app_json(stdio, pipes, users);
+	json_object_set_new(app, "health", health_export());
 	snprintf(path, sizeof(path), "%s/" MIGRATE_APP_FILE, migration.dir);
 	err = json_dump_file(app, path, JSON_COMPACT) < 0 ? -EIO : 0;
 	json_decref(app);
-	return err ?: write_log();
+	return err ?: start_record_export(migration.dir) ?: write_log();
 }
 
 /* Returns the number of connections in the images, or -errno and sets `error` and possibly `remedy`. */

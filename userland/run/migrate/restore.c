@@ -174,6 +174,7 @@ static void on_resumed(void)
 	pids = migrate_pids();
 	ckpt_resumed(pids, migration.dir);
 	migrate_rt_priority(false); /* not earlier, or the application's boosted threads would preempt us */
+	app_arrived(migration.dir, json_object_get(migration.app, "health"), migration.terms.from_checkpoint);
 	app_signals_release();
 	notice_arrived(migration.terms.from_checkpoint);
 	migrate_perf_close();

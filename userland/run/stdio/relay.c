@@ -138,6 +138,8 @@ static void sink_write(int i, struct watch *w)
 		chan_drop(c, (size_t)n);
 	else if (n < 0 && errno != EAGAIN && errno != EINTR) {
 		if (w == &real[i]) {
+			if (errno != EPIPE && !is_tty[i]) /* a reader that has left wants no more */
+				io.write_error = errno;
 			real_gone(i);
 			return;
 		}
@@ -404,6 +406,15 @@ bool relay_output_over(void)
 		if (io.chans[i].len || io.app[i].fd >= 0)
 			return false;
 	return true;
+}
+
+const char *relay_output_lost(void)
+{
+	if (io.user != RELAY_REAL)
+		return NULL;
+	if (io.write_error)
+		return strerror(io.write_error);
+	return io.gap ? "part of it could not be relayed; see `netctl logs`" : NULL;
 }
 
 void relay_prepare(void)

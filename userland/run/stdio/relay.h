@@ -97,6 +97,9 @@ bool relay_user_lost(void);
 /* Returns true if all output has been passed on and no more can arrive. */
 bool relay_output_over(void);
 
+/* Returns the reason why a foreground user has not received all output, or NULL. */
+const char *relay_output_lost(void);
+
 /* Call before each poll. */
 void relay_prepare(void);
 

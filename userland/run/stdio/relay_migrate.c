@@ -118,6 +118,7 @@ json_t *relay_export(const char *dir)
 		json_object_set_new(state, names[i], chan);
 	}
 	json_object_set_new(state, "logged", json_boolean(io.logged));
+	json_object_set_new(state, "gap", json_boolean(io.gap));
 	json_object_set_new(state, "signals", json_integer((json_int_t)io.signals.arrived));
 	json_object_set_new(state, "notes", relay_notes_export());
 	return state;
@@ -268,7 +269,9 @@ int relay_import(const char *dir, json_t *state)
 
 		if (r < 0)
 			err = r;
+		io.gap |= r < 0 && i > 0;
 	}
+	io.gap |= json_is_true(json_object_get(state, "gap"));
 	io.logged = !home && json_is_true(json_object_get(state, "logged"));
 	relay_notes_import(json_object_get(state, "notes"));
 	if (!home) {

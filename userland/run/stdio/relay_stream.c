@@ -235,7 +235,10 @@ static void stream_fill(void)
 	fill_notes();
 	for (int i = 0; i < 3; i++)
 		stream_fill_chan(i);
-	if (io.exiting && !exit_sent && io.user == RELAY_AWAY && relay_output_over() && frame_room(4)) {
+	if (io.exiting && !exit_sent && io.user == RELAY_AWAY && relay_output_over() &&
+	    frame_room(FRAME_HEAD + 4)) {
+		if (io.gap)
+			frame_put(SUPERVISOR_FRAME_GAP, NULL, 0);
 		frame_put(SUPERVISOR_FRAME_EXIT, &be, sizeof(be));
 		exit_sent = true;
 	}
@@ -259,9 +262,12 @@ static int frame_hello(const char *data, size_t len)
 		return -EPROTO;
 	memcpy(have, data, sizeof(have));
 	/* The user resumes from its own offsets. The output produced in the meantime is in the log. */
-	for (int i = 1; i < 3 && io.logged; i++)
-		if (to_stream(i) && be64toh(have[i]) < io.chans[i].base)
+	for (int i = 1; i < 3 && io.logged; i++) {
+		if (to_stream(i) && be64toh(have[i]) < io.chans[i].base) {
 			io.chans[i].base = be64toh(have[i]);
+			io.gap = true;
+		}
+	}
 	io.logged = false;
 	for (int i = 0; i < 3; i++)
 		if (to_stream(i) && relay_ack_offset(&io.chans[i], be64toh(have[i])) < 0)
@@ -355,6 +361,9 @@ static int handle_frame(uint8_t kind, const char *data, size_t len)
 			return -EPROTO;
 		io.exiting = true;
 		io.exit_status = (int)value;
+		return 0;
+	case SUPERVISOR_FRAME_GAP:
+		io.gap = true;
 		return 0;
 	case SUPERVISOR_FRAME_HAVE:
 		return frame_hello(data, len);

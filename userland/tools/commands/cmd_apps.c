@@ -77,6 +77,7 @@ static int run_apps(struct netctl *c)
 		{"STARTED ON", "origin", 0, NULL},
 		{"HOME", "home", TABLE_HIDE, home_text},
 		{"FLAGS", "flags", TABLE_HIDE, NULL},
+		{"HEALTH FAILURE", "health_reason", TABLE_HIDE, NULL},
 		{"COMMAND", "cmd", TABLE_CUT, NULL},
 	};
 	bool outdated = netctl_option(c, "outdated");

@@ -47,3 +47,6 @@ $(call bpf_obj,bpf/migrate/open_sockets.bpf.c)
 
 # Reports the remaining time of the system calls that a dump interrupts.
 $(call bpf_obj,bpf/migrate/deadlines.bpf.c)
+
+# Iterators over the attributes of threads and mappings.
+$(call bpf_obj,bpf/migrate/task_state.bpf.c)

@@ -4,7 +4,9 @@ $(call lib,ckpt,$(filter-out ckpt/preload/%,$(sort $(wildcard ckpt/*.c ckpt/*/*.
 # This library is preloaded into CRIU.
 ADOPT := $(O)/bin/ssi-adopt.so
 ADOPT_OBJS := $(patsubst %.c,$(O)/pic/%.o,$(sort $(wildcard ckpt/preload/*.c)) \
-	userland/lib/kernel/procfs.c userland/lib/proto/local_services.c userland/lib/proto/streams.c)
+	$(patsubst %,ckpt/task/%.c,attributes compare posix_locks ranges remote restore state state_file undo) \
+	ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c userland/lib/kernel/procfs.c \
+	userland/lib/proto/local_services.c userland/lib/proto/streams.c)
 ALL += $(ADOPT)
 DEPFILES += $(ADOPT_OBJS:.o=.d)
 $(ADOPT): $(ADOPT_OBJS)

@@ -16,6 +16,7 @@
 #include "ckpt/processes.h"
 #include "ckpt/refusals.h"
 #include "ckpt/sockets/sockets.h"
+#include "ckpt/task/tasks.h"
 #include "ckpt/check/verify.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/loaders/lo_block.h"
@@ -63,6 +64,7 @@ int ckpt_dump_prepare(const struct ckpt_outside *o, const pid_t *pids, char *con
 		return err;
 	ckpt_options_prepare();
 	open_sockets_prepare();
+	ckpt_tasks_prepare();
 	ckpt_connections_forget();
 	forget_peers();
 	return 0;
@@ -133,7 +135,7 @@ int ckpt_dump_finish(const struct ckpt_outside *o, const pid_t *pids, const uint
 	if (o->tcp != CKPT_TCP_MODULE)
 		n = ckpt_connections(all, error);
 	err = n < 0 ? n : ckpt_verify(CKPT_AFTER_DUMP, pids, all, o->dir, o->tcp, error);
-	err = err ?: save_extra_state(o, all, pipes, error);
+	err = err ?: ckpt_tasks_save(pids, o->dir, error) ?: save_extra_state(o, all, pipes, error);
 	ckpt_pipe_users(all, pipes, users);
 	ckpt_open_free(all);
 	if (err < 0)
@@ -197,7 +199,7 @@ int ckpt_restore_check(const struct ckpt_outside *o, const pid_t *pids, const st
 {
 	int err = ckpt_verify(CKPT_AFTER_RESTORE, pids, all, o->dir, o->tcp, error);
 
-	err = err ?: ckpt_names_verify(pids, o->dir, error);
+	err = err ?: ckpt_names_verify(pids, o->dir, error) ?: ckpt_tasks_offer_readers(o->dir, error);
 	if (err < 0 || o->tcp != CKPT_TCP_MODULE)
 		return err;
 	err = ckpt_conns_import(pids, o->dir, error);

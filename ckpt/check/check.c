@@ -27,6 +27,7 @@
 #include "ckpt/external/pipes.h"
 #include "ckpt/processes.h"
 #include "ckpt/refusals.h"
+#include "ckpt/task/tasks.h"
 #include "ckpt/criu/terminals.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
@@ -551,6 +552,7 @@ json_t *ckpt_check(const pid_t *pids, const uint64_t pipes[3], char *const *data
 	check_shared(&c);
 	check_ipc(&c);
 	check_process_tree(&c);
+	check_tasks(&c);
 	check_links(&c);
 	if (pids && *pids) {
 		check_mounts(&c, *pids, data);

@@ -186,12 +186,11 @@ static void set_environment(const struct ckpt_job *j, bool restore)
 	if (!j->preload)
 		return;
 	setenv("LD_PRELOAD", j->preload, 1);
-	if (j->streams) {
-		snprintf(path, sizeof(path), "%.*s", (int)(strrchr(j->preload, '/') - j->preload),
-			 j->preload);
+	snprintf(path, sizeof(path), "%.*s", (int)(strrchr(j->preload, '/') - j->preload), j->preload);
+	if (j->streams || restore)
 		setenv("CRIU_LIBS_DIR", path, 1); /* the library is also a CRIU plugin */
+	if (j->streams)
 		setenv(STREAMS_ENV, j->streams, 1);
-	}
 	if (!restore)
 		return;
 	snprintf(path, sizeof(path), "%s/" ADOPT_LINK, j->dir);
@@ -327,6 +326,7 @@ static int open_images(const char *dir, bool restore)
 		return fd;
 	/* When restoring a checkpoint, all images are already present. */
 	renameat(fd, CKPT_FIRST, fd, CKPT_FIRST_PENDING);
+	unlinkat(fd, CRIU_FAILURE_LINK, 0);
 	return fd;
 }
 
@@ -367,6 +367,16 @@ static int recv_response(const struct criu *c, struct criu_response *r)
 	return rpc_parse(buf, (size_t)n, r) < 0 ? -EPROTO : 0;
 }
 
+static int check_plugin(const struct criu *c)
+{
+	ssize_t len = readlinkat(c->dir, CRIU_FAILURE_LINK, c->job->error, CKPT_ERROR_MAX - 1);
+
+	if (len < 0)
+		return 0;
+	c->job->error[len] = '\0';
+	return -ENOTRECOVERABLE;
+}
+
 /* If `point` is NULL, runs CRIU to completion. */
 int criu_until(struct criu *c, const char *point)
 {
@@ -384,7 +394,7 @@ int criu_until(struct criu *c, const char *point)
 			return r.success && !point ? 0 : -EIO;
 		c->waits = err == 0 && point && strcmp(r.script, point) == 0;
 		if (c->waits)
-			return 0;
+			return strcmp(point, CRIU_COULD_RUN) == 0 ? check_plugin(c) : 0;
 		err = err ?: reply_to_notify(c, true);
 	}
 	return err;
@@ -448,7 +458,7 @@ int criu_end(struct criu *c, int err)
 	}
 	status = wait_criu(c->pid);
 	if (refused)
-		return -ECANCELED;
+		return err == -ENOTRECOVERABLE ? err : -ECANCELED;
 	if (err == 0 && status == 0)
 		return 0;
 	explain_exit(c, status);

@@ -29,6 +29,12 @@
 #define CRIU_COULD_RUN "pre-resume"  /* restore: only resuming the processes remains */
 #define CRIU_RUNS      "post-resume" /* restore: the processes run; CRIU is cleaning up */
 
+/*
+ * A symlink in the image directory. It holds the plugin's message if the plugin has killed the restored
+ * processes before they ran. criu_until(CRIU_COULD_RUN) and criu_end() then return -ENOTRECOVERABLE.
+ */
+#define CRIU_FAILURE_LINK "plugin-failure"
+
 struct criu {
 	struct ckpt_job *job;	 /* borrowed */
 	enum criu_req_type type; /* CRIU_DUMP, CRIU_SINGLE_PRE_DUMP or CRIU_RESTORE */

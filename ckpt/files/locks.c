@@ -15,18 +15,13 @@
 #include "ckpt/files/file_checks.h"
 #include "ckpt/criu/criu_files.h"
 #include "ckpt/criu/criu_image.h"
+#include "ckpt/criu/criu_locks.h"
 #include "ckpt/files/paths.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/appfiles/file_lock.h"
 #include "userland/lib/util/grow.h"
 
 #define LOCKS_MAX 64 /* locks listed per file; some databases hold thousands */
-
-/* Constants of CRIU's image format. */
-#define CRIU_IMAGE_LOCKS 0x54323616U
-#define CRIU_LOCKS_NAME	 "filelocks.img"
-#define KIND_FLOCK	 2
-enum lock_field { LOCK_KIND = 1, LOCK_TYPE = 2, LOCK_PID = 3, LOCK_FD = 4, LOCK_START = 5, LOCK_LENGTH = 6 };
 
 /* ---- before the freeze ---- */
 
@@ -203,7 +198,7 @@ int ckpt_locks_available(const char *images, char error[CKPT_ERROR_MAX])
 		return 0;
 	index_messages(&o.files, o.files_image.messages, ENTRY_ID, ENTRY_ID);
 	while (criu_image_next(&locks.messages, &m) > 0) {
-		struct file_lock l = {.whole = criu_field(m, LOCK_KIND).value & KIND_FLOCK,
+		struct file_lock l = {.whole = criu_field(m, LOCK_KIND).value & LOCK_KIND_FLOCK,
 				      .write = criu_field(m, LOCK_TYPE).value == F_WRLCK,
 				      .start = (int64_t)criu_field(m, LOCK_START).value,
 				      .len = (int64_t)criu_field(m, LOCK_LENGTH).value};

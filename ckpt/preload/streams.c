@@ -1,11 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * CRIU plugin, also preloaded, for UNIX sockets and pipes whose other end is outside the application. CRIU
+ * The CRIU plugin's hooks for UNIX sockets and pipes whose other end is outside the application. CRIU
  * itself refuses to dump one end of a connection. The plugin passes such a socket to ssi-streams during the
  * dump and gets a replacement during the restore.
- *
- * CRIU loads every .so file in CRIU_LIBS_DIR and looks for the table CR_PLUGIN_DESC. The constants come
- * from criu-plugin.h.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -17,17 +14,10 @@
 #include <unistd.h>
 
 #include "ckpt/external/pipe_size.h"
+#include "ckpt/preload/plugin.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/local_services.h"
 #include "userland/lib/proto/streams.h"
-
-#define EXPORTED       __attribute__((visibility("default")))
-#define PLUGIN_VERSION 0x200
-
-enum { DUMP_UNIX, RESTORE_UNIX, DUMP_FILE, RESTORE_FILE, HOOKS };
-
-/* Provided by CRIU. Returns the fd of the image directory. */
-int criu_get_image_dir(void) __attribute__((weak));
 
 static int open_state_file(const char *format, uint32_t number, int flags)
 {
@@ -73,7 +63,7 @@ static void dump_closed(const char *app)
 }
 
 /* Returns 0 if the socket was dumped, or -ENOTSUP if this plugin does not handle it. */
-static int dump_unix(int fd, int id)
+int dump_unix(int fd, int id)
 {
 	const char *app = is_relayed(fd) ? getenv(STREAMS_ENV) : NULL;
 	_close_ int file = app ? open_state_file(STREAMS_FILE, (uint32_t)id, O_WRONLY | O_CREAT | O_TRUNC)
@@ -104,7 +94,7 @@ static void restore_closed(const char *app)
  * Runs in the process that receives the socket. If there is no saved state, it is a listening socket that
  * was held on this node (ckpt/external/listeners.c).
  */
-static int restore_unix(int id)
+int restore_unix(int id)
 {
 	const char *app = getenv(STREAMS_ENV);
 	_close_ int file = app ? open_state_file(STREAMS_FILE, (uint32_t)id, O_RDONLY) : -1;
@@ -146,7 +136,7 @@ static void restore_size(uint32_t pipe, int end)
 }
 
 /* Restores a pipe end that ckpt/external/pipes.c has marked. */
-static int restore_file(int id)
+int restore_file(int id)
 {
 	int dir = criu_get_image_dir ? criu_get_image_dir() : -1;
 	const char *app = getenv(STREAMS_ENV);
@@ -166,32 +156,3 @@ static int restore_file(int id)
 		restore_size(pipe, end);
 	return end;
 }
-
-static int begin(int stage)
-{
-	(void)stage;
-	return 0;
-}
-
-static void end(int stage, int result)
-{
-	(void)stage;
-	(void)result;
-}
-
-EXPORTED struct {
-	const char *name;
-	int (*init)(int stage);
-	void (*exit)(int stage, int result);
-	unsigned int version, max_hooks;
-	void *hooks[HOOKS];
-} CR_PLUGIN_DESC = {
-	.name = "netssi",
-	.init = begin,
-	.exit = end,
-	.version = PLUGIN_VERSION,
-	.max_hooks = HOOKS,
-	.hooks = {[DUMP_UNIX] = (void *)dump_unix,
-		  [RESTORE_UNIX] = (void *)restore_unix,
-		  [RESTORE_FILE] = (void *)restore_file},
-};

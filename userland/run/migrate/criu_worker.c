@@ -126,8 +126,8 @@ static int restore_reached(struct ckpt_job *j, enum ckpt_point at)
 static void report_result(const struct ckpt_job *j, int err)
 {
 	if (err && j->error[0]) /* after "running", the supervisor no longer listens */
-		send_line(json_pack("{so sb}", "error", jsonline_string(j->error, CKPT_ERROR_MAX), "again",
-				    j->needs_init));
+		send_line(json_pack("{so sb sb}", "error", jsonline_string(j->error, CKPT_ERROR_MAX), "again",
+				    j->needs_init, "still", err == -ENOTRECOVERABLE));
 	else
 		send_field("done", json_boolean(err == 0));
 }

@@ -11,6 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "ckpt/task/tasks.h"
 #include "ckpt/datadir/data.h"
 #include "ckpt/external/loopback.h"
 #include "ckpt/files/paths.h"
@@ -329,6 +330,7 @@ int migrate_prestart(const char *criu, json_t *pipes, enum migrate_phase phase)
 	migration.holder.ended = on_restore_exit;
 	relay_freeze(true);
 	open_sockets_prepare();
+	ckpt_tasks_prepare();
 	err = write_program() ?: app_prepare() ?: lo_block_begin(cgroup_mount(), run.space.cgroup, false);
 	if (err == 0)
 		err = relay_pipes(run.opts.uid, run.opts.gid, child);

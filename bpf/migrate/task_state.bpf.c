@@ -1,0 +1,453 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Iterators that read the state of threads and mappings. Most of it is visible neither in /proc nor through
+ * a system call that another process could make. See ckpt/task/state.h.
+ *
+ * Members that depend on the kernel's version, configuration or architecture are read with OPTIONAL().
+ */
+#include <linux/types.h>
+
+#include <linux/bpf.h>
+#include <bpf/bpf_core_read.h>
+#include <bpf/bpf_helpers.h>
+
+#include "task_state.h"
+#include "task_types.h"
+
+#define HAS(p, member)		       bpf_core_field_exists((p)->member)
+#define OPTIONAL(p, member, otherwise) (HAS(p, member) ? (__u64)BPF_CORE_READ(p, member) : (otherwise))
+#define ADDRESS(p, member)	       __builtin_preserve_access_index(&(p)->member)
+#define BIT(word, n)		       ((word) >> (n) & 1)
+#define HASH(hash, word)	       (((hash) ^ (word)) * 0x100000001b3ULL)
+
+#define SECURITY_WORDS 16
+#define LIST_MAX       (1 << 16)
+#define CPU_TIME_MIN   100000000ULL /* ns; a restore itself may take as much CPU time */
+
+/* The record is too large for the stack. Each supervisor has its own copy and reads one iterator at a time. */
+static struct task_thread out;
+
+static __always_inline __u64 word_at(const void *address)
+{
+	__u64 word = 0;
+
+	bpf_probe_read_kernel(&word, sizeof(word), address);
+	return word;
+}
+
+static __always_inline unsigned int level_of(struct task_struct *task)
+{
+	return BPF_CORE_READ(task, thread_pid, level);
+}
+
+static __always_inline int number_at(struct task_struct *task, unsigned int level)
+{
+	struct pid *pid = BPF_CORE_READ(task, thread_pid);
+
+	return (int)word_at((void *)ADDRESS(pid, numbers) + level * bpf_core_type_size(struct upid));
+}
+
+static __always_inline void set_trait(enum task_trait trait, __u64 present)
+{
+	if (present)
+		out.traits |= 1U << trait;
+}
+
+/* ---- memory policies ---- */
+
+static __always_inline __u32 policy_mode(struct mempolicy *policy)
+{
+	if (!policy || !HAS(policy, mode))
+		return 0;
+	return BPF_CORE_READ(policy, mode) | (BPF_CORE_READ(policy, flags) & MPOL_USER_FLAGS);
+}
+
+static __always_inline __u64 policy_nodes(struct mempolicy *policy)
+{
+	if (!policy || !HAS(policy, mode))
+		return 0;
+	if (BPF_CORE_READ(policy, flags) & MPOL_KEEPS_USER_NODES)
+		return word_at(ADDRESS(policy, w.user_nodemask));
+	return word_at(ADDRESS(policy, nodes));
+}
+
+/* ---- credentials and keys ---- */
+
+static __noinline void read_keys(struct cred *cred)
+{
+	struct key *session;
+
+	if (!HAS(cred, session_keyring))
+		return;
+	set_trait(TRAIT_OWN_KEYRING,
+		  BPF_CORE_READ(cred, process_keyring) || BPF_CORE_READ(cred, thread_keyring));
+	session = BPF_CORE_READ(cred, session_keyring);
+	out.session_keyring = session && BPF_CORE_READ(session, keys.nr_leaves_on_tree)
+				      ? BPF_CORE_READ(session, serial)
+				      : 0;
+}
+
+static __noinline void read_credentials(struct cred *cred)
+{
+	__u64 *security = (__u64 *)OPTIONAL(cred, security, 0);
+
+	out.value[ATTR_UID] = BPF_CORE_READ(cred, uid.val);
+	out.value[ATTR_EUID] = BPF_CORE_READ(cred, euid.val);
+	out.value[ATTR_SUID] = BPF_CORE_READ(cred, suid.val);
+	out.value[ATTR_FSUID] = BPF_CORE_READ(cred, fsuid.val);
+	out.value[ATTR_GID] = BPF_CORE_READ(cred, gid.val);
+	out.value[ATTR_EGID] = BPF_CORE_READ(cred, egid.val);
+	out.value[ATTR_SGID] = BPF_CORE_READ(cred, sgid.val);
+	out.value[ATTR_FSGID] = BPF_CORE_READ(cred, fsgid.val);
+	out.value[ATTR_GROUPS] = BPF_CORE_READ(cred, group_info, ngroups);
+	out.value[ATTR_CAP_INHERITABLE] = word_at(ADDRESS(cred, cap_inheritable));
+	out.value[ATTR_CAP_PERMITTED] = word_at(ADDRESS(cred, cap_permitted));
+	out.value[ATTR_CAP_EFFECTIVE] = word_at(ADDRESS(cred, cap_effective));
+	out.value[ATTR_CAP_BOUNDING] = word_at(ADDRESS(cred, cap_bset));
+	out.value[ATTR_CAP_AMBIENT] = word_at(ADDRESS(cred, cap_ambient));
+	out.value[ATTR_SECUREBITS] = BPF_CORE_READ(cred, securebits);
+	for (int i = 0; security && i < SECURITY_WORDS; i++) {
+		__u64 word = word_at(security + i);
+
+		barrier_var(word);
+		out.security_words |= (__u32)((word | -word) >> 63)
+				      << i; /* a branch would multiply the paths */
+	}
+	read_keys(cred);
+}
+
+/* ---- threads ---- */
+
+static __noinline void read_scheduling(struct task_struct *task)
+{
+	struct mempolicy *policy = (void *)OPTIONAL(task, mempolicy, 0);
+	__u32 size = bpf_core_field_size(task->cpus_mask);
+
+	out.value[ATTR_NICE] = BPF_CORE_READ(task, static_prio);
+	out.value[ATTR_POLICY] = policy_mode(policy);
+	out.value[ATTR_POLICY_NODES] = policy_nodes(policy);
+	bpf_probe_read_kernel(out.cpus, size < sizeof(out.cpus) ? size : sizeof(out.cpus),
+			      ADDRESS(task, cpus_mask));
+	set_trait(TRAIT_DEADLINE, BPF_CORE_READ(task, policy) > SCHED_IDLE);
+	set_trait(TRAIT_CORE_COOKIE, OPTIONAL(task, core_cookie, 0));
+	set_trait(TRAIT_SCHED_HINTS, OPTIONAL(task, se.custom_slice, 0));
+	if (HAS(task, uclamp_req))
+		set_trait(TRAIT_SCHED_HINTS,
+			  BPF_CORE_READ_BITFIELD_PROBED(task, uclamp_req[0].user_defined) |
+				  BPF_CORE_READ_BITFIELD_PROBED(task, uclamp_req[1].user_defined));
+	set_trait(TRAIT_CPU_TIME,
+		  BPF_CORE_READ(task, se.sum_exec_runtime) + BPF_CORE_READ(task, signal, sum_sched_runtime) >=
+			  CPU_TIME_MIN);
+}
+
+static __always_inline __u64 rseq_address(struct task_struct *task)
+{
+	struct task_struct___6_19 *newer = (void *)task;
+
+	return HAS(newer, rseq.usrptr) ? (__u64)BPF_CORE_READ(newer, rseq.usrptr)
+				       : OPTIONAL(task, rseq, TASK_UNKNOWN);
+}
+
+static __noinline void read_controls(struct task_struct *task)
+{
+	__u64 atomic = BPF_CORE_READ(task, atomic_flags), flags = BPF_CORE_READ(task, flags);
+
+	out.value[ATTR_NO_NEW_PRIVS] = BIT(atomic, PFA_NO_NEW_PRIVS);
+	out.value[ATTR_STORE_BYPASS] = (atomic >> PFA_SPEC_SSB_DISABLE & 3) | BIT(atomic, PFA_SPEC_SSB_NOEXEC)
+										      << 2;
+	out.value[ATTR_INDIRECT_BRANCH] = atomic >> PFA_SPEC_IB_DISABLE & 3;
+	out.value[ATTR_MCE_KILL] = BIT(flags, PF_MCE_PROCESS_BIT) | BIT(flags, PF_MCE_EARLY_BIT) << 1;
+	out.value[ATTR_IO_FLUSHER] = BIT(flags, PF_MEMALLOC_NOIO_BIT) & BIT(flags, PF_LOCAL_THROTTLE_BIT);
+	out.value[ATTR_SECCOMP] = OPTIONAL(task, seccomp.mode, TASK_UNKNOWN);
+	out.value[ATTR_SIGNAL_STACK] = BPF_CORE_READ(task, sas_ss_sp) + BPF_CORE_READ(task, sas_ss_size);
+	out.value[ATTR_ROBUST_LIST] = OPTIONAL(task, robust_list, TASK_UNKNOWN);
+	out.value[ATTR_TID_ADDRESS] = OPTIONAL(task, clear_child_tid, TASK_UNKNOWN);
+	out.value[ATTR_RSEQ] = rseq_address(task);
+	out.value[ATTR_DEATH_SIGNAL] = BPF_CORE_READ(task, pdeath_signal);
+	out.value[ATTR_PERSONALITY] = BPF_CORE_READ(task, personality);
+	out.value[ATTR_UMASK] = BPF_CORE_READ(task, fs, umask);
+	set_trait(TRAIT_DISPATCH,
+		  BIT(OPTIONAL(task, thread_info.syscall_work, 0), SYSCALL_WORK_USER_DISPATCH));
+	set_trait(TRAIT_IO_PORTS, OPTIONAL(task, thread.io_bitmap, 0) | OPTIONAL(task, thread.iopl_emul, 0));
+}
+
+static __always_inline __u64 has_undo_entries(struct sem_undo_list *list)
+{
+	return list && BPF_CORE_READ(list, list_proc.next) != ADDRESS(list, list_proc);
+}
+
+/* CRIU assumes that all threads share these resources with the main thread. */
+static __noinline void read_sharing(struct task_struct *task, struct task_struct *leader)
+{
+	struct sem_undo_list *undo = (void *)OPTIONAL(task, sysvsem.undo_list, 0);
+
+	if (!BPF_CORE_READ(leader, nsproxy)) /* the main thread has exited, which has its own refusal */
+		return;
+	out.value[ATTR_OWN_FS] = BPF_CORE_READ(task, fs) != BPF_CORE_READ(leader, fs);
+	set_trait(TRAIT_OWN_FILES, BPF_CORE_READ(task, files) != BPF_CORE_READ(leader, files));
+	set_trait(TRAIT_OWN_ROOT,
+		  BPF_CORE_READ(task, fs, root.dentry) != BPF_CORE_READ(leader, fs, root.dentry));
+	set_trait(TRAIT_OWN_NAMESPACES,
+		  BPF_CORE_READ(task, nsproxy, mnt_ns) != BPF_CORE_READ(leader, nsproxy, mnt_ns) ||
+			  BPF_CORE_READ(task, nsproxy, net_ns) != BPF_CORE_READ(leader, nsproxy, net_ns) ||
+			  BPF_CORE_READ(task, nsproxy, ipc_ns) != BPF_CORE_READ(leader, nsproxy, ipc_ns) ||
+			  BPF_CORE_READ(task, nsproxy, uts_ns) != BPF_CORE_READ(leader, nsproxy, uts_ns));
+	if (has_undo_entries(undo))
+		set_trait(TRAIT_SHARED_UNDO, (__u64)undo != OPTIONAL(leader, sysvsem.undo_list, 0) ||
+						     BPF_CORE_READ(undo, refcnt.refs.counter) >
+							     BPF_CORE_READ(task, signal, nr_threads));
+}
+
+/* ---- processes ---- */
+
+static __always_inline __u64 mm_flags(struct mm_struct *mm)
+{
+	struct mm_struct___6_18 *newer = (void *)mm;
+
+	return HAS(newer, flags.__mm_flags) ? word_at(ADDRESS(newer, flags)) : BPF_CORE_READ(mm, flags);
+}
+
+/* The kernel itself allocates and assigns the key for execute-only mappings. */
+static __always_inline __u32 own_pkeys(struct mm_struct *mm)
+{
+	if (!HAS(mm, context.pkey_allocation_map) || !HAS(mm, context.execute_only_pkey))
+		return 0;
+	return BPF_CORE_READ(mm, context.pkey_allocation_map) & ~1U &
+	       ~(1U << (BPF_CORE_READ(mm, context.execute_only_pkey) & 31));
+}
+
+static __noinline void read_address_space(struct mm_struct *mm)
+{
+	__u64 flags = mm_flags(mm), future = OPTIONAL(mm, def_flags, 0);
+
+	out.value[ATTR_MEMBARRIER] = OPTIONAL(mm, membarrier_state.counter, TASK_UNKNOWN);
+	out.value[ATTR_THP_DISABLED] = BIT(flags, MMF_DISABLE_THP);
+	out.value[ATTR_DUMP_FILTER] = flags >> MMF_DUMP_FILTER_SHIFT & MMF_DUMP_FILTER_BITS;
+	out.value[ATTR_MERGE_ALL] = BIT(flags, MMF_VM_MERGE_ANY);
+	out.value[ATTR_MDWE] = flags >> MMF_HAS_MDWE & 3;
+	out.value[ATTR_LOCK_FUTURE] = BIT(future, VM_LOCKED_BIT) | BIT(future, VM_LOCKONFAULT_BIT) << 1;
+	out.value[ATTR_PKEYS] = own_pkeys(mm);
+	set_trait(TRAIT_LDT, OPTIONAL(mm, context.ldt, 0));
+}
+
+static __always_inline __u64 may_use_amx(struct task_struct *task)
+{
+	struct fpu *fpu = (void *)task + bpf_core_type_size(struct task_struct); /* from Linux 6.16 */
+
+	if (!HAS(fpu, perm.__state_perm))
+		return TASK_UNKNOWN;
+	if (HAS(task, thread.fpu))
+		fpu = ADDRESS(task, thread.fpu);
+	return BIT(BPF_CORE_READ(fpu, perm.__state_perm), XFEATURE_XTILE_DATA);
+}
+
+static __noinline void read_process(struct task_struct *task)
+{
+	struct signal_struct *signal = BPF_CORE_READ(task, signal);
+	struct sighand_struct *sighand = BPF_CORE_READ(task, sighand);
+	__u64 *limit = (void *)ADDRESS(signal, rlim), limits = 0, handlers = 0;
+	void *handler = ADDRESS(sighand, action[0].sa.sa_handler);
+
+	for (int i = 0; i < 2 * RLIM_NLIMITS; i++)
+		limits = HASH(limits, word_at(limit + i));
+	for (int i = 0; i < SIGNAL_COUNT; i++)
+		handlers = HASH(handlers, word_at(handler + i * bpf_core_type_size(struct k_sigaction)));
+	out.value[ATTR_LIMITS] = limits;
+	out.value[ATTR_HANDLERS] = handlers;
+	out.value[ATTR_SUBREAPER] = BPF_CORE_READ_BITFIELD_PROBED(signal, is_child_subreaper);
+	out.value[ATTR_AMX] = may_use_amx(task);
+	set_trait(TRAIT_EXIT_SIGNAL, BPF_CORE_READ(task, exit_signal) != SIGCHLD);
+}
+
+/* ---- SEM_UNDO ---- */
+
+struct undo_walk {
+	struct seq_file *seq;
+	struct ipc_namespace *ipc;
+	struct list_head *head, *at;
+	short *amounts;
+	struct task_undo record;
+};
+
+/* Looks up an index in the namespace's radix tree of semaphore sets. */
+static __noinline struct sem_array *set_at(struct ipc_namespace *ipc, __u32 index)
+{
+	__u64 entry = (__u64)BPF_CORE_READ(ipc, ids[0].ipcs_idr.idr_rt.xa_head);
+
+	for (int depth = 0; depth < XA_DEPTH_MAX && (entry & 3) == XA_INTERNAL; depth++) {
+		struct xa_node *node = (void *)(entry - XA_INTERNAL);
+		__u32 slots = bpf_core_field_size(node->slots) / sizeof(void *);
+
+		entry = word_at((__u64 *)ADDRESS(node, slots) +
+				(index >> BPF_CORE_READ(node, shift) & (slots - 1)));
+	}
+	return (void *)entry;
+}
+
+/* The number of index bits in an identifier depends on the boot parameter ipcmni_extend. */
+static __always_inline __u32 set_size(struct ipc_namespace *ipc, int id)
+{
+	struct sem_array *set = set_at(ipc, id & IPC_INDEX_MASK);
+
+	if (!set || BPF_CORE_READ(set, sem_perm.id) != id)
+		set = set_at(ipc, id & IPC_EXTENDED_INDEX_MASK);
+	return set && BPF_CORE_READ(set, sem_perm.id) == id ? BPF_CORE_READ(set, sem_nsems) : 0;
+}
+
+static long write_amount(__u32 number, struct undo_walk *walk)
+{
+	short amount = 0;
+
+	bpf_probe_read_kernel(&amount, sizeof(amount), walk->amounts + number);
+	walk->record.number = (__s32)number;
+	walk->record.amount = amount;
+	if (amount)
+		bpf_seq_write(walk->seq, &walk->record, sizeof(walk->record));
+	return 0;
+}
+
+static long write_next_set(__u32 count, struct undo_walk *walk)
+{
+	struct sem_undo___6_1 *older;
+	struct sem_undo *undo;
+
+	(void)count;
+	walk->at = (void *)word_at(walk->at);
+	if (!walk->at || walk->at == walk->head)
+		return 1;
+	undo = (void *)walk->at - bpf_core_field_offset(struct sem_undo, list_proc);
+	older = (void *)undo;
+	walk->amounts = HAS(older, semadj) ? BPF_CORE_READ(older, semadj) : (short *)ADDRESS(undo, semadj);
+	walk->record.set = BPF_CORE_READ(undo, semid);
+	if (walk->record.set >= 0) /* otherwise the set has been removed */
+		bpf_loop(set_size(walk->ipc, walk->record.set), write_amount, walk, 0);
+	return 0;
+}
+
+static __always_inline void write_undo(struct seq_file *seq, struct task_struct *task)
+{
+	struct sem_undo_list *list = (void *)OPTIONAL(task, sysvsem.undo_list, 0);
+	struct undo_walk walk = {.seq = seq, .record = {.kind = TASK_UNDO, .pid = out.pid}};
+
+	if (!list)
+		return;
+	walk.ipc = BPF_CORE_READ(task, nsproxy, ipc_ns);
+	walk.head = walk.at = ADDRESS(list, list_proc);
+	bpf_loop(LIST_MAX, write_next_set, &walk, 0);
+}
+
+SEC("iter/task")
+int task_threads(struct bpf_iter__task *ctx)
+{
+	unsigned int outer = level_of((void *)bpf_get_current_task());
+	struct task_struct *task = ctx->task, *leader;
+	struct mm_struct *mm;
+
+	if (!task)
+		return 0;
+	leader = BPF_CORE_READ(task, group_leader);
+	mm = BPF_CORE_READ(task, mm);
+	if (!mm) /* the thread is exiting */
+		return 0;
+	out.kind = TASK_THREAD;
+	out.tid = number_at(task, level_of(task));
+	out.pid = number_at(leader, level_of(task));
+	out.outer_tid = number_at(task, outer);
+	out.outer_pid = number_at(leader, outer);
+	out.traits = out.security_words = out.session_keyring = 0;
+	for (int i = 0; i < TASK_ATTRIBUTES; i++)
+		*(volatile __u64 *)&out.value[i] = TASK_UNKNOWN;
+	read_credentials(BPF_CORE_READ(task, real_cred));
+	read_scheduling(task);
+	read_controls(task);
+	read_sharing(task, leader);
+	if (out.tid == out.pid) {
+		read_process(task);
+		read_address_space(mm);
+	}
+	bpf_seq_write(ctx->meta->seq, &out, sizeof(out));
+	if (out.tid == out.pid)
+		write_undo(ctx->meta->seq, task);
+	return 0;
+}
+
+/* ---- mappings ---- */
+
+struct lock_walk {
+	struct file *file;
+	struct list_head *head, *at;
+	__u64 found;
+};
+
+static long find_next_lock(__u32 count, struct lock_walk *walk)
+{
+	struct file_lock_core *lock;
+
+	(void)count;
+	walk->at = (void *)word_at(walk->at);
+	if (!walk->at || walk->at == walk->head)
+		return 1;
+	lock = (void *)walk->at - bpf_core_field_offset(struct file_lock_core, flc_list);
+	if (BPF_CORE_READ(lock, flc_owner) != walk->file)
+		return 0;
+	walk->found = 1;
+	return 1;
+}
+
+/* The owner of an flock() or OFD lock is the open file itself. */
+static __always_inline __u64 owns_lock(struct file *file)
+{
+	struct file_lock_context *locks = file ? BPF_CORE_READ(file, f_inode, i_flctx) : NULL;
+	struct lock_walk walk = {.file = file};
+
+	if (!locks || !bpf_core_type_exists(struct file_lock_core))
+		return 0;
+	walk.head = walk.at = ADDRESS(locks, flc_flock);
+	bpf_loop(LIST_MAX, find_next_lock, &walk, 0);
+	walk.head = walk.at = ADDRESS(locks, flc_posix);
+	bpf_loop(LIST_MAX, find_next_lock, &walk, 0);
+	return walk.found;
+}
+
+static __always_inline __u32 range_flags(__u64 vm)
+{
+	return BIT(vm, VM_LOCKED_BIT) * RANGE_LOCKED | BIT(vm, VM_LOCKONFAULT_BIT) * RANGE_LOCKED_ON_FAULT |
+	       (BIT(vm, VM_SEALED_BIT) | BIT(vm, VM_SEALED_BIT_6_10)) * RANGE_SEALED |
+	       BIT(vm, VM_WIPEONFORK_BIT) * RANGE_WIPE_ON_FORK | BIT(vm, VM_DONTCOPY_BIT) * RANGE_DONT_FORK |
+	       BIT(vm, VM_DONTDUMP_BIT) * RANGE_DONT_DUMP | BIT(vm, VM_MERGEABLE_BIT) * RANGE_MERGEABLE |
+	       BIT(vm, VM_HUGEPAGE_BIT) * RANGE_HUGE | BIT(vm, VM_NOHUGEPAGE_BIT) * RANGE_NOT_HUGE |
+	       BIT(vm, VM_SEQ_READ_BIT) * RANGE_SEQUENTIAL | BIT(vm, VM_RAND_READ_BIT) * RANGE_RANDOM;
+}
+
+SEC("iter/task_vma")
+int task_ranges(struct bpf_iter__task_vma *ctx)
+{
+	struct task_range range = {.kind = TASK_RANGE};
+	struct vm_area_struct *vma = ctx->vma;
+	struct task_struct *task = ctx->task;
+	struct mempolicy *policy;
+	__u64 vm;
+
+	if (!task || !vma)
+		return 0;
+	vm = BPF_CORE_READ(vma, vm_flags);
+	if (vm & VM_KERNEL_MANAGED)
+		return 0;
+	policy = (void *)OPTIONAL(vma, vm_policy, 0);
+	range.flags = range_flags(vm) | owns_lock(BPF_CORE_READ(vma, vm_file)) * RANGE_FILE_LOCK;
+	range.pkey = vm >> VM_PKEY_SHIFT & VM_PKEY_MASK;
+	if (range.pkey && !BIT(own_pkeys(BPF_CORE_READ(vma, vm_mm)), range.pkey))
+		range.pkey = 0;
+	if (!range.flags && !range.pkey && !policy)
+		return 0;
+	range.pid = number_at(BPF_CORE_READ(task, group_leader), level_of(task));
+	range.start = BPF_CORE_READ(vma, vm_start);
+	range.end = BPF_CORE_READ(vma, vm_end);
+	range.protection = vm & VM_PROTECTION;
+	range.policy = policy_mode(policy);
+	range.policy_nodes = policy_nodes(policy);
+	bpf_seq_write(ctx->meta->seq, &range, sizeof(range));
+	return 0;
+}
+
+char _license[] SEC("license") = "GPL";

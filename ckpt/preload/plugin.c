@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Makes the preloaded library a CRIU plugin as well. CRIU loads every .so file in CRIU_LIBS_DIR and looks for
+ * the table CR_PLUGIN_DESC. The constants come from criu-plugin.h.
+ */
+#include "ckpt/preload/plugin.h"
+
+#include <signal.h>
+#include <unistd.h>
+
+#include "ckpt/criu/criu.h"
+#include "ckpt/task/restore.h"
+
+#define EXPORTED       __attribute__((visibility("default")))
+#define PLUGIN_VERSION 0x200
+
+enum { DUMP_UNIX, RESTORE_UNIX, DUMP_FILE, RESTORE_FILE, RESUME_LATE = 9, HOOKS };
+
+/*
+ * CRIU calls this for each process when all are complete and stopped; the first call handles all of them.
+ * CRIU ignores errors this late, so after a failure the processes are killed here.
+ */
+static int resume_late(int pid)
+{
+	static enum { PENDING, RESTORED, FAILED } state;
+	char error[CKPT_ERROR_MAX];
+
+	if (state == PENDING) {
+		state = tasks_restore(criu_get_image_dir(), error) == 0 ? RESTORED : FAILED;
+		if (state == FAILED && symlinkat(error, criu_get_image_dir(), CRIU_FAILURE_LINK) < 0)
+			perror(error);
+	}
+	if (state == FAILED)
+		kill(pid, SIGKILL);
+	return 0;
+}
+
+static int begin(int stage)
+{
+	(void)stage;
+	return 0;
+}
+
+static void end(int stage, int result)
+{
+	(void)stage;
+	(void)result;
+}
+
+EXPORTED struct {
+	const char *name;
+	int (*init)(int stage);
+	void (*exit)(int stage, int result);
+	unsigned int version, max_hooks;
+	void *hooks[HOOKS];
+} CR_PLUGIN_DESC = {
+	.name = "netssi",
+	.init = begin,
+	.exit = end,
+	.version = PLUGIN_VERSION,
+	.max_hooks = HOOKS,
+	.hooks = {[DUMP_UNIX] = (void *)dump_unix,
+		  [RESTORE_UNIX] = (void *)restore_unix,
+		  [RESTORE_FILE] = (void *)restore_file,
+		  [RESUME_LATE] = (void *)resume_late},
+};

@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* The hooks that plugin.c registers with CRIU. */
+#ifndef SSI_CKPT_PRELOAD_PLUGIN_H
+#define SSI_CKPT_PRELOAD_PLUGIN_H
+
+/* Provided by CRIU. Returns the fd of the image directory. */
+int criu_get_image_dir(void) __attribute__((weak));
+
+/* streams.c. Each returns -ENOTSUP for a file that ssi-streams does not relay. */
+int dump_unix(int fd, int id);
+int restore_unix(int id);
+int restore_file(int id);
+
+#endif

@@ -1,0 +1,163 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Task state that cannot be restored. It blocks migration if the program would lose a protection or could
+ * corrupt data without it, and is reported otherwise.
+ */
+#include <linux/keyctl.h>
+#include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "ckpt/task/state.h"
+#include "ckpt/task/tasks.h"
+#include "userland/lib/kernel/procfs.h"
+
+#define KEYS_MAX 16 /* a session keyring with more keys is in use anyway */
+
+#define RESTART_THERE "restart the application on the target node instead"
+
+static const struct {
+	void (*record)(struct check *c, pid_t pid, int fd, const char *path, const char *reason,
+		       const char *remedy);
+	const char *reason, *remedy;
+} traits[TASK_TRAITS] = {
+	[TRAIT_LANDLOCK] = {check_refuse, "a Landlock sandbox cannot be migrated",
+			    "restart the application without --calls all; it then runs without Landlock"},
+	[TRAIT_OWN_FILES] = {check_refuse, "a thread with its own file descriptor table cannot be migrated",
+			     "wait until the thread has exited, or " RESTART_THERE},
+	[TRAIT_OWN_ROOT] = {check_refuse, "a thread with its own root directory cannot be migrated",
+			    "wait until the thread has exited, or " RESTART_THERE},
+	[TRAIT_OWN_NAMESPACES] = {check_refuse, "a thread in its own namespace cannot be migrated",
+				  "wait until the thread has exited, or " RESTART_THERE},
+	[TRAIT_SHARED_UNDO] =
+		{check_refuse,
+		 "SEM_UNDO adjustments that do not belong to exactly one process (CLONE_SYSVSEM) "
+		 "cannot be migrated",
+		 "make the program use ordinary threads or processes"},
+	[TRAIT_DEADLINE] = {check_refuse,
+			    "a thread with the policy SCHED_DEADLINE or SCHED_EXT cannot be migrated",
+			    "change its policy with chrt first"},
+	[TRAIT_CORE_COOKIE] = {check_refuse, "a core scheduling cookie (PR_SCHED_CORE) cannot be migrated",
+			       RESTART_THERE},
+	[TRAIT_DISPATCH] = {check_refuse,
+			    "system call interception (PR_SET_SYSCALL_USER_DISPATCH) cannot be migrated",
+			    RESTART_THERE},
+	[TRAIT_IO_PORTS] = {check_refuse, "access to the node's I/O ports (ioperm, iopl) cannot be migrated",
+			    RESTART_THERE},
+	[TRAIT_LDT] = {check_refuse, "a local descriptor table (modify_ldt) cannot be migrated",
+		       RESTART_THERE},
+	/* The program created this keyring and knows its keys by serial numbers, which the kernel chooses. */
+	[TRAIT_OWN_KEYRING] = {check_refuse, "a process or thread keyring (keyrings(7)) cannot be migrated",
+			       "make the program keep its keys in memory or in files; for Kerberos, use a "
+			       "FILE: credential cache"},
+	[TRAIT_SESSION_KEYS] = {check_note, "the keys in the session keyring are not migrated",
+				"make the program add them again if it needs them"},
+	[TRAIT_EXIT_SIGNAL] =
+		{check_note,
+		 "a child that was created with another exit signal sends SIGCHLD after migration",
+		 "make its parent wait with __WALL"},
+	[TRAIT_SCHED_HINTS] = {check_note,
+			       "time slices and utilization clamps (sched_setattr) are not migrated",
+			       "set them again with chrt or uclampset"},
+	[TRAIT_CPU_TIME] = {check_note, "CPU time (clock(), getrusage(), RLIMIT_CPU) restarts from zero",
+			    "measure intervals with CLOCK_MONOTONIC if the program cannot tolerate that"},
+};
+
+/* ---- keys ---- */
+
+/* Login sessions link the user's keyring, and systemd adds the service's invocation ID. */
+static bool is_standard_key(__s32 serial)
+{
+	char text[256] = "";
+	const char *name;
+
+	syscall(SYS_keyctl, KEYCTL_DESCRIBE, serial, text, sizeof(text) - 1);
+	name = strrchr(text, ';');
+	return name && (strncmp(name, ";_uid.", 6) == 0 || strcmp(name, ";invocation_id") == 0);
+}
+
+/* The supervisor can read the session keyring only if the application has inherited it. */
+static bool holds_own_keys(__s32 keyring)
+{
+	__s32 keys[KEYS_MAX];
+	long len = syscall(SYS_keyctl, KEYCTL_READ, keyring, keys, sizeof(keys));
+
+	if (len < 0 || len > (long)sizeof(keys))
+		return true;
+	for (size_t i = 0; i < (size_t)len / sizeof(*keys); i++)
+		if (!is_standard_key(keys[i]))
+			return true;
+	return false;
+}
+
+/* ---- locks that only a mapping keeps ---- */
+
+struct lock_search {
+	ino_t inode;
+	bool found;
+};
+
+static void find_locked_fd(void *arg, const struct ckpt_fd *f)
+{
+	struct lock_search *search = arg;
+	_procfs_ struct procfs info = {0};
+	char name[32];
+
+	if (search->found || f->st.st_ino != search->inode)
+		return;
+	snprintf(name, sizeof(name), "fdinfo/%d", f->fd);
+	info = procfs_open(f->pid, name);
+	while (!search->found && procfs_next_line(&info))
+		search->found = strstr(info.line, " FLOCK ") || strstr(info.line, " OFDLCK ");
+}
+
+/* A mapping keeps its open file, and so that file's lock, after close(). CRIU finds locks only through fds. */
+static void check_mapped_lock(struct check *c, pid_t pid, const struct task_range *range, ino_t *last)
+{
+	const pid_t own[] = {pid, 0};
+	struct lock_search search = {0};
+	char link[96], path[256] = "";
+	struct stat st;
+
+	snprintf(link, sizeof(link), "/proc/%d/map_files/%llx-%llx", pid, range->start, range->end);
+	if (stat(link, &st) < 0 || st.st_ino == *last)
+		return;
+	search.inode = *last = st.st_ino;
+	fds_each(own, find_locked_fd, &search);
+	if (!search.found)
+		fds_each(c->pids, find_locked_fd, &search);
+	if (!search.found && readlink(link, path, sizeof(path) - 1) > 0)
+		check_refuse(c, pid, -1, path,
+			     "a lock that only a mapping of this file keeps cannot be migrated",
+			     "make the program keep the file open while it holds the lock");
+}
+
+/* ---- all tasks ---- */
+
+void tasks_check(struct check *c, const struct tasks *all)
+{
+	const __u32 landlock = tasks_find_landlock();
+	__s32 last_keyring = 0;
+	ino_t last_file = 0;
+	__u32 seen = 0;
+
+	for (size_t i = 0; i < all->threads; i++) {
+		const struct task_thread *t = &all->thread[i];
+		__u32 has = t->traits | (t->security_words & landlock ? 1U << TRAIT_LANDLOCK : 0);
+
+		if (c->notes && t->session_keyring && t->session_keyring != last_keyring) {
+			last_keyring = t->session_keyring;
+			has |= (__u32)holds_own_keys(last_keyring) << TRAIT_SESSION_KEYS;
+		}
+		for (int k = 0; k < TASK_TRAITS; k++)
+			if ((has & ~seen) >> k & 1)
+				traits[k].record(c, t->outer_pid, -1, "", traits[k].reason, traits[k].remedy);
+		seen |= has;
+	}
+	for (size_t i = 0; i < all->ranges; i++) {
+		const struct task_thread *t = tasks_find(all, all->range[i].pid);
+
+		if (t && all->range[i].flags & RANGE_FILE_LOCK)
+			check_mapped_lock(c, t->outer_pid, &all->range[i], &last_file);
+	}
+}

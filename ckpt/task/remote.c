@@ -1,0 +1,248 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Runs system calls in a stopped thread with ptrace(). See remote.h. */
+#include "ckpt/task/remote.h"
+
+#include <elf.h>
+#include <errno.h>
+#include <signal.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ptrace.h>
+#include <sys/uio.h>
+#include <sys/user.h>
+#include <sys/wait.h>
+
+#include "userland/lib/kernel/procfs.h"
+#include "userland/lib/util/cleanup.h"
+
+#define EXTENDED_MAX 16384 /* bytes; the x86 registers take 11 KB with AMX */
+
+/* ---- the architecture ---- */
+
+#if defined(__x86_64__)
+
+#define INSTRUCTION	"\x0f\x05"
+#define EXTENDED_SET	NT_X86_XSTATE
+#define STACK(regs)	((regs)->rsp)
+#define RESULT(regs)	((regs)->rax)
+#define CODE_SEGMENT_64 0x33
+
+static bool set_call(struct user_regs_struct *regs, unsigned long at, long number,
+		     const unsigned long args[6])
+{
+	regs->rip = at;
+	regs->rax = (unsigned long)number;
+	regs->orig_rax = -1UL; /* there is no interrupted call to restart */
+	regs->rdi = args[0];
+	regs->rsi = args[1];
+	regs->rdx = args[2];
+	regs->r10 = args[3];
+	regs->r8 = args[4];
+	regs->r9 = args[5];
+	return regs->cs == CODE_SEGMENT_64;
+}
+
+#elif defined(__aarch64__)
+
+#define INSTRUCTION  "\x01\x00\x00\xd4"
+#define EXTENDED_SET NT_PRFPREG
+#define STACK(r)     ((r)->sp)
+#define RESULT(r)    ((r)->regs[0])
+
+static bool set_call(struct user_regs_struct *regs, unsigned long at, long number,
+		     const unsigned long args[6])
+{
+	regs->pc = at;
+	regs->regs[8] = (unsigned long)number;
+	memcpy(regs->regs, args, 6 * sizeof(*args));
+	return true;
+}
+
+#else
+#error "remote system calls are not implemented for this architecture"
+#endif
+
+/* ---- saving and restoring the thread ---- */
+
+struct remote_saved {
+	struct user_regs_struct regs;
+	uint64_t signal_mask;
+	unsigned long instruction; /* the address of a system call instruction */
+	bool stop_consumed;
+	size_t stack_len, extended_len; /* the bytes saved below */
+	char stack[REMOTE_DATA_MAX], extended[EXTENDED_MAX];
+};
+
+static int registers(pid_t tid, enum __ptrace_request request, long set, void *data, size_t *size)
+{
+	struct iovec io = {data, *size};
+
+	if (ptrace(request, tid, set, &io) < 0)
+		return -errno;
+	*size = io.iov_len;
+	return 0;
+}
+
+static int general_registers(pid_t tid, enum __ptrace_request request, struct user_regs_struct *regs)
+{
+	size_t size = sizeof(*regs);
+
+	return registers(tid, request, NT_PRSTATUS, regs, &size);
+}
+
+/* Unlike /proc/PID/mem, these calls wait for a page that is restored lazily. */
+static bool copy(pid_t tid, bool write, unsigned long address, void *data, size_t size)
+{
+	struct iovec here = {data, size}, there = {(void *)address, size};
+
+	return (write ? process_vm_writev : process_vm_readv)(tid, &here, 1, &there, 1, 0) == (ssize_t)size;
+}
+
+/* Every process has a vDSO, and every vDSO falls back to system calls. Returns 0 on failure. */
+static unsigned long find_instruction(pid_t tid)
+{
+	_procfs_ struct procfs maps = procfs_open(tid, "maps");
+	struct procfs_map map;
+
+	while (procfs_next_map(&maps, &map)) {
+		size_t size = map.end - map.start;
+		_free_ char *code = strcmp(map.path, "[vdso]") == 0 ? malloc(size) : NULL;
+		const char *found;
+
+		if (!code || !copy(tid, false, map.start, code, size))
+			continue;
+		found = memmem(code, size, INSTRUCTION, sizeof(INSTRUCTION) - 1);
+		return found ? map.start + (size_t)(found - code) : 0;
+	}
+	return 0;
+}
+
+/* Reading the maps for each of a process's threads would take quadratic time, so the last address is tried first. */
+static unsigned long instruction_in(pid_t tid)
+{
+	static unsigned long address;
+	static pid_t found_in;
+
+	if (!address || !(found_in == tid || tgkill(found_in, tid, 0) == 0)) {
+		found_in = (pid_t)procfs_status(tid, "Tgid", 0, 0);
+		address = find_instruction(tid);
+	}
+	return address;
+}
+
+static int begin(struct remote *r)
+{
+	_free_ struct remote_saved *saved = NULL;
+	const uint64_t all_signals = ~0ULL;
+
+	if (r->saved)
+		return 0;
+	saved = malloc(sizeof(*saved));
+	if (!saved)
+		return -ENOMEM;
+	memset(saved, 0, offsetof(struct remote_saved, stack));
+	saved->instruction = instruction_in(r->tid);
+	if (!saved->instruction)
+		return -ENOEXEC;
+	if (general_registers(r->tid, PTRACE_GETREGSET, &saved->regs) < 0 ||
+	    ptrace(PTRACE_GETSIGMASK, r->tid, sizeof(uint64_t), &saved->signal_mask) < 0 ||
+	    ptrace(PTRACE_SETSIGMASK, r->tid, sizeof(uint64_t), &all_signals) < 0)
+		return -errno;
+	r->saved = take_ptr(saved);
+	return 0;
+}
+
+/* Arguments go to the start of the page with the stack pointer, because that page is known to be writable. */
+static unsigned long data_address(const struct remote_saved *saved)
+{
+	return (STACK(&saved->regs) - 1) & ~(REMOTE_DATA_MAX - 1UL);
+}
+
+unsigned long remote_data(struct remote *r, const void *data, size_t size)
+{
+	unsigned long address;
+
+	if (size > REMOTE_DATA_MAX || begin(r) < 0)
+		return 0;
+	address = data_address(r->saved);
+	if (!r->saved->stack_len && !copy(r->tid, false, address, r->saved->stack, REMOTE_DATA_MAX))
+		return 0;
+	if (size > r->saved->stack_len)
+		r->saved->stack_len = size;
+	return copy(r->tid, true, address, (void *)data, size) ? address : 0;
+}
+
+int remote_keep_extended(struct remote *r)
+{
+	size_t size = EXTENDED_MAX;
+	int err = begin(r) ?: registers(r->tid, PTRACE_GETREGSET, EXTENDED_SET, r->saved->extended, &size);
+
+	if (!err)
+		r->saved->extended_len = size;
+	return err;
+}
+
+int remote_end(struct remote *r)
+{
+	_free_ struct remote_saved *s = take_ptr(r->saved);
+
+	if (!s)
+		return 0;
+	if (s->stack_len && !copy(r->tid, true, data_address(s), s->stack, s->stack_len))
+		return -EFAULT;
+	if ((s->extended_len &&
+	     registers(r->tid, PTRACE_SETREGSET, EXTENDED_SET, s->extended, &s->extended_len)) ||
+	    general_registers(r->tid, PTRACE_SETREGSET, &s->regs) ||
+	    ptrace(PTRACE_SETSIGMASK, r->tid, sizeof(uint64_t), &s->signal_mask) < 0 ||
+	    (s->stop_consumed && kill(r->tid, SIGSTOP) < 0))
+		return -errno;
+	return 0;
+}
+
+int remote_select(struct remote *r, pid_t tid)
+{
+	int err = tid == r->tid ? 0 : remote_end(r);
+
+	r->tid = tid;
+	return err;
+}
+
+/* ---- calling ---- */
+
+/* Runs the thread until it enters or leaves a system call. CRIU has sent SIGSTOP to processes that were stopped. */
+static int run_to_call(struct remote *r)
+{
+	int status;
+
+	for (;;) {
+		if (ptrace(PTRACE_SYSCALL, r->tid, 0, 0) < 0)
+			return -errno;
+		while (waitpid(r->tid, &status, __WALL) < 0)
+			if (errno != EINTR)
+				return -errno;
+		if (!WIFSTOPPED(status))
+			return -ESRCH;
+		if (status >> 16 == PTRACE_EVENT_STOP)
+			continue;
+		if (WSTOPSIG(status) != SIGSTOP)
+			return (WSTOPSIG(status) & 0x7f) == SIGTRAP ? 0 : -EFAULT;
+		r->saved->stop_consumed = true;
+	}
+}
+
+long remote_syscall(struct remote *r, long number, const unsigned long args[6])
+{
+	struct user_regs_struct regs;
+	int err = begin(r);
+
+	if (err)
+		return err;
+	regs = r->saved->regs;
+	if (!set_call(&regs, r->saved->instruction, number, args))
+		return -ENOEXEC;
+	err = general_registers(r->tid, PTRACE_SETREGSET, &regs) ?: run_to_call(r) ?: run_to_call(r);
+	err = err ?: general_registers(r->tid, PTRACE_GETREGSET, &regs);
+	return err ?: (long)RESULT(&regs);
+}

@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Runs system calls in a restored thread that has not resumed yet. The caller is the thread's tracer, which
+ * is CRIU, and all threads of the process are stopped. CRIU has suspended the thread's seccomp filters.
+ *
+ * Nothing touches the thread before the first call. remote_end() then puts back its registers, signal mask
+ * and stack, and makes a stop signal pending again if the calls consumed one.
+ */
+#ifndef SSI_CKPT_TASK_REMOTE_H
+#define SSI_CKPT_TASK_REMOTE_H
+
+#include <stddef.h>
+#include <sys/types.h>
+
+#define REMOTE_DATA_MAX 4096
+
+struct remote {
+	pid_t tid;
+	struct remote_saved *saved; /* NULL before the first call */
+};
+
+/* Returns the call's result or -errno. Omitted arguments are 0. */
+#define remote_call(r, number, ...) remote_syscall(r, number, (const unsigned long[6]){__VA_ARGS__})
+long remote_syscall(struct remote *r, long number, const unsigned long args[6]);
+
+/*
+ * Copies an argument into the thread's memory, replacing the previous one. Returns its address there, or 0,
+ * with which the system call fails.
+ */
+unsigned long remote_data(struct remote *r, const void *data, size_t size);
+
+/* Makes remote_end() also put back the extended registers, which pkey_alloc() changes. Returns 0 or -errno. */
+int remote_keep_extended(struct remote *r);
+
+/* Returns 0, or -errno if the thread is damaged and must not resume. `r` can be used again. */
+int remote_end(struct remote *r);
+
+/* Switches to another thread, so that consecutive records of one thread share the set-up. */
+int remote_select(struct remote *r, pid_t tid);
+
+#endif

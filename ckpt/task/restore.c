@@ -1,0 +1,205 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Corrects the differences between the saved task state and that of the restored tasks. See restore.h. */
+#include "ckpt/task/restore.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/bpf.h>
+#include <sched.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "ckpt/task/attributes.h"
+#include "userland/lib/util/cleanup.h"
+
+struct restore {
+	struct tasks was, is;
+	int read_threads, read_ranges; /* BPF programs */
+	struct remote remote;
+	bool changed;
+	int refusal; /* the last error of a system call; it matters only if the comparison fails */
+};
+
+static void restore_free(struct restore *s)
+{
+	tasks_free(&s->was);
+	tasks_free(&s->is);
+	close_fd(&s->read_threads);
+	close_fd(&s->read_ranges);
+}
+
+/* ---- the two snapshots ---- */
+
+static int load_saved(struct restore *s, int images)
+{
+	int fd = openat(images, TASKS_FILE, O_RDONLY | O_CLOEXEC | O_NOFOLLOW), err;
+	FILE *file = fd < 0 ? NULL : fdopen(fd, "r");
+
+	if (!file)
+		return errno == ENOENT ? 0 : -errno;
+	err = tasks_parse(&s->was, file);
+	fclose(file);
+	return err;
+}
+
+static int open_program(unsigned int id)
+{
+	union bpf_attr attr;
+
+	memset(&attr, 0, sizeof(attr));
+	attr.prog_id = id;
+	return (int)syscall(SYS_bpf, BPF_PROG_GET_FD_BY_ID, &attr, sizeof(attr));
+}
+
+/* The supervisor has loaded the programs before the downtime. */
+static int open_readers(struct restore *s, int images)
+{
+	unsigned int threads, ranges;
+	char ids[32] = "";
+
+	if (readlinkat(images, TASKS_READERS_LINK, ids, sizeof(ids) - 1) < 0 ||
+	    sscanf(ids, "%u %u", &threads, &ranges) != 2)
+		return -ENOENT;
+	s->read_threads = open_program(threads);
+	s->read_ranges = open_program(ranges);
+	return s->read_threads < 0 || s->read_ranges < 0 ? -errno : 0;
+}
+
+static int read_restored(struct restore *s)
+{
+	int err;
+
+	tasks_free(&s->is);
+	err = tasks_read(&s->is, s->read_threads, 0);
+	for (size_t i = 0; !err && i < s->was.ranges; i++)
+		if (!i || s->was.range[i].pid != s->was.range[i - 1].pid)
+			err = tasks_read(&s->is, s->read_ranges, s->was.range[i].pid);
+	tasks_sort(&s->is);
+	return err;
+}
+
+/* ---- corrections ---- */
+
+static void record(struct restore *s, long result)
+{
+	s->changed = true;
+	if (result < 0)
+		s->refusal = (int)result;
+}
+
+/* A process may have locked memory before it dropped its privileges, so the limit is lifted meanwhile. */
+static struct rlimit lift_lock_limit(pid_t pid)
+{
+	const struct rlimit none = {RLIM_INFINITY, RLIM_INFINITY};
+	struct rlimit old = none;
+
+	prlimit(pid, RLIMIT_MEMLOCK, &none, &old);
+	return old;
+}
+
+static void reset_lock_limit(pid_t pid, struct rlimit old)
+{
+	if (old.rlim_cur != RLIM_INFINITY)
+		prlimit(pid, RLIMIT_MEMLOCK, &old, NULL);
+}
+
+static void correct_attribute(struct restore *s, const struct task_thread *was, enum task_attribute i)
+{
+	struct rlimit limit = {RLIM_INFINITY, RLIM_INFINITY};
+
+	if (i == ATTR_LOCK_FUTURE)
+		limit = lift_lock_limit(was->pid);
+	record(s, task_attributes[i].set(&s->remote, was, was->value[i]));
+	reset_lock_limit(was->pid, limit);
+}
+
+static int correct_thread(struct restore *s, const struct task_thread *was)
+{
+	const struct task_thread *is = tasks_find(&s->is, was->tid);
+	int err = is ? remote_select(&s->remote, was->tid) : 0;
+
+	if (err || !is)
+		return err;
+	for (int i = 0; i < TASK_ATTRIBUTES; i++) {
+		/* A thread that leaves the shared fs_struct copies a umask that may have just been corrected. */
+		bool stale = i == ATTR_UMASK && was->value[ATTR_OWN_FS] == 1;
+
+		if (task_attributes[i].set && was->value[i] != TASK_UNKNOWN && is->value[i] != TASK_UNKNOWN &&
+		    (was->value[i] != is->value[i] || stale))
+			correct_attribute(s, was, i);
+	}
+	/* The kernel omits the CPUs that this node lacks. If none remains, the thread may use all. */
+	if (task_is_pinned(was))
+		sched_setaffinity(was->tid, sizeof(was->cpus), (const cpu_set_t *)was->cpus);
+	return 0;
+}
+
+static int correct_range(struct restore *s, const struct task_range *was)
+{
+	struct rlimit limit = {RLIM_INFINITY, RLIM_INFINITY};
+	__u32 lacks = task_range_lacks(was, &s->is);
+	int err = lacks ? remote_select(&s->remote, was->pid) : 0;
+
+	if (err || !lacks)
+		return err;
+	if (lacks & (RANGE_LOCKED | RANGE_LOCKED_ON_FAULT))
+		limit = lift_lock_limit(was->pid);
+	record(s, task_range_restore(&s->remote, was, lacks));
+	reset_lock_limit(was->pid, limit);
+	return 0;
+}
+
+static int enter_directory(struct remote *r, const struct task_directory *d, char error[CKPT_ERROR_MAX])
+{
+	long err = remote_select(r, d->tid)
+			   ?: remote_call(r, SYS_chdir, remote_data(r, d->path, strlen(d->path) + 1));
+
+	if (err)
+		snprintf(error, CKPT_ERROR_MAX,
+			 "cannot restore the working directory %.800s of thread %d: %s", d->path, d->tid,
+			 strerror((int)-err));
+	return (int)err;
+}
+
+static int correct(struct restore *s, char error[CKPT_ERROR_MAX])
+{
+	int err = tasks_restore_undo(&s->remote, &s->was, &s->is, error);
+
+	s->changed = s->was.undos > 0;
+	for (size_t i = 0; !err && i < s->was.threads; i++)
+		err = correct_thread(s, &s->was.thread[i]);
+	for (size_t i = 0; !err && i < s->was.ranges; i++)
+		err = correct_range(s, &s->was.range[i]);
+	for (size_t i = 0; !err && i < s->was.directories; i++)
+		err = enter_directory(&s->remote, &s->was.directory[i], error);
+	return err;
+}
+
+static int verify(struct restore *s, char error[CKPT_ERROR_MAX])
+{
+	int err = (s->changed ? read_restored(s) : 0) ?: tasks_compare(&s->was, &s->is, error);
+	size_t len = strlen(error);
+
+	if (err == -EXDEV && s->refusal)
+		snprintf(error + len, CKPT_ERROR_MAX - len, " (%s)", strerror(-s->refusal));
+	return err;
+}
+
+int tasks_restore(int images, char error[CKPT_ERROR_MAX])
+{
+	_cleanup_(restore_free) struct restore s = {.read_threads = -1, .read_ranges = -1};
+	int err, late;
+
+	*error = '\0';
+	err = tasks_restore_locks(&s.remote, images, error) ?: load_saved(&s, images);
+	if (!err && s.was.threads)
+		err = open_readers(&s, images) ?: read_restored(&s) ?: correct(&s, error) ?: verify(&s, error);
+	late = remote_end(&s.remote);
+	err = err ?: late;
+	if (err && !*error)
+		snprintf(error, CKPT_ERROR_MAX, "cannot restore the attributes of the threads: %s",
+			 strerror(-err));
+	return err;
+}

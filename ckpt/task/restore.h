@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Completes and verifies the state of the restored tasks. These functions run inside CRIU
+ * (ckpt/preload/plugin.c) after its last change to the tasks and before it resumes them. They return 0, or
+ * -errno with a message in `error`, in which case the tasks must not resume. `images` is a directory fd.
+ */
+#ifndef SSI_CKPT_TASK_RESTORE_H
+#define SSI_CKPT_TASK_RESTORE_H
+
+#include "ckpt/error.h"
+#include "ckpt/task/remote.h"
+#include "ckpt/task/state.h"
+
+/* Does all of the following. */
+int tasks_restore(int images, char error[CKPT_ERROR_MAX]);
+
+/* compare.c. Checks that `is` has the state in `was`. Both are sorted. The error is -EXDEV. */
+int tasks_compare(const struct tasks *was, const struct tasks *is, char error[CKPT_ERROR_MAX]);
+/* Returns the flags of `was` that are missing in some part of it, and these two. */
+#define RANGE_LACKS_PKEY   (1U << 30)
+#define RANGE_LACKS_POLICY (1U << 31)
+__u32 task_range_lacks(const struct task_range *was, const struct tasks *is);
+
+/* ranges.c. Gives a range the properties in `lacks`. Returns 0 or the last -errno. */
+int task_range_restore(struct remote *r, const struct task_range *was, __u32 lacks);
+
+/* posix_locks.c */
+int tasks_restore_locks(struct remote *r, int images, char error[CKPT_ERROR_MAX]);
+
+/* undo.c */
+int tasks_restore_undo(struct remote *r, const struct tasks *was, const struct tasks *is,
+		       char error[CKPT_ERROR_MAX]);
+
+#endif

@@ -1,0 +1,166 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Takes snapshots of task state in the supervisor, for the check and for the images. See tasks.h. */
+#include <errno.h>
+#include <limits.h>
+#include <sched.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <bpf/bpf.h>
+
+#include "ckpt/task/state.h"
+#include "ckpt/task/tasks.h"
+#include "userland/lib/loaders/task_state.h"
+
+#define UNREADABLE "cannot read the attributes of the threads with BPF"
+#define NEEDS_BPF  "use Linux 6.1 or later with BTF, and without lockdown=confidentiality"
+
+void ckpt_tasks_prepare(void)
+{
+	if (task_readers_load(NULL) == 0)
+		tasks_find_landlock();
+}
+
+static int read_tasks(struct tasks *all, const pid_t *pids)
+{
+	struct task_readers readers;
+	int err = task_readers_load(&readers);
+
+	for (; !err && pids && *pids; pids++)
+		err = tasks_read(all, readers.threads, *pids) ?: tasks_read(all, readers.ranges, *pids);
+	tasks_sort(all);
+	return err;
+}
+
+void check_tasks(struct check *c)
+{
+	_tasks_ all = {0};
+	int err = read_tasks(&all, c->pids);
+	char reason[128];
+
+	if (!err) {
+		tasks_check(c, &all);
+		return;
+	}
+	snprintf(reason, sizeof(reason), UNREADABLE ": %s", strerror(-err));
+	check_refuse(c, c->root, -1, "", reason, NEEDS_BPF);
+}
+
+/* ---- saving ---- */
+
+/*
+ * A thread that may use all the CPUs that the node's init may use has not been pinned. It must get the
+ * default of the target, which may have more CPUs.
+ */
+static void forget_default_affinity(struct tasks *all)
+{
+	__u64 usual[TASK_CPU_WORDS] = {0};
+
+	sched_getaffinity(1, sizeof(usual), (cpu_set_t *)usual);
+	for (size_t i = 0; i < all->threads; i++) {
+		__u64 *cpus = all->thread[i].cpus, excluded = 0;
+
+		for (int word = 0; word < TASK_CPU_WORDS; word++)
+			excluded |= usual[word] & ~cpus[word];
+		if (!excluded)
+			memset(cpus, 0, sizeof(usual));
+	}
+}
+
+static ssize_t read_link(pid_t tid, const char *name, char target[PATH_MAX])
+{
+	char path[64];
+	ssize_t len;
+
+	snprintf(path, sizeof(path), "/proc/%d/%s", tid, name);
+	len = readlink(path, target, PATH_MAX - 1);
+	target[len < 0 ? 0 : len] = '\0';
+	return len;
+}
+
+/* The thread itself will call chdir(), so the path must be relative to its root directory. */
+static void add_directory(struct tasks *all, const struct task_thread *t)
+{
+	char cwd[PATH_MAX], root[PATH_MAX];
+	ssize_t len = read_link(t->outer_tid, "root", root);
+
+	read_link(t->outer_tid, "cwd", cwd);
+	if (len <= 1 || strncmp(cwd, root, (size_t)len) != 0)
+		len = 0;
+	tasks_add_directory(all, t->tid, cwd[len] ? cwd + len : "/");
+}
+
+static int refuse_late(const pid_t *pids, const struct tasks *all, char error[CKPT_ERROR_MAX])
+{
+	struct check c = {.refusals = json_array(), .pids = pids};
+	json_t *first;
+
+	tasks_check(&c, all);
+	first = json_array_get(c.refusals, 0);
+	if (first)
+		snprintf(error, CKPT_ERROR_MAX, "%s: %s", json_string_value(json_object_get(first, "reason")),
+			 json_string_value(json_object_get(first, "remedy")));
+	json_decref(c.refusals);
+	return first ? -EPERM : 0;
+}
+
+static int write_tasks(const struct tasks *all, const char *images, char error[CKPT_ERROR_MAX])
+{
+	char path[PATH_MAX];
+	FILE *file;
+
+	snprintf(path, sizeof(path), "%s/" TASKS_FILE, images);
+	file = fopen(path, "we");
+	if (file)
+		tasks_print(all, file);
+	if (file && !(ferror(file) | (fclose(file) != 0)))
+		return 0;
+	snprintf(error, CKPT_ERROR_MAX, "cannot write %.900s: %s", path, strerror(errno));
+	return -ENOSPC;
+}
+
+int ckpt_tasks_save(const pid_t *pids, const char *images, char error[CKPT_ERROR_MAX])
+{
+	_tasks_ all = {0};
+	int err = read_tasks(&all, pids);
+
+	if (err)
+		snprintf(error, CKPT_ERROR_MAX, UNREADABLE ": %s", strerror(-err));
+	err = err ?: refuse_late(pids, &all, error);
+	if (err)
+		return err;
+	forget_default_affinity(&all);
+	for (size_t i = 0; i < all.threads; i++)
+		if (all.thread[i].value[ATTR_OWN_FS] == 1)
+			add_directory(&all, &all.thread[i]);
+	for (size_t i = 0; i < all.ranges; i++)
+		all.range[i].flags &= ~(__u32)RANGE_FILE_LOCK; /* CRIU restores the lock through an fd */
+	return write_tasks(&all, images, error);
+}
+
+/* ---- on the target ---- */
+
+static unsigned int program_id(int fd)
+{
+	struct bpf_prog_info info = {0};
+	__u32 len = sizeof(info);
+
+	return bpf_obj_get_info_by_fd(fd, &info, &len) < 0 ? 0 : info.id;
+}
+
+int ckpt_tasks_offer_readers(const char *images, char error[CKPT_ERROR_MAX])
+{
+	struct task_readers readers;
+	char path[PATH_MAX], ids[32];
+	int err = task_readers_load(&readers);
+
+	if (!err) {
+		snprintf(path, sizeof(path), "%s/" TASKS_READERS_LINK, images);
+		snprintf(ids, sizeof(ids), "%u %u", program_id(readers.threads), program_id(readers.ranges));
+		unlink(path); /* left by an earlier attempt */
+		err = symlink(ids, path) < 0 ? -errno : 0;
+	}
+	if (err)
+		snprintf(error, CKPT_ERROR_MAX, UNREADABLE " on the target node: %s", strerror(-err));
+	return err;
+}

@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * A snapshot of the state of threads, processes and mappings: credentials, attributes, SEM_UNDO adjustments
+ * and memory flags. The source saves one with the images. The target takes another after CRIU's restore,
+ * corrects the differences and compares again (restore.h). The result therefore does not depend on which
+ * attributes a version of CRIU restores.
+ *
+ * The files of this layer that run inside CRIU use only libc; ckpt/build.mk lists them.
+ */
+#ifndef SSI_CKPT_TASK_STATE_H
+#define SSI_CKPT_TASK_STATE_H
+
+#include <stdbool.h>
+#include <stdio.h>
+#include <sys/types.h>
+
+#include "bpf/migrate/task_state.h"
+
+/* Files in the image directory. Images of earlier releases have no TASKS_FILE. */
+#define TASKS_FILE	   "tasks"
+#define TASKS_READERS_LINK "task-readers" /* a symlink that holds the IDs of the two BPF programs */
+
+/* The working directory of a thread that does not share it with its main thread. */
+struct task_directory {
+	pid_t tid;
+	char *path;
+};
+
+/* A zeroed structure is empty. The sizes are the allocated bytes. */
+struct tasks {
+	struct task_thread *thread;
+	struct task_undo *undo;
+	struct task_range *range;
+	struct task_directory *directory;
+	size_t threads, undos, ranges, directories;
+	size_t thread_size, undo_size, range_size, directory_size;
+};
+
+void tasks_add_thread(struct tasks *all, const struct task_thread *thread);
+void tasks_add_undo(struct tasks *all, const struct task_undo *undo);
+void tasks_add_range(struct tasks *all, const struct task_range *range);
+void tasks_add_directory(struct tasks *all, pid_t tid, const char *path);
+void tasks_free(struct tasks *all);
+#define _tasks_ __attribute__((cleanup(tasks_free))) struct tasks
+
+/*
+ * Adds the output of a BPF program (lib/loaders/task_state.h) for one process, or for all processes in the
+ * caller's PID namespace if `pid` is 0. Returns 0 or -errno.
+ */
+int tasks_read(struct tasks *all, int program, pid_t pid);
+
+/* Sorts the threads by ID and the ranges by process and address. The look-ups below need that order. */
+void tasks_sort(struct tasks *all);
+const struct task_thread *tasks_find(const struct tasks *all, pid_t tid);
+/* Returns the range of the process that contains `address`, or NULL. */
+const struct task_range *tasks_range_at(const struct tasks *all, pid_t pid, __u64 address);
+
+/* Returns false if the thread's CPU mask is empty, which stands for the node's default. */
+bool task_is_pinned(const struct task_thread *thread);
+
+/* state_file.c. tasks_parse() sorts the result, and returns 0 or -EPROTO. */
+void tasks_print(const struct tasks *all, FILE *to);
+int tasks_parse(struct tasks *all, FILE *from);
+
+#endif

@@ -1,0 +1,161 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * The format of TASKS_FILE. Each line is one record. IDs and amounts are decimal; other numbers are
+ * hexadecimal. Unknown records and keys are ignored, so that later releases can add some.
+ *
+ *   thread TID PID KEY=VALUE...      KEY is from attributes.c, or cpusN for word N of the CPU mask
+ *   undo PID SET NUMBER AMOUNT
+ *   range PID START END FLAGS PROTECTION PKEY POLICY NODES
+ *   directory TID PATH               two hexadecimal digits for each byte
+ */
+#include <errno.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "ckpt/task/attributes.h"
+#include "ckpt/task/state.h"
+#include "userland/lib/util/cleanup.h"
+
+static void print_thread(const struct task_thread *t, FILE *to)
+{
+	fprintf(to, "thread %d %d", t->tid, t->pid);
+	for (int i = 0; i < TASK_ATTRIBUTES; i++)
+		if (t->value[i] != TASK_UNKNOWN)
+			fprintf(to, " %s=%llx", task_attributes[i].key, t->value[i]);
+	for (int i = 0; i < TASK_CPU_WORDS; i++)
+		if (t->cpus[i])
+			fprintf(to, " cpus%d=%llx", i, t->cpus[i]);
+	fputc('\n', to);
+}
+
+static void print_directory(const struct task_directory *d, FILE *to)
+{
+	fprintf(to, "directory %d ", d->tid);
+	for (const char *c = d->path; *c; c++)
+		fprintf(to, "%02x", (unsigned char)*c);
+	fputc('\n', to);
+}
+
+void tasks_print(const struct tasks *all, FILE *to)
+{
+	for (size_t i = 0; i < all->threads; i++)
+		print_thread(&all->thread[i], to);
+	for (size_t i = 0; i < all->directories; i++)
+		print_directory(&all->directory[i], to);
+	for (size_t i = 0; i < all->undos; i++) {
+		const struct task_undo *u = &all->undo[i];
+
+		fprintf(to, "undo %d %d %d %d\n", u->pid, u->set, u->number, u->amount);
+	}
+	for (size_t i = 0; i < all->ranges; i++) {
+		const struct task_range *r = &all->range[i];
+
+		fprintf(to, "range %d %llx %llx %x %x %x %x %llx\n", r->pid, r->start, r->end, r->flags,
+			r->protection, r->pkey, r->policy, r->policy_nodes);
+	}
+}
+
+/* Returns the place for the value of `key`, or NULL. Keys normally follow each other in the table's order. */
+static __u64 *value_of(struct task_thread *t, const char *key, int *next)
+{
+	unsigned int word;
+
+	for (int tries = 0; tries < TASK_ATTRIBUTES; tries++) {
+		int i = *next;
+
+		*next = (i + 1) % TASK_ATTRIBUTES;
+		if (strcmp(key, task_attributes[i].key) == 0)
+			return &t->value[i];
+	}
+	return sscanf(key, "cpus%2u", &word) == 1 && word < TASK_CPU_WORDS ? &t->cpus[word] : NULL;
+}
+
+static bool parse_thread(struct tasks *all, char *text)
+{
+	struct task_thread t = {.kind = TASK_THREAD};
+	int used = 0, next = 0;
+	char *key, *rest;
+
+	if (sscanf(text, "%9d %9d%n", &t.tid, &t.pid, &used) != 2 || t.tid <= 0 || t.pid <= 0)
+		return false;
+	for (int i = 0; i < TASK_ATTRIBUTES; i++)
+		t.value[i] = TASK_UNKNOWN;
+	for (text += used; (key = strtok_r(text, " \n", &rest)); text = NULL) {
+		char *number = strchr(key, '='), *end;
+		__u64 *value;
+
+		if (!number)
+			return false;
+		*number++ = '\0';
+		value = value_of(&t, key, &next);
+		if (!value)
+			continue;
+		*value = strtoull(number, &end, 16);
+		if (end == number || *end)
+			return false;
+	}
+	tasks_add_thread(all, &t);
+	return true;
+}
+
+static bool parse_undo(struct tasks *all, char *text)
+{
+	struct task_undo u = {.kind = TASK_UNDO};
+
+	if (sscanf(text, "%9d %d %5d %6d", &u.pid, &u.set, &u.number, &u.amount) != 4 || u.pid <= 0 ||
+	    u.number < 0 || u.number > USHRT_MAX || u.amount < SHRT_MIN || u.amount > SHRT_MAX)
+		return false;
+	tasks_add_undo(all, &u);
+	return true;
+}
+
+static bool parse_range(struct tasks *all, char *text)
+{
+	struct task_range r = {.kind = TASK_RANGE};
+
+	if (sscanf(text, "%9d %llx %llx %x %x %x %x %llx", &r.pid, &r.start, &r.end, &r.flags, &r.protection,
+		   &r.pkey, &r.policy, &r.policy_nodes) != 8 ||
+	    r.pid <= 0 || r.start >= r.end)
+		return false;
+	tasks_add_range(all, &r);
+	return true;
+}
+
+static bool parse_directory(struct tasks *all, char *text)
+{
+	unsigned char path[PATH_MAX] = "";
+	int tid, used = 0;
+	size_t len = 0;
+
+	if (sscanf(text, "%9d %n", &tid, &used) != 1 || tid <= 0)
+		return false;
+	for (text += used; *text && *text != '\n'; text += 2)
+		if (len == sizeof(path) - 1 || !text[1] || sscanf(text, "%2hhx", &path[len++]) != 1)
+			return false;
+	tasks_add_directory(all, tid, (const char *)path);
+	return true;
+}
+
+int tasks_parse(struct tasks *all, FILE *from)
+{
+	static const struct {
+		const char *word;
+		bool (*parse)(struct tasks *all, char *text);
+	} records[] = {{"thread ", parse_thread},
+		       {"undo ", parse_undo},
+		       {"range ", parse_range},
+		       {"directory ", parse_directory}};
+	_free_ char *line = NULL;
+	size_t size = 0;
+
+	while (getline(&line, &size, from) > 0)
+		for (size_t i = 0; i < sizeof(records) / sizeof(records[0]); i++) {
+			size_t len = strlen(records[i].word);
+
+			if (strncmp(line, records[i].word, len) == 0 && !records[i].parse(all, line + len))
+				return -EPROTO;
+		}
+	tasks_sort(all);
+	return 0;
+}

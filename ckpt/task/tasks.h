@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * The supervisor's part in migrating task state (state.h). PID lists hold host PIDs and are 0-terminated.
+ * Functions that return int return 0, or -errno with a message in `error`.
+ */
+#ifndef SSI_CKPT_TASK_TASKS_H
+#define SSI_CKPT_TASK_TASKS_H
+
+#include "ckpt/error.h"
+#include "ckpt/proc/refusal.h"
+
+/* Loads the BPF programs. Both nodes call this before the downtime; later steps report a failure. */
+void ckpt_tasks_prepare(void);
+/* Records a refusal or a note for each kind of state that cannot be restored. */
+void check_tasks(struct check *c);
+/* Writes the state of the frozen processes to `images`. Fails if they have acquired state that is refused. */
+int ckpt_tasks_save(const pid_t *pids, const char *images, char error[CKPT_ERROR_MAX]);
+/* On the target, makes the BPF programs available to the code that runs in CRIU (restore.h). */
+int ckpt_tasks_offer_readers(const char *images, char error[CKPT_ERROR_MAX]);
+
+/* The rest is internal to this layer. */
+struct tasks;
+
+/* blockers.c */
+void tasks_check(struct check *c, const struct tasks *all);
+
+/* landlock.c. tasks_find_landlock() forks at its first call. It returns the domain's bit in security_words, or 0. */
+unsigned int tasks_find_landlock(void);
+
+#endif

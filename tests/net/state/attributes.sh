@@ -1,0 +1,70 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# runs in: check, check-full
+# Verifies that locks on mapped files, SEM_UNDO adjustments and the attributes of threads, processes and mappings
+# survive a migration and a checkpoint, and that task state which cannot be migrated is reported or refused.
+. "${TEST_TOP:?}/tests/net/lib.sh"
+cluster_up 2
+cluster_vip 2
+on n1 netctl set lease_ms 10000 >/dev/null
+tmpdir
+cp "$TEST_TOP/tests/net/support/attributes.py" "$NETDIR/share/"
+DIR=$NETDIR/share
+
+said() { [ "$(cut -d' ' -f1 "$DIR/$case.said" 2>/dev/null)" = "$1" ]; }
+# verify WORD: ask the program whether its state is unchanged.
+verify()
+{
+	echo "$1" >"$DIR/$case.ask"
+	wait_for "the reply of $case" 30 said "$1"
+	assert_eq "$(cat "$DIR/$case.said")" "$1 ok" "$case"
+}
+
+gone() { [ "$(get n1 apps 'map(select(.app == "'"$case"'")) | length')" = 0 ]; }
+ready_or_gone() { said ready || gone; }
+start()
+{
+	case=$1
+	on n1 ssi-run --detach --name "$case" "${@:2}" python3 /share/attributes.py "$case" /share >/dev/null
+	wait_for "$case" 30 ready_or_gone
+	said ready || fail "$(on n1 netctl logs "$case")"
+}
+
+migrate() { on n1 netctl migrate "$case" "$@" >"$TMP/out" 2>&1; }
+printed() { grep -Eq "$1" "$TMP/out" || fail "'$1' is missing from: $(cat "$TMP/out")"; }
+
+step "state that is migrated"
+start migrated
+for node in n2 n1; do
+	migrate $node || fail "$(cat "$TMP/out")"
+	verify "on-$node"
+done
+
+step "the same state in a checkpoint"
+on n1 netctl checkpoint migrated /share/saved >/dev/null
+wait_for "the program exits" 20 gone
+on n1 netctl restart /share/saved >/dev/null
+verify restored
+
+step "state that is reported"
+start reported
+for option in --dry-run ''; do
+	migrate n2 $option || fail "$(cat "$TMP/out")"
+	printed 'session keyring are not migrated'
+	printed 'CPU time .* restarts from zero'
+done
+
+step "state that is refused"
+start refused --calls all
+! migrate n2 --dry-run || fail "--dry-run found no blocker"
+for reason in 'a Landlock sandbox' 'attributes-flock: a lock that only a mapping' 'system call interception' \
+	'its own file descriptor table' 'thread in its own namespace' 'its own root directory' 'process or thread keyring'; do
+	printed "$reason"
+done
+
+step "the application returns to the source if the target cannot restore its state"
+start forbidden
+! migrate n2 || fail "the application migrated without its SEM_UNDO adjustment"
+printed 'cannot restore the SEM_UNDO adjustment .*: Permission denied'
+verify returned
+assert_eq "$(get n1 apps 'map(select(.app == "forbidden"))[0].node')" n1

@@ -6,6 +6,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <limits.h>
 #include <poll.h>
 #include <stddef.h>
@@ -17,6 +18,7 @@
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <sys/un.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "ckpt/files/runfiles.h"
@@ -497,6 +499,20 @@ static void check_code(struct check *c, pid_t pid, const char *rights)
 			     "opcache.jit_buffer_size=0");
 }
 
+/* CRIU takes every mapped socket for a packet socket, and aborts on any other. */
+static void check_mapped_socket(struct check *c, pid_t pid, const struct procfs_map *map)
+{
+	char path[96], protocol[32] = "";
+
+	if (strncmp(map->path, "socket:[", 8) != 0)
+		return;
+	snprintf(path, sizeof(path), "/proc/%d/map_files/%" PRIx64 "-%" PRIx64, pid, map->start, map->end);
+	if (getxattr(path, "system.sockprotoname", protocol, sizeof(protocol) - 1) > 0 &&
+	    strcmp(protocol, "PACKET") != 0)
+		check_refuse(c, pid, -1, map->path, "a socket that is mapped into memory cannot be migrated",
+			     "configure the program not to use TCP_ZEROCOPY_RECEIVE");
+}
+
 /* Checks for memory that is shared with a device or with outside processes. */
 static void check_maps(struct check *c, pid_t pid)
 {
@@ -515,6 +531,7 @@ static void check_maps(struct check *c, pid_t pid)
 			continue;
 		check_shm(c, pid, -1, file);
 		check_secret(c, pid, -1, file);
+		check_mapped_socket(c, pid, &map);
 		if (strncmp(file, "/dev/", 5) == 0 && strncmp(file, "/dev/zero", 9) != 0 &&
 		    strncmp(file, "/dev/shm/", 9) != 0)
 			check_refuse(c, pid, -1, file, "mapped device memory cannot be migrated",

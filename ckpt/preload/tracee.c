@@ -69,5 +69,9 @@ EXPORTED long ptrace(enum __ptrace_request request, ...)
 	result = trace(request, tid, addr, data);
 	if (request == PTRACE_PEEKSIGINFO)
 		timer_signals_dumped(tid, data, result);
-	return result;
+	/*
+	 * A thread that is already detached may have killed this one with exit() or exec(). CRIU would take that
+	 * for a failed restore and kill the whole application.
+	 */
+	return request == PTRACE_DETACH && result < 0 && errno == ESRCH ? 0 : result;
 }

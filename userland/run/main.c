@@ -338,7 +338,8 @@ static int run_command(void)
 		run_end(RUN_EXIT);
 		return RUN_EXIT;
 	}
-	if (run.opts.detach && (cgroup_leave(run.opts.name) < 0 ||
+	/* A restart runs in the process of the previous supervisor, which has left the session already. */
+	if (run.opts.detach && ((!run.opts.again && cgroup_leave(run.opts.name) < 0) ||
 				logfile_open(run.opts.name, !run.opts.standby && !run.opts.again) < 0))
 		log_warn("%s: cannot leave the current session or open the log file; the application may be "
 			 "terminated with the session or lose its output",

@@ -6,6 +6,7 @@
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
+! full || streams_follow
 cluster_vip
 on n1 netctl set lease_ms 10000
 
@@ -116,3 +117,24 @@ if on n1 netctl migrate stubborn n3; then # On a very slow machine, SIGKILL come
 	wait_for "the restart" 30 starts_are stubborn 2
 	healthy_on stubborn n3
 fi
+on n1 rm /run/sick
+
+step "a restart runs in its migrated data directory"
+on n1 sh -c 'mkdir /var/tmp/data; cd /var/tmp/data; echo kept >file
+	exec ssi-run --detach --name data --data . --health "test -e file -a ! -e /run/sick" --health-interval 100ms \
+		sh -c "echo inherited: \$(cat file); exec sleep 1000"'
+healthy_on data n1
+on n1 netctl migrate data n2
+sicken data n2
+wait_for "the restart" 20 starts_are data 2
+assert_eq "$(inherited data | sort -u)" 'inherited: kept'
+
+step "a standby forgets the data directories of a killed supervisor, and keeps its inherited home node in a restart"
+on n2 sh -c 'mkdir /var/tmp/old; exec ssi-run --detach --name ha --home n1 --data /var/tmp/old sleep 1000'
+on n2 ssi-run --detach --standby --name ha --health 'test ! -e /run/sick' --health-interval 100ms sleep 1000
+on n2 pkill -KILL -f '^ssi-run --detach --name ha'
+healthy_on ha n2
+on n2 ssi-run --detach --name heir --data /var/tmp/old sleep 1000
+sicken ha n2
+healthy_on ha n2
+assert_eq "$(get n1 'apps ha' '.[0].home')" n1 "the home node"

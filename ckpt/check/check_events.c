@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Checks for unread events and IPC objects that a migration cannot preserve in full; see ckpt/events. */
+/* Checks for descriptors and IPC objects that a migration cannot preserve in full; see ckpt/events. */
+#include <dirent.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <sched.h>
@@ -40,6 +41,40 @@ static void check_mqueue(struct check *c, const struct ckpt_fd *f)
 				"make the program wait for the queue with poll() or mq_receive()");
 }
 
+/* F_NOTIFY makes its caller the owner of the directory's descriptor, and nothing else shows it. */
+static void check_directory(struct check *c, const struct ckpt_fd *f)
+{
+	_close_ int fd = c->notes ? fds_get(f) : -1;
+	off_t position = fd < 0 ? 0 : lseek(fd, 0, SEEK_CUR);
+	_close_ int again = position > 0 ? openat(fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+	struct f_owner_ex owner = {0};
+	struct dirent64 entry;
+
+	if (again >= 0 && lseek(again, position, SEEK_SET) >= 0 &&
+	    getdents64(again, &entry, sizeof(entry)) > 0)
+		check_note_fd(c, f,
+			      "the program is reading this directory; unless it is on shared storage, "
+			      "entries may be skipped or repeated",
+			      "migrate after the program has finished reading it");
+	if (fd >= 0 && fcntl(fd, F_GETOWN_EX, &owner) == 0 && owner.pid)
+		check_note_fd(c, f, "notifications requested with F_NOTIFY end",
+			      "restart the application without --calls all");
+}
+
+static void check_pidfd(struct check *c, const struct ckpt_fd *f)
+{
+	int pid = fds_info(f, "Pid: %u"); /* -1 once the process has been reaped */
+	const pid_t *own = c->pids;
+
+	while (*own && *own != pid)
+		own++;
+	if (fds_info(f, "flags: %o") & O_EXCL) /* PIDFD_THREAD */
+		check_refuse_fd(c, f, "a pidfd for a thread cannot be migrated", "make the program close it");
+	else if (pid > 0 && !*own && !strchr("ZX", procfs_stat(pid).state))
+		check_refuse_fd(c, f, "a pidfd for a process outside the application cannot be migrated",
+				"make the program close it");
+}
+
 void check_event_fd(struct check *c, const struct ckpt_fd *f)
 {
 	if (strcmp(f->link, "anon_inode:inotify") == 0 && c->notes && has_unread(f))
@@ -48,6 +83,10 @@ void check_event_fd(struct check *c, const struct ckpt_fd *f)
 	else if (strcmp(f->link, "anon_inode:[fanotify]") == 0 && has_unread(f))
 		check_refuse_fd(c, f, "this fanotify group has unread events",
 				"try again after the program has read them");
+	else if (strcmp(f->link, "anon_inode:[pidfd]") == 0)
+		check_pidfd(c, f);
+	else if (S_ISDIR(f->st.st_mode))
+		check_directory(c, f);
 	else if (is_mqueue(f->pid, f->fd, &f->st))
 		check_mqueue(c, f);
 }

@@ -15,6 +15,8 @@
 #define BLOCKED_CALLS_FILE "blocked-calls"
 /* An array of struct timer_signal: the timers that expired after CRIU had saved the pending signals. */
 #define TIMER_SIGNALS_FILE "timer-signals"
+/* The processes that a signal has stopped; see ckpt/preload/stop_reports.c. */
+#define STOPPED_FILE "stopped"
 
 #define TIMER_SIGNAL_ALARM (-1) /* stands for ITIMER_REAL */
 

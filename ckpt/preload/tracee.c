@@ -43,6 +43,7 @@ static void before_request(enum __ptrace_request request, pid_t tid, long addr)
 	if (request == PTRACE_GETREGSET && addr == NT_PRSTATUS) {
 		blocked_call_note(tid);
 		timer_signals_note(tid);
+		stop_report_note(tid);
 	} else if (request == PTRACE_DETACH) {
 		blocked_call_resume(tid);
 	}
@@ -65,6 +66,8 @@ EXPORTED long ptrace(enum __ptrace_request request, ...)
 		errno = 0;
 		return trace(request, tid, addr, &result) < 0 ? -1 : result;
 	}
+	if (request == PTRACE_DETACH && stop_report_released(tid))
+		return 0;
 	before_request(request, tid, addr);
 	result = trace(request, tid, addr, data);
 	if (request == PTRACE_PEEKSIGINFO)

@@ -4,6 +4,7 @@
 #define SSI_PRELOAD_TRACEE_H
 
 #include <signal.h>
+#include <stdbool.h>
 #include <stddef.h>
 #include <sys/syscall.h>
 #include <sys/types.h>
@@ -19,6 +20,10 @@ void tracee_save(const char *file, const void *record, size_t size);
 /* blocked_calls.c */
 void blocked_call_note(pid_t tid);
 void blocked_call_resume(pid_t tid);
+
+/* stop_reports.c. stop_report_released() returns true if the thread has already been detached. */
+void stop_report_note(pid_t tid);
+bool stop_report_released(pid_t tid);
 
 /* timer_signals.c */
 void timer_signals_dumped(pid_t tid, const siginfo_t *list, long n);

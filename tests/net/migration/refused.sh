@@ -24,6 +24,7 @@ uring;io_uring
 bpf;BPF maps
 perf;perf event
 queue;mq_notify
+thread;pidfd for a thread
 protocol=262;MPTCP
 protocol=132;SCTP
 md5=7101;MD5

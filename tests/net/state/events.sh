@@ -32,8 +32,9 @@ on n1 ssi-run --detach --name events env BALLAST_MB="${BALLAST_MB:-0}" python3 -
 
 step "one migration"
 move n2
-[ -n "${CASES-}" ] || assert_match "$(cat "$TMP/out")" 'unread inotify events are replaced'
-[ -n "${CASES-}" ] || assert_match "$(cat "$TMP/out")" 'System V objects get new times'
+for note in 'unread inotify events' 'System V objects get new times' 'reading this directory' F_NOTIFY; do
+	[ -n "${CASES-}" ] || assert_match "$(cat "$TMP/out")" "$note"
+done
 verify
 
 step "a dump after which the application continues"

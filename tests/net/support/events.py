@@ -47,10 +47,11 @@ def timespec(seconds):
     return struct.pack("qq", int(seconds), int(seconds % 1 * 1e9))
 
 
-def child(fn):
+def child(fn, stdout=1):
     pid = os.fork()
     if pid == 0:
         try:
+            os.dup2(stdout, 1)
             os.closerange(3, 1000)
             fn()
         finally:
@@ -298,6 +299,41 @@ def epoll_one_shot():
         epoll.modify(fd, select.EPOLLIN | select.EPOLLONESHOT)
     same(sorted(fd for fd, _ in epoll.poll(0)), sorted(fired), "events after rearming")
     os.close(r)
+
+
+@case
+def stopped_children():
+    """A stop is reported exactly once, whether the parent has waited for it or not."""
+    told, tell = os.pipe()
+
+    def threaded():
+        threading.Thread(target=time.sleep, args=(HOUR,)).start()
+        os.kill(os.getpid(), signal.SIGSTOP)
+
+    def parent():
+        signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGCHLD, signal.SIGUSR1])
+        reported, unreported = child(threaded), child(threaded)
+        os.waitpid(reported, os.WUNTRACED)
+        os.waitid(os.P_PID, unreported, os.WSTOPPED | os.WNOWAIT)
+        while signal.sigtimedwait([signal.SIGCHLD], 0.2):
+            pass
+        os.write(1, b"ready")
+        signal.sigwait([signal.SIGUSR1])
+        found = [os.waitpid(pid, os.WUNTRACED | os.WNOHANG)[0] == pid for pid in (reported, unreported)]
+        found += [signal.SIGCHLD in signal.sigpending(), state(reported), state(unreported)]
+        reap(reported)
+        reap(unreported)
+        os.write(1, repr(found).encode())
+
+    pid = child(parent, stdout=tell)
+    os.close(tell)
+    os.read(told, 100)
+    yield
+    os.kill(pid, signal.SIGUSR1)
+    found = os.read(told, 100).decode()
+    os.close(told)
+    reap(pid)
+    same(found, repr([False, True, False, "T", "T"]), "reports, SIGCHLD and states")
 
 
 @case

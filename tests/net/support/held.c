@@ -55,6 +55,12 @@ static int hold_perf(const char *arg)
 	return (int)syscall(SYS_perf_event_open, &a, 0, -1, -1, 0);
 }
 
+static int hold_thread(const char *arg)
+{
+	(void)arg;
+	return (int)syscall(SYS_pidfd_open, gettid(), O_EXCL); /* PIDFD_THREAD */
+}
+
 static int hold_queue(const char *arg)
 {
 	mqd_t queue = mq_open("/held", O_RDWR | O_CREAT, 0600, NULL);
@@ -346,16 +352,36 @@ static const struct {
 	const char *kind;
 	int (*hold)(const char *arg);
 } kinds[] = {
-	{"uring", hold_uring},	     {"bpf", hold_bpf},		{"perf", hold_perf},
-	{"protocol", hold_protocol}, {"md5", hold_md5},		{"tls", hold_tls},
-	{"zerocopy", hold_zerocopy}, {"errors", hold_errors},	{"group", hold_group},
-	{"group6", hold_group6},     {"unix", hold_unix},	{"open", hold_open},
-	{"written", hold_written},   {"map", hold_map},		{"removed", hold_removed},
-	{"space", hold_space},	     {"urgent", hold_urgent},	{"queue", hold_queue},
-	{"packets", hold_packets},   {"shared", hold_shared},	{"starts", hold_starts},
-	{"secret", hold_secret},     {"netlink", hold_netlink}, {"credentials", hold_credentials},
-	{"watch", hold_watch},	     {"code", hold_code},	{"reserved", hold_reserved},
-	{"poll", hold_poll},	     {"address", hold_address},
+	{"uring", hold_uring},
+	{"bpf", hold_bpf},
+	{"perf", hold_perf},
+	{"protocol", hold_protocol},
+	{"md5", hold_md5},
+	{"tls", hold_tls},
+	{"zerocopy", hold_zerocopy},
+	{"errors", hold_errors},
+	{"group", hold_group},
+	{"group6", hold_group6},
+	{"unix", hold_unix},
+	{"open", hold_open},
+	{"written", hold_written},
+	{"map", hold_map},
+	{"removed", hold_removed},
+	{"space", hold_space},
+	{"urgent", hold_urgent},
+	{"queue", hold_queue},
+	{"thread", hold_thread},
+	{"packets", hold_packets},
+	{"shared", hold_shared},
+	{"starts", hold_starts},
+	{"secret", hold_secret},
+	{"netlink", hold_netlink},
+	{"credentials", hold_credentials},
+	{"watch", hold_watch},
+	{"code", hold_code},
+	{"reserved", hold_reserved},
+	{"poll", hold_poll},
+	{"address", hold_address},
 };
 
 static int hold(const char *word)

@@ -1,0 +1,167 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Preloaded into CRIU so that a parent does not learn twice of a child's stop. CRIU restores a stopped process by
+ * sending it the stop signal again, which gives its parent another SIGCHLD and another result from wait().
+ *
+ * The stopped processes are therefore released first, while nothing else runs, and their parents consume what
+ * they had already received.
+ */
+#include <dirent.h>
+#include <limits.h>
+#include <search.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ptrace.h>
+#include <sys/wait.h>
+
+#include "ckpt/events/preload.h"
+#include "ckpt/preload/tracee.h"
+#include "ckpt/task/remote.h"
+#include "userland/lib/kernel/procfs.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/grow.h"
+
+#define STOP_TRIES   10000
+#define STOP_STEP_US 100
+
+/* The record in STOPPED_FILE. Parents precede their children. */
+struct stopped {
+	int32_t pid, parent;
+	int32_t reported; /* the parent has waited for the stop */
+};
+
+static int by_id(const void *a, const void *b)
+{
+	return ((intptr_t)a > (intptr_t)b) - ((intptr_t)a < (intptr_t)b);
+}
+
+/* ---- dump ---- */
+
+/* The last field of stat holds the stop signal until the parent has waited for it. */
+static bool was_reported(pid_t pid)
+{
+	_procfs_ struct procfs stat = procfs_open(pid, "stat");
+	const char *last = procfs_next_line(&stat) ? strrchr(stat.line, ' ') : NULL;
+
+	return last && strcmp(last, " 0") == 0;
+}
+
+/* The first stop of a seized thread shows the stop signal if its process was already stopped, or else SIGTRAP. */
+void stop_report_note(pid_t tid)
+{
+	static void *noted;
+	siginfo_t info;
+
+	if (!getenv(EVENTS_SAVE_ENV) || trace(PTRACE_GETSIGINFO, tid, 0, &info) < 0 ||
+	    info.si_code >> 8 != PTRACE_EVENT_STOP || info.si_signo == SIGTRAP || tgkill(tid, tid, 0) < 0 ||
+	    tfind((void *)(intptr_t)tid, &noted, by_id))
+		return;
+	tsearch((void *)(intptr_t)tid, &noted, by_id);
+	tracee_save(STOPPED_FILE, &(struct stopped){tid, procfs_stat(tid).parent, was_reported(tid)},
+		    sizeof(struct stopped));
+}
+
+/* ---- restore ---- */
+
+static void *released; /* tree of thread IDs */
+
+/* Reading the file waits until the thread has left its CPU, and so until it has notified the parent. */
+static bool has_stopped(pid_t tid)
+{
+	_procfs_ struct procfs call = {0};
+
+	if (procfs_stat(tid).state != 'T')
+		return false;
+	call = procfs_open(tid, "syscall");
+	return procfs_next_line(&call) && strcmp(call.line, "running") != 0;
+}
+
+/* Each thread takes part in the pending stop before it can run. */
+static void release_threads(pid_t pid)
+{
+	struct dirent *e;
+	char path[32];
+	DIR *d;
+
+	snprintf(path, sizeof(path), "/proc/%d/task", pid);
+	d = opendir(path);
+	while (d && (e = readdir(d))) {
+		pid_t tid = (pid_t)strtol(e->d_name, NULL, 10);
+
+		if (tid <= 0)
+			continue;
+		blocked_call_resume(tid);
+		if (trace(PTRACE_DETACH, tid, 0, 0) < 0)
+			continue;
+		tsearch((void *)(intptr_t)tid, &released, by_id);
+		for (int i = 0; i < STOP_TRIES && !has_stopped(tid); i++)
+			usleep(STOP_STEP_US);
+	}
+	if (d)
+		closedir(d);
+}
+
+static bool has_sigchld(pid_t pid)
+{
+	_procfs_ struct procfs status = procfs_open(pid, "status");
+	unsigned long long pending = 0;
+
+	while (procfs_next_line(&status) && sscanf(status.line, "ShdPnd: %llx", &pending) != 1)
+		;
+	return pending >> (SIGCHLD - 1) & 1;
+}
+
+/* If the parent is ssi-init and has not been restored, the calls fail harmlessly. */
+static void release(const struct stopped *s)
+{
+	const struct {
+		uint64_t signals;
+		struct timespec timeout;
+	} args = {.signals = 1ULL << (SIGCHLD - 1)};
+	struct remote parent = {.tid = s->parent};
+	bool pending = has_sigchld(s->parent);
+	unsigned long at;
+
+	release_threads(s->pid);
+	if (s->reported)
+		remote_call(&parent, SYS_waitid, P_PID, (unsigned long)s->pid, 0,
+			    WSTOPPED | WNOHANG | __WALL);
+	if (!pending && (at = remote_data(&parent, &args, sizeof(args))))
+		remote_call(&parent, SYS_rt_sigtimedwait, at, 0, at + sizeof(args.signals),
+			    sizeof(args.signals));
+	remote_end(&parent);
+}
+
+static void release_all(const char *dir)
+{
+	_free_ struct stopped *list = NULL;
+	size_t n = 0, size = 0;
+	char path[PATH_MAX];
+	struct stopped s;
+	FILE *f;
+
+	snprintf(path, sizeof(path), "%s/" STOPPED_FILE, dir);
+	f = fopen(path, "re");
+	while (f && fread(&s, sizeof(s), 1, f) == 1) {
+		list = grow(list, &size, n * sizeof(s), sizeof(s));
+		list[n++] = s;
+	}
+	if (f)
+		fclose(f);
+	while (n)
+		release(&list[--n]);
+}
+
+bool stop_report_released(pid_t tid)
+{
+	const char *dir = getenv(EVENTS_LOAD_ENV);
+	static bool done;
+
+	if (dir && !done) {
+		done = true;
+		release_all(dir);
+	}
+	return tfind((void *)(intptr_t)tid, &released, by_id);
+}

@@ -50,3 +50,6 @@ $(call bpf_obj,bpf/migrate/deadlines.bpf.c)
 
 # Iterators over the attributes of threads and mappings.
 $(call bpf_obj,bpf/migrate/task_state.bpf.c)
+
+# Iterator that exports the TCP connections of a process.
+$(call bpf_obj,bpf/migrate/tcp_connections.bpf.c)

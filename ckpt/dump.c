@@ -11,6 +11,7 @@
 #include "ckpt/criu/criu.h"
 #include "ckpt/datadir/data.h"
 #include "ckpt/events/events.h"
+#include "ckpt/fastpath/fastpath.h"
 #include "ckpt/job.h"
 #include "ckpt/files/paths.h"
 #include "ckpt/processes.h"
@@ -65,6 +66,13 @@ static int recheck_frozen(struct ckpt_job *j)
 		       ?: (j->streams ? called_accept(pids, j->error) : 0);
 }
 
+static int hide_connections(struct ckpt_job *j)
+{
+	_free_ pid_t *pids = j->fastpath ? list_dumped_pids(j) : NULL;
+
+	return pids ? fastpath_export(pids, j->dir, j->error) : 0;
+}
+
 static int pack_directories(struct ckpt_job *j)
 {
 	int err = j->rounds ? ckpt_data_round(j->dir, j->dir, migrated_dirs(j), false, true, j->error)
@@ -93,6 +101,8 @@ int ckpt_dump(struct ckpt_job *j)
 	ckpt_events_before_dump(j, running);
 	/* CRIU initialises while the application is still running. */
 	err = criu_start(&criu, j, CRIU_DUMP) ?: criu_until(&criu, CRIU_SET_UP);
+	if (j->fastpath)
+		fastpath_load();
 	ckpt_prefault();
 	err = err ?: j->reached(j, CKPT_READY);
 	if (!err) {
@@ -102,6 +112,7 @@ int ckpt_dump(struct ckpt_job *j)
 	/* CRIU freezes all processes. The downtime begins here. */
 	err = err ?: criu_until(&criu, CRIU_ALL_STOPPED);
 	err = err ?: recheck_frozen(j) ?: lo_block_set(j->lo_block, LO_BLOCK_BOTH);
+	err = err ?: hide_connections(j);
 	/* CRIU dumps the processes, and then we add the data directories. */
 	err = err ?: criu_until(&criu, CRIU_WRITTEN) ?: ckpt_events_save(j);
 	err = err ?: pack_directories(j) ?: (ipc_left_out ? check_ipc_still_empty(j) : 0);

@@ -52,6 +52,7 @@ struct ckpt_job {
 	enum ckpt_tcp tcp;
 	bool own_ipc;		   /* the application has a private IPC namespace and /dev/shm */
 	bool fresh_ipc;		   /* dump: the restore will use a fresh IPC namespace */
+	bool fastpath;		   /* dump: hide connections from CRIU; see fastpath.h */
 	bool lazy;		   /* restore: load memory on demand; see lazy.h */
 	int lo_block;		   /* dump: fd that controls the loopback block (lib/loaders/lo_block.h) */
 	json_t *external;	   /* dump: array of CRIU's keys for external files, or NULL */

@@ -8,6 +8,7 @@
 #include <time.h>
 
 #include "ckpt/external/home_names.h"
+#include "ckpt/fastpath/fastpath.h"
 #include "ckpt/job.h"
 #include "ckpt/external/listeners.h"
 #include "ckpt/external/loopback.h"
@@ -29,6 +30,10 @@
 
 static json_t *late_peers;    /* refusals for connections made since the check; NULL until inspected */
 static json_t *relayed_conns; /* connections whose packets can be relayed */
+
+/* The state of the fast path in the current dump. */
+static enum { FAST_UNUSED, FAST_CHOSEN, FAST_SILENCED } fast;
+static int fast_sockets;
 
 static void forget_peers(void)
 {
@@ -67,7 +72,19 @@ int ckpt_dump_prepare(const struct ckpt_outside *o, const pid_t *pids, char *con
 	ckpt_tasks_prepare();
 	ckpt_connections_forget();
 	forget_peers();
+	fast = o->fastpath && o->tcp == CKPT_TCP_IMAGES && fastpath_pays(pids) ? FAST_CHOSEN : FAST_UNUSED;
+	fast_sockets = 0;
 	return 0;
+}
+
+bool ckpt_dump_uses_fastpath(void)
+{
+	return fast != FAST_UNUSED;
+}
+
+int ckpt_dump_fast_sockets(void)
+{
+	return fast_sockets;
 }
 
 void ckpt_dump_inspect(const struct ckpt_outside *o, const pid_t *pids)
@@ -75,7 +92,8 @@ void ckpt_dump_inspect(const struct ckpt_outside *o, const pid_t *pids)
 	struct ckpt_open *all;
 
 	inspect_peers(o, pids);
-	if (o->tcp == CKPT_TCP_MODULE)
+	/* Which sockets remain for CRIU is not known yet in these cases. */
+	if (o->tcp == CKPT_TCP_MODULE || fast != FAST_UNUSED)
 		return;
 	all = ckpt_open_read(pids, NULL);
 	ckpt_options_streams(all);
@@ -123,6 +141,19 @@ static int save_extra_state(const struct ckpt_outside *o, const struct ckpt_open
 	return -ENOSPC;
 }
 
+/* Removes the fast path's sockets from `all`, and keeps them from sending a FIN or RST. */
+static int take_fast_sockets(const struct ckpt_outside *o, const pid_t *pids, struct ckpt_open *all,
+			     char error[CKPT_ERROR_MAX])
+{
+	int n = fast == FAST_UNUSED ? 0 : fastpath_verify(all, o->dir, true, error);
+
+	if (n <= 0)
+		return n;
+	fast_sockets = n;
+	fast = FAST_SILENCED;
+	return fastpath_silence(pids, o->dir, error);
+}
+
 int ckpt_dump_finish(const struct ckpt_outside *o, const pid_t *pids, const uint64_t pipes[3], int users[3],
 		     char error[CKPT_ERROR_MAX])
 {
@@ -133,14 +164,14 @@ int ckpt_dump_finish(const struct ckpt_outside *o, const pid_t *pids, const uint
 		return n;
 	all = ckpt_open_read(pids, exported_conns_dir(o));
 	if (o->tcp != CKPT_TCP_MODULE)
-		n = ckpt_connections(all, error);
+		n = take_fast_sockets(o, pids, all, error) ?: ckpt_connections(all, error);
 	err = n < 0 ? n : ckpt_verify(CKPT_AFTER_DUMP, pids, all, o->dir, o->tcp, error);
 	err = err ?: ckpt_tasks_save(pids, o->dir, error) ?: save_extra_state(o, all, pipes, error);
 	ckpt_pipe_users(all, pipes, users);
 	ckpt_open_free(all);
 	if (err < 0)
 		ckpt_dump_undo(o, pids);
-	return err ?: n;
+	return err ?: n + fast_sockets;
 }
 
 /* Lifts the loopback block and recreates the application's unaccepted connections to itself. */
@@ -163,6 +194,9 @@ void ckpt_dump_undo(const struct ckpt_outside *o, const pid_t *pids)
 {
 	char error[CKPT_ERROR_MAX];
 
+	if (fast == FAST_SILENCED)
+		fastpath_unsilence(pids, o->dir);
+	fast = FAST_UNUSED;
 	ckpt_queues_drop(true);
 	unblock_loopback(o, pids);
 	if (o->tcp != CKPT_TCP_MODULE || ckpt_conns_run(pids, 0, error) >= 0)
@@ -194,11 +228,12 @@ static void advance_clocks(const struct ckpt_outside *o, const struct ckpt_open 
 	caught_up_ms = ahead;
 }
 
-int ckpt_restore_check(const struct ckpt_outside *o, const pid_t *pids, const struct ckpt_open *all,
+int ckpt_restore_check(const struct ckpt_outside *o, const pid_t *pids, struct ckpt_open *all,
 		       char error[CKPT_ERROR_MAX])
 {
-	int err = ckpt_verify(CKPT_AFTER_RESTORE, pids, all, o->dir, o->tcp, error);
+	int err = fastpath_verify(all, o->dir, o->tcp == CKPT_TCP_IMAGES, error);
 
+	err = err < 0 ? err : ckpt_verify(CKPT_AFTER_RESTORE, pids, all, o->dir, o->tcp, error);
 	err = err ?: ckpt_names_verify(pids, o->dir, error) ?: ckpt_tasks_offer_readers(o->dir, error);
 	if (err < 0 || o->tcp != CKPT_TCP_MODULE)
 		return err;
@@ -219,7 +254,9 @@ static void advance_clocks_again(const struct ckpt_outside *o)
 {
 	_free_ pid_t *pids = o->pids();
 	struct ckpt_open *all = ckpt_open_read(pids, NULL);
+	char error[CKPT_ERROR_MAX];
 
+	fastpath_verify(all, o->dir, true, error); /* those clocks have been running since they were set */
 	advance_clocks(o, all);
 	ckpt_open_free(all);
 }

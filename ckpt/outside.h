@@ -32,6 +32,7 @@ struct ckpt_outside {
 	const char *home;    /* dump: the application's home node, or "" if unknown */
 	enum ckpt_tcp tcp;
 	bool accepts;	      /* dump: also migrate connections waiting for accept() */
+	bool fastpath;	      /* dump: the images may use the fast path (fastpath.h) */
 	int64_t frozen_at_ms; /* restore: see struct ckpt_job */
 	pid_t *(*pids)(void); /* returns the current processes; the caller frees the list */
 	/* Reports a non-fatal loss. err is -errno, or 0 if `what` is the complete message. */
@@ -43,6 +44,8 @@ struct ckpt_outside {
  * directories. Returns 0 or -errno.
  */
 int ckpt_dump_prepare(const struct ckpt_outside *o, const pid_t *pids, char *const *data);
+/* After ckpt_dump_prepare(), returns the value for `fastpath` in struct ckpt_job. */
+bool ckpt_dump_uses_fastpath(void);
 /* Does the slow inspections of the frozen processes while CRIU is writing the images. */
 void ckpt_dump_inspect(const struct ckpt_outside *o, const pid_t *pids);
 /*
@@ -57,6 +60,8 @@ int ckpt_dump_recheck(const struct ckpt_outside *o, const pid_t *pids, char erro
  */
 int ckpt_dump_finish(const struct ckpt_outside *o, const pid_t *pids, const uint64_t pipes[3], int users[3],
 		     char error[CKPT_ERROR_MAX]);
+/* Returns how many of the connections that ckpt_dump_finish() counted take the fast path. */
+int ckpt_dump_fast_sockets(void);
 /*
  * After an aborted dump, resumes the connections that were exported or accepted on the application's
  * behalf.
@@ -65,9 +70,9 @@ void ckpt_dump_undo(const struct ckpt_outside *o, const pid_t *pids);
 
 /*
  * Verifies the restored processes against the images, and then imports their connections, which stay
- * inactive. `all` comes from ckpt_open_read().
+ * inactive. `all` comes from ckpt_open_read(); the sockets of the fast path are removed from it.
  */
-int ckpt_restore_check(const struct ckpt_outside *o, const pid_t *pids, const struct ckpt_open *all,
+int ckpt_restore_check(const struct ckpt_outside *o, const pid_t *pids, struct ckpt_open *all,
 		       char error[CKPT_ERROR_MAX]);
 /* Does the restore steps that cannot fail. They overlap with the cluster's agreement on the switchover. */
 void ckpt_restore_finish(const struct ckpt_outside *o, const pid_t *pids, const struct ckpt_open *all);

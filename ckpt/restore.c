@@ -18,6 +18,7 @@
 #include "ckpt/datadir/data.h"
 #include "ckpt/events/events.h"
 #include "ckpt/external/home_names.h"
+#include "ckpt/fastpath/fastpath.h"
 #include "ckpt/images/images.h"
 #include "ckpt/job.h"
 #include "ckpt/memory/lazy.h"
@@ -231,9 +232,11 @@ int ckpt_restore(struct ckpt_job *j)
 	err = err ?: patch_images(j) ?: home_names_place(j->dir, j->streams, j->error);
 	err = err ?: ckpt_runfiles_make(j->dir, j->error);
 	err = err ?: place_directories(j, &syncs) ?: fix_names(j) ?: ckpt_locks_available(j->dir, j->error);
+	err = err ?: fastpath_restore_begin(j->dir, j->tcp == CKPT_TCP_IMAGES, j->error);
 	if (!err)
 		criu_raise_priority(&criu);
-	err = err ?: criu_until(&criu, CRIU_RESTORED) ?: ckpt_events_load(j);
+	err = err ?: criu_until(&criu, CRIU_RESTORED) ?: fastpath_restore_check(j->error);
+	err = err ?: ckpt_events_load(j);
 	/*
 	 * The processes are restored and stopped. Once their data is on disk, they wait until this node
 	 * owns them.
@@ -252,6 +255,8 @@ int ckpt_restore(struct ckpt_job *j)
 	err = err ?: j->reached(j, CKPT_COULD_RUN);
 	if (!err && j->tcp == CKPT_TCP_IMAGES)
 		windows_announce(j->dir);
+	if (!err)
+		fastpath_activate();
 	err = err ?: criu_until(&criu, CRIU_RUNS) ?: j->reached(j, CKPT_RUNS);
 	return criu_end(&criu, err);
 }

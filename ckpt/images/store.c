@@ -242,6 +242,14 @@ static int rename_to_version(const char *dir, const char *to, unsigned int *numb
 	return parent < 0 || fsync(parent) < 0 ? -errno : 0;
 }
 
+/* Returns the oldest format that can describe the checkpoint, so that older releases can restore it. */
+static int oldest_format(json_t *manifest)
+{
+	if (json_object_get(json_object_get(manifest, "images"), CKPT_FASTPATH))
+		return CKPT_FORMAT;
+	return json_object_get(manifest, "rounds") ? 2 : 1;
+}
+
 int ckpt_seal(const char *dir, const char *to, json_t *about, struct ckpt_sealed *out,
 	      char error[CKPT_ERROR_MAX])
 {
@@ -256,8 +264,7 @@ int ckpt_seal(const char *dir, const char *to, json_t *about, struct ckpt_sealed
 		return -EIO;
 	}
 	json_object_set_new(manifest, "images", images);
-	json_object_set_new(manifest, "netssi",
-			    json_integer(json_object_get(manifest, "rounds") ? CKPT_FORMAT : 1));
+	json_object_set_new(manifest, "netssi", json_integer(oldest_format(manifest)));
 	err = write_manifest(dir, manifest, &out->crc) ?: rename_to_version(dir, to, &out->number);
 	json_decref(manifest);
 	return err ? fail(error, err, "%s: %s; free some disk space", to, strerror(-err)) : 0;

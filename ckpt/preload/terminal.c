@@ -29,6 +29,7 @@
 
 #include "ckpt/criu/terminals.h"
 #include "ckpt/events/preload.h"
+#include "ckpt/preload/hide.h"
 #include "ckpt/preload/mqueue.h"
 
 #define EXPORTED __attribute__((visibility("default")))
@@ -223,9 +224,12 @@ static int open_master(int dir, const char *path, const char *dot, int flags)
 EXPORTED int openat64(int dir, const char *path, int flags, ...)
 {
 	const char *dot = number_in(path);
+	int fdinfo = hide_open_fdinfo(dir, path);
 	mode_t mode = 0;
 	va_list more;
 
+	if (fdinfo >= 0)
+		return fdinfo;
 	if (strncmp(path, MQUEUE_PREFIX, strlen(MQUEUE_PREFIX)) == 0)
 		return mqueue_open(path, flags);
 	if (dot)

@@ -18,6 +18,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "ckpt/fastpath/probe.h"
+#include "userland/lib/proto/fastpath_probe.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/util/clock.h"
@@ -402,6 +404,16 @@ static int run_supervisor(void)
 	return run_loop();
 }
 
+static int test_fast_path(const char *criu)
+{
+	char error[CKPT_ERROR_MAX];
+
+	if (fastpath_probe(criu, app_libexec("ssi-adopt.so"), error) == 0)
+		return 0;
+	puts(error);
+	return 1;
+}
+
 int main(int argc, char **argv)
 {
 	int null, code;
@@ -414,6 +426,8 @@ int main(int argc, char **argv)
 		null = open("/dev/null", O_RDWR);
 	while (null >= 0 && null < 3);
 	close(null);
+	if (argc == 3 && strcmp(argv[1], FASTPATH_PROBE_OPTION) == 0)
+		return test_fast_path(argv[2]);
 	switch (opts_parse(&run.opts, argc, argv)) {
 	case OPTS_DONE:
 		return print_finish(0, RUN_EXIT);

@@ -185,6 +185,25 @@ int ckpt_nofollow(bool on)
 	return step(on ? "no links" : "links again");
 }
 
+int fastpath_load(void)
+{
+	return 0;
+}
+int fastpath_export(const pid_t *, const char *, char[CKPT_ERROR_MAX])
+{
+	return 0;
+}
+int fastpath_restore_begin(const char *, bool, char[CKPT_ERROR_MAX])
+{
+	return 0;
+}
+int fastpath_restore_check(char[CKPT_ERROR_MAX])
+{
+	return 0;
+}
+void fastpath_activate(void)
+{
+}
 void windows_announce(const char *)
 {
 	done.push_back("windows");

@@ -62,6 +62,11 @@ STEP(dump, nullptr, "not dumped");
 STEP(stay, nullptr, "no flows");
 STEP(send, nullptr, "not sent");
 
+bool move_fastpath_agree(struct steps *, json_t *, uint32_t)
+{
+	return false;
+}
+
 void move_source_unref(struct move_source *s)
 {
 	s->pending--;

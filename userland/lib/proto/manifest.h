@@ -7,7 +7,7 @@
 #define SSI_MANIFEST_H
 
 #define CKPT_MANIFEST "manifest.json"
-#define CKPT_FORMAT   2	  /* field "netssi" of the manifest; 1 had no pre-copy */
+#define CKPT_FORMAT   3	  /* manifest field "netssi"; 2 added pre-copy, 3 the fast path */
 #define CKPT_KEEP_S   600 /* maximum age of saved connections; also limits how far their clocks are advanced */
 
 #endif

@@ -44,6 +44,8 @@
  *   awaits     it can be the target of an "able" dump, and reports when it is ready for the images
  *   conns      "conns" in ready, dump and recv: ssi_core migrates TCP connections instead of CRIU
  *   early      `dump` accepts the image stream
+ *   fastpath   it can restore the images of the fast path (ckpt/fastpath/fastpath.h). `check` sets
+ *              this field if that path pays, and ready and dump take it to allow the path.
  *   groups     it can restore multicast group memberships
  *   permits    "permit" in resume
  *   program    "program" in recv and load, "external" in ready and dump, and "both"

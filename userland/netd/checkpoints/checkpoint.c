@@ -13,6 +13,7 @@
 #include "userland/netd/apps/ask.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/member/member.h"
+#include "userland/netd/moves/move_fastpath.h"
 
 #define VERSIONS_MAX 1000
 
@@ -86,14 +87,24 @@ static json_t *check_preconditions(struct netd *n, const char *app)
 	return NULL;
 }
 
+static bool agree_on_fastpath(void *arg)
+{
+	struct checkpoint *c = arg;
+
+	return c->then == THEN_KEEPS && move_fastpath_agree(&c->steps, c->checked, MOVE_FASTPATH_ANY_NODE);
+}
+
+static const struct step checkpoint_fastpath = {.begin = agree_on_fastpath};
+
 static const struct step *const steps[] = {
 	/* checkpoint_ahead.c: while the application is running. */
-	&checkpoint_place,   /* the supervisor validates the directory */
-	&checkpoint_check,   /* the supervisor checks the processes for blockers */
-	&checkpoint_program, /* list executables and libraries (checkpoint_copies.c) */
-	&checkpoint_share,   /* the supervisor reuses data from the previous version */
-	&checkpoint_round,   /* pre-dump, if the application will keep running */
-	&checkpoint_notice,  /* notify the processes so that they can prepare */
+	&checkpoint_place,    /* the supervisor validates the directory */
+	&checkpoint_check,    /* the supervisor checks the processes for blockers */
+	&checkpoint_program,  /* list executables and libraries (checkpoint_copies.c) */
+	&checkpoint_share,    /* the supervisor reuses data from the previous version */
+	&checkpoint_round,    /* pre-dump, if the application will keep running */
+	&checkpoint_fastpath, /* with many kept connections: all nodes agree to the fast path */
+	&checkpoint_notice,   /* notify the processes so that they can prepare */
 	/* checkpoint_keep.c: only if connections are kept. */
 	&checkpoint_hold, /* put the ports on hold in one log entry */
 	&checkpoint_held, /* wait until this node queues their packets */

@@ -47,6 +47,7 @@ static bool dump(void *arg)
 		    "CRIU has dumped the application to %s", c->dir);
 	json_object_set_new(request, "save", json_true());
 	json_object_set_new(request, "close", json_boolean(!keeps));
+	json_object_set(request, "fastpath", keeps ? json_object_get(c->checked, "fastpath") : NULL);
 	json_object_set_new(request, "queues", json_boolean(keeps && datapath_embryos(c->netd->datapath)));
 	c->t_freeze = uv_hrtime();
 	c->since_ms = datapath_unix_ms();

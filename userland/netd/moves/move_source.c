@@ -118,6 +118,7 @@ json_t *move_source_images(struct move_source *s, const char *op)
 	json_t *request = move_image_request(op, s->app);
 
 	json_object_set_new(request, "conns", json_boolean(s->conns.apart));
+	json_object_set(request, "fastpath", json_object_get(s->checked, "fastpath"));
 	json_object_set_new(request, "queues", json_boolean(s->queues));
 	json_object_set_new(request, "able", json_boolean(s->awaits));
 	json_object_set_new(request, "alone", json_boolean(s->alone));

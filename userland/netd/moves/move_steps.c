@@ -3,8 +3,18 @@
  * The steps of a migration on the source, in order. After the last step, the migration record determines
  * the outcome; see move_outcome.c.
  */
+#include "move_fastpath.h"
 #include "move_source.h"
 #include "userland/lib/util/cleanup.h"
+
+static bool agree_on_fastpath(void *arg)
+{
+	struct move_source *s = arg;
+
+	return move_fastpath_agree(&s->steps, s->checked, s->dst);
+}
+
+static const struct step source_fastpath = {.begin = agree_on_fastpath};
 
 static const struct step *const steps[] = {
 	/* move_begin.c: read-only checks while the application runs. All blockers are reported together. */
@@ -16,6 +26,7 @@ static const struct step *const steps[] = {
 	&source_files_way, /* open a stream for program files that the target lacks */
 	&source_files,	   /* send those files */
 	&source_prepare,   /* the target provides a supervisor that waits for images */
+	&source_fastpath,  /* with many connections: both nodes agree to the fast path */
 	&source_rounds,	   /* pre-copy most of the memory (move_rounds.c) */
 	&source_notice,	   /* notify the processes so that they can prepare */
 	&source_ready,	   /* start CRIU on the source */

@@ -12,6 +12,7 @@
 #include "move_images.h"
 #include "move_list.h"
 #include "userland/netd/moves/program/program_sweep.h"
+#include "userland/netd/moves/move_fastpath.h"
 #include "userland/netd/moves/program/warmup.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
@@ -393,7 +394,7 @@ int moves_start(struct netd *n)
 	if (!err)
 		err = move_stdio_start(n);
 	if (!err)
-		err = move_cancel_start(n);
+		err = move_cancel_start(n) ?: move_fastpath_start(n);
 	if (!err)
 		err = move_list_start(n);
 	if (!err)

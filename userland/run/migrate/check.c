@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "ckpt/datadir/data.h"
+#include "ckpt/fastpath/fastpath.h"
 #include "ckpt/job.h"
 #include "ckpt/memory/memory.h"
 #include "ckpt/proc/fds.h"
@@ -147,6 +148,7 @@ static json_t *inspect(json_t *args)
 						(json_int_t)ckpt_memory(pids), "tracks", migrate_tracks(),
 						"conns", conns, "conns_why", why, "notices",
 						(int)notice_count(), "parted", parted));
+	json_object_set_new(reply, "fastpath", json_boolean(fastpath_pays(pids)));
 	return reply;
 }
 

@@ -154,6 +154,7 @@ static struct ckpt_job job_of(json_t *order, int to)
 		.tcp = (enum ckpt_tcp)json_integer_value(json_object_get(order, "tcp")),
 		.own_ipc = !run.opts.ipc_host,
 		.fresh_ipc = json_is_true(json_object_get(order, "fresh_ipc")),
+		.fastpath = json_is_true(json_object_get(order, "fastpath")),
 		.lazy = json_is_true(json_object_get(order, "lazy")),
 		.external = json_object_get(order, "external"),
 	};

@@ -136,6 +136,7 @@ static json_t *make_dump_order(json_t *args)
 			      migration.terms.streams);
 	char parent[16];
 
+	json_object_set_new(o, "fastpath", json_boolean(ckpt_dump_uses_fastpath()));
 	json_object_set(o, "external", json_object_get(args, "external"));
 	/* Iterations shared with the previous checkpoint have memory images even without dirty tracking. */
 	if (migrate_tracks() && ckpt_round_memory(migration.dir, migration.rounds)) {

@@ -199,9 +199,10 @@ void migrate_held(json_t *message)
 	if (n >= 0) {
 		migrate_set_phase(SOURCE_WRITTEN);
 		worker_tell(&migration.mover, "others");
-		migrate_answer_ok(json_pack("{sI sI si}", "frozen_at_ms", (json_int_t)migration.frozen_at_ms,
-					    "bytes", (json_int_t)ckpt_dir_bytes(migration.dir), "sockets",
-					    n));
+		migrate_answer_ok(json_pack("{sI si sI si}", "frozen_at_ms",
+					    (json_int_t)migration.frozen_at_ms, "fast_sockets",
+					    ckpt_dump_fast_sockets(), "bytes",
+					    (json_int_t)ckpt_dir_bytes(migration.dir), "sockets", n));
 		return;
 	}
 	migrate_stop_all(pids, SIGCONT);

@@ -152,6 +152,7 @@ struct ckpt_outside migrate_outside(void)
 				     .home = run.home,
 				     .tcp = migrate_tcp(),
 				     .accepts = !migration.terms.closed,
+				     .fastpath = migration.terms.fastpath,
 				     .frozen_at_ms = migration.frozen_at_ms,
 				     .pids = migrate_pids,
 				     .lost = log_lost_resource};
@@ -211,6 +212,7 @@ struct migrate_terms migrate_terms_of(json_t *args)
 {
 	struct migrate_terms terms = {
 		.conns_apart = json_is_true(json_object_get(args, "conns")),
+		.fastpath = json_is_true(json_object_get(args, "fastpath")),
 		.without_init = json_is_true(json_object_get(args, "alone")),
 		.checkpoint = json_is_true(json_object_get(args, "save")),
 		.closed = json_is_true(json_object_get(args, "close")),

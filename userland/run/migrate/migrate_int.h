@@ -52,6 +52,7 @@ struct migrate_terms {
 	bool conns_apart;  /* ssi_core migrates TCP connections instead of CRIU */
 	bool without_init; /* the images omit ssi-init; each node starts its own */
 	/* Source only. */
+	bool fastpath;		   /* every possible target can restore the images of the fast path */
 	bool checkpoint;	   /* checkpoint: the freeze ends if the requester disconnects */
 	bool closed;		   /* checkpoint without TCP connections */
 	bool queues;		   /* connections in the accept queue can be migrated */

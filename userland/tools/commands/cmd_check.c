@@ -16,6 +16,7 @@
 #include <sys/vfs.h>
 #include <sys/wait.h>
 #include <unistd.h>
+#include <limits.h>
 #include <linux/inet_diag.h>
 #include <linux/magic.h>
 #include <linux/sock_diag.h>
@@ -31,6 +32,7 @@
 #include "userland/lib/kernel/soft_dirty.h"
 #include "userland/tools/conf_value.h"
 #include "userland/tools/core_module.h"
+#include "userland/lib/proto/fastpath_probe.h"
 #include "userland/tools/criu_program.h"
 #include "userland/tools/log_disk.h"
 #include "userland/tools/netctl.h"
@@ -128,6 +130,19 @@ static int quiet_run(char *const argv[])
 	return WIFEXITED(status) && WEXITSTATUS(status) != 127 ? WEXITSTATUS(status) : -1;
 }
 
+static void check_fast_path(json_t *list, char *criu)
+{
+	char *const test[] = {"ssi-run", FASTPATH_PROBE_OPTION, criu, NULL};
+	char remedy[PATH_MAX + 64];
+
+	snprintf(remedy, sizeof(remedy), "run `ssi-run " FASTPATH_PROBE_OPTION " %s` for the reason", criu);
+	if (quiet_run(test) == 0)
+		add(list, "fastpath", "ok", "works with this CRIU", "");
+	else
+		add(list, "fastpath", "warn", "does not work, so migrations with many connections are slow",
+		    remedy);
+}
+
 static void check_criu(json_t *list)
 {
 	struct criu_program criu;
@@ -146,11 +161,13 @@ static void check_criu(json_t *list)
 		    "install CRIU 4.2.1 or newer on all nodes and set criu = PATH in netd.conf");
 	else if (geteuid() != 0)
 		add(list, "criu", "ok", "installed (run as root to test it)", "");
-	else if (quiet_run(check) == 0)
-		add(list, "criu", "ok", "works on this kernel", "");
-	else
+	else if (quiet_run(check) != 0)
 		add(list, "criu", "fail", "does not work on this kernel",
 		    "run `criu check` for details, or try a newer CRIU");
+	else {
+		add(list, "criu", "ok", "works on this kernel", "");
+		check_fast_path(list, criu.path);
+	}
 }
 
 static void check_memory(json_t *list)

@@ -1,0 +1,210 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Recreates connections with TCP_REPAIR. Each system call here is made thousands of times during the
+ * downtime, so values that a new socket has anyway are not set. This file is part of the library that is
+ * preloaded into CRIU.
+ */
+#include "ckpt/fastpath/build.h"
+
+#include <string.h>
+#include <unistd.h>
+
+#include "ckpt/fastpath/repair.h"
+#include "userland/lib/util/clock.h"
+
+#define CLOCK_MARGIN_MS 600   /* allowance for clock skew between nodes */
+#define USER_MSS_MAX	32767 /* limit of TCP_MAXSEG */
+#define SMALL_QUEUES	1024  /* this much data fits into any socket buffer */
+#define FILLING_BUFFER	(8 * FASTPATH_QUEUE_MAX)
+
+/* The frozen source keeps retransmitting, and the peer drops segments with older timestamps (PAWS). */
+void builder_init(struct builder *b, const struct fastpath_image *im, bool connects)
+{
+	int64_t now = realtime_ms(), then = im->header.exported_ms;
+
+	*b = (struct builder){.image = im, .connects = connects, .elapsed_ms = CLOCK_MARGIN_MS};
+	if (then > 0 && now > then && now - then < INT32_MAX / 2)
+		b->elapsed_ms += (uint32_t)(now - then);
+}
+
+/* ---- options ---- */
+
+static bool has_value(int fd, const struct fastpath_option *o)
+{
+	uint8_t value[FASTPATH_OPTION_SIZE] = {0};
+	socklen_t len = sizeof(value);
+
+	return getsockopt(fd, o->level, o->name, value, &len) == 0 && memcmp(value, o->value, o->len) == 0;
+}
+
+/*
+ * The first socket of a profile shows which options have to be set. As in sockets/options.c, a value that
+ * this kernel does not support, such as a congestion control algorithm, is ignored.
+ */
+static void set_options(int fd, const struct fastpath_profile *p, struct builder_profile *here)
+{
+	socklen_t len = sizeof(here->rcvbuf);
+
+	for (int i = 0; i < FASTPATH_OPTIONS; i++) {
+		const struct fastpath_option *o = &p->option[i];
+
+		if (!here->known && o->len && !has_value(fd, o))
+			here->options |= 1U << i;
+		if (here->options & 1U << i)
+			setsockopt(fd, o->level, o->name, o->value, o->len);
+	}
+	if (!here->known)
+		getsockopt(fd, SOL_SOCKET, SO_RCVBUF, &here->rcvbuf, &len);
+	here->known = true;
+}
+
+/* The kernel doubles the values. */
+static int force_buffers(int fd, uint32_t sndbuf, uint32_t rcvbuf)
+{
+	return set_int_option(fd, SOL_SOCKET, SO_SNDBUFFORCE, sndbuf / 2)
+		       ?: set_int_option(fd, SOL_SOCKET, SO_RCVBUFFORCE, rcvbuf / 2);
+}
+
+static int restore_buffers(int fd, const struct tcp_export_state *s)
+{
+	return force_buffers(fd, s->sndbuf, s->rcvbuf)
+		       ?: set_int_option(fd, SOL_SOCKET, SO_BUF_LOCK, s->buffer_locks);
+}
+
+/* ---- the connection ---- */
+
+union address {
+	struct sockaddr any;
+	struct sockaddr_in four;
+	struct sockaddr_in6 six;
+};
+
+static union address make_address(const struct tcp_export_state *s, const __be32 ip[4], __be16 port)
+{
+	union address a = {.six = {.sin6_family = AF_INET6, .sin6_port = port}};
+
+	if (s->flags & TCP_EXPORT_IPV6)
+		memcpy(&a.six.sin6_addr, ip, sizeof(a.six.sin6_addr));
+	else
+		a.four = (struct sockaddr_in){.sin_family = AF_INET, .sin_port = port, .sin_addr = {ip[3]}};
+	return a;
+}
+
+/* Like CRIU, this accepts an IPv6 address that is still tentative on this node. */
+static int bind_local(int fd, const struct tcp_export_state *s)
+{
+	union address local = make_address(s, s->local, s->local_port);
+	int err = bind(fd, &local.any, sizeof(local)) < 0 ? -errno : 0;
+
+	if (err != -EADDRNOTAVAIL || !(s->flags & TCP_EXPORT_IPV6))
+		return err;
+	set_int_option(fd, SOL_IP, IP_FREEBIND, 1);
+	err = bind(fd, &local.any, sizeof(local)) < 0 ? -errno : 0;
+	return err ?: set_int_option(fd, SOL_IP, IP_FREEBIND, 0);
+}
+
+static int set_sequence(int fd, unsigned int queue, uint32_t seq)
+{
+	return set_int_option(fd, SOL_TCP, TCP_REPAIR_QUEUE, queue)
+		       ?: set_int_option(fd, SOL_TCP, TCP_QUEUE_SEQ, seq);
+}
+
+/*
+ * Leaves the receive queue selected. connect() computes the segment size before TCP_REPAIR_OPTIONS can set
+ * the peer's MSS, so TCP_MAXSEG supplies it.
+ */
+static int connect_silently(int fd, const struct tcp_export_state *s)
+{
+	union address remote = make_address(s, s->remote, s->remote_port);
+	int err = repair_begin(fd) ?: bind_local(fd, s);
+
+	err = err ?: set_sequence(fd, TCP_SEND_QUEUE, s->snd_una);
+	err = err ?: set_sequence(fd, TCP_RECV_QUEUE, s->copied_seq);
+	if (err)
+		return err;
+	set_int_option(fd, SOL_TCP, TCP_MAXSEG, s->mss < USER_MSS_MAX ? s->mss : USER_MSS_MAX);
+	return connect(fd, &remote.any, sizeof(remote)) < 0 ? -errno : 0;
+}
+
+/* The window scale is set even if it is 0, because connect() has chosen one of its own. */
+static int set_negotiated(int fd, const struct tcp_export_state *s, uint32_t elapsed_ms)
+{
+	struct tcp_repair_opt opt[4] = {{TCPOPT_MAXSEG, s->mss},
+					{TCPOPT_WINDOW, s->snd_wscale | (uint32_t)s->rcv_wscale << 16}};
+	socklen_t n = 2;
+
+	if (s->flags & TCP_EXPORT_SACK)
+		opt[n++].opt_code = TCPOPT_SACK_PERMITTED;
+	if (s->flags & TCP_EXPORT_TIMESTAMPS)
+		opt[n++].opt_code = TCPOPT_TIMESTAMP;
+	if (setsockopt(fd, SOL_TCP, TCP_REPAIR_OPTIONS, opt, n * sizeof(*opt)) < 0)
+		return -errno;
+	/* The lowest bit would select a microsecond clock. */
+	return set_int_option(fd, SOL_TCP, TCP_TIMESTAMP, (s->timestamp + elapsed_ms) & ~1U);
+}
+
+static int fill_queue(int fd, const char *data, size_t len)
+{
+	while (len) {
+		ssize_t n = send(fd, data, len, MSG_DONTWAIT | MSG_NOSIGNAL);
+
+		if (n <= 0)
+			return n < 0 ? -errno : -ENOBUFS;
+		data += n;
+		len -= (size_t)n;
+	}
+	return 0;
+}
+
+static int fill_queues(int fd, const struct tcp_export_state *s, const char *data)
+{
+	int err = fill_queue(fd, data, s->unread);
+
+	if (err || !s->unacked)
+		return err;
+	return set_int_option(fd, SOL_TCP, TCP_REPAIR_QUEUE, TCP_SEND_QUEUE)
+		       ?: fill_queue(fd, data + s->unread, s->unacked);
+}
+
+static int set_windows(int fd, const struct tcp_export_state *s)
+{
+	const struct tcp_repair_window w = {s->snd_wl1, s->snd_wnd, s->max_window, s->rcv_wnd, s->rcv_wup};
+
+	if (setsockopt(fd, SOL_TCP, TCP_REPAIR_WINDOW, &w, sizeof(w)) < 0)
+		return -errno;
+	return s->window_clamp ? set_int_option(fd, SOL_TCP, TCP_WINDOW_CLAMP, s->window_clamp) : 0;
+}
+
+static int restore_connection(const struct builder *b, int fd, const struct fastpath_connection *c)
+{
+	const struct tcp_export_state *s = &c->state;
+	bool large = s->unread + s->unacked > SMALL_QUEUES;
+	int err = connect_silently(fd, s) ?: set_negotiated(fd, s, b->elapsed_ms);
+
+	if (!err && large)
+		err = force_buffers(fd, FILLING_BUFFER, FILLING_BUFFER);
+	err = err ?: fill_queues(fd, s, b->image->byte + c->queues);
+	if (!err && (large || s->buffer_locks || s->rcvbuf != b->profile[c->profile].rcvbuf))
+		err = restore_buffers(fd, s);
+	return err ?: set_windows(fd, s);
+}
+
+/* As with CRIU's --tcp-close, poll() reports a hangup, and reading and writing fail. */
+static int restore_closed(int fd)
+{
+	return shutdown(fd, SHUT_RDWR) < 0 && errno != ENOTCONN ? -errno : 0;
+}
+
+int builder_socket(struct builder *b, const struct fastpath_connection *c, bool cloexec)
+{
+	const struct tcp_export_state *s = &c->state;
+	int flags = (s->flags & TCP_EXPORT_NONBLOCK ? SOCK_NONBLOCK : 0) | (cloexec ? SOCK_CLOEXEC : 0);
+	_close_ int fd = socket(s->flags & TCP_EXPORT_IPV6 ? AF_INET6 : AF_INET, SOCK_STREAM | flags, 0);
+	int err;
+
+	if (fd < 0 || ((s->uid || s->gid) && fchown(fd, s->uid, s->gid) < 0))
+		return -errno;
+	set_options(fd, &b->image->profile[c->profile], &b->profile[c->profile]);
+	err = b->connects ? restore_connection(b, fd, c) : restore_closed(fd);
+	return err ?: take_fd(fd);
+}

@@ -1,0 +1,250 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Divides the entries of each epoll set between the fast path and CRIU. The kernel identifies an entry by
+ * the file and by the fd number with which it was added. An entry can therefore be added again only by a
+ * process that has the set, and the socket at that number.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/epoll.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "ckpt/fastpath/export.h"
+#include "userland/lib/util/cleanup.h"
+
+#define READ_SIZE (256 << 10)
+#define MODE_BITS (EPOLLONESHOT | EPOLLET | EPOLLWAKEUP | EPOLLEXCLUSIVE)
+
+/* A line of an fdinfo file. */
+struct line {
+	size_t set;		  /* index in the epolls */
+	size_t at, len;		  /* range in the text */
+	uint64_t inode;		  /* of the socket; 0 if this is not the entry of a socket */
+	struct export_fd *socket; /* NULL if the fast path cannot add the entry */
+	struct fastpath_entry entry;
+};
+
+struct reading {
+	struct export_state *x;
+	struct export_list text, lines;
+	unsigned long socket_device; /* as fdinfo shows it */
+};
+
+/* ---- finding the sets ---- */
+
+static bool is_epoll(const struct export_fd *f)
+{
+	char path[64], link[32] = "";
+
+	if (f->is.kind != TCP_EXPORT_ANONYMOUS)
+		return false;
+	snprintf(path, sizeof(path), "/proc/%d/fd/%d", f->pid, f->is.fd);
+	return readlink(path, link, sizeof(link) - 1) > 0 && strcmp(link, "anon_inode:[eventpoll]") == 0;
+}
+
+static int by_file(const void *a, const void *b)
+{
+	const struct fastpath_epoll *x = a, *y = b;
+
+	return fastpath_file_order(x->pid, x->fd, y->pid, y->fd);
+}
+
+/* Lists the fds of all sets, with those of the same set next to each other. */
+static void list_holders(const struct export_state *x, struct export_list *holders)
+{
+	for (const struct export_fd *f = x->fd; f < x->fd + x->fds; f++)
+		if (is_epoll(f))
+			export_append(holders, &(struct fastpath_epoll){.pid = f->pid, .fd = f->is.fd},
+				      sizeof(struct fastpath_epoll));
+	if (holders->len)
+		qsort(holders->data, holders->len / sizeof(struct fastpath_epoll),
+		      sizeof(struct fastpath_epoll), by_file);
+}
+
+/* ---- reading the entries ---- */
+
+static int read_fdinfo(const struct fastpath_epoll *set, struct export_list *text)
+{
+	_close_ int fd = -1;
+	char path[64];
+	ssize_t n;
+
+	snprintf(path, sizeof(path), "/proc/%d/fdinfo/%d", set->pid, set->fd);
+	fd = open(path, O_RDONLY | O_CLOEXEC);
+	if (fd < 0)
+		return -errno;
+	do {
+		n = read(fd, export_append(text, NULL, READ_SIZE), READ_SIZE);
+		text->len -= READ_SIZE - (size_t)(n > 0 ? n : 0);
+	} while (n > 0);
+	return n < 0 ? -errno : 0;
+}
+
+/* Parses the number after the next colon. sscanf() would take several times as long. */
+static unsigned long long next_number(char **at, int base)
+{
+	char *colon = strchr(*at, ':');
+
+	return colon ? strtoull(colon + 1, at, base) : 0;
+}
+
+/* The format is "tfd: %d events: %x data: %llx pos:%lli ino:%lx sdev:%x". */
+static void parse_entry(const struct reading *r, char *text, struct line *l)
+{
+	uint64_t inode;
+
+	if (strncmp(text, "tfd:", 4) != 0)
+		return;
+	l->entry.fd = (int32_t)next_number(&text, 10);
+	l->entry.events = (uint32_t)next_number(&text, 16);
+	l->entry.data = next_number(&text, 16);
+	next_number(&text, 10);
+	inode = next_number(&text, 16);
+	l->inode = next_number(&text, 16) == r->socket_device ? inode : 0;
+}
+
+static int by_pid_and_fd(const void *a, const void *b)
+{
+	const struct export_fd *x = a, *y = b;
+
+	return x->pid != y->pid ? x->pid - y->pid : x->is.fd - y->is.fd;
+}
+
+/*
+ * Finds the process that can add the entry. A one-shot entry that has fired has no events, which
+ * epoll_ctl() cannot express, so it is left to CRIU.
+ */
+static void find_socket(const struct export_state *x, const struct fastpath_epoll *holder, size_t holders,
+			struct line *l)
+{
+	for (size_t i = 0; l->inode && l->entry.events & ~MODE_BITS && !l->socket && i < holders; i++) {
+		const struct export_fd key = {.pid = holder[i].pid, .is.fd = l->entry.fd};
+		struct export_fd *f = bsearch(&key, x->fd, x->fds, sizeof(key), by_pid_and_fd);
+
+		if (!f || f->is.inode != l->inode)
+			continue;
+		l->socket = f;
+		l->entry.pid = holder[i].pid;
+		l->entry.epoll = holder[i].fd;
+	}
+}
+
+static int read_set(struct reading *r, const struct fastpath_epoll *holder, size_t holders)
+{
+	struct line l = {.set = r->x->epolls.len / sizeof(*holder), .at = r->text.len};
+	int err = read_fdinfo(holder, &r->text);
+
+	export_append(&r->x->epolls, holder, sizeof(*holder));
+	while (!err && l.at < r->text.len) {
+		char *text = (char *)r->text.data + l.at, *end = memchr(text, '\n', r->text.len - l.at);
+
+		if (!end)
+			return -EBADMSG;
+		l.len = (size_t)(end - text) + 1;
+		*end = '\0';
+		parse_entry(r, text, &l);
+		*end = '\n';
+		find_socket(r->x, holder, holders, &l);
+		export_append(&r->lines, &l, sizeof(l));
+		l = (struct line){.set = l.set, .at = l.at + l.len};
+	}
+	return err;
+}
+
+static int read_sets(struct reading *r)
+{
+	struct export_list holders = {0};
+	const struct fastpath_epoll *all;
+	size_t n;
+	int err = 0;
+
+	list_holders(r->x, &holders);
+	all = holders.data;
+	n = holders.len / sizeof(*all);
+	for (size_t from = 0, to; !err && from < n; from = to) {
+		for (to = from + 1; to < n && by_file(&all[from], &all[to]) == 0;)
+			to++;
+		err = read_set(r, all + from, to - from);
+	}
+	free(holders.data);
+	return err;
+}
+
+/* ---- dividing the entries ---- */
+
+static int by_inode(const void *a, const void *b)
+{
+	const uint64_t *x = a, *y = b;
+
+	return (*x > *y) - (*x < *y);
+}
+
+/* CRIU must see each socket of which it migrates an entry. */
+static void reveal_sockets(struct export_state *x, const struct line *lines, size_t n)
+{
+	struct export_list inodes = {0};
+	size_t count;
+
+	for (size_t i = 0; i < n; i++)
+		if (lines[i].inode && !lines[i].socket)
+			export_append(&inodes, &lines[i].inode, sizeof(uint64_t));
+	count = inodes.len / sizeof(uint64_t);
+	if (!count)
+		return;
+	qsort(inodes.data, count, sizeof(uint64_t), by_inode);
+	for (struct export_fd *f = x->fd; f < x->fd + x->fds; f++)
+		if (f->hidden && bsearch(&f->is.inode, inodes.data, count, sizeof(uint64_t), by_inode))
+			f->hidden = false;
+	free(inodes.data);
+}
+
+static int by_process(const void *a, const void *b)
+{
+	return ((const struct fastpath_entry *)a)->pid - ((const struct fastpath_entry *)b)->pid;
+}
+
+static void divide_lines(struct export_state *x, const struct line *lines, size_t n, const char *text)
+{
+	for (const struct line *l = lines; l < lines + n; l++) {
+		struct fastpath_epoll *set = (struct fastpath_epoll *)x->epolls.data + l->set;
+
+		if (export_is_hidden(l->socket)) {
+			export_append(&x->entries, &l->entry, sizeof(l->entry));
+			continue;
+		}
+		set->text = set->len ? set->text : x->bytes.len;
+		set->len += l->len;
+		export_append(&x->bytes, text + l->at, l->len);
+	}
+	if (x->entries.len)
+		qsort(x->entries.data, x->entries.len / sizeof(lines->entry), sizeof(lines->entry),
+		      by_process);
+}
+
+int export_epolls(struct export_state *x)
+{
+	_close_ int any = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	struct reading r = {.x = x};
+	struct stat st;
+	size_t n;
+	int err;
+
+	if (any < 0 || fstat(any, &st) < 0)
+		return -errno;
+	r.socket_device = (unsigned long)major(st.st_dev) << 20 | minor(st.st_dev);
+	err = read_sets(&r);
+	n = r.lines.len / sizeof(struct line);
+	if (!err && n) {
+		reveal_sockets(x, r.lines.data, n);
+		divide_lines(x, r.lines.data, n, r.text.data);
+	}
+	free(r.text.data);
+	free(r.lines.data);
+	return err;
+}

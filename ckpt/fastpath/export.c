@@ -1,0 +1,274 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Selects the connections of frozen processes that the fast path migrates, and writes their image. Every
+ * connection begins as hidden, and any step can leave it to CRIU.
+ */
+#include "ckpt/fastpath/export.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "ckpt/fastpath/fastpath.h"
+#include "ckpt/fastpath/repair.h"
+#include "ckpt/proc/peers.h"
+#include "userland/lib/util/clock.h"
+#include "userland/lib/util/grow.h"
+
+/* The send queue is read in whole buffers, the first of which may begin with acknowledged data. */
+#define SEND_QUEUE_READ (FASTPATH_QUEUE_MAX + (64 << 10))
+#define NO_PROFILE	UINT32_MAX
+
+void *export_append(struct export_list *l, const void *data, size_t len)
+{
+	char *at;
+
+	l->data = grow(l->data, &l->size, l->len, len ?: 1);
+	at = (char *)l->data + l->len;
+	l->len += len;
+	return data ? memcpy(at, data, len) : at;
+}
+
+/* ---- finding the connections ---- */
+
+static int by_pid(const void *a, const void *b)
+{
+	return *(const pid_t *)a - *(const pid_t *)b;
+}
+
+static int list_processes(struct export_state *x, const pid_t *pids)
+{
+	struct export_list sorted = {0}, fds = {0};
+	size_t n = 0;
+	int err = 0;
+
+	while (pids[n])
+		n++;
+	export_append(&sorted, pids, n * sizeof(*pids));
+	qsort(sorted.data, n, sizeof(*pids), by_pid);
+	for (size_t i = 0; !err && i < n; i++)
+		err = export_list_fds(((pid_t *)sorted.data)[i], &fds);
+	free(sorted.data);
+	x->fd = fds.data;
+	x->fds = fds.len / sizeof(*x->fd);
+	return err;
+}
+
+/* Links the fds of each connection to the first one, using a hash table of inode numbers. */
+static int join_shared(struct export_state *x)
+{
+	size_t slots = 2 * x->fds + 1;
+	_free_ struct export_fd **table = calloc(slots, sizeof(struct export_fd *));
+
+	if (!table)
+		return -ENOMEM;
+	for (struct export_fd *f = x->fd; f < x->fd + x->fds; f++) {
+		size_t at = f->is.inode * 2654435761U % slots;
+
+		if (f->is.kind != TCP_EXPORT_CONNECTION)
+			continue;
+		while (table[at] && table[at]->is.inode != f->is.inode)
+			at = (at + 1) % slots;
+		f->first = table[at] = table[at] ?: f;
+		f->first->holders++;
+	}
+	return 0;
+}
+
+/* Both ends of such a connection may belong to the application, and its packets are not held. */
+static bool is_local(const struct tcp_export_state *s)
+{
+	struct in6_addr local, remote;
+
+	memcpy(&local, s->local, sizeof(local));
+	memcpy(&remote, s->remote, sizeof(remote));
+	return peers_loopback(&local) || peers_loopback(&remote) || IN6_ARE_ADDR_EQUAL(&local, &remote);
+}
+
+/* The peer of such a connection needs a window update after the restore; see sockets/windows.c. */
+static bool is_window_closed(const struct tcp_export_state *s)
+{
+	return s->unread && (int32_t)(s->rcv_wup + s->rcv_wnd - s->copied_seq - s->unread) < 2 * s->mss;
+}
+
+static void select_connections(struct export_state *x)
+{
+	for (size_t i = 0; i < x->fds; i++) {
+		struct export_fd *f = &x->fd[i];
+		const struct tcp_export_state *s = &f->is.state;
+
+		/* A further reference may be an SCM_RIGHTS message, in which CRIU would find the socket. */
+		if (f->first == f)
+			f->hidden = f->holders == f->is.references && !is_local(s) && !is_window_closed(s) &&
+				    s->unread <= FASTPATH_QUEUE_MAX && s->unacked <= FASTPATH_QUEUE_MAX;
+		/* During a restore, CRIU places its own fds above the highest one that it knows. */
+		if (f->first && (i + 1 == x->fds || f[1].pid != f->pid))
+			f->first->hidden = false;
+	}
+}
+
+/* ---- options and queues ---- */
+
+struct known_options {
+	size_t n;
+	struct {
+		uint64_t hash;
+		uint32_t profile;
+	} list[FASTPATH_PROFILES];
+};
+
+static uint32_t read_profile(struct export_state *x, const struct export_fd *f, struct lender *l)
+{
+	_close_ int fd = lender_get(l, f->pid, f->is.fd);
+	struct fastpath_profile p;
+
+	if (fd < 0 || !export_profile(fd, f->is.state.flags & TCP_EXPORT_IPV6, &p))
+		return NO_PROFILE;
+	export_append(&x->profiles, &p, sizeof(p));
+	return (uint32_t)(x->profiles.len / sizeof(p) - 1);
+}
+
+static uint32_t find_profile(struct export_state *x, struct known_options *known, const struct export_fd *f,
+			     struct lender *l)
+{
+	size_t i = 0;
+
+	while (i < known->n && known->list[i].hash != f->is.options)
+		i++;
+	if (i == FASTPATH_PROFILES)
+		return NO_PROFILE;
+	if (i == known->n) {
+		known->list[known->n++].hash = f->is.options;
+		known->list[i].profile = read_profile(x, f, l);
+	}
+	return known->list[i].profile;
+}
+
+static bool peek_unacked(int fd, const struct tcp_export_state *s, char *to)
+{
+	static char queue[SEND_QUEUE_READ];
+	ssize_t n = -1;
+
+	if (repair_begin(fd) < 0)
+		return false;
+	if (set_int_option(fd, SOL_TCP, TCP_REPAIR_QUEUE, TCP_SEND_QUEUE) == 0)
+		n = recv(fd, queue, sizeof(queue), MSG_PEEK | MSG_DONTWAIT);
+	repair_end(fd, s);
+	if (n < (ssize_t)s->unacked || n == sizeof(queue))
+		return false;
+	memcpy(to, queue + n - s->unacked, s->unacked);
+	return true;
+}
+
+static bool peek_queues(struct export_state *x, struct export_fd *f, struct lender *l)
+{
+	const struct tcp_export_state *s = &f->is.state;
+	_close_ int fd = -1;
+	char *to;
+
+	f->queues = x->bytes.len;
+	if (!s->unread && !s->unacked)
+		return true;
+	fd = lender_get(l, f->pid, f->is.fd);
+	to = export_append(&x->bytes, NULL, s->unread + s->unacked);
+	if (fd >= 0 && (!s->unread || recv(fd, to, s->unread, MSG_PEEK | MSG_DONTWAIT) == s->unread) &&
+	    (!s->unacked || peek_unacked(fd, s, to + s->unread)))
+		return true;
+	x->bytes.len = f->queues;
+	return false;
+}
+
+static void read_sockets(struct export_state *x)
+{
+	struct known_options known = {0};
+	LENDER(l);
+
+	for (struct export_fd *f = x->fd; f < x->fd + x->fds; f++) {
+		if (!f->hidden)
+			continue;
+		f->profile = find_profile(x, &known, f, &l);
+		f->hidden = f->profile != NO_PROFILE && peek_queues(x, f, &l);
+	}
+}
+
+/* ---- the image ---- */
+
+static void put_fd(struct export_fd *f, struct export_list *fds, struct export_list *connections)
+{
+	struct fastpath_fd out = {f->pid, f->is.fd, FASTPATH_VISIBLE, f->is.cloexec};
+
+	if (f->hidden) {
+		struct fastpath_connection c = {f->is.state, f->profile, (uint32_t)(fds->len / sizeof(out)),
+						f->queues};
+
+		f->index = (uint32_t)(connections->len / sizeof(c));
+		export_append(connections, &c, sizeof(c));
+	}
+	if (export_is_hidden(f))
+		out.connection = f->first->index;
+	export_append(fds, &out, sizeof(out));
+}
+
+/* Omits the processes that have no hidden fd. */
+static void put_processes(struct export_state *x, struct export_list *fds, struct export_list *connections)
+{
+	for (size_t from = 0, to; from < x->fds; from = to) {
+		bool any = false;
+
+		for (to = from; to < x->fds && x->fd[to].pid == x->fd[from].pid; to++)
+			any |= export_is_hidden(&x->fd[to]);
+		for (size_t i = from; any && i < to; i++)
+			put_fd(&x->fd[i], fds, connections);
+	}
+}
+
+static int write_image(struct export_state *x, int64_t exported_ms, const char *dir)
+{
+	struct fastpath_image im = {.header.exported_ms = exported_ms,
+				    .profile = x->profiles.data,
+				    .entry = x->entries.data,
+				    .epoll = x->epolls.data,
+				    .byte = x->bytes.data};
+	struct export_list fds = {0}, connections = {0};
+	uint64_t *count = im.header.count;
+	int err;
+
+	put_processes(x, &fds, &connections);
+	memcpy(im.header.magic, FASTPATH_MAGIC, sizeof(im.header.magic));
+	im.connection = connections.data;
+	im.fd = fds.data;
+	count[FASTPATH_PROFILE] = x->profiles.len / sizeof(*im.profile);
+	count[FASTPATH_CONNECTION] = connections.len / sizeof(*im.connection);
+	count[FASTPATH_FD] = fds.len / sizeof(*im.fd);
+	count[FASTPATH_ENTRY] = x->entries.len / sizeof(*im.entry);
+	count[FASTPATH_EPOLL] = x->epolls.len / sizeof(*im.epoll);
+	count[FASTPATH_BYTE] = x->bytes.len;
+	err = connections.len ? fastpath_image_write(&im, dir) : 0;
+	free(fds.data);
+	free(connections.data);
+	return err;
+}
+
+int fastpath_export(const pid_t *pids, const char *dir, char error[CKPT_ERROR_MAX])
+{
+	int64_t exported_ms = realtime_ms();
+	struct export_state x = {0};
+	int err = 0;
+
+	/* If the processes cannot be examined, CRIU migrates all connections. */
+	if (list_processes(&x, pids) == 0 && x.fds && join_shared(&x) == 0) {
+		select_connections(&x);
+		read_sockets(&x);
+		if (export_epolls(&x) == 0)
+			err = write_image(&x, exported_ms, dir);
+	}
+	if (err)
+		snprintf(error, CKPT_ERROR_MAX, "cannot write the TCP connections to the image directory: %s",
+			 strerror(-err));
+	free(x.fd);
+	free(x.profiles.data);
+	free(x.entries.data);
+	free(x.epolls.data);
+	free(x.bytes.data);
+	return err;
+}

@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* Internal interface between the steps of fastpath_export(). */
+#ifndef SSI_CKPT_FASTPATH_EXPORT_H
+#define SSI_CKPT_FASTPATH_EXPORT_H
+
+#include <sys/types.h>
+
+#include "ckpt/fastpath/image.h"
+
+/* An array that grows. */
+struct export_list {
+	void *data;
+	size_t len, size; /* used and allocated bytes */
+};
+
+/* Returns the address of the copy. If `data` is NULL, the new bytes are not initialised. */
+void *export_append(struct export_list *l, const void *data, size_t len);
+
+struct export_fd {
+	struct tcp_export is;
+	pid_t pid;
+	struct export_fd *first; /* the first fd of the same connection; NULL for other files */
+	/* The remaining fields are valid in the first fd. */
+	uint32_t holders; /* number of fds */
+	bool hidden;	  /* each step clears this for the connections that it cannot handle */
+	uint32_t profile, index;
+	uint64_t queues;
+};
+
+struct export_state {
+	struct export_fd *fd; /* sorted by PID and number */
+	size_t fds;
+	struct export_list profiles, entries, epolls, bytes; /* sections of the image */
+};
+
+static inline bool export_is_hidden(const struct export_fd *f)
+{
+	return f && f->first && f->first->hidden;
+}
+
+/* iterator.c: appends a struct export_fd for each fd of the process. Returns 0 or -errno. */
+int export_list_fds(pid_t pid, struct export_list *fds);
+
+/*
+ * profile.c: reads the options of the socket. Returns false if it has an option that the fast path does not
+ * migrate.
+ */
+bool export_profile(int fd, bool ipv6, struct fastpath_profile *p);
+
+/* epoll.c: the last step, which fills `entries` and `epolls`. Returns 0 or -errno. */
+int export_epolls(struct export_state *x);
+
+#endif

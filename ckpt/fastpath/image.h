@@ -1,0 +1,115 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * The format of FASTPATH_IMAGE: a header, followed by one array for each section, in the byte order of the
+ * node like CRIU's memory images. PIDs are those of the application's namespace.
+ */
+#ifndef SSI_CKPT_FASTPATH_IMAGE_H
+#define SSI_CKPT_FASTPATH_IMAGE_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "bpf/migrate/tcp_export.h"
+#include "ckpt/images/images.h"
+
+#define FASTPATH_IMAGE CKPT_FASTPATH
+#define FASTPATH_MAGIC "SSIFAST1"
+/*
+ * The worker creates one of these files for a restore. Its name selects the state of the sockets, and each
+ * process appends one byte when it has installed its sockets and epoll entries.
+ */
+#define FASTPATH_CONNECTED "fastpath.connected"
+#define FASTPATH_CLOSED	   "fastpath.closed"
+
+#define FASTPATH_QUEUE_MAX   (64 << 10) /* CRIU migrates connections with more data in either queue */
+#define FASTPATH_PROFILES    32
+#define FASTPATH_OPTIONS     32
+#define FASTPATH_OPTION_SIZE 16
+#define FASTPATH_VISIBLE     UINT32_MAX /* in place of a connection's index: CRIU migrates this fd */
+
+enum fastpath_section {
+	FASTPATH_PROFILE,
+	FASTPATH_CONNECTION,
+	FASTPATH_FD,
+	FASTPATH_ENTRY,
+	FASTPATH_EPOLL,
+	FASTPATH_BYTE,
+	FASTPATH_SECTIONS
+};
+
+struct fastpath_header {
+	char magic[8];
+	int64_t exported_ms; /* CLOCK_REALTIME */
+	uint64_t count[FASTPATH_SECTIONS];
+};
+
+struct fastpath_option {
+	uint16_t level, name;
+	uint32_t len; /* 0 in unused elements */
+	uint8_t value[FASTPATH_OPTION_SIZE];
+};
+
+/* Socket options. The connections of a server have few different sets of them. */
+struct fastpath_profile {
+	struct fastpath_option option[FASTPATH_OPTIONS];
+};
+
+struct fastpath_connection {
+	struct tcp_export_state state;
+	uint32_t profile;
+	uint32_t first;	 /* index of the first fd that refers to the socket; its process creates it */
+	uint64_t queues; /* offset in the bytes of the unread data, which the unacknowledged data follows */
+};
+
+/* An fd of a process that has exported connections. They are sorted by PID and number. */
+struct fastpath_fd {
+	int32_t pid, fd;
+	uint32_t connection;
+	uint32_t cloexec;
+};
+
+/* An epoll entry of an exported connection, with the fds that `pid` has for both. They are sorted by PID. */
+struct fastpath_entry {
+	int32_t pid, epoll, fd;
+	uint32_t events;
+	uint64_t data;
+};
+
+/* An epoll set, with the text that CRIU gets in place of its fdinfo. They are sorted by kcmp(2). */
+struct fastpath_epoll {
+	int32_t pid, fd;
+	uint64_t text, len; /* a range in the bytes */
+};
+
+struct fastpath_image {
+	struct fastpath_header header;
+	const struct fastpath_profile *profile;
+	const struct fastpath_connection *connection;
+	const struct fastpath_fd *fd;
+	const struct fastpath_entry *entry;
+	const struct fastpath_epoll *epoll;
+	const char *byte;
+	void *map;
+	size_t map_size;
+};
+
+static inline size_t fastpath_count(const struct fastpath_image *im, enum fastpath_section of)
+{
+	return im->header.count[of];
+}
+
+/* These return 0 or -errno. fastpath_image_parse() only finds the sections in 8-byte aligned `data`. */
+int fastpath_image_parse(struct fastpath_image *im, const void *data, size_t size);
+int fastpath_image_map(struct fastpath_image *im, int dir);
+int fastpath_image_open(struct fastpath_image *im, const char *dir);
+int fastpath_image_write(const struct fastpath_image *im, const char *dir);
+void fastpath_image_close(struct fastpath_image *im);
+/* Returns true if all indexes, offsets and lengths are in range, and the fds are sorted. */
+bool fastpath_image_valid(const struct fastpath_image *im);
+/* Returns the index of the first fd that is not before (pid, fd). It may be the number of fds. */
+size_t fastpath_image_find(const struct fastpath_image *im, int pid, int fd);
+/* Orders two open files as kcmp(2) does. Returns -1, 0 or 1, or -2 if they cannot be compared. */
+int fastpath_file_order(int pid, int fd, int other_pid, int other_fd);
+
+#endif

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Loads and reads the iterator bpf/migrate/tcp_connections.bpf.c. */
+#include <errno.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <bpf/bpf.h>
+#include <bpf/libbpf.h>
+
+#include "ckpt/fastpath/export.h"
+#include "ckpt/fastpath/fastpath.h"
+#include "tcp_connections.skel.h"
+#include "userland/lib/util/cleanup.h"
+
+#define BATCH_SIZE 256
+
+static struct tcp_connections *loaded;
+
+int fastpath_load(void)
+{
+	libbpf_set_print(NULL);
+	if (!loaded)
+		loaded = tcp_connections__open_and_load();
+	return loaded ? 0 : -errno;
+}
+
+/* Selects only the main thread, whose fds /proc/PID/fd shows. */
+static int open_iterator(pid_t pid)
+{
+	union bpf_iter_link_info of = {.task = {.tid = (__u32)pid}};
+	LIBBPF_OPTS(bpf_link_create_opts, opts, .iter_info = &of, .iter_info_len = sizeof(of));
+	_close_ int link = loaded ? bpf_link_create(bpf_program__fd(loaded->progs.tcp_export_fds), 0,
+						    BPF_TRACE_ITER, &opts)
+				  : -ENOENT;
+
+	return link < 0 ? link : bpf_iter_create(link);
+}
+
+int export_list_fds(pid_t pid, struct export_list *fds)
+{
+	struct tcp_export some[BATCH_SIZE];
+	_close_ int list = open_iterator(pid);
+	size_t had = 0;
+	ssize_t n;
+
+	if (list < 0)
+		return list;
+	while ((n = read(list, (char *)some + had, sizeof(some) - had)) > 0) {
+		size_t whole = (had + (size_t)n) / sizeof(*some);
+
+		for (size_t i = 0; i < whole; i++)
+			export_append(fds, &(struct export_fd){.is = some[i], .pid = pid},
+				      sizeof(struct export_fd));
+		had = (had + (size_t)n) % sizeof(*some);
+		memmove(some, some + whole, had);
+	}
+	return n < 0 ? -errno : 0;
+}

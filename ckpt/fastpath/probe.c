@@ -1,0 +1,218 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Tests the fast path with this node's kernel and CRIU. The test runs as PID 1 of a new PID namespace, so
+ * all of its processes end with it. It holds the client ends of the connections, and a child is the server.
+ */
+#include "ckpt/fastpath/probe.h"
+
+#include <arpa/inet.h>
+#include <fcntl.h>
+#include <net/if.h>
+#include <poll.h>
+#include <sched.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/epoll.h>
+#include <sys/ioctl.h>
+#include <sys/mman.h>
+#include <sys/mount.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "ckpt/criu/criu.h"
+#include "ckpt/fastpath/fastpath.h"
+#include "ckpt/fastpath/image.h"
+#include "ckpt/fastpath/repair.h"
+#include "ckpt/processes.h"
+
+#define IMAGES	       "/run/netssi" /* replaced by a private tmpfs */
+#define CLIENT_ADDRESS "192.0.2.1"   /* the fast path does not take loopback addresses */
+#define SERVER_ADDRESS "192.0.2.2"
+#define SERVER_PID     1000 /* clear of the PIDs that CRIU takes */
+#define CONNECTIONS    3    /* the last one has the highest fd, which is left to CRIU */
+#define TIMEOUT_MS     20000
+
+struct probe {
+	struct ckpt_job job;
+	int client[CONNECTIONS];
+};
+
+static int fail(struct probe *p, int err, const char *what)
+{
+	snprintf(p->job.error, sizeof(p->job.error), "%s: %s", what, strerror(-err));
+	return err;
+}
+
+static struct sockaddr_in address_of(const char *text)
+{
+	return (struct sockaddr_in){.sin_family = AF_INET, .sin_addr = {inet_addr(text)}};
+}
+
+/* An address on the loopback device makes its whole network local. */
+static int set_up_namespaces(void)
+{
+	struct sockaddr_in client = address_of(CLIENT_ADDRESS);
+	struct ifreq up = {.ifr_name = "lo", .ifr_flags = IFF_UP}, alias = {.ifr_name = "lo:1"};
+	_close_ int fd = -1;
+
+	if (unshare(CLONE_NEWNS | CLONE_NEWNET | CLONE_NEWIPC) < 0 ||
+	    mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) < 0 ||
+	    mount("proc", "/proc", "proc", 0, NULL) < 0)
+		return -errno;
+	mkdir(IMAGES, 0755);
+	if (mount("probe", IMAGES, "tmpfs", 0, "mode=0700") < 0)
+		return -errno;
+	memcpy(&alias.ifr_addr, &client, sizeof(client));
+	fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	return fd < 0 || ioctl(fd, SIOCSIFFLAGS, &up) < 0 || ioctl(fd, SIOCSIFADDR, &alias) < 0 ? -errno : 0;
+}
+
+/* ---- the server ---- */
+
+/* Echoes the bytes of the connections that epoll reports. */
+static void __attribute__((noreturn)) serve(struct probe *p, int listener)
+{
+	struct epoll_event event;
+	int epoll;
+	char byte;
+
+	setsid();
+	munmap(p, sizeof(*p)); /* CRIU would dump this shared memory */
+	if (chdir("/") < 0 || dup2(listener, 0) < 0 || close_range(1, ~0U, 0) < 0)
+		_exit(1);
+	epoll = epoll_create1(0);
+	for (int i = 0; i < CONNECTIONS; i++) {
+		event = (struct epoll_event){.events = EPOLLIN, .data.fd = accept(0, NULL, NULL)};
+		epoll_ctl(epoll, EPOLL_CTL_ADD, event.data.fd, &event);
+	}
+	for (;;)
+		if (epoll_wait(epoll, &event, 1, -1) == 1 &&
+		    (read(event.data.fd, &byte, 1) != 1 || write(event.data.fd, &byte, 1) != 1))
+			_exit(1);
+}
+
+static int start_server(struct probe *p)
+{
+	struct sockaddr_in client = address_of(CLIENT_ADDRESS), server = address_of(SERVER_ADDRESS);
+	_close_ int listener = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	socklen_t len = sizeof(server);
+	pid_t pid;
+
+	if (listener < 0 || bind(listener, (struct sockaddr *)&server, len) < 0 ||
+	    listen(listener, CONNECTIONS) < 0 || getsockname(listener, (struct sockaddr *)&server, &len) < 0)
+		return -errno;
+	for (int i = 0; i < CONNECTIONS; i++) {
+		p->client[i] = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+		if (bind(p->client[i], (struct sockaddr *)&client, len) < 0 ||
+		    connect(p->client[i], (struct sockaddr *)&server, len) < 0)
+			return -errno;
+	}
+	pid = ckpt_fork_at(SERVER_PID);
+	if (pid == 0)
+		serve(p, listener);
+	p->job.root = p->job.init = pid;
+	return pid < 0 ? pid : 0;
+}
+
+/* Each reply is acknowledged at once, so that no segment is sent while the server does not exist. */
+static int exchange_bytes(struct probe *p, const char *what)
+{
+	for (int i = 0; i < CONNECTIONS; i++) {
+		struct pollfd reply = {.fd = p->client[i], .events = POLLIN};
+		char byte = 'x';
+
+		if (send(reply.fd, &byte, 1, MSG_NOSIGNAL) != 1 || poll(&reply, 1, TIMEOUT_MS) != 1 ||
+		    read(reply.fd, &byte, 1) != 1)
+			return fail(p, -ECONNRESET, what);
+		set_int_option(reply.fd, SOL_TCP, TCP_QUICKACK, 1);
+	}
+	return 0;
+}
+
+/* ---- dump and restore ---- */
+
+static int check_exported(struct probe *p)
+{
+	struct fastpath_image im;
+	bool all = fastpath_image_open(&im, IMAGES) == 0 &&
+		   fastpath_count(&im, FASTPATH_CONNECTION) == CONNECTIONS - 1 &&
+		   fastpath_count(&im, FASTPATH_ENTRY) == CONNECTIONS - 1;
+
+	fastpath_image_close(&im);
+	return all ? 0 : fail(p, -ENOTSUP, "cannot export plain TCP connections on this kernel");
+}
+
+/* CRIU kills the server at the end. */
+static int dump(struct probe *p)
+{
+	const pid_t pids[] = {p->job.root, 0};
+	struct criu criu;
+	int err = criu_start(&criu, &p->job, CRIU_DUMP) ?: criu_until(&criu, CRIU_ALL_STOPPED);
+
+	err = err ?: fastpath_export(pids, IMAGES, p->job.error) ?: check_exported(p);
+	err = err ?: criu_until(&criu, CRIU_WRITTEN) ?: fastpath_silence(pids, IMAGES, p->job.error);
+	err = criu_end(&criu, err);
+	if (!err)
+		waitpid(p->job.root, NULL, 0);
+	return err;
+}
+
+/* If CRIU has dumped the hidden sockets as well, it fails because their fd numbers are in use. */
+static int restore(struct probe *p)
+{
+	struct criu criu;
+	int err;
+
+	for (int i = 0; i < 3; i++)
+		p->job.pipes[i].fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
+	err = criu_start(&criu, &p->job, CRIU_RESTORE) ?: fastpath_restore_begin(IMAGES, true, p->job.error);
+	err = err ?: criu_until(&criu, CRIU_RESTORED) ?: fastpath_restore_check(p->job.error);
+	if (!err)
+		fastpath_activate();
+	return criu_end(&criu, err);
+}
+
+static int run_probe(struct probe *p)
+{
+	int err = fastpath_load();
+
+	if (err)
+		return fail(p, err, "cannot load the BPF iterator");
+	err = set_up_namespaces() ?: start_server(p);
+	if (err)
+		return fail(p, err, "cannot start the test server");
+	return exchange_bytes(p, "the test server does not reply") ?: dump(p) ?: restore(p)
+		       ?: exchange_bytes(p, "the test server does not reply after its restore");
+}
+
+int fastpath_probe(const char *criu, const char *preload, char error[CKPT_ERROR_MAX])
+{
+	struct probe *p = mmap(NULL, sizeof(*p), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+	struct pollfd exited = {.events = POLLIN};
+	int status = -1;
+	pid_t pid;
+
+	if (p != MAP_FAILED)
+		p->job = (struct ckpt_job){.criu = criu, .preload = preload, .dir = IMAGES};
+	pid = p == MAP_FAILED || unshare(CLONE_NEWPID) < 0 ? -1 : fork();
+	if (pid < 0) {
+		snprintf(error, CKPT_ERROR_MAX, "cannot start the test: %s", strerror(errno));
+		return -EAGAIN;
+	}
+	if (pid == 0) {
+		prctl(PR_SET_PDEATHSIG, SIGKILL);
+		_exit(run_probe(p) < 0);
+	}
+	exited.fd = pidfd_open(pid, 0);
+	if (poll(&exited, 1, TIMEOUT_MS) != 1)
+		kill(pid, SIGKILL);
+	waitpid(pid, &status, 0);
+	if (status)
+		snprintf(error, CKPT_ERROR_MAX, "%s", *p->job.error ? p->job.error : "the test timed out");
+	close_fd(&exited.fd);
+	munmap(p, sizeof(*p));
+	return status ? -ENOTSUP : 0;
+}

@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+#ifndef SSI_CKPT_FASTPATH_PROBE_H
+#define SSI_CKPT_FASTPATH_PROBE_H
+
+#include "ckpt/error.h"
+
+/*
+ * Dumps and restores a small server by the fast path, in private namespaces. The preloaded hooks depend on
+ * the order of CRIU's calls, which a new version may change. Returns 0, or -errno with a message in `error`.
+ * The caller's later children are in another PID namespace, so it should exit.
+ */
+int fastpath_probe(const char *criu, const char *preload, char error[CKPT_ERROR_MAX]);
+
+#endif

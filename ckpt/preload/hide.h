@@ -1,0 +1,11 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+#ifndef SSI_CKPT_PRELOAD_HIDE_H
+#define SSI_CKPT_PRELOAD_HIDE_H
+
+/*
+ * If CRIU is opening the fdinfo of an epoll set, returns a file with the entries that CRIU migrates.
+ * Otherwise returns -1.
+ */
+int hide_open_fdinfo(int dir, const char *path);
+
+#endif

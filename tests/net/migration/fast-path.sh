@@ -1,0 +1,139 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# runs in: check, check-full
+# timeout: 900
+# Verifies the fast path for many TCP connections: IPv4, IPv6 and IPv4-mapped, with options, duplicated fds and
+# epoll entries, with data queued in both directions, shared with a child, and opening and closing meanwhile.
+# Also covers aborted migrations, checkpoints, and a target on which the hooks in CRIU do not work.
+. "${TEST_TOP:?}/tests/net/lib.sh"
+cluster_up 2
+on n1 test ! -d /sys/module/ssi_core || skip "a kernel without the ssi_core module, which replaces the fast path"
+tmpdir
+# The wrapper fails or drops the preloaded library if a file says so.
+for node in n1 n2; do
+	# shellcheck disable=SC2016
+	on $node sh -c 'cd /etc/netssi; real=$(sed -n "s/^criu = //p" netd.conf 2>/dev/null)
+		printf "%s\n" "#!/bin/sh" "[ ! -e /run/no-hooks ] || unset LD_PRELOAD" "exec ${real:-criu} \"\$@\"" >criu
+		chmod +x criu; echo "criu = /etc/netssi/criu" >netd.conf'
+	cluster netd $node stop
+	cluster netd $node start
+done
+cluster_vip 2
+on n1 netctl set lease_ms 60000
+VIP6=fd77::100
+on n1 netctl vip add $VIP6/64
+wait_get n2 vips length 2
+N=60
+! full || N=1000
+# The server has a second fd for a fifth of the connections. CRIU migrates ten of them and the highest fd.
+FAST=$(((N - 10) * 6 / 5 - 2))
+
+for program in server client; do
+	on "$([ $program = server ] && echo n1 || echo client)" sh -c "cat >/share/crowd_$program.py" <"$TEST_TOP/tests/net/support/crowd_$program.py"
+done
+on n1 ssi-run --detach --name crowd python3 /share/crowd_server.py
+wait_get n2 "ports :7001" length 1 60
+talk_to crowd 7001
+mkfifo "$TMP/to" "$TMP/from"
+on client python3 /share/crowd_client.py $VIP $VIP6 $N <"$TMP/to" >"$TMP/from" 2>&1 &
+exec {to}>"$TMP/to" {from}<"$TMP/from"
+
+client_replies()
+{
+	local line=
+	read -r -t 200 line <&"$from" || :
+	[ "$line" = ok ] || fail "the client failed at '$1': $line $(timeout 2 cat <&"$from") $(on n1 netctl logs crowd)"
+}
+clients() { local word; for word; do echo "$word" >&"$to"; client_replies "$word"; done; }
+at() { get n1 apps '.[0].node'; }
+other() { [ "$(at)" = n1 ] && echo n2 || echo n1; }
+# migrate MINIMUM: migrate to the other node, and require that many sockets on the fast path.
+migrate()
+{
+	on n1 netctl migrate crowd "$(other)" -j >"$TMP/result" || fail "$(cat "$TMP/result")"
+	jq -c '.[0] | {sockets, fast_sockets, frozen_ms, held_dropped}' "$TMP/result"
+	[ "$(jq '.[0].fast_sockets' "$TMP/result")" -ge "$1" ] || fail "fewer than $1 sockets took the fast path"
+}
+unchanged()
+{
+	clients send receive
+	ask describe >"$TMP/now"
+	diff "$TMP/before" "$TMP/now" >"$TMP/diff" || fail "fds, options or epoll entries changed: $(head -n 8 "$TMP/diff")"
+}
+fastpath_check() { { on "$1" netctl check -j || :; } | jq -r '.. | objects | select(any(.[]; . == "fastpath")) | [.[]] | join(" ")'; }
+client_replies start
+ask describe >"$TMP/before"
+
+step "a target on which the hooks do not work gets the connections from CRIU"
+on n2 touch /run/no-hooks
+assert_match "$(fastpath_check n2)" warn
+migrate 0
+assert_eq "$(jq '.[0].fast_sockets' "$TMP/result")" 0
+unchanged
+on n2 rm /run/no-hooks
+assert_match "$(fastpath_check n2)" 'works with this CRIU'
+
+step "idle connections keep their fds, options and epoll entries"
+migrate $FAST
+unchanged
+
+step "hooks that stop working on the target abort the migration, and the next one succeeds"
+on n2 touch /run/no-hooks
+assert_fails 1 on n1 netctl migrate crowd n2 2>"$TMP/err"
+assert_match "$(cat "$TMP/err")" 'did not let netssi restore the TCP connections'
+on n2 rm /run/no-hooks
+wait_get n1 moves length 0 30
+unchanged
+
+step "unread and unacknowledged data"
+# queued COLUMN: succeed if all connections have data in their receive (1) or send (2) queue.
+queued() { [ "$(on "$(at)" ss -Htn state established '( sport = :7002 or sport = :7003 )' | awk -v c="$1" '$c > 0' | wc -l)" = $N ]; }
+fill_queues()
+{
+	ask pause >/dev/null
+	clients send
+	wait_for "unread data" 30 queued 1
+	on client nft 'table inet crowd { chain in { type filter hook input priority 0; tcp sport { 7002, 7003 } drop; }; }'
+	ask push >/dev/null
+	wait_for "unacknowledged data" 30 queued 2
+}
+drain_queues()
+{
+	on client nft delete table inet crowd
+	ask read >/dev/null
+	clients pushed receive
+	unchanged
+}
+fill_queues
+migrate $FAST
+drain_queues
+
+step "connections open and close during the migration"
+clients churn
+migrate $FAST
+! full || migrate $FAST
+clients calm
+unchanged
+
+step "a child shares the sockets and the epoll set"
+ask fork >/dev/null
+migrate $((2 * FAST))
+unchanged
+ask child >/dev/null
+clients send receive
+ask reap >/dev/null
+
+step "a checkpoint keeps the connections"
+on n1 netctl checkpoint crowd /share/kept --keep-connections 5m
+wait_get n1 apps length 0 30
+on n1 sh -c 'find /share/kept -name fastpath.img' | has fastpath.img
+on n2 netctl restart /share/kept | has 'with its saved connections'
+unchanged
+
+step "a second restore of the checkpoint has closed sockets at the same fds"
+on n1 netctl signal crowd KILL
+wait_get n1 apps length 0 30
+on n1 netctl restart /share/kept | has 'without its connections'
+# The server closes each socket when epoll reports it.
+all_closed() { [ "$(echo count | on client timeout 10 socat - tcp:$VIP:7001 | head -n 1)" = 0 ]; }
+wait_for "the server closes all of its sockets" 10 all_closed

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Decides whether a dump may use the fast path for TCP connections (ckpt/fastpath/fastpath.h). Each node
+ * that may restore the images must agree, and so must the source. A node agrees if a test of the fast path
+ * has passed since netd started. The test runs when it is first needed, so nodes that only run small servers
+ * never pay for it. Older releases do not know the request, which counts as a refusal.
+ */
+#ifndef SSI_MOVE_FASTPATH_H
+#define SSI_MOVE_FASTPATH_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+struct netd;
+struct steps;
+
+#define MOVE_FASTPATH_ANY_NODE 0 /* the target of a checkpoint */
+
+int move_fastpath_start(struct netd *n);
+/*
+ * A step's request, as in steps.h. `checked` is the supervisor's reply to `check`, whose field "fastpath" is
+ * true if the application has enough connections. The field is set to false unless all nodes agree, and the
+ * step never fails.
+ */
+bool move_fastpath_agree(struct steps *s, json_t *checked, uint32_t target);
+
+#endif

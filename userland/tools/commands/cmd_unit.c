@@ -389,7 +389,8 @@ static char *drop_in(const struct unit *u, bool standby)
 			u->user);
 	if (*u->state && !standby)
 		fprintf(out,
-			"# A migration does not copy /var/lib/%s. To copy it, add --data /var/lib/%s\n"
+			"# The directory /var/lib/%s stays on this node. To migrate it, add --data "
+			"/var/lib/%s\n"
 			"# to the options of ssi-run, and add an empty StateDirectory= line.\n",
 			u->state, u->state);
 	/*

@@ -22,7 +22,7 @@
 
 #define SECURITY_WORDS 16
 #define LIST_MAX       (1 << 16)
-#define CPU_TIME_MIN   100000000ULL /* ns; a restore itself may take as much CPU time */
+#define CPU_TIME_MIN   250000000ULL /* ns; less is not worth a note */
 
 /* The record is too large for the stack. Each supervisor has its own copy and reads one iterator at a time. */
 static struct task_thread out;

@@ -46,7 +46,7 @@ void check_tasks(struct check *c)
 	check_refuse(c, c->root, -1, "", reason, NEEDS_BPF);
 }
 
-/* ---- saving ---- */
+/* ---- CPUs and NUMA nodes ---- */
 
 /*
  * A thread that may use all the CPUs that the node's init may use has not been pinned. It must get the
@@ -66,6 +66,35 @@ static void forget_default_affinity(struct tasks *all)
 			memset(cpus, 0, sizeof(usual));
 	}
 }
+
+static json_t *numbers_in(const __u64 *mask, int words)
+{
+	json_t *numbers = json_array();
+
+	for (int i = 0; i < words * 64; i++)
+		if (mask[i / 64] >> i % 64 & 1)
+			json_array_append_new(numbers, json_integer(i));
+	return numbers;
+}
+
+json_t *ckpt_tasks_placement(const pid_t *pids)
+{
+	__u64 cpus[TASK_CPU_WORDS] = {0}, nodes = 0;
+	_tasks_ all = {0};
+
+	read_tasks(&all, pids); /* check_tasks() reports a failure */
+	forget_default_affinity(&all);
+	for (size_t i = 0; i < all.threads; i++) {
+		for (int word = 0; word < TASK_CPU_WORDS; word++)
+			cpus[word] |= all.thread[i].cpus[word];
+		nodes |= all.thread[i].value[ATTR_POLICY_NODES];
+	}
+	for (size_t i = 0; i < all.ranges; i++)
+		nodes |= all.range[i].policy_nodes;
+	return json_pack("{so so}", "cpus", numbers_in(cpus, TASK_CPU_WORDS), "nodes", numbers_in(&nodes, 1));
+}
+
+/* ---- saving ---- */
 
 static ssize_t read_link(pid_t tid, const char *name, char target[PATH_MAX])
 {

@@ -13,6 +13,8 @@
 void ckpt_tasks_prepare(void);
 /* Records a refusal or a note for each kind of state that cannot be restored. */
 void check_tasks(struct check *c);
+/* Returns {"cpus", "nodes"}: the numbers of the CPUs and NUMA nodes that the processes have selected. */
+json_t *ckpt_tasks_placement(const pid_t *pids);
 /* Writes the state of the frozen processes to `images`. Fails if they have acquired state that is refused. */
 int ckpt_tasks_save(const pid_t *pids, const char *images, char error[CKPT_ERROR_MAX]);
 /* On the target, makes the BPF programs available to the code that runs in CRIU (restore.h). */

@@ -45,5 +45,7 @@ $(call fuzzer,streams,userland/streams/protocol/caller.c userland/streams/protoc
 	userland/streams/protocol/saved_state.c userland/lib/proto/streams.c,)
 $(call fuzzer,packets,userland/streams/protocol/datagram.c userland/streams/protocol/packet.c \
 	userland/streams/protocol/packet_frame.c,)
+$(call fuzzer,tasks,$(patsubst %,ckpt/task/%.c,attributes compare remote state state_file) \
+	userland/lib/kernel/procfs.c,)
 $(call fuzzer,procfs,userland/lib/kernel/procfs.c,)
 $(call fuzzer,start_record,userland/run/app/start_record.c,-ljansson)

@@ -285,7 +285,8 @@ def forbidden():
 def reported():
     call("keyctl", 1)  # KEYCTL_JOIN_SESSION_KEYRING
     call("add_key", b"user", b"secret", b"value", 5, -3)  # KEY_SPEC_SESSION_KEYRING
-    while time.thread_time() < 0.2:
+    call("set_mempolicy", 3 | 1 << 15, struct.pack("Q", 1 | 1 << 63), 65)
+    while time.thread_time() < 0.3:
         pass
     return lambda: None
 

@@ -14,6 +14,7 @@
 #include "move_groups.h"
 #include "move_split.h"
 #include "move_source.h"
+#include "userland/netd/moves/move_placement.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/datapath/datapath.h"
@@ -195,6 +196,8 @@ static bool on_target_checked(void *arg, json_t *answer)
 				   json_object_get(r, "remedy"));
 	}
 	json_array_extend(json_object_get(s->checked, "notes"), json_object_get(answer, "notes"));
+	move_placement_notes(json_object_get(s->checked, "notes"), json_object_get(s->checked, "placement"),
+			     json_object_get(answer, "online"));
 	if (json_is_true(json_object_get(answer, "streams")))
 		/* true even if the list is still empty */
 		s->streams = json_object_get(s->checked, "parted");

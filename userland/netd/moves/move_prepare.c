@@ -12,6 +12,7 @@
 #include "move_groups.h"
 #include "move_service.h"
 #include "move_target.h"
+#include "userland/netd/moves/move_placement.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
@@ -68,9 +69,9 @@ static void prepare_checked(void *arg, json_t *refusals, json_t *notes, json_t *
 	struct prepare_check *check = arg;
 
 	peer_call_answer(check->call,
-			 json_pack("{sO sO* si sb sb sO*}", "refusals", refusals, "notes", notes, "conns",
+			 json_pack("{sO sO* si sb sb sO* so*}", "refusals", refusals, "notes", notes, "conns",
 				   move_conns_reads(check->netd), "groups", check->groups, "streams",
-				   check->streams, "program", program));
+				   check->streams, "program", program, "online", move_placement_online()));
 	free(check);
 }
 

@@ -13,6 +13,7 @@
 #include "ckpt/proc/fds.h"
 #include "ckpt/refusals.h"
 #include "ckpt/sockets/sockets.h"
+#include "ckpt/task/tasks.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/run/app/migration_events.h"
@@ -144,6 +145,7 @@ static json_t *inspect(json_t *args)
 	reply = inspect_files(pids, parted, json_is_true(json_object_get(args, "notes")), checkpoint);
 	keep_lasting(json_object_get(reply, "refusals"), true, parted, checkpoint);
 	omit_proxied(json_object_get(reply, "files"), parted);
+	json_object_set_new(reply, "placement", ckpt_tasks_placement(pids));
 	json_object_update_new(reply, json_pack("{so sI sb si ss si so*}", "cpu", migrate_cpu(), "memory",
 						(json_int_t)ckpt_memory(pids), "tracks", migrate_tracks(),
 						"conns", conns, "conns_why", why, "notices",

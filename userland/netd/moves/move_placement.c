@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Notes about CPU affinity and memory policies that the target cannot fulfil. See move_placement.h. */
+#include "userland/netd/moves/move_placement.h"
+
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+static json_t *read_list(const char *path)
+{
+	FILE *file = fopen(path, "re");
+	char list[4096] = "";
+
+	if (file && !fgets(list, sizeof(list), file))
+		*list = '\0';
+	if (file)
+		fclose(file);
+	return json_string(list);
+}
+
+json_t *move_placement_online(void)
+{
+	return json_pack("{so* so*}", "cpus", read_list("/sys/devices/system/cpu/online"), "nodes",
+			 read_list("/sys/devices/system/node/online"));
+}
+
+static bool list_has(const char *list, json_int_t number)
+{
+	for (char *end;; list = end + 1) {
+		long first = strtol(list, &end, 10), last = first;
+
+		if (end == list)
+			return false;
+		if (*end == '-')
+			last = strtol(end + 1, &end, 10);
+		if (number >= first && number <= last)
+			return true;
+		if (*end != ',')
+			return false;
+	}
+}
+
+static void add_note(json_t *notes, json_t *reason, const char *remedy)
+{
+	json_array_append_new(notes, json_pack("{so si ss si ss}", "reason", reason, "fd", -1, "path", "",
+					       "pid", 0, "remedy", remedy));
+}
+
+static void note_missing(json_t *notes, json_t *used, json_t *online, const char *kind)
+{
+	json_t *number;
+	size_t i;
+
+	json_array_foreach(used, i, number)
+	{
+		if (list_has(json_string_value(online) ?: "", json_integer_value(number)))
+			continue;
+		add_note(notes,
+			 json_sprintf("the target node lacks %s %d, which the program has selected", kind,
+				      (int)json_integer_value(number)),
+			 "the program will use the others that it has selected, or all if none remains");
+		return;
+	}
+}
+
+void move_placement_notes(json_t *notes, json_t *used, json_t *online)
+{
+	if (!online) {
+		add_note(notes,
+			 json_string("the target node runs an earlier release, which loses locks on mapped "
+				     "files, SEM_UNDO "
+				     "adjustments and attributes such as CPU affinity"),
+			 "upgrade that node first if the program depends on them");
+		return;
+	}
+	note_missing(notes, json_object_get(used, "cpus"), json_object_get(online, "cpus"), "CPU");
+	note_missing(notes, json_object_get(used, "nodes"), json_object_get(online, "nodes"), "NUMA node");
+}

@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* Compares the CPUs and NUMA nodes that an application has selected with those of the target node. */
+#ifndef SSI_MOVE_PLACEMENT_H
+#define SSI_MOVE_PLACEMENT_H
+
+#include <jansson.h>
+
+/* Returns this node's {"cpus", "nodes"} as lists in the kernel's format, such as "0-3,8". */
+json_t *move_placement_online(void);
+/*
+ * Adds a note for each kind in `used` (ckpt_tasks_placement()) of which the target lacks a member. `online` is
+ * NULL if the target runs a release that restores no task state, which also gets a note.
+ */
+void move_placement_notes(json_t *notes, json_t *used, json_t *online);
+
+#endif

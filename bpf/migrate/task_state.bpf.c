@@ -248,8 +248,9 @@ static __noinline void read_process(struct task_struct *task)
 	__u64 *limit = (void *)ADDRESS(signal, rlim), limits = 0, handlers = 0;
 	void *handler = ADDRESS(sighand, action[0].sa.sa_handler);
 
-	for (int i = 0; i < 2 * RLIM_NLIMITS; i++)
-		limits = HASH(limits, word_at(limit + i));
+	/* The other limits depend on the machine, and CRIU cannot raise them without CAP_SYS_RESOURCE. */
+	for (int i = RLIMIT_CPU; i <= RLIMIT_STACK; i++)
+		limits = HASH(limits, word_at(limit + 2 * i));
 	for (int i = 0; i < SIGNAL_COUNT; i++)
 		handlers = HASH(handlers, word_at(handler + i * bpf_core_type_size(struct k_sigaction)));
 	out.value[ATTR_LIMITS] = limits;
@@ -431,7 +432,7 @@ int task_ranges(struct bpf_iter__task_vma *ctx)
 	if (!task || !vma)
 		return 0;
 	vm = BPF_CORE_READ(vma, vm_flags);
-	if (vm & VM_KERNEL_MANAGED)
+	if (vm & VM_SPECIAL && !BIT(vm, VM_HUGETLB_BIT))
 		return 0;
 	policy = (void *)OPTIONAL(vma, vm_policy, 0);
 	range.flags = range_flags(vm) | owns_lock(BPF_CORE_READ(vma, vm_file)) * RANGE_FILE_LOCK;

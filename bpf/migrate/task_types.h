@@ -9,7 +9,8 @@
 
 #define SIGCHLD	     17
 #define SIGNAL_COUNT 64
-#define RLIM_NLIMITS 16
+#define RLIMIT_CPU   0
+#define RLIMIT_STACK 3
 #define SCHED_IDLE   5
 
 #define PFA_NO_NEW_PRIVS	   0
@@ -30,12 +31,13 @@
 #define MMF_VM_MERGE_ANY      30
 
 #define VM_PROTECTION	   7	      /* the same bits as PROT_READ, PROT_WRITE and PROT_EXEC */
-#define VM_KERNEL_MANAGED  0x10044400 /* VM_SPECIAL: the vDSO, devices and hugetlbfs */
+#define VM_SPECIAL	   0x10044400 /* the vDSO, devices and hugetlbfs */
 #define VM_LOCKED_BIT	   13
 #define VM_SEQ_READ_BIT	   15
 #define VM_RAND_READ_BIT   16
 #define VM_DONTCOPY_BIT	   17
 #define VM_LOCKONFAULT_BIT 19
+#define VM_HUGETLB_BIT	   22
 #define VM_WIPEONFORK_BIT  25
 #define VM_DONTDUMP_BIT	   26
 #define VM_HUGEPAGE_BIT	   29

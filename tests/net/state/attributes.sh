@@ -25,7 +25,7 @@ ready_or_gone() { said ready || gone; }
 start()
 {
 	case=$1
-	on n1 ssi-run --detach --name "$case" "${@:2}" python3 /share/attributes.py "$case" /share >/dev/null
+	on n1 ssi-run --detach --name "$case" "${@:2}" env "BALLAST_MB=$ballast" python3 /share/attributes.py "$case" /share >/dev/null
 	wait_for "$case" 30 ready_or_gone
 	said ready || fail "$(on n1 netctl logs "$case")"
 }
@@ -34,7 +34,10 @@ migrate() { on n1 netctl migrate "$case" "$@" >"$TMP/out" 2>&1; }
 printed() { grep -Eq "$1" "$TMP/out" || fail "'$1' is missing from: $(cat "$TMP/out")"; }
 
 step "state that is migrated"
+ballast=0
+! full || ballast=48 # enough for a lazy restore
 start migrated
+ballast=0
 for node in n2 n1; do
 	migrate $node || fail "$(cat "$TMP/out")"
 	verify "on-$node"

@@ -317,6 +317,7 @@ def refused():
 
 
 def main():
+    ballast = os.urandom(int(os.environ.get("BALLAST_MB", 0)) << 20)
     at, said = "%s/%s" % (sys.argv[2], sys.argv[1]), ""
     verify = globals()[sys.argv[1]]()
     while True:

@@ -90,7 +90,7 @@ layer()
 	touch "$LAYER.begin"
 	{ apt-get -qq update && DEBIAN_FRONTEND=noninteractive apt-get -qq install -y --no-install-recommends "$@"; } >"$log" 2>&1 ||
 		fail "apt-get could not install $*; see $log and check the network"
-	(cd / && find etc usr var -xdev \( -path var/cache/apt -o -path var/cache/ccache -o -path var/lib/apt \) -prune -o -cnewer "$LAYER.begin" -print0) |
+	(cd / && find etc usr var -xdev \( -path var/cache/apt -o -path var/lib/apt \) -prune -o -cnewer "$LAYER.begin" -print0) |
 		tar -C / -c --null --no-recursion -T - | tar -x -C "$LAYER.new"
 	mv "$LAYER.new" "$LAYER"
 	touch "$LAYER" && rm "$LAYER.begin"

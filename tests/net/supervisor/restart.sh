@@ -18,7 +18,7 @@ ulimit -S -n 777
 trap '' HUP
 export REDISCLI_AUTH=s3cr3t-word BYTES=$'a\xff\nb'
 exec nice -n 3 ssi-run --detach --calls all --health-interval 200ms --health-failures 2 "$@" \
-	--health 'redis-cli ping | grep -q PONG && ! cat /run/sick 2>/dev/null' bash -c '
+	--health 'test "$(redis-cli ping)" = PONG && ! cat /run/sick 2>/dev/null' bash -c '
 	echo "inherited: $({ env | grep -v ^NETSSI | sort; id; pwd; umask; nice; ulimit -S -n
 		grep -E "^(SigIgn|Seccomp):" /proc/self/status; echo "$0"; } | md5sum)"
 	exec redis-server --protected-mode no --save "" --dir / --requirepass "$REDISCLI_AUTH"' $'two\nlines'

@@ -40,7 +40,7 @@ restart()
 }
 
 step "a server that overwrites its environment gets the original one from its ssi-init"
-start exact 'redis-cli ping | grep -q PONG && test ! -e /run/sick-exact' \
+start exact 'test "$(redis-cli ping)" = PONG && test ! -e /run/sick-exact' \
 	'exec redis-server --protected-mode no --save "" --dir / --requirepass "$REDISCLI_AUTH"'
 on n1 netctl migrate exact n3
 restart exact

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Translates the libnetssi request functions into control socket commands (netd/ctl.h). */
+/* Translates the libnetssi request functions into control socket commands (netd/ctl/ctl.h). */
 #include <errno.h>
 #include <netinet/in.h>
 #include <string.h>

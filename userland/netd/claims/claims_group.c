@@ -38,7 +38,7 @@ struct claims_groups {
 	uint64_t asked;
 	uint64_t applied; /* log index that all nodes have applied */
 	uint64_t made;	  /* log index that created the newest ring */
-	uint64_t opens;	  /* log index that the default responders are being waited for; 0 if none */
+	uint64_t opens;	  /* log index that the default responders have yet to apply; 0 if none */
 	uint64_t open;	  /* log index that the default responders have applied */
 	uint64_t forgot;  /* uv_now() of the last scan for buckets without connections */
 	bool stopped;

@@ -125,7 +125,7 @@ void ctl_event(struct ctl_request *r, json_t *event); /* steals the reference */
 void ctl_ok(struct ctl_request *r, json_t *result);   /* steals the reference; NULL means [] */
 __attribute__((format(printf, 4, 5))) void ctl_fail(struct ctl_request *r, int code, const char *remedy,
 						    const char *fmt, ...);
-/* Fail the request with the standard message, remedy and code for the status of a KDDM submit. */
+/* Fail the request with the standard message, remedy and code for a failed write to the replicated tables. */
 void ctl_fail_status(struct ctl_request *r, int status, const char *what);
 /*
  * `closed` runs once if the client disconnects before the request is completed. The handler must still

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Sends one request to every live node in the data path. Event loop thread only. */
+/* Sends one request to every node that is up and not a witness. Event loop thread only. */
 #ifndef SSI_DATAPATH_ASK_H
 #define SSI_DATAPATH_ASK_H
 

@@ -3,9 +3,9 @@
  * State machine for loading the data path, as a pure function of state and event. Worker threads load and
  * unload the programs and tables, and only one of them runs at a time.
  *
- *   OUT --WANTED--> LOADS --CAME--> LOADED --HOOKED--> ATTACHED
- *   any of these --UNWANTED--> ENDS --GONE--> OUT
- *   ENDS --WANTED--> RENEWS --GONE--> OUT, followed by a new load
+ *   OUT --WANTED--> LOADING --LOAD_DONE--> LOADED --HOOKED--> ATTACHED
+ *   any of these --UNWANTED--> UNLOADING --UNLOAD_DONE--> OUT
+ *   UNLOADING --WANTED--> RELOADING --UNLOAD_DONE--> OUT, followed by a new load
  */
 #ifndef SSI_DATAPATH_STATE_H
 #define SSI_DATAPATH_STATE_H

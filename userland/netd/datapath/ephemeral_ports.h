@@ -20,7 +20,7 @@
 struct datapath;
 struct ephemeral_ports;
 
-int ephemeral_ports_start(struct datapath *dp); /* initializes dp->outports */
+int ephemeral_ports_start(struct datapath *dp); /* initializes dp->ephemeral_ports */
 void ephemeral_ports_stop(struct datapath *dp); /* leaves the kernel configuration in place */
 /* Updates the kernel configuration after the replicated tables, interfaces or routes have changed. */
 void ephemeral_ports_apply(struct datapath *dp);
@@ -41,8 +41,9 @@ json_t *ephemeral_ports_problem(struct datapath *dp);
  */
 char *ephemeral_ports_ranges(struct datapath *dp, uint32_t node, uint16_t port);
 /*
- * ephemeral_ports_give() reserves leased ports for EPHEMERAL_PORTS_GIVEN_MS because another node is about to claim them;
- * after that, the claims keep them reserved. Returns 0 or -errno. ephemeral_ports_keep() cancels the reservation.
+ * ephemeral_ports_give() reserves leased ports for EPHEMERAL_PORTS_GIVEN_MS because another node is about to
+ * claim them; after that, the claims keep them reserved. Returns 0 or -errno. ephemeral_ports_keep() cancels
+ * the reservation.
  */
 #define EPHEMERAL_PORTS_GIVEN_MS 10000
 int ephemeral_ports_give(struct datapath *dp, uint16_t first, uint16_t last);

@@ -140,7 +140,7 @@ static bool has_front(const struct vip *v)
 	return v->value.mode >= VIP_FRONT;
 }
 
-/* Selects the interface `dev`, or else the one with this node's cluster address, where the tunnel ends. */
+/* Selects the interface `dev`, or else the one with this node's own address, where the tunnel ends. */
 static int far_link(struct datapath *dp, uint8_t family, const char *dev, struct rtnl_link *link,
 		    struct ipaddr *own)
 {

@@ -12,7 +12,7 @@
  * - Other nodes lost entries, and their history contradicts what this node has committed.
  *   The node stops its applications and stays out of the cluster, even after a restart.
  *   An administrator must decide which history to keep.
- * - The node's cluster address is not configured on this machine. Wait and retry.
+ * - The address that other nodes use for this node is not configured on this machine. Wait and retry.
  */
 #include <assert.h>
 #include <errno.h>

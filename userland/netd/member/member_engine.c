@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The membership engine: callbacks for the KDDM request core and for Raft, and the start and stop of all
+ * The membership engine: callbacks for the replicated tables and for Raft, and the start and stop of all
  * components.
  */
 #include <assert.h>

@@ -13,9 +13,9 @@
 /*
  * The engine consists of Raft, the connections and the lease.
  *
- *   OUT --BELONGS--> RESTS --START--> RUNS --HALT--> ENDS --HALTED--> RESTS --LEFT--> OUT
- *   OUT --START--> RUNS    the machine creates or joins a cluster
- *   RESTS --HALT--> ENDS   the engine failed to start
+ *   OUT --BELONGS--> STOPPED --START--> RUNS --HALT--> STOPPING --HALTED--> STOPPED --LEFT--> OUT
+ *   OUT --START--> RUNS          the machine creates or joins a cluster
+ *   STOPPED --HALT--> STOPPING   the engine failed to start
  */
 enum member_engine {
 	ENGINE_OUT,	/* this machine is not in a cluster */
@@ -29,7 +29,7 @@ int member_engine_next(enum member_engine engine, enum member_engine_event event
 /*
  * An incarnation of this node lasts until the cluster declares it dead or is rebuilt without it.
  *
- *   COMES_UP --GRANTED--> CATCHES_UP --CAUGHT_UP--> TAKES_PART
+ *   COMES_UP --GRANTED--> CATCHES_UP --CAUGHT_UP--> ACTIVE
  *   any state --BEGINS--> COMES_UP
  */
 enum member_life {
@@ -65,7 +65,7 @@ enum member_trouble {
 };
 bool member_trouble_may(enum member_trouble trouble, enum member_trouble next);
 
-/* Steps of a planned netd shutdown: STOP_NOT --(request)--> HOLDS --> HANDS_ON --> HALTS. */
+/* Steps of a planned netd shutdown: STOP_NOT --(request)--> HOLDS --> TRANSFERS --> HALTS. */
 enum member_stop {
 	STOP_NOT,
 	STOP_HOLDS,	/* waiting for a lease that covers the restart */

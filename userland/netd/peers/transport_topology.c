@@ -25,13 +25,13 @@ static int subscribe(void)
 	struct tipc_subscr s = {.seq = {TRANSPORT_TIPC_TYPE, 0, UINT32_MAX},
 				.timeout = TIPC_WAIT_FOREVER,
 				.filter = TIPC_SUB_PORTS};
-	/* the server is in the kernel */
 	_close_ int fd = socket(AF_TIPC, SOCK_SEQPACKET | SOCK_CLOEXEC, 0);
 
 	if (fd < 0)
 		return -errno;
 	server.addr.name.name.type = TIPC_TOP_SRV;
 	server.addr.name.name.instance = TIPC_TOP_SRV;
+	/* The topology server is part of the kernel, so these calls do not wait for another node. */
 	if (connect(fd, (struct sockaddr *)&server, sizeof(server)) < 0 || send(fd, &s, sizeof(s), 0) < 0)
 		return -errno;
 	return take_fd(fd);

@@ -191,8 +191,10 @@ static void peer_held(void *arg, uint32_t from, json_t *request, struct peer_cal
 	if (!l) {
 		if (file >= 0)
 			close(file);
-		peer_call_answer(call,
-				 answer_error("try again", "too many concurrent requests for the list"));
+		peer_call_answer(
+			call,
+			answer_error("try again",
+				     "too many concurrent requests for the list of relayed connections"));
 		return;
 	}
 	*l = (struct look){.call = call, .list = list ?: ++lists, .at = list ? at : 0, .file = file};

@@ -83,7 +83,9 @@ static void on_synced(uv_fs_t *req)
 	struct kddm_mark *m = req->data;
 
 	if (req->result < 0)
-		log_err("cannot sync the mark file of the replicated log: %s", strerror((int)-req->result));
+		log_err("cannot sync the file 'mark', which records how much of the replicated log this node "
+			"has acknowledged: %s; check the disk that holds /var/lib/netssi",
+			strerror((int)-req->result));
 	uv_fs_req_cleanup(req);
 	m->syncing = false;
 	if (m->closing)

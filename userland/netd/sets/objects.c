@@ -254,7 +254,7 @@ void objects_name(const struct kddm_object *obj, char name[APP_NAME_MAX])
 	snprintf(name, APP_NAME_MAX, "%.*s", (int)obj->key_len, (const char *)obj->key);
 }
 
-/* Into `out` of this size, unless it is NULL. */
+/* Looks up `name` and copies its value to `out`, which has `size` bytes and may be NULL. */
 static bool read_named(struct kddm_set *set, const char *name, void *out, size_t size,
 		       const struct kddm_object **obj)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * Frames forwarded to or from a node behind a router go through a VXLAN device (host/tunnel.h), between the
- * nodes' IPv4 cluster addresses. Replies to clients bypass the tunnel. Event loop thread only.
+ * nodes' own IPv4 addresses. Replies to clients bypass the tunnel. Event loop thread only.
  */
 #ifndef SSI_FRONT_TUNNEL_H
 #define SSI_FRONT_TUNNEL_H

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The map of local applications whose home is another node. Include vmlinux.h first. loopback.bpf.c owns
+ * The map of local applications that have a remote home node. Include vmlinux.h first. loopback.bpf.c owns
  * the map; other objects reuse it by fd.
  */
 #ifndef SSI_LOOPBACK_GUESTS_H

@@ -159,9 +159,8 @@ static void check_own_ipc(struct check *c)
 	setns(own, CLONE_NEWIPC);
 	if (!empty)
 		check_note(c, c->root, -1, "",
-			   "System V objects get new times, and root as their creator; their PIDs of creator "
-			   "and "
-			   "last user change",
+			   "System V objects get new timestamps, root becomes their creator, and the "
+			   "recorded PIDs of the creator and of the last operation change",
 			   "no action is needed unless the program compares these fields of IPC_STAT");
 }
 

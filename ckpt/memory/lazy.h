@@ -43,7 +43,7 @@ int ckpt_lazy_listen(const char *dir);
  * from the images immediately.
  *
  * A child that shares our fd table does the work. The child also calls `done` with 0 or -errno, because
- * this process may have been killed by then. `dir` must not be removed before that call. `keeper` is a
+ * this process may have been killed by then. `dir` must not be removed before that call. `supervisor` is a
  * socket whose peer closes when the application exits.
  *
  * Returns 0, or -errno if the child was killed. In that case the application blocks on its missing pages,

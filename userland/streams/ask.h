@@ -20,7 +20,7 @@ enum ask_kind {
 	ASK_HOME,
 	ASK_NODE, /* open a stream to the ssi-streams on `node` */
 	ASK_CALL, /* open a stream to `node`, the home node of a local application */
-	ASK_PORT, /* which node serves a localhost port for applications whose home is `node`? */
+	ASK_PORT, /* which node serves a localhost port for applications with home node `node`? */
 };
 
 /* The parameters of a query. Fields that its kind does not use are zero. */

@@ -97,7 +97,7 @@ static const char *text_of(json_t *o, const char *field)
 	return json_string_value(json_object_get(o, field)) ?: "";
 }
 
-/* List the proxy endpoints of an application whose home is this node. */
+/* List the proxy endpoints of an application that has this node as its home node. */
 static json_t *streams_of(const char *app)
 {
 	_close_ int file = memfd_create("streams", MFD_CLOEXEC);

@@ -25,7 +25,7 @@ int names_take(struct carrier *c, const struct frame *f);
  * discarded.
  */
 void names_begin(const char *app, const char *home);
-/* Install an empty list, because the home is not a node or no longer exists. */
+/* Install an empty list, because `home` is not, or is no longer, a node of the cluster. */
 void names_none(const char *app, const char *home);
 /* Does this application run here and need a carrier to this home node to receive the list? */
 bool names_need_carrier(const char *app, const char *home);

@@ -2,12 +2,12 @@
 /*
  * Talk to an ssi-run supervisor in place of netd.
  *
- *   keeper-call netd [NODE]  listen on netd.sock, print each request and grant every name that does
- *                            not start with "refused"
- *   keeper-call NAME OP [KEY=VALUE...] [connect=ADDR:PORT | listen=PORT]
- *                            send one operation and print the reply; exit with 0 if it is "ok"
- *   keeper-call NAME hello   print the hello message, which `ssi-run --keeper` needs on the target
- *   keeper-call NAME watch   print the hello and all events until the supervisor disconnects
+ *   supervisor-call netd [NODE]  listen on netd.sock, print each request and grant every name that does
+ *                                not start with "refused"
+ *   supervisor-call NAME OP [KEY=VALUE...] [connect=ADDR:PORT | listen=PORT]
+ *                                send one operation and print the reply; exit with 0 if it is "ok"
+ *   supervisor-call NAME hello   print the hello message, which `ssi-run --keeper` needs on the target
+ *   supervisor-call NAME watch   print the hello and all events until the supervisor disconnects
  *
  * With connect or listen, a TCP socket is passed to the supervisor with the operation. A numeric VALUE is
  * sent as a number and "true" as a boolean. With keep=1 the program then prints events until an "exited"

@@ -2,7 +2,7 @@
 /*
  * Registry of the data directories (ssi-run --data) in use on this node. If two applications used the same
  * or nested directories, migrating either one would lose writes. To detect this, each supervisor lists its
- * directories in its lock file, KEEPER_LOCKS/NAME.
+ * directories in its lock file, SUPERVISOR_LOCKS/NAME.
  */
 #ifndef SSI_DATA_DIRS_H
 #define SSI_DATA_DIRS_H

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Client for netd's control socket; the protocol is in netd/ctl.h. Tools use the blocking calls, and event
+ * Client for netd's control socket (protocol: netd/ctl/ctl.h). Tools use the blocking calls, and event
  * loops use the last three functions.
  */
 #ifndef SSI_NETDCLIENT_H

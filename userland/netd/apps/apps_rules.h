@@ -41,13 +41,13 @@ enum start_verdict start_verdict(const struct start_facts *f);
 /*
  * States of an application start.
  *
- *   COMES --TRIES--> CLAIMS --GRANTED--> PREPARES --PREPARED--> GOES
+ *   AWAITS_HELLO --TRIES--> CLAIMS --GRANTED--> PREPARES --PREPARED--> LAUNCHES
  *
  * A standby:
  *   CLAIMS --POSTPONED--> WAITS --TRIES--> CLAIMS_AGAIN --POSTPONED--> WAITS
  *
  * The client disconnects:
- *   CLAIMS --LEFT--> CLAIMS_IN_VAIN --GRANTED--> GIVES_BACK
+ *   CLAIMS --LEFT--> CLAIM_ABANDONED --GRANTED--> RELEASES
  */
 enum start_state {
 	START_AWAITS_HELLO,    /* waiting for the supervisor's hello */

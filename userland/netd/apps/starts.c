@@ -495,7 +495,7 @@ static void ctl_app_start(void *arg, struct ctl_request *r, json_t *args)
 	}
 	if (refuse_start(n, r, name, standby || again))
 		return;
-	/* the home was set on the first node, or before `streams` was changed */
+	/* the home node was set on the first node, or before `streams` was changed */
 	if (again && strcmp(n->conf.streams, "follow"))
 		home = "";
 	if (*home && strcmp(n->conf.streams, "follow")) {

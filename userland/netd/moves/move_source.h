@@ -115,7 +115,7 @@ void move_source_submit(struct move_source *s, struct kddm_batch *b, int err, kd
 
 /* ---- move_steps.c (apps/steps.h defines a step) ---- */
 
-/* For steps without `what`, the error message is prefixed with the target's name. */
+/* If a struct step has no `what` text, the error message is prefixed with the target's name. */
 
 /* move_begin.c */
 extern const struct step source_check_here, source_check_there, source_record, source_prepare, source_rounds,

@@ -11,12 +11,12 @@
 
 /*
  * Record the home of `app` until away_app_forget() is called or its supervisor closes `sock`. cgroup is an fd
- * of the application's cgroup. Return 0, -EALREADY if the home is this node, or another -errno.
+ * of the application's cgroup. Return 0, -EALREADY if this is the home node, or another -errno.
  */
 int away_app_note(const char *app, const char *home, int cgroup, int sock);
 void away_app_forget(const char *app);
 bool away_apps_any(void);
-/* Convert between a home's name and the number that the BPF programs use for it. 0 is this node. */
+/* Convert between a home node's name and the number that the BPF programs use for it. 0 is this node. */
 const char *away_app_home(uint32_t number);
 uint32_t away_app_number(const char *home);
 /* Return the home of an application that runs on this node. */

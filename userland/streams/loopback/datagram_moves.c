@@ -21,7 +21,7 @@ static void set(char *to, size_t size, const char *name)
 }
 
 /*
- * The target node does not know the application's home yet, so the source node adds the home and its own
+ * The target node does not know the application's home node yet, so the source node adds it and its own
  * name to the entry.
  */
 void datagrams_part(const char *app, enum streams_op op, json_t *entry)

@@ -7,7 +7,7 @@
 #include <stdint.h>
 
 struct port_answer {
-	const char *home; /* the home whose localhost was queried */
+	const char *home; /* the home node whose localhost was queried */
 	uint16_t port;	  /* host byte order */
 	const char *node; /* the listener's node; NULL if there is none or netd did not answer */
 };

@@ -46,7 +46,7 @@ struct parted *split_get(const struct loopback_pair *p, struct end **sender, str
 struct parted *split_anew(const struct loopback_pair *p, struct end **sender, struct end **receiver);
 /* Call fn for each connection. fn may free it with split_settle(). */
 void split_each(void (*fn)(struct parted *c, void *arg), void *arg);
-/* The same for the next 1/PARTED_SHARES of the table; successive calls cycle through all of it. */
+/* The same for the next 1/SPLIT_SHARES of the table; successive calls cycle through all of it. */
 #define SPLIT_SHARES 32
 void split_share(void (*fn)(struct parted *c, void *arg), void *arg);
 /*

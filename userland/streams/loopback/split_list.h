@@ -3,8 +3,8 @@
  * The JSON file of STREAMS_PART and STREAMS_MEET, which lists an application's loopback connections:
  *   [{"own": "127.0.0.1:40000", "other": "[::1]:5432", "node": node of the other end}, ...]
  *
- * An entry without "other" is a UDP socket. Its "home" is the home whose localhost it belongs to, and its
- * "node" is the source node.
+ * An entry without "other" is a UDP socket. Its "home" is the application's home node, whose localhost
+ * the socket belongs to. Its "node" is the source node of the migration.
  */
 #ifndef SSI_STREAMS_SPLIT_LIST_H
 #define SSI_STREAMS_SPLIT_LIST_H

@@ -17,7 +17,7 @@
 struct packet_frame {
 	uint8_t hops;
 	char origin[STREAMS_NODE_MAX]; /* the sender's node; "" means the node that sent the frame */
-	char home[STREAMS_NODE_MAX];   /* UDP: the home whose localhost it belongs to; "" for TCP */
+	char home[STREAMS_NODE_MAX];   /* UDP: the node whose localhost it belongs to; "" for TCP */
 	const char *data;
 	size_t len;
 };

@@ -83,7 +83,7 @@ struct endpoint *endpoint_find_inode(const struct app *app, uint32_t inode, unsi
 /* Record the inode of the application's end, once the application has accepted the connection. */
 void endpoint_name(struct endpoint *h, uint32_t inode);
 void endpoint_become(struct endpoint *h, enum endpoint_state state);
-/* The endpoint takes ownership of `letters`. */
+/* The endpoint takes ownership of `dgrams`. */
 void endpoint_dgrams(struct endpoint *h, struct caller *dgrams);
 /* Exclude the endpoint from polling for a closed peer, because its socket is not connected. */
 void endpoint_no_datagrams(struct endpoint *h);

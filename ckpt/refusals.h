@@ -52,6 +52,7 @@ json_t *ckpt_notes(const pid_t *pids);
  *       "locks"    locks held on the file; see lib/appfiles/file_lock.h
  *       "made"     a runtime file that is copied: {"above": owner of its parent,
  *                  "numbered": named after its process's PID}
+ *   +PATH          a closed runtime file that is copied: {"size"}
  *   |PATH          a named pipe: {"grows", "owner", "own", "made"}
  *   =PATH          a UNIX socket and its owner: {"uid"}
  *   =@THEX         an abstract socket of type T with the name HEX: {"name": printable name}
@@ -74,5 +75,7 @@ json_t *ckpt_files(const pid_t *pids, char *const *data);
  */
 json_t *ckpt_peers(const pid_t *pids, json_t *follow);
 int ckpt_mounts_recheck(const pid_t *pids, char error[CKPT_ERROR_MAX]);
+/* Returns the notes of the checks during the freeze, or NULL if there are none. The caller frees them. */
+json_t *ckpt_frozen_notes(const char *images);
 
 #endif

@@ -571,6 +571,8 @@ json_t *ckpt_check(const pid_t *pids, const uint64_t pipes[3], char *const *data
 	check_process_tree(&c);
 	check_tasks(&c);
 	check_links(&c);
+	if (notes)
+		json_decref(runfiles_survey(&c));
 	if (pids && *pids) {
 		check_mounts(&c, *pids, data);
 		check_own_mounts(&c);

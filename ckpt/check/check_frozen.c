@@ -13,6 +13,9 @@
 #include "ckpt/proc/files.h"
 #include "ckpt/files/paths.h"
 #include "ckpt/files/owners.h"
+#include "ckpt/refusals.h"
+
+#define NOTES_FILE "notes" /* in the image directory */
 
 struct still {
 	struct check check;
@@ -42,8 +45,9 @@ static int report_first_refusal(json_t *refusals, char error[CKPT_ERROR_MAX])
 
 int ckpt_check_frozen(const pid_t *pids, char *const *data, const char *images, char error[CKPT_ERROR_MAX])
 {
-	struct still s = {.check = {.refusals = json_array(), .pids = pids},
-			  .runfiles = {.pids = pids, .data = data, .images = images, .contents = -1}};
+	struct still s = {
+		.check = {.refusals = json_array(), .notes = json_array(), .pids = pids},
+		.runfiles = {.data = data, .images = images, .created = created_read(pids), .contents = -1}};
 	char path[PATH_MAX];
 	int err, late;
 
@@ -57,7 +61,21 @@ int ckpt_check_frozen(const pid_t *pids, char *const *data, const char *images, 
 	} else {
 		err = report_first_refusal(s.check.refusals, error);
 	}
+	if (!err)
+		runfiles_put_closed(&s.runfiles, &s.check);
 	late = runfiles_end(&s.runfiles, err ? NULL : error);
+	snprintf(path, sizeof(path), "%s/" NOTES_FILE, images);
+	if (json_array_size(s.check.notes))
+		json_dump_file(s.check.notes, path, JSON_COMPACT);
+	json_decref(s.check.notes);
 	json_decref(s.check.refusals);
 	return err ?: late;
+}
+
+json_t *ckpt_frozen_notes(const char *images)
+{
+	char path[PATH_MAX];
+
+	snprintf(path, sizeof(path), "%s/" NOTES_FILE, images);
+	return json_load_file(path, 0, NULL);
 }

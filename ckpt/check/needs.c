@@ -46,9 +46,9 @@
 struct files {
 	json_t *list; /* see ckpt_files() */
 	char *const *data;
-	bool addresses;	   /* also list socket addresses */
-	size_t bytes;	   /* estimated size of the file and directory entries */
-	int64_t since_ns;  /* when the application started on this node */
+	bool addresses; /* also list socket addresses */
+	size_t bytes;	/* estimated size of the file and directory entries */
+	struct created created;
 	off_t runfiles;	   /* total bytes of runtime files */
 	json_t *databases; /* open SQLite databases */
 	pid_t pid;	   /* process being scanned */
@@ -115,6 +115,22 @@ static void add_dir(void *arg, const char *dir, const struct stat *in, const str
 	json_decref(log);
 }
 
+/*
+ * Returns true for a directory that the application created. It is saved during the freeze, so the target
+ * only has to be able to create it.
+ */
+static bool add_own_dir(struct files *fs, const char *path, const struct stat *st)
+{
+	char inside[PATH_MAX + 1];
+
+	if (!S_ISDIR(st->st_mode) || !json_object_get(fs->created.paths, path))
+		return false;
+	snprintf(inside, sizeof(inside), "%s/", path);
+	if (fs->addresses)
+		runfiles_each_parent(inside, add_dir, fs);
+	return true;
+}
+
 /* Temporary files come and go during the scan. Only those that exist during the freeze matter. */
 static bool is_gone(const struct files *fs, const char *path, const struct stat *st)
 {
@@ -133,7 +149,7 @@ static void mark_runtime_file(struct files *fs, const char *key, const char *pat
 
 	if (!file || json_object_get(file, "made") || json_object_get(file, "log"))
 		return;
-	found = runfiles_find(path, st, fs->user, fs->since_ns, &in);
+	found = runfiles_find(path, st, fs->user, &fs->created, &in);
 	if (found < 0 && is_gone(fs, path, st))
 		json_object_del(fs->list, key);
 	if (found < 0 || st->st_size > RUNFILES_MAX - fs->runfiles)
@@ -347,7 +363,7 @@ static void add_fd(void *arg, const struct ckpt_fd *f)
 		return;
 	flags = fds_info(f, "flags: %o");
 	snprintf(name, sizeof(name), "%s", f->link);
-	if (!f->st.st_nlink || check_cut_deleted(name))
+	if (!f->st.st_nlink || check_cut_deleted(name) || add_own_dir(fs, name, &f->st))
 		return;
 	/* The lease blocks the migration. Checking the file on either node would open it and break the lease. */
 	if (fds_has_lease(f)) {
@@ -402,7 +418,7 @@ static void add_cwd(struct files *fs, pid_t pid)
 	cwd[n] = '\0';
 	if (check_cut_deleted(cwd)) /* CRIU briefly recreates it at its old path */
 		add_parent_dirs(fs, cwd);
-	else
+	else if (!add_own_dir(fs, cwd, &st))
 		add_file(fs, cwd, &st, false, NULL);
 }
 
@@ -453,7 +469,7 @@ static json_t *list(const pid_t *pids, char *const *data, bool addresses)
 	struct files fs = {.list = json_object(),
 			   .data = data,
 			   .addresses = addresses,
-			   .since_ns = runfiles_since(pids),
+			   .created = created_read(pids),
 			   .databases = json_array()};
 	const char *path;
 	json_t *file;
@@ -470,6 +486,7 @@ static json_t *list(const pid_t *pids, char *const *data, bool addresses)
 			override_remedy(&fs, path, file);
 	}
 	json_decref(fs.databases);
+	json_decref(fs.created.paths);
 	return fs.list;
 }
 
@@ -489,7 +506,28 @@ static uid_t add_user(json_t *files, pid_t pid, uid_t last)
 	return st.st_uid;
 }
 
+static void add_closed_files(json_t *files, const pid_t *pids, char *const *data)
+{
+	json_t *created = runfiles_survey(&(struct check){.pids = pids, .data = data}), *file;
+	char key[PATH_MAX + 1];
+	const char *path;
+
+	json_object_foreach(created, path, file)
+	{
+		snprintf(key, sizeof(key), "+%s", path);
+		if (!json_object_get(files, path))
+			json_object_set(files, key, file);
+	}
+	json_decref(created);
+}
+
 /* ---- trimming the list to size ---- */
+
+static bool is_closed_file(const char *name, json_t *file)
+{
+	(void)file;
+	return *name == '+';
+}
 
 static bool has_locks(const char *name, json_t *file)
 {
@@ -516,7 +554,8 @@ static bool is_socket(const char *name, json_t *file)
  */
 static void trim_to_size(json_t *files)
 {
-	static bool (*const less[])(const char *name, json_t *file) = {has_locks, is_runtime_file, is_socket};
+	static bool (*const less[])(const char *name, json_t *file) = {is_closed_file, has_locks,
+								       is_runtime_file, is_socket};
 	const char *name;
 	json_t *file;
 	void *next;
@@ -544,6 +583,7 @@ json_t *ckpt_files(const pid_t *pids, char *const *data)
 	groups_read();
 	files = list(pids, data, true);
 	runfiles_alone(files, pids);
+	add_closed_files(files, pids, data);
 	check_services(files, pids);
 	for (const pid_t *p = pids; p && *p; p++)
 		last = add_user(files, *p, last);

@@ -4,7 +4,7 @@
  * directories /run, /tmp and /var/tmp. CRIU migrates neither.
  *
  * A file counts as the program's if the program's user owns it and it was created after the program arrived
- * on this node. The copy keeps its owner, so no user gains access to anything new. The target creates the
+ * on this node, or if the program itself created it (runfiles_closed.c). The copy keeps its owner, so no user gains access to anything new. The target creates the
  * files (runfiles_restore.c), and the source removes them once the program runs on the target.
  */
 #include "ckpt/files/runfiles.h"
@@ -21,16 +21,14 @@
 #include "ckpt/files/file_checks.h"
 #include "ckpt/error.h"
 #include "ckpt/proc/fds.h"
-#include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/copy_range.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/appfiles/made_mark.h"
-#include "userland/lib/appfiles/pid_mark.h"
 #include "userland/lib/util/safe_path.h"
 
 #define SECOND	 1000000000LL /* ns */
-#define SLACK_NS 20000000     /* process and file timestamps are coarse */
+#define SLACK_NS 20000000     /* file timestamps lag behind the clock */
 
 const char *runfiles_place(const char *path)
 {
@@ -67,28 +65,6 @@ void runfiles_each_parent(const char *path, runfiles_dir_fn *fn, void *arg)
 	}
 }
 
-/* ---- application start time ---- */
-
-static pid_t parent_of(pid_t pid)
-{
-	return procfs_stat(pid).parent;
-}
-
-/*
- * Uses the start time of PID 1 of the application's namespace, which on every node starts before the
- * application creates any file.
- */
-int64_t runfiles_since(const pid_t *pids)
-{
-	pid_t first = pids ? *pids : 0;
-	int64_t ns;
-
-	while (first > 0 && fds_inner_pid(first) != 1)
-		first = parent_of(first);
-	ns = first > 0 ? pid_started_ns(first) : -1;
-	return ns < 0 ? INT64_MAX : ns - SLACK_NS;
-}
-
 /* ---- ownership ---- */
 
 bool runfiles_is_local(int fd)
@@ -104,15 +80,21 @@ bool runfiles_is_local(int fd)
 	return false;
 }
 
-/* A restore may have overwritten a file that predates the application, so its mark is checked as well. */
-static bool created_since(int fd, int64_t since_ns)
+/*
+ * A restore may have overwritten a file that predates the application, so its mark is checked as well. The
+ * timestamp of a file that was created around the application's start does not show which came first.
+ */
+static bool created_since(int fd, const char *path, const struct created *c)
 {
+	int64_t slack = c->incomplete || json_object_get(c->paths, path) ? SLACK_NS : 0;
 	struct made_mark m;
 
-	return runfiles_born(fd) >= since_ns || (made_mark_read_fd(fd, &m) && m.since >= since_ns);
+	return runfiles_born(fd) >= c->since_ns - slack ||
+	       (made_mark_read_fd(fd, &m) && m.since >= c->since_ns);
 }
 
-int runfiles_find(const char *path, const struct stat *st, uid_t user, int64_t since_ns, struct stat *in)
+int runfiles_find(const char *path, const struct stat *st, uid_t user, const struct created *created,
+		  struct stat *in)
 {
 	const char *last;
 	_close_ int above = -1, fd = -1;
@@ -124,7 +106,7 @@ int runfiles_find(const char *path, const struct stat *st, uid_t user, int64_t s
 	above = safe_path_above(path, &last, false);
 	fd = above < 0 ? -1 : openat(above, last, O_PATH | O_NOFOLLOW | O_CLOEXEC);
 	if (fd < 0 || fstat(above, in) < 0 || fstat(fd, &there) < 0 || there.st_ino != st->st_ino ||
-	    there.st_dev != st->st_dev || !runfiles_is_local(fd) || !created_since(fd, since_ns))
+	    there.st_dev != st->st_dev || !runfiles_is_local(fd) || !created_since(fd, path, created))
 		return -1;
 	return take_fd(fd);
 }
@@ -172,31 +154,82 @@ static int copy_contents(struct runfiles *b, int from, off_t size)
 	if (err)
 		return err;
 	snprintf(link, sizeof(link), "/proc/self/fd/%d", from);
-	fd = open(link, O_RDONLY | O_CLOEXEC);
+	fd = open(link, O_RDONLY | O_NONBLOCK | O_CLOEXEC); /* do not wait for another program's lease */
 	if (fd < 0)
 		return -errno;
 	err = copy_range(b->contents, fd, 0, size);
+	if (err)
+		lseek(b->contents, b->bytes, SEEK_SET);
 	b->bytes += err ? 0 : size;
 	return err;
 }
 
+static json_t *describe(const struct runfiles *b, const struct ckpt_file *f, int fd, const struct stat *in)
+{
+	return json_pack("{si si si si sI sI sI sI sI}", "mode", (int)f->st.st_mode, "uid", (int)f->st.st_uid,
+			 "gid", (int)f->st.st_gid, "above", (int)in->st_uid, "inode",
+			 (json_int_t)f->st.st_ino, "born", (json_int_t)runfiles_born(fd), "at",
+			 (json_int_t)b->bytes, "size", (json_int_t)f->st.st_size, "written",
+			 (json_int_t)(f->st.st_mtim.tv_sec * SECOND + f->st.st_mtim.tv_nsec));
+}
+
+/* Steals `o`. Parents come first in the list, which is the order in which the target creates the entries. */
+static void put_entry(struct runfiles *b, const char *path, json_t *o)
+{
+	b->list = b->list ?: json_object();
+	runfiles_each_parent(path, put_dir, b);
+	json_object_set_new(b->list, path, o);
+}
+
 static void put_found(struct runfiles *b, const struct ckpt_file *f, int fd, const struct stat *in)
 {
-	json_t *o = json_pack("{si si si si sI sI sI sI sI sb}", "mode", (int)f->st.st_mode, "uid",
-			      (int)f->st.st_uid, "gid", (int)f->st.st_gid, "above", (int)in->st_uid, "inode",
-			      (json_int_t)f->st.st_ino, "born", (json_int_t)runfiles_born(fd), "at",
-			      (json_int_t)b->bytes, "size", (json_int_t)f->st.st_size, "written",
-			      (json_int_t)(f->st.st_mtim.tv_sec * SECOND + f->st.st_mtim.tv_nsec), "numbered",
-			      runfiles_numbered(f->name, f->pid));
-	int err = 0;
+	json_t *o = describe(b, f, fd, in);
+	int err;
 
-	runfiles_each_parent(f->name, put_dir, b);
-	json_object_set_new(b->list, f->name, o);
-	if (S_ISREG(f->st.st_mode))
-		err = f->st.st_size > RUNFILES_MAX - b->bytes ? -EFBIG : copy_contents(b, fd, f->st.st_size);
+	json_object_set_new(o, "numbered", json_boolean(runfiles_numbered(f->name, f->pid)));
+	put_entry(b, f->name, o);
+	if (!S_ISREG(f->st.st_mode))
+		return;
+	made_app_set(fd, created_app());
+	err = f->st.st_size > RUNFILES_MAX - b->bytes ? -EFBIG : copy_contents(b, fd, f->st.st_size);
 	if (err)
 		snprintf(b->wrong, sizeof(b->wrong), "cannot migrate runtime file %.160s: %s", f->name,
 			 strerror(-err));
+}
+
+/* Older nodes would create a regular file for a symlink, but they skip an entry without "mode". */
+static bool describe_link(json_t *o, int fd)
+{
+	char target[PATH_MAX];
+	ssize_t n = readlinkat(fd, "", target, sizeof(target));
+
+	json_object_del(o, "mode");
+	return n > 0 && json_object_set_new(o, "link", json_stringn(target, (size_t)n)) == 0;
+}
+
+/* A file that the application has only renamed or found unchanged may be another program's, and is kept. */
+static const char *put_closed(struct runfiles *b, const struct ckpt_file *f, int fd, const struct stat *in)
+{
+	json_t *o = describe(b, f, fd, in);
+	bool own = created_since(fd, f->name, &b->created);
+
+	if ((S_ISLNK(f->st.st_mode) && !describe_link(o, fd)) ||
+	    (S_ISREG(f->st.st_mode) && copy_contents(b, fd, f->st.st_size) < 0)) {
+		json_decref(o);
+		return "this temporary file is not migrated, because it could not be copied";
+	}
+	if (own && S_ISREG(f->st.st_mode))
+		made_app_set(fd, created_app());
+	json_object_set_new(o, "closed", json_true());
+	if (!own)
+		json_object_set_new(o, "keep", json_true());
+	put_entry(b, f->name, o);
+	return NULL;
+}
+
+void runfiles_put_closed(struct runfiles *b, struct check *c)
+{
+	runfiles_each_created(b, c, put_closed);
 }
 
 /*
@@ -213,9 +246,7 @@ void runfiles_put(struct runfiles *b, const struct ckpt_file *f)
 	if (!runfiles_place(f->name) || f->st.st_uid != f->user || *b->wrong || S_ISDIR(f->st.st_mode) ||
 	    json_object_get(b->list, f->name) || check_in_data_dirs(b->data, f->name))
 		return;
-	b->list = b->list ?: json_object();
-	b->since_ns = b->since_ns ?: runfiles_since(b->pids);
-	fd = runfiles_find(f->name, &f->st, f->user, b->since_ns, &in);
+	fd = runfiles_find(f->name, &f->st, f->user, &b->created, &in);
 	key = fd < 0 ? NULL : jsonline_string(f->name, PATH_MAX);
 	/* skip names that JSON cannot hold; CRIU reports them as missing */
 	if (key && strcmp(json_string_value(key), f->name) == 0)
@@ -243,6 +274,7 @@ int runfiles_end(struct runfiles *b, char error[CKPT_ERROR_MAX])
 	int err = error ? write_list(b, error) : 0;
 
 	json_decref(b->list);
+	json_decref(b->created.paths);
 	close_fd(&b->contents);
 	return err;
 }

@@ -13,7 +13,9 @@
 #include <sys/stat.h>
 
 #include "ckpt/error.h"
+#include "ckpt/files/created.h"
 #include "ckpt/proc/files.h"
+#include "ckpt/proc/refusal.h"
 
 #define RUNFILES_FILE	  "belongings"	     /* in the image directory: {PATH: attributes} */
 #define RUNFILES_CONTENTS "belongings.data"  /* concatenated file contents */
@@ -42,12 +44,6 @@ bool runfiles_stat(const char *path, struct stat *in, struct stat *st);
 typedef void runfiles_dir_fn(void *arg, const char *dir, const struct stat *in, const struct stat *st);
 void runfiles_each_parent(const char *path, runfiles_dir_fn *fn, void *arg);
 
-/*
- * Returns when the application started on this node, as CLOCK_REALTIME in ns. The result errs on the early
- * side.
- */
-int64_t runfiles_since(const pid_t *pids);
-
 /* Returns the file's birth time in ns, or -1 if the file system does not report it. */
 static inline int64_t runfiles_born(int fd)
 {
@@ -60,10 +56,11 @@ static inline int64_t runfiles_born(int fd)
 
 /*
  * Checks whether `path` is a runtime file: a file or named pipe in a temporary directory, owned by `user`
- * and created after since_ns. `st` describes the file that the process has open, and `in` receives the
+ * and created since the application arrived. `st` describes the file that the process has open, and `in` receives the
  * parent directory. Returns an O_PATH fd, or -1 if it is not a runtime file.
  */
-int runfiles_find(const char *path, const struct stat *st, uid_t user, int64_t since_ns, struct stat *in);
+int runfiles_find(const char *path, const struct stat *st, uid_t user, const struct created *created,
+		  struct stat *in);
 
 /*
  * In a ckpt_files() list, removes "made" from the files that processes other than `pids` also use
@@ -79,20 +76,34 @@ bool runfiles_numbered(const char *path, pid_t pid);
 
 /*
  * State for saving the runtime files of frozen processes to the image directory. It costs nothing if there
- * are none. All pointers are borrowed except `list`, which runfiles_end() releases. runfiles_end()
+ * are none. All pointers are borrowed except `list` and `created`, which runfiles_end() releases. runfiles_end()
  * returns 0, or -errno with a message in `error`; if `error` is NULL, it only cleans up.
  */
 struct runfiles {
-	const pid_t *pids;
 	char *const *data; /* data directories, which are migrated separately */
 	const char *images;
 	json_t *list;
-	int64_t since_ns; /* application start time; 0 until looked up */
-	int contents;	  /* fd of RUNFILES_CONTENTS, or -1 */
+	struct created created;
+	int contents; /* fd of RUNFILES_CONTENTS, or -1 */
 	off_t bytes;
 	char wrong[256]; /* error message, or "" */
 };
 void runfiles_put(struct runfiles *b, const struct ckpt_file *f);
+/* Call after runfiles_put() has seen every open file. Adds notes to `c` for the files that stay behind. */
+void runfiles_put_closed(struct runfiles *b, struct check *c);
 int runfiles_end(struct runfiles *b, char error[CKPT_ERROR_MAX]);
+
+/*
+ * runfiles_closed.c: calls fn for each entry of b->created that can migrate and is not in b->list yet. `fd` is
+ * an O_PATH fd, and `in` describes the parent directory. fn returns NULL, or the reason why the file stays.
+ */
+typedef const char *runfiles_created_fn(struct runfiles *b, const struct ckpt_file *f, int fd,
+					const struct stat *in);
+void runfiles_each_created(struct runfiles *b, struct check *c, runfiles_created_fn *fn);
+/*
+ * Before the freeze, adds the same notes to `c`. Returns {PATH: {"size"}} for the regular files that would
+ * migrate. The caller frees it.
+ */
+json_t *runfiles_survey(struct check *c);
 
 #endif

@@ -5,11 +5,13 @@
  *
  * An existing file is not replaced, except for a stale PID or lock file that has the same owner and that no
  * process has open. A file named after its process's PID is renamed on conflict: each application has its
- * own PID namespace, so names such as Java's /tmp/hsperfdata_USER/PID collide.
+ * own PID namespace, so names such as Java's /tmp/hsperfdata_USER/PID collide. A closed file gets the suffix
+ * MADE_CONFLICT, because the application may never use it again.
  */
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,6 +20,7 @@
 #include <unistd.h>
 
 #include "ckpt/files/runfiles.h"
+#include "ckpt/files/owners.h"
 #include "ckpt/files/paths.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/copy_range.h"
@@ -36,6 +39,8 @@ struct how {
 	uid_t whose;	  /* owner of the parent directory on the source */
 	bool anywhere;	  /* the parent directory may have any owner */
 	const char *text; /* content of a PID or lock file, otherwise NULL */
+	const char *link; /* target of a symlink, otherwise NULL */
+	bool closed;	  /* no process has the file open */
 	bool numbered;	  /* see runfiles_numbered() */
 	json_int_t inode, born, at, size, written;
 };
@@ -43,6 +48,8 @@ struct how {
 struct making {
 	FILE *renamed; /* RUNFILES_NAMES; NULL until first used */
 	int images, contents;
+	json_t *files; /* paths of the runtime files that are now here */
+	json_t *dirs;  /* [path, inode] of the application's directories that were created */
 	char *error;
 };
 
@@ -52,6 +59,9 @@ static bool read_how(json_t *o, struct how *h)
 	json_t *whose = json_is_array(o) ? json_array_get(o, 4) : json_object_get(o, "above");
 
 	*h = (struct how){.text = json_string_value(json_array_get(o, 3)),
+			  .link = json_string_value(json_object_get(o, "link")),
+			  .closed = json_is_true(json_object_get(o, "closed")),
+			  .mode = json_object_get(o, "link") ? S_IFLNK : 0,
 			  .numbered = json_is_true(json_object_get(o, "numbered")),
 			  .inode = json_integer_value(json_object_get(o, "inode")),
 			  .born = json_integer_value(json_object_get(o, "born")),
@@ -60,9 +70,10 @@ static bool read_how(json_t *o, struct how *h)
 			  .written = json_integer_value(json_object_get(o, "written"))};
 	h->whose = (uid_t)json_integer_value(whose);
 	h->anywhere = !h->whose;
-	return json_is_array(o)
-		       ? json_unpack(o, "[iii]", &h->mode, &h->uid, &h->gid) == 0
-		       : json_unpack(o, "{si si si}", "mode", &h->mode, "uid", &h->uid, "gid", &h->gid) == 0;
+	return json_is_array(o) ? json_unpack(o, "[iii]", &h->mode, &h->uid, &h->gid) == 0
+				: json_unpack(o, "{s?i si si}", "mode", &h->mode, "uid", &h->uid, "gid",
+					      &h->gid) == 0 &&
+					  h->mode;
 }
 
 static int refuse(struct making *m, const char *name, const char *why)
@@ -71,7 +82,7 @@ static int refuse(struct making *m, const char *name, const char *why)
 	return -EEXIST;
 }
 
-/* ---- directories and named pipes ---- */
+/* ---- directories, symlinks and named pipes ---- */
 
 /*
  * Tries to create the entry with its owner's credentials. In a directory that the user owns, the user could
@@ -85,7 +96,12 @@ static int make_as(int above, const char *last, const struct how *h, mode_t mode
 
 	setfsgid((gid_t)h->gid);
 	setfsuid((uid_t)h->uid);
-	err = (S_ISDIR(h->mode) ? mkdirat(above, last, mode) : mkfifoat(above, last, mode)) < 0 ? errno : 0;
+	if (h->link)
+		err = symlinkat(h->link, above, last) < 0 ? errno : 0;
+	else
+		err = (S_ISDIR(h->mode) ? mkdirat(above, last, mode) : mkfifoat(above, last, mode)) < 0
+			      ? errno
+			      : 0;
 	setfsuid(0);
 	setfsgid(0);
 	umask(mask);
@@ -112,11 +128,13 @@ static int open_unused(int above, const char *last)
 		       : -1;
 }
 
-static void make_dir(int above, const struct stat *in, const char *last, const struct how *h)
+static void make_dir(struct making *m, const char *name, int above, const struct stat *in, const char *last,
+		     const struct how *h)
 {
 	mode_t mode = (mode_t)h->mode & ALLPERMS;
 	int err = make_as(above, last, h, mode);
 	_close_ int fd = -1;
+	struct stat st;
 
 	if (err == EEXIST)
 		fd = open_unused(above, last);
@@ -124,6 +142,17 @@ static void make_dir(int above, const struct stat *in, const char *last, const s
 		fd = openat(above, last, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 	if (fd >= 0 && fchown(fd, (uid_t)h->uid, (gid_t)h->gid) == 0)
 		fchmod(fd, mode);
+	if (h->inode && err != EEXIST && fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) == 0)
+		json_array_append_new(m->dirs, json_pack("[sI]", name, (json_int_t)st.st_ino));
+}
+
+/* An existing entry is left alone. */
+static void make_link(struct making *m, const char *name, int above, const char *last, const struct how *h)
+{
+	struct stat st;
+
+	if (make_as(above, last, h, 0) == 0 && fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) == 0)
+		made_files_add(m->images, name, st.st_ino, false);
 }
 
 /* Returns true if some process has either end of the FIFO open. Probing with tee() consumes no data. */
@@ -157,7 +186,7 @@ static int make_pipe(struct making *m, const char *name, int above, const struct
 	}
 	if (!err && fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) == 0)
 		made_files_add(m->images, name, st.st_ino, false); /* a stale FIFO is reused */
-	if (err != EEXIST)
+	if (err != EEXIST || h->closed)
 		return 0; /* CRIU reports the FIFO if it is missing */
 	if (fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) < 0 || !S_ISFIFO(st.st_mode) ||
 	    st.st_uid != (uid_t)h->uid || pipe_is_used(above, last))
@@ -199,13 +228,15 @@ static bool has_saved_content(const struct making *m, int fd, const struct how *
 }
 
 /*
- * Returns true if this is the file that the program had at dump time, or a copy of it created by a restore.
+ * Returns true if this is the file that the program had at dump time, a copy of it created by a restore, or
+ * an earlier version that the application left on this node.
  */
 static bool is_original_file(int fd, const struct stat *st, const struct how *h)
 {
 	struct made_mark m;
 
 	return ((ino_t)h->inode == st->st_ino && h->born == runfiles_born(fd)) ||
+	       (h->inode && made_app_is_fd(fd, created_app())) ||
 	       (h->inode && made_mark_read_fd(fd, &m) && m.inode == (uint64_t)h->inode && m.born == h->born);
 }
 
@@ -235,7 +266,8 @@ static enum found classify_existing(const struct making *m, int fd, const struct
 
 	if (h->text)
 		snprintf(is, sizeof(is), "%s", h->text);
-	mark = (h->text ||
+	mark = !h->closed &&
+	       (h->text ||
 		(h->size < PID_MARK_MAX && pread(m->contents, is, (size_t)h->size, h->at) == h->size)) &&
 	       pid_mark_is(is) && pid_mark_read(fd, was) == 0;
 	if (mark ? strcmp(was, is) == 0 : has_saved_content(m, fd, h))
@@ -243,25 +275,43 @@ static enum found classify_existing(const struct making *m, int fd, const struct
 	return mark || is_original_file(fd, st, h) ? FOUND_OURS : FOUND_OTHER;
 }
 
+/* A read lease is granted only if no process has the file open for writing. */
+static bool has_no_writer(int above, const char *last)
+{
+	_close_ int fd = openat(above, last, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+
+	return fd >= 0 && fcntl(fd, F_SETSIG, SIGURG) == 0 && fcntl(fd, F_SETLEASE, F_RDLCK) == 0;
+}
+
 static bool write_over(const struct making *m, const char *name, int fd, const struct stat *st,
 		       const struct how *h)
 {
-	return st->st_nlink == 1 && st->st_uid == (uid_t)h->uid && pid_mark_unused(fd) &&
+	return st->st_nlink == 1 && st->st_uid == (uid_t)h->uid &&
 	       made_files_keep(m->images, name, fd) == 0 && ftruncate(fd, 0) == 0 &&
 	       write_content(m, fd, h) == 0;
 }
 
-/* Returns true if the existing file can be kept or has been overwritten. */
+/*
+ * Returns true if the existing file can be kept or has been overwritten. Other programs may be reading a file
+ * that the application left here, as `tail -f` does.
+ */
 static bool take_over(const struct making *m, const char *name, int above, const char *last,
 		      const struct how *h)
 {
 	struct stat st;
+	bool only_read = has_no_writer(above, last);
 	_close_ int fd = open_found(above, last, &st);
 	enum found found = fd < 0 ? FOUND_OTHER : classify_existing(m, fd, &st, h);
 	bool own = found != FOUND_OTHER && is_original_file(fd, &st, h);
 
-	if (found == FOUND_OTHER || (found == FOUND_OURS && !write_over(m, name, fd, &st, h)))
+	if (found == FOUND_OTHER)
 		return false;
+	if (found == FOUND_OURS) {
+		if (!pid_mark_unused(fd) && !(only_read && made_app_is_fd(fd, created_app())))
+			return false;
+		if (!write_over(m, name, fd, &st, h))
+			return false;
+	}
 	if (own)
 		made_mark_set(fd, (uint64_t)h->inode, h->born);
 	return true;
@@ -291,8 +341,10 @@ static int create(struct making *m, const char *name, int above, const char *las
 		      ?: write_content(m, fd, h);
 	if (!err && fchown(fd, (uid_t)h->uid, (gid_t)h->gid) == 0)
 		fchmod(fd, (mode_t)h->mode & ACCESSPERMS);
-	if (h->inode)
+	if (h->inode) {
 		made_mark_set(fd, (uint64_t)h->inode, h->born);
+		made_app_set(fd, created_app());
+	}
 	if (err || named)
 		return err;
 	snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
@@ -326,18 +378,35 @@ static bool is_log(const struct how *h)
 	return !h->text && !h->inode;
 }
 
+static int create_beside(struct making *m, const char *name, int above, const struct how *h)
+{
+	char other[PATH_MAX];
+	const char *last;
+	int err;
+
+	if (snprintf(other, sizeof(other), "%s" MADE_CONFLICT, name) >= (int)sizeof(other))
+		return -ENAMETOOLONG;
+	last = strrchr(other, '/') + 1;
+	err = create(m, other, above, last, h);
+	return err == -EEXIST && take_over(m, other, above, last, h) ? 0 : err;
+}
+
 static int make_file(struct making *m, const char *name, int above, const char *last, const struct how *h)
 {
 	int err = create(m, name, above, last, h);
 
 	if (err == -EEXIST && (is_log(h) || take_over(m, name, above, last, h)))
-		return 0;
+		err = 0;
+	if (!err && h->inode)
+		json_array_append_new(m->files, json_string(name));
+	if (err == -EEXIST && h->closed)
+		err = create_beside(m, name, above, h);
 	if (err == -EEXIST && h->numbered)
 		err = create_renamed(m, name, above, last, h);
 	if (err == -EEXIST)
 		return refuse(m, name,
 			      "another program's file already exists at this path on the target node");
-	if (err == -ENOENT || err == -EACCES || err == -EROFS)
+	if (!h->closed && (err == -ENOENT || err == -EACCES || err == -EROFS))
 		return 0; /* CRIU reports the file if it is missing */
 	return err ? refuse(m, name, strerror(-err)) : 0;
 }
@@ -376,7 +445,9 @@ static int make_one(struct making *m, const char *name, json_t *o)
 	if (!read_attrs_and_parent(o, above, &h, &in) || stays_at_home(m->images, o))
 		return 0;
 	if (S_ISDIR(h.mode))
-		make_dir(above, &in, last, &h);
+		make_dir(m, name, above, &in, last, &h);
+	else if (h.link)
+		make_link(m, name, above, last, &h);
 	else if (S_ISFIFO(h.mode))
 		return make_pipe(m, name, above, &in, last, &h);
 	else
@@ -428,26 +499,67 @@ static json_t *load(const char *images, const char *name)
 	return json_load_file(path, 0, NULL) ?: json_object();
 }
 
+/*
+ * The list of lock and PID files was made before the freeze. An empty temporary file looks like a lock file,
+ * and the application may have filled, closed or removed it since.
+ */
+static void drop_closed_marks(json_t *early, int images)
+{
+	_cleanup_(owners_free) struct owners open_files = {0};
+	bool loaded = false;
+	const char *name;
+	struct how h;
+	void *next;
+	json_t *o;
+
+	json_object_foreach_safe(early, next, name, o)
+	{
+		if (!read_how(o, &h) || !h.text || S_ISDIR(h.mode))
+			continue;
+		if (!loaded && owners_load(&open_files, images) < 0)
+			return;
+		loaded = true;
+		if (owners_fit(&open_files, name, &(struct stat){0}, false) == -ENOENT)
+			json_object_del(early, name);
+	}
+}
+
+/* The rollback removes entries in the order of the log, so a directory must follow its entries. */
+static void log_directories(const struct making *m)
+{
+	const char *name;
+	json_int_t inode;
+
+	for (size_t i = json_array_size(m->dirs); i--;)
+		if (json_unpack(json_array_get(m->dirs, i), "[sI]", &name, &inode) == 0)
+			made_files_add(m->images, name, (ino_t)inode, false);
+}
+
 /* Merges both lists. The second takes precedence because it was written during the freeze. */
 int ckpt_runfiles_make(const char *images, char error[CKPT_ERROR_MAX])
 {
 	json_t *all = load(images, CKPT_LOGS_FILE), *late = load(images, RUNFILES_FILE), *how;
-	struct making m = {.error = error};
+	struct making m = {.files = json_array(), .dirs = json_array(), .error = error};
 	const char *name;
 	int err;
 
-	json_object_update(all, late);
 	m.images = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	drop_closed_marks(all, m.images);
+	json_object_update(all, late);
 	m.contents = openat(m.images, RUNFILES_CONTENTS, O_RDONLY | O_CLOEXEC);
 	err = check_overwritten_size(&m, all);
 	json_object_foreach(all, name, how)
 	{
 		err = err ?: make_one(&m, name, how);
 	}
+	log_directories(&m);
+	created_add(m.files);
 	if (m.renamed && fclose(m.renamed) != 0)
 		err = refuse(&m, images, strerror(errno));
 	close_fd(&m.contents);
 	close_fd(&m.images);
+	json_decref(m.files);
+	json_decref(m.dirs);
 	json_decref(late);
 	json_decref(all);
 	return err;
@@ -467,17 +579,22 @@ static bool is_used(const char *name)
 	return fd >= 0 && fstat(fd, &st) == 0 && S_ISREG(st.st_mode) && !pid_mark_unused(fd);
 }
 
+/* Removes the entries in reverse order, so that directories are empty when their turn comes. */
 void ckpt_runfiles_leave(const char *images)
 {
-	json_t *went = load(images, RUNFILES_FILE), *o;
+	json_t *went = load(images, RUNFILES_FILE), *names = json_array(), *o;
 	_close_ int dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	const char *name;
 
-	json_object_foreach(went, name, o)
-	{
-		if (json_object_get(o, "inode") && !is_used(name) && !stays_at_home(dir, o))
+	json_object_foreach(went, name, o) json_array_append_new(names, json_string(name));
+	for (size_t i = json_array_size(names); i--;) {
+		name = json_string_value(json_array_get(names, i));
+		o = json_object_get(went, name);
+		if (json_object_get(o, "inode") && !json_object_get(o, "keep") && !is_used(name) &&
+		    !stays_at_home(dir, o))
 			made_files_remove(name, (ino_t)json_integer_value(json_object_get(o, "inode")),
 					  false);
 	}
+	json_decref(names);
 	json_decref(went);
 }

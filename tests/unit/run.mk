@@ -31,6 +31,7 @@ $(call gtest,ckpt_paths_test,tests/unit/ckpt/ckpt_paths_test.cc ckpt/files/paths
 	ckpt/files/owners.c ckpt/proc/files.c ckpt/criu/criu_files.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c \
 	ckpt/proc/fds.c,-ljansson)
 $(call gtest,ckpt_runfiles_test,tests/unit/ckpt/ckpt_runfiles_test.cc ckpt/files/runfiles_restore.c \
+	ckpt/files/created.c ckpt/files/owners.c ckpt/proc/files.c ckpt/proc/fds.c \
 	ckpt/files/unix_paths.c ckpt/criu/criu_files.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c,-ljansson)
 $(call gtest,ckpt_pipes_test,tests/unit/ckpt/ckpt_pipes_test.cc ckpt/external/pipes.c \
 	ckpt/sockets/open.c ckpt/sockets/conns.c ckpt/criu/criu_files.c ckpt/criu/criu_image.c \

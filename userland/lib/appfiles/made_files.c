@@ -69,9 +69,9 @@ void made_files_remove(const char *name, ino_t inode, bool empty)
 	_close_ int above = safe_path_above(name, &last, false);
 	struct stat st;
 
-	if (above >= 0 && fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) == 0 && !S_ISDIR(st.st_mode) &&
-	    st.st_ino == inode && (!empty || !st.st_size))
-		unlinkat(above, last, 0);
+	if (above >= 0 && fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) == 0 && st.st_ino == inode &&
+	    (!empty || !st.st_size))
+		unlinkat(above, last, S_ISDIR(st.st_mode) ? AT_REMOVEDIR : 0);
 }
 
 /*

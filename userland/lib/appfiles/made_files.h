@@ -14,6 +14,9 @@
 #define MADE_FILES_WAS	    "made.was" /* concatenated original contents of overwritten files */
 #define MADE_FILES_KEPT_MAX (64 << 20) /* size limit of MADE_FILES_WAS; images are kept in RAM */
 
+/* Suffix for a closed runtime file whose name is taken by another program's file. */
+#define MADE_CONFLICT ".migrated"
+
 /*
  * Logs that `inode` is about to be linked as `name`. If `empty` is set, the rollback removes the file only
  * while it is still empty. `images` is a directory fd. Returns 0 or -errno.
@@ -33,7 +36,7 @@ void made_files_undo(const char *images);
 /* Commits the changes by deleting the undo log, once the application runs on this node. */
 void made_files_forget(const char *images);
 
-/* Removes the file or FIFO `name`, but only if it still has this inode. */
+/* Removes the file or empty directory `name`, but only if it still has this inode. */
 void made_files_remove(const char *name, ino_t inode, bool empty);
 
 #endif

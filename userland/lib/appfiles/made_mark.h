@@ -9,8 +9,10 @@
 #define SSI_MADE_MARK_H
 
 #include <inttypes.h>
+#include <limits.h>
 #include <stdbool.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/types.h>
 #include <sys/xattr.h>
 #include <time.h>
@@ -58,6 +60,37 @@ static inline void made_mark_set(int fd, uint64_t inode, int64_t born)
 	len = snprintf(text, sizeof(text), "%" PRIu64 " %" PRId64 " %" PRId64, m.inode, m.born,
 		       (int64_t)now.tv_sec * 1000000000 + now.tv_nsec);
 	fsetxattr(fd, MADE_MARK, text, (size_t)len, 0);
+}
+
+/*
+ * A second attribute names the application that a runtime file belongs to. It identifies a file that stayed
+ * on a node, for example after a checkpoint, when the application comes back with a newer version.
+ */
+#define MADE_APP "trusted.netssi.app"
+
+static inline bool made_app_is(const char *path, const char *app)
+{
+	char name[NAME_MAX + 1] = "";
+
+	return getxattr(path, MADE_APP, name, sizeof(name) - 1) > 0 && strcmp(name, app) == 0;
+}
+
+static inline bool made_app_is_fd(int fd, const char *app)
+{
+	char link[64];
+
+	snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
+	return made_app_is(link, app);
+}
+
+/* `fd` may be an O_PATH fd. */
+static inline void made_app_set(int fd, const char *app)
+{
+	char link[64];
+
+	snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
+	if (*app && !made_app_is(link, app))
+		setxattr(link, MADE_APP, app, strlen(app), 0);
 }
 
 #endif

@@ -11,6 +11,7 @@
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
+#include "userland/netd/moves/move_check.h"
 
 /* timeout allowance for --data directories: large files are read in full without reporting progress */
 #define DATA_MAX (150ULL << 30)
@@ -113,6 +114,7 @@ static bool dumped(void *arg, json_t *answer)
 		return false;
 	}
 	c->bytes += json_integer_value(json_object_get(answer, "bytes"));
+	move_check_add_notes(c->checked, answer);
 	c->about = build_manifest_info(c, answer);
 	return true;
 }

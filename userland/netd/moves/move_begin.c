@@ -195,7 +195,7 @@ static bool on_target_checked(void *arg, json_t *answer)
 		add_target_refusal(s, json_object_get(r, "reason"), json_object_get(r, "path"),
 				   json_object_get(r, "remedy"));
 	}
-	json_array_extend(json_object_get(s->checked, "notes"), json_object_get(answer, "notes"));
+	move_check_add_notes(s->checked, answer);
 	move_placement_notes(json_object_get(s->checked, "notes"), json_object_get(s->checked, "placement"),
 			     json_object_get(answer, "online"));
 	if (json_is_true(json_object_get(answer, "streams")))

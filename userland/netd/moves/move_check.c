@@ -257,6 +257,8 @@ static void check_work(uv_work_t *work)
 			move_check_content(job->refusals, job->notes, path, file);
 		if (strlen(path) < PATH_MAX && strchr("/|=", *path))
 			move_check_file(job->refusals, job->files, job->app, path, file);
+		else if (*path == '+')
+			move_check_closed(job->notes, job->app, path + 1, file);
 		else if (*path == ':')
 			check_service(job->refusals, path + 1, file);
 		else if (*path == '%')
@@ -372,4 +374,25 @@ json_t *move_check_error(json_t *refusals, enum move_checked_for purpose)
 json_t *move_check_notes(json_t *checked)
 {
 	return json_incref(json_object_get(checked, "notes")) ?: json_array();
+}
+
+static bool has_note(json_t *notes, json_t *note)
+{
+	json_t *other;
+	size_t i;
+
+	json_array_foreach(notes, i, other) if (json_equal(note, other)) return true;
+	return false;
+}
+
+void move_check_add_notes(json_t *checked, json_t *answer)
+{
+	json_t *notes = json_object_get(checked, "notes"), *note;
+	size_t i;
+
+	json_array_foreach(json_object_get(answer, "notes"), i, note)
+	{
+		if (!has_note(notes, note))
+			json_array_append(notes, note);
+	}
 }

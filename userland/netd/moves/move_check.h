@@ -55,6 +55,8 @@ void move_check_data(json_t *refusals, const char *dir, const char *app, bool th
  * key in that list.
  */
 void move_check_file(json_t *refusals, json_t *files, const char *app, const char *key, json_t *file);
+/* move_check_files.c: add a note if the name of a closed runtime file is taken. */
+void move_check_closed(json_t *notes, const char *app, const char *path, json_t *file);
 /* move_check_files.c: compare the content of a read-only file of the right size; see move_contents.h. */
 void move_check_content(json_t *refusals, json_t *notes, const char *path, json_t *file);
 
@@ -63,5 +65,7 @@ enum move_checked_for { FOR_MIGRATION, FOR_CHECKPOINT, FOR_RESTORE };
 json_t *move_check_error(json_t *refusals, enum move_checked_for purpose);
 /* Returns the notes in the supervisor's reply to `check`, which may be NULL. The caller frees the array. */
 json_t *move_check_notes(json_t *checked);
+/* Adds the notes in a later answer, from the target or from the dump, to those in `checked`. */
+void move_check_add_notes(json_t *checked, json_t *answer);
 
 #endif

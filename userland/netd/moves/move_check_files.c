@@ -18,6 +18,7 @@
 #include "move_locks.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/appfiles/data_dirs.h"
+#include "userland/lib/appfiles/made_files.h"
 #include "userland/lib/appfiles/made_mark.h"
 #include "userland/lib/util/owner.h"
 #include "userland/lib/appfiles/pid_mark.h"
@@ -144,16 +145,31 @@ static bool is_taken(const char *path, json_t *file)
 }
 
 /*
- * True if a checkpoint is being restored and this is the very file that the application created here. The
- * restore then rewrites its content (see ckpt/files/runfiles_restore.c).
+ * True if the application left this file here, or if a checkpoint is being restored and this is the very file
+ * that it had. The restore then rewrites its content (see ckpt/files/runfiles_restore.c).
  */
-static bool is_own_runtime_file(const char *path, json_t *file, const struct stat *st)
+static bool is_own_runtime_file(const char *app, const char *path, json_t *file, const struct stat *st)
 {
 	uint64_t inode = (uint64_t)json_integer_value(json_object_get(file, "inode"));
 	struct made_mark m;
 
-	return json_object_get(file, "made") && json_object_get(file, "ended") &&
-	       (inode == st->st_ino || (made_mark_read(path, &m) && m.inode == inode));
+	if (!json_object_get(file, "made"))
+		return false;
+	return made_app_is(path, app) ||
+	       (json_object_get(file, "ended") &&
+		(inode == st->st_ino || (made_mark_read(path, &m) && m.inode == inode)));
+}
+
+void move_check_closed(json_t *notes, const char *app, const char *path, json_t *file)
+{
+	struct stat st;
+
+	if (lstat(path, &st) < 0 || made_app_is(path, app) ||
+	    (!st.st_size && !json_integer_value(json_object_get(file, "size"))))
+		return;
+	move_refuse(notes, path, "remove the file on the target node if it is not needed",
+		    "another program's file has this name on the target node; if its content differs, the "
+		    "application's own file arrives with the suffix " MADE_CONFLICT);
 }
 
 static void check_locks(json_t *refusals, const char *path, json_t *file)
@@ -164,7 +180,8 @@ static void check_locks(json_t *refusals, const char *path, json_t *file)
 		move_refuse(refusals, path, remedy, reason);
 }
 
-static void check_existing_file(json_t *refusals, const char *path, json_t *file, const struct stat *st)
+static void check_existing_file(json_t *refusals, const char *app, const char *path, json_t *file,
+				const struct stat *st)
 {
 	json_int_t size = json_integer_value(json_object_get(file, "size"));
 	bool grows = json_is_true(json_object_get(file, "grows"));
@@ -177,7 +194,7 @@ static void check_existing_file(json_t *refusals, const char *path, json_t *file
 		remedy_written(path, file, remedy, sizeof(remedy));
 	if (size < 0 ? !S_ISDIR(st->st_mode) : !S_ISREG(st->st_mode)) {
 		move_refuse(refusals, path, remedy, "the file has a different type on the target node");
-	} else if (is_own_runtime_file(path, file, st)) {
+	} else if (is_own_runtime_file(app, path, file, st)) {
 		check_locks(refusals, path, file);
 	} else if (size >= 0 && is_taken(path, file)) {
 		remedy_remove(path, remedy, sizeof(remedy));
@@ -198,7 +215,7 @@ static void check_existing_file(json_t *refusals, const char *path, json_t *file
 	}
 }
 
-static void check_file(json_t *refusals, json_t *files, const char *path, json_t *file)
+static void check_file(json_t *refusals, json_t *files, const char *app, const char *path, json_t *file)
 {
 	char reason[160],
 		remedy[PATH_MAX + 160] =
@@ -212,7 +229,7 @@ static void check_file(json_t *refusals, json_t *files, const char *path, json_t
 	statx(AT_FDCWD, path, AT_STATX_FORCE_SYNC, STATX_BASIC_STATS, &fresh);
 	err = stat(path, &st) < 0 ? errno : 0;
 	if (!err) {
-		check_existing_file(refusals, path, file, &st);
+		check_existing_file(refusals, app, path, file, &st);
 	} else if (err != ENOENT || !can_be_made(files, path, file)) {
 		if (json_is_true(json_object_get(file, "grows")))
 			remedy_written(path, file, remedy, sizeof(remedy));
@@ -373,7 +390,7 @@ static void check_abstract(json_t *refusals, const char *app, const char *key, j
 void move_check_file(json_t *refusals, json_t *files, const char *app, const char *key, json_t *file)
 {
 	if (*key == '/')
-		check_file(refusals, files, key, file);
+		check_file(refusals, files, app, key, file);
 	else if (strncmp(key, "=@", 2) == 0)
 		check_abstract(refusals, app, key + 2, file);
 	else if (key[1] != '/')

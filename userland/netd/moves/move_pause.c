@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "move_check.h"
 #include "move_images.h"
 #include "move_source.h"
 #include "userland/lib/util/cleanup.h"
@@ -159,6 +160,7 @@ static bool dumped(void *arg, json_t *answer)
 			"the application opened a connection or a port while it was being frozen; try again");
 		return false;
 	}
+	move_check_add_notes(s->checked, answer);
 	s->dumped = json_copy(answer);
 	json_object_del(s->dumped, "state");
 	return true;

@@ -25,6 +25,7 @@
 #include <unistd.h>
 
 #include "ckpt/datadir/data.h"
+#include "ckpt/files/created.h"
 #include "ckpt/proc/fds.h"
 #include "ckpt/processes.h"
 #include "userland/lib/util/cleanup.h"
@@ -181,9 +182,9 @@ static void init_fds(int ctl, int events)
 	close_range(5, ~0U, 0);
 }
 
-static void __attribute__((noreturn)) init_main(int ctl, int events, bool own_shm)
+static void __attribute__((noreturn)) init_main(const char *name, int ctl, int events, bool own_shm)
 {
-	struct pollfd p[3];
+	struct pollfd p[3 + CREATED_POLLS];
 	sigset_t chld;
 	int own[3];
 
@@ -206,6 +207,7 @@ static void __attribute__((noreturn)) init_main(int ctl, int events, bool own_sh
 	 */
 	if (own_shm && mount("shm", CKPT_SHM, "tmpfs", MS_NOSUID | MS_NODEV, "mode=1777") < 0)
 		_exit(1);
+	created_watch_start(name, p + 3);
 	sigemptyset(&chld);
 	sigaddset(&chld, SIGCHLD);
 	sigprocmask(SIG_SETMASK, &chld, NULL);
@@ -218,8 +220,9 @@ static void __attribute__((noreturn)) init_main(int ctl, int events, bool own_sh
 		struct signalfd_siginfo si;
 
 		p[2] = (struct pollfd){.fd = below.fd, .events = POLLIN};
-		if (poll(p, 3, -1) < 0)
+		if (poll(p, 3 + CREATED_POLLS, -1) < 0)
 			continue;
+		created_watch_serve(p + 3);
 		if (p[2].revents)
 			init_below_ended(4);
 		if (p[1].revents && read(own[2], &si, sizeof(si)) > 0)
@@ -318,13 +321,13 @@ static void child_ended(struct watch *w, short revents)
 		loop_unwatch(w); /* the exit of PID 1 is reported by SIGCHLD */
 }
 
-static pid_t start_init(int ctl, int events, bool own_shm)
+static pid_t start_init(const char *name, int ctl, int events, bool own_shm)
 {
 	struct clone_args args = {.flags = CLONE_NEWPID | CLONE_NEWNS, .exit_signal = SIGCHLD};
 	pid_t pid = (pid_t)syscall(SYS_clone3, &args, sizeof(args));
 
 	if (pid == 0)
-		init_main(ctl, events, own_shm);
+		init_main(name, ctl, events, own_shm);
 	return pid < 0 ? -errno : pid;
 }
 
@@ -337,7 +340,7 @@ int space_open(struct space *s, const char *name, bool own_shm)
 		return -errno;
 	s->ctl = ctl[0];
 	s->events = (struct watch){.fd = events[0], .events = POLLIN, .fn = child_ended, .arg = s};
-	s->init = start_init(ctl[1], events[1], own_shm);
+	s->init = start_init(name, ctl[1], events[1], own_shm);
 	close(ctl[1]);
 	close(events[1]);
 	loop_watch(&s->events);

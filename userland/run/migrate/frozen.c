@@ -16,6 +16,7 @@
 #include "ckpt/images/images.h"
 #include "ckpt/outside.h"
 #include "ckpt/processes.h"
+#include "ckpt/refusals.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/run/base/logfile.h"
@@ -199,10 +200,11 @@ void migrate_held(json_t *message)
 	if (n >= 0) {
 		migrate_set_phase(SOURCE_WRITTEN);
 		worker_tell(&migration.mover, "others");
-		migrate_answer_ok(json_pack("{sI si sI si}", "frozen_at_ms",
+		migrate_answer_ok(json_pack("{sI si sI si so*}", "frozen_at_ms",
 					    (json_int_t)migration.frozen_at_ms, "fast_sockets",
 					    ckpt_dump_fast_sockets(), "bytes",
-					    (json_int_t)ckpt_dir_bytes(migration.dir), "sockets", n));
+					    (json_int_t)ckpt_dir_bytes(migration.dir), "sockets", n, "notes",
+					    ckpt_frozen_notes(migration.dir)));
 		return;
 	}
 	migrate_stop_all(pids, SIGCONT);

@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Queries the list of names that the application has created; see created.h. */
+#include "ckpt/files/created.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/ioctl.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "ckpt/files/created_int.h"
+#include "ckpt/proc/fds.h"
+#include "userland/lib/kernel/procfs.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/fdpass.h"
+
+#define ANSWER_MS 5000
+
+struct created_shared *created_shared;
+
+static pid_t find_init(const pid_t *pids)
+{
+	pid_t pid = pids ? *pids : 0;
+
+	while (pid > 0 && fds_inner_pid(pid) != 1)
+		pid = procfs_stat(pid).parent;
+	return pid;
+}
+
+static bool send_request(int sock, const int *fds, int n)
+{
+	FDPASS_BUFFER(control, 2);
+	struct iovec byte = {.iov_base = (char[]){0}, .iov_len = 1};
+	struct msghdr msg = {.msg_iov = &byte, .msg_iovlen = 1};
+
+	fdpass_put(&msg, control.buf, fds, n);
+	return sendmsg(sock, &msg, MSG_NOSIGNAL | MSG_DONTWAIT) == 1;
+}
+
+/* json_loadfd() would read one byte per system call. */
+json_t *created_load(int fd)
+{
+	off_t size = lseek(fd, 0, SEEK_END);
+	_free_ char *text = size > 0 ? malloc((size_t)size) : NULL;
+
+	return text && pread(fd, text, (size_t)size, 0) == size ? json_loadb(text, (size_t)size, 0, NULL)
+								: NULL;
+}
+
+bool created_store(int fd, json_t *value)
+{
+	_free_ char *text = json_dumps(value, JSON_COMPACT);
+
+	return text && write(fd, text, strlen(text)) == (ssize_t)strlen(text);
+}
+
+static json_t *ask(int sock)
+{
+	_close_ int answer = memfd_create("created", MFD_CLOEXEC), done = -1;
+	int ends[2], n;
+	bool sent;
+
+	if (answer < 0 || pipe2(ends, O_CLOEXEC) < 0)
+		return NULL;
+	done = ends[0];
+	sent = send_request(sock, (int[]){answer, ends[1]}, 2);
+	close(ends[1]);
+	do
+		n = sent ? poll(&(struct pollfd){.fd = done}, 1, ANSWER_MS) : 0;
+	while (n < 0 && errno == EINTR);
+	return n > 0 ? created_load(answer) : NULL;
+}
+
+/* The queue must be tested first: PID 1 clears the flag before it takes events from the queue. */
+static bool is_known_empty(const struct created_shared *s)
+{
+	int queued = 0;
+
+	return (s->fanotify < 0 || ioctl(s->fanotify, FIONREAD, &queued) == 0) && !queued && s->empty;
+}
+
+struct created created_read(const pid_t *pids)
+{
+	struct created c = {.since_ns = INT64_MAX, .incomplete = true};
+	_close_ int sock = -1;
+	json_t *answer;
+
+	if (created_shared && is_known_empty(created_shared))
+		return (struct created){.since_ns = created_shared->since_ns,
+					.incomplete = created_shared->fanotify < 0};
+	if (!created_shared)
+		sock = fds_get(&(struct ckpt_fd){.pid = find_init(pids), .fd = CREATED_REQUEST_FD});
+	answer = ask(created_shared ? CREATED_REQUEST_FD : sock);
+	if (answer)
+		c = (struct created){json_integer_value(json_object_get(answer, "since")),
+				     json_incref(json_object_get(answer, "paths")),
+				     json_is_true(json_object_get(answer, "incomplete"))};
+	json_decref(answer);
+	return c;
+}
+
+void created_add(json_t *paths)
+{
+	_close_ int list = created_shared && json_array_size(paths) ? memfd_create("created", MFD_CLOEXEC)
+								    : -1;
+
+	if (list >= 0 && created_store(list, paths))
+		send_request(CREATED_REQUEST_FD, &list, 1);
+}
+
+const char *created_app(void)
+{
+	return created_shared ? created_shared->app : "";
+}

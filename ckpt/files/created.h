@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * The names that an application has created in the temporary directories, whether or not it has them open.
+ *
+ * PID 1 of the application's namespace keeps the list (created_watch.c). The supervisor and the CRIU worker
+ * query it (created.c). PID lists are 0-terminated and name processes of the application.
+ */
+#ifndef SSI_CKPT_CREATED_H
+#define SSI_CKPT_CREATED_H
+
+#include <jansson.h>
+#include <poll.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+/* ---- in PID 1 ---- */
+
+#define CREATED_POLLS 2
+
+/* Call before the application starts, with fds 5 and up closed. Fills in the fds to poll. */
+void created_watch_start(const char *app, struct pollfd polls[CREATED_POLLS]);
+/* Call after poll(). */
+void created_watch_serve(const struct pollfd polls[CREATED_POLLS]);
+
+/* ---- queries ---- */
+
+struct created {
+	int64_t since_ns; /* CLOCK_REALTIME when the application arrived on this node */
+	json_t *paths;	  /* the keys are absolute paths; may be NULL */
+	bool incomplete;  /* the kernel lacks fanotify, or a limit was reached */
+};
+
+/* The caller frees `paths`. This costs one system call in a worker if the application has created nothing. */
+struct created created_read(const pid_t *pids);
+
+/* In a worker, adds the paths in the array to the list, without waiting. */
+void created_add(json_t *paths);
+/* In a worker, returns the name of the application. Elsewhere, returns "". */
+const char *created_app(void);
+
+#endif

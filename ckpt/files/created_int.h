@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * The protocol between created.c and created_watch.c. A request is one message with these fds:
+ *
+ *   memfd          the memfd holds a JSON array of paths to add
+ *   memfd, pipe    PID 1 writes {"since","paths","incomplete"} to the memfd and then closes the pipe
+ */
+#ifndef SSI_CKPT_CREATED_INT_H
+#define SSI_CKPT_CREATED_INT_H
+
+#include <jansson.h>
+#include <limits.h>
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+/* The number of the socket for requests in PID 1. The supervisor duplicates it from there. */
+#define CREATED_REQUEST_FD 5
+
+/* Memory that PID 1 shares with the workers that it forks. */
+struct created_shared {
+	char app[NAME_MAX + 1];
+	int64_t since_ns;
+	int fanotify;	   /* -1 if there is none */
+	atomic_bool empty; /* the list is empty, and PID 1 has processed every event that it has read */
+};
+
+extern struct created_shared *created_shared; /* NULL outside PID 1 and the workers */
+
+/* Read or write one JSON value as the whole content of a memfd. */
+json_t *created_load(int fd);
+bool created_store(int fd, json_t *value);
+
+#endif

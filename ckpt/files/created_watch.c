@@ -1,0 +1,323 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Tracks the names that the application creates in the temporary directories, with fanotify. This runs in
+ * PID 1 of the application's namespace, because fanotify translates the creator's PID for the reader: it is
+ * 0 for every process outside the namespace, and not 0 for a process inside, even one that has exited.
+ *
+ * A tmpfs is watched as a whole. Any other file system may be the root file system, whose events would be
+ * too many, so only the temporary directory itself and the directories that the application creates there
+ * are watched. A name belongs to whoever created it last. Names that no longer exist are dropped lazily.
+ */
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/magic.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/fanotify.h>
+#include <sys/mman.h>
+#include <sys/param.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+#include "ckpt/files/created.h"
+#include "ckpt/files/created_int.h"
+#include "ckpt/files/runfiles.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/clock.h"
+#include "userland/lib/util/fdpass.h"
+#include "userland/lib/util/safe_path.h"
+
+#ifndef AT_HANDLE_FID
+#define AT_HANDLE_FID AT_REMOVEDIR
+#endif
+
+#define EVENTS	   (FAN_CREATE | FAN_MOVED_TO | FAN_ONDIR)
+#define PATHS_MAX  16384 /* bounds the memory of PID 1 and the size of an answer */
+#define PRUNE_STEP 256	 /* minimum growth of the list between two searches for removed names */
+#define DEPTH_MAX  32
+#define READS_MAX  64 /* reads before PID 1 attends to other work; they cover a full event queue */
+#define KEY_SIZE   (2 * (sizeof(fsid_t) + MAX_HANDLE_SZ) + 1)
+
+static struct root {
+	const char *path;
+	bool whole; /* its whole file system is watched */
+	fsid_t fsid;
+} roots[] = {{.path = "/tmp"}, {.path = "/var/tmp"}, {.path = "/run"}};
+
+#define ROOTS_END (roots + sizeof(roots) / sizeof(*roots))
+
+static struct {
+	json_t *paths; /* a set */
+	json_t *dirs;  /* the path of each directory that is watched by itself, by directory_key() */
+	size_t prune_at;
+	bool incomplete;
+} list;
+
+/* ---- directories ---- */
+
+static void directory_key(char key[KEY_SIZE], const void *fsid, const struct file_handle *h)
+{
+	for (size_t i = 0; i < sizeof(fsid_t); i++)
+		key += sprintf(key, "%02x", ((const unsigned char *)fsid)[i]);
+	for (size_t i = 0; i < h->handle_bytes && i < MAX_HANDLE_SZ; i++)
+		key += sprintf(key, "%02x", h->f_handle[i]);
+}
+
+static const struct root *whole_root(const void *fsid)
+{
+	for (const struct root *r = roots; r < ROOTS_END; r++)
+		if (r->whole && memcmp(&r->fsid, fsid, sizeof(r->fsid)) == 0)
+			return r;
+	return NULL;
+}
+
+/* Overlayfs has handles only with AT_HANDLE_FID, which Linux before 6.5 rejects. */
+static bool watch_directory(int fd, const char *path)
+{
+	_free_ struct file_handle *h = calloc(1, sizeof(*h) + MAX_HANDLE_SZ);
+	char key[KEY_SIZE];
+	struct statfs fs;
+	int mount;
+
+	if (!h || fstatfs(fd, &fs) < 0)
+		return false;
+	if (whole_root(&fs.f_fsid))
+		return true;
+	h->handle_bytes = MAX_HANDLE_SZ;
+	if ((name_to_handle_at(fd, "", h, &mount, AT_EMPTY_PATH | AT_HANDLE_FID) < 0 &&
+	     name_to_handle_at(fd, "", h, &mount, AT_EMPTY_PATH) < 0) ||
+	    fanotify_mark(created_shared->fanotify, FAN_MARK_ADD, EVENTS, fd, NULL) < 0)
+		return false;
+	directory_key(key, &fs.f_fsid, h);
+	return json_object_set_new(list.dirs, key, json_string(path)) == 0;
+}
+
+/* Files on shared storage need not migrate. */
+static void watch_root(struct root *r)
+{
+	_close_ int fd = open(r->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
+	struct statfs fs;
+
+	if (fd < 0 || !runfiles_is_local(fd) || fstatfs(fd, &fs) < 0)
+		return;
+	r->fsid = fs.f_fsid;
+	r->whole = fs.f_type == TMPFS_MAGIC &&
+		   fanotify_mark(created_shared->fanotify, FAN_MARK_ADD | FAN_MARK_FILESYSTEM, EVENTS, fd,
+				 NULL) == 0;
+	if (!watch_directory(fd, r->path))
+		list.incomplete = true;
+}
+
+/* Returns false if the directory has been removed. */
+static bool path_by_handle(const struct root *r, struct file_handle *h, char path[PATH_MAX])
+{
+	_close_ int mount = open(r->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	_close_ int fd = open_by_handle_at(mount, h, O_PATH | O_CLOEXEC);
+	char link[64];
+	ssize_t n;
+
+	snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
+	n = readlink(link, path, PATH_MAX - 1);
+	path[n > 0 ? n : 0] = '\0';
+	return n > 0;
+}
+
+static bool path_of_event(struct fanotify_event_info_fid *info, char path[PATH_MAX])
+{
+	struct file_handle *h = (struct file_handle *)info->handle;
+	const char *name = (const char *)h->f_handle + h->handle_bytes, *dir;
+	const struct root *r = whole_root(&info->fsid);
+	char key[KEY_SIZE], found[PATH_MAX];
+
+	if (r) {
+		dir = path_by_handle(r, h, found) ? found : NULL;
+	} else {
+		directory_key(key, &info->fsid, h);
+		dir = json_string_value(json_object_get(list.dirs, key));
+	}
+	return dir && snprintf(path, PATH_MAX, "%s/%s", dir, name) < PATH_MAX;
+}
+
+/* ---- the list ---- */
+
+static void prune(void)
+{
+	const char *key;
+	json_t *value;
+	void *next;
+
+	json_object_foreach_safe(list.paths, next, key, value)
+	{
+		if (faccessat(AT_FDCWD, key, F_OK, AT_SYMLINK_NOFOLLOW) < 0)
+			json_object_del(list.paths, key);
+	}
+	json_object_foreach_safe(list.dirs, next, key, value)
+	{
+		if (access(json_string_value(value), F_OK) < 0)
+			json_object_del(list.dirs, key);
+	}
+	list.prune_at = 2 * json_object_size(list.paths) + PRUNE_STEP;
+}
+
+/* CRIU runs in the same namespace, and its files belong to the node. */
+static bool is_tracked_place(const char *path)
+{
+	return runfiles_place(path) && strncmp(path, "/run/netssi/", 12) != 0 &&
+	       strncmp(path, "/run/criu", 9) != 0;
+}
+
+/* Returns false if the name cannot be listed, because the list is full or the name is not UTF-8. */
+static bool add_path(const char *path)
+{
+	if (json_object_size(list.paths) < PATHS_MAX &&
+	    json_object_set_new(list.paths, path, json_true()) == 0)
+		return true;
+	list.incomplete = true;
+	return false;
+}
+
+/*
+ * Adds the entries of a directory that was renamed, or that was filled before it could be watched. A later
+ * event corrects the list for an entry that another program has just created.
+ */
+static void add_entries(const char *path, int depth)
+{
+	const char *last;
+	_close_ int above = safe_path_above(path, &last, false);
+	int fd = openat(above, last, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	DIR *d = fd < 0 ? NULL : fdopendir(fd);
+	_free_ char *entry = malloc(PATH_MAX);
+	struct dirent *e;
+
+	if (!d)
+		return;
+	list.incomplete |= depth == DEPTH_MAX || !entry || !watch_directory(fd, path);
+	while (entry && depth < DEPTH_MAX && (e = readdir(d))) {
+		if (strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0 ||
+		    snprintf(entry, PATH_MAX, "%s/%s", path, e->d_name) >= PATH_MAX)
+			continue;
+		if (add_path(entry) && (e->d_type == DT_DIR || e->d_type == DT_UNKNOWN))
+			add_entries(entry, depth + 1);
+	}
+	closedir(d);
+}
+
+static void handle_event(struct fanotify_event_metadata *event)
+{
+	char path[PATH_MAX];
+
+	if (event->mask & FAN_Q_OVERFLOW) {
+		list.incomplete = true;
+		return;
+	}
+	if (!event->pid && !json_object_size(list.paths))
+		return;
+	if (!path_of_event((struct fanotify_event_info_fid *)(event + 1), path) || !is_tracked_place(path))
+		return;
+	if (!event->pid)
+		json_object_del(list.paths, path);
+	else if (add_path(path) && event->mask & FAN_ONDIR)
+		add_entries(path, 0);
+	if (json_object_size(list.paths) >= list.prune_at)
+		prune();
+}
+
+/* Events are aligned to only 4 bytes, so each is copied. */
+static void read_events(void)
+{
+	static char buf[64 << 10];
+	union {
+		struct fanotify_event_metadata head;
+		char all[sizeof(struct fanotify_event_metadata) + 64 + MAX_HANDLE_SZ + NAME_MAX];
+	} event;
+	ssize_t n;
+
+	for (int i = 0; i < READS_MAX && (n = read(created_shared->fanotify, buf, sizeof(buf))) > 0; i++) {
+		for (ssize_t at = 0; at < n; at += event.head.event_len) {
+			memcpy(&event, buf + at, MIN(sizeof(event), (size_t)(n - at)));
+			handle_event(&event.head);
+		}
+	}
+}
+
+/* ---- requests ---- */
+
+static void add_requested(int from)
+{
+	json_t *paths = created_load(from), *path;
+	size_t i;
+
+	json_array_foreach(paths, i, path) add_path(json_string_value(path));
+	json_decref(paths);
+}
+
+static void answer(int to)
+{
+	json_t *o;
+
+	prune();
+	o = json_pack("{sI sO sb}", "since", (json_int_t)created_shared->since_ns, "paths", list.paths,
+		      "incomplete", list.incomplete);
+	created_store(to, o);
+	json_decref(o);
+}
+
+static void handle_request(int sock)
+{
+	FDPASS_BUFFER(control, 2);
+	struct iovec byte = {.iov_base = (char[]){0}, .iov_len = 1};
+	struct msghdr msg = {.msg_iov = &byte,
+			     .msg_iovlen = 1,
+			     .msg_control = control.buf,
+			     .msg_controllen = sizeof(control.buf)};
+	struct cmsghdr *c = recvmsg(sock, &msg, MSG_CMSG_CLOEXEC | MSG_DONTWAIT) > 0 ? CMSG_FIRSTHDR(&msg)
+										     : NULL;
+	int fds[2] = {-1, -1};
+
+	if (!c)
+		return;
+	memcpy(fds, CMSG_DATA(c), MIN(sizeof(fds), c->cmsg_len - CMSG_LEN(0)));
+	read_events(); /* including those that arrived after poll() */
+	if (fds[1] < 0)
+		add_requested(fds[0]);
+	else
+		answer(fds[0]);
+	close_fd(&fds[0]);
+	close_fd(&fds[1]);
+}
+
+/* ---- entry points ---- */
+
+void created_watch_serve(const struct pollfd polls[CREATED_POLLS])
+{
+	if (!polls[0].revents && !polls[1].revents)
+		return;
+	created_shared->empty = false;
+	if (polls[1].revents)
+		handle_request(polls[1].fd);
+	else
+		read_events();
+	created_shared->empty = !json_object_size(list.paths);
+}
+
+void created_watch_start(const char *app, struct pollfd polls[CREATED_POLLS])
+{
+	struct created_shared *s =
+		mmap(NULL, sizeof(*s), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+	int ends[2];
+
+	if (s == MAP_FAILED || socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) < 0 ||
+	    ends[0] != CREATED_REQUEST_FD)
+		_exit(1);
+	snprintf(s->app, sizeof(s->app), "%s", app);
+	s->since_ns = clock_read_ns(CLOCK_REALTIME);
+	s->fanotify = fanotify_init(FAN_REPORT_DFID_NAME | FAN_CLOEXEC | FAN_NONBLOCK, O_RDONLY);
+	s->empty = true;
+	created_shared = s;
+	list = (typeof(list)){.paths = json_object(), .dirs = json_object(), .prune_at = PRUNE_STEP};
+	for (struct root *r = roots; r < ROOTS_END; r++)
+		watch_root(r);
+	polls[0] = (struct pollfd){.fd = s->fanotify, .events = POLLIN};
+	polls[1] = (struct pollfd){.fd = ends[1], .events = POLLIN};
+}

@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Selects the runtime files that migrate because the application created them (created.h), although it may
+ * not have them open. Files that exceed the limits stay on the source and are reported. They do not block
+ * the migration, because a large closed file is more often a result than an input.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "ckpt/files/runfiles.h"
+#include "userland/lib/proto/streams.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/safe_path.h"
+
+#define FILES_MAX 4096 /* each adds about 0.1 ms to the downtime */
+#define USE_DATA  "have the application write to a directory of its own, and pass that to ssi-run --data"
+
+/* A restore stages a data directory as DIR.netssi and leaves DIR.netssi-N, DIR.moved or DIR.before behind. */
+static bool is_data_copy(char *const *data, const char *path)
+{
+	static const char *const suffixes[] = {".netssi", ".moved", ".before"};
+
+	for (; data && *data; data++) {
+		size_t len = strlen(*data);
+
+		for (size_t i = 0; strncmp(path, *data, len) == 0 && i < sizeof(suffixes) / sizeof(*suffixes);
+		     i++)
+			if (strncmp(path + len, suffixes[i], strlen(suffixes[i])) == 0)
+				return true;
+	}
+	return false;
+}
+
+static bool is_handled_elsewhere(const struct runfiles *b, const char *path)
+{
+	char *const images[] = {(char *)b->images, NULL};
+
+	return check_in_data_dirs(b->data, path) || is_data_copy(b->data, path) ||
+	       check_in_data_dirs(images, path);
+}
+
+/* CRIU binds sockets again, and home_place.c makes its mount points on each node. */
+static bool is_migratable_type(const struct stat *st)
+{
+	if (S_ISDIR(st->st_mode))
+		return st->st_uid || (st->st_mode & ALLPERMS) != STREAMS_MADE;
+	return S_ISREG(st->st_mode) || S_ISFIFO(st->st_mode) || S_ISLNK(st->st_mode);
+}
+
+/* Returns NULL if the file can migrate. */
+static const char *why_it_stays(const struct runfiles *b, const struct stat *st, size_t files)
+{
+	if (files >= FILES_MAX)
+		return "this temporary file is not migrated, because the application has more than 4096 of "
+		       "them";
+	if (!S_ISREG(st->st_mode))
+		return NULL;
+	if (st->st_nlink > 1)
+		return "this temporary file is not migrated, because it has several hard links";
+	if (st->st_size > RUNFILES_MAX - b->bytes)
+		return "this temporary file is not migrated, because the temporary files exceed 16 MB in "
+		       "total";
+	return NULL;
+}
+
+static int open_entry(const char *path, struct stat *in, struct stat *st)
+{
+	const char *last;
+	_close_ int above = safe_path_above(path, &last, false);
+	_close_ int fd = above < 0 ? -1 : openat(above, last, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+
+	if (fd < 0 || fstat(above, in) < 0 || fstat(fd, st) < 0 || !is_migratable_type(st) ||
+	    !runfiles_is_local(fd))
+		return -1;
+	return take_fd(fd);
+}
+
+void runfiles_each_created(struct runfiles *b, struct check *c, runfiles_created_fn *fn)
+{
+	const char *path, *why;
+	size_t files = 0;
+	json_t *value;
+
+	json_object_foreach(b->created.paths, path, value)
+	{
+		struct ckpt_file f = {.fd = -1, .name = path};
+		_close_ int fd = -1;
+		struct stat in;
+
+		if (json_object_get(json_object_get(b->list, path), "inode") ||
+		    is_handled_elsewhere(b, path) || (fd = open_entry(path, &in, &f.st)) < 0)
+			continue;
+		why = why_it_stays(b, &f.st, files) ?: fn(b, &f, fd, &in);
+		if (why)
+			check_note(c, 0, -1, path, why, USE_DATA);
+		else
+			files++;
+	}
+	if (b->created.incomplete)
+		check_note(
+			c, 0, -1, "",
+			"temporary files that the application has closed may not be migrated, because not "
+			"all of "
+			"them could be tracked",
+			"raise fs.fanotify.max_user_groups if the node runs many applications; or " USE_DATA);
+}
+
+static const char *count_file(struct runfiles *b, const struct ckpt_file *f, int fd, const struct stat *in)
+{
+	(void)fd;
+	(void)in;
+	if (!S_ISREG(f->st.st_mode))
+		return NULL;
+	b->bytes += f->st.st_size;
+	json_object_set_new(b->list, f->name, json_pack("{sI}", "size", (json_int_t)f->st.st_size));
+	return NULL;
+}
+
+json_t *runfiles_survey(struct check *c)
+{
+	struct runfiles b = {.data = c->data, .list = json_object(), .created = created_read(c->pids)};
+
+	runfiles_each_created(&b, c, count_file);
+	json_decref(b.created.paths);
+	return b.list;
+}

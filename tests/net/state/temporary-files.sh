@@ -1,0 +1,105 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# runs in: check, check-full
+# Verifies that the files and directories that an application has created in /tmp, /var/tmp and /run migrate
+# with it even when they are closed, and that the files of other programs stay where they are.
+. "${TEST_TOP:?}/tests/net/lib.sh"
+cluster_up 2
+cluster_vip 2
+on n1 netctl set lease_ms 10000
+tmpdir
+
+# The application is a shell that runs each script that appears in /share/job. `job COMMANDS` waits for it.
+cat >"$NETDIR/share/shell" <<'X'
+import os, subprocess, time
+while True:
+    if os.path.exists("/share/job"):
+        text = open("/share/job").read()
+        exec(text[1:]) if text[0] == "!" else subprocess.run(["sh", "-ec", text], check=True)
+        os.unlink("/share/job")
+    time.sleep(0.02)
+X
+job()
+{
+	echo "$1" >"$NETDIR/share/job.new"
+	mv "$NETDIR/share/job.new" "$NETDIR/share/job"
+	wait_for "the application has run: $1" 20 test ! -e "$NETDIR/share/job"
+}
+listing() { on "$1" sh -c 'find /tmp/own* /var/tmp/own* /run/own* -printf "%p %y %m %u %l\n" -type f -exec cat {} \; 2>/dev/null | sort'; }
+no_supervisor() { ! on "$1" pgrep -x ssi-run >/dev/null; }
+
+step "closed files, directories, symlinks and named pipes follow the application"
+on n1 mkdir /run/existing
+on n1 ssi-run --detach --name job python3 /share/shell
+# /var/tmp is not a tmpfs, so it is watched directory by directory.
+# shellcheck disable=SC2016
+job 'for d in /tmp /var/tmp /run; do
+	echo plain >$d/own; chown nobody $d/own; chmod 640 $d/own
+	mkdir -p $d/new/a/empty; echo deep >$d/new/a/file; mv $d/new $d/own.d
+	echo renamed >$d/own.d/a/new; mv $d/own.d/a/new $d/own.d/a/renamed
+	ln -s own $d/own.link; mkfifo $d/own.pipe; echo removed >$d/own.gone; rm $d/own.gone
+done; echo inside >/run/existing/file; echo first >/tmp/replaced'
+job '!os.chdir("/tmp/own.d/a/empty")'
+on n1 sh -c 'echo other >/tmp/other; rm /tmp/replaced; echo second >/tmp/replaced'
+was=$(listing n1)
+assert_eq "$(wc -l <<<"$was")" 33
+for to in n2 n1 n2; do
+	assert_eq "$(on n1 netctl migrate job $to -j | jq -c '.[0].notes')" '[]'
+	assert_eq "$(listing $to)" "$was"
+	assert_eq "$(on $to cat /run/existing/file)" inside
+done
+assert_eq "$(listing n1)" "" "left on the source"
+assert_eq "$(on n1 cat /tmp/other /tmp/replaced | xargs)" "other second"
+on n2 test ! -e /tmp/other -a ! -e /tmp/replaced
+
+step "a file that is too large is reported, and another program's file on the target is not replaced"
+job 'truncate -s 17M /tmp/large; echo mine >/tmp/other'
+for dry in --dry-run ''; do
+	on n1 netctl migrate job n1 $dry >"$TMP/out"
+	assert_match "$(cat "$TMP/out")" 'note: /tmp/large: this temporary file is not migrated'
+	assert_match "$(cat "$TMP/out")" "note: /tmp/other: another program's file has this name"
+done
+assert_eq "$(on n1 cat /tmp/other /tmp/other.migrated | xargs)" "other mine"
+on n2 test -e /tmp/large
+
+step "the application replaces its own earlier files when it returns to a node"
+job '!kept = open("/tmp/open", "w"); kept.write("old"); kept.flush()'
+job 'truncate -s 17M /tmp/large'
+assert_match "$(on n1 netctl checkpoint job /share/kept)" 'note: /tmp/large: '
+on n1 sh -c 'setsid sleep 1000 </tmp/open >/dev/null 2>&1 &'
+wait_for "the end of the supervisors" 10 no_supervisor n2
+on n2 netctl restart /share/kept
+assert_eq "$(listing n2)" "$was"
+job '!kept.write(" and new"); kept.flush()'
+job 'echo newer >/tmp/new; chown nobody /tmp/new; mv /tmp/new /tmp/own'
+wait_for "the end of the supervisors" 10 no_supervisor n1
+on n1 netctl migrate job n1
+assert_eq "$(on n1 cat /tmp/own /tmp/open | xargs)" "newer old and new"
+on n1 netctl signal job KILL
+
+step "a file that another program wrote just before the start is not the application's"
+on n2 sh -c 'echo n2 >/run/node'
+on n1 sh -c 'echo n1 >/run/node; exec ssi-run --detach --name reader sh -c "exec sleep 1000 </run/node"'
+wait_for "the program" 10 on n1 sh -c 'readlink /proc/[0-9]*/fd/0 | grep -x /run/node'
+on n1 netctl migrate reader n2
+assert_eq "$(on n1 cat /run/node)" n1
+on n1 netctl signal reader KILL
+
+step "a file that is filled and closed after the check arrives with its content"
+on n1 sh -c 'cat >/etc/netssi/criu; chmod 755 /etc/netssi/criu; echo "criu = /etc/netssi/criu" >/etc/netssi/netd.conf' <<'X'
+#!/bin/sh
+[ "$2" != swrk ] || { : >/share/starts; until [ -e /share/filled ]; do :; done; }
+exec /opt/criu-testing/criu "$@"
+X
+cluster netd n1 stop
+cluster netd n1 start
+wait_get n1 nodes '[.[] | select(.state == "up")] | length' 2 20
+on n1 ssi-run --detach --name late python3 /share/shell
+job '!filled, removed = open("/tmp/filled", "w"), open("/tmp/removed", "w")'
+on n1 netctl migrate late n2 &
+wait_for "CRIU's start" 30 test -e "$NETDIR/share/starts"
+job '!filled.write("content"); filled.close(); removed.close(); os.unlink("/tmp/removed")'
+: >"$NETDIR/share/filled"
+wait $!
+assert_eq "$(on n2 cat /tmp/filled)" content
+on n2 test ! -e /tmp/removed

@@ -10,17 +10,21 @@
 #include <sys/resource.h>
 
 #include "ckpt/check/check.h"
+#include "userland/lib/kernel/open_fds.h"
 
 #define CRIU_FDS   2	/* fds that CRIU opens inside a process */
 #define CRIU_PIPES 1024 /* most pipes, and most FIFOs, whose data CRIU can save */
 
 static unsigned long count_fds_below(pid_t pid, unsigned long limit)
 {
-	unsigned long n = 0;
+	unsigned long n = 0, total = (unsigned long)open_fds_count(pid);
 	struct dirent *e;
 	char path[64];
 	DIR *d;
 
+	/* The total is much cheaper to get, and it is enough for a process that is far from its limit. */
+	if (total && total + CRIU_FDS <= limit)
+		return total;
 	snprintf(path, sizeof(path), "/proc/%d/fd", pid);
 	d = opendir(path);
 	while (d && (e = readdir(d)))

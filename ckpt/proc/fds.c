@@ -6,7 +6,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <linux/kcmp.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,6 +13,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "userland/lib/kernel/open_fds.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
@@ -40,7 +40,8 @@ bool fds_in(const struct fds_set *set, pid_t inner, int fd)
 	return set && set->n && inner && bsearch(&key, set->names, set->n, sizeof(key), by_name);
 }
 
-static void each_fd_of(pid_t pid, bool links, bool (*leave_out)(void *arg, int fd),
+/* If `leave_out` is NULL, visits every fd and also reads its link. */
+static void each_fd_of(pid_t pid, bool (*leave_out)(void *arg, int fd),
 		       void (*fn)(void *arg, const struct ckpt_fd *f), void *arg)
 {
 	char path[64], link[PATH_MAX];
@@ -57,7 +58,7 @@ static void each_fd_of(pid_t pid, bool links, bool (*leave_out)(void *arg, int f
 		f.fd = atoi(e->d_name);
 		if (*e->d_name == '.' || (leave_out && leave_out(arg, f.fd)))
 			continue;
-		if (links)
+		if (!leave_out)
 			n = readlinkat(dirfd(d), e->d_name, link, sizeof(link) - 1);
 		if (n < 0 || fstatat(dirfd(d), e->d_name, &f.st, 0) < 0)
 			continue;
@@ -71,7 +72,7 @@ static void each_fd_of(pid_t pid, bool links, bool (*leave_out)(void *arg, int f
 void fds_each_but(pid_t pid, bool (*leave_out)(void *arg, int fd),
 		  void (*fn)(void *arg, const struct ckpt_fd *f), void *arg)
 {
-	each_fd_of(pid, false, leave_out, fn, arg);
+	each_fd_of(pid, leave_out, fn, arg);
 }
 
 /* ---- snapshots ---- */
@@ -81,27 +82,15 @@ struct fds_snapshot {
 	struct ckpt_fd *list; /* owns the links */
 	size_t n, size;	      /* size is in bytes */
 	/* while the snapshot is taken: */
-	pid_t pid, previous; /* previous is 0 if that process has another user */
-	bool *regular;	     /* by fd number: the latest entry is a regular file */
+	pid_t pid;
+	bool *regular; /* by fd number: the latest entry is a regular file */
 	size_t n_regular, size_regular;
 };
 
 static struct fds_snapshot *snapshot;
 
-static bool is_inherited(void *arg, int fd)
+static void add_to_snapshot(struct fds_snapshot *s, const struct ckpt_fd *f)
 {
-	const struct fds_snapshot *s = arg;
-	const struct ckpt_fd f = {.pid = s->pid, .fd = fd};
-
-	if (!s->previous || (size_t)fd >= s->n_regular ||
-	    syscall(SYS_kcmp, s->previous, s->pid, KCMP_FILE, fd, fd) != 0)
-		return false;
-	return !s->regular[fd] || fds_info(&f, "lock: %u") < 0; /* POSIX locks belong to one process */
-}
-
-static void add_to_snapshot(void *arg, const struct ckpt_fd *f)
-{
-	struct fds_snapshot *s = arg;
 	struct ckpt_fd copy = {.pid = f->pid, .fd = f->fd, .link = strdup(f->link), .st = f->st};
 
 	if (!copy.link)
@@ -115,6 +104,29 @@ static void add_to_snapshot(void *arg, const struct ckpt_fd *f)
 	s->regular[f->fd] = S_ISREG(f->st.st_mode);
 }
 
+/* POSIX locks belong to one process, even if the open file is shared. */
+static bool is_covered(const struct fds_snapshot *s, const struct ckpt_fd *f)
+{
+	return (size_t)f->fd < s->n_regular && (!s->regular[f->fd] || fds_info(f, "lock: %u") < 0);
+}
+
+static void examine_fd(void *arg, int fd, bool shared)
+{
+	struct fds_snapshot *s = arg;
+	char path[64], link[PATH_MAX];
+	struct ckpt_fd f = {.pid = s->pid, .fd = fd, .link = link};
+	ssize_t n;
+
+	if (shared && is_covered(s, &f))
+		return;
+	snprintf(path, sizeof(path), "/proc/%d/fd/%d", f.pid, fd);
+	n = readlink(path, link, sizeof(link) - 1);
+	if (n < 0 || stat(path, &f.st) < 0)
+		return;
+	link[n] = '\0';
+	add_to_snapshot(s, &f);
+}
+
 struct fds_snapshot *fds_snapshot(const pid_t *pids)
 {
 	struct fds_snapshot *s = snapshot || !pids ? NULL : calloc(1, sizeof(*s));
@@ -124,11 +136,11 @@ struct fds_snapshot *fds_snapshot(const pid_t *pids)
 		return NULL;
 	for (s->pids = pids; *pids; pids++) {
 		uid_t user = fds_user(*pids);
+		pid_t previous = user == last ? s->pid : 0;
 
-		s->previous = user == last ? s->pid : 0;
 		s->pid = *pids;
 		last = user;
-		each_fd_of(s->pid, true, is_inherited, add_to_snapshot, s);
+		open_fds_each(s->pid, previous, examine_fd, s);
 	}
 	return snapshot = s;
 }
@@ -167,7 +179,7 @@ void fds_each(const pid_t *pids, void (*fn)(void *arg, const struct ckpt_fd *f),
 		return;
 	}
 	for (; pids && *pids; pids++)
-		each_fd_of(*pids, true, NULL, fn, arg);
+		each_fd_of(*pids, NULL, fn, arg);
 }
 
 bool fds_in_snapshot(const pid_t *pids)

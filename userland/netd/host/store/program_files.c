@@ -9,17 +9,16 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <linux/kcmp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <sys/sysmacros.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "file_store.h"
+#include "userland/lib/kernel/open_fds.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/appfiles/data_dirs.h"
@@ -220,13 +219,13 @@ static void scan_maps(struct reader *r)
 }
 
 /* A leased file counts as written, because computing its digest would break the lease. */
-static bool reads_only(int pid, const char *fd)
+static bool reads_only(int pid, int fd)
 {
 	_procfs_ struct procfs info = {};
 	unsigned int flags = O_RDWR;
 	char name[32];
 
-	snprintf(name, sizeof(name), "fdinfo/%.16s", fd);
+	snprintf(name, sizeof(name), "fdinfo/%d", fd);
 	info = procfs_open(pid, name);
 	while (procfs_next_line(&info))
 		if (sscanf(info.line, "flags: %o", &flags) != 1 && strstr(info.line, " LEASE "))
@@ -234,40 +233,23 @@ static bool reads_only(int pid, const char *fd)
 	return (flags & O_ACCMODE) == O_RDONLY;
 }
 
-/* Forked workers share most of their files, and this test is much cheaper than reading the link. */
-static bool is_inherited(const struct reader *r, const char *name)
+static void scan_fd(void *arg, int fd, bool shared)
 {
-	int fd = atoi(name);
+	struct reader *r = arg;
+	char link[64], name[PATH_MAX];
+	ssize_t n;
 
-	return r->previous && syscall(SYS_kcmp, r->previous, r->pid, KCMP_FILE, fd, fd) == 0;
-}
-
-static void scan_fds(struct reader *r)
-{
-	char path[64], link[64], name[PATH_MAX];
-	struct dirent *e;
-	DIR *dir;
-
-	snprintf(path, sizeof(path), "/proc/%d/fd", r->pid);
-	dir = opendir(path);
-	while (dir && (e = readdir(dir))) {
-		ssize_t n = is_inherited(r, e->d_name)
-				    ? 0
-				    : readlinkat(dirfd(dir), e->d_name, name, sizeof(name) - 1);
-
-		if (n <= 0 || *name != '/')
-			continue;
-		name[n] = '\0';
-		snprintf(link, sizeof(link), "/proc/%d/fd/%.16s", r->pid, e->d_name);
-		if (!is_candidate(r, name))
-			continue;
-		if (reads_only(r->pid, e->d_name))
-			consider_file(r, link, name);
-		else
-			note_written(r, link, name);
-	}
-	if (dir)
-		closedir(dir);
+	if (shared)
+		return;
+	snprintf(link, sizeof(link), "/proc/%d/fd/%d", r->pid, fd);
+	n = readlink(link, name, sizeof(name) - 1);
+	name[n > 0 ? n : 0] = '\0';
+	if (!is_candidate(r, name))
+		return;
+	if (reads_only(r->pid, fd))
+		consider_file(r, link, name);
+	else
+		note_written(r, link, name);
 }
 
 /*
@@ -321,7 +303,7 @@ static void read_group(struct reader *r, const char *cgroup, int depth)
 			continue;
 		note_start_time(r);
 		scan_maps(r);
-		scan_fds(r);
+		open_fds_each(r->pid, r->previous, scan_fd, r);
 		r->previous = r->pid;
 	}
 	if (f)

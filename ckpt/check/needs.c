@@ -333,7 +333,7 @@ static bool is_pid_or_lock_file(const struct ckpt_fd *f, char text[PID_MARK_MAX]
  */
 static json_t *creation_attrs(const struct files *fs, const struct ckpt_fd *f, int flags)
 {
-	bool writes = flags >= 0 && (flags & O_ACCMODE) != O_RDONLY,
+	bool writes = (flags & O_ACCMODE) != O_RDONLY,
 	     log = writes && flags & O_APPEND && files_is_log(f->link),
 	     own = writes || (!f->st.st_size && f->st.st_uid == fs->user);
 	char text[PID_MARK_MAX];
@@ -343,6 +343,16 @@ static json_t *creation_attrs(const struct files *fs, const struct ckpt_fd *f, i
 		return NULL;
 	return json_pack(log ? "[iii]" : "[iiisi]", (int)(f->st.st_mode & ALLPERMS), (int)f->st.st_uid,
 			 (int)f->st.st_gid, text, (int)in.st_uid);
+}
+
+/* A running process may have closed the fd, or reused its number, since it was listed. */
+static bool is_still_open(const struct ckpt_fd *f)
+{
+	char path[64];
+	struct stat st;
+
+	snprintf(path, sizeof(path), "/proc/%d/fd/%d", f->pid, f->fd);
+	return stat(path, &st) == 0 && st.st_ino == f->st.st_ino && st.st_dev == f->st.st_dev;
 }
 
 static void add_fd(void *arg, const struct ckpt_fd *f)
@@ -363,6 +373,8 @@ static void add_fd(void *arg, const struct ckpt_fd *f)
 		return;
 	flags = fds_info(f, "flags: %o");
 	snprintf(name, sizeof(name), "%s", f->link);
+	if (flags < 0 || !is_still_open(f))
+		return;
 	if (!f->st.st_nlink || check_cut_deleted(name) || add_own_dir(fs, name, &f->st))
 		return;
 	/* The lease blocks the migration. Checking the file on either node would open it and break the lease. */
@@ -373,7 +385,7 @@ static void add_fd(void *arg, const struct ckpt_fd *f)
 	log = creation_attrs(fs, f, flags);
 	if (log)
 		runfiles_each_parent(name, add_dir, fs);
-	add_file(fs, name, &f->st, log || flags < 0 || (flags & O_ACCMODE) != O_RDONLY, log);
+	add_file(fs, name, &f->st, log || (flags & O_ACCMODE) != O_RDONLY, log);
 	check_add_locks(json_object_get(fs->list, name), f);
 	mark_runtime_file(fs, name, name, &f->st);
 	if (fs->addresses && !log && check_is_sqlite(f))

@@ -5,6 +5,7 @@
  */
 #include <dirent.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -13,23 +14,30 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
 
-static bool is_one_of(const pid_t *pids, pid_t pid)
+/* Returns 0 if the process has exited. */
+static ino_t pid_namespace(pid_t pid)
 {
-	while (pids && *pids && *pids != pid)
-		pids++;
-	return pids && *pids;
+	char path[64];
+	struct stat st;
+
+	snprintf(path, sizeof(path), "/proc/%d/ns/pid", pid);
+	return stat(path, &st) < 0 ? 0 : st.st_ino;
 }
 
-/* Returns a 0-terminated list of all processes on this node except `pids`. The caller frees it. */
+/*
+ * Returns a 0-terminated list of the processes outside the application. The caller frees it. The namespace
+ * decides, because the application may have started processes since `pids` was listed.
+ */
 static pid_t *list_other_pids(const pid_t *pids)
 {
+	ino_t own = pids && *pids ? pid_namespace(*pids) : 0;
 	DIR *d = opendir("/proc");
 	pid_t *all = NULL, pid;
 	size_t n = 0, size = 0;
 	struct dirent *e;
 
 	while (d && (e = readdir(d)))
-		if ((pid = atoi(e->d_name)) > 0 && !is_one_of(pids, pid)) {
+		if ((pid = atoi(e->d_name)) > 0 && pid_namespace(pid) != own) {
 			all = grow(all, &size, n * sizeof(pid), sizeof(pid));
 			all[n++] = pid;
 		}

@@ -111,12 +111,13 @@
  * Requests: source of a migration or checkpoint
  * ---------------------------------------------
  *
- * check  streams?  (running)
+ * check  streams?, notes?  (running)
  *     Checks whether the application can be migrated. If memory from the previous migration is
  *     still being restored, waits up to 50 s first. With `streams`, ssi-streams may split
  *     connections across nodes (lib/proto/streams.h). Reply:
  *       refusals   blockers: [{"reason","fd","path","pid","remedy"}]
  *       parted     in the same format, what would block the migration without `streams`
+ *       notes      in the same format, state that is not migrated; only with `notes`
  *       files      files that must exist on the target node; see ckpt_files()
  *       cpu        CPU features that the application may use
  *       conns      format in which ssi_core can export its connections, or 0 if it cannot
@@ -156,6 +157,7 @@
  *     requester disconnects. The fd is the stream for `send`; everything except the end of the
  *     transfer is written to it as soon as it is available.
  *     Reply: {"frozen_at_ms","bytes","sockets"}.
+ *     The optional field "notes" lists state that was found during the freeze and is not migrated.
  *
  * send  dir + optional fd  (frozen)
  *     Writes the images to the stream, and replies when the other end has received all of them.

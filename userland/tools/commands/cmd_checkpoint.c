@@ -101,13 +101,15 @@ static int run_restore(struct netctl *c)
 	if (r != EXIT_OK)
 		return r;
 	o = json_array_get(result, 0);
-	if (!netctl_json(c, result))
+	if (!netctl_json(c, result)) {
 		printf("restored %s on %s from %s, version %lld%s\n", text_of(o, "app"), text_of(o, "node"),
 		       text_of(o, "dir"), number_of(o, "version"),
 		       !json_object_get(o, "connections") ? ""
 		       : number_of(o, "connections")
 			       ? ", with its saved connections"
 			       : ", without its connections: they had expired, or one was lost");
+		print_notes(o);
+	}
 	json_decref(result);
 	return EXIT_OK;
 }

@@ -49,7 +49,7 @@ static struct root {
 
 static struct {
 	json_t *paths; /* a set */
-	json_t *dirs;  /* the path of each directory that is watched by itself, by directory_key() */
+	json_t *dirs;  /* maps directory_key() to the path of each directory with its own mark */
 	size_t prune_at;
 	bool incomplete;
 } list;

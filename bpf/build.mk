@@ -53,3 +53,6 @@ $(call bpf_obj,bpf/migrate/task_state.bpf.c)
 
 # Iterator that exports the TCP connections of a process.
 $(call bpf_obj,bpf/migrate/tcp_connections.bpf.c)
+
+# Iterator over the connections in the accept queue of a UNIX socket.
+$(call bpf_obj,bpf/migrate/accept_queue.bpf.c)

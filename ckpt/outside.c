@@ -17,6 +17,7 @@
 #include "ckpt/processes.h"
 #include "ckpt/refusals.h"
 #include "ckpt/sockets/sockets.h"
+#include "ckpt/sockets/state.h"
 #include "ckpt/task/tasks.h"
 #include "ckpt/check/verify.h"
 #include "userland/lib/util/cleanup.h"
@@ -65,6 +66,7 @@ int ckpt_dump_prepare(const struct ckpt_outside *o, const pid_t *pids, char *con
 	int err = ckpt_logs_save(pids, data, o->dir);
 
 	err = err ?: ckpt_threads_save(pids, o->dir) ?: home_names_save(pids, o->streams, o->home, data, o->dir);
+	err = err ?: (o->old_target ? 0 : socket_state_prepare(o->dir));
 	if (err < 0)
 		return err;
 	ckpt_options_prepare();
@@ -130,6 +132,7 @@ static int save_extra_state(const struct ckpt_outside *o, const struct ckpt_open
 {
 	int err = o->tcp == CKPT_TCP_MODULE ? ckpt_conns_check_in_flight(all, error) : 0, lost;
 
+	err = err ?: socket_state_save(all, o->dir, o->streams, error);
 	err = err ?: loopback_detach(relayed_conns, o->streams, o->dir, error) ?: keep_pipes(o, all, stdio, error);
 	if (!err && (lost = listeners_keep(all, o->streams, o->home, o->dir)) < 0)
 		o->lost("programs on this node cannot connect to the application's UNIX sockets while it "
@@ -199,6 +202,8 @@ void ckpt_dump_undo(const struct ckpt_outside *o, const pid_t *pids)
 	fast = FAST_UNUSED;
 	ckpt_queues_drop(true);
 	unblock_loopback(o, pids);
+	if (socket_state_undo(pids, o->dir) < 0)
+		o->lost("pending errors of UDP sockets were lost", 0);
 	if (o->tcp != CKPT_TCP_MODULE || ckpt_conns_run(pids, 0, error) >= 0)
 		return;
 	o->lost(error, 0);
@@ -278,6 +283,9 @@ void ckpt_restore_connect(const struct ckpt_outside *o)
 	err = ckpt_datagrams_replay(o->dir);
 	if (err < 0)
 		o->lost("unread datagrams from local senders were lost", err);
+	err = socket_state_restore(o->pids, o->dir);
+	if (err < 0)
+		o->lost("a pending socket error or unread data of a UNIX socket was lost", err);
 	if (o->tcp == CKPT_TCP_MODULE)
 		activate_connections(o);
 	else if (frozen_ms(o) + CLOCK_SLACK_MS > caught_up_ms)

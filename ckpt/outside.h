@@ -33,6 +33,7 @@ struct ckpt_outside {
 	enum ckpt_tcp tcp;
 	bool accepts;	      /* dump: also migrate connections waiting for accept() */
 	bool fastpath;	      /* dump: the images may use the fast path (fastpath.h) */
+	bool old_target;      /* dump: the target ignores the state of ckpt/sockets/state.h */
 	int64_t frozen_at_ms; /* restore: see struct ckpt_job */
 	pid_t *(*pids)(void); /* returns the current processes; the caller frees the list */
 	/* Reports a non-fatal loss. err is -errno, or 0 if `what` is the complete message. */

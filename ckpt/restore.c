@@ -27,6 +27,7 @@
 #include "ckpt/files/paths.h"
 #include "ckpt/external/pipes.h"
 #include "ckpt/processes.h"
+#include "ckpt/sockets/state.h"
 #include "ckpt/sockets/windows.h"
 #include "userland/lib/util/cleanup.h"
 
@@ -75,6 +76,7 @@ static int patch_images(struct ckpt_job *j)
 {
 	int err = (j->lazy ? ckpt_lazy_mark(j->dir) : 0) ?: ckpt_reserved_mark(j->dir);
 
+	err = err ?: socket_state_patch(j->dir);
 	err = err ?: adopt_mark(j->dir, j->root);
 	if (err < 0)
 		snprintf(j->error, sizeof(j->error), "cannot read the process images: %s", strerror(-err));

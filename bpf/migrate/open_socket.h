@@ -5,6 +5,24 @@
 
 #include <linux/types.h>
 
+/* State that no system call reveals without changing it, or only at a cost for every socket. */
+enum open_socket_flag {
+	OPEN_SOCKET_UNREAD = 1 << 0,	  /* the receive queue, or a UNIX accept queue, is not empty */
+	OPEN_SOCKET_ERROR_QUEUE = 1 << 1, /* the error queue is not empty */
+	OPEN_SOCKET_ZEROCOPY = 1 << 2,	  /* the program has sent with MSG_ZEROCOPY */
+	OPEN_SOCKET_CORKED = 1 << 3,	  /* UDP: a datagram is partly written */
+	OPEN_SOCKET_URGENT = 1 << 4,	  /* urgent data is unread (UNIX) or unacknowledged (TCP) */
+	OPEN_SOCKET_EBPF_FILTER = 1 << 5, /* SO_ATTACH_BPF */
+	OPEN_SOCKET_IPSEC = 1 << 6,	  /* IP_XFRM_POLICY, IP_IPSEC_POLICY or their IPv6 equivalents */
+	OPEN_SOCKET_IP_OPTIONS = 1 << 7,  /* IPv4 options, or IPv6 settings that no option returns */
+	OPEN_SOCKET_INTERFACE = 1 << 8,	  /* IP_MULTICAST_IF, IP_UNICAST_IF or their IPv6 equivalents */
+	OPEN_SOCKET_SELECTOR = 1 << 9,	  /* the program chooses the socket in its SO_REUSEPORT group */
+	OPEN_SOCKET_PATH = 1 << 10,	  /* UNIX: the socket, or the listener that accepted it, has a file */
+	OPEN_SOCKET_UNACCEPTED = 1 << 11, /* UNIX: the connection is in its server's accept queue */
+	OPEN_SOCKET_STRANGER = 1 << 12,	  /* UNIX: a datagram's named sender is closed or in another cgroup */
+	OPEN_SOCKET_ULP = 1 << 13,	  /* TCP_ULP */
+};
+
 struct open_socket {
 	__u64 inode;
 	__u32 dev;  /* kernel encoding: 12-bit major, 20-bit minor */
@@ -14,7 +32,9 @@ struct open_socket {
 	__be16 port, peer;	/* IP only: local and remote port, or 0 if there is none */
 	__u8 state;		/* TCP_LISTEN etc.; also used by non-TCP sockets */
 	__u8 type;		/* SOCK_STREAM etc. */
-	__u8 pad[6];
+	__u16 error;		/* the pending error, which SO_ERROR would return and clear */
+	__u32 flags;		/* enum open_socket_flag */
+	__u32 pad;
 };
 
 #endif

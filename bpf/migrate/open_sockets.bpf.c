@@ -5,16 +5,24 @@
  */
 #include "vmlinux.h"
 
+#include <stdbool.h>
 #include <linux/bpf.h>
 #include <bpf/bpf_core_read.h>
 #include <bpf/bpf_helpers.h>
 
 #include "open_socket.h"
 
-#define AF_INET	      2 /* <sys/socket.h> cannot be included in BPF code */
-#define AF_INET6      10
-#define TCP_SYN_SENT_ 2
-#define TCP_CLOSE_    7
+#define AF_UNIX		 1 /* <sys/socket.h> cannot be included in BPF code */
+#define AF_INET		 2
+#define AF_INET6	 10
+#define SOCK_STREAM	 1
+#define SOCK_DGRAM	 2
+#define PROTOCOL_TCP	 6
+#define PROTOCOL_UDP	 17
+#define SENDERS_MAX	 32 /* number of unread datagrams that are examined */
+#define TCP_ESTABLISHED_ 1
+#define TCP_SYN_SENT_	 2
+#define TCP_CLOSE_	 7
 
 #pragma clang attribute push(__attribute__((preserve_access_index)), apply_to = record)
 
@@ -42,6 +50,29 @@ struct file {
 	struct inode *f_inode;
 };
 
+struct bpf_prog___open {
+	enum bpf_prog_type type;
+	void *orig_prog; /* NULL unless the program is classic BPF */
+};
+
+struct sk_filter {
+	struct bpf_prog___open *prog;
+};
+
+struct sock_reuseport {
+	struct bpf_prog___open *prog;
+};
+
+struct sk_buff {
+	struct sk_buff *next;
+	struct sock *sk;
+};
+
+struct sk_buff_head {
+	struct sk_buff *next;
+	__u32 qlen;
+};
+
 struct sock___open {
 	struct {
 		unsigned short skc_family;
@@ -49,10 +80,63 @@ struct sock___open {
 		__be16 skc_dport;
 	} __sk_common;
 	__u16 sk_type, sk_protocol;
+	int sk_err;
+	struct {
+		int counter;
+	} sk_zckey;
+	struct sk_buff_head sk_receive_queue, sk_error_queue;
+	struct sk_filter *sk_filter;
+	struct sock_reuseport *sk_reuseport_cb;
+	struct socket *sk_socket;
+	void *sk_policy[2];
+};
+
+struct ipv6_pinfo {
+	__be32 flow_label;
+	int mcast_oif, ucast_oif;
+	__u32 frag_size;
+	void *opt, *ipv6_ac_list;
+	struct {
+		struct {
+			union {
+				__be32 u6_addr32[4];
+			} in6_u;
+		} ipi6_addr;
+		int ipi6_ifindex;
+	} sticky_pktinfo;
+};
+
+struct ip_options_rcu {
+	struct {
+		unsigned char optlen;
+	} opt;
 };
 
 struct inet_sock {
 	__be16 inet_sport;
+	int uc_index, mc_index;
+	struct ip_options_rcu *inet_opt;
+	struct ipv6_pinfo *pinet6;
+};
+
+struct inet_connection_sock {
+	void *icsk_ulp_ops;
+};
+
+struct tcp_sock {
+	__u32 snd_una, snd_up;
+};
+
+struct udp_sock {
+	int pending;
+};
+
+struct unix_sock {
+	struct {
+		void *dentry;
+	} path;
+	struct sock___open *peer;
+	void *addr, *oob_skb;
 };
 
 struct bpf_iter__task_file {
@@ -69,6 +153,110 @@ static __always_inline void read_ports(struct open_socket *out, const struct soc
 	out->port = BPF_CORE_READ((struct inet_sock *)sk, inet_sport);
 	if (out->state != TCP_SYN_SENT_ && out->state != TCP_CLOSE_)
 		out->peer = BPF_CORE_READ(sk, __sk_common.skc_dport);
+}
+
+static __always_inline __u32 common_flags(const struct sock___open *sk)
+{
+	const struct sk_filter *filter = BPF_CORE_READ(sk, sk_filter);
+	__u32 flags = 0;
+
+	if (BPF_CORE_READ(sk, sk_receive_queue.qlen))
+		flags |= OPEN_SOCKET_UNREAD;
+	if (BPF_CORE_READ(sk, sk_error_queue.qlen))
+		flags |= OPEN_SOCKET_ERROR_QUEUE;
+	if (BPF_CORE_READ(sk, sk_zckey.counter))
+		flags |= OPEN_SOCKET_ZEROCOPY;
+	if (filter && !BPF_CORE_READ(filter, prog, orig_prog))
+		flags |= OPEN_SOCKET_EBPF_FILTER;
+	return flags;
+}
+
+/* netssi attaches an eBPF selector to UDP groups itself, and refuses to migrate a program's own. */
+static __always_inline bool has_selector(const struct open_socket *s, const struct sock___open *sk)
+{
+	const struct sock_reuseport *group = BPF_CORE_READ(sk, sk_reuseport_cb);
+	const struct bpf_prog___open *prog = group ? BPF_CORE_READ(group, prog) : NULL;
+
+	return prog && (s->type == SOCK_STREAM || BPF_CORE_READ(prog, type) != BPF_PROG_TYPE_SK_REUSEPORT);
+}
+
+static __always_inline bool has_ipv6_options(const struct ipv6_pinfo *six, bool stream)
+{
+	return BPF_CORE_READ(six, opt) || BPF_CORE_READ(six, frag_size) || BPF_CORE_READ(six, ipv6_ac_list) ||
+	       BPF_CORE_READ(six, sticky_pktinfo.ipi6_ifindex) ||
+	       BPF_CORE_READ(six, sticky_pktinfo.ipi6_addr.in6_u.u6_addr32[0]) ||
+	       (!stream && BPF_CORE_READ(six, flow_label));
+}
+
+/* A TCP connection stores the interface of its first packet in the multicast fields. */
+static __always_inline __u32 ip_flags(const struct open_socket *s, const struct sock___open *sk)
+{
+	const struct inet_sock *inet = (void *)sk;
+	const struct ipv6_pinfo *six = NULL;
+	bool stream = s->type == SOCK_STREAM;
+	__u32 flags = has_selector(s, sk) ? OPEN_SOCKET_SELECTOR : 0;
+
+	if (bpf_core_field_exists(inet->pinet6) && s->family == AF_INET6)
+		six = BPF_CORE_READ(inet, pinet6);
+	if (bpf_core_field_exists(sk->sk_policy) &&
+	    (BPF_CORE_READ(sk, sk_policy[0]) || BPF_CORE_READ(sk, sk_policy[1])))
+		flags |= OPEN_SOCKET_IPSEC;
+	if (BPF_CORE_READ(inet, inet_opt, opt.optlen) || (six && has_ipv6_options(six, stream)))
+		flags |= OPEN_SOCKET_IP_OPTIONS;
+	if (!stream && (BPF_CORE_READ(inet, uc_index) || BPF_CORE_READ(inet, mc_index) ||
+			(six && (BPF_CORE_READ(six, ucast_oif) || BPF_CORE_READ(six, mcast_oif)))))
+		flags |= OPEN_SOCKET_INTERFACE;
+	return flags;
+}
+
+static __always_inline __u32 transport_flags(const struct open_socket *s, const struct sock___open *sk)
+{
+	const struct tcp_sock *tcp = (void *)sk;
+	const struct udp_sock *udp = (void *)sk;
+	__u32 flags = 0;
+
+	if (s->type == SOCK_DGRAM && s->protocol == PROTOCOL_UDP)
+		return BPF_CORE_READ(udp, pending) ? OPEN_SOCKET_CORKED : 0;
+	if (s->type != SOCK_STREAM || s->protocol != PROTOCOL_TCP)
+		return 0;
+	if (s->peer && (__s32)(BPF_CORE_READ(tcp, snd_up) - BPF_CORE_READ(tcp, snd_una)) > 0)
+		flags |= OPEN_SOCKET_URGENT;
+	if (BPF_CORE_READ((struct inet_connection_sock *)sk, icsk_ulp_ops))
+		flags |= OPEN_SOCKET_ULP;
+	return flags;
+}
+
+static __always_inline bool has_stranger(const struct sock___open *sk)
+{
+	const struct cgroup *own = BPF_CORE_READ((struct sock *)sk, sk_cgrp_data.cgroup);
+	const struct sk_buff *skb = BPF_CORE_READ(sk, sk_receive_queue.next);
+	__u32 n = BPF_CORE_READ(sk, sk_receive_queue.qlen);
+
+	for (__u32 i = 0; i < SENDERS_MAX && i < n; i++, skb = BPF_CORE_READ(skb, next)) {
+		const struct sock *from = BPF_CORE_READ(skb, sk);
+
+		if (BPF_CORE_READ((struct unix_sock *)from, addr) &&
+		    (!BPF_CORE_READ((struct sock___open *)from, sk_socket) ||
+		     BPF_CORE_READ(from, sk_cgrp_data.cgroup) != own))
+			return true;
+	}
+	return false;
+}
+
+/* A peer without a file is either closed or waiting for accept(). */
+static __always_inline __u32 unix_flags(const struct open_socket *s, const struct unix_sock *u)
+{
+	const struct sock___open *peer = BPF_CORE_READ(u, peer);
+	__u32 flags = BPF_CORE_READ(u, path.dentry) ? OPEN_SOCKET_PATH : 0;
+
+	if (bpf_core_field_exists(u->oob_skb) && BPF_CORE_READ(u, oob_skb))
+		flags |= OPEN_SOCKET_URGENT;
+	if (s->type != SOCK_DGRAM && peer && !BPF_CORE_READ(peer, sk_socket) &&
+	    BPF_CORE_READ(peer, __sk_common.skc_state) == TCP_ESTABLISHED_)
+		flags |= OPEN_SOCKET_UNACCEPTED;
+	if (s->type == SOCK_DGRAM && has_stranger((void *)u))
+		flags |= OPEN_SOCKET_STRANGER;
+	return flags;
 }
 
 SEC("iter/task_file")
@@ -94,8 +282,14 @@ int open_sockets_of(struct bpf_iter__task_file *ctx)
 	out.state = BPF_CORE_READ(sk, __sk_common.skc_state);
 	out.type = (__u8)BPF_CORE_READ(sk, sk_type);
 	out.protocol = BPF_CORE_READ(sk, sk_protocol);
-	if (out.family == AF_INET || out.family == AF_INET6)
+	out.error = (__u16)BPF_CORE_READ(sk, sk_err);
+	out.flags = common_flags(sk);
+	if (out.family == AF_INET || out.family == AF_INET6) {
 		read_ports(&out, sk);
+		out.flags |= ip_flags(&out, sk) | transport_flags(&out, sk);
+	} else if (out.family == AF_UNIX) {
+		out.flags |= unix_flags(&out, (void *)sk);
+	}
 	bpf_seq_write(ctx->meta->seq, &out, sizeof(out));
 	return 0;
 }

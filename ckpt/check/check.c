@@ -311,16 +311,12 @@ static void check_unix(struct check *c, const struct ckpt_fd *f, int fd)
 	c->refusals = refusals;
 }
 
-static void check_unread(struct check *c, const struct ckpt_fd *f, int fd, int domain)
+static void check_netlink(struct check *c, const struct ckpt_fd *f, int fd)
 {
 	struct pollfd p = {.fd = fd, .events = POLLIN};
-	int bytes = 0;
 
-	if (domain == AF_NETLINK && poll(&p, 1, 0) > 0)
+	if (poll(&p, 1, 0) > 0)
 		check_refuse_fd(c, f, "this netlink socket has unread messages",
-				"try again after the program has read them");
-	if (domain == AF_UNIX && int_option(fd, SO_PASSCRED) > 0 && ioctl(fd, FIONREAD, &bytes) == 0 && bytes)
-		check_refuse_fd(c, f, "this UNIX socket has unread messages with credentials (SO_PASSCRED)",
 				"try again after the program has read them");
 }
 
@@ -340,10 +336,9 @@ static void check_socket(struct check *c, const struct ckpt_fd *f)
 		return;
 	case AF_UNIX:
 		check_unix(c, f, fd);
-		check_unread(c, f, fd, domain);
 		return;
 	case AF_NETLINK:
-		check_unread(c, f, fd, domain);
+		check_netlink(c, f, fd);
 		return;
 	case AF_PACKET:
 		return;
@@ -563,6 +558,7 @@ json_t *ckpt_check(const pid_t *pids, const uint64_t pipes[3], char *const *data
 	check_sockets(&c, true);
 	fds_each(pids, collect_unix, &c);
 	check_peers(&c);
+	check_socket_state(&c);
 	collect_pipes(&c);
 	check_many_pipes(&c);
 	fds_each(pids, check_fd, &c);

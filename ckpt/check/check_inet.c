@@ -30,23 +30,6 @@ static int option(int fd, int level, int name)
 	return getsockopt(fd, level, name, &value, &len) < 0 ? -1 : value;
 }
 
-/* Refuses sockets with error-queue notifications that are unread or still to come. */
-static void check_error_queue(struct check *c, const struct ckpt_fd *f, int fd)
-{
-	bool wanted = option(fd, IPPROTO_IP, IP_RECVERR) > 0 || option(fd, IPPROTO_IPV6, IPV6_RECVERR) > 0 ||
-		      option(fd, SOL_SOCKET, SO_TIMESTAMPING) > 0;
-	struct pollfd p = {.fd = fd};
-
-	if (option(fd, SOL_SOCKET, SO_ZEROCOPY) > 0)
-		check_refuse_fd(c, f,
-				"this socket uses zero-copy sends, whose completions cannot be migrated",
-				"configure the program not to use MSG_ZEROCOPY");
-	else if (wanted && poll(&p, 1, 0) > 0 && (p.revents & POLLERR))
-		check_refuse_fd(
-			c, f, "this socket has unread messages in its error queue, which cannot be migrated",
-			"try again after the program has read them (MSG_ERRQUEUE)");
-}
-
 /* ---- TCP ------------------------------------------------------------------------------------------ */
 
 /* sock_diag reports a socket's MD5 keys to privileged callers. */
@@ -113,13 +96,7 @@ static bool has_ao(int fd)
 static void check_tcp(struct check *c, const struct ckpt_fd *f, int fd)
 {
 	struct pollfd urgent = {.fd = fd, .events = POLLPRI};
-	char ulp[32] = "", reason[96];
-	socklen_t len = sizeof(ulp) - 1;
 
-	if (getsockopt(fd, IPPROTO_TCP, TCP_ULP, ulp, &len) == 0 && *ulp) {
-		snprintf(reason, sizeof(reason), "a TCP upper-layer protocol (%s) cannot be migrated", ulp);
-		check_refuse_fd(c, f, reason, "disable kernel TLS (kTLS) in the program's configuration");
-	}
 	if (has_md5(c, f->st.st_ino))
 		check_refuse_fd(c, f, "TCP MD5 signature keys cannot be migrated",
 				"run the program without TCP MD5 signatures");
@@ -150,5 +127,4 @@ void check_inet(struct check *c, const struct ckpt_fd *f, int fd)
 		check_tcp(c, f, fd);
 	else
 		check_multicast(c, f, fd);
-	check_error_queue(c, f, fd);
 }

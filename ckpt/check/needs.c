@@ -35,6 +35,7 @@
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/appfiles/pid_mark.h"
 #include "userland/lib/kernel/unix_name.h"
+#include "userland/lib/kernel/unix_path.h"
 
 /* The list must fit in one JSON line together with the rest of the program's description (JSONLINE_MAX). */
 #define LIST_BYTES  (880 << 10)
@@ -241,14 +242,18 @@ static bool unix_path(int fd, const struct sockaddr_un *un, char path[PATH_MAX])
 static void add_unix(struct files *fs, const struct ckpt_fd *f, int fd, const struct sockaddr_un *un)
 {
 	char key[PATH_MAX + 1] = "=";
+	enum unix_path is = unix_path_find(f->pid, fd, key + 1);
+	bool moved = is == UNIX_PATH_CHROOTED || is == UNIX_PATH_RENAMED;
+	_close_ int file = moved ? unix_path_open(fd) : -1;
 	struct stat st = f->st;
 	json_t *o;
 
-	if (*un->sun_path == '/')
-		add_parent_dirs(fs, un->sun_path);
-	if (!fs->addresses || !unix_path(fd, un, key + 1))
+	if (moved || *un->sun_path == '/')
+		add_parent_dirs(fs, moved ? key + 1 : un->sun_path);
+	if (!fs->addresses || (!moved && !unix_path(fd, un, key + 1)))
 		return;
-	check_stat_inside(f->pid, key + 1, &st);
+	if (fstat(file, &st) < 0)
+		check_stat_inside(f->pid, key + 1, &st);
 	o = jsonline_string(key, sizeof(key));
 	if (strcmp(json_string_value(o), key) == 0)
 		json_object_set_new(fs->list, key, json_pack("{si}", "uid", (int)st.st_uid));

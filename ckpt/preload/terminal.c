@@ -31,6 +31,7 @@
 #include "ckpt/events/preload.h"
 #include "ckpt/preload/hide.h"
 #include "ckpt/preload/mqueue.h"
+#include "ckpt/preload/sockets.h"
 
 #define EXPORTED __attribute__((visibility("default")))
 #define TTY	 makedev(5, 0)
@@ -73,6 +74,7 @@ EXPORTED ssize_t recvmsg(int sock, struct msghdr *m, int flags)
 	socklen_t len = sizeof(from);
 	int fd;
 
+	sockets_edit_received(sock, m, flags, n);
 	for (struct cmsghdr *c = n < 0 ? NULL : CMSG_FIRSTHDR(m); c; c = CMSG_NXTHDR(m, c)) {
 		if (c->cmsg_type != SCM_RIGHTS || getsockopt(sock, SOL_SOCKET, SO_PEERCRED, &from, &len) < 0)
 			continue;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Migrates the TCP and UDP socket options that CRIU does not save. The dump writes a record for each option
+ * Migrates the socket options that CRIU does not save. The dump writes a record for each option
  * that differs from a new socket's value. The restore sets them while the processes are still stopped.
  */
 #include <errno.h>
@@ -19,6 +19,7 @@
 #include "ckpt/sockets/multicast.h"
 #include "ckpt/sockets/open.h"
 #include "ckpt/sockets/sockets.h"
+#include "ckpt/sockets/sockopt.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
 #include "userland/lib/loaders/reuseport.h"
@@ -26,36 +27,70 @@
 #define VALUE_MAX 16
 #define NETSSI	  0xffff /* pseudo-level for socket state that netssi keeps itself */
 
-enum { ALL = 0, STREAM = 1, DATAGRAM = 2, SIX = 4, LISTENER = 8, DEFAULT = 16 };
+/* Socket kinds, as flags. An option applies to the sockets that have all of its flags. */
+enum {
+	ANY = 0,
+	STREAM = 1,   /* TCP */
+	DATAGRAM = 2, /* UDP, and raw and ping sockets */
+	SIX = 4,
+	LOCAL = 8, /* UNIX */
+	NETLINK = 16,
+	BASIC = 31,    /* the flags that are fixed when a socket is created; the images contain these */
+	ALL = 32,      /* any IP socket */
+	LISTENER = 64, /* TCP only */
+	IDLE = 128,    /* not a TCP connection, of which there may be thousands */
+	DEFAULT = 256, /* not a kind: the option's default may differ between nodes */
+};
+
+static const unsigned int kinds[] = {STREAM, DATAGRAM, STREAM | SIX, DATAGRAM | SIX, LOCAL, NETLINK};
 
 /* Some options are given by number, because a distribution's headers may be older than its kernel. */
 static const struct option {
 	int level, name;
 	unsigned int of;
 } options[] = {
-	{NETSSI, 1, DATAGRAM},	    /* the socket's ID in its SO_REUSEPORT group */
-	{SOL_SOCKET, 11, DATAGRAM}, /* NO_CHECK */
-	{SOL_SOCKET, 29, ALL},	    /* TIMESTAMP */
-	{SOL_SOCKET, 35, ALL},	    /* TIMESTAMPNS */
-	{SOL_SOCKET, 37, ALL},	    /* TIMESTAMPING */
-	{SOL_SOCKET, 40, DATAGRAM}, /* RXQ_OVFL */
-	{SOL_SOCKET, 42, ALL},	    /* PEEK_OFF */
-	{SOL_SOCKET, 45, ALL},	    /* SELECT_ERR_QUEUE */
-	{SOL_SOCKET, 46, ALL},	    /* BUSY_POLL */
-	{SOL_SOCKET, 47, ALL},	    /* MAX_PACING_RATE */
-	{SOL_SOCKET, 60, ALL},	    /* ZEROCOPY */
-	{SOL_SOCKET, 63, ALL},	    /* TIMESTAMP_NEW */
-	{SOL_SOCKET, 64, ALL},	    /* TIMESTAMPNS_NEW */
-	{SOL_SOCKET, 69, ALL},	    /* PREFER_BUSY_POLL */
-	{SOL_SOCKET, 70, ALL},	    /* BUSY_POLL_BUDGET */
-	{SOL_SOCKET, 73, ALL},	    /* RESERVE_MEM */
-	{SOL_SOCKET, 74, ALL},	    /* TXREHASH */
-	{SOL_SOCKET, 82, ALL},	    /* RCVPRIORITY */
-	{IPPROTO_TCP, TCP_MAXSEG, LISTENER},
+	{NETSSI, 1, DATAGRAM},	     /* the socket's ID in its SO_REUSEPORT group */
+	{SOL_SOCKET, 11, DATAGRAM},  /* NO_CHECK */
+	{SOL_SOCKET, 29, ANY},	     /* TIMESTAMP */
+	{SOL_SOCKET, 35, ANY},	     /* TIMESTAMPNS */
+	{SOL_SOCKET, 37, ALL},	     /* TIMESTAMPING */
+	{SOL_SOCKET, 40, DATAGRAM},  /* RXQ_OVFL */
+	{SOL_SOCKET, 42, ANY},	     /* PEEK_OFF */
+	{SOL_SOCKET, 45, ALL},	     /* SELECT_ERR_QUEUE */
+	{SOL_SOCKET, 46, ALL},	     /* BUSY_POLL */
+	{SOL_SOCKET, 47, ALL},	     /* MAX_PACING_RATE */
+	{SOL_SOCKET, 60, ALL},	     /* ZEROCOPY */
+	{SOL_SOCKET, 63, ANY},	     /* TIMESTAMP_NEW */
+	{SOL_SOCKET, 64, ANY},	     /* TIMESTAMPNS_NEW */
+	{SOL_SOCKET, 69, ALL},	     /* PREFER_BUSY_POLL */
+	{SOL_SOCKET, 70, ALL},	     /* BUSY_POLL_BUDGET */
+	{SOL_SOCKET, 73, ALL},	     /* RESERVE_MEM */
+	{SOL_SOCKET, 74, ALL},	     /* TXREHASH */
+	{SOL_SOCKET, 82, ALL},	     /* RCVPRIORITY */
+	{SOL_SOCKET, 1, ALL | IDLE}, /* DEBUG */
+	{SOL_SOCKET, 41, DATAGRAM},  /* WIFI_STATUS */
+	{SOL_SOCKET, 44, ANY},	     /* LOCK_FILTER */
+	{SOL_SOCKET, 61, DATAGRAM},  /* TXTIME */
+	{SOL_SOCKET, 65, DATAGRAM},  /* TIMESTAMPING_NEW */
+	{SOL_SOCKET, 75, DATAGRAM},  /* RCVMARK */
+	{SOL_SOCKET, 76, LOCAL},     /* PASSPIDFD */
+	{SOL_SOCKET, 83, LOCAL},     /* PASSRIGHTS */
+	{SOL_SOCKET, 84, LOCAL},     /* INQ */
+	{SOL_NETLINK, 3, NETLINK},   /* PKTINFO */
+	{SOL_NETLINK, 4, NETLINK},   /* BROADCAST_ERROR */
+	{SOL_NETLINK, 5, NETLINK},   /* NO_ENOBUFS */
+	{SOL_NETLINK, 8, NETLINK},   /* LISTEN_ALL_NSID */
+	{SOL_NETLINK, 10, NETLINK},  /* CAP_ACK */
+	{SOL_NETLINK, 11, NETLINK},  /* EXT_ACK */
+	{SOL_NETLINK, 12, NETLINK},  /* GET_STRICT_CHK */
+	{IPPROTO_TCP, TCP_MAXSEG, STREAM | IDLE},
+	{IPPROTO_TCP, TCP_WINDOW_CLAMP, LISTENER},
+	{IPPROTO_TCP, TCP_FASTOPEN_CONNECT, STREAM | IDLE},
+	{IPPROTO_TCP, TCP_FASTOPEN_KEY, LISTENER},
 	{IPPROTO_TCP, TCP_SYNCNT, STREAM},
 	{IPPROTO_TCP, TCP_LINGER2, STREAM},
 	{IPPROTO_TCP, TCP_DEFER_ACCEPT, LISTENER},
-	{IPPROTO_TCP, TCP_CONGESTION, STREAM | DEFAULT}, /* the default may differ between nodes */
+	{IPPROTO_TCP, TCP_CONGESTION, STREAM | DEFAULT},
 	{IPPROTO_TCP, TCP_THIN_LINEAR_TIMEOUTS, STREAM},
 	{IPPROTO_TCP, TCP_USER_TIMEOUT, STREAM},
 	{IPPROTO_TCP, TCP_FASTOPEN, LISTENER},
@@ -67,12 +102,16 @@ static const struct option {
 	{IPPROTO_TCP, 44, STREAM}, /* RTO_MAX_MS */
 	{IPPROTO_TCP, 45, STREAM}, /* RTO_MIN_US */
 	{IPPROTO_TCP, 46, STREAM}, /* DELACK_MAX_US */
+	{IPPROTO_UDP, UDP_CORK, DATAGRAM},
+	{IPPROTO_UDP, UDP_ENCAP, DATAGRAM},
 	{IPPROTO_UDP, UDP_NO_CHECK6_TX, DATAGRAM},
 	{IPPROTO_UDP, UDP_NO_CHECK6_RX, DATAGRAM},
 	{IPPROTO_UDP, UDP_SEGMENT, DATAGRAM},
 	{IPPROTO_UDP, UDP_GRO, DATAGRAM},
 	{IPPROTO_IP, IP_TOS, ALL},
 	{IPPROTO_IP, IP_TTL, ALL},
+	{IPPROTO_IP, IP_PKTINFO, SIX | DATAGRAM}, /* CRIU saves it only for IPv4 sockets */
+	{IPPROTO_IP, IP_TRANSPARENT, ALL | IDLE},
 	{IPPROTO_IP, IP_RECVOPTS, DATAGRAM},
 	{IPPROTO_IP, IP_RETOPTS, DATAGRAM},
 	{IPPROTO_IP, IP_MTU_DISCOVER, ALL},
@@ -108,9 +147,19 @@ static const struct option {
 	{IPPROTO_IPV6, IPV6_MINHOPCOUNT, SIX},
 	{IPPROTO_IPV6, IPV6_RECVORIGDSTADDR, SIX | DATAGRAM},
 	{IPPROTO_IPV6, IPV6_RECVFRAGSIZE, SIX | DATAGRAM},
+	{IPPROTO_IPV6, IPV6_RECVHOPOPTS, SIX | IDLE},
+	{IPPROTO_IPV6, IPV6_RECVRTHDR, SIX | IDLE},
+	{IPPROTO_IPV6, IPV6_RECVDSTOPTS, SIX | IDLE},
+	{IPPROTO_IPV6, IPV6_2292PKTINFO, SIX | IDLE},
+	{IPPROTO_IPV6, IPV6_2292HOPOPTS, SIX | IDLE},
+	{IPPROTO_IPV6, IPV6_2292DSTOPTS, SIX | IDLE},
+	{IPPROTO_IPV6, IPV6_2292RTHDR, SIX | IDLE},
+	{IPPROTO_IPV6, IPV6_2292HOPLIMIT, SIX | IDLE},
+	{IPPROTO_IPV6, IPV6_CHECKSUM, SIX | DATAGRAM},
+	{IPPROTO_IPV6, 11, SIX | IDLE}, /* FLOWINFO */
 };
 
-#define KINDS	(DATAGRAM + SIX + 1)
+#define KINDS	(sizeof(kinds) / sizeof(kinds[0]))
 #define OPTIONS (sizeof(options) / sizeof(options[0]))
 
 struct value {
@@ -128,30 +177,24 @@ struct record {
 
 /* ---- reading options ---- */
 
-static int get_int_option(int fd, int level, int name)
-{
-	int v = -1;
-	socklen_t len = sizeof(v);
-
-	return getsockopt(fd, level, name, &v, &len) < 0 ? -1 : v;
-}
-
-/* Returns the socket's kind flags without LISTENER, or 0 if it is neither TCP nor UDP. */
+/* Returns the socket's basic kind, or 0 if none of its options are saved. */
 static unsigned int kind_from_protocol(int domain, int protocol)
 {
-	unsigned int kind = protocol == IPPROTO_TCP ? STREAM : protocol == IPPROTO_UDP ? DATAGRAM : 0;
-
-	if (!kind || (domain != AF_INET && domain != AF_INET6))
+	if (domain == AF_UNIX || domain == AF_NETLINK)
+		return domain == AF_UNIX ? LOCAL : NETLINK;
+	if (domain != AF_INET && domain != AF_INET6)
 		return 0;
-	return kind | (domain == AF_INET6 ? SIX : 0);
+	return (protocol == IPPROTO_TCP ? STREAM : DATAGRAM) | (domain == AF_INET6 ? SIX : 0);
 }
 
 static unsigned int kind_of(int fd)
 {
-	unsigned int kind = kind_from_protocol(get_int_option(fd, SOL_SOCKET, SO_DOMAIN),
-					       get_int_option(fd, SOL_SOCKET, SO_PROTOCOL));
+	unsigned int kind = kind_from_protocol(sockopt_get(fd, SOL_SOCKET, SO_DOMAIN),
+					       sockopt_get(fd, SOL_SOCKET, SO_PROTOCOL));
 
-	return kind & STREAM && get_int_option(fd, SOL_SOCKET, SO_ACCEPTCONN) == 1 ? kind | LISTENER : kind;
+	if (kind & STREAM && sockopt_get(fd, SOL_SOCKET, SO_ACCEPTCONN) == 1)
+		kind |= LISTENER;
+	return kind & (STREAM | DATAGRAM) ? kind | ALL : kind;
 }
 
 static bool applies_to(const struct option *o, unsigned int kind)
@@ -187,18 +230,22 @@ static bool values_equal(const struct value *a, const struct value *b)
 
 /* ---- dump -------------------------------------------------------------------------------- */
 
-static struct value fresh[KINDS][OPTIONS]; /* values of a new socket, by kind without LISTENER */
+static struct value fresh[KINDS][OPTIONS]; /* values of a new socket, in the order of `kinds` */
 
 static struct saving {
 	struct record *record;
 	size_t n, size; /* size is in bytes */
 	pid_t pid, inner;
-	unsigned int of; /* kind being saved: STREAM or DATAGRAM */
+	unsigned int of; /* kinds being saved */
 	bool streams;	 /* TCP sockets have been saved */
 } saving;
 
 static int new_socket(unsigned int kind)
 {
+	if (kind & LOCAL)
+		return socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	if (kind & NETLINK)
+		return socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, 0);
 	return socket(kind & SIX ? AF_INET6 : AF_INET,
 		      (kind & STREAM ? SOCK_STREAM : SOCK_DGRAM) | SOCK_CLOEXEC, 0);
 }
@@ -207,14 +254,22 @@ void ckpt_options_prepare(void)
 {
 	free(saving.record);
 	saving = (struct saving){0};
-	for (unsigned int kind = STREAM; kind < KINDS; kind++) {
-		_close_ int fd = new_socket(kind);
+	for (size_t k = 0; k < KINDS; k++) {
+		_close_ int fd = new_socket(kinds[k]);
 
-		memset(fresh[kind], 0, sizeof(fresh[kind]));
-		for (size_t i = 0; i < OPTIONS && fd >= 0 && (kind & (STREAM | DATAGRAM)); i++)
-			if (applies_to(&options[i], kind | LISTENER))
-				fresh[kind][i] = value_of(fd, &options[i]);
+		memset(fresh[k], 0, sizeof(fresh[k]));
+		for (size_t i = 0; i < OPTIONS && fd >= 0; i++)
+			if (applies_to(&options[i], kinds[k] | ~BASIC))
+				fresh[k][i] = value_of(fd, &options[i]);
 	}
+}
+
+static const struct value *fresh_values(unsigned int kind)
+{
+	for (size_t k = 0; k < KINDS; k++)
+		if (kinds[k] == (kind & BASIC))
+			return fresh[k];
+	return NULL;
 }
 
 static void save(struct saving *s, pid_t pid, int fd, const struct option *o, struct value v)
@@ -236,10 +291,10 @@ static void save_option(struct saving *s, const struct ckpt_fd *f, const struct 
 /* Saves the defaults that may differ on the target. */
 static void save_defaults(struct saving *s)
 {
-	for (unsigned int kind = STREAM; kind < KINDS; kind++)
+	for (size_t k = 0; k < KINDS; k++)
 		for (size_t i = 0; i < OPTIONS; i++)
-			if (options[i].of & DEFAULT && fresh[kind][i].len)
-				save(s, 0, (int)kind, &options[i], fresh[kind][i]);
+			if (options[i].of & DEFAULT && fresh[k][i].len)
+				save(s, 0, (int)kinds[k], &options[i], fresh[k][i]);
 }
 
 /* Skips fds that are already known to be of another kind. */
@@ -254,8 +309,10 @@ static void save_socket(void *arg, const struct ckpt_fd *f)
 	struct saving *s = arg;
 	_close_ int fd = may_be_of_kind(f, s->of) ? fds_get(f) : -1;
 	unsigned int kind = fd >= 0 ? kind_of(fd) : 0;
-	const struct value *was = kind & s->of ? fresh[kind & (STREAM | DATAGRAM | SIX)] : NULL;
+	const struct value *was = kind & s->of ? fresh_values(kind) : NULL;
 
+	if (!(kind & STREAM) || !f->socket.peer)
+		kind |= IDLE;
 	if (was && kind & DATAGRAM)
 		groups_note(f, fd);
 	for (size_t i = 0; i < OPTIONS && was; i++) {
@@ -291,7 +348,7 @@ int ckpt_options_save(const struct ckpt_open *all, const char *dir)
 
 	if (!saving.streams)
 		ckpt_options_streams(all);
-	save_all(all, DATAGRAM);
+	save_all(all, DATAGRAM | LOCAL | NETLINK);
 	snprintf(path, sizeof(path), "%s/" CKPT_OPTIONS_FILE, dir);
 	f = fopen(path, "wxe");
 	if (!f || fwrite(saving.record, sizeof(*saving.record), saving.n, f) != saving.n)
@@ -367,8 +424,7 @@ static void load_option(int fd, const struct record *r)
  */
 static void end_port_sharing(int listener)
 {
-	_close_ int fd =
-		socket(get_int_option(listener, SOL_SOCKET, SO_DOMAIN), SOCK_STREAM | SOCK_CLOEXEC, 0);
+	_close_ int fd = socket(sockopt_get(listener, SOL_SOCKET, SO_DOMAIN), SOCK_STREAM | SOCK_CLOEXEC, 0);
 	struct sockaddr_storage at;
 	socklen_t len = sizeof(at);
 	int on = 1;
@@ -403,7 +459,7 @@ static void load_default(void *arg, const struct ckpt_fd *f)
 	_close_ int fd = S_ISSOCK(f->st.st_mode) ? fds_get(f) : -1;
 	const struct defaults *d = arg;
 
-	if (fd >= 0 && (kind_of(fd) & ~LISTENER) == (unsigned int)d->was->fd)
+	if (fd >= 0 && (kind_of(fd) & BASIC) == (unsigned int)d->was->fd)
 		load_option(fd, d->was);
 }
 

@@ -18,6 +18,9 @@ bool check_closed_with_unread(int fd);
  */
 int check_connections(const struct peers *node);
 
+/* blockers.c. Records the refusals and notes for state that the BPF iterator reports. */
+void check_socket_state(struct check *c);
+
 /*
  * multicast.c; call groups_read() first. `fd` is our duplicate of a non-TCP socket. check_add_groups() adds
  * the interfaces that the socket needs to a ckpt_files() list.

@@ -67,7 +67,7 @@ int ckpt_conns_run(const pid_t *pids, uint32_t advance_ms, char error[CKPT_ERROR
 /* ---- socket options ---- */
 
 /*
- * TCP and UDP socket options that CRIU does not save. Call ckpt_options_prepare() before the freeze.
+ * Socket options that CRIU does not save. Call ckpt_options_prepare() before the freeze.
  * ckpt_options_streams() only reads the TCP options, so it can run while CRIU is dumping.
  * ckpt_options_save() writes all options to the image directory. ckpt_options_load() sets them while the
  * restored processes are still stopped.

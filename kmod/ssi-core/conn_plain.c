@@ -34,7 +34,7 @@ static bool plain_socket(const struct sock *sk)
 	       !sk->sk_reserved_mem && sk->sk_txrehash == READ_ONCE(sock_net(sk)->core.sysctl_txrehash) &&
 	       !sock_flag(sk, SOCK_RCVTSTAMP) && !sock_flag(sk, SOCK_RCVTSTAMPNS) &&
 	       !sock_flag(sk, SOCK_TSTAMP_NEW) && !sock_flag(sk, SOCK_SELECT_ERR_QUEUE) &&
-	       !sock_flag(sk, SOCK_ZEROCOPY);
+	       !sock_flag(sk, SOCK_ZEROCOPY) && !sock_flag(sk, SOCK_FILTER_LOCKED);
 }
 
 static bool plain_tcp(const struct sock *sk)

@@ -29,9 +29,8 @@ protocol=262;MPTCP
 protocol=132;SCTP
 md5=7101;MD5
 tls=7102;tls
-zerocopy;zero-copy
+zerocopy=7104;zero-copy
 urgent=7103;urgent data
-errors;error queue
 open=/dev/net/tun;/dev/net/tun.*device
 unix=/var/tmp/held/socket;UNIX socket is connected to a process outside
 written=/var/tmp/held/pipe;other end of this pipe

@@ -12,6 +12,7 @@
 #include <linux/perf_event.h>
 #include <linux/rtnetlink.h>
 #include <linux/tcp.h>
+#include <linux/tls.h>
 #include <net/if.h>
 #include <mqueue.h>
 #include <netinet/in.h>
@@ -109,12 +110,15 @@ static int connection(const char *port, int *peer)
 	return fd;
 }
 
-/* Hold a connection with the kernel TLS ULP. */
+/* Hold a connection with a kernel TLS key. */
 static int hold_tls(const char *port)
 {
+	const struct tls12_crypto_info_aes_gcm_128 key = {.info = {TLS_1_2_VERSION, TLS_CIPHER_AES_GCM_128}};
 	int peer, fd = connection(port, &peer);
 
-	return setsockopt(fd, IPPROTO_TCP, TCP_ULP, "tls", sizeof("tls")) < 0 ? -1 : fd;
+	if (setsockopt(fd, IPPROTO_TCP, TCP_ULP, "tls", sizeof("tls")) < 0)
+		return -1;
+	return setsockopt(fd, SOL_TLS, TLS_TX, &key, sizeof(key)) < 0 ? -1 : fd;
 }
 
 static int hold_urgent(const char *port)
@@ -125,27 +129,13 @@ static int hold_urgent(const char *port)
 	return send(fd, "before!", 7, MSG_OOB) == 7 && poll(&p, 1, 10000) == 1 ? peer : -1;
 }
 
-static int hold_zerocopy(const char *arg)
+static int hold_zerocopy(const char *port)
 {
-	int fd = socket(AF_INET, SOCK_STREAM, 0), on = 1;
+	int peer, fd = connection(port, &peer), on = 1;
 
-	(void)arg;
-	return setsockopt(fd, SOL_SOCKET, SO_ZEROCOPY, &on, sizeof(on)) < 0 ? -1 : fd;
-}
-
-/* Send to a closed port, so that an ICMP error lands in the socket's error queue. */
-static int hold_errors(const char *arg)
-{
-	struct sockaddr_in sa = {
-		.sin_family = AF_INET, .sin_port = htons(9), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-	int fd = socket(AF_INET, SOCK_DGRAM, 0), on = 1;
-	struct pollfd p = {.fd = fd};
-
-	(void)arg;
-	setsockopt(fd, IPPROTO_IP, IP_RECVERR, &on, sizeof(on));
-	if (sendto(fd, "x", 1, 0, (struct sockaddr *)&sa, sizeof(sa)) != 1)
+	if (setsockopt(fd, SOL_SOCKET, SO_ZEROCOPY, &on, sizeof(on)) < 0)
 		return -1;
-	return poll(&p, 1, 10000) == 1 ? fd : -1;
+	return send(fd, "x", 1, MSG_ZEROCOPY) == 1 ? fd : -1;
 }
 
 static int hold_group(const char *arg)
@@ -297,10 +287,10 @@ static int hold_credentials(const char *arg)
 	int p[2], on = 1;
 
 	(void)arg;
-	if (socketpair(AF_UNIX, SOCK_DGRAM, 0, p) < 0 ||
+	if (socketpair(AF_UNIX, SOCK_STREAM, 0, p) < 0 ||
 	    setsockopt(p[0], SOL_SOCKET, SO_PASSCRED, &on, sizeof(on)) < 0)
 		return -1;
-	return (int)write(p[1], "x", 1);
+	return write(p[1], "x", 1) == 1 ? close(p[1]) : -1;
 }
 
 /* Map shared executable memory below the program text, as PHP does for JIT code. */
@@ -352,36 +342,16 @@ static const struct {
 	const char *kind;
 	int (*hold)(const char *arg);
 } kinds[] = {
-	{"uring", hold_uring},
-	{"bpf", hold_bpf},
-	{"perf", hold_perf},
-	{"protocol", hold_protocol},
-	{"md5", hold_md5},
-	{"tls", hold_tls},
-	{"zerocopy", hold_zerocopy},
-	{"errors", hold_errors},
-	{"group", hold_group},
-	{"group6", hold_group6},
-	{"unix", hold_unix},
-	{"open", hold_open},
-	{"written", hold_written},
-	{"map", hold_map},
-	{"removed", hold_removed},
-	{"space", hold_space},
-	{"urgent", hold_urgent},
-	{"queue", hold_queue},
-	{"thread", hold_thread},
-	{"packets", hold_packets},
-	{"shared", hold_shared},
-	{"starts", hold_starts},
-	{"secret", hold_secret},
-	{"netlink", hold_netlink},
-	{"credentials", hold_credentials},
-	{"watch", hold_watch},
-	{"code", hold_code},
-	{"reserved", hold_reserved},
-	{"poll", hold_poll},
-	{"address", hold_address},
+	{"uring", hold_uring},	     {"bpf", hold_bpf},		{"perf", hold_perf},
+	{"protocol", hold_protocol}, {"md5", hold_md5},		{"tls", hold_tls},
+	{"zerocopy", hold_zerocopy}, {"group", hold_group},	{"group6", hold_group6},
+	{"unix", hold_unix},	     {"open", hold_open},	{"written", hold_written},
+	{"map", hold_map},	     {"removed", hold_removed}, {"space", hold_space},
+	{"urgent", hold_urgent},     {"queue", hold_queue},	{"thread", hold_thread},
+	{"packets", hold_packets},   {"shared", hold_shared},	{"starts", hold_starts},
+	{"secret", hold_secret},     {"netlink", hold_netlink}, {"credentials", hold_credentials},
+	{"watch", hold_watch},	     {"code", hold_code},	{"reserved", hold_reserved},
+	{"poll", hold_poll},	     {"address", hold_address},
 };
 
 static int hold(const char *word)

@@ -153,6 +153,10 @@ int adopt_mark(const char *, pid_t)
 {
 	return step("orphans");
 }
+int socket_state_patch(const char *)
+{
+	return 0;
+}
 void ckpt_polls_patch(const char *)
 {
 }

@@ -16,12 +16,13 @@
 
 static struct open_sockets *loaded;
 
-void open_sockets_prepare(void)
+bool open_sockets_prepare(void)
 {
 	if (loaded)
-		return;
+		return true;
 	libbpf_set_print(NULL);
 	loaded = open_sockets__open_and_load();
+	return loaded;
 }
 
 /* Returns an iterator fd for the sockets of `pid`, or -errno. */

@@ -6,12 +6,13 @@
 #ifndef SSI_OPEN_SOCKETS_H
 #define SSI_OPEN_SOCKETS_H
 
+#include <stdbool.h>
 #include <sys/types.h>
 
 #include "bpf/migrate/open_socket.h"
 
-/* Loads the BPF iterator. This takes a few milliseconds, so call it before freezing the application. */
-void open_sockets_prepare(void);
+/* Loads the BPF iterator. This takes a few milliseconds, so call it before freezing the application. Returns false if this node cannot run it. */
+bool open_sockets_prepare(void);
 /*
  * Calls `fn` for each socket in fd order. Returns 0, or -errno if the list is incomplete or
  * open_sockets_prepare() has not succeeded.

@@ -298,6 +298,7 @@ static bool prepared(void *arg, json_t *answer)
 
 	move_conns_confirm(&s->conns, here->conns && json_is_true(json_object_get(answer, "conns")));
 	s->rounds = here->rounds && json_is_true(json_object_get(answer, "rounds"));
+	s->socket_state = json_is_true(json_object_get(answer, "socket_state"));
 	s->awaits = json_is_true(json_object_get(answer, "awaits"));
 	/* an application that keeps opening ports probably forks too; see move_retry.c */
 	s->alone = s->awaits && s->how != MOVE_STILL && json_is_true(json_object_get(answer, "alone"));

@@ -29,9 +29,9 @@ bool move_target_supervisor_ready(struct netd *n, const char *app)
 	const struct supervisor_said *can = supervisor_said(t ? move_target_supervisor(t) : NULL);
 
 	if (t && t->prepare)
-		move_target_answer(t, json_pack("{sb sb sb sb sb}", "rounds", can->rounds, "conns",
+		move_target_answer(t, json_pack("{sb sb sb sb sb sb}", "rounds", can->rounds, "conns",
 						can->conns, "queues", datapath_embryos(n->datapath), "awaits",
-						can->awaits, "alone", can->alone));
+						can->awaits, "alone", can->alone, "socket_state", true));
 	return t;
 }
 

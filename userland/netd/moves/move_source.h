@@ -58,12 +58,13 @@ struct move_source {
 	/* stream to the target's supervisor, opened before the freeze; -1 if none */
 	int stream;
 	struct move_conns conns;
-	bool rounds;	 /* both supervisors support pre-copy */
-	bool awaits;	 /* the target reports when its CRIU is ready for the images */
-	bool alone;	 /* ssi-init is not migrated; the target starts its own */
-	bool queues;	 /* connections waiting for accept() are migrated */
-	bool streams;	 /* connections to local programs, if any, are relayed by ssi-streams */
-	json_t *checked; /* the supervisor's reply to `check` */
+	bool rounds;	   /* both supervisors support pre-copy */
+	bool awaits;	   /* the target reports when its CRIU is ready for the images */
+	bool alone;	   /* ssi-init is not migrated; the target starts its own */
+	bool socket_state; /* the target restores pending errors and UNIX accept queues */
+	bool queues;	   /* connections waiting for accept() are migrated */
+	bool streams;	   /* connections to local programs, if any, are relayed by ssi-streams */
+	json_t *checked;   /* the supervisor's reply to `check` */
 	struct move_program *program;
 	json_t *refusals; /* blockers found on either node */
 	json_t *pipes;	  /* pipes to processes outside the application, for the target */

@@ -11,6 +11,7 @@
 #include "ckpt/external/listeners.h"
 #include "ckpt/files/paths.h"
 #include "ckpt/sockets/sockets.h"
+#include "ckpt/sockets/state.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/appfiles/made_files.h"
 #include "userland/lib/proto/streams.h"
@@ -79,6 +80,7 @@ static void destroy_local_copy(const char *went)
 	worker_stop(&migration.mover);
 	space_close(&run.space);
 	worker_stop(&migration.holder);
+	socket_state_leave();
 	streams_went(run.opts.name, went);
 	home_unregister();
 	migrate_lazy_stop();

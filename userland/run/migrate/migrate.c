@@ -153,6 +153,7 @@ struct ckpt_outside migrate_outside(void)
 				     .tcp = migrate_tcp(),
 				     .accepts = !migration.terms.closed,
 				     .fastpath = migration.terms.fastpath,
+				     .old_target = migration.terms.old_sockets,
 				     .frozen_at_ms = migration.frozen_at_ms,
 				     .pids = migrate_pids,
 				     .lost = log_lost_resource};
@@ -217,6 +218,7 @@ struct migrate_terms migrate_terms_of(json_t *args)
 		.checkpoint = json_is_true(json_object_get(args, "save")),
 		.closed = json_is_true(json_object_get(args, "close")),
 		.queues = json_is_true(json_object_get(args, "queues")),
+		.old_sockets = json_is_false(json_object_get(args, "socket_state")),
 		.awaits = json_is_true(json_object_get(args, "able")),
 		.streams = json_is_true(json_object_get(args, "streams")),
 	};

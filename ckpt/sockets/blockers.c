@@ -1,0 +1,220 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Finds socket state that blocks a migration or is not migrated. The blockers are looked for by the check,
+ * and again during the freeze. A feature that is enabled but unused is no blocker.
+ */
+#include <errno.h>
+#include <linux/tls.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "ckpt/sockets/socket_checks.h"
+#include "ckpt/sockets/sockopt.h"
+#include "ckpt/sockets/state_int.h"
+#include "userland/lib/kernel/unix_path.h"
+#include "userland/lib/loaders/open_sockets.h"
+#include "userland/lib/util/cleanup.h"
+
+#define READ_FIRST "try again after the program has read the data"
+
+struct flagged {
+	uint32_t flag;
+	struct blocker is;
+};
+
+/* ---- blockers ---- */
+
+static const struct flagged blocking[] = {
+	/* The kernel numbers the completions, and the target would begin again at 0. */
+	{OPEN_SOCKET_ZEROCOPY,
+	 {"this socket has made zero-copy sends, whose completions cannot be migrated",
+	  "configure the program not to use MSG_ZEROCOPY"}},
+	{OPEN_SOCKET_CORKED,
+	 {"a partly written datagram (UDP_CORK or MSG_MORE) cannot be migrated",
+	  "try again after the program has sent it"}},
+	{OPEN_SOCKET_URGENT,
+	 {"urgent data that has not been delivered cannot be migrated", "try again after it has been read"}},
+	{OPEN_SOCKET_EBPF_FILTER,
+	 {"an eBPF socket filter (SO_ATTACH_BPF) cannot be migrated", "run the program without BPF"}},
+	{OPEN_SOCKET_IPSEC,
+	 {"the IPsec policy of a socket cannot be migrated",
+	  "define the policy with `ip xfrm policy` on all nodes"}},
+};
+
+static const struct blocker *unix_blocker(const struct sockets *s, const struct ckpt_fd *f)
+{
+	static const struct blocker
+		backlog = {"a connection that waits for accept() has a large write, urgent data or file "
+			   "descriptors, which cannot be migrated",
+			   "try again after the program has accepted it"},
+		reset = {"unread data on a UNIX connection that was reset cannot be migrated", READ_FIRST},
+		creds = {"this UNIX socket has unread messages with credentials (SO_PASSCRED) from a peer "
+			 "that "
+			 "is closed or outside the application",
+			 READ_FIRST};
+	_close_ int fd = -1;
+
+	if (f->socket.state == TCP_LISTEN)
+		return unix_backlog_is_readable(s, f) ? NULL : &backlog;
+	if (f->socket.error)
+		return &reset;
+	fd = fds_get(f);
+	return fd >= 0 && unix_passes_credentials(fd) && !unix_senders_reachable(s, f, fd) ? &creds : NULL;
+}
+
+/* OpenSSL attaches the TLS ULP to its sockets even if it never installs keys. The kernel then says EBUSY. */
+static bool ulp_is_in_use(const struct ckpt_fd *f)
+{
+	_close_ int fd = fds_get(f);
+
+	for (int direction = TLS_TX; fd >= 0 && direction <= TLS_RX; direction++)
+		if (sockopt_get(fd, SOL_TLS, direction) != -1 || errno != EBUSY)
+			return true;
+	return false;
+}
+
+const struct blocker *socket_blocker(const struct sockets *s, const struct ckpt_fd *f)
+{
+	static const struct blocker ulp = {"a TCP upper-layer protocol, such as tls, cannot be migrated",
+					   "disable kernel TLS (kTLS) in the program's configuration"};
+
+	if (f->socket.flags & OPEN_SOCKET_ULP && ulp_is_in_use(f))
+		return &ulp;
+	for (size_t i = 0; i < sizeof(blocking) / sizeof(blocking[0]); i++)
+		if (f->socket.flags & blocking[i].flag)
+			return &blocking[i].is;
+	return f->socket.family == AF_UNIX && f->socket.flags & OPEN_SOCKET_UNREAD ? unix_blocker(s, f)
+										   : NULL;
+}
+
+/* ---- notes ---- */
+
+static const struct flagged lost[] = {
+	{OPEN_SOCKET_ULP,
+	 {"this connection is prepared for kernel TLS, which it can no longer enable after migration",
+	  "let the program fall back to TLS in user space, as OpenSSL does"}},
+	{OPEN_SOCKET_IP_OPTIONS,
+	 {"IP options are not migrated, nor are IPv6 extension headers, flow labels, anycast addresses, "
+	  "IPV6_MTU and IPV6_PKTINFO",
+	  "restart the program on the target if its packets need them"}},
+	{OPEN_SOCKET_INTERFACE,
+	 {"the outgoing interface (IP_MULTICAST_IF or IP_UNICAST_IF) reverts to the default",
+	  "give the target a route for the destination through the intended interface"}},
+	{OPEN_SOCKET_SELECTOR,
+	 {"the BPF program that selects a socket of this SO_REUSEPORT group is not migrated",
+	  "restart the program on the target if it needs more than an even distribution"}},
+};
+
+static void note_errors(struct check *c, const struct ckpt_fd *f)
+{
+	const struct open_socket *is = &f->socket;
+	_close_ int fd = is->flags & OPEN_SOCKET_ERROR_QUEUE ? fds_get(f) : -1;
+	bool kept = is_tcp(is) || is_udp(is) || (is->family == AF_UNIX && is->type != SOCK_DGRAM);
+	char reason[128];
+
+	if (fd >= 0 && (!kept || sockopt_get(fd, SOL_SOCKET, SO_TIMESTAMPING) > 0))
+		check_note_fd(c, f,
+			      "this socket's error queue is not migrated, except for ICMP errors of UDP",
+			      "migrate after the program has read it (MSG_ERRQUEUE)");
+	if (!is->error || (kept && (!is_tcp(is) || tcp_error_is_exact(is->error))))
+		return;
+	snprintf(reason, sizeof(reason), "this socket's pending error %s %s",
+		 strerrorname_np(is->error) ?: "", kept ? "becomes ECONNRESET" : "is not migrated");
+	check_note_fd(c, f, reason, "migrate after the program has seen the error");
+}
+
+static void note_unread(struct check *c, const struct ckpt_fd *f)
+{
+	const struct open_socket *is = &f->socket;
+
+	if (is->family == AF_UNIX && is->flags & OPEN_SOCKET_STRANGER && !c->parted)
+		check_note_fd(
+			c, f, "unread datagrams from outside the application lose their sender's address",
+			"migrate after the program has read them, or set streams = follow in netd.conf");
+	if (is->family != AF_UNIX && is->family != AF_NETLINK && !is_tcp(is) && !is_udp(is))
+		check_note_fd(c, f, "the unread packets of a raw, ping or packet socket are not migrated",
+			      "migrate after the program has read them");
+}
+
+/* CRIU derives the directory of a relative name by removing that name from the kernel's path. */
+static bool is_renamed_relative(int fd, int file)
+{
+	char link[32], kernel[PATH_MAX] = "";
+	struct sockaddr_un bound = {0};
+	socklen_t len = sizeof(bound) - 1;
+
+	snprintf(link, sizeof(link), "/proc/self/fd/%d", file);
+	if (getsockname(fd, (struct sockaddr *)&bound, &len) < 0 || *bound.sun_path == '/' ||
+	    readlink(link, kernel, sizeof(kernel) - 1) < 0)
+		return false;
+	check_cut_deleted(kernel);
+	return strcmp(basename(kernel), basename(bound.sun_path)) != 0;
+}
+
+static void check_path(struct check *c, const struct ckpt_fd *f)
+{
+	_close_ int fd = fds_get(f), file = unix_path_open(fd);
+	char path[PATH_MAX];
+	enum unix_path is = unix_path_find(f->pid, fd, path);
+	struct stat st = {0};
+
+	fstat(file, &st);
+	if (is_renamed_relative(fd, file))
+		check_refuse_fd(c, f,
+				"a socket that was bound to a relative path and renamed cannot be migrated",
+				"configure the program with the socket's absolute path");
+	else if (is == UNIX_PATH_UNKNOWN || st.st_nlink > 1)
+		check_note_fd(c, f, "additional hard links to this socket's file are not migrated",
+			      "create them on the target with ln, or use symlinks");
+	else if (is == UNIX_PATH_CHROOTED && f->socket.type == SOCK_DGRAM)
+		check_note_fd(c, f, "this socket's address will include the path of the chroot",
+			      "make receivers within the chroot reply to a configured path");
+}
+
+static void check_one(struct check *c, const struct sockets *s, struct ckpt_fd f)
+{
+	const struct blocker *b = socket_blocker(s, &f);
+	char link[32];
+
+	snprintf(link, sizeof(link), "socket:[%llu]", (unsigned long long)f.socket.inode);
+	f.link = link;
+	if (b)
+		check_refuse_fd(c, &f, b->reason, b->remedy);
+	if (owns_path(&f.socket))
+		check_path(c, &f);
+	for (size_t i = 0; i < sizeof(lost) / sizeof(lost[0]); i++)
+		if (!b && f.socket.flags & lost[i].flag)
+			check_note_fd(c, &f, lost[i].is.reason, lost[i].is.remedy);
+	note_errors(c, &f);
+	if (f.socket.flags & OPEN_SOCKET_UNREAD)
+		note_unread(c, &f);
+}
+
+struct listing {
+	struct sockets all;
+	pid_t pid;
+};
+
+static void add_socket(void *arg, const struct open_socket *s)
+{
+	struct listing *l = arg;
+
+	sockets_add(&l->all, &(struct ckpt_fd){.pid = l->pid, .fd = s->fd, .socket = *s});
+}
+
+void check_socket_state(struct check *c)
+{
+	struct listing l = {0};
+
+	if (!open_sockets_prepare()) {
+		check_refuse(c, 0, -1, "", "the application's sockets cannot be examined",
+			     "allow ssi-run to load BPF programs");
+		return;
+	}
+	for (const pid_t *p = c->pids; p && *p; p++)
+		open_sockets_each(l.pid = *p, add_socket, &l);
+	sockets_sort(&l.all);
+	for (size_t i = 0; i < l.all.n; i++)
+		check_one(c, &l.all, l.all.sock[i]);
+	sockets_free(&l.all);
+}

@@ -1,0 +1,369 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Migrates the errors of TCP and UDP sockets that the program has not yet seen. Without them, a refused
+ * connect() would appear to have succeeded and a reset would read as an orderly end. Each error is caused
+ * again on the target, by an injected packet.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <time.h>
+#include <linux/errqueue.h>
+#include <linux/filter.h>
+#include <poll.h>
+#include <string.h>
+#include <sys/ioctl.h>
+
+#include "ckpt/sockets/inject.h"
+#include "ckpt/sockets/sockopt.h"
+#include "ckpt/sockets/state_int.h"
+#include "userland/lib/util/cleanup.h"
+
+#define DELIVERY_MS 200 /* loopback packets normally arrive before sendto() returns */
+#define QUOTED_MAX  1280
+#define FIRST_SEQ   1 /* of both directions; 0 would make the kernel choose one */
+
+/* ---- addresses ---- */
+
+union address {
+	struct sockaddr any;
+	struct sockaddr_in four;
+	struct sockaddr_in6 six;
+};
+
+static struct in6_addr mapped(in_addr_t four)
+{
+	return (struct in6_addr){.s6_addr32 = {0, 0, htonl(0xffff), four}};
+}
+
+static struct in6_addr localhost(bool ipv4)
+{
+	return ipv4 ? mapped(htonl(INADDR_LOOPBACK)) : in6addr_loopback;
+}
+
+static struct endpoint endpoint_of(const union address *a)
+{
+	if (a->any.sa_family == AF_INET)
+		return (struct endpoint){.addr = mapped(a->four.sin_addr.s_addr), .port = a->four.sin_port};
+	return (struct endpoint){.addr = a->six.sin6_addr, .port = a->six.sin6_port};
+}
+
+static union address address_of(const struct endpoint *e, int family)
+{
+	if (family == AF_INET)
+		return (union address){.four = {AF_INET, e->port, {e->addr.s6_addr32[3]}, {0}}};
+	return (union address){.six = {.sin6_family = AF_INET6, .sin6_port = e->port, .sin6_addr = e->addr}};
+}
+
+static struct endpoint name_of(int fd, int (*name)(int, struct sockaddr *, socklen_t *))
+{
+	union address a = {.six = {0}};
+	socklen_t len = sizeof(a);
+
+	name(fd, &a.any, &len);
+	return endpoint_of(&a);
+}
+
+static bool is_wildcard(const struct in6_addr *a)
+{
+	return IN6_IS_ADDR_UNSPECIFIED(a) || (IN6_IS_ADDR_V4MAPPED(a) && !a->s6_addr32[3]);
+}
+
+static bool has_error(int fd, int wait_ms)
+{
+	struct pollfd p = {.fd = fd};
+
+	/* A closed socket also reports POLLHUP, so this never waits for it. */
+	return poll(&p, 1, wait_ms) == 1 && p.revents & POLLERR;
+}
+
+/* A socket that is bound to an interface would not receive the packets. Returns the previous index. */
+static int bind_interface(int fd, int index)
+{
+	int was = sockopt_get(fd, SOL_SOCKET, SO_BINDTOIFINDEX);
+
+	if (was >= 0 && was != index)
+		sockopt_set(fd, SOL_SOCKET, SO_BINDTOIFINDEX, index);
+	return was;
+}
+
+/* ---- TCP ---- */
+
+/* Data that arrived before the error is read first. Peeking does not clear the error while there is any. */
+int tcp_error_save(struct sockets *s, const struct ckpt_fd *f)
+{
+	_close_ int fd = fds_get(f);
+	_free_ char *data = NULL;
+	int bytes = 0, offset;
+	size_t record;
+	ssize_t n;
+
+	if (fd < 0)
+		return fd;
+	record = record_begin(s, RECORD_TCP_ERROR, f, NULL);
+	if (ioctl(fd, FIONREAD, &bytes) < 0 || bytes <= 0)
+		return 0;
+	data = malloc((size_t)bytes);
+	if (!data)
+		return -ENOMEM;
+	offset = sockopt_get(fd, SOL_SOCKET, SO_PEEK_OFF);
+	sockopt_set(fd, SOL_SOCKET, SO_PEEK_OFF, -1);
+	sockopt_set(fd, IPPROTO_TCP, TCP_REPAIR_QUEUE, TCP_RECV_QUEUE); /* if CRIU has enabled repair mode */
+	n = recv(fd, data, (size_t)bytes, MSG_PEEK | MSG_DONTWAIT);
+	sockopt_set(fd, SOL_SOCKET, SO_PEEK_OFF, offset);
+	if (n > 0)
+		record_append(s, record, data, (size_t)n);
+	return 0;
+}
+
+bool tcp_error_is_exact(int error)
+{
+	struct icmp_error e;
+
+	return error == ECONNRESET || error == EPIPE || icmp_for_errno(error, true, &e) ||
+	       icmp_for_errno(error, false, &e);
+}
+
+/* Opens a listener that drops every packet, so that only injected packets answer. Sets the port. */
+static int open_silent_peer(struct endpoint *at)
+{
+	struct sock_filter drop = BPF_STMT(BPF_RET | BPF_K, 0);
+	const struct sock_fprog filter = {1, &drop};
+	union address a = address_of(at, IN6_IS_ADDR_V4MAPPED(&at->addr) ? AF_INET : AF_INET6);
+	_close_ int fd = socket(a.any.sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+
+	if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof(filter)) < 0 ||
+	    bind(fd, &a.any, sizeof(a)) < 0 || listen(fd, 1) < 0)
+		return -errno;
+	at->port = name_of(fd, getsockname).port;
+	return take_fd(fd);
+}
+
+static bool set_first_seq(int fd, int queue)
+{
+	return sockopt_set(fd, IPPROTO_TCP, TCP_REPAIR_QUEUE, queue) &&
+	       sockopt_set(fd, IPPROTO_TCP, TCP_QUEUE_SEQ, FIRST_SEQ);
+}
+
+/* Undoes the shutdown that CRIU has restored. The socket stays in repair mode. */
+static int start_over(int fd)
+{
+	static const struct sockaddr none = {.sa_family = AF_UNSPEC};
+
+	if (!sockopt_set(fd, IPPROTO_TCP, TCP_REPAIR, TCP_REPAIR_ON) ||
+	    connect(fd, &none, sizeof(none)) < 0 || !set_first_seq(fd, TCP_SEND_QUEUE) ||
+	    !set_first_seq(fd, TCP_RECV_QUEUE))
+		return -errno;
+	sockopt_get(fd, SOL_SOCKET, SO_ERROR);
+	return 0;
+}
+
+static int connect_flow(int fd, struct flow *f)
+{
+	union address to = address_of(&f->remote, sockopt_get(fd, SOL_SOCKET, SO_DOMAIN));
+
+	if (connect(fd, &to.any, sizeof(to)) < 0 && errno != EINPROGRESS)
+		return -errno;
+	f->local = name_of(fd, getsockname);
+	return 0;
+}
+
+/* The SYN is real, so that a program which repeats connect() to learn the result gets the error. */
+static int fail_handshake(int fd, struct flow *f, int error, const struct icmp_error *e)
+{
+	int err;
+
+	sockopt_set(fd, IPPROTO_TCP, TCP_REPAIR, TCP_REPAIR_OFF_NO_WP);
+	err = connect_flow(fd, f);
+	if (err)
+		return err;
+	return error == ECONNREFUSED ? inject_segment(f, TH_RST | TH_ACK, 0, FIRST_SEQ + 1)
+				     : inject_syn_error(f, e, FIRST_SEQ);
+}
+
+static int queue_received(int fd, const uint8_t *data, size_t len)
+{
+	if (len)
+		sockopt_set(fd, SOL_SOCKET, SO_RCVBUFFORCE, INT_MAX / 4);
+	while (len) {
+		ssize_t n = send(fd, data, len, MSG_DONTWAIT | MSG_NOSIGNAL);
+
+		if (n <= 0)
+			return n < 0 ? -errno : -ENOBUFS;
+		data += n;
+		len -= (size_t)n;
+	}
+	return 0;
+}
+
+/* A reset that follows the peer's FIN causes EPIPE. */
+static int reset_connection(int fd, struct flow *f, const struct record *r, const uint8_t *data)
+{
+	int err = connect_flow(fd, f) ?: queue_received(fd, data, r->len);
+	uint32_t next = (uint32_t)sockopt_get(fd, IPPROTO_TCP, TCP_QUEUE_SEQ);
+
+	sockopt_set(fd, IPPROTO_TCP, TCP_REPAIR, TCP_REPAIR_OFF_NO_WP);
+	if (r->error == EPIPE)
+		inject_segment(f, TH_FIN | TH_ACK, next++, FIRST_SEQ);
+	return inject_segment(f, TH_RST, next, 0) ?: err;
+}
+
+static bool uses_ipv4(int fd, int error)
+{
+	struct icmp_error e;
+
+	if (sockopt_get(fd, SOL_SOCKET, SO_DOMAIN) == AF_INET)
+		return true;
+	return sockopt_get(fd, IPPROTO_IPV6, IPV6_V6ONLY) != 1 && /* a node may lack ::1 */
+	       (icmp_for_errno(error, true, &e) || !icmp_for_errno(error, false, &e));
+}
+
+static int cause_tcp_error(int fd, const struct record *r, const uint8_t *data)
+{
+	static const struct sockaddr none = {.sa_family = AF_UNSPEC};
+	int err = start_over(fd);
+	bool ipv4 = uses_ipv4(fd, r->error);
+	struct flow f = {.remote.addr = localhost(ipv4)};
+	_close_ int peer = err ?: open_silent_peer(&f.remote);
+	struct icmp_error e;
+
+	if (peer < 0)
+		return peer;
+	err = !r->len && icmp_for_errno(r->error, ipv4, &e) ? fail_handshake(fd, &f, r->error, &e)
+							    : reset_connection(fd, &f, r, data);
+	if (has_error(fd, DELIVERY_MS))
+		return err;
+	/* A firewall has dropped the packet. Disconnecting at least causes ECONNRESET. */
+	return connect(fd, &none, sizeof(none)) < 0 ? -errno : err ?: -ETIMEDOUT;
+}
+
+int tcp_error_restore(int fd, const struct record *r, const uint8_t *data)
+{
+	int flags = fcntl(fd, F_GETFL), reuse = sockopt_get(fd, SOL_SOCKET, SO_REUSEADDR);
+	int interface = bind_interface(fd, 0), err;
+
+	fcntl(fd, F_SETFL, flags | O_NONBLOCK);
+	err = cause_tcp_error(fd, r, data);
+	sockopt_set(fd, IPPROTO_TCP, TCP_REPAIR, TCP_REPAIR_OFF_NO_WP);
+	sockopt_set(fd, SOL_SOCKET, SO_REUSEADDR, reuse > 0); /* repair mode has changed it */
+	fcntl(fd, F_SETFL, flags);
+	bind_interface(fd, interface);
+	return err;
+}
+
+/* ---- UDP ---- */
+
+/* An entry of the error queue, followed by `len` bytes of the datagram that caused it. */
+struct queued_error {
+	struct endpoint to;
+	struct icmp_error icmp;
+	uint32_t len;
+};
+
+/* Returns false for an entry that ICMP has not caused. The program saw such an error when it sent. */
+static bool read_icmp(struct msghdr *m, struct icmp_error *icmp)
+{
+	for (struct cmsghdr *c = CMSG_FIRSTHDR(m); c; c = CMSG_NXTHDR(m, c)) {
+		struct {
+			struct sock_extended_err e;
+			union address offender;
+		} got = {0};
+		size_t len = c->cmsg_len - CMSG_LEN(0);
+
+		if (!(c->cmsg_level == IPPROTO_IP && c->cmsg_type == IP_RECVERR) &&
+		    !(c->cmsg_level == IPPROTO_IPV6 && c->cmsg_type == IPV6_RECVERR))
+			continue;
+		memcpy(&got, CMSG_DATA(c), len < sizeof(got) ? len : sizeof(got));
+		*icmp = (struct icmp_error){.offender = endpoint_of(&got.offender).addr,
+					    .type = got.e.ee_type,
+					    .code = got.e.ee_code,
+					    .info = got.e.ee_info};
+		return got.e.ee_origin == SO_EE_ORIGIN_ICMP || got.e.ee_origin == SO_EE_ORIGIN_ICMP6;
+	}
+	return false;
+}
+
+/* The error queue cannot be peeked at, so an aborted dump has to restore it too. */
+static bool take_queued_error(struct sockets *s, size_t record, int fd)
+{
+	char control[1024] __attribute__((aligned(8))), data[QUOTED_MAX];
+	union address to = {.six = {0}};
+	struct iovec iov = {data, sizeof(data)};
+	struct msghdr m = {.msg_name = &to,
+			   .msg_namelen = sizeof(to),
+			   .msg_iov = &iov,
+			   .msg_iovlen = 1,
+			   .msg_control = control,
+			   .msg_controllen = sizeof(control)};
+	ssize_t n = recvmsg(fd, &m, MSG_ERRQUEUE | MSG_DONTWAIT);
+	struct queued_error q = {.to = endpoint_of(&to), .len = (uint32_t)n};
+
+	if (n >= 0 && read_icmp(&m, &q.icmp)) {
+		record_append(s, record, &q, sizeof(q));
+		record_append(s, record, data, q.len);
+	}
+	return n >= 0;
+}
+
+int udp_error_save(struct sockets *s, const struct ckpt_fd *f)
+{
+	_close_ int fd = fds_get(f);
+	size_t record;
+
+	if (fd < 0)
+		return fd;
+	record = record_begin(s, RECORD_UDP_ERROR, f, NULL);
+	while (take_queued_error(s, record, fd))
+		;
+	return 0;
+}
+
+static int report_to(int fd, const struct queued_error *q, const uint8_t *data)
+{
+	struct flow f = {name_of(fd, getsockname), q->to};
+
+	if (is_wildcard(&f.local.addr))
+		f.local.addr = localhost(IN6_IS_ADDR_V4MAPPED(&q->to.addr));
+	return inject_datagram_error(&f, &q->icmp, data, q->len);
+}
+
+static int refill_error_queue(int fd, const uint8_t *data, size_t len)
+{
+	struct queued_error q;
+	int err = 0;
+
+	for (size_t at = 0; !err && at < len; at += q.len) {
+		if (len - at < sizeof(q))
+			return -EPROTO;
+		memcpy(&q, data + at, sizeof(q));
+		at += sizeof(q);
+		err = q.len > len - at ? -EPROTO : report_to(fd, &q, data + at);
+	}
+	return err;
+}
+
+/* Without an error queue, only a connected socket gets errors. */
+static int cause_udp_error(int fd, int error)
+{
+	struct queued_error q = {.to = name_of(fd, getpeername)};
+
+	if (!q.to.port || !icmp_for_errno(error, IN6_IS_ADDR_V4MAPPED(&q.to.addr), &q.icmp))
+		return -EOPNOTSUPP;
+	return report_to(fd, &q, NULL);
+}
+
+int udp_error_restore(int fd, const struct record *r, const uint8_t *data)
+{
+	int interface, err;
+
+	if (!r->len && (!r->error || has_error(fd, 0)))
+		return 0;
+	interface = bind_interface(fd, 0);
+	err = r->len ? refill_error_queue(fd, data, r->len) : cause_udp_error(fd, r->error);
+	if (!err && !has_error(fd, DELIVERY_MS))
+		err = -ETIMEDOUT;
+	if (!r->error) /* the program has seen the error, but has not read the queue */
+		sockopt_get(fd, SOL_SOCKET, SO_ERROR);
+	bind_interface(fd, interface);
+	return err;
+}

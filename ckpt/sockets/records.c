@@ -1,0 +1,176 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Writes and reads SOCKET_STATE_FILE, and finds the sockets that its records refer to. */
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "ckpt/criu/criu_image.h"
+#include "ckpt/sockets/state.h"
+#include "ckpt/sockets/state_int.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/grow.h"
+
+/* ---- the application's sockets ---- */
+
+/* Ordinary IP sockets are omitted, because there may be thousands and no record refers to them. */
+void sockets_add(void *sockets, const struct ckpt_fd *f)
+{
+	const struct open_socket *is = &f->socket;
+	struct sockets *s = sockets;
+
+	if (!is->family || ((is_tcp(is) || is_udp(is)) && !is->error && !(is->flags & ~OPEN_SOCKET_UNREAD)))
+		return;
+	s->sock = grow(s->sock, &s->size, s->n * sizeof(*f), sizeof(*f));
+	s->sock[s->n++] = (struct ckpt_fd){.pid = f->pid, .fd = f->fd, .link = "", .socket = *is};
+}
+
+static int by_inode(const void *a, const void *b)
+{
+	const struct ckpt_fd *x = a, *y = b;
+
+	return (x->socket.inode > y->socket.inode) - (x->socket.inode < y->socket.inode);
+}
+
+void sockets_sort(struct sockets *s)
+{
+	size_t n = 0;
+
+	if (s->n)
+		qsort(s->sock, s->n, sizeof(*s->sock), by_inode);
+	for (size_t i = 0; i < s->n; i++)
+		if (!n || by_inode(&s->sock[n - 1], &s->sock[i]))
+			s->sock[n++] = s->sock[i];
+	s->n = n;
+}
+
+const struct ckpt_fd *sockets_find(const struct sockets *s, ino_t inode)
+{
+	const struct ckpt_fd key = {.socket.inode = inode};
+
+	return s->n ? bsearch(&key, s->sock, s->n, sizeof(key), by_inode) : NULL;
+}
+
+void sockets_free(struct sockets *s)
+{
+	free(s->sock);
+	free(s->names);
+	free(s->records);
+}
+
+/* ---- writing ---- */
+
+static struct socket_ref ref_of(struct sockets *s, const struct ckpt_fd *f)
+{
+	if (!f)
+		return (struct socket_ref){0};
+	if (s->pid != f->pid)
+		s->inner = fds_inner_pid(s->pid = f->pid);
+	return (struct socket_ref){s->inner, f->fd, (uint32_t)f->socket.inode};
+}
+
+static void put(struct sockets *s, const void *data, size_t len)
+{
+	s->records = grow(s->records, &s->room, s->len, len);
+	memcpy(s->records + s->len, data, len);
+	s->len += len;
+}
+
+size_t record_begin(struct sockets *s, enum record_kind kind, const struct ckpt_fd *f,
+		    const struct ckpt_fd *other)
+{
+	struct record r = {.kind = kind, .error = f->socket.error};
+
+	r.socket = ref_of(s, f);
+	r.other = ref_of(s, other);
+	put(s, &r, sizeof(r));
+	return s->len - sizeof(r);
+}
+
+void record_append(struct sockets *s, size_t record, const void *data, size_t len)
+{
+	uint32_t all = (uint32_t)(s->len + len - record - sizeof(struct record));
+
+	put(s, data, len);
+	memcpy(s->records + record + offsetof(struct record, len), &all, sizeof(all));
+}
+
+int records_write(const struct sockets *s, const char *dir)
+{
+	char path[PATH_MAX];
+	_close_ int fd = -1;
+
+	snprintf(path, sizeof(path), "%s/" SOCKET_STATE_FILE, dir);
+	if (!s->len) {
+		unlink(path);
+		return 0;
+	}
+	fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
+	return fd < 0 || write(fd, s->records, s->len) != (ssize_t)s->len ? -ENOSPC : 0;
+}
+
+/* ---- reading ---- */
+
+int records_each(const char *dir, record_fn *fn, void *arg)
+{
+	_free_ unsigned char *file = NULL;
+	char path[PATH_MAX];
+	size_t size = 0;
+	struct record r;
+	int err;
+
+	snprintf(path, sizeof(path), "%s/" SOCKET_STATE_FILE, dir);
+	err = criu_image_load(AT_FDCWD, path, &file, &size);
+	if (err)
+		return err == -ENOENT ? 0 : err;
+	for (size_t at = 0; at < size; at += r.len) {
+		int lost;
+
+		if (size - at < sizeof(r))
+			return -EPROTO;
+		memcpy(&r, file + at, sizeof(r));
+		at += sizeof(r);
+		if (r.len > size - at)
+			return -EPROTO;
+		lost = fn(arg, &r, file + at);
+		err = err ?: lost;
+	}
+	return err;
+}
+
+static int by_inner(const void *a, const void *b)
+{
+	const struct pid_pair *x = a, *y = b;
+
+	return (x->inner > y->inner) - (x->inner < y->inner);
+}
+
+struct holders_by_pid record_holders(const pid_t *pids)
+{
+	struct holders_by_pid h = {0};
+	size_t size = 0;
+
+	for (; pids && *pids; pids++) {
+		h.pair = grow(h.pair, &size, h.n * sizeof(*h.pair), sizeof(*h.pair));
+		h.pair[h.n++] = (struct pid_pair){fds_inner_pid(*pids), *pids};
+	}
+	if (h.n)
+		qsort(h.pair, h.n, sizeof(*h.pair), by_inner);
+	return h;
+}
+
+pid_t record_host_pid(const struct holders_by_pid *h, pid_t inner)
+{
+	const struct pid_pair key = {inner, 0};
+	const struct pid_pair *p = h->n && inner ? bsearch(&key, h->pair, h->n, sizeof(key), by_inner) : NULL;
+
+	return p ? p->host : 0;
+}
+
+int record_open(const struct holders_by_pid *h, struct socket_ref ref)
+{
+	const struct ckpt_fd f = {.pid = record_host_pid(h, ref.pid), .fd = ref.fd};
+
+	return f.pid ? fds_get(&f) : -ESRCH;
+}

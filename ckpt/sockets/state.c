@@ -1,0 +1,218 @@
+// SPDX-License-Identifier: GPL-2.0
+/* The steps of state.h, which pass each socket or record to the file for its kind of state. */
+#include "ckpt/sockets/state.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/wait.h>
+
+#include "ckpt/sockets/state_int.h"
+#include "userland/lib/kernel/unix_path.h"
+#include "userland/lib/util/cleanup.h"
+
+static const char *file_in(const char *dir, char path[PATH_MAX])
+{
+	snprintf(path, PATH_MAX, "%s/" SOCKET_STATE_FILE, dir);
+	return path;
+}
+
+static bool has_file(const char *dir)
+{
+	char path[PATH_MAX];
+
+	return access(file_in(dir, path), F_OK) == 0;
+}
+
+/* ---- dump ---- */
+
+static bool consumed; /* the last dump has taken errors out of UDP sockets */
+
+int socket_state_prepare(const char *dir)
+{
+	char path[PATH_MAX];
+	_close_ int fd =
+		open(file_in(dir, path), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
+
+	return fd < 0 ? -errno : 0;
+}
+
+static int refuse(const struct ckpt_fd *f, const char *reason, char error[CKPT_ERROR_MAX])
+{
+	snprintf(error, CKPT_ERROR_MAX, "pid %d fd %d: %s", f->pid, f->fd, reason);
+	return -EBUSY;
+}
+
+/* Returns true for state that an older release refuses on the source, but would lose as the target. */
+static bool needs_file(const struct ckpt_fd *f)
+{
+	_close_ int fd = f->socket.family == AF_UNIX && f->socket.flags & OPEN_SOCKET_UNREAD ? fds_get(f)
+											     : -1;
+
+	return (is_udp(&f->socket) && f->socket.flags & OPEN_SOCKET_ERROR_QUEUE) ||
+	       (fd >= 0 && f->socket.state != TCP_LISTEN && unix_passes_credentials(fd));
+}
+
+static int find_blocker(const struct sockets *s, bool saves, char error[CKPT_ERROR_MAX])
+{
+	for (const struct ckpt_fd *f = s->sock; f < s->sock + s->n; f++) {
+		const struct blocker *b = socket_blocker(s, f);
+
+		if (b)
+			return refuse(f, b->reason, error);
+		if (!saves && needs_file(f))
+			return refuse(f, "the target's release cannot restore unread errors or credentials",
+				      error);
+	}
+	return 0;
+}
+
+static void save_path(struct sockets *s, const struct ckpt_fd *f)
+{
+	_close_ int fd = fds_get(f);
+	char path[PATH_MAX];
+	enum unix_path is = unix_path_find(f->pid, fd, path);
+
+	if (is == UNIX_PATH_CHROOTED || is == UNIX_PATH_RENAMED)
+		record_append(s, record_begin(s, RECORD_UNIX_PATH, f, NULL), path, strlen(path));
+}
+
+/* Returns the number of the application's sockets in this socket's accept queue, or -errno. */
+static int save_socket(struct sockets *s, const struct ckpt_fd *f, bool relayed)
+{
+	const struct open_socket *is = &f->socket;
+
+	if (is_tcp(is) && is->error && is->state == TCP_CLOSE)
+		return tcp_error_save(s, f);
+	if (is_udp(is) && (is->error || is->flags & OPEN_SOCKET_ERROR_QUEUE)) {
+		consumed = true;
+		return udp_error_save(s, f);
+	}
+	if (is->family != AF_UNIX)
+		return 0;
+	if (owns_path(is))
+		save_path(s, f);
+	if (is->error == ECONNRESET && is->type != SOCK_DGRAM)
+		record_begin(s, RECORD_UNIX_RESET, f, NULL);
+	if (!(is->flags & OPEN_SOCKET_UNREAD))
+		return 0;
+	return is->state == TCP_LISTEN ? unix_backlog_save(s, f, relayed) : unix_senders_save(s, f);
+}
+
+static int save_sockets(struct sockets *s, bool relayed, char error[CKPT_ERROR_MAX])
+{
+	int outside = 0; /* connections that wait for an outside program to accept them */
+
+	for (const struct ckpt_fd *f = s->sock; f < s->sock + s->n; f++) {
+		int n = save_socket(s, f, relayed);
+
+		if (n < 0)
+			return refuse(
+				f,
+				n == -EAGAIN
+					? "connections from both inside and outside the application wait "
+					  "for accept()"
+					: strerror(-n),
+				error);
+		outside += !!(f->socket.flags & OPEN_SOCKET_UNACCEPTED) - n;
+	}
+	if (outside <= 0)
+		return 0;
+	snprintf(error, CKPT_ERROR_MAX,
+		 "a program outside the application has not yet accepted a connection from it");
+	return -EBUSY;
+}
+
+int socket_state_save(const struct ckpt_open *all, const char *dir, bool relayed, char error[CKPT_ERROR_MAX])
+{
+	_cleanup_(sockets_free) struct sockets s = {0};
+	bool saves = has_file(dir);
+	int err;
+
+	unix_backlog_release(false);
+	consumed = false;
+	open_each(all, sockets_add, &s);
+	sockets_sort(&s);
+	err = find_blocker(&s, saves, error);
+	if (err || !saves)
+		return err;
+	err = save_sockets(&s, relayed, error);
+	/* The file is also written after an error, because socket_state_undo() reads it. */
+	if (records_write(&s, dir) == 0 || err)
+		return err;
+	snprintf(error, CKPT_ERROR_MAX, "cannot write the socket state to the image directory");
+	return -ENOSPC;
+}
+
+void socket_state_leave(void)
+{
+	consumed = false;
+	unix_backlog_release(true);
+}
+
+/* ---- restore ---- */
+
+static int restore_record(void *holders, const struct record *r, const uint8_t *data)
+{
+	_close_ int fd = record_open(holders, r->socket);
+	_close_ int other = r->other.pid ? record_open(holders, r->other) : -1;
+
+	if (fd < 0)
+		return fd;
+	switch (r->kind) {
+	case RECORD_TCP_ERROR:
+		return tcp_error_restore(fd, r, data);
+	case RECORD_UDP_ERROR:
+		return udp_error_restore(fd, r, data);
+	case RECORD_UNIX_RESET:
+		return unix_reset_restore(fd);
+	case RECORD_UNIX_WAITING:
+		return unix_backlog_restore(fd, other, r, data);
+	case RECORD_UNIX_SENDER:
+		return unix_sender_restore(holders, fd, other, r, data);
+	default:
+		return 0;
+	}
+}
+
+static int undo_record(void *holders, const struct record *r, const uint8_t *data)
+{
+	return r->kind == RECORD_UDP_ERROR ? restore_record(holders, r, data) : 0;
+}
+
+static int apply(const pid_t *pids, const char *dir, record_fn *fn)
+{
+	struct holders_by_pid h = record_holders(pids);
+	int err = records_each(dir, fn, &h);
+
+	free(h.pair);
+	return err;
+}
+
+int socket_state_undo(const pid_t *pids, const char *dir)
+{
+	bool needed = consumed;
+
+	consumed = false;
+	unix_backlog_release(false);
+	return needed ? apply(pids, dir, undo_record) : 0;
+}
+
+/* A child does the work, because it takes on the IDs of the clients that it reconnects. */
+int socket_state_restore(pid_t *(*pids)(void), const char *dir)
+{
+	_free_ pid_t *all = has_file(dir) ? pids() : NULL;
+	pid_t child = all ? fork() : 0;
+	int status = 0;
+
+	if (!all || child < 0)
+		return all ? -errno : 0;
+	if (child == 0)
+		_exit(-apply(all, dir, restore_record));
+	while (waitpid(child, &status, 0) < 0)
+		if (errno != EINTR)
+			return -errno;
+	return WIFEXITED(status) ? -WEXITSTATUS(status) : -EINTR;
+}

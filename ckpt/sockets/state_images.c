@@ -1,0 +1,156 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Patches the sockets in CRIU's images according to the records of state.h. */
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <string.h>
+
+#include "ckpt/criu/criu_files.h"
+#include "ckpt/criu/criu_image.h"
+#include "ckpt/sockets/state.h"
+#include "ckpt/sockets/state_int.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/grow.h"
+
+enum { UNIX_SHUTDOWN = 12, UNIX_DELETED = 15 }; /* more of enum unix_field */
+enum inet_field { INET_PORT = 7, INET_PEER = 8 };
+
+struct patch {
+	uint32_t inode;
+	char *path; /* where the socket is bound instead; NULL makes it unconnected */
+};
+
+struct patches {
+	struct patch *patch; /* sorted by inode */
+	size_t n, size;
+	struct rpc_reader *left; /* the names that the application's sockets no longer have */
+	size_t n_left, left_size;
+};
+
+static int add_patch(void *arg, const struct record *r, const uint8_t *data)
+{
+	struct patch p = {r->kind == RECORD_UNIX_WAITING ? r->other.inode : r->socket.inode, NULL};
+	struct patches *all = arg;
+
+	if (r->kind == RECORD_UNIX_PATH) {
+		if (!r->len || r->len >= PATH_MAX || *data != '/')
+			return -EPROTO;
+		p.path = strndup((const char *)data, r->len);
+		if (!p.path)
+			return -ENOMEM;
+	} else if (r->kind != RECORD_UNIX_WAITING && r->kind != RECORD_UNIX_RESET &&
+		   r->kind != RECORD_TCP_ERROR) {
+		return 0;
+	}
+	all->patch = grow(all->patch, &all->size, all->n * sizeof(p), sizeof(p));
+	all->patch[all->n++] = p;
+	return 0;
+}
+
+static int by_inode(const void *a, const void *b)
+{
+	const struct patch *x = a, *y = b;
+
+	return (x->inode > y->inode) - (x->inode < y->inode);
+}
+
+static const struct patch *patch_of(const struct patches *all, struct rpc_reader sock)
+{
+	const struct patch key = {(uint32_t)criu_field(sock, UNIX_INODE).value,
+				  NULL}; /* also for IP sockets */
+
+	return key.inode ? bsearch(&key, all->patch, all->n, sizeof(key), by_inode) : NULL;
+}
+
+static void list_left_names(struct patches *all, struct rpc_reader entries)
+{
+	struct rpc_reader entry;
+
+	all->left = grow(NULL, &all->left_size, 0, all->n * sizeof(*all->left));
+	while (all->n_left < all->n && criu_image_next(&entries, &entry) > 0) {
+		struct rpc_reader sock = criu_field(entry, ENTRY_UNIX).bytes;
+		const struct patch *p = patch_of(all, sock);
+
+		if (p && p->path)
+			all->left[all->n_left++] = criu_field(sock, UNIX_NAME).bytes;
+	}
+}
+
+static bool has_left_name(const struct patches *all, struct rpc_reader sock)
+{
+	struct rpc_reader name = criu_field(sock, UNIX_NAME).bytes;
+
+	for (const struct rpc_reader *l = all->left; name.at && l < all->left + all->n_left; l++)
+		if (l->end - l->at == name.end - name.at && !memcmp(l->at, name.at, (size_t)(l->end - l->at)))
+			return true;
+	return false;
+}
+
+/* A path that is too long for an address is bound relative to its directory. */
+static void put_path(struct criu_rpc *more, const char *path)
+{
+	const char *last = strrchr(path, '/') + 1;
+	_free_ char *dir = strndup(path, (size_t)(last - path));
+	bool fits = strlen(path) < sizeof(((struct sockaddr_un *)NULL)->sun_path);
+	struct criu_rpc name = {.len = strlen(fits ? path : last) + 1}; /* CRIU needs the terminating NUL */
+
+	memcpy(name.data, fits ? path : last, name.len);
+	rpc_put_message(more, UNIX_NAME, &name);
+	rpc_put_text(more, UNIX_DIR, fits || !dir ? "/" : dir);
+	rpc_put_int(more, UNIX_DELETED, 0);
+}
+
+/* CRIU would unlink the name, although it never binds an accepted connection. */
+static void put_no_name(struct criu_rpc *more)
+{
+	rpc_put_text(more, UNIX_NAME, "");
+	rpc_put_int(more, UNIX_DELETED, 0);
+}
+
+static void patch_socket(void *arg, struct rpc_reader entries, struct rpc_reader sock, struct criu_rpc *more)
+{
+	struct patches *all = arg;
+	const struct patch *p = patch_of(all, sock);
+
+	if (!all->left)
+		list_left_names(all, entries);
+	if (p && p->path) {
+		put_path(more, p->path);
+	} else if (p) {
+		rpc_put_int(more, UNIX_STATE, TCP_CLOSE);
+		rpc_put_int(more, UNIX_PEER, 0);
+		rpc_put_int(more, UNIX_SHUTDOWN, 0);
+		put_no_name(more);
+	} else if (criu_field(sock, UNIX_TYPE).value != SOCK_DGRAM &&
+		   criu_field(sock, UNIX_STATE).value == TCP_ESTABLISHED && has_left_name(all, sock)) {
+		put_no_name(more);
+	}
+}
+
+/* A failed connection no longer holds its port, which need not be available on this node. */
+static void patch_failed(void *all, struct rpc_reader entries, struct rpc_reader sock, struct criu_rpc *more)
+{
+	(void)entries;
+	if (!patch_of(all, sock))
+		return;
+	rpc_put_int(more, INET_PORT, 0);
+	rpc_put_int(more, INET_PEER, 0);
+}
+
+int socket_state_patch(const char *dir)
+{
+	struct patches all = {0};
+	int err = records_each(dir, add_patch, &all);
+
+	if (!err && all.n) {
+		qsort(all.patch, all.n, sizeof(*all.patch), by_inode);
+		err = criu_files_add(dir, &(struct criu_extra_fields){ENTRY_UNIX, patch_socket, &all})
+			      ?: criu_files_add(dir,
+						&(struct criu_extra_fields){ENTRY_INET, patch_failed, &all});
+	}
+	while (all.n)
+		free(all.patch[--all.n].path);
+	free(all.patch);
+	free(all.left);
+	return err;
+}

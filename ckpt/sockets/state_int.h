@@ -1,0 +1,157 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* Internal interface between the parts of state.h. Functions that return int return 0 or -errno. */
+#ifndef SSI_CKPT_SOCKET_STATE_INT_H
+#define SSI_CKPT_SOCKET_STATE_INT_H
+
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <stdint.h>
+#include <sys/un.h>
+
+#include "ckpt/sockets/open.h"
+
+/* ---- records.c: SOCKET_STATE_FILE is a sequence of records, each followed by `len` bytes ---- */
+
+/* Readers skip unknown kinds. */
+enum record_kind {
+	RECORD_TCP_ERROR = 1, /* a connection that has failed, with its unread data */
+	RECORD_UDP_ERROR,     /* a pending error and the error queue */
+	RECORD_UNIX_RESET,    /* a connection whose peer has closed it without reading everything */
+	RECORD_UNIX_PATH,     /* the path of a socket file that is not at its bound name */
+	RECORD_UNIX_WAITING,  /* a connection in the accept queue of the listener `socket` */
+	RECORD_UNIX_SENDER,   /* the sender of the next unread message */
+};
+
+/* The PID is that in the application's namespace, and 0 means no socket. */
+struct socket_ref {
+	int32_t pid, fd;
+	uint32_t inode; /* on the source */
+};
+
+struct record {
+	uint16_t kind;
+	uint16_t error; /* pending errno */
+	uint32_t len;
+	struct socket_ref socket;
+	struct socket_ref other; /* the client or the sender */
+};
+
+struct unix_name {
+	socklen_t len;
+	struct sockaddr_un un;
+	const struct ckpt_fd *sock;
+};
+
+/* The application's sockets, each listed once. */
+struct sockets {
+	struct ckpt_fd *sock; /* sorted by inode */
+	size_t n, size;
+	struct unix_name *names; /* the UNIX datagram sockets, sorted by name; listed on first use */
+	size_t n_names, names_size;
+	uint8_t *records;
+	size_t len, room;
+	pid_t pid, inner; /* cached translation */
+};
+
+void sockets_add(void *sockets, const struct ckpt_fd *f);
+void sockets_sort(struct sockets *s);
+void sockets_free(struct sockets *s);
+/* Returns NULL if the socket is not the application's. */
+const struct ckpt_fd *sockets_find(const struct sockets *s, ino_t inode);
+
+/* `f` and `other` are the sockets of the record; `other` may be NULL. record_append() extends the data. */
+size_t record_begin(struct sockets *s, enum record_kind kind, const struct ckpt_fd *f,
+		    const struct ckpt_fd *other);
+void record_append(struct sockets *s, size_t record, const void *data, size_t len);
+int records_write(const struct sockets *s, const char *dir);
+
+/* Calls fn for every record, continuing after errors. Returns the first error. The file may be missing. */
+typedef int record_fn(void *arg, const struct record *r, const uint8_t *data);
+int records_each(const char *dir, record_fn *fn, void *arg);
+
+/* The processes that records refer to. */
+struct holders_by_pid {
+	struct pid_pair {
+		pid_t inner, host;
+	} *pair; /* sorted; freed by the caller */
+	size_t n;
+};
+
+struct holders_by_pid record_holders(const pid_t *pids);
+/* Returns 0 if there is no such process. */
+pid_t record_host_pid(const struct holders_by_pid *h, pid_t inner);
+/* Returns a duplicate of the socket, or -errno. */
+int record_open(const struct holders_by_pid *h, struct socket_ref ref);
+
+/* ---- errors.c ---- */
+
+int tcp_error_save(struct sockets *s, const struct ckpt_fd *f);
+int udp_error_save(struct sockets *s, const struct ckpt_fd *f);
+int tcp_error_restore(int fd, const struct record *r, const uint8_t *data);
+int udp_error_restore(int fd, const struct record *r, const uint8_t *data);
+/* Returns false if the restored socket will report ECONNRESET instead. */
+bool tcp_error_is_exact(int error);
+
+/* ---- unix_backlog.c ---- */
+
+/* Returns the number of the application's sockets that wait in this listener's queue, or -errno. */
+int unix_backlog_save(struct sockets *s, const struct ckpt_fd *f, bool relayed);
+/* Returns true if unix_backlog_save() can read the queue. */
+bool unix_backlog_is_readable(const struct sockets *s, const struct ckpt_fd *f);
+/* Closes the listeners that unix_backlog_save() has kept, after removing the saved connections if `drain`. */
+void unix_backlog_release(bool drain);
+/* `client` is -1 if the client had closed its socket. This changes the IDs of the calling process. */
+int unix_backlog_restore(int listener, int client, const struct record *r, const uint8_t *data);
+int unix_reset_restore(int fd);
+
+/* The address at which this process reaches a socket. `file` is -1, or an fd that the caller closes. */
+struct unix_address {
+	struct sockaddr_un un;
+	socklen_t len;
+	int file;
+};
+
+struct unix_address unix_address_of(int fd);
+
+/* ---- unix_senders.c ---- */
+
+/* Returns true if the program receives credentials with this socket's messages. */
+bool unix_passes_credentials(int fd);
+/* Returns false if the unread messages cannot be sent again, because their sender is closed or outside. */
+bool unix_senders_reachable(const struct sockets *s, const struct ckpt_fd *f, int fd);
+int unix_senders_save(struct sockets *s, const struct ckpt_fd *f);
+/* `sender` is -1 if it is not one of the application's sockets. */
+int unix_sender_restore(const struct holders_by_pid *h, int fd, int sender, const struct record *r,
+			const uint8_t *data);
+
+/* ---- blockers.c ---- */
+
+struct blocker {
+	const char *reason, *remedy;
+};
+
+/* Returns the reason why the socket cannot be migrated at this moment, or NULL. */
+const struct blocker *socket_blocker(const struct sockets *s, const struct ckpt_fd *f);
+
+static inline bool is_ip(const struct open_socket *s, int type, int protocol)
+{
+	return (s->family == AF_INET || s->family == AF_INET6) && s->type == type && s->protocol == protocol;
+}
+
+static inline bool is_tcp(const struct open_socket *s)
+{
+	return is_ip(s, SOCK_STREAM, IPPROTO_TCP);
+}
+
+static inline bool is_udp(const struct open_socket *s)
+{
+	return is_ip(s, SOCK_DGRAM, IPPROTO_UDP);
+}
+
+/* An accepted connection shares the file of its listener, but does not own it. */
+static inline bool owns_path(const struct open_socket *s)
+{
+	return s->flags & OPEN_SOCKET_PATH && (s->type == SOCK_DGRAM || s->state != TCP_ESTABLISHED);
+}
+
+#endif

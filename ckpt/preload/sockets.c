@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Preloaded into CRIU during a dump. CRIU rejects some socket state that the supervisor saves instead
+ * Preloaded into CRIU. During a dump, CRIU rejects some socket state that the supervisor saves instead
  * (ckpt/sockets/state.h): data in UNIX connections that wait for accept(), the credentials of unread
  * messages, and UDP_CORK. Removing that state from the sockets could not be undone, so this library removes
  * it from the kernel's answers.
  */
 #include "ckpt/preload/sockets.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <linux/netlink.h>
 #include <linux/rtnetlink.h>
@@ -119,4 +120,24 @@ void sockets_edit_received(int fd, struct msghdr *m, int flags, ssize_t n)
 		edit_diag(m->msg_iov->iov_base, n);
 	else if (n >= 0 && flags & MSG_PEEK && m->msg_controllen && supervisor_saves())
 		keep_rights(m);
+}
+
+/* ---- restore ---- */
+
+/*
+ * A full receive buffer drops segments and shrinks its window, but has still used their acknowledgements.
+ * The kernel then rejects its own snd_wl1 as beyond the window. An earlier value only makes the connection
+ * accept the peer's next window update.
+ */
+EXPORTED int setsockopt(int fd, int level, int name, const void *value, socklen_t len)
+{
+	int r = (int)syscall(SYS_setsockopt, fd, level, name, value, len);
+	struct tcp_repair_window w;
+
+	if (r == 0 || errno != EINVAL || level != IPPROTO_TCP || name != TCP_REPAIR_WINDOW ||
+	    len != sizeof(w))
+		return r;
+	memcpy(&w, value, sizeof(w));
+	w.snd_wl1 = w.rcv_wup;
+	return (int)syscall(SYS_setsockopt, fd, level, name, &w, len);
 }

@@ -49,8 +49,7 @@ static const struct blocker *unix_blocker(const struct sockets *s, const struct 
 			   "try again after the program has accepted it"},
 		reset = {"unread data on a UNIX connection that was reset cannot be migrated", READ_FIRST},
 		creds = {"this UNIX socket has unread messages with credentials (SO_PASSCRED) from a peer "
-			 "that "
-			 "is closed or outside the application",
+			 "that is closed or outside the application",
 			 READ_FIRST};
 	_close_ int fd = -1;
 

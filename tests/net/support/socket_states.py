@@ -314,6 +314,16 @@ def blockers():
     yield
 
 
+@case("tls")
+def tls_without_keys():
+    s, peer = connection()
+    s.setsockopt(IPPROTO_TCP, 31, b"tls")
+    peer.send(b"plain")
+    yield
+    s.send(s.recv(9))
+    same(peer.recv(9), b"plain")
+
+
 @case("reported")
 def notes():
     s = socket(AF_INET, SOCK_DGRAM)

@@ -9,7 +9,7 @@ sockets_gone() { [ "$(get n1 apps length)" = 0 ]; }
 sockets_start()
 {
 	local node
-	for node in n1 n2 n3; do
+	for node in $(get n1 nodes '.[].node'); do
 		on $node sh -c "rm -rf /run/socket-states /srv/socket-states; mkdir -p /srv/socket-states/run"
 	done
 	on n1 nft -f - <<-'END'

@@ -4,12 +4,14 @@
 # Injects every kind of fault at each step of a migration from n1 to n3. CRIU on either node waits on a gate
 # file, so the migration is at a known step when the fault occurs. Whether the migration completes or
 # aborts, exactly one copy of the server must run, its clients must keep their connections, and nothing may
-# be left behind. Set CASES="prepared kill-netd n1" (one case per line) to select cases.
+# be left behind. Set CASES="prepared kill-netd n1" (one case per line) to select cases, and CROWD
+# to add that many busy connections.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
+# The test of the fast path does not see /run/netssi/images, so it passes the gate.
 for n in n1 n3; do
 	# shellcheck disable=SC2016
-	on $n sh -c 'printf "%s\n" "#!/bin/sh" "while [ -e /run/shut ]; do sleep 0.05; done" "exec /opt/criu-testing/criu \"\$@\"" \
+	on $n sh -c 'printf "%s\n" "#!/bin/sh" "while [ -e /run/shut -a -d /run/netssi/images ]; do sleep 0.05; done" "exec /opt/criu-testing/criu \"\$@\"" \
 		>/etc/netssi/criu; chmod +x /etc/netssi/criu; echo "criu = /etc/netssi/criu" >/etc/netssi/netd.conf'
 	cluster netd $n stop
 	cluster netd $n start
@@ -95,7 +97,9 @@ check_progress()
 {
 	kill -0 "$COUNTER" 2>/dev/null || fail "connections broke: $(cat "$TMP/count.err") $(tail -n 1 "$TMP/count")"
 	wait_for "the client makes progress" 40 counts_past "$(($(count) + 20))"
+	[ -z "${CROWD-}" ] || { echo >&"${MANY[1]}"; crowd_says '^[0-9]'; }
 }
+crowd_says() { local line=; read -r -t 130 line <&"${MANY[0]}" || :; assert_match "$line" "$1"; }
 settled() { for n in n1 n2 n3; do same_value $n moves length 0 && same_value $n apps '.[0].state' running || return 1; done; }
 copies() { local n sum=0; for n in n1 n2 n3; do sum=$((sum + $(on $n pgrep -c -x redis-server || :))); done; echo $sum; }
 one_copy() { [ "$(copies)" = 1 ]; }
@@ -153,6 +157,14 @@ hold_fault() { on client sleep 1; }
 redis n1
 wait_for "an answer" 5 answers
 count_begin -i 5 -c 3
+if [ -n "${CROWD-}" ]; then
+	cp "$TEST_O/bin/crowd" "$NETDIR/share/"
+	coproc MANY { on client /share/crowd $VIP 6379 "$CROWD" "$CROWD" redis 2>&1; }
+	crowd_says ready
+	for n in n3 n1; do
+		on n1 netctl migrate redis-server $n -j | jq -e ".[0] | .fast_sockets >= $CROWD / 2 or .connections_by != \"criu\""
+	done
+fi
 while read -r line; do
 	[ -n "$line" ] || continue
 	# shellcheck disable=SC2086

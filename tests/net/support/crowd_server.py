@@ -103,7 +103,10 @@ def describe():
 
 def serve_as_child(line):
     line.recv(1)
-    while not select.select([line, epoll], [], [])[0].count(line):
+    poll = select.poll()
+    for f in line, epoll:
+        poll.register(f, select.POLLIN)
+    while line.fileno() not in dict(poll.poll()):
         echo()
     os._exit(0)
 

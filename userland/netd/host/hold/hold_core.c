@@ -182,6 +182,7 @@ static void core_stats(const struct hold *h, const char *app, struct hold_stats 
 		out->packets += a.reasons[SSI_HOLD_R_QUEUED];
 		out->dropped += a.reasons[SSI_HOLD_R_DUPLICATE] + a.reasons[SSI_HOLD_R_FULL] +
 				a.reasons[SSI_HOLD_R_STRANGERS_FULL] + a.reasons[SSI_HOLD_R_AGED];
+		out->duplicates += a.reasons[SSI_HOLD_R_DUPLICATE];
 		if (a.held_ms > out->ms_max)
 			out->ms_max = a.held_ms;
 	}

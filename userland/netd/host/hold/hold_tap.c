@@ -28,9 +28,9 @@
 #define BURST		512 /* frames reinjected before yielding to other work */
 #define READ_BURST	1024
 #define DEVICE_MTU	65500
-#define DEVICE_QUEUE	8192 /* length of the TAP's transmit queue */
-#define SEEN		1024 /* hash chains for duplicate detection; a power of two */
-#define FRAGMENTS_MAX	32   /* fragmented datagrams that are tracked */
+#define DEVICE_QUEUE	32000 /* three frames for each of 10,000 connections; the limit is 32,767 */
+#define SEEN		1024  /* hash chains for duplicate detection; a power of two */
+#define FRAGMENTS_MAX	32    /* fragmented datagrams that are tracked */
 #define TICK_MS		500
 #define BYTES_MAX	(32u << 20) /* limit for segments of established connections */
 #define UNCONNECTED_MAX (2u << 20)  /* limit for SYNs and UDP */
@@ -225,6 +225,7 @@ static void enqueue_frame(struct tap *h, const uint8_t *data, size_t len)
 	struct frame probe = {}, *f;
 	struct hold_key key;
 	struct port *p;
+	bool duplicate;
 
 	if (!classify(h, data, len, &key, &probe))
 		return;
@@ -236,9 +237,10 @@ static void enqueue_frame(struct tap *h, const uint8_t *data, size_t len)
 			write_frame(h, data, len);
 		return;
 	}
-	if (!has_space(h, p, probe.unconnected, len) || (probe.segment && queue_has(h, p, &probe.mark)) ||
-	    !(f = malloc(sizeof(*f) + len))) {
+	duplicate = probe.segment && queue_has(h, p, &probe.mark);
+	if (duplicate || !has_space(h, p, probe.unconnected, len) || !(f = malloc(sizeof(*f) + len))) {
 		p->stats.dropped++;
+		p->stats.duplicates += duplicate;
 		return;
 	}
 	*f = probe;
@@ -383,6 +385,7 @@ static void tap_stats(const struct hold *hold, const char *app, struct hold_stat
 			continue;
 		out->packets += p->stats.packets;
 		out->dropped += p->stats.dropped;
+		out->duplicates += p->stats.duplicates;
 		if (p->stats.ms_max > out->ms_max)
 			out->ms_max = p->stats.ms_max;
 	}

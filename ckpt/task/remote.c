@@ -44,24 +44,15 @@ static bool set_call(struct user_regs_struct *regs, unsigned long at, long numbe
 	return regs->cs == CODE_SEGMENT_64;
 }
 
-#elif defined(__aarch64__)
+#else /* Every call fails, and so does a restore that needs one. */
 
-#define INSTRUCTION  "\x01\x00\x00\xd4"
+#define INSTRUCTION  ""
 #define EXTENDED_SET NT_PRFPREG
-#define STACK(r)     ((r)->sp)
-#define RESULT(r)    ((r)->regs[0])
+#define STACK(regs)  ((void)(regs), 0UL)
+#define RESULT(regs) 0
 
-static bool set_call(struct user_regs_struct *regs, unsigned long at, long number,
-		     const unsigned long args[6])
-{
-	regs->pc = at;
-	regs->regs[8] = (unsigned long)number;
-	memcpy(regs->regs, args, 6 * sizeof(*args));
-	return true;
-}
+#define set_call(regs, at, number, args) ((void)(number), (void)(args), false)
 
-#else
-#error "remote system calls are not implemented for this architecture"
 #endif
 
 /* ---- saving and restoring the thread ---- */

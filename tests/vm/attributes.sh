@@ -4,4 +4,5 @@
 # nodes: 2
 # Runs tests/net/state/attributes.sh on Debian's kernel and CRIU. The guests also have protection keys.
 CLUSTER=$TEST_TOP/tests/vm/cluster
+rm -rf "$TEST_O"/vm/share/{*.ask,*.said,saved}
 . "${TEST_TOP:?}/tests/net/state/attributes.sh"

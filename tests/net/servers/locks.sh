@@ -70,7 +70,7 @@ kill_workers()
 	assert_match "$(in_apache ipcs -s)" 0x
 	parent=$(on "$node" pgrep -o -x apache2)
 	on "$node" pkill -KILL -P "$parent" -x apache2
-	assert_eq "$(on client curl -sS --max-time 30 "http://$VIP/[1-12]" | sort -u)" served "Apache's replies"
+	assert_eq "$(on client curl -sS --fail-early --max-time 30 "http://$VIP/[1-12]" | sort -u)" served "Apache's replies"
 }
 
 apache_moves()

@@ -5,7 +5,7 @@
 # the application continues, and a checkpoint. The cases are in events.py; set CASES to select some.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 2
-cluster_vip 2
+cluster_form 2
 on n1 netctl set lease_ms 10000
 tmpdir
 on n1 sh -c 'cat >/share/events.py' <"$TEST_TOP/tests/net/support/events.py"

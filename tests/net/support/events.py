@@ -167,37 +167,42 @@ def main_thread_sleeps():
 # ---- Timers ----
 
 
-def posix_timer(signo):
-    timer = ctypes.c_void_p()
-    call("timer_create", time.CLOCK_MONOTONIC, struct.pack("QiiQ40x", 0, signo, 0, 0), ctypes.byref(timer))
-    return timer
-
-
 @case
 def one_shot_timers_expire_during_the_dump():
-    """Each child arms its next timer only after the last has fired, so one lost signal stops it."""
-    rounds = mmap.mmap(-1, 16)
+    """Each timer is armed again only when it fires, so one lost signal stops it. Their delays differ, so that some
+    expire while CRIU copies the child's memory. Slot 0 is alarm().
+    """
+    slots, signo = 200, signal.SIGRTMIN + 5
+    fired = mmap.mmap(-1, slots)
 
-    def chain(slot, delay):
-        signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGALRM])
-        idle, timer = posix_timer(signal.SIGALRM), posix_timer(signal.SIGALRM)
-        while True:
-            if slot % 2:
-                call("timer_settime", timer, 0, timespec(0) + timespec(delay), None)
+    def chains():
+        signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGALRM, signo])
+        ballast, timers = b"x" * (8 << 20), [ctypes.c_void_p() for _ in range(slots)]
+        signals, info = struct.pack("Q120x", 1 << signal.SIGALRM - 1 | 1 << signo - 1), ctypes.create_string_buffer(128)
+
+        def arm(slot):
+            delay = 0.002 * slot or 0.05
+            if slot:
+                call("timer_settime", timers[slot], 0, timespec(0) + timespec(delay), None)
             else:
                 signal.setitimer(signal.ITIMER_REAL, delay)
-            signal.sigwait([signal.SIGALRM])
-            if signal.getitimer(signal.ITIMER_REAL)[0] or signal.sigpending():
-                return  # a timer has fired twice
-            rounds[slot] = (rounds[slot] + 1) % 256
 
-    pids = [child(lambda: chain(slot, 0.01 * (1 + slot // 2))) for slot in range(6)]
+        for slot, timer in enumerate(timers):
+            call("timer_create", time.CLOCK_MONOTONIC, struct.pack("QiiQ40x", slot, signo, 0, 0), ctypes.byref(timer))
+            arm(slot)
+        while True:
+            posix = call("sigwaitinfo", signals, info) == signo
+            slot = struct.unpack_from("i", info, 24)[0] if posix else 0
+            fired[slot] = 1
+            arm(slot)
+
+    pid = child(chains)
+    until(lambda: all(fired[:]), "all timers fire")
     yield
-    for slot, pid in enumerate(pids):
-        for _ in range(2):
-            seen = rounds[slot]
-            until(lambda: rounds[slot] != seen, "timer %d fires" % slot)
-        reap(pid)
+    for _ in range(2):
+        fired[:] = bytes(slots)
+        until(lambda: all(fired[:]), "all timers fire again")
+    reap(pid)
 
 
 @case

@@ -22,12 +22,16 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
 
-#define PTMX	     makedev(5, 2)
-#define SLAVE_MAJOR  136
-#define BUFFER	     4096 /* size of the line discipline's buffer */
-#define END_OF_INPUT 4	  /* ^D */
-#define QUOTE	     22	  /* ^V */
-#define WRITE_MS     1000
+#define PTMX	      makedev(5, 2)
+#define SLAVE_MAJOR   136
+#define BUFFER	      4096 /* size of the line discipline's buffer */
+#define END_OF_INPUT  4	   /* ^D */
+#define QUOTE	      22   /* ^V */
+#define SMALL_WRITE   256
+#define LARGEST_WRITE 1792  /* TTY_BUFFER_PAGE; such a buffer holds two writes */
+#define READS_MAX     32768 /* more than a terminal holds; an outside process may keep writing */
+#define WRITE_TRIES   10000
+#define WRITE_STEP_US 100
 
 /* ---- reading and writing a terminal without processing ---- */
 
@@ -44,11 +48,23 @@ static void drain(int fd, json_t *list)
 	char data[BUFFER];
 	ssize_t n;
 
-	while (is_readable(fd) && (n = read(fd, data, sizeof(data))) >= 0) {
+	for (int i = 0; i < READS_MAX && is_readable(fd) && (n = read(fd, data, sizeof(data))) >= 0; i++) {
 		json_array_append_new(list, saved_from_bytes(data, (size_t)n));
 		if (!n && isatty(fd) != 1)
 			break; /* the terminal has been hung up */
 	}
+}
+
+/* An emptied terminal keeps its last buffer, which reduces its capacity. Small writes replace it by a small one. */
+static void release_last_buffer(int master, int slave)
+{
+	char filler[SMALL_WRITE];
+
+	memset(filler, ' ', sizeof(filler));
+	for (int sent = 0; sent <= 2 * LARGEST_WRITE; sent += SMALL_WRITE)
+		if (write(master, filler, sizeof(filler)) < 0)
+			break;
+	drain(slave, NULL);
 }
 
 /* Returns {"lines", "rest", "output"}: complete lines, further input, and the data that the master would read. */
@@ -58,15 +74,20 @@ static json_t *take(int master, int slave)
 	int packets = 0, off = 0;
 	struct termios mode, raw;
 
+	is_readable(slave); /* completes the processing of recent input, with its echo */
 	if (tcgetattr(slave, &mode) == 0) {
 		raw = mode;
-		raw.c_lflag &= ~(tcflag_t)ICANON;
+		/* Unprocessed input is echoed when the program gets it. */
+		raw.c_lflag &= ~(tcflag_t)(ECHO | ECHONL);
 		raw.c_cc[VMIN] = 1;
 		raw.c_cc[VTIME] = 0;
-		if (mode.c_lflag & ICANON)
+		if (mode.c_lflag & ICANON && tcsetattr(slave, TCSANOW, &raw) == 0)
 			drain(slave, lines);
+		raw.c_lflag &= ~(tcflag_t)ICANON;
 		tcsetattr(slave, TCSANOW, &raw);
 		drain(slave, rest);
+		if (json_array_size(lines) + json_array_size(rest) > 1)
+			release_last_buffer(master, slave);
 		tcsetattr(slave, TCSANOW, &mode);
 	}
 	if (ioctl(master, TIOCGPKT, &packets) == 0 && packets)
@@ -99,53 +120,82 @@ static int type_text(const struct typing *t, const unsigned char *text, size_t l
 	return err || !line ? err : type_byte(t, newline ? '\n' : END_OF_INPUT);
 }
 
-static int write_all(int fd, const unsigned char *data, size_t len)
+/*
+ * The capacity of a terminal depends on the sizes of the writes, and everything must fit again. The kernel
+ * allocates buffers until it has passed a limit, so small ones come first and the largest possible one last.
+ */
+static int write_compactly(int fd, const unsigned char *data, size_t len)
 {
-	struct pollfd p = {.fd = fd, .events = POLLOUT};
+	for (int tries = 0; len && tries < WRITE_TRIES;) {
+		size_t part = len > 2 * LARGEST_WRITE ? SMALL_WRITE
+			      : len > LARGEST_WRITE   ? LARGEST_WRITE
+						      : len;
+		ssize_t n = write(fd, data, part);
 
-	while (len) {
-		ssize_t n = poll(&p, 1, WRITE_MS) > 0 ? write(fd, data, len) : (errno = ENOSPC, -1);
-
-		if (n < 0)
+		if (n < 0 && errno != EAGAIN)
 			return -errno;
-		data += n;
-		len -= (size_t)n;
+		if (n > 0) {
+			data += n;
+			len -= (size_t)n;
+		} else {
+			tries++;
+			usleep(WRITE_STEP_US); /* the line discipline takes its share asynchronously */
+		}
 	}
-	return 0;
+	return len ? -ENOSPC : 0;
 }
 
-/* Input beyond the buffer had not been processed yet, so it is written to the master in the program's mode. */
-static int put_input(struct typing *t, json_t *list, bool lines)
+static int write_items(int fd, json_t *list)
 {
-	int err = 0;
+	_free_ unsigned char *all = NULL;
+	size_t total = 0, size = 0;
+	int flags = fcntl(fd, F_GETFL), err;
 
-	for (size_t i = 0, len; !err && i < json_array_size(list); i++) {
+	for (size_t i = 0, len; i < json_array_size(list); i++) {
 		_free_ unsigned char *text = saved_to_bytes(json_array_get(list, i), &len);
-		size_t needs = len + (lines && (!len || (text && text[len - 1] != '\n')));
 
 		if (!text)
 			return -EPROTO;
-		if (t->room && needs <= t->room) {
-			t->room -= needs;
-			err = type_text(t, text, len, lines);
-			continue;
-		}
-		t->room = 0;
-		tcsetattr(t->slave, TCSANOW, &t->mode);
-		err = write_all(t->master, text, len);
+		all = grow(all, &size, total, len + 1);
+		memcpy(all + total, text, len);
+		total += len;
+	}
+	fcntl(fd, F_SETFL, flags | O_NONBLOCK);
+	err = write_compactly(fd, all, total);
+	fcntl(fd, F_SETFL, flags);
+	return err;
+}
+
+/* Types the items that fit into the line discipline, and removes them from `list`. */
+static int type_items(struct typing *t, json_t *list, bool lines)
+{
+	int err = 0;
+
+	for (size_t len; !err && json_array_size(list); json_array_remove(list, 0)) {
+		_free_ unsigned char *text = saved_to_bytes(json_array_get(list, 0), &len);
+		size_t needs = len + (lines && (!len || (text && text[len - 1] != '\n')));
+
+		if (!text || needs > t->room)
+			break;
+		t->room -= needs;
+		err = type_text(t, text, len, lines);
 	}
 	return err;
 }
 
-static int put_output(int slave, json_t *list)
+/* Input beyond the line discipline had not been processed yet, so it goes to the master in the program's mode. */
+static int put_input(struct typing *t, json_t *data)
 {
-	int err = 0;
+	json_t *left = json_copy(json_object_get(data, "lines"));
+	int err = type_items(t, left, true);
+	bool full = json_array_size(left);
 
-	for (size_t i = 0, len; !err && i < json_array_size(list); i++) {
-		_free_ unsigned char *text = saved_to_bytes(json_array_get(list, i), &len);
-
-		err = text ? write_all(slave, text, len) : -EPROTO;
-	}
+	json_array_extend(left, json_object_get(data, "rest"));
+	if (!err && !full)
+		err = type_items(t, left, false);
+	tcsetattr(t->slave, TCSANOW, &t->mode);
+	err = err ?: write_items(t->master, left);
+	json_decref(left);
 	return err;
 }
 
@@ -164,11 +214,9 @@ static int put(int master, int slave, json_t *data)
 	plain.c_cc[VEOF] = END_OF_INPUT;
 	plain.c_cc[VLNEXT] = QUOTE;
 	tcsetattr(slave, TCSANOW, &plain);
-	err = put_output(slave, json_object_get(data, "output"));
-	err = err ?: put_input(&t, json_object_get(data, "lines"), true);
-	err = err ?: put_input(&t, json_object_get(data, "rest"), false);
-	tcsetattr(slave, TCSANOW, &t.mode);
-	return err;
+	tcflow(slave, TCOON);
+	err = write_items(slave, json_object_get(data, "output"));
+	return put_input(&t, data) ?: err;
 }
 
 static int open_slave(int master)

@@ -364,7 +364,7 @@ def inotify_unread():
 def read_all(fd):
     got = []
     try:
-        while readable(fd) and len(got) < 100:
+        while readable(fd) and len(got) < 1000:
             got.append(os.read(fd, 65536))
     except OSError as e:
         same(e.errno, errno.EIO)
@@ -408,6 +408,28 @@ def terminal_raw():
     same(termios.tcgetattr(slave), mode)
     os.close(master)
     os.close(slave)
+
+
+@case
+def terminals_that_are_full():
+    """The capacity of a terminal depends on the sizes of the writes."""
+    ends = []
+    for size in 1, 100, 256, 1000, 1792, 1793, 3584, 65536:
+        master, slave = os.openpty()
+        tty.setraw(slave)
+        for writer, reader in (master, slave), (slave, master):
+            os.set_blocking(writer, False)
+            sent = b""
+            while select.select([], [writer], [], 0.02)[1]:
+                data = os.urandom(size)
+                sent += data[:max(libc.write(writer, data, size), 0)]
+            ends.append((size, reader, sent))
+    termios.tcflow(slave, termios.TCOOFF)
+    yield
+    got = [(size, b"".join(read_all(reader)), sent) for size, reader, sent in ends]
+    for _, reader, _ in ends:
+        os.close(reader)
+    same([(size, len(data), len(sent)) for size, data, sent in got if data != sent], [], "write size, bytes read and written")
 
 
 @case

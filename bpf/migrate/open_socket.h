@@ -21,6 +21,7 @@ enum open_socket_flag {
 	OPEN_SOCKET_UNACCEPTED = 1 << 11, /* UNIX: the connection is in its server's accept queue */
 	OPEN_SOCKET_STRANGER = 1 << 12,	  /* UNIX: a datagram's named sender is closed or in another cgroup */
 	OPEN_SOCKET_ULP = 1 << 13,	  /* TCP_ULP */
+	OPEN_SOCKET_EMPTY = 1 << 14,	  /* UNIX: an unread message has no data */
 };
 
 struct open_socket {

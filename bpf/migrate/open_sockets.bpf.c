@@ -19,7 +19,7 @@
 #define SOCK_DGRAM	 2
 #define PROTOCOL_TCP	 6
 #define PROTOCOL_UDP	 17
-#define SENDERS_MAX	 32 /* number of unread datagrams that are examined */
+#define TCP_LISTEN_	 10
 #define TCP_ESTABLISHED_ 1
 #define TCP_SYN_SENT_	 2
 #define TCP_CLOSE_	 7
@@ -66,6 +66,7 @@ struct sock_reuseport {
 struct sk_buff {
 	struct sk_buff *next;
 	struct sock *sk;
+	unsigned int len;
 };
 
 struct sk_buff_head {
@@ -226,21 +227,36 @@ static __always_inline __u32 transport_flags(const struct open_socket *s, const 
 	return flags;
 }
 
-static __always_inline bool has_stranger(const struct sock___open *sk)
+struct messages {
+	const struct sk_buff *skb;
+	const struct cgroup *own;
+	__u32 flags;
+};
+
+static long examine_message(__u32 i, struct messages *m)
 {
-	const struct cgroup *own = BPF_CORE_READ((struct sock *)sk, sk_cgrp_data.cgroup);
-	const struct sk_buff *skb = BPF_CORE_READ(sk, sk_receive_queue.next);
-	__u32 n = BPF_CORE_READ(sk, sk_receive_queue.qlen);
+	const struct sk_buff *skb = m->skb;
+	const struct sock *from = BPF_CORE_READ(skb, sk);
 
-	for (__u32 i = 0; i < SENDERS_MAX && i < n; i++, skb = BPF_CORE_READ(skb, next)) {
-		const struct sock *from = BPF_CORE_READ(skb, sk);
+	if (!BPF_CORE_READ(skb, len))
+		m->flags |= OPEN_SOCKET_EMPTY;
+	if (m->own && BPF_CORE_READ((struct unix_sock *)from, addr) &&
+	    (!BPF_CORE_READ((struct sock___open *)from, sk_socket) ||
+	     BPF_CORE_READ(from, sk_cgrp_data.cgroup) != m->own))
+		m->flags |= OPEN_SOCKET_STRANGER;
+	m->skb = BPF_CORE_READ(skb, next);
+	return 0;
+}
 
-		if (BPF_CORE_READ((struct unix_sock *)from, addr) &&
-		    (!BPF_CORE_READ((struct sock___open *)from, sk_socket) ||
-		     BPF_CORE_READ(from, sk_cgrp_data.cgroup) != own))
-			return true;
-	}
-	return false;
+/* Only a datagram socket has several senders. */
+static __always_inline __u32 message_flags(const struct open_socket *s, const struct sock___open *sk)
+{
+	struct messages m = {.skb = BPF_CORE_READ(sk, sk_receive_queue.next)};
+
+	if (s->type == SOCK_DGRAM)
+		m.own = BPF_CORE_READ((struct sock *)sk, sk_cgrp_data.cgroup);
+	bpf_loop(BPF_CORE_READ(sk, sk_receive_queue.qlen), examine_message, &m, 0);
+	return m.flags;
 }
 
 /* A peer without a file is either closed or waiting for accept(). */
@@ -254,8 +270,8 @@ static __always_inline __u32 unix_flags(const struct open_socket *s, const struc
 	if (s->type != SOCK_DGRAM && peer && !BPF_CORE_READ(peer, sk_socket) &&
 	    BPF_CORE_READ(peer, __sk_common.skc_state) == TCP_ESTABLISHED_)
 		flags |= OPEN_SOCKET_UNACCEPTED;
-	if (s->type == SOCK_DGRAM && has_stranger((void *)u))
-		flags |= OPEN_SOCKET_STRANGER;
+	if (s->type != SOCK_STREAM && s->state != TCP_LISTEN_)
+		flags |= message_flags(s, (void *)u);
 	return flags;
 }
 

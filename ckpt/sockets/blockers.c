@@ -47,6 +47,7 @@ static const struct blocker *unix_blocker(const struct sockets *s, const struct 
 		backlog = {"a connection that waits for accept() has a large write, urgent data or file "
 			   "descriptors, which cannot be migrated",
 			   "try again after the program has accepted it"},
+		empty = {"an unread UNIX message of length 0 cannot be migrated", READ_FIRST},
 		reset = {"unread data on a UNIX connection that was reset cannot be migrated", READ_FIRST},
 		creds = {"this UNIX socket has unread messages with credentials (SO_PASSCRED) from a peer "
 			 "that is closed or outside the application",
@@ -58,6 +59,9 @@ static const struct blocker *unix_blocker(const struct sockets *s, const struct 
 	if (f->socket.error)
 		return &reset;
 	fd = fds_get(f);
+	/* CRIU would take the message for the end of the queue. */
+	if (f->socket.flags & OPEN_SOCKET_EMPTY && !unix_is_relayed(s, f, fd))
+		return &empty;
 	return fd >= 0 && unix_passes_credentials(fd) && !unix_senders_reachable(s, f, fd) ? &creds : NULL;
 }
 
@@ -203,7 +207,7 @@ static void add_socket(void *arg, const struct open_socket *s)
 
 void check_socket_state(struct check *c)
 {
-	struct listing l = {0};
+	struct listing l = {.all.relayed = c->parted};
 
 	if (!open_sockets_prepare()) {
 		check_refuse(c, 0, -1, "", "the application's sockets cannot be examined",

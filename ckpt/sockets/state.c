@@ -80,7 +80,7 @@ static void save_path(struct sockets *s, const struct ckpt_fd *f)
 }
 
 /* Returns the number of the application's sockets in this socket's accept queue, or -errno. */
-static int save_socket(struct sockets *s, const struct ckpt_fd *f, bool relayed)
+static int save_socket(struct sockets *s, const struct ckpt_fd *f)
 {
 	const struct open_socket *is = &f->socket;
 
@@ -98,15 +98,15 @@ static int save_socket(struct sockets *s, const struct ckpt_fd *f, bool relayed)
 		record_begin(s, RECORD_UNIX_RESET, f, NULL);
 	if (!(is->flags & OPEN_SOCKET_UNREAD))
 		return 0;
-	return is->state == TCP_LISTEN ? unix_backlog_save(s, f, relayed) : unix_senders_save(s, f);
+	return is->state == TCP_LISTEN ? unix_backlog_save(s, f) : unix_senders_save(s, f);
 }
 
-static int save_sockets(struct sockets *s, bool relayed, char error[CKPT_ERROR_MAX])
+static int save_sockets(struct sockets *s, char error[CKPT_ERROR_MAX])
 {
 	int outside = 0; /* connections that wait for an outside program to accept them */
 
 	for (const struct ckpt_fd *f = s->sock; f < s->sock + s->n; f++) {
-		int n = save_socket(s, f, relayed);
+		int n = save_socket(s, f);
 
 		if (n < 0)
 			return refuse(
@@ -127,7 +127,7 @@ static int save_sockets(struct sockets *s, bool relayed, char error[CKPT_ERROR_M
 
 int socket_state_save(const struct ckpt_open *all, const char *dir, bool relayed, char error[CKPT_ERROR_MAX])
 {
-	_cleanup_(sockets_free) struct sockets s = {0};
+	_cleanup_(sockets_free) struct sockets s = {.relayed = relayed};
 	bool saves = has_file(dir);
 	int err;
 
@@ -138,7 +138,7 @@ int socket_state_save(const struct ckpt_open *all, const char *dir, bool relayed
 	err = find_blocker(&s, saves, error);
 	if (err || !saves)
 		return err;
-	err = save_sockets(&s, relayed, error);
+	err = save_sockets(&s, error);
 	/* The file is also written after an error, because socket_state_undo() reads it. */
 	if (records_write(&s, dir) == 0 || err)
 		return err;

@@ -50,6 +50,7 @@ struct sockets {
 	size_t n_names, names_size;
 	uint8_t *records;
 	size_t len, room;
+	bool relayed;	  /* ssi-streams relays the sockets that outside programs use */
 	pid_t pid, inner; /* cached translation */
 };
 
@@ -95,7 +96,7 @@ bool tcp_error_is_exact(int error);
 /* ---- unix_backlog.c ---- */
 
 /* Returns the number of the application's sockets that wait in this listener's queue, or -errno. */
-int unix_backlog_save(struct sockets *s, const struct ckpt_fd *f, bool relayed);
+int unix_backlog_save(struct sockets *s, const struct ckpt_fd *f);
 /* Returns true if unix_backlog_save() can read the queue. */
 bool unix_backlog_is_readable(const struct sockets *s, const struct ckpt_fd *f);
 /* Closes the listeners that unix_backlog_save() has kept, after removing the saved connections if `drain`. */
@@ -119,6 +120,8 @@ struct unix_address unix_address_of(int fd);
 bool unix_passes_credentials(int fd);
 /* Returns false if the unread messages cannot be sent again, because their sender is closed or outside. */
 bool unix_senders_reachable(const struct sockets *s, const struct ckpt_fd *f, int fd);
+/* Returns true if ssi-streams, and not CRIU, saves the unread messages. */
+bool unix_is_relayed(const struct sockets *s, const struct ckpt_fd *f, int fd);
 int unix_senders_save(struct sockets *s, const struct ckpt_fd *f);
 /* `sender` is -1 if it is not one of the application's sockets. */
 int unix_sender_restore(const struct holders_by_pid *h, int fd, int sender, const struct record *r,

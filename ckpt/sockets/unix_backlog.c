@@ -69,14 +69,14 @@ bool unix_backlog_is_readable(const struct sockets *s, const struct ckpt_fd *f)
 	return err == -ENOENT || (!err && !q.unreadable); /* a running program may have closed the socket */
 }
 
-int unix_backlog_save(struct sockets *s, const struct ckpt_fd *f, bool relayed)
+int unix_backlog_save(struct sockets *s, const struct ckpt_fd *f)
 {
 	struct queue q = {.all = s, .to = s, .listener = f};
 	int err = accept_queue_each(f->pid, f->socket.inode, take_connection, &q);
 
-	if (err || q.unreadable || (relayed && q.mixed))
+	if (err || q.unreadable || (s->relayed && q.mixed))
 		return err ?: -EAGAIN;
-	if (relayed && q.drain) {
+	if (s->relayed && q.drain) {
 		kept = grow(kept, &kept_size, n_kept * sizeof(*kept), sizeof(*kept));
 		kept[n_kept++] = (struct kept){fds_get(f), q.drain};
 	}

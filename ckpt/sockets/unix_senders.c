@@ -57,6 +57,11 @@ bool unix_senders_reachable(const struct sockets *s, const struct ckpt_fd *f, in
 	return !(poll(&p, 1, 0) == 1 && p.revents & POLLRDHUP) && (!is_connected(fd) || own_peer(s, f));
 }
 
+bool unix_is_relayed(const struct sockets *s, const struct ckpt_fd *f, int fd)
+{
+	return s->relayed && (!is_connected(fd) || !own_peer(s, f));
+}
+
 /* ---- dump ---- */
 
 static int by_name(const void *a, const void *b)

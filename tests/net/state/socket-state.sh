@@ -34,7 +34,7 @@ step "state that cannot be migrated is refused before the freeze"
 sockets_start refused
 assert_fails 1 on n1 netctl migrate sockets n2 --dry-run >"$TMP/out"
 lists "$TMP/out" 'partly written datagram' 'urgent data that' 'waits for accept.. has a large write' \
-	'UNIX connection that was reset' 'relative path and renamed'
+	'UNIX connection that was reset' 'relative path and renamed' 'message of length 0'
 sockets_stop
 
 step "state that a program can do without is reported"

@@ -307,6 +307,9 @@ def blockers():
     s.send(b"never read")
     peer.send(b"unread")
     peer.close()
+    empty = socketpair(AF_UNIX, SOCK_DGRAM)
+    for message in b"before", b"", b"after":
+        empty[0].send(message)
     os.chdir(DIR)
     relative = listener("relative.new")
     os.rename("relative.new", "relative")

@@ -19,9 +19,10 @@ enum open_socket_flag {
 	OPEN_SOCKET_SELECTOR = 1 << 9,	  /* the program chooses the socket in its SO_REUSEPORT group */
 	OPEN_SOCKET_PATH = 1 << 10,	  /* UNIX: the socket, or the listener that accepted it, has a file */
 	OPEN_SOCKET_UNACCEPTED = 1 << 11, /* UNIX: the connection is in its server's accept queue */
-	OPEN_SOCKET_STRANGER = 1 << 12,	  /* UNIX: a datagram's named sender is closed or in another cgroup */
-	OPEN_SOCKET_ULP = 1 << 13,	  /* TCP_ULP */
-	OPEN_SOCKET_EMPTY = 1 << 14,	  /* UNIX: an unread message has no data */
+	OPEN_SOCKET_FOREIGN_SENDER =
+		1 << 12,	     /* UNIX: a datagram's named sender is closed or in another cgroup */
+	OPEN_SOCKET_ULP = 1 << 13,   /* TCP_ULP */
+	OPEN_SOCKET_EMPTY = 1 << 14, /* UNIX: an unread message has no data */
 };
 
 struct open_socket {

@@ -243,7 +243,7 @@ static long examine_message(__u32 i, struct messages *m)
 	if (m->own && BPF_CORE_READ((struct unix_sock *)from, addr) &&
 	    (!BPF_CORE_READ((struct sock___open *)from, sk_socket) ||
 	     BPF_CORE_READ(from, sk_cgrp_data.cgroup) != m->own))
-		m->flags |= OPEN_SOCKET_STRANGER;
+		m->flags |= OPEN_SOCKET_FOREIGN_SENDER;
 	m->skb = BPF_CORE_READ(skb, next);
 	return 0;
 }

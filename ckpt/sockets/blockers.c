@@ -116,8 +116,7 @@ static void note_errors(struct check *c, const struct ckpt_fd *f)
 	char reason[128];
 
 	if (fd >= 0 && (!kept || sockopt_get(fd, SOL_SOCKET, SO_TIMESTAMPING) > 0))
-		check_note_fd(c, f,
-			      "this socket's error queue is not migrated, except for ICMP errors of UDP",
+		check_note_fd(c, f, "this socket's error queue is not migrated",
 			      "migrate after the program has read it (MSG_ERRQUEUE)");
 	if (!is->error || (kept && (!is_tcp(is) || tcp_error_is_exact(is->error))))
 		return;
@@ -130,7 +129,7 @@ static void note_unread(struct check *c, const struct ckpt_fd *f)
 {
 	const struct open_socket *is = &f->socket;
 
-	if (is->family == AF_UNIX && is->flags & OPEN_SOCKET_STRANGER && !c->parted)
+	if (is->family == AF_UNIX && is->flags & OPEN_SOCKET_FOREIGN_SENDER && !c->parted)
 		check_note_fd(
 			c, f, "unread datagrams from outside the application lose their sender's address",
 			"migrate after the program has read them, or set streams = follow in netd.conf");

@@ -313,6 +313,8 @@ int udp_error_save(struct sockets *s, const struct ckpt_fd *f)
 	if (fd < 0)
 		return fd;
 	record = record_begin(s, RECORD_UDP_ERROR, f, NULL);
+	if (sockopt_get(fd, SOL_SOCKET, SO_TIMESTAMPING) > 0) /* timestamps could not be put back */
+		return 0;
 	while (take_queued_error(s, record, fd))
 		;
 	return 0;

@@ -97,28 +97,19 @@ void unix_backlog_release(bool drain)
 
 /* ---- restore ---- */
 
-/* The socket's own path is valid only in the application's mount namespace, and may have been removed. */
+/*
+ * The socket's own path is never used. It is valid only in the application's mount namespace, and its user
+ * could replace it with a symlink to a socket of root's. Opening the file needs CAP_NET_ADMIN.
+ */
 struct unix_address unix_address_of(int fd)
 {
 	struct unix_address a = {.un.sun_family = AF_UNIX, .len = sizeof(a.un), .file = unix_path_open(fd)};
 
 	if (a.file >= 0)
 		snprintf(a.un.sun_path, sizeof(a.un.sun_path), "/proc/self/fd/%d", a.file);
-	else
-		getsockname(fd, (struct sockaddr *)&a.un, &a.len);
+	else if (getsockname(fd, (struct sockaddr *)&a.un, &a.len) < 0 || *a.un.sun_path)
+		a.len = sizeof(a.un.sun_family); /* no address */
 	return a;
-}
-
-static int connect_to(int client, int listener)
-{
-	struct unix_address to = unix_address_of(listener);
-	int flags = fcntl(client, F_GETFL), err;
-
-	fcntl(client, F_SETFL, flags | O_NONBLOCK);
-	err = connect(client, (struct sockaddr *)&to.un, to.len) < 0 ? -errno : 0;
-	fcntl(client, F_SETFL, flags);
-	close_fd(&to.file);
-	return err;
 }
 
 /* SO_PEERCRED reports the effective IDs, while root's file system UID keeps the listener accessible. */
@@ -130,7 +121,20 @@ static int become(uid_t uid, gid_t gid)
 	return 0;
 }
 
-/* SO_PASSCRED reports the real IDs. The saved UID stays 0, so become() can return to root. */
+static int connect_as(int client, int listener, uid_t uid, gid_t gid)
+{
+	struct unix_address to = unix_address_of(listener); /* while this process is still root */
+	int flags = fcntl(client, F_GETFL), err = become(uid, gid);
+
+	fcntl(client, F_SETFL, flags | O_NONBLOCK);
+	if (!err && connect(client, (struct sockaddr *)&to.un, to.len) < 0)
+		err = -errno;
+	fcntl(client, F_SETFL, flags);
+	close_fd(&to.file);
+	return err;
+}
+
+/* SO_PASSCRED reports the real IDs. The saved UID stays 0, so this process can return to root. */
 static int resend(int client, const struct waiting_connection *c, const uint8_t *messages)
 {
 	uint32_t len;
@@ -171,12 +175,12 @@ int unix_backlog_restore(int listener, int client, const struct record *r, const
 		return -EPROTO;
 	if (client < 0)
 		client = substitute;
-	err = become(c.uid, c.gid) ?: connect_to(client, listener) ?: resend(client, &c, data + sizeof(c));
+	err = connect_as(client, listener, c.uid, c.gid) ?: resend(client, &c, data + sizeof(c));
 	if (c.shutdown & WAITING_SHUT_WRITE)
 		shutdown(client, SHUT_WR);
 	if (c.shutdown & WAITING_SHUT_READ)
 		shutdown(client, SHUT_RD);
-	return become(0, 0) ?: setresuid(0, 0, 0) < 0 || setresgid(0, 0, 0) < 0 ? -errno : err;
+	return setresuid(0, 0, 0) < 0 || setresgid(0, 0, 0) < 0 ? -errno : err;
 }
 
 /* Closing a listener resets the connections in its queue. */
@@ -187,5 +191,5 @@ int unix_reset_restore(int fd)
 
 	if (listener < 0 || bind(listener, &any, sizeof(any.sa_family)) < 0 || listen(listener, 1) < 0)
 		return -errno;
-	return connect_to(fd, listener);
+	return connect_as(fd, listener, 0, 0);
 }

@@ -198,12 +198,15 @@ def backlog(name, kind):
 
 @case("unread")
 def backlog_of_user():
-    server = listener("\0socket-states-user")
+    """The listener's path is gone, so only its file leads to it."""
+    server = listener(DIR + "user")
+    os.chmod(DIR + "user", 0o777)
     os.setegid(4243)
     os.seteuid(4242)
-    client = caller("\0socket-states-user")
+    client = caller(DIR + "user")
     os.seteuid(0)
     os.setegid(0)
+    os.unlink(DIR + "user")
     yield
     same(struct.unpack("3i", server.accept()[0].getsockopt(SOL_SOCKET, SO_PEERCRED, 12))[1:], (4242, 4243))
 

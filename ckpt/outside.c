@@ -169,7 +169,7 @@ int ckpt_dump_finish(const struct ckpt_outside *o, const pid_t *pids, const uint
 	if (o->tcp != CKPT_TCP_MODULE)
 		n = take_fast_sockets(o, pids, all, error) ?: ckpt_connections(all, error);
 	err = n < 0 ? n : ckpt_verify(CKPT_AFTER_DUMP, pids, all, o->dir, o->tcp, error);
-	err = err ?: ckpt_tasks_save(pids, o->dir, error) ?: save_extra_state(o, all, pipes, error);
+	err = err ?: ckpt_tasks_save(pids, o->dir, o->old_target, error) ?: save_extra_state(o, all, pipes, error);
 	ckpt_pipe_users(all, pipes, users);
 	ckpt_open_free(all);
 	if (err < 0)

@@ -375,7 +375,7 @@ int task_threads(struct bpf_iter__task *ctx)
 /* ---- mappings ---- */
 
 struct lock_walk {
-	struct file *file;
+	void *owner;
 	struct list_head *head, *at;
 	__u64 found;
 };
@@ -389,17 +389,17 @@ static long find_next_lock(__u32 count, struct lock_walk *walk)
 	if (!walk->at || walk->at == walk->head)
 		return 1;
 	lock = (void *)walk->at - bpf_core_field_offset(struct file_lock_core, flc_list);
-	if (BPF_CORE_READ(lock, flc_owner) != walk->file)
+	if (BPF_CORE_READ(lock, flc_owner) != walk->owner)
 		return 0;
 	walk->found = 1;
 	return 1;
 }
 
-/* The owner of an flock() or OFD lock is the open file itself. */
-static __always_inline __u64 owns_lock(struct file *file)
+/* The owner of an flock() or OFD lock is the open file itself, and that of a POSIX lock the fd table. */
+static __always_inline __u64 has_lock(struct file *file, void *owner)
 {
 	struct file_lock_context *locks = file ? BPF_CORE_READ(file, f_inode, i_flctx) : NULL;
-	struct lock_walk walk = {.file = file};
+	struct lock_walk walk = {.owner = owner};
 
 	if (!locks || !bpf_core_type_exists(struct file_lock_core))
 		return 0;
@@ -427,6 +427,7 @@ int task_ranges(struct bpf_iter__task_vma *ctx)
 	struct vm_area_struct *vma = ctx->vma;
 	struct task_struct *task = ctx->task;
 	struct mempolicy *policy;
+	struct file *file;
 	__u64 vm;
 
 	if (!task || !vma)
@@ -435,7 +436,9 @@ int task_ranges(struct bpf_iter__task_vma *ctx)
 	if (vm & VM_SPECIAL && !BIT(vm, VM_HUGETLB_BIT))
 		return 0;
 	policy = (void *)OPTIONAL(vma, vm_policy, 0);
-	range.flags = range_flags(vm) | owns_lock(BPF_CORE_READ(vma, vm_file)) * RANGE_FILE_LOCK;
+	file = BPF_CORE_READ(vma, vm_file);
+	range.flags = range_flags(vm) | has_lock(file, file) * RANGE_FILE_LOCK |
+		      has_lock(file, BPF_CORE_READ(task, files)) * RANGE_POSIX_LOCK;
 	range.pkey = vm >> VM_PKEY_SHIFT & VM_PKEY_MASK;
 	if (range.pkey && !BIT(own_pkeys(BPF_CORE_READ(vma, vm_mm)), range.pkey))
 		range.pkey = 0;

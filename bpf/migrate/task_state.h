@@ -111,7 +111,8 @@ enum task_range_flag {
 	RANGE_NOT_HUGE = 1 << 8,
 	RANGE_SEQUENTIAL = 1 << 9,
 	RANGE_RANDOM = 1 << 10,
-	RANGE_FILE_LOCK = 1 << 11, /* the mapping's open file owns an flock() or OFD lock */
+	RANGE_FILE_LOCK = 1 << 11,  /* the mapping's open file owns an flock() or OFD lock */
+	RANGE_POSIX_LOCK = 1 << 12, /* the process holds a POSIX lock on the mapped file */
 };
 
 /* A mapping with at least one flag, a protection key or a memory policy. */

@@ -5,16 +5,57 @@
  */
 #include "ckpt/preload/plugin.h"
 
+#include <dirent.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <signal.h>
+#include <stdlib.h>
+#include <sys/pidfd.h>
 #include <unistd.h>
 
 #include "ckpt/criu/criu.h"
 #include "ckpt/task/restore.h"
+#include "userland/lib/util/cleanup.h"
 
 #define EXPORTED       __attribute__((visibility("default")))
 #define PLUGIN_VERSION 0x200
 
 enum { DUMP_UNIX, RESTORE_UNIX, DUMP_FILE, RESTORE_FILE, RESUME_LATE = 9, HOOKS };
+
+static void silence_sockets_of(pid_t pid)
+{
+	_close_ int process = pidfd_open(pid, 0);
+	const int on = 1;
+	struct dirent *e;
+	char path[32];
+	DIR *fds;
+
+	snprintf(path, sizeof(path), "/proc/%d/fd", pid);
+	fds = opendir(path);
+	while (fds && (e = readdir(fds))) {
+		_close_ int fd = *e->d_name == '.' ? -1 : pidfd_getfd(process, atoi(e->d_name), 0);
+
+		setsockopt(fd, IPPROTO_TCP, TCP_REPAIR, &on, sizeof(on));
+	}
+	if (fds)
+		closedir(fds);
+}
+
+/*
+ * The connections are already active, and they continue on the source. In repair mode they close without a
+ * FIN or RST. All processes are covered before the first is killed, because that may end the others.
+ */
+static void silence_sockets(void)
+{
+	DIR *processes = opendir("/proc");
+	struct dirent *e;
+
+	while (processes && (e = readdir(processes)))
+		if (atoi(e->d_name) > 0 && atoi(e->d_name) != getpid())
+			silence_sockets_of(atoi(e->d_name));
+	if (processes)
+		closedir(processes);
+}
 
 /*
  * CRIU calls this for each process when all are complete and stopped; the first call handles all of them.
@@ -29,6 +70,8 @@ static int resume_late(int pid)
 		state = tasks_restore(criu_get_image_dir(), error) == 0 ? RESTORED : FAILED;
 		if (state == FAILED && symlinkat(error, criu_get_image_dir(), CRIU_FAILURE_LINK) < 0)
 			perror(error);
+		if (state == FAILED)
+			silence_sockets();
 	}
 	if (state == FAILED)
 		kill(pid, SIGKILL);

@@ -68,7 +68,18 @@ done
 
 step "the application returns to the source if the target cannot restore its state"
 start forbidden
+wait_for "port 7000" 10 on n1 sh -c 'netctl ports | grep -q 7000'
+coproc CLIENT { on client nc "$VIP" 7000; }
+echoes()
+{
+	local reply=
+	echo "$1" >&"${CLIENT[1]}"
+	read -r -t 30 reply <&"${CLIENT[0]}" || :
+	assert_eq "$reply" "$1" "the reply on the client's connection"
+}
+echoes before
 ! migrate n2 || fail "the application migrated without its SEM_UNDO adjustment"
 printed 'cannot restore the SEM_UNDO adjustment .*: Permission denied'
 verify returned
+echoes after
 assert_eq "$(get n1 apps 'map(select(.app == "forbidden"))[0].node')" n1

@@ -4,7 +4,7 @@
 A case sets up its state and returns a function that verifies it. The program writes "ready" to DIR/CASE.said.
 Whenever the word in DIR/CASE.ask changes, it answers with that word and "ok" or the error.
 """
-import ctypes, errno, fcntl, mmap, os, queue, signal, struct, sys, threading, time
+import ctypes, errno, fcntl, mmap, os, queue, signal, socket, struct, sys, threading, time
 
 libc = ctypes.CDLL(None, use_errno=True)
 libc.syscall.restype = ctypes.c_long
@@ -274,7 +274,13 @@ def forbidden():
         call("semop", call("semget", 0, 1, 0o600), struct.pack("Hhh", 0, 1, SEM_UNDO), 1)
         libc.capset(struct.pack("Ii", 0x20080522, 0), bytes(24))
 
+    def echo(listener):
+        connection, _ = listener.accept()
+        while connection.send(connection.recv(100)):
+            pass
+
     child = in_child(hold)
+    threading.Thread(target=echo, args=[socket.create_server(("", 7000))], daemon=True).start()
     call("semctl", 0, 0, 1, struct.pack("iIIIII", 0, 0, 0, 0, 0, 0) + bytes(128))  # IPC_SET with mode 0
     return lambda: same(os.waitpid(child, os.WNOHANG), (0, 0), "the child")
 

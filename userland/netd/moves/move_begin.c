@@ -196,8 +196,8 @@ static bool on_target_checked(void *arg, json_t *answer)
 				   json_object_get(r, "remedy"));
 	}
 	move_check_add_notes(s->checked, answer);
-	move_placement_notes(json_object_get(s->checked, "notes"), json_object_get(s->checked, "placement"),
-			     json_object_get(answer, "online"));
+	move_placement_check(s->refusals, json_object_get(s->checked, "notes"),
+			     json_object_get(s->checked, "placement"), json_object_get(answer, "online"));
 	if (json_is_true(json_object_get(answer, "streams")))
 		/* true even if the list is still empty */
 		s->streams = json_object_get(s->checked, "parted");

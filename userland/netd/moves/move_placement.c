@@ -40,10 +40,10 @@ static bool list_has(const char *list, json_int_t number)
 	}
 }
 
-static void add_note(json_t *notes, json_t *reason, const char *remedy)
+static void add_entry(json_t *list, json_t *reason, const char *remedy)
 {
-	json_array_append_new(notes, json_pack("{so si ss si ss}", "reason", reason, "fd", -1, "path", "",
-					       "pid", 0, "remedy", remedy));
+	json_array_append_new(list, json_pack("{so si ss si ss}", "reason", reason, "fd", -1, "path", "",
+					      "pid", 0, "remedy", remedy));
 }
 
 static void note_missing(json_t *notes, json_t *used, json_t *online, const char *kind)
@@ -55,22 +55,34 @@ static void note_missing(json_t *notes, json_t *used, json_t *online, const char
 	{
 		if (list_has(json_string_value(online) ?: "", json_integer_value(number)))
 			continue;
-		add_note(notes,
-			 json_sprintf("the target node lacks %s %d, which the program has selected", kind,
-				      (int)json_integer_value(number)),
-			 "the program will use the others that it has selected, or all if none remains");
+		add_entry(notes,
+			  json_sprintf("the target node lacks %s %d, which the program has selected", kind,
+				       (int)json_integer_value(number)),
+			  "the program will use the others that it has selected, or all if none remains");
 		return;
 	}
 }
 
-void move_placement_notes(json_t *notes, json_t *used, json_t *online)
+static void check_old_target(json_t *refusals, json_t *notes, const char *protection)
+{
+	if (protection)
+		add_entry(
+			refusals,
+			json_sprintf(
+				"the target node runs an earlier release, which would lose the program's %s",
+				protection),
+			"upgrade that node first");
+	else
+		add_entry(notes,
+			  json_string("the target node runs an earlier release, which loses attributes such "
+				      "as CPU affinity"),
+			  "upgrade that node first if the program depends on them");
+}
+
+void move_placement_check(json_t *refusals, json_t *notes, json_t *used, json_t *online)
 {
 	if (!online) {
-		add_note(notes,
-			 json_string("the target node runs an earlier release, which loses locks on mapped "
-				     "files, SEM_UNDO "
-				     "adjustments and attributes such as CPU affinity"),
-			 "upgrade that node first if the program depends on them");
+		check_old_target(refusals, notes, json_string_value(json_object_get(used, "protection")));
 		return;
 	}
 	note_missing(notes, json_object_get(used, "cpus"), json_object_get(online, "cpus"), "CPU");

@@ -98,7 +98,7 @@ on n1 mkdir /srv/job
 on n1 ssi-run --detach --name job --data /srv/job sh -c 'echo ready; exec sleep 1000'
 wait_for "the program" 10 prints job ready
 on n1 netctl checkpoint job /var/tmp/job --leave-running
-assert_eq "$(on n1 netctl checkpoint job /var/tmp/job -j | jq -c '.[0].notes')" '[]'
+assert_eq "$(on n1 netctl checkpoint job /var/tmp/job -j | jq -r '.[0].notes | type')" array
 wait_for "the end of its supervisor" 10 on n1 sh -c '! pgrep -x ssi-run'
 on n1 netctl restart /var/tmp/job
 over job

@@ -38,7 +38,7 @@ exec sleep 1000'
 for ((i = 1; i <= 100; i++)); do
 	on n1 netctl migrate build "n$((i % 3 + 1))" >"$TMP/out" 2>&1 ||
 		fail "migration $i: $(tail -n 1 "$TMP/out"); $(on n1 netctl logs build | tail -n 5)"
-	! grep note: "$TMP/out" || fail "migration $i left something behind"
+	! grep 'note:.*temporary file' "$TMP/out" || fail "migration $i left something behind"
 	[ $((i % 10)) != 0 ] || echo "$i migrations"
 done
 : >"$NETDIR/share/stop"

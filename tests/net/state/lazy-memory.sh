@@ -118,3 +118,17 @@ for ((killed = 0, try = 0; !killed && try < 5; try++)); do
 done
 assert_eq $killed 1 "killed in time"
 ! says n2 'wrong\|done' || fail "$(on n2 cat /run/netssi/log/late.log)"
+
+step "a check that has to wait for the remaining pages gives the complete answer"
+on n1 ssi-run --detach --name late late-memory 500 idle
+wait_for "the application fills its memory" 20 says n1 ready
+on n2 sh -c 'rm -f /run/netssi/log/late.log; until grep -qs ^here /run/netssi/log/late.log; do :; done; pkill -STOP -x ssi-run-memory' &
+on n1 netctl migrate late n2
+wait "$!" && stopped=1 || stopped=0 # all pages may have arrived already
+on n1 netctl migrate late n1 --dry-run -j >"$TMP/json" &
+if [ $stopped = 1 ]; then
+	wait_get n1 moves '.[0].step' dry-run
+	on n2 pkill -CONT -x ssi-run-memory
+fi
+wait "$!"
+assert_eq "$(jq -r '.[0].notes | type' "$TMP/json")" array

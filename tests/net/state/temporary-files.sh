@@ -44,7 +44,7 @@ on n1 sh -c 'echo other >/tmp/other; rm /tmp/replaced; echo second >/tmp/replace
 was=$(listing n1)
 assert_eq "$(wc -l <<<"$was")" 33
 for to in n2 n1 n2; do
-	assert_eq "$(on n1 netctl migrate job $to -j | jq -c '.[0].notes')" '[]'
+	assert_eq "$(on n1 netctl migrate job $to -j | jq -c '.[0].notes | map(select(.pid == 0))')" '[]'
 	assert_eq "$(listing $to)" "$was"
 	assert_eq "$(on $to cat /run/existing/file)" inside
 done

@@ -116,6 +116,7 @@ static double check_all(void)
 static void connect_all(const char *address, int port)
 {
 	struct sockaddr_in to = {AF_INET, htons((uint16_t)port), {inet_addr(address)}, {0}};
+	const struct linger reset = {.l_onoff = 1}; /* no FIN is retransmitted during a later measurement */
 	const int on = 1;
 
 	for (struct connection *c = all; c < all + count; c++) {
@@ -124,6 +125,7 @@ static void connect_all(const char *address, int port)
 		c->fd = socket(AF_INET, SOCK_STREAM, 0);
 		if (c->fd < 0 || connect(c->fd, (struct sockaddr *)&to, sizeof(to)) < 0 ||
 		    setsockopt(c->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on)) < 0 ||
+		    setsockopt(c->fd, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset)) < 0 ||
 		    epoll_ctl(epoll, EPOLL_CTL_ADD, c->fd, &event) < 0)
 			err(1, "connection %td", c - all);
 	}

@@ -8,10 +8,12 @@
 #include <sys/msg.h>
 #include <sys/sem.h>
 #include <sys/shm.h>
+#include <sys/sysmacros.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "ckpt/check/check_events.h"
+#include "ckpt/criu/terminals.h"
 #include "ckpt/proc/mqueue_fd.h"
 #include "ckpt/proc/namespaces.h"
 #include "userland/lib/kernel/procfs.h"
@@ -85,6 +87,10 @@ void check_event_fd(struct check *c, const struct ckpt_fd *f)
 				"try again after the program has read them");
 	else if (strcmp(f->link, "anon_inode:[pidfd]") == 0)
 		check_pidfd(c, f);
+	else if (S_ISCHR(f->st.st_mode) && f->st.st_rdev == makedev(5, 2) &&
+		 fds_info(f, "tty-index: %u") > TERMINALS_MAX)
+		check_refuse_fd(c, f, "CRIU cannot migrate a pseudoterminal with a number above 1000",
+				"close some of the node's terminals, and make the program open a new one");
 	else if (S_ISDIR(f->st.st_mode))
 		check_directory(c, f);
 	else if (is_mqueue(f->pid, f->fd, &f->st))

@@ -470,7 +470,7 @@ static bool is_removed(const char *name, const char *path)
 /* `link` is the /proc link to the file that CRIU opened for this entry. */
 static void compare(struct opened *o, const struct name *n, const char *link)
 {
-	char path[PATH_MAX];
+	char path[PATH_MAX], name[PATH_MAX];
 	ssize_t len = readlink(link, path, sizeof(path) - 1);
 	bool removed;
 	struct stat st;
@@ -478,8 +478,12 @@ static void compare(struct opened *o, const struct name *n, const char *link)
 	path[len > 0 ? len : 0] = '\0';
 	if (strncmp(path, "socket:", 7) == 0 || strncmp(path, "pipe:", 5) == 0) /* see pipes.h */
 		return;
-	removed = is_removed(n->text, path);
-	if (!removed && strcmp(n->text, path) != 0)
+	/* CRIU appends a slash to the /proc directory of a process; see preload/proc_dir.c. */
+	snprintf(name, sizeof(name), "%s", n->text);
+	if (strlen(name) > 1 && name[strlen(name) - 1] == '/')
+		name[strlen(name) - 1] = '\0';
+	removed = is_removed(name, path);
+	if (!removed && strcmp(name, path) != 0)
 		record_mismatch(o, n, "the path was changed while the file was being reopened");
 	else if (stat(link, &st) == 0)
 		verify_owner(o, n, &st, removed);

@@ -51,12 +51,13 @@ start()
 	works
 }
 
+# Some stressors log errors while their processes exit, so only the verdict counts after the signal.
 finish()
 {
+	! has -E ' (fail|error): ' "$log" || fail "it reported errors"
 	on n1 netctl signal "$name" INT >/dev/null
 	wait_for "stress-ng exits" 10 gone
 	has 'passed: 1' "$log" || fail "it did not pass"
-	! has -E ' (fail|error): ' "$log" || fail "it reported errors"
 }
 
 # migrate NODE [REASON]: a refusal for REASON is temporary, so the migration is repeated.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Keeps epoll from repeating events that the program has already received. CRIU adds every entry anew, which arms
+ * Keeps epoll from repeating events that the program has already received. CRIU adds every entry again, which arms
  * a one-shot entry for errors and hang-ups, and makes an edge-triggered entry report its file's current state.
  * ckpt/preload/event_fds.c consumes these events as CRIU adds the entries. They must come first in the image,
  * so that it consumes no other event.

@@ -17,10 +17,11 @@
 #include "ckpt/proc/files.h"
 #include "ckpt/proc/refusal.h"
 
-#define RUNFILES_FILE	  "belongings"	     /* in the image directory: {PATH: attributes} */
-#define RUNFILES_CONTENTS "belongings.data"  /* concatenated file contents */
-#define RUNFILES_NAMES	  "belongings.names" /* files renamed on the target; see paths.c */
-#define RUNFILES_MAX	  (16 << 20)	     /* total bytes; limited because copying adds to downtime */
+/* These file names are part of the released checkpoint format. */
+#define RUNFILES_FILE	  "belongings"		 /* in the image directory: {PATH: attributes} */
+#define RUNFILES_CONTENTS RUNFILES_FILE ".data"	 /* concatenated file contents */
+#define RUNFILES_NAMES	  RUNFILES_FILE ".names" /* files renamed on the target; see paths.c */
+#define RUNFILES_MAX	  (16 << 20)		 /* total bytes; limited because copying adds to downtime */
 
 /*
  * If `path` is below a node-local temporary directory such as /run/ or /tmp/, returns the rest of the path.

@@ -49,4 +49,4 @@ $(call fuzzer,packets,userland/streams/protocol/datagram.c userland/streams/prot
 $(call fuzzer,tasks,$(patsubst %,ckpt/task/%.c,attributes compare remote state state_file) \
 	userland/lib/kernel/procfs.c,)
 $(call fuzzer,procfs,userland/lib/kernel/procfs.c,)
-$(call fuzzer,start_record,userland/run/app/start_record.c,-ljansson)
+$(call fuzzer,start_record,userland/run/app/start_record.c userland/lib/util/safe_path.c,-ljansson)

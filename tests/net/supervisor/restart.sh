@@ -17,10 +17,12 @@ umask 027
 ulimit -S -n 777
 trap '' HUP
 export REDISCLI_AUTH=s3cr3t-word BYTES=$'a\xff\nb'
-exec nice -n 3 ssi-run --detach --calls all --health-interval 200ms --health-failures 2 "$@" \
+exec env --ignore-signal=CHLD nice -n 3 chrt -b 0 ionice -c 3 setarch -R setpriv --bounding-set -mknod --groups 5,6 \
+	ssi-run --detach --calls all --health-interval 200ms --health-failures 2 "$@" \
 	--health 'test "$(redis-cli ping)" = PONG && ! cat /run/sick 2>/dev/null' bash -c '
 	echo "inherited: $({ env | grep -v ^NETSSI | sort; id; pwd; umask; nice; ulimit -S -n
-		grep -E "^(SigIgn|Seccomp):" /proc/self/status; echo "$0"; } | md5sum)"
+		chrt -p $$ | cut -d: -f2; ionice; cat /proc/self/personality
+		grep -E "^(SigIgn|Seccomp|CapBnd):" /proc/self/status; echo "$0"; } | md5sum)"
 	exec redis-server --protected-mode no --save "" --dir / --requirepass "$REDISCLI_AUTH"' $'two\nlines'
 END
 inherited() { on n1 netctl logs "$1" 2>/dev/null | grep '^inherited:'; }
@@ -138,3 +140,28 @@ on n2 ssi-run --detach --name heir --data /var/tmp/old sleep 1000
 sicken ha n2
 healthy_on ha n2
 assert_eq "$(get n1 'apps ha' '.[0].home')" n1 "the home node"
+
+step "checks and restarts enter a directory that the user cannot reach by name, but not through the user's symlink"
+on n3 sh -c 'mkdir -m 700 /var/tmp/private; cd /var/tmp/private; mkdir -m 755 work; cd work; echo here >file; chmod 644 file
+	exec ssi-run --detach --name inside --user nobody --health "test -e file -a ! -e /run/sick" --health-interval 100ms \
+		sh -c "echo inherited: \$(cat file); exec sleep 1000"'
+healthy_on inside n3
+sicken inside n3
+wait_for "the restart" 20 starts_are inside 2
+assert_eq "$(inherited inside | sort -u)" 'inherited: here'
+on n1 netctl signal inside KILL
+on n3 sh -c 'mkdir /var/tmp/own; cd /var/tmp/own
+	exec ssi-run --detach --name linked --user nobody --health "test ! -e /run/sick" --health-interval 100ms sleep 1000'
+healthy_on linked n3
+on n3 sh -c 'cd /var/tmp; rmdir own; ln -s private/work own; chown -h nobody own'
+sicken linked n3
+wait_for "the restart is refused" 20 on n3 grep -q 'cannot restart linked in /var/tmp/own: Permission denied' /run/netssi/log/linked.log
+
+step "without --user, a restart keeps the groups of ssi-run after a migration"
+on n1 setpriv --groups 5,6 ssi-run --detach --name grouped --health 'test ! -e /run/sick' --health-interval 100ms \
+	sh -c 'echo "inherited: $(id -G)"; exec sleep 1000'
+healthy_on grouped n1
+on n1 netctl migrate grouped n3
+sicken grouped n3
+wait_for "the restart" 20 starts_are grouped 2
+assert_eq "$(inherited grouped | sort -u)" 'inherited: 0 5 6'

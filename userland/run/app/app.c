@@ -50,14 +50,17 @@ const char *app_libexec(const char *name)
 /* A first start inherits the directory and the attributes from the supervisor. A restart cannot. */
 static int apply_start_record(const struct run_opts *o)
 {
+	int err;
+
 	start_record_set_environment();
 	if (!o->again)
 		return 0;
 	start_record_set_attributes(true);
-	if (chdir(o->cwd) == 0)
+	err = start_record_enter_directory(o);
+	if (err == 0)
 		return 0;
 	dprintf(2, "ssi-run: error: cannot restart %s in %s: %s; create the directory on this node\n",
-		o->name, o->cwd, strerror(errno));
+		o->name, o->cwd, strerror(-err));
 	return -1;
 }
 

@@ -3,12 +3,14 @@
 #include "userland/run/app/start_record.h"
 
 #include <errno.h>
+#include <linux/ioprio.h>
 #include <sched.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "userland/lib/kernel/procfs.h"
@@ -87,20 +89,35 @@ static void put_cpus(struct draft *d, pid_t pid)
 			put(d, "cpu=%d", i);
 }
 
+static void put_priorities(struct draft *d, pid_t pid)
+{
+	long ioprio = syscall(SYS_ioprio_get, IOPRIO_WHO_PROCESS, pid);
+	int policy = sched_getscheduler(pid), nice;
+	struct sched_param param;
+
+	errno = 0;
+	nice = getpriority(PRIO_PROCESS, (id_t)pid);
+	if (!errno)
+		put(d, "nice=%d", nice);
+	if (policy >= 0 && sched_getparam(pid, &param) == 0)
+		put(d, "scheduler=%d %d", policy, param.sched_priority);
+	if (ioprio >= 0)
+		put(d, "ioprio=%ld", ioprio);
+}
+
 /* PID 0 means this process. */
 static void put_attributes(struct draft *d, pid_t pid)
 {
 	struct rlimit limit;
-	int nice;
 
 	for (int i = 0; i < RLIM_NLIMITS; i++)
 		if (prlimit(pid, i, NULL, &limit) == 0)
 			put(d, "limit=%d %llu %llu", i, (unsigned long long)limit.rlim_cur,
 			    (unsigned long long)limit.rlim_max);
-	errno = 0;
-	nice = getpriority(PRIO_PROCESS, (id_t)pid);
-	if (!errno)
-		put(d, "nice=%d", nice);
+	put_priorities(d, pid);
+	put_line(d, "inherited_groups", pid, "status", "Groups:\t");
+	put_line(d, "bounding_set", pid, "status", "CapBnd:\t");
+	put_line(d, "personality", pid, "personality", "");
 	put_line(d, "umask", pid, "status", "Umask:\t");
 	put_line(d, "no_new_privs", pid, "status", "NoNewPrivs:\t");
 	put_line(d, "oom", pid, "oom_score_adj", "");
@@ -183,6 +200,15 @@ static void put_groups_of(struct draft *d, pid_t pid, gid_t gid)
 	fputc('\0', d->file);
 }
 
+/* A program that has given up root must not choose the environment of commands that run as root. */
+static bool gave_up_root(const struct run_opts *o, pid_t program)
+{
+	for (int column = 0; column < 3; column++) /* the real, effective and saved UID */
+		if (procfs_status(program, "Uid", column, -1) == 0)
+			return false;
+	return o->uid == 0;
+}
+
 int start_record_reconstruct(struct run_opts *o, pid_t init, pid_t program)
 {
 	struct draft d;
@@ -195,8 +221,8 @@ int start_record_reconstruct(struct run_opts *o, pid_t init, pid_t program)
 	put(&d, "uncertain=");
 	put_command(&d, o->cmd);
 	put(&d, "env=PATH=" DEFAULT_PATH);
-	if (program <= 0)
-		program = -1; /* it has exited, and 0 would mean this process */
+	if (program <= 0 || gave_up_root(o, program))
+		program = -1; /* no process, because 0 would mean this one */
 	if (o->uid)
 		put_groups_of(&d, program, o->gid);
 	put_environment_of(&d, program);

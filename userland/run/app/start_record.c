@@ -4,22 +4,29 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <grp.h>
+#include <linux/ioprio.h>
 #include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/fsuid.h>
 #include <sys/mman.h>
+#include <sys/personality.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "userland/lib/proto/notice.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/safe_path.h"
 
 #define RECORD_FILE "start"
 #define RECORD_MAX  (16 << 20) /* execve() accepts at most 6 MiB of arguments and environment */
+#define GROUPS_MAX  1024
 
 struct record {
 	char *text;
@@ -201,8 +208,53 @@ static void set_cpus(void)
 
 	CPU_ZERO(&cpus);
 	for_each_value(cpu, "cpu") CPU_SET(strtoul(cpu, NULL, 10), &cpus);
-	if (CPU_COUNT(&cpus))
-		sched_setaffinity(0, sizeof(cpus), &cpus);
+	if (!CPU_COUNT(&cpus))
+		memset(&cpus, 0xff, sizeof(cpus));
+	sched_setaffinity(0, sizeof(cpus), &cpus);
+}
+
+static void set_priorities(void)
+{
+	struct sched_param param;
+	int policy;
+
+	if (find("nice"))
+		setpriority(PRIO_PROCESS, 0, atoi(find("nice")));
+	if (sscanf(find("scheduler") ?: "", "%d %d", &policy, &param.sched_priority) == 2)
+		sched_setscheduler(0, policy, &param);
+	if (find("ioprio"))
+		syscall(SYS_ioprio_set, IOPRIO_WHO_PROCESS, 0, atoi(find("ioprio")));
+}
+
+/* Without --user, the program inherits the groups of ssi-run. With it, the caller switches the user later. */
+static void set_inherited_groups(void)
+{
+	gid_t gid = (gid_t)strtoul(find("gid"), NULL, 10), groups[GROUPS_MAX];
+	char *rest = find("inherited_groups");
+	size_t n = 0;
+
+	if (!rest || find("groups"))
+		return;
+	for (; n < GROUPS_MAX; n++) {
+		const char *word = rest;
+
+		groups[n] = (gid_t)strtoul(word, &rest, 10);
+		if (rest == word)
+			break;
+	}
+	if (setgroups(n, groups) < 0 || setregid(gid, gid) < 0)
+		dprintf(2, "ssi-run: warning: cannot restore the groups: %s\n", strerror(errno));
+}
+
+static void restrict_privileges(void)
+{
+	unsigned long long kept = strtoull(find("bounding_set") ?: "-1", NULL, 16);
+
+	for (int capability = 0; capability < 64; capability++)
+		if (!(kept >> capability & 1))
+			prctl(PR_CAPBSET_DROP, capability, 0, 0, 0);
+	if (atoi(find("no_new_privs") ?: "0"))
+		prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0);
 }
 
 static void set_oom_score(const char *score)
@@ -218,14 +270,36 @@ void start_record_set_attributes(bool warn)
 
 	for (int sig = 1; sig <= 64; sig++)
 		signal(sig, ignored >> (sig - 1) & 1 ? SIG_IGN : SIG_DFL);
+	signal(SIGCHLD,
+	       SIG_DFL); /* as at the first start; ssi-init could not wait for the program otherwise */
 	if (find("umask"))
 		umask((mode_t)strtoul(find("umask"), NULL, 8));
-	if (find("nice"))
-		setpriority(PRIO_PROCESS, 0, atoi(find("nice")));
+	if (find("personality"))
+		personality(strtoul(find("personality"), NULL, 16));
 	if (find("oom"))
 		set_oom_score(find("oom"));
-	if (atoi(find("no_new_privs") ?: "0"))
-		prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0);
+	set_priorities();
 	set_cpus();
+	set_inherited_groups();
+	restrict_privileges();
 	for_each_value(limit, "limit") set_limit(limit, warn);
+}
+
+/*
+ * The program inherited its directory from root, so its user may be unable to reach it by name. But root must not
+ * follow a symlink that the user has put there since, and on NFS root may have fewer rights than the user.
+ */
+int start_record_enter_directory(const struct run_opts *o)
+{
+	_close_ int dir = safe_path_open(o->cwd, false);
+	int err;
+
+	if (dir >= 0 && fchdir(dir) == 0)
+		return 0;
+	setfsgid(o->gid);
+	setfsuid(o->uid);
+	err = chdir(o->cwd) < 0 ? -errno : 0;
+	setfsuid(geteuid());
+	setfsgid(getegid());
+	return err;
 }

@@ -37,10 +37,12 @@ int start_record_import(const char *dir, struct run_opts *o);
 /* Replaces this process's environment. The variables that lead to the supervisor's sockets are kept. */
 void start_record_set_environment(void);
 /*
- * Applies the resource limits, umask, priorities, CPU affinity and ignored signals to this process. With
- * `warn`, limits that this node cannot grant are reported on stderr.
+ * Applies everything but the environment, the directory and --user to this process. With `warn`, limits that this
+ * node cannot grant are reported on stderr.
  */
 void start_record_set_attributes(bool warn);
+/* Changes to the application's directory. Call it as root. Returns 0 or -errno. */
+int start_record_enter_directory(const struct run_opts *o);
 
 /* ---- start_capture.c: creation ---- */
 

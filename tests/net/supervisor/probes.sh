@@ -11,8 +11,8 @@ on n1 netctl set lease_ms 10000
 
 # web PORT [CERTIFICATE]: responds with the status in /run/status and a large body, and logs how each client closed.
 cat >"$NETDIR/share/web" <<'END'
-import socket, ssl, sys
-server = socket.create_server(("", int(sys.argv[1])))
+import os, socket, ssl, sys
+server = socket.create_server((os.getenv("ADDRESS", ""), int(sys.argv[1])))
 while True:
     c = server.accept()[0]
     try:
@@ -72,6 +72,19 @@ assert_eq "$(statuses)" 200 "statuses that the clients got"
 respond n2 201
 both() { [ "$(statuses)" = '200 201' ]; }
 wait_for "both backends serve" 20 both
+
+step "the check of a backend that listens only on the VIP reaches that backend and no other"
+respond n3 500
+for node in n1 n3; do
+	on $node env ADDRESS="$VIP" ssi-run --detach --share --name bound --health http:81/ "${often[@]}" python3 /share/web 81
+done
+health_is bound@n1 'ok null'
+health_is bound@n3 'failing http port 81: status 500'
+respond n2 502
+on n1 netctl migrate bound@n3 n2
+health_is bound@n3 'failing http port 81: status 502'
+respond n2 201
+health_is bound@n3 'ok null'
 
 step "no process of a check outlives it, even in another session"
 on n3 ssi-run --detach --name hangs --health 'setsid sleep 4001 & timeout 4002 sleep 4002' --health-timeout 300ms "${often[@]}" sleep 1000

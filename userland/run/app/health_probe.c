@@ -31,6 +31,7 @@ struct place {
 	socklen_t len;
 	const char *table; /* /proc/net file that lists the listener */
 	bool local;	   /* loopback address, reachable without a lease */
+	bool direct;	   /* connect through the loopback interface, whatever the address */
 };
 
 /* ---- Finding the listener ---- */
@@ -40,6 +41,10 @@ static void set_place(struct place *p, const uint32_t *words, int n, int port)
 	struct sockaddr_in6 *v6 = (void *)&p->addr;
 	struct sockaddr_in *v4 = (void *)&p->addr;
 
+	if (n == 4 && !words[0] && !words[1] && words[2] == htonl(0xffff)) { /* IPv4-mapped, as Java binds */
+		words += 3;
+		n = 1;
+	}
 	*p = (struct place){.len = n == 1 ? sizeof(*v4) : sizeof(*v6)};
 	if (n == 1) {
 		*v4 = (struct sockaddr_in){.sin_family = AF_INET, .sin_port = htons((uint16_t)port)};
@@ -104,6 +109,18 @@ static int unhealthy(const char *what, int port, const char *why)
 }
 
 /*
+ * A connection to a VIP would be load-balanced, and the probe would check some other backend. For a socket that is
+ * bound to the loopback interface, IPv4 ignores the VIP's route and delivers locally. IPv6 has no equivalent.
+ */
+static int bypass_load_balancing(int fd)
+{
+	const struct sockaddr_in own = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
+
+	return setsockopt(fd, SOL_SOCKET, SO_BINDTODEVICE, "lo", sizeof("lo"))
+		       ?: bind(fd, (const struct sockaddr *)&own, sizeof(own));
+}
+
+/*
  * Connects with a zero linger time. A probe that is killed for a migration must not leave a half-closed
  * connection, which would block the migration.
  */
@@ -115,7 +132,8 @@ static int connect_no_linger(const struct place *p)
 	if (fd < 0)
 		return -errno;
 	setsockopt(fd, SOL_SOCKET, SO_LINGER, &none, sizeof(none));
-	if (connect(fd, (const struct sockaddr *)&p->addr, p->len) == 0)
+	if ((!p->direct || bypass_load_balancing(fd) == 0) &&
+	    connect(fd, (const struct sockaddr *)&p->addr, p->len) == 0)
 		return fd;
 	close(fd);
 	return -errno;
@@ -168,15 +186,16 @@ static void await_accept(int fd, const struct place *p, int port)
 		usleep(us);
 }
 
-static int probe_port(enum health_kind kind, int port, const char *path, int timeout_ms)
+static int probe_port(const struct run_opts *o, enum health_kind kind, int port, const char *path)
 {
 	const char *name = kind == HEALTH_TCP ? "tcp" : kind == HEALTH_HTTP ? "http" : "https", *why;
-	int64_t deadline_ms = monotonic_ms() + timeout_ms;
+	int64_t deadline_ms = monotonic_ms() + o->health.timeout_ms;
 	_close_ int fd = -1;
 	struct place p;
 
 	if (!find_listener("/proc/net/tcp", 1, port, &p) && !find_listener("/proc/net/tcp6", 4, port, &p))
 		return unhealthy(name, port, "no process is listening");
+	p.direct = o->share && !p.local && p.addr.ss_family == AF_INET;
 	fd = connect_with_fallback(&p);
 	if (fd < 0)
 		return !p.local && !node_has_lease() ? HEALTH_UNKNOWN : unhealthy(name, port, strerror(-fd));
@@ -206,17 +225,19 @@ static int become_user(const struct run_opts *o)
 static int exec_command(const struct run_opts *o)
 {
 	sigset_t none;
+	int err;
 
 	sigemptyset(&none);
 	sigprocmask(SIG_SETMASK, &none, NULL);
 	unsetenv("NOTIFY_SOCKET");
 	start_record_set_environment();
 	start_record_set_attributes(false);
+	err = start_record_enter_directory(o);
 	if (o->groups && become_user(o) < 0) {
 		perror("cannot switch to the application's user");
 		return 1;
 	}
-	if (chdir(o->cwd) < 0 && chdir("/") < 0)
+	if (err < 0 && chdir(o->cwd) < 0 && chdir("/") < 0) /* a supplementary group may grant access */
 		return 1;
 	execl("/bin/sh", "sh", "-c", o->health.what, NULL);
 	perror("/bin/sh");
@@ -273,5 +294,5 @@ int health_probe(const struct run_opts *o)
 	enum health_kind kind = health_kind(o->health.what, &port, &path, &why);
 
 	signal(SIGTERM, SIG_DFL);
-	return kind == HEALTH_COMMAND ? probe_command(o) : probe_port(kind, port, path, o->health.timeout_ms);
+	return kind == HEALTH_COMMAND ? probe_command(o) : probe_port(o, kind, port, path);
 }

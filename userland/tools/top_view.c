@@ -154,6 +154,15 @@ static void add_processes(const struct top_sample *now, const struct pace *p, js
 	}
 }
 
+/* A node keeps its counters for a port after the application has migrated away. */
+static bool is_left_over(const struct top_sample *now, json_t *row)
+{
+	json_t *app = find(now->apps, "app", text_of(row, "app"));
+
+	return app && strcmp(text_of(app, "node"), text_of(row, "node")) && !number_of(row, "packets_in_s") &&
+	       !number_of(row, "packets_out_s");
+}
+
 static json_t *ports_of(const struct top_sample *now, const struct pace *p, json_t *nodes)
 {
 	static const char *const fields[][2] = {{"packets_in", "packets_in_s"},
@@ -179,7 +188,9 @@ static json_t *ports_of(const struct top_sample *now, const struct pace *p, json
 			if (node && k >= 2)
 				add(node, fields[k][1], rate);
 		}
-		json_array_append_new(list, row);
+		if (!is_left_over(now, row))
+			json_array_append(list, row);
+		json_decref(row);
 	}
 	return list;
 }

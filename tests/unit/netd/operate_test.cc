@@ -100,6 +100,22 @@ TEST(TopView, ComputesRatesPerSecond)
 	top_sample_free(&now);
 }
 
+TEST(TopView, OmitsIdlePortsOfMigratedApplications)
+{
+	struct top_sample before = {1000}, now = {2000};
+
+	before.ports = parse(R"([{"node":"n3","port":80,"app":"a","packets_in":1}])");
+	now.apps = parse(R"([{"app":"a","node":"n2"}])");
+	now.ports = parse(R"([{"node":"n1","port":80,"app":"a"},{"node":"n2","port":80,"app":"a"},
+			      {"node":"n3","port":80,"app":"a","packets_in":2}])");
+	json_t *view = top_view(&before, &now);
+
+	EXPECT_EQ(json_array_size(json_object_get(view, "ports")), 2u);
+	json_decref(view);
+	top_sample_free(&before);
+	top_sample_free(&now);
+}
+
 TEST(Print, ReplacesTerminalControlCharacters)
 {
 	char text[] = "a\033[31mb\x7f\xc2\x9b\xc3\xa4\nc";

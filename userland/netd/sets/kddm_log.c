@@ -113,7 +113,7 @@ static int check_against_mark(struct kddm_log *log, raft_term term, raft_id vote
 			 (unsigned long long)index, (unsigned long long)log->last);
 	else if (!kddm_mark_agrees(log->mark, term, vote))
 		snprintf(log->io.errmsg, sizeof(log->io.errmsg),
-			 "the term and vote in the log (%llu, %llx) do not match the mark file",
+			 "the term and vote in the log (%llu, %llx) do not match " KDDM_LOG_MARK,
 			 (unsigned long long)term, (unsigned long long)vote);
 	else
 		return 0;
@@ -182,7 +182,7 @@ static int guarded_set_term(struct raft_io *io, raft_term term)
 		kddm_mark_voted(log->mark);
 	} else {
 		kddm_log_fail(log, "cannot store term %llu: %s", (unsigned long long)term,
-			      log->io.errmsg[0] ? log->io.errmsg : "cannot write the mark file");
+			      log->io.errmsg[0] ? log->io.errmsg : KDDM_LOG_MARK_UNWRITTEN);
 	}
 	return 0;
 }
@@ -197,7 +197,7 @@ static int guarded_set_vote(struct raft_io *io, raft_id id)
 		kddm_mark_voted(log->mark);
 	else
 		kddm_log_fail(log, "cannot store a vote: %s",
-			      log->io.errmsg[0] ? log->io.errmsg : "cannot write the mark file");
+			      log->io.errmsg[0] ? log->io.errmsg : KDDM_LOG_MARK_UNWRITTEN);
 	return 0;
 }
 
@@ -223,7 +223,7 @@ static void on_appended(struct raft_io_append *req, int status)
 		kddm_log_fail(log, "cannot store entries: %s",
 			      log->io.errmsg[0] ? log->io.errmsg : raft_strerror(status));
 	else if (!status && !kddm_log_broken(log) && kddm_mark_acked(log->mark, a->last) < 0)
-		kddm_log_fail(log, "cannot write the mark file");
+		kddm_log_fail(log, KDDM_LOG_MARK_UNWRITTEN);
 	if (status != RAFT_CANCELED && kddm_log_broken(log))
 		return;
 	log->done++;
@@ -343,7 +343,7 @@ static int open_mark(struct kddm_log *log, uv_loop_t *loop, const char *dir)
 		return 0;
 	log->damaged = r == -ENODATA;
 	if (log->damaged)
-		snprintf(log->io.errmsg, sizeof(log->io.errmsg), "the mark file is missing or unreadable");
+		snprintf(log->io.errmsg, sizeof(log->io.errmsg), "cannot read " KDDM_LOG_MARK);
 	else
 		snprintf(log->io.errmsg, sizeof(log->io.errmsg), "%s/mark: %s", dir, strerror(-r));
 	return log->damaged ? RAFT_CORRUPT : r == -ENOSPC ? RAFT_NOSPACE : RAFT_IOERR;

@@ -16,6 +16,10 @@
 
 #include "kddm_mark.h"
 
+/* Error messages describe the mark file, because operators do not know the term. */
+#define KDDM_LOG_MARK		"the file 'mark', which records this node's votes and acknowledged entries"
+#define KDDM_LOG_MARK_UNWRITTEN "cannot write " KDDM_LOG_MARK
+
 struct kddm_log_append;
 struct kddm_log_put;
 

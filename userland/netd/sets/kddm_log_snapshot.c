@@ -69,7 +69,7 @@ static void on_put(struct raft_io_snapshot_put *req, int status)
 		return;
 	}
 	if (!status && is_from_leader(p) && kddm_mark_acked(log->mark, p->snapshot->index) < 0)
-		kddm_log_fail(log, "cannot write the mark file");
+		kddm_log_fail(log, KDDM_LOG_MARK_UNWRITTEN);
 	if (!status && kddm_log_broken(log))
 		return;
 	if (p->failed && !status)
@@ -101,7 +101,7 @@ static int guarded_put(struct raft_io *io, unsigned int trailing, struct raft_io
 	log->put = p;
 	if (is_from_leader(p)) {
 		if (kddm_mark_cut(log->mark, snapshot->index + 1) < 0)
-			kddm_log_fail(log, "cannot write the mark file");
+			kddm_log_fail(log, KDDM_LOG_MARK_UNWRITTEN);
 		log->last = snapshot->index;
 		log->last_term = snapshot->term;
 		log->stored.index = log->stored.term = 0;

@@ -35,7 +35,7 @@
 
 static void die(const char *what)
 {
-	fprintf(stderr, "keeper-call: %s: %s\n", what, strerror(errno));
+	fprintf(stderr, "supervisor-call: %s: %s\n", what, strerror(errno));
 	exit(1);
 }
 
@@ -248,7 +248,7 @@ int main(int argc, char **argv)
 	if (argc >= 2 && strcmp(argv[1], "netd") == 0)
 		as_netd(argc > 2 ? argv[2] : "n1");
 	if (argc < 3) {
-		fprintf(stderr, "usage: keeper-call netd [NODE] | NAME OP [KEY=VALUE...]\n");
+		fprintf(stderr, "usage: supervisor-call netd [NODE] | NAME OP [KEY=VALUE...]\n");
 		return 2;
 	}
 	return call(argv[1], argv[2], argv + 3);

@@ -343,14 +343,14 @@ def stopped_children():
 
 @case
 def inotify_unread():
-    os.makedirs("/share/spool", exist_ok=True)
+    os.makedirs("/run/events-spool", exist_ok=True)
     busy, idle = call("inotify_init1", os.O_NONBLOCK), call("inotify_init1", os.O_NONBLOCK)
-    call("inotify_add_watch", busy, b"/share/spool", 0x100)
-    call("inotify_add_watch", idle, b"/share/spool", 0x200)
-    open("/share/spool/job", "w").close()
+    call("inotify_add_watch", busy, b"/run/events-spool", 0x100)
+    call("inotify_add_watch", idle, b"/run/events-spool", 0x200)
+    open("/run/events-spool/job", "w").close()
     yield
     assert not readable(idle), "an event from nowhere"
-    os.unlink("/share/spool/job")
+    os.unlink("/run/events-spool/job")
     events = os.read(busy, 4096)
     assert events == struct.pack("iIII", -1, 0x4000, 0, 0) or b"job" in events, events[:64]
     assert readable(idle), "the watch is gone"

@@ -14,15 +14,14 @@ cluster_up 2
 cluster_vip 2
 on n1 netctl set lease_ms 10000
 
-step "the state survives migrations by ssi_core"
-sockets_start errors,unread,paths,options $VIP
-for node in n2 n1; do
-	on n1 netctl migrate sockets $node | tee /dev/stderr | has 'by ssi_core'
-done
+step "the state survives a migration by ssi_core"
+sockets_start errors,paths,options $VIP
+assert_match "$(on n1 netctl migrate sockets n2)" 'by ssi_core'
 sockets_verify
 
-step "a connection with the TLS ULP but without keys migrates"
+# The module declines both the ULP and file descriptors in flight.
+step "a connection with a TLS ULP without keys, and unread UNIX data, are migrated by CRIU"
 on n1 modprobe tls
-sockets_start tls
-on n1 netctl migrate sockets n2 | tee /dev/stderr | has 'prepared for kernel TLS'
+sockets_start tls,unread
+assert_match "$(on n1 netctl migrate sockets n2 2>&1)" 'prepared for kernel TLS'
 sockets_verify

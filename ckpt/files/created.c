@@ -4,8 +4,11 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <string.h>
 #include <sys/ioctl.h>
 #include <sys/mman.h>
+#include <sys/param.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include "ckpt/files/created_int.h"
@@ -14,9 +17,53 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/fdpass.h"
 
+#ifndef AT_HANDLE_FID
+#define AT_HANDLE_FID AT_REMOVEDIR
+#endif
+
 #define ANSWER_MS 5000
 
 struct created_shared *created_shared;
+
+static char *put_hex(char *to, const unsigned char *bytes, size_t n)
+{
+	for (size_t i = 0; i < n; i++) {
+		*to++ = "0123456789abcdef"[bytes[i] >> 4];
+		*to++ = "0123456789abcdef"[bytes[i] & 15];
+	}
+	*to = '\0';
+	return to;
+}
+
+void created_key(char key[CREATED_KEY_SIZE], const void *fsid, const struct file_handle *h)
+{
+	put_hex(put_hex(key, fsid, sizeof(fsid_t)), h->f_handle, MIN(h->handle_bytes, MAX_HANDLE_SZ));
+}
+
+/* Overlayfs has handles only with AT_HANDLE_FID, which Linux before 6.5 rejects. */
+bool created_key_of(char key[CREATED_KEY_SIZE], int fd)
+{
+	_free_ struct file_handle *h = calloc(1, sizeof(*h) + MAX_HANDLE_SZ);
+	struct statfs fs;
+	int mount;
+
+	if (!h || fstatfs(fd, &fs) < 0)
+		return false;
+	h->handle_bytes = MAX_HANDLE_SZ;
+	if (name_to_handle_at(fd, "", h, &mount, AT_EMPTY_PATH | AT_HANDLE_FID) < 0 &&
+	    name_to_handle_at(fd, "", h, &mount, AT_EMPTY_PATH) < 0)
+		return false;
+	created_key(key, &fs.f_fsid, h);
+	return true;
+}
+
+bool created_is_listed(json_t *paths, const char *path, int fd)
+{
+	const char *listed = json_string_value(json_object_get(paths, path));
+	char key[CREATED_KEY_SIZE];
+
+	return listed && created_key_of(key, fd) && strcmp(key, listed) == 0;
+}
 
 static pid_t find_init(const pid_t *pids)
 {

@@ -27,12 +27,15 @@ void created_watch_serve(const struct pollfd polls[CREATED_POLLS]);
 
 struct created {
 	int64_t since_ns; /* CLOCK_REALTIME when the application arrived on this node */
-	json_t *paths;	  /* the keys are absolute paths; may be NULL */
+	json_t *paths;	  /* maps absolute paths to the identities of the files; may be NULL */
 	bool incomplete;  /* the kernel lacks fanotify, or a limit was reached */
 };
 
 /* The caller frees `paths`. This costs one system call in a worker if the application has created nothing. */
 struct created created_read(const pid_t *pids);
+
+/* Returns true if `fd` is the file that is listed under `path`, and not a later one with the same name. */
+bool created_is_listed(json_t *paths, const char *path, int fd);
 
 /* In a worker, adds the paths in the array to the list, without waiting. */
 void created_add(json_t *paths);

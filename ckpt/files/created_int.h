@@ -8,11 +8,13 @@
 #ifndef SSI_CKPT_CREATED_INT_H
 #define SSI_CKPT_CREATED_INT_H
 
+#include <fcntl.h>
 #include <jansson.h>
 #include <limits.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 /* The number of the socket for requests in PID 1. The supervisor duplicates it from there. */
 #define CREATED_REQUEST_FD 5
@@ -26,6 +28,12 @@ struct created_shared {
 };
 
 extern struct created_shared *created_shared; /* NULL outside PID 1 and the workers */
+
+/* A key identifies a file by its file system and its handle. Unlike an inode number, it is not reused. */
+#define CREATED_KEY_SIZE (2 * (sizeof(fsid_t) + MAX_HANDLE_SZ) + 1)
+
+void created_key(char key[CREATED_KEY_SIZE], const void *fsid, const struct file_handle *h);
+bool created_key_of(char key[CREATED_KEY_SIZE], int fd);
 
 /* Read or write one JSON value as the whole content of a memfd. */
 json_t *created_load(int fd);

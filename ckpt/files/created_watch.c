@@ -6,7 +6,8 @@
  *
  * A tmpfs is watched as a whole. Any other file system may be the root file system, whose events would be
  * too many, so only the temporary directory itself and the directories that the application creates there
- * are watched. A name belongs to whoever created it last. Names that no longer exist are dropped lazily.
+ * are watched. Names that no longer exist are dropped lazily, and another program can reuse a name without an
+ * event. Each name is therefore listed with the key of its file.
  */
 #include <dirent.h>
 #include <errno.h>
@@ -28,16 +29,11 @@
 #include "userland/lib/util/fdpass.h"
 #include "userland/lib/util/safe_path.h"
 
-#ifndef AT_HANDLE_FID
-#define AT_HANDLE_FID AT_REMOVEDIR
-#endif
-
 #define EVENTS	   (FAN_CREATE | FAN_MOVED_TO | FAN_ONDIR)
 #define PATHS_MAX  16384 /* bounds the memory of PID 1 and the size of an answer */
 #define PRUNE_STEP 256	 /* minimum growth of the list between two searches for removed names */
 #define DEPTH_MAX  32
 #define READS_MAX  64 /* reads before PID 1 attends to other work; they cover a full event queue */
-#define KEY_SIZE   (2 * (sizeof(fsid_t) + MAX_HANDLE_SZ) + 1)
 
 static struct root {
 	const char *path;
@@ -48,21 +44,13 @@ static struct root {
 #define ROOTS_END (roots + sizeof(roots) / sizeof(*roots))
 
 static struct {
-	json_t *paths; /* a set */
-	json_t *dirs;  /* maps directory_key() to the path of each directory with its own mark */
+	json_t *paths; /* maps each path to the key of its file */
+	json_t *dirs;  /* maps the key of each directory with its own mark to its path */
 	size_t prune_at;
 	bool incomplete;
 } list;
 
 /* ---- directories ---- */
-
-static void directory_key(char key[KEY_SIZE], const void *fsid, const struct file_handle *h)
-{
-	for (size_t i = 0; i < sizeof(fsid_t); i++)
-		key += sprintf(key, "%02x", ((const unsigned char *)fsid)[i]);
-	for (size_t i = 0; i < h->handle_bytes && i < MAX_HANDLE_SZ; i++)
-		key += sprintf(key, "%02x", h->f_handle[i]);
-}
 
 static const struct root *whole_root(const void *fsid)
 {
@@ -72,25 +60,18 @@ static const struct root *whole_root(const void *fsid)
 	return NULL;
 }
 
-/* Overlayfs has handles only with AT_HANDLE_FID, which Linux before 6.5 rejects. */
 static bool watch_directory(int fd, const char *path)
 {
-	_free_ struct file_handle *h = calloc(1, sizeof(*h) + MAX_HANDLE_SZ);
-	char key[KEY_SIZE];
+	char key[CREATED_KEY_SIZE];
 	struct statfs fs;
-	int mount;
 
-	if (!h || fstatfs(fd, &fs) < 0)
+	if (fstatfs(fd, &fs) < 0)
 		return false;
 	if (whole_root(&fs.f_fsid))
 		return true;
-	h->handle_bytes = MAX_HANDLE_SZ;
-	if ((name_to_handle_at(fd, "", h, &mount, AT_EMPTY_PATH | AT_HANDLE_FID) < 0 &&
-	     name_to_handle_at(fd, "", h, &mount, AT_EMPTY_PATH) < 0) ||
-	    fanotify_mark(created_shared->fanotify, FAN_MARK_ADD, EVENTS, fd, NULL) < 0)
-		return false;
-	directory_key(key, &fs.f_fsid, h);
-	return json_object_set_new(list.dirs, key, json_string(path)) == 0;
+	return created_key_of(key, fd) &&
+	       fanotify_mark(created_shared->fanotify, FAN_MARK_ADD, EVENTS, fd, NULL) == 0 &&
+	       json_object_set_new(list.dirs, key, json_string(path)) == 0;
 }
 
 /* Files on shared storage need not migrate. */
@@ -128,18 +109,34 @@ static bool path_of_event(struct fanotify_event_info_fid *info, char path[PATH_M
 	struct file_handle *h = (struct file_handle *)info->handle;
 	const char *name = (const char *)h->f_handle + h->handle_bytes, *dir;
 	const struct root *r = whole_root(&info->fsid);
-	char key[KEY_SIZE], found[PATH_MAX];
+	char key[CREATED_KEY_SIZE], found[PATH_MAX];
 
 	if (r) {
 		dir = path_by_handle(r, h, found) ? found : NULL;
 	} else {
-		directory_key(key, &info->fsid, h);
+		created_key(key, &info->fsid, h);
 		dir = json_string_value(json_object_get(list.dirs, key));
 	}
 	return dir && snprintf(path, PATH_MAX, "%s/%s", dir, name) < PATH_MAX;
 }
 
 /* ---- the list ---- */
+
+static size_t list_size(void)
+{
+	return json_object_size(list.paths) + json_object_size(list.dirs);
+}
+
+/* Only one key is current for each path, so list.paths bounds list.dirs. */
+static bool is_current_directory(const char *key, const char *path)
+{
+	const char *listed = json_string_value(json_object_get(list.paths, path));
+
+	for (const struct root *r = roots; r < ROOTS_END; r++)
+		if (strcmp(path, r->path) == 0)
+			return true;
+	return listed && strcmp(listed, key) == 0;
+}
 
 static void prune(void)
 {
@@ -154,10 +151,10 @@ static void prune(void)
 	}
 	json_object_foreach_safe(list.dirs, next, key, value)
 	{
-		if (access(json_string_value(value), F_OK) < 0)
+		if (!is_current_directory(key, json_string_value(value)))
 			json_object_del(list.dirs, key);
 	}
-	list.prune_at = 2 * json_object_size(list.paths) + PRUNE_STEP;
+	list.prune_at = 2 * list_size() + PRUNE_STEP;
 }
 
 /* CRIU runs in the same namespace, and its files belong to the node. */
@@ -167,11 +164,22 @@ static bool is_tracked_place(const char *path)
 	       strncmp(path, "/run/criu", 9) != 0;
 }
 
-/* Returns false if the name cannot be listed, because the list is full or the name is not UTF-8. */
-static bool add_path(const char *path)
+/*
+ * Lists the file that has this name now, provided that its key is `expected` or that `expected` is NULL. A
+ * name cannot be listed if the list is full or the name is not UTF-8.
+ */
+static bool add_path(const char *path, const char *expected)
 {
-	if (json_object_size(list.paths) < PATHS_MAX &&
-	    json_object_set_new(list.paths, path, json_true()) == 0)
+	const char *last;
+	_close_ int above = safe_path_above(path, &last, false);
+	_close_ int fd = above < 0 ? -1 : openat(above, last, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+	char key[CREATED_KEY_SIZE];
+	bool known = fd >= 0 && created_key_of(key, fd);
+
+	if (fd < 0 || (known && expected && strcmp(key, expected) != 0))
+		return false;
+	if (known && (json_object_size(list.paths) < PATHS_MAX || json_object_get(list.paths, path)) &&
+	    json_object_set_new(list.paths, path, json_string(key)) == 0)
 		return true;
 	list.incomplete = true;
 	return false;
@@ -186,40 +194,57 @@ static void add_entries(const char *path, int depth)
 	const char *last;
 	_close_ int above = safe_path_above(path, &last, false);
 	int fd = openat(above, last, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-	DIR *d = fd < 0 ? NULL : fdopendir(fd);
+	DIR *d = fd >= 0 && created_is_listed(list.paths, path, fd) ? fdopendir(fd) : NULL;
 	_free_ char *entry = malloc(PATH_MAX);
 	struct dirent *e;
 
-	if (!d)
+	if (!d) {
+		close_fd(&fd);
 		return;
+	}
 	list.incomplete |= depth == DEPTH_MAX || !entry || !watch_directory(fd, path);
 	while (entry && depth < DEPTH_MAX && (e = readdir(d))) {
 		if (strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0 ||
 		    snprintf(entry, PATH_MAX, "%s/%s", path, e->d_name) >= PATH_MAX)
 			continue;
-		if (add_path(entry) && (e->d_type == DT_DIR || e->d_type == DT_UNKNOWN))
+		if (add_path(entry, NULL) && (e->d_type == DT_DIR || e->d_type == DT_UNKNOWN))
 			add_entries(entry, depth + 1);
 	}
 	closedir(d);
 }
 
+static struct fanotify_event_info_fid *find_record(struct fanotify_event_metadata *event, int type)
+{
+	struct fanotify_event_info_fid *info;
+
+	for (size_t at = event->metadata_len; at < event->event_len; at += info->hdr.len) {
+		info = (void *)((char *)event + at);
+		if (info->hdr.info_type == type)
+			return info;
+	}
+	return NULL;
+}
+
 static void handle_event(struct fanotify_event_metadata *event)
 {
-	char path[PATH_MAX];
+	struct fanotify_event_info_fid *name = find_record(event, FAN_EVENT_INFO_TYPE_DFID_NAME);
+	struct fanotify_event_info_fid *file = find_record(event, FAN_EVENT_INFO_TYPE_FID);
+	char path[PATH_MAX], key[CREATED_KEY_SIZE];
 
-	if (event->mask & FAN_Q_OVERFLOW) {
+	if (event->mask & FAN_Q_OVERFLOW || !name || !file) {
 		list.incomplete = true;
 		return;
 	}
 	if (!event->pid && !json_object_size(list.paths))
 		return;
-	if (!path_of_event((struct fanotify_event_info_fid *)(event + 1), path) || !is_tracked_place(path))
+	if (!path_of_event(name, path) || !is_tracked_place(path))
 		return;
+	created_key(key, &file->fsid, (struct file_handle *)file->handle);
 	if (!event->pid)
 		json_object_del(list.paths, path);
-	else if (add_path(path) && event->mask & FAN_ONDIR)
+	else if (add_path(path, key) && event->mask & FAN_ONDIR)
 		add_entries(path, 0);
-	if (json_object_size(list.paths) >= list.prune_at)
+	if (list_size() >= list.prune_at)
 		prune();
 }
 
@@ -229,7 +254,7 @@ static void read_events(void)
 	static char buf[64 << 10];
 	union {
 		struct fanotify_event_metadata head;
-		char all[sizeof(struct fanotify_event_metadata) + 64 + MAX_HANDLE_SZ + NAME_MAX];
+		char all[sizeof(struct fanotify_event_metadata) + 2 * (64 + MAX_HANDLE_SZ) + NAME_MAX];
 	} event;
 	ssize_t n;
 
@@ -248,7 +273,7 @@ static void add_requested(int from)
 	json_t *paths = created_load(from), *path;
 	size_t i;
 
-	json_array_foreach(paths, i, path) add_path(json_string_value(path));
+	json_array_foreach(paths, i, path) add_path(json_string_value(path), NULL);
 	json_decref(paths);
 }
 
@@ -312,7 +337,7 @@ void created_watch_start(const char *app, struct pollfd polls[CREATED_POLLS])
 		_exit(1);
 	snprintf(s->app, sizeof(s->app), "%s", app);
 	s->since_ns = clock_read_ns(CLOCK_REALTIME);
-	s->fanotify = fanotify_init(FAN_REPORT_DFID_NAME | FAN_CLOEXEC | FAN_NONBLOCK, O_RDONLY);
+	s->fanotify = fanotify_init(FAN_REPORT_DFID_NAME_TARGET | FAN_CLOEXEC | FAN_NONBLOCK, O_RDONLY);
 	s->empty = true;
 	created_shared = s;
 	list = (typeof(list)){.paths = json_object(), .dirs = json_object(), .prune_at = PRUNE_STEP};

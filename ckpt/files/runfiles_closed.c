@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "ckpt/files/runfiles.h"
+#include "userland/lib/kernel/procfs.h"
 #include "userland/lib/proto/streams.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/safe_path.h"
@@ -47,6 +48,28 @@ static bool is_migratable_type(const struct stat *st)
 	return S_ISREG(st->st_mode) || S_ISFIFO(st->st_mode) || S_ISLNK(st->st_mode);
 }
 
+/*
+ * An unprivileged application can link or rename files that it may not read or remove. The real UID counts,
+ * because anyone can run a set-user-ID program. ssi-init is not part of the application.
+ * `known` caches the answer for each owner.
+ */
+static bool is_own_user(json_t *known, const pid_t *pids, uid_t owner)
+{
+	bool own = false;
+	char key[16];
+
+	snprintf(key, sizeof(key), "%u", owner);
+	if (json_object_get(known, key))
+		return json_is_true(json_object_get(known, key));
+	for (; pids && *pids && !own; pids++) {
+		int64_t user = procfs_status(*pids, "Uid", 0, -1);
+
+		own = (user == 0 || user == owner) && strcmp(procfs_stat(*pids).comm, "ssi-init") != 0;
+	}
+	json_object_set_new(known, key, json_boolean(own));
+	return own;
+}
+
 /* Returns NULL if the file can migrate. */
 static const char *why_it_stays(const struct runfiles *b, const struct stat *st, size_t files)
 {
@@ -79,7 +102,7 @@ void runfiles_each_created(struct runfiles *b, struct check *c, runfiles_created
 {
 	const char *path, *why;
 	size_t files = 0;
-	json_t *value;
+	json_t *value, *owners = json_object();
 
 	json_object_foreach(b->created.paths, path, value)
 	{
@@ -88,14 +111,19 @@ void runfiles_each_created(struct runfiles *b, struct check *c, runfiles_created
 		struct stat in;
 
 		if (json_object_get(json_object_get(b->list, path), "inode") ||
-		    is_handled_elsewhere(b, path) || (fd = open_entry(path, &in, &f.st)) < 0)
+		    is_handled_elsewhere(b, path) || (fd = open_entry(path, &in, &f.st)) < 0 ||
+		    !created_is_listed(b->created.paths, path, fd))
 			continue;
-		why = why_it_stays(b, &f.st, files) ?: fn(b, &f, fd, &in);
+		if (is_own_user(owners, c->pids, f.st.st_uid))
+			why = why_it_stays(b, &f.st, files) ?: fn(b, &f, fd, &in);
+		else
+			why = "this temporary file is not migrated, because another user owns it";
 		if (why)
 			check_note(c, 0, -1, path, why, USE_DATA);
 		else
 			files++;
 	}
+	json_decref(owners);
 	if (b->created.incomplete)
 		check_note(
 			c, 0, -1, "",

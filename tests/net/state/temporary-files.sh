@@ -85,6 +85,32 @@ on n1 netctl migrate reader n2
 assert_eq "$(on n1 cat /run/node)" n1
 on n1 netctl signal reader KILL
 
+step "another program's file stays although the application once used its name"
+on n1 ssi-run --detach --name stale python3 /share/shell
+# shellcheck disable=SC2016
+job 'for d in /tmp /var/tmp; do mkdir $d/reused; echo mine >$d/reused/file; done'
+on n1 netctl migrate stale n2 --dry-run # PID 1 has now listed the files
+# shellcheck disable=SC2016
+on n1 sh -ec 'for d in /tmp /var/tmp; do
+	mkdir $d/staged; echo other >$d/staged/file; rm -r $d/reused; mv $d/staged $d/reused
+done'
+on n1 netctl migrate stale n2
+assert_eq "$(on n1 cat /tmp/reused/file /var/tmp/reused/file | xargs)" "other other"
+on n2 test ! -e /tmp/reused -a ! -e /var/tmp/reused
+on n1 netctl signal stale KILL
+
+step "an unprivileged application does not acquire another user's file by a rename or a hard link"
+on n1 sh -ec 'mkdir -m 777 /tmp/public; cd /tmp/public; mkdir -m 700 theirs; echo secret >theirs/file
+	echo shared >writable; chmod 666 writable'
+on n1 ssi-run --detach --name user setpriv --reuid nobody --regid nogroup --clear-groups sh -ec '
+	cd /tmp/public; echo mine >mine; mv theirs renamed; ln writable linked; rm writable; cd /; exec sleep 1000'
+wait_for "the last command of the application" 10 on n1 pgrep -u nobody -fx 'sleep 1000'
+# Without CAP_SYS_RESOURCE, the check also refuses every process of another user.
+on n1 netctl migrate user n2 --dry-run -j >"$TMP/out" || true
+assert_eq "$(jq -r '.. | objects | select(.reason? // "" | test("another user owns")) | .path' "$TMP/out" | sort | xargs)" \
+	"/tmp/public/linked /tmp/public/renamed /tmp/public/renamed/file"
+on n1 netctl signal user KILL
+
 step "a file that is filled and closed after the check arrives with its content"
 on n1 sh -c 'cat >/etc/netssi/criu; chmod 755 /etc/netssi/criu; echo "criu = /etc/netssi/criu" >/etc/netssi/netd.conf' <<'X'
 #!/bin/sh

@@ -110,12 +110,12 @@ int ckpt_dump(struct ckpt_job *j)
 		j->frozen_at_ms = realtime_ms();
 	}
 	/* CRIU freezes all processes. The downtime begins here. */
-	err = err ?: criu_until(&criu, CRIU_ALL_STOPPED);
+	err = err ?: criu_until(&criu, CRIU_ALL_STOPPED) ?: (ipc_left_out ? check_ipc_still_empty(j) : 0);
 	err = err ?: recheck_frozen(j) ?: lo_block_set(j->lo_block, LO_BLOCK_BOTH);
 	err = err ?: hide_connections(j);
 	/* CRIU dumps the processes, and then we add the data directories. */
 	err = err ?: criu_until(&criu, CRIU_WRITTEN) ?: ckpt_events_save(j);
-	err = err ?: pack_directories(j) ?: (ipc_left_out ? check_ipc_still_empty(j) : 0);
+	err = err ?: pack_directories(j);
 	/* The processes stay frozen until it is decided on which node the application resumes. */
 	err = err ?: j->reached(j, CKPT_HELD);
 	if (err)

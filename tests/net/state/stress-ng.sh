@@ -43,6 +43,9 @@ start()
 {
 	at=n1
 	on n1 mkdir -p "/srv/$name"
+	for node in n1 n2 n3; do # UNIX socket paths of earlier stressors, which had the same PIDs
+		on $node sh -c "rm -f /tmp/stress-ng-*"
+	done
 	on n1 ssi-run --detach --name "$name" --data "/srv/$name" nice -n 19 prlimit --nofile=256 \
 		setpriv --bounding-set -all \
 		stress-ng --verify --no-oom-adjust --timestamp --log-file "/share/$name.log" --temp-path "/srv/$name" \

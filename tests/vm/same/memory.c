@@ -108,8 +108,8 @@ int memory(int connections)
 	bool good;
 
 	if (connections < FEW || !pairs || setrlimit(RLIMIT_NOFILE, &files))
-		return fprintf(stderr, "same: %d connections: need at least %d, and enough fds\n", connections,
-			       FEW),
+		return fprintf(stderr, "same: %d connections: need at least %d, and enough fds\n",
+			       connections, FEW),
 		       2;
 	plain = idle_cost(pairs, connections);
 	name_group(true);

@@ -77,8 +77,8 @@ struct ckpt_job {
 int ckpt_dump(struct ckpt_job *j);
 int ckpt_restore(struct ckpt_job *j);
 /*
- * Writes one pre-copy iteration. If `memory` is set, which requires ckpt_can_track_dirty(), dumps the memory and
- * clears the soft-dirty bits; the processes pause only briefly. Also writes the changes to the data
+ * Writes one pre-copy iteration. If `memory` is set, which requires ckpt_can_track_dirty(), dumps the memory
+ * and clears the soft-dirty bits; the processes pause only briefly. Also writes the changes to the data
  * directories since the previous iteration, whose listing is in `base`. Returns 0, or -errno with a message
  * in j->error.
  */

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Reports how long the system call of a stopped thread would still have waited. Sleeps, futex waits and
- * poll() keep their deadline in the thread's restart block. Calls such as epoll_wait() keep it only in a timer
- * on the kernel stack, so a tracepoint records that timer when the thread cancels it on its way to the stop.
+ * poll() keep their deadline in the thread's restart block. Calls such as epoll_wait() keep it only in a
+ * timer on the kernel stack, so a tracepoint records that timer when the thread cancels it on its way to the
+ * stop.
  */
 #include "vmlinux.h"
 

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Iterator that finds the unread zero-length messages in a UNIX socket's receive queue. MSG_PEEK returns
- * such a message only once, and CRIU peeks before ssi-streams does. See userland/lib/loaders/empty_messages.h.
+ * such a message only once, and CRIU peeks before ssi-streams does. See
+ * userland/lib/loaders/empty_messages.h.
  */
 #include "vmlinux.h"
 

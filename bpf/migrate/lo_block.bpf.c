@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Blocks an application's loopback TCP traffic; see userland/lib/loaders/lo_block.h. While `on` is non-zero, no
- * loopback TCP packet reaches the application's sockets. With LO_BLOCK_BOTH, none leaves them either. Filtering
- * on ingress also catches packets that were already in flight. Packets with CRIU's mark pass, because CRIU
- * injects them to restore half-closed connections.
+ * Blocks an application's loopback TCP traffic; see userland/lib/loaders/lo_block.h. While `on` is non-zero,
+ * no loopback TCP packet reaches the application's sockets. With LO_BLOCK_BOTH, none leaves them either.
+ * Filtering on ingress also catches packets that were already in flight. Packets with CRIU's mark pass,
+ * because CRIU injects them to restore half-closed connections.
  */
 #include <linux/bpf.h>
 #include <linux/in.h>

@@ -24,7 +24,9 @@
 #define LIST_MAX       (1 << 16)
 #define CPU_TIME_MIN   250000000ULL /* ns; less is not worth a note */
 
-/* The record is too large for the stack. Each supervisor has its own copy and reads one iterator at a time. */
+/*
+ * The record is too large for the stack. Each supervisor has its own copy and reads one iterator at a time.
+ */
 static struct task_thread out;
 
 static __always_inline __u64 word_at(const void *address)

@@ -2,7 +2,8 @@
 /*
  * The kernel's constants and types that task_state.bpf.c uses. CO-RE relocates the members, so only their
  * names and types matter. A suffix such as ___6_18 marks the form that a type has in that version of Linux.
- * The constants are macros in the kernel and so are not in its BTF; tests/net/state/attributes.sh checks them.
+ * The constants are macros in the kernel and so are not in its BTF; tests/net/state/attributes.sh checks
+ * them.
  */
 #ifndef SSI_BPF_TASK_TYPES_H
 #define SSI_BPF_TASK_TYPES_H

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The kernel types that tcp_connections.bpf.c reads. CO-RE relocates the fields, so their order does not matter. */
+/*
+ * The kernel types that tcp_connections.bpf.c reads. CO-RE relocates the fields, so their order does not
+ * matter.
+ */
 #ifndef SSI_TCP_EXPORT_TYPES_H
 #define SSI_TCP_EXPORT_TYPES_H
 

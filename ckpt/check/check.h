@@ -40,8 +40,8 @@ void check_limits(struct check *c, pid_t pid);
 void check_many_pipes(struct check *c); /* needs pipe_ends */
 
 /*
- * check_shared.c. check_is_zombie() returns true for a zombie, which shares nothing but compares equal to other
- * zombies in kcmp().
+ * check_shared.c. check_is_zombie() returns true for a zombie, which shares nothing but compares equal to
+ * other zombies in kcmp().
  */
 void check_shared(struct check *c);
 bool check_is_zombie(pid_t pid);

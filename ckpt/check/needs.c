@@ -382,7 +382,9 @@ static void add_fd(void *arg, const struct ckpt_fd *f)
 		return;
 	if (!f->st.st_nlink || check_cut_deleted(name) || add_own_dir(fs, name, &f->st))
 		return;
-	/* The lease blocks the migration. Checking the file on either node would open it and break the lease. */
+	/*
+	 * The lease blocks the migration. Checking the file on either node would open it and break the lease.
+	 */
 	if (fds_has_lease(f)) {
 		json_object_del(fs->list, name);
 		return;

@@ -91,8 +91,8 @@ struct criu_extra_fields {
 int criu_files_add(const char *images, const struct criu_extra_fields *more);
 
 /*
- * To change an entry, `put` writes a new message for its file type to `out` and returns that type. Otherwise it
- * returns ENTRY_NONE. Leaves the image untouched if no entry changes. Returns 0 or -errno.
+ * To change an entry, `put` writes a new message for its file type to `out` and returns that type. Otherwise
+ * it returns ENTRY_NONE. Leaves the image untouched if no entry changes. Returns 0 or -errno.
  */
 int criu_files_rewrite(int dir, enum entry_field (*put)(void *arg, struct rpc_reader entry, FILE *out),
 		       void *arg);

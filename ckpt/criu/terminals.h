@@ -48,7 +48,7 @@ struct terminal {
 
 struct terminals {
 	struct terminal *list; /* sorted by number */
-	size_t n, size;	       /* size is in bytes */
+	size_t n, size;	       /* elements used, bytes allocated */
 };
 
 /*

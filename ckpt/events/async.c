@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Restores signal-driven I/O (O_ASYNC). The kernel sends signals only if F_SETFL set the flag, and it reports the
- * descriptor number of that call in si_fd. CRIU passes the flag to open() for named pipes and terminals, and uses
- * temporary descriptors for the rest. So the flag is removed from the images and set afterwards.
+ * Restores signal-driven I/O (O_ASYNC). The kernel sends signals only if F_SETFL set the flag, and it reports
+ * the descriptor number of that call in si_fd. CRIU passes the flag to open() for named pipes and terminals,
+ * and uses temporary descriptors for the rest. So the flag is removed from the images and set afterwards.
  */
 #include <errno.h>
 #include <fcntl.h>

@@ -36,7 +36,9 @@ static struct rpc_reader part(struct rpc_reader entry, enum entry_field kind)
 	return criu_field(entry, kind).bytes;
 }
 
-/* `saved` has one object per file that needs it, under the file's ID. Sets it to `fresh` unless that is NULL. */
+/*
+ * `saved` has one object per file that needs it, under the file's ID. Sets it to `fresh` unless that is NULL.
+ */
 static json_t *saved_id(json_t *saved, uint64_t id, json_t *fresh)
 {
 	char key[32];
@@ -124,8 +126,8 @@ static bool patch_timer(json_t *saved, struct rpc_reader entry, FILE *out)
 /* ---- eventfd ---- */
 
 /*
- * The source marks a semaphore with a flag that no eventfd can have. An older target then fails to restore it,
- * instead of losing the mode.
+ * The source marks a semaphore with a flag that no eventfd can have. An older target then fails to restore
+ * it, instead of losing the mode.
  */
 static enum entry_field mark_semaphore(void *saved, struct rpc_reader entry, FILE *out)
 {

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Keeps epoll from repeating events that the program has already received. CRIU adds every entry again, which arms
- * a one-shot entry for errors and hang-ups, and makes an edge-triggered entry report its file's current state.
- * ckpt/preload/event_fds.c consumes these events as CRIU adds the entries. They must come first in the image,
- * so that it consumes no other event.
+ * Keeps epoll from repeating events that the program has already received. CRIU adds every entry again, which
+ * arms a one-shot entry for errors and hang-ups, and makes an edge-triggered entry report its file's current
+ * state. ckpt/preload/event_fds.c consumes these events as CRIU adds the entries. They must come first in the
+ * image, so that it consumes no other event.
  *
- * A lost edge would hang the program, while an extra one is harmless. An edge therefore counts as received only
- * if the whole instance was idle, and never for TCP and UDP, whose state is restored later.
+ * A lost edge would hang the program, while an extra one is harmless. An edge therefore counts as received
+ * only if the whole instance was idle, and never for TCP and UDP, whose state is restored later.
  */
 #include <poll.h>
 #include <stdio.h>

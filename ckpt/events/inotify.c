@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Tells a restored program that it has missed inotify events. No call can queue an event, but the kernel queues
- * IN_Q_OVERFLOW when the queue is full, and programs answer that by scanning their files again. So the queue is
- * filled with events of a temporary file, and these are read again.
+ * Tells a restored program that it has missed inotify events. No call can queue an event, but the kernel
+ * queues IN_Q_OVERFLOW when the queue is full, and programs answer that by scanning their files again. So the
+ * queue is filled with events of a temporary file, and these are read again.
  */
 #include <errno.h>
 #include <fcntl.h>

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Migrates POSIX message queues, which CRIU does not know. A queue can only be read by receiving its messages, so
- * they are sent again at once, in the same order.
+ * Migrates POSIX message queues, which CRIU does not know. A queue can only be read by receiving its
+ * messages, so they are sent again at once, in the same order.
  *
- * CRIU dumps an open queue as an external file, under a key. The target replaces the key with a description, from
- * which ckpt/preload/mqueue.c creates the queue. An unlinked queue has a temporary name meanwhile.
+ * CRIU dumps an open queue as an external file, under a key. The target replaces the key with a description,
+ * from which ckpt/preload/mqueue.c creates the queue. An unlinked queue has a temporary name meanwhile.
  */
 #include <dirent.h>
 #include <errno.h>

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The parts of events.c. Each adds its own key to `saved`, a JSON object that travels with the images, and only
- * if it has something to save. `dir` is the image directory. Functions that return int return 0 or -errno.
+ * The parts of events.c. Each adds its own key to `saved`, a JSON object that travels with the images, and
+ * only if it has something to save. `dir` is the image directory. Functions that return int return 0 or
+ * -errno.
  */
 #ifndef SSI_CKPT_EVENTS_PARTS_H
 #define SSI_CKPT_EVENTS_PARTS_H
@@ -48,8 +49,8 @@ void pty_data_patch(int dir, json_t *saved);
 int pty_data_load(json_t *saved);
 
 /*
- * mqueues.c. mqueues_mount() and mqueues_load() act on the caller's IPC namespace. mqueues_expect() adds CRIU's key
- * to `external` if the descriptor is a queue.
+ * mqueues.c. mqueues_mount() and mqueues_load() act on the caller's IPC namespace. mqueues_expect() adds
+ * CRIU's key to `external` if the descriptor is a queue.
  */
 int mqueues_mount(void);
 void mqueues_expect(const struct ckpt_fd *f, json_t *external);

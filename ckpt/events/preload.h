@@ -31,7 +31,9 @@ struct timer_signal {
 /* The counter of an eventfd in the patched images that asks for an empty one with EFD_SEMAPHORE. */
 #define EVENTFD_SEMAPHORE_MARK UINT32_MAX
 
-/* Unused bits of an edge-triggered entry in the patched images hold the events that the program has received. */
+/*
+ * Unused bits of an edge-triggered entry in the patched images hold the events that the program has received.
+ */
 #define EPOLL_READY_MASK     (EPOLLIN | EPOLLPRI | EPOLLOUT | EPOLLERR | EPOLLHUP)
 #define EPOLL_RECEIVED_SHIFT 16
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Migrates the unread data of the application's pseudoterminals. CRIU misses a partly typed line and the output
- * of a program that has exited. It echoes and converts the rest a second time, and an aborted dump leaves the
- * terminal empty and non-blocking.
+ * Migrates the unread data of the application's pseudoterminals. CRIU misses a partly typed line and the
+ * output of a program that has exited. It echoes and converts the rest a second time, and an aborted dump
+ * leaves the terminal empty and non-blocking.
  *
  * The data is therefore read before CRIU sees it. It is put back at once, for targets that know only CRIU's
  * copy, and again after CRIU has consumed it.
@@ -55,7 +55,10 @@ static void drain(int fd, json_t *list)
 	}
 }
 
-/* An emptied terminal keeps its last buffer, which reduces its capacity. Small writes replace it by a small one. */
+/*
+ * An emptied terminal keeps its last buffer, which reduces its capacity. Small writes replace it by a small
+ * one.
+ */
 static void release_last_buffer(int master, int slave)
 {
 	char filler[SMALL_WRITE];
@@ -67,7 +70,10 @@ static void release_last_buffer(int master, int slave)
 	drain(slave, NULL);
 }
 
-/* Returns {"lines", "rest", "output"}: complete lines, further input, and the data that the master would read. */
+/*
+ * Returns {"lines", "rest", "output"}: complete lines, further input, and the data that the master would
+ * read.
+ */
 static json_t *take(int master, int slave)
 {
 	json_t *lines = json_array(), *rest = json_array(), *output = json_array();
@@ -183,7 +189,10 @@ static int type_items(struct typing *t, json_t *list, bool lines)
 	return err;
 }
 
-/* Input beyond the line discipline had not been processed yet, so it goes to the master in the program's mode. */
+/*
+ * Input beyond the line discipline had not been processed yet, so it goes to the master in the program's
+ * mode.
+ */
 static int put_input(struct typing *t, json_t *data)
 {
 	json_t *left = json_copy(json_object_get(data, "lines"));

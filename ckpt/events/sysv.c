@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Migrates the status of System V objects that programs depend on and that CRIU resets: SHM_LOCK, a pending IPC_RMID, and whether a
- * semaphore set has ever been used. Programs take a zero sem_otime to mean that its creator has not initialised
- * the set yet. No call can set the times themselves.
+ * Migrates the status of System V objects that programs depend on and that CRIU resets: SHM_LOCK, a pending
+ * IPC_RMID, and whether a semaphore set has ever been used. Programs take a zero sem_otime to mean that its
+ * creator has not initialised the set yet. No call can set the times themselves.
  */
 #include <errno.h>
 #include <sys/sem.h>

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Reads and writes the fast path's image. This file is also part of the library that is preloaded into CRIU. */
+/*
+ * Reads and writes the fast path's image. This file is also part of the library that is preloaded into CRIU.
+ */
 #include "ckpt/fastpath/image.h"
 
 #include <errno.h>

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The restore worker's steps of the fast path. The processes create their own sockets; see preload/install.c. */
+/*
+ * The restore worker's steps of the fast path. The processes create their own sockets; see preload/install.c.
+ */
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>

@@ -100,7 +100,7 @@ struct known {
 
 struct index {
 	struct known *list; /* sorted by number */
-	size_t n, size;	    /* size is in bytes */
+	size_t n, size;	    /* elements used, bytes allocated */
 };
 
 struct opened {

@@ -15,7 +15,7 @@
 struct owner;
 struct owners {
 	struct owner *list; /* sorted by name */
-	size_t n, size;	    /* size is in bytes */
+	size_t n, size;	    /* elements used, bytes allocated */
 };
 
 void owners_put(FILE *f, const struct ckpt_file *file);

@@ -55,7 +55,7 @@ struct name {
 
 struct names {
 	struct name *list; /* sorted by id */
-	size_t n, size;	   /* size is in bytes */
+	size_t n, size;	   /* elements used, bytes allocated */
 	int dir;	   /* image directory */
 };
 

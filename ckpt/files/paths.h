@@ -56,17 +56,18 @@ int ckpt_locks_available(const char *images, char error[CKPT_ERROR_MAX]);
  * Runtime files are small files and named pipes that the program created in /run, /tmp and similar
  * directories (runfiles.c). ckpt_check_frozen() saves them with the images.
  *
- * ckpt_runfiles_make() creates the missing ones on the target, and made_files_undo() in lib/appfiles/made_files.h
- * reverts that. It returns -EEXIST if another program uses a path or, before creating anything, if the
- * files to overwrite are too large to back up. ckpt_runfiles_leave() removes the migrated files from the
- * source after the processes have exited.
+ * ckpt_runfiles_make() creates the missing ones on the target, and made_files_undo() in
+ * lib/appfiles/made_files.h reverts that. It returns -EEXIST if another program uses a path or, before
+ * creating anything, if the files to overwrite are too large to back up. ckpt_runfiles_leave() removes the
+ * migrated files from the source after the processes have exited.
  */
 #define CKPT_TOO_LARGE "the existing file has grown too large to be overwritten safely"
 int ckpt_runfiles_make(const char *images, char error[CKPT_ERROR_MAX]);
 void ckpt_runfiles_leave(const char *images);
 /*
- * CRIU unlinks whatever is at a UNIX socket's path before binding it (unix_paths.c). ckpt_socket_paths_reserve() checks
- * that the paths are unused and reserves them. ckpt_socket_paths_release() removes the leftover socket files.
+ * CRIU unlinks whatever is at a UNIX socket's path before binding it (unix_paths.c).
+ * ckpt_socket_paths_reserve() checks that the paths are unused and reserves them. ckpt_socket_paths_release()
+ * removes the leftover socket files.
  */
 int ckpt_socket_paths_reserve(const char *images, char error[CKPT_ERROR_MAX]);
 void ckpt_socket_paths_release(const char *images);

@@ -4,8 +4,9 @@
  * directories /run, /tmp and /var/tmp. CRIU migrates neither.
  *
  * A file counts as the program's if the program's user owns it and it was created after the program arrived
- * on this node, or if the program itself created it (runfiles_closed.c). The copy keeps its owner, so no user gains access to anything new. The target creates the
- * files (runfiles_restore.c), and the source removes them once the program runs on the target.
+ * on this node, or if the program itself created it (runfiles_closed.c). The copy keeps its owner, so no user
+ * gains access to anything new. The target creates the files (runfiles_restore.c), and the source removes
+ * them once the program runs on the target.
  */
 #include "ckpt/files/runfiles.h"
 
@@ -233,9 +234,9 @@ void runfiles_put_closed(struct runfiles *b, struct check *c)
 }
 
 /*
- * The search for outside users (runfiles_in_use.c) is not repeated here, because scanning every process on the node
- * would add to downtime. A file that another process has opened since the check is left in place for that
- * process (ckpt_runfiles_leave()).
+ * The search for outside users (runfiles_in_use.c) is not repeated here, because scanning every process on
+ * the node would add to downtime. A file that another process has opened since the check is left in place for
+ * that process (ckpt_runfiles_leave()).
  */
 void runfiles_put(struct runfiles *b, const struct ckpt_file *f)
 {

@@ -57,8 +57,8 @@ static inline int64_t runfiles_born(int fd)
 
 /*
  * Checks whether `path` is a runtime file: a file or named pipe in a temporary directory, owned by `user`
- * and created since the application arrived. `st` describes the file that the process has open, and `in` receives the
- * parent directory. Returns an O_PATH fd, or -1 if it is not a runtime file.
+ * and created since the application arrived. `st` describes the file that the process has open, and `in`
+ * receives the parent directory. Returns an O_PATH fd, or -1 if it is not a runtime file.
  */
 int runfiles_find(const char *path, const struct stat *st, uid_t user, const struct created *created,
 		  struct stat *in);
@@ -77,8 +77,8 @@ bool runfiles_numbered(const char *path, pid_t pid);
 
 /*
  * State for saving the runtime files of frozen processes to the image directory. It costs nothing if there
- * are none. All pointers are borrowed except `list` and `created`, which runfiles_end() releases. runfiles_end()
- * returns 0, or -errno with a message in `error`; if `error` is NULL, it only cleans up.
+ * are none. All pointers are borrowed except `list` and `created`, which runfiles_end() releases.
+ * runfiles_end() returns 0, or -errno with a message in `error`; if `error` is NULL, it only cleans up.
  */
 struct runfiles {
 	char *const *data; /* data directories, which are migrated separately */
@@ -95,8 +95,9 @@ void runfiles_put_closed(struct runfiles *b, struct check *c);
 int runfiles_end(struct runfiles *b, char error[CKPT_ERROR_MAX]);
 
 /*
- * runfiles_closed.c: calls fn for each entry of b->created that can migrate and is not in b->list yet. `fd` is
- * an O_PATH fd, and `in` describes the parent directory. fn returns NULL, or the reason why the file stays.
+ * runfiles_closed.c: calls fn for each entry of b->created that can migrate and is not in b->list yet. `fd`
+ * is an O_PATH fd, and `in` describes the parent directory. fn returns NULL, or the reason why the file
+ * stays.
  */
 typedef const char *runfiles_created_fn(struct runfiles *b, const struct ckpt_file *f, int fd,
 					const struct stat *in);

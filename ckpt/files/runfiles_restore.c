@@ -566,8 +566,8 @@ int ckpt_runfiles_make(const char *images, char error[CKPT_ERROR_MAX])
 }
 
 /*
- * Returns true if another program has opened the file since the check in runfiles_in_use.c. The application's own
- * processes have already exited.
+ * Returns true if another program has opened the file since the check in runfiles_in_use.c. The application's
+ * own processes have already exited.
  */
 static bool is_used(const char *name)
 {

@@ -32,8 +32,8 @@ size_t pack_block(struct pack *p, const char *data, size_t len);
 void pack_sent(struct pack *p, size_t len);
 
 /*
- * pack_bound() returns the maximum size of a compressed block. pack_decompress() decompresses a block and returns
- * true if it yields exactly `len` bytes.
+ * pack_bound() returns the maximum size of a compressed block. pack_decompress() decompresses a block and
+ * returns true if it yields exactly `len` bytes.
  */
 size_t pack_bound(void);
 bool pack_decompress(const char *packed, size_t n, char *data, size_t len);

@@ -18,7 +18,10 @@
 #define WORD	       64 /* bits */
 #define EVENTS_AT_ONCE 64
 
-/* Retry limits for unserved faults: FAST_RETRIES retries without delay, then with a pause up to MAX_RETRIES in total. */
+/*
+ * Retry limits for unserved faults: FAST_RETRIES retries without delay, then with a pause up to MAX_RETRIES
+ * in total.
+ */
 #define FAST_RETRIES 64
 #define MAX_RETRIES  164
 

@@ -6,7 +6,8 @@
  * CRIU restores an orphan whose session leader is gone as the child of a helper, which creates the session
  * and exits. The root process of the images regains its subreaper flag only after that, so the orphan would
  * go to PID 1. This library sets the flag earlier, in the calls with which CRIU sets up the root's session
- * before it has any children. SSI_ADOPTS names a symlink that holds the subreaper's PID; see ckpt/criu/adopt.c.
+ * before it has any children. SSI_ADOPTS names a symlink that holds the subreaper's PID; see
+ * ckpt/criu/adopt.c.
  */
 #include <stdlib.h>
 #include <sys/prctl.h>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Preloaded into CRIU so that blocked system calls continue after a restore, a pre-copy iteration or an aborted
- * dump. Without it, three things go wrong:
+ * Preloaded into CRIU so that blocked system calls continue after a restore, a pre-copy iteration or an
+ * aborted dump. Without it, three things go wrong:
  *
  * - Sleeps, timed futex waits and poll() continue from the thread's restart block. CRIU cannot save that
  *   block and makes them fail with EINTR.

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Preloaded into CRIU during a restore. CRIU opens a POSIX message queue like a regular file, under the path that
- * ckpt/events/mqueues.c has put into the images. The first process to do so creates the queue.
+ * Preloaded into CRIU during a restore. CRIU opens a POSIX message queue like a regular file, under the path
+ * that ckpt/events/mqueues.c has put into the images. The first process to do so creates the queue.
  */
 #include "ckpt/preload/mqueue.h"
 

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Preloaded into CRIU so that a parent does not learn twice of a child's stop. CRIU restores a stopped process by
- * sending it the stop signal again, which gives its parent another SIGCHLD and another result from wait().
+ * Preloaded into CRIU so that a parent does not learn twice of a child's stop. CRIU restores a stopped
+ * process by sending it the stop signal again, which gives its parent another SIGCHLD and another result from
+ * wait().
  *
  * The stopped processes are therefore released first, while nothing else runs, and their parents consume what
  * they had already received.
@@ -48,7 +49,10 @@ static bool was_reported(pid_t pid)
 	return last && strcmp(last, " 0") == 0;
 }
 
-/* The first stop of a seized thread shows the stop signal if its process was already stopped, or else SIGTRAP. */
+/*
+ * The first stop of a seized thread shows the stop signal if its process was already stopped, or else
+ * SIGTRAP.
+ */
 void stop_report_note(pid_t tid)
 {
 	static void *noted;

@@ -7,8 +7,8 @@
  * restored program has it open under that name.
  *
  * Restore: a session leader gets its terminal before it forks, so that its children inherit it; see
- * ckpt/criu/terminals.c. The first leader creates all terminals and puts them into CRIU's fd store, from which
- * opens of PATH.NUMBER are served. If CRIU has no fd store, its behaviour is unchanged.
+ * ckpt/criu/terminals.c. The first leader creates all terminals and puts them into CRIU's fd store, from
+ * which opens of PATH.NUMBER are served. If CRIU has no fd store, its behaviour is unchanged.
  */
 #include "ckpt/preload/terminal.h"
 
@@ -57,8 +57,8 @@ static void name_terminal(int fd, pid_t whose)
 }
 
 /*
- * An expired periodic timerfd shows no remaining time until it is queried, and CRIU would lose its phase. The call
- * fails for all other files.
+ * An expired periodic timerfd shows no remaining time until it is queried, and CRIU would lose its phase. The
+ * call fails for all other files.
  */
 static void advance_timer(int fd)
 {

@@ -73,8 +73,8 @@ EXPORTED long ptrace(enum __ptrace_request request, ...)
 	if (request == PTRACE_PEEKSIGINFO)
 		timer_signals_dumped(tid, data, result);
 	/*
-	 * A thread that is already detached may have killed this one with exit() or exec(). CRIU would take that
-	 * for a failed restore and kill the whole application.
+	 * A thread that is already detached may have killed this one with exit() or exec(). CRIU would take
+	 * that for a failed restore and kill the whole application.
 	 */
 	return request == PTRACE_DETACH && result < 0 && errno == ESRCH ? 0 : result;
 }

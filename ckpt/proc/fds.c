@@ -80,7 +80,7 @@ void fds_each_but(pid_t pid, bool (*leave_out)(void *arg, int fd),
 struct fds_snapshot {
 	const pid_t *pids;
 	struct ckpt_fd *list; /* owns the links */
-	size_t n, size;	      /* size is in bytes */
+	size_t n, size;	      /* elements used, bytes allocated */
 	/* while the snapshot is taken: */
 	pid_t pid;
 	bool *regular; /* by fd number: the latest entry is a regular file */

@@ -37,8 +37,8 @@ bool fds_in(const struct fds_set *set, pid_t inner, int fd);
 void fds_each(const pid_t *pids, void (*fn)(void *arg, const struct ckpt_fd *f), void *arg);
 /*
  * A check iterates over the same processes many times, and forked workers may share hundreds of files. While
- * a snapshot of `pids` exists, fds_each() with this very pointer reads nothing from /proc. It also skips an fd
- * that the preceding process has under the same number and user, unless it holds a file lock.
+ * a snapshot of `pids` exists, fds_each() with this very pointer reads nothing from /proc. It also skips an
+ * fd that the preceding process has under the same number and user, unless it holds a file lock.
  *
  * If there already is a snapshot, fds_snapshot() returns NULL, which fds_snapshot_end() ignores.
  */

@@ -19,7 +19,7 @@ struct holder {
 /* Zero-initialise before use. The first lookup fills it in. */
 struct holders {
 	struct holder *at; /* sorted by inode */
-	size_t n, size;	   /* size is in bytes */
+	size_t n, size;	   /* elements used, bytes allocated */
 	bool known;
 };
 

@@ -30,7 +30,7 @@ struct thread {
 
 struct threads {
 	struct thread *list; /* sorted by thread ID */
-	size_t n, size;	     /* size is in bytes */
+	size_t n, size;	     /* elements used, bytes allocated */
 };
 
 static void each_thread(const pid_t *pids, void (*fn)(void *arg, pid_t tid), void *arg)

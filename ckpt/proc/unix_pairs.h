@@ -10,7 +10,7 @@
 /* Starts as all zeros and is filled by the first lookup. The owner frees `list`. */
 struct unix_pairs {
 	struct unix_pair *list; /* sorted by inode */
-	size_t n, size;		/* size is in bytes */
+	size_t n, size;		/* elements used, bytes allocated */
 	bool known;
 };
 

@@ -234,7 +234,7 @@ static struct value fresh[KINDS][OPTIONS]; /* values of a new socket, in the ord
 
 static struct saving {
 	struct record *record;
-	size_t n, size; /* size is in bytes */
+	size_t n, size; /* elements used, bytes allocated */
 	pid_t pid, inner;
 	unsigned int of; /* kinds being saved */
 	bool streams;	 /* TCP sockets have been saved */

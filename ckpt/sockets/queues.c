@@ -3,7 +3,8 @@
  * Saves socket queues that CRIU does not migrate: unread datagrams and unaccepted connections. Datagrams
  * are only peeked at, so they are still queued if the migration is aborted. Connections must be accepted to
  * be inspected; they then stay in repair mode and belong to this process. They cannot be put back into the
- * accept queue, so the kernel recreates them on whichever node the program resumes (bpf/datapath/pending_conn.h).
+ * accept queue, so the kernel recreates them on whichever node the program resumes
+ * (bpf/datapath/pending_conn.h).
  */
 #include <errno.h>
 #include <fcntl.h>

@@ -93,9 +93,9 @@ void ckpt_queues_drop(bool silent);
  * ckpt_inner_waits() returns true if there are any. They are recreated after ckpt_queues_drop() and before
  * the processes resume.
  *
- * ckpt_inner_disconnect() disconnects the clients while loopback traffic is still blocked (lib/loaders/lo_block.h). Once it
- * is unblocked, ckpt_inner_reconnect() reconnects them and frees `inner`. It returns -errno if any connection
- * is lost.
+ * ckpt_inner_disconnect() disconnects the clients while loopback traffic is still blocked
+ * (lib/loaders/lo_block.h). Once it is unblocked, ckpt_inner_reconnect() reconnects them and frees `inner`.
+ * It returns -errno if any connection is lost.
  */
 #define CKPT_INNER_FILE "inner"
 struct ckpt_inner;

@@ -111,7 +111,9 @@ static void find_locked_fd(void *arg, const struct ckpt_fd *f)
 		search->found = strstr(info.line, " FLOCK ") || strstr(info.line, " OFDLCK ");
 }
 
-/* A mapping keeps its open file, and so that file's lock, after close(). CRIU finds locks only through fds. */
+/*
+ * A mapping keeps its open file, and so that file's lock, after close(). CRIU finds locks only through fds.
+ */
 static void check_mapped_lock(struct check *c, pid_t pid, const struct task_range *range, ino_t *last)
 {
 	const pid_t own[] = {pid, 0};

@@ -110,7 +110,10 @@ static unsigned long find_instruction(pid_t tid)
 	return 0;
 }
 
-/* Reading the maps for each of a process's threads would take quadratic time, so the last address is tried first. */
+/*
+ * Reading the maps for each of a process's threads would take quadratic time, so the last address is tried
+ * first.
+ */
 static unsigned long instruction_in(pid_t tid)
 {
 	static unsigned long address;
@@ -202,7 +205,10 @@ int remote_select(struct remote *r, pid_t tid)
 
 /* ---- calling ---- */
 
-/* Runs the thread until it enters or leaves a system call. CRIU has sent SIGSTOP to processes that were stopped. */
+/*
+ * Runs the thread until it enters or leaves a system call. CRIU has sent SIGSTOP to processes that were
+ * stopped.
+ */
 static int run_to_call(struct remote *r)
 {
 	int status;

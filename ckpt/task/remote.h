@@ -29,7 +29,9 @@ long remote_syscall(struct remote *r, long number, const unsigned long args[6]);
  */
 unsigned long remote_data(struct remote *r, const void *data, size_t size);
 
-/* Makes remote_end() also put back the extended registers, which pkey_alloc() changes. Returns 0 or -errno. */
+/*
+ * Makes remote_end() also put back the extended registers, which pkey_alloc() changes. Returns 0 or -errno.
+ */
 int remote_keep_extended(struct remote *r);
 
 /* Returns 0, or -errno if the thread is damaged and must not resume. `r` can be used again. */

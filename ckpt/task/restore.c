@@ -123,7 +123,9 @@ static int correct_thread(struct restore *s, const struct task_thread *was)
 	if (err || !is)
 		return err;
 	for (int i = 0; i < TASK_ATTRIBUTES; i++) {
-		/* A thread that leaves the shared fs_struct copies a umask that may have just been corrected. */
+		/*
+		 * A thread that leaves the shared fs_struct copies a umask that may have just been corrected.
+		 */
 		bool stale = i == ATTR_UMASK && was->value[ATTR_OWN_FS] == 1;
 
 		if (task_attributes[i].set && was->value[i] != TASK_UNKNOWN && is->value[i] != TASK_UNKNOWN &&

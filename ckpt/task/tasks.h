@@ -14,8 +14,8 @@ void ckpt_tasks_prepare(void);
 /* Records a refusal or a note for each kind of state that cannot be restored. */
 void check_tasks(struct check *c);
 /*
- * Returns {"cpus", "nodes"}: the numbers of the CPUs and NUMA nodes that the processes have selected. An optional
- * "protection" names state that must not migrate to a target of an earlier release.
+ * Returns {"cpus", "nodes"}: the numbers of the CPUs and NUMA nodes that the processes have selected. An
+ * optional "protection" names state that must not migrate to a target of an earlier release.
  */
 json_t *ckpt_tasks_placement(const pid_t *pids);
 /* Writes the state of the frozen processes to `images`. Fails if they have acquired state that is refused. */
@@ -29,7 +29,10 @@ struct tasks;
 /* blockers.c */
 void tasks_check(struct check *c, const struct tasks *all);
 
-/* landlock.c. tasks_find_landlock() forks at its first call. It returns the domain's bit in security_words, or 0. */
+/*
+ * landlock.c. tasks_find_landlock() forks at its first call. It returns the domain's bit in security_words,
+ * or 0.
+ */
 unsigned int tasks_find_landlock(void);
 
 #endif

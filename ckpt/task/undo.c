@@ -2,7 +2,8 @@
 /*
  * Restores SEM_UNDO adjustments. No system call sets one directly. One atomic semop() therefore changes the
  * semaphore by the amount and back, with SEM_UNDO on one of the two operations. The value stays the same and
- * no waiter wakes up. The kernel records the time and the process of the call, as it did for the original one.
+ * no waiter wakes up. The kernel records the time and the process of the call, as it did for the original
+ * one.
  */
 #include <errno.h>
 #include <string.h>

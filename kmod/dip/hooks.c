@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Translate the verdicts of dip_steer() into netfilter verdicts. This file is the counterpart of
- * bpf/datapath/dip_tc.bpf.c. While an interface changes its data path, a packet passes through both, so they must
- * always reach the same decision.
+ * bpf/datapath/dip_tc.bpf.c. While an interface changes its data path, a packet passes through both, so they
+ * must always reach the same decision.
  */
 #include <linux/netdevice.h>
 
@@ -307,8 +307,8 @@ unsigned int dip_hook_queue_in(void *link, struct sk_buff *skb, const struct nf_
 }
 
 /*
- * Packets that netd sends on this device are marked and skip the queue. All other packets are unmarked and
- * are queued.
+ * Egress hook of the hold queue device. Packets that netd injects carry the data path's mark and are
+ * reinjected on their VIP's interface at once. Unmarked packets pass on to the device, which holds them.
  */
 unsigned int dip_hook_queue_out(void *link, struct sk_buff *skb, const struct nf_hook_state *state)
 {

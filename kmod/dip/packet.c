@@ -111,8 +111,8 @@ unsigned int dip_forward_frame(struct dip_packet *p, u32 vip, u16 node)
 	memcpy(dip_frame(p), hop.to.mac, ETH_ALEN);
 	memcpy(dip_frame(p) + ETH_ALEN, hop.from.mac, ETH_ALEN);
 	/*
-	 * As in bpf/datapath/forward.h, the mark lets the packet pass dip_tc_out. For a tunnel, clear the mark,
-	 * because it would affect routing.
+	 * As in bpf/datapath/forward.h, the mark lets the packet pass dip_tc_out. For a tunnel, clear the
+	 * mark, because it would affect routing.
 	 */
 	p->skb->mark = hop.tunnel ? 0 : dip_conf_of(p)->mark;
 	return dip_transmit(p, dev);

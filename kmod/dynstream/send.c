@@ -13,7 +13,7 @@
 
 #define PORTION		   SZ_64K
 #define LARGE_FROM	   SZ_16K  /* from this size on, data is copied to large buffers before locking */
-#define RCVBUF_MAX	   SZ_512K /* limit for growing the peer's rcvbuf; more would overflow the CPU cache */
+#define RCVBUF_MAX	   SZ_512K /* growth limit of the peer's rcvbuf; more would overflow the CPU cache */
 #define SPACE_WAIT_JIFFIES 2L	   /* jiffies that a writer waits for space before falling back to TCP */
 #define BURST_WRITES	   4	   /* after this many writes without a reply, more are expected */
 #define WAKE_THRESHOLD	   SZ_32K

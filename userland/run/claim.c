@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Claims the application's name from the local netd. A standby or a restart repeats the request if netd is down. */
+/*
+ * Claims the application's name from the local netd. A standby or a restart repeats the request if netd is
+ * down.
+ */
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>

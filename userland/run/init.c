@@ -7,8 +7,8 @@
  *
  * ssi-init reaps orphans, forwards signals, and exits with the status of CMD. If $SSI_AWAIT is set, CMD
  * starts only once those directories exist, which gives time to migrate the application to the node that
- * has them (remote_start.c). ssi-init may be migrated too, so it is small, statically linked and keeps no file
- * open except /dev/null.
+ * has them (remote_start.c). ssi-init may be migrated too, so it is small, statically linked and keeps no
+ * file open except /dev/null.
  */
 #include <errno.h>
 #include <fcntl.h>

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The hello, the table of requests, and the handlers of the requests that start and control an application. */
+/*
+ * The hello, the table of requests, and the handlers of the requests that start and control an application.
+ */
 #include "userland/run/requests.h"
 
 #include <signal.h>

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * Propagates the list of listening UNIX sockets from an application's home node to its current node, where
- * proxy sockets represent them (ckpt/external/home_names.h). The home node sends the list at once and after every
- * change, so that new servers become reachable and connections to closed ones are refused.
+ * proxy sockets represent them (ckpt/external/home_names.h). The home node sends the list at once and after
+ * every change, so that new servers become reachable and connections to closed ones are refused.
  */
 #ifndef SSI_STREAMS_NAMES_H
 #define SSI_STREAMS_NAMES_H

@@ -8,8 +8,8 @@
  * because their packets are queued until the application runs. Only one application can be blocked at a
  * time.
  *
- * With LO_BLOCK_BOTH, a frozen socket also cannot send to a program outside the application. Otherwise the peer
- * would acknowledge data that the checkpoint does not record as sent. The restored socket would reject
+ * With LO_BLOCK_BOTH, a frozen socket also cannot send to a program outside the application. Otherwise the
+ * peer would acknowledge data that the checkpoint does not record as sent. The restored socket would reject
  * those ACKs, and both ends would stall forever.
  */
 #ifndef SSI_LO_BLOCK_H
@@ -23,8 +23,8 @@
 int lo_block_begin(const char *mount, const char *cgroup, bool on);
 void lo_block_end(void);
 /*
- * Returns an fd for lo_block_set(), which other processes can also use, or -1 before lo_block_begin(). The fd is
- * valid until lo_block_end().
+ * Returns an fd for lo_block_set(), which other processes can also use, or -1 before lo_block_begin(). The fd
+ * is valid until lo_block_end().
  */
 int lo_block_fd(void);
 int lo_block_set(int fd, enum lo_block_mode way);

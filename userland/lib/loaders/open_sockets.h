@@ -11,7 +11,10 @@
 
 #include "bpf/migrate/open_socket.h"
 
-/* Loads the BPF iterator. This takes a few milliseconds, so call it before freezing the application. Returns false if this node cannot run it. */
+/*
+ * Loads the BPF iterator. This takes a few milliseconds, so call it before freezing the application. Returns
+ * false if this node cannot run it.
+ */
 bool open_sockets_prepare(void);
 /*
  * Calls `fn` for each socket in fd order. Returns 0, or -errno if the list is incomplete or

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Manages the BPF program that selects a socket in an SO_REUSEPORT group (bpf/ports/choose_sock.bpf.c). Selection
- * is based on a per-socket ID that is preserved across migration. The maps are pinned next to those of
- * dip_bpf.h, so the setup outlives the process. Not thread-safe.
+ * Manages the BPF program that selects a socket in an SO_REUSEPORT group (bpf/ports/choose_sock.bpf.c).
+ * Selection is based on a per-socket ID that is preserved across migration. The maps are pinned next to those
+ * of dip_bpf.h, so the setup outlives the process. Not thread-safe.
  */
 #ifndef SSI_REUSEPORT_H
 #define SSI_REUSEPORT_H

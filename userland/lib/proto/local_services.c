@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
-/* UNIX socket paths of per-node services. The corresponding ports are listed in bpf/loopback/loopback_call.h. */
+/*
+ * UNIX socket paths of per-node services. The corresponding ports are listed in bpf/loopback/loopback_call.h.
+ */
 #include "userland/lib/proto/local_services.h"
 
 #include <stddef.h>

@@ -8,6 +8,6 @@
 
 #define CKPT_MANIFEST "manifest.json"
 #define CKPT_FORMAT   3	  /* manifest field "netssi"; 2 added pre-copy, 3 the fast path */
-#define CKPT_KEEP_S   600 /* maximum age of saved connections; also limits how far their clocks are advanced */
+#define CKPT_KEEP_S   600 /* maximum age of saved connections; also limits how far their clocks advance */
 
 #endif

@@ -250,10 +250,10 @@
  * Stdio streams
  * -------------
  *
- * A frame consists of a be32 payload length, a u8 kind (enum supervisor_frame) and the payload. Each end first
- * sends SUPERVISOR_FRAME_HAVE and then waits for the peer's, so a stream can be replaced without losing or
- * duplicating data. The supervisor on the application's node sends SUPERVISOR_FRAME_SIGNALS right after its
- * SUPERVISOR_FRAME_HAVE, and again for each signal. The user's supervisor keeps each signal until it is
+ * A frame consists of a be32 payload length, a u8 kind (enum supervisor_frame) and the payload. Each end
+ * first sends SUPERVISOR_FRAME_HAVE and then waits for the peer's, so a stream can be replaced without losing
+ * or duplicating data. The supervisor on the application's node sends SUPERVISOR_FRAME_SIGNALS right after
+ * its SUPERVISOR_FRAME_HAVE, and again for each signal. The user's supervisor keeps each signal until it is
  * acknowledged in this way.
  */
 #ifndef SSI_SUPERVISOR_H

@@ -13,8 +13,8 @@ struct app_value;
 struct netd;
 
 /*
- * Returns "ok", "failing", "starting" for a backend that gets no clients because it has no result yet, or NULL
- * for any other application without a result.
+ * Returns "ok", "failing", "starting" for a backend that gets no clients because it has no result yet, or
+ * NULL for any other application without a result.
  */
 const char *app_health_state(const struct app_value *v);
 /* Returns why the last check failed as a new JSON string, or NULL if it passed or the reason is unknown. */

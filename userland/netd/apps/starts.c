@@ -230,8 +230,8 @@ static struct start_claim claim_facts(struct start *s, int status)
 }
 
 /*
- * Decide about a waiting restart whose name is in the table. A record of this node belongs to the instance that
- * was terminated, because the restart's supervisor holds the name's lock here.
+ * Decide about a waiting restart whose name is in the table. A record of this node belongs to the instance
+ * that was terminated, because the restart's supervisor holds the name's lock here.
  */
 static void restart_meets_name(struct start *s)
 {
@@ -467,7 +467,9 @@ static void start_shared(struct netd *n, struct ctl_request *r, const char *name
 	claims_share_ask(n->claims, on_share_support, l);
 }
 
-/* A backend that is restarted after a migration keeps its name, whose suffix is the node where it first ran. */
+/*
+ * A backend that is restarted after a migration keeps its name, whose suffix is the node where it first ran.
+ */
 static const char *backend_origin(struct netd *n, const char *name, bool again)
 {
 	const char *at = strchr(name, '@');

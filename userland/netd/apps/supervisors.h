@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Connections to the supervisors of this node's applications (protocol: lib/proto/supervisor.h). netd discovers
- * supervisors by their sockets in SUPERVISOR_DIR, both at startup and as they appear, so applications survive a
- * restart of netd.
+ * Connections to the supervisors of this node's applications (protocol: lib/proto/supervisor.h). netd
+ * discovers supervisors by their sockets in SUPERVISOR_DIR, both at startup and as they appear, so
+ * applications survive a restart of netd.
  *
  * A struct supervisor is valid from the `hello` callback until `gone` returns.
  */
@@ -63,8 +63,8 @@ enum supervisor_health {
 };
 
 /*
- * The supervisor's most recently reported status; see lib/proto/supervisor.h. Missing strings are "". The structure
- * and its strings are borrowed.
+ * The supervisor's most recently reported status; see lib/proto/supervisor.h. Missing strings are "". The
+ * structure and its strings are borrowed.
  */
 struct supervisor_said {
 	enum supervisor_state state;
@@ -91,9 +91,9 @@ const char *supervisor_state_name(enum supervisor_state state);
 json_t *supervisor_hello(const struct supervisor *k);
 
 /*
- * Completion callback of supervisor_call(). It runs exactly once, unless supervisors_stop() is called first. With
- * status 0, either `ok` or `error` ({"error","code","remedy"}) is set. With -ETIMEDOUT or -ENOTCONN, both
- * are NULL.
+ * Completion callback of supervisor_call(). It runs exactly once, unless supervisors_stop() is called first.
+ * With status 0, either `ok` or `error` ({"error","code","remedy"}) is set. With -ETIMEDOUT or -ENOTCONN,
+ * both are NULL.
  */
 typedef void supervisor_done_fn(void *arg, int status, json_t *ok, json_t *error);
 /*

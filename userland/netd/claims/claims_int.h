@@ -70,7 +70,7 @@ struct claims {
 		struct port_map tcp, udp; /* local ports in use */
 		struct port_map held;	  /* local ports of connections that a process has open */
 		struct claims_conn *conn; /* connections that may need a flow exception */
-		size_t n_conn, conn_size; /* conn_size is in bytes */
+		size_t n_conn, conn_size; /* elements used, bytes allocated */
 		bool fresh;		  /* the fields above are up to date */
 		uint64_t look_at;	  /* uv_now() of the next check of source port claims */
 	} calls;

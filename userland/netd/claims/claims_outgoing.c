@@ -31,7 +31,7 @@ struct calls {
 	struct claims *c;
 	const char *app;
 	struct port_key *key;  /* its source ports that it has no claim for */
-	size_t n, size;	       /* size is in bytes */
+	size_t n, size;	       /* elements used, bytes allocated */
 	struct port_map ports; /* port numbers of those keys, for a fast lookup */
 	struct port_key known; /* last key seen; thousands of consecutive connections may share a port */
 	bool listens;	       /* the application listens on `known` */

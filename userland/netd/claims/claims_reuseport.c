@@ -3,8 +3,8 @@
  * Manages application sockets that share a UDP port with SO_REUSEPORT.
  *
  * A BPF program selects the socket so that a client reaches the same one after a migration
- * (lib/loaders/reuseport.h). netd tells the program about sockets that join a group; the program itself notices
- * when one is closed or connected. Groups that have their own BPF program are left alone.
+ * (lib/loaders/reuseport.h). netd tells the program about sockets that join a group; the program itself
+ * notices when one is closed or connected. Groups that have their own BPF program are left alone.
  */
 #include "claims_int.h"
 
@@ -36,7 +36,7 @@ struct listed {
 struct list {
 	struct claims *c;
 	struct listed *all; /* sorted by group */
-	size_t n, size;	    /* size is in bytes */
+	size_t n, size;	    /* elements used, bytes allocated */
 	int pid;	    /* process scanned last */
 	const char *came;   /* application that migrated here and whose sockets kept their IDs, or NULL */
 	bool settled;	    /* applications have had time to attach their own programs */

@@ -105,8 +105,8 @@ void datapath_hold_now(struct datapath *dp, const char *app);
 void datapath_hold_defer(struct datapath *dp, const char *app);
 void datapath_hold_release(struct datapath *dp, const char *app);
 /*
- * Returns the TCP handshakes in progress on the application's ports, as lib/proto/queued.h records. The caller
- * frees them.
+ * Returns the TCP handshakes in progress on the application's ports, as lib/proto/queued.h records. The
+ * caller frees them.
  */
 uint8_t *datapath_half_open(struct datapath *dp, const char *app, size_t *size);
 /* Returns true if this kernel can recreate pending connections, which wait in the accept queue. */

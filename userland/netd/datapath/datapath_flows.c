@@ -241,7 +241,7 @@ struct closed {
 	struct datapath *dp;
 	const char *app; /* scan this application's ports; NULL scans all ports with exceptions */
 	struct flow_key *key;
-	size_t n, size; /* size is in bytes */
+	size_t n, size; /* elements used, bytes allocated */
 };
 
 bool datapath_flow_key(struct datapath *dp, const struct sockdiag_sock *s, struct flow_key *k)

@@ -28,7 +28,7 @@ struct gathered {
 	struct datapath *dp;
 	const char *app;
 	struct flow_key *key;
-	size_t n, size; /* size is in bytes */
+	size_t n, size; /* elements used, bytes allocated */
 };
 
 static struct port_key port_of(const struct flow_key *f)

@@ -53,7 +53,7 @@ struct ephemeral_ports {
 	bool routed;		      /* outgoing connections use a VIP as their source */
 	int trouble;		      /* last error from configuring the kernel, or 0 */
 	uint64_t *groups;	      /* cgroups that connect from the node's own address */
-	size_t n_groups, groups_size; /* groups_size is in bytes */
+	size_t n_groups, groups_size; /* elements used, bytes allocated */
 	uv_timer_t soon;	      /* triggers an immediate check */
 	struct beat look;
 	unsigned int looks;

@@ -2,7 +2,8 @@
 /*
  * Migrates TCP handshakes in progress: the SYN reached the source node, and the final ACK reaches the
  * target. The negotiated parameters are stored with the checkpoint images, and the target passes them to
- * the kernel (bpf/datapath/pending_conn.h). Like the kernel, netd retransmits the SYN-ACK in case the peer missed it.
+ * the kernel (bpf/datapath/pending_conn.h). Like the kernel, netd retransmits the SYN-ACK in case the peer
+ * missed it.
  */
 #include "datapath_int.h"
 

@@ -26,7 +26,7 @@ struct sockdiag {
 	struct nl *nl;
 	enum { ASKS, NOTES, KNOWS } closing; /* see sockdiag_note_closing() */
 	struct sockdiag_sock *noted;
-	size_t n_noted, noted_size; /* noted_size is in bytes */
+	size_t n_noted, noted_size; /* elements used, bytes allocated */
 };
 
 int sockdiag_open(struct sockdiag **out)

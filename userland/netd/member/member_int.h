@@ -278,7 +278,10 @@ int member_suspected(struct member *m, const struct node_info *info);
 /* member_recover.c */
 void member_recover_new(struct member *m);
 void member_recover_began(struct member *m); /* this node is the only voter of a new generation */
-/* Leader, after a recovery: returns false while other nodes are still listed as up. */
+/*
+ * Leader, after a recovery: marks the other nodes that are listed as up as failed, and removes those that are
+ * listed as joining. Returns false while any such node remains.
+ */
 bool member_recover_settled(struct member *m);
 
 /* member_generation.c */

@@ -21,8 +21,8 @@ void move_images_drop(uv_loop_t *loop, const char *app);
 void move_images_half_open(struct datapath *dp, const char *app);
 /*
  * Reinject the saved socket queues, if any, when the hold is released. `images` is the image directory, or
- * NULL for that of a migration. `kind` (lib/proto/queued.h) selects one record type, or all if 0. A rollback on
- * the source needs only the pending connections, which the dump had to remove from their listeners.
+ * NULL for that of a migration. `kind` (lib/proto/queued.h) selects one record type, or all if 0. A rollback
+ * on the source needs only the pending connections, which the dump had to remove from their listeners.
  */
 void move_images_queued(struct datapath *dp, const char *app, const char *images, int kind);
 

@@ -8,8 +8,8 @@
 /* Returns this node's {"cpus", "nodes"} as lists in the kernel's format, such as "0-3,8". */
 json_t *move_placement_online(void);
 /*
- * Adds a note for each kind in `used` (ckpt_tasks_placement()) of which the target lacks a member. `online` is
- * NULL if the target runs a release that restores no task state, which causes a note or a refusal.
+ * Adds a note for each kind in `used` (ckpt_tasks_placement()) of which the target lacks a member. `online`
+ * is NULL if the target runs a release that restores no task state, which causes a note or a refusal.
  */
 void move_placement_check(json_t *refusals, json_t *notes, json_t *used, json_t *online);
 

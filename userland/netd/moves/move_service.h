@@ -12,8 +12,8 @@
  */
 bool service_taken(const char *where);
 /*
- * With ssi-streams, only the services listed in bpf/loopback/loopback_call.h are node-local. Remove all others from
- * the ckpt_files() list.
+ * With ssi-streams, only the services listed in bpf/loopback/loopback_call.h are node-local. Remove all
+ * others from the ckpt_files() list.
  */
 void service_keep_own(json_t *files);
 

@@ -2,8 +2,8 @@
 /*
  * A foreground supervisor stays on its node when its application migrates. It gets a stream to the
  * supervisor on the application's new node, which carries stdio, signals and the exit status (frames:
- * lib/proto/supervisor.h). The stream passes through netd on both nodes and breaks when either exits, so this file
- * also re-establishes it.
+ * lib/proto/supervisor.h). The stream passes through netd on both nodes and breaks when either exits, so this
+ * file also re-establishes it.
  */
 #include <errno.h>
 #include <signal.h>
@@ -19,7 +19,7 @@
 
 #define RETRY_MS	 1000
 #define STARTUP_RETRY_MS 100 /* retry interval while netd is still starting */
-#define TRIES		 30 /* retries after the application has exited; its last supervisor waits this long */
+#define TRIES		 30  /* retries after the application exits; its last supervisor waits this long */
 #define AGAIN_MS	 1000
 #define LOST_MS		 60000 /* longer than any connection attempt takes */
 

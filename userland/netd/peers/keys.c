@@ -307,7 +307,8 @@ int keyring_load(struct keyring *k)
 
 /*
  * Write the keyring file first, because it is ignored unless it matches the key file. A crash between the two
- * writes leaves the previous key with generation 0, and the rotation is then applied again from the replicated log.
+ * writes leaves the previous key with generation 0, and the rotation is then applied again from the
+ * replicated log.
  */
 static int keyring_write(struct keyring *k, const struct keyring *next)
 {

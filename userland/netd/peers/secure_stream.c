@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Streams: accepted connections whose data passes directly between the socket (TLS or unencrypted) and the
- * owner's callbacks, on the event loop. See secure.h.
+ * Streams: established connections, incoming or outgoing, whose data passes directly between the socket (TLS
+ * or unencrypted) and the owner's callbacks, on the event loop. See secure.h.
  */
 #include <errno.h>
 #include <stdlib.h>

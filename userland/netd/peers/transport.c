@@ -196,8 +196,8 @@ static int tcp_listen(const char *address)
 }
 
 /*
- * All ephemeral ports are in use or reserved (ephemeral_ports.h). Bind a random port explicitly, because netd must
- * still connect.
+ * All ephemeral ports are in use or reserved (ephemeral_ports.h). Bind a random port explicitly, because netd
+ * must still connect.
  */
 static int bind_any_port(int fd, int family)
 {

@@ -16,8 +16,8 @@
  * identified by the node where it started, as in its claim's key, even after a migration.
  *
  * Each bucket also has a backup backend, derived from the weights. The backup accepts the bucket's new
- * clients, without consensus, when the primary's heartbeats stop (datapath/group_heartbeat.c). It is therefore
- * marked as possibly having connections whenever the bucket's primary or backup changes.
+ * clients, without consensus, when the primary's heartbeats stop (datapath/group_heartbeat.c). It is
+ * therefore marked as possibly having connections whenever the bucket's primary or backup changes.
  */
 #ifndef SSI_PORT_RING_H
 #define SSI_PORT_RING_H

@@ -285,8 +285,8 @@ bool app_is_term_signal(int sig)
 }
 
 /*
- * Returns the reason why a signal is meant for this supervisor only and not for its application on another node,
- * or NULL. Whatever stops the programs of a drained node must not stop the application. Under a service
+ * Returns the reason why a signal is meant for this supervisor only and not for its application on another
+ * node, or NULL. Whatever stops the programs of a drained node must not stop the application. Under a service
  * manager, SIGHUP means a reload and not a closed terminal.
  */
 static const char *reason_to_leave(int sig)
@@ -313,7 +313,10 @@ void app_signal(int sig)
 		run_end(-sig);
 		return;
 	}
-	/* Dying from the signal is a clean stop for systemd, and a failure for a caller that needs the result. */
+	/*
+	 * Dying from the signal is a clean stop for systemd, and a failure for a caller that needs the
+	 * result.
+	 */
 	if (run.state == RUN_MOVED && (why = reason_to_leave(sig))) {
 		run_say("%s continues to run on %s and writes to `netctl logs`; %s", run.opts.name,
 			*run.place ? run.place : "another node", why);

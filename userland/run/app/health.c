@@ -111,8 +111,8 @@ static void schedule_probe(void)
 /* ---- Running one probe ---- */
 
 /*
- * A space_fn. fds[0] receives the probe's output. fds[1] has the start record, which may have arrived after the
- * process that forks this one was created.
+ * A space_fn. fds[0] receives the probe's output. fds[1] has the start record, which may have arrived after
+ * the process that forks this one was created.
  */
 static int probe_main(const char *blob, const int *fds, int n)
 {

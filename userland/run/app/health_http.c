@@ -49,8 +49,9 @@ static const char *read_status(BIO *io)
 }
 
 /*
- * Reads the response to its end, because closing a socket with unread data resets the connection, which servers
- * log as an error. The status has already decided the result, so an endless body must not cause a timeout.
+ * Reads the response to its end, because closing a socket with unread data resets the connection, which
+ * servers log as an error. The status has already decided the result, so an endless body must not cause a
+ * timeout.
  */
 static void skip_body(BIO *io, const struct health_http *r)
 {

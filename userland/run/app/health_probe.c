@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Health probes. A tcp probe passes if the application accepts a connection, an http or https probe if it also
- * responds with a status from 200 to 399, and a command probe if the command exits with 0.
+ * Health probes. A tcp probe passes if the application accepts a connection, an http or https probe if it
+ * also responds with a status from 200 to 399, and a command probe if the command exits with 0.
  */
 #include "userland/run/app/health_probe.h"
 
@@ -109,8 +109,9 @@ static int unhealthy(const char *what, int port, const char *why)
 }
 
 /*
- * A connection to a VIP would be load-balanced, and the probe would check some other backend. For a socket that is
- * bound to the loopback interface, IPv4 ignores the VIP's route and delivers locally. IPv6 has no equivalent.
+ * A connection to a VIP would be load-balanced, and the probe would check some other backend. For a socket
+ * that is bound to the loopback interface, IPv4 ignores the VIP's route and delivers locally. IPv6 has no
+ * equivalent.
  */
 static int bypass_load_balancing(int fd)
 {
@@ -260,8 +261,8 @@ static void kill_descendants(void)
 }
 
 /*
- * Waits for the command or for SIGTERM, and then kills every process that the command started. A process that was
- * left behind, even in another session, would become part of the application.
+ * Waits for the command or for SIGTERM, and then kills every process that the command started. A process that
+ * was left behind, even in another session, would become part of the application.
  */
 static int probe_command(const struct run_opts *o)
 {

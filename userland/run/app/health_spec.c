@@ -80,7 +80,9 @@ json_t *health_to_json(const struct health_spec *h)
 	json_t *o = json_pack("{ss* si si si sb}", "what", h->what, "interval_ms", h->interval_ms,
 			      "timeout_ms", h->timeout_ms, "failures", h->failures, "served", h->served);
 
-	/* An older supervisor would run "https:..." as a command that always fails, so it gets a TCP check. */
+	/*
+	 * An older supervisor would run "https:..." as a command that always fails, so it gets a TCP check.
+	 */
 	if (h->what && scheme_kind(h->what) == HEALTH_HTTPS) {
 		json_object_set_new(o, "https", json_string(h->what));
 		json_object_set_new(o, "what", json_sprintf("tcp:%d", atoi(h->what + scheme_len(h->what))));

@@ -95,8 +95,8 @@ static int write_slot(int fd, uint64_t head, enum notice_what what, const char *
 }
 
 /*
- * Posts a notice. The eventfd must be duplicated before the page; see lib/proto/notice.h. Returns -errno if the
- * subscriber is gone.
+ * Posts a notice. The eventfd must be duplicated before the page; see lib/proto/notice.h. Returns -errno if
+ * the subscriber is gone.
  */
 static int post_notice(const struct listener *l, enum notice_what what, const char *node)
 {

@@ -169,8 +169,8 @@ static void put_environment_of(struct draft *d, pid_t pid)
 
 /*
  * The ssi-init that started the program still has everything that the program inherited, and its command line
- * is "ssi-init UID GID GROUPS CMD...". Returns false for one that a migration started, which has only a PID as
- * its argument.
+ * is "ssi-init UID GID GROUPS CMD...". Returns false for one that a migration started, which has only a PID
+ * as its argument.
  */
 static bool put_original_init(struct draft *d, pid_t init)
 {

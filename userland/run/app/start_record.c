@@ -286,8 +286,9 @@ void start_record_set_attributes(bool warn)
 }
 
 /*
- * The program inherited its directory from root, so its user may be unable to reach it by name. But root must not
- * follow a symlink that the user has put there since, and on NFS root may have fewer rights than the user.
+ * The program inherited its directory from root, so its user may be unable to reach it by name. But root must
+ * not follow a symlink that the user has put there since, and on NFS root may have fewer rights than the
+ * user.
  */
 int start_record_enter_directory(const struct run_opts *o)
 {

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * The start record says how the application was first started: its exact command line, environment,
- * directory, user, resource limits and the other attributes that it inherited from ssi-run. Restarts and health
- * commands use the record, because a running program may overwrite /proc/PID/environ, and a supervisor
+ * directory, user, resource limits and the other attributes that it inherited from ssi-run. Restarts and
+ * health commands use the record, because a running program may overwrite /proc/PID/environ, and a supervisor
  * that netd started has netd's environment. The other options of ssi-run are in the hello.
  *
  * The record is a sequence of NUL-terminated KEY=VALUE entries, and readers ignore unknown keys. The
@@ -37,8 +37,8 @@ int start_record_import(const char *dir, struct run_opts *o);
 /* Replaces this process's environment. The variables that lead to the supervisor's sockets are kept. */
 void start_record_set_environment(void);
 /*
- * Applies everything but the environment, the directory and --user to this process. With `warn`, limits that this
- * node cannot grant are reported on stderr.
+ * Applies everything but the environment, the directory and --user to this process. With `warn`, limits that
+ * this node cannot grant are reported on stderr.
  */
 void start_record_set_attributes(bool warn);
 /* Changes to the application's directory. Call it as root. Returns 0 or -errno. */

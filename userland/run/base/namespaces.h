@@ -22,7 +22,7 @@
 #define SPACE_BLOB    (48 << 10)
 #define SPACE_FIRST   2 /* namespace PID of the application's first process */
 
-/* Runs in a child of PID 1, which owns `fds`. Returns the child's exit status. */
+/* Runs in a child of PID 1. The child owns `fds`. Returns the child's exit status. */
 typedef int space_fn(const char *blob, const int *fds, int n_fds);
 
 struct space {

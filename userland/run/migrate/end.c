@@ -128,7 +128,10 @@ void migrate_discard(struct supervisor_request rq, json_t *args, int fd)
 		run_end(stays ? RUN_EXIT : 0);
 		return;
 	}
-	/* A drained node takes no application, so netd is stopping all supervisors: the node leaves the cluster. */
+	/*
+	 * A drained node takes no application, so netd is stopping all supervisors: the node leaves the
+	 * cluster.
+	 */
 	if (run.drained) {
 		supervisor_ok(rq, NULL);
 		run_say("error: this node has left the cluster or was cut off; %s writes to `netctl logs` "

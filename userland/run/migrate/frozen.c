@@ -97,8 +97,8 @@ static int validate_images(const pid_t *pids, const char **remedy, char error[CK
 		return refuse(-ECANCELED, "the operation was aborted", error);
 	}
 	/*
-	 * The data directories were on another node (see remote_start.c) but have since appeared here, and the
-	 * program now uses them.
+	 * The data directories were on another node (see remote_start.c) but have since appeared here, and
+	 * the program now uses them.
 	 */
 	if (run.opts.data_node[0] && migration.data && migration.data[0]) {
 		*remedy = "try again";

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Lazy restore on the target node: a large memory is restored while the application is already running
- * (ckpt/memory/lazy.h). The next migration or checkpoint waits until all pages are present, because it would have
- * to read the missing ones.
+ * (ckpt/memory/lazy.h). The next migration or checkpoint waits until all pages are present, because it would
+ * have to read the missing ones.
  */
 #include <signal.h>
 #include <stdio.h>

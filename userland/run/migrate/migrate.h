@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Handlers for the migration and checkpoint requests of lib/proto/supervisor.h, and the hooks that the rest of
- * ssi-run calls.
+ * Handlers for the migration and checkpoint requests of lib/proto/supervisor.h, and the hooks that the rest
+ * of ssi-run calls.
  */
 #ifndef SSI_RUN_MIGRATE_H
 #define SSI_RUN_MIGRATE_H

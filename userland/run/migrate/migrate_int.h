@@ -144,8 +144,8 @@ void migrate_drop_images(void);
  */
 pid_t *migrate_pids(void);
 /*
- * Gets the inodes of the application's stdio pipes on this node. Set `checkpoint` for a checkpoint, after whose
- * restore all stdio is relayed.
+ * Gets the inodes of the application's stdio pipes on this node. Set `checkpoint` for a checkpoint, after
+ * whose restore all stdio is relayed.
  */
 void migrate_pipes(uint64_t pipes[3], bool checkpoint);
 /*
@@ -180,13 +180,13 @@ void migrate_rt_priority(bool on);
 /* ---- check.c, cpu.c ---- */
 
 /*
- * Returns the blockers of a migration or, with `checkpoint`, of a checkpoint; see ckpt_check(). `without_init`
- * means that the target node starts its own ssi-init.
+ * Returns the blockers of a migration or, with `checkpoint`, of a checkpoint; see ckpt_check().
+ * `without_init` means that the target node starts its own ssi-init.
  */
 json_t *migrate_refusals(bool without_init, json_t *parted, bool checkpoint);
 /*
- * migrate_cpu() returns the CPU features that the application may use. migrate_cpu_import() records the features
- * received with a migration (borrowed; NULL if unknown).
+ * migrate_cpu() returns the CPU features that the application may use. migrate_cpu_import() records the
+ * features received with a migration (borrowed; NULL if unknown).
  */
 json_t *migrate_cpu(void);
 void migrate_cpu_import(json_t *features);
@@ -279,8 +279,8 @@ void migrate_thawed(void);
 /* Like migrate_thawed(), after CRIU was killed without cleaning up. */
 void migrate_thaw_after_kill(void);
 /*
- * migrate_set_watchdog() arms a watchdog that kills CRIU after `limit_ms` without progress; 0 disarms it. Idle
- * time counts only while CRIU holds the application, unless `gives_up` is set.
+ * migrate_set_watchdog() arms a watchdog that kills CRIU after `limit_ms` without progress; 0 disarms it.
+ * Idle time counts only while CRIU holds the application, unless `gives_up` is set.
  */
 #define MIGRATE_UNDO_MS 2000 /* watchdog limit during an abort */
 void migrate_set_watchdog(unsigned int limit_ms, bool gives_up);
@@ -289,8 +289,8 @@ void migrate_set_watchdog(unsigned int limit_ms, bool gives_up);
 
 /*
  * Starts CRIU, which does as much as it can without images. `pipes` has the stdio inodes recorded in the
- * images. An event reports when CRIU is waiting. `phase` is TARGET_STARTS, or TARGET_STARTS_WITH_IMAGES if the
- * images have arrived. Returns 0 or -errno.
+ * images. An event reports when CRIU is waiting. `phase` is TARGET_STARTS, or TARGET_STARTS_WITH_IMAGES if
+ * the images have arrived. Returns 0 or -errno.
  */
 int migrate_prestart(const char *criu, json_t *pipes, enum migrate_phase phase);
 /* Rolls back the restore completely. */

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * Internal state of the stdio relay, shared by the local ends (relay.c), the stream to the other node
- * (relay_stream.c), the sd_notify queue (relay_notes.c) and the migration of in-flight data (relay_migrate.c).
- * There is one application per process, and so one struct io.
+ * (relay_stream.c), the sd_notify queue (relay_notes.c) and the migration of in-flight data
+ * (relay_migrate.c). There is one application per process, and so one struct io.
  */
 #ifndef SSI_RUN_RELAY_INT_H
 #define SSI_RUN_RELAY_INT_H

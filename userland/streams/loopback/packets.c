@@ -173,8 +173,8 @@ static void take_from_tunnel(const char *node, const struct packet_frame *f)
 }
 
 /*
- * Extract and clear the ifindex of the tunnel that delivered the packet (lib/loaders/loopback.h). It is 0 for a
- * locally sent packet.
+ * Extract and clear the ifindex of the tunnel that delivered the packet (lib/loaders/loopback.h). It is 0 for
+ * a locally sent packet.
  */
 static uint32_t take_interface(char *data)
 {

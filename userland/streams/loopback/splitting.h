@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Handles the supervisor's requests (lib/proto/streams.h) when an application with loopback connections migrates
- * to or from this node.
+ * Handles the supervisor's requests (lib/proto/streams.h) when an application with loopback connections
+ * migrates to or from this node.
  */
 #ifndef SSI_STREAMS_SPLITTING_H
 #define SSI_STREAMS_SPLITTING_H

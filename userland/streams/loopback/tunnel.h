@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * In-kernel IPsec tunnels (lib/kernel/ipsec.h) that let packets to other nodes bypass ssi-streams. Each tunnel
- * takes its keys from the link to that node and lasts as long as the link. Tunnels are probed periodically;
- * if one does not work, traffic silently uses the link.
+ * In-kernel IPsec tunnels (lib/kernel/ipsec.h) that let packets to other nodes bypass ssi-streams. Each
+ * tunnel takes its keys from the link to that node and lasts as long as the link. Tunnels are probed
+ * periodically; if one does not work, traffic silently uses the link.
  */
 #ifndef SSI_STREAMS_TUNNEL_H
 #define SSI_STREAMS_TUNNEL_H

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Parses and builds loopback packets in the format of lib/loaders/loopback.h: virtio header, Ethernet, IP, TCP.
- * This code does no I/O.
+ * Parses and builds loopback packets in the format of lib/loaders/loopback.h: virtio header, Ethernet, IP,
+ * TCP. This code does no I/O.
  */
 #ifndef SSI_STREAMS_PACKET_H
 #define SSI_STREAMS_PACKET_H

@@ -6,8 +6,8 @@
  * local listening socket. No data counts as delivered until the application accepts the connection, because
  * it may migrate first; the home node then repeats the call.
  *
- * On the home node, a connection that the application made to a proxy socket (proxy_listener.h) is connected to
- * the program that listens on that path.
+ * On the home node, a connection that the application made to a proxy socket (proxy_listener.h) is connected
+ * to the program that listens on that path.
  */
 #ifndef SSI_STREAMS_CALL_H
 #define SSI_STREAMS_CALL_H

@@ -77,7 +77,9 @@ extern size_t endpoints_n, endpoints_datagrams, endpoints_dgrams;
 struct endpoint *endpoint_new(const char *app, enum endpoint_state state, int fd, uint64_t home,
 			      uint64_t number, uint32_t inode);
 void endpoint_free(struct endpoint *h);
-/* Find an application's endpoint in one of `states`, a bit mask such as 1 << ENDPOINT_HOME. app may be NULL. */
+/*
+ * Find an application's endpoint in one of `states`, a bit mask such as 1 << ENDPOINT_HOME. app may be NULL.
+ */
 struct endpoint *endpoint_find(const struct app *app, uint64_t home, uint64_t number, unsigned int states);
 struct endpoint *endpoint_find_inode(const struct app *app, uint32_t inode, unsigned int states);
 /* Record the inode of the application's end, once the application has accepted the connection. */
@@ -94,7 +96,9 @@ void endpoint_found(struct endpoint *h, uint64_t home);
 
 /* Schedule the endpoint to be processed before the event loop next sleeps. */
 void endpoint_due(struct endpoint *h);
-/* Put the endpoint on a wait queue instead. The queue's owner reschedules all entries with endpoints_due(). */
+/*
+ * Put the endpoint on a wait queue instead. The queue's owner reschedules all entries with endpoints_due().
+ */
 void endpoint_wait(struct endpoint *h, struct endpoint_queue *queue);
 void endpoints_due(struct endpoint_queue *queue);
 bool endpoints_any_due(void);

@@ -114,7 +114,7 @@ int messages_unread(int fd, struct bytes *to)
 	return err;
 }
 
-/* ---- sending -------------------------------------------------------------------------------------------- */
+/* ---- sending ------------------------------------------------------------------------------------------- */
 
 /* Enlarge the send buffer if needed, since the original sender may have had a larger one. */
 static ssize_t send_one(int fd, const char *data, size_t len)

@@ -36,7 +36,9 @@ int pipe_jobs_begin(void);
 struct pipe_job *pipe_job_start(int fd, struct pipe_call call, pipe_done_fn *done, void *of);
 /* Close fd in a helper thread. done may be NULL. */
 struct pipe_job *pipe_job_close(int fd, pipe_done_fn *done, void *of);
-/* Wait for the job and run its callback. Return false if it is stuck on the pipe's mutex; it then continues. */
+/*
+ * Wait for the job and run its callback. Return false if it is stuck on the pipe's mutex; it then continues.
+ */
 bool pipe_job_wait(struct pipe_job *j);
 /* Let the job finish without its callback. */
 void pipe_job_abandon(struct pipe_job *j);

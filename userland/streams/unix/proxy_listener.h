@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * Proxy sockets: listening sockets on an application's current node that represent those of its home node.
- * They appear at the same paths in the application's mount namespace (ckpt/external/home_names.h). Each connection
- * is relayed to the home node and connected to whichever program listens on that path at the time (call.h).
+ * They appear at the same paths in the application's mount namespace (ckpt/external/home_names.h). Each
+ * connection is relayed to the home node and connected to whichever program listens on that path at the time
+ * (call.h).
  */
 #ifndef SSI_STREAMS_PROXY_LISTENER_H
 #define SSI_STREAMS_PROXY_LISTENER_H

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Loads and attaches bpf/ports/claim_hooks.bpf.c. An LSM link cannot be updated, so the new program is attached
- * next to the old one and then takes over its pin. No call goes unchecked, but some are checked twice.
+ * Loads and attaches bpf/ports/claim_hooks.bpf.c. An LSM link cannot be updated, so the new program is
+ * attached next to the old one and then takes over its pin. No call goes unchecked, but some are checked
+ * twice.
  */
 #include "claim_lsm.h"
 

@@ -101,8 +101,8 @@ void dip_bpf_embryo_del(struct dip_bpf *d, const struct dip_embryo_key *k);
 struct half_open;
 typedef void dip_half_open_fn(void *arg, const struct half_open *h);
 /*
- * Calls `fn` for each TCP handshake in progress in this network namespace (bpf/migrate/half_open.h). Returns 0 or
- * -errno.
+ * Calls `fn` for each TCP handshake in progress in this network namespace (bpf/migrate/half_open.h). Returns
+ * 0 or -errno.
  */
 int dip_bpf_half_open(const struct dip_bpf *d, dip_half_open_fn *fn, void *arg);
 bool dip_bpf_embryo_has(const struct dip_bpf *d, const struct dip_embryo_key *k);

@@ -58,7 +58,7 @@ bool hold_is_held(const struct hold *h, struct hold_key key);
 struct hold_stats {
 	uint64_t packets;    /* packets queued since the hold began */
 	uint64_t dropped;    /* packets dropped as duplicates, as too old, or for lack of space */
-	uint64_t duplicates; /* those of the dropped packets that repeat a queued segment, so nothing is lost */
+	uint64_t duplicates; /* dropped packets that repeat a queued segment, so nothing is lost */
 	uint32_t ms_max;     /* longest time that a packet was queued */
 };
 /* Returns the application's statistics for the holds not reported by an earlier call. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Restores the saved socket queues of a migrated application (lib/proto/queued.h) by injecting them as packets
- * from the original peers. They enter through the hold device, ahead of the packets queued during the
+ * Restores the saved socket queues of a migrated application (lib/proto/queued.h) by injecting them as
+ * packets from the original peers. They enter through the hold device, ahead of the packets queued during the
  * migration. Connections that were waiting for accept() are recreated in the same way. Event loop thread
  * only.
  */

@@ -5,7 +5,8 @@
  * A program file is a file that a process has mapped or open read-only, and that is either in the file
  * store (file_store.h) or below /usr, /lib or /opt with only root able to modify it and its path. Package
  * upgrades replace such files while processes keep using the old ones. Files that any of the processes can
- * write to are excluded. is_packaged() has the directory list, which docs/reference/migration-limits.md and netctl(8) repeat.
+ * write to are excluded. is_packaged() has the directory list, which docs/reference/migration-limits.md and
+ * netctl(8) repeat.
  *
  * Reads /proc, at a few microseconds per mapping. Call from worker threads.
  */

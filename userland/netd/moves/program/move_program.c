@@ -123,7 +123,9 @@ bool move_program_ran(struct move_program *p, const char *error)
 	size_t known = p->files.n;
 	char cgroup[PATH_MAX];
 
-	/* The check found no such difference, so the file was opened later. The next check decides about it. */
+	/*
+	 * The check found no such difference, so the file was opened later. The next check decides about it.
+	 */
 	if (strstr(error, "has bad size") || strstr(error, "has bad build-ID"))
 		return true;
 	app_cgroup_path(p->app, cgroup);

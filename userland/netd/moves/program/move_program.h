@@ -49,7 +49,8 @@ int move_program_send(void *program);
 /*
  * Call while the application is frozen and the target has failed to restore it. Returns true if `error`
  * names a program file that was not in the list, that is, one executed since the scan that differs on the
- * target, or if another file that was opened since the check differs there. New files alone prove nothing, because CRIU runs in the same cgroup.
+ * target, or if another file that was opened since the check differs there. New files alone prove nothing,
+ * because CRIU runs in the same cgroup.
  */
 bool move_program_ran(struct move_program *p, const char *error);
 

@@ -5,7 +5,8 @@
 struct netd;
 
 /*
- * Start periodically removing the files that no local program uses from the file store (host/store/file_store.h).
+ * Start periodically removing the files that no local program uses from the file store
+ * (host/store/file_store.h).
  */
 void program_sweep_start(struct netd *n);
 

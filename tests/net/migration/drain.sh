@@ -32,7 +32,7 @@ wait_get n1 apps '[.[] | select(.state == "running")] | length' 4
 step "all applications migrate, half to each other node, and SIGTERM then ends only the home supervisor"
 on n1 netctl drain n2 2>"$TMP/progress" | tee "$TMP/out"
 grep -q 'n2 is drained: 4 applications migrated' "$TMP/out"
-grep -q 'redis-server moved, . left' "$TMP/progress"
+grep -q 'redis-server migrated, . left' "$TMP/progress"
 assert_eq "$(on_node n1) $(on_node n2) $(on_node n3)" "2 0 2" "applications on n1, n2, n3"
 wait_for "the supervisor knows of the drain" 10 grep -q 'continues to run on n[13]' "$TMP/front"
 on n2 pkill -TERM -f '^ssi-run --name front'

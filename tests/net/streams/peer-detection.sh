@@ -43,6 +43,7 @@ tcp = socket.create_server(("", 7404)); time.sleep(10000)'
 wait_get n3 "ports :7404" length 1
 on n1 netctl migrate peer n2 --dry-run >"$TMP/dry"
 assert_match "$(cat "$TMP/dry")" 'note: pid [0-9]+ fd [0-9]+.*SO_PEERCRED'
+assert_eq "$(grep -c " : " "$TMP/dry" || :)" 0 "notes with a space before the colon"
 on n1 netctl migrate peer n2 --dry-run --json >"$TMP/json"
 jq -e '.[0] | .refusals == [] and (.notes | length == 1)' "$TMP/json" >/dev/null
 on n1 netctl migrate peer n2

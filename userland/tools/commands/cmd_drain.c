@@ -25,7 +25,8 @@ static void print_progress(struct netctl *c, json_t *event)
 	if (!strcmp(what, "moving"))
 		fprintf(stderr, "  %s to %s ...\n", text_of(event, "app"), text_of(event, "to"));
 	else
-		fprintf(stderr, "  %s %s, %lld left\n", text_of(event, "app"), what, left);
+		fprintf(stderr, "  %s %s, %lld left\n", text_of(event, "app"),
+			strcmp(what, "moved") ? what : "migrated", left);
 }
 
 static int print_drained(json_t *o)

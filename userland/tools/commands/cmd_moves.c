@@ -133,10 +133,10 @@ static void print_reason(json_t *r, const char *before)
 
 	printf("%s", before);
 	if (pid)
-		printf("pid %lld ", (long long)pid);
+		printf("pid %lld%s", (long long)pid, fd >= 0 || *path ? " " : "");
 	if (fd >= 0)
-		printf("fd %lld ", (long long)fd);
-	printf("%s%s%s; %s\n", path, *path || pid ? ": " : "",
+		printf("fd %lld%s", (long long)fd, *path ? " " : "");
+	printf("%s%s%s; %s\n", path, *path || pid || fd >= 0 ? ": " : "",
 	       json_string_value(json_object_get(r, "reason")) ?: "?",
 	       json_string_value(json_object_get(r, "remedy")) ?: "");
 }
@@ -189,7 +189,7 @@ static int print_refusals(json_t *o, const char *target)
 
 	if (!n) {
 		printf("%s can be migrated to %s", app, target);
-		print_connections_by(o, "; its TCP connections will be migrated by ");
+		print_connections_by(o, "; any TCP connections will be migrated by ");
 		printf("%s%s", *why ? ": " : "", why);
 		print_program(o, "; ");
 		printf("\n");

@@ -44,6 +44,7 @@ json_t *ckpt_notes(const pid_t *pids);
  *   PATH           a file or directory:
  *       "size"     -1 for a directory
  *       "grows"    open for writing
+ *       "cwd"      length of the prefix of PATH that is a working directory, to suggest for --data
  *       "owner"    [uid, gid]; omitted for logs opened by root
  *       "own"      the process's user owns the file
  *       "inode", "written" (mtime in ns)

@@ -52,6 +52,7 @@ struct files {
 	struct created created;
 	off_t runfiles;	   /* total bytes of runtime files */
 	json_t *databases; /* open SQLite databases */
+	json_t *cwds;	   /* working directories that could be --data directories, as keys */
 	pid_t pid;	   /* process being scanned */
 	uid_t user;	   /* its effective UID */
 };
@@ -435,6 +436,8 @@ static void add_cwd(struct files *fs, pid_t pid)
 	if (n <= 0 || stat(path, &st) < 0)
 		return;
 	cwd[n] = '\0';
+	if (fs->addresses && !data_dirs_shared(cwd))
+		json_object_set_new(fs->cwds, cwd, json_true());
 	if (check_cut_deleted(cwd)) /* CRIU briefly recreates it at its old path */
 		add_parent_dirs(fs, cwd);
 	else if (!add_own_dir(fs, cwd, &st))
@@ -455,6 +458,20 @@ static bool has_database(const struct files *fs, const char *dir)
 			return true;
 	}
 	return false;
+}
+
+/* A program needs its working directory too, so --data for a subdirectory of it would not be enough. */
+static void mark_below_cwd(const struct files *fs, const char *dir, json_t *file)
+{
+	char above[PATH_MAX], other[NAME_MAX + 1], *slash;
+
+	snprintf(above, sizeof(above), "%s", dir);
+	while ((slash = strrchr(above, '/'))) {
+		*slash = '\0';
+		if (json_object_get(fs->cwds, above) && !has_database(fs, above) &&
+		    !data_dirs_taken(above, "", other))
+			json_object_set_new(file, "cwd", json_integer(slash - above));
+	}
 }
 
 /*
@@ -480,6 +497,8 @@ static void override_remedy(const struct files *fs, const char *path, json_t *fi
 						 "its own directory, and pass "
 						 "that to ssi-run --data",
 						 other, dir));
+	else
+		mark_below_cwd(fs, dir, file);
 }
 
 static json_t *list(const pid_t *pids, char *const *data, bool addresses)
@@ -489,7 +508,8 @@ static json_t *list(const pid_t *pids, char *const *data, bool addresses)
 			   .data = data,
 			   .addresses = addresses,
 			   .created = created_read(pids),
-			   .databases = json_array()};
+			   .databases = json_array(),
+			   .cwds = json_object()};
 	const char *path;
 	json_t *file;
 
@@ -505,6 +525,7 @@ static json_t *list(const pid_t *pids, char *const *data, bool addresses)
 			override_remedy(&fs, path, file);
 	}
 	json_decref(fs.databases);
+	json_decref(fs.cwds);
 	json_decref(fs.created.paths);
 	return fs.list;
 }

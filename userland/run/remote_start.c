@@ -165,9 +165,10 @@ static void failed(const char *error, const char *remedy)
 {
 	const char *dir = run.opts.data[0];
 
-	run_say("error: %s was migrated to %s, and %s cannot start there: %s%s%s; to start on this "
-		"node with the old contents: rm %s; mv %s.moved %s",
-		dir, run.opts.data_node, run.opts.name, error, *remedy ? "; " : "", remedy, dir, dir, dir);
+	run_say("error: %s was migrated to %s, and %s cannot start there: %s%s%s", dir, run.opts.data_node,
+		run.opts.name, error, *remedy ? "; " : "", remedy);
+	run_say("%s.moved is out of date; use it only if the current data is lost: rm %s; mv %s.moved %s",
+		dir, dir, dir, dir);
 	run_end(RUN_EXIT);
 }
 

@@ -17,6 +17,7 @@
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/xattr.h>
+#include <unistd.h>
 
 #include "move.h"
 #include "move_groups.h"
@@ -190,6 +191,28 @@ static void check_creatable(json_t *refusals, const char *dir)
 			    strerror(err));
 }
 
+/* The directory is not here. If it was migrated again, root's symlink NODE:DIR names its next node. */
+static void refuse_missing_data(json_t *refusals, const char *dir)
+{
+	char link[PATH_MAX] = "", node[64], reason[128], remedy[2 * PATH_MAX + 256];
+	struct stat st;
+	int at = 0;
+
+	if (lstat(dir, &st) == 0 && st.st_uid == geteuid() && readlink(dir, link, sizeof(link) - 1) > 0)
+		sscanf(link, "%63[A-Za-z0-9._-]:%n", node, &at);
+	if (!at || strcmp(link + at, dir) != 0) {
+		move_refuse(refusals, dir,
+			    "`ls -l` on the other nodes shows which one has the directory; start the "
+			    "application there",
+			    "the directory does not exist on the target node");
+		return;
+	}
+	snprintf(reason, sizeof(reason), "the directory was migrated again, to %s", node);
+	snprintf(remedy, sizeof(remedy), "start the application on %s, or run `ln -sfn %s %s` and try again",
+		 node, link, dir);
+	move_refuse(refusals, dir, remedy, reason);
+}
+
 /* The incoming directory replaces the existing one, which must therefore be unused. */
 void move_check_data(json_t *refusals, const char *dir, const char *app, bool there)
 {
@@ -211,11 +234,7 @@ void move_check_data(json_t *refusals, const char *dir, const char *app, bool th
 	}
 	if (there) {
 		if (lstat(dir, &st) < 0 || !S_ISDIR(st.st_mode))
-			move_refuse(
-				refusals, dir,
-				"`ls -l` on that node shows where the directory was migrated to; start the "
-				"application there",
-				"the directory does not exist on the target node");
+			refuse_missing_data(refusals, dir);
 		else if (lgetxattr(dir, DATA_UNSETTLED, NULL, 0) >= 0)
 			move_refuse(refusals, dir, DATA_UNSETTLED_REMEDY, DATA_UNSETTLED_REASON);
 		return;
@@ -359,7 +378,7 @@ json_t *move_check_error(json_t *refusals, enum move_checked_for purpose)
 	char what[PATH_MAX + 64] = "", rest[64] = "";
 
 	if (pid && fd >= 0)
-		snprintf(what, sizeof(what), "pid %d fd %d %s: ", pid, fd, path);
+		snprintf(what, sizeof(what), "pid %d fd %d%s%s: ", pid, fd, *path ? " " : "", path);
 	else if (*path)
 		snprintf(what, sizeof(what), "%s: ", path);
 	if (more)

@@ -62,16 +62,19 @@ static bool can_be_made(json_t *files, const char *path, json_t *file)
 }
 
 /*
- * Build the remedy for a file that the application writes. Suggest --data for its directory only after
- * checking that this would work.
+ * Build the remedy for a file that the application writes. Suggest --data for its directory, or for the
+ * working directory above it, only after checking that this would work.
  */
 static void remedy_written(const char *path, json_t *file, char *remedy, size_t size)
 {
 	const char *known = json_string_value(json_object_get(file, "remedy"));
+	json_int_t cwd = json_integer_value(json_object_get(file, "cwd"));
 	json_t *against = json_array();
 	char dir[PATH_MAX];
 
 	dir_of(path, dir);
+	if (cwd > 0 && cwd < (json_int_t)strlen(dir) && dir[cwd] == '/')
+		dir[cwd] = '\0';
 	if (!known && !data_dirs_shared(dir))
 		move_check_data(against, dir, "", false);
 	if (known || data_dirs_shared(dir) || json_array_size(against))

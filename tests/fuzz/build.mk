@@ -1,17 +1,22 @@
 # SPDX-License-Identifier: GPL-2.0
 # libFuzzer targets for input from peers, local programs and disk. Each target consists of tests/fuzz/NAME.c
 # and the code under test, with seed inputs in tests/fuzz/corpus/NAME. Each runs for FUZZ_SECONDS (default
-# 4).
+# 2).
 FUZZ_CFLAGS := -O1 -g -std=gnu11 -fno-strict-aliasing -fsanitize=fuzzer,address,undefined -fno-sanitize-recover=undefined
+$(O)/fuzz-obj/%.o: %.c $(O)/flags
+	$(call say,CC-FUZZ,$<)
+	@mkdir -p $(@D)
+	$(Q)$(CLANG) $(CPPFLAGS) $(FUZZ_CFLAGS) -c -o $@ $<
 define fuzzer_rules
 FUZZERS += $(O)/fuzz/$1
-$(O)/fuzz/$1: tests/fuzz/$1.c $2 $$(wildcard tests/fuzz/*.h userland/*/*.h userland/*/*/*.h userland/*/*/*/*.h ckpt/*.h ckpt/*/*.h) $4 $(O)/flags
-	$$(call say,FUZZ,$$@)
+DEPFILES += $(patsubst %.o,%.d,$(call objs,fuzz-obj,tests/fuzz/$1.c $2))
+$(O)/fuzz/$1: $(call objs,fuzz-obj,tests/fuzz/$1.c $2)
+	$$(call say,LD,$$@)
 	@mkdir -p $$(@D)
-	$$(Q)$$(CLANG) $$(INCLUDES) -D_GNU_SOURCE $$(FUZZ_CFLAGS) -o $$@ tests/fuzz/$1.c $2 $3
+	$$(Q)$$(CLANG) $$(FUZZ_CFLAGS) -o $$@ $$^ $3
 endef
-# $(call fuzzer,NAME,SOURCES,LIBS,INCLUDED): INCLUDED lists the files that NAME.c #includes directly.
-fuzzer = $(eval $(call fuzzer_rules,$1,$2,$3,$4))
+# $(call fuzzer,NAME,SOURCES,LIBS)
+fuzzer = $(eval $(call fuzzer_rules,$1,$2,$3))
 FSM_SRCS := userland/netd/sets/kddm.c userland/netd/sets/kddm_fsm.c userland/netd/sets/kddm_op.c \
 	userland/netd/sets/kddm_set.c userland/netd/sets/kddm_snapshot.c userland/netd/sets/nodes.c \
 	userland/lib/util/log.c
@@ -20,13 +25,12 @@ $(call fuzzer,snapshot,$(FSM_SRCS),)
 $(call fuzzer,jsonline,userland/lib/util/jsonline.c userland/lib/util/log.c,-ljansson)
 $(call fuzzer,message,userland/netd/sets/kddm_message.c userland/netd/sets/kddm_op.c,-lraft)
 $(call fuzzer,peer,userland/netd/sets/kddm_op.c userland/netd/peers/secure_log.c \
-	userland/lib/util/log.c,-ljansson,userland/netd/peers/peer.c)
+	userland/lib/util/log.c,-ljansson)
 $(call fuzzer,ctl,$(ctl_srcs) userland/lib/util/jsonline.c userland/lib/util/log.c,-ljansson -luv)
 $(call fuzzer,supervisors,userland/lib/util/jsonline.c userland/lib/util/log.c,-ljansson \
-	-luv,userland/netd/apps/supervisors.c)
+	-luv)
 $(call fuzzer,supervisor,userland/run/base/loop.c userland/lib/appfiles/data_dirs.c \
-	userland/lib/util/jsonline.c userland/lib/util/log.c,-ljansson,userland/run/app/control.c \
-	userland/run/requests.c)
+	userland/lib/util/jsonline.c userland/lib/util/log.c,-ljansson)
 $(call fuzzer,fastpath,ckpt/fastpath/image.c)
 $(call fuzzer,images,ckpt/images/images.c ckpt/images/compress.c,-ljansson -llz4)
 $(call fuzzer,locks,ckpt/files/locks.c ckpt/criu/criu_files.c ckpt/criu/criu_image.c \
@@ -39,8 +43,7 @@ $(call fuzzer,program,userland/netd/moves/program/program_stream.c userland/netd
 	userland/lib/kernel/procfs.c userland/lib/util/safe_path.c userland/lib/appfiles/data_dirs.c,-lcrypto)
 $(call fuzzer,frame,userland/netd/host/bpf/dip_tables.c userland/netd/host/bpf/dip_nets.c \
 	userland/netd/host/ipaddr.c userland/lib/util/log.c userland/netd/host/vips_frame.c \
-	userland/netd/host/hold/hold_ports.c,-luv,userland/netd/host/hold/hold_tap.c bpf/datapath/dip_xdp.h \
-	include/ssi/dip_parse.h include/ssi/dip_segment.h include/ssi/dip_steer.h)
+	userland/netd/host/hold/hold_ports.c,-luv)
 $(call fuzzer,streams,userland/streams/protocol/caller.c userland/streams/protocol/flow.c \
 	userland/streams/protocol/frame.c userland/streams/protocol/messages.c \
 	userland/streams/protocol/saved_state.c userland/lib/proto/streams.c,)

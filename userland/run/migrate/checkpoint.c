@@ -103,7 +103,7 @@ void migrate_share(struct supervisor_request rq, json_t *args, int fd)
 	migrate_unready();
 	err = migrate_take_dir(args);
 	if (err < 0) {
-		migrate_answer_error("free some space in the directory", strerror(-err));
+		migrate_answer_error("check the checkpoint directory and its free space", strerror(-err));
 		return;
 	}
 	migrate_mover(share_worker,

@@ -222,7 +222,7 @@ static void unpacked(json_t *message)
 
 	worker_stop(&migration.holder);
 	if (error) {
-		migrate_answer_error("free some space for the data directories", error);
+		migrate_answer_error("check the data directories and their free space on the target", error);
 		return;
 	}
 	migration.rounds = unpack.upto;

@@ -518,9 +518,12 @@ static void choose_leaving(struct ephemeral_ports *s, unsigned int surplus)
 			continue;
 		s->stale = true;
 	}
-	/* Connections on LEAVING blocks may never close, so also offer blocks that are unused now. */
+	/*
+	 * Connections on LEAVING blocks may never close, so also offer blocks that are unused now. Repeated
+	 * passes could then offer every block, so keep one for this node's own connections.
+	 */
 	for (unsigned int n = 0; n < surplus && (block = least_used(s)) != BLOCKS; n++) {
-		if (leaving++ >= surplus && in_use(s, block))
+		if ((leaving++ >= surplus && in_use(s, block)) || in_state(s, OURS) == 1)
 			break;
 		s->state[block] = LEAVING;
 		s->stale = true;

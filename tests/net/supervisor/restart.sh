@@ -22,7 +22,7 @@ exec env --ignore-signal=CHLD nice -n 3 chrt -b 0 ionice -c 3 setarch -R setpriv
 	--health 'test "$(redis-cli ping)" = PONG && ! cat /run/sick 2>/dev/null' bash -c '
 	echo "inherited: $({ env | grep -v ^NETSSI | sort; id; pwd; umask; nice; ulimit -S -n
 		chrt -p $$ | cut -d: -f2; ionice; cat /proc/self/personality
-		grep -E "^(SigIgn|Seccomp|CapBnd):" /proc/self/status; echo "$0"; } | md5sum)"
+		trap -p; grep -E "^(Seccomp|CapBnd):" /proc/self/status; echo "$0"; } | md5sum)"
 	exec redis-server --protected-mode no --save "" --dir / --requirepass "$REDISCLI_AUTH"' $'two\nlines'
 END
 inherited() { on n1 netctl logs "$1" 2>/dev/null | grep '^inherited:'; }

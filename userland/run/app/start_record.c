@@ -270,8 +270,8 @@ void start_record_set_attributes(bool warn)
 
 	for (int sig = 1; sig <= 64; sig++)
 		signal(sig, ignored >> (sig - 1) & 1 ? SIG_IGN : SIG_DFL);
-	signal(SIGCHLD,
-	       SIG_DFL); /* as at the first start; ssi-init could not wait for the program otherwise */
+	/* As at the first start; otherwise ssi-init could not wait for the program. */
+	signal(SIGCHLD, SIG_DFL);
 	if (find("umask"))
 		umask((mode_t)strtoul(find("umask"), NULL, 8));
 	if (find("personality"))

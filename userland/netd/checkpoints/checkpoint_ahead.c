@@ -6,7 +6,7 @@
 
 #include "userland/lib/util/log.h"
 #include "userland/netd/member/member.h"
-#include "userland/netd/moves/move_check.h"
+#include "userland/netd/moves/check/move_check.h"
 
 json_t *checkpoint_request(const struct checkpoint *c, const char *op)
 {

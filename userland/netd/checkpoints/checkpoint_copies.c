@@ -9,7 +9,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/apps/app_cgroup.h"
-#include "userland/netd/moves/move_contents.h"
+#include "userland/netd/moves/check/move_contents.h"
 
 /* ---- before the freeze: list the files ---- */
 

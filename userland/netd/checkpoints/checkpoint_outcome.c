@@ -9,7 +9,7 @@
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
-#include "userland/netd/moves/move_check.h"
+#include "userland/netd/moves/check/move_check.h"
 
 struct supervisor *checkpoint_supervisor(const struct checkpoint *c)
 {

@@ -11,8 +11,8 @@
 #include "userland/lib/util/log.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
-#include "userland/netd/moves/move_check.h"
-#include "userland/netd/moves/move_locks.h"
+#include "userland/netd/moves/check/move_check.h"
+#include "userland/netd/moves/check/move_locks.h"
 
 #define ADDRESS_POLL_MS 100
 #define ADDRESS_POLLS	100

@@ -9,12 +9,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "move_check.h"
+#include "userland/netd/moves/check/move_check.h"
 #include "move_converge.h"
 #include "move_groups.h"
 #include "move_split.h"
 #include "move_source.h"
-#include "userland/netd/moves/move_placement.h"
+#include "userland/netd/moves/check/move_placement.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/datapath/datapath.h"

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "move_check.h"
+#include "userland/netd/moves/check/move_check.h"
 #include "move_images.h"
 #include "move_source.h"
 #include "userland/lib/util/cleanup.h"

@@ -7,12 +7,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "move_check.h"
+#include "userland/netd/moves/check/move_check.h"
 #include "move_conns.h"
 #include "move_groups.h"
 #include "move_service.h"
 #include "move_target.h"
-#include "userland/netd/moves/move_placement.h"
+#include "userland/netd/moves/check/move_placement.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"

@@ -16,7 +16,7 @@
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/netd/apps/app_cgroup.h"
-#include "userland/netd/moves/move_contents.h"
+#include "userland/netd/moves/check/move_contents.h"
 #include "userland/netd/paths.h"
 
 #define RESCAN_MS	 100  /* no further scan starts after this time */

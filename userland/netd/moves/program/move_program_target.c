@@ -11,7 +11,7 @@
 #include <sys/stat.h>
 
 #include "userland/netd/moves/move.h"
-#include "userland/netd/moves/move_check.h"
+#include "userland/netd/moves/check/move_check.h"
 #include "move_program.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Notes about CPU affinity and memory policies that the target cannot fulfil. See move_placement.h. */
-#include "userland/netd/moves/move_placement.h"
+#include "userland/netd/moves/check/move_placement.h"
 
 #include <stdbool.h>
 #include <stdio.h>

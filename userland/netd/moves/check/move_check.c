@@ -19,11 +19,11 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "move.h"
-#include "move_groups.h"
+#include "userland/netd/moves/move.h"
+#include "userland/netd/moves/move_groups.h"
 #include "move_locks.h"
 #include "userland/netd/moves/program/move_program.h"
-#include "move_service.h"
+#include "userland/netd/moves/move_service.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/kernel/cpu.h"
 #include "userland/lib/appfiles/data_dirs.h"

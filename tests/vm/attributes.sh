@@ -4,5 +4,7 @@
 # nodes: 2
 # Runs tests/net/state/attributes.sh on Debian's kernel and CRIU. The guests also have protection keys.
 CLUSTER=$TEST_TOP/tests/vm/cluster
-rm -rf "$TEST_O"/vm/share/{*.ask,*.said,saved}
-. "${TEST_TOP:?}/tests/net/state/attributes.sh"
+. "${TEST_TOP:?}/tests/lib.sh"
+NETDIR=$TEST_O/vm
+rm -rf "$NETDIR"/share/{*.ask,*.said,saved}
+CLUSTER=$CLUSTER NETDIR=$NETDIR "$TEST_TOP/tests/net/state/attributes.sh"

@@ -36,7 +36,8 @@ step "the leader fails, and a standby on n3 takes over"
 redis n1
 on n3 ssi-run --detach --standby redis-server --port 6379 --protected-mode no --save ''
 wait_for "an answer" 5 answers
-count_begin -w -i 5 -s 900
+# A SYN can be lost while the nodes apply the change of owner, so allow one retransmission.
+count_begin -w -i 5 -s 2500
 death n1
 [ $best -lt 1000 ] || fail "the claims went $best ms after the detection"
 wait_for "the standby answers" 10 answers

@@ -50,7 +50,9 @@ other() { [ "$(at)" = n1 ] && echo n2 || echo n1; }
 # migrate MINIMUM: migrate to the other node, and require that many sockets on the fast path.
 migrate()
 {
-	on n1 netctl migrate crowd "$(other)" -j >"$TMP/result" || fail "$(cat "$TMP/result")"
+	local from_node
+	from_node=$(at)
+	on n1 netctl migrate crowd "$(other)" -j >"$TMP/result" || fail "$(cat "$TMP/result"; on "$from_node" cat /run/netssi/log/crowd.log)"
 	jq -c '.[0] | {sockets, fast_sockets, frozen_ms, held_dropped}' "$TMP/result"
 	[ "$(jq '.[0].fast_sockets' "$TMP/result")" -ge "$1" ] || fail "fewer than $1 sockets took the fast path"
 }

@@ -76,7 +76,10 @@ def receive(s):
 
 def echo():
     for number, _ in epoll.poll(0):
-        s = conns[number]
+        # An entry outlives close() while another process examines the socket, as ss and the migration's check do.
+        s = conns.get(number)
+        if not s:
+            continue
         try:
             data = receive(s)
         except BlockingIOError:

@@ -296,6 +296,19 @@ static int wait_at_first_image(const struct criu *c)
 	return fd < 0 ? -ECONNRESET : fd;
 }
 
+/*
+ * Creates the FIFO. The real image is already present in a checkpoint, and in a migration it can arrive at
+ * any moment if this node is slow. It arrives only once, so the second attempt cannot collide with it.
+ */
+static int make_first_fifo(int dir)
+{
+	if (mkfifoat(dir, CKPT_FIRST, 0600) == 0)
+		return 0;
+	if (errno != EEXIST || renameat(dir, CKPT_FIRST, dir, CKPT_FIRST_PENDING) < 0)
+		return -1;
+	return mkfifoat(dir, CKPT_FIRST, 0600);
+}
+
 static int give_first_image(struct criu *c)
 {
 	_close_ int pipe = c->first_image;
@@ -324,8 +337,6 @@ static int open_images(const char *dir, bool restore)
 
 	if (fd < 0 || !restore)
 		return fd;
-	/* When restoring a checkpoint, all images are already present. */
-	renameat(fd, CKPT_FIRST, fd, CKPT_FIRST_PENDING);
 	unlinkat(fd, CRIU_FAILURE_LINK, 0);
 	return fd;
 }
@@ -339,7 +350,7 @@ int criu_start(struct criu *c, struct ckpt_job *j, enum criu_req_type type)
 
 	*c = (struct criu){.job = j, .type = type, .sock = -1, .first_image = -1};
 	c->dir = open_images(j->dir, restore);
-	if (c->dir < 0 || (restore && mkfifoat(c->dir, CKPT_FIRST, 0600) < 0)) {
+	if (c->dir < 0 || (restore && make_first_fifo(c->dir) < 0)) {
 		err = -errno;
 		snprintf(j->error, sizeof(j->error), "%s: %s", j->dir, strerror(errno));
 		return err;

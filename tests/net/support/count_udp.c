@@ -91,10 +91,7 @@ static socklen_t parse_address(const char *address, const char *port, struct soc
 static void serve(int fd)
 {
 	struct sockaddr_storage from;
-	int bytes = 4 << 20;
 
-	/* On a busy host, the default buffer overflows while the server waits for a CPU. */
-	setsockopt(fd, SOL_SOCKET, SO_RCVBUFFORCE, &bytes, sizeof(bytes));
 	for (;;) {
 		socklen_t len = sizeof(from);
 		ssize_t n = recvfrom(fd, &datagram, sizeof(datagram), 0, (struct sockaddr *)&from, &len);
@@ -184,7 +181,7 @@ int main(int argc, char **argv)
 	long interval_ms = 10;
 	bool server = false;
 	socklen_t len;
-	int o, fd;
+	int o, fd, buffer = 16 << 20;
 
 	while ((o = getopt(argc, argv, "i:ls:")) != -1) {
 		if (o == 'i')
@@ -206,6 +203,11 @@ int main(int argc, char **argv)
 		perror("count-udp");
 		return 1;
 	}
+	/*
+	 * Held requests and their replies arrive in one burst. The default buffer holds about 40 of them, and
+	 * overflows if the receiver is waiting for a CPU.
+	 */
+	setsockopt(fd, SOL_SOCKET, SO_RCVBUFFORCE, &buffer, sizeof(buffer));
 	if (server)
 		serve(fd);
 	sigaction(SIGTERM, &sa, NULL);

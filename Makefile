@@ -80,7 +80,7 @@ help:
 	@echo 'sudo make check-net  run the cluster tests in network namespaces on the host kernel'
 	@echo 'sudo make check-vm   run the cluster tests in VMs on the stock Debian 13 kernel'
 	@echo 'sudo make check-debug test the modules on a kernel with KASAN, lockdep and kmemleak (built on first use)'
-	@echo 'make check-fuzz      fuzz the input from peers, programs and disk (FUZZ_SECONDS=2 per fuzzer)'
+	@echo 'make check-fuzz      fuzz the input from peers, programs and disk (FUZZ_SECONDS=1 per fuzzer)'
 	@echo 'sudo make bench      run the benchmarks, or one with SUITE=steer|kddm|dip|migrate|stream|groups|idle|short_circuit'
 	@echo 'make lint            run the formatting, static and layering checks; make format FILES="..." reformats files'
 	@echo 'sudo make deps       install the build and runtime dependencies (Debian 13)'
@@ -167,6 +167,7 @@ VM_TESTS :=
 DEBUG_TESTS :=
 BENCH_SUITES :=
 FULL_TESTS :=
+FULL_UNIT_TESTS :=
 FULL_FUZZ_TESTS :=
 FULL_NET_TESTS :=
 FULL_VM_TESTS :=
@@ -310,8 +311,8 @@ check: all stage $$(UNIT_TESTS) $$(LINT) $$(FUZZERS)
 # tests and skip `check`.
 check-full: $$(if $$(TESTS),all stage $$(UNIT_TESTS) $$(FUZZERS),check) $(RELEASES:%=$(O)/%/built)
 	$(need_root)
-	@FULL=1 $(RUN) fuzz $(call pick,$(FULL_FUZZ_TESTS)) net $(call pick,$(FULL_NET_TESTS)) \
-		vm $(call pick,$(FULL_VM_TESTS)) full $(call pick,$(FULL_TESTS))
+	@FULL=1 $(RUN) unit $(call pick,$(FULL_UNIT_TESTS)) fuzz $(call pick,$(FULL_FUZZ_TESTS)) \
+		net $(call pick,$(FULL_NET_TESTS)) vm $(call pick,$(FULL_VM_TESTS)) full $(call pick,$(FULL_TESTS))
 demo: all stage
 	$(need_root)
 	@tests/vm/demo

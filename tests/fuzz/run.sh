@@ -1,11 +1,11 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 100000
-# Run each fuzzer for FUZZ_SECONDS (default 2, or 60 in check-full), starting from the inputs in
+# Run each fuzzer for FUZZ_SECONDS (default 1, or 60 in check-full), starting from the inputs in
 # tests/fuzz/corpus. New inputs are kept in build/fuzz/corpus. FUZZ_SEED sets the random seed (default 1; 0
 # picks a new one for each run). A failing input is saved in build/fuzz and its name is printed.
 . "${TEST_TOP:?}/tests/lib.sh"
-seconds=${FUZZ_SECONDS:-$(full && echo 60 || echo 2)}
+seconds=${FUZZ_SECONDS:-$(full && echo 60 || echo 1)}
 for fuzzer in "$TEST_TOP"/tests/fuzz/*.c; do
 	name=$(basename "$fuzzer" .c)
 	learnt=$TEST_O/fuzz/corpus/$name

@@ -23,7 +23,7 @@ $(eval $(call guest_test,hold_test,tests/vm/support/hold_test.cc))
 $(eval $(call guest_test,conn_test,$(wildcard tests/vm/support/conn_*test.cc)))
 $(eval $(call guest_test,core_stress_test,tests/vm/support/core_stress_test.cc))
 VM_TESTS += tests/vm/conn.sh
-FULL_VM_TESTS += $(addprefix tests/vm/,listen.sh calls.sh module.sh hold.sh)
+FULL_VM_TESTS += $(addprefix tests/vm/,conn.sh listen.sh calls.sh module.sh hold.sh)
 DEBUG_TESTS += $(addprefix tests/vm/,planted.sh stress.sh hold.sh listen.sh conn.sh)
 
 include $(filter-out tests/vm/build.mk,$(sort $(wildcard tests/vm/*.mk)))

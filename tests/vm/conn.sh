@@ -16,6 +16,7 @@ step "transfer connections between processes"
 on client modprobe ssi_core
 on client /share/conn_test --gtest_filter="${CONN_FILTER:--*TheLargest*}"
 
+full || exit 0
 step "transfer the largest allowed queue, on a guest with more memory"
 on n1 modprobe ssi_core
 on n1 /share/conn_test --gtest_filter='*TheLargest*'

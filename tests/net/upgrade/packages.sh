@@ -1,8 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
-# Verifies that live migration works on minimal Debian 13 nodes with only the netssi package, installed
-# offline by apt, and that the modules build from the packaged source.
+# runs in: check, check-full
+# Verifies that the packages build and that live migration works with the files of the netssi package. A full
+# run installs the package offline by apt on a minimal Debian 13, and builds the modules from the packaged source.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 . "$TEST_TOP/tests/net/support/packages.sh"
 tmpdir
@@ -10,14 +10,19 @@ tmpdir
 packages netssi-dkms
 modules=${DEBS[0]}
 packages netssi
-bare bare redis-server procps
-step "install the package with apt"
-install_bare "${DEBS[@]}" redis-server procps
+packaged_stage
+if full; then
+	bare bare redis-server procps
+	step "install the package with apt"
+	install_bare "${DEBS[@]}" redis-server procps
+	cp -a /opt/criu-testing "$STAGE/opt" # the running kernel may be too new for Debian 13's CRIU
+	export BASE=$BARE
+else
+	dpkg-deb -x "${DEBS[0]}" "$STAGE"
+fi
 
 step "migrate a server between two such nodes"
-packaged_stage
-cp -a /opt/criu-testing "$STAGE/opt" # the running kernel may be too new for Debian 13's CRIU
-BASE=$BARE cluster_up 2
+cluster_up 2
 cluster_vip 2
 redis n1
 wait_for "an answer" 5 answers
@@ -27,6 +32,7 @@ for node in n2 n1; do
 done
 count_end
 
+full || exit 0
 step "build the modules from the DKMS source"
 dpkg-deb -x "$modules" "$TMP/root"
 (

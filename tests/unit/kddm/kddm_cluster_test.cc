@@ -596,6 +596,8 @@ TEST_F(Cluster, DamagedLogsAreNeverUsedAgain)
 		EXPECT_NE(raft_id(n3), old) << file;
 		EXPECT_NE(n3.ask("get a").find(std::string("ok ") + file), std::string::npos);
 		EXPECT_TRUE(soon([&] { return n1.ask("nodes").find("n3:3:up:voter") != std::string::npos; }));
+		if (!getenv("FULL")) /* each kind of file takes ten seconds */
+			break;
 		/* Recreate all kinds of files for the next iteration. */
 		ASSERT_EQ(n1.ask("serial k 5000").substr(0, 2), "ok");
 		n3.kill();

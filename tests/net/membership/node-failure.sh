@@ -31,6 +31,8 @@ assert refused_at_once 6379
 wait_get n1 apps length 0
 cluster start n3
 wait_get n1 nodes '[.[] | select(.state == "up")] | length' 3 20
+# A member answers its share of the SYNs for unused ports only when its data path has loaded.
+wait_get n3 vips '.[0].state' up 20
 
 step "the leader fails, and a standby on n3 takes over"
 redis n1

@@ -37,8 +37,9 @@ enum value_kind {
 	VALUE_PEER, /* ADDR[:PORT] */
 	VALUE_FILE,
 	VALUE_NUMBER,
-	VALUE_TIME,   /* 90, 90s, 15m, 1h, 7d */
-	VALUE_PERIOD, /* like VALUE_TIME, but not 0 */
+	VALUE_TIME,	/* 90, 90s, 15m, 1h, 7d */
+	VALUE_PERIOD,	/* like VALUE_TIME, but not 0 */
+	VALUE_DOWNTIME, /* 200ms, 2s; the unit is required */
 	VALUE_SIGNAL,
 	VALUE_CHOICE, /* one of `choices` */
 };
@@ -131,8 +132,9 @@ bool netctl_put_host(json_t *args, const char *text);
 bool netctl_put_flow(json_t *args, const char *const *words);
 /* Validate a value without contacting netd. Returns NULL if it is valid, or a hint for the user. */
 const char *netctl_validate_value(enum value_kind kind, const char *choices, const char *text);
-int netctl_signal_number(const char *text); /* -1 if invalid */
-int64_t netctl_seconds(const char *text);   /* -1 if invalid */
+int netctl_signal_number(const char *text);    /* -1 if invalid */
+int64_t netctl_seconds(const char *text);      /* -1 if invalid */
+int64_t netctl_milliseconds(const char *text); /* -1 if not a VALUE_DOWNTIME */
 
 /* netctl_talk.c */
 typedef void netctl_event_fn(struct netctl *c, json_t *event);

@@ -64,6 +64,19 @@ int64_t netctl_seconds(const char *text)
 	return v < 0 ? -1 : v * factor;
 }
 
+int64_t netctl_milliseconds(const char *text)
+{
+	size_t n = strspn(text, "0123456789");
+	_free_ char *digits = strndup(text, n);
+	int64_t ms = -1;
+
+	if (digits && !strcmp(text + n, "ms"))
+		ms = number(digits, INT32_MAX);
+	else if (text[n])
+		ms = netctl_seconds(text) * 1000;
+	return ms > 0 && ms <= INT32_MAX ? ms : -1;
+}
+
 int netctl_signal_number(const char *text)
 {
 	int64_t n = number(text, SIGRTMAX);
@@ -377,6 +390,10 @@ const char *netctl_validate_value(enum value_kind kind, const char *choices, con
 		return netctl_seconds(text) > 0
 			       ? NULL
 			       : "specify a duration of at least 1s, such as 90s, 15m, 1h or 7d";
+	case VALUE_DOWNTIME:
+		return netctl_milliseconds(text) > 0
+			       ? NULL
+			       : "specify a duration with its unit, such as 200ms or 2s";
 	case VALUE_SIGNAL:
 		return netctl_signal_number(text) > 0 ? NULL
 						      : "specify a signal such as TERM or 15; see `kill -l`";

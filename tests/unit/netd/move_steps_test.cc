@@ -51,6 +51,7 @@ STEP(files_way, nullptr, "no stream");
 STEP(files, nullptr, "no files");
 STEP(prepare, nullptr, nullptr);
 STEP(rounds, nullptr, "no rounds");
+STEP(limit, nullptr, "too long");
 STEP(notice, nullptr, nullptr);
 STEP(ready, nullptr, "not ready");
 STEP(stream, nullptr, "no stream");
@@ -169,10 +170,10 @@ TEST_F(MoveSteps, RunInOrder)
 {
 	answer_until("send");
 	answer(0);
-	EXPECT_EQ(begun,
-		  (std::vector<std::string>{"check_here", "program", "check_there", "record", "files_way",
-					    "files", "prepare", "rounds", "notice", "ready", "stream",
-					    "await", "still", "hold", "held", "dump", "stay", "send"}));
+	EXPECT_EQ(begun, (std::vector<std::string>{"check_here", "program", "check_there", "record",
+						   "files_way", "files", "prepare", "rounds", "limit",
+						   "notice", "ready", "stream", "await", "still", "hold",
+						   "held", "dump", "stay", "send"}));
 	EXPECT_EQ(s.state, SOURCE_MOVES) << "from then on the record decides";
 }
 

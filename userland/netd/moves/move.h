@@ -27,6 +27,12 @@
  */
 #define MOVE_ROUND_MS 86400000
 
+/*
+ * The peer request "move-run" with the field "max_pause_ms". It has its own name so that an older node
+ * rejects it instead of ignoring the limit.
+ */
+#define MOVE_RUN_LIMITED "move-run-limited"
+
 struct move_source;
 struct move_target;
 
@@ -77,8 +83,23 @@ int move_app_state(struct kddm_batch *b, struct netd *n, const char *app, uint32
 		   uint32_t pid);
 void move_record_remove(struct netd *n, const char *app);
 
+enum move_how {
+	MOVE_DRY_RUN,
+	MOVE_RUNNING, /* the application runs until the dump freezes it */
+	MOVE_STILL,   /* the application is frozen before its ports are put on hold; see move_retry.c */
+};
+
+/* One attempt at a migration. */
+struct move_order {
+	uint32_t dst;
+	enum move_how how;
+	uint32_t max_pause_ms; /* limit for the estimated downtime, 0 if none */
+	uint64_t until_ns;     /* retry deadline from the previous attempt, or 0 for the first */
+};
+
 /* move_begin.c */
-void move_source_begin(struct netd *n, const char *app, uint32_t dst, bool dry_run, struct peer_call *call);
+void move_source_start(struct netd *n, const char *app, const struct move_order *order,
+		       struct peer_call *call);
 
 /* move_cancel.c */
 int move_cancel_start(struct netd *n);

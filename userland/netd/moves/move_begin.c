@@ -172,6 +172,7 @@ static json_t *dry_run_answer(struct move_source *s)
 	if (s->streams)
 		move_split_note(json_object_get(s->checked, "parted"), json_object_get(answer, "notes"));
 	move_conns_show(&s->conns, answer);
+	move_estimate_show(s, answer);
 	return answer;
 }
 
@@ -210,6 +211,8 @@ static bool on_target_checked(void *arg, json_t *answer)
 				   json_object_get(lost, "remedy"));
 	json_decref(lost);
 	move_conns_choose(&s->conns, s->netd, s->checked, answer, move_source_target(s));
+	move_estimate_begin(s, json_object_get(answer, "speed"));
+	json_array_append_new(s->refusals, move_estimate_check(s));
 	if (s->how == MOVE_DRY_RUN)
 		move_source_end(s, dry_run_answer(s));
 	else if (json_array_size(s->refusals))
@@ -351,6 +354,23 @@ const struct step source_rounds = {
 	.done = rounds_done,
 	.what = "pre-copy failed",
 };
+
+/* Estimate the downtime again, now that the result of pre-copy and the path of the connections are known. */
+static bool check_limit(void *arg)
+{
+	struct move_source *s = arg;
+	json_t *blocker = move_estimate_check(s), *error;
+
+	if (!blocker)
+		return false;
+	error = answer_error(NULL, "%s", json_string_value(json_object_get(blocker, "reason")));
+	steps_answer(&s->steps, 0, NULL, error);
+	json_decref(error);
+	json_decref(blocker);
+	return true;
+}
+
+const struct step source_limit = {.begin = check_limit, .what = "refused by --max-pause"};
 
 /* ---- notify the application's processes ---- */
 
@@ -510,27 +530,23 @@ static json_t *refuse_start(struct netd *n, const char *app, uint32_t dst)
 	return busy;
 }
 
-void move_source_start(struct netd *n, const char *app, uint32_t dst, enum move_how how, uint64_t until_ns,
+void move_source_start(struct netd *n, const char *app, const struct move_order *order,
 		       struct peer_call *call)
 {
-	json_t *refused = refuse_start(n, app, dst);
+	json_t *refused = refuse_start(n, app, order->dst);
 	uint64_t id = (uv_hrtime() << 10 | member_self(n->member)) & INT64_MAX;
-	struct move_source *s = refused ? NULL : move_source_new(n, app, id, dst);
+	struct move_source *s = refused ? NULL : move_source_new(n, app, id, order->dst);
 
 	if (!s) {
 		peer_call_answer(call, refused ? refused : answer_error(NULL, "out of memory"));
 		return;
 	}
-	s->how = how;
-	s->until_ns = until_ns;
+	s->how = order->how;
+	s->max_pause_ms = order->max_pause_ms;
+	s->until_ns = order->until_ns;
 	s->call = call;
-	if (how != MOVE_DRY_RUN)
+	if (s->how != MOVE_DRY_RUN)
 		underway_begin(&s->underway, UNDERWAY_MOVE, s->app);
 	move_steps_run(s);
 	move_source_unref(s);
-}
-
-void move_source_begin(struct netd *n, const char *app, uint32_t dst, bool dry_run, struct peer_call *call)
-{
-	move_source_start(n, app, dst, dry_run ? MOVE_DRY_RUN : MOVE_RUNNING, 0, call);
 }

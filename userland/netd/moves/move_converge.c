@@ -17,6 +17,13 @@ enum enough move_converge(uint64_t memory, const uint64_t *sent, unsigned int n)
 	return n < ROUNDS_MAX ? ENOUGH_NOT : ENOUGH_LIMIT;
 }
 
+uint64_t move_converge_left(const uint64_t *sent, unsigned int n)
+{
+	if (n < 2)
+		return 0; /* pre-copy ends after one iteration only if that was small */
+	return sent[n - 1];
+}
+
 const char *move_converge_name(enum enough e)
 {
 	static const char *const names[] = {"", "small", "steady", "limit"};

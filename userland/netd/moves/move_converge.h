@@ -19,6 +19,8 @@ enum enough {
  * each of the `n` iterations so far (at most ROUNDS_MAX).
  */
 enum enough move_converge(uint64_t memory, const uint64_t *sent, unsigned int n);
+/* Returns the expected size of the next iteration. */
+uint64_t move_converge_left(const uint64_t *sent, unsigned int n);
 const char *move_converge_name(enum enough e);
 
 #endif

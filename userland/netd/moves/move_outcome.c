@@ -116,6 +116,7 @@ static json_t *source_summary(struct move_source *s)
 	json_int_t last = (json_int_t)source_dumped_bytes(s);
 
 	move_conns_show(&s->conns, o);
+	move_estimate_show(s, o);
 	if (s->program) /* NULL if netd was restarted during the migration */
 		json_object_set_new(o, "program", move_program_show(s->program));
 	if (s->notices)
@@ -163,6 +164,7 @@ static void source_discarded(void *arg, int status, json_t *ok, json_t *error)
 		log_notice("%s migrated to %s: downtime %.0f ms, total %.0f ms", s->app,
 			   move_source_target(s), (double)(s->t_resumed - s->t_freeze) / 1e6,
 			   (double)(s->t_resumed - s->t_start) / 1e6);
+		move_estimate_learn(s, (double)(s->t_resumed - s->t_freeze) / 1e6);
 		move_source_end(s, source_summary(s));
 	} else {
 		move_source_end(s, answer_error("`netctl apps` shows its state",

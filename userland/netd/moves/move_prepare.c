@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "userland/netd/moves/check/move_check.h"
+#include "userland/netd/moves/estimate/move_estimate.h"
 #include "move_conns.h"
 #include "move_groups.h"
 #include "move_service.h"
@@ -69,9 +70,10 @@ static void prepare_checked(void *arg, json_t *refusals, json_t *notes, json_t *
 	struct prepare_check *check = arg;
 
 	peer_call_answer(check->call,
-			 json_pack("{sO sO* si sb sb sO* so*}", "refusals", refusals, "notes", notes, "conns",
-				   move_conns_reads(check->netd), "groups", check->groups, "streams",
-				   check->streams, "program", program, "online", move_placement_online()));
+			 json_pack("{sO sO* si sb sb sO* so* so*}", "refusals", refusals, "notes", notes,
+				   "conns", move_conns_reads(check->netd), "groups", check->groups, "streams",
+				   check->streams, "program", program, "online", move_placement_online(),
+				   "speed", move_estimate_speed(check->netd)));
 	free(check);
 }
 

@@ -26,9 +26,7 @@ struct again {
 	struct netd *netd;
 	struct peer_call *call;
 	char app[APP_NAME_MAX];
-	uint32_t dst;
-	enum move_how how;
-	uint64_t until_ns;
+	struct move_order order;
 	int steps;
 };
 
@@ -56,7 +54,7 @@ static void again_step(uv_timer_t *t)
 	if (a->netd->moves && kddm_find(a->netd->sets.moves, a->app, strlen(a->app)) && ++a->steps < STEPS)
 		return;
 	if (a->netd->moves)
-		move_source_start(a->netd, a->app, a->dst, a->how, a->until_ns, a->call);
+		move_source_start(a->netd, a->app, &a->order, a->call);
 	again_end(a);
 }
 
@@ -101,9 +99,11 @@ bool move_source_again(struct move_source *s)
 		return false;
 	a->netd = s->netd;
 	a->call = s->call;
-	a->dst = s->dst;
-	a->how = passes ? s->how : MOVE_STILL;
-	a->until_ns = passes && !s->until_ns ? uv_hrtime() + TRANSIENT_LIMIT_S * 1000000000ull : s->until_ns;
+	a->order.dst = s->dst;
+	a->order.max_pause_ms = s->max_pause_ms;
+	a->order.how = passes ? s->how : MOVE_STILL;
+	a->order.until_ns = passes && !s->until_ns ? uv_hrtime() + TRANSIENT_LIMIT_S * 1000000000ull
+						   : s->until_ns;
 	snprintf(a->app, sizeof(a->app), "%s", s->app);
 	s->call = NULL;
 	a->next = waiting;

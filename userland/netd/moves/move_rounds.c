@@ -33,7 +33,8 @@ static void rounds_next(struct move_rounds *r);
 
 static void rounds_end(struct move_rounds *r, enum enough end)
 {
-	struct move_sent sent = {.rounds = r->n, .end = move_converge_name(end)};
+	struct move_sent sent = {
+		.rounds = r->n, .left = move_converge_left(r->sent, r->n), .end = move_converge_name(end)};
 	char error[sizeof(r->here) + sizeof(r->there) + 64] = "";
 
 	for (unsigned int i = 0; i < r->n; i++)

@@ -11,6 +11,7 @@
 struct move_sent {
 	unsigned int rounds;
 	uint64_t bytes;
+	uint64_t left;	 /* expected size of the next iteration */
 	const char *end; /* why pre-copy stopped; a static string */
 };
 

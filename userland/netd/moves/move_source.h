@@ -10,17 +10,12 @@
 #include "move.h"
 #include "move_conns.h"
 #include "move_decide.h"
+#include "userland/netd/moves/estimate/move_estimate.h"
 #include "userland/netd/moves/program/move_program.h"
 #include "move_rounds.h"
 #include "userland/netd/apps/pause.h"
 #include "userland/netd/apps/steps.h"
 #include "userland/netd/apps/underway.h"
-
-enum move_how {
-	MOVE_DRY_RUN,
-	MOVE_RUNNING, /* the application runs until the dump freezes it */
-	MOVE_STILL,   /* the application is frozen before its ports are put on hold; see move_retry.c */
-};
 
 /* Why a retry may succeed where this attempt failed; see move_retry.c. */
 enum move_retry {
@@ -40,6 +35,8 @@ struct move_source {
 	uint64_t since_ms;
 	uint32_t dst;
 	enum move_how how;
+	uint32_t max_pause_ms; /* limit for the estimated downtime, 0 if none */
+	struct move_estimate estimate;
 	enum source_state state;
 	enum move_copy copy;
 	unsigned int pending; /* references: the step engine and pending callbacks */
@@ -120,7 +117,7 @@ void move_source_submit(struct move_source *s, struct kddm_batch *b, int err, kd
 
 /* move_begin.c */
 extern const struct step source_check_here, source_check_there, source_record, source_prepare, source_rounds,
-	source_notice, source_ready, source_stream, source_await;
+	source_limit, source_notice, source_ready, source_stream, source_await;
 /* move_program_steps.c */
 extern const struct step source_program, source_files_way, source_files;
 /* move_pause.c */
@@ -152,9 +149,6 @@ void move_source_orphan(struct netd *n, const char *app);
 
 /* ---- other files ---- */
 
-/* move_begin.c. `until_ns` is the retry deadline from the previous attempt, or 0 for the first. */
-void move_source_start(struct netd *n, const char *app, uint32_t dst, enum move_how how, uint64_t until_ns,
-		       struct peer_call *call);
 /* move_retry.c: schedule a retry if it may help. Returns true if the retry has taken over the request. */
 bool move_source_again(struct move_source *s);
 /* Cancel a scheduled retry. Returns false if there is none. */

@@ -28,6 +28,7 @@ static const struct step *const steps[] = {
 	&source_prepare,   /* the target provides a supervisor that waits for images */
 	&source_fastpath,  /* with many connections: both nodes agree to the fast path */
 	&source_rounds,	   /* pre-copy most of the memory (move_rounds.c) */
+	&source_limit,	   /* enforce --max-pause with what is known now */
 	&source_notice,	   /* notify the processes so that they can prepare */
 	&source_ready,	   /* start CRIU on the source */
 	&source_stream,	   /* open the image stream, which starts CRIU on the target */

@@ -282,6 +282,7 @@ static void ctl_migrate(void *arg, struct ctl_request *r, json_t *args)
 	bool found = app_resolve(n, args, app, &bad);
 	const char *node = ctl_arg_string(args, "node", NULL, &bad);
 	bool dry_run = ctl_arg_bool(args, "dry_run", &bad);
+	int64_t max_pause_ms = ctl_arg_int(args, "max_pause_ms", 0, 1, INT32_MAX, &bad);
 	struct move_watch *w;
 	struct app_value v;
 	json_t *request;
@@ -331,9 +332,10 @@ static void ctl_migrate(void *arg, struct ctl_request *r, json_t *args)
 	snprintf(w->app, sizeof(w->app), "%s", app);
 	w->next = n->moves->watches;
 	n->moves->watches = w;
-	request = json_pack("{ss si sb}", "app", app, "node", (int)member_find(n->member, node), "dry_run",
-			    dry_run);
-	peer_call(n->peers, v.node, "move-run", request, MOVE_ROUND_MS, migrate_done, w);
+	request = json_pack("{ss si sb si}", "app", app, "node", (int)member_find(n->member, node), "dry_run",
+			    dry_run, "max_pause_ms", (int)max_pause_ms);
+	peer_call(n->peers, v.node, max_pause_ms ? MOVE_RUN_LIMITED : "move-run", request, MOVE_ROUND_MS,
+		  migrate_done, w);
 	json_decref(request);
 }
 
@@ -345,14 +347,19 @@ struct move_run {
 
 static void move_run(void *arg)
 {
-	int node = 0, dry_run = 0;
+	int node = 0, dry_run = 0, max_pause_ms = 0;
 	struct move_run *r = arg;
 	const char *app = NULL;
 
-	if (json_unpack(r->request, "{ss si s?b}", "app", &app, "node", &node, "dry_run", &dry_run) < 0)
+	if (json_unpack(r->request, "{ss si s?b s?i}", "app", &app, "node", &node, "dry_run", &dry_run,
+			"max_pause_ms", &max_pause_ms) < 0)
 		peer_call_answer(r->call, answer_error(NULL, "malformed request"));
 	else
-		move_source_begin(r->netd, app, (uint32_t)node, dry_run, r->call);
+		move_source_start(r->netd, app,
+				  &(struct move_order){.dst = (uint32_t)node,
+						       .how = dry_run ? MOVE_DRY_RUN : MOVE_RUNNING,
+						       .max_pause_ms = (uint32_t)max_pause_ms},
+				  r->call);
 	json_decref(r->request);
 	free(r);
 }
@@ -388,7 +395,8 @@ int moves_start(struct netd *n)
 	m->netd = n;
 	n->moves = m;
 	ctl_register(n->ctl, "migrate", CTL_ROOT | CTL_QUORUM, ctl_migrate, n);
-	err = peer_handle(n->peers, "move-run", peer_move_run, n);
+	err = peer_handle(n->peers, "move-run", peer_move_run, n)
+		      ?: peer_handle(n->peers, MOVE_RUN_LIMITED, peer_move_run, n);
 	if (!err)
 		err = move_target_start(n);
 	if (!err)

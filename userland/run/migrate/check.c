@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "ckpt/check/size.h"
 #include "ckpt/datadir/data.h"
 #include "ckpt/fastpath/fastpath.h"
 #include "ckpt/job.h"
@@ -134,6 +135,22 @@ static json_t *inspect_files(const pid_t *pids, json_t *parted, bool with_notes,
 			 ckpt_files(pids, ckpt_data_real(run.opts.data)), "notes", notes);
 }
 
+static json_t *inspect_size(void)
+{
+	_free_ pid_t *pids = space_pids(&run.space);
+
+	/* ssi-init is usually not migrated. */
+	if (run.main_pid && ckpt_can_omit_init(pids, run.pid, run.main_pid)) {
+		pid_t *to = pids;
+
+		for (const pid_t *p = pids; *p; p++)
+			if (*p != run.pid)
+				*to++ = *p;
+		*to = 0;
+	}
+	return ckpt_size(pids, migrate_data() ? ckpt_data_real(run.opts.data) : NULL);
+}
+
 static json_t *inspect(json_t *args)
 {
 	json_t *parted = json_is_true(json_object_get(args, "streams")) ? json_array() : NULL, *reply;
@@ -151,6 +168,8 @@ static json_t *inspect(json_t *args)
 						"conns", conns, "conns_why", why, "notices",
 						(int)notice_count(), "parted", parted));
 	json_object_set_new(reply, "fastpath", json_boolean(fastpath_pays(pids)));
+	if (!checkpoint)
+		json_object_set_new(reply, "size", inspect_size());
 	return reply;
 }
 

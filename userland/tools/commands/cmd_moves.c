@@ -176,6 +176,22 @@ static void print_summary(json_t *o, const char *target)
 	print_notes(o);
 }
 
+static void print_estimate(json_t *o)
+{
+	const char *part, *separator = " (";
+	json_t *ms;
+
+	if (!json_object_get(o, "estimated_ms"))
+		return;
+	printf("estimated downtime: %.0f ms", json_number_value(json_object_get(o, "estimated_ms")));
+	json_object_foreach(json_object_get(o, "estimated_parts"), part, ms)
+	{
+		printf("%s%s %.0f", separator, part, json_number_value(ms));
+		separator = ", ";
+	}
+	printf(")\n");
+}
+
 /*
  * Print the result of a dry run: one line per blocker or, if there is none, notes on what the migration
  * would change.
@@ -193,6 +209,7 @@ static int print_refusals(json_t *o, const char *target)
 		printf("%s%s", *why ? ": " : "", why);
 		print_program(o, "; ");
 		printf("\n");
+		print_estimate(o);
 		print_notes(o);
 		return EXIT_OK;
 	}
@@ -206,6 +223,7 @@ static int run_migrate(struct netctl *c)
 {
 	json_t *args = json_object(), *result = NULL, *o;
 	bool dry_run = netctl_option(c, "dry-run") != NULL;
+	const char *max_pause = netctl_option(c, "max-pause");
 	int r;
 
 	if (!netctl_put_what(args, c->arg[0])) {
@@ -213,6 +231,8 @@ static int run_migrate(struct netctl *c)
 		return EXIT_USAGE;
 	}
 	json_object_set_new(args, "node", json_string(c->arg[1]));
+	if (max_pause)
+		json_object_set_new(args, "max_pause_ms", json_integer(netctl_milliseconds(max_pause)));
 	if (dry_run)
 		json_object_set_new(args, "dry_run", json_true());
 	else
@@ -240,7 +260,10 @@ const struct netctl_command cmd_migrate = {
 	.summary = "live-migrate a running application to another node",
 	.args = {{.value = "APP|[VIP]:PORT[/udp]|pid:[NODE/]PID", .kind = VALUE_WHAT},
 		 {.value = "NODE", .kind = VALUE_NODE}},
-	.options = {{"dry-run", NULL, VALUE_NONE, NULL, "only check whether the migration is possible"}},
+	.options = {{"dry-run", NULL, VALUE_NONE, NULL,
+		     "only check whether the migration is possible, and estimate the downtime"},
+		    {"max-pause", "TIME", VALUE_DOWNTIME, NULL,
+		     "refuse if the estimated downtime is longer, for example 200ms"}},
 	.run = run_migrate,
 };
 

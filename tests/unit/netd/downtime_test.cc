@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Tests the model of the downtime: its parts, the speed of the nodes, and learning from measurements. */
+#include <gtest/gtest.h>
+
+extern "C" {
+#include "userland/netd/moves/estimate/downtime.h"
+}
+
+namespace {
+
+const uint64_t MB = 1000000;
+
+struct Downtime : testing::Test {
+	downtime_work work = {};
+	downtime_nodes nodes = {1, 0};
+	downtime_history history = {};
+
+	Downtime()
+	{
+		work.processes = work.threads = 1;
+		work.mappings = 25;
+		work.memory = MB / 5;
+	}
+	downtime estimate()
+	{
+		return downtime_estimate(&work, &nodes, &history);
+	}
+	std::string dominant()
+	{
+		downtime d = estimate();
+
+		return downtime_part_name(downtime_dominant(&d));
+	}
+	void measure(double ms)
+	{
+		downtime d = estimate();
+
+		downtime_learn(&history, &d, ms);
+	}
+};
+
+TEST_F(Downtime, NamesTheLargestPart)
+{
+	EXPECT_EQ(dominant(), "base");
+	work.threads = 100;
+	EXPECT_EQ(dominant(), "processes");
+	work.connections = 2000;
+	EXPECT_EQ(dominant(), "connections");
+	work.memory = 1000 * MB;
+	EXPECT_EQ(dominant(), "memory");
+	work.data_files = 5000000;
+	EXPECT_EQ(dominant(), "files");
+}
+
+TEST_F(Downtime, PartsAddUp)
+{
+	work.connections = work.descriptors = 100;
+	downtime d = estimate();
+	double sum = 0;
+
+	for (double ms : d.part_ms)
+		sum += ms;
+	EXPECT_DOUBLE_EQ(sum, d.ms);
+}
+
+TEST_F(Downtime, FastPathAndPreCopyShortenIt)
+{
+	work.connections = 10000;
+	work.memory = 500 * MB;
+	downtime before = estimate();
+
+	work.fast_path = true;
+	std::swap(work.memory, work.copied_memory);
+	EXPECT_LT(estimate().part_ms[DOWNTIME_CONNECTIONS], before.part_ms[DOWNTIME_CONNECTIONS] / 4);
+	EXPECT_LT(estimate().part_ms[DOWNTIME_MEMORY], before.part_ms[DOWNTIME_MEMORY] / 4);
+}
+
+TEST_F(Downtime, ScalesWithTheMachine)
+{
+	double fast = estimate().ms;
+
+	nodes.slowness = 20;
+	EXPECT_DOUBLE_EQ(estimate().ms, 20 * fast);
+}
+
+TEST_F(Downtime, OnlyASlowLinkLimitsMemory)
+{
+	work.memory = 100 * MB;
+	double unknown = estimate().ms;
+
+	nodes.link_mbit = 100000;
+	EXPECT_DOUBLE_EQ(estimate().ms, unknown);
+	nodes.link_mbit = 100;
+	EXPECT_DOUBLE_EQ(estimate().part_ms[DOWNTIME_MEMORY], 8000);
+}
+
+TEST_F(Downtime, ConvergesOnTheMeasurement)
+{
+	for (double factor : {10.0, 0.1}) {
+		history = {};
+		double real = estimate().ms * factor;
+
+		for (int i = 0; i < 15; i++)
+			measure(real);
+		EXPECT_NEAR(estimate().ms / real, 1, 0.1);
+	}
+}
+
+TEST_F(Downtime, OneStalledMigrationDoesNotSpoilIt)
+{
+	double before = estimate().ms;
+
+	measure(30000);
+	EXPECT_LT(estimate().ms, 2 * before);
+}
+
+TEST_F(Downtime, ASlowNetworkDoesNotChangeTheEstimateOfASmallServer)
+{
+	downtime_work small = work;
+	double before = estimate().ms;
+
+	work.memory = 1000 * MB;
+	double real = estimate().ms * 4;
+
+	for (int i = 0; i < 10; i++)
+		measure(real);
+	EXPECT_NEAR(estimate().ms / real, 1, 0.1);
+	work = small;
+	EXPECT_LT(estimate().ms, 1.5 * before);
+}
+
+TEST_F(Downtime, LearnsNothingWithoutAnEstimate)
+{
+	downtime none = {};
+	double before = estimate().ms;
+
+	downtime_learn(&history, &none, 100);
+	measure(0);
+	EXPECT_DOUBLE_EQ(estimate().ms, before);
+}
+
+} // namespace

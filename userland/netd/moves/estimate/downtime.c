@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: GPL-2.0
+/* See downtime.h. */
+#include "downtime.h"
+
+/* Milliseconds per unit on the reference machine. `make bench SUITE=migrate` shows how well they fit. */
+#define BASE_MS		   10.0
+#define PROCESS_MS	   4.0
+#define THREAD_MS	   0.8
+#define MAPPING_MS	   0.04
+#define MEMORY_MB_MS	   3.0
+#define COPIED_MB_MS	   0.1
+#define CONNECTION_MS	   0.3
+#define FAST_CONNECTION_MS 0.05
+#define DESCRIPTOR_MS	   0.1
+#define DATA_FILE_MS	   0.01
+#define DATA_MB_MS	   0.5
+
+#define MB 1e6
+/*
+ * One migration moves the dominant part by GAIN of the error. Errors are limited to a factor of ERROR_MAX,
+ * so that one stalled migration cannot put the next estimate off by a factor of two.
+ */
+#define GAIN	  0.5
+#define ERROR_MAX 2.5
+
+static double max(double a, double b)
+{
+	return a > b ? a : b;
+}
+
+struct downtime downtime_estimate(const struct downtime_work *w, const struct downtime_nodes *nodes,
+				  const struct downtime_history *history)
+{
+	const double cpu_ms[DOWNTIME_PARTS] = {
+		[DOWNTIME_BASE] = BASE_MS,
+		[DOWNTIME_PROCESSES] = (double)w->processes * PROCESS_MS + (double)w->threads * THREAD_MS +
+				       (double)w->mappings * MAPPING_MS,
+		[DOWNTIME_MEMORY] =
+			(double)w->memory / MB * MEMORY_MB_MS + (double)w->copied_memory / MB * COPIED_MB_MS,
+		[DOWNTIME_CONNECTIONS] =
+			(double)w->connections * (w->fast_path ? FAST_CONNECTION_MS : CONNECTION_MS),
+		[DOWNTIME_FILES] = (double)w->descriptors * DESCRIPTOR_MS +
+				   (double)w->data_files * DATA_FILE_MS +
+				   (double)w->data_bytes / MB * DATA_MB_MS,
+	};
+	double wire_ms = nodes->link_mbit ? (double)w->memory * 8 / (nodes->link_mbit * 1e3) : 0;
+	struct downtime d = {0};
+
+	for (int p = 0; p < DOWNTIME_PARTS; p++) {
+		double ms = cpu_ms[p] * nodes->slowness;
+
+		if (p == DOWNTIME_MEMORY)
+			ms = max(ms, wire_ms);
+		d.part_ms[p] = ms * (1 + history->excess[p]);
+		d.ms += d.part_ms[p];
+	}
+	return d;
+}
+
+void downtime_learn(struct downtime_history *history, const struct downtime *estimate, double measured_ms)
+{
+	double largest = estimate->part_ms[downtime_dominant(estimate)], error;
+
+	if (!(largest > 0 && measured_ms > 0))
+		return;
+	error = max(measured_ms / estimate->ms, 1 / ERROR_MAX);
+	if (error > ERROR_MAX)
+		error = ERROR_MAX;
+	for (int p = 0; p < DOWNTIME_PARTS; p++) {
+		double change = 1 + GAIN * (error - 1) * estimate->part_ms[p] / largest;
+
+		history->excess[p] = (1 + history->excess[p]) * change - 1;
+	}
+}
+
+enum downtime_part downtime_dominant(const struct downtime *estimate)
+{
+	enum downtime_part largest = DOWNTIME_BASE;
+
+	for (enum downtime_part p = DOWNTIME_BASE; p < DOWNTIME_PARTS; p++)
+		if (estimate->part_ms[p] > estimate->part_ms[largest])
+			largest = p;
+	return largest;
+}
+
+const char *downtime_part_name(enum downtime_part part)
+{
+	static const char *const names[DOWNTIME_PARTS] = {"base", "processes", "memory", "connections",
+							  "files"};
+
+	return names[part];
+}

@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * The sample consists of what CRIU mostly does: page faults, reads from /proc and short system calls. It is
+ * timed in CPU time, because CRIU runs at a real-time priority and does not wait for other programs either.
+ */
+#include "node_speed.h"
+
+#include <fcntl.h>
+#include <ifaddrs.h>
+#include <limits.h>
+#include <netpacket/packet.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "userland/lib/kernel/procfs.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/clock.h"
+
+#define SAMPLES	     5
+#define REPEATS	     16
+#define PAGES	     8
+#define PAGE	     4096
+#define REFERENCE_NS 750000.0
+
+static void work(void)
+{
+	char *memory = mmap(NULL, PAGES * PAGE, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+	_close_ int sock = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+
+	procfs_status(0, "Threads", 0, 0);
+	if (memory == MAP_FAILED)
+		return;
+	for (int i = 0; i < PAGES; i++)
+		memory[i * PAGE] = 1;
+	munmap(memory, PAGES * PAGE);
+}
+
+static int64_t sample_ns(void)
+{
+	int64_t start = clock_read_ns(CLOCK_THREAD_CPUTIME_ID);
+
+	for (int i = 0; i < REPEATS; i++)
+		work();
+	return clock_read_ns(CLOCK_THREAD_CPUTIME_ID) - start;
+}
+
+double node_slowness(void)
+{
+	static int64_t fastest_ns;
+
+	for (int i = fastest_ns ? SAMPLES : 0; i < SAMPLES; i++) {
+		int64_t ns = sample_ns();
+
+		if (!fastest_ns || ns < fastest_ns)
+			fastest_ns = ns;
+	}
+	return fastest_ns ? (double)fastest_ns / REFERENCE_NS : 1;
+}
+
+static unsigned int interface_mbit(const char *interface)
+{
+	char path[PATH_MAX], text[16] = "";
+	_close_ int fd = -1;
+
+	snprintf(path, sizeof(path), "/sys/class/net/%s/speed", interface);
+	fd = open(path, O_RDONLY | O_CLOEXEC);
+	return fd >= 0 && read(fd, text, sizeof(text) - 1) > 0 && atoi(text) > 0 ? (unsigned int)atoi(text)
+										 : 0;
+}
+
+unsigned int node_link_mbit(const uint8_t mac[6])
+{
+	struct ifaddrs *all = NULL;
+	unsigned int mbit = 0;
+
+	if (getifaddrs(&all) < 0)
+		return 0;
+	for (struct ifaddrs *a = all; a && !mbit; a = a->ifa_next) {
+		const struct sockaddr_ll *link = (const void *)a->ifa_addr;
+
+		if (link && link->sll_family == AF_PACKET && !memcmp(link->sll_addr, mac, 6))
+			mbit = interface_mbit(a->ifa_name);
+	}
+	freeifaddrs(all);
+	return mbit;
+}

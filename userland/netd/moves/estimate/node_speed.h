@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* Measures how fast this node is, so that even its first migration has a usable estimate of the downtime. */
+#ifndef SSI_NODE_SPEED_H
+#define SSI_NODE_SPEED_H
+
+#include <stdint.h>
+
+/*
+ * Returns the CPU time of a fixed sample of kernel work, relative to the reference machine of downtime.c.
+ * The first call measures it, which takes a few milliseconds.
+ */
+double node_slowness(void);
+/* Returns the speed of the network interface with this MAC address in Mbit/s, or 0 if it does not report one. */
+unsigned int node_link_mbit(const uint8_t mac[6]);
+
+#endif

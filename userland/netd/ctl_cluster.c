@@ -291,11 +291,16 @@ static const struct member_setting *setting_named(const char *key)
 	return NULL;
 }
 
+static json_t *value_json(const struct member_setting *s, unsigned long value)
+{
+	return s->words ? json_string(s->words[value]) : json_integer((json_int_t)value);
+}
+
 static json_t *setting_json(struct netd *n, const struct member_setting *s)
 {
-	return json_pack("{s:s, s:I, s:I, s:s}", "key", s->key, "value",
-			 (json_int_t)member_conf_uint(n->member, s->key, s->fallback), "default",
-			 (json_int_t)s->fallback, "text", s->help);
+	return json_pack("{s:s, s:o, s:o, s:s}", "key", s->key, "value",
+			 value_json(s, member_setting_uint(n->member, s->key)), "default",
+			 value_json(s, s->fallback), "text", s->help);
 }
 
 struct setting_change {
@@ -336,10 +341,11 @@ static bool block_fits(struct ctl_request *r, const char *key, const char *value
 
 static bool setting_is(struct netd *n, const struct member_setting *s, const char *value)
 {
+	unsigned int number = member_setting_uint(n->member, s->key);
 	char now[16];
 
-	snprintf(now, sizeof(now), "%u", member_conf_uint(n->member, s->key, s->fallback));
-	return !strcmp(now, value);
+	snprintf(now, sizeof(now), "%u", number);
+	return !strcmp(s->words ? s->words[number] : now, value);
 }
 
 /* Validate the arguments of `set`. Returns NULL after failing the request. */

@@ -33,7 +33,7 @@
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/moves/moves.h"
-#include "userland/netd/place/drain.h"
+#include "userland/netd/place/place.h"
 #include "userland/netd/report/explain.h"
 #include "userland/netd/report/held.h"
 #include "userland/netd/report/metrics.h"
@@ -407,7 +407,7 @@ static int start_parts(struct netd *n)
 		{"applications", start_apps},
 		{"streams", streams_start},
 		{"moves", moves_start},
-		{"drain", drain_start},
+		{"placement", place_start},
 		{"checkpoints", checkpoint_start},
 		{"freeze", freeze_start},
 		{"restarts", restart_start},

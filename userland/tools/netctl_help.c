@@ -360,6 +360,8 @@ static void offer_argument(const struct netctl_command *cmd, int argc, const cha
 		return;
 	if (a->keyword && !behind_keyword)
 		offer(a->keyword, strlen(a->keyword), word);
+	else if (cmd == &cmd_set && argc > 1 && !strcmp(argv[argc - 2], "balance"))
+		offer_choices("off|advise|on", word);
 	else
 		offer_value(a->kind, a->choices, word);
 }

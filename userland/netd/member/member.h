@@ -243,9 +243,10 @@ struct member_setting {
 	unsigned long min, max, fallback;
 	bool odd;
 	const char *help;
+	const char *const *words; /* NULL, or the values from `min` to `max`, which are stored as words */
 };
 const struct member_setting *member_setting(size_t i); /* NULL past the last setting */
-/* Returns the value of the setting, or its default if it is not set. */
+/* Returns the value of the setting, or its default if it is not set. A word gives its index. */
 unsigned int member_setting_uint(struct member *m, const char *key);
 const char *member_conf(struct member *m, const char *key, char *buf, size_t size);
 unsigned int member_conf_uint(struct member *m, const char *key, unsigned int absent);

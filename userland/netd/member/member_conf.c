@@ -51,23 +51,35 @@ unsigned int member_conf_uint(struct member *m, const char *key, unsigned int ab
 	return end == text || *end ? absent : (unsigned int)n;
 }
 
+static const char *const balance_words[] = {"off", "advise", "on"};
+
 static const struct member_setting settings[] = {
 	{"lease_ms", LEASE_MS_MIN, LEASE_MS_MAX, LEASE_MS_DEFAULT, false,
-	 "how long a partitioned node may keep answering before it is declared dead"},
-	{"voters", 1, 5, 3, true, "number of voting nodes: 1, 3 or 5"},
-	{"nodes_min", 0, NODES_MAX, 0, false, "status warns when fewer nodes are up"},
+	 "how long a partitioned node may keep answering before it is declared dead", NULL},
+	{"voters", 1, 5, 3, true, "number of voting nodes: 1, 3 or 5", NULL},
+	{"nodes_min", 0, NODES_MAX, 0, false, "status warns when fewer nodes are up", NULL},
 	{"source_block", 64, 16384, 512, false,
-	 "minimum number of ephemeral ports that a node leases at a time"},
+	 "minimum number of ephemeral ports that a node leases at a time", NULL},
 	{"answer_ms", SSI_CLAIM_LIMIT_MS_MIN, SSI_CLAIM_LIMIT_MS_MAX, SSI_CLAIM_LIMIT_MS, false,
-	 "how long listen() and bind() wait for the cluster before they fail with EAGAIN"},
+	 "how long listen() and bind() wait for the cluster before they fail with EAGAIN", NULL},
 	{"notice_ms", 0, NOTICE_LIMIT_MS_MAX, NOTICE_LIMIT_MS, false,
-	 "how long a migration or checkpoint waits for programs that asked to prepare for it"},
+	 "how long a migration or checkpoint waits for programs that asked to prepare for it", NULL},
 	{"pause_ms", 1000, 3600000, 30000, false,
-	 "how long a program may stay frozen without progress in a migration, checkpoint or restore"},
+	 "how long a program may stay frozen without progress in a migration, checkpoint or restore", NULL},
 	{"share_forget_ms", 1000, 3600000, 120000, false,
 	 "time after which a backend stops socket lookups for hash buckets where it has no "
-	 "connections"},
-	{"tolerance_ms", 50, 30000, 500, false, "time without traffic after which TIPC declares a link down"},
+	 "connections",
+	 NULL},
+	{"tolerance_ms", 50, 30000, 500, false, "time without traffic after which TIPC declares a link down",
+	 NULL},
+	{"balance", 0, 2, 1, false, "off, advise (only recommend migrations) or on (perform them)",
+	 balance_words},
+	{"balance_ms", 500, 3600000, 10000, false, "time between the balancer's rounds", NULL},
+	{"balance_high", 15, 100, 85, false, "CPU load in percent above which a node is overloaded", NULL},
+	{"balance_memory_high", 15, 100, 85, false, "memory load in percent above which a node is overloaded",
+	 NULL},
+	{"balance_rest_ms", 0, 86400000, 300000, false,
+	 "how long the balancer leaves an application alone after a migration", NULL},
 };
 
 const struct member_setting *member_setting(size_t i)
@@ -83,11 +95,26 @@ static const struct member_setting *setting_find(const char *key)
 	return NULL;
 }
 
+/* Returns the index of a word, or -1. */
+static int word_index(const struct member_setting *s, const char *word)
+{
+	for (unsigned long i = s->min; word && i <= s->max; i++)
+		if (!strcmp(s->words[i], word))
+			return (int)i;
+	return -1;
+}
+
 unsigned int member_setting_uint(struct member *m, const char *key)
 {
 	const struct member_setting *s = setting_find(key);
+	char word[16];
+	int index;
 
 	assert(s);
+	if (s->words && (index = word_index(s, member_conf(m, key, word, sizeof(word)))) >= 0)
+		return (unsigned int)index;
+	if (s->words)
+		return (unsigned int)s->fallback;
 	return member_conf_uint(m, key, (unsigned int)s->fallback);
 }
 
@@ -109,6 +136,8 @@ const char *member_setting_check(const char *key, const char *value)
 		return "can only be changed with `netctl key rotate`";
 	if (!s)
 		return NULL;
+	if (s->words)
+		return word_index(s, value) < 0 ? "must be off, advise or on" : NULL;
 	n = strtoul(value, &end, 10);
 	if (*value && !*end && n >= s->min && n <= s->max && (!s->odd || n % 2))
 		return NULL;

@@ -55,7 +55,10 @@ static bool app_valid(const void *key, size_t key_len, const void *value, size_t
 
 	return name_valid(key, key_len) && value_len >= offsetof(struct app_value, home) && v->node &&
 	       v->state >= APP_STARTING && v->state <= APP_MOVING && memchr(v->cmd, 0, sizeof(v->cmd)) &&
-	       (value_len < offsetof(struct app_value, health_why) || memchr(v->home, 0, sizeof(v->home)));
+	       (value_len < offsetof(struct app_value, health_why) || memchr(v->home, 0, sizeof(v->home))) &&
+	       (value_len <= offsetof(struct app_value, rules) ||
+		(value_len >= sizeof(*v) && memchr(v->rules.apart, 0, sizeof(v->rules.apart)) &&
+		 memchr(v->rules.nodes, 0, sizeof(v->rules.nodes))));
 }
 
 static bool move_valid(const void *key, size_t key_len, const void *value, size_t value_len)

@@ -14,6 +14,7 @@
 #include <stdint.h>
 
 #include "kddm.h"
+#include "userland/lib/proto/app_rules.h"
 
 static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "objects are little endian");
 
@@ -119,6 +120,9 @@ struct app_value {
 	char cmd[256];		  /* truncated command line, for display */
 	char home[NODE_NAME_MAX]; /* home node or group whose localhost it uses, see app_home() */
 	char health_why[128];	  /* why the last health check failed; older nodes drop this field */
+	/* Older nodes and the on_death rule drop these two; constraints_settle() restores them. */
+	uint64_t moved_ms; /* Unix time of the last migration or attempt; 0: none */
+	struct app_rules rules;
 };
 
 /*

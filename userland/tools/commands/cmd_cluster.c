@@ -253,6 +253,7 @@ static int list_settings(struct netctl *c)
 static int show_setting(struct netctl *c, const char *key)
 {
 	json_t *result = NULL, *one;
+	char *value = NULL;
 	int r = netctl_request(c, "settings", NULL, NULL, &result);
 
 	if (r != EXIT_OK)
@@ -265,7 +266,8 @@ static int show_setting(struct netctl *c, const char *key)
 		r = print_error(EXIT_FAILED, "list the settings with `netctl set`",
 				"there is no setting '%s'", key);
 	else if (!netctl_json(c, result))
-		printf("%lld\n", (long long)json_integer_value(json_object_get(one, "value")));
+		puts(value = table_text(json_object_get(one, "value"), 0));
+	free(value);
 	json_decref(result);
 	return r;
 }
@@ -284,6 +286,6 @@ const struct netctl_command cmd_set = {
 	.name = "set",
 	.summary = "change a cluster setting, show its value, or list all settings",
 	.args = {{.value = "KEY", .kind = VALUE_SETTING, .optional = true},
-		 {.value = "VALUE", .kind = VALUE_NUMBER, .optional = true}},
+		 {.value = "VALUE", .kind = VALUE_TEXT, .optional = true}},
 	.run = run_set,
 };

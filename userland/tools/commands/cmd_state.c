@@ -43,7 +43,8 @@ static void add_settings(json_t *list, json_t *settings)
 		if (json_equal(json_object_get(s, "value"), json_object_get(s, "default")))
 			continue;
 		snprintf(value, sizeof(value), "%d", number_of(s, "value"));
-		add_command(list, json_pack("[s s s]", "set", text_of(s, "key"), value));
+		add_command(list, json_pack("[s s s]", "set", text_of(s, "key"),
+					    json_string_value(json_object_get(s, "value")) ?: value));
 	}
 }
 

@@ -1,0 +1,190 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "place.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "drain.h"
+#include "load.h"
+#include "policy.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/netd/ctl/ctl.h"
+#include "userland/netd/member/member.h"
+#include "userland/netd/netd.h"
+
+/* ---- choosing a node ---- */
+
+struct choice {
+	struct netd *netd;
+	struct place_query query;
+	struct plan_app wanted; /* its name, and for a start its rules */
+	struct survey survey;
+	struct plan_app *app; /* in the survey */
+	struct plan_move best;
+};
+
+static void choice_end(struct choice *c, enum plan_outcome outcome, const char *reason)
+{
+	c->query.done(c->query.arg, outcome == PLAN_FOUND ? c->best.to->number : 0, outcome, reason);
+	survey_free(&c->survey);
+	free(c);
+}
+
+static void on_policy(void *arg, json_t *answer, bool failed)
+{
+	json_t *move = json_array_get(json_object_get(answer, "moves"), 0);
+	struct choice *c = arg;
+
+	if (!c->netd->datapath) {
+		choice_end(c, PLAN_FULL, "netd is shutting down");
+		return;
+	}
+	if (move)
+		c->best = policy_move(&c->survey.plan, move);
+	choice_end(c, PLAN_FOUND, move ? c->best.reason : "it has the least load of the permitted nodes");
+}
+
+static const char *why_none(const struct choice *c, enum plan_outcome outcome)
+{
+	const struct app_rules *rules = &c->app->rules;
+	enum rules_verdict verdict = app_rules_check(rules, c->query.occasion, NULL, false);
+
+	if (verdict != RULES_ALLOW)
+		return app_rules_text(verdict);
+	if (rules->job && c->query.occasion != RULES_DRAIN)
+		return outcome == PLAN_NEVER ? "no permitted node has that many CPUs and that much memory"
+					     : "no permitted node has room for the job";
+	if (*rules->nodes || *rules->apart)
+		return "no node that the application's rules permit can take it";
+	return c->app->node ? "no other node can take the application" : "no node can take the application";
+}
+
+static void on_choice_samples(void *arg, json_t *samples)
+{
+	struct choice *c = arg;
+	bool starts = c->query.occasion == RULES_START;
+	struct plan *p = &c->survey.plan;
+	enum plan_outcome outcome;
+
+	if (!samples) {
+		choice_end(c, PLAN_FULL, "netd is shutting down");
+		return;
+	}
+	survey_build(c->netd, &c->survey, samples, starts ? &c->wanted : NULL);
+	/* A standby has the name of a running application, so find a new one by its lack of a node. */
+	for (size_t i = 0; i < p->n_apps; i++)
+		if (starts ? !p->apps[i].node : !strcmp(p->apps[i].name, c->wanted.name))
+			c->app = &p->apps[i];
+	if (!c->app) {
+		choice_end(c, PLAN_NEVER, "the application has exited");
+		return;
+	}
+	if (c->query.adjust)
+		c->query.adjust(c->query.arg, p);
+	outcome = plan_choose(p, c->app, c->query.occasion, &c->best.to);
+	if (outcome == PLAN_FOUND)
+		policy_ask(c->netd, &c->survey, c->query.occasion, c->app, on_policy, c);
+	else
+		choice_end(c, outcome, why_none(c, outcome));
+}
+
+void place_choose(struct netd *n, const struct place_query *query)
+{
+	struct choice *c = calloc(1, sizeof(*c));
+
+	if (!c) {
+		query->done(query->arg, 0, PLAN_FULL, "netd is out of memory");
+		return;
+	}
+	c->netd = n;
+	c->query = *query;
+	snprintf(c->wanted.name, sizeof(c->wanted.name), "%s", query->app);
+	if (query->rules) {
+		c->wanted.rules = *query->rules;
+		c->wanted.cpu = query->rules->cpus;
+		c->wanted.memory = (double)query->rules->memory;
+	}
+	survey_ask(n, query->age_ms, SURVEY_RECENT_MS, on_choice_samples, c);
+}
+
+/* ---- commands ---- */
+
+struct command {
+	struct netd *netd;
+	struct ctl_request *request;
+	json_t *args;
+};
+
+static struct command *command_new(struct netd *n, struct ctl_request *r, json_t *args)
+{
+	struct command *c = calloc(1, sizeof(*c));
+
+	if (c)
+		*c = (struct command){.netd = n, .request = r, .args = json_deep_copy(args)};
+	else
+		ctl_fail(r, CTL_FAILED, NULL, "out of memory");
+	return c;
+}
+
+static void command_free(struct command *c)
+{
+	json_decref(c->args);
+	free(c);
+}
+
+static void on_placed(void *arg, uint32_t node, enum plan_outcome outcome, const char *reason)
+{
+	struct command *c = arg;
+
+	if (node)
+		ctl_ok(c->request,
+		       json_pack("[{ss ss}]", "node", member_name(c->netd->member, node), "reason", reason));
+	else
+		ctl_fail(c->request, CTL_FAILED, "see `netctl load` and `netctl rules`", "%s", reason);
+	command_free(c);
+}
+
+static void ctl_place(void *arg, struct ctl_request *r, json_t *args)
+{
+	struct app_rules rules = {.move = RULE_MOVE_AUTO};
+	const char *wrong = app_rules_parse(json_object_get(args, "rules"), &rules);
+	const char *name = json_string_value(json_object_get(args, "name"));
+	struct place_query q = {name, &rules, RULES_START, PLACE_START_AGE_MS, NULL, on_placed, NULL};
+
+	if (wrong || !name || strlen(name) >= APP_NAME_MAX)
+		ctl_fail(r, CTL_USAGE, "see ssi-run(1)", "%s", wrong ?: "invalid application name");
+	else if ((q.arg = command_new(arg, r, args)))
+		place_choose(arg, &q);
+}
+
+static void on_load_samples(void *arg, json_t *samples)
+{
+	struct command *c = arg;
+	struct survey s;
+
+	if (samples) {
+		survey_build(c->netd, &s, samples, NULL);
+		ctl_ok(c->request, json_is_true(json_object_get(c->args, "apps")) ? survey_apps_json(&s)
+										  : survey_nodes_json(&s));
+		survey_free(&s);
+	} else {
+		ctl_fail(c->request, CTL_FAILED, NULL, "netd is shutting down");
+	}
+	command_free(c);
+}
+
+static void ctl_load(void *arg, struct ctl_request *r, json_t *args)
+{
+	struct command *c = command_new(arg, r, args);
+
+	if (c)
+		survey_ask(arg, 0, SURVEY_RECENT_MS, on_load_samples, c);
+}
+
+int place_start(struct netd *n)
+{
+	ctl_register(n->ctl, "place", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, ctl_place, n);
+	ctl_register(n->ctl, "load", CTL_MEMBER, ctl_load, n);
+	return load_start(n) ?: drain_start(n);
+}

@@ -1,0 +1,424 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * The balancer relieves overload and does not equalize load, so a lightly loaded cluster stays as it is. A
+ * target must end up clearly below the limit at which the source became eligible, which prevents
+ * oscillation.
+ */
+#include "plan.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define SIMILAR 30 /* loads that differ by fewer percentage points count as equal for a placement */
+#define IDLE	25 /* load up to which a node may take an application that saturates it */
+
+/* Smaller applications are not worth their downtime: 5 % of the node, or these amounts on large nodes. */
+#define WORTH_LOAD   5
+#define WORTH_CPU    0.5
+#define WORTH_MEMORY (1 << 30)
+
+static double larger(double a, double b)
+{
+	return a > b ? a : b;
+}
+
+/* ---- the snapshot ---- */
+
+static int by_name(const void *a, const void *b)
+{
+	return strcmp(((const struct plan_app *)a)->name, ((const struct plan_app *)b)->name);
+}
+
+static int has_name(const void *name, const void *app)
+{
+	return strcmp(name, ((const struct plan_app *)app)->name);
+}
+
+static int by_group(const void *a, const void *b)
+{
+	return strcmp((*(struct plan_app *const *)a)->rules.apart,
+		      (*(struct plan_app *const *)b)->rules.apart);
+}
+
+void plan_index(struct plan *p)
+{
+	struct plan_app **members = calloc(p->n_apps + 1, sizeof(*members));
+	size_t n = 0, first = 0;
+
+	if (!members)
+		abort(); /* a plan without groups would break rules */
+	qsort(p->apps, p->n_apps, sizeof(*p->apps), by_name);
+	for (size_t i = 0; i < p->n_apps; i++)
+		if (*p->apps[i].rules.apart)
+			members[n++] = &p->apps[i];
+	qsort(members, n, sizeof(*members), by_group);
+	for (size_t i = 0; i < n; i++) {
+		bool last = i + 1 == n || by_group(&members[i], &members[i + 1]);
+
+		members[i]->next_apart = members[last ? first : i + 1];
+		first = last ? i + 1 : first;
+	}
+	free(members);
+}
+
+struct plan_node *plan_node(const struct plan *p, uint32_t number)
+{
+	for (size_t i = 0; i < p->n_nodes; i++)
+		if (p->nodes[i].number == number)
+			return &p->nodes[i];
+	return NULL;
+}
+
+struct plan_node *plan_node_named(const struct plan *p, const char *name)
+{
+	for (size_t i = 0; name && i < p->n_nodes; i++)
+		if (!strcmp(p->nodes[i].name, name))
+			return &p->nodes[i];
+	return NULL;
+}
+
+struct plan_app *plan_app(const struct plan *p, const char *name)
+{
+	return name && p->n_apps ? bsearch(name, p->apps, p->n_apps, sizeof(*p->apps), has_name) : NULL;
+}
+
+double plan_cpu_load(const struct plan_node *node, double extra)
+{
+	return node->cpus ? 100 * (node->cpu + extra) / node->cpus : 0;
+}
+
+double plan_memory_load(const struct plan_node *node, double extra)
+{
+	return node->memory_total ? 100 * (node->memory + extra) / (double)node->memory_total : 0;
+}
+
+bool plan_overloaded(const struct plan *p, const struct plan_node *node)
+{
+	return plan_cpu_load(node, 0) > p->cpu_high || plan_memory_load(node, 0) > p->memory_high;
+}
+
+static double smoothed(double now, double before)
+{
+	return larger(now, (now + 2 * before) / 3);
+}
+
+void plan_filter(struct plan *p, const struct plan *before)
+{
+	for (struct plan_node *node = p->nodes; node < p->nodes + p->n_nodes; node++) {
+		const struct plan_node *was = plan_node(before, node->number);
+
+		node->hot = plan_overloaded(p, node) ? 1 + (was ? was->hot : 0) : 0;
+		if (was && node->sample == PLAN_SAMPLED)
+			node->cpu = smoothed(node->cpu, was->cpu);
+	}
+	for (struct plan_app *app = p->apps; app < p->apps + p->n_apps; app++) {
+		const struct plan_app *was = plan_app(before, app->name);
+
+		if (was)
+			app->cpu = smoothed(app->cpu, was->cpu);
+	}
+}
+
+void plan_apply(const struct plan_move *move)
+{
+	struct plan_app *app = move->app;
+	struct plan_node *from = app->node, *to = move->to;
+
+	from->cpu = larger(from->cpu - app->cpu, 0);
+	from->memory = larger(from->memory - app->memory, 0);
+	from->apps--;
+	from->reserved_cpus -= app->rules.cpus;
+	from->reserved_memory -= app->rules.memory;
+	to->cpu += app->cpu;
+	to->memory += app->memory;
+	to->apps++;
+	to->reserved_cpus += app->rules.cpus;
+	to->reserved_memory += app->rules.memory;
+	app->node = to;
+	app->held = "it was just migrated";
+}
+
+/* ---- whether a node can take an application ---- */
+
+static enum rules_verdict verdict_on(const struct plan_app *app, const struct plan_node *node,
+				     enum rules_occasion occasion)
+{
+	bool rival = false;
+
+	for (const struct plan_app *a = app->next_apart; a && a != app && !rival; a = a->next_apart)
+		rival = a->node == node;
+	return app_rules_check(&app->rules, occasion, node->name, rival);
+}
+
+static bool overbooks(const struct plan_app *app, const struct plan_node *to)
+{
+	return app->rules.job && (to->reserved_cpus + app->rules.cpus > to->cpus ||
+				  to->reserved_memory + app->rules.memory > to->memory_total);
+}
+
+/* During a migration, the target holds both the images and the restored memory. */
+static bool holds_images(const struct plan_app *app, const struct plan_node *to)
+{
+	return plan_memory_load(to, 2 * app->memory) <= 100;
+}
+
+static bool memory_fits(const struct plan *p, const struct plan_app *app, const struct plan_node *to)
+{
+	return plan_memory_load(to, app->memory) + PLAN_MARGIN <= p->memory_high && holds_images(app, to);
+}
+
+static bool fits(const struct plan *p, const struct plan_app *app, const struct plan_node *to)
+{
+	return plan_cpu_load(to, app->cpu) + PLAN_MARGIN <= p->cpu_high && memory_fits(p, app, to);
+}
+
+const char *plan_refusal(const struct plan *p, const struct plan_app *app, const struct plan_node *to,
+			 enum rules_occasion occasion)
+{
+	enum rules_verdict verdict;
+
+	if (to == app->node)
+		return "the application already runs on the node";
+	if (to->closed)
+		return "the node accepts no applications";
+	if (to->sample != PLAN_SAMPLED && occasion == RULES_BALANCE)
+		return "the node's load is unknown";
+	if (to->sample == PLAN_OLDER && app_rules_strict(&app->rules))
+		return "the node runs a release that ignores rules";
+	if (overbooks(app, to) && occasion != RULES_DRAIN)
+		return "the node has too few unreserved CPUs or too little unreserved memory";
+	verdict = verdict_on(app, to, occasion);
+	if (verdict != RULES_ALLOW && (verdict != RULES_NOT_APART || occasion != RULES_DRAIN))
+		return app_rules_text(verdict);
+	if (app->shared && p->serves(p->arg, app, to))
+		return "the node already serves one of the application's ports";
+	return NULL;
+}
+
+/* ---- placement ---- */
+
+/* From best to worst. */
+enum rank { RANK_FITS, RANK_BUSY, RANK_FULL, RANK_SILENT, RANK_NOT_APART, RANK_REFUSED };
+
+static enum rank rank_of(const struct plan *p, const struct plan_app *app, const struct plan_node *to,
+			 enum rules_occasion occasion)
+{
+	if (plan_refusal(p, app, to, occasion))
+		return RANK_REFUSED;
+	if (verdict_on(app, to, occasion) == RULES_NOT_APART)
+		return RANK_NOT_APART;
+	if (to->sample == PLAN_SILENT)
+		return RANK_SILENT;
+	if (overbooks(app, to) || !holds_images(app, to))
+		return RANK_FULL;
+	return fits(p, app, to) ? RANK_FITS : RANK_BUSY;
+}
+
+static double score_of(const struct plan_app *app, const struct plan_node *to)
+{
+	return plan_cpu_load(to, app->cpu) + plan_memory_load(to, app->memory);
+}
+
+/*
+ * Returns the node with the fewest applications among those that have the best rank and about the least
+ * load, so that measurement noise does not decide. A node of an older release counts as lightly loaded.
+ */
+static struct plan_node *best_node(const struct plan *p, const struct plan_app *app,
+				   enum rules_occasion occasion, enum rank worst)
+{
+	struct plan_node *best = NULL, *to;
+	double least = -1;
+
+	for (to = p->nodes; to < p->nodes + p->n_nodes; to++) {
+		enum rank rank = rank_of(p, app, to, occasion);
+
+		least = rank < worst ? -1 : least;
+		worst = rank < worst ? rank : worst;
+		if (rank == worst && to->sample == PLAN_SAMPLED && (least < 0 || score_of(app, to) < least))
+			least = score_of(app, to);
+	}
+	for (to = p->nodes; to < p->nodes + p->n_nodes; to++)
+		if (score_of(app, to) <= least + SIMILAR && (!best || to->apps < best->apps) &&
+		    rank_of(p, app, to, occasion) == worst)
+			best = to;
+	return best;
+}
+
+/* Returns true if the node could take the application once everything else has left it. */
+static bool could_take(const struct plan_app *app, const struct plan_node *to, enum rules_occasion occasion)
+{
+	return to != app->node && app_rules_check(&app->rules, occasion, to->name, false) == RULES_ALLOW &&
+	       (to->sample == PLAN_SILENT || !app->rules.job ||
+		(to->cpus && app->rules.cpus <= to->cpus && app->rules.memory <= to->memory_total));
+}
+
+enum plan_outcome plan_choose(const struct plan *p, const struct plan_app *app, enum rules_occasion occasion,
+			      struct plan_node **to)
+{
+	*to = best_node(p, app, occasion, RANK_NOT_APART);
+	if (*to)
+		return PLAN_FOUND;
+	for (size_t i = 0; i < p->n_nodes; i++)
+		if (could_take(app, &p->nodes[i], occasion))
+			return PLAN_FULL;
+	return PLAN_NEVER;
+}
+
+/* ---- balancing ---- */
+
+static const char *why_fixed(const struct plan_app *app)
+{
+	enum rules_verdict verdict = app_rules_check(&app->rules, RULES_BALANCE, NULL, false);
+
+	if (verdict != RULES_ALLOW)
+		return app_rules_text(verdict);
+	return app->node->sample == PLAN_SAMPLED ? app->held : "its node's load is unknown";
+}
+
+static bool repair(struct plan *p, struct plan_move *move)
+{
+	for (struct plan_app *app = p->apps; app < p->apps + p->n_apps; app++) {
+		enum rules_verdict verdict;
+
+		if (app->examined)
+			continue;
+		app->examined = true;
+		verdict = why_fixed(app) ? RULES_ALLOW : verdict_on(app, app->node, RULES_START);
+		move->app = app;
+		move->to = verdict == RULES_ALLOW ? NULL : best_node(p, app, RULES_BALANCE, RANK_FITS);
+		if (move->to) {
+			snprintf(move->reason, sizeof(move->reason), "it breaks its rule %s on %s",
+				 verdict == RULES_NOT_APART ? "--apart" : "--nodes", app->node->name);
+			return true;
+		}
+	}
+	return false;
+}
+
+/* Memory comes first, because a node that runs out of it kills processes. */
+static bool lacks_memory(const struct plan *p, const struct plan_node *node)
+{
+	return plan_memory_load(node, 0) > p->memory_high;
+}
+
+static bool is_worth_moving(const struct plan_app *app, bool memory)
+{
+	if (memory)
+		return app->memory >= WORTH_MEMORY ||
+		       100 * app->memory >= WORTH_LOAD * (double)app->node->memory_total;
+	return app->cpu >= WORTH_CPU || 100 * app->cpu >= WORTH_LOAD * app->node->cpus;
+}
+
+/*
+ * Returns the higher of the two nodes' loads after the migration, or a negative number if the migration is
+ * pointless. Applications that compete for a saturated node gain from an idle one even if they saturate
+ * that too, but any migration that overloads no node ranks before this.
+ */
+static double cost_of(const struct plan *p, const struct plan_app *app, const struct plan_node *to,
+		      bool memory)
+{
+	const struct plan_node *from = app->node;
+	double peak = memory ? larger(plan_memory_load(from, -app->memory), plan_memory_load(to, app->memory))
+			     : larger(plan_cpu_load(from, -app->cpu), plan_cpu_load(to, app->cpu));
+
+	if (fits(p, app, to))
+		return peak;
+	if (memory || !memory_fits(p, app, to) || plan_cpu_load(to, 0) > IDLE ||
+	    plan_cpu_load(from, 0) <= 100 || peak > plan_cpu_load(from, 0) - IDLE)
+		return -1;
+	return peak + 1e6;
+}
+
+static bool relieve_node(struct plan *p, struct plan_node *from, bool memory, struct plan_move *move)
+{
+	double least = -1;
+
+	if (memory ? !lacks_memory(p, from) : plan_cpu_load(from, 0) <= p->cpu_high)
+		return false;
+	for (struct plan_app *app = p->apps; app < p->apps + p->n_apps; app++) {
+		if (app->node != from || why_fixed(app) || !is_worth_moving(app, memory))
+			continue;
+		for (struct plan_node *to = p->nodes; to < p->nodes + p->n_nodes; to++) {
+			double cost = cost_of(p, app, to, memory);
+
+			if (cost < 0 || (least >= 0 && cost >= least) ||
+			    plan_refusal(p, app, to, RULES_BALANCE))
+				continue;
+			least = cost;
+			move->app = app;
+			move->to = to;
+		}
+	}
+	snprintf(move->reason, sizeof(move->reason), "the %s load of %s is above %u %%",
+		 memory ? "memory" : "CPU", from->name, memory ? p->memory_high : p->cpu_high);
+	return least >= 0;
+}
+
+static double load_of(const struct plan_node *node)
+{
+	return larger(plan_cpu_load(node, 0), plan_memory_load(node, 0));
+}
+
+static bool relieve(struct plan *p, struct plan_move *move)
+{
+	for (;;) {
+		struct plan_node *worst = NULL;
+
+		for (struct plan_node *node = p->nodes; node < p->nodes + p->n_nodes; node++)
+			if (!node->settled && node->hot >= PLAN_SUSTAINED && plan_overloaded(p, node) &&
+			    (!worst || load_of(node) > load_of(worst)))
+				worst = node;
+		if (!worst)
+			return false;
+		if (relieve_node(p, worst, true, move) || relieve_node(p, worst, false, move))
+			return true;
+		worst->settled = true;
+	}
+}
+
+/* Returns the other node with which the application has all its split connections, or NULL. */
+static struct plan_node *peer_node(const struct plan_app *app)
+{
+	struct plan_node *node = app->peer ? app->peer->node : app->peer_node;
+
+	return node == app->node ? NULL : node;
+}
+
+static bool reunite(struct plan *p, struct plan_move *move)
+{
+	for (struct plan_app *app = p->apps; app < p->apps + p->n_apps; app++) {
+		struct plan_node *to = peer_node(app);
+
+		if (!to || why_fixed(app) || !fits(p, app, to) || plan_refusal(p, app, to, RULES_BALANCE))
+			continue;
+		move->app = app;
+		move->to = to;
+		snprintf(move->reason, sizeof(move->reason),
+			 "it has localhost connections with %.50s on %.50s",
+			 app->peer ? app->peer->name : "programs", to->name);
+		return true;
+	}
+	return false;
+}
+
+bool plan_next(struct plan *p, struct plan_move *move)
+{
+	return repair(p, move) || relieve(p, move) || reunite(p, move);
+}
+
+const char *plan_stays(const struct plan *p, const struct plan_app *app)
+{
+	const struct plan_node *node = app->node;
+
+	if (why_fixed(app))
+		return why_fixed(app);
+	if (verdict_on(app, node, RULES_START) != RULES_ALLOW)
+		return "it breaks a rule, but no permitted node has room for it";
+	if (!plan_overloaded(p, node))
+		return peer_node(app) ? "the node of its localhost peer cannot take it"
+				      : "its node is not overloaded";
+	if (!is_worth_moving(app, lacks_memory(p, node)))
+		return "it causes too little of its node's load";
+	return "no permitted node has room for it";
+}

@@ -1,0 +1,198 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "policy.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "child.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/log.h"
+#include "userland/netd/member/member.h"
+#include "userland/netd/netd.h"
+
+struct run {
+	struct netd *netd;
+	struct survey *survey;
+	enum rules_occasion occasion;
+	const struct plan_app *app;
+	policy_fn *done;
+	void *arg;
+};
+
+/* ---- failures, published for `netctl status` on every node ---- */
+
+static void on_published(void *arg, const struct member_error *error)
+{
+	/* The next round repeats a write that failed. */
+}
+
+void policy_publish(struct netd *n, const char *key, const char *value)
+{
+	char old[POLICY_PROBLEM_SIZE];
+
+	if (strcmp(value, member_conf(n->member, key, old, sizeof(old)) ?: "-"))
+		member_conf_set(n->member, key, value, on_published, NULL);
+}
+
+const char *policy_problem(struct netd *n, uint32_t node, char text[POLICY_PROBLEM_SIZE])
+{
+	char key[32];
+
+	snprintf(key, sizeof(key), "policy/%u", node);
+	return member_conf(n->member, key, text, POLICY_PROBLEM_SIZE) && strcmp(text, "-") ? text : NULL;
+}
+
+static void set_problem(struct netd *n, const char *text)
+{
+	char key[32], old[POLICY_PROBLEM_SIZE];
+
+	if (text && strcmp(text, policy_problem(n, member_self(n->member), old) ?: ""))
+		log_warn(POLICY_PATH " %s", text);
+	snprintf(key, sizeof(key), "policy/%u", member_self(n->member));
+	policy_publish(n, key, text ?: "-");
+}
+
+/* ---- the answer ---- */
+
+/* Copies text from the policy as printable ASCII, which stays valid when it is truncated. */
+static void copy_text(char *out, size_t size, const char *text)
+{
+	snprintf(out, size, "%s", text);
+	for (; *out; out++)
+		if (*out < ' ' || *out > '~')
+			*out = '?';
+}
+
+struct plan_move policy_move(const struct plan *p, json_t *move)
+{
+	struct plan_move m = {.app = plan_app(p, json_string_value(json_object_get(move, "app"))),
+			      .to = plan_node_named(p, json_string_value(json_object_get(move, "to")))};
+
+	copy_text(m.reason, sizeof(m.reason),
+		  json_string_value(json_object_get(move, "reason")) ?: "the policy chose the node");
+	return m;
+}
+
+/*
+ * Checks the moves from the i-th on, each in the state that the earlier ones produce, and then restores the
+ * snapshot. Returns false and describes the first invalid move in `why`.
+ */
+static bool check_moves(struct run *r, json_t *moves, size_t i, char why[POLICY_PROBLEM_SIZE])
+{
+	const struct plan *p = &r->survey->plan;
+	struct plan_move m = policy_move(p, json_array_get(moves, i)), back;
+	const char *wrong, *held;
+	bool valid;
+
+	if (i == json_array_size(moves))
+		return true;
+	if (!m.app || !m.to || (r->app && (m.app != r->app || i))) {
+		snprintf(why, POLICY_PROBLEM_SIZE, "names an invalid application or node in move %zu", i + 1);
+		return false;
+	}
+	held = m.app->held;
+	wrong = plan_refusal(p, m.app, m.to, r->occasion) ?: r->app ? NULL : held;
+	if (wrong) {
+		snprintf(why, POLICY_PROBLEM_SIZE, "cannot place %.63s on %.63s: %.100s", m.app->name,
+			 m.to->name, wrong);
+		return false;
+	}
+	if (r->app)
+		return check_moves(r, moves, i + 1, why);
+	back = (struct plan_move){.app = m.app, .to = m.app->node};
+	plan_apply(&m);
+	valid = check_moves(r, moves, i + 1, why);
+	plan_apply(&back);
+	m.app->held = held;
+	return valid;
+}
+
+static void on_answer(void *arg, char *output, const char *failure)
+{
+	_free_ struct run *r = arg;
+	json_t *answer = json_loads(output, 0, NULL), *moves = json_object_get(answer, "moves");
+	char why[POLICY_PROBLEM_SIZE];
+
+	if (!r->netd->datapath)
+		failure = "was interrupted";
+	else if (!failure && (!json_is_array(moves) || json_array_size(moves) > 1000))
+		failure = "did not print a JSON object with an array of at most 1000 \"moves\"";
+	else if (!failure && !check_moves(r, moves, 0, why))
+		failure = why;
+	if (r->netd->datapath)
+		set_problem(r->netd, failure);
+	r->done(r->arg, failure ? NULL : answer, failure);
+	json_decref(answer);
+}
+
+/* ---- the question ---- */
+
+static char *question(const struct run *r)
+{
+	static const char *const occasions[] = {[RULES_START] = "start",
+						[RULES_MIGRATE] = "migrate",
+						[RULES_DRAIN] = "drain",
+						[RULES_BALANCE] = "balance"};
+	const struct plan *p = &r->survey->plan;
+	json_t *q = json_pack("{ss si si so so}", "occasion", occasions[r->occasion], "cpu_high",
+			      (int)p->cpu_high, "memory_high", (int)p->memory_high, "nodes",
+			      survey_nodes_json(r->survey), "apps", survey_apps_json(r->survey));
+	json_t *candidates = json_array();
+	char *text;
+
+	for (size_t i = 0; r->app && i < p->n_nodes; i++)
+		if (!plan_refusal(p, r->app, &p->nodes[i], r->occasion))
+			json_array_append_new(candidates, json_string(p->nodes[i].name));
+	if (r->app)
+		json_object_update_new(q,
+				       json_pack("{ss sO}", "app", r->app->name, "candidates", candidates));
+	text = json_dumps(q, JSON_COMPACT);
+	json_decref(candidates);
+	json_decref(q);
+	return text;
+}
+
+void policy_ask(struct netd *n, struct survey *s, enum rules_occasion occasion, const struct plan_app *app,
+		policy_fn *done, void *arg)
+{
+	bool exists = access(POLICY_PATH, F_OK) == 0;
+	struct run *r = exists ? malloc(sizeof(*r)) : NULL;
+	_free_ char *input = NULL;
+
+	if (!exists)
+		set_problem(n, NULL);
+	if (!r) {
+		done(arg, NULL, exists);
+		return;
+	}
+	*r = (struct run){n, s, occasion, app, done, arg};
+	input = question(r);
+	child_run(n->loop, POLICY_PATH, NULL, input, on_answer, r);
+}
+
+/* ---- clearing a failure on a node that does not run the policy regularly ---- */
+
+static void on_rechecked(void *survey, json_t *answer, bool failed)
+{
+	survey_free(survey);
+	free(survey);
+}
+
+static void on_recheck_samples(void *arg, json_t *samples)
+{
+	struct survey *s = samples ? malloc(sizeof(*s)) : NULL;
+
+	if (!s)
+		return;
+	survey_build(arg, s, samples, NULL);
+	policy_ask(arg, s, RULES_BALANCE, NULL, on_rechecked, s);
+}
+
+void policy_recheck(struct netd *n)
+{
+	char text[POLICY_PROBLEM_SIZE];
+
+	if (policy_problem(n, member_self(n->member), text))
+		survey_ask(n, 0, SURVEY_RECENT_MS, on_recheck_samples, n);
+}

@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* The operator's policy, a program that replaces the planner's choices. netd(8) describes its interface. */
+#ifndef SSI_PLACE_POLICY_H
+#define SSI_PLACE_POLICY_H
+
+#include "survey.h"
+#include "userland/netd/paths.h"
+
+#define POLICY_PATH NETD_ETC_DIR "/policy"
+
+/*
+ * `answer` is borrowed. It is NULL if there is no policy, or if the policy failed; `failed` tells these
+ * apart. Each element of its "moves" is valid if the earlier ones are carried out first.
+ */
+typedef void policy_fn(void *arg, json_t *answer, bool failed);
+/*
+ * `app` is the application to place, or NULL for RULES_BALANCE. The survey must stay valid until `done` is
+ * called, which may happen before this returns.
+ */
+void policy_ask(struct netd *n, struct survey *s, enum rules_occasion occasion, const struct plan_app *app,
+		policy_fn *done, void *arg);
+/* Converts an element of "moves". Its `app` and `to` are NULL if they are unknown. */
+struct plan_move policy_move(const struct plan *p, json_t *move);
+
+#define POLICY_PROBLEM_SIZE 256
+/* Returns why the last run of the policy on `node` failed, or NULL. This is known on every node. */
+const char *policy_problem(struct netd *n, uint32_t node, char text[POLICY_PROBLEM_SIZE]);
+/* If the policy has failed on this node, runs it again without effect, so that a repair clears the failure. */
+void policy_recheck(struct netd *n);
+
+/* Sets a key of the table `conf`, unless it has that value. A missing key counts as "-". */
+void policy_publish(struct netd *n, const char *key, const char *value);
+
+#endif

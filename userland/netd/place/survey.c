@@ -1,0 +1,255 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "survey.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "child.h"
+#include "load.h"
+#include "userland/lib/util/clock.h"
+#include "userland/netd/claims/claims.h"
+#include "userland/netd/datapath/datapath_ask.h"
+#include "userland/netd/member/member.h"
+#include "userland/netd/member/member_drain.h"
+#include "userland/netd/netd.h"
+
+#define ASK_MS	  (CHILD_MS + 1000)
+#define STALL_MAX 3 /* a starved application would use at most this many times more CPU time */
+
+/* ---- asking the nodes ---- */
+
+struct question {
+	struct netd *netd;
+	survey_fn *done;
+	void *arg;
+};
+
+static json_t *latest;
+static int64_t latest_ms;
+
+static void *zeroed(size_t n, size_t size)
+{
+	void *p = calloc(n, size);
+
+	if (!p)
+		abort(); /* as in the replicated tables, whose size bounds these allocations */
+	return p;
+}
+
+static void on_samples(void *arg, json_t *samples)
+{
+	struct question q = *(struct question *)arg;
+
+	free(arg);
+	json_decref(latest);
+	latest = json_incref(samples);
+	latest_ms = monotonic_ms();
+	q.done(q.arg, q.netd->datapath ? samples : NULL);
+}
+
+void survey_ask(struct netd *n, unsigned int age_ms, unsigned int window_ms, survey_fn *done, void *arg)
+{
+	struct question *q;
+	json_t *request;
+
+	if (!n->datapath || (latest && monotonic_ms() - latest_ms < age_ms)) {
+		done(arg, n->datapath ? latest : NULL);
+		return;
+	}
+	q = zeroed(1, sizeof(*q));
+	*q = (struct question){n, done, arg};
+	request = json_pack("{sI}", "window_ms", (json_int_t)window_ms);
+	datapath_ask(n->datapath, 0, "load", request, ASK_MS, on_samples, q);
+	json_decref(request);
+}
+
+/* ---- the snapshot ---- */
+
+/*
+ * On a saturated node, an application's CPU time understates its demand, so add the time for which it
+ * waited. On other nodes, waiting is ordinary queueing.
+ */
+static double demand_of(const struct plan *p, json_t *sample, json_t *usage)
+{
+	double cpu = load_number(usage, "cpu"), stall = load_number(usage, "cpu_pressure");
+
+	if (100 * load_number(sample, "cpu") <= p->cpu_high * load_number(sample, "cpus"))
+		return cpu;
+	return cpu + (stall < STALL_MAX * cpu ? stall : STALL_MAX * cpu);
+}
+
+static void add_node(struct netd *n, struct survey *s, const struct node_info *info)
+{
+	struct plan_node *node = &s->plan.nodes[s->plan.n_nodes++];
+	json_t *sample = json_object_get(s->samples, info->name);
+
+	snprintf(node->name, sizeof(node->name), "%s", info->name);
+	node->number = info->number;
+	node->closed = (info->flags & NODE_AWAY) || member_drained(n->member, info->number);
+	node->cpus = (unsigned int)load_number(sample, "cpus");
+	node->memory_total = (uint64_t)load_number(sample, "memory_total");
+	node->cpu = load_number(sample, "cpu");
+	node->memory = load_number(sample, "memory");
+	/* Only an error that the node itself sent has a code. */
+	node->sample = node->cpus ? PLAN_SAMPLED : json_object_get(sample, "code") ? PLAN_OLDER : PLAN_SILENT;
+}
+
+static const char *why_held(struct netd *n, const char *name, const struct app_value *v)
+{
+	if (objects_move(&n->sets, name, NULL, NULL))
+		return "it is being migrated";
+	if (v->state != APP_RUNNING)
+		return "it is still starting";
+	if (v->flags & APP_FROZEN)
+		return "it is frozen";
+	if (v->moved_ms &&
+	    llabs(realtime_ms() - (int64_t)v->moved_ms) < member_setting_uint(n->member, "balance_rest_ms"))
+		return "its last migration was less than balance_rest_ms ago";
+	return NULL;
+}
+
+static void add_app(struct netd *n, struct plan *p, const struct kddm_object *obj)
+{
+	struct plan_app *app = &p->apps[p->n_apps];
+	struct move_value m;
+	struct app_value v;
+	bool moving;
+
+	object_read(obj, &v, sizeof(v));
+	objects_name(obj, app->name);
+	moving = objects_move(&n->sets, app->name, &m, NULL) && m.step != MOVE_ABORTED;
+	app->node = plan_node(p, moving ? m.dst : v.node);
+	if (!app->node)
+		return;
+	app->rules = v.rules;
+	app->shared = v.share;
+	app->held = why_held(n, app->name, &v);
+	app->node->apps++;
+	app->node->reserved_cpus += v.rules.cpus;
+	app->node->reserved_memory += v.rules.memory;
+	p->n_apps++;
+}
+
+/* Transfers the load of each sampled application from the sampled node to the application's node. */
+static void add_usage(struct plan *p, struct plan_node *node, json_t *sample)
+{
+	const char *name;
+	json_t *usage;
+
+	json_object_foreach(json_object_get(sample, "apps"), name, usage)
+	{
+		struct plan_app *app = plan_app(p, name);
+
+		node->cpu -= load_number(usage, "cpu");
+		node->memory -= load_number(usage, "memory");
+		if (!app || !app->node || app->memory > 0)
+			continue;
+		app->cpu = demand_of(p, sample, usage);
+		app->memory = load_number(usage, "memory");
+		app->node->cpu += app->cpu;
+		app->node->memory += app->memory;
+	}
+}
+
+static bool serves(void *arg, const struct plan_app *app, const struct plan_node *node)
+{
+	struct claims_conflict rival;
+	struct netd *n = arg;
+
+	return claims_group_conflict(n->claims, app->name, node->number, &rival);
+}
+
+void survey_build(struct netd *n, struct survey *s, json_t *samples, const struct plan_app *start)
+{
+	struct kddm_set *nodes = kddm_set_by_id(n->kddm, NODES_TYPE_ID);
+	const struct kddm_object *obj;
+	struct plan *p = &s->plan;
+
+	s->samples = json_incref(samples);
+	*p = (struct plan){.nodes = zeroed(kddm_count(nodes) + 1, sizeof(*p->nodes)),
+			   .apps = zeroed(kddm_count(n->sets.apps) + 1, sizeof(*p->apps)),
+			   .cpu_high = member_setting_uint(n->member, "balance_high"),
+			   .memory_high = member_setting_uint(n->member, "balance_memory_high"),
+			   .serves = serves,
+			   .arg = n};
+	kddm_for_each(nodes, obj)
+	{
+		if (nodes_in_datapath(obj->value))
+			add_node(n, s, obj->value);
+	}
+	kddm_for_each(n->sets.apps, obj) add_app(n, p, obj);
+	if (start)
+		p->apps[p->n_apps++] = *start;
+	plan_index(p);
+	for (size_t i = 0; i < p->n_nodes; i++)
+		add_usage(p, &p->nodes[i], json_object_get(samples, p->nodes[i].name));
+}
+
+void survey_free(struct survey *s)
+{
+	free(s->plan.nodes);
+	free(s->plan.apps);
+	json_decref(s->samples);
+	*s = (struct survey){0};
+}
+
+/* ---- JSON ---- */
+
+static json_int_t percent(double fraction)
+{
+	return fraction > 0 ? (json_int_t)(100 * fraction + 0.5) : 0;
+}
+
+static void put_usage(json_t *o, json_t *usage, double demand)
+{
+	static const char *const fractions[] = {"cpu", "cpu_pressure", "memory_pressure", "io_pressure"};
+
+	if (!json_object_get(usage, "cpu"))
+		return;
+	for (size_t i = 0; i < sizeof(fractions) / sizeof(*fractions); i++)
+		json_object_set_new(o, fractions[i], json_integer(percent(load_number(usage, fractions[i]))));
+	json_object_set_new(o, "cpu_demand", json_integer(percent(demand)));
+	json_object_set(o, "memory", json_object_get(usage, "memory"));
+}
+
+json_t *survey_nodes_json(const struct survey *s)
+{
+	static const char *const copied[] = {"cpus", "memory_total", "probes", "probe_error", "error"};
+	json_t *list = json_array();
+
+	for (const struct plan_node *node = s->plan.nodes; node < s->plan.nodes + s->plan.n_nodes; node++) {
+		json_t *sample = json_object_get(s->samples, node->name);
+		json_t *o = json_pack("{ss sb si si sI}", "node", node->name, "accepts", !node->closed,
+				      "apps", (int)node->apps, "reserved_cpus", (int)node->reserved_cpus,
+				      "reserved_memory", (json_int_t)node->reserved_memory);
+
+		put_usage(o, sample, node->cpu);
+		for (size_t i = 0; i < sizeof(copied) / sizeof(*copied); i++)
+			if (json_object_get(sample, copied[i]))
+				json_object_set(o, copied[i], json_object_get(sample, copied[i]));
+		if (node->sample == PLAN_SAMPLED)
+			json_object_update_new(
+				o, json_pack("{sI sI}", "cpu_load", percent(plan_cpu_load(node, 0) / 100),
+					     "memory_load", percent(plan_memory_load(node, 0) / 100)));
+		json_array_append_new(list, o);
+	}
+	return list;
+}
+
+json_t *survey_apps_json(const struct survey *s)
+{
+	json_t *list = json_array();
+
+	for (const struct plan_app *app = s->plan.apps; app < s->plan.apps + s->plan.n_apps; app++) {
+		const char *node = app->node ? app->node->name : "";
+		json_t *sampled = json_object_get(json_object_get(s->samples, node), "apps");
+		json_t *o = json_pack("{ss ss sb so}", "app", app->name, "node", node, "movable",
+				      !app->held && app->rules.move == RULE_MOVE_AUTO, "rules",
+				      app_rules_json(&app->rules));
+
+		put_usage(o, json_object_get(sampled, app->name), app->cpu);
+		json_array_append_new(list, o);
+	}
+	return list;
+}

@@ -26,6 +26,15 @@ $(KMOD_KO) &: $(KMOD_SRC) $(KMOD_HEADERS) $(O)/flags
 KMOD_VERSION = $(file <$(KDIR)/include/config/kernel.release)
 INSTALL_OTHER += $(foreach k,$(KMODS),0644:$(O)/kmod/$k.ko:/usr/lib/modules/$(KMOD_VERSION)/updates/$k.ko)
 
+# The iptables extension for the DIP target. iptables looks in one directory, whatever the prefix.
+XT_DIP := $(O)/lib/libxt_DIP.so
+ALL += $(XT_DIP)
+$(XT_DIP): $(call objs,pic,userland/xtables/libxt_DIP.c)
+	$(call say,LD,$@)
+	@mkdir -p $(@D)
+	$(Q)$(CC) $(LDFLAGS) -shared -Wl,-z,defs -o $@ $< -lxtables
+INSTALL_OTHER += 0644:$(XT_DIP):$(shell pkg-config --variable=xtlibdir xtables)/libxt_DIP.so
+
 # Build the modules for the kernel of check-debug and stage an installation with them.
 DEBUG := $(abspath $(O))/debug-kernel
 .PHONY: debug-kernel debug-stage

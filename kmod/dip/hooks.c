@@ -13,6 +13,7 @@
 #include "links.h"
 #include "neighbours.h"
 #include "sockets.h"
+#include "target.h"
 
 static __always_inline const struct dip_maps *maps_of(const struct dip_link *link)
 {
@@ -99,7 +100,6 @@ static struct dip_result finalize_verdict(const struct dip_packet *p, struct dip
 
 static unsigned int apply_verdict(struct dip_packet *p, struct dip_result r)
 {
-	r = finalize_verdict(p, r);
 	dip_account(p, r, DIP_WHERE_TC_IN);
 	if (r.also)
 		dip_send_copy(p, r.vip, r.also);
@@ -116,6 +116,15 @@ static unsigned int apply_verdict(struct dip_packet *p, struct dip_result r)
 	return NF_ACCEPT;
 }
 
+/*
+ * A DIP rule may steer the well-formed packets to a VIP, except neighbour discovery and fragments. The size
+ * of the fragments, which forwarding needs, would be lost on the way to the rule.
+ */
+static bool is_for_target(const struct dip_packet *p)
+{
+	return !p->flow.malformed && !(p->flow.flags & (DIP_F_FRAG | DIP_F_ND)) && vip_of(p, &p->flow.laddr);
+}
+
 static noinline unsigned int ingress_slow(const struct dip_link *link, struct sk_buff *skb)
 {
 	struct dip_packet p = packet_in(link, skb);
@@ -126,13 +135,15 @@ static noinline unsigned int ingress_slow(const struct dip_link *link, struct sk
 	if (dip_is_marked(&p))
 		return accept_released(&p);
 	dip_read(&p, DIP_IN);
+	if (dip_target_is_used() && is_for_target(&p) && dip_target_defer(skb))
+		return NF_ACCEPT;
 	if (needs_reassembly(&p) && (verdict = dip_reassemble(&p)) != NF_ACCEPT)
 		return verdict;
 	if (p.flow.flags & DIP_F_ND && dip_nd_from_peer(&p)) {
 		dip_count(p.maps, DIP_IN, DIP_R_ND_OTHER, DIP_STATS_NO_VIP);
 		return NF_DROP;
 	}
-	return apply_verdict(&p, steer(&p));
+	return apply_verdict(&p, finalize_verdict(&p, steer(&p)));
 }
 
 static noinline unsigned int ingress_apply(const struct dip_maps *maps, struct sk_buff *skb,
@@ -146,7 +157,7 @@ static noinline unsigned int ingress_apply(const struct dip_maps *maps, struct s
 		return dip_forward_frame(&p, r.vip, r.node);
 	}
 	dip_read(&p, DIP_IN);
-	return apply_verdict(&p, r);
+	return apply_verdict(&p, finalize_verdict(&p, r));
 }
 
 /*
@@ -174,13 +185,33 @@ unsigned int dip_hook_in(void *link, struct sk_buff *skb, const struct nf_hook_s
 	u32 len = skb_is_gso(skb) ? 0 : skb->len + (skb->data - frame);
 	struct dip_flow f4 = {}, f6 = {};
 
-	if (unlikely(skb->mark))
+	if (unlikely(skb->mark) || dip_target_is_used())
 		return ingress_slow(link, skb);
 	if (dip_parse_common4(&f4, frame, end, len, DIP_IN))
 		return ingress_fast(maps_of(link), skb, &f4);
 	if (dip_parse_common6(&f6, frame, end, len, DIP_IN))
 		return ingress_fast(maps_of(link), skb, &f6);
 	return ingress_slow(link, skb);
+}
+
+/* ---- PREROUTING ---- */
+
+unsigned int dip_steer_deferred(const struct dip_link *link, struct sk_buff *skb, bool in_rule)
+{
+	struct dip_packet p = packet_in(link, skb);
+	struct dip_result r;
+
+	dip_read(&p, DIP_IN);
+	r = finalize_verdict(&p, steer(&p));
+	if (r.verdict == DIP_FORWARD || r.verdict == DIP_HOLD) {
+		/* Earlier rules may have attached a connection or a socket. */
+		nf_reset_ct(skb);
+		skb_orphan(skb);
+	} else if (in_rule && r.also && r.verdict != DIP_DROP) {
+		/* A copy sent through a tunnel would re-enter the table and overwrite its jump stack. */
+		return NF_REPEAT;
+	}
+	return apply_verdict(&p, r);
 }
 
 /* ---- interface egress ---- */

@@ -18,4 +18,13 @@ nf_hookfn dip_hook_queue_in, dip_hook_queue_out;
 /* Hook of the tunnel device. It reinjects packets forwarded by another node on the interface of their VIP. */
 nf_hookfn dip_hook_tunnel_in;
 
+struct dip_link;
+
+/*
+ * Steer a packet in PREROUTING whose steering the ingress hook deferred, and return a netfilter verdict.
+ * NF_REPEAT, which is returned only `in_rule`, means that the packet is for this node but must be steered
+ * again after the table. Call under RCU with BH disabled.
+ */
+unsigned int dip_steer_deferred(const struct dip_link *link, struct sk_buff *skb, bool in_rule);
+
 #endif

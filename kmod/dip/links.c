@@ -8,6 +8,7 @@
 #include <linux/netdevice.h>
 #include <linux/rtnetlink.h>
 #include <net/netns/generic.h>
+#include <ssi/dip_hook.h>
 
 #include "hooks.h"
 #include "links.h"
@@ -39,6 +40,32 @@ static struct dip_link *link_of(const struct net_device *dev)
 
 	return link && dip_link_dev(link) == dev ? link : NULL;
 }
+
+struct dip_link *dip_link_find_rcu(const struct net_device *dev)
+{
+	struct list_head *links = net_generic(dev_net(dev), dip_net_id);
+	struct dip_link *link;
+
+	list_for_each_entry_rcu(link, links, list)
+	{
+		if (dip_link_dev(link) == dev)
+			return link;
+	}
+	return NULL;
+}
+
+bool dip_hook_view(const struct nf_hook_ops *ops, u32 abi, struct dip_view *view)
+{
+	const struct dip_link *link = ops->priv;
+	const struct dip_maps *maps;
+
+	if (abi != DIP_ABI || (ops->hook != dip_hook_in && ops->hook != dip_hook_out))
+		return false;
+	maps = rcu_dereference(link->maps);
+	*view = (struct dip_view){maps->tables, maps->map[SSI_DIP_A_PORT_STATS]};
+	return true;
+}
+EXPORT_SYMBOL_GPL(dip_hook_view);
 
 static nf_hookfn *const hooks_of[][2] = {
 	[SSI_DIP_INTERFACE] = {dip_hook_in, dip_hook_out},
@@ -75,6 +102,14 @@ static void set_hooks(struct dip_link *link, struct net_device *dev)
 	};
 }
 
+/* A link is listed for longer than its hooks run, because a packet that they defer must find it. */
+static void link_unlist(struct dip_link *link)
+{
+	synchronize_net();
+	list_del_rcu(&link->list);
+	synchronize_net();
+}
+
 static int link_create(struct net_device *dev, enum ssi_dip_role role, struct dip_maps *maps)
 {
 	struct dip_link *link = kzalloc(sizeof(*link), GFP_KERNEL), *next;
@@ -87,15 +122,13 @@ static int link_create(struct net_device *dev, enum ssi_dip_role role, struct di
 	link->role = role;
 	RCU_INIT_POINTER(link->maps, maps);
 	set_hooks(link, dev);
-	err = nf_register_net_hooks(dev_net(dev), link->hooks, hook_count(link));
-	if (err) {
-		synchronize_net(); /* packets may have entered the first of the two hooks */
-		module_put(THIS_MODULE);
-		goto free;
-	}
 	next = dip_link_after(dev_net(dev), dev->ifindex);
-	list_add_tail(&link->list, next ? &next->list : links_of(dev_net(dev)));
-	return 0;
+	list_add_tail_rcu(&link->list, next ? &next->list : links_of(dev_net(dev)));
+	err = nf_register_net_hooks(dev_net(dev), link->hooks, hook_count(link));
+	if (!err)
+		return 0;
+	link_unlist(link); /* packets may have entered the first of the two hooks */
+	module_put(THIS_MODULE);
 free:
 	kfree(link);
 	return err;
@@ -103,9 +136,8 @@ free:
 
 static void link_destroy(struct dip_link *link)
 {
-	list_del(&link->list);
 	nf_unregister_net_hooks(dev_net(dip_link_dev(link)), link->hooks, hook_count(link));
-	synchronize_net();
+	link_unlist(link);
 	dip_maps_put(rtnl_dereference(link->maps));
 	kfree(link);
 	module_put(THIS_MODULE); /* safe, because dip_links_exit() waits for RTNL */

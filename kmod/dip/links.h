@@ -32,6 +32,8 @@ int dip_link_attach(struct net_device *dev, enum ssi_dip_role role, struct dip_m
 void dip_link_detach(struct net *net, int ifindex); /* ifindex 0 detaches all devices */
 /* Return the link with the lowest ifindex greater than the given one, or NULL. */
 struct dip_link *dip_link_after(struct net *net, int ifindex);
+/* Return the device's link, or NULL. Call under RCU. */
+struct dip_link *dip_link_find_rcu(const struct net_device *dev);
 
 int dip_links_init(void);
 void dip_links_exit(void);

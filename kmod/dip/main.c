@@ -9,6 +9,7 @@
 
 #include "links.h"
 #include "netlink.h"
+#include "target.h"
 
 static int __init dip_init(void)
 {
@@ -16,15 +17,25 @@ static int __init dip_init(void)
 
 	if (err)
 		return err;
+	err = dip_target_init();
+	if (err)
+		goto undo_links;
 	err = dip_netlink_init();
 	if (err)
-		dip_links_exit();
+		goto undo_target;
+	return 0;
+
+undo_target:
+	dip_target_exit();
+undo_links:
+	dip_links_exit();
 	return err;
 }
 
 static void __exit dip_exit(void)
 {
 	dip_netlink_exit();
+	dip_target_exit();
 	dip_links_exit();
 }
 

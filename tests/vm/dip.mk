@@ -11,7 +11,8 @@ $(O)/tests/$1: $(call objs,asan,$2 tests/unit/steer/steer_vectors.cc) $(O)/asan/
 endef
 $(eval $(call dip_test,dip_verdicts_test,$(addprefix tests/vm/dip/,rig.cc verdicts_test.cc)))
 $(eval $(call dip_test,dip_module_test,$(addprefix tests/vm/dip/,rig.cc verdicts_test.cc module_test.cc)))
+$(eval $(call dip_test,dip_target_test,$(addprefix tests/vm/dip/,rig.cc target_test.cc)))
 NET_TESTS += $(O)/tests/dip_verdicts_test
 VM_TESTS += tests/vm/dip.sh
-FULL_VM_TESTS += $(addprefix tests/vm/,dip.sh datapaths.sh netfilter-suites.sh)
-DEBUG_TESTS += tests/vm/dip.sh
+FULL_VM_TESTS += $(addprefix tests/vm/,dip.sh dip-target.sh dip-cluster.sh datapaths.sh netfilter-suites.sh)
+DEBUG_TESTS += $(addprefix tests/vm/,dip.sh dip-target.sh)

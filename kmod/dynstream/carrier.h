@@ -8,6 +8,8 @@
  *
  *   lock -> filters, sockets, pipes -> their wait queues -> due_lock
  *
+ * A pipe's mutex is only tried, because a program can hold it indefinitely.
+ *
  * sendfile() can read the list in /proc with a pipe locked, so the /proc code takes none of these locks and
  * reads the counters locklessly.
  */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * Non-blocking I/O on the local end of a stream, which is a UNIX socket or a pipe. These functions never
- * wait for the peer, but may sleep. They return -EBUSY if a program keeps the pipe locked.
+ * wait for the peer, but may sleep. They return -EBUSY if a program has locked the pipe.
  */
 #ifndef DYNSTREAM_CARRIER_END_H
 #define DYNSTREAM_CARRIER_END_H

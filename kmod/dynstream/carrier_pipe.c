@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * pipe_read() and pipe_write() sleep on the pipe's mutex even with IOCB_NOWAIT, and splice() holds that mutex
- * for as long as it waits for a socket. A carrier serves other streams too, so it takes the mutex itself,
- * with a time limit, and uses the splice helpers that expect the mutex to be held.
+ * for as long as it waits for a socket. A carrier serves other streams too, so it only tries the mutex,
+ * and uses the splice helpers that expect the mutex to be held.
  */
-#include <linux/delay.h>
 #include <linux/fs.h>
 #include <linux/fsnotify.h>
 #include <linux/mm.h>
@@ -15,10 +14,6 @@
 #include "carrier_pipe.h"
 #include "carrier_ring.h"
 
-/* The delay between attempts doubles, so the total is about twice the maximum. */
-#define LOCK_DELAY_MIN_US 10
-#define LOCK_DELAY_MAX_US 1280
-
 static struct pipe_inode_info *pipe_of(struct file *end)
 {
 	return file_inode(end)->i_pipe;
@@ -27,18 +22,6 @@ static struct pipe_inode_info *pipe_of(struct file *end)
 bool carrier_pipe_supported(struct file *end)
 {
 	return !pipe_has_watch_queue(pipe_of(end));
-}
-
-static bool lock_briefly(struct pipe_inode_info *pipe)
-{
-	unsigned int us;
-
-	for (us = LOCK_DELAY_MIN_US; !mutex_trylock(&pipe->mutex); us *= 2) {
-		if (us > LOCK_DELAY_MAX_US)
-			return false;
-		usleep_range(us, us + LOCK_DELAY_MIN_US);
-	}
-	return true;
 }
 
 static int copy_from_buffer(struct pipe_inode_info *pipe, struct pipe_buffer *buf, struct splice_desc *sd)
@@ -54,7 +37,7 @@ ssize_t carrier_pipe_read(struct file *end, struct span *to)
 	ssize_t n;
 
 	iov_iter_kvec(&iter, ITER_DEST, to->part, ARRAY_SIZE(to->part), to->len);
-	if (!lock_briefly(pipe))
+	if (!mutex_trylock(&pipe->mutex))
 		return -EBUSY;
 	n = __splice_from_pipe(pipe, &sd, copy_from_buffer);
 	mutex_unlock(&pipe->mutex);
@@ -111,7 +94,7 @@ ssize_t carrier_pipe_write(struct file *end, struct span *from)
 	ssize_t n;
 
 	iov_iter_kvec(&iter, ITER_SOURCE, from->part, ARRAY_SIZE(from->part), from->len);
-	if (!lock_briefly(pipe))
+	if (!mutex_trylock(&pipe->mutex))
 		return -EBUSY;
 	n = write_locked(pipe, &iter);
 	mutex_unlock(&pipe->mutex);

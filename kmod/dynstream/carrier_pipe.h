@@ -10,7 +10,7 @@ struct span;
 
 /* Returns false for a notification pipe, whose buffers the pipe's mutex does not protect. */
 bool carrier_pipe_supported(struct file *end);
-/* Both return what a non-blocking read() or write() would, or -EBUSY if the pipe stays locked. */
+/* Both return what a non-blocking read() or write() would, or -EBUSY if the pipe is locked. */
 ssize_t carrier_pipe_read(struct file *end, struct span *to);
 ssize_t carrier_pipe_write(struct file *end, struct span *from);
 

@@ -5,6 +5,7 @@
 #include <linux/uaccess.h>
 #include <linux/unaligned.h>
 
+#include "../compat/tcp.h"
 #include "carrier.h"
 #include "carrier_filter.h"
 #include "carrier_stream.h"
@@ -18,6 +19,9 @@
 #define MESSAGES_PER_RUN 64
 #define READ_MAX	 (64 << 10) /* per run, so that the other node can process data while more is read */
 #define END_EXCEPTIONS	 (EPOLLHUP | EPOLLERR | EPOLLPRI)
+/* The delay before another attempt on a locked pipe doubles, so a stream halts after about 2.5 ms. */
+#define RETRY_NS    (10 * NSEC_PER_USEC)
+#define RETRIES_MAX 8
 
 static bool has_halted(const struct stream *s)
 {
@@ -44,6 +48,26 @@ static void end_ready(struct watch *w)
 	carrier_kick(s->carrier);
 }
 
+static enum hrtimer_restart retry_expired(struct hrtimer *timer)
+{
+	end_ready(&container_of(timer, struct stream, retry)->end);
+	return HRTIMER_NORESTART;
+}
+
+/*
+ * Serve the stream again later, because unlocking a pipe causes no wakeup. Returns false if the pipe has
+ * been locked for too long.
+ */
+static bool retry_later(struct stream *s)
+{
+	if (hrtimer_is_queued(&s->retry))
+		return true;
+	if (s->retries == RETRIES_MAX)
+		return false;
+	hrtimer_start(&s->retry, RETRY_NS << s->retries++, HRTIMER_MODE_REL);
+	return true;
+}
+
 /*
  * Use `fd` as the stream's end. `kind` is the required enum end_kind, or -1 for any. Returns the actual
  * kind or -errno.
@@ -68,6 +92,8 @@ static int attach_end(struct stream *s, int fd, int kind)
 static void drop_end(struct stream *s)
 {
 	watch_end(&s->end);
+	hrtimer_cancel(&s->retry);
+	s->retries = 0;
 	spin_lock_irq(&s->carrier->due_lock);
 	list_del_init(&s->due);
 	spin_unlock_irq(&s->carrier->due_lock);
@@ -138,6 +164,7 @@ struct stream *stream_attach(struct carrier *c, const struct ssi_carrier_stream 
 		return ERR_PTR(-ENOMEM);
 	INIT_LIST_HEAD(&s->due);
 	INIT_LIST_HEAD(&s->queue);
+	ssi_hrtimer_setup(&s->retry, retry_expired, HRTIMER_MODE_REL);
 	s->carrier = c;
 	s->number = arg->number;
 	s->flags = arg->flags;
@@ -352,12 +379,15 @@ void stream_serve(struct stream *s)
 	lockdep_assert_held(&s->carrier->lock);
 	if (!err && s->out.data && ready & EPOLLIN)
 		err = s->kind == END_MESSAGES ? read_messages(s) : read_bytes(s);
-	if (err && err != -ENOBUFS) {
+	if (err == -EBUSY ? !retry_later(s) : err && err != -ENOBUFS) {
 		stream_halt(s, err == -EXDEV ? SSI_CARRIER_HALT_CONTROL : SSI_CARRIER_HALT_END);
 		return;
 	}
 	if (list_empty(&s->queue) && (s->sent != ring_next(&s->out) || must_ack(s)))
 		list_add_tail(&s->queue, &s->carrier->speaking);
+	if (err == -EBUSY) /* the pipe looks ready, so watching it would spin */
+		return;
+	s->retries = 0;
 	if (s->out.data && !err) /* if the window is full, the next TAKEN reschedules the stream */
 		wanted |= EPOLLIN;
 	if (writable(s))

@@ -6,6 +6,7 @@
 #ifndef DYNSTREAM_CARRIER_STREAM_H
 #define DYNSTREAM_CARRIER_STREAM_H
 
+#include <linux/hrtimer.h>
 #include <linux/list.h>
 
 #include "carrier_end.h"
@@ -24,7 +25,9 @@ struct stream {
 	u64 handle; /* valid in state SUSPENDED */
 	unsigned int flags;
 	enum end_kind kind;
-	struct watch end; /* has a file only in state FLOWS */
+	struct watch end;     /* has a file only in state FLOWS */
+	struct hrtimer retry; /* queued while the stream waits for a locked pipe */
+	unsigned int retries; /* since the pipe was last found unlocked */
 	struct ring out, in;
 	u64 sent; /* offset in `out` of the next byte to send */
 	u64 told; /* offset in `in` that the last TAKEN frame acknowledged */

@@ -7,6 +7,7 @@
 #include "groups.h"
 #include "pair.h"
 #include "route.h"
+#include "security.h"
 
 /* ---- socket features that prevent the bypass ---- */
 static bool has_keys(const struct tcp_sock *tp)
@@ -82,21 +83,25 @@ static struct sock *other_end(const struct sock *sk, int ifindex)
 			      ntohs(inet->inet_dport), ifindex, 0);
 }
 
-static enum ssi_dynstream_way choose_path(struct pair *p, struct sock *peer, const struct net_device *dev)
+static enum ssi_dynstream_way choose_path(struct pair *p, struct sock *peer, struct net_device *dev)
 {
 	const struct group *group = groups_find(p->sk);
+	enum ssi_dynstream_way way;
 
 	if (!sk_fullsock(peer) || peer == p->sk || !group || !groups_find(peer))
 		return SSI_DYNSTREAM_PEER;
 	if (!is_simple(p->sk) || !is_simple(peer))
 		return SSI_DYNSTREAM_SOCKET;
 	p->spin_us = group->spin_us;
-	return route_way(p->sk, dev, &p->ports);
+	way = route_way(p->sk, dev, &p->ports);
+	if (way == SSI_DYNSTREAM_SHORT && !security_allows_segment(p->sk, peer, dev))
+		return SSI_DYNSTREAM_WATCHED;
+	return way;
 }
 
 static enum ssi_dynstream_way resolve_pair(struct pair *p)
 {
-	const struct net_device *dev = route_device(p->sk);
+	struct net_device *dev = route_device(p->sk);
 	enum ssi_dynstream_way way;
 	struct sock *peer;
 

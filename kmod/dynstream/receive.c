@@ -3,6 +3,7 @@
 
 #include <linux/uaccess.h>
 #include <linux/uio.h>
+#include <net/inet_common.h>
 
 #include "../compat/tcp.h"
 #include "ends.h"
@@ -140,58 +141,118 @@ static int read_from(struct sock *sk, struct sock *peer, struct iov_iter *to, si
 }
 
 /* ---- waiting for data ---- */
-static bool is_readable(const struct sock *sk)
+static bool has_data(const struct sock *sk)
 {
-	return !skb_queue_empty_lockless(&sk->sk_receive_queue) || READ_ONCE(sk->sk_err) ||
-	       READ_ONCE(sk->sk_shutdown) || READ_ONCE(sk->sk_state) != TCP_ESTABLISHED;
+	return !skb_queue_empty_lockless(&sk->sk_receive_queue);
 }
 
-/*
- * Returns 0 once there is data or a state change, or the error for a read that timed out or was
- * interrupted.
- */
-static int wait_until_readable(struct sock *sk)
+/* Return true if no more data can arrive. */
+static bool has_ended(const struct sock *sk)
 {
-	long timeo = sock_rcvtimeo(sk, false);
+	return READ_ONCE(sk->sk_err) || READ_ONCE(sk->sk_shutdown) & RCV_SHUTDOWN ||
+	       !(BIT(READ_ONCE(sk->sk_state)) & (TCPF_ESTABLISHED | TCPF_FIN_WAIT1 | TCPF_FIN_WAIT2));
+}
+
+static bool is_readable(const struct sock *sk)
+{
+	return has_data(sk) || has_ended(sk);
+}
+
+/* Returns 0 once the socket is readable, or the error for a read that timed out or was interrupted. */
+static int wait_until_readable(struct sock *sk, long *timeo)
+{
 	DEFINE_WAIT(wait);
 	int err = 0;
 
 	recent_wake();
 	spin_if_expected(sk);
 	while (!is_readable(sk) && !err) {
-		if (!timeo) {
+		if (!*timeo) {
 			err = -EAGAIN;
 		} else if (signal_pending(current)) {
-			err = sock_intr_errno(timeo);
+			err = sock_intr_errno(*timeo);
 		} else {
 			prepare_to_wait(sk_sleep(sk), &wait, TASK_INTERRUPTIBLE);
 			if (!is_readable(sk))
-				timeo = schedule_timeout(timeo);
+				*timeo = schedule_timeout(*timeo);
 			finish_wait(sk_sleep(sk), &wait);
 		}
 	}
 	return err;
 }
 
+/* ---- recvmsg ---- */
+/* Read without waiting. Returns the byte count, -EAGAIN, or 0 if TCP must do the read. */
+static int read_queued(struct sock *sk, struct msghdr *msg, size_t len)
+{
+	struct sock *peer = recent_get(sk)->peer;
+	const int ret = likely(peer) ? read_from(sk, peer, &msg->msg_iter, len) : 0;
+
+	recent_put();
+	return ret;
+}
+
+/*
+ * Return true if a read that already has some data ends here, before an error, EOF or the urgent mark. TCP
+ * reports these in the next call.
+ */
+static bool ends_partial_read(const struct sock *sk)
+{
+	const struct tcp_sock *tp = tcp_sk(sk);
+	const bool ended = has_ended(sk);
+
+	smp_rmb(); /* TCP queues the last data before it reports the end */
+	if (!has_data(sk))
+		return ended;
+	smp_rmb(); /* TCP sets the mark before it queues the urgent byte */
+	return READ_ONCE(tp->urg_data) && READ_ONCE(tp->urg_seq) == READ_ONCE(tp->copied_seq);
+}
+
+/*
+ * Complete a MSG_WAITALL read of which `done` bytes were copied. TCP reads the parts that the bypass cannot,
+ * but it never waits: it does not know of the earlier bytes, and would consume an error or skip the mark.
+ */
+static noinline int read_rest(struct sock *sk, struct msghdr *msg, size_t len, size_t done, long timeo)
+{
+	while (done < len) {
+		int n;
+
+		cond_resched();
+		if ((!is_readable(sk) && wait_until_readable(sk, &timeo)) || ends_partial_read(sk))
+			break;
+		if (!has_data(sk)) /* another reader took it */
+			continue;
+		n = read_queued(sk, msg, len - done)
+			    ?: inet_recvmsg(sk->sk_socket, msg, len - done, MSG_DONTWAIT);
+		if (n > 0)
+			done += n;
+		else if (n != -EAGAIN || signal_pending(current))
+			break;
+	}
+	return done;
+}
+
 int bypass_receive(struct sock *sk, struct msghdr *msg, size_t len, int flags)
 {
-	struct sock *peer;
+	long timeo = sock_rcvtimeo(sk, flags & MSG_DONTWAIT);
 	int ret;
 
-	if (unlikely(!len || flags & ~(MSG_DONTWAIT | MSG_NOSIGNAL | MSG_CMSG_CLOEXEC) || msg->msg_get_inq ||
-		     !user_backed_iter(&msg->msg_iter) || READ_ONCE(sk->sk_rcvlowat) != 1 ||
-		     sock_flag(sk, SOCK_FASYNC) || !end_is_bare(sk) || tcp_sk(sk)->repair))
+	if (unlikely(!len || flags & ~(MSG_DONTWAIT | MSG_WAITALL | MSG_NOSIGNAL | MSG_CMSG_CLOEXEC) ||
+		     msg->msg_get_inq || !user_backed_iter(&msg->msg_iter) ||
+		     READ_ONCE(sk->sk_rcvlowat) != 1 || sock_flag(sk, SOCK_FASYNC) || !end_is_bare(sk) ||
+		     tcp_sk(sk)->repair))
 		return 0;
 	if (!(flags & MSG_DONTWAIT) && !is_readable(sk)) {
-		ret = wait_until_readable(sk);
+		ret = wait_until_readable(sk, &timeo);
 		if (ret)
 			return ret;
 	}
-	peer = recent_get(sk)->peer;
-	ret = likely(peer) ? read_from(sk, peer, &msg->msg_iter, len) : 0;
-	recent_put();
-	if (ret > 0)
-		msg->msg_namelen = 0;
+	ret = read_queued(sk, msg, len);
 	/* If another reader took the data first, let TCP continue the wait. */
-	return ret == -EAGAIN && !(flags & MSG_DONTWAIT) ? 0 : ret;
+	if (ret <= 0)
+		return flags & MSG_DONTWAIT ? ret : 0;
+	msg->msg_namelen = 0;
+	if (flags & MSG_WAITALL && !(flags & MSG_DONTWAIT) && ret < len)
+		return read_rest(sk, msg, len, ret, timeo);
+	return ret;
 }

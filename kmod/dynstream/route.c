@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: GPL-2.0
 #include <linux/netdevice.h>
 #include <linux/netfilter.h>
-#include <linux/netfilter_ipv4.h>
 #include <net/addrconf.h>
 #include <net/netfilter/nf_tables.h>
 #include <net/route.h>
 #include <net/tcx.h>
 #include <net/xfrm.h>
+#include <ssi/dip_hook.h>
 
 #include "route.h"
+#include "security.h"
 #include "vip.h"
 
 /*
@@ -22,32 +23,37 @@
 
 /* ---- netfilter ---- */
 #ifdef CONFIG_NETFILTER
-static bool is_harmless(const struct nf_hook_ops *ops, bool of_device)
+static bool is_own_table(const struct nf_hook_ops *ops)
 {
-	if (of_device && ops->hook_ops_type == NF_HOOK_OP_NF_TABLES) {
-		const struct nft_table *table = ((const struct nft_chain *)ops->priv)->table;
+	const struct nft_table *table;
 
-		return table->family == NFPROTO_NETDEV && !strcmp(table->name, OWN_TABLE);
-	}
-	/* The hooks of security modules only look at marks, which would have been set by other hooks. */
-	return ops->hook_ops_type == NF_HOOK_OP_UNDEFINED &&
-	       (ops->priority == NF_IP_PRI_SELINUX_FIRST || ops->priority == NF_IP_PRI_SELINUX_LAST);
+	if (ops->hook_ops_type != NF_HOOK_OP_NF_TABLES)
+		return false;
+	table = ((const struct nft_chain *)ops->priv)->table;
+	return table->family == NFPROTO_NETDEV && !strcmp(table->name, OWN_TABLE);
 }
 
-static bool has_rules(const struct nf_hook_entries *e, bool of_device)
+static bool device_has_rules(const struct nf_hook_entries *e, struct dip_view *view)
+{
+	for (int i = 0; e && i < e->num_hook_entries; i++) {
+		const struct nf_hook_ops *ops = nf_hook_entries_get_hook_ops(e)[i];
+
+		if (!is_own_table(ops) && !vip_view_of_hook(ops, view))
+			return true;
+	}
+	return false;
+}
+
+static bool stack_has_rules(const struct nf_hook_entries *e)
 {
 	for (int i = 0; e && i < e->num_hook_entries; i++)
-		/*
-		 * NAT hook ops are not protected by RCU. They have private data, so do not dereference the
-		 * ops of any hook that has it.
-		 */
-		if ((!of_device && e->hooks[i].priv) ||
-		    !is_harmless(nf_hook_entries_get_hook_ops(e)[i], of_device))
+		if (!security_owns_hook(e, i))
 			return true;
 	return false;
 }
 
-static bool is_filtered(const struct net_device *dev, bool ipv4)
+/* Fills in *view if the dip module steers the device. */
+static bool is_filtered(const struct net_device *dev, bool ipv4, struct dip_view *view)
 {
 	static const u8 on_the_way[] = {NF_INET_LOCAL_OUT, NF_INET_POST_ROUTING, NF_INET_PRE_ROUTING,
 					NF_INET_LOCAL_IN};
@@ -55,20 +61,20 @@ static bool is_filtered(const struct net_device *dev, bool ipv4)
 	struct nf_hook_entries __rcu *const *hooks = ipv4 ? net->nf.hooks_ipv4 : net->nf.hooks_ipv6;
 
 	for (int i = 0; i < ARRAY_SIZE(on_the_way); i++)
-		if (has_rules(rcu_dereference(hooks[on_the_way[i]]), false))
+		if (stack_has_rules(rcu_dereference(hooks[on_the_way[i]])))
 			return true;
 #ifdef CONFIG_NETFILTER_INGRESS
-	if (has_rules(rcu_dereference(dev->nf_hooks_ingress), true))
+	if (device_has_rules(rcu_dereference(dev->nf_hooks_ingress), view))
 		return true;
 #endif
 #ifdef CONFIG_NETFILTER_EGRESS
-	if (has_rules(rcu_dereference(dev->nf_hooks_egress), true))
+	if (device_has_rules(rcu_dereference(dev->nf_hooks_egress), view))
 		return true;
 #endif
 	return false;
 }
 #else
-static bool is_filtered(const struct net_device *dev, bool ipv4)
+static bool is_filtered(const struct net_device *dev, bool ipv4, struct dip_view *view)
 {
 	return false;
 }
@@ -131,33 +137,37 @@ static enum ssi_dynstream_way loopback_way(const struct net_device *dev)
 	return SSI_DYNSTREAM_SHORT;
 }
 
-/* Packets to a VIP are looped back at tc egress, so they pass neither the qdisc nor XDP. */
+/*
+ * Packets to a VIP are looped back at egress, by the dip module or the tc program, so they pass neither the
+ * qdisc nor XDP. `view` has the dip module's tables, if it steers the device.
+ */
 static enum ssi_dynstream_way interface_way(const struct sock *sk, const struct net_device *dev,
-					    struct vip_ports *ports)
+					    struct dip_view *view, struct vip_ports *ports)
 {
 	const struct programs out = programs_of(dev, false, OWN_STEERS_OUT);
 
-	if (!out.own)
+	if (!view->port_stats && !(out.own && vip_view_of_program(out.own, view)))
 		return SSI_DYNSTREAM_ROUTE;
 	if (out.foreign || programs_of(dev, true, OWN_STEERS_IN).foreign)
 		return SSI_DYNSTREAM_WATCHED;
-	return vip_way(sk, out.own, ports);
+	return vip_way(sk, view, ports);
 }
 
 enum ssi_dynstream_way route_way(const struct sock *sk, const struct net_device *dev, struct vip_ports *ports)
 {
 	const bool ipv4 = route_is_ipv4(sk);
+	struct dip_view view = {};
 
-	if (is_captured(dev, ipv4) || is_filtered(dev, ipv4))
+	if (is_captured(dev, ipv4) || is_filtered(dev, ipv4, &view))
 		return SSI_DYNSTREAM_WATCHED;
-	return dev->flags & IFF_LOOPBACK ? loopback_way(dev) : interface_way(sk, dev, ports);
+	return dev->flags & IFF_LOOPBACK ? loopback_way(dev) : interface_way(sk, dev, &view, ports);
 }
 
 /* The socket is not locked, so leave a stale route in place. TCP drops it when it sends the next segment. */
-const struct net_device *route_device(struct sock *sk)
+struct net_device *route_device(struct sock *sk)
 {
 	struct dst_entry *dst = rcu_dereference(sk->sk_dst_cache);
-	const struct net_device *dev;
+	struct net_device *dev;
 	u32 cookie = 0;
 
 #if IS_ENABLED(CONFIG_IPV6)

@@ -27,7 +27,7 @@ bool route_may_be_here(const struct sock *sk);
  * Return the socket's output device, or NULL if the cached route is missing or stale, or uses IPsec or a
  * tunnel.
  */
-const struct net_device *route_device(struct sock *sk);
+struct net_device *route_device(struct sock *sk);
 /*
  * Returns SSI_DYNSTREAM_SHORT, _ROUTE or _WATCHED. After SHORT, release `ports` with vip_ports_put(). No
  * spinlock may be held.

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 #include <linux/bpf.h>
+#include <linux/module.h>
+#include <linux/netfilter.h>
 #include <net/tcp.h>
-#include <ssi/dip_steer.h>
+#include <ssi/dip_hook.h>
 
 #include "route.h"
 #include "vip.h"
@@ -30,12 +32,10 @@ static const void *value_of(struct bpf_map *array)
 
 #define TABLE(prog, name, type) map_of(prog, name, BPF_MAP_TYPE_ARRAY, sizeof(type))
 
-/*
- * Find the program's tables, which live as long as the program. Returns false if they belong to another
- * release or the program's list of maps is being modified.
- */
-static bool tables_of(const struct bpf_prog *prog, struct dip_tables *t, struct bpf_map **stats)
+/* The tables live as long as the program. */
+bool vip_view_of_program(const struct bpf_prog *prog, struct dip_view *view)
 {
+	struct dip_tables *t = &view->tables;
 	struct bpf_map *flows;
 
 	if (!mutex_trylock(&prog->aux->used_maps_mutex))
@@ -48,9 +48,26 @@ static bool tables_of(const struct bpf_prog *prog, struct dip_tables *t, struct 
 		.flows = value_of(flows),
 		.flow_mask = flows ? flows->value_size / sizeof(struct dip_bucket) - 1 : 0,
 	};
-	*stats = map_of(prog, "dip_port_stats", BPF_MAP_TYPE_PERCPU_HASH, sizeof(struct dip_port_stats));
+	view->port_stats =
+		map_of(prog, "dip_port_stats", BPF_MAP_TYPE_PERCPU_HASH, sizeof(struct dip_port_stats));
 	mutex_unlock(&prog->aux->used_maps_mutex);
-	return t->conf && t->ports && t->groups && t->flows && *stats && t->conf->abi == DIP_ABI;
+	return t->conf && t->ports && t->groups && t->flows && view->port_stats && t->conf->abi == DIP_ABI;
+}
+
+bool vip_view_of_hook(const struct nf_hook_ops *ops, struct dip_view *view)
+{
+	typeof(&dip_hook_view) hook_view;
+	bool found;
+
+	/* Do not pin the dip module, even briefly, for hooks that cannot be its own. */
+	if (ops->hook_ops_type != NF_HOOK_OP_UNDEFINED || !ops->priv)
+		return false;
+	hook_view = symbol_get(dip_hook_view);
+	if (!hook_view)
+		return false;
+	found = hook_view(ops, DIP_ABI, view);
+	symbol_put(dip_hook_view);
+	return found;
 }
 
 /* ---- steering decision ---- */
@@ -96,18 +113,17 @@ static bool is_served_locally(const struct dip_tables *t, const struct sock *sk,
 	return r.verdict == DIP_ACCEPT || r.verdict == DIP_LOOK;
 }
 
-enum ssi_dynstream_way vip_way(const struct sock *sk, const struct bpf_prog *steers, struct vip_ports *ports)
+enum ssi_dynstream_way vip_way(const struct sock *sk, const struct dip_view *view, struct vip_ports *ports)
 {
-	struct bpf_map *stats;
-	struct dip_tables t;
+	const struct dip_tables *t = &view->tables;
 
-	if (!tables_of(steers, &t, &stats) || !is_served_locally(&t, sk, DIP_IN, &ports->slot[DIP_IN]) ||
-	    !is_served_locally(&t, sk, DIP_OUT, &ports->slot[DIP_OUT]))
+	if (!is_served_locally(t, sk, DIP_IN, &ports->slot[DIP_IN]) ||
+	    !is_served_locally(t, sk, DIP_OUT, &ports->slot[DIP_OUT]))
 		return SSI_DYNSTREAM_ROUTE;
-	if (READ_ONCE(t.conf->vip_pick) & DIP_PICK_TRACE)
+	if (READ_ONCE(t->conf->vip_pick) & DIP_PICK_TRACE)
 		return SSI_DYNSTREAM_WATCHED;
-	bpf_map_inc(stats);
-	ports->stats = stats;
+	bpf_map_inc(view->port_stats);
+	ports->stats = view->port_stats;
 	return SSI_DYNSTREAM_SHORT;
 }
 

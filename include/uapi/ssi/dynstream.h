@@ -48,14 +48,14 @@ enum ssi_dynstream_attr {
  * The path of a send call: the bypass (SHORT), or regular TCP for one of these reasons. Sends to other
  * machines are not counted.
  */
-#define SSI_DYNSTREAM_WAY_LIST(W)                                                                   \
-	W(SHORT, "short", "bypassed the network stack")                                             \
-	W(CALL, "call", "the call uses urgent data, zero copy, MSG_MORE or the like")               \
-	W(SOCKET, "socket", "a socket has TLS, a filter, timestamps, pacing or a BPF program")      \
-	W(ROUTE, "route", "the route does not end on this node, or the port is migrating")          \
-	W(WATCHED, "watched", "a firewall, capture, trace, tc program or the dip module is active") \
-	W(PEER, "peer", "the peer is remote or its application does not use the TCP bypass")        \
-	W(BUSY, "busy", "segments are in flight, or a socket is half-closed or locked")             \
+#define SSI_DYNSTREAM_WAY_LIST(W)                                                                  \
+	W(SHORT, "short", "bypassed the network stack")                                            \
+	W(CALL, "call", "the call uses urgent data, zero copy, MSG_MORE or the like")              \
+	W(SOCKET, "socket", "a socket has TLS, a filter, timestamps, pacing or a BPF program")     \
+	W(ROUTE, "route", "the route does not end on this node, or the port is migrating")         \
+	W(WATCHED, "watched", "a firewall, capture, trace, tc program or security policy applies") \
+	W(PEER, "peer", "the peer is remote or its application does not use the TCP bypass")       \
+	W(BUSY, "busy", "segments are in flight, or a socket is half-closed or locked")            \
 	W(FULL, "full", "the peer's receive buffer is full")
 
 enum ssi_dynstream_way {

@@ -13,6 +13,8 @@
 
 static const char usage[] =
 	"usage: same ask ADDRESS [SPIN]   compare all checks between plain TCP and the bypass\n"
+	"       same waitall ADDRESS      the same for partial reads with MSG_WAITALL\n"
+	"       same parts COUNT          make COUNT such reads, each of two writes\n"
 	"       same later ADDRESS FILE   connect, then run the checks once FILE exists\n"
 	"       same stress PAIRS SECONDS [CMD...]\n"
 	"                                 write, verify and close concurrently while CMD runs\n"
@@ -71,6 +73,10 @@ int main(int argc, char **argv)
 		spin_us = argc > 3 ? (unsigned int)atoi(argv[3]) : 0;
 		return compare_answers(argv[2]);
 	}
+	if (IS("waitall", 1, 1))
+		return compare_table(argv[2], about_waitall);
+	if (IS("parts", 1, 1))
+		return read_in_parts(atoi(argv[2]));
 	if (IS("stress", 2, argc))
 		return run_stress(atoi(argv[2]), atoi(argv[3]), argv + 4);
 	if (IS("memory", 1, 1))

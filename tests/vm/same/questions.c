@@ -154,16 +154,32 @@ static bool window_is_wrong(const struct server *named)
 	return wrong;
 }
 
+static void open_servers(struct server *plain, struct server *named, const char *address)
+{
+	name_group(false);
+	server_open(plain, address);
+	name_group(true);
+	server_open(named, address);
+	name_group(false);
+}
+
+int compare_table(const char *address, const struct question *table)
+{
+	struct server plain, named;
+	int failed = 0;
+
+	open_servers(&plain, &named, address);
+	for (const struct question *q = table; q->text; q++)
+		failed += differs(&plain, &named, q);
+	return !!failed;
+}
+
 int compare_answers(const char *address)
 {
 	struct server plain, named;
 	int failed = 0;
 
-	name_group(false);
-	server_open(&plain, address);
-	name_group(true);
-	server_open(&named, address);
-	name_group(false);
+	open_servers(&plain, &named, address);
 	for (int n = 0; question(n); n++)
 		failed += differs(&plain, &named, question(n));
 	failed += stays_short(&named);

@@ -28,6 +28,7 @@ extern const struct question about_data[];
 extern const struct question about_reading[];
 extern const struct question about_ends[];
 extern const struct question about_kernel[];
+extern const struct question about_waitall[];
 /*
  * Returns true if the bypass advertises a window larger than the free receive buffer. This is not compared
  * with plain TCP, which sometimes does so.
@@ -72,6 +73,8 @@ int run_command(char **cmd);
 
 /* Subcommands of main.c. They return 0 on success, or print a message and return non-zero. */
 int compare_answers(const char *address);
+int compare_table(const char *address, const struct question *table);
+int read_in_parts(int count);
 int answer_later(const char *address, const char *file);
 int stress(int pairs, int seconds, char **cmd); /* runs `cmd` concurrently, unless empty */
 int memory(int connections);

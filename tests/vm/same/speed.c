@@ -56,7 +56,6 @@ static void take_all(int fd, size_t size)
 			write_all(fd, data, 1);
 }
 
-/* MSG_WAITALL reads go through the regular TCP receive code, even for data sent through the bypass. */
 static void take_whole(int fd, size_t size)
 {
 	while (recv(fd, data, size, MSG_WAITALL) > 0)

@@ -10,7 +10,7 @@ tmpdir
 cluster_up 2
 cluster_vip 2
 on n1 netctl set lease_ms 60000 # an emulated node may stall for longer than the default lease
-same_share count-client count-server
+same_share count-client
 on client ln -sf /share/count-client /usr/local/bin/
 declare -A iptables=([n1]=iptables-nft [n2]=iptables-legacy)
 
@@ -37,7 +37,7 @@ for node in n1 n2; do
 done
 
 step "a local connection to the VIP uses the TCP bypass and is counted"
-on n1 ssi-run --detach --name server /share/count-server 6379
+redis n1 --name server
 on n1 ssi-run --detach --name local sh -c \
 	"until /share/count-client -n 1 $VIP >/dev/null 2>&1; do sleep 0.5; done; exec /share/count-client -k local -i 50 $VIP"
 goes n1

@@ -2,14 +2,12 @@
 /*
  * BPF programs for benchmarking the steering decision. In the *_random programs, each run picks one of
  * steer_flows clients at random and writes it into the frame. The steer_floor_* programs do the same work
- * without the decision, so the difference is the cost of the decision alone. steer_gen transmits such
- * frames on an interface.
+ * without the decision, so the difference is the cost of the decision alone.
  */
 #define DIP_MAPS_DEFINE
 #include "vmlinux.h"
 #include "bpf/datapath/dip_xdp.h"
 
-#define IPSUM  24
 #define SADDR  26
 #define SPORT  34
 #define SADDR6 34 /* last 32-bit word of the IPv6 source address */
@@ -19,9 +17,7 @@
 __u64 steer_seed = 88172645463325252ULL;
 const volatile __u32 steer_flows = 1; /* a power of two */
 const volatile __u32 steer_first = 0; /* number of the first flow */
-const volatile __u32 steer_ifindex = 0;
-const volatile __u32 steer_sum = 0; /* IP header sum without the source address */
-const volatile __u32 steer_six = 0; /* frames are IPv6 */
+const volatile __u32 steer_six = 0;   /* frames are IPv6 */
 
 /*
  * Write a random flow into the frame. Flow n has the source 11.0.0.0 + n (or fd00::b00:0 + n), port 1024 +
@@ -58,6 +54,35 @@ int steer_floor_random(struct xdp_md *ctx)
 	return XDP_DROP;
 }
 
+struct lookup_key {
+	__u16 words[6]; /* in IPv4, the addresses and ports */
+};
+
+struct {
+	__uint(type, BPF_MAP_TYPE_HASH);
+	__uint(max_entries, 1024);
+	__type(key, struct lookup_key);
+	__type(value, __u32);
+} steer_map SEC(".maps");
+
+/* The baseline: the least that a program with a conventional flow table does, one lookup that is cached. */
+SEC("xdp")
+int steer_lookup(struct xdp_md *ctx)
+{
+	__u8 *data = (__u8 *)(long)ctx->data;
+	const __u32 drop = XDP_DROP, *verdict;
+	struct lookup_key key;
+
+	if (data + SADDR + sizeof(key) > (__u8 *)(long)ctx->data_end)
+		return XDP_ABORTED;
+	key = *(struct lookup_key *)(data + SADDR);
+	verdict = bpf_map_lookup_elem(&steer_map, &key);
+	if (verdict)
+		return *verdict;
+	bpf_map_update_elem(&steer_map, &key, &drop, BPF_ANY);
+	return XDP_DROP;
+}
+
 SEC("xdp")
 int steer_same(struct xdp_md *ctx)
 {
@@ -70,39 +95,6 @@ int steer_random(struct xdp_md *ctx)
 	if (!next_flow(ctx))
 		return XDP_ABORTED;
 	return xdp_steer(ctx);
-}
-
-/* Fix the IPv4 header checksum. The network stack verifies it, although the steering decision does not. */
-static __always_inline void header_sum(struct xdp_md *ctx)
-{
-	__u8 *data = (__u8 *)(long)ctx->data;
-	__u32 sum = steer_sum;
-
-	if (steer_six || data + 54 > (__u8 *)(long)ctx->data_end)
-		return;
-	sum += *(__u16 *)(data + SADDR) + *(__u16 *)(data + SADDR + 2);
-	sum = (sum & 0xffff) + (sum >> 16);
-	sum = (sum & 0xffff) + (sum >> 16);
-	*(__u16 *)(data + IPSUM) = ~sum;
-}
-
-SEC("xdp")
-int steer_gen(struct xdp_md *ctx)
-{
-	if (!next_flow(ctx))
-		return XDP_ABORTED;
-	header_sum(ctx);
-	return bpf_redirect(steer_ifindex, 0);
-}
-
-/* Like steer_gen, but drops the frame. This measures the cost of generating frames. */
-SEC("xdp")
-int steer_make(struct xdp_md *ctx)
-{
-	if (!next_flow(ctx))
-		return XDP_ABORTED;
-	header_sum(ctx);
-	return XDP_DROP;
 }
 
 char _license[] SEC("license") = "GPL";

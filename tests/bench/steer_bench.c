@@ -2,24 +2,26 @@
 /*
  * Benchmark driver for the steering decision.
  *
- *   steer-bench decide               print NAME NS FLOOR per case; NS excludes the floor, which is
- *                                    the cost of a program that makes no decision
+ *   steer-bench decide               print NAME NS LOOKUP-NS per case: the decision compared with one
+ *                                    hash map lookup, both net of a program that only drops
  *   steer-bench groups [RUNS]        print NAME NS OWNED-NS: a hash bucket with a single backend
  *                                    compared with a port that has one owner
- *   steer-bench send IF SECONDS [6]  send frames to IF as fast as one CPU can, and print the count
- *                                    and the seconds; with IF "-", only generate them
- *   steer-bench receive IF [6]       run the XDP program on IF until EOF on stdin, and print the
- *                                    number of frames dropped
+ *   steer-bench send TAP SECONDS [6] write frames for another node to the TAP device as fast as one
+ *                                    CPU can, and print the count and the seconds
+ *   steer-bench drop TAP SECONDS [6] the same with the XDP program on the device; print the number
+ *                                    of frames that it dropped and the seconds
  *
  * The argument 6 selects IPv6.
  */
 #include <arpa/inet.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <net/if.h>
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <time.h>
 #include <unistd.h>
@@ -27,6 +29,7 @@
 #include <bpf/bpf.h>
 #include <bpf/libbpf.h>
 #include <linux/if_link.h>
+#include <linux/if_tun.h>
 
 #include <ssi/dip_reasons.h>
 
@@ -38,10 +41,9 @@
 #define VIP	    0x0a4d0064
 #define SAME_RUNS   2000000
 #define RANDOM_RUNS 2000000
-#define SEND_RUNS   (1 << 19)
+#define CLIENTS	    (1 << 16) /* of the frames written to a device */
 #define ROUNDS	    15
 #define FLOW_BITS   19 /* 2M table entries for 1M flows */
-#define BATCH	    64
 
 static const unsigned char vip6[16] = {0xfd, 0x77, [15] = 0x64};
 
@@ -103,21 +105,6 @@ static size_t frame6(unsigned char f[96], int udp, unsigned short port)
 	return 74;
 }
 
-/* Sum the words of the IP header except the source address, which steer_gen adds. */
-static __u32 header_sum(void)
-{
-	unsigned char f[64];
-	unsigned short word;
-	__u32 sum = 0;
-
-	frame(f, 1, 2);
-	for (int i = 14; i < 34; i += 2) {
-		memcpy(&word, f + i, 2);
-		sum += i >= 26 && i < 30 ? 0 : word;
-	}
-	return sum;
-}
-
 struct bench {
 	struct steer *skel;
 	struct dip_mem mem;
@@ -136,7 +123,7 @@ static void *map_value(struct bpf_map *map)
 }
 
 /* Load the programs for the flows [first, first + flows), with empty tables. */
-static struct bench bench_new(unsigned int flows, unsigned int first, unsigned int ifindex, int six)
+static struct bench bench_new(unsigned int flows, unsigned int first, int six)
 {
 	struct dip_vip_spec vip = {.family = DIP_INET, .mac = {2, 0x53, 0x53, 0x49, 0, 0x64}};
 	unsigned short others[] = {3};
@@ -147,8 +134,6 @@ static struct bench bench_new(unsigned int flows, unsigned int first, unsigned i
 		die("cannot open the BPF object");
 	b.skel->rodata->steer_flows = flows;
 	b.skel->rodata->steer_first = first;
-	b.skel->rodata->steer_ifindex = ifindex;
-	b.skel->rodata->steer_sum = header_sum();
 	b.skel->rodata->steer_six = (__u32)six;
 	b.skel->rodata->dip_flow_mask = buckets - 1;
 	bpf_map__set_value_size(b.skel->maps.bss_flows, buckets * sizeof(struct dip_bucket));
@@ -239,15 +224,18 @@ static void measure(struct bench *b, const char *name, int random, unsigned shor
 					   : b->skel->progs.steer_floor_same;
 	struct bpf_program *prog = random ? b->skel->progs.steer_random : b->skel->progs.steer_same;
 	int repeat = random ? RANDOM_RUNS : SAME_RUNS;
-	double base = 1e9, full = 1e9;
+	double base = 1e9, full = 1e9, idle = 1e9, lookup = 1e9;
 	unsigned char f[96];
 	size_t size = b->six ? frame6(f, 0, port) : frame(f, 0, port);
 
 	for (int i = 0; i < ROUNDS; i++) {
 		base = least(base, run(floor, f, size, repeat, XDP_DROP));
 		full = least(full, run(prog, f, size, repeat, want));
+		idle = random ? least(idle, run(b->skel->progs.steer_floor_same, f, size, repeat, XDP_DROP))
+			      : base;
+		lookup = least(lookup, run(b->skel->progs.steer_lookup, f, size, repeat, XDP_DROP));
 	}
-	printf("%s %.1f %.1f\n", name, full - base, base);
+	printf("%s %.1f %.1f\n", name, full - base, lookup - idle);
 	fflush(stdout);
 }
 
@@ -266,7 +254,7 @@ static void set_exceptions(struct bench *b, unsigned short port)
  */
 static void decide_ports(void)
 {
-	struct bench b = bench_new(1, 0, 0, 0);
+	struct bench b = bench_new(1, 0, 0);
 
 	dip_slot_own(&b.mem, 0, false, 1, 2, 1, false);
 	dip_slot_own(&b.mem, 0, false, 2, 3, 1, false);
@@ -316,7 +304,7 @@ static void compare(struct bench *b, const char *name, unsigned short shared, un
 
 static int groups(int runs)
 {
-	struct bench b = bench_new(1, 0, 0, 0);
+	struct bench b = bench_new(1, 0, 0);
 
 	dip_slot_own(&b.mem, 0, false, 1, 2, 1, false);
 	dip_slot_own(&b.mem, 0, false, 2, 3, 1, false);
@@ -343,7 +331,7 @@ static unsigned int vip6_add(struct bench *b)
 
 static void decide_ipv6(void)
 {
-	struct bench b = bench_new(1, 0, 0, 1);
+	struct bench b = bench_new(1, 0, 1);
 	unsigned int vip = vip6_add(&b);
 
 	dip_slot_own(&b.mem, vip, false, 1, 2, 1, false);
@@ -356,7 +344,7 @@ static void decide_ipv6(void)
 
 static void decide_flows(const char *label, unsigned int flows)
 {
-	struct bench b = bench_new(flows, 0, 0, 0);
+	struct bench b = bench_new(flows, 0, 0);
 	char name[64];
 
 	dip_slot_own(&b.mem, 0, false, 4, 2, 1, false);
@@ -365,7 +353,7 @@ static void decide_flows(const char *label, unsigned int flows)
 	measure(&b, name, 1, 4, XDP_DROP);
 	bench_free(&b);
 	/* Fill the table equally, but look up flows that are not in it. */
-	b = bench_new(flows, flows, 0, 0);
+	b = bench_new(flows, flows, 0);
 	dip_slot_own(&b.mem, 0, false, 4, 2, 1, false);
 	add_flows(&b, flows, 4);
 	snprintf(name, sizeof(name), "exception-miss-%s", label);
@@ -383,58 +371,86 @@ static int decide(void)
 	return 0;
 }
 
-/*
- * Only the time in the kernel's test loop is counted. It includes the receiver's softirqs and excludes the
- * page allocation and freeing done once per call.
- */
-static int send_frames(const char *dev, double seconds, int six)
+/* Make a frame of frame() or frame6() come from client n. The network stack verifies the IPv4 checksum. */
+static void set_client(unsigned char *f, int six, unsigned int n)
 {
-	int nowhere = !strcmp(dev, "-");
-	struct bench b = bench_new(1 << 16, 0, nowhere ? 0 : if_nametoindex(dev), six);
-	struct bpf_program *prog = nowhere ? b.skel->progs.steer_make : b.skel->progs.steer_gen;
+	const struct dip_flow_spec client = flow(n, 0);
+	const uint16_t port = htons(client.rport);
+	unsigned int sum = 0;
+
+	memcpy(f + (six ? 34 : 26), &client.raddr.a4, sizeof(client.raddr.a4));
+	memcpy(f + (six ? 54 : 34), &port, sizeof(port));
+	if (six)
+		return;
+	f[24] = f[25] = 0;
+	for (int i = 14; i < 34; i += 2)
+		sum += (unsigned int)f[i] << 8 | f[i + 1];
+	sum = (sum & 0xffff) + (sum >> 16);
+	sum = ~(sum + (sum >> 16));
+	f[24] = (unsigned char)(sum >> 8);
+	f[25] = (unsigned char)sum;
+}
+
+/*
+ * Write frames for UDP port 2 and return their number. The device receives each one within write(), so the
+ * thread's CPU time in *took covers the receiver. With O_NONBLOCK, XDP runs before an skb is allocated, as
+ * in the driver of a NIC.
+ */
+static unsigned long long write_frames(const char *dev, double seconds, int six, double *took)
+{
+	struct ifreq rq = {.ifr_flags = IFF_TAP | IFF_NO_PI};
+	int fd = open("/dev/net/tun", O_RDWR | O_NONBLOCK | O_CLOEXEC);
 	unsigned long long sent = 0;
 	unsigned char f[96];
 	size_t size = six ? frame6(f, 1, 2) : frame(f, 1, 2);
-	struct xdp_md ctx = {.data_end = (__u32)size};
-	LIBBPF_OPTS(bpf_test_run_opts, o, .data_in = f, .data_size_in = (__u32)size, .ctx_in = &ctx,
-		    .ctx_size_in = sizeof(ctx), .repeat = SEND_RUNS, .flags = BPF_F_TEST_XDP_LIVE_FRAMES,
-		    .batch_size = BATCH);
-	double took = 0;
+	double start;
 
-	while (took < seconds) {
-		if (bpf_prog_test_run_opts(bpf_program__fd(prog), &o))
-			die("sending");
-		sent += SEND_RUNS;
-		took += (double)o.duration * SEND_RUNS / 1e9;
-	}
+	snprintf(rq.ifr_name, sizeof(rq.ifr_name), "%s", dev);
+	if (fd < 0 || ioctl(fd, TUNSETIFF, &rq))
+		die(dev);
+	start = now(CLOCK_THREAD_CPUTIME_ID);
+	do {
+		for (unsigned int n = 0; n < CLIENTS; n++) {
+			set_client(f, six, n);
+			if (write(fd, f, size) < 0)
+				die("write");
+		}
+		sent += CLIENTS;
+		*took = now(CLOCK_THREAD_CPUTIME_ID) - start;
+	} while (*took < seconds);
+	close(fd);
+	return sent;
+}
+
+static int send_frames(const char *dev, double seconds, int six)
+{
+	double took;
+	unsigned long long sent = write_frames(dev, seconds, six, &took);
+
 	printf("%llu %.3f\n", sent, took);
-	bench_free(&b);
 	return 0;
 }
 
 /* Attach the XDP program and count the frames that it drops. UDP port 2 belongs to another node. */
-static int receive(const char *dev, int six)
+static int drop_frames(const char *dev, double seconds, int six)
 {
-	struct bench b = bench_new(1, 0, 0, six);
+	struct bench b = bench_new(1, 0, six);
 	struct dip_stats all[256];
 	unsigned long long n = 0;
 	__u32 vip = six ? vip6_add(&b) : 0;
 	int cpus = libbpf_num_possible_cpus();
-	char byte;
+	double took;
 
 	dip_slot_own(&b.mem, vip, true, 2, 3, 1, false);
 	if (bpf_xdp_attach((int)if_nametoindex(dev), bpf_program__fd(b.skel->progs.steer_same),
 			   XDP_FLAGS_DRV_MODE, NULL))
 		die(dev);
-	puts("ready");
-	fflush(stdout);
-	while (read(0, &byte, 1) > 0)
-		;
+	write_frames(dev, seconds, six, &took);
 	if (cpus > 256 || bpf_map_lookup_elem(bpf_map__fd(b.skel->maps.dip_stats), &vip, all))
 		die("counters");
 	for (int i = 0; i < cpus; i++)
 		n += all[i].reason[DIP_IN][DIP_R_REMOTE];
-	printf("%llu\n", n);
+	printf("%llu %.3f\n", n, took);
 	bpf_xdp_detach((int)if_nametoindex(dev), XDP_FLAGS_DRV_MODE, NULL);
 	bench_free(&b);
 	return 0;
@@ -454,7 +470,7 @@ static void pin_realtime(void)
 
 int main(int argc, char **argv)
 {
-	int six = argc > 3 && !strcmp(argv[argc - 1], "6") && argc == (strcmp(argv[1], "send") ? 4 : 5);
+	int six = argc == 5 && !strcmp(argv[4], "6");
 
 	argc -= six;
 	pin_realtime();
@@ -464,8 +480,8 @@ int main(int argc, char **argv)
 		return groups(argc == 3 ? atoi(argv[2]) : SAME_RUNS / 2);
 	if (argc == 4 && !strcmp(argv[1], "send"))
 		return send_frames(argv[2], atof(argv[3]), six);
-	if (argc == 3 && !strcmp(argv[1], "receive"))
-		return receive(argv[2], six);
-	fprintf(stderr, "usage: steer-bench decide | groups [RUNS] | send IF SECONDS [6] | receive IF [6]\n");
+	if (argc == 4 && !strcmp(argv[1], "drop"))
+		return drop_frames(argv[2], atof(argv[3]), six);
+	fprintf(stderr, "usage: steer-bench decide | groups [RUNS] | send|drop TAP SECONDS [6]\n");
 	return 2;
 }

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0
 # libFuzzer targets for input from peers, local programs and disk. Each target consists of tests/fuzz/NAME.c
 # and the code under test, with seed inputs in tests/fuzz/corpus/NAME. Each runs for FUZZ_SECONDS (default
-# 2).
+# 1).
 FUZZ_CFLAGS := -O1 -g -std=gnu11 -fno-strict-aliasing -fsanitize=fuzzer,address,undefined -fno-sanitize-recover=undefined
 $(O)/fuzz-obj/%.o: %.c $(O)/flags
 	$(call say,CC-FUZZ,$<)
@@ -51,5 +51,6 @@ $(call fuzzer,packets,userland/streams/protocol/datagram.c userland/streams/prot
 	userland/streams/protocol/packet_frame.c,)
 $(call fuzzer,tasks,$(patsubst %,ckpt/task/%.c,attributes compare remote state state_file) \
 	userland/lib/kernel/procfs.c,)
+$(call fuzzer,ipc_file,userland/tools/ipc/ipc_file.c,-lz)
 $(call fuzzer,procfs,userland/lib/kernel/procfs.c,)
 $(call fuzzer,start_record,userland/run/app/start_record.c userland/lib/util/safe_path.c,-ljansson)

@@ -3,11 +3,12 @@ netctl_commands := $(sort $(wildcard userland/tools/commands/cmd_*.c))
 netctl_rest := userland/tools/netctl_args.c userland/tools/netctl_help.c userland/tools/netctl_talk.c \
 	userland/tools/netctl_values.c userland/tools/apply_check.c userland/tools/conf_value.c userland/tools/core_module.c \
 	userland/tools/criu_program.c userland/tools/hanging.c userland/tools/log_disk.c userland/tools/words.c \
-	userland/tools/top_view.c userland/tools/top_screen.c userland/tools/top_job.c
+	userland/tools/top_view.c userland/tools/top_screen.c userland/tools/top_job.c \
+	$(sort $(wildcard userland/tools/ipc/*.c))
 
 # Build the commands as a library, so that the unit tests can link the command table.
 $(call lib,netctl,$(netctl_commands) $(netctl_rest))
-$(call prog,netctl,userland/tools/netctl.c,$(O)/lib/netctl.a $(O)/lib/ssi.a -lmnl -ljansson)
+$(call prog,netctl,userland/tools/netctl.c,$(O)/lib/netctl.a $(O)/lib/ssi.a -lmnl -ljansson -lz)
 INSTALL_BIN += $(O)/bin/netctl
 INSTALL_COMPLETION += $(addprefix userland/tools/completion/,netctl ssi-run netd)
 INSTALL_MAN += $(addprefix docs/man/,netctl.8 netd.8 netd.conf.5 ssi-run.1 ssi-streams.8)

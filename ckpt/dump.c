@@ -70,7 +70,7 @@ static int hide_connections(struct ckpt_job *j)
 {
 	_free_ pid_t *pids = j->fastpath ? list_dumped_pids(j) : NULL;
 
-	return pids ? fastpath_export(pids, j->dir, j->error) : 0;
+	return pids ? fastpath_export(pids, j->dir, j->tcp == CKPT_TCP_IMAGES, j->error) : 0;
 }
 
 static int pack_directories(struct ckpt_job *j)
@@ -111,8 +111,8 @@ int ckpt_dump(struct ckpt_job *j)
 	}
 	/* CRIU freezes all processes. The downtime begins here. */
 	err = err ?: criu_until(&criu, CRIU_ALL_STOPPED) ?: (ipc_left_out ? check_ipc_still_empty(j) : 0);
+	err = err ?: hide_connections(j); /* first, so that the later steps skip these fds */
 	err = err ?: recheck_frozen(j) ?: lo_block_set(j->lo_block, LO_BLOCK_BOTH);
-	err = err ?: hide_connections(j);
 	/* CRIU dumps the processes, and then we add the data directories. */
 	err = err ?: criu_until(&criu, CRIU_WRITTEN) ?: ckpt_events_save(j);
 	err = err ?: pack_directories(j);

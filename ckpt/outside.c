@@ -14,6 +14,7 @@
 #include "ckpt/external/loopback.h"
 #include "ckpt/files/paths.h"
 #include "ckpt/external/pipes.h"
+#include "ckpt/proc/fds.h"
 #include "ckpt/processes.h"
 #include "ckpt/refusals.h"
 #include "ckpt/sockets/sockets.h"
@@ -29,8 +30,9 @@
 #define CLOCK_SLACK_MS 100 /* allowance for clock skew between nodes */
 #define CLOCK_AHEAD_MS 500 /* margin until the resume; setting thousands of TCP clocks is slow */
 
-static json_t *late_peers;    /* refusals for connections made since the check; NULL until inspected */
-static json_t *relayed_conns; /* connections whose packets can be relayed */
+static struct peers *node_sockets; /* listed during the freeze; NULL once inspected */
+static json_t *late_peers;	   /* refusals for connections made since the check; NULL until inspected */
+static json_t *relayed_conns;	   /* connections whose packets can be relayed */
 
 /* The state of the fast path in the current dump. */
 static enum { FAST_UNUSED, FAST_CHOSEN, FAST_SILENCED } fast;
@@ -41,22 +43,28 @@ static void forget_peers(void)
 	json_decref(late_peers);
 	json_decref(relayed_conns);
 	late_peers = relayed_conns = NULL;
+	ckpt_peers_free(take_ptr(node_sockets));
 }
 
 static void inspect_peers(const struct ckpt_outside *o, const pid_t *pids)
 {
+	struct peers *node = take_ptr(node_sockets);
+
 	forget_peers();
 	relayed_conns = o->streams ? json_array() : NULL;
-	late_peers = ckpt_peers(pids, relayed_conns);
+	fastpath_omit(fast == FAST_UNUSED ? NULL : pids, o->dir);
+	late_peers = ckpt_peers(pids, node ?: ckpt_peers_list(), relayed_conns);
+	fds_restrict_end();
 }
 
-/*
- * Returns the directory with ssi_core's connection file, whose connections ckpt_open_read() may skip, or
- * NULL.
- */
-static const char *exported_conns_dir(const struct ckpt_outside *o)
+struct ckpt_open *ckpt_outside_open(const struct ckpt_outside *o, const pid_t *pids)
 {
-	return o->tcp == CKPT_TCP_MODULE ? o->dir : NULL;
+	struct ckpt_open *all;
+
+	fastpath_omit(pids, o->dir);
+	all = ckpt_open_read(pids, o->tcp == CKPT_TCP_MODULE ? o->dir : NULL);
+	fds_restrict_end();
+	return all;
 }
 
 /* ---- dump ----------------------------------------------------------------------------------------- */
@@ -64,6 +72,7 @@ static const char *exported_conns_dir(const struct ckpt_outside *o)
 int ckpt_dump_prepare(const struct ckpt_outside *o, const pid_t *pids, char *const *data)
 {
 	int err = ckpt_logs_save(pids, data, o->dir);
+	struct fastpath_sockets n;
 
 	err = err ?: ckpt_threads_save(pids, o->dir) ?: home_names_save(pids, o->streams, o->home, data, o->dir);
 	err = err ?: (o->old_target ? 0 : socket_state_prepare(o->dir));
@@ -72,9 +81,9 @@ int ckpt_dump_prepare(const struct ckpt_outside *o, const pid_t *pids, char *con
 	ckpt_options_prepare();
 	open_sockets_prepare();
 	ckpt_tasks_prepare();
-	ckpt_connections_forget();
 	forget_peers();
-	fast = o->fastpath && o->tcp == CKPT_TCP_IMAGES && fastpath_pays(pids) ? FAST_CHOSEN : FAST_UNUSED;
+	fast = o->fastpath && o->tcp != CKPT_TCP_CLOSED && fastpath_pays(pids, &n) ? FAST_CHOSEN
+										   : FAST_UNUSED;
 	fast_sockets = 0;
 	return 0;
 }
@@ -93,9 +102,14 @@ void ckpt_dump_inspect(const struct ckpt_outside *o, const pid_t *pids)
 {
 	struct ckpt_open *all;
 
-	inspect_peers(o, pids);
 	/* Which sockets remain for CRIU is not known yet in these cases. */
-	if (o->tcp == CKPT_TCP_MODULE || fast != FAST_UNUSED)
+	if (fast != FAST_UNUSED) {
+		forget_peers();
+		node_sockets = ckpt_peers_list();
+		return;
+	}
+	inspect_peers(o, pids);
+	if (o->tcp == CKPT_TCP_MODULE)
 		return;
 	all = ckpt_open_read(pids, NULL);
 	ckpt_options_streams(all);
@@ -144,15 +158,16 @@ static int save_extra_state(const struct ckpt_outside *o, const struct ckpt_open
 	return -ENOSPC;
 }
 
-/* Removes the fast path's sockets from `all`, and keeps them from sending a FIN or RST. */
-static int take_fast_sockets(const struct ckpt_outside *o, const pid_t *pids, struct ckpt_open *all,
-			     char error[CKPT_ERROR_MAX])
+/* Counts the fast path's sockets, and keeps them from sending a FIN or RST. */
+static int take_fast_sockets(const struct ckpt_outside *o, const pid_t *pids, char error[CKPT_ERROR_MAX])
 {
-	int n = fast == FAST_UNUSED ? 0 : fastpath_verify(all, o->dir, true, error);
+	int n = fast == FAST_UNUSED ? 0 : fastpath_verify(pids, o->dir, error);
 
 	if (n <= 0)
 		return n;
 	fast_sockets = n;
+	if (o->tcp == CKPT_TCP_MODULE)
+		return 0;
 	fast = FAST_SILENCED;
 	return fastpath_silence(pids, o->dir, error);
 }
@@ -165,16 +180,16 @@ int ckpt_dump_finish(const struct ckpt_outside *o, const pid_t *pids, const uint
 
 	if (n < 0)
 		return n;
-	all = ckpt_open_read(pids, exported_conns_dir(o));
-	if (o->tcp != CKPT_TCP_MODULE)
-		n = take_fast_sockets(o, pids, all, error) ?: ckpt_connections(all, error);
+	all = ckpt_outside_open(o, pids);
+	n = take_fast_sockets(o, pids, error)
+		    ?: (o->tcp == CKPT_TCP_MODULE ? n : ckpt_connections(all, error));
 	err = n < 0 ? n : ckpt_verify(CKPT_AFTER_DUMP, pids, all, o->dir, o->tcp, error);
 	err = err ?: ckpt_tasks_save(pids, o->dir, o->old_target, error) ?: save_extra_state(o, all, pipes, error);
 	ckpt_pipe_users(all, pipes, users);
 	ckpt_open_free(all);
 	if (err < 0)
 		ckpt_dump_undo(o, pids);
-	return err ?: n + fast_sockets;
+	return err ?: n + (o->tcp == CKPT_TCP_MODULE ? 0 : fast_sockets);
 }
 
 /* Lifts the loopback block and recreates the application's unaccepted connections to itself. */
@@ -233,10 +248,10 @@ static void advance_clocks(const struct ckpt_outside *o, const struct ckpt_open 
 	caught_up_ms = ahead;
 }
 
-int ckpt_restore_check(const struct ckpt_outside *o, const pid_t *pids, struct ckpt_open *all,
+int ckpt_restore_check(const struct ckpt_outside *o, const pid_t *pids, const struct ckpt_open *all,
 		       char error[CKPT_ERROR_MAX])
 {
-	int err = fastpath_verify(all, o->dir, o->tcp == CKPT_TCP_IMAGES, error);
+	int err = fastpath_verify(pids, o->dir, error);
 
 	err = err < 0 ? err : ckpt_verify(CKPT_AFTER_RESTORE, pids, all, o->dir, o->tcp, error);
 	err = err ?: ckpt_names_verify(pids, o->dir, error) ?: ckpt_tasks_offer_readers(o->dir, error);
@@ -258,10 +273,9 @@ void ckpt_restore_finish(const struct ckpt_outside *o, const pid_t *pids, const 
 static void advance_clocks_again(const struct ckpt_outside *o)
 {
 	_free_ pid_t *pids = o->pids();
-	struct ckpt_open *all = ckpt_open_read(pids, NULL);
-	char error[CKPT_ERROR_MAX];
+	/* The clocks of the fast path's connections have been running since they were set. */
+	struct ckpt_open *all = ckpt_outside_open(o, pids);
 
-	fastpath_verify(all, o->dir, true, error); /* those clocks have been running since they were set */
 	advance_clocks(o, all);
 	ckpt_open_free(all);
 }

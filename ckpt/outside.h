@@ -69,11 +69,13 @@ int ckpt_dump_fast_sockets(void);
  */
 void ckpt_dump_undo(const struct ckpt_outside *o, const pid_t *pids);
 
+/* Lists the fds like ckpt_open_read(), without the connections that the fast path or ssi_core migrates. */
+struct ckpt_open *ckpt_outside_open(const struct ckpt_outside *o, const pid_t *pids);
 /*
  * Verifies the restored processes against the images, and then imports their connections, which stay
- * inactive. `all` comes from ckpt_open_read(); the sockets of the fast path are removed from it.
+ * inactive. `all` comes from ckpt_outside_open().
  */
-int ckpt_restore_check(const struct ckpt_outside *o, const pid_t *pids, struct ckpt_open *all,
+int ckpt_restore_check(const struct ckpt_outside *o, const pid_t *pids, const struct ckpt_open *all,
 		       char error[CKPT_ERROR_MAX]);
 /* Does the restore steps that cannot fail. They overlap with the cluster's agreement on the switchover. */
 void ckpt_restore_finish(const struct ckpt_outside *o, const pid_t *pids, const struct ckpt_open *all);

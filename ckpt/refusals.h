@@ -69,12 +69,15 @@ json_t *ckpt_files(const pid_t *pids, char *const *data);
  *
  * ckpt_peers() returns the ckpt_check() refusals for connections to outside programs that cannot be
  * relayed; the caller frees them. If `follow` is not NULL, it receives the relayable connections in the
- * format of loopback_detach().
+ * format of loopback_detach(). It takes `node`, which is the result of ckpt_peers_list().
  *
  * ckpt_mounts_recheck() returns -errno with a message in `error` if the program has mounted a file system
  * since ckpt_check(), because that mount would be lost.
  */
-json_t *ckpt_peers(const pid_t *pids, json_t *follow);
+struct peers;
+struct peers *ckpt_peers_list(void);
+void ckpt_peers_free(struct peers *node);
+json_t *ckpt_peers(const pid_t *pids, struct peers *node, json_t *follow);
 int ckpt_mounts_recheck(const pid_t *pids, char error[CKPT_ERROR_MAX]);
 /* Returns the notes of the checks during the freeze, or NULL if there are none. The caller frees them. */
 json_t *ckpt_frozen_notes(const char *images);

@@ -154,7 +154,7 @@ static int check_init_alive(struct ckpt_job *j)
  */
 static void let_init_join(const struct ckpt_job *j)
 {
-	struct clone_args args = {.flags = CLONE_PARENT};
+	struct clone_args args = {.flags = CLONE_PARENT | CLONE_FILES};
 
 	if (j->root != j->init && syscall(SYS_clone3, &args, sizeof(args)) == 0)
 		_exit(0);

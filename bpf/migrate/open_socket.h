@@ -25,6 +25,9 @@ enum open_socket_flag {
 	OPEN_SOCKET_EMPTY = 1 << 14, /* UNIX: an unread message has no data */
 };
 
+/* Size of the filter with which the iterator skips fds. An fd has the bit of its number modulo this. */
+#define OPEN_SOCKET_FILTER_BITS 32768
+
 struct open_socket {
 	__u64 inode;
 	__u32 dev;  /* kernel encoding: 12-bit major, 20-bit minor */

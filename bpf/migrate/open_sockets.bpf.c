@@ -275,6 +275,8 @@ static __always_inline __u32 unix_flags(const struct open_socket *s, const struc
 	return flags;
 }
 
+__u8 skipped[OPEN_SOCKET_FILTER_BITS / 8];
+
 SEC("iter/task_file")
 int open_sockets_of(struct bpf_iter__task_file *ctx)
 {
@@ -284,6 +286,8 @@ int open_sockets_of(struct bpf_iter__task_file *ctx)
 	struct socket *sock;
 	struct sock___open *sk;
 
+	if (skipped[(__u32)out.fd / 8 % sizeof(skipped)] >> (__u32)out.fd % 8 & 1)
+		return 0;
 	/* Skip threads with a private fd table, which /proc/PID/fd does not show either. */
 	if (!file || !task || BPF_CORE_READ(task, pid) != BPF_CORE_READ(task, tgid))
 		return 0;

@@ -24,7 +24,7 @@
 #define NSEC_PER_MSEC	1000000
 #define HASH_MULTIPLIER 0x9e3779b97f4a7c15ULL
 
-#define BITS(p, field) BPF_CORE_READ_BITFIELD_PROBED(p, field)
+#define BITS(p, field) BPF_CORE_READ_BITFIELD(p, field)
 /* Reads an integer or bit field of any size. The value is 0 if this kernel lacks the field. */
 #define OPTIONAL(p, field) (bpf_core_field_exists((p)->field) ? BITS(p, field) : 0)
 #define IS_SET(p, pointer) (bpf_core_field_exists((p)->pointer) && BPF_CORE_READ(p, pointer))

@@ -48,11 +48,21 @@ static void take_keys(struct check *c, const struct nlmsghdr *nlh)
 	}
 }
 
+static bool is_remote(const struct peer *s)
+{
+	return s->rport && !peers_loopback(&s->laddr) && !peers_loopback(&s->raddr) &&
+	       !IN6_ARE_ADDR_EQUAL(&s->laddr, &s->raddr);
+}
+
+/* No check needs the connections to other hosts, of which there may be thousands. */
 static int take_tcp(const struct nlmsghdr *nlh, void *arg)
 {
 	struct check *c = arg;
+	size_t before = c->peers.n;
 
 	peers_add(&c->peers, mnl_nlmsg_get_payload(nlh), IPPROTO_TCP);
+	if (c->peers.n > before && is_remote(&c->peers.sock[before]))
+		c->peers.n = before;
 	take_keys(c, nlh);
 	return MNL_CB_OK;
 }

@@ -307,14 +307,6 @@ static void collect(void *arg, const struct ckpt_fd *f)
 	c->unix_sockets[c->n_unix++] = f->st.st_ino;
 }
 
-static int collect_sockets(struct check *c)
-{
-	int err = check_sockets(c, false);
-
-	fds_each(c->pids, collect, c);
-	return err;
-}
-
 static void free_check(struct check *c)
 {
 	holders_free(&c->own);
@@ -324,12 +316,31 @@ static void free_check(struct check *c)
 	free(c->peers.sock);
 }
 
-json_t *ckpt_peers(const pid_t *pids, json_t *follow)
+struct peers *ckpt_peers_list(void)
 {
-	struct check c = {.refusals = json_array(), .pids = pids, .follow = follow};
+	struct peers *node = malloc(sizeof(*node));
+	struct check c = {0};
 
-	if (collect_sockets(&c) == 0) /* on failure, ckpt_connections() retries and reports the error */
-		check_connections(&c.peers);
+	if (!node)
+		abort(); /* as grow() does */
+	check_sockets(&c, false);
+	*node = c.peers;
+	return node;
+}
+
+void ckpt_peers_free(struct peers *node)
+{
+	if (node)
+		free(node->sock);
+	free(node);
+}
+
+json_t *ckpt_peers(const pid_t *pids, struct peers *node, json_t *follow)
+{
+	struct check c = {.refusals = json_array(), .pids = pids, .follow = follow, .peers = *node};
+
+	free(node);
+	fds_each(pids, collect, &c);
 	check_peers(&c);
 	if (follow)
 		follow_datagrams(&c);
@@ -348,7 +359,8 @@ void check_services(json_t *files, const pid_t *pids)
 	struct check c = {.pids = pids};
 	char where[64], key[80], name[64];
 
-	collect_sockets(&c);
+	check_sockets(&c, false);
+	fds_each(pids, collect, &c);
 	peers_sort(&c.peers);
 	if (c.n_unix)
 		qsort(c.unix_sockets, c.n_unix, sizeof(*c.unix_sockets), by_inode);

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Recreates connections with TCP_REPAIR. Each system call here is made thousands of times during the
- * downtime, so values that a new socket has anyway are not set. This file is part of the library that is
- * preloaded into CRIU.
+ * downtime, so values that a new socket has anyway are not set.
  */
 #include "ckpt/fastpath/build.h"
 
+#include <fcntl.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include "ckpt/fastpath/repair.h"
@@ -16,13 +17,39 @@
 #define USER_MSS_MAX	32767 /* limit of TCP_MAXSEG */
 #define SMALL_QUEUES	1024  /* this much data fits into any socket buffer */
 #define FILLING_BUFFER	(8 * FASTPATH_QUEUE_MAX)
+#define OTHER_FDS	256 /* what a worker needs besides the sockets */
+
+/* Raising the hard limit needs CAP_SYS_RESOURCE. */
+size_t fastpath_make_room(size_t sockets)
+{
+	rlim_t needed = sockets + OTHER_FDS;
+	struct rlimit limit;
+
+	if (getrlimit(RLIMIT_NOFILE, &limit) < 0)
+		return 0;
+	if (limit.rlim_cur >= needed)
+		return sockets;
+	if (limit.rlim_max < needed && setrlimit(RLIMIT_NOFILE, &(struct rlimit){needed, needed}) == 0)
+		return sockets;
+	limit.rlim_cur = limit.rlim_max < needed ? limit.rlim_max : needed;
+	return setrlimit(RLIMIT_NOFILE, &limit) < 0 || limit.rlim_cur < OTHER_FDS
+		       ? 0
+		       : limit.rlim_cur - OTHER_FDS;
+}
+
+int builder_new_socket(bool ipv6)
+{
+	int fd = socket(ipv6 ? AF_INET6 : AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+
+	return fd < 0 ? -errno : fd;
+}
 
 /* The frozen source keeps retransmitting, and the peer drops segments with older timestamps (PAWS). */
-void builder_init(struct builder *b, const struct fastpath_image *im, bool connects)
+void builder_init(struct builder *b, const struct fastpath_image *im)
 {
 	int64_t now = realtime_ms(), then = im->header.exported_ms;
 
-	*b = (struct builder){.image = im, .connects = connects, .elapsed_ms = CLOCK_MARGIN_MS};
+	*b = (struct builder){.image = im, .elapsed_ms = CLOCK_MARGIN_MS};
 	if (then > 0 && now > then && now - then < INT32_MAX / 2)
 		b->elapsed_ms += (uint32_t)(now - then);
 }
@@ -189,22 +216,28 @@ static int restore_connection(const struct builder *b, int fd, const struct fast
 	return err ?: set_windows(fd, s);
 }
 
-/* As with CRIU's --tcp-close, poll() reports a hangup, and reading and writing fail. */
-static int restore_closed(int fd)
-{
-	return shutdown(fd, SHUT_RDWR) < 0 && errno != ENOTCONN ? -errno : 0;
-}
-
-int builder_socket(struct builder *b, const struct fastpath_connection *c, bool cloexec)
+static int restore_file(struct builder *b, int fd, const struct fastpath_connection *c)
 {
 	const struct tcp_export_state *s = &c->state;
-	int flags = (s->flags & TCP_EXPORT_NONBLOCK ? SOCK_NONBLOCK : 0) | (cloexec ? SOCK_CLOEXEC : 0);
-	_close_ int fd = socket(s->flags & TCP_EXPORT_IPV6 ? AF_INET6 : AF_INET, SOCK_STREAM | flags, 0);
-	int err;
 
-	if (fd < 0 || ((s->uid || s->gid) && fchown(fd, s->uid, s->gid) < 0))
+	if (((s->uid || s->gid) && fchown(fd, s->uid, s->gid) < 0) ||
+	    (!(s->flags & TCP_EXPORT_NONBLOCK) && fcntl(fd, F_SETFL, 0) < 0))
 		return -errno;
 	set_options(fd, &b->image->profile[c->profile], &b->profile[c->profile]);
-	err = b->connects ? restore_connection(b, fd, c) : restore_closed(fd);
-	return err ?: take_fd(fd);
+	return 0;
+}
+
+int builder_connect(struct builder *b, int fd, const struct fastpath_connection *c)
+{
+	return restore_file(b, fd, c) ?: restore_connection(b, fd, c);
+}
+
+/* As with CRIU's --tcp-close, poll() reports a hangup, and reading and writing fail. */
+int builder_shut_down(struct builder *b, int fd, const struct fastpath_connection *c)
+{
+	int err = restore_file(b, fd, c);
+
+	if (!err && c->state.flags & TCP_EXPORT_REUSEADDR)
+		err = set_int_option(fd, SOL_SOCKET, SO_REUSEADDR, 1);
+	return err ?: (shutdown(fd, SHUT_RDWR) < 0 && errno != ENOTCONN ? -errno : 0);
 }

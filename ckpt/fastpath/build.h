@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Creates sockets from the fast path's image. */
+/* Creates sockets from the fast path's image. The functions return -errno on failure. */
 #ifndef SSI_CKPT_FASTPATH_BUILD_H
 #define SSI_CKPT_FASTPATH_BUILD_H
 
 #include "ckpt/fastpath/image.h"
 
+/* Each thread has its own builder. */
 struct builder {
 	const struct fastpath_image *image;
-	bool connects;	     /* false for a checkpoint that is restored without its connections */
 	uint32_t elapsed_ms; /* added to the timestamp clocks */
 	struct builder_profile {
 		bool known;
@@ -16,9 +16,16 @@ struct builder {
 	} profile[FASTPATH_PROFILES];
 };
 
+/* Raises the limit on open files for `sockets` more. Returns how many of them fit. */
+size_t fastpath_make_room(size_t sockets);
+
+/* Returns a socket for one of the functions below. */
+int builder_new_socket(bool ipv6);
 /* The image must be valid. */
-void builder_init(struct builder *b, const struct fastpath_image *im, bool connects);
-/* Returns a socket that is connected and in repair mode, or shut down, or -errno. */
-int builder_socket(struct builder *b, const struct fastpath_connection *c, bool cloexec);
+void builder_init(struct builder *b, const struct fastpath_image *im);
+/* Restores the connection, and leaves the socket in repair mode. */
+int builder_connect(struct builder *b, int fd, const struct fastpath_connection *c);
+/* Restores only the options. The connection is lost, or ssi_core imports it later. */
+int builder_shut_down(struct builder *b, int fd, const struct fastpath_connection *c);
 
 #endif

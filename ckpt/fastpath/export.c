@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "ckpt/fastpath/build.h"
 #include "ckpt/fastpath/fastpath.h"
 #include "ckpt/fastpath/repair.h"
 #include "ckpt/proc/peers.h"
@@ -91,16 +92,22 @@ static bool is_window_closed(const struct tcp_export_state *s)
 	return s->unread && (int32_t)(s->rcv_wup + s->rcv_wnd - s->copied_seq - s->unread) < 2 * s->mss;
 }
 
-static void select_connections(struct export_state *x)
+static void select_connections(struct export_state *x, bool connected)
 {
+	/* The restore worker holds all sockets at once. It probably has the same limit as this worker. */
+	size_t room = fastpath_make_room(x->fds);
+
 	for (size_t i = 0; i < x->fds; i++) {
 		struct export_fd *f = &x->fd[i];
-		const struct tcp_export_state *s = &f->is.state;
+		struct tcp_export_state *s = &f->is.state;
 
+		if (!connected)
+			s->unread = s->unacked = 0;
 		/* A further reference may be an SCM_RIGHTS message, in which CRIU would find the socket. */
-		if (f->first == f)
+		if (f->first == f && room)
 			f->hidden = f->holders == f->is.references && !is_local(s) && !is_window_closed(s) &&
 				    s->unread <= FASTPATH_QUEUE_MAX && s->unacked <= FASTPATH_QUEUE_MAX;
+		room -= f->hidden;
 		/* During a restore, CRIU places its own fds above the highest one that it knows. */
 		if (f->first && (i + 1 == x->fds || f[1].pid != f->pid))
 			f->first->hidden = false;
@@ -249,7 +256,7 @@ static int write_image(struct export_state *x, int64_t exported_ms, const char *
 	return err;
 }
 
-int fastpath_export(const pid_t *pids, const char *dir, char error[CKPT_ERROR_MAX])
+int fastpath_export(const pid_t *pids, const char *dir, bool connected, char error[CKPT_ERROR_MAX])
 {
 	int64_t exported_ms = realtime_ms();
 	struct export_state x = {0};
@@ -257,7 +264,7 @@ int fastpath_export(const pid_t *pids, const char *dir, char error[CKPT_ERROR_MA
 
 	/* If the processes cannot be examined, CRIU migrates all connections. */
 	if (list_processes(&x, pids) == 0 && x.fds && join_shared(&x) == 0) {
-		select_connections(&x);
+		select_connections(&x, connected);
 		read_sockets(&x);
 		if (export_epolls(&x) == 0)
 			err = write_image(&x, exported_ms, dir);
@@ -265,6 +272,8 @@ int fastpath_export(const pid_t *pids, const char *dir, char error[CKPT_ERROR_MA
 	if (err)
 		snprintf(error, CKPT_ERROR_MAX, "cannot write the TCP connections to the image directory: %s",
 			 strerror(-err));
+	else
+		fastpath_omit(pids, dir);
 	free(x.fd);
 	free(x.profiles.data);
 	free(x.entries.data);

@@ -3,16 +3,20 @@
  * The fast path migrates established TCP connections in bulk. CRIU spends more than fifty system calls on
  * each socket, and its check of epoll entries is quadratic, so these connections are hidden from it.
  *
- *   source  supervisor  fastpath_pays()      before the freeze
- *           worker      fastpath_load()      before the freeze
- *                       fastpath_export()    writes FASTPATH_IMAGE when the processes are frozen
- *           CRIU        preload/hide.c       omits the exported fds and their epoll entries
+ *   source  supervisor  fastpath_pays()             before the freeze
+ *           worker      fastpath_load()             before the freeze
+ *                       fastpath_export()           writes FASTPATH_IMAGE when the processes are frozen
+ *           CRIU        preload/hide.c              omits the exported fds and their epoll entries
  *           supervisor  fastpath_verify(), fastpath_silence(); on an abort, fastpath_unsilence()
- *   target  worker      fastpath_restore_begin()
- *           processes   preload/install.c    creates the sockets in repair mode, and their epoll entries
+ *   target  worker      fastpath_restore_prepare()  creates unconnected sockets before the freeze
+ *                       fastpath_restore_begin()    connects them in repair mode while CRIU runs
+ *           processes   preload/install.c           takes the sockets, and adds their epoll entries
  *           worker      fastpath_restore_check()
  *           supervisor  fastpath_verify()
- *           worker      fastpath_activate()  when the processes are about to resume
+ *           worker      fastpath_activate()         when the processes are about to resume
+ *
+ * If both nodes have ssi_core, the sockets are hidden and created in the same way but stay unconnected. The
+ * module exports, silences, imports and activates their connections together with those that CRIU sees.
  *
  * The source never closes a socket, so a failed dump leaves the processes intact. CRIU migrates each socket
  * that is not exported. All functions that take `dir` do nothing if it has no FASTPATH_IMAGE. PID lists are
@@ -26,20 +30,24 @@
 
 #include "ckpt/error.h"
 
-struct ckpt_open;
+struct fastpath_sockets {
+	unsigned int ipv4, ipv6;
+};
 
-/* Returns true if the running processes have enough connections. */
-bool fastpath_pays(const pid_t *pids);
+/* Counts the connections of running processes approximately. Returns true if there are enough of them. */
+bool fastpath_pays(const pid_t *pids, struct fastpath_sockets *n);
 /* Loads the BPF iterator. Without it, fastpath_export() exports nothing. */
 int fastpath_load(void);
-int fastpath_export(const pid_t *pids, const char *dir, char error[CKPT_ERROR_MAX]);
+/* `connected` is false if ssi_core exports the connections. It ends with fastpath_omit(). */
+int fastpath_export(const pid_t *pids, const char *dir, bool connected, char error[CKPT_ERROR_MAX]);
 
+/* Makes this process skip the exported fds when it lists fds, until fds_restrict_end(). */
+void fastpath_omit(const pid_t *pids, const char *dir);
 /*
- * Checks that `all` has every exported fd, and removes these fds from it, so that later steps spend no time
- * on them. `connected` is false if a checkpoint was restored without its connections. Returns the number of
- * fds.
+ * Checks that the processes have no fewer fds than at the export. The comparison with CRIU's images covers the
+ * ones that were not exported. Returns the number of exported fds.
  */
-int fastpath_verify(struct ckpt_open *all, const char *dir, bool connected, char error[CKPT_ERROR_MAX]);
+int fastpath_verify(const pid_t *pids, const char *dir, char error[CKPT_ERROR_MAX]);
 /*
  * Puts the exported sockets into repair mode, so that they send no FIN or RST when the processes are killed.
  * The processes must not run until fastpath_unsilence(), which is also needed after an error.
@@ -47,9 +55,11 @@ int fastpath_verify(struct ckpt_open *all, const char *dir, bool connected, char
 int fastpath_silence(const pid_t *pids, const char *dir, char error[CKPT_ERROR_MAX]);
 void fastpath_unsilence(const pid_t *pids, const char *dir);
 
-/* Validates the image and tells the processes whether to connect their sockets. */
+/* Sockets that are missing later are created during the downtime. */
+void fastpath_restore_prepare(struct fastpath_sockets expected);
+/* Validates the image. The caller must not fork with a copy of its fds until fastpath_activate(). */
 int fastpath_restore_begin(const char *dir, bool connected, char error[CKPT_ERROR_MAX]);
-/* Checks that every restored process has completed its part. */
+/* Waits for the connections, and checks that every restored process has completed its part. */
 int fastpath_restore_check(char error[CKPT_ERROR_MAX]);
 /* Takes the restored connections out of repair mode. */
 void fastpath_activate(void);

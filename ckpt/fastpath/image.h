@@ -16,11 +16,10 @@
 #define FASTPATH_IMAGE CKPT_FASTPATH
 #define FASTPATH_MAGIC "SSIFAST1"
 /*
- * The worker creates one of these files for a restore. Its name selects the state of the sockets, and each
- * process appends one byte when it has installed its sockets and epoll entries.
+ * The restore worker writes a struct fastpath_handover to this file. Each process appends one byte when it has
+ * installed its sockets and epoll entries.
  */
-#define FASTPATH_CONNECTED "fastpath.connected"
-#define FASTPATH_CLOSED	   "fastpath.closed"
+#define FASTPATH_HANDOVER "fastpath.handover"
 
 #define FASTPATH_QUEUE_MAX   (64 << 10) /* CRIU migrates connections with more data in either queue */
 #define FASTPATH_PROFILES    32
@@ -58,7 +57,7 @@ struct fastpath_profile {
 struct fastpath_connection {
 	struct tcp_export_state state;
 	uint32_t profile;
-	uint32_t first;	 /* index of the first fd that refers to the socket; its process creates it */
+	uint32_t first;	 /* index of the first fd that refers to the socket */
 	uint64_t queues; /* offset in the bytes of the unread data, which the unacknowledged data follows */
 };
 
@@ -97,6 +96,16 @@ struct fastpath_image {
 static inline size_t fastpath_count(const struct fastpath_image *im, enum fastpath_section of)
 {
 	return im->header.count[of];
+}
+
+struct fastpath_handover {
+	int32_t pid;  /* of the worker */
+	int32_t fd[]; /* its socket for each connection */
+};
+
+static inline size_t fastpath_handover_size(const struct fastpath_image *im)
+{
+	return sizeof(struct fastpath_handover) + fastpath_count(im, FASTPATH_CONNECTION) * sizeof(int32_t);
 }
 
 /* These return 0 or -errno. fastpath_image_parse() only finds the sections in 8-byte aligned `data`. */

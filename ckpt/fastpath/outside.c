@@ -7,7 +7,8 @@
 #include "ckpt/fastpath/fastpath.h"
 #include "ckpt/fastpath/image.h"
 #include "ckpt/fastpath/repair.h"
-#include "ckpt/sockets/open.h"
+#include "ckpt/proc/fds.h"
+#include "userland/lib/kernel/open_fds.h"
 #include "userland/lib/loaders/open_sockets.h"
 
 /* With fewer connections, the fixed costs of the fast path are close to what it saves. */
@@ -15,35 +16,44 @@
 
 #define _image_ _cleanup_(fastpath_image_close) struct fastpath_image
 
+#define INODE_BITS (1 << 20) /* sockets have consecutive inode numbers, so few of them collide */
+
+struct census {
+	struct fastpath_sockets *n;
+	uint8_t *seen;
+};
+
 static void count_established(void *arg, const struct open_socket *s)
 {
-	*(unsigned int *)arg += s->protocol == IPPROTO_TCP && s->state == TCP_ESTABLISHED;
+	struct census *c = arg;
+	uint8_t *byte = &c->seen[s->inode % INODE_BITS / 8], bit = (uint8_t)(1 << s->inode % 8);
+
+	if (s->protocol != IPPROTO_TCP || s->state != TCP_ESTABLISHED || *byte & bit)
+		return;
+	*byte |= bit;
+	++*(s->family == AF_INET6 ? &c->n->ipv6 : &c->n->ipv4);
 }
 
-/* The size of /proc/PID/fd is the number of fds. */
 static bool has_many_fds(const pid_t *pids)
 {
-	struct stat st;
-	char path[32];
-	off_t n = 0;
+	long n = 0;
 
-	for (; pids && *pids && n < CONNECTIONS_MIN; pids++) {
-		snprintf(path, sizeof(path), "/proc/%d/fd", *pids);
-		n += stat(path, &st) == 0 ? st.st_size : 0;
-	}
+	for (; pids && *pids && n < CONNECTIONS_MIN; pids++)
+		n += open_fds_count(*pids);
 	return n >= CONNECTIONS_MIN;
 }
 
-bool fastpath_pays(const pid_t *pids)
+bool fastpath_pays(const pid_t *pids, struct fastpath_sockets *n)
 {
-	unsigned int n = 0;
+	_free_ uint8_t *seen = has_many_fds(pids) ? calloc(INODE_BITS / 8, 1) : NULL;
 
-	if (!has_many_fds(pids))
+	*n = (struct fastpath_sockets){0};
+	if (!seen)
 		return false;
 	open_sockets_prepare();
-	for (; *pids && n < CONNECTIONS_MIN; pids++)
-		open_sockets_each(*pids, count_established, &n);
-	return n >= CONNECTIONS_MIN;
+	for (; *pids; pids++)
+		open_sockets_each(*pids, count_established, &(struct census){n, seen});
+	return n->ipv4 + n->ipv6 >= CONNECTIONS_MIN;
 }
 
 /* Returns 0 if there is no image. */
@@ -55,70 +65,67 @@ static int report_unreadable(int err, char error[CKPT_ERROR_MAX])
 	return err;
 }
 
-/* ---- comparison with the kernel's state ---- */
+/* ---- the fds of each process ---- */
 
-/* Returns the record of a hidden fd, or NULL. */
-static const struct fastpath_fd *find_hidden(const struct fastpath_image *im, pid_t inner, int fd)
+struct range {
+	const struct fastpath_fd *from, *to;
+};
+
+static struct range fds_of(const struct fastpath_image *im, pid_t pid)
 {
-	size_t i = fastpath_image_find(im, inner, fd);
-	const struct fastpath_fd *f = &im->fd[i];
+	pid_t inner = fds_inner_pid(pid);
 
-	if (i == fastpath_count(im, FASTPATH_FD) || f->pid != inner || f->fd != fd)
-		return NULL;
-	return f->connection == FASTPATH_VISIBLE ? NULL : f;
+	return (struct range){im->fd + fastpath_image_find(im, inner, 0),
+			      im->fd + fastpath_image_find(im, inner + 1, 0)};
 }
 
-/* `inode` is that of the connection's other fds, or 0 if none has been compared yet. */
-static bool matches(const struct ckpt_fd *f, const struct tcp_export_state *s, bool connected, ino_t *inode)
-{
-	*inode = *inode ?: f->st.st_ino;
-	if (!S_ISSOCK(f->st.st_mode) || f->st.st_ino != *inode)
-		return false;
-	return !connected || !f->socket.family ||
-	       (f->socket.port == s->local_port && f->socket.peer == s->remote_port);
-}
-
-static size_t count_hidden(const struct fastpath_image *im)
+static size_t count_hidden(struct range r)
 {
 	size_t n = 0;
 
-	for (size_t i = 0; i < fastpath_count(im, FASTPATH_FD); i++)
-		n += im->fd[i].connection != FASTPATH_VISIBLE;
+	for (const struct fastpath_fd *f = r.from; f < r.to; f++)
+		n += f->connection != FASTPATH_VISIBLE;
 	return n;
 }
 
-/* Returns the number of removed fds, each of which matches its record. */
-static size_t remove_matching(struct ckpt_open *all, const struct fastpath_image *im, bool connected)
+static void restrict_to_visible(pid_t pid, struct range r)
 {
-	_free_ ino_t *inodes = calloc(fastpath_count(im, FASTPATH_CONNECTION) + 1, sizeof(*inodes));
-	size_t kept = 0, n = all->n;
-	pid_t pid = 0, inner = 0;
+	_free_ int *visible = r.from < r.to ? malloc((size_t)(r.to - r.from) * sizeof(*visible)) : NULL;
+	size_t n = 0;
 
-	for (size_t i = 0; i < n; i++) {
-		const struct ckpt_fd *f = &all->fd[i];
-		const struct fastpath_fd *was;
-
-		inner = f->pid == pid ? inner : fds_inner_pid(f->pid);
-		pid = f->pid;
-		was = inodes ? find_hidden(im, inner, f->fd) : NULL;
-		if (!was ||
-		    !matches(f, &im->connection[was->connection].state, connected, &inodes[was->connection]))
-			all->fd[kept++] = *f;
-	}
-	all->n = kept;
-	return n - kept;
+	for (const struct fastpath_fd *f = r.from; visible && f < r.to; f++)
+		if (f->connection == FASTPATH_VISIBLE)
+			visible[n++] = f->fd;
+	if (visible)
+		fds_restrict(pid, visible, n);
 }
 
-int fastpath_verify(struct ckpt_open *all, const char *dir, bool connected, char error[CKPT_ERROR_MAX])
+void fastpath_omit(const pid_t *pids, const char *dir)
+{
+	_image_ im;
+
+	if (fastpath_image_open(&im, dir) < 0)
+		return;
+	for (; pids && *pids; pids++)
+		restrict_to_visible(*pids, fds_of(&im, *pids));
+}
+
+int fastpath_verify(const pid_t *pids, const char *dir, char error[CKPT_ERROR_MAX])
 {
 	_image_ im;
 	int err = fastpath_image_open(&im, dir);
-	size_t exported, found;
+	size_t exported, found = 0;
 
 	if (err)
 		return report_unreadable(err, error);
-	exported = count_hidden(&im);
-	found = remove_matching(all, &im, connected);
+	exported = count_hidden((struct range){im.fd, im.fd + fastpath_count(&im, FASTPATH_FD)});
+	for (; pids && *pids; pids++) {
+		struct range r = fds_of(&im, *pids);
+
+		/* A restored process still has some fds of CRIU. */
+		if (r.from < r.to && open_fds_count(*pids) >= r.to - r.from)
+			found += count_hidden(r);
+	}
 	if (found == exported)
 		return (int)found;
 	snprintf(error, CKPT_ERROR_MAX, "%zu of %zu TCP sockets would lose their connections",
@@ -136,17 +143,16 @@ static int each_socket(const struct fastpath_image *im, const pid_t *pids,
 	LENDER(l);
 
 	for (; pids && *pids; pids++) {
-		pid_t inner = fds_inner_pid(*pids);
+		struct range r = fds_of(im, *pids);
 
-		for (size_t i = fastpath_image_find(im, inner, 0);
-		     i < fastpath_count(im, FASTPATH_FD) && im->fd[i].pid == inner; i++) {
-			uint32_t c = im->fd[i].connection;
+		for (const struct fastpath_fd *f = r.from; f < r.to; f++) {
+			uint32_t c = f->connection;
 			_close_ int fd = -1;
 			int err;
 
-			if (c == FASTPATH_VISIBLE || im->connection[c].first != i)
+			if (c == FASTPATH_VISIBLE || im->fd + im->connection[c].first != f)
 				continue;
-			fd = lender_get(&l, *pids, im->fd[i].fd);
+			fd = lender_get(&l, *pids, f->fd);
 			err = fd < 0 ? fd : fn(fd, &im->connection[c].state);
 			first_error = first_error ?: err;
 		}

@@ -1,64 +1,222 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The restore worker's steps of the fast path. The processes create their own sockets; see preload/install.c.
+ * The restore worker's steps of the fast path. The worker creates unconnected sockets before the freeze.
+ * While CRIU restores the processes, which take these sockets (preload/install.c), its threads connect them.
  */
 #include <fcntl.h>
 #include <limits.h>
+#include <pthread.h>
+#include <sched.h>
+#include <stdatomic.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
+#include "ckpt/fastpath/build.h"
 #include "ckpt/fastpath/fastpath.h"
-#include "ckpt/fastpath/image.h"
 #include "ckpt/fastpath/repair.h"
+#include "ckpt/processes.h"
+
+#define THREADS_MAX 3  /* more would contend for the lock of the port */
+#define BATCH	    64 /* connections that a thread takes at a time */
 
 /* A worker runs one restore. The image stays mapped, so that the activation cannot fail to read it. */
 static struct fastpath_image image;
-static int progress = -1; /* FASTPATH_CONNECTED or FASTPATH_CLOSED */
+static struct fastpath_handover *handover;
+static int handover_file = -1;
 static bool connects;
+
+/* ---- unconnected sockets ---- */
+
+/* Indexed by whether the sockets are IPv6. */
+static struct spare {
+	int *fd;
+	size_t n;
+} spare[2];
+
+void fastpath_restore_prepare(struct fastpath_sockets expected)
+{
+	size_t room = fastpath_make_room((size_t)expected.ipv4 + expected.ipv6);
+
+	for (int ipv6 = 0; ipv6 < 2; ipv6++) {
+		struct spare *s = &spare[ipv6];
+		size_t n = ipv6 ? expected.ipv6 : expected.ipv4;
+
+		n = n < room ? n : room;
+		room -= n;
+		s->fd = n ? malloc(n * sizeof(*s->fd)) : NULL;
+		while (s->fd && s->n < n && (s->fd[s->n] = builder_new_socket(ipv6)) >= 0)
+			s->n++;
+	}
+}
+
+static void close_spare(struct spare *s, size_t keep)
+{
+	while (s->n > keep)
+		close(s->fd[--s->n]);
+}
+
+static bool is_ipv6(size_t connection)
+{
+	return image.connection[connection].state.flags & TCP_EXPORT_IPV6;
+}
+
+/* Sockets that are left over are closed first, because the others may need their numbers. */
+static int assign_sockets(void)
+{
+	size_t n = fastpath_count(&image, FASTPATH_CONNECTION), needed[2] = {0}, taken[2] = {0};
+
+	for (size_t i = 0; i < n; i++)
+		needed[is_ipv6(i)]++;
+	close_spare(&spare[0], needed[0]);
+	close_spare(&spare[1], needed[1]);
+	fastpath_make_room(n);
+	handover = malloc(fastpath_handover_size(&image));
+	if (!handover)
+		return -ENOMEM;
+	handover->pid = getpid();
+	for (size_t i = 0; i < n; i++) {
+		bool ipv6 = is_ipv6(i);
+
+		handover->fd[i] = taken[ipv6] < spare[ipv6].n ? spare[ipv6].fd[taken[ipv6]++]
+							      : builder_new_socket(ipv6);
+		if (handover->fd[i] < 0)
+			return handover->fd[i];
+	}
+	return 0;
+}
+
+static int write_handover(const char *dir)
+{
+	size_t size = fastpath_handover_size(&image);
+	char path[PATH_MAX];
+	ssize_t n;
+
+	snprintf(path, sizeof(path), "%s/" FASTPATH_HANDOVER, dir);
+	handover_file = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	n = handover_file < 0 ? -1 : write(handover_file, handover, size);
+	return n < 0 ? -errno : (size_t)n < size ? -ENOSPC : 0;
+}
+
+/* ---- running a step for all connections ---- */
+
+typedef int step_fn(struct builder *b, int fd, const struct fastpath_connection *c);
+
+static struct {
+	step_fn *step;
+	atomic_size_t next; /* the first connection that no thread has taken */
+	atomic_int error;
+	pthread_t thread[THREADS_MAX];
+	int threads;
+} work;
+
+static void *do_work(void *arg)
+{
+	size_t n = fastpath_count(&image, FASTPATH_CONNECTION), from;
+	struct builder b;
+
+	builder_init(&b, &image);
+	while (!work.error && (from = atomic_fetch_add(&work.next, BATCH)) < n) {
+		for (size_t i = from; i < n && i < from + BATCH; i++) {
+			int err = work.step(&b, handover->fd[i], &image.connection[i]);
+
+			if (err)
+				work.error = err;
+		}
+	}
+	return arg;
+}
+
+/* One CPU is left to the caller or to CRIU. The threads yield to both, but not to other programs. */
+static void begin_work(step_fn *step, size_t threads)
+{
+	const struct sched_param priority = {.sched_priority = CKPT_RT_PRIORITY_FROZEN};
+	cpu_set_t cpus;
+	int most = sched_getaffinity(0, sizeof(cpus), &cpus) == 0 ? CPU_COUNT(&cpus) - 1 : THREADS_MAX;
+
+	work.step = step;
+	work.next = 0;
+	while ((size_t)work.threads < threads && work.threads < most && work.threads < THREADS_MAX &&
+	       pthread_create(&work.thread[work.threads], NULL, do_work, NULL) == 0)
+		pthread_setschedparam(work.thread[work.threads++], SCHED_RR, &priority);
+}
+
+static int finish_work(void)
+{
+	do_work(NULL);
+	while (work.threads)
+		pthread_join(work.thread[--work.threads], NULL);
+	return work.error;
+}
+
+/* ---- the steps ---- */
 
 int fastpath_restore_begin(const char *dir, bool connected, char error[CKPT_ERROR_MAX])
 {
 	int err = fastpath_image_open(&image, dir);
-	char path[PATH_MAX];
 
 	if (err == -ENOENT)
 		return 0;
 	if (!err && !fastpath_image_valid(&image))
 		err = -EBADMSG;
-	connects = connected;
-	snprintf(path, sizeof(path), "%s/%s", dir, connected ? FASTPATH_CONNECTED : FASTPATH_CLOSED);
-	if (!err && (progress = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600)) < 0)
-		err = -errno;
-	if (err)
+	if (err) {
 		snprintf(error, CKPT_ERROR_MAX, "cannot load the image of the TCP connections: %s",
 			 strerror(-err));
-	return err;
+		return err;
+	}
+	err = assign_sockets() ?: write_handover(dir);
+	if (err) {
+		snprintf(error, CKPT_ERROR_MAX, "cannot create %zu TCP sockets: %s%s",
+			 fastpath_count(&image, FASTPATH_CONNECTION), strerror(-err),
+			 err == -EMFILE ? "; raise the limit on open files of netd" : "");
+		return err;
+	}
+	connects = connected;
+	begin_work(connected ? builder_connect : builder_shut_down,
+		   1 + fastpath_count(&image, FASTPATH_CONNECTION) / (16 * BATCH));
+	return 0;
+}
+
+static bool all_processes_installed(void)
+{
+	size_t size = fastpath_handover_size(&image);
+	struct stat st;
+
+	for (size_t i = 0; i < fastpath_count(&image, FASTPATH_FD); i++)
+		size += !i || image.fd[i].pid != image.fd[i - 1].pid;
+	return fstat(handover_file, &st) == 0 && (size_t)st.st_size == size;
+}
+
+static int release(struct builder *b, int fd, const struct fastpath_connection *c)
+{
+	(void)b;
+	if (connects)
+		repair_end(fd, &c->state);
+	close(fd);
+	return 0;
 }
 
 int fastpath_restore_check(char error[CKPT_ERROR_MAX])
 {
-	off_t processes = 0;
-	struct stat st;
+	int err = handover ? finish_work() : 0;
 
-	for (size_t i = 0; i < fastpath_count(&image, FASTPATH_FD); i++)
-		processes += !i || image.fd[i].pid != image.fd[i - 1].pid;
-	if (!processes || (fstat(progress, &st) == 0 && st.st_size == processes))
+	if (err) {
+		snprintf(error, CKPT_ERROR_MAX, "cannot restore a TCP connection: %s", strerror(-err));
+		return err;
+	}
+	if (!handover || all_processes_installed())
 		return 0;
 	snprintf(error, CKPT_ERROR_MAX,
 		 "this version of CRIU did not let netssi restore the TCP connections; see `netctl check`");
 	return -ENOTSUP;
 }
 
+/* A reference that remained here would keep a connection open after the program has closed it. */
 void fastpath_activate(void)
 {
-	LENDER(l);
-
-	for (size_t i = 0; connects && i < fastpath_count(&image, FASTPATH_CONNECTION); i++) {
-		const struct fastpath_connection *c = &image.connection[i];
-		_close_ int fd = lender_get(&l, image.fd[c->first].pid, image.fd[c->first].fd);
-
-		if (fd >= 0) /* otherwise the process has been killed */
-			repair_end(fd, &c->state);
-	}
+	if (!handover)
+		return;
+	begin_work(release, fastpath_count(&image, FASTPATH_CONNECTION) / (16 * BATCH));
+	finish_work();
 }

@@ -4,20 +4,23 @@
  * ckpt/fastpath/fastpath.h. CRIU's code runs in each restored process and makes two calls that mark the
  * right moments:
  *
- *   getpgrp()  The process has forked its children and has no files yet. It creates its sockets, and
- *              reserves the numbers of those that another process creates.
- *   fchdir()   All processes have passed the first point, and this one has all its other files. It fetches
- *              the shared sockets and adds the epoll entries.
+ *   getpgrp()  The process has forked its children and has no files yet. It takes its sockets from the
+ *              restore worker, which connects them meanwhile.
+ *   fchdir()   The process has all its other files. It adds the epoll entries.
  */
+#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
+#include <sys/mman.h>
+#include <sys/pidfd.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "ckpt/fastpath/build.h"
-#include "ckpt/fastpath/repair.h"
+#include "ckpt/fastpath/image.h"
+#include "userland/lib/util/cleanup.h"
 
 #define EXPORTED  __attribute__((visibility("default")))
 #define LOG_ERROR 1
@@ -27,9 +30,8 @@ int criu_get_image_dir(void) __attribute__((weak));
 void print_on_level(unsigned int level, const char *format, ...) __attribute__((weak, format(printf, 2, 3)));
 
 static struct fastpath_image image;
-static const char *progress; /* FASTPATH_CONNECTED or FASTPATH_CLOSED */
-static pid_t self;	     /* the process that is between the two points, or 0 */
-static size_t from, to;	     /* the range of its fds in the image */
+static pid_t self;	/* the process that is between the two points, or 0 */
+static size_t from, to; /* the range of its fds in the image */
 
 /* CRIU aborts the restore when a process exits. */
 static void check(int err, const char *what, int fd)
@@ -42,62 +44,59 @@ static void check(int err, const char *what, int fd)
 	_exit(1);
 }
 
-/* Duplicates `fd` to a number that must be free. */
-static int duplicate(int fd, const struct fastpath_fd *f)
+static const struct fastpath_handover *map_handover(int dir)
 {
-	int got = fcntl(fd, f->cloexec ? F_DUPFD_CLOEXEC : F_DUPFD, f->fd);
+	_close_ int fd = openat(dir, FASTPATH_HANDOVER, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+	void *map = mmap(NULL, fastpath_handover_size(&image), PROT_READ, MAP_PRIVATE, fd, 0);
 
-	return got < 0 ? -errno : got == f->fd ? 0 : -EBUSY;
+	check(map == MAP_FAILED ? -errno : 0, "TCP connections", image.fd[from].fd);
+	return map;
 }
 
-/* Takes the result of a function that returns an fd or -errno. */
-static int move(int fd, const struct fastpath_fd *f)
+/* Returns a pidfd whose number no socket needs. */
+static int open_worker(pid_t pid)
 {
-	int err;
+	_close_ int low = pidfd_open(pid, 0);
+	int high = low < 0 ? -1 : fcntl(low, F_DUPFD_CLOEXEC, image.fd[to - 1].fd);
 
-	if (fd < 0 || fd == f->fd)
-		return fd;
-	err = duplicate(fd, f);
-	close(fd);
-	return err;
+	check(high < 0 ? -errno : 0, "TCP connections", image.fd[from].fd);
+	return high;
 }
 
-static const struct fastpath_fd *creator_of(const struct fastpath_fd *f)
+/* Returns the number at which the socket arrived. It stays open there, even if that is not its own number. */
+static int take_socket(int worker, int its_fd, const struct fastpath_fd *f)
 {
-	return f->connection == FASTPATH_VISIBLE ? NULL : &image.fd[image.connection[f->connection].first];
+	int arrived = pidfd_getfd(worker, its_fd, 0), fd = arrived;
+
+	if (arrived >= 0 && arrived != f->fd)
+		fd = fcntl(arrived, f->cloexec ? F_DUPFD_CLOEXEC : F_DUPFD, f->fd);
+	else if (arrived >= 0 && !f->cloexec && fcntl(fd, F_SETFD, 0) < 0)
+		fd = -1;
+	check(fd < 0 ? -errno : fd != f->fd ? -EBUSY : 0, "TCP connection", f->fd);
+	return arrived;
 }
 
-static void create_sockets(bool connects)
+/*
+ * A socket arrives at the lowest free number. Those that arrive too low fill the gaps until the end, so that
+ * most of the others need not be moved.
+ */
+static void take_sockets(int dir)
 {
-	struct builder b;
+	const struct fastpath_handover *h = map_handover(dir);
+	_close_ int worker = open_worker(h->pid);
+	_free_ int *gaps = malloc((to - from) * sizeof(*gaps));
+	size_t n = 0;
 
-	builder_init(&b, &image, connects);
+	check(gaps ? 0 : -ENOMEM, "TCP connections", image.fd[from].fd);
 	for (const struct fastpath_fd *f = image.fd + from; f < image.fd + to; f++) {
-		const struct fastpath_fd *creator = creator_of(f);
-		int err = 0;
-
-		if (creator == f)
-			err = move(builder_socket(&b, &image.connection[f->connection], f->cloexec), f);
-		else if (creator) /* any file can reserve the number */
-			err = duplicate(criu_get_image_dir(), f);
-		check(err, "TCP connection", f->fd);
-	}
-}
-
-static void fetch_shared_sockets(void)
-{
-	LENDER(l);
-
-	for (const struct fastpath_fd *f = image.fd + from; f < image.fd + to; f++) {
-		const struct fastpath_fd *creator = creator_of(f);
-		_close_ int fd = -1;
-
-		if (!creator || creator == f)
+		if (f->connection == FASTPATH_VISIBLE)
 			continue;
-		fd = lender_get(&l, creator->pid, creator->fd);
-		if (fd < 0 || dup3(fd, f->fd, f->cloexec ? O_CLOEXEC : 0) < 0)
-			check(fd < 0 ? fd : -errno, "shared TCP connection", f->fd);
+		gaps[n] = take_socket(worker, h->fd[f->connection], f);
+		n += gaps[n] != f->fd;
 	}
+	while (n)
+		close(gaps[--n]);
+	munmap((void *)h, fastpath_handover_size(&image));
 }
 
 static size_t first_entry(void)
@@ -130,7 +129,6 @@ static void add_entries(void)
 static void begin_install(int dir)
 {
 	pid_t pid = getpid();
-	bool connects;
 
 	if (self || fastpath_image_map(&image, dir) < 0)
 		return;
@@ -141,9 +139,7 @@ static void begin_install(int dir)
 		return;
 	}
 	self = pid;
-	connects = faccessat(dir, FASTPATH_CONNECTED, F_OK, 0) == 0;
-	progress = connects ? FASTPATH_CONNECTED : FASTPATH_CLOSED;
-	create_sockets(connects);
+	take_sockets(dir);
 }
 
 /* The worker notices if the byte is missing. */
@@ -151,11 +147,10 @@ static void finish_install(int dir)
 {
 	_close_ int fd = -1;
 
-	fetch_shared_sockets();
 	add_entries();
 	fastpath_image_close(&image);
 	self = 0;
-	fd = openat(dir, progress, O_WRONLY | O_APPEND | O_CLOEXEC | O_NOFOLLOW);
+	fd = openat(dir, FASTPATH_HANDOVER, O_WRONLY | O_APPEND | O_CLOEXEC | O_NOFOLLOW);
 	if (fd >= 0)
 		dprintf(fd, "\n");
 }

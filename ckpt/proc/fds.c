@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <search.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -40,33 +41,97 @@ bool fds_in(const struct fds_set *set, pid_t inner, int fd)
 	return set && set->n && inner && bsearch(&key, set->names, set->n, sizeof(key), by_name);
 }
 
+/* ---- listing ---- */
+
+static void *restrictions; /* tree of struct fds_restriction */
+
+static int by_pid(const void *a, const void *b)
+{
+	return ((const struct fds_restriction *)a)->pid - ((const struct fds_restriction *)b)->pid;
+}
+
+void fds_restrict(pid_t pid, const int *fds, size_t n)
+{
+	struct fds_restriction *r = malloc(sizeof(*r) + n * sizeof(*fds)), **node;
+
+	if (!r)
+		abort(); /* as grow() does */
+	*r = (struct fds_restriction){pid, n};
+	memcpy(r->fd, fds, n * sizeof(*fds));
+	node = tsearch(r, &restrictions, by_pid);
+	if (!node)
+		abort();
+	if (*node != r)
+		free(*node);
+	*node = r;
+}
+
+const struct fds_restriction *fds_restriction(pid_t pid)
+{
+	struct fds_restriction **node = tfind(&(struct fds_restriction){.pid = pid}, &restrictions, by_pid);
+
+	return node ? *node : NULL;
+}
+
+void fds_restrict_end(void)
+{
+	tdestroy(restrictions, free);
+	restrictions = NULL;
+}
+
+void fds_each_name(pid_t pid, void (*fn)(void *arg, int dir, const char *name), void *arg)
+{
+	const struct fds_restriction *only = fds_restriction(pid);
+	struct dirent *e;
+	char name[64];
+	DIR *d;
+
+	snprintf(name, sizeof(name), "/proc/%d/fd", pid);
+	d = opendir(name);
+	if (!d)
+		return;
+	for (size_t i = 0; only && i < only->n; i++) {
+		snprintf(name, sizeof(name), "%d", only->fd[i]);
+		fn(arg, dirfd(d), name);
+	}
+	while (!only && (e = readdir(d)))
+		if (*e->d_name != '.')
+			fn(arg, dirfd(d), e->d_name);
+	closedir(d);
+}
+
+struct visit {
+	pid_t pid;
+	int pidfd;
+	bool (*leave_out)(void *arg, int fd);
+	void (*fn)(void *arg, const struct ckpt_fd *f);
+	void *arg;
+};
+
+static void visit_fd(void *arg, int dir, const char *name)
+{
+	const struct visit *v = arg;
+	char link[PATH_MAX];
+	struct ckpt_fd f = {.pid = v->pid, .fd = atoi(name), .link = link, .pidfd = &v->pidfd};
+	ssize_t n = 0;
+
+	if (v->leave_out && v->leave_out(v->arg, f.fd))
+		return;
+	if (!v->leave_out)
+		n = readlinkat(dir, name, link, sizeof(link) - 1);
+	if (n < 0 || fstatat(dir, name, &f.st, 0) < 0)
+		return;
+	link[n] = '\0';
+	v->fn(v->arg, &f);
+}
+
 /* If `leave_out` is NULL, visits every fd and also reads its link. */
 static void each_fd_of(pid_t pid, bool (*leave_out)(void *arg, int fd),
 		       void (*fn)(void *arg, const struct ckpt_fd *f), void *arg)
 {
-	char path[64], link[PATH_MAX];
 	_close_ int pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
-	struct ckpt_fd f = {.pid = pid, .link = link, .pidfd = &pidfd};
-	struct dirent *e;
-	DIR *d;
 
-	snprintf(path, sizeof(path), "/proc/%d/fd", pid);
-	d = opendir(path);
-	while (d && (e = readdir(d))) {
-		ssize_t n = 0;
-
-		f.fd = atoi(e->d_name);
-		if (*e->d_name == '.' || (leave_out && leave_out(arg, f.fd)))
-			continue;
-		if (!leave_out)
-			n = readlinkat(dirfd(d), e->d_name, link, sizeof(link) - 1);
-		if (n < 0 || fstatat(dirfd(d), e->d_name, &f.st, 0) < 0)
-			continue;
-		link[n] = '\0';
-		fn(arg, &f);
-	}
-	if (d)
-		closedir(d);
+	fds_each_name(pid, visit_fd, &(struct visit){pid, pidfd, leave_out, fn, arg});
 }
 
 void fds_each_but(pid_t pid, bool (*leave_out)(void *arg, int fd),

@@ -33,6 +33,22 @@ void fds_set_sort(struct fds_set *set);
 /* A NULL set is empty. */
 bool fds_in(const struct fds_set *set, pid_t inner, int fd);
 
+/*
+ * Until fds_restrict_end(), iterations visit only these fds of the frozen process, and do not read its
+ * directory. The numbers must be in ascending order. fds_restriction() returns NULL for other processes.
+ */
+struct fds_restriction {
+	pid_t pid;
+	size_t n;
+	int fd[];
+};
+
+void fds_restrict(pid_t pid, const int *fds, size_t n);
+const struct fds_restriction *fds_restriction(pid_t pid);
+void fds_restrict_end(void);
+/* Calls fn with /proc/PID/fd and the name of each fd in it. */
+void fds_each_name(pid_t pid, void (*fn)(void *arg, int dir, const char *name), void *arg);
+
 /* Calls fn for each open file of each process. Processes that exit in the meantime are skipped. */
 void fds_each(const pid_t *pids, void (*fn)(void *arg, const struct ckpt_fd *f), void *arg);
 /*

@@ -5,7 +5,6 @@
  */
 #include "ckpt/proc/files.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
@@ -53,17 +52,9 @@ static void visit_link(const struct walk *w, int dir, const char *link, int fd)
 		w->fn(w->arg, &f);
 }
 
-static void visit_fds(const struct walk *w)
+static void visit_fd(void *walk, int dir, const char *name)
 {
-	int dir = open_in_proc(w->pid, "fd");
-	DIR *d = dir < 0 ? NULL : fdopendir(dir);
-	struct dirent *e;
-
-	while (d && (e = readdir(d)))
-		if (*e->d_name != '.')
-			visit_link(w, dir, e->d_name, atoi(e->d_name));
-	if (d)
-		closedir(d);
+	visit_link(walk, dir, name, atoi(name));
 }
 
 /* Consecutive mappings of the same file are reported once. */
@@ -110,7 +101,7 @@ void files_each(const pid_t *pids, void (*fn)(void *arg, const struct ckpt_file 
 		visit_link(&w, dir, "cwd", -1);
 		visit_link(&w, dir, "root", -1);
 		if (!known)
-			visit_fds(&w);
+			fds_each_name(*pids, visit_fd, &w);
 		visit_maps(&w);
 	}
 }

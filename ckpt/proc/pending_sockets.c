@@ -45,16 +45,12 @@ static int by_inode(const void *a, const void *b)
 	return (x->inode > y->inode) - (x->inode < y->inode);
 }
 
-int holding_connections(struct holding *h, const struct peers *node)
+int holding_connections(struct holding *h)
 {
-	int err = 0;
+	int err;
 
 	h->all = true;
-	for (size_t i = 0; node && i < node->n; i++)
-		if (node->sock[i].protocol == IPPROTO_TCP && 1u << node->sock[i].state & CONNECTIONS)
-			add(h, node->sock[i].inode, node->sock[i].unread);
-	if (!node)
-		err = diag_each(IPPROTO_TCP, CONNECTIONS, false, add_from_diag, h);
+	err = diag_each(IPPROTO_TCP, CONNECTIONS, false, add_from_diag, h);
 	if (h->n)
 		qsort(h->sock, h->n, sizeof(*h->sock), by_inode);
 	return err;

@@ -12,8 +12,6 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "ckpt/proc/peers.h"
-
 struct holding {
 	struct holding_sock {
 		ino_t inode;
@@ -33,9 +31,9 @@ uint32_t holding_take(struct holding *h, ino_t inode);
 
 /*
  * Lists every TCP connection in this network namespace that a process holds, sorted by inode, with its
- * unread bytes. `node` is an existing socket list to use, or NULL. Returns 0 or -errno.
+ * unread bytes. Returns 0 or -errno.
  */
-int holding_connections(struct holding *h, const struct peers *node);
+int holding_connections(struct holding *h);
 /* Returns NULL if the inode is not in the list. */
 const struct holding_sock *holding_connection(const struct holding *h, ino_t inode);
 

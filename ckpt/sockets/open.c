@@ -71,10 +71,15 @@ static void list_one(void *arg, const struct ckpt_fd *f)
 
 static void list_process(struct listing *l, pid_t pid)
 {
+	const struct fds_restriction *only = fds_restriction(pid);
+
 	l->pid = pid;
 	l->inner = l->carried->n ? fds_inner_pid(pid) : 0;
 	l->from = l->all->n;
-	open_sockets_each(pid, list_socket, l);
+	if (only)
+		open_sockets_among(pid, only->fd, only->n, list_socket, l);
+	else
+		open_sockets_each(pid, list_socket, l);
 	l->to = l->all->n; /* unlisted sockets are examined like other files */
 	fds_each_but(pid, is_listed, list_one, l);
 }

@@ -12,12 +12,6 @@
  */
 bool check_closed_with_unread(int fd);
 
-/*
- * Caches the connection list for ckpt_connections(). `node` holds the node's sockets, or is NULL to query
- * the kernel. Returns 0 or -errno.
- */
-int check_connections(const struct peers *node);
-
 /* blockers.c. Records the refusals and notes for state that the BPF iterator reports. */
 void check_socket_state(struct check *c);
 

@@ -114,56 +114,42 @@ bool check_closed_with_unread(int fd)
 	       bytes > 0 && poll(&reset, 1, 0) >= 0 && !(reset.revents & POLLERR);
 }
 
-static struct holding known; /* cached TCP connections of this node */
-
 struct connections {
 	int n;
 	bool urgent, unread;
 };
 
+static bool is_connection(int state)
+{
+	return state != TCP_LISTEN && state != TCP_CLOSE;
+}
+
 static void add_connection(void *arg, const struct ckpt_fd *f)
 {
+	const struct open_socket *s = &f->socket;
+	bool idle = is_known_tcp(s) && is_connection(s->state) && !(s->flags & OPEN_SOCKET_UNREAD);
+	_close_ int fd = idle ? -1 : get_tcp(f);
 	struct connections *c = arg;
-	const struct holding_sock *is = S_ISSOCK(f->st.st_mode) ? holding_connection(&known, f->st.st_ino)
-								: NULL;
-	_close_ int fd = is && !is->waiting ? -1 : get_tcp(f);
+	struct tcp_info info;
 
-	c->n += is != NULL;
-	if (fd >= 0 && is)
+	c->n += idle;
+	if (fd < 0 || tcp_state(fd, &info) < 0)
+		return;
+	if (is_connection(info.tcpi_state)) {
+		c->n++;
 		c->urgent |= has_urgent(fd);
-	else if (fd >= 0) /* a listener or a closed connection */
+	} else {
 		c->unread |= check_closed_with_unread(fd);
-}
-
-void ckpt_connections_forget(void)
-{
-	free(known.sock);
-	known = (struct holding){0};
-}
-
-int check_connections(const struct peers *node)
-{
-	int err;
-
-	ckpt_connections_forget();
-	err = holding_connections(&known, node);
-	if (err < 0)
-		ckpt_connections_forget();
-	return err;
+	}
 }
 
 int ckpt_connections(const struct ckpt_open *all, char error[CKPT_ERROR_MAX])
 {
 	struct connections c = {0};
-	int err = known.all ? 0 : check_connections(NULL);
 
-	if (err == 0)
-		open_each(all, add_connection, &c);
-	ckpt_connections_forget();
-	if (err < 0)
-		snprintf(error, CKPT_ERROR_MAX, "cannot list the TCP connections: %s", strerror(-err));
-	if (err < 0 || (!c.urgent && !c.unread))
-		return err ?: c.n;
+	open_each(all, add_connection, &c);
+	if (!c.urgent && !c.unread)
+		return c.n;
 	snprintf(error, CKPT_ERROR_MAX, "a %sconnection has %sdata that the program has not read",
 		 c.urgent ? "" : "finished ", c.urgent ? "urgent " : "");
 	return -EBUSY;

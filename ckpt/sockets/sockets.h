@@ -33,12 +33,8 @@ int ckpt_perf_open(void);
 
 /* ---- TCP connections saved by CRIU ---- */
 
-/*
- * Counts the TCP connections. Reuses the list from ckpt_peers() if that was called during the freeze and
- * after ckpt_connections_forget().
- */
+/* Counts the TCP connections. Fails if one has data that CRIU would lose. */
 int ckpt_connections(const struct ckpt_open *all, char error[CKPT_ERROR_MAX]);
-void ckpt_connections_forget(void);
 /* Takes sockets out of repair mode after CRIU has exited without doing so. */
 void ckpt_repair_off(const pid_t *pids);
 /* Advances the TCP timestamp clocks of restored, still stopped processes by a further `ms`. */

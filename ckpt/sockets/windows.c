@@ -168,7 +168,7 @@ void windows_announce(const char *images)
 	_free_ pid_t *pids = pids_if_window_closed(images);
 	struct holding h = {0};
 
-	if (pids && holding_connections(&h, NULL) == 0)
+	if (pids && holding_connections(&h) == 0)
 		fds_each(pids, update_socket_once, &h);
 	free(h.sock);
 }

@@ -193,7 +193,7 @@ int fastpath_load(void)
 {
 	return 0;
 }
-int fastpath_export(const pid_t *, const char *, char[CKPT_ERROR_MAX])
+int fastpath_export(const pid_t *, const char *, bool, char[CKPT_ERROR_MAX])
 {
 	return 0;
 }

@@ -50,38 +50,28 @@ struct Pair {
 };
 
 /* Returns the number of queued bytes of each connection, by inode. */
-static std::map<ino_t, uint32_t> connections(const struct peers *node)
+static std::map<ino_t, uint32_t> connections()
 {
 	std::map<ino_t, uint32_t> found;
 	struct holding h = {};
 
-	EXPECT_EQ(0, holding_connections(&h, node));
+	EXPECT_EQ(0, holding_connections(&h));
 	for (size_t i = 0; i < h.n; i++)
 		EXPECT_TRUE(found.emplace(h.sock[i].inode, h.sock[i].waiting).second) << "listed twice";
 	free(h.sock);
 	return found;
 }
 
-static int add_peer(const struct nlmsghdr *nlh, void *arg)
-{
-	peers_add((struct peers *)arg, (const struct inet_diag_msg *)mnl_nlmsg_get_payload(nlh), IPPROTO_TCP);
-	return MNL_CB_OK;
-}
-
 TEST(Holding, ConnectionsOfBothFamilies)
 {
 	Pair four(AF_INET), six(AF_INET6);
-	struct peers node = {};
 
 	ASSERT_EQ(3, send(six.caller, "abc", 3, 0));
-	ASSERT_EQ(0, diag_each(IPPROTO_TCP, ~0U, false, add_peer, &node));
-	for (const auto &found : {connections(nullptr), connections(&node)}) {
-		EXPECT_EQ(1u, found.count(inode(four.caller)));
-		EXPECT_EQ(1u, found.count(inode(four.accepted)));
-		EXPECT_EQ(1u, found.count(inode(six.caller)));
-		ASSERT_EQ(1u, found.count(inode(six.accepted)));
-		EXPECT_EQ(3u, found.at(inode(six.accepted)));
-		EXPECT_EQ(0u, found.count(inode(four.listener)));
-	}
-	free(node.sock);
+	const auto found = connections();
+	EXPECT_EQ(1u, found.count(inode(four.caller)));
+	EXPECT_EQ(1u, found.count(inode(four.accepted)));
+	EXPECT_EQ(1u, found.count(inode(six.caller)));
+	ASSERT_EQ(1u, found.count(inode(six.accepted)));
+	EXPECT_EQ(3u, found.at(inode(six.accepted)));
+	EXPECT_EQ(0u, found.count(inode(four.listener)));
 }

@@ -58,3 +58,36 @@ int open_sockets_each(pid_t pid, void (*fn)(void *arg, const struct open_socket 
 	}
 	return n < 0 ? -errno : 0;
 }
+
+struct selection {
+	const int *next, *end;
+	void (*fn)(void *arg, const struct open_socket *s);
+	void *arg;
+};
+
+/* The filter passes some other fds as well. */
+static void select_socket(void *arg, const struct open_socket *s)
+{
+	struct selection *among = arg;
+
+	while (among->next < among->end && *among->next < s->fd)
+		among->next++;
+	if (among->next < among->end && *among->next == s->fd)
+		among->fn(among->arg, s);
+}
+
+int open_sockets_among(pid_t pid, const int *fds, size_t n,
+		       void (*fn)(void *arg, const struct open_socket *s), void *arg)
+{
+	int err;
+
+	if (!loaded)
+		return -ENOENT;
+	memset(loaded->bss->skipped, 0xff, sizeof(loaded->bss->skipped));
+	for (size_t i = 0; i < n; i++)
+		loaded->bss->skipped[(unsigned int)fds[i] % OPEN_SOCKET_FILTER_BITS / 8] &=
+			~(1U << fds[i] % 8);
+	err = open_sockets_each(pid, select_socket, &(struct selection){fds, fds + n, fn, arg});
+	memset(loaded->bss->skipped, 0, sizeof(loaded->bss->skipped));
+	return err;
+}

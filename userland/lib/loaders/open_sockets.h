@@ -21,5 +21,8 @@ bool open_sockets_prepare(void);
  * open_sockets_prepare() has not succeeded.
  */
 int open_sockets_each(pid_t pid, void (*fn)(void *arg, const struct open_socket *s), void *arg);
+/* Examines only the `n` fds in the sorted list. */
+int open_sockets_among(pid_t pid, const int *fds, size_t n,
+		       void (*fn)(void *arg, const struct open_socket *s), void *arg);
 
 #endif

@@ -20,6 +20,7 @@
 
 #define LIST_MS	     2 /* sock_diag lists a listener shortly after its event */
 #define DEPTH_MAX    8
+#define LISTENER_FDS 64 /* listeners usually have lower numbers, and connections may have thousands more */
 #define GROUPS_KNOWN 64
 #define FIRST_PID_NS 0xEFFFFFFC /* inode of the initial PID namespace */
 
@@ -173,7 +174,7 @@ static bool orphans_gather(struct claims *c, struct orphans *o)
 }
 
 /* Scans the processes of each application that has sockets with an unknown PID. */
-static void find_holders(struct claims *c)
+static void find_holders(struct claims *c, int below)
 {
 	const char *root = cgroup_root(), *app = "";
 	struct orphans o = {};
@@ -186,7 +187,7 @@ static void find_holders(struct claims *c)
 			continue;
 		app = o.sock[i]->app;
 		snprintf(path, sizeof(path), "%.3000s/" NETD_CGROUP "/%s", root, app_scope(app).name);
-		sockdiag_holders(path, holder_fn, &o);
+		sockdiag_holders_below(path, below, holder_fn, &o);
 	}
 	free(o.sock);
 }
@@ -209,7 +210,8 @@ void claims_procs_resolve(struct claims *c)
 		sockdiag_dump(diag, IPPROTO_TCP, SOCKDIAG_LISTEN, diag_fn, c);
 		sockdiag_dump(diag, IPPROTO_UDP, SOCKDIAG_UDP, diag_fn, c);
 	}
-	find_holders(c);
+	find_holders(c, LISTENER_FDS);
+	find_holders(c, 0);
 	any = false;
 	claims_for_each(c, i, s)
 	{

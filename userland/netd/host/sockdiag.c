@@ -17,6 +17,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "userland/lib/kernel/open_fds.h"
 #include "userland/lib/kernel/sock_diag.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
@@ -355,27 +356,40 @@ static void close_file(FILE **f)
 		fclose(*f);
 }
 
-static void sockets_of(int pid, sockdiag_holder_fn *fn, void *arg)
+static void socket_at(int pid, int dir, const char *name, sockdiag_holder_fn *fn, void *arg)
 {
-	_cleanup_(close_dir) DIR *dir = NULL;
-	char path[64], link[64];
-	struct dirent *e;
+	char link[64] = "";
 	uint32_t inode;
 
-	snprintf(path, sizeof(path), "/proc/%d/fd", pid);
-	dir = opendir(path);
-	while (dir && (e = readdir(dir))) {
-		ssize_t n = readlinkat(dirfd(dir), e->d_name, link, sizeof(link) - 1);
+	if (readlinkat(dir, name, link, sizeof(link) - 1) > 0 && sscanf(link, "socket:[%u]", &inode) == 1)
+		fn(arg, pid, inode);
+}
 
-		if (n <= 0)
-			continue;
-		link[n] = '\0';
-		if (sscanf(link, "socket:[%u]", &inode) == 1)
-			fn(arg, pid, inode);
+static void sockets_of(int pid, int below, sockdiag_holder_fn *fn, void *arg)
+{
+	_cleanup_(close_dir) DIR *dir = NULL;
+	struct dirent *e;
+	char name[64];
+
+	snprintf(name, sizeof(name), "/proc/%d/fd", pid);
+	dir = opendir(name);
+	if (dir && below && open_fds_count(pid) > below) {
+		for (int fd = 0; fd < below; fd++) {
+			snprintf(name, sizeof(name), "%d", fd);
+			socket_at(pid, dirfd(dir), name, fn, arg);
+		}
+		return;
 	}
+	while (dir && (e = readdir(dir)))
+		socket_at(pid, dirfd(dir), e->d_name, fn, arg);
 }
 
 void sockdiag_holders(const char *cgroup, sockdiag_holder_fn *fn, void *arg)
+{
+	sockdiag_holders_below(cgroup, 0, fn, arg);
+}
+
+void sockdiag_holders_below(const char *cgroup, int below, sockdiag_holder_fn *fn, void *arg)
 {
 	_cleanup_(close_file) FILE *f = NULL;
 	_cleanup_(close_dir) DIR *dir = NULL;
@@ -388,12 +402,12 @@ void sockdiag_holders(const char *cgroup, sockdiag_holder_fn *fn, void *arg)
 	f = fopen(path, "re");
 	while (f && fscanf(f, "%d", &pid) == 1)
 		if (pid > 0)
-			sockets_of(pid, fn, arg);
+			sockets_of(pid, below, fn, arg);
 	dir = opendir(cgroup);
 	while (dir && (e = readdir(dir))) {
 		if (e->d_type != DT_DIR || e->d_name[0] == '.')
 			continue;
 		if (snprintf(path, sizeof(path), "%s/%s", cgroup, e->d_name) < (int)sizeof(path))
-			sockdiag_holders(path, fn, arg);
+			sockdiag_holders_below(path, below, fn, arg);
 	}
 }

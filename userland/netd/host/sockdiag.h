@@ -66,5 +66,7 @@ int sockdiag_destroy_addr(struct sockdiag *d, const struct ipaddr *addr, uint16_
 /* Calls `fn` for each socket fd of every process in the cgroup directory `cgroup` and its descendants. */
 typedef void sockdiag_holder_fn(void *arg, int pid, uint32_t inode);
 void sockdiag_holders(const char *cgroup, sockdiag_holder_fn *fn, void *arg);
+/* May skip the fds from number `below` on, unless that is 0. */
+void sockdiag_holders_below(const char *cgroup, int below, sockdiag_holder_fn *fn, void *arg);
 
 #endif

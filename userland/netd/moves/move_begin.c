@@ -13,6 +13,7 @@
 #include "move_converge.h"
 #include "move_groups.h"
 #include "move_split.h"
+#include "move_fastpath.h"
 #include "move_source.h"
 #include "userland/netd/moves/check/move_placement.h"
 #include "userland/lib/util/log.h"
@@ -461,9 +462,11 @@ static bool stream(void *arg)
 	struct move_source *s = arg;
 
 	return move_steps_stream(s, "move-image",
-				 json_pack("{ss sI sb sb sb sI sO*}", "app", s->app, "id", (json_int_t)s->id,
-					   "ahead", 1, "conns", s->conns.apart, "alone", s->alone, "memory",
-					   (json_int_t)s->memory, "pipes", s->awaits ? s->pipes : NULL));
+				 json_pack("{ss sI sb sb sb sI sO* sO*}", "app", s->app, "id",
+					   (json_int_t)s->id, "ahead", 1, "conns", s->conns.apart, "alone",
+					   s->alone, "memory", (json_int_t)s->memory, "pipes",
+					   s->awaits ? s->pipes : NULL, "sockets",
+					   move_fastpath_sockets(s->checked)));
 }
 
 const struct step source_stream = {.begin = stream, .what = "cannot open a stream to the target node"};

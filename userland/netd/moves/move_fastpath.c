@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "userland/lib/kernel/conns.h"
 #include "userland/lib/proto/fastpath_probe.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/apps/apps.h"
@@ -145,8 +144,7 @@ static void ask_node(void *arg, const struct member_node *node)
 
 bool move_fastpath_agree(struct steps *s, json_t *checked, uint32_t target)
 {
-	/* ssi_core has its own way to migrate connections. */
-	bool wanted = json_is_true(json_object_get(checked, "fastpath")) && !conns_format();
+	bool wanted = json_is_true(json_object_get(checked, "fastpath"));
 	struct question *q = wanted ? malloc(sizeof(*q)) : NULL;
 
 	if (!q) {

@@ -25,4 +25,11 @@ int move_fastpath_start(struct netd *n);
  */
 bool move_fastpath_agree(struct steps *s, json_t *checked, uint32_t target);
 
+/* Returns how many sockets the target should create before the freeze, as a borrowed value, or NULL. */
+static inline json_t *move_fastpath_sockets(json_t *checked)
+{
+	return json_is_true(json_object_get(checked, "fastpath")) ? json_object_get(checked, "fast_sockets")
+								  : NULL;
+}
+
 #endif

@@ -157,6 +157,7 @@ static json_t *inspect(json_t *args)
 	bool checkpoint = !json_object_get(args, "streams"); /* only a migration has this field */
 	char why[CKPT_ERROR_MAX] = "";
 	int conns = migrate_conns(why);
+	struct fastpath_sockets sockets;
 	_free_ pid_t *pids = space_pids(&run.space);
 
 	reply = inspect_files(pids, parted, json_is_true(json_object_get(args, "notes")), checkpoint);
@@ -167,7 +168,8 @@ static json_t *inspect(json_t *args)
 						(json_int_t)ckpt_memory(pids), "tracks", migrate_tracks(),
 						"conns", conns, "conns_why", why, "notices",
 						(int)notice_count(), "parted", parted));
-	json_object_set_new(reply, "fastpath", json_boolean(fastpath_pays(pids)));
+	json_object_set_new(reply, "fastpath", json_boolean(fastpath_pays(pids, &sockets)));
+	json_object_set_new(reply, "fast_sockets", json_pack("[ii]", sockets.ipv4, sockets.ipv6));
 	if (!checkpoint)
 		json_object_set_new(reply, "size", inspect_size());
 	return reply;

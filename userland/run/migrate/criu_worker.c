@@ -13,6 +13,7 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
+#include "ckpt/fastpath/fastpath.h"
 #include "ckpt/job.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/appfiles/made_files.h"
@@ -176,8 +177,11 @@ int migrate_restore_inside(const char *blob, const int *fds, int n)
 {
 	json_t *order = json_loads(blob, 0, NULL), *pipes = json_object_get(order, "pipes");
 	struct ckpt_job j = job_of(order, fds[0]);
+	struct fastpath_sockets expected;
 	char path[PATH_MAX + 16];
 
+	if (json_unpack(order, "{s[ii]}", "sockets", &expected.ipv4, &expected.ipv6) == 0)
+		fastpath_restore_prepare(expected);
 	snprintf(path, sizeof(path), "%s/" MIGRATE_PROGRAM, j.dir);
 	j.program = json_load_file(path, 0, NULL);
 	for (int i = 0; i < 3 && i + 1 < n; i++) {

@@ -10,8 +10,10 @@
 #include "ckpt/datadir/data.h"
 #include "ckpt/external/listeners.h"
 #include "ckpt/files/paths.h"
+#include "ckpt/processes.h"
 #include "ckpt/sockets/sockets.h"
 #include "ckpt/sockets/state.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/appfiles/made_files.h"
 #include "userland/lib/proto/streams.h"
@@ -75,6 +77,9 @@ static void leave_data(const char *node)
  */
 static void destroy_local_copy(const char *went)
 {
+	_free_ pid_t *frozen = run.state == RUN_FROZEN ? migrate_pids() : NULL;
+
+	ckpt_rt_priority(frozen, false); /* closing thousands of sockets must not monopolise a CPU */
 	migrate_set_phase(MIGRATE_NONE);
 	migrate_rt_priority(false);
 	worker_stop(&migration.mover);

@@ -91,7 +91,8 @@ struct migration {
 	json_t *sent; /* sender's result if it arrived before `send`, or NULL */
 	ino_t *data;  /* inodes of the data directories at the freeze */
 	/* Target only. */
-	json_t *program;       /* for struct ckpt_job; passed with `recv` or `load` */
+	json_t *sockets; /* target: the expected connections of the fast path, as [IPv4, IPv6], or NULL */
+	json_t *program; /* for struct ckpt_job; passed with `recv` or `load` */
 	enum run_state before; /* previous state: RUN_WAITING, or RUN_MOVED if migrating back */
 	enum migrate_dirs dirs;
 	char permit[PATH_MAX]; /* resume token: file to unlink before resuming, or "" */

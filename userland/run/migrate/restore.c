@@ -137,7 +137,7 @@ static void restore_held(void)
 {
 	_free_ pid_t *pids = migrate_pids();
 	struct ckpt_outside o = migrate_outside();
-	struct ckpt_open *all = ckpt_open_read(pids, migration.terms.conns_apart ? migration.dir : NULL);
+	struct ckpt_open *all = ckpt_outside_open(&o, pids);
 	char error[CKPT_ERROR_MAX] = "";
 
 	if (!pipes_are_ours(all)) {
@@ -324,6 +324,7 @@ int migrate_prestart(const char *criu, json_t *pipes, enum migrate_phase phase)
 				  "rounds", (int)migration.rounds, "pipes", pipes);
 	int child[3] = {-1, -1, -1}, err;
 
+	json_object_set(order, "sockets", migration.sockets);
 	early_exit_status = -1;
 	migrate_perf_open();
 	migration.holder.said = on_restore_message;

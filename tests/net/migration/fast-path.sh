@@ -7,7 +7,6 @@
 # Also covers aborted migrations, checkpoints, and a target on which the hooks in CRIU do not work.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 2
-on n1 test ! -d /sys/module/ssi_core || skip "a kernel without the ssi_core module, which replaces the fast path"
 tmpdir
 # The wrapper fails or drops the preloaded library if a file says so.
 for node in n1 n2; do
@@ -53,8 +52,9 @@ migrate()
 	local from_node
 	from_node=$(at)
 	on n1 netctl migrate crowd "$(other)" -j >"$TMP/result" || fail "$(cat "$TMP/result"; on "$from_node" cat /run/netssi/log/crowd.log)"
-	jq -c '.[0] | {sockets, fast_sockets, frozen_ms, held_dropped}' "$TMP/result"
+	jq -c '.[0] | {sockets, fast_sockets, connections_by, frozen_ms, held_dropped}' "$TMP/result"
 	[ "$(jq '.[0].fast_sockets' "$TMP/result")" -ge "$1" ] || fail "fewer than $1 sockets took the fast path"
+	assert_eq "$(jq -r '.[0].connections_by' "$TMP/result")" "${BY:-criu}"
 }
 unchanged()
 {
@@ -86,6 +86,12 @@ assert_match "$(cat "$TMP/err")" 'did not let netssi restore the TCP connections
 on n2 rm /run/no-hooks
 wait_get n1 moves length 0 30
 unchanged
+
+step "a changed CRIU executable is tested again"
+on n2 touch /run/no-hooks /etc/netssi/criu
+migrate 0
+assert_eq "$(jq '.[0].fast_sockets' "$TMP/result")" 0
+on n2 rm /run/no-hooks
 
 step "unread and unacknowledged data"
 # queued COLUMN: succeed if all connections have data in their receive (1) or send (2) queue.

@@ -162,7 +162,7 @@ if [ -n "${CROWD-}" ]; then
 	coproc MANY { on client /share/crowd $VIP 6379 "$CROWD" "$CROWD" redis 2>&1; }
 	crowd_says ready
 	for n in n3 n1; do
-		on n1 netctl migrate redis-server $n -j | jq -e ".[0] | .fast_sockets >= $CROWD / 2 or .connections_by != \"criu\""
+		on n1 netctl migrate redis-server $n -j | jq -e ".[0] | .fast_sockets >= $CROWD / 2"
 	done
 fi
 while read -r line; do

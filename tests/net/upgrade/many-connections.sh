@@ -6,7 +6,6 @@
 released=$TEST_O/released/build/stage
 [ -x "$released/usr/local/sbin/netd" ] || skip "the git history, for the source of the released version"
 cluster_up
-on n1 test ! -d /sys/module/ssi_core || skip "a kernel without the ssi_core module, which replaces the fast path"
 cp -a "$released/usr/local" "$NETDIR/share/released"
 cluster netd n3 stop
 on n3 cp -a --remove-destination /share/released/{bin,sbin,libexec} /usr/local/

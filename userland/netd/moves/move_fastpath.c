@@ -2,8 +2,11 @@
 /* Both sides of the peer request "move-fastpath". See move_fastpath.h. */
 #include "move_fastpath.h"
 
+#include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "userland/lib/proto/fastpath_probe.h"
 #include "userland/lib/util/log.h"
@@ -14,21 +17,56 @@
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
 
-#define ANSWER_MS 25000 /* longer than the test's own timeout */
+#define ANSWER_MS     25000  /* longer than the test's own timeout */
+#define FIRST_TEST_MS 600000 /* after netd's start, so that the test does not compete with the node's boot */
 
 /* ---- answering ---- */
 
-static bool test_passed; /* a failed test is repeated, because its cause may be temporary */
+/* The CRIU executable that passed the test. A failed test is repeated, because its cause may be temporary. */
+static struct stat passed;
 
 struct test {
 	uv_process_t process; /* must be first */
 	struct netd *netd;
-	struct peer_call *call;
+	struct peer_call *call; /* NULL if no request is waiting */
+	struct stat criu;
 };
+
+/* Searches like execvp(). The result is zeroed if there is no such file. */
+static struct stat find_program(const char *name)
+{
+	const char *dirs = strchr(name, '/') ? "" : getenv("PATH") ?: "";
+	char path[PATH_MAX];
+	struct stat st;
+
+	do {
+		int len = (int)strcspn(dirs, ":");
+
+		snprintf(path, sizeof(path), "%.*s%s%s", len, dirs, len ? "/" : "", name);
+		if (stat(path, &st) == 0)
+			return st;
+		dirs += len;
+	} while (*dirs++);
+	return (struct stat){0};
+}
+
+static bool has_passed(const struct netd *n)
+{
+	struct stat now = find_program(n->conf.criu);
+
+	return now.st_ino && now.st_ino == passed.st_ino && now.st_dev == passed.st_dev &&
+	       memcmp(&now.st_ctim, &passed.st_ctim, sizeof(now.st_ctim)) == 0;
+}
+
+static bool switched_off(const struct netd *n)
+{
+	return !n->apps || strcmp(n->conf.connections, "criu") == 0;
+}
 
 static void answer(struct peer_call *call, bool agrees)
 {
-	peer_call_answer(call, json_pack("{sb}", "fastpath", agrees));
+	if (call)
+		peer_call_answer(call, json_pack("{sb}", "fastpath", agrees));
 }
 
 static void free_test(uv_handle_t *h)
@@ -43,9 +81,9 @@ static void on_test_exit(uv_process_t *p, int64_t status, int sig)
 	if (status || sig)
 		log_warn("the fast path for TCP connections does not work on this node; see `netctl check`");
 	else
-		test_passed = true;
+		passed = t->criu;
 	if (t->netd->apps) /* otherwise netd is shutting down */
-		answer(t->call, test_passed);
+		answer(t->call, !status && !sig);
 	uv_close((uv_handle_t *)p, free_test);
 }
 
@@ -53,11 +91,13 @@ static void run_test(struct netd *n, struct peer_call *call)
 {
 	char *args[] = {"ssi-run", FASTPATH_PROBE_OPTION, n->conf.criu, NULL};
 	uv_process_options_t o = {.file = args[0], .args = args, .exit_cb = on_test_exit};
+	struct stat criu = find_program(n->conf.criu);
 	struct test *t = calloc(1, sizeof(*t));
 
 	if (t && uv_spawn(n->loop, &t->process, &o) == 0) {
 		t->netd = n;
 		t->call = call;
+		t->criu = criu;
 		uv_unref((uv_handle_t *)&t->process);
 		return;
 	}
@@ -79,17 +119,30 @@ static void peer_fastpath(void *arg, uint32_t from, json_t *request, struct peer
 	struct netd *n = arg;
 
 	(void)from;
-	if (!n->apps || strcmp(n->conf.connections, "criu") == 0 ||
-	    has_old_supervisor(n, json_string_value(json_object_get(request, "app"))))
+	if (switched_off(n) || has_old_supervisor(n, json_string_value(json_object_get(request, "app"))))
 		answer(call, false);
-	else if (test_passed)
+	else if (has_passed(n))
 		answer(call, true);
 	else
 		run_test(n, call);
 }
 
+static void first_test(uv_timer_t *timer)
+{
+	struct netd *n = timer->data;
+
+	if (!switched_off(n) && !member_witness(n->member, member_self(n->member)) && !has_passed(n))
+		run_test(n, NULL);
+}
+
 int move_fastpath_start(struct netd *n)
 {
+	static uv_timer_t timer; /* lives as long as netd */
+
+	timer.data = n;
+	uv_timer_init(n->loop, &timer);
+	uv_timer_start(&timer, first_test, FIRST_TEST_MS, 0);
+	uv_unref((uv_handle_t *)&timer);
 	return peer_handle(n->peers, "move-fastpath", peer_fastpath, n);
 }
 

@@ -2,8 +2,8 @@
 /*
  * Decides whether a dump may use the fast path for TCP connections (ckpt/fastpath/fastpath.h). Each node
  * that may restore the images must agree, and so must the source. A node agrees if a test of the fast path
- * has passed since netd started. The test runs when it is first needed, so nodes that only run small servers
- * never pay for it. Older releases do not know the request, which counts as a refusal.
+ * has passed with its present CRIU executable. The test runs in the background ten minutes after netd has
+ * started, or when it is first needed. Older releases do not know the request, which counts as a refusal.
  */
 #ifndef SSI_MOVE_FASTPATH_H
 #define SSI_MOVE_FASTPATH_H

@@ -95,7 +95,7 @@ static void print_connections_by(json_t *o, const char *between)
 {
 	const char *by = json_string_value(json_object_get(o, "connections_by"));
 
-	if (json_integer_value(json_object_get(o, "fast_sockets")) > 0)
+	if (by && strcmp(by, "criu") == 0 && json_integer_value(json_object_get(o, "fast_sockets")) > 0)
 		by = "the fast path";
 	if (by)
 		printf("%s%s", between, strcmp(by, "criu") == 0 ? "CRIU" : by);

@@ -224,8 +224,8 @@ static void on_copy_running(struct move_target *t)
 	if (!member_alive(n->member, t->src))
 		move_record_remove(n, t->app);
 	answer = json_pack("{sI sI sI si}", "held_packets", (json_int_t)stats.packets, "held_duplicates",
-			   (json_int_t)stats.duplicates, "held_dropped", (json_int_t)stats.dropped,
-			   "stall_ms", (int)stats.ms_max);
+			   (json_int_t)stats.duplicates, "held_dropped",
+			   (json_int_t)(stats.dropped - stats.duplicates), "stall_ms", (int)stats.ms_max);
 	json_object_update_missing(answer, t->received);
 	move_target_end(t, answer);
 }

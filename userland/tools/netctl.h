@@ -81,6 +81,8 @@ struct netctl_command {
 	H("Migrate and checkpoint applications") \
 	C(migrate) C(moves) C(cancel) C(drain) C(resume) C(checkpoint) C(restore) C(restart) \
 	C(ipc_save) C(ipc_load) \
+	H("Place and balance applications") \
+	C(load) C(rules) C(balance) \
 	H("Configure VIPs, ports and settings") \
 	C(vip_add) C(vip_del) C(port_add) C(port_del) C(set) C(export) C(apply) \
 	H("Manage cluster membership") \

@@ -364,6 +364,8 @@ static void offer_argument(const struct netctl_command *cmd, int argc, const cha
 		offer_choices("off|advise|on", word);
 	else
 		offer_value(a->kind, a->choices, word);
+	if (cmd == &cmd_migrate && a->kind == VALUE_NODE)
+		offer_choices("auto", word);
 }
 
 int netctl_complete(int argc, const char *const *argv)

@@ -24,7 +24,7 @@ static void add(json_t *o, const char *field, double more)
 
 void top_sample_free(struct top_sample *l)
 {
-	json_t **all[] = {&l->status, &l->nodes, &l->apps, &l->ps, &l->ports, &l->moves};
+	json_t **all[] = {&l->status, &l->nodes, &l->apps, &l->ps, &l->ports, &l->moves, &l->load};
 
 	for (size_t i = 0; i < sizeof(all) / sizeof(*all); i++) {
 		json_decref(*all[i]);
@@ -104,6 +104,20 @@ static json_t *nodes_of(const struct top_sample *now)
 				  0.0));
 	}
 	return list;
+}
+
+static void add_load(const struct top_sample *now, json_t *nodes)
+{
+	json_t *o;
+	size_t i;
+
+	json_array_foreach(now->load, i, o)
+	{
+		json_object_update_new(find(nodes, "node", text_of(o, "node")),
+				       json_pack("{sO* sO* sO*}", "cpu_load", json_object_get(o, "cpu_load"),
+						 "memory_load", json_object_get(o, "memory_load"),
+						 "cpu_pressure", json_object_get(o, "cpu_pressure")));
+	}
 }
 
 static json_t *apps_of(const struct top_sample *now, json_t *nodes)
@@ -234,6 +248,7 @@ json_t *top_view(const struct top_sample *before, const struct top_sample *now)
 	json_t *problem = json_array_get(json_object_get(status, "problems"), 0), *ports;
 
 	add_processes(now, &cpu, nodes, apps);
+	add_load(now, nodes);
 	ports = ports_of(now, &traffic, nodes);
 	json_decref(cpu.before);
 	json_decref(traffic.before);

@@ -23,6 +23,8 @@ metric() { sed -n "s/^netssi_$1 //p" "$TMP/metrics"; }
 wait_for "metrics" 10 scrape
 up() { scrape && [ "$(metric 'state{state="up"}')$(metric vips_exposed)" = 11 ]; }
 wait_for "the node is up" 10 up
+measured() { scrape && [ -n "$(metric 'app_memory_used_bytes{app="redis-server"}')" ]; }
+wait_for "the load is measured" 10 measured
 
 step "the metrics match the cluster state"
 assert_eq "$(metric 'nodes{state="up"}')" 3

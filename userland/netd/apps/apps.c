@@ -13,6 +13,7 @@
 #include "app_cgroup.h"
 #include "app_health.h"
 #include "app_weight.h"
+#include "constraints.h"
 #include "freeze.h"
 #include "supervisors.h"
 #include "underway.h"
@@ -102,6 +103,7 @@ static void settle_app(struct netd *n, const char *name)
 {
 	app_health_settle(n, name);
 	app_weight_settle(n, name);
+	constraints_settle(n, name);
 }
 
 static void on_supervisor_hello(void *arg, struct supervisor *k)
@@ -366,7 +368,7 @@ int apps_start(struct netd *n, const struct apps_events *events)
 	if (err < 0)
 		return err;
 	starts_start(n);
-	err = apps_cmd_start(n);
+	err = apps_cmd_start(n) ?: constraints_start(n);
 	if (err < 0)
 		return err;
 	return kddm_link(n->sets.apps, &app_linker, n);

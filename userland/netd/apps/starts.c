@@ -13,6 +13,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "constraints.h"
 #include "supervisors.h"
 #include "userland/lib/util/clock.h"
 #include "userland/netd/claims/claims.h"
@@ -22,6 +23,8 @@
 #include "userland/netd/netd.h"
 
 #define PREPARE_MS 70000 /* systemd may take a minute to create the cgroup; see run/base/cgroup.c */
+
+#define YIELD_MS 2000 /* how long a standby that would break --apart leaves the name to the others */
 
 #define SUPERVISOR_GONE "the supervisor disconnected"
 
@@ -34,9 +37,13 @@ struct start {
 	char name[APP_NAME_MAX];
 	char socket[APP_NAME_MAX + 1]; /* NAME@ for a standby until it owns the name */
 	bool homed;		       /* the user specified the home node */
+	bool again;		       /* any restart */
 	bool restart;		       /* a restart that is not a standby */
+	uint64_t yield_until_ms;       /* uv_now(); 0 unless the standby has seen the name free */
 	struct app_value value;
 };
+
+static uv_timer_t yield_timer;
 
 static bool is_standby(const struct start *s)
 {
@@ -180,6 +187,49 @@ static void start_prepare(struct start *s)
 	start_call_supervisor(s, json_pack("{ss}", "op", "prepare"), PREPARE_MS, start_prepared);
 }
 
+/* ---- placement rules ---- */
+
+/* A restart stays on its node whatever the rules say. `entry` is as for constraints_check(). */
+static enum rules_verdict rules_verdict(struct start *s, uint64_t entry)
+{
+	struct netd *n = s->netd;
+	const char *data_node = supervisor_said(supervisors_find(n->apps->supervisors, s->socket))->data_node;
+
+	if (s->again)
+		return RULES_ALLOW;
+	return constraints_check(
+		n, s->name, &s->value.rules, RULES_START,
+		(*data_node ? member_find(n->member, data_node) : 0) ?: member_self(n->member), entry);
+}
+
+static void start_forbid(struct start *s, enum rules_verdict verdict)
+{
+	start_fail(s, CTL_FAILED, "start it on another node, for example with --node auto",
+		   app_rules_text(verdict));
+}
+
+static void on_yielded(uv_timer_t *t)
+{
+	struct netd *n = t->data;
+
+	if (n->apps)
+		starts_wake(n);
+}
+
+/* Returns true while a standby waits for a standby on a better node to take the free name. */
+static bool standby_yields(struct start *s)
+{
+	uint64_t now = uv_now(s->netd->loop);
+
+	if (objects_app(&s->netd->sets, s->name, NULL, NULL))
+		return false;
+	s->yield_until_ms = s->yield_until_ms ?: now + YIELD_MS;
+	if (now >= s->yield_until_ms)
+		return false;
+	uv_timer_start(&yield_timer, on_yielded, s->yield_until_ms - now, 0);
+	return true;
+}
+
 /* ---- claiming the name ---- */
 
 static const char *name_owner(struct start *s)
@@ -254,6 +304,12 @@ static void start_claimed(void *arg, const struct kddm_result *result)
 
 	switch (start_step(s, start_answer(&c))) {
 	case START_PREPARES:
+		if (!is_standby(s) && rules_verdict(s, result->index) == RULES_NOT_APART) {
+			apps_release(s->netd, s->name);
+			start_forbid(s, RULES_NOT_APART);
+			break;
+		}
+		/* fall through */
 	case START_RELEASES:
 		start_prepare(s);
 		break;
@@ -280,9 +336,18 @@ static void start_claimed(void *arg, const struct kddm_result *result)
 
 static void start_claim(struct start *s)
 {
+	enum rules_verdict verdict = rules_verdict(s, 0);
 	struct netd *n = s->netd;
 	struct kddm_batch *b;
 
+	if (verdict != RULES_ALLOW && (verdict != RULES_NOT_APART || !is_standby(s))) {
+		start_forbid(s, verdict);
+		return;
+	}
+	if (verdict != RULES_ALLOW && standby_yields(s)) {
+		start_step(s, START_POSTPONED);
+		return;
+	}
 	if (may_wait(s) && member_drained(n->member, member_self(n->member))) {
 		bool tell = s->restart && s->state == START_AWAITS_HELLO;
 
@@ -363,6 +428,8 @@ void starts_wake(struct netd *n)
 			start_claim(s);
 		else if (s->restart)
 			restart_meets_name(s);
+		else
+			s->yield_until_ms = 0;
 	}
 	publish_restarts(n);
 }
@@ -421,6 +488,7 @@ static void start_begin(struct netd *n, struct ctl_request *r, const char *socke
 	snprintf(s->name, sizeof(s->name), "%s", name);
 	snprintf(s->socket, sizeof(s->socket), "%s", socket);
 	s->value = *value;
+	s->again = again;
 	s->restart = again && !is_standby(s);
 	s->homed = *value->home;
 	s->next = n->apps->starts;
@@ -430,11 +498,11 @@ static void start_begin(struct netd *n, struct ctl_request *r, const char *socke
 		start_claim(s); /* otherwise the name is claimed when the hello arrives */
 }
 
-/* The start of a backend, deferred until all nodes have confirmed that they support load-balanced ports. */
+/* A start that is deferred until all nodes have confirmed that they support its rules and shared ports. */
 struct start_later {
 	struct netd *netd;
 	struct ctl_request *request;
-	char socket[APP_NAME_MAX + 1];
+	char name[APP_NAME_MAX], socket[APP_NAME_MAX + 1];
 	struct app_value value;
 };
 
@@ -444,15 +512,32 @@ static void on_share_support(void *arg, const char *without)
 
 	if (without)
 		ctl_fail(l->request, CTL_FAILED, CLAIMS_SHARE_REMEDY,
-			 "%s: node %s does not support load-balanced ports or does not respond", l->socket,
+			 "%s: node %s does not support load-balanced ports or does not respond", l->name,
 			 without);
-	else if (!refuse_start(l->netd, l->request, l->socket, false))
-		start_begin(l->netd, l->request, l->socket, l->socket, &l->value, false);
+	else if (!l->netd->apps)
+		ctl_fail(l->request, CTL_FAILED, NULL, "netd is shutting down");
+	else if (!refuse_start(l->netd, l->request, l->name, l->value.flags & APP_STANDBY))
+		start_begin(l->netd, l->request, l->socket, l->name, &l->value, false);
 	free(l);
 }
 
-static void start_shared(struct netd *n, struct ctl_request *r, const char *name,
-			 const struct app_value *value)
+static void on_rules_support(void *arg, const char *older)
+{
+	struct start_later *l = arg;
+
+	if (older) {
+		ctl_fail(l->request, CTL_FAILED, CONSTRAINTS_OLDER_REMEDY, "%s: " CONSTRAINTS_OLDER, l->name,
+			 older);
+		free(l);
+	} else if (l->value.share && l->netd->claims) {
+		claims_share_ask(l->netd->claims, on_share_support, l);
+	} else {
+		on_share_support(l, NULL);
+	}
+}
+
+static void start_when_supported(struct netd *n, struct ctl_request *r, const char *socket, const char *name,
+				 const struct app_value *value)
 {
 	struct start_later *l = calloc(1, sizeof(*l));
 
@@ -463,8 +548,12 @@ static void start_shared(struct netd *n, struct ctl_request *r, const char *name
 	l->netd = n;
 	l->request = r;
 	l->value = *value;
-	snprintf(l->socket, sizeof(l->socket), "%s", name);
-	claims_share_ask(n->claims, on_share_support, l);
+	snprintf(l->name, sizeof(l->name), "%s", name);
+	snprintf(l->socket, sizeof(l->socket), "%s", socket);
+	if (app_rules_strict(&value->rules))
+		constraints_ask_support(n, on_rules_support, l);
+	else
+		on_rules_support(l, NULL);
 }
 
 /*
@@ -484,6 +573,7 @@ static void ctl_app_start(void *arg, struct ctl_request *r, json_t *args)
 	char socket[APP_NAME_MAX + 1];
 	int detached = 0, standby = 0, uid = 0, share = 0, by_client = 0, again = 0, checked = 0, err;
 	struct app_value value = {.state = APP_STARTING};
+	const char *wrong = constraints_read(args, &value.rules);
 
 	if (json_unpack(args, "{ss s?s s?b s?b s?i s?s s?i s?b s?b s?b}", "name", &name, "cmd", &cmd,
 			"detach", &detached, "standby", &standby, "uid", &uid, "home", &home, "share", &share,
@@ -493,6 +583,10 @@ static void ctl_app_start(void *arg, struct ctl_request *r, json_t *args)
 	    (*home && !app_name_usable(home))) {
 		ctl_fail(r, CTL_USAGE, "use 1 to 63 letters, digits, '.', '_' and '-'",
 			 "invalid application name");
+		return;
+	}
+	if (wrong) {
+		ctl_fail(r, CTL_USAGE, "see ssi-run(1)", "%s", wrong);
 		return;
 	}
 	if (refuse_start(n, r, name, standby || again))
@@ -524,14 +618,17 @@ static void ctl_app_start(void *arg, struct ctl_request *r, json_t *args)
 		value.origin = (uint16_t)member_find(n->member, backend_origin(n, name, again));
 	if (share && checked) /* no clients until a check passes; older nodes honour this flag too */
 		value.flags |= APP_FAILING;
-	if (share && !again)
-		start_shared(n, r, name, &value);
+	if (!again && (share || app_rules_strict(&value.rules)))
+		start_when_supported(n, r, socket, name, &value);
 	else
 		start_begin(n, r, socket, name, &value, again);
 }
 
 void starts_start(struct netd *n)
 {
+	uv_timer_init(n->loop, &yield_timer);
+	uv_unref((uv_handle_t *)&yield_timer);
+	yield_timer.data = n;
 	ctl_register(n->ctl, "app-start", CTL_ROOT | CTL_MEMBER, ctl_app_start, n);
 }
 

@@ -11,6 +11,7 @@
 
 #include "userland/lib/proto/manifest.h"
 #include "userland/netd/apps/ask.h"
+#include "userland/netd/apps/constraints.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/moves/move_fastpath.h"
@@ -84,7 +85,7 @@ static json_t *check_preconditions(struct netd *n, const char *app)
 				    "another checkpoint of the application is in progress");
 	if (claims_has_reuseport_prog(n->claims, app, why, sizeof(why)))
 		return answer_error(CLAIMS_REUSEPORT_PROG_REMEDY, "%s", why);
-	return NULL;
+	return constraints_error(app, app_rules_check(&v.rules, RULES_CHECKPOINT, NULL, false));
 }
 
 static bool agree_on_fastpath(void *arg)

@@ -9,6 +9,7 @@
 #include <time.h>
 
 #include "userland/lib/util/log.h"
+#include "userland/netd/apps/constraints.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/moves/check/move_check.h"
@@ -35,7 +36,17 @@ static bool examine(void *arg)
 	return steps_work(&r->steps, read_dir, &r->dir);
 }
 
-/* Returns an error if the name is in use, otherwise NULL. */
+/* Returns an error if the checkpoint's rules exclude this node. `entry` is as for constraints_check(). */
+static json_t *refuse_rules(struct restart *r, const char *app, uint64_t entry)
+{
+	struct app_rules rules;
+
+	constraints_read(json_object_get(r->dir.manifest, "desc"), &rules);
+	return constraints_error(NULL, constraints_check(r->netd, app, &rules, RULES_START,
+							 member_self(r->netd->member), entry));
+}
+
+/* Returns an error if the name is in use or the rules exclude this node, otherwise NULL. */
 static json_t *refuse_name(struct restart *r, const char *app)
 {
 	struct netd *n = r->netd;
@@ -46,7 +57,7 @@ static json_t *refuse_name(struct restart *r, const char *app)
 	if (objects_app(&n->sets, app, &v, NULL))
 		return answer_error("stop the running instance first", "%s is already running on %s", app,
 				    member_name(n->member, v.node));
-	return NULL;
+	return refuse_rules(r, app, 0);
 }
 
 static bool examined(void *arg, json_t *answer)
@@ -260,6 +271,7 @@ static void describe(struct restart *r, struct app_value *v)
 				.flags = APP_DETACHED,
 				.uid = (uint32_t)json_integer_value(json_object_get(desc, "uid")),
 				.since_ms = (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000};
+	constraints_read(desc, &v->rules);
 	snprintf(v->home, sizeof(v->home), "%s", json_string_value(json_object_get(desc, "home")) ?: "");
 	json_array_foreach(json_object_get(desc, "cmd"), i, word)
 	{
@@ -291,9 +303,14 @@ static bool claim(void *arg)
 
 static bool claimed(void *arg, json_t *answer)
 {
+	struct restart *r = arg;
+	json_t *refused = refuse_rules(r, r->app, r->steps.entry);
+
 	(void)answer;
-	restart_set_state(arg, RESTART_STARTS);
-	return true;
+	restart_set_state(r, RESTART_STARTS);
+	if (refused)
+		restart_fail(r, refused);
+	return !refused;
 }
 
 static enum step_failure on_claim_failed(void *arg, int status, json_t *error)

@@ -17,6 +17,7 @@
 #include "move_source.h"
 #include "userland/netd/moves/check/move_placement.h"
 #include "userland/lib/util/log.h"
+#include "userland/netd/apps/constraints.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
@@ -172,6 +173,10 @@ static json_t *dry_run_answer(struct move_source *s)
 			      move_program_note(s->program, move_source_target(s)));
 	if (s->streams)
 		move_split_note(json_object_get(s->checked, "parted"), json_object_get(answer, "notes"));
+	if (json_array_size(json_object_get(s->checked, "parted"))) /* the balancer does not split them */
+		json_object_set_new(
+			answer, "local_connections",
+			json_integer((json_int_t)json_array_size(json_object_get(s->checked, "parted"))));
 	move_conns_show(&s->conns, answer);
 	move_estimate_show(s, answer);
 	return answer;
@@ -256,10 +261,15 @@ static bool record(void *arg)
 static bool recorded(void *arg, json_t *answer)
 {
 	struct move_source *s = arg;
+	json_t *refusal = constraints_refuse_move(s->netd, s->app, s->dst, s->steps.entry);
+	bool allowed = !refusal;
 
 	(void)answer;
 	move_source_set_state(s, SOURCE_MOVES);
-	return true;
+	if (refusal) /* a member of its --apart group claimed the target first */
+		move_source_fail(s, "%s", answer_why(0, refusal));
+	json_decref(refusal);
+	return allowed;
 }
 
 static enum step_failure on_record_failed(void *arg, int status, json_t *error)
@@ -527,7 +537,7 @@ static json_t *refuse_start(struct netd *n, const char *app, uint32_t dst)
 	if (v.flags & APP_FROZEN)
 		return answer_error("run `netctl thaw` first", "the application is frozen");
 	if (!underway_is(n, app, UNDERWAY_CHECKPOINT))
-		return NULL;
+		return constraints_refuse_move(n, app, dst, 0);
 	busy = answer_error("wait for the checkpoint to finish", "the application is being checkpointed");
 	json_object_set_new(busy, "busy", json_true());
 	return busy;

@@ -142,6 +142,7 @@ int move_app_state(struct kddm_batch *b, struct netd *n, const char *app, uint32
 	if (v.node != node)
 		return -ESTALE;
 	v.state = (uint8_t)state;
+	v.moved_ms = datapath_unix_ms();
 	if (pid)
 		v.pid = pid;
 	return kddm_put(b, n->sets.apps, app, strlen(app), &v, sizeof(v), obj->version);

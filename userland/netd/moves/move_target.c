@@ -321,6 +321,7 @@ static int target_take_name(struct kddm_batch *b, struct move_target *t)
 	v.node = (uint16_t)member_self(n->member);
 	v.state = APP_RUNNING;
 	v.pid = t->pid;
+	v.moved_ms = datapath_unix_ms();
 	return kddm_grab(b, n->sets.apps, t->app, strlen(t->app), &v, sizeof(v), obj->version, v.node);
 }
 

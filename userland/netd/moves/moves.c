@@ -229,8 +229,7 @@ static bool app_by_port(struct netd *n, const char *vip, uint8_t proto, uint16_t
 	return *app;
 }
 
-/* Find the application by name, by a listening port or by PID. */
-static bool app_resolve(struct netd *n, json_t *args, char *app, bool *bad)
+bool moves_resolve(struct netd *n, json_t *args, char *app, bool *bad)
 {
 	const char *name = ctl_arg_string(args, "app", NULL, bad);
 	const char *vip = ctl_arg_string(args, "vip", NULL, bad);
@@ -274,12 +273,12 @@ static void migrate_done(void *arg, int status, json_t *answer)
 	free(w);
 }
 
-static void ctl_migrate(void *arg, struct ctl_request *r, json_t *args)
+void moves_migrate(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
 	char app[APP_NAME_MAX] = "";
 	bool bad = false;
-	bool found = app_resolve(n, args, app, &bad);
+	bool found = moves_resolve(n, args, app, &bad);
 	const char *node = ctl_arg_string(args, "node", NULL, &bad);
 	bool dry_run = ctl_arg_bool(args, "dry_run", &bad);
 	int64_t max_pause_ms = ctl_arg_int(args, "max_pause_ms", 0, 1, INT32_MAX, &bad);
@@ -394,7 +393,7 @@ int moves_start(struct netd *n)
 		return -ENOMEM;
 	m->netd = n;
 	n->moves = m;
-	ctl_register(n->ctl, "migrate", CTL_ROOT | CTL_QUORUM, ctl_migrate, n);
+	ctl_register(n->ctl, "migrate", CTL_ROOT | CTL_QUORUM, moves_migrate, n);
 	err = peer_handle(n->peers, "move-run", peer_move_run, n)
 		      ?: peer_handle(n->peers, MOVE_RUN_LIMITED, peer_move_run, n);
 	if (!err)

@@ -22,14 +22,21 @@
 #define SSI_MOVES_H
 
 #include <jansson.h>
+#include <stdbool.h>
 
 #include "userland/lib/proto/supervisor.h"
 
+struct ctl_request;
 struct supervisor;
 struct netd;
 
 int moves_start(struct netd *n);
 void moves_stop(struct netd *n);
+
+/* The `migrate` command; `arg` is the struct netd. */
+void moves_migrate(void *arg, struct ctl_request *r, json_t *args);
+/* Find the command's application by name, by a listening port or by PID. `app` must be "" on entry. */
+bool moves_resolve(struct netd *n, json_t *args, char *app, bool *bad);
 
 /*
  * Recover the migrations that were in progress when netd stopped or the node was cut off. Call moves_hold()

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * `netctl drain` marks the node as drained and then migrates its applications one at a time, each to the
- * node with the fewest applications. The client gets an event for each. If the client disconnects, the
+ * node that place_choose() selects. The client gets an event for each. If the client disconnects, the
  * drain stops after the current migration.
  */
 #include "drain.h"
@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "place.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/supervisors.h"
 #include "userland/netd/claims/claims.h"
@@ -21,8 +22,9 @@
 #include "userland/netd/member/member_drain.h"
 #include "userland/netd/moves/move.h"
 
-#define BUSY_RETRY_MS 100  /* retry interval during another migration or a checkpoint */
-#define SHARE_MS      3000 /* how long a drained backend may still receive new clients */
+#define BUSY_RETRY_MS 100   /* retry interval during another migration or a checkpoint */
+#define SAMPLE_MS     10000 /* how long a sample is used; migrations since then are accounted for */
+#define SHARE_MS      3000  /* how long a drained backend may still receive new clients */
 
 /* ---- one drain ---- */
 
@@ -38,10 +40,20 @@ struct drain {
 	json_t *moved;		 /* results of the migrations */
 	json_t *stayed;		 /* {APP: {"reason","remedy"}} */
 	json_t *tried;		 /* {"APP NODE": true}: targets that refused an application */
+	json_t *refusal;	 /* {APP: {"reason","remedy"}}: the last target's refusal */
 	json_t *idle;		 /* {APP: true}: backends that stay, with no clients left */
 	uint64_t share_until_ms; /* uv_now() deadline for SHARE_MS, 0 until first needed */
+	uint64_t since_ms;	 /* uv_now() at the start */
+	int max_pause_ms;	 /* limit for each estimated downtime, or 0 */
 	uv_timer_t retry;
 };
+
+static unsigned int drains;
+
+bool drain_in_progress(void)
+{
+	return drains;
+}
 
 static void drain_next(struct drain *d);
 
@@ -54,7 +66,9 @@ static void drain_free(struct drain *d)
 {
 	json_decref(d->moved);
 	json_decref(d->stayed);
+	drains--;
 	json_decref(d->tried);
+	json_decref(d->refusal);
 	json_decref(d->idle);
 	json_decref(d->busy);
 	json_decref(d->told);
@@ -140,37 +154,6 @@ static const char *drain_tried_key(const struct drain *d, const char *node)
 	return key;
 }
 
-/*
- * Returns the eligible node with the fewest applications that has not refused this one, or 0 if there is
- * none.
- */
-static uint32_t drain_choose(struct drain *d)
-{
-	struct netd *n = d->netd;
-	const struct kddm_object *obj;
-	struct claims_conflict rival;
-	unsigned int fewest = 0;
-	uint32_t best = 0;
-
-	kddm_for_each(kddm_set_by_id(n->kddm, NODES_TYPE_ID), obj)
-	{
-		const struct node_info *info = obj->value;
-		unsigned int count;
-
-		if (info->number == d->node || !nodes_in_datapath(info) || (info->flags & NODE_AWAY) ||
-		    member_drained(n->member, info->number) ||
-		    claims_group_conflict(n->claims, d->app, info->number, &rival) ||
-		    json_object_get(d->tried, drain_tried_key(d, info->name)))
-			continue;
-		count = apps_on(n, info->number);
-		if (!best || count < fewest) {
-			best = info->number;
-			fewest = count;
-		}
-	}
-	return best;
-}
-
 static void drain_send_event(struct drain *d, const char *what)
 {
 	if (!d->closed)
@@ -192,8 +175,7 @@ static void drain_refused(struct drain *d, const char *reason, const char *remed
 {
 	json_object_set_new(d->tried, drain_tried_key(d, member_name(d->netd->member, d->target)),
 			    json_true());
-	if (!drain_choose(d))
-		drain_stays(d, reason, remedy);
+	json_object_set_new(d->refusal, d->app, json_pack("{ss ss*}", "reason", reason, "remedy", remedy));
 }
 
 /*
@@ -256,13 +238,15 @@ static void drain_moved(void *arg, int status, json_t *answer)
 
 static void drain_move(struct drain *d)
 {
-	json_t *request = json_pack("{ss si}", "app", d->app, "node", (int)d->target);
+	json_t *request = json_pack("{ss si si}", "app", d->app, "node", (int)d->target, "max_pause_ms",
+				    d->max_pause_ms);
 	json_t *node = json_string(member_name(d->netd->member, d->target));
 
 	if (!json_equal(json_object_get(d->told, d->app), node))
 		drain_send_event(d, "moving");
 	json_object_set_new(d->told, d->app, node);
-	peer_call(d->netd->peers, d->node, "move-run", request, MOVE_ROUND_MS, drain_moved, d);
+	peer_call(d->netd->peers, d->node, d->max_pause_ms ? MOVE_RUN_LIMITED : "move-run", request,
+		  MOVE_ROUND_MS, drain_moved, d);
 	json_decref(request);
 }
 
@@ -353,6 +337,52 @@ static void drain_count(struct drain *d)
 	json_decref(request);
 }
 
+static void drain_close_tried(void *arg, struct plan *p)
+{
+	struct drain *d = arg;
+
+	for (size_t i = 0; i < p->n_nodes; i++)
+		p->nodes[i].closed |= !!json_object_get(d->tried, drain_tried_key(d, p->nodes[i].name));
+}
+
+static void drain_chosen(void *arg, uint32_t node, enum plan_outcome outcome, const char *reason)
+{
+	struct drain *d = arg;
+	json_t *refusal = json_object_get(d->refusal, d->app);
+	struct app_value v;
+
+	if (!d->netd->datapath || d->closed || !member_drained(d->netd->member, d->node) ||
+	    !objects_app(&d->netd->sets, d->app, &v, NULL) || v.node != d->node) {
+		drain_next(d);
+	} else if (node) {
+		d->target = node;
+		drain_move(d);
+	} else if (refusal) {
+		drain_stays(d, json_string_value(json_object_get(refusal, "reason")),
+			    json_string_value(json_object_get(refusal, "remedy")));
+		uv_timer_start(&d->retry, drain_retry, 0, 0);
+	} else if (v.share) {
+		drain_count(d);
+	} else {
+		drain_skip(d, reason,
+			   app_rules_strict(&v.rules) ? "change its rules with `netctl rules`, or stop it"
+						      : "start another node, or add one");
+	}
+}
+
+static void drain_choose(struct drain *d)
+{
+	uint64_t age_ms = uv_now(d->netd->loop) - d->since_ms;
+
+	place_choose(d->netd,
+		     &(struct place_query){.app = d->app,
+					   .occasion = RULES_DRAIN,
+					   .age_ms = age_ms < SAMPLE_MS ? (unsigned int)age_ms : SAMPLE_MS,
+					   .adjust = drain_close_tried,
+					   .done = drain_chosen,
+					   .arg = d});
+}
+
 static void drain_next(struct drain *d)
 {
 	struct app_value v = {0};
@@ -381,13 +411,7 @@ static void drain_next(struct drain *d)
 		drain_skip(d, "the application is frozen", "run `netctl thaw` first");
 		return;
 	}
-	d->target = drain_choose(d);
-	if (d->target)
-		drain_move(d);
-	else if (v.share)
-		drain_count(d);
-	else
-		drain_skip(d, "no other node can take the application", "start another node, or add one");
+	drain_choose(d);
 }
 
 static void drain_closed(void *arg)
@@ -449,9 +473,13 @@ static void ctl_drain(void *arg, struct ctl_request *r, json_t *args)
 			    .moved = json_array(),
 			    .stayed = json_object(),
 			    .tried = json_object(),
+			    .refusal = json_object(),
+			    .since_ms = uv_now(n->loop),
+			    .max_pause_ms = (int)ctl_arg_int(args, "max_pause_ms", 0, 1, INT32_MAX, &bad),
 			    .idle = json_object(),
 			    .busy = json_object(),
 			    .told = json_object()};
+	drains++;
 	uv_timer_init(n->loop, &d->retry);
 	uv_unref((uv_handle_t *)&d->retry); /* a drain must not delay netd's shutdown */
 	d->retry.data = d;

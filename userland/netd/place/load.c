@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "child.h"
+#include "drain.h"
 #include "userland/lib/kernel/cgroup_root.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/proto/supervisor.h"
@@ -146,8 +147,9 @@ static void to_rates(json_t *usage, json_t *before, int64_t ms)
 {
 	for (size_t i = 0; i < sizeof(counters) / sizeof(*counters); i++) {
 		double us = load_number(usage, counters[i].field) - load_number(before, counters[i].field);
+		int64_t per_mille = us > 0 ? (int64_t)us / ms : 0;
 
-		json_object_set_new(usage, counters[i].field, json_real(us > 0 ? us / 1000 / (double)ms : 0));
+		json_object_set_new(usage, counters[i].field, json_real((double)per_mille / 1000));
 	}
 }
 
@@ -185,6 +187,7 @@ static void part_done(void)
 	load.sample = take_ptr(load.measured);
 	load.sample_ms = monotonic_ms();
 	json_object_update_new(load.sample, take_ptr(load.probed));
+	json_object_set_new(load.sample, "draining", json_boolean(drain_in_progress()));
 	while (load.waiters) {
 		_free_ struct waiter *w = load.waiters;
 

@@ -5,10 +5,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "balance.h"
 #include "drain.h"
 #include "load.h"
+#include "migrate_auto.h"
 #include "policy.h"
-#include "userland/lib/util/cleanup.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
@@ -31,7 +32,7 @@ static void choice_end(struct choice *c, enum plan_outcome outcome, const char *
 	free(c);
 }
 
-static void on_policy(void *arg, json_t *answer, bool failed)
+static void on_policy(void *arg, json_t *answer, const char *failure)
 {
 	json_t *move = json_array_get(json_object_get(answer, "moves"), 0);
 	struct choice *c = arg;
@@ -158,6 +159,20 @@ static void ctl_place(void *arg, struct ctl_request *r, json_t *args)
 		place_choose(arg, &q);
 }
 
+static json_t *nodes_with_advice(struct netd *n, const struct survey *s)
+{
+	json_t *nodes = survey_nodes_json(s), *advice = balance_advice(n), *node;
+	size_t i;
+
+	json_array_foreach(nodes, i, node)
+	{
+		if (json_equal(json_object_get(node, "node"), json_object_get(advice, "from")))
+			json_object_set(node, "advice", advice);
+	}
+	json_decref(advice);
+	return nodes;
+}
+
 static void on_load_samples(void *arg, json_t *samples)
 {
 	struct command *c = arg;
@@ -165,8 +180,9 @@ static void on_load_samples(void *arg, json_t *samples)
 
 	if (samples) {
 		survey_build(c->netd, &s, samples, NULL);
-		ctl_ok(c->request, json_is_true(json_object_get(c->args, "apps")) ? survey_apps_json(&s)
-										  : survey_nodes_json(&s));
+		ctl_ok(c->request, json_is_true(json_object_get(c->args, "apps"))
+					   ? survey_apps_json(&s)
+					   : nodes_with_advice(c->netd, &s));
 		survey_free(&s);
 	} else {
 		ctl_fail(c->request, CTL_FAILED, NULL, "netd is shutting down");
@@ -186,5 +202,6 @@ int place_start(struct netd *n)
 {
 	ctl_register(n->ctl, "place", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, ctl_place, n);
 	ctl_register(n->ctl, "load", CTL_MEMBER, ctl_load, n);
-	return load_start(n) ?: drain_start(n);
+	migrate_auto_start(n);
+	return load_start(n) ?: drain_start(n) ?: balance_start(n);
 }

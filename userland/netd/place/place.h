@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Chooses a node for one application. Commands: place, load, and migrate with the node "auto". */
+/* Chooses a node for one application. Commands: place and load. */
 #ifndef SSI_PLACE_H
 #define SSI_PLACE_H
 

@@ -10,8 +10,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define SIMILAR 30 /* loads that differ by fewer percentage points count as equal for a placement */
-#define IDLE	25 /* load up to which a node may take an application that saturates it */
+/* For a placement, loads count as equal if they differ by less than this or than one busy thread. */
+#define SIMILAR	    30
+#define SIMILAR_CPU 1.1
+
+#define IDLE 25 /* load up to which a node may take an application that saturates it */
 
 /* Smaller applications are not worth their downtime: 5 % of the node, or these amounts on large nodes. */
 #define WORTH_LOAD   5
@@ -139,6 +142,18 @@ void plan_apply(const struct plan_move *move)
 	app->held = "it was just migrated";
 }
 
+/* In a cluster of more than 64 nodes, a refusal also excludes a few others for this round. */
+static uint64_t bit_of(const struct plan_node *node)
+{
+	return 1ULL << node->number % 64;
+}
+
+void plan_exclude(const struct plan_move *move)
+{
+	move->app->refused |= bit_of(move->to);
+	move->app->examined = false;
+}
+
 /* ---- whether a node can take an application ---- */
 
 static enum rules_verdict verdict_on(const struct plan_app *app, const struct plan_node *node,
@@ -182,6 +197,8 @@ const char *plan_refusal(const struct plan *p, const struct plan_app *app, const
 		return "the application already runs on the node";
 	if (to->closed)
 		return "the node accepts no applications";
+	if (app->refused & bit_of(to))
+		return "the node has refused the application";
 	if (to->sample != PLAN_SAMPLED && occasion == RULES_BALANCE)
 		return "the node's load is unknown";
 	if (to->sample == PLAN_OLDER && app_rules_strict(&app->rules))
@@ -220,6 +237,11 @@ static double score_of(const struct plan_app *app, const struct plan_node *to)
 	return plan_cpu_load(to, app->cpu) + plan_memory_load(to, app->memory);
 }
 
+static bool is_similar(const struct plan_app *app, const struct plan_node *to, double least)
+{
+	return !to->cpus || score_of(app, to) <= least + larger(SIMILAR, 100 * SIMILAR_CPU / to->cpus);
+}
+
 /*
  * Returns the node with the fewest applications among those that have the best rank and about the least
  * load, so that measurement noise does not decide. A node of an older release counts as lightly loaded.
@@ -239,7 +261,7 @@ static struct plan_node *best_node(const struct plan *p, const struct plan_app *
 			least = score_of(app, to);
 	}
 	for (to = p->nodes; to < p->nodes + p->n_nodes; to++)
-		if (score_of(app, to) <= least + SIMILAR && (!best || to->apps < best->apps) &&
+		if (is_similar(app, to, least) && (!best || to->apps < best->apps) &&
 		    rank_of(p, app, to, occasion) == worst)
 			best = to;
 	return best;
@@ -267,7 +289,7 @@ enum plan_outcome plan_choose(const struct plan *p, const struct plan_app *app, 
 
 /* ---- balancing ---- */
 
-static const char *why_fixed(const struct plan_app *app)
+const char *plan_fixed(const struct plan_app *app)
 {
 	enum rules_verdict verdict = app_rules_check(&app->rules, RULES_BALANCE, NULL, false);
 
@@ -284,7 +306,7 @@ static bool repair(struct plan *p, struct plan_move *move)
 		if (app->examined)
 			continue;
 		app->examined = true;
-		verdict = why_fixed(app) ? RULES_ALLOW : verdict_on(app, app->node, RULES_START);
+		verdict = plan_fixed(app) ? RULES_ALLOW : verdict_on(app, app->node, RULES_START);
 		move->app = app;
 		move->to = verdict == RULES_ALLOW ? NULL : best_node(p, app, RULES_BALANCE, RANK_FITS);
 		if (move->to) {
@@ -337,7 +359,7 @@ static bool relieve_node(struct plan *p, struct plan_node *from, bool memory, st
 	if (memory ? !lacks_memory(p, from) : plan_cpu_load(from, 0) <= p->cpu_high)
 		return false;
 	for (struct plan_app *app = p->apps; app < p->apps + p->n_apps; app++) {
-		if (app->node != from || why_fixed(app) || !is_worth_moving(app, memory))
+		if (app->node != from || plan_fixed(app) || !is_worth_moving(app, memory))
 			continue;
 		for (struct plan_node *to = p->nodes; to < p->nodes + p->n_nodes; to++) {
 			double cost = cost_of(p, app, to, memory);
@@ -390,7 +412,7 @@ static bool reunite(struct plan *p, struct plan_move *move)
 	for (struct plan_app *app = p->apps; app < p->apps + p->n_apps; app++) {
 		struct plan_node *to = peer_node(app);
 
-		if (!to || why_fixed(app) || !fits(p, app, to) || plan_refusal(p, app, to, RULES_BALANCE))
+		if (!to || plan_fixed(app) || !fits(p, app, to) || plan_refusal(p, app, to, RULES_BALANCE))
 			continue;
 		move->app = app;
 		move->to = to;
@@ -411,8 +433,8 @@ const char *plan_stays(const struct plan *p, const struct plan_app *app)
 {
 	const struct plan_node *node = app->node;
 
-	if (why_fixed(app))
-		return why_fixed(app);
+	if (plan_fixed(app))
+		return plan_fixed(app);
 	if (verdict_on(app, node, RULES_START) != RULES_ALLOW)
 		return "it breaks a rule, but no permitted node has room for it";
 	if (!plan_overloaded(p, node))

@@ -39,6 +39,7 @@ struct plan_app {
 	struct plan_node *node; /* NULL if it has not started yet */
 	double cpu, memory;
 	const char *held; /* why the balancer must not migrate it now, or NULL */
+	uint64_t refused; /* nodes excluded by plan_exclude() */
 	bool shared;	  /* a backend of a load-balanced port */
 	/* Its localhost connections to other nodes, and their other end if that is the same for all. */
 	unsigned int split;
@@ -98,11 +99,15 @@ struct plan_move {
 
 /*
  * Finds the most urgent balancing migration, and returns false if there is none. Before the next call,
- * either pass it to plan_apply() or set `held` for its application.
+ * pass it to plan_apply() or plan_exclude().
  */
 bool plan_next(struct plan *p, struct plan_move *move);
 /* Accounts for a migration in the snapshot. */
 void plan_apply(const struct plan_move *move);
+/* Records that the target has refused the application. */
+void plan_exclude(const struct plan_move *move);
+/* Returns why the balancer must not migrate the application to any node, or NULL. */
+const char *plan_fixed(const struct plan_app *app);
 /* Returns why the balancer leaves the application on its node. */
 const char *plan_stays(const struct plan *p, const struct plan_app *app);
 

@@ -27,12 +27,14 @@ static void on_published(void *arg, const struct member_error *error)
 	/* The next round repeats a write that failed. */
 }
 
-void policy_publish(struct netd *n, const char *key, const char *value)
+bool policy_publish(struct netd *n, const char *key, const char *value)
 {
 	char old[POLICY_PROBLEM_SIZE];
 
-	if (strcmp(value, member_conf(n->member, key, old, sizeof(old)) ?: "-"))
-		member_conf_set(n->member, key, value, on_published, NULL);
+	if (!strcmp(value, member_conf(n->member, key, old, sizeof(old)) ?: "-"))
+		return false;
+	member_conf_set(n->member, key, value, on_published, NULL);
+	return true;
 }
 
 const char *policy_problem(struct netd *n, uint32_t node, char text[POLICY_PROBLEM_SIZE])
@@ -45,12 +47,11 @@ const char *policy_problem(struct netd *n, uint32_t node, char text[POLICY_PROBL
 
 static void set_problem(struct netd *n, const char *text)
 {
-	char key[32], old[POLICY_PROBLEM_SIZE];
+	char key[32];
 
-	if (text && strcmp(text, policy_problem(n, member_self(n->member), old) ?: ""))
-		log_warn(POLICY_PATH " %s", text);
 	snprintf(key, sizeof(key), "policy/%u", member_self(n->member));
-	policy_publish(n, key, text ?: "-");
+	if (policy_publish(n, key, text ?: "-") && text)
+		log_warn(POLICY_PATH " %s", text);
 }
 
 /* ---- the answer ---- */
@@ -87,12 +88,12 @@ static bool check_moves(struct run *r, json_t *moves, size_t i, char why[POLICY_
 
 	if (i == json_array_size(moves))
 		return true;
-	if (!m.app || !m.to || (r->app && (m.app != r->app || i))) {
+	if (!m.app || !m.to || (r->app && (strcmp(m.app->name, r->app->name) || i))) {
 		snprintf(why, POLICY_PROBLEM_SIZE, "names an invalid application or node in move %zu", i + 1);
 		return false;
 	}
 	held = m.app->held;
-	wrong = plan_refusal(p, m.app, m.to, r->occasion) ?: r->app ? NULL : held;
+	wrong = plan_refusal(p, r->app ?: m.app, m.to, r->occasion) ?: r->app ? NULL : plan_fixed(m.app);
 	if (wrong) {
 		snprintf(why, POLICY_PROBLEM_SIZE, "cannot place %.63s on %.63s: %.100s", m.app->name,
 			 m.to->name, wrong);
@@ -128,6 +129,19 @@ static void on_answer(void *arg, char *output, const char *failure)
 
 /* ---- the question ---- */
 
+/* Lists the nodes that the policy may choose for the application on this occasion. */
+static json_t *candidates(const struct run *r, const struct plan_app *app)
+{
+	const struct plan *p = &r->survey->plan;
+	bool open = r->app ? app == r->app : !plan_fixed(app);
+	json_t *names = json_array();
+
+	for (size_t i = 0; open && i < p->n_nodes; i++)
+		if (!plan_refusal(p, app, &p->nodes[i], r->occasion))
+			json_array_append_new(names, json_string(p->nodes[i].name));
+	return names;
+}
+
 static char *question(const struct run *r)
 {
 	static const char *const occasions[] = {[RULES_START] = "start",
@@ -135,20 +149,18 @@ static char *question(const struct run *r)
 						[RULES_DRAIN] = "drain",
 						[RULES_BALANCE] = "balance"};
 	const struct plan *p = &r->survey->plan;
-	json_t *q = json_pack("{ss si si so so}", "occasion", occasions[r->occasion], "cpu_high",
-			      (int)p->cpu_high, "memory_high", (int)p->memory_high, "nodes",
-			      survey_nodes_json(r->survey), "apps", survey_apps_json(r->survey));
-	json_t *candidates = json_array();
+	json_t *nodes = survey_nodes_json(r->survey), *apps = survey_apps_json(r->survey), *q;
 	char *text;
 
-	for (size_t i = 0; r->app && i < p->n_nodes; i++)
-		if (!plan_refusal(p, r->app, &p->nodes[i], r->occasion))
-			json_array_append_new(candidates, json_string(p->nodes[i].name));
-	if (r->app)
-		json_object_update_new(q,
-				       json_pack("{ss sO}", "app", r->app->name, "candidates", candidates));
+	for (size_t i = 0; i < p->n_nodes; i++)
+		json_object_set_new(json_array_get(nodes, i), "overloaded_rounds",
+				    json_integer(p->nodes[i].hot));
+	for (size_t i = 0; i < p->n_apps; i++)
+		json_object_set_new(json_array_get(apps, i), "candidates", candidates(r, &p->apps[i]));
+	q = json_pack("{ss ss* si si so so}", "occasion", occasions[r->occasion], "app",
+		      r->app ? r->app->name : NULL, "cpu_high", (int)p->cpu_high, "memory_high",
+		      (int)p->memory_high, "nodes", nodes, "apps", apps);
 	text = json_dumps(q, JSON_COMPACT);
-	json_decref(candidates);
 	json_decref(q);
 	return text;
 }
@@ -163,7 +175,7 @@ void policy_ask(struct netd *n, struct survey *s, enum rules_occasion occasion, 
 	if (!exists)
 		set_problem(n, NULL);
 	if (!r) {
-		done(arg, NULL, exists);
+		done(arg, NULL, exists ? "cannot be started: netd is out of memory" : NULL);
 		return;
 	}
 	*r = (struct run){n, s, occasion, app, done, arg};
@@ -173,7 +185,7 @@ void policy_ask(struct netd *n, struct survey *s, enum rules_occasion occasion, 
 
 /* ---- clearing a failure on a node that does not run the policy regularly ---- */
 
-static void on_rechecked(void *survey, json_t *answer, bool failed)
+static void on_rechecked(void *survey, json_t *answer, const char *failure)
 {
 	survey_free(survey);
 	free(survey);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The operator's policy, a program that replaces the planner's choices. netd(8) describes its interface. */
+/* The operator's policy, a program that replaces the planner's choices. docs/how-to/balance.md describes its interface. */
 #ifndef SSI_PLACE_POLICY_H
 #define SSI_PLACE_POLICY_H
 
@@ -9,10 +9,10 @@
 #define POLICY_PATH NETD_ETC_DIR "/policy"
 
 /*
- * `answer` is borrowed. It is NULL if there is no policy, or if the policy failed; `failed` tells these
- * apart. Each element of its "moves" is valid if the earlier ones are carried out first.
+ * `answer` is borrowed. It is NULL if there is no policy, or if the policy failed; `failure` then says
+ * how. Each element of its "moves" is valid if the earlier ones are carried out first.
  */
-typedef void policy_fn(void *arg, json_t *answer, bool failed);
+typedef void policy_fn(void *arg, json_t *answer, const char *failure);
 /*
  * `app` is the application to place, or NULL for RULES_BALANCE. The survey must stay valid until `done` is
  * called, which may happen before this returns.
@@ -28,7 +28,7 @@ const char *policy_problem(struct netd *n, uint32_t node, char text[POLICY_PROBL
 /* If the policy has failed on this node, runs it again without effect, so that a repair clears the failure. */
 void policy_recheck(struct netd *n);
 
-/* Sets a key of the table `conf`, unless it has that value. A missing key counts as "-". */
-void policy_publish(struct netd *n, const char *key, const char *value);
+/* Sets a key of the table `conf`, or returns false if it has that value. A missing key counts as "-". */
+bool policy_publish(struct netd *n, const char *key, const char *value);
 
 #endif

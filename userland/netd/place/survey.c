@@ -245,8 +245,7 @@ json_t *survey_apps_json(const struct survey *s)
 		const char *node = app->node ? app->node->name : "";
 		json_t *sampled = json_object_get(json_object_get(s->samples, node), "apps");
 		json_t *o = json_pack("{ss ss sb so}", "app", app->name, "node", node, "movable",
-				      !app->held && app->rules.move == RULE_MOVE_AUTO, "rules",
-				      app_rules_json(&app->rules));
+				      app->node && !plan_fixed(app), "rules", app_rules_json(&app->rules));
 
 		put_usage(o, json_object_get(sampled, app->name), app->cpu);
 		json_array_append_new(list, o);

@@ -12,12 +12,14 @@
 #include "userland/lib/util/version.h"
 #include "userland/netd/apps/app_health.h"
 #include "userland/netd/apps/apps.h"
+#include "userland/netd/apps/constraints.h"
 #include "userland/netd/apps/pause.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
 #include "userland/netd/netd.h"
+#include "userland/netd/place/policy.h"
 #include "userland/netd/sets/port_ring.h"
 
 /*
@@ -112,6 +114,22 @@ static void check_drained(struct netd *n, json_t *problems)
 			 info->name);
 		problem(problems, "warning", remedy,
 			"the restart of %s is waiting because node %s is drained", apps, info->name);
+	}
+}
+
+static void check_policy(struct netd *n, json_t *problems)
+{
+	const struct kddm_object *obj;
+	char text[POLICY_PROBLEM_SIZE];
+
+	kddm_for_each(kddm_set_by_id(n->kddm, NODES_TYPE_ID), obj)
+	{
+		const struct node_info *info = obj->value;
+
+		if (info->state == NODE_UP && policy_problem(n, info->number, text))
+			problem(problems, "warning",
+				"repair or remove it; `journalctl -u netd` on that node has its messages",
+				POLICY_PATH " on %s %s", info->name, text);
 	}
 }
 
@@ -285,6 +303,8 @@ json_t *ctl_status_object(struct netd *n)
 		check_safety(n, &c, problems);
 		check_drained(n, problems);
 		check_apps(n, problems);
+		constraints_problems(n, problems);
+		check_policy(n, problems);
 	}
 	set_condition(o, problems);
 	return o;

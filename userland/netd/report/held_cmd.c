@@ -12,12 +12,14 @@
 #include "userland/netd/datapath/datapath_ask.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
+#include "userland/netd/place/balance.h"
 
 #define ASK_MS 10000 /* ssi-streams may take half of this */
 
 struct question {
 	struct netd *netd;
-	struct ctl_request *ctl;
+	void (*done)(void *arg, json_t *list);
+	void *arg;
 	unsigned int pending;
 	json_t *entries; /* indexed by "key" */
 	json_t *silent;	 /* nodes that did not reply: {"node","error"} */
@@ -133,7 +135,7 @@ static void question_unref(struct question *q)
 	list = json_array();
 	json_object_foreach(q->entries, key, entry) json_array_append_new(list, show(q->netd, entry));
 	json_array_extend(list, q->silent);
-	ctl_ok(q->ctl, list);
+	q->done(q->arg, list);
 	json_decref(q->entries);
 	json_decref(q->silent);
 	free(q);
@@ -171,21 +173,37 @@ static void on_nodes_replied(void *arg, json_t *answers)
 	question_unref(q);
 }
 
-static void cmd_streams(void *arg, struct ctl_request *ctl, json_t *args)
+/* `done` gets NULL if memory runs out. */
+static void list_streams(struct netd *n, void (*done)(void *arg, json_t *list), void *arg)
 {
 	struct question *q = malloc(sizeof(*q));
 
-	(void)args;
 	if (!q) {
-		ctl_fail(ctl, CTL_FAILED, "free some memory", "out of memory");
+		done(arg, NULL);
 		return;
 	}
-	*q = (struct question){.netd = arg, .ctl = ctl, .entries = json_object(), .silent = json_array()};
+	*q = (struct question){
+		.netd = n, .done = done, .arg = arg, .entries = json_object(), .silent = json_array()};
 	ask(q, 0, NULL);
+}
+
+static void on_listed(void *ctl, json_t *list)
+{
+	if (list)
+		ctl_ok(ctl, list);
+	else
+		ctl_fail(ctl, CTL_FAILED, "free some memory", "out of memory");
+}
+
+static void cmd_streams(void *arg, struct ctl_request *ctl, json_t *args)
+{
+	(void)args;
+	list_streams(arg, on_listed, ctl);
 }
 
 int held_cmd_start(struct netd *n)
 {
 	ctl_register(n->ctl, "streams", CTL_MEMBER, cmd_streams, n);
+	balance_set_streams(list_streams);
 	return 0;
 }

@@ -18,6 +18,8 @@
 #include "userland/netd/datapath/vips.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
+#include "userland/netd/place/balance.h"
+#include "userland/netd/place/load.h"
 
 static void family(FILE *f, const char *name, const char *type, const char *help)
 {
@@ -175,6 +177,58 @@ static void put_apps(FILE *f, struct netd *n)
 	}
 }
 
+/* ---- load, as in `netctl load` ---- */
+
+/* Write one field for each member of `members`, or the member itself if `field` is NULL. */
+static void put_each(FILE *f, const char *name, const char *help, const char *key, json_t *members,
+		     const char *field)
+{
+	const char *member;
+	json_t *value;
+
+	family(f, name, "gauge", help);
+	json_object_foreach(members, member, value)
+	{
+		fprintf(f, "netssi_%s{", name);
+		label(f, key, member, true);
+		fprintf(f, "} %.15g\n", field ? load_number(value, field) : json_number_value(value));
+	}
+}
+
+/* A scrape must not wait for a measurement, so it gets the previous one. */
+static void put_load(FILE *f, struct netd *n)
+{
+	static const struct {
+		const char *field, *node, *app, *help;
+	} rows[] = {
+		{"cpus", "node_cpus", NULL, "Number of CPUs"},
+		{"memory_total", "node_memory_total_bytes", NULL, "Total memory"},
+		{"cpu", "node_cpu_used", "app_cpu_used", "CPU time used per second"},
+		{"memory", "node_memory_used_bytes", "app_memory_used_bytes", "Memory in use"},
+		{"cpu_pressure", "node_cpu_pressure_ratio", "app_cpu_pressure_ratio",
+		 "Fraction of time in which a task waited for a CPU"},
+		{"memory_pressure", "node_memory_pressure_ratio", "app_memory_pressure_ratio",
+		 "Fraction of time in which a task waited for memory"},
+		{"io_pressure", "node_io_pressure_ratio", "app_io_pressure_ratio",
+		 "Fraction of time in which a task waited for I/O"},
+	};
+	json_t *sample = load_poll(n), *advice = balance_advice(n);
+
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+		if (sample)
+			gauge(f, rows[i].node, rows[i].help, load_number(sample, rows[i].field));
+		else
+			family(f, rows[i].node, "gauge", rows[i].help);
+		if (rows[i].app)
+			put_each(f, rows[i].app, rows[i].help, "app", json_object_get(sample, "apps"),
+				 rows[i].field);
+	}
+	put_each(f, "probe", "Values that the programs in /etc/netssi/probe.d print", "name",
+		 json_object_get(sample, "probes"), NULL);
+	gauge(f, "balance_advice", "1 if the balancer recommends a migration", advice != NULL);
+	json_decref(advice);
+}
+
 /* ---- data path ---- */
 
 static void put_packets(FILE *f, json_t *rows)
@@ -283,6 +337,7 @@ char *metrics_text(struct netd *n, size_t *len)
 	json_decref(status);
 	put_objects(f, n);
 	put_apps(f, n);
+	put_load(f, n);
 	if (n->datapath)
 		put_datapath(f, n);
 	if (fclose(f)) {

@@ -131,6 +131,9 @@ static int drain(struct netctl *c, json_t *vips, json_t *before, const char *nod
 		json_object_set_new(args, "node", json_string(c->arg[0]));
 	if (netctl_option(c, "until-boot"))
 		json_object_set_new(args, "until_boot", json_true());
+	if (netctl_option(c, "max-pause"))
+		json_object_set_new(args, "max_pause_ms",
+				    json_integer(netctl_milliseconds(netctl_option(c, "max-pause"))));
 	netctl_notice_on_interrupt(
 		c, "netctl: the current migration continues and the node accepts no new applications; "
 		   "repeat the command to migrate the rest");
@@ -167,7 +170,9 @@ const struct netctl_command cmd_drain = {
 	.name = "drain",
 	.summary = "migrate all applications off a node and stop it from accepting new ones",
 	.args = {{.value = "NODE", .kind = VALUE_NODE, .optional = true}},
-	.options = {{"until-boot", NULL, VALUE_NONE, NULL, "end the drain when the node reboots"}},
+	.options = {{"until-boot", NULL, VALUE_NONE, NULL, "end the drain when the node reboots"},
+		    {"max-pause", "TIME", VALUE_DOWNTIME, NULL,
+		     "leave applications whose estimated downtime is longer"}},
 	.run = run_drain,
 };
 

@@ -246,7 +246,7 @@ static int run_migrate(struct netctl *c)
 	if (netctl_json(c, result))
 		r = json_array_size(json_object_get(o, "refusals")) ? EXIT_FAILED : EXIT_OK;
 	else if (dry_run)
-		r = print_refusals(o, c->arg[1]);
+		r = print_refusals(o, json_string_value(json_object_get(o, "node")) ?: c->arg[1]);
 	else if (json_is_false(json_object_get(o, "changed")))
 		printf("unchanged\n");
 	else
@@ -257,7 +257,7 @@ static int run_migrate(struct netctl *c)
 
 const struct netctl_command cmd_migrate = {
 	.name = "migrate",
-	.summary = "live-migrate a running application to another node",
+	.summary = "live-migrate a running application to another node, or to auto for the best one",
 	.args = {{.value = "APP|[VIP]:PORT[/udp]|pid:[NODE/]PID", .kind = VALUE_WHAT},
 		 {.value = "NODE", .kind = VALUE_NODE}},
 	.options = {{"dry-run", NULL, VALUE_NONE, NULL,

@@ -48,7 +48,9 @@ static json_t *query_netd(const char *cmd, json_t *args)
 
 static struct top_sample take_sample(void)
 {
+	json_t *load = query_netd("load", NULL); /* first, because it may take a while */
 	struct top_sample l = {
+		.load = load,
 		.status = query_netd("status", NULL),
 		.nodes = query_netd("nodes", NULL),
 		.apps = query_netd("apps", NULL),
@@ -131,6 +133,9 @@ static void put_nodes(FILE *f)
 		{"MEMORY", "memory", TABLE_RIGHT | TABLE_BYTES, NULL},
 		{"IN", NULL, TABLE_RIGHT, bytes_in},
 		{"OUT", NULL, TABLE_RIGHT, bytes_out},
+		{"LOAD%", "cpu_load", TABLE_RIGHT | TABLE_HIDE, NULL},
+		{"MEM%", "memory_load", TABLE_RIGHT | TABLE_HIDE, NULL},
+		{"WAIT%", "cpu_pressure", TABLE_RIGHT | TABLE_HIDE, NULL},
 	};
 
 	table_print(f, json_object_get(top.view, "nodes"), columns, N_COLUMNS(columns));

@@ -1,0 +1,345 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "constraints.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "apps.h"
+#include "supervisors.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/clock.h"
+#include "userland/netd/ctl/answer.h"
+#include "userland/netd/ctl/ctl.h"
+#include "userland/netd/datapath/datapath_ask.h"
+#include "userland/netd/member/member.h"
+#include "userland/netd/member/member_drain.h"
+#include "userland/netd/netd.h"
+#include "userland/netd/sets/kddm_write.h"
+
+#define WAIT_MS 2000 /* for the other nodes, and for a quorum */
+
+const char *constraints_read(json_t *desc, struct app_rules *rules)
+{
+	/* The first pre-copy iteration sends the whole of a data directory, which can take long. */
+	bool data = json_array_size(json_object_get(desc, "data"));
+
+	*rules = (struct app_rules){.move = data ? RULE_MOVE_MANUAL : RULE_MOVE_AUTO};
+	return app_rules_parse(json_object_get(desc, "rules"), rules);
+}
+
+/* ---- enforcement ---- */
+
+/* Returns true if the application runs on the node or claimed it up to log entry `entry`. */
+static bool occupies(struct netd *n, const struct kddm_object *obj, const struct app_value *v, uint32_t node,
+		     uint64_t entry)
+{
+	const struct kddm_object *move = kddm_find(n->sets.moves, obj->key, obj->key_len);
+	struct move_value m;
+
+	if (v->node == node)
+		return v->state != APP_STARTING || obj->version <= entry;
+	if (!move)
+		return false;
+	object_read(move, &m, sizeof(m));
+	/* A record that shows progress was rewritten, so its version is not that of the claim. */
+	return m.dst == node && m.step != MOVE_ABORTED && (move->version <= entry || m.round || m.still_ms);
+}
+
+enum rules_verdict constraints_check(struct netd *n, const char *app, const struct app_rules *rules,
+				     enum rules_occasion occasion, uint32_t node, uint64_t entry)
+{
+	const struct kddm_object *obj = *rules->apart ? kddm_first(n->sets.apps) : NULL, *own = NULL;
+	struct app_value v;
+	bool rival = false;
+
+	objects_app(&n->sets, app, NULL, &own);
+	for (; obj && !rival; obj = kddm_next(n->sets.apps, obj)) {
+		object_read(obj, &v, sizeof(v));
+		rival = obj != own && !strcmp(v.rules.apart, rules->apart) &&
+			occupies(n, obj, &v, node, entry ?: UINT64_MAX);
+	}
+	return app_rules_check(rules, occasion, member_name(n->member, node), rival);
+}
+
+json_t *constraints_error(const char *app, enum rules_verdict verdict)
+{
+	char remedy[APP_NAME_MAX + 80];
+
+	snprintf(remedy, sizeof(remedy), "%ssee `netctl rules%s%s`",
+		 verdict >= RULES_OTHER_NODES ? "choose another node, or " : "", app ? " " : "", app ?: "");
+	return verdict == RULES_ALLOW ? NULL : answer_error(remedy, "%s", app_rules_text(verdict));
+}
+
+json_t *constraints_refuse_move(struct netd *n, const char *app, uint32_t node, uint64_t entry)
+{
+	const struct supervisor *k = supervisors_find(apps_supervisors(n->apps), app);
+	enum rules_verdict verdict;
+	struct app_value v;
+
+	/* An application that is on the way to its --data directories was checked when it was started. */
+	if (!objects_app(&n->sets, app, &v, NULL) || *supervisor_said(k)->data_node)
+		return NULL;
+	verdict = constraints_check(n, app, &v.rules, RULES_MIGRATE, node, entry);
+	if (verdict == RULES_NOT_APART && member_drained(n->member, v.node))
+		return NULL;
+	return constraints_error(app, verdict);
+}
+
+void constraints_problems(struct netd *n, json_t *problems)
+{
+	json_t *groups = json_object(); /* has the key "NODE GROUP" once a member has been seen there */
+	char app[APP_NAME_MAX], key[APP_NAME_MAX + 16];
+	const struct kddm_object *obj;
+	enum rules_verdict verdict;
+	struct app_value v;
+
+	kddm_for_each(n->sets.apps, obj)
+	{
+		object_read(obj, &v, sizeof(v));
+		if (v.state == APP_STARTING || !app_rules_strict(&v.rules))
+			continue;
+		objects_name(obj, app);
+		snprintf(key, sizeof(key), "%u %s", v.node, v.rules.apart);
+		verdict = app_rules_check(&v.rules, RULES_START, member_name(n->member, v.node),
+					  json_object_get(groups, key));
+		json_object_set_new(groups, key, json_true());
+		if (verdict != RULES_ALLOW)
+			json_array_append_new(
+				problems,
+				json_pack("{ss so so}", "severity", "warning", "problem",
+					  json_sprintf("application %s breaks its rule %s on %s", app,
+						       verdict == RULES_NOT_APART ? "--apart" : "--nodes",
+						       member_name(n->member, v.node)),
+					  "remedy", json_sprintf("run `netctl migrate %s auto`", app)));
+	}
+	json_decref(groups);
+}
+
+/* ---- nodes of older releases ---- */
+
+struct support {
+	constraints_support_fn *done;
+	void *arg;
+};
+
+/* Only the node's own refusal has a code. A node that is merely unreachable must not prevent a start. */
+static void on_support(void *arg, json_t *answers)
+{
+	_free_ struct support *s = arg;
+	const char *node, *older = NULL;
+	json_t *answer;
+
+	json_object_foreach(answers, node, answer) older = json_object_get(answer, "code") ? node : older;
+	s->done(s->arg, older);
+}
+
+void constraints_ask_support(struct netd *n, constraints_support_fn *done, void *arg)
+{
+	struct support *s = malloc(sizeof(*s));
+	json_t *request = json_object();
+
+	if (s) {
+		*s = (struct support){done, arg};
+		datapath_ask(n->datapath, 0, "rules", request, WAIT_MS, on_support, s);
+	} else {
+		done(arg, NULL);
+	}
+	json_decref(request);
+}
+
+static void peer_rules(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	peer_call_answer(call, json_object());
+}
+
+/* ---- changing the record ---- */
+
+struct change {
+	struct netd *netd;
+	struct ctl_request *request; /* NULL when lost rules are restored */
+	char app[APP_NAME_MAX];
+	json_t *rules;
+};
+
+static json_t *rules_row(struct netd *n, const char *app, const struct app_value *v)
+{
+	json_t *row = json_pack("{ss ss}", "app", app, "node", member_name(n->member, v->node));
+	struct app_rules rules = v->rules;
+
+	rules.job = false; /* `netctl jobs` shows reservations */
+	json_object_update_new(row, app_rules_json(&rules));
+	return row;
+}
+
+static int change_fill(void *arg, struct kddm_batch *b)
+{
+	const struct kddm_object *obj;
+	struct change *c = arg;
+	struct app_value v;
+	struct app_rules was;
+
+	if (!objects_app(&c->netd->sets, c->app, &v, &obj))
+		return -ENOENT;
+	if (v.state == APP_STARTING) /* the end of the start overwrites the record */
+		return -EINPROGRESS;
+	if (!c->request && v.rules.move != RULE_MOVE_UNSET)
+		return KDDM_NO_CHANGE;
+	if (!c->request) /* a migration usually caused the loss */
+		v.moved_ms = (uint64_t)realtime_ms();
+	was = v.rules;
+	v.rules.move = v.rules.move ?: RULE_MOVE_MANUAL;
+	app_rules_parse(c->rules, &v.rules);
+	if (!memcmp(&was, &v.rules, sizeof(was)))
+		return KDDM_NO_CHANGE;
+	return kddm_put(b, c->netd->sets.apps, obj->key, obj->key_len, &v, sizeof(v), obj->version);
+}
+
+static void change_free(struct change *c)
+{
+	json_decref(c->rules);
+	free(c);
+}
+
+static void change_answer(struct change *c, int status, bool changed)
+{
+	struct app_value v;
+	json_t *row;
+
+	if (status == -EINPROGRESS) {
+		ctl_fail(c->request, CTL_FAILED, "try again when it is running", "%s is still starting",
+			 c->app);
+	} else if (status && status != -ENOENT) {
+		ctl_fail_status(c->request, status, c->app);
+	} else if (!objects_app(&c->netd->sets, c->app, &v, NULL)) {
+		apps_fail_unknown(c->netd, c->request, c->app);
+	} else {
+		row = rules_row(c->netd, c->app, &v);
+		json_object_set_new(row, "changed", json_boolean(changed));
+		ctl_ok(c->request, json_pack("[o]", row));
+	}
+}
+
+static void on_changed(void *arg, int status, uint64_t index)
+{
+	struct change *c = arg;
+
+	if (c->request)
+		change_answer(c, status, index);
+	change_free(c);
+}
+
+static void change_write(void *arg, const char *older)
+{
+	static const struct kddm_write write = {.fill = change_fill, .done = on_changed, .limit_ms = WAIT_MS};
+	struct change *c = arg;
+
+	if (!older) {
+		kddm_write_begin(c->netd->kddm, &write, c);
+		return;
+	}
+	ctl_fail(c->request, CTL_FAILED, CONSTRAINTS_OLDER_REMEDY, CONSTRAINTS_OLDER, older);
+	change_free(c);
+}
+
+/* Steals `rules`. */
+static void change_begin(struct netd *n, struct ctl_request *r, const char *app, json_t *rules, bool strict)
+{
+	struct change *c = malloc(sizeof(*c));
+
+	if (!c) {
+		json_decref(rules);
+		if (r)
+			ctl_fail(r, CTL_FAILED, NULL, "out of memory");
+		return;
+	}
+	*c = (struct change){.netd = n, .request = r, .rules = rules};
+	snprintf(c->app, sizeof(c->app), "%s", app);
+	if (strict)
+		constraints_ask_support(n, change_write, c);
+	else
+		change_write(c, NULL);
+}
+
+void constraints_settle(struct netd *n, const char *app)
+{
+	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), app);
+	json_t *hello = supervisor_hello(k);
+	struct app_rules copy;
+	struct app_value v;
+
+	if (!k || !objects_app(&n->sets, app, &v, NULL) || v.node != member_self(n->member) ||
+	    v.state == APP_STARTING || constraints_read(hello, &copy))
+		return;
+	if (v.rules.move == RULE_MOVE_UNSET) {
+		if (json_object_get(hello, "rules"))
+			change_begin(n, NULL, app, app_rules_json(&copy), false);
+	} else if (memcmp(&copy, &v.rules, sizeof(copy))) {
+		json_object_set_new(hello, "rules", app_rules_json(&v.rules));
+		supervisor_call(k, json_pack("{ss so}", "op", "rules", "rules", app_rules_json(&v.rules)), -1,
+				SUPERVISOR_MS, supervisor_ignore, NULL);
+	}
+}
+
+/* ---- commands ---- */
+
+static void ctl_rules(void *arg, struct ctl_request *r, json_t *args)
+{
+	const char *only = json_string_value(json_object_get(args, "app"));
+	const struct kddm_object *obj;
+	char app[APP_NAME_MAX];
+	struct netd *n = arg;
+	struct app_value v;
+	json_t *list;
+
+	if (only && !objects_app(&n->sets, only, NULL, NULL)) {
+		apps_fail_unknown(n, r, only);
+		return;
+	}
+	list = json_array();
+	kddm_for_each(n->sets.apps, obj)
+	{
+		object_read(obj, &v, sizeof(v));
+		objects_name(obj, app);
+		if (!only || !strcmp(only, app))
+			json_array_append_new(list, rules_row(n, app, &v));
+	}
+	ctl_ok(r, list);
+}
+
+/* Returns the first name in the list that is not a node, or NULL. Modifies `list`. */
+static const char *unknown_node(struct netd *n, char *list)
+{
+	const char *name;
+
+	while ((name = strsep(&list, ",")) && (!*name || member_find(n->member, name)))
+		;
+	return name;
+}
+
+static void ctl_rules_set(void *arg, struct ctl_request *r, json_t *args)
+{
+	const char *app = json_string_value(json_object_get(args, "app")) ?: "", *unknown;
+	json_t *given = json_object_get(args, "rules");
+	struct app_rules rules = {0};
+	const char *wrong = app_rules_parse(given, &rules);
+	bool strict = app_rules_strict(&rules);
+	struct netd *n = arg;
+
+	if (wrong)
+		ctl_fail(r, CTL_USAGE, "see `netctl rules --help`", "%s", wrong);
+	else if (!objects_app(&n->sets, app, NULL, NULL))
+		apps_fail_unknown(n, r, app);
+	else if ((unknown = unknown_node(n, rules.nodes)))
+		ctl_fail(r, CTL_FAILED, "`netctl nodes` lists the nodes", "%s: no such node", unknown);
+	else
+		change_begin(n, r, app, json_deep_copy(given), strict);
+}
+
+int constraints_start(struct netd *n)
+{
+	ctl_register(n->ctl, "rules", CTL_MEMBER, ctl_rules, n);
+	ctl_register(n->ctl, "rules-set", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_rules_set, n);
+	return peer_handle(n->peers, "rules", peer_rules, n);
+}

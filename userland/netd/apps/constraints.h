@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Enforces the applications' placement rules (lib/proto/app_rules.h), and implements the `rules` command.
+ * The application's record is authoritative. The supervisor keeps a copy for restarts and checkpoints.
+ */
+#ifndef SSI_CONSTRAINTS_H
+#define SSI_CONSTRAINTS_H
+
+#include <jansson.h>
+
+#include "userland/lib/proto/app_rules.h"
+
+struct netd;
+
+/*
+ * Reads the rules and their defaults from an app-start request, a hello or a checkpoint's description.
+ * Returns NULL or an error message.
+ */
+const char *constraints_read(json_t *desc, struct app_rules *rules);
+
+/*
+ * Checks the rules against the tables. Two members of a group may be claiming the same node at once, so
+ * check again after the claim is applied, and pass its log index as `entry`. Claims after that entry are
+ * ignored, so exactly one wins. `entry` is 0 before the claim.
+ */
+enum rules_verdict constraints_check(struct netd *n, const char *app, const struct app_rules *rules,
+				     enum rules_occasion occasion, uint32_t node, uint64_t entry);
+/* Returns an error reply for the verdict, or NULL for RULES_ALLOW. */
+json_t *constraints_error(const char *app, enum rules_verdict verdict);
+/* Combines these two for the migration of a local application. */
+json_t *constraints_refuse_move(struct netd *n, const char *app, uint32_t node, uint64_t entry);
+
+/* `older` is the name of a node that would ignore rules, or NULL. */
+typedef void constraints_support_fn(void *arg, const char *older);
+void constraints_ask_support(struct netd *n, constraints_support_fn *done, void *arg);
+#define CONSTRAINTS_OLDER	 "node %s runs a release that ignores rules"
+#define CONSTRAINTS_OLDER_REMEDY "upgrade netssi on all nodes"
+
+/* Copies the rules of a local application to its supervisor, or back if the record has lost them. */
+void constraints_settle(struct netd *n, const char *app);
+/* Appends a warning for `netctl status` for each application that breaks a rule on its node. */
+void constraints_problems(struct netd *n, json_t *problems);
+
+int constraints_start(struct netd *n);
+
+#endif

@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * The balancer and the `balance` command. Both run on the leader. In a round, the leader samples the nodes,
+ * gets migrations from the policy or the planner, checks each with a dry run, and performs it.
+ */
+#ifndef SSI_PLACE_BALANCE_H
+#define SSI_PLACE_BALANCE_H
+
+#include <jansson.h>
+
+struct netd;
+
+int balance_start(struct netd *n);
+
+/* Lists the connections that are split across nodes, as `netctl streams` does. `done` owns the list. */
+typedef void balance_streams_fn(struct netd *n, void (*done)(void *arg, json_t *list), void *arg);
+void balance_set_streams(balance_streams_fn *list);
+
+/* Returns the migration that the balancer recommends, {"app","from","to"}, or NULL. Works on every node. */
+json_t *balance_advice(struct netd *n);
+
+#endif

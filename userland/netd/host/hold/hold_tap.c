@@ -29,7 +29,7 @@
 #define READ_BURST	1024
 #define DEVICE_MTU	65500
 #define DEVICE_QUEUE	32000 /* three frames for each of 10,000 connections; the limit is 32,767 */
-#define SEEN		1024  /* hash chains for duplicate detection; a power of two */
+#define SEEN		32768 /* hash chains for duplicate detection; a power of two */
 #define FRAGMENTS_MAX	32    /* fragmented datagrams that are tracked */
 #define TICK_MS		500
 #define BYTES_MAX	(32u << 20) /* limit for segments of established connections */
@@ -37,6 +37,7 @@
 
 struct frame {
 	struct frame *next, *same; /* next in the queue; next in the hash chain */
+	const struct port *port;
 	uint64_t at_ms;
 	uint32_t len;
 	bool unconnected, segment; /* a SYN, UDP or a later fragment; `mark` is valid */
@@ -47,7 +48,6 @@ struct frame {
 struct port {
 	struct hold_port held;
 	struct frame *head, **tail;
-	struct frame *seen[SEEN];
 	uint64_t since_ms;
 	struct hold_stats stats;
 };
@@ -72,6 +72,7 @@ struct tap {
 	uv_idle_t releasing;
 	int handles;	 /* libuv handles not yet closed */
 	uint64_t key[4]; /* secret key for hash() */
+	struct frame *seen[SEEN];
 	uint8_t buf[FRAME_MAX];
 };
 
@@ -156,11 +157,12 @@ static unsigned int segment_hash(const struct tap *h, const struct dip_segment *
 static void queue_put(struct tap *h, struct port *p, struct frame *f)
 {
 	f->next = NULL;
+	f->port = p;
 	*p->tail = f;
 	p->tail = &f->next;
 	h->bytes[f->unconnected] += f->len + FRAME_OVERHEAD;
 	if (f->segment) {
-		struct frame **chain = &p->seen[segment_hash(h, &f->mark)];
+		struct frame **chain = &h->seen[segment_hash(h, &f->mark)];
 
 		f->same = *chain;
 		*chain = f;
@@ -178,7 +180,7 @@ static struct frame *queue_take(struct tap *h, struct port *p)
 		p->tail = &p->head;
 	h->bytes[f->unconnected] -= f->len + FRAME_OVERHEAD;
 	if (f->segment) {
-		for (at = &p->seen[segment_hash(h, &f->mark)]; *at != f;)
+		for (at = &h->seen[segment_hash(h, &f->mark)]; *at != f;)
 			at = &(*at)->same;
 		*at = f->same;
 	}
@@ -187,9 +189,9 @@ static struct frame *queue_take(struct tap *h, struct port *p)
 
 static bool queue_has(const struct tap *h, const struct port *p, const struct dip_segment *s)
 {
-	const struct frame *f = p->seen[segment_hash(h, s)];
+	const struct frame *f = h->seen[segment_hash(h, s)];
 
-	while (f && memcmp(&f->mark, s, sizeof(*s)))
+	while (f && (f->port != p || memcmp(&f->mark, s, sizeof(*s))))
 		f = f->same;
 	return f;
 }

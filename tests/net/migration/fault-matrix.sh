@@ -53,17 +53,43 @@ image-complete leader-dies 0.04
 image-complete leader-dies 0.06
 image-complete leader-dies 0.1
 "
+# The restore worker builds the sockets of the fast path.
+[ -z "${CROWD-}" ] || table+="
+image-complete kill-builder unconnected
+image-complete kill-builder connected
+"
 
 # ---- Fault injection and recovery. ----
 leader() { get n2 nodes '.[] | select(.leader) | .node'; }
 other_leader() { local l; l=$(leader 2>/dev/null) && [ -n "$l" ] && [ "$l" != "$was" ]; }
 # Simulate delay with short outages: late packets are usually retransmissions.
 stutter() { local i; for i in 1 2 3 4 5 6; do cluster cut "$1"; on client sleep 0.2; cluster heal "$1"; on client sleep 0.1; done; }
+find_builder()
+{
+	# shellcheck disable=SC2016
+	builder=$(on n3 sh -c 'for p in $(pgrep ^ssi-); do [ $(stat -c %s /proc/$p/fd) -lt $0 ] || echo $p; done' $((CROWD / 2)))
+	[ -n "$builder" ]
+}
+restored() { [ "$(on n3 ss -Htn state established 'sport = :6379' | wc -l)" -ge "$CROWD" ] && on n3 pgrep -x redis-server >/dev/null; }
+# kill_builder WHEN: kill it with its sockets still unconnected, or when the restored processes have them.
+kill_builder()
+{
+	local builder
+	wait_for "the sockets exist before the restore" 20 find_builder
+	if [ "$1" = connected ]; then
+		on n3 pkill -STOP -x netd
+		on n3 rm /run/shut
+		wait_for "the restore" 15 restored
+	fi
+	on n3 kill -KILL "$builder"
+	on n3 pkill -CONT -x netd
+}
 fault()
 {
 	case $1 in
 	kill-netd) cluster netd "$2" kill ;;
 	kill-criu) on "$2" pkill -KILL -f 'criu.*( swrk|--rpc)' ;;
+	kill-builder) kill_builder "$2" ;;
 	stop-netd) on "$2" pkill -STOP -x netd ;;
 	cut) cluster cut "$2" ;;
 	delay) stutter "$2" & stutter=$! ;;

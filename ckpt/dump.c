@@ -56,7 +56,7 @@ static int recheck_frozen(struct ckpt_job *j)
 	_free_ pid_t *pids = list_dumped_pids(j);
 
 	if (j->root != j->init && !ckpt_can_omit_init(pids, j->init, j->root)) {
-		j->needs_init = true;
+		j->needs_all = true;
 		snprintf(j->error, sizeof(j->error),
 			 "the application started a background process just before the freeze");
 		return -EAGAIN;
@@ -86,8 +86,10 @@ static int check_ipc_still_empty(struct ckpt_job *j)
 {
 	if (spaces_ipc_empty())
 		return 0;
+	j->needs_all = true;
 	snprintf(j->error, sizeof(j->error),
-		 "the application created shared memory, semaphores or a message queue during the dump");
+		 "the application created shared memory, semaphores or a message queue just before the "
+		 "freeze");
 	return -EAGAIN;
 }
 
@@ -110,7 +112,8 @@ int ckpt_dump(struct ckpt_job *j)
 		j->frozen_at_ms = realtime_ms();
 	}
 	/* CRIU freezes all processes. The downtime begins here. */
-	err = err ?: criu_until(&criu, CRIU_ALL_STOPPED) ?: (ipc_left_out ? check_ipc_still_empty(j) : 0);
+	err = err ?: criu_until(&criu, CRIU_ALL_STOPPED) ?: j->reached(j, CKPT_FROZEN);
+	err = err ?: (ipc_left_out ? check_ipc_still_empty(j) : 0);
 	err = err ?: hide_connections(j); /* first, so that the later steps skip these fds */
 	err = err ?: recheck_frozen(j) ?: lo_block_set(j->lo_block, LO_BLOCK_BOTH);
 	/* CRIU dumps the processes, and then we add the data directories. */

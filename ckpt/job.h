@@ -25,6 +25,7 @@ enum ckpt_tcp { CKPT_TCP_IMAGES, CKPT_TCP_MODULE, CKPT_TCP_CLOSED };
 /* Points at which a job reports progress or waits for permission to continue. */
 enum ckpt_point {
 	CKPT_READY,	/* CRIU has started and changed nothing yet; a restore is waiting for images */
+	CKPT_FROZEN,	/* dump: all processes are frozen; the callback must not wait */
 	CKPT_WRITTEN,	/* pre-copy: memory is written, and CRIU's parasite code has been removed */
 	CKPT_UNPACKED,	/* restore: the data directories are staged and must now be swapped in */
 	CKPT_HELD,	/* the dump or restore is complete, and the processes are frozen */
@@ -65,7 +66,7 @@ struct ckpt_job {
 	int (*reached)(struct ckpt_job *j, enum ckpt_point at);
 	/* Results. */
 	int64_t frozen_at_ms; /* dump: CLOCK_REALTIME at the start of the freeze */
-	bool needs_init;      /* dump: failed because init was omitted; retry with root = init */
+	bool needs_all; /* dump: failed because init or the IPC namespace was omitted; retry with both */
 	/* error message, including CRIU's errors; "" if `reached` aborted the job */
 	char error[CKPT_ERROR_MAX];
 };

@@ -22,8 +22,6 @@ pid_t ckpt_tracer(const pid_t *pids);
 bool ckpt_traced(const pid_t *pids);
 /* Returns true if all threads are traced. */
 bool ckpt_all_traced(const pid_t *pids);
-/* Returns true if all threads are stopped. That is not the case while CRIU's parasite code runs in one. */
-bool ckpt_all_stopped(const pid_t *pids);
 
 /*
  * Real-time priorities during the freeze. The frozen processes get the lower one so that they cannot delay
@@ -42,5 +40,7 @@ void ckpt_prefault(void);
  */
 int ckpt_threads_save(const pid_t *pids, const char *dir);
 void ckpt_threads_load(const pid_t *pids, const char *dir);
+/* Restores the CPU affinity of a thread that a killed CRIU had bound to its own CPU. */
+void ckpt_threads_release(const pid_t *pids, const char *dir);
 
 #endif

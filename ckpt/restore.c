@@ -2,14 +2,13 @@
 /* The steps of a restore. The restored processes stay stopped until this node is confirmed as their owner. */
 #include <dirent.h>
 #include <errno.h>
-#include <linux/sched.h>
 #include <poll.h>
 #include <sched.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/pidfd.h>
-#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -147,6 +146,12 @@ static int check_init_alive(struct ckpt_job *j)
 	return -ECHILD;
 }
 
+static int exit_at_once(void *arg)
+{
+	(void)arg;
+	return 0;
+}
+
 /*
  * An ssi-init that was started before the restore joins the namespaces that CRIU created when one of its
  * children exits. CRIU is such a child, but exits some time after the program resumes, and orphans that
@@ -154,10 +159,11 @@ static int check_init_alive(struct ckpt_job *j)
  */
 static void let_init_join(const struct ckpt_job *j)
 {
-	struct clone_args args = {.flags = CLONE_PARENT | CLONE_FILES};
+	static char stack[16384] __attribute__((aligned(16)));
 
-	if (j->root != j->init && syscall(SYS_clone3, &args, sizeof(args)) == 0)
-		_exit(0);
+	if (j->root != j->init) /* copying the address space would add to the downtime */
+		clone(exit_at_once, stack + sizeof(stack), CLONE_PARENT | CLONE_VM | CLONE_FILES | SIGCHLD,
+		      NULL);
 }
 
 #define PIDS_MAX 4096 /* maximum number of processes watched */

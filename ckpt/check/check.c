@@ -470,16 +470,6 @@ char ckpt_state(pid_t tid)
 	return procfs_stat(tid).state;
 }
 
-static bool is_stopped(pid_t tid)
-{
-	return strchr("tZX", ckpt_state(tid));
-}
-
-bool ckpt_all_stopped(const pid_t *pids)
-{
-	return all_threads(pids, is_stopped);
-}
-
 /*
  * CRIU injects its first instructions into the lowest executable mapping. The kernel does not allow that
  * write if the mapping is shared and read-only.

@@ -145,14 +145,25 @@ static int names_load(struct names *names, const char *images, const char *image
 	return err;
 }
 
+/* The last directory that was examined. Most files are libraries, and those share a few directories. */
+struct last_dir {
+	char path[PATH_MAX]; /* with a trailing slash; "" at first */
+	bool root_controlled;
+};
+
 /* Returns true if only root can replace the file or any directory in its path. */
-static bool is_root_controlled(const char *name)
+static bool is_root_controlled(struct last_dir *last, const char *name)
 {
-	char above[PATH_MAX], at[PATH_MAX];
+	int len = (int)(strrchr(name, '/') - name) + 1;
+	char at[PATH_MAX];
 	struct stat st;
 
-	snprintf(above, sizeof(above), "%.*s", (int)(strrchr(name, '/') - name) + 1, name);
-	return safe_path(above, at) == 0 && stat(above, &st) == 0 && !(st.st_mode & (S_IWGRP | S_IWOTH));
+	if (strncmp(last->path, name, (size_t)len) == 0 && !last->path[len])
+		return last->root_controlled;
+	snprintf(last->path, sizeof(last->path), "%.*s", len, name);
+	last->root_controlled = safe_path(last->path, at) == 0 && stat(last->path, &st) == 0 &&
+				!(st.st_mode & (S_IWGRP | S_IWOTH));
+	return last->root_controlled;
 }
 
 static struct name *find(const struct names *names, uint64_t id)
@@ -400,6 +411,7 @@ int ckpt_names_check(const char *images, char *const *data, json_t *program, cha
 struct opened {
 	struct names *names, *were; /* were holds the original paths; empty if none changed */
 	struct owners *owners;	    /* NULL if the images have no owners file */
+	struct last_dir last_dir;
 	pid_t pid;
 	struct procfs maps;
 	struct procfs_map map; /* range of the last line read from maps */
@@ -449,7 +461,7 @@ static const struct name *untrusted_name(struct opened *o, uint64_t id)
 	if (!n || !n->text || *n->text != '/')
 		return NULL;
 	if (n->way == UNKNOWN) {
-		n->way = is_root_controlled(n->text) ? FIXED : LOOSE;
+		n->way = is_root_controlled(&o->last_dir, n->text) ? FIXED : LOOSE;
 		if (n->way == FIXED && stat(n->text, &st) == 0)
 			verify_owner(o, n, &st, false);
 	}

@@ -9,11 +9,13 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
+#include <search.h>
 #include <stdarg.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/inotify.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
@@ -43,6 +45,7 @@ struct transfer {
 	ckpt_progress_fn *progress;
 	void *arg;
 	char *error;
+	void *sent;   /* tree of the names that were sent while CRIU was still writing */
 	bool patient; /* no read timeout: the dump may be slow, and the stream closes if the sender exits */
 };
 
@@ -155,6 +158,8 @@ static int read_all(struct transfer *t, void *data, size_t len)
 static void advance(struct transfer *t, size_t n)
 {
 	t->bytes += n;
+	if (t->of < t->bytes) /* the directory was still growing */
+		t->of = t->bytes;
 	if (t->progress)
 		t->progress(t->arg, t->bytes, t->of);
 }
@@ -230,6 +235,65 @@ static bool is_image(const char *name)
 	return dot && strcmp(dot, ".img") == 0;
 }
 
+static int by_name(const void *a, const void *b)
+{
+	return strcmp(a, b);
+}
+
+/* Returns true for the images of one process or thread, which are final once CRIU closes them. */
+static bool is_process_image(const char *name)
+{
+	static const char *const prefixes[] = {"pages-", "pagemap-", "core-",  "mm-",
+					       "fs-",	 "ids-",     "fdinfo-"};
+
+	for (size_t i = 0; i < sizeof(prefixes) / sizeof(prefixes[0]); i++)
+		if (strncmp(name, prefixes[i], strlen(prefixes[i])) == 0)
+			return is_image(name);
+	return false;
+}
+
+static int send_closed_file(struct transfer *t, int dir, const char *name)
+{
+	_free_ char *copy = NULL;
+
+	if (tfind(name, &t->sent, by_name))
+		return fail(t, -EIO, "CRIU rewrote %s after it was sent", name);
+	copy = strdup(name);
+	if (!copy || !tsearch(copy, &t->sent, by_name))
+		return fail(t, -ENOMEM, "out of memory");
+	return send_file(t, dir, take_ptr(copy));
+}
+
+static int send_closed_files(struct transfer *t, int dir, int watch)
+{
+	char buf[4096] __attribute__((aligned(__alignof__(struct inotify_event))));
+	const struct inotify_event *e;
+	ssize_t n;
+	int err = 0;
+
+	while (!err && (n = read(watch, buf, sizeof(buf))) > 0)
+		for (char *at = buf; !err && at < buf + n; at += sizeof(*e) + e->len) {
+			e = (const void *)at;
+			if (e->len && is_process_image(e->name))
+				err = send_closed_file(t, dir, e->name);
+		}
+	return err;
+}
+
+/* Runs until `done` is readable. An image whose event is missed is sent afterwards with the others. */
+static int send_during_dump(struct transfer *t, const char *path, int watch, int done)
+{
+	struct pollfd p[2] = {{.fd = watch, .events = POLLIN}, {.fd = done, .events = POLLIN}};
+	_close_ int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	int err = 0;
+
+	if (dir < 0 || inotify_add_watch(watch, path, IN_CLOSE_WRITE) < 0)
+		return 0;
+	while (!err && !p[1].revents && TEMP_FAILURE_RETRY(poll(p, 2, -1)) > 0)
+		err = send_closed_files(t, dir, watch);
+	return err;
+}
+
 /* Sends CRIU's images if `images` is set, and all other files otherwise. */
 static int send_files(struct transfer *t, const char *path, bool images)
 {
@@ -239,7 +303,7 @@ static int send_files(struct transfer *t, const char *path, bool images)
 
 	while (!err && (e = readdir(d)))
 		if (*e->d_name != '.' && !is_log(e->d_name) && strcmp(e->d_name, CKPT_PARENT) != 0 &&
-		    is_image(e->d_name) == images)
+		    is_image(e->d_name) == images && !tfind(e->d_name, &t->sent, by_name))
 			err = send_file(t, dirfd(d), e->d_name);
 	if (d)
 		closedir(d);
@@ -247,17 +311,20 @@ static int send_files(struct transfer *t, const char *path, bool images)
 }
 
 /* Flushes first, so that buffered data is transmitted while we wait for permission. */
-static int ask_to_continue(struct transfer *t, ckpt_may_fn *may, enum ckpt_pause before)
+static int ask_to_continue(struct transfer *t, const struct ckpt_gate *gate, enum ckpt_pause before)
 {
-	int err = may ? flush(t) : 0;
+	int err = gate && before != CKPT_IMAGES ? flush(t) : 0;
 
-	return err || !may || may(t->arg, before) ? err
-						  : fail(t, -ECANCELED, "the image transfer was cancelled");
+	return err || !gate || gate->may(t->arg, before)
+		       ? err
+		       : fail(t, -ECANCELED, "the image transfer was cancelled");
 }
 
-int ckpt_send(int fd, const char *dir, ckpt_may_fn *may, ckpt_progress_fn *progress, void *arg,
+int ckpt_send(int fd, const char *dir, const struct ckpt_gate *gate, ckpt_progress_fn *progress, void *arg,
 	      char error[CKPT_ERROR_MAX])
 {
+	/* Closing this takes milliseconds, so it stays open until the transfer is complete. */
+	_close_ int watch = gate ? inotify_init1(IN_NONBLOCK | IN_CLOEXEC) : -1;
 	_free_ char *buf = malloc(BUFFER);
 	struct transfer t = {.fd = fd,
 			     .buf = buf,
@@ -273,16 +340,19 @@ int ckpt_send(int fd, const char *dir, ckpt_may_fn *may, ckpt_progress_fn *progr
 	if (!buf || pack_new(&t.pack) < 0)
 		return fail(&t, -ENOMEM, "out of memory");
 	err = write_all(&t, MAGIC, strlen(MAGIC)) ?: write_all(&t, &of, sizeof(of));
+	if (!err && gate)
+		err = send_during_dump(&t, dir, watch, gate->fd) ?: ask_to_continue(&t, gate, CKPT_IMAGES);
 	if (!err)
-		err = send_files(&t, dir, true) ?: ask_to_continue(&t, may, CKPT_OTHERS);
+		err = send_files(&t, dir, true) ?: ask_to_continue(&t, gate, CKPT_OTHERS);
 	if (!err)
-		err = send_files(&t, dir, false) ?: ask_to_continue(&t, may, CKPT_END);
+		err = send_files(&t, dir, false) ?: ask_to_continue(&t, gate, CKPT_END);
 	if (!err)
 		err = write_all(&t, &end, sizeof(end)) ?: flush(&t);
 	if (!err)
 		err = read_all(&t, &answer, 1);
 	if (!err && answer != ACK_BYTE)
 		err = fail(&t, -EIO, "the other node rejected the images");
+	tdestroy(t.sent, free);
 	pack_free(&t.pack);
 	return err;
 }

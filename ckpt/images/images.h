@@ -32,21 +32,25 @@ uint64_t ckpt_dir_bytes(const char *dir);
 /* Called periodically with the bytes transferred so far and the total. */
 typedef void ckpt_progress_fn(void *arg, uint64_t bytes, uint64_t of);
 /*
- * Points at which the sender asks for permission to continue: before the non-CRIU files, which may still be
- * being written, and before the end marker.
+ * Lets a sender start while the directory is still being written. It sends the images of each process as
+ * CRIU closes them. It asks for permission before CRIU's remaining images, before all other files, and before
+ * the end marker.
  */
-enum ckpt_pause { CKPT_OTHERS, CKPT_END };
-typedef bool ckpt_may_fn(void *arg, enum ckpt_pause before);
+enum ckpt_pause { CKPT_IMAGES, CKPT_OTHERS, CKPT_END };
+struct ckpt_gate {
+	bool (*may)(void *arg, enum ckpt_pause before);
+	int fd; /* becomes readable when may(CKPT_IMAGES) has its answer */
+};
 /*
  * Send or receive the files of a directory, excluding subdirectories and logs. Each file is encoded as
  *
  *   be32 name length | name | be64 size | data | be32 crc32c
  *
  * A zero length ends the stream, and the receiver acknowledges success with one byte. `fd` stays open.
- * `may` and `progress` may be NULL. Both functions return 0, or -errno with a message in `error`;
- * -ECANCELED means that `may` refused.
+ * `gate` and `progress` may be NULL. Both functions return 0, or -errno with a message in `error`;
+ * -ECANCELED means that the gate refused.
  */
-int ckpt_send(int fd, const char *dir, ckpt_may_fn *may, ckpt_progress_fn *progress, void *arg,
+int ckpt_send(int fd, const char *dir, const struct ckpt_gate *gate, ckpt_progress_fn *progress, void *arg,
 	      char error[CKPT_ERROR_MAX]);
 int ckpt_recv(int fd, const char *dir, ckpt_progress_fn *progress, void *arg, uint64_t *bytes,
 	      char error[CKPT_ERROR_MAX]);

@@ -44,7 +44,12 @@ static void before_request(enum __ptrace_request request, pid_t tid, long addr)
 		blocked_call_note(tid);
 		timer_signals_note(tid);
 		stop_report_note(tid);
+	} else if (request == PTRACE_SETREGSET && addr == NT_PRSTATUS) {
+		same_cpu_registers_set(tid);
+	} else if (request == PTRACE_CONT || request == PTRACE_SYSCALL) {
+		same_cpu_begin(tid);
 	} else if (request == PTRACE_DETACH) {
+		same_cpu_end();
 		blocked_call_resume(tid);
 	}
 	errno = saved;

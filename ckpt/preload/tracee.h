@@ -21,6 +21,11 @@ void tracee_save(const char *file, const void *record, size_t size);
 void blocked_call_note(pid_t tid);
 void blocked_call_resume(pid_t tid);
 
+/* same_cpu.c */
+void same_cpu_registers_set(pid_t tid);
+void same_cpu_begin(pid_t tid);
+void same_cpu_end(void);
+
 /* stop_reports.c. stop_report_released() returns true if the thread has already been detached. */
 void stop_report_note(pid_t tid);
 bool stop_report_released(pid_t tid);

@@ -6,6 +6,7 @@
 #include "ckpt/proc/files.h"
 
 #include <fcntl.h>
+#include <jansson.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,6 +25,7 @@ struct walk {
 	void *arg;
 	pid_t pid;
 	uid_t user;
+	json_t *mapped; /* the set of mapped files that have been reported */
 };
 
 static int open_in_proc(pid_t pid, const char *name)
@@ -57,18 +59,30 @@ static void visit_fd(void *walk, int dir, const char *name)
 	visit_link(walk, dir, name, atoi(name));
 }
 
-/* Consecutive mappings of the same file are reported once. */
+/* Returns true the first time that a process of this user maps the file under this name. */
+static bool is_new_mapping(const struct walk *w, const struct procfs_map *map)
+{
+	char key[PATH_MAX + 64];
+
+	snprintf(key, sizeof(key), "%u %x %llu %s", w->user, map->device, (unsigned long long)map->inode,
+		 map->path);
+	if (json_object_get(w->mapped, key))
+		return false;
+	json_object_set_new_nocheck(w->mapped, key, json_null());
+	return true;
+}
+
+/* Forked workers map the same libraries, so each is reported for the first process only. */
 static void visit_maps(const struct walk *w)
 {
 	_close_ int dir = open_in_proc(w->pid, "map_files");
 	_procfs_ struct procfs maps = procfs_open(w->pid, "maps");
 	struct procfs_map map;
-	char link[64], last[PATH_MAX] = "";
+	char link[64];
 
 	while (procfs_next_map(&maps, &map)) {
-		if (map.path[0] != '/' || strcmp(map.path, last) == 0)
+		if (map.path[0] != '/' || !is_new_mapping(w, &map))
 			continue;
-		snprintf(last, sizeof(last), "%s", map.path);
 		snprintf(link, sizeof(link), "%lx-%lx", map.start, map.end);
 		visit_link(w, dir, link, -1);
 	}
@@ -91,11 +105,12 @@ static void visit_known_fd(void *arg, const struct ckpt_fd *fd)
 void files_each(const pid_t *pids, void (*fn)(void *arg, const struct ckpt_file *f), void *arg)
 {
 	bool known = fds_in_snapshot(pids);
+	json_t *mapped = json_object();
 
 	if (known)
 		fds_each(pids, visit_known_fd, &(struct walk){.fn = fn, .arg = arg});
 	for (; pids && *pids; pids++) {
-		struct walk w = {fn, arg, *pids, fds_user(*pids)};
+		struct walk w = {fn, arg, *pids, fds_user(*pids), mapped};
 		_close_ int dir = open_in_proc(*pids, "");
 
 		visit_link(&w, dir, "cwd", -1);
@@ -104,6 +119,7 @@ void files_each(const pid_t *pids, void (*fn)(void *arg, const struct ckpt_file 
 			fds_each_name(*pids, visit_fd, &w);
 		visit_maps(&w);
 	}
+	json_decref(mapped);
 }
 
 bool files_is_log(const char *path)

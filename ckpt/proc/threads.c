@@ -6,12 +6,14 @@
  */
 #include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "ckpt/proc/bound_thread.h"
 #include "ckpt/proc/fds.h"
 #include "ckpt/processes.h"
 #include "userland/lib/util/cleanup.h"
@@ -110,6 +112,27 @@ static void load_thread(void *arg, pid_t tid)
 	}
 	if (was && was->io >> CLASS_SHIFT > 0)
 		syscall(SYS_ioprio_set, WHO_PROCESS, tid, was->io);
+}
+
+static void release_if_bound(void *arg, pid_t tid)
+{
+	const struct bound_thread *bound = arg;
+
+	if (fds_inner_pid(tid) == bound->tid)
+		affinity_restore(tid, &bound->cpus);
+}
+
+void ckpt_threads_release(const pid_t *pids, const char *dir)
+{
+	struct bound_thread bound;
+	char path[PATH_MAX];
+	_close_ int fd = -1;
+
+	snprintf(path, sizeof(path), "%s/" BOUND_THREAD_FILE, dir);
+	fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+	if (fd >= 0 && read(fd, &bound, sizeof(bound)) == sizeof(bound) && bound.tid)
+		each_thread(pids, release_if_bound, &bound);
+	unlink(path);
 }
 
 void ckpt_threads_load(const pid_t *pids, const char *dir)

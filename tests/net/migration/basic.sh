@@ -51,6 +51,9 @@ for to in n3 n1 n2 n3; do
 	wait_for "the server's threads return to normal priority" 5 usual $to redis-server,ssi-init
 	# shellcheck disable=SC2016
 	on $to sh -c '! [ /proc/$(pgrep -x redis-server)/ns/ipc -ef /proc/self/ns/ipc ]' || fail "the server shares the node's IPC namespace"
+	# shellcheck disable=SC2016
+	assert_eq "$(on $to sh -c 'cat /proc/1/status /proc/$(pgrep -x redis-server)/task/*/status' |
+		grep Cpus_allowed_list | uniq | wc -l)" 1 "different CPU affinities"
 	wait_for "the supervisor returns to normal priority" 5 usual $to ssi-run,ssi-run-init
 	on $to ss -Htein state established src $VIP >"$TMP/socks"
 	grep -qw ts "$TMP/socks" || fail "connections without timestamps: $(cat "$TMP/socks")"

@@ -73,8 +73,12 @@ pages=/run/netssi/images/redis-server/pages-1.img
 held() { on n1 sh -c 'grep -q "^TracerPid:[^0-9]*[1-9]" /proc/$(pgrep -x redis-server)/status'; }
 on n1 sh -c "echo $pages >/run/hangs"
 step "writing the images blocks forever"
+# shellcheck disable=SC2016
+cpus() { on n1 sh -c 'cat /proc/$(pgrep -x redis-server)/task/*/status' | grep Cpus_allowed_list; }
+before=$(cpus)
 move
 undone 'still running on the source node: frozen for [0-9]+ s without progress, waiting until CRIU has dumped the application'
+assert_eq "$(cpus)" "$before" "CPU affinity after CRIU was killed"
 
 step "CRIU is stopped while it traces the server"
 move

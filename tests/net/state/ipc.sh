@@ -32,6 +32,23 @@ move n2
 assert_eq "$(ipc n2 sysctl -n kernel.msgmax)" 12345
 assert_eq "$(queues n2)" 0
 
+step "an IPC object that appears just before the freeze"
+on n1 ssi-run --detach --name brief python3 -c 'import ctypes, time
+libc = ctypes.CDLL(None)
+print("ready", flush=True)
+while True:
+    queue = libc.msgget(0, 0o600)
+    time.sleep(0.003)
+    assert libc.msgctl(queue, 0, None) == 0  # IPC_RMID
+    time.sleep(0.003)' >/dev/null
+ready() { on n1 netctl logs brief | has ready; }
+wait_for "the program" 30 ready
+for n in n2 n1 n2 n1 n2 n1 n2 n1; do # each has a chance of one in four
+	on n1 netctl migrate brief $n >/dev/null
+done
+assert_eq "$(get n1 apps 'map(select(.app == "brief"))[0].state')" running
+on n1 netctl signal brief KILL
+
 step "an application that uses a semaphore of the node is refused"
 on n1 ssi-run --detach --name host --ipc host sh -c 'ipcmk -S 1; exec sleep 1000' >/dev/null
 semaphore() { on n1 netctl logs host | sed -n 's/^Semaphore id: //p' | grep .; }

@@ -233,7 +233,7 @@ int __wrap_unshare(int)
 
 static int reached(struct ckpt_job *, enum ckpt_point at)
 {
-	static const char *const names[] = {"word: ready", "",		"word: in place",
+	static const char *const names[] = {"word: ready", "frozen",	"",    "word: in place",
 					    "word: held",  "word: run", "runs"};
 
 	return step(names[at]);
@@ -280,9 +280,9 @@ class Order : public ::testing::Test {
 
 TEST_F(Order, DumpSteps)
 {
-	expect({"CRIU starts", CRIU_SET_UP, "word: ready", CRIU_ALL_STOPPED, "the IPC namespace is empty",
-		"files", "who was called", "block loopback", CRIU_WRITTEN, "directories", "their names",
-		"shared memory", "word: held"},
+	expect({"CRIU starts", CRIU_SET_UP, "word: ready", CRIU_ALL_STOPPED, "frozen",
+		"the IPC namespace is empty", "files", "who was called", "block loopback", CRIU_WRITTEN,
+		"directories", "their names", "shared memory", "word: held"},
 	       ckpt_dump, {"unblock loopback", "CRIU undoes"});
 }
 

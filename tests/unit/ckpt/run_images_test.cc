@@ -11,6 +11,7 @@
 #include <gtest/gtest.h>
 #include <random>
 #include <string>
+#include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <thread>
@@ -128,13 +129,87 @@ TEST_F(Images, CancelledSendNeverCompletes)
 	put("core-1.img", "core");
 	std::thread sender([&] {
 		char e[CKPT_ERROR_MAX];
-		sent = ckpt_send(
-			fds[0], from.c_str(), [](void *, ckpt_pause) { return false; }, nullptr, nullptr, e);
+		int ready = eventfd(1, 0);
+		ckpt_gate gate = {[](void *, ckpt_pause before) { return before != CKPT_END; }, ready};
+
+		sent = ckpt_send(fds[0], from.c_str(), &gate, nullptr, nullptr, e);
+		close(ready);
 		shutdown(fds[0], SHUT_RDWR);
 	});
 	EXPECT_EQ(-EPIPE, ckpt_recv(fds[1], to.c_str(), nullptr, nullptr, &bytes, error));
 	sender.join();
 	EXPECT_EQ(-ECANCELED, sent);
+}
+
+/* A transfer that starts while the directory is still being written. */
+class ImagesDuringDump : public Images {
+      protected:
+	int done = eventfd(0, 0), sent = 1, received = 1;
+	char send_error[CKPT_ERROR_MAX] = "";
+	std::string pages = std::string(100000, 0);
+	std::thread sender, receiver;
+
+	/* Writes images until one arrives, because the sender misses those that precede its watch. */
+	std::string start()
+	{
+		std::mt19937 random;
+
+		for (char &c : pages)
+			c = (char)random();
+		sender = std::thread([this] {
+			ckpt_gate gate = {[](void *, ckpt_pause) { return true; }, done};
+
+			sent = ckpt_send(fds[0], from.c_str(), &gate, nullptr, nullptr, send_error);
+			shutdown(fds[0], SHUT_RDWR);
+		});
+		receiver = std::thread([this] {
+			received = ckpt_recv(fds[1], to.c_str(), nullptr, nullptr, &bytes, error);
+		});
+		for (int i = 1; i < 600; i++) {
+			put(name(i), pages);
+			usleep(50000);
+			for (int k = 1; k <= i; k++)
+				if (!got(name(k)).empty())
+					return name(k);
+		}
+		ADD_FAILURE() << "nothing was sent during the dump";
+		return "";
+	}
+	void finish()
+	{
+		eventfd_write(done, 1);
+		sender.join();
+		receiver.join();
+		close(done);
+	}
+	static std::string name(int i)
+	{
+		return "pages-" + std::to_string(i) + ".img";
+	}
+};
+
+TEST_F(ImagesDuringDump, EveryFileArrivesOnce)
+{
+	put("core-1.img", "before the watch");
+	std::string early = start();
+
+	put("files.img", "first");
+	put("files.img", "second");
+	finish();
+	EXPECT_EQ(0, sent) << send_error;
+	EXPECT_EQ(0, received) << error;
+	EXPECT_EQ(ckpt_dir_bytes(from.c_str()), bytes);
+	EXPECT_TRUE(got(early) == pages);
+	EXPECT_EQ("before the watch", got("core-1.img"));
+	EXPECT_EQ("second", got("files.img"));
+}
+
+TEST_F(ImagesDuringDump, RewrittenImageFailsTheTransfer)
+{
+	std::ofstream(from + "/" + start(), std::ios::app) << "more";
+	finish();
+	EXPECT_EQ(-EIO, sent);
+	EXPECT_EQ(-EPIPE, received);
 }
 
 TEST_F(Images, DetectsCorruption)

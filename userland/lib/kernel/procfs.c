@@ -36,13 +36,15 @@ bool procfs_next_line(struct procfs *p)
 
 bool procfs_parse_map(char *line, struct procfs_map *map)
 {
+	unsigned int major_nr, minor_nr;
 	uint64_t inode;
 	int end = 0;
 
 	*map = (struct procfs_map){0};
-	if (sscanf(line, "%" SCNx64 "-%" SCNx64 " %4s %*s %*s %" SCNu64 " %n", &map->start, &map->end,
-		   map->perms, &inode, &end) != 4)
+	if (sscanf(line, "%" SCNx64 "-%" SCNx64 " %4s %*s %x:%x %" SCNu64 " %n", &map->start, &map->end,
+		   map->perms, &major_nr, &minor_nr, &inode, &end) != 6)
 		return false;
+	map->device = major_nr << 20 | minor_nr;
 	map->inode = inode;
 	map->path = line + end;
 	return true;

@@ -75,15 +75,13 @@ json_t *migrate_cpu(void)
 	return seen;
 }
 
-void migrate_cpu_import(json_t *features)
+void migrate_cpu_import(const pid_t *pids, json_t *features)
 {
-	_free_ pid_t *pids = space_pids(&run.space);
-
 	json_decref(inherited_features);
 	json_decref(migrated_programs);
 	inherited_features = json_incref(features);
 	migrated_programs = json_array();
-	for (pid_t *p = pids; p && *p; p++) {
+	for (const pid_t *p = pids; p && *p; p++) {
 		json_t *program = json_integer(exec_id(*p));
 
 		add(migrated_programs, program);

@@ -89,6 +89,8 @@ static int dump_reached(struct ckpt_job *j, enum ckpt_point at)
 {
 	if (at == CKPT_READY)
 		return report_and_wait("ready");
+	if (at == CKPT_FROZEN)
+		return send_field("frozen", json_true()) < 0 ? -ECANCELED : 0;
 	if (send_field("held", json_integer(j->frozen_at_ms)) < 0)
 		block_forever();
 	return await_decision();
@@ -128,7 +130,7 @@ static void report_result(const struct ckpt_job *j, int err)
 {
 	if (err && j->error[0]) /* after "running", the supervisor no longer listens */
 		send_line(json_pack("{so sb sb}", "error", jsonline_string(j->error, CKPT_ERROR_MAX), "again",
-				    j->needs_init, "still", err == -ENOTRECOVERABLE));
+				    j->needs_all, "still", err == -ENOTRECOVERABLE));
 	else
 		send_field("done", json_boolean(err == 0));
 }

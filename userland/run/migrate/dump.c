@@ -80,8 +80,8 @@ static void refuse_dump(json_t *list)
 }
 
 /*
- * The images would have to include ssi-init, but the target has started its own. Tells netd to retry the
- * migration without "alone".
+ * The images would have to include ssi-init or the IPC namespace, but the target has started its own. Tells
+ * netd to retry the migration without "alone".
  */
 static void refuse_needs_init(const char *error)
 {
@@ -127,12 +127,18 @@ static void start_dump(json_t *args, enum migrate_phase phase)
 	}
 }
 
+/* netd retries without "alone" if an IPC object appears just before the freeze. */
+static bool may_omit_ipc(json_t *args)
+{
+	return migration.terms.awaits && !run.opts.ipc_host && json_is_true(json_object_get(args, "alone"));
+}
+
 static json_t *make_dump_order(json_t *args)
 {
 	json_t *o = json_pack("{ss ss si sb sb si sb sb}", "criu", migrate_criu(args) ?: "criu", "dir",
 			      migration.dir, "tcp", (int)migrate_tcp(), "data", migrate_data() != NULL,
-			      "fresh_ipc", migration.terms.awaits && !run.opts.ipc_host, "rounds",
-			      (int)migration.rounds, "without_init", migration.terms.without_init, "streams",
+			      "fresh_ipc", may_omit_ipc(args), "rounds", (int)migration.rounds,
+			      "without_init", migration.terms.without_init, "streams",
 			      migration.terms.streams);
 	char parent[16];
 
@@ -257,7 +263,6 @@ static void freeze(void)
 		if (migration.stream >= 0)
 			migrate_send_early(migration.stream);
 		migration.stream = -1;
-		migrate_collect_state();
 		return;
 	}
 	migrate_thawed();
@@ -288,6 +293,8 @@ static void on_dump_message(json_t *message)
 
 	if (json_object_get(message, "ready")) {
 		criu_is_ready();
+	} else if (json_object_get(message, "frozen")) {
+		migrate_collect_state();
 	} else if (json_object_get(message, "held")) {
 		migrate_held(message);
 	} else if (error) {

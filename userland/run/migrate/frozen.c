@@ -5,7 +5,6 @@
  */
 #include <errno.h>
 #include <fcntl.h>
-#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,44 +24,23 @@
 #include "userland/run/app/start_record.h"
 #include "userland/run/stdio/relay.h"
 
-#define STOP_CHECKS  20 /* number of checks whether all processes have stopped */
-#define STOP_STEP_MS 1
-
 /* ---- During CRIU's dump ---- */
 
-static bool same_pids(const pid_t *a, const pid_t *b)
-{
-	while (a && b && *a && *a == *b) {
-		a++;
-		b++;
-	}
-	return a && b && !*a && !*b;
-}
-
-static json_t *cpu; /* migrate_cpu() at the freeze, or NULL if not yet collected */
+static pid_t *frozen_pids; /* from the worker's "frozen" to its "held" */
+static json_t *cpu;	   /* migrate_cpu() at the freeze */
 
 /*
  * Collects state in parallel with CRIU's dump, which takes long enough to inspect thousands of connections.
  */
 void migrate_collect_state(void)
 {
-	struct pollfd word = {.fd = migration.holder.w.fd, .events = POLLIN};
 	struct ckpt_outside o = migrate_outside();
 
+	free(frozen_pids);
+	frozen_pids = migrate_pids();
+	ckpt_dump_inspect(&o, frozen_pids);
 	json_decref(cpu);
-	cpu = NULL;
-	for (int i = 0; i < STOP_CHECKS && poll(&word, 1, i ? STOP_STEP_MS : 0) == 0; i++) {
-		_free_ pid_t *pids = migrate_pids(), *again = NULL;
-
-		if (!ckpt_all_stopped(pids))
-			continue;
-		again = migrate_pids(); /* a process may have been forked in the meantime */
-		if (same_pids(pids, again)) {
-			ckpt_dump_inspect(&o, pids);
-			cpu = migrate_cpu();
-			return;
-		}
-	}
+	cpu = migrate_cpu();
 }
 
 /* ---- Validating the images ---- */
@@ -127,7 +105,7 @@ static json_t *app_json(json_t *stdio, const uint64_t inodes[3], const int n[3])
 	}
 	return json_pack("{so so so sI so so}", "pipes", pipes, "users", users, "stdio", stdio,
 			 "frozen_at_ms", (json_int_t)migration.frozen_at_ms, "notices", notice_export(),
-			 "cpu", cpu ? json_incref(cpu) : migrate_cpu());
+			 "cpu", json_incref(cpu));
 }
 
 static int write_log(void)
@@ -183,7 +161,7 @@ static int write_rest(const pid_t *pids, const char **remedy, char error[CKPT_ER
 
 void migrate_held(json_t *message)
 {
-	_free_ pid_t *pids = migrate_pids();
+	_free_ pid_t *pids = take_ptr(frozen_pids);
 	char error[CKPT_ERROR_MAX] = "";
 	const char *remedy;
 	int n;

@@ -197,16 +197,25 @@ void migrate_pipes(uint64_t pipes[3], bool checkpoint)
 		pipes[i] = ino[i];
 }
 
+pid_t *migrate_pids_of(const pid_t *all)
+{
+	pid_t omitted = migration.terms.without_init ? space_host_pid(all, ROOT_PID) : 0, *pids;
+	size_t n = 0;
+
+	while (all && all[n])
+		n++;
+	pids = calloc(n + 1, sizeof(*pids));
+	for (n = 0; pids && all && *all; all++)
+		if (*all != omitted)
+			pids[n++] = *all;
+	return pids;
+}
+
 pid_t *migrate_pids(void)
 {
-	pid_t *pids = space_pids(&run.space), *to = pids;
+	_free_ pid_t *all = space_pids(&run.space);
 
-	for (pid_t *p = pids; migration.terms.without_init && p && *p; p++)
-		if (fds_inner_pid(*p) != ROOT_PID)
-			*to++ = *p;
-	if (migration.terms.without_init && pids)
-		*to = 0;
-	return pids;
+	return migrate_pids_of(all);
 }
 
 struct migrate_terms migrate_terms_of(json_t *args)

@@ -21,8 +21,8 @@
  *   freeze.c        pause and unpause with the cgroup freezer
  *   criu_worker.c   worker that drives CRIU in the application's namespaces
  *
- * The worker reports with the JSON lines {"ready"}, {"held"}, {"unpacked"}, {"running"}, {"done"} and
- * {"error"}. After each of the first three it waits for {"do":"go"} or {"do":"undo"}.
+ * The worker reports with the JSON lines {"ready"}, {"held"}, {"unpacked"}, {"frozen"}, {"running"}, {"done"}
+ * and {"error"}. After each of the first three it waits for {"do":"go"} or {"do":"undo"}.
  */
 #ifndef SSI_RUN_MIGRATE_INT_H
 #define SSI_RUN_MIGRATE_INT_H
@@ -144,6 +144,8 @@ void migrate_drop_images(void);
  * array.
  */
 pid_t *migrate_pids(void);
+/* Returns a copy of the result of space_pids() without the processes that the images omit. */
+pid_t *migrate_pids_of(const pid_t *all);
 /*
  * Gets the inodes of the application's stdio pipes on this node. Set `checkpoint` for a checkpoint, after
  * whose restore all stdio is relayed.
@@ -190,7 +192,7 @@ json_t *migrate_refusals(bool without_init, json_t *parted, bool checkpoint);
  * features received with a migration (borrowed; NULL if unknown).
  */
 json_t *migrate_cpu(void);
-void migrate_cpu_import(json_t *features);
+void migrate_cpu_import(const pid_t *pids, json_t *features);
 
 /* ---- transfer.c ---- */
 
@@ -263,7 +265,7 @@ void migrate_unready(void);
 /* Closes the stream that was passed with `dump` without sending the images. */
 void migrate_stream_close(void);
 
-/* Collects state in parallel with CRIU's dump, as soon as all processes have stopped. */
+/* Collects state in parallel with CRIU's dump, when the worker reports that all processes are frozen. */
 void migrate_collect_state(void);
 /* Called when CRIU has written its images. Writes the remaining state and replies to `dump`. */
 void migrate_held(json_t *message);

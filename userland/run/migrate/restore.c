@@ -135,7 +135,7 @@ static void reject_restore(const char *remedy, const char *text)
 
 static void restore_held(void)
 {
-	_free_ pid_t *pids = migrate_pids();
+	_free_ pid_t *with_init = space_pids(&run.space), *pids = migrate_pids_of(with_init);
 	struct ckpt_outside o = migrate_outside();
 	struct ckpt_open *all = ckpt_outside_open(&o, pids);
 	char error[CKPT_ERROR_MAX] = "";
@@ -146,7 +146,8 @@ static void restore_held(void)
 	} else if (ckpt_restore_check(&o, pids, all, error) < 0) {
 		reject_restore(failure_outcome(), error);
 	} else {
-		app_find_pids();
+		run.pid = space_host_pid(with_init, ROOT_PID);
+		run.main_pid = space_host_pid(with_init, MAIN_PID);
 		run.state = RUN_RESTORED;
 		migrate_set_phase(TARGET_RESTORED);
 		migrate_answer_ok(json_pack("{si si ss sI}", "pid", run.pid, "main", run.main_pid, "cgroup",
@@ -156,7 +157,7 @@ static void restore_held(void)
 		ckpt_restore_finish(&o, pids, all);
 		notice_import(json_object_get(migration.app, "notices"));
 		/* before the processes can exec other programs */
-		migrate_cpu_import(json_object_get(migration.app, "cpu"));
+		migrate_cpu_import(with_init, json_object_get(migration.app, "cpu"));
 	}
 	ckpt_open_free(all);
 }

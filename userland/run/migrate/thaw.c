@@ -157,6 +157,8 @@ void migrate_thawed(void)
 
 	migrate_set_watchdog(0, false);
 	freeze_still_end();
+	if (migration.dir[0])
+		ckpt_threads_release(pids, migration.dir);
 	ckpt_resumed(pids, migration.dir);
 	ckpt_queues_drop(true);
 	streams_ask(STREAMS_STAYS, run.opts.name, 0, NULL, 0, NULL);

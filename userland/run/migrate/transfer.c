@@ -81,14 +81,14 @@ static void on_transfer_message(json_t *message)
 		supervisor_event(json_incref(event));
 		return;
 	}
+	if (!error && !mover_done) /* the restore waits for this reply, so it goes first */
+		migrate_answer_ok(json_copy(message));
 	/* Stop the worker now, or its exit would be mistaken for a failure of the next request. */
 	worker_stop(&migration.mover);
-	if (!error && mover_done && mover_done(message))
-		return;
 	if (error)
 		migrate_answer_error(mover_done ? "" : "check the network between the nodes, then try again",
 				     error);
-	else
+	else if (mover_done && !mover_done(message))
 		migrate_answer_ok(json_copy(message));
 }
 
@@ -144,8 +144,11 @@ static bool await_command(struct jsonline *from, const char *what)
 
 static bool await_next_stage(void *arg, enum ckpt_pause before)
 {
+	static const char *const commands[] = {
+		[CKPT_IMAGES] = "go", [CKPT_OTHERS] = "others", [CKPT_END] = "end"};
+
 	(void)arg;
-	return await_command(progress_to, before == CKPT_OTHERS ? "others" : "end");
+	return await_command(progress_to, commands[before]);
 }
 
 static int early_send_worker(struct jsonline *to, json_t *order, int fd)
@@ -156,9 +159,8 @@ static int early_send_worker(struct jsonline *to, json_t *order, int fd)
 
 	progress_to = to;
 	ckpt_prefault();
-	if (!await_command(to, "go"))
-		return -ECANCELED;
-	err = ckpt_send(fd, dir, await_next_stage, progress, (void *)"send", error);
+	err = ckpt_send(fd, dir, &(struct ckpt_gate){await_next_stage, to->fd}, progress, (void *)"send",
+			error);
 	return migrate_report(to, err, ckpt_dir_bytes(dir), error);
 }
 

@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/pidfd.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
@@ -19,9 +20,8 @@
 
 #include "userland/lib/util/cleanup.h"
 
-#define LATE_MAX  16
-#define POLL_US	  1000
-#define POLLS_MAX 1000
+#define LATE_MAX 16
+#define EXIT_MS	 1000
 
 /* Children that were killed but are still blocked in disk I/O. They are reaped later. */
 static pid_t unreaped[LATE_MAX];
@@ -33,6 +33,7 @@ static bool has_exited(pid_t pid)
 
 bool worker_reap(pid_t pid)
 {
+	_close_ int pidfd = pidfd_open(pid, 0);
 	int free_at = -1;
 
 	for (int i = 0; i < LATE_MAX; i++) {
@@ -41,11 +42,10 @@ bool worker_reap(pid_t pid)
 		if (!unreaped[i])
 			free_at = i;
 	}
-	for (int i = 0; i < POLLS_MAX; i++) {
-		if (has_exited(pid))
-			return true;
-		usleep(POLL_US);
-	}
+	if (pidfd >= 0)
+		TEMP_FAILURE_RETRY(poll(&(struct pollfd){.fd = pidfd, .events = POLLIN}, 1, EXIT_MS));
+	if (has_exited(pid))
+		return true;
 	if (free_at >= 0)
 		unreaped[free_at] = pid;
 	return false;

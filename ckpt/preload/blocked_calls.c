@@ -19,12 +19,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/ptrace.h>
-#include <sys/wait.h>
 #include <time.h>
 
 #include "ckpt/events/preload.h"
 #include "ckpt/preload/blocked_calls.h"
 #include "ckpt/preload/tracee.h"
+#include "ckpt/task/remote.h"
 #include "userland/lib/util/clock.h"
 
 #ifdef __x86_64__
@@ -133,22 +133,6 @@ static bool shorten(const struct blocked_call *call, int64_t ns, struct user_reg
 
 /* ---- creating a restart block ---- */
 
-/* Runs the thread to its next system call entry or exit. A SIGSTOP on the way is suppressed and noted. */
-static bool step_to_syscall(pid_t tid, bool *stop_owed)
-{
-	int status;
-
-	while (trace(PTRACE_SYSCALL, tid, 0, 0) == 0 &&
-	       TEMP_FAILURE_RETRY(waitpid(tid, &status, __WALL)) == tid && WIFSTOPPED(status)) {
-		if (status >> 16 == PTRACE_EVENT_STOP)
-			continue;
-		if (WSTOPSIG(status) != SIGSTOP)
-			return (WSTOPSIG(status) & 0x7f) == SIGTRAP;
-		*stop_owed = true;
-	}
-	return false;
-}
-
 /* Executes the call in `regs` with an interrupt pending, so that it cannot block, and returns its result. */
 static bool run_interrupted(pid_t tid, struct user_regs_struct *regs)
 {
@@ -159,8 +143,8 @@ static bool run_interrupted(pid_t tid, struct user_regs_struct *regs)
 	if (trace(PTRACE_GETSIGMASK, tid, sizeof(mask), &mask) < 0)
 		return false;
 	trace(PTRACE_SETSIGMASK, tid, sizeof(all), &all);
-	done = trace(PTRACE_SETREGS, tid, 0, regs) == 0 && step_to_syscall(tid, &stop_owed) &&
-	       trace(PTRACE_INTERRUPT, tid, 0, 0) == 0 && step_to_syscall(tid, &stop_owed) &&
+	done = trace(PTRACE_SETREGS, tid, 0, regs) == 0 && remote_step(tid, &stop_owed) == 0 &&
+	       trace(PTRACE_INTERRUPT, tid, 0, 0) == 0 && remote_step(tid, &stop_owed) == 0 &&
 	       trace(PTRACE_GETREGS, tid, 0, regs) == 0;
 	trace(PTRACE_SETSIGMASK, tid, sizeof(mask), &mask);
 	if (stop_owed)

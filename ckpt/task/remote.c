@@ -10,9 +10,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ptrace.h>
+#include <sys/syscall.h>
 #include <sys/uio.h>
 #include <sys/user.h>
 #include <sys/wait.h>
+#include <unistd.h>
 
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
@@ -205,18 +207,15 @@ int remote_select(struct remote *r, pid_t tid)
 
 /* ---- calling ---- */
 
-/*
- * Runs the thread until it enters or leaves a system call. CRIU has sent SIGSTOP to processes that were
- * stopped.
- */
-static int run_to_call(struct remote *r)
+/* The preloaded hooks would take a ptrace() call for CRIU's own, so this uses the plain system call. */
+int remote_step(pid_t tid, bool *stop_consumed)
 {
 	int status;
 
 	for (;;) {
-		if (ptrace(PTRACE_SYSCALL, r->tid, 0, 0) < 0)
+		if (syscall(SYS_ptrace, (long)PTRACE_SYSCALL, (long)tid, 0L, 0L) < 0)
 			return -errno;
-		while (waitpid(r->tid, &status, __WALL) < 0)
+		while (waitpid(tid, &status, __WALL) < 0)
 			if (errno != EINTR)
 				return -errno;
 		if (!WIFSTOPPED(status))
@@ -225,7 +224,7 @@ static int run_to_call(struct remote *r)
 			continue;
 		if (WSTOPSIG(status) != SIGSTOP)
 			return (WSTOPSIG(status) & 0x7f) == SIGTRAP ? 0 : -EFAULT;
-		r->saved->stop_consumed = true;
+		*stop_consumed = true;
 	}
 }
 
@@ -239,7 +238,9 @@ long remote_syscall(struct remote *r, long number, const unsigned long args[6])
 	regs = r->saved->regs;
 	if (!set_call(&regs, r->saved->instruction, number, args))
 		return -ENOEXEC;
-	err = general_registers(r->tid, PTRACE_SETREGSET, &regs) ?: run_to_call(r) ?: run_to_call(r);
+	err = general_registers(r->tid, PTRACE_SETREGSET, &regs);
+	for (int stops = 0; !err && stops < 2; stops++) /* the entry and the exit */
+		err = remote_step(r->tid, &r->saved->stop_consumed);
 	err = err ?: general_registers(r->tid, PTRACE_GETREGSET, &regs);
 	return err ?: (long)RESULT(&regs);
 }

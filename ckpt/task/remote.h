@@ -9,6 +9,7 @@
 #ifndef SSI_CKPT_TASK_REMOTE_H
 #define SSI_CKPT_TASK_REMOTE_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 
@@ -33,6 +34,12 @@ unsigned long remote_data(struct remote *r, const void *data, size_t size);
  * Makes remote_end() also put back the extended registers, which pkey_alloc() changes. Returns 0 or -errno.
  */
 int remote_keep_extended(struct remote *r);
+
+/*
+ * Runs any stopped thread until it enters or leaves a system call. Returns 0 or -errno. A SIGSTOP on the way
+ * is suppressed, and the caller must send it again if `stop_consumed` is set.
+ */
+int remote_step(pid_t tid, bool *stop_consumed);
 
 /* Returns 0, or -errno if the thread is damaged and must not resume. `r` can be used again. */
 int remote_end(struct remote *r);

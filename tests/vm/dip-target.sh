@@ -24,7 +24,7 @@ $tool -t mangle -N steer
 $tool -t mangle -A steer -p tcp -j DIP
 $tool -t mangle -A PREROUTING -j steer
 before=$(rules | sort)
-echo "$before" | grep -qx -e '-A PREROUTING -i lo -j DIP *'
+echo "$before" | grep -x -e '-A PREROUTING -i lo -j DIP *'
 saved=$($tool-save)
 $tool -t raw -D PREROUTING -i lo -j DIP
 $tool -t mangle -F
@@ -32,7 +32,7 @@ $tool -t mangle -F
 echo "$saved" | $tool-restore
 [ "$(rules | sort)" = "$before" ]
 $tool -t raw -nL PREROUTING | grep '^DIP '
-$tool -j DIP --help | grep -q 'PREROUTING chain'
+$tool -j DIP --help | grep 'PREROUTING chain'
 for place in '-A INPUT' '-t raw -A OUTPUT' '-t nat -A PREROUTING'; do
 	$tool $place -j DIP && exit 1
 done

@@ -19,7 +19,7 @@ cluster kill client
 LAYER=$BACKPORT cluster start client
 assert_eq "$(on client uname -r)" "$version"
 
-for test in ${SUITES:-same same-trouble carrier dip}; do
+for test in ${SUITES:-same same-waitall same-trouble carrier dip dip-target}; do
 	step "$test on $version"
 	PACKETS=20000 "$TEST_TOP/tests/vm/$test.sh"
 done

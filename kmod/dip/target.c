@@ -38,14 +38,24 @@ static struct dip_rules *rules_of(const struct net *net, u8 family)
 
 /* ---- packet path ---- */
 
+static bool may_miss_prerouting(const struct sk_buff *skb)
+{
+#if IS_ENABLED(CONFIG_BRIDGE_NETFILTER)
+	/* br_netfilter has run PREROUTING already, and prevents a second pass. */
+	if (skb_ext_exist(skb, SKB_EXT_BRIDGE_NF))
+		return true;
+#endif
+	/* A VLAN, bridge or macvlan device could take the frame to another host or namespace. */
+	return skb_vlan_tag_present(skb) || rcu_access_pointer(skb->dev->rx_handler);
+}
+
 bool dip_target_defer(struct sk_buff *skb)
 {
 	u8 family = skb->protocol == htons(ETH_P_IP) ? NFPROTO_IPV4 : NFPROTO_IPV6;
 
 	if (skb->protocol != htons(ETH_P_IP) && skb->protocol != htons(ETH_P_IPV6))
 		return false;
-	/* A VLAN, bridge or macvlan device could take the frame to a stack that has no fallback hook. */
-	if (skb_vlan_tag_present(skb) || rcu_access_pointer(skb->dev->rx_handler))
+	if (may_miss_prerouting(skb))
 		return false;
 	/* Pairs with start_deferring(). */
 	if (!smp_load_acquire(&rules_of(dev_net(skb->dev), family)->defer))

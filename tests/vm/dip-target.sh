@@ -48,5 +48,6 @@ for tool in {iptables,ip6tables}-{nft,legacy}; do
 done
 
 step "verdicts"
+on client modprobe br_netfilter
 on client env ASAN_OPTIONS=quarantine_size_mb=4 TEST_TOP=/share/dip /share/dip/dip_target_test
 wait_for "the module can be unloaded" 60 unloaded

@@ -8,6 +8,7 @@
 #include <arpa/inet.h>
 #include <linux/netfilter/nfnetlink.h>
 #include <linux/netfilter/nfnetlink_log.h>
+#include <net/if.h>
 
 #include <array>
 #include <atomic>
@@ -64,7 +65,7 @@ struct Target : testing::Test {
 		sh("ip link set wire addrgenmode none; echo 0 >/proc/sys/net/ipv6/conf/wire/disable_ipv6; "
 		   "nft 'add table inet t; add chain inet t c { type filter hook prerouting priority -100; "
 		   "}; "
-		   "add rule inet t c log group 2 drop'");
+		   "add rule inet t c iifname wire log group 2 drop'");
 	}
 	void SetUp() override
 	{
@@ -231,6 +232,20 @@ TEST_F(Target, NotBelowAnotherDevice)
 	sh("ip link add upper link wire type macvlan");
 	EXPECT_EQ(run(From::WIRE, mixed_frames()).seen[BEFORE], 10u);
 	sh("ip link del upper");
+	restore("nft", "raw", "");
+}
+
+/* With br_netfilter, a frame passes PREROUTING before the bridge's ingress hook, and not again after it. */
+TEST_F(Target, NotAfterBridgeNetfilter)
+{
+	rig.tables(vector_of("ipv4"));
+	rig.use(0);
+	restore("nft", "raw", STEERED);
+	sh("ip link add name br0 up type bridge mcast_snooping 0 nf_call_iptables 1 && ip link set wire "
+	   "master br0");
+	ASSERT_EQ(dip_module_attach(rig.bpf, if_nametoindex("br0"), SSI_DIP_INTERFACE), 0);
+	EXPECT_EQ(run(From::WIRE, mixed_frames()).fate.counted["in REMOTE"], 10u);
+	sh("ip link del br0");
 	restore("nft", "raw", "");
 }
 

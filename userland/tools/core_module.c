@@ -105,9 +105,22 @@ static bool was_built(struct module_look *m)
 	return built;
 }
 
+/* Debian has a headers package for each kernel flavour. The second package follows kernel upgrades. */
+static bool has_headers(const char *release, char *remedy, size_t size)
+{
+	const char *flavour = strstr(release, "-cloud-") ?: strstr(release, "-rt-");
+	char path[128];
+
+	snprintf(remedy, size, "install netssi-dkms and this kernel's headers: linux-headers-%s%s%s", release,
+		 flavour ? " and linux-headers" : "", flavour ?: "");
+	snprintf(path, sizeof(path), "/lib/modules/%s/build/include", release);
+	return !access(path, F_OK);
+}
+
 static bool is_installed(struct module_look *m, const char *release)
 {
-	char file[256], other[64] = "";
+	char file[256], other[64] = "", install[256];
+	bool headers = has_headers(release, install, sizeof(install));
 	glob_t found;
 
 	query_module(m, "modinfo -F filename", file, sizeof(file));
@@ -120,9 +133,8 @@ static bool is_installed(struct module_look *m, const char *release)
 		sscanf(found.gl_pathv[0], "/lib/modules/%63[^/]", other);
 	globfree(&found);
 	if (!other[0] || !strcmp(other, release))
-		return refuse(m, "install netssi-dkms and this kernel's headers",
-			      "the module is not installed for this kernel");
-	return refuse(m, "boot that kernel, or run make and make install on this one",
+		return refuse(m, install, "the module is not installed for this kernel");
+	return refuse(m, headers ? "boot that kernel, or run make and make install on this one" : install,
 		      "the module is installed for kernel %s only, but %s is running", other, release);
 }
 

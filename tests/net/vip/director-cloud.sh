@@ -1,7 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # Emulate a cloud network, which delivers packets by IP address and reassigns addresses through an API.
-# Verify the shipped AWS takeover hook against a mock of the aws command.
+# Verify the shipped AWS takeover hook against mocks of the aws command and of curl, which stands in for the
+# instance metadata.
 . "${TEST_TOP:?}/tests/net/support/networks.sh"
 cluster_up
 tmpdir
@@ -23,10 +24,13 @@ assigned_to()
 	EOT
 }
 on client ip neigh replace $VIP lladdr 02:00:00:00:00:01 dev eth0
-mkfifo "$cloud/asks" "$cloud/answers"
-while read -r mac <"$cloud/asks"; do
+# As in EC2, the address moves some time after the API call has returned.
+mkfifo "$cloud/asks"
+while read -r mac takeover <"$cloud/asks"; do
+	sleep 1
 	assigned_to "$mac"
-	echo >"$cloud/answers"
+	echo "$takeover" >>"$cloud/takeovers"
+	echo "$mac" >"$cloud/holder"
 done &
 at_exit "kill $!"
 
@@ -36,16 +40,25 @@ cat >"$cloud/aws" <<'EOT'
 case $* in
 "ec2 describe-network-interfaces --filters Name=mac-address,Values="*) echo "eni-${4##*=}" ;;
 "ec2 assign-private-ip-addresses --network-interface-id eni-"*" --private-ip-addresses 10.77.0.100 --allow-reassignment")
-	echo "${4#eni-}" >/share/asks
-	read -r </share/answers
-	echo "$NETSSI_FORMER>$NETSSI_NODE" >>/share/takeovers
+	echo "${4#eni-} $NETSSI_FORMER>$NETSSI_NODE" >/share/asks
 	;;
 *) exit 252 ;;
 esac
 EOT
+cat >"$cloud/curl" <<'EOT'
+#!/bin/bash
+case $* in
+*"-X PUT "*/latest/api/token) echo -n secret ;;
+*"token: secret "*"/macs/$NETSSI_MAC/local-ipv4s")
+	echo 10.77.0.10
+	! grep -sqx "$NETSSI_MAC" /share/holder || echo -n 10.77.0.100
+	;;
+*) exit 22 ;;
+esac
+EOT
 cp "$TEST_TOP/docs/examples/takeover-aws" "$cloud/"
 for node in n1 n2 n3; do
-	on $node install /share/aws /usr/local/bin/
+	on $node install /share/aws /share/curl /usr/local/bin/
 	on $node install -D /share/takeover-aws /etc/netssi/takeover.d/aws
 done
 cluster_form

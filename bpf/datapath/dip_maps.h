@@ -52,6 +52,24 @@ struct {
 	__type(value, __u64);
 } dip_udp_sources __weak SEC(".maps");
 
+/*
+ * The VIP to which a program of this node sent a datagram from the node's own address. The route back is
+ * local, so the kernel would choose the node's address as the source of the reply. See source_ports.bpf.c.
+ */
+struct own_client {
+	union dip_addr addr;
+	__be16 port;
+	__u16 server_port;
+	__u32 pad;
+};
+
+struct {
+	__uint(type, BPF_MAP_TYPE_LRU_HASH);
+	__uint(max_entries, 4096);
+	__type(key, struct own_client);
+	__type(value, union dip_addr);
+} dip_own_clients __weak SEC(".maps");
+
 static __always_inline struct dip_tables dip_tables(void)
 {
 	const struct dip_bucket *flows = dip_flows;

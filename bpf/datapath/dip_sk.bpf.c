@@ -15,6 +15,26 @@ static __always_inline int check_udp_source(__u16 port)
 	return bpf_map_lookup_elem(&dip_udp_sources, &port) ? SK_PASS : SK_DROP;
 }
 
+static __always_inline int same_addr(const union dip_addr *a, const union dip_addr *b)
+{
+	return a->a64[0] == b->a64[0] && a->a64[1] == b->a64[1];
+}
+
+/* Record whether a UDP client on this node last sent to a VIP or to the node's own address. */
+static __always_inline void note_own_client(const struct dip_flow *f, const struct dip_vip *vip)
+{
+	struct own_client key = {.addr = f->raddr, .port = f->rport, .server_port = bpf_ntohs(f->lport)};
+	const union dip_addr *known;
+
+	if (!same_addr(&f->raddr, vip ? &dip_net_of(&dip_conf, vip->index)->own : &f->laddr))
+		return;
+	known = bpf_map_lookup_elem(&dip_own_clients, &key);
+	if (vip && !(known && same_addr(known, &f->laddr)))
+		bpf_map_update_elem(&dip_own_clients, &key, &f->laddr, BPF_ANY);
+	else if (!vip && known)
+		bpf_map_delete_elem(&dip_own_clients, &key);
+}
+
 SEC("sk_lookup")
 int dip_sk_lookup(struct bpf_sk_lookup *ctx)
 {
@@ -39,10 +59,12 @@ int dip_sk_lookup(struct bpf_sk_lookup *ctx)
 		f.raddr.a32[3] = ctx->remote_ip6[3];
 	}
 	vip = dip_vip_find(&t, f.family, &f.laddr);
-	if (!vip)
-		return SK_PASS;
 	f.lport = bpf_htons(ctx->local_port);
 	f.rport = ctx->remote_port;
+	if (f.proto == DIP_PROTO_UDP)
+		note_own_client(&f, vip);
+	if (!vip)
+		return SK_PASS;
 	switch (dip_local(&t, &f, vip->index)) {
 	case 0:
 		return SK_DROP;

@@ -12,7 +12,9 @@ static __always_inline int xdp_decide(struct xdp_md *ctx, const struct dip_table
 {
 	struct dip_result r = dip_steer(t, f, now);
 
-	if (r.verdict != DIP_DROP || (f->flags & DIP_F_FRAG) || r.reason == f->malformed)
+	/* A probe must show that tc runs, too. */
+	if (r.verdict != DIP_DROP || (f->flags & DIP_F_FRAG) || r.reason == f->malformed ||
+	    r.reason == DIP_R_PROBE)
 		return XDP_PASS;
 	dip_count(DIP_IN, r.reason, r.vip);
 	if (trace_on(t->conf))

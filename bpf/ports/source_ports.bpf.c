@@ -4,7 +4,8 @@
  * and the routes for that mark have the VIP as preferred source (source_route.c). The kernel's normal
  * source selection therefore covers every way of connecting or sending.
  *   sock_create  set the mark, unless the application is in dip_node_groups
- *   sendmsg4/6   record the port of an unconnected UDP socket, so that replies can reach it
+ *   sendmsg4/6   record the port of an unconnected UDP socket, so that replies can reach it,
+ *                and answer a client on this node from the VIP that it sent to
  *   release      remove that record
  *   connect4/6   use the node's address if a TCP socket is bound to a port that this node
  *                does not own, because replies to the VIP would go to another node
@@ -62,13 +63,18 @@ int dip_source_mark(struct bpf_sock *sk)
 	return 1;
 }
 
+static __always_inline int is_marked(const struct bpf_sock *sk)
+{
+	return sk->mark == DIP_SOURCE_MARK || sk->mark == DIP_SOURCE_MARK_OLD;
+}
+
 static __always_inline int record_udp_source(struct bpf_sock_addr *ctx)
 {
 	struct bpf_sock *sk = ctx->sk;
 	__u16 *told, port;
 	__u64 cookie;
 
-	if (!sk || sk->mark != DIP_SOURCE_MARK)
+	if (!sk || !is_marked(sk))
 		return 1;
 	told = bpf_sk_storage_get(&dip_source_socks, sk, 0, BPF_SK_STORAGE_GET_F_CREATE);
 	if (!told || *told)
@@ -80,15 +86,50 @@ static __always_inline int record_udp_source(struct bpf_sock_addr *ctx)
 	return 1;
 }
 
+/* Return the VIP that the datagram's destination has sent to, if that is a client on this node. */
+static __always_inline const union dip_addr *asked_vip(struct bpf_sock_addr *ctx, struct own_client *client)
+{
+	struct bpf_sock *sk = ctx->sk;
+
+	if (!sk || bpf_get_netns_cookie(ctx) != dip_conf.netns_cookie)
+		return NULL;
+	client->port = (__be16)ctx->user_port;
+	client->server_port = (__u16)sk->src_port;
+	return bpf_map_lookup_elem(&dip_own_clients, client);
+}
+
 SEC("cgroup/sendmsg4")
 int dip_source_send4(struct bpf_sock_addr *ctx)
 {
+	struct own_client client = {};
+	const union dip_addr *vip;
+
+	client.addr.a4 = ctx->user_ip4;
+	vip = ctx->msg_src_ip4 ? NULL : asked_vip(ctx, &client);
+	if (vip)
+		ctx->msg_src_ip4 = vip->a4;
 	return record_udp_source(ctx);
 }
 
 SEC("cgroup/sendmsg6")
 int dip_source_send6(struct bpf_sock_addr *ctx)
 {
+	struct own_client client = {};
+	const union dip_addr *vip;
+
+	if (ctx->msg_src_ip6[0] || ctx->msg_src_ip6[1] || ctx->msg_src_ip6[2] || ctx->msg_src_ip6[3])
+		return record_udp_source(ctx);
+	client.addr.a32[0] = ctx->user_ip6[0];
+	client.addr.a32[1] = ctx->user_ip6[1];
+	client.addr.a32[2] = ctx->user_ip6[2];
+	client.addr.a32[3] = ctx->user_ip6[3];
+	vip = asked_vip(ctx, &client);
+	if (vip) {
+		ctx->msg_src_ip6[0] = vip->a32[0];
+		ctx->msg_src_ip6[1] = vip->a32[1];
+		ctx->msg_src_ip6[2] = vip->a32[2];
+		ctx->msg_src_ip6[3] = vip->a32[3];
+	}
 	return record_udp_source(ctx);
 }
 
@@ -143,7 +184,7 @@ static __always_inline int check_connect(struct bpf_sock_addr *ctx, const union 
 	struct bpf_sock *sk = ctx->sk;
 	int none = 0, back;
 
-	if (!sk || ctx->protocol != DIP_PROTO_TCP || sk->mark != DIP_SOURCE_MARK || !sk->src_port)
+	if (!sk || ctx->protocol != DIP_PROTO_TCP || !is_marked(sk) || !sk->src_port)
 		return 1;
 	back = answered(from, family, sk->src_port);
 	if (back > 0)

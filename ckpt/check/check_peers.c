@@ -11,6 +11,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include <ssi/dip.h>
+
 #include "ckpt/check/check.h"
 #include "ckpt/refusals.h"
 #include "userland/lib/util/cleanup.h"
@@ -53,10 +55,7 @@ static bool node_has_ipv6(const struct in6_addr *addr)
 	return has;
 }
 
-/*
- * Returns true if an interface of this node has the IPv4 address. VIPs do not match, because they are only
- * local routes.
- */
+/* Returns true if an interface of this node has the IPv4 address. VIPs do not match. */
 static bool node_has_ipv4(const struct in6_addr *addr)
 {
 	struct ifaddrs *all = NULL, *i;
@@ -66,6 +65,7 @@ static bool node_has_ipv4(const struct in6_addr *addr)
 		return false;
 	for (i = all; i && !has; i = i->ifa_next)
 		has = i->ifa_addr && i->ifa_addr->sa_family == AF_INET &&
+		      strcmp(i->ifa_name, DIP_ADDRESS_LABEL) &&
 		      memcmp(&((struct sockaddr_in *)i->ifa_addr)->sin_addr, &addr->s6_addr[12], 4) == 0;
 	freeifaddrs(all);
 	return has;

@@ -20,6 +20,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include <ssi/dip.h>
+
 #include "ckpt/sockets/sockopt.h"
 #include "ckpt/sockets/state.h"
 
@@ -35,12 +37,19 @@ static bool supervisor_saves(void)
 	return dir >= 0 && faccessat(dir, SOCKET_STATE_FILE, F_OK, 0) == 0;
 }
 
+static bool is_mark(int level, int name, const void *value, socklen_t len, uint32_t mark)
+{
+	return level == SOL_SOCKET && name == SO_MARK && len == sizeof(mark) && !memcmp(value, &mark, len);
+}
+
 EXPORTED int getsockopt(int fd, int level, int name, void *value, socklen_t *len)
 {
 	int r = (int)syscall(SYS_getsockopt, fd, level, name, value, len);
 
 	if (r == 0 && level == IPPROTO_UDP && name == UDP_CORK && supervisor_saves())
 		memset(value, 0, *len);
+	if (r == 0 && is_mark(level, name, value, *len, DIP_SOURCE_MARK))
+		memcpy(value, &(uint32_t){DIP_SOURCE_MARK_OLD}, *len);
 	return r;
 }
 
@@ -131,9 +140,13 @@ void sockets_edit_received(int fd, struct msghdr *m, int flags, ssize_t n)
  */
 EXPORTED int setsockopt(int fd, int level, int name, const void *value, socklen_t len)
 {
-	int r = (int)syscall(SYS_setsockopt, fd, level, name, value, len);
+	static const uint32_t mark = DIP_SOURCE_MARK;
 	struct tcp_repair_window w;
+	int r;
 
+	if (is_mark(level, name, value, len, DIP_SOURCE_MARK_OLD))
+		value = &mark;
+	r = (int)syscall(SYS_setsockopt, fd, level, name, value, len);
 	if (r == 0 || errno != EINVAL || level != IPPROTO_TCP || name != TCP_REPAIR_WINDOW ||
 	    len != sizeof(w))
 		return r;

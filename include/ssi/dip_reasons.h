@@ -95,7 +95,9 @@
 	R(GROUP_DOUBT, LOOK, "another node may consider this one failed and serve its clients")      \
 	R(GROUP_FORMER, DROP, "another node now receives these datagrams; this one may still reply") \
 	R(GROUP_HELD, LOOK, "the local backend is migrating; another may have this connection")      \
-	R(GROUP_HELD_FIRST, LOOK, "the local backend is migrating and accepts new clients")
+	R(GROUP_HELD_FIRST, LOOK, "the local backend is migrating and accepts new clients")          \
+	/* reachability test */                                                                      \
+	R(PROBE, DROP, "test packet from another node; it shows that clients reach this one")
 
 enum dip_verdict {
 #define DIP_V_ENUM(name, text) DIP_##name,

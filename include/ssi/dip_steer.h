@@ -34,6 +34,7 @@
 #define DIP_PROTO_TCP	6
 #define DIP_PROTO_UDP	17
 #define DIP_PROTO_ICMP6 58
+#define DIP_PROTO_PROBE 253 /* reserved for experiments (RFC 3692); nodes test each other with it */
 
 struct dip_tables {
 	const struct dip_conf *conf;
@@ -501,6 +502,8 @@ DIP_INLINE struct dip_result dip_decide(const struct dip_ctx *x, const struct di
 	if (f->flags & DIP_F_ICMP)
 		return dip_steer_home(x, f, dip_home_hash_addr(f->family, &f->raddr), DIP_R_ICMP_HOME,
 				      DIP_R_ICMP_NOT_HOME, 0);
+	if (f->proto == DIP_PROTO_PROBE)
+		return dip_make_result(x, DIP_DROP, DIP_R_PROBE, 0);
 	return dip_steer_home(x, f, dip_home_hash(f->proto, 0), DIP_R_PROTO_HOME, DIP_R_PROTO_NOT_HOME, 0);
 }
 

@@ -135,7 +135,8 @@ static struct dip_result decide(const uint8_t *frame, size_t size, enum dip_dir 
 static void check_xdp_agrees(const uint8_t *frame, size_t size, const struct dip_flow *f, struct dip_result r)
 {
 	struct xdp_md ctx = {.data = (__u32)(uintptr_t)frame, .data_end = (__u32)(uintptr_t)(frame + size)};
-	bool drops = r.verdict == DIP_DROP && !(f->flags & DIP_F_FRAG) && r.reason != f->malformed;
+	bool drops = r.verdict == DIP_DROP && !(f->flags & DIP_F_FRAG) && r.reason != f->malformed &&
+		     r.reason != DIP_R_PROBE;
 
 	counted = DIP_R_NONE;
 	expect(xdp_steer(&ctx) == (drops ? XDP_DROP : XDP_PASS));

@@ -36,6 +36,8 @@
 #include "userland/netd/host/source_route.h"
 #include "userland/netd/host/tunnel.h"
 #include "userland/netd/host/undo.h"
+#include "userland/netd/host/gateway_nft.h"
+#include "userland/netd/host/vip_rules.h"
 #include "userland/netd/peers/transport_bearer.h"
 
 #define MODULE_POLL_MS	 50
@@ -113,12 +115,12 @@ static void remove_network(void)
 		report(n, "source ports of other nodes in net.ipv4.ip_local_reserved_ports");
 	n = rtnl_purge(r, NULL, NULL);
 	if (n)
-		report(n, "%d addresses, routes, rules and neighbours", n);
-	n = rtnl_rule_local(r, DIP_INET, false);
-	if (!n)
-		n = rtnl_rule_local(r, DIP_INET6, false);
+		report(n, "%d addresses, routes and neighbours", n);
+	n = vip_rules_set(r, NULL, 0);
 	if (n < 0)
-		report(n, "the routing rule for table local at preference %d", RTNL_PREF_LOCAL);
+		report(n, "the routing rules");
+	if (gateway_nft_count() > 0)
+		report(gateway_nft_set(NULL, 0), "the nftables table " GATEWAY_TABLE);
 	rtnl_close(r);
 }
 

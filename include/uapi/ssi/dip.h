@@ -114,8 +114,19 @@
 #define DIP_SLOTS      (DIP_VIPS_MAX << 17)
 #define DIP_WAYS       4
 
-/* SO_MARK of sockets that send from a VIP. The routes for this mark set the VIP as the source address. */
-#define DIP_SOURCE_MARK 0x00535349
+/*
+ * SO_MARK of sockets that send from a VIP. The routes for this mark set the VIP as the source address. It
+ * has none of the bits that Kubernetes, its network plugins and Tailscale use.
+ */
+#define DIP_SOURCE_MARK 0x00000068
+/*
+ * The mark of earlier releases. Their sockets keep it, so it is routed in the same way. Images always
+ * contain this value, so that every release can restore them.
+ */
+#define DIP_SOURCE_MARK_OLD 0x00535349
+
+/* The label of an IPv4 VIP, on nodes where it must be an address of the interface. */
+#define DIP_ADDRESS_LABEL "netssi:vip"
 
 #define DIP_PIN_DIR "/sys/fs/bpf/netssi"
 

@@ -8,7 +8,7 @@ cluster_vip
 tmpdir
 VIP6=fd77::100
 on n1 netctl vip add $VIP6/64
-leads() { on "$1" ip -6 route get fd77::250 mark 0x535349 | has "src $VIP6 "; }
+leads() { on "$1" ip -6 route get fd77::250 mark 0x68 | has "src $VIP6 "; }
 for n in n1 n2 n3; do
 	wait_for "$n uses the VIP as source address" 10 leads $n
 done

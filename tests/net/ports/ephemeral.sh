@@ -164,7 +164,7 @@ step "the same holds for IPv6: to an external host, another node and the local n
 on n1 netctl vip add $VIP6/64
 # Wait until the `who` server has claimed its port on the new VIP and the source routes are installed.
 wait_get n1 "ports :6001/udp" '[.[].vip] | sort | join(" ")' "$VIP $VIP6"
-leads6() { on "$1" ip -6 route get fd77::250 mark 0x535349 | has "src $VIP6 "; }
+leads6() { on "$1" ip -6 route get fd77::250 mark 0x68 | has "src $VIP6 "; }
 for n in n1 n2 n3; do
 	wait_for "$n uses the new VIP as source address" 10 leads6 $n
 done
@@ -173,7 +173,7 @@ calls_from_vip n2 inside6 $VIP6 6000 6001
 calls_from_vip n3 inside6 $VIP6 6000 6001
 on n1 ssi-run --name plain6 --source node python3 /share/call.py fd77::250 5000 5001 >"$TMP/calls"
 assert_eq "$(cut -d' ' -f2 "$TMP/calls" | sort -u)" fd77::1
-on n1 ip -6 route get fe80::1 oif eth0 mark 0x535349 | has "src $VIP6 " && fail "the VIP is the source address for link-local destinations" || :
+on n1 ip -6 route get fe80::1 oif eth0 mark 0x68 | has "src $VIP6 " && fail "the VIP is the source address for link-local destinations" || :
 on n1 netctl vip del $VIP6
 for n in n1 n2 n3; do
 	wait_for "$n has no IPv6 rule for the VIP" 5 sh -c "! $CLUSTER exec $n -- ip -6 rule | grep -q 'proto 77'"

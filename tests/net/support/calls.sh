@@ -154,8 +154,8 @@ calls_case()
 
 calls_ready()
 {
-	on "$1" ip route get 10.77.0.250 mark 0x535349 | has "src $VIP " &&
-		on "$1" ip -6 route get fd77::250 mark 0x535349 | has "src $VIP6 "
+	on "$1" ip route get 10.77.0.250 mark 0x68 | has "src $VIP " &&
+		on "$1" ip -6 route get fd77::250 mark 0x68 | has "src $VIP6 "
 }
 
 calls_compare()

@@ -64,11 +64,10 @@ on client ping -q -c 1 -W 20 10.99.0.100
 
 step "only the VIP's interface answers ARP, although its parent and a sibling are on the same segment"
 on n2 sh -c 'ip link add mv1 link eth0 type macvlan mode bridge; ip link set mv1 up'
-wait_for "the sibling is blocked" 5 on n2 sh -c 'ip rule | grep -q "iif mv1 blackhole"'
 director=$(on "$(get n1 vips '.[0].front')" cat /sys/class/net/mv0/address)
 assert_eq "$(on client arping -c 2 -W 0.1 -r -I eth0 10.99.0.100 | sort -u)" "$director" "MACs in ARP replies"
 on n1 netctl vip del 10.99.0.100
-assert_eq "$(on n2 ip rule | grep -c blackhole)" 0 "rules left"
+assert_eq "$(on n2 ip rule | grep -c 10.99.0.100)" 0 "rules left"
 on n2 ip link del mv1
 
 step "a failure during setup is reported, and the VIP comes up once the cause is removed"

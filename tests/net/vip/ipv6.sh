@@ -162,8 +162,8 @@ assert_eq "$(get n1 "ports :22" '.[] | "\(.vip) \(.node) \(.state)"')" "$VIP6 n2
 on n3 netctl port del "[$VIP6]:22"
 
 step "a deleted address, rule, route and neighbour entry are restored"
-on n2 sh -c "ip -6 addr del $VIP6/128 dev eth0; ip -6 rule del pref 50; ip -6 route flush table 7946; ip -6 neigh del $VIP6 dev eth0; :"
-back() { on n2 sh -c "ip -6 addr show dev eth0 | grep $VIP6/128 && ip -6 rule | grep $VIP6 && ip -6 route show table 7946 | grep $VIP6 && ip -6 neigh | grep $VIP6.*PERM" >/dev/null; }
+on n2 sh -c "ip -6 addr del $VIP6/128 dev eth0; ip -6 rule del table 7946; ip -6 route flush table 7946; ip -6 neigh del $VIP6 dev eth0; :"
+back() { on n2 sh -c "ip -6 addr show dev eth0 | grep $VIP6/128 && ip -6 rule | grep $VIP6.lookup.7946 && ip -6 route show table 7946 | grep $VIP6 && ip -6 neigh | grep $VIP6.*PERM" >/dev/null; }
 wait_for "the previous state is restored" 5 back
 assert_eq "$(answer n2 "[$VIP6]" 8001)" both
 
@@ -180,7 +180,7 @@ wait_get n1 nodes '.[] | select(.node == "n2") | .state' up 30
 
 step "vip del removes the IPv6 VIP and keeps the IPv4 VIP"
 on n3 netctl vip del $VIP6
-trace() { on "$1" sh -c "{ ip -6 addr; ip -6 route show table all; ip -6 rule; ip -6 neigh; } | grep -e $VIP6 -e 'pref 100' -e '^100:'"; }
+trace() { on "$1" sh -c "{ ip -6 addr; ip -6 route show table all; ip -6 rule; ip -6 neigh; } | grep -e $VIP6 -e 'lookup 7947'"; }
 for n in n1 n2 n3; do
 	wait_get $n vips '.[].addr' $VIP
 	wait_for "no trace of $VIP6 on $n" 5 eval "! trace $n"

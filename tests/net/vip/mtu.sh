@@ -39,7 +39,7 @@ for owner in n1 n2 n3; do
 done
 
 step "path MTU discovery also works for outgoing connections from the VIPs"
-leads() { on "$1" ip route get 10.79.0.2 mark 0x535349 | has "src $VIP " && on "$1" ip -6 route get fd79::2 mark 0x535349 | has "src $VIP6 "; }
+leads() { on "$1" ip route get 10.79.0.2 mark 0x68 | has "src $VIP " && on "$1" ip -6 route get fd79::2 mark 0x68 | has "src $VIP6 "; }
 cat >"$NETDIR/share/take.py" <<'EOF'
 import socket, zlib
 s = socket.create_server(('', 9000), family=socket.AF_INET6, dualstack_ipv6=True)

@@ -21,7 +21,7 @@ networkd()
 }
 all_there()
 {
-	on "$1" ip rule | has "to $VIP iif lo" && on "$1" ip rule | has '^49:.*fwmark' &&
+	on "$1" ip rule | has "to $VIP lookup 7946" && on "$1" ip rule | has 'fwmark.*lookup 7947' &&
 		on "$1" ip route show table local | has "^local $VIP " && on "$1" ip route show table 7946 | has "^$VIP " &&
 		on "$1" ip neigh show nud permanent | has "^$VIP dev eth0"
 }

@@ -43,7 +43,7 @@ manager()
 manager_ends() { on n1 sh -c 'pid=$(cat /tmp/manager.pid); kill -TERM $pid; timeout 60 tail --pid=$pid -s 0.05 -f /dev/null'; }
 all_there()
 {
-	on n1 ip rule | has "to $VIP iif lo" && on n1 ip -6 rule | has "to fd77::100 iif lo" &&
+	on n1 ip rule | has "to $VIP lookup 7946" && on n1 ip -6 rule | has "to fd77::100 lookup 7946" &&
 		on n1 ip route show table local | has "^local $VIP " && on n1 ip route show table 7946 | has "^$VIP " &&
 		on n1 ip neigh show nud permanent | has "^$VIP dev eth0" && on n1 ip -6 addr show dev eth0 | has fd77::100/128 &&
 		on n1 ip -6 route show table 7946 | has '^fd77::100 ' && on n1 ip neigh show nud permanent | has '^fd77::100 dev eth0' &&

@@ -9,7 +9,7 @@ cluster_vip 2
 tmpdir
 mac=$(get n1 vips '.[0].mac')
 
-rule_there() { on n1 ip rule | has "to $VIP iif lo"; }
+rule_there() { on n1 ip rule | has "to $VIP lookup 7946"; }
 local_there() { on n1 ip route show table local | has "^local $VIP "; }
 neigh_there() { on n1 ip neigh show nud permanent | has "^$VIP dev eth0 lladdr $mac"; }
 filter_there() { on n1 bridge fdb show dev eth0 | has -i "^$mac .*self"; }
@@ -21,7 +21,7 @@ wait_for "the VIP's kernel state is complete" 5 all_there
 on n1 ip route add 192.0.2.0/24 dev eth0
 
 step "a deleted routing rule is restored"
-on n1 ip rule del pref 50
+on n1 ip rule del table 7946
 wait_for "the rule is back" 2 rule_there
 
 step "the rule is restored within 100 ms, and the repair is logged"
@@ -31,9 +31,9 @@ away()
 {
 	on n1 bash -c 't() { local n=$EPOCHREALTIME; echo $((${n//[!0-9]/} / 1000)); }
 		for i in 1 2 3 4 5 6 7 8 9 10; do
-			ip rule del pref 50
+			ip rule del table 7946
 			begin=$(t)
-			until [[ $(ip rule) == *"to '$VIP' iif lo"* ]]; do :; done
+			until [[ $(ip rule) == *"to '$VIP' lookup 7946"* ]]; do :; done
 			echo $(($(t) - begin))
 		done | sort -n | head -n 1'
 }
@@ -55,8 +55,8 @@ on n1 ip route flush table 7946
 wait_for "the local route is back" 2 local_there
 on n1 ip route flush table 7947
 on n1 ip route flush table 7948
-on n1 ip rule del pref 49
-sources_there() { on n1 ip rule | has '^49:.*fwmark' && on n1 ip route show table 7947 | has "^$VIP .* src $VIP" && on n1 ip route show table 7948 | has "^10.77.0.0/24 .* src $VIP"; }
+on n1 ip rule del table 7947
+sources_there() { on n1 ip rule | has 'fwmark 0x68 .*lookup 7947' && on n1 ip route show table 7947 | has "^$VIP .* src $VIP" && on n1 ip route show table 7948 | has "^10.77.0.0/24 .* src $VIP"; }
 wait_for "the routes for source ports are back" 5 sources_there
 wait_for "n1 reaches the address" 2 on n1 ping -q -c 1 -W 1 $VIP
 
@@ -100,7 +100,7 @@ has ' 0% packet loss' <"$TMP/ping" || fail "the address was away: $(cat "$TMP/pi
 assert up_on_n1
 has 'withdrawn' <"$NETDIR/log/n1/netd.log" && fail "the address was withdrawn" || :
 # During the address changes, netd still restores deleted rules and can add a VIP.
-on n1 ip rule del pref 50
+on n1 ip rule del table 7946
 wait_for "the rule is back" 5 rule_there
 on n2 netctl vip add 10.77.0.101/24
 on client ping -q -c 2 -i 0.2 -W 2 10.77.0.101
@@ -124,10 +124,10 @@ on client ping -q -c 2 -i 0.2 -W 2 $VIP
 on n1 sh -c 'ip link set lan0 down; ip link set lan0 name eth0; ip link set eth0 up'
 wait_for "the address is exposed again" 20 up_on_n1
 
-step "vip del moves the local table rule back to preference 0 and keeps unrelated routes"
+step "vip del restores the first rule and keeps unrelated routes"
 on n1 ip route add 192.0.2.0/24 dev eth0 2>/dev/null || :
 on n1 netctl vip del $VIP
-wait_for "the rule of table local is first again" 5 on n1 sh -c "ip rule | grep -q '^0:.*lookup local'"
+wait_for "the rule of table local is first again" 5 on n1 sh -c "ip rule | grep -q '^0:.from all lookup local'"
 on n1 sh -c "ip rule | grep -q 'proto 77'" && fail "a rule is left" || :
 on n1 ip route | has 192.0.2.0/24
 assert_eq "$(on n1 sysctl -n net.ipv4.conf.eth0.accept_local)" 0 "accept_local"

@@ -137,7 +137,8 @@ static uint32_t tc_action(int verdict, dip_dir dir)
 /* Return true if XDP drops the packet. All other packets are left to tc. */
 static bool xdp_drops(const dip_result &r, const dip_flow &f)
 {
-	return r.verdict == DIP_DROP && !(f.flags & DIP_F_FRAG) && r.reason != f.malformed;
+	return r.verdict == DIP_DROP && !(f.flags & DIP_F_FRAG) && r.reason != f.malformed &&
+	       r.reason != DIP_R_PROBE;
 }
 
 static void expect_xdp(Loaded &l, const Bytes &frame, const dip_result &r, const dip_flow &f)

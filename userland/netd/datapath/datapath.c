@@ -17,6 +17,7 @@
 #include "ephemeral_ports.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
+#include "userland/netd/host/vip_rules.h"
 #include "userland/netd/member/member.h"
 
 #define SETTLE_MS 50
@@ -136,6 +137,8 @@ static void on_retry(uv_timer_t *t)
 		broken |= dp->vips[i].used && !dp->vips[i].exposed;
 	if (dp->synced && broken)
 		apply_all(dp);
+	else if (dp->synced)
+		vips_host_apply(dp);
 	datapath_keep_hooks(dp);
 	/* These programs miss the close of UDP sockets that another version's programs saw being bound. */
 	if (dp->synced && dp->bpf && dip_bpf_foreign(dp->bpf))
@@ -147,16 +150,16 @@ static void on_retry(uv_timer_t *t)
 static void on_watch(uv_poll_t *poll, int status, int events)
 {
 	struct datapath *dp = poll->data;
-	bool seen = false, gone = false;
-	int what;
+	int what, seen = 0;
 
 	if (status < 0) /* the socket overflowed, and libuv stopped polling it */
 		uv_poll_start(poll, UV_READABLE, on_watch);
-	while ((what = rtnl_watch_read(dp->watch, dp->rtnl)) > 0) {
-		seen = true;
-		gone |= what == 2;
-	}
-	if (gone && dp->synced && !vips_any_in_backoff(dp) && !uv_is_active((uv_handle_t *)&dp->settle))
+	while ((what = rtnl_watch_read(dp->watch, dp->rtnl)) > 0)
+		seen |= what;
+	if (seen & RTNL_NEW_RULE) /* it may take the VIPs' packets, so do not wait */
+		vip_rules_keep_first(dp->rtnl);
+	if (seen & RTNL_VANISHED && dp->synced && !vips_any_in_backoff(dp) &&
+	    !uv_is_active((uv_handle_t *)&dp->settle))
 		log_notice("VIP routes, rules or neighbour entries were deleted; restoring them");
 	if (seen && !uv_is_active((uv_handle_t *)&dp->settle))
 		datapath_settle(dp);
@@ -276,6 +279,7 @@ int datapath_start(struct netd *n, const struct datapath_events *events)
 		free_parts(dp);
 		return err;
 	}
+	vip_rules_keep_first(dp->rtnl);
 	dp->leftovers = true;
 	n->datapath = dp;
 	vips_start(dp);
@@ -361,6 +365,7 @@ json_t *datapath_status(struct datapath *dp)
 		      used, "exposed", exposed, "problem", problem);
 	json_array_append_new(problems, ephemeral_ports_problem(dp));
 	json_array_append_new(problems, vips_hooks_problem(dp));
+	json_array_append_new(problems, vips_host_problem(dp));
 	front_problems(dp, problems);
 	json_object_set_new(o, "problems", problems);
 	return o;

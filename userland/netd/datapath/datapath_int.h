@@ -17,6 +17,7 @@
  *   ephemeral_ports.h          table `blocks` -> this node's ephemeral ports
  *   vips.c              table `vips` -> addresses, routes and interface hooks
  *   vips_hooks.h        attaches BPF programs or the dip module to interfaces
+ *   vips_host.h         adapts to the host's routing rules, arp_ignore and forwarding
  *   vips_xdp.c          enables native XDP, one node at a time
  *   front.h             VIPs in director mode
  *   vips_cmd.c          the commands vip-add, vip-del and vips
@@ -38,6 +39,7 @@
 #include "datapath_state.h"
 #include "userland/netd/datapath/director/front.h"
 #include "vips.h"
+#include "vips_host.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/host/beat.h"
 #include "userland/netd/host/bpf/claim_lsm.h"
@@ -83,6 +85,7 @@ struct datapath {
 	uint64_t lease_ns; /* CLOCK_MONOTONIC */
 	bool lease_known;  /* this netd has learned its lease */
 	struct vip vips[DATAPATH_VIPS];
+	struct vips_host host;
 	struct deferred *deferred; /* datapath_hold.c */
 	struct opening *openings;  /* datapath_opening.c */
 	struct flow_port *flow_ports;

@@ -17,7 +17,6 @@
 #include "ephemeral_ports.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
-#include "userland/netd/host/arp_flux.h"
 #include "userland/netd/host/undo.h"
 #include "userland/netd/member/member.h"
 
@@ -206,7 +205,8 @@ int vips_check(struct datapath *dp, struct vip *v, struct vips_why *why)
 	if (rtnl_is_gateway(dp->rtnl, addr) > 0)
 		return refuse(why, "choose a free address", "%s is the gateway of a route on that node",
 			      ipaddr_text(addr));
-	if (rtnl_addr_exists(dp->rtnl, addr) > 0)
+	/* Cloud agents add a VIP to the interface of its director, which does no harm. */
+	if (!vips_find(dp, addr) && rtnl_addr_exists(dp->rtnl, addr) > 0)
 		return refuse(why, "choose a free address, or remove it from that node with `ip addr del`",
 			      "%s is already configured on that node", ipaddr_text(addr));
 	v->link = found;
@@ -263,19 +263,21 @@ static int set_filter(struct datapath *dp, struct vip *v)
 }
 
 /* The order matters: no packet may be let in before it can be steered, so the local route comes last. */
-static int set_network(struct datapath *dp, struct vip *v)
+static int set_network(struct datapath *dp, struct vip *v, int rules_error)
 {
 	struct ipaddr addr = vips_addr(v);
 	const char *what = "the rules";
-	int err = rtnl_rule_local(dp->rtnl, addr.family, true);
+	int err = rules_error;
 
+	if (err == -EADDRINUSE) {
+		snprintf(v->state, sizeof(v->state),
+			 "a routing rule at preference 0 would precede table local; give it a preference "
+			 "above 1");
+		return err;
+	}
 	if (!err && addr.family == DIP_INET) {
 		what = "accept_local";
 		err = undo_accept_local(&v->link);
-	}
-	if (!err) {
-		what = "the rules";
-		err = rtnl_rule_vip(dp->rtnl, true, &addr) ?: arp_flux_block(dp->rtnl, &addr, &v->link);
 	}
 	if (!err) {
 		what = "the route";
@@ -325,6 +327,7 @@ static bool any_exposed(const struct datapath *dp)
 	return false;
 }
 
+/* The caller updates the routing rules afterwards. */
 static void withdraw(struct datapath *dp, struct vip *v)
 {
 	struct ipaddr addr = vips_addr(v);
@@ -340,8 +343,6 @@ static void withdraw(struct datapath *dp, struct vip *v)
 		rtnl_filter(dp->rtnl, false, v->link.index, v->value.mac);
 	rtnl_neigh(dp->rtnl, false, v->link.index, &addr, NULL);
 	rtnl_route_dev(dp->rtnl, false, &addr, v->link.index, NULL);
-	rtnl_rule_vip(dp->rtnl, false, &addr);
-	arp_flux_unblock(dp->rtnl, &addr);
 	if (!vips_use_link(dp, v->link.name))
 		undo_link(dp->rtnl, v->link.index);
 	if (dp->bpf) {
@@ -376,8 +377,21 @@ bool vips_any_in_backoff(const struct datapath *dp)
 	return false;
 }
 
-/* Brings up one VIP, or repairs its configuration. */
-static void expose(struct datapath *dp, struct vip *v)
+static void expose_failed(struct datapath *dp, struct vip *v, bool fresh, int err)
+{
+	if (!fresh && is_transient(err)) {
+		dp->postponed = true;
+		return;
+	}
+	withdraw(dp, v);
+	if (dp->state != DATAPATH_ATTACHED)
+		snprintf(v->state, sizeof(v->state), "%s", dp->error);
+}
+
+enum exposure { EXPOSE_NOT, EXPOSE_FIRST, EXPOSE_AGAIN };
+
+/* The first step of bringing up or repairing a VIP: its interface, BPF table entry and programs. */
+static enum exposure expose_hooks(struct datapath *dp, struct vip *v)
 {
 	struct ipaddr addr = vips_addr(v), own = {};
 	struct rtnl_link link = {};
@@ -390,14 +404,14 @@ static void expose(struct datapath *dp, struct vip *v)
 		dp->postponed = true; /* keep the current configuration */
 		if (!v->exposed)
 			snprintf(v->state, sizeof(v->state), "%.200s", why.text);
-		return;
+		return EXPOSE_NOT;
 	}
 	if ((err && err != -EINTR) || !link.up) {
 		withdraw(dp, v);
 		v->link = (struct rtnl_link){};
 		snprintf(v->state, sizeof(v->state), "%.200s",
 			 why.text[0] ? why.text : "the interface is down");
-		return;
+		return EXPOSE_NOT;
 	}
 	/* The interface changed or was renamed. The programs' pins contain its name. */
 	if (v->exposed && (v->link.index != link.index || strcmp(v->link.name, link.name)))
@@ -409,30 +423,34 @@ static void expose(struct datapath *dp, struct vip *v)
 	err = datapath_load(dp);
 	if (err) {
 		snprintf(v->state, sizeof(v->state), "%s", err == -EINPROGRESS ? VIP_STARTING : dp->error);
-		return;
+		return EXPOSE_NOT;
 	}
 	if (vips_set_table(dp, v))
-		return;
+		return EXPOSE_NOT;
 	v->exposed = true;
 	if (fresh) {
 		datapath_nodes_apply(dp);
 		datapath_ports_apply(dp, v);
 	}
 	err = datapath_attach(dp) ?: vips_hooks_attach(dp, v);
+	if (err)
+		expose_failed(dp, v, fresh, err);
+	return err ? EXPOSE_NOT : fresh ? EXPOSE_FIRST : EXPOSE_AGAIN;
+}
+
+/* The second step, after the routing rules have been set with this result. */
+static void expose_network(struct datapath *dp, struct vip *v, bool fresh, int rules_error)
+{
+	int err = set_network(dp, v, rules_error);
+
 	/*
 	 * The rollback causes netlink notifications, which would trigger the next attempt at once, so back
 	 * off.
 	 */
-	if (!err && (err = set_network(dp, v)) && !is_transient(err))
+	if (err && !is_transient(err))
 		v->rests_until_ms = uv_now(dp->netd->loop) + BACKOFF_MS;
-	if (!fresh && is_transient(err)) {
-		dp->postponed = true;
-		return;
-	}
 	if (err) {
-		withdraw(dp, v);
-		if (dp->state != DATAPATH_ATTACHED)
-			snprintf(v->state, sizeof(v->state), "%s", dp->error);
+		expose_failed(dp, v, fresh, err);
 		return;
 	}
 	snprintf(v->state, sizeof(v->state), "up");
@@ -445,6 +463,34 @@ static void expose(struct datapath *dp, struct vip *v)
 		   v->hooks == HOOKS_NETFILTER ? "netfilter, " : "", v->xdp);
 	if (dp->lease_ns)
 		vips_announce(v);
+}
+
+/* The routing rules depend on all VIPs, so they are set once, between the two steps. */
+static void expose_all(struct datapath *dp)
+{
+	enum exposure step[DATAPATH_VIPS] = {};
+	bool failed = false;
+	int err;
+
+	/*
+	 * Handle VIPs that request netfilter first, so that other VIPs do not attach BPF programs to the
+	 * same interface.
+	 */
+	for (int netfilter = 1; netfilter >= 0; netfilter--)
+		for (int i = 0; i < DATAPATH_VIPS; i++)
+			if (dp->vips[i].used && !!dp->vips[i].value.datapath == netfilter &&
+			    !in_backoff(dp, &dp->vips[i]))
+				step[i] = expose_hooks(dp, &dp->vips[i]);
+	err = vips_host_rules(dp);
+	for (int i = 0; i < DATAPATH_VIPS; i++) {
+		bool fresh = step[i] == EXPOSE_FIRST;
+
+		if (step[i] == EXPOSE_NOT)
+			continue;
+		expose_network(dp, &dp->vips[i], fresh, fresh ? err : 0);
+		failed |= !dp->vips[i].exposed;
+	}
+	dp->postponed |= (failed ? vips_host_rules(dp) : err) != 0;
 }
 
 /*
@@ -477,21 +523,6 @@ static void purge_tables(struct datapath *dp)
 	}
 }
 
-/* Restores the kernel's default routing rules for address families without a VIP. */
-static void restore_rules(struct datapath *dp, bool all)
-{
-	static const uint8_t families[] = {DIP_INET, DIP_INET6};
-
-	for (size_t i = 0; i < sizeof(families); i++) {
-		bool used = false;
-
-		for (int j = 0; j < DATAPATH_VIPS; j++)
-			used |= dp->vips[j].used && dp->vips[j].key.family == families[i];
-		if (all || !used)
-			rtnl_rule_local(dp->rtnl, families[i], false);
-	}
-}
-
 /*
  * Reports whether all VIPs are exposed. While the programs load, the previous netd's state remains in
  * effect.
@@ -519,19 +550,11 @@ void vips_apply(struct datapath *dp)
 		was |= dp->vips[i].exposed;
 		any |= dp->vips[i].used;
 	}
-	/*
-	 * Handle VIPs that request netfilter first, so that other VIPs do not attach BPF programs to the
-	 * same interface.
-	 */
-	for (int netfilter = 1; netfilter >= 0; netfilter--)
-		for (int i = 0; i < DATAPATH_VIPS; i++)
-			if (dp->vips[i].used && !!dp->vips[i].value.datapath == netfilter &&
-			    !in_backoff(dp, &dp->vips[i]))
-				expose(dp, &dp->vips[i]);
+	expose_all(dp);
 	report_serving(dp);
 	rtnl_purge(dp->rtnl, keep_config, dp);
 	ephemeral_ports_apply(dp);
-	restore_rules(dp, false);
+	vips_host_apply(dp);
 	datapath_keep_hold(dp);
 	if (any) {
 		purge_tables(dp);
@@ -554,7 +577,8 @@ void vips_withdraw(struct datapath *dp)
 	for (int i = 0; i < DATAPATH_VIPS; i++)
 		withdraw(dp, &dp->vips[i]);
 	rtnl_purge(dp->rtnl, keep_config, dp);
-	restore_rules(dp, true);
+	vips_host_rules(dp);
+	vips_host_apply(dp);
 }
 
 /* ---- apply callbacks ---- */

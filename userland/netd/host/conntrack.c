@@ -7,6 +7,7 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
+#include <linux/netfilter/nf_conntrack_common.h>
 #include <linux/netfilter/nfnetlink.h>
 #include <linux/netfilter/nfnetlink_conntrack.h>
 #include <stdio.h>
@@ -64,10 +65,19 @@ static void collect_tuple(struct forgetting *f, const struct nlattr *orig)
 
 static int dump_cb(const struct nlmsghdr *nlh, void *arg)
 {
-	const struct nlattr *a;
+	const struct nlattr *a, *orig = NULL;
+	uint32_t status = 0;
 
-	mnl_attr_for_each(a, nlh, sizeof(struct nfgenmsg)) if (mnl_attr_get_type(a) == CTA_TUPLE_ORIG)
-		collect_tuple(arg, a);
+	mnl_attr_for_each(a, nlh, sizeof(struct nfgenmsg))
+	{
+		if (mnl_attr_get_type(a) == CTA_TUPLE_ORIG)
+			orig = a;
+		else if (mnl_attr_get_type(a) == CTA_STATUS)
+			status = ntohl(mnl_attr_get_u32(a));
+	}
+	/* A masqueraded client behind this node needs its entry, which has seen all of its packets. */
+	if (orig && (((struct forgetting *)arg)->theirs || !(status & IPS_SRC_NAT)))
+		collect_tuple(arg, orig);
 	return MNL_CB_OK;
 }
 

@@ -322,9 +322,10 @@ int rtnl_dump(struct rtnl *r, struct nlmsghdr *nlh, void (*again)(void *arg), mn
 /* ---- monitoring ---- */
 int rtnl_watch_open(struct rtnl **out)
 {
-	static const unsigned int groups = RTMGRP_LINK | RTMGRP_NEIGH | RTMGRP_IPV4_IFADDR |
-					   RTMGRP_IPV4_ROUTE | RTMGRP_IPV4_RULE | RTMGRP_IPV6_IFADDR |
-					   RTMGRP_IPV6_ROUTE | 1u << (RTNLGRP_IPV6_RULE - 1);
+	static const unsigned int groups =
+		RTMGRP_LINK | RTMGRP_NEIGH | RTMGRP_IPV4_IFADDR | RTMGRP_IPV4_ROUTE | RTMGRP_IPV4_RULE |
+		RTMGRP_IPV6_IFADDR | RTMGRP_IPV6_ROUTE | 1u << (RTNLGRP_IPV6_RULE - 1) |
+		1u << (RTNLGRP_IPV4_NETCONF - 1) | 1u << (RTNLGRP_IPV6_NETCONF - 1);
 
 	return open_groups(out, groups, SOCK_NONBLOCK);
 }
@@ -353,7 +354,9 @@ static bool interesting(const struct nlmsghdr *nlh)
 	case RTM_DELLINK:
 	case RTM_NEWADDR:
 	case RTM_DELADDR:
+	case RTM_NEWRULE:
 	case RTM_DELRULE:
+	case RTM_NEWNETCONF:
 		return true;
 	case RTM_NEWROUTE:
 		return rtm->rtm_table == RT_TABLE_MAIN;
@@ -375,13 +378,11 @@ static bool rule_is_ours(const struct nlmsghdr *nlh)
 	return false;
 }
 
-/* Returns true if one of netd's objects was deleted other than through `own`. */
-static bool vanished(const struct nlmsghdr *nlh, const struct rtnl *own)
+/* Returns true if one of netd's objects was deleted. */
+static bool vanished(const struct nlmsghdr *nlh)
 {
 	const struct rtmsg *rtm = mnl_nlmsg_get_payload(nlh);
 
-	if (own && nlh->nlmsg_pid == mnl_socket_get_portid(own->nl->sock))
-		return false;
 	switch (nlh->nlmsg_type) {
 	case RTM_DELRULE:
 		return rule_is_ours(nlh);
@@ -398,11 +399,16 @@ static int any_interesting(const char *buf, int left, const struct rtnl *own)
 	const struct nlmsghdr *nlh = (const void *)buf;
 	int found = 0;
 
-	for (; mnl_nlmsg_ok(nlh, left); nlh = mnl_nlmsg_next(nlh, &left))
-		if (vanished(nlh, own))
-			found = 2;
-		else if (!found && interesting(nlh))
-			found = 1;
+	for (; mnl_nlmsg_ok(nlh, left); nlh = mnl_nlmsg_next(nlh, &left)) {
+		bool foreign = !own || nlh->nlmsg_pid != mnl_socket_get_portid(own->nl->sock);
+
+		if (foreign && vanished(nlh))
+			found |= RTNL_CHANGED | RTNL_VANISHED;
+		if (foreign && nlh->nlmsg_type == RTM_NEWRULE)
+			found |= RTNL_NEW_RULE;
+		if (interesting(nlh))
+			found |= RTNL_CHANGED;
+	}
 	return found;
 }
 
@@ -415,6 +421,6 @@ int rtnl_watch_read(struct rtnl *r, const struct rtnl *own)
 		if ((found = any_interesting(r->nl->in, n, own)))
 			return found;
 	if (errno == ENOBUFS || errno == EINTR)
-		return 1; /* notifications were lost, so recheck everything */
+		return RTNL_CHANGED | RTNL_NEW_RULE; /* notifications were lost, so recheck everything */
 	return errno == EAGAIN ? 0 : -errno;
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * netd's rtnetlink requests: links, addresses, and the routes, rules, neighbour entries and MAC filters of
+ * netd's rtnetlink requests: links, addresses, and the routes, neighbour entries and MAC filters of
  * VIPs. Objects that netd creates carry the protocol number RTNL_PROTO to distinguish them from others. All
  * calls are synchronous and return 0 or -errno. Adding an existing object or removing a missing one
  * succeeds.
@@ -14,12 +14,8 @@
 
 #include "ipaddr.h"
 
-#define RTNL_PROTO	77   /* marks netd's addresses, routes, rules and neighbour entries */
-#define RTNL_TABLE	7946 /* routes locally generated packets for a VIP to its interface */
-#define RTNL_PREF_VIP	50   /* rule: locally generated packets for a VIP use RTNL_TABLE */
-#define RTNL_PREF_FLUX	98   /* rules: other interfaces ignore the VIP; see arp_flux.h */
-#define RTNL_PREF_GUARD 99   /* rule: the VIP is unreachable if the previous rule is missing */
-#define RTNL_PREF_LOCAL 100  /* rule: the kernel's table `local`, moved after the rules above */
+#define RTNL_PROTO 77	/* marks netd's addresses, routes, rules and neighbour entries */
+#define RTNL_TABLE 7946 /* routes packets for a VIP to its interface; see vip_rules.h */
 
 struct rtnl;
 
@@ -60,16 +56,12 @@ int rtnl_addr_first(struct rtnl *r, int index, uint8_t family, struct ipaddr *ow
 /* Returns 1 if `addr` is the next hop of a route, 0 if not, or -errno. */
 int rtnl_is_gateway(struct rtnl *r, const struct ipaddr *addr);
 
+/* Adds `addr` to interface `index` in such a way that the kernel never selects it as a source. */
+int rtnl_address(struct rtnl *r, bool add, const struct ipaddr *addr, int index);
 /* Makes `addr` local: by a local route for IPv4, or as an address of interface `index` for IPv6. */
 int rtnl_local(struct rtnl *r, bool add, const struct ipaddr *addr, int index);
-/* Routes locally generated packets for `addr` out of interface `index`, with `own` as the source. */
+/* Routes packets for `addr` out of interface `index`, with `own` as the source. */
 int rtnl_route_dev(struct rtnl *r, bool add, const struct ipaddr *addr, int index, const struct ipaddr *own);
-int rtnl_rule_vip(struct rtnl *r, bool add, const struct ipaddr *addr);
-/*
- * Moves a family's rule for table `local` from preference 0 to RTNL_PREF_LOCAL (`behind`), or back. One of
- * the two rules exists at all times.
- */
-int rtnl_rule_local(struct rtnl *r, uint8_t family, bool behind);
 int rtnl_neigh(struct rtnl *r, bool add, int index, const struct ipaddr *addr, const uint8_t mac[6]);
 /* Adds `mac` to the interface's address filter, or removes it. */
 int rtnl_filter(struct rtnl *r, bool add, int index, const uint8_t mac[6]);
@@ -81,7 +73,7 @@ int rtnl_promisc(struct rtnl *r, bool on, int index);
 int rtnl_route_get(struct rtnl *r, const struct ipaddr *addr, int *index);
 
 /*
- * Removes the RTNL_PROTO addresses, routes, rules and neighbour entries for whose address `keep` returns
+ * Removes the RTNL_PROTO addresses, routes and neighbour entries for whose address `keep` returns
  * false, or all of them if `keep` is NULL. Returns their number or -errno.
  */
 int rtnl_purge(struct rtnl *r, bool (*keep)(void *arg, const struct ipaddr *addr), void *arg);
@@ -92,10 +84,14 @@ typedef int rtnl_fn(const struct nlmsghdr *nlh, void *arg);
 int rtnl_talk(struct rtnl *r, struct nlmsghdr *nlh, rtnl_fn *cb, void *arg);
 int rtnl_dump(struct rtnl *r, struct nlmsghdr *nlh, void (*again)(void *arg), rtnl_fn *cb, void *arg);
 
+/* What rtnl_watch_read() reports. */
+#define RTNL_CHANGED  0x01 /* a link, an address, a rule, a route in `main`, or forwarding */
+#define RTNL_VANISHED 0x02 /* one of netd's objects was deleted other than through `own` */
+#define RTNL_NEW_RULE 0x04 /* other software added a rule */
+
 /*
  * Monitors the kernel's network configuration. The fd becomes readable on a change. rtnl_watch_read()
- * returns 2 if one of netd's routes, rules or neighbour entries was deleted other than through `own`, 1 for
- * any other relevant change (a link, an address, a route in `main`), 0 if no messages remain, or -errno.
+ * returns the flags above, 0 if no messages remain, or -errno.
  */
 int rtnl_watch_open(struct rtnl **out);
 int rtnl_watch_fd(const struct rtnl *r);

@@ -7,12 +7,9 @@
 #include "rtnl_int.h"
 
 #include <errno.h>
-#include <linux/fib_rules.h>
 #include <linux/if_addr.h>
 #include <linux/neighbour.h>
 #include <stdio.h>
-
-#include "arp_flux.h"
 
 /* Returns true for the errors of a kernel without IPv6, which has nothing to list or remove. */
 static bool no_ipv6(int af, int err)
@@ -85,10 +82,11 @@ static int route(struct rtnl *r, bool add, const struct ipaddr *addr, unsigned c
 }
 
 /*
- * Adds the address as deprecated, so that it is not selected as a source. DAD is off because all nodes have
- * it, and no prefix route is created.
+ * An IPv6 address is deprecated, so that it is not selected as a source. DAD is off because all nodes have
+ * it, and no prefix route is created. An IPv4 address has host scope instead. The kernel lists it first, so
+ * it needs a label, or SIOCGIFADDR would return it as the interface's address.
  */
-static int address(struct rtnl *r, bool add, const struct ipaddr *addr, int index)
+int rtnl_address(struct rtnl *r, bool add, const struct ipaddr *addr, int index)
 {
 	static const uint32_t flags = IFA_F_NODAD | IFA_F_NOPREFIXROUTE;
 	static const struct ifa_cacheinfo life = {.ifa_prefered = 0, .ifa_valid = UINT32_MAX};
@@ -101,10 +99,15 @@ static int address(struct rtnl *r, bool add, const struct ipaddr *addr, int inde
 	ifa->ifa_prefixlen = ipaddr_bits(addr);
 	ifa->ifa_index = index;
 	rtnl_put_addr(nlh, IFA_LOCAL, addr);
-	if (add) {
+	if (!add)
+		return rtnl_change(r, nlh, add);
+	mnl_attr_put_u8(nlh, IFA_PROTO, RTNL_PROTO);
+	if (addr->family == DIP_INET6) {
 		mnl_attr_put_u32(nlh, IFA_FLAGS, flags);
 		mnl_attr_put(nlh, IFA_CACHEINFO, sizeof(life), &life);
-		mnl_attr_put_u8(nlh, IFA_PROTO, RTNL_PROTO);
+	} else {
+		ifa->ifa_scope = RT_SCOPE_HOST;
+		mnl_attr_put_strz(nlh, IFA_LABEL, DIP_ADDRESS_LABEL);
 	}
 	return rtnl_change(r, nlh, add);
 }
@@ -112,7 +115,7 @@ static int address(struct rtnl *r, bool add, const struct ipaddr *addr, int inde
 int rtnl_local(struct rtnl *r, bool add, const struct ipaddr *addr, int index)
 {
 	if (addr->family == DIP_INET6)
-		return address(r, add, addr, index);
+		return rtnl_address(r, add, addr, index);
 	return route(r, add, addr, RTN_LOCAL, RT_TABLE_LOCAL, if_nametoindex("lo"), NULL);
 }
 
@@ -147,72 +150,7 @@ int rtnl_route_get(struct rtnl *r, const struct ipaddr *addr, int *index)
 	return nl_talk(r->nl, nlh, route_get_cb, index);
 }
 
-/* ---- rules, neighbour entries and filters ---- */
-static struct nlmsghdr *rule(struct rtnl *r, char *buf, bool add, int af, uint32_t pref, uint32_t table)
-{
-	struct nlmsghdr *nlh =
-		rtnl_request(buf, add ? RTM_NEWRULE : RTM_DELRULE, add ? NLM_F_CREATE | NLM_F_EXCL : 0);
-	struct fib_rule_hdr *frh = mnl_nlmsg_put_extra_header(nlh, sizeof(*frh));
-
-	frh->family = af;
-	frh->action = FR_ACT_TO_TBL;
-	frh->table = table < 256 ? table : RT_TABLE_UNSPEC;
-	mnl_attr_put_u32(nlh, FRA_TABLE, table);
-	mnl_attr_put_u32(nlh, FRA_PRIORITY, pref);
-	return nlh;
-}
-
-static int rule_vip(struct rtnl *r, bool add, const struct ipaddr *addr, uint32_t pref, uint32_t table,
-		    uint8_t proto)
-{
-	char buf[MNL_NLMSG_HDRLEN + 256];
-	struct nlmsghdr *nlh = rule(r, buf, add, ipaddr_af(addr), pref, table);
-	struct fib_rule_hdr *frh = mnl_nlmsg_get_payload(nlh);
-
-	frh->dst_len = ipaddr_bits(addr);
-	if (!table)
-		frh->action = FR_ACT_UNREACHABLE;
-	rtnl_put_addr(nlh, FRA_DST, addr);
-	mnl_attr_put_strz(nlh, FRA_IIFNAME, "lo");
-	mnl_attr_put_u8(nlh, FRA_PROTOCOL, proto);
-	return rtnl_change(r, nlh, add);
-}
-
-/*
- * If the rule or its route were missing, local packets for the VIP would reach this node's own stack, which
- * would reset unknown connections. An "unreachable" rule follows it to prevent that. It is marked as a
- * kernel rule for the reason given at rule_local().
- */
-int rtnl_rule_vip(struct rtnl *r, bool add, const struct ipaddr *addr)
-{
-	int err = rule_vip(r, add, addr, RTNL_PREF_VIP, RTNL_TABLE, RTNL_PROTO);
-
-	return err ? err : rule_vip(r, add, addr, RTNL_PREF_GUARD, RT_TABLE_UNSPEC, RTPROT_KERNEL);
-}
-
-/*
- * This is the kernel's own rule at another preference, so it keeps RTPROT_KERNEL. Tools that remove foreign
- * rules (systemd-networkd) then leave it alone; without it, the node's addresses would stop working.
- */
-static int rule_local(struct rtnl *r, bool add, int af, uint32_t pref)
-{
-	char buf[MNL_NLMSG_HDRLEN + 256];
-	struct nlmsghdr *nlh = rule(r, buf, add, af, pref, RT_TABLE_LOCAL);
-
-	mnl_attr_put_u8(nlh, FRA_PROTOCOL, RTPROT_KERNEL);
-	return rtnl_change(r, nlh, add);
-}
-
-int rtnl_rule_local(struct rtnl *r, uint8_t family, bool behind)
-{
-	int af = family == DIP_INET6 ? AF_INET6 : AF_INET;
-	int err = rule_local(r, true, af, behind ? RTNL_PREF_LOCAL : 0);
-
-	if (!err)
-		err = rule_local(r, false, af, behind ? 0 : RTNL_PREF_LOCAL);
-	return !behind && no_ipv6(af, err) ? 0 : err;
-}
-
+/* ---- neighbour entries and filters ---- */
 int rtnl_neigh(struct rtnl *r, bool add, int index, const struct ipaddr *addr, const uint8_t mac[6])
 {
 	char buf[MNL_NLMSG_HDRLEN + 128];
@@ -247,7 +185,7 @@ int rtnl_filter(struct rtnl *r, bool add, int index, const uint8_t mac[6])
 }
 
 /* ---- removing leftovers ---- */
-enum kind { LOCAL, ROUTE, RULE, NEIGH };
+enum kind { ADDRESS, LOCAL, ROUTE, NEIGH };
 
 struct purge {
 	bool (*keep)(void *arg, const struct ipaddr *addr);
@@ -255,7 +193,7 @@ struct purge {
 	struct found {
 		struct ipaddr addr;
 		enum kind kind;
-		int index; /* interface, for IPv6 LOCAL and for NEIGH */
+		int index; /* interface, for ADDRESS and NEIGH */
 	} found[128];
 	size_t n;
 };
@@ -310,30 +248,7 @@ static int addr_cb(const struct nlmsghdr *nlh, void *arg)
 		else if (mnl_attr_get_type(a) == IFA_PROTO)
 			proto = mnl_attr_get_u8(a);
 	}
-	note(arg, proto, &addr, LOCAL, ifa->ifa_index);
-	return MNL_CB_OK;
-}
-
-static int rule_cb(const struct nlmsghdr *nlh, void *arg)
-{
-	const struct fib_rule_hdr *frh = mnl_nlmsg_get_payload(nlh);
-	struct ipaddr dst = {};
-	const struct nlattr *a;
-	uint32_t pref = 0;
-	uint8_t proto = 0;
-
-	mnl_attr_for_each(a, nlh, sizeof(*frh))
-	{
-		if (mnl_attr_get_type(a) == FRA_DST)
-			rtnl_attr_addr(a, frh->family, &dst);
-		else if (mnl_attr_get_type(a) == FRA_PROTOCOL)
-			proto = mnl_attr_get_u8(a);
-		else if (mnl_attr_get_type(a) == FRA_PRIORITY)
-			pref = mnl_attr_get_u32(a);
-	}
-	if (pref == RTNL_PREF_GUARD && frh->action == FR_ACT_UNREACHABLE && proto == RTPROT_KERNEL)
-		proto = RTNL_PROTO;
-	note(arg, proto, &dst, RULE, 0);
+	note(arg, proto, &addr, ADDRESS, ifa->ifa_index);
 	return MNL_CB_OK;
 }
 
@@ -360,10 +275,7 @@ static int gather(struct rtnl *r, int af, struct purge *p)
 	static const struct {
 		uint16_t type;
 		mnl_cb_t cb;
-	} what[] = {{RTM_GETROUTE, route_cb},
-		    {RTM_GETADDR, addr_cb},
-		    {RTM_GETRULE, rule_cb},
-		    {RTM_GETNEIGH, neigh_cb}};
+	} what[] = {{RTM_GETROUTE, route_cb}, {RTM_GETADDR, addr_cb}, {RTM_GETNEIGH, neigh_cb}};
 	int err = 0;
 
 	for (size_t i = 0; i < sizeof(what) / sizeof(what[0]) && (!err || err == -EINTR); i++)
@@ -374,12 +286,12 @@ static int gather(struct rtnl *r, int af, struct purge *p)
 static int remove_object(struct rtnl *r, const struct found *f)
 {
 	switch (f->kind) {
+	case ADDRESS:
+		return rtnl_address(r, false, &f->addr, f->index);
 	case LOCAL:
 		return rtnl_local(r, false, &f->addr, f->index);
 	case ROUTE:
 		return rtnl_route_dev(r, false, &f->addr, 0, NULL);
-	case RULE:
-		return rtnl_rule_vip(r, false, &f->addr) ?: arp_flux_unblock(r, &f->addr);
 	case NEIGH:
 		return rtnl_neigh(r, false, f->index, &f->addr, NULL);
 	}

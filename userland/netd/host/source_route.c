@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Maintains two routing tables, each selected by a rule. SOURCE_TABLE_VIP has routes to the VIPs
- * themselves, and its rule precedes the one for local traffic to VIPs. SOURCE_TABLE_MAIN is the copy of
+ * themselves, and its rule is in vip_rules.h. SOURCE_TABLE_MAIN is the copy of
  * `main`, and its rule directly precedes `main` so that the operator's rules take priority. Routes are
  * copied unchanged except for table, protocol and source. Nothing is set up for a family without VIPs.
  */
@@ -19,13 +19,9 @@
 #include "userland/lib/util/grow.h"
 #include "userland/lib/util/log.h"
 
-#define SOURCE_TABLE_VIP  7947
-#define SOURCE_TABLE_MAIN 7948
-#define SOURCE_PREF_VIP	  49
-#define SOURCE_PREF_MAIN  32765
-#define METRIC6		  1024 /* the kernel's default metric for IPv6 routes */
-#define ROUTE_MAX	  4096 /* maximum size of one route message */
-#define ROUTES_MAX	  512  /* a host with more routes is a router and connects from its own address */
+#define METRIC6	   1024 /* the kernel's default metric for IPv6 routes */
+#define ROUTE_MAX  4096 /* maximum size of one route message */
+#define ROUTES_MAX 512	/* a host with more routes is a router and connects from its own address */
 
 /* A list of routes, stored as consecutive netlink messages. */
 struct routes {
@@ -323,7 +319,7 @@ static int sync_routes(struct rtnl *r, struct reading *rd)
 
 /* ---- rules ---- */
 /* Returns 1 if the rule was added or deleted, 0 if nothing had to change, or -errno. */
-static int rule(struct rtnl *r, bool add, int af, uint32_t pref, uint32_t table)
+static int rule(struct rtnl *r, bool add, int af, uint32_t mark)
 {
 	char buf[MNL_NLMSG_HDRLEN + 256];
 	struct nlmsghdr *nlh = mnl_nlmsg_put_header(buf);
@@ -334,9 +330,9 @@ static int rule(struct rtnl *r, bool add, int af, uint32_t pref, uint32_t table)
 	nlh->nlmsg_flags = add ? NLM_F_CREATE | NLM_F_EXCL : 0;
 	frh->family = (unsigned char)af;
 	frh->action = FR_ACT_TO_TBL;
-	mnl_attr_put_u32(nlh, FRA_TABLE, table);
-	mnl_attr_put_u32(nlh, FRA_PRIORITY, pref);
-	mnl_attr_put_u32(nlh, FRA_FWMARK, DIP_SOURCE_MARK);
+	mnl_attr_put_u32(nlh, FRA_TABLE, SOURCE_TABLE_MAIN);
+	mnl_attr_put_u32(nlh, FRA_PRIORITY, SOURCE_PREF_MAIN);
+	mnl_attr_put_u32(nlh, FRA_FWMARK, mark);
 	mnl_attr_put_u32(nlh, FRA_FWMASK, ~0u);
 	mnl_attr_put_strz(nlh, FRA_IIFNAME, "lo");
 	mnl_attr_put_u8(nlh, FRA_PROTOCOL, RTNL_PROTO);
@@ -354,8 +350,8 @@ static int rules(struct rtnl *r, const struct reading *rd)
 
 	for (int i = 0; i < 2; i++) {
 		int af = families[i], add = any_vip(rd, af);
-		int a = rule(r, add, af, SOURCE_PREF_VIP, SOURCE_TABLE_VIP);
-		int b = rule(r, add, af, SOURCE_PREF_MAIN, SOURCE_TABLE_MAIN);
+		int a = rule(r, add, af, DIP_SOURCE_MARK);
+		int b = rule(r, add, af, DIP_SOURCE_MARK_OLD);
 
 		if (a < 0 || b < 0)
 			return a < 0 ? a : b;

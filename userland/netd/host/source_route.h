@@ -12,6 +12,10 @@
 
 #include "ipaddr.h"
 
+#define SOURCE_TABLE_VIP  7947
+#define SOURCE_TABLE_MAIN 7948
+#define SOURCE_PREF_MAIN  32765
+
 struct rtnl;
 
 /* A VIP and its ifindex. */

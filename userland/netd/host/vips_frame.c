@@ -151,8 +151,8 @@ struct vips_frame vips_frame_announce(const struct ipaddr *addr, const uint8_t m
 	arp = arp_frame(answer ? ARPOP_REPLY : ARPOP_REQUEST, addr, from);
 	memcpy(arp.sha, mac, 6);
 	memcpy(arp.spa, addr->addr, 4);
-	if (answer)
-		memset(arp.tha, 255, 6);
+	if (answer) /* Linux takes a reply as gratuitous only if both MACs are equal */
+		memcpy(arp.tha, mac, 6);
 	return frame_of(&arp, sizeof(arp));
 }
 

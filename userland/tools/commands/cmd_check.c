@@ -21,6 +21,7 @@
 #include <linux/magic.h>
 #include <linux/sock_diag.h>
 #include <linux/unix_diag.h>
+#include <net/if.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
 
@@ -30,6 +31,7 @@
 #include "userland/lib/kernel/nl.h"
 #include "userland/lib/util/print.h"
 #include "userland/lib/kernel/soft_dirty.h"
+#include "userland/lib/kernel/tcx.h"
 #include "userland/tools/conf_value.h"
 #include "userland/tools/core_module.h"
 #include "userland/lib/proto/fastpath_probe.h"
@@ -344,6 +346,27 @@ static void check_firewalld(json_t *list)
 	    "`systemctl restart firewalld`");
 }
 
+/* The data path attaches first, but other software can do the same later. */
+static void check_tc(json_t *list)
+{
+	struct if_nameindex *all = if_nameindex();
+	char name[TCX_NAME_SIZE], text[160];
+
+	for (struct if_nameindex *i = all; i && i->if_index; i++) {
+		unsigned int id = tcx_ahead((int)i->if_index, false, name)
+					  ?: tcx_ahead((int)i->if_index, true, name);
+
+		if (!id)
+			continue;
+		snprintf(text, sizeof(text), "the BPF program %s (ID %u) runs before the data path on %s",
+			 name, id, i->if_name);
+		add(list, "tc", "warn", text,
+		    "unless it passes all packets to the next program, run `systemctl restart netd`");
+	}
+	if (all)
+		if_freenameindex(all);
+}
+
 static void check_netd(json_t *list)
 {
 	struct jsonline j;
@@ -424,6 +447,7 @@ static int run_check(struct netctl *c)
 	check_dynstream(list);
 	check_log(list);
 	check_firewalld(list);
+	check_tc(list);
 	check_netd(list);
 	json_array_foreach(list, i, o) failed |= !strcmp(json_string_value(json_object_get(o, "ok")), "fail");
 	if (!netctl_json(c, list))

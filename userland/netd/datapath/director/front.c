@@ -37,6 +37,7 @@ struct acted {
 	uint32_t front;
 	struct front_pair pair; /* as last passed to the load-balanced ports */
 	size_t nodes;		/* number of nodes that expose the VIP */
+	uint8_t mac[6];		/* of this node's interface */
 	int tells;		/* announcements still to be sent */
 };
 
@@ -266,7 +267,7 @@ static void apply_director(struct front *f, struct vip *v)
 	 * Announce after a node failure too. A neighbour that missed a takeover may still use the previous
 	 * director.
 	 */
-	if (flags != was->flags || nodes < was->nodes) {
+	if (flags != was->flags || nodes < was->nodes || (flags && memcmp(was->mac, v->link.mac, 6))) {
 		was->tells = ANNOUNCEMENTS;
 		uv_timer_start(&f->tell, on_announce, 0, 0);
 	}
@@ -276,6 +277,7 @@ static void apply_director(struct front *f, struct vip *v)
 	}
 	was->flags = flags;
 	was->nodes = nodes;
+	memcpy(was->mac, v->link.mac, 6);
 	if (seat->holder || !flags)
 		was->front = seat->holder;
 }

@@ -14,6 +14,7 @@
 #include <bpf/libbpf.h>
 
 #include "dip_bpf_int.h"
+#include "userland/lib/kernel/tcx.h"
 #include "userland/lib/util/cleanup.h"
 
 #define LINKS "links"
@@ -181,9 +182,36 @@ static void clsact_detach(int ifindex, int prog)
 	bpf_tc_detach(&hook, &opts);
 }
 
+/*
+ * A link cannot change its position in a tcx chain. If another program runs before the pinned link of a
+ * previous netd, this returns that link, unpinned, so that the caller attaches a new one. Otherwise it
+ * returns -1.
+ */
+static int take_overtaken(const struct dip_bpf *d, enum dip_prog prog, int ifindex, const char *path)
+{
+	struct bpf_link_info link = {0};
+	struct bpf_prog_info ours = {0};
+	__u32 len = sizeof(link), ours_len = sizeof(ours);
+	char ahead[TCX_NAME_SIZE];
+	_close_ int fd = -1;
+
+	if (!tcx_ahead(ifindex, prog == DIP_PROG_TC_OUT, ahead))
+		return -1;
+	fd = bpf_obj_get(path);
+	/* A program can be attached to a hook only once. */
+	if (fd < 0 || bpf_link_get_info_by_fd(fd, &link, &len) ||
+	    bpf_prog_get_info_by_fd(dip_bpf_prog_fd(d, prog), &ours, &ours_len) || link.prog_id == ours.id ||
+	    unlink(path))
+		return -1;
+	return take_fd(fd);
+}
+
 int dip_bpf_attach(struct dip_bpf *d, enum dip_prog prog, int target, uint32_t flags, const char *name)
 {
-	LIBBPF_OPTS(bpf_link_create_opts, opts, .flags = flags);
+	/* A tcx chain ends at the first verdict, and these two pass on all that is not theirs. */
+	bool first = prog == DIP_PROG_TC_IN || prog == DIP_PROG_TC_OUT;
+	LIBBPF_OPTS(bpf_link_create_opts, opts, .flags = flags | (first ? BPF_F_BEFORE : 0));
+	_close_ int overtaken = -1; /* closing it detaches it */
 	int fd = dip_bpf_prog_fd(d, prog), link, err;
 	char path[PATH_MAX], ifname[IF_NAMESIZE];
 
@@ -195,6 +223,8 @@ int dip_bpf_attach(struct dip_bpf *d, enum dip_prog prog, int target, uint32_t f
 		return err;
 	if (progs[prog].target == TO_DEVICE && !if_indextoname((unsigned int)target, ifname))
 		return dip_fail(-ENODEV, "%s: no interface with index %d", name, target);
+	if (first)
+		overtaken = take_overtaken(d, prog, target, path);
 	err = link_swap(path, prog, target, fd);
 	if (err)
 		return err < 0 ? err : 0;

@@ -34,7 +34,9 @@ static bool map_is_table(const struct bpf_map *map)
 static bool map_is_pinned(const struct bpf_map *map)
 {
 	return (!bpf_map__is_internal(map) || map_is_table(map)) &&
-	       strcmp(bpf_map__name(map), "dip_embryos") != 0 && strcmp(bpf_map__name(map), "dip_asked") != 0;
+	       strcmp(bpf_map__name(map), "dip_embryos") != 0 &&
+	       strcmp(bpf_map__name(map), "dip_asked") != 0 &&
+	       strcmp(bpf_map__name(map), "dip_own_clients") != 0;
 }
 
 static int map_pin_path(const struct dip_bpf *d, const struct bpf_map *map, char out[PATH_MAX])

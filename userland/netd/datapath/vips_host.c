@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "vips_host.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/param.h>
+
+#include "datapath_int.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/log.h"
+#include "userland/netd/host/vip_rules.h"
+
+int vips_host_rules(struct datapath *dp)
+{
+	struct vip_rule rules[DATAPATH_VIPS];
+	size_t n = 0;
+
+	if (dp->state == DATAPATH_LOADING && dp->synced) /* the previous netd's VIPs are still in use */
+		return 0;
+	for (int i = 0; i < DATAPATH_VIPS; i++) {
+		if (!dp->vips[i].exposed)
+			continue;
+		rules[n].addr = vips_addr(&dp->vips[i]);
+		memcpy(rules[n++].dev, dp->vips[i].link.name, IFNAMSIZ);
+	}
+	return vip_rules_set(dp->rtnl, rules, n);
+}
+
+/* Returns a setting of one digit, or 0 if it cannot be read. */
+static int setting(const char *family, const char *dev, const char *name)
+{
+	char path[128], digit;
+	_close_ int fd = -1;
+
+	snprintf(path, sizeof(path), "/proc/sys/net/%s/conf/%s/%s", family, dev, name);
+	fd = open(path, O_RDONLY | O_CLOEXEC);
+	return fd >= 0 && read(fd, &digit, 1) == 1 ? digit - '0' : 0;
+}
+
+int vips_host_arp_ignore(const struct vip *v)
+{
+	int all, own;
+
+	if (v->key.family != DIP_INET)
+		return 0;
+	all = setting("ipv4", "all", "arp_ignore");
+	own = setting("ipv4", v->link.name, "arp_ignore");
+	return MAX(all, own);
+}
+
+static bool forwards(const struct vip *v)
+{
+	return v->key.family == DIP_INET ? setting("ipv4", v->link.name, "forwarding")
+					 : setting("ipv6", "all", "forwarding");
+}
+
+/* Only a node that forwards can have clients behind it, so other nodes get no nftables table. */
+static void keep_nft_tables(struct datapath *dp)
+{
+	struct vips_host *is = &dp->host, want = {.known = true};
+	bool same;
+
+	for (int i = 0; i < DATAPATH_VIPS; i++)
+		if (dp->vips[i].exposed && forwards(&dp->vips[i]))
+			want.pairs[want.n++] =
+				(struct gateway_pair){dp->vips[i].own, vips_addr(&dp->vips[i])};
+	same = is->known && !memcmp(is->pairs, want.pairs, sizeof(want.pairs));
+	if (want.n ? same && gateway_nft_count() == (int)want.n : same || gateway_nft_count() <= 0) {
+		*is = want;
+		return;
+	}
+	want.error = gateway_nft_set(want.pairs, want.n);
+	if (want.error && want.error != is->error)
+		log_warn("cannot write the nftables table " GATEWAY_TABLE ": %s", strerror(-want.error));
+	*is = want;
+}
+
+void vips_host_apply(struct datapath *dp)
+{
+	if (dp->state == DATAPATH_LOADING && dp->synced)
+		return;
+	for (int i = 0; i < DATAPATH_VIPS; i++) {
+		const struct vip *v = &dp->vips[i];
+		struct ipaddr addr = vips_addr(v);
+
+		/* With arp_ignore, the kernel answers only for addresses of the interface. */
+		if (v->exposed && vips_host_arp_ignore(v))
+			rtnl_address(dp->rtnl, true, &addr, v->link.index);
+	}
+	keep_nft_tables(dp);
+}
+
+json_t *vips_host_problem(const struct datapath *dp)
+{
+	if (!dp->host.error || !dp->host.n)
+		return NULL;
+	return json_pack("{ss,ss+,ss}", "severity", "warning", "problem",
+			 "containers on this node cannot reach the VIP ports that it serves: nftables: ",
+			 strerror(-dp->host.error), "remedy", "load the modules nf_tables and nft_ct");
+}

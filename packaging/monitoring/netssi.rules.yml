@@ -39,6 +39,13 @@ groups:
         annotations:
           summary: "{{ $labels.app }} fails its health check"
           description: "Check `netctl logs {{ $labels.app }}`."
+      - alert: NetssiAddressUnreachable
+        expr: netssi_vip_reachable == 0
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "Clients cannot reach {{ $labels.vip }} on {{ $labels.node }}; likely cause: {{ $labels.cause }}"
+          description: "Run `netctl status` on any node for the details and the remedy."
       - alert: NetssiAddressNotServed
         expr: netssi_vips_exposed < ignoring (set) netssi_objects{set="vips"} unless on (instance) netssi_witness == 1
         for: 5m

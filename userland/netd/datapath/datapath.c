@@ -15,6 +15,7 @@
 #include "userland/netd/datapath/director/front.h"
 #include "group_heartbeat.h"
 #include "ephemeral_ports.h"
+#include "reach.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/host/vip_rules.h"
@@ -294,6 +295,8 @@ int datapath_start(struct netd *n, const struct datapath_events *events)
 	vips_xdp_start(dp);
 	if (front_start(dp))
 		datapath_set_error(dp, "cannot track the cluster's directors");
+	if (reach_start(dp))
+		datapath_set_error(dp, "cannot start the tests of the VIPs");
 	return 0;
 }
 
@@ -314,6 +317,7 @@ void datapath_stop(struct netd *n)
 	datapath_opening_stop(dp);
 	datapath_flows_stop(dp);
 	group_heartbeat_stop(dp);
+	reach_stop(dp);
 	front_stop(dp);
 	ephemeral_ports_stop(dp);
 	hold_close(dp->hold, false);
@@ -367,6 +371,7 @@ json_t *datapath_status(struct datapath *dp)
 	json_array_append_new(problems, vips_hooks_problem(dp));
 	json_array_append_new(problems, vips_host_problem(dp));
 	front_problems(dp, problems);
+	reach_problems(dp, problems);
 	json_object_set_new(o, "problems", problems);
 	return o;
 }

@@ -20,6 +20,7 @@
  *   vips_host.h         adapts to the host's routing rules, arp_ignore and forwarding
  *   vips_xdp.c          enables native XDP, one node at a time
  *   front.h             VIPs in director mode
+ *   reach.h             tests that clients reach the VIPs
  *   vips_cmd.c          the commands vip-add, vip-del and vips
  *   vips_check.c        checks that this node can expose a VIP
  *   vips_probe.c        duplicate address detection and announcements
@@ -102,6 +103,8 @@ struct datapath {
 	struct ephemeral_ports *ephemeral_ports;
 	struct front *front;
 	struct flood *flood;
+	struct reach *reach;
+	struct reach_client *reach_client;
 	/* -errno if the tunnel to nodes behind a router failed, else 0 */
 	int tunnel_error;
 	uint16_t lessee[BLOCKS];	    /* node that leased each block of ephemeral ports, or 0 */

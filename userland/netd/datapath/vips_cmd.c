@@ -5,6 +5,7 @@
  * reply is sent.
  */
 #include "datapath_int.h"
+#include "reach.h"
 
 #include <netinet/in.h>
 #include <errno.h>
@@ -131,7 +132,7 @@ static json_t *vip_json(struct datapath *dp, const struct vip_key *key, const st
 			state = "degraded";
 		json_array_append_new(nodes, one);
 	}
-	if (here && front_has_problem(dp, here))
+	if (here && (front_has_problem(dp, here) || reach_has_problem(dp, here)))
 		state = "degraded";
 	if (!dev[0] && v->index < DATAPATH_VIPS)
 		dev = dp->vips[v->index].link.name;

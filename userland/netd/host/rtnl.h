@@ -69,6 +69,8 @@ int rtnl_filter(struct rtnl *r, bool add, int index, const uint8_t mac[6]);
 /* Sets promiscuous mode. This flag is not reference counted, so the caller must track whether it set it. */
 int rtnl_promisc(struct rtnl *r, bool on, int index);
 
+/* Returns false if the kernel would not deliver such a packet that arrives on interface `index`. */
+bool rtnl_route_is_local(struct rtnl *r, const struct ipaddr *from, const struct ipaddr *to, int index);
 /* Gets the output interface for packets to `addr`. */
 int rtnl_route_get(struct rtnl *r, const struct ipaddr *addr, int *index);
 

@@ -150,6 +150,27 @@ int rtnl_route_get(struct rtnl *r, const struct ipaddr *addr, int *index)
 	return nl_talk(r->nl, nlh, route_get_cb, index);
 }
 
+static int route_type_cb(const struct nlmsghdr *nlh, void *type)
+{
+	*(int *)type = ((const struct rtmsg *)mnl_nlmsg_get_payload(nlh))->rtm_type;
+	return MNL_CB_OK;
+}
+
+bool rtnl_route_is_local(struct rtnl *r, const struct ipaddr *from, const struct ipaddr *to, int index)
+{
+	char buf[MNL_NLMSG_HDRLEN + 128];
+	struct nlmsghdr *nlh = rtnl_request(buf, RTM_GETROUTE, 0);
+	struct rtmsg *rtm = mnl_nlmsg_put_extra_header(nlh, sizeof(*rtm));
+	int type = RTN_UNSPEC;
+
+	rtm->rtm_family = ipaddr_af(to);
+	rtm->rtm_src_len = rtm->rtm_dst_len = ipaddr_bits(to);
+	rtnl_put_addr(nlh, RTA_SRC, from);
+	rtnl_put_addr(nlh, RTA_DST, to);
+	mnl_attr_put_u32(nlh, RTA_IIF, index);
+	return !nl_talk(r->nl, nlh, route_type_cb, &type) && type == RTN_LOCAL;
+}
+
 /* ---- neighbour entries and filters ---- */
 int rtnl_neigh(struct rtnl *r, bool add, int index, const struct ipaddr *addr, const uint8_t mac[6])
 {

@@ -6,9 +6,12 @@
 #include <linux/filter.h>
 #include <net/if_arp.h>
 #include <netinet/icmp6.h>
+#include <netinet/ip.h>
 #include <netinet/ip6.h>
 #include <netpacket/packet.h>
 #include <sys/socket.h>
+
+#include <ssi/dip_steer.h>
 
 #include "userland/lib/util/cleanup.h"
 
@@ -29,6 +32,20 @@ struct nd_frame {
 	uint8_t opt, opt_len, opt_mac[6];
 } __attribute__((packed));
 
+#define PROBE_TEXT "netssi: does this VIP work?" /* explains the packet in captures */
+
+struct probe4 {
+	struct ether_header eth;
+	struct iphdr ip;
+	char text[sizeof(PROBE_TEXT)];
+} __attribute__((packed));
+
+struct probe6 {
+	struct ether_header eth;
+	struct ip6_hdr ip;
+	char text[sizeof(PROBE_TEXT)];
+} __attribute__((packed));
+
 #define ND_OPTION (sizeof(struct nd_frame) - offsetof(struct nd_frame, opt))
 
 static struct vips_frame frame_of(const void *data, size_t len)
@@ -37,6 +54,15 @@ static struct vips_frame frame_of(const void *data, size_t len)
 
 	memcpy(f.data, data, len);
 	return f;
+}
+
+static uint16_t checksum(const uint8_t *p, size_t len, uint32_t sum)
+{
+	for (size_t i = 0; i < len; i += 2)
+		sum += p[i] << 8 | p[i + 1];
+	while (sum >> 16)
+		sum = (sum & 0xffff) + (sum >> 16);
+	return htons(~sum);
 }
 
 /* ---- ARP ---- */
@@ -63,20 +89,10 @@ static const uint8_t *arp_owner(const struct arp_frame *f, const struct ipaddr *
 }
 
 /* ---- neighbour discovery ---- */
+/* The addresses directly precede the payload. With the length and protocol, they form the pseudo-header. */
 static uint16_t nd_checksum(const struct nd_frame *f, size_t payload)
 {
-	const uint8_t *p = (const uint8_t *)&f->ip.ip6_src;
-	uint32_t sum = payload + IPPROTO_ICMPV6;
-
-	/*
-	 * The addresses directly precede the payload. With the length and protocol above, they form the
-	 * pseudo-header.
-	 */
-	for (size_t i = 0; i < 32 + payload; i += 2)
-		sum += p[i] << 8 | p[i + 1];
-	while (sum >> 16)
-		sum = (sum & 0xffff) + (sum >> 16);
-	return htons(~sum);
+	return checksum((const uint8_t *)&f->ip.ip6_src, 32 + payload, payload + IPPROTO_ICMPV6);
 }
 
 static struct vips_frame nd_frame(struct nd_frame *f, const struct ipaddr *to, const uint8_t from[6],
@@ -163,32 +179,159 @@ const uint8_t *vips_frame_owner(const uint8_t *data, size_t len, const struct ip
 	return len >= sizeof(struct arp_frame) ? arp_owner((const struct arp_frame *)data, addr) : NULL;
 }
 
-/* Filters for neighbour discovery, because a busy interface carries much other IPv6 traffic. */
-static int only_nd(int fd)
+struct vips_frame vips_frame_resolve(const struct ipaddr *own, const struct ipaddr *addr,
+				     const uint8_t from[6])
 {
-	static const struct sock_filter code[] = {
-		BPF_STMT(BPF_LD | BPF_B | BPF_ABS, offsetof(struct nd_frame, ip.ip6_nxt)),
-		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, IPPROTO_ICMPV6, 0, 4),
-		BPF_STMT(BPF_LD | BPF_B | BPF_ABS, offsetof(struct nd_frame, type)),
-		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, ND_NEIGHBOR_SOLICIT, 1, 0),
-		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, ND_NEIGHBOR_ADVERT, 0, 1),
-		BPF_STMT(BPF_RET | BPF_K, VIPS_FRAME_MAX),
-		BPF_STMT(BPF_RET | BPF_K, 0),
-	};
-	struct sock_fprog prog = {sizeof(code) / sizeof(code[0]), (struct sock_filter *)code};
+	struct nd_frame nd = {.type = ND_NEIGHBOR_SOLICIT, .opt = ND_OPT_SOURCE_LINKADDR, .opt_len = 1};
+	struct arp_frame arp = arp_frame(ARPOP_REQUEST, addr, from);
+	struct ipaddr group = ipaddr_solicited(addr);
 
-	return setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &prog, sizeof(prog));
+	memcpy(arp.spa, own->addr, 4);
+	if (addr->family == DIP_INET)
+		return frame_of(&arp, sizeof(arp));
+	memcpy(&nd.ip.ip6_src, own->addr, 16);
+	memcpy(nd.target, addr->addr, 16);
+	memcpy(nd.opt_mac, from, 6);
+	return nd_frame(&nd, &group, from, true);
+}
+
+struct vips_frame vips_frame_reach(const struct ipaddr *own, const struct ipaddr *addr, const uint8_t from[6],
+				   const uint8_t to[6])
+{
+	struct probe4 p4 = {.eth.ether_type = htons(ETHERTYPE_IP),
+			    .ip = {.version = 4,
+				   .ihl = 5,
+				   .tot_len = htons(sizeof(p4) - ETH_HLEN),
+				   .ttl = IPDEFTTL,
+				   .protocol = DIP_PROTO_PROBE},
+			    .text = PROBE_TEXT};
+	struct probe6 p6 = {.eth.ether_type = htons(ETHERTYPE_IPV6), .text = PROBE_TEXT};
+	struct vips_frame f;
+
+	if (addr->family == DIP_INET) {
+		memcpy(&p4.ip.saddr, own->addr, 4);
+		memcpy(&p4.ip.daddr, addr->addr, 4);
+		p4.ip.check = checksum((const uint8_t *)&p4 + ETH_HLEN, sizeof(p4.ip), 0);
+		f = frame_of(&p4, sizeof(p4));
+	} else {
+		p6.ip.ip6_flow = htonl(6u << 28);
+		p6.ip.ip6_plen = htons(sizeof(p6.text));
+		p6.ip.ip6_nxt = DIP_PROTO_PROBE;
+		p6.ip.ip6_hlim = IPDEFTTL;
+		memcpy(&p6.ip.ip6_src, own->addr, 16);
+		memcpy(&p6.ip.ip6_dst, addr->addr, 16);
+		f = frame_of(&p6, sizeof(p6));
+	}
+	memcpy(f.data, to, ETH_ALEN);
+	memcpy(f.data + ETH_ALEN, from, ETH_ALEN);
+	return f;
+}
+
+/* ---- sockets ---- */
+#define LOAD(size, offset)	 BPF_STMT(BPF_LD | (size) | BPF_ABS, offset)
+#define IF_EQUAL(value, yes, no) BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, value, yes, no)
+#define ACCEPT			 BPF_STMT(BPF_RET | BPF_K, VIPS_FRAME_MAX)
+#define REJECT			 BPF_STMT(BPF_RET | BPF_K, 0)
+#define FILTER(code)		 (&(struct sock_fprog){sizeof(code) / sizeof(code[0]), code})
+
+static int packet_socket(uint16_t type, int ifindex, const struct sock_fprog *filter)
+{
+	struct sockaddr_ll at = {
+		.sll_family = AF_PACKET, .sll_protocol = htons(type), .sll_ifindex = ifindex};
+	/* Protocol 0 receives nothing until the socket is filtered and bound. */
+	_close_ int fd = socket(AF_PACKET, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+
+	if (fd < 0 || (filter && setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, filter, sizeof(*filter))) ||
+	    bind(fd, (struct sockaddr *)&at, sizeof(at)) < 0)
+		return -errno;
+	return take_fd(fd);
 }
 
 int vips_frame_socket(uint8_t family, int ifindex)
 {
-	uint16_t type = htons(family == DIP_INET6 ? ETHERTYPE_IPV6 : ETHERTYPE_ARP);
-	struct sockaddr_ll at = {.sll_family = AF_PACKET, .sll_protocol = type, .sll_ifindex = ifindex};
-	/* Protocol 0 receives nothing until the socket is filtered and bound. */
-	_close_ int fd = socket(AF_PACKET, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	/* A busy interface carries much other IPv6 traffic. */
+	struct sock_filter nd[] = {
+		LOAD(BPF_B, offsetof(struct nd_frame, ip.ip6_nxt)),
+		IF_EQUAL(IPPROTO_ICMPV6, 0, 4),
+		LOAD(BPF_B, offsetof(struct nd_frame, type)),
+		IF_EQUAL(ND_NEIGHBOR_SOLICIT, 1, 0),
+		IF_EQUAL(ND_NEIGHBOR_ADVERT, 0, 1),
+		ACCEPT,
+		REJECT,
+	};
 
-	if (fd < 0 || (family == DIP_INET6 && only_nd(fd)) ||
-	    bind(fd, (struct sockaddr *)&at, sizeof(at)) < 0)
+	return family == DIP_INET6 ? packet_socket(ETHERTYPE_IPV6, ifindex, FILTER(nd))
+				   : packet_socket(ETHERTYPE_ARP, ifindex, NULL);
+}
+
+int vips_frame_reply_socket(const struct ipaddr *addr, int ifindex)
+{
+	struct sock_filter replies[] = {
+		LOAD(BPF_H, offsetof(struct arp_frame, arp.ar_op)),
+		IF_EQUAL(ARPOP_REPLY, 0, 3),
+		LOAD(BPF_W, offsetof(struct arp_frame, spa)),
+		IF_EQUAL(ntohl(ipaddr_dip(addr).a4), 0, 1),
+		ACCEPT,
+		REJECT,
+	};
+
+	return packet_socket(addr->family == DIP_INET ? ETHERTYPE_ARP : 0, ifindex, FILTER(replies));
+}
+
+int vips_frame_send(int fd, const struct vips_frame *f, int ifindex, uint32_t mark)
+{
+	struct sockaddr_ll to = {.sll_family = AF_PACKET, .sll_ifindex = ifindex};
+
+	memcpy(&to.sll_protocol, f->data + offsetof(struct ether_header, ether_type),
+	       sizeof(to.sll_protocol));
+	if (setsockopt(fd, SOL_SOCKET, SO_MARK, &mark, sizeof(mark)) ||
+	    sendto(fd, f->data, f->len, MSG_DONTWAIT, (struct sockaddr *)&to, sizeof(to)) < 0)
 		return -errno;
-	return take_fd(fd);
+	return 0;
+}
+
+int vips_frame_tap(int ifindex)
+{
+	struct sock_filter tests[] = {
+		LOAD(BPF_W, SKF_AD_OFF + SKF_AD_PKTTYPE),
+		IF_EQUAL(PACKET_OUTGOING, 12, 0),
+		LOAD(BPF_H, offsetof(struct ether_header, ether_type)),
+		IF_EQUAL(ETHERTYPE_ARP, 9, 0),
+		IF_EQUAL(ETHERTYPE_IP, 0, 2),
+		LOAD(BPF_B, offsetof(struct probe4, ip.protocol)),
+		IF_EQUAL(DIP_PROTO_PROBE, 6, 7),
+		IF_EQUAL(ETHERTYPE_IPV6, 0, 6),
+		LOAD(BPF_B, offsetof(struct probe6, ip.ip6_nxt)),
+		IF_EQUAL(DIP_PROTO_PROBE, 3, 0),
+		IF_EQUAL(IPPROTO_ICMPV6, 0, 3),
+		LOAD(BPF_B, offsetof(struct nd_frame, type)),
+		IF_EQUAL(ND_NEIGHBOR_SOLICIT, 0, 1),
+		ACCEPT,
+		REJECT,
+	};
+
+	return packet_socket(ETH_P_ALL, ifindex, FILTER(tests));
+}
+
+unsigned int vips_frame_tap_read(int fd, const struct ipaddr *vip, const uint8_t from[6])
+{
+	union {
+		struct probe4 p4;
+		struct probe6 p6;
+	} f;
+	unsigned int seen = 0;
+
+	while (memset(&f, 0, sizeof(f)), recv(fd, &f, sizeof(f), MSG_DONTWAIT) >= 0) {
+		bool four = f.p4.eth.ether_type == htons(ETHERTYPE_IP);
+		bool probe = four || (f.p6.eth.ether_type == htons(ETHERTYPE_IPV6) &&
+				      f.p6.ip.ip6_nxt == DIP_PROTO_PROBE);
+		struct ipaddr to = four ? ipaddr_of(DIP_INET, &f.p4.ip.daddr)
+					: ipaddr_of(DIP_INET6, &f.p6.ip.ip6_dst);
+
+		if (probe && ipaddr_equal(&to, vip))
+			seen |= TAP_PROBE;
+		else if (!memcmp(f.p4.eth.ether_shost, from, ETH_ALEN))
+			seen |= probe ? TAP_CONTROL : TAP_RESOLVE;
+	}
+	return seen;
 }

@@ -15,6 +15,7 @@
 #include "stats.h"
 #include "userland/lib/util/version.h"
 #include "userland/netd/datapath/datapath.h"
+#include "userland/netd/datapath/reach.h"
 #include "userland/netd/datapath/vips.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
@@ -257,6 +258,27 @@ static void put_packets(FILE *f, json_t *rows)
 	fprintf(f, "netssi_socket_events_lost_total %lld\n", lost);
 }
 
+static void put_reach(FILE *f, struct netd *n)
+{
+	family(f, "vip_reachable", "gauge",
+	       "0 if other nodes' tests show that clients cannot reach the VIP on this node");
+	for (int i = 0; i < DATAPATH_VIPS; i++) {
+		const struct vip *v = vips_at(n->datapath, i);
+		enum reach_cause cause;
+		struct ipaddr addr;
+
+		if (!v || !v->exposed)
+			continue;
+		addr = vips_addr(v);
+		cause = reach_fault_of(n->datapath, v).cause;
+		fputs("netssi_vip_reachable{", f);
+		label(f, "vip", ipaddr_text(&addr), true);
+		label(f, "node", member_self_name(n->member), false);
+		label(f, "cause", reach_cause_name(cause), false);
+		fprintf(f, "} %d\n", !cause);
+	}
+}
+
 static void put_port(FILE *f, const char *name, const char *dir, const char *key, json_t *row)
 {
 	fprintf(f, "netssi_%s{", name);
@@ -298,6 +320,7 @@ static void put_datapath(FILE *f, struct netd *n)
 		exposed += v && v->exposed;
 	}
 	gauge(f, "vips_exposed", "Number of VIPs that this node serves", exposed);
+	put_reach(f, n);
 	put_packets(f, reasons);
 	put_ports(f, ports);
 	json_decref(reasons);

@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "userland/netd/datapath/datapath_int.h"
+#include "userland/netd/datapath/reach.h"
 #include "flood.h"
 #include "front_backup.h"
 #include "front_entries.h"
@@ -159,6 +160,16 @@ static int fill_link(struct datapath *dp, struct kddm_batch *b, const struct vip
 	return link_entry_put(dp, b, v, v->exposed && v->link.carrier ? &link : NULL);
 }
 
+static int fill_fault(struct datapath *dp, struct kddm_batch *b, const struct vip *v)
+{
+	struct reach_fault fault = reach_fault_of(dp, v);
+	struct fault_entry e;
+
+	snprintf(e.cause, sizeof(e.cause), "%s", reach_cause_name(fault.cause));
+	snprintf(e.text, sizeof(e.text), "%s", fault.text);
+	return fault_entry_put(dp, b, v, fault.cause ? &e : NULL);
+}
+
 static int fill_front(struct front *f, struct kddm_batch *b, const struct vip *v)
 {
 	const struct front_seat *seat = &f->seats[v->value.index];
@@ -202,6 +213,7 @@ static void write_entries(struct front *f)
 		if (!dp->vips[i].used)
 			continue;
 		any |= fill_link(dp, b, &dp->vips[i]) > 0;
+		any |= fill_fault(dp, b, &dp->vips[i]) > 0;
 		any |= fill_front(f, b, &dp->vips[i]) > 0;
 	}
 	if (!any) {

@@ -16,7 +16,7 @@ static const char *const ways[] = {"", "shared", "front"};
 static const char *const steps[] = {"taking", "has", "failed"};
 
 struct key {
-	char text[48];
+	char text[56];
 };
 
 static struct key key_of(const struct vip *v, const char *name)
@@ -100,6 +100,32 @@ int link_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip *
 	if (e)
 		snprintf(text, sizeof(text), "%s %s", mac_text(e->mac, mac), e->far ? "far" : "near");
 	return put(dp, b, link_key(v, datapath_self(dp)), e ? text : NULL, datapath_self(dp));
+}
+
+static struct key fault_key(const struct vip *v, uint32_t node)
+{
+	char name[20];
+
+	snprintf(name, sizeof(name), "%u/fault", node);
+	return key_of(v, name);
+}
+
+bool fault_entry_get(const struct datapath *dp, const struct vip *v, uint32_t node, struct fault_entry *out)
+{
+	char text[TEXT_SIZE];
+
+	return get(dp, fault_key(v, node), text) &&
+	       sscanf(text, "%23s %199[ -~]", out->cause, out->text) == 2;
+}
+
+int fault_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip *v,
+		    const struct fault_entry *e)
+{
+	char text[TEXT_SIZE];
+
+	if (e)
+		snprintf(text, sizeof(text), "%s %s", e->cause, e->text);
+	return put(dp, b, fault_key(v, datapath_self(dp)), e ? text : NULL, datapath_self(dp));
 }
 
 struct way_entry way_entry_get(const struct datapath *dp, const struct vip *v)

@@ -119,6 +119,11 @@ static int spawn(struct run *r, const struct vip *v, uint32_t former)
 	return 0;
 }
 
+bool front_hooks_exist(void)
+{
+	return !access(HOOKS_DIR, F_OK);
+}
+
 enum front_step front_hooks_step(struct front_hooks *h, const struct vip *v, const struct front_entry *e)
 {
 	struct run *r = &h->run[v->value.index];
@@ -126,7 +131,7 @@ enum front_step front_hooks_step(struct front_hooks *h, const struct vip *v, con
 
 	if (!v->exposed)
 		return e->step;
-	if (r->state == RUN_NONE && (e->step == FRONT_HAS || access(HOOKS_DIR, F_OK)))
+	if (r->state == RUN_NONE && (e->step == FRONT_HAS || !front_hooks_exist()))
 		r->state = RUN_GOOD;
 	if (r->state == RUN_NONE && (err = spawn(r, v, e->former))) {
 		log_err("cannot run the hooks in " HOOKS_DIR ": %s", uv_strerror(err));

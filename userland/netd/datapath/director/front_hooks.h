@@ -10,6 +10,7 @@
 
 struct front_hooks;
 
+bool front_hooks_exist(void);
 /* Returns NULL if memory runs out. */
 struct front_hooks *front_hooks_new(struct datapath *dp);
 void front_hooks_free(struct front_hooks *h);

@@ -6,6 +6,7 @@
 #include "ephemeral_ports.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -22,7 +23,7 @@
 #include "userland/netd/member/member.h"
 
 #define CHECK_MS	  200
-#define FULL_CHECK_EVERY  5 /* every Nth check rereads the sysctls, which others may change */
+#define FULL_CHECK_EVERY  10 /* every Nth check rereads the sysctls, which others may change */
 #define APPLIED_MS	  5000
 #define DUMP_PAUSE_FACTOR 20 /* pause for this multiple of the socket dump time */
 #define RESERVED	  "net.ipv4.ip_local_reserved_ports"
@@ -45,6 +46,8 @@ struct ephemeral_ports {
 	uint64_t given_until;	 /* uv_now() at which `given` expires; 0 if it is empty */
 	bool old;		 /* some own blocks lack the BLOCK_GIVES flag */
 	bool counted;		 /* sockets were counted in this check, with the current reservations */
+	bool settled;		 /* the last check found nothing to do */
+	int sockstat[2];	 /* /proc/net/sockstat and sockstat6, or -1 */
 	uint64_t count_at_ns;
 	struct port_map tcp, udp; /* source ports in use at the last dump */
 	bool submitting, waiting, stopped;
@@ -64,6 +67,9 @@ static void put(struct ephemeral_ports *s)
 {
 	if (--s->refs)
 		return;
+	for (int i = 0; i < 2; i++)
+		if (s->sockstat[i] >= 0)
+			close(s->sockstat[i]);
 	free(s->groups);
 	free(s);
 }
@@ -193,28 +199,22 @@ static unsigned int wanted(const struct ephemeral_ports *s)
 }
 
 /* ---- measuring usage ---- */
-static void close_file(FILE **f)
+/* Returns the sockets of all protocols in this network namespace, an upper bound for the ports in use. */
+static unsigned int count_sockets(const struct ephemeral_ports *s)
 {
-	if (*f)
-		fclose(*f);
-}
+	unsigned int n = 0;
 
-/*
- * Returns `most` plus the sockets of all protocols in this network namespace, an upper bound for the ports
- * in use.
- */
-static unsigned int sockstat(const char *path, unsigned int most)
-{
-	_cleanup_(close_file) FILE *f = fopen(path, "re");
-	unsigned int inuse, tw, n = 0;
-	char line[256], proto[16];
+	for (int i = 0; i < 2; i++) {
+		char text[1024];
+		ssize_t len = pread(s->sockstat[i], text, sizeof(text) - 1, 0);
 
-	while (f && fgets(line, sizeof(line), f)) {
-		tw = 0;
-		if (sscanf(line, "%15[A-Z0-9]: inuse %u orphan %*u tw %u", proto, &inuse, &tw) >= 2)
-			n += inuse + tw;
+		text[len > 0 ? len : 0] = '\0';
+		for (const char *at = text; (at = strstr(at, " inuse ")); at++)
+			n += strtoul(at + strlen(" inuse "), NULL, 10);
+		for (const char *at = text; (at = strstr(at, " tw ")); at++)
+			n += strtoul(at + strlen(" tw "), NULL, 10);
 	}
-	return n + most;
+	return n;
 }
 
 static void count_fn(void *arg, const struct sockdiag_sock *d)
@@ -636,9 +636,12 @@ static void measure(struct ephemeral_ports *s)
 	unsigned int at_most;
 
 	s->have = 0;
-	for (unsigned int port = s->low; port <= s->high; port++)
-		s->have += s->state[port / BLOCK_PORTS] == OURS && !port_map_has(&s->closed, (uint16_t)port);
-	at_most = sockstat("/proc/net/sockstat6", sockstat("/proc/net/sockstat", 0));
+	for (unsigned int b = first_of(s); b < end_of(s); b++)
+		for (unsigned int port = b * BLOCK_PORTS; s->state[b] == OURS && port < (b + 1) * BLOCK_PORTS;
+		     port++)
+			s->have += port >= s->low && port <= s->high &&
+				   !port_map_has(&s->closed, (uint16_t)port);
+	at_most = count_sockets(s);
 	if (2 * at_most < s->have)
 		s->used = at_most;
 	else if (uv_hrtime() >= s->count_at_ns && count(s))
@@ -663,6 +666,10 @@ static void on_check(void *arg)
 	if (!dp->synced || !dp->lease_ns || s->submitting)
 		return;
 	thorough = s->looks++ % FULL_CHECK_EVERY == 0;
+	if (!thorough && s->settled && !s->stale && !s->given_until && any_exposed(dp) &&
+	    count_sockets(s) <= s->used)
+		return;
+	s->settled = false;
 	/* Entries from a snapshot may have been applied before this node knew its number. */
 	if (s->self != self_of(s))
 		block_reset(s);
@@ -692,6 +699,7 @@ static void on_check(void *arg)
 		lease(s, want - have);
 	else
 		shrink(s, surplus(s));
+	s->settled = have >= want && !surplus(s) && ours(s) == have && !s->submitting;
 }
 
 /* ---- apply callbacks ---- */
@@ -871,6 +879,8 @@ int ephemeral_ports_start(struct datapath *dp)
 	s->refs = 1;
 	uv_timer_init(dp->netd->loop, &s->soon);
 	s->soon.data = s;
+	s->sockstat[0] = open("/proc/net/sockstat", O_RDONLY | O_CLOEXEC);
+	s->sockstat[1] = open("/proc/net/sockstat6", O_RDONLY | O_CLOEXEC);
 	s->look = (struct beat){.every_ms = CHECK_MS, .due = on_check, .arg = s};
 	beat_start(&s->look);
 	dp->ephemeral_ports = s;

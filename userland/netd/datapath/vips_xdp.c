@@ -131,9 +131,15 @@ void vips_xdp_attach(struct datapath *dp, struct vip *v)
 
 /* ---- programs that are no longer needed ---- */
 
+/* Set when a program is left attached for this node's turn, so that an idle netd need not look for one. */
+static bool may_be_left = true;
+
 bool vips_xdp_may_end(struct datapath *dp, const char *ifname)
 {
-	return !dp->synced || !takes_turns(dp, ifname);
+	if (!dp->synced || !takes_turns(dp, ifname))
+		return true;
+	may_be_left = true;
+	return false;
 }
 
 void vips_xdp_detach(struct datapath *dp, struct vip *v)
@@ -178,7 +184,8 @@ bool vips_xdp_stays(struct datapath *dp)
 {
 	char ifname[IFNAMSIZ];
 
-	return next_to_detach(dp, ifname);
+	may_be_left = next_to_detach(dp, ifname);
+	return may_be_left;
 }
 
 /* ---- the work of this node's turn ---- */
@@ -194,7 +201,7 @@ static struct vip *next_to_attach(struct datapath *dp)
 static bool has_work(struct datapath *dp)
 {
 	return dp->bpf && uv_now(dp->netd->loop) >= dp->xdp_turn.later_ms &&
-	       (next_to_attach(dp) || vips_xdp_stays(dp));
+	       (next_to_attach(dp) || (may_be_left && vips_xdp_stays(dp)));
 }
 
 /*

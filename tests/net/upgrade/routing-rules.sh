@@ -1,0 +1,74 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# Verifies that a node of the released version gets the current routing rules under traffic, that sockets
+# with either mark keep the VIP as their source on both versions, and that the mixed cluster stays healthy.
+. "${TEST_TOP:?}/tests/net/support/networks.sh"
+export STAGE=$TEST_O/released/build/stage
+[ -x "$STAGE/usr/local/sbin/netd" ] || skip "the git history, for the source of the released version"
+cluster_up
+cluster_vip
+on n1 netctl set lease_ms 10000
+on n1 netctl vip add $VIP6/64
+tmpdir
+
+upgrade()
+{
+	local root
+	root=/proc/$(cat "$NETDIR/holder")/root
+	root=$root/proc/$(cat "$root/mnt/$1/init")/root
+	(cd "$TEST_TOP" && scripts/install install "$TEST_O/manifest" "$root")
+	cluster netd "$1" stop
+	cluster netd "$1" start
+	wait_get "$1" vips '[.[].state] | unique[]' up 60
+}
+
+# An unconnected socket relies on its mark for the source of each reply.
+cat >"$NETDIR/share/mark.py" <<'END'
+import socket, sys
+s = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+if len(sys.argv) == 2:
+    s.bind(("", int(sys.argv[1])))
+    while True:
+        s.sendto(b"%x" % s.getsockopt(socket.SOL_SOCKET, socket.SO_MARK), s.recvfrom(9)[1])
+s.settimeout(2)
+s.connect((sys.argv[1], int(sys.argv[2])))
+s.send(b"?")
+print(s.recv(9).decode())
+END
+has_mark() { [ "$(on client python3 /share/mark.py $VIP "$1" 2>/dev/null)" = "$2" ]; }
+marked() { wait_for "port $1 answers from the VIP with the mark $2" 20 has_mark "$@"; }
+
+redis n2
+on n1 ssi-run --detach --name old python3 /share/mark.py 7001
+marked 7001 535349
+wait_for "an answer" 20 answers
+count_begin -i 2
+on n1 count-client -i 2 $VIP >"$TMP/inside" 2>&1 &
+inside=$!
+wait_for "a program of n1 counts" 20 grep -q '^[0-9]' "$TMP/inside"
+
+step "two nodes get the new rules while clients outside and on a node count"
+for node in n1 n2; do
+	on $node ip rule | has '^100:.*lookup local'
+	upgrade $node
+	for family in -4 -6; do
+		assert_eq "$(on $node ip $family rule | cut -d: -f1 | uniq | head -n 2 | xargs)" "0 32764" "preferences"
+	done
+done
+on n1 pkill -TERM -x count-client
+wait $inside || fail "the connection from n1 broke: $(tail -n 2 "$TMP/inside")"
+count_end
+
+step "sockets keep working across the versions"
+marked 7001 535349
+on n1 ssi-run --detach --name new python3 /share/mark.py 7002
+marked 7002 68
+on n1 netctl migrate new n3
+marked 7002 535349
+on n1 netctl migrate new n2
+marked 7002 68
+
+step "the tests of the VIPs raise no alarm"
+cluster segment timeout 120 tcpdump -qnc 4 -i br0 'proto 253' >/dev/null
+wait_for "the cluster is healthy" 20 on n1 netctl status --check
+assert_eq "$(cat "$NETDIR"/log/n?/netd.log | grep -c 'clients cannot reach')" 0 alarms

@@ -27,12 +27,14 @@
 #include "userland/lib/util/version.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/freeze.h"
+#include "userland/netd/apps/supervisors.h"
 #include "userland/netd/checkpoints/checkpoint.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/moves/moves.h"
+#include "userland/netd/place/jobs.h"
 #include "userland/netd/place/place.h"
 #include "userland/netd/report/explain.h"
 #include "userland/netd/report/held.h"
@@ -226,10 +228,16 @@ static void on_supervisor_hello(struct netd *n, struct supervisor *k)
 		moves_supervisor_hello(n, k);
 }
 
+static void on_supervisor_gone(struct netd *n, struct supervisor *k)
+{
+	moves_supervisor_gone(n, k);
+	jobs_supervisor_gone(n, supervisor_name(k));
+}
+
 static const struct apps_events apps_events = {
 	.hello = on_supervisor_hello,
 	.event = moves_supervisor_event,
-	.gone = moves_supervisor_gone,
+	.gone = on_supervisor_gone,
 	.unheard = moves_supervisor_unheard,
 	.reconcile = moves_reconcile,
 };
@@ -408,6 +416,7 @@ static int start_parts(struct netd *n)
 		{"streams", streams_start},
 		{"moves", moves_start},
 		{"placement", place_start},
+		{"jobs", jobs_start},
 		{"checkpoints", checkpoint_start},
 		{"freeze", freeze_start},
 		{"restarts", restart_start},

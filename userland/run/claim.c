@@ -17,8 +17,10 @@
 #include "userland/lib/proto/netdclient.h"
 #include "userland/run/app/run.h"
 #include "userland/run/claim.h"
+#include "userland/run/remote.h"
 
 #define NETD_SOCKET	RUN_DIR "/netd.sock"
+#define NO_QUORUM	3 /* an error code of netd */
 #define RETRY_MS	1000
 #define START_GRACE_MS	200  /* a program that fails to start has exited by then */
 #define LISTEN_GRACE_MS 3000 /* a server has usually opened its ports by then */
@@ -71,8 +73,7 @@ static int netd_connect(void)
 	return err;
 }
 
-/* Returns the command line as one string, for display. */
-static json_t *cmd_text(void)
+json_t *claim_command(void)
 {
 	char text[1024] = "";
 	size_t len = 0;
@@ -88,23 +89,35 @@ static json_t *request(void)
 
 	for (int i = 0; i < run.opts.n_data; i++)
 		json_array_append_new(data, jsonline_string(run.opts.data[i], PATH_MAX));
-	return json_pack("{ss s{ss so si si sb sb so ss si sb sb sb}}", "cmd", "app-start", "args", "name",
-			 run.opts.name, "cmd", cmd_text(), "uid", (int)run.opts.uid, "pid", (int)getpid(),
-			 "detach", run.opts.detach, "standby", run.opts.standby, "data", data, "home",
-			 run.opts.localhost, "share", run.opts.share ? run.opts.weight + 1 : 0, "by_client",
-			 run.opts.by_client, "again", run.opts.again, "checked",
-			 run.opts.health.what != NULL);
+	return json_pack("{ss s{ss so si si sb sb so ss si sb sb sb ss sO}}", "cmd", "app-start", "args",
+			 "name", run.opts.name, "cmd", claim_command(), "uid", (int)run.opts.uid, "pid",
+			 (int)getpid(), "detach", run.opts.detach, "standby", run.opts.standby, "data", data,
+			 "home", run.opts.localhost, "share", run.opts.share ? run.opts.weight + 1 : 0,
+			 "by_client", run.opts.by_client, "again", run.opts.again, "checked",
+			 run.opts.health.what != NULL, "origin", run.origin, "rules", run.opts.rules);
 }
 
 static void refused(json_t *answer)
 {
 	const char *error = json_string_value(json_object_get(answer, "error"));
 	const char *remedy = json_string_value(json_object_get(answer, "remedy"));
+	json_int_t code = json_integer_value(json_object_get(answer, "code"));
 
+	claim_close();
+	if (json_object_get(answer, "busy")) {
+		loop_timer(&retry, RETRY_MS);
+		return;
+	}
+	if (run.opts.job && (code == SUPERVISOR_DRAINED || code == NO_QUORUM)) {
+		if (run.opts.remote)
+			run_end(REMOTE_REQUEUE);
+		else
+			submit_requeue();
+		return;
+	}
 	run_say("error: %s%s%s", error ? error : "netd refused the request", remedy && *remedy ? "; " : "",
 		remedy ? remedy : "");
-	run_end(json_integer_value(json_object_get(answer, "code")) == SUPERVISOR_TAKEN ? RUN_TAKEN
-											: RUN_EXIT);
+	run_end(code == SUPERVISOR_TAKEN ? RUN_TAKEN : RUN_EXIT);
 }
 
 static void handle_reply(json_t *answer)
@@ -215,6 +228,8 @@ void claim_started(bool ports_full)
 	static struct timer look = {.fn = on_grace_timeout};
 
 	started = true;
+	if (run.user_away)
+		remote_started();
 	if (run.opts.again)
 		run_to_null(2, 2);  /* this is the log, which may be rotated from now on */
 	if (!run.opts.data_node[0]) /* otherwise success is reported after the migration to the data node */

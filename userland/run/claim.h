@@ -3,12 +3,14 @@
 #ifndef SSI_RUN_CLAIM_H
 #define SSI_RUN_CLAIM_H
 
+#include <jansson.h>
 #include <stdbool.h>
 
 /* claim.c */
 /* For --share, appends @NODE to the name. Returns 0, or an exit code after printing an error. */
 int claim_share_name(void);
-int claim_begin(void); /* returns 0, or an exit code after printing an error */
+json_t *claim_command(void); /* returns the command line as one string, for display */
+int claim_begin(void);	     /* returns 0, or an exit code after printing an error */
 /*
  * Call after the `go` request has started the application. With `ports_full`, netd would refuse a new
  * load-balanced port, so the caller of --detach waits longer to learn of that.

@@ -2,7 +2,7 @@
 /*
  * ssi-run starts a program as a cluster application and supervises it. In the foreground this process is
  * the supervisor; with --detach a child is. netd runs `ssi-run --keeper` on the target node of a migration
- * or restore.
+ * or restore, and `ssi-run --remote` for a start from another node.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -39,6 +39,7 @@
 #include "userland/run/app/run.h"
 #include "userland/run/base/worker.h"
 #include "userland/run/claim.h"
+#include "userland/run/remote.h"
 #include "userland/run/requests.h"
 
 #define DESC_MAX	 (256 << 10)
@@ -93,7 +94,7 @@ static void take_signal(int sig)
 		space_reap(&run.space);
 		return;
 	}
-	if (run.state == RUN_STARTING || run.state == RUN_WAITING) {
+	if (run.state == RUN_WAITING || (run.state == RUN_STARTING && !app_signals_held())) {
 		if (app_is_term_signal(sig))
 			run_end(-sig);
 		return;
@@ -265,6 +266,8 @@ static int run_loop(void)
 
 	if (code >= 0)
 		return code;
+	if (run.opts.remote)
+		remote_failed(128 - code);
 	/* Die from the same signal as CMD, so that our parent sees the same status. */
 	sigset_t none;
 	const struct rlimit no_core = {0, 0};
@@ -319,6 +322,66 @@ static int take_start_record(void)
 	return err;
 }
 
+/* A restart runs in the process of the previous supervisor, which has left the session already. */
+static void leave_session(void)
+{
+	const struct run_opts *o = &run.opts;
+
+	if (((o->detach || o->remote) && !o->again && cgroup_leave(o->name) < 0) ||
+	    (o->detach && logfile_open(o->name, !o->standby && !o->again) < 0))
+		log_warn("%s: cannot leave the current session or open the log file; the application may be "
+			 "terminated with the session or lose its output",
+			 o->name);
+}
+
+/* Returns 0, or an exit code after printing an error. */
+static int begin_start(void)
+{
+	const struct run_opts *o = &run.opts;
+	const int code = o->job && !o->remote ? submit_begin() : 0; /* this may replace stderr */
+
+	relay_init(o->detach ? RELAY_LOG : o->remote ? RELAY_AWAY : RELAY_REAL, &relay_events);
+	if (o->job && !o->remote)
+		return code;
+	if (*o->node)
+		return submit_begin();
+	if (data_taken() || (o->remote && !o->detach && remote_attach() < 0))
+		return RUN_EXIT;
+	/*
+	 * A standby creates its cgroup only when it gets the name, because the active instance may be
+	 * migrated to this node until then.
+	 */
+	return !o->standby && app_prepare() < 0 ? RUN_EXIT : claim_begin();
+}
+
+static int supervise(void)
+{
+	const struct run_opts *o = &run.opts;
+	int code;
+
+	if (o->share && !o->again && claim_share_name())
+		return RUN_EXIT;
+	run.since_ms = realtime_ms();
+	if (o->detach && !o->again && !o->remote)
+		daemonise();
+	catch_signals();
+	if (supervisor_listen(&request_handlers) < 0)
+		return RUN_EXIT;
+	leave_session();
+	loop_prepare(prepare, NULL);
+	code = begin_start();
+	if (!code)
+		return run_loop();
+	run_end(code);
+	return code;
+}
+
+/* A detached application on another node needs no supervisor here. */
+static int run_elsewhere(void)
+{
+	return submit_begin() ?: run_loop();
+}
+
 static int run_command(void)
 {
 	if (has_unit_sockets()) {
@@ -327,36 +390,21 @@ static int run_command(void)
 			run.opts.name);
 		return RUN_EXIT;
 	}
-	if (take_start_record() < 0 || (run.opts.share && !run.opts.again && claim_share_name()))
+	if (take_start_record() < 0 || (*run.opts.node && !run.opts.job && submit_choose() < 0))
 		return RUN_EXIT;
-	run.state = RUN_STARTING;
-	run.since_ms = realtime_ms();
-	if (run.opts.detach && !run.opts.again)
-		daemonise();
-	catch_signals();
-	if (supervisor_listen(&request_handlers) < 0)
-		return RUN_EXIT;
-	if (data_taken()) {
-		run_end(RUN_EXIT);
-		return RUN_EXIT;
-	}
-	/* A restart runs in the process of the previous supervisor, which has left the session already. */
-	if (run.opts.detach && ((!run.opts.again && cgroup_leave(run.opts.name) < 0) ||
-				logfile_open(run.opts.name, !run.opts.standby && !run.opts.again) < 0))
-		log_warn("%s: cannot leave the current session or open the log file; the application may be "
-			 "terminated with the session or lose its output",
-			 run.opts.name);
-	relay_init(run.opts.detach ? RELAY_LOG : RELAY_REAL, &relay_events);
-	loop_prepare(prepare, NULL);
-	/*
-	 * A standby creates its cgroup only when it gets the name, because the active instance may be
-	 * migrated to this node until then.
-	 */
-	if ((!run.opts.standby && app_prepare() < 0) || claim_begin() != 0) {
-		run_end(RUN_EXIT);
-		return RUN_EXIT;
-	}
-	return run_loop();
+	if (*run.opts.node && !run.opts.job && run.opts.detach)
+		return run_elsewhere();
+	return supervise();
+}
+
+static int run_remote(void)
+{
+	int code;
+
+	run.opts.remote = true;
+	code = remote_receive() < 0 ? RUN_EXIT : supervise();
+	remote_failed(code);
+	return code;
 }
 
 static json_t *read_description(void)
@@ -428,6 +476,11 @@ int main(int argc, char **argv)
 	close(null);
 	if (argc == 3 && strcmp(argv[1], FASTPATH_PROBE_OPTION) == 0)
 		return test_fast_path(argv[2]);
+	if (argc == 2 && strcmp(argv[1], "--remote") == 0) {
+		code = run_remote();
+		restart_if_requested();
+		return code;
+	}
 	switch (opts_parse(&run.opts, argc, argv)) {
 	case OPTS_DONE:
 		return print_finish(0, RUN_EXIT);

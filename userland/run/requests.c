@@ -18,6 +18,7 @@
 #include "userland/run/claim.h"
 #include "userland/run/migrate/freeze.h"
 #include "userland/run/migrate/migrate.h"
+#include "userland/run/remote.h"
 #include "userland/run/stdio/relay.h"
 
 #define HELLO_LIST_MAX (100 << 10)
@@ -78,7 +79,7 @@ static json_t *run_hello(const char *name)
 	if (run.space.init > 0 && !run.main_pid && run.state == RUN_RUNNING)
 		app_find_pids();
 	return json_pack("{s{ss ss si si sI ss si si so so ss ss so so ss sI so* sb sb sb sb sb sb sb sb sb "
-			 "sb sb sb si sb sb}}",
+			 "sb sb sb si sb sb sO*}}",
 			 "hello", "name", name, "state", run_state_name(run.state), "pid", run.pid, "main",
 			 run.main_pid, "cgroup_id", (json_int_t)run.space.cgroup_id, "cgroup",
 			 run.space.cgroup, "uid", (int)run.opts.uid, "gid", (int)run.opts.gid, "cmd",
@@ -88,7 +89,7 @@ static json_t *run_hello(const char *name)
 			 (json_int_t)run.since_ms, "health", health_json(), "rounds", 1, "conns", 1, "early",
 			 1, "awaits", 1, "share", 1, "still", 1, "alone", may_omit_init(), "groups", 1,
 			 "permits", 1, "program", 1, "streams", 1, "undecided", run.state == RUN_KILLED,
-			 "weight", run.opts.weight, "record", 1, "fastpath", 1);
+			 "weight", run.opts.weight, "record", 1, "fastpath", 1, "rules", run.opts.rules);
 }
 
 /* ---- Requests other than migration and checkpoint ---- */
@@ -122,7 +123,8 @@ static void op_go(struct supervisor_request rq, json_t *args, int fd)
 	if (run.opts.standby)
 		supervisor_close_after_reply(rq);
 	if (node) {
-		snprintf(run.origin, sizeof(run.origin), "%s", node);
+		if (!run.user_away)
+			snprintf(run.origin, sizeof(run.origin), "%s", node);
 		snprintf(run.here, sizeof(run.here), "%s", node);
 		snprintf(run.home, sizeof(run.home), "%s",
 			 json_string_value(json_object_get(args, "home")) ?: node);
@@ -170,6 +172,18 @@ static void op_weight(struct supervisor_request rq, json_t *args, int fd)
 	supervisor_ok(rq, json_pack("{si}", "weight", run.opts.weight));
 }
 
+static void op_rules(struct supervisor_request rq, json_t *args, int fd)
+{
+	json_t *rules = json_object_get(args, "rules");
+
+	(void)fd;
+	if (json_is_object(rules)) {
+		json_decref(run.opts.rules);
+		run.opts.rules = json_incref(rules);
+	}
+	supervisor_ok(rq, json_pack("{sO*}", "rules", run.opts.rules));
+}
+
 static void op_refuse(struct supervisor_request rq, json_t *args, int fd)
 {
 	(void)fd;
@@ -190,7 +204,13 @@ static void op_signal(struct supervisor_request rq, json_t *args, int fd)
 	if (sig < 1 || sig > 64)
 		supervisor_error(rq, "`kill -l` lists the signals", "invalid signal number %lld",
 				 (long long)sig);
-	else if ((run.state != RUN_RUNNING && run.state != RUN_PAUSED) || app_signals_held())
+	else if (run.opts.job && run.state == RUN_STARTING) { /* reply first, because the job may end */
+		bool ends = !app_signals_held() && (sig == SIGKILL || app_is_term_signal((int)sig));
+
+		supervisor_ok(rq, json_pack("{ss sI so*}", "app", run.opts.name, "signal", sig, "cancelled",
+					    ends ? json_true() : NULL));
+		app_signal((int)sig);
+	} else if ((run.state != RUN_RUNNING && run.state != RUN_PAUSED) || app_signals_held())
 		supervisor_error(rq, "try again", "the application is not running at the moment");
 	else {
 		app_signal((int)sig);
@@ -270,6 +290,8 @@ static const struct {
 	{"go", op_go},
 	{"say", op_say},
 	{"weight", op_weight},
+	{"rules", op_rules},
+	{"admit", submit_admit},
 	{"refuse", op_refuse},
 	{"undrain", op_undrain},
 	{"signal", op_signal},
@@ -315,8 +337,14 @@ static void dispatch(struct supervisor_request rq, json_t *line, int fd)
 			 op ? op : "");
 }
 
+static void on_closed(unsigned int conn)
+{
+	migrate_requester_gone(conn);
+	submit_netd_gone();
+}
+
 const struct supervisor_handlers request_handlers = {
 	.hello = run_hello,
 	.request = dispatch,
-	.closed = migrate_requester_gone,
+	.closed = on_closed,
 };

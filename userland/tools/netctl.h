@@ -77,7 +77,7 @@ struct netctl_command {
 	H("Show the cluster's state") \
 	C(status) C(nodes) C(vips) C(ports) C(apps) C(top) C(watch) \
 	H("Manage applications") \
-	C(ps) C(logs) C(signal) C(freeze) C(thaw) C(weight) C(unit) \
+	C(jobs) C(ps) C(logs) C(signal) C(freeze) C(thaw) C(weight) C(unit) \
 	H("Migrate and checkpoint applications") \
 	C(migrate) C(moves) C(cancel) C(drain) C(resume) C(checkpoint) C(restore) C(restart) \
 	C(ipc_save) C(ipc_load) \

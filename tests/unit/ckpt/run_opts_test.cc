@@ -14,6 +14,7 @@ extern "C" {
 }
 
 static std::vector<std::string> kept;
+static json_t *rules; /* of the last parse() */
 
 static enum opts_result parse(struct run_opts *o, std::vector<std::string> args)
 {
@@ -26,7 +27,11 @@ static enum opts_result parse(struct run_opts *o, std::vector<std::string> args)
 		argv.push_back(a.data());
 	argv.push_back(nullptr);
 	*o = {};
-	return opts_parse(o, (int)kept.size(), argv.data());
+	enum opts_result result = opts_parse(o, (int)kept.size(), argv.data());
+
+	json_decref(rules);
+	rules = o->rules;
+	return result;
 }
 
 static void release(struct run_opts *o)
@@ -92,6 +97,24 @@ TEST(RunOpts, Refusals)
 	EXPECT_EQ(OPTS_NOT_RUNNABLE, parse(&o, {"/etc"}));
 	EXPECT_EQ(OPTS_DONE, parse(&o, {"--help"}));
 	EXPECT_EQ(OPTS_DONE, parse(&o, {"--version"}));
+}
+
+TEST(RunOpts, Jobs)
+{
+	struct run_opts o, other;
+
+	ASSERT_EQ(OPTS_RUN, parse(&other, {"--job", "./no such command"}));
+	EXPECT_EQ(0, strncmp(other.name, "job-", 4));
+	EXPECT_EQ(1, json_integer_value(json_object_get(rules, "cpus")));
+	ASSERT_EQ(OPTS_RUN, parse(&o, {"--job", "--memory=3g", "--nodes", "a,b", "--", "./no such command"}));
+	EXPECT_STRNE(other.name, o.name);
+	EXPECT_EQ(3LL << 30, json_integer_value(json_object_get(rules, "memory")));
+	EXPECT_STREQ("a,b", json_string_value(json_object_get(rules, "nodes")));
+	EXPECT_EQ(4, o.n_options);
+	for (const char *bad :
+	     {"--memory=1", "--memory=G", "--memory=-1G", "--memory=1GB", "--memory=9999999999T", "--cpus=0",
+	      "--cpus=1.5", "--node=", "--move=often", "--standby", "--health=true"})
+		EXPECT_EQ(OPTS_ERROR, parse(&o, {"--job", bad, "sh"})) << bad;
 }
 
 TEST(RunOpts, DataAndUser)

@@ -93,11 +93,19 @@
  * weight  weight
  *     Sets the weight with which the backend is restarted. Reply: {"weight"}.
  *
+ * rules  rules
+ *     Replaces the rules (lib/proto/app_rules.h), which the hello also has. Reply: {"rules"}.
+ *
+ * admit  node, ticket  (starting)
+ *     Starts a queued job on `node`, unless `ticket` is not above that of the last `admit` or
+ *     job-submit.
+ *
  * refuse  text  (running)
  *     Shows the error `text` and terminates the application. The supervisor exits with 125.
  *
  * signal  sig
- *     Sends a signal to the application.
+ *     Sends a signal to the application. If that ends a job before it has started, the reply has
+ *     "cancelled".
  *
  * pause  (running)
  *     Freezes the application and keeps its connections open. New state: paused.
@@ -236,6 +244,7 @@
  * ------
  *
  *   exited      {"status"} or {"signal"}: the application has exited.
+ *   started     The application was started on another node (run/remote.h). New state: moved.
  *   unpaused    A paused application was resumed to deliver a terminating signal.
  *   progress    {"what","bytes","of"}: progress of a transfer.
  *   signal      {"sig"}: netd must forward this signal. Only older supervisors send it, in the
@@ -280,6 +289,7 @@
 #define SUPERVISOR_TAKEN	5 /* netd's error code for a start: the name is taken */
 #define SUPERVISOR_NOT_ALONE	6 /* error code of `dump`: retry without "alone" */
 #define SUPERVISOR_CALLED	7 /* error code of `dump`: a local program has connected since `check` */
+#define SUPERVISOR_DRAINED	8 /* netd's error code for a start: the node is drained */
 #define SUPERVISOR_FROZEN_GROUP "frozen" /* child cgroup that holds a paused application */
 
 /* List of X(enum supervisor_state value, name in the protocol). */
@@ -331,6 +341,7 @@ enum supervisor_frame {
 	SUPERVISOR_FRAME_CLOSED = 9,   /* u8 fd whose reader has closed it */
 	SUPERVISOR_FRAME_SIGNALS = 10, /* be64 number of signals received so far */
 	SUPERVISOR_FRAME_GAP = 11,     /* precedes the exit status if some output was not relayed */
+	SUPERVISOR_FRAME_DONE = 12,    /* the exit status has arrived; older releases just close the stream */
 };
 
 #endif

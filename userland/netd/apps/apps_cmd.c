@@ -13,6 +13,7 @@
 #include "app_log.h"
 #include "app_weight.h"
 #include "ask.h"
+#include "job_key.h"
 #include "supervisors.h"
 #include "outdated.h"
 #include "userland/netd/ctl/answer.h"
@@ -161,10 +162,11 @@ static void peer_app_op(void *arg, uint32_t from, json_t *request, struct peer_c
 static void ctl_app_op(struct netd *n, struct ctl_request *r, json_t *args, const char *op)
 {
 	const char *name = json_string_value(json_object_get(args, "app"));
-	struct app_value v;
+	const struct kddm_object *queued = name ? job_entry(n, name) : NULL;
+	struct app_value v = {.node = queued ? (uint16_t)queued->owner : 0};
 	json_t *request;
 
-	if (!name || !objects_app(&n->sets, name, &v, NULL)) {
+	if (!name || (!objects_app(&n->sets, name, &v, NULL) && !queued)) {
 		apps_fail_unknown(n, r, name ?: "");
 		return;
 	}

@@ -463,7 +463,8 @@ static bool refuse_start(struct netd *n, struct ctl_request *r, const char *name
 			 "this node is a witness and does not run applications");
 		break;
 	case START_ON_DRAINED:
-		ctl_fail(r, CTL_FAILED, "start it on another node, or run `netctl resume` on this node first",
+		ctl_fail(r, SUPERVISOR_DRAINED,
+			 "start it on another node, or run `netctl resume` on this node first",
 			 "%s: this node is drained", name);
 		break;
 	case START_TWICE:
@@ -614,6 +615,8 @@ static void ctl_app_start(void *arg, struct ctl_request *r, json_t *args)
 	value.flags = (detached ? APP_DETACHED : 0) | (standby ? APP_STANDBY : 0) |
 		      (by_client ? APP_CLIENT : 0);
 	value.share = (uint16_t)share;
+	value.origin =
+		(uint16_t)member_find(n->member, json_string_value(json_object_get(args, "origin")) ?: "");
 	if (share)
 		value.origin = (uint16_t)member_find(n->member, backend_origin(n, name, again));
 	if (share && checked) /* no clients until a check passes; older nodes honour this flag too */

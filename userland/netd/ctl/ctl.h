@@ -47,6 +47,9 @@
  *        node error for nodes that did not reply
  *   apps       outdated?    -> app node origin home? state pid user cmd ports flags epoch since outdated[]?
  *   app-start  name …       from ssi-run; starts.c
+ *   start-on   node         from ssi-run -> node origin + fd, unless it is this node
+ *   job-submit name cmd uid node rules again    from ssi-run -> ticket
+ *   jobs                    -> job state node cpus memory user origin since cmd
  *   ps                      -> app node pid parent user state cpu_ms memory threads command since;
  *			      node error for nodes that did not reply
  *   moves                   -> app from to step since reason

@@ -47,15 +47,19 @@ const char *app_libexec(const char *name)
 	return path;
 }
 
-/* A first start inherits the directory and the attributes from the supervisor. A restart cannot. */
+/*
+ * A first start inherits the directory from the supervisor, and on the user's node also the attributes. A
+ * restart cannot.
+ */
 static int apply_start_record(const struct run_opts *o)
 {
 	int err;
 
 	start_record_set_environment();
+	if (o->again || o->remote)
+		start_record_set_attributes(true);
 	if (!o->again)
 		return 0;
-	start_record_set_attributes(true);
 	err = start_record_enter_directory(o);
 	if (err == 0)
 		return 0;
@@ -306,6 +310,11 @@ void app_signal(int sig)
 		health_end_wanted();
 	if (app_signals_held()) {
 		hold_signal(sig);
+		return;
+	}
+	if (run.state == RUN_STARTING) {
+		if (app_is_term_signal(sig) || sig == SIGKILL)
+			run_end(-sig);
 		return;
 	}
 	/* The application has exited, and only its unread output keeps the supervisor alive. */

@@ -267,7 +267,7 @@ int supervisor_listen(const struct supervisor_handlers *h)
 		 run.opts.standby && !run.opts.supervisor ? "@" : "");
 	mkdir(RUN_DIR, 0755);
 	mkdir(SUPERVISOR_DIR, 0700);
-	lock_fd = lock_name(socket_name, run.opts.supervisor ? LOCK_TRIES : 0);
+	lock_fd = lock_name(socket_name, run.opts.supervisor || run.opts.remote ? LOCK_TRIES : 0);
 	if (lock_fd == -EADDRINUSE) {
 		log_err("%s: an application with this name already has a supervisor on this node; choose "
 			"another name with --name%s",

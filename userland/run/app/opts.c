@@ -2,14 +2,17 @@
 /* Parses the options of ssi-run. The only side effects are messages on stderr. */
 #include "userland/run/app/opts.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <getopt.h>
 #include <grp.h>
 #include <pwd.h>
+#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -17,6 +20,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/util/jsonline.h"
+#include "userland/lib/proto/app_rules.h"
 #include "userland/lib/proto/supervisor.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/util/safe_path.h"
@@ -24,6 +28,7 @@
 
 #define LINKS	       16 /* maximum length of a symlink chain */
 #define WEIGHT_DEFAULT 100
+#define CPUS_MAX       65535
 
 static const char usage[] = "Usage: ssi-run [OPTION]... [--] CMD [ARG]...\n"
 			    "Run CMD as a cluster application: a single instance that can be live-migrated.\n"
@@ -45,6 +50,20 @@ static const char usage[] = "Usage: ssi-run [OPTION]... [--] CMD [ARG]...\n"
 			    "  --calls movable|all\n"
 			    "                  movable (default): disable features that block migration,\n"
 			    "                  such as io_uring, MPTCP and namespaces; all: allow them\n"
+			    "\n"
+			    "Placement:\n"
+			    "  --node NODE|auto  start CMD on NODE, or on the least loaded node\n"
+			    "  --nodes LIST    run only on these nodes, such as n1,n2\n"
+			    "  --apart GROUP   do not share a node with another application of GROUP\n"
+			    "  --move auto|manual|never\n"
+			    "                  who may migrate it: also the balancer (default; manual with\n"
+			    "                  --data), only migrate and drain, or nobody\n"
+			    "  --checkpoint yes|no  allow checkpoints (default: yes)\n"
+			    "\n"
+			    "Jobs:\n"
+			    "  --job           wait until a node has room, then run CMD there once\n"
+			    "  --cpus N        CPUs to reserve (default: 1)\n"
+			    "  --memory SIZE   memory to reserve, such as 512M or 4G (default: none)\n"
 			    "\n"
 			    "Load balancing:\n"
 			    "  --share         load-balance the ports across all instances with this name;\n"
@@ -91,6 +110,15 @@ static const struct option options[] = {
 	{"share", no_argument, NULL, 'g'},
 	{"weight", required_argument, NULL, 'w'},
 	{"affinity", required_argument, NULL, 'a'},
+	{"node", required_argument, NULL, 'N'},
+	{"nodes", required_argument, NULL, 'r'},
+	{"apart", required_argument, NULL, 'r'},
+	{"move", required_argument, NULL, 'r'},
+	{"checkpoint", required_argument, NULL, 'r'},
+	{"job", no_argument, NULL, 'j'},
+	{"queued", no_argument, NULL, 'Q'},
+	{"cpus", required_argument, NULL, 'C'},
+	{"memory", required_argument, NULL, 'M'},
 	{0},
 };
 
@@ -328,12 +356,41 @@ static int add_data(struct run_opts *o, const char *dir)
 	return data_append(o, take_ptr(real));
 }
 
+int opts_resolve_data(struct run_opts *o)
+{
+	_free_ char **given = take_ptr(o->data);
+	int n = o->n_data;
+
+	o->n_data = 0;
+	for (int i = 0; i < n; i++)
+		if (add_data(o, given[i]) < 0)
+			return -1;
+	return 0;
+}
+
+/* Many jobs run the same command, so the default name gets a random suffix. */
+static int name_job(struct run_opts *o, const char *base)
+{
+	uint64_t random;
+	const char *why;
+
+	if (getrandom(&random, sizeof(random), 0) < 0) {
+		log_err("cannot choose a name for the job: %s; use --name", strerror(errno));
+		return -1;
+	}
+	snprintf(o->name, sizeof(o->name), "%.40s-%010llx", opts_name_ok(base, &why) ? base : "job",
+		 (unsigned long long)random >> 24);
+	return 0;
+}
+
 static int set_name(struct run_opts *o, const char *name, const char *cmd)
 {
-	const char *slash = strrchr(cmd, '/'), *why;
+	const char *slash = strrchr(cmd, '/'), *base = slash ? slash + 1 : cmd, *why;
 
+	if (!name && o->job)
+		return name_job(o, base);
 	if (!name)
-		name = slash ? slash + 1 : cmd;
+		name = base;
 	if (!opts_name_ok(name, &why) && !(o->again && o->share && full_name_ok(name))) {
 		log_err("'%s' is not a valid application name; %s (--name)", name, why);
 		return -1;
@@ -442,6 +499,58 @@ static int share_option(struct run_opts *o, int c)
 	return 1;
 }
 
+/* Returns the bytes in a size such as 512M, or -1. The unit is required, because schedulers differ in it. */
+static json_int_t size_bytes(const char *text)
+{
+	static const char units[] = "KMGT";
+	size_t digits = strspn(text, "0123456789");
+	const char *unit = text[digits] && !text[digits + 1] ? strchr(units, toupper(text[digits])) : NULL;
+	int shift = unit ? 10 * (int)(unit - units + 1) : 0;
+	json_int_t n = strtoll(text, NULL, 10);
+
+	return unit && digits && n <= INT64_MAX >> shift ? n << shift : -1;
+}
+
+/* Steals `value`. */
+static int set_rule(struct run_opts *o, const char *key, json_t *value)
+{
+	struct app_rules rules = {0};
+	const char *why;
+
+	if (json_object_set_new(o->rules, key, value) < 0)
+		return bad_option("--%s: the value is not valid UTF-8", key);
+	why = app_rules_parse(o->rules, &rules);
+	return why ? bad_option("%s", why) : 1;
+}
+
+static int placement_option(struct run_opts *o, const struct option *option)
+{
+	json_int_t n;
+	const char *why;
+
+	switch (option->val) {
+	case 'N':
+		if (!opts_name_ok(optarg, &why))
+			return bad_option("--node %s: use auto, or a name from `netctl nodes`", optarg);
+		strcpy(o->node, optarg);
+		return 1;
+	case 'j':
+		o->job = true;
+		return set_rule(o, "job", json_true());
+	case 'C':
+		n = number(optarg, CPUS_MAX);
+		return n > 0 ? set_rule(o, "cpus", json_integer(n))
+			     : bad_option("--cpus %s: use a whole number from 1 to 65535", optarg);
+	case 'M':
+		n = size_bytes(optarg);
+		return n >= 0 ? set_rule(o, "memory", json_integer(n))
+			      : bad_option("--memory %s: use a whole number followed by K, M, G or T",
+					   optarg);
+	default:
+		return set_rule(o, option->name, json_string(optarg));
+	}
+}
+
 /* Returns 1 to continue, 0 if help or version was printed, or -1 on error. */
 static int one_option(struct run_opts *o, int c, const char **name, char *arg)
 {
@@ -458,7 +567,7 @@ static int one_option(struct run_opts *o, int c, const char **name, char *arg)
 		o->standby = true;
 		return 1;
 	case 'd':
-		return add_data(o, optarg) < 0 ? -1 : 1;
+		return data_append(o, optarg) < 0 ? -1 : 1;
 	case 'i':
 		if (strcmp(optarg, "own") && strcmp(optarg, "host"))
 			return bad_option("--ipc %s: use own or host", optarg);
@@ -483,6 +592,9 @@ static int one_option(struct run_opts *o, int c, const char **name, char *arg)
 	case 'T':
 	case 'F':
 		return set_health(&o->health, c, optarg);
+	case 'Q':
+		o->queued = true;
+		return 1;
 	case 'A':
 		o->again = true;
 		return 1;
@@ -521,16 +633,51 @@ static bool share_options_invalid(struct run_opts *o)
 	return why;
 }
 
+/* Returns the reason why --node or --job does not fit the other options, or NULL. */
+static const char *placement_conflict(const struct run_opts *o)
+{
+	if (!o->job && (json_object_get(o->rules, "cpus") || json_object_get(o->rules, "memory")))
+		return "--cpus and --memory require --job";
+	if (o->job && (o->standby || o->share || o->health.what || o->n_data))
+		return "--job cannot be combined with --standby, --share, --health or --data, which are for "
+		       "services";
+	if (o->queued && o->detach)
+		return "DRMAA jobs cannot use --detach";
+	if (o->n_data && !strcmp(o->node, OPTS_NODE_AUTO))
+		return "--node auto cannot be combined with --data; name the node that has the directory";
+	if (*o->node && !o->detach && (o->standby || o->share))
+		return "--node with --standby or --share requires --detach";
+	for (int i = 0; (*o->node || o->job) && i < o->n_options; i++)
+		if (!is_utf8(o->options[i]))
+			return "with --node or --job, the options must be valid UTF-8";
+	return NULL;
+}
+
+/* Returns like one_option(). */
+static int read_options(struct run_opts *o, int argc, char **argv, const char **name)
+{
+	int c, at, r = 1;
+
+	o->weight = -1;
+	o->rules = json_object();
+	o->options = argv + 1;
+	optind = 1;
+	opterr = 0;
+	while (r == 1 && (c = getopt_long(argc, argv, "+:", options, &at)) != -1) {
+		r = strchr("NrjCM", c) ? placement_option(o, &options[at])
+				       : one_option(o, c, name, argv[optind - 1]);
+		o->n_options = optind - 1;
+	}
+	if (o->job && !json_object_get(o->rules, "cpus"))
+		json_object_set_new(o->rules, "cpus", json_integer(1));
+	return r;
+}
+
 enum opts_result opts_parse(struct run_opts *o, int argc, char **argv)
 {
 	const char *name = NULL;
-	int c, r = 1;
+	int c, r = read_options(o, argc, argv, &name);
 
-	o->weight = -1;
-	optind = 1;
-	opterr = 0;
-	while (r == 1 && (c = getopt_long(argc, argv, "+:", options, NULL)) != -1)
-		r = one_option(o, c, &name, argv[optind - 1]);
 	if (r < 1)
 		return r == 0 ? OPTS_DONE : OPTS_ERROR;
 	if (o->supervisor)
@@ -543,21 +690,29 @@ enum opts_result opts_parse(struct run_opts *o, int argc, char **argv)
 	}
 	if (share_options_invalid(o))
 		return OPTS_ERROR;
+	if (placement_conflict(o)) {
+		log_err("%s", placement_conflict(o));
+		return OPTS_ERROR;
+	}
+	if (o->remote)
+		o->node[0] = '\0';
+	if (!*o->node && opts_resolve_data(o) < 0)
+		return OPTS_ERROR;
 	if (o->standby && o->n_data) {
 		log_err("--standby cannot be combined with --data: after a node failure the standby would "
 			"start with a stale %s; use shared storage or the program's own replication",
 			o->data[0]);
 		return OPTS_ERROR;
 	}
-	if (set_name(o, name, *o->cmd) < 0 || set_user(o) < 0)
+	if (set_name(o, name, *o->cmd) < 0 || (!o->remote && set_user(o) < 0))
 		return OPTS_ERROR;
-	if (o->again) /* the start record has the directory and the PATH */
+	if (o->again || o->remote) /* the start record has the directory and the PATH */
 		return OPTS_RUN;
 	if (!getcwd(o->cwd, sizeof(o->cwd))) {
 		log_err("the current directory no longer exists; change to another one");
 		return OPTS_ERROR;
 	}
-	c = opts_find_command(*o->cmd);
+	c = *o->node || o->job ? 0 : opts_find_command(*o->cmd); /* another node may have it */
 	if (c)
 		log_err("cannot run '%s': %s", *o->cmd,
 			c == 127 ? "no such command; check its name and PATH"
@@ -615,6 +770,8 @@ int opts_from_json(struct run_opts *o, json_t *desc)
 	o->follows = has_flag(flags, "follows");
 	o->recorded = json_is_true(json_object_get(desc, "record"));
 	o->share = strchr(name, '@');
+	json_decref(o->rules);
+	o->rules = json_incref(json_object_get(desc, "rules"));
 	o->by_client = has_flag(flags, "by-client");
 	o->weight = (int)json_integer_value(json_object_get(desc, "weight"));
 	snprintf(o->data_node, sizeof(o->data_node), "%s", data_node);

@@ -12,6 +12,7 @@
 
 #define OPTS_NAME_MAX	63
 #define OPTS_WEIGHT_MAX 1000
+#define OPTS_NODE_AUTO	"auto"
 
 /* TCP stack bypass mode (dynstream module). The default comes from netd's configuration. */
 enum local_tcp { LOCAL_TCP_DEFAULT, LOCAL_TCP_PLAIN, LOCAL_TCP_AUTO, LOCAL_TCP_SPIN };
@@ -39,10 +40,17 @@ struct run_opts {
 	 * node. See remote_start.c.
 	 */
 	char data_node[64];
+	char node[OPTS_NAME_MAX + 1]; /* --node; "" for this node, or for any node if this is a job */
+	bool job;
+	bool queued; /* --queued, for libdrmaa: once the job is queued, write a NUL to stderr and use fd 3 instead */
+	json_t *rules;	/* see lib/proto/app_rules.h; NULL if an older supervisor did not pass them on */
+	char **options; /* the words of the command line before CMD */
+	int n_options;
 	char **cmd; /* NULL-terminated */
 	char cwd[PATH_MAX];
 	struct health_spec health;
 	bool again;    /* restarted by its supervisor: see restart.h */
+	bool remote;   /* started for an ssi-run on another node: see remote.h */
 	bool recorded; /* --keeper: the previous supervisor sends a start record with the images */
 	bool follows;  /* set by netd: connections to local programs can be split across nodes */
 };
@@ -56,6 +64,11 @@ enum opts_result {
 };
 
 enum opts_result opts_parse(struct run_opts *o, int argc, char **argv);
+/*
+ * Checks the --data directories and makes their paths absolute. With --node, opts_parse() leaves this to the
+ * caller. Returns 0, or -1 after printing an error.
+ */
+int opts_resolve_data(struct run_opts *o);
 /* Returns true if `name` is a valid application name. Otherwise *why describes the rules. */
 bool opts_name_ok(const char *name, const char **why);
 /*

@@ -75,6 +75,19 @@ static void add_share(struct words *w, const struct run_opts *o)
 	add_pair(w, "--affinity", o->by_client ? "client" : "connection");
 }
 
+static void add_rules(struct words *w, json_t *rules)
+{
+	char option[32];
+	const char *key;
+	json_t *value;
+
+	json_object_foreach(rules, key, value)
+	{
+		snprintf(option, sizeof(option), "--%s", key);
+		add_pair(w, option, json_string_value(value));
+	}
+}
+
 static struct words build_argv(const struct run_opts *o)
 {
 	struct words w = {0};
@@ -95,6 +108,7 @@ static struct words build_argv(const struct run_opts *o)
 	for (int i = 0; i < o->n_data; i++)
 		add_pair(&w, "--data", o->data[i]);
 	add_health(&w, &o->health);
+	add_rules(&w, o->rules);
 	add(&w, "--");
 	for (char **word = o->cmd; *word; word++)
 		add(&w, *word);

@@ -25,7 +25,6 @@
 #include "userland/lib/util/safe_path.h"
 
 #define RECORD_FILE "start"
-#define RECORD_MAX  (16 << 20) /* execve() accepts at most 6 MiB of arguments and environment */
 #define GROUPS_MAX  1024
 
 struct record {
@@ -115,7 +114,7 @@ int start_record_read(int fd, struct run_opts *o)
 
 	if (fstat(fd, &st) < 0)
 		return -errno;
-	if (st.st_size <= 0 || st.st_size > RECORD_MAX)
+	if (st.st_size <= 0 || st.st_size > START_RECORD_MAX)
 		return -EPROTO;
 	text = malloc((size_t)st.st_size);
 	if (!text)
@@ -123,6 +122,12 @@ int start_record_read(int fd, struct run_opts *o)
 	if (pread(fd, text, (size_t)st.st_size, 0) != st.st_size)
 		return -EIO;
 	return start_record_adopt(take_ptr(text), (size_t)st.st_size, o);
+}
+
+const char *start_record_text(size_t *len)
+{
+	*len = record.len;
+	return record.text;
 }
 
 static int write_record(int fd)

@@ -18,6 +18,8 @@
 
 #include "userland/run/app/opts.h"
 
+#define START_RECORD_MAX (16 << 20) /* execve() accepts at most 6 MiB of arguments and environment */
+
 /* ---- start_record.c: storage. Functions that return int return 0 or -errno. ---- */
 
 bool start_record_exists(void);
@@ -28,6 +30,7 @@ bool start_record_is_uncertain(void);
 int start_record_adopt(char *text, size_t len, struct run_opts *o);
 /* Like start_record_adopt(), with the contents of the file `fd`. */
 int start_record_read(int fd, struct run_opts *o);
+const char *start_record_text(size_t *len);
 /* Returns a new file in memory that contains the record, or -errno. */
 int start_record_fd(void);
 /* Store the record in an image directory, and read it back. Images from older releases give -ENOENT. */

@@ -232,6 +232,11 @@ bool relay_no_input(void)
 	return no_input;
 }
 
+void relay_set_no_input(void)
+{
+	no_input = true;
+}
+
 int relay_pipes(uid_t uid, gid_t gid, int child[3])
 {
 	for (int i = 0; i < 3; i++) {

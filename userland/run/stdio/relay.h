@@ -46,6 +46,7 @@ void relay_direct(uid_t uid, int child[3]);
 void relay_begin(void);
 /* Returns true if there is no input: stdin is /dev/null or the application is detached. */
 bool relay_no_input(void);
+void relay_set_no_input(void); /* the same is true for the user on another node */
 void relay_inodes(ino_t ino[3]);
 /* Like relay_inodes(), but returns the user's pipes where the application uses them directly. */
 void relay_user_inodes(ino_t ino[3]);

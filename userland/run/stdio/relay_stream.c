@@ -91,6 +91,18 @@ static void frame_put(uint8_t kind, const void *data, size_t len)
 	stream->out_len += len + FRAME_HEAD;
 }
 
+/* Returns like send(). */
+static ssize_t flush_stream(void)
+{
+	ssize_t n = send(stream->w.fd, stream->out, stream->out_len, MSG_DONTWAIT | MSG_NOSIGNAL);
+
+	if (n > 0) {
+		memmove(stream->out, stream->out + n, stream->out_len - (size_t)n);
+		stream->out_len -= (size_t)n;
+	}
+	return n;
+}
+
 static void put_signals(void)
 {
 	uint64_t be = htobe64(io.signals.arrived);
@@ -342,6 +354,14 @@ static int frame_closed(const char *data, size_t len)
 	return 0;
 }
 
+/* Sent at once, because this supervisor exits before the next poll. */
+static void confirm_exit(void)
+{
+	if (frame_room(0))
+		frame_put(SUPERVISOR_FRAME_DONE, NULL, 0);
+	flush_stream();
+}
+
 static int handle_frame(uint8_t kind, const char *data, size_t len)
 {
 	uint32_t value = 0;
@@ -361,6 +381,11 @@ static int handle_frame(uint8_t kind, const char *data, size_t len)
 			return -EPROTO;
 		io.exiting = true;
 		io.exit_status = (int)value;
+		confirm_exit();
+		return 0;
+	case SUPERVISOR_FRAME_DONE:
+		if (exit_sent)
+			relay_user_log(); /* there is no output left, so this ends the supervisor */
 		return 0;
 	case SUPERVISOR_FRAME_GAP:
 		io.gap = true;
@@ -431,13 +456,8 @@ static void stream_event(struct watch *w, short revents)
 	}
 	if (stream != s)
 		return;
-	if (n > 0 && s->out_len && (revents & POLLOUT)) {
-		n = send(w->fd, s->out, s->out_len, MSG_DONTWAIT | MSG_NOSIGNAL);
-		if (n > 0) {
-			memmove(s->out, s->out + n, s->out_len - (size_t)n);
-			s->out_len -= (size_t)n;
-		}
-	}
+	if (n > 0 && s->out_len && (revents & POLLOUT))
+		n = flush_stream();
 	if (n == 0 || (n < 0 && errno != EAGAIN && errno != EINTR))
 		relay_stream_close(true);
 }

@@ -2,7 +2,7 @@
 # fish completion for ssi-run. It completes ssi-run's options, then delegates to the wrapped command's
 # completion.
 
-complete -c ssi-run -x -a '(__fish_complete_subcommand -- --name --user --data --source --ipc --home --local-tcp --calls --health --health-interval --health-timeout --health-failures --weight --affinity)'
+complete -c ssi-run -x -a '(__fish_complete_subcommand -- --name --user --data --source --ipc --home --local-tcp --calls --health --health-interval --health-timeout --health-failures --weight --affinity --node --nodes --apart --move --checkpoint --cpus --memory)'
 complete -c ssi-run -l name -x -d 'application name in the cluster'
 complete -c ssi-run -l user -x -a '(__fish_complete_users)' -d 'run the command as this user'
 complete -c ssi-run -l standby -d 'wait until no application of this name runs'
@@ -15,6 +15,14 @@ complete -c ssi-run -l calls -x -a 'movable all' -d 'allow only migratable syste
 complete -c ssi-run -l share -d 'load-balance the ports with other nodes'
 complete -c ssi-run -l weight -x -d 'load-balancing weight'
 complete -c ssi-run -l affinity -x -a 'client connection' -d 'balance per client or per connection'
+complete -c ssi-run -l node -x -a 'auto (netctl --complete drain "" 2>/dev/null)' -d 'node to start on'
+complete -c ssi-run -l nodes -x -d 'run only on these nodes'
+complete -c ssi-run -l apart -x -d 'do not share a node within this group'
+complete -c ssi-run -l move -x -a 'auto manual never' -d 'who may migrate the application'
+complete -c ssi-run -l checkpoint -x -a 'yes no' -d 'allow checkpoints'
+complete -c ssi-run -l job -d 'wait for room, then run once'
+complete -c ssi-run -l cpus -x -d 'CPUs that the job reserves'
+complete -c ssi-run -l memory -x -d 'memory that the job reserves'
 complete -c ssi-run -l detach -d 'run in the background'
 complete -c ssi-run -l health -x -a 'tcp: http:' -d 'health check'
 complete -c ssi-run -l health-interval -x -d 'time between health checks'

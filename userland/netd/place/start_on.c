@@ -1,0 +1,137 @@
+// SPDX-License-Identifier: GPL-2.0
+/* The `start-on` command and the stream that it opens; see start_on.h. */
+#include "start_on.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/log.h"
+#include "userland/netd/ctl/ctl.h"
+#include "userland/netd/member/member.h"
+#include "userland/netd/netd.h"
+
+/* ---- the user's node ---- */
+
+struct opening {
+	struct ctl_request *request;
+	char node[NODE_NAME_MAX], origin[NODE_NAME_MAX]; /* copied because netd may shut down first */
+};
+
+static void answer(struct ctl_request *r, const char *node, const char *origin)
+{
+	ctl_ok(r, json_pack("[{ss ss}]", "node", node, "origin", origin));
+}
+
+static void on_opened(void *arg, int status, int fd)
+{
+	_free_ struct opening *o = arg;
+	_close_ int stream = fd;
+
+	if (status == -EREMOTEIO) { /* it does not know the stream */
+		ctl_fail(o->request, CTL_FAILED, "upgrade that node, or run ssi-run there",
+			 "the release on %s cannot start programs for other nodes", o->node);
+	} else if (status < 0) {
+		ctl_fail_status(o->request, status, o->node);
+	} else {
+		ctl_send_fd(o->request, stream);
+		answer(o->request, o->node, o->origin);
+	}
+}
+
+uint32_t start_on_find(struct netd *n, struct ctl_request *r, const char *name)
+{
+	uint32_t node = member_find(n->member, name);
+
+	if (!node)
+		ctl_fail(r, CTL_FAILED, "`netctl nodes` lists the nodes", "%s: no such node", name);
+	else if (member_witness(n->member, node))
+		ctl_fail(r, CTL_FAILED, "choose another node",
+			 "%s is a witness and does not run applications", name);
+	else
+		return node;
+	return 0;
+}
+
+static void open_stream(struct netd *n, struct ctl_request *r, uint32_t node)
+{
+	struct opening *o = calloc(1, sizeof(*o));
+	json_t *hello;
+
+	if (!o) {
+		ctl_fail(r, CTL_FAILED, NULL, "out of memory");
+		return;
+	}
+	o->request = r;
+	snprintf(o->node, sizeof(o->node), "%s", member_name(n->member, node));
+	snprintf(o->origin, sizeof(o->origin), "%s", member_self_name(n->member));
+	hello = json_object();
+	peer_stream_open(n->peers, node, "start", hello, on_opened, o);
+	json_decref(hello);
+}
+
+static void ctl_start_on(void *arg, struct ctl_request *r, json_t *args)
+{
+	struct netd *n = arg;
+	bool bad = false;
+	const char *name = ctl_arg_string(args, "node", "", &bad);
+	uint32_t node = start_on_find(n, r, name);
+
+	if (!node)
+		return;
+	if (node == member_self(n->member))
+		answer(r, name, name);
+	else if (!member_alive(n->member, node))
+		ctl_fail(r, CTL_FAILED, "choose another node, or use --node auto", "node %s is not up", name);
+	else
+		open_stream(n, r, node);
+}
+
+/* ---- the application's node ---- */
+
+static void free_process(uv_handle_t *h)
+{
+	free(h);
+}
+
+/* The child forks and exits at once, so that the supervisor outlives netd. */
+static void on_forked(uv_process_t *p, int64_t status, int sig)
+{
+	(void)status;
+	(void)sig;
+	uv_close((uv_handle_t *)p, free_process);
+}
+
+static void peer_start(void *arg, uint32_t from, json_t *hello, int fd)
+{
+	struct netd *n = arg;
+	_close_ int stream = fd;
+	char *argv[] = {"ssi-run", "--remote", NULL};
+	uv_stdio_container_t stdio[] = {
+		{.flags = UV_INHERIT_FD, .data.fd = stream},
+		{.flags = UV_INHERIT_FD, .data.fd = 2},
+		{.flags = UV_INHERIT_FD, .data.fd = 2},
+	};
+	const uv_process_options_t options = {.exit_cb = on_forked,
+					      .file = argv[0],
+					      .args = argv,
+					      .flags = UV_PROCESS_DETACHED,
+					      .stdio = stdio,
+					      .stdio_count = 3};
+	uv_process_t *p = calloc(1, sizeof(*p));
+	int err = p ? uv_spawn(n->loop, p, &options) : UV_ENOMEM;
+
+	(void)hello;
+	if (err == 0)
+		return;
+	log_err("cannot run ssi-run for %s: %s", member_name(n->member, from), uv_strerror(err));
+	if (p)
+		uv_close((uv_handle_t *)p, free_process);
+}
+
+int start_on_start(struct netd *n)
+{
+	ctl_register(n->ctl, "start-on", CTL_ROOT | CTL_MEMBER, ctl_start_on, n);
+	return peer_accept(n->peers, "start", peer_start, n);
+}

@@ -1,0 +1,151 @@
+// SPDX-License-Identifier: GPL-2.0
+/* `ssi-run --remote` starts an application for an ssi-run on another node; see remote.h. */
+#include "userland/run/remote.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/jsonline.h"
+#include "userland/lib/util/log.h"
+#include "userland/run/app/run.h"
+#include "userland/run/app/start_record.h"
+#include "userland/run/requests.h"
+#include "userland/run/stdio/relay.h"
+
+static json_t *request; /* kept, because run.opts points to its strings */
+
+/*
+ * Leaves netd's child, and makes the stream the destination of messages and of run_report(). stdout keeps
+ * netd's log for later messages.
+ */
+static int take_stream(void)
+{
+	pid_t pid = fork();
+
+	if (pid > 0)
+		_exit(0);
+	close_range(3, ~0U, 0);
+	run.report = fcntl(0, F_DUPFD_CLOEXEC, 3);
+	fcntl(run.report, F_SETFL, 0);
+	dup2(0, 2);
+	run_to_null(0, 0);
+	log_init("ssi-run", LOG_INFO);
+	return pid < 0 ? -1 : 0;
+}
+
+static int read_record(struct jsonline *from, size_t len)
+{
+	const char *rest;
+	size_t have = jsonline_rest(from, &rest);
+	_free_ char *text = have <= len && len <= START_RECORD_MAX ? malloc(len + 1) : NULL;
+
+	if (!text)
+		return -EPROTO;
+	memcpy(text, rest, have);
+	if (have < len && recv(from->fd, text + have, len - have, MSG_WAITALL) != (ssize_t)(len - have))
+		return -EPIPE;
+	return start_record_adopt(take_ptr(text), len, &run.opts);
+}
+
+static int read_request(void)
+{
+	const char *origin, *node;
+	static char prefix[96];
+	struct jsonline from;
+	json_int_t len;
+	int err = -EPROTO;
+
+	jsonline_init(&from, dup(run.report));
+	if (jsonline_recv(&from, &request) > 0 &&
+	    json_unpack(request, "{ss ss sI}", "origin", &origin, "node", &node, "record", &len) == 0)
+		err = read_record(&from, (size_t)len);
+	jsonline_close(&from);
+	if (err < 0)
+		return err;
+	snprintf(run.origin, sizeof(run.origin), "%s", origin);
+	snprintf(prefix, sizeof(prefix), "ssi-run: %.63s", node);
+	log_init(prefix, LOG_INFO);
+	return 0;
+}
+
+/* Parses the user's options, followed by the command of the start record. */
+static int parse_options(void)
+{
+	static char **argv;
+	json_t *options = json_object_get(request, "options"), *word;
+	size_t words = 0, argc = 0, i;
+
+	while (run.opts.cmd[words])
+		words++;
+	argv = calloc(json_array_size(options) + words + 3, sizeof(*argv));
+	if (!argv)
+		return -1;
+	argv[argc++] = (char *)"ssi-run";
+	json_array_foreach(options, i, word) argv[argc++] = (char *)(json_string_value(word) ?: "");
+	argv[argc++] = (char *)"--";
+	memcpy(argv + argc, run.opts.cmd, words * sizeof(*argv));
+	return opts_parse(&run.opts, (int)(argc + words), argv) == OPTS_RUN ? 0 : -1;
+}
+
+int remote_receive(void)
+{
+	int err = take_stream() < 0 ? -EAGAIN : read_request();
+
+	if (err < 0) {
+		log_err("cannot receive the start request: %s; --remote is for use by netd only",
+			strerror(-err));
+		return -1;
+	}
+	err = start_record_enter_directory(&run.opts);
+	if (err < 0) {
+		log_err("cannot change to the directory %s: %s; run ssi-run in a directory that also exists "
+			"on this node",
+			run.opts.cwd, strerror(-err));
+		return -1;
+	}
+	if (parse_options() < 0)
+		return -1;
+	if (run.opts.detach) /* nothing stays on the user's node */
+		run.origin[0] = '\0';
+	return 0;
+}
+
+int remote_attach(void)
+{
+	int err = notify_open(true);
+
+	if (!json_is_true(json_object_get(request, "notify")))
+		unsetenv("NOTIFY_SOCKET");
+	if (json_is_true(json_object_get(request, "no_input")))
+		relay_set_no_input();
+	run.opts.supervisor = run.user_away = true;
+	return err;
+}
+
+void remote_started(void)
+{
+	struct jsonline to = {.fd = fcntl(run.report, F_DUPFD_CLOEXEC, 3)};
+	json_t *hello = request_handlers.hello(run.opts.name);
+
+	dup2(1, 2);
+	log_init("ssi-run", LOG_INFO);
+	run_report();
+	json_object_set_new(json_object_get(hello, "hello"), "cmd", json_array()); /* the user has it */
+	jsonline_send(&to, hello, NULL, 0);
+	json_decref(hello);
+	relay_stream_user(to.fd);
+}
+
+void remote_failed(int code)
+{
+	const char result[] = {REMOTE_FAILED, (char)code};
+
+	if (run.report >= 0)
+		send(run.report, result, sizeof(result), MSG_NOSIGNAL);
+}

@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* netctl jobs: list the running jobs and the queue. */
+#include "userland/tools/netctl.h"
+
+static char *memory_text(json_t *job)
+{
+	json_t *bytes = json_object_get(job, "memory");
+
+	return json_integer_value(bytes) ? table_text(bytes, TABLE_BYTES) : NULL;
+}
+
+static int run_jobs(struct netctl *c)
+{
+	static const struct table_column columns[] = {
+		{"JOB", "job", TABLE_BOLD, NULL},
+		{"STATE", "state", TABLE_STATE, NULL},
+		{"NODE", "node", 0, NULL},
+		{"CPUS", "cpus", TABLE_RIGHT, NULL},
+		{"MEMORY", "memory", TABLE_RIGHT, memory_text},
+		{"SINCE", "since", TABLE_AGE, NULL},
+		{"USER", "user", 0, NULL},
+		{"SUBMITTED ON", "origin", 0, NULL},
+		{"COMMAND", "cmd", TABLE_CUT, NULL},
+	};
+
+	return netctl_list(c, "jobs", NULL, columns, N_COLUMNS(columns),
+			   "no jobs; submit one with `ssi-run --job CMD`");
+}
+
+const struct netctl_command cmd_jobs = {
+	.name = "jobs",
+	.summary = "list the running jobs, and the waiting ones in the order of the queue",
+	.run = run_jobs,
+};

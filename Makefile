@@ -117,7 +117,7 @@ outside = $(filter-out $(CURDIR)/%,$(filter /%,$(abspath $(O)) $(abspath $(TREE)
 .PHONY: forward $(FORWARD)
 $(filter-out manifest,$(FORWARD)): forward ; @:
 manifest: forward ; @:
-forward: tree $(RELEASES:%=$(O)/%/Makefile)
+forward: tree $(RELEASES:%=$(O)/%/Makefile) $(if $(call selected,drmaa-python),$(O)/drmaa-python)
 	+@unset MAKEFLAGS MFLAGS MAKELEVEL; TREE='$(TREE)' scripts/tree run $(outside:%=--bind %) \
 		make --no-print-directory -j$(JOBS) $(flags) $(MAKEOVERRIDES) $(FORWARD); rc=$$?; \
 		scripts/give-back $(O); exit $$rc
@@ -127,6 +127,11 @@ forward: tree $(RELEASES:%=$(O)/%/Makefile)
 $(O)/released/Makefile $(O)/first-release/Makefile: $(O)/%/Makefile: mk/%
 	$(Q)rm -rf $(@D) && mkdir -p $(@D)
 	$(Q)git archive "$$(cat $<)" | tar -x -m -C $(@D) || echo "the git history does not contain $$(cat $<); its upgrade tests are skipped"
+
+# Debian has no package of this DRMAA client, and the tree has no micromamba.
+$(O)/drmaa-python:
+	$(Q)micromamba create -qy -p $(abspath $@) -c conda-forge --no-deps drmaa >/dev/null 2>&1 || \
+		{ rm -rf $@; echo "micromamba is not installed or could not fetch drmaa-python; its test is skipped"; }
 
 else # ---- Inside the tree, or native: the build rules ----
 

@@ -237,7 +237,7 @@ int ckpt_restore(struct ckpt_job *j)
 	 */
 	if (!err && j->own_ipc)
 		err = ckpt_shm_unpack(j->dir, j->error);
-	err = err ?: patch_images(j) ?: home_names_place(j->dir, j->streams, j->error);
+	err = err ?: patch_images(j) ?: home_names_place(j);
 	err = err ?: ckpt_runfiles_make(j->dir, j->error);
 	err = err ?: place_directories(j, &syncs) ?: fix_names(j) ?: ckpt_locks_available(j->dir, j->error);
 	err = err ?: fastpath_restore_begin(j->dir, j->tcp == CKPT_TCP_IMAGES, j->error);

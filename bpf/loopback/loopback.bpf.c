@@ -31,6 +31,20 @@
 
 const volatile __u32 device; /* ifindex of the ssi-streams device */
 __u32 rests;		     /* no traffic spans nodes, so let every packet pass */
+/* One bit per port that may have a connection from this node to a server on another one. */
+__u8 remote_ports[65536 / 8];
+
+struct port_user {
+	__u64 cgroup, port;
+};
+
+/* The ports on which applications in the mode auto have used a server of this node. */
+struct {
+	__uint(type, BPF_MAP_TYPE_LRU_HASH);
+	__uint(max_entries, 4096);
+	__type(key, struct port_user);
+	__type(value, __u8);
+} used_ports SEC(".maps");
 
 struct pairs {
 	__uint(type, BPF_MAP_TYPE_HASH);
@@ -121,10 +135,9 @@ static __always_inline __u32 owner_home(const struct bpf_sock *of)
  * has, so that it finds the listener and not the remains of an older connection with the same ports. A UDP
  * lookup uses the real source port, so that a connected socket matches.
  */
-static __always_inline struct loopback_listener find_receiver(struct __sk_buff *skb,
-							      const struct loopback_pair *p, bool datagram)
+static __always_inline struct loopback_listener find_socket(struct __sk_buff *skb, const struct loopback_pair *p,
+							    bool four, bool datagram)
 {
-	bool four = skb->protocol == bpf_htons(ETH_P_IP);
 	struct loopback_listener l = {};
 	struct bpf_sock_tuple t = {};
 	struct bpf_sock *sk;
@@ -152,6 +165,23 @@ static __always_inline struct loopback_listener find_receiver(struct __sk_buff *
 	l.home = owner_home(sk);
 	bpf_sk_release(sk);
 	return l;
+}
+
+static __always_inline struct loopback_listener find_receiver(struct __sk_buff *skb,
+							      const struct loopback_pair *p, bool datagram)
+{
+	return find_socket(skb, p, skb->protocol == bpf_htons(ETH_P_IP), datagram);
+}
+
+/* The name "localhost" has two addresses. Find the TCP listener on the one that the SYN does not use. */
+static __always_inline struct loopback_listener find_other_family(struct __sk_buff *skb, __be16 port)
+{
+	bool four = skb->protocol != bpf_htons(ETH_P_IP);
+	struct loopback_pair p = {.to = {.addr = {[15] = 1}, .port = port}};
+
+	if (four)
+		p.to.addr[12] = 127;
+	return find_socket(skb, &p, four, false);
 }
 
 static __always_inline void *overflow_map(void)
@@ -199,18 +229,48 @@ static __always_inline void delete_stale_pair(const struct loopback_pair *p)
 }
 
 /*
+ * Is this node responsible for the connection? An application in the mode auto must not reach its home
+ * node's server only because this node's is restarting, or listens on the other address of localhost. A
+ * server with the same home is not recorded, because its clients follow it when it migrates.
+ */
+static __always_inline bool is_local_call(struct __sk_buff *skb, const struct loopback_pair *p, __u32 home)
+{
+	const struct port_user user = {bpf_skb_cgroup_id(skb), p->to.port};
+	struct loopback_listener l = find_receiver(skb, p, false);
+	__u16 port = bpf_ntohs(p->to.port);
+	bool local = loopback_connect_is_local(home, port, l);
+	const __u8 one = 1;
+
+	if (!(home & LOOPBACK_HOME_AUTO))
+		return local;
+	if (bpf_map_lookup_elem(&used_ports, &user) && !l.is)
+		return true;
+	if (local && !loopback_same_home(l.home, home))
+		bpf_map_update_elem(&used_ports, &user, &one, BPF_NOEXIST);
+	return local || (!l.is && loopback_connect_is_local(home, port, find_other_family(skb, p->to.port)));
+}
+
+static __always_inline bool is_remote_port(__be16 port)
+{
+	return remote_ports[port / 8] & 1 << port % 8;
+}
+
+/*
  * Handle a SYN. Unless a local listener is responsible, redirect it to ssi-streams, which finds the node
- * that is.
+ * that is. ssi-streams also decides if the client may still be connected to another node's server.
  */
 static __always_inline int handle_syn(struct __sk_buff *skb, const struct loopback_pair *p)
 {
 	__u32 home = caller_home(skb);
+	bool localhost = loopback_is_localhost(&p->to);
+	bool local = localhost && is_local_call(skb, p, home);
 
-	if (!loopback_is_localhost(&p->to) ||
-	    loopback_connect_is_local(home, bpf_ntohs(p->to.port), find_receiver(skb, p, false))) {
+	if (!localhost || (local && !(loopback_uses_node(home) && is_remote_port(p->to.port)))) {
 		delete_stale_pair(p);
 		return TC_ACT_UNSPEC;
 	}
+	if (local)
+		home |= LOOPBACK_HOME_LOCAL;
 	return add_split_pair(p, home) ? (int)bpf_redirect(device, 0) : TC_ACT_UNSPEC;
 }
 
@@ -257,7 +317,7 @@ static __always_inline int datagram_in(struct __sk_buff *skb, const struct loopb
 	bpf_skb_change_type(skb, PACKET_HOST);
 	if (bpf_skb_load_bytes(skb, ETH_ALEN, &word, sizeof(word)) < 0)
 		return TC_ACT_SHOT;
-	if (l.is && l.home == word.home)
+	if (l.is && loopback_same_home(l.home, word.home))
 		return TC_ACT_UNSPEC;
 	word.refused = 1;
 	return redirect_datagram(skb, word);
@@ -271,14 +331,16 @@ static __always_inline int datagram_out(struct __sk_buff *skb, const struct loop
 {
 	const struct loopback_pair away = {.to = p->to};
 	struct loopback_meta word = {};
+	__u32 home;
 
 	if (skb->mark == LOOPBACK_MARK_REMOTE)
 		return datagram_in(skb, p);
 	if (!loopback_is_localhost(&p->to) || is_broadcast(&p->to) || skb->mark == LOOPBACK_MARK_RESENT)
 		return TC_ACT_UNSPEC;
-	word.home = (__u16)caller_home(skb); /* done last, because it is slow */
+	home = caller_home(skb); /* done last, because it is slow */
+	word.home = home & LOOPBACK_HOME_NUMBER;
 	if (!find_route(&away) &&
-	    loopback_datagram_is_local(word.home, bpf_ntohs(p->from.port), bpf_ntohs(p->to.port),
+	    loopback_datagram_is_local(home, bpf_ntohs(p->from.port), bpf_ntohs(p->to.port),
 				       find_receiver(skb, p, true)))
 		return TC_ACT_UNSPEC;
 	return redirect_datagram(skb, word);

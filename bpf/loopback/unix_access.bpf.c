@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Access control for the UNIX sockets of applications that run away from their home node. Only clients that
- * could connect before the migration may connect here: applications with the same home node, and clients
+ * Access control for the UNIX sockets of applications that use only another node's localhost. Only clients
+ * that could connect before the migration may connect here: applications with the same home node, and clients
  * relayed by ssi-streams. Root and the owner of the socket file are also allowed, for administration. This
  * needs an LSM program because file permissions cannot distinguish nodes. See
  * userland/lib/loaders/unix_access.h.
@@ -15,6 +15,7 @@
 #include <bpf/bpf_tracing.h>
 
 #include "loopback_away.h"
+#include "loopback_call.h"
 
 #define ECONNREFUSED 111 /* the same error as for a stale socket file */
 
@@ -89,7 +90,9 @@ int BPF_PROG(unix_access_call, struct sock *sock, struct sock *other, struct soc
 	if (ret)
 		return ret;
 	home = socket_home(other);
-	return !home || home == caller_home() || is_streams() || is_root_or_owner(other) ? 0 : -ECONNREFUSED;
+	if (loopback_uses_node(home) || loopback_same_home(home, caller_home()))
+		return 0;
+	return is_streams() || is_root_or_owner(other) ? 0 : -ECONNREFUSED;
 }
 
 char _license[] SEC("license") = "GPL";

@@ -29,7 +29,7 @@ json_t *health_json(void)
 {
 	return NULL;
 }
-void home_begin(void)
+void home_begin(bool wait)
 {
 }
 void app_terminate(void)

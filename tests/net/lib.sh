@@ -135,7 +135,7 @@ expose()
 	wait_for "$VIP is exposed" 20 on n1 netctl vip add $VIP/24
 }
 
-# Allow applications to migrate away from their localhost peers. Call this after cluster_up.
+# Make applications use only their home node's localhost. Call this after cluster_up.
 streams_follow()
 {
 	local node

@@ -13,6 +13,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "userland/lib/proto/streams_mode.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/util/trim.h"
@@ -113,8 +114,8 @@ static int conf_check(const struct netd_conf *c, const char *path)
 		log_err("%s: connections \"%s\" is not auto or criu", path, c->connections);
 		return -EINVAL;
 	}
-	if (strcmp(c->streams, "stay") && strcmp(c->streams, "follow")) {
-		log_err("%s: streams \"%s\" is not stay or follow", path, c->streams);
+	if (*c->streams && streams_mode_named(c->streams) < 0) {
+		log_err("%s: streams \"%s\" is not auto, follow or stay", path, c->streams);
 		return -EINVAL;
 	}
 	if (strcmp(c->local_tcp, "plain") && strcmp(c->local_tcp, "auto")) {
@@ -151,7 +152,6 @@ int conf_read(struct netd_conf *c, const char *path)
 	strcpy(c->transport, "auto");
 	strcpy(c->criu, "criu");
 	strcpy(c->connections, "auto");
-	strcpy(c->streams, "stay");
 	strcpy(c->local_tcp, "auto");
 	strcpy(c->datapath, "auto");
 	strcpy(c->xdp, "auto");

@@ -130,8 +130,8 @@ static void op_go(struct supervisor_request rq, json_t *args, int fd)
 			 json_string_value(json_object_get(args, "home")) ?: node);
 	}
 	run.opts.follows = json_is_true(json_object_get(args, "streams"));
-	if (run.opts.follows)
-		home_begin();
+	if (run.opts.follows || json_object_get(args, "home_up"))
+		home_begin(run.opts.follows || json_is_true(json_object_get(args, "home_up")));
 	if (run.opts.local_tcp == LOCAL_TCP_DEFAULT && json_is_true(json_object_get(args, "local_tcp")))
 		run.opts.local_tcp = LOCAL_TCP_AUTO;
 	err = run.opts.standby ? supervisor_take_name() : 0;

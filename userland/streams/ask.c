@@ -18,7 +18,7 @@ struct ask *asks;
 static bool same(const struct ask_for *a, const struct ask_for *b)
 {
 	if (a->kind != b->kind || a->home != b->home || a->port != b->port || a->datagrams != b->datagrams ||
-	    strcmp(a->app, b->app))
+	    strcmp(a->app, b->app) || strcmp(a->near, b->near))
 		return false;
 	return a->kind == ASK_APP || a->kind == ASK_PLACE || a->kind == ASK_HOME ||
 	       strcmp(a->node, b->node) == 0;
@@ -109,6 +109,8 @@ static const char *build_query(const struct ask_for *is, json_t **args)
 		return "stream-call";
 	case ASK_PORT:
 		*args = json_pack("{ss si sb}", "home", is->node, "port", is->port, "udp", is->datagrams);
+		if (*is->near)
+			json_object_set_new(*args, "near", json_string(is->near));
 		return "stream-port";
 	default:
 		*args = json_pack("{ss}", "node", is->node);

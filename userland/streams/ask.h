@@ -28,6 +28,7 @@ struct ask_for {
 	enum ask_kind kind;
 	char app[STREAMS_APP_MAX];
 	char node[STREAMS_NODE_MAX];
+	char near[STREAMS_NODE_MAX]; /* see port_ask() */
 	uint64_t home;
 	uint16_t port;	/* host byte order */
 	bool datagrams; /* the port is a UDP port */

@@ -218,13 +218,15 @@ static int loop(void)
 }
 
 /*
- * Usage: ssi-streams NODE [away]. NODE is this node's name; "away" means that applications from this node
- * run elsewhere. For the options, see filter.h.
+ * Usage: ssi-streams NODE [MODE] [away]. NODE is this node's name and MODE its `streams` setting; "away"
+ * means that applications from this node run elsewhere. For the options, see filter.h.
  */
 int main(int argc, char **argv)
 {
 	const char *node = argc > 1 ? argv[1] : "";
-	bool away = argc > 2;
+	int named = argc > 2 ? streams_mode_named(argv[2]) : -1;
+	enum streams_mode mode = named < 0 ? STREAMS_FOLLOW : (enum streams_mode)named;
+	bool away = argc > 2 && strcmp(argv[argc - 1], "away") == 0;
 	int err;
 
 	if (*node == '-')
@@ -235,7 +237,7 @@ int main(int argc, char **argv)
 	 * finish exiting.
 	 */
 	while ((err = open_control_socket()) == -EEXIST) {
-		if (streams_here(node, away) == 0)
+		if (streams_here(node, mode, away) == 0)
 			return 0;
 		usleep(RETRY_US);
 	}
@@ -245,7 +247,7 @@ int main(int argc, char **argv)
 		return 1;
 	}
 	raise_limit();
-	requests_here(node, away);
+	requests_here(node, streams_mode_names[mode], away);
 	tunnels_remove();	  /* left over from a killed instance */
 	if (loopback_has_ended()) /* a killed instance's program on lo needs a new device */
 		packets_begin();

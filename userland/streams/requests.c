@@ -25,6 +25,7 @@
 #include "userland/streams/loopback/packets.h"
 #include "userland/streams/loopback/splitting.h"
 #include "userland/streams/unix/proxy_listener.h"
+#include "userland/streams/unix/server.h"
 #include "userland/streams/supervisor.h"
 #include "userland/streams/unix/unix_datagrams.h"
 #include "userland/streams/wire.h"
@@ -38,6 +39,7 @@
 uint64_t requests_home;
 char requests_node[STREAMS_NODE_MAX];
 bool requests_away, requests_left;
+enum streams_mode requests_mode;
 
 static void answer(int to, int32_t err, int fd)
 {
@@ -78,9 +80,11 @@ static int handle_listens(const struct streams_request *rq, int sock)
 
 	if (app)
 		freeze_endpoints(app);
-	if (sock < 0 || strcmp(rq->node, requests_node) != 0)
-		return sock < 0 ? -EINVAL : -EALREADY;
-	return listener_take(rq->app, &rq->name, sock);
+	if (sock < 0)
+		return -EINVAL;
+	if (strcmp(rq->node, requests_node) == 0)
+		return listener_take(rq->app, &rq->name, sock);
+	return proxy_listeners_server_leaves(rq->node, &rq->name) ? -EADDRINUSE : -EALREADY;
 }
 
 /* ---- outcome of a migration ---- */
@@ -94,6 +98,7 @@ static void apply_outcome(const char *name, enum streams_op op, const char *node
 	supervisor_forget(name);
 	ask_place_cancel(name);
 	splitting_over(name, op, node);
+	servers_unload(name);
 	if (op == STREAMS_WENT)
 		away_app_forget(name);
 	listeners_decide(name, op, node);
@@ -278,10 +283,14 @@ static int recv_request(int from, struct streams_request *rq, int fds[FDS])
 	return 0;
 }
 
-void requests_here(const char *node, bool away)
+/* An older netd sends no mode. It starts ssi-streams only in the mode follow. */
+void requests_here(const char *node, const char *mode, bool away)
 {
-	int err = away ? packets_begin() : 0;
+	int named = streams_mode_named(mode), err;
 
+	requests_mode = named < 0 ? STREAMS_FOLLOW : (enum streams_mode)named;
+	/* Loading the BPF programs is slow, so it must not wait until an application is frozen. */
+	err = away || requests_mode != STREAMS_STAY ? packets_begin() : 0;
 	snprintf(requests_node, sizeof(requests_node), "%s", node);
 	requests_away = away;
 	if (err < 0)
@@ -348,11 +357,17 @@ static int dispatch_request(const struct streams_request *rq, int from, int fds[
 		return link_take(rq->node, take_fd(fds[0]));
 	case STREAMS_GUEST:
 		names_begin(rq->app, rq->node);
-		return away_app_note(rq->app, rq->node, fds[0], from);
+		return away_app_note(rq->app, rq->node, !rq->inode, fds[0], from);
 	case STREAMS_LISTENS:
 		return handle_listens(rq, fds[0]);
 	case STREAMS_STANDS_IN:
 		return proxy_listener_take(rq->app, rq->node, &rq->name, fds[0]);
+	case STREAMS_NEEDS_PROXY:
+		return proxy_listener_needed(rq->app, &rq->name);
+	case STREAMS_SERVERS_SAVE:
+		return away_app_is_auto(rq->app) ? servers_save(rq->app, fds[0]) : -ENOSYS;
+	case STREAMS_SERVERS_LOAD:
+		return away_app_is_auto(rq->app) ? servers_load(rq->app, fds[0]) : -ENOSYS;
 	case STREAMS_HOLDS:
 		return holds(rq) ? 0 : -ENOENT;
 	case STREAMS_LEFT:
@@ -371,7 +386,7 @@ static int dispatch_request(const struct streams_request *rq, int from, int fds[
 		wires_renew(rq->inode);
 		return 0;
 	case STREAMS_HERE:
-		requests_here(rq->node, rq->inode);
+		requests_here(rq->node, rq->app, rq->inode);
 		return 0;
 	case STREAMS_FILTERED:
 		return offload_filtered(rq->app, from);

@@ -14,6 +14,7 @@ extern uint64_t requests_home;
 /* Allocate the number for a new connection with a program on this node. */
 uint64_t requests_number(void);
 /* The name of this node, or "" if unknown. */
+extern enum streams_mode requests_mode;
 extern char requests_node[STREAMS_NODE_MAX];
 
 /*
@@ -29,7 +30,7 @@ int64_t requests_turn(int64_t now_ms);
 
 /* Set if applications from this home node run elsewhere, so that local programs may need to reach them. */
 extern bool requests_away;
-void requests_here(const char *node, bool away);
+void requests_here(const char *node, const char *mode, bool away);
 /* Set when this node has left its cluster. ssi-streams then exits and closes all connections. */
 extern bool requests_left;
 

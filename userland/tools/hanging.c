@@ -24,13 +24,35 @@ static void add_streams(json_t *list, json_t *streams, const char *node)
 						      text_of(o, "peer_address")));
 }
 
+/* In the mode auto, an application needs its home node only for the servers that it uses there. */
+static bool uses_only(json_t *app, const char *node)
+{
+	return strcmp(text_of(app, "home"), node) == 0 && strcmp(text_of(app, "streams"), "auto");
+}
+
+/* The query for connections waits for every node, so a default cluster makes it only if something is away. */
+static bool may_have_streams(json_t *apps)
+{
+	json_t *o;
+	size_t i;
+
+	json_array_foreach(apps, i, o)
+	{
+		const char *home = text_of(o, "home");
+
+		if (*home && (strcmp(home, text_of(o, "node")) || uses_only(o, home)))
+			return true;
+	}
+	return false;
+}
+
 static void add_homes(json_t *list, json_t *apps, const char *node)
 {
 	json_t *o;
 	size_t i;
 
 	json_array_foreach(apps, i,
-			   o) if (strcmp(text_of(o, "home"), node) == 0 && strcmp(text_of(o, "node"), node))
+			   o) if (uses_only(o, node) && strcmp(text_of(o, "node"), node))
 		json_array_append_new(list, json_pack("{ss ss ss}", "app", text_of(o, "app"), "node",
 						      text_of(o, "node"), "kind", "home"));
 }
@@ -40,8 +62,7 @@ int dependents_find(struct netctl *c, const char *node, json_t **list)
 	json_t *apps = NULL, *streams = NULL;
 	int r = netctl_request(c, "apps", NULL, NULL, &apps);
 
-	/* without home nodes, no application can depend on another node */
-	if (json_object_get(json_array_get(apps, 0), "home"))
+	if (may_have_streams(apps))
 		r = netctl_request(c, "streams", NULL, NULL, &streams);
 	if (r == EXIT_OK) {
 		*list = json_array();

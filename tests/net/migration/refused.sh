@@ -6,6 +6,7 @@
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 2
 cluster_vip 2
+on n1 netctl set streams stay # Connections to other programs then block migration too.
 tmpdir
 
 on n1 sh -c 'mkdir /var/tmp/held && cd /var/tmp/held && mkfifo pipe && echo 1 >here && cp /bin/true other

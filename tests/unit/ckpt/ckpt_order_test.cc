@@ -145,7 +145,7 @@ int called_accept(const pid_t *, char[CKPT_ERROR_MAX])
 {
 	return step("who was called");
 }
-int home_names_place(const char *, const char *, char[CKPT_ERROR_MAX])
+int home_names_place(ckpt_job *)
 {
 	return step("names of its home");
 }

@@ -226,6 +226,17 @@ uint32_t loopback_caller(const struct loopback_pair *p)
 	return way.home;
 }
 
+void loopback_mark_port(uint16_t port, bool on)
+{
+	if (loaded && loopback_port_is_marked(port) != on)
+		loaded->bss->remote_ports[port / 8] ^= (uint8_t)(1 << port % 8);
+}
+
+bool loopback_port_is_marked(uint16_t port)
+{
+	return loaded && loaded->bss->remote_ports[port / 8] & 1 << port % 8;
+}
+
 /* ---- In-kernel forwarding ---- */
 
 int loopback_hear(uint32_t interface)

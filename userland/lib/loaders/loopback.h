@@ -62,6 +62,12 @@ int loopback_guest(uint64_t cgroup, uint32_t home);
  * bpf/loopback/loopback_call.h.
  */
 uint32_t loopback_caller(const struct loopback_pair *p);
+/*
+ * Marks a port on which local clients may be connected to another node's server. Connection attempts to a
+ * marked port are read from the device even if there is a local listener. `port` is in network byte order.
+ */
+void loopback_mark_port(uint16_t port, bool on);
+bool loopback_port_is_marked(uint16_t port);
 /* Removes all state, including any left by a killed process. */
 void loopback_close(void);
 

@@ -90,29 +90,37 @@ void streams_went(const char *app, const char *node)
 	request_with_node(STREAMS_WENT, app, node, 0, -1);
 }
 
-int streams_here(const char *node, bool away)
+int streams_here(const char *node, enum streams_mode mode, bool away)
 {
-	return request_with_node(STREAMS_HERE, "", node, away, -1);
+	return request_with_node(STREAMS_HERE, streams_mode_names[mode], node, away, -1);
+}
+
+int streams_here_begin(const char *node, enum streams_mode mode, bool away)
+{
+	const struct streams_request rq = request(STREAMS_HERE, streams_mode_names[mode], away, node);
+	_close_ int to = open_socket(SOCK_NONBLOCK);
+
+	return to < 0 ? to : send_request(to, &rq, NULL, 0) ?: take_fd(to);
 }
 
 /* Sends a request and keeps the connection open. Returns its fd or -errno. */
-static int request_keep_open(enum streams_op op, const char *app, const char *node, int fd)
+static int request_keep_open(enum streams_op op, const char *app, const char *node, uint32_t inode, int fd)
 {
-	const struct streams_request rq = request(op, app, 0, node);
+	const struct streams_request rq = request(op, app, inode, node);
 	_close_ int to = open_socket(0);
 	int err = to < 0 ? to : send_request(to, &rq, &fd, fd >= 0) ?: recv_reply(to, NULL);
 
 	return err < 0 ? err : take_fd(to);
 }
 
-int streams_guest(const char *app, const char *home, int cgroup)
+int streams_guest(const char *app, const char *home, bool home_only, int cgroup)
 {
-	return request_keep_open(STREAMS_GUEST, app, home, cgroup);
+	return request_keep_open(STREAMS_GUEST, app, home, !home_only, cgroup);
 }
 
 int streams_filtered(const char *app)
 {
-	return request_keep_open(STREAMS_FILTERED, app, "", -1);
+	return request_keep_open(STREAMS_FILTERED, app, "", 0, -1);
 }
 
 static int send_nonblocking(const struct streams_request *rq, int fd)
@@ -145,6 +153,11 @@ int streams_stands_in(const char *app, const char *home, const struct streams_na
 int streams_unread(const char *app, const struct streams_name *name, int file)
 {
 	return request_with_name(STREAMS_UNREAD, app, "", name, file);
+}
+
+int streams_needs_proxy(const char *app, const struct streams_name *name)
+{
+	return request_with_name(STREAMS_NEEDS_PROXY, app, "", name, -1);
 }
 
 bool streams_holds(const char *app, uint32_t inode, const struct streams_name *name)
@@ -186,11 +199,11 @@ int streams_tell_kept_out(uint32_t mark)
 	return send_nonblocking(&rq, -1);
 }
 
-int streams_tell_here(const char *node, bool away)
+int streams_tell_here(const char *node, enum streams_mode mode, bool away)
 {
-	const struct streams_request rq = request(STREAMS_HERE, "", away, node);
+	_close_ int to = streams_here_begin(node, mode, away);
 
-	return send_nonblocking(&rq, -1);
+	return to < 0 ? to : 0;
 }
 
 void streams_leaves(const char *app, const char *node)

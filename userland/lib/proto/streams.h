@@ -14,6 +14,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "userland/lib/proto/streams_mode.h"
+
 #define STREAMS_SOCKET "/run/netssi/streams.sock"
 /* Lock file held by ssi-streams. It contains the instance ID in hex. */
 #define STREAMS_LOCK STREAMS_SOCKET ".lock"
@@ -28,6 +30,9 @@
 #define STREAMS_PIPE "pipe-%u"
 /* For the restore: one symlink per open pipe end, which points to "PIPE_ID FLAGS" (flags in octal). */
 #define STREAMS_PIPE_END "pipe-end-%u"
+
+/* The file of STREAMS_SERVERS_SAVE in the image directory; optional. */
+#define STREAMS_SERVERS "unix-servers"
 
 #define STREAMS_APP_MAX	  64
 #define STREAMS_NODE_MAX  64
@@ -47,7 +52,8 @@ enum streams_op {
 	STREAMS_RUNS,	 /* target: the application is about to run */
 	STREAMS_UNDONE,	 /* target: the restore was aborted */
 	STREAMS_CARRIER, /* fd: a stream to the application's proxy endpoints on `node` */
-	STREAMS_HERE,	 /* node-wide: sets this node's name and whether any of its applications are away */
+	/* node-wide: sets this node's name, its mode (`app`) and whether any of its applications are away */
+	STREAMS_HERE,
 	/*
 	 * STREAMS_PART and STREAMS_MEET handle loopback TCP connections. The fd is a file with a JSON array
 	 * of at most 4096 entries {"own": "127.0.0.1:40000", "other": "[::1]:5432", "node": node of the
@@ -58,7 +64,10 @@ enum streams_op {
 	/* target, before the restore; -EADDRINUSE: a local connection has the same addresses */
 	STREAMS_MEET,
 	STREAMS_PACKETS, /* fd: a packet stream to ssi-streams on `node` */
-	/* the application runs here but uses the loopback of its home `node`; fd: its cgroup */
+	/*
+	 * The application runs here but uses the loopback of its home `node`; fd: its cgroup. `inode` is 1
+	 * if the node's mode applies, and 0 if the application uses only its home's localhost.
+	 */
 	STREAMS_GUEST,
 	/*
 	 * Node-wide: writes everything that ssi-streams holds to the passed file, as a JSON array with one
@@ -68,7 +77,7 @@ enum streams_op {
 	/*
 	 * Source, while frozen: hands over the application's listening or datagram socket `name`, passed as
 	 * an fd. `node` is the home node. Fails with -EALREADY, and holds nothing, if the home node is
-	 * another node.
+	 * another node. -EADDRINUSE means the same, and that the path must stay as a proxy socket's mount point.
 	 */
 	STREAMS_LISTENS,
 	/* target: is the listener `name` held here? If so, STREAMS_GIVE can request it by `inode` */
@@ -105,6 +114,18 @@ enum streams_op {
 	STREAMS_UNREAD,
 	/* filters inspect its connections, so use kernel forwarding for idle ones too; may return -ESRCH */
 	STREAMS_FILTERED,
+	/*
+	 * STREAMS_SERVERS_SAVE (source, after the dump) writes the UNIX sockets to which the application is
+	 * connected to the passed file, and STREAMS_SERVERS_LOAD (target, before the restore) reads them. The
+	 * format is {"NODE/CONNECTION": [path, uid, gid, type]}. Both fail unless the mode is auto.
+	 */
+	STREAMS_SERVERS_SAVE,
+	STREAMS_SERVERS_LOAD,
+	/*
+	 * Does the application need a proxy socket for `name`? Fails with -EEXIST if it uses this node's own
+	 * server, and with -ENOSYS unless the mode auto applies. An empty name queries only the mode.
+	 */
+	STREAMS_NEEDS_PROXY,
 };
 
 /* Name of a listening socket: a path without symlinks, or an abstract name, which starts with a NUL byte. */
@@ -140,12 +161,14 @@ void streams_leaves(const char *app, const char *node);
  * Sends STREAMS_HERE. `away` is true if applications first started on this node now run elsewhere. Returns
  * like streams_ask().
  */
-int streams_here(const char *node, bool away);
+int streams_here(const char *node, enum streams_mode mode, bool away);
+/* The same without blocking. Returns an fd that becomes readable with the reply, or -errno. */
+int streams_here_begin(const char *node, enum streams_mode mode, bool away);
 /*
  * Sends STREAMS_GUEST, which stays in effect while the returned fd is open. The fd reports a hangup when
  * ssi-streams exits. Returns -errno on failure (-EALREADY if this is the home node).
  */
-int streams_guest(const char *app, const char *home, int cgroup);
+int streams_guest(const char *app, const char *home, bool home_only, int cgroup);
 /* Sends STREAMS_FILTERED, which stays in effect while the returned fd is open. Returns -errno on failure. */
 int streams_filtered(const char *app);
 /* Sends STREAMS_LISTENS. Returns like streams_ask(). */
@@ -155,6 +178,8 @@ int streams_listens(const char *app, const char *home, const struct streams_name
  * streams_ask().
  */
 int streams_stands_in(const char *app, const char *home, const struct streams_name *name, int sock);
+/* Sends STREAMS_NEEDS_PROXY. Returns like streams_ask(). */
+int streams_needs_proxy(const char *app, const struct streams_name *name);
 /* Sends STREAMS_HOLDS. If `inode` is 0, the request is only a query. */
 bool streams_holds(const char *app, uint32_t inode, const struct streams_name *name);
 /* Sends STREAMS_UNREAD. Returns like streams_ask(). */
@@ -170,6 +195,6 @@ int streams_tell(enum streams_op op, const char *app, const char *node, int fd);
 int streams_tell_node(const char *node, int fd);
 /* Send STREAMS_KEPT_OUT and STREAMS_HERE without blocking. */
 int streams_tell_kept_out(uint32_t mark);
-int streams_tell_here(const char *node, bool away);
+int streams_tell_here(const char *node, enum streams_mode mode, bool away);
 
 #endif

@@ -11,6 +11,7 @@
 #include "supervisors.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/util/log.h"
+#include "userland/netd/apps/app_localhost.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/sets/kddm_write.h"
@@ -62,7 +63,9 @@ static bool health_needs_update(struct netd *n, const char *app, struct app_valu
 		return false;
 	was = *v;
 	copy_health(v, supervisor_said(k));
-	return v->flags != was.flags || memcmp(v->health_why, was.health_why, sizeof(was.health_why));
+	v->modes = app_modes(supervisor_hello(k));
+	return v->flags != was.flags || v->modes != was.modes ||
+	       memcmp(v->health_why, was.health_why, sizeof(was.health_why));
 }
 
 static int fill_health_update(void *arg, struct kddm_batch *b)

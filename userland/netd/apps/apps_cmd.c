@@ -16,6 +16,7 @@
 #include "job_key.h"
 #include "supervisors.h"
 #include "outdated.h"
+#include "userland/netd/apps/app_localhost.h"
 #include "userland/netd/ctl/answer.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member.h"
@@ -97,9 +98,7 @@ json_t *app_json(struct netd *n, const struct kddm_object *obj)
 		      member_name(n->member, v.node), "origin", member_name(n->member, v.origin), "state",
 		      state, "pid", (int)v.pid, "user", pw ? pw->pw_name : user, "cmd", v.cmd, "ports", ports,
 		      "flags", flags, "epoch", (json_int_t)obj->epoch);
-	/* otherwise an application sees the localhost of its current node */
-	if (strcmp(n->conf.streams, "follow") == 0)
-		json_object_set_new(o, "home", json_string(app_home(n, &v)));
+	app_localhost_json(n, &v, o);
 	if (app_health_state(&v))
 		json_object_set_new(o, "health", json_string(app_health_state(&v)));
 	json_object_set_new(o, "health_reason", app_health_reason(&v));

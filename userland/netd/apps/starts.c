@@ -16,6 +16,7 @@
 #include "constraints.h"
 #include "supervisors.h"
 #include "userland/lib/util/clock.h"
+#include "userland/netd/apps/app_localhost.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member.h"
@@ -143,6 +144,7 @@ static void on_start_reply(void *arg, int status, json_t *ok, json_t *error)
 		start_fail(s, CTL_FAILED, NULL, why ? why : SUPERVISOR_GONE);
 		return;
 	}
+	s->value.modes = app_modes(ok);
 	apps_publish_as(s->netd, s->name, &s->value,
 			(uint32_t)json_integer_value(json_object_get(ok, "pid")));
 	ctl_ok(s->request, json_pack("[{ssss}]", "app", s->name, "node",
@@ -162,6 +164,15 @@ static void start_call_supervisor(struct start *s, json_t *request, unsigned int
 	done(s, -ENOTCONN, NULL, NULL);
 }
 
+/* In the mode auto, a standby or a restart waits for its home node's sockets only if that node is up. */
+static json_t *home_up(const struct start *s)
+{
+	uint32_t home = member_find(s->netd->member, s->value.home);
+
+	return localhost_mode(s->netd) == STREAMS_AUTO ? json_boolean(home && member_alive(s->netd->member, home))
+						       : NULL;
+}
+
 static void start_prepared(void *arg, int status, json_t *ok, json_t *error)
 {
 	struct start *s = arg;
@@ -174,9 +185,10 @@ static void start_prepared(void *arg, int status, json_t *ok, json_t *error)
 	}
 	start_step(s, START_PREPARED);
 	start_call_supervisor(s,
-			      json_pack("{ss ss ss sb sb sb}", "op", "go", "node",
+			      json_pack("{ss ss ss sb so* sb sb}", "op", "go", "node",
 					member_self_name(s->netd->member), "home", s->value.home, "streams",
-					strcmp(s->netd->conf.streams, "follow") == 0, "local_tcp",
+					s->homed || localhost_mode(s->netd) == STREAMS_FOLLOW, "home_up",
+					home_up(s), "local_tcp",
 					strcmp(s->netd->conf.local_tcp, "auto") == 0, "ports_full",
 					s->value.share && claims_group_at_limit(s->netd->claims)),
 			      SUPERVISOR_MS, on_start_reply);
@@ -476,7 +488,7 @@ static bool refuse_start(struct netd *n, struct ctl_request *r, const char *name
 }
 
 static void start_begin(struct netd *n, struct ctl_request *r, const char *socket, const char *name,
-			const struct app_value *value, bool again)
+			const struct app_value *value, bool again, const char *former_home)
 {
 	struct start *s = calloc(1, sizeof(*s));
 
@@ -492,6 +504,8 @@ static void start_begin(struct netd *n, struct ctl_request *r, const char *socke
 	s->again = again;
 	s->restart = again && !is_standby(s);
 	s->homed = *value->home;
+	if (!s->homed && former_home && app_name_usable(former_home))
+		snprintf(s->value.home, sizeof(s->value.home), "%s", former_home);
 	s->next = n->apps->starts;
 	n->apps->starts = s;
 	ctl_on_close(r, on_client_closed, s);
@@ -518,7 +532,7 @@ static void on_share_support(void *arg, const char *without)
 	else if (!l->netd->apps)
 		ctl_fail(l->request, CTL_FAILED, NULL, "netd is shutting down");
 	else if (!refuse_start(l->netd, l->request, l->name, l->value.flags & APP_STANDBY))
-		start_begin(l->netd, l->request, l->socket, l->name, &l->value, false);
+		start_begin(l->netd, l->request, l->socket, l->name, &l->value, false, NULL);
 	free(l);
 }
 
@@ -593,10 +607,10 @@ static void ctl_app_start(void *arg, struct ctl_request *r, json_t *args)
 	if (refuse_start(n, r, name, standby || again))
 		return;
 	/* the home node was set on the first node, or before `streams` was changed */
-	if (again && strcmp(n->conf.streams, "follow"))
+	if (again && localhost_mode(n) == STREAMS_STAY)
 		home = "";
-	if (*home && strcmp(n->conf.streams, "follow")) {
-		ctl_fail(r, CTL_FAILED, "set streams = follow in netd.conf of all nodes",
+	if (*home && localhost_mode(n) == STREAMS_STAY) {
+		ctl_fail(r, CTL_FAILED, "run `netctl set streams auto`, and remove streams from netd.conf",
 			 "%s: a home node cannot be set: with streams = stay, an application uses the "
 			 "localhost of its current node",
 			 name);
@@ -624,7 +638,8 @@ static void ctl_app_start(void *arg, struct ctl_request *r, json_t *args)
 	if (!again && (share || app_rules_strict(&value.rules)))
 		start_when_supported(n, r, socket, name, &value);
 	else
-		start_begin(n, r, socket, name, &value, again);
+		start_begin(n, r, socket, name, &value, again,
+		    json_string_value(json_object_get(args, "former_home")));
 }
 
 void starts_start(struct netd *n)

@@ -10,6 +10,7 @@
 
 #include "userland/lib/util/log.h"
 #include "userland/netd/apps/constraints.h"
+#include "userland/netd/apps/app_localhost.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/moves/check/move_check.h"
@@ -269,6 +270,7 @@ static void describe(struct restart *r, struct app_value *v)
 				.origin = self,
 				.state = APP_STARTING,
 				.flags = APP_DETACHED,
+				.modes = app_modes(desc),
 				.uid = (uint32_t)json_integer_value(json_object_get(desc, "uid")),
 				.since_ms = (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000};
 	constraints_read(desc, &v->rules);

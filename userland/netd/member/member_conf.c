@@ -10,6 +10,7 @@
 
 #include "member_int.h"
 #include "userland/lib/proto/notice.h"
+#include "userland/lib/proto/streams_mode.h"
 #include "userland/netd/sets/kddm_write.h"
 
 #define CONF_KEY_SIZE	64 /* includes the NUL, which is not stored in the table */
@@ -80,6 +81,8 @@ static const struct member_setting settings[] = {
 	 NULL},
 	{"balance_rest_ms", 0, 86400000, 300000, false,
 	 "how long the balancer leaves an application alone after a migration", NULL},
+	{"streams", STREAMS_AUTO, STREAMS_STAY, STREAMS_AUTO, false,
+	 "whose localhost a migrated application uses: auto, follow or stay", streams_mode_names},
 };
 
 const struct member_setting *member_setting(size_t i)
@@ -126,6 +129,18 @@ static const char *range_text(const struct member_setting *s)
 	return text;
 }
 
+static const char *words_text(const struct member_setting *s)
+{
+	static char text[128];
+
+	snprintf(text, sizeof(text), "must be %s", s->words[s->min]);
+	for (size_t i = s->min + 1, len; i <= s->max; i++) {
+		len = strlen(text);
+		snprintf(text + len, sizeof(text) - len, "%s%s", i < s->max ? ", " : " or ", s->words[i]);
+	}
+	return text;
+}
+
 const char *member_setting_check(const char *key, const char *value)
 {
 	const struct member_setting *s = setting_find(key);
@@ -137,7 +152,7 @@ const char *member_setting_check(const char *key, const char *value)
 	if (!s)
 		return NULL;
 	if (s->words)
-		return word_index(s, value) < 0 ? "must be off, advise or on" : NULL;
+		return word_index(s, value) < 0 ? words_text(s) : NULL;
 	n = strtoul(value, &end, 10);
 	if (*value && !*end && n >= s->min && n <= s->max && (!s->odd || n % 2))
 		return NULL;

@@ -21,7 +21,6 @@
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
-#include "userland/netd/streams/streams.h"
 
 /* ---- check for blockers on the source ---- */
 
@@ -31,7 +30,7 @@ static bool check_source(void *arg)
 
 	return steps_supervisor(&s->steps,
 				json_pack("{ss sb sb}", "op", "check", "notes", 1, "streams",
-					  strcmp(s->netd->conf.streams, "follow") == 0),
+					  move_localhost_relays(s)),
 				MOVE_CHECK_MS);
 }
 
@@ -131,6 +130,7 @@ static bool check_target(void *arg)
 				    json_object_get(s->checked, "files"));
 
 	json_object_set_new(request, "program", move_program_list(s->program));
+	json_object_set_new(request, "from_home", json_boolean(s->localhost.home && s->localhost.home == s->localhost.source));
 	return steps_peer(&s->steps, s->dst, "move-prepare", request,
 			  MOVE_PEER_MS + move_program_locate_ms(s->program));
 }
@@ -203,6 +203,7 @@ static bool on_target_checked(void *arg, json_t *answer)
 				   json_object_get(r, "remedy"));
 	}
 	move_check_add_notes(s->checked, answer);
+	move_localhost_note(s, json_object_get(s->checked, "notes"));
 	move_placement_check(s->refusals, json_object_get(s->checked, "notes"),
 			     json_object_get(s->checked, "placement"), json_object_get(answer, "online"));
 	if (json_is_true(json_object_get(answer, "streams")))
@@ -299,8 +300,6 @@ static bool prepare(void *arg)
 
 	json_object_set_new(request, "program", move_program_names(s->program));
 	json_object_set_new(request, "streams", json_boolean(s->streams));
-	if (s->streams)
-		streams_wake(s->netd);
 	return steps_peer(&s->steps, s->dst, "move-prepare", request, MOVE_PEER_MS);
 }
 

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/netd/apps/app_localhost.h"
 #include "userland/netd/moves/check/move_check.h"
 #include "userland/netd/moves/estimate/move_estimate.h"
 #include "move_conns.h"
@@ -88,8 +89,7 @@ static void prepare_check(struct netd *n, json_t *request, struct peer_call *cal
 		return;
 	}
 	move_omit_init(json_object_get(request, "files"));
-	if (strcmp(n->conf.streams, "follow") == 0)
-		service_keep_own(json_object_get(request, "files"));
+	service_omit_relayed(n, request);
 	*check = (struct prepare_check){n, call, move_groups_joins(n, app),
 					!home || supervisor_said(home)->streams};
 	move_check(n,
@@ -131,7 +131,7 @@ static void prepare(struct netd *n, uint32_t from, json_t *request, struct peer_
 		peer_call_answer(call, answer_error(NULL, "out of memory"));
 		return;
 	}
-	if (strcmp(n->conf.streams, "follow") == 0) /* the application may use another node's localhost */
+	if (localhost_mode(n) != STREAMS_STAY) /* the application may use another node's localhost */
 		streams_wake(n);
 	t->prepare = call;
 	t->program = json_incref(json_object_get(request, "program"));

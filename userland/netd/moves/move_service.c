@@ -11,6 +11,7 @@
 
 #include "bpf/loopback/loopback_call.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/netd/apps/app_localhost.h"
 
 /* Probe with bind(), which fails if the port is in use. */
 static bool is_free(int family, const void *addr, socklen_t len)
@@ -39,17 +40,22 @@ bool service_taken(const char *where)
 	return true;
 }
 
-void service_keep_own(json_t *files)
+void service_omit_relayed(const struct netd *n, json_t *request)
 {
+	const struct app_value app = {.modes = app_modes(json_object_get(request, "desc"))};
+	enum streams_mode mode = app_localhost_mode(n, &app);
+	json_t *files = json_object_get(request, "files");
 	const char *where;
 	json_t *service;
 	void *next;
 
+	if (mode == STREAMS_STAY || (mode == STREAMS_AUTO && !json_is_true(json_object_get(request, "from_home"))))
+		return;
 	json_object_foreach_safe(files, next, where, service)
 	{
 		const char *port = *where == ':' ? strrchr(where, ':') + 1 : NULL;
 
-		if (port && !loopback_is_node_service((__u16)atoi(port), true))
+		if (port && (mode == STREAMS_AUTO || !loopback_is_node_service((__u16)atoi(port), true)))
 			json_object_del(files, where);
 	}
 }

@@ -6,15 +6,18 @@
 #include <jansson.h>
 #include <stdbool.h>
 
+struct netd;
+
 /*
  * True if a local socket receives datagrams sent to "ADDRESS:PORT" or "[ADDRESS]:PORT". Also true if
  * `where` cannot be parsed.
  */
 bool service_taken(const char *where);
 /*
- * With ssi-streams, only the services listed in bpf/loopback/loopback_call.h are node-local. Remove all
- * others from the ckpt_files() list.
+ * Remove the services that the application can still reach on its home node from the ckpt_files() list in a
+ * "move-prepare" request. In the mode follow, these are all but those in bpf/loopback/loopback_call.h. In the
+ * mode auto, the list is known to name the home node's services only if that node is the source.
  */
-void service_keep_own(json_t *files);
+void service_omit_relayed(const struct netd *n, json_t *request);
 
 #endif

@@ -57,6 +57,7 @@ void move_source_unref(struct move_source *s)
 	strcpy(app, s->app);
 	close_fd(&s->stream);
 	json_decref(s->checked);
+	move_localhost_free(&s->localhost);
 	move_program_free(s->program);
 	json_decref(s->refusals);
 	json_decref(s->pipes);

@@ -10,6 +10,7 @@
 #include "move.h"
 #include "move_conns.h"
 #include "move_decide.h"
+#include "move_localhost.h"
 #include "userland/netd/moves/estimate/move_estimate.h"
 #include "userland/netd/moves/program/move_program.h"
 #include "move_rounds.h"
@@ -62,6 +63,7 @@ struct move_source {
 	bool queues;	   /* connections waiting for accept() are migrated */
 	bool streams;	   /* connections to local programs, if any, are relayed by ssi-streams */
 	json_t *checked;   /* the supervisor's reply to `check` */
+	struct move_localhost localhost;
 	struct move_program *program;
 	json_t *refusals; /* blockers found on either node */
 	json_t *pipes;	  /* pipes to processes outside the application, for the target */

@@ -17,6 +17,8 @@ static bool agree_on_fastpath(void *arg)
 static const struct step source_fastpath = {.begin = agree_on_fastpath};
 
 static const struct step *const steps[] = {
+	/* move_localhost.c: compare the localhost of the nodes. */
+	&source_localhost_target, &source_localhost_source, &source_localhost_home,
 	/* move_begin.c: read-only checks while the application runs. All blockers are reported together. */
 	&source_check_here,  /* the supervisor inspects the processes */
 	&source_program,     /* list executables and libraries (move_program.h) */
@@ -25,6 +27,7 @@ static const struct step *const steps[] = {
 	&source_record,	   /* write the record with step PREPARED */
 	&source_files_way, /* open a stream for program files that the target lacks */
 	&source_files,	   /* send those files */
+	&source_streams_there, &source_streams_here, /* start ssi-streams */
 	&source_prepare,   /* the target provides a supervisor that waits for images */
 	&source_fastpath,  /* with many connections: both nodes agree to the fast path */
 	&source_rounds,	   /* pre-copy most of the memory (move_rounds.c) */

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Implements the `explain-local` command: where a connection to localhost is routed, and why. */
+#include "userland/netd/apps/app_localhost.h"
 #include "userland/netd/streams/home_explain.h"
 
 #include <netinet/in.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "bpf/loopback/loopback_call.h"
@@ -11,18 +13,26 @@
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
+#include "userland/netd/peers/peer.h"
 #include "userland/netd/streams/homes.h"
+#include "userland/netd/streams/served.h"
 
-/* The home node and current node of the client, which is an application or an ordinary program on a node. */
-struct caller {
-	const char *home, *node;
+/* The client is an application or an ordinary program on a node. */
+struct question {
+	struct netd *netd;
+	struct ctl_request *request;
+	char from[APP_NAME_MAX], home[NODE_NAME_MAX], node[NODE_NAME_MAX];
+	enum streams_mode mode;
+	uint16_t port;
+	bool udp;
 };
 
 struct reason {
 	const char *name, *text;
 };
 
-static const struct reason stays = {"NODE", "localhost is node-local because netd.conf has streams = stay"};
+static const struct reason stays = {"NODE", "localhost is node-local because the node's streams mode is stay"};
+static const struct reason current = {"CURRENT_NODE", "a server on the client's current node listens on this port"};
 static const struct reason own = {"OWN_SERVICE", "this service is always node-local"};
 static const struct reason moves = {"MOVES",
 				    "the application listening on this port is migrating; clients wait"};
@@ -35,18 +45,61 @@ static const struct reason nobody = {
 	"NOBODY", "the connection is refused: no application with this home node listens on this port, "
 		  "and the home is not a live node"};
 
-static const struct reason *explain_route(struct netd *n, const struct caller *c, uint8_t proto,
-					  uint16_t port, struct homes_route *way)
+/* `served` is true if a server on the client's own node takes precedence. */
+static const struct reason *explain_route(const struct question *q, bool served, struct homes_route *way)
 {
-	uint32_t here = member_find(n->member, c->node);
-
-	*way = (struct homes_route){.node = here};
-	if (strcmp(n->conf.streams, "follow"))
+	*way = (struct homes_route){.node = member_find(q->netd->member, q->node)};
+	if (q->mode == STREAMS_STAY)
 		return &stays;
-	if (strcmp(c->home, c->node) && loopback_is_node_service(port, proto == IPPROTO_UDP))
+	if (served)
+		return &current;
+	if (q->mode == STREAMS_FOLLOW && strcmp(q->home, q->node) && loopback_is_node_service(q->port, q->udp))
 		return &own;
-	*way = homes_route(n, c->home, proto, port);
+	*way = homes_route(q->netd, q->home, q->udp ? IPPROTO_UDP : IPPROTO_TCP, q->port);
 	return way->moves ? &moves : *way->app ? &same : way->node ? &at_home : &nobody;
+}
+
+static void answer(const struct question *q, bool served)
+{
+	struct homes_route way;
+	const struct reason *why = explain_route(q, served, &way);
+
+	ctl_ok(q->request,
+	       json_pack("[{ss ss ss si ss ss ss ss ss}]", "from", q->from, "on", q->node, "home", q->home, "port",
+			 q->port, "proto", q->udp ? "udp" : "tcp", "node",
+			 way.node ? member_name(q->netd->member, way.node) : "", "app", way.app, "reason",
+			 why->name, "text", why->text));
+}
+
+static void on_node_reply(void *arg, int status, json_t *said)
+{
+	struct question *q = arg;
+	char name[32];
+
+	snprintf(name, sizeof(name), SERVED_PORT, q->port, q->udp ? "/udp" : "");
+	if (!served_relays(said))
+		q->mode = STREAMS_STAY;
+	if (status < 0 || !q->netd->member)
+		ctl_fail(q->request, CTL_FAILED, "see `netctl nodes`", "%s does not answer", q->node);
+	else
+		answer(q, json_object_get(json_object_get(said, "names"), name));
+	free(q);
+}
+
+/* In the mode auto, the answer depends on the listeners of the client's node. */
+static void ask_node(const struct question *q)
+{
+	json_t *request = json_pack("{ss}", "home", q->home);
+	struct question *copy = malloc(sizeof(*copy));
+
+	if (copy) {
+		*copy = *q;
+		peer_call(q->netd->peers, member_find(q->netd->member, q->node), SERVED_REQUEST, request, SERVED_MS,
+			  on_node_reply, copy);
+	} else {
+		ctl_fail(q->request, CTL_FAILED, NULL, "out of memory");
+	}
+	json_decref(request);
 }
 
 static void ctl_explain(void *arg, struct ctl_request *r, json_t *args)
@@ -54,30 +107,29 @@ static void ctl_explain(void *arg, struct ctl_request *r, json_t *args)
 	struct netd *n = arg;
 	bool bad = false;
 	const char *from = ctl_arg_string(args, "from", "", &bad);
-	uint16_t port = (uint16_t)ctl_arg_int(args, "port", 0, 1, 65535, &bad);
-	uint8_t proto = ctl_arg_bool(args, "udp", &bad) ? IPPROTO_UDP : IPPROTO_TCP;
-	struct caller c = {from, from};
-	const struct reason *why;
-	struct homes_route way;
-	struct app_value v;
+	struct question q = {n, r, .port = (uint16_t)ctl_arg_int(args, "port", 0, 1, 65535, &bad),
+			     .udp = ctl_arg_bool(args, "udp", &bad)};
+	struct app_value v = {0};
+	bool is_app = objects_app(&n->sets, from, &v, NULL);
 
-	if (bad || !port) {
+	if (bad || !q.port) {
 		ctl_fail(r, CTL_USAGE, "netctl explain APP localhost:PORT [tcp|udp]",
 			 "missing or invalid port");
 		return;
 	}
-	if (objects_app(&n->sets, from, &v, NULL)) {
-		c = (struct caller){app_home(n, &v), member_name(n->member, v.node)};
-	} else if (!member_find(n->member, from)) {
+	if (!is_app && !member_find(n->member, from)) {
 		ctl_fail(r, CTL_FAILED, "list them with `netctl apps` and `netctl nodes`",
 			 "%s: no such application or node", from);
 		return;
 	}
-	why = explain_route(n, &c, proto, port, &way);
-	ctl_ok(r, json_pack("[{ss ss ss si ss ss ss ss ss}]", "from", from, "on", c.node, "home", c.home,
-			    "port", port, "proto", proto == IPPROTO_UDP ? "udp" : "tcp", "node",
-			    way.node ? member_name(n->member, way.node) : "", "app", way.app, "reason",
-			    why->name, "text", why->text));
+	snprintf(q.from, sizeof(q.from), "%s", from);
+	snprintf(q.home, sizeof(q.home), "%s", is_app ? app_home(n, &v) : from);
+	snprintf(q.node, sizeof(q.node), "%s", is_app ? member_name(n->member, v.node) : from);
+	q.mode = app_localhost_mode(n, &v);
+	if (q.mode == STREAMS_AUTO)
+		ask_node(&q);
+	else
+		answer(&q, false);
 }
 
 void home_explain_start(struct netd *n)

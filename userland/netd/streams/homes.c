@@ -6,19 +6,25 @@
 #include "homes.h"
 
 #include <netinet/in.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "userland/lib/proto/streams.h"
+#include "userland/netd/apps/app_localhost.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/vips.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
+#include "userland/netd/peers/peer.h"
 #include "userland/netd/sets/nodes.h"
 #include "userland/netd/streams/home_explain.h"
+#include "userland/netd/streams/served.h"
 #include "userland/netd/streams/streams.h"
 
 #define SETTLE_MS 10000 /* counted from the first query */
+#define RELAYS_MS 2000  /* how long a node's mode is cached */
 
 struct place {
 	uint32_t node; /* 0 if there is no listener */
@@ -71,8 +77,8 @@ static struct place find_listener(struct netd *n, const char *home, uint8_t prot
 }
 
 /*
- * Is the node's loopback-only listener on this port an application with a different home? Such a listener
- * is hidden from clients with this home.
+ * Is the node's loopback-only listener on this port an application that uses only a different home's
+ * localhost? Such a listener is hidden from clients with this home.
  */
 static bool has_foreign_listener(struct netd *n, const char *home, uint32_t node, uint8_t proto,
 				 uint16_t port)
@@ -86,7 +92,8 @@ static bool has_foreign_listener(struct netd *n, const char *home, uint32_t node
 	if (!obj)
 		return false;
 	object_read(obj, &v, sizeof(v));
-	return *v.app && objects_app(&n->sets, v.app, &app, NULL) && strcmp(app_home(n, &app), home);
+	return *v.app && objects_app(&n->sets, v.app, &app, NULL) && strcmp(app_home(n, &app), home) &&
+	       app_localhost_mode(n, &app) == STREAMS_FOLLOW;
 }
 
 struct homes_route homes_route(struct netd *n, const char *home, uint8_t proto, uint16_t port)
@@ -120,13 +127,73 @@ static bool is_early(const struct netd *n)
 	return !apps_settled(n) && uv_now(n->loop) - since < SETTLE_MS;
 }
 
+/* A `stream-port` request whose answer depends on another node. */
+struct query {
+	struct netd *netd;
+	struct ctl_request *request;
+	uint32_t node;
+	uint32_t near; /* a node that takes precedence over `node` if it serves `name`, or 0 */
+	char name[32];
+};
+
+static uint64_t relays_until_ms[NODES_MAX + 1]; /* by uv_now(); saves a round trip per connection */
+
+static void answer_node(struct netd *n, struct ctl_request *r, uint32_t node);
+
+static void on_node_reply(void *arg, int status, json_t *said)
+{
+	struct query *q = arg;
+	struct netd *n = q->netd;
+
+	if (status < 0 || !n->member) {
+		answer(q->request, "later", NULL);
+	} else if (q->near) {
+		answer_node(n, q->request, json_object_get(json_object_get(said, "names"), q->name) ? q->near : q->node);
+	} else if (served_relays(said)) {
+		relays_until_ms[q->node] = uv_now(n->loop) + RELAYS_MS;
+		answer_node(n, q->request, q->node);
+	} else {
+		answer(q->request, "ended", NULL);
+	}
+	free(q);
+}
+
+static void ask_node(const struct query *q, const char *home)
+{
+	json_t *request = json_pack("{ss*}", "home", home);
+	struct query *copy = malloc(sizeof(*copy));
+
+	if (copy) {
+		*copy = *q;
+		peer_call(q->netd->peers, q->near ?: q->node, SERVED_REQUEST, request, SERVED_MS, on_node_reply, copy);
+	} else {
+		answer(q->request, "later", NULL);
+	}
+	json_decref(request);
+}
+
+/* The mode auto must coexist with nodes that relay nothing. Their clients are refused instead of waiting. */
+static void answer_node(struct netd *n, struct ctl_request *r, uint32_t node)
+{
+	if (localhost_mode(n) == STREAMS_AUTO && node != member_self(n->member) &&
+	    uv_now(n->loop) >= relays_until_ms[node])
+		ask_node(&(struct query){n, r, node}, NULL);
+	else
+		answer(r, "there", member_name(n->member, node));
+}
+
+/*
+ * "near" is the last known node of a server to which the client is already connected. It takes precedence,
+ * unless that server is an application that has since migrated.
+ */
 static void ctl_port(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
 	bool bad = false;
-	const char *home = ctl_arg_string(args, "home", "", &bad);
+	const char *home = ctl_arg_string(args, "home", "", &bad), *near = ctl_arg_string(args, "near", "", &bad);
 	uint16_t port = (uint16_t)ctl_arg_int(args, "port", 0, 1, 65535, &bad);
 	uint8_t proto = ctl_arg_bool(args, "udp", &bad) ? IPPROTO_UDP : IPPROTO_TCP;
+	struct query q = {n, r, .near = n->member ? member_find(n->member, near) : 0};
 	struct homes_route way;
 
 	if (bad || !port) {
@@ -134,12 +201,20 @@ static void ctl_port(void *arg, struct ctl_request *r, json_t *args)
 		return;
 	}
 	way = homes_route(n, home, proto, port);
+	q.node = way.node;
+	snprintf(q.name, sizeof(q.name), SERVED_PORT, port, "");
+	if (q.near && (q.near == way.node || !member_alive(n->member, q.near)))
+		q.near = 0;
 	if (way.moves || is_early(n))
 		answer(r, "later", NULL);
+	else if (q.near && *way.app)
+		ask_node(&q, home);
+	else if (q.near)
+		answer_node(n, r, q.near);
 	else if (!way.node || (!*way.app && way.node == member_self(n->member)))
 		answer(r, "ended", NULL); /* ssi-streams has already checked this node */
 	else
-		answer(r, "there", member_name(n->member, way.node));
+		answer_node(n, r, way.node);
 }
 
 /* ---- track whether applications are away from their home node ---- */
@@ -155,7 +230,7 @@ bool homes_away(struct netd *n)
 	const struct kddm_object *obj;
 	struct app_value v;
 
-	if (strcmp(n->conf.streams, "follow")) /* localhost is node-local */
+	if (localhost_mode(n) == STREAMS_STAY) /* localhost is node-local */
 		return false;
 	kddm_for_each(n->sets.apps, obj)
 	{
@@ -168,6 +243,7 @@ bool homes_away(struct netd *n)
 
 static bool changed;
 static int reported_away = -1; /* last homes_away() value sent to ssi-streams; -1 if unknown */
+static enum streams_mode reported_mode;
 
 void homes_leave(void)
 {
@@ -192,18 +268,22 @@ static void apps_reset(void *arg)
 static void apps_changed(void *arg, uint64_t index)
 {
 	struct netd *n = arg;
+	enum streams_mode mode;
 	bool away;
 
 	if (!changed)
 		return;
 	changed = false;
 	away = homes_away(n);
-	if (reported_away < 0 && !away)
-		/* no effect unless ssi-streams is running */
-		streams_tell_here(member_self_name(n->member), false);
-	else if (away != reported_away)
+	mode = localhost_mode(n);
+	if (away == reported_away && mode == reported_mode)
+		return;
+	if (away)
 		streams_wake(n);
+	else /* no effect unless ssi-streams is running */
+		streams_tell_here(member_self_name(n->member), mode, false);
 	reported_away = away;
+	reported_mode = mode;
 }
 
 static const struct kddm_linker app_linker = {

@@ -13,6 +13,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/proto/streams.h"
+#include "userland/netd/apps/app_localhost.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member.h"
@@ -20,7 +21,9 @@
 #include "userland/netd/peers/peer.h"
 #include "userland/netd/streams/adopted.h"
 #include "userland/netd/streams/homes.h"
+#include "userland/netd/streams/ready.h"
 #include "userland/netd/streams/renewed.h"
+#include "userland/netd/streams/served.h"
 
 /* ---- the ssi-streams process ---- */
 
@@ -58,9 +61,10 @@ static void process_exited(uv_process_t *p, int64_t status, int sig)
 	last = now;
 }
 
-static int spawn(struct netd *n, uv_process_t *p, const char *name, bool away)
+static int spawn(struct netd *n, uv_process_t *p)
 {
-	char *argv[] = {"ssi-streams", (char *)name, away ? "away" : NULL, NULL};
+	char *argv[] = {"ssi-streams", (char *)member_self_name(n->member),
+			(char *)streams_mode_names[localhost_mode(n)], homes_away(n) ? "away" : NULL, NULL};
 	uv_stdio_container_t stdio[3] = {
 		{.flags = UV_IGNORE},
 		{.flags = UV_INHERIT_FD, .data.fd = 2},
@@ -76,21 +80,25 @@ static int spawn(struct netd *n, uv_process_t *p, const char *name, bool away)
 	return uv_spawn(n->loop, p, &o);
 }
 
+int streams_notify(struct netd *n)
+{
+	return streams_here_begin(member_self_name(n->member), localhost_mode(n), homes_away(n));
+}
+
 /*
  * A running instance is only notified. If it is not listening yet, the second instance started here
  * notifies it and exits.
  */
 void streams_wake(struct netd *n)
 {
-	const char *name = member_self_name(n->member);
-	bool away = strcmp(n->conf.streams, "follow") == 0 && homes_away(n);
+	_close_ int reply = streams_notify(n);
 	uv_process_t *p;
 	int err;
 
-	if (streams_tell_here(name, away) == 0)
+	if (reply >= 0)
 		return;
 	p = calloc(1, sizeof(*p));
-	err = p ? spawn(n, p, name, away) : -ENOMEM;
+	err = p ? spawn(n, p) : -ENOMEM;
 	if (err < 0) {
 		log_err("cannot start ssi-streams: %s", strerror(-err));
 		if (p)
@@ -114,7 +122,7 @@ void streams_leave(void)
  */
 static void wake_for_others(struct netd *n)
 {
-	if (strcmp(n->conf.streams, "follow") == 0)
+	if (localhost_mode(n) != STREAMS_STAY)
 		streams_wake(n);
 }
 
@@ -166,6 +174,8 @@ struct opening {
 	struct netd *netd;
 	struct ctl_request *request;
 	uint32_t node;
+	json_t *hello; /* while the node's mode is being queried */
+	bool is_call;  /* the stream is only for new connections */
 };
 
 static void answer(struct ctl_request *r, const char *state, const char *node)
@@ -199,9 +209,40 @@ static void open_stream(struct netd *n, struct ctl_request *r, uint32_t node, co
 	json_decref(hello);
 }
 
+/* Connections that were relayed before the mode was changed to stay must continue. */
+static void on_mode_reply(void *arg, int status, json_t *said)
+{
+	struct opening *o = arg;
+
+	if (status < 0 || !o->netd->member)
+		answer(o->request, "later", NULL);
+	else if (o->is_call ? served_relays(said) : json_object_get(said, "mode") != NULL)
+		open_stream(o->netd, o->request, o->node, "connections", json_incref(o->hello));
+	else
+		answer(o->request, "ended", NULL);
+	json_decref(o->hello);
+	free(o);
+}
+
+/*
+ * A node of an older release, or in the mode stay, closes carriers without an error, and clients would wait
+ * forever. The mode auto is the default and must coexist with such nodes, so it asks first.
+ */
+static void open_connections(struct netd *n, struct ctl_request *r, uint32_t node, json_t *hello)
+{
+	struct opening *o = localhost_mode(n) == STREAMS_AUTO ? malloc(sizeof(*o)) : NULL;
+
+	if (!o) {
+		open_stream(n, r, node, "connections", hello);
+		return;
+	}
+	*o = (struct opening){n, r, node, hello, json_object_get(hello, "calls")};
+	peer_call(n->peers, node, SERVED_REQUEST, hello, SERVED_MS, on_mode_reply, o);
+}
+
 static void open_carrier(struct netd *n, struct ctl_request *r, const char *app, uint32_t node)
 {
-	open_stream(n, r, node, "connections", json_pack("{ss sb}", "app", app, "handed", true));
+	open_connections(n, r, node, json_pack("{ss sb}", "app", app, "handed", true));
 }
 
 /*
@@ -250,8 +291,7 @@ static void ctl_call(void *arg, struct ctl_request *r, json_t *args)
 	else if (!number || !member_alive(n->member, number))
 		answer(r, "ended", NULL);
 	else
-		open_stream(n, r, number, "connections",
-			    json_pack("{ss sb sb}", "app", app, "calls", true, "handed", true));
+		open_connections(n, r, number, json_pack("{ss sb sb}", "app", app, "calls", true, "handed", true));
 }
 
 /* ---- incoming carriers ---- */
@@ -424,7 +464,7 @@ int streams_start(struct netd *n)
 	ctl_register(n->ctl, "stream-place", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, ctl_place, n);
 	err = err ?: kddm_link(n->sets.apps, &app_linker, n);
 	err = err ?: peer_accept(n->peers, "connections", peer_connections, n);
-	err = err ?: homes_start(n);
+	err = err ?: homes_start(n) ?: served_start(n) ?: ready_start(n);
 	err = err ?: adopted_start(n);
 	renewed_start(n);
 	return err ?: peer_accept(n->peers, "loopback", peer_loopback, n);

@@ -25,6 +25,8 @@
 #define RETRY_MS    50
 #define TRIES	    200	 /* covers the time that netd may need to restart ssi-streams */
 #define NAMES_MS    2000 /* timeout for the list of listeners on the home node */
+#define BIND_MS	    500 /* time for a local server to bind a path that it has unlinked */
+#define EARLY	    "early"
 #define FIRST_TRIES 60 /* for the first start of ssi-streams; lower, because netd is waiting for our reply */
 
 static void on_streams_event(struct watch *w, short revents);
@@ -37,6 +39,9 @@ static struct timer again = {.fn = retry_register};
 static int tries;
 
 static void mounts_changed(struct watch *w, short revents);
+static void mounts_settled(struct timer *t);
+
+static struct timer settled = {.fn = mounts_settled};
 
 /* the application's mountinfo */
 static struct watch mounts = {.fd = -1, .events = POLLPRI, .fn = mounts_changed};
@@ -51,27 +56,28 @@ static int update_names(const char *blob, const int *fds, int n)
 {
 	int err;
 
-	(void)blob;
 	setsid();
 	if (n > 0)
 		dup2(fds[0], 2);
 	err = n > 1 ? home_names_renew(run.opts.name, fds[1], run.opts.data)
-		    : home_names_repair(run.opts.name);
+		    : home_names_repair(run.opts.name, blob && strcmp(blob, EARLY) == 0);
 	if (err < 0)
 		log_err("%s: cannot make the UNIX sockets of home node %s reachable: %s", run.opts.name,
 			run.home, strerror(-err));
 	return err < 0;
 }
 
-static void place_names(void)
+/* `when` is EARLY or NULL; see home_names_repair(). */
+static void place_names(const char *when)
 {
 	const int errors = 2;
 
-	space_run(&run.space, update_names, NULL, &errors, 1, SPACE_APART);
+	space_run(&run.space, update_names, when, &errors, 1, SPACE_APART);
 }
 
 /*
- * Receives the listener list from ssi-streams. Returns its fd or -errno (-EPIPE if ssi-streams has exited).
+ * Receives the listener list from ssi-streams. Returns its fd or -errno: -EPIPE if ssi-streams has exited,
+ * and -ENODATA if it asks for the current list to be applied again.
  */
 static int recv_names(void)
 {
@@ -90,7 +96,7 @@ static int recv_names(void)
 		return -EAGAIN;
 	if (c && c->cmsg_type == SCM_RIGHTS)
 		memcpy(&file, CMSG_DATA(c), sizeof(file));
-	return file < 0 ? -EPIPE : file;
+	return file >= 0 ? file : n > 0 ? -ENODATA : -EPIPE;
 }
 
 /* Sets up the sockets before the application starts, because it may connect to one immediately. */
@@ -117,7 +123,13 @@ static void mounts_changed(struct watch *w, short revents)
 {
 	(void)w;
 	(void)revents;
-	place_names();
+	place_names(EARLY);
+	loop_timer(&settled, BIND_MS);
+}
+
+static void mounts_settled(struct timer *t)
+{
+	place_names(NULL);
 }
 
 static void watch_mounts(void)
@@ -140,9 +152,9 @@ static int register_with_streams(void)
 
 	snprintf(path, sizeof(path), "%s/%s", cgroup_mount(), run.space.cgroup);
 	cgroup = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	fd = cgroup < 0 ? -errno : streams_guest(run.opts.name, run.home, cgroup);
+	fd = cgroup < 0 ? -errno : streams_guest(run.opts.name, run.home, run.opts.follows, cgroup);
 	if (fd < 0)
-		return fd == -EALREADY ? 0 : fd; /* -EALREADY: this is the home node */
+		return fd == -EALREADY ? 0 : fd; /* -EALREADY: it uses only this node's localhost */
 	line.fd = fd;
 	loop_watch(&line);
 	watch_mounts();
@@ -160,13 +172,17 @@ static void log_register_error(int err)
 		strerror(-err));
 }
 
-/* Registers synchronously, so that even the application's first connection reaches the home node. */
-void home_begin(void)
+/* Waiting ensures that even the application's first connection reaches the home node. */
+void home_begin(bool wait)
 {
 	int err = 0;
 
 	if (!*run.home || strcmp(run.home, run.here) == 0)
 		return;
+	if (!wait) {
+		loop_timer(&again, RETRY_MS);
+		return;
+	}
 	for (int i = 0; i < FIRST_TRIES && streams_not_running(err = register_with_streams()); i++)
 		usleep(RETRY_MS * 1000);
 	if (err < 0)
@@ -199,6 +215,7 @@ static void drop(struct watch *w)
 void home_unregister(void)
 {
 	loop_timer(&again, -1);
+	loop_timer(&settled, -1);
 	drop(&line);
 	drop(&mounts);
 }
@@ -221,6 +238,8 @@ static void on_streams_event(struct watch *w, short revents)
 	(void)revents;
 	if (list >= 0)
 		space_run(&run.space, update_names, NULL, (const int[]){2, list}, 2, SPACE_APART);
+	else if (list == -ENODATA)
+		place_names(NULL);
 	else if (list == -EPIPE)
 		hung_up();
 }
@@ -230,7 +249,7 @@ static void retry_register(struct timer *t)
 	int err = register_with_streams();
 
 	if (err == 0)
-		place_names(); /* the previous instance's sockets are gone */
+		place_names(NULL); /* the previous instance's sockets are gone */
 	else if (streams_not_running(err) && ++tries < TRIES)
 		loop_timer(t, RETRY_MS);
 	else

@@ -6,8 +6,13 @@
 #ifndef SSI_RUN_HOME_H
 #define SSI_RUN_HOME_H
 
-/* Call before starting the application. Waits for ssi-streams, unless this is the home node. */
-void home_begin(void);
+#include <stdbool.h>
+
+/*
+ * Call before starting the application. Unless this is the home node, registers it with ssi-streams: at once
+ * with `wait`, otherwise shortly after the start.
+ */
+void home_begin(bool wait);
 /*
  * Call before the application resumes on this node. Registers it with ssi-streams, which then forwards its
  * localhost connections to the home node. The registration is renewed if ssi-streams restarts.

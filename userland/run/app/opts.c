@@ -106,7 +106,7 @@ static const struct option options[] = {
 	{"health-interval", required_argument, NULL, 'I'},
 	{"health-timeout", required_argument, NULL, 'T'},
 	{"health-failures", required_argument, NULL, 'F'},
-	{"again", no_argument, NULL, 'A'},
+	{"again", optional_argument, NULL, 'A'},
 	{"share", no_argument, NULL, 'g'},
 	{"weight", required_argument, NULL, 'w'},
 	{"affinity", required_argument, NULL, 'a'},
@@ -597,6 +597,7 @@ static int one_option(struct run_opts *o, int c, const char **name, char *arg)
 		return 1;
 	case 'A':
 		o->again = true;
+		snprintf(o->former_home, sizeof(o->former_home), "%s", optarg ?: "");
 		return 1;
 	case 'D':
 		o->detach = true;

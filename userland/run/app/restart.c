@@ -90,10 +90,12 @@ static void add_rules(struct words *w, json_t *rules)
 
 static struct words build_argv(const struct run_opts *o)
 {
+	char again[sizeof(run.home) + 8];
 	struct words w = {0};
 
 	add(&w, "ssi-run");
-	add(&w, "--again");
+	snprintf(again, sizeof(again), "--again=%s", run.home);
+	add(&w, again);
 	add(&w, "--detach");
 	add_pair(&w, "--name", o->name);
 	if (o->share)

@@ -55,7 +55,7 @@ static bool refused_in(json_t *refusals, json_t *r)
 }
 
 /*
- * Replaces the remedy that suggests `streams = follow`, because no setting can include a connection's peer
+ * Replaces the remedy that suggests the setting `streams`, because no setting can include a connection's peer
  * in a checkpoint.
  */
 static void set_checkpoint_remedies(json_t *refusals)

@@ -191,6 +191,7 @@ int migrate_restore_inside(const char *blob, const int *fds, int n)
 		j.pipes[i].inode = (uint64_t)json_integer_value(json_array_get(pipes, (size_t)i));
 	}
 	j.streams = run.opts.name; /* the images show whether there are proxied connections */
+	j.home_only = run.opts.follows;
 	j.reached = restore_reached;
 	if (j.root == j.init)
 		setsid();

@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "bpf/loopback/loopback_call.h"
 #include "userland/lib/util/fdpass.h"
 #include "userland/lib/loaders/loopback.h"
 #include "userland/lib/proto/streams.h"
@@ -24,6 +25,7 @@ struct guest {
 	LIST_ENTRY(guest) entry;
 	char app[STREAMS_APP_MAX];
 	uint32_t home;
+	bool uses_node; /* the mode auto applies to it */
 	uint64_t cgroup;
 	struct watch supervisor; /* idle connection, watched only for hangup */
 	int64_t again_ms;	 /* earliest time to query the home node for its listeners */
@@ -101,6 +103,13 @@ const char *away_app_home_of(const char *app)
 	return g ? away_app_home(g->home) : requests_node;
 }
 
+bool away_app_is_auto(const char *app)
+{
+	const struct guest *g = find(app);
+
+	return g ? g->uses_node : requests_mode == STREAMS_AUTO;
+}
+
 bool away_apps_any(void)
 {
 	return !LIST_EMPTY(&guests);
@@ -133,7 +142,7 @@ int away_app_send_names(const char *app, int file)
 
 	if (!g)
 		return 0;
-	fdpass_put(&m, control.buf, &file, 1);
+	fdpass_put(&m, control.buf, &file, file >= 0);
 	return sendmsg(g->supervisor.fd, &m, MSG_DONTWAIT | MSG_NOSIGNAL) < 0 ? -errno : 0;
 }
 
@@ -162,7 +171,7 @@ static void supervisor_ended(void *of, uint32_t events)
 	remove_guest(of);
 }
 
-int away_app_note(const char *app, const char *home, int cgroup, int sock)
+int away_app_note(const char *app, const char *home, bool home_only, int cgroup, int sock)
 {
 	uint32_t number = *home ? number_of(home) : 0;
 	struct guest *g;
@@ -174,7 +183,7 @@ int away_app_note(const char *app, const char *home, int cgroup, int sock)
 	 * Return an error, because the connection is about to close. After a success, the supervisor would
 	 * take that for an exit of ssi-streams and retry forever.
 	 */
-	if (strcmp(home, requests_node) == 0)
+	if (strcmp(home, requests_node) == 0 || (requests_mode == STREAMS_STAY && !home_only))
 		return -EALREADY;
 	if (!number || fstat(cgroup, &st) < 0)
 		return -EINVAL;
@@ -183,11 +192,12 @@ int away_app_note(const char *app, const char *home, int cgroup, int sock)
 		return err ?: -ENOMEM;
 	snprintf(g->app, sizeof(g->app), "%s", app);
 	g->home = number;
+	g->uses_node = requests_mode == STREAMS_AUTO && !home_only;
 	g->cgroup = st.st_ino;
 	g->supervisor =
 		(struct watch){.fd = fcntl(sock, F_DUPFD_CLOEXEC, 0), .ready = supervisor_ended, .of = g};
 	LIST_INSERT_HEAD(&guests, g, entry);
-	err = loop_watch(&g->supervisor, EPOLLIN) ?: loopback_guest(g->cgroup, number);
+	err = loop_watch(&g->supervisor, EPOLLIN) ?: loopback_guest(g->cgroup, number | (g->uses_node ? LOOPBACK_HOME_AUTO : 0));
 	if (err < 0)
 		remove_guest(g);
 	return err;

@@ -11,11 +11,14 @@
 
 /*
  * Record the home of `app` until away_app_forget() is called or its supervisor closes `sock`. cgroup is an fd
- * of the application's cgroup. Return 0, -EALREADY if this is the home node, or another -errno.
+ * of the application's cgroup. `home_only` overrides the node's mode with follow. Return 0, -EALREADY if the
+ * application uses only this node's localhost, or another -errno.
  */
-int away_app_note(const char *app, const char *home, int cgroup, int sock);
+int away_app_note(const char *app, const char *home, bool home_only, int cgroup, int sock);
 void away_app_forget(const char *app);
 bool away_apps_any(void);
+/* Does the mode auto apply to the application? If it is not registered, the node's mode decides. */
+bool away_app_is_auto(const char *app);
 /* Convert between a home node's name and the number that the BPF programs use for it. 0 is this node. */
 const char *away_app_home(uint32_t number);
 uint32_t away_app_number(const char *home);
@@ -24,7 +27,7 @@ const char *away_app_home_of(const char *app);
 
 /*
  * Send the application's supervisor a file that lists the listening sockets on its home node; see names.h.
- * Return 0 or -errno.
+ * If `file` is -1, the supervisor applies its current list again. Return 0 or -errno.
  */
 int away_app_send_names(const char *app, int file);
 /* Call fn for each application with a remote home, unless away_app_defer_query() has deferred it. */

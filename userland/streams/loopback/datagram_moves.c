@@ -83,7 +83,7 @@ static void apply_outcome(struct place *p, void *arg)
 		place_forget(p);
 		return;
 	}
-	if (p->is.place == END_ELSEWHERE && strcmp(p->home, requests_node) == 0)
+	if (place_reserves(p))
 		reserve(p, &o->wait_ms);
 	datagrams_release(p);
 }

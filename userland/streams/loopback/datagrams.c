@@ -101,7 +101,7 @@ static struct place *query_location(const char *home, const struct loopback_end 
 	if (!p)
 		return NULL;
 	p->is.place = END_SOUGHT;
-	port_ask(home, ntohs(at->port), true);
+	port_ask(home, "", ntohs(at->port), true);
 	return p;
 }
 

@@ -62,6 +62,28 @@ int local_socket(const struct loopback_pair *p)
 	return err < 0 && err != -ENOENT ? err : state;
 }
 
+static int found_cgroup(const struct nlmsghdr *nlh, void *cgroup)
+{
+	const struct inet_diag_msg *m = mnl_nlmsg_get_payload(nlh);
+	const struct nlattr *a;
+
+	if (!state_of(m) || !m->idiag_inode || m->idiag_state == TCP_CLOSE_WAIT)
+		return MNL_CB_OK;
+	mnl_attr_for_each(a, nlh, sizeof(*m)) if (mnl_attr_get_type(a) == INET_DIAG_CGROUP_ID)
+		*(uint64_t *)cgroup = mnl_attr_get_u64(a);
+	return MNL_CB_OK;
+}
+
+uint64_t local_socket_cgroup(const struct loopback_pair *p)
+{
+	char buf[REQUEST_SIZE] __attribute__((aligned(8)));
+	uint64_t cgroup = 0;
+
+	if (nl || nl_open(NETLINK_SOCK_DIAG, 0, 0, &nl) == 0)
+		nl_talk(nl, put_request(buf, p), found_cgroup, &cgroup);
+	return cgroup;
+}
+
 /* ---- batched queries ---- */
 
 static int answer_of(const struct nlmsghdr *nlh)

@@ -12,7 +12,12 @@
  * -errno.
  */
 int local_socket(const struct loopback_pair *p);
-/* The same for n connections, batched to save system calls. */
+/*
+ * Return the cgroup ID of the socket that sends in direction p. Return 0 if there is no such socket, or if its
+ * program or its peer has closed it.
+ */
+uint64_t local_socket_cgroup(const struct loopback_pair *p);
+/* Like local_socket(), for n connections, batched to save system calls. */
 void local_sockets(const struct loopback_pair *p, size_t n, int *state);
 
 #endif

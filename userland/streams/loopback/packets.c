@@ -12,6 +12,7 @@
 #include "userland/streams/loopback/datagrams.h"
 #include "userland/streams/loopback/away_apps.h"
 #include "userland/streams/loopback/link.h"
+#include "userland/streams/loopback/open_server.h"
 #include "userland/streams/loop.h"
 #include "userland/streams/requests.h"
 #include "userland/streams/loopback/tcp_call.h"
@@ -245,6 +246,7 @@ int64_t packets_turn(int64_t now_ms)
 
 void packets_changed(struct parted *c)
 {
+	open_server_note(c);
 	split_release(c, route);
 	split_settle(c);
 }

@@ -2,6 +2,7 @@
 /* The hash table of UDP socket locations. */
 #include "userland/streams/loopback/place.h"
 
+#include <arpa/inet.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -87,9 +88,16 @@ void place_forget(struct place *p)
 	count--;
 }
 
+/* In the mode auto, another server may take over the port on the home node, so only clients reserve theirs. */
+bool place_reserves(const struct place *p)
+{
+	return p->is.place == END_ELSEWHERE && strcmp(p->home, requests_node) == 0 &&
+	       (requests_mode != STREAMS_AUTO || reserve_is_ephemeral(ntohs(p->at.port)));
+}
+
 bool place_settle(struct place *p)
 {
-	bool left = p->is.place == END_ELSEWHERE && strcmp(p->home, requests_node) == 0;
+	bool left = place_reserves(p);
 
 	if (left && !p->reserved && !(p->reserved = reserve_datagrams(&p->at))) {
 		place_forget(p);

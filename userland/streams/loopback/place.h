@@ -26,9 +26,11 @@ struct place *place_find(const char *home, const struct loopback_end *at);
  * or the table is full.
  */
 struct place *place_get(const char *home, const struct loopback_end *at);
+/* Must this node reserve the socket's port? Only its home node does, while the socket is elsewhere. */
+bool place_reserves(const struct place *p);
 /*
- * Update the BPF map after a change. If this is the socket's home node and the socket is elsewhere, also
- * reserve its port. If another program has the port, free the entry and return false.
+ * Update the BPF map after a change, and reserve the socket's port if needed. If
+ * another program has the port, free the entry and return false.
  */
 bool place_settle(struct place *p);
 /* Free the entry and drop its queued datagrams. */

@@ -13,7 +13,7 @@
 /* node is as in struct port_answer. */
 static void finish_query(struct ask *a, const char *node)
 {
-	const struct port_answer answer = {a->is.node, a->is.port, node};
+	const struct port_answer answer = {a->is.node, a->is.port, node, a->is.near};
 
 	if (a->is.datagrams)
 		datagrams_found(&answer);
@@ -34,11 +34,12 @@ static void on_netd_reply(void *of, uint32_t events)
 		finish_query(a, is == ASK_GOT ? a->node : NULL);
 }
 
-void port_ask(const char *home, uint16_t port, bool datagrams)
+void port_ask(const char *home, const char *near, uint16_t port, bool datagrams)
 {
 	struct ask_for is = {.kind = ASK_PORT, .port = port, .datagrams = datagrams};
 
 	snprintf(is.node, sizeof(is.node), "%s", home);
+	snprintf(is.near, sizeof(is.near), "%s", near);
 	ask_begin(&is, on_netd_reply);
 }
 

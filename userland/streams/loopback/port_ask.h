@@ -10,10 +10,14 @@ struct port_answer {
 	const char *home; /* the home node whose localhost was queried */
 	uint16_t port;	  /* host byte order */
 	const char *node; /* the listener's node; NULL if there is none or netd did not answer */
+	const char *near; /* as in the query */
 };
 
-/* The answer is passed to tcp_call_found() or datagrams_found(). */
-void port_ask(const char *home, uint16_t port, bool datagrams);
+/*
+ * `near` is the last known node of a server on this port to which the client is connected, or "". The answer
+ * is passed to tcp_call_found() or datagrams_found().
+ */
+void port_ask(const char *home, const char *near, uint16_t port, bool datagrams);
 /*
  * Time out unanswered queries, so that clients of a closed port do not hang while netd is down. Return the
  * time of the next call.

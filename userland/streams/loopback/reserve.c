@@ -20,7 +20,7 @@
  * Is this an ephemeral port? The range is cached for a second, because an application may have thousands of
  * connections.
  */
-static bool is_ephemeral(uint16_t port)
+bool reserve_is_ephemeral(uint16_t port)
 {
 	static unsigned int from, to;
 	static time_t read_at;
@@ -56,7 +56,7 @@ int reserve_ports(const struct loopback_pair *p)
 {
 	struct sockaddr_storage from, to;
 	socklen_t len = address(&p->from, &from);
-	_close_ int fd = is_ephemeral(ntohs(p->from.port))
+	_close_ int fd = reserve_is_ephemeral(ntohs(p->from.port))
 				 ? socket(from.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0)
 				 : -1;
 	const int on = TCP_REPAIR_ON;

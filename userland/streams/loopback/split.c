@@ -70,6 +70,8 @@ struct parted *split_anew(const struct loopback_pair *p, struct end **sender, st
 	c->taken = true;
 	c->pair = *p;
 	c->from = c->to = (struct end){0};
+	c->cgroup = 0;
+	c->closed = false;
 	c->since = time(NULL);
 	*sender = &c->from;
 	*receiver = &c->to;

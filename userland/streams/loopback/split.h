@@ -29,6 +29,10 @@ struct parted {
 	bool taken;	     /* its packets are redirected from lo */
 	int reserved;	     /* fd that reserves the ports of a migrated end (reserve.h), or 0 */
 	unsigned int silent; /* upkeep scans without a packet from another node */
+	/* for open_server.c: the cgroup of the local socket (0 if not yet known), and whether it is closed */
+	uint64_t cgroup;
+	bool closed;
+	uint32_t near; /* SOUGHT: away_app_number() of the node whose server the client is already using, or 0 */
 	uint32_t came;	     /* tunnel packet count at the last redirect_heard() */
 };
 

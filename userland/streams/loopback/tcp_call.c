@@ -7,9 +7,11 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "bpf/loopback/loopback_call.h"
 #include "userland/lib/loaders/loopback.h"
 #include "userland/streams/loopback/away_apps.h"
 #include "userland/streams/loopback/local_socket.h"
+#include "userland/streams/loopback/open_server.h"
 #include "userland/streams/loopback/packets.h"
 
 /* ---- locating the server ---- */
@@ -23,7 +25,7 @@ static void apply_port_answer(struct parted *c, void *arg)
 {
 	const struct port_answer *a = arg;
 
-	if (!is_sought(&c->to, &c->pair.to, a))
+	if (!is_sought(&c->to, &c->pair.to, a) || strcmp(c->near ? away_app_home(c->near) : "", a->near))
 		return;
 	if (!a->node) {
 		packets_refuse(c);
@@ -45,18 +47,25 @@ void tcp_call_found(const struct port_answer *a)
 
 /* ---- new connections ---- */
 
-struct parted *tcp_call_out(const struct loopback_pair *p)
+void tcp_call_out(const struct loopback_pair *p)
 {
+	uint32_t home = loopback_caller(p);
 	struct end *caller, *called;
 	struct parted *c = split_anew(p, &caller, &called);
+	const char *near;
 
 	if (!c)
-		return NULL;
+		return;
+	near = loopback_uses_node(home) ? open_server_node(p) : NULL;
+	if (!near && home & LOOPBACK_HOME_LOCAL) {
+		split_forget(c);
+		return;
+	}
+	c->near = near ? away_app_number(near) : 0;
 	caller->place = END_HERE;
 	called->place = END_SOUGHT;
-	snprintf(called->node, sizeof(called->node), "%s", away_app_home(loopback_caller(p)));
-	port_ask(called->node, ntohs(p->to.port), false);
-	return c;
+	snprintf(called->node, sizeof(called->node), "%s", away_app_home(home & LOOPBACK_HOME_NUMBER));
+	port_ask(called->node, c->near ? near : "", ntohs(p->to.port), false);
 }
 
 static bool is_open(const struct loopback_pair *p)

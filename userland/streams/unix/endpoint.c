@@ -7,6 +7,7 @@
 
 #include "userland/streams/unix/dgram_unconnected.h"
 #include "userland/streams/unix/endpoint_pipe.h"
+#include "userland/streams/unix/server.h"
 #include "userland/streams/protocol/messages.h"
 
 size_t endpoints_n, endpoints_datagrams, endpoints_dgrams;
@@ -78,6 +79,7 @@ void endpoint_free(struct endpoint *h)
 	wake_local_peer(h);
 	endpoint_become(h, ENDPOINT_OVER);
 	dequeue(h);
+	server_detach(h);
 	LIST_REMOVE(h, of_app);
 	map_remove(&by_number, &h->by_number);
 	if (h->inode)

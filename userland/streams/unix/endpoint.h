@@ -20,11 +20,12 @@
 
 struct carrier;
 struct pipe_job;
+struct server;
 
 TAILQ_HEAD(endpoint_queue, endpoint);
 
 struct endpoint {
-	LIST_ENTRY(endpoint) of_app;
+	LIST_ENTRY(endpoint) of_app, of_server;
 	TAILQ_ENTRY(endpoint) in_queue;
 	/*
 	 * The queue that the endpoint is on: the run queue (endpoint_due()) or a wait queue, such as for
@@ -54,6 +55,7 @@ struct endpoint {
 	 */
 	struct caller *caller;
 	struct caller *dgrams; /* the sender of unconnected datagrams (dgram_unconnected.h), or NULL; owned */
+	struct server *server; /* the named socket that the application connected to (server.h), or NULL */
 	bool reaches;	       /* APP, unconnected datagrams: connected to the application's socket */
 	bool nameless;	       /* gave up its socket name; rebinds when it next has data */
 	char *name;	       /* HOME: path of a named pipe as the application sees it, or NULL; owned */

@@ -20,6 +20,7 @@
 #include "userland/streams/protocol/messages.h"
 #include "userland/streams/requests.h"
 #include "userland/streams/unix/proxy_listener.h"
+#include "userland/streams/unix/server.h"
 
 #define SAVED_STATE_MAX (4 * SAVED_STATE_PART_MAX)
 #define UNKNOWN_ID	(~0U) /* SO_PEERCRED of a datagram socket connected by name */
@@ -83,8 +84,10 @@ static int take_native(const char *app, int sock, int file)
 	own = err ? -1 : fcntl(sock, F_DUPFD_CLOEXEC, 0);
 	if (own >= 0 && !(h = endpoint_new(app, ENDPOINT_TAKEN, own, p.home, p.number, 0)))
 		close(own);
-	if (h)
+	if (h) {
 		h->carried = p.unread.len;
+		server_attach_socket(h, sock);
+	}
 	bytes_free(&p.unread);
 	return err ?: h ? 0 : -ENOMEM;
 }
@@ -333,6 +336,7 @@ int handover_give(const struct streams_request *rq, int from, int file, int *soc
 		if (closed) /* it was only shut down, not closed */
 			endpoint_free(closed);
 		*sock = socket_for(rq->app, &p);
+		server_attach_restored(endpoint_find(app_find(rq->app), p.home, p.number, 1U << ENDPOINT_MADE));
 		err = *sock < 0 ? *sock : 0;
 	}
 	saved_state_free(&p);

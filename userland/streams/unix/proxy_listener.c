@@ -12,20 +12,31 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "ckpt/external/home_names.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/kernel/unix_peer.h"
 #include "userland/streams/protocol/caller.h"
 #include "userland/streams/unix/endpoint.h"
 #include "userland/streams/unix/listener.h"
+#include "userland/streams/unix/server.h"
+#include "userland/streams/loopback/away_apps.h"
 #include "userland/streams/requests.h"
 
 #define CALLED (1ULL << 63) /* set in connection numbers not allocated by the home node */
+
+/* In the mode auto, where new connections go if the application has no open one. */
+enum route {
+	ROUTE_ANY,  /* to this node's server if there is one, otherwise to the home node */
+	ROUTE_NODE, /* to this node's server, which the application has been given; even while it restarts */
+	ROUTE_HOME, /* to the home node, because this node's server has the same home and has migrated */
+};
 
 struct proxy_listener {
 	LIST_ENTRY(proxy_listener) entry;
 	char app[STREAMS_APP_MAX], home[STREAMS_NODE_MAX];
 	struct streams_name name;
-	struct watch watch; /* owns the socket */
+	struct watch watch; /* owns the socket; -1 if there is none */
+	enum route route;
 };
 
 static LIST_HEAD(, proxy_listener) proxy_listeners = LIST_HEAD_INITIALIZER(proxy_listeners);
@@ -39,36 +50,54 @@ static uint64_t number(void)
 	return CALLED | ((requests_home >> 1) + requests_number());
 }
 
+/* Return the node of the server for a new connection. */
+static const char *choose_node(struct proxy_listener *s)
+{
+	char path[STREAMS_NAME_MAX + 1] = "";
+	const char *open;
+
+	if (!away_app_is_auto(s->app))
+		return s->home;
+	open = server_node(s->app, &s->name);
+	if (open)
+		return open;
+	memcpy(path, s->name.text, s->name.len);
+	if (s->route == ROUTE_ANY && home_names_is_served(path))
+		s->route = ROUTE_NODE;
+	return s->route == ROUTE_NODE ? requests_node : s->home;
+}
+
 /*
  * Give the accepted socket the owner of the server on the home node, which the listening socket's
  * credentials record; see deliver().
  */
-static bool chown_to_server(const struct proxy_listener *s, int fd)
+static bool chown_to_server(const struct proxy_listener *s, int fd, struct ucred *is)
 {
-	struct ucred is;
-	socklen_t len = sizeof(is);
+	socklen_t len = sizeof(*is);
 
-	return getsockopt(s->watch.fd, SOL_SOCKET, SO_PEERCRED, &is, &len) == 0 &&
-	       fchown(fd, is.uid, is.gid) == 0;
+	return getsockopt(s->watch.fd, SOL_SOCKET, SO_PEERCRED, is, &len) == 0 &&
+	       fchown(fd, is->uid, is->gid) == 0;
 }
 
 /* Return true if a connection was pending. */
-static bool accept_one(const struct proxy_listener *s)
+static bool accept_one(struct proxy_listener *s)
 {
 	int fd = accept4(s->watch.fd, NULL, NULL, SOCK_CLOEXEC);
 	struct caller *c = fd < 0 || endpoints_n >= ENDPOINTS_MAX ? NULL : listener_caller(&s->name, fd);
 	struct endpoint *h = NULL;
+	struct ucred owner;
 	struct stat st;
 	ino_t peer;
 
 	/* If the peer's inode is not available yet, call_accepted() retries. */
-	if (c && chown_to_server(s, fd) && fstat(fd, &st) == 0) {
+	if (c && chown_to_server(s, fd, &owner) && fstat(fd, &st) == 0) {
 		unix_peer(st.st_ino, &peer);
 		h = endpoint_new(s->app, ENDPOINT_APP, fd, 0, number(), (uint32_t)peer);
 	}
 	if (h) {
 		h->caller = c;
-		memcpy(h->node, s->home, sizeof(h->node));
+		snprintf(h->node, sizeof(h->node), "%s", choose_node(s));
+		server_attach(h, &s->name, &owner);
 		return true;
 	}
 	free(c);
@@ -110,29 +139,65 @@ static struct proxy_listener *find(const char *app, const struct streams_name *n
 	return NULL;
 }
 
-int proxy_listener_take(const char *app, const char *home, const struct streams_name *name, int sock)
+/* Find or create an entry. Return NULL if out of memory. */
+static struct proxy_listener *get(const char *app, const struct streams_name *name)
 {
 	struct proxy_listener *s = find(app, name);
 
-	if (strcmp(home, requests_node) == 0)
-		return -EALREADY;
+	if (s || !(s = calloc(1, sizeof(*s))))
+		return s;
+	snprintf(s->app, sizeof(s->app), "%s", app);
+	s->name = *name;
+	s->watch.fd = -1;
+	LIST_INSERT_HEAD(&proxy_listeners, s, entry);
+	return s;
+}
+
+int proxy_listener_take(const char *app, const char *home, const struct streams_name *name, int sock)
+{
+	struct proxy_listener *s;
+
 	if (sock < 0)
-		return 0;
-	if (s)
-		free_proxy_socket(s); /* the old socket's path was removed */
-	s = calloc(1, sizeof(*s));
+		return strcmp(home, requests_node) ? 0 : -EALREADY;
+	s = get(app, name);
 	if (!s)
 		return -ENOMEM;
-	snprintf(s->app, sizeof(s->app), "%s", app);
+	stop_listening(s); /* an old socket's path was removed */
 	snprintf(s->home, sizeof(s->home), "%s", home);
-	s->name = *name;
 	s->watch = (struct watch){.fd = fcntl(sock, F_DUPFD_CLOEXEC, 0), .ready = ready, .of = s};
-	LIST_INSERT_HEAD(&proxy_listeners, s, entry);
 	if (s->watch.fd >= 0 && fcntl(s->watch.fd, F_SETFL, O_NONBLOCK) == 0 &&
 	    loop_watch(&s->watch, EPOLLIN) == 0)
 		return 0;
 	free_proxy_socket(s);
 	return -EMFILE;
+}
+
+int proxy_listener_needed(const char *app, const struct streams_name *name)
+{
+	struct proxy_listener *s;
+
+	if (!away_app_is_auto(app))
+		return -ENOSYS;
+	if (!name->len)
+		return 0;
+	s = get(app, name);
+	return !s ? -ENOMEM : strcmp(choose_node(s), requests_node) ? 0 : -EEXIST;
+}
+
+bool proxy_listeners_server_leaves(const char *home, const struct streams_name *name)
+{
+	struct proxy_listener *s;
+	bool any = false;
+
+	LIST_FOREACH(s, &proxy_listeners, entry) {
+		if (s->route == ROUTE_ANY || memcmp(&s->name, name, sizeof(*name)) ||
+		    strcmp(away_app_home_of(s->app), home))
+			continue;
+		s->route = ROUTE_HOME;
+		away_app_send_names(s->app, -1);
+		any = true;
+	}
+	return any;
 }
 
 static bool is_among(const struct proxy_listener *s, const json_t *names)
@@ -148,7 +213,7 @@ void proxy_listeners_only(const char *app, const json_t *names)
 	struct proxy_listener *s;
 
 	LIST_FOREACH(s, &proxy_listeners, entry)
-		if (strcmp(s->app, app) == 0 && !is_among(s, names))
+		if (strcmp(s->app, app) == 0 && !is_among(s, names) && strcmp(choose_node(s), s->home) == 0)
 			stop_listening(s);
 }
 
@@ -208,7 +273,7 @@ static void remove_mount_point(const struct streams_name *place)
 	snprintf(dir, sizeof(dir), "%.*s", (int)(last - path), path);
 	above = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
 	if (above < 0 || fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) < 0 ||
-	    (st.st_mode & 07777) != STREAMS_MADE || st.st_uid)
+	    (st.st_mode & 07777) != STREAMS_MADE || (st.st_uid && !S_ISSOCK(st.st_mode)))
 		return;
 	if (S_ISDIR(st.st_mode))
 		unlinkat(above, last, AT_REMOVEDIR);

@@ -29,5 +29,12 @@ void proxy_listeners_accept(const char *app);
  * NULL.
  */
 void proxy_listeners_forget(const char *app);
+/* STREAMS_NEEDS_PROXY. */
+int proxy_listener_needed(const char *app, const struct streams_name *name);
+/*
+ * An application with this home, which listens on `name`, is leaving this node. Applications with the same
+ * home have used its socket directly, and now need a proxy socket. Return true if there are any.
+ */
+bool proxy_listeners_server_leaves(const char *home, const struct streams_name *name);
 
 #endif

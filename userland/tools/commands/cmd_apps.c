@@ -52,15 +52,6 @@ static json_t *first_unreported(json_t *apps)
 	return NULL;
 }
 
-/* Show the home node only if it differs from the node where the application was started. */
-static char *home_text(json_t *app)
-{
-	const char *home = json_string_value(json_object_get(app, "home"));
-
-	return home && strcmp(home, json_string_value(json_object_get(app, "origin")) ?: "") ? strdup(home)
-											     : NULL;
-}
-
 static int run_apps(struct netctl *c)
 {
 	static const struct table_column columns[] = {
@@ -75,7 +66,8 @@ static int run_apps(struct netctl *c)
 		{"OUTDATED", "outdated", TABLE_HIDE, outdated_text},
 		{"USER", "user", 0, NULL},
 		{"STARTED ON", "origin", 0, NULL},
-		{"HOME", "home", TABLE_HIDE, home_text},
+		{"LOCALHOST", "localhost", TABLE_HIDE, NULL},
+		{"LOCAL TCP", "local_tcp", TABLE_HIDE, NULL},
 		{"FLAGS", "flags", TABLE_HIDE, NULL},
 		{"HEALTH FAILURE", "health_reason", TABLE_HIDE, NULL},
 		{"COMMAND", "cmd", TABLE_CUT, NULL},

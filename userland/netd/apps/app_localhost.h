@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* Whose localhost an application uses, and whether its local TCP connections bypass the network stack. */
+#ifndef SSI_APP_LOCALHOST_H
+#define SSI_APP_LOCALHOST_H
+
+#include <jansson.h>
+
+#include "userland/lib/proto/streams_mode.h"
+#include "userland/netd/sets/objects.h"
+
+struct netd;
+
+/* Returns this node's mode: the one in netd.conf, or else the cluster's. */
+enum streams_mode localhost_mode(const struct netd *n);
+/* Returns an application's mode. One that was started with --home or in the mode follow keeps that mode. */
+enum streams_mode app_localhost_mode(const struct netd *n, const struct app_value *v);
+/* Computes app_value.modes from the "flags" in a supervisor's message. */
+uint8_t app_modes(json_t *said);
+/* Adds the fields "home", "streams", "localhost" and "local_tcp" for `netctl apps`. */
+void app_localhost_json(const struct netd *n, const struct app_value *v, json_t *to);
+
+#endif

@@ -1,0 +1,269 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Compares an application's localhost before and after a migration; see move_localhost.h. */
+#include "move_localhost.h"
+
+#include <netinet/in.h>
+#include <stdio.h>
+
+#include "bpf/loopback/loopback_call.h"
+#include "move_source.h"
+#include "userland/lib/util/log.h"
+#include "userland/netd/apps/app_localhost.h"
+#include "userland/netd/member/member.h"
+#include "userland/netd/streams/homes.h"
+#include "userland/netd/streams/ready.h"
+#include "userland/netd/streams/served.h"
+#include "userland/netd/streams/streams.h"
+
+#define NAMES_TEXT_MAX 2048
+
+/* Returns false if the application has exited. */
+static bool find_home(const struct move_source *s, char home[NODE_NAME_MAX], enum streams_mode *mode)
+{
+	struct app_value v;
+
+	if (!objects_app(&s->netd->sets, s->app, &v, NULL))
+		return false;
+	snprintf(home, NODE_NAME_MAX, "%s", app_home(s->netd, &v));
+	*mode = app_localhost_mode(s->netd, &v);
+	return true;
+}
+
+/* ---- queries ---- */
+
+/* In the mode follow, the names do not depend on the node, so they are not needed. */
+static bool ask(struct move_source *s, uint32_t node)
+{
+	char home[NODE_NAME_MAX];
+	enum streams_mode mode;
+
+	if (localhost_mode(s->netd) != STREAMS_AUTO || !find_home(s, home, &mode))
+		return false;
+	return steps_peer(&s->steps, node, SERVED_REQUEST,
+			  json_pack("{ss*}", "home", mode == STREAMS_AUTO ? home : NULL), SERVED_MS);
+}
+
+/* An older release rejects the request. A target that is unreachable fails the migration. */
+static enum step_failure on_target_failed(void *arg, int status, json_t *error)
+{
+	return status < 0 ? STEP_FAILS : STEP_CONTINUES;
+}
+
+static enum step_failure on_other_failed(void *arg, int status, json_t *error)
+{
+	return STEP_CONTINUES;
+}
+
+static bool ask_target(void *arg)
+{
+	struct move_source *s = arg;
+
+	return ask(s, s->dst);
+}
+
+static bool on_target_reply(void *arg, json_t *answer)
+{
+	((struct move_source *)arg)->localhost.target = json_incref(answer);
+	return true;
+}
+
+const struct step source_localhost_target = {
+	.begin = ask_target, .done = on_target_reply, .failed = on_target_failed};
+
+static bool ask_source(void *arg)
+{
+	struct move_source *s = arg;
+
+	return json_object_get(s->localhost.target, "names") && ask(s, member_self(s->netd->member));
+}
+
+static bool on_source_reply(void *arg, json_t *answer)
+{
+	((struct move_source *)arg)->localhost.source = json_incref(answer);
+	return true;
+}
+
+const struct step source_localhost_source = {
+	.begin = ask_source, .done = on_source_reply, .failed = on_other_failed};
+
+static bool ask_home(void *arg)
+{
+	struct move_source *s = arg;
+	struct move_localhost *l = &s->localhost;
+	struct member *m = s->netd->member;
+	char home[NODE_NAME_MAX];
+	enum streams_mode mode;
+	uint32_t node = l->source && find_home(s, home, &mode) ? member_find(m, home) : 0;
+
+	if (node == s->dst || node == member_self(m)) {
+		l->home = json_incref(node == s->dst ? l->target : l->source);
+		return false;
+	}
+	return node && member_alive(m, node) && ask(s, node);
+}
+
+static bool on_home_reply(void *arg, json_t *answer)
+{
+	((struct move_source *)arg)->localhost.home = json_incref(answer);
+	return true;
+}
+
+const struct step source_localhost_home = {.begin = ask_home, .done = on_home_reply, .failed = on_other_failed};
+
+bool move_localhost_relays(const struct move_source *s)
+{
+	return localhost_mode(s->netd) == STREAMS_FOLLOW || served_relays(s->localhost.target);
+}
+
+void move_localhost_free(struct move_localhost *l)
+{
+	json_decref(l->target);
+	json_decref(l->source);
+	json_decref(l->home);
+}
+
+/* ---- starting ssi-streams ---- */
+
+static bool await_streams(struct move_source *s, uint32_t node)
+{
+	return s->streams && steps_peer(&s->steps, node, READY_REQUEST, json_object(), READY_MS);
+}
+
+/* The target goes first, so that both nodes start ssi-streams at the same time. */
+static bool await_there(void *arg)
+{
+	struct move_source *s = arg;
+
+	if (s->streams)
+		streams_wake(s->netd);
+	return await_streams(s, s->dst);
+}
+
+static bool await_here(void *arg)
+{
+	struct move_source *s = arg;
+
+	return await_streams(s, member_self(s->netd->member));
+}
+
+/*
+ * In the mode auto, an application without local connections can migrate without ssi-streams. In the mode
+ * follow, the target may be an older release, which rejects the request but starts ssi-streams later.
+ */
+static enum step_failure on_streams_failed(void *arg, int status, json_t *error)
+{
+	struct move_source *s = arg;
+
+	if (status < 0)
+		return STEP_FAILS;
+	if (localhost_mode(s->netd) == STREAMS_AUTO) {
+		log_warn("migration of %s: cannot relay local connections: %s", s->app, answer_why(status, error));
+		s->streams = false;
+	}
+	return STEP_CONTINUES;
+}
+
+const struct step source_streams_there = {.begin = await_there, .failed = on_streams_failed};
+const struct step source_streams_here = {.begin = await_here, .failed = on_streams_failed};
+
+/* ---- notes ---- */
+
+static bool serves(json_t *answer, const char *name)
+{
+	return json_object_get(json_object_get(answer, "names"), name);
+}
+
+/* Returns 0 for the name of a UNIX socket. */
+static uint16_t port_of(const char *name)
+{
+	unsigned short port = 0;
+
+	return sscanf(name, "localhost:%hu", &port) == 1 ? port : 0;
+}
+
+/* Every node is expected to have its own netd, resolver and so on, so these need no note. */
+static bool is_per_node(const struct netd *n, const char *name)
+{
+	uint16_t port = port_of(name);
+
+	return port == n->conf.port || loopback_is_node_service(port, strchr(name, '/'));
+}
+
+/* Returns the node that serves a name of the home's localhost, or 0. */
+static uint32_t home_server(const struct move_source *s, const char *home, const char *name)
+{
+	struct homes_route way = {0};
+	uint16_t port = port_of(name);
+
+	if (port)
+		way = homes_route(s->netd, home, strchr(name, '/') ? IPPROTO_UDP : IPPROTO_TCP, port);
+	if (*way.app)
+		return way.node;
+	return serves(s->localhost.home, name) ? member_find(s->netd->member, home) : 0;
+}
+
+/* `changes` groups the names by the text of their note. */
+static void compare(const struct move_source *s, const char *home, const char *name, json_t *changes)
+{
+	const struct move_localhost *l = &s->localhost;
+	struct member *m = s->netd->member;
+	uint32_t fallback = served_relays(l->target) ? home_server(s, home, name) : 0;
+	uint32_t before = serves(l->source, name) ? member_self(m) : fallback;
+	uint32_t after = serves(l->target, name) ? s->dst : fallback;
+	char reason[256];
+
+	if (l->home == l->target && fallback) /* includes the sockets held for other applications */
+		after = fallback;
+	if (!before || before == after || is_per_node(s->netd, name))
+		return;
+	if (after)
+		snprintf(reason, sizeof(reason), "new connections reach the server on %s instead of the one on %s",
+			 member_name(m, after), member_name(m, before));
+	else
+		snprintf(reason, sizeof(reason), "new connections no longer reach the server on %s",
+			 member_name(m, before));
+	if (!json_object_get(changes, reason))
+		json_object_set_new(changes, reason, json_object());
+	json_object_set_new(json_object_get(changes, reason), name, json_true());
+}
+
+static json_t *join_names(json_t *names)
+{
+	char text[NAMES_TEXT_MAX + 256] = "";
+	size_t len = 0, left = json_object_size(names);
+	const char *name;
+	json_t *value;
+
+	json_object_foreach(names, name, value)
+	{
+		if (len + strlen(name) > NAMES_TEXT_MAX)
+			return json_sprintf("%s and %zu more", text, left);
+		len += (size_t)sprintf(text + len, "%s%s", len ? ", " : "", name);
+		left--;
+	}
+	return json_string(text);
+}
+
+void move_localhost_note(const struct move_source *s, json_t *notes)
+{
+	const struct move_localhost *l = &s->localhost;
+	char home[NODE_NAME_MAX];
+	enum streams_mode mode;
+	json_t *changes, *value;
+	const char *key;
+
+	if (!l->source || !find_home(s, home, &mode))
+		return;
+	changes = json_object();
+	json_object_foreach(json_object_get(l->source, "names"), key, value) compare(s, home, key, changes);
+	json_object_foreach(json_object_get(l->target, "names"), key, value) compare(s, home, key, changes);
+	json_object_foreach(changes, key, value)
+	{
+		json_array_append_new(
+			notes, json_pack("{s:s+ s:i s:o s:i s:s}", "reason", key,
+					 ", once the application has closed its connections to that server", "fd", -1,
+					 "path", join_names(value), "pid", 0, "remedy",
+					 "to keep using one node's servers, start it with `ssi-run --home NODE`"));
+	}
+	json_decref(changes);
+}

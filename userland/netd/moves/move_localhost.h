@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * The steps of a migration that concern the setting `streams`: whether local connections can be relayed, and
+ * which localhost names will lead to another server.
+ */
+#ifndef SSI_MOVE_LOCALHOST_H
+#define SSI_MOVE_LOCALHOST_H
+
+#include "userland/netd/apps/steps.h"
+
+struct move_source;
+
+/* The answers of three nodes to the request in streams/served.h. Each is NULL if the node gave none. */
+struct move_localhost {
+	json_t *target, *source, *home;
+};
+
+/* Before the checks: query the three nodes. */
+extern const struct step source_localhost_target, source_localhost_source, source_localhost_home;
+/* Before the freeze: wait until ssi-streams runs on both nodes. */
+extern const struct step source_streams_here, source_streams_there;
+
+/* Can the application's connections to local programs be relayed from the target? */
+bool move_localhost_relays(const struct move_source *s);
+/* Add a note for the names that lead to another server after the migration. `notes` may be NULL. */
+void move_localhost_note(const struct move_source *s, json_t *notes);
+void move_localhost_free(struct move_localhost *l);
+
+#endif

@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Waits until ssi-streams answers; see ready.h. */
+#include "ready.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+
+#include "userland/lib/util/cleanup.h"
+#include "userland/netd/ctl/answer.h"
+#include "userland/netd/netd.h"
+#include "userland/netd/peers/peer.h"
+#include "userland/netd/streams/streams.h"
+
+#define POLL_MS 1
+
+struct wait {
+	uv_timer_t timer;
+	struct netd *netd;
+	struct peer_call *call;
+	uint64_t until_ms;
+	int fd; /* the connection with the pending request, or negative */
+};
+
+static void free_wait(uv_handle_t *timer)
+{
+	free(timer->data);
+}
+
+static bool has_answered(struct wait *w)
+{
+	int32_t answer;
+	ssize_t n;
+
+	if (w->fd < 0)
+		w->fd = streams_notify(w->netd);
+	if (w->fd < 0)
+		return false;
+	n = recv(w->fd, &answer, sizeof(answer), MSG_DONTWAIT);
+	if (n > 0 || (n < 0 && errno == EAGAIN))
+		return n > 0;
+	close_fd(&w->fd);
+	w->fd = -1;
+	return false;
+}
+
+static void poll_streams(uv_timer_t *timer)
+{
+	struct wait *w = timer->data;
+	bool ready = w->netd->member && has_answered(w);
+
+	if (!ready && uv_now(timer->loop) < w->until_ms)
+		return;
+	peer_call_answer(w->call, ready ? json_object()
+					: answer_error("see `journalctl -u netd`", "ssi-streams does not answer"));
+	close_fd(&w->fd);
+	uv_close((uv_handle_t *)timer, free_wait);
+}
+
+static void peer_ready(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	struct netd *n = arg;
+	struct wait *w = n->member ? malloc(sizeof(*w)) : NULL;
+
+	if (!w) {
+		peer_call_answer(call, answer_error(NULL, "cannot start ssi-streams"));
+		return;
+	}
+	*w = (struct wait){.netd = n, .call = call, .until_ms = uv_now(n->loop) + READY_MS / 2, .fd = -1};
+	streams_wake(n);
+	uv_timer_init(n->loop, &w->timer);
+	uv_unref((uv_handle_t *)&w->timer);
+	w->timer.data = w;
+	uv_timer_start(&w->timer, poll_streams, 0, POLL_MS);
+}
+
+int ready_start(struct netd *n)
+{
+	return peer_handle(n->peers, READY_REQUEST, peer_ready, n);
+}

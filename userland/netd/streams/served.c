@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Lists the localhost ports and socket paths that this node serves; see served.h. */
+#include "served.h"
+
+#include <netinet/tcp.h>
+#include <stdio.h>
+#include <sys/un.h>
+
+#include "userland/lib/kernel/sock_diag.h"
+#include "userland/lib/proto/local_services.h"
+#include "userland/lib/util/jsonline.h"
+#include "userland/netd/apps/app_cgroup.h"
+#include "userland/netd/apps/app_localhost.h"
+#include "userland/netd/apps/apps.h"
+#include "userland/netd/host/sockdiag.h"
+#include "userland/netd/host/source_reserved.h"
+#include "userland/netd/member/member.h"
+#include "userland/netd/netd.h"
+#include "userland/netd/peers/peer.h"
+
+struct listing {
+	json_t *by_inode; /* {inode: name} */
+	uint16_t ephemeral_low, ephemeral_high;
+};
+
+/* This function steals the reference to `name`. If it is NULL, the socket is removed. */
+static void put(struct listing *l, uint32_t inode, json_t *name)
+{
+	char key[16];
+
+	snprintf(key, sizeof(key), "%u", inode);
+	if (name)
+		json_object_set_new(l->by_inode, key, name);
+	else
+		json_object_del(l->by_inode, key);
+}
+
+/* A UDP socket with an ephemeral port is a client. */
+static void add_port(void *arg, const struct sockdiag_sock *s)
+{
+	struct listing *l = arg;
+	bool udp = s->proto == IPPROTO_UDP;
+
+	if ((ipaddr_any(&s->addr) || ipaddr_loopback(&s->addr)) &&
+	    !(udp && s->port >= l->ephemeral_low && s->port <= l->ephemeral_high))
+		put(l, s->inode, json_sprintf(SERVED_PORT, s->port, udp ? "/udp" : ""));
+}
+
+static int add_path(const struct nlmsghdr *nlh, void *listing)
+{
+	const struct unix_diag_msg *m = mnl_nlmsg_get_payload(nlh);
+	char text[sizeof(struct sockaddr_un)] = "";
+	const struct nlattr *a;
+	const char *path;
+
+	mnl_attr_for_each(a, nlh, sizeof(*m)) if (mnl_attr_get_type(a) == UNIX_DIAG_NAME)
+		snprintf(text, sizeof(text), "%.*s", (int)mnl_attr_get_payload_len(a),
+			 (const char *)mnl_attr_get_payload(a));
+	path = strncmp(text, "/var/run/", 9) ? text : text + 4;
+	if (*path == '/' && !node_names_has(path))
+		put(listing, m->udiag_ino, jsonline_string(path, sizeof(text)));
+	return MNL_CB_OK;
+}
+
+static void add_sockets(struct listing *l)
+{
+	const struct unix_diag_req body = {.udiag_states = 1 << TCP_LISTEN, .udiag_show = UDIAG_SHOW_NAME};
+	struct sock_diag_request request;
+	struct sockdiag *d;
+	struct nl *nl;
+
+	if (sockdiag_open(&d) == 0) {
+		sockdiag_dump(d, IPPROTO_TCP, SOCKDIAG_LISTEN, add_port, l);
+		sockdiag_dump(d, IPPROTO_UDP, 1 << TCP_CLOSE, add_port, l);
+		sockdiag_close(d);
+	}
+	if (nl_open(NETLINK_SOCK_DIAG, 0, 0, &nl) == 0) {
+		nl_talk(nl, sock_diag_unix(&request, NLM_F_DUMP, body), add_path, l);
+		nl_close(nl);
+	}
+}
+
+static void remove_socket(void *listing, int pid, uint32_t inode)
+{
+	put(listing, inode, NULL);
+}
+
+static void remove_guests(struct netd *n, const char *home, struct listing *l)
+{
+	char app[APP_NAME_MAX], cgroup[PATH_MAX];
+	const struct kddm_object *obj;
+	struct app_value v;
+
+	kddm_for_each(n->sets.apps, obj)
+	{
+		object_read(obj, &v, sizeof(v));
+		if (v.node != member_self(n->member) || strcmp(app_home(n, &v), home) ||
+		    !json_object_size(l->by_inode))
+			continue;
+		objects_name(obj, app);
+		app_cgroup_path(app, cgroup);
+		sockdiag_holders(cgroup, remove_socket, l);
+	}
+}
+
+static json_t *list_names(struct netd *n, const char *home)
+{
+	struct listing l = {.by_inode = json_object()};
+	json_t *names = json_object(), *name;
+	const char *inode;
+
+	source_range(&l.ephemeral_low, &l.ephemeral_high);
+	add_sockets(&l);
+	if (strcmp(home, member_self_name(n->member)))
+		remove_guests(n, home, &l);
+	json_object_foreach(l.by_inode, inode, name) json_object_set_new(names, json_string_value(name), json_true());
+	json_decref(l.by_inode);
+	return names;
+}
+
+static void peer_localhost(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	const char *home = json_string_value(json_object_get(request, "home"));
+	struct netd *n = arg;
+
+	peer_call_answer(call, json_pack("{ss so*}", "mode", streams_mode_names[localhost_mode(n)], "names",
+					 home && n->member ? list_names(n, home) : NULL));
+}
+
+bool served_relays(json_t *answer)
+{
+	int mode = streams_mode_named(json_string_value(json_object_get(answer, "mode")));
+
+	return mode >= 0 && mode != STREAMS_STAY;
+}
+
+int served_start(struct netd *n)
+{
+	return peer_handle(n->peers, SERVED_REQUEST, peer_localhost, n);
+}

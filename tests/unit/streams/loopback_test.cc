@@ -196,6 +196,23 @@ TEST(Datagram, DeliveredByHomeNodeExceptNodeServices)
 		<< "StatsD datagrams are not forwarded to the home node";
 }
 
+TEST(Localhost, ModeAutoSharesTheCurrentNode)
+{
+	const __u32 first = 1 | LOOPBACK_HOME_AUTO, second = 2 | LOOPBACK_HOME_AUTO;
+	const loopback_listener none = {}, ours = {true, false, 0}, guest = {true, false, first},
+				hidden = {true, false, 3};
+
+	EXPECT_TRUE(loopback_connect_is_local(first, 5432, ours));
+	EXPECT_TRUE(loopback_connect_is_local(0, 5432, guest));
+	EXPECT_TRUE(loopback_connect_is_local(second, 5432, guest));
+	EXPECT_TRUE(loopback_connect_is_local(1, 5432, guest)) << "the same home in the mode follow";
+	EXPECT_FALSE(loopback_connect_is_local(2, 5432, guest)) << "another home in the mode follow";
+	EXPECT_FALSE(loopback_connect_is_local(first, 5432, hidden));
+	EXPECT_FALSE(loopback_connect_is_local(first, 5432, none));
+	EXPECT_TRUE(loopback_datagram_is_local(0, 5300, 40000, guest));
+	EXPECT_FALSE(loopback_datagram_is_local(first, 40000, 8125, none));
+}
+
 /* ---- frames ---- */
 
 TEST(PacketFrame, RoundTrip)

@@ -49,17 +49,16 @@ static struct watch mounts = {.fd = -1, .events = POLLPRI, .fn = mounts_changed}
 /* ---- Making the home node's UNIX sockets visible to the application ---- */
 
 /*
- * A space_fn. fds[0] is stderr. fds[1], if present, is a new list of the home node's listeners. fds[2], if
- * present, stays open until the function is done.
+ * A space_fn. fds[0] is stderr, and fds[1] stays open until the function is done. fds[2], if present, is a
+ * new list of the home node's listeners.
  */
 static int update_names(const char *blob, const int *fds, int n)
 {
 	int err;
 
 	setsid();
-	if (n > 0)
-		dup2(fds[0], 2);
-	err = n > 1 ? home_names_renew(run.opts.name, fds[1], run.opts.data)
+	dup2(fds[0], 2);
+	err = n > 2 ? home_names_renew(run.opts.name, fds[2], run.opts.data)
 		    : home_names_repair(run.opts.name, blob && strcmp(blob, EARLY) == 0);
 	if (err < 0)
 		log_err("%s: cannot make the UNIX sockets of home node %s reachable: %s", run.opts.name,
@@ -67,12 +66,51 @@ static int update_names(const char *blob, const int *fds, int n)
 	return err < 0;
 }
 
-/* `when` is EARLY or NULL; see home_names_repair(). */
-static void place_names(const char *when)
+static void drop(struct watch *w)
 {
-	const int errors = 2;
+	if (w->fd < 0)
+		return;
+	loop_unwatch(w);
+	close(w->fd);
+	w->fd = -1;
+}
 
-	space_run(&run.space, update_names, when, &errors, 1, SPACE_APART);
+static void worker_ended(struct watch *w, short revents);
+
+/* Updates come in bursts. Only one worker runs at a time, because a migration needs the other worker slots. */
+static struct watch worker = {.fd = -1, .events = POLLIN, .fn = worker_ended};
+static enum update { UPDATE_NONE, UPDATE_EARLY, UPDATE_FULL } due;
+static int new_list = -1;
+
+static void request_update(enum update kind)
+{
+	int done[2];
+
+	due = kind > due ? kind : due;
+	if (!due || worker.fd >= 0 || pipe2(done, O_CLOEXEC) < 0)
+		return;
+	space_run(&run.space, update_names, due == UPDATE_EARLY ? EARLY : NULL, (const int[]){2, done[1], new_list},
+		  new_list < 0 ? 2 : 3, SPACE_APART);
+	close(done[1]);
+	close_fd(&new_list);
+	new_list = -1;
+	due = UPDATE_NONE;
+	worker.fd = done[0];
+	loop_watch(&worker);
+}
+
+static void worker_ended(struct watch *w, short revents)
+{
+	drop(w);
+	request_update(UPDATE_NONE);
+}
+
+/* Takes ownership of `list`. */
+static void apply_list(int list)
+{
+	close_fd(&new_list);
+	new_list = list;
+	request_update(UPDATE_FULL);
 }
 
 /*
@@ -104,15 +142,12 @@ static void await_names(void)
 {
 	struct pollfd p = {.fd = line.fd, .events = POLLIN};
 	_close_ int list = poll(&p, 1, NAMES_MS) > 0 ? recv_names() : -1;
-	int done[2];
 
-	if (list < 0 || app_prepare() < 0 || pipe2(done, O_CLOEXEC) < 0)
+	if (list < 0 || app_prepare() < 0)
 		return;
-	space_run(&run.space, update_names, NULL, (const int[]){2, list, done[1]}, 3, SPACE_APART);
-	close(done[1]);
-	p.fd = done[0];
+	apply_list(take_fd(list));
+	p.fd = worker.fd;
 	poll(&p, 1, NAMES_MS);
-	close(done[0]);
 }
 
 /*
@@ -123,13 +158,13 @@ static void mounts_changed(struct watch *w, short revents)
 {
 	(void)w;
 	(void)revents;
-	place_names(EARLY);
+	request_update(UPDATE_EARLY);
 	loop_timer(&settled, BIND_MS);
 }
 
 static void mounts_settled(struct timer *t)
 {
-	place_names(NULL);
+	request_update(UPDATE_FULL);
 }
 
 static void watch_mounts(void)
@@ -203,21 +238,16 @@ void home_register(void)
 		log_register_error(err);
 }
 
-static void drop(struct watch *w)
-{
-	if (w->fd < 0)
-		return;
-	loop_unwatch(w);
-	close(w->fd);
-	w->fd = -1;
-}
-
 void home_unregister(void)
 {
 	loop_timer(&again, -1);
 	loop_timer(&settled, -1);
 	drop(&line);
 	drop(&mounts);
+	drop(&worker);
+	close_fd(&new_list);
+	new_list = -1;
+	due = UPDATE_NONE;
 }
 
 /* ---- Updates from ssi-streams, and its restart ---- */
@@ -232,14 +262,14 @@ static void hung_up(void)
 /* ssi-streams sends the list of the home node's listeners whenever it changes. */
 static void on_streams_event(struct watch *w, short revents)
 {
-	_close_ int list = recv_names();
+	int list = recv_names();
 
 	(void)w;
 	(void)revents;
 	if (list >= 0)
-		space_run(&run.space, update_names, NULL, (const int[]){2, list}, 2, SPACE_APART);
+		apply_list(list);
 	else if (list == -ENODATA)
-		place_names(NULL);
+		request_update(UPDATE_FULL);
 	else if (list == -EPIPE)
 		hung_up();
 }
@@ -249,7 +279,7 @@ static void retry_register(struct timer *t)
 	int err = register_with_streams();
 
 	if (err == 0)
-		place_names(NULL); /* the previous instance's sockets are gone */
+		request_update(UPDATE_FULL); /* the previous instance's sockets are gone */
 	else if (streams_not_running(err) && ++tries < TRIES)
 		loop_timer(t, RETRY_MS);
 	else

@@ -175,7 +175,7 @@ static void check_both_ends(struct check *c, const struct ckpt_fd *f)
 
 	holders_pipe(&c->outside, c->pids, f->st.st_ino, &read, &write);
 	if (!read && !write)
-		write = !is_private_fifo(c, f);
+		write = pipes_relay_idle && !is_private_fifo(c, f);
 	if (read && write)
 		check_refuse_fd(c, f,
 				"both the application and outside programs read and write this named pipe",
@@ -191,7 +191,8 @@ static void check_both_ends(struct check *c, const struct ckpt_fd *f)
  */
 static void check_writerless_fifo(struct check *c, const struct ckpt_fd *f)
 {
-	if (!c->parted || *f->link != '/' || fds_mode(f) != O_RDONLY || is_private_fifo(c, f))
+	if (!c->parted || !pipes_relay_idle || *f->link != '/' || fds_mode(f) != O_RDONLY ||
+	    is_private_fifo(c, f))
 		return;
 	refuse_pipe(c, f);
 	pipes_note(f->st.st_ino, false, true);

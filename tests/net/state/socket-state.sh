@@ -38,6 +38,7 @@ lists "$TMP/out" 'partly written datagram' 'urgent data that' 'waits for accept.
 sockets_stop
 
 step "state that a program can do without is reported"
+on n1 netctl set streams stay # Otherwise unread datagrams keep their senders.
 sockets_start reported
 on n1 netctl migrate sockets n3 >"$TMP/out" 2>&1
 lists "$TMP/out" 'IP options' IP_MULTICAST_IF 'hard links' "sender's address" 'unread packets of a raw'

@@ -8,6 +8,7 @@
 
 #include "ckpt/check/size.h"
 #include "ckpt/datadir/data.h"
+#include "ckpt/external/pipes.h"
 #include "ckpt/fastpath/fastpath.h"
 #include "ckpt/job.h"
 #include "ckpt/memory/memory.h"
@@ -33,6 +34,7 @@ static json_t *scan_blockers(const pid_t *pids, bool without_init, json_t *parte
 	uint64_t pipes[3];
 	pid_t root;
 
+	pipes_relay_idle = run.opts.follows;
 	migrate_pipes(pipes, checkpoint);
 	app_find_pids();
 	root = without_init && run.main_pid && ckpt_can_omit_init(pids, run.pid, run.main_pid) ? run.main_pid

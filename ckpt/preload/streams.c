@@ -28,6 +28,18 @@ static int open_state_file(const char *format, uint32_t number, int flags)
 	return dir < 0 ? -1 : openat(dir, name, flags | O_CLOEXEC | O_NOFOLLOW, 0600);
 }
 
+static void read_target_names(void)
+{
+	static bool done;
+	_close_ int file = done ? -1 : open_state_file(NODE_NAMES_FILE, 0, O_RDONLY);
+	off_t size = file < 0 ? 0 : lseek(file, 0, SEEK_END);
+	_free_ char *list = size > 0 ? calloc(1, (size_t)size + 1) : NULL;
+
+	done = true;
+	if (list && pread(file, list, (size_t)size, 0) == size)
+		node_names_set(list);
+}
+
 /*
  * Connections to per-node datagram services such as syslog are not relayed. CRIU reconnects them by name on
  * the target.
@@ -40,6 +52,7 @@ static bool is_relayed(int fd)
 
 	if (getsockopt(fd, SOL_SOCKET, SO_TYPE, &type, &len) < 0)
 		return false;
+	read_target_names();
 	return type != SOCK_DGRAM || getpeername(fd, (struct sockaddr *)&peer, &peer_len) < 0 ||
 	       !node_names_at(&peer, peer_len);
 }

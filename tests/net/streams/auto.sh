@@ -126,6 +126,15 @@ touch "$NETDIR/share/sick"
 wait_get n1 "apps sick" '.[0] | "\(.origin) \(.state)"' "n2 running" 60
 assert_eq "$(shown sick)" "auto n2,n1 auto"
 
+step "a connected datagram socket is reconnected if the target has its own server, and relayed otherwise"
+migrate app n1
+serve n1 /run/only.dgram /run/both.dgram
+serve n2 /run/both.dgram
+assert_eq "$(ask hold /run/only.dgram /run/both.dgram 5001/udp 5002/udp)" "n1 n1 n1 n1"
+migrate app n2
+assert_match "$(noted 'the server on n2 instead of the one on n1')" /run/both.dgram
+assert_eq "$(ask hold /run/only.dgram /run/both.dgram 5001/udp 5002/udp)" "n1 n2 n1 n2"
+
 step "with --home, an application uses only that node's localhost"
 on n1 netctl signal app KILL
 wait "$CONTROL_PID" || :

@@ -16,9 +16,14 @@ def answer(connection, text):
 def run_server(server, text):
     while True:
         if server.type == socket.SOCK_DGRAM:
-            server.sendto(text, server.recvfrom(99)[1])
+            with contextlib.suppress(OSError):
+                server.sendto(text, server.recvfrom(99)[1])
         else:
             background(answer, server.accept()[0], text)
+
+
+def unix_type(path):
+    return socket.SOCK_DGRAM if path.endswith(".dgram") else socket.SOCK_STREAM
 
 
 def serve(text, *names):
@@ -27,7 +32,10 @@ def serve(text, *names):
             os.makedirs(os.path.dirname(name), exist_ok=True)
             with contextlib.suppress(FileNotFoundError):
                 os.unlink(name)
-            server = socket.create_server(name, family=socket.AF_UNIX)
+            server = socket.socket(socket.AF_UNIX, unix_type(name))
+            server.bind(name)
+            if server.type == socket.SOCK_STREAM:
+                server.listen()
         elif name.endswith("/udp"):
             server = socket.socket(type=socket.SOCK_DGRAM)
             server.bind(("127.0.0.1", int(name[:-4])))
@@ -40,7 +48,9 @@ def serve(text, *names):
 
 def connect(name):
     if name.startswith("/"):
-        client, address = socket.socket(socket.AF_UNIX), name
+        client, address = socket.socket(socket.AF_UNIX, unix_type(name)), name
+        if client.type == socket.SOCK_DGRAM:
+            client.bind("")
     elif name.endswith("/udp"):
         client, address = socket.socket(type=socket.SOCK_DGRAM), ("127.0.0.1", int(name[:-4]))
     elif name.endswith("/6"):

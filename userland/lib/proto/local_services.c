@@ -5,6 +5,8 @@
 #include "userland/lib/proto/local_services.h"
 
 #include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 /* An entry that ends in '/' matches everything below that directory. */
@@ -27,13 +29,30 @@ bool node_names_has(const char *path)
 	return false;
 }
 
+static char *on_target;
+
+void node_names_set(const char *list)
+{
+	free(on_target);
+	on_target = list && *list ? strdup(list) : NULL;
+}
+
+const char *node_names_get(void)
+{
+	return on_target;
+}
+
 bool node_names_at(const struct sockaddr_un *at, size_t len)
 {
 	const size_t begins = offsetof(struct sockaddr_un, sun_path);
-	char path[sizeof(at->sun_path) + 1] = "";
+	char path[sizeof(at->sun_path) + 1] = "", line[sizeof(path) + 2];
+	const char *name;
 
 	if (len <= begins || len > sizeof(*at))
 		return false;
 	memcpy(path, at->sun_path, len - begins);
-	return node_names_has(strncmp(path, "/var/run/", 9) ? path : path + 4);
+	*path = *path ?: '@';
+	name = strncmp(path, "/var/run/", 9) ? path : path + 4;
+	snprintf(line, sizeof(line), "\n%s\n", name);
+	return node_names_has(name) || (on_target && strstr(on_target, line));
 }

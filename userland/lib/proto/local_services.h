@@ -11,7 +11,19 @@
  * on the node where it currently runs.
  */
 bool node_names_has(const char *path);
-/* Like node_names_has(), for a socket address as returned by the kernel. */
+/*
+ * Like node_names_has(), for the peer of a datagram socket as returned by the kernel. The names of
+ * node_names_set() count too.
+ */
 bool node_names_at(const struct sockaddr_un *at, size_t len);
+
+/*
+ * The datagram sockets that the target of the current migration serves for itself. Each name is enclosed in
+ * newlines, and an abstract one starts with '@'. The list may be NULL. CRIU's plugin finds it in the file
+ * NODE_NAMES_FILE in the image directory.
+ */
+#define NODE_NAMES_FILE "target-sockets"
+void node_names_set(const char *list);
+const char *node_names_get(void);
 
 #endif

@@ -29,8 +29,8 @@ static bool check_source(void *arg)
 	struct move_source *s = arg;
 
 	return steps_supervisor(&s->steps,
-				json_pack("{ss sb sb}", "op", "check", "notes", 1, "streams",
-					  move_localhost_relays(s)),
+				json_pack("{ss sb sb so*}", "op", "check", "notes", 1, "streams",
+					  move_localhost_relays(s), "target_sockets", move_localhost_datagrams(s)),
 				MOVE_CHECK_MS);
 }
 

@@ -7,6 +7,7 @@
 
 #include "bpf/loopback/loopback_call.h"
 #include "move_source.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/apps/app_localhost.h"
 #include "userland/netd/member/member.h"
@@ -15,7 +16,8 @@
 #include "userland/netd/streams/served.h"
 #include "userland/netd/streams/streams.h"
 
-#define NAMES_TEXT_MAX 2048
+#define NAMES_TEXT_MAX	   2048
+#define DATAGRAMS_TEXT_MAX 16384
 
 /* Returns false if the application has exited. */
 static bool find_home(const struct move_source *s, char home[NODE_NAME_MAX], enum streams_mode *mode)
@@ -115,6 +117,24 @@ bool move_localhost_relays(const struct move_source *s)
 	return localhost_mode(s->netd) == STREAMS_FOLLOW || served_relays(s->localhost.target);
 }
 
+json_t *move_localhost_datagrams(const struct move_source *s)
+{
+	_free_ char *list = NULL;
+	size_t len;
+	FILE *f = open_memstream(&list, &len);
+	const char *name;
+	json_t *value;
+
+	if (!f)
+		return NULL;
+	json_object_foreach(json_object_get(s->localhost.target, "datagrams"), name, value)
+	{
+		if (ftell(f) < DATAGRAMS_TEXT_MAX)
+			fprintf(f, "\n%s\n", name);
+	}
+	return fclose(f) == 0 && len ? json_string(list) : NULL;
+}
+
 void move_localhost_free(struct move_localhost *l)
 {
 	json_decref(l->target);
@@ -170,7 +190,8 @@ const struct step source_streams_here = {.begin = await_here, .failed = on_strea
 
 static bool serves(json_t *answer, const char *name)
 {
-	return json_object_get(json_object_get(answer, "names"), name);
+	return json_object_get(json_object_get(answer, "names"), name) ||
+	       json_object_get(json_object_get(answer, "datagrams"), name);
 }
 
 /* Returns 0 for the name of a UNIX socket. */
@@ -257,6 +278,11 @@ void move_localhost_note(const struct move_source *s, json_t *notes)
 	changes = json_object();
 	json_object_foreach(json_object_get(l->source, "names"), key, value) compare(s, home, key, changes);
 	json_object_foreach(json_object_get(l->target, "names"), key, value) compare(s, home, key, changes);
+	json_object_foreach(json_object_get(l->source, "datagrams"), key, value)
+	{
+		if (*key == '/' && serves(l->target, key))
+			compare(s, home, key, changes);
+	}
 	json_object_foreach(changes, key, value)
 	{
 		json_array_append_new(

@@ -22,6 +22,8 @@ extern const struct step source_streams_here, source_streams_there;
 
 /* Can the application's connections to local programs be relayed from the target? */
 bool move_localhost_relays(const struct move_source *s);
+/* Returns the target's datagram sockets in the format of node_names_set(), or NULL. */
+json_t *move_localhost_datagrams(const struct move_source *s);
 /* Add a note for the names that lead to another server after the migration. `notes` may be NULL. */
 void move_localhost_note(const struct move_source *s, json_t *notes);
 void move_localhost_free(struct move_localhost *l);

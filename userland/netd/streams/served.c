@@ -19,18 +19,18 @@
 #include "userland/netd/peers/peer.h"
 
 struct listing {
-	json_t *by_inode; /* {inode: name} */
+	json_t *by_inode; /* {inode: [name, whether it is a UNIX datagram socket]} */
 	uint16_t ephemeral_low, ephemeral_high;
 };
 
 /* This function steals the reference to `name`. If it is NULL, the socket is removed. */
-static void put(struct listing *l, uint32_t inode, json_t *name)
+static void put(struct listing *l, uint32_t inode, json_t *name, bool datagrams)
 {
 	char key[16];
 
 	snprintf(key, sizeof(key), "%u", inode);
 	if (name)
-		json_object_set_new(l->by_inode, key, name);
+		json_object_set_new(l->by_inode, key, json_pack("[ob]", name, datagrams));
 	else
 		json_object_del(l->by_inode, key);
 }
@@ -43,28 +43,33 @@ static void add_port(void *arg, const struct sockdiag_sock *s)
 
 	if ((ipaddr_any(&s->addr) || ipaddr_loopback(&s->addr)) &&
 	    !(udp && s->port >= l->ephemeral_low && s->port <= l->ephemeral_high))
-		put(l, s->inode, json_sprintf(SERVED_PORT, s->port, udp ? "/udp" : ""));
+		put(l, s->inode, json_sprintf(SERVED_PORT, s->port, udp ? "/udp" : ""), false);
 }
 
 static int add_path(const struct nlmsghdr *nlh, void *listing)
 {
 	const struct unix_diag_msg *m = mnl_nlmsg_get_payload(nlh);
+	bool datagrams = m->udiag_type == SOCK_DGRAM;
 	char text[sizeof(struct sockaddr_un)] = "";
 	const struct nlattr *a;
 	const char *path;
 
-	mnl_attr_for_each(a, nlh, sizeof(*m)) if (mnl_attr_get_type(a) == UNIX_DIAG_NAME)
-		snprintf(text, sizeof(text), "%.*s", (int)mnl_attr_get_payload_len(a),
-			 (const char *)mnl_attr_get_payload(a));
+	mnl_attr_for_each(a, nlh, sizeof(*m))
+	{
+		if (mnl_attr_get_type(a) != UNIX_DIAG_NAME || mnl_attr_get_payload_len(a) >= sizeof(text))
+			continue;
+		memcpy(text, mnl_attr_get_payload(a), mnl_attr_get_payload_len(a));
+		*text = *text ?: '@';
+	}
 	path = strncmp(text, "/var/run/", 9) ? text : text + 4;
-	if (*path == '/' && !node_names_has(path))
-		put(listing, m->udiag_ino, jsonline_string(path, sizeof(text)));
+	if ((datagrams ? *path : m->udiag_state == TCP_LISTEN && *path == '/') && !node_names_has(path))
+		put(listing, m->udiag_ino, jsonline_string(path, sizeof(text)), datagrams);
 	return MNL_CB_OK;
 }
 
 static void add_sockets(struct listing *l)
 {
-	const struct unix_diag_req body = {.udiag_states = 1 << TCP_LISTEN, .udiag_show = UDIAG_SHOW_NAME};
+	const struct unix_diag_req body = {.udiag_states = ~0U, .udiag_show = UDIAG_SHOW_NAME};
 	struct sock_diag_request request;
 	struct sockdiag *d;
 	struct nl *nl;
@@ -82,7 +87,7 @@ static void add_sockets(struct listing *l)
 
 static void remove_socket(void *listing, int pid, uint32_t inode)
 {
-	put(listing, inode, NULL);
+	put(listing, inode, NULL, false);
 }
 
 static void remove_guests(struct netd *n, const char *home, struct listing *l)
@@ -103,28 +108,35 @@ static void remove_guests(struct netd *n, const char *home, struct listing *l)
 	}
 }
 
-static json_t *list_names(struct netd *n, const char *home)
+static void add_names(struct netd *n, const char *home, json_t *answer)
 {
 	struct listing l = {.by_inode = json_object()};
-	json_t *names = json_object(), *name;
+	json_t *names = json_object(), *datagrams = json_object(), *entry;
 	const char *inode;
 
 	source_range(&l.ephemeral_low, &l.ephemeral_high);
 	add_sockets(&l);
 	if (strcmp(home, member_self_name(n->member)))
 		remove_guests(n, home, &l);
-	json_object_foreach(l.by_inode, inode, name) json_object_set_new(names, json_string_value(name), json_true());
+	json_object_foreach(l.by_inode, inode, entry)
+	{
+		json_object_set_new(json_is_true(json_array_get(entry, 1)) ? datagrams : names,
+				    json_string_value(json_array_get(entry, 0)), json_true());
+	}
 	json_decref(l.by_inode);
-	return names;
+	json_object_set_new(answer, "names", names);
+	json_object_set_new(answer, "datagrams", datagrams);
 }
 
 static void peer_localhost(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	const char *home = json_string_value(json_object_get(request, "home"));
 	struct netd *n = arg;
+	json_t *answer = json_pack("{ss}", "mode", streams_mode_names[localhost_mode(n)]);
 
-	peer_call_answer(call, json_pack("{ss so*}", "mode", streams_mode_names[localhost_mode(n)], "names",
-					 home && n->member ? list_names(n, home) : NULL));
+	if (home && n->member)
+		add_names(n, home, answer);
+	peer_call_answer(call, answer);
 }
 
 bool served_relays(json_t *answer)

@@ -3,7 +3,8 @@
  * The peer request "localhost" {home?}, which describes a node's localhost. The answer is {"mode", "names"?}.
  * "names" is present if the request names a home. Its keys are the names that the node serves, such as
  * "localhost:5432", "localhost:8125/udp" and "/run/x.sock". On nodes other than that home, the names of
- * applications with that home are omitted, because they belong to the home's localhost.
+ * applications with that home are omitted, because they belong to the home's localhost. "datagrams"
+ * accompanies "names" and lists the UNIX datagram sockets; an abstract name starts with '@'.
  */
 #ifndef SSI_NETD_SERVED_H
 #define SSI_NETD_SERVED_H

@@ -16,6 +16,7 @@
 #include "ckpt/refusals.h"
 #include "ckpt/sockets/sockets.h"
 #include "ckpt/task/tasks.h"
+#include "userland/lib/proto/local_services.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/run/app/migration_events.h"
@@ -162,6 +163,7 @@ static json_t *inspect(json_t *args)
 	struct fastpath_sockets sockets;
 	_free_ pid_t *pids = space_pids(&run.space);
 
+	node_names_set(json_string_value(json_object_get(args, "target_sockets")));
 	reply = inspect_files(pids, parted, json_is_true(json_object_get(args, "notes")), checkpoint);
 	keep_lasting(json_object_get(reply, "refusals"), true, parted, checkpoint);
 	omit_proxied(json_object_get(reply, "files"), parted);

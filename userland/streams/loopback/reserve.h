@@ -18,7 +18,7 @@ int reserve_ports(const struct loopback_pair *p);
 int reserve_datagrams(const struct loopback_end *at);
 /* Release a reservation without sending anything to the peer. */
 void reserve_end(int *fd);
-/* Can the kernel assign this port by itself? It is in host byte order. */
+/* Return true if the port, in host byte order, is in the ephemeral range. */
 bool reserve_is_ephemeral(uint16_t port);
 
 #endif

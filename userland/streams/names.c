@@ -240,12 +240,21 @@ static void close_stale_carriers(struct app *a)
 	}
 }
 
+static bool any_carriers(void)
+{
+	const struct app *a = LIST_FIRST(&apps);
+
+	while (a && LIST_EMPTY(&a->carriers))
+		a = LIST_NEXT(a, entry);
+	return a;
+}
+
 int64_t names_turn(int64_t now_ms)
 {
 	static int64_t next_ms;
 	struct app *a;
 
-	if (!away_apps_any() && LIST_EMPTY(&apps))
+	if (!away_apps_any() && !any_carriers())
 		return INT64_MAX;
 	if (now_ms < next_ms)
 		return next_ms;

@@ -76,9 +76,11 @@ static void drop(struct watch *w)
 }
 
 static void worker_ended(struct watch *w, short revents);
+static void retry_update(struct timer *t);
 
 /* Updates come in bursts. Only one worker runs at a time, because a migration needs the other worker slots. */
 static struct watch worker = {.fd = -1, .events = POLLIN, .fn = worker_ended};
+static struct timer deferred = {.fn = retry_update};
 static enum update { UPDATE_NONE, UPDATE_EARLY, UPDATE_FULL } due;
 static int new_list = -1;
 
@@ -87,8 +89,13 @@ static void request_update(enum update kind)
 	int done[2];
 
 	due = kind > due ? kind : due;
-	if (!due || worker.fd >= 0 || pipe2(done, O_CLOEXEC) < 0)
+	if (!due || worker.fd >= 0)
 		return;
+	/* space_run() waits for a process of normal priority, which must not delay the end of the downtime. */
+	if (run.state == RUN_FROZEN || run.state == RUN_RESTORED || pipe2(done, O_CLOEXEC) < 0) {
+		loop_timer(&deferred, RETRY_MS);
+		return;
+	}
 	space_run(&run.space, update_names, due == UPDATE_EARLY ? EARLY : NULL, (const int[]){2, done[1], new_list},
 		  new_list < 0 ? 2 : 3, SPACE_APART);
 	close(done[1]);
@@ -102,6 +109,11 @@ static void request_update(enum update kind)
 static void worker_ended(struct watch *w, short revents)
 {
 	drop(w);
+	request_update(UPDATE_NONE);
+}
+
+static void retry_update(struct timer *t)
+{
 	request_update(UPDATE_NONE);
 }
 

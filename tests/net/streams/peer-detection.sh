@@ -2,10 +2,11 @@
 # SPDX-License-Identifier: GPL-2.0
 # Verifies how the peer of a local connection affects migration. A peer inside the application is migrated,
 # even if its descriptor is in an unread SCM_RIGHTS message. A peer outside the application blocks
-# migration, and the error names a remedy.
+# migration in the mode stay, and the error names a remedy.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
+on n1 netctl set streams stay
 tmpdir
 
 step "descriptors in flight in SCM_RIGHTS messages are migrated"

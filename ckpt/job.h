@@ -43,7 +43,7 @@ struct ckpt_job {
 	const char *criu;    /* CRIU executable; searched in PATH if it has no '/' */
 	const char *preload; /* path of ssi-adopt.so (see ckpt/preload), or NULL */
 	const char *streams; /* the application's name in ssi-streams (lib/proto/streams.h), or NULL */
-	bool home_only; /* restore: the application uses only its home node's localhost */
+	bool home_only;	     /* restore: the application uses only its home node's localhost */
 	const char *dir;     /* directory for the images and CRIU's log */
 	const char *parent;  /* dump: previous images, relative to dir, for an incremental dump; or NULL */
 	char *const *data;   /* NULL-terminated list of data directories */

@@ -135,8 +135,8 @@ static __always_inline __u32 owner_home(const struct bpf_sock *of)
  * has, so that it finds the listener and not the remains of an older connection with the same ports. A UDP
  * lookup uses the real source port, so that a connected socket matches.
  */
-static __always_inline struct loopback_listener find_socket(struct __sk_buff *skb, const struct loopback_pair *p,
-							    bool four, bool datagram)
+static __always_inline struct loopback_listener
+find_socket(struct __sk_buff *skb, const struct loopback_pair *p, bool four, bool datagram)
 {
 	struct loopback_listener l = {};
 	struct bpf_sock_tuple t = {};

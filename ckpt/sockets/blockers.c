@@ -130,9 +130,9 @@ static void note_unread(struct check *c, const struct ckpt_fd *f)
 	const struct open_socket *is = &f->socket;
 
 	if (is->family == AF_UNIX && is->flags & OPEN_SOCKET_FOREIGN_SENDER && !c->parted)
-		check_note_fd(
-			c, f, "unread datagrams from outside the application lose their sender's address",
-			"migrate after the program has read them, or run `netctl set streams auto`");
+		check_note_fd(c, f,
+			      "unread datagrams from outside the application lose their sender's address",
+			      "migrate after the program has read them, or run `netctl set streams auto`");
 	if (is->family != AF_UNIX && is->family != AF_NETLINK && !is_tcp(is) && !is_udp(is))
 		check_note_fd(c, f, "the unread packets of a raw, ping or packet socket are not migrated",
 			      "migrate after the program has read them");

@@ -51,8 +51,7 @@ static void add_homes(json_t *list, json_t *apps, const char *node)
 	json_t *o;
 	size_t i;
 
-	json_array_foreach(apps, i,
-			   o) if (uses_only(o, node) && strcmp(text_of(o, "node"), node))
+	json_array_foreach(apps, i, o) if (uses_only(o, node) && strcmp(text_of(o, "node"), node))
 		json_array_append_new(list, json_pack("{ss ss ss}", "app", text_of(o, "app"), "node",
 						      text_of(o, "node"), "kind", "home"));
 }

@@ -57,8 +57,8 @@ void app_localhost_json(const struct netd *n, const struct app_value *v, json_t 
 	enum streams_mode mode = app_localhost_mode(n, v);
 	bool both = mode == STREAMS_AUTO && strcmp(node, home);
 
-	json_object_update_new(to, json_pack("{ss* ss s[s s*] ss*}", "home", mode == STREAMS_STAY ? NULL : home,
-					     "streams", streams_mode_names[mode], "localhost",
-					     mode == STREAMS_FOLLOW ? home : node, both ? home : NULL,
-					     "local_tcp", local_tcp_names[v->modes & MODES_LOCAL_TCP]));
+	json_object_update_new(
+		to, json_pack("{ss* ss s[s s*] ss*}", "home", mode == STREAMS_STAY ? NULL : home, "streams",
+			      streams_mode_names[mode], "localhost", mode == STREAMS_FOLLOW ? home : node,
+			      both ? home : NULL, "local_tcp", local_tcp_names[v->modes & MODES_LOCAL_TCP]));
 }

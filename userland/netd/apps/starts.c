@@ -169,8 +169,9 @@ static json_t *home_up(const struct start *s)
 {
 	uint32_t home = member_find(s->netd->member, s->value.home);
 
-	return localhost_mode(s->netd) == STREAMS_AUTO ? json_boolean(home && member_alive(s->netd->member, home))
-						       : NULL;
+	return localhost_mode(s->netd) == STREAMS_AUTO
+		       ? json_boolean(home && member_alive(s->netd->member, home))
+		       : NULL;
 }
 
 static void start_prepared(void *arg, int status, json_t *ok, json_t *error)
@@ -188,8 +189,8 @@ static void start_prepared(void *arg, int status, json_t *ok, json_t *error)
 			      json_pack("{ss ss ss sb so* sb sb}", "op", "go", "node",
 					member_self_name(s->netd->member), "home", s->value.home, "streams",
 					s->homed || localhost_mode(s->netd) == STREAMS_FOLLOW, "home_up",
-					home_up(s), "local_tcp",
-					strcmp(s->netd->conf.local_tcp, "auto") == 0, "ports_full",
+					home_up(s), "local_tcp", strcmp(s->netd->conf.local_tcp, "auto") == 0,
+					"ports_full",
 					s->value.share && claims_group_at_limit(s->netd->claims)),
 			      SUPERVISOR_MS, on_start_reply);
 }
@@ -639,7 +640,7 @@ static void ctl_app_start(void *arg, struct ctl_request *r, json_t *args)
 		start_when_supported(n, r, socket, name, &value);
 	else
 		start_begin(n, r, socket, name, &value, again,
-		    json_string_value(json_object_get(args, "former_home")));
+			    json_string_value(json_object_get(args, "former_home")));
 }
 
 void starts_start(struct netd *n)

@@ -30,7 +30,8 @@ static bool check_source(void *arg)
 
 	return steps_supervisor(&s->steps,
 				json_pack("{ss sb sb so*}", "op", "check", "notes", 1, "streams",
-					  move_localhost_relays(s), "target_sockets", move_localhost_datagrams(s)),
+					  move_localhost_relays(s), "target_sockets",
+					  move_localhost_datagrams(s)),
 				MOVE_CHECK_MS);
 }
 
@@ -130,7 +131,8 @@ static bool check_target(void *arg)
 				    json_object_get(s->checked, "files"));
 
 	json_object_set_new(request, "program", move_program_list(s->program));
-	json_object_set_new(request, "from_home", json_boolean(s->localhost.home && s->localhost.home == s->localhost.source));
+	json_object_set_new(request, "from_home",
+			    json_boolean(s->localhost.home && s->localhost.home == s->localhost.source));
 	return steps_peer(&s->steps, s->dst, "move-prepare", request,
 			  MOVE_PEER_MS + move_program_locate_ms(s->program));
 }

@@ -110,7 +110,8 @@ static bool on_home_reply(void *arg, json_t *answer)
 	return true;
 }
 
-const struct step source_localhost_home = {.begin = ask_home, .done = on_home_reply, .failed = on_other_failed};
+const struct step source_localhost_home = {
+	.begin = ask_home, .done = on_home_reply, .failed = on_other_failed};
 
 bool move_localhost_relays(const struct move_source *s)
 {
@@ -177,7 +178,8 @@ static enum step_failure on_streams_failed(void *arg, int status, json_t *error)
 	if (status < 0)
 		return STEP_FAILS;
 	if (localhost_mode(s->netd) == STREAMS_AUTO) {
-		log_warn("migration of %s: cannot relay local connections: %s", s->app, answer_why(status, error));
+		log_warn("migration of %s: cannot relay local connections: %s", s->app,
+			 answer_why(status, error));
 		s->streams = false;
 	}
 	return STEP_CONTINUES;
@@ -238,7 +240,8 @@ static void compare(const struct move_source *s, const char *home, const char *n
 	if (!before || before == after || is_per_node(s->netd, name))
 		return;
 	if (after)
-		snprintf(reason, sizeof(reason), "new connections reach the server on %s instead of the one on %s",
+		snprintf(reason, sizeof(reason),
+			 "new connections reach the server on %s instead of the one on %s",
 			 member_name(m, after), member_name(m, before));
 	else
 		snprintf(reason, sizeof(reason), "new connections no longer reach the server on %s",
@@ -286,10 +289,11 @@ void move_localhost_note(const struct move_source *s, json_t *notes)
 	json_object_foreach(changes, key, value)
 	{
 		json_array_append_new(
-			notes, json_pack("{s:s+ s:i s:o s:i s:s}", "reason", key,
-					 ", once the application has closed its connections to that server", "fd", -1,
-					 "path", join_names(value), "pid", 0, "remedy",
-					 "to keep using one node's servers, start it with `ssi-run --home NODE`"));
+			notes,
+			json_pack("{s:s+ s:i s:o s:i s:s}", "reason", key,
+				  ", once the application has closed its connections to that server", "fd",
+				  -1, "path", join_names(value), "pid", 0, "remedy",
+				  "to keep using one node's servers, start it with `ssi-run --home NODE`"));
 	}
 	json_decref(changes);
 }

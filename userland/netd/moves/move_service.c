@@ -49,7 +49,8 @@ void service_omit_relayed(const struct netd *n, json_t *request)
 	json_t *service;
 	void *next;
 
-	if (mode == STREAMS_STAY || (mode == STREAMS_AUTO && !json_is_true(json_object_get(request, "from_home"))))
+	if (mode == STREAMS_STAY ||
+	    (mode == STREAMS_AUTO && !json_is_true(json_object_get(request, "from_home"))))
 		return;
 	json_object_foreach_safe(files, next, where, service)
 	{

@@ -18,7 +18,9 @@ static const struct step source_fastpath = {.begin = agree_on_fastpath};
 
 static const struct step *const steps[] = {
 	/* move_localhost.c: compare the localhost of the nodes. */
-	&source_localhost_target, &source_localhost_source, &source_localhost_home,
+	&source_localhost_target,
+	&source_localhost_source,
+	&source_localhost_home,
 	/* move_begin.c: read-only checks while the application runs. All blockers are reported together. */
 	&source_check_here,  /* the supervisor inspects the processes */
 	&source_program,     /* list executables and libraries (move_program.h) */
@@ -27,15 +29,16 @@ static const struct step *const steps[] = {
 	&source_record,	   /* write the record with step PREPARED */
 	&source_files_way, /* open a stream for program files that the target lacks */
 	&source_files,	   /* send those files */
-	&source_streams_there, &source_streams_here, /* start ssi-streams */
-	&source_prepare,   /* the target provides a supervisor that waits for images */
-	&source_fastpath,  /* with many connections: both nodes agree to the fast path */
-	&source_rounds,	   /* pre-copy most of the memory (move_rounds.c) */
-	&source_limit,	   /* enforce --max-pause with what is known now */
-	&source_notice,	   /* notify the processes so that they can prepare */
-	&source_ready,	   /* start CRIU on the source */
-	&source_stream,	   /* open the image stream, which starts CRIU on the target */
-	&source_await,	   /* wait until the target's CRIU is ready */
+	&source_streams_there,
+	&source_streams_here, /* start ssi-streams */
+	&source_prepare,      /* the target provides a supervisor that waits for images */
+	&source_fastpath,     /* with many connections: both nodes agree to the fast path */
+	&source_rounds,	      /* pre-copy most of the memory (move_rounds.c) */
+	&source_limit,	      /* enforce --max-pause with what is known now */
+	&source_notice,	      /* notify the processes so that they can prepare */
+	&source_ready,	      /* start CRIU on the source */
+	&source_stream,	      /* open the image stream, which starts CRIU on the target */
+	&source_await,	      /* wait until the target's CRIU is ready */
 	/* move_pause.c: the downtime. */
 	&source_still, /* on a retry only: freeze first, so that no more ports are opened (move_retry.c) */
 	&source_hold,  /* put the ports on hold in one log entry */

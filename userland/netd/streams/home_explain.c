@@ -31,8 +31,10 @@ struct reason {
 	const char *name, *text;
 };
 
-static const struct reason stays = {"NODE", "localhost is node-local because the node's streams mode is stay"};
-static const struct reason current = {"CURRENT_NODE", "a server on the client's current node listens on this port"};
+static const struct reason stays = {"NODE",
+				    "localhost is node-local because the node's streams mode is stay"};
+static const struct reason current = {"CURRENT_NODE",
+				      "a server on the client's current node listens on this port"};
 static const struct reason own = {"OWN_SERVICE", "this service is always node-local"};
 static const struct reason moves = {"MOVES",
 				    "the application listening on this port is migrating; clients wait"};
@@ -53,7 +55,8 @@ static const struct reason *explain_route(const struct question *q, bool served,
 		return &stays;
 	if (served)
 		return &current;
-	if (q->mode == STREAMS_FOLLOW && strcmp(q->home, q->node) && loopback_is_node_service(q->port, q->udp))
+	if (q->mode == STREAMS_FOLLOW && strcmp(q->home, q->node) &&
+	    loopback_is_node_service(q->port, q->udp))
 		return &own;
 	*way = homes_route(q->netd, q->home, q->udp ? IPPROTO_UDP : IPPROTO_TCP, q->port);
 	return way->moves ? &moves : *way->app ? &same : way->node ? &at_home : &nobody;
@@ -64,11 +67,10 @@ static void answer(const struct question *q, bool served)
 	struct homes_route way;
 	const struct reason *why = explain_route(q, served, &way);
 
-	ctl_ok(q->request,
-	       json_pack("[{ss ss ss si ss ss ss ss ss}]", "from", q->from, "on", q->node, "home", q->home, "port",
-			 q->port, "proto", q->udp ? "udp" : "tcp", "node",
-			 way.node ? member_name(q->netd->member, way.node) : "", "app", way.app, "reason",
-			 why->name, "text", why->text));
+	ctl_ok(q->request, json_pack("[{ss ss ss si ss ss ss ss ss}]", "from", q->from, "on", q->node, "home",
+				     q->home, "port", q->port, "proto", q->udp ? "udp" : "tcp", "node",
+				     way.node ? member_name(q->netd->member, way.node) : "", "app", way.app,
+				     "reason", why->name, "text", why->text));
 }
 
 static void on_node_reply(void *arg, int status, json_t *said)
@@ -94,8 +96,8 @@ static void ask_node(const struct question *q)
 
 	if (copy) {
 		*copy = *q;
-		peer_call(q->netd->peers, member_find(q->netd->member, q->node), SERVED_REQUEST, request, SERVED_MS,
-			  on_node_reply, copy);
+		peer_call(q->netd->peers, member_find(q->netd->member, q->node), SERVED_REQUEST, request,
+			  SERVED_MS, on_node_reply, copy);
 	} else {
 		ctl_fail(q->request, CTL_FAILED, NULL, "out of memory");
 	}

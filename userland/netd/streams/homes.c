@@ -24,7 +24,7 @@
 #include "userland/netd/streams/streams.h"
 
 #define SETTLE_MS 10000 /* counted from the first query */
-#define RELAYS_MS 2000  /* how long a node's mode is cached */
+#define RELAYS_MS 2000	/* how long a node's mode is cached */
 
 struct place {
 	uint32_t node; /* 0 if there is no listener */
@@ -148,7 +148,8 @@ static void on_node_reply(void *arg, int status, json_t *said)
 	if (status < 0 || !n->member) {
 		answer(q->request, "later", NULL);
 	} else if (q->near) {
-		answer_node(n, q->request, json_object_get(json_object_get(said, "names"), q->name) ? q->near : q->node);
+		answer_node(n, q->request,
+			    json_object_get(json_object_get(said, "names"), q->name) ? q->near : q->node);
 	} else if (served_relays(said)) {
 		relays_until_ms[q->node] = uv_now(n->loop) + RELAYS_MS;
 		answer_node(n, q->request, q->node);
@@ -165,7 +166,8 @@ static void ask_node(const struct query *q, const char *home)
 
 	if (copy) {
 		*copy = *q;
-		peer_call(q->netd->peers, q->near ?: q->node, SERVED_REQUEST, request, SERVED_MS, on_node_reply, copy);
+		peer_call(q->netd->peers, q->near ?: q->node, SERVED_REQUEST, request, SERVED_MS,
+			  on_node_reply, copy);
 	} else {
 		answer(q->request, "later", NULL);
 	}
@@ -190,7 +192,8 @@ static void ctl_port(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
 	bool bad = false;
-	const char *home = ctl_arg_string(args, "home", "", &bad), *near = ctl_arg_string(args, "near", "", &bad);
+	const char *home = ctl_arg_string(args, "home", "", &bad),
+		   *near = ctl_arg_string(args, "near", "", &bad);
 	uint16_t port = (uint16_t)ctl_arg_int(args, "port", 0, 1, 65535, &bad);
 	uint8_t proto = ctl_arg_bool(args, "udp", &bad) ? IPPROTO_UDP : IPPROTO_TCP;
 	struct query q = {n, r, .near = n->member ? member_find(n->member, near) : 0};

@@ -51,8 +51,9 @@ static void poll_streams(uv_timer_t *timer)
 
 	if (!ready && uv_now(timer->loop) < w->until_ms)
 		return;
-	peer_call_answer(w->call, ready ? json_object()
-					: answer_error("see `journalctl -u netd`", "ssi-streams does not answer"));
+	peer_call_answer(w->call,
+			 ready ? json_object()
+			       : answer_error("see `journalctl -u netd`", "ssi-streams does not answer"));
 	close_fd(&w->fd);
 	uv_close((uv_handle_t *)timer, free_wait);
 }

@@ -291,7 +291,8 @@ static void ctl_call(void *arg, struct ctl_request *r, json_t *args)
 	else if (!number || !member_alive(n->member, number))
 		answer(r, "ended", NULL);
 	else
-		open_connections(n, r, number, json_pack("{ss sb sb}", "app", app, "calls", true, "handed", true));
+		open_connections(n, r, number,
+				 json_pack("{ss sb sb}", "app", app, "calls", true, "handed", true));
 }
 
 /* ---- incoming carriers ---- */

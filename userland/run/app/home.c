@@ -25,7 +25,7 @@
 #define RETRY_MS    50
 #define TRIES	    200	 /* covers the time that netd may need to restart ssi-streams */
 #define NAMES_MS    2000 /* timeout for the list of listeners on the home node */
-#define BIND_MS	    500 /* time for a local server to bind a path that it has unlinked */
+#define BIND_MS	    500	 /* time for a local server to bind a path that it has unlinked */
 #define EARLY	    "early"
 #define FIRST_TRIES 60 /* for the first start of ssi-streams; lower, because netd is waiting for our reply */
 
@@ -96,8 +96,8 @@ static void request_update(enum update kind)
 		loop_timer(&deferred, RETRY_MS);
 		return;
 	}
-	space_run(&run.space, update_names, due == UPDATE_EARLY ? EARLY : NULL, (const int[]){2, done[1], new_list},
-		  new_list < 0 ? 2 : 3, SPACE_APART);
+	space_run(&run.space, update_names, due == UPDATE_EARLY ? EARLY : NULL,
+		  (const int[]){2, done[1], new_list}, new_list < 0 ? 2 : 3, SPACE_APART);
 	close(done[1]);
 	close_fd(&new_list);
 	new_list = -1;

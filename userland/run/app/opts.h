@@ -27,11 +27,11 @@ struct run_opts {
 	gid_t gid;
 	char *groups; /* supplementary GIDs, such as "4,24"; NULL: keep the current user */
 	char *home, *shell;
-	char localhost[OPTS_NAME_MAX + 1]; /* --home; "" for the node where it first starts */
+	char localhost[OPTS_NAME_MAX + 1];   /* --home; "" for the node where it first starts */
 	char former_home[OPTS_NAME_MAX + 1]; /* --again=HOME: the home node before the restart */
-	bool share;			   /* --share: load-balanced ports; the name becomes NAME@NODE */
-	bool by_client;			   /* --affinity client */
-	int weight;			   /* --weight, or the value that `netctl weight` set later */
+	bool share;			     /* --share: load-balanced ports; the name becomes NAME@NODE */
+	bool by_client;			     /* --affinity client */
+	int weight;			     /* --weight, or the value that `netctl weight` set later */
 	bool standby, detach, ipc_host, source_node, calls_all, supervisor;
 	enum local_tcp local_tcp;
 	char **data; /* absolute paths, NULL-terminated */

@@ -197,7 +197,8 @@ int away_app_note(const char *app, const char *home, bool home_only, int cgroup,
 	g->supervisor =
 		(struct watch){.fd = fcntl(sock, F_DUPFD_CLOEXEC, 0), .ready = supervisor_ended, .of = g};
 	LIST_INSERT_HEAD(&guests, g, entry);
-	err = loop_watch(&g->supervisor, EPOLLIN) ?: loopback_guest(g->cgroup, number | (g->uses_node ? LOOPBACK_HOME_AUTO : 0));
+	err = loop_watch(&g->supervisor, EPOLLIN)
+		      ?: loopback_guest(g->cgroup, number | (g->uses_node ? LOOPBACK_HOME_AUTO : 0));
 	if (err < 0)
 		remove_guest(g);
 	return err;

@@ -69,8 +69,8 @@ static int found_cgroup(const struct nlmsghdr *nlh, void *cgroup)
 
 	if (!state_of(m) || !m->idiag_inode || m->idiag_state == TCP_CLOSE_WAIT)
 		return MNL_CB_OK;
-	mnl_attr_for_each(a, nlh, sizeof(*m)) if (mnl_attr_get_type(a) == INET_DIAG_CGROUP_ID)
-		*(uint64_t *)cgroup = mnl_attr_get_u64(a);
+	mnl_attr_for_each(a, nlh, sizeof(*m)) if (mnl_attr_get_type(a) == INET_DIAG_CGROUP_ID) *
+		(uint64_t *)cgroup = mnl_attr_get_u64(a);
 	return MNL_CB_OK;
 }
 

@@ -33,7 +33,7 @@ struct parted {
 	uint64_t cgroup;
 	bool closed;
 	uint32_t near; /* SOUGHT: away_app_number() of the node whose server the client is already using, or 0 */
-	uint32_t came;	     /* tunnel packet count at the last redirect_heard() */
+	uint32_t came; /* tunnel packet count at the last redirect_heard() */
 };
 
 /*

@@ -336,7 +336,8 @@ int handover_give(const struct streams_request *rq, int from, int file, int *soc
 		if (closed) /* it was only shut down, not closed */
 			endpoint_free(closed);
 		*sock = socket_for(rq->app, &p);
-		server_attach_restored(endpoint_find(app_find(rq->app), p.home, p.number, 1U << ENDPOINT_MADE));
+		server_attach_restored(
+			endpoint_find(app_find(rq->app), p.home, p.number, 1U << ENDPOINT_MADE));
 		err = *sock < 0 ? *sock : 0;
 	}
 	saved_state_free(&p);

@@ -144,7 +144,8 @@ int servers_save(const char *name, int file)
 	_free_ char *text = NULL;
 	char key[KEY_MAX];
 
-	for (const struct endpoint *h = app ? LIST_FIRST(&app->endpoints) : NULL; h; h = LIST_NEXT(h, of_app)) {
+	for (const struct endpoint *h = app ? LIST_FIRST(&app->endpoints) : NULL; h;
+	     h = LIST_NEXT(h, of_app)) {
 		const struct server *s = h->server;
 
 		if (s && is_open(h))

@@ -226,12 +226,13 @@ static void on_supervisor_hello(struct netd *n, struct supervisor *k)
 {
 	if (!restart_hello(n, k))
 		moves_supervisor_hello(n, k);
+	jobs_supervisor_changed(n, supervisor_name(k));
 }
 
 static void on_supervisor_gone(struct netd *n, struct supervisor *k)
 {
 	moves_supervisor_gone(n, k);
-	jobs_supervisor_gone(n, supervisor_name(k));
+	jobs_supervisor_changed(n, supervisor_name(k));
 }
 
 static const struct apps_events apps_events = {

@@ -224,13 +224,13 @@ static void run_pass(uv_timer_t *t)
 	}
 	if (removals)
 		kddm_submit(removals, on_written, NULL);
-	else if (jobs.tried.owner)
+	else if (jobs.tried.owner && supervisor_of(&jobs.tried)) /* only its hello has all rules */
 		try_job();
 	else
 		end_pass();
 }
 
-void jobs_supervisor_gone(struct netd *n, const char *name)
+void jobs_supervisor_changed(struct netd *n, const char *name)
 {
 	if (job_entry(n, name))
 		wake();

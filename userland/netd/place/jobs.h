@@ -14,7 +14,7 @@
 struct netd;
 
 int jobs_start(struct netd *n);
-/* Call when a supervisor has exited, because a waiting job leaves the queue with it. */
-void jobs_supervisor_gone(struct netd *n, const char *name);
+/* Call when a supervisor has sent its hello or has exited, because a waiting job depends on both. */
+void jobs_supervisor_changed(struct netd *n, const char *name);
 
 #endif

@@ -158,18 +158,12 @@ static int save_extra_state(const struct ckpt_outside *o, const struct ckpt_open
 	return -ENOSPC;
 }
 
-/* Counts the fast path's sockets, and keeps them from sending a FIN or RST. */
-static int take_fast_sockets(const struct ckpt_outside *o, const pid_t *pids, char error[CKPT_ERROR_MAX])
+static int count_fast_sockets(const struct ckpt_outside *o, const pid_t *pids, char error[CKPT_ERROR_MAX])
 {
 	int n = fast == FAST_UNUSED ? 0 : fastpath_verify(pids, o->dir, error);
 
-	if (n <= 0)
-		return n;
-	fast_sockets = n;
-	if (o->tcp == CKPT_TCP_MODULE)
-		return 0;
-	fast = FAST_SILENCED;
-	return fastpath_silence(pids, o->dir, error);
+	fast_sockets = n < 0 ? 0 : n;
+	return n < 0 ? n : 0;
 }
 
 int ckpt_dump_finish(const struct ckpt_outside *o, const pid_t *pids, const uint64_t pipes[3], int users[3],
@@ -181,7 +175,7 @@ int ckpt_dump_finish(const struct ckpt_outside *o, const pid_t *pids, const uint
 	if (n < 0)
 		return n;
 	all = ckpt_outside_open(o, pids);
-	n = take_fast_sockets(o, pids, error)
+	n = count_fast_sockets(o, pids, error)
 		    ?: (o->tcp == CKPT_TCP_MODULE ? n : ckpt_connections(all, error));
 	err = n < 0 ? n : ckpt_verify(CKPT_AFTER_DUMP, pids, all, o->dir, o->tcp, error);
 	err = err ?: ckpt_tasks_save(pids, o->dir, o->old_target, error) ?: save_extra_state(o, all, pipes, error);
@@ -190,6 +184,17 @@ int ckpt_dump_finish(const struct ckpt_outside *o, const pid_t *pids, const uint
 	if (err < 0)
 		ckpt_dump_undo(o, pids);
 	return err ?: n + (o->tcp == CKPT_TCP_MODULE ? 0 : fast_sockets);
+}
+
+void ckpt_dump_silence(const struct ckpt_outside *o, const pid_t *pids)
+{
+	char error[CKPT_ERROR_MAX];
+
+	if (!fast_sockets || o->tcp == CKPT_TCP_MODULE)
+		return;
+	fast = FAST_SILENCED;
+	if (fastpath_silence(pids, o->dir, error) < 0) /* only if a process has been killed */
+		o->lost(error, 0);
 }
 
 /* Lifts the loopback block and recreates the application's unaccepted connections to itself. */

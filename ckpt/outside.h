@@ -61,6 +61,11 @@ int ckpt_dump_recheck(const struct ckpt_outside *o, const pid_t *pids, char erro
  */
 int ckpt_dump_finish(const struct ckpt_outside *o, const pid_t *pids, const uint64_t pipes[3], int users[3],
 		     char error[CKPT_ERROR_MAX]);
+/*
+ * Keeps the fast path's sockets from sending a FIN or RST. It can overlap with the transfer, but must precede
+ * its end, after which the application survives the death of these processes.
+ */
+void ckpt_dump_silence(const struct ckpt_outside *o, const pid_t *pids);
 /* Returns how many of the connections that ckpt_dump_finish() counted take the fast path. */
 int ckpt_dump_fast_sockets(void);
 /*

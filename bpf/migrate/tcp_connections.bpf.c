@@ -13,7 +13,8 @@
 #include "tcp_export.h"
 #include "tcp_export_types.h"
 
-#define AF_INET		2 /* the C library's headers cannot be included in BPF code */
+#define AF_UNIX		1 /* the C library's headers cannot be included in BPF code */
+#define AF_INET		2
 #define AF_INET6	10
 #define SOCK_STREAM	1
 #define IPPROTO_TCP	6
@@ -211,6 +212,14 @@ static __always_inline const struct tcp_sock *tcp_of(struct file *file)
 	return bpf_core_cast(sk, struct tcp_sock);
 }
 
+static __always_inline bool has_unix_messages(struct file *file)
+{
+	struct socket *sock = bpf_sock_from_file(file);
+	struct sock *sk = sock ? sock->sk : NULL;
+
+	return sk && sk->__sk_common.skc_family == AF_UNIX && sk->sk_receive_queue.qlen;
+}
+
 SEC("iter/task_file")
 int tcp_export_fds(struct bpf_iter__task_file *ctx)
 {
@@ -236,6 +245,11 @@ int tcp_export_fds(struct bpf_iter__task_file *ctx)
 		read_addresses(&out.state, &inet->sk.__sk_common);
 		read_tcp(&out.state, tp);
 		read_socket(&out.state, file, &inet->sk);
+	} else if (tp) {
+		out.kind = TCP_EXPORT_OTHER_TCP;
+		out.state.remote_port = tp->inet_conn.icsk_inet.sk.__sk_common.skc_dport;
+	} else if (has_unix_messages(file)) {
+		out.kind = TCP_EXPORT_MESSAGES;
 	} else if (file->f_inode->i_sb->s_magic == ANON_INODE_FS_MAGIC) {
 		out.kind = TCP_EXPORT_ANONYMOUS;
 	}

@@ -35,6 +35,8 @@ enum tcp_export_kind {
 	TCP_EXPORT_OTHER,
 	TCP_EXPORT_ANONYMOUS,  /* an anonymous inode, which may be an epoll set */
 	TCP_EXPORT_CONNECTION, /* `state` and the socket options describe the socket completely */
+	TCP_EXPORT_OTHER_TCP,  /* only `state.remote_port` is set */
+	TCP_EXPORT_MESSAGES,   /* a UNIX socket with unread messages, which may contain fds */
 };
 
 struct tcp_export {

@@ -90,7 +90,7 @@ struct sock {
 	struct sock_common __sk_common;
 	struct {
 		__u32 qlen;
-	} sk_error_queue;
+	} sk_receive_queue, sk_error_queue;
 	void *sk_filter, *sk_user_data;
 	long sk_rcvtimeo, sk_sndtimeo;
 	unsigned long sk_lingertime, sk_max_pacing_rate;

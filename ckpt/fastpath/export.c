@@ -5,6 +5,8 @@
  */
 #include "ckpt/fastpath/export.h"
 
+#include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -229,6 +231,42 @@ static void put_processes(struct export_state *x, struct export_list *fds, struc
 	}
 }
 
+/* Returns the number of ports, or 0 if there are too many or a message may hold further sockets. */
+static size_t list_visible_ports(const struct export_state *x, uint16_t ports[FASTPATH_PORTS_MAX])
+{
+	size_t n = 0;
+
+	for (const struct export_fd *f = x->fd; f < x->fd + x->fds; f++) {
+		uint16_t port = ntohs(f->is.state.remote_port); /* 0 for listeners and for other files */
+		size_t i = 0;
+
+		if (export_is_hidden(f))
+			continue;
+		while (i < n && ports[i] != port)
+			i++;
+		if (f->is.kind == TCP_EXPORT_MESSAGES || i == FASTPATH_PORTS_MAX)
+			return 0;
+		ports[i] = port;
+		n += i == n;
+	}
+	return n;
+}
+
+/* Without the file, the dump only takes longer. */
+static void write_ports(const struct export_state *x, const char *dir)
+{
+	uint16_t ports[FASTPATH_PORTS_MAX];
+	size_t size = list_visible_ports(x, ports) * sizeof(*ports);
+	char path[PATH_MAX];
+	_close_ int fd = -1;
+
+	snprintf(path, sizeof(path), "%s/" FASTPATH_PORTS, dir);
+	if (size)
+		fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	if (fd >= 0 && write(fd, ports, size) != (ssize_t)size)
+		unlink(path);
+}
+
 static int write_image(struct export_state *x, int64_t exported_ms, const char *dir)
 {
 	struct fastpath_image im = {.header.exported_ms = exported_ms,
@@ -251,6 +289,8 @@ static int write_image(struct export_state *x, int64_t exported_ms, const char *
 	count[FASTPATH_EPOLL] = x->epolls.len / sizeof(*im.epoll);
 	count[FASTPATH_BYTE] = x->bytes.len;
 	err = connections.len ? fastpath_image_write(&im, dir) : 0;
+	if (connections.len)
+		write_ports(x, dir);
 	free(fds.data);
 	free(connections.data);
 	return err;

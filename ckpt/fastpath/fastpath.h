@@ -7,6 +7,7 @@
  *           worker      fastpath_load()             before the freeze
  *                       fastpath_export()           writes FASTPATH_IMAGE when the processes are frozen
  *           CRIU        preload/hide.c              omits the exported fds and their epoll entries
+ *                       preload/hide_diag.c         omits their sockets from sock_diag
  *           supervisor  fastpath_verify(), fastpath_silence(); on an abort, fastpath_unsilence()
  *   target  worker      fastpath_restore_prepare()  creates unconnected sockets before the freeze
  *                       fastpath_restore_begin()    connects them in repair mode while CRIU runs

@@ -20,6 +20,9 @@
  * installed its sockets and epoll entries.
  */
 #define FASTPATH_HANDOVER "fastpath.handover"
+/* An optional array of uint16_t for preload/hide_diag.c: the remote ports of the TCP sockets that CRIU dumps. */
+#define FASTPATH_PORTS	   ".fastpath.ports"
+#define FASTPATH_PORTS_MAX 64
 
 #define FASTPATH_QUEUE_MAX   (64 << 10) /* CRIU migrates connections with more data in either queue */
 #define FASTPATH_PROFILES    32

@@ -132,6 +132,7 @@ clients send receive
 ask reap >/dev/null
 
 step "a checkpoint keeps the connections"
+on n1 rm -rf /share/kept # guests keep their share
 on n1 netctl checkpoint crowd /share/kept --keep-connections 5m
 wait_get n1 apps length 0 30
 on n1 sh -c 'find /share/kept -name fastpath.img' | has fastpath.img

@@ -162,6 +162,7 @@ static int write_rest(const pid_t *pids, const char **remedy, char error[CKPT_ER
 void migrate_held(json_t *message)
 {
 	_free_ pid_t *pids = take_ptr(frozen_pids);
+	const struct ckpt_outside o = migrate_outside();
 	char error[CKPT_ERROR_MAX] = "";
 	const char *remedy;
 	int n;
@@ -183,6 +184,7 @@ void migrate_held(json_t *message)
 					    ckpt_dump_fast_sockets(), "bytes",
 					    (json_int_t)ckpt_dir_bytes(migration.dir), "sockets", n, "notes",
 					    ckpt_frozen_notes(migration.dir)));
+		ckpt_dump_silence(&o, pids); /* the `send` request waits for this */
 		return;
 	}
 	migrate_stop_all(pids, SIGCONT);

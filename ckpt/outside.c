@@ -17,6 +17,7 @@
 #include "ckpt/proc/fds.h"
 #include "ckpt/processes.h"
 #include "ckpt/refusals.h"
+#include "ckpt/sockets/passed.h"
 #include "ckpt/sockets/sockets.h"
 #include "ckpt/sockets/state.h"
 #include "ckpt/task/tasks.h"
@@ -233,6 +234,7 @@ void ckpt_dump_undo(const struct ckpt_outside *o, const pid_t *pids)
 /* ---- restore ---------------------------------------------------------------------------------------- */
 
 static int64_t caught_up_ms; /* amount by which the TCP timestamp clocks have been advanced */
+static bool fds_in_flight;
 
 static int64_t frozen_ms(const struct ckpt_outside *o)
 {
@@ -270,6 +272,7 @@ void ckpt_restore_finish(const struct ckpt_outside *o, const pid_t *pids, const 
 {
 	ckpt_options_load(all, pids, o->dir);
 	caught_up_ms = 0;
+	fds_in_flight = o->tcp == CKPT_TCP_IMAGES && passed_any(all);
 	if (o->tcp != CKPT_TCP_MODULE)
 		advance_clocks(o, all);
 }
@@ -294,6 +297,15 @@ static void activate_connections(const struct ckpt_outside *o)
 		o->lost(error, 0);
 }
 
+static void activate_passed(const struct ckpt_outside *o)
+{
+	_free_ pid_t *pids = o->pids();
+	struct ckpt_open *all = ckpt_outside_open(o, pids);
+
+	passed_activate(all, (uint32_t)caught_up_ms);
+	ckpt_open_free(all);
+}
+
 void ckpt_restore_connect(const struct ckpt_outside *o)
 {
 	int err;
@@ -309,6 +321,8 @@ void ckpt_restore_connect(const struct ckpt_outside *o)
 		activate_connections(o);
 	else if (frozen_ms(o) + CLOCK_SLACK_MS > caught_up_ms)
 		advance_clocks_again(o);
+	if (fds_in_flight)
+		activate_passed(o);
 }
 
 void ckpt_resumed(const pid_t *pids, const char *dir)

@@ -4,7 +4,8 @@
 # timeout: 900
 # Verifies the fast path for many TCP connections: IPv4, IPv6 and IPv4-mapped, with options, duplicated fds and
 # epoll entries, with data queued in both directions, shared with a child, and opening and closing meanwhile.
-# Also covers aborted migrations, checkpoints, and a target on which the hooks in CRIU do not work.
+# Also covers aborted migrations, checkpoints, a connection in an SCM_RIGHTS message, and a target on which the
+# hooks in CRIU do not work.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 2
 tmpdir
@@ -115,6 +116,12 @@ drain_queues()
 fill_queues
 migrate $FAST
 drain_queues
+
+step "a connection is held only by an unread message"
+clients mail
+BY=criu migrate $FAST
+ask fetch >/dev/null
+clients fetched
 
 step "connections open and close during the migration"
 clients churn

@@ -62,6 +62,11 @@ for word in map(str.strip, sys.stdin):
     elif word == "receive":
         for s, data in zip(conns, sent):
             expect(s, data)
+    elif word == "mail":
+        mailed = connect(0, b"f")
+    elif word == "fetched":
+        with mailed:
+            expect(mailed, b"fetched")
     elif word == "churn":
         stop, thread = threading.Event(), threading.Thread(target=churn)
         thread.start()

@@ -33,6 +33,7 @@ COMPARED = sorted({o[:2] for options in KINDS.values() for o in options} - {(SOL
 COMPARED += [(SOL, socket.SO_REUSEADDR), (TCP, socket.TCP_NODELAY), (SOL, 72), (TCP, 19)]  # BUF_LOCK, REPAIR
 epoll = select.epoll()
 conns, kinds, duplicates = {}, {}, {}
+mailbox = socket.socketpair()
 
 
 def listen(family, port):
@@ -45,6 +46,9 @@ def listen(family, port):
 
 def adopt(s):
     kind = s.recv(1)
+    if kind == b"f":  # held only by a message until `fetch`
+        socket.send_fds(mailbox[0], [b"x"], [s.fileno()])
+        s.send(b"+")
     if kind not in KINDS:
         return s.close()
     s.setblocking(False)
@@ -133,6 +137,9 @@ def command(word):
         child.close()
         os.wait()
         reading = True
+    elif word == "fetch":
+        with socket.socket(fileno=socket.recv_fds(mailbox[1], 1, 1)[1][0]) as s:
+            s.send(b"fetched")
     elif word == "push":  # the clients expect this before their echoes
         for s in conns.values():
             s.send(b"pushed" * 100)

@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* TCP connections in unread SCM_RIGHTS messages of restored, still stopped processes. */
+#ifndef SSI_CKPT_PASSED_H
+#define SSI_CKPT_PASSED_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct ckpt_open;
+
+/* Returns true if any message holds an fd. */
+bool passed_any(const struct ckpt_open *all);
+/* Advances the timestamp clocks of these connections, and takes them out of repair mode. */
+void passed_activate(const struct ckpt_open *all, uint32_t advance_ms);
+
+#endif

@@ -179,6 +179,14 @@ static void measure(uv_work_t *work)
 
 /* ---- requests, on the event loop ---- */
 
+static void answer(struct peer_call *call)
+{
+	json_t *reply = json_pack("{sb}", "draining", drain_in_progress());
+
+	json_object_update(reply, load.sample);
+	peer_call_answer(call, reply);
+}
+
 static void part_done(void)
 {
 	if (--load.pending)
@@ -187,12 +195,11 @@ static void part_done(void)
 	load.sample = take_ptr(load.measured);
 	load.sample_ms = monotonic_ms();
 	json_object_update_new(load.sample, take_ptr(load.probed));
-	json_object_set_new(load.sample, "draining", json_boolean(drain_in_progress()));
 	while (load.waiters) {
 		_free_ struct waiter *w = load.waiters;
 
 		load.waiters = w->next;
-		peer_call_answer(w->call, json_deep_copy(load.sample));
+		answer(w->call);
 	}
 }
 
@@ -252,7 +259,7 @@ static void peer_load(void *arg, uint32_t from, json_t *request, struct peer_cal
 	struct waiter *w = is_younger(SHORT_MS) ? NULL : malloc(sizeof(*w));
 
 	if (!w) {
-		peer_call_answer(call, load.sample ? json_deep_copy(load.sample) : json_object());
+		answer(call);
 		return;
 	}
 	*w = (struct waiter){load.waiters, call};

@@ -25,7 +25,7 @@ step "wg-quick up with a default route"
 node_key=$(on n1 wg genkey) peer_key=$(on n1 wg genkey)
 # The peer's end of the tunnel is in a namespace whose only way out is the tunnel.
 on client sh -ec "ip netns add vpn; ip link add wg0 type wireguard; ip link set wg0 netns vpn
-	echo $peer_key | ip netns exec vpn wg set wg0 listen-port 51820 private-key /dev/stdin peer $(public "$node_key") allowed-ips 0.0.0.0/0
+	echo $peer_key >/run/key; ip netns exec vpn wg set wg0 listen-port 51820 private-key /run/key peer $(public "$node_key") allowed-ips 0.0.0.0/0
 	ip -n vpn addr add 10.66.0.2/24 dev wg0; ip -n vpn addr add 192.0.2.1/32 dev wg0
 	ip -n vpn link set wg0 up; ip -n vpn route add default dev wg0"
 at_exit "on client ip netns del vpn"
@@ -38,6 +38,7 @@ on n1 sh -c 'umask 077; mkdir -p /etc/wireguard; cat >/etc/wireguard/wg0.conf' <
 	Endpoint = 10.77.0.250:51820
 	AllowedIPs = 0.0.0.0/0
 EOT
+on n1 sh -c '[ -e /dev/fd ] || ln -s /proc/self/fd /dev/fd' # wg-quick needs it, and the guests have no udev
 on n1 wg-quick up wg0
 on n1 ip rule
 on client ip neigh flush all
@@ -61,7 +62,7 @@ for node in n2 n1; do
 	on n1 netctl migrate redis-server $node
 	assert_eq "$(in_session CLIENT ID) $(peer_id)" "$id $peer" "the connections on $node"
 done
-on n1 netctl status | tee /dev/stderr | { ! has 'clients cannot reach'; }
+assert_eq "$(get n1 vips '.[0].state')" up
 
 step "wg-quick down leaves the rules as they were"
 on n1 wg-quick down wg0

@@ -36,6 +36,7 @@ on n1 netctl resume n3
 cluster kill n3
 probed 8
 cluster start n3
+wait_get n1 vips '[.[].nodes[].state] | join(" ")' 'up up up up up up' 120
 wait_get n1 status '.[0].healthy' true 60
 assert metric '' 1
 assert_eq "$(alarms)" 0 alarms

@@ -21,6 +21,7 @@
 
 #include "datapath_int.h"
 #include "reach.h"
+#include "userland/lib/kernel/tcx.h"
 #include "userland/netd/host/mac.h"
 #include "userland/netd/host/vips_frame.h"
 
@@ -88,9 +89,13 @@ static void read_replies(struct reach_client *c, int index)
 
 static void finish(struct reach_client *c, struct test *t)
 {
-	bool resolved = t->from.family == DIP_INET ? t->resolved : adverts(c->dp) != t->adverts;
-	char other[MAC_TEXT];
+	char other[MAC_TEXT], ahead[TCX_NAME_SIZE];
+	bool resolved = t->resolved;
 
+	/* If this node's own data path may have missed the advertisement, the asking node is not at fault. */
+	if (t->from.family == DIP_INET6)
+		resolved = adverts(c->dp) != t->adverts ||
+			   tcx_ahead(c->dp->vips[t->index].link.index, false, ahead);
 	peer_call_answer(t->call,
 			 json_pack("{ss,sb,ss*}", "from", ipaddr_text(&t->from), "resolved", resolved,
 				   "other", t->has_other ? mac_text(t->other, other) : NULL));

@@ -65,7 +65,7 @@ static void keep_nft_tables(struct datapath *dp)
 			want.pairs[want.n++] =
 				(struct gateway_pair){dp->vips[i].own, vips_addr(&dp->vips[i])};
 	same = is->known && !memcmp(is->pairs, want.pairs, sizeof(want.pairs));
-	if (want.n ? same && gateway_nft_count() == (int)want.n : same || gateway_nft_count() <= 0) {
+	if (same && (!want.n || gateway_nft_count() == (int)want.n)) {
 		*is = want;
 		return;
 	}

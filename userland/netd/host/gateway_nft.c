@@ -12,10 +12,15 @@
 #include <linux/netfilter/nfnetlink.h>
 #include <netinet/ip.h>
 #include <netinet/ip6.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "userland/lib/kernel/nl.h"
+#include "userland/netd/paths.h"
 
 #define RULE_SIZE 512
+/* It exists while the tables may. Asking the kernel would load nf_tables on every node. */
+#define MARKER NETD_RUN_DIR "/nftables"
 
 struct chain {
 	const char *name, *type;
@@ -216,13 +221,21 @@ static int open_socket(void)
 int gateway_nft_set(const struct gateway_pair *pairs, size_t n)
 {
 	struct batch b = {};
+	int err;
 
+	if (n && mknod(MARKER, S_IFREG | 0600, 0) && errno != EEXIST)
+		return -errno;
+	if (access(MARKER, F_OK))
+		return 0;
 	message(&b, NFNL_MSG_BATCH_BEGIN, 0);
 	for (size_t i = 0; i < sizeof(families); i++) {
 		b.family = families[i];
 		replace_table(&b, pairs, n);
 	}
-	return open_socket() ?: commit(&b);
+	err = open_socket() ?: commit(&b);
+	if (!err && !n)
+		unlink(MARKER);
+	return err;
 }
 
 static int count_rule(const struct nlmsghdr *nlh, void *n)
@@ -238,8 +251,11 @@ static void count_again(void *n)
 
 int gateway_nft_count(void)
 {
-	int n[sizeof(families)] = {}, err = open_socket();
+	int n[sizeof(families)] = {}, err;
 
+	if (access(MARKER, F_OK))
+		return 0;
+	err = open_socket();
 	for (size_t i = 0; i < sizeof(families) && !err; i++) {
 		struct batch b = {.family = families[i]};
 

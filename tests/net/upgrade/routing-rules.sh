@@ -43,7 +43,7 @@ on n1 ssi-run --detach --name old python3 /share/mark.py 7001
 marked 7001 535349
 wait_for "an answer" 20 answers
 count_begin -i 2
-on n1 count-client -i 2 $VIP >"$TMP/inside" 2>&1 &
+on n1 count-client -k inside -i 2 $VIP >"$TMP/inside" 2>&1 &
 inside=$!
 wait_for "a program of n1 counts" 20 grep -q '^[0-9]' "$TMP/inside"
 

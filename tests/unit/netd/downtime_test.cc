@@ -37,6 +37,11 @@ struct Downtime : testing::Test {
 
 		downtime_learn(&history, &d, ms);
 	}
+	void settle()
+	{
+		for (int i = 0; i < 3; i++)
+			measure(estimate().ms);
+	}
 };
 
 TEST_F(Downtime, NamesTheLargestPart)
@@ -106,8 +111,22 @@ TEST_F(Downtime, ConvergesOnTheMeasurement)
 	}
 }
 
+TEST_F(Downtime, FirstMigrationScalesAllParts)
+{
+	downtime_work small = work;
+
+	work.memory = 100 * MB;
+	double large_ms = estimate().ms;
+
+	std::swap(work, small);
+	measure(4 * estimate().ms);
+	std::swap(work, small);
+	EXPECT_NEAR(estimate().ms / large_ms, 4, 0.01);
+}
+
 TEST_F(Downtime, OneStalledMigrationDoesNotSpoilIt)
 {
+	settle();
 	double before = estimate().ms;
 
 	measure(30000);
@@ -116,6 +135,7 @@ TEST_F(Downtime, OneStalledMigrationDoesNotSpoilIt)
 
 TEST_F(Downtime, ASlowNetworkDoesNotChangeTheEstimateOfASmallServer)
 {
+	settle();
 	downtime_work small = work;
 	double before = estimate().ms;
 

@@ -375,6 +375,7 @@ static bool check_limit(void *arg)
 
 	if (!blocker)
 		return false;
+	json_array_append(s->refusals, blocker); /* for its remedy */
 	error = answer_error(NULL, "%s", json_string_value(json_object_get(blocker, "reason")));
 	steps_answer(&s->steps, 0, NULL, error);
 	json_decref(error);

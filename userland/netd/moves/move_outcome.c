@@ -195,6 +195,13 @@ static bool source_has_ended(struct move_source *s, int status)
 	return status == -ENOTCONN || supervisor_state(move_source_supervisor(s)) == SUPERVISOR_EXITED;
 }
 
+static const char *rollback_remedy(const struct move_source *s)
+{
+	if (s->cancel)
+		return "run the same command again to migrate it";
+	return json_string_value(json_object_get(json_array_get(s->refusals, 0), "remedy"));
+}
+
 static void source_thawed(void *arg, int status, json_t *ok, json_t *error)
 {
 	struct move_source *s = arg;
@@ -214,7 +221,7 @@ static void source_thawed(void *arg, int status, json_t *ok, json_t *error)
 	move_record_remove(s->netd, s->app);
 	if (!over && status == 0 && !error && !s->cancel)
 		move_source_again(s);
-	move_source_end(s, answer_error(s->cancel ? "run the same command again to migrate it" : NULL,
+	move_source_end(s, answer_error(rollback_remedy(s),
 					over ? "not migrated, and exited on the source node: %s"
 					     : "not migrated, still running on the source node: %s",
 					s->why));

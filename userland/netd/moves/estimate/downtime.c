@@ -4,20 +4,26 @@
 
 /* Milliseconds per unit on the reference machine. `make bench SUITE=migrate` shows how well they fit. */
 #define BASE_MS		   10.0
-#define PROCESS_MS	   4.0
-#define THREAD_MS	   0.8
-#define MAPPING_MS	   0.04
+#define PROCESS_MS	   2.0
+#define THREAD_MS	   0.6
+#define MAPPING_MS	   0.035
 #define MEMORY_MB_MS	   3.0
 #define COPIED_MB_MS	   0.1
 #define CONNECTION_MS	   0.3
-#define FAST_CONNECTION_MS 0.05
+#define FAST_CONNECTION_MS 0.025
 #define DESCRIPTOR_MS	   0.1
 #define DATA_FILE_MS	   0.01
 #define DATA_MB_MS	   0.5
 
 #define MB 1e6
 /*
- * One migration moves the dominant part by GAIN of the error. Errors are limited to a factor of ERROR_MAX,
+ * The probe of the nodes can be far off, as it is in an emulator. The first migrations therefore set the
+ * scale of all parts. There are two of them, because the very first one finds cold caches.
+ */
+#define EARLY		2
+#define EARLY_ERROR_MAX 8.0
+/*
+ * Each later migration moves the dominant part by GAIN of the error. Errors are limited to a factor of ERROR_MAX,
  * so that one stalled migration cannot put the next estimate off by a factor of two.
  */
 #define GAIN	  0.5
@@ -57,20 +63,25 @@ struct downtime downtime_estimate(const struct downtime_work *w, const struct do
 	return d;
 }
 
+static double clamp(double ratio, double limit)
+{
+	return ratio > limit ? limit : max(ratio, 1 / limit);
+}
+
 void downtime_learn(struct downtime_history *history, const struct downtime *estimate, double measured_ms)
 {
 	double largest = estimate->part_ms[downtime_dominant(estimate)], error;
+	bool early = history->migrations < EARLY;
 
 	if (!(largest > 0 && measured_ms > 0))
 		return;
-	error = max(measured_ms / estimate->ms, 1 / ERROR_MAX);
-	if (error > ERROR_MAX)
-		error = ERROR_MAX;
+	error = clamp(measured_ms / estimate->ms, early ? EARLY_ERROR_MAX : ERROR_MAX);
 	for (int p = 0; p < DOWNTIME_PARTS; p++) {
-		double change = 1 + GAIN * (error - 1) * estimate->part_ms[p] / largest;
+		double change = early ? error : 1 + GAIN * (error - 1) * estimate->part_ms[p] / largest;
 
 		history->excess[p] = (1 + history->excess[p]) * change - 1;
 	}
+	history->migrations += early;
 }
 
 enum downtime_part downtime_dominant(const struct downtime *estimate)

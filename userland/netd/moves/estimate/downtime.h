@@ -39,6 +39,7 @@ struct downtime_nodes {
 /* What a node has learned. A zeroed structure corrects nothing. */
 struct downtime_history {
 	double excess[DOWNTIME_PARTS]; /* a part takes 1 + excess times as long as modelled */
+	unsigned int migrations;       /* counts only the first few */
 };
 
 struct downtime {
@@ -48,7 +49,7 @@ struct downtime {
 
 struct downtime downtime_estimate(const struct downtime_work *work, const struct downtime_nodes *nodes,
 				  const struct downtime_history *history);
-/* Corrects the parts of `estimate` towards the measurement, each in proportion to its size. */
+/* Corrects later estimates towards the measurement of the migration that had this `estimate`. */
 void downtime_learn(struct downtime_history *history, const struct downtime *estimate, double measured_ms);
 enum downtime_part downtime_dominant(const struct downtime *estimate);
 const char *downtime_part_name(enum downtime_part part);

@@ -320,7 +320,7 @@ int drmaa_control(const char *id, int action, char *error, size_t error_len)
 	if (err || strcmp(id, DRMAA_JOB_IDS_SESSION_ALL))
 		return err ?: control(id, action, DIAGNOSIS);
 	for (struct job *j = jobs; j; j = j->next) {
-		int its = control(j->id, action, err ? (struct diagnosis){0} : DIAGNOSIS);
+		int its = control(j->id, action, (struct diagnosis){err ? NULL : error, error_len});
 
 		if (!err && (its < DRMAA_ERRNO_RESUME_INCONSISTENT_STATE ||
 			     its > DRMAA_ERRNO_RELEASE_INCONSISTENT_STATE))

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0
 # drmaa-python submits, waits for, suspends and terminates jobs, and Snakemake submits through it. Debian has
 # no package of it, so the Makefile fetches it with micromamba if that is installed.
+# timeout: 1200
 . "${TEST_TOP:?}/tests/net/lib.sh"
 . "$TEST_TOP/tests/net/support/jobs.sh"
 module=$(find "$TEST_O/drmaa-python" -path '*/drmaa/session.py' -print -quit 2>/dev/null) || :

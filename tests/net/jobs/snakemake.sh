@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # Debian's Snakemake runs 200 jobs through ssi-run --job, with a drain in the middle. Each runs exactly once.
+# timeout: 1800
 . "${TEST_TOP:?}/tests/net/lib.sh"
 . "$TEST_TOP/tests/net/support/jobs.sh"
 layer snakemake

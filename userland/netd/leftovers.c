@@ -245,12 +245,31 @@ static void remove_bearer(void)
 		report(r, "the TIPC bearer, its keys and its filter");
 }
 
-/* Clean up after a killed ssi-streams. A running ssi-streams removes its own state when it exits. */
+#define STREAMS_EXIT_TRIES 1000 /* of 10 ms each */
+
+/* ssi-streams outlives netd after any migration. It removes its own state when it exits. */
+static bool stop_streams(int lock)
+{
+	if (flock(lock, LOCK_EX | LOCK_NB) == 0)
+		return true;
+	streams_tell(STREAMS_LEFT, "", "", -1);
+	for (int i = 0; i < STREAMS_EXIT_TRIES; i++) {
+		usleep(10000);
+		if (flock(lock, LOCK_EX | LOCK_NB) == 0) {
+			report(0, "ssi-streams and its state on lo");
+			return true;
+		}
+	}
+	report(-ETIMEDOUT, "ssi-streams and its state on lo");
+	return false;
+}
+
+/* Stop ssi-streams, or clean up after a killed one. */
 static void remove_loopback(void)
 {
 	_close_ int lock = open(STREAMS_LOCK, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
 
-	if (lock < 0 || flock(lock, LOCK_EX | LOCK_NB) < 0)
+	if (lock < 0 || !stop_streams(lock))
 		return;
 	if (ipsec_close_all())
 		report(0, "tunnels to other nodes");

@@ -178,3 +178,11 @@ assert_fails 1 on n1 netctl migrate plain n3 --dry-run
 ask drop 5002
 migrate plain n3
 assert_eq "$(ask new 5002)" -
+
+step "netd --cleanup stops ssi-streams"
+on n2 ip link show ssi-lo0 >/dev/null
+on n1 netctl signal sick KILL
+wait_get n2 apps 'map(select(.node == "n2")) | length' 0 30
+cluster netd n2 stop
+on n2 netd --cleanup | has 'ssi-streams'
+assert_fails 1 on n2 ip link show ssi-lo0

@@ -12,6 +12,7 @@
 #include <sys/wait.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/safe_path.h"
 
 /* The child's fds. ssi-run --queued replaces stderr with FD_ERROR once the job is in the queue. */
 enum { FD_INPUT, FD_OUTPUT, FD_REPORT, FD_ERROR, FD_DIRECTORY, FDS };
@@ -22,6 +23,7 @@ struct spawn {
 	int index;
 	struct diagnosis d;
 	int fds[FDS];
+	char *dir; /* the working directory */
 };
 
 /* ---- Files ---- */
@@ -67,33 +69,60 @@ static int keep_fd(struct spawn *s, int which, int fd, const char *what)
 				 : 0;
 }
 
-/* The attribute has the form [HOST]:PATH. For output, a directory stands for the file ID.SUFFIX in it. */
+/*
+ * Root opens the files of a job that may run as another user, so no user's symlink is followed. For output, a
+ * directory stands for the file ID.SUFFIX in it. Returns like open().
+ */
+static int open_safely(const struct spawn *s, char *path, const char *suffix)
+{
+	int flags = O_CLOEXEC | O_NOCTTY | O_NOFOLLOW | (suffix ? O_WRONLY | O_CREAT | O_APPEND : O_RDONLY);
+	_close_ int dir = suffix ? safe_path_open(path, false) : -1;
+	char *slash = strrchr(path, '/'), name[NAME_MAX + 1];
+
+	if (dir >= 0) {
+		snprintf(name, sizeof(name), "%s.%s", s->id, suffix);
+		return openat(dir, name, flags, 0666);
+	}
+	*slash = '\0';
+	dir = safe_path_open(*path ? path : "/", false);
+	*slash = '/';
+	if (dir >= 0)
+		return openat(dir, slash + 1, flags, 0666);
+	errno = -dir;
+	return -1;
+}
+
+/* The attribute has the form [HOST]:PATH. */
 static int open_file(struct spawn *s, int which, const char *attribute, const char *suffix)
 {
 	const char *value = text_of(s->attributes, attribute), *colon = value + strcspn(value, ":/");
 	_free_ char *path = expand(s, *colon == ':' ? colon + 1 : value);
-	int flags = O_CLOEXEC | O_NOCTTY | (suffix ? O_WRONLY | O_CREAT | O_APPEND : O_RDONLY), fd;
-	char file[PATH_MAX];
+	_free_ char *full = NULL;
+	int fd;
 
-	if (!path)
+	if (!path || asprintf(&full, "%s%s%s", *path == '/' ? "" : s->dir, *path == '/' ? "" : "/", path) < 0)
 		return fail_memory(s->d);
-	if (!*path) {
-		fd = suffix ? fcntl(which == FD_OUTPUT ? 1 : 2, F_DUPFD_CLOEXEC, 0) : -1;
-		return keep_fd(s, which, fd >= 0 ? fd : open("/dev/null", O_RDWR | O_CLOEXEC), "/dev/null");
-	}
-	fd = openat(s->fds[FD_DIRECTORY], path, flags, 0666);
-	if (fd < 0 && errno == EISDIR) {
-		snprintf(file, sizeof(file), "%s/%s.%s", path, s->id, suffix);
-		fd = openat(s->fds[FD_DIRECTORY], file, flags, 0666);
-	}
-	return keep_fd(s, which, fd, path);
+	if (*path)
+		return keep_fd(s, which, open_safely(s, full, suffix), path);
+	fd = suffix ? fcntl(which == FD_OUTPUT ? 1 : 2, F_DUPFD_CLOEXEC, 0) : -1;
+	return keep_fd(s, which, fd >= 0 ? fd : open("/dev/null", O_RDWR | O_CLOEXEC), "/dev/null");
+}
+
+static int open_directory(struct spawn *s)
+{
+	int fd;
+
+	s->dir = expand(s, text_of(s->attributes, DRMAA_WD));
+	if (!s->dir)
+		return fail_memory(s->d);
+	fd = safe_path_open(s->dir, false);
+	errno = fd < 0 ? -fd : 0;
+	return keep_fd(s, FD_DIRECTORY, fd, s->dir);
 }
 
 static int open_files(struct spawn *s)
 {
-	_free_ char *dir = expand(s, text_of(s->attributes, DRMAA_WD));
-	int err = dir ? keep_fd(s, FD_DIRECTORY, open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC), dir)
-		      : fail_memory(s->d);
+	int err = open_directory(s);
 
 	err = err ?: open_file(s, FD_INPUT, DRMAA_INPUT_PATH, NULL);
 	err = err ?: open_file(s, FD_OUTPUT, DRMAA_OUTPUT_PATH, "out");
@@ -230,6 +259,7 @@ int spawn_job(json_t *attributes, const char *id, int index, pid_t *pid, struct 
 		close_fd(&s.fds[i]);
 	err = err ?: await_queued(&s, report[0], *pid);
 	close_fd(&report[0]);
+	free(s.dir);
 	json_decref(arguments);
 	json_decref(environment);
 	return err;

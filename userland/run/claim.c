@@ -111,7 +111,7 @@ static void refused(json_t *answer)
 	}
 	if (run.opts.job && (code == SUPERVISOR_DRAINED || code == NO_QUORUM)) {
 		if (run.opts.remote)
-			run_end(REMOTE_REQUEUE);
+			remote_requeue();
 		else
 			submit_requeue();
 		return;
@@ -185,7 +185,7 @@ static int send_claim(void)
 	rq = request();
 	err = jsonline_send(&line, rq, NULL, 0);
 	json_decref(rq);
-	if (err < 0) {
+	if (err < 0 && err != -EPIPE && err != -ECONNRESET) { /* otherwise netd's reply says why it closed */
 		jsonline_close(&line);
 		return err;
 	}

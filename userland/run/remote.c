@@ -149,3 +149,11 @@ void remote_failed(int code)
 	if (run.report >= 0)
 		send(run.report, result, sizeof(result), MSG_NOSIGNAL);
 }
+
+void remote_requeue(void)
+{
+	_close_ int stream = take_fd(run.report);
+
+	send(stream, &(char){REMOTE_REQUEUE}, 1, MSG_NOSIGNAL);
+	run_end(RUN_EXIT);
+}

@@ -11,6 +11,7 @@
  *   -> the start record
  *   <- any number of text lines, which are the messages of ssi-run
  *   <- REMOTE_FAILED and one byte, the exit status; or
+ *   <- REMOTE_REQUEUE, if a job has not started and must return to the queue; or
  *   <- REMOTE_STARTED, followed without --detach by the supervisor's hello and the stdio frames
  */
 #ifndef SSI_RUN_REMOTE_H
@@ -21,10 +22,7 @@
 
 #include "userland/run/app/control.h"
 
-enum remote_result { REMOTE_STARTED /* the byte that run_report() writes */, REMOTE_FAILED };
-
-/* Status after REMOTE_FAILED: the job has not started and must return to the queue. */
-#define REMOTE_REQUEUE 123
+enum remote_result { REMOTE_STARTED /* the byte that run_report() writes */, REMOTE_FAILED, REMOTE_REQUEUE };
 
 /* ---- submit.c: the user's node ---- */
 
@@ -52,5 +50,7 @@ int remote_attach(void);
 void remote_started(void);
 /* Reports the exit status of ssi-run, unless the start has been reported. */
 void remote_failed(int code);
+/* Returns the job to the queue of the user's node, and ends this supervisor. */
+void remote_requeue(void);
 
 #endif

@@ -204,7 +204,8 @@ static void op_signal(struct supervisor_request rq, json_t *args, int fd)
 	if (sig < 1 || sig > 64)
 		supervisor_error(rq, "`kill -l` lists the signals", "invalid signal number %lld",
 				 (long long)sig);
-	else if (run.opts.job && run.state == RUN_STARTING) { /* reply first, because the job may end */
+	else if (run.opts.job && run.state == RUN_STARTING && !(run.opts.detach && app_signals_held())) {
+		/* Reply first, because the job may end. */
 		bool ends = !app_signals_held() && (sig == SIGKILL || app_is_term_signal((int)sig));
 
 		supervisor_ok(rq, json_pack("{ss sI so*}", "app", run.opts.name, "signal", sig, "cancelled",

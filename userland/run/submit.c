@@ -234,15 +234,6 @@ static void foreground_started(void)
 	app_signals_release();
 }
 
-static void start_failed(int status)
-{
-	close_stream();
-	if (status == REMOTE_REQUEUE && run.opts.job)
-		submit_requeue();
-	else
-		run_end(status);
-}
-
 static void take_line(void)
 {
 	if (submit.state == SUBMIT_HELLO) {
@@ -259,7 +250,11 @@ static void take_line(void)
 static void take_byte(unsigned char c)
 {
 	if (submit.state == SUBMIT_STATUS) {
-		start_failed(c);
+		close_stream();
+		run_end(c);
+	} else if (c == REMOTE_REQUEUE) {
+		close_stream();
+		submit_requeue();
 	} else if (c == REMOTE_FAILED) {
 		submit.state = SUBMIT_STATUS;
 	} else if (c == REMOTE_STARTED && run.opts.detach) {

@@ -64,6 +64,8 @@ raises(errors.DeniedByDrmException, "can never start", submit, "", nativeSpecifi
 raises(errors.DeniedByDrmException, "--detach", submit, "", nativeSpecification="--detach")
 raises(errors.InvalidAttributeValueException, "options of ssi-run", submit, "", nativeSpecification="-l h=1")
 raises(errors.InvalidAttributeValueException, "/no/such", submit, "", outputPath=":/no/such/file")
+os.symlink("work/out", "link")
+raises(errors.InvalidAttributeValueException, "symbolic link", submit, "", outputPath=":link")
 raises(errors.InvalidArgumentException, "does not support", submit, "", startTime="12:00")
 
 print("suspend, resume and terminate")

@@ -217,8 +217,9 @@ static enum rules_verdict rules_verdict(struct start *s, uint64_t entry)
 
 static void start_forbid(struct start *s, enum rules_verdict verdict)
 {
-	start_fail(s, CTL_FAILED, "start it on another node, for example with --node auto",
-		   app_rules_text(verdict));
+	/* A job that meets another one of its group returns to the queue, as from a drained node. */
+	start_fail(s, verdict == RULES_NOT_APART ? SUPERVISOR_DRAINED : CTL_FAILED,
+		   "start it on another node, for example with --node auto", app_rules_text(verdict));
 }
 
 static void on_yielded(uv_timer_t *t)

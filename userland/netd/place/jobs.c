@@ -184,15 +184,15 @@ static bool settle_job(const struct queued_job *job)
 
 	if (!k) /* after netd has restarted, the hello may still be on its way */
 		return supervisors_connect(apps_supervisors(jobs.netd->apps), job->name) == 0;
-	if (supervisor_state(k) != SUPERVISOR_STARTING || has_started(job))
+	if (supervisor_state(k) != SUPERVISOR_STARTING)
 		return false;
-	if (job->node)
+	if (job->node) /* also if another application has taken the name, which the start then reports */
 		supervisor_call(k,
 				json_pack("{ss ss sI}", "op", "admit", "node",
 					  member_name(jobs.netd->member, job->node), "ticket",
 					  (json_int_t)job->version),
 				-1, SUPERVISOR_MS, supervisor_ignore, NULL);
-	return true;
+	return !has_started(job);
 }
 
 /* Removes this node's obsolete entries, or else tries to admit one of its jobs. */

@@ -227,9 +227,25 @@ static int restore_file(struct builder *b, int fd, const struct fastpath_connect
 	return 0;
 }
 
+/*
+ * A process may add the socket to an epoll set while it is being connected, and repair mode changes the
+ * state and fills the queues without a wakeup. Setting a low-water mark makes the kernel send one.
+ */
+static void wake_waiters(int fd, const struct fastpath_profile *p, bool unread)
+{
+	for (const struct fastpath_option *o = p->option; o < p->option + FASTPATH_OPTIONS; o++)
+		if ((o->level == SOL_TCP && o->name == TCP_NOTSENT_LOWAT) ||
+		    (o->level == SOL_SOCKET && o->name == SO_RCVLOWAT && unread))
+			setsockopt(fd, o->level, o->name, o->value, o->len);
+}
+
 int builder_connect(struct builder *b, int fd, const struct fastpath_connection *c)
 {
-	return restore_file(b, fd, c) ?: restore_connection(b, fd, c);
+	int err = restore_file(b, fd, c) ?: restore_connection(b, fd, c);
+
+	if (!err)
+		wake_waiters(fd, &b->image->profile[c->profile], c->state.unread);
+	return err;
 }
 
 /* As with CRIU's --tcp-close, poll() reports a hangup, and reading and writing fail. */

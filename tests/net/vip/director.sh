@@ -32,8 +32,9 @@ wait_for "an answer" 5 answers
 wait_get n3 "ports :5354/udp" '.[0].node' n1
 count_begin -i 5 -c 10
 datagrams=()
+# The datagrams are fragmented. At this rate, the hold queue has room for a downtime of two seconds.
 for from in client n3; do
-	on $from count-udp -i 2 -s 3000 $VIP 5354 >"$TMP/udp.$from" &
+	on $from count-udp -i 5 -s 1600 $VIP 5354 >"$TMP/udp.$from" &
 	datagrams+=($!)
 	wait_for "datagrams of $from" 10 grep -q , "$TMP/udp.$from"
 done

@@ -237,6 +237,9 @@ $(O)/tests/$1: $(call objs,asan,$2) $(filter %.a %.o,$3) $(O)/asan/ssi.a
 endef
 gtest = $(eval $(call gtest_rules,$1,$2,$3))
 
+# After a BPF source has moved, an old dependency file still names it.
+%.bpf.c: ;
+
 .SECONDEXPANSION:
 $(O)/obj/%.o: %.c $(O)/flags | $$(SKELS)
 	$(call say,CC,$<)

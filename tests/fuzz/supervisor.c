@@ -32,6 +32,13 @@ json_t *health_json(void)
 void home_begin(bool wait)
 {
 }
+bool app_is_term_signal(int sig)
+{
+	return sig == SIGTERM;
+}
+void submit_netd_gone(void)
+{
+}
 void app_terminate(void)
 {
 }
@@ -90,6 +97,11 @@ static void stub_request(struct supervisor_request rq, json_t *args, int fd)
 }
 
 void notice_tell(struct supervisor_request rq, json_t *args, int fd)
+{
+	stub_request(rq, args, fd);
+}
+
+void submit_admit(struct supervisor_request rq, json_t *args, int fd)
 {
 	stub_request(rq, args, fd);
 }

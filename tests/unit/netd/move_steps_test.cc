@@ -43,12 +43,17 @@ extern "C" {
 	extern const struct step source_##name; \
 	const struct step source_##name = {begin_##name, done, nullptr, what, 0}
 
+STEP(localhost_target, nullptr, nullptr);
+STEP(localhost_source, nullptr, nullptr);
+STEP(localhost_home, nullptr, nullptr);
 STEP(check_here, nullptr, "it could not be examined");
 STEP(program, nullptr, "it could not be read");
 STEP(check_there, nullptr, nullptr);
 STEP(record, record_done, "no record");
 STEP(files_way, nullptr, "no stream");
 STEP(files, nullptr, "no files");
+STEP(streams_there, nullptr, nullptr);
+STEP(streams_here, nullptr, nullptr);
 STEP(prepare, nullptr, nullptr);
 STEP(rounds, nullptr, "no rounds");
 STEP(limit, nullptr, "too long");
@@ -170,10 +175,30 @@ TEST_F(MoveSteps, RunInOrder)
 {
 	answer_until("send");
 	answer(0);
-	EXPECT_EQ(begun, (std::vector<std::string>{"check_here", "program", "check_there", "record",
-						   "files_way", "files", "prepare", "rounds", "limit",
-						   "notice", "ready", "stream", "await", "still", "hold",
-						   "held", "dump", "stay", "send"}));
+	EXPECT_EQ(begun, (std::vector<std::string>{"localhost_target",
+						   "localhost_source",
+						   "localhost_home",
+						   "check_here",
+						   "program",
+						   "check_there",
+						   "record",
+						   "files_way",
+						   "files",
+						   "streams_there",
+						   "streams_here",
+						   "prepare",
+						   "rounds",
+						   "limit",
+						   "notice",
+						   "ready",
+						   "stream",
+						   "await",
+						   "still",
+						   "hold",
+						   "held",
+						   "dump",
+						   "stay",
+						   "send"}));
 	EXPECT_EQ(s.state, SOURCE_MOVES) << "from then on the record decides";
 }
 

@@ -28,6 +28,7 @@ hold n3 d waiting
 hold n1 e waiting
 wait_get n2 jobs '[.[] | select(.state == "waiting") | .job] | join(" ")' "d e"
 on n2 netctl jobs -j | same jobs
+fails 1 'has not started yet' on n2 netctl logs e
 finish b
 job_is d running
 job_is e waiting

@@ -101,7 +101,8 @@ f.flush()
 while True:
     os.lseek(f.fileno(), 0, os.SEEK_SET)
     assert os.read(f.fileno(), 20000) == bytes(range(256)) * 40
-    assert os.stat(f.name).st_ino == os.fstat(f.fileno()).st_ino
+    # The inode number changes with the node, so a migration between the two calls needs a second look.
+    assert any(os.stat(f.name).st_ino == os.fstat(f.fileno()).st_ino for _ in range(2))
     os.makedirs("/share/temp.looked", exist_ok=True)
     time.sleep(0.01)
 X

@@ -14,6 +14,7 @@
 #include "app_weight.h"
 #include "ask.h"
 #include "job_key.h"
+#include "job_key.h"
 #include "supervisors.h"
 #include "outdated.h"
 #include "userland/netd/apps/app_localhost.h"
@@ -36,6 +37,11 @@ void apps_fail_unknown(struct netd *n, struct ctl_request *r, const char *name)
 	const size_t len = strlen(name);
 	const struct kddm_object *obj;
 
+	if (job_entry(n, name)) {
+		ctl_fail(r, CTL_FAILED, "`netctl jobs` shows the queue", "%s: the job has not started yet",
+			 name);
+		return;
+	}
 	kddm_for_each(n->sets.apps, obj)
 	{
 		objects_name(obj, other);
@@ -195,6 +201,8 @@ static void ctl_logs(void *arg, struct ctl_request *r, json_t *args)
 	}
 	if (objects_app(&n->sets, app, NULL, NULL))
 		ctl_app_op(n, r, args, "logs");
+	else if (job_entry(n, app))
+		apps_fail_unknown(n, r, app);
 	else
 		app_log_answer(n, r, app, lines);
 }

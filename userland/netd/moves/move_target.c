@@ -437,7 +437,9 @@ void move_target_reconcile(struct netd *n, const char *app, const struct move_va
 	} else if (state == SUPERVISOR_RESTORED && m->step == MOVE_FLIPPED) {
 		move_copy_run(t);
 	} else {
-		move_copy_fail(t, "netd restarted during the migration");
+		move_copy_fail(t, "%s",
+			       k ? "netd restarted during the migration"
+				 : "the application's supervisor on the target node has exited");
 	}
 	move_target_unref(t);
 }

@@ -19,6 +19,9 @@
 #include "userland/netd/member/member_drain.h"
 #include "userland/netd/sets/port_ring.h"
 
+#define REMOVAL_MS	2000
+#define REMOVAL_STEP_MS 10
+
 /* ---- changes to the `moves` table ---- */
 
 struct move_watch {
@@ -342,7 +345,40 @@ struct move_run {
 	struct netd *netd;
 	json_t *request;
 	struct peer_call *call;
+	unsigned int waited_ms;
 };
+
+static void move_run(void *arg);
+
+static void move_run_later(uv_timer_t *timer)
+{
+	struct move_run *r = timer->data;
+
+	uv_close((uv_handle_t *)timer, timer_free);
+	if (r->netd->moves) /* otherwise netd is shutting down */
+		move_run(r);
+}
+
+/*
+ * A migration is reported as finished before the removal of its record has reached every node. Wait briefly
+ * for that, instead of refusing the next migration. Returns true if move_run() will be called again.
+ */
+static bool await_previous_removal(struct move_run *r)
+{
+	const char *app = json_string_value(json_object_get(r->request, "app"));
+	struct move_value m;
+	uv_timer_t *timer;
+
+	if (!app || r->waited_ms >= REMOVAL_MS || !objects_move(&r->netd->sets, app, &m, NULL) ||
+	    (m.step != MOVE_FLIPPED && m.step != MOVE_ABORTED) || !(timer = malloc(sizeof(*timer))))
+		return false;
+	r->waited_ms += REMOVAL_STEP_MS;
+	uv_timer_init(r->netd->loop, timer);
+	timer->data = r;
+	uv_timer_start(timer, move_run_later, REMOVAL_STEP_MS, 0);
+	uv_unref((uv_handle_t *)timer); /* the timer must not delay netd's shutdown */
+	return true;
+}
 
 static void move_run(void *arg)
 {
@@ -350,6 +386,8 @@ static void move_run(void *arg)
 	struct move_run *r = arg;
 	const char *app = NULL;
 
+	if (await_previous_removal(r))
+		return;
 	if (json_unpack(r->request, "{ss si s?b s?i}", "app", &app, "node", &node, "dry_run", &dry_run,
 			"max_pause_ms", &max_pause_ms) < 0)
 		peer_call_answer(r->call, answer_error(NULL, "malformed request"));

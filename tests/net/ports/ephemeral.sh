@@ -219,6 +219,9 @@ done
 # A block stays leased as long as a connection uses it.
 few_outside() { [ "$(count_ports "$(leased n2 n1)" 32768 60999)" -lt $(("$(count_ports "$ranges" 32768 60999)" / 2)) ]; }
 wait_for "n1 releases the blocks outside the new range" 20 few_outside
+# n1 may have held most of the new range by chance. It can return a block only while no connection uses it.
+free_for_others() { [ $((576 - $(inside n1) - $(inside n2) - $(inside n3))) -ge 64 ]; }
+wait_for "one block is free" 20 free_for_others
 on n1 ssi-run --detach --name fill python3 /share/fill.py 10.77.0.250 5000 2 /share/filled
 wait_for "the program gave up" 30 test -s "$NETDIR/share/filled"
 read -r n why <"$NETDIR/share/filled"
@@ -226,7 +229,6 @@ assert_eq "$why" EADDRNOTAVAIL
 had=$(inside n1)
 [ "$had" -ge 128 ] || fail "n1 has $had source ports, less than its share"
 [ "$n" -ge $((had - 20)) ] && [ "$n" -le "$had" ] || fail "$n connections with $had source ports"
-free_for_others() { [ $((576 - $(inside n1) - $(inside n2) - $(inside n3))) -ge 64 ]; }
 free_for_others || fail "$had, $(inside n2) and $(inside n3) ports are leased: none are free"
 wait_get n1 status '[.[0].problems[] | select(.problem | test("ephemeral ports are in use"))] | length' 1
 get n1 status '.[0].problems[].problem'

@@ -199,7 +199,8 @@ refused fixed '/tmp/fixed/state.*n2: .*is missing on the target node.*process [0
 on n1 pkill -f 'sleep 1001'
 
 step "a deleted working directory is also deleted on the target node, including on shared storage"
-in_gone() { on "$1" sh -c 'readlink /proc/[0-9]*/cwd' | has "^$2.* (deleted)$"; }
+# readlink fails if an unrelated process exits after the shell has expanded the pattern.
+in_gone() { on "$1" sh -c 'readlink /proc/[0-9]*/cwd || :' | has "^$2.* (deleted)$"; }
 for dir in /srv/gone /share/gone /tmp/gone /share/above/gone; do
 	on n1 ssi-run --detach --name gone sh -c "mkdir -p $dir; cd $dir; rmdir $dir; rmdir /share/above; exec sleep 1000" 2>/dev/null
 	wait_for "the application is ready" 5 in_gone n1 "$dir"

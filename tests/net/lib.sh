@@ -8,6 +8,8 @@
 #   cluster_form [N]        join n1..nN into one cluster (init, token, join)
 #   cluster_vip             cluster_form, then add $VIP
 #   expose                  only add $VIP
+#   long_lease              keep a busy machine from expiring leases, in tests in which no node fails
+#   restart_netd NODE       restart netd, and wait until the node is up and serves its VIPs
 #   on NODE CMD...          run CMD on NODE
 #   get NODE CMD JQ-FILTER  extract a value from `netctl CMD -j`
 #   wait_get NODE CMD JQ-FILTER VALUE [SECONDS]
@@ -20,6 +22,8 @@
 #   refused PORT [FROM]     succeed if a connection from the client (or FROM) to $VIP is refused
 #                           rather than timing out
 #   refused_at_once PORT    the same within 500 ms, timed on the client, best of three
+#   fails_early STATUS REGEX CMD...
+#                           succeed if CMD, an `ssi-run --detach` on n1, reports that its program exited
 #   documented COMMAND      print COMMAND's example lines from docs/how-to/install.md, using $VIP
 #   error_lines FILE        count the lines of netctl output, except progress messages
 #   now_ms                  print the current time in milliseconds
@@ -135,6 +139,17 @@ expose()
 	wait_for "$VIP is exposed" 20 on n1 netctl vip add $VIP/24
 }
 
+long_lease() { on n1 netctl set lease_ms 10000 >/dev/null; }
+
+# The node is up before its data path has loaded, and a migration needs both.
+restart_netd()
+{
+	cluster netd "$1" stop
+	cluster netd "$1" start
+	wait_get "$1" status '.[0].state' up 20
+	wait_get "$1" vips 'all(.state == "up")' true 20
+}
+
 # Make applications use only their home node's localhost. Call this after cluster_up.
 streams_follow()
 {
@@ -191,6 +206,16 @@ refused_at_once()
 		[ "$ms" -ge 500 ] || return 0
 	done
 	return 1
+}
+
+# ssi-run waits only briefly for such an exit, so a busy machine may need several attempts.
+fails_early()
+{
+	local status=$1 pattern=$2 said rc
+	shift 2
+	# shellcheck disable=SC2317 # called through wait_for
+	_reported() { rc=0; said=$(on n1 "$@" 2>&1) || rc=$?; [ $rc = "$status" ] && [[ $said =~ $pattern ]]; }
+	wait_for "'$*' exits with $status and prints '$pattern'" 5 _reported "$@"
 }
 
 documented() { sed -n "/^    $1/{s/^ *//;s/ *  #.*//;s/192\.0\.2\.100/$VIP/;p}" "$TEST_TOP/docs/how-to/install.md" | grep .; }

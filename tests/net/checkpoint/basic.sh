@@ -6,6 +6,7 @@
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 2
 cluster_vip 2
+long_lease
 tmpdir
 
 D=/var/tmp/kept
@@ -92,6 +93,7 @@ on n1 sh -c "printf X | dd of=$image bs=1 seek=5000 conv=notrunc 2>/dev/null"
 bad 'damaged: pages' n1 netctl restart $D
 nothing_left
 
+full || exit 0
 step "the application resumes if netd is killed during a checkpoint"
 on n1 sh -c 'mkdir /var/tmp/slow; touch /usr/shut
 	mv /usr/bin/tar /usr/bin/tar.real # tar can only see files under /usr.
@@ -134,7 +136,6 @@ on n1 netctl resume n1
 on n1 netctl signal seen KILL
 wait_get n1 apps length 0
 
-full || exit 0
 step "the repaired checkpoint can be restored"
 on n1 cp /var/tmp/whole "$image"
 on n1 netctl restart $D

@@ -7,6 +7,7 @@
 . "$TEST_TOP/tests/net/support/fields.sh"
 cluster_up 2
 cluster_form 2
+long_lease
 tmpdir
 cp "$TEST_TOP/tests/net/support/ipc_objects.py" "$NETDIR/share/"
 

@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
+# runs in: check, check-full
 # Verify that netctl exports and applies the cluster configuration as a list of commands, that join accepts
 # host names, that ps, top and logs cover all nodes, and that lost output is an error.
 . "${TEST_TOP:?}/tests/net/lib.sh"
@@ -56,6 +56,7 @@ for line in 'set notice_ms' 'leave n2' 'vip ad 10.77.0.101/24' "port add :81 nod
 done
 assert_eq "$(get n1 set '.[] | select(.key == "notice_ms").value')" 1500
 
+full || exit 0
 step "a mistake that depends on the cluster or on earlier lines also changes nothing"
 on n1 ssi-run --detach --name owner nc -lk 0.0.0.0 8100
 wait_get n1 "ports :8100" length 1

@@ -7,6 +7,7 @@
 . "$TEST_TOP/tests/net/support/fields.sh"
 cluster_up
 cluster_vip
+long_lease
 tmpdir
 
 step "keys of the list commands"
@@ -25,6 +26,8 @@ closed() { has OK <"$TMP/quit"; }
 wait_for "the server closes the connection" 5 closed
 on n1 sh -c 'netctl watch -j >/tmp/watch.json & echo $! >/tmp/watch.pid'
 event() { on n1 jq -se "any(.[]; $1)" /tmp/watch.json >/dev/null; }
+subscribed() { on n1 ssi-run true && event '.kind == "app"'; }
+wait_for "the subscription" 10 subscribed
 { on n2 netctl migrate redis-server n3 --dry-run -j; on n2 netctl migrate redis-server n3 -j; } |
 	jq -s 'add' | tee "$TMP/moved" | same migrate
 assert_eq "$(jq -r '.[1].rounds_end' "$TMP/moved")" small "reason for ending pre-copy"

@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
+# runs in: check, check-full
 # Verify that the HTTP metrics of a node are correct and well formed, and that idle HTTP clients cannot
 # block netd.
 . "${TEST_TOP:?}/tests/net/lib.sh"
@@ -71,6 +71,7 @@ step "health endpoints for load balancers"
 code() { on n2 curl -s -o /dev/null -w '%{http_code}' --max-time 5 "http://10.77.0.2:9478/$1"; }
 assert_eq "$(code healthz) $(code readyz)" "200 200"
 
+full || exit 0
 step "a disconnected node reports that it is unhealthy and not ready"
 cluster cut n2
 gone() { on n2 curl -sf --max-time 10 http://10.77.0.2:9478/metrics >"$TMP/metrics" && [ "$(metric quorum)" = 0 ]; }

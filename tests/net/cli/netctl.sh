@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
 # Test netctl against running daemons: JSON output, permissions, event watching, shell completion, and
 # status reports for a degraded cluster.
 . "${TEST_TOP:?}/tests/net/lib.sh"

@@ -1,11 +1,12 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
+# runs in: check, check-full
 # Verify the packet counters (per VIP, verdict reason and port) and the per-packet tracing of a flow on all
 # nodes.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
+long_lease
 tmpdir
 redis n2
 wait_for "the server answers" 10 answers
@@ -44,6 +45,7 @@ on client sh -c "timeout 20 nc -z $VIP 7777" || :
 traced '.client_port == 0 or .where == ""' && fail "the trace has an incomplete record" || :
 assert_eq "$(on n1 jq -s 'map(.time) | . == sort' /tmp/trace.json)" true "in the order of time"
 
+full || exit 0
 step "trace follows a flow during a migration"
 count_begin
 on n2 netctl migrate redis-server n3

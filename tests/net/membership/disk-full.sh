@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
 # Verifies that netd clearly reports a full, read-only or failing disk, does no harm meanwhile, and recovers
 # when the disk works again.
 . "${TEST_TOP:?}/tests/net/lib.sh"

@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
+# runs in: check, check-full
 # Verify that a partitioned node fences itself, and that after it rejoins, no process or socket of its
 # previous incarnation uses the VIP.
 . "${TEST_TOP:?}/tests/net/lib.sh"
@@ -52,6 +52,7 @@ on n2 ssi-run --detach --name again nc -lk 0.0.0.0 7003
 wait_get n1 "ports :7003" '.[0].node' n2
 wait_for "the new server on n2 answers" 5 on client timeout 3 nc -z -w 2 $VIP 7003
 
+full || exit 0
 step "after another partition, the application is killed even though its supervisor hangs"
 on n2 pkill -STOP -x ssi-run
 for n in n1 n3; do

@@ -25,6 +25,8 @@ step "only root can read the cluster key"
 assert_eq "$(on n2 stat -c %a /etc/netssi/key)" 600
 
 step "a node keeps its incarnation when netd is killed and restarted"
+on n1 netctl set lease_ms 10000
+wait_get n2 nodes '.[] | select(.node == "n2").lease_left_ms > 5000' true
 incarnation=$(get n1 nodes '.[] | select(.node == "n2").incarnation')
 cluster netd n2 kill
 cluster netd n2 start
@@ -33,6 +35,7 @@ assert_eq "$(get n1 nodes '.[] | select(.node == "n2").incarnation')" "$incarnat
 assert_eq "$(get n1 nodes '.[] | select(.node == "n2").state')" up
 
 step "a rebooted node rejoins with a new incarnation"
+on n1 netctl set lease_ms 2000
 cluster kill n3
 wait_get n1 nodes '.[] | select(.node == "n3").state' dead
 cluster start n3

@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
 # Verify that a node with a running application leaves the cluster only with --force, and that the
 # application never runs twice.
 . "${TEST_TOP:?}/tests/net/lib.sh"

@@ -1,16 +1,14 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check, check-full
 # timeout: 7200
 # Verifies that operations on the replicated tables of five nodes are linearizable while nodes are killed,
 # stopped, powered off or partitioned in one or both directions, and while the network drops and delays
 # packets.
 #
-# SEED (default 1) selects the faults and operations. SECONDS_LONG sets the duration (default 15, or 120 in
-# check-full).
+# SEED (default 1) selects the faults and operations. SECONDS_LONG sets the duration (default 120).
 . "${TEST_TOP:?}/tests/net/lib.sh"
 
-seed=${SEED:-1} length=${SECONDS_LONG:-$(full && echo 120 || echo 15)}
+seed=${SEED:-1} length=${SECONDS_LONG:-120}
 nodes=(n1 n2 n3 n4 n5)
 export NETD_BIN=$TEST_O/bin/netd-probe
 cluster_up 5

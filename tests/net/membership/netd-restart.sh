@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
 # Verify that killing netd and restarting it within the lease does not disturb a client that sends
 # continuously.
 . "${TEST_TOP:?}/tests/net/lib.sh"

@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
+# runs in: check, check-full
 # Verify that when a node loses power, its claims are removed within one second of detection, clients are
 # refused, and a standby takes over.
 . "${TEST_TOP:?}/tests/net/lib.sh"
@@ -27,7 +27,8 @@ step "without a standby, connections are refused and do not time out"
 redis n3
 wait_for "an answer" 5 answers
 death n3
-assert refused_at_once 6379
+assert refused 6379
+! full || assert refused_at_once 6379
 wait_get n1 apps length 0
 cluster start n3
 wait_get n1 nodes '[.[] | select(.state == "up")] | length' 3 20
@@ -41,7 +42,7 @@ wait_for "an answer" 5 answers
 # A SYN can be lost while the nodes apply the change of owner, so allow one retransmission.
 count_begin -w -i 5 -s 2500
 death n1
-[ $best -lt 1000 ] || fail "the claims went $best ms after the detection"
+! full || [ $best -lt 1000 ] || fail "the claims went $best ms after the detection"
 wait_for "the standby answers" 10 answers
 wait_get n2 "ports :6379" '.[0].node' n3
 wait_for "the old connection is reset" 10 grep -q 'connection lost' "$TMP/count.err"

@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check, check-full
 # Verifies recovery after all nodes lose power simultaneously during updates. VIPs, settings and all
 # acknowledged changes must survive. Port claims and applications of the previous incarnations must be
 # removed.
@@ -16,7 +15,7 @@ claims() { get "$1" ports '[.[] | select(.state != "leased")] | length'; }
 
 on n1 netctl vip add 10.77.0.101/24
 on n1 netctl set nodes_min 3
-for round in $(full && echo 1) 2; do
+for round in 1 2; do
 	step "round $round: all nodes lose power while settings are being changed"
 	redis n2
 	wait_for "an answer" 5 answers

@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
+# runs in: check, check-full
 # Verify that after most voters are permanently lost, one survivor can rebuild the cluster, and that no
 # member of the old cluster keeps operating separately.
 . "${TEST_TOP:?}/tests/net/lib.sh"
@@ -59,6 +59,7 @@ wait_get n1 nodes '[.[] | select(.role == "voter")] | length' 3 20
 assert_eq "$(voters n1)" "n1 ${stay[*]}"
 wait_get "${stay[0]}" vips '[.[0].nodes[] | select(.state == "up")] | length' 3 10
 
+full || exit 0
 step "the lost nodes return together as a majority of the old voters, and also rejoin"
 for n in "${lost[@]}"; do cluster start "$n"; done
 up_is n1 5 40

@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
+# runs in: check, check-full
 # Verify that a cluster of two nodes and a witness survives the loss of one member, and that the witness
 # only votes.
 . "${TEST_TOP:?}/tests/net/lib.sh"
@@ -39,15 +39,17 @@ wait_get n3 nodes '[.[] | select(.serving) | .node] | sort | join(" ")' "n1 n2" 
 
 step "all unowned ports are refused immediately, so none is assigned to the witness"
 for port in 6380 6381 6382 6383 6384 6385 6386 6387 6388 6389; do
-	assert refused_at_once $port
+	if full; then assert refused_at_once $port; else assert refused $port; fi
 done
 
-step "the witness hands leadership to a regular node"
-for n in n1 n2; do cluster netd $n stop; done
-for n in n1 n2; do cluster netd $n start; done
-up_is n1 3
-no_witness_leads() { [[ $(get n1 status '.[0].leader') == n[12] ]]; }
-wait_for "n1 or n2 leads" 15 no_witness_leads
+if full; then
+	step "the witness hands leadership to a regular node"
+	for n in n1 n2; do cluster netd $n stop; done
+	for n in n1 n2; do cluster netd $n start; done
+	up_is n1 3
+	no_witness_leads() { [[ $(get n1 status '.[0].leader') == n[12] ]]; }
+	wait_for "n1 or n2 leads" 15 no_witness_leads
+fi
 
 step "one node fails, and the other keeps the quorum with the witness"
 on n2 ssi-run --detach --standby redis-server --port 6379 --protected-mode no --save ''
@@ -58,6 +60,7 @@ wait_get n2 "ports :6379" '.[0].node' n2 10
 wait_for "n2 answers" 10 answers
 assert_match "$(on n2 netctl status || :)" 'one more node failure would lose the quorum'
 
+full || exit 0
 step "the failed node rejoins"
 cluster start n1
 up_is n2 3

@@ -5,6 +5,7 @@
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
+long_lease
 tmpdir
 redis n2
 wait_for "an answer" 5 answers

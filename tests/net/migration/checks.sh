@@ -1,12 +1,11 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check, check-full
 # Verifies the checks before a migration: they do not disturb any program, can be listed and cancelled, and
 # agree with the migration that follows.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 2
 cluster_vip 2
-on n1 netctl set lease_ms 10000
+long_lease
 tmpdir
 
 prints() { on n1 netctl logs "$1" | has "$2"; }
@@ -114,7 +113,6 @@ wait_for "the program" 10 prints loader ready
 on n1 netctl migrate loader n2 | has 'migrated to n2'
 over loader
 
-full || exit 0
 step "... also while the application keeps starting programs"
 on n1 ssi-run --detach --name loader sh -c 'while /bin/true; do :; done'
 for ((i = 1; i <= 30; i++)); do

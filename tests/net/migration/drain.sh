@@ -65,6 +65,7 @@ on n1 netctl migrate redis-server n2 | has 'migrated to n2'
 cannot n1 netctl drain nobody
 assert_match "$(cat "$TMP/err")" 'nobody.*netctl nodes'
 
+full || exit 0
 step "an application that is migrating to the node when the drain begins does not stay there"
 for ((i = 0; i < 4; i++)); do
 	on n1 netctl migrate redis-server n1 >/dev/null
@@ -132,7 +133,6 @@ wait_get n3 status '.[0].state' up
 exposed n3
 on n1 netctl resume n2
 
-full || exit 0
 step "an application that cannot migrate stays and is reported"
 on n2 ssi-run --detach --name stuck held group=239.77.1.2
 wait_get n1 apps '.[] | select(.app == "stuck").state' running

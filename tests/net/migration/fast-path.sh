@@ -117,6 +117,7 @@ fill_queues
 migrate $FAST
 drain_queues
 
+full || exit 0
 step "a connection is held only by an unread message"
 clients mail
 BY=criu migrate $FAST

@@ -1,11 +1,12 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
+# runs in: check, check-full
 # Migrate servers while IPv4 and IPv6 clients are connected. One server has a listener for each family, and
 # the other has a dual-stack listener.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
+long_lease
 VIP6=fd77::100
 on n1 netctl vip add $VIP6/64
 tmpdir
@@ -50,15 +51,19 @@ move()
 {
 	on n3 netctl migrate "$1" "$3" -j | jq -c '.[0] | {frozen_ms, total_ms, held_packets}' | tee "$TMP/move"
 	wait_get n3 "ports :$2" '[.[] | "\(.vip) \(.node)"] | join(", ")' "$VIP $3, $VIP6 $3"
-	[ "$(jq .held_packets "$TMP/move")" -gt 0 ] || fail "nothing was held"
+	held=$((held + $(jq .held_packets "$TMP/move")))
 }
 
 step "migrate to n2 with IPv6 clients only"
+held=0
 move redis-server 6379 n2
 move both 6380 n2
+# On a busy machine, the clients may get no CPU time during a freeze.
+held_some() { [ $held -gt 0 ] || { move both 6380 n3; move both 6380 n2; false; }; }
+wait_for "a queued IPv6 packet" 10 held_some
 count redis4 $VIP 6379
 count both4 $VIP 6380
-for node in n3 n1; do
+for node in n3 $(! full || echo n1); do
 	step "migrate to $node"
 	move redis-server 6379 $node
 	move both 6380 $node

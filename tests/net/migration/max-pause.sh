@@ -6,7 +6,7 @@
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 2
 cluster_vip 2
-on n1 netctl set lease_ms 10000
+long_lease
 tmpdir
 
 ready() { on n1 netctl logs "$1" | has ready; }

@@ -1,11 +1,12 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
+# runs in: check, check-full
 # Verify that an application's outgoing connections migrate with it, both to an external server and to other
 # applications.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
+long_lease
 tmpdir
 
 source_ports() { get "$1" ports "[.[] | select(.state == \"leased\")] | length"; }
@@ -46,6 +47,7 @@ on n2 netctl signal out TERM
 logged() { on n1 sh -c "cat /run/netssi/log/out.log" | has '^summary .*resets=0 reconnects=0 wrong=0'; }
 wait_for "the client reports no errors" 5 logged
 
+full || exit 0
 step "a program that opens connections continuously migrates"
 # Three of the four threads let the server close first, because closing on the client side keeps the port in
 # TIME_WAIT for a minute.

@@ -6,6 +6,7 @@
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 2
 cluster_vip 2
+long_lease
 on n1 netctl set streams stay # Connections to other programs then block migration too.
 tmpdir
 
@@ -82,6 +83,30 @@ start plain
 on n2 netctl migrate plain n2 --dry-run | has 'plain can be migrated to n2'
 untouched plain "$(pid_of plain)"
 
+step "all blockers of one program are reported together"
+mapfile -t all < <(cut -d';' -f1 "$TMP/kinds")
+start all "${all[@]}"
+pid=$(pid_of all)
+on n1 netctl logs all >"$TMP/held"
+grep '^no ' "$TMP/held" || :
+cannot migrate all n2 --dry-run
+while IFS=';' read -r kind words; do
+	if grep -q "^no $kind:" "$TMP/held"; then continue; fi
+	grep -E "$words" "$TMP/out" | has '; .' || fail "$kind: nothing of '$words' in: $(cat "$TMP/out")"
+done <"$TMP/kinds"
+assert_eq "$(wc -l <"$TMP/out")" "$(grep -c '^held' "$TMP/held")" "reasons: $(cat "$TMP/out")"
+[ "$(grep -c '^held' "$TMP/held")" -ge 14 ] || fail "this kernel supports too few of the tested features: $(cat "$TMP/held")"
+rc=0
+on n2 netctl migrate all n2 --dry-run -j >"$TMP/json" || rc=$?
+assert_eq $rc 1 "exit status with -j"
+assert_eq "$(jq '.[0].refusals | length' "$TMP/json")" "$(wc -l <"$TMP/out")"
+jq -e '.[0].refusals | all(.reason and .remedy and .path != null and .pid != null and .fd != null)' "$TMP/json" >/dev/null
+cannot migrate all n2
+assert_match "$(cat "$TMP/err")" "pid [0-9]+ fd [0-9]+ .*and [0-9]+ more"
+untouched all "$pid"
+on n1 netctl signal all KILL
+
+full || exit 0
 step "a named pipe that is missing on the target blocks migration"
 on n1 ssi-run --detach --name named sh -c 'exec 3<>/var/tmp/held/named; exec sleep 1000'
 wait_for "the program is ready" 5 on n1 pgrep -x sleep
@@ -146,29 +171,6 @@ for n in n2 n1 n2; do
 done
 on n1 netctl signal without KILL
 
-step "all blockers of one program are reported together"
-mapfile -t all < <(cut -d';' -f1 "$TMP/kinds")
-start all "${all[@]}"
-pid=$(pid_of all)
-on n1 netctl logs all >"$TMP/held"
-grep '^no ' "$TMP/held" || :
-cannot migrate all n2 --dry-run
-while IFS=';' read -r kind words; do
-	if grep -q "^no $kind:" "$TMP/held"; then continue; fi
-	grep -E "$words" "$TMP/out" | has '; .' || fail "$kind: nothing of '$words' in: $(cat "$TMP/out")"
-done <"$TMP/kinds"
-assert_eq "$(wc -l <"$TMP/out")" "$(grep -c '^held' "$TMP/held")" "reasons: $(cat "$TMP/out")"
-[ "$(grep -c '^held' "$TMP/held")" -ge 14 ] || fail "this kernel supports too few of the tested features: $(cat "$TMP/held")"
-rc=0
-on n2 netctl migrate all n2 --dry-run -j >"$TMP/json" || rc=$?
-assert_eq $rc 1 "exit status with -j"
-assert_eq "$(jq '.[0].refusals | length' "$TMP/json")" "$(wc -l <"$TMP/out")"
-jq -e '.[0].refusals | all(.reason and .remedy and .path != null and .pid != null and .fd != null)' "$TMP/json" >/dev/null
-cannot migrate all n2
-assert_match "$(cat "$TMP/err")" "pid [0-9]+ fd [0-9]+ .*and [0-9]+ more"
-untouched all "$pid"
-on n1 netctl signal all KILL
-
 step "a target CPU with fewer features blocks migration"
 on n2 sh -c 'sed "s/^\(flags.*\) sse2/\1/; s/^\(Features.*\) fp/\1/" /proc/cpuinfo >/run/cpuinfo && mount --bind /run/cpuinfo /proc/cpuinfo'
 cannot migrate plain n2
@@ -187,7 +189,7 @@ on n2 netctl migrate plain n2 | has 'migrated to n2'
 step "a port pinned to the source node blocks migration"
 on n1 netctl port add :7100 node n1 >/dev/null
 on n1 ssi-run --detach --name pinned nc -lk 7100
-wait_get n1 apps '.[] | select(.app == "pinned").state' running
+wait_for "the program listens" 5 on client nc -z -w 5 $VIP 7100
 cannot migrate pinned n2
 assert_match "$(cat "$TMP/err")" 'port 7100, which is pinned to n1; run .netctl port del :7100.'
 on n1 netctl port del :7100 >/dev/null
@@ -208,7 +210,6 @@ assert_fails 1 on n1 netctl migrate user n2 --dry-run >"$TMP/out" 2>"$TMP/err"
 assert_match "$(cat "$TMP/out")" 'user daemon has UID 4242 on the target node, not 1'
 on n1 netctl signal user KILL
 
-full || exit 0
 step "each blocker is also reported on its own"
 i=0
 while IFS=';' read -r kind words <&3; do

@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
+# runs in: check, check-full
 # Verify that outgoing connections from the VIP use ephemeral ports from the node's leased blocks, and that
 # replies reach that node.
 . "${TEST_TOP:?}/tests/net/lib.sh"
@@ -137,8 +137,10 @@ assert_eq "$(get n2 sets '.[] | select(.set == "blocks").objects')" "$(get n1 se
 step "an application uses the VIP as source address with every kind of socket"
 on client sh -c 'exec python3 /share/who.py 5000 5001' &
 on n2 ssi-run --detach --name who python3 /share/who.py 6000 6001
-wait_get n1 "ports :6001/udp" '.[0].node' n2
-wait_for "the client's server listens" 10 on client sh -c "ss -tln | grep -q :5000"
+for port in 6000 6001/udp; do
+	wait_get n1 "ports :$port" '.[0].node' n2
+done
+wait_for "the client's server listens" 10 on client sh -c "ss -tln | grep -q :5000 && ss -uln | grep -q :5001"
 VIP6=fd77::100
 calls_from_vip()
 {
@@ -160,6 +162,7 @@ calls_from_vip n1 inside $VIP 6000 6001
 calls_from_vip n2 inside $VIP 6000 6001
 calls_from_vip n3 inside 10.77.0.250 5000 5001
 
+full || exit 0
 step "the same holds for IPv6: to an external host, another node and the local node"
 on n1 netctl vip add $VIP6/64
 # Wait until the `who` server has claimed its port on the new VIP and the source routes are installed.
@@ -177,7 +180,7 @@ on n1 ip -6 route get fe80::1 oif eth0 mark 0x68 | has "src $VIP6 " && fail "the
 on n1 netctl vip del $VIP6
 for n in n1 n2 n3; do
 	wait_for "$n has no IPv6 rule for the VIP" 5 sh -c "! $CLUSTER exec $n -- ip -6 rule | grep -q 'proto 77'"
-	on $n ip -6 route show table 7948 2>/dev/null | has . && fail "routes are left on $n" || :
+	wait_for "$n has no IPv6 route for the VIP" 5 on $n sh -c '! ip -6 route show table 7948 2>/dev/null | grep -q .'
 done
 
 step "--source node and programs outside ssi-run use the node's address"

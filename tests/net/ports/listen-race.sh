@@ -1,11 +1,12 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
+# runs in: check, check-full
 # Verify that when two nodes listen on the same port simultaneously, exactly one gets the port and the
 # other's socket is closed.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
+long_lease
 
 listens() { on "$1" ss -Htln "sport = :$2" | has .; }
 settled()
@@ -33,7 +34,9 @@ while True:
     s.accept()[0].close()
 EOF2
 
-for port in 7101 7102 7103 7104 7105 7106; do
+ports=(7101 7102)
+! full || ports+=(7103 7104 7105 7106)
+for port in "${ports[@]}"; do
 	at=$(($(date +%s) + 2))
 	for n in n1 n3; do
 		on $n ssi-run --name race-$port-$n python3 /share/race.py $at $port >/dev/null 2>&1 &
@@ -47,7 +50,7 @@ told()
 {
 	lost=$(cat "$NETDIR"/log/n[13]/netd.log | grep -c 'closing the socket of race-' || :)
 	refused=$(cat "$NETDIR"/log/n[13]/netd.log | grep -c 'race-.* address in use' || :)
-	[ $((lost + refused)) = 6 ]
+	[ $((lost + refused)) = ${#ports[@]} ]
 }
 wait_for "each loser to be told" 5 told
 echo "$refused refused at once, $lost ended after the race"

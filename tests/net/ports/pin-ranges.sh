@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
+# runs in: check, check-full
 # Test pinned ports: TCP, UDP, port ranges, a port published by a container, conflicts with applications in
 # both directions, and failure and return of the node.
 . "${TEST_TOP:?}/tests/net/lib.sh"
@@ -42,6 +42,7 @@ on n3 ssi-run --name thief nc -l 0.0.0.0 2300 2>"$TMP/err" || rc=$?
 assert_eq $rc 1
 has -i 'in use' <"$TMP/err"
 
+full || exit 0
 step "a pinned port is forwarded to a container by DNAT"
 on n2 sh -c 'ip link add pod0 type veth peer name pod1 && ip addr add 172.20.0.1/24 dev pod0 && ip link set pod0 up'
 on n2 sh -c 'unshare -n sh -c "ip link set lo up; while ! ip link set pod1 up 2>/dev/null; do sleep 0.05; done; ip addr add 172.20.0.2/24 dev pod1; ip route add default via 172.20.0.1; exec nc -lk 0.0.0.0 80 >/dev/null" & echo $! >/tmp/pod; 

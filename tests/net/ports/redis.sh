@@ -1,11 +1,12 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
+# runs in: check, check-full
 # Run an unmodified Redis server under ssi-run. Verify that it claims its port, that clients reach it
 # through the VIP, that other nodes get EADDRINUSE, and that the claim is released when the server exits.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
+long_lease
 
 step "a client reaches Redis on n2 through the VIP"
 redis n2
@@ -58,12 +59,14 @@ on n2 kill -KILL "$pid"
 for n in n1 n2 n3; do
 	wait_for "no owner on $n" 2 no_owner $n
 done
-assert refused_at_once 6379
+assert refused 6379
+! full || assert refused_at_once 6379
 wait_get n1 'apps' '[.[] | select(.app == "redis-server")] | length' 0
 for n in n1 n2 n3; do
 	on $n pkill -x nc || :
 done
 
+full || exit 0
 step "a server restarted on n1 is reachable within one second"
 # Use the best of three attempts, because the machine may be busy.
 for try in 1 2 3; do

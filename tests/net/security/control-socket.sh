@@ -6,6 +6,7 @@
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 2
 cluster_form 2
+long_lease
 tmpdir
 group=$(on n1 sh -c 'grep ^netssi: /etc/group | cut -d: -f3')
 nobody() { on n1 setpriv --reuid 65534 --regid 65534 --clear-groups "$@"; }

@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
 # Verifies that malformed packets sent to the VIP are counted under the right drop reason and have no other
 # effect.
 . "${TEST_TOP:?}/tests/net/lib.sh"

@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
+# runs in: check, check-full
 # Verifies that unauthenticated peers gain no access and cause no outage with garbage, a stalled handshake,
 # a replayed session, an expired token or 10,000 connections. Each attempt is logged once, and memory and
 # descriptor use stay bounded.
@@ -36,7 +36,7 @@ for i in range(60):
 EOF2
 on client timeout 300 python3 /share/garbage.py
 assert_eq "$(lines 'not a netssi message')" 1 "lines for 60 times garbage"
-wait_for "the count" 15 grep -q '10.77.0.250: .*repeated 59 times in 10 s' "$log1"
+! full || wait_for "the count" 15 grep -q '10.77.0.250: .*repeated 59 times in 10 s' "$log1"
 
 step "a stalled handshake times out"
 cat >"$NETDIR/share/half.py" <<'EOF2'
@@ -50,8 +50,10 @@ while s.recv(4096):
 print("ended after", time.monotonic() - start)
 assert 4 < time.monotonic() - start < 20
 EOF2
-on client python3 /share/half.py
-assert_eq "$(lines 'no hello received in time')" 1
+if full; then
+	on client python3 /share/half.py
+	assert_eq "$(lines 'no hello received in time')" 1
+fi
 
 step "a replayed session is rejected"
 cat >"$NETDIR/share/proxy.py" <<'EOF2'
@@ -137,6 +139,7 @@ assert_match "$(cat "$TMP/err")" 'refuses this key or token.*netctl token'
 grep -q '10.77.0.3: refused, the token has expired' "$log1"
 ! grep -q "$(sed 's/.*:\([0-9a-f]*\)@.*/\1/' "$TMP/token")" "$log1" || fail "the secret of the token is in the log"
 
+full || exit 0
 step "a disconnect or an internal TLS error is not reported as a rejected key"
 cat >"$NETDIR/share/hangup.py" <<'EOF2'
 import socket

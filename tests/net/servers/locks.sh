@@ -10,7 +10,7 @@ layer apache2-bin python3-lmdb
 . "$TEST_TOP/tests/net/support/programs.sh"
 cluster_up
 cluster_vip
-on n1 netctl set lease_ms 10000 >/dev/null
+long_lease
 tmpdir
 
 node_of() { get n1 apps '.[] | select(.app == "'"$1"'") | .node'; }

@@ -6,7 +6,7 @@
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 2
 cluster_vip 2
-on n1 netctl set lease_ms 10000 >/dev/null
+long_lease
 tmpdir
 cp "$TEST_TOP/tests/net/support/attributes.py" "$NETDIR/share/"
 DIR=$NETDIR/share

@@ -6,7 +6,7 @@
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
-on n1 netctl set lease_ms 10000
+long_lease
 tmpdir
 
 project=$NETDIR/share/project

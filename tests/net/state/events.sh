@@ -6,7 +6,7 @@
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 2
 cluster_form 2
-on n1 netctl set lease_ms 10000
+long_lease
 tmpdir
 on n1 sh -c 'cat >/share/events.py' <"$TEST_TOP/tests/net/support/events.py"
 

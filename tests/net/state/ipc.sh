@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
 # Verifies that an application's IPC namespace is migrated if it is in use, and that a new one is created if
 # it is empty.
 . "${TEST_TOP:?}/tests/net/lib.sh"

@@ -1,12 +1,13 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
+# runs in: check, check-full
 # Verifies lazy (post-copy) restore of large memory. Whatever the application does with pages that have not
 # arrived yet, it sees their original content, and the next migration waits for all pages. If the lazy-page
 # server dies, the application is killed instead of reading zeros.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 2
 cluster_vip 2
+long_lease
 tmpdir
 
 # The server fills five regions with numbered pages. As soon as it runs on another node, it forks and
@@ -77,6 +78,7 @@ wait_for "the application fills its memory" 20 memory n1
 moves n2
 wait_for "the application completes its checks" 20 said 1 || fail "$(on client nc -d -w 5 $VIP 7000)"
 
+full || exit 0
 step "migrate back and immediately away again"
 wait_for "the application fills its memory" 20 memory n2
 moves n1

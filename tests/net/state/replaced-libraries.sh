@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
+# runs in: check, check-full
 # Verifies that an application migrates after a package upgrade has replaced its executable or libraries,
 # and between nodes with different versions. The mapped files are migrated with it.
 . "${TEST_TOP:?}/tests/net/lib.sh"
@@ -57,6 +57,7 @@ go n2
 assert_eq "$(outdated)" "" "on a node that has the same files it is up to date"
 assert_eq "$(on n2 sh -c 'ls /var/lib/netssi-files 2>/dev/null | wc -l')" 0 "files sent unnecessarily"
 
+full || exit 0
 step "migrate back and forth between nodes that all have different versions"
 upgrade n2 $libc /usr/bin/redis-server
 touch_up n3 $libc

@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check, check-full
 # Verifies that the runtime files of an application in /run and /tmp are migrated with it, and that sockets,
 # named pipes and files of other programs with the same names on the target node are left alone.
 . "${TEST_TOP:?}/tests/net/lib.sh"
@@ -43,7 +42,7 @@ looks()
 	done
 }
 over() { on "$1" netctl signal "$2" KILL; wait_get n1 apps "map(select(.app == \"$2\")) | length" 0; }
-criu_is() { on "$1" sh -c "echo 'criu = $2' >/etc/netssi/netd.conf"; cluster netd "$1" stop; cluster netd "$1" start; wait_get n1 nodes '[.[] | select(.state == "up")] | length' 2 20; }
+criu_is() { on "$1" sh -c "echo 'criu = $2' >/etc/netssi/netd.conf"; restart_netd "$1"; }
 
 step "a server on the target node keeps its UNIX socket"
 background n2 python3 /share/server host /run/db.sock
@@ -213,7 +212,6 @@ for dir in /srv/gone /share/gone /tmp/gone /share/above/gone; do
 	assert_eq "$(on n2 find "${dir%/*}" -name '*gone*' 2>/dev/null)" ""
 done
 
-full || exit 0
 step "a server that starts on the target node after the check does not lose its socket"
 on n1 ssi-run --detach --name db python3 /share/server application /run/db.sock
 wait_for "the application" 10 says n1 /run/db.sock application

@@ -8,7 +8,7 @@
 . "$TEST_TOP/tests/net/support/socket_states.sh"
 cluster_up
 cluster_vip
-on n1 netctl set lease_ms 10000
+long_lease
 tmpdir
 cp "$TEST_TOP/tests/net/support/socket_states.py" "$NETDIR/share/"
 ALL=errors,unread,paths,options

@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check, check-full
 # timeout: 3600
 # Migrates each stressor in stress-ng.table five times while `stress-ng --verify` checks its own results. A
 # stressor must pass, or be refused by --dry-run for the reason in the table. Set STRESSORS="pipe sem" to
@@ -9,7 +8,7 @@
 need stress-ng
 cluster_up
 cluster_vip
-on n1 netctl set lease_ms 10000
+long_lease
 tmpdir
 TRIES=30
 
@@ -94,16 +93,13 @@ try()
 	finish
 }
 
-selected()
-{
-	if [ -n "${STRESSORS-}" ]; then [[ " $STRESSORS " = *" $name "* ]]; else full || [ -n "$quick" ]; fi
-}
+selected() { [[ " ${STRESSORS:-$name} " = *" $name "* ]]; }
 
 failed=
 while read -r -u 3 line; do
-	[[ $line =~ ^(\* )?([a-z][a-z0-9-]*)([^!~]*)([!~]?)\ ?(.*)$ ]] || continue
-	quick=${BASH_REMATCH[1]} name=${BASH_REMATCH[2]} kind=${BASH_REMATCH[4]} reason=${BASH_REMATCH[5]}
-	read -r -a options <<<"${BASH_REMATCH[3]}"
+	[[ $line =~ ^([a-z][a-z0-9-]*)([^!~]*)([!~]?)\ ?(.*)$ ]] || continue
+	name=${BASH_REMATCH[1]} kind=${BASH_REMATCH[3]} reason=${BASH_REMATCH[4]}
+	read -r -a options <<<"${BASH_REMATCH[2]}"
 	selected || continue
 	step "$name"
 	log=$NETDIR/share/$name.log

@@ -7,7 +7,7 @@ layer supervisor
 cluster_up
 streams_follow
 cluster_vip
-on n1 netctl set lease_ms 10000
+long_lease
 
 cat >"$NETDIR/share/supervisord.conf" <<'END'
 [supervisord]

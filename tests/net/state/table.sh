@@ -16,6 +16,7 @@ if full; then
 	cluster netd n1 start
 fi
 cluster_vip
+long_lease
 tmpdir
 cp "$TEST_TOP/tests/net/support/states.py" "$NETDIR/share/"
 DIR=$NETDIR/share/states

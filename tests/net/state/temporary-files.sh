@@ -6,7 +6,7 @@
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 2
 cluster_vip 2
-on n1 netctl set lease_ms 10000
+long_lease
 tmpdir
 
 # The application is a shell that runs each script that appears in /share/job. `job COMMANDS` waits for it.
@@ -62,6 +62,7 @@ done
 assert_eq "$(on n1 cat /tmp/other /tmp/other.migrated | xargs)" "other mine"
 on n2 test -e /tmp/large
 
+full || exit 0
 step "the application replaces its own earlier files when it returns to a node"
 job '!kept = open("/tmp/open", "w"); kept.write("old"); kept.flush()'
 job 'truncate -s 17M /tmp/large'
@@ -117,9 +118,7 @@ on n1 sh -c 'cat >/etc/netssi/criu; chmod 755 /etc/netssi/criu; echo "criu = /et
 [ "$2" != swrk ] || { : >/share/starts; until [ -e /share/filled ]; do :; done; }
 exec /opt/criu-testing/criu "$@"
 X
-cluster netd n1 stop
-cluster netd n1 start
-wait_get n1 nodes '[.[] | select(.state == "up")] | length' 2 20
+restart_netd n1
 on n1 ssi-run --detach --name late python3 /share/shell
 job '!filled, removed = open("/tmp/filled", "w"), open("/tmp/removed", "w")'
 on n1 netctl migrate late n2 &

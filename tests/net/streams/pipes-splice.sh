@@ -6,7 +6,7 @@
 cluster_up
 streams_follow
 cluster_vip
-on n1 netctl set lease_ms 10000
+long_lease
 
 # `splice in|out NAME`: splice between a pipe and a TCP connection to this process. `in` fills stdout with
 # single bytes from a socket that is otherwise quiet. `out` empties stdin into a socket that is not read.

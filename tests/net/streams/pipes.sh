@@ -1,12 +1,13 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
+# runs in: check, check-full
 # Verifies that pipes between an application and outside programs keep working while the application
 # migrates between the nodes and back home.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 streams_follow
 cluster_vip
+long_lease
 tmpdir
 rm -f "$NETDIR"/share/{written,one,named,number,tried,came,go,late,end}{,.full,.look,.at} # VMs keep /share between tests
 
@@ -102,6 +103,7 @@ wait $shell
 assert_eq "$(tail -n 1 "$TMP/out")" 0 "$(cat "$TMP/out")"
 assert_eq "$(cat "$NETDIR/share/one")" "$(cat "$NETDIR/share/written")"
 
+full || exit 0
 step "a named pipe that exists only on the home node"
 on n1 mkfifo /run/named
 on n1 sh -c 'exec python3 /share/read /share/named </run/named' 2>"$TMP/err" &

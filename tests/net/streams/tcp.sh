@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
+# runs in: check, check-full
 # Verifies a loopback TCP connection between an application and a server on its home node while both write
 # continuously. The application migrates between the nodes, including back home and away again. No byte may
 # be lost, duplicated or reordered.
@@ -8,6 +8,7 @@
 cluster_up
 streams_follow
 cluster_vip
+long_lease
 tmpdir
 
 # `serve ADDRESS PORT`: echo data on any number of connections and print the byte count of each.
@@ -91,7 +92,7 @@ for address in 127.0.0.1 ::1; do
 	step "both ends write continuously over $address"
 	name=talk${address%%[.:]*}
 	begin "$name" $address 5432
-	for to in n2 n3 n1 n2 n1 n3 n2 n1 n3; do
+	for to in $(! full || echo n2 n3 n1 n2 n1 n3) n2 n1 n3; do
 		check_progress "$name"
 		on n1 netctl migrate "$name" $to
 	done
@@ -100,6 +101,7 @@ for address in 127.0.0.1 ::1; do
 	end "$name" n3
 done
 
+full || exit 0
 step "a local connection that reuses the ports of an earlier cross-node connection also survives migration"
 cat >"$NETDIR/share/ports" <<'END'
 import os, socket, struct, time

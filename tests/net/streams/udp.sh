@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
 # Verifies that UDP over localhost keeps working when an application migrates: on connected sockets, as a
 # client and as a server.
 . "${TEST_TOP:?}/tests/net/lib.sh"

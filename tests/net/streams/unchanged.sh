@@ -6,7 +6,7 @@
 cluster_up
 streams_follow
 cluster_vip
-on n1 netctl set lease_ms 10000
+long_lease
 tmpdir
 printed() { on n1 netctl logs "$1" | has -x "$2"; }
 

@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
+# runs in: check, check-full
 # Verifies that a server with a UNIX listener on n1 migrates while programs on n1 connect continuously. No
 # client may be refused or wait much longer than the downtime, and no proxy may remain once the server is
 # back on n1.
@@ -117,7 +117,7 @@ step "the server migrates while clients connect"
 begin server /run/x.sock
 check_progress
 inode=$(inode /run/x.sock)
-for to in n2 n3 n1 n2 n1 n3; do
+for to in $(! full || echo n2 n3 n1) n2 n1 n3; do
 	move $to
 	check_progress
 	assert_eq "$(inode /run/x.sock)" "$inode"
@@ -129,6 +129,7 @@ step "a migrated server sees its clients' credentials, and clients without permi
 assert_eq "$(call /run/x.sock 1000 33)" "it is 1000 1000"
 assert_eq "$(call /run/x.sock 1000 34)" PermissionError
 
+full || exit 0
 step "when the server exits on another node, its socket path on the home node is released"
 on n1 netctl signal server KILL
 wait_get n1 apps length 0

@@ -23,7 +23,7 @@ assert_fails 9 wait $!
 grep -q caught "$TMP/out" || fail "the signal did not arrive"
 
 step "the log of a detached program is kept after it exits"
-assert_fails 3 on n1 ssi-run --name ended --detach sh -c 'echo broken; exit 3'
+fails_early 3 'exited immediately' ssi-run --name ended --detach sh -c 'echo broken; exit 3'
 wait_get n1 apps 'length' 0
 on n1 netctl logs ended | has broken || fail "the program's final output is lost"
 assert_eq "$(on n2 netctl logs ended -j | jq -r '.[0] | "\(.state) \(.node)"')" "ended n1"
@@ -50,6 +50,7 @@ exec 7>&-
 assert_fails 5 wait $supervisor
 assert_eq "$(grep -c '^got' "$TMP/out")" 3 "lines"
 
+full || exit 0
 step "a signal sent while the application is frozen is delivered"
 gate='[ "$2" = swrk ] && while [ ! -e /run/gate ]; do sleep 0.05; done; exec /opt/criu-testing/criu "$@"'
 on n3 sh -c 'printf "%s\n" "#!/bin/sh" "$1" >/etc/netssi/criu && chmod +x /etc/netssi/criu &&

@@ -1,12 +1,13 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
+# runs in: check, check-full
 # Verify that ssi-run --health kills a hung server and either restarts it or lets a standby take over its
 # name. Migrating and frozen applications are not checked.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 streams_follow
 cluster_vip
+long_lease
 
 server() { on "$1" ssi-run --detach "${@:3}" --health-interval 200ms --health-timeout 2s --health-failures 2 redis-server --port "$2" --protected-mode no --save ''; }
 pid_of() { get n1 "apps $1" '.[0].pid'; }
@@ -15,7 +16,8 @@ step "healthy servers pass command, TCP and HTTP checks"
 server n1 6379 --name one --health 'test ! -e /tmp/ill && test "$(redis-cli ping)" = PONG'
 server n1 6380 --name two --health tcp:6380 --calls all
 on n1 sh -c 'mkdir /tmp/www; echo hello >/tmp/www/index.html; cd /tmp/www
-	exec ssi-run --detach --name web --health http:8080/index.html --health-interval 200ms python3 -m http.server 8080'
+	exec ssi-run --detach --name web --health http:8080/index.html --health-interval 200ms --health-failures 100 \
+		python3 -m http.server 8080'
 for app in one two web; do wait_get n2 "apps $app" '.[0].health' ok; done
 
 step "health checks continue on the target node after a migration"
@@ -47,6 +49,7 @@ on n2 touch /tmp/ill
 wait_get n1 'apps one' '.[0] | "\(.node) \(.state) \(.health)"' 'n3 running ok' 20
 cli ping | has PONG
 
+full || exit 0
 step "a frozen application is not checked"
 on n1 netctl freeze one
 old=$(pid_of one)

@@ -7,7 +7,7 @@
 layer openssl
 cluster_up
 cluster_vip
-on n1 netctl set lease_ms 10000
+long_lease
 
 # web PORT [CERTIFICATE]: responds with the status in /run/status and a large body, and logs how each client closed.
 cat >"$NETDIR/share/web" <<'END'

@@ -1,14 +1,13 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check, check-full
 # Verify that health commands and restarts use the start record after migrations and checkpoints, that the record
 # stays secret, and that a restart keeps the backend's name and weight and waits for a drained node.
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
-! full || streams_follow
+streams_follow
 cluster_vip
-on n1 netctl set lease_ms 10000
+long_lease
 
 # The program writes what it inherited to its log, and then becomes Redis, which overwrites /proc/PID/environ.
 cat >"$NETDIR/share/start" <<'END'
@@ -65,7 +64,6 @@ for node in n1 n2 n3; do
 done
 on n1 netctl signal db@n1 KILL
 wait_get n1 apps length 0
-full || exit 0
 
 step "the health command keeps passing after a migration, and a checkpoint contains the record"
 on n1 bash /share/start --name db

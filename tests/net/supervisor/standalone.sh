@@ -105,10 +105,9 @@ assert_match "$(on n1 supervisor-call bg logs lines=1)" '"lines":\["line 2"\]'
 on n1 supervisor-call bg signal sig=15
 wait_for "the application exits" 5 nothing_left
 assert_fails 127 on n1 ssi-run --detach no-such-program 2>/dev/null
-assert_fails 7 on n1 ssi-run --detach --name brief sh -c 'exit 7' 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" 'exited immediately; see its output in /run/netssi/log/brief.log'
-assert_fails 125 on n1 ssi-run --detach --name daemon sh -c 'setsid sh -c "touch /run/there; sleep 1000" & until [ -e /run/there ]; do :; done' 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" 'background processes were killed; run it in the foreground'
+fails_early 7 'exited immediately; see its output in /run/netssi/log/brief.log' ssi-run --detach --name brief sh -c 'exit 7'
+fails_early 125 'background processes were killed; run it in the foreground' ssi-run --detach --name daemon \
+	sh -c 'rm -f /run/there; setsid sh -c "touch /run/there; sleep 1000" & until [ -e /run/there ]; do :; done'
 on n1 ssi-run --name twice sh -c 'setsid sh -c "(sleep 0.1; touch /run/twice; exec sleep 1000) &"; until [ -e /run/twice ]; do sleep 0.01; done' 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" 'twice exited, and its background processes were killed'
 
@@ -116,7 +115,7 @@ step "sd_notify readiness is forwarded to the service manager"
 on n1 sh -c 'socat -u UNIX-RECV:/run/notified OPEN:/run/notified.txt,creat & echo $! >/run/socat.pid'
 wait_for "the manager's socket" 5 on n1 test -S /run/notified
 # shellcheck disable=SC2016
-on n1 sh -c 'umask 007; NOTIFY_SOCKET=/run/notified exec ssi-run --user nobody --name service sh -c "$1"' sh 'printf "MAINPID=7\nREADY=1\n" | socat -u - UNIX-SENDTO:$NOTIFY_SOCKET; sleep 0.2'
+on n1 sh -c 'umask 007; NOTIFY_SOCKET=/run/notified exec timeout 60 ssi-run --user nobody --name service sh -c "$1"' sh 'printf "MAINPID=7\nREADY=1\n" | socat -u - UNIX-SENDTO:$NOTIFY_SOCKET; until [ -s /run/notified.txt ]; do sleep 0.02; done'
 notified() { [ "$(on n1 cat /run/notified.txt)" = READY=1 ]; }
 wait_for "the service manager receives only READY=1" 5 notified
 on n1 sh -c 'kill $(cat /run/socat.pid)'

@@ -24,6 +24,7 @@ fi
 step "migrate a server between two such nodes"
 cluster_up 2
 cluster_vip 2
+long_lease
 redis n1
 wait_for "an answer" 5 answers
 count_begin

@@ -13,7 +13,7 @@ for node in n2 n3; do
 	cluster netd $node start
 done
 cluster_form
-on n1 netctl set lease_ms 10000
+long_lease
 jobs_begin
 
 step "the older node refuses starts"

@@ -7,7 +7,7 @@ export STAGE=$TEST_O/released/build/stage
 [ -x "$STAGE/usr/local/sbin/netd" ] || skip "the git history, for the source of the released version"
 cluster_up
 cluster_vip
-on n1 netctl set lease_ms 10000
+long_lease
 on n1 netctl vip add $VIP6/64
 tmpdir
 

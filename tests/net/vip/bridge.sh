@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
 # Verify that a node keeps working when its address is transferred to a bridge. A bridge has no native XDP,
 # so only tc steers packets.
 . "${TEST_TOP:?}/tests/net/lib.sh"

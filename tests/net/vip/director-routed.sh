@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
 # Test a node behind a router with a smaller path MTU. The node receives packets through the director's
 # tunnel and replies directly.
 . "${TEST_TOP:?}/tests/net/support/networks.sh"

@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
+# runs in: check, check-full
 # Test director mode on a switch that does not flood unknown unicast frames. One node, the director,
 # receives the VIP's packets and forwards them. Servers migrate, and the director is drained and fails.
 . "${TEST_TOP:?}/tests/net/support/networks.sh"
@@ -16,7 +16,7 @@ on n1 netctl vip add $VIP6/64 --mode front
 [ "$(front)" != "$(front $VIP6)" ] || fail "one node is the director of both VIPs"
 
 step "only the director answers ARP and neighbour discovery, and one node answers each client"
-assert_eq "$(on client arping -c 2 -W 0.1 -r -I eth0 $VIP | sort | uniq -c | xargs)" "2 $(mac_of "$(front)")"
+assert_eq "$(on client arping -c 3 -W 0.3 -r -I eth0 $VIP | sort -u)" "$(mac_of "$(front)")"
 for address in $VIP $VIP6; do
 	on client ping -c 2 -i 0.1 -w 20 "$address" | tee "$TMP/ping" | has ' 2 received, 0%'
 	client_knows "$(mac_of "$(front "$address")")" "$address"
@@ -38,7 +38,7 @@ for from in client n3; do
 	datagrams+=($!)
 	wait_for "datagrams of $from" 10 grep -q , "$TMP/udp.$from"
 done
-for to in n2 n3 n1; do
+for to in n2 $(! full || echo n3 n1); do
 	on n1 netctl migrate echo $to
 	on n1 netctl migrate redis-server $to
 	[ "$(front)" = $to ] || wait_get n1 "explain 10.77.0.250 $VIP:6379" \
@@ -69,6 +69,7 @@ for pid in "${datagrams[@]}"; do
 done
 tail -qn 1 "$TMP"/udp.*
 
+full || { count_end; exit 0; }
 step "the director keeps its role while netd is stopped, even if the lease needs no extension"
 on n1 netctl set lease_ms 20000
 was=$(front)

@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
 # Verify that the cluster works behind a default-drop nftables firewall that also drops packets that
 # conntrack classifies as invalid.
 . "${TEST_TOP:?}/tests/net/lib.sh"

@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
 # Verify that an IPv6-only cluster forms, keeps serving while each netd is killed in turn, and recovers from
 # a node failure.
 . "${TEST_TOP:?}/tests/net/lib.sh"

@@ -6,7 +6,7 @@
 . "${TEST_TOP:?}/tests/net/support/host.sh"
 cluster_up 2
 cluster_form 2
-on n1 netctl set lease_ms 10000
+long_lease
 tmpdir
 
 pong() { [ "$(on "$1" timeout 2 redis-cli -h "${2:-$VIP}" PING 2>/dev/null)" = PONG ]; }

@@ -6,7 +6,7 @@
 layer podman crun netavark
 cluster_up
 cluster_vip
-on n1 netctl set lease_ms 10000
+long_lease
 
 # The container's root has only the node's /usr, so no image is needed.
 on n1 sh -ec 'mkdir -p /run/box/usr; cd /run/box; ln -s usr/bin usr/lib usr/lib64 .'

@@ -8,7 +8,7 @@ on n2 sh -c 'echo "metrics = 127.0.0.1:9478" >>/etc/netssi/netd.conf'
 cluster netd n2 stop
 cluster netd n2 start
 cluster_form
-on n1 netctl set lease_ms 10000
+long_lease
 on n1 netctl vip add $VIP/24 --mode shared
 on n1 netctl vip add $VIP6/64 --mode shared
 

@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
+# runs in: check, check-full
 # Verify that netd restores the kernel state that a VIP needs when another program deletes it, and leaves
 # unrelated routes alone.
 . "${TEST_TOP:?}/tests/net/lib.sh"
@@ -24,6 +24,7 @@ step "a deleted routing rule is restored"
 on n1 ip rule del table 7946
 wait_for "the rule is back" 2 rule_there
 
+full || exit 0
 step "the rule is restored within 100 ms, and the repair is logged"
 # Print the time in ms until a deleted rule is restored. Use the best of ten attempts, because the machine
 # may be busy.

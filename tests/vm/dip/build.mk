@@ -13,6 +13,6 @@ $(eval $(call dip_test,dip_verdicts_test,$(addprefix tests/vm/dip/,rig.cc verdic
 $(eval $(call dip_test,dip_module_test,$(addprefix tests/vm/dip/,rig.cc verdicts_test.cc module_test.cc)))
 $(eval $(call dip_test,dip_target_test,$(addprefix tests/vm/dip/,rig.cc target_test.cc)))
 NET_TESTS += $(O)/tests/dip_verdicts_test
-VM_TESTS += tests/vm/dip.sh
-FULL_VM_TESTS += $(addprefix tests/vm/,dip.sh dip-target.sh dip-cluster.sh datapaths.sh netfilter-suites.sh)
-DEBUG_TESTS += $(addprefix tests/vm/,dip.sh dip-target.sh)
+VM_TESTS += tests/vm/dip/dip.sh
+FULL_VM_TESTS += $(addprefix tests/vm/dip/,dip.sh dip-target.sh dip-cluster.sh datapaths.sh netfilter-suites.sh)
+DEBUG_TESTS += $(addprefix tests/vm/dip/,dip.sh dip-target.sh)

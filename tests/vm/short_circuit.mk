@@ -1,8 +1,0 @@
-# SPDX-License-Identifier: GPL-2.0
-# Tests that the local TCP bypass behaves like plain TCP.
-$(call prog_static,same,$(sort $(wildcard tests/vm/same/*.c)),$(O)/obj/userland/lib/kernel/genl.o $(O)/obj/userland/lib/kernel/nl.o -lmnl -lpthread)
-$(call bpf_obj,tests/vm/support/refuse.bpf.c)
-VM_TESTS += tests/vm/same.sh
-FULL_VM_TESTS += $(addprefix tests/vm/,same.sh same-trouble.sh local-tcp.sh local-tcp-questions.sh local-tcp-soak.sh)
-FULL_VM_TESTS += $(addprefix tests/vm/,same-waitall.sh same-security.sh)
-DEBUG_TESTS += $(addprefix tests/vm/,same.sh same-trouble.sh same-waitall.sh same-security.sh)

@@ -37,11 +37,11 @@
 #include "userland/netd/place/jobs.h"
 #include "userland/netd/place/place.h"
 #include "userland/netd/report/explain.h"
-#include "userland/netd/report/held.h"
 #include "userland/netd/report/metrics.h"
 #include "userland/netd/report/processes.h"
 #include "userland/netd/report/stats.h"
 #include "userland/netd/report/trace.h"
+#include "userland/netd/streams/held.h"
 #include "userland/netd/streams/streams.h"
 
 #define CONF_PATH   NETD_ETC_DIR "/netd.conf"

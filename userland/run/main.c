@@ -365,8 +365,9 @@ static int supervise(void)
 	if (o->detach && !o->again && !o->remote)
 		daemonise();
 	catch_signals();
-	if (supervisor_listen(&request_handlers) < 0)
-		return RUN_EXIT;
+	code = supervisor_listen(&request_handlers);
+	if (code < 0) /* a plain start keeps the status of earlier releases */
+		return code == -EADDRINUSE && submit_is_used() ? RUN_TAKEN : RUN_EXIT;
 	leave_session();
 	loop_prepare(prepare, NULL);
 	code = begin_start();

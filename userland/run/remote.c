@@ -109,11 +109,7 @@ int remote_receive(void)
 			run.opts.cwd, strerror(-err));
 		return -1;
 	}
-	if (parse_options() < 0)
-		return -1;
-	if (run.opts.detach) /* nothing stays on the user's node */
-		run.origin[0] = '\0';
-	return 0;
+	return parse_options();
 }
 
 int remote_attach(void)

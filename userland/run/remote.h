@@ -31,12 +31,16 @@ enum remote_result { REMOTE_STARTED /* the byte that run_report() writes */, REM
  * the start continues as a local one. Returns 0, or -1 after printing an error.
  */
 int submit_choose(void);
+/* Returns true if the application is started with --node or --job, on whichever node. */
+bool submit_is_used(void);
 /* Queues the job or starts the application on its node. Returns 0, or an exit code after an error. */
 int submit_begin(void);
 /* Returns a job that its node did not accept to the queue. */
 void submit_requeue(void);
 /* Call when netd has disconnected, because a restarted netd may have lost the job. */
 void submit_netd_gone(void);
+/* The `signal` request for a job that has not started. */
+void submit_signal(struct supervisor_request rq, int sig);
 /* The `admit` request. */
 void submit_admit(struct supervisor_request rq, json_t *args, int fd);
 

@@ -204,14 +204,9 @@ static void op_signal(struct supervisor_request rq, json_t *args, int fd)
 	if (sig < 1 || sig > 64)
 		supervisor_error(rq, "`kill -l` lists the signals", "invalid signal number %lld",
 				 (long long)sig);
-	else if (run.opts.job && run.state == RUN_STARTING && !(run.opts.detach && app_signals_held())) {
-		/* Reply first, because the job may end. */
-		bool ends = !app_signals_held() && (sig == SIGKILL || app_is_term_signal((int)sig));
-
-		supervisor_ok(rq, json_pack("{ss sI so*}", "app", run.opts.name, "signal", sig, "cancelled",
-					    ends ? json_true() : NULL));
-		app_signal((int)sig);
-	} else if ((run.state != RUN_RUNNING && run.state != RUN_PAUSED) || app_signals_held())
+	else if (run.opts.job && run.state == RUN_STARTING && !(run.opts.detach && app_signals_held()))
+		submit_signal(rq, (int)sig);
+	else if ((run.state != RUN_RUNNING && run.state != RUN_PAUSED) || app_signals_held())
 		supervisor_error(rq, "try again", "the application is not running at the moment");
 	else {
 		app_signal((int)sig);

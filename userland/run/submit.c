@@ -2,6 +2,7 @@
 /* Waits in the job queue, and starts the application on another node; see remote.h. */
 #include <errno.h>
 #include <poll.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -370,6 +371,22 @@ void submit_admit(struct supervisor_request rq, json_t *args, int fd)
 	}
 }
 
+/* While the job is being started on another node, the signal is kept for its program. */
+void submit_signal(struct supervisor_request rq, int sig)
+{
+	bool waits = !app_signals_held();
+
+	if (waits && sig != SIGKILL && !app_is_term_signal(sig)) {
+		supervisor_error(rq, "wait until it runs, or cancel it with TERM",
+				 "%s: the job has not started yet", run.opts.name);
+		return;
+	}
+	/* Reply first, because the job may end. */
+	supervisor_ok(rq, json_pack("{ss si so*}", "app", run.opts.name, "signal", sig, "cancelled",
+				    waits ? json_true() : NULL));
+	app_signal(sig);
+}
+
 /* ---- Entry points ---- */
 
 static int choose_node(void)
@@ -393,6 +410,11 @@ int submit_choose(void)
 		return 0;
 	run.opts.node[0] = '\0';
 	return opts_resolve_data(&run.opts);
+}
+
+bool submit_is_used(void)
+{
+	return run.opts.job || run.opts.remote || *submit.node;
 }
 
 int submit_begin(void)

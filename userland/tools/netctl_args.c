@@ -214,7 +214,8 @@ static int take_argument(struct netctl *c, const struct netctl_arg *a, const cha
 	const char *wrong = netctl_validate_value(a->kind, a->choices, word);
 
 	if (wrong)
-		return print_error(EXIT_USAGE, wrong, "%s: bad %s '%s'", c->command->name, a->value, word);
+		return print_error(EXIT_USAGE, wrong, "%s: bad %s '%s'", c->command->name,
+				   strchr(a->value, '|') ? "argument" : a->value, word);
 	c->arg[a - c->command->args] = word;
 	return EXIT_OK;
 }

@@ -385,15 +385,17 @@ const char *netctl_validate_value(enum value_kind kind, const char *choices, con
 	case VALUE_NUMBER:
 		return number(text, INT64_MAX) >= 0 ? NULL : "specify a whole number";
 	case VALUE_TIME:
-		return netctl_seconds(text) >= 0 ? NULL : "specify a duration such as 90s, 15m, 1h or 7d";
-	case VALUE_PERIOD:
-		return netctl_seconds(text) > 0
+		return netctl_seconds(text) >= 0
 			       ? NULL
-			       : "specify a duration of at least 1s, such as 90s, 15m, 1h or 7d";
+			       : "specify a duration in whole units, such as 90s, 15m, 1h or 7d";
+	case VALUE_PERIOD:
+		return netctl_seconds(text) > 0 ? NULL
+						: "specify a duration of at least 1s in whole units, such as "
+						  "90s, 15m, 1h or 7d";
 	case VALUE_DOWNTIME:
 		return netctl_milliseconds(text) > 0
 			       ? NULL
-			       : "specify a duration with its unit, such as 200ms or 2s";
+			       : "specify a whole number above 0 with its unit, such as 1500ms or 2s";
 	case VALUE_SIGNAL:
 		return netctl_signal_number(text) > 0 ? NULL
 						      : "specify a signal such as TERM or 15; see `kill -l`";

@@ -22,12 +22,30 @@ step "memory is reserved, and a job for one node does not hold up the others"
 most=$(($(on n1 awk '/^MemTotal/ { print $2 }' /proc/meminfo) * 2 / 3))K
 hold n1 big running --node n2 --cpus 1 --memory $most
 hold n3 bigger waiting --node n2 --cpus 1 --memory $most
-fails 124 'already exists' on n1 ssi-run --job --name bigger true
+for node in n1 n2 n3; do
+	for name in big bigger; do
+		fails 124 'this name' on $node ssi-run --job --name $name true
+	done
+done
+fails 124 'this name' on n1 ssi-run --job --detach --name big true
+on n1 netctl load | has -E '^n2 +1 +[0-9]+ +1 +[0-9]+ +[0-9.]+ .B +[0-9.]+ .B '
 assert_match "$(on n1 ssi-run --job hostname)" '^n[13]$'
 finish big bigger
 
+step "a waiting job can be cancelled, and takes no other signal"
+hold n1 busy running --node n2
+hold n1 queued waiting --node n2
+for signal in USR1 STOP; do
+	fails 1 'queued: the job has not started yet; .*cancel' on n3 netctl signal queued $signal
+done
+assert_eq "$(on n3 netctl signal queued TERM)" "cancelled the job queued, which had not started"
+assert_fails 143 wait "${JOB[queued]}"
+finish busy
+
 step "a detached job"
-read -r name _ < <(on n1 ssi-run --job --detach --node n3 sh -c 'echo "on $(hostname)"')
+read -r name _ < <(on n1 ssi-run --job --detach --node n3 sh -c 'echo "on $(hostname)"; exec /share/hold detached')
+wait_get n2 jobs '[.[] | "\(.state) \(.node) \(.origin)"] | join(",")' "running n3 n1"
+touch "$SHARE/detached.end"
 logged() { on n2 netctl logs "$name" 2>/dev/null | has 'on n3'; }
 wait_for "its output" 10 logged
 

@@ -19,7 +19,7 @@ hold n1 first running --node n2
 hold n1 twice waiting --node n2
 on n2 ssi-run --detach --name twice sleep 1000
 finish first
-assert_fails 125 wait "${JOB[twice]}"
+assert_fails 124 wait "${JOB[twice]}"
 assert_match "$(cat "$SHARE/twice.err")" 'this name'
 on n1 netctl signal twice KILL
 

@@ -45,6 +45,10 @@ answers_line() { echo "$1" >&7 && wait_for "the answer to $1" 10 grep -qx "got $
 answers_line first
 app_is echo "running n2 n1"
 fails 124 'already running on n2' on n3 ssi-run --node n3 --name echo true
+for node in n1 n2 auto; do
+	fails 124 'this name' on n1 ssi-run --node $node --name echo true
+done
+fails 124 'this name' on n3 ssi-run --node n2 --name echo true
 on n1 pkill -USR1 -o -f 'ssi-run --node n2'
 wait_for "the signal" 5 grep -q caught "$TMP/out"
 cluster netd n2 stop
@@ -72,14 +76,18 @@ on n1 pkill socat
 
 step "a detached server leaves nothing on the caller's node"
 assert_eq "$(redis n1 --node n3)" "redis-server /run/netssi/log/redis-server.log"
-app_is redis-server "running n3 n3"
+app_is redis-server "running n3 n1"
+for node in n2 n3; do
+	on n1 netctl migrate redis-server $node
+	app_is redis-server "running $node n1"
+done
 wait_for "an answer" 5 answers
 assert_fails 1 on n1 pgrep -x ssi-run
 assert_match "$(on n1 ssi-run --node n2 --detach --share sleep 1000)" '^sleep@n2 '
 on n1 netctl signal sleep@n2 KILL
 redis n1 --node n2 --standby
 on n1 netctl signal redis-server KILL
-app_is redis-server "running n2 n2"
+app_is redis-server "running n2 n1"
 on n1 netctl signal redis-server KILL
 wait_get n1 apps length 0
 

@@ -54,11 +54,12 @@ if [ -n "${MEASURE-}" ]; then
 fi
 no_moves
 
-step "migrate auto and drain avoid the loaded node, although it has the fewest applications"
+step "starts, migrate auto and drain avoid the loaded node, although it has the fewest applications"
 on n1 netctl set balance off
 idler n3 idle1 --move manual
 idler n3 idle2 --move manual
 wait_get n1 load '.[0].cpu_load > 25 and .[2].cpu_load < 10' true
+assert_eq "$(on n1 ssi-run --node auto hostname)" n3
 on n1 netctl migrate redis-server auto | has 'migrated to n3'
 idler n2 idle3 --move manual
 stop "$(get n1 apps '.[] | select(.node == "n2" and (.app | test("hog"))).app')"

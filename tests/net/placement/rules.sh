@@ -111,7 +111,7 @@ done
 step "the rules survive the failure of a migration's target"
 on n1 netctl set lease_ms 2000
 on n1 netctl rules x --nodes n1,n3
-on n3 sh -c 'criu=$(command -v criu); printf "#!/bin/sh\nexec sleep 1000\n" >$criu.new; chmod +x $criu.new; mv $criu.new $criu'
+before_criu n3 'exec sleep 1000'
 on n1 netctl migrate x n3 >/dev/null 2>&1 &
 wait_get n1 moves length 1
 cluster kill n3

@@ -57,6 +57,7 @@ assert_eq "$(ask new "${HELD[@]}")" "n2 n2"
 
 step "the same holds on the home node, for a connection to another node's server"
 assert_eq "$(ask hold "${BOTH[@]}")" "n2 n2"
+wait_get n1 streams '[.[] | select(.peer_address == "/run/held/socket")] | length' 0 30
 migrate app n1
 assert_eq "$(noted 'the server on n1 instead of the one on n2')" "$CHANGES"
 assert_eq "$(ask hold "${BOTH[@]}")" "n2 n2"

@@ -38,3 +38,16 @@ refuses()
 
 warns() { on "${2:-n1}" netctl status | has -E "$1"; }
 healthy() { wait_get n1 status '.[0].problems | length' 0; }
+
+# before_criu NODE COMMAND: make NODE run this shell command before each dump and restore.
+before_criu()
+{
+	echo "$2" >"$NETDIR/share/criu.new"
+	mv "$NETDIR/share/criu.new" "$NETDIR/share/criu.$1"
+	# shellcheck disable=SC2016
+	on "$1" sh -c 'criu=$(sed -n "s/^criu = //p" /etc/netssi/netd.conf | grep . || command -v criu)
+		[ ! -e $criu.real ] || exit 0
+		cp $criu $criu.real
+		printf "%s\n" "#!/bin/sh" "[ \"\$2\" != swrk ] || . /share/criu.$0" "exec $criu.real \"\$@\"" >$criu.new
+		chmod +x $criu.new; mv $criu.new $criu' "$1"
+}

@@ -7,6 +7,7 @@
 
 #include <pwd.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "app_health.h"
@@ -14,12 +15,12 @@
 #include "app_weight.h"
 #include "ask.h"
 #include "job_key.h"
-#include "job_key.h"
 #include "supervisors.h"
 #include "outdated.h"
 #include "userland/netd/apps/app_localhost.h"
 #include "userland/netd/ctl/answer.h"
 #include "userland/netd/ctl/ctl.h"
+#include "userland/netd/datapath/datapath_ask.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
@@ -27,6 +28,7 @@
 #define LOG_LINES	 1000
 #define OUTDATED_MS	 10000 /* a node may have to checksum gigabytes */
 #define OUTDATED_SOON_MS 500
+#define WAITING_MS	 1000
 #define LOG_LINES_MAX	 100000
 
 /* ---- apps -------------------------------------------------------------------- */
@@ -65,17 +67,31 @@ static void append_unique(json_t *list, const char *text)
 	json_array_append_new(list, json_string(text));
 }
 
-json_t *app_json(struct netd *n, const struct kddm_object *obj)
+json_t *app_row(struct netd *n, const char *name, const struct app_value *v, const char *state)
 {
-	static const char *const states[] = {"?", "starting", "running", "moving"};
-	const char *state;
-	struct app_value v;
-	json_t *o, *flags, *ports = json_array();
-	const struct kddm_object *p;
-	struct passwd *pw;
+	const struct passwd *pw = getpwuid(v->uid);
+	json_t *flags = json_array();
 	char user[16];
 
-	object_read(obj, &v, sizeof(v));
+	snprintf(user, sizeof(user), "%u", v->uid);
+	if (v->flags & APP_DETACHED)
+		json_array_append_new(flags, json_string("detached"));
+	if (v->flags & APP_STANDBY)
+		json_array_append_new(flags, json_string("standby"));
+	if (v->share)
+		json_array_append_new(flags, json_string("shares"));
+	if (v->flags & APP_UNCERTAIN)
+		json_array_append_new(flags, json_string("uncertain-restart"));
+	return json_pack("{ss ss ss ss ss ss so}", "app", name, "node", member_name(n->member, v->node),
+			 "origin", member_name(n->member, v->caller ?: v->origin), "state", state, "user",
+			 pw ? pw->pw_name : user, "cmd", v->cmd, "flags", flags);
+}
+
+static json_t *ports_json(struct netd *n, const char *name)
+{
+	const struct kddm_object *p;
+	json_t *ports = json_array();
+
 	kddm_for_each(n->sets.ports, p)
 	{
 		const struct port_key *pk = p->key;
@@ -83,27 +99,27 @@ json_t *app_json(struct netd *n, const struct kddm_object *obj)
 		char text[32];
 
 		object_read(p, &pv, sizeof(pv));
-		if (strlen(pv.app) != obj->key_len || memcmp(pv.app, obj->key, obj->key_len))
+		if (strcmp(pv.app, name))
 			continue;
 		snprintf(text, sizeof(text), "%u/%s", pk->port, pk->proto == 17 ? "udp" : "tcp");
 		append_unique(ports, text);
 	}
-	pw = getpwuid(v.uid);
-	snprintf(user, sizeof(user), "%u", v.uid);
-	flags = json_array();
-	if (v.flags & APP_DETACHED)
-		json_array_append_new(flags, json_string("detached"));
-	if (v.flags & APP_STANDBY)
-		json_array_append_new(flags, json_string("standby"));
-	if (v.share)
-		json_array_append_new(flags, json_string("shares"));
-	if (v.flags & APP_UNCERTAIN)
-		json_array_append_new(flags, json_string("uncertain-restart"));
-	state = v.state == APP_RUNNING && v.flags & APP_FROZEN ? "frozen" : states[v.state & 3];
-	o = json_pack("{s:s% s:s s:s s:s s:i s:s s:s s:o s:o s:I}", "app", obj->key, obj->key_len, "node",
-		      member_name(n->member, v.node), "origin", member_name(n->member, v.origin), "state",
-		      state, "pid", (int)v.pid, "user", pw ? pw->pw_name : user, "cmd", v.cmd, "ports", ports,
-		      "flags", flags, "epoch", (json_int_t)obj->epoch);
+	return ports;
+}
+
+json_t *app_json(struct netd *n, const struct kddm_object *obj)
+{
+	static const char *const states[] = {"?", "starting", "running", "moving"};
+	char name[APP_NAME_MAX];
+	struct app_value v;
+	json_t *o;
+
+	object_read(obj, &v, sizeof(v));
+	objects_name(obj, name);
+	o = app_row(n, name, &v,
+		    v.state == APP_RUNNING && v.flags & APP_FROZEN ? "frozen" : states[v.state & 3]);
+	json_object_update_new(o, json_pack("{si so sI}", "pid", (int)v.pid, "ports", ports_json(n, name),
+					    "epoch", (json_int_t)obj->epoch));
 	app_localhost_json(n, &v, o);
 	if (app_health_state(&v))
 		json_object_set_new(o, "health", json_string(app_health_state(&v)));
@@ -114,27 +130,70 @@ json_t *app_json(struct netd *n, const struct kddm_object *obj)
 	return o;
 }
 
-static void apps_listed(void *request, json_t *apps)
+/* The reply to `apps`, while the nodes are asked what only they know. */
+struct listing {
+	struct ctl_request *request;
+	json_t *apps, *waiting;
+	unsigned int pending;
+};
+
+static void listing_put(struct listing *l)
 {
-	ctl_ok(request, apps);
+	if (--l->pending)
+		return;
+	json_array_extend(l->apps, l->waiting);
+	ctl_ok(l->request, l->apps);
+	json_decref(l->waiting);
+	free(l);
+}
+
+static void on_outdated(void *listing, json_t *apps)
+{
+	listing_put(listing);
+}
+
+static void on_waiting(void *arg, json_t *answers)
+{
+	struct listing *l = arg;
+	const char *node;
+	json_t *answer;
+
+	json_object_foreach(answers, node, answer)
+		json_array_extend(l->waiting, json_object_get(answer, "waiting"));
+	listing_put(l);
+}
+
+static void peer_waiting(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	peer_call_answer(call, json_pack("{so}", "waiting", starts_waiting(arg)));
 }
 
 /*
  * With "outdated", wait for all nodes to report their outdated applications. Without it, wait only briefly,
- * so that an unresponsive node does not delay the list.
+ * so that an unresponsive node does not delay the list. With "standbys", append the waiting instances.
  */
 static void ctl_apps(void *arg, struct ctl_request *r, json_t *args)
 {
 	bool bad = false, outdated = ctl_arg_bool(args, "outdated", &bad);
-	struct netd *n = arg;
-	json_t *list = json_array();
+	struct listing *l = malloc(sizeof(*l));
 	const struct kddm_object *obj;
+	struct netd *n = arg;
 
-	kddm_for_each(n->sets.apps, obj) json_array_append_new(list, app_json(n, obj));
-	if (json_array_size(list))
-		outdated_ask(n, list, outdated ? OUTDATED_MS : OUTDATED_SOON_MS, apps_listed, r);
-	else
-		ctl_ok(r, list);
+	if (!l) {
+		ctl_fail(r, CTL_FAILED, NULL, "out of memory");
+		return;
+	}
+	*l = (struct listing){r, json_array(), json_array(), 1};
+	kddm_for_each(n->sets.apps, obj) json_array_append_new(l->apps, app_json(n, obj));
+	if (json_array_size(l->apps)) {
+		l->pending++;
+		outdated_ask(n, l->apps, outdated ? OUTDATED_MS : OUTDATED_SOON_MS, on_outdated, l);
+	}
+	if (ctl_arg_bool(args, "standbys", &bad)) {
+		l->pending++;
+		datapath_ask(n->datapath, 0, "apps-waiting", args, WAITING_MS, on_waiting, l);
+	}
+	listing_put(l);
 }
 
 /* ---- signal and logs: forwarded to the application's node ---- */
@@ -213,5 +272,5 @@ int apps_cmd_start(struct netd *n)
 	ctl_register(n->ctl, "signal", CTL_ROOT | CTL_MEMBER, ctl_signal, n);
 	ctl_register(n->ctl, "logs", CTL_MEMBER, ctl_logs, n);
 	app_weight_start(n);
-	return peer_handle(n->peers, "app-op", peer_app_op, n) ?: app_log_start(n) ?: outdated_start(n);
+	return peer_handle(n->peers, "app-op", peer_app_op, n) ?: peer_handle(n->peers, "apps-waiting", peer_waiting, n) ?: app_log_start(n) ?: outdated_start(n);
 }

@@ -34,6 +34,8 @@ bool starts_hello(struct netd *n, struct supervisor *k);
 void starts_facts(struct netd *n, const char *name, struct name_facts *f);
 /* This node was granted a name that a local standby is waiting for. */
 void starts_granted(struct netd *n, const char *name);
+/* Returns the standbys and restarts that wait on this node, as rows of the `apps` command. */
+json_t *starts_waiting(struct netd *n);
 /* Retry the waiting standbys because a name was released or the cluster regained its quorum. */
 void starts_wake(struct netd *n);
 
@@ -45,6 +47,8 @@ void apps_publish_as(struct netd *n, const char *name, const struct app_value *v
 
 /* apps_cmd.c */
 int apps_cmd_start(struct netd *n);
+/* Format the fields that an application has even before it starts. */
+json_t *app_row(struct netd *n, const char *name, const struct app_value *v, const char *state);
 /* Format an application for the `apps` command and its events. */
 json_t *app_json(struct netd *n, const struct kddm_object *obj);
 

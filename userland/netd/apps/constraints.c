@@ -29,6 +29,31 @@ const char *constraints_read(json_t *desc, struct app_rules *rules)
 	return app_rules_parse(json_object_get(desc, "rules"), rules);
 }
 
+uint32_t constraints_find_node(struct netd *n, struct ctl_request *r, const char *name)
+{
+	uint32_t node = member_find(n->member, name);
+
+	if (!node)
+		ctl_fail(r, CTL_FAILED, "`netctl nodes` lists the nodes", "%s: no such node", name);
+	else if (member_witness(n->member, node))
+		ctl_fail(r, CTL_FAILED, "choose another node",
+			 "%s is a witness and does not run applications", name);
+	else
+		return node;
+	return 0;
+}
+
+bool constraints_nodes_exist(struct netd *n, struct ctl_request *r, const struct app_rules *rules)
+{
+	struct app_rules copy = *rules;
+	char *list = *copy.nodes ? copy.nodes : NULL;
+
+	while (list)
+		if (!constraints_find_node(n, r, strsep(&list, ",")))
+			return false;
+	return true;
+}
+
 /* ---- enforcement ---- */
 
 /* Returns true if the application runs on the node or claimed it up to log entry `entry`. */
@@ -87,33 +112,50 @@ json_t *constraints_refuse_move(struct netd *n, const char *app, uint32_t node, 
 	return constraints_error(app, verdict);
 }
 
-void constraints_problems(struct netd *n, json_t *problems)
+static json_t *broken_rule(const char *app, const char *node, enum rules_verdict verdict, bool movable)
 {
-	json_t *groups = json_object(); /* has the key "NODE GROUP" once a member has been seen there */
+	return json_pack("{ss so so}", "severity", "warning", "problem",
+			 json_sprintf("application %s breaks its rule %s on %s", app,
+				      verdict == RULES_NOT_APART ? "--apart" : "--nodes", node),
+			 "remedy",
+			 json_sprintf(movable ? "run `netctl migrate %s auto`"
+					      : "it has the rule --move never, so change its rules with "
+						"`netctl rules %s`, or start it on another node",
+				      app));
+}
+
+/* `groups` has the key "NODE GROUP" once a member has been seen there. */
+static void add_problems(struct netd *n, bool movable, json_t *groups, json_t *problems)
+{
 	char app[APP_NAME_MAX], key[APP_NAME_MAX + 16];
 	const struct kddm_object *obj;
 	enum rules_verdict verdict;
 	struct app_value v;
+	const char *node;
 
 	kddm_for_each(n->sets.apps, obj)
 	{
 		object_read(obj, &v, sizeof(v));
-		if (v.state == APP_STARTING || !app_rules_strict(&v.rules))
+		if (v.state == APP_STARTING || !app_rules_strict(&v.rules) ||
+		    movable != (v.rules.move != RULE_MOVE_NEVER))
 			continue;
 		objects_name(obj, app);
+		node = member_name(n->member, v.node);
 		snprintf(key, sizeof(key), "%u %s", v.node, v.rules.apart);
-		verdict = app_rules_check(&v.rules, RULES_START, member_name(n->member, v.node),
-					  json_object_get(groups, key));
+		verdict = app_rules_check(&v.rules, RULES_START, node, json_object_get(groups, key));
 		json_object_set_new(groups, key, json_true());
 		if (verdict != RULES_ALLOW)
-			json_array_append_new(
-				problems,
-				json_pack("{ss so so}", "severity", "warning", "problem",
-					  json_sprintf("application %s breaks its rule %s on %s", app,
-						       verdict == RULES_NOT_APART ? "--apart" : "--nodes",
-						       member_name(n->member, v.node)),
-					  "remedy", json_sprintf("run `netctl migrate %s auto`", app)));
+			json_array_append_new(problems, broken_rule(app, node, verdict, movable));
 	}
+}
+
+/* The first member of a group on a node keeps it, so those that cannot migrate go first. */
+void constraints_problems(struct netd *n, json_t *problems)
+{
+	json_t *groups = json_object();
+
+	add_problems(n, false, groups, problems);
+	add_problems(n, true, groups, problems);
 	json_decref(groups);
 }
 
@@ -308,33 +350,20 @@ static void ctl_rules(void *arg, struct ctl_request *r, json_t *args)
 	ctl_ok(r, list);
 }
 
-/* Returns the first name in the list that is not a node, or NULL. Modifies `list`. */
-static const char *unknown_node(struct netd *n, char *list)
-{
-	const char *name;
-
-	while ((name = strsep(&list, ",")) && (!*name || member_find(n->member, name)))
-		;
-	return name;
-}
-
 static void ctl_rules_set(void *arg, struct ctl_request *r, json_t *args)
 {
-	const char *app = json_string_value(json_object_get(args, "app")) ?: "", *unknown;
+	const char *app = json_string_value(json_object_get(args, "app")) ?: "";
 	json_t *given = json_object_get(args, "rules");
 	struct app_rules rules = {0};
 	const char *wrong = app_rules_parse(given, &rules);
-	bool strict = app_rules_strict(&rules);
 	struct netd *n = arg;
 
 	if (wrong)
 		ctl_fail(r, CTL_USAGE, "see `netctl rules --help`", "%s", wrong);
 	else if (!objects_app(&n->sets, app, NULL, NULL))
 		apps_fail_unknown(n, r, app);
-	else if ((unknown = unknown_node(n, rules.nodes)))
-		ctl_fail(r, CTL_FAILED, "`netctl nodes` lists the nodes", "%s: no such node", unknown);
-	else
-		change_begin(n, r, app, json_deep_copy(given), strict);
+	else if (constraints_nodes_exist(n, r, &rules))
+		change_begin(n, r, app, json_deep_copy(given), app_rules_strict(&rules));
 }
 
 int constraints_start(struct netd *n)

@@ -10,6 +10,7 @@
 
 #include "userland/lib/proto/app_rules.h"
 
+struct ctl_request;
 struct netd;
 
 /*
@@ -17,6 +18,14 @@ struct netd;
  * Returns NULL or an error message.
  */
 const char *constraints_read(json_t *desc, struct app_rules *rules);
+
+/* Returns the node with this name if it may run applications. Otherwise fails `r` and returns 0. */
+uint32_t constraints_find_node(struct netd *n, struct ctl_request *r, const char *name);
+/*
+ * Returns false after failing `r` if --nodes names anything else. Check only what a user has just entered:
+ * the removal of a node must not prevent restarts and restores.
+ */
+bool constraints_nodes_exist(struct netd *n, struct ctl_request *r, const struct app_rules *rules);
 
 /*
  * Checks the rules against the tables. Two members of a group may be claiming the same node at once, so

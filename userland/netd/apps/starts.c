@@ -448,6 +448,20 @@ void starts_wake(struct netd *n)
 	publish_restarts(n);
 }
 
+json_t *starts_waiting(struct netd *n)
+{
+	json_t *list = json_array();
+
+	for (struct start *s = n->apps->starts; s; s = s->next) {
+		struct app_value v = s->value;
+
+		v.node = v.origin = (uint16_t)member_self(n->member);
+		if (s->state == START_WAITS || s->state == START_CLAIMS_AGAIN)
+			json_array_append_new(list, app_row(n, s->name, &v, "waiting"));
+	}
+	return list;
+}
+
 static void on_client_closed(void *arg)
 {
 	struct start *s = arg;
@@ -487,6 +501,13 @@ static bool refuse_start(struct netd *n, struct ctl_request *r, const char *name
 		break;
 	}
 	return true;
+}
+
+/* A job was checked when it was submitted, and a waiting standby before netd restarted. */
+static bool refuse_nodes(struct netd *n, struct ctl_request *r, json_t *args, const struct app_rules *rules)
+{
+	return apps_settled(n) && !rules->job && !json_is_true(json_object_get(args, "again")) &&
+	       !json_is_true(json_object_get(args, "waited")) && !constraints_nodes_exist(n, r, rules);
 }
 
 static void start_begin(struct netd *n, struct ctl_request *r, const char *socket, const char *name,
@@ -606,7 +627,7 @@ static void ctl_app_start(void *arg, struct ctl_request *r, json_t *args)
 		ctl_fail(r, CTL_USAGE, "see ssi-run(1)", "%s", wrong);
 		return;
 	}
-	if (refuse_start(n, r, name, standby || again))
+	if (refuse_start(n, r, name, standby || again) || refuse_nodes(n, r, args, &value.rules))
 		return;
 	/* the home node was set on the first node, or before `streams` was changed */
 	if (again && localhost_mode(n) == STREAMS_STAY)
@@ -631,8 +652,9 @@ static void ctl_app_start(void *arg, struct ctl_request *r, json_t *args)
 	value.flags = (detached ? APP_DETACHED : 0) | (standby ? APP_STANDBY : 0) |
 		      (by_client ? APP_CLIENT : 0);
 	value.share = (uint16_t)share;
-	value.origin =
+	value.caller =
 		(uint16_t)member_find(n->member, json_string_value(json_object_get(args, "origin")) ?: "");
+	value.origin = detached ? 0 : value.caller; /* --detach leaves no supervisor on the caller's node */
 	if (share)
 		value.origin = (uint16_t)member_find(n->member, backend_origin(n, name, again));
 	if (share && checked) /* no clients until a check passes; older nodes honour this flag too */

@@ -11,11 +11,13 @@
 #include "userland/lib/util/log.h"
 #include "userland/netd/apps/app_localhost.h"
 #include "userland/netd/member/member.h"
+#include "userland/netd/streams/held.h"
 #include "userland/netd/streams/homes.h"
 #include "userland/netd/streams/ready.h"
 #include "userland/netd/streams/served.h"
 #include "userland/netd/streams/streams.h"
 
+#define OPEN_MS		   2000 /* an unresponsive node must not delay a migration for the sake of a note */
 #define NAMES_TEXT_MAX	   2048
 #define DATAGRAMS_TEXT_MAX 16384
 
@@ -113,6 +115,27 @@ static bool on_home_reply(void *arg, json_t *answer)
 const struct step source_localhost_home = {
 	.begin = ask_home, .done = on_home_reply, .failed = on_other_failed};
 
+/* This asks all nodes, so skip it unless an earlier migration may have left a connection behind. */
+static bool ask_open(void *arg)
+{
+	struct move_source *s = arg;
+	struct app_value v;
+
+	return s->localhost.source && json_array_size(json_object_get(s->checked, "parted")) &&
+	       objects_app(&s->netd->sets, s->app, &v, NULL) && v.moved_ms &&
+	       steps_peer(&s->steps, member_self(s->netd->member), HELD_OPEN_REQUEST,
+			  json_pack("{ss}", "app", s->app), OPEN_MS);
+}
+
+static bool on_open_reply(void *arg, json_t *answer)
+{
+	((struct move_source *)arg)->localhost.open = json_incref(json_object_get(answer, "open"));
+	return true;
+}
+
+const struct step source_localhost_open = {
+	.begin = ask_open, .done = on_open_reply, .failed = on_other_failed};
+
 bool move_localhost_relays(const struct move_source *s)
 {
 	return localhost_mode(s->netd) == STREAMS_FOLLOW || served_relays(s->localhost.target);
@@ -141,6 +164,7 @@ void move_localhost_free(struct move_localhost *l)
 	json_decref(l->target);
 	json_decref(l->source);
 	json_decref(l->home);
+	json_decref(l->open);
 }
 
 /* ---- starting ssi-streams ---- */
@@ -238,6 +262,9 @@ static void compare(const struct move_source *s, const char *home, const char *n
 	if (l->home == l->target && fallback) /* includes the sockets held for other applications */
 		after = fallback;
 	if (!before || before == after || is_per_node(s->netd, name))
+		return;
+	before = member_find(m, held_text(json_object_get(l->open, name), "node")) ?: before;
+	if (before == after)
 		return;
 	if (after)
 		snprintf(reason, sizeof(reason),

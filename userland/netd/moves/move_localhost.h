@@ -13,10 +13,13 @@ struct move_source;
 /* The answers of three nodes to the request in streams/served.h. Each is NULL if the node gave none. */
 struct move_localhost {
 	json_t *target, *source, *home;
+	json_t *open; /* see HELD_OPEN_REQUEST */
 };
 
 /* Before the checks: query the three nodes. */
 extern const struct step source_localhost_target, source_localhost_source, source_localhost_home;
+/* After the check of the source: find the servers on other nodes that the application is connected to. */
+extern const struct step source_localhost_open;
 /* Before the freeze: wait until ssi-streams runs on both nodes. */
 extern const struct step source_streams_here, source_streams_there;
 

@@ -22,7 +22,8 @@ static const struct step *const steps[] = {
 	&source_localhost_source,
 	&source_localhost_home,
 	/* move_begin.c: read-only checks while the application runs. All blockers are reported together. */
-	&source_check_here,  /* the supervisor inspects the processes */
+	&source_check_here, /* the supervisor inspects the processes */
+	&source_localhost_open,
 	&source_program,     /* list executables and libraries (move_program.h) */
 	&source_check_there, /* the target checks the requirements (move_prepare.c) */
 	/* From here on a record exists, and rolling back requires an abort. */

@@ -16,6 +16,7 @@
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/moves/move.h"
+#include "userland/netd/streams/held.h"
 
 #define BACKOFF_MAX_MS 3600000
 #define NEXT_MIN_MS    500 /* range of a policy's "next_ms" */
@@ -51,8 +52,7 @@ static struct {
 	bool observing, migrating;
 	unsigned int rounds; /* consecutive rounds as the leader */
 	struct survey before;
-	json_t *backoff; /* {APP: {"ms","until_ms","reason"}} */
-	balance_streams_fn *list_streams;
+	json_t *backoff; /* {APP: {"ms","until_ms"}} */
 } balancer;
 
 static void round_next(struct round *r);
@@ -89,7 +89,8 @@ json_t *balance_advice(struct netd *n)
 	if (member_setting_uint(n->member, "balance") != MODE_ADVISE ||
 	    !member_conf(n->member, ADVICE_KEY, text, sizeof(text)) ||
 	    sscanf(text, "%63s %63s %63s", app, from, to) != 3 || !objects_app(&n->sets, app, &v, NULL) ||
-	    v.node != member_find(n->member, from))
+	    v.node != member_find(n->member, from) ||
+	    app_rules_check(&v.rules, RULES_BALANCE, to, false) != RULES_ALLOW)
 		return NULL;
 	return json_pack("{ss ss ss}", "app", app, "from", from, "to", to);
 }
@@ -409,7 +410,7 @@ static bool round_begin(struct netd *n, enum round_kind kind, struct peer_call *
 	if (kind == ROUND_ADVISE) /* listing the connections is too expensive for the default mode */
 		on_streams(r, NULL);
 	else
-		balancer.list_streams(n, on_streams, r);
+		held_list(n, on_streams, r);
 	return true;
 }
 
@@ -497,11 +498,6 @@ static void ctl_balance(void *arg, struct ctl_request *r, json_t *args)
 		ask_node(n, r, cluster.leader, "balance", json_copy(args), MOVE_ROUND_MS);
 	else
 		ctl_fail(r, CTL_NO_QUORUM, "try again in a moment", "the cluster has no leader");
-}
-
-void balance_set_streams(balance_streams_fn *list)
-{
-	balancer.list_streams = list;
 }
 
 int balance_start(struct netd *n)

@@ -12,10 +12,6 @@ struct netd;
 
 int balance_start(struct netd *n);
 
-/* Lists the connections that are split across nodes, as `netctl streams` does. `done` owns the list. */
-typedef void balance_streams_fn(struct netd *n, void (*done)(void *arg, json_t *list), void *arg);
-void balance_set_streams(balance_streams_fn *list);
-
 /* Returns the migration that the balancer recommends, {"app","from","to"}, or NULL. Works on every node. */
 json_t *balance_advice(struct netd *n);
 

@@ -116,16 +116,24 @@ static void drain_end(struct drain *d)
 	drain_free(d);
 }
 
-static unsigned int apps_on(struct netd *n, uint32_t node)
+static bool is_pending(struct drain *d, const char *app, const struct app_value *v)
+{
+	return v->node == d->node && !json_object_get(d->stayed, app) && !json_object_get(d->idle, app);
+}
+
+/* Counts the applications that the drain has yet to handle after the current one. */
+static int drain_left(struct drain *d)
 {
 	const struct kddm_object *obj;
-	unsigned int count = 0;
+	char app[APP_NAME_MAX];
 	struct app_value v;
+	int count = 0;
 
-	kddm_for_each(n->sets.apps, obj)
+	kddm_for_each(d->netd->sets.apps, obj)
 	{
 		object_read(obj, &v, sizeof(v));
-		count += v.node == node;
+		objects_name(obj, app);
+		count += strcmp(app, d->app) && is_pending(d, app, &v);
 	}
 	return count;
 }
@@ -139,8 +147,7 @@ static bool drain_find(struct drain *d, struct app_value *v)
 	{
 		object_read(obj, v, sizeof(*v));
 		objects_name(obj, d->app);
-		if (v->node == d->node && !json_object_get(d->stayed, d->app) &&
-		    !json_object_get(d->idle, d->app) && !json_is_true(json_object_get(d->busy, d->app)))
+		if (is_pending(d, d->app, v) && !json_is_true(json_object_get(d->busy, d->app)))
 			return true;
 	}
 	return false;
@@ -157,9 +164,9 @@ static const char *drain_tried_key(const struct drain *d, const char *node)
 static void drain_send_event(struct drain *d, const char *what)
 {
 	if (!d->closed)
-		ctl_event(d->request, json_pack("{s:s s:s s:s s:i}", "what", what, "app", d->app, "to",
-						member_name(d->netd->member, d->target), "left",
-						(int)apps_on(d->netd, d->node)));
+		ctl_event(d->request,
+			  json_pack("{s:s s:s s:s s:i}", "what", what, "app", d->app, "to",
+				    member_name(d->netd->member, d->target), "left", drain_left(d)));
 }
 
 static void drain_stays(struct drain *d, const char *reason, const char *remedy)

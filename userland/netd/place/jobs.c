@@ -14,6 +14,7 @@
 #include "userland/lib/util/jsonline.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/apps_rules.h"
+#include "userland/netd/apps/constraints.h"
 #include "userland/netd/apps/job_key.h"
 #include "userland/netd/apps/supervisors.h"
 #include "userland/netd/ctl/ctl.h"
@@ -360,7 +361,8 @@ static bool read_submission(struct netd *n, struct ctl_request *r, json_t *args,
 	else if (queued ? old.owner != job->owner : !again && objects_app(&n->sets, name, NULL, NULL))
 		refuse_name(r, name);
 	else
-		return !*pin || (job->pin = start_on_find(n, r, pin));
+		return (again || constraints_nodes_exist(n, r, &job->rules)) &&
+		       (!*pin || (job->pin = constraints_find_node(n, r, pin)));
 	return false;
 }
 
@@ -404,7 +406,7 @@ static json_t *started_json(struct netd *n, const struct kddm_object *obj, const
 				 .uid = v->uid,
 				 .since_ms = v->since_ms,
 				 .rules = v->rules,
-				 .owner = v->origin};
+				 .owner = v->caller ?: v->origin};
 
 	objects_name(obj, job.name);
 	snprintf(job.cmd, sizeof(job.cmd), "%s", v->cmd);

@@ -10,6 +10,7 @@
 #include "load.h"
 #include "migrate_auto.h"
 #include "policy.h"
+#include "userland/netd/apps/constraints.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
@@ -162,7 +163,7 @@ static void ctl_place(void *arg, struct ctl_request *r, json_t *args)
 
 	if (wrong || !name || strlen(name) >= APP_NAME_MAX)
 		ctl_fail(r, CTL_USAGE, "see ssi-run(1)", "%s", wrong ?: "invalid application name");
-	else if ((q.arg = command_new(arg, r, args)))
+	else if (constraints_nodes_exist(arg, r, &rules) && (q.arg = command_new(arg, r, args)))
 		place_choose(arg, &q);
 }
 

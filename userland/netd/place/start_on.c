@@ -8,6 +8,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
+#include "userland/netd/apps/constraints.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
@@ -40,20 +41,6 @@ static void on_opened(void *arg, int status, int fd)
 	}
 }
 
-uint32_t start_on_find(struct netd *n, struct ctl_request *r, const char *name)
-{
-	uint32_t node = member_find(n->member, name);
-
-	if (!node)
-		ctl_fail(r, CTL_FAILED, "`netctl nodes` lists the nodes", "%s: no such node", name);
-	else if (member_witness(n->member, node))
-		ctl_fail(r, CTL_FAILED, "choose another node",
-			 "%s is a witness and does not run applications", name);
-	else
-		return node;
-	return 0;
-}
-
 static void open_stream(struct netd *n, struct ctl_request *r, uint32_t node)
 {
 	struct opening *o = calloc(1, sizeof(*o));
@@ -76,7 +63,7 @@ static void ctl_start_on(void *arg, struct ctl_request *r, json_t *args)
 	struct netd *n = arg;
 	bool bad = false;
 	const char *name = ctl_arg_string(args, "node", "", &bad);
-	uint32_t node = start_on_find(n, r, name);
+	uint32_t node = constraints_find_node(n, r, name);
 
 	if (!node)
 		return;

@@ -123,7 +123,8 @@ struct app_value {
 	/* Older nodes and the on_death rule drop these two; constraints_settle() restores them. */
 	uint64_t moved_ms; /* Unix time of the last migration or attempt; 0: none */
 	struct app_rules rules;
-	uint8_t modes; /* see app_localhost.h; older nodes drop this field */
+	uint8_t modes;	 /* see app_localhost.h; older nodes drop this field */
+	uint16_t caller; /* for display: the node of `ssi-run --node`, or 0; older nodes drop this field */
 };
 
 /*

@@ -9,11 +9,13 @@
 #include <string.h>
 
 #include "bpf/loopback/loopback_call.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
+#include "userland/netd/streams/held.h"
 #include "userland/netd/streams/homes.h"
 #include "userland/netd/streams/served.h"
 
@@ -24,7 +26,8 @@ struct question {
 	char from[APP_NAME_MAX], home[NODE_NAME_MAX], node[NODE_NAME_MAX];
 	enum streams_mode mode;
 	uint16_t port;
-	bool udp;
+	bool udp, is_app;
+	bool served; /* a server on the client's own node listens on the port */
 };
 
 struct reason {
@@ -33,6 +36,9 @@ struct reason {
 
 static const struct reason stays = {"NODE",
 				    "localhost is node-local because the node's streams mode is stay"};
+static const struct reason connected = {
+	"OPEN_CONNECTION", "the application has an open connection to this server, and uses no other one on "
+			   "this port until that is closed"};
 static const struct reason current = {"CURRENT_NODE",
 				      "a server on the client's current node listens on this port"};
 static const struct reason own = {"OWN_SERVICE", "this service is always node-local"};
@@ -47,13 +53,12 @@ static const struct reason nobody = {
 	"NOBODY", "the connection is refused: no application with this home node listens on this port, "
 		  "and the home is not a live node"};
 
-/* `served` is true if a server on the client's own node takes precedence. */
-static const struct reason *explain_route(const struct question *q, bool served, struct homes_route *way)
+static const struct reason *explain_route(const struct question *q, struct homes_route *way)
 {
 	*way = (struct homes_route){.node = member_find(q->netd->member, q->node)};
 	if (q->mode == STREAMS_STAY)
 		return &stays;
-	if (served)
+	if (q->served)
 		return &current;
 	if (q->mode == STREAMS_FOLLOW && strcmp(q->home, q->node) &&
 	    loopback_is_node_service(q->port, q->udp))
@@ -62,46 +67,81 @@ static const struct reason *explain_route(const struct question *q, bool served,
 	return way->moves ? &moves : *way->app ? &same : way->node ? &at_home : &nobody;
 }
 
-static void answer(const struct question *q, bool served)
+static void answer_with(const struct question *q, const struct reason *why, const char *node, const char *app)
+{
+	ctl_ok(q->request, json_pack("[{ss ss ss si ss ss ss ss ss}]", "from", q->from, "on", q->node, "home",
+				     q->home, "port", q->port, "proto", q->udp ? "udp" : "tcp", "node", node,
+				     "app", app, "reason", why->name, "text", why->text));
+}
+
+static void answer(const struct question *q)
 {
 	struct homes_route way;
-	const struct reason *why = explain_route(q, served, &way);
+	const struct reason *why = explain_route(q, &way);
 
-	ctl_ok(q->request, json_pack("[{ss ss ss si ss ss ss ss ss}]", "from", q->from, "on", q->node, "home",
-				     q->home, "port", q->port, "proto", q->udp ? "udp" : "tcp", "node",
-				     way.node ? member_name(q->netd->member, way.node) : "", "app", way.app,
-				     "reason", why->name, "text", why->text));
+	answer_with(q, why, way.node ? member_name(q->netd->member, way.node) : "", way.app);
+}
+
+static json_t *for_port(const struct question *q, json_t *by_name)
+{
+	char name[32];
+
+	snprintf(name, sizeof(name), SERVED_PORT, q->port, q->udp ? "/udp" : "");
+	return json_object_get(by_name, name);
+}
+
+/* Takes over `q`, which `done` must free. */
+static void ask(struct question *q, uint32_t node, const char *op, peer_answer_fn *done)
+{
+	json_t *request = json_pack("{ss ss}", "home", q->home, "app", q->from);
+
+	peer_call(q->netd->peers, node, op, request, SERVED_MS, done, q);
+	json_decref(request);
+}
+
+/* An open connection matters only if it leads to another server than the other rules. */
+static void on_open_reply(void *arg, int status, json_t *said)
+{
+	_free_ struct question *q = arg;
+	json_t *server = for_port(q, json_object_get(said, "open"));
+	struct homes_route way;
+
+	if (!q->netd->member)
+		ctl_fail(q->request, CTL_FAILED, NULL, "netd is shutting down");
+	else if (server && explain_route(q, &way) != &moves &&
+		 way.node != member_find(q->netd->member, held_text(server, "node")))
+		answer_with(q, &connected, held_text(server, "node"), held_text(server, "app"));
+	else
+		answer(q);
 }
 
 static void on_node_reply(void *arg, int status, json_t *said)
 {
-	struct question *q = arg;
-	char name[32];
+	_free_ struct question *q = arg;
+	struct member *m = q->netd->member;
 
-	snprintf(name, sizeof(name), SERVED_PORT, q->port, q->udp ? "/udp" : "");
+	q->served = for_port(q, json_object_get(said, "names"));
 	if (!served_relays(said))
 		q->mode = STREAMS_STAY;
-	if (status < 0 || !q->netd->member)
+	if (status < 0 || !m)
 		ctl_fail(q->request, CTL_FAILED, "see `netctl nodes`", "%s does not answer", q->node);
+	else if (q->is_app && !q->udp && q->mode == STREAMS_AUTO)
+		ask(take_ptr(q), member_self(m), HELD_OPEN_REQUEST, on_open_reply);
 	else
-		answer(q, json_object_get(json_object_get(said, "names"), name));
-	free(q);
+		answer(q);
 }
 
-/* In the mode auto, the answer depends on the listeners of the client's node. */
+/* In the mode auto, the answer depends on the listeners of the client's node and on its connections. */
 static void ask_node(const struct question *q)
 {
-	json_t *request = json_pack("{ss}", "home", q->home);
 	struct question *copy = malloc(sizeof(*copy));
 
 	if (copy) {
 		*copy = *q;
-		peer_call(q->netd->peers, member_find(q->netd->member, q->node), SERVED_REQUEST, request,
-			  SERVED_MS, on_node_reply, copy);
+		ask(copy, member_find(q->netd->member, q->node), SERVED_REQUEST, on_node_reply);
 	} else {
 		ctl_fail(q->request, CTL_FAILED, NULL, "out of memory");
 	}
-	json_decref(request);
 }
 
 static void ctl_explain(void *arg, struct ctl_request *r, json_t *args)
@@ -127,11 +167,12 @@ static void ctl_explain(void *arg, struct ctl_request *r, json_t *args)
 	snprintf(q.from, sizeof(q.from), "%s", from);
 	snprintf(q.home, sizeof(q.home), "%s", is_app ? app_home(n, &v) : from);
 	snprintf(q.node, sizeof(q.node), "%s", is_app ? member_name(n->member, v.node) : from);
+	q.is_app = is_app;
 	q.mode = app_localhost_mode(n, &v);
 	if (q.mode == STREAMS_AUTO)
 		ask_node(&q);
 	else
-		answer(&q, false);
+		answer(&q);
 }
 
 void home_explain_start(struct netd *n)

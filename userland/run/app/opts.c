@@ -456,6 +456,8 @@ static int number(const char *text, int max)
 	return n > max ? -1 : (int)n;
 }
 
+#define HEALTH_TIMES "use 100ms to 24h, as a whole number with its unit"
+
 static int set_health(struct health_spec *h, int c, const char *value)
 {
 	const char *path, *why;
@@ -473,10 +475,10 @@ static int set_health(struct health_spec *h, int c, const char *value)
 		return 1;
 	case 'I':
 		h->interval_ms = health_ms(value);
-		return h->interval_ms > 0 ? 1 : bad_option("--health-interval %s: use 100ms to 24h", value);
+		return h->interval_ms > 0 ? 1 : bad_option("--health-interval %s: " HEALTH_TIMES, value);
 	case 'T':
 		h->timeout_ms = health_ms(value);
-		return h->timeout_ms > 0 ? 1 : bad_option("--health-timeout %s: use 100ms to 24h", value);
+		return h->timeout_ms > 0 ? 1 : bad_option("--health-timeout %s: " HEALTH_TIMES, value);
 	default:
 		h->failures = number(value, HEALTH_FAILURES_MAX);
 		return h->failures > 0 ? 1 : bad_option("--health-failures %s: use 1 to 1000", value);
@@ -634,7 +636,12 @@ static bool share_options_invalid(struct run_opts *o)
 	return why;
 }
 
-/* Returns the reason why --node or --job does not fit the other options, or NULL. */
+static bool is_empty_rule(const struct run_opts *o, const char *key)
+{
+	return !*(json_string_value(json_object_get(o->rules, key)) ?: "-");
+}
+
+/* Returns the reason why the placement options do not fit together, or NULL. */
 static const char *placement_conflict(const struct run_opts *o)
 {
 	if (!o->job && (json_object_get(o->rules, "cpus") || json_object_get(o->rules, "memory")))
@@ -642,6 +649,8 @@ static const char *placement_conflict(const struct run_opts *o)
 	if (o->job && (o->standby || o->share || o->health.what || o->n_data))
 		return "--job cannot be combined with --standby, --share, --health or --data, which are for "
 		       "services";
+	if (!o->again && (is_empty_rule(o, "nodes") || is_empty_rule(o, "apart")))
+		return "--nodes and --apart need a value that is not empty; omit the option to set no rule";
 	if (o->queued && o->detach)
 		return "DRMAA jobs cannot use --detach";
 	if (o->n_data && !strcmp(o->node, OPTS_NODE_AUTO))

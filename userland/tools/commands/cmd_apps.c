@@ -52,6 +52,20 @@ static json_t *first_unreported(json_t *apps)
 	return NULL;
 }
 
+/* Scripts expect one JSON object per name, so -j lists the standbys only on request. */
+static json_t *apps_args(struct netctl *c)
+{
+	if (netctl_option(c, "outdated"))
+		return json_pack("{sb}", "outdated", 1);
+	return !c->json || netctl_option(c, "standbys") ? json_pack("{sb}", "standbys", 1) : NULL;
+}
+
+/* The active instance precedes those that wait. */
+static bool is_active(json_t *app)
+{
+	return strcmp(json_string_value(json_object_get(app, "state")) ?: "", "waiting");
+}
+
 static int run_apps(struct netctl *c)
 {
 	static const struct table_column columns[] = {
@@ -75,7 +89,7 @@ static int run_apps(struct netctl *c)
 	bool outdated = netctl_option(c, "outdated");
 	json_t *result = NULL, *app;
 	bool unknown;
-	int r = netctl_request(c, "apps", outdated ? json_pack("{sb}", "outdated", 1) : NULL, NULL, &result);
+	int r = netctl_request(c, "apps", apps_args(c), NULL, &result);
 
 	if (r != EXIT_OK)
 		return r;
@@ -88,6 +102,10 @@ static int run_apps(struct netctl *c)
 	if (unknown)
 		r = print_error(EXIT_FAILED, "`netctl apps` lists the applications",
 				"there is no application %s", c->arg[0]);
+	else if (c->arg[0] && !outdated && !c->json && !is_active(json_array_get(result, 0)))
+		r = print_error(EXIT_FAILED, "see `netctl status`", "%s is not running; it is waiting on %s",
+				c->arg[0],
+				json_string_value(json_object_get(json_array_get(result, 0), "node")));
 	else if (app)
 		r = print_error(EXIT_FAILED,
 				"check with `netctl nodes` that the node is up; older releases do not "
@@ -108,7 +126,8 @@ const struct netctl_command cmd_apps = {
 	.summary = "list the applications started by ssi-run",
 	.args = {{.value = "APP", .kind = VALUE_APP, .optional = true}},
 	.options = {{"outdated", NULL, VALUE_NONE, NULL,
-		     "list only applications that use files replaced by an upgrade"}},
+		     "list only applications that use files replaced by an upgrade"},
+		    {"standbys", NULL, VALUE_NONE, NULL, "include the waiting standbys also with -j"}},
 	.run = run_apps,
 };
 
@@ -118,9 +137,13 @@ static int run_signal(struct netctl *c)
 	json_t *result = NULL;
 	int r = netctl_request(c, "signal", args, NULL, &result);
 
-	if (r == EXIT_OK && !netctl_json(c, result))
-		printf("sent SIG%s to %s\n", sigabbrev_np(netctl_signal_number(c->arg[1])) ?: c->arg[1],
-		       c->arg[0]);
+	if (r == EXIT_OK && !netctl_json(c, result)) {
+		if (json_object_get(json_array_get(result, 0), "cancelled"))
+			printf("cancelled the job %s, which had not started\n", c->arg[0]);
+		else
+			printf("sent SIG%s to %s\n",
+			       sigabbrev_np(netctl_signal_number(c->arg[1])) ?: c->arg[1], c->arg[0]);
+	}
 	json_decref(result);
 	return r;
 }

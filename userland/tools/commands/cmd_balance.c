@@ -45,14 +45,32 @@ static char *pressure(json_t *o)
 	return text;
 }
 
+/* Returns NULL for zero, so that the column is hidden while no job runs. */
+static char *reserved(json_t *o, const char *field, unsigned int flags)
+{
+	return number_of(o, field) > 0 ? table_text(json_object_get(o, field), flags) : NULL;
+}
+
+static char *reserved_cpus(json_t *o)
+{
+	return reserved(o, "reserved_cpus", 0);
+}
+
+static char *reserved_memory(json_t *o)
+{
+	return reserved(o, "reserved_memory", TABLE_BYTES);
+}
+
 static void print_nodes(json_t *nodes)
 {
 	static const struct table_column columns[] = {
 		{"NODE", "node", TABLE_BOLD, NULL},
 		{"APPS", "apps", TABLE_RIGHT, NULL},
 		{"CPUS", "cpus", TABLE_RIGHT, NULL},
+		{"RESERVED", NULL, TABLE_RIGHT | TABLE_HIDE, reserved_cpus},
 		{"CPU%", "cpu_load", TABLE_RIGHT, NULL},
 		{"MEMORY", "memory_total", TABLE_RIGHT | TABLE_BYTES, NULL},
+		{"RESERVED", NULL, TABLE_RIGHT | TABLE_HIDE, reserved_memory},
 		{"MEMORY%", "memory_load", TABLE_RIGHT, NULL},
 		{"PRESSURE% CPU/MEM/IO", NULL, TABLE_RIGHT, pressure},
 		{"PROBES", NULL, TABLE_HIDE, probes},

@@ -245,6 +245,9 @@ static int run_migrate(struct netctl *c)
 	o = json_array_get(result, 0);
 	if (netctl_json(c, result))
 		r = json_array_size(json_object_get(o, "refusals")) ? EXIT_FAILED : EXIT_OK;
+	else if (dry_run && json_is_false(json_object_get(o, "changed")))
+		printf("%s already runs on %s, so nothing would be migrated\n",
+		       json_string_value(json_object_get(o, "app")), c->arg[1]);
 	else if (dry_run)
 		r = print_refusals(o, json_string_value(json_object_get(o, "node")) ?: c->arg[1]);
 	else if (json_is_false(json_object_get(o, "changed")))

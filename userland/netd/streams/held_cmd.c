@@ -4,22 +4,26 @@
  * endpoint it prefers the report that names the application, then the one that names the program, which
  * comes from the endpoint's own node.
  */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "held.h"
+#include "served.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath_ask.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
-#include "userland/netd/place/balance.h"
+#include "userland/netd/peers/peer.h"
 
 #define ASK_MS 10000 /* ssi-streams may take half of this */
 
 struct question {
 	struct netd *netd;
-	void (*done)(void *arg, json_t *list);
+	held_list_fn *done;
 	void *arg;
+	struct peer_call *call; /* replaces `done` for HELD_OPEN_REQUEST */
+	char app[APP_NAME_MAX];
 	unsigned int pending;
 	json_t *entries; /* indexed by "key" */
 	json_t *silent;	 /* nodes that did not reply: {"node","error"} */
@@ -73,13 +77,27 @@ static void join(json_t *entry, json_t *also)
 		json_object_set_new(entry, "way", json_string(way_of(also)));
 }
 
-static void add(struct question *q, json_t *list)
+/* On the node that a TCP endpoint has left, ssi-streams holds a socket with its addresses to reserve them. */
+static void drop_remote_programs(json_t *entry, const char *node)
+{
+	json_t *end;
+	size_t i;
+
+	json_array_foreach(json_object_get(entry, "ends"), i, end)
+	{
+		if (strcmp(held_text(end, "node"), node))
+			json_object_del(end, "program");
+	}
+}
+
+static void add(struct question *q, const char *node, json_t *list)
 {
 	json_t *entry, *had;
 	size_t i;
 
 	json_array_foreach(list, i, entry)
 	{
+		drop_remote_programs(entry, node);
 		had = json_object_get(q->entries, held_text(entry, "key"));
 		if (had)
 			join(had, entry);
@@ -102,7 +120,18 @@ static const char *node_of(struct netd *n, json_t *end)
 
 static int migrated_rank(json_t *end)
 {
-	return !*held_text(end, "app") ? 0 : json_object_get(end, "stayed") ? 1 : 2;
+	if (!*held_text(end, "app"))
+		return !*held_text(end, "program");
+	return json_object_get(end, "stayed") ? 2 : 3;
+}
+
+/* A closed TCP connection lingers for a minute, and its sockets no longer belong to any process. */
+static bool is_anonymous(json_t *entry)
+{
+	json_t *ends = json_object_get(entry, "ends");
+
+	return !endpoint_detail_rank(json_array_get(ends, 0)) &&
+	       !endpoint_detail_rank(json_array_get(ends, 1));
 }
 
 /* Format one connection. The endpoint that migrated is shown as the application. */
@@ -125,23 +154,70 @@ static json_t *show(struct netd *n, json_t *entry)
 	return o;
 }
 
-static void question_unref(struct question *q)
+static json_t *show_all(struct question *q)
 {
-	json_t *list, *entry;
+	json_t *list = json_array(), *entry;
 	const char *key;
 
+	json_object_foreach(q->entries, key, entry)
+	{
+		if (!is_anonymous(entry))
+			json_array_append_new(list, show(q->netd, entry));
+	}
+	json_array_extend(list, q->silent);
+	return list;
+}
+
+/* ---- the servers of one application ---- */
+
+/* A connection does not show which end is the server, so the other one is assumed to be, as in ssi-streams. */
+static void add_server(struct question *q, const char *kind, json_t *own, json_t *other, json_t *open)
+{
+	const char *name = held_text(other, "address"), *port = strrchr(name, ':');
+	bool tcp = strcmp(kind, "tcp") == 0;
+	char text[32];
+
+	if (strcmp(held_text(own, "app"), q->app) || !strcmp(kind, "pipe") ||
+	    (tcp && (!port || !*held_text(own, "program"))))
+		return;
+	if (tcp) {
+		snprintf(text, sizeof(text), SERVED_PORT, (unsigned int)atoi(port + 1), "");
+		name = text;
+	}
+	json_object_set_new(open, strncmp(name, "/var/run/", 9) ? name : name + 4,
+			    json_pack("{ss ss}", "node", node_of(q->netd, other), "app",
+				      held_text(other, "app")));
+}
+
+static json_t *open_servers(struct question *q)
+{
+	json_t *open = json_object(), *entry, *ends;
+	const char *key;
+
+	json_object_foreach(q->entries, key, entry)
+	{
+		ends = json_object_get(entry, "ends");
+		for (size_t i = 0; i < 2; i++)
+			add_server(q, held_text(entry, "kind"), json_array_get(ends, i),
+				   json_array_get(ends, !i), open);
+	}
+	return json_pack("{so}", "open", open);
+}
+
+/* ---- querying the nodes ---- */
+
+static void question_unref(struct question *q)
+{
 	if (--q->pending)
 		return;
-	list = json_array();
-	json_object_foreach(q->entries, key, entry) json_array_append_new(list, show(q->netd, entry));
-	json_array_extend(list, q->silent);
-	q->done(q->arg, list);
+	if (q->call)
+		peer_call_answer(q->call, open_servers(q));
+	else
+		q->done(q->arg, show_all(q));
 	json_decref(q->entries);
 	json_decref(q->silent);
 	free(q);
 }
-
-/* ---- querying the nodes ---- */
 
 static void on_nodes_replied(void *arg, json_t *answers);
 
@@ -166,25 +242,40 @@ static void on_nodes_replied(void *arg, json_t *answers)
 		error = json_object_get(answer, "error");
 		if (error)
 			json_array_append_new(q->silent, json_pack("{ss sO}", "node", node, "error", error));
-		add(q, json_object_get(answer, "streams"));
+		add(q, node, json_object_get(answer, "streams"));
 		if (json_object_get(answer, "list"))
 			ask(q, member_find(q->netd->member, node), answer);
 	}
 	question_unref(q);
 }
 
-/* `done` gets NULL if memory runs out. */
-static void list_streams(struct netd *n, void (*done)(void *arg, json_t *list), void *arg)
+/* Returns false if memory runs out. */
+static bool begin(const struct question *model)
 {
 	struct question *q = malloc(sizeof(*q));
 
-	if (!q) {
-		done(arg, NULL);
-		return;
-	}
-	*q = (struct question){
-		.netd = n, .done = done, .arg = arg, .entries = json_object(), .silent = json_array()};
+	if (!q)
+		return false;
+	*q = *model;
+	q->entries = json_object();
+	q->silent = json_array();
 	ask(q, 0, NULL);
+	return true;
+}
+
+void held_list(struct netd *n, held_list_fn *done, void *arg)
+{
+	if (!begin(&(struct question){n, done, arg}))
+		done(arg, NULL);
+}
+
+static void peer_open(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	struct question q = {.netd = arg, .call = call};
+
+	snprintf(q.app, sizeof(q.app), "%s", held_text(request, "app"));
+	if (!*q.app || !q.netd->datapath || !begin(&q))
+		peer_call_answer(call, json_object());
 }
 
 static void on_listed(void *ctl, json_t *list)
@@ -197,13 +288,11 @@ static void on_listed(void *ctl, json_t *list)
 
 static void cmd_streams(void *arg, struct ctl_request *ctl, json_t *args)
 {
-	(void)args;
-	list_streams(arg, on_listed, ctl);
+	held_list(arg, on_listed, ctl);
 }
 
 int held_cmd_start(struct netd *n)
 {
 	ctl_register(n->ctl, "streams", CTL_MEMBER, cmd_streams, n);
-	balance_set_streams(list_streams);
-	return 0;
+	return peer_handle(n->peers, HELD_OPEN_REQUEST, peer_open, n);
 }

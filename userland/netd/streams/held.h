@@ -14,6 +14,16 @@ struct netd;
 int held_start(struct netd *n); /* call after datapath_start() */
 int held_cmd_start(struct netd *n);
 
+/* `done` owns the list, which is that of `netctl streams`. It gets NULL if memory runs out. */
+typedef void held_list_fn(void *arg, json_t *list);
+void held_list(struct netd *n, held_list_fn *done, void *arg);
+
+/*
+ * The peer request {"app"} finds the servers on other nodes with which the application has open connections.
+ * The answer is {"open": {NAME: {"node","app"}}}, with the names of served.h.
+ */
+#define HELD_OPEN_REQUEST "open-servers"
+
 /*
  * Annotate the entries from ssi-streams. Each gets a "key" that is the same on every node, and its
  * endpoints are put in the same order. Each local endpoint gets "program" and, if it belongs to an

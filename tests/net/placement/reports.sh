@@ -1,0 +1,72 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# Verifies the errors, warnings and lists that concern rules, standbys, drains and the balancer's advice.
+. "${TEST_TOP:?}/tests/net/lib.sh"
+. "$TEST_TOP/tests/net/support/jobs.sh"
+. "$TEST_TOP/tests/net/support/placement.sh"
+cluster_up
+cluster_vip
+tmpdir
+on n1 netctl set lease_ms 20000
+on n1 netctl set balance_memory_high 100
+
+step "every kind of start refuses unknown nodes and empty rules"
+for options in '' --standby '--node n2' '--node auto' --job; do
+	# shellcheck disable=SC2086
+	fails 125 'n9: no such node' on n1 ssi-run $options --nodes n1,n2,n9 true
+done
+fails 125 'not empty' on n1 ssi-run --nodes '' true
+fails 125 'not empty' on n1 ssi-run --apart '' true
+fails 125 'separated by commas' on n1 ssi-run --nodes n1,,n2 true
+idler n1 a --apart g
+fails 2 'must not be empty' on n1 netctl rules a --nodes ''
+fails 2 'separated by commas' on n1 netctl rules a --nodes ,
+
+step "bad values are explained"
+fails 2 'whole number.*1500ms' on n1 netctl migrate a n2 --max-pause 1.5s
+fails 2 'whole units' on n1 netctl token --ttl 1.5h
+fails 125 'whole number' on n1 ssi-run --health true --health-interval 1.5s true
+fails 2 "bad argument 'file'; specify one of shm" on n1 netctl ipc save file 1 /tmp/saved
+assert_eq "$(on n2 netctl migrate a n1 --dry-run)" "a already runs on n1, so nothing would be migrated"
+
+step "status suggests a migration only for an application that may migrate"
+remedies_are() { wait_get n1 status '[.[0].problems[] | select(.problem | test("its rule")).remedy] | join(",")' "$1"; }
+idler n1 b --move never
+on n1 netctl rules b --apart g
+remedies_are 'run `netctl migrate a auto`'
+on n1 netctl rules b --apart - --nodes n2
+remedies_are 'it has the rule --move never, so change its rules with `netctl rules b`, or start it on another node'
+
+step "the balancer withdraws advice that a new rule forbids"
+on n1 netctl rules a --nodes n2
+on n1 netctl set balance_ms 500
+wait_get n1 load '.[0].advice.to' n2 20
+on n1 netctl rules a --move never
+wait_get n1 load '.[0].advice' null
+on n1 netctl set balance off
+
+step "a drain counts down, whether the applications migrate or stay"
+idler n1 c
+fails 1 'a stays, 2 left.*b stays, 1 left.*c migrated, 0 left' on n1 netctl drain n1
+
+step "apps lists waiting standbys, and in JSON only on request"
+on n2 ssi-run --detach --standby --name a sleep 1000
+on n1 ssi-run --node n3 --detach --standby --name a sleep 1000
+on n1 ssi-run --standby --name lonely sleep 1000 </dev/null &
+wait_get n2 'apps --standbys' '[.[] | select(.app != "b" and .app != "c") | "\(.app) \(.node) \(.origin) \(.state)"] | join(",")' \
+	'a n1 n1 running,lonely n1 n1 waiting,a n2 n2 waiting,a n3 n1 waiting'
+listed() { [ "$(on n3 netctl apps a | grep -Ec '^a +n[23] +waiting .* sleep 1000')" = 2 ]; }
+wait_for "the table" 10 listed
+assert_eq "$(get n2 apps '[.[].app] | join(" ")')" "a b c"
+fails 1 lonely on n1 netctl apps lonely
+
+step "a waiting standby outlasts the removal of one of its nodes and a restart of netd"
+on n2 ssi-run --detach --standby --name b --nodes n2,n3 sleep 1000
+on n1 netctl resume n1
+on n1 netctl drain n3
+on n3 pkill -f 'ssi-run --remote'
+on n3 netctl leave
+wait_get n2 nodes '[.[] | select(.node == "n3" and .state != "left")] | length' 0
+cluster netd n2 stop
+cluster netd n2 start
+wait_get n1 'apps b --standbys' '.[1].node' n2 20

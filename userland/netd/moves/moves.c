@@ -14,6 +14,7 @@
 #include "userland/netd/moves/program/program_sweep.h"
 #include "userland/netd/moves/move_fastpath.h"
 #include "userland/netd/moves/program/warmup.h"
+#include "userland/netd/apps/constraints.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
@@ -304,15 +305,8 @@ void moves_migrate(void *arg, struct ctl_request *r, json_t *args)
 				"no application has this port or PID, or several share the port");
 		return;
 	}
-	if (!member_find(n->member, node)) {
-		ctl_fail(r, CTL_FAILED, "`netctl nodes` lists the nodes", "%s: no such node", node);
+	if (!constraints_find_node(n, r, node))
 		return;
-	}
-	if (member_witness(n->member, member_find(n->member, node))) {
-		ctl_fail(r, CTL_FAILED, "choose another node",
-			 "%s is a witness and does not run applications", node);
-		return;
-	}
 	if (v.node != member_find(n->member, node) &&
 	    member_drained(n->member, member_find(n->member, node))) {
 		ctl_fail(r, CTL_FAILED,

@@ -38,10 +38,10 @@ struct drain {
 	bool changed;		 /* the node was not drained before */
 	bool closed;		 /* the client disconnected */
 	json_t *moved;		 /* results of the migrations */
-	json_t *stayed;		 /* {APP: {"reason","remedy"}} */
+	json_t *stayed;		 /* {APP: {"app","reason","remedy"}} */
 	json_t *tried;		 /* {"APP NODE": true}: targets that refused an application */
 	json_t *refusal;	 /* {APP: {"reason","remedy"}}: the last target's refusal */
-	json_t *idle;		 /* {APP: true}: backends that stay, with no clients left */
+	json_t *idle;		 /* {APP: APP}: backends that stay, with no clients left */
 	uint64_t share_until_ms; /* uv_now() deadline for SHARE_MS, 0 until first needed */
 	uint64_t since_ms;	 /* uv_now() at the start */
 	int max_pause_ms;	 /* limit for each estimated downtime, or 0 */
@@ -75,24 +75,20 @@ static void drain_free(struct drain *d)
 	uv_close((uv_handle_t *)&d->retry, drain_freed);
 }
 
-static json_t *stayed_json(struct drain *d)
+static json_t *values_of(json_t *object)
 {
-	json_t *list = json_array(), *why;
-	const char *app;
+	json_t *list = json_array(), *value;
+	const char *key;
 
-	json_object_foreach(d->stayed, app, why) json_array_append_new(
-		list, json_pack("{s:s s:O s:O}", "app", app, "reason", json_object_get(why, "reason"),
-				"remedy", json_object_get(why, "remedy")));
+	json_object_foreach(object, key, value) json_array_append(list, value);
 	return list;
 }
 
-static json_t *idle_json(struct drain *d)
+/* `name` is that of an application or a VIP. */
+static void set_stayed(struct drain *d, const char *name, const char *reason, const char *remedy)
 {
-	json_t *list = json_array(), *is;
-	const char *app;
-
-	json_object_foreach(d->idle, app, is) json_array_append_new(list, json_string(app));
-	return list;
+	json_object_set_new(d->stayed, name,
+			    json_pack("{ss ss ss}", "app", name, "reason", reason, "remedy", remedy));
 }
 
 /*
@@ -112,7 +108,7 @@ static void drain_end(struct drain *d)
 	drain_hand_over(d);
 	ctl_ok(d->request, json_pack("[{s:s s:b s:O s:o s:o}]", "node", member_name(d->netd->member, d->node),
 				     "changed", d->changed || json_array_size(d->moved), "moved", d->moved,
-				     "stayed", stayed_json(d), "idle", idle_json(d)));
+				     "stayed", values_of(d->stayed), "idle", values_of(d->idle)));
 	drain_free(d);
 }
 
@@ -167,14 +163,6 @@ static void drain_send_event(struct drain *d, const char *what)
 		ctl_event(d->request,
 			  json_pack("{s:s s:s s:s s:i}", "what", what, "app", d->app, "to",
 				    member_name(d->netd->member, d->target), "left", drain_left(d)));
-}
-
-static void drain_stays(struct drain *d, const char *reason, const char *remedy)
-{
-	json_object_set_new(d->stayed, d->app,
-			    json_pack("{s:s s:s}", "reason", reason, "remedy",
-				      remedy && *remedy ? remedy : "see `netctl migrate --dry-run`"));
-	drain_send_event(d, "stays");
 }
 
 /* Record a refusal. If no other target remains, report this one as the reason. */
@@ -267,15 +255,11 @@ static bool drain_fronts(struct drain *d)
 	enum datapath_handover is = datapath_front_handover(d->netd->datapath, d->node, &addr);
 
 	if (is == HANDOVER_FAILED)
-		json_object_set_new(d->stayed, ipaddr_text(&addr),
-				    json_pack("{s:s s:s}", "reason",
-					      "a takeover hook fails on the next director", "remedy",
-					      "see `netctl status`"));
+		set_stayed(d, ipaddr_text(&addr), "a takeover hook fails on the next director",
+			   "see `netctl status`");
 	else if (is == HANDOVER_NOBODY)
-		json_object_set_new(d->stayed, ipaddr_text(&addr),
-				    json_pack("{s:s s:s}", "reason",
-					      "no other node can be the director for this VIP", "remedy",
-					      "resume or start a node on the VIP's network"));
+		set_stayed(d, ipaddr_text(&addr), "no other node can be the director for this VIP",
+			   "resume or start a node on the VIP's network");
 	return is == HANDOVER_UNDER_WAY;
 }
 
@@ -294,11 +278,12 @@ static bool drain_awaits(struct drain *d)
 	return drain_fronts(d);
 }
 
-/* Leave the application on the node without trying to migrate it, and continue with the others. */
+/* Leave the application on the node, and continue with the others. */
 static void drain_skip(struct drain *d, const char *reason, const char *remedy)
 {
 	d->target = 0;
-	drain_stays(d, reason, remedy);
+	set_stayed(d, d->app, reason, remedy && *remedy ? remedy : "see `netctl migrate --dry-run`");
+	drain_send_event(d, "stays");
 	uv_timer_start(&d->retry, drain_retry, 0, 0);
 }
 
@@ -327,7 +312,7 @@ static void drain_counted(void *arg, int status, json_t *answer)
 			 (int)n, n == 1 ? "connection" : "connections");
 		drain_skip(d, reason, "wait until its clients are done, or stop it");
 	} else {
-		json_object_set_new(d->idle, d->app, json_true());
+		json_object_set_new(d->idle, d->app, json_string(d->app));
 		drain_next(d);
 	}
 }
@@ -365,9 +350,8 @@ static void drain_chosen(void *arg, uint32_t node, enum plan_outcome outcome, co
 		d->target = node;
 		drain_move(d);
 	} else if (refusal) {
-		drain_stays(d, json_string_value(json_object_get(refusal, "reason")),
-			    json_string_value(json_object_get(refusal, "remedy")));
-		uv_timer_start(&d->retry, drain_retry, 0, 0);
+		drain_skip(d, json_string_value(json_object_get(refusal, "reason")),
+			   json_string_value(json_object_get(refusal, "remedy")));
 	} else if (v.share) {
 		drain_count(d);
 	} else {
@@ -553,8 +537,6 @@ static void peer_handover(void *arg, uint32_t from, json_t *request, struct peer
 {
 	struct netd *n = arg;
 
-	(void)from;
-	(void)request;
 	supervisors_each(apps_supervisors(n->apps), n, hand_over);
 	peer_call_answer(call, json_object());
 }
@@ -567,7 +549,6 @@ static void peer_handover_one(void *arg, uint32_t from, json_t *request, struct 
 	const char *text = json_string_value(json_object_get(request, "text"));
 	struct supervisor *k = app ? supervisors_find(apps_supervisors(n->apps), app) : NULL;
 
-	(void)from;
 	if (text && supervisor_state(k) == SUPERVISOR_MOVED)
 		supervisor_call(k, json_pack("{ss ss}", "op", "handover", "text", text), -1, SUPERVISOR_MS,
 				supervisor_ignore, NULL);
@@ -579,7 +560,6 @@ static void peer_count(void *arg, uint32_t from, json_t *request, struct peer_ca
 	struct netd *n = arg;
 	const char *app = json_string_value(json_object_get(request, "app"));
 
-	(void)from;
 	peer_call_answer(call,
 			 json_pack("{si}", "connections",
 				   app && n->claims ? claims_group_connections(n->claims, app) : -EINVAL));

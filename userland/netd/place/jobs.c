@@ -119,9 +119,13 @@ static void wake(void)
 /* The next pass repeats a write that failed. */
 static void on_written(void *arg, const struct kddm_result *result)
 {
-	(void)arg;
-	(void)result;
 	end_pass();
+}
+
+static void close_all(void *arg, struct plan *p)
+{
+	for (size_t i = 0; i < p->n_nodes; i++)
+		p->nodes[i].closed = true;
 }
 
 static void adjust(void *arg, struct plan *p)
@@ -130,24 +134,19 @@ static void adjust(void *arg, struct plan *p)
 	struct queue q = read_queue(false);
 	const struct queued_job *next = queue_next(p, q.jobs, q.n, jobs.tried.owner);
 
-	(void)arg;
 	jobs.turn = turn ? turn->version : KDDM_ABSENT;
 	snprintf(jobs.next, sizeof(jobs.next), "%s", next ? next->name : "");
 	free(q.jobs);
 	if (!strcmp(jobs.next, jobs.tried.name))
 		return;
 	jobs.changed |= *jobs.next; /* the query has the rules of another job, so repeat it */
-	for (size_t i = 0; i < p->n_nodes; i++)
-		p->nodes[i].closed = true;
+	close_all(NULL, p);
 }
 
 static void on_chosen(void *arg, uint32_t node, enum plan_outcome outcome, const char *reason)
 {
 	struct kddm_batch *b = node ? kddm_batch_new(jobs.netd->kddm, true) : NULL;
 
-	(void)arg;
-	(void)outcome;
-	(void)reason;
 	if (!b) {
 		end_pass();
 		return;
@@ -204,7 +203,6 @@ static void run_pass(uv_timer_t *t)
 	const struct kddm_object *obj;
 	struct queued_job job;
 
-	(void)t;
 	jobs.changed = false;
 	if (!apps_settled(n)) {
 		end_pass();
@@ -239,21 +237,17 @@ void jobs_supervisor_changed(struct netd *n, const char *name)
 
 static void on_inserted(void *arg, const struct kddm_object *obj)
 {
-	(void)arg;
 	jobs.active |= is_job(obj);
 }
 
 static void on_reset(void *arg)
 {
-	(void)arg;
 	jobs.active = true;
 	wake();
 }
 
 static void on_entry_done(void *arg, uint64_t index)
 {
-	(void)arg;
-	(void)index;
 	wake();
 }
 
@@ -297,19 +291,10 @@ static void submit(struct submission *s)
 	kddm_submit(b, on_submitted, s);
 }
 
-/* Only the capacity of the nodes matters, so the operator's policy is not asked. */
-static void close_all(void *arg, struct plan *p)
-{
-	(void)arg;
-	for (size_t i = 0; i < p->n_nodes; i++)
-		p->nodes[i].closed = true;
-}
-
 static void on_checked(void *arg, uint32_t node, enum plan_outcome outcome, const char *reason)
 {
 	struct submission *s = arg;
 
-	(void)node;
 	if (outcome != PLAN_NEVER) {
 		submit(s);
 		return;
@@ -320,6 +305,7 @@ static void on_checked(void *arg, uint32_t node, enum plan_outcome outcome, cons
 	free(s);
 }
 
+/* Only the capacity of the nodes matters, so all are closed and the operator's policy is not asked. */
 static void check_capacity(struct netd *n, struct submission *s)
 {
 	struct app_rules rules = s->job.rules;
@@ -425,7 +411,6 @@ static void ctl_jobs(void *arg, struct ctl_request *r, json_t *args)
 	struct netd *n = arg;
 	struct app_value v;
 
-	(void)args;
 	kddm_for_each(n->sets.apps, obj)
 	{
 		object_read(obj, &v, sizeof(v));

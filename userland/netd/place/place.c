@@ -10,6 +10,7 @@
 #include "load.h"
 #include "migrate_auto.h"
 #include "policy.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/netd/apps/constraints.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member.h"
@@ -115,36 +116,29 @@ void place_choose(struct netd *n, const struct place_query *query)
 struct command {
 	struct netd *netd;
 	struct ctl_request *request;
-	json_t *args;
+	bool apps; /* `load --apps` */
 };
 
 static struct command *command_new(struct netd *n, struct ctl_request *r, json_t *args)
 {
-	struct command *c = calloc(1, sizeof(*c));
+	struct command *c = malloc(sizeof(*c));
 
 	if (c)
-		*c = (struct command){.netd = n, .request = r, .args = json_deep_copy(args)};
+		*c = (struct command){n, r, json_is_true(json_object_get(args, "apps"))};
 	else
 		ctl_fail(r, CTL_FAILED, NULL, "out of memory");
 	return c;
 }
 
-static void command_free(struct command *c)
-{
-	json_decref(c->args);
-	free(c);
-}
-
 static void on_placed(void *arg, uint32_t node, enum plan_outcome outcome, const char *reason)
 {
-	struct command *c = arg;
+	_free_ struct command *c = arg;
 
 	if (node)
 		ctl_ok(c->request,
 		       json_pack("[{ss ss}]", "node", member_name(c->netd->member, node), "reason", reason));
 	else
 		ctl_fail(c->request, CTL_FAILED, "see `netctl load` and `netctl rules`", "%s", reason);
-	command_free(c);
 }
 
 /* An older release cannot start a program for another node. */
@@ -183,19 +177,16 @@ static json_t *nodes_with_advice(struct netd *n, const struct survey *s)
 
 static void on_load_samples(void *arg, json_t *samples)
 {
-	struct command *c = arg;
+	_free_ struct command *c = arg;
 	struct survey s;
 
 	if (samples) {
 		survey_build(c->netd, &s, samples, NULL);
-		ctl_ok(c->request, json_is_true(json_object_get(c->args, "apps"))
-					   ? survey_apps_json(&s)
-					   : nodes_with_advice(c->netd, &s));
+		ctl_ok(c->request, c->apps ? survey_apps_json(&s) : nodes_with_advice(c->netd, &s));
 		survey_free(&s);
 	} else {
 		ctl_fail(c->request, CTL_FAILED, NULL, "netd is shutting down");
 	}
-	command_free(c);
 }
 
 static void ctl_load(void *arg, struct ctl_request *r, json_t *args)

@@ -85,8 +85,6 @@ static void free_process(uv_handle_t *h)
 /* The child forks and exits at once, so that the supervisor outlives netd. */
 static void on_forked(uv_process_t *p, int64_t status, int sig)
 {
-	(void)status;
-	(void)sig;
 	uv_close((uv_handle_t *)p, free_process);
 }
 
@@ -109,7 +107,6 @@ static void peer_start(void *arg, uint32_t from, json_t *hello, int fd)
 	uv_process_t *p = calloc(1, sizeof(*p));
 	int err = p ? uv_spawn(n->loop, p, &options) : UV_ENOMEM;
 
-	(void)hello;
 	if (err == 0)
 		return;
 	log_err("cannot run ssi-run for %s: %s", member_name(n->member, from), uv_strerror(err));

@@ -29,7 +29,8 @@ enum ckpt_point {
 	CKPT_WRITTEN,	/* pre-copy: memory is written, and CRIU's parasite code has been removed */
 	CKPT_UNPACKED,	/* restore: the data directories are staged and must now be swapped in */
 	CKPT_HELD,	/* the dump or restore is complete, and the processes are frozen */
-	CKPT_COULD_RUN, /* restore: the processes resume when the callback returns */
+	CKPT_COULD_RUN, /* restore: the last connections are activated when the callback returns */
+	CKPT_RESUMES,	/* restore: the processes resume when the callback returns */
 	CKPT_RUNS,	/* restore: the processes are running */
 };
 
@@ -66,6 +67,7 @@ struct ckpt_job {
 	 */
 	int (*reached)(struct ckpt_job *j, enum ckpt_point at);
 	/* Results. */
+	int criu_socket;      /* restore, from CKPT_HELD on: connected to CRIU, and hangs up when it exits */
 	int64_t frozen_at_ms; /* dump: CLOCK_REALTIME at the start of the freeze */
 	bool needs_all; /* dump: failed because init or the IPC namespace was omitted; retry with both */
 	/* error message, including CRIU's errors; "" if `reached` aborted the job */

@@ -186,8 +186,6 @@ static size_t watch_processes(const struct ckpt_job *j, struct pollfd *fd, size_
 	return n;
 }
 
-static int criu_fd = -1; /* hangs up when CRIU exits */
-
 int ckpt_restored_wait(struct ckpt_job *j, int word)
 {
 	_free_ struct pollfd *fd = calloc(PIDS_MAX + 2, sizeof(*fd));
@@ -196,7 +194,7 @@ int ckpt_restored_wait(struct ckpt_job *j, int word)
 	if (!fd)
 		return 0;
 	fd[0] = (struct pollfd){.fd = word, .events = POLLIN};
-	fd[1] = (struct pollfd){.fd = criu_fd, .events = POLLRDHUP};
+	fd[1] = (struct pollfd){.fd = j->criu_socket, .events = POLLRDHUP};
 	while (poll(fd, n, -1) < 0 && errno == EINTR)
 		;
 	for (size_t i = 1; i < n; i++) {
@@ -252,7 +250,7 @@ int ckpt_restore(struct ckpt_job *j)
 	if (!err)
 		let_init_join(j);
 	err = err ?: wait_for_sync(j, syncs) ?: check_init_alive(j);
-	criu_fd = criu.sock;
+	j->criu_socket = criu.sock;
 	err = err ?: j->reached(j, CKPT_HELD);
 	if (!err)
 		set_last_pid(last_pid);
@@ -265,6 +263,7 @@ int ckpt_restore(struct ckpt_job *j)
 		windows_announce(j->dir);
 	if (!err)
 		fastpath_activate();
+	err = err ?: j->reached(j, CKPT_RESUMES);
 	err = err ?: criu_until(&criu, CRIU_RUNS) ?: j->reached(j, CKPT_RUNS);
 	return criu_end(&criu, err);
 }

@@ -411,6 +411,18 @@ int criu_until(struct criu *c, const char *point)
 	return err;
 }
 
+/* If the worker has replied already, CRIU takes this reply for the one to its next notification. */
+int criu_resume(int sock)
+{
+	struct criu c = {.sock = sock};
+	struct criu_response r = {0};
+
+	reply_to_notify(&c, true);
+	if (recv_response(&c, &r) < 0)
+		return -ECONNRESET;
+	return (r.type == CRIU_NOTIFY ? strcmp(r.script, CRIU_RUNS) == 0 : r.success) ? 0 : -EIO;
+}
+
 /* ---- finishing ---- */
 
 /* Returns CRIU's wait status, or 0 if CRIU is not our child. */

@@ -48,6 +48,11 @@ struct criu {
 
 int criu_start(struct criu *c, struct ckpt_job *j, enum criu_req_type type);
 int criu_until(struct criu *c, const char *point);
+/*
+ * Completes a restore in place of a killed worker that had reached CRIU_COULD_RUN. `sock` is a duplicate of
+ * its socket. Returns 0 once the processes run.
+ */
+int criu_resume(int sock);
 /* Gives CRIU real-time priority from now on, because its run time counts as downtime. */
 void criu_raise_priority(const struct criu *c);
 /*

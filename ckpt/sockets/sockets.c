@@ -173,6 +173,20 @@ void ckpt_repair_off(const pid_t *pids)
 	fds_each(pids, repair_off, NULL);
 }
 
+static void repair_on(void *arg, const struct ckpt_fd *f)
+{
+	_close_ int fd = get_tcp(f);
+	const int on = 1;
+
+	(void)arg;
+	setsockopt(fd, IPPROTO_TCP, TCP_REPAIR, &on, sizeof(on));
+}
+
+void ckpt_repair_on(const pid_t *pids)
+{
+	fds_each(pids, repair_on, NULL);
+}
+
 #ifndef TCPI_OPT_USEC_TS
 #define TCPI_OPT_USEC_TS 64
 #endif

@@ -37,6 +37,8 @@ int ckpt_perf_open(void);
 int ckpt_connections(const struct ckpt_open *all, char error[CKPT_ERROR_MAX]);
 /* Takes sockets out of repair mode after CRIU has exited without doing so. */
 void ckpt_repair_off(const pid_t *pids);
+/* Puts all connections into repair mode, in which they close without a FIN or RST. */
+void ckpt_repair_on(const pid_t *pids);
 /* Advances the TCP timestamp clocks of restored, still stopped processes by a further `ms`. */
 void ckpt_advance_clock(const struct ckpt_open *all, uint32_t ms);
 

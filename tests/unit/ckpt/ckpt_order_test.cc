@@ -233,8 +233,8 @@ int __wrap_unshare(int)
 
 static int reached(struct ckpt_job *, enum ckpt_point at)
 {
-	static const char *const names[] = {"word: ready", "frozen",	"",    "word: in place",
-					    "word: held",  "word: run", "runs"};
+	static const char *const names[] = {"word: ready", "frozen",	"",	   "word: in place",
+					    "word: held",  "word: run", "resumes", "runs"};
 
 	return step(names[at]);
 }
@@ -288,11 +288,32 @@ TEST_F(Order, DumpSteps)
 
 TEST_F(Order, RestoreSteps)
 {
-	expect({"CRIU starts",	  "word: ready", "shared memory",     "lazy memory",   "reserved memory",
-		"orphans",	  "timers",	 "names of its home", "runtime files", "directories",
-		"word: in place", "names",	 "listening sockets", "pipes",	       "places",
-		"no links",	  "locks",	 CRIU_RESTORED,	      "word: held",    CRIU_COULD_RUN,
-		"links again",	  "word: run",	 "windows",	      CRIU_RUNS,       "runs"},
+	expect({"CRIU starts",
+		"word: ready",
+		"shared memory",
+		"lazy memory",
+		"reserved memory",
+		"orphans",
+		"timers",
+		"names of its home",
+		"runtime files",
+		"directories",
+		"word: in place",
+		"names",
+		"listening sockets",
+		"pipes",
+		"places",
+		"no links",
+		"locks",
+		CRIU_RESTORED,
+		"word: held",
+		CRIU_COULD_RUN,
+		"links again",
+		"word: run",
+		"windows",
+		"resumes",
+		CRIU_RUNS,
+		"runs"},
 	       ckpt_restore, {"CRIU undoes"});
 }
 

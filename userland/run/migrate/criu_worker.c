@@ -98,8 +98,11 @@ static int dump_reached(struct ckpt_job *j, enum ckpt_point at)
 
 static int restore_held(struct ckpt_job *j)
 {
-	if (send_field("held", json_true()) < 0)
+	json_t *held = json_pack("{sb}", "held", 1);
+
+	if (jsonline_send(&supervisor_conn, held, &j->criu_socket, 1) < 0)
 		block_forever();
+	json_decref(held);
 	if (ckpt_restored_wait(j, supervisor_conn.fd) == 0)
 		return await_decision();
 	/* Report before CRIU cleans up. "still" means that no process has run. */
@@ -118,6 +121,9 @@ static int restore_reached(struct ckpt_job *j, enum ckpt_point at)
 		return restore_held(j);
 	case CKPT_COULD_RUN:
 		take_permit();
+		return 0;
+	case CKPT_RESUMES:
+		send_field("resuming", json_true()); /* see takeover.c */
 		made_files_forget(j->dir);
 		return 0;
 	default:

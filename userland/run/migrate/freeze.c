@@ -104,6 +104,22 @@ static void thaw_cgroup(const char *cgroup)
 		log_debug("%s: %s", path, strerror(errno));
 }
 
+static int await_frozen(const char *cgroup)
+{
+	for (int i = 0; !cgroup_is_frozen(cgroup); i++) {
+		if (i >= STILL_MAX)
+			return -EBUSY;
+		usleep(STEP_US);
+	}
+	return 0;
+}
+
+void freeze_namespace(void)
+{
+	if (write_to(run.space.cgroup, "cgroup.freeze", "1") == 0)
+		await_frozen(run.space.cgroup);
+}
+
 static int freeze_all(const char *cgroup)
 {
 	char path[1400];
@@ -112,12 +128,7 @@ static int freeze_all(const char *cgroup)
 	snprintf(path, sizeof(path), "%s/%s", cgroup_mount(), cgroup);
 	if (mkdir(path, 0755) < 0 && errno != EEXIST)
 		return -errno;
-	err = write_to(cgroup, "cgroup.freeze", "1") ?: move_all_into(cgroup);
-	for (int i = 0; err == 0 && !cgroup_is_frozen(cgroup); i++) {
-		if (i >= STILL_MAX)
-			err = -EBUSY;
-		usleep(STEP_US);
-	}
+	err = write_to(cgroup, "cgroup.freeze", "1") ?: move_all_into(cgroup) ?: await_frozen(cgroup);
 	if (err < 0)
 		thaw_cgroup(cgroup);
 	return err;

@@ -19,4 +19,7 @@ supervisor_op_fn freeze_still;
 void freeze_seized(void);
 void freeze_still_end(void);
 
+/* Freezes all processes of the namespace, including PID 1 and the workers. They can then only be killed. */
+void freeze_namespace(void);
+
 #endif

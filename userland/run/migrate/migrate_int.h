@@ -14,6 +14,7 @@
  *   frozen.c        source: state collected while the application is frozen
  *   thaw.c          source: resuming after an abort or a checkpoint
  *   restore.c       target: restore, resume
+ *   takeover.c      target: the outcome if the worker is killed after `resume`
  *   criu_timeout.c  watchdog for a hung CRIU
  *   lazy.c          target: lazy (post-copy) memory restore
  *   cpu.c           CPU features that the application may use
@@ -21,8 +22,9 @@
  *   freeze.c        pause and unpause with the cgroup freezer
  *   criu_worker.c   worker that drives CRIU in the application's namespaces
  *
- * The worker reports with the JSON lines {"ready"}, {"held"}, {"unpacked"}, {"frozen"}, {"running"}, {"done"}
- * and {"error"}. After each of the first three it waits for {"do":"go"} or {"do":"undo"}.
+ * The worker reports with the JSON lines {"ready"}, {"held"}, {"unpacked"}, {"frozen"}, {"resuming"},
+ * {"running"}, {"done"} and {"error"}. After each of the first three it waits for {"do":"go"} or
+ * {"do":"undo"}.
  */
 #ifndef SSI_RUN_MIGRATE_INT_H
 #define SSI_RUN_MIGRATE_INT_H
@@ -317,6 +319,18 @@ bool migrate_lazy_active(void);
 void migrate_lazy_runs(void);
 void migrate_lazy_stop(void);
 bool migrate_lazy_waits(struct supervisor_request rq, json_t *args);
+
+/* ---- takeover.c: target ---- */
+
+/* These follow the worker's "held", whose `socket` is connected to CRIU, its "resuming", and its end. */
+void migrate_takeover_begin(int socket);
+void migrate_takeover_resuming(void);
+void migrate_takeover_end(void);
+/* Call if the worker is killed in TARGET_RESUMES. */
+enum migrate_copy { COPY_NEVER_RAN, COPY_RUNS, COPY_MAY_HAVE_RUN };
+enum migrate_copy migrate_take_over(void);
+/* Call right before killing the restored processes. If they never ran, they then send no FIN or RST. */
+void migrate_silence_copy(void);
 
 /* ---- criu_worker.c ---- */
 

@@ -112,7 +112,9 @@ void migrate_restore_undone(void)
 	notice_forget();
 	home_unregister();
 	relay_freeze(false);
+	migrate_silence_copy();
 	space_close(&run.space);
+	migrate_takeover_end();
 	worker_stop(&migration.holder);
 	streams_ask(STREAMS_UNDONE, run.opts.name, 0, NULL, 0, NULL);
 	migrate_lazy_stop();
@@ -167,6 +169,7 @@ static void on_resumed(void)
 	_free_ pid_t *pids = NULL;
 
 	worker_stop(&migration.holder);
+	migrate_takeover_end();
 	run.state = RUN_RUNNING;
 	migrate_set_phase(MIGRATE_NONE);
 	run.place[0] = '\0';
@@ -274,7 +277,10 @@ static void on_restore_message(json_t *message)
 	} else if (json_object_get(message, "unpacked")) {
 		restore_unpacked();
 	} else if (json_object_get(message, "held")) {
+		migrate_takeover_begin(jsonline_take_fd(&migration.holder.line));
 		restore_held();
+	} else if (json_object_get(message, "resuming")) {
+		migrate_takeover_resuming();
 	} else if (json_object_get(message, "running")) {
 		on_resumed();
 	} else if (error &&
@@ -291,14 +297,28 @@ static void on_restore_message(json_t *message)
 	}
 }
 
+static void on_exit_during_resume(void)
+{
+	switch (migrate_take_over()) {
+	case COPY_NEVER_RAN:
+		restore_died("the restore worker was killed");
+		break;
+	case COPY_RUNS:
+		on_resumed();
+		break;
+	case COPY_MAY_HAVE_RUN:
+		take_permit();
+		migrate_answer_error("try again", "CRIU was killed");
+		app_ended(SIGKILL);
+	}
+}
+
 static void on_restore_exit(void)
 {
 	if (migration.phase == TARGET_RESTORED) {
 		restore_died("CRIU was killed");
 	} else if (migration.phase == TARGET_RESUMES) {
-		take_permit();
-		migrate_answer_error("try again", "CRIU was killed");
-		app_ended(SIGKILL);
+		on_exit_during_resume();
 	} else if (migration.phase == TARGET_STARTS || migration.phase == TARGET_STARTED) {
 		migrate_set_phase(TARGET_STARTS); /* `restore` starts another CRIU */
 		if (migration.terms.without_init)

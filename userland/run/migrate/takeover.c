@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Target side: keeps a migration atomic if the restore worker is killed after the switchover.
+ *
+ * CRIU resumes the processes if its last notification fails, even if their sockets are still in repair mode.
+ * The supervisor therefore holds a duplicate of the worker's connection to CRIU, so that CRIU keeps waiting
+ * for the reply. The worker reports "resuming" when only that reply remains. Before this report, the
+ * processes have never run and return to the source. After it, the supervisor sends the reply itself.
+ */
+#include <poll.h>
+
+#include "ckpt/criu/criu.h"
+#include "ckpt/sockets/sockets.h"
+#include "userland/lib/appfiles/made_files.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/run/migrate/freeze.h"
+#include "userland/run/migrate/migrate_int.h"
+
+static int criu_socket = -1;
+static bool resuming;
+
+void migrate_takeover_begin(int socket)
+{
+	migrate_takeover_end();
+	criu_socket = socket;
+}
+
+void migrate_takeover_resuming(void)
+{
+	resuming = true;
+}
+
+void migrate_takeover_end(void)
+{
+	close_fd(&criu_socket);
+	resuming = false;
+}
+
+/* CRIU and the processes may be activating sockets, so they are frozen first. */
+void migrate_silence_copy(void)
+{
+	_free_ pid_t *pids = NULL;
+
+	if (migration.phase != TARGET_RESUMES || resuming || run.space.init <= 0)
+		return;
+	freeze_namespace();
+	pids = space_pids(&run.space);
+	ckpt_repair_on(pids);
+}
+
+static bool criu_has_exited(void)
+{
+	struct pollfd p = {.fd = criu_socket, .events = POLLRDHUP};
+
+	return criu_socket < 0 || poll(&p, 1, 0) != 0;
+}
+
+enum migrate_copy migrate_take_over(void)
+{
+	if (!resuming)
+		return criu_has_exited() ? COPY_MAY_HAVE_RUN : COPY_NEVER_RAN;
+	made_files_forget(migration.dir);
+	return criu_resume(criu_socket) == 0 ? COPY_RUNS : COPY_MAY_HAVE_RUN;
+}

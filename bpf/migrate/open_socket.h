@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The record that bpf/migrate/open_sockets.bpf.c writes for each open socket of a process. */
+/* The record that bpf/migrate/open_sockets.bpf.c writes for a socket or other fd of a process. */
 #ifndef SSI_OPEN_SOCKET_H
 #define SSI_OPEN_SOCKET_H
 
@@ -20,10 +20,15 @@ enum open_socket_flag {
 	OPEN_SOCKET_PATH = 1 << 10,	  /* UNIX: the socket, or the listener that accepted it, has a file */
 	OPEN_SOCKET_UNACCEPTED = 1 << 11, /* UNIX: the connection is in its server's accept queue */
 	OPEN_SOCKET_FOREIGN_SENDER =
-		1 << 12,	     /* UNIX: a datagram's named sender is closed or in another cgroup */
-	OPEN_SOCKET_ULP = 1 << 13,   /* TCP_ULP */
-	OPEN_SOCKET_EMPTY = 1 << 14, /* UNIX: an unread message has no data */
+		1 << 12,	      /* UNIX: a datagram's named sender is closed or in another cgroup */
+	OPEN_SOCKET_ULP = 1 << 13,    /* TCP_ULP */
+	OPEN_SOCKET_EMPTY = 1 << 14,  /* UNIX: an unread message has no data */
+	OPEN_SOCKET_SIGNED = 1 << 15, /* TCP: the socket has had MD5 or TCP-AO keys */
+	OPEN_SOCKET_URGENT_UNREAD = 1 << 16, /* TCP: urgent data has been announced or is unread */
+	OPEN_SOCKET_FREEBIND = 1 << 17,	     /* IP_FREEBIND */
 };
+
+#define OPEN_SOCKET_BATCH 512 /* records of one run of the iterator, whose buffer has 32 KiB */
 
 /* Size of the filter with which the iterator skips fds. An fd has the bit of its number modulo this. */
 #define OPEN_SOCKET_FILTER_BITS 32768
@@ -40,6 +45,7 @@ struct open_socket {
 	__u16 error;		/* the pending error, which SO_ERROR would return and clear */
 	__u32 flags;		/* enum open_socket_flag */
 	__u32 pad;
+	__be32 local[4]; /* IP only: the local address, with IPv4 mapped */
 };
 
 #endif

@@ -2,12 +2,17 @@
 /*
  * Iterator that describes the open sockets of a process, hundreds per read(). See
  * userland/lib/loaders/open_sockets.h.
+ *
+ * It reads the fd table itself, because a task-file iterator takes a reference to each file. If the running
+ * process closed a socket meanwhile, that reference would keep the socket in its epoll sets.
  */
 #include "vmlinux.h"
 
 #include <stdbool.h>
 #include <linux/bpf.h>
+#include <linux/magic.h>
 #include <bpf/bpf_core_read.h>
+#include <bpf/bpf_endian.h>
 #include <bpf/bpf_helpers.h>
 
 #include "open_socket.h"
@@ -23,6 +28,7 @@
 #define TCP_ESTABLISHED_ 1
 #define TCP_SYN_SENT_	 2
 #define TCP_CLOSE_	 7
+#define FREEBIND_BIT	 11 /* INET_FLAGS_FREEBIND */
 
 #pragma clang attribute push(__attribute__((preserve_access_index)), apply_to = record)
 
@@ -32,12 +38,22 @@ struct bpf_iter_meta {
 	struct seq_file *seq;
 };
 
+struct fdtable {
+	unsigned int max_fds;
+	struct file **fd;
+};
+
+struct files_struct {
+	struct fdtable *fdt;
+};
+
 struct task_struct___open {
-	int pid, tgid;
+	struct files_struct *files;
 };
 
 struct super_block {
 	__u32 s_dev;
+	unsigned long s_magic;
 };
 
 struct inode {
@@ -48,6 +64,7 @@ struct inode {
 
 struct file {
 	struct inode *f_inode;
+	void *private_data;
 };
 
 struct bpf_prog___open {
@@ -79,6 +96,10 @@ struct sock___open {
 		unsigned short skc_family;
 		volatile unsigned char skc_state;
 		__be16 skc_dport;
+		__be32 skc_rcv_saddr;
+		struct {
+			__u8 in6_u[16];
+		} skc_v6_rcv_saddr;
 	} __sk_common;
 	__u16 sk_type, sk_protocol;
 	int sk_err;
@@ -115,6 +136,7 @@ struct ip_options_rcu {
 
 struct inet_sock {
 	__be16 inet_sport;
+	unsigned long inet_flags;
 	int uc_index, mc_index;
 	struct ip_options_rcu *inet_opt;
 	struct ipv6_pinfo *pinet6;
@@ -126,6 +148,8 @@ struct inet_connection_sock {
 
 struct tcp_sock {
 	__u32 snd_una, snd_up;
+	__u16 urg_data;
+	void *md5sig_info, *ao_info;
 };
 
 struct udp_sock {
@@ -140,17 +164,19 @@ struct unix_sock {
 	void *addr, *oob_skb;
 };
 
-struct bpf_iter__task_file {
+struct bpf_iter__task {
 	struct bpf_iter_meta *meta;
 	struct task_struct *task;
-	__u32 fd;
-	struct file *file;
 };
 
 #pragma clang attribute pop
 
-static __always_inline void read_ports(struct open_socket *out, const struct sock___open *sk)
+static __always_inline void read_addresses(struct open_socket *out, const struct sock___open *sk)
 {
+	out->local[2] = bpf_htonl(0xffff);
+	out->local[3] = BPF_CORE_READ(sk, __sk_common.skc_rcv_saddr);
+	if (bpf_core_field_exists(sk->__sk_common.skc_v6_rcv_saddr) && out->family == AF_INET6)
+		bpf_core_read(out->local, sizeof(out->local), &sk->__sk_common.skc_v6_rcv_saddr);
 	out->port = BPF_CORE_READ((struct inet_sock *)sk, inet_sport);
 	if (out->state != TCP_SYN_SENT_ && out->state != TCP_CLOSE_)
 		out->peer = BPF_CORE_READ(sk, __sk_common.skc_dport);
@@ -199,6 +225,8 @@ static __always_inline __u32 ip_flags(const struct open_socket *s, const struct 
 
 	if (bpf_core_field_exists(inet->pinet6) && s->family == AF_INET6)
 		six = BPF_CORE_READ(inet, pinet6);
+	if (bpf_core_field_exists(inet->inet_flags) && BPF_CORE_READ(inet, inet_flags) >> FREEBIND_BIT & 1)
+		flags |= OPEN_SOCKET_FREEBIND;
 	if (bpf_core_field_exists(sk->sk_policy) &&
 	    (BPF_CORE_READ(sk, sk_policy[0]) || BPF_CORE_READ(sk, sk_policy[1])))
 		flags |= OPEN_SOCKET_IPSEC;
@@ -224,6 +252,11 @@ static __always_inline __u32 transport_flags(const struct open_socket *s, const 
 		flags |= OPEN_SOCKET_URGENT;
 	if (BPF_CORE_READ((struct inet_connection_sock *)sk, icsk_ulp_ops))
 		flags |= OPEN_SOCKET_ULP;
+	if (BPF_CORE_READ(tcp, urg_data))
+		flags |= OPEN_SOCKET_URGENT_UNREAD;
+	if ((bpf_core_field_exists(tcp->md5sig_info) && BPF_CORE_READ(tcp, md5sig_info)) ||
+	    (bpf_core_field_exists(tcp->ao_info) && BPF_CORE_READ(tcp, ao_info)))
+		flags |= OPEN_SOCKET_SIGNED;
 	return flags;
 }
 
@@ -275,42 +308,88 @@ static __always_inline __u32 unix_flags(const struct open_socket *s, const struc
 	return flags;
 }
 
-__u8 skipped[OPEN_SOCKET_FILTER_BITS / 8];
+static __always_inline void describe(struct open_socket *out, const struct file *file)
+{
+	const struct inode *inode = BPF_CORE_READ(file, f_inode);
+	const struct socket *sock = BPF_CORE_READ(file, private_data);
+	const struct sock___open *sk;
 
-SEC("iter/task_file")
-int open_sockets_of(struct bpf_iter__task_file *ctx)
+	if (!sock || BPF_CORE_READ(inode, i_sb, s_magic) != SOCKFS_MAGIC)
+		return;
+	sk = (void *)BPF_CORE_READ(sock, sk);
+	out->inode = BPF_CORE_READ(inode, i_ino);
+	out->mode = BPF_CORE_READ(inode, i_mode);
+	out->dev = BPF_CORE_READ(inode, i_sb, s_dev);
+	out->family = BPF_CORE_READ(sk, __sk_common.skc_family);
+	out->state = BPF_CORE_READ(sk, __sk_common.skc_state);
+	out->type = (__u8)BPF_CORE_READ(sk, sk_type);
+	out->protocol = BPF_CORE_READ(sk, sk_protocol);
+	out->error = (__u16)BPF_CORE_READ(sk, sk_err);
+	out->flags = common_flags(sk);
+	if (out->family == AF_INET || out->family == AF_INET6) {
+		read_addresses(out, sk);
+		out->flags |= ip_flags(out, sk) | transport_flags(out, sk);
+	} else if (out->family == AF_UNIX) {
+		out->flags |= unix_flags(out, (void *)sk);
+	}
+}
+
+__u8 skipped[OPEN_SOCKET_FILTER_BITS / 8];
+__u32 next_fd; /* where the next run begins */
+__u32 records; /* written by this run */
+bool complete; /* this run has reached the end of the table */
+
+struct walk {
+	struct seq_file *seq;
+	const struct fdtable *table;
+	__u32 size;
+};
+
+static __always_inline const struct file *file_at(const struct fdtable *table, __u32 fd)
+{
+	const struct file *file = NULL;
+
+	bpf_probe_read_kernel(&file, sizeof(void *), BPF_CORE_READ(table, fd) + fd);
+	return file;
+}
+
+static long visit_fd(__u32 i, struct walk *w)
+{
+	__u32 fd = next_fd;
+	struct open_socket out = {.fd = (__s32)fd};
+	const struct file *file;
+
+	complete = fd >= w->size;
+	if (complete || records >= OPEN_SOCKET_BATCH)
+		return 1;
+	next_fd++;
+	if (skipped[fd / 8 % sizeof(skipped)] >> fd % 8 & 1)
+		return 0;
+	file = file_at(w->table, fd);
+	if (!file)
+		return 0;
+	describe(&out, file);
+	/* If the fd was closed meanwhile, the record may have been read from freed memory. */
+	if (file_at(w->table, fd) != file)
+		return 0;
+	bpf_seq_write(w->seq, &out, sizeof(out));
+	records++;
+	return 0;
+}
+
+/* The program runs in an RCU read-side section, so a table that the process replaces stays readable. */
+SEC("iter/task")
+int open_sockets_of(struct bpf_iter__task *ctx)
 {
 	struct task_struct___open *task = (void *)ctx->task;
-	struct open_socket out = {.fd = (__s32)ctx->fd};
-	struct file *file = ctx->file;
-	struct socket *sock;
-	struct sock___open *sk;
+	struct walk w = {.seq = ctx->meta->seq};
+	const struct fdtable *table;
 
-	if (skipped[(__u32)out.fd / 8 % sizeof(skipped)] >> (__u32)out.fd % 8 & 1)
+	if (!task)
 		return 0;
-	/* Skip threads with a private fd table, which /proc/PID/fd does not show either. */
-	if (!file || !task || BPF_CORE_READ(task, pid) != BPF_CORE_READ(task, tgid))
-		return 0;
-	sock = bpf_sock_from_file(file);
-	sk = sock ? (void *)BPF_CORE_READ(sock, sk) : NULL;
-	if (!sk)
-		return 0;
-	out.inode = BPF_CORE_READ(file, f_inode, i_ino);
-	out.mode = BPF_CORE_READ(file, f_inode, i_mode);
-	out.dev = BPF_CORE_READ(file, f_inode, i_sb, s_dev);
-	out.family = BPF_CORE_READ(sk, __sk_common.skc_family);
-	out.state = BPF_CORE_READ(sk, __sk_common.skc_state);
-	out.type = (__u8)BPF_CORE_READ(sk, sk_type);
-	out.protocol = BPF_CORE_READ(sk, sk_protocol);
-	out.error = (__u16)BPF_CORE_READ(sk, sk_err);
-	out.flags = common_flags(sk);
-	if (out.family == AF_INET || out.family == AF_INET6) {
-		read_ports(&out, sk);
-		out.flags |= ip_flags(&out, sk) | transport_flags(&out, sk);
-	} else if (out.family == AF_UNIX) {
-		out.flags |= unix_flags(&out, (void *)sk);
-	}
-	bpf_seq_write(ctx->meta->seq, &out, sizeof(out));
+	w.table = table = BPF_CORE_READ(task, files, fdt);
+	w.size = BPF_CORE_READ(table, max_fds);
+	bpf_loop(OPEN_SOCKET_FILTER_BITS, visit_fd, &w, 0);
 	return 0;
 }
 

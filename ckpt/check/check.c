@@ -323,7 +323,7 @@ static void check_netlink(struct check *c, const struct ckpt_fd *f, int fd)
 
 static void check_socket(struct check *c, const struct ckpt_fd *f)
 {
-	_close_ int fd = fds_get(f);
+	_close_ int fd = open_socket_is_plain(&f->socket) ? -1 : fds_get(f);
 	char reason[96];
 	int domain;
 

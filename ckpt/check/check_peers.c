@@ -103,7 +103,7 @@ static pid_t holder_outside(struct check *c, ino_t inode)
 
 static void count_sent(void *arg, const struct ckpt_fd *f)
 {
-	int n = S_ISSOCK(f->st.st_mode) ? fds_info(f, "scm_fds: %u") : 0;
+	int n = S_ISSOCK(f->st.st_mode) && !open_socket_is_plain(&f->socket) ? fds_info(f, "scm_fds: %u") : 0;
 
 	if (n > 0)
 		*(int *)arg += n;

@@ -189,6 +189,18 @@ static void add_parent_dirs(void *fs, const char *path)
 	runfiles_place(path) ? runfiles_each_parent(path, add_dir, fs) : need_dir(fs, path);
 }
 
+/* Returns false for a wildcard or loopback address. */
+static bool address_text(const struct in6_addr *six, char text[INET6_ADDRSTRLEN])
+{
+	const uint32_t *four = &six->s6_addr32[3];
+
+	if (!IN6_IS_ADDR_V4MAPPED(six))
+		return !IN6_IS_ADDR_UNSPECIFIED(six) && !IN6_IS_ADDR_LOOPBACK(six) &&
+		       inet_ntop(AF_INET6, six, text, INET6_ADDRSTRLEN);
+	return *four != INADDR_ANY && ntohl(*four) >> 24 != IN_LOOPBACKNET &&
+	       inet_ntop(AF_INET, four, text, INET6_ADDRSTRLEN);
+}
+
 /*
  * Gets the local address that the socket requires, as text. A connected datagram socket can send from any
  * address and requires none.
@@ -196,8 +208,7 @@ static void add_parent_dirs(void *fs, const char *path)
 static bool own_address(int fd, char text[INET6_ADDRSTRLEN])
 {
 	struct sockaddr_storage at, to;
-	const struct sockaddr_in6 *six = (struct sockaddr_in6 *)&at;
-	const struct in_addr *four = &((struct sockaddr_in *)&at)->sin_addr;
+	struct in6_addr mapped = {.s6_addr32[2] = htonl(0xffff)};
 	socklen_t len = sizeof(at), to_len = sizeof(to);
 	int type = 0, free_bind = 0;
 
@@ -210,13 +221,9 @@ static bool own_address(int fd, char text[INET6_ADDRSTRLEN])
 	getsockopt(fd, IPPROTO_IP, IP_FREEBIND, &free_bind, &len);
 	if (free_bind || (type != SOCK_STREAM && getpeername(fd, (struct sockaddr *)&to, &to_len) == 0))
 		return false;
-	if (at.ss_family == AF_INET6 && !IN6_IS_ADDR_V4MAPPED(&six->sin6_addr))
-		return !IN6_IS_ADDR_UNSPECIFIED(&six->sin6_addr) && !IN6_IS_ADDR_LOOPBACK(&six->sin6_addr) &&
-		       inet_ntop(AF_INET6, &six->sin6_addr, text, INET6_ADDRSTRLEN);
-	if (at.ss_family == AF_INET6)
-		four = (const struct in_addr *)&six->sin6_addr.s6_addr[12];
-	return four->s_addr != INADDR_ANY && ntohl(four->s_addr) >> 24 != IN_LOOPBACKNET &&
-	       inet_ntop(AF_INET, four, text, INET6_ADDRSTRLEN);
+	mapped.s6_addr32[3] = ((struct sockaddr_in *)&at)->sin_addr.s_addr;
+	return address_text(at.ss_family == AF_INET6 ? &((struct sockaddr_in6 *)&at)->sin6_addr : &mapped,
+			    text);
 }
 
 /*
@@ -287,6 +294,17 @@ static void add_abstract(struct files *fs, int fd)
 		snprintf(key + 3 + 2 * i, 3, "%02hhx", un.sun_path[1 + i]);
 	memcpy(shown + 1, un.sun_path + 1, len - begins);
 	json_object_set_new(fs->list, key, json_pack("{so}", "name", jsonline_string(shown, sizeof(shown))));
+}
+
+static void add_plain_socket(struct files *fs, const struct open_socket *s)
+{
+	char text[INET6_ADDRSTRLEN];
+	struct in6_addr local;
+
+	memcpy(&local, s->local, sizeof(local));
+	if (fs->addresses && !(s->flags & OPEN_SOCKET_FREEBIND) && address_text(&local, text) &&
+	    !json_object_get(fs->list, text))
+		json_object_set_new(fs->list, text, json_object());
 }
 
 static void add_socket(struct files *fs, const struct ckpt_fd *f)
@@ -369,7 +387,9 @@ static void add_fd(void *arg, const struct ckpt_fd *f)
 	int flags;
 
 	select_process(fs, f->pid);
-	if (S_ISSOCK(f->st.st_mode))
+	if (open_socket_is_plain(&f->socket))
+		add_plain_socket(fs, &f->socket);
+	else if (S_ISSOCK(f->st.st_mode))
 		add_socket(fs, f);
 	if (S_ISFIFO(f->st.st_mode))
 		add_pipe(fs, f);

@@ -25,7 +25,7 @@ static void note_peercred(void *arg, const struct ckpt_fd *f)
 	_close_ int fd = -1;
 	json_t *notes = arg;
 
-	if (json_array_size(notes) || !S_ISSOCK(f->st.st_mode))
+	if (json_array_size(notes) || !S_ISSOCK(f->st.st_mode) || open_socket_is_plain(&f->socket))
 		return;
 	fd = fds_get(f);
 	if (fd < 0 || !was_accepted(fd))

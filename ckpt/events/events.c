@@ -62,6 +62,8 @@ static void expect_descriptor(void *external, const struct ckpt_fd *f)
 
 void ckpt_events_before_dump(struct ckpt_job *j, const pid_t *pids)
 {
+	_fds_snapshot_ *snapshot = fds_snapshot(pids);
+
 	ckpt_events_before_round();
 	setenv(EVENTS_SAVE_ENV, j->dir, 1);
 	if (j->own_ipc)

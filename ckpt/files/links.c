@@ -115,6 +115,7 @@ static void clean_for_fd(void *arg, const struct ckpt_fd *f)
 
 void ckpt_links_remove(const pid_t *pids, char *const *data)
 {
+	_fds_snapshot_ *snapshot = data && *data ? fds_snapshot(pids) : NULL;
 	struct left l = {.data = data};
 
 	if (data && *data)

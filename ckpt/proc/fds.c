@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include "userland/lib/kernel/open_fds.h"
@@ -147,32 +148,41 @@ struct fds_snapshot {
 	struct ckpt_fd *list; /* owns the links */
 	size_t n, size;	      /* elements used, bytes allocated */
 	/* while the snapshot is taken: */
-	pid_t pid;
-	bool *regular; /* by fd number: the latest entry is a regular file */
-	size_t n_regular, size_regular;
+	pid_t pid, previous; /* `previous` is 0 unless it has the same user */
+	size_t *latest;	     /* by fd number: 1 + the index of the latest entry, or 0 */
+	size_t n_latest, size_latest;
 };
 
 static struct fds_snapshot *snapshot;
+int (*fds_lister)(pid_t pid, open_sockets_fn *fn, void *arg);
 
 static void add_to_snapshot(struct fds_snapshot *s, const struct ckpt_fd *f)
 {
-	struct ckpt_fd copy = {.pid = f->pid, .fd = f->fd, .link = strdup(f->link), .st = f->st};
+	struct ckpt_fd copy = *f;
 
+	copy.link = strdup(f->link);
 	if (!copy.link)
 		abort();
 	s->list = grow(s->list, &s->size, s->n * sizeof(copy), sizeof(copy));
 	s->list[s->n++] = copy;
-	while (s->n_regular <= (size_t)f->fd) {
-		s->regular = grow(s->regular, &s->size_regular, s->n_regular * sizeof(bool), sizeof(bool));
-		s->regular[s->n_regular++] = true;
+	while (s->n_latest <= (size_t)f->fd) {
+		s->latest = grow(s->latest, &s->size_latest, s->n_latest * sizeof(size_t), sizeof(size_t));
+		s->latest[s->n_latest++] = 0;
 	}
-	s->regular[f->fd] = S_ISREG(f->st.st_mode);
+	s->latest[f->fd] = s->n;
+}
+
+static const struct ckpt_fd *latest_at(const struct fds_snapshot *s, int fd)
+{
+	return (size_t)fd < s->n_latest && s->latest[fd] ? &s->list[s->latest[fd] - 1] : NULL;
 }
 
 /* POSIX locks belong to one process, even if the open file is shared. */
 static bool is_covered(const struct fds_snapshot *s, const struct ckpt_fd *f)
 {
-	return (size_t)f->fd < s->n_regular && (!s->regular[f->fd] || fds_info(f, "lock: %u") < 0);
+	const struct ckpt_fd *before = latest_at(s, f->fd);
+
+	return before && (!S_ISREG(before->st.st_mode) || fds_info(f, "lock: %u") < 0);
 }
 
 static void examine_fd(void *arg, int fd, bool shared)
@@ -192,6 +202,26 @@ static void examine_fd(void *arg, int fd, bool shared)
 	add_to_snapshot(s, &f);
 }
 
+static void examine_listed(void *arg, const struct open_socket *is)
+{
+	struct fds_snapshot *s = arg;
+	const struct ckpt_fd *before = s->previous ? latest_at(s, is->fd) : NULL;
+	char link[32];
+
+	if (!open_socket_is_plain(is)) {
+		examine_fd(s, is->fd,
+			   before && !before->socket.family && open_fds_same(s->previous, s->pid, is->fd));
+		return;
+	}
+	if (before && before->socket.inode == is->inode)
+		return;
+	snprintf(link, sizeof(link), "socket:[%llu]", (unsigned long long)is->inode);
+	add_to_snapshot(
+		s,
+		&(struct ckpt_fd){
+			.pid = s->pid, .fd = is->fd, .link = link, .st = fds_socket_stat(is), .socket = *is});
+}
+
 struct fds_snapshot *fds_snapshot(const pid_t *pids)
 {
 	struct fds_snapshot *s = snapshot || !pids ? NULL : calloc(1, sizeof(*s));
@@ -201,11 +231,12 @@ struct fds_snapshot *fds_snapshot(const pid_t *pids)
 		return NULL;
 	for (s->pids = pids; *pids; pids++) {
 		uid_t user = fds_user(*pids);
-		pid_t previous = user == last ? s->pid : 0;
 
+		s->previous = user == last ? s->pid : 0;
 		s->pid = *pids;
 		last = user;
-		open_fds_each(s->pid, previous, examine_fd, s);
+		if (!fds_lister || fds_lister(s->pid, examine_listed, s) < 0)
+			open_fds_each(s->pid, s->previous, examine_fd, s);
 	}
 	return snapshot = s;
 }
@@ -217,7 +248,7 @@ void fds_snapshot_end(struct fds_snapshot **s)
 	for (size_t i = 0; i < (*s)->n; i++)
 		free((char *)(*s)->list[i].link);
 	free((*s)->list);
-	free((*s)->regular);
+	free((*s)->latest);
 	free(*s);
 	*s = snapshot = NULL;
 }
@@ -253,6 +284,13 @@ bool fds_in_snapshot(const pid_t *pids)
 }
 
 /* ---- one fd or process ---- */
+
+struct stat fds_socket_stat(const struct open_socket *s)
+{
+	return (struct stat){.st_dev = makedev(s->dev >> 20, s->dev & ((1U << 20) - 1)),
+			     .st_ino = s->inode,
+			     .st_mode = s->mode};
+}
 
 bool fds_has_lease(const struct ckpt_fd *f)
 {

@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 #include <sys/types.h>
 
-#include "bpf/migrate/open_socket.h"
+#include "userland/lib/loaders/open_sockets.h"
 
 struct ckpt_fd {
 	pid_t pid;
@@ -16,7 +16,7 @@ struct ckpt_fd {
 	const char *link; /* target of the /proc link; "" in a struct ckpt_open */
 	const int *pidfd; /* the process's pidfd during an iteration, or NULL */
 	struct stat st;	  /* stat of the open file */
-	/* set only in a struct ckpt_open; family is 0 if unknown or not a socket */
+	/* set in a struct ckpt_open and for plain sockets in a snapshot; otherwise family is 0 */
 	struct open_socket socket;
 };
 
@@ -57,7 +57,11 @@ void fds_each(const pid_t *pids, void (*fn)(void *arg, const struct ckpt_fd *f),
  * fd that the preceding process has under the same number and user, unless it holds a file lock.
  *
  * If there already is a snapshot, fds_snapshot() returns NULL, which fds_snapshot_end() ignores.
+ *
+ * Running processes are examined only in snapshots, which never touch an fd for which open_socket_is_plain()
+ * holds. That needs fds_lister, which a program that links libbpf sets to open_sockets_and_files().
  */
+extern int (*fds_lister)(pid_t pid, open_sockets_fn *fn, void *arg);
 struct fds_snapshot *fds_snapshot(const pid_t *pids);
 void fds_snapshot_end(struct fds_snapshot **s);
 bool fds_in_snapshot(const pid_t *pids);
@@ -70,6 +74,8 @@ void fds_each_but(pid_t pid, bool (*leave_out)(void *arg, int fd),
 		  void (*fn)(void *arg, const struct ckpt_fd *f), void *arg);
 /* Duplicates the process's fd into this process. Returns the new fd, which the caller closes, or -errno. */
 int fds_get(const struct ckpt_fd *f);
+/* Fills in the device, inode and mode. */
+struct stat fds_socket_stat(const struct open_socket *s);
 /* Returns true if the process holds a lease on the file. Opening the file would signal that process. */
 bool fds_has_lease(const struct ckpt_fd *f);
 /* Opens a regular file for reading, unless that would break a lease. Returns the new fd or -errno. */

@@ -79,17 +79,32 @@ static void count_sent(void *arg, const struct ckpt_fd *f)
 	s->fds += n;
 }
 
+static int refuse_sent(struct sent *s, char error[CKPT_ERROR_MAX])
+{
+	free(s->sockets);
+	if (s->fds)
+		snprintf(error, CKPT_ERROR_MAX,
+			 "file descriptors are in flight between the application's processes");
+	return s->fds ? -EBUSY : 0;
+}
+
 int ckpt_conns_check_in_flight(const struct ckpt_open *all, char error[CKPT_ERROR_MAX])
 {
 	struct sent s = {0};
 
 	list_unix(&s);
 	open_each(all, count_sent, &s);
-	free(s.sockets);
-	if (s.fds)
-		snprintf(error, CKPT_ERROR_MAX,
-			 "file descriptors are in flight between the application's processes");
-	return s.fds ? -EBUSY : 0;
+	return refuse_sent(&s, error);
+}
+
+static int check_running_in_flight(const pid_t *pids, char error[CKPT_ERROR_MAX])
+{
+	_fds_snapshot_ *snapshot = fds_snapshot(pids);
+	struct sent s = {0};
+
+	list_unix(&s);
+	fds_each(pids, count_sent, &s);
+	return refuse_sent(&s, error);
 }
 
 /* ---- parsing the connection file ---- */
@@ -253,17 +268,14 @@ static int open_file(const char *dir, int flags, char error[CKPT_ERROR_MAX])
 
 int ckpt_conns_try(const pid_t *pids, char error[CKPT_ERROR_MAX])
 {
-	struct ckpt_open *all;
 	int format = conns_format(), err;
 
 	if (!format) {
 		snprintf(error, CKPT_ERROR_MAX, "the ssi_core module is not loaded");
 		return 0;
 	}
-	all = ckpt_open_read(pids, NULL);
-	err = ckpt_conns_check_in_flight(all, error)
+	err = check_running_in_flight(pids, error)
 		      ?: send_request((struct request){SSI_CORE_CMD_EXPORT, SSI_CORE_A_TRY, 0}, pids, error);
-	ckpt_open_free(all);
 	return err < 0 ? 0 : format;
 }
 

@@ -8,7 +8,6 @@
 
 #include <stdlib.h>
 #include <sys/syscall.h>
-#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include "ckpt/sockets/conns.h"
@@ -38,13 +37,9 @@ static void list_socket(void *arg, const struct open_socket *s)
 	struct listing *l = arg;
 
 	if (!fds_in(l->carried, l->inner, s->fd))
-		put(l, &(struct ckpt_fd){.pid = l->pid,
-					 .fd = s->fd,
-					 .link = "",
-					 .st = {.st_dev = makedev(s->dev >> 20, s->dev & ((1U << 20) - 1)),
-						.st_ino = s->inode,
-						.st_mode = s->mode},
-					 .socket = *s});
+		put(l,
+		    &(struct ckpt_fd){
+			    .pid = l->pid, .fd = s->fd, .link = "", .st = fds_socket_stat(s), .socket = *s});
 }
 
 static int by_number(const void *a, const void *b)

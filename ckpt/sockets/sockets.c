@@ -82,8 +82,11 @@ int ckpt_backlog(const pid_t *pids)
 {
 	struct backlog b = {0};
 
-	if (holding_find(&b.holding, IPPROTO_TCP) == 0 && b.holding.n)
+	if (holding_find(&b.holding, IPPROTO_TCP) == 0 && b.holding.n) {
+		_fds_snapshot_ *snapshot = fds_snapshot(pids);
+
 		fds_each(pids, add_backlog, &b);
+	}
 	free(b.holding.sock);
 	return b.waiting;
 }

@@ -29,11 +29,6 @@ static int file_error(const struct conn_request *rq, int err)
 	return err;
 }
 
-static struct sock *sk_of(const struct conn_fd *fd)
-{
-	return sock_from_file(fd->file)->sk;
-}
-
 static int check_killed(void)
 {
 	cond_resched();
@@ -50,7 +45,7 @@ static int export_all(const struct conn_request *rq, struct conn_socks *s, struc
 	for (*done = 0; ret >= 0 && *done < s->n; ++*done) {
 		struct conn_fd *fd = &s->fds[*done];
 
-		ret = check_killed() ?: conn_export_one(sk_of(fd), fd, f, &why);
+		ret = check_killed() ?: conn_export_one(fd->sk, fd, f, &why);
 		if (ret < 0)
 			return why ? socket_error(rq, fd->task, fd->fd, ret, why) : ret;
 		fd->exported = ret;
@@ -80,7 +75,7 @@ int conn_export(const struct conn_request *rq)
 	ret = export_all(rq, &s, &f, &done);
 	while (ret < 0 && done--)
 		if (s.fds[done].exported)
-			conn_run_one(sk_of(&s.fds[done]), 0);
+			conn_run_one(s.fds[done].sk, 0);
 	conn_file_close(&f);
 put:
 	conn_socks_put(&s);
@@ -94,12 +89,12 @@ int conn_try(const struct conn_request *rq)
 	int ret, n = 0;
 	u32 i;
 
-	ret = conn_socks_get(&s, rq);
+	ret = conn_socks_peek(&s, rq);
 	if (ret)
 		return ret;
 	conn_socks_unique(&s);
 	for (i = 0; ret >= 0 && i < s.n; i++) {
-		ret = check_killed() ?: conn_try_one(sk_of(&s.fds[i]), &why);
+		ret = check_killed() ?: conn_try_one(s.fds[i].sk, &why);
 		if (ret < 0 && why)
 			socket_error(rq, s.fds[i].task, s.fds[i].fd, ret, why);
 		n += ret;
@@ -196,7 +191,7 @@ int conn_run(const struct conn_request *rq, u32 advance_ms)
 	if (ret)
 		return ret;
 	for (i = 0; i < s.n; i++) {
-		n += conn_run_one(sk_of(&s.fds[i]), advance_ms);
+		n += conn_run_one(s.fds[i].sk, advance_ms);
 		cond_resched();
 	}
 	conn_socks_put(&s);

@@ -40,7 +40,8 @@ int conn_run(const struct conn_request *rq, u32 advance_ms);
 
 /* ---- collecting the TCP sockets of processes ---- */
 struct conn_fd {
-	struct file *file; /* a reference is held */
+	struct sock *sk;   /* a reference is held */
+	struct file *file; /* a reference is held, or NULL */
 	u32 task;	   /* ssi_conn_task.name of the process */
 	u32 fd;
 	bool exported; /* exported by this request */
@@ -55,8 +56,12 @@ struct conn_socks {
 /*
  * conn_socks_get() collects all TCP socket fds. conn_socks_unique() keeps one fd per socket, and
  * conn_socks_index() sorts the fds for conn_socks_find().
+ *
+ * conn_socks_peek() is for running processes, and takes no file references. They would delay a close(), so
+ * that epoll could still report the socket afterwards. A socket may therefore be closed at any time.
  */
 int conn_socks_get(struct conn_socks *s, const struct conn_request *rq);
+int conn_socks_peek(struct conn_socks *s, const struct conn_request *rq);
 void conn_socks_unique(struct conn_socks *s);
 void conn_socks_index(struct conn_socks *s);
 struct socket *conn_socks_find(const struct conn_socks *s, u32 task, u32 fd);

@@ -355,7 +355,7 @@ int conn_try_one(struct sock *sk, const char **why)
 	int ret = 0;
 
 	lock_sock(sk);
-	if (!has_no_connection(sk)) {
+	if (!sock_flag(sk, SOCK_DEAD) && !has_no_connection(sk)) {
 		*why = export_blocker(sk);
 		ret = *why ? -EOPNOTSUPP : 1;
 	}

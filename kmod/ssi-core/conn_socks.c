@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Collect the TCP sockets of processes. File references are taken under the lock of each fd table. When the
+ * Collect the TCP sockets of processes. References are taken under the lock of each fd table. When the
  * array is full, the lock is dropped to grow it, and the walk resumes at the same fd.
  */
 #include <linux/bsearch.h>
@@ -24,6 +24,7 @@ struct conn_walk {
 	struct conn_socks *socks;
 	struct net *net;
 	u32 name;
+	bool get_files;
 	bool foreign; /* a socket from another network namespace was found */
 };
 
@@ -51,7 +52,9 @@ static int get_socket(const void *arg, struct file *file, unsigned int fd)
 	}
 	if (s->n == s->room)
 		return fd + 1;
-	s->fds[s->n++] = (struct conn_fd){.file = get_file(file), .task = w->name, .fd = fd};
+	sock_hold(sock->sk);
+	s->fds[s->n++] = (struct conn_fd){
+		.sk = sock->sk, .file = w->get_files ? get_file(file) : NULL, .task = w->name, .fd = fd};
 	return 0;
 }
 
@@ -125,9 +128,9 @@ static int get_task(struct conn_walk *w, const struct conn_request *rq, const st
 	return err;
 }
 
-int conn_socks_get(struct conn_socks *s, const struct conn_request *rq)
+static int collect(struct conn_socks *s, const struct conn_request *rq, bool get_files)
 {
-	struct conn_walk w = {.socks = s, .net = rq->net};
+	struct conn_walk w = {.socks = s, .net = rq->net, .get_files = get_files};
 	int err = 0;
 	u32 i;
 
@@ -139,26 +142,43 @@ int conn_socks_get(struct conn_socks *s, const struct conn_request *rq)
 	return err;
 }
 
+int conn_socks_get(struct conn_socks *s, const struct conn_request *rq)
+{
+	return collect(s, rq, true);
+}
+
+int conn_socks_peek(struct conn_socks *s, const struct conn_request *rq)
+{
+	return collect(s, rq, false);
+}
+
+static void put_socket(const struct conn_fd *fd)
+{
+	sock_put(fd->sk);
+	if (fd->file)
+		fput(fd->file);
+}
+
 static int compare(unsigned long a, unsigned long b)
 {
 	return a < b ? -1 : a > b;
 }
 
-static int by_file(const void *a, const void *b)
+static int by_socket(const void *a, const void *b)
 {
 	const struct conn_fd *x = a, *y = b;
 
-	return compare((unsigned long)x->file, (unsigned long)y->file);
+	return compare((unsigned long)x->sk, (unsigned long)y->sk);
 }
 
 void conn_socks_unique(struct conn_socks *s)
 {
 	u32 i, n = 0;
 
-	sort(s->fds, s->n, sizeof(*s->fds), by_file, NULL);
+	sort(s->fds, s->n, sizeof(*s->fds), by_socket, NULL);
 	for (i = 0; i < s->n; i++) {
-		if (n && s->fds[n - 1].file == s->fds[i].file)
-			fput(s->fds[i].file);
+		if (n && s->fds[n - 1].sk == s->fds[i].sk)
+			put_socket(&s->fds[i]);
 		else
 			s->fds[n++] = s->fds[i];
 	}
@@ -190,7 +210,7 @@ void conn_socks_put(struct conn_socks *s)
 	u32 i;
 
 	for (i = 0; i < s->n; i++) {
-		fput(s->fds[i].file);
+		put_socket(&s->fds[i]);
 		cond_resched();
 	}
 	kvfree(s->fds);

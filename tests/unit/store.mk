@@ -8,6 +8,6 @@ $(call gtest,file_store_test,tests/unit/netd/file_store_test.cc userland/netd/ho
 	--wrap=file_users_each)
 $(call gtest,program_stream_test,tests/unit/netd/program_stream_test.cc \
 	userland/netd/moves/program/program_stream.c userland/netd/host/store/digest.c \
-	userland/netd/host/store/file_store.c userland/netd/host/store/program_files.c,-lcrypto)
+	userland/netd/host/store/file_store.c userland/netd/host/store/program_files.c,-lcrypto -lbpf -lelf -lz)
 $(call gtest,program_files_test,tests/unit/netd/program_files_test.cc userland/netd/host/store/digest.c \
-	userland/netd/host/store/file_store.c userland/netd/host/store/program_files.c,-lcrypto)
+	userland/netd/host/store/file_store.c userland/netd/host/store/program_files.c,-lcrypto -lbpf -lelf -lz)

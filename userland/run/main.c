@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "ckpt/fastpath/probe.h"
+#include "ckpt/proc/fds.h"
 #include "userland/lib/proto/fastpath_probe.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/appfiles/data_dirs.h"
@@ -469,6 +470,7 @@ int main(int argc, char **argv)
 
 	log_init("ssi-run", LOG_INFO);
 	run.migration = &migrate_hooks;
+	fds_lister = open_sockets_and_files;
 	print_init("ssi-run", false);
 	run.space.ctl = run.space.events.fd = -1;
 	do /* make sure that fds 0 to 2 are open */

@@ -30,8 +30,9 @@ crowd_says ready
 
 find_builder()
 {
+	kill -0 "$move" 2>/dev/null || fail "the migration ended early: $(cat "$TMP/move")"
 	# shellcheck disable=SC2016
-	builder=$(on "$to" sh -c 'for p in $(pgrep ^ssi-); do [ $(stat -c %s /proc/$p/fd) -lt $0 ] || echo $p; done' $((N / 2)))
+	builder=$(on "$to" sh -c 'for p in $(pgrep ^ssi-); do [ $(stat -c %s /proc/$p/fd 2>/dev/null || echo 0) -lt $0 ] || echo $p; done' $((N / 2)))
 	[ -n "$builder" ] && on "$to" pgrep -f 'criu.* swrk' >/dev/null
 }
 settled()

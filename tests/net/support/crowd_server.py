@@ -80,7 +80,7 @@ def receive(s):
 
 def echo():
     for number, _ in epoll.poll(0):
-        # An entry outlives close() while another process examines the socket, as ss and the migration's check do.
+        # An entry outlives close() while another process reads /proc/PID/fd, as netd does for a new listener.
         s = conns.get(number)
         if not s:
             continue

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Reads the sockets of a process from a BPF task-file iterator; see open_sockets.h. */
+/* Reads the sockets of a process from a BPF iterator; see open_sockets.h. */
 #include "userland/lib/loaders/open_sockets.h"
 
 #include <errno.h>
+#include <pthread.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -12,56 +13,88 @@
 #include "open_sockets.skel.h"
 #include "userland/lib/util/cleanup.h"
 
-#define BATCH_SIZE 512
-
 static struct open_sockets *loaded;
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* covers loading and the iterator's variables */
 
 bool open_sockets_prepare(void)
 {
-	if (loaded)
-		return true;
-	libbpf_set_print(NULL);
-	loaded = open_sockets__open_and_load();
-	return loaded;
+	bool is;
+
+	pthread_mutex_lock(&lock);
+	if (!loaded) {
+		libbpf_print_fn_t print = libbpf_set_print(NULL);
+
+		loaded = open_sockets__open_and_load();
+		libbpf_set_print(print);
+	}
+	is = loaded;
+	pthread_mutex_unlock(&lock);
+	return is;
 }
 
-/* Returns an iterator fd for the sockets of `pid`, or -errno. */
-static int open_iterator(pid_t pid)
+void open_sockets_forget(void)
 {
-	union bpf_iter_link_info of = {.task = {.pid = (__u32)pid}};
+	loaded = NULL;
+}
+
+/* Selects only the main thread, whose fds /proc/PID/fd shows. Returns the link's fd, or -errno. */
+static int link_to(pid_t pid)
+{
+	union bpf_iter_link_info of = {.task = {.tid = (__u32)pid}};
 	LIBBPF_OPTS(bpf_link_create_opts, opts, .iter_info = &of, .iter_info_len = sizeof(of));
-	_close_ int link = loaded ? bpf_link_create(bpf_program__fd(loaded->progs.open_sockets_of), 0,
-						    BPF_TRACE_ITER, &opts)
-				  : -ENOENT;
 
-	return link < 0 ? link : bpf_iter_create(link);
+	return loaded ? bpf_link_create(bpf_program__fd(loaded->progs.open_sockets_of), 0, BPF_TRACE_ITER,
+					&opts)
+		      : -ENOENT;
 }
 
-int open_sockets_each(pid_t pid, void (*fn)(void *arg, const struct open_socket *s), void *arg)
+/* Returns the number of records, or -errno. Advances *from, which becomes -1 after the last fd. */
+static int read_batch(int link, int *from, struct open_socket some[OPEN_SOCKET_BATCH])
 {
-	struct open_socket some[BATCH_SIZE];
-	_close_ int list = open_iterator(pid);
-	size_t had = 0;
-	ssize_t n = 0;
+	_close_ int list = bpf_iter_create(link);
+	ssize_t n;
 
 	if (list < 0)
 		return list;
-	while ((n = read(list, (char *)some + had, sizeof(some) - had)) > 0) {
-		size_t whole;
+	pthread_mutex_lock(&lock);
+	loaded->bss->next_fd = (__u32)*from;
+	loaded->bss->records = 0;
+	loaded->bss->complete = true; /* the process may have exited */
+	n = read(list, some, OPEN_SOCKET_BATCH * sizeof(*some));
+	n = n < 0 ? -errno : n / (ssize_t)sizeof(*some);
+	*from = loaded->bss->complete ? -1 : (int)loaded->bss->next_fd;
+	pthread_mutex_unlock(&lock);
+	return (int)n;
+}
 
-		had += (size_t)n;
-		whole = had / sizeof(*some);
-		for (size_t i = 0; i < whole; i++)
-			fn(arg, &some[i]);
-		had -= whole * sizeof(*some);
-		memcpy(some, some + whole, had);
+static int list_fds(pid_t pid, bool only_sockets, open_sockets_fn *fn, void *arg)
+{
+	struct open_socket some[OPEN_SOCKET_BATCH];
+	_close_ int link = link_to(pid);
+	int n = link;
+
+	for (int from = 0; n >= 0 && from >= 0;) {
+		n = read_batch(link, &from, some);
+		for (int i = 0; i < n; i++)
+			if (some[i].family || !only_sockets)
+				fn(arg, &some[i]);
 	}
-	return n < 0 ? -errno : 0;
+	return n < 0 ? n : 0;
+}
+
+int open_sockets_each(pid_t pid, open_sockets_fn *fn, void *arg)
+{
+	return list_fds(pid, true, fn, arg);
+}
+
+int open_sockets_and_files(pid_t pid, open_sockets_fn *fn, void *arg)
+{
+	return open_sockets_prepare() ? list_fds(pid, false, fn, arg) : -ENOENT;
 }
 
 struct selection {
 	const int *next, *end;
-	void (*fn)(void *arg, const struct open_socket *s);
+	open_sockets_fn *fn;
 	void *arg;
 };
 
@@ -76,8 +109,7 @@ static void select_socket(void *arg, const struct open_socket *s)
 		among->fn(among->arg, s);
 }
 
-int open_sockets_among(pid_t pid, const int *fds, size_t n,
-		       void (*fn)(void *arg, const struct open_socket *s), void *arg)
+int open_sockets_among(pid_t pid, const int *fds, size_t n, open_sockets_fn *fn, void *arg)
 {
 	int err;
 

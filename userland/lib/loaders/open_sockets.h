@@ -1,28 +1,49 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * Lists the open sockets of a process with a BPF iterator. Querying each socket separately takes about a
- * dozen system calls, which would add to the downtime.
+ * dozen system calls, which would add to the downtime. The iterator takes no reference to the files, so a
+ * running process cannot notice it.
  */
 #ifndef SSI_OPEN_SOCKETS_H
 #define SSI_OPEN_SOCKETS_H
 
+#include <netinet/in.h>
 #include <stdbool.h>
 #include <sys/types.h>
 
 #include "bpf/migrate/open_socket.h"
+
+typedef void open_sockets_fn(void *arg, const struct open_socket *s);
 
 /*
  * Loads the BPF iterator. This takes a few milliseconds, so call it before freezing the application. Returns
  * false if this node cannot run it.
  */
 bool open_sockets_prepare(void);
+/* A child process calls this first, because it must not share its parent's iterator. */
+void open_sockets_forget(void);
 /*
  * Calls `fn` for each socket in fd order. Returns 0, or -errno if the list is incomplete or
  * open_sockets_prepare() has not succeeded.
  */
-int open_sockets_each(pid_t pid, void (*fn)(void *arg, const struct open_socket *s), void *arg);
-/* Examines only the `n` fds in the sorted list. */
-int open_sockets_among(pid_t pid, const int *fds, size_t n,
-		       void (*fn)(void *arg, const struct open_socket *s), void *arg);
+int open_sockets_each(pid_t pid, open_sockets_fn *fn, void *arg);
+/* Also reports the other files, for which only `fd` is set. Loads the iterator if necessary. */
+int open_sockets_and_files(pid_t pid, open_sockets_fn *fn, void *arg);
+/* Examines only the `n` fds in the sorted list. No other thread may use the iterator meanwhile. */
+int open_sockets_among(pid_t pid, const int *fds, size_t n, open_sockets_fn *fn, void *arg);
+
+/*
+ * Returns true for a TCP socket that does not listen and that the record describes completely. Leave such an
+ * fd alone while its process runs: even reading /proc/PID/fd takes a reference, which delays a close(), so
+ * that epoll can report the closed socket once more.
+ */
+static inline bool open_socket_is_plain(const struct open_socket *s)
+{
+	enum { CLOSED = 7, LISTENS = 10 }; /* callers use conflicting headers for the TCP states */
+	unsigned int harmless = OPEN_SOCKET_FREEBIND | (s->state == CLOSED ? 0 : OPEN_SOCKET_UNREAD);
+
+	return (s->family == AF_INET || s->family == AF_INET6) && s->type == SOCK_STREAM &&
+	       s->protocol == IPPROTO_TCP && s->state != LISTENS && !(s->flags & ~harmless);
+}
 
 #endif

@@ -15,6 +15,7 @@
 
 #include "ckpt/fastpath/fastpath.h"
 #include "ckpt/job.h"
+#include "userland/lib/loaders/open_sockets.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/appfiles/made_files.h"
 #include "userland/run/migrate/migrate_int.h"
@@ -149,6 +150,7 @@ static const char *text_of(json_t *order, const char *field)
 static struct ckpt_job job_of(json_t *order, int to)
 {
 	jsonline_init(&supervisor_conn, to);
+	open_sockets_forget();
 	return (struct ckpt_job){
 		.criu = text_of(order, "criu"),
 		.preload = app_libexec("ssi-adopt.so"),

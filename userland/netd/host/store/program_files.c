@@ -19,6 +19,7 @@
 
 #include "file_store.h"
 #include "userland/lib/kernel/open_fds.h"
+#include "userland/lib/loaders/open_sockets.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/appfiles/data_dirs.h"
@@ -252,6 +253,14 @@ static void scan_fd(void *arg, int fd, bool shared)
 		note_written(r, link, name);
 }
 
+static void scan_listed(void *arg, const struct open_socket *s)
+{
+	struct reader *r = arg;
+
+	if (!s->family)
+		scan_fd(r, s->fd, r->previous && open_fds_same(r->previous, r->pid, s->fd));
+}
+
 /*
  * Returns false for PID 1 of the application's PID namespace, which belongs to the supervisor and is not
  * migrated.
@@ -303,7 +312,8 @@ static void read_group(struct reader *r, const char *cgroup, int depth)
 			continue;
 		note_start_time(r);
 		scan_maps(r);
-		open_fds_each(r->pid, r->previous, scan_fd, r);
+		if (open_sockets_and_files(r->pid, scan_listed, r) < 0)
+			open_fds_each(r->pid, r->previous, scan_fd, r);
 		r->previous = r->pid;
 	}
 	if (f)

@@ -1,0 +1,57 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+#
+#   migrate_instructions.sh CONNECTIONS...
+#
+# Runs in a VM with one CPU whose clock counts instructions; see tests/bench/migrate. Both nodes are namespaces
+# in this VM, so the downtime is the sum of all instructions that they execute meanwhile. For each back end and
+# number of connections, it prints "BACKEND CONNECTIONS MS". /share/top has the files that tests/net/cluster needs.
+set -euo pipefail
+
+VIP=10.77.0.100
+cluster() { /top/tests/net/cluster "$@"; }
+on() { cluster exec "$1" -- "${@:2}"; }
+retry() { for _ in {1..300}; do ! "$@" >/dev/null 2>&1 || return 0; sleep 0.1; done; "$@"; }
+crowd_replies() { read -r line <&"${CROWD[0]}" && [[ $line =~ $1 ]] || { echo "the client failed: $line" >&2; exit 1; }; }
+
+measure()
+{
+	local n=$2 node fd
+	coproc CROWD { on client /share/crowd $VIP 6379 "$n" 1 redis 2>&1; }
+	crowd_replies ready
+	for node in ${MOVES:-n2 n1}; do
+		on n1 netctl migrate echo-server "$node" -j | jq -er --arg by "$1" --argjson n "$n" \
+			'.[0] | select(.connections_by == $by and .fast_sockets >= $n - 1) | "\($by) \($n) \(.frozen_ms)"'
+	done
+	echo >&"${CROWD[1]}"
+	crowd_replies '^[0-9]'
+	fd=${CROWD[1]}
+	exec {fd}>&-
+	wait
+}
+
+ulimit -n 200000
+cp -a /share/top /top
+mkdir -p /tree /top/build/stage/usr/local/sbin
+mount --bind / /tree
+echo 'install ssi_core /bin/false' >/etc/modprobe.d/bench.conf
+modprobe -a veth bridge tun tcp_diag udp_diag unix_diag af_packet_diag netlink_diag sch_ingress cls_bpf nf_tables
+export TREE=/tree NETD_BIN NETDIR=/top/build/net
+NETD_BIN=$(command -v netd)
+trap 'cluster down' EXIT
+cluster up --nodes 2 >&2
+cp /top/build/bin/{crowd,echo-server} $NETDIR/share/
+on client sysctl -qw net.ipv4.ip_local_port_range='1024 65535'
+on n1 netctl init >/dev/null
+on n1 netctl set lease_ms 60000 >/dev/null
+on n1 netctl token | on n2 netctl join 10.77.0.1 --token-file - >/dev/null
+on n1 netctl vip add $VIP/24 >/dev/null
+on n1 ssi-run --detach /share/echo-server 6379 >/dev/null
+retry on client nc -z -w 1 $VIP 6379
+for n; do
+	measure criu "$n"
+done
+modprobe --ignore-install ssi_core
+for n; do
+	measure ssi_core "$n"
+done

@@ -3,6 +3,7 @@
  * Fuzz the receiver of program files from another node. It must always reply, and must store each file
  * under the digest of its content.
  */
+#include <errno.h>
 #include <fcntl.h>
 #include <fts.h>
 #include <stdio.h>
@@ -10,6 +11,7 @@
 #include <sys/stat.h>
 
 #include "fuzz.h"
+#include "userland/lib/loaders/open_sockets.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/host/store/file_store.h"
 #include "userland/netd/moves/program/program_stream.h"
@@ -18,6 +20,15 @@
 
 static char top[] = "/dev/shm/fuzz-XXXXXX";
 static char store[sizeof(top) + 8];
+
+/* The receiver examines no process. */
+int open_sockets_and_files(pid_t pid, open_sockets_fn *fn, void *arg)
+{
+	(void)pid;
+	(void)fn;
+	(void)arg;
+	return -ENOENT;
+}
 
 static void remove_top(void)
 {

@@ -43,7 +43,7 @@ $(call gtest,proctree_test,tests/unit/ckpt/proctree_test.cc ckpt/check/proctree.
 	-lz)
 # The test emulates CRIU and wraps the calls that need root.
 $(call gtest,criu_test,tests/unit/ckpt/criu_test.cc ckpt/criu/criu.c ckpt/criu/criu_rpc.c,-ljansson \
-	-Xlinker --wrap=execlp -Xlinker --wrap=syscall -Xlinker --wrap=open_tree)
+	-Xlinker --wrap=execlp -Xlinker --wrap=syscall -Xlinker --wrap=open_tree -Xlinker --wrap=mkfifoat)
 $(call gtest,pending_sockets_test,tests/unit/ckpt/pending_sockets_test.cc ckpt/proc/pending_sockets.c \
 	ckpt/proc/diag.c ckpt/proc/peers.c,-lmnl)
 $(call gtest,ckpt_order_test,tests/unit/ckpt/ckpt_order_test.cc ckpt/dump.c ckpt/restore.c,-ljansson \

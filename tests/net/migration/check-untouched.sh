@@ -23,9 +23,11 @@ time.sleep(1000)' $VIP &
 server=$(on n1 pgrep -x python3)
 wait_for "the connections" 60 on n1 test -e /proc/"$server"/fd/949
 
+on n1 pgrep '^(netd|ssi-run)' >"$TMP/traced"
+: >"$TMP/trace"
 # shellcheck disable=SC2046
-on n1 strace -f -y -e trace=%file,pidfd_getfd,kcmp,getdents64,ptrace $(on n1 pgrep -x 'netd|ssi-run' | sed 's/^/-p /') 2>"$TMP/trace" &
-attached() { [ "$(grep -c attached "$TMP/trace")" -ge 3 ]; }
+on n1 strace -f -y -e trace=%file,pidfd_getfd,kcmp,getdents64,ptrace $(sed 's/^/-p /' "$TMP/traced") 2>"$TMP/trace" &
+attached() { [ "$(grep -c attached "$TMP/trace")" -ge "$(wc -l <"$TMP/traced")" ]; }
 wait_for "strace attaches" 30 attached
 on n1 netctl migrate server n2 --dry-run
 on n1 netctl migrate server n2

@@ -27,6 +27,7 @@ static std::string images;
 static std::vector<std::string> points; /* the points at which CRIU stops */
 static std::string dies_at;		/* the point at which CRIU is killed */
 static bool is_missing;
+static bool image_arrives; /* the first image appears just before the next mkfifoat() */
 
 static void note(const std::string &text)
 {
@@ -97,6 +98,15 @@ extern "C" long __wrap_syscall(long number, ...)
 extern "C" int __wrap_open_tree(int, const char *dir, unsigned int)
 {
 	return open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+}
+
+extern "C" int __real_mkfifoat(int dir, const char *name, mode_t mode);
+extern "C" int __wrap_mkfifoat(int dir, const char *name, mode_t mode)
+{
+	if (image_arrives)
+		std::ofstream(images + "/" CKPT_FIRST) << "inventory";
+	image_arrives = false;
+	return __real_mkfifoat(dir, name, mode);
 }
 
 class Criu : public ::testing::Test {
@@ -192,6 +202,17 @@ TEST_F(Criu, IsNotInstalled)
 
 	EXPECT_GT(0, criu_end(&criu, err));
 	EXPECT_EQ(0, strncmp(j.error, "cannot run CRIU ('criu'); install it", 36)) << j.error;
+}
+
+/* The source does not wait for a slow target. */
+TEST_F(Criu, FirstImageArrivesWhileTheRestoreStarts)
+{
+	points = {CRIU_RESTORED};
+	image_arrives = true;
+	ASSERT_EQ(0, criu_start(&criu, &j, CRIU_RESTORE)) << j.error;
+	EXPECT_EQ(0, criu_until(&criu, CRIU_RESTORED));
+	EXPECT_EQ(0, criu_end(&criu, 0));
+	EXPECT_EQ("inventory post-restore+ ", heard());
 }
 
 TEST_F(Criu, ARestoreWaitsForItsFirstImage)

@@ -18,7 +18,7 @@
 #include "userland/netd/peers/peer.h"
 
 #define ANSWER_MS     25000  /* longer than the test's own timeout */
-#define FIRST_TEST_MS 600000 /* after netd's start, so that the test does not compete with the node's boot */
+#define FIRST_TEST_MS 3000 /* after netd's start, so that the node has joined and CRIU has probed the kernel */
 
 /* ---- answering ---- */
 
@@ -82,6 +82,8 @@ static void on_test_exit(uv_process_t *p, int64_t status, int sig)
 		log_warn("the fast path for TCP connections does not work on this node; see `netctl check`");
 	else
 		passed = t->criu;
+	if (!status && !sig && !t->call)
+		log_info("the fast path for TCP connections works on this node");
 	if (t->netd->apps) /* otherwise netd is shutting down */
 		answer(t->call, !status && !sig);
 	uv_close((uv_handle_t *)p, free_test);
@@ -138,10 +140,12 @@ static void first_test(uv_timer_t *timer)
 int move_fastpath_start(struct netd *n)
 {
 	static uv_timer_t timer; /* lives as long as netd */
+	const char *when = getenv("NETD_FASTPATH_TEST") ?: "";
 
 	timer.data = n;
 	uv_timer_init(n->loop, &timer);
-	uv_timer_start(&timer, first_test, FIRST_TEST_MS, 0);
+	if (strcmp(when, "on-demand") != 0)
+		uv_timer_start(&timer, first_test, FIRST_TEST_MS, 0);
 	uv_unref((uv_handle_t *)&timer);
 	return peer_handle(n->peers, "move-fastpath", peer_fastpath, n);
 }

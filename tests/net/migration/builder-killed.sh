@@ -45,7 +45,7 @@ settled()
 	[ "$(on "$expected" pgrep -c -x redis-server)" = 1 ] && ! on "$other" pgrep -x redis-server >/dev/null
 }
 
-# kill_at CALL NUMBER: migrate, and kill the builder before that system call. Sets `killed`.
+# kill_at CALL NUMBER [STRACE-OPTION]: migrate, and kill the builder before that call. Sets `killed`.
 at=n1 outcomes=
 kill_at()
 {
@@ -56,7 +56,7 @@ kill_at()
 	move=$!
 	wait_for "the builder has its sockets" 60 find_builder
 	: >"$TMP/trace"
-	on "$to" strace -f -p "$builder" -e trace="$1" -e inject="$1:signal=KILL:when=$2" 2>"$TMP/trace" &
+	on "$to" strace "${@:3}" -p "$builder" -e trace="$1" -e inject="$1:signal=KILL:when=$2" 2>"$TMP/trace" &
 	tracer=$!
 	wait_for "strace attaches" 30 grep -q attached "$TMP/trace"
 	on "$to" rm /run/shut
@@ -75,7 +75,7 @@ step "half of the sockets are active"
 kill_at close $((N / 2))
 assert_eq "$outcomes" ' returned'
 step "some sockets are connected"
-kill_at connect $((N / 10))
+kill_at connect $((N / 10)) -f
 assert_eq "$outcomes" ' returned returned'
 for call in unlink sendmsg sendto recvfrom; do
 	step "before each $call"

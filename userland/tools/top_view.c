@@ -24,7 +24,8 @@ static void add(json_t *o, const char *field, double more)
 
 void top_sample_free(struct top_sample *l)
 {
-	json_t **all[] = {&l->status, &l->nodes, &l->apps, &l->ps, &l->ports, &l->moves, &l->load};
+	json_t **all[] = {&l->status, &l->nodes, &l->apps, &l->ps,
+			  &l->ports,  &l->moves, &l->load, &l->app_load};
 
 	for (size_t i = 0; i < sizeof(all) / sizeof(*all); i++) {
 		json_decref(*all[i]);
@@ -127,11 +128,13 @@ static json_t *apps_of(const struct top_sample *now, json_t *nodes)
 
 	json_array_foreach(now->apps, i, o)
 	{
-		json_array_append_new(list,
-				      json_pack("{ss ss ss sO* sf sf si}", "app", text_of(o, "app"), "node",
-						text_of(o, "node"), "state", text_of(o, "state"), "health",
-						json_object_get(o, "health"), "cpu", 0.0, "memory", 0.0,
-						"processes", 0));
+		json_t *load = find(now->app_load, "app", text_of(o, "app"));
+
+		json_array_append_new(
+			list, json_pack("{ss ss ss sO* sf sf si sO*}", "app", text_of(o, "app"), "node",
+					text_of(o, "node"), "state", text_of(o, "state"), "health",
+					json_object_get(o, "health"), "cpu", 0.0, "memory", 0.0, "processes",
+					0, "cpu_pressure", json_object_get(load, "cpu_pressure")));
 		node = find(nodes, "node", text_of(o, "node"));
 		if (node)
 			json_object_set_new(node, "apps",

@@ -12,7 +12,7 @@
 /* One sample: netd's replies, each a JSON array, or NULL if the request failed. */
 struct top_sample {
 	int64_t at_ms; /* time of the sample, from any monotonic clock */
-	json_t *status, *nodes, *apps, *ps, *ports, *moves, *load;
+	json_t *status, *nodes, *apps, *ps, *ports, *moves, *load, *app_load;
 };
 
 void top_sample_free(struct top_sample *l);
@@ -22,7 +22,7 @@ void top_sample_free(struct top_sample *l);
  *
  * condition, problem
  * nodes  [node state role apps cpu memory bytes_in_s bytes_out_s cpu_load? memory_load? cpu_pressure?]
- * apps   [app node state health? cpu memory processes]
+ * apps   [app node state health? cpu memory processes cpu_pressure?]
  * ports  [vip port proto app node packets_in_s packets_out_s bytes_in_s bytes_out_s]
  * moves  as in `netctl moves`
  *

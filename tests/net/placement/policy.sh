@@ -26,7 +26,7 @@ wait_get n1 load '.[1].probes.heat' 41.5
 on n1 netctl load | has -E '^n2 .* heat=41.5'
 { on n1 netctl load -j; on n1 netctl load --apps -j; } | jq -s 'add | map(.probes = 0 | .rules = 0)' | same load
 assert_eq "$(get n3 'load --apps' '[.[] | "\(.app) \(.node) \(.memory > 0)"] | join(",")')" 'a n1 true,b n2 true,c n3 true'
-on n1 netctl top -j | jq -e '.[0].nodes | all(.memory_load > 0)'
+on n1 netctl top -j | jq -e '.[0] | (.nodes | all(.memory_load > 0)) and (.nodes + .apps | all(.cpu_pressure >= 0))'
 
 step "a probe that hangs, floods or prints nonsense is reported, and the load is still measured"
 for probe in 'sleep 1000:did not finish' 'yes a 1:exited with' 'echo a nan:not NAME NUMBER'; do

@@ -49,8 +49,10 @@ static json_t *query_netd(const char *cmd, json_t *args)
 static struct top_sample take_sample(void)
 {
 	json_t *load = query_netd("load", NULL); /* first, because it may take a while */
+	json_t *app_load = query_netd("load", json_pack("{sb}", "apps", 1)); /* reuses those samples */
 	struct top_sample l = {
 		.load = load,
+		.app_load = app_load,
 		.status = query_netd("status", NULL),
 		.nodes = query_netd("nodes", NULL),
 		.apps = query_netd("apps", NULL),
@@ -152,6 +154,7 @@ static void put_apps(FILE *f)
 		{"CPU", NULL, TABLE_RIGHT, percent},
 		{"MEMORY", "memory", TABLE_RIGHT | TABLE_BYTES, NULL},
 		{"PROCESSES", "processes", TABLE_RIGHT, NULL},
+		{"WAIT%", "cpu_pressure", TABLE_RIGHT | TABLE_HIDE, NULL},
 	};
 
 	table_print(f, json_object_get(top.view, "apps"), columns, N_COLUMNS(columns));

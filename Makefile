@@ -59,7 +59,7 @@ GOALS := $(or $(MAKECMDGOALS),all)
 # The earlier releases that the selected tests need. mk/released names the last one, mk/first-release the first.
 selected = $(if $(TESTS),$(filter $1,$(TESTS) $(notdir $(TESTS))),$(filter check-full,$(GOALS)))
 RELEASES := $(if $(call selected,from-release routing-rules many-connections upgrade/localhost released-jobs \
-	released-node released-package released-placement released-restart),released) \
+	released-no-vote released-node released-package released-placement released-restart),released) \
 	$(if $(call selected,from-first-release),first-release)
 
 .PHONY: all $(HOST_GOALS) $(CHECKS) demo bench lint format manifest stage

@@ -18,6 +18,7 @@
 #include "userland/netd/host/source_reserved.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
+#include "userland/netd/member/member_no_vote.h"
 #include "userland/netd/report/ctl_status.h"
 #include "userland/netd/sets/objects.h"
 
@@ -172,6 +173,12 @@ static void cmd_join(void *arg, struct ctl_request *r, json_t *args)
 	char peer[128];
 
 	machine.witness = ctl_arg_bool(args, "witness", &bad);
+	machine.no_vote = ctl_arg_bool(args, "no_vote", &bad);
+	if (machine.witness && machine.no_vote) {
+		ctl_fail(r, CTL_USAGE, "use only one of them",
+			 "join: --witness and --no-vote are mutually exclusive");
+		return;
+	}
 	if (bad || !addr || (!secret && !n->conf.insecure)) {
 		ctl_fail(r, CTL_USAGE, "usage: netctl join ADDR[:PORT] --token-file FILE",
 			 "join: an address and a token or key are required");
@@ -480,6 +487,7 @@ static void add_node(void *arg, const struct member_node *node)
 		      "epoch", (json_int_t)(obj ? obj->epoch : 0), "addr", address_text(info), "peer_addr",
 		      info->address);
 	json_object_set_new(o, "witness", json_boolean(info->flags & NODE_WITNESS));
+	json_object_set_new(o, "no_vote", json_boolean(member_never_votes(info->raft_id)));
 	json_object_set_new(o, "serving", json_boolean(info->flags & NODE_SERVES));
 	json_object_set_new(o, "suspect", node->suspect < 0 ? json_null() : json_boolean(node->suspect));
 	json_object_set_new(o, "away", json_boolean(info->flags & NODE_AWAY));

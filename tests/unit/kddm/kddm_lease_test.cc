@@ -14,6 +14,7 @@ extern "C" {
 #include "userland/netd/sets/kddm_set.h"
 #include "userland/netd/member/lease.h"
 #include "userland/netd/member/member_change.h"
+#include "userland/netd/member/member_no_vote.h"
 }
 
 namespace {
@@ -512,6 +513,33 @@ TEST_F(Voters, CountStaysOdd)
 	settle(3);
 	EXPECT_EQ(count(MEMBER_VOTER), 3u);
 	EXPECT_EQ(role(1), MEMBER_VOTER); /* the leader does not demote itself */
+}
+
+TEST_F(Voters, NoVoteNodeIsNeitherCountedNorPromoted)
+{
+	for (uint32_t n = 1; n <= 5; n++)
+		node(n, NODE_UP, 0, n > 2 ? member_raft_id(n, true) : n);
+	settle();
+	EXPECT_EQ(count(MEMBER_VOTER), 1u);
+	EXPECT_EQ(count(MEMBER_STANDBY), 4u);
+	node(6, NODE_UP);
+	settle();
+	node(2, NODE_DEAD);
+	settle();
+	for (uint64_t id : {1, 2, 6})
+		EXPECT_EQ(role(id), MEMBER_VOTER);
+	EXPECT_EQ(count(MEMBER_VOTER), 3u);
+}
+
+TEST_F(Voters, NoVoteNodeThatVotesIsDemoted)
+{
+	node(1, NODE_UP);
+	node(2, NODE_UP);
+	node(3, NODE_UP, 0, member_raft_id(3, true));
+	conf = {{1, MEMBER_VOTER}, {2, MEMBER_VOTER}, {member_raft_id(3, true), MEMBER_VOTER}};
+	settle();
+	EXPECT_EQ(count(MEMBER_VOTER), 1u);
+	EXPECT_EQ(role(1), MEMBER_VOTER);
 }
 
 TEST_F(Voters, DeadVoterIsDemotedOnlyAfterReplacement)

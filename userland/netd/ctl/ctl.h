@@ -22,7 +22,7 @@
  *   sets                    -> set id objects bytes version
  *   init       name? addr? bearer? nodes_min?           -> changed node cluster transport
  *   token      ttl_s?       -> token expires
- *   join       addr port? token|key name? my_addr? bearer? witness?    -> as init
+ *   join       addr port? token|key name? my_addr? bearer? witness? no_vote?  -> as init
  *   leave      node? force?                             -> changed node
  *   recover    force?                                   -> changed node given_up[] rejoining[]
  *   settings                -> key value default text

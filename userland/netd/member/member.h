@@ -111,6 +111,7 @@ struct member_machine {
 	const char *transport;
 	uint16_t port; /* TCP port, 0: 7946 */
 	bool witness;  /* join only: the node only votes */
+	bool no_vote;  /* join only: the node never votes */
 };
 /*
  * Create a cluster that consists of this node. `nodes_min` is 0 or the number of nodes that must be up for

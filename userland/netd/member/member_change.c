@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "member_change.h"
+#include "member_no_vote.h"
 
 static const struct member_server *server_of(const struct member_server *servers, size_t n_servers,
 					     uint64_t id)
@@ -49,6 +50,7 @@ struct survey {
 	const struct node_info *candidate;
 	const struct member_server *dead_voter;	 /* voter whose node is dead, other than `self` */
 	const struct member_server *spare_voter; /* last live voter that is neither `self` nor a witness */
+	const struct member_server *unfit_voter; /* voter that joined with --no-vote, other than `self` */
 	const struct member_server *orphan;	 /* server that belongs to no member */
 	const struct member_server *spare;	 /* added, but not replicating yet */
 	const struct node_info *missing;	 /* member not yet in the configuration */
@@ -64,10 +66,12 @@ static void survey_nodes(struct survey *s, struct kddm_set *nodes, const struct 
 		const struct node_info *info = obj->value;
 		const struct member_server *server = server_of(servers, n_servers, info->raft_id);
 
-		s->members += info->state == NODE_UP || info->state == NODE_DEAD;
-		s->joining += info->state == NODE_JOINING;
 		if (!server && is_member(info) && info->state != NODE_DEAD)
 			s->missing = s->missing ? s->missing : info;
+		if (member_never_votes(info->raft_id))
+			continue;
+		s->members += info->state == NODE_UP || info->state == NODE_DEAD;
+		s->joining += info->state == NODE_JOINING;
 		if (server && server->role == MEMBER_STANDBY && is_up(info) &&
 		    is_better_candidate(info, s->candidate))
 			s->candidate = info;
@@ -87,6 +91,11 @@ static void survey_servers(struct survey *s, struct kddm_set *nodes, const struc
 			s->spare = server;
 		if (server->role != MEMBER_VOTER)
 			continue;
+		if (member_never_votes(server->raft_id)) {
+			if (server->raft_id != self)
+				s->unfit_voter = server;
+			continue;
+		}
 		s->voters++;
 		if (is_up(info)) {
 			s->live_voters++;
@@ -134,6 +143,9 @@ struct member_change member_next_change(struct kddm_set *nodes, const struct mem
 		return change_of(MEMBER_ASSIGN, s.spare->raft_id, MEMBER_STANDBY);
 	if ((s.live_voters < want || (want > 1 && is_witness(s.candidate) && s.spare_voter)) && s.candidate)
 		return change_of(MEMBER_ASSIGN, s.candidate->raft_id, MEMBER_VOTER);
+	/* An earlier release promoted it, or it rebuilt the cluster. Keep its vote while the quorum needs it. */
+	if (s.unfit_voter && s.live_voters * 2 > s.voters)
+		return change_of(MEMBER_ASSIGN, s.unfit_voter->raft_id, MEMBER_STANDBY);
 	/*
 	 * A leaving node votes until it is removed. Demote dead voters first, or they would count towards
 	 * the remaining quorum.

@@ -297,6 +297,7 @@ static void rejoin(struct member *m)
 	*end = 0;
 	machine.bearer = was->bearer;
 	machine.witness = was->witness;
+	machine.no_vote = was->no_vote;
 	member_hex(m->keys.key, sizeof(m->keys.key), secret);
 	member_join(m, &machine, was->rejoin, secret, on_rejoined, m);
 	explicit_bzero(secret, sizeof(secret));

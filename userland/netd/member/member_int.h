@@ -14,6 +14,7 @@
  *   member_job.h         the running init, join or leave operation
  *   member_machine.c     this machine's name, address and transport
  *   member_join.c        the init and join protocols
+ *   member_no_vote.h     nodes that never vote
  *   member_leave.c       leaving, and removing other nodes
  *   member_recover.c     rebuilding the cluster from surviving nodes
  * Leader
@@ -47,6 +48,7 @@
 #include "member.h"
 #include "member_change.h"
 #include "member_life.h"
+#include "member_no_vote.h"
 #include "member_version.h"
 #include "userland/netd/peers/keys.h"
 #include "userland/netd/peers/peer_int.h"
@@ -82,6 +84,7 @@ struct member_identity {
 	char transport[8];
 	uint64_t raft_id; /* stored in the log directory */
 	bool witness;	  /* the node only votes */
+	bool no_vote;	  /* the node never votes */
 	struct generation generation;
 	bool recover;			    /* become the only voter at the next start */
 	char rejoin[TRANSPORT_ADDRESS_MAX]; /* rejoin through this address at the next start */

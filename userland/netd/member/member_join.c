@@ -163,6 +163,11 @@ static void join_cluster(struct member *m, json_t *reply)
 				m->job->peer);
 		return;
 	}
+	if (m->id.no_vote && !json_is_true(json_object_get(reply, "no_vote"))) {
+		member_job_fail(m, 1, "upgrade that node first", "%s runs a release that ignores --no-vote",
+				m->job->peer);
+		return;
+	}
 	if (member_choose_transport(m, &none) < 0 || member_prepare_raft_dir(m) < 0)
 		return;
 	if (store_received_key(m, reply) < 0) {
@@ -233,14 +238,15 @@ static void start_join(struct member *m, const struct member_machine *machine)
 
 	memset(&m->id, 0, sizeof(m->id));
 	m->id.witness = machine->witness;
+	m->id.no_vote = machine->no_vote;
 	if (member_set_name(m, machine->name) < 0 || member_set_address(m, machine, j->peer) < 0)
 		return;
 	if (secure_new(&sp, &m->secure) < 0) {
 		member_job_fail(m, 1, "try again", "out of memory");
 		return;
 	}
-	c.hello = json_pack("{si si ss ss}", "v", (int)member_protocol, "vmin", (int)member_protocol_min,
-			    "purpose", "query", "name", m->id.name);
+	c.hello = json_pack("{si si ss ss sb}", "v", (int)member_protocol, "vmin", (int)member_protocol_min,
+			    "purpose", "query", "name", m->id.name, "no_vote", m->id.no_vote);
 	if (!secure_connect(m->secure, &c))
 		member_job_fail(m, 1, "try again", "out of memory");
 	json_decref(c.hello);
@@ -284,13 +290,15 @@ void member_hello_query(struct member *m, struct secure_conn *c, const char *ide
 	json_t *reply;
 
 	(void)identity;
-	(void)hello;
 	if (!m->insecure)
 		member_hex(m->keys.key, sizeof(m->keys.key), key);
 	reply = json_pack("{ss ss ss si}", "cluster", m->id.cluster, "transport", m->id.transport, "key", key,
 			  "key_generation", (int)m->keys.generation);
 	generation_pack(reply, &m->id.generation);
-	secure_answer(c, reply);
+	if (json_is_true(json_object_get(hello, "no_vote")))
+		member_no_vote_admit(m, c, reply);
+	else
+		secure_answer(c, reply);
 	explicit_bzero(key, sizeof(key));
 }
 
@@ -394,4 +402,5 @@ static void handle_join(void *arg, uint32_t from, json_t *request, struct peer_c
 void member_join_new(struct member *m)
 {
 	peer_handle(m->peers, "member.join", handle_join, m);
+	member_no_vote_new(m);
 }

@@ -124,6 +124,21 @@ static unsigned int others_up(struct member *m)
 	return n;
 }
 
+/* Returns true if other nodes are up, but none of them could take over this node's vote. */
+static bool is_last_to_vote(struct member *m)
+{
+	const struct kddm_object *obj;
+
+	kddm_for_each(m->nodes, obj)
+	{
+		const struct node_info *info = obj->value;
+
+		if (info->state == NODE_UP && info->number != m->self && !member_never_votes(info->raft_id))
+			return false;
+	}
+	return others_up(m) && kddm_raft_role(m->raft, m->id.raft_id) == RAFT_VOTER;
+}
+
 static uint32_t lease_of(struct member *m, const struct node_info *info)
 {
 	uint32_t ms = member_lease_held_ms(m);
@@ -145,6 +160,11 @@ void member_leave(struct member *m, uint32_t node, bool force, member_done_fn *d
 		member_fail(
 			done, arg, 1, "bring the other nodes back first, or use --force to confirm",
 			"no other node is up: leaving would destroy the cluster with its VIPs and settings");
+		return;
+	}
+	if (member_ready(m) && m->self && (!node || node == m->self) && is_last_to_vote(m)) {
+		member_fail(done, arg, 1, "add a node that can vote, or remove the other nodes first",
+			    "all other nodes that are up joined with --no-vote, so none can take over");
 		return;
 	}
 	j = member_job_new(m, JOB_LEAVE, LEAVE_MS, done, arg);

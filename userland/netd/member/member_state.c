@@ -116,6 +116,7 @@ int member_state_load(struct member *m)
 	copy_field(obj, "diverged", id->diverged, sizeof(id->diverged));
 	m->insecure = json_is_true(json_object_get(obj, "insecure"));
 	id->witness = json_is_true(json_object_get(obj, "witness"));
+	id->no_vote = json_is_true(json_object_get(obj, "no_vote"));
 	id->recover = json_is_true(json_object_get(obj, "recover"));
 	generation_unpack(obj, &id->generation);
 	json_decref(obj);
@@ -139,6 +140,8 @@ int member_state_save(struct member *m)
 	generation_pack(obj, &id->generation);
 	if (id->witness)
 		json_object_set_new(obj, "witness", json_true());
+	if (id->no_vote)
+		json_object_set_new(obj, "no_vote", json_true());
 	if (id->recover)
 		json_object_set_new(obj, "recover", json_true());
 	if (id->rejoin[0])
@@ -218,7 +221,7 @@ int member_raft_dir(struct member *m, bool fresh)
 	do {
 		if (getrandom(&m->id.raft_id, sizeof(m->id.raft_id), 0) < 0)
 			return -errno;
-		m->id.raft_id &= INT64_MAX;
+		m->id.raft_id = member_raft_id(m->id.raft_id, m->id.no_vote);
 	} while (!m->id.raft_id);
 	snprintf(text, sizeof(text), "%016llx", (unsigned long long)m->id.raft_id);
 	return keys_file_write(path, text);

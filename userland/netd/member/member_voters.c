@@ -101,7 +101,7 @@ static bool another_could_lead(struct member *m)
 		const struct node_info *info = obj->value;
 
 		other |= info->raft_id != m->id.raft_id && info->state == NODE_UP &&
-			 !(info->flags & (NODE_WITNESS | NODE_AWAY)) &&
+			 !(info->flags & (NODE_WITNESS | NODE_AWAY)) && !member_never_votes(info->raft_id) &&
 			 kddm_raft_role(m->raft, info->raft_id) == RAFT_VOTER &&
 			 member_lead_hears(m, info->number);
 	}
@@ -122,6 +122,6 @@ void member_voters_tick(struct member *m)
 {
 	if (member_recover_settled(m))
 		change_configuration(m);
-	if (m->id.witness) /* a witness leads only while no other node can */
+	if (m->id.witness || m->id.no_vote) /* these lead only while no other node can */
 		member_yield_leadership(m);
 }

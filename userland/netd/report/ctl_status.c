@@ -137,7 +137,9 @@ static void check_safety(struct netd *n, const struct member_cluster *c, json_t 
 {
 	if (c->voters == 1 && c->nodes > 1)
 		problem(problems, "notice",
-			"add a third node, which may be a witness: `netctl join --witness`",
+			c->nodes > 2 ? "three nodes must be able to vote: add nodes without --no-vote, and "
+				       "check `netctl set voters`"
+				     : "add a third node, which may be a witness: `netctl join --witness`",
 			"%s is the only voter: if it fails, the cluster loses its quorum",
 			member_name(n->member, c->leader));
 	else if (c->voters == 1)

@@ -150,6 +150,8 @@ static int run_join(struct netctl *c)
 	put_option(c, args, "bearer", "bearer");
 	if (netctl_option(c, "witness"))
 		json_object_set_new(args, "witness", json_true());
+	if (netctl_option(c, "no-vote"))
+		json_object_set_new(args, "no_vote", json_true());
 	netctl_slow(c, "netctl: joining the cluster through %s ...", c->arg[0]);
 	r = netctl_change(c, "join", args, "joined the cluster as", "node");
 	return r;
@@ -165,7 +167,8 @@ const struct netctl_command cmd_join = {
 		    {"name", "NAME", VALUE_NODE, NULL, "name of this node (default: the host name)"},
 		    {"addr", "IP", VALUE_ADDR, NULL, "address of this node on the cluster network"},
 		    {"bearer", "IF", VALUE_IF, NULL, "interface for traffic between nodes"},
-		    {"witness", NULL, VALUE_NONE, NULL, "only vote; serve no VIPs and run no applications"}},
+		    {"witness", NULL, VALUE_NONE, NULL, "only vote; serve no VIPs and run no applications"},
+		    {"no-vote", NULL, VALUE_NONE, NULL, "never vote; for a machine that has no disk"}},
 	.run = run_join,
 };
 

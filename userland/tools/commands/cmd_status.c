@@ -122,6 +122,8 @@ static char *node_role(json_t *o)
 
 	if (json_is_true(json_object_get(o, "leader")))
 		return strdup(witness ? "witness, leader" : "leader");
+	if (json_is_true(json_object_get(o, "no_vote")))
+		return strdup(strcmp(text_of(o, "role"), "voter") ? "no-vote" : "no-vote, voter");
 	return strdup(witness ? "witness" : text_of(o, "role"));
 }
 

@@ -220,7 +220,9 @@ void member_recover(struct member *m, bool force, member_recover_fn *done, void 
 		fail(r, 4, "run `netctl init` or `netctl join`", "this machine has no cluster to rebuild");
 		return;
 	}
-	if (member_leased(m) || member_leader(m)) {
+	/* A non-voter starts no election, so it remembers a failed leader indefinitely. */
+	if (member_leased(m) || member_is_leader(m) ||
+	    (member_leader(m) && kddm_raft_leaderless_ms(m->raft) < member_lease_ms(m))) {
 		fail(r, 1, "no rebuild is needed; see `netctl status`", "the cluster still has a quorum");
 		return;
 	}

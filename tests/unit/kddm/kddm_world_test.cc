@@ -434,6 +434,49 @@ TEST_F(World_, LeaderFailureIsDetectedWithinOneLease)
 	}
 }
 
+/* The simulation's events are the timers and messages that would wake netd. */
+TEST_F(World_, IdleClusterWakesUpLessOften)
+{
+	World w(9, 3, Bugs());
+
+	if (&world_mutant)
+		GTEST_SKIP();
+	leader_of(w, nullptr);
+	w.run(5000);
+	const uint64_t before = w.order;
+
+	w.run(10000);
+	EXPECT_LT((w.order - before) / 10, 95u) << "events per second";
+}
+
+/* Failures must be detected as early as with the normal tick. A leader's includes an election. */
+TEST_F(World_, IdleClusterDetectsFailuresInTime)
+{
+	const unsigned runs = 20;
+
+	if (&world_mutant)
+		GTEST_SKIP();
+	for (bool of_leader : {false, true}) {
+		unsigned sum = 0;
+
+		for (unsigned seed = 1; seed <= runs; seed++) {
+			World w(seed, 3, Bugs());
+			Node *leader = leader_of(w, nullptr), *other = &w.node(leader->n % 3 + 1);
+			Node *failed = of_leader ? leader : other, *left = of_leader ? other : leader;
+			const uint32_t number = failed->p->m->self;
+			unsigned ms = 0;
+
+			w.run(4000 + 37 * seed);
+			w.power_off(*failed);
+			for (; ms < 10000 && nodes_get(left->p->m->nodes, number)->state == NODE_UP; ms += 5)
+				w.run(5);
+			EXPECT_LT(ms, LEASE_MS_DEFAULT + 300u) << seed;
+			sum += ms;
+		}
+		EXPECT_LT(sum / runs, LEASE_MS_DEFAULT + (of_leader ? 100u : 0u));
+	}
+}
+
 /* The first write of each restarted netd fails, until the disk recovers within the lease time. */
 TEST_F(World_, BriefRepeatedLogFailuresKeepIncarnation)
 {

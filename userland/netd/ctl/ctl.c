@@ -191,10 +191,14 @@ static void admit(struct ctl *c, int fd)
 		take_fd(owned);
 }
 
+static void on_tick(uv_timer_t *tick);
+
 static void on_client(uv_poll_t *poll, int status, int events)
 {
 	struct ctl *c = poll->data;
 
+	if (!uv_is_active((uv_handle_t *)&c->tick))
+		uv_timer_start(&c->tick, on_tick, 1000, 1000);
 	for (;;) {
 		int fd = accept4(c->fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
 
@@ -222,6 +226,8 @@ static void on_tick(uv_timer_t *tick)
 	}
 	if (!uv_is_active((uv_handle_t *)&c->listener))
 		uv_poll_start(&c->listener, UV_READABLE, on_client);
+	if (LIST_EMPTY(&c->requests))
+		uv_timer_stop(tick);
 }
 
 /* Give the netssi group access to the socket. If the group does not exist, only root has access. */
@@ -337,7 +343,6 @@ int ctl_start(uv_loop_t *loop, const char *path, struct ctl **out)
 	c->listener.data = c->tick.data = c;
 	c->handles = 2;
 	uv_poll_start(&c->listener, UV_READABLE, on_client);
-	uv_timer_start(&c->tick, on_tick, 1000, 1000);
 	ctl_watch_init(c);
 	*out = c;
 	return 0;

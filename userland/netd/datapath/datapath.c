@@ -129,9 +129,9 @@ void datapath_settle(struct datapath *dp)
 	uv_timer_start(&dp->settle, on_settle, SETTLE_MS, 0);
 }
 
-static void on_retry(uv_timer_t *t)
+static void on_retry(void *arg)
 {
-	struct datapath *dp = t->data;
+	struct datapath *dp = arg;
 	bool broken = dp->error[0] || dp->postponed || dp->tunnel_error;
 
 	for (int i = 0; i < DATAPATH_VIPS; i++)
@@ -246,15 +246,15 @@ static int start_loop_parts(struct datapath *dp)
 	if (err)
 		return err;
 	uv_timer_init(loop, &dp->settle);
-	uv_timer_init(loop, &dp->retry);
 	uv_timer_init(loop, &dp->flows_look);
 	uv_timer_init(loop, &dp->kept_look);
 	uv_timer_init(loop, &dp->half_open);
-	dp->handles = 6;
-	dp->watch_poll.data = dp->settle.data = dp->retry.data = dp->flows_look.data = dp->kept_look.data =
+	dp->handles = 5;
+	dp->watch_poll.data = dp->settle.data = dp->flows_look.data = dp->kept_look.data =
 		dp->half_open.data = dp;
 	uv_poll_start(&dp->watch_poll, UV_READABLE, on_watch);
-	uv_timer_start(&dp->retry, on_retry, RETRY_MS, RETRY_MS);
+	dp->retry = (struct beat){.every_ms = RETRY_MS, .due = on_retry, .arg = dp};
+	beat_start(&dp->retry);
 	uv_timer_start(&dp->settle, on_early, 0, 0);
 	return 0;
 }
@@ -329,7 +329,7 @@ void datapath_stop(struct netd *n)
 	datapath_hold_stop(dp);
 	uv_close((uv_handle_t *)&dp->watch_poll, on_closed);
 	uv_close((uv_handle_t *)&dp->settle, on_closed);
-	uv_close((uv_handle_t *)&dp->retry, on_closed);
+	beat_stop(&dp->retry);
 	uv_close((uv_handle_t *)&dp->flows_look, on_closed);
 	uv_close((uv_handle_t *)&dp->kept_look, on_closed);
 	datapath_half_open_stop();

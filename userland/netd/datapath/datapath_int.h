@@ -114,7 +114,7 @@ struct datapath {
 	bool push_pending;
 	uv_poll_t watch_poll;
 	uv_timer_t settle; /* delays the check after a netlink notification */
-	uv_timer_t retry;  /* retries failed operations */
+	struct beat retry; /* retries failed operations */
 	uv_timer_t flows_look, kept_look;
 	uv_timer_t half_open;
 	struct beat xdp_tick;

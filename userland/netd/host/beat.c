@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
+#include <limits.h>
 #include <stddef.h>
+#include <sys/param.h>
 
 #include "beat.h"
 
@@ -23,6 +25,15 @@ void beat_stop(struct beat *b)
 	*at = b->next;
 	if (following == b)
 		following = b->next;
+}
+
+unsigned int beat_shortest_ms(void)
+{
+	unsigned int ms = UINT_MAX;
+
+	for (const struct beat *b = beats; b; b = b->next)
+		ms = MIN(ms, b->every_ms);
+	return ms;
 }
 
 void beat(uint64_t now_ms)

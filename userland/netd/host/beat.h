@@ -8,7 +8,11 @@
 
 #include <stdint.h>
 
-#define BEAT_MS 100 /* approximate tick; a callback may be one tick late or half a tick early */
+/*
+ * The approximate tick. It is up to twice as long in an idle cluster, unless a beat is as short as this. A
+ * callback may be one tick late or BEAT_MS / 2 early.
+ */
+#define BEAT_MS 100
 
 /* Allocated by the caller, who sets the first three fields. */
 struct beat {
@@ -22,6 +26,8 @@ struct beat {
 void beat_start(struct beat *b);
 /* Safe to call on a beat that is not running. */
 void beat_stop(struct beat *b);
+/* Returns the shortest interval of the running beats, or UINT_MAX. */
+unsigned int beat_shortest_ms(void);
 /* Runs all callbacks that are due. */
 void beat(uint64_t now_ms);
 

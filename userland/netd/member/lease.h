@@ -30,7 +30,7 @@
 /* if an election takes longer than this or than a lease, all nodes may have been disconnected */
 #define LEASE_ELECTION_MS 1300
 #define LEASE_GRACE_MS	  100 /* time for a deposed but running leader to renew with its successor */
-#define LEASE_STALL_MS	  200 /* a longer gap between ticks (normally 100 ms) is a stall */
+#define LEASE_STALL_MS	  250 /* a longer gap between ticks (normally 100 or 166 ms) is a stall */
 
 /* Wire format. */
 struct lease_renew {
@@ -105,7 +105,7 @@ struct lease_grantor {
 
 void lease_grantor_elected(struct lease_grantor *k, uint64_t term, uint64_t now_ns);
 void lease_grantor_resigned(struct lease_grantor *k);
-/* Call about every 50 ms, before lease_grantor_overdue(). */
+/* Call on every tick, before lease_grantor_overdue(). */
 void lease_grantor_tick(struct lease_grantor *k, uint64_t now_ns);
 
 /*

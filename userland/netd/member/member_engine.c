@@ -152,9 +152,9 @@ static void on_forgot(void *arg, uint64_t id, uint64_t stored)
 	member_disk_report_lost_entries(arg, id, stored);
 }
 
-static void on_engine_tick(void *arg)
+static void on_heartbeat(void *arg)
 {
-	member_loop_soon(arg);
+	member_loop_heartbeat(arg);
 }
 
 static const struct kddm_raft_events raft_events = {
@@ -164,7 +164,7 @@ static const struct kddm_raft_events raft_events = {
 	.snapshot = on_snapshot,
 	.proposed = on_proposed,
 	.send = on_send,
-	.tick = on_engine_tick,
+	.heartbeat = on_heartbeat,
 };
 
 /* ---- start and stop ---- */

@@ -62,7 +62,7 @@
 
 #define MEMBER_PORT	    7946
 #define MEMBER_TICK_MS	    50	/* used while the engine is stopped, and with short leases */
-#define MEMBER_HEARTBEAT_MS 100 /* also the engine's tick; commits do not wait for it (kddm_tell.h) */
+#define MEMBER_HEARTBEAT_MS 100 /* also the normal tick; commits do not wait for it (kddm_tell.h) */
 #define MEMBER_ELECTION_MS  500 /* reduced for short leases, see member_loop.c */
 
 /* Generation of a cluster that was rebuilt from surviving nodes (member_generation.c). */
@@ -166,8 +166,9 @@ void member_leave_now(struct member *m);
 
 /* member_loop.c */
 void member_loop_new(struct member *m);
-/* Run the periodic tick in this loop iteration, since the process is awake anyway. */
-void member_loop_soon(struct member *m);
+void member_loop_heartbeat(struct member *m); /* the leader's heartbeat has arrived */
+/* Leader: returns true while the next round should wait. `more`: further renewals are expected. */
+bool member_loop_gathers(struct member *m, bool more);
 /*
  * Close the connections to `node`. Deferred until later in this loop iteration, because closing completes
  * pending calls.
@@ -213,6 +214,7 @@ void member_lead_resign(struct member *m);	       /* called when the engine stop
 uint64_t member_lead_since_ms(const struct member *m); /* time of this node's election */
 bool member_lead_may_grant(const struct member *m);    /* leader: an entry of this term is applied */
 bool member_lead_caught_up(const struct member *m);    /* leader: earlier terms' entries are applied */
+bool member_lead_misses_any(struct member *m);	       /* leader: a node is late with its renewal */
 void member_lead_tick(struct member *m);
 void member_lead_check(struct member *m); /* each loop iteration */
 void member_lead_renew(struct member *m, uint32_t from, const struct lease_renew *r);

@@ -196,6 +196,19 @@ static void run_round(struct member *m)
 	member_lead_ack(m, m->self, round, kddm_raft_term(m->raft));
 }
 
+/* Returns true if a round could start now, but would not cover all nodes. */
+static bool expects_renewals(struct member *m)
+{
+	const struct lease_grantor *k = &m->lead->grantor;
+	const struct kddm_object *obj;
+	size_t up = 0;
+
+	if (!k->waiting || k->round_begun_ns)
+		return false;
+	kddm_for_each(m->nodes, obj) up += ((const struct node_info *)obj->value)->state == NODE_UP;
+	return k->waiting < up;
+}
+
 void member_lead_renew(struct member *m, uint32_t from, const struct lease_renew *r)
 {
 	if (!member_is_leader(m))
@@ -250,6 +263,20 @@ bool member_lead_misses(struct member *m, const struct node_info *info)
 	uint64_t basis = m->lead->grantor.node[info->number].basis_ns, now = member_now_ns();
 
 	return basis && now > basis && (now - basis) / 1000000 > member_lease_ms(m) / 2;
+}
+
+bool member_lead_misses_any(struct member *m)
+{
+	const struct kddm_object *obj;
+
+	kddm_for_each(m->nodes, obj)
+	{
+		const struct node_info *info = obj->value;
+
+		if (info->state == NODE_UP && member_lead_misses(m, info))
+			return true;
+	}
+	return false;
 }
 
 /* ---- node failures ---- */
@@ -404,7 +431,8 @@ void member_lead_check(struct member *m)
 	note_leader(m);
 	if (!member_is_leader(m))
 		return;
-	run_round(m);
+	if (!member_loop_gathers(m, expects_renewals(m)))
+		run_round(m);
 	kddm_raft_notify_commits(m->raft);
 }
 

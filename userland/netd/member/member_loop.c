@@ -1,21 +1,42 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Event loop hooks of the membership subsystem: per-iteration and periodic work. */
+/*
+ * Event loop hooks of the membership subsystem: per-iteration and periodic work.
+ *
+ * Waking up is most of the cost of an idle netd, so one timer drives Raft, the leases and beat.h. While the
+ * cluster is idle, the leader ticks less often, the followers tick when its heartbeat arrives, and one round
+ * confirms the renewals of all nodes. The normal tick resumes long before an election timeout or a lease
+ * can expire, so failures are detected as early as in a busy cluster.
+ */
 #include <sys/param.h>
 
 #include "member_int.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/host/beat.h"
 
-#define STALL_MS      500
-#define IDLE_MS	      150  /* longer than the engine's tick, so that only the engine wakes the process */
-#define LEASE_IDLE_MS 1200 /* shorter leases are renewed more often than the engine ticks */
+#define STALL_MS       500
+#define SHORT_LEASE_MS 1200 /* shorter leases need MEMBER_TICK_MS */
+#define IDLE_AFTER_MS  2000 /* without a new log entry */
+#define IDLE_TICK_MS   (MEMBER_ELECTION_MS / 3)
+#define OVERDUE_MS     (IDLE_TICK_MS + 30) /* an idle follower waits this long for a heartbeat */
+#define GATHER_MS      10		   /* an idle leader waits this long for the other renewals */
+
+enum pace {
+	PACE_TIMER,	/* the timer causes the ticks */
+	PACE_HEARTBEAT, /* a heartbeat has made the next tick due */
+	PACE_FOLLOWING, /* the timer expires only if the next heartbeat is overdue */
+};
+
+enum gather { GATHER_NONE, GATHER_RUNNING, GATHER_EXPIRED };
 
 struct member_loop {
-	uv_timer_t tick;
+	uv_timer_t tick, gather_timer;
 	uv_prepare_t prepare;
 	uv_check_t check;
 	uint64_t ticked_ms;
-	bool soon;			 /* run the tick in this iteration */
+	uint64_t index, index_ms; /* the last log index, and when it was first seen */
+	bool idle;
+	enum pace pace;
+	enum gather gather;
 	bool drop[NODES_MAX + 1], drops; /* nodes whose connections are to be closed */
 	int open;			 /* number of handles still being closed */
 	void (*closed)(struct member *m);
@@ -72,13 +93,46 @@ static unsigned int election_ms(struct member *m)
 		       ?: MIN(MEMBER_ELECTION_MS, MAX(member_lease_ms(m) / 3, 3 * MEMBER_HEARTBEAT_MS));
 }
 
+static bool is_idle(struct member *m)
+{
+	struct member_loop *l = m->loop;
+	uint64_t index = m->raft ? kddm_raft_last_index(m->raft) : 0;
+
+	if (!index || index != l->index) {
+		l->index = index;
+		l->index_ms = l->ticked_ms;
+	}
+	return l->ticked_ms - l->index_ms >= IDLE_AFTER_MS && member_status(m) == MEMBER_LIVE &&
+	       member_lease_ms(m) >= LEASE_MS_DEFAULT && election_ms(m) >= 3 * IDLE_TICK_MS &&
+	       beat_shortest_ms() >= IDLE_TICK_MS && !(member_is_leader(m) && member_lead_misses_any(m));
+}
+
+/* Advances the pace, and returns the time until the next tick. */
+static unsigned int next_tick_ms(struct member *m)
+{
+	struct member_loop *l = m->loop;
+	enum pace was = l->pace;
+
+	l->idle = is_idle(m);
+	l->pace = l->idle && was == PACE_HEARTBEAT ? PACE_FOLLOWING : PACE_TIMER;
+	if (l->pace == PACE_FOLLOWING)
+		return OVERDUE_MS;
+	if (!m->raft || member_lease_ms(m) < SHORT_LEASE_MS)
+		return MEMBER_TICK_MS;
+	/* Followers that kept ticking in step would start elections together and split the vote. */
+	if (was != PACE_TIMER)
+		return 1 + member_now_ns() / 1000 % MEMBER_HEARTBEAT_MS;
+	return l->idle && member_is_leader(m) ? IDLE_TICK_MS : MEMBER_HEARTBEAT_MS;
+}
+
 static void on_tick(uv_timer_t *t)
 {
 	struct member *m = t->data;
-	unsigned int ms = m->raft && member_lease_ms(m) >= LEASE_IDLE_MS ? IDLE_MS : MEMBER_TICK_MS;
 
-	uv_timer_start(t, on_tick, ms, 0);
 	note_stall(m);
+	uv_timer_start(t, on_tick, next_tick_ms(m), 0);
+	if (m->raft)
+		kddm_raft_tick(m->raft);
 	peers_tick(m->peers);
 	member_raft_tick(m);
 	if (m->raft) {
@@ -100,19 +154,41 @@ static void on_tick(uv_timer_t *t)
 	beat(m->loop->ticked_ms);
 }
 
-void member_loop_soon(struct member *m)
+void member_loop_heartbeat(struct member *m)
 {
-	m->loop->soon = true;
+	if (!m->loop->idle)
+		return;
+	m->loop->pace = PACE_HEARTBEAT;
+	uv_timer_start(&m->loop->tick, on_tick, 0, 0);
+}
+
+static void on_gather_expired(uv_timer_t *t)
+{
+	struct member *m = t->data;
+
+	m->loop->gather = GATHER_EXPIRED;
+	if (m->raft)
+		member_lead_check(m);
+}
+
+bool member_loop_gathers(struct member *m, bool more)
+{
+	struct member_loop *l = m->loop;
+
+	if (!more || !l->idle) {
+		uv_timer_stop(&l->gather_timer);
+		l->gather = GATHER_NONE;
+	} else if (l->gather == GATHER_NONE) {
+		uv_timer_start(&l->gather_timer, on_gather_expired, GATHER_MS, 0);
+		l->gather = GATHER_RUNNING;
+	}
+	return l->gather == GATHER_RUNNING;
 }
 
 static void on_prepare(uv_prepare_t *h)
 {
 	struct member *m = h->data;
 
-	if (m->loop->soon) {
-		m->loop->soon = false;
-		on_tick(&m->loop->tick);
-	}
 	if (m->raft)
 		kddm_raft_settle(m->raft);
 	kddm_reap(m->kddm);
@@ -129,9 +205,10 @@ void member_loop_new(struct member *m)
 	struct member_loop *l = m->loop = member_part(sizeof(*l));
 
 	uv_timer_init(m->params.loop, &l->tick);
+	uv_timer_init(m->params.loop, &l->gather_timer);
 	uv_prepare_init(m->params.loop, &l->prepare);
 	uv_check_init(m->params.loop, &l->check);
-	l->tick.data = l->prepare.data = l->check.data = m;
+	l->tick.data = l->gather_timer.data = l->prepare.data = l->check.data = m;
 	uv_timer_start(&l->tick, on_tick, MEMBER_TICK_MS, 0);
 	uv_prepare_start(&l->prepare, on_prepare);
 	uv_check_start(&l->check, on_check);
@@ -147,9 +224,10 @@ static void on_closed(uv_handle_t *h)
 
 void member_loop_close(struct member *m, void (*closed)(struct member *m))
 {
-	m->loop->open = 3;
+	m->loop->open = 4;
 	m->loop->closed = closed;
 	uv_close((uv_handle_t *)&m->loop->tick, on_closed);
+	uv_close((uv_handle_t *)&m->loop->gather_timer, on_closed);
 	uv_close((uv_handle_t *)&m->loop->prepare, on_closed);
 	uv_close((uv_handle_t *)&m->loop->check, on_closed);
 }

@@ -400,7 +400,7 @@ void member_lease_renew_early(struct member *m)
 	const struct lease_holder *h = &m->own->holder;
 
 	if (m->own->renews && h->granted_ns >= h->sent_ns)
-		renew_lease(m, member_lease_ms(m) / RENEWALS_PER_LEASE / 2);
+		renew_lease(m, member_lease_ms(m) / RENEWALS_PER_LEASE * 3 / 5);
 }
 
 void member_self_tick(struct member *m)

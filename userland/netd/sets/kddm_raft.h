@@ -30,11 +30,8 @@ struct kddm_raft_events {
 	 * It may be lost.
 	 */
 	void (*send)(void *arg, const struct raft_message *m);
-	/*
-	 * Optional, called on each engine tick, so that periodic work can share the engine's wakeup. Must
-	 * not stop the engine.
-	 */
-	void (*tick)(void *arg);
+	/* Optional. A message without entries has arrived from the leader. Must not call the engine. */
+	void (*heartbeat)(void *arg);
 };
 
 #define KDDM_SEGMENT_BYTES (4u << 20) /* size of a log segment file */
@@ -61,6 +58,11 @@ int kddm_raft_start(const struct kddm_raft_config *c, bool bootstrap, struct kdd
  * when everything is released.
  */
 void kddm_raft_stop(struct kddm_raft *kr, void (*closed)(void *arg), void *arg);
+/*
+ * Sends heartbeats and checks the timeouts. The engine has no timer of its own, so the caller does this
+ * about every `heartbeat_ms`, and on the leader at least three times per election timeout.
+ */
+void kddm_raft_tick(struct kddm_raft *kr);
 
 bool kddm_raft_leads(struct kddm_raft *kr);
 uint64_t kddm_raft_leader(struct kddm_raft *kr); /* Raft ID, or 0 */

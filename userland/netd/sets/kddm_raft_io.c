@@ -10,7 +10,8 @@
 #include "kddm_raft_int.h"
 #include "userland/lib/util/log.h"
 
-#define REPEAT_RESULT_MS 30 /* well below the heartbeat interval */
+#define REPEAT_RESULT_MS 30		    /* well below the heartbeat interval */
+#define UNUSED_TICK_MS	 (24 * 3600 * 1000) /* libraft's timer cannot be switched off */
 
 static struct kddm_raft *raft_of(struct raft_io *io)
 {
@@ -273,6 +274,8 @@ static void on_recv(struct raft_io *io, struct raft_message *m)
 		return;
 	}
 	kr->told = m->type == RAFT_APPEND_ENTRIES && !m->append_entries.n_entries;
+	if (kr->told && kr->events->heartbeat)
+		kr->events->heartbeat(kr->arg);
 	if (m->type == RAFT_REQUEST_VOTE)
 		recv_vote_request(kr, io, m);
 	else
@@ -292,18 +295,19 @@ uint64_t kddm_raft_leaderless_ms(struct kddm_raft *kr)
 	return kr->log.io.time(&kr->log.io) - kr->led.heard_ms;
 }
 
-static void on_tick(struct raft_io *io)
+void kddm_raft_tick(struct kddm_raft *kr)
 {
-	struct kddm_raft *kr = raft_of(io);
-
-	if (kr->diverged || kddm_log_broken(&kr->log))
+	if (!kr->tick || kr->diverged || kddm_log_broken(&kr->log))
 		return;
 	kddm_log_snapshots_tick(&kr->log);
-	kr->tick(io);
+	kr->tick(&kr->log.io);
 	kddm_raft_members_tick(kr);
 	kddm_raft_watch(kr);
-	if (kr->events->tick)
-		kr->events->tick(kr->arg);
+}
+
+static void on_tick(struct raft_io *io)
+{
+	kddm_raft_tick(raft_of(io));
 }
 
 static int on_start(struct raft_io *io, unsigned int msecs, raft_io_tick_cb tick, raft_io_recv_cb recv)
@@ -312,7 +316,7 @@ static int on_start(struct raft_io *io, unsigned int msecs, raft_io_tick_cb tick
 
 	kr->tick = tick;
 	kr->recv = recv;
-	return kr->io_start(io, msecs, on_tick, on_recv);
+	return kr->io_start(io, UNUSED_TICK_MS, on_tick, on_recv);
 }
 
 void kddm_raft_watch_io(struct kddm_raft *kr)

@@ -154,8 +154,12 @@ static unsigned int segment_hash(const struct tap *h, const struct dip_segment *
 }
 
 /* ---- queue ---- */
+static void on_tick(uv_timer_t *tick);
+
 static void queue_put(struct tap *h, struct port *p, struct frame *f)
 {
+	if (!uv_is_active((uv_handle_t *)&h->tick))
+		uv_timer_start(&h->tick, on_tick, TICK_MS, TICK_MS);
 	f->next = NULL;
 	f->port = p;
 	*p->tail = f;
@@ -412,6 +416,8 @@ static void on_tick(uv_timer_t *tick)
 			p->stats.dropped++;
 		}
 	}
+	if (!h->bytes[0] && !h->bytes[1])
+		uv_timer_stop(tick);
 }
 
 /* ---- the device ---- */
@@ -529,7 +535,6 @@ int hold_tap_open(struct hold **out, uv_loop_t *loop)
 	h->handles = 3;
 	h->poll.data = h->tick.data = h->releasing.data = h;
 	uv_poll_start(&h->poll, UV_READABLE, on_readable);
-	uv_timer_start(&h->tick, on_tick, TICK_MS, TICK_MS);
 	uv_unref((uv_handle_t *)&h->poll);
 	uv_unref((uv_handle_t *)&h->tick);
 	*out = &h->hold;

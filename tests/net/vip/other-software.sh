@@ -92,6 +92,34 @@ if full; then
 	on n1 sh -c 'nft list ruleset >/run/saved; nft flush ruleset; nft -f /run/saved; nft flush ruleset' 2>&1 | { ! has .; }
 	wait_for "the table is back" 20 exempt
 
+	step "a firewall that accepts by ct state admits the node's programs, and containers with one more state"
+	on n1 netctl migrate redis-server n1
+	container_rules=$(on n1 cat /run/saved | sed -n '/^table inet box/,/^}/p')
+	on n1 nft -f - <<<"$container_rules
+		table inet strict {
+			chain in {
+				type filter hook input priority 0
+				ct state established,related accept; tcp dport 6379 ct state new accept; tcp dport 6379 drop
+			}
+		}"
+	for address in $VIP $VIP6; do
+		wait_for "n1 reaches $address" 20 pong n1 $address
+	done
+	on n1 nft insert rule inet strict in tcp dport 6379 ct state untracked accept
+	for address in $VIP $VIP6; do
+		assert_eq "$(in_box n1 timeout 20 redis-cli -h $address PING)" PONG
+	done
+	on n1 nft delete table inet strict
+	on n1 netctl migrate redis-server n2
+
+	step "the address for arp_ignore follows the VIP to another interface"
+	holders() { [ "$(on n1 ip -o addr show to $VIP/32 | awk '{ print $2 }' | xargs)" = "$1" ]; }
+	on n1 sh -ec 'ip link add alt0 type veth peer name alt1; ip link set alt0 up; ip link set alt1 up
+		ip addr add 10.77.0.101/28 dev alt0'
+	wait_for "only alt0 has the address" 20 holders alt0
+	on n1 ip link del alt0
+	wait_for "only eth0 has the address" 20 holders eth0
+
 	step "a socket with the mark of earlier releases sends from the VIP"
 	on n1 ip route get 10.77.0.250 mark 0x535349 | has "src $VIP "
 
@@ -149,4 +177,25 @@ if full; then
 	on n1 netctl vip add $VIP/24 --mode shared >"$TMP/out" 2>&1 || :
 	has 'a routing rule at preference 0' <"$TMP/out"
 	assert pings client 10.77.0.2
+
+	step "table local stays ahead of a later rule at preference 0 while VIPs come and go"
+	on n2 ip rule del pref 0 table main
+	wait_for "the VIP's rules are installed" 20 ours_second n2
+	on n1 netctl vip add 10.77.0.103/24 --mode shared
+	on n2 ip rule add pref 0 to 10.77.0.2 blackhole
+	local_first() { assert_match "$(rules n2 | sed -n 1p)" 'lookup local'; }
+	on n1 netctl vip add 10.77.0.200/24 --mode shared >"$TMP/out" 2>&1 || :
+	has 'a routing rule at preference 0' <"$TMP/out"
+	local_first
+	without() { ! rules n2 | has -F "to $1 iif"; }
+	for address in 10.77.0.200 10.77.0.103 $VIP; do
+		on n1 netctl vip del $address
+		wait_for "the rules of $address are gone" 20 without $address
+		local_first
+	done
+	on n2 ip addr add 10.77.0.102/24 dev eth0
+	wait_for "an address between the former VIPs answers" 20 pings client 10.77.0.102
+	on n2 ip rule del pref 0 to 10.77.0.2 blackhole
+	kernels() { [ "$(rules n2 | cut -d' ' -f2- | xargs)" = "from all lookup local from all lookup main from all lookup default" ]; }
+	wait_for "only the kernel's rules remain" 20 kernels
 fi

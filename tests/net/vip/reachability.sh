@@ -20,7 +20,8 @@ recovers() { wait_for "status reports nothing" 60 quiet; }
 metric() { on n2 curl -s 127.0.0.1:9478/metrics | has -F "netssi_vip_reachable{vip=\"$VIP\",node=\"n2\",cause=\"$1\"} $2"; }
 alarms() { cat "$NETDIR"/log/n?/netd.log | grep -c 'clients cannot reach' || :; }
 switch() { cluster segment nft "destroy table bridge test; add table bridge test
-	add chain bridge test out { type filter hook forward priority 0; }; ${1:+add rule bridge test out $1}"; }
+	add chain bridge test out { type filter hook forward priority 0; }; ${1:+add rule bridge test out $1}
+	${2:+add rule bridge test out $2}"; }
 # Wait until the nodes have sent enough probes to report a fault.
 probed()
 {
@@ -49,6 +50,21 @@ assert metric tc_order 0
 assert_fails 1 on n3 netctl status --check
 assert_eq "$(get n1 vips '.[0].state')" degraded
 tcx_gone n2
+recovers
+
+step "the data path's tc program is detached"
+on n2 bpftool link detach pinned /sys/fs/bpf/netssi/links/in-eth0
+reported "$VIP on node n2: packets arrive on eth0, but the data path does not see them"
+wait_for "the metric names the cause" 20 metric not_steered 0
+cluster netd n2 stop
+cluster netd n2 start
+recovers
+
+step "no frame for the VIP reaches one node"
+switch 'oifname v2 ip protocol 253 drop' "oifname v2 arp daddr ip $VIP drop"
+reported "$VIP on node n2: no frame from n[13] arrives on eth0"
+wait_for "the metric names the cause" 20 metric segment 0
+switch
 recovers
 
 step "the switch does not flood to one node, and a rule on another takes the packets"

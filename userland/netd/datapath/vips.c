@@ -339,6 +339,8 @@ static void withdraw(struct datapath *dp, struct vip *v)
 	v->exposed = false;
 	v->hooks = HOOKS_NONE;
 	rtnl_local(dp->rtnl, false, &addr, v->link.index);
+	if (addr.family == DIP_INET) /* vips_host_apply() may have added it */
+		rtnl_purge_address(dp->rtnl, &addr);
 	if (!v->link.bridge)
 		rtnl_filter(dp->rtnl, false, v->link.index, v->value.mac);
 	rtnl_neigh(dp->rtnl, false, v->link.index, &addr, NULL);

@@ -19,6 +19,7 @@
 #include "userland/netd/paths.h"
 
 #define RULE_SIZE 512
+#define OWN_TTL	  64 /* the kernel's default; a forwarded packet has less, or starts at 128 or 255 */
 /* It exists while the tables may. Asking the kernel would load nf_tables on every node. */
 #define MARKER NETD_RUN_DIR "/nftables"
 
@@ -103,16 +104,22 @@ static void put_compare(struct nlmsghdr *nlh, enum nft_cmp_ops op, const void *v
 	expr_end(nlh, e);
 }
 
-static void match_address(struct nlmsghdr *nlh, size_t offset, const struct ipaddr *addr)
+static void match_header(struct nlmsghdr *nlh, size_t offset, enum nft_cmp_ops op, const void *value,
+			 size_t len)
 {
 	struct expr e = expr_begin(nlh, "payload");
 
 	put_be32(nlh, NFTA_PAYLOAD_DREG, NFT_REG_1);
 	put_be32(nlh, NFTA_PAYLOAD_BASE, NFT_PAYLOAD_NETWORK_HEADER);
 	put_be32(nlh, NFTA_PAYLOAD_OFFSET, offset);
-	put_be32(nlh, NFTA_PAYLOAD_LEN, ipaddr_len(addr));
+	put_be32(nlh, NFTA_PAYLOAD_LEN, len);
 	expr_end(nlh, e);
-	put_compare(nlh, NFT_CMP_EQ, addr->addr, ipaddr_len(addr));
+	put_compare(nlh, op, value, len);
+}
+
+static void match_address(struct nlmsghdr *nlh, size_t offset, const struct ipaddr *addr)
+{
+	match_header(nlh, offset, NFT_CMP_EQ, addr->addr, ipaddr_len(addr));
 }
 
 static struct nlattr *rule_begin(struct batch *b, const struct chain *chain)
@@ -123,15 +130,17 @@ static struct nlattr *rule_begin(struct batch *b, const struct chain *chain)
 	return mnl_attr_nest_start(nlh, NFTA_RULE_EXPRESSIONS);
 }
 
-/* saddr OWN daddr VIP notrack */
+/* saddr OWN daddr VIP ttl != 64 notrack */
 static void add_untrack_rule(struct batch *b, const struct gateway_pair *pair)
 {
-	size_t saddr = b->family == NFPROTO_IPV6 ? offsetof(struct ip6_hdr, ip6_src)
-						 : offsetof(struct iphdr, saddr);
+	bool six = b->family == NFPROTO_IPV6;
+	size_t saddr = six ? offsetof(struct ip6_hdr, ip6_src) : offsetof(struct iphdr, saddr);
+	size_t ttl = six ? offsetof(struct ip6_hdr, ip6_hlim) : offsetof(struct iphdr, ttl);
 	struct nlattr *list = rule_begin(b, &untrack);
 
 	match_address(b->last, saddr, &pair->own);
 	match_address(b->last, saddr + ipaddr_len(&pair->vip), &pair->vip);
+	match_header(b->last, ttl, NFT_CMP_NEQ, &(uint8_t){OWN_TTL}, 1);
 	expr_end(b->last, expr_begin(b->last, "notrack"));
 	mnl_attr_nest_end(b->last, list);
 }

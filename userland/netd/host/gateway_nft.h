@@ -5,7 +5,9 @@
  *
  * - If this node serves the port, the packet returns through ingress, where conntrack would take it for a
  *   second connection and change its source port. That pass is not tracked. The server's replies then match
- *   the client's connection, whichever node sends them.
+ *   the client's connection, whichever node sends them. The node's own programs use the same addresses, but
+ *   must stay tracked for firewalls that accept by `ct state`. Their packets are recognised by the TTL, which,
+ *   unlike a mark, survives the hold queue and a director.
  * - IPv6 masquerading prefers the destination as the source if it is an address of the interface, as a VIP
  *   is. Forwarded IPv6 packets for a VIP therefore get the node's address before the host's own rules run.
  *

@@ -79,6 +79,8 @@ int rtnl_route_get(struct rtnl *r, const struct ipaddr *addr, int *index);
  * false, or all of them if `keep` is NULL. Returns their number or -errno.
  */
 int rtnl_purge(struct rtnl *r, bool (*keep)(void *arg, const struct ipaddr *addr), void *arg);
+/* Removes the address from all interfaces on which netd has added it. */
+int rtnl_purge_address(struct rtnl *r, const struct ipaddr *addr);
 
 struct nlmsghdr;
 typedef int rtnl_fn(const struct nlmsghdr *nlh, void *arg);

@@ -319,6 +319,21 @@ static int remove_object(struct rtnl *r, const struct found *f)
 	return -EINVAL;
 }
 
+static bool is_other(void *addr, const struct ipaddr *found)
+{
+	return !ipaddr_equal(addr, found);
+}
+
+int rtnl_purge_address(struct rtnl *r, const struct ipaddr *addr)
+{
+	struct purge p = {.keep = is_other, .arg = (void *)addr};
+	int err = dump(r, RTM_GETADDR, ipaddr_af(addr), addr_cb, &p);
+
+	for (size_t i = 0; i < p.n; i++)
+		err = remove_object(r, &p.found[i]) ?: err;
+	return err;
+}
+
 int rtnl_purge(struct rtnl *r, bool (*keep)(void *arg, const struct ipaddr *addr), void *arg)
 {
 	struct purge p = {.keep = keep, .arg = arg};

@@ -226,23 +226,46 @@ static void plan_vips(struct rules *ours, uint32_t pref, const struct vip_rule *
 	}
 }
 
-static void plan(const struct layout *is, const struct vip_rule *vips, size_t n, struct layout *want)
+static struct rule plan_first(const struct layout *is, const struct vip_rule *vips, size_t n)
+{
+	struct rule first = rule_to(0, n ? &vips[0].addr : NULL, n ? cover_len(vips, n) : 0, RT_TABLE_LOCAL);
+
+	first.flags = n ? FIB_RULE_INVERT : 0;
+	/* Without VIPs, leave a rule alone that somebody else has put in the kernel's place. */
+	if (!n && is->first.n == 1 && !is->first.at->flags && !is->first.at->pref)
+		return *is->first.at;
+	return first;
+}
+
+static bool excludes_all(const struct rule *first, const struct vip_rule *vips, size_t n)
+{
+	for (size_t i = 0; i < n; i++) {
+		struct ipaddr network = ipaddr_network(&vips[i].addr, first->dst_len);
+
+		if (!first->flags || (first->dst_len && !ipaddr_equal(&network, &first->dst)))
+			return false;
+	}
+	return true;
+}
+
+static int plan(const struct layout *is, int af, const struct vip_rule *vips, size_t n, struct layout *want)
 {
 	uint32_t pref = MAX(1, MIN(PREF_LAST, is->foreign - 1));
-	unsigned int len = n ? cover_len(vips, n) : 0;
-	struct rule first = rule_to(0, n ? &vips[0].addr : NULL, len, RT_TABLE_LOCAL);
+	struct ipaddr any = {.family = af == AF_INET ? DIP_INET : DIP_INET6};
+	struct rule first;
 
 	if (n)
 		plan_vips(&want->ours, pref, vips, n);
 	if (!is->first.n)
-		return;
-	if (n > 1)
-		plan_cover(&want->ours, pref, vips[0].addr, len);
-	first.flags = n ? FIB_RULE_INVERT : 0;
-	/* Without VIPs, leave a rule alone that somebody else has put in the kernel's place. */
-	if (!n && is->first.n == 1 && !is->first.at->flags && !is->first.at->pref)
-		first = *is->first.at;
+		return 0;
+	/* A new first rule would follow the other program's rule, which could cut the node off. */
+	first = is->crowded ? *is->first.at : plan_first(is, vips, n);
+	if (!excludes_all(&first, vips, n))
+		return -EADDRINUSE;
+	if (first.flags && (n != 1 || first.dst_len != ipaddr_bits(&any)))
+		plan_cover(&want->ours, pref, first.dst_len ? first.dst : any, first.dst_len);
 	append(&want->first, first);
+	return 0;
 }
 
 /* ---- changing ---- */
@@ -289,11 +312,10 @@ static int delete_all(struct rtnl *r, int af, const struct rules *l, bool backwa
 
 static int apply(struct rtnl *r, int af, const struct layout *is, const struct layout *want)
 {
-	bool ours = !same_rules(&is->ours, &want->ours), first = !same_rules(&is->first, &want->first);
+	bool ours = !same_rules(&is->ours, &want->ours),
+	     first = !is->crowded && !same_rules(&is->first, &want->first);
 	int err = 0;
 
-	if (first && is->crowded && want->ours.n && !is->ours.n)
-		return -EADDRINUSE;
 	if (ours)
 		err = add_all(r, af, &want->ours);
 	if (first && !err)
@@ -328,10 +350,8 @@ static int set_family(struct rtnl *r, int af, const struct vip_rule *all, size_t
 	for (size_t i = 0; i < n_all; i++)
 		if (ipaddr_af(&all[i].addr) == af)
 			vips[n++] = all[i];
-	if (!err && (all || (n && !is.old))) {
-		plan(&is, vips, n, &want);
-		err = apply(r, af, &is, &want);
-	}
+	if (!err && (all || (n && !is.old)))
+		err = plan(&is, af, vips, n, &want) ?: apply(r, af, &is, &want);
 	layout_clear(&is);
 	layout_clear(&want);
 	return err;

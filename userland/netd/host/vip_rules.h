@@ -9,11 +9,14 @@
  *   P:  fwmark MARK iif lo lookup 7947 applications use the VIP as their source (source_route.h)
  *   P:  to VIP lookup 7946             for each VIP
  *   P:  to VIP unreachable             for each VIP, in case the previous rule or its route is deleted
- *   P:  to COVER lookup local          only with several VIPs
+ *   P:  to COVER lookup local          unless COVER is the only VIP
  *
  * COVER is the longest prefix that contains all VIPs. The first rule must be a single one: the kernel puts
  * a rule that is added without a preference directly before the second rule. P is the highest preference
  * that precedes all rules of other software, so their order and their defaults do not change.
+ *
+ * While another program's rule follows the first one at preference 0, the first rule is not replaced. COVER
+ * then stays as it is, even without VIPs.
  *
  * If other software has moved the rule for `local`, as Cilium does, it stays where it is.
  *

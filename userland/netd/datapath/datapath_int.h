@@ -249,6 +249,7 @@ void datapath_half_open_stop(void);
 /* vips.c */
 void vips_start(struct datapath *dp);
 void vips_apply(struct datapath *dp);
+bool vips_any_exposed(const struct datapath *dp);
 /* Returns true if a VIP was withdrawn a moment ago because it could not be exposed. */
 bool vips_any_in_backoff(const struct datapath *dp);
 void vips_withdraw(struct datapath *dp); /* withdraws all VIPs, regardless of the replicated table */

@@ -319,7 +319,7 @@ int vips_set_table(struct datapath *dp, struct vip *v)
 	return slot < 0 ? slot : 0;
 }
 
-static bool any_exposed(const struct datapath *dp)
+bool vips_any_exposed(const struct datapath *dp)
 {
 	for (int i = 0; i < DATAPATH_VIPS; i++)
 		if (dp->vips[i].exposed)
@@ -351,7 +351,7 @@ static void withdraw(struct datapath *dp, struct vip *v)
 		union dip_addr a = ipaddr_dip(&addr);
 
 		dip_vip_del(dip_bpf_mem(dp->bpf), addr.family, &a);
-		if (any_exposed(dp)) /* otherwise everything is unloaded later by datapath_detach() */
+		if (vips_any_exposed(dp)) /* otherwise everything is unloaded later by datapath_detach() */
 			detach_unused(dp);
 	}
 	v->xdp = "none";

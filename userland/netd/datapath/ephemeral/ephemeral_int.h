@@ -1,0 +1,118 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* Internal header of the files that implement ephemeral_ports.h. Event loop thread only. */
+#ifndef SSI_EPHEMERAL_INT_H
+#define SSI_EPHEMERAL_INT_H
+
+#include "userland/netd/datapath/datapath_int.h"
+#include "userland/netd/datapath/ephemeral_ports.h"
+#include "userland/netd/host/beat.h"
+#include "userland/netd/host/source_reserved.h"
+
+enum state { NONE, LEASED, OURS, LEAVING };
+
+struct ephemeral_ports {
+	struct datapath *dp;
+	uint8_t state[BLOCKS]; /* enum state */
+	uint32_t self;	       /* node that `state` refers to */
+	/* log index of the newest own block, and the index that peers are asked for */
+	uint64_t version, known;
+	uint16_t low, high;	 /* ip_local_port_range */
+	unsigned int used, have; /* ports in use and ports available, at the last count */
+	struct port_map foreign; /* ports that netd reserves */
+	struct port_map closed;	 /* `foreign` plus the operator's reserved ports */
+	struct port_map given;	 /* ports that other nodes are about to claim */
+	uint64_t given_until;	 /* uv_now() at which `given` expires; 0 if it is empty */
+	bool old;		 /* some own blocks lack the BLOCK_GIVES flag */
+	bool counted;		 /* sockets were counted in this check, with the current reservations */
+	bool settled;		 /* the last check found nothing to do */
+	int sockstat[2];	 /* /proc/net/sockstat and sockstat6, or -1 */
+	uint64_t count_at_ns;
+	struct port_map tcp, udp; /* source ports in use at the last dump */
+	bool submitting, waiting, stopped;
+	bool stale;		      /* `foreign` must be recomputed */
+	bool exhausted;		      /* no further blocks can be leased */
+	bool routed;		      /* outgoing connections use a VIP as their source */
+	int trouble;		      /* last error from configuring the kernel, or 0 */
+	uint64_t *groups;	      /* cgroups that connect from the node's own address */
+	size_t n_groups, groups_size; /* elements used, bytes allocated */
+	uv_timer_t soon;	      /* triggers an immediate check */
+	struct beat look;
+	unsigned int looks;
+	int refs;
+};
+
+static inline uint32_t self_of(const struct ephemeral_ports *s)
+{
+	return datapath_self(s->dp);
+}
+
+static inline unsigned int first_of(const struct ephemeral_ports *s)
+{
+	return s->low / BLOCK_PORTS;
+}
+
+static inline unsigned int end_of(const struct ephemeral_ports *s)
+{
+	return s->high / BLOCK_PORTS + 1;
+}
+
+/* ephemeral_quota.c */
+/* Counts the blocks of the ephemeral range that are in this state. */
+unsigned int ephemeral_in_state(const struct ephemeral_ports *s, enum state state);
+unsigned int ephemeral_owned(const struct ephemeral_ports *s);
+/* Counts the blocks in state OURS, including those outside the range. */
+unsigned int ephemeral_usable(const struct ephemeral_ports *s);
+unsigned int ephemeral_block_len(const struct ephemeral_ports *s);
+/*
+ * Returns the most blocks this node may hold. It may exceed its share while no other node needs the blocks.
+ */
+unsigned int ephemeral_most(const struct ephemeral_ports *s);
+/*
+ * Returns how many blocks to give back: the shortfall of the free reserve, limited to the excess over the
+ * fair share.
+ */
+unsigned int ephemeral_surplus(const struct ephemeral_ports *s);
+/*
+ * Returns the desired number of blocks. It doubles each time, because a burst of connections can take
+ * thousands of ports in a second.
+ */
+unsigned int ephemeral_wanted(const struct ephemeral_ports *s);
+
+/* ephemeral_usage.c */
+/* Returns the sockets of all protocols in this network namespace, an upper bound for the ports in use. */
+unsigned int ephemeral_count_sockets(const struct ephemeral_ports *s);
+/* Dumps the sockets and updates `tcp`, `udp` and `used`. Returns 0 or -errno. */
+int ephemeral_count(struct ephemeral_ports *s);
+/* Returns the number of ports in the block that have sockets. */
+int ephemeral_in_use(const struct ephemeral_ports *s, unsigned int block);
+/* Updates `have` and `used`. */
+void ephemeral_measure(struct ephemeral_ports *s);
+
+/* ephemeral_blocks.c */
+/*
+ * Spreads the leases over the range, because the kernel searches linearly from a random port and has to
+ * skip the reserved ones.
+ */
+void ephemeral_lease(struct ephemeral_ports *s, unsigned int more);
+/*
+ * Waits until all nodes have applied the new leases; otherwise they would refuse the replies. Leases added
+ * meanwhile wait for the next call.
+ */
+void ephemeral_wait_applied(struct ephemeral_ports *s);
+/* Returns the unused blocks in state LEAVING to the cluster, or all blocks if `all` is set. */
+void ephemeral_return(struct ephemeral_ports *s, bool all);
+/* A block is first closed to new connections, and returned once a later dump shows it unused. */
+void ephemeral_shrink(struct ephemeral_ports *s, unsigned int surplus);
+/* Sets BLOCK_GIVES on blocks that this node leased under an older release. */
+void ephemeral_upgrade_flags(struct ephemeral_ports *s);
+
+/* ephemeral_kernel.c */
+void ephemeral_expire_given(struct ephemeral_ports *s);
+/* Restores the reserved ports if another program has changed them. */
+void ephemeral_reserve_again(struct ephemeral_ports *s);
+
+/* ephemeral_ports.c */
+void ephemeral_put(struct ephemeral_ports *s);
+void ephemeral_schedule_check(struct ephemeral_ports *s);
+
+#endif

@@ -1,0 +1,157 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Configures the kernel: the reserved ports, and the routes that make a VIP the source address. */
+#include "ephemeral_int.h"
+
+#include <errno.h>
+#include <string.h>
+
+#include "userland/lib/util/log.h"
+#include "userland/netd/host/source_route.h"
+
+#define RESERVED "net.ipv4.ip_local_reserved_ports"
+
+/*
+ * Returns true if a claim means that a leased port must be reserved: another node owns it or is about to,
+ * for a listener or a migrated connection. A source port that migrated back to this node is reserved too,
+ * because a second connection from it would be tied to the same claim.
+ */
+static bool must_reserve(const struct ephemeral_ports *s, const struct kddm_object *obj)
+{
+	struct port_value v;
+
+	object_read(obj, &v, sizeof(v));
+	return v.node != self_of(s) || v.state == PORT_HOLD || v.flags & PORT_SOURCE;
+}
+
+static void foreign_ports(const struct ephemeral_ports *s, struct port_map *m)
+{
+	const struct kddm_object *obj;
+
+	memset(m, 0, sizeof(*m));
+	for (unsigned int port = s->low; port <= s->high; port++)
+		if (s->state[port / BLOCK_PORTS] != OURS || port_map_has(&s->given, (uint16_t)port))
+			port_map_add(m, (uint16_t)port);
+	kddm_for_each(s->dp->netd->sets.ports, obj)
+	{
+		const struct port_key *k = obj->key;
+
+		if (k->vip != PORT_VIP_LOCAL && s->state[k->port / BLOCK_PORTS] == OURS &&
+		    must_reserve(s, obj))
+			port_map_add(m, k->port);
+	}
+	/*
+	 * Reserve ports with a closing connection on a node that the application left. A new connection
+	 * from them would get no reply.
+	 */
+	kddm_for_each(s->dp->netd->sets.flows, obj)
+	{
+		const struct flow_key *k = obj->key;
+
+		if (s->state[k->lport / BLOCK_PORTS] == OURS && obj->owner != self_of(s))
+			port_map_add(m, k->lport);
+	}
+}
+
+static int set_routes(struct ephemeral_ports *s)
+{
+	struct source_vip vips[DATAPATH_VIPS];
+	size_t n = 0;
+
+	for (int i = 0; i < DATAPATH_VIPS; i++) {
+		const struct vip *v = &s->dp->vips[i];
+
+		if (v->exposed)
+			vips[n++] = (struct source_vip){vips_addr(v), v->link.index};
+	}
+	return source_route_set(s->dp->rtnl, vips, n);
+}
+
+static void trouble(struct ephemeral_ports *s, int err, const char *what)
+{
+	if (err < 0 && err != s->trouble)
+		log_err("outgoing connections use this node's own address instead of a VIP: %s: %s", what,
+			strerror(-err));
+	s->trouble = err < 0 ? err : 0;
+}
+
+/* Without leased ports, no socket may use a VIP as its source, and no ports need to be reserved. */
+void ephemeral_ports_withdraw(struct datapath *dp)
+{
+	struct ephemeral_ports *s = dp->ephemeral_ports;
+	int err = source_route_clear(dp->rtnl);
+
+	if (s)
+		s->routed = false;
+	if (err >= 0)
+		err = source_reserved_restore();
+	if (err < 0)
+		log_warn("cannot remove the source routes and port reservations: %s", strerror(-err));
+}
+
+void ephemeral_ports_apply(struct datapath *dp)
+{
+	struct ephemeral_ports *s = dp->ephemeral_ports;
+	int err;
+
+	if (!s || !dp->synced || !s->low || (!ephemeral_usable(s) && ephemeral_owned(s)))
+		return; /* change nothing until the other nodes have applied the leases */
+	if (!ephemeral_usable(s) || !vips_any_exposed(dp)) {
+		if (s->routed)
+			ephemeral_ports_withdraw(dp);
+		return;
+	}
+	foreign_ports(s, &s->foreign);
+	s->stale = false;
+	s->counted = false;
+	err = source_reserved_set(&s->foreign, &s->closed);
+	trouble(s, err, RESERVED);
+	if (!err) {
+		s->routed = true;
+		err = set_routes(s);
+		trouble(s, err, err == -E2BIG ? "the routing table is too large to copy" : "routes");
+	}
+	if (err && s->routed) {
+		source_route_clear(dp->rtnl);
+		s->routed = !s->trouble;
+	}
+}
+
+int ephemeral_ports_give(struct datapath *dp, uint16_t first, uint16_t last)
+{
+	struct ephemeral_ports *s = dp->ephemeral_ports;
+
+	if (!s || !dp->synced)
+		return -EAGAIN;
+	for (unsigned int port = first; port <= last; port++)
+		port_map_add(&s->given, (uint16_t)port);
+	s->given_until = uv_now(dp->netd->loop) + EPHEMERAL_PORTS_GIVEN_MS;
+	if (!s->routed)
+		return 0; /* no process gets leased ports at the moment */
+	foreign_ports(s, &s->foreign);
+	return source_reserved_set(&s->foreign, &s->closed);
+}
+
+void ephemeral_ports_keep(struct datapath *dp, uint16_t first, uint16_t last)
+{
+	struct ephemeral_ports *s = dp ? dp->ephemeral_ports : NULL;
+
+	if (!s)
+		return;
+	for (unsigned int port = first; port <= last; port++)
+		s->given.word[port / 64] &= ~(1ull << port % 64);
+	ephemeral_schedule_check(s);
+}
+
+void ephemeral_expire_given(struct ephemeral_ports *s)
+{
+	if (!s->given_until || uv_now(s->soon.loop) < s->given_until)
+		return;
+	memset(&s->given, 0, sizeof(s->given));
+	s->given_until = 0;
+	s->stale = true;
+}
+
+void ephemeral_reserve_again(struct ephemeral_ports *s)
+{
+	trouble(s, source_reserved_set(&s->foreign, &s->closed), RESERVED);
+}

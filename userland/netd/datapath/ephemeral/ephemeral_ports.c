@@ -1,0 +1,226 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Follows the replicated tables, and decides every CHECK_MS whether to lease or return blocks. */
+#include "ephemeral_int.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "userland/netd/host/source_route.h"
+
+#define CHECK_MS	 200
+#define FULL_CHECK_EVERY 10 /* every Nth check rereads the sysctls, which others may change */
+
+static void on_soon(uv_timer_t *t);
+
+void ephemeral_put(struct ephemeral_ports *s)
+{
+	if (--s->refs)
+		return;
+	for (int i = 0; i < 2; i++)
+		if (s->sockstat[i] >= 0)
+			close(s->sockstat[i]);
+	free(s->groups);
+	free(s);
+}
+
+void ephemeral_schedule_check(struct ephemeral_ports *s)
+{
+	s->stale = true;
+	if (!s->stopped)
+		uv_timer_start(&s->soon, on_soon, 0, 0);
+}
+
+static void block_insert(void *arg, const struct kddm_object *obj)
+{
+	struct ephemeral_ports *s = arg;
+	const struct block_key *k = obj->key;
+	struct block_value v;
+
+	if (obj->owner != self_of(s))
+		return;
+	object_read(obj, &v, sizeof(v));
+	s->old |= !(v.flags & BLOCK_GIVES);
+	s->state[k->number] = LEASED;
+	s->version = obj->version > s->version ? obj->version : s->version;
+	ephemeral_schedule_check(s);
+}
+
+static void block_reset(void *arg)
+{
+	struct ephemeral_ports *s = arg;
+	const struct kddm_object *obj;
+
+	s->self = self_of(s);
+	memset(s->state, NONE, sizeof(s->state));
+	kddm_for_each(s->dp->netd->sets.blocks, obj) block_insert(s, obj);
+	ephemeral_schedule_check(s);
+}
+
+static void read_range(struct ephemeral_ports *s)
+{
+	uint16_t low = s->low, high = s->high;
+
+	source_range(&s->low, &s->high);
+	s->stale |= low != s->low || high != s->high;
+}
+
+static void on_check(void *arg)
+{
+	struct ephemeral_ports *s = arg;
+	struct datapath *dp = s->dp;
+	unsigned int have, want;
+	bool thorough;
+
+	if (!dp->synced || !dp->lease_ns || s->submitting)
+		return;
+	thorough = s->looks++ % FULL_CHECK_EVERY == 0;
+	if (!thorough && s->settled && !s->stale && !s->given_until && vips_any_exposed(dp) &&
+	    ephemeral_count_sockets(s) <= s->used)
+		return;
+	s->settled = false;
+	/* Entries from a snapshot may have been applied before this node knew its number. */
+	if (s->self != self_of(s))
+		block_reset(s);
+	s->counted = false;
+	if (thorough)
+		read_range(s);
+	have = ephemeral_owned(s);
+	if (!vips_any_exposed(dp)) {
+		if (have && !kddm_count(dp->netd->sets.vips))
+			ephemeral_return(s, true);
+		return;
+	}
+	ephemeral_measure(s);
+	ephemeral_expire_given(s);
+	if (s->old) {
+		ephemeral_upgrade_flags(s);
+		return;
+	}
+	ephemeral_wait_applied(s);
+	if (s->stale)
+		ephemeral_ports_apply(dp);
+	else if (s->routed && thorough)
+		ephemeral_reserve_again(s);
+	want = ephemeral_wanted(s);
+	s->exhausted = have >= ephemeral_most(s);
+	if (have < want)
+		ephemeral_lease(s, want - have);
+	else
+		ephemeral_shrink(s, ephemeral_surplus(s));
+	s->settled = have >= want && !ephemeral_surplus(s) && ephemeral_usable(s) == have && !s->submitting;
+}
+
+static void block_update(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
+{
+	struct ephemeral_ports *s = arg;
+	uint8_t *state = &s->state[((const struct block_key *)obj->key)->number], was = *state;
+
+	*state = NONE;
+	block_insert(arg, obj);
+	if (old->owner == obj->owner && was != NONE)
+		*state = was;
+}
+
+static void block_remove(void *arg, const struct kddm_object *old)
+{
+	struct ephemeral_ports *s = arg;
+	const struct block_key *k = old->key;
+
+	if (s->state[k->number] == NONE)
+		return;
+	s->state[k->number] = NONE;
+	ephemeral_schedule_check(s);
+}
+
+static const struct kddm_linker block_linker = {
+	.insert = block_insert,
+	.update = block_update,
+	.remove = block_remove,
+	.reset = block_reset,
+};
+
+static void port_changed(void *arg, const struct kddm_object *obj)
+{
+	struct ephemeral_ports *s = arg;
+	const struct port_key *k = obj->key;
+
+	if (k->vip != PORT_VIP_LOCAL && s->state[k->port / BLOCK_PORTS] == OURS)
+		ephemeral_schedule_check(s);
+}
+
+static void port_updated(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
+{
+	port_changed(arg, obj);
+}
+
+static const struct kddm_linker port_linker = {
+	.insert = port_changed,
+	.update = port_updated,
+	.remove = port_changed,
+};
+
+static void flow_changed(void *arg, const struct kddm_object *obj)
+{
+	struct ephemeral_ports *s = arg;
+	const struct flow_key *k = obj->key;
+
+	if (s->state[k->lport / BLOCK_PORTS] == OURS && obj->owner != self_of(s))
+		ephemeral_schedule_check(s);
+}
+
+static void flow_updated(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
+{
+	flow_changed(arg, obj);
+}
+
+static const struct kddm_linker flow_linker = {
+	.insert = flow_changed,
+	.update = flow_updated,
+	.remove = flow_changed,
+};
+
+static void on_soon(uv_timer_t *t)
+{
+	on_check(t->data);
+}
+
+int ephemeral_ports_start(struct datapath *dp)
+{
+	struct ephemeral_ports *s = calloc(1, sizeof(*s));
+	int err;
+
+	if (!s)
+		return -ENOMEM;
+	s->dp = dp;
+	s->refs = 1;
+	uv_timer_init(dp->netd->loop, &s->soon);
+	s->soon.data = s;
+	s->sockstat[0] = open("/proc/net/sockstat", O_RDONLY | O_CLOEXEC);
+	s->sockstat[1] = open("/proc/net/sockstat6", O_RDONLY | O_CLOEXEC);
+	s->look = (struct beat){.every_ms = CHECK_MS, .due = on_check, .arg = s};
+	beat_start(&s->look);
+	dp->ephemeral_ports = s;
+	err = kddm_link(dp->netd->sets.blocks, &block_linker, s);
+	err = err ?: kddm_link(dp->netd->sets.ports, &port_linker, s);
+	return err ?: kddm_link(dp->netd->sets.flows, &flow_linker, s);
+}
+
+static void on_closed(uv_handle_t *h)
+{
+	ephemeral_put(h->data);
+}
+
+void ephemeral_ports_stop(struct datapath *dp)
+{
+	struct ephemeral_ports *s = dp->ephemeral_ports;
+
+	dp->ephemeral_ports = NULL;
+	if (!s)
+		return;
+	s->stopped = true;
+	beat_stop(&s->look);
+	uv_close((uv_handle_t *)&s->soon, on_closed);
+}

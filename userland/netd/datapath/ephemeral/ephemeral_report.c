@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Answers queries about the leased ports. */
+#include "ephemeral_int.h"
+
+#include <stdio.h>
+
+#define FULL 95 /* percentage in use at which `status` warns */
+
+uint32_t ephemeral_ports_lessee(const struct datapath *dp, uint16_t port)
+{
+	return dp->lessee[port / BLOCK_PORTS];
+}
+
+bool ephemeral_ports_gives(const struct datapath *dp, uint16_t port)
+{
+	return dp->gives[port / BLOCK_PORTS];
+}
+
+/* Removes the ports that have a listener on another node or are pinned to one. */
+static void remove_lent_ports(const struct datapath *dp, uint32_t node, struct port_map *m)
+{
+	const struct kddm_object *obj;
+	struct port_value v;
+
+	kddm_for_each(dp->netd->sets.ports, obj)
+	{
+		const struct port_key *k = obj->key;
+
+		object_read(obj, &v, sizeof(v));
+		if (k->vip != PORT_VIP_LOCAL && v.node != node && !(v.flags & PORT_SOURCE))
+			m->word[k->port / 64] &= ~(1ull << k->port % 64);
+	}
+}
+
+char *ephemeral_ports_ranges(struct datapath *dp, uint32_t node, uint16_t port)
+{
+	struct port_map m = {};
+	bool any = false;
+
+	for (unsigned int i = 0; i < BLOCKS; i++) {
+		if (!node || dp->lessee[i] != node)
+			continue;
+		m.word[i] = ~0ull;
+		any = true;
+	}
+	remove_lent_ports(dp, node, &m);
+	return any && (!port || port_map_has(&m, port)) ? port_map_text(&m) : NULL;
+}
+
+json_t *ephemeral_ports_problem(struct datapath *dp)
+{
+	struct ephemeral_ports *s = dp->ephemeral_ports;
+	char text[200];
+
+	if (!s || !s->routed || !s->exhausted || 100 * s->used < FULL * s->have)
+		return NULL;
+	snprintf(text, sizeof(text),
+		 "%u of this node's %u ephemeral ports are in use and no more can be leased: "
+		 "applications get EADDRNOTAVAIL",
+		 s->used, s->have);
+	return json_pack("{ss,ss,ss}", "severity", "warning", "problem", text, "remedy",
+			 "widen net.ipv4.ip_local_port_range on all nodes, or use `ss -tan` to find the "
+			 "process that opens so many connections");
+}

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # Verify that Debian's Prometheus loads the shipped alert rules, returns data for every dashboard query, and
-# raises alerts when a node fails.
+# raises alerts when a VIP is unreachable or a node fails.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 monitoring=$TEST_TOP/packaging/monitoring
 layer prometheus
@@ -48,6 +48,12 @@ while read -r expr <&3; do
 	wait_for "data for $expr" 20 has_data "${expr//\$__rate_interval/10s}"
 done 3<"$TMP/asked"
 count_end
+
+step "a VIP that clients cannot reach on one node raises an alert that names the node and the cause"
+on n2 ip rule add pref 0 to $VIP iif eth0 blackhole
+unreachable() { api alerts '.data.alerts[] | select(.labels.alertname == "NetssiAddressUnreachable") | .annotations.summary' | has "$1"; }
+wait_for "the alert" 60 unreachable "$VIP on n2; likely cause: routing"
+on n2 ip rule del pref 0 to $VIP iif eth0 blackhole
 
 step "a node failure raises alerts"
 raised() { api alerts '.data.alerts[].labels.alertname' | sort -u | tr '\n' ' '; }

@@ -5,7 +5,23 @@
 # of other software.
 . "${TEST_TOP:?}/tests/net/support/host.sh"
 cluster_up 2
-cluster_form 2
+if full; then
+	step "Docker Swarm's port is reported, and another one works"
+	for n in n1 n2; do
+		on $n redis-server --port 7946 --save '' --daemonize yes >/dev/null
+		wait_for "the port is taken" 20 on $n redis-cli -p 7946 PING
+	done
+	assert_match "$(on n1 netctl init 2>&1 || :)" '7946.*in use'
+	for n in n1 n2; do
+		on $n sh -c 'echo "port = 7950" >>/etc/netssi/netd.conf'
+		cluster netd $n stop
+		cluster netd $n start
+	done
+	on n1 netctl init
+	on n1 netctl token | on n2 netctl join 10.77.0.1:7950 --token-file -
+else
+	cluster_form 2
+fi
 long_lease
 tmpdir
 

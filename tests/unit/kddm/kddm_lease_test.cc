@@ -636,6 +636,17 @@ TEST_F(Voters, DepartedNodesAreRemovedAndReplaced)
 	EXPECT_EQ(count(MEMBER_VOTER), 1u);
 }
 
+/* The voter that would remain may be the previous leader, which has just failed. */
+TEST_F(Voters, LeavingLeaderDemotesNoLiveVoter)
+{
+	for (uint32_t n = 1; n <= 3; n++)
+		node(n, NODE_UP);
+	settle();
+	node(1, NODE_LEFT);
+	settle();
+	EXPECT_EQ(count(MEMBER_VOTER), 3u);
+}
+
 TEST_F(Voters, LeavingLeaderGetsASuccessorBeforeItGoes)
 {
 	node(1, NODE_UP);

@@ -154,7 +154,11 @@ struct member_change member_next_change(struct kddm_set *nodes, const struct mem
 		return change_of(MEMBER_ASSIGN, s.dead_voter->raft_id, MEMBER_STANDBY);
 	if (s.orphan)
 		return change_of(MEMBER_REMOVE, s.orphan->raft_id, 0);
-	if (s.live_voters > keep && s.spare_voter)
+	/*
+	 * A leader that is leaving demotes no live voter. That could leave the vote to itself and a node that
+	 * has just failed, and the cluster without a quorum once it is gone.
+	 */
+	if (s.live_voters > keep && s.spare_voter && is_member(nodes_by_raft_id(nodes, self)))
 		return change_of(MEMBER_ASSIGN, s.spare_voter->raft_id, MEMBER_STANDBY);
 	return change_of(MEMBER_NO_CHANGE, 0, 0);
 }

@@ -34,6 +34,7 @@ enum conf_kind { CONF_TEXT, CONF_WORD /* keyword, converted to lower case */, CO
 	KEY(CONF_WORD, local_tcp)   \
 	KEY(CONF_TEXT, metrics)     \
 	KEY(CONF_WORD, datapath)    \
+	KEY(CONF_WORD, exec)        \
 	KEY(CONF_WORD, xdp)
 
 static const struct conf_entry {
@@ -126,6 +127,10 @@ static int conf_check(const struct netd_conf *c, const char *path)
 		log_err("%s: datapath \"%s\" is not auto, ebpf or netfilter", path, c->datapath);
 		return -EINVAL;
 	}
+	if (strcmp(c->exec, "yes") && strcmp(c->exec, "no")) {
+		log_err("%s: exec \"%s\" is not yes or no", path, c->exec);
+		return -EINVAL;
+	}
 	if (strcmp(c->xdp, "auto") && strcmp(c->xdp, "turns") && strcmp(c->xdp, "off")) {
 		log_err("%s: xdp \"%s\" is not auto, turns or off", path, c->xdp);
 		return -EINVAL;
@@ -155,6 +160,7 @@ int conf_read(struct netd_conf *c, const char *path)
 	strcpy(c->local_tcp, "auto");
 	strcpy(c->datapath, "auto");
 	strcpy(c->xdp, "auto");
+	strcpy(c->exec, "yes");
 	c->port = DEFAULT_PORT;
 
 	f = fopen(path, "re");

@@ -26,6 +26,7 @@ struct netd_conf {
 	/* "auto" (as configured for the VIP), "ebpf" or "netfilter" */
 	char datapath[16];
 	char xdp[8];   /* attach mode: "auto", "off", or "turns" (always one node at a time) */
+	char exec[8];  /* "yes" or "no": whether `netctl exec` may run commands on this node */
 	bool insecure; /* command line only */
 };
 

@@ -32,6 +32,7 @@
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath.h"
+#include "userland/netd/exec/exec.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/moves/moves.h"
 #include "userland/netd/place/jobs.h"
@@ -423,6 +424,8 @@ static int start_parts(struct netd *n)
 		{"restarts", restart_start},
 		{"cluster commands", ctl_cluster_start},
 		{"key commands", ctl_key_start},
+		{"exec", exec_start},
+		{"rolling operations", rolling_state_start},
 		{"explain", explain_start},
 		{"stats", stats_start},
 		{"processes", processes_start},

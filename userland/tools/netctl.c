@@ -1,11 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /* The entry point of netctl: parse the command line and run the command. See netctl.h. */
-#include <fcntl.h>
 #include <locale.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "userland/lib/util/print.h"
 #include "userland/tools/netctl.h"
@@ -20,21 +18,6 @@ static bool wants_json(int argc, char **argv)
 		    !strcmp(argv[i], "--pretty"))
 			return true;
 	return false;
-}
-
-/*
- * Occupy closed standard descriptors, or the socket to netd would take their place and receive the output.
- * Writes to the substitutes fail.
- */
-static void reserve_stdio(void)
-{
-	int fd;
-
-	do
-		fd = open("/dev/null", O_RDONLY);
-	while (fd >= 0 && fd <= STDERR_FILENO);
-	if (fd >= 0)
-		close(fd);
 }
 
 static int run(int argc, char **argv)
@@ -61,7 +44,7 @@ static int run(int argc, char **argv)
 
 int main(int argc, char **argv)
 {
-	reserve_stdio();
+	netctl_reserve_stdio();
 	setlocale(LC_CTYPE, "");
 	signal(SIGPIPE, SIG_DFL);
 	print_init("netctl", wants_json(argc, argv));

@@ -25,6 +25,7 @@ enum value_kind {
 	VALUE_NONE, /* a flag without a value */
 	VALUE_TEXT,
 	VALUE_NODE,
+	VALUE_NODES, /* all, or a comma-separated list */
 	VALUE_SETTING,
 	VALUE_APP,
 	VALUE_VIP,	/* an existing VIP */
@@ -58,7 +59,8 @@ struct netctl_arg {
 	bool optional;
 	const char *keyword; /* keyword that precedes the value, as in "node NODE", or NULL */
 	const char *choices;
-	bool many; /* consumes all remaining words; last argument only */
+	bool many;     /* consumes all remaining words; last argument only */
+	bool verbatim; /* a `many` argument that must follow "--", because it has options of its own */
 };
 
 struct netctl;
@@ -81,6 +83,8 @@ struct netctl_command {
 	H("Migrate and checkpoint applications") \
 	C(migrate) C(moves) C(cancel) C(drain) C(resume) C(checkpoint) C(restore) C(restart) \
 	C(ipc_save) C(ipc_load) \
+	H("Run commands and copy files on nodes") \
+	C(exec) C(push) C(get) \
 	H("Place and balance applications") \
 	C(load) C(rules) C(balance) \
 	H("Configure VIPs, ports and settings") \
@@ -105,7 +109,7 @@ struct netctl {
 	const char *group;		    /* show help for all commands that start with this word */
 	const char *arg[NETCTL_ARGS];	    /* NULL if not given */
 	const char *option[NETCTL_OPTIONS]; /* indexed like command->options; "" for a flag */
-	const char *const *rest;	    /* the words of a `many` argument */
+	const char *const *rest;	    /* the words of a `many` argument, followed by NULL */
 	int n_rest;
 	json_t **take;	    /* if set, receives a new reference to the result, which is not printed */
 	json_t **take_args; /* if set, receives the arguments of the request, which is not sent */
@@ -140,6 +144,11 @@ int64_t netctl_seconds(const char *text);      /* -1 if invalid */
 int64_t netctl_milliseconds(const char *text); /* -1 if not a VALUE_DOWNTIME */
 
 /* netctl_talk.c */
+/*
+ * Occupy closed standard descriptors, or the socket to netd would take their place and receive the output.
+ * Writes to the substitutes fail.
+ */
+void netctl_reserve_stdio(void);
 typedef void netctl_event_fn(struct netctl *c, json_t *event);
 /*
  * Send a request and wait for the reply. Steals `args`, which may be NULL. Returns 0 with an array in
@@ -158,6 +167,8 @@ __attribute__((format(printf, 2, 3))) void netctl_notice_on_interrupt(const stru
 								      ...);
 /* Print the error for a request that got no reply, and return the exit status. */
 int netctl_no_answer(int err);
+/* Print the error in a reply, if it has one, and return the exit status. */
+int netctl_status_of(json_t *answer);
 /* Print a result as JSON or as a table. Instead of an empty table, print the text `none`. */
 void netctl_show(struct netctl *c, const json_t *result, const struct table_column *columns, size_t n,
 		 const char *none);

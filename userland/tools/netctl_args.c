@@ -211,7 +211,7 @@ static int take_option(struct netctl *c, int argc, const char *const *argv, int 
 
 static int take_argument(struct netctl *c, const struct netctl_arg *a, const char *word)
 {
-	const char *wrong = netctl_validate_value(a->kind, a->choices, word);
+	const char *wrong = a->verbatim ? NULL : netctl_validate_value(a->kind, a->choices, word);
 
 	if (wrong)
 		return print_error(EXIT_USAGE, wrong, "%s: bad %s '%s'", c->command->name,
@@ -220,13 +220,15 @@ static int take_argument(struct netctl *c, const struct netctl_arg *a, const cha
 	return EXIT_OK;
 }
 
-/* Match the non-option words, in order, against the command's argument list. */
-static int take_arguments(struct netctl *c, const char *const *words, int n)
+/* Match the non-option words, in order, against the command's argument list. "--" precedes word `dashes`. */
+static int take_arguments(struct netctl *c, const char *const *words, int n, int dashes)
 {
 	const struct netctl_arg *a;
 	int i = 0, r = EXIT_OK;
 
 	for (a = c->command->args; a->value && r == EXIT_OK; a++) {
+		if (a->verbatim && (i == n || i != dashes))
+			return usage_error(c->command, "missing after --:", a->value);
 		if (a->many) {
 			c->rest = words + i;
 			c->n_rest = n - i;
@@ -291,19 +293,18 @@ static int take_command(struct netctl *c, int argc, const char *const *argv, int
 int netctl_parse(struct netctl *c, int argc, const char *const *argv)
 {
 	const char **words = calloc(argc + 1, sizeof(*words));
-	int i, n = 0, r = take_command(c, argc, argv, &i);
-	bool options = true;
+	int i, n = 0, dashes = -1, r = take_command(c, argc, argv, &i);
 
 	for (; r == EXIT_OK && words && i < argc; i++) {
-		if (options && !strcmp(argv[i], "--"))
-			options = false;
-		else if (!options || argv[i][0] != '-' || !argv[i][1])
+		if (dashes < 0 && !strcmp(argv[i], "--"))
+			dashes = n;
+		else if (dashes >= 0 || argv[i][0] != '-' || !argv[i][1])
 			words[n++] = argv[i];
 		else if (!common_option(c, argv[i]))
 			r = take_option(c, argc, argv, &i);
 	}
 	if (r == EXIT_OK && !c->help && c->command)
-		r = take_arguments(c, words, n);
+		r = take_arguments(c, words, n, dashes);
 	if (!c->rest) /* otherwise c->rest points into it until the program exits */
 		free(words);
 	return r;

@@ -30,11 +30,15 @@ char *netctl_synopsis(const struct netctl_command *cmd)
 	if (!f)
 		return NULL;
 	fputs(cmd->name, f);
-	for (a = cmd->args; a->value; a++)
+	for (a = cmd->args; a->value && !a->verbatim; a++)
 		put_arg(f, a);
 	for (o = cmd->options; o->name; o++)
 		fprintf(f, " [--%s%s%s]", o->name, o->value ? " " : "",
 			o->kind == VALUE_CHOICE ? o->choices : o->value ?: "");
+	if (a->verbatim) {
+		fputs(" --", f);
+		put_arg(f, a);
+	}
 	fclose(f);
 	return text;
 }
@@ -230,6 +234,8 @@ static void offer_choices(const char *choices, const char *word)
 /* Offer names obtained from netd, or nothing if netd is not running. */
 static void offer_names(const char *cmd, const char *field, const char *word)
 {
+	const char *comma = strrchr(word, ','); /* the last name of a list is completed */
+	int kept = comma ? (int)(comma + 1 - word) : 0;
 	json_t *answer = NULL, *o;
 	size_t i;
 
@@ -239,8 +245,8 @@ static void offer_names(const char *cmd, const char *field, const char *word)
 	{
 		const char *name = json_string_value(json_object_get(o, field));
 
-		if (name)
-			offer(name, strlen(name), word);
+		if (name && !strncmp(name, word + kept, strlen(word + kept)))
+			printf("%.*s%s\n", kept, word, name);
 	}
 	json_decref(answer);
 }
@@ -262,6 +268,9 @@ static void offer_value(enum value_kind kind, const char *choices, const char *w
 	int i;
 
 	switch (kind) {
+	case VALUE_NODES:
+		offer_choices("all", word);
+		/* fall through */
 	case VALUE_NODE:
 		offer_names("nodes", "node", word);
 		break;
@@ -394,6 +403,9 @@ int netctl_complete(int argc, const char *const *argv)
 		return EXIT_OK;
 	}
 	skip = 1 + (strchr(cmd->name, ' ') != NULL);
+	for (int i = skip; i < argc - 1; i++)
+		if (!strcmp(argv[i], "--"))
+			return EXIT_OK;
 	o = argc - skip >= 2 ? option_named(cmd, argv[argc - 2]) : NULL;
 	if (o && o->kind != VALUE_NONE)
 		offer_value(o->kind, o->choices, word);

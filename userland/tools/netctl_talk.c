@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /* Send netctl's requests to netd and print the replies in the common formats. */
 #include <errno.h>
+#include <fcntl.h>
 #include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -11,6 +12,17 @@
 #include "userland/lib/proto/netdclient.h"
 #include "userland/lib/util/print.h"
 #include "userland/tools/netctl.h"
+
+void netctl_reserve_stdio(void)
+{
+	int fd;
+
+	do
+		fd = open("/dev/null", O_RDONLY);
+	while (fd >= 0 && fd <= STDERR_FILENO);
+	if (fd >= 0)
+		close(fd);
+}
 
 /* ---- messages during long requests ---- */
 
@@ -137,8 +149,7 @@ static int call(struct netctl *c, const char *cmd, json_t *args, netctl_event_fn
 	return r;
 }
 
-/* Print the error in a reply, if it has one, and return the exit status. */
-static int status_of(json_t *answer)
+int netctl_status_of(json_t *answer)
 {
 	int code = json_integer_value(json_object_get(answer, "code"));
 
@@ -162,7 +173,7 @@ int netctl_request(struct netctl *c, const char *cmd, json_t *args, netctl_event
 		return EXIT_OK;
 	}
 	r = call(c, cmd, args, event, &answer);
-	r = r < 0 ? netctl_no_answer(r) : status_of(answer);
+	r = r < 0 ? netctl_no_answer(r) : netctl_status_of(answer);
 	if (r == EXIT_OK)
 		*result = json_incref(json_object_get(answer, "result"));
 	json_decref(answer);
@@ -181,7 +192,7 @@ int netctl_request_optional(struct netctl *c, const char *cmd, json_t *args)
 	json_t *answer = NULL;
 	int r = call(c, cmd, args, NULL, &answer);
 
-	r = r < 0 ? netctl_no_answer(r) : is_unknown_request(answer) ? EXIT_OK : status_of(answer);
+	r = r < 0 ? netctl_no_answer(r) : is_unknown_request(answer) ? EXIT_OK : netctl_status_of(answer);
 	json_decref(answer);
 	return r;
 }

@@ -364,6 +364,13 @@ static bool is_mac(const char *text)
 	       sscanf(text, "%2x:%2x:%2x:%2x:%2x:%2x%c", &b[0], &b[1], &b[2], &b[3], &b[4], &b[5], &end) == 6;
 }
 
+static bool is_name_list(const char *text)
+{
+	size_t len = strcspn(text, ",");
+
+	return is_name(text, len) && (!text[len] || is_name_list(text + len + 1));
+}
+
 const char *netctl_validate_value(enum value_kind kind, const char *choices, const char *text)
 {
 	static char remedy[160];
@@ -373,6 +380,8 @@ const char *netctl_validate_value(enum value_kind kind, const char *choices, con
 		return is_name(text, strlen(text)) ? NULL
 						   : "node names consist of letters, digits, '.', '_' and "
 						     "'-'; see `netctl nodes`";
+	case VALUE_NODES:
+		return is_name_list(text) ? NULL : "specify all, or node names separated by commas";
 	case VALUE_APP:
 		return is_app(text) ? NULL : "specify an application name; see `netctl apps`";
 	case VALUE_VIP:

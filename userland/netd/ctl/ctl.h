@@ -71,6 +71,7 @@
  *   stream-port home port udp? from ssi-streams -> state (there, later, ended) node?
  *   stream-place app        from ssi-streams -> state (later, elsewhere, ended) node?
  *   watch      since? kinds?    events: seq time kind …
+ *   exec, rolling-state, rolling-put    see exec/exec.h
  *   key-rotate overlap_s?   -> changed key generation old_until without[]
  *   version                 -> program version protocol kernel
  * "changed": false means that the requested state was already in effect ("unchanged").

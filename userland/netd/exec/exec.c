@@ -1,0 +1,193 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Connects a client to a new `ssi-rsh --serve` on each of the requested nodes; see exec.h. */
+#include "exec.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <systemd/sd-daemon.h>
+
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/log.h"
+#include "userland/netd/ctl/ctl.h"
+#include "userland/netd/member/member.h"
+#include "userland/netd/netd.h"
+
+#define CHECK_MS 5000
+
+/* ---- the user's node ---- */
+
+struct fan_out {
+	struct netd *netd;
+	struct ctl_request *request;
+	size_t pending;
+	struct opening {
+		struct fan_out *all;
+		uint32_t node;
+		char name[NODES_NAME_SIZE];
+	} nodes[];
+};
+
+static void fan_out_put(struct fan_out *f)
+{
+	if (--f->pending)
+		return;
+	ctl_ok(f->request, NULL);
+	free(f);
+}
+
+static void report(struct opening *o, const char *error)
+{
+	ctl_event(o->all->request, json_pack("{ss ss*}", "node", o->name, "error", error));
+	fan_out_put(o->all);
+}
+
+static void report_unreachable(struct opening *o, int status)
+{
+	char text[128];
+
+	snprintf(text, sizeof(text), "cannot reach netd on the node: %s; see `netctl nodes`",
+		 strerror(-status));
+	report(o, text);
+}
+
+static void on_opened(void *arg, int status, int fd)
+{
+	struct opening *o = arg;
+	_close_ int stream = fd;
+
+	if (status < 0) {
+		report_unreachable(o, status);
+		return;
+	}
+	ctl_send_fd(o->all->request, stream);
+	report(o, NULL);
+}
+
+/* A refused stream carries no reason, so the node is asked first. */
+static void on_checked(void *arg, int status, json_t *answer)
+{
+	struct opening *o = arg;
+	json_t *allowed = json_object_get(answer, "allowed"), *hello;
+
+	if (status < 0) {
+		report_unreachable(o, status);
+	} else if (!allowed) {
+		report(o, "the node's release cannot run commands for other nodes; upgrade netssi there");
+	} else if (!json_is_true(allowed)) {
+		report(o, "the node's netd.conf has exec = no");
+	} else {
+		hello = json_pack("{sb}", "handed", true);
+		peer_stream_open(o->all->netd->peers, o->node, "exec", hello, on_opened, o);
+		json_decref(hello);
+	}
+}
+
+static void open_node(struct opening *o, const char *name)
+{
+	struct netd *n = o->all->netd;
+	json_t *request = json_object();
+
+	snprintf(o->name, sizeof(o->name), "%s", name);
+	o->node = member_find(n->member, name);
+	if (!o->node)
+		report(o, "no such node; `netctl nodes` lists the nodes");
+	else if (o->node != member_self(n->member) && !member_alive(n->member, o->node))
+		report(o, "the node is not up");
+	else
+		peer_call(n->peers, o->node, "exec-check", request, CHECK_MS, on_checked, o);
+	json_decref(request);
+}
+
+static void ctl_exec(void *arg, struct ctl_request *r, json_t *args)
+{
+	json_t *names = json_object_get(args, "nodes"), *name;
+	size_t i, count = json_array_size(names);
+	bool bad = !count || count > NODES_MAX;
+	const char *command = ctl_arg_string(args, "command", "", &bad);
+	struct fan_out *f;
+
+	json_array_foreach(names, i, name) bad |= !nodes_name_valid(json_string_value(name) ?: "");
+	if (bad) {
+		ctl_fail(r, CTL_USAGE, "`netctl nodes` lists the nodes", "invalid node name");
+		return;
+	}
+	f = calloc(1, sizeof(*f) + count * sizeof(*f->nodes));
+	if (!f) {
+		ctl_fail(r, CTL_FAILED, NULL, "out of memory");
+		return;
+	}
+	log_notice("uid %u, pid %d: exec on %s%s: %s", (unsigned int)ctl_uid(r), (int)ctl_pid(r),
+		   json_string_value(json_array_get(names, 0)), count > 1 ? " and other nodes" : "", command);
+	*f = (struct fan_out){.netd = arg, .request = r, .pending = count + 1};
+	json_array_foreach(names, i, name)
+	{
+		f->nodes[i].all = f;
+		open_node(&f->nodes[i], json_string_value(name));
+	}
+	fan_out_put(f);
+}
+
+/* ---- the command's node ---- */
+
+static void peer_check(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	struct netd *n = arg;
+	bool allowed = !strcmp(n->conf.exec, "yes");
+
+	if (!allowed)
+		log_notice("refused a command from %s, because netd.conf has exec = no",
+			   member_name(n->member, from));
+	peer_call_answer(call, json_pack("{sb}", "allowed", allowed));
+}
+
+static void free_process(uv_handle_t *h)
+{
+	free(h);
+}
+
+/* The child forks and exits at once, so that the command outlives netd. */
+static void on_forked(uv_process_t *p, int64_t status, int sig)
+{
+	uv_close((uv_handle_t *)p, free_process);
+}
+
+static void peer_exec(void *arg, uint32_t from, json_t *hello, int fd)
+{
+	struct netd *n = arg;
+	_close_ int stream = fd;
+	char *origin = (char *)member_name(n->member, from), *self = (char *)member_self_name(n->member);
+	char *direct[] = {"ssi-rsh", "--serve", origin, self, NULL};
+	char *scoped[] = {"systemd-run", "--scope", "--quiet", "--collect", "--description=netctl exec",
+			  "ssi-rsh",	 "--serve", origin,    self,	    NULL};
+	char **argv = sd_booted() > 0 ? scoped : direct;
+	uv_stdio_container_t stdio[] = {
+		{.flags = UV_INHERIT_FD, .data.fd = stream},
+		{.flags = UV_IGNORE},
+		{.flags = UV_INHERIT_FD, .data.fd = 2},
+	};
+	const uv_process_options_t options = {.exit_cb = on_forked,
+					      .file = argv[0],
+					      .args = argv,
+					      .flags = UV_PROCESS_DETACHED,
+					      .stdio = stdio,
+					      .stdio_count = 3};
+	uv_process_t *p = calloc(1, sizeof(*p));
+	int err = p ? uv_spawn(n->loop, p, &options) : UV_ENOMEM;
+
+	if (err == 0) {
+		uv_unref((uv_handle_t *)p); /* a busy systemd must not delay netd's shutdown */
+		return;
+	}
+	log_err("cannot run %s for %s: %s", argv[0], origin, uv_strerror(err));
+	if (p)
+		uv_close((uv_handle_t *)p, free_process);
+}
+
+int exec_start(struct netd *n)
+{
+	int err = peer_handle(n->peers, "exec-check", peer_check, n);
+
+	/* ctl_exec() logs the request with its command. */
+	ctl_register(n->ctl, "exec", CTL_ROOT | CTL_MEMBER | CTL_OFTEN, ctl_exec, n);
+	return err || strcmp(n->conf.exec, "yes") ? err : peer_accept(n->peers, "exec", peer_exec, n);
+}

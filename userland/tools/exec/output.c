@@ -1,0 +1,197 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Presents the output and the results of commands: labelled, grouped or as JSON; see session.h. */
+#include <errno.h>
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/print.h"
+#include "userland/tools/exec/session.h"
+
+#define LINE_BYTES (1 << 20) /* a longer line is printed in pieces */
+#define KEPT_BYTES (4 << 20) /* per node and stream */
+
+static const char *const state_names[] = {
+	[TARGET_EXITED] = "exited",
+	[TARGET_TIMED_OUT] = "timed-out",
+	[TARGET_NOT_STARTED] = "not-started",
+	[TARGET_UNKNOWN] = "unknown",
+};
+
+/* Prints one line with one write. A node's output must not control the terminal or overwrite a label. */
+static void print_line(int stream, const char *label, const char *data, size_t len)
+{
+	FILE *f = stream ? stderr : stdout;
+	static int terminal[2] = {-1, -1};
+	struct buffer line = {0};
+	size_t start;
+
+	if (terminal[stream] < 0)
+		terminal[stream] = isatty(fileno(f));
+	if (label) {
+		buffer_add(&line, label, strlen(label));
+		buffer_add(&line, ": ", 2);
+	}
+	start = line.len;
+	buffer_add(&line, data, len);
+	buffer_add(&line, "", 1);
+	if (terminal[stream]) {
+		for (char *c = line.data + start; c < line.data + start + len; c++)
+			*c = *c == '\r' ? ' ' : *c ?: '?'; /* progress meters print carriage returns */
+		print_plain(line.data, "\t");
+	}
+	line.data[line.len - 1] = '\n';
+	if (stream)
+		fflush(stdout);
+	fwrite(line.data, 1, line.len, f);
+	buffer_free(&line);
+}
+
+/* Prints the complete lines, and with `all` also the rest. */
+static void print_lines(int stream, const char *label, struct buffer *b, bool all)
+{
+	while (b->len) {
+		const char *end = memchr(b->data, '\n', b->len);
+		size_t len = end ? (size_t)(end - b->data) : b->len;
+
+		if (!end && !all && len < LINE_BYTES)
+			return;
+		print_line(stream, label, b->data, len);
+		buffer_drop(b, len + (end != NULL));
+	}
+}
+
+/* The caller of ssi-rsh may have made the descriptor non-blocking. */
+static void write_stderr(const char *data, size_t len)
+{
+	for (ssize_t n; len; data += n, len -= (size_t)n) {
+		while ((n = write(STDERR_FILENO, data, len)) < 0 && errno == EAGAIN)
+			poll(&(struct pollfd){STDERR_FILENO, POLLOUT}, 1, -1);
+		if (n < 0)
+			return;
+	}
+}
+
+void output_take(struct target *t, enum output_mode mode, int stream, const char *data, size_t len)
+{
+	struct buffer *b = &t->output[stream];
+
+	if (mode == OUTPUT_RAW) {
+		write_stderr(data, len);
+		return;
+	}
+	if (mode == OUTPUT_KEPT && len > KEPT_BYTES - b->len) {
+		len = KEPT_BYTES - b->len;
+		t->truncated = true;
+	}
+	buffer_add(b, data, len);
+	if (mode == OUTPUT_LABELLED)
+		print_lines(stream, t->node, b, !len);
+}
+
+/* ---- groups ---- */
+
+enum likeness { SAME_STDOUT, SAME_STDERR, SAME_RESULT, SAME_TRUNCATION };
+
+static bool alike(const struct target *a, const struct target *b, enum likeness by)
+{
+	if (by == SAME_RESULT)
+		return a->state == b->state && !strcmp(a->reason, b->reason);
+	if (by == SAME_TRUNCATION)
+		return a->truncated == b->truncated;
+	return a->output[by].len == b->output[by].len &&
+	       !memcmp(a->output[by].data, b->output[by].data, a->output[by].len);
+}
+
+/* Returns the names of the group that target `first` starts, or NULL if an earlier target is in it. */
+static char *group_names(const struct target *targets, size_t n, size_t first, enum likeness by)
+{
+	struct buffer names = {0};
+
+	for (size_t i = 0; i < n; i++) {
+		if (!alike(&targets[first], &targets[i], by))
+			continue;
+		if (i < first)
+			return NULL;
+		buffer_add(&names, ",", names.len > 0);
+		buffer_add(&names, targets[i].node, strlen(targets[i].node));
+	}
+	buffer_add(&names, "", 1);
+	return names.base;
+}
+
+void output_print_grouped(const struct target *targets, size_t n)
+{
+	for (int stream = 0; stream < 2; stream++) {
+		for (size_t i = 0; i < n; i++) {
+			struct buffer text = targets[i].output[stream];
+			_free_ char *names = text.len ? group_names(targets, n, i, stream) : NULL;
+
+			if (!names)
+				continue;
+			fflush(stdout);
+			fprintf(stream ? stderr : stdout, "==> %s%s <==\n", names, stream ? " (stderr)" : "");
+			print_lines(stream, NULL, &text, true);
+		}
+	}
+	for (size_t i = 0; i < n; i++) {
+		_free_ char *names = targets[i].truncated ? group_names(targets, n, i, SAME_TRUNCATION)
+							  : NULL;
+
+		if (names)
+			print_error(0, "omit --group to see all of it",
+				    "%s: the output was truncated at %d MiB", names, KEPT_BYTES >> 20);
+	}
+}
+
+void output_print_failures(const struct target *targets, size_t n)
+{
+	for (size_t i = 0; i < n; i++) {
+		const struct target *t = &targets[i];
+		_free_ char *names = target_succeeded(t) ? NULL : group_names(targets, n, i, SAME_RESULT);
+
+		if (names)
+			print_error(0, NULL, "%s: %s%s", names,
+				    t->state == TARGET_NOT_STARTED ? "not started: "
+				    : t->state == TARGET_UNKNOWN   ? "unknown: "
+								   : "",
+				    t->reason);
+	}
+}
+
+/* ---- JSON ---- */
+
+/* Bytes that are not valid UTF-8 become '?'. */
+static json_t *text_json(const char *data, size_t len)
+{
+	json_t *text = json_stringn(data ?: "", len), *character;
+	_free_ char *copy = text ? NULL : malloc(len);
+
+	if (!copy)
+		return text;
+	memcpy(copy, data, len);
+	for (size_t i = 0, size; i < len; i += size) {
+		unsigned char lead = (unsigned char)copy[i];
+
+		size = lead < 0x80 ? 1 : lead < 0xe0 ? 2 : lead < 0xf0 ? 3 : 4;
+		character = size > 1 && size <= len - i ? json_stringn(copy + i, size) : NULL;
+		if (size > 1 && !character) {
+			copy[i] = '?';
+			size = 1;
+		}
+		json_decref(character);
+	}
+	return json_stringn(copy, len);
+}
+
+json_t *output_json(const struct target *t)
+{
+	bool ended = t->state == TARGET_EXITED || t->state == TARGET_TIMED_OUT;
+
+	return json_pack("{ss ss so so so so sb}", "node", t->node, "state", state_names[t->state], "status",
+			 ended ? json_integer(t->status) : json_null(), "reason",
+			 text_json(t->reason, strlen(t->reason)), "stdout",
+			 text_json(t->output[0].data, t->output[0].len), "stderr",
+			 text_json(t->output[1].data, t->output[1].len), "truncated", t->truncated);
+}

@@ -1,0 +1,606 @@
+// SPDX-License-Identifier: GPL-2.0
+/* The procedure of `netctl exec --rolling`; see rolling.h. */
+#include "userland/tools/exec/rolling.h"
+
+#include <fcntl.h>
+#include <signal.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/random.h>
+#include <zlib.h>
+
+#include "userland/lib/proto/netdclient.h"
+#include "userland/lib/proto/rolling.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/clock.h"
+#include "userland/lib/util/print.h"
+
+#define POLL_US	     250000
+#define EXPLAIN_MS   10000 /* a longer wait is explained at this interval, if its cause has changed */
+#define NETD_BACK_MS 60000 /* the command may restart the local netd */
+#define FIRST_WAIT_S 30	   /* for a healthy cluster, before anything is changed */
+#define CONTINUE     "repeat the command to continue"
+
+/* The values are stored in the cluster. */
+enum step {
+	STEP_NONE,
+	STEP_DRAINING,
+	STEP_DRAINED,	/* the drain flag is set, but applications may have stayed */
+	STEP_RAN,	/* the command has succeeded */
+	STEP_REBOOTING, /* the reboot may have been requested */
+	STEP_DONE,
+};
+
+struct node {
+	struct target *target; /* NULL if the node is not selected */
+	json_t *row;	       /* of `netctl nodes` */
+	const char *phase;     /* for the result: what is being done */
+	bool drain_changed;    /* since the following fields were stored */
+	unsigned long long run, boot;
+	unsigned int step, keep_drained;
+};
+
+static struct {
+	struct netctl *netctl;
+	const struct session *session;
+	struct rolling_options options;
+	struct node *nodes; /* all members, in the order of the operation */
+	size_t n_nodes, position;
+	unsigned long long run; /* identifies the operation across interruptions */
+	char record[ROLLING_TEXT_SIZE];
+	char problem[400];
+} rolling;
+
+#define for_each_node(n) for (struct node *n = rolling.nodes; n < rolling.nodes + rolling.n_nodes; n++)
+
+static const char *text_of(json_t *o, const char *field)
+{
+	return json_string_value(json_object_get(o, field)) ?: "";
+}
+
+static bool is(const struct node *n, const char *field)
+{
+	return json_is_true(json_object_get(n->row, field));
+}
+
+static const char *name_of(const struct node *n)
+{
+	return text_of(n->row, "node");
+}
+
+/* The upper bits of an incarnation are derived from the boot ID. */
+static unsigned long long boot_of(const struct node *n)
+{
+	return strtoull(text_of(n->row, "incarnation"), NULL, 16) >> 16;
+}
+
+static bool is_up(const struct node *n)
+{
+	return !strcmp(text_of(n->row, "state"), "up") && !is(n, "away");
+}
+
+static bool reboot_pending(const struct node *n)
+{
+	return n->step == STEP_REBOOTING && boot_of(n) == n->boot;
+}
+
+/* True if some operation has begun on the node and not completed it. The last node's reboot completes it. */
+static bool is_unfinished(const struct node *n)
+{
+	if (n->step == STEP_REBOOTING && !reboot_pending(n))
+		return is(n, "drained") && !n->keep_drained && !n->drain_changed;
+	return n->step != STEP_NONE && n->step != STEP_DONE;
+}
+
+static bool is_done(const struct node *n)
+{
+	return n->run == rolling.run && n->step != STEP_NONE && !is_unfinished(n);
+}
+
+static void progress(const struct node *n, const char *text)
+{
+	if (!rolling.netctl->json)
+		fprintf(stderr, "[%zu/%zu] %s: %s\n", rolling.position, rolling.session->n, name_of(n), text);
+	netctl_notice_on_interrupt(rolling.netctl, "netctl: interrupted, and %.63s may be drained; " CONTINUE,
+				   name_of(n));
+}
+
+/* ---- requests ---- */
+
+/* Returns a new reference to the result, or NULL. */
+static json_t *query(const char *cmd)
+{
+	json_t *answer = NULL, *result;
+
+	netdclient_call(cmd, NULL, NULL, NULL, &answer);
+	result = json_incref(json_object_get(answer, "result"));
+	json_decref(answer);
+	return result;
+}
+
+/* Sends an idempotent request, and repeats it during an election or a restart of netd. Steals `args`. */
+static int change(const char *cmd, json_t *args)
+{
+	int64_t deadline_ms = monotonic_ms() + NETD_BACK_MS;
+	json_t *answer = NULL;
+	int err;
+
+	while (((err = netdclient_call(cmd, args, NULL, NULL, &answer)) < 0 ||
+		json_integer_value(json_object_get(answer, "code")) == EXIT_NO_QUORUM) &&
+	       monotonic_ms() < deadline_ms) {
+		json_decref(take_ptr(answer));
+		usleep(POLL_US);
+	}
+	err = err < 0 ? netctl_no_answer(err) : netctl_status_of(answer);
+	json_decref(answer);
+	json_decref(args);
+	return err;
+}
+
+static int store(struct node *n, enum step step)
+{
+	char text[ROLLING_TEXT_SIZE];
+
+	n->run = rolling.run;
+	n->step = step;
+	snprintf(text, sizeof(text), "%llx %u %u %llx", n->run, n->step, n->keep_drained, n->boot);
+	return change("rolling-put", json_pack("{ss ss ss ss}", "expect", rolling.record, "record",
+					       rolling.record, "node", name_of(n), "step", text));
+}
+
+static int resume(const struct node *n)
+{
+	return change("resume", json_pack("{ss}", "node", name_of(n)));
+}
+
+static bool refresh(void)
+{
+	json_t *rows = query("nodes"), *row;
+	size_t i;
+
+	for_each_node(n)
+	{
+		if (rows) /* unless a row follows, the node has left */
+			json_object_set_new(n->row, "state", json_string("left"));
+		json_array_foreach(rows, i, row)
+		{
+			if (!strcmp(text_of(row, "node"), name_of(n)))
+				json_object_update(n->row, row);
+		}
+	}
+	json_decref(rows);
+	return rows != NULL;
+}
+
+/* Runs a helper command with a time limit. The caller frees the output with forget(). */
+static struct target run_quietly(const struct node *n, const char *const *argv)
+{
+	struct target t = {.node = name_of(n), .argv = argv};
+	struct session s = {.targets = &t, .n = 1, .mode = OUTPUT_KEPT, .timeout_s = 60};
+
+	session_run(&s);
+	if (s.signal && !(is(n, "self") && n->step == STEP_REBOOTING)) /* the shutdown sends SIGTERM */
+		raise(s.signal);
+	return t;
+}
+
+static void forget(struct target *t)
+{
+	buffer_free(&t->output[0]);
+	buffer_free(&t->output[1]);
+}
+
+/* ---- conditions: each returns true if it holds, and otherwise sets rolling.problem ---- */
+
+__attribute__((format(printf, 1, 2))) static bool problem(const char *fmt, ...)
+{
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(rolling.problem, sizeof(rolling.problem), fmt, ap);
+	va_end(ap);
+	print_plain(rolling.problem, "");
+	return false;
+}
+
+/* A plan counts on the nodes that this operation is about to bring back. */
+static bool quorum_without(const struct node *down, bool plan)
+{
+	unsigned int voters = 0, left = 0;
+
+	for_each_node(n)
+	{
+		bool available = is_up(n) && !reboot_pending(n) && (plan || !is(n, "suspect"));
+
+		if (strcmp(text_of(n->row, "role"), "voter"))
+			continue;
+		voters++;
+		left += n != down &&
+			(available || (plan && n->target && n < down && n->step == STEP_REBOOTING));
+	}
+	return left > voters / 2 || problem("rebooting %s would lose the quorum: %u of %u voters would be up",
+					    name_of(down), left, voters);
+}
+
+static bool may_reboot(const struct node *n)
+{
+	return quorum_without(n, false);
+}
+
+/* Steals `result`, which is that of `netctl status`. */
+static bool status_passes(json_t *result, const char *node, bool warnings)
+{
+	json_t *status = json_array_get(result, 0), *p;
+	bool passes = !strcmp(text_of(status, "state"), "up") || problem("netd on %s is not ready", node);
+	size_t i;
+
+	json_array_foreach(json_object_get(status, "problems"), i, p)
+	{
+		const char *severity = text_of(p, "severity");
+
+		if (passes && (!strcmp(severity, "error") || (warnings && !strcmp(severity, "warning"))))
+			passes = problem("%s reports the %s \"%s\"", node, severity, text_of(p, "problem"));
+	}
+	json_decref(result);
+	return passes;
+}
+
+/* Only the node itself knows about errors of its disk and its data path. */
+static bool node_is_back(const struct node *n)
+{
+	_cleanup_(forget) struct target t = {0};
+
+	if (reboot_pending(n) || !is_up(n))
+		return problem("%s has not %s", name_of(n), is_up(n) ? "gone down" : "rejoined the cluster");
+	if (!is(n, "witness") && !is(n, "serving"))
+		return problem("the data path of %s is not ready", name_of(n));
+	t = run_quietly(n, (const char *[]){"ssictl", "status", "-j", NULL});
+	if (t.state != TARGET_EXITED)
+		return problem("cannot get the status of %s (%s)", name_of(n), t.reason);
+	return status_passes(json_loadb(t.output[0].data, t.output[0].len, 0, NULL), name_of(n), false);
+}
+
+static bool cluster_is_healthy(const struct node *n)
+{
+	return status_passes(query("status"), "this node", !rolling.options.ignore_warnings);
+}
+
+static int await(bool (*holds)(const struct node *n), const struct node *n, int64_t limit_s)
+{
+	int64_t start_ms = monotonic_ms(), explained_ms = start_ms;
+	char explained[sizeof(rolling.problem)] = "";
+
+	while (!(refresh() ? holds(n) : problem("the local netd does not respond"))) {
+		if (monotonic_ms() - start_ms >= limit_s * 1000)
+			return print_error(EXIT_FAILED,
+					   strstr(rolling.problem, "the warning")
+						   ? "see `netctl status`, or use --ignore-warnings"
+						   : "see `netctl status`",
+					   "%s after %lld s", rolling.problem, (long long)limit_s);
+		if (monotonic_ms() - explained_ms >= EXPLAIN_MS && strcmp(explained, rolling.problem) &&
+		    !rolling.netctl->json) {
+			fprintf(stderr, "netctl: waiting, because %s ...\n",
+				strcpy(explained, rolling.problem));
+			explained_ms = monotonic_ms();
+		}
+		usleep(POLL_US);
+	}
+	return EXIT_OK;
+}
+
+/* ---- one node ---- */
+
+static int drain(struct node *n)
+{
+	bool last_reboot = is(n, "self") && rolling.options.reboot;
+	const char *argv[] = {"drain", name_of(n), "--until-boot"};
+	json_t *result = NULL, *stayed, *app;
+	struct netctl c = {.json = rolling.netctl->json, .take = &result};
+	size_t i;
+	int r;
+
+	progress(n, n->keep_drained ? "draining (it was drained before, and stays drained)" : "draining");
+	/* --until-boot leaves an existing drain as it is, even one that an earlier attempt made permanent. */
+	r = last_reboot && !n->keep_drained && is(n, "drained") ? resume(n) : EXIT_OK;
+	r = r ?: netctl_parse(&c, last_reboot || n->keep_drained ? 3 : 2, argv) ?: cmd_drain.run(&c);
+	stayed = json_object_get(json_array_get(result, 0), "stayed");
+	json_array_foreach(stayed, i, app)
+		print_error(EXIT_FAILED, text_of(app, "remedy"), "%s stays on %s: %s", text_of(app, "app"),
+			    name_of(n), text_of(app, "reason"));
+	json_decref(result);
+	return r;
+}
+
+static int prepare(struct node *n)
+{
+	bool fresh = n->step < STEP_RAN;
+	int r;
+
+	n->phase = "drain";
+	r = rolling.options.reboot ? await(may_reboot, n, rolling.options.wait_s) : EXIT_OK;
+	if (r || is(n, "witness"))
+		return r;
+	r = fresh ? store(n, STEP_DRAINING) : EXIT_OK;
+	if (r)
+		return r;
+	r = drain(n);
+	return (fresh ? store(n, STEP_DRAINED) : EXIT_OK) ?: r;
+}
+
+static int run_command(struct node *n)
+{
+	struct session s = *rolling.session;
+
+	n->phase = "command";
+	progress(n, "running the command");
+	s.targets = n->target;
+	s.n = 1;
+	s.input = false;
+	s.flags |= START_ROLLING;
+	session_run(&s);
+	if (!target_succeeded(n->target)) {
+		output_print_failures(n->target, 1);
+		return s.signal ? 128 + s.signal : EXIT_FAILED;
+	}
+	refresh();
+	n->boot = boot_of(n);
+	return store(n, STEP_RAN) ?: s.signal ? 128 + s.signal : EXIT_OK;
+}
+
+static void print_result(void)
+{
+	static bool printed;
+	json_t *list = json_array(), *o;
+
+	for_each_node(n)
+	{
+		if (!n->target)
+			continue;
+		if (n->target->state == TARGET_WAITING) {
+			n->target->state = TARGET_NOT_STARTED;
+			strcpy(n->target->reason, n->run == rolling.run && n->step >= STEP_RAN
+							  ? "the command succeeded in an earlier attempt"
+							  : "the operation stopped before the command");
+		}
+		o = output_json(n->target);
+		json_object_set_new(o, "step", json_string(is_done(n) ? "done" : n->phase ?: "pending"));
+		json_array_append_new(list, o);
+	}
+	if (!printed)
+		netctl_json(rolling.netctl, list);
+	printed = true;
+	fflush(stdout);
+	json_decref(list);
+}
+
+static int reboot_node(struct node *n)
+{
+	_cleanup_(forget) struct target t = {0};
+	int r;
+
+	n->phase = "reboot";
+	r = await(may_reboot, n, rolling.options.wait_s) ?: store(n, STEP_REBOOTING);
+	if (r)
+		return r;
+	progress(n, is(n, "self") ? "rebooting this node, which completes the operation" : "rebooting");
+	if (is(n, "self")) /* the shutdown may end this process at any moment */
+		print_result();
+	t = run_quietly(n, (const char *[]){"reboot", NULL});
+	/* The shutdown may also kill the command or break its connection. */
+	if (t.state != TARGET_NOT_STARTED && (t.state != TARGET_EXITED || !t.status || t.status > 128))
+		return EXIT_OK;
+	if (!rolling.netctl->json)
+		output_take(&t, OUTPUT_LABELLED, 1, NULL, 0);
+	print_error(EXIT_FAILED, NULL, "cannot reboot %s: %s", name_of(n), t.reason);
+	return store(n, STEP_RAN) ?: EXIT_FAILED;
+}
+
+static int bring_back(struct node *n)
+{
+	int r = await(node_is_back, n, rolling.options.wait_s);
+
+	if (r)
+		return r;
+	n->phase = "health";
+	progress(n, "waiting for a healthy cluster");
+	r = is(n, "witness") || n->keep_drained ? EXIT_OK : resume(n);
+	r = r ?: await(cluster_is_healthy, n, rolling.options.wait_s) ?: store(n, STEP_DONE);
+	if (!r)
+		progress(n, "done");
+	return r;
+}
+
+/* True if the node has rebooted since the command succeeded, or is rebooting. */
+static bool went_down(const struct node *n)
+{
+	return n->run == rolling.run && n->step >= STEP_RAN &&
+	       (boot_of(n) != n->boot || (n->step == STEP_REBOOTING && !is_up(n)));
+}
+
+static int maintain(struct node *n)
+{
+	bool our_drain = is_unfinished(n) && !n->keep_drained &&
+			 (n->step == STEP_DRAINING || !n->drain_changed);
+	bool reboot = rolling.options.reboot && !went_down(n);
+	int r = EXIT_OK;
+
+	n->keep_drained = is(n, "drained") && !our_drain;
+	if (n->run != rolling.run)
+		n->step = STEP_NONE;
+	if (n->step < STEP_RAN || reboot)
+		r = prepare(n);
+	if (!r && n->step < STEP_RAN)
+		r = run_command(n);
+	if (!r && reboot)
+		r = reboot_node(n);
+	if (r || (reboot && is(n, "self")))
+		return r;
+	n->phase = rolling.options.reboot ? "reboot" : "health";
+	return bring_back(n);
+}
+
+/* ---- the operation ---- */
+
+/* An unfinished node comes first, so that only one node is out of service at a time. */
+static int rank(const struct node *n)
+{
+	return (is(n, "self") ? 2 : !is_unfinished(n)) << 16 |
+	       (int)json_integer_value(json_object_get(n->row, "id"));
+}
+
+static int compare_nodes(const void *a, const void *b)
+{
+	return rank(a) - rank(b);
+}
+
+static void load_nodes(json_t *rows, json_t *steps)
+{
+	rolling.n_nodes = json_array_size(rows);
+	rolling.nodes = calloc(rolling.n_nodes, sizeof(*rolling.nodes));
+	if (!rolling.nodes)
+		abort();
+	for_each_node(n)
+	{
+		json_t *stored;
+
+		n->row = json_array_get(rows, (size_t)(n - rolling.nodes));
+		stored = json_object_get(steps, name_of(n));
+		sscanf(text_of(stored, "step"), "%llx %u %u %llx", &n->run, &n->step, &n->keep_drained,
+		       &n->boot);
+		n->drain_changed = json_is_true(json_object_get(stored, "drain_changed"));
+		for (size_t i = 0; i < rolling.session->n; i++)
+			if (!strcmp(rolling.session->targets[i].node, name_of(n)))
+				n->target = &rolling.session->targets[i];
+	}
+	qsort(rolling.nodes, rolling.n_nodes, sizeof(*rolling.nodes), compare_nodes);
+}
+
+/* The checksum of what makes two operations the same: the nodes as given, the command and --reboot. */
+static unsigned long operation_sum(void)
+{
+	const char *nodes = rolling.netctl->arg[0];
+	unsigned long sum = crc32(rolling.options.reboot, (const Bytef *)nodes, (uInt)strlen(nodes) + 1);
+
+	for (const char *const *word = rolling.session->targets->argv; *word; word++)
+		sum = crc32(sum, (const Bytef *)*word, (uInt)strlen(*word) + 1);
+	return sum;
+}
+
+/* Decides between continuing and starting, and composes the record: owner, run, checksum and attempt. */
+static void identify(const char *previous)
+{
+	unsigned long long attempt = 0;
+	unsigned long sum = 0;
+	bool unfinished = false;
+	json_int_t self = 0;
+
+	getrandom(&attempt, sizeof(attempt), 0);
+	sscanf(previous, "%*u %llx %lx", &rolling.run, &sum);
+	for_each_node(n)
+	{
+		unfinished |= n->target && !is_done(n);
+		self = is(n, "self") ? json_integer_value(json_object_get(n->row, "id")) : self;
+	}
+	if (!unfinished || sum != operation_sum() || rolling.options.from_start)
+		rolling.run = attempt;
+	snprintf(rolling.record, sizeof(rolling.record), "%lld %llx %lx %llx", self, rolling.run,
+		 operation_sum(), attempt);
+}
+
+/* Finds the failures that can be foreseen, while nothing has been changed. */
+static int check_plan(void)
+{
+	_free_ struct target *tests = calloc(rolling.n_nodes, sizeof(*tests));
+	struct session s = {.targets = tests, .mode = OUTPUT_KEPT};
+	bool accepted = true, unfinished = false;
+
+	for_each_node(n)
+	{
+		unfinished |= n->target && is_unfinished(n);
+		if (!n->target || is_done(n) || went_down(n))
+			continue;
+		if (rolling.options.reboot && !quorum_without(n, true))
+			return print_error(
+				EXIT_FAILED,
+				"nothing was changed; start the missing voters, or add nodes or a witness",
+				"%s", rolling.problem);
+		tests[s.n++].node = name_of(n);
+	}
+	if (s.n)
+		session_run(&s);
+	output_print_failures(tests, s.n);
+	for (size_t i = 0; i < s.n; i++)
+		accepted &= target_succeeded(&tests[i]);
+	if (!accepted)
+		return print_error(EXIT_FAILED, "repair those nodes or leave them out",
+				   "nothing was changed");
+	/* An unfinished node may itself be the cause of a warning. */
+	return unfinished
+		       ? EXIT_OK
+		       : await(cluster_is_healthy, NULL,
+			       rolling.options.wait_s < FIRST_WAIT_S ? rolling.options.wait_s : FIRST_WAIT_S);
+}
+
+static int refuse_second(const char *owner)
+{
+	return print_error(EXIT_FAILED, "wait until it has ended, or interrupt it",
+			   "another rolling operation is running on %s", owner);
+}
+
+/* The lock, the rows and the nodes are kept until the process exits. */
+static int begin(void)
+{
+	int lock = open(ROLLING_LOCK, O_RDWR | O_CREAT | O_CLOEXEC, 0600), r;
+	static json_t *result, *rows;
+	json_t *state;
+
+	if (lock < 0)
+		return print_error(EXIT_FAILED, NULL, "cannot open " ROLLING_LOCK ": %m");
+	if (fcntl(lock, F_OFD_SETLK, &(struct flock){.l_type = F_WRLCK}) < 0)
+		return refuse_second("this node");
+	r = netctl_request(rolling.netctl, "rolling-state", NULL, NULL, &result)
+		    ?: netctl_request(rolling.netctl, "nodes", NULL, NULL, &rows);
+	if (r)
+		return r;
+	state = json_array_get(result, 0);
+	if (*text_of(state, "owner"))
+		return refuse_second(text_of(state, "owner"));
+	load_nodes(rows, json_object_get(state, "nodes"));
+	identify(text_of(state, "record"));
+	return check_plan()
+		       ?: change("rolling-put", json_pack("{ss ss}", "expect", text_of(state, "record"),
+							  "record", rolling.record));
+}
+
+int rolling_run(struct netctl *c, const struct session *s, const struct rolling_options *options)
+{
+	int r;
+
+	rolling.netctl = c;
+	rolling.session = s;
+	rolling.options = *options;
+	r = begin();
+	if (r)
+		return r;
+	for_each_node(n)
+	{
+		if (!n->target || !is_done(n))
+			continue;
+		rolling.position++;
+		progress(n, "done in an earlier attempt (--from-start repeats it)");
+	}
+	for_each_node(n)
+	{
+		if (r || !n->target || is_done(n))
+			continue;
+		rolling.position++;
+		refresh();
+		r = maintain(n);
+		if (r && refresh())
+			print_error(r, CONTINUE, "stopped at %s%s", name_of(n),
+				    is(n, "drained") ? ", which stays drained" : "");
+	}
+	print_result();
+	return r;
+}

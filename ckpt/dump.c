@@ -20,6 +20,7 @@
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/grow.h"
 #include "userland/lib/loaders/lo_block.h"
+#include "ckpt/root/watches.h"
 
 static char *const *migrated_dirs(const struct ckpt_job *j)
 {
@@ -93,6 +94,14 @@ static int check_ipc_still_empty(struct ckpt_job *j)
 	return -EAGAIN;
 }
 
+/* The check before the migration has refused an incomplete list. */
+static void find_watched(struct ckpt_job *j, const pid_t *pids)
+{
+	bool complete;
+
+	j->watched = root_watched(pids, &complete);
+}
+
 int ckpt_dump(struct ckpt_job *j)
 {
 	_free_ pid_t *running = list_dumped_pids(j);
@@ -101,6 +110,7 @@ int ckpt_dump(struct ckpt_job *j)
 	int err;
 
 	ckpt_events_before_dump(j, running);
+	find_watched(j, running);
 	/* CRIU initialises while the application is still running. */
 	err = criu_start(&criu, j, CRIU_DUMP) ?: criu_until(&criu, CRIU_SET_UP);
 	if (j->fastpath)
@@ -132,6 +142,9 @@ int ckpt_write_round(struct ckpt_job *j, const char *base, bool memory)
 	int err = 0;
 
 	if (memory) {
+		_free_ pid_t *running = list_dumped_pids(j);
+
+		find_watched(j, running);
 		spaces_join(j->root, false);
 		ckpt_events_before_round();
 		err = criu_end(&criu, criu_start(&criu, j, CRIU_SINGLE_PRE_DUMP));

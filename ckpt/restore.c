@@ -29,6 +29,7 @@
 #include "ckpt/sockets/state.h"
 #include "ckpt/sockets/windows.h"
 #include "userland/lib/util/cleanup.h"
+#include "ckpt/root/mount.h"
 
 static char *const *migrated_dirs(const struct ckpt_job *j)
 {
@@ -223,6 +224,9 @@ int ckpt_restore(struct ckpt_job *j)
 			 strerror(errno));
 		return -EAGAIN;
 	}
+	err = root_prepare(j->error);
+	if (err)
+		return err;
 	last_pid = skip_pids_past_self();
 	ckpt_events_before_restore(j);
 	/* CRIU proceeds as far as it can without images. */
@@ -237,7 +241,8 @@ int ckpt_restore(struct ckpt_job *j)
 		err = ckpt_shm_unpack(j->dir, j->error);
 	err = err ?: patch_images(j) ?: home_names_place(j);
 	err = err ?: ckpt_runfiles_make(j->dir, j->error);
-	err = err ?: place_directories(j, &syncs) ?: fix_names(j) ?: ckpt_locks_available(j->dir, j->error);
+	err = err ?: place_directories(j, &syncs) ?: root_mount(j->error);
+	err = err ?: fix_names(j) ?: ckpt_locks_available(j->dir, j->error);
 	err = err ?: fastpath_restore_begin(j->dir, j->tcp == CKPT_TCP_IMAGES, j->error);
 	if (!err)
 		criu_raise_priority(&criu);

@@ -36,6 +36,7 @@
 #include "userland/lib/util/grow.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/proto/local_services.h"
+#include "userland/lib/image/root.h"
 
 /* If the refusal was a duplicate, the last entry already has its peer name. */
 void check_set_peer_name(struct check *c, const char *who)
@@ -383,7 +384,7 @@ static void check_char(struct check *c, const struct ckpt_fd *f)
 /* A private /dev/shm is migrated; the host's is not. */
 static void check_shm(struct check *c, pid_t pid, int fd, const char *path)
 {
-	if (c->ipc_host && strncmp(path, CKPT_SHM "/", strlen(CKPT_SHM "/")) == 0)
+	if (c->ipc_host && strncmp(image_inner(path) ?: path, CKPT_SHM "/", strlen(CKPT_SHM "/")) == 0)
 		check_refuse(c, pid, fd, path, "POSIX shared memory shared with the host cannot be migrated",
 			     "restart the application without --ipc host");
 }
@@ -563,6 +564,7 @@ json_t *ckpt_check(const pid_t *pids, const uint64_t pipes[3], char *const *data
 	if (pids && *pids) {
 		check_mounts(&c, *pids, data);
 		check_own_mounts(&c);
+		check_image_watches(&c);
 	}
 	for (const pid_t *p = pids; p && *p; p++) {
 		check_namespaces(&c, *p);

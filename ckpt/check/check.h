@@ -52,6 +52,7 @@ bool check_is_zombie(pid_t pid);
  */
 int check_stat_inside(pid_t pid, const char *path, struct stat *st);
 bool check_watches(const struct ckpt_fd *f);
+void check_image_watches(struct check *c);
 /*
  * check_is_sqlite() returns true for an SQLite database that is open for writing. check_database() refuses
  * one that is in a data directory.

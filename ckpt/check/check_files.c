@@ -15,13 +15,14 @@
 #include "ckpt/proc/files.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/image/root.h"
+#include "ckpt/root/watches.h"
 
 int check_stat_inside(pid_t pid, const char *path, struct stat *st)
 {
-	char inside[PATH_MAX + 32];
+	_close_ int fd = files_open_inside(pid, path, O_PATH);
 
-	snprintf(inside, sizeof(inside), "/proc/%d/root%s", pid, path);
-	return stat(inside, st);
+	return fd < 0 ? -1 : fstat(fd, st);
 }
 
 /* ---- watches ---------------------------------------------------------------------------------- */
@@ -57,12 +58,25 @@ bool check_watches(const struct ckpt_fd *f)
 	while (info && !lost && fgets(line, sizeof(line), info)) {
 		if (sscanf(line, "inotify wd:%*x ino:%*x sdev:%x", &device) != 1 || device == last)
 			continue;
-		lost = lacks_file_handles(f->pid, device);
+		lost = !root_is_overlay(f->pid, device) && lacks_file_handles(f->pid, device);
 		last = device;
 	}
 	if (info)
 		fclose(info);
 	return lost;
+}
+
+void check_image_watches(struct check *c)
+{
+	bool complete;
+
+	json_decref(root_watched(c->pids, &complete));
+	if (!complete)
+		check_refuse(
+			c, *c->pids, -1, IMAGE_ROOT,
+			"the program has inotify watches on deleted files of the image, or on hundreds of "
+			"its files",
+			"put the watched files into a volume with --data DIR:PLACE");
 }
 
 /* ---- data directories ---- */
@@ -102,7 +116,7 @@ void check_mounts(struct check *c, pid_t pid, char *const *data)
 	struct procfs_mount mount;
 
 	while (data && *data && procfs_next_mount(&mounts, &mount)) {
-		if (check_in_data_dirs(data, mount.path))
+		if (!image_inner(mount.path) && check_in_data_dirs(data, mount.path))
 			check_refuse(c, pid, -1, mount.path,
 				     "a file system mounted inside a data directory would not be migrated",
 				     "unmount it, or pass each of the neighbouring directories to --data "

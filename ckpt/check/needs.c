@@ -36,6 +36,7 @@
 #include "userland/lib/appfiles/pid_mark.h"
 #include "userland/lib/kernel/unix_name.h"
 #include "userland/lib/kernel/unix_path.h"
+#include "userland/lib/image/root.h"
 
 /* The list must fit in one JSON line together with the rest of the program's description (JSONLINE_MAX). */
 #define LIST_BYTES  (880 << 10)
@@ -317,9 +318,9 @@ static void add_socket(struct files *fs, const struct ckpt_fd *f)
 	if (fs->addresses && fd >= 0)
 		check_add_groups(fs->list, fd);
 	if (fd >= 0 && getsockname(fd, (struct sockaddr *)&un, &len) == 0 && un.sun_family == AF_UNIX) {
-		if (*un.sun_path)
+		if (*un.sun_path && !image_root.file) /* the paths in an image's root are private */
 			add_unix(fs, f, fd, &un);
-		else if (fs->addresses)
+		else if (!*un.sun_path && fs->addresses)
 			add_abstract(fs, fd);
 	} else if (fs->addresses && fd >= 0 && own_address(fd, text) && !json_object_get(fs->list, text))
 		json_object_set_new(fs->list, text, json_object());
@@ -521,6 +522,26 @@ static void override_remedy(const struct files *fs, const char *path, json_t *fi
 		mark_below_cwd(fs, dir, file);
 }
 
+/* The target must check the files of a --mount under their paths on the node. */
+static void translate_image_paths(json_t *files)
+{
+	json_t *listed = image_root.file ? json_copy(files) : NULL, *file;
+	char path[PATH_MAX], key[PATH_MAX + 1];
+	const char *name;
+
+	json_object_foreach(listed, name, file)
+	{
+		int is_pipe = *name == '|';
+
+		if (!image_inner(name + is_pipe))
+			continue;
+		snprintf(key, sizeof(key), "%.*s%s", is_pipe, name, image_node_path(name + is_pipe, path));
+		json_object_del(files, name);
+		json_object_set(files, key, file);
+	}
+	json_decref(listed);
+}
+
 static json_t *list(const pid_t *pids, char *const *data, bool addresses)
 {
 	_fds_snapshot_ *snapshot = fds_snapshot(pids);
@@ -539,6 +560,7 @@ static json_t *list(const pid_t *pids, char *const *data, bool addresses)
 		add_cwd(&fs, *p);
 	}
 	fds_each(pids, add_fd, &fs);
+	translate_image_paths(fs.list);
 	json_object_foreach(fs.list, path, file)
 	{
 		if (addresses)
@@ -564,6 +586,15 @@ static uid_t add_user(json_t *files, pid_t pid, uid_t last)
 	if (pw && snprintf(key, sizeof(key), "~%s", pw->pw_name) < (int)sizeof(key))
 		json_object_set_new(files, key, json_pack("{si}", "uid", (int)st.st_uid));
 	return st.st_uid;
+}
+
+/* netd sends the image to the target's file store, as it does with executables. */
+static void add_image(json_t *files)
+{
+	struct stat st;
+
+	if (image_root.file && stat(image_root.file, &st) == 0)
+		add_file(&(struct files){.list = files}, image_root.file, &st, false, NULL);
 }
 
 static void add_closed_files(json_t *files, const pid_t *pids, char *const *data)
@@ -645,8 +676,9 @@ json_t *ckpt_files(const pid_t *pids, char *const *data)
 	runfiles_alone(files, pids);
 	add_closed_files(files, pids, data);
 	check_services(files, pids);
-	for (const pid_t *p = pids; p && *p; p++)
+	for (const pid_t *p = pids; p && *p && !image_root.file; p++) /* an image has its own users */
 		last = add_user(files, *p, last);
+	add_image(files);
 	trim_to_size(files);
 	return files;
 }

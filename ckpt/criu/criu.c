@@ -137,6 +137,8 @@ static void put_options(struct criu_rpc *m, const struct criu *c)
 		rpc_put_int(&pipe, CRIU_INHERIT_FD, (uint64_t)(PIPE_FD + i));
 		rpc_put_message(m, CRIU_OPTS_INHERIT_FD, &pipe);
 	}
+	for (size_t i = 0; i < json_array_size(j->watched); i++)
+		rpc_put_text(m, CRIU_OPTS_IRMAP_SCAN_PATHS, json_string_value(json_array_get(j->watched, i)));
 	if (c->type == CRIU_DUMP)
 		put_external(m, j->external);
 }

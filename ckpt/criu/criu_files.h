@@ -43,6 +43,7 @@ enum unix_field {
 	UNIX_PERMS = 13,
 	UNIX_DIR = 14
 };
+#define UNIX_USE_EXTERNAL 1U /* CRIU's USK_EXTERN: a peer socket of another program */
 enum perms_field { PERMS_UID = 2 };
 enum timer_field {
 	TIMER_CLOCK = 4,

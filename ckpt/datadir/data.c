@@ -17,6 +17,7 @@
 #include "ckpt/datadir/data_int.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/safe_path.h"
+#include "userland/lib/image/layers.h"
 
 #define SHM_ARCHIVE "shm.tar"
 
@@ -127,7 +128,8 @@ int ckpt_data_sync(char *const *dirs)
 		_close_ int way = safe_path_open(*dirs, false);
 		_close_ int fd = way < 0 ? -1 : openat(way, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
-		if (fd < 0 || syncfs(fd) < 0)
+		/* A writable layer does not survive a crash in any case. */
+		if (!image_is_layer(*dirs) && (fd < 0 || syncfs(fd) < 0))
 			err = -errno;
 	}
 	return err;

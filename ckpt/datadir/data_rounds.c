@@ -27,6 +27,7 @@
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/safe_path.h"
+#include "userland/lib/image/root.h"
 
 #define DEPTH	      16	   /* directories that nftw() keeps open */
 #define SAME_TIME     1000000000LL /* ns; file timestamps are coarse */
@@ -188,12 +189,15 @@ static void unescape(char *path)
 }
 
 /* Marks all hard links of the file, because the name that was mapped may have been unlinked. */
-static void mark_mapping(struct list *l, const char *dir, char *path, uint64_t ino)
+static void mark_mapping(struct list *l, const char *dir, char *mapped, uint64_t ino)
 {
 	size_t len = strlen(dir);
+	char stored[PATH_MAX];
+	const char *path;
 	struct seen *s;
 
-	unescape(path);
+	unescape(mapped);
+	path = image_node_path(mapped, stored);
 	if (strncmp(path, dir, len) != 0 || path[len] != '/')
 		return;
 	s = list_find(l, path + len + 1);
@@ -223,7 +227,7 @@ static void mark_mapped(struct list *l, const char *dir)
 
 	while (d && (e = readdir(d)))
 		if (e->d_name[0] >= '0' && e->d_name[0] <= '9')
-			mark_process(l, real, e->d_name);
+			mark_process(l, image_root.file ? dir : real, e->d_name);
 	if (d)
 		closedir(d);
 }

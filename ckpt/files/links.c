@@ -20,6 +20,7 @@
 #include "ckpt/proc/files.h"
 #include "ckpt/files/paths.h"
 #include "userland/lib/util/safe_path.h"
+#include "userland/lib/image/root.h"
 
 #define LINK_REMAP "link_remap."
 
@@ -42,10 +43,16 @@ static bool is_safe(const char *name)
 
 void check_link(void *arg, const struct ckpt_file *f)
 {
-	char name[PATH_MAX];
+	char name[PATH_MAX], stored[PATH_MAX];
 
 	snprintf(name, sizeof(name), "%s", f->name);
-	if (S_ISREG(f->st.st_mode) && f->st.st_nlink && check_cut_deleted(name) && !is_safe(name))
+	if (!S_ISREG(f->st.st_mode) || !f->st.st_nlink || !check_cut_deleted(name))
+		return;
+	if (image_in_overlay(name)) /* the image keeps its link, and CRIU cannot add another */
+		check_refuse(arg, f->pid, f->fd, name,
+			     "this file of the image was deleted or replaced while the program was using it",
+			     "make the program close it, or change the file before the program starts");
+	else if (!is_safe(image_node_path(name, stored)))
 		check_refuse(
 			arg, f->pid, f->fd, name,
 			"this deleted file has other hard links, and its former directory is writable by "
@@ -86,9 +93,16 @@ static void remove_links(DIR *d)
 	closedir(d);
 }
 
+static DIR *open_inside(pid_t pid, const char *dir)
+{
+	int fd = files_open_inside(pid, dir, O_RDONLY | O_DIRECTORY);
+
+	return fd < 0 ? NULL : fdopendir(fd);
+}
+
 static void clean_parent_dir(struct left *l, const char *link)
 {
-	char name[PATH_MAX], inside[PATH_MAX + 32];
+	char name[PATH_MAX];
 	DIR *d = NULL;
 
 	snprintf(name, sizeof(name), "%s", link);
@@ -98,8 +112,7 @@ static void clean_parent_dir(struct left *l, const char *link)
 		*strrchr(name, '/') = '\0';
 		if (!check_in_data_dirs(l->data, name))
 			return;
-		snprintf(inside, sizeof(inside), "/proc/%d/root%s", l->pid, name);
-		d = opendir(inside);
+		d = open_inside(l->pid, name);
 	}
 	remove_links(d);
 }

@@ -19,6 +19,7 @@
 #include "ckpt/refusals.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/image/root.h"
 
 #define OWN_MOUNT "the program mounted this file system itself, and it cannot be migrated"
 #define REMEDY                                                                                         \
@@ -92,6 +93,8 @@ static void compare_mounts(struct check *c, pid_t pid)
 
 void check_own_mounts(struct check *c)
 {
+	if (image_root.file) /* the program lacks the capability to mount */
+		return;
 	close_fd(&watch);
 	watch = open_mounts(*c->pids);
 	compare_mounts(c, *c->pids);

@@ -29,6 +29,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
 #include "userland/lib/util/safe_path.h"
+#include "userland/lib/image/root.h"
 
 #define LINKS_MAX   40 /* same limit as the kernel */
 #define SOCKET_NAME sizeof(((struct sockaddr_un *)NULL)->sun_path)
@@ -45,6 +46,7 @@ struct name {
 	uint64_t file;	   /* for a FIFO, ID of the entry with its path; otherwise 0 */
 	char *text, *real; /* real is text with symlinks resolved, or NULL if the same */
 	bool is_socket, writes;
+	bool external;	 /* a socket of another program */
 	bool moved;	 /* text differs from the path in the images */
 	uid_t owner;	 /* owner of a socket */
 	uint32_t mode;	 /* mode of an open file */
@@ -74,6 +76,7 @@ static void add(struct names *names, struct rpc_reader entry)
 	struct name n = {.id = criu_field(entry, ENTRY_ID).value,
 			 .file = criu_field(criu_field(entry, ENTRY_FIFO).bytes, FIFO_FILE).value,
 			 .is_socket = sock.at,
+			 .external = criu_field(sock, UNIX_USE).value & UNIX_USE_EXTERNAL,
 			 .owner = (uid_t)criu_field(criu_field(sock, UNIX_PERMS).bytes, PERMS_UID).value,
 			 .writes = flags & O_ACCMODE,
 			 .mode = (uint32_t)criu_field(file, FILE_MODE).value,
@@ -376,6 +379,67 @@ static int fix_name(struct name *n, char error[CKPT_ERROR_MAX])
 	return 0;
 }
 
+/* Resolves the directory of the program's path `inner` within the root. Returns 0 or -errno. */
+static int find_real_in_image(int root, const char *inner, char real[PATH_MAX])
+{
+	const char *last = strrchr(inner, '/');
+	_free_ char *parent = strndup(inner, (size_t)(last - inner) ?: 1);
+	_close_ int dir = parent ? image_open(root, parent, O_PATH | O_DIRECTORY) : -ENOMEM;
+	char link[32];
+	ssize_t n;
+
+	if (dir < 0)
+		return dir;
+	snprintf(link, sizeof(link), "/proc/self/fd/%d", dir);
+	n = readlink(link, real, PATH_MAX);
+	if (n < 0 || (size_t)n + strlen(last) >= PATH_MAX)
+		return -ENAMETOOLONG;
+	strcpy(real + n, last);
+	return 0;
+}
+
+/*
+ * Like fix_name(), for a path that an image's program has chosen. The kernel has resolved the paths of files,
+ * and CRIU will follow no symlink. But a socket has the name that was given to bind(), which CRIU would look
+ * up in the node's root.
+ */
+static int fix_name_in_image(int root, struct name *n, char error[CKPT_ERROR_MAX])
+{
+	const char *inner = image_inner(n->text) ?: n->text;
+	_close_ int file = n->mode ? image_open_direct(root, inner, O_PATH) : -1;
+	char real[PATH_MAX];
+	struct stat st;
+
+	if (!n->is_socket) {
+		n->other_mode = file >= 0 && fstat(file, &st) == 0 && st.st_mode != n->mode &&
+				!((st.st_mode ^ n->mode) & S_IFMT);
+		return 0;
+	}
+	if (*inner != '/' || find_real_in_image(root, inner, real) < 0) /* its directory was removed */
+		snprintf(real, sizeof(real), IMAGE_ROOT "/.socket-%llu", (unsigned long long)n->id);
+	if (strcmp(real, n->text) == 0)
+		return 0;
+	n->real = strlen(real) < SOCKET_NAME ? strdup(real) : NULL;
+	if (n->real)
+		return 0;
+	snprintf(error, CKPT_ERROR_MAX, "%.900s: the path of this deleted socket is too long", n->text);
+	return -ENAMETOOLONG;
+}
+
+static int fix_names(struct names *names, char error[CKPT_ERROR_MAX])
+{
+	_close_ int root = image_root.file ? open(IMAGE_ROOT, O_PATH | O_CLOEXEC) : -1;
+	int err = 0;
+
+	for (struct name *n = names->list; !err && n < names->list + names->n; n++) {
+		bool in_image = image_root.file && n->text &&
+				(image_inner(n->text) || (n->is_socket && !n->external));
+
+		err = in_image ? fix_name_in_image(root, n, error) : fix_name(n, error);
+	}
+	return err;
+}
+
 static bool has_changed(const struct names *names)
 {
 	for (const struct name *n = names->list; n < names->list + names->n; n++)
@@ -394,9 +458,9 @@ int ckpt_names_check(const char *images, char *const *data, json_t *program, cha
 	remap_data_dirs(&names, data);
 	remap_runtime_files(&names);
 	remap_program_files(&names, program);
-	for (struct name *n = names.list; n < names.list + names.n; n++)
-		if ((err = fix_name(n, error)) < 0)
-			return err;
+	err = fix_names(&names, error);
+	if (err)
+		return err;
 	err = name_terminals(&names);
 	if (!err && has_changed(&names))
 		err = criu_files_change(names.dir, change, &names);

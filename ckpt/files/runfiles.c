@@ -27,6 +27,7 @@
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/appfiles/made_mark.h"
 #include "userland/lib/util/safe_path.h"
+#include "userland/lib/image/root.h"
 
 #define SECOND	 1000000000LL /* ns */
 #define SLACK_NS 20000000     /* file timestamps lag behind the clock */
@@ -35,6 +36,8 @@ const char *runfiles_place(const char *path)
 {
 	static const char *const roots[] = {"/run/", "/tmp/", "/var/tmp/", "/var/run/"};
 
+	if (image_inner(path))
+		return NULL;
 	for (size_t i = 0; i < sizeof(roots) / sizeof(roots[0]); i++)
 		if (strncmp(path, roots[i], strlen(roots[i])) == 0)
 			return path + strlen(roots[i]);

@@ -23,9 +23,9 @@
 #include "userland/lib/util/grow.h"
 #include "userland/lib/util/safe_path.h"
 #include "userland/lib/kernel/unix_name.h"
+#include "userland/lib/image/root.h"
 
-#define EXTERNAL 1U /* CRIU's USK_EXTERN: a peer socket of another program */
-#define ASIDE	 ".netssi-left"
+#define ASIDE ".netssi-left"
 
 /* Paths already handled. All accepted connections repeat their listener's path. */
 struct seen {
@@ -66,7 +66,7 @@ static bool read_socket_path(struct rpc_reader entry, struct seen *seen, struct 
 	struct rpc_reader sock = criu_field(entry, ENTRY_UNIX).bytes;
 	_free_ char *name = sock.at ? criu_file_name(entry) : NULL;
 
-	if (!name || criu_field(sock, UNIX_USE).value & EXTERNAL ||
+	if (!name || criu_field(sock, UNIX_USE).value & UNIX_USE_EXTERNAL ||
 	    snprintf(p->path, sizeof(p->path), "%s", name) >= (int)sizeof(p->path) || is_seen(seen, name))
 		return false;
 	p->owner = (uid_t)criu_field(criu_field(sock, UNIX_PERMS).bytes, PERMS_UID).value;
@@ -168,5 +168,6 @@ static int release_path(const struct place *p, char *error)
 
 void ckpt_socket_paths_release(const char *images)
 {
-	each_socket_path(images, release_path, NULL);
+	if (!image_root.file) /* its names are not the node's, and disappear with its root */
+		each_socket_path(images, release_path, NULL);
 }

@@ -245,8 +245,10 @@ static int rename_to_version(const char *dir, const char *to, unsigned int *numb
 /* Returns the oldest format that can describe the checkpoint, so that older releases can restore it. */
 static int oldest_format(json_t *manifest)
 {
+	if (json_object_get(json_object_get(manifest, "desc"), "image"))
+		return 4;
 	if (json_object_get(json_object_get(manifest, "images"), CKPT_FASTPATH))
-		return CKPT_FORMAT;
+		return 3;
 	return json_object_get(manifest, "rounds") ? 2 : 1;
 }
 

@@ -17,6 +17,7 @@
 #include "ckpt/proc/mqueue_fd.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/image/root.h"
 
 #define LOGS "/var/log"
 
@@ -122,6 +123,20 @@ void files_each(const pid_t *pids, void (*fn)(void *arg, const struct ckpt_file 
 	json_decref(mapped);
 }
 
+int files_open_inside(pid_t pid, const char *path, int flags)
+{
+	const char *inner = image_inner(path);
+	char inside[PATH_MAX + 32];
+	_close_ int root = -1;
+
+	snprintf(inside, sizeof(inside), "/proc/%d/root%s", pid, image_root.file ? "" : path);
+	if (!image_root.file)
+		return open(inside, flags | O_CLOEXEC);
+	/* ssi-init and its files are outside the image's root. */
+	root = open(inner ? inside : "/", O_PATH | O_CLOEXEC);
+	return image_open(root, inner ?: path, flags);
+}
+
 bool files_is_log(const char *path)
 {
 	char real[PATH_MAX];
@@ -137,6 +152,7 @@ bool files_is_virtual(const char *path)
 {
 	static const char *const roots[] = {"/proc", "/sys", "/dev"};
 
+	path = image_inner(path) ?: path;
 	for (size_t i = 0; i < sizeof(roots) / sizeof(roots[0]); i++)
 		if (strncmp(path, roots[i], strlen(roots[i])) == 0 && strchr("/", path[strlen(roots[i])]))
 			return true;
@@ -155,6 +171,8 @@ bool check_cut_deleted(char *path)
 
 bool check_in_data_dirs(char *const *dirs, const char *path)
 {
+	if (image_inner(path))
+		return image_migrates(path);
 	for (; dirs && *dirs; dirs++) {
 		size_t len = strlen(*dirs);
 

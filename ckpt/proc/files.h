@@ -34,4 +34,7 @@ bool check_cut_deleted(char *path);
 /* Returns true if `path` is one of `dirs` or is below one. */
 bool check_in_data_dirs(char *const *dirs, const char *path);
 
+/* Opens a path that /proc shows for the process. Returns a negative value on failure. */
+int files_open_inside(pid_t pid, const char *path, int flags);
+
 #endif

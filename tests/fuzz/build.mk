@@ -53,5 +53,6 @@ $(call fuzzer,packets,userland/streams/protocol/datagram.c userland/streams/prot
 $(call fuzzer,tasks,$(patsubst %,ckpt/task/%.c,attributes compare remote state state_file) \
 	userland/lib/kernel/procfs.c,)
 $(call fuzzer,ipc_file,userland/tools/ipc/ipc_file.c,-lz)
+$(call fuzzer,image_reference,userland/lib/image/reference.c,)
 $(call fuzzer,procfs,userland/lib/kernel/procfs.c,)
 $(call fuzzer,start_record,userland/run/app/start_record.c userland/lib/util/safe_path.c,-ljansson)

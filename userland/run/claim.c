@@ -87,7 +87,7 @@ static json_t *request(void)
 {
 	json_t *data = json_array();
 
-	for (int i = 0; i < run.opts.n_data; i++)
+	for (int i = 0; i < opts_n_volumes(&run.opts); i++)
 		json_array_append_new(data, jsonline_string(run.opts.data[i], PATH_MAX));
 	return json_pack("{ss s{ss so si si sb sb so ss si sb sb sb ss sO ss sb}}", "cmd", "app-start",
 			 "args", "name", run.opts.name, "cmd", claim_command(), "uid", (int)run.opts.uid,

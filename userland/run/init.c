@@ -7,12 +7,14 @@
  *
  * ssi-init reaps orphans, forwards signals, and exits with the status of CMD. If $SSI_AWAIT is set, CMD
  * starts only once those directories exist, which gives time to migrate the application to the node that
- * has them (remote_start.c). ssi-init may be migrated too, so it is small, statically linked and keeps no
+ * has them (remote_start.c). If $SSI_IMAGE_WORKDIR is set, CMD runs in an image's root.
+ * ssi-init may be migrated too, so it is small, statically linked and keeps no
  * file open except /dev/null.
  */
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
+#include <linux/capability.h>
 #include <sched.h>
 #include <signal.h>
 #include <stdbool.h>
@@ -22,11 +24,15 @@
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/sysmacros.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "userland/lib/proto/supervisor.h"
+#include "userland/lib/image/launch.h"
+#include "userland/lib/image/root.h"
 
 #define MAX_GROUPS 1024
 
@@ -78,15 +84,10 @@ static void await_dirs(void)
 	unsetenv(SSI_AWAIT);
 }
 
-static void exec_command(char **argv)
+static void __attribute__((noreturn)) exec_as_user(char **argv)
 {
-	sigset_t none;
 	int err;
 
-	setpgid(0, 0);
-	sigemptyset(&none);
-	sigprocmask(SIG_SETMASK, &none, NULL);
-	await_dirs();
 	if (become_user(argv[1], argv[2], argv[3]) < 0) {
 		fprintf(stderr, "ssi-run: error: cannot switch to UID %s: %s\n", argv[1], strerror(errno));
 		_exit(125);
@@ -97,6 +98,89 @@ static void exec_command(char **argv)
 		argv[4], strerror(err));
 	_exit(err == ENOENT ? 127 : 126);
 }
+
+static void exec_command(char **argv)
+{
+	sigset_t none;
+
+	setpgid(0, 0);
+	sigemptyset(&none);
+	sigprocmask(SIG_SETMASK, &none, NULL);
+	await_dirs();
+	if (!getenv(IMAGE_WORKDIR_ENV))
+		exec_as_user(argv);
+	image_launch("/proc/self/exe", argv);
+	_exit(125);
+}
+
+/* ---- Entering an image's root; see lib/image/launch.h ---- */
+
+/* The set is podman's default without CAP_SYS_CHROOT, which would let the program leave its root. */
+static int drop_capabilities(void)
+{
+	const unsigned long long kept = 1U << CAP_CHOWN | 1U << CAP_DAC_OVERRIDE | 1U << CAP_FOWNER |
+					1U << CAP_FSETID | 1U << CAP_KILL | 1U << CAP_SETGID |
+					1U << CAP_SETUID | 1U << CAP_SETPCAP | 1U << CAP_NET_BIND_SERVICE |
+					1U << CAP_SETFCAP;
+	struct __user_cap_header_struct head = {.version = _LINUX_CAPABILITY_VERSION_3};
+	struct __user_cap_data_struct sets[_LINUX_CAPABILITY_U32S_3];
+
+	for (int cap = 0; cap < 64; cap++)
+		if (!(kept >> cap & 1) && prctl(PR_CAPBSET_READ, cap, 0, 0, 0) > 0 &&
+		    prctl(PR_CAPBSET_DROP, cap, 0, 0, 0) < 0)
+			return -1;
+	if (syscall(SYS_capget, &head, sets) < 0)
+		return -1;
+	sets[0].effective = sets[0].permitted &= (__u32)kept;
+	sets[0].inheritable = 0;
+	sets[1] = (struct __user_cap_data_struct){0};
+	return (int)syscall(SYS_capset, &head, sets);
+}
+
+/* Through an fd of the node's /dev/null, the program could change that file's owner and mode. */
+static int reopen_null(void)
+{
+	struct stat st;
+
+	for (int fd = 0; fd < 3; fd++) {
+		if (fstat(fd, &st) < 0 || !S_ISCHR(st.st_mode) || st.st_rdev != makedev(1, 3))
+			continue;
+		close(fd);
+		if (open("/dev/null", O_RDWR) != fd)
+			return -1;
+	}
+	return 0;
+}
+
+/* The image need not contain its working directory. */
+static int enter_workdir(char *dir)
+{
+	for (char *slash = dir; (slash = strchr(slash + 1, '/')); *slash = '/') {
+		*slash = '\0';
+		mkdir(dir, 0755);
+	}
+	mkdir(dir, 0755);
+	return chdir(dir);
+}
+
+/* The capabilities are dropped first, because the working directory may lead through /proc/1/root. */
+static void launch(char **argv)
+{
+	char *workdir = getenv(IMAGE_WORKDIR_ENV);
+
+	umask(022);
+	if (!workdir || chroot(IMAGE_ROOT) < 0 || chdir("/") < 0 || reopen_null() < 0 ||
+	    drop_capabilities() < 0 || enter_workdir(workdir) < 0) {
+		fprintf(stderr,
+			"ssi-run: error: cannot enter the image's working directory: %s; use --workdir\n",
+			strerror(errno));
+		_exit(125);
+	}
+	unsetenv(IMAGE_WORKDIR_ENV);
+	exec_as_user(argv);
+}
+
+/* ---- Supervising CMD ---- */
 
 /* Exits with the same status or signal as CMD. */
 static void exit_with_status(int status)
@@ -175,6 +259,8 @@ int main(int argc, char **argv)
 		fprintf(stderr, "ssi-init is an internal helper; use ssi-run\n");
 		return 125;
 	}
+	if (!joins && strcmp(argv[0], IMAGE_LAUNCHER) == 0)
+		launch(argv);
 	sigfillset(&all);
 	sigprocmask(SIG_SETMASK, &all, NULL);
 	prctl(PR_SET_CHILD_SUBREAPER, 1);

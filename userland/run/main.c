@@ -42,6 +42,7 @@
 #include "userland/run/claim.h"
 #include "userland/run/remote.h"
 #include "userland/run/requests.h"
+#include "userland/run/app/app_image.h"
 
 #define DESC_MAX	 (256 << 10)
 #define STREAM_RETRY_MS	 1000
@@ -313,8 +314,11 @@ static bool data_taken(void)
 
 static int take_start_record(void)
 {
-	int err = run.opts.again ? start_record_read(0, &run.opts) : start_record_capture(&run.opts);
+	int err;
 
+	if (*run.opts.image_options.reference)
+		return app_image_capture();
+	err = run.opts.again ? start_record_read(0, &run.opts) : start_record_capture(&run.opts);
 	if (err < 0)
 		log_err("%s: cannot record how the application is started: %s%s", run.opts.name,
 			strerror(-err), run.opts.again ? "; --again is for use by ssi-run only" : "");
@@ -360,7 +364,7 @@ static int supervise(void)
 	const struct run_opts *o = &run.opts;
 	int code;
 
-	if (o->share && !o->again && claim_share_name())
+	if (app_image_begin() < 0 || (o->share && !o->again && claim_share_name()))
 		return RUN_EXIT;
 	run.since_ms = realtime_ms();
 	if (o->detach && !o->again && !o->remote)

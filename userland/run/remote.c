@@ -17,6 +17,7 @@
 #include "userland/run/app/start_record.h"
 #include "userland/run/requests.h"
 #include "userland/run/stdio/relay.h"
+#include "userland/run/enter.h"
 
 static json_t *request; /* kept, because run.opts points to its strings */
 
@@ -62,8 +63,11 @@ static int read_request(void)
 	int err = -EPROTO;
 
 	jsonline_init(&from, dup(run.report));
-	if (jsonline_recv(&from, &request) > 0 &&
-	    json_unpack(request, "{ss ss sI}", "origin", &origin, "node", &node, "record", &len) == 0)
+	if (jsonline_recv(&from, &request) > 0 && json_object_get(request, "enter")) {
+		enter_forward(request, from.fd);
+		_exit(0);
+	}
+	if (json_unpack(request, "{ss ss sI}", "origin", &origin, "node", &node, "record", &len) == 0)
 		err = read_record(&from, (size_t)len);
 	jsonline_close(&from);
 	if (err < 0)

@@ -19,6 +19,7 @@
 #include "userland/run/app/run.h"
 #include "userland/run/claim.h"
 #include "userland/run/base/worker.h"
+#include "userland/run/app/app_image.h"
 
 #define POLL_US	     50000
 #define SLOW_POLL_S  1	/* poll interval in seconds during a long wait */
@@ -192,7 +193,10 @@ static void on_worker_message(json_t *answer)
 	worker_stop(&worker);
 	if (json_object_get(answer, "here")) {
 		run.opts.data_node[0] = '\0';
-		run_report();
+		if (app_image_mount() < 0)
+			run_end(RUN_EXIT);
+		else
+			run_report();
 	} else if (error && run.opts.data_node[0]) {
 		failed(error, json_string_value(json_object_get(answer, "remedy")) ?: "");
 	}

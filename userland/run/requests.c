@@ -20,6 +20,7 @@
 #include "userland/run/migrate/migrate.h"
 #include "userland/run/remote.h"
 #include "userland/run/stdio/relay.h"
+#include "userland/run/enter.h"
 
 #define HELLO_LIST_MAX (100 << 10)
 #define LOGS_LINES     1000
@@ -79,7 +80,7 @@ static json_t *run_hello(const char *name)
 	if (run.space.init > 0 && !run.main_pid && run.state == RUN_RUNNING)
 		app_find_pids();
 	return json_pack("{s{ss ss si si sI ss si si so so ss ss so so ss sI so* sb sb sb sb sb sb sb sb sb "
-			 "sb sb sb si sb sb sO*}}",
+			 "sb sb sb si sb sb sO* sO*}}",
 			 "hello", "name", name, "state", run_state_name(run.state), "pid", run.pid, "main",
 			 run.main_pid, "cgroup_id", (json_int_t)run.space.cgroup_id, "cgroup",
 			 run.space.cgroup, "uid", (int)run.opts.uid, "gid", (int)run.opts.gid, "cmd",
@@ -89,7 +90,8 @@ static json_t *run_hello(const char *name)
 			 (json_int_t)run.since_ms, "health", health_json(), "rounds", 1, "conns", 1, "early",
 			 1, "awaits", 1, "share", 1, "still", 1, "alone", may_omit_init(), "groups", 1,
 			 "permits", 1, "program", 1, "streams", 1, "undecided", run.state == RUN_KILLED,
-			 "weight", run.opts.weight, "record", 1, "fastpath", 1, "rules", run.opts.rules);
+			 "weight", run.opts.weight, "record", 1, "fastpath", 1, "rules", run.opts.rules,
+			 "image", run.opts.image);
 }
 
 /* ---- Requests other than migration and checkpoint ---- */
@@ -292,6 +294,7 @@ static const struct {
 	{"undrain", op_undrain},
 	{"signal", op_signal},
 	{"logs", op_logs},
+	{"enter", enter_request},
 	{"lost", op_lost},
 	{"check", migrate_check},
 	{"ready", migrate_ready},
@@ -323,6 +326,7 @@ static void dispatch(struct supervisor_request rq, json_t *line, int fd)
 	for (size_t i = 0; op && i < sizeof(ops) / sizeof(ops[0]); i++) {
 		if (strcmp(op, ops[i].op) == 0) {
 			health_request(op);
+			enter_before(op);
 			ops[i].fn(rq, line, fd);
 			return;
 		}

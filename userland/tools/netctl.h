@@ -71,6 +71,7 @@ struct netctl_command {
 	struct netctl_arg args[NETCTL_ARGS + 1];
 	struct netctl_option options[NETCTL_OPTIONS + 1];
 	int (*run)(struct netctl *c);
+	int options_end; /* if not 0, the words after this many arguments belong to another command */
 };
 
 /* All commands (C), in the order in which help lists them and below its headings (H). */
@@ -79,7 +80,7 @@ struct netctl_command {
 	H("Show the cluster's state") \
 	C(status) C(nodes) C(vips) C(ports) C(apps) C(top) C(watch) \
 	H("Manage applications") \
-	C(jobs) C(ps) C(logs) C(signal) C(freeze) C(thaw) C(weight) C(unit) \
+	C(jobs) C(ps) C(logs) C(enter) C(signal) C(freeze) C(thaw) C(weight) C(unit) C(images) C(image_del) \
 	H("Migrate and checkpoint applications") \
 	C(migrate) C(moves) C(cancel) C(drain) C(resume) C(checkpoint) C(restore) C(restart) \
 	C(ipc_save) C(ipc_load) \

@@ -296,6 +296,8 @@ int netctl_parse(struct netctl *c, int argc, const char *const *argv)
 	int i, n = 0, dashes = -1, r = take_command(c, argc, argv, &i);
 
 	for (; r == EXIT_OK && words && i < argc; i++) {
+		if (dashes < 0 && n && c->command && n == c->command->options_end)
+			dashes = n;
 		if (dashes < 0 && !strcmp(argv[i], "--"))
 			dashes = n;
 		else if (dashes >= 0 || argv[i][0] != '-' || !argv[i][1])

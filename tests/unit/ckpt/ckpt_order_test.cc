@@ -40,6 +40,18 @@ bool spaces_join(pid_t, bool)
 {
 	return true;
 }
+int root_prepare(char[CKPT_ERROR_MAX])
+{
+	return 0;
+}
+int root_mount(char[CKPT_ERROR_MAX])
+{
+	return 0;
+}
+json_t *root_watched(const pid_t *, bool *)
+{
+	return nullptr;
+}
 bool spaces_ipc_empty(void)
 {
 	return step("the IPC namespace is empty") == 0;

@@ -7,7 +7,7 @@
 #define SSI_MANIFEST_H
 
 #define CKPT_MANIFEST "manifest.json"
-#define CKPT_FORMAT   3	  /* manifest field "netssi"; 2 added pre-copy, 3 the fast path */
+#define CKPT_FORMAT   4	  /* manifest field "netssi"; 2 added pre-copy, 3 the fast path, 4 container images */
 #define CKPT_KEEP_S   600 /* maximum age of saved connections; also limits how far their clocks advance */
 
 #endif

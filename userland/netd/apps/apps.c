@@ -25,6 +25,7 @@
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
 #include "userland/netd/netd.h"
+#include "userland/netd/host/store/layer_sweep.h"
 
 #define STARTUP_MS 60000 /* a port that is refused this soon after the start fails the start */
 
@@ -145,6 +146,8 @@ static void supervisor_gone(void *arg, struct supervisor *k)
 	n->apps->events->gone(n, k);
 	apps_release_ended(n, supervisor_name(k));
 	app_cgroup_drop(n, supervisor_name(k));
+	if (json_object_get(supervisor_hello(k), "image")) /* it may have been killed */
+		layer_sweep(n->loop);
 }
 
 /* The supervisor exited before it sent its hello. Stop waiting for it. */

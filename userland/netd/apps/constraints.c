@@ -23,7 +23,8 @@
 const char *constraints_read(json_t *desc, struct app_rules *rules)
 {
 	/* The first pre-copy iteration sends the whole of a data directory, which can take long. */
-	bool data = json_array_size(json_object_get(desc, "data"));
+	bool data = json_array_size(json_object_get(desc, "data")) >
+		    (json_object_get(desc, "image") ? 1 : 0); /* its writable layer does not count */
 
 	*rules = (struct app_rules){.move = data ? RULE_MOVE_MANUAL : RULE_MOVE_AUTO};
 	return app_rules_parse(json_object_get(desc, "rules"), rules);

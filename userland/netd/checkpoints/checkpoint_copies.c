@@ -6,12 +6,22 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/apps/app_cgroup.h"
 #include "userland/netd/moves/check/move_contents.h"
 
 /* ---- before the freeze: list the files ---- */
+
+/* No process maps a container image, so the scan does not find it. */
+static void add_image(struct checkpoint *c)
+{
+	struct stat st;
+
+	if (c->image && stat(json_string_value(c->image), &st) == 0)
+		program_files_add(&c->program, NETD_FILES_DIR, json_string_value(c->image), st.st_ino);
+}
 
 static int read_program(void *arg)
 {
@@ -23,6 +33,7 @@ static int read_program(void *arg)
 	app_cgroup_path(c->app, cgroup);
 	program_files_read(cgroup, NETD_FILES_DIR, &c->program);
 	program_files_add_loader_cache(&c->program, NETD_FILES_DIR);
+	add_image(c);
 	json_array_foreach(c->data, i, dir) program_files_exclude(&c->program, json_string_value(dir));
 	move_contents_digest(c->contents, &c->program);
 	return program_files_digest(&c->program);
@@ -31,8 +42,10 @@ static int read_program(void *arg)
 static bool start_file_scan(void *arg)
 {
 	struct checkpoint *c = arg;
+	json_t *hello = supervisor_hello(checkpoint_supervisor(c));
 
-	c->data = json_deep_copy(json_object_get(supervisor_hello(checkpoint_supervisor(c)), "data"));
+	c->data = json_deep_copy(json_object_get(hello, "data"));
+	c->image = json_deep_copy(json_object_get(json_object_get(hello, "image"), "file"));
 	c->contents = move_contents_select(json_object_get(c->checked, "files"));
 	return steps_work(&c->steps, read_program, c);
 }

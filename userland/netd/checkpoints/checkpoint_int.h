@@ -38,6 +38,7 @@ struct checkpoint {
 	unsigned int rounds;	      /* pre-dumps that the images build on, reused or new */
 	json_t *about;		      /* for the manifest */
 	json_t *data;		      /* copy of the --data directory list for a worker thread */
+	json_t *image;		      /* likewise, the file of its container image, or NULL */
 	struct program_files program; /* executables and libraries */
 	json_t *contents;	      /* the other read-only files; see move_contents.h */
 	json_t *copies;		      /* their manifest entries */

@@ -38,6 +38,7 @@ static void finish_checkpoint(struct checkpoint *c, json_t *answer)
 	json_decref(c->contents);
 	json_decref(c->copies);
 	json_decref(c->data);
+	json_decref(c->image);
 	program_files_free(&c->program);
 	json_decref(c->error);
 	free(c);

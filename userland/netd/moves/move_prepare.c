@@ -71,10 +71,10 @@ static void prepare_checked(void *arg, json_t *refusals, json_t *notes, json_t *
 	struct prepare_check *check = arg;
 
 	peer_call_answer(check->call,
-			 json_pack("{sO sO* si sb sb sO* so* so*}", "refusals", refusals, "notes", notes,
+			 json_pack("{sO sO* si sb sb sO* so* so* sb}", "refusals", refusals, "notes", notes,
 				   "conns", move_conns_reads(check->netd), "groups", check->groups, "streams",
 				   check->streams, "program", program, "online", move_placement_online(),
-				   "speed", move_estimate_speed(check->netd)));
+				   "speed", move_estimate_speed(check->netd), "images", true));
 	free(check);
 }
 

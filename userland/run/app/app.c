@@ -22,6 +22,9 @@
 #include "userland/run/stdio/relay.h"
 #include "userland/run/app/start_record.h"
 #include "userland/run/app/run.h"
+#include "userland/run/app/app_image.h"
+#include "ckpt/root/mount.h"
+#include "userland/lib/image/launch.h"
 
 #define TERM_MS 5000 /* time between SIGTERM and SIGKILL */
 
@@ -68,13 +71,13 @@ static int apply_start_record(const struct run_opts *o)
 	return -1;
 }
 
-static char **init_argv(const struct run_opts *o)
+char **app_init_argv(const struct run_opts *o, char *const *cmd)
 {
 	static char uid[16], gid[16];
 	size_t n = 0;
 	char **argv;
 
-	while (o->cmd[n])
+	while (cmd[n])
 		n++;
 	argv = calloc(n + 5, sizeof(*argv));
 	if (!argv)
@@ -85,7 +88,7 @@ static char **init_argv(const struct run_opts *o)
 	argv[1] = uid;
 	argv[2] = gid;
 	argv[3] = o->groups ? o->groups : (char *)"-";
-	memcpy(argv + 4, o->cmd, n * sizeof(*argv));
+	memcpy(argv + 4, cmd, n * sizeof(*argv));
 	return argv;
 }
 
@@ -101,6 +104,17 @@ static void set_await(char *const *dirs)
 		setenv(SSI_AWAIT, all, 1);
 }
 
+/* An image's environment must not instruct ssi-init. Its root is mounted where the volumes are. */
+static void set_instructions(const struct run_opts *o)
+{
+	unsetenv(SSI_AWAIT);
+	unsetenv(IMAGE_WORKDIR_ENV);
+	if (o->image)
+		setenv(IMAGE_WORKDIR_ENV, app_image_workdir(), 1);
+	if (o->data_node[0])
+		set_await(o->image ? (char *[]){ROOT_READY, NULL} : o->data);
+}
+
 /*
  * Entry point of the application's first process; `fds` are its stdio. A non-empty `blob` means that there
  * is no input, and stdin is then /dev/null, as for a daemon. A pipe without a writer would not do: some
@@ -109,7 +123,7 @@ static void set_await(char *const *dirs)
 static int root_main(const char *blob, const int *fds, int n_fds)
 {
 	const struct run_opts *o = &run.opts;
-	char **argv = init_argv(o);
+	char **argv = app_init_argv(o, o->cmd);
 	int null;
 
 	if (getpid() != ROOT_PID || n_fds != 3 || !argv)
@@ -128,8 +142,7 @@ static int root_main(const char *blob, const int *fds, int n_fds)
 		signal(run_ignored[i], SIG_DFL);
 	if (apply_start_record(o) < 0)
 		return RUN_EXIT;
-	if (o->data_node[0])
-		set_await(o->data);
+	set_instructions(o);
 	if (!o->calls_all)
 		calls_hide();
 	execv(app_libexec("ssi-init"), argv);
@@ -164,7 +177,7 @@ int app_prepare(void)
 		return 0;
 	if (!run.opts.supervisor && run.state == RUN_STARTING && notify_open(false) < 0)
 		return -errno;
-	err = notice_open();
+	err = app_image_claim() ?: notice_open();
 	if (err < 0)
 		return err;
 	run.space.ended = app_child_ended;
@@ -184,6 +197,8 @@ int app_start(void)
 {
 	int child[3] = {-1, -1, -1}, err = app_prepare();
 
+	if (err == 0 && !run.opts.data_node[0])
+		err = app_image_mount();
 	if (err == 0)
 		err = relay_pipes(run.opts.uid, run.opts.gid, child);
 	if (err == 0 && run.opts.follows)
@@ -238,7 +253,7 @@ void app_terminate(void)
 {
 	static struct timer killer = {.fn = on_kill_timeout};
 
-	space_kill(&run.space, MAIN_PID, SIGTERM);
+	space_kill(&run.space, MAIN_PID, app_image_signal(SIGTERM));
 	loop_timer(&killer, TERM_MS);
 }
 
@@ -337,7 +352,7 @@ void app_signal(int sig)
 		return;
 	}
 	if (!from_terminal(sig) || space_kill(&run.space, -MAIN_PID, sig) < 0)
-		space_kill(&run.space, MAIN_PID, sig);
+		space_kill(&run.space, MAIN_PID, app_image_signal(sig));
 }
 
 static void exit_like_app(void)

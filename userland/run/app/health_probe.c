@@ -6,7 +6,6 @@
 #include "userland/run/app/health_probe.h"
 
 #include <errno.h>
-#include <grp.h>
 #include <netinet/in.h>
 #include <signal.h>
 #include <stdio.h>
@@ -21,10 +20,9 @@
 #include "userland/lib/proto/netdclient.h"
 #include "userland/lib/util/clock.h"
 #include "userland/run/app/health_http.h"
-#include "userland/run/app/start_record.h"
+#include "userland/run/app/command.h"
 
-#define MAX_GROUPS 1024
-#define LISTENS	   0x0a /* TCP_LISTEN as shown in /proc/net/tcp */
+#define LISTENS 0x0a /* TCP_LISTEN as shown in /proc/net/tcp */
 
 struct place {
 	struct sockaddr_storage addr;
@@ -211,55 +209,6 @@ static int probe_port(const struct run_opts *o, enum health_kind kind, int port,
 
 /* ---- Command probes ---- */
 
-static int become_user(const struct run_opts *o)
-{
-	gid_t groups[MAX_GROUPS];
-	char *rest = o->groups, *word;
-	size_t n = 0;
-
-	while (n < MAX_GROUPS && (word = strsep(&rest, ",")))
-		groups[n++] = (gid_t)strtoul(word, NULL, 10);
-	return setgroups(n, groups) ?: setgid(o->gid) ?: setuid(o->uid);
-}
-
-/* Runs the command as the application's user, so that it cannot be used to gain privileges. */
-static int exec_command(const struct run_opts *o)
-{
-	sigset_t none;
-	int err;
-
-	sigemptyset(&none);
-	sigprocmask(SIG_SETMASK, &none, NULL);
-	unsetenv("NOTIFY_SOCKET");
-	start_record_set_environment();
-	start_record_set_attributes(false);
-	err = start_record_enter_directory(o);
-	if (o->groups && become_user(o) < 0) {
-		perror("cannot switch to the application's user");
-		return 1;
-	}
-	if (err < 0 && chdir(o->cwd) < 0 && chdir("/") < 0) /* a supplementary group may grant access */
-		return 1;
-	execl("/bin/sh", "sh", "-c", o->health.what, NULL);
-	perror("/bin/sh");
-	return 1;
-}
-
-/* The children of each killed process become children of this subreaper, and are killed in the next pass. */
-static void kill_descendants(void)
-{
-	do {
-		FILE *children = fopen("/proc/thread-self/children", "re");
-		pid_t pid;
-
-		if (!children)
-			return;
-		while (fscanf(children, "%d", &pid) == 1)
-			kill(pid, SIGKILL);
-		fclose(children);
-	} while (wait(NULL) > 0);
-}
-
 /*
  * Waits for the command or for SIGTERM, and then kills every process that the command started. A process that
  * was left behind, even in another session, would become part of the application.
@@ -277,14 +226,14 @@ static int probe_command(const struct run_opts *o)
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
 	command = fork();
 	if (command == 0)
-		_exit(exec_command(o));
+		_exit(command_exec(o, (char *[]){"/bin/sh", "-c", (char *)o->health.what, NULL}, NULL));
 	if (command < 0) {
 		perror("cannot start the health command");
 		return 1;
 	}
 	while (sigwaitinfo(&wanted, NULL) != SIGTERM && waitpid(command, &status, WNOHANG) == 0)
 		;
-	kill_descendants();
+	command_kill_all();
 	return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 }
 

@@ -31,6 +31,7 @@
 #define CPUS_MAX       65535
 
 static const char usage[] = "Usage: ssi-run [OPTION]... [--] CMD [ARG]...\n"
+			    "  or:  ssi-run [OPTION]... --image IMAGE [--] [ARG]...\n"
 			    "Run CMD as a cluster application: a single instance that can be live-migrated.\n"
 			    "\n"
 			    "  --name NAME     name in the cluster (default: the base name of CMD)\n"
@@ -50,6 +51,19 @@ static const char usage[] = "Usage: ssi-run [OPTION]... [--] CMD [ARG]...\n"
 			    "  --calls movable|all\n"
 			    "                  movable (default): disable features that block migration,\n"
 			    "                  such as io_uring, MPTCP and namespaces; all: allow them\n"
+			    "\n"
+			    "Container images:\n"
+			    "  --image IMAGE   run an OCI image, such as redis:8 or oci-archive:FILE\n"
+			    "  --data DIR:PLACE  mount DIR at PLACE, and migrate it with the application\n"
+			    "  --mount PATH:PLACE[:ro]\n"
+			    "                  mount each node's own PATH at PLACE\n"
+			    "  --env NAME[=VALUE]  set an environment variable; can be repeated\n"
+			    "  --env-file FILE read environment variables from FILE\n"
+			    "  --entrypoint CMD  replace the image's entrypoint and command\n"
+			    "  --user USER[:GROUP]  replace the image's user\n"
+			    "  --workdir DIR   replace the image's working directory\n"
+			    "  --pull missing|always|never\n"
+			    "                  when to ask the registry for the image (default: missing)\n"
 			    "\n"
 			    "Placement:\n"
 			    "  --node NODE|auto  start CMD on NODE, or on the least loaded node\n"
@@ -119,6 +133,13 @@ static const struct option options[] = {
 	{"queued", no_argument, NULL, 'Q'},
 	{"cpus", required_argument, NULL, 'C'},
 	{"memory", required_argument, NULL, 'M'},
+	{"image", required_argument, NULL, 'O'},
+	{"mount", required_argument, NULL, 'O'},
+	{"env", required_argument, NULL, 'O'},
+	{"env-file", required_argument, NULL, 'O'},
+	{"entrypoint", required_argument, NULL, 'O'},
+	{"workdir", required_argument, NULL, 'O'},
+	{"pull", required_argument, NULL, 'O'},
 	{0},
 };
 
@@ -248,7 +269,7 @@ static int data_refused(const char *dir, const char *why)
 	return -1;
 }
 
-static int data_append(struct run_opts *o, char *dir)
+int opts_append_data(struct run_opts *o, char *dir)
 {
 	char **more = realloc(o->data, (o->n_data + 2) * sizeof(*more));
 
@@ -353,7 +374,7 @@ static int add_data(struct run_opts *o, const char *dir)
 		log_warn("--data %s is a symlink to %s; only the directory is migrated, so the symlink must "
 			 "also exist on the other nodes",
 			 dir, real);
-	return data_append(o, take_ptr(real));
+	return opts_append_data(o, take_ptr(real));
 }
 
 int opts_resolve_data(struct run_opts *o)
@@ -569,7 +590,7 @@ static int one_option(struct run_opts *o, int c, const char **name, char *arg)
 		o->standby = true;
 		return 1;
 	case 'd':
-		return data_append(o, optarg) < 0 ? -1 : 1;
+		return opts_append_data(o, optarg) < 0 ? -1 : 1;
 	case 'i':
 		if (strcmp(optarg, "own") && strcmp(optarg, "host"))
 			return bad_option("--ipc %s: use own or host", optarg);
@@ -663,6 +684,55 @@ static const char *placement_conflict(const struct run_opts *o)
 	return NULL;
 }
 
+/* A start for another node gets the environment with the start record, and may lack the file. */
+static int read_image_option(struct run_opts *o, const char *name)
+{
+	if (o->remote && !strcmp(name, "env-file"))
+		return 1;
+	return image_option(&o->image_options, name, optarg) < 0 ? -1 : 1;
+}
+
+/* Separates the places in the image from the --data directories. */
+static int split_volumes(struct run_opts *o)
+{
+	for (int i = 0; i < o->n_data; i++)
+		if (!(o->data[i] = image_option_data(&o->image_options, i, o->data[i])))
+			return -1;
+	return 0;
+}
+
+/* A container engine starts the program outside the application, or in namespaces that cannot migrate. */
+static void suggest_image(char *const *cmd)
+{
+	const char *program = strrchr(*cmd, '/') ? strrchr(*cmd, '/') + 1 : *cmd;
+
+	if (strcmp(program, "podman") && strcmp(program, "docker"))
+		return;
+	while (*++cmd && strcmp(*cmd, "run"))
+		;
+	if (*cmd)
+		log_warn("a container that %s runs cannot be migrated; use `ssi-run --image IMAGE` instead",
+			 program);
+}
+
+/* Checks the words after the options, and gets the default name of an image. Returns 0 or -1. */
+static int check_command(struct run_opts *o, char image_name[OPTS_NAME_MAX + 1])
+{
+	if (*o->image_options.reference) {
+		image_reference_name(o->image_options.reference, image_name, OPTS_NAME_MAX + 1);
+		return split_volumes(o);
+	}
+	if (o->image_options.dependent)
+		return bad_option("--%s requires --image", o->image_options.dependent);
+	if (!*o->cmd || !**o->cmd) {
+		log_err("no command given. Usage: ssi-run [OPTION]... [--] CMD [ARG]...; see ssi-run --help");
+		return -1;
+	}
+	if (!o->remote)
+		suggest_image(o->cmd);
+	return 0;
+}
+
 /* Returns like one_option(). */
 static int read_options(struct run_opts *o, int argc, char **argv, const char **name)
 {
@@ -674,8 +744,12 @@ static int read_options(struct run_opts *o, int argc, char **argv, const char **
 	optind = 1;
 	opterr = 0;
 	while (r == 1 && (c = getopt_long(argc, argv, "+:", options, &at)) != -1) {
-		r = strchr("NrjCM", c) ? placement_option(o, &options[at])
-				       : one_option(o, c, name, argv[optind - 1]);
+		if (c == 'O')
+			r = read_image_option(o, options[at].name);
+		else if (strchr("NrjCM", c))
+			r = placement_option(o, &options[at]);
+		else
+			r = one_option(o, c, name, argv[optind - 1]);
 		o->n_options = optind - 1;
 	}
 	if (o->job && !json_object_get(o->rules, "cpus"))
@@ -685,6 +759,7 @@ static int read_options(struct run_opts *o, int argc, char **argv, const char **
 
 enum opts_result opts_parse(struct run_opts *o, int argc, char **argv)
 {
+	char image_name[OPTS_NAME_MAX + 1];
 	const char *name = NULL;
 	int c, r = read_options(o, argc, argv, &name);
 
@@ -694,11 +769,7 @@ enum opts_result opts_parse(struct run_opts *o, int argc, char **argv)
 		return OPTS_RUN;
 	health_defaults(&o->health);
 	o->cmd = argv + optind;
-	if (!*o->cmd || !**o->cmd) {
-		log_err("no command given. Usage: ssi-run [OPTION]... [--] CMD [ARG]...; see ssi-run --help");
-		return OPTS_ERROR;
-	}
-	if (share_options_invalid(o))
+	if (check_command(o, image_name) < 0 || share_options_invalid(o))
 		return OPTS_ERROR;
 	if (placement_conflict(o)) {
 		log_err("%s", placement_conflict(o));
@@ -714,6 +785,8 @@ enum opts_result opts_parse(struct run_opts *o, int argc, char **argv)
 			o->data[0]);
 		return OPTS_ERROR;
 	}
+	if (*o->image_options.reference) /* the image has the user, the directory and the command */
+		return set_name(o, name, image_name) < 0 ? OPTS_ERROR : OPTS_RUN;
 	if (set_name(o, name, *o->cmd) < 0 || (!o->remote && set_user(o) < 0))
 		return OPTS_ERROR;
 	if (o->again || o->remote) /* the start record has the directory and the PATH */
@@ -782,6 +855,7 @@ int opts_from_json(struct run_opts *o, json_t *desc)
 	o->share = strchr(name, '@');
 	json_decref(o->rules);
 	o->rules = json_incref(json_object_get(desc, "rules"));
+	o->image = json_incref(json_object_get(desc, "image"));
 	o->by_client = has_flag(flags, "by-client");
 	o->weight = (int)json_integer_value(json_object_get(desc, "weight"));
 	snprintf(o->data_node, sizeof(o->data_node), "%s", data_node);

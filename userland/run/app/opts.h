@@ -9,6 +9,7 @@
 #include <sys/types.h>
 
 #include "userland/run/app/health_spec.h"
+#include "userland/run/image/options.h"
 
 #define OPTS_NAME_MAX	63
 #define OPTS_WEIGHT_MAX 1000
@@ -50,6 +51,8 @@ struct run_opts {
 	char **cmd; /* NULL-terminated */
 	char cwd[PATH_MAX];
 	struct health_spec health;
+	struct image_options image_options;
+	json_t *image; /* see image/description.h; NULL without an image, and until the start record is read */
 	bool again;    /* restarted by its supervisor: see restart.h */
 	bool remote;   /* started for an ssi-run on another node: see remote.h */
 	bool recorded; /* --keeper: the previous supervisor sends a start record with the images */
@@ -70,6 +73,13 @@ enum opts_result opts_parse(struct run_opts *o, int argc, char **argv);
  * caller. Returns 0, or -1 after printing an error.
  */
 int opts_resolve_data(struct run_opts *o);
+/* Takes over `dir`. Returns 0 or -1. */
+int opts_append_data(struct run_opts *o, char *dir);
+/* Returns the number of --data directories, which excludes the writable layer of an image. */
+static inline int opts_n_volumes(const struct run_opts *o)
+{
+	return o->n_data - (o->image != NULL);
+}
 /* Returns true if `name` is a valid application name. Otherwise *why describes the rules. */
 bool opts_name_ok(const char *name, const char **why);
 /*

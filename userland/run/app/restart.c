@@ -107,7 +107,7 @@ static struct words build_argv(const struct run_opts *o)
 	add_pair(&w, "--local-tcp", local_tcp_word(o->local_tcp));
 	if (o->standby)
 		add(&w, "--standby");
-	for (int i = 0; i < o->n_data; i++)
+	for (int i = 0; i < opts_n_volumes(o); i++)
 		add_pair(&w, "--data", o->data[i]);
 	add_health(&w, &o->health);
 	add_rules(&w, o->rules);

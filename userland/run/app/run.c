@@ -12,6 +12,7 @@
 #include "userland/run/app/control.h"
 #include "userland/run/app/migration_events.h"
 #include "userland/run/base/logfile.h"
+#include "userland/run/app/app_image.h"
 
 struct run run = {.state = RUN_STARTING, .report = -1};
 int run_ignored[4];
@@ -47,6 +48,7 @@ void run_end(int code)
 {
 	run.migration->ended();
 	space_close(&run.space);
+	app_image_release();
 	supervisor_close();
 	notify_close();
 	notice_close();

@@ -90,6 +90,8 @@ void run_report(void);
  * own mount namespace. The string is valid until the next call.
  */
 const char *app_libexec(const char *name);
+/* Returns the arguments with which ssi-init runs `cmd` as the application's user, or NULL. */
+char **app_init_argv(const struct run_opts *o, char *const *cmd);
 int app_prepare(void); /* creates namespaces and cgroup; returns 0, or -errno after printing an error */
 int app_start(void);
 /*

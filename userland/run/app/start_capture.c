@@ -146,6 +146,32 @@ int start_record_capture(struct run_opts *o)
 	return draft_end(&d, o);
 }
 
+static void put_strings(struct draft *d, const char *key, json_t *list)
+{
+	for (size_t i = 0; i < json_array_size(list); i++)
+		put(d, "%s=%s", key, json_string_value(json_array_get(list, i)));
+}
+
+int start_record_capture_image(struct run_opts *o, const struct image_start *image)
+{
+	_free_ char *description = json_dumps(image->description, JSON_COMPACT);
+	struct draft d;
+	int err;
+
+	o->uid = image->user.uid;
+	o->gid = image->user.gid;
+	strcpy(o->cwd, "/");
+	err = description ? draft_begin(&d, o) : -ENOMEM;
+	if (err < 0)
+		return err;
+	put(&d, "image=%s", description);
+	put(&d, "groups=%s", image->user.groups);
+	put_strings(&d, "arg", image->cmd);
+	put_strings(&d, "env", image->env);
+	put_attributes(&d, 0);
+	return draft_end(&d, o);
+}
+
 /* ---- Applications that an older release supervised ---- */
 
 /* Reads the next word of a file such as cmdline or environ into p->line. */

@@ -62,6 +62,11 @@ bool start_record_is_uncertain(void)
 	return find("uncertain");
 }
 
+const char *start_record_image(void)
+{
+	return find("image");
+}
+
 /* ---- Storage ---- */
 
 /* Returns the NULL-terminated command line, whose words point into the record. */

@@ -17,6 +17,7 @@
 #include <sys/types.h>
 
 #include "userland/run/app/opts.h"
+#include "userland/run/image/description.h"
 
 #define START_RECORD_MAX (16 << 20) /* execve() accepts at most 6 MiB of arguments and environment */
 
@@ -25,6 +26,9 @@
 bool start_record_exists(void);
 /* Returns true if the record was reconstructed from a program that may have changed what it inherited. */
 bool start_record_is_uncertain(void);
+
+/* Returns the description of the application's image as JSON text, or NULL. */
+const char *start_record_image(void);
 
 /* Replaces the record with `text`, which it takes over, and copies the command, directory and user to `o`. */
 int start_record_adopt(char *text, size_t len, struct run_opts *o);
@@ -51,6 +55,8 @@ int start_record_enter_directory(const struct run_opts *o);
 
 /* Records this process as the start of the application. Call before changing any signal disposition. */
 int start_record_capture(struct run_opts *o);
+/* Like start_record_capture(), with the command, environment and user of an image. */
+int start_record_capture_image(struct run_opts *o, const struct image_start *image);
 /*
  * Reconstructs the record of an application that an older release supervised, from the host PIDs of its
  * ssi-init and its main process.

@@ -252,12 +252,13 @@ static int transact(struct space *s, const struct request *r, size_t len, const 
 }
 
 /* Replaces `old` with `pid` in the worker table, where 0 marks a free slot. */
-static void replace_worker(struct space *s, pid_t old, pid_t pid)
+static void replace_worker(struct space *s, pid_t old, pid_t pid, int flags)
 {
 	for (int i = 0; i < SPACE_WORKERS; i++) {
 		if (s->workers[i] != old)
 			continue;
 		s->workers[i] = pid;
+		s->session[i] = flags & SPACE_SESSION;
 		return;
 	}
 }
@@ -278,7 +279,7 @@ static pid_t run_in(struct space *s, space_fn *above, space_fn *fn, const char *
 	memcpy(r.blob, blob ? blob : "", len);
 	pid = transact(s, &r, offsetof(struct request, blob) + len, fds, n);
 	if (pid > 0 && flags & SPACE_APART)
-		replace_worker(s, 0, pid);
+		replace_worker(s, 0, pid, flags);
 	return pid;
 }
 
@@ -315,7 +316,7 @@ static void child_ended(struct watch *w, short revents)
 	struct ended e;
 
 	if (recv(w->fd, &e, sizeof(e), MSG_DONTWAIT) == sizeof(e)) {
-		replace_worker(s, e.pid, 0);
+		replace_worker(s, e.pid, 0, 0);
 		s->ended(s, e.pid, e.status);
 	} else if (revents & POLLHUP)
 		loop_unwatch(w); /* the exit of PID 1 is reported by SIGCHLD */
@@ -377,6 +378,7 @@ void space_close(struct space *s)
 	}
 	s->init = 0;
 	memset(s->workers, 0, sizeof(s->workers));
+	memset(s->session, 0, sizeof(s->session));
 	if (s->cgroup[0])
 		cgroup_remove(s->cgroup);
 	s->cgroup[0] = '\0';

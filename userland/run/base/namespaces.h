@@ -18,7 +18,7 @@
 #include "userland/run/base/loop.h"
 
 #define SPACE_FDS     6
-#define SPACE_WORKERS 4
+#define SPACE_WORKERS 8
 #define SPACE_BLOB    (48 << 10)
 #define SPACE_FIRST   2 /* namespace PID of the application's first process */
 
@@ -31,6 +31,7 @@ struct space {
 	struct watch events;
 	char cgroup[128]; /* relative to the cgroup2 mount */
 	uint64_t cgroup_id;
+	bool session[SPACE_WORKERS];  /* the worker in this slot has SPACE_SESSION */
 	pid_t workers[SPACE_WORKERS]; /* namespace PIDs of the running SPACE_APART processes */
 	/*
 	 * Called when a child of PID 1 (including an orphan) or a worker started by space_run_below()
@@ -46,7 +47,8 @@ struct space {
  * The process is a worker and not part of the application. It gets a high PID that cannot collide with
  * those in images, and must create its own session or process group.
  */
-#define SPACE_APART 0x01
+#define SPACE_APART   0x01
+#define SPACE_SESSION 0x02 /* the worker serves `netctl enter` */
 
 /* Returns 0, or -errno after printing an error. */
 int space_open(struct space *s, const char *name, bool own_shm);

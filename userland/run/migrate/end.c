@@ -22,6 +22,7 @@
 #include "userland/run/base/logfile.h"
 #include "userland/run/app/migration_events.h"
 #include "userland/run/stdio/relay.h"
+#include "userland/run/app/app_image.h"
 
 /* ---- Data directories ---- */
 
@@ -123,6 +124,7 @@ void migrate_discard(struct supervisor_request rq, json_t *args, int fd)
 				: NULL); /* NULL: the application does not run on another node */
 	if (away)
 		leave_data(json_string_value(json_object_get(args, "node")));
+	app_image_release();
 	relay_freeze(false);
 	if (!stays || (!away && run.state != RUN_MOVED)) {
 		run.state = RUN_EXITED;

@@ -21,6 +21,7 @@
 #include "file_users.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/appfiles/pid_mark.h"
+#include "userland/lib/image/store.h"
 
 struct idle {
 	dev_t dev;
@@ -76,6 +77,11 @@ static time_t whole_seconds_between(struct timespec from, struct timespec to)
 	return to.tv_sec - from.tv_sec - (to.tv_nsec < from.tv_nsec);
 }
 
+static bool is_named_image(const FTSENT *e)
+{
+	return e->fts_statp->st_nlink > 1 && strcmp(e->fts_name, IMAGE_FILE) == 0;
+}
+
 /*
  * Lists the idle files and returns the total number of files. A directory's fts_number is set if it is not
  * empty. Empty directories, left by an interrupted file_store_put(), are removed. Top-level directories not
@@ -108,7 +114,7 @@ static unsigned int make_list(struct list *l, int store, const char *dir, unsign
 		if (e->fts_info != FTS_F || e->fts_level == 1)
 			continue;
 		files++;
-		if (whole_seconds_between(asked, now) >= (time_t)idle_s)
+		if (whole_seconds_between(asked, now) >= (time_t)idle_s && !is_named_image(e))
 			add(l, e->fts_statp, asked, e->fts_path + above);
 	}
 	if (t)

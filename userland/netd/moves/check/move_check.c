@@ -28,6 +28,8 @@
 #include "userland/lib/kernel/cpu.h"
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/proto/supervisor.h"
+#include "userland/lib/image/layers.h"
+#include "move_image.h"
 
 #define REFUSALS_MAX 64
 /* concurrent checks; a file system may hang, and the same thread pool writes the Raft log */
@@ -232,7 +234,7 @@ void move_check_data(json_t *refusals, const char *dir, const char *app, bool th
 			"stop that process or give it another directory: the application needs exclusive use",
 			reason);
 	}
-	if (there) {
+	if (there && !image_is_layer(dir)) { /* the target creates a new layer */
 		if (lstat(dir, &st) < 0 || !S_ISDIR(st.st_mode))
 			refuse_missing_data(refusals, dir);
 		else if (lgetxattr(dir, DATA_UNSETTLED, NULL, 0) >= 0)
@@ -250,7 +252,7 @@ void move_check_data(json_t *refusals, const char *dir, const char *app, bool th
 
 struct check_job {
 	uv_work_t work;
-	json_t *cpu, *files, *data, *program, *there, *refusals,
+	json_t *cpu, *files, *data, *image, *program, *there, *refusals,
 		*notes; /* private copies for the worker thread */
 	char app[APP_NAME_MAX];
 	bool data_there;
@@ -269,6 +271,7 @@ static void check_work(uv_work_t *work)
 		check_cpu(job->refusals, job->cpu);
 	if (job->program)
 		job->there = move_program_locate(job->program, job->files, job->refusals);
+	move_image_check(job->refusals, job->image);
 	move_locks_skip_leased(job->files, job->notes);
 	json_object_foreach(job->files, path, file)
 	{
@@ -301,6 +304,7 @@ static void on_check_done(uv_work_t *work, int status)
 	json_decref(job->cpu);
 	json_decref(job->files);
 	json_decref(job->data);
+	json_decref(job->image);
 	json_decref(job->program);
 	json_decref(job->there);
 	json_decref(job->refusals);
@@ -345,6 +349,7 @@ void move_check(struct netd *n, const struct move_needs *needs, move_check_fn *d
 		job->files = json_deep_copy(needs->files);
 		job->program = json_deep_copy(needs->program);
 		job->data = json_deep_copy(json_object_get(needs->desc, "data"));
+		job->image = json_deep_copy(json_object_get(needs->desc, "image"));
 		job->data_there = move_follows_data(needs->desc);
 		snprintf(job->app, sizeof(job->app), "%s",
 			 json_string_value(json_object_get(needs->desc, "name")) ?: "");

@@ -11,6 +11,7 @@
 #include "userland/netd/moves/move.h"
 #include "userland/netd/apps/underway.h"
 #include "userland/netd/host/store/file_store.h"
+#include "userland/netd/host/store/layer_sweep.h"
 
 #define SWEEP_INTERVAL_MS (5 * 60 * 1000)
 #define IDLE_S		  (10 * 60)
@@ -40,6 +41,7 @@ static void sweep_due(uv_timer_t *t)
 {
 	struct sweep *s = t->data;
 
+	layer_sweep(t->loop);
 	if (s->runs || !s->netd->moves || s->netd->moves->targets || s->netd->moves->takes ||
 	    underway_any(UNDERWAY_RESTART))
 		return;
@@ -50,6 +52,7 @@ void program_sweep_start(struct netd *n)
 {
 	static struct sweep s; /* lives as long as netd */
 
+	layer_sweep(n->loop);
 	s.netd = n;
 	s.timer.data = s.work.data = &s;
 	uv_timer_init(n->loop, &s.timer);

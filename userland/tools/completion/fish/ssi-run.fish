@@ -2,7 +2,7 @@
 # fish completion for ssi-run. It completes ssi-run's options, then delegates to the wrapped command's
 # completion.
 
-complete -c ssi-run -x -a '(__fish_complete_subcommand -- --name --user --data --source --ipc --home --local-tcp --calls --health --health-interval --health-timeout --health-failures --weight --affinity --node --nodes --apart --move --checkpoint --cpus --memory)'
+complete -c ssi-run -x -a '(__fish_complete_subcommand -- --name --user --data --source --ipc --home --local-tcp --calls --health --health-interval --health-timeout --health-failures --weight --affinity --node --nodes --apart --move --checkpoint --cpus --memory --image --mount --env --env-file --entrypoint --workdir --pull)'
 complete -c ssi-run -l name -x -d 'application name in the cluster'
 complete -c ssi-run -l user -x -a '(__fish_complete_users)' -d 'run the command as this user'
 complete -c ssi-run -l standby -d 'wait until no application of this name runs'
@@ -23,6 +23,13 @@ complete -c ssi-run -l checkpoint -x -a 'yes no' -d 'allow checkpoints'
 complete -c ssi-run -l job -d 'wait for room, then run once'
 complete -c ssi-run -l cpus -x -d 'CPUs that the job reserves'
 complete -c ssi-run -l memory -x -d 'memory that the job reserves'
+complete -c ssi-run -l image -x -d 'run a container image'
+complete -c ssi-run -l mount -r -F -d 'mount a path of the node in the image'
+complete -c ssi-run -l env -x -d 'set an environment variable in the image'
+complete -c ssi-run -l env-file -r -F -d 'read environment variables from a file'
+complete -c ssi-run -l entrypoint -x -d 'replace the entrypoint of the image'
+complete -c ssi-run -l workdir -x -d 'replace the working directory of the image'
+complete -c ssi-run -l pull -x -a 'missing always never' -d 'when to import the image'
 complete -c ssi-run -l detach -d 'run in the background'
 complete -c ssi-run -l health -x -a 'tcp: http:' -d 'health check'
 complete -c ssi-run -l health-interval -x -d 'time between health checks'

@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Mounts the root that `image_root` describes (lib/image/root.h). Call these functions in the application's
+ * mount namespace, so that all mounts and loop devices disappear with it. They do nothing for an application
+ * without an image, and return 0, or -errno with a message in `error`.
+ */
+#ifndef SSI_CKPT_ROOT_MOUNT_H
+#define SSI_CKPT_ROOT_MOUNT_H
+
+#include "ckpt/error.h"
+
+#define ROOT_PARTS "/run/netssi/image"	 /* a tmpfs with the parts of the root */
+#define ROOT_READY ROOT_PARTS "/mounted" /* a directory that exists once the root is complete */
+
+/* The contents of an image's EROFS file. */
+#define ROOT_FILES  "rootfs"
+#define ROOT_CONFIG "config.json" /* the OCI image configuration */
+
+/* Mounts the parts that do not depend on migrated directories. A restore does this before the downtime. */
+int root_prepare(char error[CKPT_ERROR_MAX]);
+/* Assembles the root once the writable layer and the volumes are in place. */
+int root_mount(char error[CKPT_ERROR_MAX]);
+
+/* Returns an fd for a read-only mount of an EROFS file that is attached nowhere, or -errno. */
+int root_open_image(const char *file);
+
+#endif

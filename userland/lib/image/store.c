@@ -1,0 +1,192 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "userland/lib/image/store.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <glob.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "userland/lib/image/layers.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/safe_path.h"
+
+#define NAMES	   IMAGE_STORE "/images"
+#define ID_LENGTH  12
+#define LINK_TRIES 3 /* netd removes empty directories from the store at any time */
+
+static const char *text_of(json_t *o, const char *key)
+{
+	return json_string_value(json_object_get(o, key)) ?: "";
+}
+
+/* References are too long for file names, so their FNV-1a hash is used. */
+static void name_path(const char *reference, const char *suffix, char out[PATH_MAX])
+{
+	uint64_t hash = 0xcbf29ce484222325;
+
+	for (; *reference; reference++)
+		hash = (hash ^ (unsigned char)*reference) * 0x100000001b3;
+	snprintf(out, PATH_MAX, NAMES "/%016llx%s", (unsigned long long)hash, suffix);
+}
+
+json_t *image_store_find(const char *reference)
+{
+	char path[PATH_MAX];
+	json_t *image;
+
+	name_path(reference, ".json", path);
+	image = json_load_file(path, 0, NULL);
+	if (!strcmp(text_of(image, "reference"), reference) && access(text_of(image, "file"), F_OK) == 0)
+		return image;
+	json_decref(image);
+	return NULL;
+}
+
+/* All users must be able to search the store, whatever the umask is. */
+static void make_searchable_dir(const char *dir)
+{
+	if (mkdir(dir, 0700) == 0)
+		chmod(dir, 0711);
+}
+
+int image_store_create(void)
+{
+	char at[PATH_MAX];
+	int err, fd;
+
+	make_searchable_dir(IMAGE_STORE);
+	mkdir(NAMES, 0700);
+	err = safe_path(NAMES, at);
+	fd = err ? -1 : open(NAMES, O_TMPFILE | O_RDWR | O_CLOEXEC, 0400);
+	return fd < 0 ? err ?: -errno : fd;
+}
+
+static int link_unnamed(int fd, const char *path)
+{
+	char own[32];
+
+	snprintf(own, sizeof(own), "/proc/self/fd/%d", fd);
+	return linkat(AT_FDCWD, own, AT_FDCWD, path, AT_SYMLINK_FOLLOW) < 0 && errno != EEXIST ? -errno : 0;
+}
+
+static int put_file(int fd, const char *sha256, char file[PATH_MAX])
+{
+	int err = fsync(fd) < 0 ? -errno : -ENOENT;
+
+	for (int i = 0; i < LINK_TRIES && err == -ENOENT; i++) {
+		snprintf(file, PATH_MAX, IMAGE_STORE "/%s", sha256);
+		make_searchable_dir(file);
+		strcat(file, "/" IMAGE_FILE);
+		err = link_unnamed(fd, file);
+	}
+	return err;
+}
+
+int image_store_add(int fd, const char *sha256, const char *reference, const char *digest)
+{
+	char file[PATH_MAX], path[PATH_MAX];
+	_close_ int about = image_store_create();
+	int err = about < 0 ? about : put_file(fd, sha256, file);
+	json_t *image;
+
+	if (err < 0)
+		return err;
+	image = json_pack("{ss ss ss}", "reference", reference, "digest", digest, "file", file);
+	err = !image ? -EILSEQ : json_dumpfd(image, about, 0) < 0 ? -ENOSPC : 0;
+	json_decref(image);
+	if (err < 0)
+		return err;
+	name_path(reference, "", path);
+	unlink(path);
+	if (link(file, path) < 0 && errno != EEXIST)
+		return -errno;
+	name_path(reference, ".json", path);
+	unlink(path);
+	return link_unnamed(about, path);
+}
+
+/* ---- listing and removal ---- */
+
+/* Steals `image`. */
+static void append(json_t *list, json_t *image, bool named)
+{
+	const char *file = text_of(image, "file");
+	struct stat st;
+
+	if (strlen(file) > sizeof(IMAGE_STORE) + ID_LENGTH && stat(file, &st) == 0) {
+		json_object_update_new(image, json_pack("{ss# sI sb s[]}", "id", file + sizeof(IMAGE_STORE),
+							ID_LENGTH, "bytes", (json_int_t)st.st_size, "named",
+							named, "apps"));
+		json_array_append(list, image);
+	}
+	json_decref(image);
+}
+
+static bool is_listed(json_t *list, const char *file)
+{
+	json_t *image;
+	size_t i;
+
+	json_array_foreach(list, i, image) if (!strcmp(text_of(image, "file"), file)) return true;
+	return false;
+}
+
+/* A supervisor's note is a description with the additional field "app". */
+static void add_user(void *list, const char *note)
+{
+	json_t *user = json_loads(note, 0, NULL), *image;
+	size_t i;
+
+	json_array_foreach(list, i, image)
+	{
+		if (!json_equal(json_object_get(image, "file"), json_object_get(user, "file")))
+			continue;
+		json_array_append(json_object_get(image, "apps"), json_object_get(user, "app"));
+		json_object_update_missing(image, user);
+		json_object_del(image, "app");
+	}
+	json_decref(user);
+}
+
+json_t *image_store_list(void)
+{
+	json_t *list = json_array();
+	glob_t names = {0}, files = {0};
+
+	glob(NAMES "/*.json", 0, NULL, &names);
+	for (size_t i = 0; i < names.gl_pathc; i++)
+		append(list, json_load_file(names.gl_pathv[i], 0, NULL), true);
+	glob(IMAGE_STORE "/*/" IMAGE_FILE, 0, NULL, &files);
+	for (size_t i = 0; i < files.gl_pathc; i++)
+		if (!is_listed(list, files.gl_pathv[i]))
+			append(list, json_pack("{ss}", "file", files.gl_pathv[i]), false);
+	globfree(&names);
+	globfree(&files);
+	image_scratch_each(add_user, list);
+	return list;
+}
+
+int image_store_remove(json_t *image)
+{
+	char path[PATH_MAX];
+	struct stat st;
+
+	if (json_is_true(json_object_get(image, "named"))) {
+		name_path(text_of(image, "reference"), ".json", path);
+		if (unlink(path) < 0)
+			return -errno;
+		name_path(text_of(image, "reference"), "", path);
+		unlink(path);
+	}
+	snprintf(path, sizeof(path), "%s", text_of(image, "file"));
+	if (stat(path, &st) < 0 || st.st_nlink > 1)
+		return 0;
+	if (unlink(path) < 0)
+		return -errno;
+	*strrchr(path, '/') = '\0';
+	rmdir(path);
+	return 0;
+}

@@ -1,0 +1,179 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "userland/run/app/app_image.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sched.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+
+#include "ckpt/root/mount.h"
+#include "userland/lib/image/layers.h"
+#include "userland/lib/image/root.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/jsonline.h"
+#include "userland/run/app/run.h"
+#include "userland/run/app/start_record.h"
+#include "userland/run/image/description.h"
+
+static struct image_scratch scratch = {.lock = -1};
+static int file = -1; /* netd does not remove an image that is open */
+
+int app_image_capture(void)
+{
+	struct run_opts *o = &run.opts;
+	struct image_start start;
+	int err;
+
+	if (image_describe(&o->image_options, o->user, o->cmd, &start) < 0)
+		return -EINVAL;
+	err = start_record_capture_image(o, &start);
+	if (err < 0)
+		run_say("error: cannot record how %s is started: %s", o->name, strerror(-err));
+	json_decref(start.description);
+	json_decref(start.cmd);
+	json_decref(start.env);
+	return err;
+}
+
+static void set_volume_sources(struct run_opts *o)
+{
+	json_t *mount, *index;
+	size_t i;
+
+	json_array_foreach(json_object_get(o->image, "mounts"), i, mount)
+	{
+		index = json_object_get(mount, "data");
+		if (index && (size_t)json_integer_value(index) < (size_t)o->n_data)
+			json_object_set_new(mount, "source", json_string(o->data[json_integer_value(index)]));
+	}
+}
+
+int app_image_begin(void)
+{
+	struct run_opts *o = &run.opts;
+	char *layer;
+
+	if (!start_record_image())
+		return 0;
+	o->image = json_loads(start_record_image(), 0, NULL);
+	if (image_provide(o->image) < 0)
+		return -ENOENT;
+	set_volume_sources(o);
+	image_scratch_name(&scratch);
+	if (asprintf(&layer, "%s/" IMAGE_UPPER, scratch.dir) < 0 || opts_append_data(o, layer) < 0)
+		return -ENOMEM;
+	return json_object_set_new(o->image, "layer", json_string(layer)) < 0 ? -ENOMEM : 0;
+}
+
+static int claim_layer(void)
+{
+	json_t *image = run.opts.image;
+	json_t *user = json_pack("{ss sO* sO* ss}", "app", run.opts.name, "reference",
+				 json_object_get(image, "reference"), "digest",
+				 json_object_get(image, "digest"), "file", image_root.file);
+	_free_ char *note = json_dumps(user, JSON_COMPACT);
+	int err;
+
+	json_decref(user);
+	snprintf(scratch.dir, sizeof(scratch.dir), "%.*s",
+		 (int)(strrchr(image_root.layer, '/') - image_root.layer), image_root.layer);
+	err = note ? image_scratch_claim(&scratch, note) : -ENOMEM;
+	if (err == 0 && mkdir(image_root.layer, 0700) == 0)
+		return chmod(image_root.layer, 0755) < 0 ? -errno : 0;
+	return err ?: errno == EEXIST ? 0 : -errno;
+}
+
+int app_image_claim(void)
+{
+	int err;
+
+	if (!run.opts.image || scratch.lock >= 0)
+		return 0;
+	err = image_select(run.opts.image) ?: claim_layer();
+	if (err < 0) {
+		run_say("error: cannot create the writable layer of %s in " IMAGE_LAYERS ": %s",
+			run.opts.name, strerror(-err));
+		app_image_release();
+		return err;
+	}
+	file = open(image_root.file, O_RDONLY | O_CLOEXEC);
+	return 0;
+}
+
+/* The helper stays out of the PID namespace, where it would take the PID that the program must get. */
+static int mount_in_child(int report)
+{
+	char path[64], error[CKPT_ERROR_MAX] = "cannot enter the application's mount namespace";
+	_close_ int ns = -1;
+
+	snprintf(path, sizeof(path), "/proc/%d/ns/mnt", run.space.init);
+	ns = open(path, O_RDONLY | O_CLOEXEC);
+	if (setns(ns, CLONE_NEWNS) == 0 && root_prepare(error) == 0 && root_mount(error) == 0)
+		return 0;
+	write(report, error, strlen(error));
+	return 1;
+}
+
+int app_image_mount(void)
+{
+	char error[CKPT_ERROR_MAX] = "cannot start a process that mounts the image";
+	int report[2], status = -1;
+	json_t *shown;
+	pid_t pid;
+
+	if (!run.opts.image)
+		return 0;
+	if (pipe2(report, O_CLOEXEC) < 0)
+		return -errno;
+	pid = fork();
+	if (pid == 0)
+		_exit(mount_in_child(report[1]));
+	close(report[1]);
+	while (pid > 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR)
+		;
+	if (status) {
+		ssize_t n = read(report[0], error, sizeof(error) - 1);
+
+		shown = jsonline_string(error, n > 0 ? (size_t)n : sizeof(error));
+		run_say("error: %s", json_string_value(shown));
+		json_decref(shown);
+	}
+	close(report[0]);
+	return status ? -EINVAL : 0;
+}
+
+/* A grandchild deletes the layer, so that neither the supervisor nor a reader of its output has to wait. */
+void app_image_release(void)
+{
+	pid_t pid;
+
+	if (scratch.lock < 0)
+		return;
+	image_scratch_release(&scratch);
+	if (file >= 0)
+		close(take_fd(file));
+	pid = fork();
+	if (pid == 0) {
+		run_to_null(0, 2);
+		close_range(3, ~0U, 0);
+		if (fork() == 0)
+			image_scratch_sweep();
+		_exit(0);
+	}
+	while (pid > 0 && waitpid(pid, NULL, 0) < 0 && errno == EINTR)
+		;
+}
+
+int app_image_signal(int sig)
+{
+	return sig == SIGTERM ? (int)json_integer_value(json_object_get(run.opts.image, "stop")) ?: sig : sig;
+}
+
+const char *app_image_workdir(void)
+{
+	return run.opts.image ? json_string_value(json_object_get(run.opts.image, "workdir")) ?: "/" : NULL;
+}

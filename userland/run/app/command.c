@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "userland/run/app/command.h"
+
+#include <errno.h>
+#include <grp.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "userland/lib/image/launch.h"
+#include "userland/run/app/app_image.h"
+#include "userland/run/app/run.h"
+#include "userland/run/app/start_record.h"
+
+#define MAX_GROUPS 1024
+
+static int become_user(const struct run_opts *o)
+{
+	gid_t groups[MAX_GROUPS];
+	char *rest = o->groups, *word;
+	size_t n = 0;
+
+	while (n < MAX_GROUPS && (word = strsep(&rest, ",")))
+		groups[n++] = (gid_t)strtoul(word, NULL, 10);
+	return setgroups(n, groups) ?: setgid(o->gid) ?: setuid(o->uid);
+}
+
+static int exec_on_node(const struct run_opts *o, char *const *cmd)
+{
+	int err = start_record_enter_directory(o);
+
+	if (o->groups && become_user(o) < 0) {
+		perror("cannot switch to the application's user");
+		return 1;
+	}
+	if (err < 0 && chdir(o->cwd) < 0 && chdir("/") < 0) /* a supplementary group may grant access */
+		return 1;
+	execvp(*cmd, cmd);
+	err = errno;
+	perror(*cmd);
+	return err == ENOENT ? 127 : 126;
+}
+
+static int exec_in_image(const struct run_opts *o, char *const *cmd)
+{
+	char **argv = app_init_argv(o, cmd);
+
+	if (argv && setenv(IMAGE_WORKDIR_ENV, app_image_workdir(), 1) == 0)
+		image_launch(app_libexec("ssi-init"), argv);
+	return RUN_EXIT;
+}
+
+int command_exec(const struct run_opts *o, char *const *cmd, const char *term)
+{
+	sigset_t none;
+
+	sigemptyset(&none);
+	sigprocmask(SIG_SETMASK, &none, NULL);
+	unsetenv("NOTIFY_SOCKET");
+	start_record_set_environment();
+	if (term)
+		setenv("TERM", term, 1);
+	start_record_set_attributes(false);
+	return o->image ? exec_in_image(o, cmd) : exec_on_node(o, cmd);
+}
+
+/* The children of each killed process become children of this subreaper, and are killed in the next pass. */
+void command_kill_all(void)
+{
+	do {
+		FILE *children = fopen("/proc/thread-self/children", "re");
+		pid_t pid;
+
+		if (!children)
+			return;
+		while (fscanf(children, "%d", &pid) == 1)
+			kill(pid, SIGKILL);
+		fclose(children);
+	} while (wait(NULL) > 0);
+}

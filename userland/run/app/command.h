@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* Runs a command beside the application, for a health check or `netctl enter`. Call these in a worker. */
+#ifndef SSI_RUN_COMMAND_H
+#define SSI_RUN_COMMAND_H
+
+#include "userland/run/app/opts.h"
+
+/*
+ * Executes `cmd` with the application's root, user, environment and directory, so that it cannot be used to
+ * gain privileges. `term` replaces $TERM unless it is NULL. Returns an exit status after printing an error.
+ */
+int command_exec(const struct run_opts *o, char *const *cmd, const char *term);
+/* Kills and reaps all descendants. The caller must be a subreaper. */
+void command_kill_all(void);
+
+#endif

@@ -1,0 +1,326 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "userland/run/image/description.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "ckpt/root/mount.h"
+#include "userland/lib/appfiles/data_dirs.h"
+#include "userland/lib/image/layers.h"
+#include "userland/lib/image/root.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/jsonline.h"
+#include "userland/lib/util/log.h"
+#include "userland/run/image/import.h"
+
+#define DEFAULT_PATH "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+
+static const char *text_of(json_t *o, const char *key)
+{
+	return json_string_value(json_object_get(o, key)) ?: "";
+}
+
+/* Makes a string from the image safe for a terminal. The result is valid until the next call. */
+static const char *shown(const char *text)
+{
+	static json_t *clean;
+
+	json_decref(clean);
+	clean = jsonline_string(text, 256);
+	return json_string_value(clean);
+}
+
+/* ---- command, environment and stop signal ---- */
+
+static void append_strings(json_t *list, json_t *more)
+{
+	json_t *item;
+	size_t i;
+
+	json_array_foreach(more, i, item) if (json_is_string(item)) json_array_append(list, item);
+}
+
+/* As with podman, --entrypoint takes a program or a JSON array, and also discards the image's Cmd. */
+static json_t *build_command(json_t *config, const char *entrypoint, char *const *args)
+{
+	json_t *cmd = json_array(), *words = entrypoint ? json_loads(entrypoint, 0, NULL) : NULL;
+
+	if (!entrypoint || json_is_array(words))
+		append_strings(cmd, words ?: json_object_get(config, "Entrypoint"));
+	else if (*entrypoint)
+		json_array_append_new(cmd, json_string_nocheck(entrypoint));
+	if (!entrypoint && !*args)
+		append_strings(cmd, json_object_get(config, "Cmd"));
+	for (; *args; args++)
+		json_array_append_new(cmd, json_string_nocheck(*args));
+	json_decref(words);
+	return cmd;
+}
+
+static json_t *build_environment(json_t *config, json_t *given, const char *home)
+{
+	json_t *env = json_pack("[s]", DEFAULT_PATH);
+
+	json_array_append_new(env, json_sprintf("HOME=%s", home));
+	append_strings(env, json_object_get(config, "Env"));
+	append_strings(env, given);
+	return env;
+}
+
+static int stop_signal(const char *text)
+{
+	const char *name = strncasecmp(text, "SIG", 3) ? text : text + 3;
+	int number = atoi(name);
+
+	if (!strncasecmp(name, "RTMIN", 5))
+		number = SIGRTMIN + atoi(name + 5) % NSIG;
+	for (int sig = 1; sig < SIGRTMIN; sig++)
+		if (sigabbrev_np(sig) && !strcasecmp(name, sigabbrev_np(sig)))
+			return sig;
+	if (number > 0 && number < NSIG)
+		return number;
+	if (*text)
+		log_warn("the image has the unknown stop signal '%s'; SIGTERM is used instead", shown(text));
+	return SIGTERM;
+}
+
+/* ---- mounts ---- */
+
+static bool path_of(int fd, char out[PATH_MAX])
+{
+	char link[32];
+	ssize_t n;
+
+	snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
+	n = readlink(link, out, PATH_MAX - 1);
+	out[n > 0 ? n : 0] = '\0';
+	return n > 0;
+}
+
+/* Resolves the symlinks in the part of `place` that exists in the image. The root itself becomes "". */
+static bool resolve_place(int root, const char *place, char out[PATH_MAX])
+{
+	_close_ int fd = image_open(root, place, O_PATH | O_DIRECTORY);
+	const char *last = strrchr(place, '/');
+	_free_ char *parent = last ? strndup(place, (size_t)(last - place) ?: 1) : NULL;
+	char *top;
+
+	if (fd >= 0) {
+		top = path_of(fd, out) ? strstr(out, "/" ROOT_FILES) : NULL;
+		if (top)
+			memmove(out, top + strlen("/" ROOT_FILES), strlen(top + strlen(ROOT_FILES)));
+		return top;
+	}
+	if (!parent || !strcmp(place, "/") || !strcmp(last, "/..") || strlen(place) >= PATH_MAX ||
+	    !resolve_place(root, parent, out) || strlen(out) + strlen(last) >= PATH_MAX)
+		return false;
+	if (last[1] && strcmp(last, "/.") != 0)
+		strcat(out, last);
+	return true;
+}
+
+static bool is_reserved(const char *place)
+{
+	return !*place || data_dirs_overlap(place, "/proc") || data_dirs_overlap(place, "/sys") ||
+	       data_dirs_overlap(place, "/dev");
+}
+
+/* Returns true if one of the mounts has this place or, with `or_above`, a parent of it. */
+static bool is_mounted(json_t *mounts, const char *place, bool or_above)
+{
+	json_t *m;
+	size_t i;
+
+	json_array_foreach(mounts, i, m)
+	{
+		const char *its = text_of(m, "place");
+
+		if (!strcmp(its, place) ||
+		    (or_above && strlen(its) < strlen(place) && data_dirs_overlap(its, place)))
+			return true;
+	}
+	return false;
+}
+
+static void insert_sorted(json_t *mounts, json_t *mount)
+{
+	size_t at = json_array_size(mounts);
+
+	while (at && strcmp(text_of(json_array_get(mounts, at - 1), "place"), text_of(mount, "place")) > 0)
+		at--;
+	json_array_insert(mounts, at, mount);
+}
+
+static int add_given(json_t *mounts, int root, json_t *mount)
+{
+	const char *given = text_of(mount, "place");
+	char place[PATH_MAX];
+
+	if (!resolve_place(root, given, place) || is_reserved(place) || is_mounted(mounts, place, false)) {
+		log_err("cannot mount anything at %s; choose a place that is used only once, and that is not "
+			"/ "
+			"or in /dev, /proc or /sys",
+			given);
+		return -1;
+	}
+	if (json_object_set_new(mount, "place", json_string(place)) < 0) {
+		log_err("%s is a symlink to a name that is not valid UTF-8; choose another place", given);
+		return -1;
+	}
+	insert_sorted(mounts, mount);
+	return 0;
+}
+
+/* The program shares the node's network, so it also uses the node's name resolution. */
+static void add_node_files(json_t *mounts, int root)
+{
+	static const char *const files[] = {"/etc/hosts", "/etc/resolv.conf"};
+	char place[PATH_MAX];
+
+	for (size_t i = 0; i < sizeof(files) / sizeof(*files); i++) {
+		json_t *mount;
+
+		if (!resolve_place(root, files[i], place) || is_reserved(place) ||
+		    is_mounted(mounts, place, true))
+			continue;
+		mount = json_pack("{ss ss ss}", "kind", "node", "source", files[i], "place", place);
+		insert_sorted(mounts, mount);
+		json_decref(mount);
+	}
+}
+
+static void warn_about_volumes(json_t *mounts, int root, json_t *config)
+{
+	char place[PATH_MAX];
+	const char *volume;
+	json_t *unused;
+
+	json_object_foreach(json_object_get(config, "Volumes"), volume, unused)
+	{
+		if (resolve_place(root, volume, place) && !is_mounted(mounts, place, true))
+			log_warn(
+				"the image declares the volume %s, whose files are lost when the application "
+				"exits; to keep them, add --data DIR:PLACE with this place",
+				shown(volume));
+	}
+}
+
+static int set_mounts(json_t *description, int root, json_t *config, json_t *given)
+{
+	json_t *mounts = json_array(), *mount;
+	size_t i;
+
+	json_object_set_new(description, "mounts", mounts);
+	json_array_foreach(given, i, mount) if (add_given(mounts, root, mount) < 0) return -1;
+	warn_about_volumes(mounts, root, config);
+	add_node_files(mounts, root);
+	return 0;
+}
+
+/* ---- the description ---- */
+
+static int apply_config(const struct image_options *o, int root, json_t *config, struct image_start *out)
+{
+	const char *workdir = o->workdir ?: text_of(config, "WorkingDir");
+
+	if (!json_string_length(json_array_get(out->cmd, 0))) {
+		log_err("%s has no command; add one after the options", o->reference);
+		return -1;
+	}
+	out->env = build_environment(config, o->env, out->user.home);
+	json_object_set_new(out->description, "workdir",
+			    json_sprintf("%s%.4000s", *workdir == '/' ? "" : "/", workdir));
+	json_object_set_new(out->description, "stop",
+			    json_integer(stop_signal(text_of(config, "StopSignal"))));
+	return set_mounts(out->description, root, config, o->mounts);
+}
+
+int image_describe(const struct image_options *o, const char *user, char *const *args,
+		   struct image_start *out)
+{
+	_close_ int image = -1, root = -1, file = -1;
+	json_t *all, *config;
+	int err = -1;
+
+	*out = (struct image_start){.description = image_import(o->reference, o->pull)};
+	if (!out->description)
+		return -1;
+	image = root_open_image(text_of(out->description, "file"));
+	root = image < 0 ? image : image_open_direct(image, ROOT_FILES, O_PATH | O_DIRECTORY);
+	if (root < 0) {
+		log_err("cannot mount %s: %s; the kernel needs the modules erofs and loop", o->reference,
+			strerror(-root));
+		return -1;
+	}
+	file = image_open_direct(image, ROOT_CONFIG, O_RDONLY);
+	all = json_loadfd(file, 0, NULL);
+	config = json_object_get(all, "config");
+	user = user ?: text_of(config, "User");
+	out->cmd = build_command(config, o->entrypoint, args);
+	if (!all)
+		log_err("%s has an invalid configuration; build the image again", o->reference);
+	else if (!image_user_find(root, user, &out->user))
+		log_err("%s has no user or group '%s'; use --user with a name from the image, or with "
+			"UID:GID",
+			o->reference, shown(user));
+	else
+		err = apply_config(o, root, config, out);
+	json_decref(all);
+	return err;
+}
+
+int image_provide(json_t *description)
+{
+	char pinned[IMAGE_REFERENCE_MAX];
+	json_t *stored;
+	int err = -1;
+
+	if (access(text_of(description, "file"), F_OK) == 0)
+		return 0;
+	image_reference_pin(text_of(description, "reference"), text_of(description, "digest"), pinned);
+	stored = image_import(pinned, PULL_DEFAULT);
+	if (json_equal(json_object_get(stored, "digest"), json_object_get(description, "digest")))
+		err = json_object_set(description, "file", json_object_get(stored, "file"));
+	else if (stored)
+		log_err("%s is a different image on this node; use a registry, or start the application "
+			"where "
+			"the image is and migrate it",
+			pinned);
+	json_decref(stored);
+	return err;
+}
+
+static int read_mount(json_t *mount, struct image_mount *out)
+{
+	static const char *const kinds[] = {[IMAGE_VOLUME] = "volume",
+					    [IMAGE_BIND] = "bind",
+					    [IMAGE_BIND_READ_ONLY] = "read-only",
+					    [IMAGE_NODE_FILE] = "node"};
+
+	out->source = text_of(mount, "source");
+	out->place = text_of(mount, "place");
+	for (out->kind = IMAGE_VOLUME; out->kind <= IMAGE_NODE_FILE; out->kind++)
+		if (!strcmp(text_of(mount, "kind"), kinds[out->kind]))
+			return *out->source == '/' && *out->place == '/' ? 0 : -EPROTO;
+	return -EPROTO;
+}
+
+int image_select(json_t *description)
+{
+	json_t *mounts = json_object_get(description, "mounts");
+	const size_t n = json_array_size(mounts);
+	_free_ struct image_mount *list = calloc(n + 1, sizeof(*list));
+	int err = !list ? -ENOMEM : image_is_layer(text_of(description, "layer")) ? 0 : -EPROTO;
+
+	for (size_t i = 0; !err && i < n; i++)
+		err = read_mount(json_array_get(mounts, i), &list[i]);
+	if (err < 0)
+		return err;
+	free(image_root.mounts);
+	image_root = (struct image_root){text_of(description, "file"), text_of(description, "layer"),
+					 take_ptr(list), n};
+	return 0;
+}

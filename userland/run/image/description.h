@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Combines an image's configuration with the user's options. The result is the application's command,
+ * environment and user, which go into the start record, and the description of its root, which is also the
+ * field "image" of the hello:
+ *
+ *   reference digest file   as in lib/image/store.h
+ *   workdir                 the working directory within the root
+ *   stop                    the signal that replaces SIGTERM
+ *   mounts                  [{"kind","source","place"}], parents first. The kind is "volume", "bind",
+ *                           "read-only" or "node". A volume has "data", the index of its --data directory.
+ *   layer                   the writable layer
+ *
+ * "layer" and the sources of volumes are added on the node where the application starts.
+ */
+#ifndef SSI_RUN_IMAGE_DESCRIPTION_H
+#define SSI_RUN_IMAGE_DESCRIPTION_H
+
+#include <jansson.h>
+
+#include "userland/run/image/options.h"
+#include "userland/run/image/user.h"
+
+struct image_start {
+	json_t *description;
+	json_t *cmd, *env; /* strings that need not be UTF-8; later variables replace earlier ones */
+	struct image_user user;
+};
+
+/*
+ * Imports the image if necessary. `user` is the value of --user or NULL, and `args` are the words after the
+ * options. Returns 0, or -1 after printing an error.
+ */
+int image_describe(const struct image_options *o, const char *user, char *const *args,
+		   struct image_start *out);
+/* Imports the described image if this node lacks it. Returns 0, or -1 after printing an error. */
+int image_provide(json_t *description);
+/* Sets `image_root` (lib/image/root.h), which then points into the description. Returns 0 or -errno. */
+int image_select(json_t *description);
+
+#endif

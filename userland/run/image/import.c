@@ -1,0 +1,261 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "userland/run/image/import.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <openssl/evp.h>
+#include <sched.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/mount.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+
+#include "ckpt/root/mount.h"
+#include "userland/lib/image/layers.h"
+#include "userland/lib/image/store.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/jsonline.h"
+#include "userland/lib/util/log.h"
+
+#define SHA256_TEXT 65
+#define DIGEST	    "sha256:"
+#define NOT_FOUND   127
+#define ERROR_TAIL  600 /* bytes of a tool's messages that are shown */
+#define CONTENT	    "content"
+/* With a fixed UUID and time, nodes that import the same image get the same file. */
+#define REPRODUCIBLE "-T0", "--mkfs-time", "-U", "6e657473-7369-4000-8000-000000000000"
+
+struct import {
+	const char *reference;
+	char digest[sizeof(DIGEST) + SHA256_TEXT];
+	struct image_scratch scratch;
+	char error[ERROR_TAIL + 256];
+};
+
+struct tool {
+	const char *argv[12];
+	int output;    /* becomes its stdout */
+	bool confined; /* it handles the image's files, and may write only to the scratch directory */
+};
+
+/* ---- running the tools ---- */
+
+static volatile sig_atomic_t running, interrupted;
+
+static void on_signal(int sig)
+{
+	(void)sig;
+	interrupted = true;
+	if (running > 0)
+		kill(running, SIGKILL);
+}
+
+static int confine(const char *dir)
+{
+	struct mount_attr read_only = {.attr_set = MOUNT_ATTR_RDONLY};
+	struct mount_attr own = {.attr_clr = MOUNT_ATTR_RDONLY,
+				 .attr_set = MOUNT_ATTR_NODEV | MOUNT_ATTR_NOSUID | MOUNT_ATTR_NOEXEC};
+
+	return unshare(CLONE_NEWNS) || mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) ||
+	       mount(dir, dir, NULL, MS_BIND, NULL) ||
+	       mount_setattr(AT_FDCWD, "/", AT_RECURSIVE, &read_only, sizeof(read_only)) ||
+	       mount_setattr(AT_FDCWD, dir, 0, &own, sizeof(own)) || chdir(dir) || setenv("TMPDIR", dir, 1);
+}
+
+static void __attribute__((noreturn)) exec_tool(const struct import *im, const struct tool *t, int errors)
+{
+	prctl(PR_SET_PDEATHSIG, SIGKILL);
+	dup2(open("/dev/null", O_RDONLY), 0);
+	dup2(t->output, 1);
+	dup2(errors, 2);
+	umask(022);
+	if (!t->confined || confine(im->scratch.dir) == 0)
+		execvp(t->argv[0], (char *const *)t->argv);
+	dprintf(2, "%s", strerror(errno));
+	_exit(errno == ENOENT ? NOT_FOUND : 1);
+}
+
+static int out_of_space(struct import *im)
+{
+	snprintf(im->error, sizeof(im->error),
+		 "the disk is full; free space in " IMAGE_LAYERS " and " IMAGE_STORE
+		 ", for example with `netctl image del`");
+	return -1;
+}
+
+static int failed(struct import *im, const char *what, int err)
+{
+	snprintf(im->error, sizeof(im->error), "%s: %s", what, strerror(-err));
+	return err == -ENOSPC || err == -EDQUOT ? out_of_space(im) : -1;
+}
+
+/* The messages can contain names from the image, so control characters are replaced. */
+static int tool_failed(struct import *im, const char *tool, int errors)
+{
+	off_t end = lseek(errors, 0, SEEK_END);
+	char tail[ERROR_TAIL + 1] = "", *text;
+	json_t *clean;
+
+	pread(errors, tail, ERROR_TAIL, end > ERROR_TAIL ? end - ERROR_TAIL : 0);
+	if (strcasestr(tail, "no space left") || strcasestr(tail, "quota exceeded"))
+		return out_of_space(im);
+	for (size_t len = strlen(tail); len && strchr("\"\n", tail[len - 1]);)
+		tail[--len] = '\0';
+	text = strstr(tail, "level=fatal msg=\"");
+	clean = jsonline_string(text ? strchr(text, '"') + 1 : tail, ERROR_TAIL);
+	snprintf(im->error, sizeof(im->error), "%s failed: %s", tool, json_string_value(clean));
+	json_decref(clean);
+	return -1;
+}
+
+/* Returns 0, or -1 with a message in im->error, like all functions below. */
+static int run_tool(struct import *im, const struct tool *t)
+{
+	_close_ int errors = memfd_create("errors", MFD_CLOEXEC);
+	int status = -1;
+	pid_t pid = errors < 0 || interrupted ? -1 : fork();
+
+	if (pid == 0)
+		exec_tool(im, t, errors);
+	running = pid;
+	while (pid > 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR)
+		;
+	running = 0;
+	if (interrupted || pid < 0)
+		return failed(im, t->argv[0], interrupted ? -ECANCELED : -errno);
+	if (!WIFEXITED(status) || WEXITSTATUS(status) != NOT_FOUND)
+		return status ? tool_failed(im, t->argv[0], errors) : 0;
+	snprintf(im->error, sizeof(im->error),
+		 "%s is not installed; run: apt install skopeo umoci erofs-utils", t->argv[0]);
+	return -1;
+}
+
+static int sha256_of(struct import *im, int fd, char text[SHA256_TEXT])
+{
+	EVP_MD_CTX *ctx = EVP_MD_CTX_new();
+	unsigned char buf[1 << 16];
+	bool ok = ctx && EVP_DigestInit(ctx, EVP_sha256());
+	ssize_t n = 0;
+
+	for (off_t at = 0; ok && (n = pread(fd, buf, sizeof(buf), at)) > 0; at += n)
+		ok = EVP_DigestUpdate(ctx, buf, (size_t)n);
+	ok = ok && n == 0 && EVP_DigestFinal(ctx, buf, NULL);
+	EVP_MD_CTX_free(ctx);
+	for (int i = 0; ok && i < SHA256_TEXT / 2; i++)
+		sprintf(text + 2 * i, "%02x", buf[i]);
+	return ok ? 0 : failed(im, "cannot compute a digest", -EIO);
+}
+
+/* ---- the steps ---- */
+
+static int read_digest(struct import *im)
+{
+	_close_ int manifest = memfd_create("manifest", MFD_CLOEXEC);
+	const struct tool inspect = {{"skopeo", "inspect", "--raw", im->reference}, manifest};
+
+	strcpy(im->digest, DIGEST);
+	return run_tool(im, &inspect) ?: sha256_of(im, manifest, im->digest + strlen(DIGEST));
+}
+
+/* umoci reads only gzip layers. skopeo shows its progress on stdout, which belongs to the application. */
+static int pull(struct import *im)
+{
+	char pinned[IMAGE_REFERENCE_MAX], layout[PATH_MAX];
+	const struct tool copy = {{"skopeo", "--tmpdir", im->scratch.dir, "copy", "--remove-signatures",
+				   "--dest-compress-format=gzip", pinned, layout},
+				  2};
+
+	image_reference_pin(im->reference, im->digest, pinned);
+	snprintf(layout, sizeof(layout), "oci:%s/layout:image", im->scratch.dir);
+	return run_tool(im, &copy);
+}
+
+static int unpack(struct import *im)
+{
+	const struct timespec epoch[2] = {0};
+	_close_ int dir = open(im->scratch.dir, O_PATH | O_CLOEXEC);
+	_close_ int config = mkdirat(dir, CONTENT, 0700) < 0 ? -1
+							     : openat(dir, CONTENT "/" ROOT_CONFIG,
+								      O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+	const struct tool inspect = {
+		{"skopeo", "inspect", "--config", "--raw", "oci:layout:image"}, config, true};
+	const struct tool umoci = {
+		{"umoci", "raw", "unpack", "--image", "layout:image", CONTENT "/" ROOT_FILES}, 2, true};
+	struct stat st;
+
+	if (config < 0)
+		return failed(im, im->scratch.dir, -errno);
+	if (run_tool(im, &inspect) < 0 || run_tool(im, &umoci) < 0)
+		return -1;
+	if (fstatat(dir, CONTENT "/" ROOT_FILES, &st, AT_SYMLINK_NOFOLLOW) < 0 || !S_ISDIR(st.st_mode))
+		return failed(im, "the image's root", -ENOTDIR);
+	futimens(config, epoch);
+	utimensat(dir, CONTENT, epoch, 0);
+	return 0;
+}
+
+static int store(struct import *im)
+{
+	_close_ int file = image_store_create();
+	const struct tool mkfs = {
+		{"mkfs.erofs", "--quiet", "-zlz4", REPRODUCIBLE, "/proc/self/fd/1", CONTENT}, file, true};
+	char sha256[SHA256_TEXT];
+	int err;
+
+	if (file < 0)
+		return failed(im, IMAGE_STORE, file);
+	if (run_tool(im, &mkfs) < 0 || sha256_of(im, file, sha256) < 0)
+		return -1;
+	err = image_store_add(file, sha256, im->reference, im->digest);
+	return err < 0 ? failed(im, IMAGE_STORE, err) : 0;
+}
+
+static int import(struct import *im)
+{
+	static const int signals[] = {SIGINT, SIGTERM, SIGHUP};
+	struct sigaction before[3];
+	int err;
+
+	log_notice("importing %s", im->reference);
+	for (int i = 0; i < 3; i++)
+		if (sigaction(signals[i], NULL, &before[i]) == 0 && before[i].sa_handler != SIG_IGN)
+			signal(signals[i], on_signal);
+	image_scratch_name(&im->scratch);
+	err = image_scratch_claim(&im->scratch, "");
+	err = err < 0 ? failed(im, IMAGE_LAYERS, err) : pull(im) ?: unpack(im) ?: store(im);
+	image_scratch_release(&im->scratch);
+	image_scratch_sweep();
+	for (int i = 0; i < 3; i++)
+		sigaction(signals[i], &before[i], NULL);
+	return err;
+}
+
+json_t *image_import(const char *reference, enum image_pull pull)
+{
+	struct import im = {.reference = reference, .scratch.lock = -1, .error = "it was removed meanwhile"};
+	json_t *stored = image_store_find(reference);
+	bool compares = pull == PULL_ALWAYS ||
+			(pull == PULL_DEFAULT && !image_reference_is_registry(reference));
+	int err;
+
+	if (!stored && pull == PULL_NEVER)
+		log_err("%s is not stored on this node; omit --pull never", reference);
+	if (stored ? !compares : pull == PULL_NEVER)
+		return stored;
+	err = read_digest(&im);
+	if (stored && err < 0 && pull == PULL_DEFAULT) {
+		log_warn("using the stored copy of %s, because %s", reference, im.error);
+		return stored;
+	}
+	if (!err && !strcmp(json_string_value(json_object_get(stored, "digest")) ?: "", im.digest))
+		return stored;
+	json_decref(stored);
+	stored = err < 0 || import(&im) < 0 ? NULL : image_store_find(reference);
+	if (!stored)
+		log_err("cannot import %s: %s", reference, im.error);
+	return stored;
+}

@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "userland/run/image/options.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/log.h"
+
+static int refuse(const char *name, const char *value, const char *why)
+{
+	log_err("--%s %s: %s", name, value, why);
+	return -1;
+}
+
+static int append(json_t **list, json_t *item)
+{
+	if (!*list)
+		*list = json_array();
+	return json_array_append_new(*list, item);
+}
+
+/* As with podman, a name without a value passes on the caller's variable if it is set. */
+static bool add_variable(struct image_options *o, const char *text)
+{
+	size_t len = strcspn(text, "= \t");
+	_free_ char *own = NULL;
+
+	if (!len || (text[len] && text[len] != '='))
+		return false;
+	if (text[len] || (getenv(text) && asprintf(&own, "%s=%s", text, getenv(text)) >= 0))
+		append(&o->env, json_string_nocheck(own ?: text));
+	return true;
+}
+
+/* An error does not show the line, which may hold a secret. */
+static int read_env_file(struct image_options *o, const char *path)
+{
+	FILE *f = fopen(path, "re");
+	_free_ char *line = NULL;
+	size_t room = 0;
+	int err = 0;
+
+	for (int number = 1; f && !err && getline(&line, &room, f) > 0; number++) {
+		char *text = line + strspn(line, " \t");
+
+		text[strcspn(text, "\r\n")] = '\0';
+		if (*text && *text != '#' && !add_variable(o, text)) {
+			log_err("--env-file %s: line %d is not NAME=VALUE", path, number);
+			err = -1;
+		}
+	}
+	if (!f || ferror(f))
+		err = refuse("env-file", path, strerror(errno));
+	if (f)
+		fclose(f);
+	return err;
+}
+
+static int add_mount(struct image_options *o, const char *value)
+{
+	_free_ char *copy = strdup(value);
+	char *rest = copy, *source = strsep(&rest, ":"), *place = strsep(&rest, ":");
+
+	if (!place || *source != '/' || *place != '/' || (rest && strcmp(rest, "ro") && strcmp(rest, "rw")))
+		return refuse("mount", value, "use PATH:PLACE or PATH:PLACE:ro, with two absolute paths");
+	if (append(&o->mounts, json_pack("{ss ss ss}", "source", source, "place", place, "kind",
+					 rest && !strcmp(rest, "ro") ? "read-only" : "bind")) < 0)
+		return refuse("mount", value, "not valid UTF-8");
+	return 0;
+}
+
+static int set_pull(struct image_options *o, const char *value)
+{
+	static const char *const words[] = {
+		[PULL_MISSING] = "missing", [PULL_ALWAYS] = "always", [PULL_NEVER] = "never"};
+
+	for (o->pull = PULL_MISSING; o->pull <= PULL_NEVER; o->pull++)
+		if (!strcmp(value, words[o->pull]))
+			return 0;
+	return refuse("pull", value, "use missing, always or never");
+}
+
+int image_option(struct image_options *o, const char *name, const char *value)
+{
+	if (!strcmp(name, "image"))
+		return image_reference_complete(value, o->reference)
+			       ? 0
+			       : refuse(name, value,
+					"not an image reference; use a name such as redis:8, or oci:DIR:TAG");
+	o->dependent = name;
+	if (!strcmp(name, "env"))
+		return add_variable(o, value) ? 0 : refuse(name, value, "use NAME=VALUE or NAME");
+	if (!strcmp(name, "env-file"))
+		return read_env_file(o, value);
+	if (!strcmp(name, "mount"))
+		return add_mount(o, value);
+	if (!strcmp(name, "pull"))
+		return set_pull(o, value);
+	if (!strcmp(name, "entrypoint")) {
+		o->entrypoint = value;
+		return 0;
+	}
+	o->workdir = value;
+	return *value == '/' ? 0 : refuse(name, value, "use an absolute path");
+}
+
+char *image_option_data(struct image_options *o, int index, const char *value)
+{
+	const char *colon = strchr(value, ':'), *place = colon ? colon + 1 : value;
+
+	if (*place != '/' || strchr(place, ':') || colon == value)
+		refuse("data", value,
+		       "with --image, use DIR:PLACE, where PLACE is an absolute path in the image");
+	else if (append(&o->mounts, json_pack("{si ss ss}", "data", index, "place", place, "kind", "volume")))
+		refuse("data", value, "not valid UTF-8");
+	else
+		return strndup(value, strcspn(value, ":"));
+	return NULL;
+}

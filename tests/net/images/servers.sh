@@ -1,0 +1,75 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# timeout: 3600
+# Migrate servers from a registry MIGRATIONS times each (default 100) under checking clients. The registry runs
+# on n1's loopback interface and requires a password. SERVERS selects among redis, nginx, busybox and postgres.
+# PostgreSQL needs a node that can migrate other users' processes, so tests/vm/images.sh runs this in guests.
+# shellcheck disable=SC2016
+. "${TEST_TOP:?}/tests/net/lib.sh"
+. "$TEST_TOP/tests/net/support/images/lib.sh"
+: "${SERVERS:=redis nginx busybox}" "${MIGRATIONS:=100}"
+[ -n "${CLUSTER-}" ] || layer docker-registry
+cluster_up 2
+cluster_vip 2
+long_lease
+tmpdir
+# shellcheck disable=SC2086
+images_begin $SERVERS
+cp "$TEST_TOP/tests/net/support/images/client.py" "$SHARE"
+REGISTRY=127.0.0.1:5000
+
+step "start the registry"
+perl -e 'print "user:", crypt("secret", q($2b$04$abcdefghijklmnopqrstuu)), "\n"' >"$SHARE/htpasswd"
+cat >"$SHARE/registry.yml" <<END
+version: 0.1
+storage: {filesystem: {rootdirectory: /tmp/registry}}
+http: {addr: "$REGISTRY"}
+auth: {htpasswd: {realm: test, path: /share/htpasswd}}
+END
+on n1 sh -c "mkdir -p /etc/containers; printf '[[registry]]\nlocation = \"$REGISTRY\"\ninsecure = true\n' >/etc/containers/registries.conf
+	setsid docker-registry serve /share/registry.yml >/tmp/registry.log 2>&1 </dev/null &"
+wait_for "the registry" 60 on n1 nc -z 127.0.0.1 5000
+for server in $SERVERS; do
+	on n1 skopeo copy -q --dest-creds user:secret "$IMAGES:$server" "docker://$REGISTRY/$server:1"
+done
+assert_fails 125 on n1 ssi-run --image "$REGISTRY/$server:1" 2>"$TMP/err"
+assert_match "$(cat "$TMP/err")" "unauthorized|authentication required"
+on n1 skopeo login -u user -p secret $REGISTRY
+
+accepts() { on client nc -z -w 2 $VIP "$1"; }
+lines() { wc -l <"$TMP/count"; }
+counts_past() { [ "$(lines)" -gt "$1" ] || ! kill -0 $COUNTER; }
+
+# exercise SERVER PORT PROTOCOL [ARG...]
+exercise()
+{
+	local server=$1 port=$2 protocol=$3 i
+	step "$server"
+	on n1 mkdir "/srv/$server"
+	on n1 ssi-run --detach --image "$REGISTRY/$server:1" --data "/srv/$server:/data" "${AS_SERVER[@]}" "${@:4}"
+	wait_for "$server listens" 120 accepts "$port"
+	[ "$server" != postgres ] || wait_for "the database" 60 logged postgres 'ready to accept'
+	: >"$TMP/count"
+	on client python3 -u /share/client.py "$protocol" $VIP "$port" >"$TMP/count" &
+	COUNTER=$!
+	wait_for "the client's connections" 30 counts_past 0
+	for ((i = 1; i <= MIGRATIONS; i++)); do
+		migrate "$server" "n$((i % 2 + 1))" | jq -c '{node, frozen_ms, connections_by}'
+		wait_for "the client makes progress" 30 counts_past $(($(lines) + 1))
+	done
+	on client pkill -f '^python3 -u /share/client.py' || :
+	wait $COUNTER || fail "a connection to $server broke"
+	echo "$server: $MIGRATIONS migrations, $(lines) checked rounds, users: $(get n1 ps '[.[].user] | unique | join(" ")')"
+	[ ${#AS_SERVER[@]} != 0 ] || [ "$server" = busybox ] || assert inside "$server" sh -c 'grep -q "^Uid:.999" /proc/[0-9]*/status'
+	stop "$server"
+	wait_for "nothing is left" 20 nothing_left n1 n2
+}
+
+for server in $SERVERS; do
+	case $server in
+	redis) exercise redis 6379 redis ;;
+	nginx) exercise nginx 80 http ;;
+	postgres) exercise postgres 5432 postgres ;;
+	busybox) exercise busybox 7 echo nc -ll -p 7 -e cat ;;
+	esac
+done

@@ -1,0 +1,99 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# timeout: 900
+# Verify that state in an image's root migrates or is refused, and that the other features work with images.
+# shellcheck disable=SC2016
+. "${TEST_TOP:?}/tests/net/lib.sh"
+. "$TEST_TOP/tests/net/support/images/lib.sh"
+cluster_up
+cluster_vip
+long_lease
+tmpdir
+images_begin busybox
+root_begin "$SHARE/root"
+cp "$TEST_O/bin/image-state" "$SHARE/root/bin/"
+echo old >"$SHARE/root/etc/server.conf"
+root_pack "$SHARE/root" "$SHARE/layout:state" --config.entrypoint image-state
+start() { on n1 ssi-run --detach --name "$1" --image $IMAGES:busybox "${@:2}"; }
+refusal() { { on n1 netctl migrate "$1" n2 --dry-run -j || :; } | jq -r '.[0].refusals[] | "\(.path): \(.reason); \(.remedy)"'; }
+serves() { [ "$(on client curl -sm 2 "http://$VIP:8000/")" = hello ]; }
+
+step "watches, sockets, locks, mappings, terminals and deleted files migrate"
+for node in n1 n2 n3; do
+	on $node mount -t tmpfs -o mode=755 srv /srv # the nodes' own overlay cannot have watches
+done
+on n1 mkdir /srv/state
+on n1 ssi-run --detach --image $IMAGES:state --data /srv/state:/var/run/volume
+wait_for "the start" 10 logged state ready
+for node in n2 n3 n1; do
+	migrate state $node
+	on n1 netctl signal state USR1
+	wait_for "the checks on $node" 10 logged state "checked on $node"
+	assert_eq "$(on n1 netctl logs state | grep FAILED || :)" ""
+done
+stop state
+
+step "a deleted file of the image and a missing --mount are refused"
+start deleted sh -c 'exec 3</www/index.html; rm /www/index.html; echo ready; exec sleep 1d'
+wait_for "the start" 10 logged deleted ready
+assert_match "$(refusal deleted)" "index.html: this file of the image was deleted.*; make the program close it"
+stop deleted
+on n1 sh -c 'mkdir /srv/local; echo n1 >/srv/local/name'
+start mounted --mount /srv/local:/mnt:ro sh -c 'exec 3</mnt/name; echo ready; exec sleep 1d'
+wait_for "the start" 10 logged mounted ready
+assert_fails 1 inside mounted touch /mnt/new
+assert_match "$(refusal mounted)" "/srv/local: .*--mount, but the target node lacks it"
+on n2 mkdir /srv/local
+assert_match "$(refusal mounted)" "^/srv/local/name: "
+on n2 sh -c 'echo n1 >/srv/local/name; echo n2 >/srv/local/other'
+migrate mounted n2
+assert_eq "$(inside mounted cat /mnt/other)" n2
+stop mounted
+
+step "a start follows its volume to another node"
+on n1 mkdir /srv/kept
+start follows --data /srv/kept:/data sh -c 'echo first >/data/file; touch /in-layer; echo ready; exec sleep 1d'
+wait_for "the start" 10 logged follows ready
+migrate follows n2
+stop follows
+assert_eq "$(on n1 ssi-run --image $IMAGES:busybox --data /srv/kept:/data sh -c 'hostname; cat /data/file; ls /in-layer 2>/dev/null; :' </dev/null | xargs)" "n2 first"
+
+step "a checkpoint is restored on a node without the image"
+start web --health 'test ! -e /unhealthy && test $FROM_IMAGE = yes' --health-interval 200ms --health-failures 1 httpd -f -p 8000 -h /www
+wait_for "an answer" 10 serves
+inside web touch /in-layer
+on n1 netctl checkpoint web /share/checkpoint
+wait_for "the exit" 10 is_gone web
+wait_for "the layers are deleted" 20 nothing_left n1 n3
+on n3 netctl restore /share/checkpoint
+wait_for "an answer" 10 serves
+assert inside web test -e /in-layer
+
+step "a health check runs in the root, and a restart gets a new layer"
+is_fresh() { inside web test ! -e /in-layer 2>/dev/null; }
+inside web touch /unhealthy || :
+wait_for "the restart" 20 is_fresh
+wait_for "an answer" 10 serves
+
+step "a drain migrates it, and a standby on the same node takes over"
+assert_eq "$(get n1 "rules web" '.[0].move')" auto
+start web --standby httpd -f -p 8000 -h /www
+on n2 netctl drain
+migrate web n1
+on n2 netctl resume
+on n1 netctl drain
+on n1 netctl resume
+on n1 netctl signal web KILL
+wait_get n1 "ports :8000" '.[0].node' n1 20
+wait_for "an answer" 10 serves
+stop web
+
+step "instances share a port"
+for node in n1 n2; do
+	on $node ssi-run --detach --share --name web --image $IMAGES:busybox httpd -f -p 8000 -h /www
+done
+wait_for "an answer" 10 serves
+stop web@n1
+wait_for "an answer" 10 serves
+stop web@n2
+wait_for "nothing is left" 20 nothing_left n1 n2 n3

@@ -1,0 +1,111 @@
+# shellcheck shell=bash
+# SPDX-License-Identifier: GPL-2.0
+#
+# Builds OCI images from this system's programs, in the style of the official ones: the entrypoint starts as
+# root, changes the owner of the data directory and switches to the server's user.
+#
+#   root_begin ROOT [PROGRAM...]         create a root with static BusyBox, the programs and their libraries
+#   root_pack ROOT LAYOUT:TAG OPTION...  pack it, with these options of `umoci config`
+#   image_busybox DIR, image_redis DIR, image_nginx DIR, image_postgres DIR
+#                                        build the image oci:DIR/layout:NAME
+#
+# The servers run as UID 999, or as root if the variable SERVER_UID of the application is 0.
+
+root_add()
+{
+	local root=$1 file
+	shift
+	{ printf '%s\n' "$@" && { ldd "$@" 2>/dev/null || :; } | sed -n 's|.*[[:space:]]\(/[^ ]*\) (0x.*|\1|p'; } | sort -u |
+		while read -r file; do
+			mkdir -p "$root${file%/*}"
+			rm -f "$root$file"
+			cp -L "$file" "$root$file"
+		done
+}
+
+root_begin()
+{
+	local root=$1
+	shift
+	rm -rf "$root"
+	mkdir -p "$root"/{bin,etc,run,data,var/log} && mkdir -m 1777 "$root/tmp"
+	ln -s /run "$root/var/run"
+	cp /usr/bin/busybox "$root/bin/"
+	busybox --list | grep -vx busybox | sed "s|^|$root/bin/|" | perl -lne 'symlink "busybox", $_'
+	printf '%s\n' root:x:0:0::/root:/bin/sh server:x:999:999::/data:/bin/sh >"$root/etc/passwd"
+	printf '%s\n' root:x:0: server:x:999: extra:x:998:server >"$root/etc/group"
+	[ $# = 0 ] || root_add "$root" "$@"
+}
+
+root_pack()
+{
+	local root=$1 image=$2
+	shift 2
+	[ -d "${image%:*}" ] || umoci init --layout "${image%:*}"
+	umoci new --image "$image"
+	tar -C "$root" --numeric-owner --xattrs -cf "$root.tar" .
+	umoci raw add-layer --image "$image" "$root.tar"
+	[ $# = 0 ] || umoci config --image "$image" "$@"
+	rm -rf "$root" "$root.tar"
+}
+
+# root_entrypoint ROOT LINE...: the lines run as the server's user, before the command.
+root_entrypoint()
+{
+	local root=$1
+	shift
+	root_add "$root" /usr/bin/setpriv
+	# shellcheck disable=SC2016
+	printf '%s\n' '#!/bin/sh -e' 'uid=${SERVER_UID:-999}' 'if [ "$(id -u)" = 0 ] && [ $uid != 0 ]; then' \
+		'	chown -R $uid:$uid /data /run' \
+		'	exec /usr/bin/setpriv --reuid $uid --regid $uid --clear-groups "$0" "$@"' fi "$@" 'exec "$@"' >"$root/bin/entrypoint"
+	chmod +x "$root/bin/entrypoint"
+}
+
+image_busybox()
+{
+	root_begin "$1/root"
+	mkdir "$1/root/www"
+	echo hello >"$1/root/www/index.html"
+	echo 'port 80' >"$1/root/etc/server.conf"
+	root_pack "$1/root" "$1/layout:busybox" --config.cmd sh --config.env FROM_IMAGE=yes
+}
+
+image_redis()
+{
+	root_begin "$1/root" /usr/bin/redis-server
+	root_entrypoint "$1/root"
+	printf '%s\n' 'protected-mode no' 'save ""' 'unixsocket /var/run/redis.sock' >"$1/root/etc/redis.conf"
+	root_pack "$1/root" "$1/layout:redis" --config.entrypoint entrypoint --config.workingdir /data \
+		--config.volume /data --config.cmd redis-server --config.cmd /etc/redis.conf
+}
+
+image_nginx()
+{
+	root_begin "$1/root" /usr/sbin/nginx
+	mkdir -p "$1/root"/{etc/nginx,var/log/nginx,var/lib/nginx,www}
+	ln -s /dev/stdout "$1/root/var/log/nginx/access.log"
+	ln -s /dev/stderr "$1/root/var/log/nginx/error.log"
+	echo 'user USER; worker_processes 2; pid /run/nginx.pid; events {}
+		http { keepalive_requests 100000000; keepalive_timeout 1h; server { listen 80; root /www; } }' >"$1/root/etc/nginx/nginx.conf"
+	# shellcheck disable=SC2016
+	printf '%s\n' '#!/bin/sh -e' '[ "$SERVER_UID" = 0 ] && user=root || user=server' \
+		'sed -i s/USER/$user/ /etc/nginx/nginx.conf' 'echo hello >/www/index.html' 'exec "$@"' >"$1/root/bin/entrypoint"
+	chmod +x "$1/root/bin/entrypoint"
+	root_pack "$1/root" "$1/layout:nginx" --config.entrypoint entrypoint --config.stopsignal SIGQUIT \
+		--config.cmd nginx --config.cmd -g --config.cmd 'daemon off;'
+}
+
+# Needs the package postgresql. PostgreSQL refuses to run as root.
+image_postgres()
+{
+	local home=(/usr/lib/postgresql/*)
+	root_begin "$1/root" "${home[0]}"/bin/{postgres,initdb} "${home[0]}"/lib/{plpgsql,dict_snowball}.so
+	cp -a --parents /usr/share/postgresql /usr/share/zoneinfo "$1/root"
+	# shellcheck disable=SC2016
+	root_entrypoint "$1/root" '[ -s $PGDATA/PG_VERSION ] || { initdb -N -A trust -U postgres; echo host all all all trust >>$PGDATA/pg_hba.conf; }'
+	root_pack "$1/root" "$1/layout:postgres" --config.entrypoint entrypoint --config.volume /data \
+		--config.env "PATH=${home[0]}/bin:/bin" --config.env PGDATA=/data/db --config.stopsignal SIGINT \
+		--config.cmd postgres --config.cmd -h --config.cmd '*' --config.cmd -k --config.cmd /var/run \
+		--config.cmd -c --config.cmd shared_buffers=16MB
+}

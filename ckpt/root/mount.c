@@ -115,9 +115,10 @@ static int make_dev(void)
 	static const struct {
 		const char *name;
 		unsigned int major, minor;
-	} devices[] = {{"null", 1, 3},	  {"zero", 1, 5}, {"full", 1, 7}, {"random", 1, 8},
-		       {"urandom", 1, 9}, {"tty", 5, 0},  {"ptmx", 5, 2}};
-	static const char *const links[][2] = {{"fd", "/proc/self/fd"},
+	} devices[] = {{"null", 1, 3},	 {"zero", 1, 5},    {"full", 1, 7},
+		       {"random", 1, 8}, {"urandom", 1, 9}, {"tty", 5, 0}};
+	static const char *const links[][2] = {{"ptmx", "pts/ptmx"},
+					       {"fd", "/proc/self/fd"},
 					       {"stdin", "/proc/self/fd/0"},
 					       {"stdout", "/proc/self/fd/1"},
 					       {"stderr", "/proc/self/fd/2"}};

@@ -16,12 +16,13 @@ for setting in 'lease_ms 10000' 'pause_ms 600000' 'balance_rest_ms 0' 'balance_m
 	on n1 netctl set $setting
 done
 
-# The policy asks for the migration in /share/wish whenever it may, and records each of its runs.
+# The policy asks for the migration in /share/wish whenever it may, and records the balancer's rounds.
 cat >"$SHARE/policy" <<'END'
 #!/bin/sh
 read -r app to </share/wish
-echo "$app" >>/share/rounds
-exec jq --arg app "$app" --arg to "$to" \
+question=$(cat)
+case $question in *'"occasion":"balance"'*) echo "$app" >>/share/rounds ;; esac
+echo "$question" | jq --arg app "$app" --arg to "$to" \
 	'{moves: [select(.occasion == "balance") | .apps[] | select(.app == $app and (.candidates | index($to))) | {app, to: $to}]}'
 END
 wish() { echo "$*" >"$SHARE/wish.new" && mv "$SHARE/wish.new" "$SHARE/wish"; }

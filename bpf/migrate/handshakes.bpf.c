@@ -3,6 +3,9 @@
  * Iterator over the request sockets of a network namespace, that is, handshakes whose SYN has arrived but
  * whose final ACK has not. Neither a socket option nor sock_diag reports their negotiated parameters. This
  * is a separate BPF object because some kernels lack TCP iterators.
+ *
+ * The listeners come first. If none of them has a request, a record with family 0 tells the reader to stop,
+ * because visiting thousands of connections would add milliseconds to the downtime.
  */
 #include "vmlinux.h"
 
@@ -12,7 +15,8 @@
 
 #include "half_open.h"
 
-#define AF_INET6 10
+#define AF_INET6    10
+#define TCP_LISTEN_ 10
 
 #pragma clang attribute push(__attribute__((preserve_access_index)), apply_to = record)
 
@@ -20,6 +24,7 @@ struct seq_file;
 
 struct bpf_iter_meta {
 	struct seq_file *seq;
+	__u64 seq_num;
 };
 
 struct sock_common___half {
@@ -27,6 +32,7 @@ struct sock_common___half {
 	__be16 skc_dport;
 	__u16 skc_num;
 	unsigned short skc_family;
+	volatile unsigned char skc_state;
 	struct in6_addr___half {
 		__u8 bytes[16];
 	} skc_v6_daddr, skc_v6_rcv_saddr;
@@ -46,6 +52,14 @@ struct tcp_request_sock {
 	struct inet_request_sock req;
 	__u32 rcv_isn, snt_isn, ts_off;
 	_Bool req_usec_ts;
+};
+
+struct inet_connection_sock {
+	struct {
+		struct {
+			int counter;
+		} qlen; /* the listener's handshakes in progress */
+	} icsk_accept_queue;
 };
 
 struct bpf_iter__tcp {
@@ -91,6 +105,20 @@ static __always_inline void read_negotiated(struct half_open *h, struct tcp_requ
 	h->clock = (__u32)(bpf_ktime_get_ns() / (usec ? 1000 : 1000000)) + BPF_CORE_READ(req, ts_off);
 }
 
+static _Bool any_requests;
+
+/* Returns true once it is known that the remaining sockets include no request. */
+static __always_inline _Bool is_done(const struct bpf_iter__tcp *ctx, const struct sock_common *skc)
+{
+	if (ctx->meta->seq_num == 0)
+		any_requests = 0;
+	if (BPF_CORE_READ((struct sock_common___half *)skc, skc_state) != TCP_LISTEN_)
+		return !any_requests;
+	if (BPF_CORE_READ((struct inet_connection_sock *)skc, icsk_accept_queue.qlen.counter))
+		any_requests = 1;
+	return 0;
+}
+
 SEC("iter/tcp")
 int half_open_each(struct bpf_iter__tcp *ctx)
 {
@@ -100,6 +128,10 @@ int half_open_each(struct bpf_iter__tcp *ctx)
 
 	if (!skc)
 		return 0;
+	if (is_done(ctx, skc)) {
+		bpf_seq_write(ctx->meta->seq, &h, sizeof(h));
+		return 0;
+	}
 	req = bpf_skc_to_tcp_request_sock(skc);
 	if (!req)
 		return 0;

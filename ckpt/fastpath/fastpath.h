@@ -10,7 +10,8 @@
  *                       preload/hide_diag.c         omits their sockets from sock_diag
  *           supervisor  fastpath_verify(), fastpath_silence(); on an abort, fastpath_unsilence()
  *   target  worker      fastpath_restore_prepare()  creates unconnected sockets before the freeze
- *                       fastpath_restore_begin()    connects them in repair mode while CRIU runs
+ *                       fastpath_restore_early()    connects them in repair mode during the dump
+ *                       fastpath_restore_begin()    connects the rest while CRIU restores
  *           processes   preload/install.c           takes the sockets, and adds their epoll entries
  *           worker      fastpath_restore_check()
  *           supervisor  fastpath_verify()
@@ -58,6 +59,8 @@ void fastpath_unsilence(const pid_t *pids, const char *dir);
 
 /* Sockets that are missing later are created during the downtime. */
 void fastpath_restore_prepare(struct fastpath_sockets expected);
+/* Optional: waits for the image to arrive in `dir`, and works on it until the fd `until` is readable. */
+void fastpath_restore_early(const char *dir, bool connected, int until);
 /* Validates the image. The caller must not fork with a copy of its fds until fastpath_activate(). */
 int fastpath_restore_begin(const char *dir, bool connected, char error[CKPT_ERROR_MAX]);
 /* Waits for the connections, and checks that every restored process has completed its part. */

@@ -1,16 +1,19 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * The restore worker's steps of the fast path. The worker creates unconnected sockets before the freeze.
- * While CRIU restores the processes, which take these sockets (preload/install.c), its threads connect them.
+ * Their image arrives first, so its threads connect them while the source's CRIU still dumps. They finish
+ * while CRIU restores the processes, which take these sockets (preload/install.c).
  */
 #include <fcntl.h>
 #include <limits.h>
+#include <poll.h>
 #include <pthread.h>
 #include <sched.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/inotify.h>
 #include <sys/stat.h>
 
 #include "ckpt/fastpath/build.h"
@@ -26,6 +29,7 @@ static struct fastpath_image image;
 static struct fastpath_handover *handover;
 static int handover_file = -1;
 static bool connects;
+static int assign_error; /* of fastpath_restore_early() */
 
 /* ---- unconnected sockets ---- */
 
@@ -110,6 +114,8 @@ static struct {
 	step_fn *step;
 	atomic_size_t next; /* the first connection that no thread has taken */
 	atomic_int error;
+	bool early;	    /* no process has the sockets, so one that fails can be replaced */
+	atomic_bool paused; /* the threads take no further connections */
 	pthread_t thread[THREADS_MAX];
 	int threads;
 } work;
@@ -120,11 +126,13 @@ static void *do_work(void *arg)
 	struct builder b;
 
 	builder_init(&b, &image);
-	while (!work.error && (from = atomic_fetch_add(&work.next, BATCH)) < n) {
+	while (!work.error && !work.paused && (from = atomic_fetch_add(&work.next, BATCH)) < n) {
 		for (size_t i = from; i < n && i < from + BATCH; i++) {
 			int err = work.step(&b, handover->fd[i], &image.connection[i]);
 
-			if (err)
+			if (err && work.early)
+				close_fd(&handover->fd[i]);
+			else if (err)
 				work.error = err;
 		}
 	}
@@ -132,52 +140,125 @@ static void *do_work(void *arg)
 }
 
 /* One CPU is left to the caller or to CRIU. The threads yield to both, but not to other programs. */
-static void begin_work(step_fn *step, size_t threads)
+static void start_threads(size_t threads)
 {
 	const struct sched_param priority = {.sched_priority = CKPT_RT_PRIORITY_FROZEN};
 	cpu_set_t cpus;
 	int most = sched_getaffinity(0, sizeof(cpus), &cpus) == 0 ? CPU_COUNT(&cpus) - 1 : THREADS_MAX;
 
-	work.step = step;
-	work.next = 0;
 	while ((size_t)work.threads < threads && work.threads < most && work.threads < THREADS_MAX &&
 	       pthread_create(&work.thread[work.threads], NULL, do_work, NULL) == 0)
 		pthread_setschedparam(work.thread[work.threads++], SCHED_RR, &priority);
 }
 
+static void join_threads(void)
+{
+	while (work.threads)
+		pthread_join(work.thread[--work.threads], NULL);
+}
+
+static size_t extra_threads(void)
+{
+	return fastpath_count(&image, FASTPATH_CONNECTION) / (16 * BATCH);
+}
+
 static int finish_work(void)
 {
 	do_work(NULL);
-	while (work.threads)
-		pthread_join(work.thread[--work.threads], NULL);
+	join_threads();
 	return work.error;
 }
 
 /* ---- the steps ---- */
 
-int fastpath_restore_begin(const char *dir, bool connected, char error[CKPT_ERROR_MAX])
+static int load_image(const char *dir, bool connected)
 {
 	int err = fastpath_image_open(&image, dir);
 
+	connects = connected;
+	work.step = connected ? builder_connect : builder_shut_down;
+	if (err || fastpath_image_valid(&image))
+		return err;
+	fastpath_image_close(&image);
+	return -EBADMSG;
+}
+
+/* Returns false if `until` becomes readable first. */
+static bool await_image(int watch, int until)
+{
+	struct pollfd p[2] = {{.fd = watch, .events = POLLIN}, {.fd = until, .events = POLLIN}};
+	char buf[4096] __attribute__((aligned(__alignof__(struct inotify_event))));
+	const struct inotify_event *e;
+	ssize_t n;
+
+	while (poll(p, 2, -1) > 0 && !p[1].revents && (n = read(watch, buf, sizeof(buf))) > 0)
+		for (char *at = buf; at < buf + n; at += sizeof(*e) + e->len) {
+			e = (const void *)at;
+			if (e->len && strcmp(e->name, FASTPATH_IMAGE) == 0)
+				return true;
+		}
+	return false;
+}
+
+/* The threads end before this returns, because the worker's next steps fork. */
+void fastpath_restore_early(const char *dir, bool connected, int until)
+{
+	/* This stays open, because closing it takes milliseconds. */
+	int watch = spare[0].n || spare[1].n ? inotify_init1(IN_CLOEXEC) : -1;
+
+	if (watch < 0 || inotify_add_watch(watch, dir, IN_CLOSE_WRITE) < 0 || !await_image(watch, until) ||
+	    load_image(dir, connected) < 0)
+		return;
+	assign_error = assign_sockets();
+	if (assign_error)
+		return;
+	work.early = true;
+	start_threads(1 + extra_threads());
+	poll(&(struct pollfd){.fd = until, .events = POLLIN}, 1, -1);
+	work.paused = true;
+	join_threads();
+	work.early = work.paused = false;
+}
+
+/* An early attempt fails if a TIME_WAIT socket has the same addresses. netd has removed those by now. */
+static int replace_failed_sockets(void)
+{
+	struct builder b;
+
+	builder_init(&b, &image);
+	for (size_t i = 0; i < fastpath_count(&image, FASTPATH_CONNECTION); i++) {
+		if (handover->fd[i] >= 0)
+			continue;
+		handover->fd[i] = builder_new_socket(is_ipv6(i));
+		if (handover->fd[i] < 0)
+			return handover->fd[i];
+		work.error = work.error ?: work.step(&b, handover->fd[i], &image.connection[i]);
+	}
+	return 0;
+}
+
+int fastpath_restore_begin(const char *dir, bool connected, char error[CKPT_ERROR_MAX])
+{
+	bool early = image.map;
+	int err = early ? 0 : load_image(dir, connected);
+
 	if (err == -ENOENT)
 		return 0;
-	if (!err && !fastpath_image_valid(&image))
-		err = -EBADMSG;
 	if (err) {
 		snprintf(error, CKPT_ERROR_MAX, "cannot load the image of the TCP connections: %s",
 			 strerror(-err));
 		return err;
 	}
-	err = assign_sockets() ?: write_handover(dir);
+	err = early ? assign_error ?: replace_failed_sockets() : assign_sockets();
+	err = err ?: write_handover(dir);
 	if (err) {
 		snprintf(error, CKPT_ERROR_MAX, "cannot create %zu TCP sockets: %s%s",
 			 fastpath_count(&image, FASTPATH_CONNECTION), strerror(-err),
 			 err == -EMFILE ? "; raise the limit on open files of netd" : "");
 		return err;
 	}
-	connects = connected;
-	begin_work(connected ? builder_connect : builder_shut_down,
-		   1 + fastpath_count(&image, FASTPATH_CONNECTION) / (16 * BATCH));
+	if (work.next < fastpath_count(&image, FASTPATH_CONNECTION))
+		start_threads(1 + extra_threads());
 	return 0;
 }
 
@@ -220,6 +301,8 @@ void fastpath_activate(void)
 {
 	if (!handover)
 		return;
-	begin_work(release, fastpath_count(&image, FASTPATH_CONNECTION) / (16 * BATCH));
+	work.step = release;
+	work.next = 0;
+	start_threads(extra_threads());
 	finish_work();
 }

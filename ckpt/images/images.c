@@ -276,6 +276,9 @@ static int send_closed_files(struct transfer *t, int dir, int watch)
 			e = (const void *)at;
 			if (e->len && is_process_image(e->name))
 				err = send_closed_file(t, dir, e->name);
+			else if (e->len &&
+				 strcmp(e->name, CKPT_FASTPATH) == 0) /* the target starts on it at once */
+				err = send_closed_file(t, dir, e->name) ?: flush(t);
 		}
 	return err;
 }

@@ -35,18 +35,20 @@ static int send_field(const char *what, json_t *value)
 	return send_line(json_pack("{so}", what, value));
 }
 
-/*
- * Reports a step and waits for any reply. Returns -ECANCELED if the supervisor has gone, so that the job
- * changes nothing.
- */
-static int report_and_wait(const char *what)
+/* Returns -ECANCELED if the supervisor has gone, so that the job changes nothing. */
+static int await_any_reply(void)
 {
 	json_t *line = NULL;
 
-	if (send_field(what, json_true()) < 0 || jsonline_recv(&supervisor_conn, &line) <= 0)
+	if (jsonline_recv(&supervisor_conn, &line) <= 0)
 		return -ECANCELED;
 	json_decref(line);
 	return 0;
+}
+
+static int report_and_wait(const char *what)
+{
+	return send_field(what, json_true()) < 0 ? -ECANCELED : await_any_reply();
 }
 
 /* ---- Deciding whether the frozen processes may run ---- */
@@ -97,6 +99,14 @@ static int dump_reached(struct ckpt_job *j, enum ckpt_point at)
 	return await_decision();
 }
 
+static int restore_ready(struct ckpt_job *j)
+{
+	if (send_field("ready", json_true()) < 0)
+		return -ECANCELED;
+	fastpath_restore_early(j->dir, j->tcp == CKPT_TCP_IMAGES, supervisor_conn.fd);
+	return await_any_reply();
+}
+
 static int restore_held(struct ckpt_job *j)
 {
 	json_t *held = json_pack("{sb}", "held", 1);
@@ -115,7 +125,7 @@ static int restore_reached(struct ckpt_job *j, enum ckpt_point at)
 {
 	switch (at) {
 	case CKPT_READY:
-		return report_and_wait("ready");
+		return restore_ready(j);
 	case CKPT_UNPACKED:
 		return report_and_wait("unpacked");
 	case CKPT_HELD:

@@ -51,7 +51,7 @@ int dip_bpf_half_open(const struct dip_bpf *d, dip_half_open_fn *fn, void *arg)
 
 	if (fd < 0)
 		return d->half_open_fd < 0 ? -EOPNOTSUPP : fd;
-	while ((n = read(fd, &h, sizeof(h))) == sizeof(h))
+	while ((n = read(fd, &h, sizeof(h))) == sizeof(h) && h.family)
 		fn(arg, &h);
 	return n < 0 ? -errno : 0;
 }

@@ -58,6 +58,7 @@ struct ckpt_job {
 	bool fastpath;		   /* dump: hide connections from CRIU; see fastpath.h */
 	bool lazy;		   /* restore: load memory on demand; see lazy.h */
 	int lo_block;		   /* dump: fd that controls the loopback block (lib/loaders/lo_block.h) */
+	bool plain_fds;		   /* dump: ckpt_events_need_fds() was false */
 	json_t *external;	   /* dump: array of CRIU's keys for external files, or NULL */
 	json_t *watched;	   /* set by a dump: paths for CRIU's search; see root/watches.h */
 	json_t *program;	   /* restore: {name: path} of files that have another path here, or NULL */

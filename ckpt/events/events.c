@@ -9,10 +9,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include "ckpt/events/parts.h"
 #include "ckpt/events/preload.h"
+#include "ckpt/proc/mqueue_fd.h"
 #include "ckpt/proc/namespaces.h"
 #include "userland/lib/loaders/deadlines.h"
 #include "userland/lib/util/cleanup.h"
@@ -60,9 +62,26 @@ static void expect_descriptor(void *external, const struct ckpt_fd *f)
 	mqueues_expect(f, external);
 }
 
-void ckpt_events_before_dump(struct ckpt_job *j, const pid_t *pids)
+/* Major number 1 has /dev/null and the like; other devices may be terminals. */
+static void find_special_fd(void *found, const struct ckpt_fd *f)
+{
+	if ((S_ISCHR(f->st.st_mode) && major(f->st.st_rdev) != 1) || is_mqueue(f->pid, f->fd, &f->st))
+		*(bool *)found = true;
+}
+
+bool ckpt_events_need_fds(const pid_t *pids)
 {
 	_fds_snapshot_ *snapshot = fds_snapshot(pids);
+	bool found = false;
+
+	fds_each(pids, find_special_fd, &found);
+	return found;
+}
+
+void ckpt_events_before_dump(struct ckpt_job *j, const pid_t *pids)
+{
+	const pid_t *examined = j->plain_fds ? NULL : pids;
+	_fds_snapshot_ *snapshot = fds_snapshot(examined);
 
 	ckpt_events_before_round();
 	setenv(EVENTS_SAVE_ENV, j->dir, 1);
@@ -70,7 +89,7 @@ void ckpt_events_before_dump(struct ckpt_job *j, const pid_t *pids)
 		in_ipc_namespace(j, mqueues_mount); /* fails if the kernel has no such queues */
 	if (!json_is_array(j->external))
 		j->external = json_array();
-	fds_each(pids, expect_descriptor, j->external);
+	fds_each(examined, expect_descriptor, j->external);
 }
 
 void ckpt_events_frozen(const pid_t *pids)

@@ -12,6 +12,9 @@
 /* Pre-copy iteration, before CRIU starts. */
 void ckpt_events_before_round(void);
 
+/* Returns true if ckpt_events_before_dump() must examine the fds, for which it loads a BPF program. */
+bool ckpt_events_need_fds(const pid_t *pids);
+
 /* Dump: before CRIU starts, once the processes are frozen, and once the images are written. */
 void ckpt_events_before_dump(struct ckpt_job *j, const pid_t *pids);
 void ckpt_events_frozen(const pid_t *pids);

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "ckpt/datadir/data.h"
+#include "ckpt/events/events.h"
 #include "ckpt/images/images.h"
 #include "ckpt/job.h"
 #include "ckpt/files/paths.h"
@@ -133,7 +134,7 @@ static bool may_omit_ipc(json_t *args)
 	return migration.terms.awaits && !run.opts.ipc_host && json_is_true(json_object_get(args, "alone"));
 }
 
-static json_t *make_dump_order(json_t *args)
+static json_t *make_dump_order(json_t *args, const pid_t *pids)
 {
 	json_t *o = json_pack("{ss ss si sb sb si sb sb}", "criu", migrate_criu(args) ?: "criu", "dir",
 			      migration.dir, "tcp", (int)migrate_tcp(), "data", migrate_data() != NULL,
@@ -143,6 +144,7 @@ static json_t *make_dump_order(json_t *args)
 	char parent[16];
 
 	json_object_set_new(o, "fastpath", json_boolean(ckpt_dump_uses_fastpath()));
+	json_object_set_new(o, "plain_fds", json_boolean(!ckpt_events_need_fds(pids)));
 	json_object_set(o, "external", json_object_get(args, "external"));
 	/* Iterations shared with the previous checkpoint have memory images even without dirty tracking. */
 	if (migrate_tracks() && ckpt_round_memory(migration.dir, migration.rounds)) {
@@ -170,8 +172,8 @@ static int launch_criu(json_t *args, const pid_t *pids)
 	migration.holder.said = on_dump_message;
 	migration.holder.ended = on_dump_exit;
 	lo_block = lo_block_fd();
-	return worker_inside(&migration.holder, &run.space, NULL, migrate_dump_inside, make_dump_order(args),
-			     &lo_block, 1);
+	return worker_inside(&migration.holder, &run.space, NULL, migrate_dump_inside,
+			     make_dump_order(args, pids), &lo_block, 1);
 }
 
 /* ---- CRIU is ready ---- */

@@ -68,14 +68,14 @@ static bool has_value(int fd, const struct fastpath_option *o)
  * The first socket of a profile shows which options have to be set. As in sockets/options.c, a value that
  * this kernel does not support, such as a congestion control algorithm, is ignored.
  */
-static void set_options(int fd, const struct fastpath_profile *p, struct builder_profile *here)
+static void set_options(int fd, const struct fastpath_profile *p, struct builder_profile *here, bool with_tcp)
 {
 	socklen_t len = sizeof(here->rcvbuf);
 
 	for (int i = 0; i < FASTPATH_OPTIONS; i++) {
 		const struct fastpath_option *o = &p->option[i];
 
-		if (!here->known && o->len && !has_value(fd, o))
+		if (!here->known && o->len && (with_tcp || o->level != SOL_TCP) && !has_value(fd, o))
 			here->options |= 1U << i;
 		if (here->options & 1U << i)
 			setsockopt(fd, o->level, o->name, o->value, o->len);
@@ -136,10 +136,7 @@ static int set_sequence(int fd, unsigned int queue, uint32_t seq)
 		       ?: set_int_option(fd, SOL_TCP, TCP_QUEUE_SEQ, seq);
 }
 
-/*
- * Leaves the receive queue selected. connect() computes the segment size before TCP_REPAIR_OPTIONS can set
- * the peer's MSS, so TCP_MAXSEG supplies it.
- */
+/* Leaves the receive queue selected. */
 static int connect_silently(int fd, const struct tcp_export_state *s)
 {
 	union address remote = make_address(s, s->remote, s->remote_port);
@@ -149,7 +146,6 @@ static int connect_silently(int fd, const struct tcp_export_state *s)
 	err = err ?: set_sequence(fd, TCP_RECV_QUEUE, s->copied_seq);
 	if (err)
 		return err;
-	set_int_option(fd, SOL_TCP, TCP_MAXSEG, s->mss < USER_MSS_MAX ? s->mss : USER_MSS_MAX);
 	return connect(fd, &remote.any, sizeof(remote)) < 0 ? -errno : 0;
 }
 
@@ -206,8 +202,11 @@ static int restore_connection(const struct builder *b, int fd, const struct fast
 {
 	const struct tcp_export_state *s = &c->state;
 	bool large = s->unread + s->unacked > SMALL_QUEUES;
-	int err = connect_silently(fd, s) ?: set_negotiated(fd, s, b->elapsed_ms);
+	int err;
 
+	/* connect() computes the segment size before TCP_REPAIR_OPTIONS can set the peer's MSS. */
+	set_int_option(fd, SOL_TCP, TCP_MAXSEG, s->mss < USER_MSS_MAX ? s->mss : USER_MSS_MAX);
+	err = connect_silently(fd, s) ?: set_negotiated(fd, s, b->elapsed_ms);
 	if (!err && large)
 		err = force_buffers(fd, FILLING_BUFFER, FILLING_BUFFER);
 	err = err ?: fill_queues(fd, s, b->image->byte + c->queues);
@@ -216,14 +215,14 @@ static int restore_connection(const struct builder *b, int fd, const struct fast
 	return err ?: set_windows(fd, s);
 }
 
-static int restore_file(struct builder *b, int fd, const struct fastpath_connection *c)
+static int restore_file(struct builder *b, int fd, const struct fastpath_connection *c, bool with_tcp)
 {
 	const struct tcp_export_state *s = &c->state;
 
 	if (((s->uid || s->gid) && fchown(fd, s->uid, s->gid) < 0) ||
 	    (!(s->flags & TCP_EXPORT_NONBLOCK) && fcntl(fd, F_SETFL, 0) < 0))
 		return -errno;
-	set_options(fd, &b->image->profile[c->profile], &b->profile[c->profile]);
+	set_options(fd, &b->image->profile[c->profile], &b->profile[c->profile], with_tcp);
 	return 0;
 }
 
@@ -241,17 +240,24 @@ static void wake_waiters(int fd, const struct fastpath_profile *p, bool unread)
 
 int builder_connect(struct builder *b, int fd, const struct fastpath_connection *c)
 {
-	int err = restore_file(b, fd, c) ?: restore_connection(b, fd, c);
+	int err = restore_file(b, fd, c, true) ?: restore_connection(b, fd, c);
 
 	if (!err)
 		wake_waiters(fd, &b->image->profile[c->profile], c->state.unread);
 	return err;
 }
 
+/* Repair mode has replaced SO_REUSEADDR, and ssi_core keeps what it finds. */
+int builder_prepare_import(struct builder *b, int fd, const struct fastpath_connection *c)
+{
+	return restore_file(b, fd, c, false) ?: connect_silently(fd, &c->state)
+		       ?: set_int_option(fd, SOL_SOCKET, SO_REUSEADDR, !!(c->state.flags & TCP_EXPORT_REUSEADDR));
+}
+
 /* As with CRIU's --tcp-close, poll() reports a hangup, and reading and writing fail. */
 int builder_shut_down(struct builder *b, int fd, const struct fastpath_connection *c)
 {
-	int err = restore_file(b, fd, c);
+	int err = restore_file(b, fd, c, true);
 
 	if (!err && c->state.flags & TCP_EXPORT_REUSEADDR)
 		err = set_int_option(fd, SOL_SOCKET, SO_REUSEADDR, 1);

@@ -17,8 +17,9 @@
  *           supervisor  fastpath_verify()
  *           worker      fastpath_activate()         when the processes are about to resume
  *
- * If both nodes have ssi_core, the sockets are hidden and created in the same way but stay unconnected. The
- * module exports, silences, imports and activates their connections together with those that CRIU sees.
+ * If both nodes have ssi_core, the sockets are hidden and created in the same way, but the worker only
+ * binds and connects them. The module exports, silences, imports and activates their state together with that
+ * of the connections that CRIU sees.
  *
  * The source never closes a socket, so a failed dump leaves the processes intact. CRIU migrates each socket
  * that is not exported. All functions that take `dir` do nothing if it has no FASTPATH_IMAGE. PID lists are
@@ -30,7 +31,7 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-#include "ckpt/error.h"
+#include "ckpt/job.h"
 
 struct fastpath_sockets {
 	unsigned int ipv4, ipv6;
@@ -60,9 +61,9 @@ void fastpath_unsilence(const pid_t *pids, const char *dir);
 /* Sockets that are missing later are created during the downtime. */
 void fastpath_restore_prepare(struct fastpath_sockets expected);
 /* Optional: waits for the image to arrive in `dir`, and works on it until the fd `until` is readable. */
-void fastpath_restore_early(const char *dir, bool connected, int until);
+void fastpath_restore_early(const char *dir, enum ckpt_tcp tcp, int until);
 /* Validates the image. The caller must not fork with a copy of its fds until fastpath_activate(). */
-int fastpath_restore_begin(const char *dir, bool connected, char error[CKPT_ERROR_MAX]);
+int fastpath_restore_begin(const char *dir, enum ckpt_tcp tcp, char error[CKPT_ERROR_MAX]);
 /* Waits for the connections, and checks that every restored process has completed its part. */
 int fastpath_restore_check(char error[CKPT_ERROR_MAX]);
 /* Takes the restored connections out of repair mode. */

@@ -168,7 +168,8 @@ static int restore(struct probe *p)
 
 	for (int i = 0; i < 3; i++)
 		p->job.pipes[i].fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
-	err = criu_start(&criu, &p->job, CRIU_RESTORE) ?: fastpath_restore_begin(IMAGES, true, p->job.error);
+	err = criu_start(&criu, &p->job, CRIU_RESTORE)
+		      ?: fastpath_restore_begin(IMAGES, CKPT_TCP_IMAGES, p->job.error);
 	err = err ?: criu_until(&criu, CRIU_RESTORED) ?: fastpath_restore_check(p->job.error);
 	if (!err)
 		fastpath_activate();

@@ -20,6 +20,7 @@
 #include "ckpt/fastpath/fastpath.h"
 #include "ckpt/fastpath/repair.h"
 #include "ckpt/processes.h"
+#include "userland/lib/kernel/conns.h"
 
 #define THREADS_MAX 3  /* more would contend for the lock of the port */
 #define BATCH	    64 /* connections that a thread takes at a time */
@@ -28,7 +29,7 @@
 static struct fastpath_image image;
 static struct fastpath_handover *handover;
 static int handover_file = -1;
-static bool connects;
+static enum ckpt_tcp connections;
 static int assign_error; /* of fastpath_restore_early() */
 
 /* ---- unconnected sockets ---- */
@@ -171,14 +172,23 @@ static int finish_work(void)
 
 /* ---- the steps ---- */
 
-static int load_image(const char *dir, bool connected)
+static step_fn *first_step(enum ckpt_tcp tcp)
+{
+	if (tcp == CKPT_TCP_IMAGES)
+		return builder_connect;
+	return tcp == CKPT_TCP_MODULE && conns_take_prepared() ? builder_prepare_import : builder_shut_down;
+}
+
+static int load_image(const char *dir, enum ckpt_tcp tcp)
 {
 	int err = fastpath_image_open(&image, dir);
 
-	connects = connected;
-	work.step = connected ? builder_connect : builder_shut_down;
-	if (err || fastpath_image_valid(&image))
+	if (err)
 		return err;
+	connections = tcp;
+	work.step = first_step(tcp);
+	if (fastpath_image_valid(&image))
+		return 0;
 	fastpath_image_close(&image);
 	return -EBADMSG;
 }
@@ -201,13 +211,13 @@ static bool await_image(int watch, int until)
 }
 
 /* The threads end before this returns, because the worker's next steps fork. */
-void fastpath_restore_early(const char *dir, bool connected, int until)
+void fastpath_restore_early(const char *dir, enum ckpt_tcp tcp, int until)
 {
 	/* This stays open, because closing it takes milliseconds. */
 	int watch = spare[0].n || spare[1].n ? inotify_init1(IN_CLOEXEC) : -1;
 
 	if (watch < 0 || inotify_add_watch(watch, dir, IN_CLOSE_WRITE) < 0 || !await_image(watch, until) ||
-	    load_image(dir, connected) < 0)
+	    load_image(dir, tcp) < 0)
 		return;
 	assign_error = assign_sockets();
 	if (assign_error)
@@ -237,10 +247,10 @@ static int replace_failed_sockets(void)
 	return 0;
 }
 
-int fastpath_restore_begin(const char *dir, bool connected, char error[CKPT_ERROR_MAX])
+int fastpath_restore_begin(const char *dir, enum ckpt_tcp tcp, char error[CKPT_ERROR_MAX])
 {
 	bool early = image.map;
-	int err = early ? 0 : load_image(dir, connected);
+	int err = early ? 0 : load_image(dir, tcp);
 
 	if (err == -ENOENT)
 		return 0;
@@ -275,7 +285,7 @@ static bool all_processes_installed(void)
 static int release(struct builder *b, int fd, const struct fastpath_connection *c)
 {
 	(void)b;
-	if (connects)
+	if (connections == CKPT_TCP_IMAGES)
 		repair_end(fd, &c->state);
 	close(fd);
 	return 0;

@@ -117,6 +117,8 @@ void conn_read(void *to, size_t size, const struct conn_part *part);
  * Takes the socket's lock.
  */
 int conn_export_one(struct sock *sk, const struct conn_fd *fd, struct conn_file *f, const char **why);
+/* Fill in the family, addresses and ports. Call with the socket locked. */
+void conn_addresses(const struct sock *sk, struct ssi_conn_ident *id);
 /* Return true if the socket has no options besides those in the file. Call with the socket locked. */
 bool conn_plain(const struct sock *sk);
 /* A dry run of conn_export_one(). */
@@ -124,7 +126,7 @@ int conn_try_one(struct sock *sk, const char **why);
 /* Stop the socket from sending anything until conn_run_one(). Call with the socket locked. */
 void conn_silence(struct sock *sk);
 /*
- * `part` is an SSI_CONN_CONNECTION. On error, *why is set and the socket is either unconnected or silenced.
+ * `part` is an SSI_CONN_CONNECTION. On error, *why is set and the socket is unconnected or in repair mode.
  */
 int conn_import_one(struct socket *sock, const struct ssi_conn_ident *id, struct conn_part part,
 		    const char **why);

@@ -77,17 +77,13 @@ static const char *export_blocker(const struct sock *sk)
 }
 
 /* ---- connection state ---- */
-static int put_ident(const struct sock *sk, const struct conn_fd *fd, struct conn_file *f)
+void conn_addresses(const struct sock *sk, struct ssi_conn_ident *id)
 {
-	struct ssi_conn_ident id = {
-		.task = fd->task,
-		.fd = fd->fd,
-		.family = sk->sk_family,
-		.sport = inet_sk(sk)->inet_sport,
-		.dport = sk->sk_dport,
-	};
 	struct in6_addr saddr, daddr;
 
+	id->family = sk->sk_family;
+	id->sport = inet_sk(sk)->inet_sport;
+	id->dport = sk->sk_dport;
 	ipv6_addr_set_v4mapped(sk->sk_rcv_saddr, &saddr);
 	ipv6_addr_set_v4mapped(sk->sk_daddr, &daddr);
 #if IS_ENABLED(CONFIG_IPV6)
@@ -96,8 +92,15 @@ static int put_ident(const struct sock *sk, const struct conn_fd *fd, struct con
 		daddr = sk->sk_v6_daddr;
 	}
 #endif
-	memcpy(id.saddr, &saddr, sizeof(saddr));
-	memcpy(id.daddr, &daddr, sizeof(daddr));
+	memcpy(id->saddr, &saddr, sizeof(saddr));
+	memcpy(id->daddr, &daddr, sizeof(daddr));
+}
+
+static int put_ident(const struct sock *sk, const struct conn_fd *fd, struct conn_file *f)
+{
+	struct ssi_conn_ident id = {.task = fd->task, .fd = fd->fd};
+
+	conn_addresses(sk, &id);
 	return conn_put(f, SSI_CONN_IDENT, &id, sizeof(id));
 }
 

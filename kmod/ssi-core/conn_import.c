@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Restore one TCP connection from the file into an unconnected socket. This uses TCP repair mode from
+ * Restore one TCP connection from the file into a new socket. This uses TCP repair mode from
  * inside the kernel: bind, connect, and then set the options, queues, FIN state and path metrics without
  * releasing the socket's lock.
+ *
+ * Binding and connecting take most of the time, and need only the addresses and sequence numbers. User space
+ * may therefore have done both in repair mode while it waited for the file. Such a socket is "prepared".
  *
  * The file's contents are validated before the socket is touched.
  */
@@ -239,11 +242,29 @@ static bool family_fits(const struct sock *sk, const struct ssi_conn_ident *id)
 }
 
 /* ---- socket state, set with the socket locked ---- */
+/* Only a socket that was connected in repair mode is established without having exchanged a segment. */
+static bool is_prepared(const struct sock *sk, const struct ssi_conn_ident *id)
+{
+	const struct tcp_sock *tp = tcp_sk(sk);
+	struct ssi_conn_ident is = *id;
+
+	if (sk->sk_state != TCP_ESTABLISHED || !tp->repair || tp->segs_in || tp->segs_out ||
+	    !tcp_snd_cwnd(tp) || tp->write_seq != tp->snd_una || tp->rcv_nxt != tp->copied_seq)
+		return false;
+	conn_addresses(sk, &is);
+	return !memcmp(&is, id, sizeof(is));
+}
+
+static bool starts_at(const struct sock *sk, const struct ssi_conn_stream *s)
+{
+	return tcp_sk(sk)->snd_una == s->snd_seq && tcp_sk(sk)->copied_seq == s->rcv_seq;
+}
+
 static const char *check_socket(const struct socket *sock, const struct ssi_conn_ident *id)
 {
 	const struct sock *sk = sock->sk;
 
-	if (sock->state != SS_UNCONNECTED || sk->sk_state != TCP_CLOSE)
+	if ((sock->state != SS_UNCONNECTED || sk->sk_state != TCP_CLOSE) && !is_prepared(sk, id))
 		return "the socket has a connection already";
 	if (inet_csk(sk)->icsk_ulp_ops || READ_ONCE(sk->sk_user_data) || tcp_sk(sk)->fastopen_connect)
 		return "the socket uses a ULP, sockmap or Fast Open";
@@ -530,13 +551,20 @@ static int establish(struct socket *sock, const struct connection *c)
 	return err ?: (sock->sk->sk_state == TCP_ESTABLISHED ? 0 : -EPROTO);
 }
 
+/* This sends no packet in repair mode, and the socket stays bound. */
+static void disconnect(struct socket *sock)
+{
+	sock->sk->sk_prot->disconnect(sock->sk, 0);
+	sock->state = SS_UNCONNECTED;
+}
+
 static int restore_connection(struct socket *sock, const struct connection *c, const char **why)
 {
 	struct sock *sk = sock->sk;
 	int err;
 
 	sock_owned_by_me(sk);
-	err = establish(sock, c);
+	err = sk->sk_state == TCP_ESTABLISHED ? 0 : establish(sock, c);
 	if (err) {
 		*why = err == -EADDRNOTAVAIL ? "the connection already exists on this node"
 					     : "cannot connect; check the route to the peer";
@@ -548,13 +576,13 @@ static int restore_connection(struct socket *sock, const struct connection *c, c
 	err = fill_queues(sk, c);
 	if (err) {
 		*why = "out of memory for the queued data";
-		sk->sk_prot->disconnect(sk, 0); /* sends no packet in repair mode */
-		sock->state = SS_UNCONNECTED;
+		disconnect(sock);
 		return err;
 	}
 	half_close(sk, c);
 	set_path(sk, &c->path);
-	conn_silence(sk); /* queueing the data has started timers */
+	conn_silence(sk);	 /* queueing the data has started timers */
+	sk->sk_state_change(sk); /* repair mode wakes nobody, and the socket may be in an epoll set */
 	return 0;
 }
 
@@ -578,12 +606,13 @@ static int bind_socket(struct socket *sock, const struct connection *c)
 }
 
 /*
- * The lock is dropped around bind(), which takes it. Another user of the socket could change it in that
+ * The lock is dropped around setsockopt() and bind(), which take it. Another user of the socket could change it in that
  * interval, so the socket is checked again and the import fails if it is no longer suitable.
  */
 static int import(struct socket *sock, const struct connection *c, const char **why)
 {
 	struct sock *sk = sock->sk;
+	bool prepared;
 	u8 reuse;
 	int err;
 
@@ -593,21 +622,25 @@ static int import(struct socket *sock, const struct connection *c, const char **
 		release_sock(sk);
 		return -EISCONN;
 	}
+	prepared = sk->sk_state == TCP_ESTABLISHED;
+	if (prepared && !starts_at(sk, &c->stream))
+		disconnect(sock);
 	reuse = sk->sk_reuse;
 	sk->sk_reuse = SK_FORCE_REUSE;
 	begin_repair(sk, c);
 	release_sock(sk);
-	err = bind_socket(sock, c);
+	set_congestion(sk, c->path.congestion);
+	err = prepared ? 0 : bind_socket(sock, c);
 	lock_sock(sk);
 	sk->sk_reuse = reuse;
 	*why = err ? "cannot bind; is the address on this node?" : check_socket(sock, &c->id);
-	if (!*why && !tcp_sk(sk)->repair)
+	if (!*why && (!tcp_sk(sk)->repair || (sk->sk_state == TCP_ESTABLISHED && !starts_at(sk, &c->stream))))
 		*why = "the socket was modified during the import";
 	if (*why)
 		err = err ?: -EISCONN;
 	else
 		err = restore_connection(sock, c, why);
-	if (err)
+	if (err && sk->sk_state == TCP_CLOSE)
 		end_repair(sk);
 	release_sock(sk);
 	return err;
@@ -625,7 +658,6 @@ int conn_import_one(struct socket *sock, const struct ssi_conn_ident *id, struct
 	}
 	if (!err) {
 		clamp_metrics(&c->path, &c->settings);
-		set_congestion(sock->sk, c->path.congestion);
 		err = import(sock, c, why);
 	}
 	kfree(c);

@@ -368,7 +368,8 @@ static int reply_u32(struct genl_info *info, struct sk_buff *msg, int attr, u32 
 {
 	void *hdr = genlmsg_put_reply(msg, info, &ssi_core_family, 0, info->genlhdr->cmd);
 
-	if (!hdr || nla_put_u32(msg, attr, value)) {
+	if (!hdr || nla_put_u32(msg, attr, value) ||
+	    (attr == SSI_CORE_A_FORMAT && nla_put_flag(msg, SSI_CORE_A_PREPARED))) {
 		nlmsg_free(msg);
 		return -EMSGSIZE;
 	}

@@ -69,6 +69,9 @@
  * IMPORT   Restores the connections from the file into the unconnected TCP sockets at the same
  *          fds of the processes with the same ssi_conn_task.name. After an error some sockets
  *          are left as silent connections, so the caller must kill the processes.
+ *          If FORMAT replies with PREPARED, a socket may also have been bound and connected in repair
+ *          mode, with empty queues. If its sequence numbers are those in the file, IMPORT only
+ *          installs the remaining state, which is several times faster.
  * RUN      Resumes silent connections and sends their pending data. ADVANCE first advances their
  *          timestamps, to cover the time during which another copy may have been sending.
  *
@@ -113,7 +116,7 @@ enum ssi_core_cmd {
 	SSI_CORE_CMD_CLAIM, /* ID, key, COOKIE, CGROUP, PID, COMM [, ONLY6] */
 	SSI_CORE_CMD_ENDED, /* ID, REASON; the caller stopped waiting before the answer */
 	/* connection migration */
-	SSI_CORE_CMD_FORMAT, /* replies with FORMAT; unknown to modules without EXPORT */
+	SSI_CORE_CMD_FORMAT, /* replies with FORMAT [, PREPARED]; unknown to modules without EXPORT */
 	SSI_CORE_CMD_EXPORT, /* TASKS, and FD or TRY; replies with COUNT */
 	SSI_CORE_CMD_IMPORT, /* TASKS, FD; replies with COUNT */
 	SSI_CORE_CMD_RUN,    /* TASKS [, ADVANCE]; replies with COUNT */
@@ -149,12 +152,13 @@ enum ssi_core_attr {
 	SSI_CORE_A_COMM,     /* string */
 	SSI_CORE_A_ONLY6,    /* flag: the ADDR6 socket is IPV6_V6ONLY */
 	/* connection migration */
-	SSI_CORE_A_FORMAT,  /* u32: SSI_CONN_FORMAT */
-	SSI_CORE_A_TASKS,   /* array of struct ssi_conn_task */
-	SSI_CORE_A_FD,	    /* u32: the caller's descriptor for the file */
-	SSI_CORE_A_COUNT,   /* u32: number of connections */
-	SSI_CORE_A_TRY,	    /* flag */
-	SSI_CORE_A_ADVANCE, /* u32: ms */
+	SSI_CORE_A_FORMAT,   /* u32: SSI_CONN_FORMAT */
+	SSI_CORE_A_TASKS,    /* array of struct ssi_conn_task */
+	SSI_CORE_A_FD,	     /* u32: the caller's descriptor for the file */
+	SSI_CORE_A_COUNT,    /* u32: number of connections */
+	SSI_CORE_A_TRY,	     /* flag */
+	SSI_CORE_A_ADVANCE,  /* u32: ms */
+	SSI_CORE_A_PREPARED, /* flag */
 	__SSI_CORE_A_MAX,
 };
 #define SSI_CORE_A_MAX (__SSI_CORE_A_MAX - 1)

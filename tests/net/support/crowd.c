@@ -23,9 +23,10 @@
 
 #include "userland/lib/util/clock.h"
 
-#define EVENTS	   1024
-#define TIMEOUT_MS 120000
-#define BURST_MS   10 /* requests that are overdue by more than this are not sent */
+#define EVENTS		 1024
+#define LOCAL_PORT_RANGE 51 /* IP_LOCAL_PORT_RANGE */
+#define TIMEOUT_MS	 120000
+#define BURST_MS	 10 /* requests that are overdue by more than this are not sent */
 
 static struct connection {
 	int fd;
@@ -118,11 +119,14 @@ static void connect_all(const char *address, int port)
 	struct sockaddr_in to = {AF_INET, htons((uint16_t)port), {inet_addr(address)}, {0}};
 	const struct linger reset = {.l_onoff = 1}; /* no FIN is retransmitted during a later measurement */
 	const int on = 1;
+	/* With this option, connect() does not search all even ports before it takes an odd one. */
+	const uint32_t any_port = 65535U << 16 | 1;
 
 	for (struct connection *c = all; c < all + count; c++) {
 		struct epoll_event event = {.events = EPOLLIN, .data.ptr = c};
 
 		c->fd = socket(AF_INET, SOCK_STREAM, 0);
+		setsockopt(c->fd, IPPROTO_IP, LOCAL_PORT_RANGE, &any_port, sizeof(any_port));
 		if (c->fd < 0 || connect(c->fd, (struct sockaddr *)&to, sizeof(to)) < 0 ||
 		    setsockopt(c->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on)) < 0 ||
 		    setsockopt(c->fd, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset)) < 0 ||

@@ -209,7 +209,7 @@ int fastpath_export(const pid_t *, const char *, bool, char[CKPT_ERROR_MAX])
 {
 	return 0;
 }
-int fastpath_restore_begin(const char *, bool, char[CKPT_ERROR_MAX])
+int fastpath_restore_begin(const char *, enum ckpt_tcp, char[CKPT_ERROR_MAX])
 {
 	return 0;
 }

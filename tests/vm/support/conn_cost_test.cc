@@ -78,7 +78,8 @@ TEST_F(Conn, Cost)
 	std::vector<int> clients, servers, sockets;
 	std::vector<Repaired> repaired(n);
 	int l = listener(AF_INET, "127.0.0.1");
-	double t[8];
+	std::vector<Endpoint> endpoints;
+	double t[10];
 	Holder h;
 
 	for (int i = 0; i < n; i++) {
@@ -112,10 +113,22 @@ TEST_F(Conn, Cost)
 	ASSERT_EQ(import_to(h), n) << genl_why(genl);
 	ASSERT_EQ(run(h), n);
 	t[7] = now_us();
+	ASSERT_EQ(ftruncate(file, 0), 0);
+	ASSERT_EQ(export_of(h), n);
+	for (int i = 0; i < n; i++)
+		endpoints.emplace_back(h.fd(i));
+	h.end();
+	for (int i = 0; i < n; i++)
+		sockets[i] = endpoints[i].prepare();
+	h.hold(sockets, true);
+	t[8] = now_us();
+	ASSERT_EQ(import_to(h), n) << genl_why(genl);
+	ASSERT_EQ(run(h), n);
+	t[9] = now_us();
 	printf("per connection: export %.1f us, by calls %.1f us, %.1fx; import %.1f us, by calls %.1f us, "
-	       "%.1fx\n",
+	       "%.1fx; prepared %.1f us, by calls %.1f us\n",
 	       (t[1] - t[0]) / n, (t[3] - t[2]) / n, (t[3] - t[2]) / (t[1] - t[0]), (t[7] - t[6]) / n,
-	       (t[5] - t[4]) / n, (t[5] - t[4]) / (t[7] - t[6]));
+	       (t[5] - t[4]) / n, (t[5] - t[4]) / (t[7] - t[6]), (t[9] - t[8]) / n, (t[5] - t[4]) / n);
 	for (int i = 0; i < n; i++) {
 		char c = 'x';
 

@@ -100,6 +100,44 @@ struct Conn : ::testing::Test {
 	}
 };
 
+/* The addresses and initial sequence numbers of a connection that is in repair mode. */
+struct Endpoint {
+	sockaddr_in6 local, peer;
+	socklen_t len = sizeof(local);
+	uint32_t sent, received;
+
+	explicit Endpoint(int fd)
+	{
+		getsockname(fd, (sockaddr *)&local, &len);
+		getpeername(fd, (sockaddr *)&peer, &len);
+		select(fd, TCP_SEND_QUEUE);
+		sent = (uint32_t)int_option(fd, IPPROTO_TCP, TCP_QUEUE_SEQ) -
+		       (uint32_t)int_ioctl(fd, SIOCOUTQ);
+		select(fd, TCP_RECV_QUEUE);
+		received = (uint32_t)int_option(fd, IPPROTO_TCP, TCP_QUEUE_SEQ) -
+			   (uint32_t)int_ioctl(fd, SIOCINQ);
+		select(fd, TCP_NO_QUEUE);
+	}
+	static void select(int fd, int queue)
+	{
+		EXPECT_EQ(setsockopt(fd, IPPROTO_TCP, TCP_REPAIR_QUEUE, &queue, sizeof(queue)), 0);
+	}
+	/* Returns a new socket that is connected in repair mode, as the fast path prepares it for an import. */
+	int prepare() const
+	{
+		int fd = fresh(local.sin6_family), on = 1;
+
+		EXPECT_EQ(setsockopt(fd, IPPROTO_TCP, TCP_REPAIR, &on, sizeof(on)), 0);
+		select(fd, TCP_SEND_QUEUE);
+		EXPECT_EQ(setsockopt(fd, IPPROTO_TCP, TCP_QUEUE_SEQ, &sent, sizeof(sent)), 0);
+		select(fd, TCP_RECV_QUEUE);
+		EXPECT_EQ(setsockopt(fd, IPPROTO_TCP, TCP_QUEUE_SEQ, &received, sizeof(received)), 0);
+		EXPECT_EQ(bind(fd, (const sockaddr *)&local, len), 0);
+		EXPECT_EQ(connect(fd, (const sockaddr *)&peer, len), 0);
+		return fd;
+	}
+};
+
 static inline std::string why(struct genl *g)
 {
 	return genl_why(g);

@@ -5,6 +5,7 @@
  * netd.
  */
 #include <cstring>
+#include <sys/epoll.h>
 
 #include "tests/vm/support/conn_module.h"
 
@@ -59,6 +60,53 @@ TEST_P(ConnOf, WhatWaitsComes)
 	EXPECT_EQ(read_some(p.client, out.size()), out);
 	exchange(p, 1000);
 	EXPECT_EQ(ends_well(p), "");
+}
+
+/* With outdated sequence numbers, the module must connect the socket again. */
+TEST_P(ConnOf, ImportsIntoPreparedSocket)
+{
+	for (uint32_t outdated : {0u, 1000u}) {
+		Pair p(GetParam().family, GetParam().addr);
+		const std::string in = bytes(3000, 1), out = bytes(5000, 2);
+		const int epoll = epoll_create1(0);
+		epoll_event event = {EPOLLIN, {}};
+
+		exchange(p, 2000);
+		ASSERT_EQ(write_all(p.client, in), in.size());
+		wait_for([&] { return int_ioctl(p.client, SIOCOUTQ) == 0; });
+		deaf(p.client, true);
+		ASSERT_EQ(write_all(p.server.fd(), out), out.size());
+		ASSERT_EQ(export_of(p.server), 1) << genl_why(genl);
+		Endpoint e(p.server.fd());
+		e.sent -= outdated;
+		e.received -= outdated;
+		p.server.end();
+		p.server.hold(e.prepare());
+		ASSERT_EQ(epoll_ctl(epoll, EPOLL_CTL_ADD, p.server.fd(), &event), 0);
+		ASSERT_EQ(import_to(p.server), 1) << genl_why(genl);
+		EXPECT_EQ(import_to(p.server), -EISCONN);
+		ASSERT_EQ(run(p.server), 1) << genl_why(genl);
+		EXPECT_EQ(epoll_wait(epoll, &event, 1, 0), 1);
+		EXPECT_EQ(int_option(p.server.fd(), SOL_SOCKET, SO_ERROR), 0);
+		deaf(p.client, false);
+		EXPECT_EQ(read_some(p.server.fd(), in.size()), in);
+		EXPECT_EQ(read_some(p.client, out.size()), out);
+		exchange(p, 300000);
+		EXPECT_EQ(ends_well(p), "");
+		close(epoll);
+	}
+}
+
+TEST_P(ConnOf, RefusesSocketPreparedForAnotherPeer)
+{
+	Pair p(GetParam().family, GetParam().addr);
+
+	ASSERT_EQ(export_of(p.server), 1) << genl_why(genl);
+	Endpoint e(p.server.fd());
+	e.peer.sin6_port ^= 1;
+	p.server.end();
+	p.server.hold(e.prepare());
+	EXPECT_EQ(import_to(p.server), -EISCONN);
 }
 
 INSTANTIATE_TEST_SUITE_P(Families, ConnOf, ::testing::ValuesIn(families),

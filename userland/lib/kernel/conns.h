@@ -3,10 +3,14 @@
 #ifndef SSI_CONNS_H
 #define SSI_CONNS_H
 
+#include <stdbool.h>
+
 /*
  * Returns the ssi/conn.h format version that the module uses, or 0 if no module with this feature is
  * available.
  */
 int conns_format(void);
+/* Returns true if the module imports into sockets that are already connected in repair mode. */
+bool conns_take_prepared(void);
 
 #endif

@@ -103,7 +103,7 @@ static int restore_ready(struct ckpt_job *j)
 {
 	if (send_field("ready", json_true()) < 0)
 		return -ECANCELED;
-	fastpath_restore_early(j->dir, j->tcp == CKPT_TCP_IMAGES, supervisor_conn.fd);
+	fastpath_restore_early(j->dir, j->tcp, supervisor_conn.fd);
 	return await_any_reply();
 }
 
@@ -176,6 +176,7 @@ static struct ckpt_job job_of(json_t *order, int to)
 		.own_ipc = !run.opts.ipc_host,
 		.fresh_ipc = json_is_true(json_object_get(order, "fresh_ipc")),
 		.fastpath = json_is_true(json_object_get(order, "fastpath")),
+		.plain_fds = json_is_true(json_object_get(order, "plain_fds")),
 		.lazy = json_is_true(json_object_get(order, "lazy")),
 		.external = json_object_get(order, "external"),
 	};

@@ -147,6 +147,7 @@ static void start_threads(size_t threads)
 	cpu_set_t cpus;
 	int most = sched_getaffinity(0, sizeof(cpus), &cpus) == 0 ? CPU_COUNT(&cpus) - 1 : THREADS_MAX;
 
+	most += !most && work.early; /* the caller only waits then */
 	while ((size_t)work.threads < threads && work.threads < most && work.threads < THREADS_MAX &&
 	       pthread_create(&work.thread[work.threads], NULL, do_work, NULL) == 0)
 		pthread_setschedparam(work.thread[work.threads++], SCHED_RR, &priority);

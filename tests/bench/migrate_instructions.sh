@@ -1,11 +1,12 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 #
-#   migrate_instructions.sh CONNECTIONS...
+#   migrate_instructions.sh BACKENDS CONNECTIONS...
 #
 # Runs in a VM with one CPU whose clock counts instructions; see tests/bench/migrate. Both nodes are namespaces
-# in this VM, so the downtime is the sum of all instructions that they execute meanwhile. For each back end and
-# number of connections, it prints "BACKEND CONNECTIONS MS". /share/top has the files that tests/net/cluster needs.
+# in this VM, so the downtime is the sum of all instructions that they execute meanwhile. BACKENDS is "criu",
+# for the fast path without the module, or "criu,ssi_core". The output has a line "BACKEND CONNECTIONS MS" for
+# each migration. /share/top has the files that tests/net/cluster needs.
 set -euo pipefail
 
 VIP=10.77.0.100
@@ -16,13 +17,12 @@ crowd_replies() { read -r line <&"${CROWD[0]}" && [[ $line =~ $1 ]] || { echo "t
 
 measure()
 {
-	local n=$2 node fd
+	local n=$2 fd
 	coproc CROWD { on client /share/crowd $VIP 6379 "$n" 1 redis 2>&1; }
 	crowd_replies ready
-	for node in ${MOVES:-n2 n1}; do
-		on n1 netctl migrate echo-server "$node" -j | jq -er --arg by "$1" --argjson n "$n" \
-			'.[0] | select(.connections_by == $by and .fast_sockets >= $n - 1) | "\($by) \($n) \(.frozen_ms)"'
-	done
+	at=$((3 - at))
+	on n1 netctl migrate echo-server n$at -j | jq -er --arg by "$1" --argjson n "$n" \
+		'.[0] | select(.connections_by == $by and .fast_sockets >= $n - 1) | "\($by) \($n) \(.frozen_ms)"'
 	echo >&"${CROWD[1]}"
 	crowd_replies '^[0-9]'
 	fd=${CROWD[1]}
@@ -48,10 +48,11 @@ on n1 netctl token | on n2 netctl join 10.77.0.1 --token-file - >/dev/null
 on n1 netctl vip add $VIP/24 >/dev/null
 on n1 ssi-run --detach /share/echo-server 6379 >/dev/null
 retry on client nc -z -w 1 $VIP 6379
-for n; do
-	measure criu "$n"
-done
-modprobe --ignore-install ssi_core
-for n; do
-	measure ssi_core "$n"
+at=1
+measure criu 100 >/dev/null # the nodes start ssi-streams and test the fast path
+for backend in ${1//,/ }; do
+	[ "$backend" = criu ] || modprobe --ignore-install ssi_core
+	for n in "${@:2}"; do
+		measure "$backend" "$n"
+	done
 done

@@ -1,8 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/*
- * Tests that epoll learns of a connection's state although the entry is added while the builder is at work, as a
- * restored process does. The test needs root and is run by check-net.
- */
+/* Tests how the target builds the sockets of the fast path. The test needs root and is run by check-net. */
 #include <gtest/gtest.h>
 
 #include <arpa/inet.h>
@@ -14,8 +11,17 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include <fstream>
+#include <thread>
+
 extern "C" {
 #include "ckpt/fastpath/build.h"
+#include "ckpt/fastpath/fastpath.h"
+
+bool conns_take_prepared(void)
+{
+	return false;
+}
 }
 
 static int epoll = -1;
@@ -42,31 +48,92 @@ static void enter_private_network()
 	close(fd);
 }
 
-TEST(FastpathBuilder, WakesEpollForUnreadData)
+static fastpath_connection connection_to(uint16_t port)
 {
-	fastpath_profile profile = {};
 	fastpath_connection c = {};
-	fastpath_image image = {};
-	epoll_event event;
-	builder b;
 
-	enter_private_network();
-	profile.option[0] = {SOL_SOCKET, SO_RCVLOWAT, sizeof(int), {}};
-	const int one = 1;
-	memcpy(profile.option[0].value, &one, sizeof(one));
-	image.profile = &profile;
-	image.byte = "request";
 	c.state.local[3] = c.state.remote[3] = htonl(INADDR_LOOPBACK);
 	c.state.local_port = htons(1000);
-	c.state.remote_port = htons(2000);
+	c.state.remote_port = htons(port);
 	c.state.snd_una = c.state.copied_seq = c.state.rcv_wup = c.state.snd_wl1 = 1;
 	c.state.snd_wnd = c.state.max_window = c.state.rcv_wnd = 65535;
 	c.state.sndbuf = c.state.rcvbuf = 131072;
 	c.state.mss = 1400;
-	c.state.unread = (__u32)strlen(image.byte);
+	return c;
+}
 
+static bool is_connected_to(const char *hex_port)
+{
+	std::ifstream f("/proc/thread-self/net/tcp");
+
+	return std::string(std::istreambuf_iterator<char>(f), {}).find(std::string(hex_port) + " 01") !=
+	       std::string::npos;
+}
+
+/* A restored process may add its epoll entry while the builder is at work. */
+TEST(FastpathBuilder, WakesEpollForUnreadData)
+{
+	fastpath_profile profile = {{{SOL_SOCKET, SO_RCVLOWAT, sizeof(int), {}}}};
+	fastpath_connection c = connection_to(2000);
+	fastpath_image image = {};
+	const int one = 1;
+	epoll_event event;
+	builder b;
+
+	enter_private_network();
+	memcpy(profile.option[0].value, &one, sizeof(one));
+	image.profile = &profile;
+	image.byte = "request";
+	c.state.unread = (__u32)strlen(image.byte);
 	epoll = epoll_create1(0);
 	builder_init(&b, &image);
 	ASSERT_EQ(0, builder_connect(&b, builder_new_socket(false), &c));
 	EXPECT_EQ(1, epoll_wait(epoll, &event, 1, 0));
+}
+
+/* The addresses of the first connection are in use during the dump, as by a TIME_WAIT socket. */
+TEST(FastpathBuilder, ConnectsDuringTheDumpAndRepeatsFailures)
+{
+	fastpath_connection c[2] = {connection_to(0x1111), connection_to(0x2222)};
+	const fastpath_fd fds[2] = {{1, 10, 0, 0}, {1, 11, 1, 0}};
+	char dir[] = "/tmp/fastpath-XXXXXX", error[CKPT_ERROR_MAX] = "";
+	const std::string path = mkdtemp(dir);
+	const fastpath_profile profile = {};
+	fastpath_image image = {};
+	int dumped[2], blocker;
+	bool early = false;
+	builder b;
+
+	enter_private_network();
+	c[1].first = 1;
+	memcpy(image.header.magic, FASTPATH_MAGIC, sizeof(image.header.magic));
+	image.header.count[FASTPATH_PROFILE] = 1;
+	image.header.count[FASTPATH_CONNECTION] = image.header.count[FASTPATH_FD] = 2;
+	image.profile = &profile;
+	image.connection = c;
+	image.fd = fds;
+	image.byte = "";
+	ASSERT_EQ(0, fastpath_image_write(&image, dir));
+	builder_init(&b, &image);
+	ASSERT_EQ(0, builder_connect(&b, blocker = builder_new_socket(false), &c[0]));
+	ASSERT_EQ(0, pipe(dumped));
+
+	std::thread receiver([&] {
+		for (int i = 0; i < 6000 && !(early = is_connected_to(":2222")); i++) {
+			std::ofstream(path + "/" FASTPATH_IMAGE, std::ios::app).close();
+			usleep(10000);
+		}
+		close(dumped[1]);
+	});
+	fastpath_restore_prepare({2, 0});
+	fastpath_restore_early(dir, CKPT_TCP_IMAGES, dumped[0]);
+	receiver.join();
+	EXPECT_TRUE(early);
+
+	close(blocker);
+	EXPECT_EQ(0, fastpath_restore_begin(dir, CKPT_TCP_IMAGES, error)) << error;
+	std::ofstream(path + "/" FASTPATH_HANDOVER, std::ios::app) << '\n'; /* the process has its sockets */
+	EXPECT_EQ(0, fastpath_restore_check(error)) << error;
+	EXPECT_TRUE(is_connected_to(":1111"));
+	EXPECT_EQ(0, system(("rm -r " + path).c_str()));
 }

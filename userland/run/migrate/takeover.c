@@ -33,6 +33,7 @@ void migrate_takeover_resuming(void)
 void migrate_takeover_end(void)
 {
 	close_fd(&criu_socket);
+	criu_socket = -1;
 	resuming = false;
 }
 

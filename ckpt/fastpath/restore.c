@@ -132,7 +132,7 @@ static void *do_work(void *arg)
 			int err = work.step(&b, handover->fd[i], &image.connection[i]);
 
 			if (err && work.early)
-				close_fd(&handover->fd[i]);
+				close(take_fd(handover->fd[i]));
 			else if (err)
 				work.error = err;
 		}

@@ -17,6 +17,14 @@ int secure_accept(struct secure_conn *c, int *fd)
 {
 	return -ENOTSUP;
 }
+int secure_listen(struct secure *s, const char *address, struct secure_listener **out)
+{
+	return -ENOTSUP;
+}
+const char *secure_transport(const struct secure_conn *c)
+{
+	return "tcp";
+}
 struct secure_conn *secure_connect(struct secure *s, const struct secure_connect *c)
 {
 	return NULL;

@@ -22,19 +22,21 @@
 
 enum conf_kind { CONF_TEXT, CONF_WORD /* keyword, converted to lower case */, CONF_PORT };
 
-#define CONF_KEYS(KEY)              \
-	KEY(CONF_TEXT, name)        \
-	KEY(CONF_TEXT, address)     \
-	KEY(CONF_TEXT, bearer)      \
-	KEY(CONF_WORD, transport)   \
-	KEY(CONF_PORT, port)        \
-	KEY(CONF_TEXT, criu)        \
-	KEY(CONF_WORD, connections) \
-	KEY(CONF_WORD, streams)     \
-	KEY(CONF_WORD, local_tcp)   \
-	KEY(CONF_TEXT, metrics)     \
-	KEY(CONF_WORD, datapath)    \
-	KEY(CONF_WORD, exec)        \
+#define CONF_KEYS(KEY)               \
+	KEY(CONF_TEXT, name)         \
+	KEY(CONF_TEXT, address)      \
+	KEY(CONF_TEXT, bearer)       \
+	KEY(CONF_WORD, transport)    \
+	KEY(CONF_PORT, port)         \
+	KEY(CONF_TEXT, bulk_address) \
+	KEY(CONF_WORD, bulk)         \
+	KEY(CONF_TEXT, criu)         \
+	KEY(CONF_WORD, connections)  \
+	KEY(CONF_WORD, streams)      \
+	KEY(CONF_WORD, local_tcp)    \
+	KEY(CONF_TEXT, metrics)      \
+	KEY(CONF_WORD, datapath)     \
+	KEY(CONF_WORD, exec)         \
 	KEY(CONF_WORD, xdp)
 
 static const struct conf_entry {
@@ -111,6 +113,10 @@ static int conf_check(const struct netd_conf *c, const char *path)
 		log_err("%s: transport \"%s\" is not auto, tcp or tipc", path, c->transport);
 		return -EINVAL;
 	}
+	if (strcmp(c->bulk, "tcp") && (strcmp(c->bulk, "smc") || !*c->bulk_address)) {
+		log_err("%s: bulk \"%s\" is not tcp, or smc together with a bulk_address", path, c->bulk);
+		return -EINVAL;
+	}
 	if (strcmp(c->connections, "auto") && strcmp(c->connections, "criu")) {
 		log_err("%s: connections \"%s\" is not auto or criu", path, c->connections);
 		return -EINVAL;
@@ -155,6 +161,7 @@ int conf_read(struct netd_conf *c, const char *path)
 	memset(c, 0, sizeof(*c));
 	gethostname(c->name, sizeof(c->name) - 1);
 	strcpy(c->transport, "auto");
+	strcpy(c->bulk, "tcp");
 	strcpy(c->criu, "criu");
 	strcpy(c->connections, "auto");
 	strcpy(c->local_tcp, "auto");

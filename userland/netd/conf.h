@@ -10,12 +10,14 @@
 #include <stdint.h>
 
 struct netd_conf {
-	char name[64];	   /* node name, default: host name */
-	char address[64];  /* address for cluster traffic, default: given to init/join */
-	char bearer[16];   /* interface for cluster traffic, "" = derived from address */
-	char transport[8]; /* "auto", "tcp", "tipc" */
-	uint16_t port;	   /* TCP port for peer connections, default 7946 */
-	char criu[256];	   /* CRIU binary, default: "criu" from PATH */
+	char name[64];	       /* node name, default: host name */
+	char address[64];      /* address for cluster traffic, default: given to init/join */
+	char bearer[16];       /* interface for cluster traffic, "" = derived from address */
+	char transport[8];     /* "auto", "tcp", "tipc" */
+	uint16_t port;	       /* TCP port for peer connections, default 7946 */
+	char bulk_address[64]; /* address for migration data, "" = the cluster address */
+	char bulk[8];	       /* its protocol: "tcp" or "smc" */
+	char criu[256];	       /* CRIU binary, default: "criu" from PATH */
 	/* "auto": migrate TCP connections with ssi_core if possible; "criu": always with CRIU */
 	char connections[8];
 	/* overrides the cluster setting (lib/proto/streams_mode.h); "" if it does not */

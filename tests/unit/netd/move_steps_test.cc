@@ -50,6 +50,7 @@ STEP(check_here, nullptr, "it could not be examined");
 STEP(program, nullptr, "it could not be read");
 STEP(check_there, nullptr, nullptr);
 STEP(record, record_done, "no record");
+STEP(bulk, nullptr, nullptr);
 STEP(files_way, nullptr, "no stream");
 STEP(files, nullptr, "no files");
 STEP(streams_there, nullptr, nullptr);
@@ -115,7 +116,8 @@ void supervisor_call(struct supervisor *, json_t *, int, unsigned int, superviso
 void peer_call(struct peers *, uint32_t, const char *, json_t *, unsigned int, peer_answer_fn *, void *)
 {
 }
-void peer_stream_open(struct peers *, uint32_t, const char *, json_t *, peer_stream_fn *, void *)
+void move_bulk_open(struct netd *, struct move_bulk *, uint32_t, const char *, json_t *, peer_stream_fn *,
+		    void *)
 {
 }
 void kddm_submit(struct kddm_batch *, kddm_done_fn *, void *)
@@ -132,8 +134,8 @@ void kddm_wait_applied(struct kddm *, uint64_t, const uint32_t *, size_t, unsign
 		       void *)
 {
 }
-void move_rounds_run(struct netd *, const char *, uint64_t, uint32_t, uint64_t, bool, move_rounds_done_fn *,
-		     void *)
+void move_rounds_run(struct netd *, const char *, uint64_t, uint32_t, struct move_bulk *, uint64_t, bool,
+		     move_rounds_done_fn *, void *)
 {
 }
 
@@ -182,6 +184,7 @@ TEST_F(MoveSteps, RunInOrder)
 						   "program",
 						   "check_there",
 						   "record",
+						   "bulk",
 						   "files_way",
 						   "files",
 						   "streams_there",

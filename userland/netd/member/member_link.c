@@ -115,7 +115,11 @@ static void hello_member(struct member *m, struct secure_conn *c, const char *pu
 {
 	uint32_t from = (uint32_t)json_integer_value(json_object_get(hello, "node"));
 
-	if (member_clone_differs(m, c, hello))
+	/*
+	 * A stream to the bulk address ("to") comes from another address of its node, which the clone check would
+	 * suspect. The request that it belongs to has already arrived over a checked link.
+	 */
+	if (!json_object_get(hello, "to") && member_clone_differs(m, c, hello))
 		return;
 	/* Raft filters messages by its own configuration. */
 	if (!strcmp(purpose, "raft")) {

@@ -125,6 +125,7 @@ static json_t *source_summary(struct move_source *s)
 	json_object_set_new(o, "frozen_bytes", json_integer(last));
 	json_object_set_new(o, "bytes", json_integer(last + (json_int_t)s->sent.bytes));
 	json_object_set_new(o, "notes", move_check_notes(s->checked));
+	move_bulk_show(&s->bulk, o);
 	json_object_update_missing(o, s->dumped);
 	json_object_update_missing(o, s->resumed);
 	return o;

@@ -21,6 +21,7 @@ struct move_rounds {
 	char app[APP_NAME_MAX];
 	uint64_t id, memory;
 	uint32_t dst;
+	struct move_bulk *bulk;
 	uint64_t sent[ROUNDS_MAX];
 	unsigned int n, pending;
 	bool data;		    /* the application has --data directories, whose size is unknown */
@@ -150,12 +151,12 @@ static void rounds_next(struct move_rounds *r)
 		return;
 	}
 	hello = json_pack("{ss sI si}", "app", r->app, "id", (json_int_t)r->id, "round", (int)r->n + 1);
-	peer_stream_open(r->netd->peers, r->dst, "move-image", hello, rounds_stream, r);
+	move_bulk_open(r->netd, r->bulk, r->dst, "move-image", hello, rounds_stream, r);
 	json_decref(hello);
 }
 
-void move_rounds_run(struct netd *n, const char *app, uint64_t id, uint32_t dst, uint64_t memory, bool data,
-		     move_rounds_done_fn *done, void *arg)
+void move_rounds_run(struct netd *n, const char *app, uint64_t id, uint32_t dst, struct move_bulk *bulk,
+		     uint64_t memory, bool data, move_rounds_done_fn *done, void *arg)
 {
 	struct move_rounds *r = calloc(1, sizeof(*r));
 	struct move_sent none = {.end = ""};
@@ -167,6 +168,7 @@ void move_rounds_run(struct netd *n, const char *app, uint64_t id, uint32_t dst,
 	r->netd = n;
 	r->id = id;
 	r->dst = dst;
+	r->bulk = bulk;
 	r->memory = memory;
 	r->data = data;
 	r->done = done;

@@ -6,6 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "move_bulk.h"
 #include "userland/netd/netd.h"
 
 struct move_sent {
@@ -24,7 +25,7 @@ typedef void move_rounds_done_fn(void *arg, const struct move_sent *sent, const 
  * `memory` is the application's size in bytes, or 0 to pre-copy only its --data directories. `data` is true
  * if it has any. This node must own the record of migration `id`, in which each iteration is published.
  */
-void move_rounds_run(struct netd *n, const char *app, uint64_t id, uint32_t dst, uint64_t memory, bool data,
-		     move_rounds_done_fn *done, void *arg);
+void move_rounds_run(struct netd *n, const char *app, uint64_t id, uint32_t dst, struct move_bulk *bulk,
+		     uint64_t memory, bool data, move_rounds_done_fn *done, void *arg);
 
 #endif

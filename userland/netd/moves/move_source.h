@@ -8,6 +8,7 @@
 #define SSI_MOVE_SOURCE_H
 
 #include "move.h"
+#include "move_bulk.h"
 #include "move_conns.h"
 #include "move_decide.h"
 #include "move_localhost.h"
@@ -55,6 +56,7 @@ struct move_source {
 	struct move_sent sent;		       /* pre-copy statistics */
 	/* stream to the target's supervisor, opened before the freeze; -1 if none */
 	int stream;
+	struct move_bulk bulk;
 	struct move_conns conns;
 	bool rounds;	   /* both supervisors support pre-copy */
 	bool awaits;	   /* the target reports when its CRIU is ready for the images */

@@ -28,6 +28,7 @@ static const struct step *const steps[] = {
 	&source_check_there, /* the target checks the requirements (move_prepare.c) */
 	/* From here on a record exists, and rolling back requires an abort. */
 	&source_record,	   /* write the record with step PREPARED */
+	&source_bulk,	   /* select the network for the streams (move_bulk.h) */
 	&source_files_way, /* open a stream for program files that the target lacks */
 	&source_files,	   /* send those files */
 	&source_streams_there,
@@ -101,7 +102,7 @@ static void stream_opened(void *arg, int status, int fd)
 
 bool move_steps_stream(struct move_source *s, const char *name, json_t *hello)
 {
-	peer_stream_open(s->netd->peers, s->dst, name, hello, stream_opened, s);
+	move_bulk_open(s->netd, &s->bulk, s->dst, name, hello, stream_opened, s);
 	json_decref(hello);
 	return true;
 }
@@ -118,6 +119,6 @@ static void rounds_done(void *arg, const struct move_sent *sent, const char *err
 
 bool move_steps_rounds(struct move_source *s, uint64_t memory, bool data)
 {
-	move_rounds_run(s->netd, s->app, s->id, s->dst, memory, data, rounds_done, s);
+	move_rounds_run(s->netd, s->app, s->id, s->dst, &s->bulk, memory, data, rounds_done, s);
 	return true;
 }

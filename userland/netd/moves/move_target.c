@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "userland/netd/moves/program/move_program.h"
+#include "move_bulk.h"
 #include "move_target.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
@@ -448,7 +449,7 @@ int move_target_start(struct netd *n)
 {
 	int err;
 
-	err = move_prepare_start(n);
+	err = move_prepare_start(n) ?: move_bulk_start(n);
 	if (!err)
 		err = peer_handle(n->peers, "move-round", peer_round, n);
 	if (!err)

@@ -71,9 +71,9 @@ struct peer_call { /* incoming call to be answered */
 };
 
 struct stream { /* outgoing stream being opened */
-	struct peers *peers;
-	struct stream *next;
-	peer_stream_fn *done;
+	struct secure_conn *conn;
+	peer_stream_fn *done; /* either this or done_at */
+	peer_stream_at_fn *done_at;
 	void *arg;
 };
 
@@ -88,6 +88,7 @@ struct local { /* call or stream to this node itself, run by the next flush */
 struct peers {
 	struct peers_params params;
 	struct secure *secure;
+	struct secure_listener *listener; /* peer_listen(); freed together with `secure` */
 	uint32_t self;
 	uint64_t next_id;
 	struct peer *peer; /* indexed by node number */
@@ -593,52 +594,83 @@ static void dispatch_frame(struct link *l, const struct peer_frame *f, const voi
 
 /* ---- streams ---- */
 
+static void stream_end(struct stream *s, int status, int fd, const char *transport)
+{
+	if (s->done)
+		s->done(s->arg, status, fd);
+	else
+		s->done_at(s->arg, status, fd, transport);
+	free(s);
+}
+
 static void on_stream(void *arg, int status, json_t *reply, int fd)
 {
 	struct stream *s = arg;
 
 	(void)reply;
-	s->done(s->arg, status, fd);
-	free(s);
+	stream_end(s, status, fd, status ? NULL : secure_transport(s->conn));
 }
 
-void peer_stream_open(struct peers *p, uint32_t node, const char *name, json_t *hello, peer_stream_fn *done,
-		      void *arg)
+static void stream_open(struct peers *p, uint32_t node, const char *address, const char *name, json_t *hello,
+			struct stream stream)
 {
-	struct stream *s = must(calloc(1, sizeof(*s)));
+	struct stream *s = must(malloc(sizeof(*s)));
 	struct secure_connect c = {.bulk = true, .done = on_stream, .arg = s};
 
-	s->peers = p;
-	s->done = done;
-	s->arg = arg;
+	*s = stream;
 	if (node && node == p->self) {
 		local_add(p, name, hello)->stream = s;
 		return;
 	}
-	c.address = p->secure ? p->params.address(p->params.arg, node) : NULL;
+	c.address = p->secure ? address ?: p->params.address(p->params.arg, node) : NULL;
 	if (c.address) {
 		c.hello = p->params.hello(p->params.arg, "stream");
 		json_object_set_new(c.hello, "name", json_string(name));
 		json_object_set(c.hello, "hello", hello);
 		json_object_set(c.hello, "ahead", json_object_get(hello, "ahead"));
 		json_object_set(c.hello, "handed", json_object_get(hello, "handed"));
-		if (secure_connect(p->secure, &c)) {
-			json_decref(c.hello);
-			return;
-		}
+		if (address) /* on this node's network, that address may belong to another node */
+			json_object_set_new(c.hello, "to", json_integer(node));
+		s->conn = secure_connect(p->secure, &c);
 		json_decref(c.hello);
+		if (s->conn)
+			return;
 	}
 	/* The node is unknown. Report the error from the loop, as for any other result. */
 	local_add(p, "", NULL)->stream = s;
+}
+
+void peer_stream_open(struct peers *p, uint32_t node, const char *name, json_t *hello, peer_stream_fn *done,
+		      void *arg)
+{
+	stream_open(p, node, NULL, name, hello, (struct stream){.done = done, .arg = arg});
+}
+
+void peer_stream_open_at(struct peers *p, uint32_t node, const char *address, const char *name, json_t *hello,
+			 peer_stream_at_fn *done, void *arg)
+{
+	stream_open(p, node, address, name, hello, (struct stream){.done_at = done, .arg = arg});
+}
+
+int peer_listen(struct peers *p, const char *address)
+{
+	if (!p->secure)
+		return -ENOTCONN;
+	return p->listener ? 0 : secure_listen(p->secure, address, &p->listener);
 }
 
 void peers_hello_stream(struct peers *p, struct secure_conn *c, uint32_t from, json_t *hello)
 {
 	const char *name = json_string_value(json_object_get(hello, "name"));
 	struct handler *h = name ? handler_find(p, name) : NULL;
-	json_t *inner;
+	json_t *inner, *to = json_object_get(hello, "to");
 	int fd;
 
+	if (to && json_integer_value(to) != p->self) {
+		secure_refuse(c, 1, "give each node its own bulk_address",
+			      "the stream is meant for another node");
+		return;
+	}
 	if (!h || !h->accept) {
 		secure_refuse(c, 1, "run the same version on all nodes",
 			      "the contacted node does not support this stream type");
@@ -659,14 +691,13 @@ static void run_local_stream(struct peers *p, struct local *l)
 	int pair[2];
 
 	if (!h || !h->accept)
-		s->done(s->arg, l->name[0] ? -EPROTO : -EHOSTDOWN, -1);
+		stream_end(s, l->name[0] ? -EPROTO : -EHOSTDOWN, -1, NULL);
 	else if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) < 0)
-		s->done(s->arg, -errno, -1);
+		stream_end(s, -errno, -1, NULL);
 	else {
 		h->accept(h->arg, p->self, l->json, pair[0]);
-		s->done(s->arg, 0, pair[1]);
+		stream_end(s, 0, pair[1], "local");
 	}
-	free(s);
 }
 
 static void run_locals(struct peers *p)
@@ -762,6 +793,7 @@ void peers_stop(struct peers *p)
 	}
 	fail_calls_to(p, 0, -ENOTCONN);
 	p->secure = NULL;
+	p->listener = NULL;
 	p->self = 0;
 }
 

@@ -44,6 +44,15 @@ void peer_call_answer(struct peer_call *call, json_t *answer);
 typedef void peer_stream_fn(void *arg, int status, int fd);
 void peer_stream_open(struct peers *p, uint32_t node, const char *name, json_t *hello, peer_stream_fn *done,
 		      void *arg);
+/*
+ * The same, at another transport address of `node`, or at its usual one if `address` is NULL. On success, `done` also
+ * gets the name of the transport (transport_used()), which is a static string.
+ */
+typedef void peer_stream_at_fn(void *arg, int status, int fd, const char *transport);
+void peer_stream_open_at(struct peers *p, uint32_t node, const char *address, const char *name, json_t *hello,
+			 peer_stream_at_fn *done, void *arg);
+/* Also accept connections at one more address while this node is a member. Does nothing if it already does. */
+int peer_listen(struct peers *p, const char *address);
 typedef void peer_accept_fn(void *arg, uint32_t from, json_t *hello, int fd);
 int peer_accept(struct peers *p, const char *name, peer_accept_fn *fn, void *arg);
 

@@ -92,6 +92,8 @@ struct secure_connect {
 };
 /* Returns NULL only when out of memory; `done` is then not called. */
 struct secure_conn *secure_connect(struct secure *s, const struct secure_connect *c);
+/* Returns transport_used() for an outgoing connection. Valid only in `done`, with status 0. */
+const char *secure_transport(const struct secure_conn *c);
 void secure_cancel(struct secure_conn *c); /* only before `done`, which is then not called */
 
 /*

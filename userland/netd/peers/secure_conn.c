@@ -32,7 +32,7 @@ void secure_conn_free(struct secure_conn *c)
 {
 	secure_tls_free(c);
 	if (c->net_fd >= 0)
-		close(c->net_fd);
+		transport_close(c->net_fd);
 	if (c->local_fd >= 0)
 		close(c->local_fd);
 	json_decref(c->hello);

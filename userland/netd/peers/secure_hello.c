@@ -278,3 +278,8 @@ const char *secure_peer(const struct secure_conn *c)
 {
 	return c->peer;
 }
+
+const char *secure_transport(const struct secure_conn *c)
+{
+	return transport_used(c->peer, c->net_fd);
+}

@@ -168,6 +168,7 @@ static void *pump_main(void *arg)
 	struct secure_conn *c = arg;
 	int r;
 
+	transport_flush_on_close(c->net_fd);
 	if (c->ahead)
 		sched_setscheduler(0, SCHED_RR, &urgent);
 	while ((r = pump_some(c)) >= 0) {

@@ -20,7 +20,7 @@
 #define BIND_LOW	10000
 #define BIND_TRIES	64
 
-static const struct transport_ops *const transports[] = {&transport_tipc, &transport_tcp};
+static const struct transport_ops *const transports[] = {&transport_tipc, &transport_smc, &transport_tcp};
 
 static const struct transport_ops *transport_of(const char *address)
 {
@@ -177,7 +177,7 @@ static void tcp_tune(int fd)
 	setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout, sizeof(timeout));
 }
 
-static int tcp_listen(const char *address)
+int transport_inet_listen(const char *address, int (*create)(int family))
 {
 	_close_ int fd = -1;
 	union inet_address a;
@@ -186,9 +186,9 @@ static int tcp_listen(const char *address)
 
 	if (parse_tcp(address, 0, &a, &len) < 0)
 		return -EINVAL;
-	fd = socket(a.sa.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	fd = create(a.sa.sa_family);
 	if (fd < 0)
-		return -errno;
+		return fd;
 	setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
 	if (bind(fd, &a.sa, len) < 0 || listen(fd, BACKLOG) < 0)
 		return -errno;
@@ -213,7 +213,7 @@ static int bind_any_port(int fd, int family)
 	return -EADDRNOTAVAIL;
 }
 
-static int tcp_connect(const char *address)
+int transport_inet_connect(const char *address, int (*create)(int family))
 {
 	_close_ int fd = -1;
 	union inet_address a;
@@ -221,9 +221,9 @@ static int tcp_connect(const char *address)
 
 	if (parse_tcp(address, 0, &a, &len) < 0)
 		return -EINVAL;
-	fd = socket(a.sa.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	fd = create(a.sa.sa_family);
 	if (fd < 0)
-		return -errno;
+		return fd;
 	tcp_tune(fd);
 	if (!connect(fd, &a.sa, len) || errno == EINPROGRESS)
 		return take_fd(fd);
@@ -231,6 +231,23 @@ static int tcp_connect(const char *address)
 	    (connect(fd, &a.sa, len) < 0 && errno != EINPROGRESS))
 		return -errno;
 	return take_fd(fd);
+}
+
+static int tcp_socket(int family)
+{
+	int fd = socket(family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+
+	return fd < 0 ? -errno : fd;
+}
+
+static int tcp_listen(const char *address)
+{
+	return transport_inet_listen(address, tcp_socket);
+}
+
+static int tcp_connect(const char *address)
+{
+	return transport_inet_connect(address, tcp_socket);
 }
 
 int transport_udp_route(const char *address)

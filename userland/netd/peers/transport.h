@@ -3,8 +3,9 @@
  * Transport-independent connections between nodes. Addresses are strings:
  *   10.77.0.1:7946  [fd77::1]:7946     TCP
  *   tipc:TYPE:INSTANCE                 AF_TIPC, SOCK_STREAM
+ *   smc:10.77.0.1:7946                 AF_SMC, for the bulk data of migrations
  *
- * Both transports return nonblocking, close-on-exec stream sockets. Authentication is done by secure.h, not
+ * All transports return nonblocking, close-on-exec stream sockets. Authentication is done by secure.h, not
  * here.
  */
 #ifndef SSI_TRANSPORT_H
@@ -17,6 +18,7 @@
 #define TRANSPORT_ADDRESS_MAX  64
 #define TRANSPORT_TOLERANCE_MS 500	/* default TIPC link tolerance */
 #define TRANSPORT_TIPC_TYPE    0x4e531u /* netd's TIPC service type */
+#define TRANSPORT_SMC_PREFIX   "smc:"
 
 struct transport_ops {
 	const char *name;
@@ -31,12 +33,24 @@ struct transport_ops {
 	void (*accepted)(int fd, char peer[TRANSPORT_ADDRESS_MAX]);
 };
 
-extern const struct transport_ops transport_tcp, transport_tipc;
+extern const struct transport_ops transport_tcp, transport_tipc, transport_smc;
 
 int transport_listen(const char *address);
 int transport_connect(const char *address);
 void transport_accepted(const char *listening, int fd, char peer[TRANSPORT_ADDRESS_MAX]);
 const char *transport_name(const char *address);
+/* Returns "tcp", "tipc" or "smc-r": the protocol that an established connection to `address` actually uses. */
+const char *transport_used(const char *address, int fd);
+/* Close a socket without blocking. Closing an SMC socket waits for its handshake, which can outlast a lease. */
+void transport_close(int fd);
+/* Make close() wait until all data is sent, where the kernel would otherwise discard it after 2 s (SMC). */
+void transport_flush_on_close(int fd);
+
+/* Listen on, or connect to, a TCP address with a socket from `create`, which returns an fd or a negative errno. */
+int transport_inet_listen(const char *address, int (*create)(int family));
+int transport_inet_connect(const char *address, int (*create)(int family));
+/* Load the SMC modules and configure them for RoCE v2. Returns 0 or a negative errno. */
+int transport_smc_prepare(void);
 
 /* Convert "IP[:PORT]", "[IP6][:PORT]" or a bare IPv6 address to canonical form. Returns 0 or -EINVAL. */
 int transport_tcp_address(const char *text, uint16_t default_port, char out[TRANSPORT_ADDRESS_MAX]);

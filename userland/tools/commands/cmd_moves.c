@@ -149,6 +149,14 @@ void print_notes(json_t *result)
 	json_array_foreach(json_object_get(result, "notes"), i, note) print_reason(note, "note: ");
 }
 
+/* Name the network only where there is a choice. A fallback to the cluster network is reported in a note. */
+static void print_network(json_t *o)
+{
+	if (!strcmp(json_string_value(json_object_get(o, "network")) ?: "", "bulk"))
+		printf(" by %s on the bulk network",
+		       json_string_value(json_object_get(o, "transport")) ?: "?");
+}
+
 static void print_summary(json_t *o, const char *target)
 {
 	json_t *bytes = json_object_get(o, "bytes");
@@ -164,6 +172,7 @@ static void print_summary(json_t *o, const char *target)
 	if (json_is_number(bytes)) {
 		print_bytes(json_number_value(bytes), size, sizeof(size));
 		printf("%s%s", separator, size);
+		print_network(o);
 		separator = ", ";
 	}
 	print_count(o, "rounds", "pre-copy iteration", "pre-copy iterations", &separator);

@@ -301,7 +301,7 @@ static bool data_taken(void)
 {
 	char other[NAME_MAX + 1];
 
-	for (int i = 0; i < run.opts.n_data && !run.opts.data_node[0]; i++) {
+	for (int i = 0; i < opts_n_volumes(&run.opts) && !run.opts.data_node[0]; i++) {
 		if (!data_dirs_taken(run.opts.data[i], run.opts.name, other))
 			continue;
 		log_err("--data %s: overlaps a data directory of application %s; give each application its "
@@ -356,7 +356,7 @@ static int begin_start(void)
 	 * A standby creates its cgroup only when it gets the name, because the active instance may be
 	 * migrated to this node until then.
 	 */
-	return !o->standby && app_prepare() < 0 ? RUN_EXIT : claim_begin();
+	return (o->standby ? app_image_claim() : app_prepare()) < 0 ? RUN_EXIT : claim_begin();
 }
 
 static int supervise(void)
@@ -403,12 +403,12 @@ static int run_command(void)
 	return supervise();
 }
 
-static int run_remote(void)
+static int run_remote(bool may_enter)
 {
 	int code;
 
 	run.opts.remote = true;
-	code = remote_receive() < 0 ? RUN_EXIT : supervise();
+	code = remote_receive(may_enter) < 0 ? RUN_EXIT : supervise();
 	remote_failed(code);
 	return code;
 }
@@ -483,8 +483,8 @@ int main(int argc, char **argv)
 	close(null);
 	if (argc == 3 && strcmp(argv[1], FASTPATH_PROBE_OPTION) == 0)
 		return test_fast_path(argv[2]);
-	if (argc == 2 && strcmp(argv[1], "--remote") == 0) {
-		code = run_remote();
+	if (argc >= 2 && strcmp(argv[1], "--remote") == 0) { /* netd may add --no-enter */
+		code = run_remote(argc == 2);
 		restart_if_requested();
 		return code;
 	}

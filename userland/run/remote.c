@@ -54,7 +54,7 @@ static int read_record(struct jsonline *from, size_t len)
 	return start_record_adopt(take_ptr(text), len, &run.opts);
 }
 
-static int read_request(void)
+static int read_request(bool may_enter)
 {
 	const char *origin, *node;
 	static char prefix[96];
@@ -64,7 +64,11 @@ static int read_request(void)
 
 	jsonline_init(&from, dup(run.report));
 	if (jsonline_recv(&from, &request) > 0 && json_object_get(request, "enter")) {
-		enter_forward(request, from.fd);
+		if (may_enter)
+			enter_forward(request, from.fd);
+		else
+			log_err("the netd.conf of the application's node has exec = no; run netctl enter "
+				"there");
 		_exit(0);
 	}
 	if (json_unpack(request, "{ss ss sI}", "origin", &origin, "node", &node, "record", &len) == 0)
@@ -97,9 +101,9 @@ static int parse_options(void)
 	return opts_parse(&run.opts, (int)(argc + words), argv) == OPTS_RUN ? 0 : -1;
 }
 
-int remote_receive(void)
+int remote_receive(bool may_enter)
 {
-	int err = take_stream() < 0 ? -EAGAIN : read_request();
+	int err = take_stream() < 0 ? -EAGAIN : read_request(may_enter);
 
 	if (err < 0) {
 		log_err("cannot receive the start request: %s; --remote is for use by netd only",

@@ -47,7 +47,7 @@ void submit_admit(struct supervisor_request rq, json_t *args, int fd);
 /* ---- remote.c: the application's node ---- */
 
 /* Reads the request from stdin into run.opts and the start record. Returns 0, or -1 after an error. */
-int remote_receive(void);
+int remote_receive(bool may_enter);
 /* Sets up the stdio relay and sd_notify for a foreground application. Returns 0 or -errno. */
 int remote_attach(void);
 /* Reports the start of a foreground application, and relays its stdio over the stream from now on. */

@@ -66,6 +66,10 @@ fails_with 1 "no such application" inside absent true
 inside app sh -c 'setsid sleep 2d >/dev/null 2>&1 &'
 assert_eq "$(on n1 pgrep -cf '^sleep 2d' || :)" 0 "processes left by a session"
 
+on n1 sh -c 'echo "exec = no" >>/etc/netssi/netd.conf'
+restart_netd n1
+fails_with 125 "exec = no" on n2 netctl enter app true </dev/null
+
 step "a migration ends a session, and a dry run does not"
 inside app sh -c 'echo in; exec sleep 3d' >"$TMP/session" 2>&1 &
 wait_for "the session" 10 grep -q '^in' "$TMP/session"

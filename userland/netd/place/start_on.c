@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
@@ -92,7 +93,7 @@ static void peer_start(void *arg, uint32_t from, json_t *hello, int fd)
 {
 	struct netd *n = arg;
 	_close_ int stream = fd;
-	char *argv[] = {"ssi-run", "--remote", NULL};
+	char *argv[] = {"ssi-run", "--remote", strcmp(n->conf.exec, "yes") ? "--no-enter" : NULL, NULL};
 	uv_stdio_container_t stdio[] = {
 		{.flags = UV_INHERIT_FD, .data.fd = stream},
 		{.flags = UV_INHERIT_FD, .data.fd = 2},

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <sched.h>
 #include <signal.h>
 #include <stdio.h>
@@ -146,6 +147,16 @@ int app_image_mount(void)
 	return status ? -EINVAL : 0;
 }
 
+/* netd keeps an unused image for a while after the time of its directory, as a restart requires. */
+static void release_file(void)
+{
+	_free_ char *path = strdup(image_root.file);
+
+	if (path)
+		utimensat(AT_FDCWD, dirname(path), NULL, 0);
+	close(take_fd(file));
+}
+
 /* A grandchild deletes the layer, so that neither the supervisor nor a reader of its output has to wait. */
 void app_image_release(void)
 {
@@ -155,7 +166,7 @@ void app_image_release(void)
 		return;
 	image_scratch_release(&scratch);
 	if (file >= 0)
-		close(take_fd(file));
+		release_file();
 	pid = fork();
 	if (pid == 0) {
 		run_to_null(0, 2);

@@ -136,6 +136,17 @@ static int make_dev(void)
 	return bind_path("/dev/pts", DEV "/pts", 0) ?: bind_path("/dev/shm", DEV "/shm", INERT);
 }
 
+/* Makes one of the supervisor's sockets reachable, if it has that socket. */
+static int add_socket(const char *variable, const char *place)
+{
+	const char *path = getenv(variable);
+
+	if (!path || *path != '/' || access(path, F_OK) < 0)
+		return 0;
+	return mknod(place, S_IFREG | 0644, 0) < 0 ? -errno
+						   : bind_path(path, place, INERT | MOUNT_ATTR_RDONLY);
+}
+
 /* UID 0 can change or read these parts of /proc without any capability. */
 static int make_proc(void)
 {
@@ -157,6 +168,7 @@ static int make_proc(void)
 static int make_parts(char error[CKPT_ERROR_MAX])
 {
 	_close_ int image = root_open_image(image_root.file);
+	int err;
 
 	if (image < 0)
 		return failed(error, image_root.file, image);
@@ -169,7 +181,8 @@ static int make_parts(char error[CKPT_ERROR_MAX])
 	    mkdir(DEV, 0755) < 0 || mkdir(PROC, 0755) < 0 ||
 	    move_mount(image, "", AT_FDCWD, LOWER, MOVE_MOUNT_F_EMPTY_PATH) < 0)
 		return failed(error, image_root.file, -errno);
-	return failed(error, "/dev", make_dev()) ?: failed(error, "/proc", make_proc());
+	err = make_dev() ?: add_socket("NOTIFY_SOCKET", ROOT_PARTS ROOT_NOTIFY) ?: add_socket(NOTICE_ENV, ROOT_PARTS ROOT_NOTICE);
+	return failed(error, "/dev", err) ?: failed(error, "/proc", make_proc());
 }
 
 int root_prepare(char error[CKPT_ERROR_MAX])
@@ -260,16 +273,6 @@ static int bind_listed(int root, const struct image_mount *m, char error[CKPT_ER
 		      bind_inside(root, source, m->place, 0, INERT | (writable ? 0 : MOUNT_ATTR_RDONLY)));
 }
 
-/* Makes the supervisor's sockets for sd_notify() and libnetssi reachable, if the image has a plain /run. */
-static void bind_sockets(int root)
-{
-	const char *const paths[] = {getenv("NOTIFY_SOCKET"), getenv(NOTICE_ENV)};
-
-	for (size_t i = 0; i < COUNT(paths); i++)
-		if (paths[i] && strncmp(paths[i], "/run/netssi/", strlen("/run/netssi/")) == 0)
-			bind_inside(root, open_trusted(paths[i]), paths[i], 0, INERT | MOUNT_ATTR_RDONLY);
-}
-
 static int assemble(char error[CKPT_ERROR_MAX])
 {
 	int err = failed(error, "the writable layer", mount_overlay());
@@ -284,8 +287,6 @@ static int assemble(char error[CKPT_ERROR_MAX])
 	err = err
 		      ?: failed(error, "/sys",
 				bind_inside(root, open_trusted("/sys"), "/sys", 0, MOUNT_ATTR_RDONLY));
-	if (!err)
-		bind_sockets(root);
 	for (size_t i = 0; !err && i < image_root.n_mounts; i++)
 		err = bind_listed(root, &image_root.mounts[i], error);
 	return err ?: failed(error, ROOT_READY, mkdir(ROOT_READY, 0755) < 0 ? -errno : 0);

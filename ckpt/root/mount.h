@@ -12,6 +12,10 @@
 #define ROOT_PARTS "/run/netssi/image"	 /* a tmpfs with the parts of the root */
 #define ROOT_READY ROOT_PARTS "/mounted" /* a directory that exists once the root is complete */
 
+/* The supervisor's sockets for sd_notify() and libnetssi. Entrypoints often change all of /run. */
+#define ROOT_NOTIFY "/dev/notify"
+#define ROOT_NOTICE "/dev/netssi"
+
 /* The contents of an image's EROFS file. */
 #define ROOT_FILES  "rootfs"
 #define ROOT_CONFIG "config.json" /* the OCI image configuration */

@@ -50,6 +50,19 @@ migrate mounted n2
 assert_eq "$(inside mounted cat /mnt/other)" n2
 stop mounted
 
+step "sd_notify() reaches the service manager from another node"
+root_begin "$SHARE/root" /usr/bin/socat
+root_pack "$SHARE/root" "$SHARE/layout:socat"
+on n1 sh -c 'setsid socat -u UNIX-RECV:/run/manager CREATE:/run/notified >/dev/null 2>&1 </dev/null &'
+wait_for "the manager" 10 on n1 test -S /run/manager
+on n1 env NOTIFY_SOCKET=/run/manager ssi-run --name notifies --image $IMAGES:socat sh -c 'mkfifo /go; read -r line <>/go
+	echo READY=1 | /usr/bin/socat - UNIX-SENDTO:$NOTIFY_SOCKET; exec sleep 1d' </dev/null &
+wait_for "the import" 30 inside notifies test -p /go
+migrate notifies n2
+inside notifies sh -c 'echo >/go'
+wait_for "the message" 10 on n1 grep -q READY=1 /run/notified
+stop notifies
+
 step "a start follows its volume to another node"
 on n1 mkdir /srv/kept
 start follows --data /srv/kept:/data sh -c 'echo first >/data/file; touch /in-layer; echo ready; exec sleep 1d'

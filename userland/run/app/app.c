@@ -25,6 +25,7 @@
 #include "userland/run/app/app_image.h"
 #include "ckpt/root/mount.h"
 #include "userland/lib/image/launch.h"
+#include "userland/lib/proto/notice.h"
 
 #define TERM_MS 5000 /* time between SIGTERM and SIGKILL */
 
@@ -109,8 +110,12 @@ static void set_instructions(const struct run_opts *o)
 {
 	unsetenv(SSI_AWAIT);
 	unsetenv(IMAGE_WORKDIR_ENV);
-	if (o->image)
+	if (o->image) {
 		setenv(IMAGE_WORKDIR_ENV, app_image_workdir(), 1);
+		setenv(NOTICE_ENV, ROOT_NOTICE, 1);
+		if (getenv("NOTIFY_SOCKET"))
+			setenv("NOTIFY_SOCKET", ROOT_NOTIFY, 1);
+	}
 	if (o->data_node[0])
 		set_await(o->image ? (char *[]){ROOT_READY, NULL} : o->data);
 }

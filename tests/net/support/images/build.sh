@@ -11,15 +11,16 @@
 #
 # The servers run as UID 999, or as root if the variable SERVER_UID of the application is 0.
 
+# Files of packages in $LAYER get the paths that they have on the nodes.
 root_add()
 {
-	local root=$1 file
+	local root=$1 file to
 	shift
-	{ printf '%s\n' "$@" && { ldd "$@" 2>/dev/null || :; } | sed -n 's|.*[[:space:]]\(/[^ ]*\) (0x.*|\1|p'; } | sort -u |
+	{ printf '%s\n' "$@" && { LD_LIBRARY_PATH=${LAYER-}/usr/lib/x86_64-linux-gnu ldd "$@" 2>/dev/null || :; } | sed -n 's|.*[[:space:]]\(/[^ ]*\) (0x.*|\1|p'; } | sort -u |
 		while read -r file; do
-			mkdir -p "$root${file%/*}"
-			rm -f "$root$file"
-			cp -L "$file" "$root$file"
+			to=$root${file#"${LAYER-}"}
+			mkdir -p "${to%/*}"
+			cp -L --remove-destination "$file" "$to"
 		done
 }
 
@@ -96,16 +97,17 @@ image_nginx()
 		--config.cmd nginx --config.cmd -g --config.cmd 'daemon off;'
 }
 
-# Needs the package postgresql. PostgreSQL refuses to run as root.
+# Needs the layer postgresql. PostgreSQL refuses to run as root.
 image_postgres()
 {
-	local home=(/usr/lib/postgresql/*)
+	local home=("$LAYER"/usr/lib/postgresql/*)
 	root_begin "$1/root" "${home[0]}"/bin/{postgres,initdb} "${home[0]}"/lib/{plpgsql,dict_snowball}.so
-	cp -a --parents /usr/share/postgresql /usr/share/zoneinfo "$1/root"
+	mkdir -p "$1/root/usr/share/zoneinfo"
+	cp -a "$LAYER/usr/share/postgresql" "$1/root/usr/share"
 	# shellcheck disable=SC2016
 	root_entrypoint "$1/root" '[ -s $PGDATA/PG_VERSION ] || { initdb -N -A trust -U postgres; echo host all all all trust >>$PGDATA/pg_hba.conf; }'
 	root_pack "$1/root" "$1/layout:postgres" --config.entrypoint entrypoint --config.volume /data \
-		--config.env "PATH=${home[0]}/bin:/bin" --config.env PGDATA=/data/db --config.stopsignal SIGINT \
+		--config.env "PATH=${home[0]#"$LAYER"}/bin:/bin" --config.env PGDATA=/data/db --config.stopsignal SIGINT \
 		--config.cmd postgres --config.cmd -h --config.cmd '*' --config.cmd -k --config.cmd /var/run \
 		--config.cmd -c --config.cmd shared_buffers=16MB
 }

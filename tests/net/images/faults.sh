@@ -21,9 +21,9 @@ no_image() { assert_eq "$(on n1 find /var/lib/netssi-files /var/lib/netssi/layer
 
 step "a full disk gives a clear error and leaves nothing"
 on n1 mkdir -p /var/lib/netssi/layers /var/lib/netssi-files
-for disk in netssi/layers:256k netssi/layers:2m netssi-files:256k; do
+for disk in netssi/layers:256k netssi/layers:34m netssi-files:256k; do
 	on n1 mount -t tmpfs -o "size=${disk#*:},mode=711" small "/var/lib/${disk%:*}"
-	assert_fails 125 on n1 ssi-run --image $IMAGES:busybox true 2>"$TMP/err"
+	assert_fails 125 on n1 timeout 200 ssi-run --image $IMAGES:busybox true 2>"$TMP/err"
 	assert_match "$(cat "$TMP/err")" "the disk is full; free space"
 	no_image
 	on n1 umount "/var/lib/${disk%:*}"

@@ -4,14 +4,17 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <openssl/evp.h>
+#include <poll.h>
 #include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/mount.h>
+#include <sys/pidfd.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <sys/wait.h>
 
 #include "ckpt/root/mount.h"
@@ -24,7 +27,9 @@
 #define SHA256_TEXT 65
 #define DIGEST	    "sha256:"
 #define NOT_FOUND   127
-#define ERROR_TAIL  600 /* bytes of a tool's messages that are shown */
+#define ERROR_TAIL  600	       /* bytes of a tool's messages that are shown */
+#define RESERVE	    (32 << 20) /* stays free, because netd's Raft log is on the same disk */
+#define WATCH_MS    50
 #define CONTENT	    "content"
 /* With a fixed UUID and time, nodes that import the same image get the same file. */
 #define REPRODUCIBLE "-T0", "--mkfs-time", "-U", "6e657473-7369-4000-8000-000000000000"
@@ -44,14 +49,12 @@ struct tool {
 
 /* ---- running the tools ---- */
 
-static volatile sig_atomic_t running, interrupted;
+static volatile sig_atomic_t interrupted;
 
 static void on_signal(int sig)
 {
 	(void)sig;
 	interrupted = true;
-	if (running > 0)
-		kill(running, SIGKILL);
 }
 
 static int confine(const char *dir)
@@ -93,16 +96,21 @@ static int failed(struct import *im, const char *what, int err)
 	return err == -ENOSPC || err == -EDQUOT ? out_of_space(im) : -1;
 }
 
+static void read_tail(int errors, char tail[ERROR_TAIL + 1])
+{
+	off_t end = lseek(errors, 0, SEEK_CUR);
+	ssize_t n = pread(errors, tail, ERROR_TAIL, end > ERROR_TAIL ? end - ERROR_TAIL : 0);
+
+	tail[n > 0 ? n : 0] = '\0';
+}
+
 /* The messages can contain names from the image, so control characters are replaced. */
 static int tool_failed(struct import *im, const char *tool, int errors)
 {
-	off_t end = lseek(errors, 0, SEEK_END);
-	char tail[ERROR_TAIL + 1] = "", *text;
+	char tail[ERROR_TAIL + 1], *text;
 	json_t *clean;
 
-	pread(errors, tail, ERROR_TAIL, end > ERROR_TAIL ? end - ERROR_TAIL : 0);
-	if (strcasestr(tail, "no space left") || strcasestr(tail, "quota exceeded"))
-		return out_of_space(im);
+	read_tail(errors, tail);
 	for (size_t len = strlen(tail); len && strchr("\"\n", tail[len - 1]);)
 		tail[--len] = '\0';
 	text = strstr(tail, "level=fatal msg=\"");
@@ -112,21 +120,47 @@ static int tool_failed(struct import *im, const char *tool, int errors)
 	return -1;
 }
 
+static bool is_disk_full(const struct import *im, int errors)
+{
+	char tail[ERROR_TAIL + 1];
+	struct statvfs fs;
+
+	read_tail(errors, tail);
+	return strcasestr(tail, "no space left") || strcasestr(tail, "quota exceeded") ||
+	       (statvfs(im->scratch.dir, &fs) == 0 && fs.f_blocks && fs.f_bfree * fs.f_frsize < RESERVE);
+}
+
+/* mkfs.erofs 1.8 hangs after a failed write, so a tool is killed if the disk is full. */
+static int wait_for_tool(const struct import *im, pid_t pid, int errors, bool *full)
+{
+	_close_ int exited = pidfd_open(pid, 0);
+	int status = -1;
+
+	do {
+		poll(&(struct pollfd){.fd = exited, .events = POLLIN}, 1, WATCH_MS);
+		*full = *full || is_disk_full(im, errors);
+		if (*full || interrupted)
+			kill(pid, SIGKILL);
+	} while (waitpid(pid, &status, WNOHANG) == 0);
+	*full = *full || is_disk_full(im, errors);
+	return status;
+}
+
 /* Returns 0, or -1 with a message in im->error, like all functions below. */
 static int run_tool(struct import *im, const struct tool *t)
 {
 	_close_ int errors = memfd_create("errors", MFD_CLOEXEC);
-	int status = -1;
-	pid_t pid = errors < 0 || interrupted ? -1 : fork();
+	pid_t pid = errors < 0 ? -1 : fork();
+	bool full = false;
+	int status;
 
+	if (pid < 0)
+		return failed(im, t->argv[0], -errno);
 	if (pid == 0)
 		exec_tool(im, t, errors);
-	running = pid;
-	while (pid > 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR)
-		;
-	running = 0;
-	if (interrupted || pid < 0)
-		return failed(im, t->argv[0], interrupted ? -ECANCELED : -errno);
+	status = wait_for_tool(im, pid, errors, &full);
+	if (interrupted || full)
+		return failed(im, t->argv[0], full ? -ENOSPC : -ECANCELED);
 	if (!WIFEXITED(status) || WEXITSTATUS(status) != NOT_FOUND)
 		return status ? tool_failed(im, t->argv[0], errors) : 0;
 	snprintf(im->error, sizeof(im->error),

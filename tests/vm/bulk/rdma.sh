@@ -2,8 +2,9 @@
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 1200
 # nodes: 2
-# Verifies migration by SMC-R over soft-RoCE, and the fallbacks to TCP when RDMA is blocked or the device is missing.
-# MB is the size of the data set.
+# Verifies migration by SMC-R over soft-RoCE, and the fallback to TCP without a device. MB is the size of the data set.
+# DROP=1 also tests the fallback when RDMA packets are dropped. Linux 6.12 then sometimes reports a hung task, which
+# fails the test; see docs/how-to/bulk-network.md.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
 MB=${MB:-200}
@@ -36,13 +37,17 @@ step "without a device, the kernel falls back to TCP"
 migrates n2 tcp
 assert grep 'no working RoCE path' "$TMP/result"
 
-step "if RDMA packets are dropped, the migration uses TCP and both nodes keep their leases"
 for node in n1 n2; do
 	on $node rdma link add rxe0 type rxe netdev eth0
 done
-on n1 nft 'table ip roce { chain input { type filter hook input priority 0; udp dport 4791 drop; }; }'
-migrates n1 tcp
-on n1 nft delete table ip roce
+if [ "${DROP-}" = 1 ]; then
+	step "if RDMA packets are dropped, the migration uses TCP and both nodes keep their leases"
+	on n1 nft 'table ip roce { chain input { type filter hook input priority 0; udp dport 4791 drop; }; }'
+	migrates n1 tcp
+	on n1 nft delete table ip roce
+else
+	migrates n1 smc-r
+fi
 
 step "$MB MB travel by RDMA"
 # The data is random, so that compression does not shrink it.

@@ -283,6 +283,23 @@ static int recv_place(json_t *args, char *path, size_t size, bool more)
 	return err;
 }
 
+/*
+ * This can take seconds on a busy node, so the receiver must be running already: the source does not wait that
+ * long, and a stream that nobody reads times out.
+ */
+static void start_criu_ahead(json_t *args)
+{
+	int err;
+
+	migrate_rt_priority(false);
+	err = migrate_prestart(migrate_criu(args), json_object_get(args, "pipes"), TARGET_STARTS);
+	migrate_rt_priority(true);
+	if (err == 0)
+		return;
+	worker_stop(&migration.mover);
+	migrate_answer_error("use a directory under /run", strerror(-err));
+}
+
 void migrate_recv(struct supervisor_request rq, json_t *args, int fd)
 {
 	bool more = json_is_true(json_object_get(args, "more"));
@@ -306,8 +323,6 @@ void migrate_recv(struct supervisor_request rq, json_t *args, int fd)
 	migration.program = json_incref(json_object_get(args, "program"));
 	if (err == 0 && migrate_criu(args) && !more)
 		migrate_lazy_start((uint64_t)json_integer_value(json_object_get(args, "memory")));
-	if (err == 0 && migrate_criu(args) && !more && json_object_get(args, "pipes"))
-		err = migrate_prestart(migrate_criu(args), json_object_get(args, "pipes"), TARGET_STARTS);
 	migrate_rt_priority(!more);
 	if (err < 0) {
 		close(fd);
@@ -316,4 +331,6 @@ void migrate_recv(struct supervisor_request rq, json_t *args, int fd)
 	}
 	migrate_mover(recv_worker, json_pack("{ss sb}", "dir", path, "more", more), fd,
 		      more ? on_round_received : NULL);
+	if (migration.mover.busy && migrate_criu(args) && !more && json_object_get(args, "pipes"))
+		start_criu_ahead(args);
 }

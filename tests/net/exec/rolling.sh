@@ -50,6 +50,23 @@ run 0 on n1 netctl exec n2 --rolling -- true
 assert_eq "$(drained_nodes)" n2
 on n1 netctl resume n2
 
+step "a node that is resumed during its command is not rebooted"
+run 1 on n1 netctl exec n2 --rolling --reboot -- netctl resume
+assert_match "$err" 'n2 was resumed during the operation'
+
+step "a backend that stays is reported"
+for node in n1 n2 n3; do
+	redis $node --share
+done
+wait_get n1 apps '[.[] | select(.state == "running")] | length' 3
+wait_get n1 "ports :6379" length 3
+run 0 on n1 netctl exec n2 --rolling -- true
+assert_match "$err" 'the backend .* stays without clients'
+run 0 on n1 netctl exec n2 --rolling -j -- true
+assert_eq "$(jq '.[0].drain.idle | length' <<<"$out")" 1
+on n1 netctl exec all --no-input -- pkill -KILL -x redis-server
+wait_get n1 apps length 0
+
 step "only one operation runs, even while its netd restarts"
 command=(netctl exec all --rolling -- sh -c '[ $NETSSI_NODE != n3 ] || { '"$HOLD; }; $NOTE")
 start n1 "${command[@]}"

@@ -35,6 +35,7 @@ enum step {
 struct node {
 	struct target *target; /* NULL if the node is not selected */
 	json_t *row;	       /* of `netctl nodes` */
+	json_t *drain;	       /* the result of `netctl drain`, or NULL */
 	const char *phase;     /* for the result: what is being done */
 	bool drain_changed;    /* since the following fields were stored */
 	unsigned long long run, boot;
@@ -291,25 +292,46 @@ static int await(bool (*holds)(const struct node *n), const struct node *n, int6
 
 /* ---- one node ---- */
 
+/* An operator may resume the node at any time, which also ends a running drain without an error. */
+static int check_drained(const struct node *n)
+{
+	refresh();
+	if (is(n, "witness") || is(n, "drained"))
+		return EXIT_OK;
+	return print_error(EXIT_FAILED, NULL, "%s was resumed during the operation", name_of(n));
+}
+
+static void print_left_behind(const struct node *n)
+{
+	json_t *app;
+	size_t i;
+
+	json_array_foreach(json_object_get(n->drain, "stayed"), i, app)
+		print_error(EXIT_FAILED, text_of(app, "remedy"), "%s stays on %s: %s", text_of(app, "app"),
+			    name_of(n), text_of(app, "reason"));
+	if (rolling.netctl->json)
+		return;
+	json_array_foreach(json_object_get(n->drain, "idle"), i, app) fprintf(
+		stderr, "  the backend %s stays without clients%s\n", json_string_value(app),
+		rolling.options.reboot ? "; the reboot ends it, and only a unit starts it again" : "");
+}
+
 static int drain(struct node *n)
 {
 	bool last_reboot = is(n, "self") && rolling.options.reboot;
 	const char *argv[] = {"drain", name_of(n), "--until-boot"};
-	json_t *result = NULL, *stayed, *app;
+	json_t *result = NULL;
 	struct netctl c = {.json = rolling.netctl->json, .take = &result};
-	size_t i;
 	int r;
 
 	progress(n, n->keep_drained ? "draining (it was drained before, and stays drained)" : "draining");
 	/* --until-boot leaves an existing drain as it is, even one that an earlier attempt made permanent. */
 	r = last_reboot && !n->keep_drained && is(n, "drained") ? resume(n) : EXIT_OK;
 	r = r ?: netctl_parse(&c, last_reboot || n->keep_drained ? 3 : 2, argv) ?: cmd_drain.run(&c);
-	stayed = json_object_get(json_array_get(result, 0), "stayed");
-	json_array_foreach(stayed, i, app)
-		print_error(EXIT_FAILED, text_of(app, "remedy"), "%s stays on %s: %s", text_of(app, "app"),
-			    name_of(n), text_of(app, "reason"));
+	n->drain = json_incref(json_array_get(result, 0));
 	json_decref(result);
-	return r;
+	print_left_behind(n);
+	return r ?: check_drained(n);
 }
 
 static int prepare(struct node *n)
@@ -365,6 +387,7 @@ static void print_result(void)
 		}
 		o = output_json(n->target);
 		json_object_set_new(o, "step", json_string(is_done(n) ? "done" : n->phase ?: "pending"));
+		json_object_set(o, "drain", n->drain ?: json_null());
 		json_array_append_new(list, o);
 	}
 	if (!printed)
@@ -380,7 +403,7 @@ static int reboot_node(struct node *n)
 	int r;
 
 	n->phase = "reboot";
-	r = await(may_reboot, n, rolling.options.wait_s) ?: store(n, STEP_REBOOTING);
+	r = await(may_reboot, n, rolling.options.wait_s) ?: check_drained(n) ?: store(n, STEP_REBOOTING);
 	if (r)
 		return r;
 	progress(n, is(n, "self") ? "rebooting this node, which completes the operation" : "rebooting");

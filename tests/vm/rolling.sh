@@ -19,7 +19,8 @@ assert_match "$(on n1 ssi-rsh -n n2 cat /proc/self/cgroup /proc/self/oom_score_a
 
 redis n2
 wait_for "an answer" 20 answers
-count_begin -c 200 -i 1000
+at_exit 'cat "$TMP/count.err"'
+count_begin -c 200 -i 1000 -s 30000
 
 # QEMU exits when its guest reboots.
 is_off() { cluster status | has "^$1 off"; }

@@ -19,7 +19,7 @@ own_reboot() { on "$1" netctl exec all --rolling --reboot -- sh -c "$NOTE" >"$TM
 step "all nodes reboot under 200 connections, the caller's node last"
 redis n2
 wait_for "an answer" 20 answers
-count_begin -c 200 -i 100
+count_begin -c 200 -i 100 -s 30000
 boots >"$TMP/boots"
 own_reboot n2
 all_rebooted() { ! boots | has -Ff "$TMP/boots"; }

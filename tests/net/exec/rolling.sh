@@ -11,7 +11,7 @@ exec_begin 4000
 assert_reboot_is_harmless
 NOTE='hostname >>/share/order'
 order() { xargs <"$SHARE/order" && rm "$SHARE/order"; }
-boots() { get "${1:-n1}" nodes '.[].incarnation[:12]'; }
+boots() { get n1 nodes '.[].incarnation[:12]'; }
 healthy() { wait_for "a healthy cluster" 30 on n1 netctl status --check; }
 # own_reboot NODE: the node's reboot may kill netctl before it exits.
 own_reboot() { on "$1" netctl exec all --rolling --reboot -- sh -c "$NOTE" >"$TMP/out" 2>&1 || :; has 'completes the operation' "$TMP/out" || fail "$(cat "$TMP/out")"; }

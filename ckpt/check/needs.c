@@ -537,6 +537,8 @@ static void translate_image_paths(json_t *files)
 			continue;
 		snprintf(key, sizeof(key), "%.*s%s", is_pipe, name, image_node_path(name + is_pipe, path));
 		json_object_del(files, name);
+		json_object_set_new(file, "mounted",
+				    json_true()); /* a copy in the file store would not be used */
 		json_object_set(files, key, file);
 	}
 	json_decref(listed);

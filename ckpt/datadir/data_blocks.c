@@ -312,9 +312,22 @@ static int put_file(struct data_blocks *b, const char *path, int fd, const struc
 	return err ?: ferror(b->out) || ferror(b->after) ? -ENOSPC : 0;
 }
 
+/* The program may have replaced the file with a device, and opening one has side effects. */
+static int open_regular(int dir, const char *path)
+{
+	_close_ int at = open_below(dir, path, O_PATH);
+	char link[32];
+	struct stat st;
+
+	if (at < 0 || fstat(at, &st) < 0 || !S_ISREG(st.st_mode))
+		return -1;
+	snprintf(link, sizeof(link), "/proc/self/fd/%d", at);
+	return open(link, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+}
+
 int data_blocks_send(struct data_blocks *b, const char *path, struct stat *st)
 {
-	_close_ int fd = open_below(b->dir, path, O_RDONLY);
+	_close_ int fd = open_regular(b->dir, path);
 
 	if (fd < 0 || fstat(fd, st) < 0) {
 		*st = (struct stat){};

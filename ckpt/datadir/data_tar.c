@@ -57,7 +57,8 @@ static int attach_mount(int tree, const char *at)
 /* Called in the child. Enters the sandbox, with `dir` as the working directory. Returns 0 or -errno. */
 static int enter_sandbox(int dir)
 {
-	struct mount_attr fixed = {.attr_set = MOUNT_ATTR_RDONLY};
+	struct mount_attr fixed = {.attr_set = MOUNT_ATTR_RDONLY},
+			  no_devices = {.attr_set = MOUNT_ATTR_NODEV};
 	int own, usr, err;
 
 	/* unshare() moves the working directory into the new namespace, but not open directory fds. */
@@ -67,6 +68,7 @@ static int enter_sandbox(int dir)
 	own = open_tree(AT_FDCWD, ".", OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
 	usr = open_tree(AT_FDCWD, "/usr", OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_RECURSIVE);
 	if (own < 0 || usr < 0 ||
+	    mount_setattr(own, "", AT_EMPTY_PATH, &no_devices, sizeof(no_devices)) < 0 ||
 	    mount_setattr(usr, "", AT_EMPTY_PATH | AT_RECURSIVE, &fixed, sizeof(fixed)) < 0 ||
 	    mount("tar", SANDBOX, "tmpfs", MS_NOSUID | MS_NODEV, "mode=0700") < 0)
 		return -errno;

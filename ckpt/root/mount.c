@@ -25,15 +25,17 @@
 
 /*
  * Every feature is named, because the layer must mean the same on all nodes. The layer does not outlive its
- * application, so it is volatile.
+ * application, so it is volatile. As with podman, a directory of the image cannot be renamed; pre-copy would
+ * not remove an outdated redirect or opaque attribute.
  */
-#define OVERLAY_FEATURES "index=off,metacopy=off,redirect_dir=on,xino=on,volatile"
+#define OVERLAY_FEATURES "index=off,metacopy=off,redirect_dir=nofollow,xino=on,volatile"
 
 static int failed(char error[CKPT_ERROR_MAX], const char *what, int err)
 {
 	if (err < 0)
 		snprintf(error, CKPT_ERROR_MAX, "cannot mount %.800s in the image's root: %s", what,
-			 err == -ELOOP ? "the path contains a symlink" : strerror(-err));
+			 err == -ELOOP ? "the path contains a symlink; specify its target instead"
+				       : strerror(-err));
 	return err;
 }
 
@@ -249,17 +251,11 @@ static int open_trusted(const char *path)
 	return fd < 0 ? -errno : fd;
 }
 
-/* The source was free of symlinks at the start. Since then, only root may have added one. */
 static int open_source(const struct image_mount *m)
 {
-	_close_ int above = -1;
-	const char *last;
-	int fd = m->kind == IMAGE_NODE_FILE ? open_trusted(m->source) : safe_path_open(m->source, false);
-
-	if (fd != -ENOTDIR)
-		return fd;
-	above = safe_path_above(m->source, &last, false);
-	return above < 0 ? above : image_open_direct(above, last, O_PATH);
+	if (m->kind == IMAGE_NODE_FILE)
+		return open_trusted(m->source);
+	return m->kind == IMAGE_VOLUME ? safe_path_open(m->source, false) : image_open_source(m->source);
 }
 
 static int bind_listed(int root, const struct image_mount *m, char error[CKPT_ERROR_MAX])

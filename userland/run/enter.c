@@ -197,11 +197,22 @@ static void start_session(struct supervisor_request rq, json_t *args, int stream
 		supervisor_ok(rq, NULL);
 }
 
+/* Right after the start, a session's command could take the PID that the program must get. */
+static bool program_exists(void)
+{
+	for (int i = 0; !run.main_pid && i < GONE_TRIES; i++) {
+		usleep(1000);
+		app_find_pids();
+	}
+	return run.main_pid;
+}
+
 void enter_request(struct supervisor_request rq, json_t *args, int fd)
 {
 	_close_ int stream = fd;
 
-	if (run.state != RUN_RUNNING || run.opts.data_node[0] || run.migration->is_busy() || stream < 0)
+	if (run.state != RUN_RUNNING || run.opts.data_node[0] || run.migration->is_busy() || stream < 0 ||
+	    !program_exists())
 		supervisor_error(rq, "try again",
 				 "the application is not running on this node at the moment");
 	else if (!start_record_exists())
@@ -220,9 +231,12 @@ static void end_session(pid_t pid)
 		usleep(1000);
 }
 
-void enter_before(const char *op)
+void enter_before(const char *op, json_t *args)
 {
-	if (strcmp(op, "ready") && strcmp(op, "dump") && strcmp(op, "still"))
+	/* A migration's check may be a dry run. A checkpoint's check would refuse the session's connections. */
+	bool checkpoint = !strcmp(op, "check") && !json_object_get(args, "streams");
+
+	if (!checkpoint && strcmp(op, "ready") && strcmp(op, "dump") && strcmp(op, "still"))
 		return;
 	for (int i = 0; i < SPACE_WORKERS; i++)
 		if (run.space.session[i])

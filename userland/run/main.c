@@ -347,7 +347,7 @@ static int begin_start(void)
 
 	relay_init(o->detach ? RELAY_LOG : o->remote ? RELAY_AWAY : RELAY_REAL, &relay_events);
 	if (o->job && !o->remote)
-		return code;
+		return code ?: app_image_claim() < 0 ? RUN_EXIT : 0;
 	if (*o->node)
 		return submit_begin();
 	if (data_taken() || (o->remote && !o->detach && remote_attach() < 0))

@@ -326,7 +326,7 @@ static void dispatch(struct supervisor_request rq, json_t *line, int fd)
 	for (size_t i = 0; op && i < sizeof(ops) / sizeof(ops[0]); i++) {
 		if (strcmp(op, ops[i].op) == 0) {
 			health_request(op);
-			enter_before(op);
+			enter_before(op, line);
 			ops[i].fn(rq, line, fd);
 			return;
 		}

@@ -53,6 +53,10 @@ done
 skopeo copy -q --dest-compress-format zstd "oci:$SHARE/layout:full" "oci:$SHARE/zstd:full"
 assert_eq "$(run --image oci:/share/zstd:full)" "entry changed"
 
+file=$(get n1 images '.[] | select(.reference == "oci:/share/zstd:full") | .file')
+on n1 truncate -s 4096 "$file"
+assert_eq "$(run --image oci:/share/zstd)" "entry changed" "the output after an import over a damaged file"
+
 step "netctl enter works from any node, with pipes and with a terminal"
 run --detach --name app --image $IMAGES:full --user 0 --entrypoint sh -- -c 'trap "echo stopped >&2; exit" USR1; sleep 1d & echo ready; wait'
 wait_for "the start" 10 logged app ready

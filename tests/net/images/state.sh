@@ -38,14 +38,14 @@ start deleted sh -c 'exec 3</www/index.html; rm /www/index.html; echo ready; exe
 wait_for "the start" 10 logged deleted ready
 assert_match "$(refusal deleted)" "index.html: this file of the image was deleted.*; make the program close it"
 stop deleted
-on n1 sh -c 'mkdir /srv/local; echo n1 >/srv/local/name'
-start mounted --mount /srv/local:/mnt:ro sh -c 'exec 3</mnt/name; echo ready; exec sleep 1d'
+on n1 sh -c 'mkdir /opt/local; echo n1 >/opt/local/name'
+start mounted --mount /opt/local:/mnt:ro sh -c 'exec 3</mnt/name; echo ready; exec sleep 1d'
 wait_for "the start" 10 logged mounted ready
 assert_fails 1 inside mounted touch /mnt/new
-assert_match "$(refusal mounted)" "/srv/local: .*--mount, but the target node lacks it"
-on n2 mkdir /srv/local
-assert_match "$(refusal mounted)" "^/srv/local/name: "
-on n2 sh -c 'echo n1 >/srv/local/name; echo n2 >/srv/local/other'
+assert_match "$(refusal mounted)" "/opt/local: .*--mount, but the target node lacks it"
+on n2 mkdir /opt/local
+assert_match "$(refusal mounted)" "^/opt/local/name: "
+on n2 sh -c 'echo n1 >/opt/local/name; echo n2 >/opt/local/other'
 migrate mounted n2
 assert_eq "$(inside mounted cat /mnt/other)" n2
 stop mounted
@@ -75,6 +75,9 @@ step "a checkpoint is restored on a node without the image"
 start web --health 'test ! -e /unhealthy && test $FROM_IMAGE = yes' --health-interval 200ms --health-failures 1 httpd -f -p 8000 -h /www
 wait_for "an answer" 10 serves
 inside web touch /in-layer
+inside web sh -c 'sleep 1d | nc 127.0.0.1 8000' &
+connected() { on n1 ss -Htn state established 'dport = :8000' | has .; }
+wait_for "the session's connection" 10 connected
 on n1 netctl checkpoint web /share/checkpoint
 wait_for "the exit" 10 is_gone web
 wait_for "the layers are deleted" 20 nothing_left n1 n3
@@ -91,6 +94,7 @@ wait_for "an answer" 10 serves
 step "a drain migrates it, and a standby on the same node takes over"
 assert_eq "$(get n1 "rules web" '.[0].move')" auto
 start web --standby httpd -f -p 8000 -h /www
+assert_fails 1 on n1 netctl image del $IMAGES:busybox
 on n2 netctl drain
 migrate web n1
 on n2 netctl resume

@@ -41,6 +41,9 @@ derive names "file:$up/srv/canary/dots" file:/srv/canary/absolute symlink:out:/s
 run names ls /srv/canary || :
 derive hard "link:hard:$up/srv/canary/passwd"
 assert_fails 125 run hard cat /hard
+derive outer symlink:out:/srv/canary file:out/through
+cp "$TMP/layer.tar" "$SHARE/outer.tar"
+assert_fails 125 on n1 ssi-run --image oci-archive:/share/outer.tar true
 derive top symlink:.:/srv/canary file:written
 assert_fails 125 run top true
 untouched
@@ -53,6 +56,9 @@ assert_eq "$(run users cat /etc/hosts)" "$(on n1 cat /etc/hosts)"
 on n1 mkdir /srv/volume
 assert_fails 125 run users --data /srv/volume:/data/below true
 assert_fails 125 run users --workdir /proc/2/root/srv/canary true
+run users --data /srv/volume:/mnt ln -s /srv/canary /mnt/below
+assert_fails 125 run users --mount /srv/volume/below:/mnt true
+assert_fails 125 run users --mount /srv:/mnt --data /srv/volume:/volume true
 derive fifo fifo:etc/passwd
 assert_eq "$(run fifo echo started)" started
 derive proc symlink:proc:/srv/canary

@@ -74,6 +74,11 @@ bool image_reference_is_registry(const char *reference)
 	return after(reference, REGISTRY);
 }
 
+bool image_reference_is_path(const char *reference)
+{
+	return path_of(reference);
+}
+
 void image_reference_pin(const char *reference, const char *digest, char out[IMAGE_REFERENCE_MAX])
 {
 	const char *last = last_component(reference);

@@ -15,6 +15,7 @@
 bool image_reference_complete(const char *given, char out[IMAGE_REFERENCE_MAX]);
 /* The following functions take a complete reference. */
 bool image_reference_is_registry(const char *reference);
+bool image_reference_is_path(const char *reference);
 /* Replaces the tag of a registry's image with `digest`. Other references are copied unchanged. */
 void image_reference_pin(const char *reference, const char *digest, char out[IMAGE_REFERENCE_MAX]);
 /* Gets the default name of the application, such as "redis". */

@@ -9,6 +9,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "userland/lib/util/cleanup.h"
+
 #define OPEN_TRIES 64 /* the kernel gives up on ".." whenever anything is renamed or mounted meanwhile */
 
 struct image_root image_root;
@@ -91,4 +93,11 @@ int image_open(int root, const char *path, int flags)
 int image_open_direct(int root, const char *path, int flags)
 {
 	return open_in(root, path, flags, RESOLVE_NO_SYMLINKS);
+}
+
+int image_open_source(const char *path)
+{
+	_close_ int top = open("/", O_PATH | O_CLOEXEC);
+
+	return image_open_direct(top, path, O_PATH);
 }

@@ -52,5 +52,10 @@ const char *image_node_path(const char *path, char out[PATH_MAX]);
 int image_open(int root, const char *path, int flags);
 /* Like image_open(), but fails with -ELOOP at any symlink. */
 int image_open_direct(int root, const char *path, int flags);
+/*
+ * Opens the node's path of a --mount with O_PATH. No symlink is followed, because the program of this or
+ * another image may have created it as root in a volume.
+ */
+int image_open_source(const char *path);
 
 #endif

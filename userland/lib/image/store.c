@@ -72,6 +72,22 @@ static int link_unnamed(int fd, const char *path)
 	return linkat(AT_FDCWD, own, AT_FDCWD, path, AT_SYMLINK_FOLLOW) < 0 && errno != EEXIST ? -errno : 0;
 }
 
+static bool has_content(const char *path, int fd)
+{
+	_close_ int old = open(path, O_RDONLY | O_CLOEXEC);
+	char a[1 << 15], b[sizeof(a)];
+	ssize_t n;
+
+	for (off_t at = 0; (n = pread(fd, a, sizeof(a), at)) >= 0; at += n) {
+		if (pread(old, b, sizeof(b), at) != n || memcmp(a, b, (size_t)n) != 0)
+			return false;
+		if (n == 0)
+			return true;
+	}
+	return false;
+}
+
+/* An existing file is kept for its users and its other names, unless it is damaged. */
 static int put_file(int fd, const char *sha256, char file[PATH_MAX])
 {
 	int err = fsync(fd) < 0 ? -errno : -ENOENT;
@@ -80,6 +96,8 @@ static int put_file(int fd, const char *sha256, char file[PATH_MAX])
 		snprintf(file, PATH_MAX, IMAGE_STORE "/%s", sha256);
 		make_searchable_dir(file);
 		strcat(file, "/" IMAGE_FILE);
+		if (!has_content(file, fd))
+			unlink(file);
 		err = link_unnamed(fd, file);
 	}
 	return err;

@@ -19,6 +19,7 @@
 #include "userland/run/app/run.h"
 #include "userland/run/app/start_record.h"
 #include "userland/run/image/description.h"
+#include "userland/lib/appfiles/data_dirs.h"
 
 static struct image_scratch scratch = {.lock = -1};
 static int file = -1; /* netd does not remove an image that is open */
@@ -53,6 +54,31 @@ static void set_volume_sources(struct run_opts *o)
 	}
 }
 
+/* The program could replace the volume with a symlink that belongs to root, which migrations would follow. */
+static bool mount_contains_volume(const struct run_opts *o)
+{
+	const char *kind, *source;
+	json_t *mount;
+	size_t i;
+
+	json_array_foreach(json_object_get(o->image, "mounts"), i, mount)
+	{
+		char real[PATH_MAX];
+
+		if (json_unpack(mount, "{ss ss}", "kind", &kind, "source", &source) < 0 ||
+		    strcmp(kind, "bind") || !realpath(source, real))
+			continue;
+		for (char **dir = o->data; dir && *dir; dir++) {
+			if (strlen(real) >= strlen(*dir) || (real[1] && !data_dirs_overlap(real, *dir)))
+				continue;
+			run_say("error: --mount %s contains the data directory %s; add :ro, or mount less",
+				source, *dir);
+			return true;
+		}
+	}
+	return false;
+}
+
 int app_image_begin(void)
 {
 	struct run_opts *o = &run.opts;
@@ -63,6 +89,8 @@ int app_image_begin(void)
 	o->image = json_loads(start_record_image(), 0, NULL);
 	if (image_provide(o->image) < 0)
 		return -ENOENT;
+	if (mount_contains_volume(o))
+		return -EINVAL;
 	set_volume_sources(o);
 	image_scratch_name(&scratch);
 	if (asprintf(&layer, "%s/" IMAGE_UPPER, scratch.dir) < 0 || opts_append_data(o, layer) < 0)
@@ -90,10 +118,12 @@ static int claim_layer(void)
 
 int app_image_claim(void)
 {
+	const char *layer = json_string_value(json_object_get(run.opts.image, "layer"));
 	int err;
 
-	if (!run.opts.image || scratch.lock >= 0)
+	if (!run.opts.image || (scratch.lock >= 0 && layer && data_dirs_overlap(scratch.dir, layer)))
 		return 0;
+	app_image_release(); /* a job that was queued here has started elsewhere, with another layer */
 	err = image_select(run.opts.image) ?: claim_layer();
 	if (err < 0) {
 		run_say("error: cannot create the writable layer of %s in " IMAGE_LAYERS ": %s",

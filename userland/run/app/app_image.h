@@ -13,7 +13,10 @@
 int app_image_capture(void);
 /* Reads the image's description from the start record, and gives the application a new layer. */
 int app_image_begin(void);
-/* Creates the empty layer. Call it before creating the namespaces, whose processes inherit `image_root`. */
+/*
+ * Creates the empty layer, and keeps the image from being removed. Call it before creating the namespaces, whose
+ * processes inherit `image_root`.
+ */
 int app_image_claim(void);
 /* Mounts the root in the application's namespaces. A restore does this in its own steps. */
 int app_image_mount(void);

@@ -37,7 +37,10 @@
 struct import {
 	const char *reference;
 	char digest[sizeof(DIGEST) + SHA256_TEXT];
+	bool changed; /* the source differs from the stored image */
 	struct image_scratch scratch;
+	char work[sizeof(IMAGE_LAYERS) +
+		  64]; /* the part of the scratch directory that the tools can write to */
 	char error[ERROR_TAIL + 256];
 };
 
@@ -57,15 +60,17 @@ static void on_signal(int sig)
 	interrupted = true;
 }
 
+/* Leaves `dir` as the only writable place, and /dev/null as the only device. */
 static int confine(const char *dir)
 {
-	struct mount_attr read_only = {.attr_set = MOUNT_ATTR_RDONLY};
-	struct mount_attr own = {.attr_clr = MOUNT_ATTR_RDONLY,
-				 .attr_set = MOUNT_ATTR_NODEV | MOUNT_ATTR_NOSUID | MOUNT_ATTR_NOEXEC};
+	struct mount_attr all = {.attr_set = MOUNT_ATTR_RDONLY | MOUNT_ATTR_NODEV | MOUNT_ATTR_NOSUID};
+	struct mount_attr own = {.attr_clr = MOUNT_ATTR_RDONLY, .attr_set = MOUNT_ATTR_NOEXEC};
+	struct mount_attr null = {.attr_clr = MOUNT_ATTR_NODEV};
 
 	return unshare(CLONE_NEWNS) || mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) ||
-	       mount(dir, dir, NULL, MS_BIND, NULL) ||
-	       mount_setattr(AT_FDCWD, "/", AT_RECURSIVE, &read_only, sizeof(read_only)) ||
+	       mount(dir, dir, NULL, MS_BIND, NULL) || mount("/dev/null", "/dev/null", NULL, MS_BIND, NULL) ||
+	       mount_setattr(AT_FDCWD, "/", AT_RECURSIVE, &all, sizeof(all)) ||
+	       mount_setattr(AT_FDCWD, "/dev/null", 0, &null, sizeof(null)) ||
 	       mount_setattr(AT_FDCWD, dir, 0, &own, sizeof(own)) || chdir(dir) || setenv("TMPDIR", dir, 1);
 }
 
@@ -76,7 +81,7 @@ static void __attribute__((noreturn)) exec_tool(const struct import *im, const s
 	dup2(t->output, 1);
 	dup2(errors, 2);
 	umask(022);
-	if (!t->confined || confine(im->scratch.dir) == 0)
+	if (!t->confined || confine(im->work) == 0)
 		execvp(t->argv[0], (char *const *)t->argv);
 	dprintf(2, "%s", strerror(errno));
 	_exit(errno == ENOENT ? NOT_FOUND : 1);
@@ -127,7 +132,7 @@ static bool is_disk_full(const struct import *im, int errors)
 
 	read_tail(errors, tail);
 	return strcasestr(tail, "no space left") || strcasestr(tail, "quota exceeded") ||
-	       (statvfs(im->scratch.dir, &fs) == 0 && fs.f_blocks && fs.f_bfree * fs.f_frsize < RESERVE);
+	       (statvfs(im->work, &fs) == 0 && fs.f_blocks && fs.f_bfree * fs.f_frsize < RESERVE);
 }
 
 /* mkfs.erofs 1.8 hangs after a failed write, so a tool is killed if the disk is full. */
@@ -186,10 +191,13 @@ static int sha256_of(struct import *im, int fd, char text[SHA256_TEXT])
 
 /* ---- the steps ---- */
 
+/* skopeo extracts an archive even to inspect it. For a container store, it must write that store's locks. */
 static int read_digest(struct import *im)
 {
 	_close_ int manifest = memfd_create("manifest", MFD_CLOEXEC);
-	const struct tool inspect = {{"skopeo", "inspect", "--raw", im->reference}, manifest};
+	const struct tool inspect = {{"skopeo", "--tmpdir", im->work, "inspect", "--raw", im->reference},
+				     manifest,
+				     image_reference_is_path(im->reference)};
 
 	strcpy(im->digest, DIGEST);
 	return run_tool(im, &inspect) ?: sha256_of(im, manifest, im->digest + strlen(DIGEST));
@@ -199,19 +207,21 @@ static int read_digest(struct import *im)
 static int pull(struct import *im)
 {
 	char pinned[IMAGE_REFERENCE_MAX], layout[PATH_MAX];
-	const struct tool copy = {{"skopeo", "--tmpdir", im->scratch.dir, "copy", "--remove-signatures",
+	const struct tool copy = {{"skopeo", "--tmpdir", im->work, "copy", "--remove-signatures",
 				   "--dest-compress-format=gzip", pinned, layout},
-				  2};
+				  2,
+				  image_reference_is_path(im->reference)};
 
+	log_notice("importing %s", im->reference);
 	image_reference_pin(im->reference, im->digest, pinned);
-	snprintf(layout, sizeof(layout), "oci:%s/layout:image", im->scratch.dir);
+	snprintf(layout, sizeof(layout), "oci:%s/layout:image", im->work);
 	return run_tool(im, &copy);
 }
 
 static int unpack(struct import *im)
 {
 	const struct timespec epoch[2] = {0};
-	_close_ int dir = open(im->scratch.dir, O_PATH | O_CLOEXEC);
+	_close_ int dir = open(im->work, O_PATH | O_CLOEXEC);
 	_close_ int config = mkdirat(dir, CONTENT, 0700) < 0 ? -1
 							     : openat(dir, CONTENT "/" ROOT_CONFIG,
 								      O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
@@ -222,7 +232,7 @@ static int unpack(struct import *im)
 	struct stat st;
 
 	if (config < 0)
-		return failed(im, im->scratch.dir, -errno);
+		return failed(im, im->work, -errno);
 	if (run_tool(im, &inspect) < 0 || run_tool(im, &umoci) < 0)
 		return -1;
 	if (fstatat(dir, CONTENT "/" ROOT_FILES, &st, AT_SYMLINK_NOFOLLOW) < 0 || !S_ISDIR(st.st_mode))
@@ -248,19 +258,30 @@ static int store(struct import *im)
 	return err < 0 ? failed(im, IMAGE_STORE, err) : 0;
 }
 
-static int import(struct import *im)
+static int claim_work(struct import *im)
+{
+	int err;
+
+	image_scratch_name(&im->scratch);
+	snprintf(im->work, sizeof(im->work), "%s/import", im->scratch.dir);
+	err = image_scratch_claim(&im->scratch, "") ?: mkdir(im->work, 0700) < 0 ? -errno : 0;
+	return err < 0 ? failed(im, IMAGE_LAYERS, err) : 0;
+}
+
+/* Imports the image unless its digest is `known`. */
+static int update(struct import *im, const char *known)
 {
 	static const int signals[] = {SIGINT, SIGTERM, SIGHUP};
 	struct sigaction before[3];
 	int err;
 
-	log_notice("importing %s", im->reference);
 	for (int i = 0; i < 3; i++)
 		if (sigaction(signals[i], NULL, &before[i]) == 0 && before[i].sa_handler != SIG_IGN)
 			signal(signals[i], on_signal);
-	image_scratch_name(&im->scratch);
-	err = image_scratch_claim(&im->scratch, "");
-	err = err < 0 ? failed(im, IMAGE_LAYERS, err) : pull(im) ?: unpack(im) ?: store(im);
+	err = claim_work(im) ?: read_digest(im);
+	im->changed = !err && strcmp(im->digest, known) != 0;
+	if (im->changed)
+		err = pull(im) ?: unpack(im) ?: store(im);
 	image_scratch_release(&im->scratch);
 	image_scratch_sweep();
 	for (int i = 0; i < 3; i++)
@@ -280,15 +301,13 @@ json_t *image_import(const char *reference, enum image_pull pull)
 		log_err("%s is not stored on this node; omit --pull never", reference);
 	if (stored ? !compares : pull == PULL_NEVER)
 		return stored;
-	err = read_digest(&im);
-	if (stored && err < 0 && pull == PULL_DEFAULT) {
+	err = update(&im, json_string_value(json_object_get(stored, "digest")) ?: "");
+	if (stored && err < 0 && pull == PULL_DEFAULT && !im.changed && !interrupted) {
 		log_warn("using the stored copy of %s, because %s", reference, im.error);
 		return stored;
 	}
-	if (!err && !strcmp(json_string_value(json_object_get(stored, "digest")) ?: "", im.digest))
-		return stored;
 	json_decref(stored);
-	stored = err < 0 || import(&im) < 0 ? NULL : image_store_find(reference);
+	stored = err < 0 ? NULL : image_store_find(reference);
 	if (!stored)
 		log_err("cannot import %s: %s", reference, im.error);
 	return stored;

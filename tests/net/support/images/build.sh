@@ -57,9 +57,9 @@ root_entrypoint()
 	shift
 	root_add "$root" /usr/bin/setpriv
 	# shellcheck disable=SC2016
-	printf '%s\n' '#!/bin/sh -e' 'uid=${SERVER_UID:-999}' 'if [ "$(id -u)" = 0 ] && [ $uid != 0 ]; then' \
+	printf '%s\n' '#!/bin/sh -e' 'uid=${SERVER_UID:-999}' 'if [ "$(id -u)" = 0 ]; then' \
 		'	chown -R $uid:$uid /data /run' \
-		'	exec /usr/bin/setpriv --reuid $uid --regid $uid --clear-groups "$0" "$@"' fi "$@" 'exec "$@"' >"$root/bin/entrypoint"
+		'	[ $uid = 0 ] || exec /usr/bin/setpriv --reuid $uid --regid $uid --clear-groups "$0" "$@"' 'fi' "$@" 'exec "$@"' >"$root/bin/entrypoint"
 	chmod +x "$root/bin/entrypoint"
 }
 

@@ -66,7 +66,7 @@ static void set_up(void)
 	CHECK(mkfifo("/made/fifo", 0600) == 0 && (fifo = open("/made/fifo", O_RDWR | O_NONBLOCK)) >= 0);
 	CHECK(openpty(&master, &slave, NULL, NULL, NULL) == 0);
 	CHECK((status = open("/proc/self/status", O_RDONLY)) >= 0 && open("/dev/urandom", O_RDONLY) >= 0);
-	CHECK(rename("/tmp", "/renamed") == 0);
+	CHECK(rmdir("/tmp") == 0 && rmdir("/var/log") == 0 && mkdir("/var/log", 0700) == 0);
 	inotify = inotify_init1(IN_NONBLOCK);
 	for (size_t i = 0; i < COUNT(watched); i++)
 		CHECK((watch[i] = inotify_add_watch(inotify, watched[i][0], IN_CLOSE_WRITE)) >= 0);
@@ -103,7 +103,7 @@ static void check(void)
 	CHECK(read(fifo, text, sizeof(text)) == 1 && write(fifo, "f", 1) == 1);
 	CHECK(write(slave, "t", 1) == 1 && read(master, text, sizeof(text)) == 1);
 	CHECK(pread(status, text, sizeof(text), 0) > 0);
-	CHECK(access("/renamed", F_OK) == 0 && access("/tmp", F_OK) < 0);
+	CHECK(access("/var/log", F_OK) == 0 && access("/tmp", F_OK) < 0);
 	check_watches();
 	gethostname(text, sizeof(text));
 	printf("checked on %s\n", text);

@@ -12,6 +12,7 @@
 #include "userland/lib/image/layers.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/paths.h"
+#include "userland/lib/image/root.h"
 
 /* The call also loads the module, which then does not delay the restore. */
 static void check_file_system(json_t *refusals, const char *type)
@@ -37,9 +38,16 @@ static void check_layers(json_t *refusals)
 static void check_mount(json_t *refusals, json_t *mount)
 {
 	const char *kind = "", *source = "";
+	_close_ int fd = -1;
 
 	json_unpack(mount, "{ss ss}", "kind", &kind, "source", &source);
-	if ((!strcmp(kind, "bind") || !strcmp(kind, "read-only")) && access(source, F_OK) < 0)
+	if (strcmp(kind, "bind") && strcmp(kind, "read-only"))
+		return;
+	fd = image_open_source(source);
+	if (fd == -ELOOP)
+		move_refuse(refusals, source, "replace the symlink with a bind mount on the target node",
+			    "the application has this path as a --mount, but it contains a symlink here");
+	else if (fd < 0)
 		move_refuse(refusals, source,
 			    "create it there, or use --data for a directory that must migrate",
 			    "the application has this path as a --mount, but the target node lacks it");

@@ -40,7 +40,8 @@ static json_t *read_only_files(json_t *seen)
 	json_object_foreach(seen, name, file)
 	{
 		if (*name == '/' && !json_is_true(json_object_get(file, "grows")) &&
-		    !json_object_get(file, "log") && !json_object_get(file, "made"))
+		    !json_object_get(file, "log") && !json_object_get(file, "made") &&
+		    !json_object_get(file, "mounted"))
 			json_array_append_new(list,
 					      json_pack("[sI]", name,
 							json_integer_value(json_object_get(file, "inode"))));

@@ -170,6 +170,9 @@ static int session_main(const char *blob, const int *fds, int n)
 		close(s.stdio[i]);
 	write(fds[0], &(char){ENTER_STARTED}, 1);
 	relay(&s);
+	/* Closing the stream first could discard output that is still on its way. */
+	while (read(fds[0], &s.pump.in, sizeof(s.pump.in)) > 0)
+		;
 	return 0;
 }
 

@@ -19,6 +19,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/ptrace.h>
+#include <sys/uio.h>
 #include <time.h>
 
 #include "ckpt/events/preload.h"
@@ -109,15 +110,20 @@ static unsigned long long milliseconds(int64_t ns)
 	return (unsigned long long)(ms < INT_MAX ? ms : INT_MAX);
 }
 
-/* Writes a timespec to the unused part of the thread's stack. Returns its address, or 0. */
+/*
+ * Writes a timespec to the unused part of the thread's stack. Returns its address, or 0. Only ptrace grows
+ * the stack, and only process_vm_writev() waits for a page that a lazy restore has yet to supply.
+ */
 static unsigned long long push_timespec(const struct blocked_call *call, int64_t ns)
 {
 	unsigned long long at = (call->sp - RED_ZONE - sizeof(struct timespec)) & ~7ULL;
+	struct timespec value = {ns / NS_PER_S, ns % NS_PER_S};
+	const struct iovec from = {&value, sizeof(value)}, to = {(void *)(uintptr_t)at, sizeof(value)};
 
-	if (trace(PTRACE_POKEDATA, call->tid, at, ns / NS_PER_S) < 0 ||
-	    trace(PTRACE_POKEDATA, call->tid, at + sizeof(time_t), ns % NS_PER_S) < 0)
-		return 0;
-	return at;
+	if (trace(PTRACE_POKEDATA, call->tid, at, value.tv_sec) == 0 &&
+	    trace(PTRACE_POKEDATA, call->tid, at + sizeof(time_t), value.tv_nsec) == 0)
+		return at;
+	return process_vm_writev(call->tid, &from, 1, &to, 1, 0) == sizeof(value) ? at : 0;
 }
 
 static bool shorten(const struct blocked_call *call, int64_t ns, struct user_regs_struct *regs)

@@ -2,7 +2,7 @@
 # Build the kernel modules against $(KDIR) in $(O)/kmod. Kbuild writes its output next to the sources, so
 # the sources are symlinked into that directory.
 KMODS := $(basename $(shell sed -n 's/^obj-m += //p' kmod/Kbuild))
-KMOD_SRC := kmod/Kbuild $(wildcard kmod/*/*.[ch])
+KMOD_SRC := kmod/Kbuild $(wildcard kmod/*/*.[ch] kmod/*/*/*.[ch])
 KMOD_DIR := $(abspath $(O))/kmod
 KMOD_KO := $(KMODS:%=$(O)/kmod/%.ko)
 ALL += $(KMOD_KO)

@@ -6,7 +6,7 @@
 #include <linux/module.h>
 #include <linux/stringify.h>
 
-#include "carrier_device.h"
+#include "relay/carrier_device.h"
 #include "groups.h"
 #include "netlink.h"
 #include "sockets.h"

@@ -5,7 +5,7 @@
 #include <linux/uaccess.h>
 #include <linux/unaligned.h>
 
-#include "../compat/tcp.h"
+#include "../../compat/tcp.h"
 #include "carrier.h"
 #include "carrier_filter.h"
 #include "carrier_stream.h"

@@ -17,6 +17,7 @@ boots n1 >"$TMP/boots"
 step "a command has its own scope"
 assert_match "$(on n1 ssi-rsh -n n2 cat /proc/self/cgroup /proc/self/oom_score_adj)" $'/run-[^/]*scope\n0$'
 
+on client sh -c 'cat >/usr/local/bin/count-client && chmod +x /usr/local/bin/count-client' <"$TEST_O/bin/count-client"
 redis n2
 wait_for "an answer" 20 answers
 at_exit 'cat "$TMP/count.err"'

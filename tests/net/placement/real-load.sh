@@ -20,8 +20,9 @@ pin()
 			"${cpus[$([ "$node" = n2 ] && echo 1 || echo 0)]}" >/dev/null 2>&1 || :
 	done
 }
-# The priority secures most of a CPU while other tests are running.
-hog() { on "$1" ssi-run --detach --name "$2" "${@:3}" nice -n -10 stress-ng --cpu 1 --cpu-method int64 --temp-path /tmp; }
+# The priority secures most of a CPU while other tests are running. A higher one would starve the migrations.
+raise=$(($(nice) > -10 ? -10 - $(nice) : 0))
+hog() { on "$1" ssi-run --detach --name "$2" "${@:3}" nice -n "$raise" stress-ng --cpu 1 --cpu-method int64 --temp-path /tmp; }
 ticks() { get n1 ps '[.[] | select(.app | test("hog")).cpu_ms] | add'; }
 throughput() { local before; before=$(ticks); sleep 3; echo $(($(ticks) - before)); }
 migrations() { cat "$NETDIR"/log/n[123]/netd.log | grep -c 'the balancer migrates' || :; }

@@ -10,6 +10,7 @@
 #include <filesystem>
 #include <functional>
 #include <string>
+#include <poll.h>
 #include <unistd.h>
 #include <vector>
 
@@ -388,6 +389,31 @@ TEST_P(Stream, BulkGoesThroughAnFd)
 	while ((n = read(bulk_fd, chunk, sizeof(chunk))) > 0)
 		got.append(chunk, static_cast<size_t>(n));
 	EXPECT_TRUE(got == data);
+}
+
+TEST_P(Stream, BulkDataSurvivesACloseWhileTheReaderIsBehind)
+{
+	char chunk[65536] = {};
+	size_t written = 0, received = 0;
+	ssize_t n;
+
+	bulk = true;
+	connect();
+	ASSERT_EQ(status, 0);
+	ASSERT_TRUE(until([&] { return bulk_fd >= 0; }));
+	uv_run(&loop, UV_RUN_NOWAIT);
+	shutdown(bulk_fd, SHUT_WR);
+	/* Fill every buffer between the two ends. */
+	for (pollfd p = {fd, POLLOUT, 0}; poll(&p, 1, 100) > 0;) {
+		n = send(fd, chunk, sizeof(chunk), MSG_DONTWAIT);
+		ASSERT_GT(n, 0);
+		written += static_cast<size_t>(n);
+	}
+	close(fd);
+	fd = -1;
+	while ((n = read(bulk_fd, chunk, sizeof(chunk))) > 0)
+		received += static_cast<size_t>(n);
+	EXPECT_EQ(received, written);
 }
 
 INSTANTIATE_TEST_SUITE_P(Secure, Stream, testing::Values(false, true),

@@ -162,26 +162,44 @@ static int local_events(const struct secure_conn *c, bool again)
 	return (c->out.len || c->local_eof ? 0 : POLLIN) | (c->in.len || again ? POLLOUT : 0);
 }
 
+/*
+ * poll() reports a closed socket even with no events requested. Returns true if the relay must end for that
+ * reason. If data from the socket is still `buffered`, more may follow, so the socket is only left out of
+ * poll() until there is room to read from it.
+ */
+static bool finished(const struct pollfd *p, size_t buffered, bool *hung_up)
+{
+	if (p->events || !(p->revents & (POLLERR | POLLHUP)))
+		return false;
+	*hung_up = true;
+	return !buffered || (p->revents & POLLERR);
+}
+
+static struct pollfd watch(int fd, int events, bool ignore)
+{
+	return (struct pollfd){ignore && !events ? -1 : fd, (short)events, 0};
+}
+
 static void *pump_main(void *arg)
 {
 	const struct sched_param urgent = {.sched_priority = URGENT_PRIORITY};
 	struct secure_conn *c = arg;
+	bool net_hung_up = false, local_hung_up = false;
 	int r;
 
 	transport_flush_on_close(c->net_fd);
 	if (c->ahead)
 		sched_setscheduler(0, SCHED_RR, &urgent);
 	while ((r = pump_some(c)) >= 0) {
-		struct pollfd fds[] = {{c->net_fd, (short)net_events(c), 0},
-				       {c->local_fd, (short)local_events(c, r > 0), 0}};
+		struct pollfd fds[] = {watch(c->net_fd, net_events(c), net_hung_up && c->in.len),
+				       watch(c->local_fd, local_events(c, r > 0),
+					     local_hung_up && c->out.len)};
 
 		if (poll(fds, 2, -1) < 0 && errno != EINTR)
 			break;
 		c->net_ready = c->local_ready = true;
-		/* poll() reports a dead socket even with no events requested; exit rather than spin. */
-		if (!fds[0].events && (fds[0].revents & (POLLERR | POLLHUP)))
-			break;
-		if (!fds[1].events && (fds[1].revents & (POLLERR | POLLHUP)))
+		if (finished(&fds[0], c->in.len, &net_hung_up) ||
+		    finished(&fds[1], c->out.len, &local_hung_up))
 			break;
 	}
 	secure_tls_free(c);

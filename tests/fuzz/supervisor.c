@@ -106,6 +106,20 @@ void submit_admit(struct supervisor_request rq, json_t *args, int fd)
 	stub_request(rq, args, fd);
 }
 
+void submit_signal(struct supervisor_request rq, int sig)
+{
+	fuzz_check(sig >= 1 && sig <= 64);
+	supervisor_ok(rq, json_object());
+}
+
+void enter_before(const char *op, json_t *args)
+{
+}
+void enter_request(struct supervisor_request rq, json_t *args, int fd)
+{
+	stub_request(rq, args, fd);
+}
+
 void migrate_check(struct supervisor_request rq, json_t *args, int fd)
 {
 	stub_request(rq, args, fd);

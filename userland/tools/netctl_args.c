@@ -228,7 +228,8 @@ static int take_arguments(struct netctl *c, const char *const *words, int n, int
 
 	for (a = c->command->args; a->value && r == EXIT_OK; a++) {
 		if (a->verbatim && (i == n || i != dashes))
-			return usage_error(c->command, "missing after --:", a->value);
+			return usage_error(c->command, "expected the other arguments, then --, then",
+					   a->value);
 		if (a->many) {
 			c->rest = words + i;
 			c->n_rest = n - i;

@@ -36,9 +36,13 @@ run 7 on n1 ssi-rsh n2 exit 7
 run 0 on n1 netctl push n2,n3 /share/data '/tmp/new dir/a $b'
 run 0 on n1 netctl get n2,n3 '/tmp/new dir/a $b' /share/got
 cmp "$SHARE/data" "$SHARE/got/n3/a \$b"
+mkdir -m 700 "$SHARE/private"
+run 0 on n1 netctl push n2 /share/private/ /tmp/
+assert_eq "$(on n2 stat -c %a /tmp /tmp/private | xargs)" "1777 700"
 
 step "a rolling operation stops at the first failure, and the same command continues it"
 roll() { on n1 netctl exec all --rolling -- sh -c '[ ! -e /share/$NETSSI_NODE.broken ] && hostname >>/share/order'; }
+run 2 on n1 sh -c 'netctl exec all --rolling -- sh -s </etc/hostname'
 touch "$SHARE/n3.broken"
 run 1 roll
 assert_match "$err" 'stopped at n3, which stays drained'

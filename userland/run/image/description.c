@@ -200,11 +200,13 @@ static void warn_about_volumes(json_t *mounts, int root, json_t *config)
 
 	json_object_foreach(json_object_get(config, "Volumes"), volume, unused)
 	{
+		const char *name = shown(volume);
+
 		if (resolve_place(root, volume, place) && !is_mounted(mounts, place, true))
 			log_warn(
 				"the image declares the volume %s, whose files are lost when the application "
-				"exits; to keep them, add --data DIR:PLACE with this place",
-				shown(volume));
+				"exits; to keep them, add --data DIR:%s",
+				name, name);
 	}
 }
 

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: GPL-2.0
 /* netctl exec, push and get: run a command on several nodes, and copy files to and from them with rsync. */
 #include <errno.h>
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/param.h>
 #include <sys/stat.h>
 
@@ -10,9 +12,10 @@
 #include "userland/lib/util/print.h"
 #include "userland/tools/exec/rolling.h"
 
-#define WAIT_S	    900
-#define COPIES_MAX  32 /* concurrent rsync processes; each needs one of netd's client slots */
-#define RSYNC_WORDS 10
+#define WAIT_S	      900
+#define COPIES_MAX    32 /* concurrent rsync processes; each needs one of netd's client slots */
+#define RSYNC_WORDS   10
+#define INPUT_WAIT_MS 300 /* for the first bytes from the previous command of a pipeline */
 
 static bool is_listed(const char *list, const char *name)
 {
@@ -83,6 +86,14 @@ static int report(struct netctl *c, const struct session *s)
 
 /* ---- exec ---- */
 
+static bool has_input(void)
+{
+	struct pollfd in = {STDIN_FILENO, POLLIN, 0};
+	int bytes;
+
+	return poll(&in, 1, INPUT_WAIT_MS) > 0 && !ioctl(STDIN_FILENO, FIONREAD, &bytes) && bytes > 0;
+}
+
 static int check_options(struct netctl *c)
 {
 	static const char *const rolling_only[] = {"reboot", "wait", "ignore-warnings", "from-start", NULL};
@@ -114,6 +125,11 @@ static int run_exec(struct netctl *c)
 		return r;
 	for (size_t i = 0; i < s.n; i++)
 		s.targets[i].argv = c->rest;
+	/* `sh -s` would run an empty script and report success. */
+	if (netctl_option(c, "rolling") && s.input && has_input())
+		return print_error(EXIT_USAGE,
+				   "copy it to the nodes with `netctl push` first, or add --no-input",
+				   "exec: --rolling cannot pass standard input to the command");
 	if (netctl_option(c, "rolling"))
 		return rolling_run(c, &s, &options);
 	session_run(&s);
@@ -158,18 +174,27 @@ static char *rsync_path(const char *node, const char *path, const char *subdirec
 	return text;
 }
 
+/* With a trailing slash, rsync would give an existing destination the owner and mode of the source. */
+static char *without_trailing_slash(char *path)
+{
+	for (size_t n = strlen(path); n > 1 && path[n - 1] == '/' && path[n - 2] != ':'; n--)
+		path[n - 1] = '\0';
+	return path;
+}
+
 /* rsync's quick check would skip a file that changed within one second and kept its size. */
 static const char **rsync_command(struct netctl *c, const char *node)
 {
 	bool push = c->command == &cmd_push;
-	const char *words[RSYNC_WORDS] = {"rsync",
-					  "--archive",
-					  "--ignore-times",
-					  "--secluded-args",
-					  "--mkpath",
-					  "--rsh=ssi-rsh",
-					  rsync_path(push ? NULL : node, c->arg[1], NULL),
-					  rsync_path(push ? node : NULL, c->arg[2], push ? NULL : node)};
+	const char *words[RSYNC_WORDS] = {
+		"rsync",
+		"--archive",
+		"--ignore-times",
+		"--secluded-args",
+		"--mkpath",
+		"--rsh=ssi-rsh",
+		without_trailing_slash(rsync_path(push ? NULL : node, c->arg[1], NULL)),
+		rsync_path(push ? node : NULL, c->arg[2], push ? NULL : node)};
 	const char **argv = malloc(sizeof(words));
 
 	if (!argv)

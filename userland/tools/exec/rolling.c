@@ -621,7 +621,8 @@ int rolling_run(struct netctl *c, const struct session *s, const struct rolling_
 		refresh();
 		r = maintain(n);
 		if (r && refresh())
-			print_error(r, CONTINUE, "stopped at %s%s", name_of(n),
+			print_error(r, "fix the cause and " CONTINUE ", or give up with `netctl resume NODE`",
+				    "stopped at %s%s", name_of(n),
 				    is(n, "drained") ? ", which stays drained" : "");
 	}
 	print_result();

@@ -47,6 +47,7 @@ STEP(localhost_target, nullptr, nullptr);
 STEP(localhost_source, nullptr, nullptr);
 STEP(localhost_home, nullptr, nullptr);
 STEP(check_here, nullptr, "it could not be examined");
+STEP(localhost_open, nullptr, nullptr);
 STEP(program, nullptr, "it could not be read");
 STEP(check_there, nullptr, nullptr);
 STEP(record, record_done, "no record");
@@ -181,6 +182,7 @@ TEST_F(MoveSteps, RunInOrder)
 						   "localhost_source",
 						   "localhost_home",
 						   "check_here",
+						   "localhost_open",
 						   "program",
 						   "check_there",
 						   "record",

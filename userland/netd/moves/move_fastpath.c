@@ -17,8 +17,8 @@
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
 
-#define ANSWER_MS     25000  /* longer than the test's own timeout */
-#define FIRST_TEST_MS 3000 /* after netd's start, so that the node has joined and CRIU has probed the kernel */
+#define ANSWER_MS     25000 /* longer than the test's own timeout */
+#define FIRST_TEST_MS 3000  /* after the start, when the node has joined and CRIU has probed the kernel */
 
 /* ---- answering ---- */
 

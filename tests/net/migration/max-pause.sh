@@ -54,7 +54,7 @@ assert_match "$(jq -r '.[0].refusals[0].reason' "$TMP/out")" 'exceeds the limit 
 step "the limit needs a unit"
 for bad in 200 0ms ms -1s 1.5s 99999999d; do
 	assert_fails 2 on n1 netctl migrate small n2 --max-pause=$bad 2>"$TMP/err"
-	assert_match "$(cat "$TMP/err")" 'such as 200ms'
+	assert_match "$(cat "$TMP/err")" 'with its unit, such as'
 done
 
 step "a migration within the limit proceeds"

@@ -114,7 +114,7 @@ void mutated(unsigned int seed, int seconds)
 
 /* ---- allocations that fail -------------------------------------------------------------------------- */
 
-static int fail_nth, failures;
+static int fail_nth;
 
 static void fail_at(int nth)
 {
@@ -124,10 +124,10 @@ static void fail_at(int nth)
 /*
  * Retries a call, failing its first allocation, then its second, and so on until it succeeds. This verifies
  * that a failed call has no side effects. The loop ends early if the kernel recovers from a failure, as
- * kvmalloc() does.
+ * kvmalloc() and kmemleak do. A call that `allocates` must fail at least once.
  */
-#define RETRY_WITH_FAULTS(call)                                        \
-	for (int nth = 1;; nth++, failures++) {                        \
+#define RETRY_WITH_FAULTS(call, allocates)                             \
+	for (int nth = 1;; nth++) {                                    \
 		long result;                                           \
 		int err;                                               \
                                                                        \
@@ -135,8 +135,11 @@ static void fail_at(int nth)
 		result = (call);                                       \
 		err = errno;                                           \
 		fail_at(0);                                            \
-		if (result >= 0)                                       \
+		if (result >= 0) {                                     \
+			printf("%d failures: %s\n", nth - 1, #call);   \
+			CHECK(nth > 1 || !(allocates));                \
 			break;                                         \
+		}                                                      \
 		CHECK(nth < 1000 && (err == ENOMEM || err == EFAULT)); \
 	}
 
@@ -152,22 +155,20 @@ void no_memory(void)
 	fail_nth = open("/proc/thread-self/fail-nth", O_WRONLY);
 	wire_pair(wire);
 	how = creation(wire[0]);
-	RETRY_WITH_FAULTS(c = open("/dev/" SSI_CARRIER_DEVICE, O_RDWR));
-	RETRY_WITH_FAULTS(ioctl(c, SSI_CARRIER_CREATE, &how));
-	RETRY_WITH_FAULTS(ioctl(f, SSI_CARRIER_FILTER, &filter));
-	RETRY_WITH_FAULTS(ioctl(c, SSI_CARRIER_ATTACH, &h->is));
-	RETRY_WITH_FAULTS(write(c, text, frame(text, SSI_CARRIER_DATA, 1, "x", 1)));
+	RETRY_WITH_FAULTS(c = open("/dev/" SSI_CARRIER_DEVICE, O_RDWR), true);
+	RETRY_WITH_FAULTS(ioctl(c, SSI_CARRIER_CREATE, &how), true);
+	RETRY_WITH_FAULTS(ioctl(f, SSI_CARRIER_FILTER, &filter), true);
+	RETRY_WITH_FAULTS(ioctl(c, SSI_CARRIER_ATTACH, &h->is), true);
+	RETRY_WITH_FAULTS(write(c, text, frame(text, SSI_CARRIER_DATA, 1, "x", 1)), true);
 	expect(wire[1], text, sizeof(text));
 	put(wire[1], text, sizeof(text));
 	expect(h->program, "x", 1);
-	RETRY_WITH_FAULTS(ioctl(c, SSI_CARRIER_UNATTACH, &h->is));
+	RETRY_WITH_FAULTS(ioctl(c, SSI_CARRIER_UNATTACH, &h->is), false);
 	put(wire[1], text, 1);
 	while (status.received <= sizeof(text))
 		CHECK(!ioctl(c, SSI_CARRIER_STATUS, &status));
-	RETRY_WITH_FAULTS(ioctl(c, SSI_CARRIER_STOP));
+	RETRY_WITH_FAULTS(ioctl(c, SSI_CARRIER_STOP), true);
 	expect(c, text, 1);
-	printf("%d calls failed with an injected fault\n", failures);
-	CHECK(failures >= 6); /* at least one for each call that allocates */
 }
 
 /* ---- concurrent operations -------------------------------------------------------------------------- */

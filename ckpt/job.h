@@ -61,6 +61,7 @@ struct ckpt_job {
 	bool plain_fds;		   /* dump: ckpt_events_need_fds() was false */
 	json_t *external;	   /* dump: array of CRIU's keys for external files, or NULL */
 	json_t *watched;	   /* set by a dump: paths for CRIU's search; see root/watches.h */
+	json_t *executed;	   /* restore: see root/cache.h; may be NULL */
 	json_t *program;	   /* restore: {name: path} of files that have another path here, or NULL */
 	struct ckpt_pipe pipes[3]; /* restore: replacements for the stdio pipes */
 	/*

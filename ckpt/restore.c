@@ -29,6 +29,7 @@
 #include "ckpt/sockets/state.h"
 #include "ckpt/sockets/windows.h"
 #include "userland/lib/util/cleanup.h"
+#include "ckpt/root/cache.h"
 #include "ckpt/root/mount.h"
 
 static char *const *migrated_dirs(const struct ckpt_job *j)
@@ -227,6 +228,7 @@ int ckpt_restore(struct ckpt_job *j)
 	err = root_prepare(j->error);
 	if (err)
 		return err;
+	root_cache(j->executed);
 	last_pid = skip_pids_past_self();
 	ckpt_events_before_restore(j);
 	/* CRIU proceeds as far as it can without images. */

@@ -19,7 +19,6 @@
 #define COUNT(a)   (sizeof(a) / sizeof(*(a)))
 #define LOOP_TRIES 16 /* another process may take the free device first */
 #define INERT	   (MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV)
-#define LOWER	   ROOT_PARTS "/lower"
 #define DEV	   ROOT_PARTS "/dev"
 #define PROC	   ROOT_PARTS "/proc"
 
@@ -179,9 +178,9 @@ static int make_parts(char error[CKPT_ERROR_MAX])
 	/* A failed restore may have left these. */
 	umount2(IMAGE_ROOT, MNT_DETACH);
 	umount2(ROOT_PARTS, MNT_DETACH);
-	if (mount("image", ROOT_PARTS, "tmpfs", MS_NOSUID, "mode=700") < 0 || mkdir(LOWER, 0755) < 0 ||
+	if (mount("image", ROOT_PARTS, "tmpfs", MS_NOSUID, "mode=700") < 0 || mkdir(ROOT_LOWER, 0755) < 0 ||
 	    mkdir(DEV, 0755) < 0 || mkdir(PROC, 0755) < 0 ||
-	    move_mount(image, "", AT_FDCWD, LOWER, MOVE_MOUNT_F_EMPTY_PATH) < 0)
+	    move_mount(image, "", AT_FDCWD, ROOT_LOWER, MOVE_MOUNT_F_EMPTY_PATH) < 0)
 		return failed(error, image_root.file, -errno);
 	err = make_dev() ?: add_socket("NOTIFY_SOCKET", ROOT_PARTS ROOT_NOTIFY) ?: add_socket(NOTICE_ENV, ROOT_PARTS ROOT_NOTICE);
 	return failed(error, "/dev", err) ?: failed(error, "/proc", make_proc());
@@ -207,7 +206,7 @@ static int mount_overlay(void)
 	if (!mkdtemp(work))
 		return -errno;
 	snprintf(options, sizeof(options),
-		 "lowerdir=" LOWER "/" ROOT_FILES ",upperdir=%s,workdir=%s," OVERLAY_FEATURES,
+		 "lowerdir=" ROOT_LOWER "/" ROOT_FILES ",upperdir=%s,workdir=%s," OVERLAY_FEATURES,
 		 image_root.layer, work);
 	return mount("image", IMAGE_ROOT, "overlay", MS_NODEV | MS_NOSUID, options) < 0 ? -errno : 0;
 }

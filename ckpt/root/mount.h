@@ -10,6 +10,7 @@
 #include "ckpt/error.h"
 
 #define ROOT_PARTS "/run/netssi/image"	 /* a tmpfs with the parts of the root */
+#define ROOT_LOWER ROOT_PARTS "/lower"	 /* the mounted EROFS file */
 #define ROOT_READY ROOT_PARTS "/mounted" /* a directory that exists once the root is complete */
 
 /* The supervisor's sockets for sd_notify() and libnetssi. Entrypoints often change all of /run. */

@@ -44,6 +44,9 @@ int root_prepare(char[CKPT_ERROR_MAX])
 {
 	return 0;
 }
+void root_cache(json_t *)
+{
+}
 int root_mount(char[CKPT_ERROR_MAX])
 {
 	return 0;

@@ -476,12 +476,12 @@ static bool stream(void *arg)
 {
 	struct move_source *s = arg;
 
-	return move_steps_stream(s, "move-image",
-				 json_pack("{ss sI sb sb sb sI sO* sO*}", "app", s->app, "id",
-					   (json_int_t)s->id, "ahead", 1, "conns", s->conns.apart, "alone",
-					   s->alone, "memory", (json_int_t)s->memory, "pipes",
-					   s->awaits ? s->pipes : NULL, "sockets",
-					   move_fastpath_sockets(s->checked)));
+	return move_steps_stream(
+		s, "move-image",
+		json_pack("{ss sI sb sb sb sI sO* sO* sO*}", "app", s->app, "id", (json_int_t)s->id, "ahead",
+			  1, "conns", s->conns.apart, "alone", s->alone, "memory", (json_int_t)s->memory,
+			  "pipes", s->awaits ? s->pipes : NULL, "sockets", move_fastpath_sockets(s->checked),
+			  "executed", json_object_get(s->checked, "executed")));
 }
 
 const struct step source_stream = {.begin = stream, .what = "cannot open a stream to the target node"};

@@ -142,6 +142,7 @@ static void peer_image(void *arg, uint32_t from, json_t *hello, int fd)
 	json_object_set(recv, "alone", json_object_get(hello, "alone") ?: json_false());
 	json_object_set(recv, "pipes", json_object_get(hello, "pipes"));
 	json_object_set(recv, "sockets", json_object_get(hello, "sockets"));
+	json_object_set(recv, "executed", json_object_get(hello, "executed"));
 	json_object_set(recv, "memory", json_object_get(hello, "memory"));
 	json_object_set(recv, "program", t->program);
 	json_object_set_new(recv, "criu", json_string(t->netd->conf.criu));

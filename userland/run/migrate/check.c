@@ -14,6 +14,7 @@
 #include "ckpt/memory/memory.h"
 #include "ckpt/proc/fds.h"
 #include "ckpt/refusals.h"
+#include "ckpt/root/cache.h"
 #include "ckpt/sockets/sockets.h"
 #include "ckpt/task/tasks.h"
 #include "userland/lib/proto/local_services.h"
@@ -175,7 +176,8 @@ static json_t *inspect(json_t *args)
 	json_object_set_new(reply, "fastpath", json_boolean(fastpath_pays(pids, &sockets)));
 	json_object_set_new(reply, "fast_sockets", json_pack("[ii]", sockets.ipv4, sockets.ipv6));
 	if (!checkpoint)
-		json_object_set_new(reply, "size", inspect_size());
+		json_object_update_new(reply, json_pack("{so* so*}", "size", inspect_size(), "executed",
+							root_executed(pids)));
 	return reply;
 }
 

@@ -178,6 +178,7 @@ static struct ckpt_job job_of(json_t *order, int to)
 		.fastpath = json_is_true(json_object_get(order, "fastpath")),
 		.plain_fds = json_is_true(json_object_get(order, "plain_fds")),
 		.lazy = json_is_true(json_object_get(order, "lazy")),
+		.executed = json_object_get(order, "executed"),
 		.external = json_object_get(order, "external"),
 	};
 }

@@ -93,8 +93,12 @@ struct migration {
 	json_t *sent; /* sender's result if it arrived before `send`, or NULL */
 	ino_t *data;  /* inodes of the data directories at the freeze */
 	/* Target only. */
-	json_t *sockets; /* target: the expected connections of the fast path, as [IPv4, IPv6], or NULL */
-	json_t *program; /* for struct ckpt_job; passed with `recv` or `load` */
+	/*
+	 * Target: what the restore worker can prepare before the freeze, or NULL. "sockets" has the expected
+	 * connections of the fast path, as [IPv4, IPv6], and "executed" the files for root_cache().
+	 */
+	json_t *hints;
+	json_t *program;       /* for struct ckpt_job; passed with `recv` or `load` */
 	enum run_state before; /* previous state: RUN_WAITING, or RUN_MOVED if migrating back */
 	enum migrate_dirs dirs;
 	char permit[PATH_MAX]; /* resume token: file to unlink before resuming, or "" */

@@ -345,7 +345,7 @@ int migrate_prestart(const char *criu, json_t *pipes, enum migrate_phase phase)
 				  "rounds", (int)migration.rounds, "pipes", pipes);
 	int child[3] = {-1, -1, -1}, err;
 
-	json_object_set(order, "sockets", migration.sockets);
+	json_object_update(order, migration.hints);
 	early_exit_status = -1;
 	migrate_perf_open();
 	migration.holder.said = on_restore_message;

@@ -317,8 +317,9 @@ void migrate_recv(struct supervisor_request rq, json_t *args, int fd)
 	migration.terms = migrate_terms_of(args);
 	migration.before = run.state;
 	err = recv_place(args, path, sizeof(path), more);
-	json_decref(migration.sockets);
-	migration.sockets = json_incref(json_object_get(args, "sockets"));
+	json_decref(migration.hints);
+	migration.hints = json_pack("{sO* sO*}", "sockets", json_object_get(args, "sockets"), "executed",
+				    json_object_get(args, "executed"));
 	json_decref(migration.program);
 	migration.program = json_incref(json_object_get(args, "program"));
 	if (err == 0 && migrate_criu(args) && !more)

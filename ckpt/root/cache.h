@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Loads an image's program files into the target's page cache before the freeze. Each mount of an image
+ * begins with an empty cache, so CRIU and the resumed program would otherwise wait for their decompression.
+ */
+#ifndef SSI_CKPT_ROOT_CACHE_H
+#define SSI_CKPT_ROOT_CACHE_H
+
+#include <jansson.h>
+#include <sys/types.h>
+
+/*
+ * Returns a new object whose keys are the image's files that the processes execute, or NULL if there is no
+ * image. `pids` is 0-terminated.
+ */
+json_t *root_executed(const pid_t *pids);
+/* Call this after root_prepare(). `files` may be NULL. Errors are ignored. */
+void root_cache(json_t *files);
+
+#endif

@@ -116,7 +116,8 @@ static int record_entry(const char *path, const struct stat *st, int type, struc
 	(void)at;
 	if (type == FTW_NS) /* removed since readdir() */
 		return 0;
-	s.again = s.ctime_ns + SAME_TIME > walk.began_ns || (walk.silent && S_ISREG(st->st_mode));
+	/* An empty file has no page that a mapping could write. */
+	s.again = s.ctime_ns + SAME_TIME > walk.began_ns || (walk.silent && S_ISREG(st->st_mode) && s.size);
 	s.path = strdup(relative_path(path));
 	walk.failed = list_add(walk.list, &s) < 0;
 	return walk.failed;

@@ -94,6 +94,7 @@ static void take_signal(int sig)
 {
 	if (sig == SIGCHLD) {
 		space_reap(&run.space);
+		worker_reap_late();
 		return;
 	}
 	if (run.state == RUN_WAITING || (run.state == RUN_STARTING && !app_signals_held())) {

@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,7 +24,7 @@
 #define LATE_MAX 16
 #define EXIT_MS	 1000
 
-/* Children that were killed but are still blocked in disk I/O. They are reaped later. */
+/* Children that were killed but have not exited yet, for example because they are blocked in disk I/O. */
 static pid_t unreaped[LATE_MAX];
 
 static bool has_exited(pid_t pid)
@@ -31,23 +32,32 @@ static bool has_exited(pid_t pid)
 	return waitpid(pid, NULL, WNOHANG) != 0;
 }
 
+void worker_reap_late(void)
+{
+	for (int i = 0; i < LATE_MAX; i++)
+		if (unreaped[i] && has_exited(unreaped[i]))
+			unreaped[i] = 0;
+}
+
+static void reap_later(pid_t pid)
+{
+	for (int i = 0; pid && i < LATE_MAX; i++) {
+		if (unreaped[i])
+			continue;
+		unreaped[i] = pid;
+		return;
+	}
+}
+
 bool worker_reap(pid_t pid)
 {
 	_close_ int pidfd = pidfd_open(pid, 0);
-	int free_at = -1;
 
-	for (int i = 0; i < LATE_MAX; i++) {
-		if (unreaped[i] && has_exited(unreaped[i]))
-			unreaped[i] = 0;
-		if (!unreaped[i])
-			free_at = i;
-	}
 	if (pidfd >= 0)
 		TEMP_FAILURE_RETRY(poll(&(struct pollfd){.fd = pidfd, .events = POLLIN}, 1, EXIT_MS));
 	if (has_exited(pid))
 		return true;
-	if (free_at >= 0)
-		unreaped[free_at] = pid;
+	reap_later(pid);
 	return false;
 }
 
@@ -176,6 +186,18 @@ void worker_stop(struct worker *w)
 	if (w->pid > 0)
 		kill(w->pid, SIGKILL);
 	finish(w);
+}
+
+void worker_dismiss(struct worker *w)
+{
+	if (w->pid > 0) {
+		sched_setscheduler(w->pid, SCHED_OTHER, &(struct sched_param){0});
+		reap_later(w->pid);
+		kill(w->pid, SIGKILL);
+		w->pid = 0;
+	}
+	worker_stop(w);
+	worker_reap_late(); /* its SIGCHLD may have been handled already */
 }
 
 void worker_protect(void)

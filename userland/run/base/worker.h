@@ -34,11 +34,15 @@ int worker_fork(struct worker *w, int (*fn)(struct jsonline *to, json_t *order, 
 int worker_send(struct worker *w, json_t *line); /* steals `line` */
 int worker_tell(struct worker *w, const char *what);
 void worker_stop(struct worker *w);
+/* Stops a worker that has finished its job. Its exit takes milliseconds, for which nothing has to wait. */
+void worker_dismiss(struct worker *w);
 /*
  * Waits briefly for a child to exit. Returns false if it has not, for example because it hangs in the
  * kernel.
  */
 bool worker_reap(pid_t pid);
+/* Call on SIGCHLD to reap the children that were not waited for. */
+void worker_reap_late(void);
 /*
  * Call in the worker. Exempts it from the OOM killer, because its death would let the frozen processes run.
  */

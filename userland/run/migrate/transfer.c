@@ -81,14 +81,17 @@ static void on_transfer_message(json_t *message)
 		supervisor_event(json_incref(event));
 		return;
 	}
-	if (!error && !mover_done) /* the restore waits for this reply, so it goes first */
+	if (!error && !mover_done) { /* the restore waits for this reply */
 		migrate_answer_ok(json_copy(message));
+		worker_dismiss(&migration.mover);
+		return;
+	}
 	/* Stop the worker now, or its exit would be mistaken for a failure of the next request. */
 	worker_stop(&migration.mover);
 	if (error)
 		migrate_answer_error(mover_done ? "" : "check the network between the nodes, then try again",
 				     error);
-	else if (mover_done && !mover_done(message))
+	else if (!mover_done(message))
 		migrate_answer_ok(json_copy(message));
 }
 

@@ -9,7 +9,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#define DUMP_PAUSE_FACTOR 20 /* pause for this multiple of the socket dump time */
+#define MIGRATION_PAUSE_NS 2000000000ULL
+#define DUMP_PAUSE_FACTOR  20 /* pause for this multiple of the socket dump time */
 
 unsigned int ephemeral_count_sockets(const struct ephemeral_ports *s)
 {
@@ -62,6 +63,12 @@ int ephemeral_in_use(const struct ephemeral_ports *s, unsigned int block)
 	return __builtin_popcountll(s->tcp.word[block] | s->udp.word[block]);
 }
 
+/* With thousands of sockets, a count during a migration's downtime would delay the migration's next step. */
+static bool may_count(const struct ephemeral_ports *s)
+{
+	return uv_hrtime() >= s->count_at_ns + (s->dp->deferred ? MIGRATION_PAUSE_NS : 0);
+}
+
 void ephemeral_measure(struct ephemeral_ports *s)
 {
 	unsigned int at_most;
@@ -75,6 +82,6 @@ void ephemeral_measure(struct ephemeral_ports *s)
 	at_most = ephemeral_count_sockets(s);
 	if (2 * at_most < s->have)
 		s->used = at_most;
-	else if (uv_hrtime() >= s->count_at_ns && ephemeral_count(s))
+	else if (may_count(s) && ephemeral_count(s))
 		s->used = at_most;
 }

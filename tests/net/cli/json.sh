@@ -30,7 +30,7 @@ subscribed() { on n1 ssi-run true && event '.kind == "app"'; }
 wait_for "the subscription" 10 subscribed
 { on n2 netctl migrate redis-server n3 --dry-run -j; on n2 netctl migrate redis-server n3 -j; } |
 	jq -s 'add' | tee "$TMP/moved" | same migrate
-assert_eq "$(jq -r '.[1].rounds_end' "$TMP/moved")" small "reason for ending pre-copy"
+assert_match "$(jq -r '.[1].rounds_end' "$TMP/moved")" '^(small|untracked)$' "reason for ending pre-copy"
 on n1 netctl flows -j | same flows
 # A migration record is removed too quickly to query. Use the migration events instead, which have the same
 # keys as `netctl moves`.

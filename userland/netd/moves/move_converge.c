@@ -5,7 +5,7 @@
  */
 #include "move_converge.h"
 
-#define PRECOPY_MIN_BYTES (16ULL << 20) /* minimum memory size for pre-copy */
+#define PRECOPY_MIN_BYTES (2ULL << 20) /* minimum memory size for pre-copy */
 #define SMALL		  (4ULL << 20)
 
 enum enough move_converge(uint64_t memory, const uint64_t *sent, unsigned int n)

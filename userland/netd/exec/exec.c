@@ -9,6 +9,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/ctl/ctl.h"
+#include "userland/netd/host/spawn.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
 
@@ -140,17 +141,7 @@ static void peer_check(void *arg, uint32_t from, json_t *request, struct peer_ca
 	peer_call_answer(call, json_pack("{sb}", "allowed", allowed));
 }
 
-static void free_process(uv_handle_t *h)
-{
-	free(h);
-}
-
 /* The child forks and exits at once, so that the command outlives netd. */
-static void on_forked(uv_process_t *p, int64_t status, int sig)
-{
-	uv_close((uv_handle_t *)p, free_process);
-}
-
 static void peer_exec(void *arg, uint32_t from, json_t *hello, int fd)
 {
 	struct netd *n = arg;
@@ -160,27 +151,10 @@ static void peer_exec(void *arg, uint32_t from, json_t *hello, int fd)
 	char *scoped[] = {"systemd-run", "--scope", "--quiet", "--collect", "--description=netctl exec",
 			  "ssi-rsh",	 "--serve", origin,    self,	    NULL};
 	char **argv = sd_booted() > 0 ? scoped : direct;
-	uv_stdio_container_t stdio[] = {
-		{.flags = UV_INHERIT_FD, .data.fd = stream},
-		{.flags = UV_IGNORE},
-		{.flags = UV_INHERIT_FD, .data.fd = 2},
-	};
-	const uv_process_options_t options = {.exit_cb = on_forked,
-					      .file = argv[0],
-					      .args = argv,
-					      .flags = UV_PROCESS_DETACHED,
-					      .stdio = stdio,
-					      .stdio_count = 3};
-	uv_process_t *p = calloc(1, sizeof(*p));
-	int err = p ? uv_spawn(n->loop, p, &options) : UV_ENOMEM;
+	int err = spawn_detached(n->loop, argv, stream);
 
-	if (err == 0) {
-		uv_unref((uv_handle_t *)p); /* a busy systemd must not delay netd's shutdown */
-		return;
-	}
-	log_err("cannot run %s for %s: %s", argv[0], origin, uv_strerror(err));
-	if (p)
-		uv_close((uv_handle_t *)p, free_process);
+	if (err)
+		log_err("cannot run %s for %s: %s", argv[0], origin, strerror(-err));
 }
 
 int exec_start(struct netd *n)

@@ -11,6 +11,7 @@
 #include "userland/lib/util/log.h"
 #include "userland/netd/apps/constraints.h"
 #include "userland/netd/ctl/ctl.h"
+#include "userland/netd/host/spawn.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
 
@@ -78,41 +79,16 @@ static void ctl_start_on(void *arg, struct ctl_request *r, json_t *args)
 
 /* ---- the application's node ---- */
 
-static void free_process(uv_handle_t *h)
-{
-	free(h);
-}
-
 /* The child forks and exits at once, so that the supervisor outlives netd. */
-static void on_forked(uv_process_t *p, int64_t status, int sig)
-{
-	uv_close((uv_handle_t *)p, free_process);
-}
-
 static void peer_start(void *arg, uint32_t from, json_t *hello, int fd)
 {
 	struct netd *n = arg;
 	_close_ int stream = fd;
 	char *argv[] = {"ssi-run", "--remote", strcmp(n->conf.exec, "yes") ? "--no-enter" : NULL, NULL};
-	uv_stdio_container_t stdio[] = {
-		{.flags = UV_INHERIT_FD, .data.fd = stream},
-		{.flags = UV_INHERIT_FD, .data.fd = 2},
-		{.flags = UV_INHERIT_FD, .data.fd = 2},
-	};
-	const uv_process_options_t options = {.exit_cb = on_forked,
-					      .file = argv[0],
-					      .args = argv,
-					      .flags = UV_PROCESS_DETACHED,
-					      .stdio = stdio,
-					      .stdio_count = 3};
-	uv_process_t *p = calloc(1, sizeof(*p));
-	int err = p ? uv_spawn(n->loop, p, &options) : UV_ENOMEM;
+	int err = spawn_detached(n->loop, argv, stream);
 
-	if (err == 0)
-		return;
-	log_err("cannot run ssi-run for %s: %s", member_name(n->member, from), uv_strerror(err));
-	if (p)
-		uv_close((uv_handle_t *)p, free_process);
+	if (err)
+		log_err("cannot run ssi-run for %s: %s", member_name(n->member, from), strerror(-err));
 }
 
 int start_on_start(struct netd *n)

@@ -52,6 +52,8 @@ $(call fuzzer,packets,userland/streams/protocol/datagram.c userland/streams/prot
 	userland/streams/protocol/packet_frame.c,)
 $(call fuzzer,tasks,$(patsubst %,ckpt/task/%.c,attributes compare remote state state_file) \
 	userland/lib/kernel/procfs.c,)
+$(call fuzzer,exec_frames,userland/tools/exec/channel.c userland/lib/util/tls.c userland/lib/proto/handoff.c \
+	userland/lib/util/log.c,-lssl -lcrypto)
 $(call fuzzer,ipc_file,userland/tools/ipc/ipc_file.c,-lz)
 $(call fuzzer,image_reference,userland/lib/image/reference.c,)
 $(call fuzzer,procfs,userland/lib/kernel/procfs.c,)

@@ -36,6 +36,8 @@ fails_with 125 "no user or group 'nobody'; use --user" run --image $IMAGES:busyb
 fails_with 125 "--env requires --image" run --env A=1 true
 fails_with 125 "not an image reference" run --image 'two words'
 fails_with 125 "cannot import $IMAGES:absent" run --image $IMAGES:absent
+assert_fails 1 grep -F '\"' "$TMP/err"
+fails_with 125 "use --data DIR:PLACE" run --image $IMAGES:busybox -v /srv:/data
 fails_with 125 "omit --pull never" run --image $IMAGES:absent --pull never
 fails_with 125 "cannot mount anything at /proc/sys" run --image $IMAGES:busybox --mount /etc:/proc/sys
 fails_with 125 "cannot mount /absent" run --image $IMAGES:busybox --mount /absent:/mnt
@@ -50,6 +52,10 @@ for kind in oci-archive docker-archive; do
 	skopeo copy -q "oci:$SHARE/layout:full" "$kind:$SHARE/$kind.tar"
 	assert_eq "$(run --image $kind:/share/$kind.tar)" "entry changed"
 done
+on n1 sh -ec 'mkdir -p /etc/containers
+	printf "[storage]\ndriver = \"vfs\"\ngraphroot = \"/run/graph\"\nrunroot = \"/run/graph.run\"\n" >/etc/containers/storage.conf'
+on n1 skopeo copy -q $IMAGES:full containers-storage:localhost/full:1
+assert_eq "$(run --image containers-storage:localhost/full:1)" "entry changed"
 skopeo copy -q --dest-compress-format zstd "oci:$SHARE/layout:full" "oci:$SHARE/zstd:full"
 assert_eq "$(run --image oci:/share/zstd:full)" "entry changed"
 

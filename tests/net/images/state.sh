@@ -105,6 +105,17 @@ wait_get n1 "ports :8000" '.[0].node' n1 20
 wait_for "an answer" 10 serves
 stop web
 
+step "placement rules apply, and localhost follows the application"
+on n1 sh -c 'setsid socat TCP-LISTEN:9000,bind=127.0.0.1,fork,reuseaddr "EXEC:echo from-n1" </dev/null >/dev/null 2>&1 &'
+wait_for "the server on localhost" 10 on n1 nc -z 127.0.0.1 9000
+on n1 ssi-run --detach --name caller --nodes n1,n2 --image $IMAGES:busybox \
+	sh -c 'until [ -e /go ]; do usleep 50000; done; nc 127.0.0.1 9000; exec sleep 1000'
+assert_fails 1 on n1 netctl migrate caller n3
+migrate caller n2
+inside caller touch /go
+wait_for "the reply of n1" 10 logged caller from-n1
+stop caller KILL
+
 step "instances share a port"
 for node in n1 n2; do
 	on $node ssi-run --detach --share --name web --image $IMAGES:busybox httpd -f -p 8000 -h /www

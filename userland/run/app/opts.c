@@ -637,6 +637,11 @@ static int one_option(struct run_opts *o, int c, const char **name, char *arg)
 	case ':':
 		return bad_option("%s needs a value; see ssi-run --help", arg);
 	default:
+		if (strcmp(arg, "-v") == 0 || strncmp(arg, "--volume", strlen("--volume")) == 0)
+			return bad_option(
+				"unknown option %s; use --data DIR:PLACE for a directory that migrates, "
+				"or --mount DIR:PLACE for one that each node has",
+				arg);
 		return bad_option("unknown option %s; see ssi-run --help", arg);
 	}
 }

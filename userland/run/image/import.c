@@ -24,13 +24,14 @@
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/util/log.h"
 
-#define SHA256_TEXT 65
-#define DIGEST	    "sha256:"
-#define NOT_FOUND   127
-#define ERROR_TAIL  600	       /* bytes of a tool's messages that are shown */
-#define RESERVE	    (32 << 20) /* stays free, because netd's Raft log is on the same disk */
-#define WATCH_MS    50
-#define CONTENT	    "content"
+#define SHA256_TEXT  65
+#define DIGEST	     "sha256:"
+#define NOT_FOUND    127
+#define ERROR_TAIL   600	/* bytes of a tool's messages that are shown */
+#define RESERVE	     (32 << 20) /* stays free, because netd's Raft log is on the same disk */
+#define WATCH_MS     50
+#define CONTENT	     "content"
+#define SKOPEO_FATAL "level=fatal msg=\""
 /* With a fixed UUID and time, nodes that import the same image get the same file. */
 #define REPRODUCIBLE "-T0", "--mkfs-time", "-U", "6e657473-7369-4000-8000-000000000000"
 
@@ -109,6 +110,19 @@ static void read_tail(int errors, char tail[ERROR_TAIL + 1])
 	tail[n > 0 ? n : 0] = '\0';
 }
 
+/* Removes the backslashes that skopeo's logger puts before quotation marks and backslashes. */
+static char *unquote(char *text)
+{
+	char *to = text;
+
+	for (const char *from = text; *from; from++) {
+		from += *from == '\\' && (from[1] == '"' || from[1] == '\\');
+		*to++ = *from;
+	}
+	*to = '\0';
+	return text;
+}
+
 /* The messages can contain names from the image, so control characters are replaced. */
 static int tool_failed(struct import *im, const char *tool, int errors)
 {
@@ -116,10 +130,14 @@ static int tool_failed(struct import *im, const char *tool, int errors)
 	json_t *clean;
 
 	read_tail(errors, tail);
-	for (size_t len = strlen(tail); len && strchr("\"\n", tail[len - 1]);)
+	for (size_t len = strlen(tail); len && tail[len - 1] == '\n';)
 		tail[--len] = '\0';
-	text = strstr(tail, "level=fatal msg=\"");
-	clean = jsonline_string(text ? strchr(text, '"') + 1 : tail, ERROR_TAIL);
+	text = strstr(tail, SKOPEO_FATAL);
+	if (text) {
+		text += strlen(SKOPEO_FATAL);
+		*(strrchr(text, '"') ?: text + strlen(text)) = '\0';
+	}
+	clean = jsonline_string(text ? unquote(text) : tail, ERROR_TAIL);
 	snprintf(im->error, sizeof(im->error), "%s failed: %s", tool, json_string_value(clean));
 	json_decref(clean);
 	return -1;

@@ -102,7 +102,7 @@ static void print_connections_by(json_t *o, const char *between)
 }
 
 /* Print the number and size of the program files that the target node lacked. */
-static void print_program(json_t *o, const char *between)
+static void print_program(json_t *o, const char *between, const char *verb)
 {
 	json_t *program = json_object_get(o, "program");
 	long long n = json_integer_value(json_object_get(program, "files"));
@@ -111,7 +111,7 @@ static void print_program(json_t *o, const char *between)
 	if (!n)
 		return;
 	print_bytes(json_number_value(json_object_get(program, "bytes")), size, sizeof(size));
-	printf("%s%lld program %s missing on the target, %s", between, n, n == 1 ? "file" : "files", size);
+	printf("%s%lld program %s (%s) %s to the target", between, n, n == 1 ? "file" : "files", size, verb);
 }
 
 /* If pre-copy could not shorten the downtime, print the reason. */
@@ -180,7 +180,7 @@ static void print_summary(json_t *o, const char *target)
 	print_count(o, "held_packets", "packet held", "packets held", &separator);
 	if (json_integer_value(json_object_get(o, "held_packets")))
 		print_ms(o, "stall_ms", "for up to", &(const char *){" "});
-	print_program(o, separator);
+	print_program(o, separator, "copied");
 	printf("\n");
 	print_notes(o);
 }
@@ -216,7 +216,7 @@ static int print_refusals(json_t *o, const char *target)
 		printf("%s can be migrated to %s", app, target);
 		print_connections_by(o, "; any TCP connections will be migrated by ");
 		printf("%s%s", *why ? ": " : "", why);
-		print_program(o, "; ");
+		print_program(o, "; ", "will be copied");
 		printf("\n");
 		print_estimate(o);
 		print_notes(o);

@@ -9,6 +9,9 @@
  * stdin, it waits until every connection has replied again and prints the longest round trip since the
  * previous line, in milliseconds. It exits with 0 at the end of stdin, and with 1 if a connection breaks or a
  * reply is wrong.
+ *
+ * A round trip ends when the kernel receives the reply, so it excludes the time that this program needs for
+ * the replies of other connections.
  */
 #include <arpa/inet.h>
 #include <err.h>
@@ -41,7 +44,7 @@ static double longest_ms;
 
 static double now_ms(void)
 {
-	return (double)clock_read_ns(CLOCK_MONOTONIC) / 1e6;
+	return (double)clock_read_ns(CLOCK_REALTIME) / 1e6; /* the clock of SO_TIMESTAMPNS */
 }
 
 static void request(struct connection *c)
@@ -58,12 +61,26 @@ static void request(struct connection *c)
 		err(1, "connection %td: send", c - all);
 }
 
+static ssize_t read_timed(int fd, char *text, size_t size, double *arrived_ms)
+{
+	char control[CMSG_SPACE(sizeof(struct timespec))] __attribute__((aligned(8)));
+	struct iovec into = {text, size};
+	struct msghdr m = {
+		.msg_iov = &into, .msg_iovlen = 1, .msg_control = control, .msg_controllen = sizeof(control)};
+	ssize_t n = recvmsg(fd, &m, 0);
+	const struct timespec *at = n > 0 && CMSG_FIRSTHDR(&m) ? (void *)CMSG_DATA(CMSG_FIRSTHDR(&m)) : NULL;
+
+	*arrived_ms = at ? (double)at->tv_sec * 1e3 + (double)at->tv_nsec / 1e6 : now_ms();
+	return n;
+}
+
 /* Both servers repeat the request's sequence number in a reply of one segment. */
 static void receive(struct connection *c)
 {
 	char text[1024], expected[16];
-	ssize_t n = read(c->fd, text, sizeof(text) - 1);
-	double waited = now_ms() - c->sent_ms;
+	double arrived_ms;
+	ssize_t n = read_timed(c->fd, text, sizeof(text) - 1, &arrived_ms);
+	double waited = arrived_ms - c->sent_ms;
 
 	if (n <= 0)
 		err(1, "connection %td: read returned %zd", c - all, n);
@@ -129,6 +146,7 @@ static void connect_all(const char *address, int port)
 		setsockopt(c->fd, IPPROTO_IP, LOCAL_PORT_RANGE, &any_port, sizeof(any_port));
 		if (c->fd < 0 || connect(c->fd, (struct sockaddr *)&to, sizeof(to)) < 0 ||
 		    setsockopt(c->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on)) < 0 ||
+		    setsockopt(c->fd, SOL_SOCKET, SO_TIMESTAMPNS, &on, sizeof(on)) < 0 ||
 		    setsockopt(c->fd, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset)) < 0 ||
 		    epoll_ctl(epoll, EPOLL_CTL_ADD, c->fd, &event) < 0)
 			err(1, "connection %td", c - all);

@@ -71,7 +71,7 @@ wait_for "the drain to be done" 10 drained
 assert_match "$(cat "$TMP/out")" 'web@n1 stays but is idle'
 on n1 netctl resume n1
 
-step "a backend migrates to a node whose backend just exited, and is later restarted under that node's name"
+step "a backend migrates to a node whose backend just exited, and keeps its name and weight in a restart"
 wait_for "n1 to have clients again" 10 clients_say "n1 n2 n3" hold $VIP
 on n1 netctl signal web@n3 KILL
 shares "n1:50 n2:50"
@@ -81,8 +81,8 @@ clients release
 on n3 touch /tmp/ill
 shares n1:100
 on n3 rm /tmp/ill
-wait_get n1 apps '[.[].app] | sort | join(" ")' "web@n1 web@n3" 20
-shares "n1:25 n3:75"
+wait_get n1 apps '[.[].app] | sort | join(" ")' "web@n1 web@n2" 20
+shares "n1:50 n3:50"
 
 step "the source node fails after the image is transferred, and the backend resumes on the target with its connections"
 wait_for "clients for both" 10 clients_say "n1 n2" who $VIP
@@ -97,10 +97,10 @@ on n2 sh -c 'echo "criu = /share/criu" >/etc/netssi/netd.conf; touch /run/shut'
 cluster netd n2 stop
 cluster netd n2 start
 wait_get n2 vips '[.[].nodes[] | select(.node == "n2") | .state] | unique[]' up 20
-on n1 netctl migrate web@n3 n2 &
+on n1 netctl migrate web@n2 n2 &
 wait_get n1 moves '.[0].step' image-complete 20
 cluster kill n3
-shares "n1:25 n2:75"
+shares "n1:50 n2:50"
 on n2 rm /run/shut
 assert_eq "$(clients check)" "on: n1 n2"
 assert_eq "$(clients who $VIP)" "n1 n2"

@@ -186,7 +186,7 @@ bad 'unsupported checkpoint format' n1 netctl restart $D
 on n1 sh -c "echo foreign >$D/3/manifest.json"
 bad 'not a netssi checkpoint' n1 netctl restart $D
 bad 'contains no checkpoint' n1 netctl restart /var/tmp/used
-bad 'this node has no /var/tmp/nothing' n1 netctl restart /var/tmp/nothing
+bad '/var/tmp/nothing does not exist on this node' n1 netctl restart /var/tmp/nothing
 bad 'users other than root' n1 netctl restart /var/tmp/open
 on n1 chown -R 65534 $D/2
 bad 'users other than root' n1 netctl restart $D/2
@@ -207,6 +207,8 @@ assert_eq "$(on n1 sh -c 'ls -l /proc/$(pgrep -x python3)/fd | grep -c a-name')"
 on n1 netctl signal many KILL
 
 step "a stopped process stays stopped, and invalid options are reported"
+# An unlimited tmpfs reports 0 of 0 blocks free. Without systemd, a later mount may not reach the application.
+on n1 sh -c 'mkdir /var/tmp/any && mount -t tmpfs -o size=0,mode=700 none /var/tmp/any'
 on n1 ssi-run --detach --name still sleep 1000
 wait_get n1 apps '.[0].state' running
 sleeper() { on n1 ps -o stat= -C sleep; }
@@ -217,8 +219,7 @@ on n1 netctl checkpoint still /var/tmp/still --leave-running
 stopped || fail "the process is not stopped: $(sleeper)"
 assert_fails 2 on n1 netctl checkpoint still /var/tmp/still --leave-running --keep 0 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" '1 to .* versions.*--keep 5'
-bad 'no /nope.*mkdir -p /nope' n1 netctl checkpoint still /nope/x
-on n1 sh -c 'mkdir /var/tmp/any && mount -t tmpfs -o size=0,mode=700 none /var/tmp/any' # An unlimited tmpfs reports 0 of 0 blocks free.
+bad '/nope does not exist.*mkdir -p /nope' n1 netctl checkpoint still /nope/x
 on n1 netctl checkpoint still /var/tmp/any --leave-running
 on n1 netctl signal still KILL
 wait_get n1 apps length 0

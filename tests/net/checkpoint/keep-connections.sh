@@ -117,6 +117,7 @@ on n3 rm /run/shut
 has 'cannot keep the connections' <"$TMP/out"
 for n in n1 n2; do cluster netd $n start; done
 wait_get n1 nodes '[.[] | select(.state == "up")] | length' 3 20
+wait_get n1 vips 'all(.state == "up")' true 20
 wait_get n1 'ports :6379' '.[0].state' owned 20
 wait_for "no connections are kept" 10 kept_are 0
 wait_for "its client" 20 two

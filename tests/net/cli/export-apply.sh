@@ -135,7 +135,9 @@ on n2 ssi-run --detach --name logger sh -c 'echo line; exec sleep 1000'
 for command in 'netctl export' 'netctl nodes -j' 'netctl token' 'netctl --help' 'netctl watch --since 0' \
 	'netctl logs logger --follow' 'netd --version' 'ssi-streams --help'; do
 	assert_fails 1 on n1 sh -c "timeout 60 $command >/dev/full" 2>"$TMP/err"
-	assert_match "$(cat "$TMP/err")" 'cannot write to standard output: No space left on device' "$command"
+	# stdio does not keep the reason if only an earlier write of a long output failed.
+	[ "$command" = 'netctl --help' ] && reason='' || reason=': No space left on device'
+	assert_match "$(cat "$TMP/err")" "cannot write to standard output$reason" "$command"
 done
 assert_fails 1 on n1 sh -c 'timeout 60 netctl watch --since 0 >&-'
 assert_fails 125 on n1 sh -c 'ssi-run --version >/dev/full'

@@ -102,6 +102,8 @@ assert_match "$(on n1 netctl set lease_ms 6000)" unchanged
 on n2 sh -c 'netctl set | grep -q "lease_ms *6000"'
 longer() { [ "$(get n2 nodes '.[] | select(.node == "n2").lease_left_ms')" -gt 4000 ]; }
 wait_for "n2 holds the longer lease" 10 longer
+conf_objects() { get n1 sets '.[] | select(.set == "conf") | .objects'; }
+settings=$(conf_objects)
 at=$(now_ms)
 left=$(get n2 nodes '.[] | select(.node == "n2").lease_left_ms')
 on n2 pkill -STOP -x netd
@@ -112,7 +114,7 @@ echo "held $left ms, declared dead after $dead ms"
 [ $dead -gt "$left" ] || fail "declared dead after $dead ms while its lease ran for $left ms"
 on n2 pkill -CONT -x netd
 up_is n1 3
-settled() { on n1 netctl sets -j | jq -e '.[] | select(.set == "conf") | .objects == 1' >/dev/null; }
+settled() { [ "$(conf_objects)" = "$settings" ]; }
 wait_for "the longer lease is forgotten" 15 settled
 at=$(now_ms)
 cluster kill n2

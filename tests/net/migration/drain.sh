@@ -134,10 +134,11 @@ exposed n3
 on n1 netctl resume n2
 
 step "an application that cannot migrate stays and is reported"
-on n2 ssi-run --detach --name stuck held group=239.77.1.2
-wait_get n1 apps '.[] | select(.app == "stuck").state' running
+on n2 ssi-run --detach --name stuck held packets
+is_stuck() { ! on n1 netctl migrate stuck n1 --dry-run >/dev/null 2>&1; }
+wait_for "the pipe is open" 5 is_stuck
 cannot n1 netctl drain n2
-grep -q '^stuck stays: .*multicast.*; ' "$TMP/out"
+grep -q '^stuck stays: .*pipe in packet mode.*; ' "$TMP/out"
 assert_eq "$(get n1 apps '[.[] | select(.node == "n2").app] | join(" ")')" stuck
 on n1 netctl drain n2 -j >"$TMP/json" 2>/dev/null && fail "the command unexpectedly succeeded" || :
 jq -e '.[0] | .node == "n2" and .changed == false and .stayed[0].app == "stuck" and .stayed[0].remedy' "$TMP/json" >/dev/null

@@ -26,11 +26,11 @@ run_moved()
 	! went_by "$other" || fail "$2: a connection was migrated by $other"
 }
 
-for test in ${MOVED-50-move state/socket-options state/closed-connections state/queued-data state/self-connected state/zero-window streams/tcp-states}; do
+for test in ${MOVED-migration/basic state/socket-options state/closed-connections state/queued-data state/self-connected state/zero-window streams/tcp-states}; do
 	run_moved ssi_core "$test"
 done
 # This kernel handles the receive window of a full buffer differently, so test that case with CRIU as well.
-case " ${MOVED-59-full} " in *" state/zero-window "*)
+case " ${MOVED-state/zero-window} " in *" state/zero-window "*)
 	for node in n1 n2 n3; do
 		on $node sh -c 'echo "connections = criu" >/etc/netssi/netd.conf; sync'
 	done

@@ -61,6 +61,8 @@ undisturbed_there
 step "purging succeeds after the node has left the cluster"
 on n1 netctl leave
 on n1 dpkg --purge netssi
+# This drop-in comes from guest/init, not from the package.
+on n1 sh -c 'cd /etc/systemd/system && rm netd.service.d/tests.conf && rmdir netd.service.d'
 assert_eq "$(on n1 sh -c 'find /etc/netssi /var/lib/netssi /run/netssi /sys/fs/bpf/netssi -mindepth 1 2>/dev/null; getent group netssi
 	ls /etc/systemd/system/*/ | grep -E "netd|netssi"')" "" "leftover files"
 undisturbed_there

@@ -59,6 +59,9 @@ wait_for "an answer" 20 answers
 step "halt the home node: migrated applications keep running, and local ones are migrated away first"
 on n2 netctl signal redis-server TERM
 wait_get n2 apps length 0 20
+# ssi-run keeps relaying on the drained node, and starting a unit that is still active does nothing.
+stopped() { [ "$(on n1 systemctl is-active redis-server || :)" = inactive ]; }
+wait_for "the unit stops" 20 stopped
 on n1 netctl resume
 on n1 systemctl start redis-server
 wait_for "an answer" 20 answers

@@ -17,8 +17,11 @@
 
 #define IDLE_MS	  120000 /* after this idle time, replies no longer reach a remote sender */
 #define SHORT_MS  2000	 /* shorter timeout while the table is filling up */
+#define LATE_MS	  3000	 /* how long datagrams may still arrive that a socket sent before it migrated here */
 #define HOPS_MAX  8	 /* limits forwarding between nodes with stale locations */
 #define NOBODY_MS 200	 /* how long the answer "no listener" is cached */
+
+static int64_t arrivals_end_ms; /* when the last entry with END_HERE expires, or 0 */
 
 static void route(const struct packet_frame *f, bool by_lo);
 
@@ -112,6 +115,8 @@ static struct place *receiver(const char *home, const struct loopback_end *at)
 {
 	struct place *p = place_find(home, at);
 
+	if (p && p->is.place == END_HERE) /* the entry matters only for learn_sender() */
+		return NULL;
 	if (p && p->is.place == END_GONE)
 		return loop_now() - p->used_ms > NOBODY_MS ? NULL : p;
 	if (p)
@@ -159,6 +164,15 @@ static void route(const struct packet_frame *f, bool by_lo)
 	}
 }
 
+/* The entry remains for LATE_MS, without its application and its previous node. */
+static void note_arrival(struct place *p)
+{
+	p->is = (struct end){.place = END_HERE};
+	p->used_ms = loop_now();
+	arrivals_end_ms = p->used_ms + LATE_MS;
+	place_settle(p);
+}
+
 void datagrams_release(struct place *p)
 {
 	struct packet_queue waits = p->waits;
@@ -166,7 +180,7 @@ void datagrams_release(struct place *p)
 	p->waits = (struct packet_queue){0};
 	if (p->is.place == END_HERE) {
 		packet_queue_release(&waits, deliver_waiting);
-		place_forget(p);
+		note_arrival(p);
 	} else if (place_settle(p)) {
 		packet_queue_release(&waits, route);
 	} else { /* another local program has the port; deliver locally, as a new lookup would loop */
@@ -191,7 +205,8 @@ bool datagrams_sent(const char *data, size_t len)
 
 /*
  * Record the sender's node, so that replies go there. This is not needed for a VIP. Return false if a local
- * program with the same home already uses the port.
+ * program with the same home already uses the port. That program may be the sender itself, if it has just
+ * migrated here and its previous node was holding the datagram for a frozen receiver.
  */
 static bool learn_sender(const struct packet_frame *f, const struct loopback_end *at)
 {
@@ -199,7 +214,7 @@ static bool learn_sender(const struct packet_frame *f, const struct loopback_end
 	bool back = strcmp(f->origin, requests_node) == 0;
 	struct place *from = loopback_is_localhost(at) && !back ? place_get(f->home, at) : NULL;
 
-	if (!from || end_moves(from->is.place))
+	if (!from || end_moves(from->is.place) || from->is.place == END_HERE)
 		return true;
 	from->used_ms = loop_now();
 	from->is.place = END_ELSEWHERE;
@@ -249,7 +264,9 @@ static int64_t idle_ms(void)
 
 static void expire_if_idle(struct place *p, void *before_ms)
 {
-	if (!has_left(p) && !end_moves(p->is.place) && p->used_ms < *(int64_t *)before_ms)
+	if (p->is.place == END_HERE
+		    ? p->used_ms + LATE_MS <= loop_now()
+		    : !has_left(p) && !end_moves(p->is.place) && p->used_ms < *(int64_t *)before_ms)
 		place_forget(p);
 }
 
@@ -260,12 +277,13 @@ int64_t datagrams_turn(int64_t now_ms)
 
 	if (!places_count())
 		return INT64_MAX;
-	if (now_ms >= next_ms) {
+	if (now_ms >= next_ms || (arrivals_end_ms && now_ms >= arrivals_end_ms)) {
 		places_each(expire_if_idle, &before_ms);
 		last_ms = now_ms;
 		next_ms = now_ms + idle_ms() / 4;
+		arrivals_end_ms = now_ms >= arrivals_end_ms ? 0 : arrivals_end_ms;
 	}
-	return next_ms;
+	return arrivals_end_ms && arrivals_end_ms < next_ms ? arrivals_end_ms : next_ms;
 }
 
 static void forget_if_on_node(struct place *p, void *node)

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The locations of loopback UDP sockets that have left this node, are migrating to it, or have sent from
- * another node. A socket is identified by its home and its address on that home's localhost. For other
- * sockets, the local kernel or netd decides.
+ * The locations of loopback UDP sockets that have left this node, are migrating to it or have just arrived,
+ * or have sent from another node. A socket is identified by its home and its address on that home's localhost.
+ * For other sockets, the local kernel or netd decides.
  */
 #ifndef SSI_STREAMS_PLACE_H
 #define SSI_STREAMS_PLACE_H

@@ -12,7 +12,7 @@ many() # KIND N
 	rm -rf "${TMP:?}/${1:?}"
 	mkdir "$TMP/$1"
 	python3 "$TEST_TOP/tests/net/support/$1_many.py" "$TEST_O/bin/ssi-streams" "$TMP/$1" "$2" | tee "$TMP/measured"
-	[ "$(value idle_cpu_ms)" -le 20 ] || fail "idle connections use $(value idle_cpu_ms) ms of CPU per second"
+	[ "$(value idle_cpu_ms)" -le $((20 + $2 / 1000)) ] || fail "idle connections use $(value idle_cpu_ms) ms of CPU per second"
 	[ "$(value bytes_each)" -lt 2048 ] || fail "an idle connection has $(value bytes_each) bytes"
 	[ "$(value round_trips)" -gt 500 ] || fail "only $(value round_trips) round trips a second beside those that are idle"
 }

@@ -103,27 +103,24 @@ program = connected(*program_end(N))
 for holder in programs:
     holder.make()
 
-spent, begin = home.cpu(), time.monotonic()
+# As in a migration, the target knows the connections before the source probes them there.
+spent = home.cpu(), away.cpu()
 lists = {}
 for first in range(0, N, OF_ONE):
     app = b"many-%d" % first
     last = min(first + OF_ONE, N)
     lists[app] = entries(home, PART, app, [{"own": text(SERVER), "other": text(client(i))} for i in range(first, last + (last == N))])
-    home.ask(WENT, node=b"n2", app=app)
-print("leave_ms", int((time.monotonic() - begin) * 1000))
-print("leave_cpu_ms", int((home.cpu() - spent) * 1000), flush=True)
-
 away.enter()
-spent, begin = away.cpu(), time.monotonic()
 for app, their in lists.items():
     entries(away, MEET, app, their)
 server = connected(*server_end(N))
 for holder in servers:
     holder.make()
 for app in lists:
+    home.ask(WENT, node=b"n2", app=app)
     away.ask(RUNS, app=app)
-print("come_ms", int((time.monotonic() - begin) * 1000))
-print("come_cpu_ms", int((away.cpu() - spent) * 1000), flush=True)
+print("leave_cpu_ms", int((home.cpu() - spent[0]) * 1000))
+print("come_cpu_ms", int((away.cpu() - spent[1]) * 1000), flush=True)
 
 round_trips(program, server)  # let the work left over from the migrations finish
 idle = home.cpu() + away.cpu()

@@ -30,7 +30,7 @@ TEST_O=${O:-build}
 case $TEST_O in /*) ;; *) TEST_O=$TEST_TOP/$TEST_O ;; esac
 PATH=$TEST_O/bin:$PATH
 _at_exit=()
-_said=''
+_said='' _running=''
 
 _place()
 {
@@ -46,6 +46,8 @@ _ended()
 {
 	local rc=$? command=$BASH_COMMAND i
 	trap - EXIT ERR
+	# shellcheck disable=SC2016 # the literal text of cluster() in tests/net/lib.sh
+	[ "$command" != '"$CLUSTER" "$@"' ] || command=${_running:0:300}
 	# Report commands that fail inside a function here. Functions do not inherit the ERR trap, because
 	# its message would end up in output that tests capture.
 	case $rc in 0 | 77 | 130) ;; *) [ -n "$_said" ] || echo "FAIL near $(_place): '$command' exited with $rc" >&2 ;; esac

@@ -31,7 +31,7 @@
 
 VIP=10.77.0.100
 
-cluster() { "$CLUSTER" "$@"; }
+cluster() { _running="cluster $*"; "$CLUSTER" "$@"; }
 
 cluster_up()
 {

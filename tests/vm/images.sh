@@ -4,5 +4,5 @@
 # nodes: 2
 # layer: docker-registry postgresql
 # Migrates servers from container images on Debian's kernel, where their entrypoints switch to another user.
-export CLUSTER=$TEST_TOP/tests/vm/cluster SERVERS=${SERVERS:-redis nginx postgres}
+export CLUSTER=$TEST_TOP/tests/vm/cluster BY=ssi_core SERVERS=${SERVERS:-redis nginx postgres}
 exec "$TEST_TOP/tests/net/images/servers.sh"

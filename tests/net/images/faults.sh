@@ -43,23 +43,55 @@ done
 
 at() { get n3 apps '.[0] | select(.state == "running") | .node'; }
 settled() { same_value n3 moves length 0 && { [ -n "$(at)" ] || is_gone app; }; }
+step_is() { wait_get n3 moves '.[0].step' "$1" 20; }
+is_restored() { on n2 supervisor-call app hello 2>/dev/null | has '"state": *"restored"'; }
+is_sending() { [ "$(on n1 tc -s -j qdisc show dev eth0 root | jq '.[0].bytes')" -gt 200000 ]; }
+
+# Start a migration from n1 to n2, and stop it at a step.
+migrate_until()
+{
+	local gate=n2
+	case $1 in
+	sending) on n1 tc qdisc add dev eth0 root tbf rate 500kbit burst 16k latency 50ms ;;
+	prepared) gate=n1 ;;
+	esac
+	on $gate touch /run/shut
+	on n3 netctl migrate app n2 &
+	if [ "$1" = sending ]; then
+		wait_for "a part of the image is sent" 20 is_sending
+		return
+	fi
+	step_is "${1/flipped/image-complete}"
+	wait_for "CRIU at its gate" 20 on $gate pgrep -f 'criu.* swrk'
+	[ "$1" = flipped ] || return 0
+	# The partition delays the switchover until the supervisor can no longer resume the copy.
+	cluster cut n2
+	on n2 rm /run/shut
+	wait_for "the restored copy" 20 is_restored
+	on n2 pkill -STOP -x ssi-run
+	cluster heal n2
+	step_is flipped
+}
+
+let_continue()
+{
+	on n1 sh -c 'rm -f /run/shut; tc qdisc del dev eth0 root 2>/dev/null || :'
+	on n2 sh -c 'rm -f /run/shut; pkill -CONT -x ssi-run || :'
+}
+
 try()
 {
-	local step=$1 victim=$2 node=$3 gate=n1
+	local step=$1 victim=$2 node=$3
 	step "$step: kill $victim on $node"
 	on n1 ssi-run --detach --name app --image $IMAGES:busybox sh -c 'echo kept >/file; echo ready; exec sleep 1d'
 	wait_for "the start" 10 logged app ready
-	[ "$step" = prepared ] || gate=n2
-	on $gate touch /run/shut
-	on n3 netctl migrate app n2 &
-	wait_get n3 moves '.[0].step' "$step" 20
-	wait_for "CRIU at its gate" 20 on $gate pgrep -f 'criu.* swrk'
+	migrate_until "$step"
 	case $victim in
 	netd) cluster netd "$node" kill ;;
 	criu) on "$node" pkill -KILL -f 'criu.* swrk' ;;
 	supervisor) on "$node" pkill -KILL -x ssi-run ;;
 	esac
-	on $gate rm /run/shut
+	let_continue
 	[ "$victim" != netd ] || cluster netd "$node" start
 	wait $! || :
 	wait_get n3 nodes '[.[] | select(.state == "up")] | length' 3 40
@@ -71,11 +103,16 @@ try()
 	fi
 	wait_for "the exit" 20 is_gone app
 	wait_for "nothing is left" 20 nothing_left n1 n2
+	wait_get "$node" vips 'all(.state == "up")' true 20
 }
 
+for node in n1 n2; do
+	try sending netd $node
+	assert_eq "$(on n2 find /var/lib/netssi-files -type f -size +0)" "" "files after an interrupted transfer"
+done
 try prepared criu n1
 try image-complete criu n2
-for step in prepared image-complete; do
+for step in prepared image-complete flipped; do
 	for node in n1 n2; do
 		try $step supervisor $node
 		try $step netd $node

@@ -43,6 +43,7 @@ fails_with 125 "cannot mount anything at /proc/sys" run --image $IMAGES:busybox 
 fails_with 125 "cannot mount /absent" run --image $IMAGES:busybox --mount /absent:/mnt
 fails_with 127 "cannot run 'absent'" run --image $IMAGES:busybox absent
 fails_with 127 'use `ssi-run --image IMAGE`' run /absent/podman run redis
+fails_with 127 'use `ssi-run --image IMAGE`' run /absent/docker run redis
 
 step "a changed image is imported again, and an archive works too"
 umoci config --image "$SHARE/layout:full" --config.cmd changed

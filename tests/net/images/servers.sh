@@ -40,6 +40,28 @@ assert_fails 125 on n1 ssi-run --image "$REGISTRY/$server:1" 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" "unauthorized|authentication required"
 on n1 skopeo login -u user -p secret $REGISTRY
 
+if [[ $SERVERS = *busybox* ]]; then
+	step "a pull shows progress, and an application keeps its image when the tag changes"
+	tag=$REGISTRY/changing:1
+	publish()
+	{
+		umoci config --image "$SHARE/layout:busybox" --tag changing --config.env "VERSION=$1"
+		on n1 skopeo copy -q "$IMAGES:changing" "docker://$tag"
+	}
+	version() { on n1 ssi-run "$@" sh -c 'echo $VERSION' </dev/null; }
+	publish 1
+	on n1 ssi-run --detach --name pinned --image "$tag" sleep 1d 2>"$TMP/err"
+	assert_match "$(cat "$TMP/err")" 'Copying blob'
+	digest=$(get n1 images '.[0].digest')
+	publish 2
+	assert_eq "$(version --image "$tag")" 1 "the stored version"
+	assert_eq "$(version --image "$tag" --pull always)" 2 "the pulled version"
+	assert_eq "$(version --image "${tag%:*}@$digest")" 1 "the version with the first digest"
+	migrate pinned n2
+	assert_eq "$(get n2 images '.[0].digest')" "$digest" "the digest on the target"
+	stop pinned KILL
+fi
+
 accepts() { on client nc -z -w 2 $VIP "$1"; }
 lines() { wc -l <"$TMP/count"; }
 counts_past() { [ "$(lines)" -gt "$1" ] || ! kill -0 $COUNTER; }
@@ -58,7 +80,8 @@ exercise()
 	COUNTER=$!
 	wait_for "the client's connections" 30 counts_past 0
 	for ((i = 1; i <= MIGRATIONS; i++)); do
-		migrate "$server" "n$((i % 2 + 1))" | jq -c '{node, frozen_ms, connections_by}'
+		migrate "$server" "n$((i % 2 + 1))" | jq -c '{node, frozen_ms, connections_by}' | tee "$TMP/result"
+		[ -z "${BY-}" ] || assert_eq "$(jq -r .connections_by "$TMP/result")" "$BY"
 		wait_for "the client makes progress" 30 counts_past $(($(lines) + 1))
 	done
 	on client pkill -f '^python3 -u /share/client.py' || :

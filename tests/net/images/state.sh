@@ -43,12 +43,24 @@ start mounted --mount /opt/local:/mnt:ro sh -c 'exec 3</mnt/name; echo ready; ex
 wait_for "the start" 10 logged mounted ready
 assert_fails 1 inside mounted touch /mnt/new
 assert_match "$(refusal mounted)" "/opt/local: .*--mount, but the target node lacks it"
-on n2 mkdir /opt/local
+on n2 ln -s /etc /opt/local
+assert_match "$(refusal mounted)" "/opt/local: .*--mount, but it contains a symlink"
+on n2 sh -c 'rm /opt/local; mkdir /opt/local'
 assert_match "$(refusal mounted)" "^/opt/local/name: "
 on n2 sh -c 'echo n1 >/opt/local/name; echo n2 >/opt/local/other'
 migrate mounted n2
 assert_eq "$(inside mounted cat /mnt/other)" n2
 stop mounted
+
+step "a target whose file system cannot hold a layer is refused, and /etc/hosts is that of the current node"
+start hosts sleep 1d
+runs_on hosts n1
+on n2 sh -c 'mkdir /opt/layers; mount --bind /opt/layers /var/lib/netssi/layers' # the nodes' own overlay
+assert_match "$(refusal hosts)" "/var/lib/netssi/layers: .*cannot hold the writable layer.*; mount a local file system"
+on n2 sh -c 'umount /var/lib/netssi/layers; echo "192.0.2.7 only-on-n2" >>/etc/hosts'
+migrate hosts n2
+assert inside hosts grep -q only-on-n2 /etc/hosts
+stop hosts KILL
 
 step "sd_notify() reaches the service manager from another node"
 root_begin "$SHARE/root" /usr/bin/socat

@@ -23,8 +23,7 @@ on n1 netctl set lease_ms 60000
 VIP6=fd77::100
 on n1 netctl vip add $VIP6/64
 wait_get n2 vips length 2
-N=60
-! full || N=1000
+: "${N:=$(full && echo 1000 || echo 60)}"
 # The server has a second fd for a fifth of the connections. CRIU migrates ten of them and the highest fd.
 FAST=$(((N - 10) * 6 / 5 - 2))
 
@@ -56,12 +55,13 @@ migrate()
 	jq -c '.[0] | {sockets, fast_sockets, connections_by, frozen_ms, held_dropped}' "$TMP/result"
 	[ "$(jq '.[0].fast_sockets' "$TMP/result")" -ge "$1" ] || fail "fewer than $1 sockets took the fast path"
 	assert_eq "$(jq -r '.[0].connections_by' "$TMP/result")" "${BY:-criu}"
+	assert_eq "$(jq '.[0].held_dropped' "$TMP/result")" 0 "packets that the hold queue lost"
 }
 unchanged()
 {
 	clients send receive
 	ask describe >"$TMP/now"
-	diff "$TMP/before" "$TMP/now" >"$TMP/diff" || fail "fds, options or epoll entries changed: $(head -n 8 "$TMP/diff")"
+	diff "$TMP/before" "$TMP/now" >"$TMP/diff" || fail "fds, options or epoll entries changed: $(grep -m 1 "^<" "$TMP/diff"; grep -m 1 "^>" "$TMP/diff")"
 }
 fastpath_check() { { on "$1" netctl check -j || :; } | jq -r '.. | objects | select(any(.[]; . == "fastpath")) | [.[]] | join(" ")'; }
 client_replies start
@@ -127,7 +127,7 @@ clients fetched
 step "connections open and close during the migration"
 clients churn
 migrate $FAST
-! full || migrate $FAST
+migrate $FAST
 clients calm
 unchanged
 
@@ -138,6 +138,14 @@ unchanged
 ask child >/dev/null
 clients send receive
 ask reap >/dev/null
+
+step "a drain uses the fast path, and obeys --max-pause"
+node=$(at)
+assert_fails 1 on n1 netctl drain "$node" --max-pause 1ms >"$TMP/out"
+assert_match "$(cat "$TMP/out")" 'crowd stays: .*exceeds the limit of 1 ms'
+assert [ "$(get n1 "drain $node" '.[0].moved[0].fast_sockets')" -ge $FAST ]
+on n1 netctl resume "$node"
+unchanged
 
 step "a checkpoint keeps the connections"
 on n1 rm -rf /share/kept # guests keep their share

@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
+# runs in: check, check-full
 # Verifies that a dry run estimates the downtime and names its largest part, and that --max-pause refuses a
 # migration before the freeze. The benchmark checks the accuracy, which depends on the machine's load.
 . "${TEST_TOP:?}/tests/net/lib.sh"
@@ -41,6 +41,13 @@ largest files files
 if [ "$(on n1 sh -c 'grep -c "^VmFlags:.* sd" /proc/self/smaps' || :)" = 0 ]; then # otherwise it is pre-copied
 	start memory 'held = b"x" * 100_000_000'
 	largest memory memory
+fi
+
+if full; then
+	start many 'import resource; resource.setrlimit(resource.RLIMIT_NOFILE, (4096, 4096))
+l = socket.create_server(("127.0.0.1", 0))
+held = [(socket.create_connection(l.getsockname()), l.accept()) for i in range(2000)]'
+	largest many connections
 fi
 
 step "a dry run prints the estimate, and lists the limit as a blocker"

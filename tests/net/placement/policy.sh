@@ -5,6 +5,9 @@
 . "$TEST_TOP/tests/net/support/fields.sh"
 . "$TEST_TOP/tests/net/support/placement.sh"
 cluster_up
+on n2 sh -c 'echo "metrics = 127.0.0.1:9478" >>/etc/netssi/netd.conf'
+cluster netd n2 stop
+cluster netd n2 start
 cluster_vip
 tmpdir
 for setting in 'lease_ms 10000' 'balance_rest_ms 0' 'balance_memory_high 100'; do
@@ -23,6 +26,8 @@ answer() { echo "echo '{\"moves\":[{\"app\":\"$1\",\"to\":\"$2\",\"reason\":\"I 
 step "load shows each node and application, and the values of probes"
 program n2 /etc/netssi/probe.d/heat 'echo "heat 41.5"'
 wait_get n1 load '.[1].probes.heat' 41.5
+scraped() { on n2 curl -s 127.0.0.1:9478/metrics | has -xF 'netssi_probe{name="heat"} 41.5'; }
+wait_for "the probe's metric" 10 scraped
 on n1 netctl load | has -E '^n2 .* heat=41.5'
 { on n1 netctl load -j; on n1 netctl load --apps -j; } | jq -s 'add | map(.probes = 0 | .rules = 0)' | same load
 assert_eq "$(get n3 'load --apps' '[.[] | "\(.app) \(.node) \(.memory > 0)"] | join(",")')" 'a n1 true,b n2 true,c n3 true'

@@ -1,7 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # Verifies placement and balancing under real load, and that a new leader does not repeat a migration. With
-# MEASURE=1 on an idle machine, it uses the default settings and prints the reaction time and the throughput.
+# MEASURE=1 on an idle machine, it uses the default settings and prints the reaction time, and the CPU time
+# before and after the migration, for `make bench SUITE=balance`.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 . "$TEST_TOP/tests/net/support/placement.sh"
 need stress-ng taskset
@@ -45,15 +46,18 @@ hog n2 hog2 --nodes n1,n2
 pin n2
 [ -z "${MEASURE-}" ] || shared=$(throughput)
 wait_get n1 apps '[.[] | select(.node == "n1" and .state == "running")] | length' 1 45
-echo "the first migration ended $(($(now_ms) - since)) ms after the overload began"
+reaction_ms=$(($(now_ms) - since))
 pin n1
 moved=$(get n1 apps '.[] | select(.node == "n1").app')
 if [ -n "${MEASURE-}" ]; then
-	echo "CPU time in 3 s: $shared ms on one node, $(throughput) ms on two"
+	apart=$(throughput)
 	count_end
+	echo "measured: $reaction_ms $shared $apart"
 	exit 0
 fi
 no_moves
+wait_get n1 'load --apps' "map(select(.app == \"$moved\"))[0].cpu | . > 25 and . <= 110" true
+wait_get n1 'load --apps' 'map(select(.app == "redis-server"))[0] | .cpu < 25 and .memory > 1e6' true
 
 step "starts, migrate auto and drain avoid the loaded node, although it has the fewest applications"
 on n1 netctl set balance off

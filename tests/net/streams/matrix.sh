@@ -41,6 +41,15 @@ def say(what, text):
         f.write(text + "\n")
     os.rename(me + ".new", me + what)
 
+def may_be_refused(call, *args):
+    """A UDP peer exits when it has received everything, and later acknowledgements cause an error here."""
+    while True:
+        try:
+            return call(*args)
+        except ConnectionRefusedError:
+            if kind != "udp" or not told(".stop"):
+                raise
+
 def wrong(*why):
     say(".result", "wrong: " + " ".join(map(str, why)))
     os._exit(1)
@@ -125,7 +134,7 @@ def messages():
     while True:
         while told(".deaf"):
             time.sleep(0.01)
-        d = c.recv(65536)
+        d = may_be_refused(c.recv, 65536)
         if not d:
             break
         if kind == "udp" and len(d) == 8:
@@ -164,7 +173,7 @@ try:
             early.remove(came)
             came += 1
         if kind == "udp":
-            c.send(struct.pack(">Q", came))
+            may_be_refused(c.send, struct.pack(">Q", came))
         if told(".look"):
             os.unlink(me + ".look")
             say(".came", str(came))
@@ -213,6 +222,16 @@ check_progress()
 	done
 }
 came() { ! is_there "$1.result" || fail "round $round (SEED=$SEED), $what: $1 says $(cat "$NETDIR/share/$name.$1.result")"; is_there "$1.came"; }
+
+udp_counters()
+{
+	local node
+	for node in n1 n2 n3; do
+		echo "$node: $(on $node nstat -as 'Udp*Err*' UdpNoPorts 'Icmp*Unreach*' | awk '!/^#/ { print $1, $2 }' | xargs)"
+		on $node ss -Huanm src 127.0.0.1
+	done
+}
+at_exit '[ $rc = 0 ] || udp_counters'
 
 VIA=n1
 for ((round = 1; round <= ROUNDS; round++)); do

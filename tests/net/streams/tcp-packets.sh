@@ -211,7 +211,7 @@ for addr in 127.0.0.1 ::1; do
 	step "both ends write continuously over $addr"
 	begin "busy$addr" $addr 5000
 	check_progress "busy$addr"
-	[ $addr != 127.0.0.1 ] || assert_eq "$(devices n1)" 0 "devices before any connection is split"
+	[ $addr != 127.0.0.1 ] || wait_for "the BPF program on lo of n1 is idle before any split" 5 rests n1
 	at=n1
 	for to in n2 n3 n1 n3 n2; do
 		move "busy$addr" $at $to

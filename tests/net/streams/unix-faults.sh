@@ -44,8 +44,8 @@ check_progress() { wait_for "$1 makes progress" 10 more "$1" $(($(count "$1") + 
 
 # Print the number of requests pending on the control socket of ssi-streams.
 requests() { on "$1" ss -Hxl src /run/netssi/streams.sock | awk '{print $3}'; }
-# One pending request comes from netd, which checks whether ssi-streams is running.
-is_restored() { [ "$(requests "$1")" -ge 2 ]; }
+# netd's requests come earlier, and the restore's only when the images are complete.
+is_restored() { same_value n1 moves '.[0].step' image-complete && [ "$(requests "$1")" -ge 2 ]; }
 is_answered() { [ "$(requests "$1")" = 0 ]; }
 # move_and_kill NAME NODE: migrate NAME and kill its supervisor on NODE after the restore, before the
 # application resumes.

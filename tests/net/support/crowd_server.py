@@ -19,7 +19,10 @@ TIMEOUT = struct.pack("ll", 7, 0)
 KINDS = {
     b"p": [],
     b"k": [(SOL, socket.SO_KEEPALIVE, 1), (TCP, socket.TCP_KEEPIDLE, 300), (TCP, socket.TCP_KEEPINTVL, 100),
-           (TCP, socket.TCP_KEEPCNT, 3), (TCP, socket.TCP_USER_TIMEOUT, 900000), (SOL, socket.SO_PRIORITY, 3)],
+           (TCP, socket.TCP_KEEPCNT, 3), (TCP, socket.TCP_USER_TIMEOUT, 900000), (SOL, socket.SO_PRIORITY, 3),
+           (SOL, socket.SO_MARK, 5), (SOL, socket.SO_OOBINLINE, 1), (SOL, socket.SO_REUSEPORT, 1),
+           (SOL, socket.SO_SNDTIMEO, TIMEOUT), (TCP, socket.TCP_NOTSENT_LOWAT, 100000),
+           (IP, 10, 0), (IP, 15, 1), (IP, 24, 1)],  # MTU_DISCOVER, FREEBIND, BIND_ADDRESS_NO_PORT
     b"o": [(IP, socket.IP_TOS, 0x10), (IP, socket.IP_TTL, 33),
            (SOL, socket.SO_LINGER, struct.pack("ii", 1, 5)), (SOL, socket.SO_RCVTIMEO, TIMEOUT),
            (TCP, socket.TCP_CONGESTION, b"reno"), (SOL, socket.SO_RCVBUF, 50000), (SOL, socket.SO_SNDBUF, 60000)],
@@ -29,8 +32,12 @@ KINDS = {
     b"i": [],  # inheritable
     b"m": [],  # its epoll entry has the number of an fd that was closed
 }
-COMPARED = sorted({o[:2] for options in KINDS.values() for o in options} - {(SOL, socket.SO_SNDBUF), (SOL, socket.SO_RCVBUF)})
+# These are compared only where the server has set them. The kernel tunes the buffers, netssi chooses the
+# default mark, and CRIU leaves SO_REUSEPORT on.
+IF_SET = {(SOL, name) for name in (socket.SO_SNDBUF, socket.SO_RCVBUF, socket.SO_MARK, socket.SO_REUSEPORT)}
+COMPARED = sorted({o[:2] for options in KINDS.values() for o in options} - IF_SET)
 COMPARED += [(SOL, socket.SO_REUSEADDR), (TCP, socket.TCP_NODELAY), (SOL, 72), (TCP, 19)]  # BUF_LOCK, REPAIR
+IPV6_OPTIONS = [(socket.IPPROTO_IPV6, socket.IPV6_TCLASS, 0x20), (socket.IPPROTO_IPV6, socket.IPV6_UNICAST_HOPS, 34)]
 epoll = select.epoll()
 conns, kinds, duplicates = {}, {}, {}
 mailbox = socket.socketpair()
@@ -53,7 +60,7 @@ def adopt(s):
         return s.close()
     s.setblocking(False)
     s.setsockopt(TCP, socket.TCP_NODELAY, 1)
-    for option in KINDS[kind]:
+    for option in KINDS[kind] + IPV6_OPTIONS * (kind == b"o" and s.family == socket.AF_INET6):
         s.setsockopt(*option)
     s.set_inheritable(kind == b"i")
     number = s.fileno()
@@ -100,7 +107,8 @@ def describe():
     lines = []
     for number, s in list(conns.items()) + [(None, s) for s in duplicates.values()]:
         if kinds.get(number) != b"p":
-            options = COMPARED + [(SOL, socket.SO_SNDBUF), (SOL, socket.SO_RCVBUF)] * (kinds.get(number) == b"o")
+            options = COMPARED + [o[:2] for o in KINDS.get(kinds.get(number), []) if o[:2] in IF_SET]
+            options += [o[:2] for o in IPV6_OPTIONS] * (s.family == socket.AF_INET6)
             lines.append((s.fileno(), s.getsockname(), s.getpeername(), fcntl.fcntl(s, fcntl.F_GETFD),
                           fcntl.fcntl(s, fcntl.F_GETFL), [s.getsockopt(*o, 16).hex() for o in options]))
     with open(f"/proc/self/fdinfo/{epoll.fileno()}") as f:

@@ -15,6 +15,7 @@ for program in netctl ssictl netd ssi-run; do
 	"$program" --version
 done
 ldd /usr/bin/netctl /usr/bin/ssi-* /usr/sbin/netd /usr/libexec/netssi/ssi-adopt.so /usr/lib/*/libnetssi.so.1 | has 'not found' && fail "a library is missing"
+assert test -e /usr/lib/*/xtables/libxt_DIP.so
 netctl check || :
 netd >/tmp/netd.log 2>&1 &
 netd=$!

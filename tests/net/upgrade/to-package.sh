@@ -27,6 +27,7 @@ on n1 sh -c 'cd /share && bash install uninstall manifest ""' | tee "$TMP/said"
 on n1 test -x /usr/local/libexec/netssi/ssi-init || fail "the server's supervisor has lost its files"
 on n1 grep -q 'ExecStart=!/usr/bin/ssi-run' $service
 on n1 test ! -e /usr/local/bin/ssi-run
+on n1 sh -c 'test -e /usr/lib/*/xtables/libxt_DIP.so' || fail "a file of the package was removed"
 # The test cluster starts netd from this path.
 on n1 ln -s /usr/sbin/netd /usr/local/sbin/netd
 cluster netd n1 stop

@@ -8,7 +8,7 @@ CLUSTER=$TEST_TOP/tests/vm/cluster
 NETDIR=${VMDIR:-$TEST_O/vm}
 at_exit 'for node in n1 n2 n3; do cluster start $node; on $node rm -f /etc/netssi/netd.conf; done'
 
-for test in ${SUITES:-59-streams-calls streams/pipes}; do
+for test in ${SUITES:-streams/socket-calls streams/pipes}; do
 	step "$test"
 	FULL='' CLUSTER=$CLUSTER NETDIR=$NETDIR "$TEST_TOP/tests/net/$test.sh"
 	on n1 test -e /sys/module/dynstream || fail "$test: n1 did not load the module"

@@ -121,54 +121,70 @@ static void fail_at(int nth)
 	CHECK(dprintf(fail_nth, "%d", nth) > 0);
 }
 
-/*
- * Retries a call, failing its first allocation, then its second, and so on until it succeeds. This verifies
- * that a failed call has no side effects. The loop ends early if the kernel recovers from a failure, as
- * kvmalloc() and kmemleak do. A call that `allocates` must fail at least once.
- */
-#define RETRY_WITH_FAULTS(call, allocates)                             \
-	for (int nth = 1;; nth++) {                                    \
-		long result;                                           \
-		int err;                                               \
-                                                                       \
-		fail_at(nth);                                          \
-		result = (call);                                       \
-		err = errno;                                           \
-		fail_at(0);                                            \
-		if (result >= 0) {                                     \
-			printf("%d failures: %s\n", nth - 1, #call);   \
-			CHECK(nth > 1 || !(allocates));                \
-			break;                                         \
-		}                                                      \
-		CHECK(nth < 1000 && (err == ENOMEM || err == EFAULT)); \
-	}
+#define ALLOCATIONS_MAX 40 /* in one call, including those of KASAN and kmemleak */
 
-void no_memory(void)
+enum faulty_call { OPEN, CREATE, FILTER, ATTACH, WRITE, STOP, UNATTACH, CALLS };
+
+static int failures[CALLS];
+
+/*
+ * Makes a call whose nth allocation fails, and repeats it if it reports that. The repetition verifies that the
+ * failed call had no side effects. The kernel recovers from many failures, as in kvmalloc() and kmemleak.
+ */
+#define CALL_WITH_FAULT(which, nth, call)                                                        \
+	do {                                                                                     \
+		long result;                                                                     \
+		int err;                                                                         \
+                                                                                                 \
+		fail_at(nth);                                                                    \
+		result = (call);                                                                 \
+		err = errno;                                                                     \
+		fail_at(0);                                                                      \
+		if (result >= 0)                                                                 \
+			break;                                                                   \
+		failures[which]++;                                                               \
+		CHECK((err == ENOMEM || err == EFAULT) && nth < ALLOCATIONS_MAX && (call) >= 0); \
+	} while (0)
+
+static void use_carrier_with_faults(int nth)
 {
 	struct ssi_carrier_filter filter = {.name = "test", .number = 1, .mirror_out = -1, .mirror_in = -1};
 	struct held *h = held_new(1, SOCK_STREAM, BOTH);
 	struct ssi_carrier_status status = {0};
-	struct ssi_carrier_create how;
+	struct rig r = rig_up(0);
+	struct ssi_carrier_create how = creation(r.wire[0]);
 	char text[HEAD + 1];
-	int wire[2], c, f = device();
+	int c, f = device();
 
-	fail_nth = open("/proc/thread-self/fail-nth", O_WRONLY);
-	wire_pair(wire);
-	how = creation(wire[0]);
-	RETRY_WITH_FAULTS(c = open("/dev/" SSI_CARRIER_DEVICE, O_RDWR), true);
-	RETRY_WITH_FAULTS(ioctl(c, SSI_CARRIER_CREATE, &how), true);
-	RETRY_WITH_FAULTS(ioctl(f, SSI_CARRIER_FILTER, &filter), true);
-	RETRY_WITH_FAULTS(ioctl(c, SSI_CARRIER_ATTACH, &h->is), true);
-	RETRY_WITH_FAULTS(write(c, text, frame(text, SSI_CARRIER_DATA, 1, "x", 1)), true);
-	expect(wire[1], text, sizeof(text));
-	put(wire[1], text, sizeof(text));
+	CALL_WITH_FAULT(OPEN, nth, c = open("/dev/" SSI_CARRIER_DEVICE, O_RDWR));
+	CALL_WITH_FAULT(CREATE, nth, ioctl(c, SSI_CARRIER_CREATE, &how));
+	CALL_WITH_FAULT(FILTER, nth, ioctl(f, SSI_CARRIER_FILTER, &filter));
+	CALL_WITH_FAULT(ATTACH, nth, ioctl(c, SSI_CARRIER_ATTACH, &h->is));
+	CALL_WITH_FAULT(WRITE, nth, write(c, text, frame(text, SSI_CARRIER_DATA, 1, "x", 1)));
+	expect(r.wire[1], text, sizeof(text));
+	put(r.wire[1], text, sizeof(text));
 	expect(h->program, "x", 1);
-	RETRY_WITH_FAULTS(ioctl(c, SSI_CARRIER_UNATTACH, &h->is), false);
-	put(wire[1], text, 1);
+	CALL_WITH_FAULT(UNATTACH, nth, ioctl(c, SSI_CARRIER_UNATTACH, &h->is));
+	put(r.wire[1], text, 1);
 	while (status.received <= sizeof(text))
 		CHECK(!ioctl(c, SSI_CARRIER_STATUS, &status));
-	RETRY_WITH_FAULTS(ioctl(c, SSI_CARRIER_STOP), true);
+	CALL_WITH_FAULT(STOP, nth, ioctl(c, SSI_CARRIER_STOP));
 	expect(c, text, 1);
+	close(f);
+	close(c);
+	rig_down(&r);
+	held_free(h);
+}
+
+void no_memory(void)
+{
+	fail_nth = open("/proc/thread-self/fail-nth", O_WRONLY);
+	for (int nth = 1; nth <= ALLOCATIONS_MAX; nth++)
+		use_carrier_with_faults(nth);
+	for (enum faulty_call call = OPEN; call < CALLS; call++)
+		printf("call %d failed %d times\n", call, failures[call]);
+	for (enum faulty_call call = OPEN; call < UNATTACH; call++)
+		CHECK(failures[call] > 0);
 }
 
 /* ---- concurrent operations -------------------------------------------------------------------------- */

@@ -80,6 +80,23 @@ summary() { on n1 netctl logs local | grep summary >"$TMP/summary"; }
 wait_for "the local client's summary" 20 summary
 assert_match "$(cat "$TMP/summary")" 'resets=0 reconnects=0 wrong=0'
 
+step "a container behind a node reaches the server on the other node, and stays connected"
+. "$TEST_TOP/tests/net/support/host.sh"
+container n2
+wait_for "the container reaches the server" 30 in_box n2 timeout 5 redis-cli -h $VIP PING
+coproc SESSION { in_box n2 redis-cli -h $VIP; }
+id=$(in_session CLIENT ID)
+on n1 netctl migrate server n2
+assert_eq "$(in_session CLIENT ID)" "$id" "the container's connection"
+
+step "the probes pass the module, and find a rule that takes a node's packets"
+unreachable() { { on n1 netctl status -j || :; } | jq -r '.[0].problems[].problem' | has "clients cannot reach $VIP on node $1"; }
+assert_fails 1 unreachable ''
+on n2 ip rule add pref 0 to $VIP iif eth0 blackhole
+on n2 ip rule add pref 1 to $VIP blackhole
+wait_for "status names n2" 60 unreachable n2
+on n2 sh -c "ip rule del pref 0 to $VIP blackhole; ip rule del pref 1 to $VIP blackhole"
+
 step "a connection with the tls ULP but no keys, as older OpenSSL leaves it, migrates"
 on n1 ssi-run --detach --name ulp setpriv --reuid 65534 python3 -uc '
 import socket, time

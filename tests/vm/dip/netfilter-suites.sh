@@ -14,7 +14,7 @@ for node in n1 n2; do
 	on $node sh -c 'echo "datapath = netfilter" >/etc/netssi/netd.conf; sync; systemctl restart netd'
 	at_exit "cluster start $node; on $node rm /etc/netssi/netd.conf"
 done
-for test in ${SUITES:-20-vip ports/redis balancing/basic migration/basic state/queued-data}; do
+for test in ${SUITES:-vip/basic ports/redis balancing/basic migration/basic state/queued-data}; do
 	step "$test"
 	SLOW=${SLOW:-3} CALLERS=1 FULL='' CLUSTER=$CLUSTER NETDIR=$NETDIR "$TEST_TOP/tests/net/$test.sh"
 	for node in n1 n2; do

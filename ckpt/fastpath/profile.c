@@ -62,6 +62,7 @@ static const struct option_name not_compared[] = {
 	/* These are other names for migrated options. */
 	{SOL_SOCKET, SO_RCVTIMEO_NEW},
 	{SOL_SOCKET, SO_SNDTIMEO_NEW},
+	{SOL_IPV6, IPV6_FREEBIND},
 	/* Reading these changes the socket. */
 	{SOL_SOCKET, SO_ERROR},
 	{SOL_SOCKET, SO_COOKIE},
